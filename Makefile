@@ -1,33 +1,47 @@
-# Thin verbs; .ci/run calls the same ones.
+# The commands for work on regent. .ci/run uses them, too.
 
 .DEFAULT_GOAL := build
-.PHONY: build demo demo-fast test race lint sim teeth conformance fuzz bench chaos chaos-short soak clean
+.PHONY: build demo demo-fast test external upgrade long race lint model sim teeth conformance fuzz bench chaos chaos-short soak night clean
 
-# The version is that of the tag, if there is one; the commit comes from the
-# build information of Go, which only has it where git is content with the
-# directory.
+# The version comes from the git tag, if there is one. Go adds the commit. If git refuses to read this
+# directory, that step would fail the build. BUILDVCS then turns it off.
 VERSION  ?= $(shell git describe --tags --dirty 2>/dev/null)
 BUILDVCS := $(if $(shell git rev-parse HEAD 2>/dev/null),auto,false)
 
-build: ## the program, bin/regent
-	go build -trimpath -buildvcs=$(BUILDVCS) -ldflags "-s -w -X main.release=$(VERSION)" -o bin/regent ./cmd/regent
+# With the same flags for the program and its tests nothing is compiled twice, not even in another
+# clone.
+export GOFLAGS := -trimpath $(shell go env GOFLAGS)
 
-demo: build ## three nodes, narrated: start, kill -9, failover, return, takeover, stop
+build: ## the program, bin/regent
+	go build -buildvcs=$(BUILDVCS) -ldflags "-s -w -X main.release=$(VERSION)" -o bin/regent ./cmd/regent
+
+demo: build ## three nodes: start, kill -9, failover, return, takeover, stop
 	bin/regent demo
 
 demo-fast: build ## the same with shortened timeouts
 	bin/regent demo --fast
 
-# Several packages are whole clusters on the clock. Their tests mostly wait, so
-# more of them go side by side than there are cores, and not many more.
-# TESTFLAGS is for one more flag, as in: make test TESTFLAGS=-v
-test: ## everything that needs nothing but Go: no root, no packages
-	go test -p 2 -parallel 4 -timeout 10m $(TESTFLAGS) ./...
+# Several packages run whole clusters in real time. Their tests mostly wait, so a few more of them
+# run in parallel than there are cores. The longest packages start first.
+# More flags for go test: make test TESTFLAGS=-v
+LONGEST = ./tests/integration ./examples/fencing ./kv
+test: ## run this after each change; needs only Go, takes less than four minutes
+	go test -p 3 -parallel 4 -timeout 10m $(TESTFLAGS) $$(go list $(LONGEST) ./... | grep -v /tests/external$$)
 
-# What mostly watches other processes, or is one goroutine, has nothing for the
-# race detector to see.
-RACELESS = /tests/external$$|/tests/arch$$|/tests/sim|/tests/scenario$$|/examples/|/cmd/regent/demo$$
-race: ## the same with the race detector, short and with a smaller simulation
+external: ## whole clusters: external NATS, other voters, new cookies
+	go test ./tests/external -count=1 -parallel 4 -timeout 15m $(TESTFLAGS)
+
+upgrade: ## upgrades from the last version with another format, and to a future version
+	go test ./tests/integration -count=1 -run 'TestUpgrade$$' -long -timeout 5m $(TESTFLAGS)
+
+# Each of these tests takes a minute. Run nothing else on the machine in that time.
+long: ## wrong dates, and attacks with messages
+	go test ./tests/integration -count=1 -run 'TestWrongDates|TestHostile' -long $(TESTFLAGS)
+
+# The race detector can find nothing in these packages: they mostly watch other processes, or have
+# only one goroutine.
+RACELESS = /tests/external$$|/tests/arch$$|/tests/sim|/tests/model|/tests/scenario$$|/examples/|/cmd/regent/demo$$
+race: ## the tests with the race detector, in a shorter form
 	go test -race -short -p 2 -timeout 15m $(TESTFLAGS) $$(go list ./... | grep -vE '$(RACELESS)')
 
 GOFILES = $(shell git ls-files --cached --others --exclude-standard '*.go' 2>/dev/null)
@@ -35,59 +49,67 @@ GOFILES = $(shell git ls-files --cached --others --exclude-standard '*.go' 2>/de
 lint: ## formatting, vet on three systems, staticcheck, modern Go
 	@out="$$(gofmt -l $(GOFILES))"; if [ -n "$$out" ]; then echo "gofmt: $$out"; exit 1; fi
 	go vet ./...
-	GOOS=darwin go vet ./...
 	GOOS=windows go vet ./...
+	GOOS=darwin go vet ./manager/run/... # the rest is that of Linux or of Windows
 	go tool staticcheck ./...
 	@out="$$(go fix -diff ./... 2>&1)"; if [ -n "$$out" ]; then echo "$$out"; exit 1; fi
+
+model: ## checks every state of the protocol's models; takes minutes
+	go test ./tests/model -v -count=1 -timeout 30m -model
 
 # make sim DURATION=1h FROM=1000    or    make sim SEEDS=50 HOURS=2
 DURATION ?= 10m
 HOURS    ?= 10
 SEEDS    ?= 0
 FROM     ?= 1
-sim: ## a soak of the simulation; a failure prints how to replay it
+sim: ## a long simulation; a failure prints how to replay it
 	go test ./tests/sim -run 'TestSim$$' -v -count=1 -timeout 0 -duration=$(DURATION) -hours=$(HOURS) -seeds=$(SEEDS) -from=$(FROM)
 
 TOOTH ?=
-teeth: ## is every broken protocol caught? minutes
+teeth: ## checks that the tests notice a broken protocol; takes minutes
 	go test ./tests/sim -run 'TestTeeth$$' -v -count=1 -timeout 0 -teeth -tooth='$(TOOTH)'
 
 SCENARIOS ?= *
-conformance: ## scenarios on the machine, on real nodes and, if there is erl, on Erlang's; minutes
+conformance: ## the same scenarios on simulated nodes, real nodes and Erlang (if installed); takes minutes
 	cd tests/conformance && go test -run 'TestConformance$$' -timeout 30m -conformance='$(SCENARIOS)' $(TESTFLAGS)
 
-# A number of inputs (20000x) rather than a time (30s): where the time ends
-# amid an input, go's fuzzer now and then calls that a failure ("context
-# deadline exceeded").
+# Use a number of inputs (20000x), not a time (30s). If the time ends in the middle of an input, go's
+# fuzzer sometimes reports a failure ("context deadline exceeded").
 FUZZTIME ?= 100000x
-fuzz: ## every fuzz target for FUZZTIME
+fuzz: ## runs every fuzz target for FUZZTIME
 	@grep -rHo --include='*_test.go' '^func Fuzz[A-Za-z0-9]*' . | sort | sed 's|/[^/]*_test.go:func | |' | \
 	while read -r dir target; do \
 		echo "$$dir $$target"; \
 		go test "$$dir" -run '^$$' -fuzz "^$$target\$$" -fuzztime $(FUZZTIME) -fuzzminimizetime 5x || exit 1; \
 	done
 
-# Failovers beside Erlang's, if erl is there; BENCHFLAGS=-write updates the
-# tables in docs/benchmarks.md.
+# If erl is installed, this also measures failovers of Erlang. BENCHFLAGS=-write updates the tables in
+# docs/benchmarks.md.
 FAILOVERS  ?= 20
 BENCHFLAGS ?=
-bench: ## what a failover and a message cost, beside their parts and Erlang; then single packages
+bench: ## measures failovers and messages, also for Erlang; then runs Go's benchmarks
 	go test ./tests/bench -v -count=1 -timeout 30m -failovers=$(FAILOVERS) $(BENCHFLAGS)
 	go test -run '^$$' -bench . -benchmem $$(go list ./... | grep -v /tests/)
 
-# Root, ip and nft. CHAOSFLAGS=-write replaces the tables in docs/reliability.md;
-# -row=NAME runs one row, -story tells what happened.
-chaos: ## break clusters in every way that one machine can, and judge them
+# Needs root, ip and nft. CHAOSFLAGS: -write updates the tables in docs/reliability.md, -row=NAME runs
+# only one row, -story prints what happened.
+chaos: ## breaks real clusters in many ways and checks what happens
 	go test ./tests/chaos/... -count=1
 	go test ./tests/chaos -run 'TestChaos$$' -v -count=1 -timeout 90m -chaos=all $(CHAOSFLAGS)
 
-chaos-short: ## the rows of CI
+chaos-short: ## the part of chaos that CI runs
 	go test ./tests/chaos -run 'TestChaos$$' -v -count=1 -timeout 15m -chaos=short $(CHAOSFLAGS)
 
 # make soak DURATION=30m SEED=17
 SEED ?= 0
-soak: ## faults at random; a failure prints the seed
+soak: ## random faults; a failure prints the seed
 	go test ./tests/chaos -run 'TestSoak$$' -v -count=1 -timeout 0 -soak=$(DURATION) -seed=$(SEED)
+
+# Takes hours. If a suite fails, the next ones still run.
+NIGHT = test external upgrade long race lint model sim teeth conformance chaos soak fuzz bench demo
+night: ## runs everything above
+	@failed=; for suite in $(NIGHT); do echo "== make $$suite"; $(MAKE) $$suite || failed="$$failed $$suite"; done; \
+	if [ -n "$$failed" ]; then echo "failed:$$failed"; exit 1; fi; echo "all green"
 
 clean:
 	rm -rf bin

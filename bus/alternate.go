@@ -7,19 +7,19 @@ import (
 	"github.com/nats-io/nats.go"
 )
 
-// alternate is the second connection, made when it is first asked for.
+// alternate is the second connection. It is made when it is first needed.
 type alternate struct {
 	mu      sync.Mutex
-	nc      *nats.Conn // nil: none
+	nc      *nats.Conn // nil: no connection
 	dialing bool
 	closed  bool
 	wg      sync.WaitGroup
 }
 
-// Alternate gives a connection to another server than that of NATS, so that a
-// cut between two hosts doesn't stop a node that a third could serve. It never
-// blocks: nil means that there is none yet, and that one is being made. Ask
-// again at the next need; the connection may be gone or replaced by then.
+// Alternate returns a connection to another server than the one that NATS is connected to. So a
+// node can still work when only the link to its first server is cut. Alternate never blocks: it
+// returns nil while it makes a connection in the background. Call it each time you need the
+// connection, because the old one may be closed or replaced.
 func (c *Conn) Alternate() *nats.Conn {
 	a := &c.alternate
 	a.mu.Lock()
@@ -34,14 +34,14 @@ func (c *Conn) Alternate() *nats.Conn {
 	return nil
 }
 
-// elsewhere reports whether nc is a connection to another server than the
-// primary's, which may have moved since.
+// elsewhere reports whether nc is connected to another server than the primary connection. The
+// primary connection may have moved to that server since.
 func (c *Conn) elsewhere(nc *nats.Conn) bool {
 	return nc != nil && nc.IsConnected() && nc.ConnectedServerId() != c.NATS().ConnectedServerId()
 }
 
-// dialAlternate asks all other servers at once: one that doesn't answer must
-// not delay a renewal. The first to answer is taken.
+// dialAlternate dials all other servers at the same time and keeps the first connection. One server
+// that doesn't answer must not delay a renewal.
 func (c *Conn) dialAlternate() {
 	urls := c.otherServers()
 	made := make(chan *nats.Conn, len(urls))
@@ -72,8 +72,8 @@ func (c *Conn) otherServers() []string {
 	return slices.DeleteFunc(slices.Clone(urls), func(addr string) bool { return addr == here })
 }
 
-// dialOther makes a connection that isn't renewed when it is lost: Alternate
-// makes another. It returns nil when there is none, or one to the same server.
+// dialOther makes a connection that does not reconnect: Alternate makes a new one instead. It
+// returns nil if it can't connect, or if addr leads to the same server as the primary connection.
 func (c *Conn) dialOther(addr string) *nats.Conn {
 	o, err := c.common()
 	if err != nil {
@@ -95,7 +95,7 @@ func (c *Conn) dialOther(addr string) *nats.Conn {
 	return nc
 }
 
-// replace puts nc in the place of the connection before it.
+// replace closes the old connection and keeps nc.
 func (a *alternate) replace(nc *nats.Conn) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
@@ -115,7 +115,7 @@ func (a *alternate) doneDialing() {
 	a.dialing = false
 }
 
-// forget ends the connection that is there; the next need makes another.
+// forget closes the connection. The next call of Alternate makes another.
 func (a *alternate) forget() {
 	a.mu.Lock()
 	defer a.mu.Unlock()
@@ -125,7 +125,7 @@ func (a *alternate) forget() {
 	}
 }
 
-// close waits until nothing is being made any more.
+// close also waits for attempts to connect that still run.
 func (a *alternate) close() {
 	a.mu.Lock()
 	a.closed = true

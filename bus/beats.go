@@ -12,21 +12,19 @@ import (
 
 	"github.com/nats-io/nats.go"
 
-	"github.com/regent/regent/bus/wire"
-	"github.com/regent/regent/manager/machine"
 	"github.com/regent/regent/policy"
+	"github.com/regent/regent/policy/machine"
 	"github.com/regent/regent/policy/node"
 )
 
-// Limits of the heartbeats that wait for their receiver. A hundred nodes send
-// four hundred a second; whoever is ten seconds behind gains nothing from
-// older ones.
+// Limits of the queue of received heartbeats. A hundred nodes send 400 heartbeats a second, so the
+// queue holds about ten seconds. Older heartbeats are useless.
 const (
 	beatsMax     = 4096     // messages
 	beatsSizeMax = 16 << 20 // bytes
 )
 
-// Bus is one node's place among the nodes of its cluster.
+// Bus sends and receives the heartbeats and pings of one node.
 type Bus struct {
 	conn    *Conn
 	cluster Cluster
@@ -34,21 +32,20 @@ type Bus struct {
 	agent   policy.Nonce
 	log     *slog.Logger
 
-	logged   seldom
+	logged   rateLimit
 	counts   counts
 	badCerts atomic.Uint64
 }
 
-// New gives node self, in the life of agent, its place on a connection.
+// New returns the Bus of node self. agent identifies this run of the node's agent.
 func New(conn *Conn, cluster Cluster, self node.Name, agent policy.Nonce) *Bus {
-	return &Bus{conn: conn, cluster: cluster, self: self, agent: agent, log: conn.log, logged: seldom{every: logEvery}}
+	return &Bus{conn: conn, cluster: cluster, self: self, agent: agent, log: conn.log, logged: rateLimit{every: logEvery}}
 }
 
-// PublishBeat sends a heartbeat to everybody. It doesn't wait for the network;
-// an error (no connection, or a beat that can't be encoded) means that nobody
-// will hear this one.
+// PublishBeat sends a heartbeat to all nodes. It doesn't wait for the network. An error means that
+// the heartbeat was not sent: there is no connection, or it can't be encoded.
 func (b *Bus) PublishBeat(beat machine.Beat) error {
-	data, err := wire.Encode(beat)
+	data, err := encodeBeat(beat)
 	if err != nil {
 		return fmt.Errorf("publish heartbeat: %w", err)
 	}
@@ -58,10 +55,10 @@ func (b *Bus) PublishBeat(beat machine.Beat) error {
 	return nil
 }
 
-// SubscribeBeats calls heard for every heartbeat of the cluster but those of
-// this very agent, one after the other. Beats of another agent with this node's
-// name are among them: they show that the name is taken twice. stop returns
-// when heard runs no more; it must not be called from heard.
+// SubscribeBeats calls heard for every heartbeat of the cluster, one after the other. It leaves out
+// the heartbeats of this agent. Heartbeats of another agent with this node's name are included:
+// they show that two nodes use the same name. stop returns after the last call of heard, so heard
+// must not call stop.
 func (b *Bus) SubscribeBeats(heard func(machine.Beat)) (stop func(), err error) {
 	return b.subscribe(b.cluster.Beats(), func(msg *nats.Msg) {
 		beat, err := b.readBeat(msg)
@@ -79,31 +76,32 @@ func (b *Bus) SubscribeBeats(heard func(machine.Beat)) (stop func(), err error) 
 
 func (b *Bus) readBeat(msg *nats.Msg) (machine.Beat, error) {
 	s, err := b.cluster.Parse(msg.Subject)
-	if err != nil {
-		return machine.Beat{}, fmt.Errorf("%w: %w", wire.ErrForeign, err)
+	switch {
+	case err != nil:
+		return machine.Beat{}, fmt.Errorf("%w: %w", errForeign, err)
+	case ofStream(msg):
+		return machine.Beat{}, errStream
 	}
-	return wire.Decode(s.Node, msg.Data)
+	return decodeBeat(s.Node, msg.Data)
 }
 
-// dropped counts a heartbeat that wasn't understood.
+// dropped counts and logs a heartbeat that was refused.
 func (b *Bus) dropped(msg *nats.Msg, err error) {
 	kind, count := "malformed", &b.counts.malformed
 	switch {
-	case errors.Is(err, wire.ErrNewer):
-		kind, count = "newer", &b.counts.newer
-	case errors.Is(err, wire.ErrForeign):
+	case errors.Is(err, errForeign), errors.Is(err, errStream):
 		kind, count = "foreign", &b.counts.foreign
-	case errors.Is(err, wire.ErrTooLarge):
+	case errors.Is(err, errTooLarge):
 		kind, count = "too large", &b.counts.tooLarge
 	}
 	count.Add(1)
-	if n, due := b.logged.due(kind); due {
+	if n, ok := b.logged.allow(kind); ok {
 		b.log.Warn("heartbeat dropped", "subject", msg.Subject, "cause", err, "suppressed", n)
 	}
 }
 
-// subscribe calls handle on a goroutine of its own, behind a bounded queue:
-// what doesn't fit is dropped by the client library and counted.
+// subscribe calls handle on its own goroutine. The queue is limited: the client library drops and
+// counts messages that don't fit.
 func (b *Bus) subscribe(subject string, handle nats.MsgHandler) (stop func(), err error) {
 	sub, err := b.conn.NATS().Subscribe(subject, handle)
 	if err != nil {
@@ -116,24 +114,24 @@ func (b *Bus) subscribe(subject string, handle nats.MsgHandler) (stop func(), er
 	}
 	b.counts.watch(sub)
 	return func() {
-		// An error means that the connection was closed before, and then the
-		// subscription is over too.
+		// An error means that the connection was closed before. Then the subscription has ended
+		// too.
 		_ = sub.Unsubscribe()
 		<-done
 	}, nil
 }
 
-// pong is the answer to a ping: who answers. Of two answers that differ, the
-// later comes from another life.
+// pong is the answer to a ping. If two answers name different agents, the node was restarted
+// between them.
 type pong struct {
 	V     int    `json:"v"`
 	Node  string `json:"node"`
 	Agent string `json:"agent"`
 }
 
-// AnswerPings lets others see that this node is connected, until stop.
+// AnswerPings answers the pings of other nodes until stop is called.
 func (b *Bus) AnswerPings() (stop func(), err error) {
-	answer, err := json.Marshal(pong{V: wire.Version, Node: string(b.self), Agent: string(b.agent)})
+	answer, err := json.Marshal(pong{V: wireVersion, Node: string(b.self), Agent: string(b.agent)})
 	if err != nil {
 		return nil, fmt.Errorf("answer pings: %w", err)
 	}
@@ -146,11 +144,10 @@ func (b *Bus) AnswerPings() (stop func(), err error) {
 
 const probeMax = time.Second
 
-// Probe asks whether n is connected. noResponders means that the servers know
-// of nobody who would answer: its connection has ended, a good reason to
-// suspect it at once. Neither means that nothing was learned before ctx was
-// done, or for a second: a ping that arrives while the connection breaks is
-// lost, but the next one is answered at once. None of it proves a death.
+// Probe asks whether node n is connected. It waits until ctx is done, at most one second.
+// noResponders means that the NATS servers know no subscriber for n: its connection has ended, so
+// the caller should suspect n at once. If both results are false, nothing is known: a ping can get
+// lost while a connection breaks, so ask again. No result proves that n is dead.
 func (b *Bus) Probe(ctx context.Context, n node.Name) (alive, noResponders bool) {
 	ctx, cancel := context.WithTimeout(ctx, probeMax)
 	defer cancel()
@@ -158,22 +155,21 @@ func (b *Bus) Probe(ctx context.Context, n node.Name) (alive, noResponders bool)
 	return err == nil, errors.Is(err, nats.ErrNoResponders)
 }
 
-// Stats count heartbeats since New.
+// Stats count received heartbeats since New.
 type Stats struct {
-	Heard     uint64 // given to the callback
-	Own       uint64 // of this very agent
+	Heard     uint64 // passed to the callback
+	Own       uint64 // sent by this agent
 	Malformed uint64
-	Newer     uint64 // of a newer version of the protocol
-	Foreign   uint64 // in another node's name
+	Foreign   uint64 // sent under the name of another node
 	TooLarge  uint64
-	Overflow  uint64 // dropped because the receiver was too slow; pings too
+	Overflow  uint64 // dropped because the receiver was too slow; includes pings
 }
 
 type counts struct {
-	heard, own, malformed, newer, foreign, tooLarge atomic.Uint64
+	heard, own, malformed, foreign, tooLarge atomic.Uint64
 
 	mu   sync.Mutex
-	subs []*nats.Subscription // a few, kept for their own counts
+	subs []*nats.Subscription // kept for their counts of dropped messages
 }
 
 func (c *counts) watch(sub *nats.Subscription) {
@@ -182,7 +178,7 @@ func (c *counts) watch(sub *nats.Subscription) {
 	c.subs = append(c.subs, sub)
 }
 
-// overflow asks the subscriptions that are still open.
+// overflow counts only subscriptions that are still open.
 func (c *counts) overflow() uint64 {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -199,7 +195,7 @@ func (c *counts) overflow() uint64 {
 func (b *Bus) Stats() Stats {
 	c := &b.counts
 	return Stats{
-		Heard: c.heard.Load(), Own: c.own.Load(), Malformed: c.malformed.Load(), Newer: c.newer.Load(),
+		Heard: c.heard.Load(), Own: c.own.Load(), Malformed: c.malformed.Load(),
 		Foreign: c.foreign.Load(), TooLarge: c.tooLarge.Load(), Overflow: c.overflow(),
 	}
 }

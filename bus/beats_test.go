@@ -12,9 +12,8 @@ import (
 	"github.com/nats-io/nats-server/v2/server"
 	"github.com/nats-io/nats.go"
 
-	"github.com/regent/regent/bus/wire"
-	"github.com/regent/regent/manager/machine"
 	"github.com/regent/regent/policy"
+	"github.com/regent/regent/policy/machine"
 	"github.com/regent/regent/policy/node"
 )
 
@@ -120,7 +119,7 @@ func TestHostileBeatsAreCountedAndDropped(t *testing.T) {
 	send(testCluster.Beat("b@h"), "\x00\x01")
 	send(testCluster.Beat("b@h"), strings.Repeat("[", 200_000))
 	send(testCluster.Beat("b@h"), `{"v":99,"node":[]}`)
-	send(testCluster.Beat("b@h"), strings.Repeat(" ", wire.SizeMax)+good)
+	send(testCluster.Beat("b@h"), strings.Repeat(" ", beatSizeMax)+good)
 	send(testCluster.Beat("c@h"), good)
 	send("regent.default.hb.b=40", good)
 	send("regent.default.hb.b@h", good)
@@ -128,7 +127,7 @@ func TestHostileBeatsAreCountedAndDropped(t *testing.T) {
 	if got := next(t, heard); got.Node != "b@h" {
 		t.Errorf("heard %+v", got)
 	}
-	want := Stats{Heard: 1, Malformed: 3, Newer: 1, TooLarge: 1, Foreign: 3}
+	want := Stats{Heard: 1, Malformed: 4, TooLarge: 1, Foreign: 3}
 	if got := a.Stats(); got != want {
 		t.Errorf("counted %+v, want %+v", got, want)
 	}
@@ -254,24 +253,24 @@ func TestBeatErrors(t *testing.T) {
 	}
 }
 
-func TestSeldom(t *testing.T) {
-	s := seldom{every: time.Hour}
-	if n, due := s.due("x"); n != 0 || !due {
-		t.Errorf("first: %d, %t", n, due)
+func TestRateLimit(t *testing.T) {
+	s := rateLimit{every: time.Hour}
+	if n, ok := s.allow("x"); n != 0 || !ok {
+		t.Errorf("first: %d, %t", n, ok)
 	}
-	if _, due := s.due("x"); due {
+	if _, ok := s.allow("x"); ok {
 		t.Error("twice in an hour")
 	}
-	if _, due := s.due("y"); !due {
+	if _, ok := s.allow("y"); !ok {
 		t.Error("another kind was kept back")
 	}
 	s.every = 0
 	s.keys["x"].next = time.Time{}
-	if n, due := s.due("x"); n != 1 || !due {
-		t.Errorf("later: %d, %t", n, due)
+	if n, ok := s.allow("x"); n != 1 || !ok {
+		t.Errorf("later: %d, %t", n, ok)
 	}
 	for i := range 10 * keysMax {
-		s.due(fmt.Sprint("key", i))
+		s.allow(fmt.Sprint("key", i))
 	}
 	if len(s.keys) > keysMax {
 		t.Errorf("remembers %d kinds", len(s.keys))

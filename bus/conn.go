@@ -17,109 +17,114 @@ import (
 	"github.com/nats-io/nats.go"
 )
 
-// Settings of every connection. The defaults of the client library suit
-// programs that can wait: it notices a frozen server after four to six minutes
-// and lets two seconds pass between attempts.
+// Settings of every connection. The client library's own defaults are too slow for us: it notices a
+// frozen server after four to six minutes and waits two seconds between attempts.
 const (
-	pingEvery     = time.Second            // a frozen server is noticed after pingEvery·(pingsMax+1)
-	pingsMax      = 2                      // unanswered pings
-	reconnectWait = 100 * time.Millisecond // after each server was tried once
-	reconnectMore = 50 * time.Millisecond  // at random on top, so that nodes don't come all at once
-	connectMax    = 2 * time.Second        // TCP, TLS and login of one attempt
-	refusedEvery  = time.Second            // between two Events.Refused
-	logEvery      = 10 * time.Second       // between two log lines of one kind
+	pingEvery     = time.Second            // a frozen server is noticed after pingEvery*(pingsMax+1)
+	pingsMax      = 2                      // unanswered pings before the connection counts as broken
+	reconnectWait = 100 * time.Millisecond // wait after each round over all servers
+	reconnectMore = 50 * time.Millisecond  // random extra wait, so that not all nodes reconnect at the same moment
+	connectMax    = 2 * time.Second        // timeout of one attempt: TCP, TLS and login
+	refusedEvery  = time.Second            // shortest time between two calls of Events.Refused
+	logEvery      = 10 * time.Second       // shortest time between two log lines of one kind
 )
 
-// Options say whom to connect to and as whom.
+// Options say which servers to connect to, and with which credentials.
 type Options struct {
 	URLs  []string      // tried in this order
-	Name  string        // of the connection, as "nats server report connections" shows it
-	TLS   *tls.Config   // nil: as the URL and the server want
+	Name  string        // name of the connection in "nats server report connections"
+	TLS   *tls.Config   // nil: decided by the URL and the server
 	Login []nats.Option // credentials; also nats.InProcessServer
 
-	// Key, if not nil, is asked at every attempt, the first and all later ones,
-	// which nkey to show, and how to sign with it. It must not block.
+	// Key returns the nkey for the login and the function that signs with it. Every attempt to
+	// connect calls Key. It must not block. nil: no nkey.
 	Key func() (public string, sign nats.SignatureHandler)
 
-	InboxPrefix string // where replies go; empty: _INBOX
+	// Keyless: log in without Key until a server refuses that. Servers that don't use nkeys refuse
+	// a login with one.
+	Keyless bool
 
-	// RefusedFor is how long every server that answers must refuse before Dial
-	// gives up. At 0 one round over the servers is enough.
+	InboxPrefix string // prefix of the subjects for replies; empty: _INBOX
+
+	// RefusedFor: Dial gives up after all servers that answer have refused for this long. 0: Dial
+	// gives up after one round.
 	RefusedFor time.Duration
 
-	// Once lets Dial try every server once, and give up if nobody lets us in. Other
-	// servers than URLs, which these may tell of, are never tried.
+	// Once: Dial tries every server in URLs once and then gives up. It ignores other servers that
+	// these servers report.
 	Once bool
 
-	// Alternates are the servers for Alternate. Empty: the others that the
-	// connection knows of.
+	// Alternates are the servers that Alternate tries. Empty: all servers that the connection
+	// knows.
 	Alternates []string
 
 	Events Events
-	Logger *slog.Logger // nil: none
+	Logger *slog.Logger // nil: no log
 }
 
-// Events are told what happens to the connection. Each func may be nil. See the
-// package's contract for how they are called.
+// Events are callbacks for changes of the connection. Each may be nil. The package comment says how
+// they are called.
 type Events struct {
-	// Attempt is called by Dial after every attempt that failed, on its own
-	// goroutine. The error wraps ErrRefused or ErrUnreachable.
+	// Attempt is called after every failed attempt of Dial, on Dial's goroutine. The error wraps
+	// ErrRefused or ErrUnreachable.
 	Attempt func(url string, err error)
 
-	// Connected is called for the first connection and every later one.
+	// Connected is called after the first connection and after every reconnect.
 	Connected func(url, serverName string)
 
-	// Disconnected says that the connection is gone; it is being renewed.
+	// Disconnected is called when the connection is lost. It reconnects by itself.
 	Disconnected func(err error)
 
-	// Refused says that a server refuses to have us back. The error wraps
-	// ErrRefused. Other servers, and this one, are still tried.
+	// Refused is called when a server refuses a reconnect. The error wraps ErrRefused. The
+	// connection keeps trying this server and the others.
 	Refused func(err error)
 
-	// Forbidden says that the server forbids this user what it was asked for:
-	// the server's words, which name the operation and the subject.
+	// Forbidden is called when the server denies a permission. what is the server's text: it names
+	// the operation and the subject.
 	Forbidden func(what string)
 }
 
 // Errors of Dial.
 var (
-	// ErrRefused: a server answers, and rejects our credentials or our
-	// certificate, or shows one that is not of our authority.
+	// ErrRefused: a server answers but refuses our credentials or certificate, or we refuse its
+	// certificate.
 	ErrRefused = errors.New("refused by the NATS server")
 
-	// ErrUnreachable: nobody answers.
+	// ErrUnreachable: no server answers.
 	ErrUnreachable = errors.New("no NATS server reachable")
 )
 
-// Conn is a connection that heals itself until it is closed.
+// Conn is a connection that reconnects until it is closed.
 type Conn struct {
 	opts Options
 	log  *slog.Logger
 
-	life context.Context // ends with Close
+	ctx  context.Context // ends with Close
 	end  context.CancelFunc
-	nc   atomic.Pointer[nats.Conn] // set before Dial returns, but callbacks come earlier
-	gone chan struct{}             // closed when nc is, after the last callback
+	nc   atomic.Pointer[nats.Conn] // set before Dial returns; callbacks may run earlier and find nil
+	gone chan struct{}             // closed after the last callback
 
-	refused   seldom
-	logged    seldom
-	forbidden seldom
+	keyless   atomic.Bool // see Options.Keyless
+	refused   rateLimit
+	logged    rateLimit
+	forbidden rateLimit
 	alternate alternate
 }
 
-// Dial connects, trying all servers again and again until ctx is done or, for
-// RefusedFor, everybody who answers has refused. The error wraps ErrRefused
-// when somebody refused in the last round, else ErrUnreachable.
+// Dial tries all servers again and again. It gives up when ctx is done, or when all servers that
+// answer have refused for RefusedFor. The error wraps ErrRefused if a server refused in the last
+// round, else ErrUnreachable.
 //
-// It does not use the client library's own retry for the first connection:
-// that hides which server refused and why.
+// Dial doesn't use the client library's retry for the first connection, because that retry hides
+// which server refused and why.
 func Dial(ctx context.Context, o Options) (*Conn, error) {
-	c := &Conn{opts: o, log: o.Logger, gone: make(chan struct{}), refused: seldom{every: refusedEvery}, logged: seldom{every: logEvery}, forbidden: seldom{every: logEvery}}
+	c := &Conn{opts: o, log: o.Logger, gone: make(chan struct{}), refused: rateLimit{every: refusedEvery}, logged: rateLimit{every: logEvery}, forbidden: rateLimit{every: logEvery}}
 	if c.log == nil {
 		c.log = slog.New(slog.DiscardHandler)
 	}
-	c.life, c.end = context.WithCancel(context.WithoutCancel(ctx))
-	// While dialling, ctx ends attempts; afterwards only Close does.
+	c.keyless.Store(o.Keyless)
+	c.ctx, c.end = context.WithCancel(context.WithoutCancel(ctx))
+	// ctx cancels attempts only while Dial runs. Later only Close cancels them.
 	stop := context.AfterFunc(ctx, c.end)
 	if err := c.first(ctx); err != nil {
 		c.end()
@@ -132,7 +137,6 @@ func Dial(ctx context.Context, o Options) (*Conn, error) {
 	return c, nil
 }
 
-// first makes the first connection.
 func (c *Conn) first(ctx context.Context) error {
 	base, err := c.options()
 	if err := errors.Join(err, checkURLs(c.opts.URLs)); err != nil {
@@ -145,7 +149,7 @@ func (c *Conn) first(ctx context.Context) error {
 		case err == nil:
 			return nil
 		case errors.Is(err, nats.ErrNkeysNotSupported), c.opts.Once:
-			return err // no time makes it ask for a key
+			return err // don't retry: the server uses no nkeys, or the caller wants one round only
 		case !errors.Is(err, ErrRefused):
 			refusedSince = time.Time{}
 		case refusedSince.IsZero():
@@ -154,14 +158,16 @@ func (c *Conn) first(ctx context.Context) error {
 		if !refusedSince.IsZero() && time.Since(refusedSince) >= c.opts.RefusedFor {
 			return err
 		}
-		if !pause(ctx, reconnectDelay()) {
+		select {
+		case <-time.After(reconnectDelay()):
+		case <-ctx.Done():
 			return fmt.Errorf("%w: %w", err, context.Cause(ctx))
 		}
 	}
 }
 
-// round tries every server once. Its error is that of a server that refused, if
-// there is one, else of the last.
+// round tries every server once. It prefers to return the error of a server that refused. Otherwise
+// it returns the last error.
 func (c *Conn) round(ctx context.Context, base nats.Options) error {
 	failed := fmt.Errorf("%w: no address given", ErrUnreachable)
 	for _, addr := range c.addresses(base) {
@@ -185,7 +191,7 @@ func (c *Conn) round(ctx context.Context, base nats.Options) error {
 	return failed
 }
 
-// addresses are those to try. A server in this process has none.
+// addresses returns the servers to try. A server inside this process has no address.
 func (c *Conn) addresses(base nats.Options) []string {
 	if base.InProcessServer != nil {
 		return []string{"nats://in-process"}
@@ -193,9 +199,8 @@ func (c *Conn) addresses(base nats.Options) []string {
 	return c.opts.URLs
 }
 
-// usePool lets a connection that was made to one server reconnect to all. If
-// the addresses don't fit together (some are for websockets), it keeps to the
-// one that works.
+// usePool lets a connection that was made to one server reconnect to all servers. If the addresses
+// can't be mixed (some are for websockets), the connection keeps its one server.
 func (c *Conn) usePool(nc *nats.Conn) {
 	if nc.Opts.InProcessServer != nil {
 		return
@@ -207,13 +212,13 @@ func (c *Conn) usePool(nc *nats.Conn) {
 
 func (c *Conn) connectTo(o nats.Options, addr string) (*nats.Conn, error) {
 	o.Url = addr
-	if c.opts.Key != nil {
+	if c.opts.Key != nil && !c.keyless.Load() {
 		o.Nkey, o.SignatureCB = c.opts.Key()
 	}
 	return o.Connect()
 }
 
-// ErrURL is wrapped by Dial's error for an address that can't be read.
+// ErrURL is wrapped by Dial's error for an invalid address.
 var ErrURL = errors.New("invalid NATS address")
 
 func checkURLs(urls []string) error {
@@ -221,7 +226,7 @@ func checkURLs(urls []string) error {
 		if !strings.Contains(addr, "://") {
 			addr = "nats://" + addr
 		}
-		// The parser's own error would show a password.
+		// Don't show the parser's own error: it may contain a password.
 		if u, err := url.Parse(addr); err != nil || u.Hostname() == "" {
 			return fmt.Errorf("%w: expected nats://HOST:PORT", ErrURL)
 		}
@@ -229,16 +234,16 @@ func checkURLs(urls []string) error {
 	return nil
 }
 
-// options are those of the connection, its server left open.
+// options returns the options of the main connection, without a server.
 func (c *Conn) options() (nats.Options, error) {
 	o, err := c.common()
 	if err != nil {
 		return o, err
 	}
-	o.CustomDialer = dialer{c.life, c.showKey}
+	o.CustomDialer = dialer{c.ctx, c.showKey}
 	o.IgnoreDiscoveredServers = c.opts.Once
 	o.MaxReconnect = -1
-	o.IgnoreAuthErrorAbort = true // whoever refuses us now may be restarted with our cookie
+	o.IgnoreAuthErrorAbort = true // a server that refuses us now may soon restart with our cookie
 	o.CustomReconnectDelayCB = func(int) time.Duration { return c.betweenRounds() }
 	o.ConnectedCB = c.connected
 	o.ReconnectedCB = o.ConnectedCB
@@ -248,7 +253,7 @@ func (c *Conn) options() (nats.Options, error) {
 	return o, nil
 }
 
-// common are the options of both connections.
+// common returns the options that the main and the alternate connection share.
 func (c *Conn) common() (nats.Options, error) {
 	o := nats.GetDefaultOptions()
 	for _, opt := range c.opts.Login {
@@ -261,8 +266,8 @@ func (c *Conn) common() (nats.Options, error) {
 	o.Timeout = connectMax
 	o.PingInterval = pingEvery
 	o.MaxPingsOut = pingsMax
-	o.ReconnectBufSize = -1 // see the package's contract: nothing is sent late
-	o.CustomDialer = dialer{life: c.life}
+	o.ReconnectBufSize = -1 // no buffer: nothing may be sent late, see the package comment
+	o.CustomDialer = dialer{ctx: c.ctx}
 	if c.opts.TLS != nil {
 		o.Secure = true
 		o.TLSConfig = c.opts.TLS
@@ -270,10 +275,10 @@ func (c *Conn) common() (nats.Options, error) {
 	return o, nil
 }
 
-// dialer ends an attempt when the connection is given up.
+// dialer cancels an attempt when the connection is closed.
 type dialer struct {
-	life   context.Context
-	before func() // nil: nothing has to be done before an attempt
+	ctx    context.Context
+	before func() // called before each attempt; may be nil
 }
 
 func (d dialer) Dial(network, addr string) (net.Conn, error) {
@@ -281,50 +286,45 @@ func (d dialer) Dial(network, addr string) (net.Conn, error) {
 		d.before()
 	}
 	nd := net.Dialer{Timeout: connectMax}
-	return nd.DialContext(d.life, network, addr)
+	return nd.DialContext(d.ctx, network, addr)
 }
 
-// showKey lets an attempt of the connection show the key of now. The library
-// has no callback for that: it reads the key from the connection's options when
-// it answers the server's greeting, and it calls its dialer before, on the same
-// goroutine, under the same hold of the connection's lock. So nobody reads
-// meanwhile what is written here, and key and signature are of one cookie. An
-// attempt before Dial has returned shows what Dial has asked for.
+// showKey puts the current key into the connection's options before each reconnect. The library has
+// no callback for this, but it reads the key from these options when it answers the server's
+// greeting. It calls the dialer before that, on the same goroutine and with the connection's lock
+// held. So nobody reads the options during this write, and key and signature belong to the same
+// cookie. Before Dial has returned, connectTo sets the key instead.
 func (c *Conn) showKey() {
-	if nc := c.nc.Load(); nc != nil && c.opts.Key != nil {
+	switch nc := c.nc.Load(); {
+	case nc == nil || c.opts.Key == nil:
+	case c.keyless.Load():
+		nc.Opts.Nkey, nc.Opts.SignatureCB = "", nil
+	default:
 		nc.Opts.Nkey, nc.Opts.SignatureCB = c.opts.Key()
 	}
 }
 
 func reconnectDelay() time.Duration { return reconnectWait + rand.N(reconnectMore) }
 
-// pause reports false when ctx was done first.
-func pause(ctx context.Context, d time.Duration) bool {
-	timer := time.NewTimer(d)
-	defer timer.Stop()
-	select {
-	case <-timer.C:
-		return true
-	case <-ctx.Done():
-		return false
-	}
-}
-
-// betweenRounds runs on the library's reconnecting goroutine after all servers
-// were tried in vain. It is the only place where a TLS refusal during
-// reconnection can be seen: the library reports those to nobody.
+// betweenRounds runs on the library's reconnect goroutine after all servers have failed. Only here
+// can we see that a server refused a reconnect because of TLS: the library has no callback for
+// that.
 func (c *Conn) betweenRounds() time.Duration {
 	if nc := c.nc.Load(); nc != nil {
-		c.maybeRefused(nc.LastError())
+		err := nc.LastError()
+		if Refuses(err) { // the server's configuration may have changed between nkeys and no nkeys
+			c.keyless.Store(errors.Is(err, nats.ErrNkeysNotSupported))
+		}
+		c.maybeRefused(err)
 	}
 	return reconnectDelay()
 }
 
 func (c *Conn) maybeRefused(err error) {
-	if !isRefusal(err) || c.life.Err() != nil {
+	if !Refuses(err) || c.ctx.Err() != nil {
 		return
 	}
-	if _, due := c.refused.due("refused"); !due {
+	if _, ok := c.refused.allow("refused"); !ok {
 		return
 	}
 	c.log.Warn("refused by the NATS server", "cause", err)
@@ -342,7 +342,7 @@ func (c *Conn) connected(nc *nats.Conn) {
 
 func (c *Conn) disconnected(nc *nats.Conn, err error) {
 	if nc.IsClosed() {
-		return // by us
+		return // closed by us
 	}
 	c.log.Warn("disconnected from NATS", "cause", err)
 	if c.opts.Events.Disconnected != nil {
@@ -350,19 +350,19 @@ func (c *Conn) disconnected(nc *nats.Conn, err error) {
 	}
 }
 
-// asyncError hears of refused logins, refused permissions and slow consumers.
+// asyncError handles refused logins, denied permissions and slow consumers.
 func (c *Conn) asyncError(sub *nats.Subscription, err error) {
-	if isRefusal(err) {
+	if Refuses(err) {
 		c.maybeRefused(err)
 		return
 	}
 	if errors.Is(err, nats.ErrPermissionViolation) {
 		what := strings.TrimPrefix(err.Error(), nats.ErrPermissionViolation.Error()+": ")
-		if _, due := c.forbidden.due(what); due && c.opts.Events.Forbidden != nil {
+		if _, ok := c.forbidden.allow(what); ok && c.opts.Events.Forbidden != nil {
 			c.opts.Events.Forbidden(what)
 		}
 	}
-	if n, due := c.logged.due(err.Error()); due {
+	if n, ok := c.logged.allow(err.Error()); ok {
 		subject := ""
 		if sub != nil {
 			subject = sub.Subject
@@ -371,17 +371,16 @@ func (c *Conn) asyncError(sub *nats.Subscription, err error) {
 	}
 }
 
-// classify tells a server that refuses from one that can't be reached. The
-// address is shown without a password that may be in it.
+// classify wraps err with ErrRefused or ErrUnreachable. It removes a password from the address.
 func classify(addr string, err error) error {
 	addr = redacted(addr)
-	if isRefusal(err) {
+	if Refuses(err) {
 		return fmt.Errorf("%w: %s: %w", ErrRefused, addr, err)
 	}
 	return fmt.Errorf("%w: %s: %w", ErrUnreachable, addr, err)
 }
 
-// redacted is an address without the password or token in it.
+// redacted returns addr without its password or token.
 func redacted(addr string) string {
 	u, err := url.Parse(addr)
 	if err != nil || u.User == nil {
@@ -393,43 +392,41 @@ func redacted(addr string) string {
 	return u.Redacted()
 }
 
-// refusals are the library's errors that mean: it answers, and doesn't want us
-// (or isn't what we want).
+// refusals are the library's errors that mean that a server answered, but refused us or was refused
+// by us.
 var refusals = []error{
 	nats.ErrAuthorization, nats.ErrAuthExpired, nats.ErrAuthRevoked, nats.ErrAccountAuthExpired,
 	nats.ErrSecureConnRequired, nats.ErrSecureConnWanted, nats.ErrNkeysNotSupported,
 }
 
-// Refuses reports whether an error of the client library means that a server
-// answers and does not want us.
-func Refuses(err error) bool { return isRefusal(err) }
-
-func isRefusal(err error) bool {
+// Refuses reports whether err, from the client library, means that a server answered and refused
+// us.
+func Refuses(err error) bool {
 	if err == nil {
 		return false
 	}
 	if slices.ContainsFunc(refusals, func(refusal error) bool { return errors.Is(err, refusal) }) {
 		return true
 	}
-	// At login the server's line is passed on as it is, not as the sentinel.
+	// During the login the library returns the server's text, not one of these errors.
 	if strings.Contains(strings.ToLower(err.Error()), "user authentication ") {
 		return true
 	}
 	if _, ok := errors.AsType[*tls.CertificateVerificationError](err); ok {
 		return true
 	}
-	// An alert of the other side's TLS, such as "unknown certificate
-	// authority", has no type of its own but this operation's name.
+	// A TLS alert from the server, such as "unknown certificate authority", has no type of its own.
+	// Only the name of the operation identifies it.
 	op, ok := errors.AsType[*net.OpError](err)
 	return ok && op.Op == "remote error"
 }
 
-// NATS is the connection itself, for package kv and for services. It must not
-// be closed, and its handlers must not be replaced.
+// NATS returns the connection for package kv and for services. Don't close it and don't replace its
+// handlers.
 func (c *Conn) NATS() *nats.Conn { return c.nc.Load() }
 
-// Drain lets subscriptions finish what has arrived, sends what is pending, and
-// closes: at the latest when ctx is done, and then it returns its error.
+// Drain handles messages that have arrived, sends pending ones and closes the connection. If ctx
+// ends first, Drain closes at once and returns ctx's error.
 func (c *Conn) Drain(ctx context.Context) error {
 	defer c.Close()
 	if err := c.NATS().Drain(); err != nil {
@@ -443,9 +440,9 @@ func (c *Conn) Drain(ctx context.Context) error {
 	}
 }
 
-// Redial makes the connection anew, with the credentials of now: subscriptions
-// stay, and what is published meanwhile is refused, as at any loss of the
-// connection. It returns when it is there, or with the error of ctx.
+// Redial reconnects with the current credentials. Subscriptions stay. Publishing fails meanwhile,
+// as after any lost connection. Redial returns when the connection is up again, or with the error
+// of ctx.
 func (c *Conn) Redial(ctx context.Context) error {
 	c.alternate.forget()
 	nc := c.NATS()
@@ -467,8 +464,7 @@ func (c *Conn) Redial(ctx context.Context) error {
 	}
 }
 
-// Close ends both connections and returns when no callback of Events runs any
-// more.
+// Close closes both connections and returns after the last callback of Events.
 func (c *Conn) Close() {
 	c.end()
 	c.alternate.close()

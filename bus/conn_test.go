@@ -12,7 +12,7 @@ import (
 	"github.com/nats-io/nats-server/v2/server"
 	"github.com/nats-io/nats.go"
 
-	"github.com/regent/regent/embedded/embeddedtest/port"
+	"github.com/regent/regent/tests/port"
 )
 
 func withUser(user, password string) func(*server.Options) {

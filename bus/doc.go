@@ -1,31 +1,31 @@
-// Package bus is a node's core NATS messaging: its connection, the subjects,
-// the heartbeats and the question "is this node still there?".
+// Package bus connects a node to NATS. It holds the connection, the names of the subjects, the
+// heartbeats, and the question whether another node still answers.
 //
-// Core NATS delivers at most once and promises nothing about loss. So nothing
-// here decides who owns what: a heartbeat, its absence and every answer of
-// Probe are hints. Rights are changed by compare-and-set in the bucket
-// (package kv), which borrows its connection from here.
+// Core NATS may lose any message. So a heartbeat, a missing heartbeat and an answer of Probe are
+// only hints. They never decide who owns an app: package kv does that, by compare-and-set in the
+// bucket. Package kv uses the connection of this package.
 //
-// # What it promises
+// beat.go has the format of a heartbeat, and beats.go sends and receives them. Package policy/machine
+// (member.go) reads them.
 //
-//   - Subjects of two clusters never meet, and of one cluster every subject is
-//     built and parsed in one place ([Cluster], [Subject]).
-//   - [Dial] says whether the servers refuse us ([ErrRefused]: credentials or
-//     TLS) or can't be reached ([ErrUnreachable]). Later the connection heals
-//     itself for ever, and [Events] tell of it.
-//   - A key that is shown ([Options.Key]) is that of the moment, at every attempt
-//     to connect, so that Redial is enough to show another one.
-//   - Nothing is sent late: while there is no connection, publishing fails at
-//     once instead of filling a buffer that is flushed after a reconnect. A
-//     write that was given up must not be applied half a minute afterwards.
-//   - No message, however hostile, stops the receiver: what can't be read is
-//     counted ([Stats]), logged at a bounded rate and dropped.
+// # What this package promises
 //
-// # What it asks of its caller
+//   - Two clusters never share a subject. [Cluster] and [Subject] are the only place that builds
+//     and parses subjects.
+//   - [Dial] tells whether the servers refuse us ([ErrRefused]: credentials or TLS) or can't be
+//     reached ([ErrUnreachable]). Later the connection reconnects for ever, and [Events] report
+//     each change.
+//   - Every attempt to connect asks for the current key ([Options.Key]). So Redial is enough to
+//     change the key.
+//   - Nothing is sent late. Without a connection, publishing fails at once; no buffer is flushed
+//     after a reconnect. A write that the caller has given up must not happen half a minute later.
+//   - No message can stop the receiver. Unreadable messages are counted ([Stats]), logged at a
+//     limited rate and dropped.
 //
-//   - the callback of [Bus.SubscribeBeats] runs on a goroutine of its own and
-//     must return soon: while it blocks, beats queue up to a limit, and are
-//     then dropped and counted;
-//   - the callbacks of [Events] come one after the other and must not block,
-//     nor close the connection.
+// # What the caller must do
+//
+//   - The callback of [Bus.SubscribeBeats] runs on its own goroutine and must return soon. While it
+//     blocks, heartbeats queue up to a limit; further ones are dropped and counted.
+//   - The callbacks of [Events] run one after the other. They must not block and must not close the
+//     connection.
 package bus

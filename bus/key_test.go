@@ -12,12 +12,12 @@ import (
 	"github.com/nats-io/nkeys"
 )
 
-// ring is a key that can be exchanged.
-type ring struct{ now atomic.Pointer[nkeys.KeyPair] }
+// replaceableKey is a key that can be replaced.
+type replaceableKey struct{ now atomic.Pointer[nkeys.KeyPair] }
 
-func (r *ring) turn(kp nkeys.KeyPair) { r.now.Store(&kp) }
+func (r *replaceableKey) set(kp nkeys.KeyPair) { r.now.Store(&kp) }
 
-func (r *ring) key() (string, nats.SignatureHandler) {
+func (r *replaceableKey) key() (string, nats.SignatureHandler) {
 	kp := *r.now.Load()
 	public, err := kp.PublicKey()
 	if err != nil {
@@ -70,8 +70,8 @@ func TestKeyOfTheMoment(t *testing.T) {
 	second, secondKey := newKey(t)
 	s := startServer(t, withKeys(firstKey, secondKey))
 	other := startServer(t, withKeys(firstKey, secondKey))
-	var r ring
-	r.turn(first)
+	var r replaceableKey
+	r.set(first)
 	c := dial(t, s, func(o *Options) { o.Key, o.Alternates = r.key, []string{other.ClientURL()} })
 	is := func(s *server.Server, want string) func() bool {
 		return func() bool { all := users(t, s); return len(all) == 1 && all[0] == want }
@@ -104,14 +104,14 @@ func TestKeyOfTheMoment(t *testing.T) {
 		}
 	}
 	for range 5 {
-		r.turn(second)
+		r.set(second)
 		redial()
 		eventually(t, "the second key is shown", is(s, secondKey))
-		r.turn(first)
+		r.set(first)
 		redial()
 		eventually(t, "the first key is shown again", is(s, firstKey))
 	}
-	r.turn(second)
+	r.set(second)
 	eventually(t, "there is an alternate", func() bool { return c.Alternate() != nil })
 	eventually(t, "it shows the second key", is(other, secondKey))
 	stop()
@@ -133,8 +133,8 @@ func TestDialOnceAsksNobodyElse(t *testing.T) {
 		o.Routes = server.RoutesFromStr("nats://" + a.ClusterAddr().String())
 	})
 	eventually(t, "both are a cluster", func() bool { return a.NumRoutes() > 0 && b.NumRoutes() > 0 })
-	var r ring
-	r.turn(first)
+	var r replaceableKey
+	r.set(first)
 	eventually(t, "the other server is told of", func() bool { // what the library makes of it
 		nc, err := nats.Connect(b.ClientURL(), nats.Nkey(firstKey, first.Sign))
 		if err == nil {
@@ -155,8 +155,8 @@ func TestDialOnce(t *testing.T) {
 	checkLeaks(t)
 	kp, public := newKey(t)
 	_, another := newKey(t)
-	var r ring
-	r.turn(kp)
+	var r replaceableKey
+	r.set(kp)
 	ask := func(s *server.Server) error {
 		t.Helper()
 		c, err := Dial(t.Context(), Options{URLs: []string{s.ClientURL()}, Key: r.key, Once: true})
@@ -176,4 +176,17 @@ func TestDialOnce(t *testing.T) {
 	if err := ask(s); err == nil || Refuses(err) {
 		t.Errorf("a server that is gone: %v", err)
 	}
+}
+
+// A server that wanted no key wants one after its configuration was changed.
+func TestKeyIsShownWhenItIsWanted(t *testing.T) {
+	checkLeaks(t)
+	kp, public := newKey(t)
+	open := startServer(t)
+	var r replaceableKey
+	r.set(kp)
+	dial(t, open, func(o *Options) { o.Key, o.Keyless = r.key, true })
+	stopServer(open)
+	closed := startServer(t, withKeys(public), onPort(open))
+	eventually(t, "the key is shown", func() bool { all := users(t, closed); return len(all) == 1 && all[0] == public })
 }

@@ -13,34 +13,32 @@ import (
 	"github.com/regent/regent/policy/node"
 )
 
-// Limits of the frames that wait for their receiver. Senders wait long before,
-// unless they mean harm; what doesn't fit is dropped, which their receiver
-// notices.
+// Limits of the queue of received frames. Honest senders slow down long before. Frames that don't
+// fit are dropped, and the receiver notices the gap.
 const (
 	framesMax     = 1 << 20   // messages
 	framesSizeMax = 256 << 20 // bytes
 )
 
-// Messenger carries the frames of processes between nodes: the transport of
-// package manager/proc. It should have a connection of its own: a server that
-// can't get rid of what a node is sent ends that connection, and the lease and
-// the heartbeats must not be on it.
+// Messenger carries messages ("frames") between processes on different nodes, for package bus/proc.
+// Give it its own connection: the NATS server closes a connection that reads too slowly, and the
+// lease and the heartbeats must not be lost with it.
 type Messenger struct {
 	nc      *nats.Conn
 	cluster Cluster
 	self    node.Name
 
 	mu       sync.RWMutex
-	subjects map[node.Name]string // those built before
+	subjects map[node.Name]string // cache of subject
 }
 
-// NewMessenger gives node self its place on a connection.
+// NewMessenger returns the Messenger of node self.
 func NewMessenger(nc *nats.Conn, cluster Cluster, self node.Name) *Messenger {
 	return &Messenger{nc: nc, cluster: cluster, self: self, subjects: map[node.Name]string{}}
 }
 
-// Send hands over a frame for n. It doesn't wait for the network and doesn't
-// keep frame. An error means that nobody gets it.
+// Send sends a frame to n. It doesn't wait for the network and doesn't keep frame. An error means
+// that the frame was not sent.
 func (m *Messenger) Send(n node.Name, frame []byte) error {
 	if err := m.nc.Publish(m.subject(n), frame); err != nil {
 		return fmt.Errorf("send to %s: %w", n, err)
@@ -48,7 +46,7 @@ func (m *Messenger) Send(n node.Name, frame []byte) error {
 	return nil
 }
 
-// subjectsMax bounds what is remembered: names come from outside.
+// subjectsMax limits the cache, because other machines choose the names.
 const subjectsMax = 4096
 
 func (m *Messenger) subject(n node.Name) string {
@@ -68,8 +66,8 @@ func (m *Messenger) subject(n node.Name) string {
 	return s
 }
 
-// Absent reports whether the servers know of nobody under that name. It waits
-// for their answer, at most until ctx ends or for a second.
+// Absent reports whether the NATS servers know no subscriber with the name n. It waits until ctx is
+// done, at most one second.
 func (m *Messenger) Absent(ctx context.Context, n node.Name) bool {
 	ctx, cancel := context.WithTimeout(ctx, probeMax)
 	defer cancel()
@@ -77,7 +75,7 @@ func (m *Messenger) Absent(ctx context.Context, n node.Name) bool {
 	return errors.Is(err, nats.ErrNoResponders)
 }
 
-// Agent asks which agent has the name n; empty: nobody answers.
+// Agent asks which agent has the name n. It returns "" if nobody answers.
 func (m *Messenger) Agent(ctx context.Context, n node.Name) policy.Nonce {
 	ctx, cancel := context.WithTimeout(ctx, probeMax)
 	defer cancel()
@@ -92,21 +90,25 @@ func (m *Messenger) Agent(ctx context.Context, n node.Name) policy.Nonce {
 	return policy.Nonce(p.Agent)
 }
 
-// MaxFrame is the size of the largest frame that the server takes.
+// MaxFrame is the size in bytes of the largest frame that the server accepts.
 func (m *Messenger) MaxFrame() int { return int(m.nc.MaxPayload()) }
 
-// Listen calls receive with every frame for this node, one after the other, and
-// returns when the server knows of it. stop returns when receive runs no more.
+// Listen calls receive for every frame to this node, one after the other. It returns when the
+// server knows the subscription. stop returns after the last call of receive.
 func (m *Messenger) Listen(receive func(frame []byte)) (stop func(), err error) {
 	subject := m.cluster.Messages(m.self)
-	sub, err := m.nc.Subscribe(subject, func(msg *nats.Msg) { receive(msg.Data) })
+	sub, err := m.nc.Subscribe(subject, func(msg *nats.Msg) {
+		if !ofStream(msg) {
+			receive(msg.Data)
+		}
+	})
 	if err != nil {
 		return nil, fmt.Errorf("subscribe to %q: %w", subject, err)
 	}
 	done := make(chan struct{})
 	sub.SetClosedHandler(func(string) { close(done) })
-	// Limits that are not 0 are accepted; and a server that does not answer now
-	// will know of the subscription before it knows of anything sent later.
+	// Neither error matters. SetPendingLimits accepts all limits except 0. If the server doesn't
+	// answer the flush now, it still sees the subscription before any frame that is sent later.
 	_, _ = sub.SetPendingLimits(framesMax, framesSizeMax), m.nc.FlushTimeout(probeMax)
 	return func() {
 		_ = sub.Unsubscribe() // an error: the connection was closed before

@@ -8,17 +8,16 @@ import (
 	"github.com/regent/regent/policy/node"
 )
 
-// Cluster is the name of a cluster, [A-Za-z0-9_-]+ of at most 32 bytes. It is
-// the second token of every subject, so that clusters sharing an account never
-// meet.
+// Cluster is the name of a cluster: [A-Za-z0-9_-]+, at most 32 bytes. It is the second token of
+// every subject. So clusters in one NATS account never get each other's messages.
 type Cluster string
 
 // ErrCluster is wrapped by every error of ParseCluster.
 var ErrCluster = errors.New("invalid cluster name")
 
-const clusterMax = 32 // bytes: bucket, stream and metric names begin with it
+const clusterMax = 32 // bytes; names of buckets, streams and metrics begin with it
 
-// ParseCluster checks s against the grammar of Cluster.
+// ParseCluster checks the characters and the length of s.
 func ParseCluster(s string) (Cluster, error) {
 	switch {
 	case s == "":
@@ -34,13 +33,13 @@ func ParseCluster(s string) (Cluster, error) {
 // root is the first token of every subject.
 const root = "regent"
 
-// Kind says what a subject is for: its third token.
+// Kind is the third token of a subject. It says what the subject is for.
 type Kind string
 
-// The kinds of subjects. There are no others.
+// All kinds of subjects.
 const (
 	KindBeat   Kind = "hb"    // regent.CLUSTER.hb.NODE
-	KindAPI    Kind = "api"   // regent.CLUSTER.api.NODE.VERB
+	KindAPI    Kind = "api"   // regent.CLUSTER.api.NODE.VERB; a login with a role adds .KEY
 	KindNode   Kind = "node"  // regent.CLUSTER.node.NODE.PART…
 	KindRecord Kind = "kv"    // regent.CLUSTER.kv.PART…
 	KindEvent  Kind = "event" // regent.CLUSTER.event.TYPE.NAME
@@ -48,18 +47,18 @@ const (
 	KindApp    Kind = "app"   // regent.CLUSTER.app.APP.PART…
 )
 
-// ofNode reports whether a node's name follows the kind.
+// ofNode reports whether the name of a node follows the kind.
 func (k Kind) ofNode() bool {
 	return k == KindBeat || k == KindAPI || k == KindNode || k == KindCert
 }
 
-// parts bounds how many parts come after the kind (and the node).
+// parts returns how many tokens may follow the kind (and the node).
 func (k Kind) parts() (least, most int) {
 	switch k {
 	case KindBeat, KindCert:
 		return 0, 0
 	case KindAPI:
-		return 1, 1
+		return 1, 2
 	case KindEvent:
 		return 2, 2
 	case KindApp:
@@ -70,19 +69,18 @@ func (k Kind) parts() (least, most int) {
 	return 0, -1
 }
 
-// partsMax bounds a subject: nothing of ours is deeper.
+// partsMax is the largest number of parts in any subject.
 const partsMax = 8
 
-// Subject is what a subject says. Parts are plain text: in the subject each is
-// one token, escaped by node.Token.
+// Subject is a parsed subject. Parts are plain text. In the subject each part is one token, escaped
+// by node.Token.
 type Subject struct {
 	Kind  Kind
-	Node  node.Name // with KindBeat, KindAPI, KindNode and KindCert
-	Parts []string  // the verb; the path below a node; the key's parts; the event's type and name; the app and the path below it
+	Node  node.Name // only for KindBeat, KindAPI, KindNode and KindCert
+	Parts []string  // by kind: the verb; the path below the node; the parts of the key; type and name of the event; the app and the path below it
 }
 
-// Subject builds the text of s. It is the inverse of Parse for every s that
-// Parse can return.
+// Subject returns the text of s. Parse reads it back.
 func (c Cluster) Subject(s Subject) string {
 	tokens := []string{root, string(c), string(s.Kind)}
 	if s.Kind.ofNode() {
@@ -94,51 +92,52 @@ func (c Cluster) Subject(s Subject) string {
 	return strings.Join(tokens, ".")
 }
 
-// Beat is the subject of n's heartbeats.
+// Beat is the subject of the heartbeats of n.
 func (c Cluster) Beat(n node.Name) string { return c.Subject(Subject{Kind: KindBeat, Node: n}) }
 
 // Beats matches the heartbeats of all nodes.
 func (c Cluster) Beats() string { return c.all(KindBeat) + ".*" }
 
-// Cert is the subject on which a warden says that n's agent is gone.
+// Cert is the subject on which a warden reports that the agent of n is dead.
 func (c Cluster) Cert(n node.Name) string { return c.Subject(Subject{Kind: KindCert, Node: n}) }
 
 // Certs matches the certificates about all nodes.
 func (c Cluster) Certs() string { return c.all(KindCert) + ".*" }
 
-// API is the subject of one verb of n's service.
+// API is the subject of one verb of the service of n.
 func (c Cluster) API(n node.Name, verb string) string {
 	return c.Subject(Subject{Kind: KindAPI, Node: n, Parts: []string{verb}})
 }
 
-// Node is a subject of messages for n.
+// APIAs is like API, for a login with a role. The NATS servers let only the owner of key publish
+// there. So the node knows who asks.
+func (c Cluster) APIAs(n node.Name, verb, key string) string { return c.API(n, verb) + "." + key }
+
+// Node is a subject for messages to n.
 func (c Cluster) Node(n node.Name, parts ...string) string {
 	return c.Subject(Subject{Kind: KindNode, Node: n, Parts: parts})
 }
 
-// pingPart is the path below a node where it answers as long as it is
-// connected.
 const pingPart = "ping"
 
-// Ping is the subject on which n answers as long as it is connected.
+// Ping is the subject on which n answers pings.
 func (c Cluster) Ping(n node.Name) string { return c.Node(n, pingPart) }
 
-// messagePart is the path below a node where frames between processes arrive.
 const messagePart = "msg"
 
-// Messages is the subject of the frames of processes for n.
+// Messages is the subject of messages from processes of other nodes to processes of n.
 func (c Cluster) Messages(n node.Name) string { return c.Node(n, messagePart) }
 
-// Record is the subject on which the record of a key is republished. The parts
-// are those of the key: kind and name ("app", "myapp"), or one word ("config").
+// Record is the subject on which each change of a record is published again. The parts are those of
+// the record's key: kind and name ("app", "myapp"), or one word ("config").
 func (c Cluster) Record(parts ...string) string {
 	return c.Subject(Subject{Kind: KindRecord, Parts: parts})
 }
 
-// Records matches all republished records.
+// Records matches the subjects of all records.
 func (c Cluster) Records() string { return c.all(KindRecord) + ".>" }
 
-// Event is the subject of a line of history about an app or a node.
+// Event is the subject of one entry in the history of an app or a node.
 func (c Cluster) Event(typ, name string) string {
 	return c.Subject(Subject{Kind: KindEvent, Parts: []string{typ, name}})
 }
@@ -151,8 +150,8 @@ func (c Cluster) all(k Kind) string { return root + "." + string(c) + "." + stri
 // ErrSubject is wrapped by every error of Parse.
 var ErrSubject = errors.New("not a subject of this cluster")
 
-// Parse reads a subject of this cluster. Wildcards and anything that Subject
-// could not have built are refused.
+// Parse reads a subject of this cluster. It refuses wildcards and everything that Subject can't
+// build.
 func (c Cluster) Parse(subject string) (Subject, error) {
 	tokens := strings.Split(subject, ".")
 	if len(tokens) < 4 || tokens[0] != root || tokens[1] != string(c) {
@@ -186,7 +185,7 @@ func parseNode(token string) (node.Name, error) {
 	return node.Parse(text)
 }
 
-// errEmptyToken: two dots in a row, or one at the end.
+// errEmptyToken: the subject has two dots in a row, or ends with a dot.
 var errEmptyToken = errors.New("empty token")
 
 func parseParts(tokens []string) ([]string, error) {

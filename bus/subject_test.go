@@ -59,7 +59,7 @@ func TestSubjectsOfOthersAreRefused(t *testing.T) {
 		"regent.default.hb.node1@lxw",
 		"regent.default.hb.node1=40lx=77",
 		"regent.default.api.node1=40lxw",
-		"regent.default.api.node1=40lxw.start.now",
+		"regent.default.api.node1=40lxw.start.now.please",
 		"regent.default.node.node1=40lxw",
 		"regent.default.node.node1=40lxw..x",
 		"regent.default.node.node1=40lxw.a.b.c.d.e.f.g.h.i",
@@ -82,7 +82,6 @@ func TestWildcardsCoverTheirKindOnly(t *testing.T) {
 		{c.Beats(), c.Beat("a@b"), c.Ping("a@b")},
 		{c.Records(), c.Record("app", "x"), c.Event("x", "y")},
 		{c.Events(), c.Event("x", "y"), c.Record("app", "x")},
-		{c.AppSubjects("x"), c.Subject(Subject{Kind: KindApp, Parts: []string{"x", "y"}}), c.Subject(Subject{Kind: KindApp, Parts: []string{"xx", "y"}})},
 		{c.Beats(), c.Beat("a@b"), Cluster("other").Beat("a@b")},
 	} {
 		prefix := strings.TrimRight(tt.pattern, "*>")

@@ -3,7 +3,6 @@
 package embedded_test
 
 import (
-	"bufio"
 	"crypto/tls"
 	"math/rand/v2"
 	"net"
@@ -17,7 +16,7 @@ import (
 
 	"github.com/regent/regent/bus/cred"
 	"github.com/regent/regent/embedded"
-	"github.com/regent/regent/embedded/embeddedtest"
+	"github.com/regent/regent/tests/embeddedtest"
 )
 
 // writesBackMax bounds the time without writes after a leader was killed, or
@@ -87,8 +86,8 @@ func TestThreeVotersInOneProcess(t *testing.T) {
 
 	others := []string{"n2@test", "n3@test"}
 	embeddedtest.Eventually(t, "both peers are reported", func() bool { return slices.Equal(seen.sorted(), others) })
-	if s := servers[0]; !slices.Equal(s.Peers(), others) || s.NumRoutes() != 2 || len(s.Missing()) != 0 {
-		t.Errorf("peers %v, %d routes, missing %v", s.Peers(), s.NumRoutes(), s.Missing())
+	if s := servers[0]; !slices.Equal(s.Peers(), others) || len(s.Missing()) != 0 {
+		t.Errorf("peers %v, missing %v", s.Peers(), s.Missing())
 	}
 	kv := bucket(t, embeddedtest.Connect(t, servers[1].Authority(), servers[1].ClientURL()), 3)
 	if _, err := kv.PutString(t.Context(), "key", "value"); err != nil {
@@ -171,9 +170,9 @@ func waitFor(t *testing.T, kv jetstream.KeyValue, want string) {
 	})
 }
 
-// With stock timing, so that an election would take 4 to 9 s.
+// With a long lease, so that an election would take 4 to 9 s.
 func TestGracefulStopHandsOver(t *testing.T) {
-	c := embeddedtest.StartCluster(t, 3, embeddedtest.StockTiming)
+	c := embeddedtest.StartCluster(t, 3, embeddedtest.LongLease)
 	kv := bucket(t, c.Client(), 3)
 	if _, err := kv.PutString(t.Context(), "key", "value"); err != nil {
 		t.Fatal(err)
@@ -248,7 +247,7 @@ func TestVoterOfAnotherCookieNeverJoins(t *testing.T) {
 			return strings.Contains(text, "other cookie or other cluster") && strings.Contains(text, stranger)
 		})
 	}
-	embeddedtest.Eventually(t, "the other two are connected", func() bool { return servers[0].NumRoutes() == 1 })
+	embeddedtest.Eventually(t, "the other two are connected", func() bool { return len(servers[0].Peers()) == 1 })
 	for _, want := range []struct {
 		from, to int
 		answer   embedded.Answer
@@ -258,8 +257,8 @@ func TestVoterOfAnotherCookieNeverJoins(t *testing.T) {
 			t.Errorf("%d asks %d: %v (%v)", want.from, want.to, p.Answer, p.Err)
 		}
 	}
-	if missing := servers[0].Missing(); !slices.Equal(missing, []string{"n3@test"}) || servers[2].NumRoutes() != 0 {
-		t.Errorf("missing %v, %d routes of the stranger", missing, servers[2].NumRoutes())
+	if missing := servers[0].Missing(); !slices.Equal(missing, []string{"n3@test"}) || len(servers[2].Peers()) != 0 {
+		t.Errorf("missing %v, the stranger has routes to %v", missing, servers[2].Peers())
 	}
 	if servers[0].Ready() || servers[2].Ready() {
 		t.Error("a first boot without all voters got a leader")
@@ -293,40 +292,10 @@ func TestProbePeer(t *testing.T) {
 		if p.Answer != tc.answer || (p.Err == nil) != (p.Answer == embedded.Accepts) {
 			t.Errorf("%s: got %v (%v), want %v", tc.name, p.Answer, p.Err, tc.answer)
 		}
-		if p.Answer == embedded.Accepts && (p.Name != "n1@test" || p.Identity != a.Identity()) {
+		if p.Answer == embedded.Accepts && p.Name != "n1@test" {
 			t.Errorf("%s: got %+v", tc.name, p)
 		}
 	}
-}
-
-// A voter that lost its disk after the cookie was changed learns from the
-// others which accounts the data has.
-func TestNewVoterAdoptsTheIdentityOfTheCluster(t *testing.T) {
-	voters := embeddedtest.Voters(t, 3)
-	options := allOptions(t, voters)
-	servers := startVoters(t, options)
-	first := servers[0].Authority().Identity()
-	kv := bucket(t, embeddedtest.Connect(t, servers[0].Authority(), servers[0].ClientURL()), 3)
-	if _, err := kv.PutString(t.Context(), "key", "value"); err != nil {
-		t.Fatal(err)
-	}
-	for _, s := range servers {
-		embeddedtest.Stop(t, s)
-	}
-
-	later := embeddedtest.OtherAuthority(t)
-	for i := range options {
-		options[i].Authority = later
-	}
-	options[2].DataDir = t.TempDir()
-	servers = startVoters(t, options)
-	for _, s := range servers {
-		if s.Authority().Identity() != first {
-			t.Errorf("%s has another identity", s.Name())
-		}
-	}
-	nc := embeddedtest.Connect(t, later, servers[2].ClientURL())
-	waitFor(t, bucket(t, nc, 3), "value")
 }
 
 // Whoever can reach the ports can send anything, with and without TLS.
@@ -379,41 +348,5 @@ func shout(t *testing.T, addr, text string, config *tls.Config) {
 	_, _ = conn.Write([]byte(text)) // the server may have hung up already
 	for buf := make([]byte, 4096); err == nil; {
 		_, err = conn.Read(buf)
-	}
-}
-
-// TestAppsAreNoServers: whoever may connect as a client only is refused at the
-// port of the routes, where a server's word would count.
-func TestAppsAreNoServers(t *testing.T) {
-	voters := embeddedtest.Voters(t, 3)
-	s := embeddedtest.StartWith(t, voterOptions(t, voters, 0))
-	login, err := s.Authority().NewLogin(cred.Grant{Name: "app", Publish: []string{"x"}, Subscribe: []string{"x"}})
-	if err != nil {
-		t.Fatal(err)
-	}
-	node, err := s.Authority().NewLeaf("n2@test")
-	if err != nil {
-		t.Fatal(err)
-	}
-	for _, tc := range []struct {
-		name   string
-		config *tls.Config
-		infoed bool
-	}{
-		{"an app", login.TLS(), false},
-		{"a node", s.Authority().TLSConfig(node), true},
-	} {
-		conn, err := net.Dial("tcp", voters[0].ClusterAddr)
-		if err != nil {
-			t.Fatal(err)
-		}
-		defer conn.Close()
-		if err := conn.SetDeadline(time.Now().Add(20 * time.Second)); err != nil {
-			t.Fatal(err)
-		}
-		line, err := bufio.NewReader(tls.Client(conn, tc.config)).ReadString('\n')
-		if infoed := strings.HasPrefix(line, "INFO "); infoed != tc.infoed {
-			t.Errorf("%s: heard %q, %v", tc.name, line, err)
-		}
 	}
 }

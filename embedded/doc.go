@@ -1,36 +1,35 @@
-// Package embedded runs a voter of the cluster's JetStream inside the binary:
-// a nats-server with everything decided that a cluster of nodes needs.
+// Package embedded runs a voter of the cluster's JetStream inside the regent binary: a nats-server
+// with all settings that a cluster of nodes needs.
 //
-// What it promises:
+// What it guarantees:
 //
-//   - Only holders of the cookie connect, as client or as voter: mutual TLS 1.3
-//     on both ports, and NATS users of the cookie's operator (package bus/cred).
-//   - An acknowledged write is on the disk of a majority (SyncAlways).
-//   - With the default raft timing, writes resume within about half a second
-//     after the voter that leads a stream is killed; see raft.go.
-//   - A voter whose process dies disappears from [Server.Peers] within tens of
-//     milliseconds, one that is paused or cut off within two seconds. Neither is
-//     proof of death.
-//   - The data directory belongs to one process, one server name, one cluster
-//     and one mode, standalone or clustered. Anything else is refused before
-//     the server could touch the data: JetStream deletes the streams of a
-//     standalone store that comes back as a cluster member.
-//   - Nothing exits the process, installs a signal handler or writes to the
-//     terminal. The server's log goes to slog.
+//   - Only holders of the cookie can connect, as client or as voter. Both ports use mutual TLS 1.3
+//     and accept only NATS users of the cookie's operator (package bus/cred).
+//   - Each app has its own account, which has no access to the cluster's account. The server
+//     creates the account at the first request for it (accounts.go).
+//   - An acknowledged write is on the disks of a majority (SyncAlways).
+//   - If the voter that leads a stream is killed, writes work again within about half a second.
+//     This needs the default raft timing (raft.go).
+//   - A voter whose process dies disappears from [Server.Peers] within tens of milliseconds. A
+//     voter that is paused or cut off disappears within two seconds. Neither proves that it is
+//     dead.
+//   - A data directory belongs to one process, one server name, one cluster and one mode
+//     (standalone or clustered). Start refuses any other use before the server touches the data.
+//     JetStream would delete the streams of a standalone server that becomes a cluster member.
+//   - The server never exits the process, installs a signal handler or writes to the terminal. Its
+//     log goes to slog.
 //
-// What it demands:
+// What it needs:
 //
-//   - The first boot needs all voters once: a vote from a voter with an empty
-//     log counts only when every voter votes. Afterwards a majority is enough.
-//     [Server.WaitReady] waits for that and says who is missing.
-//   - The same holds for each stream: a voter that has stored nothing of it yet
-//     is no part of its majority. Who makes a stream should wait until all its
-//     replicas are current; if the others die before, the stream has no leader
-//     until one of them is back.
-//   - All voters name the same voters, themselves included: one too many and
-//     there is never a leader.
-//   - The name of a voter never changes. Its raft peer id is a hash of it.
+//   - At the first start all voters must be up at the same time: nats-server counts the vote of an
+//     empty log only if every voter votes. Afterwards a majority is enough. [Server.WaitReady]
+//     waits and names the missing voters.
+//   - The same holds for each stream: a voter that has stored nothing of it is no part of its
+//     majority. After creating a stream, wait until all its replicas are current. If the other
+//     voters die earlier, the stream has no leader until one of them is back.
+//   - All voters must have the same list of voters, with themselves in it. With one voter too many
+//     in the list there is never a leader.
+//   - The name of a voter must never change, because its raft peer id is a hash of the name.
 //
-// What it does not: nodes that are not voters run no server at all, and
-// nothing here creates streams or moves apps.
+// Nodes that are not voters run no server. This package creates no streams and moves no apps.
 package embedded

@@ -7,12 +7,11 @@ import (
 	"syscall"
 )
 
-// ErrPortTaken is wrapped when something else listens on an address that the
-// server should bind.
+// ErrPortTaken is wrapped when another process listens on an address of the server.
 var ErrPortTaken = errors.New("port is taken")
 
-// checkPorts binds the addresses once: the server itself would log the failure
-// of the first and give up in silence on the second.
+// checkPorts binds each address once and releases it. nats-server itself reports a taken client
+// port only in its log, and a taken cluster port not at all.
 func (o *Options) checkPorts() error {
 	addrs := []string{o.ClientListen}
 	if o.clustered() {

@@ -10,9 +10,9 @@ import (
 	"syscall"
 )
 
-// LockDir takes dir, which must exist, for the open file that it returns: until
-// that is closed or the process ends. Children do not inherit it. The error
-// wraps ErrDataDirInUse when somebody else has dir.
+// LockDir locks dir, which must exist. The lock lasts until the returned file is closed or the
+// process ends. Child processes do not inherit it. The error wraps ErrDataDirInUse if another
+// process has the lock.
 func LockDir(dir string) (*os.File, error) {
 	f, err := os.OpenFile(filepath.Join(dir, lockFile), os.O_RDWR|os.O_CREATE, 0o600)
 	if err != nil {

@@ -10,9 +10,9 @@ import (
 
 const errSharingViolation = syscall.Errno(32)
 
-// LockDir takes dir, which must exist, for the open file that it returns, which
-// is not shared: until that is closed or the process ends. The error wraps
-// ErrDataDirInUse when somebody else has dir.
+// LockDir locks dir, which must exist, by opening a file that no other process can open. The lock
+// lasts until the returned file is closed or the process ends. The error wraps ErrDataDirInUse if
+// another process has the lock.
 func LockDir(dir string) (*os.File, error) {
 	path := filepath.Join(dir, lockFile)
 	name, err := syscall.UTF16PtrFromString(path)

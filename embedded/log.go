@@ -4,43 +4,42 @@ import (
 	"context"
 	"fmt"
 	"log/slog"
+	"maps"
 	"net"
 	"regexp"
 	"strings"
 	"sync"
 	"time"
+
+	"github.com/nats-io/nats-server/v2/server"
 )
 
-// bridge is the server's log, in slog. Notices become Debug: they tell the
-// server's own life, which the node's log tells better.
+// bridge writes nats-server's log to slog. Notices become Debug, because the node's own log reports
+// the same events better.
 type bridge struct {
-	log    *slog.Logger
-	voters []Peer
+	log       *slog.Logger
+	voters    []Peer
+	onRefusal func(Refusal)
 
-	mu      sync.Mutex
-	fatal   error                // the first, which ends Start
-	refused map[string]time.Time // when a refusal of this end was last logged
+	perHost   limit // per remote host: anybody on the network can cause such lines
+	perFormat limit // per format string: all other lines
+
+	mu    sync.Mutex
+	fatal error // the first fatal error; it makes Start fail
 }
 
-// refusedEvery limits the lines about one end that is refused: it tries again
-// every second, on several connections.
-const (
-	refusedEvery = 10 * time.Second
-	refusedMax   = 1000 // ends remembered
-)
-
-func newBridge(log *slog.Logger, voters []Peer) *bridge {
-	return &bridge{log: log, voters: voters, refused: map[string]time.Time{}}
+func newBridge(log *slog.Logger, voters []Peer, onRefusal func(Refusal)) *bridge {
+	if onRefusal == nil {
+		onRefusal = func(Refusal) {}
+	}
+	return &bridge{log: log, voters: voters, onRefusal: onRefusal, perHost: limit{most: 1, keys: 30}, perFormat: limit{most: 10, keys: 1000}}
 }
 
 // Noticef is called by the server.
 func (b *bridge) Noticef(format string, v ...any) { b.line(slog.LevelDebug, format, v) }
 
 // Warnf is called by the server.
-func (b *bridge) Warnf(format string, v ...any) {
-	text := fmt.Sprintf(format, v...)
-	b.log.Log(context.Background(), levelOf(text, slog.LevelWarn), text)
-}
+func (b *bridge) Warnf(format string, v ...any) { b.trouble(slog.LevelWarn, format, v) }
 
 // Debugf is called by the server.
 func (b *bridge) Debugf(format string, v ...any) { b.line(slog.LevelDebug, format, v) }
@@ -49,23 +48,81 @@ func (b *bridge) Debugf(format string, v ...any) { b.line(slog.LevelDebug, forma
 func (b *bridge) Tracef(format string, v ...any) { b.line(slog.LevelDebug, format, v) }
 
 // Errorf is called by the server.
-func (b *bridge) Errorf(format string, v ...any) {
+func (b *bridge) Errorf(format string, v ...any) { b.trouble(slog.LevelError, format, v) }
+
+// aboutConn matches log lines about one connection, to the cluster port (rid) or the client port
+// (cid).
+var aboutConn = regexp.MustCompile(`(?s)^(\S+) - ([rc])id:\d+ - (.*)$`)
+
+// trouble logs a warning or an error, unless it has logged many similar ones.
+func (b *bridge) trouble(level slog.Level, format string, v []any) {
 	text := fmt.Sprintf(format, v...)
-	if b.handshake(text) || b.violation(text) {
+	if level = levelOf(text, level); level == slog.LevelDebug {
+		b.log.Debug(text)
 		return
 	}
-	b.log.Log(context.Background(), levelOf(text, slog.LevelError), text)
+	if m := aboutConn.FindStringSubmatch(text); m != nil {
+		if r := refusalOf(m[3]); r != "" {
+			b.onRefusal(r) // for each refusal, also if it is not logged
+		}
+		b.conn(level, m[1], m[2] == "r", m[3])
+		return
+	}
+	if more, due := b.perFormat.due(format); due {
+		b.log.Log(context.Background(), level, text, suppressed(more)...)
+	}
 }
 
-// ordinary begins what the server reports as a warning or an error while
-// nothing is wrong, or that Peers and WaitReady tell better.
+// Refusal says why the server refused a connection or a request.
+type Refusal string
+
+// The refusals.
+const (
+	RefusedCertificate Refusal = "certificate" // no certificate, or one of another cookie or cluster
+	RefusedLogin       Refusal = "login"       // revoked, expired or unknown login
+	RefusedSubject     Refusal = "subject"     // the login may not publish or subscribe to this subject
+	RefusedFull        Refusal = "full"        // too many connections
+)
+
+// Refusals lists all refusals.
+var Refusals = []Refusal{RefusedCertificate, RefusedLogin, RefusedSubject, RefusedFull}
+
+// refusalOf finds the refusal in a log line about a connection. Empty: the server refused nobody,
+// or the other side spoke no TLS.
+func refusalOf(text string) Refusal {
+	handshake := handshakeError.FindStringSubmatch(text)
+	switch {
+	case handshake != nil && strings.Contains(handshake[1], "certificate"):
+		return RefusedCertificate
+	case handshake != nil:
+		return ""
+	case violation.MatchString(text):
+		return RefusedSubject
+	case strings.Contains(text, server.ErrAuthentication.Error()):
+		return RefusedLogin
+	case strings.Contains(text, "connections exceeded"):
+		return RefusedFull
+	}
+	return ""
+}
+
+// suppressed returns the log attribute for n similar lines that were not logged.
+func suppressed(n int) []any {
+	if n == 0 {
+		return nil
+	}
+	return []any{"suppressed", n}
+}
+
+// ordinary are the beginnings of warnings and errors that nats-server logs in normal operation, or
+// that Peers and WaitReady report better.
 var ordinary = []string{
 	"Error trying to connect to route",
 	"Waiting for routing to be established",
 	"JetStream has not established contact with a meta leader",
 	"Metalayer blocking snapshot",
 	"Catchup for stream",
-	"TLS certificate chain and hostname of solicited routes", // package cred verifies them, by the cookie of the moment
+	"TLS certificate chain and hostname of solicited routes", // package cred verifies them with the current cookies
 }
 
 func levelOf(text string, level slog.Level) slog.Level {
@@ -77,8 +134,8 @@ func levelOf(text string, level slog.Level) slog.Level {
 	return level
 }
 
-// Fatalf is called by the server when it cannot start. It does not expect to go
-// on, but it does not insist on the end of the process either.
+// Fatalf is called by the server when it cannot start. The server then stops starting; the process
+// need not exit.
 func (b *bridge) Fatalf(format string, v ...any) {
 	err := fmt.Errorf(format, v...)
 	b.mu.Lock()
@@ -100,55 +157,49 @@ func (b *bridge) line(level slog.Level, format string, v []any) {
 	}
 }
 
-// handshakeError matches what the server says when TLS fails, on the route
-// port (rid) or the client port (cid).
-var handshakeError = regexp.MustCompile(`(?s)^(\S+) - ([rc])id:\d+ .*TLS .*?handshake error: (.*)$`)
+var (
+	handshakeError = regexp.MustCompile(`(?s)^TLS .*?handshake error: (.*)$`)
+	// violation matches the log line about a client that lacks a permission.
+	violation = regexp.MustCompile(`^.* - (Publish|Subscription) Violation - (.*)$`)
+)
 
-// handshake logs a failed handshake with the other end's address: a node with
-// another cookie must be visible from here.
-func (b *bridge) handshake(text string) bool {
-	m := handshakeError.FindStringSubmatch(text)
-	if m == nil {
-		return false
-	}
-	addr, cause := m[1], m[3]
-	if !strings.Contains(cause, "certificate") {
-		b.log.Info("TLS handshake failed", "addr", addr, "cause", cause) // hung up, timed out, or no TLS
-		return true
-	}
+// textMax limits how much one client error can write into the log.
+const textMax = 1 << 10
+
+// conn logs a problem with one connection. An operator must be able to see here that a node has
+// another cookie.
+func (b *bridge) conn(level slog.Level, addr string, server bool, text string) {
+	text = text[:min(len(text), textMax)]
 	from, key := "client", hostOf(addr)
-	if m[2] == "r" {
+	if server {
 		from = "server"
 	}
 	peer := b.peerAt(addr)
 	if peer != "" {
 		key = addr
 	}
-	if b.due(from + " " + key) {
-		b.log.Warn("connection refused: other cookie or other cluster", "from", from, "peer", peer, "addr", addr, "cause", cause)
+	what, more := text, []any{"from", from, "addr", addr}
+	handshake, forbidden := handshakeError.FindStringSubmatch(text), violation.FindStringSubmatch(text)
+	switch {
+	case refusalOf(text) == RefusedCertificate:
+		level, what = slog.LevelWarn, "connection refused: other cookie or other cluster"
+		more = []any{"from", from, "peer", peer, "addr", addr, "cause", handshake[1]}
+	case handshake != nil: // the other side closed, timed out or spoke no TLS
+		level, what = slog.LevelInfo, "TLS handshake failed"
+		more, key = append(more, "cause", handshake[1]), key+" handshake"
+	case forbidden != nil:
+		level, what = slog.LevelWarn, "a NATS client may not do that"
+		more, key = []any{"addr", addr, "what", strings.ToLower(forbidden[1]), "detail", forbidden[2]}, key+" violation"
+	default:
+		key += " other"
 	}
-	return true
+	if n, due := b.perHost.due(from + " " + key); due {
+		b.log.Log(context.Background(), level, what, append(more, suppressed(n)...)...)
+	}
 }
 
-// permissionViolation matches what the server says when a client may not do
-// what it tries.
-var permissionViolation = regexp.MustCompile(`^(\S+) - cid:\d+ - .* - (Publish|Subscription) Violation - (.*)$`)
-
-// violation logs what a client may not do, now and then: an app that tries all
-// the time must not fill the log of its node.
-func (b *bridge) violation(text string) bool {
-	m := permissionViolation.FindStringSubmatch(text)
-	if m == nil {
-		return false
-	}
-	if b.due("violation " + m[1]) {
-		b.log.Warn("a NATS client may not do that", "addr", m[1], "what", strings.ToLower(m[2]), "detail", m[3])
-	}
-	return true
-}
-
-// peerAt is the voter we dialed at addr; whoever dialed us has a port of no
-// meaning, and is only an address.
+// peerAt returns the voter that this server has dialed at addr, or "". Incoming connections have a
+// random port and can't be matched.
 func (b *bridge) peerAt(addr string) string {
 	for _, p := range b.voters {
 		if p.ClusterAddr == addr {
@@ -166,16 +217,50 @@ func hostOf(addr string) string {
 	return host
 }
 
-func (b *bridge) due(key string) bool {
+// limitEvery is the period for which a limit counts lines.
+const limitEvery = 10 * time.Second
+
+// limit limits similar log lines. It keeps the log readable and stops it from filling the disk.
+type limit struct {
+	most int // lines with the same key per period
+	keys int // different keys
+
+	mu     sync.Mutex
+	counts map[string]*lineCount
+}
+
+type lineCount struct {
+	since time.Time
+	lines int
+	more  int // lines that were not logged
+}
+
+// due reports whether a line may be logged. more is how many lines with this key were not logged
+// since the last one.
+func (l *limit) due(key string) (more int, due bool) {
 	now := time.Now()
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	if last, ok := b.refused[key]; ok && now.Sub(last) < refusedEvery {
-		return false
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	s := l.counts[key]
+	if s != nil && now.Sub(s.since) < limitEvery {
+		if s.lines < l.most {
+			s.lines++
+			return 0, true
+		}
+		s.more++
+		return 0, false
 	}
-	if len(b.refused) >= refusedMax {
-		clear(b.refused)
+	if s != nil {
+		more = s.more
+	} else if len(l.counts) >= l.keys {
+		maps.DeleteFunc(l.counts, func(_ string, s *lineCount) bool { return now.Sub(s.since) >= limitEvery })
+		if len(l.counts) >= l.keys {
+			return 0, false
+		}
 	}
-	b.refused[key] = now
-	return true
+	if l.counts == nil {
+		l.counts = map[string]*lineCount{}
+	}
+	l.counts[key] = &lineCount{since: now, lines: 1}
+	return more, true
 }

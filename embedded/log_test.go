@@ -2,10 +2,12 @@ package embedded
 
 import (
 	"bytes"
-	"fmt"
 	"log/slog"
+	"maps"
 	"strings"
 	"testing"
+	"testing/synctest"
+	"time"
 
 	"github.com/nats-io/nats-server/v2/server"
 )
@@ -15,7 +17,7 @@ var _ server.Logger = (*bridge)(nil)
 func newTestBridge() (*bridge, *bytes.Buffer) {
 	var out bytes.Buffer
 	log := slog.New(slog.NewTextHandler(&out, &slog.HandlerOptions{Level: slog.LevelInfo}))
-	return newBridge(log, []Peer{{"n2@b", "10.0.0.2:6222"}}), &out
+	return newBridge(log, []Peer{{"n2@b", "10.0.0.2:6222"}}, nil), &out
 }
 
 func TestServerLogLevels(t *testing.T) {
@@ -60,13 +62,13 @@ func TestRefusedHandshakesAreLoggedOncePerEnd(t *testing.T) {
 	}
 }
 
-// TestViolationsAreLoggedOncePerClient: an app that does all the time what it
+// TestViolationsAreLoggedOncePerHost: an app that does all the time what it
 // may not do leaves the log readable.
-func TestViolationsAreLoggedOncePerClient(t *testing.T) {
+func TestViolationsAreLoggedOncePerHost(t *testing.T) {
 	b, out := newTestBridge()
 	for i := range 5 {
 		b.Errorf(`127.0.0.1:51152 - cid:16 - "v1.55.0:go" - "AD4E/regent/jwt:UAER" - Publish Violation - Subject "$KV.x.%d"`, i)
-		b.Errorf(`127.0.0.1:51153 - cid:17 - "v1.55.0:go" - "AD4E/regent/jwt:UAEQ" - Subscription Violation - Subject ">", SID %d`, i)
+		b.Errorf(`127.0.0.2:51153 - cid:17 - "v1.55.0:go" - "AD4E/regent/jwt:UAEQ" - Subscription Violation - Subject ">", SID %d`, i)
 	}
 	got := strings.Split(strings.TrimSpace(out.String()), "\n")
 	if len(got) != 2 || !strings.Contains(got[0], "level=WARN") || !strings.Contains(got[0], "what=publish") || !strings.Contains(got[0], "$KV.x.0") || !strings.Contains(got[1], "what=subscription") {
@@ -74,14 +76,61 @@ func TestViolationsAreLoggedOncePerClient(t *testing.T) {
 	}
 }
 
-func TestRefusalsAreForgottenInTheEnd(t *testing.T) {
-	b, _ := newTestBridge()
-	for i := range 3 * refusedMax {
-		b.due(fmt.Sprint(i))
+// TestEveryRefusalIsTold: of these lines few are logged.
+func TestEveryRefusalIsTold(t *testing.T) {
+	told := map[Refusal]int{}
+	b := newBridge(slog.New(slog.DiscardHandler), nil, func(r Refusal) { told[r]++ })
+	for _, line := range []string{
+		"cid:1 - TLS handshake error: tls: client didn't provide a certificate",
+		"rid:1 - TLS route handshake error: remote error: tls: unknown certificate authority",
+		`cid:1 - authentication error - JWT User "UAER"`,
+		`cid:1 - "v1.55.0:go" - "AD4E/regent/jwt:UAER" - Publish Violation - Subject "$KV.x"`,
+		`cid:1 - "v1.55.0:go" - "AD4E/regent/jwt:UAER" - Subscription Violation - Subject "authentication error", SID 1`,
+		"cid:1 - maximum connections exceeded",
+		"cid:1 - TLS handshake error: EOF",
+		"cid:1 - read error: EOF",
+	} {
+		for range 100 {
+			b.Errorf("%s", "10.0.0.4:1 - "+line)
+		}
 	}
-	if n := len(b.refused); n > refusedMax {
-		t.Errorf("%d ends are remembered", n)
+	if want := map[Refusal]int{RefusedCertificate: 200, RefusedLogin: 100, RefusedSubject: 200, RefusedFull: 100}; !maps.Equal(told, want) {
+		t.Errorf("told %v, want %v", told, want)
 	}
+}
+
+// TestFewLines: whatever happens often is logged seldom, also if it comes from many
+// hosts at once.
+func TestFewLines(t *testing.T) {
+	for name, say := range map[string]func(*bridge, int){
+		"one host":     func(b *bridge, i int) { b.Errorf("10.0.0.4:%d - cid:%d - TLS handshake error: EOF", i, i) },
+		"many hosts":   func(b *bridge, i int) { b.Errorf("10.0.%d.%d:1 - cid:1 - authentication error", i/250, i%250) },
+		"no host":      func(b *bridge, i int) { b.Warnf("Account fetch failed: %d", i) },
+		"out of files": func(b *bridge, i int) { b.Errorf("Temporary %s Accept Error(%v), sleeping %dms", "Client", "x", i) },
+	} {
+		b, out := newTestBridge()
+		for i := range 3000 {
+			say(b, i)
+		}
+		if n := strings.Count(out.String(), "\n"); n == 0 || n > b.perHost.keys {
+			t.Errorf("%s: %d lines", name, n)
+		}
+	}
+}
+
+// TestLeftOutLinesAreCounted: the next line says how many there were.
+func TestLeftOutLinesAreCounted(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		b, out := newTestBridge()
+		for range 5 {
+			b.Errorf("10.0.0.4:1 - cid:1 - authentication error")
+		}
+		time.Sleep(limitEvery)
+		b.Errorf("10.0.0.4:1 - cid:1 - authentication error")
+		if got := out.String(); strings.Count(got, "\n") != 2 || !strings.HasSuffix(got, "suppressed=4\n") {
+			t.Errorf("logged\n%s", got)
+		}
+	})
 }
 
 func TestFatalIsAnErrorOfStart(t *testing.T) {

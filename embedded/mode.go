@@ -7,20 +7,17 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
-
-	"github.com/regent/regent/bus/cred"
 )
 
-// ErrModeChanged is wrapped when a data directory belongs to a server of
-// another mode, name or cluster, or was written in a format this version does
-// not know. The way from one to the other is backup with the old configuration
-// and restore into an empty directory.
+// ErrModeChanged is wrapped when a data directory belongs to a server of another mode, name or
+// cluster, or has a format that this version does not know. To move the data, make a backup with
+// the old configuration and restore it into an empty directory.
 var ErrModeChanged = errors.New("data directory belongs to another server")
 
 const (
 	markerFile   = "server.json"
 	markerFormat = 1
-	streamsDir   = "jetstream" // made by JetStream below the data directory
+	streamsDir   = "jetstream" // JetStream creates it in the data directory
 )
 
 // Modes of a data directory.
@@ -29,18 +26,17 @@ const (
 	clustered  = "clustered"
 )
 
-// marker says whose data a directory holds. It is written before the server
-// first writes, and never changes once there is a stream.
+// marker says which server a data directory belongs to. It is written before the server first
+// writes, and it never changes.
 type marker struct {
-	Format   int    `json:"format"`
-	Mode     string `json:"mode"`
-	Name     string `json:"name"`
-	Cluster  string `json:"cluster"`
-	Identity string `json:"identity"` // see cred.Identity
+	Format  int    `json:"format"`
+	Mode    string `json:"mode"`
+	Name    string `json:"name"`
+	Cluster string `json:"cluster"`
 }
 
-func (o *Options) marker(id cred.Identity) marker {
-	m := marker{Format: markerFormat, Mode: standalone, Name: o.Name, Cluster: o.Authority.Cluster(), Identity: id.String()}
+func (o *Options) marker() marker {
+	m := marker{Format: markerFormat, Mode: standalone, Name: o.Name, Cluster: o.Authority.Cluster()}
 	if o.clustered() {
 		m.Mode = clustered
 	}
@@ -74,11 +70,25 @@ func refuseUnmarked(dir string) error {
 	return fmt.Errorf("%w: %s holds JetStream data, but no %s says whose", ErrModeChanged, dir, markerFile)
 }
 
-// fits reports why data of m cannot be used as data of want.
+// RestoreMarker writes the marker file again if somebody has deleted it, maybe with the whole
+// directory. The running server continues and stores new data, but its next start would refuse data
+// without a marker. removed reports that the file was gone. Data that was stored before and deleted
+// is lost.
+func (s *Server) RestoreMarker() (removed bool, err error) {
+	_, err = os.Stat(filepath.Join(s.options.DataDir, markerFile))
+	if !errors.Is(err, fs.ErrNotExist) {
+		return false, err
+	}
+	if err := os.MkdirAll(s.options.DataDir, 0o700); err != nil {
+		return true, err
+	}
+	m := s.options.marker()
+	return true, m.write(s.options.DataDir)
+}
+
+// fits returns an error if the data of m can't be used as data of want.
 func (m *marker) fits(want marker, dir string) error {
-	have := *m
-	have.Identity = want.Identity // a later cookie signs for the identity of the data
-	if have == want {
+	if *m == want {
 		return nil
 	}
 	if m.Format != want.Format {
@@ -87,18 +97,11 @@ func (m *marker) fits(want marker, dir string) error {
 	return fmt.Errorf("%w: %s holds the data of %s; it would be lost as %s: run backup with the old configuration, then restore into an empty directory", ErrModeChanged, dir, m, &want)
 }
 
-// holdsStreams reports whether JetStream has stored a stream for the accounts
-// of id. What can't be read counts as one.
-func holdsStreams(dir string, id cred.Identity) bool {
-	streams, err := os.ReadDir(filepath.Join(dir, streamsDir, id.App, "streams"))
-	return len(streams) > 0 || err != nil && !errors.Is(err, fs.ErrNotExist)
-}
-
 func (m *marker) String() string {
 	return fmt.Sprintf("%s (%s, cluster %s)", m.Name, m.Mode, m.Cluster)
 }
 
-// write makes the marker durable before any data can follow.
+// write writes the marker and syncs it, before the server writes any data.
 func (m *marker) write(dir string) error {
 	data, err := json.Marshal(m)
 	if err != nil {

@@ -11,12 +11,12 @@ import (
 // guessed at.
 func FuzzMarker(f *testing.F) {
 	for _, text := range []string{
-		`{"format":1,"mode":"clustered","name":"n","cluster":"c","identity":"A.B"}`, `{"format":2}`, `{"format":"1"}`, `null`, `[]`, ``,
+		`{"format":1,"mode":"clustered","name":"n","cluster":"c"}`, `{"format":2}`, `{"format":"1"}`, `null`, `[]`, ``,
 	} {
 		f.Add([]byte(text))
 	}
 	dir := f.TempDir()
-	want := marker{Format: markerFormat, Mode: standalone, Name: "n", Cluster: "c", Identity: "X.Y"}
+	want := marker{Format: markerFormat, Mode: standalone, Name: "n", Cluster: "c"}
 	f.Fuzz(func(t *testing.T, text []byte) {
 		if err := os.WriteFile(filepath.Join(dir, markerFile), text, 0o600); err != nil {
 			t.Fatal(err)
@@ -28,8 +28,7 @@ func FuzzMarker(f *testing.F) {
 			}
 			return
 		}
-		fits := m.Format == want.Format && m.Mode == want.Mode && m.Name == want.Name && m.Cluster == want.Cluster
-		if err := m.fits(want, dir); (err == nil) != fits || err != nil && !errors.Is(err, ErrModeChanged) {
+		if err := m.fits(want, dir); (err == nil) != (*m == want) || err != nil && !errors.Is(err, ErrModeChanged) {
 			t.Errorf("%s: %v", text, err)
 		}
 	})

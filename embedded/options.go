@@ -17,54 +17,65 @@ import (
 	"github.com/regent/regent/bus/cred"
 )
 
-// Peer is a voter as the others see it.
+// Peer is a voter as the other voters see it.
 type Peer struct {
 	Name        string // server name, which is the node's name
-	ClusterAddr string // host:port of its route listener, as others dial it
+	ClusterAddr string // host:port of its cluster port, as other voters dial it
 }
 
-// Options describe one voter. Name, DataDir, ClientListen and Authority are
-// needed; ClusterListen is when there are several voters.
+// Options describe one voter. Name, DataDir, ClientListen and Authority are required. ClusterListen
+// is required if there are several voters.
 type Options struct {
-	Name      string          // unique and stable: the node's name
-	Authority *cred.Authority // says the cluster's name too
-	DataDir   string          // made if missing; belongs to this server alone
+	Name      string          // the node's name; it must be unique and must never change
+	Authority *cred.Authority // also has the cluster's name
+	DataDir   string          // created if missing; for this server only
 	Hosts     []string        // names and addresses by which others dial this server, for its certificate
 
-	ClientListen     string // host:port to bind; port 0 takes a free one
-	ClientAdvertise  string // host:port that clients are told; empty: what is bound
+	ClientListen     string // host:port to bind; port 0 takes a free port
+	ClientAdvertise  string // host:port that clients are told; empty: the bound address
 	ClusterListen    string // host:port to bind
-	ClusterAdvertise string // host:port that voters are told; empty: what is bound
+	ClusterAdvertise string // host:port that voters are told; empty: the bound address
 
-	// Voters are all voters, this one included, the same on every voter: an odd
-	// number. Up to one, the server runs unclustered, without routes.
+	// Voters are all voters, including this one: an odd number, and the same list on every voter.
+	// With one voter or none, the server runs standalone.
 	Voters []Peer
 
-	// OnPeer, if set, is told when the route to another voter comes (up) or
-	// goes. It is called from one goroutine, in order, and must return soon.
+	// OnPeer, if set, is called when the route to another voter opens (up) or closes. The calls
+	// come in order from one goroutine. OnPeer must return soon.
 	OnPeer func(name string, up bool)
 
-	Logger      *slog.Logger // nil discards
-	StockTiming bool         // leave the raft timers of nats-server: elections take 4 to 9 s
+	// OnRefusal, if set, is called for each refused connection or request. Several goroutines may
+	// call it at once. It must return soon.
+	OnRefusal func(Refusal)
+
+	// Apps returns the names of the cluster's apps. The server creates an account for each of these
+	// apps, but only a limited number for other names. nil: no app is known.
+	Apps func() []string
+
+	// Revoked are the public keys of people's revoked logins; see Revoke.
+	Revoked []string
+
+	Logger *slog.Logger  // nil discards
+	Lease  time.Duration // lease of the nodes; a longer lease makes elections slower, up to 4 to 9 s
 }
 
 // ErrOptions is wrapped by errors about Options.
 var ErrOptions = errors.New("invalid server options")
 
-// Pings find connections whose other end is paused or cut off. Routes die
-// after two unanswered pings, 1.0 to 1.5 s, before the lease of a node that was
-// owner there can expire; clients after 2 s.
+// Pings find connections whose other end is paused or cut off. A route closes after two unanswered
+// pings: 1.0 to 1.5 s, which is before the lease of a node on the other end can expire. A client's
+// connection closes after 2 s.
 const (
 	clientPingEvery = time.Second
 	routePingEvery  = 500 * time.Millisecond
 	pingsOutMax     = 2
 )
 
-// writeDeadline drops a connection that takes no data for so long. It is about
-// the time after which pings would drop it too.
+// writeDeadline closes a connection that accepts no data for this long. Pings would close it after
+// about the same time.
 const writeDeadline = 2 * time.Second
 
-// tlsTimeout is generous for hosts that are busy with something else.
+// tlsTimeout is long, because hosts may be busy.
 const tlsTimeout = 5 * time.Second
 
 func (o *Options) clustered() bool { return len(o.Voters) > 1 }
@@ -120,15 +131,14 @@ func splitAddr(addr string) (host string, port int, err error) {
 	return host, int(n), nil
 }
 
-// serverOptions translates o for nats-server. The ring's authority has the
-// identity of the data.
-func (o *Options) serverOptions(ring *cred.Ring) (*server.Options, error) {
+// serverOptions translates o for nats-server.
+func (o *Options) serverOptions(authority *cred.CurrentAuthority, accounts *accounts) (*server.Options, error) {
 	host, port, err := splitAddr(o.ClientListen)
 	if err != nil {
 		return nil, err
 	}
 	leaf := func(a *cred.Authority) (tls.Certificate, error) { return a.NewLeaf(o.Name, o.Hosts...) }
-	if _, err := leaf(ring.Authority()); err != nil {
+	if _, err := leaf(authority.Get()); err != nil {
 		return nil, err
 	}
 	so := &server.Options{
@@ -137,10 +147,11 @@ func (o *Options) serverOptions(ring *cred.Ring) (*server.Options, error) {
 		Port:            randomIfZero(port),
 		ClientAdvertise: o.ClientAdvertise,
 		NoSigs:          true,
+		MaxConn:         connsMax(filesMax()),
 
 		TLS:        true,
 		TLSVerify:  true,
-		TLSConfig:  ring.TLSConfig(leaf, nil),
+		TLSConfig:  authority.TLSConfig(leaf, nil),
 		TLSTimeout: tlsTimeout.Seconds(),
 
 		PingInterval:  clientPingEvery,
@@ -149,19 +160,31 @@ func (o *Options) serverOptions(ring *cred.Ring) (*server.Options, error) {
 
 		JetStream:              true,
 		StoreDir:               o.DataDir, // JetStream adds its own directory
+		JetStreamMaxStore:      diskMax,
+		MaxPending:             pendingMax,
+		JetStreamLimits:        server.JSLimitOpts{Duplicates: duplicatesMax},
 		SyncAlways:             true,
 		DisableJetStreamBanner: true,
 	}
-	if err := trust(so, ring.Authority()); err != nil {
+	if err := trust(so, authority.Get(), accounts); err != nil {
 		return nil, err
 	}
 	if o.clustered() {
-		return so, o.addCluster(so, ring.TLSConfig(leaf, serversOnly))
+		return so, o.addCluster(so, authority.TLSConfig(leaf, serversOnly))
 	}
 	return so, nil
 }
 
-// randomIfZero: nats-server takes 0 for its default port, -1 for a free one.
+// connsMax limits connections to half of the files that the process may open. Strangers can open
+// connections, and JetStream can't write without free file descriptors.
+func connsMax(files uint64) int {
+	if files == 0 {
+		return server.DEFAULT_MAX_CONNECTIONS
+	}
+	return int(min(files/2, server.DEFAULT_MAX_CONNECTIONS))
+}
+
+// randomIfZero: for nats-server 0 means its default port, and -1 means a free port.
 func randomIfZero(port int) int {
 	if port == 0 {
 		return server.RANDOM_PORT
@@ -169,8 +192,8 @@ func randomIfZero(port int) int {
 	return port
 }
 
-// trust makes so believe in the operator of a, and in nothing else.
-func trust(so *server.Options, a *cred.Authority) error {
+// trust makes the server accept only the operator of a.
+func trust(so *server.Options, a *cred.Authority, accounts *accounts) error {
 	token, err := a.OperatorJWT()
 	if err != nil {
 		return fmt.Errorf("operator token: %w", err)
@@ -179,25 +202,14 @@ func trust(so *server.Options, a *cred.Authority) error {
 	if err != nil {
 		return fmt.Errorf("operator token: %w", err)
 	}
-	accounts, err := a.AccountJWTs()
-	if err != nil {
-		return err
-	}
-	resolver := &server.MemAccResolver{}
-	for name, account := range accounts {
-		if err := resolver.Store(name, account); err != nil {
-			return fmt.Errorf("account token: %w", err)
-		}
-	}
 	so.TrustedOperators = []*jwt.OperatorClaims{operator}
-	so.AccountResolver = resolver
+	so.AccountResolver = accounts
 	so.SystemAccount = a.Identity().System
 	return nil
 }
 
-// addCluster lists exactly the voters as routes, the own address included: the
-// number of routes is the number of votes that the first election waits for,
-// and the server drops the route to itself.
+// addCluster adds a route to each voter, including this one. The first election waits for as many
+// votes as there are routes. The server itself drops the route to its own address.
 func (o *Options) addCluster(so *server.Options, config *tls.Config) error {
 	host, port, err := splitAddr(o.ClusterListen)
 	if err != nil {
@@ -213,7 +225,7 @@ func (o *Options) addCluster(so *server.Options, config *tls.Config) error {
 		PingInterval:  routePingEvery,
 		MaxPingsOut:   pingsOutMax,
 		WriteDeadline: writeDeadline,
-		PoolSize:      1, // one connection for the one account, beside the system account's
+		PoolSize:      1, // one connection for the cluster's account; the system account has its own
 	}
 	for _, p := range o.Voters {
 		so.Routes = append(so.Routes, &url.URL{Scheme: "nats-route", Host: p.ClusterAddr})
@@ -221,8 +233,8 @@ func (o *Options) addCluster(so *server.Options, config *tls.Config) error {
 	return nil
 }
 
-// errNotAServer refuses at the routes' port who may be a client only: whatever
-// calls itself a server there is believed every word.
+// errNotAServer refuses a client's certificate at the cluster port. A server trusts everything that
+// other servers send there.
 var errNotAServer = errors.New("the certificate is a client's")
 
 func serversOnly(cs tls.ConnectionState) error {
@@ -231,3 +243,15 @@ func serversOnly(cs tls.ConnectionState) error {
 	}
 	return nil
 }
+
+// pendingMax limits the data that the server keeps for a client that does not read. Several such
+// clients must not fill the memory.
+const pendingMax = 32 << 20 // bytes
+
+// duplicatesMax limits how long a stream may remember message ids, because they are kept in memory.
+const duplicatesMax = 10 * time.Minute
+
+// diskMax is so large that it never limits anything. By default JetStream takes three quarters of
+// the disk space that is free at its start. Beyond that it refuses all writes, lease renewals too,
+// even if more space becomes free later.
+const diskMax = 1 << 60 // bytes

@@ -6,19 +6,18 @@ import (
 	"time"
 )
 
-// peersEvery is how often routes are counted. nats-server offers no event:
-// when a voter is killed, the routes to it close within milliseconds, but no
-// system event is sent, since the server that would send it is dead.
+// peersEvery is how often routes are counted, because nats-server reports no event. When a voter is
+// killed, its routes close within milliseconds. But the dead server can't send the system event.
 const peersEvery = 20 * time.Millisecond
 
-// Peers are the sorted names of the other voters this server has a route to.
+// Peers returns the sorted names of the other voters that this server has a route to.
 func (s *Server) Peers() []string {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return slices.Clone(s.peers)
 }
 
-// Missing are the names of the voters this server has no route to.
+// Missing returns the names of the voters that this server has no route to.
 func (s *Server) Missing() []string {
 	have := s.Peers()
 	var missing []string
@@ -30,11 +29,8 @@ func (s *Server) Missing() []string {
 	return missing
 }
 
-// NumRoutes is the number of other voters this server has a route to.
-func (s *Server) NumRoutes() int { return len(s.Peers()) }
-
-// peersFull is how often routes are named even if their number is the same: one
-// may have taken the place of another between two counts.
+// peersFull is how often the names of the routes are read even if their number is the same. One
+// route may have replaced another between two counts.
 const peersFull = time.Second
 
 func (s *Server) watchPeers() {
@@ -54,17 +50,16 @@ func (s *Server) watchPeers() {
 			case now := <-tick.C:
 				if n := s.nats.NumRoutes(); n != counted || now.Sub(named) >= peersFull {
 					counted, named = n, now
-					s.lookAtRoutes()
+					s.updatePeers()
 				}
 			}
 		}
 	})
 }
 
-// lookAtRoutes publishes the routes of now and reports what changed, those
-// that went first.
-func (s *Server) lookAtRoutes() {
-	now := s.routed()
+// updatePeers updates peers and reports the changes: first the closed routes, then the new ones.
+func (s *Server) updatePeers() {
+	now := s.connectedVoters()
 	s.mu.Lock()
 	before := s.peers
 	s.peers = now
@@ -73,7 +68,7 @@ func (s *Server) lookAtRoutes() {
 	s.report(now, before, true)
 }
 
-// report tells of the names in a that are not in b.
+// report reports each name that is in a but not in b.
 func (s *Server) report(a, b []string, up bool) {
 	for _, name := range a {
 		if slices.Contains(b, name) {
@@ -86,8 +81,9 @@ func (s *Server) report(a, b []string, up bool) {
 	}
 }
 
-// routed lists each remote server once, however many connections there are.
-func (s *Server) routed() []string {
+// connectedVoters returns the names of the remote servers, each once, even if it has several
+// connections.
+func (s *Server) connectedVoters() []string {
 	routes, err := s.nats.Routez(nil)
 	if err != nil {
 		return nil

@@ -16,16 +16,16 @@ import (
 	"github.com/regent/regent/bus/cred"
 )
 
-// Answer is what somebody who was probed thinks of us.
+// Answer says how a probed address reacted.
 type Answer int
 
 // The answers of a probe.
 const (
-	NotAnswering Answer = iota // nobody listens, or says nothing
-	Accepts                    // the voter we expected, with our cookie
-	OtherCookie                // a server of another cookie, or of another cluster
+	NotAnswering Answer = iota // nobody listens or answers
+	Accepts                    // the expected voter, with our cookie
+	OtherCookie                // a server with another cookie or of another cluster
 	WrongName                  // our cookie, but another voter
-	NotAVoter                  // something that is no route listener
+	NotAVoter                  // something other than a cluster port
 )
 
 var answerText = [...]string{
@@ -40,22 +40,19 @@ func (a Answer) String() string { return answerText[a] }
 
 // Probe is the result of ProbePeer.
 type Probe struct {
-	Answer   Answer
-	Name     string        // server name, when the cookie is ours
-	Identity cred.Identity // of the cluster's data, when the cookie is ours
-	Err      error         // why, unless Accepts
+	Answer Answer
+	Name   string // server name, if it has our cookie
+	Err    error  // the reason, unless Answer is Accepts
 }
 
-// probeMax bounds a probe whose context has no deadline.
 const probeMax = 2 * time.Second
 
-// infoMax is more than any INFO line has.
+// infoMax is larger than any INFO line.
 const infoMax = 64 << 10
 
-// ProbePeer asks the route listener at addr who it is. Routes begin with the
-// TLS handshake, and the first line after it is the server's INFO; both sides
-// have verified the other's certificate by then. The other side sees a route
-// that goes away again.
+// ProbePeer asks the cluster port at addr for its server name and compares it with want. The
+// connection begins with a TLS handshake, in which both sides verify certificates. Then the server
+// sends its INFO line. The probed server sees a route that opens and closes.
 func ProbePeer(ctx context.Context, a *cred.Authority, addr, want string) Probe {
 	ctx, cancel := context.WithTimeout(ctx, probeMax)
 	defer cancel()
@@ -81,7 +78,6 @@ func ask(ctx context.Context, conn *tls.Conn, want string) Probe {
 		return refusal(err)
 	}
 	p := Probe{Answer: Accepts, Name: name}
-	p.Identity, _ = cred.IdentityOf(conn.ConnectionState().PeerCertificates[0])
 	if name != want {
 		p.Answer = WrongName
 		p.Err = fmt.Errorf("expected %s, found %s", want, name)
@@ -89,7 +85,7 @@ func ask(ctx context.Context, conn *tls.Conn, want string) Probe {
 	return p
 }
 
-// errNoInfo: only holders of the cookie get here, but not every one is a voter.
+// errNoInfo: the other side has our cookie but is not a voter.
 var errNoInfo = errors.New("no INFO")
 
 func readName(r io.Reader) (string, error) {
@@ -107,8 +103,8 @@ func readName(r io.Reader) (string, error) {
 	return info.Name, nil
 }
 
-// refusal classifies an error of the handshake or of the first read, where a
-// server's opinion of our certificate arrives.
+// refusal classifies an error of the handshake or of the first read. If the server refuses our
+// certificate, the error arrives only with the first read.
 func refusal(err error) Probe {
 	p := Probe{Answer: NotAnswering, Err: err}
 	if _, ok := errors.AsType[*tls.CertificateVerificationError](err); ok {
@@ -116,7 +112,7 @@ func refusal(err error) Probe {
 	} else if _, ok := errors.AsType[x509.UnknownAuthorityError](err); ok {
 		p.Answer = OtherCookie
 	} else if op, ok := errors.AsType[*net.OpError](err); ok && op.Op == "remote error" {
-		p.Answer = OtherCookie // a TLS alert
+		p.Answer = OtherCookie // TLS alert
 	} else if _, ok := errors.AsType[tls.RecordHeaderError](err); ok || errors.Is(err, errNoInfo) {
 		p.Answer = NotAVoter
 	}

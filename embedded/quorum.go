@@ -4,27 +4,27 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"math"
 	"strings"
 	"time"
 
 	"github.com/nats-io/nats-server/v2/server"
 )
 
-// ErrNoQuorum is wrapped when JetStream has no leader: at the first boot until
-// all voters met once, later while there is no majority.
+// ErrNoQuorum is wrapped when JetStream has no leader. At the first start there is none until all
+// voters have met. Later there is none while no majority is up.
 var ErrNoQuorum = errors.New("no quorum")
 
-// quorumEvery is how often state is polled that the server announces to nobody.
+// quorumEvery is how often poll checks a state for which the server sends no event.
 const quorumEvery = 10 * time.Millisecond
 
-// handOverMax bounds the wait for new leaders in Shutdown. An election takes
-// at most 0.6 s with fast timing; with stock timing a hand-over names the
-// successor too, and nothing here is worth waiting 9 s for.
+// handOverMax limits the wait for new leaders in Shutdown. An election takes at most 0.6 s with
+// fast timing. With stock timing it may take 9 s, which is too long to wait.
 const handOverMax = time.Second
 
-// Leader is the voter that leads JetStream's meta group as far as this server
-// knows, the server itself if it is alone, and "" if there is none. A server
-// that was cut off learns of it 1.2 to 2.4 s later.
+// Leader returns the voter that leads JetStream's meta group, as far as this server knows. A
+// standalone server returns its own name. "" means that there is no leader. A server that was cut
+// off notices after 1.2 to 2.4 s.
 func (s *Server) Leader() string {
 	if !s.nats.JetStreamEnabled() {
 		return ""
@@ -39,16 +39,14 @@ func (s *Server) Leader() string {
 	return info.Meta.Leader
 }
 
-// Ready reports whether JetStream has a leader and this server is up to date
-// with it.
+// Ready reports whether JetStream has a leader and this server is up to date.
 func (s *Server) Ready() bool { return s.Leader() != "" && s.nats.JetStreamIsCurrent() }
 
-// WaitReady waits until Ready. When ctx ends first it returns ErrNoQuorum, the
-// voters that are missing, and the cause of ctx.
+// WaitReady waits until Ready is true. If ctx ends first, it returns ErrNoQuorum with the missing
+// voters and the cause of ctx.
 //
-// Ready is what this server sees. A request to JetStream's API that reaches
-// another server too early is still not answered at all: try again after 300 to
-// 500 ms, not after the usual 5 s.
+// Another server may be ready later than this one. It does not answer JetStream API requests until
+// then. So retry such a request after 300 to 500 ms, not after the usual 5 s.
 func (s *Server) WaitReady(ctx context.Context) error {
 	if s.poll(ctx, s.Ready) {
 		return nil
@@ -59,7 +57,7 @@ func (s *Server) WaitReady(ctx context.Context) error {
 	return fmt.Errorf("%w: all voters are connected, none leads: %w", ErrNoQuorum, context.Cause(ctx))
 }
 
-// poll reports whether done held before ctx or the server ended.
+// poll waits until done returns true. It returns false if ctx or the server ends first.
 func (s *Server) poll(ctx context.Context, done func() bool) bool {
 	tick := time.NewTicker(quorumEvery)
 	defer tick.Stop()
@@ -75,33 +73,36 @@ func (s *Server) poll(ctx context.Context, done func() bool) bool {
 	return true
 }
 
-// handOver gives the streams that this server leads to other voters and waits
-// until these lead, so that Shutdown interrupts nothing. When those that stay
-// are no majority, nobody can take over and nothing is done.
+// handOver gives the streams that this server leads to other voters and waits for the new leaders,
+// so that Shutdown does not interrupt writes. If the remaining voters are no majority, it does
+// nothing, because nobody can take over.
 func (s *Server) handOver(ctx context.Context) {
 	s.poll(ctx, func() bool {
-		if len(s.routed()) < len(s.options.Voters)/2+1 {
+		if len(s.connectedVoters()) < len(s.options.Voters)/2+1 {
 			return true
 		}
 		waiting := false
-		for _, stream := range s.streams() {
-			if stream.Cluster == nil || len(stream.Cluster.Replicas) == 0 {
-				continue // not replicated: nobody can take it
+		for _, account := range s.streams() {
+			for _, stream := range account.Streams {
+				if stream.Cluster == nil || len(stream.Cluster.Replicas) == 0 {
+					continue // not replicated, so nobody can take over
+				}
+				if stream.Cluster.Leader == s.options.Name {
+					// An error means that this server no longer leads the stream.
+					_ = s.nats.JetStreamStepdownStream(account.Id, stream.Name)
+				}
+				waiting = waiting || stream.Cluster.Leader == s.options.Name || stream.Cluster.Leader == ""
 			}
-			if stream.Cluster.Leader == s.options.Name {
-				// An error means that it is not ours any more.
-				_ = s.nats.JetStreamStepdownStream(s.first.Identity().App, stream.Name)
-			}
-			waiting = waiting || stream.Cluster.Leader == s.options.Name || stream.Cluster.Leader == ""
 		}
 		return !waiting
 	})
 }
 
-func (s *Server) streams() []server.StreamDetail {
-	detail, err := s.nats.JszAccount(&server.JSzOptions{Account: s.first.Identity().App, Streams: true})
+// streams returns the streams of the cluster and of all apps.
+func (s *Server) streams() []*server.AccountDetail {
+	info, err := s.nats.Jsz(&server.JSzOptions{Streams: true, Limit: math.MaxInt32})
 	if err != nil {
-		return nil // JetStream is off, or was never used
+		return nil // JetStream is off
 	}
-	return detail.Streams
+	return info.AccountDetails
 }

@@ -7,16 +7,15 @@ import (
 	_ "unsafe" // for go:linkname
 )
 
-// nats-server has no option for its raft timers. With the stock values, no
-// write to the bucket succeeds for 4 to 9 s after the process that leads its
-// stream dies (6.9 s in the median, 8.6 s at worst, measured with 2.15.2), longer
-// than the lease of a node. With the values below it is 0.35 to 0.5 s, 1.4 s on
-// an overloaded host, without spurious elections under load.
+// nats-server has no option for its raft timers. With the stock values, writes to the bucket fail
+// for 4 to 9 s after the process that leads its stream dies (median 6.9 s, worst 8.6 s, measured
+// with 2.15.2). That is longer than the lease of a node. With the values below it takes 0.35 to 0.5
+// s, or 1.4 s on an overloaded host, and load causes no needless elections.
 //
-// They are package variables, which the linker lets us reach. A variable that
-// a later version renames would link to a fresh zero variable without a word;
-// so nothing is touched unless every one has its stock value, and a test of this
-// package fails when one has not.
+// The timers are package variables of nats-server, and go:linkname gives access to them. If a later
+// version renames one, the link silently creates a new variable with value zero. So regent changes
+// the timers only if all of them have their stock values. A test of this package fails if one has
+// not.
 
 //go:linkname minElectionTimeout github.com/nats-io/nats-server/v2/server.minElectionTimeout
 var minElectionTimeout time.Duration
@@ -39,12 +38,12 @@ var lostQuorumInterval time.Duration
 //go:linkname lostQuorumCheck github.com/nats-io/nats-server/v2/server.lostQuorumCheck
 var lostQuorumCheck time.Duration
 
-// raftTiming is one setting of all timers.
+// raftTiming has a value for each timer.
 type raftTiming struct {
-	ElectionMin, ElectionMax     time.Duration // a follower campaigns after this much silence
-	CampaignMin, CampaignMax     time.Duration // delay of a campaign without a timeout before
-	Heartbeat                    time.Duration // of an idle leader
-	LostQuorum, LostQuorumChecks time.Duration // a leader resigns after this much silence of its followers, checked so often
+	ElectionMin, ElectionMax     time.Duration // a follower starts an election after this much silence
+	CampaignMin, CampaignMax     time.Duration // delay of an election that no timeout has caused
+	Heartbeat                    time.Duration // interval of an idle leader
+	LostQuorum, LostQuorumChecks time.Duration // a leader resigns after this much silence of its followers; interval of the check
 }
 
 var stockTiming = raftTiming{
@@ -54,9 +53,9 @@ var stockTiming = raftTiming{
 	LostQuorum: 10 * time.Second, LostQuorumChecks: 10 * time.Second,
 }
 
-// fastTiming: three heartbeats fit into the shortest election timeout, and a
-// leader that lost its followers resigns before a client that talks to it gives
-// up a lease of 3 s.
+// fastTiming is for leases of up to fastLease. Three heartbeats fit into the shortest election
+// timeout. A leader that lost its followers resigns before a client that uses it gives up its
+// lease.
 var fastTiming = raftTiming{
 	ElectionMin: 300 * time.Millisecond, ElectionMax: 600 * time.Millisecond,
 	CampaignMin: 30 * time.Millisecond, CampaignMax: 150 * time.Millisecond,
@@ -64,7 +63,24 @@ var fastTiming = raftTiming{
 	LostQuorum: 1200 * time.Millisecond, LostQuorumChecks: 1200 * time.Millisecond,
 }
 
-func linkedTiming() raftTiming {
+const fastLease = 3 * time.Second
+
+// timingFor returns the timing for a lease. It slows the timers down in proportion to a longer
+// lease: longer leases are for slow disks, and elections must wait for the disks too.
+func timingFor(lease time.Duration) raftTiming {
+	t, factor := fastTiming, max(float64(lease)/float64(fastLease), 1)
+	for _, d := range []struct{ t, stock *time.Duration }{
+		{&t.ElectionMin, &stockTiming.ElectionMin}, {&t.ElectionMax, &stockTiming.ElectionMax},
+		{&t.CampaignMin, &stockTiming.CampaignMin}, {&t.CampaignMax, &stockTiming.CampaignMax},
+		{&t.Heartbeat, &stockTiming.Heartbeat},
+		{&t.LostQuorum, &stockTiming.LostQuorum}, {&t.LostQuorumChecks, &stockTiming.LostQuorumChecks},
+	} {
+		*d.t = min(time.Duration(factor*float64(*d.t)), *d.stock)
+	}
+	return t
+}
+
+func currentTiming() raftTiming {
 	return raftTiming{
 		ElectionMin: minElectionTimeout, ElectionMax: maxElectionTimeout,
 		CampaignMin: minCampaignTimeout, CampaignMax: maxCampaignTimeout,
@@ -73,36 +89,35 @@ func linkedTiming() raftTiming {
 	}
 }
 
-func (t raftTiming) link() {
+func (t raftTiming) apply() {
 	minElectionTimeout, maxElectionTimeout = t.ElectionMin, t.ElectionMax
 	minCampaignTimeout, maxCampaignTimeout = t.CampaignMin, t.CampaignMax
 	hbInterval = t.Heartbeat
 	lostQuorumInterval, lostQuorumCheck = t.LostQuorum, t.LostQuorumChecks
 }
 
-// timing remembers the choice of the first server of this process. Running
-// servers read the variables without a lock, so there is no second choice.
+// timing holds the timers that the first server of this process has chosen. They can't change
+// afterwards, because running servers read the variables without a lock.
 var timing struct {
 	sync.Mutex
-	chosen bool
-	stock  bool
+	chosen raftTiming
 }
 
-// chooseTiming sets the raft timers of this process, once, before its first
-// server.
-func chooseTiming(stock bool, log *slog.Logger) {
+// chooseTiming sets the raft timers of this process once, before its first server starts.
+func chooseTiming(lease time.Duration, log *slog.Logger) {
 	timing.Lock()
 	defer timing.Unlock()
+	t := timingFor(lease)
 	switch {
-	case timing.chosen && timing.stock != stock:
-		log.Warn("raft timing was chosen by an earlier server of this process", "stock", timing.stock)
-	case timing.chosen || stock:
-	case linkedTiming() != stockTiming:
+	case timing.chosen == t:
+		return
+	case timing.chosen != raftTiming{}:
+		log.Warn("an earlier server of this process has set the raft timers for another lease")
+		return
+	case currentTiming() != stockTiming:
 		log.Warn("raft timing of this nats-server is not what was expected and is left alone: expect writes to stop for 4 to 9 s when a voter dies")
 	default:
-		fastTiming.link()
+		t.apply()
 	}
-	if !timing.chosen {
-		timing.chosen, timing.stock = true, stock
-	}
+	timing.chosen = t
 }

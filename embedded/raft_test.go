@@ -3,12 +3,13 @@ package embedded
 import (
 	"log/slog"
 	"testing"
+	"time"
 
 	"github.com/nats-io/nats-server/v2/server"
 )
 
 // linkedAtStart was read before any server of this process could be started.
-var linkedAtStart = linkedTiming()
+var linkedAtStart = currentTiming()
 
 // If this fails, a new nats-server has renamed or changed its timers: look at
 // server/raft.go, measure again, and adapt stockTiming and the names.
@@ -19,50 +20,43 @@ func TestRaftTimingIsWhatWeKnow(t *testing.T) {
 }
 
 func TestTimingRelations(t *testing.T) {
-	for name, v := range map[string]raftTiming{"stock": stockTiming, "fast": fastTiming} {
-		switch {
+	for _, lease := range []time.Duration{0, time.Second, 3 * time.Second, 10 * time.Second, 30 * time.Second, time.Hour} {
+		switch v := timingFor(lease); {
 		case v.ElectionMin < 3*v.Heartbeat:
-			t.Errorf("%s: two lost heartbeats cause an election", name)
+			t.Errorf("%v: two lost heartbeats cause an election", lease)
 		case v.ElectionMax <= v.ElectionMin || v.CampaignMax <= v.CampaignMin:
-			t.Errorf("%s: no room for chance, elections would collide", name)
+			t.Errorf("%v: no room for chance, elections would collide", lease)
 		case v.LostQuorum < v.ElectionMax:
-			t.Errorf("%s: a leader resigns before others could want it to", name)
+			t.Errorf("%v: a leader resigns before others could want it to", lease)
+		case lease <= 3*time.Second && v != fastTiming, lease == time.Hour && v != stockTiming:
+			t.Errorf("%v: %+v", lease, v)
 		}
 	}
 }
 
 func TestTimingIsChosenOnce(t *testing.T) {
 	log := slog.New(slog.DiscardHandler)
-	linked, chosen, stock := linkedTiming(), timing.chosen, timing.stock
+	linked, chosen := currentTiming(), timing.chosen
 	t.Cleanup(func() {
-		linked.link()
-		timing.chosen, timing.stock = chosen, stock
+		linked.apply()
+		timing.chosen = chosen
 	})
-	before := stockTiming
-	before.link()
-	timing.chosen = false
-
-	chooseTiming(true, log)
-	if linkedTiming() != before {
-		t.Error("stock timing was touched")
-	}
-	chooseTiming(false, log)
-	if linkedTiming() != before {
-		t.Error("a second server changed the timers")
+	for _, lease := range []time.Duration{time.Hour, 3 * time.Second} {
+		stockTiming.apply()
+		timing.chosen = raftTiming{}
+		chooseTiming(lease, log)
+		chooseTiming(10*time.Second, log)
+		if got := currentTiming(); got != timingFor(lease) {
+			t.Errorf("%v: %+v", lease, got)
+		}
 	}
 
-	timing.chosen = false
+	timing.chosen = raftTiming{}
+	stockTiming.apply()
 	lostQuorumCheck++ // as if nats-server had other values
-	moved := linkedTiming()
-	chooseTiming(false, log)
-	if linkedTiming() != moved {
+	moved := currentTiming()
+	chooseTiming(0, log)
+	if currentTiming() != moved {
 		t.Error("unknown timers were touched")
-	}
-
-	timing.chosen = false
-	before.link()
-	chooseTiming(false, log)
-	if linkedTiming() != fastTiming {
-		t.Errorf("got %+v", linkedTiming())
 	}
 }

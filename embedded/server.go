@@ -20,30 +20,32 @@ import (
 
 // Server is one running voter.
 type Server struct {
-	nats    *server.Server
-	ring    *cred.Ring      // its authority has the identity of the data
-	first   *cred.Authority // whose operator the server trusts
-	options Options
-	log     *slog.Logger
-	lock    *os.File
+	nats      *server.Server
+	authority *cred.CurrentAuthority // ChangeCookie replaces it
+	accounts  *accounts
+	options   Options
+	log       *slog.Logger
+	lock      *os.File
 
 	stopWatch context.CancelFunc
 	watching  sync.WaitGroup
 	stopOnce  sync.Once
-	stopped   chan struct{} // closed when nothing of the server is left
+	stopped   chan struct{} // closed when the server has stopped completely
+
+	reconfiguring sync.Mutex // held during a change of the accounts or a restart of JetStream
 
 	mu    sync.Mutex
-	peers []string // sorted names of the voters we have a route to
+	peers []string // sorted names of the voters that this server has a route to
 }
 
-// startMax bounds the time from the end of recovery to open listeners.
+// startMax limits the time from the end of recovery until both ports are open.
 const startMax = 10 * time.Second
 
-// Start runs a voter. It returns when both ports are open; see WaitReady for
-// the moment when JetStream works. ctx bounds only Start.
+// Start starts a voter and returns when its ports are open. WaitReady waits until JetStream works
+// too. ctx limits only Start.
 //
-// Errors: ErrOptions, ErrDataDirInUse, ErrModeChanged, ErrPortTaken (naming the
-// address), or what the server says.
+// The errors are ErrOptions, ErrDataDirInUse, ErrModeChanged, ErrPortTaken (with the address), or
+// the server's own.
 func Start(ctx context.Context, o Options) (*Server, error) {
 	if o.Logger == nil {
 		o.Logger = slog.New(slog.DiscardHandler)
@@ -67,92 +69,51 @@ func Start(ctx context.Context, o Options) (*Server, error) {
 	return s, nil
 }
 
-// startLocked refuses whatever can be refused before it touches the data.
+// startLocked makes all checks before the server touches the data.
 func startLocked(ctx context.Context, o Options) (*Server, error) {
 	if err := o.checkPorts(); err != nil {
 		return nil, err
 	}
-	authority, err := o.claimData(ctx)
-	if err != nil {
+	if err := o.claimData(); err != nil {
 		return nil, err
 	}
-	ring := cred.NewRing(authority)
-	so, err := o.serverOptions(ring)
+	authority := cred.NewCurrentAuthority(o.Authority)
+	accounts, err := newAccounts(authority, o.Apps, o.Revoked)
 	if err != nil {
 		return nil, fmt.Errorf("configure server: %w", err)
 	}
-	chooseTiming(o.StockTiming, o.Logger)
-	ns, err := run(so, newBridge(o.Logger, o.Voters))
+	so, err := o.serverOptions(authority, accounts)
+	if err != nil {
+		return nil, fmt.Errorf("configure server: %w", err)
+	}
+	chooseTiming(o.Lease, o.Logger)
+	ns, err := run(so, newBridge(o.Logger, o.Voters, o.OnRefusal))
 	if err != nil {
 		return nil, err
 	}
-	s := &Server{nats: ns, ring: ring, first: authority, options: o, log: o.Logger, stopped: make(chan struct{})}
+	s := &Server{nats: ns, authority: authority, accounts: accounts, options: o, log: o.Logger, stopped: make(chan struct{})}
 	s.watchPeers()
 	return s, nil
 }
 
-// claimData marks the data directory for this server, or checks that it is
-// its. The authority returned signs for the accounts of the data.
-func (o *Options) claimData(ctx context.Context) (*cred.Authority, error) {
-	m, err := readMarker(o.DataDir)
+// claimData marks the data directory for this server. If it is marked already, claimData checks
+// that the mark is this server's.
+func (o *Options) claimData() error {
+	have, err := readMarker(o.DataDir)
 	if err != nil {
-		return nil, fmt.Errorf("read data directory: %w", err)
+		return fmt.Errorf("read data directory: %w", err)
 	}
-	if m == nil {
-		return o.settleIdentity(ctx)
+	want := o.marker()
+	if have != nil {
+		return have.fits(want, o.DataDir)
 	}
-	id, err := cred.ParseIdentity(m.Identity)
-	if err != nil {
-		return nil, fmt.Errorf("%w: %s: %w", ErrModeChanged, o.DataDir, err)
+	if err := want.write(o.DataDir); err != nil {
+		return fmt.Errorf("mark data directory: %w", err)
 	}
-	if err := m.fits(o.marker(id), o.DataDir); err != nil {
-		return nil, err
-	}
-	if !holdsStreams(o.DataDir, id) {
-		return o.settleIdentity(ctx)
-	}
-	return o.Authority.WithIdentity(id), nil
+	return nil
 }
 
-// settleIdentity marks the data directory with the identity of the cluster. It
-// is settled anew as long as there is no stream that would be lost: a voter that
-// was first started with a cookie of its own has met nobody, and its accounts
-// would keep it apart from the others for ever.
-func (o *Options) settleIdentity(ctx context.Context) (*cred.Authority, error) {
-	id := o.knownIdentity(ctx)
-	m := o.marker(id)
-	if err := m.write(o.DataDir); err != nil {
-		return nil, fmt.Errorf("mark data directory: %w", err)
-	}
-	return o.Authority.WithIdentity(id), nil
-}
-
-// knownIdentity is what the other voters say, or the cookie's own: a voter that
-// lost its disk must find the accounts that an earlier cookie fixed.
-func (o *Options) knownIdentity(ctx context.Context) cred.Identity {
-	ctx, cancel := context.WithTimeout(ctx, identityWait)
-	defer cancel()
-	answers := make(chan Probe, len(o.Voters))
-	asked := 0
-	for _, p := range o.Voters {
-		if o.clustered() && p.Name != o.Name {
-			asked++
-			go func() { answers <- ProbePeer(ctx, o.Authority, p.ClusterAddr, p.Name) }()
-		}
-	}
-	known := o.Authority.Identity()
-	for range asked {
-		if p := <-answers; p.Answer == Accepts && p.Identity != (cred.Identity{}) {
-			known = p.Identity
-		}
-	}
-	return known
-}
-
-// identityWait is spent at starts without a stream on disk only.
-const identityWait = 500 * time.Millisecond
-
-// run starts nats-server. What it would end the process for becomes an error.
+// run starts nats-server. It returns an error where nats-server would exit the process.
 func run(so *server.Options, log *bridge) (*server.Server, error) {
 	ns, err := server.NewServer(so)
 	if err != nil {
@@ -182,11 +143,11 @@ func startError(fatal error) error {
 // Name is the server's name.
 func (s *Server) Name() string { return s.options.Name }
 
-// Authority is that of the options, or of the last Turn, with the identity of
-// the data: what credentials for this server are made from.
-func (s *Server) Authority() *cred.Authority { return s.ring.Authority() }
+// Authority returns the authority of the options, or of the last ChangeCookie. Use it to make
+// credentials for this server.
+func (s *Server) Authority() *cred.Authority { return s.authority.Get() }
 
-// ClientURL is where a client on this host connects.
+// ClientURL returns the URL for clients on this host.
 func (s *Server) ClientURL() string {
 	host, _, err := splitAddr(s.options.ClientListen)
 	if ip := net.ParseIP(host); err != nil || host == "" || ip != nil && ip.IsUnspecified() {
@@ -199,20 +160,20 @@ func (s *Server) ClientURL() string {
 	return "tls://" + net.JoinHostPort(host, port)
 }
 
-// ConnOptions let a client that calls itself name connect to this server as u,
-// inside the process: it has no other server to go to. For a client that can
-// move to other voters use the options of Authority with ClientURL.
+// ConnOptions returns the options for a client inside this process, with user u. name is the
+// client's name. This client can't move to another server. For a client that can, use the options
+// of Authority with ClientURL.
 func (s *Server) ConnOptions(u cred.User, name string) ([]nats.Option, error) {
-	opts, err := s.ring.ConnOptions(u, name)
+	opts, err := s.authority.ConnOptions(u, name)
 	if err != nil {
 		return nil, err
 	}
 	return append(opts, nats.InProcessServer(s.nats)), nil
 }
 
-// Shutdown hands over what this server leads, stops it and frees the data
-// directory. When ctx ends first, its cause is returned, and the rest happens
-// in the background.
+// Shutdown hands the streams that this server leads to other voters, stops the server and unlocks
+// the data directory. If ctx ends first, Shutdown returns the cause and the server stops in the
+// background.
 func (s *Server) Shutdown(ctx context.Context) error {
 	handOver, cancel := context.WithTimeout(ctx, handOverMax)
 	defer cancel()
@@ -226,8 +187,8 @@ func (s *Server) Shutdown(ctx context.Context) error {
 	}
 }
 
-// Close is Shutdown without waiting for other voters to take over. It is not
-// a crash: the server still resigns and says goodbye.
+// Close is like Shutdown, but does not wait for other voters to take over. The server still resigns
+// and closes its connections properly.
 func (s *Server) Close() {
 	go s.stop()
 	<-s.stopped
@@ -237,6 +198,8 @@ func (s *Server) stop() {
 	s.stopOnce.Do(func() {
 		s.stopWatch()
 		s.watching.Wait()
+		s.reconfiguring.Lock()
+		defer s.reconfiguring.Unlock()
 		s.nats.Shutdown()
 		s.nats.WaitForShutdown()
 		_ = s.lock.Close() // the kernel frees a lock even if this fails

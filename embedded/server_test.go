@@ -2,6 +2,7 @@ package embedded_test
 
 import (
 	"context"
+	"encoding/json"
 	"errors"
 	"log/slog"
 	"os"
@@ -10,13 +11,14 @@ import (
 	"testing"
 	"time"
 
+	"github.com/nats-io/nats-server/v2/server"
 	"github.com/nats-io/nats.go"
 	"github.com/nats-io/nats.go/jetstream"
 
 	"github.com/regent/regent/bus/cred"
 	"github.com/regent/regent/embedded"
-	"github.com/regent/regent/embedded/embeddedtest"
-	"github.com/regent/regent/embedded/embeddedtest/port"
+	"github.com/regent/regent/tests/embeddedtest"
+	"github.com/regent/regent/tests/port"
 )
 
 // bucket makes the bucket b with so many replicas; JetStream answers already.
@@ -61,8 +63,8 @@ func get(t *testing.T, kv jetstream.KeyValue) string {
 func TestSingle(t *testing.T) {
 	o := embeddedtest.Options(t, "n1@test")
 	s := embeddedtest.StartWith(t, o)
-	if s.Leader() != "n1@test" || s.NumRoutes() != 0 || len(s.Missing()) != 0 {
-		t.Errorf("leader %q, %d routes, missing %v", s.Leader(), s.NumRoutes(), s.Missing())
+	if s.Leader() != "n1@test" || len(s.Peers()) != 0 || len(s.Missing()) != 0 {
+		t.Errorf("leader %q, peers %v, missing %v", s.Leader(), s.Peers(), s.Missing())
 	}
 	kv := bucket(t, embeddedtest.Connect(t, s.Authority(), s.ClientURL()), 1)
 	if _, err := kv.PutString(t.Context(), "key", "value"); err != nil {
@@ -72,7 +74,7 @@ func TestSingle(t *testing.T) {
 	s.Close() // a second end is none
 
 	again := embeddedtest.StartWith(t, o)
-	inside, err := again.ConnOptions(cred.App, "inside")
+	inside, err := again.ConnOptions(cred.Cluster, "inside")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -99,8 +101,8 @@ func TestShutdownThatMayNotTakeTime(t *testing.T) {
 	embeddedtest.StartWith(t, o)
 }
 
-func TestSystemUserSeesTheServer(t *testing.T) {
-	s := embeddedtest.Start(t)
+func system(t *testing.T, s *embedded.Server) *nats.Conn {
+	t.Helper()
 	opts, err := s.ConnOptions(cred.System, "system")
 	if err != nil {
 		t.Fatal(err)
@@ -110,6 +112,24 @@ func TestSystemUserSeesTheServer(t *testing.T) {
 		t.Fatal(err)
 	}
 	t.Cleanup(nc.Close)
+	return nc
+}
+
+// What is acknowledged must be on the disk: all that is promised rests on it.
+func TestEachWriteIsSynced(t *testing.T) {
+	answer, err := system(t, embeddedtest.Start(t)).Request("$SYS.REQ.SERVER.PING.JSZ", []byte(`{"config":true}`), 5*time.Second)
+	if err != nil {
+		t.Fatal(err)
+	}
+	var said struct{ Data server.JSInfo }
+	if err := json.Unmarshal(answer.Data, &said); err != nil || !said.Data.Config.SyncAlways {
+		t.Errorf("%s, %v", answer.Data, err)
+	}
+}
+
+func TestSystemUserSeesTheServer(t *testing.T) {
+	s := embeddedtest.Start(t)
+	nc := system(t, s)
 	if _, err := nc.Request("$SYS.REQ.SERVER.PING", nil, 5*time.Second); err != nil {
 		t.Error(err)
 	}
@@ -147,7 +167,7 @@ func TestClientsWithoutTheCookieAreRefused(t *testing.T) {
 	ours, theirs := embeddedtest.Authority(t), embeddedtest.OtherAuthority(t)
 
 	options := func(a *cred.Authority) []nats.Option {
-		opts, err := a.ConnOptions(cred.App, "client")
+		opts, err := a.ConnOptions(cred.Cluster, "client")
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -256,50 +276,47 @@ func TestModeChangeIsRefused(t *testing.T) {
 	}
 }
 
+// TestDataSurvivesANewCookie: the names of the accounts do not depend on it.
 func TestDataSurvivesANewCookie(t *testing.T) {
 	o := embeddedtest.Options(t, "n1@test")
 	s := embeddedtest.StartWith(t, o)
-	first := s.Authority().Identity()
-	kv := bucket(t, embeddedtest.Connect(t, s.Authority(), s.ClientURL()), 1)
+	kv := bucket(t, embeddedtest.Connect(t, o.Authority, s.ClientURL()), 1)
 	if _, err := kv.PutString(t.Context(), "key", "value"); err != nil {
 		t.Fatal(err)
 	}
 	embeddedtest.Stop(t, s)
 
-	later := embeddedtest.OtherAuthority(t)
-	o.Authority = later
+	o.Authority = embeddedtest.OtherAuthority(t)
 	s = embeddedtest.StartWith(t, o)
-	if s.Authority().Identity() != first {
-		t.Error("the identity changed with the cookie")
-	}
-	// The client knows the new cookie only.
-	if got := get(t, bucket(t, embeddedtest.Connect(t, later, s.ClientURL()), 1)); got != "value" {
+	if got := get(t, bucket(t, embeddedtest.Connect(t, o.Authority, s.ClientURL()), 1)); got != "value" {
 		t.Errorf("got %q", got)
-	}
-	if later.Identity() == first {
-		t.Error("the test proves nothing: both cookies have one identity")
 	}
 }
 
-// TestIdentityIsOpenWithoutAStream: a first start with the wrong cookie leaves
-// nothing that the right one would have to serve.
-func TestIdentityIsOpenWithoutAStream(t *testing.T) {
+// TestReplacedCookieLetsNobodyIn: whoever had the old cookie, and has a certificate of the new one
+// from a login with a role, gets no further than that login.
+func TestReplacedCookieLetsNobodyIn(t *testing.T) {
 	o := embeddedtest.Options(t, "n1@test")
-	wrong := embeddedtest.StartWith(t, o)
-	embeddedtest.Stop(t, wrong)
-
+	old := o.Authority
+	embeddedtest.Stop(t, embeddedtest.StartWith(t, o))
 	o.Authority = embeddedtest.OtherAuthority(t)
 	s := embeddedtest.StartWith(t, o)
-	if got := s.Authority().Identity(); got != o.Authority.Identity() {
-		t.Errorf("identity %v, want that of the right cookie, %v", got, o.Authority.Identity())
+	leaf, err := o.Authority.NewLeaf("somebody")
+	if err != nil {
+		t.Fatal(err)
 	}
-	bucket(t, embeddedtest.Connect(t, o.Authority, s.ClientURL()), 1)
-	embeddedtest.Stop(t, s)
-
-	// With a stream it is settled.
-	o.Authority = wrong.Authority()
-	if got := embeddedtest.StartWith(t, o).Authority().Identity(); got != s.Authority().Identity() {
-		t.Errorf("identity %v, want that of the data, %v", got, s.Authority().Identity())
+	for who, by := range map[string]*cred.Authority{"the old cookie": old, "the new cookie": o.Authority} {
+		for _, u := range []cred.User{cred.Cluster, cred.System, cred.Holder} {
+			token := func() (string, error) { return by.UserJWT(u) }
+			sign := func(nonce []byte) ([]byte, error) { return by.Sign(u, nonce) }
+			nc, err := nats.Connect(s.ClientURL(), nats.Secure(o.Authority.TLSConfig(leaf)), nats.UserJWT(token, sign))
+			if err == nil {
+				nc.Close()
+			}
+			if (err == nil) != (by == o.Authority) {
+				t.Errorf("user %v of %s: %v", u, who, err)
+			}
+		}
 	}
 }
 
@@ -354,4 +371,19 @@ func TestNoQuorumNamesWhoIsMissing(t *testing.T) {
 	if s.Ready() || s.Leader() != "" {
 		t.Errorf("ready %v, leader %q", s.Ready(), s.Leader())
 	}
+}
+
+// Somebody removes the data directory of a running server. It goes on, and starts again afterwards.
+func TestDataDirectoryRemovedWhileItRuns(t *testing.T) {
+	o := embeddedtest.Options(t, "n1@test")
+	s := embeddedtest.StartWith(t, o)
+	if err := os.RemoveAll(o.DataDir); err != nil {
+		t.Fatal(err)
+	}
+	if removed, err := s.RestoreMarker(); !removed || err != nil {
+		t.Fatal(removed, err)
+	}
+	bucket(t, embeddedtest.Connect(t, o.Authority, s.ClientURL()), 1)
+	embeddedtest.Stop(t, s)
+	embeddedtest.Stop(t, embeddedtest.StartWith(t, o))
 }

@@ -3,7 +3,9 @@ package kv
 import (
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
+	"sync"
 	"time"
 
 	"github.com/nats-io/nats.go"
@@ -12,19 +14,18 @@ import (
 	"github.com/regent/regent/policy"
 )
 
-// api speaks the JetStream API over a plain connection: every request is one
-// message and one answer, so that no client library repeats or hides anything.
+// api speaks the JetStream API over a plain connection. Every request is one message and one
+// answer. No client library retries or hides anything.
 type api struct {
 	nc     *nats.Conn
-	prefix string // "$JS.API", or that of a domain
+	prefix string // "$JS.API", or the prefix of a domain
 
-	// attempt limits one request. Before a leader exists requests are not
-	// answered at all, so that many short attempts are quicker than a long one.
+	// attempt limits one request. Before a leader exists, servers do not answer at all. So many
+	// short attempts succeed sooner than one long attempt.
 	attempt time.Duration
 }
 
-// call makes one attempt: verb, a subject below the prefix, with req as JSON.
-// The answer is decoded into resp.
+// call sends one request: req as JSON to the subject prefix.verb. It decodes the answer into resp.
 func (a api) call(ctx context.Context, verb string, req, resp any) error {
 	body, err := json.Marshal(req)
 	if err != nil {
@@ -43,8 +44,8 @@ func (a api) call(ctx context.Context, verb string, req, resp any) error {
 	return nil
 }
 
-// request sends msg at once or not at all: what a connection buffers while it
-// is down would be sent much later.
+// request sends msg now, or fails if the connection is down. The connection would otherwise buffer
+// msg and send it much later. nobody is the error for a subject without subscribers.
 func request(ctx context.Context, nc *nats.Conn, msg *nats.Msg, nobody error) (*nats.Msg, error) {
 	switch {
 	case nc.IsClosed():
@@ -75,13 +76,13 @@ func decodeReply(data []byte, resp any) error {
 	return nil
 }
 
-// info asks the stream's leader. subjects, if not empty, selects the subjects
-// to list. While a clustered stream has no leader any replica may answer, with
-// a state that may be old: that is ErrNoQuorum.
+// info asks the stream's leader. subjects selects the subjects to list; empty lists none. A
+// clustered stream without a leader may answer from any replica, with an old state. info then fails
+// with ErrNoQuorum.
 func (a api) info(ctx context.Context, stream, subjects string) (*jetstream.StreamInfo, error) {
 	var resp struct {
 		jetstream.StreamInfo
-		Total int `json:"total"` // of the subjects, which come in pages
+		Total int `json:"total"` // number of subjects; one answer may hold fewer
 	}
 	req := struct {
 		Subjects string `json:"subjects_filter,omitempty"`
@@ -98,12 +99,13 @@ func (a api) info(ctx context.Context, stream, subjects string) (*jetstream.Stre
 	return &resp.StreamInfo, nil
 }
 
-// getRequest selects one stored message: the last of a subject, or the first
-// of a subject from a sequence on.
+// getRequest selects one stored message: the last one of a subject (Last), or the first one of a
+// subject (Next) from a sequence or a time on.
 type getRequest struct {
-	Last string          `json:"last_by_subj,omitempty"`
-	Next string          `json:"next_by_subj,omitempty"`
-	Seq  policy.Revision `json:"seq,omitempty"`
+	Last  string          `json:"last_by_subj,omitempty"`
+	Next  string          `json:"next_by_subj,omitempty"`
+	Seq   policy.Revision `json:"seq,omitempty"`
+	Start *time.Time      `json:"start_time,omitempty"`
 }
 
 // stored is one message of a stream.
@@ -127,4 +129,31 @@ func (a api) get(ctx context.Context, stream string, req getRequest) (stored, er
 		return stored{}, fmt.Errorf("STREAM.MSG.GET.%s: %w: no message in it", stream, errUnclear)
 	}
 	return *resp.Message, nil
+}
+
+// following reads messages of a subject, which may have wildcards, from a sequence on. It sends n
+// requests at once and returns at most n messages. end means that there are no more. The server
+// could send many messages for one request, but it would keep all of them in memory for each
+// reader.
+func (a api) following(ctx context.Context, stream, subject string, from policy.Revision, n int) (found []stored, end bool, err error) {
+	next, errs := make([]stored, n), make([]error, n)
+	var wg sync.WaitGroup
+	for i := range next {
+		wg.Go(func() {
+			next[i], errs[i] = a.get(ctx, stream, getRequest{Next: subject, Seq: from + policy.Revision(i)})
+		})
+	}
+	wg.Wait()
+	last := from - 1
+	for i, m := range next {
+		switch {
+		case errors.Is(errs[i], errNoMessage):
+			return found, true, nil
+		case errs[i] != nil:
+			return found, false, errs[i]
+		case m.Seq > last:
+			found, last = append(found, m), m.Seq
+		}
+	}
+	return found, false, nil
 }

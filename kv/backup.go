@@ -12,16 +12,15 @@ import (
 	"github.com/regent/regent/policy"
 )
 
-// Entry is one key of the bucket as a backup has it.
+// Entry is one key of the bucket in a backup.
 type Entry struct {
 	Key      string
 	Revision policy.Revision
 	Value    []byte
 }
 
-// Entries are all keys that a backup needs, sorted, as they were at one
-// moment: read through the leader, like the snapshot of Watch. Keys that were
-// deleted are left out, and so is what belongs to the bucket itself.
+// Entries returns all keys that a backup needs, sorted, as they were at one moment. It reads them
+// through the leader, like the snapshot of Watch. It leaves out deleted keys, identity and probe.
 func (s *Store) Entries(ctx context.Context) ([]Entry, error) {
 	l, _, err := s.load(ctx)
 	if err != nil {
@@ -39,21 +38,21 @@ func (s *Store) Entries(ctx context.Context) ([]Entry, error) {
 	return all, nil
 }
 
-// Restored is what Restore did with one key.
+// Restored says what Restore did with one key.
 type Restored struct {
 	Key     string
 	Changed bool
-	What    string // in words
-	Warning string // what should not be as it was found; usually empty
+	What    string // for people
+	Warning string // a problem that Restore has found; usually empty
 }
 
-// restoreTries bounds the attempts at one key that others write too.
+// restoreTries limits the attempts at one key, because others may write it at the same time.
 const restoreTries = 100
 
-// Restore brings back what entries say and the bucket does not know, and takes
-// nothing back: the record of an app that exists keeps its owner, and the
-// highest epoch of both counts. Sessions are lives and are not restored. plan
-// says what would be done, and nothing is done.
+// Restore adds the entries that the bucket lacks. It never takes anything back: an existing app
+// record keeps its owner, and its highest epoch becomes the higher one of both. Restore skips
+// sessions, because each belongs to one run of a node. With plan, Restore changes nothing and only
+// reports what it would do.
 func (s *Store) Restore(ctx context.Context, entries []Entry, plan bool) ([]Restored, error) {
 	var all []Restored
 	for _, e := range entries {
@@ -70,23 +69,25 @@ func (s *Store) restore(ctx context.Context, e Entry, plan bool) (Restored, erro
 	key, cell := keyOf(e.Key)
 	switch {
 	case e.Key == identityKey || e.Key == probeKey:
-		return Restored{Key: e.Key, What: "left alone: it is the bucket's own"}, nil
+		return Restored{Key: e.Key, What: "skipped: it belongs to the old bucket"}, nil
 	case cell && key.Kind == policy.KeyNode:
-		return Restored{Key: e.Key, What: "left alone: a session is one life of a node"}, nil
+		return Restored{Key: e.Key, What: "skipped: it belongs to one run of a node"}, nil
 	case cell && key.Kind == policy.KeyApp:
 		return s.restoreApp(ctx, key, e, plan)
+	case e.Key == LoginsKey:
+		return s.restoreLogins(ctx, e, plan)
 	}
 	return s.restoreValue(ctx, e, plan)
 }
 
-// restoreValue writes a key that is not there.
+// restoreValue writes a key if the bucket lacks it.
 func (s *Store) restoreValue(ctx context.Context, e Entry, plan bool) (Restored, error) {
 	value, rev, err := s.ReadKey(ctx, e.Key)
 	switch {
 	case err != nil:
 		return Restored{}, err
 	case value != nil:
-		return Restored{Key: e.Key, What: "kept: the cluster has one"}, nil
+		return Restored{Key: e.Key, What: "skipped: the cluster has one"}, nil
 	case plan:
 		return Restored{Key: e.Key, Changed: true, What: "written"}, nil
 	}
@@ -95,16 +96,46 @@ func (s *Store) restoreValue(ctx context.Context, e Entry, plan bool) (Restored,
 	case policy.OutcomeOK:
 		return Restored{Key: e.Key, Changed: true, What: "written"}, nil
 	case policy.OutcomeRefused:
-		return Restored{Key: e.Key, What: "kept: the cluster has one"}, nil
+		return Restored{Key: e.Key, What: "skipped: the cluster has one"}, nil
 	}
 	return Restored{}, err
 }
 
-// restoreApp lets epochs go on above those of the backup.
+// restoreLogins adds the logins of the backup. A login that was revoked in the backup becomes
+// revoked.
+func (s *Store) restoreLogins(ctx context.Context, e Entry, plan bool) (Restored, error) {
+	old, err := decodeLogins(e.Value)
+	if err != nil {
+		return Restored{Key: e.Key, What: "skipped: damaged in the backup", Warning: "revoked logins may work again, because the backup's list is damaged: " + err.Error()}, nil
+	}
+	for range restoreTries {
+		now, rev, err := s.ReadLogins(ctx)
+		if err != nil {
+			return Restored{}, err
+		}
+		next := now.Merge(old)
+		if slices.Equal(now, next) {
+			return Restored{Key: e.Key, What: "skipped: the cluster has all logins of the backup"}, nil
+		}
+		r := Restored{Key: e.Key, Changed: true, What: "written: the cluster has the logins of the backup too, and what was revoked stays revoked"}
+		if plan {
+			return r, nil
+		}
+		switch outcome, err := s.WriteLogins(ctx, next, rev); outcome {
+		case policy.OutcomeOK:
+			return r, nil
+		case policy.OutcomeUnknown:
+			return Restored{}, err
+		}
+	}
+	return Restored{}, errors.New("the list of logins changes faster than it can be written")
+}
+
+// restoreApp makes sure that the app's next epoch is above all epochs of the backup.
 func (s *Store) restoreApp(ctx context.Context, key policy.Key, e Entry, plan bool) (Restored, error) {
 	old := decode(key, e.Revision, e.Value)
 	if old.App == nil {
-		return Restored{Key: e.Key, What: "left alone: damaged in the backup", Warning: "the backup's record of " + key.Name + " is damaged: " + old.Damaged}, nil
+		return Restored{Key: e.Key, What: "skipped: unusable in the backup", Warning: "the backup's record of " + key.Name + " can't be used: " + old.Unusable()}, nil
 	}
 	high := highest(old.App)
 	for range restoreTries {
@@ -127,32 +158,42 @@ func (s *Store) restoreApp(ctx context.Context, key policy.Key, e Entry, plan bo
 	return Restored{}, errors.New("its record changes faster than it can be written")
 }
 
-// highest is the highest epoch that a record has ever given.
+// highest returns the highest epoch that the app has ever had.
 func highest(r *policy.AppRecord) policy.Epoch {
-	return max(r.High, r.Owner.Epoch, r.Next.Epoch, r.Prev.Epoch)
+	return max(r.High, r.Owner.Epoch)
 }
 
-// restoredApp is what becomes of a record; only with Changed it is written.
+// restoredApp returns the new record of an app. The caller writes it only if Changed is set.
 func restoredApp(now policy.Cell, old *policy.AppRecord, high policy.Epoch) (policy.Cell, Restored) {
 	r := Restored{Key: now.Key.String()}
+	var known policy.Epoch
+	if now.App != nil {
+		known = highest(now.App)
+	}
 	switch {
-	case now.App != nil && highest(now.App) >= high:
-		r.What = fmt.Sprintf("kept: its epochs are at %d, in the backup at %d", highest(now.App), high)
+	case high.Impossible(known):
+		r.What, r.Warning = "skipped: damaged in the backup", fmt.Sprintf("the backup says that %s has had %d epochs, which can't be", old.App, high)
+		return now, r
+	case now.App != nil && known >= high:
+		r.What = fmt.Sprintf("skipped: the backup is not newer (epoch %d in the cluster, %d in the backup)", known, high)
 		return now, r
 	case now.App != nil:
 		rec := *now.App
 		rec.High = high
-		r.Changed, r.What = true, fmt.Sprintf("epochs go on above %d instead of %d", high, highest(now.App))
+		r.Changed, r.What = true, fmt.Sprintf("the next epoch is above %d instead of %d", high, known)
 		if rec.Owner.Node != "" && rec.Owner.Epoch < high {
 			r.Warning = fmt.Sprintf("%s runs at %s with epoch %d, below the %d of the backup: stop it and start it again", old.App, rec.Owner.Node, rec.Owner.Epoch, high)
 		}
 		return policy.Cell{Key: now.Key, App: &rec}, r
+	case now.Newer:
+		r.What, r.Warning = "left alone", fmt.Sprintf("the record of %s was %s", old.App, policy.ByNewer)
+		return now, r
 	case !now.Absent():
-		r.What, r.Warning = "left alone: damaged", fmt.Sprintf("the record of %s is damaged (%s): its nodes mend it, restore again afterwards", old.App, now.Damaged)
+		r.What, r.Warning = "skipped: damaged", fmt.Sprintf("the record of %s is damaged (%s). The nodes repair it. Then run this command again", old.App, now.Damaged)
 		return now, r
 	}
-	r.Changed, r.What = true, fmt.Sprintf("written: nobody runs it, its epochs go on above %d", high)
+	r.Changed, r.What = true, fmt.Sprintf("written: no node runs it, and its next epoch is above %d", high)
 	return policy.Cell{Key: now.Key, App: &policy.AppRecord{
-		App: old.App, High: high, Want: old.Want, Pinned: old.Pinned, Since: old.Since, Payload: old.Payload, From: old.From,
+		App: old.App, High: high, Want: old.Want, Pinned: old.Pinned, Since: old.Since, From: old.From,
 	}}, r
 }

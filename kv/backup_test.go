@@ -42,7 +42,7 @@ func TestRestoreNeverLowers(t *testing.T) {
 		if now.App != nil {
 			kept := *next.App
 			kept.High = now.App.High
-			if kept.Owner != now.App.Owner || kept.Next != now.App.Next || kept.Prev != now.App.Prev || kept.Phase != now.App.Phase || kept.Want != now.App.Want {
+			if kept.Owner != now.App.Owner || kept.Next != now.App.Next || kept.Phase != now.App.Phase || kept.Want != now.App.Want {
 				t.Fatalf("more than the epoch was changed: %+v, before %+v", next.App, now.App)
 			}
 		}
@@ -65,6 +65,16 @@ func drawApp(t *rapid.T, name string) *policy.AppRecord {
 		r.Next = policy.Slot{Node: "n2@h", Session: "s2", Nonce: "m", Epoch: epoch("next")}
 	}
 	return r
+}
+
+// An epoch that no app can have had is damage in a backup, too.
+func TestRestoreOfAnImpossibleEpoch(t *testing.T) {
+	for _, now := range []policy.Cell{{}, {Rev: 7, App: &policy.AppRecord{App: "a", High: 3}}} {
+		_, r := restoredApp(now, &policy.AppRecord{App: "a", High: policy.EpochMax}, policy.EpochMax)
+		if r.Changed || r.Warning == "" {
+			t.Errorf("over %+v: %+v", now.App, r)
+		}
+	}
 }
 
 // An instance that runs with an epoch below the backup's is told of.

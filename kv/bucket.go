@@ -3,7 +3,6 @@ package kv
 import (
 	"cmp"
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"slices"
@@ -18,95 +17,98 @@ import (
 	"github.com/regent/regent/policy"
 )
 
-// Options say which bucket, and how to reach it.
+// Options select the bucket and say how to reach it.
 type Options struct {
 	Cluster string // name of the cluster; required
-	Node    string // who opens it: stands in identity and probe, for people
+	Node    string // name of this node, written to the keys identity and probe for people
 
-	// Replicas of the bucket: 1, 3 or 5. An existing one with fewer is taken as
-	// it is, see Grow; one with more is refused. 0 takes any existing bucket,
-	// and makes a new one with 3, or with 1 where there are fewer than three
-	// servers: at once on a server that is not clustered, else after WaitFor.
+	// Replicas of the bucket: 1, 3 or 5. An existing bucket with fewer is accepted (see Grow), one
+	// with more is refused. 0 accepts any existing bucket. With 0 a new bucket gets 3 replicas, or
+	// 1 if there are fewer than three servers: at once on a server without a cluster, else after
+	// WaitFor.
 	Replicas int
 
-	// Fingerprint of the cluster's cookie, kept in the bucket so that a
-	// cluster with another cookie is noticed. Empty: none is kept or compared.
+	// Fingerprint of the cluster's cookie. The bucket stores it, and a node with another cookie
+	// gets ErrOtherCookie. Empty: no fingerprint is stored or compared.
 	Fingerprint string
 
-	// Accepted are fingerprints that are accepted too. Ensure puts Fingerprint
-	// into the place of one of them, unless that has taken its place: then the
-	// cluster is about to go on from Fingerprint, or has.
+	// Accepted are other fingerprints that the bucket may have. Ensure replaces them by
+	// Fingerprint. Exception: if the bucket's fingerprint has replaced Fingerprint before, Ensure
+	// keeps it, because the cluster is changing to a newer cookie.
 	Accepted []string
 
-	// APIPrefix of JetStream; empty: "$JS.API". A domain has "$JS.NAME.API".
+	// Remembered is the identity of the bucket that this node used last. If the bucket is still the
+	// same and its key identity can't be read, Ensure writes the remembered identity again.
+	Remembered policy.Identity
+
+	// APIPrefix of JetStream. Empty: "$JS.API". A domain has "$JS.NAME.API".
 	APIPrefix string
 
-	// WaitFor is how long Open goes on in spite of answers that mean failure
-	// on settled servers and nothing on starting ones: no JetStream, too few
-	// servers. 0: as long as the context lasts.
+	// WaitFor is how long Open retries after "no JetStream" and "too few servers". Servers that are
+	// starting give these answers too. 0: until the context ends.
 	WaitFor time.Duration
 
-	// Waiting, if not nil, is told why Open has to wait, at every change.
+	// Waiting, if not nil, is called with the reason why Open waits, each time the reason changes.
 	Waiting func(error)
 
-	// Doubt, if not nil, is told what works and is not as it should be: one
-	// line, and what to do about it.
+	// Doubt, if not nil, is called with a warning about something that works but should be changed.
+	// hint says what to do.
 	Doubt func(what, hint string)
 
-	// Alternate gives a connection to another server than the first one's, for
-	// writes that ask for it. It may return nil. Called for each such write.
+	// Alternate returns a connection to another server, for writes with policy.Write.Alt set. It is
+	// called for each such write and may return nil.
 	Alternate func() *nats.Conn
 
-	// Recreate makes Watch create a bucket that has gone, and write an
-	// identity that has gone. What it makes is another bucket, and seen as such.
+	// Recreate makes Watch create the bucket or write its identity if they are gone. A new bucket
+	// has another identity, so all nodes notice it.
 	Recreate bool
 
-	// Check is the period at which Watch compares its picture with the
-	// leader's sequence. 0: 5 s, which bounds how long a lost change that is
-	// the last one for a while stays unnoticed.
+	// Check is how often Watch compares its state with the leader's last sequence. 0: 5 s. If the
+	// last change before a quiet time is lost, Watch notices after at most this time.
 	Check time.Duration
 
-	// Attempt limits one request to the JetStream API. 0: 400 ms, several
-	// times what a leader needs under load, and well below an election.
+	// Attempt limits one request to the JetStream API. 0: 400 ms. That is several times what a
+	// leader needs under load, and much less than an election takes.
 	Attempt time.Duration
 }
 
 const (
-	// MaxValue is the largest value in bytes. Read through the leader it
-	// travels in base64, and must then fit the servers' 1 MiB per message.
+	// MaxValue is the largest value in bytes. Reads through the leader use base64, and the answer
+	// must fit the servers' limit of 1 MiB per message.
 	MaxValue = 512 << 10
 
 	history     = 10              // revisions kept of each key
 	dedupe      = 2 * time.Minute // how long message ids are remembered
-	headerRoom  = 4 << 10         // the stream's limit counts headers too
+	headerRoom  = 4 << 10         // the stream's size limit includes headers
 	retryPause  = 50 * time.Millisecond
 	identityKey = "identity"
 	probeKey    = "probe"
 )
 
-// Store is the bucket of one cluster. Its methods may be called from any
-// goroutine.
+// Store is the bucket of one cluster. Its methods are safe for concurrent use.
 type Store struct {
 	opts   Options
 	api    api
 	bucket string
 	stream string
-	prefix string // of subjects: "$KV.BUCKET."
-	put    string // the same as writers say it: in another domain it comes after the API's
+	prefix string // subject prefix of keys: "$KV.BUCKET."
+	put    string // subject prefix for writes; with APIPrefix it is "APIPrefix.$KV.BUCKET."
 
 	mu       sync.Mutex
-	own      string   // fingerprint, see Options.Fingerprint
-	accepted []string // likewise
+	own      string   // see Options.Fingerprint
+	accepted []string // see Options.Accepted
 	replicas int
 	identity policy.Identity
-	made     bool // by this store, just now
+	made     bool // this store has created the bucket; see Abandon
 }
 
-// Open creates the bucket or checks that the existing one is ours, and goes on
-// trying as long as the context lasts: before a leader exists requests are not
-// answered. It fails with ErrForeignBucket, ErrOtherCookie, ErrNoRights,
-// ErrNoSpace, ErrOldServer, ErrOverlap or ErrRejected at once, with ErrNoJetStream or ErrTooFewServers
-// after Options.WaitFor, and with what it was waiting for when the context ends.
+// Open creates the bucket, or checks that the existing one belongs to this cluster. It retries
+// until the context ends, because servers do not answer before a leader exists. Then it returns the
+// last error.
+//
+// These errors end Open at once: ErrForeignBucket, ErrOtherCookie, ErrNewer, ErrNoRights,
+// ErrNoSpace, ErrOldServer, ErrOverlap and ErrRejected. ErrNoJetStream and ErrTooFewServers end it
+// after Options.WaitFor.
 func Open(ctx context.Context, nc *nats.Conn, opts Options) (*Store, error) {
 	s := newStore(nc, opts)
 	if err := CheckServer(nc.ConnectedServerVersion()); err != nil {
@@ -118,8 +120,7 @@ func Open(ctx context.Context, nc *nats.Conn, opts Options) (*Store, error) {
 	return s, nil
 }
 
-// Bind is Open for those who only look: it creates nothing and fails with
-// ErrNoBucket if there is none.
+// Bind is like Open but creates nothing. It fails with ErrNoBucket if there is no bucket.
 func Bind(ctx context.Context, nc *nats.Conn, opts Options) (*Store, error) {
 	opts.Recreate = false
 	s := newStore(nc, opts)
@@ -154,6 +155,7 @@ func newStore(nc *nats.Conn, opts Options) *Store {
 		prefix: prefix,
 		put:    put,
 		own:    opts.Fingerprint, accepted: opts.Accepted,
+		identity: opts.Remembered,
 		api: api{
 			nc:      nc,
 			prefix:  cmp.Or(opts.APIPrefix, "$JS.API"),
@@ -162,19 +164,28 @@ func newStore(nc *nats.Conn, opts Options) *Store {
 	}
 }
 
-// Bucket is the name as in nats kv ls.
+// Bucket is the name that "nats kv ls" shows.
 func (s *Store) Bucket() string { return s.bucket }
 
-// Identity is that of the bucket when it was last opened or ensured. Watch
-// tells of changes.
+// Stream is the name of the bucket's stream.
+func (s *Store) Stream() string { return s.stream }
+
+// Has reports whether subject is the subject of a key. If somebody has made a consumer, the server
+// may store messages with other subjects in the stream.
+func (s *Store) Has(subject string) bool { return strings.HasPrefix(subject, s.prefix) }
+
+// Key returns the key that belongs to a subject.
+func (s *Store) Key(subject string) string { return strings.TrimPrefix(subject, s.prefix) }
+
+// Identity returns the bucket's identity as of the last Open, Ensure or other read. Watch reports
+// changes.
 func (s *Store) Identity() policy.Identity {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return s.identity
 }
 
-// Ensure does the work of Open again, for a bucket that has gone. It fails as
-// Open does.
+// Ensure does the same as Open again, for a bucket that has disappeared. It fails as Open does.
 func (s *Store) Ensure(ctx context.Context) error {
 	err := s.persist(ctx, func(settled bool) error {
 		if err := s.createOrCheck(ctx, settled); err != nil {
@@ -188,15 +199,14 @@ func (s *Store) Ensure(ctx context.Context) error {
 	return nil
 }
 
-// Turn lets the store go by another cookie: own and accepted are what Options
-// have as Fingerprint and Accepted. If own is another one than before, or one is
-// accepted no more, a bucket that has a cookie has own when Turn returns; after an
-// error the store goes by what it went by.
+// Turn changes the cookies of the store. own and accepted are like Options.Fingerprint and
+// Options.Accepted. If own is new, or an accepted fingerprint is dropped, Turn also writes own to
+// the bucket, unless the bucket has no fingerprint. After an error the store keeps its old cookies.
 func (s *Store) Turn(ctx context.Context, own string, accepted []string) error {
 	was, before := s.cookies()
 	dropped := func(fp string) bool { return fp != own && !slices.Contains(accepted, fp) }
 	if own != was || slices.ContainsFunc(before, dropped) {
-		s.setCookies(own, slices.Concat(accepted, before, []string{was})) // whichever stands there now
+		s.setCookies(own, slices.Concat(accepted, before, []string{was})) // accept every fingerprint that the bucket may have now
 		if err := s.persist(ctx, func(bool) error { return s.ensureIdentity(ctx, true) }); err != nil {
 			s.setCookies(was, before)
 			return fmt.Errorf("bucket %q: another cookie: %w", s.bucket, err)
@@ -206,7 +216,6 @@ func (s *Store) Turn(ctx context.Context, own string, accepted []string) error {
 	return nil
 }
 
-// cookies are the fingerprints of now.
 func (s *Store) cookies() (own string, accepted []string) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -219,11 +228,11 @@ func (s *Store) setCookies(own string, accepted []string) {
 	s.own, s.accepted = own, accepted
 }
 
-// persist repeats try while its error is one that time may cure; final ones
-// are not, beside those that never are. try is told whether WaitFor is over,
-// so that what servers say is to be believed.
+// persist repeats try until it succeeds, the context ends, or retrying can't help. Some errors
+// always end it; final adds more. settled tells try that WaitFor is over: then the servers are no
+// longer starting, and their refusals count.
 func (s *Store) persist(ctx context.Context, try func(settled bool) error, final ...error) error {
-	final = append(final, ErrForeignBucket, ErrOtherCookie, ErrNoRights, ErrNoSpace, ErrOverlap, ErrRejected, nats.ErrConnectionClosed)
+	final = append(final, ErrForeignBucket, ErrOtherCookie, ErrNoRights, ErrNoSpace, ErrOverlap, ErrNewer, ErrRejected, nats.ErrConnectionClosed)
 	begin := time.Now()
 	told := ""
 	for {
@@ -242,8 +251,8 @@ func (s *Store) persist(ctx context.Context, try func(settled bool) error, final
 	}
 }
 
-// diskPatience is how long a server may fail to make a stream's directory
-// before that is believed: while it tidies up after its start, it may once.
+// diskPatience is how long persist retries when a server can't create a stream's directory. This
+// can happen once while the server cleans up after its start.
 const diskPatience = 3 * time.Second
 
 func isDisk(err error) bool {
@@ -251,7 +260,7 @@ func isDisk(err error) bool {
 	return ok && e.ErrorCode == codeStoreFailed
 }
 
-// pause waits for d or the end of ctx, and returns the latter's cause.
+// pause waits for d, or returns the cause when ctx ends first.
 func pause(ctx context.Context, d time.Duration) error {
 	t := time.NewTimer(d)
 	defer t.Stop()
@@ -269,6 +278,9 @@ func isAny(err error, kinds []error) bool {
 
 func (s *Store) createOrCheck(ctx context.Context, settled bool) error {
 	err := s.check(ctx)
+	if errors.Is(err, ErrForeignBucket) {
+		err = s.removeUnused(ctx, err)
+	}
 	if !errors.Is(err, ErrNoBucket) {
 		return err
 	}
@@ -284,11 +296,11 @@ func (s *Store) createOrCheck(ctx context.Context, settled bool) error {
 	s.mu.Lock()
 	s.made = err == nil
 	s.mu.Unlock()
-	return s.check(ctx) // as it is now, whoever was first
+	return s.check(ctx) // another node may have created the bucket first
 }
 
-// Abandon removes the bucket if this store has made it and nothing stands in it
-// yet: what it was made for can't be.
+// Abandon removes the bucket if this store has created it and it holds nothing but the identity. A
+// node calls it if it can't open the event stream.
 func (s *Store) Abandon(ctx context.Context) error {
 	s.mu.Lock()
 	made := s.made
@@ -298,14 +310,44 @@ func (s *Store) Abandon(ctx context.Context) error {
 		return nil
 	}
 	info, err := s.api.info(ctx, s.stream, "")
-	if err != nil || info.State.NumSubjects > 1 { // beside the identity
+	if err != nil || info.State.NumSubjects > 1 { // one is the identity
 		return err
 	}
+	return s.remove(ctx)
+}
+
+func (s *Store) remove(ctx context.Context) error {
 	var resp struct{}
 	return s.api.call(ctx, "STREAM.DELETE."+s.stream, struct{}{}, &resp)
 }
 
-// notClustered reports whether a server refused replicas because it is alone.
+// removeUnused removes a bucket with wrong settings if no cluster keeps records in it. Such a
+// bucket appears when somebody deletes the real one and creates it again by hand. removeUnused
+// returns ErrNoBucket after the removal, and foreign if the bucket must stay.
+func (s *Store) removeUnused(ctx context.Context, foreign error) error {
+	info, err := s.api.info(ctx, s.stream, ">")
+	if err != nil {
+		return err
+	}
+	for subject := range info.State.Subjects {
+		key, inBucket := strings.CutPrefix(subject, s.prefix)
+		if _, cell := keyOf(key); !inBucket || !cell && key != probeKey {
+			return foreign
+		}
+	}
+	switch err := s.remove(ctx); {
+	case errors.Is(err, ErrNoRights):
+		return foreign
+	case err != nil:
+		return err
+	}
+	if s.opts.Doubt != nil {
+		s.opts.Doubt("an unused bucket was replaced: "+foreign.Error(), "leave it to the nodes to make the bucket")
+	}
+	return ErrNoBucket
+}
+
+// notClustered reports whether the server refused several replicas because it has no cluster.
 func notClustered(err error) bool {
 	e, ok := errors.AsType[*jetstream.APIError](err)
 	return ok && e.ErrorCode == codeNotClustered
@@ -316,9 +358,9 @@ func (s *Store) create(ctx context.Context, c jetstream.StreamConfig) error {
 	return s.api.call(ctx, "STREAM.CREATE."+c.Name, c, &resp)
 }
 
-// config is that of the bucket's stream, as a KV bucket has it, with what KV
-// buckets can't be asked for: no direct gets (any replica answers them, from
-// the past), republishing for Watch, and batches.
+// config returns the settings of the bucket's stream: those of a KV bucket, plus settings that the
+// KV API does not offer. Direct gets are off, because any replica answers them, maybe with old
+// data. Republishing is on for Watch, and atomic batches are on.
 func (s *Store) config() jetstream.StreamConfig {
 	return jetstream.StreamConfig{
 		Name:               s.stream,
@@ -341,10 +383,9 @@ func (s *Store) config() jetstream.StreamConfig {
 	}
 }
 
-// republished is the prefix of the subjects that stored messages are sent to.
+// republished is the subject prefix to which the stream republishes stored messages.
 func (s *Store) republished() string { return "regent." + s.opts.Cluster + ".kv." }
 
-// check compares the existing bucket with what it must be.
 func (s *Store) check(ctx context.Context) error {
 	info, err := s.api.info(ctx, s.stream, "")
 	if err != nil {
@@ -364,8 +405,8 @@ func (s *Store) check(ctx context.Context) error {
 	return nil
 }
 
-// differences lists, for people, the settings that what is built on the stream
-// relies on.
+// differences lists, for people, the settings that break the guarantees of this package. It ignores
+// all others, because another version of regent may have chosen them differently.
 func differences(got, want jetstream.StreamConfig, replicas bool) []string {
 	var d []string
 	diff := func(setting string, got, want any) {
@@ -373,20 +414,20 @@ func differences(got, want jetstream.StreamConfig, replicas bool) []string {
 			d = append(d, fmt.Sprintf("%s is %v, expected %v", setting, got, want))
 		}
 	}
+	atLeast := func(setting string, enough bool, got, want any) {
+		if !enough {
+			d = append(d, fmt.Sprintf("%s is %v, expected at least %v", setting, got, want))
+		}
+	}
 	diff("subjects", fmt.Sprint(got.Subjects), fmt.Sprint(want.Subjects))
 	diff("republish", republishText(got.RePublish), republishText(want.RePublish))
-	diff("allow_direct", got.AllowDirect, want.AllowDirect)
 	diff("storage", got.Storage, want.Storage)
 	diff("retention", got.Retention, want.Retention)
-	diff("discard", got.Discard, want.Discard)
+	diff("discard", got.Discard, want.Discard) // otherwise a full stream drops old records
 	diff("max_age", got.MaxAge, want.MaxAge)
-	diff("max_msgs", got.MaxMsgs, want.MaxMsgs)
-	diff("max_bytes", got.MaxBytes, want.MaxBytes)
-	diff("max_msgs_per_subject", got.MaxMsgsPerSubject, want.MaxMsgsPerSubject)
-	diff("max_msg_size", got.MaxMsgSize, want.MaxMsgSize)
-	diff("duplicate_window", got.Duplicates, want.Duplicates)
-	diff("deny_delete", got.DenyDelete, want.DenyDelete)
-	diff("allow_rollup_hdrs", got.AllowRollup, want.AllowRollup)
+	atLeast("max_msgs_per_subject", got.MaxMsgsPerSubject < 0 || got.MaxMsgsPerSubject >= want.MaxMsgsPerSubject, got.MaxMsgsPerSubject, want.MaxMsgsPerSubject)
+	atLeast("max_msg_size", got.MaxMsgSize < 0 || got.MaxMsgSize >= want.MaxMsgSize, got.MaxMsgSize, want.MaxMsgSize)
+	atLeast("duplicate_window", got.Duplicates >= want.Duplicates, got.Duplicates, want.Duplicates)
 	diff("no_ack", got.NoAck, false)
 	diff("sealed", got.Sealed, false)
 	diff("mirror", got.Mirror != nil, false)
@@ -411,57 +452,71 @@ func republishText(r *jetstream.RePublish) string {
 
 // identityJSON is the value of the key identity.
 type identityJSON struct {
-	ID        string `json:"id"`
-	CreatedBy string `json:"created_by"`
-	Cookie    string `json:"cookie_fingerprint,omitempty"`
-	Before    string `json:"cookie_before,omitempty"` // whose place it has taken
-	V         int    `json:"v"`
+	ID        string       `json:"id"`
+	CreatedBy string       `json:"created_by"`
+	Cookie    string       `json:"cookie_fingerprint,omitempty"`
+	Before    string       `json:"cookie_before,omitempty"` // the fingerprint before Cookie
+	V         int          `json:"v"`
+	Extra     policy.Extra `json:"-"`
 }
 
-// ensureIdentity writes the random half of the identity if there is none, or
-// only what is left of one, and remembers the whole. turn says that the cookie is
-// to be ours whatever was before.
+// othersFirst is how long a node that remembers no identity waits when the identity can't be read.
+// Other nodes may remember it and write it again.
+const othersFirst = time.Second
+
+// ensureIdentity writes the random half of the identity if none can be read. It prefers the half
+// that this node remembers. turn writes our cookie even if the bucket's cookie has replaced ours
+// before.
 func (s *Store) ensureIdentity(ctx context.Context, turn bool) error {
 	found, rev, err := s.readIdentity(ctx)
+	if errors.Is(err, errNoMessage) && found.ID == "" && rev > 0 {
+		if err := pause(ctx, othersFirst); err != nil {
+			return err
+		}
+		found, rev, err = s.readIdentity(ctx)
+	}
 	own, _ := s.cookies()
 	switch {
 	case errors.Is(err, errNoMessage):
-		found = identityJSON{ID: uuid.NewString(), CreatedBy: s.opts.Node, V: recordVersion}
+		found = identityJSON{ID: cmp.Or(found.ID, uuid.NewString()), CreatedBy: s.opts.Node, V: recordVersion}
 	case err != nil || found.Cookie == "" || own == "" || found.Cookie == own || found.Before == own && !turn:
 		return err
 	}
 	found.Cookie, found.Before = own, found.Cookie
-	value, err := encodeJSON(found)
+	value, err := policy.EncodeObject(found, found.Extra)
 	if err != nil {
 		return err
 	}
 	if _, outcome, err := s.CASKey(ctx, identityKey, value, rev, uuid.NewString()); outcome == policy.OutcomeUnknown {
 		return err
 	}
-	found, _, err = s.readIdentity(ctx) // ours, or that of whoever was first
+	found, _, err = s.readIdentity(ctx) // another node may have written first
 	if err == nil && turn && found.Cookie != own {
 		return errCookieRaced
 	}
 	return err
 }
 
-// errCookieRaced: somebody has written another cookie meanwhile.
+// errCookieRaced: another node has written a different cookie at the same time.
 var errCookieRaced = errors.New("somebody else has written another cookie")
 
-// readIdentity fails with errNoMessage if the key is absent, deleted or
-// garbage; rev is then the revision to replace.
+// readIdentity reads the key identity. If the key is absent, deleted or unreadable, it fails with
+// errNoMessage. Then rev is the revision to replace, and found has the ID that this node remembers.
 func (s *Store) readIdentity(ctx context.Context) (found identityJSON, rev policy.Revision, err error) {
 	info, err := s.api.info(ctx, s.stream, "")
 	if err != nil {
 		return found, 0, err
 	}
 	msg, err := s.api.get(ctx, s.stream, getRequest{Last: s.prefix + identityKey})
-	if err != nil {
+	if err != nil && !errors.Is(err, errNoMessage) {
 		return found, 0, err
+	}
+	if newer, _ := checkVersion(msg.Data); newer {
+		return found, msg.Seq, fmt.Errorf("key %s: %w", identityKey, ErrNewer)
 	}
 	j, ok := parseIdentity(msg)
 	if !ok {
-		return found, msg.Seq, fmt.Errorf("key %s: %w", identityKey, errNoMessage)
+		return identityJSON{ID: s.rememberedID(info.Created)}, msg.Seq, fmt.Errorf("key %s: %w", identityKey, errNoMessage)
 	}
 	if own, accepted := s.cookies(); own != "" && j.Cookie != "" && j.Cookie != own && !slices.Contains(accepted, j.Cookie) {
 		return j, msg.Seq, fmt.Errorf("%w: fingerprint %s, ours is %s", ErrOtherCookie, j.Cookie, own)
@@ -472,12 +527,21 @@ func (s *Store) readIdentity(ctx context.Context) (found identityJSON, rev polic
 	return j, msg.Seq, nil
 }
 
+// rememberedID returns the random half of the remembered identity if the bucket was created at this
+// time. Otherwise it returns "".
+func (s *Store) rememberedID(created time.Time) string {
+	id, same := strings.CutPrefix(string(s.Identity()), string(identityOf(created, "")))
+	if !same {
+		return ""
+	}
+	return id
+}
+
 func parseIdentity(msg stored) (identityJSON, bool) {
 	var j identityJSON
-	if removed(header(msg.Header)) != "" || json.Unmarshal(msg.Data, &j) != nil {
-		return identityJSON{}, false
-	}
-	return j, j.ID != ""
+	extra, err := policy.DecodeObject(msg.Data, &j)
+	j.Extra = extra
+	return j, err == nil && removed(header(msg.Header)) == "" && j.ID != ""
 }
 
 func identityOf(created time.Time, id string) policy.Identity {

@@ -4,6 +4,7 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
+	"path/filepath"
 	"strings"
 	"sync"
 	"testing"
@@ -15,6 +16,7 @@ import (
 
 	"github.com/regent/regent/kv"
 	"github.com/regent/regent/policy"
+	"github.com/regent/regent/tests/kvtest"
 )
 
 // tryOpen opens the bucket of cluster "test" with a deadline.
@@ -96,41 +98,138 @@ func TestIdentityIsWrittenOnceAndKept(t *testing.T) {
 	}
 }
 
-func TestAnIdentityThatWasDamagedIsReplacedByEnsure(t *testing.T) {
+func TestADamagedIdentityIsPutBack(t *testing.T) {
 	nc := connect(t, []*server.Server{startServer(t)})
 	s := open(t, nc)
+	was := s.Identity()
 	bucket, err := jetStream(t, nc).KeyValue(t.Context(), "regent_test")
 	if err != nil {
 		t.Fatal(err)
 	}
+	garbage := func() error { _, err := bucket.PutString(t.Context(), "identity", "xyz"); return err }
 	for what, damage := range map[string]func() error{
 		"deleted": func() error { return bucket.Delete(t.Context(), "identity") },
-		"garbage": func() error { _, err := bucket.PutString(t.Context(), "identity", "xyz"); return err },
+		"garbage": garbage,
 	} {
-		before := s.Identity()
 		if err := damage(); err != nil {
 			t.Fatal(err)
 		}
-		if err := s.Ensure(t.Context()); err != nil {
-			t.Errorf("%s: %v", what, err)
+		if err := s.Ensure(t.Context()); err != nil || s.Identity() != was {
+			t.Errorf("%s: identity %q, was %q, %v", what, s.Identity(), was, err)
 		}
-		if s.Identity() == before || s.Identity() == "" {
-			t.Errorf("%s: identity %q after %q", what, s.Identity(), before)
+	}
+	for _, tt := range []struct {
+		what       string
+		remembered policy.Identity
+		same       bool
+	}{
+		{"a node that has restarted", was, true},
+		{"a node without a memory", "", false},
+		{"a node that knew another bucket of this name", "2026-01-02T15:04:05Z/other", false},
+	} {
+		if err := garbage(); err != nil {
+			t.Fatal(err)
+		}
+		id := open(t, nc, func(o *kv.Options) { o.Remembered = tt.remembered }).Identity()
+		if id == "" || (id == was) != tt.same {
+			t.Errorf("%s: identity %q, was %q", tt.what, id, was)
 		}
 	}
 }
 
-func TestAForeignBucketIsRefusedWithTheDifferences(t *testing.T) {
+// A node without a memory leaves an identity that can't be read to those who know it.
+func TestADamagedIdentityIsLeftToThoseWhoKnowIt(t *testing.T) {
 	nc := connect(t, []*server.Server{startServer(t)})
-	if _, err := jetStream(t, nc).CreateKeyValue(t.Context(), jetstream.KeyValueConfig{Bucket: "regent_test", History: 5}); err != nil {
+	s := open(t, nc, func(o *kv.Options) { o.Recreate = true })
+	bucket, err := jetStream(t, nc).KeyValue(t.Context(), "regent_test")
+	if err != nil {
 		t.Fatal(err)
 	}
-	_, err := tryOpen(t, nc, patience, kv.Options{})
+	if _, err := bucket.PutString(t.Context(), "identity", "xyz"); err != nil {
+		t.Fatal(err)
+	}
+	var watching sync.WaitGroup
+	defer watching.Wait()
+	ctx, stop := context.WithCancel(t.Context())
+	defer stop()
+	watching.Go(func() { _ = s.Watch(ctx, func(policy.View) {}) }) // ends with ctx
+	if id := open(t, nc).Identity(); id != s.Identity() {
+		t.Errorf("identity %q, was %q", id, s.Identity())
+	}
+}
+
+// Somebody has deleted the bucket and made it anew with the nats CLI. Nothing of value stands in it.
+func TestABucketThatWasMadeAnewIsPutRight(t *testing.T) {
+	for _, storage := range []jetstream.StorageType{jetstream.FileStorage, jetstream.MemoryStorage} {
+		t.Run(storage.String(), func(t *testing.T) {
+			srv := startServer(t)
+			nc := connect(t, []*server.Server{srv})
+			s := open(t, nc, func(o *kv.Options) { o.Recreate = true })
+			before, js := s.Identity(), jetStream(t, nc)
+			if err := js.DeleteKeyValue(t.Context(), "regent_test"); err != nil {
+				t.Fatal(err)
+			}
+			await(t, "the end of its files, without which the server keeps those of the next", func() bool {
+				left, err := filepath.Glob(filepath.Join(srv.JetStreamConfig().StoreDir, "*", "streams", ".KV_*"))
+				return err == nil && len(left) == 0
+			})
+			other, err := js.CreateKeyValue(t.Context(), jetstream.KeyValueConfig{Bucket: "regent_test", Storage: storage})
+			if err != nil {
+				t.Fatal(err)
+			}
+			if _, err := other.PutString(t.Context(), "app.app", "written by a node that did not know"); err != nil {
+				t.Fatal(err)
+			}
+			w := watched(t, s)
+			if o := w.Now(); o.Identity == "" || o.Identity == before || len(o.Cells) > 0 {
+				t.Errorf("identity %q after %q, cells %v", o.Identity, before, o.Cells)
+			}
+			rev := put(t, s, appWrite("app", 1, 0, "1"))
+			w.Await(t, "a change", sees("app", rev))
+		})
+	}
+}
+
+// A bucket in which somebody else keeps something is left alone, and the nodes say so.
+func TestAWatchSaysWhatIsWrongWithABucket(t *testing.T) {
+	nc := connect(t, []*server.Server{startServer(t)})
+	s := open(t, nc, func(o *kv.Options) { o.Recreate = true })
+	js := jetStream(t, nc)
+	if err := js.DeleteKeyValue(t.Context(), "regent_test"); err != nil {
+		t.Fatal(err)
+	}
+	other, err := js.CreateKeyValue(t.Context(), jetstream.KeyValueConfig{Bucket: "regent_test"})
+	if err != nil {
+		t.Fatal(err)
+	}
+	if _, err := other.PutString(t.Context(), "somebody.elses", "value"); err != nil {
+		t.Fatal(err)
+	}
+	w := kvtest.Observe(t, s)
+	w.Await(t, "what is wrong", func(o kvtest.Observed) bool {
+		return strings.Contains(o.Lost, "max_msgs_per_subject is 1, expected at least 10") && strings.Contains(o.Lost, "nats stream edit")
+	})
+	if err := js.DeleteKeyValue(t.Context(), "regent_test"); err != nil {
+		t.Fatal(err)
+	}
+	w.Await(t, "a new bucket", func(o kvtest.Observed) bool { return o.Lost == "" && o.Identity != "" })
+}
+
+func TestAForeignBucketIsRefusedWithTheDifferences(t *testing.T) {
+	nc := connect(t, []*server.Server{startServer(t)})
+	foreign, err := jetStream(t, nc).CreateKeyValue(t.Context(), jetstream.KeyValueConfig{Bucket: "regent_test", History: 5})
+	if err != nil {
+		t.Fatal(err)
+	}
+	if _, err := foreign.PutString(t.Context(), "somebody.elses", "value"); err != nil {
+		t.Fatal(err)
+	}
+	_, err = tryOpen(t, nc, patience, kv.Options{})
 	if !errors.Is(err, kv.ErrForeignBucket) {
 		t.Fatal(err)
 	}
 	for _, part := range []string{
-		`bucket "regent_test"`, "max_msgs_per_subject is 5, expected 10", "allow_direct is true, expected false",
+		`bucket "regent_test"`, "max_msgs_per_subject is 5, expected at least 10",
 		"republish is off, expected $KV.regent_test.> to regent.test.kv.>",
 	} {
 		if !strings.Contains(err.Error(), part) {
@@ -139,6 +238,36 @@ func TestAForeignBucketIsRefusedWithTheDifferences(t *testing.T) {
 	}
 	if kv.Hint(err) == "" {
 		t.Error("no hint")
+	}
+	if _, err := foreign.Get(t.Context(), "somebody.elses"); err != nil {
+		t.Errorf("what stood in it: %v", err)
+	}
+}
+
+// What another version has made larger, or has settled in another way, is still the bucket.
+func TestSettingsOfAnotherVersionAreTaken(t *testing.T) {
+	nc := connect(t, []*server.Server{startServer(t)})
+	s := open(t, nc)
+	js := jetStream(t, nc)
+	stream, err := js.Stream(t.Context(), "KV_"+s.Bucket())
+	if err != nil {
+		t.Fatal(err)
+	}
+	c := stream.CachedInfo().Config
+	c.Description, c.AllowDirect = "another", true
+	c.MaxMsgsPerSubject, c.MaxMsgSize, c.Duplicates, c.MaxBytes = 20, 1<<20, time.Hour, 1<<30
+	if _, err := js.UpdateStream(t.Context(), c); err != nil {
+		t.Fatal(err)
+	}
+	if _, err := tryOpen(t, nc, patience, kv.Options{}); err != nil {
+		t.Error(err)
+	}
+	c.Duplicates = time.Minute
+	if _, err := js.UpdateStream(t.Context(), c); err != nil {
+		t.Fatal(err)
+	}
+	if _, err := tryOpen(t, nc, patience, kv.Options{}); !errors.Is(err, kv.ErrForeignBucket) || !strings.Contains(err.Error(), "duplicate_window is 1m0s, expected at least 2m0s") {
+		t.Error(err)
 	}
 }
 

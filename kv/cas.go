@@ -14,43 +14,41 @@ import (
 	"github.com/regent/regent/policy"
 )
 
-// busyPause is how long a write that was refused only because another one of
-// its key had not quite finished waits before it is sent again. The server
-// forgets the other one within a few milliseconds.
+// busyPause is the wait before a write is sent again that was refused because another write of the
+// same key was not finished. The server finishes the other write within a few milliseconds.
 const busyPause = 5 * time.Millisecond
 
-// stalePause is likewise for a write that was refused by somebody who knows
-// less than whoever sent it.
+// stalePause is the wait before a write is sent again that was refused by a leader with an old
+// state.
 const stalePause = 20 * time.Millisecond
 
-// requestMax limits requests whose context has no nearer end.
+// requestMax limits a request if its context has no earlier deadline.
 const requestMax = 5 * time.Second
 
-// CAS makes w.Cell the value of its key if the key's last revision is exactly
-// w.Expect. With OutcomeOK the revision is that of the write, also when an
-// identical request had been applied before. OutcomeUnknown comes with the
-// reason: ErrNoAnswer, ErrDisconnected, ErrNoQuorum (nothing listened),
-// ErrNoSpace, ErrTooLarge, ErrNoRecord and so on; of these only ErrTooLarge
-// and ErrNoRecord say that nothing was sent. The other outcomes have no error.
+// CAS makes w.Cell the value of its key if the key's last revision is exactly w.Expect.
+//
+// OutcomeOK comes with the revision of the write, also if an identical request was applied before.
+// OutcomeUnknown comes with an error: ErrNoAnswer, ErrDisconnected, ErrNoQuorum (no server
+// listened), ErrNoSpace, ErrTooLarge, ErrNoRecord and so on. Only ErrTooLarge and ErrNoRecord
+// guarantee that nothing was sent. The other outcomes have no error.
 func (s *Store) CAS(ctx context.Context, w policy.Write) (policy.Revision, policy.Outcome, error) {
 	value, err := encode(w.Cell)
 	if err != nil {
 		return 0, policy.OutcomeUnknown, err
 	}
-	return s.write(ctx, s.connFor(w), w.Cell.Key.String(), value, &w.Expect, w.ID)
+	return s.write(ctx, s.through(w.Alt), w.Cell.Key.String(), value, &w.Expect, w.ID)
 }
 
-// CASKey is CAS for a key that is not a cell, with any value.
+// CASKey is like CAS, for a key that is not a cell, with any value.
 func (s *Store) CASKey(ctx context.Context, key string, value []byte, expect policy.Revision, id string) (policy.Revision, policy.Outcome, error) {
 	return s.write(ctx, s.api.nc, key, value, &expect, id)
 }
 
-// Probe writes to a key of its own. Its acknowledgement is the only proof that
-// the store works: a stream can be wedged while its state looks healthy, and a
-// leader that was cut off still answers reads. The revision is later than that
-// of every write acknowledged before Probe was called.
+// Probe writes to the key probe. Only the acknowledgement of a write proves that the store works: a
+// stuck stream can look healthy, and a leader that was cut off still answers reads. The returned
+// revision is later than every write that was acknowledged before the call.
 func (s *Store) Probe(ctx context.Context) (policy.Revision, error) {
-	value, err := encodeJSON(struct {
+	value, err := policy.EncodeJSON(struct {
 		By string `json:"by"`
 		V  int    `json:"v"`
 	}{s.opts.Node, recordVersion})
@@ -61,8 +59,9 @@ func (s *Store) Probe(ctx context.Context) (policy.Revision, error) {
 	return rev, err
 }
 
-func (s *Store) connFor(w policy.Write) *nats.Conn {
-	if w.Alt && s.opts.Alternate != nil {
+// through returns the usual connection. With alt it returns one to another server, if there is one.
+func (s *Store) through(alt bool) *nats.Conn {
+	if alt && s.opts.Alternate != nil {
 		if nc := s.opts.Alternate(); nc != nil {
 			return nc
 		}
@@ -70,8 +69,7 @@ func (s *Store) connFor(w policy.Write) *nats.Conn {
 	return s.api.nc
 }
 
-// write publishes value to key. expect is the last revision asked for; nil
-// asks for none.
+// write publishes value to key. expect is the required last revision; nil accepts any.
 func (s *Store) write(ctx context.Context, nc *nats.Conn, key string, value []byte, expect *policy.Revision, id string) (policy.Revision, policy.Outcome, error) {
 	if len(value) > MaxValue {
 		return 0, policy.OutcomeUnknown, fmt.Errorf("write %s: %w: %d bytes, at most %d", key, ErrTooLarge, len(value), MaxValue)
@@ -105,8 +103,8 @@ func (s *Store) write(ctx context.Context, nc *nats.Conn, key string, value []by
 	}
 }
 
-// sentAgain says after which answers the same message is sent once more, and
-// when: those that say nothing of it yet.
+// sentAgain reports whether to send the same message again after err, and after what wait. It does
+// so for refusals that do not decide the write.
 func sentAgain(err error) (wait time.Duration, again bool) {
 	switch {
 	case errors.Is(err, errBusy):
@@ -117,15 +115,10 @@ func sentAgain(err error) (wait time.Duration, again bool) {
 	return 0, false
 }
 
-// superseded asks what stands in the place of a write that was refused: the
-// first one of its key after the revision it expected. If there is one, the
-// write has been applied there (a stream with one replica refuses a repetition)
-// or never will be.
-//
-// If there is none, the refusal says nothing. A leader that was cut off still
-// takes writes for a moment when it is back, until it hears of its successor,
-// and so does the successor: the same message is refused by the one, for want of
-// the revision it expects, and applied by the other.
+// superseded finds out whether a refused write was applied. It reads the first revision of the key
+// after the expected one. If this revision has the write's id, the write was applied: a stream with
+// one replica refuses a repetition. If another write made this revision, ours will never be
+// applied. If there is no such revision, the refusal decides nothing: see the package comment.
 func (s *Store) superseded(ctx context.Context, nc *nats.Conn, key string, expect policy.Revision, id string) (policy.Revision, policy.Outcome, error) {
 	a := s.api
 	a.nc = nc
@@ -141,8 +134,7 @@ func (s *Store) superseded(ctx context.Context, nc *nats.Conn, key string, expec
 	return 0, policy.OutcomeUnknown, fmt.Errorf("write %s: refused, perhaps as a repetition: %w", key, err)
 }
 
-// publish sends msg once and returns the sequence at which it is stored in
-// stream.
+// publish sends msg once and returns its sequence in stream.
 func publish(ctx context.Context, nc *nats.Conn, stream string, msg *nats.Msg) (uint64, error) {
 	reply, err := request(ctx, nc, msg, ErrNoQuorum)
 	if err != nil {
@@ -158,11 +150,16 @@ func publish(ctx context.Context, nc *nats.Conn, stream string, msg *nats.Msg) (
 	return ack.Sequence, nil
 }
 
-// Read returns the cell of key as the leader of the stream has it; one that
-// doesn't exist has revision 0. Every error means that nothing was learned:
-// ErrNoAnswer, ErrNoQuorum, ErrDisconnected, ErrNoBucket and so on.
+// Read returns the cell of key from the stream's leader. A cell that does not exist has revision 0.
+// After an error (ErrNoAnswer, ErrNoQuorum, ErrDisconnected, ErrNoBucket and so on) the state of
+// the cell is unknown.
 func (s *Store) Read(ctx context.Context, key policy.Key) (policy.Cell, error) {
-	msg, err := s.last(ctx, key.String())
+	return s.ReadThrough(ctx, key, false)
+}
+
+// ReadThrough is like Read. With alt it asks through another server than usual.
+func (s *Store) ReadThrough(ctx context.Context, key policy.Key, alt bool) (policy.Cell, error) {
+	msg, err := s.last(ctx, s.through(alt), key.String())
 	switch {
 	case errors.Is(err, errNoMessage):
 		return policy.Cell{Key: key}, nil
@@ -172,10 +169,10 @@ func (s *Store) Read(ctx context.Context, key policy.Key) (policy.Cell, error) {
 	return cellOf(key, msg), nil
 }
 
-// ReadKey is Read for a key that is not a cell. A key that is absent has
-// revision 0; one that was deleted has a revision and no value.
+// ReadKey is like Read, for a key that is not a cell. An absent key has revision 0. A deleted key
+// has a revision and no value.
 func (s *Store) ReadKey(ctx context.Context, key string) ([]byte, policy.Revision, error) {
-	msg, err := s.last(ctx, key)
+	msg, err := s.last(ctx, s.api.nc, key)
 	switch {
 	case errors.Is(err, errNoMessage):
 		return nil, 0, nil
@@ -187,8 +184,10 @@ func (s *Store) ReadKey(ctx context.Context, key string) ([]byte, policy.Revisio
 	return msg.Data, msg.Seq, nil
 }
 
-func (s *Store) last(ctx context.Context, key string) (stored, error) {
-	msg, err := s.api.get(ctx, s.stream, getRequest{Last: s.prefix + key})
+func (s *Store) last(ctx context.Context, nc *nats.Conn, key string) (stored, error) {
+	a := s.api
+	a.nc = nc
+	msg, err := a.get(ctx, s.stream, getRequest{Last: s.prefix + key})
 	if err != nil {
 		return stored{}, fmt.Errorf("read %s: %w", key, err)
 	}
@@ -202,7 +201,7 @@ func cellOf(key policy.Key, msg stored) policy.Cell {
 	return decode(key, msg.Seq, msg.Data)
 }
 
-// header reads stored headers; those that can't be read say nothing.
+// header reads stored headers. Unreadable headers give nil.
 func header(raw []byte) nats.Header {
 	h, err := nats.DecodeHeadersMsg(raw)
 	if err != nil {
@@ -211,8 +210,8 @@ func header(raw []byte) nats.Header {
 	return h
 }
 
-// removed tells the markers that KV clients and servers leave in place of a
-// value that was deleted.
+// removed returns why the value was deleted, or "". KV clients and servers leave a marker in place
+// of a deleted value.
 func removed(h nats.Header) (why string) {
 	switch {
 	case h.Get("KV-Operation") == "DEL":

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"strings"
 	"sync"
 	"testing"
 	"time"
@@ -55,7 +56,7 @@ func TestTheOutcomeIsUnknownWhenNothingAnswers(t *testing.T) {
 func TestWhatCanNotBeStoredIsNotSent(t *testing.T) {
 	s := open(t, connect(t, []*server.Server{startServer(t)}))
 	large := appWrite("app", 1, 0, "1")
-	large.Cell.App.Payload = make([]byte, kv.MaxValue)
+	large.Cell.App.Error = strings.Repeat("x", kv.MaxValue)
 	if _, outcome, err := s.CAS(t.Context(), large); outcome != policy.OutcomeUnknown || !errors.Is(err, kv.ErrTooLarge) {
 		t.Errorf("too large: %v, %v", outcome, err)
 	}

@@ -9,7 +9,7 @@ import (
 	"github.com/nats-io/nats.go/jetstream"
 
 	"github.com/regent/regent/kv"
-	"github.com/regent/regent/kv/kvtest"
+	"github.com/regent/regent/tests/kvtest"
 )
 
 func TestStoreOnOneServerConforms(t *testing.T) {

@@ -1,52 +1,58 @@
 // Package kv keeps the cluster's records in a JetStream KV bucket.
 //
-// # What it promises
+// # Writing
 //
-// [Store.CAS] changes one cell by compare-and-set and reports one of three
-// outcomes. OK and Refused say what happened; Unknown says that the write may
-// have been applied, or may yet be: a timed-out CAS was seen to land seconds
-// later. The store never repeats a request whose outcome is unknown; whoever
-// called it may repeat the identical [policy.Write] within two minutes, and is
-// told the revision of the first one. (The server does that by the message id,
-// except that a stream with one replica refuses the repetition; CAS then finds
-// the first one by reading.) A server's refusal alone is not Refused: two leaders
-// may answer at once, when one that was cut off comes back, and the one refuses
-// for want of the revision what the other applies. So Refused needs a later
-// revision that is another write's; while there is none CAS goes on asking, with
-// the same message, and at last says Unknown.
+// [Store.CAS] changes one cell by compare-and-set. It reports one of three outcomes:
 //
-// [Store.Read] asks the leader of the bucket's stream. Its answer may be old
-// for as long as a leader that was cut off has not noticed (10 s with stock
-// timers): only an acknowledged CAS is proof of the present. Direct gets,
-// which any replica answers, are never used, and the bucket forbids them.
+//   - OK: the write was applied.
+//   - Refused: the write was not applied and never will be.
+//   - Unknown: the write may have been applied, or may still be. One CAS that timed out was applied
+//     seconds later.
 //
-// [Store.Watch] gives one picture of all cells: a snapshot, then every change
-// without a gap. The bucket's stream republishes each stored message to a core
-// NATS subject; Watch subscribes there first, loads the snapshot through the
-// leader, and then expects stream sequences without a hole. A hole, a
-// reconnect, or a difference from the leader that does not close by itself
-// leads to a View that says Lost, followed by a new snapshot. (A JetStream
-// consumer, on which KeyValue.Watch rests, stays silent for 10 to 18 s when
-// its server dies.) Several states that one key went through before a snapshot
-// appear as the last of them.
+// After Unknown the caller may repeat the identical [policy.Write] within two minutes. It then gets
+// the revision of the first write. The server recognizes the repetition by the message id. A stream
+// with one replica refuses the repetition instead; CAS then reads the first write.
 //
-// [Ledger] keeps the history of transitions for people, in a stream of its
-// own. Nothing is decided by it.
+// A refusal by one server does not prove that a write failed. When a leader that was cut off comes
+// back, two leaders may answer for a moment. One refuses the write, because it does not have the
+// expected revision yet, and the other applies it. So CAS reports Refused only if another write has
+// made a later revision. Until then CAS sends the same message again, and in the end it reports
+// Unknown.
 //
-// # What the caller owes
+// # Reading
 //
-// A message id is used for one request only. A context limits every call. The
-// connection reconnects by itself and for ever; while it is down calls fail at
-// once with [ErrDisconnected], so that whoever repeats them must pace itself.
+// [Store.Read] asks the leader of the bucket's stream. The answer may be old: a leader that was cut
+// off needs up to 10 s (with the default timers) to notice. Only an acknowledged CAS proves the
+// present state. Direct gets are never used and the bucket forbids them, because any replica
+// answers them.
+//
+// [Store.Watch] delivers a snapshot of all cells, then every change without a gap. The bucket's
+// stream republishes each stored message to a core NATS subject. Watch first subscribes to that
+// subject, then loads the snapshot through the leader, then expects stream sequences without a
+// hole. After a hole, a reconnect or a lasting difference from the leader, Watch delivers a View
+// with Lost, then a new snapshot. If a key changed several times before a snapshot, only its last
+// state appears. Watch does not use KeyValue.Watch: its JetStream consumer is silent for 10 to 18 s
+// when its server dies.
+//
+// [Ledger] keeps the history of transitions for people, in a separate stream. No decision uses it.
+//
+// # Rules for callers
+//
+// Use a message id for one request only. A context limits every call. The connection reconnects by
+// itself, without end. While it is down, calls fail at once with [ErrDisconnected], so a caller
+// that retries must pause between calls.
 //
 // # What is stored
 //
-// Bucket regent_CLUSTER (stream KV_regent_CLUSTER), ten revisions of each key,
-// values in JSON: app.APP and node.NODE, whose names are encoded as by
-// node.Token, are the cells; identity is written once and, with the creation
-// time of the stream, tells this bucket from another of the same name; probe
-// is overwritten by [Store.Probe]. Other keys belong to other parts and only
-// advance the sequence. Every record is republished as regent.CLUSTER.kv.KEY.
-// Cells are never deleted by this package; one that was deleted by hand, or
-// holds something else than a record, is read as damaged, with the reason.
+// The bucket is regent_CLUSTER (stream KV_regent_CLUSTER). It keeps ten revisions of each key.
+// Values are JSON. The keys:
+//
+//   - app.APP and node.NODE are cells. node.Token encodes the names.
+//   - identity is written once, and written again if it is damaged. Together with the creation time
+//     of the stream it tells this bucket from another one of the same name.
+//   - probe is overwritten by [Store.Probe].
+//   - Other keys belong to other parts of regent.
+//
+// Every record is republished as regent.CLUSTER.kv.KEY. This package never deletes cells. A cell
+// that somebody deleted by hand, or that holds no record, is read as damaged, with the reason.
 package kv

@@ -8,42 +8,43 @@ import (
 
 	"github.com/nats-io/nats.go"
 	"github.com/nats-io/nats.go/jetstream"
+
+	"github.com/regent/regent/policy"
 )
 
-// What can go wrong, as callers tell it apart. Every error of this package
-// wraps one of these or ErrNoRecord; Hint has a line for each that a person
-// can act on.
+// Callers use these errors to tell failures apart. Hint says what a person can do about most of
+// them.
 var (
-	// ErrNoAnswer: nothing came back in time. What was asked for may have
-	// happened, or may yet.
+	// ErrNoAnswer: no answer came in time. The request may have been applied, or may still be.
 	ErrNoAnswer = errors.New("no answer from JetStream")
 	// ErrDisconnected: the connection to NATS is down or was lost.
 	ErrDisconnected = errors.New("not connected to NATS")
-	// ErrNoQuorum: the servers are there and have no leader for the stream.
+	// ErrNoQuorum: the servers answer, but the stream has no leader.
 	ErrNoQuorum = errors.New("JetStream has no leader")
 	// ErrNoJetStream: the servers, or this account, have no JetStream.
 	ErrNoJetStream = errors.New("JetStream is not available")
-	// ErrNoRights: the server forbids this user what was asked for.
+	// ErrNoRights: the server does not allow this user to do this.
 	ErrNoRights = errors.New("permission denied by the NATS server")
-	// ErrNoBucket: there is no such bucket or stream (any more).
+	// ErrNoBucket: the bucket or stream does not exist, or was deleted.
 	ErrNoBucket = errors.New("bucket does not exist")
-	// ErrForeignBucket: a bucket or stream of that name was made by something
-	// else; the message lists the differences.
+	// ErrForeignBucket: a bucket or stream of that name exists with other settings. The message
+	// lists the differences.
 	ErrForeignBucket = errors.New("bucket has other settings")
 	// ErrOtherCookie: the bucket belongs to a cluster with another cookie.
 	ErrOtherCookie = errors.New("bucket belongs to a cluster with another cookie")
-	// ErrTooFewServers: the replicas asked for don't fit the servers there are.
+	// ErrTooFewServers: there are fewer servers than the requested replicas.
 	ErrTooFewServers = errors.New("not enough JetStream servers for the replicas")
-	// ErrOldServer: the server is older than what this was written for.
+	// ErrOldServer: the NATS server is older than regent needs.
 	ErrOldServer = errors.New("NATS server is too old")
 	// ErrNoSpace: the servers or the account have no room left.
 	ErrNoSpace = errors.New("JetStream has no room left")
-	// ErrTooLarge: the value is larger than MaxValue; it was not sent.
+	// ErrTooLarge: the value is larger than MaxValue. It was not sent.
 	ErrTooLarge = errors.New("value is too large")
 	// ErrOverlap: another stream has subjects that this one needs.
 	ErrOverlap = errors.New("another stream of this account has these subjects")
-	// ErrRejected: the server refused for another reason, which the message
-	// gives.
+	// ErrNewer: only a newer version of this program may act on the record.
+	ErrNewer = errors.New(policy.ByNewer)
+	// ErrRejected: the server refused for another reason. The message gives the reason.
 	ErrRejected = errors.New("refused by JetStream")
 
 	errNoMessage = errors.New("no message found")
@@ -62,6 +63,7 @@ var apiErrors = map[jetstream.ErrorCode]error{
 	10023: ErrNoSpace,       // insufficient resources
 	10028: ErrNoSpace,       // insufficient memory
 	10035: ErrNoJetStream,   // account not found
+	10014: errNoMessage,     // consumer not found
 	10037: errNoMessage,
 	10039: ErrNoJetStream, // not enabled for account
 	10047: ErrNoSpace,     // insufficient storage
@@ -77,13 +79,13 @@ var apiErrors = map[jetstream.ErrorCode]error{
 	10164: errBusy,        // wrong last sequence, without a number: in process
 }
 
-// codeNotClustered is the refusal of several replicas by a server on its own.
+// codeNotClustered: a server without a cluster refuses several replicas.
 const codeNotClustered jetstream.ErrorCode = 10074
 
 // codeStoreFailed: error creating store for stream.
 const codeStoreFailed jetstream.ErrorCode = 10049
 
-// fromAPI gives an answer of the JetStream API its meaning.
+// fromAPI turns an error of the JetStream API into one of this package.
 func fromAPI(e *jetstream.APIError) error {
 	kind, ok := apiErrors[e.ErrorCode]
 	if !ok {
@@ -92,8 +94,8 @@ func fromAPI(e *jetstream.APIError) error {
 	return fmt.Errorf("%w (%w)", kind, e)
 }
 
-// fromConn gives a failed request its meaning. nobody is what it means that
-// the server found no subscriber for the subject.
+// fromConn turns the error of a failed request into one of this package. nobody is the error for a
+// subject without subscribers.
 func fromConn(nc *nats.Conn, subject string, nobody, err error) error {
 	switch {
 	case errors.Is(err, nats.ErrNoResponders):
@@ -112,8 +114,8 @@ func fromConn(nc *nats.Conn, subject string, nobody, err error) error {
 	return fmt.Errorf("%w (%w)", ErrDisconnected, err)
 }
 
-// forbids reports whether the server's last complaint was about publishing to
-// subject: a forbidden request is not answered, it only times out.
+// forbids reports whether the server's last error was about publishing to subject. The server does
+// not answer a forbidden request, so the request only times out.
 func forbids(last error, subject string) bool {
 	return errors.Is(last, nats.ErrPermissionViolation) && strings.Contains(last.Error(), `"`+subject+`"`)
 }
@@ -122,22 +124,22 @@ var hints = []struct {
 	err  error
 	hint string
 }{
-	{ErrNoRights, "give this user the permissions that docs/deploy.md lists, and regent cookie creds --stanza prints"},
+	{ErrNoRights, "give this NATS user all rights in an account that only this cluster uses (regent cookie creds --stanza prints one), or at least the rights that docs/deploy.md lists"},
 	{ErrOldServer, "upgrade the NATS servers to " + serverMin + " or later"},
 	{ErrNoJetStream, "start the NATS servers with JetStream (jetstream {} in the configuration, or -js), and enable it for this account"},
-	{ErrForeignBucket, "if it is this cluster's, put its settings back with nats stream edit; else choose another --cluster name, or remove it"},
+	{ErrForeignBucket, "does the bucket belong to this cluster? Then correct its settings with nats stream edit. Otherwise choose another --cluster name"},
 	{ErrOverlap, "find it with nats stream ls --subject, and take regent.> and $KV.> out of its subjects, or use an account of its own"},
 	{ErrOtherCookie, "use this cluster's cookie, or choose another --cluster name"},
-	{ErrTooFewServers, "start the missing JetStream servers; replicas need as many servers as there are replicas"},
+	{ErrTooFewServers, "start the JetStream servers that are down. There must be as many servers as replicas"},
 	{ErrNoSpace, "free disk space on the servers, or raise the limits of JetStream or of this account"},
-	{ErrNoQuorum, "start the missing servers: a majority must run and reach one another"},
+	{ErrNoQuorum, "start the voters that are down: most of them must run and reach one another"},
 	{ErrDisconnected, "check that the NATS servers run and can be reached from here"},
-	{ErrNoAnswer, "check that a majority of the JetStream servers runs, and that this user may use $JS.API.>"},
+	{ErrNoAnswer, "check that most of the JetStream servers run, and that this login may use $JS.API.>"},
 	{ErrNoBucket, "start a node of this cluster: the first one makes the bucket"},
-	{ErrTooLarge, "hand over less when the app stops"},
+	{ErrTooLarge, "the value must be smaller"},
 }
 
-// Hint is a line that says what to do about err, or "".
+// Hint returns a line that says what to do about err, or "".
 func Hint(err error) string {
 	for _, h := range hints {
 		if errors.Is(err, h.err) {

@@ -12,8 +12,8 @@ import (
 	"github.com/nats-io/nats.go"
 
 	"github.com/regent/regent/kv"
-	"github.com/regent/regent/kv/kvtest"
 	"github.com/regent/regent/policy"
+	"github.com/regent/regent/tests/kvtest"
 )
 
 // scripted answers on subject with answers, one after the other, the last one

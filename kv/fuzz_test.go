@@ -1,7 +1,6 @@
 package kv
 
 import (
-	"errors"
 	"strings"
 	"testing"
 
@@ -9,6 +8,7 @@ import (
 	"github.com/nats-io/nats.go/jetstream"
 
 	"github.com/regent/regent/policy"
+	"github.com/regent/regent/policy/audit"
 )
 
 // FuzzEvent: what stands in the history is an event or is passed over; it is
@@ -18,22 +18,19 @@ func FuzzEvent(f *testing.F) {
 		`{"schema":1,"time":"2026-01-02T03:04:05Z","seq":7,"type":"claimed","app":"a","node":"n@h","from":"m@h","epoch":3}`,
 		`{"schema":2,"type":"x","epoch":-1}`, `{"schema":0,"type":"x"}`, `{}`, `[]`, ``,
 	} {
-		f.Add("12", text)
+		f.Add(uint64(12), text)
 	}
-	f.Add("-1", "{}")
-	f.Fuzz(func(t *testing.T, seq, text string) {
-		msg := nats.NewMsg("x")
-		msg.Header.Set(jetstream.SequenceHeader, seq)
-		msg.Data = []byte(text)
+	f.Fuzz(func(t *testing.T, seq uint64, text string) {
+		msg := stored{Seq: policy.Revision(seq), Data: []byte(text)}
 		for _, filter := range []EventFilter{{}, {App: "a"}, {Node: "n@h"}} {
 			r := eventReader{filter: filter}
-			err := r.take(msg, func(e Event) error {
-				if e.Schema < 1 || e.Type == "" || e.Seq+1 != r.next || !filter.match(e) {
+			err := r.take(msg, func(e audit.Event) error {
+				if e.Schema < 1 || e.Type == "" || e.Seq != seq || !filter.match(e) {
 					t.Errorf("%q: %+v", text, e)
 				}
 				return nil
 			})
-			if err != nil && !errors.Is(err, errUnclear) {
+			if err != nil {
 				t.Error(err)
 			}
 		}

@@ -5,10 +5,8 @@ import (
 	"fmt"
 )
 
-// Grow gives the bucket, and the event stream beside it, the replicas of
-// Options where they have fewer: the number of voters was raised. It fails with
-// ErrTooFewServers as long as the new ones are not there; repeating it does no
-// harm.
+// Grow raises the replicas of the bucket and of the event stream to Options.Replicas, after voters
+// were added. It fails with ErrTooFewServers until the new voters are up. It may be repeated.
 func (s *Store) Grow(ctx context.Context) error {
 	for _, stream := range []string{s.stream, ledgerOf(s).stream} {
 		info, err := s.api.info(ctx, stream, "")

@@ -6,92 +6,33 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"strconv"
 	"time"
 
 	"github.com/nats-io/nats.go"
 	"github.com/nats-io/nats.go/jetstream"
 
 	"github.com/regent/regent/policy"
+	"github.com/regent/regent/policy/audit"
 	"github.com/regent/regent/policy/node"
 )
 
-// Event is one transition. Nothing is decided by it; it is for people, and to
-// prove afterwards what happened.
-type Event struct {
-	Schema int          `json:"schema"` // 1
-	Time   time.Time    `json:"time"`
-	Seq    uint64       `json:"seq"` // in the stream; given by Append's server
-	Type   EventType    `json:"type"`
-	App    policy.App   `json:"app"`
-	Node   node.Name    `json:"node"`
-	From   node.Name    `json:"from"`
-	Epoch  policy.Epoch `json:"epoch"`
-	Detail string       `json:"detail"`
-
-	// What makes the stream evidence, where it is known.
-	Session policy.Session `json:"session,omitempty"` // whose right it is about
-	Claim   policy.Nonce   `json:"claim,omitempty"`   // nonce of the claim
-	Run     uint64         `json:"run,omitempty"`     // the instance, of those of this life
-	Op      string         `json:"op,omitempty"`      // row of the protocol that was acknowledged
-	By      node.Name      `json:"by,omitempty"`      // who wrote this
-	Life    policy.Nonce   `json:"life,omitempty"`    // and in which life
-	N       uint64         `json:"n,omitempty"`       // counts the events of that life from 1
-	Lost    uint64         `json:"lost,omitempty"`    // so many events of that life before this one had no room anywhere
-	Clock   string         `json:"clock,omitempty"`   // which clock mono and sent are of
-	Mono    int64          `json:"mono,omitempty"`    // when it was learned, nanoseconds of that clock
-	Sent    int64          `json:"sent,omitempty"`    // when what was acknowledged was sent
-}
-
-// EventType is what happened.
-type EventType string
-
-// The types of events.
 const (
-	NodeSyncing    EventType = "node_syncing"
-	NodeUp         EventType = "node_up"
-	NodeSuspect    EventType = "node_suspect"
-	NodeDown       EventType = "node_down"
-	NodeLeft       EventType = "node_left"
-	AppStarting    EventType = "app_starting"
-	AppStarted     EventType = "app_started"
-	AppStartFailed EventType = "app_start_failed"
-	AppStopping    EventType = "app_stopping"
-	AppStopped     EventType = "app_stopped"
-	AppExited      EventType = "app_exited"
-	Failover       EventType = "failover"
-	Takeover       EventType = "takeover"
-	Claimed        EventType = "claimed"
-	Fenced         EventType = "fenced"
-	Certified      EventType = "certified"
-	DoubleOwner    EventType = "double_owner"
-	Permit         EventType = "permit"
-	Drain          EventType = "drain"
-	Undrain        EventType = "undrain"
-	Pause          EventType = "pause"
-	Resume         EventType = "resume"
-	Config         EventType = "config"
-)
-
-const (
-	eventSchema   = 1
 	eventMaxAge   = 30 * 24 * time.Hour
 	eventMaxBytes = 64 << 20
 	eventMaxSize  = 64 << 10
-	eventBatch    = 256             // events per request
-	eventPoll     = 2 * time.Second // between two looks for what no message announced
+	eventReaders  = 64              // requests for events at the same time
+	eventPoll     = 2 * time.Second // time between reads when no message announces an event
 )
 
-// Ledger is the event stream of one cluster. Its methods may be called from
-// any goroutine.
+// Ledger is the event stream of one cluster. Its methods are safe for concurrent use.
 type Ledger struct {
 	store  *Store
 	stream string
-	prefix string // of subjects: "regent.CLUSTER.event."
+	prefix string // subject prefix: "regent.CLUSTER.event."
 }
 
-// OpenLedger creates the event stream beside the bucket of s, with as many
-// replicas, or finds it. It goes on trying and fails as Open does.
+// OpenLedger opens the event stream. If there is none, it creates one with as many replicas as the
+// bucket of s. It retries until ctx ends. Errors that end Open at once end it too.
 func OpenLedger(ctx context.Context, s *Store) (*Ledger, error) {
 	l := ledgerOf(s)
 	if err := s.persist(ctx, func(bool) error { return l.createOrCheck(ctx) }); err != nil {
@@ -100,9 +41,17 @@ func OpenLedger(ctx context.Context, s *Store) (*Ledger, error) {
 	return l, nil
 }
 
-// BindLedger is OpenLedger for those who only read: it creates nothing, and
-// without a stream Read fails with ErrNoBucket.
+// BindLedger is like OpenLedger but creates nothing. Without a stream Read fails with ErrNoBucket.
 func BindLedger(s *Store) *Ledger { return ledgerOf(s) }
+
+// FindLedger is like BindLedger, for people who may read the history but not the records.
+func FindLedger(ctx context.Context, nc *nats.Conn, opts Options) (*Ledger, error) {
+	s := newStore(nc, opts)
+	if err := s.persist(ctx, func(bool) error { return s.check(ctx) }, ErrNoBucket); err != nil {
+		return nil, fmt.Errorf("open bucket %q: %w", s.bucket, err)
+	}
+	return ledgerOf(s), nil
+}
 
 func ledgerOf(s *Store) *Ledger {
 	return &Ledger{store: s, stream: s.bucket + "_events", prefix: "regent." + s.opts.Cluster + ".event."}
@@ -119,7 +68,7 @@ func (l *Ledger) createOrCheck(ctx context.Context) error {
 	return l.check(ctx)
 }
 
-// check accepts other limits: they are the operator's to change.
+// check accepts other limits than those of config: operators may change them.
 func (l *Ledger) check(ctx context.Context) error {
 	info, err := l.store.api.info(ctx, l.stream, "")
 	if err != nil {
@@ -135,8 +84,8 @@ func (l *Ledger) check(ctx context.Context) error {
 	return nil
 }
 
-// config lets any replica answer reads, which is quick and may be a little
-// behind: unlike the bucket nothing is decided by this stream.
+// config allows direct gets: any replica may answer reads. This is quick, and the answer may be
+// slightly old. No decision uses this stream.
 func (l *Ledger) config() jetstream.StreamConfig {
 	l.store.mu.Lock()
 	defer l.store.mu.Unlock()
@@ -159,18 +108,18 @@ func (l *Ledger) config() jetstream.StreamConfig {
 	}
 }
 
-// Append adds e, once for any number of calls with the same id within two
-// minutes, and returns its sequence. After an error it may have been added.
-func (l *Ledger) Append(ctx context.Context, e Event, id string) (uint64, error) {
-	e.Schema, e.Seq, e.Time = eventSchema, 0, e.Time.UTC()
-	body, err := encodeJSON(eventJSON{Event: e, Seq: nil})
+// Append adds an event and returns its sequence. If the event has a Life, repeated calls within two
+// minutes add it only once. After an error the event may have been added.
+func (l *Ledger) Append(ctx context.Context, e audit.Event) (uint64, error) {
+	e.Seq, e.Time = 0, e.Time.UTC()
+	body, err := policy.EncodeJSON(e)
 	if err != nil {
 		return 0, fmt.Errorf("append event: %w", err)
 	}
 	msg := nats.NewMsg(l.prefix + string(e.Type) + "." + nameToken(e))
 	msg.Data = body
-	if id != "" {
-		msg.Header.Set(jetstream.MsgIDHeader, id)
+	if e.Life != "" {
+		msg.Header.Set(jetstream.MsgIDHeader, e.ID())
 	}
 	ctx, cancel := context.WithTimeout(ctx, requestMax)
 	defer cancel()
@@ -181,32 +130,25 @@ func (l *Ledger) Append(ctx context.Context, e Event, id string) (uint64, error)
 	return seq, nil
 }
 
-// eventJSON leaves out the sequence, which only the stream knows.
-type eventJSON struct {
-	Event
-	Seq *uint64 `json:"seq,omitempty"`
-}
-
-// nameToken is the last part of an event's subject: its app, else its node.
-func nameToken(e Event) string {
+// nameToken is the last part of an event's subject: the app, or the node if there is no app.
+func nameToken(e audit.Event) string {
 	return cmp.Or(node.Token(string(e.App)), node.Token(string(e.Node)), "_")
 }
 
-// EventFilter selects events; zero fields select all.
+// EventFilter selects events. A zero field selects all.
 type EventFilter struct {
-	Since time.Time // by the clock of the server that stored it
+	Since time.Time // by the clock of the server that stored the event
 	App   policy.App
-	Node  node.Name // it happened there, or came from there
+	Node  node.Name // the event's Node or From
 }
 
-func (f EventFilter) match(e Event) bool {
+func (f EventFilter) match(e audit.Event) bool {
 	return (f.App == "" || e.App == f.App) && (f.Node == "" || e.Node == f.Node || e.From == f.Node)
 }
 
-// Read calls each with the selected events, oldest first, until there are no
-// more or each returns an error, which Read returns. An entry that is no event
-// is passed over.
-func (l *Ledger) Read(ctx context.Context, f EventFilter, each func(Event) error) error {
+// Read calls each with the selected events, oldest first. If each returns an error, Read stops and
+// returns that error. Read skips entries that are no events.
+func (l *Ledger) Read(ctx context.Context, f EventFilter, each func(audit.Event) error) error {
 	r := l.reader(f)
 	if err := r.readAll(ctx, each); err != nil {
 		return fmt.Errorf("read events: %w", err)
@@ -214,10 +156,10 @@ func (l *Ledger) Read(ctx context.Context, f EventFilter, each func(Event) error
 	return nil
 }
 
-// Follow is Read that then waits for more, and goes on through outages, until
-// the context ends or each returns an error. It returns the cause.
-func (l *Ledger) Follow(ctx context.Context, f EventFilter, each func(Event) error) error {
-	news := make(chan *nats.Msg, 1) // only whether there is one matters
+// Follow is like Read, but then waits for new events. It continues through outages until the
+// context ends or each returns an error, and returns the cause.
+func (l *Ledger) Follow(ctx context.Context, f EventFilter, each func(audit.Event) error) error {
+	news := make(chan *nats.Msg, 1) // only the arrival matters, not the message
 	sub, err := l.store.api.nc.ChanSubscribe(l.prefix+">", news)
 	if err != nil {
 		return fmt.Errorf("follow events: %w (%w)", ErrDisconnected, err)
@@ -236,8 +178,8 @@ func (l *Ledger) Follow(ctx context.Context, f EventFilter, each func(Event) err
 	}
 }
 
-// awaitNews waits for a hint that there is more, and a moment longer: it is
-// heard before the stream has stored it. Without a hint it looks anyway.
+// awaitNews waits until a message announces a new event, then a moment longer: the message arrives
+// before the stream has stored the event. Without a message it returns after eventPoll.
 func awaitNews(ctx context.Context, news <-chan *nats.Msg) {
 	t := time.NewTimer(eventPoll)
 	defer t.Stop()
@@ -249,12 +191,11 @@ func awaitNews(ctx context.Context, news <-chan *nats.Msg) {
 	}
 }
 
-// eventReader reads the stream in batches from next on.
 type eventReader struct {
 	ledger  *Ledger
 	filter  EventFilter
 	subject string
-	next    uint64 // 0: not begun
+	next    policy.Revision // 0: not begun
 }
 
 func (l *Ledger) reader(f EventFilter) *eventReader {
@@ -265,108 +206,48 @@ func (l *Ledger) reader(f EventFilter) *eventReader {
 	return &eventReader{ledger: l, filter: f, subject: subject}
 }
 
-func (r *eventReader) readAll(ctx context.Context, each func(Event) error) error {
-	for {
-		n, err := r.batch(ctx, each)
-		if err != nil || n < eventBatch {
+func (r *eventReader) readAll(ctx context.Context, each func(audit.Event) error) error {
+	if err := r.begin(ctx); errors.Is(err, errNoMessage) {
+		return nil
+	} else if err != nil {
+		return err
+	}
+	for n := 1; ; n = min(2*n, eventReaders) {
+		found, end, err := r.ledger.store.api.following(ctx, r.ledger.stream, r.subject, r.next, n)
+		if err != nil {
 			return err
 		}
-	}
-}
-
-// batchRequest asks any replica for several messages (direct get).
-type batchRequest struct {
-	Batch   int        `json:"batch"`
-	Subject string     `json:"next_by_subj"`
-	Seq     uint64     `json:"seq,omitempty"`
-	Start   *time.Time `json:"start_time,omitempty"`
-}
-
-func (r *eventReader) request() batchRequest {
-	q := batchRequest{Batch: eventBatch, Subject: r.subject, Seq: r.next}
-	if r.next == 0 {
-		if r.filter.Since.IsZero() {
-			q.Seq = 1
-		} else {
-			q.Start = &r.filter.Since
+		for _, m := range found {
+			if err := r.take(m, each); err != nil {
+				return err
+			}
 		}
-	}
-	return q
-}
-
-// batch handles up to eventBatch messages and returns how many there were.
-func (r *eventReader) batch(ctx context.Context, each func(Event) error) (n int, err error) {
-	api := r.ledger.store.api
-	if !api.nc.IsConnected() {
-		return 0, ErrDisconnected
-	}
-	body, err := json.Marshal(r.request())
-	if err != nil {
-		return 0, err
-	}
-	inbox := api.nc.NewInbox()
-	sub, err := api.nc.SubscribeSync(inbox)
-	if err != nil {
-		return 0, fmt.Errorf("%w (%w)", ErrDisconnected, err)
-	}
-	defer func() { _ = sub.Unsubscribe() }()
-	subject := api.prefix + ".DIRECT.GET." + r.ledger.stream
-	if err := api.nc.PublishRequest(subject, inbox, body); err != nil {
-		return 0, fmt.Errorf("%w (%w)", ErrDisconnected, err)
-	}
-	for {
-		msg, err := r.nextReply(ctx, sub, subject)
-		if err != nil {
-			return n, err
-		}
-		if status := msg.Header.Get("Status"); status != "" {
-			return n, ended(status, msg.Header.Get("Description"))
-		}
-		n++
-		if err := r.take(msg, each); err != nil {
-			return n, err
+		if end {
+			return nil
 		}
 	}
 }
 
-// nextReply waits for one message of a batch. That nobody listens may mean
-// that there is no stream: the API knows.
-func (r *eventReader) nextReply(ctx context.Context, sub *nats.Subscription, subject string) (*nats.Msg, error) {
-	api := r.ledger.store.api
-	wait, cancel := context.WithTimeout(ctx, requestMax)
-	defer cancel()
-	msg, err := sub.NextMsgWithContext(wait)
-	if err == nil {
-		return msg, nil
-	}
-	if errors.Is(err, nats.ErrNoResponders) {
-		if _, err := api.info(ctx, r.ledger.stream, ""); err != nil {
-			return nil, err
-		}
-	}
-	return nil, fromConn(api.nc, subject, ErrNoQuorum, err)
-}
-
-// ended gives the status that ends a batch its meaning: 204 end of batch, 404
-// nothing (more) to read.
-func ended(status, why string) error {
-	if status == "204" || status == "404" {
+func (r *eventReader) begin(ctx context.Context) error {
+	switch {
+	case r.next > 0:
+		return nil
+	case r.filter.Since.IsZero():
+		r.next = 1
 		return nil
 	}
-	return fmt.Errorf("%w: %s %s", ErrRejected, status, why)
+	first, err := r.ledger.store.api.get(ctx, r.ledger.stream, getRequest{Next: r.subject, Start: &r.filter.Since})
+	r.next = first.Seq
+	return err
 }
 
-func (r *eventReader) take(msg *nats.Msg, each func(Event) error) error {
-	seq, err := strconv.ParseUint(lastOf(msg.Header, jetstream.SequenceHeader), 10, 64)
-	if err != nil {
-		return fmt.Errorf("%w: no sequence in it", errUnclear)
-	}
-	r.next = seq + 1
-	var e Event
-	if json.Unmarshal(msg.Data, &e) != nil || e.Schema < 1 || e.Type == "" {
+func (r *eventReader) take(m stored, each func(audit.Event) error) error {
+	r.next = m.Seq + 1
+	var e audit.Event
+	if json.Unmarshal(m.Data, &e) != nil || e.Schema < 1 || e.Type == "" {
 		return nil
 	}
-	e.Seq = seq
+	e.Seq = uint64(m.Seq)
 	if !r.filter.match(e) {
 		return nil
 	}

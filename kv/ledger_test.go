@@ -14,6 +14,7 @@ import (
 
 	"github.com/regent/regent/kv"
 	"github.com/regent/regent/policy"
+	"github.com/regent/regent/policy/audit"
 	"github.com/regent/regent/policy/node"
 )
 
@@ -26,23 +27,23 @@ func openLedger(t *testing.T, s *kv.Store) *kv.Ledger {
 	return l
 }
 
-func event(typ kv.EventType, app policy.App, n, from node.Name) kv.Event {
-	return kv.Event{Time: time.UnixMilli(1767366245123), Type: typ, App: app, Node: n, From: from, Epoch: 12, Detail: "why"}
+func event(typ audit.EventType, app policy.App, n, from node.Name) audit.Event {
+	return audit.Event{Time: time.UnixMilli(1767366245123), Type: typ, App: app, Node: n, From: from, Epoch: 12, Detail: "why"}
 }
 
-func add(t *testing.T, l *kv.Ledger, e kv.Event, id string) uint64 {
+func add(t *testing.T, l *kv.Ledger, e audit.Event) uint64 {
 	t.Helper()
-	seq, err := l.Append(t.Context(), e, id)
+	seq, err := l.Append(t.Context(), e)
 	if err != nil {
 		t.Fatal(err)
 	}
 	return seq
 }
 
-func read(t *testing.T, l *kv.Ledger, f kv.EventFilter) []kv.Event {
+func read(t *testing.T, l *kv.Ledger, f kv.EventFilter) []audit.Event {
 	t.Helper()
-	var events []kv.Event
-	if err := l.Read(t.Context(), f, func(e kv.Event) error { events = append(events, e); return nil }); err != nil {
+	var events []audit.Event
+	if err := l.Read(t.Context(), f, func(e audit.Event) error { events = append(events, e); return nil }); err != nil {
 		t.Fatal(err)
 	}
 	return events
@@ -55,13 +56,14 @@ func TestEventsAreReadAsTheyWereAppended(t *testing.T) {
 			if got := read(t, l, kv.EventFilter{}); got != nil {
 				t.Errorf("an empty stream has %v", got)
 			}
-			want := event(kv.Failover, "my@app", "n2@h", "n1@h")
-			seq := add(t, l, want, "1")
-			if again := add(t, l, want, "1"); again != seq {
+			want := event(audit.Failover, "my@app", "n2@h", "n1@h")
+			want.Life, want.N = "life", 1
+			seq := add(t, l, want)
+			if again := add(t, l, want); again != seq {
 				t.Errorf("repeated at %d, the first is at %d", again, seq)
 			}
 			want.Schema, want.Seq, want.Time = 1, seq, want.Time.UTC()
-			await(t, "the event", func() bool { return reflect.DeepEqual(read(t, l, kv.EventFilter{}), []kv.Event{want}) })
+			await(t, "the event", func() bool { return reflect.DeepEqual(read(t, l, kv.EventFilter{}), []audit.Event{want}) })
 		})
 	}
 }
@@ -69,14 +71,14 @@ func TestEventsAreReadAsTheyWereAppended(t *testing.T) {
 func TestEventsReadWellForOtherClients(t *testing.T) {
 	nc := connect(t, []*server.Server{startServer(t)})
 	l := openLedger(t, open(t, nc))
-	seq := add(t, l, event(kv.Takeover, "my@app", "n2@h", "n1@h"), "")
-	add(t, l, kv.Event{Type: kv.NodeUp, Node: "n2@h"}, "")
-	add(t, l, kv.Event{Type: kv.Pause}, "")
+	seq := add(t, l, event(audit.Takeover, "my@app", "n2@h", "n1@h"))
+	add(t, l, audit.Event{Type: audit.NodeUp, Node: "n2@h"})
+	add(t, l, audit.Event{Type: audit.Config})
 	stream, err := jetStream(t, nc).Stream(t.Context(), "regent_test_events")
 	if err != nil {
 		t.Fatal(err)
 	}
-	for i, subject := range []string{"regent.test.event.takeover.my=40app", "regent.test.event.node_up.n2=40h", "regent.test.event.pause._"} {
+	for i, subject := range []string{"regent.test.event.takeover.my=40app", "regent.test.event.node_up.n2=40h", "regent.test.event.config._"} {
 		msg, err := stream.GetMsg(t.Context(), seq+uint64(i))
 		if err != nil || msg.Subject != subject {
 			t.Fatalf("message %d: %v, %v, expected subject %s", i, msg, err, subject)
@@ -101,13 +103,26 @@ func TestEventsReadWellForOtherClients(t *testing.T) {
 	}
 }
 
+// A node that was upgraded says more than others know.
+func TestEventsOfANewerVersionAreRead(t *testing.T) {
+	nc := connect(t, []*server.Server{startServer(t)})
+	l := openLedger(t, open(t, nc))
+	if _, err := jetStream(t, nc).Publish(t.Context(), "regent.test.event.dreamt.a", []byte(`{"schema":2,"type":"dreamt","app":"a","epoch":{"of":5},"about":"sheep"}`)); err != nil {
+		t.Fatal(err)
+	}
+	got := read(t, l, kv.EventFilter{App: "a"})
+	if len(got) != 1 || got[0].Type != "dreamt" || !got[0].Newer() {
+		t.Errorf("%+v", got)
+	}
+}
+
 func TestEventsAreSelected(t *testing.T) {
 	nc := connect(t, []*server.Server{startServer(t)})
 	l := openLedger(t, open(t, nc))
-	add(t, l, event(kv.Claimed, "a", "n1@h", ""), "")
-	add(t, l, event(kv.Failover, "a", "n2@h", "n1@h"), "")
-	add(t, l, event(kv.Claimed, "b", "n2@h", ""), "")
-	add(t, l, kv.Event{Type: kv.NodeDown, Node: "n1@h"}, "")
+	add(t, l, event(audit.Claimed, "a", "n1@h", ""))
+	add(t, l, event(audit.Failover, "a", "n2@h", "n1@h"))
+	add(t, l, event(audit.Claimed, "b", "n2@h", ""))
+	add(t, l, audit.Event{Type: audit.NodeDown, Node: "n1@h"})
 	if _, err := jetStream(t, nc).Publish(t.Context(), "regent.test.event.junk.a", []byte("{")); err != nil {
 		t.Fatal(err)
 	}
@@ -152,7 +167,7 @@ func TestReadGoesOnAfterAFullBatchAndStopsWhenTold(t *testing.T) {
 	}
 	enough := errors.New("enough")
 	count := 0
-	err = l.Read(t.Context(), kv.EventFilter{}, func(kv.Event) error {
+	err = l.Read(t.Context(), kv.EventFilter{}, func(audit.Event) error {
 		if count++; count == 5 {
 			return enough
 		}
@@ -167,14 +182,14 @@ func TestFollowSeesWhatWasAndWhatComes(t *testing.T) {
 	servers := startCluster(t, 3)
 	s := open(t, connect(t, servers[1:]))
 	l := openLedger(t, s)
-	add(t, l, event(kv.Claimed, "a", "n1@h", ""), "")
+	add(t, l, event(audit.Claimed, "a", "n1@h", ""))
 	follower := kv.BindLedger(open(t, connect(t, servers)))
 	ctx, cancel := context.WithCancelCause(t.Context())
 	enough := errors.New("enough")
-	got := make(chan kv.Event, 100)
+	got := make(chan audit.Event, 100)
 	done := make(chan error, 1)
 	go func() {
-		done <- follower.Follow(ctx, kv.EventFilter{App: "a"}, func(e kv.Event) error { got <- e; return nil })
+		done <- follower.Follow(ctx, kv.EventFilter{App: "a"}, func(e audit.Event) error { got <- e; return nil })
 	}()
 	expect := func(seq uint64) {
 		t.Helper()
@@ -188,14 +203,16 @@ func TestFollowSeesWhatWasAndWhatComes(t *testing.T) {
 		}
 	}
 	expect(1)
-	add(t, l, event(kv.Claimed, "b", "n1@h", ""), "")
-	add(t, l, event(kv.AppStarted, "a", "n1@h", ""), "")
+	add(t, l, event(audit.Claimed, "b", "n1@h", ""))
+	add(t, l, event(audit.AppStarted, "a", "n1@h", ""))
 	expect(3)
 	servers[0].Shutdown()
 	var seq uint64
+	exit := event(audit.AppExited, "a", "n1@h", "")
+	exit.Life, exit.N = "life", 1
 	await(t, "an append after the loss of a server", func() bool {
 		var err error
-		seq, err = l.Append(t.Context(), event(kv.AppExited, "a", "n1@h", ""), "exit")
+		seq, err = l.Append(t.Context(), exit)
 		return err == nil
 	})
 	expect(seq)
@@ -207,7 +224,7 @@ func TestFollowSeesWhatWasAndWhatComes(t *testing.T) {
 
 func TestReadWithoutAStream(t *testing.T) {
 	l := kv.BindLedger(open(t, connect(t, []*server.Server{startServer(t)})))
-	if err := l.Read(t.Context(), kv.EventFilter{}, func(kv.Event) error { return nil }); !errors.Is(err, kv.ErrNoBucket) {
+	if err := l.Read(t.Context(), kv.EventFilter{}, func(audit.Event) error { return nil }); !errors.Is(err, kv.ErrNoBucket) {
 		t.Errorf("no stream: %v", err)
 	}
 }

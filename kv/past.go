@@ -9,9 +9,9 @@ import (
 	"github.com/regent/regent/policy"
 )
 
-// Past calls each with the revisions of the apps' records that the bucket still
-// keeps, oldest first, read through the stream's leader, until there are no more
-// or each returns an error, which Past returns.
+// Past calls each with the old revisions of app records that the bucket still keeps, oldest first.
+// It reads them through the stream's leader. If each returns an error, Past stops and returns that
+// error.
 func (s *Store) Past(ctx context.Context, each func(policy.Cell) error) error {
 	for next := policy.Revision(1); ; {
 		msg, err := s.api.get(ctx, s.stream, getRequest{Next: s.prefix + string(policy.KeyApp) + ".>", Seq: next})

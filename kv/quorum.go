@@ -10,10 +10,10 @@ import (
 	"github.com/nats-io/nats.go/jetstream"
 )
 
-// Quorum is what the leader of the bucket's stream says about its group. It is
-// for people and for placing the leader: only Probe proves that writes work.
+// Quorum is the state of the bucket's replicas according to their leader. It is for people and for
+// choosing the leader. Only Probe proves that writes work.
 type Quorum struct {
-	OK      bool   // there is a leader, and a majority keeps up with it
+	OK      bool   // there is a leader, and it hears a majority
 	Servers int    // replicas of the bucket
 	Leader  string // server name
 	Peers   []Peer // the other replicas, as listed by the leader
@@ -22,13 +22,12 @@ type Quorum struct {
 // Peer is one follower.
 type Peer struct {
 	Name    string
-	Current bool   // has everything
-	Offline bool   // is not heard
-	Lag     uint64 // operations behind
+	Current bool   // has all messages
+	Offline bool   // the leader does not hear it
+	Lag     uint64 // operations that it lacks
 }
 
-// Quorum asks the leader. With an error nothing but Servers, as last seen, is
-// known.
+// Quorum asks the leader. After an error only Servers is set, to the last known value.
 func (s *Store) Quorum(ctx context.Context) (Quorum, error) {
 	info, err := s.api.info(ctx, s.stream, "")
 	if err != nil {
@@ -55,8 +54,8 @@ func quorumOf(c *jetstream.ClusterInfo) Quorum {
 	return q
 }
 
-// ServerTime is the wall clock of the server that leads the bucket's stream.
-// It is for people: nothing is decided by it.
+// ServerTime returns the wall clock of the server that leads the bucket's stream. It is for people;
+// no decision uses it.
 func (s *Store) ServerTime(ctx context.Context) (time.Time, error) {
 	info, err := s.api.info(ctx, s.stream, "")
 	if err != nil {
@@ -65,19 +64,19 @@ func (s *Store) ServerTime(ctx context.Context) (time.Time, error) {
 	return info.TimeStamp, nil
 }
 
-// Leader is the name of the server that leads the bucket's stream.
+// Leader returns the name of the server that leads the bucket's stream.
 func (s *Store) Leader(ctx context.Context) (string, error) {
 	q, err := s.Quorum(ctx)
 	return q.Leader, err
 }
 
-// codeStepDown refuses a preferred leader that leads already, or is none of
-// the replicas.
+// codeStepDown: the preferred server leads already, or has no replica. In answers to other requests,
+// the same code means ErrTooFewServers.
 const codeStepDown jetstream.ErrorCode = 10005
 
-// StepDown makes the leader of the bucket's stream hand over, to the server
-// named preferred if that is not empty. It happens once; nothing keeps the
-// leader there. If preferred leads already nothing happens.
+// StepDown makes the leader of the bucket's stream hand over its role: to the server preferred, or
+// to any server if preferred is empty. Later elections may choose another leader. If preferred
+// leads already, nothing happens.
 func (s *Store) StepDown(ctx context.Context, preferred string) error {
 	type placement struct {
 		Preferred string `json:"preferred"`
@@ -92,8 +91,11 @@ func (s *Store) StepDown(ctx context.Context, preferred string) error {
 		Success bool `json:"success"`
 	}
 	err := s.api.call(ctx, "STREAM.LEADER.STEPDOWN."+s.stream, req, &resp)
-	if e, ok := errors.AsType[*jetstream.APIError](err); ok && e.ErrorCode == codeStepDown && strings.Contains(e.Description, "already leader") {
-		return nil
+	if e, ok := errors.AsType[*jetstream.APIError](err); ok && e.ErrorCode == codeStepDown {
+		if strings.Contains(e.Description, "already leader") {
+			return nil
+		}
+		return fmt.Errorf("%w (%w)", ErrRejected, e)
 	}
 	return err
 }

@@ -1,26 +1,23 @@
 package kv
 
 import (
-	"bytes"
 	"encoding/json"
 	"errors"
 	"fmt"
 	"slices"
 	"strings"
 	"time"
-	"unicode/utf8"
 
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/node"
 )
 
-// recordVersion is the version this code writes, and the highest it reads.
-// Fields may be added within a version, since unknown ones are ignored; a
-// change of meaning needs a new version.
+// recordVersion is the version that this code writes, and the highest that it may act on. A new
+// field needs a new version only if older nodes must not act on the record without it.
 const recordVersion = 1
 
-// nodeJSON is the stored form of a SessionRecord. The first fields are what a
-// person looks for: lists of values are cut after some thirty characters.
+// nodeJSON is the stored form of a SessionRecord. Tools that list values cut them after about
+// thirty characters, so the fields that people look for come first.
 type nodeJSON struct {
 	Name    node.Name           `json:"name"`
 	Session policy.Session      `json:"session"`
@@ -34,24 +31,18 @@ type nodeJSON struct {
 	Start   uint64              `json:"start_time"`
 	UID     int                 `json:"uid"`
 	Groups  string              `json:"groups"`
-	Host    hostJSON            `json:"host"`
+	Host    policy.Host         `json:"host"`
 }
 
-type hostJSON struct {
-	MachineID    string `json:"machine_id"`
-	BootID       string `json:"boot_id"`
-	PIDNamespace uint64 `json:"pid_namespace"`
-}
-
-// appJSON is the stored form of an AppRecord. The owner's slot is spread over
-// owner, epoch, session, nonce, srev and command.
+// appJSON is the stored form of an AppRecord. The fields owner, epoch, session, nonce, srev and
+// command are the owner's slot.
 type appJSON struct {
 	Owner   node.Name       `json:"owner"`
 	Epoch   policy.Epoch    `json:"epoch"`
 	Session policy.Session  `json:"session"`
 	Phase   policy.AppPhase `json:"phase"`
 	Want    policy.Want     `json:"want"`
-	Next    *slotJSON       `json:"next"`
+	Next    *policy.Slot    `json:"next"` // null: empty
 	Since   stamp           `json:"since"`
 	App     policy.App      `json:"app"`
 	V       int             `json:"v"`
@@ -60,7 +51,6 @@ type appJSON struct {
 	SRev    policy.Revision `json:"srev"`
 	Command bool            `json:"command,omitempty"`
 	High    policy.Epoch    `json:"high"`
-	Prev    *slotJSON       `json:"prev"`
 	First   policy.First    `json:"first"`
 	From    node.Name       `json:"from"`
 	Pinned  bool            `json:"pinned"`
@@ -70,19 +60,6 @@ type appJSON struct {
 	StartType policy.StartKind `json:"start_type"`
 	StartFrom node.Name        `json:"start_from"`
 	Error     string           `json:"error"`
-
-	// A payload that is text is stored as text, any other in base64.
-	Payload       string `json:"payload,omitempty"`
-	PayloadBase64 []byte `json:"payload_base64,omitempty"`
-}
-
-type slotJSON struct {
-	Node    node.Name       `json:"node"`
-	Session policy.Session  `json:"session"`
-	SRev    policy.Revision `json:"srev"`
-	Nonce   policy.Nonce    `json:"nonce"`
-	Epoch   policy.Epoch    `json:"epoch"`
-	Command bool            `json:"command,omitempty"`
 }
 
 type endedJSON struct {
@@ -90,8 +67,8 @@ type endedJSON struct {
 	At   stamp     `json:"at"`
 }
 
-// stamp is a time in Unix milliseconds, stored as RFC 3339 in UTC. It is for
-// people only, so that one that can't be read is 0 and damages nothing.
+// stamp is a time in Unix milliseconds, stored as RFC 3339 in UTC. It is only for people, so an
+// unreadable stamp becomes 0 and does not damage the record.
 type stamp int64
 
 const stampLayout = "2006-01-02T15:04:05.000Z"
@@ -107,13 +84,13 @@ func (s *stamp) UnmarshalJSON(b []byte) error {
 		return nil
 	}
 	t, err := time.Parse(time.RFC3339, text)
-	if year := t.UTC().Year(); err == nil && 0 <= year && year <= 9999 { // what can be written again
+	if year := t.UTC().Year(); err == nil && 0 <= year && year <= 9999 { // only years that MarshalJSON can write
 		*s = stamp(t.UnixMilli())
 	}
 	return nil
 }
 
-// duration is stored as Go writes it, "3s".
+// duration is stored as Go writes it, for example "3s".
 type duration time.Duration
 
 func (d duration) MarshalJSON() ([]byte, error) { return json.Marshal(time.Duration(d).String()) }
@@ -128,38 +105,25 @@ func (d *duration) UnmarshalJSON(b []byte) error {
 	return err
 }
 
-// ErrNoRecord says that a cell holds nothing that could be stored, or a record
-// that belongs to another key.
+// ErrNoRecord means that a cell has no record to store, or has the record of another key.
 var ErrNoRecord = errors.New("cell has no record of its key")
 
-// encode is the stored form of c's record. It fails with ErrNoRecord.
+// encode returns the stored form of c's record. It fails with ErrNoRecord.
 func encode(c policy.Cell) ([]byte, error) {
 	switch {
 	case c.Node != nil && c.App == nil && c.Key == policy.NodeKey(c.Node.Node):
-		return encodeJSON(nodeToJSON(c.Node))
+		return policy.EncodeObject(nodeToJSON(c.Node), c.Node.Extra)
 	case c.App != nil && c.Node == nil && c.Key == policy.AppKey(c.App.App):
-		return encodeJSON(appToJSON(c.App))
+		return policy.EncodeObject(appToJSON(c.App), c.App.Extra)
 	case c.Permit != nil && c.Key == policy.PermitKey(c.Permit.App):
-		return encodeJSON(permitToJSON(c.Permit))
+		return policy.EncodeObject(permitToJSON(c.Permit), c.Permit.Extra)
 	case c.Config != nil && c.Key == policy.ConfigKey():
-		return encodeJSON(specToJSON(c.Config))
+		return policy.EncodeObject(specToJSON(*c.Config), c.Config.Extra)
 	}
 	return nil, fmt.Errorf("%w: %s", ErrNoRecord, c.Key)
 }
 
-// encodeJSON leaves <, > and & as they are: people read this.
-func encodeJSON(v any) ([]byte, error) {
-	var b bytes.Buffer
-	enc := json.NewEncoder(&b)
-	enc.SetEscapeHTML(false)
-	if err := enc.Encode(v); err != nil {
-		return nil, err
-	}
-	return bytes.TrimSuffix(b.Bytes(), []byte("\n")), nil
-}
-
-// decode reads the stored value of key. It never fails: what can't be read is
-// a damaged cell.
+// decode reads the stored value of key. It never fails: an unreadable value gives a damaged cell.
 func decode(key policy.Key, rev policy.Revision, value []byte) policy.Cell {
 	c := policy.Cell{Key: key, Rev: rev}
 	if reason := decodeInto(&c, value); reason != "" {
@@ -173,7 +137,7 @@ func damaged(key policy.Key, rev policy.Revision, reason string) policy.Cell {
 }
 
 func decodeInto(c *policy.Cell, value []byte) (reason string) {
-	if reason := checkVersion(value); reason != "" {
+	if c.Newer, reason = checkVersion(value); c.Newer || reason != "" {
 		return reason
 	}
 	switch c.Key.Kind {
@@ -187,74 +151,73 @@ func decodeInto(c *policy.Cell, value []byte) (reason string) {
 	return decodeApp(c, value)
 }
 
-// checkVersion comes first: a newer version may have changed the type of any
-// other field.
-func checkVersion(value []byte) (reason string) {
+// checkVersion must run before the value is decoded, because a newer version may have changed the
+// type of any other field.
+func checkVersion(value []byte) (newer bool, reason string) {
 	var head struct {
 		V int `json:"v"`
 	}
 	if err := json.Unmarshal(value, &head); err != nil {
-		return "not a record: " + err.Error()
+		return false, "not a record: " + err.Error()
 	}
-	switch {
-	case head.V > recordVersion:
-		return fmt.Sprintf("written by a newer version (v %d, this one reads up to %d)", head.V, recordVersion)
-	case head.V < 1:
-		return "not a record: no version"
+	if head.V < 1 {
+		return false, "not a record: no version"
 	}
-	return ""
+	return head.V > recordVersion, ""
 }
 
 func decodeNode(c *policy.Cell, value []byte) (reason string) {
 	var j nodeJSON
-	if err := json.Unmarshal(value, &j); err != nil {
+	extra, err := policy.DecodeObject(value, &j)
+	switch {
+	case err != nil:
 		return "not a session record: " + err.Error()
-	}
-	if policy.NodeKey(j.Name) != c.Key {
+	case policy.NodeKey(j.Name) != c.Key:
 		return fmt.Sprintf("session record of %q under the key of %q", j.Name, c.Key.Name)
-	}
-	if !known(j.State, policy.SessionLive, policy.SessionClosed, policy.SessionExpired, policy.SessionDead) {
-		return fmt.Sprintf("unknown session state %q", j.State)
+	case j.State == "":
+		return "a session without a state"
 	}
 	c.Node = nodeFromJSON(&j)
+	c.Node.Extra = extra
 	return ""
 }
 
 func decodeApp(c *policy.Cell, value []byte) (reason string) {
 	var j appJSON
-	if err := json.Unmarshal(value, &j); err != nil {
-		return "not an ownership record: " + err.Error()
-	}
+	extra, err := policy.DecodeObject(value, &j)
 	switch {
+	case err != nil:
+		return "not an ownership record: " + err.Error()
 	case policy.AppKey(j.App) != c.Key:
 		return fmt.Sprintf("ownership record of %q under the key of %q", j.App, c.Key.Name)
-	case !known(j.Phase, "", policy.PhaseStarting, policy.PhaseRunning):
-		return fmt.Sprintf("unknown phase %q", j.Phase)
-	case !known(j.Want, policy.WantRun, policy.WantStopped):
-		return fmt.Sprintf("unknown want %q", j.Want)
-	case !known(j.First, policy.FirstNone, policy.FirstWait, policy.FirstGo):
-		return fmt.Sprintf("unknown first %q", j.First)
+	case j.Want == "":
+		return "it does not say whether the app is to run"
+	}
+	if e := max(j.High, j.Epoch); e > policy.EpochMax {
+		return fmt.Sprintf("no app has had %d epochs", e)
 	}
 	if name := badName(&j); name != "" {
 		return fmt.Sprintf("%q is no node name", name)
 	}
+	if !known(j.Want, policy.WantRun, policy.WantStopped) || !known(j.First, policy.FirstNone, policy.FirstWait, policy.FirstGo) {
+		c.Newer = true // these words decide who may run the app
+		return ""
+	}
 	c.App = appFromJSON(&j)
+	c.App.Extra = extra
 	return ""
 }
 
-// known reports whether v is one of the words of its kind.
 func known[T ~string](v T, words ...T) bool {
 	return slices.Contains(words, v)
 }
 
-// badName finds a right given to something that can't be a node. (The names
-// that are for people only are not checked.)
+// badName returns an owner or next node whose name is invalid, or "". It does not check the names
+// that are only for people.
 func badName(j *appJSON) node.Name {
 	names := []node.Name{j.Owner}
-	for _, s := range []*slotJSON{j.Next, j.Prev} {
-		if s != nil {
-			names = append(names, s.Node)
-		}
+	if j.Next != nil {
+		names = append(names, j.Next.Node)
 	}
 	for _, n := range names {
 		if _, err := node.Parse(string(n)); n != "" && err != nil {
@@ -269,14 +232,14 @@ func nodeToJSON(r *policy.SessionRecord) nodeJSON {
 		Name: r.Node, Session: r.Session, State: r.State, Since: stamp(r.Since), V: recordVersion,
 		Seq: r.Seq, TTL: duration(r.TTL), Agent: r.Agent,
 		PID: r.PID, Start: r.StartTime, UID: r.UID, Groups: r.Groups,
-		Host: hostJSON(r.Host),
+		Host: r.Host,
 	}
 }
 
 func nodeFromJSON(j *nodeJSON) *policy.SessionRecord {
 	return &policy.SessionRecord{
 		Node: j.Name, Session: j.Session, Agent: j.Agent, State: j.State,
-		Host: policy.Host(j.Host), PID: j.PID, StartTime: j.Start, UID: j.UID, Groups: j.Groups,
+		Host: j.Host, PID: j.PID, StartTime: j.Start, UID: j.UID, Groups: j.Groups,
 		TTL: time.Duration(j.TTL), Seq: j.Seq, Since: int64(j.Since),
 	}
 }
@@ -284,19 +247,17 @@ func nodeFromJSON(j *nodeJSON) *policy.SessionRecord {
 func appToJSON(r *policy.AppRecord) appJSON {
 	j := appJSON{
 		Owner: r.Owner.Node, Epoch: r.Owner.Epoch, Session: r.Owner.Session,
-		Phase: r.Phase, Want: r.Want, Next: slotToJSON(r.Next), Since: stamp(r.Since), App: r.App, V: recordVersion,
+		Phase: r.Phase, Want: r.Want, Since: stamp(r.Since), App: r.App, V: recordVersion,
 		Nonce: r.Owner.Nonce, SRev: r.Owner.SRev, Command: r.Owner.Command,
-		High: r.High, Prev: slotToJSON(r.Prev), First: r.First,
+		High: r.High, First: r.First,
 		From: r.From, Pinned: r.Pinned, Spec: r.Spec,
 		StartType: r.StartKind, StartFrom: r.StartFrom, Error: strings.ToValidUTF8(r.Error, "\ufffd"),
 	}
+	if r.Next != (policy.Slot{}) {
+		j.Next = &r.Next
+	}
 	for _, e := range r.Ended {
 		j.Ended = append(j.Ended, endedJSON{e.Node, stamp(e.At)})
-	}
-	if utf8.Valid(r.Payload) {
-		j.Payload = string(r.Payload)
-	} else {
-		j.PayloadBase64 = r.Payload
 	}
 	return j
 }
@@ -308,40 +269,20 @@ func appFromJSON(j *appJSON) *policy.AppRecord {
 			Node: j.Owner, Session: j.Session, SRev: j.SRev,
 			Nonce: j.Nonce, Epoch: j.Epoch, Command: j.Command,
 		},
-		Phase: j.Phase, High: j.High, Next: slotFromJSON(j.Next), Prev: slotFromJSON(j.Prev),
+		Phase: j.Phase, High: j.High,
 		Want: j.Want, First: j.First, From: j.From, Pinned: j.Pinned, Spec: j.Spec,
 		StartKind: j.StartType, StartFrom: j.StartFrom, Since: int64(j.Since), Error: j.Error,
+	}
+	if j.Next != nil {
+		r.Next = *j.Next
 	}
 	for _, e := range j.Ended {
 		r.Ended = append(r.Ended, policy.EndedNode{Node: e.Node, At: int64(e.At)})
 	}
-	switch {
-	case j.Payload != "":
-		r.Payload = []byte(j.Payload)
-	case len(j.PayloadBase64) > 0:
-		r.Payload = j.PayloadBase64
-	}
 	return r
 }
 
-// slotToJSON gives null for a slot that holds nothing at all.
-func slotToJSON(s policy.Slot) *slotJSON {
-	if s == (policy.Slot{}) {
-		return nil
-	}
-	j := slotJSON(s)
-	return &j
-}
-
-func slotFromJSON(j *slotJSON) policy.Slot {
-	if j == nil {
-		return policy.Slot{}
-	}
-	return policy.Slot(*j)
-}
-
-// keyOf is the inverse of policy.Key.String. ok is false for every key that
-// names no cell.
+// keyOf is the inverse of policy.Key.String. ok is false if the key is not that of a cell.
 func keyOf(s string) (key policy.Key, ok bool) {
 	kind, token, _ := strings.Cut(s, ".")
 	if s == policy.ConfigKey().String() {

@@ -26,7 +26,7 @@ var (
 			Session: policy.Session(rapid.String().Draw(t, "session")),
 			SRev:    policy.Revision(rapid.Uint64().Draw(t, "srev")),
 			Nonce:   policy.Nonce(rapid.String().Draw(t, "nonce")),
-			Epoch:   policy.Epoch(rapid.Uint64().Draw(t, "epoch")),
+			Epoch:   policy.Epoch(rapid.Uint64Max(uint64(policy.EpochMax)).Draw(t, "epoch")),
 			Command: rapid.Bool().Draw(t, "command"),
 		}
 	})
@@ -39,9 +39,8 @@ var (
 			App:       policy.App(rapid.StringMatching(`[A-Za-z][A-Za-z0-9_@-]{0,20}`).Draw(t, "app")),
 			Owner:     maybeSlot.Draw(t, "owner"),
 			Phase:     rapid.SampledFrom([]policy.AppPhase{"", policy.PhaseStarting, policy.PhaseRunning}).Draw(t, "phase"),
-			High:      policy.Epoch(rapid.Uint64().Draw(t, "high")),
+			High:      policy.Epoch(rapid.Uint64Max(uint64(policy.EpochMax)).Draw(t, "high")),
 			Next:      maybeSlot.Draw(t, "next"),
-			Prev:      maybeSlot.Draw(t, "prev"),
 			Want:      rapid.SampledFrom([]policy.Want{policy.WantRun, policy.WantStopped}).Draw(t, "want"),
 			First:     rapid.SampledFrom([]policy.First{policy.FirstNone, policy.FirstWait, policy.FirstGo}).Draw(t, "first"),
 			From:      maybeNode.Draw(t, "from"),
@@ -51,9 +50,6 @@ var (
 			StartFrom: maybeNode.Draw(t, "startfrom"),
 			Since:     anyTime.Draw(t, "since"),
 			Error:     rapid.String().Draw(t, "error"),
-		}
-		if rapid.Bool().Draw(t, "has payload") {
-			r.Payload = rapid.SliceOfN(rapid.Byte(), 1, 20).Draw(t, "payload")
 		}
 		if rapid.Bool().Draw(t, "has ended") {
 			r.Ended = rapid.SliceOfN(anyEnded, 1, 3).Draw(t, "ended")
@@ -109,7 +105,7 @@ func TestRecordsBeginWithWhatAPersonLooksFor(t *testing.T) {
 		App:   "myapp",
 		Owner: policy.Slot{Node: "node1@lxw", Session: "s-1", SRev: 4, Nonce: "n-1", Epoch: 12},
 		Phase: policy.PhaseRunning, High: 12, Want: policy.WantRun, Since: 1767366245000,
-		StartKind: policy.StartNormal, Payload: []byte("a <b>"),
+		StartKind: policy.StartNormal, Error: "a <b>",
 	}
 	session := &policy.SessionRecord{
 		Node: "node1@lxw", Session: "s-1", Agent: "a-1", State: policy.SessionLive,
@@ -117,8 +113,8 @@ func TestRecordsBeginWithWhatAPersonLooksFor(t *testing.T) {
 		PID:  42, StartTime: 77, UID: 1000, Groups: "/run/groups", TTL: 3 * time.Second, Seq: 9, Since: 1767366245000,
 	}
 	released := *app
-	released.Owner.Node, released.Phase, released.Payload = "", "", []byte{0xff, 0}
-	released.Next = policy.Slot{Node: "node2@lxw", Session: "s-2", SRev: 5, Nonce: "n-2", Epoch: 13, Command: true}
+	released.Owner.Node, released.Phase, released.Error = "", "", ""
+	released.Next = policy.Slot{Node: "node2@lxw", Session: "s-2", SRev: 5, Command: true}
 	tests := []struct {
 		cell policy.Cell
 		want string
@@ -126,12 +122,12 @@ func TestRecordsBeginWithWhatAPersonLooksFor(t *testing.T) {
 		{
 			policy.Cell{Key: policy.AppKey("myapp"), App: app},
 			`{"owner":"node1@lxw","epoch":12,"session":"s-1","phase":"running","want":"run","next":null,"since":"2026-01-02T15:04:05.000Z","app":"myapp","v":1,` +
-				`"nonce":"n-1","srev":4,"high":12,"prev":null,"first":"","from":"","pinned":false,"start_type":"normal","start_from":"","error":"","payload":"a <b>"}`,
+				`"nonce":"n-1","srev":4,"high":12,"first":"","from":"","pinned":false,"start_type":"normal","start_from":"","error":"a <b>"}`,
 		},
 		{
 			policy.Cell{Key: policy.AppKey("myapp"), App: &released},
-			`{"owner":"","epoch":12,"session":"s-1","phase":"","want":"run","next":{"node":"node2@lxw","session":"s-2","srev":5,"nonce":"n-2","epoch":13,"command":true},"since":"2026-01-02T15:04:05.000Z","app":"myapp","v":1,` +
-				`"nonce":"n-1","srev":4,"high":12,"prev":null,"first":"","from":"","pinned":false,"start_type":"normal","start_from":"","error":"","payload_base64":"/wA="}`,
+			`{"owner":"","epoch":12,"session":"s-1","phase":"","want":"run","next":{"node":"node2@lxw","session":"s-2","srev":5,"command":true},"since":"2026-01-02T15:04:05.000Z","app":"myapp","v":1,` +
+				`"nonce":"n-1","srev":4,"high":12,"first":"","from":"","pinned":false,"start_type":"normal","start_from":"","error":""}`,
 		},
 		{
 			policy.Cell{Key: policy.NodeKey("node1@lxw"), Node: session},
@@ -162,7 +158,6 @@ func TestWhatIsNoRecordIsDamagedWithTheReason(t *testing.T) {
 		{app, `{"v":0,"app":"app","want":"run"}`, "no version"},
 		{app, `{"v":-1,"app":"app","want":"run"}`, "no version"},
 		{app, `{"v":"1","app":"app","want":"run"}`, "not a record"},
-		{app, `{"v":2,"app":{},"owner":[1]}`, "written by a newer version (v 2"},
 		{app, `{"v":1,"app":"app","want":"run"}`, ""},
 		{app, `{"v":1,"app":"app","want":"run","added later":{"a":[1]}}`, ""},
 		{app, `{"v":1,"app":"app","want":"run","since":"yesterday"}`, ""},
@@ -170,20 +165,18 @@ func TestWhatIsNoRecordIsDamagedWithTheReason(t *testing.T) {
 		{app, `{"v":1,"app":"app","want":"run","phase":"running"} x`, "not a record"},
 		{app, `{"v":1,"app":"other","want":"run"}`, `ownership record of "other" under the key of "app"`},
 		{app, `{"v":1,"name":"n1@h","state":"live"}`, `ownership record of "" under the key of "app"`},
-		{app, `{"v":1,"app":"app"}`, `unknown want ""`},
-		{app, `{"v":1,"app":"app","want":"run","phase":"dancing"}`, `unknown phase "dancing"`},
-		{app, `{"v":1,"app":"app","want":"run","first":"maybe"}`, `unknown first "maybe"`},
+		{app, `{"v":1,"app":"app"}`, "does not say whether the app is to run"},
+		{app, `{"v":1,"app":"app","want":"run","high":18446744073709551615}`, "no app has had 18446744073709551615 epochs"},
 		{app, `{"v":1,"app":"app","want":"run","epoch":-1}`, "not an ownership record"},
 		{app, `{"v":1,"app":"app","want":"run","epoch":1.5}`, "not an ownership record"},
 		{app, `{"v":1,"app":"app","want":"run","owner":"nobody"}`, `"nobody" is no node name`},
 		{app, `{"v":1,"app":"app","want":"run","next":{"node":"x"}}`, `"x" is no node name`},
-		{app, `{"v":1,"app":"app","want":"run","prev":{"node":"@h"}}`, `"@h" is no node name`},
+		{app, `{"v":1,"app":"app","want":"run","next":{"node":"@h"}}`, `"@h" is no node name`},
 		{session, `{"v":1,"name":"n1@h","state":"live","ttl":"3s"}`, ""},
 		{session, `{"v":1,"name":"n2@h","state":"live","ttl":"3s"}`, `session record of "n2@h" under the key of "n1@h"`},
-		{session, `{"v":1,"name":"n1@h","state":"undead","ttl":"3s"}`, `unknown session state "undead"`},
+		{session, `{"v":1,"name":"n1@h","ttl":"3s"}`, "a session without a state"},
 		{session, `{"v":1,"name":"n1@h","state":"live","ttl":3}`, "not a session record"},
 		{session, `{"v":1,"name":"n1@h","state":"live","ttl":"soon"}`, "not a session record"},
-		{session, `{"v":9}`, "written by a newer version (v 9"},
 	}
 	for _, tt := range tests {
 		c := decode(tt.key, 5, []byte(tt.value))
@@ -195,6 +188,45 @@ func TestWhatIsNoRecordIsDamagedWithTheReason(t *testing.T) {
 		}
 		if hasRecord := c.Node != nil || c.App != nil; hasRecord == (c.Damaged != "") {
 			t.Errorf("%s: damaged %q with a record: %v", tt.value, c.Damaged, hasRecord)
+		}
+	}
+}
+
+// What only a newer version may act on is neither damaged nor a record.
+func TestWhatIsNewerIsNotDamaged(t *testing.T) {
+	for value, key := range map[string]policy.Key{
+		`{"v":2,"app":{},"owner":[1]}`:                   policy.AppKey("app"),
+		`{"v":1,"app":"app","want":"paused"}`:            policy.AppKey("app"),
+		`{"v":1,"app":"app","want":"run","first":"now"}`: policy.AppKey("app"),
+		`{"v":9}`:           policy.NodeKey("n1@h"),
+		`{"v":2,"nodes":1}`: policy.PermitKey("app"),
+		`{"v":2,"apps":{}}`: policy.ConfigKey(),
+	} {
+		if got, want := decode(key, 5, []byte(value)), (policy.Cell{Key: key, Rev: 5, Newer: true}); !reflect.DeepEqual(got, want) {
+			t.Errorf("%s: %+v", value, got)
+		}
+	}
+}
+
+// Fields and words that a newer version has added are still there when this one has written
+// the record.
+func TestWhatANewerVersionAddedSurvives(t *testing.T) {
+	for _, tt := range []struct {
+		key   policy.Key
+		value string
+	}{
+		{policy.AppKey("a"), `{"owner":"n1@h","epoch":3,"session":"s","phase":"warming","want":"run","next":null,"since":"2026-01-02T15:04:05.000Z","app":"a","v":1,` +
+			`"nonce":"n","srev":4,"high":3,"first":"","from":"","pinned":false,"start_type":"clone","start_from":"","error":"","A":{"b":[1,"<"]},"fence":"x"}`},
+		{policy.NodeKey("n1@h"), `{"name":"n1@h","session":"s","state":"resting","since":"2026-01-02T15:04:05.000Z","v":1,"seq":9,"ttl":"3s","agent":"a","pid":42,"start_time":77,"uid":1000,"groups":"/run/groups",` +
+			`"host":{"machine_id":"m","boot_id":"b","pid_namespace":1},"mood":"good"}`},
+		{policy.PermitKey("a"), `{"app":"a","v":1,"nodes":{"n1@h":true},"by":"me"}`},
+		{policy.ConfigKey(), `{"v":1,"node":"n1@h","session":"s","digest":"d","voters":["n1@h"],"apps":[` +
+			`{"app":"a","timeout_ms":5,"nodes":[["n1@h"]],"takeover":"overlap","on_crash_loop":"page","rules":"regent","memory":"1G"}],` +
+			`"loaded":[{"app":"b","timeout_ms":5,"nodes":[["n1@h"]],"on_crash_loop":"stop","rules":"regent","cpu":[1]}],"why":"because"}`},
+	} {
+		c := decode(tt.key, 1, []byte(tt.value))
+		if got, err := encode(c); err != nil || string(got) != tt.value {
+			t.Errorf("%s: %s %v\n got %s\nwant %s", tt.key, c.Damaged, err, got, tt.value)
 		}
 	}
 }
@@ -237,15 +269,16 @@ func FuzzDecode(f *testing.F) {
 	for _, seed := range []string{
 		``, `{}`, `{"v":1}`, `{"v":1,"app":"app","want":"run"}`, `{"v":1,"name":"n1@h","state":"live","ttl":"3s"}`,
 		`{"v":1,"app":"app","nodes":{"n1@h":false,"n2@h":true}}`,
-		`{"v":1,"node":"n1@h","session":"s","digest":"d","applied":true,"voters":["n1@h"],"apps":[{"app":"a","timeout_ms":null,"nodes":[["n1@h"],["n2@h","n3@h"]],"takeover":"never","full_start":true,"start_phases":[{"name":"init","args":"1"}]}],"loaded":[{"app":"b","timeout_ms":5,"nodes":[["n1@h"]],"takeover":"overlap"}]}`,
-		`{"v":1,"app":"app","want":"run","next":{"node":"n2@h"},"ended":[{"node":"n","at":"x"}],"payload_base64":"/w=="}`,
+		`{"v":1,"node":"n1@h","session":"s","digest":"d","applied":true,"voters":["n1@h"],"apps":[{"app":"a","timeout_ms":null,"nodes":[["n1@h"],["n2@h","n3@h"]],"takeover":"never","full_start":true,"start_phases":[{"name":"init","args":"1"}]}],"loaded":[{"app":"b","timeout_ms":5,"nodes":[["n1@h"]],"takeover":"exclusive"}]}`,
+		`{"v":1,"app":"app","want":"run","next":{"node":"n2@h"},"ended":[{"node":"n","at":"x"}]}`,
+		`{"v":1,"app":"app","want":"run","Want":"run","é":1,"":{"b":2,"b":[3]},"added later":"<"}`,
 	} {
 		f.Add(seed)
 	}
 	f.Fuzz(func(t *testing.T, value string) {
 		for _, key := range []policy.Key{policy.AppKey("app"), policy.NodeKey("n1@h"), policy.PermitKey("app"), policy.ConfigKey()} {
 			c := decode(key, 1, []byte(value))
-			if c.Damaged != "" {
+			if c.Damaged != "" || c.Newer {
 				continue
 			}
 			again, err := encode(c)

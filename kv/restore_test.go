@@ -1,6 +1,7 @@
 package kv_test
 
 import (
+	"slices"
 	"testing"
 
 	"github.com/google/uuid"
@@ -9,6 +10,7 @@ import (
 
 	"github.com/regent/regent/kv"
 	"github.com/regent/regent/policy"
+	"github.com/regent/regent/policy/access"
 )
 
 // Entries of one bucket are restored into another: records of apps without an
@@ -54,6 +56,32 @@ func TestBackupAndRestore(t *testing.T) {
 	}
 	if cell, err := to.Read(t.Context(), policy.NodeKey("n1@h")); err != nil || !cell.Absent() {
 		t.Errorf("a session was restored: %+v, %v", cell, err)
+	}
+}
+
+// Somebody made a login in the new cluster before the backup was restored.
+func TestRestoreKeepsRevocations(t *testing.T) {
+	from := open(t, connect(t, []*server.Server{startServer(t)}))
+	if outcome, err := from.WriteLogins(t.Context(), access.Logins{{Name: "alice", Key: "A", Revoked: true}, {Name: "carol", Key: "C"}}, 0); outcome != policy.OutcomeOK {
+		t.Fatal(err)
+	}
+	entries, err := from.Entries(t.Context())
+	if err != nil {
+		t.Fatal(err)
+	}
+	to := open(t, connect(t, []*server.Server{startServer(t)}))
+	if outcome, err := to.WriteLogins(t.Context(), access.Logins{{Name: "bob", Key: "B"}, {Name: "carol", Key: "C", Revoked: true}}, 0); outcome != policy.OutcomeOK {
+		t.Fatal(err)
+	}
+	for i, plan := range []bool{true, false, false} {
+		done, err := to.Restore(t.Context(), entries, plan)
+		if err != nil || len(done) != 1 || done[0].Changed != (i < 2) {
+			t.Errorf("restore %d, plan %t: %+v, %v", i, plan, done, err)
+		}
+	}
+	all, _, err := to.ReadLogins(t.Context())
+	if err != nil || len(all) != 3 || !slices.Equal(all.RevokedKeys(), []string{"C", "A"}) {
+		t.Errorf("%+v, %v", all, err)
 	}
 }
 

@@ -11,8 +11,8 @@ import (
 	"github.com/nats-io/nats.go"
 	"go.uber.org/goleak"
 
-	"github.com/regent/regent/embedded/embeddedtest/port"
 	"github.com/regent/regent/kv"
+	"github.com/regent/regent/tests/port"
 )
 
 // patience is how long tests wait for what must come: an election with stock

@@ -26,9 +26,12 @@ var (
 			s := policy.Spec{
 				App:       policy.App(anyName.Draw(t, "app")),
 				Timeout:   rapid.SampledFrom([]policy.Timeout{0, policy.Infinite, policy.Timeout(5 * time.Second)}).Draw(t, "timeout"),
-				Takeover:  rapid.SampledFrom([]policy.TakeoverMode{policy.Exclusive, policy.Overlap, policy.Never}).Draw(t, "takeover"),
+				Takeover:  rapid.SampledFrom([]policy.TakeoverMode{policy.Exclusive, policy.Never}).Draw(t, "takeover"),
 				FullStart: rapid.Bool().Draw(t, "full"),
 				Groups:    rapid.SampledFrom([][][]node.Name{{{"n1@h"}}, {{"n2@h"}, {"n1@h", "n3@h"}}}).Draw(t, "groups"),
+				// Left out in JSON they would be read as the defaults.
+				OnCrashLoop: rapid.SampledFrom([]policy.CrashLoop{policy.CrashStop, policy.CrashNextNode}).Draw(t, "on_crash_loop"),
+				Rules:       rapid.SampledFrom([]policy.Rules{policy.ErlangRules, policy.RegentRules}).Draw(t, "rules"),
 			}
 			if rapid.Bool().Draw(t, "phases") {
 				s.StartPhases = []policy.Phase{{Name: "init", Args: rapid.String().Draw(t, "args")}}
@@ -64,7 +67,6 @@ func TestSpecificationsFromTheBucketAreChecked(t *testing.T) {
 		{`"n3@h"`, `"n3@h.x"`, "short and long"},
 		{`"n3@h"`, `"n3"`, "invalid node name"},
 		{`"app":"a"`, `"app":"1a"`, "invalid app name"},
-		{`"exclusive"`, `"both"`, "takeover"},
 		{`"voters":["n1@h"]`, `"voters":["n1"]`, "is no node name"},
 		{`}]}`, `},{"app":"a","nodes":[["n1@h"]]}]}`, "there twice"},
 	} {

@@ -6,12 +6,12 @@ import (
 	"strings"
 )
 
-// serverMin is the oldest server whose compare-and-set, republishing and
-// settings of streams are those that this package is tested with.
+// serverMin is the oldest NATS server version that this package is tested with. Older ones differ
+// in compare-and-set, republishing or stream settings.
 const serverMin = "2.12.0"
 
-// CheckServer refuses a server that is too old, with ErrOldServer. A version
-// that can't be read is that of somebody who builds their own.
+// CheckServer returns ErrOldServer if the server is too old. It accepts a version that it can't
+// read, because that is a custom build.
 func CheckServer(version string) error {
 	have, ok := versionOf(version)
 	least, _ := versionOf(serverMin)

@@ -17,33 +17,34 @@ import (
 )
 
 const (
-	// viewBuffer is how many republished messages may wait while a snapshot is
-	// loaded. What doesn't fit is lost, seen as a hole, and loaded again.
+	// viewBuffer is how many republished messages may wait while a snapshot is loaded. Further
+	// messages are lost. Watch notices the hole and loads a new snapshot.
 	viewBuffer = 8192
-	// viewGrace is how long a republished message may take longer than the
-	// answer of the leader that mentions it.
+	// viewGrace is how much later than the leader's answer a republished message may arrive.
 	viewGrace = 250 * time.Millisecond
-	// Pauses between failed snapshots: short, since failovers wait for them.
+	// Pauses between failed snapshots. They are short, because failovers wait for a snapshot.
 	viewRetry, viewRetryMax = 50 * time.Millisecond, 500 * time.Millisecond
-	// snapshotReaders read cells at the same time: 1000 cells take 50 ms.
-	snapshotReaders = 16
-	// snapshotSteps limits the changes that a snapshot runs after.
+	// snapshotReaders is how many cells are read at the same time. 1000 cells take 50 ms.
+	snapshotReaders = 32
+	// snapshotSteps limits how many changes a snapshot reads after the cells.
 	snapshotSteps = 10000
-	// checkFailures in a row make a picture doubtful: one may be an election.
+	// checkFailures is how many checks in a row must fail before the picture is lost. An election
+	// causes one failure.
 	checkFailures = 2
 )
 
-// Watch calls deliver with the picture of the bucket until ctx ends, and
-// returns the cause of that, or ErrDisconnected when the connection was closed
-// for good. Calls come one after the other, from this goroutine.
+// Watch calls deliver with the state of the bucket until ctx ends. Then it returns the cause, or
+// ErrDisconnected if the connection was closed for good. Watch calls deliver from its own
+// goroutine, one call at a time.
 //
-// The first View is a Snapshot, or says Lost as long as none can be had. A
-// Snapshot holds everything acknowledged before it was begun: it needs a
-// quorum, and the state of a leader that was cut off is never taken for one.
-// Every change then comes in order, its Seq one higher; a change of a key that
-// is no cell has no cells. After Lost the next View is another Lost or a
-// Snapshot, whose Identity or Seq show a bucket that was replaced or went back.
-// Identity is empty while the bucket has no readable one.
+// The first View is a Snapshot, or has Lost set while no snapshot can be loaded. A Snapshot holds
+// every write that was acknowledged before the load began. Loading needs a quorum, so a leader that
+// was cut off can't supply an old state.
+//
+// After a Snapshot every change comes in order, each with a Seq one higher. A change of a key that
+// is no cell comes without Cells. After Lost comes another Lost or a Snapshot. If the bucket was
+// replaced or restored to an older state, the Snapshot's Identity or Seq shows it. Identity is
+// empty while the bucket has no readable one.
 func (s *Store) Watch(ctx context.Context, deliver func(policy.View)) error {
 	w := &watch{
 		store:   s,
@@ -69,7 +70,6 @@ func (s *Store) Watch(ctx context.Context, deliver func(policy.View)) error {
 	}
 }
 
-// watch is the state of one Watch.
 type watch struct {
 	store   *Store
 	deliver func(policy.View)
@@ -80,7 +80,7 @@ type watch struct {
 	lost string // the reason that was delivered last; empty: the picture is current
 }
 
-// picture is what is known of the bucket up to and including seq.
+// picture is the known state of the bucket up to and including seq.
 type picture struct {
 	created  time.Time
 	identity policy.Identity
@@ -96,8 +96,7 @@ func (w *watch) lose(why string) {
 	w.deliver(policy.View{Lost: why, Identity: w.identity, Seq: w.seq})
 }
 
-// load delivers a snapshot, however long it takes to get one. Its error ends
-// the watch.
+// load retries until it has delivered a snapshot. An error from load ends the watch.
 func (w *watch) load(ctx context.Context) error {
 	wait := viewRetry
 	for {
@@ -110,14 +109,18 @@ func (w *watch) load(ctx context.Context) error {
 		case errors.Is(err, nats.ErrConnectionClosed):
 			return err
 		}
-		w.lose(err.Error())
+		why := err.Error()
+		if errors.Is(err, ErrForeignBucket) { // only people can fix this
+			why += " (" + Hint(err) + ")"
+		}
+		w.lose(why)
 		if !w.idle(ctx, wait) {
 			wait = min(2*wait, viewRetryMax)
 		}
 	}
 }
 
-// idle waits for d, or less if the connection comes back.
+// idle waits for d. It returns true at once when the connection is back.
 func (w *watch) idle(ctx context.Context, d time.Duration) (back bool) {
 	t := time.NewTimer(d)
 	defer t.Stop()
@@ -152,7 +155,7 @@ func (w *watch) recreate(ctx context.Context) error {
 	return w.store.Ensure(ctx)
 }
 
-// follow delivers changes until one is missing or may be.
+// follow delivers changes until one is missing or may be missing.
 func (w *watch) follow(ctx context.Context) (lost string) {
 	ctx, cancel := context.WithCancel(ctx)
 	var checks checker
@@ -161,7 +164,7 @@ func (w *watch) follow(ctx context.Context) (lost string) {
 	checks.done = make(chan checked, 1)
 	tick := time.NewTicker(w.store.opts.Check)
 	defer tick.Stop()
-	var grace <-chan time.Time // nil: nothing is overdue
+	var grace <-chan time.Time // nil: no change is overdue
 	var due policy.Revision
 	for lost == "" && ctx.Err() == nil {
 		select {
@@ -193,8 +196,8 @@ func (w *watch) follow(ctx context.Context) (lost string) {
 	return lost
 }
 
-// connectionLost is why a change of the connection's state makes the picture
-// doubtful. One that is connected again was not before, whatever was told.
+// connectionLost says why a new connection state makes the picture doubtful. CONNECTED means that
+// the connection was down before, even if no other state was reported.
 func connectionLost(st nats.Status) string {
 	if st == nats.CONNECTED {
 		return "reconnected to NATS"
@@ -202,20 +205,20 @@ func connectionLost(st nats.Status) string {
 	return ErrDisconnected.Error()
 }
 
-// absorb takes one republished message into the picture. doubt asks for a look
-// at the leader.
+// absorb adds one republished message to the picture. doubt asks the caller to check with the
+// leader.
 func (w *watch) absorb(m *nats.Msg) (doubt bool, lost string) {
 	key, seq, ok := w.store.parseRepublished(m)
 	switch {
 	case !ok:
-		return true, "" // not from the server
+		return true, "" // the server did not send this message
 	case seq > w.seq+1:
 		return false, fmt.Sprintf("missed changes: %d came after %d", seq, w.seq)
 	case seq <= w.seq && seq > w.keys[key]:
 		return false, fmt.Sprintf("history of the bucket changed: %s has revision %d, which is not in the picture at %d", key, seq, w.seq)
 	case seq <= w.seq:
-		// A repetition: buffered while the snapshot was loaded, or sent by two
-		// leaders after one another. Or the bucket went back.
+		// The message is a repetition: it was buffered while the snapshot was loaded, or two
+		// leaders sent it. Or the bucket went back to an older state.
 		return seq != w.keys[key], ""
 	case key == identityKey:
 		return false, "the identity of the bucket was written"
@@ -236,10 +239,9 @@ func republishedCell(k policy.Key, seq policy.Revision, m *nats.Msg) policy.Cell
 	return decode(k, seq, m.Data)
 }
 
-// parseRepublished reads the headers that the stream adds when it republishes.
-// It adds them behind those of the message, which may have the same names.
-// (Nats-Last-Sequence is of no use here: it is the previous one of the same
-// key, while the stream's sequences have no gaps at all.)
+// parseRepublished reads the headers that the stream adds when it republishes a message. The stream
+// adds them after the message's own headers, which may have the same names. Nats-Last-Sequence does
+// not help to find gaps: it is the previous sequence of the same key.
 func (s *Store) parseRepublished(m *nats.Msg) (key string, seq policy.Revision, ok bool) {
 	key, ours := strings.CutPrefix(lastOf(m.Header, jetstream.SubjectHeader), s.prefix)
 	n, err := strconv.ParseUint(lastOf(m.Header, jetstream.SequenceHeader), 10, 64)
@@ -255,7 +257,7 @@ func lastOf(h nats.Header, name string) string {
 	return v[len(v)-1]
 }
 
-// checked is what the leader said, and the picture before it was asked.
+// checked is the leader's answer, with the picture's seq and number of keys before the question.
 type checked struct {
 	info *jetstream.StreamInfo
 	err  error
@@ -263,14 +265,14 @@ type checked struct {
 	keys int
 }
 
-// checker compares the picture with the leader, beside the flow of changes:
-// while a leader is elected its answer takes long or doesn't come.
+// checker compares the picture with the leader in a separate goroutine. During an election the
+// leader answers late or not at all.
 type checker struct {
 	wg       sync.WaitGroup
 	done     chan checked
 	running  bool
 	failures int
-	expect   policy.Revision // the leader has been here
+	expect   policy.Revision // the leader's last known sequence
 }
 
 func (c *checker) start(ctx context.Context, w *watch) {
@@ -302,17 +304,17 @@ func (c *checker) judge(got checked, w *watch) (again bool, lost string) {
 	case last < got.seq:
 		return false, fmt.Sprintf("the leader is at %d, the picture at %d", last, got.seq)
 	case int(got.info.State.NumSubjects) < got.keys:
-		return false, "keys were removed from the bucket" // which makes no change that is republished
+		return false, "keys were removed from the bucket" // a removal is not republished
 	}
 	c.expect = last
 	return false, ""
 }
 
-// snapshot loads the whole bucket through the stream's leader, as it was at
-// one sequence. It begins with a write of its own, since nothing else tells a
-// leader from one that was cut off and doesn't know: what such a one answers
-// is older than the write, and refused. What changes while the cells are read
-// one by one is read after them.
+// snapshot loads the whole bucket through the stream's leader, as it was at one sequence.
+//
+// It first writes a probe. A leader that was cut off does not know that it was replaced, and its
+// state is older than the probe. snapshot refuses that state. The cells are then read one by one,
+// and after them all changes that happened meanwhile.
 func (s *Store) snapshot(ctx context.Context) (picture, []policy.Cell, error) {
 	l, created, err := s.load(ctx)
 	if err != nil {
@@ -322,7 +324,19 @@ func (s *Store) snapshot(ctx context.Context) (picture, []policy.Cell, error) {
 	return p, cells, nil
 }
 
-// load reads the bucket as snapshot says.
+// Copy returns the leader's last sequence and the newest sequence of each subject.
+func (s *Store) Copy(ctx context.Context) (policy.Copy, error) {
+	l, _, err := s.load(ctx)
+	if err != nil {
+		return policy.Copy{}, err
+	}
+	c := policy.Copy{Last: uint64(l.seq), Newest: make(map[string]uint64, len(l.messages))}
+	for subject, m := range l.messages {
+		c.Newest[subject] = uint64(m.Seq)
+	}
+	return c, nil
+}
+
 func (s *Store) load(ctx context.Context) (*loading, time.Time, error) {
 	proof, err := s.Probe(ctx)
 	info, infoErr := s.api.info(ctx, s.stream, s.prefix+">")
@@ -346,10 +360,11 @@ func (s *Store) load(ctx context.Context) (*loading, time.Time, error) {
 	return l, info.Created, nil
 }
 
-// loading is a snapshot being read: the newest message seen of each subject.
+// loading is a snapshot that is being read. messages holds the newest message of each subject so
+// far.
 type loading struct {
 	store *Store
-	seq   policy.Revision // everything up to here is in messages, or superseded
+	seq   policy.Revision // every message up to seq is in messages or was replaced by a newer one
 
 	mu       sync.Mutex
 	messages map[string]stored
@@ -363,8 +378,7 @@ func (l *loading) add(m stored) {
 	}
 }
 
-// readAll reads the last message of every subject. A subject that has none any
-// more was purged in between.
+// readAll reads the last message of every subject.
 func (l *loading) readAll(ctx context.Context, subjects map[string]uint64) error {
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
@@ -400,24 +414,27 @@ func (l *loading) readLast(ctx context.Context, subject string) error {
 	return nil
 }
 
-// catchUp reads on from seq until there is nothing more. Then seq is the
-// leader's last, and what was superseded on the way stands behind it.
+// catchUp reads all messages after seq, and sets seq to the leader's last sequence. It reads more
+// and more messages at once. Otherwise a node far away would never catch up with the lease renewals
+// of many other nodes.
 func (l *loading) catchUp(ctx context.Context) error {
-	for range snapshotSteps {
-		m, err := l.store.api.get(ctx, l.store.stream, getRequest{Next: l.store.prefix + ">", Seq: l.seq + 1})
-		switch {
-		case errors.Is(err, errNoMessage):
-			return l.consistent()
-		case err != nil:
+	for n, asked := 1, 0; asked < snapshotSteps; n, asked = min(2*n, snapshotReaders), asked+n {
+		found, end, err := l.store.api.following(ctx, l.store.stream, l.store.prefix+">", l.seq+1, n)
+		if err != nil {
 			return err
 		}
-		l.add(m)
-		l.seq = m.Seq
+		for _, m := range found {
+			l.add(m)
+			l.seq = m.Seq
+		}
+		if end {
+			return l.consistent()
+		}
 	}
 	return fmt.Errorf("%w: the bucket changes faster than it can be read", ErrNoAnswer)
 }
 
-// consistent refuses a mixture of answers by two leaders.
+// consistent fails if the answers came from two leaders.
 func (l *loading) consistent() error {
 	for subject, m := range l.messages {
 		if m.Seq > l.seq {

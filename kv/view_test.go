@@ -12,10 +12,10 @@ import (
 	"github.com/nats-io/nats.go"
 	"github.com/nats-io/nats.go/jetstream"
 
-	"github.com/regent/regent/embedded/embeddedtest/port"
 	"github.com/regent/regent/kv"
-	"github.com/regent/regent/kv/kvtest"
 	"github.com/regent/regent/policy"
+	"github.com/regent/regent/tests/kvtest"
+	"github.com/regent/regent/tests/port"
 )
 
 // put writes app until its outcome is known, and demands that it is applied.
@@ -89,8 +89,8 @@ func TestAWatchSurvivesChangesOfTheLeader(t *testing.T) {
 	if err := s.StepDown(t.Context(), "s1"); err != nil {
 		t.Errorf("handing over to the one that leads: %v", err)
 	}
-	if err := s.StepDown(t.Context(), "nobody"); err == nil {
-		t.Error("handing over to a server that isn't there has no error")
+	if err := s.StepDown(t.Context(), "nobody"); !errors.Is(err, kv.ErrRejected) {
+		t.Errorf("handing over to a server that isn't there: %v", err)
 	}
 }
 
@@ -183,9 +183,7 @@ func TestAnIdentityThatIsMissingIsSeen(t *testing.T) {
 	if err := s.Ensure(t.Context()); err != nil {
 		t.Fatal(err)
 	}
-	w.Await(t, "another identity", func(o kvtest.Observed) bool {
-		return o.Lost == "" && o.Identity == s.Identity() && o.Identity != before
-	})
+	w.Await(t, "the same identity", func(o kvtest.Observed) bool { return o.Lost == "" && o.Identity == before })
 }
 
 func TestABucketThatIsGoneIsLostUntilEnsured(t *testing.T) {
@@ -229,6 +227,22 @@ func TestAWatchIsNotMisledByMessagesOfOthers(t *testing.T) {
 	if c := w.Now().Cells["app.app"]; c.App == nil || c.App.Owner.Epoch != 2 {
 		t.Errorf("cell after forged messages: %+v", c)
 	}
+}
+
+// The store went back, and has given a revision that the picture has to another key.
+func TestAWatchNoticesAHistoryThatChanged(t *testing.T) {
+	nc := connect(t, []*server.Server{startServer(t)})
+	s := open(t, nc)
+	w := watched(t, s)
+	put(t, s, appWrite("app", 1, 0, "1"))
+	later := put(t, s, appWrite("later", 1, 0, "2"))
+	w.Await(t, "both", sees("later", later))
+	m := nats.NewMsg("regent.test.kv.app.app")
+	m.Header = nats.Header{"Nats-Stream": {"KV_regent_test"}, "Nats-Subject": {"$KV.regent_test.app.app"}, "Nats-Sequence": {fmt.Sprint(later)}}
+	if err := nc.PublishMsg(m); err != nil {
+		t.Fatal(err)
+	}
+	w.Await(t, "another look at everything", func(o kvtest.Observed) bool { return o.Losses > 0 && o.Lost == "" })
 }
 
 // A stored message may carry headers of the same names as those that the

@@ -11,37 +11,31 @@ import (
 	"runtime/debug"
 	"slices"
 	"sync"
-	"time"
 
-	"github.com/regent/regent/bus"
 	"github.com/regent/regent/bus/cred"
 	"github.com/regent/regent/bus/service"
 )
 
-// Errors of TurnCookie, beside ErrNotRunning.
+// Errors of ChangeCookies, besides ErrNotRunning.
 var (
 	// ErrNoCookie: this machine has no cookie with that fingerprint.
 	ErrNoCookie = errors.New("no such cookie here")
-	// ErrCookieStep: what is asked for would cut this node off from others that
-	// are a step behind.
+	// ErrCookieStep: the change is more than one step. It would cut this node off from nodes that
+	// have not made it yet.
 	ErrCookieStep = errors.New("not a step from the cookies of now")
-	// ErrCookieKey: a server of an external NATS does not let this node in by the key
-	// of that cookie, or not to the bucket.
+	// ErrCookieKey: with the key of the new cookie, a server of an external NATS refuses this node,
+	// or does not let it use the bucket.
 	ErrCookieKey = errors.New("an external NATS server does not serve the new cookie's key")
-	// ErrCookieDropped is wrapped when a node is started with a cookie that it
-	// was told to drop.
+	// ErrCookieDropped is wrapped if a node starts with a cookie that the cluster has dropped.
 	ErrCookieDropped = errors.New("the cookie was replaced by another one")
 )
 
-const hintCookie = "all nodes of a cluster need the same cookie file; if the cookie was replaced while this node was away, put the new one into its file"
-
-// CookieState says by which cookies a node goes: fingerprints.
+// CookieState has the fingerprints of the cookies that a node uses and accepts.
 type CookieState struct {
-	Use  string // shown to others
-	Also string // accepted from others too; "": none
+	Use  string // the node shows this one to others
+	Also string // the node accepts this one too; empty: none
 }
 
-// accepts are the fingerprints of both.
 func (c CookieState) accepts() []string {
 	if c.Also == "" {
 		return []string{c.Use}
@@ -49,9 +43,9 @@ func (c CookieState) accepts() []string {
 	return []string{c.Use, c.Also}
 }
 
-// step reports whether others that go by c still meet one that goes by next: one
-// cookie more, one less, or the other of the two shown.
-func (c CookieState) step(next CookieState) bool {
+// isStepTo reports whether a node in state c can still talk to a node in state next. It can if next
+// accepts one cookie more or one less, or uses the other one of the same two.
+func (c CookieState) isStepTo(next CookieState) bool {
 	switch {
 	case c.Use == next.Use:
 		return c.Also == "" || next.Also == "" || c.Also == next.Also
@@ -61,25 +55,24 @@ func (c CookieState) step(next CookieState) bool {
 	return false
 }
 
-// cookies are those that a running node goes by.
 type cookies struct {
-	turning sync.Mutex // one turn at a time; guards what follows
-	own     Cookie
-	also    Cookie // zero: none
-	kept    cookieFile
+	changing sync.Mutex // one change at a time; guards the fields below
+	cluster  string
+	own      Cookie
+	also     Cookie // zero: none
+	file     cookieFile
 }
 
 func (c *cookies) state() CookieState {
-	s := CookieState{Use: c.own.Fingerprint()}
+	s := CookieState{Use: c.own.Fingerprint(c.cluster)}
 	if !c.also.IsZero() {
-		s.Also = c.also.Fingerprint()
+		s.Also = c.also.Fingerprint(c.cluster)
 	}
 	return s
 }
 
-// cookieFile is what a node remembers of its cookies over restarts, since the
-// files are its operator's: which one of two it showed last, and which were
-// dropped. There is no secret in it.
+// cookieFile is what a node remembers about its cookies over restarts: which of two it used last,
+// and which were dropped. It has fingerprints, no secrets.
 type cookieFile struct {
 	Version int      `json:"v"`
 	Use     string   `json:"use"`
@@ -90,7 +83,7 @@ type cookieFile struct {
 const (
 	cookieFileName    = "cookie.json"
 	cookieFileVersion = 1
-	droppedMax        = 16 // the last ones
+	droppedMax        = 16 // the file keeps only the newest
 )
 
 func loadCookieFile(dir string) (cookieFile, error) {
@@ -118,18 +111,13 @@ func (f cookieFile) save(dir string) error {
 	if err != nil {
 		return err
 	}
-	path := filepath.Join(dir, cookieFileName)
-	if err := writeSynced(path+".next", append(raw, '\n')); err != nil {
+	if err := replaceFile(filepath.Join(dir, cookieFileName), append(raw, '\n')); err != nil {
 		return fmt.Errorf("write cookies: %w", err)
 	}
-	if err := os.Rename(path+".next", path); err != nil {
-		return fmt.Errorf("write cookies: %w", err)
-	}
-	return syncDir(dir)
+	return nil
 }
 
-// turned is f after a turn.
-func (f cookieFile) turned(before, now CookieState) cookieFile {
+func (f cookieFile) after(before, now CookieState) cookieFile {
 	next := cookieFile{Use: now.Use, Also: now.Also, Dropped: slices.Clone(f.Dropped)}
 	for _, fp := range before.accepts() {
 		if !slices.Contains(now.accepts(), fp) {
@@ -141,20 +129,20 @@ func (f cookieFile) turned(before, now CookieState) cookieFile {
 	return next
 }
 
-// firstCookies are those that the node begins with: what it was given, as the
-// last turn of a former life left it.
+// firstCookies returns the keys of the cookies in Options, after the last change that the node
+// remembers.
 func (n *Node) firstCookies(dir string) (*cred.Authority, error) {
 	c := &n.cookies
-	c.turning.Lock()
-	defer c.turning.Unlock()
-	c.own, c.also = n.opts.Cookie, n.opts.Also
+	c.changing.Lock()
+	defer c.changing.Unlock()
+	c.cluster, c.own, c.also = n.opts.Cluster, n.opts.Cookie, n.opts.Also
 	if c.own.IsZero() {
 		return nil, fmt.Errorf("%w: %w", ErrOptions, cred.ErrCookieEmpty)
 	}
 	if c.also.Equal(c.own) {
 		c.also = Cookie{}
 	}
-	if err := c.remember(dir); err != nil {
+	if err := c.applyFile(dir); err != nil {
 		return nil, err
 	}
 	a, err := n.authorityOf(c.own, c.also)
@@ -162,34 +150,33 @@ func (n *Node) firstCookies(dir string) (*cred.Authority, error) {
 		return nil, fmt.Errorf("%w: %w", ErrOptions, err)
 	}
 	if !c.also.IsZero() {
-		n.log.Info("two cookies are accepted", "own", a.Fingerprint(), "also", c.also.Fingerprint())
+		n.log.Info("two cookies are accepted", "own", a.Fingerprint(), "also", c.also.Fingerprint(c.cluster))
 	}
 	return a, nil
 }
 
-// remember puts the cookies in the order of the last turn, if that was amid a
-// rotation between these two, and leaves out what was dropped.
-func (c *cookies) remember(dir string) (err error) {
-	if c.kept, err = loadCookieFile(dir); err != nil || c.kept.Use == "" {
+// applyFile reads the cookie file, and removes cookies that were dropped. If Options has the two
+// cookies of the last run in the other order, it swaps them.
+func (c *cookies) applyFile(dir string) (err error) {
+	if c.file, err = loadCookieFile(dir); err != nil || c.file.Use == "" {
 		return err
 	}
-	dropped := func(k Cookie) bool { return !k.IsZero() && slices.Contains(c.kept.Dropped, k.Fingerprint()) }
+	dropped := func(k Cookie) bool { return !k.IsZero() && slices.Contains(c.file.Dropped, k.Fingerprint(c.cluster)) }
 	if dropped(c.also) {
 		c.also = Cookie{}
 	}
-	if !c.also.IsZero() && (dropped(c.own) || c.state() == CookieState{Use: c.kept.Also, Also: c.kept.Use}) {
+	if !c.also.IsZero() && (dropped(c.own) || c.state() == CookieState{Use: c.file.Also, Also: c.file.Use}) {
 		c.own, c.also = c.also, c.own
 	}
 	if dropped(c.also) {
 		c.also = Cookie{}
 	}
 	if dropped(c.own) {
-		return fmt.Errorf("%w: this node was given %s, and goes by %s since", ErrCookieDropped, c.own.Fingerprint(), c.kept.Use)
+		return fmt.Errorf("%w: this node was given %s, and goes by %s since", ErrCookieDropped, c.own.Fingerprint(c.cluster), c.file.Use)
 	}
 	return nil
 }
 
-// authorityOf is what follows from a cookie, or from both.
 func (n *Node) authorityOf(own, also Cookie) (*cred.Authority, error) {
 	a, err := cred.Derive(own, n.opts.Cluster)
 	if err != nil || also.IsZero() {
@@ -202,61 +189,55 @@ func (n *Node) authorityOf(own, also Cookie) (*cred.Authority, error) {
 	return a.Accepting(other), nil
 }
 
-// CookieState is by which cookies the node goes.
+// CookieState returns which cookies the node uses and accepts.
 func (n *Node) CookieState() (CookieState, error) {
 	if n.running() == nil {
 		return CookieState{}, ErrNotRunning
 	}
-	n.cookies.turning.Lock()
-	defer n.cookies.turning.Unlock()
+	n.cookies.changing.Lock()
+	defer n.cookies.changing.Unlock()
 	return n.cookies.state(), nil
 }
 
-// redialMax bounds how long a connection may take to be there again.
-const redialMax = 10 * time.Second
-
-// TurnCookie lets the running node go by other cookies, without stopping
-// anything: want is a step from what it goes by. Cookies are looked up by
-// fingerprint among those at hand (Options.Cookies). All that it returns before
-// is kept over restarts. A cluster takes another cookie when all its nodes have
-// taken each of the three steps before any takes the next: accept the new one,
-// use it, drop the old one. See "regent cookie rotate".
+// ChangeCookies changes the cookies of the running node, without stopping anything. It makes one
+// step: accept a new cookie, use it, or drop the old one. To replace the cookie of a cluster, make
+// each step on all nodes before the next step. "regent cookie rotate" does this.
 //
-// On an external NATS that lets nodes in by the cookie's key, the new key is tried
-// with connections of its own before it is used: servers that don't know it leave
-// the node as it is.
+// ChangeCookies finds cookies by their fingerprints in Options.Cookies. The node remembers the step
+// over restarts.
 //
-// Errors: ErrNoCookie, ErrCookieStep, ErrCookieKey, ErrNotRunning, and those of the
-// disk and of an external NATS.
-func (n *Node) TurnCookie(ctx context.Context, want CookieState) (CookieState, error) {
-	n.mu.Lock()
-	p := n.parts
-	n.mu.Unlock()
+// If an external NATS accepts the key that is derived from the cookie, ChangeCookies first tries
+// the new key with separate connections. If a server refuses it, nothing changes.
+//
+// Errors: ErrNoCookie, ErrCookieStep, ErrCookieKey, ErrNotRunning, and those of the disk and of an
+// external NATS.
+func (n *Node) ChangeCookies(ctx context.Context, want CookieState) (CookieState, error) {
+	p := n.running()
 	if p == nil {
 		return CookieState{}, ErrNotRunning
 	}
 	c := &n.cookies
-	c.turning.Lock()
-	defer c.turning.Unlock()
+	c.changing.Lock()
+	defer c.changing.Unlock()
 	now := c.state()
-	if !now.step(want) {
+	if !now.isStepTo(want) {
 		return now, fmt.Errorf("%w: it uses %s and accepts %v; accept, use and drop are three steps", ErrCookieStep, now.Use, now.accepts())
 	}
-	own, err := n.atHand(want.Use)
+	own, err := n.findCookie(want.Use)
 	if err != nil {
 		return now, err
 	}
 	also := Cookie{}
 	if want.Also != "" {
-		if also, err = n.atHand(want.Also); err != nil {
+		if also, err = n.findCookie(want.Also); err != nil {
 			return now, err
 		}
 	}
-	turn := p.turn
+	change := p.changeCookies
 	if n.plan.external {
-		turn = p.turnOutside
+		change = p.changeCookiesExternal
 	}
-	if err := turn(ctx, turnOf{own: own, also: also, other: now.Use != want.Use, kept: c.kept.turned(now, want)}); err != nil {
+	if err := change(ctx, cookieStep{own: own, also: also, reconnect: now.Use != want.Use, file: c.file.after(now, want)}); err != nil {
 		return now, err
 	}
 	c.own, c.also = own, also
@@ -264,12 +245,11 @@ func (n *Node) TurnCookie(ctx context.Context, want CookieState) (CookieState, e
 	return want, nil
 }
 
-// atHand is the cookie with a fingerprint: one of those that the node goes by, or
-// of those that it can get.
-func (n *Node) atHand(fingerprint string) (Cookie, error) {
+// findCookie finds the cookie with a fingerprint, among those in use or in the cookie files.
+func (n *Node) findCookie(fingerprint string) (Cookie, error) {
 	known := []Cookie{n.cookies.own, n.cookies.also}
 	for _, c := range known {
-		if !c.IsZero() && c.Fingerprint() == fingerprint {
+		if !c.IsZero() && c.Fingerprint(n.opts.Cluster) == fingerprint {
 			return c, nil
 		}
 	}
@@ -280,77 +260,68 @@ func (n *Node) atHand(fingerprint string) (Cookie, error) {
 	if err != nil {
 		return Cookie{}, fmt.Errorf("%w: %s: %w", ErrNoCookie, fingerprint, err)
 	}
-	defer debug.FreeOSMemory() // stretching a cookie needs 64 MiB
+	defer debug.FreeOSMemory() // a fingerprint of a cookie that is not random needs 64 MiB
 	var have []string
 	for _, c := range files {
-		if c.Fingerprint() == fingerprint {
+		if c.Fingerprint(n.opts.Cluster) == fingerprint {
 			return c, nil
 		}
-		have = append(have, c.Fingerprint())
+		have = append(have, c.Fingerprint(n.opts.Cluster))
 	}
 	return Cookie{}, fmt.Errorf("%w: %s; its files have %v", ErrNoCookie, fingerprint, have)
 }
 
-// turnOf is one step.
-type turnOf struct {
+// cookieStep is one step of ChangeCookies.
+type cookieStep struct {
 	own, also Cookie
-	other     bool       // another one is shown than before
-	kept      cookieFile // what is remembered of it
+	reconnect bool       // the node uses another cookie than before
+	file      cookieFile // what the node remembers after the step
 }
 
-// keep remembers a step.
-func (p *parts) keep(f cookieFile) error {
+func (p *parts) saveCookies(f cookieFile) error {
 	if err := f.save(p.dir); err != nil {
 		return err
 	}
-	p.node.cookies.kept = f
+	p.node.cookies.file = f
 	return nil
 }
 
-// turn lets server, connections, apps and warden go by other cookies. Each
-// connection is made anew after the one before it is back; where nothing else is
-// shown than before, they stay.
-func (p *parts) turn(ctx context.Context, t turnOf) error {
+// changeCookies gives the new cookies to the server, the warden, the apps and the connections. If
+// the node uses another cookie than before, its connections reconnect one after the other.
+func (p *parts) changeCookies(ctx context.Context, t cookieStep) error {
 	a, err := p.node.authorityOf(t.own, t.also)
 	if err != nil {
 		return err
 	}
-	reach, err := p.reach(t.own, t.also)
+	login, err := p.newWardenLogin(t.own, t.also)
 	if err != nil {
 		return err
 	}
-	if err := p.keep(t.kept); err != nil {
+	if err := p.saveCookies(t.file); err != nil {
 		return err
 	}
 	if p.server != nil {
-		if err := p.server.Turn(a); err != nil {
+		if err := p.server.ChangeCookie(a); err != nil {
 			return err
 		}
 	}
-	p.node.ring.Turn(a)
-	p.warden.Renew(reach)
-	if err := p.logins.renew(p.identified()); err != nil {
+	p.node.authority.Set(a)
+	if t.also.IsZero() { // sweep only after the server refuses the old cookie
+		if err := p.sweep(ctx); err != nil {
+			return err
+		}
+	}
+	p.warden.Renew(login)
+	if err := p.logins.renew(a); err != nil {
 		return err
 	}
-	if !t.other {
+	if !t.reconnect {
 		return nil
 	}
 	return p.redial(ctx, redialMax)
 }
 
-// redial makes the connections anew, that of the lease last.
-func (p *parts) redial(ctx context.Context, limit time.Duration) error {
-	ctx, cancel := context.WithTimeout(ctx, limit)
-	defer cancel()
-	for _, conn := range []*bus.Conn{p.messages, p.conn} {
-		if err := conn.Redial(ctx); err != nil {
-			return err
-		}
-	}
-	return nil
-}
-
-// cookieVerb is what the verb cookie asks for: a turn, or only to tell.
+// cookie handles the verb "cookie". An empty request only asks for the state.
 func (c control) cookie(ctx context.Context, raw json.RawMessage) (any, error) {
 	var r service.CookieRequest
 	if err := service.Decode(raw, &r); err != nil {
@@ -358,7 +329,7 @@ func (c control) cookie(ctx context.Context, raw json.RawMessage) (any, error) {
 	}
 	state, err := c.node.CookieState()
 	if err == nil && r.Use != "" {
-		state, err = c.node.TurnCookie(ctx, CookieState{Use: r.Use, Also: r.Also})
+		state, err = c.node.ChangeCookies(ctx, CookieState{Use: r.Use, Also: r.Also})
 	}
 	for _, refusal := range []error{ErrNoCookie, ErrCookieStep, ErrCookieKey} {
 		if errors.Is(err, refusal) {

@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"github.com/regent/regent/bus/cred"
+	"github.com/regent/regent/tests/testcookie"
 )
 
 // A node goes from one cookie to another by steps that others can be one behind.
@@ -17,15 +18,15 @@ func TestCookieSteps(t *testing.T) {
 	order := []CookieState{old, both, turned, done}
 	for i, from := range order {
 		for j, to := range order {
-			if want := i-j <= 1 && j-i <= 1; from.step(to) != want {
-				t.Errorf("%v to %v: a step is %v, want %v", from, to, from.step(to), want)
+			if want := i-j <= 1 && j-i <= 1; from.isStepTo(to) != want {
+				t.Errorf("%v to %v: a step is %v, want %v", from, to, from.isStepTo(to), want)
 			}
 		}
-		if from.step(CookieState{"c", ""}) || from.step(CookieState{"c", from.Use}) {
+		if from.isStepTo(CookieState{"c", ""}) || from.isStepTo(CookieState{"c", from.Use}) {
 			t.Errorf("%v to a cookie that it does not accept", from)
 		}
 	}
-	if both.step(CookieState{"a", "c"}) {
+	if both.isStepTo(CookieState{"a", "c"}) {
 		t.Error("one is accepted in place of another in one step")
 	}
 }
@@ -42,11 +43,11 @@ func testCookie(t *testing.T, value string) Cookie {
 // What a former life used and dropped counts more than the order of the files,
 // which are the operator's to change when he likes.
 func TestCookiesAreRemembered(t *testing.T) {
-	a, b := testCookie(t, "first-cookie-0123456789"), testCookie(t, "other-cookie-9876543210")
+	a, b := testCookie(t, testcookie.Of("first")), testCookie(t, testcookie.Of("other"))
 	dir := t.TempDir()
 	life := func(own, also Cookie) (CookieState, error) {
 		c := cookies{own: own, also: also}
-		if err := c.remember(dir); err != nil {
+		if err := c.applyFile(dir); err != nil {
 			return CookieState{}, err
 		}
 		return c.state(), nil
@@ -61,13 +62,13 @@ func TestCookiesAreRemembered(t *testing.T) {
 		t.Helper()
 		f, err := loadCookieFile(dir)
 		if err == nil {
-			err = f.turned(before, now).save(dir)
+			err = f.after(before, now).save(dir)
 		}
 		if err != nil {
 			t.Fatal(err)
 		}
 	}
-	x, y, none := a.Fingerprint(), b.Fingerprint(), Cookie{}
+	x, y, none := a.Fingerprint(""), b.Fingerprint(""), Cookie{}
 	expect(a, b, CookieState{x, y}) // nothing is remembered
 	save(CookieState{x, y}, CookieState{y, x})
 	expect(a, b, CookieState{y, x})
@@ -79,9 +80,9 @@ func TestCookiesAreRemembered(t *testing.T) {
 	if _, err := life(a, none); !errors.Is(err, ErrCookieDropped) {
 		t.Errorf("a cookie that was dropped: %v", err)
 	}
-	z := testCookie(t, "third-cookie-0246813579")
-	expect(z, b, CookieState{z.Fingerprint(), y}) // by hand, and nothing of that rotation
-	expect(b, z, CookieState{y, z.Fingerprint()})
+	z := testCookie(t, testcookie.Of("third"))
+	expect(z, b, CookieState{z.Fingerprint(""), y}) // by hand, and nothing of that rotation
+	expect(b, z, CookieState{y, z.Fingerprint("")})
 	save(CookieState{y, ""}, CookieState{y, x}) // it is taken back
 	expect(b, a, CookieState{y, x})
 	if f, err := loadCookieFile(dir); err != nil || slices.Contains(f.Dropped, x) {

@@ -1,8 +1,8 @@
-// Package manager is a regent node: what cmd/regent runs, and what a Go program
-// embeds to be a node itself.
+// Package manager runs a regent node, for cmd/regent and for your own Go program.
 //
-// The common case needs this package alone:
+// Most programs need no other package:
 //
+//	manager.Main() // must be the first call in main: the node starts copies of this program
 //	cfg, err := manager.LoadConfig("cluster.yaml")
 //	…
 //	n, err := manager.New(manager.Options{
@@ -15,30 +15,27 @@
 //	…
 //	exit := n.Run(ctx) // until ctx ends
 //
-// Three such programs with one configuration and one cookie are a cluster: each
-// runs a NATS server inside if the configuration makes it a voter, they agree
-// through JetStream, and myapp runs on exactly one of them. examples/embedded is
-// such a program. One that starts and moves apps by itself waits for Connected
-// first, then calls StartApp, StopApp, Takeover, Permit, Load and so on: the calls of
-// OTP's application module, of which docs/semantics.md has a table. ApplyConfig
-// and LoadDistributed change the specification of a running cluster.
+// Three such programs with the same configuration and cookie form a cluster, and myapp runs on
+// exactly one of them. Voters run a NATS server inside, and the nodes agree through JetStream. See
+// examples/embedded for a whole program.
 //
-// What an app writes to can refuse an instance that should have ended by its
-// epoch; docs/fencing.md says when that is needed, and how. Start.NATS lets an
-// app use the cluster's NATS for it, with rights of its own.
+// A program can also start and move apps itself. It waits for Connected first, then calls StartApp,
+// StopApp, Takeover, Permit, Load and so on. These are the calls of OTP's application module;
+// docs/semantics.md has a table. ApplyConfig and LoadDistributed change the specification of a
+// running cluster.
 //
-// Node.Processes is how programs of different nodes talk: Erlang's processes and
-// messages, see package manager/proc. They decide nothing about apps.
+// After a pause of its machine, an old instance of an app may still run for a moment. The database
+// or service that the app writes to can refuse it by its epoch: see docs/fencing.md. Start.NATS
+// lets an app use the cluster's NATS for this, with its own rights.
 //
-// This package puts the parts together and is the only one below cmd that
-// imports all of them: the pure core (manager/machine) in its loop
-// (manager/agent), the processes (manager/proc), the adapters (bus, kv,
-// embedded), the runners (manager/app, manager/osproc) and the proof by process
-// inspection (manager/samehost).
+// Programs on different nodes talk through Node.Processes: Erlang's processes and messages, see
+// package bus/proc. They have no influence on where apps run.
 //
-// What is promised: of an app that is not set to overlap, at most one instance
-// runs in the whole cluster, through crashes, pauses and partitions, as long as
-// clocks run at the same rate to one in a thousand. What is not: that one
-// always runs. Without a majority of voters nothing starts, and what runs stops
-// at its deadline.
+// regent promises that at most one instance of each app runs in the whole cluster, through crashes,
+// pauses and partitions. This needs clocks that run at the same rate, to one in a thousand. regent
+// does not promise that an instance always runs. Without a majority of voters, nothing starts, and
+// running apps are stopped at their deadline.
+//
+// Below cmd, only this package imports all the others: the protocol (policy/machine) in its loop
+// (manager/agent), bus, kv, embedded and manager/run.
 package manager

@@ -9,45 +9,44 @@ import (
 	"strings"
 	"time"
 
-	"github.com/regent/regent/manager/osproc"
-	"github.com/regent/regent/manager/proc"
+	"github.com/regent/regent/bus/proc"
+	"github.com/regent/regent/manager/run/osproc"
 )
 
-// FunctionExec is a function of every node: it runs a command of the operating
-// system (OTP: os:cmd/1), where the node's configuration says allow_exec.
+// FunctionExec is a function that every node has. It runs a command of the operating system (OTP:
+// os:cmd/1). The node's configuration must say allow_exec: true.
 const FunctionExec = "exec"
 
-// ExecRequest is its argument. A list of words, or one word, is taken for the
-// Command.
+// ExecRequest is the argument of FunctionExec. A list of words, or one word, also works: it becomes
+// the Command.
 type ExecRequest struct {
-	Command   []string `json:"command"`    // program and arguments; no shell reads them
-	TimeoutMS int64    `json:"timeout_ms"` // 0: a minute; at most an hour
+	Command   []string `json:"command"`    // program and arguments; no shell is used
+	TimeoutMS int64    `json:"timeout_ms"` // 0: one minute; at most one hour
 }
 
-// ExecResult is its result.
+// ExecResult is the result of FunctionExec.
 type ExecResult struct {
-	Status    int    `json:"status"`    // exit status; 128 and its number, if a signal ended the command
-	Output    string `json:"output"`    // standard output and error, as they came
-	Truncated bool   `json:"truncated"` // there was more output
+	Status    int    `json:"status"`    // exit status; if a signal ended the command, 128 plus the signal's number
+	Output    string `json:"output"`    // standard output and standard error together
+	Truncated bool   `json:"truncated"` // there was more output than fits
 }
 
 // Limits of commands.
 const (
 	execTimeout    = time.Minute
 	execTimeoutMax = time.Hour
-	execOutputMax  = 128 << 10 // bytes; as JSON at most six times as many, which fit into one message
-	execAtOnce     = 8         // commands on one node
-	execWordsMax   = 128 << 10 // bytes, what Linux takes as one argument
+	execOutputMax  = 128 << 10 // bytes; JSON may need six times as many, which still fit into one NATS message
+	execAtOnce     = 8         // commands that may run on one node at the same time
+	execWordsMax   = 128 << 10 // bytes; the longest argument that Linux accepts
 )
 
-// Errors of the function exec, as its caller sees them in words.
+// Errors of FunctionExec. The caller gets them as text.
 var (
 	ErrExecNotAllowed = errors.New("commands are not allowed on this node: its configuration does not say allow_exec: true")
 	ErrExecBusy       = fmt.Errorf("%d commands run already", execAtOnce)
 	ErrExecTimeout    = errors.New("the command had not ended in time, and was killed")
 )
 
-// execFunc makes the function.
 func (n *Node) execFunc() proc.Func {
 	slots := make(chan struct{}, execAtOnce)
 	return proc.Function(func(ctx context.Context, _ *proc.Self, r ExecRequest) (ExecResult, error) {
@@ -71,7 +70,7 @@ func (n *Node) exec(ctx context.Context, r ExecRequest) (ExecResult, error) {
 	}
 	ctx, cancel := context.WithTimeoutCause(ctx, timeout, ErrExecTimeout)
 	defer cancel()
-	// Not its arguments: they may be secret.
+	// Log only the program: its arguments may be secret.
 	n.log.Info("command for another node", "program", r.program())
 	f, err := osproc.Once(ctx, r.Command, execOutputMax)
 	switch {
@@ -109,8 +108,8 @@ func (r ExecRequest) timeout() (time.Duration, error) {
 	return execTimeout, nil
 }
 
-// UnmarshalJSON takes what rpc makes of a command line, too: the words of the
-// command, of which those that are JSON are no text.
+// UnmarshalJSON also accepts a list of words or one word, as "regent rpc" sends them. A word such
+// as 5 arrives as a JSON number, and becomes text again.
 func (r *ExecRequest) UnmarshalJSON(b []byte) error {
 	var words []json.RawMessage
 	switch {

@@ -3,6 +3,7 @@ package manager
 import (
 	"context"
 	"errors"
+	"fmt"
 	"slices"
 	"strings"
 	"time"
@@ -11,94 +12,34 @@ import (
 
 	"github.com/regent/regent/bus"
 	"github.com/regent/regent/bus/cred"
+	"github.com/regent/regent/kv"
 )
 
-// hintLogin is for an external NATS that refuses.
-const hintLogin = "check the credentials: --creds, --nkey, --context, user and password or a token in the URL; or tell the server the cookie's key: regent cookie creds --stanza"
-
-// dial connects this node: to its own cluster's servers with what the cookie
-// gives, to others with what it was given.
-func (p *parts) dial(ctx context.Context) (*bus.Conn, error) {
-	n := p.node
-	if !n.plan.external {
-		login, err := p.ownLogin()
-		if err != nil {
-			return nil, err
-		}
-		return bus.Dial(ctx, p.busOptions(login))
-	}
-	if n.plan.login.Shows() {
-		login, err := n.plan.login.Options()
-		if err != nil {
-			return nil, err
-		}
-		return bus.Dial(ctx, p.busOptions(login))
-	}
-	return p.dialWithKey(ctx)
-}
-
-// dialWithKey shows the key that follows from the cookie. A server that does
-// not want it may want nothing: that is allowed, and said.
-func (p *parts) dialWithKey(ctx context.Context) (*bus.Conn, error) {
-	n := p.node
-	login, err := n.plan.login.Options()
-	if err != nil {
-		return nil, err
-	}
+// dialWithKey connects to an external NATS with the key that is derived from the cookie. If the
+// servers refuse the key, it tries without a login, and warns if that works.
+func (p *parts) dialWithKey(ctx context.Context, login []nats.Option) (*bus.Conn, error) {
 	o := p.busOptions(login)
 	o.Key = p.key
-	conn, refusal := bus.Dial(ctx, o)
-	if !errors.Is(refusal, bus.ErrRefused) {
-		p.cookieKey = refusal == nil
-		return conn, refusal
+	conn, err := bus.Dial(ctx, o)
+	if !errors.Is(err, bus.ErrRefused) {
+		p.cookieKey = err == nil
+		return conn, err
 	}
-	o.Key = nil
-	if !errors.Is(refusal, nats.ErrNkeysNotSupported) {
-		o.RefusedFor = 0 // it was tried for long enough
+	o.Keyless = true
+	if !errors.Is(err, nats.ErrNkeysNotSupported) {
+		o.RefusedFor = 0 // the first attempt has waited long enough
 	}
 	if conn, err = bus.Dial(ctx, o); err != nil {
 		return nil, err
 	}
-	n.log.Warn("no credentials are sent to the external NATS: whoever reaches it can act as a node", "hint", "tell it the cookie's key: regent cookie creds --stanza; or --creds FILE")
+	p.node.log.Warn("no credentials are sent to the external NATS: whoever reaches it can act as a node", "hint", "give the cluster accounts of its own, and take the records along: docs/deploy.md, One external server")
 	return conn, nil
 }
 
-// key is the one that follows from the cookie of now.
-func (p *parts) key() (string, nats.SignatureHandler) { return p.node.ring.NKey(cred.App) }
+func (p *parts) key() (string, nats.SignatureHandler) { return p.node.authority.NKey(cred.Cluster) }
 
-// sameLogin puts into o what the first connection got in with.
-func (p *parts) sameLogin(o *bus.Options) (err error) {
-	if !p.node.plan.external {
-		o.Login, err = p.ownLogin()
-		return err
-	}
-	if p.cookieKey {
-		o.Key = p.key
-	}
-	o.Login, err = p.node.plan.login.Options()
-	return err
-}
-
-func (p *parts) ownLogin() ([]nats.Option, error) {
-	name := string(p.node.plan.self)
-	if p.server != nil {
-		return p.server.ConnOptions(cred.App, name)
-	}
-	return p.node.ring.ConnOptions(cred.App, name)
-}
-
-func (p *parts) busOptions(login []nats.Option) bus.Options {
-	n := p.node
-	return bus.Options{
-		URLs: n.plan.clientURLs, Name: string(n.plan.self), RefusedFor: refusedFor,
-		Alternates: n.plan.clientURLs, Logger: n.log, Login: login, InboxPrefix: n.opts.InboxPrefix,
-		Events: bus.Events{Attempt: n.attemptFailed(), Forbidden: p.forbidden},
-	}
-}
-
-// forbidden: a right is missing. A node that has no session yet ends, since it
-// would never have one, or hear nobody. One that has is not stopped by a right
-// that was taken away: its lease decides.
+// forbidden is called when a NATS server refuses a subject. A node without a session ends, because
+// it could never get one. A node with a session continues as long as its lease.
 func (p *parts) forbidden(what string) {
 	n := p.node
 	if !n.plan.external {
@@ -107,29 +48,117 @@ func (p *parts) forbidden(what string) {
 	n.log.Error("the NATS server forbids what a node needs", "server_says", what)
 	ours := func(prefix string) bool { return strings.Contains(what, `"`+prefix) }
 	if !strings.Contains(what, "Subscription") && !slices.ContainsFunc([]string{"regent.", "$KV.", "$JS."}, ours) {
-		return // somebody's inbox
+		return // the inbox of a client
 	}
-	n.mu.Lock()
-	a := n.agent
-	n.mu.Unlock()
-	if a == nil || a.Status().Session == "" {
+	if n.View().Session == "" {
 		n.end(Exit{Code: ExitRefused, Reason: "the NATS server forbids what a node needs: " + what, Hint: hintRights})
 	}
 }
 
-const hintRights = "give this user the permissions that docs/deploy.md lists, and regent cookie creds --stanza prints"
+const hintRights = "give this NATS user all rights in an account that only this cluster uses (regent cookie creds --stanza prints one), or at least the rights that docs/deploy.md lists"
 
-// waitingEvery is the time between two lines about what a node waits for before
-// it is connected.
-const waitingEvery = 10 * time.Second
+// Limits for a change of the cookie on an external NATS.
+const (
+	bucketChangeMax = 5 * time.Second // for writing the new cookie to the bucket
+	keyTrialMax     = 5 * time.Second // for trying the new key on all servers
+)
 
-// attemptFailed says why there is no connection yet, at once and then seldom.
-func (n *Node) attemptFailed() func(string, error) {
-	var next time.Time
-	return func(_ string, err error) {
-		if now := time.Now(); !now.Before(next) && !errors.Is(err, nats.ErrNkeysNotSupported) {
-			next = now.Add(waitingEvery)
-			n.log.Warn("waiting for a NATS server", "cause", err)
+// changeCookiesExternal changes the cookies on an external NATS. The bucket comes first: it accepts
+// both cookies while any node uses the old one, so this does no harm if the step fails later. Then
+// connections and warden use the new key, if the servers accept keys from the cookie.
+func (p *parts) changeCookiesExternal(ctx context.Context, t cookieStep) error {
+	n := p.node
+	a, err := n.authorityOf(t.own, t.also)
+	if err != nil {
+		return err
+	}
+	login, err := p.newWardenLogin(t.own, t.also)
+	if err != nil {
+		return err
+	}
+	shown := p.cookieKey && t.reconnect
+	if shown {
+		if err := p.tryKey(ctx, a); err != nil {
+			return err
 		}
 	}
+	bucket, cancel := context.WithTimeout(ctx, bucketChangeMax)
+	defer cancel()
+	if err := p.store.changeCookies(bucket, a.Fingerprint(), a.Fingerprints()); err != nil {
+		return err
+	}
+	before, kept := n.authority.Get(), n.cookies.file
+	if err := p.saveCookies(t.file); err != nil {
+		return err
+	}
+	n.authority.Set(a)
+	if !shown {
+		return nil
+	}
+	limit := n.plan.lease.KVOutage / 2 // there must be time to reconnect with the old key, too
+	if err := p.redial(ctx, limit); err != nil {
+		n.authority.Set(before)
+		if back := errors.Join(p.saveCookies(kept), p.redial(context.WithoutCancel(ctx), limit)); back != nil {
+			n.log.Error("the node uses the old cookie again", "err", back)
+		}
+		return err
+	}
+	p.warden.Renew(login)
+	return nil
+}
+
+// tryKey connects with the new key to every server that the node may use, and writes to the bucket.
+// The server may refuse the key, or it may belong to a user in another account or without rights.
+// The node would then lose its session.
+func (p *parts) tryKey(ctx context.Context, a *cred.Authority) error {
+	ctx, cancel := context.WithTimeout(ctx, keyTrialMax)
+	defer cancel()
+	servers := p.conn.NATS().Servers()
+	answers := make(chan error, len(servers))
+	for _, addr := range servers {
+		go func() { answers <- p.tryKeyAt(ctx, a, addr) }()
+	}
+	var refused, away []error
+	for range servers {
+		switch err := <-answers; {
+		case errors.Is(err, bus.ErrUnreachable):
+			away = append(away, err) // the server may be down, or its address may be only for other clients
+		case err != nil:
+			refused = append(refused, err)
+		}
+	}
+	if len(away) == len(servers) {
+		refused = away
+	}
+	if len(refused) > 0 {
+		return fmt.Errorf("%w: %w", ErrCookieKey, refused[0])
+	}
+	return nil
+}
+
+func (p *parts) tryKeyAt(ctx context.Context, a *cred.Authority, addr string) error {
+	n, authority := p.node, cred.NewCurrentAuthority(a)
+	login, err := n.plan.login.Options()
+	if err != nil {
+		return err
+	}
+	conn, err := bus.Dial(ctx, bus.Options{
+		URLs: []string{addr}, Name: string(n.plan.self) + " (another cookie)", Once: true, Login: login, InboxPrefix: n.opts.InboxPrefix,
+		Key: func() (string, nats.SignatureHandler) { return authority.NKey(cred.Cluster) },
+	})
+	if err != nil {
+		return err
+	}
+	defer conn.Close()
+	bucket, err := kv.Bind(ctx, conn.NATS(), kv.Options{Cluster: n.opts.Cluster, Node: n.opts.Name, APIPrefix: n.opts.JetStream})
+	if err != nil {
+		return fmt.Errorf("%s: %w", addr, err)
+	}
+	if ours := p.store.identity(); bucket.Identity() != ours {
+		return fmt.Errorf("%s: by it there is another bucket, %s, not %s", addr, bucket.Identity(), ours)
+	}
+	if _, err := bucket.Probe(ctx); err != nil {
+		return fmt.Errorf("%s: by it nothing can be written: %w", addr, err)
+	}
+	return nil
 }

@@ -4,207 +4,152 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io"
-	"net"
-	"net/http"
-	"strings"
+	"slices"
 	"sync"
 	"time"
 
+	"github.com/regent/regent/embedded"
 	"github.com/regent/regent/manager/agent"
-	"github.com/regent/regent/manager/machine"
-	"github.com/regent/regent/manager/metrics"
+	"github.com/regent/regent/manager/web"
+	"github.com/regent/regent/policy/machine"
 )
 
-// web is what a node shows over HTTP, to those who watch over it: /metrics,
-// /healthz (the node's loop turns) and /readyz (it is up, its session is valid,
-// the store has a quorum, and its own copy of it is complete). It changes nothing
-// and says no secret.
-type web struct {
+// httpView is what a node shows over HTTP. A nil httpView shows nothing.
+type httpView struct {
 	node    *Node
-	metrics *metrics.Metrics
-	listen  net.Listener
-	served  chan struct{}
-	server  *http.Server
+	metrics *web.Metrics
+	server  *web.Server
 
-	mu    sync.Mutex // guards parts
-	parts *parts     // nil until the node is connected
-
-	asked   sync.Mutex // one question to the store at a time
+	asked   sync.Mutex // one question to the store at a time; guards the fields below
 	at      time.Time
 	servers int
 	quorum  bool
 }
 
-// Limits of the HTTP server: whoever watches asks small questions, quickly.
 const (
-	webTimeout = 10 * time.Second
-	webHeaders = 16 << 10
-	webClose   = time.Second
-	quorumFor  = time.Second // an answer of the store is used again
-	healthMax  = 5 * time.Second
+	quorumFor = time.Second     // how long an answer of the store is used again
+	healthMax = 5 * time.Second // a node that does nothing for longer is unhealthy
 )
 
-// errHTTP is why a node shows nothing over HTTP, and does not start.
+// errHTTP is wrapped if the node can't listen on its HTTP address. The node does not start then.
 var errHTTP = errors.New("http")
 
-// openWeb binds the address before anything else is done: that it is taken is
-// the operator's to know at once.
-func (p *parts) openWeb() error {
+// openHTTP listens on the HTTP address. It runs early, so that the operator learns at once if the
+// address is in use.
+func (p *parts) openHTTP() error {
 	n := p.node
 	if n.opts.HTTP == "" {
 		return nil
 	}
-	l, err := net.Listen("tcp", n.opts.HTTP)
-	if err != nil {
-		return fmt.Errorf("%w: %w", errHTTP, err)
-	}
-	w := &web{node: n, listen: l, served: make(chan struct{})}
-	w.metrics = metrics.New(metrics.Build{Version: n.opts.Version, Cluster: n.opts.Cluster, Node: n.plan.self}, metrics.Source{
-		Status: w.status, Now: clock{}.Now, Quorum: w.askQuorum, Dropped: w.dropped,
+	v := &httpView{node: n}
+	v.metrics = web.NewMetrics(web.Build{Version: n.opts.Version, Cluster: n.opts.Cluster, Node: n.plan.self}, web.Source{
+		Status: v.status, Now: clock{}.Now, Quorum: v.askQuorum, Dropped: v.dropped,
 	})
 	for i := range n.opts.Config.Apps {
-		w.metrics.Know(n.opts.Config.Apps[i].Name)
+		v.metrics.Know(n.opts.Config.Apps[i].Name)
 	}
-	mux := http.NewServeMux()
-	mux.Handle("GET /metrics", w.metrics.Handler())
-	mux.HandleFunc("GET /healthz", func(rw http.ResponseWriter, _ *http.Request) { answer(rw, w.unhealthy()) })
-	mux.HandleFunc("GET /readyz", func(rw http.ResponseWriter, _ *http.Request) { answer(rw, w.unready()) })
-	w.server = &http.Server{
-		Handler: mux, ReadTimeout: webTimeout, WriteTimeout: webTimeout, IdleTimeout: time.Minute, MaxHeaderBytes: webHeaders,
+	for _, r := range append(slices.Clone(embedded.Refusals), refusedCommand) {
+		v.metrics.KnowRefusal(string(r))
 	}
-	go func() {
-		defer close(w.served)
-		if err := w.server.Serve(l); !errors.Is(err, http.ErrServerClosed) {
-			n.log.Warn("http", "err", err)
-		}
-	}()
-	n.log.Info("http", "address", l.Addr().String())
-	p.web = w
-	p.stops = append(p.stops, w.close)
+	var err error
+	if v.server, err = web.Listen(n.opts.HTTP, v.metrics, web.Health{Unhealthy: v.unhealthy, Unready: v.unready}, n.log); err != nil {
+		return fmt.Errorf("%w: %w", errHTTP, err)
+	}
+	n.log.Info("http", "address", v.server.Addr())
+	p.view = v
+	p.stops = append(p.stops, v.server.Close)
 	return nil
 }
 
-func (w *web) close() {
-	ctx, cancel := context.WithTimeout(context.Background(), webClose)
-	defer cancel()
-	if w.server.Shutdown(ctx) != nil {
-		_ = w.server.Close() // whoever is still being answered
-	}
-	<-w.served
-}
-
-// observe lets the metrics hear of what happens; without them nobody does.
-func (w *web) observe() agent.Observer {
-	if w == nil {
+func (v *httpView) observe() agent.Observer {
+	if v == nil {
 		return agent.Observer{}
 	}
-	return agent.Observer{History: w.metrics.Noted, Wrote: w.metrics.Wrote}
+	return agent.Observer{Event: v.metrics.Noted, Wrote: v.metrics.Wrote}
 }
 
-// heard counts a warden's certificate.
-func (w *web) heard(c machine.Certified) {
-	if w != nil {
-		w.metrics.Heard(c)
+func (v *httpView) heard(c machine.Certified) {
+	if v != nil {
+		v.metrics.Heard(c)
 	}
 }
 
-// connected says that there is something to look at.
-func (w *web) connected(p *parts) {
-	if w == nil {
-		return
+// refusedCommand counts commands with an invalid login. The node refuses them itself; its NATS
+// server counts the other refusals.
+const refusedCommand embedded.Refusal = "command"
+
+func (v *httpView) refused(r embedded.Refusal) {
+	if v != nil {
+		v.metrics.Refused(string(r))
 	}
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	w.parts = p
 }
 
-// open is what there is to look at; nil before the node is connected.
-func (w *web) open() *parts {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	return w.parts
-}
-
-func (w *web) status() *machine.Status {
-	if p := w.open(); p != nil {
+func (v *httpView) status() *machine.Status {
+	if p := v.node.running(); p != nil {
 		return p.agent.Status()
 	}
 	return nil
 }
 
-// askQuorum asks the store, or uses what it said a moment ago.
-func (w *web) askQuorum() (servers int, ok bool) {
-	w.asked.Lock()
-	defer w.asked.Unlock()
-	if now := time.Now(); now.Sub(w.at) > quorumFor {
-		w.at, w.servers, w.quorum = now, len(w.node.plan.voters), false
-		if p := w.open(); p != nil {
+// askQuorum asks the store whether it has a quorum. It uses the last answer again for quorumFor.
+func (v *httpView) askQuorum() (servers int, ok bool) {
+	v.asked.Lock()
+	defer v.asked.Unlock()
+	if now := time.Now(); now.Sub(v.at) > quorumFor {
+		v.at, v.servers, v.quorum = now, len(v.node.plan.voters), false
+		if p := v.node.running(); p != nil {
 			ctx, cancel := context.WithTimeout(context.Background(), quorumMax)
 			defer cancel()
 			q, err := p.store.quorum(ctx)
-			said := w.node.quorum(q, err)
-			w.servers, w.quorum = said.Servers, said.OK
+			said := v.node.quorum(q, err)
+			v.servers, v.quorum = said.Servers, said.OK
 		}
 	}
-	return w.servers, w.quorum
+	return v.servers, v.quorum
 }
 
-func (w *web) dropped() metrics.Dropped {
-	p := w.open()
+func (v *httpView) dropped() web.Dropped {
+	p := v.node.running()
 	if p == nil {
-		return metrics.Dropped{}
+		return web.Dropped{}
 	}
 	b, a := p.bus.Stats(), p.agent.Stats()
-	return metrics.Dropped{
-		Malformed: b.Malformed, Newer: b.Newer, Foreign: b.Foreign, TooLarge: b.TooLarge, Overflow: b.Overflow,
+	return web.Dropped{
+		Malformed: b.Malformed, Foreign: b.Foreign, TooLarge: b.TooLarge, Overflow: b.Overflow,
 		Unheard: a.BeatsUnheard, Unsent: a.BeatsUnsent, BadCertificates: p.bus.BadCertificates(),
 		EventsLost: a.LinesLost, EventsWaiting: a.LinesWaiting,
 	}
 }
 
-// unhealthy says why this process should be ended: its loop stands still. A node
-// that waits for others, or has no quorum, is healthy.
-func (w *web) unhealthy() []string {
-	p := w.open()
+// unhealthy says why this process should be restarted: its loop hangs. A node that waits for
+// others, or has no quorum, is healthy.
+func (v *httpView) unhealthy() []string {
+	p := v.node.running()
 	if p == nil {
 		return nil
 	}
 	if idle := (clock{}).Now().Sub(p.agent.Turned()); idle > healthMax {
-		return []string{fmt.Sprintf("the node's loop has not turned for %v", idle.Round(time.Millisecond))}
+		return []string{fmt.Sprintf("the node has done nothing for %v", idle.Round(time.Millisecond))}
 	}
 	return nil
 }
 
-// unready says why this node can't run apps now.
-func (w *web) unready() (why []string) {
-	st := w.status()
+func (v *httpView) unready() (why []string) {
+	st := v.status()
 	if st == nil {
 		return []string{"not connected yet"}
 	}
 	if st.Phase != machine.BeatUp {
 		why = append(why, string(st.Phase))
 	}
-	if !w.node.opts.Hidden && (st.Session == "" || (clock{}).Now() >= st.Fence) {
-		why = append(why, "no valid session")
+	if !v.node.opts.Hidden && (st.Session == "" || (clock{}).Now() >= st.Fence) {
+		why = append(why, "this node has no lease")
 	}
-	if _, ok := w.askQuorum(); !ok {
+	if _, ok := v.askQuorum(); !ok {
 		why = append(why, "no quorum")
 	}
-	if behind := w.node.copy.behind(clock{}.Now()); behind != "" {
-		why = append(why, "its copy of the records is behind: "+behind)
+	if behind := v.node.copy.behind(clock{}.Now()); behind != "" {
+		why = append(why, "its copy of the records is incomplete: "+behind)
 	}
 	return append(why, st.Waiting...)
-}
-
-// answer says ok, or what is wrong, a line each.
-func answer(rw http.ResponseWriter, wrong []string) {
-	rw.Header().Set("Content-Type", "text/plain; charset=utf-8")
-	rw.Header().Set("Cache-Control", "no-store")
-	if len(wrong) == 0 {
-		_, _ = io.WriteString(rw, "ok\n")
-		return
-	}
-	rw.WriteHeader(http.StatusServiceUnavailable)
-	_, _ = io.WriteString(rw, strings.Join(wrong, "\n")+"\n")
 }

@@ -12,7 +12,7 @@ import (
 	"github.com/regent/regent/policy/config"
 )
 
-func webParts(addr string) *parts {
+func httpParts(addr string) *parts {
 	return &parts{node: &Node{
 		opts: Options{HTTP: addr, Cluster: "default", Version: "1.2.3", Config: &config.Config{}},
 		plan: plan{self: "n1@h"}, log: slog.New(slog.DiscardHandler),
@@ -21,9 +21,9 @@ func webParts(addr string) *parts {
 
 // Before the node is connected it is healthy and not ready, and says why; its
 // metrics can be looked at.
-func TestWebBeforeTheNodeIsConnected(t *testing.T) {
-	p := webParts("127.0.0.1:0")
-	if err := p.openWeb(); err != nil {
+func TestHTTPBeforeTheNodeIsConnected(t *testing.T) {
+	p := httpParts("127.0.0.1:0")
+	if err := p.openHTTP(); err != nil {
 		t.Fatal(err)
 	}
 	defer p.close()
@@ -37,7 +37,7 @@ func TestWebBeforeTheNodeIsConnected(t *testing.T) {
 		"/metrics": {200, `regent_build_info{cluster="default",node="n1@h",version="1.2.3"} 1`},
 		"/":        {404, ""},
 	} {
-		resp, err := client.Get("http://" + p.web.listen.Addr().String() + path)
+		resp, err := client.Get("http://" + p.view.server.Addr() + path)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -50,19 +50,19 @@ func TestWebBeforeTheNodeIsConnected(t *testing.T) {
 			t.Errorf("%s: %d %s", path, resp.StatusCode, text)
 		}
 	}
-	taken := webParts(p.web.listen.Addr().String())
-	err := taken.openWeb()
+	taken := httpParts(p.view.server.Addr())
+	err := taken.openHTTP()
 	if e := taken.node.exitFor(err); !errors.Is(err, errHTTP) || e.Code != ExitFailed || !strings.HasPrefix(e.Reason, "http: ") || !strings.Contains(e.Hint, "--http") {
 		t.Errorf("a taken address: %+v", e)
 	}
 }
 
-func TestNoWebUnlessAskedFor(t *testing.T) {
-	p := webParts("")
-	if err := p.openWeb(); err != nil || p.web != nil || len(p.stops) != 0 {
-		t.Errorf("%v, %+v", err, p.web)
+func TestNoHTTPUnlessAskedFor(t *testing.T) {
+	p := httpParts("")
+	if err := p.openHTTP(); err != nil || p.view != nil || len(p.stops) != 0 {
+		t.Errorf("%v, %+v", err, p.view)
 	}
-	if o := p.web.observe(); o.History != nil || o.Wrote != nil {
+	if o := p.view.observe(); o.Event != nil || o.Wrote != nil {
 		t.Error("somebody counts")
 	}
 }

@@ -6,51 +6,47 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
-	"log/slog"
 	"os"
 	"path/filepath"
 	"time"
 
-	"github.com/regent/regent/kv"
-	"github.com/regent/regent/manager/agent"
+	"github.com/regent/regent/policy/audit"
 )
 
-// A node that is killed, or stopped while there is no quorum, has events that
-// are in no ledger yet. They stand in its data directory from the moment at which
-// they happened, and its next life writes them: in journalNow what this life has
-// said and the ledger has not taken, in journalOld what former lives left.
+// When a node is killed, or stops without a quorum, some of its events are not in the ledger yet.
+// So each event is also written to a file in the data directory, and the next run of the node adds
+// it to the ledger. journalNow has the events of this run, journalOld those of earlier runs.
 const (
-	journalNow = "history.jsonl"
-	journalOld = "history-left.jsonl"
-	journalMax = 8 << 20         // bytes of a file; what is beyond is not kept
-	leftAgain  = 2 * time.Second // between two attempts to write what was left
+	journalNow  = "history.jsonl"
+	journalOld  = "history-left.jsonl"
+	journalMax  = 8 << 20         // bytes; events beyond this are not kept in the file
+	retryEvents = 2 * time.Second // between two attempts to add old events to the ledger
 )
 
-// journal implements agent.Journal. What it holds survives the end of the
-// process, not that of the machine: nothing waits for the disk.
+// journal implements agent.Journal. The file is not synced: events survive a crash of the process,
+// but not always a crash of the machine.
 type journal struct {
-	store *store
-	file  *os.File
-	size  int
+	file *os.File
+	size int
 }
 
-// openJournal sets aside what former lives left, and returns it.
-func openJournal(dir string, s *store) (*journal, []kv.Event, error) {
+// openJournal moves the events of earlier runs to journalOld, and returns them.
+func openJournal(dir string) (*journal, []audit.Event, error) {
 	now, old := filepath.Join(dir, journalNow), filepath.Join(dir, journalOld)
 	left := append(readJournal(old), readJournal(now)...)
 	if err := writeJournal(old, left); err != nil {
-		return nil, nil, fmt.Errorf("history of former lives: %w", err)
+		return nil, nil, fmt.Errorf("save the events of this node's earlier runs: %w", err)
 	}
 	f, err := os.OpenFile(now, os.O_CREATE|os.O_TRUNC|os.O_WRONLY|os.O_APPEND, 0o600)
 	if err != nil {
 		return nil, nil, fmt.Errorf("history: %w", err)
 	}
-	return &journal{store: s, file: f}, left, nil
+	return &journal{file: f}, left, nil
 }
 
-// readJournal reads the events of a file, as far as they can be read: the last
-// one may be cut.
-func readJournal(path string) (events []kv.Event) {
+// readJournal returns the events of a file. It skips lines that it can't read: a crash may have cut
+// off the last one.
+func readJournal(path string) (events []audit.Event) {
 	f, err := os.Open(path)
 	if err != nil {
 		return nil
@@ -59,7 +55,7 @@ func readJournal(path string) (events []kv.Event) {
 	lines := bufio.NewScanner(f)
 	lines.Buffer(nil, 1<<20)
 	for size := 0; lines.Scan() && size < 2*journalMax; size += len(lines.Bytes()) {
-		var e kv.Event
+		var e audit.Event
 		if json.Unmarshal(lines.Bytes(), &e) == nil && e.Life != "" && e.N != 0 {
 			events = append(events, e)
 		}
@@ -67,7 +63,7 @@ func readJournal(path string) (events []kv.Event) {
 	return events
 }
 
-func writeJournal(path string, events []kv.Event) error {
+func writeJournal(path string, events []audit.Event) error {
 	if len(events) == 0 {
 		if err := os.Remove(path); err != nil && !os.IsNotExist(err) {
 			return err
@@ -85,11 +81,11 @@ func writeJournal(path string, events []kv.Event) error {
 }
 
 // Add implements agent.Journal.
-func (j *journal) Add(l agent.Line) error {
+func (j *journal) Add(e audit.Event) error {
 	if j.size > journalMax {
-		return nil // the queue of the ledger is full long before
+		return nil // the ledger's queue is full long before this
 	}
-	text, err := json.Marshal(j.store.event(l))
+	text, err := json.Marshal(e)
 	if err != nil {
 		return err
 	}
@@ -106,15 +102,15 @@ func (j *journal) Clear() error {
 
 func (j *journal) Close() { _ = j.file.Close() }
 
-// writeLeft writes what former lives left, as often as it takes.
-func (s *store) writeLeft(ctx context.Context, dir string, left []kv.Event, log *slog.Logger) {
-	for i := 0; i < len(left); {
+// writeOldEvents adds the events of earlier runs to the ledger. It retries each one until that
+// succeeds or ctx ends.
+func (s *store) writeOldEvents(ctx context.Context, dir string, events []audit.Event) {
+	for i := 0; i < len(events); {
 		var err error
 		if o := s.opened.Load(); o == nil {
 			err = errNotOpen
 		} else {
-			e := left[i]
-			_, err = o.ledger.Append(ctx, e, (&agent.Line{Life: e.Life, N: e.N}).ID())
+			_, err = o.ledger.Append(ctx, events[i])
 		}
 		if err == nil {
 			i++
@@ -123,10 +119,10 @@ func (s *store) writeLeft(ctx context.Context, dir string, left []kv.Event, log 
 		select {
 		case <-ctx.Done():
 			return
-		case <-time.After(leftAgain):
+		case <-time.After(retryEvents):
 		}
 	}
 	if err := os.Remove(filepath.Join(dir, journalOld)); err != nil && !os.IsNotExist(err) {
-		log.Warn("history of former lives", "err", err)
+		s.log.Warn("delete the events of earlier runs", "err", err)
 	}
 }

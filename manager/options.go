@@ -3,127 +3,123 @@ package manager
 import (
 	"errors"
 	"fmt"
+	"io"
 	"log/slog"
 	"os"
 	"path/filepath"
 
 	"github.com/regent/regent/bus/cred"
-	"github.com/regent/regent/manager/proc"
+	"github.com/regent/regent/bus/proc"
+	"github.com/regent/regent/manager/run/private"
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/config"
-	"github.com/regent/regent/policy/node"
 )
 
-// LoadConfig reads configuration files, Erlang terms or YAML; of what several
-// say the last wins. The error lists everything that is wrong, a line each with
-// file, line and column.
-func LoadConfig(files ...string) (*Config, error) { return config.Load(os.ReadFile, files...) }
+// LoadConfig reads configuration files, as Erlang terms or YAML. If several files set the same key,
+// the last one wins. The error lists every mistake on its own line, with file, line and column.
+func LoadConfig(files ...string) (*Config, error) { return config.Load(ReadConfigFile, files...) }
 
-// LoadCookie reads a cookie file, and makes it if it is missing.
+// ReadConfigFile reads a file for config.Load. It stops one byte after the largest size that
+// config.Load accepts, so that a huge file or an endless device does no harm.
+func ReadConfigFile(path string) ([]byte, error) {
+	f, err := os.Open(path)
+	if err != nil {
+		return nil, err
+	}
+	defer func() { _ = f.Close() }()
+	return io.ReadAll(io.LimitReader(f, config.SizeMax+1))
+}
+
+// LoadCookie reads a cookie file. If the file is missing, LoadCookie creates it.
 func LoadCookie(path string) (Cookie, error) { return cred.LoadCookie(path, false) }
 
-// Options are what a node is made of. Name, Config and Cookie are needed; the
-// zero value of the rest is the default.
+// Options describe a node. Name, Config and Cookie are required. The zero value of every other
+// field is its default.
 type Options struct {
 	Name    string // name@host
 	Cluster string // default: "default"
 	Config  *Config
 	Cookie  Cookie
-	Also    Cookie // nodes and clients of this cookie are accepted too, while one is replaced by the other
-	// Cookies are those that are at hand, asked when the cluster takes another one
-	// while it runs (Node.TurnCookie): what is in the cookie files then. nil:
-	// Cookie and Also.
+	Also    Cookie // while a cookie is replaced: the node accepts nodes and clients with this one too
+	// Cookies returns the cookies that are in the cookie files now. The node calls it when the
+	// running cluster changes its cookie (Node.ChangeCookies). nil: Cookie and Also.
 	Cookies func() ([]Cookie, error)
-	Hidden  bool // never a candidate, never in a barrier (erl -hidden)
+	Hidden  bool // never runs distributed apps, and no barrier waits for it (erl -hidden)
 
-	// Apps are the apps of this program, made anew for each start. An app of
-	// the configuration that is not here needs a command.
+	// Apps has the apps that are written in Go. The function makes a new Application for each
+	// start. Every other app of the configuration needs a command.
 	Apps map[string]func() Application
 
-	// Functions are what processes of all nodes may spawn and apply on this one,
-	// by name; see package proc. They are there before the node is heard.
+	// Functions are the functions that processes of all nodes may spawn and call on this node, by
+	// name. See package proc.
 	Functions map[string]proc.Func
 
-	// Server is the URL of an external NATS, or several with commas between
-	// them: no server runs inside then. A URL may carry user:password or a token
-	// before the @; Creds is a credentials file. Empty: servers run inside the
-	// voters of the configuration.
+	// Server is the URL of an external NATS. Several URLs are separated by commas. A URL may have
+	// user:password or a token before the @. Creds is a credentials file. If Server is empty, the
+	// voters of the configuration run NATS servers inside.
 	Server string
 	Creds  string
 
-	// Access is what else an external NATS asks for: keys, user and password, TLS
-	// files. If neither it nor Creds nor the URL says who we are, the key that
-	// follows from the cookie is shown, of which the server may know the public
-	// half.
+	// Access has the other credentials for an external NATS. If Access, Creds and the URL have
+	// none, the node uses a key that is derived from the cookie. The server may know the public
+	// half of this key.
 	Access Access
 
-	// JetStream is the prefix of JetStream's API on an external NATS, where it
-	// is not the usual one: that of the domain D is "$JS.D.API". InboxPrefix is
-	// where replies go, where it is not _INBOX.
+	// JetStream is the prefix of the JetStream API on an external NATS, if it is not the usual one.
+	// For the domain D it is "$JS.D.API". InboxPrefix is the prefix of reply subjects, if it is not
+	// _INBOX.
 	JetStream   string
 	InboxPrefix string
 
 	DataDir       string // default: $XDG_STATE_HOME/regent/NAME
-	Listen        string // what the client port binds; default: its address in the port map
-	ClusterListen string // likewise the route port
-	NewCluster    bool   // no other node of this cluster runs: skips the wait for an unknown bucket
+	Listen        string // address for clients; default: the node's client address in the port map
+	ClusterListen string // address for routes between voters; default: likewise
+	NewCluster    bool   // no other node of this cluster runs, so a new bucket needs no wait
 
-	// HTTP is the address, HOST:PORT, at which the node shows /metrics, /healthz
-	// and /readyz. Empty: nowhere.
+	// HTTP is the address, HOST:PORT, for /metrics, /healthz and /readyz. Empty: no HTTP.
 	HTTP string
 
-	// Start are the apps that are started as soon as the node is up.
+	// Start lists the apps that the node starts as soon as it is up.
 	Start []StartRequest
 
-	// Warden says whether the node has a second process that ends what a killed
-	// or stopped node leaves behind. Default: WardenAuto. Linux only; it needs
-	// Main.
+	// Warden says whether the node has a warden: a second process that kills the apps of a node
+	// that was killed or hangs. Default: WardenAuto. Linux only; the program must call Main.
 	Warden WardenMode
 
-	// Shared says that this process runs more than this node, as tests do. The
-	// kernel then does not end the process should the node stand still past its
-	// deadline while its apps run, and there is no warden.
+	// Shared says that this process runs other things beside this node, as tests do. The node then
+	// has no warden, and the kernel does not kill the process if the node hangs past its deadline.
 	Shared bool
 
 	Version string
 	Logger  *slog.Logger
-	// Output is called with every line that an app's process prints. It must
-	// not block. nil: the log.
+	// Output is called with every line that an app's process prints. It must not block. nil: the
+	// lines go to the log.
 	Output func(Line)
-	// Abort ends the program when a Go app does not return although its right
-	// to run has ended. nil: os.Exit(1).
+	// Abort ends the program. The node calls it when an app in Go does not return although the node
+	// has lost the right to run it. nil: os.Exit(1).
 	Abort func(reason string)
 }
 
-// StartRequest is an app to start, as by StartApp.
+// StartRequest is an app to start. See StartApp.
 type StartRequest struct {
 	App  policy.App
-	Type RestartType // empty: the app's own
+	Type RestartType // empty: the type in the app's configuration
 }
 
-// Line is a line of an app's output.
+// Line is one line of an app's output.
 type Line struct {
 	App    policy.App
 	Stderr bool
 	Text   string
 }
 
-// ErrOptions is wrapped by errors about Options, ErrConfig by those about what
-// the configuration says of this node. Both are the caller's mistakes.
+// ErrOptions is wrapped by errors about Options. ErrConfig is wrapped by errors about this node's
+// configuration. The caller has to correct both.
 var (
 	ErrOptions = errors.New("invalid node options")
 	ErrConfig  = errors.New("invalid configuration")
 )
 
-func (o *Options) name() (node.Name, error) {
-	n, err := node.Parse(o.Name)
-	if err != nil {
-		return "", fmt.Errorf("%w: %w", ErrOptions, err)
-	}
-	return n, nil
-}
-
-// dataDir is where a node keeps its state.
 func (o *Options) dataDir() (string, error) {
 	if o.DataDir != "" {
 		return o.DataDir, nil
@@ -137,4 +133,25 @@ func (o *Options) dataDir() (string, error) {
 		state = filepath.Join(home, ".local", "state")
 	}
 	return filepath.Join(state, "regent", o.Name), nil
+}
+
+// openDataDir creates the data directory if it is missing, and returns its path without symbolic
+// links. It refuses a directory that other users could have written to, because the node kills the
+// processes that files there name. Call it before opening any file there, the lock included.
+func (o *Options) openDataDir() (string, error) {
+	dir, err := o.dataDir()
+	if err != nil {
+		return "", err
+	}
+	if err := os.MkdirAll(dir, 0o700); err != nil {
+		return "", fmt.Errorf("make data directory: %w", err)
+	}
+	dir, err = private.Tree(dir)
+	switch {
+	case errors.Is(err, private.ErrUnsafe):
+		return "", fmt.Errorf("%w: data directory: %w", ErrOptions, err)
+	case err != nil:
+		return "", fmt.Errorf("data directory: %w", err)
+	}
+	return dir, nil
 }

@@ -8,9 +8,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/regent/regent/bus"
 	"github.com/regent/regent/embedded"
-	"github.com/regent/regent/kv"
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/config"
 )
@@ -203,43 +201,13 @@ func TestAppsOfANode(t *testing.T) {
 	if args := string(n.args("myapp")); args != `{"a":1}` {
 		t.Errorf("arguments %s", args)
 	}
-	if n.args("here") != nil || n.args("other") != nil || n.phases("other") != nil {
+	if n.args("here") != nil || n.args("other") != nil {
 		t.Error("an app without arguments has some")
 	}
 	runner := (&parts{node: n}).runners(nil)
 	for name, want := range map[policy.App]bool{"myapp": true, "here": true, "other": false} {
 		if _, ok := runner(name); ok != want {
 			t.Errorf("runner of %s: %t", name, ok)
-		}
-	}
-}
-
-func TestExitCodes(t *testing.T) {
-	wrap := func(err error) error { return fmt.Errorf("come up: %w", err) }
-	for _, c := range []struct {
-		err      error
-		external bool
-		code     int
-		hint     string
-	}{
-		{ErrOptions, false, ExitConfig, ""},
-		{ErrConfig, false, ExitConfig, ""},
-		{embedded.ErrOptions, false, ExitConfig, ""},
-		{bus.ErrRefused, false, ExitRefused, "cookie"},
-		{bus.ErrRefused, true, ExitRefused, "--creds"},
-		{kv.ErrOtherCookie, true, ExitRefused, ""},
-		{embedded.ErrDataDirInUse, false, ExitDuplicate, "runs here already"},
-		{fmt.Errorf("%w: %w", ErrNameTaken, embedded.ErrPortTaken), false, ExitDuplicate, "runs here already"},
-		{embedded.ErrPortTaken, false, ExitFailed, "ports"},
-		{embedded.ErrModeChanged, false, ExitFailed, "--data"},
-		{ErrState, false, ExitFailed, "epochs"},
-		{bus.ErrUnreachable, false, ExitFailed, ""},
-		{errors.New("anything"), false, ExitFailed, ""},
-	} {
-		n := &Node{plan: plan{external: c.external}}
-		e := n.exitFor(wrap(c.err))
-		if e.Code != c.code || !strings.Contains(e.Hint, c.hint) || !strings.Contains(e.Reason, c.err.Error()) {
-			t.Errorf("%v (external %t): %+v, want code %d, a hint with %q", c.err, c.external, e, c.code, c.hint)
 		}
 	}
 }

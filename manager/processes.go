@@ -8,52 +8,40 @@ import (
 	"sync"
 
 	"github.com/regent/regent/bus"
+	"github.com/regent/regent/bus/proc"
 	"github.com/regent/regent/kv"
-	"github.com/regent/regent/manager/machine"
-	"github.com/regent/regent/manager/proc"
-	"github.com/regent/regent/manager/status"
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/node"
+	"github.com/regent/regent/policy/status"
 )
 
-// FunctionApps and FunctionExec are what every node has beside the functions of
-// a proc.System. FunctionApps returns the apps as this node sees them.
+// FunctionApps is a function that every node has, like FunctionExec. It returns the apps as this
+// node sees them.
 const FunctionApps = "apps"
 
-// Processes is where the node's processes live, and from where those of other
-// nodes are reached. It is nil until Connected is closed, and its calls fail
-// once Run has returned.
+// Processes returns the process system of this node, which talks to those of other nodes. It is nil
+// until Connected is closed. Its calls fail after Run has returned.
 func (n *Node) Processes() *proc.System {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	return n.procs
 }
 
-// openProcesses connects a second time, for the messages of processes: a flood
-// of them must not stand before heartbeats and renewals.
 func (p *parts) openProcesses(ctx context.Context) error {
 	n := p.node
-	o := bus.Options{
-		URLs: n.plan.clientURLs, Name: string(n.plan.self) + " (messages)", RefusedFor: refusedFor, Logger: n.log,
-		InboxPrefix: n.opts.InboxPrefix,
-	}
-	if err := p.sameLogin(&o); err != nil {
-		return err
-	}
-	conn, err := bus.Dial(ctx, o)
+	conn, err := p.dialExtra(ctx, "messages")
 	if err != nil {
 		return err
 	}
-	p.stops, p.messages = append(p.stops, conn.Close), conn
-	r := &router{life: proc.Life(p.id), Messenger: bus.NewMessenger(conn.NATS(), bus.Cluster(n.opts.Cluster), n.plan.self), routes: map[node.Name]*foreignRoute{}}
+	r := &router{runID: proc.RunID(p.id), Messenger: bus.NewMessenger(conn.NATS(), bus.Cluster(n.opts.Cluster), n.plan.self), routes: map[node.Name]*foreignRoute{}}
 	p.procs, err = proc.New(proc.Options{
-		Node: n.plan.self, Life: proc.Life(p.id), Hidden: n.opts.Hidden, Transport: r,
+		Node: n.plan.self, RunID: proc.RunID(p.id), Hidden: n.opts.Hidden, Transport: r,
 		TickTime: n.opts.Config.NetTicktime, Suspicion: n.plan.lease.Suspicion(), Names: globalNames{p.store}, Logger: n.log,
 	})
 	if err != nil {
 		return fmt.Errorf("%w: %w", ErrOptions, err)
 	}
-	if err := n.register(p.procs); err != nil {
+	if err := n.registerFunctions(p.procs); err != nil {
 		return fmt.Errorf("%w: %w", ErrOptions, err)
 	}
 	r.deliver = p.procs.Receive
@@ -66,8 +54,7 @@ func (p *parts) openProcesses(ctx context.Context) error {
 	return nil
 }
 
-// register gives the system the functions of this node and of the program.
-func (n *Node) register(s *proc.System) error {
+func (n *Node) registerFunctions(s *proc.System) error {
 	apps := proc.Function(func(ctx context.Context, _ *proc.Self, _ any) ([]status.App, error) {
 		doc, err := n.Status(ctx)
 		return doc.Apps, err
@@ -86,8 +73,8 @@ func (n *Node) register(s *proc.System) error {
 	return nil
 }
 
-// runProcesses looks after them until the node has stopped its apps, which may
-// have something to say as they go. The returned function ends that.
+// runProcesses runs until stop is called. The node stops its apps first, because they may send
+// messages while they stop.
 func (p *parts) runProcesses() (stop func()) {
 	ctx, cancel := context.WithCancel(context.Background())
 	var running sync.WaitGroup
@@ -95,12 +82,71 @@ func (p *parts) runProcesses() (stop func()) {
 	return func() { cancel(); running.Wait() }
 }
 
-// heard tells the processes of a heartbeat.
-func (p *parts) heard(b machine.Beat) {
-	p.procs.Heard(proc.Beat{Node: b.Node, Life: proc.Life(b.Agent), Hidden: b.Hidden, Leaving: b.Phase == machine.BeatLeft})
+// router carries messages between processes, through the node's own cluster and one connection for
+// each foreign node.
+type router struct {
+	runID          proc.RunID
+	*bus.Messenger // for the node's own cluster
+
+	receiving sync.Mutex // deliver gets one message at a time
+	deliver   func(frame []byte)
+
+	mu     sync.RWMutex
+	routes map[node.Name]*foreignRoute
+	closed bool
 }
 
-// globalNames keeps the names of the cluster in its bucket.
+type foreignRoute struct {
+	*bus.Messenger
+	close func()
+}
+
+func (r *router) receive(frame []byte) {
+	r.receiving.Lock()
+	defer r.receiving.Unlock()
+	r.deliver(frame)
+}
+
+func (r *router) to(n node.Name) *bus.Messenger {
+	r.mu.RLock()
+	defer r.mu.RUnlock()
+	if route := r.routes[n]; route != nil {
+		return route.Messenger
+	}
+	return r.Messenger
+}
+
+// Send sends on the connection that leads to n.
+func (r *router) Send(n node.Name, frame []byte) error { return r.to(n).Send(n, frame) }
+
+// Absent asks on the connection that leads to n.
+func (r *router) Absent(ctx context.Context, n node.Name) bool { return r.to(n).Absent(ctx, n) }
+
+func (r *router) add(n node.Name, route *foreignRoute) {
+	r.mu.Lock()
+	old := r.routes[n]
+	if r.closed {
+		old = route
+	} else {
+		r.routes[n] = route
+	}
+	r.mu.Unlock()
+	if old != nil {
+		old.close()
+	}
+}
+
+func (r *router) close() {
+	r.mu.Lock()
+	routes := r.routes
+	r.routes, r.closed = nil, true
+	r.mu.Unlock()
+	for _, route := range routes {
+		route.close()
+	}
+}
+
+// globalNames keeps the names of the whole cluster in the bucket.
 type globalNames struct{ store *store }
 
 func (g globalNames) open() (*kv.Store, error) {
@@ -121,7 +167,7 @@ func (g globalNames) Read(ctx context.Context, name string) (proc.Holder, error)
 	}
 	h := proc.Holder{Epoch: uint64(n.Epoch), Since: uint64(n.SRev), Revision: uint64(rev)}
 	if n.PID != "" {
-		// A PID that can't be read names nobody who could give the name back.
+		// If the PID can't be read, nobody holds the name.
 		h.PID, _ = proc.ParsePID(n.PID)
 	}
 	return h, nil
@@ -143,22 +189,22 @@ func (g globalNames) Write(ctx context.Context, name string, h proc.Holder) (boo
 	return outcome == policy.OutcomeOK, err
 }
 
-// sessionOf is a revision at which a process's node has its session, in the
-// life of the process.
+// sessionOf returns the revision of the node's record. It fails if that record has no live session
+// of the run that pid belongs to.
 func sessionOf(ctx context.Context, s *kv.Store, pid proc.PID) (policy.Revision, error) {
 	c, err := s.Read(ctx, policy.NodeKey(pid.Node))
 	switch {
 	case err != nil:
 		return 0, fmt.Errorf("%w: %w", proc.ErrNoSession, err)
-	case c.Node == nil || c.Node.Agent != policy.Nonce(pid.Life) || c.Node.State != policy.SessionLive:
+	case c.Node == nil || c.Node.Agent != policy.Nonce(pid.RunID) || c.Node.State.Over():
 		return 0, proc.ErrNoSession
 	}
 	return c.Rev, nil
 }
 
-// Ended: the record of the node says that this life has ended, or it is of
-// another one at a later revision, as in policy.Slot.Ended. An expired session
-// proves nothing here: the lease ends the apps of a node, not its other
+// Ended reports whether the run of the node that held the name has ended. It has if the node's
+// record says so, or if a later revision belongs to another run. See policy.Slot.Ended. An expired
+// session is no proof here: when the lease ends, the node kills its apps, but not its other
 // processes.
 func (g globalNames) Ended(ctx context.Context, h proc.Holder) (bool, error) {
 	s, err := g.open()
@@ -169,7 +215,7 @@ func (g globalNames) Ended(ctx context.Context, h proc.Holder) (bool, error) {
 	if err != nil || c.Node == nil {
 		return false, err
 	}
-	if c.Node.Agent == policy.Nonce(h.PID.Life) {
+	if c.Node.Agent == policy.Nonce(h.PID.RunID) {
 		return c.Node.State == policy.SessionDead || c.Node.State == policy.SessionClosed, nil
 	}
 	return uint64(c.Rev) > h.Since, nil

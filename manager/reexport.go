@@ -4,60 +4,52 @@ import (
 	"context"
 
 	"github.com/regent/regent/bus/cred"
-	"github.com/regent/regent/manager/app"
-	"github.com/regent/regent/manager/machine"
-	"github.com/regent/regent/manager/status"
+	"github.com/regent/regent/manager/run"
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/config"
+	"github.com/regent/regent/policy/machine"
 	"github.com/regent/regent/policy/node"
+	"github.com/regent/regent/policy/status"
 )
 
-// Words of the other packages, so that a program which is a node needs this one
-// alone. They are the same types, under the same or a longer name.
+// Types of other packages under names of this package, so that most programs import only this one.
 type (
-	// Application is an app written in Go (OTP: behaviour application).
-	Application = app.Application
-	// Start is what an instance of an app is told (OTP: Module:start/2).
-	Start = app.Start
-	// NATS is how an instance connects to the cluster's NATS as its app.
-	NATS = app.NATS
-	// RestartType says what an app's end means for its node.
+	Application = run.Application
+	// Start describes one start of an app (OTP: Module:start/2).
+	Start = run.Start
+	// NATS says how an instance connects to the cluster's NATS, with the rights of its app.
+	NATS = run.NATS
+	// RestartType says what the node does when the app ends.
 	RestartType = policy.RestartType
 	// Config is a loaded configuration.
 	Config = config.Config
 	// Cookie is the secret that all nodes of a cluster share.
 	Cookie = cred.Cookie
-	// Access is how to show an external NATS who we are.
+	// Access has the credentials for an external NATS.
 	Access = cred.Access
 	// NodeName is name@host (OTP: node()).
 	NodeName = node.Name
 	// App is the name of an app (OTP: the application's atom).
 	App = policy.App
-	// Epoch is the fencing token of one ownership of an app: it grows with every
-	// one, over all nodes, stops and restarts. Whoever an app writes to can
-	// refuse an instance whose epoch is lower than one it has seen.
-	Epoch = policy.Epoch
-	// StartKind says why an instance was started (OTP: StartType).
+	// Epoch is a number that grows each time a node gets the right to run the app, also after stops
+	// and restarts. A database or service that the app writes to can refuse an instance if it has
+	// seen a higher epoch.
+	Epoch     = policy.Epoch
 	StartKind = policy.StartKind
 	// Phase is a start phase (OTP: the key start_phases).
 	Phase = policy.Phase
 
 	// PhaseStarter is an Application with start phases (OTP: start_phase/3).
-	PhaseStarter = app.PhaseStarter
-	// Includer is an Application that has others as its parts (OTP:
-	// included_applications).
-	Includer = app.Includer
-	// PrepStopper is an Application that is told before it is stopped (OTP:
+	PhaseStarter = run.PhaseStarter
+	// Includer is an Application that contains other applications (OTP: included_applications).
+	Includer = run.Includer
+	// PrepStopper is an Application with a function that is called before it is stopped (OTP:
 	// prep_stop/1).
-	PrepStopper = app.PrepStopper
-	// Stopper is an Application that is told when it has ended, and may hand
-	// something over to the next instance (OTP: stop/1).
-	Stopper = app.Stopper
-	// Confirmer is an Application that takes part in overlapping takeovers.
-	Confirmer = app.Confirmer
+	PrepStopper = run.PrepStopper
+	// Stopper is an Application with a function that is called after it has ended (OTP: stop/1).
+	Stopper = run.Stopper
 
-	// ClusterStatus is what Node.Status returns: the document of "regent status
-	// --json".
+	// ClusterStatus is the result of Node.Status. "regent status --json" prints the same.
 	ClusterStatus = status.Document
 	// NodeStatus is one node of a ClusterStatus.
 	NodeStatus = status.Node
@@ -81,9 +73,9 @@ const (
 
 // States of a NodeStatus.
 const (
-	NodeSyncing = machine.NodeSyncing // in its barrier
+	NodeSyncing = machine.NodeSyncing // waits in its barrier
 	NodeUp      = machine.NodeUp
-	NodeSuspect = machine.NodeSuspect // silent, its end is not proved
+	NodeSuspect = machine.NodeSuspect // sends no heartbeats, but may still run apps
 	NodeDown    = machine.NodeDown
 	NodeLeft    = machine.NodeLeft // stopped gracefully
 )
@@ -91,7 +83,7 @@ const (
 // States of an AppStatus.
 const (
 	AppStopped     = machine.AppStopped
-	AppWaiting     = machine.AppWaiting // for a better node, or for permission
+	AppWaiting     = machine.AppWaiting // for a better node, or for a permission
 	AppStarting    = machine.AppStarting
 	AppRunning     = machine.AppRunning
 	AppStopping    = machine.AppStopping
@@ -99,27 +91,28 @@ const (
 	AppFailed      = machine.AppFailed
 )
 
-// Causes of the end of an app's context; see context.Cause.
+// Causes of the end of an app's context. Ask context.Cause for them.
 var (
-	// ErrFenced: the node has lost the right to run the app. What does not
-	// return at once ends with the process.
-	ErrFenced = app.ErrFenced
-	// ErrAppStopped: the app is being stopped, within its stop timeout.
-	ErrAppStopped = app.ErrStopped
+	// ErrFenced: the node has lost the right to run the app. If the app does not return at once,
+	// the node ends the whole process.
+	ErrFenced = run.ErrFenced
+	// ErrAppStopped: the app must stop, within its stop timeout.
+	ErrAppStopped = run.ErrStopped
 )
 
 // Errors about cookies.
 var (
-	// ErrCookieWeak: too short, or too few different characters.
+	// ErrCookieWeak: the cookie is not 64 random hexadecimal digits, so it may be easy to guess.
 	ErrCookieWeak = cred.ErrCookieWeak
-	// ErrCookieReadable: others can read the file.
+	// ErrCookieReadable: other users can read the cookie file.
 	ErrCookieReadable = cred.ErrCookieReadable
 )
 
-// NewCookie takes a cookie that the program has from elsewhere, a secret store
-// for example. The error wraps ErrCookieWeak.
+// NewCookie makes a cookie from a value that the program has from elsewhere, for example a secret
+// store. The value has 64 random hexadecimal digits, or was made by regent. The error wraps
+// ErrCookieWeak.
 func NewCookie(value string) (Cookie, error) { return cred.NewCookie(value, false) }
 
-// Func makes an Application of one function: started as soon as it is called,
-// ended when it returns. It must return when its context ends.
-func Func(run func(ctx context.Context, s Start) error) Application { return app.Func(run) }
+// Func makes an Application from one function. The app counts as started as soon as the function is
+// called, and ends when the function returns. The function must return when its context ends.
+func Func(f func(ctx context.Context, s Start) error) Application { return run.Func(f) }

@@ -2,38 +2,51 @@ package manager
 
 import (
 	"context"
+	"encoding/json"
 	"fmt"
 	"slices"
 	"strings"
 
-	"github.com/regent/regent/manager/machine"
+	"github.com/regent/regent/kv"
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/config"
+	"github.com/regent/regent/policy/machine"
 	"github.com/regent/regent/policy/node"
 )
 
-// specification is what this node's files say, as it stands in the bucket.
+// specMax leaves room for the other fields of the record that holds the specification.
+const specMax = kv.MaxValue - 16<<10
+
+// CheckSpecs refuses a specification that does not fit into its record. The error wraps ErrConfig.
+func CheckSpecs(specs []policy.Spec) error {
+	raw, err := json.Marshal(policy.SpecsToJSON(specs))
+	if err != nil || len(raw) > specMax {
+		return fmt.Errorf("%w: %d distributed apps are too many: %d bytes of specification, at most %d", ErrConfig, len(specs), len(raw), specMax)
+	}
+	return nil
+}
+
+// specification is the record for what this node's configuration says.
 func (n *Node) specification() *policy.SpecRecord {
 	return &policy.SpecRecord{Node: n.plan.self, Digest: n.plan.digest, Voters: n.plan.voters, Specs: n.opts.Config.Specs}
 }
 
-// Applied is what ApplyConfig did.
+// Applied is the result of ApplyConfig.
 type Applied struct {
-	Nodes   []node.Name // that go by the specification now: all that are there
-	Changed []string    // in words; empty: nothing
+	Nodes   []node.Name // all nodes that are up; they use the new specification now
+	Changed []string    // a text for each change; empty: no change
 }
 
-// ApplyConfig makes what c says of distributed apps the cluster's specification
-// (OTP: a changed kernel parameter distributed, rule A-7). It returns when every
-// node that is there goes by it. Nothing moves by that: lists and timeouts count
-// for the next start or failover. From then on a node whose files say something
-// else is refused (exit code 6), until the next ApplyConfig.
+// ApplyConfig makes the distributed apps of c the specification of the whole cluster (OTP: a
+// changed kernel parameter distributed, rule A-7). It returns when every node that is up uses the
+// new specification. No running app moves because of that. The new lists of nodes count for the
+// next start, failover or command, and when a better node returns. From then on, a node with other
+// configuration files is refused (exit code 6), until the next ApplyConfig.
 //
-// Errors: ErrVoters when other nodes would be voters, ErrInUse when an app that
-// is started would no longer be distributed or change whether it overlaps,
-// ErrOvertaken, ErrConfig, and those of Call.
+// Errors: ErrVoters if c has other voters, ErrInUse if an app that is started would no longer be
+// distributed, ErrOvertaken, ErrConfig, and those of Call.
 func (n *Node) ApplyConfig(ctx context.Context, c *Config) (Applied, error) {
-	var voters []node.Name // on a NATS of somebody else's nodes don't vote
+	var voters []node.Name // stays empty on an external NATS: no node is a voter there
 	if !n.plan.external {
 		var err error
 		if voters, err = c.Voters(n.plan.self); err != nil {
@@ -47,6 +60,9 @@ func (n *Node) apply(ctx context.Context, voters []node.Name, specs []policy.Spe
 	if len(specs) == 0 {
 		return Applied{}, fmt.Errorf("%w: nothing is distributed", ErrConfig)
 	}
+	if err := CheckSpecs(specs); err != nil {
+		return Applied{}, err
+	}
 	if n.plan.external {
 		voters = nil
 	}
@@ -54,7 +70,7 @@ func (n *Node) apply(ctx context.Context, voters []node.Name, specs []policy.Spe
 	done := Applied{Changed: n.changes(ctx, specs)}
 	detail := "applied: " + strings.Join(done.Changed, "; ")
 	if len(done.Changed) == 0 {
-		detail = "applied: nothing differs"
+		detail = "applied: no change"
 	}
 	if err := n.Call(ctx, machine.Command{Verb: machine.VerbConfig, Apply: rec, Detail: detail}); err != nil {
 		return Applied{}, err
@@ -67,16 +83,12 @@ func (n *Node) apply(ctx context.Context, voters []node.Name, specs []policy.Spe
 	return done, nil
 }
 
-// changes says what a specification changes of the one that holds.
 func (n *Node) changes(ctx context.Context, specs []policy.Spec) []string {
-	n.mu.Lock()
-	st := n.store
-	n.mu.Unlock()
 	now := n.opts.Config.Specs
-	if st != nil {
+	if p := n.running(); p != nil {
 		ctx, cancel := context.WithTimeout(ctx, quorumMax)
 		defer cancel()
-		if c, err := st.Read(ctx, policy.ConfigKey()); err == nil && c.Config != nil {
+		if c, err := p.store.Read(ctx, policy.ConfigKey()); err == nil && c.Config != nil {
 			now = c.Config.Specs
 		}
 	}
@@ -87,7 +99,7 @@ func (n *Node) changes(ctx context.Context, specs []policy.Spec) []string {
 	return changed
 }
 
-// difference says what differs between the cluster's specification and ours.
+// difference says how the cluster's specification differs from this node's.
 func (n *Node) difference(theirs *policy.SpecRecord) string {
 	var parts []string
 	for _, d := range config.CompareSpecs(theirs.Specs, n.opts.Config.Specs) {
@@ -100,17 +112,4 @@ func (n *Node) difference(theirs *policy.SpecRecord) string {
 		return ""
 	}
 	return ": " + strings.Join(parts, "; ")
-}
-
-// explainDigest adds what differs to an exit that the core decided on.
-func (n *Node) explainDigest(p *parts, e Exit) Exit {
-	if e.Code != ExitDigest {
-		return e
-	}
-	ctx, cancel := context.WithTimeout(context.Background(), quorumMax)
-	defer cancel()
-	if theirs, err := p.store.look(ctx, policy.ConfigKey()); err == nil && theirs.Config != nil {
-		e.Reason += n.difference(theirs.Config)
-	}
-	return e
 }

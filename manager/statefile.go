@@ -9,22 +9,25 @@ import (
 	"path/filepath"
 	"time"
 
-	"github.com/regent/regent/manager/machine"
 	"github.com/regent/regent/policy"
+	"github.com/regent/regent/policy/machine"
 )
 
-// stateFile is what a node remembers over restarts: one JSON file, replaced as
-// a whole, so that a crash leaves the old one or the new one.
-type stateFile struct{ path string }
+// stateFile is a JSON file with what a node must remember over restarts. It is always replaced as a
+// whole. After a crash, either the old or the new file is there.
+type stateFile struct {
+	path string
+	node string // whose file it is
+}
 
-// ErrState is wrapped by errors about a state file that can't be used. It is
-// never guessed at or overwritten: what it held keeps epochs from repeating.
+// ErrState is wrapped by errors about a state file that can't be used. The node never overwrites
+// such a file: without its content, an epoch could be used twice.
 var ErrState = errors.New("state file can't be used")
 
-// stateVersion is raised when older programs could misread the file.
+// stateVersion must be raised if older programs could misread a new file.
 const stateVersion = 1
 
-// longestMax is more than any lease.
+// longestMax is longer than any lease.
 const longestMax = 24 * time.Hour
 
 type stateDoc struct {
@@ -48,10 +51,10 @@ type stateDocApp struct {
 	Allotted policy.Epoch `json:"allotted"`
 }
 
-func openState(dir string) stateFile { return stateFile{filepath.Join(dir, "state.json")} }
+func openState(dir, node string) stateFile { return stateFile{filepath.Join(dir, "state.json"), node} }
 
-// Load reads what an earlier life saved; nothing if there was none.
-func (f stateFile) Load(name string) (machine.Memory, error) {
+// Load reads what an earlier run of the node has saved. If there is no file, the result is empty.
+func (f stateFile) Load() (machine.Memory, error) {
 	raw, err := os.ReadFile(f.path)
 	if errors.Is(err, fs.ErrNotExist) {
 		return machine.Memory{}, nil
@@ -64,9 +67,11 @@ func (f stateFile) Load(name string) (machine.Memory, error) {
 		return machine.Memory{}, fmt.Errorf("%w: %s: %w", ErrState, f.path, err)
 	}
 	switch {
+	case doc.Version > stateVersion:
+		return machine.Memory{}, fmt.Errorf("%w: %s was %s", ErrState, f.path, policy.ByNewer)
 	case doc.Version != stateVersion:
 		return machine.Memory{}, fmt.Errorf("%w: %s: version %d, expected %d", ErrState, f.path, doc.Version, stateVersion)
-	case doc.Node != name:
+	case doc.Node != f.node:
 		return machine.Memory{}, fmt.Errorf("%w: %s: it belongs to node %q", ErrState, f.path, doc.Node)
 	}
 	mem := machine.Memory{Identity: policy.Identity(doc.Identity), Seq: policy.Revision(doc.Seq)}
@@ -86,7 +91,6 @@ func (f stateFile) Load(name string) (machine.Memory, error) {
 	return mem, nil
 }
 
-// encodeState is the content of the file.
 func encodeState(name string, mem machine.Memory) ([]byte, error) {
 	doc := stateDoc{Version: stateVersion, Node: name, Identity: string(mem.Identity), Seq: uint64(mem.Seq), Apps: []stateDocApp{}}
 	doc.Longest = int64((min(mem.Longest, longestMax) + time.Millisecond - 1) / time.Millisecond)
@@ -103,20 +107,28 @@ func encodeState(name string, mem machine.Memory) ([]byte, error) {
 	return append(raw, '\n'), nil
 }
 
-// Save makes mem durable: written, synced, renamed, and the directory synced.
-func (f stateFile) Save(name string, mem machine.Memory) error {
-	raw, err := encodeState(name, mem)
+// Save implements agent.Disk. It writes mem and syncs the disk.
+func (f stateFile) Save(mem machine.Memory) error {
+	raw, err := encodeState(f.node, mem)
 	if err != nil {
 		return err
 	}
-	next := f.path + ".next"
-	if err := writeSynced(next, raw); err != nil {
+	if err := replaceFile(f.path, raw); err != nil {
 		return fmt.Errorf("write state: %w", err)
 	}
-	if err := os.Rename(next, f.path); err != nil {
-		return fmt.Errorf("write state: %w", err)
+	return nil
+}
+
+// replaceFile replaces a file. After a crash, either the old or the new file is there.
+func replaceFile(path string, data []byte) error {
+	next := path + ".next"
+	if err := writeSynced(next, data); err != nil {
+		return err
 	}
-	return syncDir(filepath.Dir(f.path))
+	if err := os.Rename(next, path); err != nil {
+		return err
+	}
+	return syncDir(filepath.Dir(path))
 }
 
 func writeSynced(path string, data []byte) error {
@@ -131,21 +143,13 @@ func writeSynced(path string, data []byte) error {
 	return errors.Join(err, file.Close())
 }
 
-// syncDir makes a rename durable. Where directories can't be synced the rename
-// is as durable as it gets.
+// syncDir makes a rename survive a power failure. Some systems can't sync directories, so syncDir
+// ignores that error.
 func syncDir(dir string) error {
 	d, err := os.Open(dir)
 	if err != nil {
-		return fmt.Errorf("write state: %w", err)
+		return err
 	}
 	_ = d.Sync()
 	return d.Close()
 }
-
-// disk is the agent's port to the state file.
-type disk struct {
-	file stateFile
-	name string
-}
-
-func (d disk) Save(mem machine.Memory) error { return d.file.Save(d.name, mem) }

@@ -11,7 +11,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/regent/regent/manager/machine"
+	"github.com/regent/regent/policy/machine"
 )
 
 const self = "node1@lxw"
@@ -26,8 +26,8 @@ var memory = machine.Memory{
 func saved(t *testing.T) (stateFile, string) {
 	t.Helper()
 	dir := t.TempDir()
-	f := openState(dir)
-	if err := f.Save(self, memory); err != nil {
+	f := openState(dir, self)
+	if err := f.Save(memory); err != nil {
 		t.Fatal(err)
 	}
 	return f, dir
@@ -35,7 +35,7 @@ func saved(t *testing.T) (stateFile, string) {
 
 func expectMemory(t *testing.T, f stateFile, want machine.Memory) {
 	t.Helper()
-	if got, err := f.Load(self); err != nil || !reflect.DeepEqual(got, want) {
+	if got, err := f.Load(); err != nil || !reflect.DeepEqual(got, want) {
 		t.Errorf("loaded %+v, %v; want %+v", got, err, want)
 	}
 }
@@ -43,13 +43,13 @@ func expectMemory(t *testing.T, f stateFile, want machine.Memory) {
 func TestStateFileKeepsEverything(t *testing.T) {
 	f, dir := saved(t)
 	expectMemory(t, f, memory)
-	expectMemory(t, openState(dir), memory)
+	expectMemory(t, openState(dir, self), memory)
 	info, err := os.Stat(f.path)
 	if err != nil || info.Mode().Perm() != 0o600 {
 		t.Errorf("%v, %v", info.Mode(), err)
 	}
 	for range 2 {
-		if err := f.Save(self, machine.Memory{Identity: "other"}); err != nil {
+		if err := f.Save(machine.Memory{Identity: "other"}); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -72,7 +72,7 @@ func TestStateFileKnowsEveryFieldOfAMemory(t *testing.T) {
 }
 
 func TestNoStateFileIsNoMemory(t *testing.T) {
-	expectMemory(t, openState(t.TempDir()), machine.Memory{})
+	expectMemory(t, openState(t.TempDir(), self), machine.Memory{})
 }
 
 func TestStateFileIsNeverGuessedAt(t *testing.T) {
@@ -96,14 +96,14 @@ func TestStateFileIsNeverGuessedAt(t *testing.T) {
 		"app twice":          edit(`"app": "a"`, `"app": "b"`),
 		"some other program": `{"hello": "world"}`,
 	} {
-		f := openState(filepath.Join(dir, what))
+		f := openState(filepath.Join(dir, what), self)
 		if err := os.Mkdir(filepath.Dir(f.path), 0o700); err != nil {
 			t.Fatal(err)
 		}
 		if err := os.WriteFile(f.path, []byte(content), 0o600); err != nil {
 			t.Fatal(err)
 		}
-		got, err := f.Load(self)
+		got, err := f.Load()
 		if !errors.Is(err, ErrState) || !strings.Contains(err.Error(), f.path) || !reflect.DeepEqual(got, machine.Memory{}) {
 			t.Errorf("%s: %+v, %v", what, got, err)
 		}
@@ -114,11 +114,11 @@ func TestStateFileIsNeverGuessedAt(t *testing.T) {
 }
 
 func TestStateFileThatCannotBeRead(t *testing.T) {
-	f := openState(t.TempDir())
+	f := openState(t.TempDir(), self)
 	if err := os.Mkdir(f.path, 0o700); err != nil {
 		t.Fatal(err)
 	}
-	if _, err := f.Load(self); !errors.Is(err, ErrState) {
+	if _, err := f.Load(); !errors.Is(err, ErrState) {
 		t.Errorf("a directory: %v", err)
 	}
 }
@@ -134,7 +134,7 @@ func TestStateFileAfterACrashInSave(t *testing.T) {
 		expectMemory(t, f, memory)
 	}
 	want := machine.Memory{Identity: "next"}
-	if err := f.Save(self, want); err != nil {
+	if err := f.Save(want); err != nil {
 		t.Fatal(err)
 	}
 	expectMemory(t, f, want)
@@ -142,14 +142,14 @@ func TestStateFileAfterACrashInSave(t *testing.T) {
 
 // What can't be made durable is an error, and the old file stays.
 func TestStateFileThatCannotBeWritten(t *testing.T) {
-	if err := (disk{openState(filepath.Join(t.TempDir(), "missing")), self}).Save(memory); !errors.Is(err, fs.ErrNotExist) {
+	if err := (openState(filepath.Join(t.TempDir(), "missing"), self)).Save(memory); !errors.Is(err, fs.ErrNotExist) {
 		t.Errorf("no directory: %v", err)
 	}
 	f, dir := saved(t)
 	if err := os.Mkdir(f.path+".next", 0o700); err != nil {
 		t.Fatal(err)
 	}
-	if err := f.Save(self, machine.Memory{}); err == nil {
+	if err := f.Save(machine.Memory{}); err == nil {
 		t.Error("the next file can't be written: no error")
 	}
 	expectMemory(t, f, memory)
@@ -162,7 +162,7 @@ func TestStateFileThatCannotBeWritten(t *testing.T) {
 	if err := os.Chmod(dir, 0o500); err != nil {
 		t.Fatal(err)
 	}
-	if err := f.Save(self, machine.Memory{}); !errors.Is(err, fs.ErrPermission) {
+	if err := f.Save(machine.Memory{}); !errors.Is(err, fs.ErrPermission) {
 		t.Errorf("a read-only directory: %v", err)
 	}
 	expectMemory(t, f, memory)

@@ -3,36 +3,58 @@ package manager
 import (
 	"context"
 	"slices"
+	"sync"
 	"time"
 
 	"github.com/regent/regent/kv"
-	"github.com/regent/regent/manager/status"
 	"github.com/regent/regent/policy/node"
+	"github.com/regent/regent/policy/status"
 )
 
-// quorumMax bounds the question to the store in a status: what is known
-// without it is told anyway.
+// quorumMax limits how long a status waits for the store. After that, the status shows what the
+// node knows itself.
 const quorumMax = 400 * time.Millisecond
 
-// Status is the cluster as this node sees it, with the state of the store.
-// The error is ErrNotRunning.
+// Status returns the cluster as this node sees it, with the state of the store. The error is
+// ErrNotRunning.
 func (n *Node) Status(ctx context.Context) (status.Document, error) {
-	n.mu.Lock()
-	a, st := n.agent, n.store
-	n.mu.Unlock()
-	if a == nil {
+	p := n.running()
+	if p == nil {
 		return status.Document{}, ErrNotRunning
 	}
 	ctx, cancel := context.WithTimeout(ctx, quorumMax)
 	defer cancel()
-	q, err := st.quorum(ctx)
-	return status.From(a.Status(), status.Extra{
+	q, err := p.store.quorum(ctx)
+	return status.From(p.agent.Status(), status.Extra{
 		Cluster: n.opts.Cluster,
 		Quorum:  n.quorum(q, err),
 		Absent:  n.absentVoters(q, err),
 		Now:     clock{}.Now(),
 		Wall:    clock{}.Wall(),
 	}), nil
+}
+
+// sharedStatus is the newest status for requests over NATS. Requests that wait together share the
+// next one, so a thousand cost little more than one.
+type sharedStatus struct {
+	mu    sync.Mutex // held while a status is made
+	begun time.Time
+	doc   status.Document
+}
+
+func (p *sharedStatus) get(ctx context.Context, n *Node) (status.Document, error) {
+	asked := time.Now()
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if p.begun.After(asked) {
+		return p.doc, nil
+	}
+	begun := time.Now()
+	doc, err := n.Status(ctx)
+	if err == nil {
+		p.begun, p.doc = begun, doc
+	}
+	return doc, err
 }
 
 func (n *Node) quorum(q kv.Quorum, err error) status.Quorum {
@@ -47,7 +69,7 @@ func (n *Node) quorum(q kv.Quorum, err error) status.Quorum {
 	return s
 }
 
-// absentVoters are the servers that are missed, as far as anybody can say.
+// absentVoters returns the voters that are down, as far as the store or this node's server knows.
 func (n *Node) absentVoters(q kv.Quorum, err error) []node.Name {
 	var absent []node.Name
 	for _, p := range q.Peers {
@@ -58,10 +80,8 @@ func (n *Node) absentVoters(q kv.Quorum, err error) []node.Name {
 	if err == nil {
 		return absent
 	}
-	n.mu.Lock()
-	defer n.mu.Unlock()
-	if n.missing != nil {
-		for _, name := range n.missing() {
+	if p := n.running(); p != nil && p.server != nil {
+		for _, name := range p.server.Missing() {
 			absent = append(absent, node.Name(name))
 		}
 	}

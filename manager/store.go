@@ -3,7 +3,6 @@ package manager
 import (
 	"context"
 	"errors"
-	"fmt"
 	"log/slog"
 	"sync/atomic"
 	"time"
@@ -11,20 +10,18 @@ import (
 	"github.com/nats-io/nats.go"
 
 	"github.com/regent/regent/kv"
-	"github.com/regent/regent/manager/agent"
-	"github.com/regent/regent/manager/samehost"
 	"github.com/regent/regent/policy"
-	"github.com/regent/regent/policy/node"
+	"github.com/regent/regent/policy/audit"
 )
 
-// store is the agent's port to the bucket. The bucket is opened in the
-// background by Watch: a node hears heartbeats and passes its barrier before
-// JetStream has a quorum.
+// store implements agent.Store and agent.Ledger. Watch opens the bucket in the background. So a
+// node can hear heartbeats and pass its barrier before JetStream has a quorum.
 type store struct {
 	nc     *nats.Conn
 	opts   kv.Options
 	log    *slog.Logger
-	fatal  func(error) // the bucket will never be ours
+	fatal  func(error) // called if the bucket can never be opened
+	loaded func()      // called when the whole bucket was read; changes before that may have been missed
 	opened atomic.Pointer[opened]
 }
 
@@ -33,30 +30,21 @@ type opened struct {
 	ledger *kv.Ledger
 }
 
-// look reads a key, also before the bucket was opened: heartbeats alone may have
-// told this node to end.
-func (s *store) look(ctx context.Context, k policy.Key) (policy.Cell, error) {
-	if o := s.opened.Load(); o != nil {
-		return o.kv.Read(ctx, k)
-	}
-	b, err := kv.Bind(ctx, s.nc, s.opts)
-	if err != nil {
-		return policy.Cell{}, err
-	}
-	return b.Read(ctx, k)
-}
-
-// errNotOpen is why a write has no outcome yet: it was not sent.
+// errNotOpen: the bucket is not open yet, so nothing was sent.
 var errNotOpen = errors.New("the bucket is not open yet")
 
-// Watch opens the bucket and then follows it until ctx ends.
 func (s *store) Watch(ctx context.Context, deliver func(policy.View)) error {
 	if s.opened.Load() == nil {
 		if err := s.open(ctx, deliver); err != nil {
 			return err
 		}
 	}
-	return s.opened.Load().kv.Watch(ctx, deliver)
+	return s.opened.Load().kv.Watch(ctx, func(v policy.View) {
+		if v.Snapshot {
+			s.loaded()
+		}
+		deliver(v)
+	})
 }
 
 func (s *store) open(ctx context.Context, deliver func(policy.View)) error {
@@ -86,8 +74,8 @@ func (s *store) open(ctx context.Context, deliver func(policy.View)) error {
 	return nil
 }
 
-// Turn lets the bucket go by another cookie: see [kv.Store.Turn].
-func (s *store) Turn(ctx context.Context, own string, accepted []string) error {
+// changeCookies changes the cookies of the bucket. See [kv.Store.Turn].
+func (s *store) changeCookies(ctx context.Context, own string, accepted []string) error {
 	o := s.opened.Load()
 	if o == nil {
 		return errNotOpen
@@ -111,44 +99,65 @@ func (s *store) Read(ctx context.Context, key policy.Key) (policy.Cell, error) {
 	return o.kv.Read(ctx, key)
 }
 
-// Append writes a line of history.
-func (s *store) Append(ctx context.Context, l agent.Line) error {
+func (s *store) ReadThrough(ctx context.Context, key policy.Key, alt bool) (policy.Cell, error) {
+	o := s.opened.Load()
+	if o == nil {
+		return policy.Cell{}, errNotOpen
+	}
+	return o.kv.ReadThrough(ctx, key, alt)
+}
+
+// Append adds an event to the history.
+func (s *store) Append(ctx context.Context, e audit.Event) error {
 	o := s.opened.Load()
 	if o == nil {
 		return errNotOpen
 	}
-	_, err := o.ledger.Append(ctx, s.event(l), l.ID())
-	if err != nil {
-		return fmt.Errorf("append event: %w", err)
+	_, err := o.ledger.Append(ctx, e)
+	if errors.Is(err, kv.ErrNoQuorum) { // perhaps somebody has deleted the history: create it again
+		again, cancel := context.WithTimeout(ctx, ledgerMax)
+		defer cancel()
+		if _, made := kv.OpenLedger(again, o.kv); made == nil {
+			_, err = o.ledger.Append(ctx, e)
+		}
 	}
-	return nil
+	return err
 }
 
-// event is a line as it is kept.
-func (s *store) event(l agent.Line) kv.Event {
-	return kv.Event{
-		Time: time.UnixMilli(l.Wall).UTC(), Type: kv.EventType(l.Type), App: l.App, Node: l.Node,
-		From: l.From, Epoch: l.Epoch, Detail: l.Detail,
-		Session: l.Session, Claim: l.Claim, Run: uint64(l.Run), Op: string(l.Op),
-		By: node.Name(s.opts.Node), Life: l.Life, N: l.N, Lost: l.Lost,
-		Clock: clockOf(l.Life), Mono: int64(l.At), Sent: int64(l.Sent),
-	}
-}
+// ledgerMax limits one attempt to create the history again.
+const ledgerMax = 5 * time.Second
 
-// clockOf names the clock that this process reads. Where nothing tells that two
-// processes read the same one, it is each life's own.
-func clockOf(life policy.Nonce) string {
-	if id := samehost.ClockID(); id != "" {
-		return id
-	}
-	return string(life)
-}
-
-// quorum is what the store says of itself; the zero value before it is open.
+// quorum asks the store for its state.
 func (s *store) quorum(ctx context.Context) (kv.Quorum, error) {
 	o := s.opened.Load()
 	if o == nil {
 		return kv.Quorum{}, errNotOpen
 	}
 	return o.kv.Quorum(ctx)
+}
+
+func (s *store) identity() policy.Identity {
+	if o := s.opened.Load(); o != nil {
+		return o.kv.Identity()
+	}
+	return ""
+}
+
+// externalWait is how long an external NATS may look unusable: its servers may be starting.
+const externalWait = 10 * time.Second
+
+func (p *parts) storeOptions(remembered policy.Identity) kv.Options {
+	n := p.node
+	o := kv.Options{
+		Cluster: n.opts.Cluster, Node: n.opts.Name, Remembered: remembered,
+		Alternate: p.conn.Alternate, Recreate: true, Replicas: max(len(n.plan.voters), 1), APIPrefix: n.opts.JetStream,
+		Doubt: func(what, hint string) { n.log.Warn(what, "hint", hint) },
+	}
+	if n.plan.external {
+		o.Replicas, o.WaitFor = 0, externalWait
+		// Only for an external NATS: our own servers check the cookie themselves, and their bucket
+		// stays when the cookie is replaced.
+		o.Fingerprint, o.Accepted = n.authority.Get().Fingerprint(), n.authority.Get().Fingerprints()
+	}
+	return o
 }

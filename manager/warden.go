@@ -15,60 +15,49 @@ import (
 	"github.com/regent/regent/bus"
 	"github.com/regent/regent/bus/cred"
 	"github.com/regent/regent/kv"
-	"github.com/regent/regent/manager/machine"
-	"github.com/regent/regent/manager/osproc"
-	"github.com/regent/regent/manager/samehost"
-	"github.com/regent/regent/manager/warden"
-	"github.com/regent/regent/manager/warden/vigil"
+	"github.com/regent/regent/manager/agent"
+	"github.com/regent/regent/manager/run/lastresort"
+	"github.com/regent/regent/manager/run/osproc"
+	"github.com/regent/regent/manager/run/samehost"
+	"github.com/regent/regent/manager/run/warden"
 	"github.com/regent/regent/policy"
+	"github.com/regent/regent/policy/audit"
+	"github.com/regent/regent/policy/machine"
+	"github.com/regent/regent/policy/proof"
 )
 
-// Main must be called first thing in main by a program that is a node. The
-// processes that a node starts begin as copies of the program: an app's command,
-// which binds its life to the node's before it becomes the command, and the
-// node's warden, which ends what a killed node leaves behind and proves it. A
-// program that does not call it can run apps in Go alone, without a warden.
+// Main must be the first call in main of every program that runs a node, because a node starts
+// copies of the program. One copy becomes the command of an app, and dies with the node. Another
+// copy is the warden: it kills the apps of a node that was killed, and proves that they are gone.
+// Without Main, a program can only run apps in Go, and has no warden.
 func Main() {
 	osproc.Main()
-	warden.Main(func(l warden.Life, log *slog.Logger) (warden.Certifier, error) { return newCertifier(l, log) })
+	warden.Main(func(l warden.AgentRun, log *slog.Logger) (warden.Certifier, error) { return newCertifier(l, log) })
 }
 
-// WardenMode says how much a node relies on its warden.
+// WardenMode says whether a node needs its warden.
 type WardenMode string
 
 // Warden modes.
 const (
-	WardenAuto    WardenMode = "auto"    // one is kept; without one for a renewal period apps start all the same
-	WardenOff     WardenMode = "off"     // none: the lease and the kernel's timer alone
-	WardenRequire WardenMode = "require" // apps don't start without one
+	WardenAuto    WardenMode = "auto"    // start a warden; if there is none for one renewal period, apps start without it
+	WardenOff     WardenMode = "off"     // no warden: only the lease and the kernel's timer
+	WardenRequire WardenMode = "require" // apps don't start without a warden
 )
 
-// reach is how a warden gets to the cluster. It is secret.
-type reach struct {
-	URLs    []string `json:"urls"`              // the agent's own server last: it dies with the agent
-	Derived string   `json:"derived,omitempty"` // of the cookie, where the servers are the nodes'
-	Also    string   `json:"also,omitempty"`    // likewise, of the cookie that is accepted too
-	NKey    string   `json:"nkey,omitempty"`    // of the cookie, where somebody else's know the key that follows from it
-	Access  Access   `json:"access"`            // for servers of somebody else
-
-	JetStream   string `json:"jetstream,omitempty"`
-	InboxPrefix string `json:"inbox,omitempty"`
-}
-
-// openWarden starts the node's second process.
 func (p *parts) openWarden() error {
 	n := p.node
 	if n.opts.Shared || n.opts.Warden == WardenOff {
 		return nil
 	}
-	text, err := p.reach(n.cookies.own, n.cookies.also)
+	text, err := p.newWardenLogin(n.cookies.own, n.cookies.also)
 	if err != nil {
 		return err
 	}
 	p.warden, err = warden.Start(warden.Options{
-		Life:   warden.Life{Cluster: n.opts.Cluster, Node: n.plan.self, Agent: p.id, TTL: n.plan.lease.TTL, Reach: text},
+		Run:    warden.AgentRun{Cluster: n.opts.Cluster, Node: n.plan.self, Agent: p.id, TTL: n.plan.lease.TTL, Credentials: text},
 		Groups: p.groups, Renew: n.plan.lease.Renew, Late: n.plan.lease.Late, Log: n.log,
-		Required: n.opts.Warden == WardenRequire, Cgroup: cgroupName(p.id),
+		Required: n.opts.Warden == WardenRequire, Cgroup: samehost.CgroupName(p.id),
 	})
 	if err != nil {
 		return fmt.Errorf("%w: %w", ErrOptions, err)
@@ -77,21 +66,75 @@ func (p *parts) openWarden() error {
 	return nil
 }
 
-// reach is what a warden is told of these cookies.
-func (p *parts) reach(own, also Cookie) (json.RawMessage, error) {
+// ledger records each process group before its process executes anything.
+func (p *parts) ledger() osproc.Ledger {
+	if p.warden != nil {
+		return p.warden
+	}
+	return p.groups
+}
+
+func (p *parts) cgroups() osproc.Cgroups {
+	if p.warden != nil {
+		return p.warden
+	}
+	return nil
+}
+
+// killTimer implements agent.LastResort. It tells the warden and the kernel when to kill this
+// process if it hangs.
+type killTimer struct {
+	timer  *lastresort.Timer
+	warden *warden.Client
+	log    *slog.Logger
+}
+
+func (t killTimer) Arm(at machine.Instant) {
+	if err := t.timer.Arm(time.Duration(at)); err != nil {
+		t.log.Warn("the kernel can't kill this process if it hangs", "err", err)
+	}
+	t.warden.Arm(time.Duration(at))
+}
+
+func (p *parts) lastResort() agent.LastResort {
+	if p.node.opts.Shared {
+		return nil
+	}
+	t, err := lastresort.New()
+	if err != nil || t == nil {
+		p.node.log.Info("there is no kernel timer on this system: nothing kills a node that hangs", "cause", err)
+		return nil
+	}
+	p.stops = append(p.stops, t.Close)
+	return killTimer{t, p.warden, p.node.log}
+}
+
+// wardenLogin says how a warden connects to the cluster. It contains secrets.
+type wardenLogin struct {
+	URLs    []string `json:"urls"`              // this node's own server is last: it dies with the node
+	Derived string   `json:"derived,omitempty"` // from the cookie; only with our own servers
+	Also    string   `json:"also,omitempty"`    // likewise, from the second cookie that is accepted
+	NKey    string   `json:"nkey,omitempty"`    // from the cookie; only if an external NATS accepts such keys
+	Access  Access   `json:"access"`            // for an external NATS
+
+	JetStream   string `json:"jetstream,omitempty"`
+	InboxPrefix string `json:"inbox,omitempty"`
+}
+
+func (p *parts) newWardenLogin(own, also Cookie) (json.RawMessage, error) {
 	n := p.node
-	r := reach{URLs: slices.Clone(n.plan.clientURLs), Access: n.plan.login, JetStream: n.opts.JetStream, InboxPrefix: n.opts.InboxPrefix}
+	r := wardenLogin{URLs: slices.Clone(n.plan.clientURLs), Access: n.plan.login, JetStream: n.opts.JetStream, InboxPrefix: n.opts.InboxPrefix}
 	switch {
 	case !n.plan.external:
-		r.Derived = own.Derived()
+		r.Derived = own.Derived(n.opts.Cluster)
 		if !also.IsZero() {
-			r.Also = also.Derived()
+			r.Also = also.Derived(n.opts.Cluster)
 		}
 		if n.plan.voter {
 			r.URLs = append(r.URLs[1:], r.URLs[0])
 		}
 	case p.cookieKey:
-		r.NKey = own.Derived()
+		r.NKey = own.Derived(n.opts.Cluster)
 	}
 	text, err := json.Marshal(r)
 	if err != nil {
@@ -100,51 +143,31 @@ func (p *parts) reach(own, also Cookie) (json.RawMessage, error) {
 	return text, nil
 }
 
-// cgroupName is of the directory of one life.
-func cgroupName(agent policy.Nonce) string { return "regent-" + string(agent) }
-
-// ledger is told of every process group before it executes anything.
-func (p *parts) ledger() osproc.Ledger {
-	if p.warden != nil {
-		return p.warden
-	}
-	return p.groups
-}
-
-// cradle is where processes are born; nil: nowhere in particular.
-func (p *parts) cradle() osproc.Cradle {
-	if p.warden != nil {
-		return p.warden
-	}
-	return nil
-}
-
-// certifier is a warden's way to the records.
+// certifier runs in the warden. It writes to the records that this node's processes have ended.
 type certifier struct {
-	life      warden.Life
-	jetStream string // prefix of its API, "" for the usual one
+	run       warden.AgentRun
+	jetStream string // prefix of the JetStream API; empty: the usual one
 	log       *slog.Logger
-	ring      *cred.Ring // of the cookie; nil: something else lets us in
+	authority *cred.CurrentAuthority // keys from the cookie; nil: the login does not use the cookie
 	stop      context.CancelFunc
-	open      chan *records // one, when it is there
-	sent      time.Duration // when a certificate was sent first; 0: none was
-	cert      *kv.Event     // what this process certified; nil: nothing
+	open      chan *recordsConn // holds the connection as soon as there is one
+	sent      time.Duration     // when the first certificate was sent; 0: none yet
+	cert      *audit.Event      // the certificate that this process wrote; nil: none
 }
 
-// records are a connection and what is reached through it.
-type records struct {
+type recordsConn struct {
 	conn   *bus.Conn
 	store  *kv.Store
 	ledger *kv.Ledger
 }
 
-func newCertifier(l warden.Life, log *slog.Logger) (*certifier, error) {
-	var r reach
-	if err := json.Unmarshal(l.Reach, &r); err != nil {
+func newCertifier(l warden.AgentRun, log *slog.Logger) (*certifier, error) {
+	var r wardenLogin
+	if err := json.Unmarshal(l.Credentials, &r); err != nil {
 		return nil, fmt.Errorf("what the agent says of the cluster: %w", err)
 	}
 	ctx, stop := context.WithCancel(context.Background())
-	c := &certifier{life: l, jetStream: r.JetStream, log: log, stop: stop, open: make(chan *records, 1)}
+	c := &certifier{run: l, jetStream: r.JetStream, log: log, stop: stop, open: make(chan *recordsConn, 1)}
 	o := bus.Options{URLs: r.URLs, Name: string(l.Node) + " warden", InboxPrefix: r.InboxPrefix}
 	if err := c.login(&r, &o); err != nil {
 		stop()
@@ -154,27 +177,27 @@ func newCertifier(l warden.Life, log *slog.Logger) (*certifier, error) {
 	return c, nil
 }
 
-func (c *certifier) login(r *reach, o *bus.Options) error {
-	a, err := r.authority(c.life.Cluster)
+func (c *certifier) login(r *wardenLogin, o *bus.Options) error {
+	a, err := r.authority(c.run.Cluster)
 	if err != nil {
 		return err
 	}
 	if a != nil {
-		c.ring = cred.NewRing(a)
+		c.authority = cred.NewCurrentAuthority(a)
 	}
 	if r.Derived != "" {
-		o.Login, err = c.ring.ConnOptions(cred.App, string(c.life.Node))
+		o.Login, err = c.authority.ConnOptions(cred.Cluster, string(c.run.Node))
 		return err
 	}
-	if c.ring != nil {
-		o.Key = func() (string, nats.SignatureHandler) { return c.ring.NKey(cred.App) }
+	if c.authority != nil {
+		o.Key = func() (string, nats.SignatureHandler) { return c.authority.NKey(cred.Cluster) }
 	}
 	o.Login, err = r.Access.Options()
 	return err
 }
 
-// authority is that of the cookie; nil: it lets nobody in.
-func (r *reach) authority(cluster string) (*cred.Authority, error) {
+// authority returns nil if the login does not use the cookie.
+func (r *wardenLogin) authority(cluster string) (*cred.Authority, error) {
 	own := cmp.Or(r.Derived, r.NKey)
 	if own == "" {
 		return nil, nil
@@ -190,8 +213,7 @@ func (r *reach) authority(cluster string) (*cred.Authority, error) {
 	return a.Accepting(other), nil
 }
 
-// connectAgain is the pause after an attempt that failed: the agent may be the
-// first of its cluster.
+// connectAgain is the pause after a failed attempt: this node may be the first of its cluster.
 const connectAgain = 500 * time.Millisecond
 
 func (c *certifier) connect(ctx context.Context, o bus.Options) {
@@ -207,35 +229,35 @@ func (c *certifier) connect(ctx context.Context, o bus.Options) {
 	}
 }
 
-func (c *certifier) tryConnect(ctx context.Context, o bus.Options) (*records, error) {
+func (c *certifier) tryConnect(ctx context.Context, o bus.Options) (*recordsConn, error) {
 	conn, err := bus.Dial(ctx, o)
 	if err != nil {
 		return nil, err
 	}
-	store, err := kv.Bind(ctx, conn.NATS(), kv.Options{Cluster: c.life.Cluster, Node: string(c.life.Node), APIPrefix: c.jetStream})
+	store, err := kv.Bind(ctx, conn.NATS(), kv.Options{Cluster: c.run.Cluster, Node: string(c.run.Node), APIPrefix: c.jetStream})
 	if err != nil {
 		conn.Close()
 		return nil, err
 	}
-	return &records{conn, store, kv.BindLedger(store)}, nil
+	return &recordsConn{conn, store, kv.BindLedger(store)}, nil
 }
 
 // Renew implements warden.Certifier.
 func (c *certifier) Renew(text json.RawMessage) error {
-	var r reach
+	var r wardenLogin
 	if err := json.Unmarshal(text, &r); err != nil {
 		return fmt.Errorf("what the agent says of the cluster: %w", err)
 	}
-	a, err := r.authority(c.life.Cluster)
-	if err != nil || a == nil || c.ring == nil {
+	a, err := r.authority(c.run.Cluster)
+	if err != nil || a == nil || c.authority == nil {
 		return err
 	}
-	c.ring.Turn(a)
+	c.authority.Set(a)
 	select {
 	case now := <-c.open:
 		c.open <- now
 		return now.conn.NATS().ForceReconnect()
-	default: // it is being made, and asks the ring
+	default: // the connection is being made, and will use the new keys
 		return nil
 	}
 }
@@ -250,11 +272,11 @@ func (c *certifier) Close() {
 	}
 }
 
-// Certify implements warden.Certifier: transition S4. The cell is read after the
-// deaths were confirmed, and exactly what was read is replaced, so that a
-// certificate can't hit another life.
+// Certify implements warden.Certifier (transition S4). The processes are gone when it is called. It
+// replaces exactly the revision of the node's record that it has read. So it can't declare a newer
+// run of the node dead.
 func (c *certifier) Certify(ctx context.Context) error {
-	var r *records
+	var r *recordsConn
 	select {
 	case r = <-c.open:
 	case <-ctx.Done():
@@ -269,7 +291,7 @@ func (c *certifier) Certify(ctx context.Context) error {
 			}
 			return nil
 		}
-		if err != nil && err.Error() != said { // not a hundred times a second
+		if err != nil && err.Error() != said { // log each error once, not a hundred times a second
 			said = err.Error()
 			c.log.Warn("certificate", "err", err)
 		}
@@ -281,27 +303,26 @@ func (c *certifier) Certify(ctx context.Context) error {
 	}
 }
 
-// One attempt at a certificate, and the pause after one that failed: a new
-// leader of the store is there within half a second.
+// A new leader of the store is there within half a second, so attempts are short.
 const (
 	certifyMax   = 400 * time.Millisecond
 	certifyAgain = 10 * time.Millisecond
 )
 
-// attempt reads and writes once. It is done when the cell says that the life is
-// over, or names another one. After anything else the cell is read again: a
-// write of unknown outcome is seen there, or voided by the next.
-func (c *certifier) attempt(ctx context.Context, r *records) (done bool, err error) {
+// attempt reads and writes the record once. It is done if the record says that this run of the node
+// is over, or belongs to another run. After any other result, Certify tries again: the next read
+// shows whether a write without an answer has arrived, and the next write makes a late one fail.
+func (c *certifier) attempt(ctx context.Context, r *recordsConn) (done bool, err error) {
 	ctx, cancel := context.WithTimeout(ctx, certifyMax)
 	defer cancel()
-	cell, err := r.store.Read(ctx, policy.NodeKey(c.life.Node))
+	cell, err := r.store.Read(ctx, policy.NodeKey(c.run.Node))
 	if err != nil {
 		return false, err
 	}
-	w, over := vigil.Life{Node: c.life.Node, Agent: c.life.Agent, TTL: c.life.TTL}.Certificate(cell)
+	w, over := proof.Life{Node: c.run.Node, Agent: c.run.Agent, TTL: c.run.TTL}.Certificate(cell)
 	if over {
-		if c.sent != 0 && cell.Node != nil && cell.Node.Agent == c.life.Agent && cell.Node.State == policy.SessionDead {
-			c.cert = c.event(*cell.Node, c.sent) // its answer was lost
+		if c.sent != 0 && cell.Node != nil && cell.Node.Agent == c.run.Agent && cell.Node.State == policy.SessionDead {
+			c.cert = c.event(*cell.Node, c.sent) // our write arrived, but its answer was lost
 		}
 		return true, nil
 	}
@@ -316,30 +337,28 @@ func (c *certifier) attempt(ctx context.Context, r *records) (done bool, err err
 	return true, nil
 }
 
-// announce tells everybody; the record is what counts.
-func (c *certifier) announce(r *records, dead policy.SessionRecord, rev policy.Revision) {
+// announce tells all nodes at once. Only the record counts as proof.
+func (c *certifier) announce(r *recordsConn, dead policy.SessionRecord, rev policy.Revision) {
 	cert := machine.Certified{Node: dead.Node, Session: dead.Session, Agent: dead.Agent, Rev: rev}
-	if err := bus.PublishCertificate(r.conn.NATS(), bus.Cluster(c.life.Cluster), cert); err != nil {
+	if err := bus.PublishCertificate(r.conn.NATS(), bus.Cluster(c.run.Cluster), cert); err != nil {
 		c.log.Warn("certificate", "err", err)
 	}
 }
 
-// event is the certificate as a line of history. The deaths were confirmed
-// before it was sent.
-func (c *certifier) event(dead policy.SessionRecord, sent time.Duration) *kv.Event {
-	life := c.life.Agent + "/warden"
-	return &kv.Event{
-		Time: time.Now().UTC().Truncate(time.Millisecond), Type: kv.Certified, Node: dead.Node, Detail: "by its warden: its processes are gone",
-		Session: dead.Session, Op: string(machine.OpCertify), By: c.life.Node, Life: life, N: 1,
-		Clock: clockOf(life), Mono: int64(samehost.Boottime()), Sent: int64(sent),
+func (c *certifier) event(dead policy.SessionRecord, sent time.Duration) *audit.Event {
+	life := c.run.Agent + "/warden"
+	return &audit.Event{
+		Time: time.Now().UTC().Truncate(time.Millisecond), Type: audit.Certified, Node: dead.Node, Detail: "its warden killed its processes",
+		Session: dead.Session, Op: string(machine.OpCertify), By: c.run.Node, Life: life, N: 1,
+		Clock: clock{life}.Name(), Mono: samehost.Boottime(), Sent: sent,
 	}
 }
 
-// write puts the certificate into the history, as often as it takes: nothing
-// waits for this process any more.
-func (c *certifier) write(ctx context.Context, r *records) {
+// write adds the certificate to the history. It retries until ctx ends: nobody waits for this
+// process any more.
+func (c *certifier) write(ctx context.Context, r *recordsConn) {
 	for {
-		_, err := r.ledger.Append(ctx, *c.cert, string(c.cert.Life)+"-1")
+		_, err := r.ledger.Append(ctx, *c.cert)
 		if err == nil {
 			return
 		}

@@ -13,8 +13,8 @@ import (
 	"github.com/regent/regent/policy/node"
 )
 
-// App is the name of an application: an Erlang atom or YAML key,
-// [A-Za-z][A-Za-z0-9_@-]*, at most 128 bytes.
+// App is the name of an application, as an Erlang atom or a YAML key: [A-Za-z][A-Za-z0-9_@-]*, at
+// most 128 bytes.
 type App string
 
 // ErrApp is wrapped by every error of ParseApp.
@@ -40,8 +40,8 @@ func ParseApp(s string) (App, error) {
 
 func letter(c byte) bool { return c >= 'a' && c <= 'z' || c >= 'A' && c <= 'Z' }
 
-// Timeout is how long a failover waits after the owner is suspected (the
-// second element of an entry of OTP's kernel parameter distributed).
+// Timeout is how long the other nodes wait before a failover, from the moment at which they suspect
+// the owner (OTP: the second element of an entry of the kernel parameter distributed).
 type Timeout time.Duration
 
 // Infinite means that there is never a failover (OTP: infinity).
@@ -54,25 +54,43 @@ func (t Timeout) String() string {
 	return time.Duration(t).String()
 }
 
-// TakeoverMode says how an app moves between two live nodes.
+// TakeoverMode says how an app moves between two nodes that are both up.
 type TakeoverMode string
 
 // The takeover modes of an app.
 const (
 	Exclusive TakeoverMode = "exclusive" // the old instance stops, then the new one starts (default)
-	Overlap   TakeoverMode = "overlap"   // the new one starts, then the old one stops (as OTP)
-	Never     TakeoverMode = "never"     // no automatic takeover; a command moves it exclusively
+	Never     TakeoverMode = "never"     // no automatic takeover; a command still moves the app, as with exclusive
 )
 
-// RestartType says what the end of an app means for its node (OTP:
-// application:start/2).
+// Rules selects the defaults for settings that the configuration leaves out: those of Erlang/OTP or
+// those of regent. All nodes of a cluster use the same Rules.
+type Rules string
+
+// The possible Rules.
+const (
+	ErlangRules Rules = "erlang"
+	RegentRules Rules = "regent"
+)
+
+// CrashLoop says what happens when an app has ended abnormally more often than its node may restart
+// it.
+type CrashLoop string
+
+// The possible values of CrashLoop.
+const (
+	CrashStop     CrashLoop = "stop"      // the app is stopped in the whole cluster
+	CrashNextNode CrashLoop = "next_node" // the next node of the app's list tries
+)
+
+// RestartType says what happens to the node when the app ends (OTP: application:start/2).
 type RestartType string
 
 // The restart types of OTP.
 const (
-	Temporary RestartType = "temporary" // reported only
-	Transient RestartType = "transient" // an abnormal end ends the node
-	Permanent RestartType = "permanent" // any end ends the node
+	Temporary RestartType = "temporary" // the node only reports it
+	Transient RestartType = "transient" // the node exits if the app ended abnormally
+	Permanent RestartType = "permanent" // the node exits
 )
 
 // ParseRestartType accepts the three names of OTP.
@@ -84,8 +102,7 @@ func ParseRestartType(s string) (RestartType, error) {
 	return "", fmt.Errorf("invalid restart type %q: expected permanent, transient or temporary", s)
 }
 
-// StartKind is the first argument of an app's start function (OTP:
-// Module:start/2): normal, {failover, Node} or {takeover, Node}.
+// StartKind tells an app why it is started (OTP: the first argument of Module:start/2).
 type StartKind string
 
 // The start kinds of OTP.
@@ -97,12 +114,12 @@ const (
 
 // Phase is one start phase of an app (OTP: the key start_phases).
 type Phase struct {
-	Name string
-	Args string // JSON, as the app receives it; may be empty
-	Of   App    // an included app that has it (OTP: included_applications); empty: the app itself
+	Name string `json:"name"`
+	Args string `json:"args,omitempty"` // JSON, passed to the app unchanged; may be empty
+	Of   App    `json:"of,omitempty"`   // the included app that has this phase (OTP: included_applications); empty: the app itself
 }
 
-// String is the name, of a part's with the part before it.
+// String returns the name of the phase. The name of an included app comes before it: "app:phase".
 func (p Phase) String() string {
 	if p.Of == "" {
 		return p.Name
@@ -110,25 +127,27 @@ func (p Phase) String() string {
 	return string(p.Of) + ":" + p.Name
 }
 
-// Spec is what all nodes agree on about one distributed app. It is OTP's
-// {App, Timeout, [Node | {Node, ...}]} with the parts of the app's definition
-// that change decisions.
+// Spec is the specification of one distributed app; all nodes must have the same one. It is OTP's
+// {App, Timeout, [Node | {Node, ...}]}, and the settings of the app that influence where it runs.
 type Spec struct {
 	App         App
 	Timeout     Timeout
-	Groups      [][]node.Name // priority order; nodes of one group are equals (a tuple)
+	Groups      [][]node.Name // in order of priority; the nodes of one group have the same priority (OTP: a tuple)
 	Takeover    TakeoverMode
-	FullStart   bool // announce a failover as such even without start phases
+	FullStart   bool // tell the app about a failover even if it has no start phases
 	StartPhases []Phase
+	OnCrashLoop CrashLoop
+	Rules       Rules // the same in all specs of a cluster
+	Changes     int   // how often the spec was changed while nodes ran; not set in files
+	Extra       Extra // unknown fields of the stored spec
 }
 
-// Nodes lists the nodes of the spec in priority order, equals in the order
-// they were written.
+// Nodes lists the nodes of the spec in order of priority. Nodes of the same priority keep the order
+// in which they were written.
 func (s *Spec) Nodes() []node.Name { return slices.Concat(s.Groups...) }
 
-// Priority is the index of n's group: 0 is the best. ok is false for a node
-// outside the list, which never runs the app (OTP rule: a start there only
-// waits).
+// Priority returns the index of n's group; 0 is the best. ok is false if n is not in the list. Such
+// a node never runs the app: a start there only waits (as in OTP).
 func (s *Spec) Priority(n node.Name) (group int, ok bool) {
 	for i, g := range s.Groups {
 		if slices.Contains(g, n) {
@@ -138,17 +157,16 @@ func (s *Spec) Priority(n node.Name) (group int, ok bool) {
 	return len(s.Groups), false
 }
 
-// Better reports whether a stands strictly before b in the list. A listed
-// node is better than one that is not; equals of a tuple are not better than
-// one another (OTP: an app is not moved within its tuple).
+// Better reports whether a has a higher priority than b. A node in the list is better than one
+// outside it. Nodes of one group are equal, so an app does not move between them (as in OTP).
 func (s *Spec) Better(a, b node.Name) bool {
 	pa, _ := s.Priority(a)
 	pb, _ := s.Priority(b)
 	return pa < pb
 }
 
-// Canonical is a text that is equal for two specs exactly when nodes agree:
-// the order of the list counts, the order inside a tuple does not.
+// Canonical returns a text that is equal for equal specs. The order of the groups matters, the
+// order inside a group does not.
 func (s *Spec) Canonical() string {
 	var b strings.Builder
 	fmt.Fprintf(&b, "{%s,%s,[", s.App, s.Timeout)
@@ -181,11 +199,11 @@ func (s *Spec) Canonical() string {
 		}
 		b.WriteByte('}')
 	}
-	b.WriteString("]}")
+	fmt.Fprintf(&b, "],%s,rules=%s}", s.OnCrashLoop, s.Rules)
 	return b.String()
 }
 
-// Term is the entry of distributed that s has in Erlang (OTP: kernel_app(6)).
+// Term returns the spec as an entry of Erlang's parameter distributed (OTP: kernel_app(6)).
 func (s *Spec) Term() string {
 	groups := make([]string, 0, len(s.Groups))
 	for _, g := range s.Groups {
@@ -206,15 +224,19 @@ func (s *Spec) Term() string {
 	return fmt.Sprintf("{%s,%s,[%s]}", s.App, timeout, strings.Join(groups, ","))
 }
 
-// Version is a short name for exactly this specification of the app: equal when
-// Canonical is.
+// Version identifies this specification of the app. After a change and a change back, the version
+// differs from the first one, because Changes counts both.
 func (s *Spec) Version() string {
-	sum := sha256.Sum256([]byte(s.Canonical()))
+	text := s.Canonical()
+	if s.Changes > 0 {
+		text += fmt.Sprint(s.Changes)
+	}
+	sum := sha256.Sum256([]byte(text))
 	return hex.EncodeToString(sum[:8])
 }
 
-// Digest is a text that is equal for two nodes exactly when they agree on what
-// they must: the cluster's name, its voters, and every spec, sorted by app.
+// Digest returns a hash of everything that nodes must agree on: the cluster's name, its voters and
+// all specs. specs must be sorted by app.
 func Digest(cluster string, voters []node.Name, specs []Spec) string {
 	var b strings.Builder
 	fmt.Fprintf(&b, "cluster %s\nvoters %v\n", cluster, slices.Compact(slices.Sorted(slices.Values(voters))))

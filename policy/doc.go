@@ -1,12 +1,13 @@
-// Package policy is the domain: its vocabulary, and the timeless rules that
-// say what should run where.
+// Package policy defines regent's terms and the rules that decide which node runs an app.
 //
-// Here are the names of things (App, Epoch, Session, Revision), the
-// specification of a distributed application (Spec), the records that the
-// cluster agrees on (AppRecord, SessionRecord, Cell), the one proof of death
-// (Slot and Ended) and the choice among candidates (Place).
+// It has
+//   - names: App, Epoch, Session, Revision;
+//   - the specification of a distributed app: Spec;
+//   - the records that the cluster shares: AppRecord, SessionRecord, Cell;
+//   - how long a lease is, and why: Lease;
+//   - the only proof that a session has ended: Slot.Ended;
+//   - the choice among several nodes, also of the same priority: Place.
 //
-// Nothing here knows the time, remembers anything or does I/O. What a node
-// does with these rules over time is package manager/machine; how records
-// become JSON in a JetStream bucket is package kv.
+// This package has no clock, no state and no I/O. Package policy/machine applies these rules over
+// time. Package kv stores the records as JSON in a JetStream bucket.
 package policy

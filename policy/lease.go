@@ -5,20 +5,20 @@ import (
 	"time"
 )
 
-// Lease holds the durations of one node's lease. They are relations, not
-// tastes: see Validate.
+// Lease holds the durations that belong to one node's lease. They depend on each other: see
+// Validate.
 type Lease struct {
-	TTL       time.Duration // others may expire a session unchanged for this long
+	TTL       time.Duration // other nodes may end a session that was not renewed for this long
 	Renew     time.Duration // between two renewals
 	Request   time.Duration // how long one request to the store may take
-	Kill      time.Duration // longest time from the decision to "the processes are gone"
+	Kill      time.Duration // longest time from the decision to kill the apps until their processes are gone
 	Late      time.Duration // how late a timer may fire
 	Heartbeat time.Duration // between two heartbeats
-	KVOutage  time.Duration // longest outage of the store that must not move an app
+	KVOutage  time.Duration // longest outage of the store during which apps must keep running where they are
 }
 
-// Defaults of the lease. With servers embedded, elections take 0.3 to 0.6 s; a
-// stock NATS cluster stops KV writes for 4 to 10 s when a stream leader dies.
+// Defaults of the lease. Embedded servers elect a new leader in 0.3 to 0.6 s. An external NATS
+// cluster accepts no KV writes for 4 to 10 s when a stream leader dies.
 const (
 	EmbeddedTTL      = 3 * time.Second
 	EmbeddedKVOutage = 1300 * time.Millisecond
@@ -26,7 +26,7 @@ const (
 	ExternalKVOutage = 10 * time.Second
 )
 
-// NewLease derives every duration from ttl.
+// NewLease derives all other durations from ttl.
 func NewLease(ttl, kvOutage time.Duration) Lease {
 	return Lease{
 		TTL:       ttl,
@@ -39,28 +39,36 @@ func NewLease(ttl, kvOutage time.Duration) Lease {
 	}
 }
 
-// driftPerMille bounds the difference in rate of two clocks: one in a thousand.
+// LeaseFor returns the shortest lease, in whole seconds, that works if one renewal takes this long.
+func LeaseFor(renewal time.Duration) time.Duration {
+	return (15*renewal + time.Second - 1).Truncate(time.Second)
+}
+
+// driftPerMille is the largest allowed difference in speed between two clocks: one in a thousand.
 const driftPerMille = 1
 
-// Fence is how long after the sending of an acknowledged renewal the holder
-// may go on: TTL·(1−ρ)/(1+ρ) − Kill − Late. The holder's processes are gone
-// before any observer, however stale its view, can have counted TTL.
+// Fence is how long a node may run its apps after it sent its last acknowledged renewal. Then it
+// kills them.
+//
+// The formula is TTL·(1−ρ)/(1+ρ) − Kill − Late, where ρ is the clock drift. So the processes are
+// gone before any other node can have counted a full TTL, even if that node reads old data.
 func (l Lease) Fence() time.Duration {
 	return l.TTL*(1000-driftPerMille)/(1000+driftPerMille) - l.Kill - l.Late
 }
 
-// Suspicion is the silence after which a node is suspected: three heartbeats.
+// Suspicion is how long a node may be silent before others suspect it: three heartbeats.
 func (l Lease) Suspicion() time.Duration { return 3 * l.Heartbeat }
 
-// TRes is how long a free app stays reserved for a live node that does nothing.
+// TRes is how long other nodes keep a free app for the node that asked for it. Then any node may
+// claim the app.
 func (l Lease) TRes() time.Duration { return l.TTL }
 
-// FailoverMax is the longest time from the loss of a host to the claim by
-// another, with the lease alone and a Timeout of 0.
+// FailoverMax is the longest time from the loss of a machine until another node claims its apps. It
+// assumes a Timeout of 0 and no proof of death other than the end of the lease.
 func (l Lease) FailoverMax() time.Duration { return l.TTL + time.Second }
 
-// Validate checks the inequality that keeps an app where it is through an
-// outage of KVOutage: Fence ≥ Renew + 2·Request + KVOutage.
+// Validate checks that apps survive an outage of the store of up to KVOutage: Fence ≥ Renew +
+// 2·Request + KVOutage.
 func (l Lease) Validate() error {
 	need := l.Renew + 2*l.Request + l.KVOutage
 	if fence := l.Fence(); fence <= 0 || fence < need {

@@ -7,18 +7,20 @@ import (
 	"github.com/regent/regent/policy/node"
 )
 
-// Candidate is a node that could run an app now: heard, permitted, started
-// there, not failed, not closing. Weight is the number of distributed apps it
-// owns.
+// Candidate is a node that could run an app now: it is up and not stopping, the app is started and
+// permitted there, and it did not fail there. Weight is the number of distributed apps that the
+// node owns.
 type Candidate struct {
 	Node   node.Name
 	Weight int
 }
 
-// Place chooses where an app of this spec should run: the first group of the
-// list that has a candidate, in it the least weight, then the least name (OTP:
-// dist_ac:find_any_node). current, when it is a candidate of that group, stays:
-// an app is not moved among equals. It returns "" when nobody can run it.
+// Place chooses the node that should run an app; "" means that no node can. It takes the first
+// group of the list that has a candidate. In that group it takes the node with the fewest apps,
+// then the first by name (OTP: dist_ac:find_any_node).
+//
+// If current is a candidate of that group, Place returns current: an app does not move between
+// nodes of the same priority.
 func Place(s *Spec, candidates []Candidate, current node.Name) node.Name {
 	for _, group := range s.Groups {
 		in := slices.DeleteFunc(slices.Clone(candidates), func(c Candidate) bool {

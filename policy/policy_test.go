@@ -95,8 +95,10 @@ func TestCanonicalShowsEveryDifference(t *testing.T) {
 		"infinity":   func(s *Spec) { s.Timeout = Infinite },
 		"order":      func(s *Spec) { s.Groups = [][]node.Name{{"n2@h", "n3@h"}, {"n1@h"}, {"n4@h"}} },
 		"grouping":   func(s *Spec) { s.Groups = [][]node.Name{{"n1@h"}, {"n2@h"}, {"n3@h"}, {"n4@h"}} },
-		"takeover":   func(s *Spec) { s.Takeover = Overlap },
+		"takeover":   func(s *Spec) { s.Takeover = Never },
 		"start type": func(s *Spec) { s.FullStart = true },
+		"crash loop": func(s *Spec) { s.OnCrashLoop = CrashStop },
+		"rules":      func(s *Spec) { s.Rules = ErlangRules },
 		"phases":     func(s *Spec) { s.StartPhases = []Phase{{Name: "init"}} },
 		"a part":     func(s *Spec) { s.StartPhases = []Phase{{Name: "init"}, {Name: "init", Of: "db"}} },
 		"its name":   func(s *Spec) { s.StartPhases = []Phase{{Name: "init"}, {Name: "db:init"}} },
@@ -124,6 +126,8 @@ func TestEnded(t *testing.T) {
 		want bool
 	}{
 		{"live", s, cell(12, "u", SessionLive), false},
+		{"a state of a newer version", s, cell(12, "u", "resting"), false},
+		{"only a newer version may read it", s, Cell{Rev: 99, Newer: true}, false},
 		{"expired", s, cell(12, "u", SessionExpired), true},
 		{"closed", s, cell(12, "u", SessionClosed), true},
 		{"dead", s, cell(12, "u", SessionDead), true},
@@ -243,5 +247,23 @@ func TestTerm(t *testing.T) {
 	}
 	if got := (&Spec{App: "a", Timeout: Infinite, Groups: [][]node.Name{{"n@h"}}}).Term(); got != "{a,infinity,[n@h]}" {
 		t.Error(got)
+	}
+}
+
+// Nodes of different versions compare digests, and records have versions of specifications in
+// them. A field that is added to Spec has to leave both as they are wherever it is not used.
+func TestDigestStaysAsItIs(t *testing.T) {
+	specs := []Spec{
+		{App: "a", Timeout: Infinite, Groups: [][]node.Name{{"n1@h"}}, Takeover: Never, OnCrashLoop: CrashStop, Rules: ErlangRules},
+		{App: "b", Timeout: Timeout(5500 * time.Millisecond), Groups: [][]node.Name{{"n1@h"}, {"n3@h", "n2@h"}}, Takeover: Exclusive, FullStart: true,
+			StartPhases: []Phase{{Name: "init"}, {Name: "go", Args: `[1]`, Of: "db"}}, OnCrashLoop: CrashNextNode, Rules: RegentRules, Extra: `{"added":1}`},
+	}
+	if got, want := Digest("default", []node.Name{"n2@h", "n1@h"}, specs), "57e4fe5df3ff465dbff8daa1f277b78e"; got != want {
+		t.Errorf("digest %s, want %s", got, want)
+	}
+	for i, want := range []string{"54b987a48de18dca", "dbc1f0d9eb8c6a7a"} {
+		if got := specs[i].Version(); got != want {
+			t.Errorf("version of %s: %s, want %s", specs[i].Canonical(), got, want)
+		}
 	}
 }

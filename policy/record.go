@@ -6,156 +6,197 @@ import (
 	"github.com/regent/regent/policy/node"
 )
 
-// Revision is the position of a write in the bucket's stream. Revisions of one
-// bucket grow; they may be reused after a bucket was lost, so they are never
-// fencing tokens.
+// Revision is the position of a write in the bucket's stream. Each write in a bucket gets a higher
+// one. If the bucket is lost, revisions start again, so never use them as fencing tokens.
 type Revision uint64
 
-// Epoch is the fencing token of one ownership of one app. It strictly grows
-// over the app's whole history, stops and restarts included.
+// Epoch is the fencing token of an app. Each claim of the app gets a higher epoch, also after stops
+// and restarts.
 type Epoch uint64
 
-// Session names one life of one node (a UUID).
-type Session string
+// EpochMax is the highest valid epoch. regent never gets near it, and every program can read it
+// from JSON without rounding. A higher one is an error or an attack: the next could be 0.
+const EpochMax Epoch = 1 << 52
 
-// Nonce names one agent process or one claim (a UUID).
-type Nonce string
+// EpochGap is how many epochs a node skips when it rewrites a lost record. Nodes that are down may
+// remember higher epochs than this node does, but not by as many as EpochGap.
+const EpochGap Epoch = 100_000
 
-// Identity names one bucket: its creation time and a random value that was
-// written once. A bucket that was deleted and made again has another one.
-type Identity string
-
-// SessionState is the state of a session cell.
-type SessionState string
-
-// Session states. All but SessionLive prove the death of the session they
-// stand beside.
-const (
-	SessionLive    SessionState = "live"
-	SessionClosed  SessionState = "closed"  // by the node itself, its apps gone
-	SessionExpired SessionState = "expired" // by another node, after the lease
-	SessionDead    SessionState = "dead"    // by a certificate: the processes are gone
-)
-
-// Host identifies the place where processes can be looked at: containers share
-// the first two, clones of a machine the first.
-type Host struct {
-	MachineID    string
-	BootID       string
-	PIDNamespace uint64 // inode of /proc/self/ns/pid
+// Impossible reports whether no app can have reached this epoch. known is an epoch that the caller
+// remembers, or 0 if it remembers none. With 0, every epoch up to half of EpochMax is possible, so
+// that enough higher ones are left.
+func (e Epoch) Impossible(known Epoch) bool {
+	if known == 0 {
+		return e > EpochMax/2
+	}
+	return e > known+1000*EpochGap
 }
 
-// SessionRecord is the cell node.N: the lease of one life of one node, and
-// what is needed to prove that life's end.
+// Session is the ID (a UUID) of one session of a node. A node whose lease has run out gets a new
+// session.
+type Session string
+
+// Nonce is the ID (a UUID) of one node process or of one claim.
+type Nonce string
+
+// Identity identifies one bucket. It consists of the creation time and a random value that was
+// written once. If the bucket is deleted and created again, its identity changes.
+type Identity string
+
+// SessionState is the state of a session.
+type SessionState string
+
+// Session states.
+const (
+	SessionLive    SessionState = "live"
+	SessionClosed  SessionState = "closed"  // ended by the node itself, after its apps were gone
+	SessionExpired SessionState = "expired" // ended by another node, after the lease had run out
+	SessionDead    SessionState = "dead"    // ended by a certificate: the processes are gone
+)
+
+// Over reports whether a session in this state has ended. A state that only a newer version knows
+// does not count as ended.
+func (s SessionState) Over() bool {
+	return s == SessionClosed || s == SessionExpired || s == SessionDead
+}
+
+// Extra holds, as a JSON object, the members of a record that this version does not know. They are
+// written back with the record. Empty: there are none.
+type Extra string
+
+// ByNewer is the message for a record that this version must not change.
+const ByNewer = "written by a newer regent; upgrade this node"
+
+// Host identifies the machine and the PID namespace of a process. Only processes on the same Host
+// can look at each other. Containers on one machine share MachineID and BootID. Cloned machines
+// share MachineID.
+type Host struct {
+	MachineID    string `json:"machine_id"`
+	BootID       string `json:"boot_id"`
+	PIDNamespace uint64 `json:"pid_namespace"` // inode of /proc/self/ns/pid
+}
+
+// SessionRecord is the value of the key node.NODE: the node's lease, and what others need to prove
+// that its processes are gone.
 type SessionRecord struct {
 	Node      node.Name
 	Session   Session
-	Agent     Nonce // random per agent process
+	Agent     Nonce // random, new for each node process
 	State     SessionState
 	Host      Host
 	PID       int
-	StartTime uint64        // of PID, in clock ticks after boot: pids are reused
-	UID       int           // a proof by process inspection needs the same user
-	Groups    string        // host-local file that lists the process groups of this life
-	TTL       time.Duration // the stated lease: observers wait for the longer of theirs and this
+	StartTime uint64        // start time of PID, in clock ticks after boot: the system reuses PIDs
+	UID       int           // only a process of the same user can check that PID is gone
+	Groups    string        // file on that host with the process groups of the node's apps
+	TTL       time.Duration // the lease of this node; observers wait for the longer of this one and their own
 	Seq       uint64        // counts renewals
 	Since     int64         // Unix milliseconds, for people only
+	Extra     Extra
 }
 
-// Phase of an owned app.
+// AppPhase says how far the owner's instance of an app is.
 type AppPhase string
 
-// Phases of an owned app.
+// The phases of an owned app.
 const (
 	PhaseStarting AppPhase = "starting"
 	PhaseRunning  AppPhase = "running"
 )
 
-// Want is what the cluster was last told about an app.
+// Want says whether an app should run, by the last start or stop.
 type Want string
 
-// Wants.
+// The possible values of Want.
 const (
 	WantRun     Want = "run"
 	WantStopped Want = "stopped"
 )
 
-// First marks a record that was started from stopped (or created) and not
-// claimed since.
+// First marks an app that was started by a command and that no node has claimed since.
 type First string
 
-// Values of First: FirstNone once claimed; FirstWait waits for better nodes
-// that have not been told to start (OTP's first start); FirstGo counts only
-// nodes that have the app started.
+// The possible values of First:
+//   - FirstNone: no such start waits for a claim.
+//   - FirstWait: a better node that is up goes first, even if the app was not started there yet.
+//     The others wait for it (as in OTP).
+//   - FirstGo: only nodes where the app was started count.
 const (
 	FirstNone First = ""
 	FirstWait First = "wait"
 	FirstGo   First = "go"
 )
 
-// Slot names a right given to one session: the owner's, or that of a node that
-// asked, reserved or is on its way out.
+// Slot names a session that has the right to run an app, or that has asked for it.
 type Slot struct {
-	Node    node.Name
-	Session Session
-	SRev    Revision // a revision at which the writer knew its session cell to hold Session
-	Nonce   Nonce
-	Epoch   Epoch
-	Command bool // asked for by command, not by priority
+	Node    node.Name `json:"node"`
+	Session Session   `json:"session"`
+	SRev    Revision  `json:"srev"` // a revision of the node's session record at which it held Session
+	Nonce   Nonce     `json:"nonce,omitempty"`
+	Epoch   Epoch     `json:"epoch,omitempty"`
+	Command bool      `json:"command,omitempty"` // true: asked for by a command; false: by priority
 }
 
-// Empty reports whether the slot names nobody.
+// Empty reports whether the slot names no node.
 func (s Slot) Empty() bool { return s.Node == "" }
 
-// Ended is the only proof of death: given the cell of the slot's node, it
-// reports whether the slot's session is over. Either that session is in the
-// cell and not live, or another session is there at a revision higher than the
-// one recorded in the slot. Both are stable, so an old read is as good as a
-// new one. A cell that is absent or damaged proves nothing.
+// Ended reports whether the slot's session has ended. c is the session record of the slot's node.
+// This is the protocol's only proof of death.
+//
+// The session has ended if c holds
+//   - the same session, and it is closed, expired or dead; or
+//   - another session, at a revision higher than SRev.
+//
+// Both stay true for ever, so an old copy of c proves as much as a new one. An absent or damaged
+// record proves nothing.
+//
+// A slot with neither SRev nor Nonce gives no right and counts as ended. It is used when a lost
+// record is written again, to name the dead owner that the app still waits for.
 func (s Slot) Ended(c Cell) bool {
+	if !s.Empty() && s.SRev == 0 && s.Nonce == "" {
+		return true
+	}
 	if s.Empty() || c.Node == nil || c.Node.Node != s.Node {
 		return false
 	}
 	if c.Node.Session == s.Session {
-		return c.Node.State != SessionLive
+		return c.Node.State.Over()
 	}
 	return c.Rev > s.SRev
 }
 
-// AppRecord is the cell app.A: who has the right to run the app.
+// AppRecord is the value of the key app.APP: which node has the right to run the app.
 type AppRecord struct {
 	App   App
-	Owner Slot     // empty: free. Owner.Epoch and Owner.Nonce stay when released
+	Owner Slot     // empty: free. After a release, Owner.Epoch and Owner.Nonce keep their values
 	Phase AppPhase // of the owner's instance
-	High  Epoch    // the highest epoch ever allotted, claims and reservations
-	Next  Slot     // who takes over; Epoch only with overlap
-	Prev  Slot     // who still has to stop; overlap only
+	High  Epoch    // the highest epoch that the app ever got
+	Next  Slot     // the node that has asked to take over; it goes first, but has no right yet
 	Want  Want
 	First First
 
-	From    node.Name // who released it last
-	Payload []byte    // what the released instance handed over, until the next is running
-	Pinned  bool      // placed by command: priority alone does not move it back
-	Ended   []EndedNode
+	From   node.Name // the node that released the app last
+	Pinned bool      // a command moved the app here: it does not move back by priority alone
+	Ended  []EndedNode
 
-	// Spec is the version of the specification by which the owner was chosen:
-	// a changed one moves nothing by itself (OTP rule A-7). Empty: not known.
+	// Spec is the version of the app's specification by which the owner was chosen. A change of the
+	// specification does not move a running app (OTP rule A-7). Empty: not known.
 	Spec string
 
-	StartKind StartKind // what the owner's instance saw
+	StartKind StartKind // what the owner's instance was told at its start
 	StartFrom node.Name
 	Since     int64  // Unix milliseconds of the last change of owner, phase or want: for people only
 	Error     string // why the last start failed, for people only
+	Extra     Extra
 }
 
-// EndedNode remembers a node that an app took down with it (a permanent app
-// that terminated), so that the second one is the last.
+// EndedNode is a node that exited because this app ended on it (see RestartType). If the app does
+// the same to a second node soon after, the app stays stopped.
 type EndedNode struct {
 	Node node.Name
 	At   int64 // Unix milliseconds
 }
 
-// Key names a cell of the bucket.
+// Key is a key of the bucket.
 type Key struct {
 	Kind KeyKind
 	Name string // App or node.Name
@@ -169,23 +210,22 @@ const (
 	KeyApp    KeyKind = "app"
 	KeyNode   KeyKind = "node"
 	KeyPermit KeyKind = "permit"
-	KeyConfig KeyKind = "config" // one key, without a name
+	KeyConfig KeyKind = "config" // there is only one such key; it has no dot and no name
 )
 
-// AppKey is the key of an app's ownership record.
+// AppKey returns the key of an app's ownership record.
 func AppKey(a App) Key { return Key{KeyApp, string(a)} }
 
-// NodeKey is the key of a node's session record.
+// NodeKey returns the key of a node's session record.
 func NodeKey(n node.Name) Key { return Key{KeyNode, string(n)} }
 
-// PermitKey is the key of an app's persisted permissions.
+// PermitKey returns the key of an app's stored permissions.
 func PermitKey(a App) Key { return Key{KeyPermit, string(a)} }
 
-// ConfigKey is the key of the cluster's specification.
+// ConfigKey returns the key of the cluster's specification.
 func ConfigKey() Key { return Key{Kind: KeyConfig} }
 
-// String is the key as stored: kind, dot, token; the kind alone where there is
-// one key of it.
+// String returns the key as stored: kind, dot and encoded name, or only "config".
 func (k Key) String() string {
 	if k.Kind == KeyConfig {
 		return string(k.Kind)
@@ -193,10 +233,13 @@ func (k Key) String() string {
 	return string(k.Kind) + "." + node.Token(k.Name)
 }
 
-// Cell is what one revision of one key held. At most one of Node, App, Permit
-// and Config is set; all are nil when the key is absent (Rev 0) or its value
-// can't be read (Damaged says why). Cells are values: whoever gets one must not
-// change what it points to.
+// Cell is the value of one key at one revision. At most one of Node, App, Permit and Config is set.
+// All four are nil if
+//   - the key does not exist (Rev is 0),
+//   - the value can't be read (Damaged says why), or
+//   - only a newer version of regent may change it (Newer). This node must not replace it.
+//
+// Callers must not change what the pointers in a Cell point to.
 type Cell struct {
 	Key     Key
 	Rev     Revision
@@ -205,41 +248,51 @@ type Cell struct {
 	Permit  *PermitRecord
 	Config  *SpecRecord
 	Damaged string
+	Newer   bool
 }
 
 // Absent reports whether the key does not exist.
 func (c Cell) Absent() bool { return c.Rev == 0 }
 
-// Write is one compare-and-set: the record in Cell becomes the value of
-// Cell.Key if the key's last revision is exactly Expect (0: it must not exist).
+// Unusable says why the value can't be used; empty: it can, or there is none.
+func (c Cell) Unusable() string {
+	if c.Newer {
+		return ByNewer
+	}
+	return c.Damaged
+}
+
+// Write is one compare-and-set. The record in Cell becomes the value of Cell.Key if the key's last
+// revision is exactly Expect. Expect 0 means that the key must not exist.
 type Write struct {
 	Cell   Cell // Rev is ignored
 	Expect Revision
-	ID     string // message id: a repeat of the identical request is answered, not applied again
-	Alt    bool   // go through another server than usual
+	ID     string // message id: the store applies a repeated request only once, and answers it again
+	Alt    bool   // send it through another server than usual
 }
 
-// Outcome is what is known after a Write.
+// Outcome is what the node knows about a Write.
 type Outcome int
 
-// Outcomes. Only OutcomeOK and OutcomeRefused say what happened.
+// The possible outcomes.
 const (
-	OutcomeUnknown Outcome = iota // it may have been applied, or may yet be
-	OutcomeOK                     // applied, at the revision in the reply
-	OutcomeRefused                // the last revision was another one
+	OutcomeUnknown Outcome = iota // no answer: it may have been applied, or may be applied later
+	OutcomeOK                     // applied, at the revision that the answer names
+	OutcomeRefused                // not applied: the last revision was not Expect
 )
 
 func (o Outcome) String() string {
 	return [...]string{"unknown", "ok", "refused"}[o]
 }
 
-// View is one update of a node's picture of the bucket. A Snapshot replaces
-// everything known; a change follows without a gap what came before it; Lost
-// says that the picture may be out of date until the next Snapshot.
+// View is one update of a node's local copy of the bucket:
+//   - With Snapshot, it replaces the whole copy.
+//   - With Lost, the copy may be out of date until the next Snapshot.
+//   - Otherwise it is the next change. No change before it is missing.
 type View struct {
 	Snapshot bool
-	Lost     string // why the picture is no longer current
+	Lost     string // why the copy may be out of date
 	Identity Identity
-	Seq      Revision // the picture is complete up to here
-	Cells    []Cell   // all of them with Snapshot, else the one that changed
+	Seq      Revision // the copy is complete up to this revision
+	Cells    []Cell   // with Snapshot: all cells; otherwise the one that changed
 }

@@ -2,21 +2,24 @@ package policy
 
 import (
 	"cmp"
+	"encoding/json"
+	"fmt"
 	"slices"
 	"strings"
 
 	"github.com/regent/regent/policy/node"
 )
 
-// PermitRecord is the cell permit.A: the permissions of one app that outlive
-// their nodes' restarts (OTP forgets them, rule A-46; B-15). A node that is not
-// named has what its configuration says.
+// PermitRecord is the value of the key permit.APP: the app's permissions that survive a restart of
+// the node (B-15; OTP forgets them, A-46). For a node that is not listed, the node's configuration
+// counts.
 type PermitRecord struct {
 	App   App
 	Nodes []NodePermit // sorted by node
+	Extra Extra
 }
 
-// NodePermit is whether one node may run the app.
+// NodePermit says whether one node may run the app.
 type NodePermit struct {
 	Node      node.Name
 	Permitted bool
@@ -28,8 +31,7 @@ func (r *PermitRecord) find(n node.Name) (int, bool) {
 	})
 }
 
-// Of is what the record says of a node; said is false when it says nothing.
-// There may be no record.
+// Of returns the permission of node n. said is false if the record has none for n. r may be nil.
 func (r *PermitRecord) Of(n node.Name) (permitted, said bool) {
 	if r == nil {
 		return false, false
@@ -38,9 +40,9 @@ func (r *PermitRecord) Of(n node.Name) (permitted, said bool) {
 	return found && r.Nodes[i].Permitted, found
 }
 
-// With is the record with one node's permission set; r is not changed.
+// With returns a copy of the record with one node's permission set.
 func (r *PermitRecord) With(p NodePermit) *PermitRecord {
-	out := &PermitRecord{App: r.App, Nodes: slices.Clone(r.Nodes)}
+	out := &PermitRecord{App: r.App, Nodes: slices.Clone(r.Nodes), Extra: r.Extra}
 	if i, found := out.find(p.Node); found {
 		out.Nodes[i] = p
 	} else {
@@ -49,20 +51,81 @@ func (r *PermitRecord) With(p NodePermit) *PermitRecord {
 	return out
 }
 
-// SpecRecord is the cell config: the specification that the nodes of the
-// cluster go by.
+// SpecRecord is the value of the key config: the specification that all nodes of the cluster use.
 type SpecRecord struct {
-	Node    node.Name // who wrote it, and in which session
-	Session Session
-	Digest  string      // of cluster, voters and Specs: what a node's files must come to
-	Voters  []node.Name // sorted
-	Specs   []Spec      // what the files say, sorted by app
-	Loaded  []Spec      // what load/2 said, over those of the files; sorted by app
-	Applied bool        // by command: it stays until the next one, whoever is alive
+	Node    node.Name   `json:"node"` // the node that wrote it, and its session
+	Session Session     `json:"session"`
+	Digest  string      `json:"digest"`            // of the cluster's name, Voters and Specs; nodes compare their files with it
+	Applied bool        `json:"applied,omitempty"` // set by regent config apply; stays in force until the next one, even if all nodes restart
+	Voters  []node.Name `json:"voters"`            // sorted
+	Specs   []Spec      `json:"apps"`              // from the configuration files, sorted by app
+	Loaded  []Spec      `json:"loaded,omitempty"`  // added at run time (OTP: application:load/2), sorted by app; they override Specs
+	Before  []string    `json:"before,omitempty"`  // earlier digests of the cluster, the latest last
+	Extra   Extra       `json:"-"`
 }
 
-// Effective lists the specs that hold, sorted by app: those of the files with
-// those of load/2 over them.
+// Same reports whether r and o agree on everything that must be the same on all nodes. It does not
+// rely on the digest alone: another version of regent may compute another one.
+func (r *SpecRecord) Same(o *SpecRecord) bool {
+	return r.Digest == o.Digest || slices.Equal(r.Voters, o.Voters) && SameSpecs(r.Specs, o.Specs)
+}
+
+// SameSpecs reports whether two lists of specs are the same. Both must be sorted by app.
+func SameSpecs(a, b []Spec) bool {
+	return slices.EqualFunc(a, b, func(a, b Spec) bool { return a.Canonical() == b.Canonical() })
+}
+
+// beforeMax is the largest length of SpecRecord.Before.
+const beforeMax = 50
+
+// Follow adds digest, that of the record which r replaces, to r.Before.
+func (r *SpecRecord) Follow(digest string) {
+	r.Before = slices.DeleteFunc(slices.Clone(r.Before), func(d string) bool { return d == digest || d == r.Digest })
+	if digest != r.Digest {
+		r.Before = append(r.Before, digest)
+	}
+	r.Before = r.Before[max(0, len(r.Before)-beforeMax):]
+}
+
+// Next returns s with Changes set, if r has a spec of the same app: the old number of changes, plus
+// one if s differs from the old spec.
+func (r *SpecRecord) Next(s Spec) Spec {
+	if old := r.Spec(s.App); old != nil {
+		s.Changes = old.Changes
+		if s.Canonical() != old.Canonical() {
+			s.Changes++
+		}
+	}
+	return s
+}
+
+// Limits for the specs in one record, in bytes of JSON. The store accepts records of up to 512 KiB,
+// including everything else in the record.
+const (
+	specsMax  = 500 << 10
+	loadedMax = 128 << 10 // of specsMax, for specs added at run time
+)
+
+// TooLarge says why the record's specs are too large; empty: they fit. The limit for specs added at
+// run time applies only if loading is set.
+func (r *SpecRecord) TooLarge(loading bool) string {
+	specs, loaded := specsSize(r.Specs), specsSize(r.Loaded)
+	switch {
+	case loading && loaded > loadedMax:
+		return fmt.Sprintf("%d apps loaded at run time need %d bytes, and there is room for %d; put them into the configuration, then run: regent config apply FILE",
+			len(r.Loaded), loaded, loadedMax)
+	case specs+loaded > specsMax:
+		return fmt.Sprintf("%d apps with their lists of nodes need %d bytes, and there is room for %d", len(r.Specs)+len(r.Loaded), specs+loaded, specsMax)
+	}
+	return ""
+}
+
+func specsSize(specs []Spec) int {
+	text, _ := json.Marshal(SpecsToJSON(specs)) // names and numbers can always be encoded
+	return len(text)
+}
+
+// Effective lists the specs in force, sorted by app: Specs, overridden by Loaded.
 func (r *SpecRecord) Effective() []Spec {
 	out := slices.Clone(r.Specs)
 	for _, s := range r.Loaded {
@@ -71,12 +134,12 @@ func (r *SpecRecord) Effective() []Spec {
 	return out
 }
 
-// Spec finds the spec of an app that holds; nil: it is not distributed.
+// Spec returns the spec in force for an app; nil: the app is not distributed.
 func (r *SpecRecord) Spec(a App) *Spec {
 	return cmp.Or(FindSpec(r.Loaded, a), FindSpec(r.Specs, a))
 }
 
-// FindSpec finds the spec of an app in a list sorted by app; nil: there is none.
+// FindSpec returns the spec of an app from a list sorted by app; nil: there is none.
 func FindSpec(list []Spec, a App) *Spec {
 	if i, found := findSpec(list, a); found {
 		return &list[i]

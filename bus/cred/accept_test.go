@@ -9,6 +9,7 @@ import (
 	"github.com/nats-io/jwt/v2"
 
 	"github.com/regent/regent/bus/cred"
+	"github.com/regent/regent/tests/testcookie"
 )
 
 func authorityOf(t *testing.T, cookie string) *cred.Authority {
@@ -63,7 +64,7 @@ func handshake(t *testing.T, server, client *cred.Authority) error {
 // While one cookie is replaced by the other, those who accept both meet those
 // who have either; those who have one alone don't meet.
 func TestTwoCookiesAreAccepted(t *testing.T) {
-	a, b := authorityOf(t, "first-cookie-0123456789"), authorityOf(t, "other-cookie-9876543210")
+	a, b := authorityOf(t, testcookie.Of("first")), authorityOf(t, testcookie.Of("other"))
 	ab, ba := a.Accepting(b), b.Accepting(a)
 	for _, pair := range [][2]*cred.Authority{{ab, ab}, {ab, ba}, {ba, ab}, {ab, a}, {a, ab}, {ba, b}} {
 		if err := handshake(t, pair[0], pair[1]); err != nil {
@@ -78,16 +79,16 @@ func TestTwoCookiesAreAccepted(t *testing.T) {
 	if !slices.Equal(ab.Fingerprints(), []string{a.Fingerprint(), b.Fingerprint()}) || ab.Fingerprint() != a.Fingerprint() {
 		t.Errorf("fingerprints %v", ab.Fingerprints())
 	}
-	// The accounts stay those of the first cookie, and both may sign for them.
-	tokens, err := ba.WithIdentity(a.Identity()).AccountJWTs()
+	// Both may sign for the accounts.
+	tokens, err := ba.AccountJWTs(ba, nil)
 	if err != nil {
 		t.Fatal(err)
 	}
-	claims, err := jwt.DecodeAccountClaims(tokens[a.Identity().App])
+	claims, err := jwt.DecodeAccountClaims(tokens[a.Identity().Cluster])
 	if err != nil {
 		t.Fatal(err)
 	}
-	if !claims.SigningKeys.Contains(b.Identity().App) || claims.Subject != a.Identity().App {
+	if len(claims.SigningKeys) != 2 || !claims.SigningKeys.Contains(a.Signers()[0]) || !claims.SigningKeys.Contains(b.Signers()[0]) {
 		t.Errorf("account %s, signed for by %v", claims.Subject, claims.SigningKeys.Keys())
 	}
 }

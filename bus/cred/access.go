@@ -5,7 +5,6 @@ import (
 	"crypto/x509"
 	"errors"
 	"fmt"
-	"io/fs"
 	"net/url"
 	"os"
 
@@ -14,31 +13,32 @@ import (
 	"github.com/nats-io/nkeys"
 )
 
-// Access is how to show somebody else's NATS who we are, and which certificates
-// are involved. The zero value shows nothing. It is secret.
+// Access is a login for an external NATS, with its certificates. The zero value has no login. It is
+// secret.
 type Access struct {
-	Creds    string `json:"creds,omitempty"` // file: token and key of a user
-	NKey     string `json:"nkey,omitempty"`  // file: seed of a user's key
+	Creds    string `json:"creds,omitempty"` // file with token and key of a user
+	NKey     string `json:"nkey,omitempty"`  // file with the seed of a user's key
 	User     string `json:"user,omitempty"`
 	Password string `json:"password,omitempty"`
 	Token    string `json:"token,omitempty"`
 
-	CA       string `json:"ca,omitempty"`   // file: who signed the server's certificate; empty: those of the system
-	Cert     string `json:"cert,omitempty"` // file: our own certificate
-	Key      string `json:"key,omitempty"`  // file: its key
+	CA       string `json:"ca,omitempty"`   // file with the CA of the server's certificate; empty: the CAs of the system
+	Cert     string `json:"cert,omitempty"` // file with our own certificate
+	Key      string `json:"key,omitempty"`  // file with its key
 	TLSFirst bool   `json:"tls_first,omitempty"`
+
+	Nodes bool `json:"nodes,omitempty"` // the servers are those of the nodes; their certificates are valid at any address
 }
 
 // ErrAccess is wrapped by every error of Check.
 var ErrAccess = errors.New("invalid credentials")
 
-// Shows reports whether l says who we are, by anything but a certificate.
+// Shows reports whether l has a login other than a certificate.
 func (l Access) Shows() bool {
 	return l.Creds != "" || l.NKey != "" || l.User != "" || l.Token != ""
 }
 
-// WithUserinfo is l with what stands before the @ of a URL: USER:PASSWORD, or a
-// token alone.
+// WithUserinfo returns l with the login in a URL: USER:PASSWORD@ or TOKEN@.
 func (l Access) WithUserinfo(u *url.Userinfo) Access {
 	if u == nil {
 		return l
@@ -51,8 +51,7 @@ func (l Access) WithUserinfo(u *url.Userinfo) Access {
 	return l
 }
 
-// Check refuses what can't be used, before anybody is asked. The error has no
-// secret in it.
+// Check finds invalid credentials before a connection is tried. The error contains no secret.
 func (l Access) Check() error {
 	shown := 0
 	for _, s := range []string{l.Creds, l.NKey, l.User, l.Token} {
@@ -98,7 +97,7 @@ func (l Access) checkNKey() error {
 	}
 	kp, err := nkeys.ParseDecoratedNKey(raw)
 	if err != nil {
-		return fmt.Errorf("nkey file %s: no seed in it", l.NKey) // the parser's error may show some of it
+		return fmt.Errorf("nkey file %s: no seed in it", l.NKey) // the parser's error may contain part of the seed
 	}
 	defer kp.Wipe()
 	if key, err := kp.PublicKey(); err != nil || !nkeys.IsValidPublicUserKey(key) {
@@ -129,8 +128,8 @@ func (l Access) checkTLS() error {
 	return nil
 }
 
-// Options are those of a connection. Files are read at every connection anew,
-// so that what is renewed in them is used without a restart.
+// Options returns the options for a connection. Each connection reads the files again, so renewed
+// files work without a restart.
 func (l Access) Options() ([]nats.Option, error) {
 	var opts []nats.Option
 	switch {
@@ -153,44 +152,41 @@ func (l Access) Options() ([]nats.Option, error) {
 	if l.CA != "" {
 		opts = append(opts, nats.RootCAs(l.CA))
 	}
+	if l.Nodes { // must be first, because the other options add to it
+		opts = append([]nats.Option{nats.Secure(&tls.Config{MinVersion: tls.VersionTLS13, ServerName: clusterName})}, opts...)
+	}
 	if l.TLSFirst {
 		opts = append(opts, nats.TLSHandshakeFirst())
 	}
 	return opts, nil
 }
 
-// NKeyOption shows an external server the key of u that follows from the
-// cookie. Of it the server knows the public half alone: see Stanza.
+// NKeyOption logs in to an external server with the key of u. The server knows only the public key,
+// see Stanza.
 func (a *Authority) NKeyOption(u User) nats.Option {
 	return nats.Nkey(a.PublicKey(u), func(nonce []byte) ([]byte, error) { return a.Sign(u, nonce) })
 }
 
-// WriteNKey writes what any NATS client needs to connect as u to an external
-// server at url that knows the key of u: the files url and nkey with mode 0600,
-// in dir, which is made with mode 0700 if it is missing. Files of WriteCreds are
-// taken away.
-func (a *Authority) WriteNKey(dir string, u User, url string) error {
-	seed, err := a.keys().users[u].Seed()
-	if err == nil {
-		err = os.MkdirAll(dir, 0o700)
-	}
-	for _, f := range []struct {
-		name string
-		data []byte
-	}{{FileURL, []byte(url + "\n")}, {FileNKey, append(seed, '\n')}} {
-		if err == nil {
-			err = writeSecret(dir+string(os.PathSeparator)+f.name, f.data)
-		}
-	}
-	for _, name := range []string{FileCreds, FileCA, FileCert, FileKey} {
-		if err == nil {
-			if err = os.Remove(dir + string(os.PathSeparator) + name); errors.Is(err, fs.ErrNotExist) {
-				err = nil
-			}
-		}
-	}
+// WriteNKey writes the files that any NATS client needs to connect as u to an external server: url
+// and nkey, and ca if it is not empty. The server must know the key of u.
+func (a *Authority) WriteNKey(dir string, u User, url string, ca []byte) error {
+	return writeNKey(dir, url, ca, a.keys().users[u])
+}
+
+// WriteNKey is like Authority.WriteNKey, for this login. The extra file login has the token, from
+// which commands read the name and the role.
+func (l *Login) WriteNKey(dir, url string, ca []byte) error {
+	now := l.open()
+	return writeNKey(dir, url, ca, now.key, file{FileLogin, []byte(now.token + "\n")})
+}
+
+func writeNKey(dir, url string, ca []byte, key nkeys.KeyPair, more ...file) error {
+	seed, err := key.Seed()
 	if err != nil {
-		return fmt.Errorf("write credentials to %s: %w", dir, bare(err))
+		return fmt.Errorf("write credentials to %s: %w", dir, err)
 	}
-	return nil
+	if len(ca) > 0 {
+		more = append(more, file{FileCA, ca})
+	}
+	return writeDir(dir, append(more, file{FileURL, []byte(url + "\n")}, file{FileNKey, append(seed, '\n')}))
 }

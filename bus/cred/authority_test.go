@@ -15,6 +15,9 @@ import (
 	"github.com/nats-io/jwt/v2"
 	"github.com/nats-io/nats.go"
 	"github.com/nats-io/nkeys"
+
+	"github.com/regent/regent/policy/access"
+	"github.com/regent/regent/tests/testcookie"
 )
 
 func mustDerive(t *testing.T, cookie, cluster string) *Authority {
@@ -28,19 +31,20 @@ func mustDerive(t *testing.T, cookie, cluster string) *Authority {
 
 // What follows from the cookie of these tests for the cluster "default".
 const (
-	pinnedRoot        = "c3a77a6172127ba052e8747fb0053ed204558b1d53b5c56aca4ead2aa9079c97"
-	pinnedFingerprint = "19712290d6f47dd4"
-	pinnedIdentity    = "ADEBLVGZLKGOB4E2MP6IVJAEHWF7E3BMCETVDVWXZLVCHW35DDILU3QD.ADMGMBCBRJKDJT6RB77NQODBF5TBSTWLMKB5ETERL4SJLWSCSV6O2HPQ"
-	pinnedAppUser     = "UAOMM7UVLA3RFEIT2RWDNVQYTA6E7RBWJY2AZEZYW5ZKH3U7RL2OHZLQ"
-	pinnedSysUser     = "UDFVTQQRTTDSNI24SCWX7PWKVXQ6NGWSNDG3XHUC6WPMLXTMNW4TZTXX"
+	pinnedRoot        = "6105a3c91c6d632c03f6acbcac14b1457619ef9fce9a9949d8d68a88d8f4e9ce"
+	pinnedStretched   = "dad7696982882416e32aeacb4c339cdc37772d7a4ddab8326d4c92910a6b736c"
+	pinnedFingerprint = "96410433bccf0645"
+	pinnedIdentity    = "ABZOIOEISZ5SDTSYARMDZWTMV5XUTNCK4EMP446ZJI6H5P2RYM2PGITN.ABQ3UEY4LN4KCGLLAHH4Y34TW6SYVAHYAIG25O77PGO3JU7F5NWFHE5W"
+	pinnedAppUser     = "UBZTEWARHSIWBKXNGOBQE6KWEETHJSLZCAN24SBY6XULS2RPZKXHYNGI"
+	pinnedSysUser     = "UBXWCYQWE5SVZEGZ6APV2Y4UJKTHYH6ZOILIEPEKBB6DVQV65YSRHF2F"
 	pinnedCA          = `-----BEGIN CERTIFICATE-----
 MIIBHTCB0KADAgECAgEBMAUGAytlcDAUMRIwEAYDVQQDEwlyZWdlbnQgQ0EwIBcN
 MDAwMTAxMDAwMDAwWhgPMjA5OTEyMzEyMzU5NTlaMBQxEjAQBgNVBAMTCXJlZ2Vu
-dCBDQTAqMAUGAytlcAMhACizvTPgf3Lw+FlJF8J/gjQ3Oyh3rlN4v2mIU8S0SDB2
+dCBDQTAqMAUGAytlcAMhADEUpywdlcQebdm13OSB0xCXBaMgLsBS3W5jMVHgnRbb
 o0UwQzAOBgNVHQ8BAf8EBAMCAoQwEgYDVR0TAQH/BAgwBgEB/wIBADAdBgNVHQ4E
-FgQU5uuJSxM0C61+wvra4gjx0IVF8swwBQYDK2VwA0EAH1BpheqC2aXPQ+1woulE
-QvjL0VcOYUncPL66m8zTQFFvN18BimLOXRPwy8MeroTV/OAqsVcdyNDchAfw/PNV
-DQ==
+FgQUidRQ2m9nRGxjQNTUxfVeOP47pAUwBQYDK2VwA0EAZ5Z8Sbt0vCaiUHNKEON2
+2jLJIq8EVHbCuIGFz8/cWvSVa6yBnGdRIMttOD0NubEKQQAqIUy4NuKKrJ/esqdP
+Aw==
 -----END CERTIFICATE-----
 `
 )
@@ -49,11 +53,16 @@ DQ==
 // an update.
 func TestDeriveIsPinned(t *testing.T) {
 	a := mustDerive(t, good, "default")
+	stretched, err := NewCookie(human, true)
+	if err != nil {
+		t.Fatal(err)
+	}
 	for _, tc := range []struct{ what, got, want string }{
-		{"root", hex.EncodeToString(mustCookie(t, good).root()), pinnedRoot},
+		{"root", hex.EncodeToString(mustCookie(t, good).root("default")), pinnedRoot},
+		{"root of a stretched cookie", hex.EncodeToString(stretched.root("default")), pinnedStretched},
 		{"fingerprint", a.Fingerprint(), pinnedFingerprint},
-		{"identity", a.Identity().String(), pinnedIdentity},
-		{"app user", a.PublicKey(App), pinnedAppUser},
+		{"identity", a.Identity().Cluster + "." + a.Identity().System, pinnedIdentity},
+		{"app user", a.PublicKey(Cluster), pinnedAppUser},
 		{"system user", a.PublicKey(System), pinnedSysUser},
 		{"CA", string(a.CA()), pinnedCA},
 	} {
@@ -65,10 +74,10 @@ func TestDeriveIsPinned(t *testing.T) {
 
 func TestDeriveSeparatesCookiesAndClusters(t *testing.T) {
 	seen := map[string]string{}
-	for _, a := range []*Authority{mustDerive(t, good, "a"), mustDerive(t, good, "b"), mustDerive(t, good+"!", "a")} {
+	for _, a := range []*Authority{mustDerive(t, good, "a"), mustDerive(t, good, "b"), mustDerive(t, testcookie.Of("other"), "a")} {
 		for what, key := range map[string]string{
-			"operator": public(a.keys().operator), "app": a.Identity().App, "system": a.Identity().System,
-			"app user": a.PublicKey(App), "system user": a.PublicKey(System), "ca": string(a.CA()),
+			"operator": public(a.keys().operator), "app": public(a.keys().accounts[Cluster]), "system": public(a.keys().accounts[System]),
+			"app user": a.PublicKey(Cluster), "system user": a.PublicKey(System), "ca": string(a.CA()),
 		} {
 			if before, ok := seen[key]; ok {
 				t.Errorf("%s of %s is %s", what, a.Cluster(), before)
@@ -97,11 +106,11 @@ func TestTokensNeverExpire(t *testing.T) {
 	if operator.Expires != 0 || operator.NotBefore != 0 || operator.SystemAccount != a.Identity().System {
 		t.Errorf("operator %+v", operator)
 	}
-	accounts, err := a.AccountJWTs()
+	accounts, err := a.AccountJWTs(a, nil)
 	if err != nil {
 		t.Fatal(err)
 	}
-	for _, u := range []User{App, System} {
+	for _, u := range []User{Cluster, System} {
 		account, err := jwt.DecodeAccountClaims(accounts[a.Identity().account(u)])
 		if err != nil {
 			t.Fatal(err)
@@ -109,10 +118,10 @@ func TestTokensNeverExpire(t *testing.T) {
 		if !operator.DidSign(account) || account.Expires != 0 || account.NotBefore != 0 {
 			t.Errorf("account %+v", account)
 		}
-		if account.Limits.IsJSEnabled() != (u == App) {
+		if account.Limits.IsJSEnabled() != (u == Cluster) {
 			t.Errorf("JetStream of account %v: %v", u, account.Limits.IsJSEnabled())
 		}
-		token, err := a.UserJWT(u, a.Identity())
+		token, err := a.UserJWT(u)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -126,51 +135,10 @@ func TestTokensNeverExpire(t *testing.T) {
 	}
 }
 
-func TestLaterCookieSignsForTheFirstIdentity(t *testing.T) {
-	first, later := mustDerive(t, good, "default"), mustDerive(t, good+"!", "default")
-	id, err := ParseIdentity(first.Identity().String())
-	if err != nil {
-		t.Fatal(err)
-	}
-	adopted := later.WithIdentity(id)
-	if adopted.Identity() != first.Identity() || later.Identity() == first.Identity() {
-		t.Fatal("WithIdentity changed the wrong one")
-	}
-	accounts, err := adopted.AccountJWTs()
-	if err != nil {
-		t.Fatal(err)
-	}
-	account, err := jwt.DecodeAccountClaims(accounts[id.App])
-	if err != nil {
-		t.Fatal(err)
-	}
-	// A client that knows only the later cookie learns id from the server.
-	token, err := later.UserJWT(App, id)
-	if err != nil {
-		t.Fatal(err)
-	}
-	user, err := jwt.DecodeUserClaims(token)
-	if err != nil {
-		t.Fatal(err)
-	}
-	if !account.DidSign(user) || user.IssuerAccount != id.App {
-		t.Errorf("the first account does not vouch for %+v", user)
-	}
-	old, err := first.UserJWT(App, id)
-	if err != nil {
-		t.Fatal(err)
-	}
-	if user, err = jwt.DecodeUserClaims(old); err != nil || user.IssuerAccount != "" {
-		t.Errorf("%+v, %v", user, err)
-	}
-}
-
-func TestParseIdentityRefuses(t *testing.T) {
-	id := mustDerive(t, good, "default").Identity()
-	for _, s := range []string{"", ".", id.App, id.App + "." + id.App, id.App + "." + id.System + "x", "U" + id.App[1:] + "." + id.System} {
-		if _, err := ParseIdentity(s); !errors.Is(err, ErrIdentity) {
-			t.Errorf("%q: %v", s, err)
-		}
+func TestLaterCookieSignsForTheSameAccounts(t *testing.T) {
+	first, later := mustDerive(t, good, "default"), mustDerive(t, testcookie.Of("other"), "default")
+	if later.Identity() != first.Identity() {
+		t.Error("the accounts depend on the cookie")
 	}
 }
 
@@ -195,7 +163,7 @@ func handshake(t *testing.T, client, server *tls.Config) (state tls.ConnectionSt
 }
 
 func TestMutualTLS(t *testing.T) {
-	a, other := mustDerive(t, good, "default"), mustDerive(t, good+"!", "default")
+	a, other := mustDerive(t, good, "default"), mustDerive(t, testcookie.Of("other"), "default")
 	config := func(a *Authority, hosts ...string) *tls.Config {
 		leaf, err := a.NewLeaf("n1@h", hosts...)
 		if err != nil {
@@ -206,9 +174,6 @@ func TestMutualTLS(t *testing.T) {
 	state, cerr, serr := handshake(t, config(a), config(a))
 	if cerr != nil || serr != nil || state.Version != tls.VersionTLS13 {
 		t.Fatalf("same cookie: %v, %v, version %x", cerr, serr, state.Version)
-	}
-	if id, ok := IdentityOf(state.PeerCertificates[0]); !ok || id != a.Identity() {
-		t.Errorf("the certificate states %v", id)
 	}
 
 	_, cerr, serr = handshake(t, config(a), config(other))
@@ -242,7 +207,17 @@ func TestMutualTLS(t *testing.T) {
 func TestWriteCreds(t *testing.T) {
 	a := mustDerive(t, good, "default")
 	dir := filepath.Join(t.TempDir(), "creds")
-	for range 2 { // the second replaces the first
+	l, err := a.NewLogin(Grant{Name: "alice", Role: access.Viewer})
+	if err != nil {
+		t.Fatal(err)
+	}
+	if err := l.WriteNKey(dir, "nats://127.0.0.1:4222", []byte("ca")); err != nil {
+		t.Fatal(err)
+	}
+	if g, _, ok := ReadRole(Access{NKey: filepath.Join(dir, FileNKey)}); !ok || g.Name != "alice" || g.Role != access.Viewer {
+		t.Errorf("the login is that of %+v", g)
+	}
+	for range 2 { // each replaces the one before
 		if err := a.WriteCreds(dir, System, "tls://127.0.0.1:4222"); err != nil {
 			t.Fatal(err)
 		}
@@ -277,18 +252,18 @@ func TestWriteCreds(t *testing.T) {
 
 func TestSign(t *testing.T) {
 	a := mustDerive(t, good, "default")
-	sig, err := a.Sign(App, []byte("nonce"))
+	sig, err := a.Sign(Cluster, []byte("nonce"))
 	if err != nil {
 		t.Fatal(err)
 	}
-	kp, err := nkeys.FromPublicKey(a.PublicKey(App))
+	kp, err := nkeys.FromPublicKey(a.PublicKey(Cluster))
 	if err != nil {
 		t.Fatal(err)
 	}
 	if err := kp.Verify([]byte("nonce"), sig); err != nil {
 		t.Error(err)
 	}
-	opts, err := a.ConnOptions(App, "x")
+	opts, err := a.ConnOptions(Cluster, "x")
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -12,9 +12,13 @@ import (
 	"strings"
 	"sync"
 	"testing"
+
+	"github.com/regent/regent/tests/testcookie"
 )
 
-const good = "correct horse battery"
+const human = "correct horse battery"
+
+var good = testcookie.Of("good")
 
 func mustCookie(t *testing.T, value string) Cookie {
 	t.Helper()
@@ -26,27 +30,29 @@ func mustCookie(t *testing.T, value string) Cookie {
 }
 
 func TestNewCookieStrength(t *testing.T) {
+	made := randomPrefix + strings.Repeat("aB3-_x9Z", 6)[:43]
 	for _, tc := range []struct {
 		name, value string
 		insecure    bool
 		want        error
 	}{
-		{"good", good, false, nil},
-		{"16 characters, 8 different", "abcdefghabcdefgh", false, nil},
-		{"15 characters", "abcdefghijklmno", false, ErrCookieWeak},
-		{"7 different", "abcdefgabcdefgabcdefg", false, ErrCookieWeak},
-		{"short but allowed", "x", true, nil},
+		{"as regent makes them", made, false, nil},
+		{"64 hexadecimal digits", good, false, nil},
+		{"with a line end", good + "\r\n", false, nil},
+		{"a digit is missing", good[1:], false, ErrCookieWeak},
+		{"without the prefix", made[len(randomPrefix):], false, ErrCookieWeak},
+		{"words", human, false, ErrCookieWeak},
+		{"the same digit", strings.Repeat("0", 64), false, ErrCookieWeak},
+		{"words, allowed", human, true, nil},
 		{"empty", "", false, ErrCookieEmpty},
 		{"empty is never allowed", "\n", true, ErrCookieEmpty},
-		{"line ends do not count", "abcdefghijklmno\r\n", false, ErrCookieWeak},
-		{"characters, not bytes", "äöüßéèêë", false, ErrCookieWeak},
 	} {
 		if _, err := NewCookie(tc.value, tc.insecure); !errors.Is(err, tc.want) {
 			t.Errorf("%s: got %v, want %v", tc.name, err, tc.want)
 		}
 	}
 	if _, err := NewCookie(strings.Repeat(good, 1000), true); err == nil {
-		t.Error("a cookie of 21 kB was accepted")
+		t.Error("a cookie of 64 kB was accepted")
 	}
 }
 
@@ -56,7 +62,7 @@ func TestSecretsNeverPrint(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	seed, err := a.keys().users[App].Seed()
+	seed, err := a.keys().users[Cluster].Seed()
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -78,7 +84,7 @@ func TestSecretsNeverPrint(t *testing.T) {
 	for _, h := range []slog.Handler{slog.NewTextHandler(&out, nil), slog.NewJSONHandler(&out, nil)} {
 		slog.New(h).Info("x", "cookie", c, "authority", a, "box", b)
 	}
-	for _, secret := range []string{good, "correct", fmt.Sprintf("%x", good), string(seed), fmt.Sprintf("%x", c.root())} {
+	for _, secret := range []string{good, fmt.Sprintf("%x", good), string(seed), fmt.Sprintf("%x", c.root("default"))} {
 		if strings.Contains(out.String(), secret) {
 			t.Errorf("%q shows in\n%s", secret, out.String())
 		}
@@ -115,8 +121,8 @@ func TestLoadCookieCreates(t *testing.T) {
 	if err != nil || info.Mode() != 0o400 {
 		t.Errorf("mode is %v, %v", info.Mode(), err)
 	}
-	if n := len(got[0].open().value); n != 43 { // 32 bytes in base64
-		t.Errorf("cookie has %d characters", n)
+	if v := got[0].open().value; !random(v) {
+		t.Errorf("the cookie has %d characters", len(v))
 	}
 	left, err := os.ReadDir(filepath.Dir(path))
 	if err != nil || len(left) != 1 {
@@ -161,77 +167,23 @@ func TestLoadCookieRefuses(t *testing.T) {
 	}
 }
 
-func TestFingerprintIsOfTheCookieAlone(t *testing.T) {
-	c := mustCookie(t, good)
-	one, err := Derive(c, "one")
-	if err != nil {
-		t.Fatal(err)
-	}
-	two, err := Derive(c, "two")
-	if err != nil {
-		t.Fatal(err)
-	}
-	if one.Fingerprint() != c.Fingerprint() || two.Fingerprint() != c.Fingerprint() {
-		t.Error("the fingerprint depends on the cluster")
-	}
-	if other := mustCookie(t, good+"!"); other.Fingerprint() == c.Fingerprint() {
-		t.Error("two cookies have one fingerprint")
-	}
-	if len(c.Fingerprint()) != 16 {
-		t.Errorf("fingerprint %q", c.Fingerprint())
-	}
-}
-
-func TestDerivedCache(t *testing.T) {
-	path := filepath.Join(t.TempDir(), "cookie.derived")
-	a, err := DeriveCached(mustCookie(t, good), "default", path)
-	if err != nil {
-		t.Fatal(err)
-	}
-	if info, err := os.Stat(path); err != nil || info.Mode() != 0o600 {
-		t.Fatalf("mode %v, %v", info.Mode(), err)
-	}
-	fresh := mustCookie(t, good)
-	if err := fresh.LoadDerived(path); err != nil {
-		t.Fatal(err)
-	}
-	b, err := Derive(fresh, "default")
-	if err != nil {
-		t.Fatal(err)
-	}
-	if !bytes.Equal(a.CA(), b.CA()) || a.Identity() != b.Identity() {
-		t.Error("the cache leads to another authority")
-	}
-
-	other := mustCookie(t, good+"!")
-	if err := other.LoadDerived(path); !errors.Is(err, ErrStale) {
-		t.Errorf("another cookie's cache: %v", err)
-	}
-	if _, err := DeriveCached(other, "default", path); err != nil {
-		t.Fatal(err)
-	}
-	if err := mustCookie(t, good+"!").LoadDerived(path); err != nil {
-		t.Errorf("a stale cache was not replaced: %v", err)
-	}
-
-	data, err := os.ReadFile(path)
-	if err != nil {
-		t.Fatal(err)
-	}
-	data[len(cacheMagic)+saltBytes] ^= 1
-	if err := os.WriteFile(path, data, 0o600); err != nil {
-		t.Fatal(err)
-	}
-	if err := other.LoadDerived(path); !errors.Is(err, ErrStale) {
-		t.Errorf("a damaged cache: %v", err)
-	}
-	if err := os.Chmod(path, 0o644); err != nil {
-		t.Fatal(err)
-	}
-	if _, err := DeriveCached(other, "default", path); !errors.Is(err, ErrCookieReadable) {
-		t.Errorf("a cache others can read: %v", err)
-	}
-	if _, err := DeriveCached(other, "default", filepath.Join(t.TempDir(), "no", "dir")); err != nil {
-		t.Errorf("a cache that cannot be written: %v", err)
+// TestClustersShareNothing: what is seen of a cookie in one cluster, or guessed by it,
+// is of no use in another one.
+func TestClustersShareNothing(t *testing.T) {
+	for _, value := range []string{good, human} {
+		c, err := NewCookie(value, true)
+		if err != nil {
+			t.Fatal(err)
+		}
+		if bytes.Equal(c.root("one"), c.root("two")) || c.Fingerprint("one") == c.Fingerprint("two") {
+			t.Error("two clusters have the same root, or the same fingerprint")
+		}
+		one, err := Derive(c, "one")
+		if err != nil {
+			t.Fatal(err)
+		}
+		if f := c.Fingerprint("one"); one.Fingerprint() != f || len(f) != 16 {
+			t.Errorf("fingerprints %q and %q", f, one.Fingerprint())
+		}
 	}
 }

@@ -12,12 +12,12 @@ import (
 	"runtime"
 )
 
-// LoadCookie reads the cookie of the file at path. A missing file is made, with
-// 256 random bits and mode 0400, in a directory that must exist; of several
-// processes that do so at once, all get the same cookie.
+// LoadCookie reads the cookie file at path. If the file is missing, LoadCookie makes it, with 256
+// random bits and mode 0400. The directory must exist. If several processes do this at once, all
+// get the same cookie.
 //
-// A file that group or others can access is ErrCookieReadable. insecure and
-// the errors of the value are those of NewCookie.
+// If group or others can access the file, the error is ErrCookieReadable. For insecure and other
+// errors see NewCookie.
 func LoadCookie(path string, insecure bool) (Cookie, error) {
 	value, err := readSecret(path)
 	if errors.Is(err, fs.ErrNotExist) {
@@ -28,8 +28,8 @@ func LoadCookie(path string, insecure bool) (Cookie, error) {
 	return cookieIn(path, value, err, insecure)
 }
 
-// ReadCookie reads the cookie of another cluster: a missing file is an error
-// that wraps fs.ErrNotExist. How good it is is that cluster's business.
+// ReadCookie reads the cookie of another cluster. It makes no file: the error for a missing file
+// wraps fs.ErrNotExist. It accepts weak cookies.
 func ReadCookie(path string) (Cookie, error) {
 	value, err := readSecret(path)
 	return cookieIn(path, value, err, true)
@@ -46,8 +46,8 @@ func cookieIn(path string, value []byte, err error, insecure bool) (Cookie, erro
 	return c, nil
 }
 
-// readSecret judges the open file, not the path: what is read is what was
-// looked at.
+// readSecret checks the open file, not the path. So nobody can replace the file between check and
+// read.
 func readSecret(path string) ([]byte, error) {
 	f, err := os.Open(path)
 	if err != nil {
@@ -60,6 +60,8 @@ func readSecret(path string) ([]byte, error) {
 		return nil, bare(err)
 	case !info.Mode().IsRegular():
 		return nil, errors.New("not a regular file")
+	case ofSomebodyElse(info):
+		return nil, fmt.Errorf("%w: it belongs to another user. If it is yours, run: chown %d %s", ErrCookieReadable, os.Geteuid(), path)
 	case othersMayAccess(info.Mode()):
 		return nil, fmt.Errorf("%w: mode is %04o, expected 0400 or 0600", ErrCookieReadable, info.Mode().Perm())
 	}
@@ -67,18 +69,17 @@ func readSecret(path string) ([]byte, error) {
 	return b, bare(err)
 }
 
-// othersMayAccess looks at the mode bits of group and others, which Windows
-// does not have.
+// othersMayAccess checks the mode bits of group and others. Windows has none.
 func othersMayAccess(m fs.FileMode) bool {
 	return runtime.GOOS != "windows" && m.Perm()&0o077 != 0
 }
 
-// createCookie links a complete file into place: a process that starts at the
-// same moment sees no file or a whole one, and the first link wins.
+// createCookie writes a complete file and then links it to path. So another process never sees half
+// a file. If several processes do this at once, the first link counts.
 func createCookie(path string) error {
 	var random [32]byte
 	_, _ = rand.Read(random[:]) // crypto/rand.Read never fails
-	text := base64.RawURLEncoding.EncodeToString(random[:]) + "\n"
+	text := randomPrefix + base64.RawURLEncoding.EncodeToString(random[:]) + "\n"
 	whole, err := writeTemp(path, []byte(text), 0o400)
 	if err != nil {
 		return fmt.Errorf("create: %w", err)
@@ -90,7 +91,7 @@ func createCookie(path string) error {
 	return nil
 }
 
-// writeSecret replaces the file at path by one with mode 0600 at once.
+// writeSecret atomically replaces the file at path. The new file has mode 0600.
 func writeSecret(path string, data []byte) error {
 	whole, err := writeTemp(path, data, 0o600)
 	if err != nil {
@@ -102,7 +103,7 @@ func writeSecret(path string, data []byte) error {
 	return nil
 }
 
-// writeTemp writes data into a new file beside path and syncs it.
+// writeTemp writes data into a new file in the same directory and syncs it.
 func writeTemp(path string, data []byte, mode fs.FileMode) (name string, err error) {
 	f, err := os.CreateTemp(filepath.Dir(path), "."+filepath.Base(path)+".*") // O_EXCL, mode 0600
 	if err != nil {
@@ -116,7 +117,7 @@ func writeTemp(path string, data []byte, mode fs.FileMode) (name string, err err
 	return f.Name(), nil
 }
 
-// bare strips operation and path, which the caller states better.
+// bare removes operation and path from an error, because the caller adds them.
 func bare(err error) error {
 	if e, ok := errors.AsType[*fs.PathError](err); ok {
 		return e.Err

@@ -3,8 +3,10 @@ package cred
 import (
 	"crypto/ed25519"
 	"crypto/hkdf"
+	"crypto/hmac"
 	"crypto/sha256"
 	"crypto/x509"
+	"encoding/base64"
 	"encoding/hex"
 	"errors"
 	"fmt"
@@ -16,58 +18,60 @@ import (
 	"golang.org/x/crypto/argon2"
 )
 
-// Cost of argon2id: 0.1 to 1.3 s, once per process. The salt is fixed since
-// all that processes share is the cookie.
+// Cost of argon2id: 0.1 to 1.3 s for each cookie that is not random. The salt is the cluster's
+// name, because the processes share nothing else but the cookie.
 const (
 	argonPasses  = 2
 	argonKiB     = 64 << 10
 	argonThreads = 1
-	argonSalt    = "regent cookie 1"
+	rootSalt     = "regent cookie 1\x00"
 	keyBytes     = 32
 )
 
-// Labels of what is derived from the root. A label is never given another
-// meaning: all clusters would lose their data.
+// Labels of the derived keys. Never change the meaning of a label: all clusters would lose their
+// data.
 const (
-	labelFingerprint = "fingerprint"
-	labelOperator    = "operator"
-	labelAppAccount  = "account app"
-	labelSysAccount  = "account system"
-	labelAppUser     = "user app"
-	labelSysUser     = "user system"
-	labelCA          = "ca"
+	labelFingerprint    = "fingerprint"
+	labelOperator       = "operator"
+	labelClusterAccount = "account app"
+	labelSysAccount     = "account system"
+	labelClusterUser    = "user app"
+	labelSysUser        = "user system"
+	labelHolder         = "user holder"
+	labelCA             = "ca"
 )
 
-// User is one of the two NATS users of a cluster.
+// User is a NATS user that every process with the cookie has.
 type User int
 
-// The users of a cluster, each of the account of the same name.
+// The users of a cluster.
 const (
-	App    User = iota // everything but NATS's own system subjects; JetStream
-	System             // system account: server events, raft of the meta group
+	Cluster User = iota // in the cluster's account; may do everything except use NATS's own system subjects
+	System              // in the system account: server events, raft of the meta group
+	Holder              // an admin, for commands; the servers tell the nodes where this user is
 )
 
-// Authority is all that follows from one cookie for one cluster. It may be
-// used by several goroutines; it never changes.
+// Authority holds everything that is derived from one cookie for one cluster. It never changes.
+// Several goroutines may use it.
 type Authority struct {
 	cluster     string
 	fingerprint string
 	identity    Identity
 	ca          *x509.Certificate
-	pool        *x509.CertPool // of ca, and of what is accepted too
-	keys        func() *keys   // a function for the reason given at Cookie
-	also        []*Authority   // see Accepting
+	pool        *x509.CertPool // CA certificates of this authority and of accepted
+	keys        func() *keys   // see Cookie for why this is a function
+	accepted    []*Authority   // further authorities, see Accepting
 }
 
 type keys struct {
 	operator nkeys.KeyPair
 	accounts [2]nkeys.KeyPair // by User
-	users    [2]nkeys.KeyPair // by User
+	users    [3]nkeys.KeyPair // by User
 	ca       ed25519.PrivateKey
 }
 
-// Derive makes the authority of cluster from c. It is slow, once per cookie and
-// process; see [DeriveCached].
+// Derive derives the authority of a cluster from c. The first call is slow if the cookie is not
+// random.
 func Derive(c Cookie, cluster string) (*Authority, error) {
 	if c.IsZero() {
 		return nil, ErrCookieEmpty
@@ -75,18 +79,48 @@ func Derive(c Cookie, cluster string) (*Authority, error) {
 	if cluster == "" {
 		return nil, errors.New("derive credentials: no cluster name")
 	}
-	return newAuthority(c.root(), cluster)
+	return newAuthority(c.root(cluster), cluster)
 }
 
-// root is the stretched cookie. Concurrent callers wait for one derivation.
-func (c Cookie) root() []byte {
+// root returns the secret from which all keys of a cluster are derived. Each cluster has another
+// root, so an attacker must guess for each cluster separately. Only cookies that are not random
+// need the slow argon2id. Concurrent callers wait for one derivation.
+func (c Cookie) root(cluster string) []byte {
 	s := c.open()
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.root == nil {
-		s.root = argon2.IDKey([]byte(s.value), []byte(argonSalt), argonPasses, argonKiB, argonThreads, keyBytes)
+	if root := s.roots[cluster]; root != nil {
+		return root
 	}
-	return s.root
+	secret, salt := []byte(s.value), []byte(rootSalt+cluster)
+	var root []byte
+	if random(s.value) {
+		mac := hmac.New(sha256.New, salt)
+		mac.Write(secret)
+		root = mac.Sum(nil)
+	} else {
+		root = argon2.IDKey(secret, salt, argonPasses, argonKiB, argonThreads, keyBytes)
+	}
+	if s.roots == nil {
+		s.roots = map[string][]byte{}
+	}
+	s.roots[cluster] = root
+	return root
+}
+
+// Derived returns the root, for another process of the same user. It is as secret as the cookie:
+// its owner has all rights in this cluster.
+func (c Cookie) Derived(cluster string) string {
+	return base64.RawStdEncoding.EncodeToString(c.root(cluster))
+}
+
+// FromDerived is like Derive, for a result of Derived.
+func FromDerived(derived, cluster string) (*Authority, error) {
+	root, err := base64.RawStdEncoding.DecodeString(derived)
+	if err != nil || len(root) != keyBytes {
+		return nil, errors.New("derive credentials: not what a cookie was derived to")
+	}
+	return newAuthority(root, cluster)
 }
 
 func newAuthority(root []byte, cluster string) (*Authority, error) {
@@ -100,7 +134,7 @@ func newAuthority(root []byte, cluster string) (*Authority, error) {
 	return &Authority{
 		cluster:     cluster,
 		fingerprint: fingerprint(root),
-		identity:    Identity{App: public(k.accounts[App]), System: public(k.accounts[System])},
+		identity:    newIdentity(cluster),
 		ca:          ca,
 		pool:        pool,
 		keys:        func() *keys { return k },
@@ -111,19 +145,20 @@ func deriveKeys(root []byte, cluster string) *keys {
 	return &keys{
 		operator: nkey(root, nkeys.PrefixByteOperator, labelOperator, cluster),
 		accounts: [2]nkeys.KeyPair{
-			App:    nkey(root, nkeys.PrefixByteAccount, labelAppAccount, cluster),
-			System: nkey(root, nkeys.PrefixByteAccount, labelSysAccount, cluster),
+			Cluster: nkey(root, nkeys.PrefixByteAccount, labelClusterAccount, cluster),
+			System:  nkey(root, nkeys.PrefixByteAccount, labelSysAccount, cluster),
 		},
-		users: [2]nkeys.KeyPair{
-			App:    nkey(root, nkeys.PrefixByteUser, labelAppUser, cluster),
-			System: nkey(root, nkeys.PrefixByteUser, labelSysUser, cluster),
+		users: [3]nkeys.KeyPair{
+			Cluster: nkey(root, nkeys.PrefixByteUser, labelClusterUser, cluster),
+			System:  nkey(root, nkeys.PrefixByteUser, labelSysUser, cluster),
+			Holder:  nkey(root, nkeys.PrefixByteUser, labelHolder, cluster),
 		},
 		ca: ed25519.NewKeyFromSeed(expand(root, labelCA, cluster)),
 	}
 }
 
-// expand derives one key. The cluster's name is part of the label: clusters
-// that share a cookie share no key.
+// expand derives one key. The label contains the cluster's name, so clusters with the same cookie
+// have different keys.
 func expand(root []byte, label, cluster string) []byte {
 	key, err := hkdf.Expand(sha256.New, root, "regent/1/"+label+"\x00"+cluster, keyBytes)
 	if err != nil {
@@ -152,48 +187,56 @@ func public(kp nkeys.KeyPair) string {
 	return s
 }
 
-// Accepting is a that accepts those of another cookie too, as nodes and as
-// clients, while one cookie is replaced by the other. What it shows is its own.
+// Accepting returns a copy of a that also accepts nodes and clients with the cookie of other. It is
+// used while one cookie replaces the other. The copy still presents its own certificates.
 func (a *Authority) Accepting(other *Authority) *Authority {
 	b := *a
-	b.also = append(slices.Clone(a.also), other)
+	b.accepted = append(slices.Clone(a.accepted), other)
 	b.pool = x509.NewCertPool()
-	b.pool.AddCert(a.ca)
-	for _, o := range b.also {
+	for _, o := range b.all() {
 		b.pool.AddCert(o.ca)
 	}
 	return &b
 }
 
-// Fingerprints are those of the cookies that a accepts, its own first.
+// all returns a and the other accepted authorities.
+func (a *Authority) all() []*Authority { return append([]*Authority{a}, a.accepted...) }
+
+// Fingerprints returns the fingerprints of all accepted cookies, its own first.
 func (a *Authority) Fingerprints() []string {
-	all := []string{a.fingerprint}
-	for _, o := range a.also {
-		all = append(all, o.fingerprint)
+	var list []string
+	for _, o := range a.all() {
+		list = append(list, o.fingerprint)
 	}
-	return all
+	return list
 }
 
-// Cluster is the cluster's name.
+// Cluster returns the name of the cluster.
 func (a *Authority) Cluster() string { return a.cluster }
 
-// Fingerprint is that of the cookie.
+// Fingerprint returns the fingerprint of the cookie.
 func (a *Authority) Fingerprint() string { return a.fingerprint }
 
-// PublicKey is the public nkey of u, which is all that an external server's
-// configuration needs to know.
+// PublicKey returns the public nkey of u. An external server needs only this key in its
+// configuration.
 func (a *Authority) PublicKey(u User) string { return public(a.keys().users[u]) }
+
+// IsHolder reports whether key is the key of the user Holder, for a's cookie or another accepted
+// one.
+func (a *Authority) IsHolder(key string) bool {
+	return slices.ContainsFunc(a.all(), func(a *Authority) bool { return a.PublicKey(Holder) == key })
+}
 
 // Sign signs a server's nonce as u.
 func (a *Authority) Sign(u User, nonce []byte) ([]byte, error) { return a.keys().users[u].Sign(nonce) }
 
-// String is [redacted].
+// String returns [redacted].
 func (a *Authority) String() string { return redacted }
 
 // Format prints [redacted], whatever the verb.
 func (a *Authority) Format(f fmt.State, _ rune) { _, _ = io.WriteString(f, redacted) }
 
-// LogValue shows the public parts.
+// LogValue returns the public parts.
 func (a *Authority) LogValue() slog.Value {
 	return slog.GroupValue(slog.String("cluster", a.cluster), slog.String("fingerprint", a.fingerprint))
 }

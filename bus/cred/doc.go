@@ -1,36 +1,41 @@
-// Package cred turns a cluster's cookie into everything that connections
-// need: NATS operator, accounts and users, and the certificates of mutual TLS.
+// Package cred derives all credentials from a cluster's cookie: NATS operator, accounts and users,
+// and the certificates for mutual TLS.
 //
-// Every process derives the same authority from the same cookie and cluster
-// name, so that nothing has to be exchanged and the cookie never crosses the
-// wire:
+// Every process derives the same keys from the same cookie and cluster name. So nothing has to be
+// exchanged, and the cookie never crosses the network:
 //
-//	cookie ── argon2id ──▶ root ── HKDF, one label per purpose ──▶ operator key
-//	                        │                                      application account key, system account key
-//	                        │                                      application user key, system user key
-//	                        │                                      Ed25519 key of the certificate authority
-//	                        └── HKDF without the cluster's name ──▶ fingerprint, the cookie's public name
+//	cookie, cluster ──▶ root ── HKDF, one label per purpose ──▶ operator key
+//	                                                            a key that signs for the users of each account
+//	                                                            cluster user key, system user key
+//	                                                            Ed25519 key of the certificate authority
+//	                                                            fingerprint, the cookie's public name
 //
-// What is derived is deterministic down to the bytes of the CA certificate.
-// Leaf certificates have random keys. No clock is trusted: certificates are
-// valid from 2000 to 2099 and are judged as of a fixed day between, and JWTs
-// neither begin nor expire.
+// Servers show their certificate to everybody. So anybody who reaches a port can guess cookies
+// offline and compare the resulting authority with the certificate. Only a cookie with 256 random
+// bits is safe against that. Other cookies are refused unless the user insists. For those, argon2id
+// makes guessing slower.
 //
-// JetStream files its data under the public keys of the accounts. These keys
-// are the cluster's [Identity]: fixed by the first cookie, kept by whoever keeps
-// the data, told to clients in the servers' certificates. An authority made
-// from a later cookie adopts it ([Authority.WithIdentity]): its operator vouches
-// for the old accounts and its own account keys sign for them. No seed of the
-// first cookie is kept for that.
+// The derived keys and the CA certificate are the same bytes everywhere. Leaf certificates have
+// random keys. Clocks don't matter: certificates are valid from 2000 to 2099 and are checked as of
+// a fixed day in between, and JWTs don't expire. Only logins of people can expire.
 //
-// A [Ring] lets the cookie of a running process be replaced: what is made from
-// it goes by the authority of the moment of each handshake.
+// JetStream stores its data under the names of the accounts, the cluster's [Identity]. These names
+// depend only on the cluster's name, so the data stays when the cookie is replaced. Account keys
+// from the cookie sign for the users of these accounts.
 //
-// Whoever has the cookie is root of its cluster. The users are different to
-// keep honest programs apart, not to keep attackers out. A [Login] is a user with
-// less: its keys are random, made by a process that has the cookie for one that
-// has not, and there are as many as are asked for.
+// A [CurrentAuthority] lets a running process replace its cookie: each new handshake uses the
+// current authority.
 //
-// Secrets never print: a Cookie and an Authority show as [redacted] in every
-// format, in slog and in encodings of text.
+// Whoever has the cookie has all rights in its cluster. The different users prevent mistakes of
+// honest programs. They don't stop attackers.
+//
+// A node logs in with a user token from the cookie ([Authority.UserJWT]). An external NATS knows only
+// the public half of the cookie's key.
+//
+// Each app has its own account ([Identity.AppAccount]). A [Login] is a user of such an account, or
+// of the account of a role. A process with the cookie makes it for somebody without the cookie. Its
+// keys are random. It reaches nothing outside its account.
+//
+// Secrets are never printed: a Cookie and an Authority appear as [redacted] in every format, in
+// slog and in text encodings.
 package cred

@@ -1,7 +1,6 @@
 package cred
 
 import (
-	"errors"
 	"os"
 	"path/filepath"
 	"strings"
@@ -34,25 +33,6 @@ func FuzzCookieFile(f *testing.F) {
 	})
 }
 
-// FuzzSavedKeys: saved keys are those of the cookie, or stale.
-func FuzzSavedKeys(f *testing.F) {
-	c, err := NewCookie("correct horse battery staple 1", false)
-	if err != nil {
-		f.Fatal(err)
-	}
-	root := []byte(strings.Repeat("k", keyBytes))
-	f.Add(sealRoot(root, c.open().value))
-	f.Add(sealRoot(root, "another"))
-	f.Add([]byte(cacheMagic))
-	f.Add([]byte{})
-	f.Fuzz(func(t *testing.T, text []byte) {
-		got, ok := openRoot(text, c.open().value)
-		if ok && len(got) != keyBytes {
-			t.Errorf("%q: %d bytes", text, len(got))
-		}
-	})
-}
-
 // FuzzDerived: what a warden is given is a cluster's root, or refused.
 func FuzzDerived(f *testing.F) {
 	f.Add("AAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAA", "c")
@@ -61,25 +41,6 @@ func FuzzDerived(f *testing.F) {
 	f.Fuzz(func(t *testing.T, derived, cluster string) {
 		if a, err := FromDerived(derived, cluster); err == nil && a.Cluster() != cluster {
 			t.Errorf("cluster %q for %q", a.Cluster(), cluster)
-		}
-	})
-}
-
-// FuzzIdentity: an identity is two account keys, and written as it is read.
-func FuzzIdentity(f *testing.F) {
-	f.Add("A.B")
-	f.Add("")
-	f.Add(strings.Repeat("A", 56) + "." + strings.Repeat("B", 56))
-	f.Fuzz(func(t *testing.T, s string) {
-		id, err := ParseIdentity(s)
-		if err != nil {
-			if !errors.Is(err, ErrIdentity) {
-				t.Error(err)
-			}
-			return
-		}
-		if id.String() != s {
-			t.Errorf("%q is written %q", s, id)
 		}
 	})
 }

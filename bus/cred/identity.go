@@ -1,68 +1,66 @@
 package cred
 
 import (
-	"crypto/x509"
-	"errors"
+	"crypto/sha256"
 	"fmt"
-	"net/url"
-	"strings"
+	"slices"
 
 	"github.com/nats-io/nkeys"
 )
 
-// ErrIdentity is wrapped by every error of ParseIdentity.
-var ErrIdentity = errors.New("invalid cluster identity")
+// Identity holds the accounts of a cluster, named by public keys. JetStream stores streams under
+// Cluster, and the raft state of all streams under System. With other keys a store looks empty, and
+// a clustered store then deletes its data.
+type Identity struct{ Cluster, System string }
 
-// Identity names the accounts of a cluster by their public keys. JetStream
-// files streams under App and the raft state of all streams under System, so
-// with other keys a store looks empty, and a clustered one is then emptied.
-type Identity struct{ App, System string }
-
-// String is the form that ParseIdentity reads.
-func (id Identity) String() string { return id.App + "." + id.System }
-
-// ParseIdentity reads what String wrote.
-func ParseIdentity(s string) (Identity, error) {
-	app, system, _ := strings.Cut(s, ".")
-	if !nkeys.IsValidPublicAccountKey(app) || !nkeys.IsValidPublicAccountKey(system) || app == system {
-		return Identity{}, fmt.Errorf("%w %q: expected two public account keys", ErrIdentity, s)
+// newIdentity returns the same accounts for every cookie of a cluster. Nobody has their private
+// keys: a server accepts everything that an account's own key has signed, so it could never refuse
+// an old cookie.
+func newIdentity(cluster string) Identity {
+	name := func(u string) string {
+		h := sha256.Sum256([]byte("regent cluster account\x00" + cluster + "\x00" + u))
+		return accountName(h[:])
 	}
-	return Identity{App: app, System: system}, nil
+	return Identity{Cluster: name("app"), System: name("system")}
 }
 
 func (id Identity) account(u User) string {
 	if u == System {
 		return id.System
 	}
-	return id.App
+	return id.Cluster
 }
 
-// Identity is the identity that a signs for.
-func (a *Authority) Identity() Identity { return a.identity }
+// halfBytes is half the length of an app account's name. The second half is a hash of the first.
+const halfBytes = 16
 
-// WithIdentity is a, signing for the accounts of id, which an earlier cookie
-// fixed. The operator of a vouches for them and names a's own account keys as
-// their signing keys.
-func (a *Authority) WithIdentity(id Identity) *Authority {
-	b := *a
-	b.identity = id
-	return &b
+// AppAccount returns the name of an app's own account. It has the form of a public key, but nobody has a private key for it. So only the keys that the cluster's operator lists in the account's token can sign for its users.
+// The name does not depend on the cookie, so the app's data stays when the cookie is replaced.
+func (id Identity) AppAccount(app string) string {
+	half := sha256.Sum256([]byte("regent app account\x00" + id.Cluster + "\x00" + app))
+	return id.appAccount(half[:halfBytes])
 }
 
-const identityScheme = "regent-cluster"
+// IsAppAccount reports whether name is the account of some app. It needs only the name, so a server
+// needs no list of apps.
+func (id Identity) IsAppAccount(name string) bool {
+	raw, err := nkeys.Decode(nkeys.PrefixByteAccount, []byte(name))
+	return err == nil && len(raw) == 2*halfBytes && id.appAccount(raw[:halfBytes]) == name
+}
 
-func (id Identity) uri() *url.URL { return &url.URL{Scheme: identityScheme, Opaque: id.String()} }
+func (id Identity) appAccount(half []byte) string {
+	check := sha256.Sum256(append([]byte("regent app account check\x00"+id.Cluster+"\x00"), half...))
+	return accountName(slices.Concat(half, check[:halfBytes]))
+}
 
-// IdentityOf reads the identity that a certificate made by NewLeaf states.
-// The certificate must have been verified.
-func IdentityOf(cert *x509.Certificate) (Identity, bool) {
-	for _, u := range cert.URIs {
-		if u.Scheme != identityScheme {
-			continue
-		}
-		if id, err := ParseIdentity(u.Opaque); err == nil {
-			return id, true
-		}
+// accountName turns raw into a public key without a known private key.
+func accountName(raw []byte) string {
+	name, err := nkeys.Encode(nkeys.PrefixByteAccount, raw)
+	if err != nil {
+		panic(fmt.Sprintf("cred: name of an account: %v", err)) // only for wrong prefixes
 	}
-	return Identity{}, false
+	return string(name)
 }
+
+// Identity returns the identity of the cluster.
+func (a *Authority) Identity() Identity { return a.identity }

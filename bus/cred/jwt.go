@@ -2,12 +2,14 @@ package cred
 
 import (
 	"fmt"
+	"slices"
 
 	"github.com/nats-io/jwt/v2"
+
+	"github.com/regent/regent/policy/access"
 )
 
-// OperatorJWT is the self-signed token of the operator, which names the system
-// account.
+// OperatorJWT returns the self-signed token of the operator. It names the system account.
 func (a *Authority) OperatorJWT() (string, error) {
 	claims := jwt.NewOperatorClaims(public(a.keys().operator))
 	claims.Name = "regent " + a.cluster
@@ -15,16 +17,19 @@ func (a *Authority) OperatorJWT() (string, error) {
 	return claims.Encode(a.keys().operator)
 }
 
-// AccountJWTs are the tokens of both accounts by public key: what a server's
-// account resolver has to know. The application account may use JetStream
-// without limit, the system account must not.
-func (a *Authority) AccountJWTs() (map[string]string, error) { return a.AccountJWTsFor(a) }
-
-// AccountJWTsFor are the accounts of a for a server that trusts the operator of
-// another cookie: the one that it was started with.
-func (a *Authority) AccountJWTsFor(operator *Authority) (map[string]string, error) {
+// AccountJWTs returns the tokens of the cluster's accounts, except those of apps, by public key.
+// operator is the authority with which the server was started. Only the cluster's main account
+// (Cluster) may use JetStream, without limits. Users with a revoked key are refused.
+func (a *Authority) AccountJWTs(operator *Authority, revoked []string) (map[string]string, error) {
 	tokens := map[string]string{}
-	for _, u := range []User{App, System} {
+	for _, r := range append(slices.Clone(access.Roles), holderAccount) {
+		token, err := a.roleAccountJWT(r, operator, revoked)
+		if err != nil {
+			return nil, fmt.Errorf("token of the account of role %s: %w", r, err)
+		}
+		tokens[a.identity.RoleAccount(r)] = token
+	}
+	for _, u := range []User{Cluster, System} {
 		token, err := a.accountJWT(u, operator)
 		if err != nil {
 			return nil, fmt.Errorf("account token: %w", err)
@@ -44,53 +49,77 @@ func (a *Authority) accountJWT(u User, operator *Authority) (string, error) {
 			MemoryStorage: jwt.NoLimit, DiskStorage: jwt.NoLimit,
 			Streams: jwt.NoLimit, Consumer: jwt.NoLimit, MaxAckPending: jwt.NoLimit,
 		}
+		claims.Exports = exports(a.cluster)
 	}
-	for _, who := range append([]*Authority{a}, a.also...) {
-		if signer := public(who.keys().accounts[u]); signer != claims.Subject {
-			claims.SigningKeys.Add(signer)
-		}
+	return a.signAccount(claims, u, operator)
+}
+
+// Limits for one app, so that it can't take all connections and memory of the servers. Each server
+// remembers the subscriptions of an app on all servers.
+const (
+	appConnsMax = 64
+	appSubsMax  = 500 // for each connection
+)
+
+// AppAccountJWT returns the token of an app's account (see [Identity.AppAccount]). operator is the
+// authority with which the server was started. The account can't import or export anything. Its
+// streams must be on disk, because streams in memory would use the memory of the node.
+//
+// There is no limit on disk space: a standalone server would reserve the limit for each app, even
+// if the app doesn't use it.
+func (a *Authority) AppAccountJWT(name string, operator *Authority) (string, error) {
+	claims := jwt.NewAccountClaims(name)
+	claims.Name = "app"
+	claims.Limits.Conn, claims.Limits.Subs, claims.Limits.LeafNodeConn = appConnsMax, appSubsMax, 0
+	claims.Limits.Imports, claims.Limits.Exports = 0, 0
+	claims.Limits.JetStreamLimits = jwt.JetStreamLimits{
+		DiskStorage: jwt.NoLimit, Streams: jwt.NoLimit, Consumer: jwt.NoLimit, MaxAckPending: jwt.NoLimit,
+	}
+	token, err := a.signAccount(claims, Cluster, operator)
+	if err != nil {
+		return "", fmt.Errorf("token of an app's account: %w", err)
+	}
+	return token, nil
+}
+
+// signAccount makes the token of an account. The account keys from all accepted cookies may sign
+// for its users.
+func (a *Authority) signAccount(claims *jwt.AccountClaims, u User, operator *Authority) (string, error) {
+	for _, who := range a.all() {
+		claims.SigningKeys.Add(public(who.keys().accounts[u]))
 	}
 	return claims.Encode(operator.keys().operator)
 }
 
-// Signers are the keys that users of a, and of what it accepts, are signed with.
+// Signers returns the public keys that sign users, for all accepted cookies.
 func (a *Authority) Signers() []string {
 	var all []string
-	for _, who := range append([]*Authority{a}, a.also...) {
-		for _, u := range []User{App, System} {
+	for _, who := range a.all() {
+		for _, u := range []User{Cluster, System} {
 			all = append(all, public(who.keys().accounts[u]))
 		}
 	}
 	return all
 }
 
-// republished are the subjects on which the servers tell of changes.
-const republished = "regent.*.kv.>"
+// republishedIn returns the subjects on which the servers publish changes of a cluster's bucket.
+func republishedIn(cluster string) string { return "regent." + cluster + ".kv.>" }
 
-// UserJWT is the token of u for its account of id.
-func (a *Authority) UserJWT(u User, id Identity) (string, error) {
+// UserJWT returns the token of u.
+func (a *Authority) UserJWT(u User) (string, error) {
 	claims := jwt.NewUserClaims(public(a.keys().users[u]))
 	claims.Name = "regent"
-	if u == App {
-		// Changes of the bucket are told by the servers alone: nobody's word
-		// counts for one that was never stored.
-		claims.Pub.Deny.Add(republished)
+	switch u {
+	case Cluster:
+		// Only the servers may publish changes of the bucket. Otherwise a client could report a
+		// change that was never stored.
+		claims.Pub.Deny.Add(republishedIn("*"))
+	case Holder:
+		claims.Name = access.CookieHolder
+		a.roleClaims(claims, access.Admin)
+		claims.IssuerAccount = a.identity.RoleAccount(holderAccount)
+		return claims.Encode(a.keys().accounts[Cluster])
 	}
-	if account := id.account(u); account != public(a.keys().accounts[u]) {
-		claims.IssuerAccount = account
-	}
+	claims.IssuerAccount = a.identity.account(u)
 	return claims.Encode(a.keys().accounts[u])
-}
-
-// Creds is the content of a NATS credentials file: token and seed of u.
-func (a *Authority) Creds(u User) ([]byte, error) {
-	token, err := a.UserJWT(u, a.identity)
-	if err != nil {
-		return nil, fmt.Errorf("user token: %w", err)
-	}
-	seed, err := a.keys().users[u].Seed()
-	if err != nil {
-		return nil, fmt.Errorf("user seed: %w", err)
-	}
-	return jwt.FormatUserConfig(token, seed)
 }

@@ -9,22 +9,29 @@ import (
 	"os"
 	"path/filepath"
 	"sync/atomic"
+	"time"
 
 	"github.com/nats-io/jwt/v2"
 	"github.com/nats-io/nkeys"
+
+	"github.com/regent/regent/policy/access"
 )
 
-// Grant says what a user may do that is less than the cookie's holder.
+// Grant says what a user may do: everything in the account of an app, or what a role may do in the
+// cluster.
 type Grant struct {
-	Name      string   // of the user, as servers show it
-	Publish   []string // subjects; nothing else
-	Subscribe []string // likewise
+	Name string // name of the user, as servers show it
+
+	App  string   // the user is in the account of this app
+	Deny []string // subjects that the user may not publish to
+
+	Role    access.Role // instead of App
+	Expires time.Time   // checked with the clocks of the servers; zero: never
 }
 
-// Login is one user of the application account with a key of its own, which was
-// made for it and is nowhere else, and the means to prove it. It may be used by
-// several goroutines.
-type Login struct { // functions for the reason given at Cookie
+// Login is a user with its own random key, which exists nowhere else. Several goroutines may use
+// it.
+type Login struct { // see Cookie for why these are functions
 	open func() *login
 	put  func(*login)
 }
@@ -37,12 +44,11 @@ type login struct {
 	a     *Authority
 }
 
-// NewLogin makes a user of the application account that may do what g says. It
-// may not answer on whatever subject a question names: it could ask itself, with
-// the answer to go to any subject. It never expires: no clock is trusted.
+// NewLogin makes a user. The account separates an app from the cluster and from other apps.
+// Grant.Deny only prevents mistakes: an app can get around it, because a server sends an answer to
+// any subject that a request names. Logins of apps don't expire, so they don't depend on clocks.
 //
-// Its certificate is a client's: neither servers nor clients take it for that of
-// a server, and it says nothing of the cluster.
+// The certificate is only valid for clients. Nobody accepts it as a server's certificate.
 func (a *Authority) NewLogin(g Grant) (*Login, error) {
 	key, err := nkeys.CreateUser()
 	if err != nil {
@@ -57,8 +63,7 @@ func (a *Authority) NewLogin(g Grant) (*Login, error) {
 	return &Login{now.Load, now.Store}, nil
 }
 
-// Renew lets l get in where a does, with the key it has: token and certificate
-// are made anew, and every later handshake goes by them.
+// Renew makes a new token and certificate that a accepts. The key stays. Later handshakes use them.
 func (l *Login) Renew(a *Authority) error {
 	made, err := a.login(l.open().key, l.open().grant)
 	if err != nil {
@@ -68,16 +73,20 @@ func (l *Login) Renew(a *Authority) error {
 	return nil
 }
 
-// login signs for a key.
+// login makes the token and the certificate for a key.
 func (a *Authority) login(key nkeys.KeyPair, g Grant) (*login, error) {
 	claims := jwt.NewUserClaims(public(key))
 	claims.Name = g.Name
-	claims.Pub.Allow.Add(g.Publish...)
-	claims.Sub.Allow.Add(g.Subscribe...)
-	if account := a.identity.account(App); account != public(a.keys().accounts[App]) {
-		claims.IssuerAccount = account
+	if g.Role != "" {
+		a.roleClaims(claims, g.Role)
+	} else {
+		claims.IssuerAccount = a.identity.AppAccount(g.App)
+		claims.Pub.Deny.Add(g.Deny...)
 	}
-	token, err := claims.Encode(a.keys().accounts[App])
+	if !g.Expires.IsZero() {
+		claims.Expires = g.Expires.Unix()
+	}
+	token, err := claims.Encode(a.keys().accounts[Cluster])
 	if err != nil {
 		return nil, fmt.Errorf("user token of %s: %w", g.Name, err)
 	}
@@ -88,14 +97,17 @@ func (a *Authority) login(key nkeys.KeyPair, g Grant) (*login, error) {
 	return &login{grant: g, token: token, key: key, leaf: leaf, a: a}, nil
 }
 
-// Token is the user's token.
+// Key returns the public key of the user.
+func (l *Login) Key() string { return public(l.open().key) }
+
+// Token returns the token of the user.
 func (l *Login) Token() (string, error) { return l.open().token, nil }
 
 // Sign signs a server's nonce.
 func (l *Login) Sign(nonce []byte) ([]byte, error) { return l.open().key.Sign(nonce) }
 
-// TLS is the configuration of a connection, and of all that follow it: it goes
-// by what Renew has made last.
+// TLS returns the TLS configuration for all connections of this login. Each handshake uses the
+// latest certificate from Renew.
 func (l *Login) TLS() *tls.Config {
 	return clientConfig(func() (*Authority, *tls.Certificate, error) {
 		now := l.open()
@@ -103,59 +115,48 @@ func (l *Login) TLS() *tls.Config {
 	}, nil)
 }
 
-// Rewrite replaces what Write has written into dir, a file at a time.
-func (l *Login) Rewrite(dir string) error {
-	files, err := l.files()
+// Rewrite replaces the files that Write has written into dir, one after the other.
+func (l *Login) Rewrite(dir string) error { return l.writeEach(dir, writeSecret) }
+
+// Write writes the files creds, ca, cert and key with mode 0600 into dir. dir must exist, and the
+// files must not. There is no fsync, because the files are only needed while the process runs.
+func (l *Login) Write(dir string) error { return l.writeEach(dir, createSecret) }
+
+func (l *Login) writeEach(dir string, write func(path string, data []byte) error) error {
+	files, err := l.open().files()
 	if err != nil {
 		return fmt.Errorf("write credentials to %s: %w", dir, err)
 	}
 	for _, f := range files {
-		if err := writeSecret(filepath.Join(dir, f.name), f.data); err != nil {
+		if err := write(filepath.Join(dir, f.name), f.data); err != nil {
 			return fmt.Errorf("write credentials to %s: %s: %w", dir, f.name, err)
 		}
 	}
 	return nil
 }
 
-// Write writes the files creds, ca, cert and key with mode 0600 into dir, which
-// must exist and have none of them. They last as long as a process does, so
-// nothing is synced.
-func (l *Login) Write(dir string) error {
-	files, err := l.files()
-	if err != nil {
-		return fmt.Errorf("write credentials to %s: %w", dir, err)
-	}
-	for _, f := range files {
-		if err := createSecret(filepath.Join(dir, f.name), f.data); err != nil {
-			return fmt.Errorf("write credentials to %s: %s: %w", dir, f.name, err)
-		}
-	}
-	return nil
-}
-
-func (l *Login) files() ([]file, error) {
-	now := l.open()
-	seed, err := now.key.Seed()
+func (l *login) files() ([]file, error) {
+	seed, err := l.key.Seed()
 	if err != nil {
 		return nil, fmt.Errorf("user seed: %w", err)
 	}
-	creds, err := jwt.FormatUserConfig(now.token, seed)
+	creds, err := jwt.FormatUserConfig(l.token, seed)
 	if err != nil {
 		return nil, err
 	}
-	key, err := x509.MarshalPKCS8PrivateKey(now.leaf.PrivateKey)
+	key, err := x509.MarshalPKCS8PrivateKey(l.leaf.PrivateKey)
 	if err != nil {
 		return nil, fmt.Errorf("encode key: %w", err)
 	}
 	return []file{
 		{FileCreds, creds},
-		{FileCA, now.a.CA()},
-		{FileCert, pemBlock("CERTIFICATE", now.leaf.Certificate[0])},
+		{FileCA, l.a.CA()},
+		{FileCert, pemBlock("CERTIFICATE", l.leaf.Certificate[0])},
 		{FileKey, pemBlock("PRIVATE KEY", key)},
 	}, nil
 }
 
-// createSecret writes a file that must not exist.
+// createSecret fails if the file exists.
 func createSecret(path string, data []byte) error {
 	f, err := os.OpenFile(path, os.O_CREATE|os.O_EXCL|os.O_WRONLY, 0o600)
 	if err != nil {
@@ -168,11 +169,11 @@ func createSecret(path string, data []byte) error {
 	return bare(err)
 }
 
-// String is [redacted].
+// String returns [redacted].
 func (l Login) String() string { return redacted }
 
 // Format prints [redacted], whatever the verb.
 func (l Login) Format(f fmt.State, _ rune) { _, _ = io.WriteString(f, redacted) }
 
-// LogValue is [redacted].
+// LogValue returns [redacted].
 func (l Login) LogValue() slog.Value { return slog.StringValue(redacted) }

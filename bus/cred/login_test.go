@@ -13,20 +13,23 @@ import (
 	"testing"
 
 	"github.com/nats-io/jwt/v2"
+	"github.com/nats-io/nkeys"
+
+	"github.com/regent/regent/tests/testcookie"
 )
 
 func mustLogin(t *testing.T, a *Authority) *Login {
 	t.Helper()
-	l, err := a.NewLogin(Grant{Name: "app x", Publish: []string{"x.>"}, Subscribe: []string{"x.>", "inbox.>"}})
+	l, err := a.NewLogin(Grant{Name: "app x", App: "x", Deny: []string{"no"}})
 	if err != nil {
 		t.Fatal(err)
 	}
 	return l
 }
 
-func TestLoginMayDoWhatItWasGranted(t *testing.T) {
+func TestLoginIsOfItsAppsAccount(t *testing.T) {
 	a := mustDerive(t, good, "default")
-	later := mustDerive(t, good+"!", "default").WithIdentity(a.Identity())
+	later := mustDerive(t, testcookie.Of("other"), "default")
 	for _, a := range []*Authority{a, later} {
 		token, err := mustLogin(t, a).Token()
 		if err != nil {
@@ -39,15 +42,39 @@ func TestLoginMayDoWhatItWasGranted(t *testing.T) {
 		if claims.Expires != 0 || claims.NotBefore != 0 || claims.Name != "app x" {
 			t.Errorf("claims %+v", claims.ClaimsData)
 		}
-		if !slices.Equal(claims.Pub.Allow, []string{"x.>"}) || !slices.Equal(claims.Sub.Allow, []string{"x.>", "inbox.>"}) || claims.Resp != nil {
+		if !slices.Equal(claims.Pub.Deny, []string{"no"}) {
 			t.Errorf("rights %+v", claims.Permissions)
 		}
-		if account := claims.IssuerAccount; account != "" && account != a.Identity().App || account == "" && claims.Issuer != a.Identity().App {
-			t.Errorf("account %q of issuer %q", claims.IssuerAccount, claims.Issuer)
+		if claims.IssuerAccount != a.Identity().AppAccount("x") {
+			t.Errorf("account %q", claims.IssuerAccount)
 		}
-		if claims.Subject == a.PublicKey(App) {
+		if claims.Subject == a.PublicKey(Cluster) {
 			t.Error("it is the cluster's own user")
 		}
+	}
+}
+
+// TestAppAccounts: a server tells from the name alone whether an account is that of
+// an app of this cluster. Anybody may ask for any name.
+func TestAppAccounts(t *testing.T) {
+	a, other := mustDerive(t, good, "default").Identity(), mustDerive(t, good, "other").Identity()
+	x := a.AppAccount("x")
+	if !a.IsAppAccount(x) || !nkeys.IsValidPublicAccountKey(x) {
+		t.Errorf("%s is no account of an app", x)
+	}
+	random, err := nkeys.CreateAccount()
+	if err != nil {
+		t.Fatal(err)
+	}
+	for what, name := range map[string]string{
+		"the cluster's": a.Cluster, "the system's": a.System, "somebody's": public(random), "another cluster's": other.AppAccount("x"), "none": "",
+	} {
+		if a.IsAppAccount(name) {
+			t.Errorf("the account %s passes for one of an app", what)
+		}
+	}
+	if x == a.AppAccount("y") || x != a.AppAccount("x") {
+		t.Error("apps and accounts don't correspond")
 	}
 }
 
@@ -90,7 +117,7 @@ func TestLoginIsNoServer(t *testing.T) {
 	if as(x509.ExtKeyUsageServerAuth) == nil {
 		t.Error("clients would believe that it is a server")
 	}
-	if _, states := IdentityOf(cert); states || IsServer(cert) || !IsServer(leaf.Leaf) {
+	if IsServer(cert) || !IsServer(leaf.Leaf) {
 		t.Errorf("certificate with usage %v, %v", cert.ExtKeyUsage, cert.URIs)
 	}
 }

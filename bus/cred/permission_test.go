@@ -8,38 +8,31 @@ import (
 	"testing"
 
 	"github.com/regent/regent/bus/cred"
+	"github.com/regent/regent/tests/testcookie"
 )
 
 var rewrite = flag.Bool("rewrite", false, "write the permissions of docs/deploy.md anew")
 
-// TestPermissionsAreDocumented: docs/deploy.md lists exactly the permissions of
-// each role; tests/external runs a cluster with nothing else.
+// TestPermissionsAreDocumented: docs/deploy.md lists exactly the least permissions;
+// tests/external runs a cluster with nothing else.
 func TestPermissionsAreDocumented(t *testing.T) {
-	const file = "../../docs/deploy.md"
+	const file, begin, end = "../../docs/deploy.md", "<!-- permissions -->\n```\n", "```\n<!-- end: permissions -->"
 	page, err := os.ReadFile(file)
 	if err != nil {
 		t.Fatal(err)
 	}
-	text := string(page)
-	for name, role := range map[string]cred.Role{"node": cred.NodeRole, "client": cred.ClientRole, "talk": cred.TalkRole, "keeper": cred.KeeperRole, "look": cred.LookRole} {
-		begin, end := "<!-- permissions: "+name+" -->\n```\n", "```\n<!-- end: "+name+" -->"
-		before, rest, ok := strings.Cut(text, begin)
-		have, after, ok2 := strings.Cut(rest, end)
-		if !ok || !ok2 {
-			t.Errorf("%s does not list the permissions of the role %s", file, name)
-			continue
-		}
-		want := listed(cred.Least(role, "default", "", ""))
-		if *rewrite {
-			text = before + begin + want + end + after
-		} else if have != want {
-			t.Errorf("%s lists for %s\n%s\nand it needs\n%s", file, name, have, want)
-		}
+	before, rest, ok := strings.Cut(string(page), begin)
+	have, after, ok2 := strings.Cut(rest, end)
+	if !ok || !ok2 {
+		t.Fatalf("%s does not list the permissions", file)
 	}
+	want := listed(cred.Least("default", "", ""))
 	if *rewrite {
-		if err := os.WriteFile(file, []byte(text), 0o644); err != nil {
+		if err := os.WriteFile(file, []byte(before+begin+want+end+after), 0o644); err != nil {
 			t.Fatal(err)
 		}
+	} else if have != want {
+		t.Errorf("%s lists\n%s\nand a node needs\n%s", file, have, want)
 	}
 }
 
@@ -58,7 +51,7 @@ func listed(p cred.Permissions) string {
 
 // In a domain, or with inboxes of one's own, other subjects are needed.
 func TestPermissionsElsewhere(t *testing.T) {
-	p := strings.Join(cred.Least(cred.NodeRole, "c", "$JS.hub.API", "_INBOX_me").Publish, " ")
+	p := strings.Join(cred.Least("c", "$JS.hub.API", "_INBOX_me").Publish, " ")
 	for _, want := range []string{"$JS.hub.API.$KV.regent_c.>", "$JS.hub.API.STREAM.CREATE.KV_regent_c"} {
 		if !strings.Contains(p, want) {
 			t.Errorf("no %s in %s", want, p)
@@ -67,14 +60,14 @@ func TestPermissionsElsewhere(t *testing.T) {
 	if strings.Contains(p, "$JS.API") {
 		t.Errorf("the usual prefix in %s", p)
 	}
-	if s := strings.Join(cred.Least(cred.ClientRole, "c", "", "_INBOX_me").Subscribe, " "); !strings.Contains(s, "_INBOX_me.>") || strings.Contains(s, "_INBOX.>") {
+	if s := strings.Join(cred.Least("c", "", "_INBOX_me").Subscribe, " "); !strings.Contains(s, "_INBOX_me.>") || strings.Contains(s, "_INBOX.>") {
 		t.Errorf("inboxes of one's own: %s", s)
 	}
 }
 
 // The stanza holds public keys alone.
 func TestStanza(t *testing.T) {
-	c, err := cred.NewCookie("a-cookie-for-tests-0123456789", false)
+	c, err := cred.NewCookie(testcookie.Of("stanza"), false)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -83,8 +76,8 @@ func TestStanza(t *testing.T) {
 		t.Fatal(err)
 	}
 	for system, want := range map[bool][]string{
-		false: {"authorization {", "nkey: " + a.PublicKey(cred.App), "# cluster default, cookie fingerprint " + c.Fingerprint()},
-		true:  {"accounts {", "system_account: SYS", "nkey: " + a.PublicKey(cred.System), "jetstream: enabled"},
+		false: {"nkey: " + a.PublicKey(cred.Cluster), "# cluster default, cookie fingerprint " + c.Fingerprint("default")},
+		true:  {"system_account: SYS", "nkey: " + a.PublicKey(cred.System)},
 	} {
 		text := a.Stanza("", system)
 		for _, w := range want {

@@ -11,15 +11,14 @@ import (
 	"fmt"
 	"math/big"
 	"net"
-	"net/url"
 	"slices"
 	"time"
 )
 
-// clusterName is in every leaf certificate, and is what our own connections
-// verify: a certificate of this CA proves the cookie, while host names differ
-// between what was configured, resolved and forwarded. Other NATS clients
-// verify the host they dialed.
+// clusterName is in every leaf certificate, and our own connections check only this name. A
+// certificate of this CA already proves that the other end has the cookie. Real host names may
+// differ between configuration, DNS and port forwarding. Other NATS clients check the host that
+// they dialed.
 const clusterName = "cluster.regent.invalid"
 
 var (
@@ -28,8 +27,8 @@ var (
 	judgedAt   = time.Date(2050, 1, 1, 0, 0, 0, 0, time.UTC)
 )
 
-// newCA makes the certificate of key. Nothing in it is random, and the key id
-// is set here since crypto/x509 computes it differently from version to version.
+// newCA makes the CA certificate for key. The result must always be the same bytes. So the key id
+// is set here: versions of crypto/x509 compute it differently.
 func newCA(key ed25519.PrivateKey) (*x509.Certificate, error) {
 	pub := key.Public().(ed25519.PublicKey)
 	id := sha256.Sum256(pub)
@@ -51,19 +50,16 @@ func newCA(key ed25519.PrivateKey) (*x509.Certificate, error) {
 	return x509.ParseCertificate(der)
 }
 
-// NewLeaf makes a certificate with a fresh key for name (a node's, or what a
-// client calls itself), for both ends of a connection. It is valid for hosts
-// (names or addresses), localhost and the loopback addresses, and states the
-// cluster's identity.
+// NewLeaf makes a certificate with a new key, for servers and clients. name is the name of a node
+// or a client. The certificate is valid for hosts (names or addresses), localhost and the loopback
+// addresses.
 func (a *Authority) NewLeaf(name string, hosts ...string) (tls.Certificate, error) {
 	template := leafTemplate(name, x509.ExtKeyUsageServerAuth, x509.ExtKeyUsageClientAuth)
-	template.URIs = []*url.URL{a.identity.uri()}
 	template.DNSNames, template.IPAddresses = subjectNames(hosts)
 	return a.sign(template)
 }
 
-// newClientLeaf makes a certificate that is good for nothing but to connect as a
-// client.
+// newClientLeaf makes a certificate that is only valid for a client.
 func (a *Authority) newClientLeaf(name string) (tls.Certificate, error) {
 	return a.sign(leafTemplate(name, x509.ExtKeyUsageClientAuth))
 }
@@ -78,7 +74,7 @@ func leafTemplate(name string, usage ...x509.ExtKeyUsage) *x509.Certificate {
 	}
 }
 
-// sign makes a key and its certificate.
+// sign makes a new key and a certificate for it.
 func (a *Authority) sign(template *x509.Certificate) (tls.Certificate, error) {
 	name := template.Subject.CommonName
 	pub, key, err := ed25519.GenerateKey(rand.Reader)
@@ -96,8 +92,8 @@ func (a *Authority) sign(template *x509.Certificate) (tls.Certificate, error) {
 	return tls.Certificate{Certificate: [][]byte{der}, PrivateKey: key, Leaf: leaf}, nil
 }
 
-// IsServer reports whether a verified certificate may be a server's, as all are
-// that NewLeaf made.
+// IsServer reports whether a verified certificate is valid for servers. All certificates of NewLeaf
+// are.
 func IsServer(cert *x509.Certificate) bool {
 	return slices.Contains(cert.ExtKeyUsage, x509.ExtKeyUsageServerAuth)
 }
@@ -117,9 +113,9 @@ func subjectNames(hosts []string) (names []string, ips []net.IP) {
 	return names, ips
 }
 
-// TLSConfig is the configuration of both ends of every connection: TLS 1.3,
-// each side shows leaf and demands a certificate of this CA. Session tickets
-// are off since a resumed session would not look at certificates again.
+// TLSConfig returns the configuration for both ends of a connection: TLS 1.3, and each end must
+// have a certificate of this CA. Session tickets are off, because a resumed session would not check
+// certificates again.
 func (a *Authority) TLSConfig(leaf tls.Certificate) *tls.Config {
 	return &tls.Config{
 		MinVersion:             tls.VersionTLS13,
@@ -133,11 +129,11 @@ func (a *Authority) TLSConfig(leaf tls.Certificate) *tls.Config {
 	}
 }
 
-// CA is the PEM of the CA certificate, the same bytes in every process.
-// Where another cookie is accepted too, its CA follows.
+// CA returns the CA certificate in PEM, the same bytes in every process. The CAs of other accepted
+// cookies follow.
 func (a *Authority) CA() []byte {
-	text := pemBlock("CERTIFICATE", a.ca.Raw)
-	for _, o := range a.also {
+	var text []byte
+	for _, o := range a.all() {
 		text = append(text, pemBlock("CERTIFICATE", o.ca.Raw)...)
 	}
 	return text

@@ -10,11 +10,11 @@ import (
 	"strings"
 
 	"github.com/regent/regent/policy"
+	"github.com/regent/regent/policy/access"
 	"github.com/regent/regent/policy/node"
-	"github.com/regent/regent/policy/specjson"
 )
 
-// Schema is the number that every reply carries.
+// Schema is the value of "schema" in every reply.
 const Schema = 1
 
 // The verbs that every node has.
@@ -27,78 +27,78 @@ const (
 	VerbLoad     = "load"
 	VerbConfig   = "config"
 	VerbCookie   = "cookie"
+	VerbLogin    = "login"
 
-	// Of net_kernel: which other nodes the node asked exchanges messages with.
+	// Verbs of net_kernel. They control with which other nodes this node exchanges messages.
 	VerbAllow      = "allow"
 	VerbConnect    = "connect"
 	VerbDisconnect = "disconnect"
 )
 
-// StatusRequest asks for the cluster as the node sees it; the reply is the
-// document of package manager/status.
+// StatusRequest asks how the node sees the cluster. The reply is the document of package
+// policy/status.
 type StatusRequest struct{}
 
-// StartRequest is application:start/2 on the node asked. The reply is empty and
-// comes when the app runs somewhere, which may be long after.
+// StartRequest is application:start/2 on the node asked. The reply is empty. It comes when the app
+// runs on some node, which can take long.
 type StartRequest struct {
 	App  policy.App         `json:"app"`
-	Type policy.RestartType `json:"type,omitempty"` // empty: the app's own
+	Type policy.RestartType `json:"type,omitempty"` // empty: the app's own type
 }
 
-// StopRequest is application:stop/1 on the node asked, or, with All, on all.
+// StopRequest is application:stop/1 on the node asked. All: on all nodes.
 type StopRequest struct {
 	App policy.App `json:"app"`
 	All bool       `json:"all,omitempty"`
 }
 
-// TakeoverRequest is application:takeover/2 to the node asked.
+// TakeoverRequest is application:takeover/2: the app moves to the node asked.
 type TakeoverRequest struct {
 	App  policy.App         `json:"app"`
 	Type policy.RestartType `json:"type,omitempty"`
 }
 
-// PermitRequest is application:permit/2 on the node asked. Permitted must be
-// there: whoever leaves it out has not said what is wanted. Persist keeps it over
-// restarts of the node.
+// PermitRequest is application:permit/2 on the node asked. Permitted is required. Persist keeps the
+// setting when the node restarts.
 type PermitRequest struct {
 	App       policy.App `json:"app"`
 	Permitted *bool      `json:"permitted"`
 	Persist   bool       `json:"persist,omitempty"`
 }
 
-// LoadRequest is application:load/1, or, with nodes, load/2: it makes the app
-// distributed on them, in the whole cluster. Without a timeout that is 0.
+// LoadRequest is application:load/1. With Nodes it is load/2: it makes the app distributed on these
+// nodes, for the whole cluster. The default of TimeoutMS is 0.
 type LoadRequest struct {
 	App       policy.App    `json:"app"`
 	TimeoutMS *int64        `json:"timeout_ms,omitempty"`
-	Nodes     [][]node.Name `json:"nodes,omitempty"` // in order of priority, equals together
+	Nodes     [][]node.Name `json:"nodes,omitempty"` // in order of priority; nodes of equal priority share a list
 }
 
-// ConfigRequest makes a specification the cluster's: the distributed apps of
-// configuration files, and the voters that follow from them.
+// ConfigRequest replaces the specification of the cluster: the distributed apps from the
+// configuration files, and their voters.
 type ConfigRequest struct {
-	Voters []node.Name    `json:"voters"`
-	Apps   []specjson.App `json:"apps"`
+	Voters []node.Name       `json:"voters"`
+	Apps   []policy.SpecJSON `json:"apps"`
 }
 
-// ConfigReply says which nodes go by it now, and what has changed.
+// ConfigReply says which nodes use the specification now, and what has changed.
 type ConfigReply struct {
 	Nodes   []node.Name `json:"nodes"`
 	Changed []string    `json:"changed"`
 }
 
-// CookieRequest lets the node asked go by other cookies, one step from those of
-// now; they are named by their fingerprints, and are never sent. Without a field
-// it only tells.
+// CookieRequest makes the node asked use other cookies. It names them by their fingerprints; the
+// cookies themselves are never sent. Each request can go only one step from the current cookies.
+// Without fields the node only reports its cookies.
 type CookieRequest struct {
-	Use  string `json:"use,omitempty"`  // the one that it shows
-	Also string `json:"also,omitempty"` // the one that it accepts too
+	Use  string `json:"use,omitempty"`  // the cookie that the node presents
+	Also string `json:"also,omitempty"` // a second cookie that the node also accepts
 }
 
-// CookieReply says by which cookies the node goes now.
+// CookieReply says which cookies the node uses now.
 type CookieReply struct {
 	Use  string `json:"use"`
-	Also string `json:"also"` // "": none
+	Also string `json:"also"` // "": no second cookie
 }
 
 // Validate checks the fingerprints in the request.
@@ -117,8 +117,31 @@ func (r *CookieRequest) Validate() error {
 	return nil
 }
 
-// NodeRequest is net_kernel:allow/1, connect_node/1 or disconnect_node/1 on the
-// node asked.
+// LoginRequest changes the list of people's logins. Add adds one. Revoke ends all logins with that
+// name. Without fields the node reads the stored list, applies it and returns it.
+type LoginRequest struct {
+	Add    *access.Login `json:"add,omitempty"`
+	Revoke string        `json:"revoke,omitempty"`
+}
+
+// LoginReply is the list of logins.
+type LoginReply struct {
+	Logins access.Logins `json:"logins"`
+}
+
+// Validate checks the login in the request.
+func (r *LoginRequest) Validate() error {
+	if r.Add == nil {
+		return nil
+	}
+	if r.Add.Key == "" {
+		return errors.New(`field "add.key" is missing`)
+	}
+	_, err := access.ParseRole(string(r.Add.Role))
+	return errors.Join(err, access.CheckName(r.Add.Name))
+}
+
+// NodeRequest is net_kernel:allow/1, connect_node/1 or disconnect_node/1 on the node asked.
 type NodeRequest struct {
 	Node node.Name `json:"node"`
 }
@@ -141,7 +164,7 @@ func (r *StopRequest) Validate() error { return checkApp(r.App) }
 // Validate checks the names in the request.
 func (r *TakeoverRequest) Validate() error { return errors.Join(checkApp(r.App), checkType(r.Type)) }
 
-// Validate checks the name in the request, and that nothing is missing.
+// Validate checks the name in the request, and that Permitted is set.
 func (r *PermitRequest) Validate() error {
 	if r.Permitted == nil {
 		return errors.Join(checkApp(r.App), errors.New(`field "permitted" is missing`))
@@ -161,9 +184,9 @@ func (r *LoadRequest) Validate() error {
 	return err
 }
 
-// Spec is the distribution that load/2 asks for.
+// Spec returns the distribution that load/2 asks for.
 func (r *LoadRequest) Spec() (policy.Spec, error) {
-	return specjson.App{App: r.App, TimeoutMS: cmp.Or(r.TimeoutMS, new(int64)), Nodes: r.Nodes}.Spec()
+	return policy.SpecJSON{App: r.App, TimeoutMS: cmp.Or(r.TimeoutMS, new(int64)), Nodes: r.Nodes}.Spec()
 }
 
 // Validate checks every specification.
@@ -176,7 +199,7 @@ func (r *ConfigRequest) Validate() error {
 	if len(r.Apps) == 0 {
 		return errors.New(`field "apps": nothing is distributed`)
 	}
-	_, err := specjson.Specs(r.Apps)
+	_, err := policy.SpecsFromJSON(r.Apps)
 	return err
 }
 
@@ -196,14 +219,14 @@ func checkType(t policy.RestartType) error {
 	return err
 }
 
-// Verb is one thing a node can be asked, and the check of its requests.
+// Verb is one operation that a node offers, with the check of its requests.
 type Verb struct {
 	Name  string
 	check func(json.RawMessage) error
 }
 
-// NewVerb is a verb whose requests are a T. If *T has a method
-// "Validate() error", a request must pass that too.
+// NewVerb returns a verb with requests of type T. If *T has a method "Validate() error", requests
+// must also pass that method.
 func NewVerb[T any](name string) Verb {
 	return Verb{Name: name, check: func(raw json.RawMessage) error {
 		var request T
@@ -211,7 +234,7 @@ func NewVerb[T any](name string) Verb {
 	}}
 }
 
-// Verbs are those that every node has.
+// Verbs returns the verbs that every node has.
 func Verbs() []Verb {
 	return []Verb{
 		NewVerb[StatusRequest](VerbStatus),
@@ -222,15 +245,16 @@ func Verbs() []Verb {
 		NewVerb[LoadRequest](VerbLoad),
 		NewVerb[ConfigRequest](VerbConfig),
 		NewVerb[CookieRequest](VerbCookie),
+		NewVerb[LoginRequest](VerbLogin),
 		NewVerb[NodeRequest](VerbAllow),
 		NewVerb[NodeRequest](VerbConnect),
 		NewVerb[NodeRequest](VerbDisconnect),
 	}
 }
 
-// Decode reads a request strictly: one JSON object (or nothing, which is an
-// empty one), no field that isn't in request, no value that doesn't fit. The
-// error is an *Error with CodeBadRequest that names the field.
+// Decode reads a request strictly. It accepts one JSON object; an empty body counts as an empty
+// object. It refuses unknown fields and wrong types. The error is an *Error with CodeBadRequest
+// that names the field.
 func Decode(raw json.RawMessage, request any) error {
 	raw = normal(raw)
 	if !isObject(raw) {
@@ -252,7 +276,7 @@ func Decode(raw json.RawMessage, request any) error {
 	return nil
 }
 
-// normal makes an object of a request without a body.
+// normal returns an empty object for an empty body.
 func normal(raw []byte) json.RawMessage {
 	if raw = bytes.TrimSpace(raw); len(raw) == 0 {
 		return json.RawMessage(`{}`)
@@ -265,7 +289,7 @@ func isObject(raw []byte) bool {
 	return len(raw) > 0 && raw[0] == '{'
 }
 
-// explain puts an error of the decoder into the words of a request.
+// explain turns an error of the JSON decoder into a message about the request.
 func explain(err error) string {
 	if wrong, ok := errors.AsType[*json.UnmarshalTypeError](err); ok && wrong.Field != "" {
 		return fmt.Sprintf("field %q can't be a %s", wrong.Field, wrong.Value)

@@ -18,25 +18,29 @@ import (
 	"github.com/regent/regent/policy/node"
 )
 
-// Errors of a Client, beside *Error.
+// Errors of a Client, besides *Error.
 var (
-	// ErrNoNode: nobody listens under that name. Nothing was done.
+	// ErrNoNode: the node is not connected. Nothing was done.
 	ErrNoNode = errors.New("node is not connected")
 
-	// ErrUnanswered: the request was sent and no answer came: ctx was done, the
-	// node went away, or our connection broke. It may be done, or not.
+	// ErrUnanswered: the request was sent, but no answer came. ctx was done, the node went away, or
+	// our connection broke. The node may have done the request or not.
 	ErrUnanswered = errors.New("no answer: it may have been done or not")
 )
 
-// Client asks the nodes of a cluster.
+// Client sends requests to the nodes of a cluster.
 type Client struct {
 	Conn    *nats.Conn
 	Cluster bus.Cluster
+	Key     string // public key of a login with a role; empty: we are in the cluster's own account
+
+	// Request is a name for the request. A node does a request only once, even if Call sends it
+	// again under the same name.
+	Request string
 }
 
-// Call asks node n to do a verb, and decodes the answer into reply unless that
-// is nil. It waits as long as ctx allows and the node is there: nodes answer
-// pings ([bus.Bus.AnswerPings]), and when they stop to, so does the wait.
+// Call asks node n to do a verb and decodes the answer into reply, unless reply is nil. It waits
+// until ctx is done or the node stops answering pings ([bus.Bus.AnswerPings]).
 //
 // Errors: *Error as the node sent it, ErrNoNode, ErrUnanswered.
 func (c Client) Call(ctx context.Context, n node.Name, verb string, request, reply any) error {
@@ -57,13 +61,16 @@ func (c Client) Call(ctx context.Context, n node.Name, verb string, request, rep
 	if reply == nil {
 		return nil
 	}
-	if err := json.Unmarshal(msg.Data, reply); err != nil {
+	if body, err = bodyOf(msg); err == nil {
+		err = json.Unmarshal(body, reply)
+	}
+	if err != nil {
 		return fmt.Errorf("%s on %s: decode reply: %w", verb, n, err)
 	}
 	return nil
 }
 
-// ask sends a request and waits for the reply, watching the node meanwhile.
+// ask sends a request and waits for the reply. Meanwhile it checks that the node is still there.
 func (c Client) ask(ctx context.Context, n node.Name, verb string, body []byte) (*nats.Msg, error) {
 	ctx, cancel := context.WithCancelCause(ctx)
 	watched := make(chan struct{})
@@ -73,7 +80,17 @@ func (c Client) ask(ctx context.Context, n node.Name, verb string, body []byte) 
 			cancel(err)
 		}
 	}()
-	msg, err := c.Conn.RequestWithContext(ctx, c.Cluster.API(n, verb), body)
+	subject := c.Cluster.API(n, verb)
+	if c.Key != "" {
+		subject = c.Cluster.APIAs(n, verb, c.Key)
+	}
+	request := nats.NewMsg(subject)
+	request.Data = body
+	request.Header.Set(headerAccepts, encodingGzip)
+	if c.Request != "" {
+		request.Header.Set(headerRequest, c.Request)
+	}
+	msg, err := c.Conn.RequestMsgWithContext(ctx, request)
 	cause := context.Cause(ctx)
 	cancel(nil)
 	<-watched
@@ -85,28 +102,27 @@ func (c Client) ask(ctx context.Context, n node.Name, verb string, body []byte) 
 	case cause != nil:
 		return nil, fmt.Errorf("%w: %w", ErrUnanswered, cause)
 	case errors.Is(err, nats.ErrReconnectBufExceeded):
-		return nil, err // there is no connection: not sent
+		return nil, err // no connection: the request was not sent
 	}
 	return nil, fmt.Errorf("%w: %w", ErrUnanswered, err)
 }
 
-// watchEvery is the time between two looks at a node that was asked, and how
-// long one look may take. A short call never looks.
+// watchEvery is the time between two pings to the node, and the timeout of each ping. A call that
+// is shorter sends no ping.
 const watchEvery = time.Second
 
-// missesMax is how many pings in a row nobody receives before a node counts as
-// gone: while it reconnects to another server, one may.
+// missesMax is how many pings in a row must find no subscriber before the node counts as gone. One
+// ping may fail while the node reconnects to another server.
 const missesMax = 2
 
-// What a watch can find.
+// Reasons why watch gives up.
 var (
 	errWentAway  = errors.New("the node went away")
 	errRestarted = errors.New("the node was restarted")
 	errCut       = errors.New("our connection to NATS broke meanwhile")
 )
 
-// watch returns when ctx is done (nil), or when no answer can be expected any
-// more.
+// watch returns an error when no answer can come any more. It returns nil when ctx is done.
 func (c Client) watch(ctx context.Context, n node.Name) error {
 	ticker := time.NewTicker(watchEvery)
 	defer ticker.Stop()
@@ -121,11 +137,11 @@ func (c Client) watch(ctx context.Context, n node.Name) error {
 		pong, err := c.ping(ctx, n)
 		switch {
 		case c.Conn.Stats().Reconnects != reconnects:
-			return errCut // the answer may have come while we were away
+			return errCut // the answer may have come while we were disconnected
 		case errors.Is(err, nats.ErrNoResponders):
 			misses++
 		case err == nil && first != nil && !bytes.Equal(first, pong):
-			return errRestarted // a pong names the agent
+			return errRestarted // the pong names another agent
 		case err == nil:
 			first, misses = pong, 0
 		}
@@ -143,9 +159,9 @@ func (c Client) ping(ctx context.Context, n node.Name) ([]byte, error) {
 	return msg.Data, nil
 }
 
-// Instance is one node's service.
+// Instance is the service of one node.
 type Instance struct {
-	ID      string // of the instance, for "nats micro"
+	ID      string // of the instance, as "nats micro" shows it
 	Node    node.Name
 	Session policy.Session
 	Version string
@@ -153,13 +169,13 @@ type Instance struct {
 
 // Limits of Discover.
 const (
-	discoverQuiet = 300 * time.Millisecond // without another answer: that was all
+	discoverQuiet = 300 * time.Millisecond // stop after this time without a further answer
 	discoverMax   = 10_000                 // answers
 )
 
-// Discover asks who is there, and returns the nodes of the cluster that
-// answered, sorted by name. It ends when no other answers come, or with ctx,
-// which is then no error: who was found is returned.
+// Discover returns the nodes of the cluster that answer, sorted by name. It ends when no more
+// answers come. If ctx ends first, Discover returns the nodes that it has found so far, without an
+// error.
 func (c Client) Discover(ctx context.Context) ([]Instance, error) {
 	subject, err := micro.ControlSubject(micro.InfoVerb, Name, "")
 	if err != nil {
@@ -203,8 +219,8 @@ func nextWithin(ctx context.Context, sub *nats.Subscription, d time.Duration) (*
 	return sub.NextMsgWithContext(ctx)
 }
 
-// instance reads an answer. Services of other clusters share the name, and
-// anybody may answer anything.
+// instance reads an answer. It ignores services of other clusters, which have the same name, and
+// unreadable answers.
 func (c Client) instance(data []byte) (Instance, bool) {
 	var info micro.Info
 	if json.Unmarshal(data, &info) != nil || info.Name != Name || info.Metadata[MetaCluster] != string(c.Cluster) {

@@ -1,29 +1,33 @@
-// Package service is the door through which programs command a node: a NATS
-// micro service, so that the nats command line and any other client find it
-// without knowing anything of ours.
+// Package service lets programs control a node. It is a NATS micro service, so the nats command
+// line and any other NATS client can use it without code of regent.
 //
 //	nats micro info regent
 //	nats request regent.default.api.node1=40lxw.status ''
 //	nats request regent.default.api.node1=40lxw.start '{"app":"myapp"}'
 //
-// The service is called "regent", with one instance for each node; the
-// metadata say node, cluster and session. Each verb is an endpoint of its own.
-// Requests and replies are JSON objects; a reply carries "schema":1; an error
-// has the headers of micro services, Nats-Service-Error and
-// Nats-Service-Error-Code, and says the same in its body.
+// The service is called "regent" and has one instance for each node. The metadata name the node,
+// the cluster and the session. Each verb is its own endpoint. Requests and replies are JSON
+// objects. A reply contains "schema":1. An error has the headers of micro services,
+// Nats-Service-Error and Nats-Service-Error-Code; the body repeats them.
 //
-//	400  the request can't be understood; the message names the field
+//	400  the request is malformed; the message names the field
+//	403  the login is not valid
 //	404  unknown app or node
 //	409  refused, in the words of OTP: already started, not started, ...
+//	413  the reply is larger than NATS carries; ask for a compressed one
 //	500  a fault of the node
 //	503  no quorum, too many requests, or the node is stopping
 //
-// What is promised: a request is done by exactly one instance; requests wait
-// for each other only where the node makes them wait; a start that blocks does
-// not hold up a status; every request that was accepted is answered while there
-// is a connection, at the latest when the service stops. Not promised: that an
-// answer arrives. Whoever gets none ([ErrUnanswered]) doesn't know whether it
-// was done.
+// Promises:
 //
-// [Client] is the other side. What a node does with a verb is behind [Control].
+//   - Exactly one instance does a request.
+//   - A start that blocks does not delay a status. Requests wait for each other only inside the
+//     node.
+//   - While there is a connection, every accepted request is answered, at the latest when the
+//     service stops.
+//
+// An answer can still get lost. A client without an answer ([ErrUnanswered]) doesn't know whether
+// the node did the request.
+//
+// [Client] sends requests. [Control] does the work of each verb.
 package service

@@ -4,26 +4,29 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
+	"fmt"
 	"strconv"
 	"strings"
 
 	"github.com/nats-io/nats.go"
 	"github.com/nats-io/nats.go/micro"
 
-	"github.com/regent/regent/manager/machine"
+	"github.com/regent/regent/policy/machine"
 )
 
-// Codes of errors, as in HTTP.
+// Codes of errors, with the same numbers as in HTTP.
 const (
 	CodeBadRequest  = 400
-	CodeUnknown     = 404 // app or node
-	CodeRefused     = 409 // by a rule of OTP
+	CodeForbidden   = 403 // the login is not valid
+	CodeUnknown     = 404 // unknown app or node
+	CodeRefused     = 409 // refused by a rule of OTP
+	CodeTooLarge    = 413 // the reply is too large for the NATS server
 	CodeInternal    = 500
-	CodeUnavailable = 503 // no quorum, too many requests, stopping
+	CodeUnavailable = 503 // no quorum, too many requests, or the node is stopping
 )
 
-// Error is an error as it crosses the wire. Control returns one to say which
-// code it means, and Client returns it to its caller.
+// Error is an error in a reply. Control returns an *Error to choose the code. Client returns it to
+// its caller.
 type Error struct {
 	Code        int
 	Description string // one line
@@ -33,7 +36,15 @@ func (e *Error) Error() string { return e.Description }
 
 func badRequest(why string) *Error { return &Error{CodeBadRequest, why} }
 
-// errorOf finds the code of an error that Control returned.
+func tooLarge(size int, most int64, compressed bool) *Error {
+	help := "ask with the header " + headerAccepts + ": " + encodingGzip
+	if compressed {
+		help = "it was compressed; an external NATS carries more if its max_payload is raised"
+	}
+	return &Error{CodeTooLarge, fmt.Sprintf("the reply has %d bytes, and the NATS server carries at most %d; %s", size, most, help)}
+}
+
+// errorOf converts an error of Control to an *Error.
 func errorOf(err error) *Error {
 	if e, ok := errors.AsType[*Error](err); ok {
 		return e
@@ -53,18 +64,20 @@ func refusalCode(k machine.RefusalKind) int {
 		return CodeUnknown
 	case machine.RefuseBadType, machine.RefuseNoVerb:
 		return CodeBadRequest
+	case machine.RefuseGivenUp:
+		return CodeUnavailable
 	}
 	return CodeRefused
 }
 
-// errorReply says an error twice: in the headers for programs, in the body for
-// people who look at it with "nats request".
+// errorReply returns a reply with the error in the headers, for programs, and in the body, for
+// people who use "nats request".
 func errorReply(subject string, e *Error) *nats.Msg {
 	description := oneLine(e.Description)
 	msg := nats.NewMsg(subject)
 	msg.Header.Set(micro.ErrorHeader, description)
 	msg.Header.Set(micro.ErrorCodeHeader, strconv.Itoa(e.Code))
-	// A struct of numbers and text can always be encoded.
+	// Numbers and text can always be encoded.
 	msg.Data, _ = json.Marshal(struct {
 		Schema int    `json:"schema"`
 		Code   int    `json:"code"`
@@ -73,10 +86,10 @@ func errorReply(subject string, e *Error) *nats.Msg {
 	return msg
 }
 
-// descriptionMax bounds what a failing program can put into a header.
+// descriptionMax limits the length of an error text in a header.
 const descriptionMax = 2048 // bytes
 
-// oneLine makes a text fit for a header, which ends at the first line break.
+// oneLine makes a text fit for a header: a header ends at the first line break.
 func oneLine(s string) string {
 	s = strings.Map(func(r rune) rune {
 		if r < ' ' || r == 0x7f {
@@ -93,7 +106,7 @@ func oneLine(s string) string {
 	return s
 }
 
-// replyError reads an error out of a reply; nil: there is none.
+// replyError returns the error in a reply, or nil.
 func replyError(msg *nats.Msg) error {
 	description := msg.Header.Get(micro.ErrorHeader)
 	text := msg.Header.Get(micro.ErrorCodeHeader)

@@ -19,7 +19,7 @@ import (
 	"github.com/regent/regent/policy/node"
 )
 
-// Name of the service.
+// Name is the name of the micro service.
 const Name = "regent"
 
 // Keys of an instance's metadata.
@@ -27,24 +27,24 @@ const (
 	MetaNode    = "node"
 	MetaCluster = "cluster"
 	MetaSession = "session"
-	MetaVersion = "version" // as the program says it; the service's own must be a semantic version
+	MetaVersion = "version" // the program's own version; the service's version must be a semantic one
 )
 
 // Limits of a service.
 const (
-	requestMax  = 512 << 10 // bytes of one request: a specification of thousands of apps, which must fit into a record
-	parallelMax = 256       // requests of one verb at a time; more are told to come again
+	requestMax  = 512 << 10 // bytes of one request; enough for a specification of thousands of apps, which must fit into a record
+	parallelMax = 256       // requests of one verb at a time; further ones get CodeUnavailable
+	loginMax    = 64        // the part of parallelMax that one login may use
 )
 
-// flushMax bounds the wait for a server that is slow or away.
+// flushMax limits the wait for a slow or lost server.
 const flushMax = time.Second
 
-// Control does what a request asks for.
+// Control does the work of a request.
 type Control interface {
-	// Do answers a request that fits its verb. The reply is encoded as a JSON
-	// object; nil is an empty one. It may block for long, and must return soon
-	// after ctx is done. Errors with a meaning are an *Error or a
-	// *machine.Refusal; another one is a fault of the node (CodeInternal).
+	// Do answers a valid request. reply is encoded as a JSON object; nil is an empty object. Do may
+	// block for long, but must return soon after ctx is done. Return an *Error or a
+	// *machine.Refusal to choose the code. Any other error becomes CodeInternal.
 	Do(ctx context.Context, verb string, request json.RawMessage) (reply any, err error)
 }
 
@@ -53,40 +53,76 @@ type Options struct {
 	Conn    *nats.Conn
 	Cluster bus.Cluster
 	Node    node.Name
-	Session policy.Session // empty: none yet
+	Session policy.Session // empty: no session yet
 	Version string
 	Verbs   []Verb // nil: Verbs()
 	Control Control
-	Logger  *slog.Logger // nil: none
+	Logger  *slog.Logger // nil: no log
 }
 
-// Service is one node's instance.
+// Service is the service of one node.
 type Service struct {
 	o         Options
 	endpoints []*endpoint
+	asked     counter
+	attempts  attempts
 
-	ctx  context.Context // of all requests; ends with Stop
+	ctx  context.Context // context of all requests; ends with Stop
 	end  context.CancelCauseFunc
-	work sync.WaitGroup // requests being done
+	work sync.WaitGroup // running requests
 
-	mu      sync.Mutex
-	stopped bool
-	running micro.Service
+	mu        sync.Mutex
+	stopped   bool
+	running   micro.Service
+	loginSubs []*nats.Subscription
 }
 
 // endpoint is one verb of the service.
 type endpoint struct {
-	verb  Verb
-	slots chan struct{} // as many as may run at a time
+	verb Verb
+
+	mu      sync.Mutex     // guards running and byLogin
+	running int            // running requests
+	byLogin map[string]int // running requests of each login
+
+	writing sync.Mutex // encodes one reply at a time: the status of a large cluster needs much CPU time
 
 	failed atomic.Uint64
 	busy   atomic.Uint64
 }
 
-// errStopping is the cause for which requests end.
+// acquire counts a new request, or refuses it if too many are running.
+func (e *endpoint) acquire(login string) error {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	if e.running == parallelMax || login != "" && e.byLogin[login] == loginMax {
+		e.busy.Add(1)
+		return &Error{CodeUnavailable, fmt.Sprintf("busy: %d requests of this kind are being done", e.running)}
+	}
+	e.running++
+	e.byLogin[login]++
+	return nil
+}
+
+func (e *endpoint) release(login string) {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	e.running--
+	if e.byLogin[login]--; e.byLogin[login] == 0 {
+		delete(e.byLogin, login)
+	}
+}
+
+func (e *endpoint) active() int {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	return e.running
+}
+
+// errStopping is the cause when Stop cancels requests.
 var errStopping = errors.New("the node is stopping")
 
-// Start begins to answer.
+// Start starts the service.
 func Start(o Options) (*Service, error) {
 	if o.Logger == nil {
 		o.Logger = slog.New(slog.DiscardHandler)
@@ -97,7 +133,7 @@ func Start(o Options) (*Service, error) {
 	s := &Service{o: o}
 	s.ctx, s.end = context.WithCancelCause(context.Background())
 	for _, v := range o.Verbs {
-		s.endpoints = append(s.endpoints, &endpoint{verb: v, slots: make(chan struct{}, parallelMax)})
+		s.endpoints = append(s.endpoints, &endpoint{verb: v, byLogin: map[string]int{}})
 	}
 	running, err := s.announce(o.Session)
 	if err != nil {
@@ -105,10 +141,13 @@ func Start(o Options) (*Service, error) {
 		return nil, err
 	}
 	s.running = running
+	if err := s.subscribeLogins(); err != nil {
+		return nil, errors.Join(err, s.Stop())
+	}
 	return s, nil
 }
 
-// announce adds an instance with these metadata.
+// announce starts a micro service whose metadata contain session.
 func (s *Service) announce(session policy.Session) (micro.Service, error) {
 	running, err := micro.AddService(s.o.Conn, s.config(session))
 	if err != nil {
@@ -138,9 +177,9 @@ func (s *Service) config(session policy.Session) micro.Config {
 	}
 }
 
-// SetSession changes what the metadata say, in the only way there is: a second
-// instance is added before the first goes, so that no request is missed. What
-// is being done goes on.
+// SetSession changes the session in the metadata. The library can't change metadata, so SetSession
+// starts a second instance and then stops the first. No request is lost, and running requests
+// continue.
 func (s *Service) SetSession(session policy.Session) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -151,8 +190,8 @@ func (s *Service) SetSession(session policy.Session) error {
 	if err != nil {
 		return err
 	}
-	// The server must have the new instance before it hears that the old one
-	// goes: of a request that it looked up before both, nobody would hear.
+	// The server must know the new instance before the old one stops. Otherwise a request between
+	// the two would reach nobody.
 	if err := s.o.Conn.FlushTimeout(flushMax); err != nil {
 		s.o.Logger.Debug("service", "cause", err)
 	}
@@ -161,25 +200,27 @@ func (s *Service) SetSession(session policy.Session) error {
 	return old.Stop()
 }
 
-// Stop refuses new requests, ends those being done, and returns when all have
-// been answered.
+// Stop refuses new requests, cancels the running ones, and returns when all are answered.
 func (s *Service) Stop() error {
 	s.mu.Lock()
 	s.stopped = true
 	err := s.running.Stop()
+	for _, sub := range s.loginSubs {
+		_ = sub.Unsubscribe() // fails only if the connection is gone
+	}
 	s.mu.Unlock()
 	s.end(errStopping)
 	s.work.Wait()
 	return err
 }
 
-// handle runs on the goroutine of the endpoint's subscription and must not
-// block: the next request waits for it.
+// handle runs on the goroutine of the subscription and must not block: the next request waits for
+// it.
 //
-// Work is answered by a message of our own and not through r, whose fields the
-// library reads as soon as handle has returned.
+// The answer to accepted work doesn't use r, because the library reads r's fields when handle
+// returns.
 func (s *Service) handle(e *endpoint, r micro.Request) {
-	err := s.accept(e, r)
+	err := s.accept(e, r.Data(), r.Reply(), nats.Header(r.Headers()), Asker{})
 	if err == nil {
 		return
 	}
@@ -190,28 +231,52 @@ func (s *Service) handle(e *endpoint, r micro.Request) {
 	}
 }
 
-// accept checks a request and begins to do it.
-func (s *Service) accept(e *endpoint, r micro.Request) error {
-	if len(r.Data()) > requestMax {
+// accept checks a request and starts it.
+func (s *Service) accept(e *endpoint, data []byte, replyTo string, header nats.Header, who Asker) error {
+	if len(data) > requestMax {
 		return badRequest(fmt.Sprintf("the request has more than %d bytes", requestMax))
 	}
-	if err := e.verb.check(r.Data()); err != nil {
+	if !bus.Awaited(replyTo) {
+		return badRequest("nobody waits for the answer")
+	}
+	if err := e.verb.check(data); err != nil {
 		return err
 	}
-	select {
-	case e.slots <- struct{}{}:
-	default:
-		e.busy.Add(1)
-		return &Error{CodeUnavailable, fmt.Sprintf("busy: %d requests of this kind are being done", parallelMax)}
+	r := request{e: e, data: data, who: who, to: address{replyTo, header.Get(headerAccepts) == encodingGzip}}
+	if name := header.Get(headerRequest); name != "" && e.verb.Name != VerbStatus {
+		if len(name) > nameMax {
+			return badRequest(fmt.Sprintf("%s has more than %d bytes", headerRequest, nameMax))
+		}
+		r.name = who.Key + " " + e.verb.Name + " " + name
+		a, do := s.attempts.begin(r.name, r.to, time.Now())
+		if a.done {
+			s.begin(func() { s.answer(e, r.to, a.reply, a.err) })
+		}
+		if !do {
+			return nil
+		}
 	}
-	if !s.begin(func() { s.do(e, r.Data(), r.Reply()) }) {
-		<-e.slots
-		return &Error{CodeUnavailable, errStopping.Error()}
+	err := e.acquire(who.Key)
+	if err == nil && !s.begin(func() { s.do(r) }) {
+		e.release(who.Key)
+		err = &Error{CodeUnavailable, errStopping.Error()}
 	}
-	return nil
+	if err != nil && r.name != "" {
+		s.attempts.end(r.name, nil, err)
+	}
+	return err
 }
 
-// begin runs work on a goroutine that Stop waits for.
+// request is a request that is running.
+type request struct {
+	e    *endpoint
+	data []byte
+	who  Asker
+	to   address
+	name string // from headerRequest; may be empty
+}
+
+// begin runs work on a goroutine that Stop waits for. It returns false if the service has stopped.
 func (s *Service) begin(work func()) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -221,30 +286,53 @@ func (s *Service) begin(work func()) bool {
 	return !s.stopped
 }
 
-func (s *Service) do(e *endpoint, request []byte, replyTo string) {
-	defer func() { <-e.slots }()
-	reply, err := s.o.Control.Do(s.ctx, e.verb.Name, normal(request))
+func (s *Service) do(r request) {
+	defer r.e.release(r.who.Key)
+	ctx := context.WithValue(s.ctx, askerKey{}, r.who)
+	if r.name != "" {
+		ctx = context.WithValue(ctx, firstKey{}, func() bool { return s.attempts.note(r.name) })
+	}
+	reply, err := s.o.Control.Do(ctx, r.e.verb.Name, normal(r.data))
 	if err != nil && s.ctx.Err() != nil {
 		err = &Error{CodeUnavailable, errStopping.Error()}
 	}
-	s.answer(e, replyTo, reply, err)
+	if r.name != "" {
+		r.to = s.attempts.end(r.name, reply, err)
+	}
+	s.answer(r.e, r.to, reply, err)
 }
 
-func (s *Service) answer(e *endpoint, replyTo string, reply any, err error) {
-	msg := nats.NewMsg(replyTo)
-	if err == nil {
-		msg.Data, err = encodeReply(reply)
+// message encodes the reply, and compresses it if it is large.
+func (e *endpoint) message(to address, reply any) (*nats.Msg, error) {
+	e.writing.Lock()
+	defer e.writing.Unlock()
+	data, err := encodeReply(reply)
+	if err != nil {
+		return nil, err
+	}
+	msg := nats.NewMsg(to.subject)
+	if msg.Data = data; to.zip && len(data) >= gzipFrom {
+		err = compress(msg)
+	}
+	return msg, err
+}
+
+func (s *Service) answer(e *endpoint, to address, reply any, err error) {
+	var msg *nats.Msg
+	if err == nil && to.subject != "" {
+		msg, err = e.message(to, reply)
 	}
 	if err != nil {
 		e.failed.Add(1)
-		msg = errorReply(replyTo, errorOf(err))
+		msg = errorReply(to.subject, errorOf(err))
 	}
-	if replyTo == "" {
-		return // nobody wants to know
+	if to.subject == "" {
+		return // nobody waits for the answer
 	}
 	err = s.o.Conn.PublishMsg(msg)
 	if errors.Is(err, nats.ErrMaxPayload) {
-		err = s.o.Conn.PublishMsg(errorReply(replyTo, &Error{CodeInternal, "the reply is larger than the NATS server carries"}))
+		e.failed.Add(1)
+		err = s.o.Conn.PublishMsg(errorReply(to.subject, tooLarge(len(msg.Data), s.o.Conn.MaxPayload(), to.zip)))
 	}
 	if err != nil {
 		s.unanswered(e, err)
@@ -255,7 +343,7 @@ func (s *Service) unanswered(e *endpoint, err error) {
 	s.o.Logger.Warn("request not answered", "verb", e.verb.Name, "cause", err)
 }
 
-// encodeReply writes a reply and puts the schema in front, unless it has one.
+// encodeReply encodes a reply and adds "schema", unless the reply has one.
 func encodeReply(reply any) ([]byte, error) {
 	if reply == nil {
 		reply = struct{}{}
@@ -278,8 +366,7 @@ func encodeReply(reply any) ([]byte, error) {
 	return append(head, data[1:]...), nil
 }
 
-// stats is what "nats micro stats regent" shows beside the library's own
-// counts, which end when a request has been handed on.
+// stats returns the extra numbers for "nats micro stats regent". The NATS library measures a request only until handle returns, and the work usually goes on after that.
 func (s *Service) stats(shown *micro.Endpoint) any {
 	for _, e := range s.endpoints {
 		if e.verb.Name == shown.Name {
@@ -287,7 +374,7 @@ func (s *Service) stats(shown *micro.Endpoint) any {
 				Active int    `json:"active"`
 				Failed uint64 `json:"failed"`
 				Busy   uint64 `json:"busy"`
-			}{len(e.slots), e.failed.Load(), e.busy.Load()}
+			}{e.active(), e.failed.Load(), e.busy.Load()}
 		}
 	}
 	return nil

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -16,8 +17,8 @@ import (
 	"go.uber.org/goleak"
 
 	"github.com/regent/regent/bus"
-	"github.com/regent/regent/manager/machine"
 	"github.com/regent/regent/policy"
+	"github.com/regent/regent/policy/machine"
 	"github.com/regent/regent/policy/node"
 )
 
@@ -496,14 +497,25 @@ func TestReplies(t *testing.T) {
 	}
 }
 
-func TestReplyTooLargeForTheServer(t *testing.T) {
+// TestLargeReplies: they are compressed for whoever asks for it. Anybody else is told how
+// to ask.
+func TestLargeReplies(t *testing.T) {
 	s := startServer(t)
+	text := strings.Repeat("x", 2<<20)
 	serve(t, s, "a@h", control(func(context.Context, string, json.RawMessage) (any, error) {
-		return map[string]string{"x": strings.Repeat("x", 2<<20)}, nil
+		return map[string]string{"x": text}, nil
 	}))
-	err := client(t, s).Call(patient(t), "a@h", VerbStatus, nil, nil)
-	if e, ok := errors.AsType[*Error](err); !ok || e.Code != CodeInternal {
-		t.Errorf("%v", err)
+	c := client(t, s)
+	var got struct{ X string }
+	if err := c.Call(patient(t), "a@h", VerbStatus, nil, &got); err != nil || got.X != text {
+		t.Errorf("%d bytes, %v", len(got.X), err)
+	}
+	msg, err := c.Conn.RequestWithContext(patient(t), testCluster.API("a@h", VerbStatus), nil)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if e, ok := errors.AsType[*Error](replyError(msg)); !ok || e.Code != CodeTooLarge || !strings.Contains(e.Description, "Accept-Encoding: gzip") {
+		t.Errorf("%v", replyError(msg))
 	}
 }
 
@@ -530,5 +542,121 @@ func TestSemanticVersion(t *testing.T) {
 		if got := semantic(in); got != want {
 			t.Errorf("semantic(%q) = %q, want %q", in, got, want)
 		}
+	}
+}
+
+func TestNobodyTakesAllPlaces(t *testing.T) {
+	e := &endpoint{byLogin: map[string]int{}}
+	for range loginMax {
+		if err := e.acquire("bob"); err != nil {
+			t.Fatal(err)
+		}
+	}
+	if err := e.acquire("bob"); err == nil {
+		t.Error("bob takes one more")
+	}
+	if err := e.acquire("alice"); err != nil {
+		t.Errorf("alice: %v", err)
+	}
+	e.release("bob")
+	if err := e.acquire("bob"); err != nil {
+		t.Errorf("bob has given one back: %v", err)
+	}
+}
+
+// TestRepeatedRequest: a node does a request once, however often it is sent, unless it could not.
+func TestRepeatedRequest(t *testing.T) {
+	s := startServer(t)
+	entered, ready, first := make(chan int, 9), make(chan struct{}), make(chan bool, 9)
+	var times atomic.Int64
+	svc, _ := serve(t, s, "a@h", control(func(ctx context.Context, _ string, _ json.RawMessage) (any, error) {
+		first <- First(ctx)
+		if times.Add(1) == 1 {
+			return nil, &Error{CodeUnavailable, "no quorum"}
+		}
+		entered <- 1
+		<-ready
+		return map[string]int{"n": int(times.Load())}, nil
+	}))
+	c := client(t, s)
+	c.Request = "one"
+	stop := func(ctx context.Context) (n int, err error) {
+		var reply struct{ N int }
+		err = c.Call(ctx, "a@h", VerbStop, StopRequest{App: "x"}, &reply)
+		return reply.N, err
+	}
+	if _, err := stop(patient(t)); err == nil {
+		t.Fatal("it was done without a quorum")
+	}
+	short, cancel := context.WithCancel(t.Context())
+	go func() { <-entered; cancel() }()
+	if _, err := stop(short); !errors.Is(err, ErrUnanswered) {
+		t.Fatal(err)
+	}
+	waiting := func() string {
+		svc.attempts.mu.Lock()
+		defer svc.attempts.mu.Unlock()
+		return svc.attempts.now[" stop one"].to.subject
+	}
+	before := waiting()
+	go func() {
+		for waiting() == before {
+			time.Sleep(time.Millisecond)
+		}
+		close(ready)
+	}()
+	for _, what := range []string{"while it is done", "afterwards"} {
+		if n, err := stop(patient(t)); err != nil || n != 2 {
+			t.Errorf("%s: %d, %v", what, n, err)
+		}
+	}
+	if one, two := <-first, <-first; !one || two || len(first) > 0 {
+		t.Errorf("it was done %d times, and told %v, %v", times.Load(), one, two)
+	}
+}
+
+// A request that was refused before the node looked at it is written down when it is done.
+func TestRefusedRequestIsNotNoted(t *testing.T) {
+	s := startServer(t)
+	first, release := make(chan bool, 2*parallelMax), make(chan struct{})
+	serve(t, s, "a@h", control(func(ctx context.Context, _ string, _ json.RawMessage) (any, error) {
+		first <- First(ctx)
+		<-release
+		return nil, nil
+	}))
+	c := client(t, s)
+	for range parallelMax {
+		go func() { _ = c.Call(t.Context(), "a@h", VerbStart, StartRequest{App: "slow"}, nil) }()
+		<-first
+	}
+	c.Request = "one"
+	if err := c.Call(patient(t), "a@h", VerbStart, StartRequest{App: "x"}, nil); errorCode(err) != CodeUnavailable {
+		t.Fatalf("with all places taken: %v", err)
+	}
+	close(release)
+	for c.Call(patient(t), "a@h", VerbStart, StartRequest{App: "x"}, nil) != nil {
+		time.Sleep(time.Millisecond)
+	}
+	if !<-first {
+		t.Error("it is taken for a repetition")
+	}
+}
+
+// Nobody fills the memory of a node with names of requests.
+func TestNamesOfRequestsAreBounded(t *testing.T) {
+	s := startServer(t)
+	svc, _ := serve(t, s, "a@h", control(func(context.Context, string, json.RawMessage) (any, error) { return nil, nil }))
+	c := client(t, s)
+	for name, refused := range map[string]bool{strings.Repeat("n", nameMax): false, strings.Repeat("n", nameMax+1): true} {
+		c.Request = name
+		if err := c.Call(patient(t), "a@h", VerbStop, StopRequest{App: "x"}, nil); (err != nil) != refused {
+			t.Errorf("%d bytes: %v", len(name), err)
+		}
+		if err := c.Call(patient(t), "a@h", VerbStatus, StatusRequest{}, nil); err != nil {
+			t.Error(err)
+		}
+	}
+	if n := len(svc.attempts.now); n != 1 {
+		t.Errorf("it remembers %d requests", n)
 	}
 }

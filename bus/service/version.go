@@ -5,14 +5,14 @@ import (
 	"strings"
 )
 
-// semanticVersion is the grammar of semver.org that micro services insist on:
-// a wrong one would keep the node from starting.
+// semanticVersion is the grammar of semver.org. The micro service library refuses other versions,
+// and then the node could not start.
 var semanticVersion = regexp.MustCompile(`^(0|[1-9]\d*)\.(0|[1-9]\d*)\.(0|[1-9]\d*)(-[0-9A-Za-z-]+(\.[0-9A-Za-z-]+)*)?(\+[0-9A-Za-z-]+(\.[0-9A-Za-z-]+)*)?$`)
 
-// numericLeadingZero: a numeric identifier of a pre-release has no leading zero.
+// numericLeadingZero finds a number with a leading zero in a pre-release, which semver forbids.
 var numericLeadingZero = regexp.MustCompile(`[-.]0\d+(\.|$)`)
 
-// semantic turns a program's version into a semantic one.
+// semantic returns a program's version without its "v", or 0.0.0 if it is not a semantic version.
 func semantic(version string) string {
 	v := strings.TrimPrefix(version, "v")
 	pre, _, _ := strings.Cut(v, "+")

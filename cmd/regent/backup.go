@@ -16,16 +16,16 @@ import (
 	"github.com/regent/regent/policy"
 )
 
-// backup is the file of backup and restore.
+// backup is the content of a backup file.
 type backup struct {
 	Schema   int         `json:"schema"` // 1
 	Cluster  string      `json:"cluster"`
 	Taken    time.Time   `json:"taken"`
-	Identity string      `json:"identity"` // of the bucket
+	Identity string      `json:"identity"` // identity of the bucket
 	Keys     []backupKey `json:"keys"`
 }
 
-// backupKey has its value as JSON, or in base64 where it is none.
+// backupKey is a record. If the value is not JSON, it is in Raw, as base64.
 type backupKey struct {
 	Key      string          `json:"key"`
 	Revision uint64          `json:"revision"`
@@ -38,16 +38,15 @@ func newBackup() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "backup FILE",
 		Short: "Write the cluster's records into a file",
-		Long: `Writes what the cluster keeps in its bucket into a file: who owns which app, the
-highest epoch of each, permissions that were made to last, the specification. It
-needs a quorum and disturbs nothing. The file, mode 0600, holds no secret but
-what an app handed over when it stopped. FILE is replaced as a whole, or not at
-all; - is standard output.`,
+		Long: `Writes the cluster's records into a file: which node runs which app, the highest epoch of
+each app, permissions that last, the list of logins, and the specification. The cluster needs a
+quorum for this, and its apps run on meanwhile. The file holds no secret. If the command fails,
+an older FILE stays as it was. With - the command writes to standard output.`,
 		Example: `  regent backup cluster.json
   regent backup - --server nats://nats.example:4222 --creds keeper.creds > cluster.json`,
 		Args: arguments(false, "FILE"),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			return keeperError("backup", t.backup(cmd, args[0]))
+			return storeError("backup", t.backup(cmd, args[0]))
 		},
 	}
 	t.bind(cmd)
@@ -62,8 +61,8 @@ func (t *target) backup(cmd *cobra.Command, file string) error {
 	defer done()
 	ctx, cancel := context.WithTimeoutCause(cmd.Context(), quorumMax, errNoQuorum)
 	defer cancel()
-	entries, err := persistent(ctx, func() ([]kv.Entry, error) { return store.Entries(ctx) })
-	if err != nil {
+	var entries []kv.Entry
+	if err := retry(ctx, func() (err error) { entries, err = store.Entries(ctx); return err }); err != nil {
 		return err
 	}
 	b := backup{Schema: 1, Cluster: t.cluster, Taken: time.Now().UTC().Truncate(time.Millisecond), Identity: string(store.Identity())}
@@ -92,8 +91,19 @@ func writeBackup(w io.Writer, b backup) error {
 	return e.Encode(b)
 }
 
-// saveBackup puts a whole file in the place of an older one.
+// saveBackup replaces an older file only when the new one is complete. For a symbolic link it
+// replaces the target. It can also write to a device or a pipe.
 func saveBackup(file string, b backup) error {
+	if target, err := filepath.EvalSymlinks(file); err == nil {
+		file = target
+	}
+	if s, err := os.Stat(file); err == nil && !s.Mode().IsRegular() {
+		f, err := os.OpenFile(file, os.O_WRONLY, 0)
+		if err != nil {
+			return err
+		}
+		return errors.Join(writeBackup(f, b), f.Close())
+	}
 	f, err := os.CreateTemp(filepath.Dir(file), "."+filepath.Base(file)+".*") // mode 0600
 	if err != nil {
 		return err
@@ -114,21 +124,21 @@ func newRestore() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "restore FILE",
 		Short: "Bring back records from a backup, without ever lowering an epoch",
-		Long: `Brings back what a backup has and the cluster does not: records of apps,
-permissions that were made to last, the specification. The nodes run meanwhile,
-best before their apps are started.
+		Long: `Writes the records that the backup has and the cluster has lost: those of apps, permissions
+that last, and the specification. It also adds logins and revocations. The nodes must run. Restore
+before you start the apps.
 
-It takes nothing back. An app that has a record keeps its owner, and the higher
-of both epochs counts. Sessions of nodes are not restored: they are lives.`,
+The command never undoes anything newer. An app that has a record stays where it is, and the
+higher of both epochs counts. Sessions are not restored: each belongs to one run of a node.`,
 		Example: `  regent restore cluster.json --dry-run
   regent restore cluster.json`,
 		Args: arguments(false, "FILE"),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			return keeperError("restore", t.restore(cmd, args[0], dry))
+			return storeError("restore", t.restore(cmd, args[0], dry))
 		},
 	}
 	t.bind(cmd)
-	cmd.Flags().BoolVar(&dry, "dry-run", false, "only say what would be done")
+	cmd.Flags().BoolVar(&dry, "dry-run", false, "say what the command would do, and do nothing")
 	return cmd
 }
 
@@ -144,9 +154,9 @@ func (t *target) restore(cmd *cobra.Command, file string, dry bool) error {
 	defer done()
 	ctx, cancel := context.WithTimeoutCause(cmd.Context(), quorumMax, errNoQuorum)
 	defer cancel()
-	// What was written is found again by the next attempt, and kept.
-	restored, err := persistent(ctx, func() ([]kv.Restored, error) { return store.Restore(ctx, entries, dry) })
-	if err != nil {
+	// A retry is safe: it finds the records that are already restored, and keeps them.
+	var restored []kv.Restored
+	if err := retry(ctx, func() (err error) { restored, err = store.Restore(ctx, entries, dry); return err }); err != nil {
 		return err
 	}
 	for _, r := range restored {
@@ -160,7 +170,7 @@ func (t *target) restore(cmd *cobra.Command, file string, dry bool) error {
 	return nil
 }
 
-// readBackup checks the whole file before anything is written.
+// readBackup reads and checks the whole file before anything is written to the cluster.
 func (t *target) readBackup(file string, in io.Reader) ([]kv.Entry, error) {
 	if file != "-" {
 		f, err := os.Open(file)
@@ -177,23 +187,23 @@ func (t *target) readBackup(file string, in io.Reader) ([]kv.Entry, error) {
 	}
 	switch {
 	case b.Schema != 1:
-		return nil, usage("restore", "%s is not a backup that this version reads: schema %d, expected 1", file, b.Schema)
+		return nil, usage("restore", "this version of regent can't read the backup %s: it has schema %d, expected 1", file, b.Schema)
 	case b.Cluster != t.cluster:
 		e := usage("restore", "%s is a backup of cluster %q, not of %q", file, b.Cluster, t.cluster)
-		e.Hint = fmt.Sprintf("say which cluster is meant: --cluster %s", b.Cluster)
+		e.Hint = fmt.Sprintf("to restore that cluster, add: --cluster %s", b.Cluster)
 		return nil, e
 	}
 	var entries []kv.Entry
 	for _, k := range b.Keys {
 		if k.Key == "" || len(k.Value) == 0 && len(k.Raw) == 0 {
-			return nil, usage("restore", "%s is damaged: a key without name or value", file)
+			return nil, usage("restore", "%s is damaged: a key has no name or no value", file)
 		}
 		entries = append(entries, kv.Entry{Key: k.Key, Revision: policy.Revision(k.Revision), Value: compact(k)})
 	}
 	return entries, nil
 }
 
-// compact is a value as it was stored: people, and this program, indent files.
+// compact returns a value as it was stored, without the indentation of the file.
 func compact(k backupKey) []byte {
 	if len(k.Raw) > 0 {
 		return k.Raw
@@ -203,46 +213,4 @@ func compact(k backupKey) []byte {
 		return k.Value
 	}
 	return text
-}
-
-// bucket opens the cluster's bucket for those who keep it.
-func (t *target) bucket(cmd *cobra.Command) (*kv.Store, func(), error) {
-	l, err := t.dial(cmd.Context(), cmd.ErrOrStderr())
-	if err != nil {
-		return nil, nil, err
-	}
-	ctx, cancel := context.WithTimeoutCause(cmd.Context(), quorumMax, errNoQuorum)
-	defer cancel()
-	s, err := kv.Bind(ctx, l.nc, kv.Options{Cluster: string(l.cluster), APIPrefix: l.apiPrefix, Node: clientName, WaitFor: reachMax})
-	if err != nil {
-		l.close()
-		return nil, nil, err
-	}
-	return s, l.close, nil
-}
-
-// persistent goes on as long as only the servers are in the way.
-func persistent[T any](ctx context.Context, try func() (T, error)) (T, error) {
-	for {
-		got, err := try()
-		if !transient(err) || !pause(ctx, againPause) {
-			return got, err
-		}
-	}
-}
-
-// keeperError gives the failure of a command that reads or writes the bucket
-// its exit code.
-func keeperError(what string, err error) error {
-	if _, ok := errors.AsType[*ExitError](err); ok || err == nil {
-		return err
-	}
-	e := &ExitError{Code: exitFailed, What: what, Err: err, Hint: kv.Hint(err)}
-	switch {
-	case errors.Is(err, kv.ErrNoRights), errors.Is(err, kv.ErrOtherCookie):
-		e.Code = exitRefused
-	case transient(err), errors.Is(err, kv.ErrNoBucket), errors.Is(err, context.DeadlineExceeded):
-		e.Code = exitNoCluster
-	}
-	return e
 }

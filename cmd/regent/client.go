@@ -5,68 +5,131 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"slices"
 	"strings"
 	"sync"
 	"time"
 
+	"github.com/google/uuid"
+
+	"github.com/regent/regent/bus/cred"
 	"github.com/regent/regent/bus/service"
-	"github.com/regent/regent/manager/machine"
-	"github.com/regent/regent/manager/status"
+	"github.com/regent/regent/policy/machine"
 	"github.com/regent/regent/policy/node"
+	"github.com/regent/regent/policy/status"
 )
 
-// Patience of client commands.
+// Time limits of client commands.
 const (
-	quorumMax   = 30 * time.Second       // without quorum
-	askMax      = 2 * time.Second        // one node's answer to what it can answer at once
-	absentMax   = time.Second            // a node that was named may be about to appear
-	againPause  = 200 * time.Millisecond // between attempts
-	watchPeriod = time.Second            // between looks at the quorum
+	quorumMax   = 30 * time.Second       // give up after this time without a quorum
+	askMax      = 2 * time.Second        // for answers that a node can give at once
+	answerMax   = time.Minute            // then the request is sent again: while the cookie is replaced, a server can lose an answer
+	absentMax   = time.Second            // a named node may be starting just now
+	againPause  = 200 * time.Millisecond // pause between attempts
+	watchPeriod = time.Second            // time between checks of the quorum
 )
 
-// Why a command was given up.
+// Reasons for giving up.
 var (
 	errNoQuorum = errors.New("no quorum")
 	errTimeout  = errors.New("not done in time")
 )
 
-// client asks the nodes of a cluster.
+// client sends requests to the nodes of a cluster.
 type client struct {
 	*link
 	svc *service.Client
 }
 
+// open connects for requests to nodes. It uses the login cred.Holder, so that the NATS servers tell
+// the nodes where a request comes from.
 func (t *target) open(ctx context.Context, warn io.Writer) (*client, error) {
-	l, err := t.dial(ctx, warn)
+	return t.openAs(ctx, cred.Holder, warn)
+}
+
+// openAs is like open, with another user. Some commands need more rights than an admin.
+func (t *target) openAs(ctx context.Context, user cred.User, warn io.Writer) (*client, error) {
+	l, err := t.dial(ctx, user, warn)
 	if err != nil {
 		return nil, err
 	}
-	return &client{l, &service.Client{Conn: l.nc, Cluster: l.cluster}}, nil
+	key := t.key
+	if l.authority != nil && user == cred.Holder {
+		key, l.apiPrefix = l.authority.Get().PublicKey(user), domainPrefix(cred.RoleDomain)
+	}
+	return &client{l, &service.Client{Conn: l.nc, Cluster: l.cluster, Key: key}}, nil
 }
 
-// status is the picture of one node: one on this machine, else the one whose
-// server answered, else any.
+// status returns the status of the cluster as one node sees it. It asks nodes on this machine
+// first, then the node whose server we use, then all others. If all answers are errors, it returns
+// the last one.
 func (c *client) status(ctx context.Context) (*status.Document, error) {
 	ctx, cancel := context.WithTimeout(ctx, reachMax)
 	defer cancel()
-	for {
-		for _, n := range c.candidates(ctx) {
-			if doc, err := c.statusOf(ctx, n); err == nil {
-				return doc, nil
-			}
+	var failure error = &ExitError{
+		Code: exitNoCluster, Err: fmt.Errorf("no cluster: no node of cluster %q answers", c.cluster),
+		Hint: "NATS answers, but no node does. Check that nodes run, and that --cluster is right",
+	}
+	for names := c.near(); ; names = append(c.near(), c.others(ctx)...) {
+		if len(names) == 0 {
+			names = c.others(ctx)
 		}
-		if !pause(ctx, againPause) {
-			return nil, &ExitError{
-				Code: exitNoCluster, Err: fmt.Errorf("no cluster: no node of cluster %q answers", c.cluster),
-				Hint: "NATS is there; check that nodes run, and --cluster",
-			}
+		attempt, done := context.WithTimeout(ctx, nearMax) // the near nodes may be cut off from the others
+		doc, err := c.firstStatus(attempt, names)
+		done()
+		if err == nil && doc != nil {
+			return doc, nil
+		}
+		if err != nil {
+			failure = err
+		}
+		if code := codeOf(err); code != 0 && code != service.CodeUnavailable || !pause(ctx, againPause) {
+			return nil, failure
 		}
 	}
 }
 
-func (c *client) statusOf(ctx context.Context, n node.Name) (*status.Document, error) {
-	ctx, cancel := context.WithTimeout(ctx, askMax)
+// firstStatus asks one node after the other and returns the first answer. A slow node may still
+// answer while others are asked, because the status of a large cluster takes long. If some nodes
+// answer with errors, it returns one of them. If no node answers, it returns nil and nil.
+func (c *client) firstStatus(ctx context.Context, nodes []node.Name) (doc *status.Document, failure error) {
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	type answer struct {
+		from node.Name
+		doc  *status.Document
+		err  error
+	}
+	answers := make(chan answer, len(nodes))
+	for asked, answered := 0, 0; answered < len(nodes); {
+		if asked < len(nodes) {
+			n := nodes[asked]
+			asked++
+			go func() {
+				doc, err := c.statusOf(ctx, n, reachMax)
+				answers <- answer{n, doc, err}
+			}()
+		}
+		var next <-chan time.Time
+		if asked < len(nodes) {
+			next = time.After(askMax)
+		}
+		select {
+		case a := <-answers:
+			if a.err == nil {
+				return a.doc, nil
+			}
+			if codeOf(a.err) != 0 {
+				failure = commandError(a.from, service.VerbStatus, a.err)
+			}
+			answered++
+		case <-next:
+		}
+	}
+	return nil, failure
+}
+
+func (c *client) statusOf(ctx context.Context, n node.Name, wait time.Duration) (*status.Document, error) {
+	ctx, cancel := context.WithTimeout(ctx, wait)
 	defer cancel()
 	var doc status.Document
 	if err := c.svc.Call(ctx, n, service.VerbStatus, service.StatusRequest{}, &doc); err != nil {
@@ -75,37 +138,34 @@ func (c *client) statusOf(ctx context.Context, n node.Name) (*status.Document, e
 	return &doc, nil
 }
 
-// candidates are the nodes to ask, the nearest first.
-func (c *client) candidates(ctx context.Context) []node.Name {
-	var names []node.Name
+// nearMax is how long near nodes may take before others are asked too.
+const nearMax = 4 * time.Second
+
+// near returns the nodes on this machine, and the node whose server we are connected to.
+func (c *client) near() (names []node.Name) {
 	for _, f := range c.local {
 		names = append(names, f.Node)
 	}
 	if n, err := node.Parse(c.nc.ConnectedServerName()); err == nil {
 		names = append(names, n)
 	}
+	return names
+}
+
+// others returns all nodes that answer.
+func (c *client) others(ctx context.Context) (names []node.Name) {
 	ctx, cancel := context.WithTimeout(ctx, askMax)
 	defer cancel()
-	if len(names) == 0 {
-		found, err := c.svc.Discover(ctx)
-		if err != nil {
-			return nil
-		}
-		for _, i := range found {
-			names = append(names, i.Node)
-		}
+	found, _ := c.svc.Discover(ctx)
+	for _, i := range found {
+		names = append(names, i.Node)
 	}
 	return names
 }
 
-// command sends a verb to a node and waits for the answer, as long as it takes:
-// only a lasting loss of the quorum or of the node ends the wait, and the end of
-// ctx. The errors say how to exit.
-func (c *client) command(ctx context.Context, n node.Name, verb string, request any) error {
-	return c.ask(ctx, n, verb, request, nil)
-}
-
-// ask is command with an answer that says something.
+// ask sends a request to a node, waits for the answer and decodes it into reply, which may be nil. It
+// gives up only if ctx ends, or if the node or the quorum is lost for long. The errors contain the
+// exit code.
 func (c *client) ask(ctx context.Context, n node.Name, verb string, request, reply any) error {
 	ctx, cancel := context.WithCancelCause(ctx)
 	var watch sync.WaitGroup
@@ -120,13 +180,16 @@ func (c *client) ask(ctx context.Context, n node.Name, verb string, request, rep
 	return commandError(n, verb, err)
 }
 
-// persist repeats a request that had no answer, was refused for want of a
-// quorum, or because the node is not there yet.
+// persist repeats a request if there was no answer, no quorum, or the node is not there yet.
 func (c *client) persist(ctx context.Context, n node.Name, verb string, request, reply any) error {
 	begun, absent := time.Now(), time.Time{}
 	unanswered := false
+	svc := *c.svc
+	svc.Request = uuid.NewString()
 	for {
-		err := c.svc.Call(ctx, n, verb, request, reply)
+		attempt, cancel := context.WithTimeout(ctx, answerMax)
+		err := svc.Call(attempt, n, verb, request, reply)
+		cancel()
 		switch missing := errors.Is(err, service.ErrNoNode); {
 		case err == nil, unanswered && alreadyDone(verb, err):
 			return nil
@@ -150,8 +213,8 @@ func (c *client) persist(ctx context.Context, n node.Name, verb string, request,
 	}
 }
 
-// alreadyDone: the repeat of a request that had no answer is refused because
-// the first one was carried out.
+// alreadyDone reports whether an error means success: the first request had no answer but was done,
+// and so its repeat was refused.
 func alreadyDone(verb string, err error) bool {
 	done := map[string]machine.RefusalKind{
 		service.VerbStart:    machine.RefuseAlreadyStarted,
@@ -161,7 +224,7 @@ func alreadyDone(verb string, err error) bool {
 	return refusedAs(err, done[verb])
 }
 
-// refusedAs reports whether a node refused a command with that term of OTP.
+// refusedAs reports whether a node refused a command for this reason.
 func refusedAs(err error, kind machine.RefusalKind) bool {
 	e, ok := errors.AsType[*service.Error](err)
 	return ok && kind != "" && e.Code == service.CodeRefused && strings.HasPrefix(e.Description, string(kind))
@@ -174,16 +237,16 @@ func codeOf(err error) int {
 	return 0
 }
 
-// watch looks at a node that has a command of ours, and gives up when it has
-// been without quorum for too long. It reports whether it had one at the end.
+// watch checks the quorum of the node that works on our request. It calls giveUp after quorumMax
+// without a quorum. It reports whether there was a quorum at the end.
 func (c *client) watch(ctx context.Context, n node.Name, giveUp context.CancelCauseFunc) bool {
 	healthy, since := true, time.Now()
 	for {
-		doc, err := c.statusOf(ctx, n)
+		doc, err := c.statusOf(ctx, n, askMax)
 		switch {
 		case ctx.Err() != nil:
 			return healthy
-		case err != nil || doc.Quorum.OK: // its silence is for the call to judge
+		case err != nil || doc.Quorum.OK: // persist handles nodes that don't answer
 			healthy, since = true, time.Now()
 		default:
 			healthy = false
@@ -197,7 +260,7 @@ func (c *client) watch(ctx context.Context, n node.Name, giveUp context.CancelCa
 	}
 }
 
-// commandError gives the failure of a command its exit code.
+// commandError adds exit code and hint to the error of a command.
 func commandError(n node.Name, verb string, err error) error {
 	if err == nil {
 		return nil
@@ -206,26 +269,31 @@ func commandError(n node.Name, verb string, err error) error {
 	switch {
 	case errors.Is(err, errNoQuorum):
 		e.Code = exitNoCluster
-		e.Hint = "a majority of the servers must run and reach one another; see regent status"
+		e.Hint = "most voters must run and reach one another. To see which are down, run: regent status"
 	case errors.Is(err, service.ErrNoNode):
 		e.Err = errors.New("no such node is running")
-		e.Hint = "see regent nodes"
+		e.Hint = "run: regent nodes"
 	case codeOf(err) == service.CodeBadRequest:
 		e.Code = exitUsage
+	case codeOf(err) == service.CodeForbidden:
+		e.Code = exitRefused
+		e.Hint = "ask somebody who has the cookie to run: regent cookie creds --role ROLE --name NAME --dir DIR"
+	case codeOf(err) == service.CodeUnavailable:
+		e.Code = exitNoCluster
 	case refusedAs(err, machine.RefuseVoters):
 		e.Code = exitSpec
 	case codeOf(err) == service.CodeUnknown && strings.HasPrefix(err.Error(), string(machine.RefuseNotLoaded)):
 		e.Hint = hintNotLoaded
 	case errors.Is(err, errTimeout), errors.Is(err, context.Canceled):
-		e.Hint = "what was asked for goes on; see regent status"
+		e.Hint = "the cluster may still do it. Run: regent status"
 	}
 	return e
 }
 
-// hintNotLoaded says what OTP says of an app that nobody described (B-26).
-const hintNotLoaded = "no configuration describes it; see regent apps"
+// hintNotLoaded is the hint for an app that no configuration has (B-26).
+const hintNotLoaded = "no configuration file has this app. To list the apps, run: regent apps"
 
-// pause reports false when ctx ended first.
+// pause returns false if ctx ends first.
 func pause(ctx context.Context, d time.Duration) bool {
 	t := time.NewTimer(d)
 	defer t.Stop()
@@ -235,27 +303,4 @@ func pause(ctx context.Context, d time.Duration) bool {
 	case <-ctx.Done():
 		return false
 	}
-}
-
-// nodesOf lists the nodes of an app that are up: those of its list, or all for
-// a local app.
-func nodesOf(doc *status.Document, a *status.App) []node.Name {
-	var names []node.Name
-	for _, n := range doc.Nodes {
-		listed := slices.ContainsFunc(a.Nodes, func(g []node.Name) bool { return slices.Contains(g, n.Name) })
-		if n.State == machine.NodeUp && (listed || a.Local() && !n.Hidden) {
-			names = append(names, n.Name)
-		}
-	}
-	return names
-}
-
-// findApp is the app of that name in doc.
-func findApp(doc *status.Document, name string) (*status.App, error) {
-	for i := range doc.Apps {
-		if string(doc.Apps[i].Name) == name {
-			return &doc.Apps[i], nil
-		}
-	}
-	return nil, &ExitError{Code: exitFailed, Err: fmt.Errorf("%s: unknown app %s", machine.RefuseNotLoaded, name), Hint: hintNotLoaded}
 }

@@ -3,6 +3,8 @@ package main
 import (
 	"bytes"
 	"context"
+	"crypto/rand"
+	"encoding/hex"
 	"encoding/json"
 	"fmt"
 	"reflect"
@@ -12,16 +14,17 @@ import (
 	"testing"
 	"time"
 
+	"github.com/google/uuid"
 	"github.com/nats-io/nats-server/v2/server"
 	"go.uber.org/goleak"
 
 	"github.com/regent/regent/bus"
 	"github.com/regent/regent/bus/service"
 	"github.com/regent/regent/cmd/regent/nodefile"
-	"github.com/regent/regent/manager/machine"
-	"github.com/regent/regent/manager/status"
 	"github.com/regent/regent/policy"
+	"github.com/regent/regent/policy/machine"
 	"github.com/regent/regent/policy/node"
+	"github.com/regent/regent/policy/status"
 )
 
 // cluster is a real NATS server and the services of nodes that do nothing but
@@ -33,6 +36,7 @@ type cluster struct {
 	told   []string
 	answer func(n node.Name, verb string, app policy.App) error
 	quorum bool
+	status func(*status.Document) error // what is different in the answer to status
 }
 
 func startCluster(t *testing.T, nodes ...node.Name) *cluster {
@@ -96,6 +100,9 @@ func (c control) Do(ctx context.Context, verb string, request json.RawMessage) (
 		doc := document()
 		doc.Node, doc.Quorum.OK = c.node, c.quorum
 		doc.Nodes[2].State = machine.NodeUp
+		if c.status != nil {
+			return doc, c.status(doc)
+		}
 		return doc, nil
 	}
 	c.told = append(c.told, fmt.Sprintf("%s %s %s", c.node, verb, request))
@@ -164,6 +171,61 @@ func TestStatusOverNATS(t *testing.T) {
 	}
 	if _, out, _ := c.regent(t, "apps", "--json"); !strings.HasPrefix(out, `{"schema":1,"apps":[{"name":"local"`) {
 		t.Errorf("apps\n%s", out)
+	}
+}
+
+// TestStatusOfALargeCluster: 300 nodes, and 2000 apps with 20 nodes each. That is more
+// than NATS carries in one message, and a busy node needs a while for it.
+func TestStatusOfALargeCluster(t *testing.T) {
+	if testing.Short() {
+		t.Skip("SKIPPED: with the race detector, the picture takes longer than a command waits")
+	}
+	c := startCluster(t, "node1@lxw")
+	c.status = func(doc *status.Document) error {
+		doc.Nodes, doc.Apps = nil, nil
+		for i := range 300 {
+			doc.Nodes = append(doc.Nodes, status.Node{Name: node.Name(fmt.Sprintf("node%d@host%d", i, i)), State: machine.NodeUp, Session: policy.Session(uuid.NewString())})
+		}
+		for i := range 2000 {
+			a := status.App{Name: policy.App(fmt.Sprint("app", i)), State: machine.AppRunning, Epoch: policy.Epoch(i), Permitted: map[node.Name]bool{}}
+			for j := range 20 {
+				n := doc.Nodes[(i*7+j)%300].Name
+				a.Nodes, a.StartedOn, a.Permitted[n] = append(a.Nodes, []node.Name{n}), append(a.StartedOn, n), true
+				a.Candidates = append(a.Candidates, status.Candidate{Node: n, Standing: machine.StandingPriority, Weight: i % 50})
+			}
+			doc.Apps = append(doc.Apps, a)
+		}
+		time.Sleep(askMax)
+		return nil
+	}
+	code, out, errOut := c.regent(t, "status", "--json")
+	var doc status.Document
+	if err := json.Unmarshal([]byte(out), &doc); err != nil || code != 0 || len(doc.Nodes) != 300 || len(doc.Apps) != 2000 {
+		t.Errorf("exit %d, %v, %d nodes, %d apps, %s", code, err, len(doc.Nodes), len(doc.Apps), errOut)
+	}
+}
+
+// TestErrorOfStatus: a node that can't answer says why, and that is shown.
+func TestErrorOfStatus(t *testing.T) {
+	c := startCluster(t, "node1@lxw")
+	random := make([]byte, 2<<20)
+	_, _ = rand.Read(random) // never fails
+	for want, answer := range map[string]func(*status.Document) error{
+		"4: regent: status on node1@lxw: this login was revoked\n": func(*status.Document) error {
+			return &service.Error{Code: service.CodeForbidden, Description: "this login was revoked"}
+		},
+		"1: regent: status on node1@lxw: the reply has ": func(doc *status.Document) error {
+			doc.Waiting = []string{hex.EncodeToString(random)}
+			return nil
+		},
+	} {
+		c.status = answer
+		for _, command := range []string{"status", "apps", "nodes"} {
+			code, _, errOut := c.regent(t, command)
+			if got := fmt.Sprintf("%d: %s", code, errOut); !strings.HasPrefix(got, want) {
+				t.Errorf("%s: %s, want %s", command, got, want)
+			}
+		}
 	}
 }
 
@@ -297,7 +359,7 @@ func TestTimeoutSaysWhetherThereWasAQuorum(t *testing.T) {
 	c := startCluster(t, "node1@lxw")
 	c.answer = func(node.Name, string, policy.App) error { return errBlocks }
 	code, _, errOut := c.regent(t, "start", "myapp", "--on", "node1@lxw", "--timeout", "300ms")
-	if code != 1 || !strings.HasPrefix(errOut, "regent: start on node1@lxw: not done in time (300ms)\nhint: what was asked for goes on") {
+	if code != 1 || !strings.HasPrefix(errOut, "regent: start on node1@lxw: not done in time (300ms)\nhint: the cluster may still do it") {
 		t.Errorf("with a quorum: exit %d, %q", code, errOut)
 	}
 	c.quorum = false

@@ -1,24 +1,27 @@
 package main
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"io"
-	"os"
 
 	"github.com/spf13/cobra"
 
+	"github.com/regent/regent/manager"
+	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/config"
 )
 
 func newConfig() *cobra.Command {
 	cmd := group(&cobra.Command{
 		Use:   "config",
-		Short: "Check configuration files, or make one the cluster's",
+		Short: "Check, show or apply configuration files",
 		Example: `  regent config check node1.config node2.config node3.config
+  regent config show cluster.yaml
   regent config apply cluster.yaml`,
 	})
-	cmd.AddCommand(newConfigCheck(), newConfigApply())
+	cmd.AddCommand(newConfigCheck(), newConfigShow(), newConfigApply())
 	return cmd
 }
 
@@ -27,19 +30,22 @@ func newConfigCheck() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "check FILE…",
 		Short: "Validate configuration files, and whether they agree",
-		Long: `Validates each file by itself and prints what is wrong as
-FILE:LINE:COL: message, warnings included. Several files are also compared: the
-nodes of a cluster must agree on the distributed apps, the servers and the
-ports. A file in which nothing is distributed is taken as one that goes with the
-others (a second --config) and is not compared.
+		Long: `Checks each file and prints errors and warnings as FILE:LINE:COL: message. It also compares
+the files with one another: all nodes of a cluster must have the same distributed apps,
+rules, servers and ports. It does not compare files without "distributed".
 
-Exit code 2 means errors or disagreement, 0 none.`,
+The last line names the rules of the apps, erlang or regent. They decide some defaults. To
+see these, run: regent config show FILE
+
+Exit code 0: no errors. Exit code 2: errors, or files that differ.`,
 		Example: `  regent config check node1.config node2.config node3.config
   regent config check cluster.yaml --json`,
 		Args: arguments(true, "FILE"),
 		RunE: func(cmd *cobra.Command, files []string) error {
-			c := checkConfigs(os.ReadFile, files)
-			var err error
+			c, err := untilDone(cmd.Context(), func() (*configCheck, error) { return checkConfigs(manager.ReadConfigFile, files), nil })
+			if err != nil {
+				return failed("config check", err)
+			}
 			if asJSON {
 				err = printJSON(cmd.OutOrStdout(), c)
 			} else {
@@ -55,10 +61,38 @@ Exit code 2 means errors or disagreement, 0 none.`,
 	return cmd
 }
 
-// finding is one thing that was found in a file.
+// errInterrupted: the user stopped the command while it read files.
+var errInterrupted = errors.New("interrupted")
+
+// untilDone returns the result of f, or errInterrupted when ctx ends. f may read from a FIFO, which
+// nothing can interrupt.
+func untilDone[T any](ctx context.Context, f func() (T, error)) (T, error) {
+	type result struct {
+		value T
+		err   error
+	}
+	done := make(chan result, 1)
+	go func() {
+		v, err := f()
+		done <- result{v, err}
+	}()
+	select {
+	case r := <-done:
+		return r.value, r.err
+	case <-ctx.Done():
+		return *new(T), errInterrupted
+	}
+}
+
+// loadFiles reads configuration files.
+func loadFiles(ctx context.Context, files []string) (*config.Config, error) {
+	return untilDone(ctx, func() (*config.Config, error) { return manager.LoadConfig(files...) })
+}
+
+// finding is an error or a warning about a file.
 type finding struct {
 	File    string `json:"file"`
-	Line    int    `json:"line"` // 0: the file as a whole
+	Line    int    `json:"line"` // 0: about the whole file
 	Column  int    `json:"column"`
 	Warning bool   `json:"warning"`
 	Message string `json:"message"`
@@ -67,13 +101,14 @@ type finding struct {
 
 // configCheck is the document of "config check --json".
 type configCheck struct {
-	Schema   int       `json:"schema"`
-	OK       bool      `json:"ok"`
-	Findings []finding `json:"findings"`
+	Schema   int          `json:"schema"`
+	OK       bool         `json:"ok"`
+	Rules    policy.Rules `json:"rules"` // empty if there are errors
+	Findings []finding    `json:"findings"`
 }
 
-// checkConfigs checks each file, and compares those in which something is
-// distributed with the first of them.
+// checkConfigs checks each file. It compares the files that have distributed apps with the first of
+// them.
 func checkConfigs(read config.Reader, files []string) *configCheck {
 	c := &configCheck{Schema: 1, OK: true, Findings: []finding{}}
 	var first *config.Config
@@ -88,6 +123,7 @@ func checkConfigs(read config.Reader, files []string) *configCheck {
 			c.add(file, true, w)
 		}
 		c.checkAlone(file, cfg)
+		c.Rules = cfg.Rules
 		switch {
 		case len(cfg.Specs) == 0:
 		case first == nil:
@@ -96,10 +132,18 @@ func checkConfigs(read config.Reader, files []string) *configCheck {
 			c.compare(firstFile, first, file, cfg)
 		}
 	}
+	if len(files) > 1 {
+		if all, err := config.Load(read, files...); err == nil {
+			c.Rules = all.Rules // one file may set the rules for the others
+		}
+	}
+	if !c.OK {
+		c.Rules = ""
+	}
 	return c
 }
 
-// checkAlone finds what a node would refuse on start.
+// checkAlone finds errors with which a node would not start.
 func (c *configCheck) checkAlone(file string, cfg *config.Config) {
 	if _, err := cfg.Voters(""); err != nil && len(cfg.Specs) > 0 {
 		c.add(file, false, err)
@@ -108,6 +152,9 @@ func (c *configCheck) checkAlone(file string, cfg *config.Config) {
 		c.add(file, false, err)
 	}
 	if _, err := cfg.Timing(false); err != nil {
+		c.add(file, false, err)
+	}
+	if err := manager.CheckSpecs(cfg.Specs); err != nil {
 		c.add(file, false, err)
 	}
 }
@@ -153,10 +200,14 @@ func (c *configCheck) print(w io.Writer) error {
 		}
 		errs = append(errs, err)
 	}
+	if c.OK {
+		_, err := fmt.Fprintln(w, "ok, rules:", c.Rules)
+		errs = append(errs, err)
+	}
 	return errors.Join(errs...)
 }
 
-// String is FILE:LINE:COL: message.
+// String returns FILE:LINE:COL: message.
 func (f finding) String() string {
 	at, kind := config.Position{File: f.File, Line: f.Line, Column: f.Column}, ""
 	if f.Warning {

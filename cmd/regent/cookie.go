@@ -12,20 +12,16 @@ import (
 func newCookie() *cobra.Command {
 	cmd := group(&cobra.Command{
 		Use:   "cookie",
-		Short: "Make the cluster's cookie file, show its fingerprint, make credentials of it",
-		Long: `The cookie is the secret that all nodes of a cluster share. Whoever has it is
-root of that cluster. It never crosses the network: keys and certificates are
-derived from it, the same on every machine.`,
+		Short: "The cluster's secret, and logins for people",
+		Long: `The cookie is the secret that all nodes of a cluster share. Whoever has it controls the
+whole cluster. The cookie never crosses the network: each machine derives the same keys and
+certificates from it.`,
 		Example: `  regent cookie init
   regent cookie show
   regent cookie creds --context regent`,
 	})
-	cmd.AddCommand(newCookieInit(), newCookieShow(), newCookieRotate(), newCookieCreds())
+	cmd.AddCommand(newCookieInit(), newCookieShow(), newCookieRotate(), newCookieCreds(), newCookieLogins(), newCookieRevoke())
 	return cmd
-}
-
-func cookieFileFlag(cmd *cobra.Command, file *string) {
-	cmd.Flags().StringVar(file, "cookie-file", "", "cookie `FILE` (default $REGENT_COOKIE_FILE, else ~/.regent.cookie)")
 }
 
 func newCookieInit() *cobra.Command {
@@ -54,7 +50,7 @@ func newCookieInit() *cobra.Command {
 			return failed("cookie init", err)
 		},
 	}
-	cookieFileFlag(cmd, &s.File)
+	cookieFileFlag(cmd.Flags(), &s.File)
 	return cmd
 }
 
@@ -64,7 +60,7 @@ func cookieExists(path string, err error) error {
 	}
 	return &ExitError{
 		Code: exitFailed, What: "cookie init", Err: fmt.Errorf("%s exists already", path),
-		Hint: "a cluster keeps its cookie; to have another one, remove the file first",
+		Hint: "does a cluster use it? Then keep it. To replace it, first run: regent cookie init --cookie-file " + path + ".next; then run: regent cookie rotate",
 	}
 }
 
@@ -72,17 +68,18 @@ func cookieExists(path string, err error) error {
 type shownCookie struct {
 	Schema      int    `json:"schema"`
 	Fingerprint string `json:"fingerprint"`
-	File        string `json:"file"` // "" where $REGENT_COOKIE holds the cookie
+	File        string `json:"file"` // "" if the cookie is in $REGENT_COOKIE
 }
 
 func newCookieShow() *cobra.Command {
 	var s CookieSource
+	var cluster string
 	var asJSON bool
 	cmd := &cobra.Command{
 		Use:   "show",
 		Short: "Print the cookie's fingerprint, which is no secret",
-		Long: `Prints the fingerprint of the cookie. Machines that print the same one have the
-same cookie. It does not help anybody to find the cookie.`,
+		Long: `Prints the fingerprint of the cookie. Two machines that print the same fingerprint have the
+same cookie. With another --cluster, the same cookie has another fingerprint.`,
 		Example: `  regent cookie show
   regent cookie show --json`,
 		Args: arguments(false),
@@ -91,19 +88,20 @@ same cookie. It does not help anybody to find the cookie.`,
 			if err != nil {
 				return failed("cookie show", err)
 			}
-			s.Insecure = true // showing it makes nothing worse
+			s.Insecure = true // a weak cookie may be shown too
 			c, err := s.LoadExisting()
 			if err != nil {
 				return failed("cookie show", err)
 			}
 			if asJSON {
-				return printJSON(cmd.OutOrStdout(), shownCookie{Schema: 1, Fingerprint: c.Fingerprint(), File: path})
+				return printJSON(cmd.OutOrStdout(), shownCookie{Schema: 1, Fingerprint: c.Fingerprint(cluster), File: path})
 			}
-			_, err = fmt.Fprintln(cmd.OutOrStdout(), c.Fingerprint())
+			_, err = fmt.Fprintln(cmd.OutOrStdout(), c.Fingerprint(cluster))
 			return failed("cookie show", err)
 		},
 	}
-	cookieFileFlag(cmd, &s.File)
+	cookieFileFlag(cmd.Flags(), &s.File)
+	cmd.Flags().StringVar(&cluster, "cluster", defaultCluster, "`NAME` of the cluster")
 	cmd.Flags().BoolVar(&asJSON, "json", false, "print JSON")
 	return cmd
 }

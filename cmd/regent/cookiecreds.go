@@ -1,12 +1,15 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"io"
-	"io/fs"
+	"net"
+	"net/url"
 	"os"
+	"slices"
 	"strings"
 	"time"
 
@@ -15,7 +18,10 @@ import (
 
 	"github.com/regent/regent/bus"
 	"github.com/regent/regent/bus/cred"
+	"github.com/regent/regent/bus/service"
 	"github.com/regent/regent/cmd/regent/nodefile"
+	"github.com/regent/regent/policy"
+	"github.com/regent/regent/policy/access"
 )
 
 // credsFlags are the flags of "cookie creds".
@@ -23,45 +29,66 @@ type credsFlags struct {
 	dir, context    string
 	stanza          bool
 	system          bool
+	app             string
+	person          loginFor
 	server, ca      string
 	domain, cluster string
-	source          CookieSource
+	cookie          CookieSource
 }
 
 func newCookieCreds() *cobra.Command {
 	var f credsFlags
 	cmd := &cobra.Command{
 		Use:   "creds (--dir DIR | --context NAME | --stanza)",
-		Short: "Write what the nats CLI and other NATS clients need to look in",
-		Long: `Writes credentials made from the cookie, so that any NATS client can connect to
-the cluster: the files url, creds, ca, cert and key, mode 0600, into a directory,
-or a context of the nats CLI that names them.
+		Short: "Make a login for somebody without the cookie, or for other NATS clients",
+		Long: `Writes credentials made from the cookie: the files url, creds, ca, cert and key, mode
+0600, into a directory, or a context of the nats CLI that names them.
 
-The server is that of --server or NATS_URL, else those of the nodes on this
-machine. One that can't be reached is taken as it is, with a warning; one that
-refuses the cookie is an error.
+With --role and --name they are for a person or a program without the cookie:
+  viewer    sees status and history
+  operator  also starts, stops and moves apps
+  admin     also changes what the cluster consists of
+Give the directory to them; they use it with --creds DIR. "regent cookie revoke NAME" ends
+their login, "regent cookie logins" lists all.
 
-The files are as secret as the cookie itself. With --system they are for the
-system account: servers, connections, the meta leader.
+Without --role and --app, the files give full control of the cluster, like the cookie, and
+"cookie revoke" can't end them. To let somebody look, use --role viewer. With --system they are
+for the system account: servers, connections, the meta leader.
 
-Where NATS is not the nodes' own, the cookie is a key, of which the servers have
-to know the public half: --stanza prints what belongs into their configuration,
-with the least permissions that a node needs. It is no secret. With --system it
-has a system account too. The credentials are then the files url and nkey.`,
-		Example: `  regent cookie creds --context regent && nats --context regent kv ls regent_default
+The files name the servers of --server or NATS_URL, else all servers of the cluster. A login with
+--role can only be made while the cluster runs. Other files are written anyway if no server
+answers, with a warning. If a server refuses the cookie, the command fails.
+
+Each app has a NATS account of its own. Nobody sees its streams, buckets and
+messages from the cluster's account. With --app the files are for the account of
+that app, and of no use anywhere else.
+
+On an external NATS, --stanza prints the accounts that its servers need: one for the nodes, with
+the public half of the cookie's key, and one for each role. They are no secret. With --system
+there is a system account too. Does the configuration have a block "accounts" already? Then copy
+the new accounts into that block, since a second block replaces the first.
+
+On an external NATS, the command writes the files url and nkey, with --tlsca the file ca, and with
+--role the file login. For a login with a role it prints the line that the servers need.`,
+		Example: `  regent cookie creds --role operator --name alice --dir alice && regent status --creds alice
+  regent cookie creds --context regent && nats --context regent kv ls regent_default
   regent cookie creds --context regent-sys --system && nats --context regent-sys server ls
+  regent cookie creds --context myapp --app myapp && nats --context myapp stream ls
   regent cookie creds --dir ./creds --server tls://node1.example:4222
-  regent cookie creds --stanza --cluster prod >> /etc/nats/nats.conf`,
+  regent cookie creds --stanza --cluster prod`,
 		Args: arguments(false),
 		RunE: func(cmd *cobra.Command, _ []string) error {
+			if !f.person.given() && cmd.Flags().Changed("expires") {
+				return usage("--expires", "only a login with --role and --name can expire")
+			}
 			if f.stanza {
 				return f.printStanza(cmd.OutOrStdout())
 			}
-			path, err := f.write(cmd.Context(), cmd.ErrOrStderr())
+			path, user, err := f.write(cmd.Context(), cmd.ErrOrStderr())
 			if err != nil {
 				return failed("cookie creds", err)
 			}
-			_, err = fmt.Fprintln(cmd.OutOrStdout(), "wrote", path)
+			_, err = fmt.Fprintf(cmd.OutOrStdout(), "wrote %s\n%s", path, user)
 			return failed("cookie creds", err)
 		},
 	}
@@ -72,24 +99,32 @@ has a system account too. The credentials are then the files url and nkey.`,
 func (f *credsFlags) bind(cmd *cobra.Command) {
 	fs := cmd.Flags()
 	fs.SortFlags = false
-	fs.StringVar(&f.dir, "dir", "", "write the files into `DIR`")
+	fs.StringVar(&f.dir, "dir", "", "write the files into `DIR` (with --role by default: the name)")
 	fs.StringVar(&f.context, "context", "", "write a nats CLI context `NAME`, below $XDG_CONFIG_HOME/nats")
 	fs.BoolVar(&f.stanza, "stanza", false, "print what an external server's configuration needs")
-	cmd.MarkFlagsOneRequired("dir", "context", "stanza")
 	cmd.MarkFlagsMutuallyExclusive("dir", "context", "stanza")
 	fs.BoolVar(&f.system, "system", false, "for the system account")
+	fs.StringVar(&f.app, "app", "", "for the account of `APP`")
+	fs.StringVar(&f.person.role, "role", "", "for somebody who may do what `ROLE` may: viewer, operator or admin")
+	fs.StringVar(&f.person.name, "name", "", "with --role: `NAME` of who gets the login")
+	f.person.expires = expiresDefault
+	fs.Var(&f.person.expires, "expires", "with --role: the login ends after `DUR`; 0: never")
+	cmd.MarkFlagsMutuallyExclusive("system", "app", "role")
+	cmd.MarkFlagsOneRequired("dir", "context", "stanza", "role")
+	cmd.MarkFlagsMutuallyExclusive("stanza", "app", "role")
+	cmd.MarkFlagsMutuallyExclusive("stanza", "name")
 	fs.StringVar(&f.server, "server", "", "NATS `URL` (default $NATS_URL, else the nodes on this machine)")
 	fs.StringVar(&f.ca, "tlsca", "", "`FILE` with the CA of an external server's certificate")
 	fs.StringVar(&f.domain, "js-domain", "", "with --stanza: JetStream `DOMAIN` of the bucket")
 	fs.StringVar(&f.cluster, "cluster", defaultCluster, "`NAME` of the cluster")
-	cookieFileFlag(cmd, &f.source.File)
+	cookieFileFlag(fs, &f.cookie.File)
 }
 
 func (f *credsFlags) printStanza(w io.Writer) error {
 	if _, err := bus.ParseCluster(f.cluster); err != nil {
 		return usage("--cluster", "%w", err)
 	}
-	a, err := f.cookie()
+	a, err := f.cookie.authority(f.cluster)
 	if err != nil {
 		return failed("cookie creds", err)
 	}
@@ -97,62 +132,131 @@ func (f *credsFlags) printStanza(w io.Writer) error {
 	return failed("cookie creds", err)
 }
 
-// write returns what it has written.
-func (f *credsFlags) write(ctx context.Context, warn io.Writer) (string, error) {
+// write writes the credentials. It returns the path, and text for the user about the configuration
+// of an external NATS.
+func (f *credsFlags) write(ctx context.Context, warn io.Writer) (path, user string, err error) {
 	if _, err := bus.ParseCluster(f.cluster); err != nil {
-		return "", usage("--cluster", "%w", err)
+		return "", "", usage("--cluster", "%w", err)
+	}
+	if f.app != "" {
+		if _, err := policy.ParseApp(f.app); err != nil {
+			return "", "", usage("--app", "%w", err)
+		}
+	}
+	if f.context == "" {
+		f.dir = cmp.Or(f.dir, f.person.name)
 	}
 	if f.dir == "" && f.context == "" {
-		return "", usage("cookie creds", "empty name")
+		return "", "", usage("--name", "say who gets the login, for example --name alice")
 	}
 	var file natsContext
+	dir := f.dir
 	if f.context != "" {
-		var err error
 		if file, err = newNATSContext(f.context); err != nil {
-			return "", err
+			return "", "", err
 		}
+		dir = file.secrets
+	}
+	if err := cred.CheckDir(dir); err != nil { // check first: afterwards the cluster already has the new login
+		return "", "", err
 	}
 	urls, err := f.urls()
 	if err != nil {
-		return "", err
+		return "", "", err
 	}
-	authority, withKey, err := f.authority(ctx, urls, warn)
+	authority, answered, withKey, err := f.authority(ctx, urls, warn)
 	if err != nil {
-		return "", err
+		return "", "", err
 	}
-	write, url := authority.WriteCreds, strings.Join(urls, ",")
-	if withKey {
-		write = authority.WriteNKey
+	if f.server == "" {
+		if len(answered) > 0 { // this machine may also have nodes of another cluster with the same name
+			urls = answered
+		}
+		urls = fromElsewhere(urls)
+	}
+	servers := strings.Join(urls, ",")
+	if withKey && f.app != "" {
+		return "", "", usage("--app", "the accounts of %s are not made by regent: use the credentials that you made for the app", servers)
+	}
+	login, err := f.login(ctx, authority, servers, warn)
+	if err != nil {
+		return "", "", err
+	}
+	var ca []byte
+	if f.ca != "" {
+		if ca, err = os.ReadFile(f.ca); err != nil {
+			return "", "", err
+		}
+	}
+	if withKey && login != nil {
+		user = fmt.Sprintf("Put this line into the users of the account %s, in the configuration of each NATS server, and of no other account:\n  %s # %s\nThen run: nats-server --signal reload\n",
+			cred.ExternalAccount(f.cluster, access.Role(f.person.role)), cred.ExternalUser(f.cluster, login.Key()), f.person.name)
+	}
+	write := func() error {
+		switch {
+		case withKey && login != nil:
+			return login.WriteNKey(dir, servers, ca)
+		case withKey:
+			return authority.WriteNKey(dir, f.user(), servers, ca)
+		case login != nil:
+			return login.WriteAll(dir, servers)
+		}
+		return authority.WriteCreds(dir, f.user(), servers)
 	}
 	if f.context == "" {
-		return f.dir, write(f.dir, f.user(), url)
+		return f.dir, user, write()
 	}
-	if err := write(file.secrets, f.user(), url); err != nil {
-		return "", err
+	if err := write(); err != nil {
+		return "", "", err
 	}
-	return file.path, file.write(f.describe(), url, withKey, f.ca)
+	return file.path, user, file.write(f.describe(), servers, withKey, f.person.given(), f.ca)
+}
+
+// login makes a login for an app or a role. It returns nil if the flags name neither.
+func (f *credsFlags) login(ctx context.Context, a *cred.Authority, servers string, warn io.Writer) (*cred.Login, error) {
+	if f.app != "" {
+		return a.NewLogin(cred.Grant{Name: "regent", App: f.app})
+	}
+	if !f.person.given() {
+		return nil, nil
+	}
+	now := time.Now()
+	g, err := f.person.grant(now)
+	if err != nil {
+		return nil, err
+	}
+	l, err := a.NewLogin(g)
+	if err != nil {
+		return nil, err
+	}
+	t := target{server: servers, cluster: f.cluster, cookie: f.cookie, loginFlags: loginFlags{ca: f.ca, domain: f.domain}}
+	add := access.Login{Name: g.Name, Role: g.Role, Key: l.Key(), Issued: now.UTC().Truncate(time.Second), Expires: g.Expires, Cookie: a.Fingerprint()}
+	_, _, err = t.loginRequest(ctx, service.LoginRequest{Add: &add}, warn) // only logins that the cluster knows can be revoked
+	return l, err
 }
 
 func (f *credsFlags) user() cred.User {
 	if f.system {
 		return cred.System
 	}
-	return cred.App
+	return cred.Cluster
 }
 
 func (f *credsFlags) describe() string {
-	if f.system {
+	switch {
+	case f.system:
 		return madeBy + f.cluster + ", system account"
+	case f.app != "":
+		return madeBy + f.cluster + ", app " + f.app
+	case f.person.given():
+		return madeBy + f.cluster + ", " + f.person.role + " " + f.person.name
 	}
 	return madeBy + f.cluster
 }
 
 func (f *credsFlags) urls() ([]string, error) {
-	server := f.server
-	if server == "" {
-		server = os.Getenv("NATS_URL")
-	}
-	if urls := splitURLs(server); len(urls) > 0 {
+	f.server = cmp.Or(f.server, os.Getenv("NATS_URL"))
+	if urls := splitURLs(f.server); len(urls) > 0 {
 		return urls, nil
 	}
 	files, err := nodefile.List()
@@ -168,55 +272,70 @@ func (f *credsFlags) urls() ([]string, error) {
 	return urls, nil
 }
 
-// checkMax is how long a server may take to answer.
+// checkMax limits the test of the credentials.
 const checkMax = 3 * time.Second
 
-func (f *credsFlags) cookie() (*cred.Authority, error) {
-	f.source.Insecure = true // the nodes decide what is too weak
-	cookie, err := f.source.LoadExisting()
+// authority returns the authority that the servers accept. During a rotation this may be the next
+// cookie's. servers are the server that answered and the others that it knows. withKey: the server
+// is external and uses the cookie's key.
+func (f *credsFlags) authority(ctx context.Context, urls []string, warn io.Writer) (a *cred.Authority, servers []string, withKey bool, err error) {
+	a, next, err := f.cookie.authorities(f.cluster)
 	if err != nil {
-		return nil, err
-	}
-	a, err := f.source.Authority(cookie, f.cluster)
-	return a, cookieError(err)
-}
-
-// authority is the cookie's, for the accounts that the server names: a cluster
-// keeps those of its first cookie. withKey says that the server is none of the
-// nodes', and takes the key that follows from the cookie.
-func (f *credsFlags) authority(ctx context.Context, urls []string, warn io.Writer) (a *cred.Authority, withKey bool, err error) {
-	if a, err = f.cookie(); err != nil {
-		return nil, false, err
-	}
-	login, err := a.ConnOptions(f.user(), clientName)
-	if err != nil {
-		return nil, false, err
+		return nil, nil, false, err
 	}
 	if f.ca != "" {
-		return a, true, f.tryKey(ctx, urls, a, warn)
+		return a, nil, true, f.tryKey(ctx, urls, a, warn)
 	}
 	dial, cancel := context.WithTimeout(ctx, checkMax)
 	defer cancel()
-	c, err := bus.Dial(dial, bus.Options{URLs: urls, Name: clientName, Login: login})
+	c, err := f.try(dial, urls, a)
+	if next != nil && errors.Is(err, bus.ErrRefused) && !errors.Is(err, nats.ErrSecureConnWanted) { // the nodes use the next cookie already
+		a = next
+		c, err = f.try(dial, urls, a)
+	}
 	switch {
 	case errors.Is(err, nats.ErrSecureConnWanted):
-		return a, true, f.tryKey(ctx, urls, a, warn)
+		return a, nil, true, f.tryKey(ctx, urls, a, warn)
 	case errors.Is(err, bus.ErrUnreachable):
 		untried(warn, urls)
-		return a, false, nil
+		return a, nil, false, nil
 	case err != nil:
-		return nil, false, dialError(err)
+		return nil, nil, false, dialError(err)
 	}
 	defer c.Close()
-	return identified(a, c), false, nil
+	return a, append(c.NATS().DiscoveredServers(), c.NATS().ConnectedUrl()), false, nil
+}
+
+// try logs in to the servers of nodes.
+func (f *credsFlags) try(ctx context.Context, urls []string, a *cred.Authority) (*bus.Conn, error) {
+	login, err := a.ConnOptions(f.user(), clientName)
+	if err != nil {
+		return nil, err
+	}
+	return bus.Dial(ctx, bus.Options{URLs: urls, Name: clientName, Login: login})
+}
+
+// fromElsewhere removes addresses on the loopback of this machine, because other machines can't use
+// them. If there are no others, they stay.
+func fromElsewhere(known []string) []string {
+	all := slices.Clone(known)
+	slices.Sort(all)
+	all = slices.Compact(all)
+	local := func(s string) bool {
+		u, err := url.Parse(s)
+		return err == nil && (u.Hostname() == "localhost" || net.ParseIP(u.Hostname()).IsLoopback())
+	}
+	if remote := slices.DeleteFunc(slices.Clone(all), local); len(remote) > 0 {
+		return remote
+	}
+	return all
 }
 
 func untried(warn io.Writer, urls []string) {
-	fmt.Fprintf(warn, "regent: warning: no server answers at %s: the credentials are not tried\n", strings.Join(urls, ", "))
+	fmt.Fprintf(warn, "regent: warning: no server answers at %s: could not test the credentials\n", strings.Join(urls, ", "))
 }
 
-// tryKey shows a server that is none of the nodes' the key that follows from
-// the cookie.
+// tryKey logs in to an external server with the cookie's key.
 func (f *credsFlags) tryKey(ctx context.Context, urls []string, a *cred.Authority, warn io.Writer) error {
 	ctx, cancel := context.WithTimeout(ctx, checkMax)
 	defer cancel()
@@ -235,40 +354,6 @@ func (f *credsFlags) tryKey(ctx context.Context, urls []string, a *cred.Authorit
 			Code: exitRefused, What: "connect", Err: err,
 			Hint: "tell the server the cookie's key: regent cookie creds --stanza" + map[bool]string{true: " --system"}[f.system],
 		}
-	}
-	return nil
-}
-
-// identified is a for the accounts that the server's certificate names.
-func identified(a *cred.Authority, c *bus.Conn) *cred.Authority {
-	state, err := c.NATS().TLSConnectionState()
-	if err != nil || len(state.PeerCertificates) == 0 {
-		return a
-	}
-	if id, ok := cred.IdentityOf(state.PeerCertificates[0]); ok {
-		return a.WithIdentity(id)
-	}
-	return a
-}
-
-// madeBy begins the description of our contexts: others are never replaced.
-const madeBy = "regent cluster "
-
-func contextTaken(path string) error {
-	return &ExitError{
-		Code: exitFailed, What: "cookie creds", Err: fmt.Errorf("%s exists and is not of this command", path),
-		Hint: "choose another name, or remove it first with: nats context rm NAME",
-	}
-}
-
-// mayReplace refuses to overwrite a context that somebody else has made.
-func mayReplace(path string) error {
-	old, err := readContext(path)
-	switch {
-	case errors.Is(err, fs.ErrNotExist):
-		return nil
-	case err != nil || !strings.HasPrefix(old.Description, madeBy):
-		return contextTaken(path)
 	}
 	return nil
 }

@@ -13,13 +13,13 @@ import (
 	"github.com/regent/regent/bus/cred"
 	"github.com/regent/regent/bus/service"
 	"github.com/regent/regent/manager"
-	"github.com/regent/regent/manager/machine"
-	"github.com/regent/regent/manager/status"
+	"github.com/regent/regent/policy/machine"
 	"github.com/regent/regent/policy/node"
+	"github.com/regent/regent/policy/status"
 )
 
 func newCookieRotate() *cobra.Command {
-	var p placeFlags
+	var p requestFlags
 	var without []string
 	cmd := &cobra.Command{
 		Use:   "rotate",
@@ -33,19 +33,17 @@ Three steps, each done by all nodes before the next begins: they accept the new
 cookie too; they use it, with new certificates and connections; they drop the old
 one, which is refused from then on. No node is restarted and no app stops or moves.
 
-A node that can't do a step ends it all where it is, which harms nobody, and is
-named; when it is mended, the command is given again and goes on. A node that is
-down must come back first, or be left out with --without: it then needs the new
-cookie in its cookie file before it is started.
+If a node can't do a step, the command stops and names the node. Both cookies still
+work. Repair the node and run the command again. If a node is down, start it, or leave
+it out with --without. Then put the new cookie into its cookie file before you start it.
 
 On an external NATS whose servers know the cookie's key, put the new one's beside
-it first: regent cookie creds --stanza, and reload them. A node tries it before it
-uses it. Take the old one out at the end.
+it first: regent cookie creds --stanza, and reload them. Each node tests the new key on every server before it uses that key. Take the old one out at the end.
 
 At the end put the new file in place of the old one on every machine.`,
 		Example: `  regent cookie init --cookie-file ~/.regent.cookie.next    # and copy it to all machines
   regent cookie rotate
-  mv ~/.regent.cookie.next ~/.regent.cookie                 # on all machines`,
+  mv -f ~/.regent.cookie.next ~/.regent.cookie              # on all machines`,
 		Args: arguments(false),
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			r, err := p.rotation(without)
@@ -61,18 +59,18 @@ At the end put the new file in place of the old one on every machine.`,
 	return cmd
 }
 
-// rotation is one cookie being replaced by another.
+// rotation replaces one cookie by another.
 type rotation struct {
-	*placeFlags
-	file, next string // of the cookies, as their owner knows them
+	*requestFlags
+	file, next string // paths of the cookie files on this machine
 	old, new   *cred.Authority
 	without    []node.Name
 	c          *client
-	external   bool // the servers are somebody else's
+	external   bool // the NATS servers are external
 }
 
-func (p *placeFlags) rotation(without []string) (*rotation, error) {
-	r := &rotation{placeFlags: p}
+func (p *requestFlags) rotation(without []string) (*rotation, error) {
+	r := &rotation{requestFlags: p}
 	for _, s := range without {
 		n, err := node.Parse(s)
 		if err != nil {
@@ -80,16 +78,15 @@ func (p *placeFlags) rotation(without []string) (*rotation, error) {
 		}
 		r.without = append(r.without, n)
 	}
-	s := CookieSource{File: p.cookieFile, Insecure: true} // its nodes decide what is too weak
 	var err error
-	if r.file, err = s.path(); err != nil {
+	if r.file, err = p.cookie.path(); err != nil {
 		return nil, failed("cookie rotate", err)
 	}
 	if r.file == "" {
 		return nil, usage("cookie rotate", "REGENT_COOKIE holds the cookie, so no file has the next one; name the cookie file with --cookie-file")
 	}
 	r.next = r.file + nextSuffix
-	if r.old, r.new, err = p.authorities(); err != nil {
+	if r.old, r.new, err = p.cookie.authorities(p.cluster); err != nil {
 		return nil, failed("cookie rotate", err)
 	}
 	if r.new == nil {
@@ -103,11 +100,11 @@ func (p *placeFlags) rotation(without []string) (*rotation, error) {
 	return r, nil
 }
 
-// step is one of three: where it leads to, and from where.
+// step is one of the three steps: cookies before and after.
 type step struct {
 	name     string
 	from, to service.CookieReply
-	after    []service.CookieReply // these are further on already
+	after    []service.CookieReply // a node in one of these states has already done the step
 }
 
 func (r *rotation) steps() []step {
@@ -124,7 +121,7 @@ func (r *rotation) run(cmd *cobra.Command) error {
 	ctx, cancel := r.limit(cmd.Context())
 	defer cancel()
 	var err error
-	if r.c, err = r.open(ctx, cmd.ErrOrStderr()); err != nil {
+	if r.c, err = r.openAs(ctx, cred.Cluster, cmd.ErrOrStderr()); err != nil {
 		return err
 	}
 	defer r.c.close()
@@ -137,7 +134,7 @@ func (r *rotation) run(cmd *cobra.Command) error {
 		if err := r.all(ctx, nodes, s); err != nil {
 			return err
 		}
-		if _, err := fmt.Fprintf(out, "%d/3 %-6s  %s\n", i+1, s.name, joinNames(nodes)); err != nil {
+		if _, err := fmt.Fprintf(out, "%d/3 %-6s  %s\n", i+1, s.name, joined(nodes, ", ")); err != nil {
 			return failed("cookie rotate", err)
 		}
 		if s.name == "accept" {
@@ -152,26 +149,27 @@ func (r *rotation) run(cmd *cobra.Command) error {
 func (r *rotation) finish(out io.Writer) error {
 	who := "the cookie with"
 	if r.external {
-		who = "a node whose cookie has" // whom else the servers let in is theirs to say
+		who = "a node whose cookie has" // the external servers may still accept other logins
 	}
-	_, err := fmt.Fprintf(out, "%s fingerprint %s is refused now; on every machine: mv %s %s\n", who, r.old.Fingerprint(), r.next, r.file)
+	_, err := fmt.Fprintf(out, "%s fingerprint %s is refused now. Run on every machine: mv -f %s %s\n", who, r.old.Fingerprint(), r.next, r.file)
 	if err == nil && r.c.keyed {
-		_, err = fmt.Fprintf(out, "take its key out of the NATS servers' configuration: %s\n", r.old.PublicKey(cred.App))
+		_, err = fmt.Fprintf(out, "Remove its keys from the configuration of each NATS server, then reload them: %s and, for the system account, %s\n",
+			r.old.PublicKey(cred.Cluster), r.old.PublicKey(cred.System))
 	}
 	return err
 }
 
-// change lets this command itself go by the new cookie.
+// change makes this command itself use the new cookie.
 func (r *rotation) change(ctx context.Context) error {
-	if r.c.ring == nil || r.c.conn == nil {
+	if r.c.authority == nil || r.c.conn == nil {
 		return nil
 	}
-	r.c.ring.Turn(r.new.Accepting(r.old))
+	r.c.authority.Set(r.new.Accepting(r.old))
 	return failed("cookie rotate", r.c.conn.Redial(ctx))
 }
 
-// nodes are those that have to take part: all that are there. One that is not
-// must have been named.
+// nodes returns the nodes that take part: all that are up. For every other node the user must have
+// given --without.
 func (r *rotation) nodes(ctx context.Context) ([]node.Name, error) {
 	doc, err := r.c.status(ctx)
 	if err != nil {
@@ -180,10 +178,10 @@ func (r *rotation) nodes(ctx context.Context) ([]node.Name, error) {
 	r.external = doc.Quorum.Mode == status.External
 	var there, missing []node.Name
 	for _, n := range doc.Nodes {
-		switch n.State {
-		case machine.NodeUp, machine.NodeSyncing:
+		switch {
+		case n.State == machine.NodeUp, n.State == machine.NodeSyncing:
 			there = append(there, n.Name)
-		case machine.NodeDown, machine.NodeSuspect:
+		case n.State != machine.NodeLeft, !n.Hidden: // a stopped node will come back, unless it is hidden
 			missing = append(missing, n.Name)
 		}
 	}
@@ -199,7 +197,7 @@ func (r *rotation) nodes(ctx context.Context) ([]node.Name, error) {
 	missing = slices.DeleteFunc(missing, func(n node.Name) bool { return slices.Contains(r.without, n) || slices.Contains(there, n) })
 	if len(missing) > 0 {
 		return nil, &ExitError{
-			Code: exitFailed, What: "cookie rotate", Err: fmt.Errorf("not there: %s", joinNames(missing)),
+			Code: exitFailed, What: "cookie rotate", Err: fmt.Errorf("not there: %s", joined(missing, ", ")),
 			Hint: "start it, or go on without it and give it the new cookie before it is started: --without " + string(missing[0]),
 		}
 	}
@@ -207,7 +205,7 @@ func (r *rotation) nodes(ctx context.Context) ([]node.Name, error) {
 	return there, nil
 }
 
-// all lets every node do one step, one after the other.
+// all does one step on every node, one after the other.
 func (r *rotation) all(ctx context.Context, nodes []node.Name, s step) error {
 	var bad []error
 	for _, n := range nodes {
@@ -221,7 +219,7 @@ func (r *rotation) all(ctx context.Context, nodes []node.Name, s step) error {
 	err := joinExits(bad)
 	if e, ok := errors.AsType[*ExitError](err); ok && e.Hint == "" {
 		told := *e
-		told.Hint = "mend it and give this command again: it goes on from here, and until then both cookies are accepted"
+		told.Hint = "repair it and run the command again: it goes on from here, and until then both cookies are accepted"
 		if strings.Contains(err.Error(), manager.ErrCookieKey.Error()) {
 			told.Hint = "put the new cookie's key beside the old one into the configuration of all its servers: regent cookie creds --stanza --cookie-file " +
 				r.next + "; reload them, and give this command again: it goes on from here"
@@ -239,10 +237,14 @@ func (r *rotation) one(ctx context.Context, n node.Name, s step) error {
 	switch {
 	case slices.Contains(s.after, now):
 		return nil
+	case s.name == "accept" && now.Use == s.from.Use: // the node accepts a third cookie; make it drop that one first
+		if err := r.c.ask(ctx, n, service.VerbCookie, service.CookieRequest{Use: now.Use}, &now); err != nil {
+			return err
+		}
 	case now != s.from:
 		return &ExitError{
 			Code: exitFailed, What: fmt.Sprintf("cookie on %s", n), Err: fmt.Errorf("it uses %s%s, which is not a step of this rotation", now.Use, alsoText(now.Also)),
-			Hint: fmt.Sprintf("it is from %s to %s: is the cookie file here that of the cluster?", r.old.Fingerprint(), r.new.Fingerprint()),
+			Hint: fmt.Sprintf("this command goes from %s to %s: the cookie file on this machine is not the cluster's", r.old.Fingerprint(), r.new.Fingerprint()),
 		}
 	}
 	return r.c.ask(ctx, n, service.VerbCookie, service.CookieRequest(s.to), &now)

@@ -13,13 +13,13 @@ func newDemo() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "demo",
 		Short: "Watch three nodes of this machine start, die, fail over and come back",
-		Long: `Runs three real nodes on this machine, kills one, and tells what happens: barrier,
-start, kill -9, failover, return, takeover, a short absence, stop. Each step is
-checked from outside, in the app's own log and in the ownership record in NATS.
+		Long: `Runs three real nodes on this machine, kills one, and shows what happens: the nodes wait for
+one another, the app starts, its node dies, another node takes over, the first node returns
+and gets the app back. The demo checks each step in the app's own log and in the records of
+the cluster.
 
-It uses free ports and a temporary directory, nothing of your configuration, and
-leaves no process and no file. Exit code 0 means that everything was observed, 1
-that something was not.`,
+It uses free ports and a temporary directory, and does not touch your configuration. At the end
+it leaves no process and no file. Exit code 0: every step was seen. Exit code 1: one was not.`,
 		Example: `  regent demo
   regent demo --fast`,
 		Args: arguments(false),
@@ -35,11 +35,11 @@ that something was not.`,
 	return cmd
 }
 
-// newDemoApp is the app that the demo's nodes run.
+// newDemoApp is the app that the nodes of the demo run.
 func newDemoApp() *cobra.Command {
 	return &cobra.Command{
 		Use:     "demo-app FILE",
-		Short:   "The app of the demo: write down starts, ticks and stops",
+		Short:   "The app of the demo: it writes its starts and stops into a log",
 		Example: `  regent demo-app myapp.log`,
 		Hidden:  true,
 		Args:    arguments(false, "FILE"),

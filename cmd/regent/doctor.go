@@ -18,15 +18,16 @@ import (
 	"github.com/regent/regent/cmd/regent/doctor"
 	"github.com/regent/regent/cmd/regent/nodefile"
 	"github.com/regent/regent/kv"
-	"github.com/regent/regent/manager/machine"
-	"github.com/regent/regent/manager/status"
 	"github.com/regent/regent/policy/config"
+	"github.com/regent/regent/policy/machine"
 	"github.com/regent/regent/policy/node"
+	"github.com/regent/regent/policy/status"
 )
 
-// doctorFlags say what is looked at.
+// doctorFlags say what to check.
 type doctorFlags struct {
 	target
+	appContext  string
 	config      []string
 	sname, name string
 	hosts       []string
@@ -39,12 +40,11 @@ func newDoctor() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "doctor [--config FILE --sname NAME]",
 		Short: "Check this machine and the cluster, and say what to do",
-		Long: `Looks at the cookie, the clock, what ends a dead node's apps, the data
-directory; with --config at the configuration, the lease and the ports; and at
-the cluster, if there is one: quorum, the bucket's settings, whether a write is
-acknowledged. On an external NATS it asks for each right on the list of
-docs/deploy.md: those of a node with --sname or --name, else those of the command
-line; nothing is done with them.
+		Long: `Checks the cookie, the clock, the data directory, and whether apps are killed when their node
+dies. With --config, it checks the configuration, the lease and the ports. If a cluster runs, it
+checks the quorum, the settings of the bucket and a write. On an external NATS, it asks for each
+right that a node needs, without using it. With --app-context NAME, it checks that the app of
+this context can't reach the nodes.
 
 It ends with 0 if nothing failed, else with 1. Warnings are not failures.`,
 		Example: `  regent doctor
@@ -60,6 +60,7 @@ It ends with 0 if nothing failed, else with 1. Warnings are not failures.`,
 	fs.StringVar(&f.name, "name", "", "long node `NAME`[@host.domain] of the node")
 	fs.StringArrayVar(&f.hosts, "host", nil, "`NAME=ADDR`: where a node's host part is found; repeatable")
 	fs.StringVar(&f.data, "data", "", "data `DIR` of the node (default $XDG_STATE_HOME/regent/NODE)")
+	fs.StringVar(&f.appContext, "app-context", "", "nats CLI context `NAME` with the login of an app on an external NATS")
 	fs.BoolVar(&f.json, "json", false, "print JSON")
 	return cmd
 }
@@ -74,7 +75,7 @@ func (f *doctorFlags) run(cmd *cobra.Command) error {
 		return usage("doctor", "%w", err)
 	}
 	ctx := cmd.Context()
-	checks := f.cookie()
+	checks := f.checkCookie()
 	seen := f.lookAtCluster(ctx)
 	checks = append(checks, doctor.Clock(seen.ahead, seen.clock)...)
 	checks = append(checks, doctor.Warden())
@@ -83,8 +84,8 @@ func (f *doctorFlags) run(cmd *cobra.Command) error {
 	}
 	checks = append(checks, f.configuration(ctx, self, hosts, seen.external)...)
 	checks = append(checks, seen.checks...)
-	if seen.external && seen.reached {
-		checks = append(checks, f.permissions(ctx, self))
+	if seen.external && seen.reached && f.who.Role == "" {
+		checks = append(checks, f.permissions(ctx, self), f.accounts(ctx))
 	}
 	report := doctor.NewReport(checks)
 	if f.json {
@@ -102,11 +103,11 @@ func (f *doctorFlags) self() (node.Name, error) {
 	if f.sname == "" && f.name == "" {
 		return "", nil
 	}
-	var o NodeOptions
-	if err := (&nodeFlags{sname: f.sname, name: f.name}).setName(&o); err != nil {
+	n, err := (&nodeFlags{sname: f.sname, name: f.name}).nodeName()
+	if err != nil {
 		return "", usage("doctor", "%w", err)
 	}
-	return o.Name, nil
+	return n, nil
 }
 
 func printChecks(w io.Writer, r doctor.Report) error {
@@ -123,16 +124,13 @@ func printChecks(w io.Writer, r doctor.Report) error {
 	return nil
 }
 
-// cookie looks at the file without making one.
-func (f *doctorFlags) cookie() []doctor.Check {
+// checkCookie checks the cookie file. It doesn't make one.
+func (f *doctorFlags) checkCookie() []doctor.Check {
 	const name = "cookie"
-	s := CookieSource{File: f.cookieFile}
-	c, err := s.LoadExisting()
+	c, err := f.cookie.LoadExisting()
 	switch {
 	case errors.Is(err, fs.ErrNotExist) && f.login().Shows():
 		return []doctor.Check{{Name: name, Result: doctor.Skipped, Detail: "there is none; credentials were given"}}
-	case errors.Is(err, cred.ErrCookieWeak):
-		return []doctor.Check{{Name: name, Result: doctor.Failed, Detail: err.Error(), Hint: "make one with: regent cookie init"}}
 	case err != nil:
 		check := doctor.Check{Name: name, Result: doctor.Failed, Detail: err.Error()}
 		if e, ok := errors.AsType[*ExitError](err); ok {
@@ -140,11 +138,11 @@ func (f *doctorFlags) cookie() []doctor.Check {
 		}
 		return []doctor.Check{check}
 	}
-	path, err := s.path()
+	path, err := f.cookie.path()
 	if err != nil || path == "" {
 		path = "the environment"
 	}
-	return []doctor.Check{{Name: name, Result: doctor.OK, Detail: "fingerprint " + c.Fingerprint() + ", from " + path}}
+	return []doctor.Check{{Name: name, Result: doctor.OK, Detail: "fingerprint " + c.Fingerprint(f.cluster) + ", from " + path}}
 }
 
 func (f *doctorFlags) dataDir(self node.Name) doctor.Check {
@@ -163,7 +161,7 @@ func (f *doctorFlags) configuration(ctx context.Context, self node.Name, hosts [
 	if len(f.config) == 0 {
 		return []doctor.Check{{Name: name, Result: doctor.Skipped, Detail: "no --config was given"}}
 	}
-	c, err := config.Load(os.ReadFile, f.config...)
+	c, err := loadFiles(ctx, f.config)
 	if err == nil && self != "" {
 		err = c.CheckNode(self, false)
 	}
@@ -183,12 +181,13 @@ func (f *doctorFlags) configuration(ctx context.Context, self node.Name, hosts [
 	if err != nil {
 		return append(checks, doctor.Check{Name: "ports", Result: doctor.Failed, Detail: err.Error(), Hint: "say where hosts are with hosts, --host or REGENT_HOSTS"})
 	}
-	local, _ := nodefile.List() // without them the ports are looked at as of a node that does not run
+	local, _ := nodefile.List() // without this list, the ports are checked as if self did not run
 	here := slices.ContainsFunc(local, func(file nodefile.File) bool { return file.Node == self })
 	return append(checks, doctor.Ports(ctx, addresses, voters, self, here)...)
 }
 
-// resolved lets two names of one machine count as one, as nodes do.
+// resolved returns the address of a host, so that two names of one machine count as one, as in a
+// node.
 func resolved(host string) (string, error) {
 	if net.ParseIP(host) != nil {
 		return host, nil
@@ -200,30 +199,38 @@ func resolved(host string) (string, error) {
 	return slices.Min(addrs), nil
 }
 
-// seen is what can be seen of a cluster from here.
+// seen is the result of lookAtCluster.
 type seen struct {
 	checks   []doctor.Check
 	reached  bool
-	external bool          // its servers are somebody else's, as far as is known
-	ahead    time.Duration // of the server's wall clock, if clock
+	external bool          // the NATS servers are external, as far as we know
+	ahead    time.Duration // how far the server's wall clock is ahead; only valid if clock is set
 	clock    bool
 }
 
-// lookAtCluster looks at the nodes and at the bucket.
+// lookAtCluster checks the nodes and the bucket.
 func (f *doctorFlags) lookAtCluster(ctx context.Context) seen {
 	named := f.server != "" || f.context != ""
-	c, err := f.open(ctx, io.Discard)
+	c, err := f.openAs(ctx, cred.Cluster, io.Discard)
 	if err != nil {
 		return seen{checks: []doctor.Check{f.unreachable(named, err)}, external: named}
 	}
 	defer c.close()
-	bind, cancel := context.WithTimeout(ctx, reachMax)
-	defer cancel()
-	s, bindErr := kv.Bind(bind, c.nc, kv.Options{Cluster: string(c.link.cluster), APIPrefix: c.apiPrefix, Node: clientName, WaitFor: reachMax})
-	got := seen{reached: true, checks: []doctor.Check{doctor.Server(c.nc.ConnectedServerName(), c.nc.ConnectedServerVersion())}}
-	if bindErr == nil {
-		if now, err := s.ServerTime(bind); err == nil {
-			got.ahead, got.clock = time.Since(now), true
+	got := seen{reached: true, checks: []doctor.Check{doctor.Server(c.nc)}}
+	var missing []string
+	records := []doctor.Check{{Name: "JetStream", Result: doctor.Skipped, Detail: "logins with a role may not read the records"}}
+	if f.who.Role == "" {
+		ctx, cancel := context.WithTimeout(ctx, reachMax)
+		defer cancel()
+		s, err := kv.Bind(ctx, c.nc, kv.Options{Cluster: string(c.link.cluster), APIPrefix: c.apiPrefix, Node: clientName, WaitFor: reachMax})
+		if err == nil {
+			if now, err := s.ServerTime(ctx); err == nil {
+				got.ahead, got.clock = time.Since(now), true
+			}
+		}
+		records = doctor.Bucket(ctx, s, err)
+		if err == nil {
+			missing = doctor.Missing(ctx, s)
 		}
 	}
 	doc, err := c.status(ctx)
@@ -231,17 +238,17 @@ func (f *doctorFlags) lookAtCluster(ctx context.Context) seen {
 	case err == nil:
 		got.external = doc.Quorum.Mode == status.External
 		got.checks = append(got.checks, doctor.Cluster(doc)...)
-		got.checks = append(got.checks, doctor.Copies(doc, c.behind(ctx, doc))...)
+		got.checks = append(got.checks, doctor.Copies(doc, c.behind(ctx, doc), missing)...)
 	default:
 		got.external = named
 		got.checks = append(got.checks, doctor.Check{Name: "nodes", Result: doctor.Warning, Detail: "none answers", Hint: "NATS is there: start nodes"})
 	}
-	got.checks = append(got.checks, doctor.Bucket(bind, s, bindErr)...)
+	got.checks = append(got.checks, records...)
 	return got
 }
 
-// behind asks each node that is up what its own copy of the records lacks; only
-// the node itself knows. Who does not answer is in none of the lists.
+// behind asks each running node which records are missing in its own copy. Only the node itself
+// knows this. Nodes that don't answer are not in the result.
 func (c *client) behind(ctx context.Context, doc *status.Document) map[node.Name]string {
 	var mu sync.Mutex
 	var asked sync.WaitGroup
@@ -251,7 +258,7 @@ func (c *client) behind(ctx context.Context, doc *status.Document) map[node.Name
 			continue
 		}
 		asked.Go(func() {
-			if own, err := c.statusOf(ctx, n.Name); err == nil {
+			if own, err := c.statusOf(ctx, n.Name, askMax); err == nil {
 				mu.Lock()
 				defer mu.Unlock()
 				said[n.Name] = own.Quorum.Behind
@@ -262,24 +269,37 @@ func (c *client) behind(ctx context.Context, doc *status.Document) map[node.Name
 	return said
 }
 
-// permissions asks an external NATS for the rights that these credentials should
-// have: those of a node where one was named, else those of the command line.
+// permissions checks whether an external NATS gives us the rights that a node needs.
 func (f *doctorFlags) permissions(ctx context.Context, self node.Name) doctor.Check {
-	c, err := f.open(ctx, io.Discard)
+	c, err := f.openAs(ctx, cred.Cluster, io.Discard)
 	if err != nil {
 		return doctor.Check{Name: "permissions", Result: doctor.Failed, Detail: err.Error()}
 	}
-	role := cred.ClientRole
-	if self != "" {
-		role = cred.NodeRole
-	}
-	need := cred.Least(role, string(c.link.cluster), c.apiPrefix, c.nc.Opts.InboxPrefix)
+	need := cred.Least(string(c.link.cluster), c.apiPrefix, c.nc.Opts.InboxPrefix)
 	ctx, cancel := context.WithTimeout(ctx, reachMax)
 	defer cancel()
 	return doctor.Permissions(ctx, c.nc, self, c.link.cluster, need, c.close)
 }
 
-// unreachable: nothing on this machine is no failure where nothing was named.
+// accounts checks who else is in the account of the nodes.
+func (f *doctorFlags) accounts(ctx context.Context) doctor.Check {
+	c, err := f.openAs(ctx, cred.Cluster, io.Discard)
+	if err != nil {
+		return doctor.Check{Name: "accounts", Result: doctor.Failed, Detail: err.Error()}
+	}
+	defer c.close()
+	var app link
+	if f.appContext != "" {
+		if err := (&target{context: f.appContext}).dialContext(&app); err != nil {
+			return doctor.Check{Name: "accounts", Result: doctor.Failed, Detail: "the login of the app: " + err.Error()}
+		}
+		defer app.close()
+	}
+	return doctor.Accounts(ctx, c.nc, app.nc, c.link.cluster)
+}
+
+// unreachable returns the check for a failed connection. If the user named no server, it is
+// skipped, not failed.
 func (f *doctorFlags) unreachable(named bool, err error) doctor.Check {
 	check := doctor.Check{Name: "cluster", Result: doctor.Failed, Detail: err.Error()}
 	if e, ok := errors.AsType[*ExitError](err); ok {

@@ -3,36 +3,40 @@ package main
 import (
 	"errors"
 	"fmt"
+	"io/fs"
 	"strings"
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
+
+	"github.com/regent/regent/manager"
+	"github.com/regent/regent/policy/config"
+	"github.com/regent/regent/policy/config/erlterm"
 )
 
 func newErl() *cobra.Command {
 	return &cobra.Command{
 		Use:   "erl -sname NAME -config FILE [-setcookie COOKIE] [-hidden] [-eval EXPRS]",
 		Short: "Run a node, with the flags of the Erlang start script",
-		Long: `Runs a node as "regent node" does, with the flags of erl: -sname, -name,
--config (repeatable; ".config" may be left off), -setcookie, -hidden and -eval.
-Every flag of "regent node" works too, with two dashes.
+		Long: `Runs a node like "regent node", but takes the flags of erl: -sname, -name, -config,
+-setcookie, -hidden and -eval. You can give -config several times, and leave off ".config".
+All flags of "regent node" work too, with two dashes.
 
--eval understands, joined by commas: application:start/1,2, stop/1, takeover/2,
-permit/2, load/1,2, ensure_all_started/1 and net_kernel:connect_node/1. The calls
-are made one after the other once the node is up; one that fails is logged, and
-the node stays.
+-eval understands application:start/1,2, stop/1, takeover/2, permit/2, load/1,
+ensure_all_started/1 and net_kernel:connect_node/1, joined by commas. The node
+makes these calls one after the other once it is up. If a call fails,
+the node logs the error and makes the next one.
 
--kernel KEY TERM sets a parameter of kernel, and -regent KEY TERM one of regent's
-own, over what the files say.
+-kernel KEY TERM sets a parameter of kernel, and -regent KEY TERM sets a parameter of
+regent. Both count more than the files.
 
-What has no counterpart is accepted: silently where nothing depends on it
-(-noshell, -noinput, -noinit, -pa, -pz, -mode, -smp, the emulator's flags with a
-plus …), with a warning where somebody may count on it (-detached, -heart, -boot,
--proto_dist). What would run code is refused, with a hint.`,
+These flags of erl are ignored: -noshell, -noinput, -noinit, -pa, -pz, -mode, -smp
+and the emulator's flags, which begin with a plus. These are ignored with a warning:
+-detached, -heart, -boot, -proto_dist. All other flags are refused.`,
 		Example: `  regent erl -sname node1@lxw -config node1 -config apps -eval "application:start(myapp)"
   regent erl -sname node2 -config node2 --data /var/lib/regent
   regent erl -noshell -sname node3@lxw -config node3 -kernel sync_nodes_timeout 30000`,
-		DisableFlagParsing: true, // one dash
+		DisableFlagParsing: true, // flags of erl have one dash, which cobra can't parse
 		RunE: func(cmd *cobra.Command, args []string) error {
 			line, err := parseErl(args)
 			if err != nil {
@@ -45,16 +49,19 @@ plus …), with a warning where somebody may count on it (-detached, -heart, -bo
 			if optErr != nil {
 				return optErr
 			}
-			o.Cookie.Value, o.Eval, o.Params = line.cookie, line.eval, line.params
+			o.eval, o.params = line.eval, line.params
+			if line.cookie != "" {
+				o.cookieSource.Value, o.cookieSource.Insecure = line.cookie, true
+			}
 			for _, w := range line.warnings {
 				fmt.Fprintln(cmd.ErrOrStderr(), "regent: warning:", w)
 			}
-			return failed("node "+string(o.Name), runNode(cmd.Context(), *o))
+			return failed("node "+o.Name, runNode(cmd.Context(), *o))
 		},
 	}
 }
 
-// erlLine is a command line of erl.
+// erlLine is a parsed command line of erl.
 type erlLine struct {
 	flags    nodeFlags
 	cookie   string
@@ -64,8 +71,8 @@ type erlLine struct {
 	help     bool
 }
 
-// parseErl reads the arguments of erl: flags with one dash, each with the
-// values up to the next flag, and flags of node with two.
+// parseErl reads flags of erl (one dash, values up to the next flag) and flags of "regent node"
+// (two dashes).
 func parseErl(args []string) (*erlLine, *ExitError) {
 	l := &erlLine{}
 	fs := pflag.NewFlagSet("erl", pflag.ContinueOnError)
@@ -86,7 +93,7 @@ func parseErl(args []string) (*erlLine, *ExitError) {
 		}
 		args = args[1+len(values):]
 	}
-	// Flags of node come last, so that --sname after -sname is seen as both.
+	// Parse the flags of "regent node" last: they override flags with one dash.
 	dashed := l.flags.config
 	if err := fs.Parse(long); err != nil {
 		if errors.Is(err, pflag.ErrHelp) {
@@ -102,8 +109,8 @@ func parseErl(args []string) (*erlLine, *ExitError) {
 
 func isLong(arg string) bool { return strings.HasPrefix(arg, "--") && len(arg) > 2 }
 
-// longArgs is how many arguments a flag of node takes: two if its value is
-// the next one.
+// longArgs returns how many arguments a flag of "regent node" takes: 2 if its value is a separate
+// argument.
 func longArgs(fs *pflag.FlagSet, args []string) int {
 	name, _, hasValue := strings.Cut(strings.TrimPrefix(args[0], "--"), "=")
 	f := fs.Lookup(name)
@@ -113,7 +120,7 @@ func longArgs(fs *pflag.FlagSet, args []string) int {
 	return 2
 }
 
-// upToFlag are the values of a flag of erl.
+// upToFlag returns the arguments before the next flag.
 func upToFlag(args []string) []string {
 	for i, a := range args {
 		if len(a) > 1 && (a[0] == '-' || a[0] == '+') {
@@ -133,7 +140,7 @@ func (l *erlLine) flag(name string, values []string) *ExitError {
 		if len(values) == 2 {
 			return withErlHint(usage("erl", "-setcookie NODE COOKIE is not understood"), "a cluster has one cookie: -setcookie COOKIE")
 		}
-		l.warnings = append(l.warnings, "-setcookie: other users of this machine can see the arguments of a process; better keep the cookie in a file")
+		l.warnings = append(l.warnings, "-setcookie is for trying things: other users of this machine can see the cookie, and strangers can guess a short one; otherwise use: regent cookie init")
 		return single(name, values, &l.cookie)
 	case "-config":
 		if len(values) == 0 {
@@ -155,7 +162,7 @@ func (l *erlLine) flag(name string, values []string) *ExitError {
 	return l.foreign(name, values)
 }
 
-// foreign flags of erl have no counterpart here.
+// foreign handles flags of erl that regent doesn't have.
 func (l *erlLine) foreign(name string, values []string) *ExitError {
 	if n, ok := harmless[name]; ok {
 		if n >= 0 && len(values) > n {
@@ -164,7 +171,7 @@ func (l *erlLine) foreign(name string, values []string) *ExitError {
 		return nil
 	}
 	if strings.HasPrefix(name, "+") {
-		return nil // for the emulator
+		return nil // flag of the emulator
 	}
 	if why, ok := withoutEffect[name]; ok {
 		l.warnings = append(l.warnings, name+" has no effect: "+why)
@@ -183,15 +190,14 @@ func (l *erlLine) foreign(name string, values []string) *ExitError {
 	return withErlHint(usage("erl", "%s is not understood", name), hint)
 }
 
-// harmless flags are accepted silently: nothing here depends on them. The number
-// is how many values they take at most; -1: any.
+// harmless flags are ignored silently. The number is the largest number of values; -1: any number.
 var harmless = map[string]int{
 	"-noshell": 0, "-noinput": 0, "-noinit": 0, "-nostick": 0, "-init_debug": 0, "-emu_args": 0,
 	"-pa": -1, "-pz": -1, "-path": -1, "-mode": 1, "-smp": 1, "-root": 1, "-progname": 1, "-home": 1,
 	"-boot_var": -1, "-shutdown_time": 1, "-start_epmd": 1, "-epmd_module": 1, "-connect_all": 1,
 }
 
-// withoutEffect are flags that somebody may count on.
+// withoutEffect are ignored with a warning, because a user may rely on them.
 var withoutEffect = map[string]string{
 	"-detached":    "the node stays in the foreground; let a supervisor such as systemd run it",
 	"-heart":       "a supervisor such as systemd restarts a node that ends",
@@ -200,7 +206,7 @@ var withoutEffect = map[string]string{
 	"-dist_listen": "ports come from the configuration; see --listen",
 }
 
-// refusedFlags would run code, or change something behind the node's back.
+// refusedFlags are errors. The text says what to do instead.
 var refusedFlags = map[string]string{
 	"-s":         "a node runs no Erlang code: start an app with -eval \"application:start(APP)\" or --start APP",
 	"-run":       "a node runs no Erlang code: start an app with -eval \"application:start(APP)\" or --start APP",
@@ -211,7 +217,7 @@ var refusedFlags = map[string]string{
 	"-extra":     "arguments of an app stand in its definition: apps, args",
 }
 
-// addParams reads KEY TERM …, as OTP has it for every application.
+// addParams reads pairs KEY TERM, as erl does for every application.
 func (l *erlLine) addParams(name string, values []string) *ExitError {
 	if len(values) == 0 || len(values)%2 != 0 {
 		return withErlHint(usage("erl", "%s needs pairs of a key and a term", name), "for example -kernel sync_nodes_timeout 5000")
@@ -231,7 +237,7 @@ func withErlHint(e *ExitError, hint string) *ExitError {
 	return e
 }
 
-// single takes the one value of a flag.
+// single stores the only value of a flag.
 func single(name string, values []string, into *string) *ExitError {
 	switch {
 	case len(values) == 0:
@@ -259,8 +265,87 @@ func (l *erlLine) addEval(values []string) *ExitError {
 	}
 	calls, err := parseEval(expr)
 	if err != nil {
-		return withErlHint(usage("-eval", "%w", err), "understood are "+evalList)
+		return withErlHint(usage("-eval", "%w", err), "it understands "+evalList)
 	}
 	l.eval = append(l.eval, calls...)
 	return nil
+}
+
+// Param is an Erlang parameter on the command line: -kernel KEY TERM. It overrides the files.
+type Param struct{ Section, Key, Term string }
+
+// name is used in errors, where a file name would be.
+func (p Param) name() string { return "-" + p.Section + " " + p.Key }
+
+// check makes sure that Key is one atom and Term is one term, because text inserts both into a
+// configuration.
+func (p Param) check() error {
+	if key, err := oneTerm(p.Key); err != nil || key.Kind != erlterm.Atom {
+		return fmt.Errorf("%q is no atom", p.Key)
+	}
+	_, err := oneTerm(p.Term)
+	return err
+}
+
+func oneTerm(text string) (erlterm.Term, error) {
+	f, err := erlterm.Parse([]byte(text + " ."))
+	if e, ok := errors.AsType[*erlterm.Error](err); ok {
+		return erlterm.Term{}, fmt.Errorf("column %d of %q: %s", e.Column, text, e.Message)
+	}
+	if err != nil {
+		return erlterm.Term{}, err
+	}
+	if len(f.Terms) != 1 {
+		return erlterm.Term{}, fmt.Errorf("expected one term, found %q", text)
+	}
+	return f.Terms[0], nil
+}
+
+// text returns a configuration with this parameter. The term begins on line 2, see fromParams.
+func (p Param) text() string {
+	return fmt.Sprintf("[{%s,[{%s,\n%s\n}]}].", p.Section, p.Key, p.Term)
+}
+
+// loadConfig reads the files, and then the parameters from the command line.
+func loadConfig(files []string, params []Param) (*config.Config, error) {
+	texts := map[string]string{}
+	names := append([]string(nil), files...)
+	for i, p := range params {
+		name := fmt.Sprintf("%s\x00%d", p.name(), i) // a file name can't contain a zero byte
+		texts[name] = p.text()
+		names = append(names, name)
+	}
+	c, err := config.Load(func(path string) ([]byte, error) {
+		if text, ok := texts[path]; ok {
+			return []byte(text), nil
+		}
+		if strings.ContainsRune(path, 0) {
+			return nil, fs.ErrNotExist
+		}
+		return manager.ReadConfigFile(path)
+	}, names...)
+	if c != nil {
+		c.Warnings = fromParams(c.Warnings)
+	}
+	if ds, ok := errors.AsType[config.Diagnostics](err); ok {
+		return nil, config.Diagnostics(fromParams(ds))
+	}
+	return c, err
+}
+
+// fromParams changes positions in the text of a parameter to positions on the command line.
+func fromParams(ds []config.Diagnostic) []config.Diagnostic {
+	for i := range ds {
+		name, _, ours := strings.Cut(ds[i].File, "\x00")
+		if !ours {
+			continue
+		}
+		ds[i].File = name
+		if ds[i].Line > 1 {
+			ds[i].Line--
+		} else {
+			ds[i].Line, ds[i].Column = 0, 0 // the position is in the key
+		}
+	}
+	return ds
 }

@@ -9,11 +9,13 @@ import (
 	"testing"
 	"time"
 
+	"github.com/regent/regent/manager"
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/config"
+	"github.com/regent/regent/policy/machine"
 )
 
-// options makes the options of a command line of erl.
+// erlOptions makes the options of a command line of erl.
 func erlOptions(t *testing.T, args ...string) (*NodeOptions, *erlLine) {
 	t.Helper()
 	line, exit := parseErl(args)
@@ -31,16 +33,16 @@ func TestErlTakesTheFlagsOfTheStartScript(t *testing.T) {
 	t.Setenv("XDG_STATE_HOME", "/state")
 	o, line := erlOptions(t, "-noshell", "-noinput", "-sname", "node1@lxw", "-config", "node1", "more", "-config", "apps.config",
 		"-setcookie", "abc", "-hidden", "-eval", "application:start(a),application:start(b)", "-eval", "application:load(c).", "-pa", "ebin", "x/ebin")
-	if o.Name != "node1@lxw" || o.Long || !o.Hidden || o.DataDir != "/state/regent/node1@lxw" {
+	if o.Name != "node1@lxw" || !o.Hidden || o.DataDir != "/state/regent/node1@lxw" {
 		t.Errorf("options %+v", o)
 	}
-	if want := []string{"node1", "more", "apps.config"}; !reflect.DeepEqual(o.Config, want) {
-		t.Errorf("config %q, want %q", o.Config, want)
+	if want := []string{"node1", "more", "apps.config"}; !reflect.DeepEqual(o.configFiles, want) {
+		t.Errorf("config %q, want %q", o.configFiles, want)
 	}
 	if line.cookie != "abc" || len(line.warnings) != 1 {
 		t.Errorf("cookie %q, warnings %q", line.cookie, line.warnings)
 	}
-	if len(line.eval) != 3 || line.eval[2].Func != EvalLoad {
+	if len(line.eval) != 3 || line.eval[2].Verb != machine.VerbLoad {
 		t.Errorf("eval %+v", line.eval)
 	}
 }
@@ -51,17 +53,17 @@ func TestErlTakesTheFlagsOfNode(t *testing.T) {
 	t.Setenv("REGENT_HOSTS", "lxw=10.0.0.1, b=10.0.0.2")
 	o, _ := erlOptions(t, "-name", "n@h.d", "--data", "dir", "--cluster=blue", "-config", "a", "--config", "b", "--host", "lxw=127.0.0.1",
 		"--new-cluster", "--start", "x:permanent", "--start", "y", "--listen", "127.0.0.1:1", "--insecure-cookie", "--log-format", "json")
-	if o.Name != "n@h.d" || !o.Long || o.DataDir != "dir" || o.Cluster != "blue" || !o.NewCluster || o.Listen != "127.0.0.1:1" || !o.Cookie.Insecure || o.LogFormat != "json" {
+	if o.Name != "n@h.d" || o.DataDir != "dir" || o.Cluster != "blue" || !o.NewCluster || o.Listen != "127.0.0.1:1" || !o.cookieSource.Insecure {
 		t.Errorf("options %+v", o)
 	}
-	if want := []string{"a", "b"}; !reflect.DeepEqual(o.Config, want) {
-		t.Errorf("config %q, want %q", o.Config, want)
+	if want := []string{"a", "b"}; !reflect.DeepEqual(o.configFiles, want) {
+		t.Errorf("config %q, want %q", o.configFiles, want)
 	}
 	wantHosts := []config.Host{{Name: "lxw", Addr: "10.0.0.1"}, {Name: "b", Addr: "10.0.0.2"}, {Name: "lxw", Addr: "127.0.0.1"}}
-	if !reflect.DeepEqual(o.Hosts, wantHosts) {
-		t.Errorf("hosts %v, want %v", o.Hosts, wantHosts)
+	if !reflect.DeepEqual(o.hosts, wantHosts) {
+		t.Errorf("hosts %v, want %v", o.hosts, wantHosts)
 	}
-	if want := []StartReq{{"x", policy.Permanent}, {"y", ""}}; !reflect.DeepEqual(o.Start, want) {
+	if want := []manager.StartRequest{{App: "x", Type: policy.Permanent}, {App: "y"}}; !reflect.DeepEqual(o.Start, want) {
 		t.Errorf("start %v, want %v", o.Start, want)
 	}
 }
@@ -162,7 +164,7 @@ func TestErlParameters(t *testing.T) {
 	}
 	load := func(args ...string) (*config.Config, error) {
 		o, line := erlOptions(t, append([]string{"-sname", "a@h", "-config", file}, args...)...)
-		return loadConfig(o.Config, line.params)
+		return loadConfig(o.configFiles, line.params)
 	}
 	c, err := load("-kernel", "net_ticktime", "30", "sync_nodes_optional", "['b@h']", "-regent", "lease", "5000")
 	if err != nil {

@@ -5,13 +5,17 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"slices"
+	"strconv"
+	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
 
+	"github.com/regent/regent/bus"
+	"github.com/regent/regent/bus/cred"
 	"github.com/regent/regent/kv"
 	"github.com/regent/regent/policy"
+	"github.com/regent/regent/policy/audit"
 	"github.com/regent/regent/policy/node"
 )
 
@@ -19,7 +23,7 @@ func newEvents() *cobra.Command {
 	var f eventFlags
 	cmd := &cobra.Command{
 		Use:   "events",
-		Short: "Print the history of transitions, oldest first",
+		Short: "Print the history: starts, stops, failovers and commands, oldest first",
 		Example: `  regent events --since 1h --app myapp
   regent events --follow --json`,
 		Args: arguments(false),
@@ -27,10 +31,10 @@ func newEvents() *cobra.Command {
 	}
 	f.target.bind(cmd)
 	fs := cmd.Flags()
-	fs.BoolVarP(&f.follow, "follow", "f", false, "go on until interrupted")
-	fs.DurationVar(&f.since, "since", 0, "only what happened within the last `DUR`")
-	fs.StringVar(&f.app, "app", "", "only about `APP`")
-	fs.StringVar(&f.node, "node", "", "only what happened at `NODE` or came from there")
+	fs.BoolVarP(&f.follow, "follow", "f", false, "run until Ctrl-C")
+	fs.Var(&f.since, "since", "only events of the last `DUR`")
+	fs.StringVar(&f.app, "app", "", "only events of `APP`")
+	fs.StringVar(&f.node, "node", "", "only events of `NODE`")
 	fs.BoolVar(&f.json, "json", false, "print JSON, one object a line")
 	return cmd
 }
@@ -38,7 +42,7 @@ func newEvents() *cobra.Command {
 type eventFlags struct {
 	target
 	follow, json bool
-	since        time.Duration
+	since        days
 	app, node    string
 }
 
@@ -46,7 +50,7 @@ func (f *eventFlags) filter(now time.Time) (kv.EventFilter, error) {
 	var filter kv.EventFilter
 	var err error
 	if f.since > 0 {
-		filter.Since = now.Add(-f.since)
+		filter.Since = now.Add(-time.Duration(f.since))
 	}
 	if f.app != "" {
 		if filter.App, err = policy.ParseApp(f.app); err != nil {
@@ -67,92 +71,43 @@ func (f *eventFlags) run(cmd *cobra.Command) error {
 		return err
 	}
 	ctx := cmd.Context()
-	l, err := f.dial(ctx, cmd.ErrOrStderr())
+	l, err := f.dial(ctx, cred.Cluster, cmd.ErrOrStderr())
 	if err != nil {
 		return err
 	}
 	defer l.close()
-	each := func(e kv.Event) error { return f.print(cmd.OutOrStdout(), e) }
+	each := func(e audit.Event) error { return f.print(cmd.OutOrStdout(), e) }
 	if f.follow {
 		err = l.follow(ctx, filter, each)
 	} else {
-		err = l.inOrder(ctx, filter, each)
+		err = l.printHistory(ctx, filter, each, cmd.ErrOrStderr())
 	}
-	return eventsError(ctx, f.follow, err)
+	switch {
+	case errors.Is(err, bus.ErrRefused):
+		return f.refusedError(err)
+	case f.follow && ctx.Err() != nil:
+		return nil // the user stopped it
+	}
+	return storeError("events", err)
 }
 
-// inOrder is history by time: what happened before the store was ready, or
-// during an outage of it, was written down late.
-func (l *link) inOrder(ctx context.Context, f kv.EventFilter, each func(kv.Event) error) error {
-	var all []kv.Event
-	if err := l.history(ctx, f, func(e kv.Event) error { all = append(all, e); return nil }); err != nil {
+func (l *link) printHistory(ctx context.Context, f kv.EventFilter, each func(audit.Event) error, warn io.Writer) error {
+	events, err := l.historyByTime(ctx, f)
+	if err != nil {
 		return err
 	}
-	slices.SortStableFunc(all, func(a, b kv.Event) int { return a.Time.Compare(b.Time) })
-	for _, e := range all {
+	for _, e := range events {
 		if err := each(e); err != nil {
 			return err
 		}
 	}
+	if len(events) == 0 {
+		fmt.Fprintln(warn, "regent: no event matches")
+	}
 	return nil
 }
 
-func (l *link) ledger(ctx context.Context) (*kv.Ledger, error) {
-	ctx, cancel := context.WithTimeoutCause(ctx, quorumMax, errNoQuorum)
-	defer cancel()
-	s, err := kv.Bind(ctx, l.nc, kv.Options{Cluster: string(l.cluster), APIPrefix: l.apiPrefix})
-	if err != nil {
-		return nil, err
-	}
-	return kv.BindLedger(s), nil
-}
-
-func (l *link) follow(ctx context.Context, f kv.EventFilter, each func(kv.Event) error) error {
-	ledger, err := l.ledger(ctx)
-	if err != nil {
-		return err
-	}
-	return ledger.Follow(ctx, f, each)
-}
-
-// history reads what there is, and goes on where an outage interrupted it.
-func (l *link) history(ctx context.Context, f kv.EventFilter, each func(kv.Event) error) error {
-	ctx, cancel := context.WithTimeoutCause(ctx, quorumMax, errNoQuorum)
-	defer cancel()
-	ledger, err := l.ledger(ctx)
-	if err != nil {
-		return err
-	}
-	var last uint64
-	unseen := func(e kv.Event) error {
-		if e.Seq <= last {
-			return nil
-		}
-		last = e.Seq
-		return each(e)
-	}
-	for {
-		err := ledger.Read(ctx, f, unseen)
-		if !transient(err) || !pause(ctx, againPause) {
-			return err
-		}
-	}
-}
-
-func transient(err error) bool {
-	return errors.Is(err, kv.ErrNoAnswer) || errors.Is(err, kv.ErrNoQuorum) || errors.Is(err, kv.ErrDisconnected)
-}
-
-// eventsError gives a failure its exit code. The interruption of --follow is
-// its regular end.
-func eventsError(ctx context.Context, follow bool, err error) error {
-	if err == nil || follow && ctx.Err() != nil {
-		return nil
-	}
-	return keeperError("events", err)
-}
-
-func (f *eventFlags) print(w io.Writer, e kv.Event) error {
+func (f *eventFlags) print(w io.Writer, e audit.Event) error {
 	if f.json {
 		return printJSON(w, e)
 	}
@@ -160,8 +115,8 @@ func (f *eventFlags) print(w io.Writer, e kv.Event) error {
 	return err
 }
 
-// eventLine is one event in fixed columns.
-func eventLine(e kv.Event) string {
+// eventLine returns an event as one line with fixed columns.
+func eventLine(e audit.Event) string {
 	text := fmt.Sprintf("%s  %-16s  %-16s  %-16s", e.Time.UTC().Format("2006-01-02T15:04:05.000Z"), e.Type, orDash(e.App), orDash(e.Node))
 	if e.Epoch > 0 {
 		text += fmt.Sprintf("  epoch %d", e.Epoch)
@@ -169,8 +124,8 @@ func eventLine(e kv.Event) string {
 	if e.From != "" {
 		text += fmt.Sprintf("  from %s", e.From)
 	}
-	if e.Detail != "" {
-		text += "  " + e.Detail
+	if detail := e.Text(); detail != "" {
+		text += "  " + detail
 	}
 	if e.Lost > 0 {
 		text += fmt.Sprintf("  (%d events of %s before this one are lost)", e.Lost, e.By)
@@ -184,3 +139,35 @@ func orDash[T ~string](s T) T {
 	}
 	return s
 }
+
+// days is a duration flag. It accepts Go durations such as 12h, and days such as 90d.
+type days time.Duration
+
+const day = 24 * time.Hour
+
+func (d *days) Set(s string) error {
+	value, err := time.ParseDuration(s)
+	if number, ok := strings.CutSuffix(s, "d"); ok {
+		var n int
+		n, err = strconv.Atoi(number)
+		value = time.Duration(min(n, 36500)) * day
+	}
+	if err != nil || value < 0 {
+		return fmt.Errorf("%q is no duration; say for example 12h or 90d", s)
+	}
+	*d = days(value)
+	return nil
+}
+
+func (d *days) String() string {
+	switch value := time.Duration(*d); {
+	case value == 0:
+		return "" // the help then shows no default
+	case value%day == 0:
+		return fmt.Sprintf("%dd", value/day)
+	default:
+		return value.String()
+	}
+}
+
+func (*days) Type() string { return "duration" }

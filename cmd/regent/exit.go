@@ -12,23 +12,23 @@ import (
 // Exit codes of every command.
 const (
 	exitOK        = 0
-	exitFailed    = 1 // the message says why
-	exitUsage     = 2 // command line or configuration
-	exitBarrier   = 3 // a mandatory node did not come in time
-	exitRefused   = 4 // cookie or credentials
-	exitNoCluster = 5 // nothing reachable, or no quorum; client commands only
-	exitSpec      = 6 // the specification differs from the running nodes'
-	exitName      = 7 // a live node has this name
-	exitApp       = 8 // a permanent app terminated, so the node stopped
+	exitFailed    = 1 // see the message
+	exitUsage     = 2 // error in the command line or the configuration
+	exitBarrier   = 3 // a mandatory node did not start in time
+	exitRefused   = 4 // wrong cookie or credentials
+	exitNoCluster = 5 // no server or node reachable, or no quorum; only for client commands
+	exitSpec      = 6 // the specification differs from that of the running nodes
+	exitName      = 7 // another running node has this name
+	exitApp       = 8 // a permanent app ended, so the node stopped
 )
 
-// ExitError ends the program with Code after one line "regent: What: Err" and,
-// if there is a Hint, a second one.
+// ExitError ends the program with exit code Code. It prints "regent: What: Err" and, if set, the
+// Hint.
 type ExitError struct {
 	Code int
-	What string // what was tried; may be empty
+	What string // what the program tried; may be empty
 	Err  error  // why it failed
-	Hint string // what to do about it; may be empty
+	Hint string // what the user can do; may be empty
 }
 
 func (e *ExitError) Error() string {
@@ -38,15 +38,15 @@ func (e *ExitError) Error() string {
 	return e.What + ": " + e.Err.Error()
 }
 
-// Unwrap is why it failed.
+// Unwrap returns Err.
 func (e *ExitError) Unwrap() error { return e.Err }
 
-// usage is an error of the command line.
+// usage returns an error about the command line.
 func usage(what, format string, args ...any) *ExitError {
 	return &ExitError{Code: exitUsage, What: what, Err: fmt.Errorf(format, args...)}
 }
 
-// failed is any other failure. An error that already says how to exit stays.
+// failed returns any other error. It doesn't change an *ExitError.
 func failed(what string, err error) error {
 	if err == nil {
 		return nil
@@ -60,8 +60,19 @@ func failed(what string, err error) error {
 	return &ExitError{Code: exitFailed, What: what, Err: err}
 }
 
-// report prints err, the only place that prints errors, and returns the exit
-// code. What comes from the command line library is a usage error.
+// joinExits joins errors. The exit code and the hint are those of the first one.
+func joinExits(errs []error) error {
+	first, ok := errors.AsType[*ExitError](errs[0])
+	if !ok || len(errs) == 1 {
+		return errs[0]
+	}
+	e := *first
+	e.What, e.Err = "", errors.Join(errs...)
+	return &e
+}
+
+// report prints err and returns the exit code. No other function prints errors. Errors of the
+// command line library count as usage errors.
 func report(w io.Writer, err error) int {
 	if err == nil {
 		return exitOK
@@ -87,7 +98,7 @@ func printError(w io.Writer, text, hint string) {
 	}
 }
 
-// diagnosed are the places in configuration files that err is about.
+// diagnosed returns the positions in configuration files that err contains.
 func diagnosed(err error) config.Diagnostics {
 	if ds, ok := errors.AsType[config.Diagnostics](err); ok {
 		return ds
@@ -98,7 +109,7 @@ func diagnosed(err error) config.Diagnostics {
 	return nil
 }
 
-// oneLine keeps what comes from elsewhere on one line and free of escapes.
+// oneLine puts foreign text on one line and removes escape codes.
 func oneLine(s string) string {
 	s = strings.ReplaceAll(strings.TrimSpace(s), "\n", "; ")
 	return strings.Map(func(r rune) rune {

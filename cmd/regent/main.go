@@ -21,7 +21,7 @@ func main() {
 	os.Exit(code)
 }
 
-// endSignals ask for a graceful end. Under nohup a hang-up stays ignored.
+// endSignals returns the signals that stop the program cleanly. Under nohup SIGHUP stays ignored.
 func endSignals() []os.Signal {
 	signals := []os.Signal{os.Interrupt, syscall.SIGTERM}
 	if !signal.Ignored(syscall.SIGHUP) {
@@ -30,8 +30,7 @@ func endSignals() []os.Signal {
 	return signals
 }
 
-// Main runs one command and returns the exit code. The end of ctx is the
-// signal to stop.
+// Main runs one command and returns the exit code. The command stops when ctx ends.
 func Main(ctx context.Context, args []string, in io.Reader, out, errOut io.Writer) int {
 	root := newRoot()
 	root.SetArgs(args)
@@ -44,10 +43,11 @@ func Main(ctx context.Context, args []string, in io.Reader, out, errOut io.Write
 func newRoot() *cobra.Command {
 	root := group(&cobra.Command{
 		Use:   "regent",
-		Short: "Erlang/OTP distributed applications for any program, on NATS",
-		Long: `regent runs an application on one of several nodes: on the first of a list
-that is up, and on the next one when that node dies, as Erlang/OTP's distributed
-applications do, for any program. NATS is inside.`,
+		Short: "Run exactly one copy of a program on one of several machines",
+		Long: `regent runs exactly one copy of your program on one of several machines. If that machine
+dies, another one takes over in seconds. There are never two copies.
+
+Do you know Erlang? These are its distributed applications, for any program.`,
 		Example: `  regent demo
   regent node --sname node1@lxw --config node1.config --start myapp
   regent status --watch`,
@@ -89,8 +89,7 @@ const (
 	groupSetup = "setup"
 )
 
-// group makes a command that only holds others: alone it shows its help, and
-// anything but one of them is an error.
+// group returns a command that only has subcommands. Without a subcommand it prints its help.
 func group(cmd *cobra.Command) *cobra.Command {
 	cmd.Args = cobra.ArbitraryArgs
 	cmd.SuggestionsMinimumDistance = 2
@@ -108,7 +107,7 @@ func group(cmd *cobra.Command) *cobra.Command {
 	return cmd
 }
 
-// title is what errors call a command: its path below the program.
+// title returns the name of a command for errors, without "regent".
 func title(cmd *cobra.Command) string {
 	if !cmd.HasParent() {
 		return ""
@@ -123,8 +122,8 @@ func withHelp(cmd *cobra.Command, err *ExitError) *ExitError {
 	return err
 }
 
-// arguments checks the number of a command's arguments: names says what they
-// are, and with more the last may be repeated.
+// arguments checks the number of arguments. names are their names in errors. more: the last
+// argument may be repeated.
 func arguments(more bool, names ...string) cobra.PositionalArgs {
 	return func(cmd *cobra.Command, args []string) error {
 		switch {

@@ -14,12 +14,12 @@ import (
 	"github.com/regent/regent/bus/cred"
 )
 
-// natsContext is where a context of the nats CLI stands: its file, and the
-// directory of the secrets that the file names.
+// natsContext holds the paths of a context of the nats CLI: its file, and the directory with its
+// credentials.
 type natsContext struct{ path, secrets string }
 
-// newNATSContext checks the name as the nats CLI does, and that nobody else's
-// context has it.
+// newNATSContext checks the name with the rules of the nats CLI. It returns an error if somebody
+// else made a context with this name.
 func newNATSContext(name string) (natsContext, error) {
 	if strings.Contains(name, "..") || strings.HasPrefix(name, ".") || strings.ContainsAny(name, `/\`) {
 		return natsContext{}, usage("--context", "invalid name %q", name)
@@ -35,7 +35,7 @@ func newNATSContext(name string) (natsContext, error) {
 	return c, mayReplace(c.path)
 }
 
-// configHome is $XDG_CONFIG_HOME as the nats CLI understands it.
+// configHome returns $XDG_CONFIG_HOME, or the default of the nats CLI.
 func configHome() (string, error) {
 	if dir := os.Getenv("XDG_CONFIG_HOME"); dir != "" {
 		return filepath.Abs(dir)
@@ -47,7 +47,7 @@ func configHome() (string, error) {
 	return filepath.Join(home, ".config"), nil
 }
 
-// contextPath is the file of a context: by its name, or by its absolute path.
+// contextPath returns the file of a context. name may be an absolute path.
 func contextPath(name string) (string, error) {
 	if filepath.IsAbs(name) {
 		return name, nil
@@ -59,8 +59,8 @@ func contextPath(name string) (string, error) {
 	return filepath.Join(config, "nats", "context", name+".json"), err
 }
 
-// loadContext reads a context as the nats CLI and orbit.go/natscontext do.
-// Paths in it are complete.
+// loadContext reads a context like the nats CLI. It expands ~ in all paths, and variables in the
+// path of the credentials.
 func loadContext(name string) (natscontext.Settings, error) {
 	path, err := contextPath(name)
 	if err != nil {
@@ -95,10 +95,12 @@ func readContext(path string) (natscontext.Settings, error) {
 	return s, json.Unmarshal(text, &s)
 }
 
-// write makes the context, whole or not at all. With withKey the secret is an
-// nkey, for servers that are not the nodes'.
-func (c natsContext) write(description, url string, withKey bool, ca string) error {
+// write writes the context file atomically. withKey: the login is an nkey for an external server.
+func (c natsContext) write(description, url string, withKey, role bool, ca string) error {
 	s := natscontext.Settings{Description: description, URL: url}
+	if role {
+		s.JSDomain = cred.RoleDomain
+	}
 	if withKey {
 		s.NKey, s.CA = filepath.Join(c.secrets, cred.FileNKey), ca
 	} else {
@@ -119,4 +121,22 @@ func (c natsContext) write(description, url string, withKey bool, ca string) err
 		return fmt.Errorf("write context: %w", err)
 	}
 	return os.Rename(next, c.path)
+}
+
+// madeBy begins the description of contexts that regent made. Other contexts are never replaced.
+const madeBy = "regent cluster "
+
+// mayReplace returns an error if somebody else made the context.
+func mayReplace(path string) error {
+	old, err := readContext(path)
+	switch {
+	case errors.Is(err, fs.ErrNotExist):
+		return nil
+	case err != nil || !strings.HasPrefix(old.Description, madeBy):
+		return &ExitError{
+			Code: exitFailed, What: "cookie creds", Err: fmt.Errorf("%s exists and is not of this command", path),
+			Hint: "choose another name, or remove it first with: nats context rm NAME",
+		}
+	}
+	return nil
 }

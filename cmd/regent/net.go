@@ -12,29 +12,29 @@ import (
 func newNet() *cobra.Command {
 	cmd := group(&cobra.Command{
 		Use:   "net",
-		Short: "Which nodes a node exchanges messages with, as net_kernel does",
-		Long: `Connects a node with another one for messages, disconnects it, or limits whom it
-talks to. Heartbeats, leases and apps are not concerned.`,
+		Short: "Say with which nodes a node exchanges messages, as net_kernel does",
+		Long: `Connects a node with another node, so that their processes exchange messages, or disconnects
+it. This does not change where apps run, and failover goes on.`,
 		Example: `  regent net connect node3@lxw --on node1@lxw
   regent net disconnect node3@lxw --on node1@lxw
   regent net allow node2@lxw --on node1@lxw`,
 	})
 	cmd.AddCommand(
 		netVerb(service.VerbAllow, "allowed on", "Let a node talk to NODE, and from then on only to those allowed",
-			`Adds NODE to those that a node exchanges messages with; once one is listed it
-talks to no others. It can't be taken back while the node runs, and connections
-that are there stay.`),
+			`Adds NODE to the list of nodes with which a node exchanges messages. As soon as the list has
+one entry, the node makes no new connections to other nodes. Open connections stay. The only
+way to undo this is to restart the node.`),
 		netVerb(service.VerbConnect, "connected with", "Connect a node with NODE",
-			`Makes a connection for messages to NODE. Every message does so too.`),
+			`Connects a node with NODE. Sending a message does this too.`),
 		netVerb(service.VerbDisconnect, "disconnected from", "Disconnect a node from NODE",
-			`Ends the connection for messages with NODE: links, monitors and calls over it are
-told noconnection. The next message makes another.`),
+			`Ends the connection with NODE. Links, monitors and calls over it end with noconnection. The
+next message connects the nodes again.`),
 	)
 	return cmd
 }
 
 func netVerb(verb, done, short, long string) *cobra.Command {
-	var p placeFlags
+	var f requestFlags
 	cmd := &cobra.Command{
 		Use:     verb + " NODE",
 		Short:   short,
@@ -46,12 +46,9 @@ func netVerb(verb, done, short, long string) *cobra.Command {
 			if err != nil {
 				return withHelp(cmd, usage(title(cmd), "%w", err))
 			}
-			if err := p.parse("--on"); err != nil {
-				return err
-			}
-			return p.one(cmd, fmt.Sprintf("%s %s", n, done), verb, service.NodeRequest{Node: n})
+			return f.one(cmd, fmt.Sprintf("%s %s", n, done), verb, service.NodeRequest{Node: n})
 		},
 	}
-	p.bind(cmd, "")
+	f.bind(cmd, "")
 	return cmd
 }

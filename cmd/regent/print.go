@@ -12,14 +12,14 @@ import (
 	"github.com/regent/regent/policy/node"
 )
 
-// printJSON prints one document on one line.
+// printJSON prints a document on one line.
 func printJSON(w io.Writer, v any) error {
 	enc := json.NewEncoder(w)
 	enc.SetEscapeHTML(false)
 	return failed("print", enc.Encode(v))
 }
 
-// table prints rows below a heading in columns.
+// table prints a heading and rows in columns.
 func table(w io.Writer, heading string, rows [][]string) error {
 	t := tabwriter.NewWriter(w, 0, 0, 2, ' ', 0)
 	fmt.Fprintln(t, strings.Join(strings.Fields(heading), "\t"))
@@ -34,7 +34,7 @@ func table(w io.Writer, heading string, rows [][]string) error {
 	return failed("print", t.Flush())
 }
 
-// ago is how long ago t was, in one or two units.
+// ago returns how long ago t was, in one or two units.
 func ago(now, t time.Time) string {
 	if t.IsZero() {
 		return ""
@@ -51,8 +51,8 @@ func ago(now, t time.Time) string {
 	return fmt.Sprintf("%dd%02dh", int(d.Hours())/24, int(d.Hours())%24)
 }
 
-// priority is a list of nodes as Erlang has it: the better ones first, equals
-// in braces.
+// priority returns a list of nodes in the order of priority. Nodes of the same priority are in
+// braces, as in Erlang.
 func priority(groups [][]node.Name) string {
 	var parts []string
 	for _, g := range groups {
@@ -73,7 +73,7 @@ func joined[T ~string](list []T, sep string) string {
 	return strings.Join(parts, sep)
 }
 
-// screen reports whether w is a terminal that may be sent escape codes.
+// screen reports whether w is a terminal that accepts escape codes.
 func screen(w io.Writer) bool {
 	f, ok := w.(*os.File)
 	if !ok || os.Getenv("NO_COLOR") != "" || os.Getenv("TERM") == "dumb" {

@@ -11,11 +11,11 @@ import (
 	"time"
 
 	"github.com/regent/regent/bus/service"
-	"github.com/regent/regent/kv"
-	"github.com/regent/regent/manager/machine"
-	"github.com/regent/regent/manager/status"
 	"github.com/regent/regent/policy"
+	"github.com/regent/regent/policy/audit"
+	"github.com/regent/regent/policy/machine"
 	"github.com/regent/regent/policy/node"
+	"github.com/regent/regent/policy/status"
 )
 
 func document() *status.Document {
@@ -90,7 +90,7 @@ func TestStatusSaysThatACopyIsBehind(t *testing.T) {
 	if err := printStatus(&out, d); err != nil {
 		t.Fatal(err)
 	}
-	if !strings.Contains(out.String(), "\nits copy of the records is behind: KV_regent_default: stream catching up\n") {
+	if !strings.Contains(out.String(), "\nits copy of the records is incomplete: KV_regent_default: stream catching up\n") {
 		t.Errorf("it says\n%s", &out)
 	}
 }
@@ -137,8 +137,8 @@ func TestNodesOfAnApp(t *testing.T) {
 }
 
 func TestEventLine(t *testing.T) {
-	e := kv.Event{
-		Time: time.Date(2026, 1, 2, 15, 4, 5, 6e6, time.UTC), Type: kv.Takeover, App: "myapp", Node: "node1@lxw",
+	e := audit.Event{
+		Time: time.Date(2026, 1, 2, 15, 4, 5, 6e6, time.UTC), Type: audit.Takeover, App: "myapp", Node: "node1@lxw",
 		From: "node2@lxw", Epoch: 7, Detail: "two\nlines",
 	}
 	want := "2026-01-02T15:04:05.006Z  takeover          myapp             node1@lxw         epoch 7  from node2@lxw  two; lines"

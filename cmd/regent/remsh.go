@@ -13,7 +13,7 @@ import (
 	"github.com/spf13/cobra"
 	"golang.org/x/term"
 
-	"github.com/regent/regent/manager/proc"
+	"github.com/regent/regent/bus/proc"
 	"github.com/regent/regent/policy/node"
 )
 
@@ -22,14 +22,14 @@ func newRemsh() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "remsh NODE",
 		Short: "A prompt for the functions of a node",
-		Long: `Reads lines and runs them on a node, until exit or the end of the input:
+		Long: `Reads commands and runs them on a node, until you enter exit:
 
   NAME [ARG...]         run a function and print what it returns
   spawn NAME [ARG...]   start a function and print its PID
   send NAME MSG         send a message to a process by its name
 
-Arguments are those of rpc; a word in single quotes may have spaces. At a
-terminal there is a history (up and down), and Tab completes names.`,
+The arguments are those of "regent rpc". Put a word with spaces into single quotes. At a
+terminal, the arrow keys show earlier lines, and Tab completes names.`,
 		Example: `  regent remsh node2@lxw`,
 		Args:    arguments(false, "NODE"),
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -46,14 +46,14 @@ terminal there is a history (up and down), and Tab completes names.`,
 	return cmd
 }
 
-// shell runs lines on a node.
+// shell runs command lines on a node.
 type shell struct {
 	s           *talker
 	node        node.Name
 	out, errOut io.Writer
 }
 
-// run reads lines from a terminal, with editing, or from anything else.
+// run reads lines from a terminal, with editing, or from another input.
 func (sh *shell) run(ctx context.Context, in io.Reader) error {
 	if f, ok := in.(*os.File); ok && term.IsTerminal(int(f.Fd())) {
 		return sh.interactive(ctx, f)
@@ -70,13 +70,13 @@ func (sh *shell) run(ctx context.Context, in io.Reader) error {
 
 const lineMax = 1 << 20 // bytes
 
-// interactive is the prompt. The terminal is as it was when it returns.
+// interactive shows the prompt. At the end it restores the terminal.
 func (sh *shell) interactive(ctx context.Context, f *os.File) error {
 	old, err := term.MakeRaw(int(f.Fd()))
 	if err != nil {
 		return failed("terminal", err)
 	}
-	defer func() { _ = term.Restore(int(f.Fd()), old) }() // there is nothing else to try
+	defer func() { _ = term.Restore(int(f.Fd()), old) }() // if this fails, nothing else can help
 	t := term.NewTerminal(struct {
 		io.Reader
 		io.Writer
@@ -102,8 +102,7 @@ func (sh *shell) interactive(ctx context.Context, f *os.File) error {
 	}
 }
 
-// line runs one line and reports whether it was the last. What goes wrong is
-// printed, and the next line may do better.
+// line runs one line. Errors are printed and don't end the shell. last: the user wants to leave.
 func (sh *shell) line(ctx context.Context, line string) (last bool) {
 	words, err := splitLine(line)
 	switch {
@@ -120,7 +119,7 @@ func (sh *shell) line(ctx context.Context, line string) (last bool) {
 	return false
 }
 
-// shellHelp is what help prints.
+// shellHelp is the output of the command help.
 const shellHelp = `NAME [ARG...]         run a function and print what it returns
 spawn NAME [ARG...]   start a function and print its PID
 send NAME MSG         send a message to a process by its name
@@ -152,8 +151,7 @@ func (sh *shell) do(ctx context.Context, words []string) error {
 	}
 }
 
-// complete completes the first word, and the second one after spawn, with the
-// names of functions.
+// complete completes names of functions: in the first word, and after spawn.
 func (sh *shell) complete(ctx context.Context) func(line string, pos int, key rune) (string, int, bool) {
 	return func(line string, pos int, key rune) (string, int, bool) {
 		if key != '\t' {
@@ -175,8 +173,8 @@ func (sh *shell) complete(ctx context.Context) func(line string, pos int, key ru
 	}
 }
 
-// extend is the longest beginning that all names which begin with s have in
-// common, with a space behind it if there is one such name.
+// extend returns the longest common beginning of all names that begin with s. If there is only one
+// such name, a space follows.
 func extend(s string, names []string) string {
 	names = slices.DeleteFunc(slices.Clone(names), func(n string) bool { return !strings.HasPrefix(n, s) })
 	if len(names) == 0 {
@@ -194,9 +192,8 @@ func extend(s string, names []string) string {
 	return common
 }
 
-// splitLine takes a line apart at its spaces. A word that begins with a quote
-// ends with the next one: in single quotes it is what stands between them, in
-// double quotes a JSON string.
+// splitLine splits a line at its spaces. A word in single quotes is taken as it is. A word in
+// double quotes is a JSON string, and keeps its quotes.
 func splitLine(line string) (words []string, err error) {
 	for line = strings.TrimSpace(line); line != ""; line = strings.TrimSpace(line) {
 		end := strings.IndexByte(line, ' ')
@@ -222,7 +219,8 @@ func splitLine(line string) (words []string, err error) {
 	return words, nil
 }
 
-// jsonStringEnd is where the JSON string ends that s begins with; -1: nowhere.
+// jsonStringEnd returns the index after the JSON string at the start of s, or -1 if the string has
+// no end.
 func jsonStringEnd(s string) int {
 	for i := 1; i < len(s); i++ {
 		switch s[i] {

@@ -2,7 +2,9 @@ package main
 
 import (
 	"bytes"
+	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"io"
 	"slices"
@@ -12,12 +14,14 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/regent/regent/manager/machine"
-	"github.com/regent/regent/manager/status"
+	"github.com/regent/regent/bus"
+	"github.com/regent/regent/policy"
+	"github.com/regent/regent/policy/machine"
 	"github.com/regent/regent/policy/node"
+	"github.com/regent/regent/policy/status"
 )
 
-// watchFlags are those of the commands that show a picture of the cluster.
+// watchFlags are the flags of commands that print the status.
 type watchFlags struct {
 	target
 	json, watch bool
@@ -43,12 +47,12 @@ func newStatus() *cobra.Command {
 		},
 	}
 	f.bind(cmd)
-	cmd.Flags().BoolVarP(&f.watch, "watch", "w", false, "go on until interrupted")
-	cmd.Flags().DurationVar(&f.every, "interval", time.Second, "with --watch: show it anew every `DUR`")
+	cmd.Flags().BoolVarP(&f.watch, "watch", "w", false, "run until Ctrl-C")
+	cmd.Flags().DurationVar(&f.every, "interval", time.Second, "with --watch: refresh every `DUR`")
 	return cmd
 }
 
-// show prints the picture of one node, once or again and again.
+// show prints the status once or, with --watch, repeatedly.
 func (f *watchFlags) show(cmd *cobra.Command, text func(io.Writer, *status.Document) error, doc func(*status.Document) any) error {
 	if f.watch && f.every <= 0 {
 		return usage("--interval", "must be longer than 0")
@@ -75,14 +79,18 @@ func (f *watchFlags) show(cmd *cobra.Command, text func(io.Writer, *status.Docum
 	return print(out, d)
 }
 
-// repeat redraws a terminal, and prints one picture after the other elsewhere.
-// An interruption is its regular end; an outage is shown and waited out.
+// repeat prints the status until the user stops it. On a terminal it redraws the screen. An outage
+// doesn't end it: it prints the error and tries again.
 func (f *watchFlags) repeat(ctx context.Context, c *client, out io.Writer, print func(io.Writer, *status.Document) error) error {
 	redraw := screen(out) && !f.json
+	ctx, end := c.refusal.ending(ctx)
+	defer end()
 	for {
 		var picture bytes.Buffer
 		d, err := c.status(ctx)
 		switch {
+		case errors.Is(context.Cause(ctx), bus.ErrRefused):
+			return f.refusedError(context.Cause(ctx))
 		case ctx.Err() != nil:
 			return nil
 		case err != nil && f.json:
@@ -97,17 +105,15 @@ func (f *watchFlags) repeat(ctx context.Context, c *client, out io.Writer, print
 		if err := draw(out, picture.Bytes(), redraw); err != nil {
 			return failed("status", err)
 		}
-		if !pause(ctx, f.every) {
-			return nil
-		}
+		pause(ctx, f.every)
 		if !redraw && !f.json {
 			fmt.Fprintln(out)
 		}
 	}
 }
 
-// draw overwrites the screen from its upper left corner and clears what is
-// left of the last picture, which flickers less than clearing it first.
+// draw overwrites the screen from the top left corner and clears the rest. This flickers less than
+// clearing the screen first.
 func draw(w io.Writer, picture []byte, redraw bool) error {
 	if redraw {
 		text := strings.ReplaceAll(string(picture), "\n", "\x1b[K\n")
@@ -126,10 +132,10 @@ func printStatus(w io.Writer, d *status.Document) error {
 		fmt.Fprintln(w, "waits for", oneLine(text))
 	}
 	if d.Quorum.OK && d.Quorum.Behind != "" {
-		fmt.Fprintln(w, "its copy of the records is behind:", oneLine(d.Quorum.Behind))
+		fmt.Fprintln(w, "its copy of the records is incomplete:", oneLine(d.Quorum.Behind))
 	}
 	fmt.Fprintln(w)
-	if err := printNodes(w, d.Nodes); err != nil {
+	if err := printNodes(w, d.Nodes, d.MoreNodes); err != nil {
 		return err
 	}
 	fmt.Fprintln(w)
@@ -164,7 +170,8 @@ func quorumText(q *status.Quorum) string {
 	return fmt.Sprintf("quorum ok (%s, %s, leader %s)", servers, q.Mode, q.Leader)
 }
 
-func printNodes(w io.Writer, nodes []status.Node) error {
+// printNodes prints a table of nodes. more is the number of nodes that the document leaves out.
+func printNodes(w io.Writer, nodes []status.Node, more int) error {
 	var rows [][]string
 	now := time.Now()
 	for _, n := range nodes {
@@ -177,7 +184,11 @@ func printNodes(w io.Writer, nodes []status.Node) error {
 		}
 		rows = append(rows, []string{string(n.Name), state, ago(now, n.Since.Time), n.Version, joined(n.Running, " ")})
 	}
-	return table(w, "NODE STATE SINCE VERSION RUNNING", rows)
+	if err := table(w, "NODE STATE SINCE VERSION RUNNING", rows); err != nil || more == 0 {
+		return err
+	}
+	_, err := fmt.Fprintf(w, "and %d more that are down and in no list\n", more)
+	return err
 }
 
 func printApps(w io.Writer, apps []status.App) error {
@@ -238,8 +249,8 @@ func timeoutText(a *status.App) string {
 	return (time.Duration(*a.TimeoutMS) * time.Millisecond).String()
 }
 
-// nodesText is the app's list; a node that may not run it has an exclamation
-// mark, one where it is not started is in parentheses.
+// nodesText returns the app's list of nodes. "!" marks a node that may not run the app. A node is
+// in parentheses if the app is not started there.
 func nodesText(a *status.App) string {
 	if a.Local() {
 		return "local"
@@ -258,4 +269,87 @@ func nodesText(a *status.App) string {
 		}
 	}
 	return priority(marked)
+}
+
+func newNodes() *cobra.Command {
+	var f watchFlags
+	var hidden, all, known bool
+	cmd := &cobra.Command{
+		Use:   "nodes",
+		Short: "List the nodes of the cluster",
+		Long:  `Lists the nodes of the cluster. A node that is down stays in the list for a day.`,
+		Example: `  regent nodes
+  regent nodes --all --json
+  regent nodes --known`,
+		Args: arguments(false),
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			chosen := func(d *status.Document) []status.Node {
+				if known {
+					return knownNodes(d)
+				}
+				return visible(d.Nodes, hidden, all)
+			}
+			return f.show(cmd,
+				func(w io.Writer, d *status.Document) error { return printNodes(w, chosen(d), d.MoreNodes) },
+				func(d *status.Document) any { return status.NodeList{Schema: status.Schema, Nodes: chosen(d)} })
+		},
+	}
+	f.bind(cmd)
+	cmd.Flags().BoolVar(&hidden, "hidden", false, "list only hidden nodes")
+	cmd.Flags().BoolVar(&all, "all", false, "list hidden nodes too")
+	cmd.Flags().BoolVar(&known, "known", false, "list hidden nodes too, and nodes of the configuration that never ran")
+	cmd.MarkFlagsMutuallyExclusive("hidden", "all", "known")
+	return cmd
+}
+
+// knownNodes also returns nodes of which only the name is known.
+func knownNodes(d *status.Document) []status.Node {
+	list := slices.Clone(d.Nodes)
+	add := func(n node.Name) {
+		if !slices.ContainsFunc(list, func(l status.Node) bool { return l.Name == n }) {
+			list = append(list, status.Node{Name: n, State: machine.NodeDown, Host: n.Host(), Running: []policy.App{}})
+		}
+	}
+	for i := range d.Apps {
+		for _, n := range slices.Concat(d.Apps[i].Nodes...) {
+			add(n)
+		}
+	}
+	for _, n := range d.WaitingFor {
+		add(n)
+	}
+	slices.SortFunc(list, func(a, b status.Node) int { return cmp.Compare(a.Name, b.Name) })
+	return list
+}
+
+// visible selects nodes like nodes(visible), nodes(hidden) and nodes(connected) in Erlang.
+func visible(nodes []status.Node, hidden, all bool) []status.Node {
+	chosen := []status.Node{}
+	for _, n := range nodes {
+		if all || n.Hidden == hidden {
+			chosen = append(chosen, n)
+		}
+	}
+	return chosen
+}
+
+func newApps() *cobra.Command {
+	var f watchFlags
+	cmd := &cobra.Command{
+		Use:   "apps",
+		Short: "List the apps of the cluster",
+		Long: `Lists the apps, with the node that runs each one and its list of nodes, the first choice
+first. Nodes of the same priority are in braces. (node) means that the node is down, or that
+the app was not started there. node! means that the node is not permitted to run the app.`,
+		Example: `  regent apps
+  regent apps --json`,
+		Args: arguments(false),
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			return f.show(cmd,
+				func(w io.Writer, d *status.Document) error { return printApps(w, d.Apps) },
+				func(d *status.Document) any { return status.AppList{Schema: status.Schema, Apps: d.Apps} })
+		},
+	}
+	f.bind(cmd)
+	return cmd
 }

@@ -2,7 +2,6 @@ package main
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"io"
 	"strings"
@@ -10,27 +9,25 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/regent/regent/bus/cred"
 	"github.com/regent/regent/kv"
-	"github.com/regent/regent/manager/status"
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/audit"
 	"github.com/regent/regent/policy/node"
+	"github.com/regent/regent/policy/status"
 )
 
 func newVerify() *cobra.Command {
 	var f verifyFlags
 	cmd := &cobra.Command{
 		Use:   "verify",
-		Short: "Search the history for two instances at once, double owners and epochs that went back",
-		Long: `verify reads the ledger (the stream of events) and the revisions of records that
-the bucket still has, and looks for what must never happen: two instances of an
-app at once, one epoch with two owners, an epoch that went back, an instance
-without a claim or after the end of its session. It ends with 1 and the evidence
-if there is something, else with 0 and a summary, which also says what could not
-be judged. Overlap takeovers are declared and no violation.
+		Short: "Prove from the history that no app ever ran twice at once",
+		Long: `Reads the cluster's history and proves from it that no app ever ran twice at once. Exit code 0:
+it found nothing wrong. Exit code 1: it prints what went wrong, with the events that show it. The
+summary also says for which part the history is incomplete.
 
-Instances on one host are compared by its clock since boot, those on two hosts by
-the time of day, give or take --skew.`,
+To compare events of two machines, the command uses their time of day. If their clocks may differ
+by more than half a second, say by how much with --skew.`,
 		Example: `  regent verify
   regent verify --since 24h --json`,
 		Args: arguments(false),
@@ -38,34 +35,35 @@ the time of day, give or take --skew.`,
 	}
 	f.target.bind(cmd)
 	fs := cmd.Flags()
-	fs.DurationVar(&f.since, "since", 0, "only what happened within the last `DUR`")
+	fs.Var(&f.since, "since", "only events of the last `DUR`")
 	fs.DurationVar(&f.skew, "skew", skewDefault, "the clocks of two hosts differ by at most `DUR`")
 	fs.BoolVar(&f.json, "json", false, "print JSON")
 	return cmd
 }
 
-// skewDefault is more than hosts differ that are synchronised at all.
+// skewDefault is larger than the difference between synchronised clocks.
 const skewDefault = 500 * time.Millisecond
 
 type verifyFlags struct {
 	target
-	since, skew time.Duration
-	json        bool
+	since days
+	skew  time.Duration
+	json  bool
 }
 
 func (f *verifyFlags) run(cmd *cobra.Command) error {
-	if f.skew < 0 || f.since < 0 {
-		return withHelp(cmd, usage(title(cmd), "--since and --skew can't be negative"))
+	if f.skew < 0 {
+		return withHelp(cmd, usage(title(cmd), "--skew can't be negative"))
 	}
 	ctx := cmd.Context()
-	l, err := f.dial(ctx, cmd.ErrOrStderr())
+	l, err := f.dial(ctx, cred.Cluster, cmd.ErrOrStderr())
 	if err != nil {
 		return err
 	}
 	defer l.close()
 	v := verified{cluster: string(l.cluster), skew: f.skew}
 	if err := v.read(ctx, l, f.since); err != nil {
-		return verifyError(err)
+		return storeError("verify", err)
 	}
 	if err := v.print(cmd.OutOrStdout(), f.json); err != nil {
 		return err
@@ -83,70 +81,30 @@ func plural(n int, what string) string {
 	return what + "s"
 }
 
-func verifyError(err error) error {
-	e := eventsError(context.Background(), false, err)
-	if exit, ok := errors.AsType[*ExitError](e); ok {
-		exit.What = "verify"
-	}
-	return e
-}
-
-// verified is a history and what it shows.
+// verified is the result of the check of a history.
 type verified struct {
 	cluster string
 	skew    time.Duration
-	events  map[uint64]kv.Event // by sequence: evidence is shown as it is stored
 	report  audit.Report
 }
 
-// read takes the history and the records' past.
-func (v *verified) read(ctx context.Context, l *link, since time.Duration) error {
+// read reads the history and the old revisions of the records, and checks them.
+func (v *verified) read(ctx context.Context, l *link, since days) error {
 	var filter kv.EventFilter
 	if since > 0 {
-		filter.Since = time.Now().Add(-since)
+		filter.Since = time.Now().Add(-time.Duration(since))
 	}
-	v.events = map[uint64]kv.Event{}
-	var events []audit.Event
-	if err := l.history(ctx, filter, func(e kv.Event) error {
-		v.events[e.Seq] = e
-		events = append(events, auditEvent(e))
-		return nil
-	}); err != nil {
+	events, err := l.history(ctx, filter)
+	if err != nil {
 		return err
 	}
-	records, err := l.past(ctx)
+	records, err := l.revisions(ctx)
 	if err != nil {
 		return err
 	}
 	middle := since > 0 || len(events) > 0 && events[0].Seq > 1
 	v.report = audit.Check(events, records, audit.Options{Skew: v.skew, Middle: middle})
 	return nil
-}
-
-// past reads the revisions of records that the bucket has, anew after an outage.
-func (l *link) past(ctx context.Context) ([]policy.Cell, error) {
-	ctx, cancel := context.WithTimeoutCause(ctx, quorumMax, errNoQuorum)
-	defer cancel()
-	s, err := kv.Bind(ctx, l.nc, kv.Options{Cluster: string(l.cluster), APIPrefix: l.apiPrefix})
-	if err != nil {
-		return nil, err
-	}
-	for {
-		var cells []policy.Cell
-		err := s.Past(ctx, func(c policy.Cell) error { cells = append(cells, c); return nil })
-		if !transient(err) || !pause(ctx, againPause) {
-			return cells, err
-		}
-	}
-}
-
-// auditEvent is an event as it is judged.
-func auditEvent(e kv.Event) audit.Event {
-	return audit.Event{
-		Seq: e.Seq, Time: e.Time, Type: string(e.Type), App: e.App, Node: e.Node, From: e.From, Epoch: e.Epoch, Detail: e.Detail,
-		Session: e.Session, Claim: e.Claim, Run: e.Run, Op: e.Op, By: e.By, Life: e.Life, N: e.N, Lost: e.Lost,
-		Clock: e.Clock, Mono: time.Duration(e.Mono), Sent: time.Duration(e.Sent),
-	}
 }
 
 func (v *verified) print(w io.Writer, asJSON bool) error {
@@ -157,10 +115,10 @@ func (v *verified) print(w io.Writer, asJSON bool) error {
 	return failed("print", err)
 }
 
-// findingsMax is how many violations are shown as text; JSON has all.
+// findingsMax is how many violations the text shows. JSON has all of them.
 const findingsMax = 20
 
-// text is the report for people.
+// text returns the report for people.
 func (v *verified) text() string {
 	r := &v.report
 	var b strings.Builder
@@ -189,7 +147,7 @@ func (v *verified) findingText(f audit.Finding) string {
 	}
 	fmt.Fprintf(&b, "\n%s: %s%s\n", f.Kind, oneLine(f.Text), sure)
 	for _, e := range f.Evidence {
-		fmt.Fprintf(&b, "  event %-6d %s\n", e.Seq, eventLine(v.events[e.Seq]))
+		fmt.Fprintf(&b, "  event %-6d %s\n", e.Seq, eventLine(e))
 		fmt.Fprintf(&b, "               by %s, at %v of clock %s, number %d of life %s\n", orDash(e.By), e.Mono, orDash(e.Clock), e.N, orDash(e.Life))
 	}
 	for _, c := range f.Records {
@@ -217,16 +175,16 @@ func (v *verified) summary(b *strings.Builder) {
 	}
 }
 
-// The JSON document.
+// The JSON document of "verify --json".
 type (
 	verifyDocument struct {
 		Schema      int               `json:"schema"` // 1
 		Cluster     string            `json:"cluster"`
 		OK          bool              `json:"ok"`
 		Events      int               `json:"events"`
-		First       uint64            `json:"first"` // sequences
+		First       uint64            `json:"first"` // sequence numbers of events
 		Last        uint64            `json:"last"`
-		From        *status.Time      `json:"from"` // null without events
+		From        *status.Time      `json:"from"` // null if there are no events
 		To          *status.Time      `json:"to"`
 		Lives       int               `json:"lives"`
 		Apps        int               `json:"apps"`
@@ -248,8 +206,8 @@ type (
 		Kind    audit.Kind       `json:"kind"`
 		App     policy.App       `json:"app"`
 		Text    string           `json:"text"`
-		Exact   bool             `json:"exact"` // false: by the time of day
-		Events  []kv.Event       `json:"events"`
+		Exact   bool             `json:"exact"` // false: compared by the time of day
+		Events  []audit.Event    `json:"events"`
 		Records []recordDocument `json:"records"`
 	}
 	recordDocument struct {
@@ -279,7 +237,7 @@ func (v *verified) document() verifyDocument {
 		d.From, d.To = &status.Time{Time: r.From}, &status.Time{Time: r.To}
 	}
 	for _, f := range r.Findings {
-		d.Findings = append(d.Findings, v.findingJSON(f))
+		d.Findings = append(d.Findings, findingJSON(f))
 	}
 	for _, g := range r.Gaps {
 		d.NotJudged = append(d.NotJudged, gapJSON{g.Count, g.Text})
@@ -287,11 +245,8 @@ func (v *verified) document() verifyDocument {
 	return d
 }
 
-func (v *verified) findingJSON(f audit.Finding) findingDocument {
-	d := findingDocument{Kind: f.Kind, App: f.App, Text: f.Text, Exact: f.Exact, Events: []kv.Event{}, Records: []recordDocument{}}
-	for _, e := range f.Evidence {
-		d.Events = append(d.Events, v.events[e.Seq])
-	}
+func findingJSON(f audit.Finding) findingDocument {
+	d := findingDocument{Kind: f.Kind, App: f.App, Text: f.Text, Exact: f.Exact, Events: append([]audit.Event{}, f.Evidence...), Records: []recordDocument{}}
 	for _, c := range f.Records {
 		o := c.App.Owner
 		d.Records = append(d.Records, recordDocument{

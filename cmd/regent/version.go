@@ -8,15 +8,15 @@ import (
 	"github.com/spf13/cobra"
 )
 
-// release is set by the linker (-X main.release=v1.2.3) in packages.
+// release is the version in packages. The linker sets it: -X main.release=v1.2.3.
 var release string
 
-// version is what this program is made of.
+// version describes the build.
 type version struct {
 	Schema  int    `json:"schema"`
 	Version string `json:"version"`
 	Commit  string `json:"commit"`
-	NATS    string `json:"nats"` // nats-server
+	NATS    string `json:"nats"` // version of nats-server
 }
 
 func thisVersion() version {

@@ -11,9 +11,10 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/regent/regent/kv"
-	"github.com/regent/regent/manager/machine"
-	"github.com/regent/regent/manager/status"
 	"github.com/regent/regent/policy"
+	"github.com/regent/regent/policy/audit"
+	"github.com/regent/regent/policy/machine"
+	"github.com/regent/regent/policy/status"
 )
 
 func newWhy() *cobra.Command {
@@ -21,9 +22,8 @@ func newWhy() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "why APP",
 		Short: "Explain why an app runs where it runs, or does not run",
-		Long: `Says what is so, the rule that makes it so, what there is to say about every node
-of the app's list, and how the last move went: suspicion, proof of death, claim,
-start, with the time that each took. The answer comes from the code that decides.`,
+		Long: `Explains where an app runs and why, and for every other node of its list why the app does not run
+there. It also shows each step of the last move, with the time that it took.`,
 		Example: `  regent why myapp
   regent why myapp --json`,
 		Args: arguments(false, "APP"),
@@ -58,7 +58,7 @@ func (f *whyFlags) run(cmd *cobra.Command, name policy.App) error {
 	}
 	i := slices.IndexFunc(d.Apps, func(a status.App) bool { return a.Name == name })
 	if i < 0 {
-		return &ExitError{Code: exitFailed, What: "why", Err: fmt.Errorf("not loaded: unknown app %s", name), Hint: "regent apps lists them"}
+		return &ExitError{Code: exitFailed, What: "why", Err: fmt.Errorf("there is no app %q (not loaded)", name), Hint: "to list the apps, run: regent apps"}
 	}
 	w := d.Explain(&d.Apps[i])
 	w.History = c.lastMove(ctx, &d.Apps[i])
@@ -68,16 +68,16 @@ func (f *whyFlags) run(cmd *cobra.Command, name policy.App) error {
 	return failed("why", printWhy(cmd.OutOrStdout(), &w))
 }
 
-// historyMax is how long an explanation waits for the history: without a
-// quorum there is none to be had, and that is no reason to say nothing.
+// historyMax is how long "regent why" waits for the history. Without a quorum there is no history,
+// but the rest of the answer is still useful.
 const historyMax = 3 * time.Second
 
-// lastMove is how the app came to where it is, as far as the history tells.
+// lastMove returns the events of the app's last move. It returns fewer or none if the history can't
+// be read.
 func (c *client) lastMove(ctx context.Context, a *status.App) []status.WhyMoment {
 	ctx, cancel := context.WithTimeout(ctx, historyMax)
 	defer cancel()
-	var events []kv.Event
-	_ = c.inOrder(ctx, kv.EventFilter{}, func(e kv.Event) error { events = append(events, e); return nil })
+	events, _ := c.historyByTime(ctx, kv.EventFilter{})
 	out := []status.WhyMoment{}
 	var before time.Time
 	for _, e := range moveOf(events, a.Name) {
@@ -91,26 +91,25 @@ func (c *client) lastMove(ctx context.Context, a *status.App) []status.WhyMoment
 	return out
 }
 
-// moveMax bounds how far before a claim its reasons are looked for.
+// moveMax is how long before a claim its reasons can lie.
 const moveMax = 2 * time.Minute
 
-// moveOf picks, from a whole history in order, what belongs to the last claim
-// of an app: what was noticed about the owner before, the claim, and what the
-// app did after it.
-func moveOf(events []kv.Event, app policy.App) []kv.Event {
+// moveOf returns the events of the last claim of an app: what happened to the owner before, the
+// claim, and what the app did after it. events must be sorted.
+func moveOf(events []audit.Event, app policy.App) []audit.Event {
 	i := lastClaim(events, app)
 	if i < 0 {
 		return nil
 	}
 	claim := events[i]
-	var out []kv.Event
+	var out []audit.Event
 	for _, e := range events[:i] {
 		if claim.Time.Sub(e.Time) <= moveMax && leadsTo(e, claim) {
 			out = append(out, e)
 		}
 	}
-	if begun := slices.IndexFunc(out, func(e kv.Event) bool { return e.Epoch == claim.Epoch-1 && e.Type == kv.AppStarted }); begun >= 0 {
-		out = out[begun+1:] // what the owner before went through on its own way up
+	if begun := slices.IndexFunc(out, func(e audit.Event) bool { return e.Epoch == claim.Epoch-1 && e.Type == audit.AppStarted }); begun >= 0 {
+		out = out[begun+1:] // drop everything up to the start of the previous instance
 	}
 	out = append(out, claim)
 	for _, e := range events[i+1:] {
@@ -121,35 +120,36 @@ func moveOf(events []kv.Event, app policy.App) []kv.Event {
 	return out
 }
 
-// lastClaim that moved the app: an owner that asserts itself again moves nothing.
-func lastClaim(events []kv.Event, app policy.App) int {
+// lastClaim returns the index of the last claim that moved the app, or -1. A reassert doesn't move
+// it: the owner stays the same.
+func lastClaim(events []audit.Event, app policy.App) int {
 	for i := len(events) - 1; i >= 0; i-- {
-		if e := events[i]; e.App == app && e.Type == kv.Claimed && e.Op != string(machine.OpReassert) {
+		if e := events[i]; e.App == app && e.Type == audit.Claimed && e.Op != string(machine.OpReassert) {
 			return i
 		}
 	}
 	return -1
 }
 
-// leadsTo: the event is about the owner that the claim replaced, or about the
-// instance before.
-func leadsTo(e, claim kv.Event) bool {
+// leadsTo reports whether e is about the owner that the claim replaced, or about the previous
+// instance.
+func leadsTo(e, claim audit.Event) bool {
 	if e.App == claim.App {
 		return e.Epoch == claim.Epoch-1
 	}
 	if e.App != "" || claim.From == "" || e.Node != claim.From {
 		return false
 	}
-	return slices.Contains([]kv.EventType{kv.NodeSuspect, kv.NodeDown, kv.NodeLeft, kv.Fenced, kv.Certified}, e.Type)
+	return slices.Contains([]audit.EventType{audit.NodeSuspect, audit.NodeDown, audit.NodeLeft, audit.Fenced, audit.Certified}, e.Type)
 }
 
-// momentText is an event in a sentence.
-func momentText(e kv.Event) string {
+// momentText returns an event as a sentence.
+func momentText(e audit.Event) string {
 	text := strings.ReplaceAll(string(e.Type), "_", " ")
 	if e.Node != "" {
 		text += " " + string(e.Node)
 	}
-	if e.Type == kv.Claimed && e.From != "" {
+	if e.Type == audit.Claimed && e.From != "" {
 		text += ", from " + string(e.From)
 	}
 	if e.Epoch > 0 {

@@ -7,9 +7,9 @@ import (
 	"testing"
 	"time"
 
-	"github.com/regent/regent/kv"
-	"github.com/regent/regent/manager/machine"
-	"github.com/regent/regent/manager/status"
+	"github.com/regent/regent/policy/audit"
+	"github.com/regent/regent/policy/machine"
+	"github.com/regent/regent/policy/status"
 )
 
 // The last move is what was noticed about the owner before, the claim, and what
@@ -17,16 +17,16 @@ import (
 func TestLastMove(t *testing.T) {
 	at := time.Date(2026, 1, 2, 15, 4, 5, 0, time.UTC)
 	ms := func(n int) time.Time { return at.Add(time.Duration(n) * time.Millisecond) }
-	events := []kv.Event{
-		{Time: ms(-9000), Type: kv.Claimed, App: "a", Node: "n1@h", Epoch: 1},
-		{Time: ms(-8990), Type: kv.AppStarted, App: "a", Node: "n1@h", Epoch: 1},
-		{Time: ms(0), Type: kv.NodeSuspect, Node: "n1@h", Detail: "connection closed"},
-		{Time: ms(1), Type: kv.NodeSuspect, Node: "n9@h"},
-		{Time: ms(7), Type: kv.Certified, Node: "n1@h"},
-		{Time: ms(12), Type: kv.Claimed, App: "b", Node: "n3@h", From: "n1@h", Epoch: 4},
-		{Time: ms(13), Type: kv.Claimed, App: "a", Node: "n2@h", From: "n1@h", Epoch: 2},
-		{Time: ms(14), Type: kv.AppStarting, App: "a", Node: "n2@h", Epoch: 2},
-		{Time: ms(20), Type: kv.AppStarted, App: "a", Node: "n2@h", Epoch: 2},
+	events := []audit.Event{
+		{Time: ms(-9000), Type: audit.Claimed, App: "a", Node: "n1@h", Epoch: 1},
+		{Time: ms(-8990), Type: audit.AppStarted, App: "a", Node: "n1@h", Epoch: 1},
+		{Time: ms(0), Type: audit.NodeSuspect, Node: "n1@h", Detail: "connection closed"},
+		{Time: ms(1), Type: audit.NodeSuspect, Node: "n9@h"},
+		{Time: ms(7), Type: audit.Certified, Node: "n1@h"},
+		{Time: ms(12), Type: audit.Claimed, App: "b", Node: "n3@h", From: "n1@h", Epoch: 4},
+		{Time: ms(13), Type: audit.Claimed, App: "a", Node: "n2@h", From: "n1@h", Epoch: 2},
+		{Time: ms(14), Type: audit.AppStarting, App: "a", Node: "n2@h", Epoch: 2},
+		{Time: ms(20), Type: audit.AppStarted, App: "a", Node: "n2@h", Epoch: 2},
 	}
 	var got []string
 	for _, e := range moveOf(events, "a") {
@@ -60,12 +60,12 @@ func TestPrintWhy(t *testing.T) {
 		t.Fatal(err)
 	}
 	const want = `a runs on node2@h, epoch 2 (failover from n1@h)
-  the first node of its list that is there, permitted, and was told to start it runs it (A-16, B-4)
+  node2@h is the first node of its list that can run it
 
 its list, best first:
-  n1@h     not there: not heard, or ended
-* node2@h  has it
-  n3@h     could run it, but comes later in the list (A-16)
+  n1@h     down
+* node2@h  runs it
+  n3@h     could run it, but comes later in the list
 
 the last move:
   15:04:05.000            node suspect n1@h

@@ -1,6 +1,5 @@
-// Package classic holds the three configuration files of the distributed
-// applications chapter as every Erlang user knows them, for programs that show
-// or test them.
+// Package classic embeds the three configuration files from the Erlang manual's chapter on
+// distributed applications. Programs use them for demos and tests.
 package classic
 
 import "embed"

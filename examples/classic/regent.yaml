@@ -1,6 +1,8 @@
 # node1.config and apps.config in one file, in YAML, for all three nodes: a
 # node that finds itself in a sync list has come already.
 #   regent node --sname node1@lxw --config regent.yaml
+rules: erlang   # the defaults of Erlang, as a .config file has them
+
 sync:
   mandatory: [node1@lxw, node2@lxw, node3@lxw]
   timeout: 5s
@@ -17,7 +19,3 @@ apps:
       - >-
         echo "$REGENT_APP on $REGENT_NODE: $REGENT_START_TYPE, epoch $REGENT_EPOCH";
         i=0; while sleep 1; do i=$((i+1)); echo "tick $i"; done
-    # As Erlang has it; in YAML three restarts and the full start type are the
-    # defaults.
-    restart: {max: 0}
-    start_type: otp

@@ -4,40 +4,45 @@ import (
 	"context"
 	"fmt"
 	"io"
-	"strconv"
 	"time"
 
 	"github.com/regent/regent/manager"
 )
 
-// countEvery is the time between two lines of a counter.
-const countEvery = 500 * time.Millisecond
+const (
+	countEvery = 500 * time.Millisecond // between two lines of a counter
+	openMax    = 10 * time.Second       // after a voter has died, the cluster may need a moment
+)
 
-// counter is the app: it counts, and says where. One value is one instance, of
-// which the cluster has one at most.
+// counter is the app. One value is one instance, and at most one instance runs in the cluster.
 type counter struct {
 	out   io.Writer
 	start manager.Start
+	state *state
 	count int
 }
 
-// Start tells why the instance is started. A predecessor that was stopped in
-// good order has handed over how far it had counted; one that crashed has not,
-// and the count begins anew.
-func (c *counter) Start(_ context.Context, s manager.Start) error {
+// Start continues from the count of the previous instance, even if that one crashed. It writes the
+// count with its own epoch. From then on no older instance can write.
+func (c *counter) Start(ctx context.Context, s manager.Start) error {
 	c.start = s
-	if s.Payload != nil {
-		var err error
-		if c.count, err = strconv.Atoi(string(s.Payload)); err != nil {
-			return fmt.Errorf("handed over: %w", err)
-		}
+	ctx, cancel := context.WithTimeout(ctx, openMax)
+	defer cancel()
+	var err error
+	if c.state, err = openState(ctx, s); err != nil {
+		return fmt.Errorf("open the state: %w", err)
+	}
+	if c.count, err = c.state.write(ctx, func(last int) int { return last }); err != nil {
+		c.state.conn.Close()
+		return fmt.Errorf("take the state over: %w", err)
 	}
 	c.say("started as %s from %q with epoch %d at %d", s.Kind, s.From, s.Epoch, c.count)
 	return nil
 }
 
-// Run is the life of the instance.
+// Run counts until ctx ends. If Run returns an error, the instance has failed.
 func (c *counter) Run(ctx context.Context) error {
+	defer c.state.conn.Close()
 	tick := time.NewTicker(countEvery)
 	defer tick.Stop()
 	for {
@@ -46,15 +51,17 @@ func (c *counter) Run(ctx context.Context) error {
 			c.say("stopped at %d: %v", c.count, context.Cause(ctx))
 			return nil
 		case <-tick.C:
-			c.count++
-			c.say("count %d", c.count)
 		}
+		next := c.count + 1 // not the saved count + 1: an earlier attempt without an answer may be saved
+		if _, err := c.state.write(ctx, func(int) int { return next }); err != nil {
+			if ctx.Err() != nil {
+				continue
+			}
+			return err
+		}
+		c.count = next
+		c.say("count %d", c.count)
 	}
-}
-
-// Stop hands the count over to the next instance, wherever it starts.
-func (c *counter) Stop(context.Context) ([]byte, error) {
-	return []byte(strconv.Itoa(c.count)), nil
 }
 
 func (c *counter) say(format string, args ...any) {

@@ -1,6 +1,5 @@
-// Command embedded is a program that is a node itself: the app, the node and
-// the NATS server are one binary, made with package manager alone. Three of
-// them are a cluster, and their counter runs on exactly one.
+// Command embedded is a Go program that is a node itself: the app, the node and the NATS server are
+// one binary. Three copies of it form a cluster, and the counter runs on exactly one of them.
 //
 // In three terminals, in this directory:
 //
@@ -8,12 +7,11 @@
 //	go run . -name node2@lxw -config cluster.yaml -data data/2
 //	go run . -name node3@lxw -config cluster.yaml -data data/3
 //
-// When the three have met, node1 counts. Kill it (kill -9), and after the
-// timeout of cluster.yaml one of the others counts, from the beginning. Start
-// it again, and it takes the counter over, with the count. Ctrl-C stops a node
-// in good order.
+// When all three nodes are up, node1 counts. Kill node1 (kill -9): two seconds later another node
+// continues from the last count. Start node1 again: it takes the counter over, with its count.
+// Ctrl-C stops a node gracefully.
 //
-// The program decides nothing about that. It registers what to run, and is told
-// with every start why, and with which epoch: the number that tells a later
-// instance from an earlier one, for whatever the app writes to.
+// The program does not decide where the counter runs. It only registers the app. With every start
+// regent tells the app the reason and the epoch. A later instance has a higher epoch, and the app
+// writes it with its data.
 package main

@@ -14,14 +14,14 @@ import (
 )
 
 func main() {
-	manager.Main() // the node's second process begins as this program, too
+	manager.Main() // the node's warden runs this program too, and never returns from here
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	code := run(ctx, os.Args[1:], os.Stdout, os.Stderr)
 	stop()
 	os.Exit(code)
 }
 
-// run is the program without its process: a node until ctx ends.
+// run runs a node until ctx ends, and returns the exit code.
 func run(ctx context.Context, args []string, out, errOut io.Writer) int {
 	opts, err := options(args, errOut)
 	if err != nil {
@@ -44,7 +44,7 @@ func run(ctx context.Context, args []string, out, errOut io.Writer) int {
 	return exit.Code
 }
 
-// options reads the command line and the files that it names.
+// options reads the command line and the configuration and cookie files.
 func options(args []string, errOut io.Writer) (manager.Options, error) {
 	fs := flag.NewFlagSet("embedded", flag.ContinueOnError)
 	fs.SetOutput(errOut)

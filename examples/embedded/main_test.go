@@ -15,32 +15,33 @@ import (
 	"testing"
 	"time"
 
-	"github.com/regent/regent/embedded/embeddedtest/port"
 	"github.com/regent/regent/manager"
+	"github.com/regent/regent/tests/port"
 )
 
-// asProgram in the environment makes a process of this test the program.
+// asProgram is an environment variable. If it is set, the test binary runs the program instead of
+// the tests.
 const asProgram = "EMBEDDED_TEST_PROGRAM"
 
 func TestMain(m *testing.M) {
+	manager.Main() // the nodes' wardens run this binary too, and never return from here
 	if os.Getenv(asProgram) == "" {
 		os.Exit(m.Run())
 	}
-	manager.Main() // a warden has its own reasons to end
-	go func() {    // it never outlives the test, which holds the other end
+	go func() { // exit when the test ends: the test holds the other end of stdin
 		_, _ = io.Copy(io.Discard, os.Stdin)
 		os.Exit(99)
 	}()
 	main()
 }
 
-// lines is what all processes have printed, each line with its process.
+// lines collects the output of all processes. Each line begins with the name of its process.
 type lines struct {
 	mu   sync.Mutex
 	text []string
 }
 
-// writer adds whole lines under a name.
+// writer returns a writer that adds whole lines under a name.
 func (l *lines) writer(name string) io.Writer { return &lineWriter{all: l, name: name} }
 
 type lineWriter struct {
@@ -63,8 +64,7 @@ func (w *lineWriter) Write(p []byte) (int, error) {
 	}
 }
 
-// after returns the first match among the lines from number from on, and the
-// number of the line after it.
+// after returns the first match in the lines from index from on, and the index after that line.
 func (l *lines) after(from int, re *regexp.Regexp) (match []string, next int) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -82,12 +82,12 @@ func (l *lines) String() string {
 	return strings.Join(l.text, "\n")
 }
 
-// rig is three nodes as a user starts them.
+// rig runs three nodes as a user would.
 type rig struct {
 	t     *testing.T
 	dir   string
 	out   lines
-	seen  int // lines that were looked at
+	seen  int // index after the last match of expect
 	nodes map[int]*process
 }
 
@@ -118,8 +118,7 @@ func newRig(t *testing.T) *rig {
 	return r
 }
 
-// start runs node i, with the configuration that the example ships and free
-// ports.
+// start runs node i with the configuration of the example, on free ports.
 func (r *rig) start(i int) {
 	r.t.Helper()
 	name := fmt.Sprintf("node%d", i)
@@ -137,7 +136,7 @@ func (r *rig) start(i int) {
 	r.nodes[i] = &process{cmd, hold}
 }
 
-// kill is kill -9.
+// kill does a kill -9.
 func (r *rig) kill(i int) {
 	p := r.nodes[i]
 	delete(r.nodes, i)
@@ -146,7 +145,7 @@ func (r *rig) kill(i int) {
 	_ = p.hold.Close()
 }
 
-// stop is Ctrl-C; it returns the exit code.
+// stop does a Ctrl-C and returns the exit code.
 func (r *rig) stop(i int) int {
 	r.t.Helper()
 	p := r.nodes[i]
@@ -161,7 +160,7 @@ func (r *rig) stop(i int) int {
 	return p.cmd.ProcessState.ExitCode()
 }
 
-// expect waits for a line after those that were looked at.
+// expect waits for a line that matches, after the last match.
 func (r *rig) expect(pattern string) []string {
 	r.t.Helper()
 	re := regexp.MustCompile(pattern)
@@ -183,32 +182,35 @@ func number(t *testing.T, s string) int {
 	return n
 }
 
-// TestThreeProcesses is the table of the README: start, kill -9 of the owner,
-// return, Ctrl-C.
+// TestThreeProcesses does what the table of the README says: start, kill -9 of the owner, return,
+// Ctrl-C.
 func TestThreeProcesses(t *testing.T) {
 	r := newRig(t)
 	for i := range 3 {
 		r.start(i + 1)
 	}
 	r.expect(`^node1: counter on node1@lxw: started as normal from "" with epoch 1 at 0$`)
-	r.expect(`^node1: counter on node1@lxw: count 2$`)
+	r.expect(`^node1: counter on node1@lxw: count 2$`) // the count is saved before it is printed
 
 	killed := time.Now()
 	r.kill(1)
-	m := r.expect(`^node([23]): counter on node[23]@lxw: started as failover from "node1@lxw" with epoch (\d+) at 0$`)
+	m := r.expect(`^node([23]): counter on node[23]@lxw: started as failover from "node1@lxw" with epoch (\d+) at (\d+)$`)
 	if after := time.Since(killed); after < 2*time.Second {
 		t.Errorf("failover %v after the kill, before the timeout of 2 s", after)
 	}
 	owner, epoch := number(t, m[1]), number(t, m[2])
+	if count := number(t, m[3]); count < 2 {
+		t.Errorf("the new instance goes on at %d, and the old one had said 2", count)
+	}
 	if epoch <= 1 {
 		t.Errorf("epoch %d after epoch 1: it must grow", epoch)
 	}
-	r.expect(`: count 1$`)
+	r.expect(fmt.Sprintf(`: count %d$`, number(t, m[3])+1))
 
 	r.start(1)
 	m = r.expect(fmt.Sprintf(`^node%d: counter on node%[1]d@lxw: stopped at (\d+): app is being stopped$`, owner))
-	handedOver := m[1]
-	m = r.expect(fmt.Sprintf(`^node1: counter on node1@lxw: started as takeover from "node%d@lxw" with epoch (\d+) at %s$`, owner, handedOver))
+	said := number(t, m[1]) // the saved count may be one higher: the app may stop while it waits for an answer
+	m = r.expect(fmt.Sprintf(`^node1: counter on node1@lxw: started as takeover from "node%d@lxw" with epoch (\d+) at (?:%d|%d)$`, owner, said, said+1))
 	if got := number(t, m[1]); got <= epoch {
 		t.Errorf("epoch %d after epoch %d: it must grow", got, epoch)
 	}
@@ -220,7 +222,7 @@ func TestThreeProcesses(t *testing.T) {
 	r.expect(`^node1: counter on node1@lxw: stopped at \d+: app is being stopped$`)
 }
 
-// TestUsage: what a user gets wrong ends with 2 and one line.
+// TestUsage checks that wrong arguments and files give exit code 2 and one line of explanation.
 func TestUsage(t *testing.T) {
 	cookie := "-cookie-file=" + filepath.Join(t.TempDir(), "cookie")
 	for _, tt := range []struct {

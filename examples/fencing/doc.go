@@ -1,8 +1,8 @@
-// Command fencing is an app that guards what it writes with its epoch: a ledger
-// in a JetStream stream, of which at most one instance may ever be the author.
-// An instance that has lost its right to run and does not know it yet, because
-// its machine stood still, is refused by the server at its next write.
+// Command fencing is an app that protects what it writes with its epoch. It writes a ledger into a
+// JetStream stream, and at most one instance may write at a time. Suppose that a machine stands
+// still and another node takes the app over. When the old instance continues, it does not know that
+// yet. The server refuses its next write.
 //
-// It is an ordinary program with the stock NATS client. All that it knows of
-// regent is in its environment. README.md has how to run it.
+// The app is an ordinary program with the stock NATS client. Everything it needs from regent is in
+// its environment. README.md says how to run it.
 package main

@@ -14,15 +14,13 @@ import (
 type environment struct {
 	app, cluster, node string
 	epoch              uint64
-	confirmed          string // file that must be there before the epoch is shown; empty: at once
 	args               struct {
-		Replicas int `json:"replicas"` // of the ledger
+		Replicas int `json:"replicas"` // replicas of the ledger
 	}
 }
 
 func readEnvironment() (e environment, err error) {
 	e.app, e.cluster, e.node = os.Getenv("REGENT_APP"), os.Getenv("REGENT_CLUSTER"), os.Getenv("REGENT_NODE")
-	e.confirmed = os.Getenv("REGENT_CONFIRMED")
 	if e.epoch, err = strconv.ParseUint(os.Getenv("REGENT_EPOCH"), 10, 64); err != nil {
 		return e, fmt.Errorf("no epoch: regent has to start this program (%w)", err)
 	}
@@ -32,17 +30,16 @@ func readEnvironment() (e environment, err error) {
 	return e, nil
 }
 
-// subject is one of the app's own. An app whose name has other characters than
-// letters, digits, _ and - has them escaped there.
+// subject returns one of the app's own subjects. It is only right for app names of letters, digits,
+// _ and -, because regent escapes all other characters there.
 func (e environment) subject(part string) string {
 	return "regent." + e.cluster + ".app." + e.app + "." + part
 }
 
-// stream is the one that the app may make.
+// stream returns the name of a stream that the app may create.
 func (e environment) stream() string { return "regent_" + e.cluster + "_app_" + e.app }
 
-// connect uses the credentials of this app: files that are there as long as the
-// app is.
+// connect uses the app's credentials. regent keeps these files as long as the app runs.
 func (e environment) connect() (*nats.Conn, error) {
 	return nats.Connect(os.Getenv("REGENT_NATS_URL"),
 		nats.Name(fmt.Sprintf("%s epoch %d", e.app, e.epoch)),

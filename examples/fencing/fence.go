@@ -12,32 +12,32 @@ import (
 	"github.com/nats-io/nats.go/jetstream"
 )
 
-// errFenced means that a newer instance has raised the fence. What was to be
-// written is not, and nothing ever will be by this instance.
+// errFenced means that a newer instance has raised the fence. The write was not stored, and this
+// instance can never write again.
 var errFenced = errors.New("refused: a newer instance has raised the fence")
 
-// fence is a subject of the stream that it protects. Its last message is the
-// mark of the instance that may write. Every write names that message by its
-// sequence, and the server stores it only if the mark is still the last one: it
-// compares and stores in one step, so that nothing can come between.
+// fence protects a stream. It is a subject of that stream, and its last message is the mark of the
+// instance that may write. Every write names the sequence of this instance's mark. The server
+// stores the write only if that mark is still the last one. It compares and stores in one step, so
+// no other write can come between.
 type fence struct {
 	js      jetstream.JetStream
 	stream  jetstream.Stream
 	subject string
-	seq     uint64 // of this instance's mark
+	seq     uint64 // sequence of this instance's mark
 }
 
 // mark is the content of a message on the fence.
 type mark struct {
 	Epoch uint64 `json:"epoch"`
 	Node  string `json:"node"`
-	ID    string `json:"id"` // of one attempt to raise it
+	ID    string `json:"id"` // random, new for each call of raise
 }
 
-// raise makes m the mark, once and for all of this instance's life: who has been
-// refused must not raise it again. It fails with errFenced if a higher epoch is
-// there. One that is equal is replaced, too: it is from before a restart in
-// place, and whatever is left of that must not write any more.
+// raise stores m as the new mark. Call it only once per instance: an instance that was refused must
+// not raise the fence again. raise fails with errFenced if there is a mark with a higher epoch. It
+// replaces a mark with the same epoch: that one is from before a restart of the app on the same
+// node, and what is left of the old process must not write any more.
 func raise(ctx context.Context, js jetstream.JetStream, s jetstream.Stream, subject string, m mark) (*fence, error) {
 	f := &fence{js: js, stream: s, subject: subject}
 	m.ID = rand.Text()
@@ -51,7 +51,7 @@ func raise(ctx context.Context, js jetstream.JetStream, s jetstream.Stream, subj
 			return nil, err
 		}
 		if last.ID == m.ID {
-			f.seq = seq // an answer was lost, and the repeat was refused because of what it repeats
+			f.seq = seq // our mark was stored, but the answer was lost, and the server refused the repeat
 			return f, nil
 		}
 		if last.Epoch > m.Epoch {
@@ -61,12 +61,12 @@ func raise(ctx context.Context, js jetstream.JetStream, s jetstream.Stream, subj
 		if !errors.Is(err, errFenced) {
 			return f, err
 		}
-		// Another mark came between: look again whose it is.
+		// Somebody else has stored a mark since the read: read it.
 	}
 }
 
-// last is the mark that is there, from the leader of the stream. It may be an
-// old one all the same; then the compare-and-set on its sequence is refused.
+// last reads the last mark from the stream's leader. The answer may be out of date. Then the server
+// refuses the compare-and-set on its sequence.
 func (f *fence) last(ctx context.Context) (m mark, seq uint64, err error) {
 	var msg *jetstream.RawStreamMsg
 	err = insist(ctx, func(once context.Context) error {
@@ -82,8 +82,8 @@ func (f *fence) last(ctx context.Context) (m mark, seq uint64, err error) {
 	return m, msg.Sequence, json.Unmarshal(msg.Data, &m)
 }
 
-// insist tries something that changes nothing again until it succeeds or ctx
-// ends: a failover of the app is often one of the stream's leader, too.
+// insist calls try until it succeeds or ctx ends. try must change nothing. A failover of the app
+// often comes with a new leader of the stream, so some attempts fail.
 func insist(ctx context.Context, try func(once context.Context) error) error {
 	for {
 		once, cancel := context.WithTimeout(ctx, answerMax)
@@ -95,24 +95,23 @@ func insist(ctx context.Context, try func(once context.Context) error) error {
 	}
 }
 
-// write stores a message, if this instance's mark still is the last one; else
-// the error is errFenced.
+// write stores a message if this instance's mark is still the last one. Otherwise it returns
+// errFenced.
 func (f *fence) write(ctx context.Context, subject string, data []byte) error {
 	_, err := f.store(ctx, subject, data, jetstream.WithExpectLastSequenceForSubject(f.seq, f.subject))
 	return err
 }
 
-// Pauses of store: after the server was busy with another write of the kind, and
-// after it did not answer.
+// Times of store and insist.
 const (
-	busyPause   = 5 * time.Millisecond
-	silentPause = 100 * time.Millisecond
-	answerMax   = 2 * time.Second
+	busyPause   = 5 * time.Millisecond   // after the server was busy with another such write
+	silentPause = 100 * time.Millisecond // after the server did not answer
+	answerMax   = 2 * time.Second        // for one answer
 )
 
-// store sends one message until its outcome is known, or ctx ends. A message
-// without an answer may have been stored: it is sent again as it was, and its id
-// lets the server answer for the first instead of storing it twice.
+// store sends a message until it knows whether the message was stored, or until ctx ends. A message
+// without an answer may have been stored. So store sends it again with the same id, and the server
+// does not store it twice.
 func (f *fence) store(ctx context.Context, subject string, data []byte, expect jetstream.PublishOpt) (seq uint64, err error) {
 	id := jetstream.WithMsgID(rand.Text())
 	for {
@@ -139,8 +138,8 @@ func (f *fence) store(ctx context.Context, subject string, data []byte, expect j
 	}
 }
 
-// errCodeInProcess is the server's answer to a repeat of a message that it has
-// begun to store.
+// errCodeInProcess is the server's answer if a message is repeated while the first one is still
+// being stored.
 const errCodeInProcess jetstream.ErrorCode = 10158
 
 func sleep(ctx context.Context, d time.Duration) bool {

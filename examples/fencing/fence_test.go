@@ -16,10 +16,10 @@ import (
 
 	"github.com/regent/regent/bus/cred"
 	"github.com/regent/regent/embedded"
-	"github.com/regent/regent/embedded/embeddedtest"
+	"github.com/regent/regent/tests/embeddedtest"
 )
 
-// writer is an instance of an epoch, on a server of the test.
+// writer returns the environment of an instance with this epoch.
 func writer(epoch uint64) environment {
 	e := environment{app: "ledger", cluster: "test", node: "n@h", epoch: epoch}
 	e.args.Replicas = 1
@@ -28,7 +28,7 @@ func writer(epoch uint64) environment {
 
 func connectTo(t *testing.T, s *embedded.Server) jetstream.JetStream {
 	t.Helper()
-	opts, err := s.Authority().ConnOptions(cred.App, "test")
+	opts, err := s.Authority().ConnOptions(cred.Cluster, "test")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -50,8 +50,8 @@ func limited(t *testing.T) context.Context {
 	return ctx
 }
 
-// TestOldWritersAreRefused: by a higher epoch, by the same one, and not by one
-// that is lower, which is refused itself.
+// TestOldWritersAreRefused checks that a new instance with a higher or the same epoch replaces the
+// writer, and that one with a lower epoch is refused.
 func TestOldWritersAreRefused(t *testing.T) {
 	s := embeddedtest.Start(t)
 	ctx, js := limited(t), connectTo(t, s)
@@ -91,7 +91,7 @@ func TestOldWritersAreRefused(t *testing.T) {
 	add(restarted, 5)
 	checkHistory(t, readHistory(t, js, "regent_test_app_ledger"))
 
-	// It is the fence that refuses: without it the old writer gets through.
+	// Without the fence the old writer would get through. So it is the fence that refuses.
 	text := `{"n":6,"epoch":5}`
 	unguarded := &nats.Msg{Subject: first.subject, Data: []byte(text)}
 	if _, err := js.PublishMsg(ctx, unguarded); err != nil {
@@ -102,8 +102,8 @@ func TestOldWritersAreRefused(t *testing.T) {
 	}
 }
 
-// TestTwoRaiseAtOnce: of two that have read the same mark the one with the
-// higher epoch ends up with the fence, whoever came first.
+// TestTwoRaiseAtOnce lets two instances raise the fence at the same time. The one with the higher
+// epoch must win, whichever came first.
 func TestTwoRaiseAtOnce(t *testing.T) {
 	s := embeddedtest.Start(t)
 	ctx, js := limited(t), connectTo(t, s)
@@ -134,8 +134,8 @@ func TestTwoRaiseAtOnce(t *testing.T) {
 	checkHistory(t, readHistory(t, js, "regent_test_app_ledger"))
 }
 
-// TestManyWriters: one after the other takes over while those before write on, on
-// three servers among which the stream's leadership moves all the time.
+// TestManyWriters lets a dozen instances take over from one another while the older ones keep
+// writing. There are three servers, and the stream's leader changes all the time.
 func TestManyWriters(t *testing.T) {
 	var servers []*embedded.Server
 	voters := embeddedtest.Voters(t, 3)
@@ -149,7 +149,7 @@ func TestManyWriters(t *testing.T) {
 	}
 	ctx, js := limited(t), connectTo(t, servers[0])
 	const last = 12
-	newest, stop := context.WithCancel(ctx) // nobody takes over from the newest
+	newest, stop := context.WithCancel(ctx) // stops the newest writer, because nobody takes over from it
 	var writers sync.WaitGroup
 	refused := make(chan error, last)
 	for epoch := range uint64(last) {
@@ -166,7 +166,7 @@ func TestManyWriters(t *testing.T) {
 			}
 			refused <- err
 		})
-		for range 5 { // it writes beside the old ones for a while
+		for range 5 { // let it write for a while together with the old ones
 			_, _ = js.Conn().Request("$JS.API.STREAM.LEADER.STEPDOWN."+e.stream(), nil, 200*time.Millisecond)
 			sleep(ctx, 20*time.Millisecond)
 		}
@@ -190,8 +190,8 @@ func TestManyWriters(t *testing.T) {
 	}
 }
 
-// TestRepeatsAreStoredOnce: what was sent again because no answer came is one
-// entry.
+// TestRepeatsAreStoredOnce checks that a message is stored once if it was sent again because its
+// answer was lost.
 func TestRepeatsAreStoredOnce(t *testing.T) {
 	s := embeddedtest.Start(t)
 	ctx := limited(t)
@@ -212,7 +212,7 @@ func TestRepeatsAreStoredOnce(t *testing.T) {
 	}
 }
 
-// deafOnce does not hear the first answer to any message.
+// deafOnce loses the first answer to every message.
 type deafOnce struct {
 	jetstream.JetStream
 	seen map[string]bool
@@ -239,19 +239,11 @@ type stored struct {
 	entry
 }
 
-// readHistory is everything that the stream has, in its order.
+// readHistory returns all messages of the stream, in order.
 func readHistory(t *testing.T, js jetstream.JetStream, stream string) (h []stored) {
 	t.Helper()
 	ctx := limited(t)
-	s, err := js.Stream(ctx, stream)
-	if err != nil {
-		t.Fatal(err)
-	}
-	last := s.CachedInfo().State.LastSeq
-	c, err := s.OrderedConsumer(ctx, jetstream.OrderedConsumerConfig{})
-	if err != nil {
-		t.Fatal(err)
-	}
+	last, c := openHistory(ctx, t, js, stream)
 	messages, err := c.Messages()
 	if err != nil {
 		t.Fatal(err)
@@ -274,6 +266,24 @@ func readHistory(t *testing.T, js jetstream.JetStream, stream string) (h []store
 		h = append(h, e)
 	}
 	return h
+}
+
+// openHistory tries again while JetStream has no leader: the leader may have been on a node that
+// was killed.
+func openHistory(ctx context.Context, t *testing.T, js jetstream.JetStream, stream string) (last uint64, c jetstream.Consumer) {
+	t.Helper()
+	for ; ; time.Sleep(50 * time.Millisecond) {
+		s, err := js.Stream(ctx, stream)
+		if err == nil {
+			c, err = s.OrderedConsumer(ctx, jetstream.OrderedConsumerConfig{})
+		}
+		if err == nil {
+			return s.CachedInfo().State.LastSeq, c
+		}
+		if ctx.Err() != nil {
+			t.Fatal(err)
+		}
+	}
 }
 
 // checkHistory demands what fencing is for: epochs never go back, every entry
@@ -309,7 +319,7 @@ func faults(h []stored) (list []string) {
 	return list
 }
 
-// TestFaultsAreNoticed: what the tests look for would be seen.
+// TestFaultsAreNoticed checks that faults finds every kind of fault.
 func TestFaultsAreNoticed(t *testing.T) {
 	mark := func(epoch uint64) stored { return stored{true, entry{Epoch: epoch}} }
 	line := func(n, epoch uint64) stored { return stored{false, entry{N: n, Epoch: epoch}} }

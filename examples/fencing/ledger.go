@@ -9,22 +9,21 @@ import (
 	"github.com/nats-io/nats.go/jetstream"
 )
 
-// entry is a line of the ledger. Their numbers have no gap, and their epochs
-// never go back.
+// entry is a line of the ledger. Numbers have no gap, and epochs never go back.
 type entry struct {
 	N     uint64 `json:"n"`
 	Epoch uint64 `json:"epoch"`
 	Node  string `json:"node"`
 }
 
-// ledger is the resource, as one instance writes it.
+// ledger is the ledger as one instance writes it.
 type ledger struct {
 	fence   *fence
 	subject string
 	next    entry
 }
 
-// openLedger raises the fence, and then reads how far the ledger is.
+// openLedger raises the fence and then reads the last entry.
 func openLedger(ctx context.Context, js jetstream.JetStream, e environment) (*ledger, error) {
 	s, err := openStream(ctx, js, e)
 	if err != nil {
@@ -43,15 +42,15 @@ func openLedger(ctx context.Context, js jetstream.JetStream, e environment) (*le
 	return l, nil
 }
 
-// openStream makes the stream if it isn't there. Nothing may drop old messages
-// of it: the fence is one of them.
+// openStream creates the stream if it doesn't exist. The stream must never drop old messages,
+// because the fence is one of them.
 func openStream(ctx context.Context, js jetstream.JetStream, e environment) (s jetstream.Stream, err error) {
 	err = insist(ctx, func(once context.Context) error {
 		s, err = js.CreateStream(once, jetstream.StreamConfig{
 			Name: e.stream(), Subjects: []string{e.subject("fence"), e.subject("entry")},
 			Replicas: e.args.Replicas, DenyDelete: true, DenyPurge: true,
 		})
-		if errors.Is(err, jetstream.ErrStreamNameAlreadyInUse) { // made with other settings, which an operator may choose
+		if errors.Is(err, jetstream.ErrStreamNameAlreadyInUse) { // an operator may have created it with other settings
 			s, err = js.Stream(once, e.stream())
 		}
 		return err
@@ -62,10 +61,10 @@ func openStream(ctx context.Context, js jetstream.JetStream, e environment) (s j
 	return s, nil
 }
 
-// last is the last entry before this instance's own mark. After the mark nothing
-// of another author can come. To ask the leader would not be enough, since one
-// that is cut off answers from the past: but whoever shows us our own mark has
-// shown all that was stored before.
+// last returns the last entry before this instance's own mark. No other instance can write after
+// that mark. It would not be enough to ask the stream's leader for the last entry: a leader that is
+// cut off may give an old answer. So last reads until it sees its own mark. A server that has the
+// mark also has everything that was stored before it.
 func (l *ledger) last(ctx context.Context) (last entry, err error) {
 	c, err := l.fence.stream.OrderedConsumer(ctx, jetstream.OrderedConsumerConfig{
 		FilterSubjects: []string{l.subject, l.fence.subject}, DeliverPolicy: jetstream.DeliverLastPerSubjectPolicy,

@@ -24,12 +24,12 @@ func main() {
 
 // Times of run.
 const (
-	openMax = 30 * time.Second       // to raise the fence, in a cluster that may be busy with a failover
-	addMax  = 30 * time.Second       // to learn whether an entry is stored; the server knows its id for two minutes
+	openMax = 30 * time.Second       // to raise the fence; the cluster may be busy with a failover
+	addMax  = 30 * time.Second       // to learn whether an entry is stored; the server remembers its id for two minutes
 	every   = 100 * time.Millisecond // between two entries
 )
 
-// run writes an entry now and then, until it is asked to stop or is refused.
+// run writes entries until it is asked to stop or is refused.
 func run(ctx context.Context) error {
 	e, err := readEnvironment()
 	if err != nil {
@@ -44,9 +44,6 @@ func run(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	if !e.awaitConfirmed(ctx) {
-		return nil
-	}
 	opening, cancel := context.WithTimeout(ctx, openMax)
 	defer cancel()
 	l, err := openLedger(opening, js, e)
@@ -60,21 +57,7 @@ func run(ctx context.Context) error {
 	return l.keep(ctx, e)
 }
 
-// awaitConfirmed waits until the epoch may be shown. It is false when the
-// instance is stopped before: then the old one goes on.
-func (e environment) awaitConfirmed(ctx context.Context) bool {
-	for e.confirmed != "" {
-		if _, err := os.Stat(e.confirmed); err == nil {
-			break
-		}
-		if !sleep(ctx, 10*time.Millisecond) {
-			return false
-		}
-	}
-	return true
-}
-
-// keep adds entries until ctx ends. One that was begun is finished.
+// keep adds entries until ctx ends. It finishes an entry that it has begun.
 func (l *ledger) keep(ctx context.Context, e environment) error {
 	for {
 		once, cancel := context.WithTimeout(context.WithoutCancel(ctx), addMax)

@@ -20,12 +20,13 @@ import (
 	"github.com/nats-io/nats.go"
 	"github.com/nats-io/nats.go/jetstream"
 
-	"github.com/regent/regent/embedded/embeddedtest/port"
-	"github.com/regent/regent/manager/samehost"
+	"github.com/regent/regent/manager/run/samehost"
+	"github.com/regent/regent/tests/port"
+	"github.com/regent/regent/tests/testcookie"
 )
 
-// spawn starts processes from one OS thread that lives as long as the tests:
-// the kernel's signal on the death of the parent follows the thread.
+// spawn starts processes from one OS thread that lives as long as the tests. The kernel sends
+// Pdeathsig when the thread that started the process ends, not when the whole parent ends.
 var spawn = make(chan func())
 
 func TestMain(m *testing.M) {
@@ -42,7 +43,7 @@ func TestMain(m *testing.M) {
 	os.Exit(code)
 }
 
-// built are the programs, made by the first test that needs them.
+// built holds the programs. The first test that needs them builds them.
 var built struct {
 	once sync.Once
 	dir  string
@@ -61,12 +62,12 @@ func build() {
 	}
 }
 
-// rig is three nodes as a user starts them, in a directory with the example.
+// rig runs three nodes as a user would, in a directory with the example.
 type rig struct {
 	t     *testing.T
 	dir   string
 	flags []string // of all nodes
-	addr  []string // where clients reach each node
+	addr  []string // client address of each node
 	out   buffer   // of all nodes
 	nodes map[int]*exec.Cmd
 	ended map[int]chan struct{}
@@ -80,7 +81,7 @@ type buffer struct {
 func (b *buffer) Write(p []byte) (int, error) { b.mu.Lock(); defer b.mu.Unlock(); return b.b.Write(p) }
 func (b *buffer) String() string              { b.mu.Lock(); defer b.mu.Unlock(); return b.b.String() }
 
-// newRig has regent and the example. more is laid over cluster.yaml.
+// newRig prepares regent and the example. The configuration more is added to cluster.yaml.
 func newRig(t *testing.T, more string) *rig {
 	t.Helper()
 	r := &rig{t: t, dir: t.TempDir(), nodes: map[int]*exec.Cmd{}, ended: map[int]chan struct{}{}}
@@ -101,7 +102,7 @@ func newRig(t *testing.T, more string) *rig {
 	if err := os.Mkdir(r.file("run"), 0o700); err != nil {
 		t.Fatal(err)
 	}
-	r.write("cookie", "a cookie for the test of fencing")
+	r.write("cookie", testcookie.Of("fencing"))
 	var text strings.Builder
 	text.WriteString(more + "\naddresses:\n")
 	for i, l := range port.Addrs(t, 6) {
@@ -125,7 +126,7 @@ func (r *rig) write(name, text string) {
 	}
 }
 
-// typed is the line of README.md that runs node i.
+// typed returns the arguments with which README.md runs node i.
 func (r *rig) typed(i int) []string {
 	r.t.Helper()
 	page, err := os.ReadFile("README.md")
@@ -139,7 +140,7 @@ func (r *rig) typed(i int) []string {
 	return strings.Fields(string(line[1]))
 }
 
-// start runs node i, with free ports and a cookie of the test.
+// start runs node i with free ports and a cookie of the test.
 func (r *rig) start(i int) {
 	r.t.Helper()
 	cmd := exec.Command(r.file("regent"), append(r.typed(i), "--config", "test.yaml", "--cookie-file", "cookie")...)
@@ -147,7 +148,7 @@ func (r *rig) start(i int) {
 	cmd.Dir, cmd.Env = r.dir, append(os.Environ(), "HOME="+r.dir, "XDG_RUNTIME_DIR="+r.file("run"))
 	cmd.Stdout, cmd.Stderr = &r.out, &r.out
 	cmd.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
-	cmd.WaitDelay = 5 * time.Second // apps of a killed node keep its output open until they have died, too
+	cmd.WaitDelay = 5 * time.Second // apps of a killed node keep its output open until they are dead
 	started := make(chan error)
 	spawn <- func() { started <- cmd.Start() }
 	if err := <-started; err != nil {
@@ -158,7 +159,7 @@ func (r *rig) start(i int) {
 	r.nodes[i], r.ended[i] = cmd, done
 }
 
-// end kills what is left: nodes, and writers that have escaped from theirs.
+// end kills the nodes, and the writers that have escaped from them.
 func (r *rig) end() {
 	for i, cmd := range r.nodes {
 		_ = cmd.Process.Kill()
@@ -175,7 +176,7 @@ func (r *rig) end() {
 	}
 }
 
-// processes are those alive whose directory in /proc is as expected.
+// processes returns the living processes whose directory in /proc satisfies ok.
 func (r *rig) processes(ok func(dir string) bool) (list []samehost.Process) {
 	dirs, err := filepath.Glob("/proc/[0-9]*")
 	if err != nil {
@@ -193,8 +194,7 @@ func (r *rig) processes(ok func(dir string) bool) (list []samehost.Process) {
 	return list
 }
 
-// tree is node i with all processes that it has started, and those that they
-// have.
+// tree returns the process of node i and all its descendants.
 func (r *rig) tree(i int) []samehost.Process {
 	of := map[int]bool{r.nodes[i].Process.Pid: true}
 	parent := func(dir string) int {
@@ -221,7 +221,7 @@ func (r *rig) tree(i int) []samehost.Process {
 	}
 }
 
-// gone looks again whether a process is there.
+// gone reports whether a process has ended. A new process may have the same PID.
 func gone(p samehost.Process) bool {
 	now, err := samehost.Find(p.PID)
 	return err != nil || now.Gone() || now.StartTime != p.StartTime
@@ -236,13 +236,13 @@ func (r *rig) eventually(what string, ok func() bool) {
 	}
 }
 
-// says waits for a line of the app's.
+// says waits for a line of the app.
 func (r *rig) says(epoch, more string) {
 	r.t.Helper()
 	r.eventually("epoch "+epoch+" says "+more, func() bool { return strings.Contains(r.out.String(), "epoch "+epoch+": "+more) })
 }
 
-// run runs regent and returns what it prints.
+// run runs a regent command and returns its output.
 func (r *rig) run(args ...string) string {
 	r.t.Helper()
 	cmd := exec.Command(r.file("regent"), args...)
@@ -254,10 +254,10 @@ func (r *rig) run(args ...string) string {
 	return string(out)
 }
 
-// history is the whole ledger as another client sees it.
+// history returns the whole ledger as another client reads it from node at.
 func (r *rig) history(at int) []stored {
 	r.t.Helper()
-	r.run("cookie", "creds", "--dir", "creds", "--server", "tls://"+r.addr[at-1])
+	r.run("cookie", "creds", "--app", "ledger", "--dir", "creds", "--server", "tls://"+r.addr[at-1])
 	nc, err := nats.Connect("tls://"+r.addr[at-1], nats.UserCredentials(r.file("creds/creds")), nats.RootCAs(r.file("creds/ca")),
 		nats.ClientCert(r.file("creds/cert"), r.file("creds/key")))
 	if err != nil {
@@ -271,8 +271,8 @@ func (r *rig) history(at int) []stored {
 	return readHistory(r.t, js, "regent_default_app_ledger")
 }
 
-// freeze stops every process of node 1: agent, warden and app, as the pause of
-// its machine would.
+// freeze stops every process of node 1, as a pause of its machine would. It fails if there are
+// fewer than least.
 func (r *rig) freeze(least int) []samehost.Process {
 	r.t.Helper()
 	tree := r.tree(1)
@@ -287,18 +287,18 @@ func (r *rig) freeze(least int) []samehost.Process {
 	return tree
 }
 
-// escaping runs the example in a process session of its own, where neither the
-// death of its parent nor a signal to the group reaches it; without wardens there
-// are no cgroups either. It is the writer of a machine that stood still: nobody
-// has stopped it when others take over.
+// escaping runs the example in a process session of its own. There neither the death of its parent
+// nor a signal to the process group reaches it. The tests that use it have no wardens, so there are
+// no cgroups either. So the writer survives, like one on a machine that stood still while others
+// took over.
 const escaping = `apps:
   ledger: {command: [sh, -c, "setsid ./fencing >writer-$REGENT_EPOCH 2>&1 & wait $!"]}
 `
 
-// TestWriterThatStoodStillIsRefused: a writer is paused with its node, loses its
-// right, and runs on. Everything that should have ended it has failed; the fence
-// has not.
+// TestWriterThatStoodStillIsRefused pauses a writer together with its node until another instance
+// has taken over. Then the writer continues. Nothing has killed it, so only the fence can stop it.
 func TestWriterThatStoodStillIsRefused(t *testing.T) {
+	t.Parallel()
 	r := newRig(t, escaping)
 	r.flags = []string{"--warden", "off"}
 	for i := range 3 {
@@ -349,9 +349,10 @@ func TestWriterThatStoodStillIsRefused(t *testing.T) {
 	t.Logf("%d messages, epochs 1 to %d; the old writer said: %s", len(h), epoch, strings.TrimSpace(strings.TrimPrefix(log(1), before)))
 }
 
-// TestPausedNode: the same pause, with nothing that has escaped. The kernel ends
-// the node and its app; it comes back and takes the ledger over.
+// TestPausedNode pauses a node whose app has not escaped. The kernel kills the node and its app.
+// The node is started again and takes the ledger over.
 func TestPausedNode(t *testing.T) {
+	t.Parallel()
 	r := newRig(t, "")
 	for i := range 3 {
 		r.start(i + 1)
@@ -393,10 +394,10 @@ func TestPausedNode(t *testing.T) {
 	}
 }
 
-// TestOverlappingTakeover: the new instance keeps its epoch to itself as long as
-// the old one is the owner, and then the old one's next write is refused.
-func TestOverlappingTakeover(t *testing.T) {
-	r := newRig(t, "apps: {ledger: {takeover: overlap}}")
+// TestTakeover checks that the ledger has no gap when a command moves the app.
+func TestTakeover(t *testing.T) {
+	t.Parallel()
+	r := newRig(t, "")
 	for i := range 3 {
 		r.start(i + 1)
 	}

@@ -9,8 +9,8 @@ import (
 	"testing"
 )
 
-// sqlite runs the statements of the page as two instances would, each with a
-// connection of its own.
+// sqlite runs the SQL statements of docs/fencing.md as two instances would. Each instance has its
+// own connection.
 const sqlite = `
 import json, sqlite3, sys
 make, up, guard, insert = json.loads(sys.argv[2])
@@ -50,7 +50,7 @@ assert begin(new, 2**62 + 1), "an instance that is restarted in place is refused
 print(old.execute("SELECT n, epoch - :base FROM ledger ORDER BY n", {"base": 2**62}).fetchall())
 `
 
-// TestSQL: the statements of docs/fencing.md do what the page says.
+// TestSQL checks that the SQL statements of docs/fencing.md do what the page says.
 func TestSQL(t *testing.T) {
 	python, err := exec.LookPath("python3")
 	if err != nil {

@@ -1,6 +1,6 @@
-// node demo.mjs DIR APP NODE OTHER: starts APP at NODE and OTHER, moves it to
-// OTHER, and prints what happens meanwhile. DIR is of "regent cookie creds", or
-// the URL of an open server.
+// Usage: node demo.mjs DIR APP NODE OTHER
+// It starts APP on NODE and OTHER, moves it to OTHER, and prints all events. DIR comes from
+// "regent cookie creds --dir DIR". For a server without logins use its URL instead.
 import { filesOf, Refusal, Regent } from "./regent.mjs";
 
 const [dir, app, node, other] = process.argv.slice(2);
@@ -21,7 +21,7 @@ try {
   console.log(`started: ${(await where(node)).node}`);
   await regent.takeover(app, other);
   await followed;
-  const { node: runs, epoch } = await where(other); // the node that was asked knows; others hear of it
+  const { node: runs, epoch } = await where(other); // OTHER knows this at once, other nodes a moment later
   console.log(`taken over: ${runs}, epoch ${epoch}`);
   await regent.start(app, node).catch((e) => {
     if (!(e instanceof Refusal)) throw e;

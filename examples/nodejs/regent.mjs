@@ -1,13 +1,13 @@
-// A client of a regent cluster, made of the stock NATS library and of nothing
-// that is regent's: subjects, JSON, and headers, as docs/api.md describes them.
+// A client for a regent cluster. It needs only the normal NATS library. docs/api.md describes the
+// subjects, the JSON and the headers.
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { connect, credsAuthenticator, nkeyAuthenticator } from "@nats-io/transport-node";
 
 const read = (...path) => readFileSync(join(...path));
 
-// files are what "regent cookie creds --dir DIR" wrote. On servers that are not
-// the nodes' own there is an nkey instead of creds and certificates.
+// filesOf reads the files from "regent cookie creds --dir DIR". For an external NATS the directory has
+// an nkey instead of creds and certificates.
 export function filesOf(dir) {
   const options = { servers: read(dir, "url").toString().trim().split(",") };
   try {
@@ -19,15 +19,14 @@ export function filesOf(dir) {
   return options;
 }
 
-// token is a name as one part of a subject: other bytes than letters, digits,
-// _ and - are =XX.
+// token makes a name one part of a subject. Letters, digits, _ and - stay; other bytes become =XX.
 export function token(name) {
   return [...new TextEncoder().encode(name)]
     .map((b) => (/[A-Za-z0-9_-]/.test(String.fromCharCode(b)) ? String.fromCharCode(b) : "=" + b.toString(16).toUpperCase().padStart(2, "0")))
     .join("");
 }
 
-// Refusal is an answer that says no: code and words are the node's.
+// Refusal is the error that a node returns, with its code and message.
 export class Refusal extends Error {
   constructor(code, message) {
     super(message);
@@ -45,8 +44,8 @@ export class Regent {
     return new Regent(await connect(options), cluster);
   }
 
-  // call asks one node for a verb. Without an answer in time nobody knows
-  // whether it was done: the error is the library's, not a Refusal.
+  // call sends a request to one node. If no answer comes in time, it throws an error of the NATS
+  // library, not a Refusal. The node may still have carried out the request.
   async call(node, verb, request = {}, timeout = 10_000) {
     const subject = `regent.${this.cluster}.api.${token(node)}.${verb}`;
     const reply = await this.nc.request(subject, JSON.stringify(request), { timeout });
@@ -59,8 +58,7 @@ export class Regent {
     return this.call(node, "status");
   }
 
-  // start returns when the app runs somewhere: that may take as long as its
-  // better nodes need.
+  // start returns when the app runs on some node. It may have to wait for better nodes.
   start(app, node, timeout) {
     return this.call(node, "start", { app }, timeout);
   }
@@ -73,8 +71,7 @@ export class Regent {
     return this.call(node, "stop", { app });
   }
 
-  // events follows what happens from now on, as it is published. Whoever needs
-  // what came before reads the stream regent_CLUSTER_events.
+  // events returns events from now on. Earlier events are in the stream regent_CLUSTER_events.
   async *events() {
     for await (const m of this.nc.subscribe(`regent.${this.cluster}.event.>`)) yield m.json();
   }

@@ -11,15 +11,16 @@ import (
 
 	"github.com/google/uuid"
 
-	"github.com/regent/regent/manager/app"
-	"github.com/regent/regent/manager/machine"
+	"github.com/regent/regent/manager/run"
 	"github.com/regent/regent/policy"
+	"github.com/regent/regent/policy/audit"
+	"github.com/regent/regent/policy/machine"
 	"github.com/regent/regent/policy/node"
 )
 
-// Options are what a node is made of. All ports are needed.
+// Options describe an Agent. All ports are required, except those with a comment about nil.
 type Options struct {
-	Machine machine.Config // NewID, Wall and Agent are filled in by New where empty
+	Machine machine.Config // New sets Wall, and NewID and Agent if they are empty
 	Cluster string
 
 	Store   Store
@@ -29,31 +30,32 @@ type Options struct {
 	Prover  Prover
 	Runners Runners
 	Clock   Clock
-	Last    LastResort // nil: nothing ends an agent that stands still
-	Journal Journal    // nil: lines that the ledger has not taken end with the process
+	Last    LastResort // nil: nothing kills an agent that hangs
+	Journal Journal    // nil: events that are not in the ledger are lost when the process ends
 	Logger  *slog.Logger
 
 	Observer Observer
 
-	Args   func(policy.App) []byte         // JSON start arguments of an app
-	Phases func(policy.App) []policy.Phase // start phases of a local app
+	Args   func(policy.App) []byte         // returns the start arguments of an app, as JSON
+	Phases func(policy.App) []policy.Phase // returns the start phases of a local app
 }
 
 // ErrOptions is wrapped by the errors of New.
 var ErrOptions = errors.New("invalid node options")
 
-// Exit is how a node ended.
+// Exit says how a node ended.
 type Exit struct {
 	Code   int
 	Reason string
 	Hint   string
+	Theirs *policy.SpecRecord // the cluster's specification, if it differs and the node ended for that
 }
 
 // Agent runs one node. Its methods may be called from any goroutine.
 type Agent struct {
 	opts    Options
 	log     *slog.Logger
-	machine *machine.Machine // touched by the loop alone
+	machine *machine.Machine // only the loop may use it
 	inbox   *inbox
 	status  atomic.Pointer[machine.Status]
 	changed atomic.Pointer[chan struct{}] // closed when status is replaced
@@ -61,21 +63,29 @@ type Agent struct {
 	calls   sync.Map // machine.CallID → chan *machine.Refusal
 	callSeq atomic.Uint64
 
-	runs map[machine.RunID]app.Instance // of the loop: those whose end it was not told yet
-	work sync.WaitGroup                 // goroutines that perform actions
+	// Only the loop uses these fields.
+	runs    map[machine.RunID]run.Instance // instances whose end the machine does not know yet
+	answers []answer                       // to send with the next status
+	shown   machine.Instant                // when the last picture was taken
+	decided uint64                         // the machine's Decided at that time
 
-	disk       chan machine.Remember // holds the newest that is not begun
+	pictures chan picture
+	idle     chan struct{} // has a value when the next picture may be taken
+
+	work sync.WaitGroup // goroutines that perform actions
+
+	disk       chan machine.Remember // holds the newest memory that is not being written yet
 	out        chan outgoing
 	beatsLost  atomic.Uint64
 	history    history
-	checkpoint time.Duration // how long the loop sleeps at most
-	turned     atomic.Int64  // when it turned last
+	checkpoint time.Duration // the longest sleep of the loop
+	turned     atomic.Int64  // when the loop last handled its events
 
 	exit *Exit
 	done chan struct{}
 }
 
-// New makes a node whose barrier begins when Run is called.
+// New makes an Agent. Its barrier begins when Run is called.
 func New(opts Options) (*Agent, error) {
 	switch {
 	case opts.Store == nil, opts.Bus == nil, opts.Ledger == nil, opts.Disk == nil,
@@ -99,13 +109,16 @@ func New(opts Options) (*Agent, error) {
 	opts.Machine.Wall = opts.Clock.Wall
 	n := &Agent{
 		opts: opts, log: opts.Logger, inbox: newInbox(),
-		runs:       map[machine.RunID]app.Instance{},
+		runs:       map[machine.RunID]run.Instance{},
+		pictures:   make(chan picture, 1),
+		idle:       make(chan struct{}, 2), // 2, because after the last picture nobody receives
 		disk:       make(chan machine.Remember, 1),
 		out:        make(chan outgoing, beatsOutMax),
-		history:    newHistory(opts.Machine.Agent),
+		history:    newHistory(audit.Event{By: opts.Machine.Self, Life: opts.Machine.Agent, Clock: opts.Clock.Name()}),
 		checkpoint: min(lookEvery, opts.Machine.Lease.Late),
 		done:       make(chan struct{}),
 	}
+	n.idle <- struct{}{}
 	n.status.Store(&machine.Status{Node: opts.Machine.Self})
 	n.turned.Store(int64(opts.Clock.Now()))
 	first := make(chan struct{})
@@ -113,23 +126,22 @@ func New(opts Options) (*Agent, error) {
 	return n, nil
 }
 
-// Name is the node's name.
+// Name returns the node's name.
 func (n *Agent) Name() node.Name { return n.opts.Machine.Self }
 
-// Post tells the node an event from an adapter. It never blocks.
+// Post gives an event to the node. It never blocks.
 func (n *Agent) Post(ev machine.Event) { n.inbox.post(ev) }
 
-// Status is what the node knows, at most some 20 ms old and never older than
-// the answer to a call. It must not be changed.
+// Status returns what the node knows. It is at most about 20 ms old, more in a large cluster, and
+// never older than the answer to a call. Don't change it.
 func (n *Agent) Status() *machine.Status { return n.status.Load() }
 
-// Changed is closed when Status has been replaced. Whoever waits for something
-// in Status asks for the channel first and looks then, else the change may
-// come between.
+// Changed is closed when Status has been replaced. To wait for something in Status, first get this
+// channel, then look at Status. In the other order you can miss a change.
 func (n *Agent) Changed() <-chan struct{} { return *n.changed.Load() }
 
-// Turned is when the node's loop looked at its events last. It does so at least
-// every tenth of a second, or it stands still.
+// Turned returns when the loop last handled its events. If that is much longer ago than 0.1 s, the
+// loop hangs.
 func (n *Agent) Turned() machine.Instant { return machine.Instant(n.turned.Load()) }
 
 // Done is closed when Run has returned.
@@ -138,9 +150,9 @@ func (n *Agent) Done() <-chan struct{} { return n.done }
 // ErrEnded is returned by calls to a node that has ended.
 var ErrEnded = errors.New("the node has ended")
 
-// Call gives a command to the node and waits for its answer: nil, a
-// *machine.Refusal, ErrEnded, or the cause of ctx. When ctx ends, what was
-// asked for goes on. An answer that is there counts, whatever ended meanwhile.
+// Call gives a command to the node and waits for its answer: nil, a *machine.Refusal, ErrEnded, or
+// the cause of ctx. When ctx ends, the node gives up the command, unless it is in the records
+// already. If the answer arrives at the same moment, Call returns the answer.
 func (n *Agent) Call(ctx context.Context, c machine.Command) error {
 	c.ID = machine.CallID(n.callSeq.Add(1))
 	answer := make(chan *machine.Refusal, 1)
@@ -165,7 +177,7 @@ func (n *Agent) Call(ctx context.Context, c machine.Command) error {
 	}
 }
 
-// asError keeps a nil refusal from becoming an error that is not nil.
+// asError: a nil *machine.Refusal in an error would not be a nil error.
 func asError(r *machine.Refusal) error {
 	if r == nil {
 		return nil
@@ -173,19 +185,18 @@ func asError(r *machine.Refusal) error {
 	return r
 }
 
-// Shutdown asks the node to stop its apps, close its session and end with
-// code. Run returns when it has.
+// Shutdown asks the node to stop its apps, close its session and end with an exit code.
 func (n *Agent) Shutdown(code int) {
 	n.Post(machine.Command{Verb: machine.VerbShutdown, Code: code})
 }
 
-// Stats count what a node did not do because it would have had to wait.
+// Stats count what a node left out because it would have had to wait.
 type Stats struct {
-	BeatsUnheard uint64 // heartbeats of others dropped, because the loop was behind
-	BeatsUnsent  uint64 // own heartbeats dropped, because the bus was behind
-	LinesLost    uint64 // lines of history that are missing in the ledger
-	LinesWaiting uint64 // lines of history that the ledger has not taken yet
-	LinesUnsaid  uint64 // lines of history that are missing in the log
+	BeatsUnheard uint64 // heartbeats of other nodes, dropped because the loop was too slow
+	BeatsUnsent  uint64 // own heartbeats, dropped because the bus was too slow
+	LinesLost    uint64 // events missing in the ledger
+	LinesWaiting uint64 // events that are not in the ledger yet
+	LinesUnsaid  uint64 // events missing in the log
 }
 
 // Stats returns the counts since New.
@@ -197,9 +208,8 @@ func (n *Agent) Stats() Stats {
 	}
 }
 
-// Run is the node's life. It returns when everything it started has ended,
-// save a heartbeat that the bus holds up; that ends with the bus.
-// The end of ctx is a request to stop gracefully, with exit code 0.
+// Run runs the node until everything that it started has ended; only a last heartbeat may still
+// wait for the bus. When ctx ends, the node stops gracefully with exit code 0.
 func (n *Agent) Run(ctx context.Context) Exit {
 	defer close(n.done)
 	work, cancel := context.WithCancel(context.WithoutCancel(ctx))
@@ -212,6 +222,7 @@ func (n *Agent) Run(ctx context.Context) Exit {
 	background.Go(func() { n.keepDisk(work) })
 	told := make(chan struct{})
 	go n.keepBeats(told)
+	background.Go(n.keepStatus)
 	writing, given := context.WithCancel(work)
 	defer given()
 	background.Go(n.keepLog)
@@ -223,7 +234,6 @@ func (n *Agent) Run(ctx context.Context) Exit {
 	n.inbox.close()
 	n.endRuns()
 	n.arm(0)
-	close(n.out)
 	n.history.close()
 	defer time.AfterFunc(lastWords, given).Stop()
 	<-n.history.written
@@ -237,8 +247,7 @@ func (n *Agent) Run(ctx context.Context) Exit {
 	return *n.exit
 }
 
-// lastWords is for what waits to be said when the node ends: its last
-// heartbeat, the end of its history.
+// lastWords limits how long the end of a node waits for its last heartbeat and events.
 const lastWords = time.Second
 
 func (n *Agent) watchStore(ctx context.Context) {
@@ -251,7 +260,7 @@ func (n *Agent) watchStore(ctx context.Context) {
 	}
 }
 
-// watchAgain is the pause before a failed watch is begun again.
+// watchAgain is the pause before a failed watch is started again.
 const watchAgain = 500 * time.Millisecond
 
 func pause(ctx context.Context, d time.Duration) {

@@ -14,10 +14,11 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/regent/regent/kv/kvtest"
-	"github.com/regent/regent/manager/app"
-	"github.com/regent/regent/manager/machine"
+	"github.com/regent/regent/manager/run"
 	"github.com/regent/regent/policy"
+	"github.com/regent/regent/policy/audit"
+	"github.com/regent/regent/policy/machine"
+	"github.com/regent/regent/tests/kvtest"
 )
 
 func TestNewNeedsAllPorts(t *testing.T) {
@@ -25,7 +26,7 @@ func TestNewNeedsAllPorts(t *testing.T) {
 		good := Options{
 			Machine: machine.Config{Self: "n1@h", Lease: lease},
 			Store:   r.store, Bus: r.bus, Ledger: &ledger{}, Disk: &disk{}, Prover: noProof{}, Clock: r.clock,
-			Runners: func(policy.App) (app.Runner, bool) { return nil, false },
+			Runners: func(policy.App) (run.Runner, bool) { return nil, false },
 		}
 		if n, err := New(good); err != nil || n.Name() != "n1@h" {
 			t.Fatalf("%v, %v", n, err)
@@ -66,7 +67,7 @@ func TestLifeOfANode(t *testing.T) {
 		}
 		i := n.apps.last()
 		<-i.ended
-		if !errors.Is(i.cause, app.ErrStopped) {
+		if !errors.Is(i.cause, run.ErrStopped) {
 			r.t.Errorf("the app ended by %v, not by a stop", i.cause)
 		}
 		cell, err := r.store.Read(r.t.Context(), policy.NodeKey("n1@h"))
@@ -99,7 +100,7 @@ func TestEndOfContextIsAGracefulStop(t *testing.T) {
 		if e := r.ends(n, time.Second); e.Code != 0 {
 			r.t.Errorf("exit %+v", e)
 		}
-		if i := n.apps.last(); !errors.Is(i.cause, app.ErrStopped) {
+		if i := n.apps.last(); !errors.Is(i.cause, run.ErrStopped) {
 			r.t.Errorf("the app ended by %v", i.cause)
 		}
 	})
@@ -135,21 +136,21 @@ func TestHistoryWaitsForTheStoreInOrder(t *testing.T) {
 		n.ledger.refuse = 5
 		n.ledger.mu.Unlock()
 		for i := range 3 {
-			n.Note(machine.History{Type: "config", Detail: fmt.Sprint(i)})
+			n.Note(audit.Event{Type: audit.Config, Detail: fmt.Sprint(i)})
 		}
 		time.Sleep(6 * historyAgain)
 		n.stop()
 		r.ends(n, time.Second)
 		var details strings.Builder
 		for _, h := range n.ledger.lines {
-			if h.Type == "config" {
+			if h.Type == audit.Config {
 				details.WriteString(h.Detail)
 			}
 		}
 		if details.String() != "012" || n.Stats().LinesLost != 0 {
 			r.t.Errorf("config lines %q, lost %d", details.String(), n.Stats().LinesLost)
 		}
-		n.Note(machine.History{Type: "config"}) // after the end: to nobody, and no panic
+		n.Note(audit.Event{Type: audit.Config}) // after the end: to nobody, and no panic
 	})
 }
 
@@ -161,7 +162,7 @@ func TestHistoryIsBounded(t *testing.T) {
 		n.ledger.mu.Unlock()
 		for range 3 {
 			for range historyMax {
-				n.Note(machine.History{Type: "config"})
+				n.Note(audit.Event{Type: audit.Config})
 			}
 			synctest.Wait()
 		}
@@ -172,7 +173,7 @@ func TestHistoryIsBounded(t *testing.T) {
 		n.ledger.down = false
 		n.ledger.mu.Unlock()
 		time.Sleep(2 * (historyTry + historyAgain))
-		n.Note(machine.History{Type: "config", Detail: "after"})
+		n.Note(audit.Event{Type: audit.Config, Detail: "after"})
 		synctest.Wait()
 		lines := n.ledger.lines
 		last := lines[len(lines)-1]
@@ -180,7 +181,7 @@ func TestHistoryIsBounded(t *testing.T) {
 			r.t.Errorf("after the outage %+v, %+v", last, st)
 		}
 		for i, l := range lines[:len(lines)-1] {
-			if l.N != uint64(i+1) || l.Lost != 0 || l.At == 0 || l.Wall == 0 || l.Life == "" {
+			if l.N != uint64(i+1) || l.Lost != 0 || l.Mono == 0 || l.Time.IsZero() || l.Life == "" || l.By == "" || l.Clock == "" {
 				r.t.Fatalf("line %d is %+v", i, l)
 			}
 		}
@@ -196,7 +197,7 @@ func TestHistoryPassesAStuckLog(t *testing.T) {
 		stuck := make(chan struct{})
 		n := r.boot("n1@h", func(o *Options) { o.Logger = slog.New(slog.NewTextHandler(blocked(stuck), nil)) })
 		for range 2 * logMax {
-			n.Note(machine.History{Type: "config"})
+			n.Note(audit.Event{Type: audit.Config})
 		}
 		time.Sleep(time.Second)
 		if st := n.Stats(); st.LinesWaiting != 0 || st.LinesLost != 0 || st.LinesUnsaid == 0 {
@@ -244,8 +245,8 @@ func TestAnswersToNobody(t *testing.T) {
 		answer := make(chan *machine.Refusal, 1)
 		n.calls.Store(machine.CallID(77), answer)
 		for range 3 {
-			n.reply(machine.Reply{ID: 77})
-			n.reply(machine.Reply{ID: 78})
+			n.Post(machine.Command{ID: 77, Verb: machine.VerbLoad, App: myapp})
+			n.Post(machine.Command{ID: 78, Verb: machine.VerbLoad, App: myapp})
 		}
 		synctest.Wait()
 		if len(answer) != 1 {
@@ -342,7 +343,7 @@ func TestStuckBusDoesNotDelayTheFence(t *testing.T) {
 		begin := time.Now()
 		r.store.Down(true)
 		<-i.ended
-		if d := i.end.Sub(begin); d > lease.Fence() || d < lease.Fence()-lease.Renew || !errors.Is(i.cause, app.ErrFenced) {
+		if d := i.end.Sub(begin); d > lease.Fence() || d < (lease.Fence()-lease.Renew).Truncate(time.Millisecond) || !errors.Is(i.cause, run.ErrFenced) {
 			r.t.Errorf("fenced after %v by %v, the fence is %v", d, i.cause, lease.Fence())
 		}
 		n.stop()
@@ -430,7 +431,7 @@ func TestSuspendIsSeenWithinTheLatenessOfTimers(t *testing.T) {
 			r.clock.boot.Add(int64(time.Minute))
 			begin := time.Now()
 			<-i.ended
-			if d := i.end.Sub(begin); d > lease.Late || !errors.Is(i.cause, app.ErrFenced) {
+			if d := i.end.Sub(begin); d > lease.Late || !errors.Is(i.cause, run.ErrFenced) {
 				r.t.Errorf("ended after %v by %v", d, i.cause)
 			}
 			n.await(r.t, "runs again", func(s *machine.Status) bool { return n.runs(s) && s.Apps[0].Epoch == 2 })
@@ -455,8 +456,47 @@ func TestWallClockJumpFences(t *testing.T) {
 		case <-time.After(time.Minute):
 			r.t.Fatal("runs on")
 		}
-		if !errors.Is(i.cause, app.ErrFenced) {
+		if !errors.Is(i.cause, run.ErrFenced) {
 			r.t.Errorf("ended by %v", i.cause)
+		}
+	})
+}
+
+// A virtual machine that is paused again and again, each time for a moment: its own clock
+// has counted half a lease when the lease is over.
+func TestShortPausesAddUp(t *testing.T) {
+	inBubble(t, func(r *rig) {
+		var cut atomic.Bool
+		n := r.boot("n1@h", func(o *Options) { o.Store = cutStore{r.store, &cut} })
+		n.startApp(r.t)
+		cut.Store(true)
+		off := r.clock.Wall()
+		for range 27 {
+			r.clock.wall.Add(int64(90 * time.Millisecond))
+			select {
+			case <-n.apps.last().ended:
+				return
+			case <-time.After(100 * time.Millisecond):
+			}
+			if up := time.Duration(r.clock.Wall()-off) * time.Millisecond; up > lease.Fence()+lease.Late {
+				r.t.Fatalf("runs %v after the last renewal, and may for %v", up, lease.Fence())
+			}
+		}
+	})
+}
+
+// NTP sets the clocks of all machines.
+func TestTimeStepStopsNothing(t *testing.T) {
+	inBubble(t, func(r *rig) {
+		n1, n2 := r.boot("n1@h"), r.boot("n2@h")
+		n1.startApp(r.t)
+		n2.startApp(r.t)
+		for _, step := range []time.Duration{500 * time.Millisecond, -500 * time.Millisecond, 500 * time.Millisecond} {
+			r.clock.wall.Add(int64(step))
+			time.Sleep(5 * time.Second)
+		}
+		if n1.apps.count() != 1 || n2.apps.count() != 0 || !n1.runs(n1.Status()) {
+			r.t.Errorf("%d starts on n1, %d on n2, status %+v", n1.apps.count(), n2.apps.count(), n1.Status())
 		}
 	})
 }
@@ -530,7 +570,7 @@ func TestFailedStartSaysWhy(t *testing.T) {
 func TestAppWithoutRunner(t *testing.T) {
 	inBubble(t, func(r *rig) {
 		n := r.boot("n1@h", func(o *Options) {
-			o.Runners = func(policy.App) (app.Runner, bool) { return nil, false }
+			o.Runners = func(policy.App) (run.Runner, bool) { return nil, false }
 		})
 		err := n.Call(r.t.Context(), machine.Command{Verb: machine.VerbStart, App: myapp})
 		if err == nil || !strings.Contains(err.Error(), "neither a command nor a registered app") {
@@ -543,14 +583,13 @@ func TestAppWithoutRunner(t *testing.T) {
 func TestWhatAppsSayIsLimited(t *testing.T) {
 	inBubble(t, func(r *rig) {
 		long := strings.Repeat("ä", 1<<20)
-		r.start = func(m *manual) { m.hands = []byte(long) }
 		n := r.boot("n1@h")
 		n.startApp(r.t)
 		n.apps.last().quit <- errors.New(long)
 		n.await(r.t, "ended", func(s *machine.Status) bool { return s.Apps[0].State == machine.AppStopped })
 		cell, err := r.store.Read(r.t.Context(), policy.AppKey(myapp))
-		if err != nil || len(cell.App.Payload) != 0 || len(cell.App.Error) > 2*reasonMax {
-			r.t.Errorf("payload of %d, error of %d bytes, %v", len(cell.App.Payload), len(cell.App.Error), err)
+		if err != nil || len(cell.App.Error) > 2*reasonMax {
+			r.t.Errorf("error of %d bytes, %v", len(cell.App.Error), err)
 		}
 		n.stop()
 		r.ends(n, time.Second)
@@ -562,9 +601,8 @@ func TestWhatAppsSayIsLimited(t *testing.T) {
 	})
 }
 
-func TestHandOverReachesTheNextInstance(t *testing.T) {
+func TestTakeoverWaitsForTheOldInstance(t *testing.T) {
 	inBubble(t, func(r *rig) {
-		r.start = func(m *manual) { m.hands = []byte("state") }
 		n1, n2 := r.boot("n1@h"), r.boot("n2@h")
 		var wg sync.WaitGroup
 		for _, n := range r.nodes {
@@ -576,7 +614,7 @@ func TestHandOverReachesTheNextInstance(t *testing.T) {
 			r.t.Fatal(err)
 		}
 		old, told := n1.apps.last(), n2.apps.last().told
-		if told.Kind != policy.StartTakeover || told.From != "n1@h" || string(told.Payload) != "state" {
+		if told.Kind != policy.StartTakeover || told.From != "n1@h" {
 			r.t.Errorf("the new instance was told %+v", told)
 		}
 		if old.end.After(n2.apps.last().begin) {
@@ -598,8 +636,8 @@ func TestViolationCarriesTheDump(t *testing.T) {
 		}
 	}()
 	status := func() machine.Status { return machine.Status{Session: "s-1"} }
-	mustHold(nil, machine.Tick{}, status)
-	mustHold(fmt.Errorf("%w: two of them", machine.ErrInvariant), machine.Disconnected{Node: "n2@h"}, status)
+	mustHold(nil, nil, status)
+	mustHold(fmt.Errorf("%w: two of them", machine.ErrInvariant), []machine.Event{machine.Disconnected{Node: "n2@h"}}, status)
 }
 
 func TestInboxDropsHeartbeatsOnly(t *testing.T) {

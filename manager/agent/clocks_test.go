@@ -6,9 +6,9 @@ import (
 	"testing"
 	"time"
 
-	"github.com/regent/regent/kv/kvtest"
-	"github.com/regent/regent/manager/machine"
 	"github.com/regent/regent/policy"
+	"github.com/regent/regent/policy/machine"
+	"github.com/regent/regent/tests/kvtest"
 )
 
 // offClock is that of a host which was started at another time and whose date
@@ -37,7 +37,7 @@ func (s cutStore) CAS(ctx context.Context, w policy.Write) (policy.Revision, pol
 	return s.Memory.CAS(ctx, w)
 }
 
-func (s cutStore) Read(ctx context.Context, key policy.Key) (policy.Cell, error) {
+func (s cutStore) ReadThrough(ctx context.Context, key policy.Key, _ bool) (policy.Cell, error) {
 	if s.cut.Load() {
 		return policy.Cell{}, errDown
 	}

@@ -1,20 +1,19 @@
-// Package agent is the shell round the pure core in
-// manager/machine: the loop, its ports, the performing of actions.
+// Package agent runs the protocol (policy/machine).
 //
-// One goroutine owns the machine. It takes events from the inbox, steps, and
-// performs what was ordered; nothing else decides anything:
+// One goroutine owns the state machine. It takes events from the inbox, calls Step and performs the
+// actions that Step returns. All decisions are made in Step:
 //
 //	inbox ─▶ Step(now, event) ─▶ perform ─▶ store, bus, runners, disk
 //	  ▲                                        │
 //	  └──────────── results as events ─────────┘
 //
-// Readers never queue behind work: Status returns an immutable snapshot that
-// is published after the steps that changed something.
+// Readers never wait for this loop, and never delay it: Status returns an immutable snapshot, which
+// another goroutine makes.
 //
-// The node reaches NATS, processes and the disk through the ports in ports.go;
-// package agent imports none of the adapters.
+// The node reaches NATS, processes and the disk through the interfaces in ports.go. Package agent
+// imports none of their implementations.
 //
-// Time is CLOCK_BOOTTIME, which counts through suspend. A wall clock that jumps
-// ahead of it means that the machine stood still while others went on: the node
-// then stops its apps first and asks later.
+// Time is CLOCK_BOOTTIME, which also counts while the machine is suspended. If the wall clock jumps
+// ahead of it, this machine was paused while others continued. The node then stops its apps first,
+// and asks the store afterwards.
 package agent

@@ -3,100 +3,88 @@ package agent
 import (
 	"context"
 	"log/slog"
-	"strconv"
 	"sync"
 	"sync/atomic"
 	"time"
 
-	"github.com/regent/regent/manager/machine"
 	"github.com/regent/regent/policy"
+	"github.com/regent/regent/policy/access"
+	"github.com/regent/regent/policy/audit"
 )
 
 const (
-	historyMax   = 4096                   // lines that wait for the ledger: hours of an outage, a few hundred kilobytes
-	logMax       = 1024                   // lines that wait for the log
-	historyTry   = time.Second            // one attempt
+	historyMax   = 4096                   // events that wait for the ledger: hours of an outage, a few hundred kilobytes
+	logMax       = 1024                   // events that wait for the log
+	historyTry   = time.Second            // for one attempt
 	historyAgain = 200 * time.Millisecond // between two attempts
 )
 
-// Line is a line of history on its way to the ledger.
-type Line struct {
-	machine.History
-	Wall int64        // Unix milliseconds
-	Life policy.Nonce // of the agent that wrote it
-	N    uint64       // counts the lines of that life from 1: what is missing is seen
-	Lost uint64       // so many lines before this one had no room and are in no ledger
-}
-
-// ID is the same whenever this line is written.
-func (l *Line) ID() string { return string(l.Life) + "-" + strconv.FormatUint(l.N, 10) }
-
-// history is what happened, on its way to the log and to the ledger. The loop
-// waits for neither: a store may be away for hours, and a log is a pipe that
-// somebody may have stopped reading. Neither waits for the other.
+// history brings events to the log and to the ledger. The loop waits for neither, and they don't
+// wait for each other: the store may be down for hours, and the log may be a pipe that nobody
+// reads.
 //
-// What the store does not take waits here, in order. What there is no room for
-// is counted, and the first line that finds room again says how many there were.
+// Events wait here in order until the store takes them. If the queue is full, new events are
+// dropped. The next event that fits says how many.
 type history struct {
-	life policy.Nonce
+	own audit.Event // fields that all events of this agent share
 
 	mu     sync.Mutex // guards the following
 	closed bool
 	n      uint64
-	queue  []Line // at most historyMax
-	missed uint64 // lines without room since the last that had it
+	queue  []audit.Event // at most historyMax
+	missed uint64        // events dropped since the last one that fitted
 
-	more     chan struct{} // there may be more in the queue, or it is closed
-	toLog    chan machine.History
+	more     chan struct{} // has a value if the queue or closed may have changed
+	toLog    chan audit.Event
 	toDisk   chan onDisk
-	written  chan struct{} // closed when nothing waits for the ledger any more
-	lost     atomic.Uint64 // lines that are not in the ledger
-	unlogged atomic.Uint64 // lines that are not in the log
+	written  chan struct{} // closed when no event waits for the ledger any more
+	lost     atomic.Uint64 // events missing in the ledger
+	unlogged atomic.Uint64 // events missing in the log
 }
 
-func newHistory(agent policy.Nonce) history {
+func newHistory(own audit.Event) history {
 	return history{
-		life:    agent,
+		own:     own,
 		more:    make(chan struct{}, 1),
-		toLog:   make(chan machine.History, logMax),
+		toLog:   make(chan audit.Event, logMax),
 		toDisk:  make(chan onDisk, historyMax),
 		written: make(chan struct{}),
 	}
 }
 
-func (h *history) add(record machine.History, wall int64) {
+func (h *history) add(e audit.Event) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	if h.closed {
 		return
 	}
 	h.n++
+	e.By, e.Life, e.Clock, e.N = h.own.By, h.own.Life, h.own.Clock, h.n
 	if len(h.queue) < historyMax {
-		l := Line{History: record, Wall: wall, Life: h.life, N: h.n, Lost: h.missed}
-		h.queue = append(h.queue, l)
-		h.missed = 0
-		h.journal(onDisk{line: &l})
+		e.Lost, h.missed = h.missed, 0
+		h.queue = append(h.queue, e)
+		h.journal(onDisk{event: &e})
 		h.hint()
 	} else {
 		h.missed++
 		h.lost.Add(1)
 	}
 	select {
-	case h.toLog <- record:
+	case h.toLog <- e:
 	default:
 		h.unlogged.Add(1)
 	}
 }
 
-// onDisk is a line for the journal, or the news that the ledger has all up to a
-// number.
+// onDisk is either an event for the journal, or the news that the ledger has all events up to
+// number taken.
 type onDisk struct {
-	line  *Line
+	event *audit.Event
 	taken uint64
 }
 
-// journal hands something to the disk. A disk that stands still gets no more of
-// it: the lines are in the queue of the ledger nevertheless.
+// journal gives d to keepJournal. If the disk hangs, d is dropped: the ledger's queue still has the
+// event.
 func (h *history) journal(d onDisk) {
 	select {
 	case h.toDisk <- d:
@@ -111,7 +99,7 @@ func (h *history) hint() {
 	}
 }
 
-// close lets what waits be written; nothing more is added.
+// close accepts no new events. Those that wait are still written.
 func (h *history) close() {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -120,49 +108,52 @@ func (h *history) close() {
 	h.hint()
 }
 
-// first is the line that is due. over says that none will come any more.
-func (h *history) first() (l Line, some, over bool) {
+// first returns the next event for the ledger. over: there will be no more.
+func (h *history) first() (e audit.Event, some, over bool) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	if len(h.queue) == 0 {
-		return Line{}, false, h.closed
+		return audit.Event{}, false, h.closed
 	}
 	return h.queue[0], true, false
 }
 
-// wrote drops the line that was due.
+// wrote removes the event that first returned.
 func (h *history) wrote() {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	taken := h.queue[0].N
 	h.queue = h.queue[1:]
 	if len(h.queue) == 0 {
-		h.queue = nil // and what it stood in
+		h.queue = nil // frees its memory
 		h.journal(onDisk{taken: taken})
 	}
 }
 
-// waiting is how many lines the ledger has not taken yet.
 func (h *history) waiting() int {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	return len(h.queue)
 }
 
-// Note writes a line of history to the log, and to the ledger as soon as the
-// store lets it. It never blocks: what there is no room for is counted.
-func (n *Agent) Note(h machine.History) {
-	h.Detail = limited(h.Detail)
-	if h.At == 0 {
-		h.At = n.opts.Clock.Now()
+// Note writes an event to the log, and to the ledger as soon as the store accepts it. It never
+// blocks: the agent drops and counts events that it has no room for.
+func (n *Agent) Note(e audit.Event) {
+	e.Detail, e.App = limited(e.Detail), policy.App(limited(string(e.App)))
+	if e.Who != nil { // a client chooses most of this text
+		e.Who = &access.Caller{Name: limited(e.Who.Name), Role: e.Who.Role, From: limited(e.Who.From)}
 	}
-	n.history.add(h, n.opts.Clock.Wall())
-	if n.opts.Observer.History != nil {
-		n.opts.Observer.History(h)
+	if e.Mono == 0 {
+		e.Mono = time.Duration(n.opts.Clock.Now())
+	}
+	e.Time = time.UnixMilli(n.opts.Clock.Wall()).UTC()
+	n.history.add(e)
+	if n.opts.Observer.Event != nil {
+		n.opts.Observer.Event(e)
 	}
 }
 
-// keepJournal keeps lines on disk until the ledger has them all.
+// keepJournal keeps events on disk until the ledger has all of them.
 func (n *Agent) keepJournal() {
 	h, broken := &n.history, false
 	var last uint64
@@ -172,7 +163,7 @@ func (n *Agent) keepJournal() {
 		case d = <-h.toDisk:
 		case <-h.written:
 			select {
-			case d = <-h.toDisk: // what came before
+			case d = <-h.toDisk: // was sent before written was closed
 			default:
 				return
 			}
@@ -180,9 +171,9 @@ func (n *Agent) keepJournal() {
 		var err error
 		switch {
 		case n.opts.Journal == nil:
-		case d.line != nil:
-			last = d.line.N
-			err = n.opts.Journal.Add(*d.line)
+		case d.event != nil:
+			last = d.event.N
+			err = n.opts.Journal.Add(*d.event)
 		case d.taken == last:
 			err = n.opts.Journal.Clear()
 		}
@@ -193,22 +184,17 @@ func (n *Agent) keepJournal() {
 	}
 }
 
-// doubleOwner is the type of line that nobody should ever read.
-const doubleOwner = "double_owner"
-
-// keepLog logs lines in order.
 func (n *Agent) keepLog() {
 	for r := range n.history.toLog {
 		level := slog.LevelInfo
-		if r.Type == doubleOwner {
+		if r.Type == audit.DoubleOwner { // this must never happen
 			level = slog.LevelError
 		}
-		n.log.Log(context.Background(), level, r.Type, "app", string(r.App), "node", string(r.Node), "from", string(r.From), "epoch", uint64(r.Epoch), "detail", r.Detail)
+		n.log.Log(context.Background(), level, string(r.Type), "app", string(r.App), "node", string(r.Node), "from", string(r.From), "epoch", uint64(r.Epoch), "detail", r.Text())
 	}
 }
 
-// keepLedger writes the ledger in order, trying each line until it is there
-// or ctx ends.
+// keepLedger adds the events to the ledger in order, and retries each one until ctx ends.
 func (n *Agent) keepLedger(ctx context.Context) {
 	h := &n.history
 	defer close(h.written)
@@ -234,8 +220,8 @@ func (n *Agent) keepLedger(ctx context.Context) {
 	}
 }
 
-func (n *Agent) tryAppend(ctx context.Context, l Line) error {
+func (n *Agent) tryAppend(ctx context.Context, e audit.Event) error {
 	ctx, cancel := context.WithTimeout(ctx, historyTry)
 	defer cancel()
-	return n.opts.Ledger.Append(ctx, l)
+	return n.opts.Ledger.Append(ctx, e)
 }

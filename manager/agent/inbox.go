@@ -3,15 +3,14 @@ package agent
 import (
 	"sync"
 
-	"github.com/regent/regent/manager/machine"
+	"github.com/regent/regent/policy/machine"
 )
 
-// beatsMax bounds how many heartbeats wait: beyond it they are dropped and
-// counted, since the next one says the same. Answers are never dropped; there
-// are no more of them than open requests.
+// beatsMax limits how many heartbeats wait. Further ones are dropped and counted, because the next
+// heartbeat says the same. Other events are never dropped.
 const beatsMax = 4096
 
-// inbox is where events wait for the loop.
+// inbox holds events until the loop takes them.
 type inbox struct {
 	mu      sync.Mutex
 	events  []machine.Event
@@ -19,12 +18,11 @@ type inbox struct {
 	dropped uint64
 	closed  bool
 
-	wake chan struct{} // holds one token while events wait
+	wake chan struct{} // has a value while events wait
 }
 
 func newInbox() *inbox { return &inbox{wake: make(chan struct{}, 1)} }
 
-// post adds an event. It never blocks. After close it does nothing.
 func (b *inbox) post(ev machine.Event) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -45,7 +43,7 @@ func (b *inbox) post(ev machine.Event) {
 	}
 }
 
-// take returns all waiting events.
+// take removes and returns all waiting events.
 func (b *inbox) take() []machine.Event {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -54,7 +52,7 @@ func (b *inbox) take() []machine.Event {
 	return evs
 }
 
-// lost is how many heartbeats were dropped.
+// lost returns how many heartbeats were dropped.
 func (b *inbox) lost() uint64 {
 	b.mu.Lock()
 	defer b.mu.Unlock()

@@ -3,72 +3,54 @@ package agent
 import (
 	"context"
 	"fmt"
+	"strings"
 	"time"
 
-	"github.com/regent/regent/manager/machine"
+	"github.com/regent/regent/policy/machine"
 )
 
-const (
-	// statusEvery bounds how often a snapshot is made under load.
-	statusEvery = 20 * time.Millisecond
-	// lookEvery is how often the clocks are looked at when nothing happens, or
-	// more often where the lease allows timers less lateness: Go's timers stand
-	// still while the host is suspended, and a deadline that passes then must be
-	// seen as soon as the host is back.
-	lookEvery = 100 * time.Millisecond
-)
+// lookEvery is how often the loop checks the clocks when nothing happens. A short lease needs more
+// frequent checks. Go's timers stop while the host is suspended. So the loop must notice soon after
+// the resume that a deadline has passed.
+const lookEvery = 100 * time.Millisecond
 
-// loop is the only place that touches the machine. It waits; what is decided
-// is decided in Step.
+// loop is the only function that uses the machine. All decisions are made in Step.
 func (n *Agent) loop(ctx context.Context) {
 	n.machine = machine.New(n.opts.Machine, n.opts.Clock.Now())
-	sleep := newSleepDetector(n.opts.Clock, n.opts.Machine.Lease.Late)
 	timer := time.NewTimer(0)
 	defer timer.Stop()
-	var published machine.Instant
-	stale := true
+	var due <-chan struct{} // nil: there is nothing new to show, or it is too early
 	for n.exit == nil {
 		select {
 		case <-n.inbox.wake:
 		case <-timer.C:
+		case <-due:
+			n.show()
 		}
 		now := n.opts.Clock.Now()
 		n.turned.Store(int64(now))
-		stale = n.turn(ctx, now, sleep.slept()) || stale
-		next := n.untilWake()
-		if d := now.Sub(published); stale && d >= statusEvery {
-			published, stale = now, false
-			n.publish()
-		} else if stale {
-			next = min(next, statusEvery-d)
-		}
-		timer.Reset(next)
+		n.turn(ctx)
+		var wait time.Duration
+		wait, due = n.due(now)
+		timer.Reset(min(wait, n.untilWake()))
 	}
-	n.publish()
+	n.show()
+	close(n.pictures)
 }
 
-// turn tells the machine what has come, time included, and reports whether
-// anything can have changed.
-func (n *Agent) turn(ctx context.Context, now machine.Instant, slept bool) (changed bool) {
-	changed = slept || n.machine.Wake() <= now
-	if slept {
-		n.step(ctx, machine.Slept{})
+// turn gives the waiting events and the time to the machine.
+func (n *Agent) turn(ctx context.Context) {
+	events := n.inbox.take()
+	for _, ev := range events {
+		n.forget(ev)
 	}
-	n.step(ctx, machine.Tick{})
-	for _, ev := range n.inbox.take() {
-		if n.exit == nil {
-			changed = true
-			n.forget(ev)
-			n.step(ctx, ev)
-		}
-	}
-	return changed
+	n.step(ctx, events)
 }
 
-func (n *Agent) step(ctx context.Context, ev machine.Event) {
-	actions := n.machine.Step(n.opts.Clock.Now(), ev)
-	mustHold(n.machine.Check(), ev, n.machine.Status)
-	n.arm(n.machine.Doom()) // first: this process may be stopped as soon as an app runs
+func (n *Agent) step(ctx context.Context, events []machine.Event) {
+	actions := n.machine.Step(n.opts.Clock.Now(), events...)
+	mustHold(n.machine.Check(), events, n.machine.Status)
+	n.arm(n.machine.Doom()) // before the actions: this process may hang as soon as an app runs
 	for _, a := range actions {
 		n.perform(ctx, a)
 	}
@@ -80,36 +62,34 @@ func (n *Agent) arm(at machine.Instant) {
 	}
 }
 
-// mustHold panics where an invariant does not hold, with all that is known: it
-// is a bug, and going on could start a second instance.
-func mustHold(err error, ev machine.Event, status func() machine.Status) {
+// mustHold panics if an invariant is broken, and prints everything that is known. This is a bug,
+// and to continue could start a second instance.
+func mustHold(err error, events []machine.Event, status func() machine.Status) {
 	if err != nil {
-		panic(&violation{err, ev, status()})
+		panic(&violation{err, events, status()})
 	}
 }
 
-// violation is what a violated invariant panics with.
+// violation is the value of that panic.
 type violation struct {
 	err    error
-	event  machine.Event
+	events []machine.Event
 	status machine.Status
 }
 
 func (v *violation) Error() string {
-	return fmt.Sprintf("%v\nafter %T %+v\nstatus %+v", v.err, v.event, v.event, v.status)
+	var b strings.Builder
+	fmt.Fprintf(&b, "%v\nafter", v.err)
+	for _, ev := range v.events {
+		fmt.Fprintf(&b, " %T %+v", ev, ev)
+	}
+	fmt.Fprintf(&b, "\nstatus %+v", v.status)
+	return b.String()
 }
 
 func (v *violation) Unwrap() error { return v.err }
 
-// untilWake is how long the loop may wait.
+// untilWake returns how long the loop may sleep.
 func (n *Agent) untilWake() time.Duration {
 	return min(max(n.machine.Wake().Sub(n.opts.Clock.Now()), 0), n.checkpoint)
-}
-
-// publish replaces the snapshot and wakes those who wait for a change.
-func (n *Agent) publish() {
-	s := n.machine.Status()
-	n.status.Store(&s)
-	next := make(chan struct{})
-	close(*n.changed.Swap(&next))
 }

@@ -6,13 +6,13 @@ import (
 	"strings"
 	"time"
 
-	"github.com/regent/regent/manager/app"
-	"github.com/regent/regent/manager/machine"
+	"github.com/regent/regent/manager/run"
 	"github.com/regent/regent/policy"
+	"github.com/regent/regent/policy/machine"
 )
 
-// perform does what the machine ordered. It decides nothing: every outcome
-// goes back as an event.
+// perform carries out an action of the machine. It decides nothing: each result goes back to the
+// machine as an event.
 func (n *Agent) perform(ctx context.Context, a machine.Action) {
 	switch a := a.(type) {
 	case machine.Write:
@@ -24,11 +24,9 @@ func (n *Agent) perform(ctx context.Context, a machine.Action) {
 	case machine.StartApp:
 		n.startApp(a)
 	case machine.StopApp:
-		n.onRun(a.Run, func(i app.Instance) { i.Stop() })
+		n.onRun(a.Run, func(i run.Instance) { i.Stop() })
 	case machine.KillApp:
-		n.onRun(a.Run, func(i app.Instance) { i.Kill(fmt.Errorf("%w: %s", app.ErrFenced, a.Cause)) })
-	case machine.ConfirmApp:
-		n.onRun(a.Run, func(i app.Instance) { i.Confirm() })
+		n.onRun(a.Run, func(i run.Instance) { i.Kill(fmt.Errorf("%w: %s", run.ErrFenced, a.Cause)) })
 	case machine.SendBeat:
 		n.sendBeat(a.Beat)
 	case machine.Prove:
@@ -38,15 +36,14 @@ func (n *Agent) perform(ctx context.Context, a machine.Action) {
 	case machine.Reply:
 		n.reply(a)
 	case machine.Emit:
-		n.Note(a.Record)
+		n.Note(a.Event)
 	case machine.Exit:
-		n.exit = &Exit{Code: a.Code, Reason: a.Reason, Hint: a.Hint}
+		n.exit = &Exit{Code: a.Code, Reason: a.Reason, Hint: a.Hint, Theirs: a.Theirs}
 	}
 }
 
-// unknownPause holds an unknown outcome back, within the time that the request
-// has: without a connection it is there at once, a renewal is repeated at once,
-// and the two would go round as fast as the processor can.
+// unknownPause delays an unknown outcome. Without a connection, a write fails at once and the
+// machine repeats a renewal at once. That would use a whole processor.
 const unknownPause = 50 * time.Millisecond
 
 func (n *Agent) write(ctx context.Context, a machine.Write) {
@@ -73,21 +70,14 @@ func (n *Agent) write(ctx context.Context, a machine.Write) {
 func (n *Agent) read(ctx context.Context, a machine.Read) {
 	ctx, cancel := context.WithTimeout(ctx, n.opts.Machine.Lease.Request)
 	defer cancel()
-	cell, err := n.opts.Store.Read(ctx, a.Key)
+	cell, err := n.opts.Store.ReadThrough(ctx, a.Key, a.Alt)
 	n.Post(machine.ReadDone{Req: a.Req, OK: err == nil, Cell: cell})
 }
 
-// reply answers a caller, if it still waits. What it asked for stands in the
-// status by then, and is on its way to the other nodes.
+// reply answers a caller together with the next status, if the caller still waits.
 func (n *Agent) reply(a machine.Reply) {
-	if answer, waiting := n.calls.LoadAndDelete(a.ID); waiting {
-		n.publish()
-		o := outgoing{answer: answer.(chan *machine.Refusal), err: a.Err}
-		select {
-		case n.out <- o:
-		default: // the bus is behind, and nobody will hear us anyway
-			o.answer <- o.err
-		}
+	if to, waiting := n.calls.LoadAndDelete(a.ID); waiting {
+		n.answers = append(n.answers, answer{to.(chan *machine.Refusal), a.Err})
 	}
 }
 
@@ -97,9 +87,9 @@ func (n *Agent) startApp(a machine.StartApp) {
 		n.Post(machine.StartFailed{Run: a.Run, Reason: "neither a command nor a registered app"})
 		return
 	}
-	s := app.Start{
+	s := run.Start{
 		App: a.App, Node: n.Name(), Cluster: n.opts.Cluster, Session: a.Session, Epoch: a.Epoch,
-		Kind: a.Kind, From: a.From, Payload: a.Payload, Provisional: a.Provisional,
+		Kind: a.Kind, From: a.From,
 	}
 	if n.opts.Args != nil {
 		s.Args = n.opts.Args(a.App)
@@ -115,8 +105,7 @@ func (n *Agent) startApp(a machine.StartApp) {
 	n.work.Go(func() { n.follow(a.Run, i) })
 }
 
-// follow turns the life of an instance into events.
-func (n *Agent) follow(run machine.RunID, i app.Instance) {
+func (n *Agent) follow(run machine.RunID, i run.Instance) {
 	select {
 	case <-i.Started():
 		n.Post(machine.Started{Run: run})
@@ -127,20 +116,12 @@ func (n *Agent) follow(run machine.RunID, i app.Instance) {
 		n.Post(machine.StartFailed{Run: run, Reason: limited(fmt.Sprint(e.Err))})
 		return
 	}
-	if len(e.Payload) > payloadMax {
-		e.Reason += fmt.Sprintf("; what it handed over is dropped: %d bytes, at most %d", len(e.Payload), payloadMax)
-		e.Payload = nil
-	}
-	n.Post(machine.Exited{Run: run, Normal: e.Normal, Reason: limited(e.Reason), Payload: e.Payload})
+	n.Post(machine.Exited{Run: run, Normal: e.Normal, Reason: limited(e.Reason)})
 }
 
-// What an app says goes into records and history, which NATS carries up to a
-// size of one MiB: larger ones could never be written, and a release that can't
-// be written leaves the app without an owner until the lease ends.
-const (
-	reasonMax  = 4 << 10   // the beginning of a stack says enough
-	payloadMax = 512 << 10 // grows by a third in JSON
-)
+// reasonMax limits, in bytes, what an app says about its end. This text goes into records and
+// history, and a NATS message has at most 1 MiB. The beginning of a stack trace is enough.
+const reasonMax = 4 << 10
 
 func limited(reason string) string {
 	if len(reason) <= reasonMax {
@@ -149,13 +130,12 @@ func limited(reason string) string {
 	return strings.ToValidUTF8(reason[:reasonMax], "") + "…"
 }
 
-func (n *Agent) onRun(id machine.RunID, f func(app.Instance)) {
+func (n *Agent) onRun(id machine.RunID, f func(run.Instance)) {
 	if i := n.runs[id]; i != nil {
 		f(i)
 	}
 }
 
-// forget drops the instance of a run that is over.
 func (n *Agent) forget(ev machine.Event) {
 	switch ev := ev.(type) {
 	case machine.StartFailed:
@@ -165,28 +145,27 @@ func (n *Agent) forget(ev machine.Event) {
 	}
 }
 
-// endRuns kills what still runs when the loop has ended, and waits for it: no
-// app outlives its node.
+// endRuns kills the instances that still run when the loop has ended: no app may run longer than
+// its node.
 func (n *Agent) endRuns() {
 	for _, i := range n.runs {
-		i.Kill(app.ErrFenced)
+		i.Kill(run.ErrFenced)
 	}
 	for _, i := range n.runs {
 		<-i.Done()
 	}
 }
 
-// remember hands a memory to the disk. One that still waits is overtaken: the
-// later holds more.
+// remember gives a memory to the disk. It replaces one that still waits, because the newer one has
+// everything.
 func (n *Agent) remember(r machine.Remember) {
 	select {
 	case <-n.disk:
 	default:
 	}
-	n.disk <- r // has room: the loop is the only sender
+	n.disk <- r // never blocks: the loop is the only sender
 }
 
-// keepDisk makes memories durable, one after the other.
 func (n *Agent) keepDisk(ctx context.Context) {
 	broken := false
 	for {
@@ -207,12 +186,11 @@ func (n *Agent) keepDisk(ctx context.Context) {
 	}
 }
 
-// beatsOutMax bounds how many heartbeats wait for the bus: four seconds' worth.
+// beatsOutMax limits how many heartbeats wait for the bus: four seconds' worth.
 const beatsOutMax = 16
 
-// sendBeat hands a heartbeat to the bus without waiting for it: a publish may
-// stand behind a socket that takes no data, and the loop has a deadline to
-// keep. What doesn't fit is dropped and counted, since the next says the same.
+// sendBeat never waits: publishing may block on a full socket, and the loop has a deadline. A
+// heartbeat that does not fit is dropped, because the next one says the same.
 func (n *Agent) sendBeat(b machine.Beat) {
 	select {
 	case n.out <- outgoing{beat: b}:
@@ -221,21 +199,22 @@ func (n *Agent) sendBeat(b machine.Beat) {
 	}
 }
 
-// outgoing is a heartbeat, or an answer that goes out after the heartbeats
-// before it: who has been answered and asks another node should hear of it
-// there too.
+// outgoing is a heartbeat, or answers that must wait until earlier heartbeats are sent.
 type outgoing struct {
-	beat   machine.Beat
-	answer chan<- *machine.Refusal // nil: a heartbeat
-	err    *machine.Refusal
+	beat    machine.Beat
+	answers []answer // nil: this is a heartbeat
 }
 
-// keepBeats publishes heartbeats in order until the last.
+type answer struct {
+	to  chan<- *machine.Refusal // has a buffer, so that sending never blocks
+	err *machine.Refusal
+}
+
 func (n *Agent) keepBeats(told chan<- struct{}) {
 	defer close(told)
 	for o := range n.out {
-		if o.answer != nil {
-			o.answer <- o.err
+		if o.answers != nil {
+			giveNow(o.answers)
 		} else if err := n.opts.Bus.PublishBeat(o.beat); err != nil {
 			n.log.Debug("heartbeat", "err", err)
 		}

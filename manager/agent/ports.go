@@ -4,82 +4,83 @@ import (
 	"context"
 	"time"
 
-	"github.com/regent/regent/manager/app"
-	"github.com/regent/regent/manager/machine"
+	"github.com/regent/regent/manager/run"
 	"github.com/regent/regent/policy"
+	"github.com/regent/regent/policy/audit"
+	"github.com/regent/regent/policy/machine"
 )
 
-// Store is the bucket that the cluster agrees through (package kv).
+// Store is the bucket with the cluster's records (package kv).
 type Store interface {
-	// CAS performs one compare-and-set. With OutcomeUnknown the error says why
-	// no answer came; the write may have been applied or may yet be.
+	// CAS performs one compare-and-set. With OutcomeUnknown, the error says why there was no
+	// answer. The write may have been applied, or may be applied later.
 	CAS(ctx context.Context, w policy.Write) (policy.Revision, policy.Outcome, error)
-	// Read reads a cell through the stream leader. An error means that nothing
-	// was learned.
-	Read(ctx context.Context, key policy.Key) (policy.Cell, error)
-	// Watch delivers the picture of the bucket and its changes, in order, from
-	// one goroutine, until ctx ends.
+	// ReadThrough reads a cell from the stream leader. If alt is set, the request goes through
+	// another server than usual. After an error, nothing is known about the cell.
+	ReadThrough(ctx context.Context, key policy.Key, alt bool) (policy.Cell, error)
+	// Watch delivers the content of the bucket, then its changes in order, from one goroutine,
+	// until ctx ends.
 	Watch(ctx context.Context, deliver func(policy.View)) error
 }
 
-// Bus carries heartbeats (package bus).
+// Bus sends heartbeats (package bus).
 type Bus interface {
-	// PublishBeat sends a heartbeat; a lost one is made up for by the next.
+	// PublishBeat sends a heartbeat. If one is lost, the next one replaces it.
 	PublishBeat(b machine.Beat) error
 }
 
-// Ledger keeps the history (package kv).
+// Ledger stores the history (package kv).
 type Ledger interface {
-	// Append adds a line. Its ID makes a repeat harmless.
-	Append(ctx context.Context, l Line) error
+	// Append adds an event. Adding it twice does no harm, because it has an ID.
+	Append(ctx context.Context, e audit.Event) error
 }
 
-// Disk keeps what a node remembers over restarts.
+// Disk stores what a node must remember over restarts.
 type Disk interface {
-	// Save makes mem durable before it returns nil.
+	// Save returns nil only when mem is safely on the disk.
 	Save(mem machine.Memory) error
 }
 
-// Prover looks at the processes of another life on this very host.
+// Prover looks at processes that another run of a node has left on this host.
 type Prover interface {
-	// Prove ends what is left of that life's apps and reports whether its
-	// agent and all its process groups are confirmed gone. No proof is no
-	// error: false.
+	// Prove kills what is left of that run's apps. It returns true if the agent and all its process
+	// groups are certainly gone.
 	Prove(rec policy.SessionRecord) bool
 }
 
-// LastResort ends this process from outside (package lastresort).
+// LastResort kills this process from outside if it hangs (package lastresort).
 type LastResort interface {
-	// Arm sets the moment at which the process is ended; 0 means never.
+	// Arm sets the time at which the process is killed; 0 means never.
 	Arm(at machine.Instant)
 }
 
-// Runners gives the runner of an app, and false for an app that can't run on
-// this node.
-type Runners func(policy.App) (app.Runner, bool)
+// Runners returns the runner of an app, or false if the app can't run on this node.
+type Runners func(policy.App) (run.Runner, bool)
 
-// Journal keeps lines of history until the ledger has them, also beyond the end
-// of this process. Its methods are called from one goroutine.
+// Journal keeps events until the ledger has them, even if this process ends. It is used by one
+// goroutine.
 type Journal interface {
-	// Add keeps a line.
-	Add(l Line) error
-	// Clear forgets all lines: the ledger has them.
+	// Add keeps an event.
+	Add(e audit.Event) error
+	// Clear removes all events: the ledger has them.
 	Clear() error
 }
 
-// Observer is told what happens, for those who count. Its functions may be nil,
-// are called from any goroutine and must not block.
+// Observer has functions for metrics. They may be nil, are called from any goroutine and must not
+// block.
 type Observer struct {
-	// History is called with every line of history.
-	History func(h machine.History)
-	// Wrote is called with the outcome of every write, and how long it took.
+	// Event is called with every event of the history.
+	Event func(e audit.Event)
+	// Wrote is called after every write.
 	Wrote func(op machine.Op, outcome policy.Outcome, took time.Duration)
 }
 
-// Clock is this host's time.
+// Clock is the time of this host.
 type Clock interface {
-	// Now counts through suspend and never goes back (CLOCK_BOOTTIME).
+	// Now also counts while the host is suspended, and never goes back (CLOCK_BOOTTIME).
 	Now() machine.Instant
-	// Wall is Unix milliseconds, for people and for the sleep detector.
+	// Wall is the wall clock in Unix milliseconds. It shows how long a virtual machine was paused.
 	Wall() int64
+	// Name is the same for two processes if they read the same clock.
+	Name() string
 }

@@ -14,11 +14,12 @@ import (
 
 	"go.uber.org/goleak"
 
-	"github.com/regent/regent/kv/kvtest"
-	"github.com/regent/regent/manager/app"
-	"github.com/regent/regent/manager/machine"
+	"github.com/regent/regent/manager/run"
 	"github.com/regent/regent/policy"
+	"github.com/regent/regent/policy/audit"
+	"github.com/regent/regent/policy/machine"
 	"github.com/regent/regent/policy/node"
+	"github.com/regent/regent/tests/kvtest"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
@@ -55,7 +56,7 @@ func inBubble(t *testing.T, f func(r *rig)) {
 			t: t, store: kvtest.New(), bus: &bus{}, clock: &clock{begin: time.Now()}, nodes: map[node.Name]*rigNode{},
 			spec: policy.Spec{
 				App: myapp, Groups: [][]node.Name{{"n1@h"}, {"n2@h"}}, Timeout: policy.Timeout(time.Second),
-				Takeover: policy.Exclusive, FullStart: true,
+				Takeover: policy.Exclusive, FullStart: true, OnCrashLoop: policy.CrashStop,
 			},
 		}
 		defer func() {
@@ -78,7 +79,7 @@ func (r *rig) boot(name node.Name, change ...func(*Options)) *rigNode {
 			Apps: []machine.AppConfig{{App: myapp, Spec: &r.spec, Defined: true, Type: policy.Temporary}},
 		},
 		Store: r.store, Bus: r.bus, Ledger: n.ledger, Disk: n.disk, Prover: noProof{}, Clock: r.clock,
-		Runners: func(policy.App) (app.Runner, bool) { return n.apps, true },
+		Runners: func(policy.App) (run.Runner, bool) { return n.apps, true },
 		Logger:  slog.New(slog.NewTextHandler(r.t.Output(), nil)),
 	}
 	for _, f := range change {
@@ -152,6 +153,8 @@ func (c *clock) Wall() int64 {
 	return time.Now().Add(time.Duration(c.boot.Load() + c.wall.Load())).UnixMilli()
 }
 
+func (c *clock) Name() string { return "of the bubble" }
+
 // bus carries heartbeats between the nodes of a rig.
 type bus struct {
 	mu    sync.Mutex
@@ -203,13 +206,13 @@ func (b *bus) last() machine.Beat {
 // ledger remembers lines.
 type ledger struct {
 	mu     sync.Mutex
-	lines  []Line
+	lines  []audit.Event
 	ids    map[string]bool
 	down   bool // nothing is answered
 	refuse int  // so many attempts fail at once
 }
 
-func (l *ledger) Append(ctx context.Context, h Line) error {
+func (l *ledger) Append(ctx context.Context, h audit.Event) error {
 	id := h.ID()
 	l.mu.Lock()
 	down := l.down
@@ -240,7 +243,7 @@ func (l *ledger) types() []string {
 	defer l.mu.Unlock()
 	var types []string
 	for _, h := range l.lines {
-		types = append(types, h.Type)
+		types = append(types, string(h.Type))
 	}
 	return types
 }
@@ -283,7 +286,7 @@ type apps struct {
 	all []*manual
 }
 
-func (a *apps) Start(s app.Start) app.Instance {
+func (a *apps) Start(s run.Start) run.Instance {
 	m := &manual{begin: time.Now(), told: s, quit: make(chan error, 1), ended: make(chan struct{})}
 	if a.rig.start != nil {
 		a.rig.start(m)
@@ -291,8 +294,8 @@ func (a *apps) Start(s app.Start) app.Instance {
 	a.mu.Lock()
 	a.all = append(a.all, m)
 	a.mu.Unlock()
-	g := app.Go{
-		New: func() app.Application { return m }, StopTimeout: time.Second,
+	g := run.Go{
+		New: func() run.Application { return m }, StopTimeout: time.Second,
 		Abort: func(reason string) { a.rig.t.Error(reason) },
 	}
 	return g.Start(s)
@@ -313,16 +316,15 @@ func (a *apps) last() *manual {
 // manual is an app that ends when it is told to.
 type manual struct {
 	begin time.Time
-	told  app.Start
+	told  run.Start
 	fail  error      // of the start
 	quit  chan error // ends Run
-	hands []byte     // over to the next
 	ended chan struct{}
 	cause error     // of the end of its context; valid when ended is closed
 	end   time.Time // likewise
 }
 
-func (m *manual) Start(context.Context, app.Start) error { return m.fail }
+func (m *manual) Start(context.Context, run.Start) error { return m.fail }
 
 func (m *manual) Run(ctx context.Context) error {
 	defer close(m.ended)
@@ -335,8 +337,6 @@ func (m *manual) Run(ctx context.Context) error {
 		return nil
 	}
 }
-
-func (m *manual) Stop(context.Context) ([]byte, error) { return m.hands, nil }
 
 // lastResort remembers when it was armed for.
 type lastResort struct {

@@ -30,7 +30,7 @@ func TestCorrectHistoriesHaveNoFinding(t *testing.T) {
 		}
 		ran := map[policy.App]bool{}
 		for _, e := range w.written {
-			ran[e.App] = ran[e.App] || e.Type == typeStarting
+			ran[e.App] = ran[e.App] || e.Type == AppStarting
 		}
 		delete(ran, "")
 		want := r.Instances
@@ -50,6 +50,15 @@ func TestMissingEventsAreNoFinding(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		w := drawWorld(t)
 		events, share := w.events(), 1+w.rng(10)
+		newer := slices.Clone(events)
+		for i := range newer {
+			if w.rng(share) == 0 {
+				newer[i].Schema = schema + 1
+			}
+		}
+		if r := Check(newer, nil, opts); len(r.Findings) > 0 {
+			t.Errorf("of a newer version: %s\n%s", r.Findings[0].Text, lines(r.Findings[0].Evidence))
+		}
 		events = slices.DeleteFunc(events, func(Event) bool { return w.rng(share) == 0 })
 		if r := Check(events, nil, opts); len(r.Findings) > 0 {
 			t.Errorf("%s\n%s", r.Findings[0].Text, lines(r.Findings[0].Evidence))
@@ -85,7 +94,7 @@ var plants = map[string]struct {
 		w.start(a, x)
 		y := w.claim(a, other, "A1 claim", n.name)
 		w.start(a, y)
-		w.about(a, x, typeStopped)
+		w.about(a, x, AppStopped)
 	}},
 	"two at once on two hosts": {Overlap, func(w *world, a *testApp, n, other *testNode) {
 		x := w.claim(a, n, "A1 claim", "")
@@ -93,7 +102,7 @@ var plants = map[string]struct {
 		y := w.claim(a, other, "A1 claim", n.name)
 		w.start(a, y)
 		w.now += 3 * testSkew
-		w.about(a, x, typeStopped)
+		w.about(a, x, AppStopped)
 	}},
 	"two at once in one life": {Overlap, func(w *world, a *testApp, n, _ *testNode) {
 		w.start(a, w.claim(a, n, "A1 claim", ""))
@@ -111,30 +120,12 @@ var plants = map[string]struct {
 		w.now += 3 * testSkew
 		w.fence(n)
 	}},
-	"three in an overlap takeover": {Overlap, func(w *world, a *testApp, n, other *testNode) {
-		x := w.claim(a, n, "A1 claim", "")
-		w.start(a, x)
-		y := w.claim(a, other, opReserve, n.name)
-		w.start(a, y)
-		z := w.claim(a, &testNode{name: "n9@h", host: n.host, life: "the third life", session: "the third session"}, opReserve, n.name)
-		w.start(a, z)
-		w.now += 3 * testSkew
-		w.about(a, x, typeStopped)
-		w.about(a, y, typeStopped)
-	}},
-	"a reservation from somebody else": {Overlap, func(w *world, a *testApp, n, other *testNode) {
-		other.host = n.host
-		x := w.claim(a, n, "A1 claim", "")
-		w.start(a, x)
-		w.start(a, w.claim(a, other, opReserve, "n9@h"))
-		w.about(a, x, typeStopped)
-	}},
-	"one epoch, two claims": {DoubleOwner, func(w *world, a *testApp, n, other *testNode) {
+	"one epoch, two claims": {TwoClaims, func(w *world, a *testApp, n, other *testNode) {
 		w.claim(a, n, "A1 claim", "")
 		a.epoch--
 		w.claim(a, other, "A1 claim", "")
 	}},
-	"started under another's epoch": {DoubleOwner, func(w *world, a *testApp, n, other *testNode) {
+	"started under another's epoch": {TwoClaims, func(w *world, a *testApp, n, other *testNode) {
 		r := *w.claim(a, n, "A1 claim", "")
 		r.node, r.session, r.claim = other, other.session, "made up"
 		w.start(a, &r)
@@ -166,16 +157,16 @@ var plants = map[string]struct {
 	}},
 	"started after a certificate": {AfterEnd, func(w *world, a *testApp, n, other *testNode) {
 		r := w.claim(a, n, "A1 claim", "")
-		w.write(other, Event{Type: typeCertified, Node: n.name, Session: n.session})
+		w.write(other, Event{Type: Certified, Node: n.name, Session: n.session})
 		w.now += 3 * testSkew
 		w.start(a, r)
 	}},
 	"claimed after its session was closed": {AfterEnd, func(w *world, a *testApp, n, _ *testNode) {
-		w.write(n, Event{Type: typeLeft, Node: n.name, Session: n.session})
+		w.write(n, Event{Type: NodeLeft, Node: n.name, Session: n.session})
 		w.claim(a, n, "A1 claim", "")
 	}},
 	"somebody saw it": {Alarm, func(w *world, a *testApp, n, _ *testNode) {
-		w.write(n, Event{Type: typeDouble, App: a.name, Node: n.name, Detail: "two"})
+		w.write(n, Event{Type: DoubleOwner, App: a.name, Node: n.name, Detail: "two"})
 	}},
 }
 
@@ -244,10 +235,11 @@ func TestRecords(t *testing.T) {
 		"reserved, then taken": {[]policy.Cell{
 			owned(1, "n1@h", 1, "a"), record(2, policy.AppRecord{Owner: slot("n1@h", 1, "a"), Next: slot("n2@h", 2, "b"), High: 2}), owned(3, "n2@h", 2, "b"),
 		}, nil},
-		"given twice":                 {[]policy.Cell{owned(1, "n1@h", 1, "a"), owned(2, "n2@h", 1, "b")}, []Kind{DoubleOwner}},
-		"given again after a release": {[]policy.Cell{free, owned(4, "n1@h", 2, "c")}, []Kind{DoubleOwner}},
+		"given twice":                 {[]policy.Cell{owned(1, "n1@h", 1, "a"), owned(2, "n2@h", 1, "b")}, []Kind{TwoClaims}},
+		"given again after a release": {[]policy.Cell{free, owned(4, "n1@h", 2, "c")}, []Kind{TwoClaims}},
 		"went back":                   {[]policy.Cell{owned(1, "n1@h", 4, "a"), owned(2, "n2@h", 3, "b")}, []Kind{WentBack}},
 		"the revisions are the order": {[]policy.Cell{owned(9, "n2@h", 3, "b"), owned(2, "n1@h", 2, "a")}, nil},
+		"of a newer version":          {[]policy.Cell{owned(1, "n1@h", 4, "a"), {Key: policy.AppKey("a"), Rev: 2, Newer: true}}, nil},
 		"unreadable":                  {[]policy.Cell{{Key: policy.AppKey("a"), Rev: 1, Damaged: "no JSON"}}, nil},
 		"sessions are passed over":    {[]policy.Cell{{Key: policy.NodeKey("n1@h"), Rev: 1}}, nil},
 	} {
@@ -282,7 +274,7 @@ func TestWhatCannotBeJudgedIsSaid(t *testing.T) {
 	t.Run("the claim is missing", func(t *testing.T) {
 		w, a := begin()
 		w.start(a, w.claim(a, w.nodes[0], "A1 claim", ""))
-		events := slices.DeleteFunc(w.events(), func(e Event) bool { return e.Type == typeClaimed })
+		events := slices.DeleteFunc(w.events(), func(e Event) bool { return e.Type == Claimed })
 		if r := Check(events, nil, opts); !strings.Contains(gaps(r), "whose claim would be among") || len(r.Findings) > 0 {
 			t.Errorf("%+v", r)
 		}
@@ -296,7 +288,7 @@ func TestWhatCannotBeJudgedIsSaid(t *testing.T) {
 		}
 	})
 	t.Run("an older version", func(t *testing.T) {
-		r := Check([]Event{{Seq: 1, Type: typeClaimed, App: "a", Epoch: 1}, {Seq: 2, Type: typeClaimed, App: "a", Epoch: 1}}, nil, opts)
+		r := Check([]Event{{Seq: 1, Type: Claimed, App: "a", Epoch: 1}, {Seq: 2, Type: Claimed, App: "a", Epoch: 1}}, nil, opts)
 		if !strings.Contains(gaps(r), "older version") || len(r.Findings) > 0 {
 			t.Errorf("%+v", r)
 		}

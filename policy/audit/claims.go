@@ -8,8 +8,8 @@ import (
 	"github.com/regent/regent/policy"
 )
 
-// checkClaims: an epoch is given once, later ones are higher, and nobody claims
-// whose session has ended.
+// checkClaims checks that each epoch is given once, that later claims have higher epochs, and that
+// no node claims after the end of its session.
 func (h *history) checkClaims() {
 	for _, a := range h.apps {
 		byEpoch := slices.Clone(a.claims)
@@ -17,7 +17,7 @@ func (h *history) checkClaims() {
 		for i := 1; i < len(byEpoch); i++ {
 			x, y := byEpoch[i-1], byEpoch[i]
 			if x.Epoch == y.Epoch && (x.Session != y.Session || x.Claim != y.Claim) {
-				h.find(DoubleOwner, a.name, byClock, []*Event{x, y}, "epoch %d of %s was claimed by %s and by %s", x.Epoch, a.name, x.Node, y.Node)
+				h.find(TwoClaims, a.name, byClock, []*Event{x, y}, "epoch %d of %s was claimed by %s and by %s", x.Epoch, a.name, x.Node, y.Node)
 			}
 		}
 		h.checkGrowth(a.name, "claimed", byEpoch)
@@ -27,9 +27,9 @@ func (h *history) checkClaims() {
 	}
 }
 
-// checkGrowth looks for a lower epoch after a higher one. list is sorted by
-// epoch. For each the earliest of all higher ones is enough, on its own clock
-// and by the time of day.
+// checkGrowth looks for a lower epoch after a higher one. list is sorted by epoch. Each event is
+// compared only with the earliest one of all higher epochs, both on its own clock and by the time
+// of day.
 func (h *history) checkGrowth(name policy.App, what string, list []*Event) {
 	onClock := map[string]*Event{}
 	var ever *Event
@@ -61,7 +61,7 @@ func (h *history) checkGrowth(name policy.App, what string, list []*Event) {
 	}
 }
 
-// checkAlive: what was done in a session was done before its end.
+// checkAlive checks that an event happened before the end of its session.
 func (h *history) checkAlive(e *Event, what string) {
 	for _, end := range h.ends[e.Session] {
 		if o := h.before(sent(end), learned(e)); o != unknown {

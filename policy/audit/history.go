@@ -10,24 +10,24 @@ import (
 	"github.com/regent/regent/policy/node"
 )
 
-// history is everything that is judged, in an order that depends on nothing but
-// its contents.
+// history is everything that Check judges. Its order depends only on its contents.
 type history struct {
 	opts   Options
-	events []Event // by sequence
-	lives  []*life // in order of their first event
+	events []Event // sorted by sequence
+	lives  []*life // sorted by their first event
 	lifeOf map[policy.Nonce]*life
-	ends   map[policy.Session][]*Event // that say that a session is over
-	apps   []*app                      // in order of their first event
+	ends   map[policy.Session][]*Event // events that say that a session has ended
+	apps   []*app                      // sorted by their first event
 	appOf  map[policy.App]*app
 	report Report
-	mute   int // events that say too little to judge by
+	mute   int // events without the fields that are needed as evidence
+	newer  int // events and records that only a newer version can judge
 }
 
-// life is one process that wrote events.
+// life is one node process that wrote events.
 type life struct {
 	node  node.Name
-	lines []*Event // by number
+	lines []*Event // sorted by number
 	at    map[uint64]int
 }
 
@@ -38,17 +38,17 @@ type app struct {
 	instances []*instance
 }
 
-// instance is one run, from the order to start it until all its processes were
-// confirmed gone.
+// instance is one run of an app: from the order to start it until all its processes are confirmed
+// gone.
 type instance struct {
 	start *Event
 	end   *Event // nil: none is recorded
-	sign  *Event // the last that shows it alive, or its end
+	sign  *Event // the latest event that shows it alive, or its end
 	claim *Event // nil: none is recorded
-	again bool   // not the first by its claim: a restart in place
+	again bool   // a restart under the same claim
 }
 
-// runOf names an instance.
+// runOf identifies an instance.
 type runOf struct {
 	life policy.Nonce
 	run  uint64
@@ -76,8 +76,8 @@ func newHistory(events []Event, opts Options) *history {
 	return h
 }
 
-// dropRepetitions: what was written twice, because the first answer was lost,
-// has one number.
+// dropRepetitions drops events that were written twice because the first answer was lost. Both have
+// the same number.
 func (h *history) dropRepetitions() {
 	type line struct {
 		life policy.Nonce
@@ -94,8 +94,12 @@ func (h *history) dropRepetitions() {
 	})
 }
 
-// sort puts an event where it belongs.
+// sort adds an event to its process, its app and the ends of sessions.
 func (h *history) sort(e *Event) {
+	if e.Newer() {
+		h.newer++
+		return
+	}
 	if e.Life == "" || e.N == 0 || e.Clock == "" {
 		if e.evidence() {
 			h.mute++
@@ -110,20 +114,20 @@ func (h *history) sort(e *Event) {
 	}
 	l.lines = append(l.lines, e)
 	switch e.Type {
-	case typeFenced, typeCertified, typeDown, typeLeft:
+	case Fenced, Certified, NodeDown, NodeLeft:
 		if e.Session != "" {
 			h.ends[e.Session] = append(h.ends[e.Session], e)
 		}
-	case typeClaimed:
+	case Claimed:
 		a := h.app(e.App)
 		a.claims = append(a.claims, e)
 	}
 }
 
-// evidence reports whether an event of this type is judged at all.
+// evidence reports whether events of this type are judged.
 func (e *Event) evidence() bool {
 	switch e.Type {
-	case typeClaimed, typeStarting, typeStopped, typeExited, typeStartFailed, typeFenced, typeCertified:
+	case Claimed, AppStarting, AppStopped, AppExited, AppStartFailed, Fenced, Certified:
 		return true
 	}
 	return false
@@ -139,29 +143,29 @@ func (h *history) app(name policy.App) *app {
 	return a
 }
 
-// findRuns puts together the events of each instance.
+// findRuns collects the events of each instance.
 func (h *history) findRuns() {
 	runs := map[runOf]*instance{}
 	for _, l := range h.lives {
 		for _, e := range l.lines {
 			if e.Session == "" || e.Run == 0 {
-				continue // of an app that is not the cluster's, or of no instance
+				continue // a local app, or no instance at all
 			}
 			id := runOf{e.Life, e.Run}
 			in := runs[id]
 			switch e.Type {
-			case typeStarting:
+			case AppStarting:
 				if in == nil {
 					in = &instance{start: e, sign: e}
 					runs[id] = in
 					a := h.app(e.App)
 					a.instances = append(a.instances, in)
 				}
-			case typeStarted, typeStopping:
+			case AppStarted, AppStopping:
 				if in != nil {
 					in.sign = e
 				}
-			case typeStopped, typeExited, typeStartFailed:
+			case AppStopped, AppExited, AppStartFailed:
 				if in != nil {
 					in.end, in.sign = e, e
 				}
@@ -170,8 +174,7 @@ func (h *history) findRuns() {
 	}
 }
 
-// missing is how many events of a life between two numbers, both excluded, are
-// not there.
+// missing counts the missing events of a process between two numbers, without those two.
 func (l *life) missing(after, before uint64) uint64 {
 	if before <= after+1 {
 		return 0
@@ -181,26 +184,26 @@ func (l *life) missing(after, before uint64) uint64 {
 	return before - after - 1 - uint64(j-i)
 }
 
-// last is the latest number of a life.
+// last returns the highest number of a process.
 func (l *life) last() uint64 { return l.lines[len(l.lines)-1].N }
 
-// order is what is known of two moments.
+// order says whether one moment was before another.
 type order int
 
 const (
 	unknown order = iota
-	byClock       // the first was earlier: by one clock, or by one life's numbers
-	byDay         // the first was earlier by the time of day, by more than Skew
+	byClock       // before it, by one clock or by the numbers of one process
+	byDay         // before it by more than Skew, by the time of day
 )
 
-// moment is when something happened, as somebody saw it.
+// moment is a point in time on the clock of event e.
 type moment struct {
 	e    *Event
 	mono time.Duration
 }
 
-// learned is when an event was learned; sent is when what it reports was sent,
-// which is the earliest that it can have been true.
+// learned is when the node learned of the event. sent is when it sent the request that the event
+// reports: the earliest time at which the event can have been true.
 func learned(e *Event) moment { return moment{e, e.Mono} }
 
 func sent(e *Event) moment {
@@ -210,7 +213,7 @@ func sent(e *Event) moment {
 	return moment{e, e.Sent}
 }
 
-// day is a moment by the time of day.
+// day converts a moment to the time of day.
 func (m moment) day() time.Time { return m.e.Time.Add(m.mono - m.e.Mono) }
 
 // before reports whether a was certainly earlier than b.
@@ -230,7 +233,7 @@ func (h *history) before(a, b moment) order {
 	return unknown
 }
 
-// oneClock reports whether two events have one clock.
+// oneClock reports whether two events have the same clock.
 func oneClock(a, b *Event) bool { return a.Life == b.Life || a.Clock == b.Clock }
 
 func (h *history) find(kind Kind, app policy.App, o order, evidence []*Event, format string, args ...any) {

@@ -7,8 +7,8 @@ import (
 	"github.com/regent/regent/policy"
 )
 
-// checkInstances: each has a claim that is its own, made before it and in a
-// session that had not ended; and those of later claims have higher epochs.
+// checkInstances checks that each instance has a claim of its own, made before it and in a session
+// that had not ended. Instances of later claims must have higher epochs.
 func (h *history) checkInstances() {
 	for _, a := range h.apps {
 		var first []*Event
@@ -19,7 +19,7 @@ func (h *history) checkInstances() {
 			h.checkClaim(a, in, claims[s.Epoch])
 			h.checkAlive(in.start, "started "+string(a.name))
 			if c := in.claim; c != nil && c.Life == in.start.Life && !in.again && h.lifeOf[c.Life].missing(c.N, in.start.N) == 0 {
-				first = append(first, in.start) // certainly no restart in place
+				first = append(first, in.start) // certainly not a restart under an old claim
 			}
 		}
 		slices.SortStableFunc(first, func(x, y *Event) int { return cmp.Compare(x.Epoch, y.Epoch) })
@@ -27,11 +27,10 @@ func (h *history) checkInstances() {
 	}
 }
 
-// startOf is a claim by which a life starts instances.
+// startOf identifies a claim under which a process starts instances.
 type startOf struct{ life, claim policy.Nonce }
 
-// index finds the claims of each epoch, and the number of the first start by
-// each claim.
+// index returns the claims of each epoch, and the number of the first start under each claim.
 func (a *app) index() (claims map[policy.Epoch][]*Event, begun map[startOf]uint64) {
 	claims, begun = map[policy.Epoch][]*Event{}, map[startOf]uint64{}
 	for _, c := range a.claims {
@@ -46,8 +45,8 @@ func (a *app) index() (claims map[policy.Epoch][]*Event, begun map[startOf]uint6
 	return claims, begun
 }
 
-// checkClaim finds the claim of an instance. That none is recorded means
-// something only if nothing of its life is missing before it.
+// checkClaim finds the claim of an instance. If none is recorded, that is a violation only if no
+// earlier event of the process is missing.
 func (h *history) checkClaim(a *app, in *instance, claims []*Event) {
 	s := in.start
 	var other *Event
@@ -62,21 +61,10 @@ func (h *history) checkClaim(a *app, in *instance, claims []*Event) {
 	switch missing := h.lifeOf[s.Life].missing(0, s.N); {
 	case in.claim != nil:
 	case other != nil:
-		h.find(DoubleOwner, a.name, byClock, []*Event{other, s}, "%s started %s by epoch %d, which is %s's", s.Node, a.name, s.Epoch, other.Node)
+		h.find(TwoClaims, a.name, byClock, []*Event{other, s}, "%s started %s by epoch %d, which is %s's", s.Node, a.name, s.Epoch, other.Node)
 	case missing > 0:
 		h.gap(1, "instances whose claim would be among events that are missing")
 	default:
 		h.find(WithoutClaim, a.name, byClock, []*Event{s}, "%s started %s by epoch %d and had not claimed it", s.Node, a.name, s.Epoch)
 	}
-}
-
-// declared reports whether two instances may be there at once: one has a
-// reservation from the node of the other (takeover: overlap). The claim of the
-// higher epoch says so.
-func declared(x, y *instance) bool {
-	if x.start.Epoch > y.start.Epoch {
-		x, y = y, x
-	}
-	c := y.claim
-	return c != nil && c.Op == opReserve && c.From == x.start.Node && x.start.Node != y.start.Node
 }

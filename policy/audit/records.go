@@ -8,8 +8,8 @@ import (
 	"github.com/regent/regent/policy"
 )
 
-// checkRecords looks at the revisions of the apps' records that the bucket still
-// has: their order is certain.
+// checkRecords checks the revisions of ownership records that the bucket still has. Their order is
+// certain.
 func (h *history) checkRecords(cells []policy.Cell) {
 	cells = slices.DeleteFunc(slices.Clone(cells), func(c policy.Cell) bool { return c.Key.Kind != policy.KeyApp })
 	slices.SortStableFunc(cells, func(a, b policy.Cell) int {
@@ -26,17 +26,21 @@ func (h *history) checkRecords(cells []policy.Cell) {
 	}
 }
 
-// given is an epoch that a record gave to a claim.
+// given is an epoch that a record has given to a claim.
 type given struct {
 	slot policy.Slot
 	cell policy.Cell
 }
 
-// checkRecord judges the revisions of one record, oldest first.
+// checkRecord checks the revisions of one record, oldest first.
 func (h *history) checkRecord(cells []policy.Cell) {
 	var last policy.Cell
 	claims := map[policy.Epoch]given{}
 	for _, c := range cells {
+		if c.Newer {
+			h.newer++
+			continue
+		}
 		if c.App == nil {
 			h.gap(1, "revisions of records that can't be read")
 			continue
@@ -51,7 +55,7 @@ func (h *history) checkRecord(cells []policy.Cell) {
 			}
 			was, known := claims[s.Epoch]
 			if known && was.slot.Nonce != s.Nonce {
-				h.findRecord(DoubleOwner, was.cell, c, fmt.Sprintf("epoch %d of %s was given to %s and to %s", s.Epoch, c.App.App, by(was.slot), by(s)))
+				h.findRecord(TwoClaims, was.cell, c, fmt.Sprintf("epoch %d of %s was given to %s and to %s", s.Epoch, c.App.App, by(was.slot), by(s)))
 			}
 			if !known || was.slot.Empty() {
 				claims[s.Epoch] = given{s, c}
@@ -73,10 +77,10 @@ func (h *history) findRecord(kind Kind, a, b policy.Cell, text string) {
 	})
 }
 
-// checkAlarms: what nodes noticed while it happened.
+// checkAlarms reports the alarms that nodes have raised.
 func (h *history) checkAlarms() {
 	for i := range h.events {
-		if e := &h.events[i]; e.Type == typeDouble {
+		if e := &h.events[i]; e.Type == DoubleOwner {
 			h.find(Alarm, e.App, byClock, []*Event{e}, "%s raised the alarm: %s", cmp.Or(e.By, e.Node, "somebody"), cmp.Or(e.Detail, string(e.App)))
 		}
 	}
@@ -123,6 +127,7 @@ func (h *history) countMissing() {
 	}
 	h.gap(missing, "events that are missing: they were lost, or are still waiting for the store")
 	h.gap(cut, "lives whose first events lie before the beginning")
+	h.gap(h.newer, "events and records that were written by a newer regent: run its verify")
 	h.gap(h.mute, "events of an older version, which say too little")
 	if h.opts.Middle {
 		h.gap(1, "everything before the beginning: the stream was trimmed, or only a part was asked for")

@@ -8,7 +8,7 @@ import (
 	"github.com/regent/regent/policy"
 )
 
-// checkTogether looks for instances of one app that were there at once.
+// checkTogether looks for two instances of one app at the same time.
 func (h *history) checkTogether() {
 	for _, a := range h.apps {
 		list := slices.Clone(a.instances)
@@ -20,23 +20,17 @@ func (h *history) checkTogether() {
 	}
 }
 
-// meeting of two instances: the one of the lower epoch showed a sign of life
-// after the other had begun. Whichever began first, that must not be: if it was
-// the lower one, both were there; if it was the higher one, the lower must not
-// have begun.
-type meeting struct {
-	x, y *instance
-	o    order
-}
-
-// checkMeetings finds, for each instance, those of lower epochs that outlived
-// its beginning. The latest signs of life are enough to find some, on its own
-// clock and by the time of day. list is sorted by epoch.
+// checkMeetings looks, for each instance, for one of a lower epoch that was still alive after it
+// had begun. That is always a violation: either both ran at once, or the lower epoch started after
+// the higher one.
+//
+// list is sorted by epoch. It is enough to compare with the instances that were alive last, on the
+// same clock and by the time of day.
 func (h *history) checkMeetings(name policy.App, list []*instance) {
 	onClock := map[string][]*instance{}
 	var ever []*instance
 	for i := 0; i < len(list); {
-		same := i // those of one epoch are looked at together
+		same := i // instances of one epoch are not compared here
 		for same < len(list) && list[same].start.Epoch == list[i].start.Epoch {
 			same++
 		}
@@ -51,58 +45,32 @@ func (h *history) checkMeetings(name policy.App, list []*instance) {
 	}
 }
 
-// latestMax is how many instances are kept to compare with: two that are
-// declared, with their restarts in place, and whoever should not be there.
-const latestMax = 6
+// latestMax is how many of those instances are kept. One is enough to find a violation; more of
+// them show which others took part.
+const latestMax = 3
 
-// latest adds x to those with the latest signs of life.
+// latest adds x to a list of the instances that were alive last.
 func latest(list []*instance, x *instance, at func(*Event) int64) []*instance {
 	list = append(list, x)
 	slices.SortStableFunc(list, func(a, b *instance) int { return cmp.Compare(at(b.sign), at(a.sign)) })
 	return list[:min(len(list), latestMax)]
 }
 
-// meet judges an instance against those that may have outlived its beginning.
+// meet reports each of others that was still alive after y had begun.
 func (h *history) meet(name policy.App, y *instance, others []*instance) {
-	var met []meeting
-	var claims []policy.Nonce
+	var met []*instance
 	for _, x := range others {
 		o := h.before(learned(y.start), learned(x.sign))
-		if o == unknown || slices.ContainsFunc(met, func(m meeting) bool { return m.x == x }) {
+		if o == unknown || slices.Contains(met, x) {
 			continue
 		}
-		met = append(met, meeting{x, y, o})
-		if !slices.Contains(claims, x.start.Claim) {
-			claims = append(claims, x.start.Claim)
-		}
-	}
-	// One that is declared is no violation, nor because of another that is not.
-	// Two that are both declared beside y are.
-	undeclared := slices.DeleteFunc(slices.Clone(met), func(m meeting) bool { return declared(m.x, y) })
-	if len(claims) == 1 || len(undeclared) > 0 {
-		met = undeclared
-	}
-	for _, m := range met {
-		switch {
-		case y.claim == nil:
-			h.gap(1, "instances that may have been declared beside another one by a claim that is missing")
-		default:
-			h.findMeeting(name, m, len(claims) > 1)
-		}
+		met = append(met, x)
+		h.find(Overlap, name, o, []*Event{x.start, y.start, x.sign}, "%s ran on %s (epoch %d) for at least %v after it had begun on %s (epoch %d)",
+			name, x.start.Node, x.start.Epoch, since(y.start, x.sign).Round(time.Microsecond), y.start.Node, y.start.Epoch)
 	}
 }
 
-func (h *history) findMeeting(name policy.App, m meeting, third bool) {
-	x, y := m.x, m.y
-	beside := ""
-	if third {
-		beside = ", beside a third"
-	}
-	h.find(Overlap, name, m.o, []*Event{x.start, y.start, x.sign}, "%s ran on %s (epoch %d) for at least %v after it had begun on %s (epoch %d)%s",
-		name, x.start.Node, x.start.Epoch, since(y.start, x.sign).Round(time.Microsecond), y.start.Node, y.start.Epoch, beside)
-}
-
-// since is how long after a b was, by their clock if they have one.
+// since returns the time from a to b, by their common clock if they have one.
 func since(a, b *Event) time.Duration {
 	if oneClock(a, b) {
 		return b.Mono - a.Mono
@@ -110,8 +78,8 @@ func since(a, b *Event) time.Duration {
 	return b.Time.Sub(a.Time)
 }
 
-// checkSuccessions asks, for each instance and the next one, what shows that the
-// first had ended. list is sorted by epoch.
+// checkSuccessions checks, for each instance and the next one, that the first had ended. list is
+// sorted by epoch.
 func (h *history) checkSuccessions(name policy.App, list []*instance) {
 	for i, x := range list {
 		if i == len(list)-1 {
@@ -122,12 +90,8 @@ func (h *history) checkSuccessions(name policy.App, list []*instance) {
 		}
 		y := list[i+1]
 		switch {
-		case declared(x, y):
-			h.report.Exact++
 		case x.end != nil && x.start.Life == y.start.Life && y.start.N < x.end.N && x.start.Epoch == y.start.Epoch:
 			h.find(Overlap, name, byClock, []*Event{x.start, y.start, x.end}, "%s started %s twice (epoch %d): the first had not ended", x.start.Node, name, x.start.Epoch)
-		case x.end != nil && y.claim == nil && h.before(learned(y.start), learned(x.end)) != unknown:
-			h.report.Unjudged++ // it may have been declared
 		case x.end != nil:
 			h.count(h.before(learned(x.end), learned(y.start)), x.end, y.start)
 		default:
@@ -136,8 +100,8 @@ func (h *history) checkSuccessions(name policy.App, list []*instance) {
 	}
 }
 
-// count says how two moments were compared. Those that are not in order have
-// been found by then.
+// count counts how two moments were compared. If their order is wrong, another check has reported
+// it already.
 func (h *history) count(o order, a, b *Event) {
 	if o == byClock || oneClock(a, b) {
 		h.report.Exact++
@@ -146,8 +110,9 @@ func (h *history) count(o order, a, b *Event) {
 	}
 }
 
-// checkEnd: nothing records the end of x. It ended with its session, if that is
-// recorded; and if its own life goes on without having ended it, it did not.
+// checkEnd judges an instance x without a recorded end. It ended with its session, if the end of
+// the session is recorded. If its process went on in that session and recorded no end, x did not
+// end.
 func (h *history) checkEnd(name policy.App, x, y *instance) {
 	l := h.lifeOf[x.start.Life]
 	if x.start.Life == y.start.Life {
@@ -161,7 +126,7 @@ func (h *history) checkEnd(name policy.App, x, y *instance) {
 	if h.checkProof(x, y) {
 		return
 	}
-	if late := h.later(l, x, y); late != nil && y.claim != nil {
+	if late := h.later(l, x, y); late != nil {
 		o := h.before(learned(y.start), learned(late))
 		h.find(Overlap, name, o, []*Event{x.start, y.start, late}, "%s ran on %s (epoch %d) when %s began on %s (epoch %d): its node's session went on and it had not ended",
 			name, x.start.Node, x.start.Epoch, name, y.start.Node, y.start.Epoch)
@@ -175,8 +140,7 @@ func (h *history) unended() {
 	h.gap(1, "instances whose end is not recorded, and neither is that of their session")
 }
 
-// checkProof reports whether the end of x's session is recorded, and not after y
-// began.
+// checkProof reports whether the end of x's session is recorded, and not after the start of y.
 func (h *history) checkProof(x, y *instance) bool {
 	var open *Event
 	for _, end := range h.ends[x.start.Session] {
@@ -185,7 +149,7 @@ func (h *history) checkProof(x, y *instance) bool {
 			return true
 		}
 		if h.before(learned(y.start), sent(end)) == unknown {
-			open = end // as far as can be told
+			open = end // their order is unknown
 		}
 	}
 	if open != nil {
@@ -194,8 +158,8 @@ func (h *history) checkProof(x, y *instance) bool {
 	return open != nil
 }
 
-// later is an event of x's life, in x's session and after y began, if nothing of
-// that life is missing up to there.
+// later returns an event of x's process, in x's session, after the start of y. It returns nil if an
+// event of that process is missing before it.
 func (h *history) later(l *life, x, y *instance) *Event {
 	i := l.at[x.start.N]
 	for j := i + 1; j < len(l.lines); j++ {
@@ -203,7 +167,7 @@ func (h *history) later(l *life, x, y *instance) *Event {
 		if e.N != l.lines[j-1].N+1 {
 			return nil
 		}
-		if e.Session == x.start.Session && e.Type != typeStarting && h.before(learned(y.start), learned(e)) != unknown {
+		if e.Session == x.start.Session && e.Type != AppStarting && h.before(learned(y.start), learned(e)) != unknown {
 			return e
 		}
 	}

@@ -47,7 +47,6 @@ type testNode struct {
 type testApp struct {
 	name  policy.App
 	epoch policy.Epoch
-	over  bool // takeover: overlap
 	owner *testRun
 }
 
@@ -80,7 +79,7 @@ func newWorld(rng func(n int) int, hosts, nodes, apps int) *world {
 		w.boot(n)
 	}
 	for i := range apps {
-		w.apps = append(w.apps, &testApp{name: policy.App(fmt.Sprint("app", i)), over: i%2 == 1})
+		w.apps = append(w.apps, &testApp{name: policy.App(fmt.Sprint("app", i))})
 	}
 	return w
 }
@@ -133,7 +132,7 @@ func (w *world) claim(a *testApp, n *testNode, op string, from node.Name) *testR
 	w.pass(20 * time.Millisecond)
 	a.epoch++
 	r := &testRun{node: n, session: n.session, claim: policy.Nonce(w.id("claim")), epoch: a.epoch}
-	e := w.write(n, Event{Type: typeClaimed, App: a.name, Node: n.name, From: from, Epoch: r.epoch, Session: r.session, Claim: r.claim, Op: op})
+	e := w.write(n, Event{Type: Claimed, App: a.name, Node: n.name, From: from, Epoch: r.epoch, Session: r.session, Claim: r.claim, Op: op})
 	e.Sent = sent
 	return r
 }
@@ -141,17 +140,17 @@ func (w *world) claim(a *testApp, n *testNode, op string, from node.Name) *testR
 func (w *world) start(a *testApp, r *testRun) {
 	r.node.run++
 	r.run = r.node.run
-	w.about(a, r, typeStarting)
+	w.about(a, r, AppStarting)
 }
 
-func (w *world) about(a *testApp, r *testRun, what string) {
+func (w *world) about(a *testApp, r *testRun, what EventType) {
 	w.write(r.node, Event{Type: what, App: a.name, Node: r.node.name, Epoch: r.epoch, Session: r.session, Claim: r.claim, Run: r.run})
 }
 
 func (w *world) stop(a *testApp, r *testRun) {
-	w.about(a, r, typeStopping)
+	w.about(a, r, AppStopping)
 	w.pass(time.Second)
-	w.about(a, r, typeStopped)
+	w.about(a, r, AppStopped)
 }
 
 func (w *world) up() (up []*testNode) {
@@ -185,11 +184,9 @@ func (w *world) move() {
 	case w.rng(4) == 0:
 		w.crash(a.owner.node)
 	case w.rng(3) == 0:
-		w.about(a, a.owner, typeExited)
+		w.about(a, a.owner, AppExited)
 		w.start(a, a.owner) // in place
-		w.about(a, a.owner, typeStarted)
-	case a.over && a.owner.node != n:
-		w.overlap(a, n)
+		w.about(a, a.owner, AppStarted)
 	default:
 		w.stop(a, a.owner)
 		a.owner = nil
@@ -199,24 +196,11 @@ func (w *world) move() {
 func (w *world) begin(a *testApp) {
 	w.start(a, a.owner)
 	if w.rng(5) == 0 {
-		w.about(a, a.owner, typeStartFailed)
+		w.about(a, a.owner, AppStartFailed)
 		a.owner = nil
 		return
 	}
-	w.about(a, a.owner, typeStarted)
-}
-
-// overlap starts the next one before the old one stops.
-func (w *world) overlap(a *testApp, n *testNode) {
-	next := w.claim(a, n, opReserve, a.owner.node.name)
-	w.start(a, next)
-	if w.rng(3) == 0 { // the old one ends meanwhile and begins again
-		w.about(a, a.owner, typeExited)
-		w.start(a, a.owner)
-	}
-	w.about(a, next, typeStarted)
-	w.stop(a, a.owner)
-	a.owner = next
+	w.about(a, a.owner, AppStarted)
 }
 
 func (w *world) revive() {
@@ -230,7 +214,7 @@ func (w *world) revive() {
 
 // fence ends the session of a node that lives on.
 func (w *world) fence(n *testNode) {
-	w.write(n, Event{Type: typeFenced, Node: n.name, Session: n.session})
+	w.write(n, Event{Type: Fenced, Node: n.name, Session: n.session})
 	for _, a := range w.apps {
 		if a.owner != nil && a.owner.node == n {
 			w.stop(a, a.owner)
@@ -248,14 +232,14 @@ func (w *world) crash(n *testNode) {
 	switch up := w.up(); {
 	case w.rng(3) == 0:
 		e := w.put(n.host, Event{
-			Type: typeCertified, Node: n.name, Session: n.session, Op: "S4 certify",
+			Type: Certified, Node: n.name, Session: n.session, Op: "S4 certify",
 			By: n.name, Life: n.life + "/warden", N: 1, Clock: n.host.clock,
 		})
 		e.Sent = n.host.boot + sent
 	case len(up) > 0 && w.rng(4) > 0:
 		by := up[w.rng(len(up))]
 		w.pass(100 * time.Millisecond)
-		e := w.write(by, Event{Type: typeDown, Node: n.name, Session: n.session, Op: "S3 expire"})
+		e := w.write(by, Event{Type: NodeDown, Node: n.name, Session: n.session, Op: "S3 expire"})
 		e.Sent = by.host.boot + sent
 	}
 	w.pass(time.Second)

@@ -1,6 +1,7 @@
 package config
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"slices"
@@ -11,14 +12,19 @@ import (
 	"github.com/regent/regent/policy/node"
 )
 
-// ErrTwoVoters is behind the error of a configuration whose JetStream servers
-// would be two: the loss of either stops both.
+// ErrTwoVoters: the configuration leads to two voters. That is an error, because both stop if one
+// of them is lost.
 var ErrTwoVoters = errors.New("two voters")
 
-// Voters lists the nodes that run JetStream, as self sees them, sorted:
-// servers, else the first 1, 3 or 5 nodes named in distributed, else of the
-// sync lists and self; and the arbiter besides. The error is a Diagnostic,
-// ErrTwoVoters where that is why.
+// Voters returns the voters, sorted. These nodes run JetStream. The first of these lists that is
+// not empty counts:
+//
+//   - the key servers
+//   - the first 1, 3 or 5 nodes in distributed, by name
+//   - the first 1, 3 or 5 of the sync lists and self
+//
+// The arbiter is always a voter too. In the last two lists it counts as one of the 3 or 5. Errors
+// are Diagnostics; they may wrap ErrTwoVoters.
 func (c *Config) Voters(self node.Name) ([]node.Name, error) {
 	voters, at := c.Servers, c.at.servers
 	if len(voters) == 0 {
@@ -38,12 +44,12 @@ func (c *Config) Voters(self node.Name) ([]node.Name, error) {
 func (c *Config) defaultVoters(self node.Name) ([]node.Name, Position) {
 	names, at := c.DistributedNodes(), c.at.distributed
 	if len(names) == 0 {
-		names, at = c.unlisted(self), Position{}
+		names, at = c.syncNodes(self), Position{}
 	}
 	odd := 0
 	if c.Arbiter != "" {
 		names = slices.DeleteFunc(names, func(n node.Name) bool { return n == c.Arbiter })
-		odd = 1 // the arbiter makes the number odd
+		odd = 1 // the arbiter makes the number odd again
 	}
 	for _, n := range []int{5, 3} {
 		if len(names) >= n-odd {
@@ -56,9 +62,9 @@ func (c *Config) defaultVoters(self node.Name) ([]node.Name, Position) {
 	return names[:min(1, len(names))], at
 }
 
-// unlisted are the nodes when nothing is distributed: those of the sync lists,
-// where a node doesn't name itself, and self.
-func (c *Config) unlisted(self node.Name) []node.Name {
+// syncNodes returns the nodes if no app is distributed: self and the sync lists, which don't contain
+// the node itself.
+func (c *Config) syncNodes(self node.Name) []node.Name {
 	names := slices.Concat(c.Sync.Mandatory, c.Sync.Optional)
 	if self != "" {
 		names = append(names, self)
@@ -75,15 +81,14 @@ func twoVoters(at Position, voters []node.Name) Diagnostic {
 	}
 }
 
-// CheckNode says whether a node of this name can belong to the configuration:
-// its name must be of the same kind as the others, and a hidden node can't be
-// in a list of distributed. The error is a Diagnostic.
+// CheckNode checks whether a node can use this configuration. Its name must be short or long like
+// the others, and a hidden node must not be in distributed. The error is a Diagnostic.
 func (c *Config) CheckNode(self node.Name, hidden bool) error {
 	for _, n := range c.at.nodes {
 		if n.value.Long() != self.Long() {
 			return Diagnostic{
 				Position: n.at,
-				Message:  fmt.Sprintf("%s is a %s name, but this node's, %s, is a %s one", n.value, length(n.value), self, length(self)),
+				Message:  fmt.Sprintf("%s is a %s name, but this node's, %s, is a %s one", n.value, nameKind(n.value), self, nameKind(self)),
 				Hint:     "a cluster is all short names (--sname) or all long ones (--name)",
 			}
 		}
@@ -99,62 +104,55 @@ func (c *Config) CheckNode(self node.Name, hidden bool) error {
 	return nil
 }
 
-// PortMap tells where each node of the configuration is reached, sorted by
-// name: on every host the nodes, in the order of their names, have the client
-// and cluster ports counted up from the bases; addresses go before that. self
-// has a place too where nothing is distributed, since it isn't in its own sync
-// lists. resolve turns a host (of hosts, or of a node's name) into an address,
-// so that two names of one machine count as one; nil takes it as it is.
+// PortMap returns the addresses of all nodes, sorted by name. The nodes of a host get ports in the
+// order of their names, counted up from Ports. The key addresses overrides this. If nothing is
+// distributed, self gets ports too, because a node is not in its own sync lists. resolve turns a
+// host name into an address, so that two names of one machine count as one. nil: use host names as
+// they are.
 func (c *Config) PortMap(self node.Name, resolve func(host string) (string, error)) ([]Address, error) {
 	nodes := c.Nodes()
 	if len(c.Specs) == 0 && len(c.Servers) == 0 && self != "" {
 		nodes = sortedSet(append(nodes, self))
 	}
-	next := map[string]int{}
+	hosts := map[string]string{}
+	for _, h := range c.Hosts {
+		hosts[h.Name] = h.Addr
+	}
+	configured := map[node.Name]Address{}
+	for _, a := range c.Addresses {
+		configured[a.Node] = a
+	}
+	count := map[string]int{} // nodes on each machine so far
 	var out []Address
 	for _, n := range nodes {
-		host := c.host(n.Host())
-		place := host
+		host := cmp.Or(hosts[n.Host()], n.Host())
+		machine := host
 		if resolve != nil {
 			var err error
-			if place, err = resolve(host); err != nil {
+			if machine, err = resolve(host); err != nil {
 				return nil, fmt.Errorf("resolve host %q of %s: %w", host, n, err)
 			}
 		}
-		a, err := c.address(n, host, next[place])
+		a, err := c.address(n, host, count[machine], configured[n])
 		if err != nil {
 			return nil, err
 		}
-		next[place]++
+		count[machine]++
 		out = append(out, a)
 	}
 	return out, collision(out)
 }
 
-// host is the address of a node's host part.
-func (c *Config) host(name string) string {
-	i := slices.IndexFunc(c.Hosts, func(h Host) bool { return h.Name == name })
-	if i < 0 {
-		return name
-	}
-	return c.Hosts[i].Addr
-}
-
-// address is that of the i-th node of a host.
-func (c *Config) address(n node.Name, host string, i int) (Address, error) {
+// address returns the address of node number i on a host. Values in configured win.
+func (c *Config) address(n node.Name, host string, i int, configured Address) (Address, error) {
 	if c.Ports.Client+i > 65535 || c.Ports.Cluster+i > 65535 {
 		return Address{}, fmt.Errorf("no port left for %s: %d nodes on host %s from %d and %d", n, i+1, host, c.Ports.Client, c.Ports.Cluster)
 	}
-	a := Address{n, joinPort(host, c.Ports.Client+i), joinPort(host, c.Ports.Cluster+i)}
-	for _, said := range c.Addresses {
-		if said.Node == n && said.Client != "" {
-			a.Client = said.Client
-		}
-		if said.Node == n && said.Cluster != "" {
-			a.Cluster = said.Cluster
-		}
-	}
-	return a, nil
+	return Address{
+		Node:    n,
+		Client:  cmp.Or(configured.Client, joinPort(host, c.Ports.Client+i)),
+		Cluster: cmp.Or(configured.Cluster, joinPort(host, c.Ports.Cluster+i)),
+	}, nil
 }
 
 func joinPort(host string, port int) string {
@@ -164,7 +162,7 @@ func joinPort(host string, port int) string {
 	return host + ":" + strconv.Itoa(port)
 }
 
-// collision refuses a map in which two servers share an address.
+// collision returns an error if two servers have the same address.
 func collision(addresses []Address) error {
 	owner := map[string]node.Name{}
 	for _, a := range addresses {
@@ -178,9 +176,8 @@ func collision(addresses []Address) error {
 	return nil
 }
 
-// Timing is the lease: what the configuration says over the default of the
-// mode. The error, a Diagnostic at lease or kv_outage, says why the two don't
-// fit together.
+// Timing returns the lease from the configuration, or the default for an embedded or external NATS.
+// If lease and kv_outage don't fit together, the error is a Diagnostic.
 func (c *Config) Timing(external bool) (policy.Lease, error) {
 	ttl, outage := policy.EmbeddedTTL, policy.EmbeddedKVOutage
 	if external {
@@ -200,7 +197,7 @@ func (c *Config) Timing(external bool) (policy.Lease, error) {
 	return l, nil
 }
 
-// Digest is policy's digest of what the configuration says.
+// Digest returns the policy.Digest of this configuration.
 func (c *Config) Digest(cluster string, voters []node.Name) string {
 	return policy.Digest(cluster, voters, c.Specs)
 }

@@ -169,6 +169,8 @@ func TestDigest(t *testing.T) {
 		base + "apps: {a: {takeover: never}}",
 		base + "apps: {a: {start_phases: [x]}}",
 		base + "apps: {a: {start_type: otp}}",
+		base + "apps: {a: {on_crash_loop: stop}}",
+		base + "rules: erlang\napps: {a: {start_type: full, on_crash_loop: next_node}, b: {start_type: full, on_crash_loop: next_node}}",
 		"",
 	} {
 		if digest(other) == want {
@@ -198,7 +200,11 @@ func TestCompare(t *testing.T) {
 		{"distributed: [{app: a, timeout: 1s, nodes: [a@h, [b@h, d@h]]}]\n", "a: list differs: [a@h, {b@h, c@h}] and [a@h, {b@h, d@h}]\nvoters differs: [a@h, b@h, c@h] and [a@h, b@h, d@h]\n"},
 		{base + "apps: {a: {takeover: never, start_phases: [x, {y: 1}], start_type: otp}}", "a: takeover differs: exclusive and never\na: start_phases differs: [] and [x, y 1]\n"},
 		{base + "apps: {a: {start_type: otp}}\nservers: [b@h]", "a: start_type differs: full and otp\nvoters differs: [a@h, b@h, c@h] and [b@h]\n"},
+		{base + "apps: {a: {on_crash_loop: stop}}", "a: on_crash_loop differs: next_node and stop\n"},
+		{base + "rules: erlang", "rules differs: regent and erlang\n"},
+		{base + "rules: erlang\napps: {a: {on_crash_loop: next_node, start_type: full}}", "rules differs: regent and erlang\n"},
 		{base + "ports: {client: 5222}\nhosts: {h: i}", "address of a@h differs: h:4222 h:6222 and i:5222 i:6222\naddress of b@h differs: h:4223 h:6223 and i:5223 i:6223\naddress of c@h differs: h:4224 h:6224 and i:5224 i:6224\n"},
+		{"rules: erlang\ndistributed: [{app: a, timeout: 1s, nodes: [a@h, [b@h, c@h]]}, {app: b, nodes: [a@h]}]", "rules differs: regent and erlang\nb: list differs: not distributed and [a@h]\n"},
 		{"distributed: [{app: b, nodes: [a@h, b@h, c@h]}]", "a: list differs: [a@h, {b@h, c@h}] and not distributed\nb: list differs: not distributed and [a@h, b@h, c@h]\n"},
 	} {
 		var b strings.Builder

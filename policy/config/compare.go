@@ -9,46 +9,48 @@ import (
 	"github.com/regent/regent/policy/node"
 )
 
-// Difference is one thing on which two configurations must agree and don't.
+// Difference is a difference between two configurations that must agree.
 type Difference struct {
-	App  policy.App // "" where it is not about one app
-	What string     // list, order, equals, timeout, takeover, start_type, start_phases, voters, address of NODE
-	A, B string     // what each says
+	App  policy.App // "": not about a single app
+	What string     // list, order, equals, timeout, takeover, on_crash_loop, start_type, start_phases, rules, voters, address of NODE
+	A, B string     // the two values
+}
+
+func (d Difference) subject() string {
+	if d.App == "" {
+		return d.What
+	}
+	return string(d.App) + ": " + d.What
 }
 
 func (d Difference) String() string {
-	subject := d.What
-	if d.App != "" {
-		subject = string(d.App) + ": " + d.What
-	}
-	return fmt.Sprintf("%s differs: %s and %s", subject, d.A, d.B)
+	return fmt.Sprintf("%s differs: %s and %s", d.subject(), d.A, d.B)
 }
 
-// Change says it of one specification that replaces another.
+// Change returns text for a changed specification: from A to B.
 func (d Difference) Change() string {
-	subject := d.What
-	if d.App != "" {
-		subject = string(d.App) + ": " + d.What
-	}
-	return fmt.Sprintf("%s from %s to %s", subject, d.A, d.B)
+	return fmt.Sprintf("%s from %s to %s", d.subject(), d.A, d.B)
 }
 
-// Compare lists what nodes with these configurations would disagree on: the
-// specs, the voters, and the ports.
+// Compare returns the differences on which nodes with these configurations would disagree:
+// specifications, voters and ports.
 func Compare(a, b *Config) []Difference {
 	diffs := CompareSpecs(a.Specs, b.Specs)
-	selfA, selfB := absent(a, b), absent(b, a)
+	selfA, selfB := guessSelf(a, b), guessSelf(b, a)
 	if va, vb := a.voterText(selfA), b.voterText(selfB); va != vb {
 		diffs = append(diffs, Difference{What: "voters", A: va, B: vb})
 	}
 	return append(diffs, compareAddresses(a, b, selfA, selfB)...)
 }
 
-// absent guesses the name of a's own node, which is not in its own sync lists:
-// the one node that only b knows.
-func absent(a, b *Config) node.Name {
+// guessSelf guesses the name of the node that uses a. A node is not in its own sync lists, so it is
+// the only node that b has and a has not.
+func guessSelf(a, b *Config) node.Name {
 	known := a.Nodes()
-	only := slices.DeleteFunc(b.Nodes(), func(n node.Name) bool { return slices.Contains(known, n) })
+	only := slices.DeleteFunc(b.Nodes(), func(n node.Name) bool {
+		_, found := slices.BinarySearch(known, n)
+		return found
+	})
 	if len(only) != 1 {
 		return ""
 	}
@@ -67,12 +69,12 @@ func compareAddresses(a, b *Config, selfA, selfB node.Name) []Difference {
 	mapA, errA := a.PortMap(selfA, nil)
 	mapB, errB := b.PortMap(selfB, nil)
 	if errA != nil || errB != nil {
-		return nil // reported where each is used
+		return nil // other checks report these errors
 	}
 	var diffs []Difference
 	for _, x := range mapA {
-		i := slices.IndexFunc(mapB, func(y Address) bool { return x.Node == y.Node })
-		if i < 0 || x == mapB[i] {
+		i, found := slices.BinarySearchFunc(mapB, x.Node, func(y Address, n node.Name) int { return strings.Compare(string(y.Node), string(n)) })
+		if !found || x == mapB[i] {
 			continue
 		}
 		y := mapB[i]
@@ -85,9 +87,13 @@ func compareAddresses(a, b *Config, selfA, selfB node.Name) []Difference {
 	return diffs
 }
 
-// CompareSpecs lists what two sets of specs, both sorted by app, disagree on.
+// CompareSpecs returns the differences between two lists of specifications. Both must be sorted by
+// app.
 func CompareSpecs(a, b []policy.Spec) []Difference {
 	var diffs []Difference
+	if len(a) > 0 && len(b) > 0 && a[0].Rules != b[0].Rules { // all specs of a configuration have the same rules
+		diffs = append(diffs, Difference{What: "rules", A: string(a[0].Rules), B: string(b[0].Rules)})
+	}
 	for len(a) > 0 || len(b) > 0 {
 		switch {
 		case len(b) == 0 || len(a) > 0 && a[0].App < b[0].App:
@@ -114,13 +120,19 @@ func compareSpec(a, b policy.Spec) []Difference {
 	differ(listDifference(a, b), groupText(sortedGroups(a.Groups)), groupText(sortedGroups(b.Groups)))
 	differ("timeout", a.Timeout.String(), b.Timeout.String())
 	differ("takeover", string(a.Takeover), string(b.Takeover))
-	differ("start_type", startTypeText(a.FullStart), startTypeText(b.FullStart))
+	// If both values are the defaults of their rules, only the rules differ.
+	ours, theirs := defaultsOf(a.Rules), defaultsOf(b.Rules)
+	if a.OnCrashLoop != ours.onCrashLoop || b.OnCrashLoop != theirs.onCrashLoop {
+		differ("on_crash_loop", string(a.OnCrashLoop), string(b.OnCrashLoop))
+	}
+	if a.FullStart != ours.fullStart || b.FullStart != theirs.fullStart {
+		differ("start_type", startTypeText(a.FullStart), startTypeText(b.FullStart))
+	}
 	differ("start_phases", phaseText(a.StartPhases), phaseText(b.StartPhases))
 	return diffs
 }
 
-// listDifference names how two lists differ: other nodes, the same in another
-// order, or only grouped otherwise.
+// listDifference says how two lists differ: other nodes, other groups, or another order.
 func listDifference(a, b policy.Spec) string {
 	x, y := a.Nodes(), b.Nodes()
 	switch {
@@ -148,7 +160,7 @@ func sortedGroups(groups [][]node.Name) [][]node.Name {
 	return out
 }
 
-// groupText is the list as Erlang writes it.
+// groupText returns the list in Erlang syntax.
 func groupText(groups [][]node.Name) string {
 	var parts []string
 	for _, g := range groups {

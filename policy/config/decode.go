@@ -11,16 +11,58 @@ import (
 	"github.com/regent/regent/policy/node"
 )
 
-// decoder turns values into typed settings and collects what is wrong with
-// them. Its methods return ok false after they reported why.
+// decoder turns values into settings and collects errors. If one of its methods returns ok false,
+// it has added the error already.
 type decoder struct {
 	errors   []Diagnostic
 	warnings []Diagnostic
+
+	// What the files say so far. A file replaces what earlier files say. finish turns the following
+	// fields into those of config.
+	config                       *Config
+	distributed                  []entry
+	mandatory, optional, servers nodeList
+	permissions                  []located[Permission]
+	addresses                    map[node.Name]located[Address]
+	cookies                      map[node.Name]located[Foreign]
+	apps                         map[policy.App]*definition
+	syntax                       syntax // of the last section with apps, or of the last section if there are no apps
 }
 
-func (d *decoder) add(diag Diagnostic) {
+// nodeList is a list of nodes with its position.
+type nodeList struct {
+	nodes []located[node.Name]
+	at    Position
+}
+
+func newDecoder() *decoder {
+	return &decoder{
+		config:    &Config{Ports: Ports{defaultClientPort, defaultClusterPort}},
+		addresses: map[node.Name]located[Address]{},
+		cookies:   map[node.Name]located[Foreign]{},
+		apps:      map[policy.App]*definition{},
+		syntax:    yaml,
+	}
+}
+
+// storeIfOK returns a function that stores a value if ok is true.
+func storeIfOK[T any](dst *T) func(T, bool) {
+	return func(v T, ok bool) {
+		if ok {
+			*dst = v
+		}
+	}
+}
+
+func (d *decoder) add(diag Diagnostic) { collect(&d.errors, diag) }
+
+// collect stores at most reportsMax+1 entries. The last one only tells sorted that there are more.
+func collect(list *[]Diagnostic, diag Diagnostic) {
+	if len(*list) > reportsMax {
+		return
+	}
 	diag.Message = oneLine(diag.Message)
-	d.errors = append(d.errors, diag)
+	*list = append(*list, diag)
 }
 
 func (d *decoder) errorf(at Position, hint, format string, args ...any) {
@@ -28,20 +70,15 @@ func (d *decoder) errorf(at Position, hint, format string, args ...any) {
 }
 
 func (d *decoder) warnf(at Position, hint, format string, args ...any) {
-	d.warnings = append(d.warnings, Diagnostic{Position: at, Message: oneLine(fmt.Sprintf(format, args...)), Hint: hint})
+	collect(&d.warnings, Diagnostic{Position: at, Message: fmt.Sprintf(format, args...), Hint: hint})
 }
 
-// fail adds an error that may be a Diagnostic.
-func (d *decoder) fail(err error) {
-	if diag, ok := err.(Diagnostic); ok {
-		d.add(diag)
-		return
-	}
-	d.add(Diagnostic{Message: err.Error(), cause: err})
-}
-
-// sorted is diagnostics in the order of each file; the files stay in theirs.
+// sorted sorts by position within each file. The files keep their order.
 func sorted(list []Diagnostic) []Diagnostic {
+	if len(list) > reportsMax {
+		more := Diagnostic{Position: Position{File: list[reportsMax].File}, Message: fmt.Sprintf("there are more: only %d are shown", reportsMax)}
+		return append(sorted(list[:reportsMax]), more)
+	}
 	order := map[string]int{}
 	for _, e := range list {
 		if _, seen := order[e.File]; !seen {
@@ -57,8 +94,8 @@ func sorted(list []Diagnostic) []Diagnostic {
 	return list
 }
 
-// field is one key of a section or mapping, what reads its value, and what the
-// reference says about it; read is nil for a key that only a later version has.
+// field is a key of a section or mapping: its name, the function that reads its value, and its
+// documentation.
 type field struct {
 	name string
 	read func(value)
@@ -67,32 +104,45 @@ type field struct {
 
 // object reads a mapping with known keys.
 func (d *decoder) object(v value, what string, fields ...field) {
-	for _, p := range d.pairs(v, what) {
-		name, ok := p.key.str()
-		if !ok {
-			d.errorf(p.key.at, "", "expected a key of %s, found %v", what, p.key)
-			continue
-		}
+	if len(d.errors) > reportsMax {
+		return // saves time with a huge wrong file: further errors are not shown
+	}
+	d.eachKey(v, what, func(name string, p pair) {
 		i := slices.IndexFunc(fields, func(f field) bool { return f.name == name })
 		switch {
+		case what == theApp && slices.Contains(notYet, name):
+			d.errorf(p.key.at, "", "%s is not supported by this version", name)
 		case i < 0:
 			d.errorf(p.key.at, d.suggest(name, fields), "unknown key %s in %s", clip(name), what)
-		case fields[i].read == nil:
-			d.errorf(p.key.at, "", "%s is not supported by this version", name)
 		default:
 			fields[i].read(p.val)
+		}
+	})
+}
+
+// eachKey calls read for each pair of a mapping whose keys are names.
+func (d *decoder) eachKey(v value, what string, read func(name string, p pair)) {
+	for _, p := range d.pairs(v, what) {
+		if name, ok := p.key.str(); ok {
+			read(name, p)
+		} else {
+			d.errorf(p.key.at, "", "expected a key of %s, found %v", what, p.key)
 		}
 	}
 }
 
-// pairs reads a mapping and refuses repeated keys.
+// pairs reads a mapping. Repeated keys are errors.
 func (d *decoder) pairs(v value, what string) []pair {
 	if v.kind == kindNull && v.syntax == yaml {
-		return nil // a key with nothing after the colon
+		return nil // YAML: nothing after the colon
 	}
 	pairs, bad, ok := v.entries()
 	if !ok {
 		d.errorf(bad.at, "", "expected %s, found %v", pairsOf(v, what), bad)
+		return nil
+	}
+	if len(pairs) > entriesMax {
+		d.tooMany(pairs[entriesMax].key.at, what)
 		return nil
 	}
 	seen := map[string]Position{}
@@ -116,17 +166,15 @@ func pairsOf(v value, what string) string {
 	return "a mapping for " + what
 }
 
-// suggest names the known key that is closest, or where the key belongs.
+// suggest returns a hint for an unknown key: the right place for it, a similar key, or all known
+// keys.
 func (d *decoder) suggest(name string, fields []field) string {
-	if hint, ok := elsewhere(name); ok {
+	if hint, ok := rightPlace(name); ok {
 		return hint
 	}
 	best, distance := "", max(2, len(name)/4)+1
 	for _, f := range fields {
-		if f.read == nil {
-			continue
-		}
-		if n := edits(name, f.name); n < distance {
+		if n := editDistance(name, f.name); n < distance {
 			best, distance = f.name, n
 		}
 	}
@@ -135,15 +183,13 @@ func (d *decoder) suggest(name string, fields []field) string {
 	}
 	var known []string
 	for _, f := range fields {
-		if f.read != nil {
-			known = append(known, f.name)
-		}
+		known = append(known, f.name)
 	}
 	return "known keys: " + strings.Join(known, ", ")
 }
 
-// elsewhere knows keys that people put into the wrong place.
-func elsewhere(name string) (hint string, ok bool) {
+// rightPlace returns a hint for keys that people often put into the wrong place.
+func rightPlace(name string) (hint string, ok bool) {
 	switch name {
 	case "sync_nodes_mandatory", "sync_nodes_optional", "sync_nodes_timeout":
 		return fmt.Sprintf("in Erlang it belongs to the kernel section, in YAML it is sync: {%s: ...}", strings.TrimPrefix(name, "sync_nodes_")), true
@@ -155,8 +201,8 @@ func elsewhere(name string) (hint string, ok bool) {
 	return "", false
 }
 
-// edits is the Levenshtein distance.
-func edits(a, b string) int {
+// editDistance returns the Levenshtein distance of a and b.
+func editDistance(a, b string) int {
 	if len(a) > 100 || len(b) > 100 {
 		return max(len(a), len(b))
 	}
@@ -179,7 +225,7 @@ func edits(a, b string) int {
 	return row[len(b)]
 }
 
-// text reads a string that may not be empty.
+// text reads a string that is not empty.
 func (d *decoder) text(v value, what string) (string, bool) {
 	s, ok := d.anyText(v, what)
 	if ok && s == "" {
@@ -189,8 +235,8 @@ func (d *decoder) text(v value, what string) (string, bool) {
 	return s, ok
 }
 
-// anyText reads a string. A number is taken as it is written; true and null
-// are too easily meant as something else.
+// anyText reads a string. It accepts numbers as they are written, but not true and null, because
+// they often mean something else.
 func (d *decoder) anyText(v value, what string) (string, bool) {
 	s, ok := v.str()
 	if !ok && v.raw != "" {
@@ -214,7 +260,15 @@ func (d *decoder) list(v value, what string) ([]value, bool) {
 	if !ok {
 		d.errorf(v.at, "", "expected %s, found %v", what, v)
 	}
+	if len(items) > entriesMax {
+		d.tooMany(items[entriesMax].at, what)
+		return nil, false
+	}
 	return items, ok
+}
+
+func (d *decoder) tooMany(at Position, what string) {
+	d.errorf(at, "", "more than %d entries in %s", entriesMax, what)
 }
 
 func (d *decoder) node(v value) (located[node.Name], bool) {
@@ -230,27 +284,31 @@ func (d *decoder) node(v value) (located[node.Name], bool) {
 	return located[node.Name]{n, v.at}, true
 }
 
-// nodes reads a list of nodes without repetition.
-func (d *decoder) nodes(v value, what string) []located[node.Name] {
+// nodeList reads a list of different nodes.
+func (d *decoder) nodeList(v value, what string) nodeList {
+	list := nodeList{at: v.at}
 	items, ok := d.list(v, "a list of nodes for "+what)
 	if !ok {
-		return nil
+		return list
 	}
-	var names []located[node.Name]
+	seen := map[node.Name]Position{}
 	for _, item := range items {
-		if n, ok := d.node(item); ok && d.unrepeated(names, n, what) {
-			names = append(names, n)
+		if n, ok := d.node(item); ok && d.unrepeated(seen, n, what) {
+			list.nodes = append(list.nodes, n)
 		}
 	}
-	return names
+	return list
 }
 
-func (d *decoder) unrepeated(names []located[node.Name], n located[node.Name], what string) bool {
-	i := slices.IndexFunc(names, func(m located[node.Name]) bool { return m.value == n.value })
-	if i >= 0 {
-		d.errorf(n.at, "", "node %s is repeated in %s, first at %v", n.value, what, names[i].at)
+// unrepeated adds n to seen. If n is already there, it reports an error and returns false.
+func (d *decoder) unrepeated(seen map[node.Name]Position, n located[node.Name], what string) bool {
+	first, again := seen[n.value]
+	if again {
+		d.errorf(n.at, "", "node %s is repeated in %s, first at %v", n.value, what, first)
+		return false
 	}
-	return i < 0
+	seen[n.value] = n.at
+	return true
 }
 
 func (d *decoder) app(v value) (policy.App, bool) {
@@ -267,13 +325,14 @@ func (d *decoder) app(v value) (policy.App, bool) {
 }
 
 func (d *decoder) bool(v value, what string) (b, ok bool) {
-	if b, ok = v.boolean(); !ok {
+	if v.kind != kindBool && v.kind != kindAtom || v.text != "true" && v.text != "false" {
 		d.errorf(v.at, "", "expected true or false for %s, found %v", what, v)
+		return false, false
 	}
-	return b, ok
+	return v.text == "true", true
 }
 
-// integer reads an integer between low and high.
+// integer reads an integer from low to high.
 func (d *decoder) integer(v value, what string, low, high int) (int, bool) {
 	n, err := strconv.Atoi(v.text)
 	if v.kind != kindInt {
@@ -287,11 +346,11 @@ func (d *decoder) integer(v value, what string, low, high int) (int, bool) {
 	return n, true
 }
 
-// durationMax is what Erlang's timers take: 2^32-1 ms, 49 days.
+// durationMax is the limit of Erlang's timers: 2^32-1 ms, 49 days.
 const durationMax = (1<<32 - 1) * time.Millisecond
 
-// duration reads a duration of at least least, in whole milliseconds: an
-// integer number of unit in Erlang, a Go duration in YAML.
+// duration reads a duration in whole milliseconds, at least `least`. In Erlang it is an integer,
+// counted in unit. In YAML it is a Go duration.
 func (d *decoder) duration(v value, what string, unit, least time.Duration) (time.Duration, bool) {
 	n, ok := d.anyDuration(v, what, unit)
 	switch {

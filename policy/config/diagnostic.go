@@ -8,10 +8,10 @@ import (
 	"unicode"
 )
 
-// Position is a place in a file. Line and Column count from 1, Column in
-// characters; Line is 0 where a file as a whole is meant.
+// Position is a position in a file. Line and Column count from 1, Column in characters. Line 0
+// means the whole file.
 type Position struct {
-	File         string // as it was given, or found by an include
+	File         string // name as the caller gave it, or as an include found it
 	Line, Column int
 }
 
@@ -26,15 +26,15 @@ func (p Position) compare(q Position) int {
 	return cmp.Or(strings.Compare(p.File, q.File), cmp.Compare(p.Line, q.Line), cmp.Compare(p.Column, q.Column))
 }
 
-// Diagnostic is one thing that is wrong, or suspicious, and where.
+// Diagnostic is an error or a warning, with its position.
 type Diagnostic struct {
 	Position
 	Message string // one line
-	Hint    string // what to do about it; may be empty
+	Hint    string // what the user can do; may be empty
 	cause   error
 }
 
-// Error is "FILE:LINE:COL: message", without the hint.
+// Error returns "FILE:LINE:COL: message", without the hint.
 func (d Diagnostic) Error() string {
 	if d.Position == (Position{}) {
 		return d.Message
@@ -42,13 +42,13 @@ func (d Diagnostic) Error() string {
 	return d.Position.String() + ": " + d.Message
 }
 
-// Unwrap is the sentinel or the I/O error behind it, or nil.
+// Unwrap returns the cause, or nil.
 func (d Diagnostic) Unwrap() error { return d.cause }
 
-// Diagnostics is every error of a configuration, in the order of the files.
+// Diagnostics are all errors of a configuration, in the order of the files.
 type Diagnostics []Diagnostic
 
-// Error is one line for each, and an indented one for its hint.
+// Error returns one line for each error, and an indented line for its hint.
 func (ds Diagnostics) Error() string {
 	var lines []string
 	for _, d := range ds {
@@ -60,7 +60,7 @@ func (ds Diagnostics) Error() string {
 	return strings.Join(lines, "\n")
 }
 
-// Unwrap lets errors.Is and errors.As look at each.
+// Unwrap makes errors.Is and errors.As work with each error.
 func (ds Diagnostics) Unwrap() []error {
 	errs := make([]error, len(ds))
 	for i, d := range ds {
@@ -69,8 +69,7 @@ func (ds Diagnostics) Unwrap() []error {
 	return errs
 }
 
-// oneLine escapes what would break a line, or a terminal: messages quote what
-// stands in files.
+// oneLine escapes line breaks and control characters, because messages quote text from files.
 func oneLine(s string) string {
 	var b strings.Builder
 	for _, r := range s {

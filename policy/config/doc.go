@@ -1,11 +1,11 @@
-// Package config reads the configuration of a node: an Erlang .config file or
-// YAML, with one meaning.
+// Package config reads the configuration of a node, from an Erlang .config file or from YAML. Both
+// can say the same.
 //
-// Which syntax a file has is decided by its content. An Erlang file is one
-// list of {Application, [{Key, Value}]} and "file.config" includes; the
-// sections kernel and regent are ours, the others are kept as the environment
-// of their applications. A YAML file is one mapping; application_env holds
-// there what other sections hold in Erlang.
+// The content of a file decides which syntax it has. An Erlang file is one list with two kinds of
+// entries: {Application, [{Key, Value}]}, and "file.config", which includes another file. regent
+// uses the sections kernel and regent. It keeps the other sections as the environment of their
+// applications. A YAML file is one mapping. Its key application_env has the content of Erlang's
+// other sections.
 //
 //	Erlang                                     YAML
 //	{kernel, [{distributed, [...]}]}           distributed
@@ -14,29 +14,33 @@
 //	{kernel, [{sync_nodes_timeout, Ms}]}       sync: {timeout: ...}
 //	{kernel, [{permissions, [...]}]}           permissions
 //	{kernel, [{net_ticktime, Seconds}]}        net_ticktime
-//	{regent, [{KEY, ...}]}                     KEY: hosts, ports, addresses, lease, kv_outage, servers, arbiter, apps, allow_exec, cookies
+//	{regent, [{KEY, ...}]}                     KEY: rules, hosts, ports, addresses, lease, kv_outage, servers, arbiter, apps, allow_exec, cookies
 //	{APP, [{Key, Value}]}                      application_env: {APP: {KEY: VALUE}}
 //
-// [Keys] has all of them, with their values, defaults and meanings.
+// docs/configuration.md lists all keys, with values, defaults and meanings. The key rules changes
+// some of the defaults.
 //
-// Maps are lists of pairs (or maps) in Erlang, strings may be strings,
-// binaries or atoms. Durations are milliseconds in Erlang (net_ticktime:
-// seconds, as in OTP) and Go durations in YAML; infinity is infinity.
+// In Erlang, a mapping is a list of pairs or a map. A string may be a string, a binary or an atom.
+// Durations are milliseconds in Erlang (net_ticktime: seconds, as in OTP) and Go durations in YAML.
+// Both know infinity.
 //
-// Several files, and the includes of each where they stand, merge key by key,
-// and the later wins: kernel's keys and the keys of other applications are
-// replaced as a whole, as in OTP; hosts, addresses, ports and apps are merged
-// entry by entry, an app's keys one by one, and env, stop and restart again
-// entry by entry. Within one file, a repeated application, app, node or key is
-// an error.
+// Several files are merged key by key, and the last one wins. An included file counts at the place
+// of its name. How values are merged:
 //
-// As JSON (args, start phases, other applications' environment) atoms,
-// binaries, strings and lists of printable Latin-1 characters are strings,
-// except true, false and null, which are themselves; tuples are arrays, and so
-// are lists of pairs; maps are objects.
+//   - Keys of kernel and of other applications are replaced as a whole, as in OTP.
+//   - hosts, addresses, ports and apps are merged entry by entry.
+//   - The keys of an app are merged one by one; its env, stop and restart entry by entry.
 //
-// Load collects every error it can tell apart and returns them as
-// [Diagnostics]; what is legal but without effect is in Config.Warnings.
-// Columns count characters from 1. Nothing here does I/O: files come through a
-// [Reader].
+// Within one file, a repeated application, app, node or key is an error.
+//
+// Some values are passed on as JSON: args, arguments of start phases, and the environment of other
+// applications. Atoms, binaries, strings and lists of printable Latin-1 characters become strings,
+// but the atoms true, false and null become JSON's own. Tuples and lists become arrays, also lists
+// of pairs. Maps become objects.
+//
+// To add a key of an app, see [App]. To add another key, see [Config].
+//
+// Load returns all errors that it finds as [Diagnostics]. Config.Warnings has settings that are
+// legal but have no effect. Columns count characters from 1. This package does no I/O: files come
+// from a [Reader].
 package config

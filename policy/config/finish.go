@@ -1,63 +1,37 @@
 package config
 
 import (
+	"cmp"
+	"maps"
 	"slices"
 	"strings"
-	"time"
 
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/node"
 )
 
-// finish turns the merged layers into a Config: defaults are filled in, and
-// what can only be judged as a whole is judged.
-func (d *decoder) finish(l *layer) *Config {
-	c := &Config{
-		Sync: Sync{
-			Mandatory: names(l.mandatory),
-			Optional:  names(l.optional),
-		},
-		Hosts:   l.hosts,
-		Ports:   Ports{DefaultClientPort, DefaultClusterPort},
-		Servers: names(l.servers),
-		Env:     l.env,
+// finish fills in the defaults and checks the configuration as a whole.
+func (d *decoder) finish() *Config {
+	c := d.config
+	if c.Rules == "" {
+		c.Rules = d.defaultRules()
 	}
-	c.at.apps = map[policy.App]Position{}
-	take(&c.Lease, &c.at.lease, l.lease)
-	take(&c.KVOutage, &c.at.kvOutage, l.kvOutage)
-	take(&c.AllowExec, new(Position), l.allowExec)
-	take(&c.NetTicktime, new(Position), l.netTicktime)
-	take(&c.Sync.Timeout, new(Position), l.syncTimeout)
-	take(&c.Ports.Client, new(Position), l.client)
-	take(&c.Ports.Cluster, new(Position), l.cluster)
-	take(&c.Arbiter, &c.at.arbiter, l.arbiter)
-	take(new([]located[node.Name]), &c.at.servers, l.servers)
-	take(new([]entry), &c.at.distributed, l.distributed)
-	c.Sync.Defined = l.syncTimeout != nil
-	for _, a := range l.addresses {
-		c.Addresses = append(c.Addresses, a.value)
+	c.Sync.Mandatory, c.Sync.Optional = values(d.mandatory.nodes), values(d.optional.nodes)
+	c.Servers, c.at.servers = values(d.servers.nodes), d.servers.at
+	c.Permissions = values(d.permissions)
+	c.OverrideHosts()
+	c.Env = mergeSections(c.Env)
+	for _, n := range slices.Sorted(maps.Keys(d.addresses)) {
+		c.Addresses = append(c.Addresses, d.addresses[n].value)
 	}
-	d.addCookies(c, l)
-	c.addApps(l)
-	d.include(c, l)
-	c.mentions(l)
-	d.check(c, l)
+	d.addCookies(c)
+	d.addApps(c)
+	d.setIncluded(c)
+	d.addSpecs(c)
+	d.addMentions(c)
+	d.check(c)
 	c.Warnings = sorted(d.warnings)
 	return c
-}
-
-// take copies what was said, and where.
-func take[T any](dst *T, at *Position, src *located[T]) {
-	if src != nil {
-		*dst, *at = src.value, src.at
-	}
-}
-
-func names(list *located[[]located[node.Name]]) []node.Name {
-	if list == nil {
-		return nil
-	}
-	return values(list.value)
 }
 
 func values[T any](list []located[T]) []T {
@@ -68,139 +42,93 @@ func values[T any](list []located[T]) []T {
 	return out
 }
 
-// addCookies demands what a connection with another cluster can't do without.
-func (d *decoder) addCookies(c *Config, l *layer) {
-	for _, f := range l.cookies {
+// mergeSections sorts the sections and their keys. The last value of a key wins.
+func mergeSections(list []Section) []Section {
+	list = combine(list, func(a, b Section) int { return strings.Compare(a.App, b.App) }, func(dst *Section, src Section) {
+		dst.Values = append(dst.Values, src.Values...)
+	})
+	for i := range list {
+		list[i].Values = combine(list[i].Values, func(a, b Value) int { return strings.Compare(a.Key, b.Key) }, replace)
+	}
+	return list
+}
+
+// combine sorts a list and merges equal elements. Later elements win.
+func combine[T any](list []T, order func(a, b T) int, merge func(dst *T, src T)) []T {
+	slices.SortStableFunc(list, order)
+	var out []T
+	for _, x := range list {
+		if last := len(out) - 1; last >= 0 && order(out[last], x) == 0 {
+			merge(&out[last], x)
+			continue
+		}
+		out = append(out, x)
+	}
+	return out
+}
+
+func replace[T any](dst *T, src T) { *dst = src }
+
+// addCookies adds the nodes of other clusters. Each needs a file and a server.
+func (d *decoder) addCookies(c *Config) {
+	for _, n := range slices.Sorted(maps.Keys(d.cookies)) {
+		f := d.cookies[n]
 		if f.value.File == "" || f.value.Server == "" {
-			d.errorf(f.at, "write {file: FILE, server: URL}", "the cookie of %s needs a file and a server", f.value.Node)
+			d.errorf(f.at, "write {file: FILE, server: URL}", "the cookie of %s needs a file and a server", n)
 		}
 		c.Cookies = append(c.Cookies, f.value)
 	}
 }
 
-// addApps makes the specs and the definitions, sorted by name.
-func (c *Config) addApps(l *layer) {
-	defs := slices.Clone(l.apps)
-	var entries []entry
-	if l.distributed != nil {
-		entries = slices.SortedFunc(slices.Values(l.distributed.value), func(a, b entry) int {
-			return strings.Compare(string(a.app), string(b.app))
-		})
-	}
-	for _, e := range entries {
-		def := definition{name: e.app, syntax: e.syntax}
-		i, found := slices.BinarySearchFunc(defs, def, definitionOrder)
-		if !found {
-			defs = slices.Insert(defs, i, def)
+// addApps adds the definitions of all apps, sorted by name. An app that is only in distributed gets
+// defaults.
+func (d *decoder) addApps(c *Config) {
+	for _, e := range d.distributed {
+		if d.apps[e.app] == nil {
+			d.apps[e.app] = new(newDefinition(e.app))
 		}
-		defs[i].syntax = e.syntax
-		c.Specs = append(c.Specs, e.spec(defs[i]))
-		c.at.apps[e.app] = e.at
+		d.apps[e.app].Local = false
 	}
-	for _, def := range defs {
-		app := def.app()
-		_, distributed := c.at.apps[def.name]
-		app.Local = !distributed
-		c.Apps = append(c.Apps, app)
+	for _, app := range slices.Sorted(maps.Keys(d.apps)) {
+		c.Apps = append(c.Apps, d.apps[app].complete(c.Rules))
 	}
 }
 
-// spec joins an entry with the part of its app's definition that changes
-// decisions; the start phases come later, with those of included apps. An app with the key start_phases, even if it lists none, is told
-// of a failover as such (OTP: application_controller).
-func (e entry) spec(def definition) policy.Spec {
-	s := policy.Spec{
-		App:       e.app,
-		Timeout:   e.timeout,
-		Takeover:  or(def.takeover, policy.Exclusive),
-		FullStart: def.fullStart(e.syntax),
-	}
-	for _, g := range e.groups {
-		s.Groups = append(s.Groups, values(g))
-	}
-	return s
-}
-
-func (def definition) fullStart(s syntax) bool { return def.phases != nil || or(def.full, s == yaml) }
-
-func or[T any](p *T, otherwise T) T {
-	if p != nil {
-		return *p
-	}
-	return otherwise
-}
-
-// DefaultStopTimeout is how long an app may take to stop where nothing else is
-// said.
-const DefaultStopTimeout = 10 * time.Second
-
-// Defaults of an app.
-const (
-	defaultStopSignal     = "TERM"
-	defaultRestartWithin  = 5 * time.Second
-	defaultRestartBackoff = 200 * time.Millisecond
-	defaultRestartsYAML   = 3
-)
-
-// app fills in the defaults. An app whose entry is in a .config file isn't
-// restarted locally, as in OTP.
-func (def definition) app() App {
-	restarts := 0
-	if def.syntax == yaml {
-		restarts = defaultRestartsYAML
-	}
-	return App{
-		Name:    def.name,
-		Command: or(def.command, nil),
-		Env:     def.env,
-		Dir:     or(def.dir, ""),
-		Args:    or(def.args, ""),
-		Type:    or(def.restartType, policy.Temporary),
-		Stop:    Stop{or(def.stop.signal, defaultStopSignal), or(def.stop.timeout, DefaultStopTimeout)},
-		Restart: Restart{
-			or(def.restart.max, restarts),
-			or(def.restart.within, defaultRestartWithin),
-			or(def.restart.backoff, defaultRestartBackoff),
-		},
-		StartPhases: or(def.phases, nil),
-		Takeover:    or(def.takeover, policy.Exclusive),
-		FullStart:   def.fullStart(def.syntax),
-	}
-}
-
-// mentions collects every node and where it stands.
-func (c *Config) mentions(l *layer) {
-	if l.distributed != nil {
-		for _, e := range l.distributed.value {
-			c.at.nodes = append(c.at.nodes, slices.Concat(e.groups...)...)
+// addSpecs adds the specifications, sorted by app.
+func (d *decoder) addSpecs(c *Config) {
+	for _, e := range d.distributed {
+		var groups [][]node.Name
+		for _, g := range e.groups {
+			groups = append(groups, values(g))
 		}
+		c.Specs = append(c.Specs, c.Distribute(e.app, e.timeout, groups))
 	}
-	for _, list := range []*located[[]located[node.Name]]{l.mandatory, l.optional, l.servers} {
-		if list != nil {
-			c.at.nodes = append(c.at.nodes, list.value...)
-		}
+	slices.SortFunc(c.Specs, func(a, b policy.Spec) int { return strings.Compare(string(a.App), string(b.App)) })
+}
+
+// addMentions collects all nodes with their positions.
+func (d *decoder) addMentions(c *Config) {
+	for _, e := range d.distributed {
+		c.at.nodes = append(c.at.nodes, slices.Concat(e.groups...)...)
 	}
-	if l.arbiter != nil {
-		c.at.nodes = append(c.at.nodes, *l.arbiter)
+	c.at.nodes = slices.Concat(c.at.nodes, d.mandatory.nodes, d.optional.nodes, d.servers.nodes)
+	if c.Arbiter != "" {
+		c.at.nodes = append(c.at.nodes, located[node.Name]{c.Arbiter, c.at.arbiter})
 	}
-	for _, a := range l.addresses {
-		c.at.nodes = append(c.at.nodes, located[node.Name]{a.value.Node, a.at})
+	for _, a := range c.Addresses {
+		c.at.nodes = append(c.at.nodes, located[node.Name]{a.Node, d.addresses[a.Node].at})
 	}
 }
 
-// check looks at relations between keys.
-func (d *decoder) check(c *Config, l *layer) {
+// check checks keys against each other.
+func (d *decoder) check(c *Config) {
 	d.checkKinds(c)
 	d.checkArbiter(c)
-	d.checkSync(c, l)
-	d.checkPermissions(c, l)
+	d.checkSync(c)
+	d.checkPermissions(c)
+	d.checkLocal(c)
 	if c.Ports.Client == c.Ports.Cluster {
-		at := c.at.distributed
-		for _, p := range []*located[int]{l.client, l.cluster} {
-			if p != nil {
-				at = p.at
-			}
-		}
+		at := cmp.Or(c.at.clusterPort, c.at.clientPort)
 		d.errorf(at, "", "ports.client and ports.cluster are both %d", c.Ports.Client)
 	}
 	if len(c.Servers) == 2 && c.Arbiter == "" {
@@ -208,20 +136,20 @@ func (d *decoder) check(c *Config, l *layer) {
 	}
 }
 
-// checkKinds refuses short beside long names: Erlang nodes of the two kinds
-// never connect.
+// checkKinds returns an error if short and long names are mixed: in Erlang such nodes never
+// connect.
 func (d *decoder) checkKinds(c *Config) {
 	for _, n := range c.at.nodes {
 		first := c.at.nodes[0]
 		if n.value.Long() != first.value.Long() {
 			d.errorf(n.at, "a cluster is all short names (-sname) or all long ones (-name)",
-				"%s is a %s name, but %s at %v is a %s one", n.value, length(n.value), first.value, first.at, length(first.value))
+				"%s is a %s name, but %s at %v is a %s one", n.value, nameKind(n.value), first.value, first.at, nameKind(first.value))
 			return
 		}
 	}
 }
 
-func length(n node.Name) string {
+func nameKind(n node.Name) string {
 	if n.Long() {
 		return "long"
 	}
@@ -238,30 +166,37 @@ func (d *decoder) checkArbiter(c *Config) {
 	}
 }
 
-func (d *decoder) checkSync(c *Config, l *layer) {
-	for _, list := range []*located[[]located[node.Name]]{l.mandatory, l.optional} {
-		if !c.Sync.Defined && list != nil && len(list.value) > 0 {
+func (d *decoder) checkSync(c *Config) {
+	for _, list := range []nodeList{d.mandatory, d.optional} {
+		if !c.Sync.Defined && len(list.nodes) > 0 {
 			d.warnf(list.at, "give a timeout, or infinity", "the list has no effect: without sync_nodes_timeout nothing is waited for")
 		}
 	}
-	if l.optional == nil {
-		return
-	}
-	for _, n := range l.optional.value {
-		if slices.Contains(c.Sync.Mandatory, n.value) {
+	mandatory := sortedSet(c.Sync.Mandatory)
+	for _, n := range d.optional.nodes {
+		if _, also := slices.BinarySearch(mandatory, n.value); also {
 			d.warnf(n.at, "", "%s is mandatory already", n.value)
 		}
 	}
 }
 
-func (d *decoder) checkPermissions(c *Config, l *layer) {
-	if l.permissions == nil {
-		return
-	}
-	for _, p := range l.permissions.value {
-		c.Permissions = append(c.Permissions, p.value)
+func (d *decoder) checkPermissions(c *Config) {
+	for _, p := range d.permissions {
 		if _, ok := c.App(p.value.App); !ok {
 			d.warnf(p.at, "", "the permission has no effect unless a program registers or loads %s", p.value.App)
+		}
+	}
+}
+
+// checkLocal warns about apps with a command that are not in distributed, if other apps are. The
+// user may have forgotten the entry, and then every machine runs a copy.
+func (d *decoder) checkLocal(c *Config) {
+	part := func(app policy.App) bool {
+		return slices.ContainsFunc(c.Apps, func(a App) bool { return slices.Contains(a.Included, app) })
+	}
+	for _, a := range c.Apps {
+		if len(c.Specs) > 0 && a.Local && len(a.Command) > 0 && !part(a.Name) {
+			d.warnf(c.at.distributed, "if only one copy may run, give it a list there", "%s is not in distributed: every node that starts it runs a copy", a.Name)
 		}
 	}
 }

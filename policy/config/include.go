@@ -6,53 +6,56 @@ import (
 	"github.com/regent/regent/policy"
 )
 
-// included reads the apps that an app brings up as parts of itself.
+// included reads the key included_applications.
 func (d *decoder) included(def *definition, v value) {
 	items, ok := d.list(v, "a list of apps")
 	if !ok {
 		return
 	}
-	apps := []located[policy.App]{}
+	def.included = nil
 	for _, item := range items {
 		if app, ok := d.app(item); ok {
-			apps = append(apps, located[policy.App]{app, item.at})
+			def.included = append(def.included, located[policy.App]{app, item.at})
 		}
 	}
-	def.included = &apps
 }
 
-// include tells each app which it includes. An app is included by one at most,
-// and never by itself (OTP: application(4)), so that what is told has an end.
-func (d *decoder) include(c *Config, l *layer) {
-	by := map[policy.App]policy.App{}
-	for _, def := range l.apps {
-		i := slices.IndexFunc(c.Apps, func(a App) bool { return a.Name == def.name })
-		for _, part := range or(def.included, nil) {
-			if d.mayInclude(c, by, def.name, part) {
-				by[part.value] = def.name
-				c.Apps[i].Included = append(c.Apps[i].Included, part.value)
+// setIncluded sets App.Included. An app can be included by only one other app, and never by itself
+// (OTP: application(4)). So there are no cycles.
+func (d *decoder) setIncluded(c *Config) {
+	includedBy := map[policy.App]policy.App{}
+	for i := range c.Apps {
+		app := &c.Apps[i]
+		for _, part := range d.apps[app.Name].included {
+			if d.canInclude(c, includedBy, app.Name, part) {
+				includedBy[part.value] = app.Name
+				app.Included = append(app.Included, part.value)
 			}
 		}
 	}
-	for _, def := range l.apps {
-		for _, part := range or(def.included, nil) {
-			d.checkPart(c, by, part)
+	for _, app := range c.Apps {
+		for _, part := range d.apps[app.Name].included {
+			if len(outerApps(includedBy, part.value)) > partsMax {
+				d.errorf(part.at, "", "apps include one another more than %d deep", partsMax)
+				for i := range c.Apps {
+					c.Apps[i].Included = nil // there may be a cycle that was not found
+				}
+				return
+			}
+			d.checkPart(c, includedBy, part)
 		}
-	}
-	for i := range c.Specs {
-		c.Specs[i].StartPhases = c.Phases(c.Specs[i].App)
 	}
 }
 
-func (d *decoder) mayInclude(c *Config, by map[policy.App]policy.App, app policy.App, part located[policy.App]) bool {
+func (d *decoder) canInclude(c *Config, includedBy map[policy.App]policy.App, app policy.App, part located[policy.App]) bool {
 	_, defined := c.App(part.value)
-	owner, taken := by[part.value]
+	owner, taken := includedBy[part.value]
 	switch {
 	case !defined:
 		d.errorf(part.at, "write it under apps, with its start_phases", "%s is not defined", part.value)
 	case taken:
 		d.errorf(part.at, "an app is a part of one other at most", "%s is included by %s already", part.value, owner)
-	case slices.Contains(including(by, app), part.value):
+	case slices.Contains(outerApps(includedBy, app), part.value):
 		d.errorf(part.at, "", "%s would include itself", part.value)
 	default:
 		return true
@@ -60,28 +63,29 @@ func (d *decoder) mayInclude(c *Config, by map[policy.App]policy.App, app policy
 	return false
 }
 
-// including are the apps that an app is a part of, from itself outwards.
-func including(by map[policy.App]policy.App, app policy.App) []policy.App {
+// outerApps returns app, the app that includes it, and so on outwards. It stops after partsMax+1
+// apps.
+func outerApps(includedBy map[policy.App]policy.App, app policy.App) []policy.App {
 	all := []policy.App{app}
-	for outer, ok := by[app]; ok; outer, ok = by[outer] {
+	for outer, ok := includedBy[app]; ok && len(all) <= partsMax; outer, ok = includedBy[outer] {
 		all = append(all, outer)
 	}
 	return all
 }
 
-// checkPart: OTP fails the start of an app with phases when a part has no key
-// start_phases. Here the file says so.
-func (d *decoder) checkPart(c *Config, by map[policy.App]policy.App, part located[policy.App]) {
-	all := including(by, part.value)
+// checkPart: in OTP, an app with phases fails to start if an included app has no key start_phases.
+// Here this is an error in the file.
+func (d *decoder) checkPart(c *Config, includedBy map[policy.App]policy.App, part located[policy.App]) {
+	all := outerApps(includedBy, part.value)
 	outermost, _ := c.App(all[len(all)-1])
 	if app, ok := c.App(part.value); ok && len(all) > 1 && app.StartPhases == nil && len(outermost.StartPhases) > 0 {
 		d.errorf(part.at, "an empty list will do", "%s has no start_phases, but %s, which includes it, has", part.value, outermost.Name)
 	}
 }
 
-// Phases are the start phases of an app as they are called: in the order of its
-// own, each followed by that of its parts which have it, and of theirs (OTP:
-// application_starter). Phases that only a part has are not called.
+// Phases returns the start phases of an app in the order of their calls. After each phase of the
+// app itself come the phases with the same name of its included apps (OTP: application_starter).
+// Phases that only an included app has are not called.
 func (c *Config) Phases(app policy.App) []policy.Phase {
 	a, ok := c.App(app)
 	if !ok || a.StartPhases == nil {

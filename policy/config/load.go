@@ -9,51 +9,57 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/regent/regent/policy/erlterm"
+	"github.com/regent/regent/policy/config/erlterm"
 )
 
-// Reader returns the content of a file. An error that is fs.ErrNotExist lets
-// the search for an include go on.
+// Reader returns the content of a file. After an error that is fs.ErrNotExist, the search for an
+// included file continues at the next place.
 type Reader func(path string) ([]byte, error)
 
-// includesMax bounds the files that are read: includes that include others
-// twice grow without end.
-const includesMax = 200
+// Limits of a configuration. They limit the time and memory for any input. docs/configuration.md
+// lists them. Some code needs time that grows with the square of such a value, so measure before
+// you raise one.
+const (
+	SizeMax     = erlterm.MaxSize // bytes of all files together
+	includesMax = 200
+	entriesMax  = 10_000 // entries of one list or mapping: apps, nodes, hosts
+	phasesMax   = 100    // start phases of an app
+	partsMax    = 10     // levels of apps that include other apps
+	reportsMax  = 100    // errors that are reported; the same for warnings
+)
 
-// Load reads files, in order, with their includes. ".config" may be left off.
-// The error is a [Diagnostics] with everything found wrong.
+// Load reads files in this order, with the files that they include. File names may omit ".config".
+// The error is a [Diagnostics] with all errors found.
 func Load(read Reader, files ...string) (*Config, error) {
-	l := loader{read: read, dec: &decoder{}}
+	l := loader{decoder: newDecoder(), read: read}
 	for _, name := range files {
-		l.top(name)
+		l.load(name)
 	}
-	m := merge(l.layers)
-	c := l.dec.finish(m)
-	if len(l.dec.errors) > 0 {
-		return nil, Diagnostics(sorted(l.dec.errors))
+	c := l.finish()
+	if len(l.errors) > 0 {
+		return nil, Diagnostics(sorted(l.errors))
 	}
 	return c, nil
 }
 
 type loader struct {
-	read   Reader
-	dec    *decoder
-	layers []*layer
-	files  int
+	*decoder
+	read  Reader
+	files int // included files
+	size  int // bytes of all files
 }
 
-// top reads a file that was named by the caller.
-func (l *loader) top(name string) {
+// load reads a file that the caller has named.
+func (l *loader) load(name string) {
 	found, src, err := l.find([]string{name})
 	if err != nil {
-		l.dec.add(Diagnostic{Position: Position{File: name}, Message: err.Error(), cause: err})
+		l.add(Diagnostic{Position: Position{File: name}, Message: err.Error(), cause: err})
 		return
 	}
-	l.file(found, src, nil)
+	l.decodeFile(found, src, nil)
 }
 
-// find reads the first of the candidates that exists, with ".config" or
-// without.
+// find reads the first candidate that exists. It tries each name also with ".config".
 func (l *loader) find(candidates []string) (string, []byte, error) {
 	var tried []string
 	for _, name := range candidates {
@@ -71,14 +77,18 @@ func (l *loader) find(candidates []string) (string, []byte, error) {
 	return "", nil, notFound(tried)
 }
 
-// notFound is the names that were tried. It is fs.ErrNotExist.
+// notFound is the list of names that were tried. It wraps fs.ErrNotExist.
 type notFound []string
 
 func (n notFound) Error() string { return "no such file, looked for " + strings.Join(n, ", ") }
 func (n notFound) Unwrap() error { return fs.ErrNotExist }
 
-// file reads one file; within are the files that include it, outermost first.
-func (l *loader) file(name string, src []byte, within []string) {
+// decodeFile reads one file. within are the files that include it, outermost first.
+func (l *loader) decodeFile(name string, src []byte, within []string) {
+	if l.size += len(src); l.size > SizeMax {
+		l.errorf(Position{name, 1, 1}, "", "the configuration is larger than %d MiB", SizeMax>>20)
+		return
+	}
 	within = append(slices.Clip(within), name)
 	if isErlang(name, src) {
 		l.erlang(name, src, within)
@@ -86,15 +96,15 @@ func (l *loader) file(name string, src []byte, within []string) {
 	}
 	v, err := parseYAML(name, bytes.TrimPrefix(src, []byte("\ufeff")))
 	if err != nil {
-		l.dec.fail(err)
+		l.add(err.(Diagnostic))
 		return
 	}
-	l.layers = append(l.layers, l.dec.yamlTop(v))
+	l.yamlFile(v)
 }
 
-// isErlang decides by content: an Erlang configuration is a list, a YAML one a
-// mapping, whose flow form can be told from a tuple by the final dot. The name
-// only decides where there is nothing else to go by.
+// isErlang decides by the content. A file that begins with [ or with a comment of Erlang (%) is
+// Erlang. A file that begins with { is Erlang if its last character is a dot or its name ends with
+// .config. An empty file is Erlang if its name ends with .config.
 func isErlang(name string, src []byte) bool {
 	rest, comment := src, false
 	for {
@@ -116,11 +126,11 @@ func isErlang(name string, src []byte) bool {
 	return comment
 }
 
-// erlang reads the sections and includes of a file where they stand.
+// erlang reads the sections and includes of a file, in their order.
 func (l *loader) erlang(name string, src []byte, within []string) {
 	items, err := erlangItems(name, src)
 	if err != nil {
-		l.dec.fail(err)
+		l.add(err.(Diagnostic))
 		return
 	}
 	seen := map[string]Position{}
@@ -131,18 +141,19 @@ func (l *loader) erlang(name string, src []byte, within []string) {
 		case item.kind == kindTuple && len(item.items) == 2 && item.items[0].kind == kindAtom:
 			section := item.items[0]
 			if first, again := seen[section.text]; again {
-				l.dec.errorf(section.at, "", "duplicate application %s, first at %v", section.text, first)
+				l.errorf(section.at, "", "duplicate application %s, first at %v", section.text, first)
 				continue
 			}
 			seen[section.text] = section.at
-			l.layers = append(l.layers, l.dec.section(section.text, item.items[1]))
+			l.section(section.text, item.items[1])
 		default:
-			l.dec.errorf(item.at, "", "expected {Application, [{Key, Value}]} or \"FILE\", found %v", item)
+			l.errorf(item.at, "", "expected {Application, [{Key, Value}]} or \"FILE\", found %v", item)
 		}
 	}
 }
 
-// erlangItems reads the one list of an Erlang configuration.
+// erlangItems returns the elements of the list in an Erlang configuration. The error is a
+// Diagnostic.
 func erlangItems(name string, src []byte) ([]value, error) {
 	f, err := erlterm.Parse(src)
 	if e, ok := errors.AsType[*erlterm.Error](err); ok {
@@ -159,12 +170,21 @@ func erlangItems(name string, src []byte) ([]value, error) {
 	if v.kind != kindList || f.Terms[0].Tail != nil {
 		return nil, Diagnostic{Position: v.at, Message: fmt.Sprintf("expected a list of {Application, [{Key, Value}]}, found %v", v)}
 	}
+	if keysWithin(v, 0) > keysMax {
+		return nil, deepKey(v.at)
+	}
 	return v.items, nil
 }
 
-// include reads another file where its name stands: beside the including
-// file, else in the working directory.
+// include reads an included file. It looks beside the including file first, then in the working
+// directory.
 func (l *loader) include(v value, within []string) {
+	if l.files++; l.files > includesMax {
+		if l.files == includesMax+1 {
+			l.errorf(v.at, "", "more than %d includes", includesMax)
+		}
+		return
+	}
 	candidates := []string{v.text}
 	if including := within[len(within)-1]; !path.IsAbs(v.text) {
 		if beside := path.Join(path.Dir(including), v.text); beside != v.text {
@@ -173,20 +193,14 @@ func (l *loader) include(v value, within []string) {
 	}
 	name, src, err := l.find(candidates)
 	if err != nil {
-		l.dec.add(Diagnostic{Position: v.at, Message: fmt.Sprintf("include %s: %v", quote(v.text), err), cause: err})
+		l.add(Diagnostic{Position: v.at, Message: fmt.Sprintf("include %s: %v", quote(v.text), err), cause: err})
 		return
 	}
 	for i, outer := range within {
 		if path.Clean(outer) == path.Clean(name) {
-			l.dec.errorf(v.at, "", "include cycle: %s", strings.Join(append(slices.Clone(within[i:]), name), " includes "))
+			l.errorf(v.at, "", "include cycle: %s", strings.Join(append(slices.Clone(within[i:]), name), " includes "))
 			return
 		}
 	}
-	if l.files++; l.files > includesMax {
-		if l.files == includesMax+1 {
-			l.dec.errorf(v.at, "", "more than %d includes", includesMax)
-		}
-		return
-	}
-	l.file(name, src, within)
+	l.decodeFile(name, src, within)
 }

@@ -67,7 +67,7 @@ func report(stored files, names []string, print bool) string {
 		b.WriteString("warning " + Diagnostics{w}.Error() + "\n")
 	}
 	if print {
-		b.WriteString(c.Erlang())
+		b.WriteString(c.YAML())
 	}
 	if b.Len() == 0 {
 		return "no error\n"
@@ -101,25 +101,26 @@ const rich = `
    {net_ticktime, 60},
    {logger_level, info}]},
  {regent,
-  [{hosts, [{lxw, "127.0.0.1"}, {other, <<"::1">>}]},
+  [{rules, regent}, {hosts, [{lxw, "127.0.0.1"}, {other, <<"::1">>}]},
    {ports, [{client, 14222}, {cluster, 16222}]},
    {addresses, [{node4@other, [{client, "10.0.0.1:4222"}]}]},
    {lease, 3000}, {kv_outage, 900},
    {servers, [node1@lxw, node2@lxw]}, {arbiter, arb@lxw},
    {allow_exec, true}, {cookies, [{far@away, [{file, "/c"}, {server, "tls://away:4222"}, {cluster, east}]}, {near@by, [{file, "d"}, {server, "by"}]}]},
    {apps, [
-     {myapp, [{command, ["/usr/bin/myapp", "--port", 8080]}, {env, [{"KEY", "v a"}, {other, true}]}, {dir, "/srv"},
+     {myapp, [{command, ["/usr/bin/myapp", "--port", 8080]}, {env, [{"KEY", "v a"}, {other, true}]}, {dir, "/srv"}, {user, "u"}, {group, "g"},
               {args, #{any => [1, 2.5, {a, "b", <<"ü"/utf8>>}, true, null, []], list => [{k, v}], text => [104, 105], ports => {80, 90}}},
-              {takeover, overlap}, {stop, [{signal, 'SIGINT'}, {timeout, 0}]}, {restart, [{max, 7}, {within, 1000}, {backoff, 0}]},
+              {takeover, never}, {on_crash_loop, stop}, {stop, [{signal, 'SIGINT'}, {timeout, 0}]}, {restart, [{max, 7}, {within, 1000}, {backoff, 0}]},
               {start_phases, [init, {go, [1000]}]}, {included_applications, [part]}, {type, permanent}, {start_type, full}]},
-     {part, [{start_phases, [{go, 1}]}, {restart, [{max, 3}]}, {start_type, full}]},
-     {other, [{start_type, full}, {restart, [{max, 3}]}, {takeover, never}]},
-     {never, [{start_type, otp}, {restart, [{max, 3}]}]},
-     {local, [{command, ["x"]}, {restart, [{max, 3}]}]}]}]},
+     {part, [{start_phases, [{go, 1}]}]},
+     {other, [{takeover, never}]},
+     {never, [{start_type, otp}]},
+     {local, [{command, ["x"]}]}]}]},
  {myapp, [{key, value}, {list, [1, 2]}]}].
 `
 
 const richYAML = `
+rules: regent
 sync: {mandatory: [node2@lxw, node3@lxw], optional: [node4@other], timeout: infinity}
 distributed:
   - {app: myapp, timeout: 5s, nodes: [node1@lxw, [node2@lxw, node3@lxw]]}
@@ -142,8 +143,11 @@ apps:
     command: [/usr/bin/myapp, --port, 8080]
     env: {KEY: v a, other: "true"}
     dir: /srv
+    user: u
+    group: g
     args: {any: [1, 2.5, [a, b, ü], true, null, []], list: [[k, v]], text: hi, ports: [80, 90]}
-    takeover: overlap
+    takeover: never
+    on_crash_loop: stop
     stop: {signal: INT, timeout: 0s}
     restart: {max: 7, within: 1s, backoff: 0}
     start_phases: [init, {go: [1000]}]
@@ -153,28 +157,32 @@ apps:
     takeover: never
   never: {start_type: otp}
   part: {start_phases: [{go: 1}]}
-  local: {command: [x], start_type: otp}
+  local: {command: [x]}
 application_env:
   kernel: {logger_level: info}
   myapp: {key: value, list: [1, 2]}
 `
 
+// TestRichYAMLHasAllKeys: so the next test fails if a new key is not printed.
+func TestRichYAMLHasAllKeys(t *testing.T) {
+	for _, k := range allKeys() {
+		if name := k.YAML[strings.LastIndexByte(k.YAML, '.')+1:]; !strings.Contains(richYAML, name+":") {
+			t.Errorf("richYAML lacks %s", k.YAML)
+		}
+	}
+}
+
 // TestTwoSyntaxesOneMeaning: the same things said in both give the same
-// Config, and printing in either loses nothing.
+// Config, and printing loses nothing.
 func TestTwoSyntaxesOneMeaning(t *testing.T) {
 	stored := files{"a.config": rich, "b.yaml": richYAML}
 	a, b := mustLoad(t, stored, "a.config"), mustLoad(t, stored, "b.yaml")
 	if !same(a, b) {
-		t.Errorf("Erlang:\n%s\nYAML:\n%s", a.Canonical(), b.Canonical())
+		t.Errorf("Erlang:\n%s\nYAML:\n%s", a.YAML(), b.YAML())
 	}
-	if a.Canonical() != b.Canonical() {
-		t.Error("Canonical differs")
-	}
-	for _, printed := range []string{a.Erlang(), a.YAML()} {
-		again := mustLoad(t, files{"c": printed}, "c")
-		if !same(a, again) {
-			t.Errorf("printed:\n%s\nread as:\n%s", printed, again.Canonical())
-		}
+	printed := a.YAML()
+	if again := mustLoad(t, files{"c": printed}, "c"); !same(a, again) || printed != b.YAML() {
+		t.Errorf("printed:\n%s\nread as:\n%s", printed, again.YAML())
 	}
 	if diffs := Compare(a, b); len(diffs) > 0 {
 		t.Errorf("Compare: %v", diffs)
@@ -185,7 +193,7 @@ func TestRichConfig(t *testing.T) {
 	c := mustLoad(t, files{"a.config": rich}, "a.config")
 	app, _ := c.App("myapp")
 	want := App{
-		Name: "myapp", Command: []string{"/usr/bin/myapp", "--port", "8080"}, Dir: "/srv",
+		Name: "myapp", Command: []string{"/usr/bin/myapp", "--port", "8080"}, Dir: "/srv", User: "u", Group: "g",
 		Env:         []Variable{{"KEY", "v a"}, {"other", "true"}},
 		Args:        `{"any":[1,2.5,["a","b","ü"],true,null,[]],"list":[["k","v"]],"ports":[80,90],"text":"hi"}`,
 		Type:        policy.Permanent,
@@ -193,13 +201,13 @@ func TestRichConfig(t *testing.T) {
 		Restart:     Restart{7, time.Second, 0},
 		StartPhases: []policy.Phase{{Name: "init"}, {Name: "go", Args: "[1000]"}},
 		Included:    []policy.App{"part"},
-		Takeover:    policy.Overlap, FullStart: true,
+		Takeover:    policy.Never, FullStart: true, OnCrashLoop: policy.CrashStop,
 	}
 	if !reflect.DeepEqual(*app, want) {
 		t.Errorf("myapp is\n%+v, want\n%+v", *app, want)
 	}
 	spec, _ := c.Spec("myapp")
-	if spec.Timeout != policy.Timeout(5*time.Second) || !spec.FullStart || spec.Takeover != policy.Overlap || len(spec.Groups) != 2 {
+	if spec.Timeout != policy.Timeout(5*time.Second) || !spec.FullStart || spec.Takeover != policy.Never || spec.OnCrashLoop != policy.CrashStop || len(spec.Groups) != 2 {
 		t.Errorf("spec of myapp is %+v", *spec)
 	}
 	if spec, _ := c.Spec("never"); spec.Timeout != policy.Infinite || spec.FullStart {
@@ -222,43 +230,84 @@ func TestRichConfig(t *testing.T) {
 	}
 }
 
-// TestDefaultsOfSyntax: restarts and the start type follow OTP where the entry
-// of distributed is Erlang, whatever syntax the definition has (B-20).
-func TestDefaultsOfSyntax(t *testing.T) {
+// TestRules: one switch for the whole configuration. If the files don't have it,
+// it goes by the syntax of distributed, else of the apps (B-20).
+func TestRules(t *testing.T) {
 	stored := files{
-		"dist.config": `[{kernel, [{distributed, [{a, [n@h]}]}]}].`,
-		"dist.yaml":   "distributed: [{app: a, nodes: [n@h]}]",
-		"app.config":  `[{regent, [{apps, [{a, [{command, ["x"]}]}, {local, []}]}]}].`,
-		"app.yaml":    "apps: {a: {command: [x]}, local: }",
-		"phases.yaml": "apps: {a: {start_phases: []}}",
+		"dist.config":   `[{kernel, [{distributed, [{a, [n@h]}]}]}].`,
+		"dist.yaml":     "distributed: [{app: a, nodes: [n@h]}]",
+		"none.config":   `[{kernel, [{distributed, []}]}].`,
+		"app.config":    `[{regent, [{apps, [{a, [{command, ["x"]}]}, {local, []}]}]}].`,
+		"app.yaml":      "apps: {a: {command: [x]}, local: }",
+		"erlang.yaml":   "rules: erlang",
+		"regent.config": "[{regent, [{rules, regent}]}].",
 	}
-	for _, tt := range []struct {
-		files        string
-		full         bool
-		max, maxLoc  int
-		definesLocal bool
-	}{
-		{"dist.config app.config", false, 0, 0, true},
-		{"dist.config app.yaml", false, 0, 3, true},
-		{"dist.yaml app.config", true, 3, 0, true},
-		{"dist.yaml app.yaml", true, 3, 3, true},
-		{"dist.config", false, 0, 0, false},
-		{"dist.yaml", true, 3, 0, false},
-		{"dist.config phases.yaml", true, 0, 0, false},
-		{"dist.yaml dist.config", false, 0, 0, false},
+	for names, want := range map[string]policy.Rules{
+		"dist.config":                         policy.ErlangRules,
+		"dist.config app.yaml":                policy.ErlangRules,
+		"dist.yaml":                           policy.RegentRules,
+		"dist.yaml app.config":                policy.RegentRules,
+		"dist.yaml dist.config":               policy.ErlangRules,
+		"app.config":                          policy.ErlangRules,
+		"app.config none.config":              policy.ErlangRules,
+		"app.yaml none.config":                policy.RegentRules,
+		"app.config app.yaml":                 policy.RegentRules,
+		"none.config":                         policy.ErlangRules,
+		"":                                    policy.RegentRules,
+		"erlang.yaml dist.yaml":               policy.ErlangRules,
+		"dist.config regent.config":           policy.RegentRules,
+		"dist.yaml erlang.yaml app.yaml":      policy.ErlangRules,
+		"dist.yaml erlang.yaml regent.config": policy.RegentRules,
 	} {
-		c := mustLoad(t, stored, strings.Fields(tt.files)...)
-		spec, _ := c.Spec("a")
-		app, ok := c.App("a")
-		if !ok || spec.FullStart != tt.full || app.Restart.Max != tt.max {
-			t.Errorf("%s: full start %t, max %d", tt.files, spec.FullStart, app.Restart.Max)
+		c := mustLoad(t, stored, strings.Fields(names)...)
+		if c.Rules != want {
+			t.Errorf("%s: rules %s, want %s", names, c.Rules, want)
 		}
-		local, ok := c.App("local")
-		if ok != tt.definesLocal || ok && local.Restart.Max != tt.maxLoc {
-			t.Errorf("%s: local %+v", tt.files, local)
+		for _, s := range c.Specs {
+			if s.Rules != want {
+				t.Errorf("%s: the specification of %s has the rules %s", names, s.App, s.Rules)
+			}
 		}
-		if app.Stop != (Stop{"TERM", 10 * time.Second}) || app.Restart.Within != 5*time.Second || app.Restart.Backoff != 200*time.Millisecond || app.Type != policy.Temporary {
-			t.Errorf("%s: defaults %+v", tt.files, app)
+	}
+}
+
+// TestRulesAreDefaults: they decide three keys of every app, and what the files
+// say of these wins.
+func TestRulesAreDefaults(t *testing.T) {
+	const apps = `
+distributed: [{app: silent, nodes: [n@h]}, {app: outspoken, nodes: [n@h]}, {app: undefined, nodes: [n@h]}]
+apps: {silent: , local: , phased: {start_phases: []}, outspoken: {restart: {max: 1}, on_crash_loop: KEY, start_type: TYPE}}`
+	type settings struct {
+		restarts int
+		loop     policy.CrashLoop
+		full     bool
+	}
+	for rules, tt := range map[string]struct{ defaults, said settings }{
+		"erlang": {settings{0, policy.CrashStop, false}, settings{1, policy.CrashNextNode, true}},
+		"regent": {settings{3, policy.CrashNextNode, true}, settings{1, policy.CrashStop, false}},
+	} {
+		text := strings.NewReplacer("KEY", string(tt.said.loop), "TYPE", startTypeText(tt.said.full)).Replace("rules: " + rules + apps)
+		c := mustLoad(t, files{"a.yaml": text}, "a.yaml")
+		for _, a := range c.Apps {
+			want := tt.defaults
+			switch a.Name {
+			case "outspoken":
+				want = tt.said
+			case "phased":
+				want.full = true
+			}
+			if got := (settings{a.Restart.Max, a.OnCrashLoop, a.FullStart}); got != want {
+				t.Errorf("rules %s: %s has %v, want %v", rules, a.Name, got, want)
+			}
+			if s, ok := c.Spec(a.Name); ok && (s.OnCrashLoop != want.loop || s.FullStart != want.full) {
+				t.Errorf("rules %s: the specification of %s is %s", rules, a.Name, s.Canonical())
+			}
+			if a.Stop != (Stop{"TERM", 10 * time.Second}) || a.Restart.Within != 5*time.Second || a.Restart.Backoff != 200*time.Millisecond || a.Type != policy.Temporary {
+				t.Errorf("other defaults: %+v", a)
+			}
+		}
+		if len(c.Apps) != 5 {
+			t.Errorf("%d apps, want 5", len(c.Apps))
 		}
 	}
 }
@@ -285,7 +334,7 @@ func TestClassicExample(t *testing.T) {
 	for i := range 3 {
 		c := load(fmt.Sprintf("node%d.config", i+1), "apps.config")
 		spec, _ := c.Spec("myapp")
-		if want := "{myapp,5s,[node1@lxw,{node2@lxw,node3@lxw}],exclusive,full=false,phases=[]}"; spec.Canonical() != want {
+		if want := "{myapp,5s,[node1@lxw,{node2@lxw,node3@lxw}],exclusive,full=false,phases=[],stop,rules=erlang}"; spec.Canonical() != want {
 			t.Errorf("spec %s, want %s", spec.Canonical(), want)
 		}
 		if len(c.Sync.Mandatory) != 2 || c.Sync.Timeout != policy.Timeout(5*time.Second) || !c.Sync.Defined {
@@ -353,7 +402,7 @@ func TestIncludesAreBounded(t *testing.T) {
 }
 
 // FuzzLoad: the loader never panics; every error has a position; what it
-// accepts survives printing in both syntaxes.
+// accepts survives printing.
 func FuzzLoad(f *testing.F) {
 	f.Add([]byte(rich))
 	f.Add([]byte(richYAML))
@@ -370,14 +419,13 @@ func FuzzLoad(f *testing.F) {
 			}
 			return
 		}
-		for _, printed := range []string{c.Erlang(), c.YAML()} {
-			again, err := Load(files{"a": printed}.read, "a")
-			if err != nil {
-				t.Fatalf("printed:\n%s\n%v", printed, err)
-			}
-			if c.Canonical() != again.Canonical() {
-				t.Fatalf("printed:\n%s\nread as:\n%s", printed, again.Canonical())
-			}
+		printed := c.YAML()
+		again, err := Load(files{"a": printed}.read, "a")
+		if err != nil {
+			t.Fatalf("printed:\n%s\n%v", printed, err)
+		}
+		if printed != again.YAML() {
+			t.Fatalf("printed:\n%s\nread as:\n%s", printed, again.YAML())
 		}
 		for _, n := range append(c.Nodes(), node.Name("self@h")) {
 			if _, err := c.Voters(n); err == nil {

@@ -42,59 +42,88 @@ func TestReferenceIsCurrent(t *testing.T) {
 	}
 }
 
+// refKey is one key of the configuration. Value, Default and Meaning are
+// Markdown.
+type refKey struct {
+	YAML    string // path with dots; APP and NODE stand for a name
+	Erlang  string // how it is written in a .config, "…" being its value
+	Value   string
+	Default string // empty: none
+	Meaning string
+}
+
+// allKeys lists every key that Load knows, from the tables that it decodes with;
+// a mapping with known keys is described by these.
+func allKeys() []refKey {
+	d := newDecoder()
+	var keys []refKey
+	for _, f := range d.yamlKeys() {
+		keys = append(keys, f.keys("", "{regent, …}")...)
+	}
+	return keys
+}
+
+// keys are those of a field and, below it, of its value. parent is the path of
+// the mapping it stands in, and form that mapping in Erlang.
+func (f field) keys(parent, form string) []refKey {
+	k := refKey{
+		YAML: parent + f.name, Erlang: f.doc.erlang,
+		Value: f.doc.value, Default: f.doc.defaultValue, Meaning: f.doc.meaning,
+	}
+	if k.Erlang == "" {
+		k.Erlang = pairIn(form, f.name)
+	}
+	var keys []refKey
+	if k.Meaning != "" {
+		keys = append(keys, k)
+	}
+	if f.doc.inner == nil {
+		return keys
+	}
+	path, inside := k.YAML+".", k.Erlang
+	if f.doc.entry != "" {
+		path, inside = path+f.doc.entry+".", pairIn(inside, f.doc.entry)
+	}
+	for _, g := range f.doc.inner() {
+		keys = append(keys, g.keys(path, inside)...)
+	}
+	return keys
+}
+
 // appPath is before the keys of an app, which have a table of their own.
 const appPath = "apps.APP."
 
 func keysTable() string {
 	var b strings.Builder
 	b.WriteString("| YAML | Erlang | value | default | meaning |\n|---|---|---|---|---|\n")
-	refused := split(func(k Key, app bool) {
-		if !app {
+	for _, k := range allKeys() {
+		if !strings.HasPrefix(k.YAML, appPath) {
 			fmt.Fprintf(&b, "| `%s` | `%s` | %s | %s | %s |\n", k.YAML, k.Erlang, k.Value, k.Default, k.Meaning)
 		}
-	}, false)
-	return b.String() + refused
+	}
+	return b.String()
 }
 
 func appKeysTable() string {
 	var b strings.Builder
 	b.WriteString("| key | value | default | meaning |\n|---|---|---|---|\n")
-	refused := split(func(k Key, app bool) {
-		if app {
-			fmt.Fprintf(&b, "| `%s` | %s | %s | %s |\n", strings.TrimPrefix(k.YAML, appPath), k.Value, k.Default, k.Meaning)
-		}
-	}, true)
-	return b.String() + refused
-}
-
-// split shows each key that has a meaning, and returns a sentence about those
-// that are refused: an app's, or the others.
-func split(show func(k Key, app bool), apps bool) string {
-	var refused []string
-	for _, k := range Keys() {
-		name, app := strings.CutPrefix(k.YAML, appPath)
-		switch {
-		case !k.Refused:
-			show(k, app)
-		case app == apps:
-			refused = append(refused, "`"+name+"`")
+	for _, k := range allKeys() {
+		if name, ok := strings.CutPrefix(k.YAML, appPath); ok {
+			fmt.Fprintf(&b, "| `%s` | %s | %s | %s |\n", name, k.Value, k.Default, k.Meaning)
 		}
 	}
-	if len(refused) == 0 {
-		return ""
-	}
-	return "\nNot yet, refused as not supported by this version: " + strings.Join(refused, ", ") + ".\n"
+	fmt.Fprintf(&b, "\nThese keys are not supported yet: `%s`. A file that has one of them is refused.\n", strings.Join(notYet, "`, `"))
+	return b.String()
 }
 
-// TestKeysAreComplete: every key of every table says what it means, or is
-// refused, or its value has keys that do; and a key of kernel stands in the
-// list too.
+// TestKeysAreComplete: every key of every table says what it means, or its value
+// has keys that do; and a key of kernel stands in the list too.
 func TestKeysAreComplete(t *testing.T) {
-	d := &decoder{}
+	d := newDecoder()
 	var check func(path string, fields []field)
 	check = func(path string, fields []field) {
 		for _, f := range fields {
-			if f.read != nil && f.doc.inner == nil && (f.doc.meaning == "" || f.doc.value == "") {
+			if f.doc.inner == nil && (f.doc.meaning == "" || f.doc.value == "") {
 				t.Errorf("nothing says what %s%s means", path, f.name)
 			}
 			if f.doc.inner != nil {
@@ -102,11 +131,11 @@ func TestKeysAreComplete(t *testing.T) {
 			}
 		}
 	}
-	check("", d.yamlKeys(&layer{}))
-	check("kernel.", d.kernelKeys(&layer{}))
-	keys := Keys()
-	for _, f := range d.kernelKeys(&layer{}) {
-		if !slices.ContainsFunc(keys, func(k Key) bool { return k.Erlang == kernelForm(f.name) }) {
+	check("", d.yamlKeys())
+	check("kernel.", d.kernelKeys())
+	keys := allKeys()
+	for _, f := range d.kernelKeys() {
+		if !slices.ContainsFunc(keys, func(k refKey) bool { return k.Erlang == kernelForm(f.name) }) {
 			t.Errorf("the reference lacks %s", kernelForm(f.name))
 		}
 	}

@@ -134,18 +134,18 @@ func TestA50PermissionsOfLocalApps(t *testing.T) {
 }
 
 // A-5, B-20: an app that becomes distributed at run time has of the rest what its
-// definition says; one without a definition is a Go program's.
+// definition says, else the defaults.
 func TestA5Distribute(t *testing.T) {
 	c := mustLoad(t, files{
-		"a.config": `[{regent, [{apps, [{erl, []}, {phased, [{start_phases, [init]}, {takeover, overlap}]}]}]}].`,
+		"a.config": `[{regent, [{apps, [{erl, []}, {phased, [{start_phases, [init]}, {on_crash_loop, stop}]}]}]}].`,
 		"b.yaml":   "apps: {yaml: {takeover: never}}",
 	}, "a.config", "b.yaml")
 	groups := [][]node.Name{{"n@h"}}
 	for app, want := range map[policy.App]string{
-		"erl":     "{erl,5s,[n@h],exclusive,full=false,phases=[]}",
-		"phased":  "{phased,5s,[n@h],overlap,full=true,phases=[{init,}]}",
-		"yaml":    "{yaml,5s,[n@h],never,full=true,phases=[]}",
-		"nobodys": "{nobodys,5s,[n@h],exclusive,full=true,phases=[]}",
+		"erl":     "{erl,5s,[n@h],exclusive,full=true,phases=[],next_node,rules=regent}",
+		"phased":  "{phased,5s,[n@h],exclusive,full=true,phases=[{init,}],stop,rules=regent}",
+		"yaml":    "{yaml,5s,[n@h],never,full=true,phases=[],next_node,rules=regent}",
+		"nobodys": "{nobodys,5s,[n@h],exclusive,full=true,phases=[],next_node,rules=regent}",
 	} {
 		s := c.Distribute(app, policy.Timeout(5*time.Second), groups)
 		if got := s.Canonical(); got != want {

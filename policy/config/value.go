@@ -7,7 +7,7 @@ import (
 	"strings"
 	"unicode/utf8"
 
-	"github.com/regent/regent/policy/erlterm"
+	"github.com/regent/regent/policy/config/erlterm"
 )
 
 type syntax uint8
@@ -17,7 +17,7 @@ const (
 	yaml
 )
 
-// kind is what a value is in either syntax.
+// kind is the type of a value.
 type kind uint8
 
 const (
@@ -33,14 +33,14 @@ const (
 	kindMap
 )
 
-// value is one value of either syntax, and where it stands.
+// value is a value from a file of either syntax, with its position.
 type value struct {
 	at     Position
 	syntax syntax
 	kind   kind
 	text   string
-	raw    string  // a number as it was written, where that is known
-	items  []value // of a list or tuple; the tail of an improper list is its last
+	raw    string  // source text of a number, if known
+	items  []value // elements of a list or tuple; in an improper list the last one is the tail
 	pairs  []pair  // of a map
 
 	improper bool
@@ -48,7 +48,7 @@ type value struct {
 
 type pair struct{ key, val value }
 
-// String names a value in a message: what kind of thing stands there.
+// String describes the value in error messages.
 func (v value) String() string {
 	switch v.kind {
 	case kindBool, kindAtom:
@@ -64,24 +64,27 @@ func (v value) String() string {
 	return [...]string{kindNull: "nothing", kindFun: "a fun", kindList: "a list", kindTuple: "a tuple", kindMap: "a mapping"}[v.kind]
 }
 
-// clip shortens what goes into a message.
+// clip shortens text for a message.
 func clip(s string) string {
 	const limit = 60
-	if runes := []rune(s); len(runes) > limit {
-		return string(runes[:limit]) + "…"
+	n := 0
+	for i := range s {
+		if n++; n > limit {
+			return s[:i] + "…"
+		}
 	}
 	return s
 }
 
 func quote(s string) string { return fmt.Sprintf("%q", clip(s)) }
 
-// list is the elements of a list. In Erlang "" is a list too.
+// list returns the elements of a list. In Erlang "" is an empty list too.
 func (v value) list() ([]value, bool) {
 	return v.items, v.kind == kindList && !v.improper || v.syntax == erlang && v.kind == kindText && v.text == ""
 }
 
-// entries is the pairs of a map, or of a list of pairs in Erlang. bad is the
-// first element that is no pair, or v itself.
+// entries returns the pairs of a map or, in Erlang, of a list of pairs. If that fails, bad is the
+// first element that is not a pair, or v itself.
 func (v value) entries() (pairs []pair, bad value, ok bool) {
 	if v.kind == kindMap {
 		return v.pairs, value{}, true
@@ -99,20 +102,12 @@ func (v value) entries() (pairs []pair, bad value, ok bool) {
 	return pairs, value{}, true
 }
 
-// boolean reads true and false of either syntax.
-func (v value) boolean() (b, ok bool) {
-	if v.kind != kindBool && v.kind != kindAtom {
-		return false, false
-	}
-	return v.text == "true", v.text == "true" || v.text == "false"
-}
-
-// str reads what may stand for a string: a string, a binary, an atom.
+// str returns the text of a string, a binary or an atom.
 func (v value) str() (string, bool) {
 	return v.text, v.kind == kindText || v.kind == kindAtom
 }
 
-// appendJSON converts v by the rules in the package's documentation.
+// appendJSON appends v as JSON. The package comment has the rules.
 func (v value) appendJSON(b []byte) []byte {
 	switch v.kind {
 	case kindNull:
@@ -155,8 +150,8 @@ func (v value) appendArray(b []byte) []byte {
 	return append(b, ']')
 }
 
-// appendObject sorts the keys, so that equal objects are equal texts. Of keys
-// that are equal as JSON the last is taken, as Erlang does.
+// appendObject sorts the keys, so that equal objects give equal text. If two keys are equal as
+// JSON, the last one wins, as in Erlang.
 func (v value) appendObject(b []byte) []byte {
 	last := map[string]value{}
 	var keys []string
@@ -179,7 +174,7 @@ func (v value) appendObject(b []byte) []byte {
 	return append(b, '}')
 }
 
-// jsonKey is the text of a scalar, or the JSON of anything else.
+// jsonKey returns the key for a JSON object: the text of a string or atom, else the value as JSON.
 func (v value) jsonKey() string {
 	if v.kind == kindText || v.kind == kindAtom {
 		return v.text
@@ -187,8 +182,34 @@ func (v value) jsonKey() string {
 	return string(v.appendJSON(nil))
 }
 
-// printable reads a non-empty Erlang list of Latin-1 characters as a string
-// (OTP: io_lib:printable_latin1_list/1).
+// keysMax limits how deep mappings can be nested as keys of mappings. JSON needs strings as keys,
+// and each level doubles the quotes and backslashes.
+const keysMax = 3
+
+// keysWithin returns how deep such keys are nested in v. It stops counting at keysMax+1.
+func keysWithin(v value, level int) int {
+	most := level
+	for _, item := range v.items {
+		most = max(most, keysWithin(item, level))
+	}
+	for _, p := range v.pairs {
+		if most > keysMax {
+			return most
+		}
+		most = max(most, keysWithin(p.val, level))
+		if p.key.kind >= kindList {
+			most = max(most, keysWithin(p.key, level+1))
+		}
+	}
+	return most
+}
+
+func deepKey(at Position) Diagnostic {
+	return Diagnostic{Position: at, Message: fmt.Sprintf("keys that are mappings with such keys, more than %d deep", keysMax)}
+}
+
+// printable converts a list of Latin-1 character codes to a string (OTP:
+// io_lib:printable_latin1_list/1).
 func (v value) printable() (string, bool) {
 	if v.syntax != erlang || v.kind != kindList || v.improper || len(v.items) == 0 {
 		return "", false
@@ -257,8 +278,8 @@ func fromTerms(f *erlterm.File, name string, terms []erlterm.Term) []value {
 	return items
 }
 
-// binaryText reads bytes as UTF-8, or as Latin-1 where they are none:
-// <<"é">> without /utf8 is Latin-1.
+// binaryText decodes a binary as UTF-8. If it is not valid UTF-8, it is Latin-1: Erlang writes
+// <<"é">> without /utf8 as Latin-1.
 func binaryText(s string) string {
 	if utf8.ValidString(s) && legal(s) {
 		return s
@@ -270,8 +291,7 @@ func binaryText(s string) string {
 	return string(runes)
 }
 
-// legal reports whether a text has only characters that Erlang and YAML can
-// both write.
+// legal reports whether both Erlang and YAML can write all characters of s.
 func legal(s string) bool {
 	return !strings.ContainsFunc(s, func(r rune) bool { return r == 0xFFFE || r == 0xFFFF })
 }

@@ -3,46 +3,42 @@ package config
 import (
 	"fmt"
 	"math"
-	"math/big"
 	"strings"
 	"unicode/utf8"
 
 	goyaml "github.com/goccy/go-yaml"
 	"github.com/goccy/go-yaml/ast"
-	"github.com/goccy/go-yaml/parser"
 	"github.com/goccy/go-yaml/token"
 
-	"github.com/regent/regent/policy/erlterm"
+	"github.com/regent/regent/policy/config/erlterm"
 )
 
-// parseYAML reads the one document of src. A document with nothing in it is
-// an empty mapping.
+// parseYAML reads the only document in src. An empty document is an empty mapping. The error is a
+// Diagnostic.
 func parseYAML(name string, src []byte) (v value, err error) {
-	// The YAML parser has panicked on broken input before, and a typing error
-	// of a user is no bug of ours.
+	// The YAML parser has panicked on broken input before. Report that as an error of the file, not
+	// as a bug of regent.
 	defer func() {
 		if r := recover(); r != nil {
 			err = Diagnostic{Position: Position{File: name}, Message: fmt.Sprintf("not readable as YAML: %v", r)}
 		}
 	}()
-	file, err := parser.ParseBytes(src, 0, parser.AllowDuplicateMapKey())
+	if err := checkYAML(name, src); err != nil {
+		return value{}, err
+	}
+	tokens, err := yamlTokens(name, src)
 	if err != nil {
+		return value{}, err
+	}
+	c := yamlConverter{file: name, anchors: map[string]value{}, indents: indents(src), piece: pieceMax}
+	v, err = c.parse(tokens, 0)
+	if _, ok := err.(Diagnostic); err != nil && !ok {
 		return value{}, yamlError(name, src, err)
 	}
-	c := yamlConverter{file: name, anchors: map[string]value{}}
-	v = value{at: Position{name, 1, 1}, syntax: yaml, kind: kindMap}
-	for i, doc := range documents(file) {
-		if i > 0 {
-			return value{}, Diagnostic{Position: c.position(doc), Message: "second YAML document, expected one"}
-		}
-		if v, err = c.convert(doc, 0); err != nil {
-			return value{}, err
-		}
-	}
-	return v, nil
+	return v, err
 }
 
-// documents lists the bodies that hold something.
+// documents returns the documents that are not empty.
 func documents(file *ast.File) []ast.Node {
 	var bodies []ast.Node
 	for _, doc := range file.Docs {
@@ -67,9 +63,9 @@ func yamlError(name string, src []byte, err error) Diagnostic {
 	return d
 }
 
-// unclosed finds the innermost flow bracket that is open where the source
-// ends: the parser reports only where it noticed. It knows quotes and comments
-// as far as an error message needs them.
+// unclosed finds the innermost flow bracket that is still open at the end. The parser's own error
+// names only the place where it noticed. unclosed handles quotes and comments only roughly, which
+// is enough for an error message.
 func unclosed(name string, src []byte) (bracket rune, at Position, ok bool) {
 	type opening struct {
 		bracket rune
@@ -115,18 +111,24 @@ func tokenPosition(name string, t *token.Token) Position {
 	return Position{name, max(t.Position.Line, 1), max(t.Position.Column, 1)}
 }
 
-// yamlConverter turns nodes into values.
+// yamlConverter converts nodes of the YAML library to values.
 type yamlConverter struct {
 	file    string
 	anchors map[string]value
 	count   int
+	indents []int // indentation of each line
+	piece   int   // pieceMax; tests can change it
 }
 
-// Limits of a YAML file: aliases of aliases would grow without end.
+// Limits of a YAML file. Without them, aliases of aliases could use up the memory.
 const (
 	yamlDepthMax = 100
-	yamlCountMax = 200_000
+	yamlCountMax = 500_000
 )
+
+func tooDeep(at Position) Diagnostic {
+	return Diagnostic{Position: at, Message: fmt.Sprintf("nested more than %d deep", yamlDepthMax)}
+}
 
 func (c *yamlConverter) position(n ast.Node) Position {
 	if m, ok := n.(*ast.MappingNode); ok && !m.IsFlowStyle && len(m.Values) > 0 {
@@ -147,7 +149,7 @@ func (c *yamlConverter) convert(n ast.Node, depth int) (value, error) {
 		return v, Diagnostic{Position: v.at, Message: "too many values"}
 	}
 	if depth > yamlDepthMax {
-		return v, Diagnostic{Position: v.at, Message: fmt.Sprintf("nested more than %d deep", yamlDepthMax)}
+		return v, tooDeep(v.at)
 	}
 	switch n := n.(type) {
 	case *ast.MappingNode:
@@ -193,10 +195,10 @@ func (c *yamlConverter) scalar(v value, n ast.Node) (value, error) {
 }
 
 func integerText(n *ast.IntegerNode) string {
-	if i, ok := new(big.Int).SetString(fmt.Sprint(n.Value), 10); ok {
-		return i.String()
+	if n.Value == nil { // does not fit into 64 bits
+		return "0"
 	}
-	return "0"
+	return fmt.Sprint(n.Value)
 }
 
 func (c *yamlConverter) sequence(v value, n *ast.SequenceNode, depth int) (value, error) {
@@ -233,14 +235,16 @@ func (c *yamlConverter) mapping(v value, nodes []*ast.MappingValueNode, depth in
 		if err != nil {
 			return v, err
 		}
-		v.pairs = append(v.pairs, pair{key, val})
+		if v.pairs = append(v.pairs, pair{key, val}); keysWithin(key, 0) > keysMax {
+			return v, deepKey(key.at)
+		}
 	}
-	v.pairs = underlay(v.pairs, merged)
+	v.pairs = addMerged(v.pairs, merged)
 	return v, nil
 }
 
-// underlay adds the pairs of merge keys that are not there themselves.
-func underlay(own, merged []pair) []pair {
+// addMerged adds pairs from merge keys (<<). Keys of the mapping itself win.
+func addMerged(own, merged []pair) []pair {
 	seen := map[string]bool{}
 	for _, p := range own {
 		seen[p.key.jsonKey()] = true
@@ -262,7 +266,7 @@ func (c *yamlConverter) anchor(n *ast.AnchorNode, depth int) (value, error) {
 	return v, err
 }
 
-// alias stands where it is used: that is what a reader has to look at.
+// alias returns the value of an anchor, with the position of the alias: errors should point there.
 func (c *yamlConverter) alias(v value, n *ast.AliasNode) (value, error) {
 	name := n.Value.GetToken().Value
 	target, found := c.anchors[name]
@@ -276,9 +280,9 @@ func (c *yamlConverter) alias(v value, n *ast.AliasNode) (value, error) {
 	return target, nil
 }
 
-// size counts the values in v.
+// size returns the number of values in v. A long text counts as several.
 func (v value) size() int {
-	n := 1
+	n := 1 + len(v.text)/32
 	for _, item := range v.items {
 		n += item.size()
 	}

@@ -8,30 +8,36 @@ import (
 	"testing"
 )
 
-// ranBy says who runs the command lines of a page, in its blocks. A page that
-// shows commands and is not here has none of them run.
+// ranBy says which test runs the commands in the blocks of a page. A page with commands must have
+// an entry here.
 var ranBy = map[string]string{
 	"README.md":                   "TestTypedCommands in tests/integration; its make verbs by .ci/run",
 	"docs/quickstart.md":          "TestQuickstart and TestThreeMachines in tests/integration; make build by .ci/run; the Erlang part is README.md's",
 	"docs/operations.md":          "TestTypedCommands in tests/integration; changing voters by voters_test.go in tests/external",
+	"docs/upgrading.md":           "TestUpgrade in tests/integration",
+	"docs/access.md":              "TestRolesTable and TestRevokedLogin in tests/integration",
 	"docs/deploy.md":              "TestDeploy… in tests/external",
 	"docs/api.md":                 "TestAPI in tests/external",
 	"examples/nodejs/README.md":   "TestNodeJS in tests/external",
 	"docs/ledger.md":              "TestVerify in tests/integration",
+	"docs/fencing.md":             "TestCommandsHaveTheirOwnRights in tests/integration, for its own app",
 	"docs/nats-cli.md":            "TestTypedCommands and TestNATSCLI in tests/integration",
 	"docs/messaging.md":           "TestTalk, TestNet and TestRemsh in tests/integration",
 	"docs/conformance.md":         "make conformance by .ci/run; its go test lines are .ci/run's with other flags",
 	"docs/testing.md":             "its make verbs by .ci/run; its go test lines are .ci/run's with other flags",
-	"examples/counter/README.md":  "the example's own test builds and runs it",
 	"examples/embedded/README.md": "the example's own test builds and runs it",
 	"examples/fencing/README.md":  "the example's own test builds it, and runs these lines",
 }
 
-// notRun are the lines that nothing runs, and why.
+// notRun are commands that no test runs, with the reasons.
 var notRun = map[string]string{
 	"make sim":   "a soak of any length; the same lives are lived by make test",
 	"make chaos": "CI runs its short form: make chaos-short",
 	"make soak":  "of any length, by hand",
+	"make long":  "make night calls it: it needs the machine for itself",
+	"make fuzz":  "make night calls it; make test tries again what it has found",
+	"make model": "make night calls it; make test looks at smaller models",
+	"make night": "hours; it calls the other verbs",
 	"scp":        "there is one machine; the cookie and the file are the test's",
 	"pkill":      "the test kills its own process",
 	"export":     "the test gives the variable to what it runs",
@@ -44,8 +50,8 @@ var (
 	goTest    = regexp.MustCompile(`^go test (\./\S+)(?:.*-run '?(\w+))?`)
 )
 
-// TestTypedLinesAreRun: there is nobody to tell a reader that a command of a
-// page no longer works, so each is run by some test, or says here why not.
+// TestTypedLinesAreRun: each command on a page must be run by a test, or have a reason in notRun.
+// Otherwise nobody would notice that a command no longer works.
 func TestTypedLinesAreRun(t *testing.T) {
 	ci, err := os.ReadFile("../../.ci/run")
 	if err != nil {
@@ -70,7 +76,7 @@ func TestTypedLinesAreRun(t *testing.T) {
 	}
 }
 
-// unrun says why nobody runs the line; empty: somebody does.
+// unrun returns why nothing runs a line, or "" if something does.
 func unrun(page, line, ci string) string {
 	for excused := range notRun {
 		if strings.HasPrefix(line, excused+" ") || line == excused {
@@ -89,8 +95,7 @@ func unrun(page, line, ci string) string {
 	return ""
 }
 
-// missingTest: the package of a go test line has to exist, and the test it
-// names.
+// missingTest checks that the package and the test of a "go test" line exist.
 func missingTest(dir, name string) string {
 	files, _ := filepath.Glob(filepath.Join("../..", dir, "*_test.go"))
 	if len(files) == 0 {
@@ -107,7 +112,7 @@ func missingTest(dir, name string) string {
 	return "no test " + name
 }
 
-// TestUnrunLinesAreNoticed: the test above would see what nobody runs.
+// TestUnrunLinesAreNoticed checks that unrun finds lines that nothing runs.
 func TestUnrunLinesAreNoticed(t *testing.T) {
 	for line, page := range map[string]string{
 		"regent status": "docs/new.md", "make nonsense": "README.md",

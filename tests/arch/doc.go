@@ -1,9 +1,7 @@
-// Package arch holds tests about the source itself: which package may import
-// which and why, that the core stays pure, and that the documents say what the
-// code does.
+// Package arch has tests about the source itself: which package may import which and why, that the
+// core stays pure, and that the documents match the code.
 //
-// They read the files, whatever system they are built for, so that a build tag
-// hides nothing. Whoever breaks one has either taken a wrong turn or found a
-// better way; in the second case the table with the reasons is the place to say
-// so.
+// The tests read all files, whatever system they are built for, so build tags hide nothing. If your
+// change breaks a test, look for the reason in its table first. If your change is better than the
+// rule, change the table and its reason.
 package arch

@@ -5,6 +5,8 @@ import (
 	"go/ast"
 	"go/token"
 	"maps"
+	"os"
+	"path/filepath"
 	"regexp"
 	"slices"
 	"strconv"
@@ -21,8 +23,7 @@ const (
 	ledgerDoc     = "docs/ledger.md"
 )
 
-// mentions demands that a document has each of these words in code style, or
-// as part of a longer piece of code.
+// mentions fails the test if a document does not have each of these words in code style.
 func mentions(t *testing.T, doc, what string, words []string) {
 	t.Helper()
 	if len(words) == 0 {
@@ -38,11 +39,11 @@ func mentions(t *testing.T, doc, what string, words []string) {
 
 var inlineCode = regexp.MustCompile("`[^`\n]+`")
 
-// codeOf is what stands between backquotes.
+// codeOf returns the text between backquotes.
 func codeOf(text string) string { return strings.Join(inlineCode.FindAllString(text, -1), "\n") }
 
-// constants returns the values of the constants of one type, or, with a prefix
-// in place of a type, of those whose names begin with it.
+// constants returns the constants of one type with their values. With a prefix instead of a type it
+// returns those whose names begin with the prefix.
 func constants(t *testing.T, pkg, typ, prefix string) map[string]string {
 	t.Helper()
 	found := map[string]string{}
@@ -76,7 +77,7 @@ func first(exprs []ast.Expr) ast.Expr {
 
 func valuesOf(m map[string]string) []string { return slices.Collect(maps.Values(m)) }
 
-// TestSubjectsDocumented: every kind of subject, and what is below a node.
+// TestSubjectsDocumented checks every kind of subject, and the subjects of a node.
 func TestSubjectsDocumented(t *testing.T) {
 	var subjects []string
 	for _, kind := range constants(t, "bus", "Kind", "") {
@@ -86,22 +87,16 @@ func TestSubjectsDocumented(t *testing.T) {
 	mentions(t, protocol, "subject", subjects)
 }
 
-// TestEventsDocumented: every type of event, and no type is made up elsewhere.
+// TestEventsDocumented checks every type of event.
 func TestEventsDocumented(t *testing.T) {
-	types := valuesOf(constants(t, "kv", "EventType", ""))
-	mentions(t, protocol, "event type", types)
-	for _, used := range historyTypes(t) {
-		if !slices.Contains(types, used) {
-			t.Errorf("a line of history has the type %q, which kv.EventType does not know", used)
-		}
-	}
+	mentions(t, protocol, "event type", valuesOf(constants(t, "policy/audit", "EventType", "")))
 }
 
-// TestEventFieldsDocumented: every field of an event stands where the history is
-// described, and those that make it evidence where that is explained.
+// TestEventFieldsDocumented checks every field of an event. docs/ledger.md must also explain the
+// fields that serve as evidence.
 func TestEventFieldsDocumented(t *testing.T) {
 	var fields []string
-	for _, f := range loaded(t).in("kv") {
+	for _, f := range loaded(t).in("policy/audit") {
 		ast.Inspect(f, func(n ast.Node) bool {
 			if s, ok := n.(*ast.TypeSpec); ok && s.Name.Name == "Event" {
 				fields = jsonNames(s.Type.(*ast.StructType))
@@ -116,40 +111,20 @@ func TestEventFieldsDocumented(t *testing.T) {
 	mentions(t, ledgerDoc, "field of an event", fields[slices.Index(fields, "detail")+1:])
 }
 
-// TestFindingsDocumented: every kind of finding of regent verify.
+// TestFindingsDocumented checks every kind of finding of "regent verify".
 func TestFindingsDocumented(t *testing.T) {
 	mentions(t, ledgerDoc, "kind of finding", valuesOf(constants(t, "policy/audit", "Kind", "")))
 }
 
-// TestMetricsDocumented: the metrics that exist are those that are documented.
+// TestMetricsDocumented checks that the documents have all metrics, and no others.
 func TestMetricsDocumented(t *testing.T) {
-	names := valuesOf(constants(t, "manager/metrics", "", "name"))
+	names := valuesOf(constants(t, "manager/web", "", "name"))
 	mentions(t, operations, "metric", names)
 	for _, name := range regexp.MustCompile(`\bregent_[a-z_]+\b`).FindAllString(codeOf(read(t, operations)), -1) {
 		if !slices.Contains(names, name) {
 			t.Errorf("%s has the metric %s, which does not exist", operations, name)
 		}
 	}
-}
-
-// historyTypes are the types that the source gives to lines of history.
-func historyTypes(t *testing.T) (used []string) {
-	for _, f := range loaded(t).files {
-		if f.test || !slices.Contains([]string{"manager/machine", "manager", "cmd/regent"}, f.pkg) {
-			continue
-		}
-		ast.Inspect(f.ast, func(n ast.Node) bool {
-			lit, ok := n.(*ast.CompositeLit)
-			if ok && strings.HasSuffix(typeName(lit.Type), "History") {
-				used = append(used, textOf(lit, "Type")...)
-			}
-			return true
-		})
-	}
-	if len(used) < 10 {
-		t.Errorf("found only %d lines of history in the source", len(used))
-	}
-	return used
 }
 
 func typeName(e ast.Expr) string {
@@ -162,7 +137,7 @@ func typeName(e ast.Expr) string {
 	return ""
 }
 
-// textOf is the text that a literal gives to a field.
+// textOf returns the text of a field in a composite literal.
 func textOf(lit *ast.CompositeLit, field string) []string {
 	for i, e := range lit.Elts {
 		kv, keyed := e.(*ast.KeyValueExpr)
@@ -179,9 +154,9 @@ func textOf(lit *ast.CompositeLit, field string) []string {
 	return nil
 }
 
-// TestRowsDocumented: every transition of the protocol has its row.
+// TestRowsDocumented checks that every transition of the protocol has a row in docs/protocol.md.
 func TestRowsDocumented(t *testing.T) {
-	ops := constants(t, "manager/machine", "Op", "")
+	ops := constants(t, "policy/machine", "Op", "")
 	text := read(t, protocol)
 	for name, op := range ops {
 		row, _, _ := strings.Cut(op, " ")
@@ -194,14 +169,14 @@ func TestRowsDocumented(t *testing.T) {
 	}
 }
 
-// TestFieldsDocumented: every field of the records and of the heartbeat.
+// TestFieldsDocumented checks every field of the records and of the heartbeat.
 func TestFieldsDocumented(t *testing.T) {
 	var fields []string
-	for _, pkg := range []string{"kv", "bus/wire"} {
+	for _, pkg := range []string{"policy", "kv", "bus"} {
 		for _, f := range loaded(t).in(pkg) {
 			ast.Inspect(f, func(n ast.Node) bool {
 				s, ok := n.(*ast.TypeSpec)
-				if ok && slices.Contains([]string{"nodeJSON", "hostJSON", "appJSON", "slotJSON", "endedJSON", "identityJSON", "nameJSON", "beat", "appBeat"}, s.Name.Name) {
+				if ok && slices.Contains([]string{"nodeJSON", "Host", "appJSON", "Slot", "endedJSON", "identityJSON", "nameJSON", "beat", "appBeat"}, s.Name.Name) {
 					fields = append(fields, jsonNames(s.Type.(*ast.StructType))...)
 				}
 				return true
@@ -225,7 +200,7 @@ func jsonNames(s *ast.StructType) (names []string) {
 	return names
 }
 
-// TestKeysDocumented: every key of the configuration.
+// TestKeysDocumented checks every key of the configuration.
 func TestKeysDocumented(t *testing.T) {
 	var keys []string
 	for _, f := range loaded(t).in("policy/config") {
@@ -253,16 +228,16 @@ func TestKeysDocumented(t *testing.T) {
 	mentions(t, configuration, "key", keys)
 }
 
-// TestVariablesDocumented: every variable that an app's process finds.
+// TestVariablesDocumented checks every environment variable that an app's process gets.
 func TestVariablesDocumented(t *testing.T) {
-	mentions(t, configuration, "variable", valuesOf(constants(t, "manager/osproc", "", "env")))
+	mentions(t, configuration, "variable", valuesOf(constants(t, "manager/run/osproc", "", "env")))
 }
 
-// TestExitCodesDocumented: the three places that name exit codes agree, and the
-// table has exactly those.
+// TestExitCodesDocumented checks that all packages use the same exit codes, and that the table has
+// exactly these.
 func TestExitCodesDocumented(t *testing.T) {
 	program := codes(constants(t, "cmd/regent", "", "exit"))
-	for _, c := range []struct{ pkg, prefix string }{{"manager", "Exit"}, {"manager/machine", "exit"}} {
+	for _, c := range []struct{ pkg, prefix string }{{"manager", "Exit"}, {"policy/machine", "exit"}} {
 		for _, code := range codes(constants(t, c.pkg, "", c.prefix)) {
 			if !slices.Contains(program, code) {
 				t.Errorf("package %s ends with %d, which cmd/regent does not know", c.pkg, code)
@@ -294,8 +269,8 @@ func number(s string) int {
 	return n
 }
 
-// TestSentinelsDocumented: every exported error says when it is returned, and
-// those of the Go API stand in the table of errors.
+// TestSentinelsDocumented checks that every exported error has a comment that says when it is
+// returned. The errors of the Go API must be in docs/semantics.md.
 func TestSentinelsDocumented(t *testing.T) {
 	var api []string
 	for _, f := range loaded(t).files {
@@ -325,8 +300,7 @@ func TestSentinelsDocumented(t *testing.T) {
 	mentions(t, semantics, "sentinel", api)
 }
 
-// TestRulesDocumented: every rule that a comment, a test or a document cites
-// exists, and the numbers have no gaps.
+// TestRulesDocumented checks that every cited rule exists, and that the rule numbers have no gaps.
 func TestRulesDocumented(t *testing.T) {
 	text := read(t, semantics)
 	rules := map[string]bool{}
@@ -355,8 +329,8 @@ func TestRulesDocumented(t *testing.T) {
 	}
 }
 
-// TestCommandsDocumented: what documents tell people to type exists, and every
-// command that the help shows stands in one of them.
+// TestCommandsDocumented checks that every command in the documents exists, and that every command
+// in the help is in a document.
 func TestCommandsDocumented(t *testing.T) {
 	exists := map[string]bool{"completion": true, "help": true}
 	var shown []string
@@ -397,7 +371,7 @@ func TestCommandsDocumented(t *testing.T) {
 	}
 }
 
-// fieldOf is what a literal gives to a field, nil if nothing.
+// fieldOf returns the value of a field in a composite literal, or nil.
 func fieldOf(lit *ast.CompositeLit, field string) ast.Expr {
 	for _, e := range lit.Elts {
 		if kv, ok := e.(*ast.KeyValueExpr); ok && typeName(kv.Key) == field {
@@ -405,4 +379,34 @@ func fieldOf(lit *ast.CompositeLit, field string) ast.Expr {
 		}
 	}
 	return nil
+}
+
+// TestSecurityClaimsAreTested checks that each test in SECURITY.md exists, and that SECURITY.md
+// names each test of tests/security.
+func TestSecurityClaimsAreTested(t *testing.T) {
+	page, err := os.ReadFile("../../SECURITY.md")
+	if err != nil {
+		t.Fatal(err)
+	}
+	named := regexp.MustCompile("`(Test\\w+)`").FindAllStringSubmatch(string(page), -1)
+	if len(named) < 10 {
+		t.Fatalf("SECURITY.md names %d tests", len(named))
+	}
+	for _, n := range named {
+		if !slices.ContainsFunc([]string{"./tests/security", "./tests/integration", "./tests/external", "./embedded"}, func(dir string) bool { return missingTest(dir, n[1]) == "" }) {
+			t.Errorf("SECURITY.md: there is no test %s", n[1])
+		}
+	}
+	files, _ := filepath.Glob("../security/*_test.go")
+	for _, f := range files {
+		src, err := os.ReadFile(f)
+		if err != nil {
+			t.Fatal(err)
+		}
+		for _, test := range regexp.MustCompile(`(?m)^func (Test\w+)\(t \*testing`).FindAllStringSubmatch(string(src), -1) {
+			if !strings.Contains(string(page), test[1]) {
+				t.Errorf("SECURITY.md does not name the test %s", test[1])
+			}
+		}
+	}
 }

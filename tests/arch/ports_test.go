@@ -3,26 +3,26 @@ package arch
 import (
 	"github.com/regent/regent/bus"
 	"github.com/regent/regent/kv"
-	"github.com/regent/regent/kv/kvtest"
 	"github.com/regent/regent/manager/agent"
-	"github.com/regent/regent/manager/app"
-	"github.com/regent/regent/manager/osproc"
-	"github.com/regent/regent/manager/samehost"
+	"github.com/regent/regent/manager/run"
+	"github.com/regent/regent/manager/run/osproc"
+	"github.com/regent/regent/manager/run/samehost"
+	"github.com/regent/regent/tests/kvtest"
 )
 
-// The adapters and runners fit the ports that the core has declared. They don't
-// know the ports; this is where it would be seen that they have drifted apart.
+// The adapters and runners must fit the interfaces of the core. Their packages do not import these
+// interfaces, so the compiler checks them only here.
 var (
 	_ agent.Store = (*kv.Store)(nil)
 	_ agent.Bus   = (*bus.Bus)(nil)
 
-	_ app.Runner = (*osproc.Runner)(nil)
-	_ app.Runner = app.Go{}
+	_ run.Runner = (*osproc.Runner)(nil)
+	_ run.Runner = run.Go{}
 
 	_ osproc.Ledger = (*samehost.Groups)(nil)
 )
 
-// What the conformance suite asks of a store is what the node asks of it.
+// The conformance suite and the node must need the same methods of a store.
 var (
 	_ kvtest.Store = agent.Store(nil)
 	_ agent.Store  = kvtest.Store(nil)

@@ -19,42 +19,43 @@ import (
 	"testing"
 )
 
-// pure are the packages that compute and do nothing else: what they return
-// depends on what they are given, and on nothing besides.
-var pure = []string{
-	"policy", "policy/node", "policy/audit", "policy/erlterm", "policy/specjson", "policy/config",
-	"manager/machine", "manager/warden/vigil", "manager/status", "bus/wire",
+// pure is the folder with all decisions. The results of its functions depend only on their
+// arguments.
+const pure = "policy/..."
+
+// purePackages lists the packages below pure.
+func purePackages(t *testing.T) (found []string) {
+	for _, f := range loaded(t).files {
+		if !f.test && matches(pure, f.pkg) && !slices.Contains(found, f.pkg) {
+			found = append(found, f.pkg)
+		}
+	}
+	return found
 }
 
-// pureMay are the packages that pure ones may import. The standard library's
-// are few enough to be listed; sync, context, os, net, log and math/rand are not
-// among them.
+// pureMay are the packages that pure ones may import. Packages such as sync, context, os, net, log
+// and math/rand are not allowed.
 var pureMay = []string{
 	"bytes", "cmp", "crypto/sha256", "encoding/binary", "encoding/hex", "encoding/json", "errors", "fmt",
-	"io/fs", // its errors: files come through a function
-	"maps", "math", "math/big", "path", "slices", "strconv", "strings", "time", "unicode", "unicode/utf8",
-	"github.com/goccy/go-yaml", "github.com/goccy/go-yaml/ast", "github.com/goccy/go-yaml/parser", "github.com/goccy/go-yaml/token",
+	"io/fs", // only for its errors; a function reads the files
+	"maps", "math", "math/big", "path", "reflect", "slices", "strconv", "strings", "time", "unicode", "unicode/utf8",
+	"github.com/goccy/go-yaml", "github.com/goccy/go-yaml/ast", "github.com/goccy/go-yaml/lexer", "github.com/goccy/go-yaml/parser", "github.com/goccy/go-yaml/token",
 }
 
-// forbidden are functions of those packages that are not pure.
+// forbidden are functions in those packages that are not pure.
 var forbidden = map[string][]string{
 	"time": {"Now", "Since", "Until", "Sleep", "After", "AfterFunc", "NewTimer", "NewTicker", "Tick", "Local", "LoadLocation"},
 	"fmt":  {"Print", "Printf", "Println", "Scan", "Scanf", "Scanln"},
-	"maps": {"Keys", "Values", "All", "DeleteFunc"}, // but see sortedAtOnce
+	"maps": {"Keys", "Values", "All", "DeleteFunc"}, // allowed inside slices.Sorted; see sortedAtOnce
 }
 
-// TestPure checks the pure packages: their imports, and that they contain no
-// goroutine, no channel, no clock, no order of a map and no variable that
-// changes.
+// TestPure checks the pure packages. They may have no forbidden import, goroutine, channel or
+// clock. They may not depend on the order of a map, or change a package variable.
 func TestPure(t *testing.T) {
 	r := loaded(t)
 	imp := exportData(t, r.fset)
-	for _, pkg := range pure {
+	for _, pkg := range purePackages(t) {
 		files := r.in(pkg)
-		if len(files) == 0 {
-			t.Errorf("no package %s", pkg)
-			continue
-		}
 		info := newInfo()
 		conf := types.Config{Importer: imp}
 		if _, err := conf.Check(module+"/"+pkg, r.fset, files, info); err != nil {
@@ -70,8 +71,7 @@ func TestPure(t *testing.T) {
 	}
 }
 
-// exportData imports packages as the compiler has left them in the build
-// cache, which is many times faster than from source.
+// exportData imports packages from the build cache, which is much faster than from source.
 func exportData(t *testing.T, fset *token.FileSet) types.Importer {
 	t.Helper()
 	exports, err := exportFiles()
@@ -86,14 +86,9 @@ func exportData(t *testing.T, fset *token.FileSet) types.Importer {
 	})
 }
 
-// exportFiles finds the export data of the pure packages and of all they
-// import.
+// exportFiles returns the export data of the pure packages and of everything that they import.
 var exportFiles = sync.OnceValues(func() (map[string]string, error) {
-	args := []string{"list", "-export", "-deps", "-f", "{{.ImportPath}}={{.Export}}"}
-	for _, pkg := range pure {
-		args = append(args, "./"+pkg)
-	}
-	cmd := exec.Command("go", args...)
+	cmd := exec.Command("go", "list", "-export", "-deps", "-f", "{{.ImportPath}}={{.Export}}", "./"+pure)
 	cmd.Dir = root
 	out, err := cmd.Output()
 	if exit, ok := errors.AsType[*exec.ExitError](err); ok {
@@ -107,8 +102,7 @@ var exportFiles = sync.OnceValues(func() (map[string]string, error) {
 	return exports, err
 })
 
-// TestPurityHasTeeth: what must be caught is caught, and the allowed spelling
-// of it is not.
+// TestPurityHasTeeth checks that purity finds forbidden code and accepts the allowed form of it.
 func TestPurityHasTeeth(t *testing.T) {
 	fset := token.NewFileSet()
 	imp := exportData(t, fset)
@@ -148,7 +142,7 @@ func newInfo() *types.Info {
 	return &types.Info{Types: map[ast.Expr]types.TypeAndValue{}, Uses: map[*ast.Ident]types.Object{}, Defs: map[*ast.Ident]types.Object{}}
 }
 
-// purity judges syntax trees.
+// purity checks syntax trees.
 type purity struct {
 	info   *types.Info
 	report func(n ast.Node, what string)
@@ -168,7 +162,7 @@ func (p *purity) checkFile(n ast.Node) {
 func (p *purity) checkImport(n *ast.ImportSpec) {
 	imported := strings.Trim(n.Path.Value, `"`)
 	what, ours := local(imported)
-	if ours && !slices.Contains(pure, what) || !ours && !slices.Contains(pureMay, imported) {
+	if ours && !matches(pure, what) || !ours && !slices.Contains(pureMay, imported) {
 		p.errorf(n, "import of %s", imported)
 	}
 }
@@ -226,7 +220,7 @@ func isMap(t types.Type) bool {
 	return false
 }
 
-// checkUse looks at every use of something from another package.
+// checkUse checks a name from another package.
 func (p *purity) checkUse(n *ast.SelectorExpr, stack []ast.Node) {
 	obj := p.info.Uses[n.Sel]
 	if obj == nil || obj.Pkg() == nil || obj.Parent() != obj.Pkg().Scope() {
@@ -237,7 +231,8 @@ func (p *purity) checkUse(n *ast.SelectorExpr, stack []ast.Node) {
 	}
 }
 
-// sortedAtOnce: the order of maps.Keys is gone when slices.Sorted has it.
+// sortedAtOnce reports whether slices.Sorted gets the result directly. Then the random order of
+// maps.Keys does not matter.
 func (p *purity) sortedAtOnce(stack []ast.Node) bool {
 	if len(stack) < 2 {
 		return false
@@ -254,7 +249,7 @@ func (p *purity) sortedAtOnce(stack []ast.Node) bool {
 	return obj != nil && obj.Pkg() != nil && obj.Pkg().Path() == "slices" && strings.HasPrefix(obj.Name(), "Sorted")
 }
 
-// checkWrites: a variable of a package that changes is a hidden argument.
+// checkWrites reports changes of package variables. Such a variable would be a hidden argument.
 func (p *purity) checkWrites(targets ...ast.Expr) {
 	for _, e := range targets {
 		id := base(e)
@@ -268,7 +263,7 @@ func (p *purity) checkWrites(targets ...ast.Expr) {
 	}
 }
 
-// base is the variable that an assignment to e changes.
+// base returns the variable that an assignment to e changes.
 func base(e ast.Expr) *ast.Ident {
 	for {
 		switch x := e.(type) {

@@ -15,11 +15,11 @@ import (
 	"testing"
 )
 
-// module is the path of this module; packages are named below it, and "." is
-// the root.
+// module is the path of this module. The tests name packages by their paths below it; "." is the
+// root.
 const module = "github.com/regent/regent"
 
-// root is the directory of the module, seen from this one.
+// root is the directory of the module, relative to this package.
 const root = "../.."
 
 // file is one parsed Go file.
@@ -30,7 +30,7 @@ type file struct {
 	ast  *ast.File
 }
 
-// repo is every Go file of the module.
+// repo has every Go file of the module.
 type repo struct {
 	fset  *token.FileSet
 	files []file
@@ -59,10 +59,10 @@ func loaded(t *testing.T) *repo {
 	return r
 }
 
-// notOurs are directories without source of the project.
+// notOurs are directories without source code of the project.
 var notOurs = []string{".git", "bin", "testdata"}
 
-// walk calls each for the files of the module whose name ends in suffix.
+// walk calls each for all files of the module whose names end in suffix.
 func walk(suffix string, each func(name string, src []byte) error) error {
 	return filepath.WalkDir(root, func(p string, d fs.DirEntry, err error) error {
 		switch {
@@ -85,7 +85,7 @@ func walk(suffix string, each func(name string, src []byte) error) error {
 	})
 }
 
-// in lists the files of one package that are no tests.
+// in returns the files of a package, without tests.
 func (r *repo) in(pkg string) []*ast.File {
 	var files []*ast.File
 	for _, f := range r.files {
@@ -96,13 +96,13 @@ func (r *repo) in(pkg string) []*ast.File {
 	return files
 }
 
-// imports lists what f imports, packages of the module below it.
+// imports returns the packages that f imports.
 func (f *file) imports() []string {
 	var paths []string
 	for _, spec := range f.ast.Imports {
 		p, err := strconv.Unquote(spec.Path.Value)
 		if err != nil {
-			panic(err) // the parser has accepted it
+			panic(err) // can't fail, since the parser has accepted it
 		}
 		paths = append(paths, p)
 	}

@@ -14,7 +14,7 @@ import (
 	"testing"
 )
 
-// rulesPage is the table of rules and the tests that pin them.
+// rulesPage is the table of rules and the tests that name them.
 const rulesPage = "docs/semantics-tests.md"
 
 var rewrite = flag.Bool("rewrite", false, "write "+rulesPage+" anew")
@@ -24,15 +24,15 @@ var (
 	ruleCited = regexp.MustCompile(`\b[AB]-\d+\b`)
 )
 
-// TestRulesTested: every rule of docs/semantics.md that has a counterpart is
-// pinned by a test or golden scenario that names it, and the table of them names
-// no test that is not there. With -rewrite the table is written.
+// TestRulesTested checks that a test or golden scenario names each implemented rule of
+// docs/semantics.md. The table must not have tests that no longer name their rule. With -rewrite
+// the test writes the table.
 func TestRulesTested(t *testing.T) {
 	pins := rulePins(t)
 	var rules []string
 	for _, m := range ruleRow.FindAllStringSubmatch(read(t, semantics), -1) {
 		rule, row := m[1], m[2]
-		if !slices.Contains(rules, rule) { // other tables of the page name rules, too
+		if !slices.Contains(rules, rule) { // other tables on the page have rules, too
 			rules = append(rules, rule)
 		}
 		if len(pins[rule]) == 0 && !strings.Contains(row, "n/a") && !strings.Contains(row, "not yet") {
@@ -54,8 +54,8 @@ func TestRulesTested(t *testing.T) {
 	}
 }
 
-// checkRuleLine: what the table says of a rule is so. That more tests name it by
-// now is no fault.
+// checkRuleLine checks that all tests in a line of the table still name the rule. It accepts a line
+// that lacks newer tests.
 func checkRuleLine(t *testing.T, line string, have []string) {
 	t.Helper()
 	m := ruleRow.FindStringSubmatch(line)
@@ -70,8 +70,8 @@ func checkRuleLine(t *testing.T, line string, have []string) {
 	}
 }
 
-// rulePins are the tests that name each rule: functions of Go, in their text or
-// comment, and golden scenarios, in their comments.
+// rulePins returns the tests that name each rule: Go tests by their code or comment, and golden
+// scenarios by their comments.
 func rulePins(t *testing.T) map[string][]string {
 	t.Helper()
 	pins := map[string][]string{}
@@ -107,8 +107,8 @@ func rulePins(t *testing.T) map[string][]string {
 	return pins
 }
 
-// scenarios gives the comments of every golden scenario, and the rules that one of
-// tests/scenario is about: text files in a directory testdata, or below tests.
+// scenarios calls each with the comments of every golden scenario. For a file of tests/scenario
+// these include its list of rules.
 func scenarios(t *testing.T, each func(name, comment string)) {
 	t.Helper()
 	err := filepath.WalkDir(root, func(p string, d fs.DirEntry, err error) error {
@@ -142,14 +142,14 @@ func scenarios(t *testing.T, each func(name, comment string)) {
 	}
 }
 
-// rulesTable is the page.
+// rulesTable returns the text of the page.
 func rulesTable(rules []string, pins map[string][]string) string {
 	var b strings.Builder
 	b.WriteString(`# Rules and their tests
 
-Which tests and golden scenarios name each rule of [semantics.md](semantics.md). The table is made from the source:
-` + "`go test ./tests/arch -run TestRulesTested -rewrite`" + ` writes it, and an ordinary run fails when a rule that has a
-counterpart is named by no test, or a test that stands here is gone.
+This table shows which tests and golden scenarios name each rule of [semantics.md](semantics.md).
+` + "`go test ./tests/arch -run TestRulesTested -rewrite`" + ` writes the table from the source. Without ` + "`-rewrite`" + ` the test fails in two
+cases: no test names a rule that regent implements, or a test in this table no longer names its rule.
 
 | rule | named by |
 |---|---|

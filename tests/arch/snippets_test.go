@@ -9,24 +9,22 @@ import (
 	"github.com/regent/regent/policy/config"
 )
 
-// notConfiguration stands before a block of Erlang or YAML that is something
-// else.
+// notConfiguration comes before a block of Erlang or YAML that is no configuration.
 const notConfiguration = "<!-- not a configuration -->"
 
-// block is a fenced block, with the language it names and what stands on the
-// line before.
+// block matches a fenced block with its language, and the line before it.
 var block = regexp.MustCompile("(?m)(?:^(.*)\n)?^```([a-z]*)\n((?s:.*?))^```$")
 
-// TestSnippetsLoad: every configuration that a document shows loads, and
-// without a warning. Programs and their outputs have no language; Go belongs
-// into an example that is compiled, to which documents link.
+// TestSnippetsLoad checks that every configuration in the documents loads without a warning. Blocks
+// with commands or output have no language. Go code must be in an example that is compiled, and the
+// documents link to it.
 func TestSnippetsLoad(t *testing.T) {
 	loaded := 0
 	if err := walk(".md", func(name string, src []byte) error {
 		for _, m := range block.FindAllStringSubmatch(string(src), -1) {
 			before, language, text := m[1], m[2], m[3]
 			switch language {
-			case "", "mermaid", "ini": // ini: for systemd
+			case "", "mermaid", "ini": // ini is for systemd
 			case "erlang", "yaml":
 				if before == notConfiguration {
 					continue
@@ -46,7 +44,7 @@ func TestSnippetsLoad(t *testing.T) {
 	}
 }
 
-// TestExamplesLoad: so does every configuration among the examples.
+// TestExamplesLoad checks that every configuration in examples loads without a warning.
 func TestExamplesLoad(t *testing.T) {
 	loaded := 0
 	for _, suffix := range []string{".config", ".yaml"} {
@@ -65,8 +63,8 @@ func TestExamplesLoad(t *testing.T) {
 	}
 }
 
-// loads demands that a text is a configuration with nothing wrong. The file's
-// name says nothing about its syntax, as always.
+// loads fails the test if a text is not a correct configuration. The name of the file does not
+// matter for its syntax.
 func loads(t *testing.T, where, text string) {
 	t.Helper()
 	read := func(file string) ([]byte, error) {

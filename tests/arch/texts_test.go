@@ -11,10 +11,9 @@ import (
 	"testing"
 )
 
-// unwanted are words that have no place in the project: what is not done is not
-// there, and it stands on its own. The literal is a quick look whether the
-// pattern is worth a try. They are spelled in pieces, or this file would have
-// them.
+// unwanted are words that may not appear in the project, such as marks of unfinished work and
+// references to private documents. literal is a fast check before the slower pattern. The words are
+// split here, so that this file does not contain them.
 var unwanted = []struct {
 	literal string
 	pattern *regexp.Regexp
@@ -31,7 +30,7 @@ var unwanted = []struct {
 	{"br" + "ief", regexp.MustCompile(`\b[Tt]h(is|e) br` + `ief\b`)},
 }
 
-// TestNoUnwantedWords looks at every text of the project.
+// TestNoUnwantedWords checks every text file of the project.
 func TestNoUnwantedWords(t *testing.T) {
 	err := walk("", func(name string, src []byte) error {
 		if !isText(src) {
@@ -61,8 +60,7 @@ var (
 	fenced  = regexp.MustCompile("(?s)```.*?```")
 )
 
-// TestLinksResolve: every link of the documents to a file or a heading leads
-// somewhere.
+// TestLinksResolve checks that every link in the documents leads to an existing file or heading.
 func TestLinksResolve(t *testing.T) {
 	links := 0
 	err := walk(".md", func(name string, src []byte) error {
@@ -85,7 +83,7 @@ func TestLinksResolve(t *testing.T) {
 	}
 }
 
-// broken says why a link from a document leads nowhere.
+// broken returns why a link leads nowhere, or "".
 func broken(from, to string) string {
 	file, anchor, _ := strings.Cut(to, "#")
 	if file == "" {
@@ -110,7 +108,7 @@ func broken(from, to string) string {
 	return "no such heading"
 }
 
-// anchorOf is the name that GitHub gives to a heading.
+// anchorOf returns the anchor that GitHub makes for a heading.
 func anchorOf(text string) string {
 	text = strings.ToLower(strings.ReplaceAll(text, "`", ""))
 	text = regexp.MustCompile(`[^\p{L}\p{N} _-]`).ReplaceAllString(text, "")

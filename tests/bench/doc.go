@@ -1,12 +1,11 @@
-// Package bench measures what a failover costs, on one host and beside what it
-// can be compared with in the same run: the least that the parts of it cost
-// (a compare-and-set on three servers, the start of a process), and Erlang/OTP
-// itself where it is installed. It asserts nothing about times.
+// Package bench measures how long a failover takes on one host. In the same run it measures what
+// the parts cost: a compare-and-set on three servers, and the start of a process. If Erlang/OTP is
+// installed, it measures the same there. The tests never fail because of a time.
 //
 //	make bench
 //	go test ./tests/bench -run TestFailover -v -failovers=20 [-write]
 //
-// What is measured is the time from kill -9 of the process that runs the app to
-// the first thing that the app does elsewhere: a Go callback, or the first
-// instruction of a new process. The clock is the host's own.
+// A measurement begins with kill -9 of the process that runs the app. It ends when the app does its
+// first step on another node: a Go callback, or the first instruction of a new process. All times
+// come from the clock of the host.
 package bench

@@ -12,10 +12,10 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/regent/regent/embedded/embeddedtest/port"
+	"github.com/regent/regent/tests/port"
 )
 
-// erlang is three nodes of Erlang/OTP; nil where it is not installed.
+// erlang starts three nodes of Erlang/OTP. It returns nil if Erlang is not installed.
 func (b *lab) erlang(k kind) *erlang {
 	b.t.Helper()
 	if _, err := exec.LookPath("erl"); err != nil {
@@ -78,7 +78,7 @@ func (e *erlang) boot(n *node) {
 	e.t.Helper()
 	_ = os.Remove(e.ready(n))
 	eval := fmt.Sprintf(`application:start(bench), ok = file:write_file(%q, "")`, e.ready(n))
-	// Without the option a lost node makes the others drop one another.
+	// Without this option the other nodes drop their connections when a node is lost.
 	n.cmd = exec.Command("erl", "-noinput", "-name", n.name, "-setcookie", "bench", "-pa", e.dir,
 		"-config", filepath.Join(e.dir, "bench"), "-kernel", "prevent_overlapping_partitions", "false", "-eval", eval)
 	n.cmd.Env, n.cmd.Dir = e.env, e.dir
@@ -88,8 +88,8 @@ func (e *erlang) boot(n *node) {
 	}
 }
 
-// measure kills the owner again and again. The app of a tuple fails over alone,
-// so that OTP's mutual waiting does not come into it.
+// measure kills the owner n times and measures each failover. There is only one app, since OTP's
+// nodes may otherwise wait for each other.
 func (e *erlang) measure(n int) (times []time.Duration) {
 	e.t.Helper()
 	for range n {

@@ -13,12 +13,12 @@ var (
 	write     = flag.Bool("write", false, "write the tables into docs/benchmarks.md")
 )
 
-// TestFailover measures; what it prints is the result.
+// TestFailover prints the measured times.
 func TestFailover(t *testing.T) {
 	if *failovers <= 0 {
 		t.Skip("SKIPPED: measures for minutes: make bench")
 	}
-	b := newLab(t)
+	b := newLab(t, "tests/bench/stamp", "tests/bench/gonode", "cmd/regent")
 	tab := &table{name: "failover", head: []string{"what", "n", "min", "median", "max"}}
 	add := func(what string, times []time.Duration) {
 		r := summary(what, times)
@@ -27,6 +27,8 @@ func TestFailover(t *testing.T) {
 	}
 	spawns := b.spawns(3 * *failovers)
 	add("floor: start of a process", spawns)
+	add("start of a command by a node, a process waits ready", commandStarts(t, *failovers, true))
+	add("start of a command by a node, no process waits", commandStarts(t, *failovers, false))
 	for _, k := range []struct {
 		name string
 		kind kind
@@ -48,7 +50,7 @@ func TestFailover(t *testing.T) {
 	}
 }
 
-// kind of app.
+// kind is the kind of an app.
 type kind int
 
 const (

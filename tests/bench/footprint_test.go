@@ -16,16 +16,16 @@ import (
 	nodename "github.com/regent/regent/policy/node"
 )
 
-// idle is how long nodes are left alone to see what that costs.
+// idle is how long the nodes do nothing while their cost is measured.
 const idle = 10 * time.Second
 
-// TestFootprint measures what a cluster costs that does nothing, and how long
-// an app takes to its first start and from node to node.
+// TestFootprint measures the cost of an idle cluster, the time until the first start of an app, and
+// the time of a takeover.
 func TestFootprint(t *testing.T) {
 	if *failovers <= 0 {
 		t.Skip("SKIPPED: measures for a minute: make bench")
 	}
-	b := newLab(t)
+	b := newLab(t, "tests/bench/stamp", "tests/bench/gonode", "cmd/regent")
 	tab := &table{name: "footprint", head: []string{"what", "figure"}}
 	add := func(what, figure string) {
 		t.Log(what + ": " + figure)
@@ -59,7 +59,7 @@ func TestFootprint(t *testing.T) {
 	}
 }
 
-// takeovers moves the app on, from node to node, by command.
+// takeovers moves the app from node to node by command.
 func (c *cluster) takeovers(n int) row {
 	c.t.Helper()
 	var times []time.Duration
@@ -80,7 +80,7 @@ func (c *cluster) takeovers(n int) row {
 	return summary("takeover", times)
 }
 
-// processes are the nodes' and their wardens'.
+// processes returns the process IDs of the nodes and their wardens.
 func (c *cluster) processes() (nodes, wardens []int) {
 	c.t.Helper()
 	for _, n := range c.nodes {
@@ -101,8 +101,7 @@ func (c *cluster) processes() (nodes, wardens []int) {
 	return nodes, wardens
 }
 
-// stat is a line of numbers about a process, from its state on: the third field
-// of /proc/PID/stat.
+// stat returns the fields of /proc/PID/stat from the third one, the state of the process.
 func stat(pid int) []string {
 	text, err := os.ReadFile(fmt.Sprintf("/proc/%d/stat", pid))
 	if err != nil {
@@ -121,10 +120,10 @@ func parent(pid int) int {
 	return n
 }
 
-// clockTick is the unit of CPU times in /proc: 1/100 s for all of Linux.
+// clockTick is the unit of CPU times in /proc. It is 1/100 s on every Linux.
 const clockTick = 10 * time.Millisecond
 
-// cpuTime is what the processes have used together.
+// cpuTime returns the CPU time of all these processes together.
 func cpuTime(t *testing.T, pids []int) (sum time.Duration) {
 	t.Helper()
 	for _, pid := range pids {
@@ -143,7 +142,7 @@ func cpuTime(t *testing.T, pids []int) (sum time.Duration) {
 	return sum
 }
 
-// resident is the most that one of the processes has in memory, in bytes.
+// resident returns the memory of the largest of these processes, in bytes.
 func resident(t *testing.T, pids []int) (most int) {
 	t.Helper()
 	for _, pid := range pids {

@@ -19,10 +19,10 @@ type lab struct {
 	dir string
 }
 
-func newLab(t *testing.T) *lab {
+func newLab(t *testing.T, programs ...string) *lab {
 	t.Helper()
 	b := &lab{t, t.TempDir()}
-	for _, program := range []string{"tests/bench/stamp", "tests/bench/gonode", "cmd/regent"} {
+	for _, program := range programs {
 		out, err := exec.Command("go", "build", "-trimpath", "-ldflags", "-s -w", "-o", b.dir, "github.com/regent/regent/"+program).CombinedOutput()
 		if err != nil {
 			t.Fatalf("build %s: %v\n%s", program, err, out)
@@ -33,8 +33,7 @@ func newLab(t *testing.T) *lab {
 
 func (b *lab) path(name string) string { return filepath.Join(b.dir, name) }
 
-// spawns is how long it takes from the wish for a process to its first
-// instruction.
+// spawns measures the time from the request for a process to its first instruction.
 func (b *lab) spawns(n int) (times []time.Duration) {
 	b.t.Helper()
 	for range n {
@@ -49,7 +48,7 @@ func (b *lab) spawns(n int) (times []time.Duration) {
 	return times
 }
 
-// stampFile is where apps write down when they began.
+// stampFile is the file in which apps write down when they began.
 type stampFile struct {
 	t    *testing.T
 	path string
@@ -58,15 +57,18 @@ type stampFile struct {
 type stamp struct {
 	at   time.Time
 	node string
+	app  string // if the app writes it
 }
 
 func (f stampFile) all() (out []stamp) {
 	text, _ := os.ReadFile(f.path)
 	for line := range strings.Lines(string(text)) {
-		at, who, ok := strings.Cut(strings.TrimSpace(line), " ")
-		ns, err := strconv.ParseInt(at, 10, 64)
-		if ok && err == nil && strings.HasSuffix(line, "\n") {
-			out = append(out, stamp{time.Unix(0, ns), who})
+		f := strings.Fields(line)
+		if len(f) < 2 || !strings.HasSuffix(line, "\n") {
+			continue
+		}
+		if ns, err := strconv.ParseInt(f[0], 10, 64); err == nil {
+			out = append(out, stamp{time.Unix(0, ns), f[1], strings.Join(f[2:], "")})
 		}
 	}
 	return out
@@ -81,14 +83,14 @@ func (f stampFile) last() stamp {
 	return all[len(all)-1]
 }
 
-// after waits for the n-th stamp.
+// after waits until there are more than n stamps, and returns the first one after them.
 func (f stampFile) after(n int) stamp {
 	f.t.Helper()
 	until(f.t, fmt.Sprintf("start %d", n+1), func() bool { return len(f.all()) > n })
 	return f.all()[n]
 }
 
-// patience is for what has to come.
+// patience is how long a test waits for something that must happen.
 const patience = 60 * time.Second
 
 func until(t *testing.T, what string, ok func() bool) {
@@ -100,7 +102,7 @@ func until(t *testing.T, what string, ok func() bool) {
 	}
 }
 
-// node is a process that can be killed.
+// node is a node's process, which can be killed and started again.
 type node struct {
 	name string
 	cmd  *exec.Cmd

@@ -20,32 +20,32 @@ import (
 
 	"github.com/regent/regent/bus"
 	"github.com/regent/regent/bus/cred"
+	"github.com/regent/regent/bus/proc"
 	"github.com/regent/regent/embedded"
-	"github.com/regent/regent/embedded/embeddedtest"
-	"github.com/regent/regent/embedded/embeddedtest/port"
 	"github.com/regent/regent/manager"
-	"github.com/regent/regent/manager/proc"
+	"github.com/regent/regent/tests/embeddedtest"
+	"github.com/regent/regent/tests/port"
 )
 
-// measured is what one kind of message costs, of one way to send it.
+// measured has the cost of one kind of message, for one way to send it.
 type measured struct {
 	way, what   string
 	n           int
-	times       []time.Duration // of round trips
-	perSecond   float64         // of one-way messages
-	allocs      float64         // both ends together, per message
+	times       []time.Duration // times of round trips
+	perSecond   float64         // rate of one-way messages
+	allocs      float64         // per message, on both ends together
 	allocsKnown bool
 }
 
-// TestMessages measures messages between two nodes: regent's, what NATS itself
-// costs on the same connections' servers, and Erlang's.
+// TestMessages measures messages between two nodes, for regent, for plain NATS on the same servers,
+// and for Erlang.
 func TestMessages(t *testing.T) {
 	if *failovers <= 0 {
 		t.Skip("SKIPPED: measures for minutes: make bench")
 	}
 	servers := threeServers(t)
 	var all []measured
-	// Alternating series: what else the machine does hits all of them.
+	// The series alternate, so that other load on the machine affects all of them.
 	for range min(3, *failovers) {
 		all = append(all, natsSeries(t, servers)...)
 		all = append(all, regentSeries(t, servers)...)
@@ -69,10 +69,10 @@ func threeServers(t *testing.T) []*embedded.Server {
 	return servers
 }
 
-// connect is how a node with a server of its own is connected.
+// connect connects as a node with its own server does.
 func connect(t *testing.T, s *embedded.Server, name string) *nats.Conn {
 	t.Helper()
-	login, err := s.ConnOptions(cred.App, name)
+	login, err := s.ConnOptions(cred.Cluster, name)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -85,15 +85,15 @@ func connect(t *testing.T, s *embedded.Server, name string) *nats.Conn {
 }
 
 const (
-	lostAfter  = 10 * time.Second // what has not arrived by then never will
+	lostAfter  = 10 * time.Second // a message that has not arrived by then is lost
 	roundTrips = 5000
 	warmUp     = 500
 )
 
-// sizes of one-way messages, and how many.
+// sizes has the sizes of one-way messages, with the number of messages.
 var sizes = []struct{ bytes, n int }{{100, 100_000}, {1000, 100_000}, {10_000, 20_000}}
 
-// round measures round trips, and what both ends allocate for one.
+// round measures round trips, and how much both ends allocate for each.
 func round(t *testing.T, way, what string, do func() error) measured {
 	t.Helper()
 	m := measured{way: way, what: what, n: roundTrips, allocsKnown: true}
@@ -165,7 +165,7 @@ func natsSeries(t *testing.T, servers []*embedded.Server) (out []measured) {
 		t.Fatal(err)
 	}
 	payload := []byte(strings.Repeat("x", 100))
-	for deadline := time.Now().Add(30 * time.Second); ; { // until the route knows of it
+	for deadline := time.Now().Add(30 * time.Second); ; { // until the other server knows the subscription
 		if _, err := a.Request("bench.echo", payload, time.Second); err == nil {
 			break
 		} else if time.Now().After(deadline) {
@@ -179,7 +179,7 @@ func natsSeries(t *testing.T, servers []*embedded.Server) (out []measured) {
 	for _, s := range sizes {
 		payload := make([]byte, s.bytes)
 		got.Store(0)
-		sent, window := int64(0), min(16384, int64(8<<20/s.bytes)) // as regent's: NATS by itself drops what is read too slowly
+		sent, window := int64(0), min(16384, int64(8<<20/s.bytes)) // like regent; NATS drops unread messages
 		out = append(out, stream(t, "plain nats.go", s.bytes, s.n, func() error {
 			begin := time.Now()
 			for sent++; sent-got.Load() > window; time.Sleep(20 * time.Microsecond) {
@@ -200,8 +200,8 @@ func natsSeries(t *testing.T, servers []*embedded.Server) (out []measured) {
 	return out
 }
 
-// benchServer answers calls with what they hold, or with the number of
-// messages since the last time.
+// benchServer answers a call with its contents. An empty call gets the number of messages since the
+// last empty call.
 func benchServer(ctx context.Context, self *proc.Self) error {
 	if err := self.Register("server"); err != nil {
 		return err
@@ -228,7 +228,7 @@ func benchServer(ctx context.Context, self *proc.Self) error {
 
 func regentSeries(t *testing.T, servers []*embedded.Server) (out []measured) {
 	ctx, cancel := context.WithCancel(t.Context())
-	var stops []func() // the next series has the same names
+	var stops []func() // must end before the next series, which uses the same names
 	defer func() {
 		cancel()
 		for _, stop := range stops {
@@ -239,7 +239,7 @@ func regentSeries(t *testing.T, servers []*embedded.Server) (out []measured) {
 		name := manager.NodeName(fmt.Sprintf("n%d@test", i+1))
 		nc := connect(t, servers[i], string(name))
 		m := bus.NewMessenger(nc, "bench", name)
-		s, err := proc.New(proc.Options{Node: name, Life: proc.Life(nats.NewInbox()[7:]), Transport: m, Mailbox: proc.Mailbox{Messages: 1 << 20, Bytes: 1 << 30}})
+		s, err := proc.New(proc.Options{Node: name, RunID: proc.RunID(nats.NewInbox()[7:]), Transport: m, Mailbox: proc.Mailbox{Messages: 1 << 20, Bytes: 1 << 30}})
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -298,7 +298,7 @@ func regentSeries(t *testing.T, servers []*embedded.Server) (out []measured) {
 
 func asConn(t *testing.T, s *embedded.Server) *bus.Conn {
 	t.Helper()
-	login, err := s.ConnOptions(cred.App, "pings")
+	login, err := s.ConnOptions(cred.Cluster, "pings")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -310,7 +310,7 @@ func asConn(t *testing.T, s *embedded.Server) *bus.Conn {
 	return c
 }
 
-// erlangSeries is the same between two Erlang nodes; nothing where it is not
+// erlangSeries measures the same between two Erlang nodes. It returns nothing if Erlang is not
 // installed.
 func erlangSeries(t *testing.T) (out []measured) {
 	if _, err := exec.LookPath("erl"); err != nil {
@@ -323,8 +323,10 @@ func erlangSeries(t *testing.T) (out []measured) {
 	if out, err := exec.Command("erlc", "-o", dir, "erlang/messages.erl").CombinedOutput(); err != nil {
 		t.Fatalf("erlc: %v\n%s", err, out)
 	}
+	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+	defer cancel()
 	begin := func(name string, args ...string) *exec.Cmd {
-		cmd := exec.Command(name, args...)
+		cmd := exec.CommandContext(ctx, name, args...)
 		cmd.Env, cmd.Dir = env, dir
 		if err := cmd.Start(); err != nil {
 			t.Fatal(err)
@@ -337,13 +339,13 @@ func erlangSeries(t *testing.T) (out []measured) {
 	far := begin("erl", "-noinput", "-name", "b@127.0.0.1", "-setcookie", "bench", "-pa", dir, "-eval", "messages:serve()")
 	defer end(far)
 	file := filepath.Join(dir, "results")
-	for deadline := time.Now().Add(time.Minute); len(out) < 6; time.Sleep(200 * time.Millisecond) {
-		if time.Now().After(deadline) {
+	for ; len(out) < 6; time.Sleep(200 * time.Millisecond) {
+		if ctx.Err() != nil {
 			t.Fatal("the Erlang nodes don't come to a result")
 		}
 		near := begin("erl", "-noinput", "-name", "a@127.0.0.1", "-setcookie", "bench", "-pa", dir,
 			"-eval", fmt.Sprintf("messages:run(['b@127.0.0.1', %q])", file), "-s", "erlang", "halt")
-		_ = near.Wait() // while b has not begun, it fails
+		_ = near.Wait() // this fails until node b is up
 		out = erlangResults(file)
 	}
 	return out
@@ -371,7 +373,8 @@ func erlangResults(file string) (out []measured) {
 	return out
 }
 
-// messageTable has a line for each kind and way: of several series the median.
+// messageTable returns a line for each kind of message and way to send it, with the median of all
+// series.
 func messageTable(all []measured) *table {
 	tab := &table{name: "messages", head: []string{"what", "way", "median µs", "least µs", "messages/s", "allocations", "to nats.go", "to Erlang"}}
 	for _, what := range []string{"call", "apply", "spawn", "one-way-100", "one-way-1000", "one-way-10000"} {
@@ -384,7 +387,7 @@ func messageTable(all []measured) *table {
 	return tab
 }
 
-// ratio is how many times as fast as another way regent is.
+// ratio returns how many times as fast regent is as another way.
 func ratio(all []measured, what, way, other string) string {
 	ours, theirs := speed(all, what, way), speed(all, what, other)
 	if way != "regent" || ours == 0 || theirs == 0 {
@@ -393,8 +396,7 @@ func ratio(all []measured, what, way, other string) string {
 	return fmt.Sprintf("%.2f", ours/theirs)
 }
 
-// speed is the median over the series: messages, or median round trips, in a
-// second.
+// speed returns the median of all series, in messages or round trips per second.
 func speed(all []measured, what, way string) float64 {
 	var list []float64
 	for _, m := range all {

@@ -18,13 +18,14 @@ import (
 	"github.com/regent/regent/bus"
 	"github.com/regent/regent/bus/cred"
 	"github.com/regent/regent/bus/service"
-	"github.com/regent/regent/embedded/embeddedtest/port"
 	"github.com/regent/regent/kv"
-	"github.com/regent/regent/manager/status"
 	nodename "github.com/regent/regent/policy/node"
+	"github.com/regent/regent/policy/status"
+	"github.com/regent/regent/tests/port"
+	"github.com/regent/regent/tests/testcookie"
 )
 
-// cluster is three nodes that are started again when they were killed.
+// cluster has three nodes. A node that was killed is started again.
 type cluster struct {
 	*lab
 	nodes  []*node
@@ -35,37 +36,43 @@ type cluster struct {
 	conn   *bus.Conn
 }
 
-const cookieText = "a cookie that is only for benchmarks 123456"
+var cookieText = testcookie.Of("bench")
 
-// regent starts three nodes with Timeout 0; all are equals, so that the app
-// stays where it went.
+// regent starts three nodes with Timeout 0. All have equal priority, so the app stays where it is
+// after a failover.
 func (b *lab) regent(k kind) *cluster {
 	b.t.Helper()
-	dir := b.path(fmt.Sprintf("regent-%d", k))
-	if err := os.Mkdir(dir, 0o700); err != nil {
+	return b.cluster(k, "distributed: [{app: bench, timeout: 0s, nodes: [[node1@lab, node2@lab, node3@lab]]}]\n")
+}
+
+// cluster starts three nodes and waits until an app has begun. config has no addresses.
+func (b *lab) cluster(k kind, config string) *cluster {
+	b.t.Helper()
+	dir, err := os.MkdirTemp(b.dir, "regent-")
+	if err != nil {
 		b.t.Fatal(err)
 	}
 	c := &cluster{lab: b, stamps: stampFile{b.t, filepath.Join(dir, "stamps")}, ports: port.Free(b.t, 6)}
 	c.env = append(os.Environ(), "HOME="+dir, "XDG_STATE_HOME="+dir, "XDG_RUNTIME_DIR="+dir)
 	var text strings.Builder
-	text.WriteString("distributed: [{app: bench, timeout: 0s, nodes: [[node1@lab, node2@lab, node3@lab]]}]\nhosts: {lab: 127.0.0.1}\naddresses:\n")
+	text.WriteString(config + "hosts: {lab: 127.0.0.1}\naddresses:\n")
 	for i := range 3 {
 		fmt.Fprintf(&text, "  node%d@lab: {client: \"127.0.0.1:%d\", cluster: \"127.0.0.1:%d\"}\n", i+1, c.ports[2*i], c.ports[2*i+1])
 	}
 	if k == processApp {
 		fmt.Fprintf(&text, "apps: {bench: {command: [%q, %q, \"-\"]}}\n", b.path("stamp"), c.stamps.path)
 	}
-	config, cookie := filepath.Join(dir, "cluster.yaml"), filepath.Join(dir, "cookie")
-	for path, content := range map[string]string{config: text.String(), cookie: cookieText} {
+	file, cookie := filepath.Join(dir, "cluster.yaml"), filepath.Join(dir, "cookie")
+	for path, content := range map[string]string{file: text.String(), cookie: cookieText} {
 		if err := os.WriteFile(path, []byte(content), 0o400); err != nil {
 			b.t.Fatal(err)
 		}
 	}
 	for i := range 3 {
 		name := fmt.Sprintf("node%d@lab", i+1)
-		args := []string{b.path("gonode"), name, config, cookie, filepath.Join(dir, name), c.stamps.path}
+		args := []string{b.path("gonode"), name, file, cookie, filepath.Join(dir, name), c.stamps.path}
 		if k == processApp {
-			args = []string{b.path("regent"), "node", "--sname", name, "--config", config, "--cookie-file", cookie, "--data", filepath.Join(dir, name), "--start", "bench"}
+			args = []string{b.path("regent"), "node", "--sname", name, "--config", file, "--cookie-file", cookie, "--data", filepath.Join(dir, name), "--start", "bench"}
 		}
 		c.nodes = append(c.nodes, &node{name: name, args: args, dir: filepath.Join(dir, name)})
 	}
@@ -98,7 +105,7 @@ func (c *cluster) boot(n *node) {
 
 func (c *cluster) logOf(n *node) string { return n.dir + ".log" }
 
-// explain prints what the nodes say and have said, if a measurement failed.
+// explain prints the status and the logs of the nodes if a measurement has failed.
 func (c *cluster) explain() {
 	if !c.t.Failed() {
 		return
@@ -125,7 +132,7 @@ func (c *cluster) connect() {
 	if err != nil {
 		c.t.Fatal(err)
 	}
-	login, err := authority.ConnOptions(cred.App, "bench")
+	login, err := authority.ConnOptions(cred.Cluster, "bench")
 	if err != nil {
 		c.t.Fatal(err)
 	}
@@ -143,7 +150,7 @@ func (c *cluster) connect() {
 	}
 }
 
-// writes is how long one acknowledged write takes.
+// writes measures how long one acknowledged write takes.
 func (c *cluster) writes(n int) (times []time.Duration) {
 	c.t.Helper()
 	for range n {
@@ -174,8 +181,8 @@ func (c *cluster) ownerIs(n *node) bool {
 	})
 }
 
-// calm waits until one runs the app, all have recovered from the kill before,
-// and who leads the store is or is not the owner, as wanted.
+// calm waits until all nodes have recovered from the last kill and one of them runs the app. led
+// says whether the owner's server must also lead the store.
 func (c *cluster) calm(led bool) (owner *node) {
 	c.t.Helper()
 	until(c.t, "three nodes that have recovered, an owner and a leader", func() bool {
@@ -204,19 +211,18 @@ func (c *cluster) calm(led bool) (owner *node) {
 	return owner
 }
 
-// recovered: the node has a session, it sees the app run, and its own copy of
-// the records is complete. Else a kill of the leader would be the loss of two
-// copies of three.
+// recovered reports whether a node has a session, sees the app run, and has a complete copy of the
+// records. Without a complete copy here, a kill of the leader would leave only one of three copies.
 func recovered(d *status.Document) bool {
 	i := slices.IndexFunc(d.Nodes, func(n status.Node) bool { return n.Name == d.Node })
 	return i >= 0 && d.Nodes[i].State == "up" && d.Nodes[i].Session != "" &&
 		d.Quorum.OK && d.Quorum.Behind == "" && len(d.Apps) == 1 && d.Apps[0].State == "running"
 }
 
-// settle is between a calm cluster and the kill: replicas catch up.
+// settle is the pause before a kill, in which replicas catch up.
 const settle = 1500 * time.Millisecond
 
-// measure kills the owner again and again.
+// measure kills the owner n times and measures each failover.
 func (c *cluster) measure(n int, led bool) (times []time.Duration) {
 	c.t.Helper()
 	for range n {

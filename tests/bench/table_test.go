@@ -11,7 +11,7 @@ import (
 	"time"
 )
 
-// row is what some measurements gave.
+// row is the result of one series of measurements.
 type row struct {
 	what               string
 	n                  int
@@ -32,7 +32,7 @@ func (r row) String() string {
 	return fmt.Sprintf("%-60s n %3d   min %7s   median %7s   max %7s ms", r.what, r.n, ms(r.least), ms(r.median), ms(r.max))
 }
 
-// figures are the same in the one cell of a table.
+// figures returns the result in one cell of a table.
 func (r row) figures() string {
 	return fmt.Sprintf("%s ms (median of %d; %s to %s)", ms(r.median), r.n, ms(r.least), ms(r.max))
 }
@@ -41,7 +41,7 @@ func (r row) cells() []string {
 	return []string{r.what, fmt.Sprint(r.n), ms(r.least), ms(r.median), ms(r.max)}
 }
 
-// table is one of docs/benchmarks.md, where it stands between two comments.
+// table is a table in docs/benchmarks.md, between two comments.
 type table struct {
 	name string
 	head []string
@@ -59,7 +59,7 @@ func (tab *table) String() string {
 	return b.String()
 }
 
-// write puts it in the place of the one before.
+// write replaces the old table on the page.
 func (tab *table) write(t *testing.T) {
 	t.Helper()
 	const path = "../../docs/benchmarks.md"

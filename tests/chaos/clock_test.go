@@ -10,13 +10,11 @@ import (
 	"strings"
 )
 
-// shiftVariable names the file that says by how many seconds a process's date is
-// off.
+// shiftVariable names a file with the error of the process's date, in seconds.
 const shiftVariable = "REGENT_TEST_SHIFT"
 
-// shiftedClock is a file of package time: the wall clock of the process is off by
-// what a file says, which is read again and again. The clocks that count on are
-// left alone, as they are on a machine whose date is set.
+// shiftedClock is an extra file for Go's package time. It reads the error of the wall clock from a
+// file again and again. Monotonic clocks stay right, as on a machine whose date is changed.
 const shiftedClock = `package time
 
 import (
@@ -50,7 +48,7 @@ func watchShift(path string) {
 }
 `
 
-// shiftedProgram gives a node regent with a wall clock that can be set.
+// shiftedProgram gives a node a regent program whose wall clock the test can change.
 func shiftedProgram(c *cluster, m *member) {
 	path := filepath.Join(built.dir, "regent-shifted")
 	if _, err := os.Stat(path); err != nil {

@@ -20,11 +20,11 @@ import (
 	"time"
 
 	"github.com/regent/regent/bus/cred"
-	"github.com/regent/regent/manager/status"
+	"github.com/regent/regent/policy/status"
 	"github.com/regent/regent/tests/chaos/trace"
 )
 
-// cluster is one node a host, with everything that looks at it.
+// cluster is a cluster with one node on each host, and everything that observes it.
 type cluster struct {
 	t     testing.TB
 	dir   string
@@ -32,13 +32,13 @@ type cluster struct {
 	rec   *recorder
 	obs   *observer
 	lag   *lag
-	nodes []*member // 1 and up, as the hosts
+	nodes []*member // from index 1, like the hosts
 	apps  []string
 
 	closing sync.Once
 }
 
-// member is a node of the cluster: one process of regent after another.
+// member is a node of the cluster. It may be started several times.
 type member struct {
 	host    *host
 	name    string
@@ -48,29 +48,29 @@ type member struct {
 	data    string
 	log     string
 	boots   int
-	away    bool // on purpose
+	away    bool // the test has stopped it for now
 	born    trace.Instant
 
-	mu  sync.Mutex // of what a soak does at once
+	mu  sync.Mutex // a soak uses the fields below from several goroutines
 	cmd *exec.Cmd
 	end chan struct{}
 }
 
-// plan is what a cluster is made of. The zero value is three nodes with one
-// exclusive app that may run on each, none better than the others.
+// plan describes a cluster. The zero value has three nodes and one app, which may run on each node
+// with equal priority.
 type plan struct {
 	nodes  int
 	wired  bool
-	yaml   func(app func(keys string) string) string // configuration; app is the entry of one
+	yaml   func(app func(keys string) string) string // makes the configuration; app makes the entry of one app
 	apps   []string
-	lease  map[int]string          // of single nodes, where they differ
-	adjust func(*member)           // before its directories are used
-	before func(*cluster, *member) // once, before its first boot
+	lease  map[int]string          // of single nodes that differ from the others
+	adjust func(*member)           // called before the node's directories are used
+	before func(*cluster, *member) // called once before the node's first boot
 }
 
 const equals = "distributed: [{app: one, timeout: 0s, nodes: [[node1@h1, node2@h2, node3@h3]]}]\n"
 
-// ranked is the app with a first node.
+// ranked gives the app an order of priority.
 const ranked = "distributed: [{app: one, timeout: 0s, nodes: [node1@h1, node2@h2, node3@h3]}]\n"
 
 func (p *plan) fill() {
@@ -85,14 +85,14 @@ func (p *plan) fill() {
 	}
 }
 
-// simply is a configuration whose only app is "one".
+// simply makes a configuration with "one" as its only app.
 func simply(text string) func(func(string) string) string {
 	return func(app func(string) string) string { return text + "apps: {one: " + app("") + "}\n" }
 }
 
 func nodeName(i int) string { return fmt.Sprintf("node%d@h%d", i, i) }
 
-// newCluster boots all nodes and waits until they are at rest.
+// newCluster boots all nodes and waits until the cluster has settled.
 func newCluster(t testing.TB, p plan) *cluster {
 	t.Helper()
 	p.fill()
@@ -143,7 +143,7 @@ func (c *cluster) write(name, text string) string {
 	return path
 }
 
-// settle makes the home of a node.
+// settle makes the directories and the configuration of a node.
 func (c *cluster) settle(i int, p *plan) {
 	c.t.Helper()
 	m := &member{host: c.net.hosts[i], name: nodeName(i), program: program(), log: filepath.Join(c.dir, fmt.Sprintf("node%d.log", i))}
@@ -208,13 +208,13 @@ func (c *cluster) begin(m *member) error {
 	m.away = false
 	m.cmd, m.end = cmd, end
 	go func() {
-		_ = cmd.Wait() // how it ended stands in its log
+		_ = cmd.Wait() // its log says how it ended
 		close(end)
 	}()
 	return nil
 }
 
-// pid is the agent's process; 0 before the first.
+// pid returns the process ID of the node, or 0 before its first start.
 func (m *member) pid() int {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -238,7 +238,7 @@ func (m *member) running() bool {
 	}
 }
 
-// wait waits for the end of the agent.
+// wait waits for the end of the node's process.
 func (m *member) wait(limit time.Duration) error {
 	select {
 	case <-m.end:
@@ -248,7 +248,7 @@ func (m *member) wait(limit time.Duration) error {
 	}
 }
 
-// warden is the node's second process; 0 if there is none.
+// warden returns the process ID of the node's warden, or 0 if there is none.
 func (m *member) warden() int {
 	agent := m.pid()
 	if agent == 0 {
@@ -284,7 +284,7 @@ func (c *cluster) urls() (urls []string) {
 	return urls
 }
 
-// urlsFrom are those of the servers, a host's own first.
+// urlsFrom returns the URLs of the servers, with the host's own server first.
 func (c *cluster) urlsFrom(i int) []string {
 	urls := c.urls()
 	if i <= len(urls) {
@@ -293,7 +293,7 @@ func (c *cluster) urlsFrom(i int) []string {
 	return urls
 }
 
-// status asks the nodes one after the other.
+// status asks one node after the other until one answers.
 func (c *cluster) status() (status.Document, error) {
 	err := errors.New("no node runs")
 	for _, m := range c.nodes[1:] {
@@ -308,8 +308,8 @@ func (c *cluster) status() (status.Document, error) {
 	return status.Document{}, err
 }
 
-// complete reports whether each node that runs says that its copy of the records
-// lacks nothing: a fault before that would be the loss of one voter more.
+// complete reports whether every running node has a complete copy of the records. If the copy of
+// one voter lags behind, a fault of another would leave no majority.
 func (c *cluster) complete() bool {
 	for _, m := range c.nodes[1:] {
 		if !m.running() {
@@ -322,8 +322,8 @@ func (c *cluster) complete() bool {
 	return true
 }
 
-// calm waits until all nodes that run are up, with complete copies of the
-// records, and each app runs once.
+// calm waits until all running nodes are up with complete copies of the records, and each app runs
+// once.
 func (c *cluster) calm() {
 	c.t.Helper()
 	var seen status.Document
@@ -363,7 +363,7 @@ func (c *cluster) calm() {
 	})
 }
 
-// owner is where an app runs; it must run exactly once.
+// owner returns the node on which an app runs. The app must run exactly once.
 func (c *cluster) owner(app string) (int, *trace.Instance) {
 	c.t.Helper()
 	alive := c.rec.alive(app)
@@ -377,7 +377,8 @@ func (c *cluster) index(name string) int {
 	return slices.IndexFunc(c.nodes[1:], func(m *member) bool { return m.name == name }) + 1
 }
 
-// led makes a node's server lead the store, or any but it.
+// led makes the server of node by the leader of the store, or makes another one the leader if want
+// is false.
 func (c *cluster) led(by int, want bool) {
 	c.t.Helper()
 	name, other := nodeName(by), nodeName(by%3+1)
@@ -399,7 +400,7 @@ func (c *cluster) led(by int, want bool) {
 	})
 }
 
-// meta is the node whose server leads JetStream itself, as that server says.
+// meta returns the node whose server leads JetStream itself.
 func (c *cluster) meta() (i int) {
 	c.t.Helper()
 	nc := connect(c.t, c.obs.thread, cred.System, c.urls(), "meta")
@@ -422,7 +423,7 @@ func (c *cluster) meta() (i int) {
 	return i
 }
 
-// send sends a signal to processes that may be gone.
+// send sends a signal to processes. They may be gone already.
 func send(sig syscall.Signal, pids ...int) {
 	for _, pid := range pids {
 		if pid > 0 {
@@ -431,7 +432,7 @@ func send(sig syscall.Signal, pids ...int) {
 	}
 }
 
-// close ends everything, in any state.
+// close ends everything, whatever state the cluster is in.
 func (c *cluster) close() {
 	c.closing.Do(func() {
 		if c.lag != nil {

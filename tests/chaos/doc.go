@@ -1,23 +1,21 @@
-// Package chaos breaks real clusters: "regent node" processes with their
-// servers, each on a host of its own, and looks on from outside.
+// Package chaos puts real clusters through faults and observes them from outside. The nodes are
+// "regent node" processes with their servers, each on its own host.
 //
-// A host is a network namespace, a PID namespace (so that no node can prove
-// another host's death by looking, as it could not on another machine), a mount
-// namespace and a cgroup. The hosts hang on a bridge in one more namespace, where
-// a single nft table, always replaced as a whole, holds every fault of the network.
-// Nothing is made in the namespaces of the machine. A host ends with its first
-// process, and that ends with the test, however the test ends.
+// A host is a network namespace, a PID namespace, a mount namespace and a cgroup. Because of the
+// PID namespace, a node can't check the processes of another host, as on real machines. The hosts
+// are connected by a bridge in one more namespace. One nft table there holds all faults of the
+// network, and is always replaced as a whole. Nothing is changed in the namespaces of the machine.
+// A host ends with its first process. That process ends with the test, even if the test is killed.
 //
-// Apps are processes with a child (stagehand). A recorder outside of all hosts,
-// scheduled before everything else, holds a pidfd of each and writes down when
-// it began and when it was gone. The records of the store are followed by a
-// client that no fault touches, and clients on each host do compare-and-sets of
-// their own. What all of them saw is a trace (package trace); package checkers
-// judges it, and knows nothing else.
+// Apps are processes with one child (stagehand). A recorder runs outside of all hosts with the
+// highest priority. It holds a pidfd of each app process and writes down when the process began and
+// when it was gone. A client that no fault touches reads the records of the store. Other clients on
+// each host do compare-and-sets. All these observations are a trace (package trace). Package
+// checkers judges the cluster by this trace alone.
 //
 //	make chaos          all rows, some minutes; needs root, ip and nft
-//	make chaos-short    those of CI
-//	make soak           faults at random, DURATION=, SEED=
+//	make chaos-short    the rows that CI runs
+//	make soak           random faults, DURATION=, SEED=
 //
-// Without these verbs, or without root, the tests here skip and say so.
+// Without these commands, or without root, the tests are skipped and say so.
 package chaos

@@ -13,7 +13,7 @@ import (
 	"time"
 )
 
-// apply replaces the whole table: there is never half a partition.
+// apply replaces the whole table, so there is never half a partition.
 func (w *network) apply() error {
 	var b strings.Builder
 	b.WriteString("table bridge faults\ndelete table bridge faults\ntable bridge faults { chain f { type filter hook forward priority 0; policy accept;\n")
@@ -29,7 +29,7 @@ func (w *network) apply() error {
 	return w.hub.run(b.String(), "nft", "-f", "-")
 }
 
-// everybody but who looks on.
+// everybody returns all hosts except the observer's.
 func (w *network) everybody() (all []int) {
 	for _, h := range w.hosts[1:] {
 		all = append(all, h.i)
@@ -37,7 +37,7 @@ func (w *network) everybody() (all []int) {
 	return all
 }
 
-// cut drops what goes from some hosts to others.
+// cut drops everything that some hosts send to others.
 func (w *network) cut(from, to []int) error {
 	for _, i := range from {
 		for _, j := range to {
@@ -49,14 +49,14 @@ func (w *network) cut(from, to []int) error {
 	return w.apply()
 }
 
-// between cuts a pair.
+// between cuts two hosts off from each other.
 func (w *network) between(i, j int) error {
 	w.cuts[link{i, j}], w.cuts[link{j, i}] = true, true
 	return w.apply()
 }
 
-// isolate cuts hosts off from all others, but not from who looks on: else
-// nothing would be seen of them. It carries nothing between them.
+// isolate cuts hosts off from all others, but not from the observer. The observer carries no data
+// between them.
 func (w *network) isolate(hosts ...int) error {
 	others := slices.DeleteFunc(w.everybody(), func(i int) bool { return slices.Contains(hosts, i) })
 	for _, i := range hosts {
@@ -67,7 +67,7 @@ func (w *network) isolate(hosts ...int) error {
 	return w.apply()
 }
 
-// lose drops so many percent of everything.
+// lose drops this percentage of all frames.
 func (w *network) lose(percent int) error {
 	for _, i := range w.everybody() {
 		for _, j := range w.everybody() {
@@ -79,7 +79,7 @@ func (w *network) lose(percent int) error {
 	return w.apply()
 }
 
-// heal ends every fault of the network.
+// heal ends all faults of the network.
 func (w *network) heal() error {
 	clear(w.cuts)
 	clear(w.losses)
@@ -90,7 +90,7 @@ func (w *network) heal() error {
 	return w.apply()
 }
 
-// delay makes every wire slow; a frame passes two of them.
+// delay delays every frame on each wire. A frame passes two wires.
 func (w *network) delay(each, jitter time.Duration) {
 	for _, wire := range w.wires[1:] {
 		wire.delay.Store(int64(each))
@@ -98,8 +98,8 @@ func (w *network) delay(each, jitter time.Duration) {
 	}
 }
 
-// freeze stops every process of the host at once, or lets them run on. They can
-// be killed meanwhile.
+// freeze stops every process of the host at the same moment, or lets them continue. Frozen
+// processes can still be killed.
 func (h *host) freeze(on bool) error {
 	h.still.Lock()
 	defer h.still.Unlock()
@@ -123,8 +123,7 @@ func (h *host) freeze(on bool) error {
 	return fmt.Errorf("%s does not freeze", h.name)
 }
 
-// pids are the processes in the host's cgroup and all below, the first one left
-// out.
+// pids returns the processes in the host's cgroup and below, without the first one.
 func (h *host) pids() (pids []int) {
 	_ = filepath.WalkDir(h.cgroup, func(path string, d os.DirEntry, err error) error {
 		if err != nil || d.IsDir() || d.Name() != "cgroup.procs" {
@@ -141,8 +140,8 @@ func (h *host) pids() (pids []int) {
 	return pids
 }
 
-// powerOff kills every process of the host. What is forked between two looks is
-// met by the second; only the first process, which stands for the machine, stays.
+// powerOff kills every process of the host, except the first one, which stands for the machine. It
+// repeats this to catch processes that were forked in the meantime.
 func (h *host) powerOff() {
 	for range 3 {
 		for _, pid := range h.pids() {

@@ -19,15 +19,15 @@ import (
 // network is a switch and the hosts on it.
 type network struct {
 	dir, id string
-	spawner *thread // in the namespaces of the test
+	spawner *thread // runs in the namespaces of the test
 	hub     *host   // the switch
-	hosts   []*host // 1 and up; 0 is whoever looks on
-	wires   []*wire // of every host, if there are any
+	hosts   []*host // from index 1; 0 is the host of the observer
+	wires   []*wire // one per host, if the plan has wires
 	cuts    map[link]bool
 	losses  map[link]int
 }
 
-// host is a machine: it ends with its first process.
+// host stands for a machine. It ends with its first process.
 type host struct {
 	i      int
 	name   string
@@ -35,22 +35,22 @@ type host struct {
 	init   *exec.Cmd
 	stdin  io.Closer
 	in     *thread
-	cgroup string // of version 2: what can be frozen, and looked through
+	cgroup string // a cgroup v2; it can be frozen, and lists the processes
 	place  *os.File
 
-	still sync.Mutex // a start and a freeze exclude one another
-	froze bool       // under still
+	still sync.Mutex // held during a start and a freeze, so that they don't overlap
+	froze bool       // protected by still
 }
 
 // link is one direction between two hosts.
 type link struct{ from, to int }
 
-// addressOf is where a host is found: private to the namespaces, so that every
-// network has the same.
+// addressOf returns the IP address of a host. The network namespaces are separate, so every cluster
+// can use the same addresses.
 func addressOf(i int) string { return fmt.Sprintf("10.77.0.%d", 100+i) }
 
-// newNetwork makes n hosts, and the one that looks on. With wires every frame
-// goes through this process, which can delay it.
+// newNetwork makes n hosts and one for the observer. With wires every frame passes through this
+// process, which can delay it.
 func newNetwork(dir string, n int, wired bool) (_ *network, err error) {
 	w := &network{dir: dir, id: cgroupName(os.Getpid()) + filepath.Base(dir), cuts: map[link]bool{}, losses: map[link]int{}}
 	defer func() {
@@ -83,7 +83,7 @@ func newNetwork(dir string, n int, wired bool) (_ *network, err error) {
 	return w, w.apply()
 }
 
-// cgroupRoot is where cgroups of version 2 are; "" if nowhere.
+// cgroupRoot returns the directory of cgroups v2, or "" if there is none.
 func cgroupRoot() string {
 	for _, dir := range []string{"/sys/fs/cgroup", "/sys/fs/cgroup/unified"} {
 		if _, err := os.Stat(filepath.Join(dir, "cgroup.controllers")); err == nil {
@@ -93,11 +93,11 @@ func cgroupRoot() string {
 	return ""
 }
 
-// cgroupName begins the names of the cgroups of a test process.
+// cgroupName is the first part of the names of a test process's cgroups.
 func cgroupName(pid int) string { return fmt.Sprintf("chaos-%d-", pid) }
 
-// sweepCgroups removes the cgroups of test processes that were killed: they are
-// all that can outlive one.
+// sweepCgroups removes the cgroups of test processes that were killed. Nothing else is left of such
+// a test.
 func sweepCgroups() {
 	root := cgroupRoot()
 	if root == "" {
@@ -144,8 +144,7 @@ func (w *network) newHost(i int, flags uintptr, namespaces ...string) (*host, er
 	return h, nil
 }
 
-// boot starts the first process of a host and waits until it has made itself at
-// home.
+// boot starts the first process of a host and waits until it is ready.
 func (w *network) boot(h *host) error {
 	h.init.Stderr = os.Stderr
 	stdin, err := h.init.StdinPipe()
@@ -167,7 +166,7 @@ func (w *network) boot(h *host) error {
 	return nil
 }
 
-// run runs a command on the host to its end.
+// run runs a command on the host and waits for its end.
 func (h *host) run(input, name string, args ...string) error {
 	cmd := exec.Command(name, args...)
 	cmd.Stdin = strings.NewReader(input)
@@ -208,12 +207,12 @@ func (w *network) plug(h *host, wired bool) error {
 
 var errFrozen = errors.New("the host is frozen")
 
-// start starts a command on the host; it is in the host's cgroup, and dies with
-// the host's first process. (A death signal of its own would end it at once: its
-// parent is in no namespace that it can see.)
+// start starts a command on the host. The process is in the host's cgroup and dies with the host's
+// first process. It can't have a death signal (Pdeathsig): its parent is outside of its PID
+// namespace, so the signal would come at once.
 //
-// On a frozen host nothing can be started: the new process would stand still
-// before it is what it should become, and whoever starts it with it.
+// On a frozen host nothing can be started. The new process would freeze before it has executed the
+// command, and this process would wait for it.
 func (h *host) start(cmd *exec.Cmd) (err error) {
 	h.still.Lock()
 	defer h.still.Unlock()
@@ -240,8 +239,8 @@ func (h *host) close() {
 	removeCgroups(h.cgroup)
 }
 
-// removeCgroups removes a cgroup and what nodes have made below it, as soon as
-// the kernel has buried what was in them.
+// removeCgroups removes a cgroup and those below it. It repeats this until the kernel has removed
+// the processes in them.
 func removeCgroups(dir string) {
 	for deadline := time.Now().Add(5 * time.Second); time.Now().Before(deadline); time.Sleep(5 * time.Millisecond) {
 		var dirs []string

@@ -11,9 +11,8 @@ import (
 	"github.com/regent/regent/tests/chaos/trace"
 )
 
-// lag measures the machine, not regent: how late a thread gets a processor, and
-// how long the disk takes to sync a small file. Nodes on a machine that stands
-// still lose their leases, and are right to.
+// lag measures the machine, not regent: how late a thread gets CPU time, and how long the disk
+// needs to sync a small file. On a machine that stands still, nodes rightly lose their leases.
 type lag struct {
 	stop chan struct{}
 	done sync.WaitGroup
@@ -22,15 +21,15 @@ type lag struct {
 }
 
 type late struct {
-	at trace.Instant // when it was over
+	at trace.Instant // when the delay was over
 	by time.Duration
 }
 
-// Looks at the processor are frequent, since they are cheap.
+// The CPU is checked more often than the disk, since that costs little.
 const (
 	lookEvery = 5 * time.Millisecond
 	syncEvery = 100 * time.Millisecond
-	lateLeast = 20 * time.Millisecond // what is worth to be kept
+	lateLeast = 20 * time.Millisecond // shorter delays are ignored
 )
 
 func newLag(dir string) *lag {
@@ -41,7 +40,7 @@ func newLag(dir string) *lag {
 	return l
 }
 
-// loop notes how much longer than its pause each round takes.
+// loop notes how much longer each round takes than its pause.
 func (l *lag) loop(pause time.Duration, work func() time.Duration) {
 	defer l.done.Done()
 	for {
@@ -74,11 +73,11 @@ func syncOnce(path string) time.Duration {
 	return time.Since(begun)
 }
 
-// since is the worst that was measured from an instant on.
+// since returns the longest delay since an instant.
 func (l *lag) since(at trace.Instant) time.Duration { return l.between(at, trace.Now()) }
 
-// between is the worst that was measured between two instants, and in the
-// moment after, when it could be measured.
+// between returns the longest delay between two instants. It includes the second after them, since
+// a delay is measured at its end.
 func (l *lag) between(from, to trace.Instant) (worst time.Duration) {
 	l.mu.Lock()
 	defer l.mu.Unlock()

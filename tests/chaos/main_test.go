@@ -29,14 +29,14 @@ var (
 	soakSeed = flag.Uint64("seed", 0, "of the soak; 0: drawn")
 )
 
-// built is where the programs are, below a directory of this run.
+// built has the directory of this test run, with the programs.
 var built struct {
 	dir  string
 	once sync.Once
 	err  error
 }
 
-// open are the clusters that have to be closed if the test is interrupted.
+// open has the clusters that must be closed if the test is interrupted.
 var open struct {
 	mu       sync.Mutex
 	clusters map[*cluster]bool
@@ -56,7 +56,7 @@ func TestMain(m *testing.M) {
 		<-told
 		open.mu.Lock()
 		clusters := slices.Collect(maps.Keys(open.clusters))
-		open.mu.Unlock() // which a cluster needs to be closed
+		open.mu.Unlock() // close needs this lock
 		for _, c := range clusters {
 			c.close()
 		}
@@ -75,7 +75,7 @@ func TestMain(m *testing.M) {
 func program() string   { return filepath.Join(built.dir, "regent") }
 func stagehand() string { return filepath.Join(built.dir, "stagehand") }
 
-// need builds the programs, and skips where hosts can't be made.
+// need builds the programs. It skips the test if hosts can't be made here.
 func need(t *testing.T) {
 	t.Helper()
 	if err := able(); err != nil {
@@ -96,7 +96,7 @@ func need(t *testing.T) {
 	}
 }
 
-// able says why hosts can't be made here.
+// able returns the reason why hosts can't be made here, or nil.
 func able() error {
 	if os.Geteuid() != 0 {
 		return errors.New("only root can make network namespaces")
@@ -116,10 +116,11 @@ func able() error {
 	return os.Remove(dir)
 }
 
-// patience is for what has to come on any machine; it is no bound of regent's.
+// patience is how long the tests wait for something that must happen on any machine. regent
+// promises shorter times.
 const patience = 60 * time.Second
 
-// until looks again and again.
+// until checks ok again and again.
 func until(t testing.TB, what string, ok func() bool) {
 	t.Helper()
 	for deadline := time.Now().Add(patience); !ok(); time.Sleep(5 * time.Millisecond) {

@@ -21,17 +21,17 @@ import (
 	"github.com/regent/regent/bus/cred"
 	"github.com/regent/regent/bus/service"
 	"github.com/regent/regent/kv"
-	"github.com/regent/regent/manager/status"
 	"github.com/regent/regent/policy/node"
+	"github.com/regent/regent/policy/status"
 	"github.com/regent/regent/tests/chaos/trace"
+	"github.com/regent/regent/tests/testcookie"
 )
 
-const (
-	clusterName = "default"
-	cookieText  = "a cookie that is only for breaking things 42"
-)
+const clusterName = "default"
 
-// dialer connects from the host that its thread stands in.
+var cookieText = testcookie.Of("chaos")
+
+// dialer connects from the host of its thread.
 type dialer struct{ from *thread }
 
 func (d dialer) Dial(network, address string) (c net.Conn, err error) {
@@ -39,14 +39,14 @@ func (d dialer) Dial(network, address string) (c net.Conn, err error) {
 	return c, err
 }
 
-// client is a connection from a host to the servers, its own first.
+// client is a connection from a host to the servers, with the host's own server first.
 type client struct {
 	thread *thread
 	nc     *nats.Conn
 	store  *kv.Store
 }
 
-// login is derived once: that takes long on purpose.
+// login derives the keys once.
 var login = sync.OnceValues(func() (*cred.Authority, error) {
 	cookie, err := cred.NewCookie(cookieText, false)
 	if err != nil {
@@ -61,17 +61,17 @@ func newClient(t testing.TB, from *host, urls []string, name string) *client {
 	if err != nil {
 		t.Fatal(err)
 	}
-	c := &client{thread: th, nc: connect(t, th, cred.App, urls, name)}
+	c := &client{thread: th, nc: connect(t, th, cred.Cluster, urls, name)}
 	ctx, cancel := context.WithTimeout(t.Context(), patience)
 	defer cancel()
-	until(t, name+" finds the store", func() bool { // which the nodes have yet to make
+	until(t, name+" finds the store", func() bool { // the nodes may still have to make it
 		c.store, err = kv.Bind(ctx, c.nc, kv.Options{Cluster: clusterName, Node: name, Attempt: time.Second})
 		return err == nil
 	})
 	return c
 }
 
-// connect connects one of the cluster's users.
+// connect logs in as one of the cluster's users.
 func connect(t testing.TB, from *thread, user cred.User, urls []string, name string) (nc *nats.Conn) {
 	t.Helper()
 	authority, err := login()
@@ -97,16 +97,16 @@ func (c *client) close() {
 	c.thread.close()
 }
 
-// observer follows the records from a host that no fault touches.
+// observer reads the records from a host that no fault touches.
 //
-// It has a connection to each server: one whose server is cut off hears nothing
-// of the others.
+// It has a connection to each server, since a server that is cut off does not get the messages of
+// the others.
 type observer struct {
 	*client
 	others  []*client
 	mu      sync.Mutex
 	bucket  int
-	seen    map[uint64]bool // of this bucket
+	seen    map[uint64]bool // revisions of this bucket
 	records []trace.Record
 }
 
@@ -149,7 +149,7 @@ func (o *observer) republished(m *nats.Msg) {
 	o.add(key, rev, at, m.Data)
 }
 
-// instantOf is a time of day as an instant: all hosts here have one clock.
+// instantOf converts a time of day. All hosts have the same clock.
 func instantOf(at time.Time) trace.Instant { return trace.Now().Add(-time.Since(at)) }
 
 func (o *observer) add(key string, rev uint64, at time.Time, value []byte) {
@@ -176,14 +176,14 @@ func (o *observer) add(key string, rev uint64, at time.Time, value []byte) {
 	}
 }
 
-// another says that revisions begin again.
+// another says that the bucket is a new one, with new revisions.
 func (o *observer) another() {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	o.bucket, o.seen = o.bucket+1, map[uint64]bool{}
 }
 
-// fill reads what it has missed, as far as the bucket still has it.
+// fill reads the revisions that the observer has missed, if the bucket still has them.
 func (o *observer) fill(ctx context.Context) error {
 	js, err := jetstream.New(o.nc)
 	if err != nil {
@@ -195,7 +195,7 @@ func (o *observer) fill(ctx context.Context) error {
 	}
 	for _, rev := range o.missed(stream.CachedInfo().State.LastSeq) {
 		m, err := stream.GetMsg(ctx, rev)
-		if errors.Is(err, jetstream.ErrMsgNotFound) { // overwritten since
+		if errors.Is(err, jetstream.ErrMsgNotFound) { // it was overwritten
 			o.mu.Lock()
 			o.seen[rev] = true
 			o.mu.Unlock()
@@ -226,7 +226,7 @@ func (o *observer) all() []trace.Record {
 	return append([]trace.Record(nil), o.records...)
 }
 
-// status is what some node says.
+// status asks a node for its status.
 func (o *observer) status(ctx context.Context, n string) (d status.Document, err error) {
 	ctx, cancel := context.WithTimeout(ctx, time.Second)
 	defer cancel()

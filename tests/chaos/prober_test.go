@@ -13,15 +13,14 @@ import (
 	"github.com/regent/regent/tests/chaos/trace"
 )
 
-// probeCell is the key that the probers of a row fight over. It is none of
-// regent's.
+// probeCell is the key that the probers of a row write. regent does not use it.
 const probeCell = "chaos"
 
-// probePause is between two compare-and-sets of one prober.
+// probePause is the time between two compare-and-sets of one prober.
 const probePause = 40 * time.Millisecond
 
-// prober does compare-and-sets from a host: on the value that the leader shows
-// it, so that some are refused.
+// prober does compare-and-sets from a host, based on the value that it reads from the store's
+// leader. Others write the same key, so some writes are refused.
 type prober struct {
 	*client
 	cell   string
@@ -33,7 +32,7 @@ type prober struct {
 	ops    []trace.Op
 }
 
-// newProbers starts one on each host.
+// newProbers starts a prober on each host.
 func newProbers(t testing.TB, c *cluster, cell string) (all []*prober) {
 	t.Helper()
 	for i, m := range c.nodes[1:] {
@@ -57,8 +56,8 @@ func (p *prober) loop(ctx context.Context) {
 	}
 }
 
-// once reads and writes. Its own end leaves no operation open: that would be one
-// more of unknown outcome.
+// once reads and writes. When the prober ends, a running operation continues, so that its outcome
+// does not become unknown.
 func (p *prober) once(ctx context.Context, value string) {
 	call, cancel := context.WithTimeout(context.WithoutCancel(ctx), time.Second)
 	defer cancel()
@@ -83,8 +82,8 @@ func (p *prober) end() {
 	})
 }
 
-// history ends all probers. The last one to go shows what stands in the cell, so
-// that no value that was applied stays unseen.
+// history ends all probers. Each does one more operation, which reads the present value. So a value
+// that was applied does not stay unseen.
 func history(probers []*prober) (ops []trace.Op) {
 	for _, p := range probers {
 		p.stop()

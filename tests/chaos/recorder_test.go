@@ -19,7 +19,7 @@ import (
 	"github.com/regent/regent/tests/chaos/trace"
 )
 
-// recorder is the process that watches the apps, and what it has seen.
+// recorder is the process that observes the apps, with everything that it has seen.
 type recorder struct {
 	socket string
 	cmd    *exec.Cmd
@@ -31,8 +31,8 @@ type recorder struct {
 	cast trace.Cast
 }
 
-// newRecorder starts it, before everything else in the eyes of the scheduler: on
-// a busy machine a late look would make an end seem later than it was.
+// newRecorder starts the recorder with real-time priority. On a busy machine it would otherwise see
+// the end of a process too late.
 func newRecorder(dir string) (*recorder, error) {
 	r := &recorder{socket: filepath.Join(dir, "recorder"), done: make(chan struct{})}
 	var err error
@@ -71,7 +71,7 @@ func (r *recorder) read(lines *bufio.Scanner) {
 	for lines.Scan() {
 		var l trace.Line
 		if err := json.Unmarshal(lines.Bytes(), &l); err != nil {
-			panic(fmt.Sprintf("line of the recorder %q: %v", lines.Text(), err)) // both ends are ours
+			panic(fmt.Sprintf("line of the recorder %q: %v", lines.Text(), err)) // stagehand has written the line
 		}
 		r.mu.Lock()
 		r.cast.Add(l)
@@ -79,7 +79,8 @@ func (r *recorder) read(lines *bufio.Scanner) {
 	}
 }
 
-// instances are copies of all that were seen of an app, or of all, in order.
+// instances returns copies of all instances of an app, or of all apps, in the order in which they
+// began.
 func (r *recorder) instances(app string) (all []*trace.Instance) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -93,12 +94,12 @@ func (r *recorder) instances(app string) (all []*trace.Instance) {
 	return all
 }
 
-// alive are those of which a process is there.
+// alive returns the instances with a living process.
 func (r *recorder) alive(app string) []*trace.Instance {
 	return slices.DeleteFunc(r.instances(app), func(in *trace.Instance) bool { return in.End() != 0 })
 }
 
-// close is for when no app is alive any more.
+// close must be called when no app runs any more.
 func (r *recorder) close() {
 	_ = r.stdin.Close()
 	<-r.done

@@ -17,11 +17,11 @@ type result struct {
 	row      *row
 	starts   int
 	overlaps int
-	orphan   time.Duration // the longest that a child was alive after its leader
+	orphan   time.Duration // how long a child lived after its parent, at most
 	hits     []hit
 	rests    []time.Duration
 	ops      [3]int        // compare-and-sets by outcome
-	lag      time.Duration // the longest that the machine stood still
+	lag      time.Duration // how long the machine stood still, at most
 	notes    []string
 }
 
@@ -32,7 +32,7 @@ func median[T cmp.Ordered](all []T) T {
 	return all[len(all)/2]
 }
 
-// columns of the table, in its order.
+// columns returns the cells of the table, in its order.
 func (r *result) columns() []string {
 	start, nobody, rest := "-", "-", "-"
 	if len(r.hits) > 0 {
@@ -69,7 +69,7 @@ func (r *result) String() string {
 		r.row.name, c[1], c[2], c[3], c[4], c[5], r.starts, strings.Join(r.notes, "; "))
 }
 
-// table is all results in Markdown.
+// table returns all results in Markdown.
 func table(results []result) string {
 	var b strings.Builder
 	line := func(cells []string) { b.WriteString("| " + strings.Join(cells, " | ") + " |\n") }
@@ -81,7 +81,7 @@ func table(results []result) string {
 	return b.String()
 }
 
-// replace puts text between two marks of docs/reliability.md.
+// replace puts text between two marks in docs/reliability.md.
 func replace(t *testing.T, mark, text string) {
 	t.Helper()
 	const path = "../../docs/reliability.md"

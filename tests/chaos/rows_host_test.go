@@ -9,7 +9,7 @@ import (
 	"github.com/regent/regent/tests/chaos/trace"
 )
 
-// repeats is how often the loss of a host is measured.
+// repeats is how often each loss of a host is measured.
 func repeats() int {
 	switch {
 	case *times > 0:
@@ -20,27 +20,28 @@ func repeats() int {
 	return 2
 }
 
-// hostRows lose the host of the owner, with and without the leader of the store.
+// hostRows lose the host of the owner. In some rows its server also leads the store.
 func hostRows() []row {
 	cutOff := func(r *run, m *member) { r.must(r.net.isolate(m.host.i)) }
 	frozen := func(r *run, m *member) { r.must(m.host.freeze(true)) }
 	return []row{
 		{name: "cut", short: true, what: "the owner's host is cut off", do: func(r *run) { r.loses(false, cutOff, r.joined) }},
 		{name: "cut-leader", short: true, what: "the same, its server led the store", do: func(r *run) { r.loses(true, cutOff, r.joined) }},
-		{name: "freeze", short: true, both: true, what: "the owner's host is frozen", do: func(r *run) { r.loses(false, frozen, r.thawed) }},
-		{name: "freeze-leader", both: true, what: "the same, its server led the store", do: func(r *run) { r.loses(true, frozen, r.thawed) }},
+		{name: "freeze", short: true, frozen: true, what: "the owner's host is frozen", do: func(r *run) { r.loses(false, frozen, r.thawed) }},
+		{name: "freeze-leader", frozen: true, what: "the same, its server led the store", do: func(r *run) { r.loses(true, frozen, r.thawed) }},
 		{name: "power", what: "the owner's host loses power", do: func(r *run) { r.loses(false, func(r *run, m *member) { r.powerOff(m) }, r.powered) }},
 		{name: "power-leader", what: "the same, its server led the store", do: func(r *run) { r.loses(true, func(r *run, m *member) { r.powerOff(m) }, r.powered) }},
 	}
 }
 
-// loses measures one kind of loss again and again; back ends it.
+// loses measures one kind of loss several times. back ends the fault.
 func (r *run) loses(led bool, fault func(*run, *member), back func(*member)) {
 	r.t.Helper()
 	for range repeats() {
 		i, _ := r.owner("one")
 		r.led(i, led)
-		// Replicas catch up; and the loss meets the renewals anywhere in between.
+		// The replicas need time to catch up. The random part lets the loss happen at any moment
+		// between two renewals.
 		time.Sleep(quiet + rand.N(lease.Renew))
 		r.strike(func(m *member) { fault(r, m) })
 		r.moves()
@@ -50,8 +51,7 @@ func (r *run) loses(led bool, fault func(*run, *member), back func(*member)) {
 	r.explain()
 }
 
-// explain says where the time between a loss and the new start goes, as the
-// records have it.
+// explain notes where the time between a loss and the new start went, by the records.
 func (r *run) explain() {
 	h := r.history()
 	var renewal, expiry, claim, start []time.Duration
@@ -74,10 +74,10 @@ func (r *run) explain() {
 		median(renewal).Round(time.Millisecond), median(expiry).Round(time.Millisecond), median(claim).Round(time.Millisecond), median(start).Round(time.Millisecond))
 }
 
-// joined: the host is reachable again. Its node has fenced itself and goes on.
+// joined makes the host reachable again. Its node has fenced itself and continues.
 func (r *run) joined(*member) { r.heal() }
 
-// thawed: the kernel has killed the node, so it is started again.
+// thawed ends a freeze. The kernel has killed the node, so the test starts it again.
 func (r *run) thawed(m *member) {
 	r.t.Helper()
 	r.must(m.host.freeze(false))
@@ -86,8 +86,7 @@ func (r *run) thawed(m *member) {
 	r.heal()
 }
 
-// powerOff: the host is gone from one moment to the next, and no connection
-// says so.
+// powerOff takes the host away in one moment. No connection is closed.
 func (r *run) powerOff(m *member) {
 	r.t.Helper()
 	r.must(r.net.isolate(m.host.i))

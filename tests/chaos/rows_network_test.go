@@ -6,7 +6,7 @@ import (
 	"time"
 )
 
-// networkRows cut, thin and slow the links between the hosts.
+// networkRows cut the links between hosts, lose frames or delay them.
 func networkRows() []row {
 	return []row{
 		{name: "pair", what: "the owner and one other can't reach each other", do: func(r *run) {
@@ -73,6 +73,6 @@ func networkRows() []row {
 	}
 }
 
-// host is the number of the host that is hit, other that of one that is not.
+// host is the number of the host with the fault. other is the number of another host.
 func (r *run) host() int  { return r.victim }
 func (r *run) other() int { return r.victim%3 + 1 }

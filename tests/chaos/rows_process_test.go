@@ -11,7 +11,7 @@ import (
 
 var rankedPlan = plan{yaml: simply(ranked)}
 
-// pidsOf are the living processes of an instance.
+// pidsOf returns the living processes of an instance.
 func pidsOf(in *trace.Instance) (pids []int) {
 	for _, p := range in.Procs {
 		if p.End == 0 {
@@ -21,13 +21,13 @@ func pidsOf(in *trace.Instance) (pids []int) {
 	return pids
 }
 
-// leaderOf is the process that the node executed.
+// leaderOf returns the process that the node itself started.
 func leaderOf(in *trace.Instance) int {
 	p, _ := in.Leading()
 	return p.PID
 }
 
-// processRows kill and stop single processes of the owner's host.
+// processRows kill and stop single processes on the owner's host.
 func processRows() []row {
 	return []row{
 		{name: "kill-agent", short: true, what: "kill -9: node", plan: rankedPlan, do: func(r *run) {
@@ -36,7 +36,7 @@ func processRows() []row {
 		{name: "kill-all", what: "kill -9: node, warden and app at once", plan: rankedPlan, do: func(r *run) {
 			r.kills(func(m *member) []int { return append([]int{m.pid(), m.warden()}, pidsOf(r.old)...) })
 		}},
-		{name: "kill-agent-warden", short: true, both: true, what: "kill -9: node and warden at once", plan: rankedPlan, do: func(r *run) {
+		{name: "kill-agent-warden", short: true, what: "kill -9: node and warden at once", plan: rankedPlan, do: func(r *run) {
 			r.kills(func(m *member) []int { return []int{m.pid(), m.warden()} })
 		}},
 		{name: "kill-warden", what: "kill -9: warden", plan: rankedPlan, do: func(r *run) {
@@ -59,10 +59,10 @@ func processRows() []row {
 		{name: "stop-agent", short: true, what: "SIGSTOP: node", plan: rankedPlan, do: func(r *run) {
 			r.stops(func(m *member) []int { return []int{m.pid()} })
 		}},
-		{name: "stop-agent-warden", both: true, what: "SIGSTOP: node and warden", plan: rankedPlan, do: func(r *run) {
+		{name: "stop-agent-warden", what: "SIGSTOP: node and warden", plan: rankedPlan, do: func(r *run) {
 			r.stops(func(m *member) []int { return []int{m.pid(), m.warden()} })
 		}},
-		{name: "late-warden", short: true, both: true, what: "SIGSTOP: node for good, warden until the deadline is over", plan: rankedPlan, do: func(r *run) {
+		{name: "late-warden", short: true, what: "SIGSTOP: node for good, warden until the deadline is over", plan: rankedPlan, do: func(r *run) {
 			warden := 0
 			r.strike(func(m *member) {
 				warden = m.warden()
@@ -70,10 +70,10 @@ func processRows() []row {
 			})
 			r.moves()
 			send(syscall.SIGCONT, warden)
-			until(r.t, "the warden ends what the kernel did not reach", func() bool { return r.again(r.old).End() != 0 })
+			until(r.t, "nothing of the old instance is left", func() bool { return r.again(r.old).End() != 0 })
 			r.returns()
 		}},
-		{name: "stop-all", both: true, what: "SIGSTOP: node, warden and app", plan: rankedPlan, do: func(r *run) {
+		{name: "stop-all", what: "SIGSTOP: node, warden and app", plan: rankedPlan, do: func(r *run) {
 			r.stops(func(m *member) []int { return append([]int{m.pid(), m.warden()}, pidsOf(r.old)...) })
 		}},
 		{name: "stop-shortly", what: "SIGSTOP: node, for less than FENCE", plan: rankedPlan, do: func(r *run) {
@@ -102,8 +102,8 @@ func processRows() []row {
 	}
 }
 
-// kills kills some processes of the owner's host; the app moves, and comes back
-// when the node does.
+// kills kills some processes on the owner's host. The app must move, and return when the node is
+// back.
 func (r *run) kills(which func(*member) []int) {
 	r.t.Helper()
 	r.strike(func(m *member) { send(syscall.SIGKILL, which(m)...) })
@@ -111,7 +111,7 @@ func (r *run) kills(which func(*member) []int) {
 	r.returns()
 }
 
-// stops stops some processes for longer than the lease; the kernel ends them.
+// stops stops some processes for longer than the lease. The kernel kills them.
 func (r *run) stops(which func(*member) []int) {
 	r.t.Helper()
 	var pids []int
@@ -125,7 +125,7 @@ func (r *run) stops(which func(*member) []int) {
 	r.returns()
 }
 
-// returns boots the node that was hit, whose process has ended.
+// returns starts the node again after its process has ended.
 func (r *run) returns() {
 	r.t.Helper()
 	m := r.nodes[r.victim]

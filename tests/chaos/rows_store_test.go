@@ -19,7 +19,7 @@ import (
 	"github.com/regent/regent/tests/chaos/trace"
 )
 
-// storeRows lose servers, data, and the store itself.
+// storeRows hit servers and their data, or the store itself.
 func storeRows() []row {
 	return []row{
 		{name: "kill-leader", short: true, what: "kill -9: a node that leads the store and runs nothing", do: func(r *run) {
@@ -33,7 +33,7 @@ func storeRows() []row {
 		{name: "stop-leader", what: "SIGSTOP: a node that leads the store and runs nothing", do: func(r *run) {
 			r.leaderFails(syscall.SIGSTOP)
 			r.stays(2 * lease.TTL)
-			send(syscall.SIGCONT, r.nodes[r.victim].pid()) // without an app nothing had to end it
+			send(syscall.SIGCONT, r.nodes[r.victim].pid()) // it runs no app, so nothing had to kill it
 			r.heal()
 			r.rest()
 		}},
@@ -85,7 +85,7 @@ func storeRows() []row {
 			r.boot(2)
 			r.boot(3)
 			r.heal()
-			r.healed = r.healed.Add(4 * time.Second) // the barrier is no fault
+			r.healed = r.healed.Add(4 * time.Second) // the time in the barrier does not count
 			r.rest(2)
 			h := r.history()
 			r.faults = append(r.faults, h.Barrier(r.hitAt, r.nodes[2].born.Add(4*time.Second))...)
@@ -115,7 +115,7 @@ func storeRows() []row {
 			r.must(exec.Command("cp", "-a", m.data, copied).Run())
 			r.boot(3)
 			r.calm()
-			r.strike(func(m *member) { send(syscall.SIGKILL, m.pid()) }) // a new epoch that the copy does not know
+			r.strike(func(m *member) { send(syscall.SIGKILL, m.pid()) }) // the copy must not have the new epoch
 			r.moves()
 			r.returns()
 			m.host.powerOff()
@@ -166,7 +166,7 @@ func storeRows() []row {
 	}
 }
 
-// leaderFails hits a node that leads the store and is not the owner.
+// leaderFails hits a node that leads the store and does not run the app.
 func (r *run) leaderFails(sig syscall.Signal) {
 	r.t.Helper()
 	owner, _ := r.owner("one")
@@ -175,10 +175,10 @@ func (r *run) leaderFails(sig syscall.Signal) {
 	r.strikeAt(leader, func(m *member) { send(sig, m.pid()) })
 }
 
-// writesToThePast cuts the leader off, which leads JetStream as well, and writes
-// on without it. As long as it does not know that it leads nobody, it refuses a
-// write on a revision that it has not seen, and says that it has none: for
-// whoever asked that is no refusal, since nothing stands in the write's place.
+// writesToThePast cuts off the server that leads the store and JetStream. The other servers elect a
+// new leader and write on. For a while the old leader does not notice. If a client names a revision
+// that the old leader has not seen, it refuses the write. This must count as an unknown outcome,
+// not as a refusal: no other value has replaced the expected one.
 func (r *run) writesToThePast(leader int) {
 	r.t.Helper()
 	urls := r.urls()
@@ -220,7 +220,7 @@ func (r *run) end(i int) {
 	}
 }
 
-// smallDisk gives host 2 a file system of its own for its data.
+// smallDisk gives the node on host 2 a small file system for its data.
 func smallDisk(c *cluster, m *member) {
 	if m.host.i != 2 {
 		return
@@ -228,12 +228,12 @@ func smallDisk(c *cluster, m *member) {
 	if err := os.Mkdir(m.data, 0o700); err != nil {
 		c.t.Fatal(err)
 	}
-	if err := m.host.run("", "mount", "-t", "tmpfs", "-o", "size=256m", "chaos", m.data); err != nil {
+	if err := m.host.run("", "mount", "-t", "tmpfs", "-o", "size=256m,mode=0700", "chaos", m.data); err != nil {
 		c.t.Fatal(err)
 	}
 }
 
-// fillDisk writes until nothing fits any more; that it fails is the point.
+// fillDisk writes until the disk is full. The error is intended.
 func (r *run) fillDisk(m *member) {
 	err := m.host.run("", "dd", "if=/dev/zero", "of="+filepath.Join(m.data, "fill"), "bs=4k")
 	if err == nil || !strings.Contains(err.Error(), "No space left") {
@@ -258,8 +258,8 @@ func (r *run) deleteBucket() error {
 	return err
 }
 
-// impostor is another process with a node's name, on a host that has none: with
-// a directory of its own, and ports that are free there.
+// impostor starts a second node with the same name. It runs on the observer's host, with its own
+// directory and free ports.
 func (r *run) impostor(m *member) (code int, said string) {
 	r.t.Helper()
 	home := filepath.Join(r.dir, "impostor")
@@ -277,7 +277,7 @@ func (r *run) impostor(m *member) (code int, said string) {
 	return cmd.ProcessState.ExitCode(), out.String()
 }
 
-// shift sets the wall clock of a node's processes off.
+// shift changes the wall clock of a node's processes.
 func (r *run) shift(m *member, by time.Duration) {
 	r.t.Helper()
 	path := filepath.Join(filepath.Dir(m.data), "shift")

@@ -12,12 +12,12 @@ import (
 	"github.com/google/uuid"
 
 	"github.com/regent/regent/bus"
-	"github.com/regent/regent/manager/proc"
+	"github.com/regent/regent/bus/proc"
 	"github.com/regent/regent/policy/node"
 	"github.com/regent/regent/tests/chaos/trace"
 )
 
-// talkRows hit a node while others call it and spawn on it.
+// talkRows hit a node while others call functions and spawn processes on it.
 func talkRows() []row {
 	return []row{
 		{name: "talk-cut", what: "the owner's host is cut off, amid calls and spawns", plan: rankedPlan, do: func(r *run) {
@@ -36,13 +36,13 @@ func talkRows() []row {
 	}
 }
 
-// answerMax is how long an operation on a node that is gone may take, by what
-// is promised: the tick time, or the time until a node that does not answer is
-// given up; and how long a connection to NATS that is cut takes to be noticed.
+// answerMax is how long an operation on a dead node may take. It is the sum of the promised times:
+// the tick time, the time until a silent node is given up, and the time to notice that a connection
+// to NATS is cut.
 const answerMax = 2*time.Second + 3*time.Second + 3*time.Second
 
-// conversation is processes on the hosts that are not hit, which call a node
-// and spawn on it.
+// conversation is a group of processes on the other hosts. They call functions and spawn processes
+// on one node.
 type conversation struct {
 	r       *run
 	to      node.Name
@@ -51,13 +51,13 @@ type conversation struct {
 	closers []func()
 
 	mu             sync.Mutex
-	calls, spawned int // that went well
-	told           int // that were told
+	calls, spawned int // successful operations
+	told           int // operations that ended with a proper error
 	back           trace.Instant
 	longest        time.Duration
 }
 
-// talk begins once everybody has talked to node i.
+// talk starts the conversation with node i and waits until everybody has talked to it.
 func (r *run) talk(i int) *conversation {
 	r.t.Helper()
 	ctx, stop := context.WithCancel(context.Background())
@@ -68,7 +68,7 @@ func (r *run) talk(i int) *conversation {
 		}
 		cl := newClient(r.t, m.host, r.urlsFrom(j+1), "talker")
 		m := bus.NewMessenger(cl.nc, clusterName, node.Name(fmt.Sprintf("talker%d@h%d", j+1, j+1)))
-		s, err := proc.New(proc.Options{Node: node.Name(fmt.Sprintf("talker%d@h%d", j+1, j+1)), Life: proc.Life(uuid.NewString()), Hidden: true, Transport: m})
+		s, err := proc.New(proc.Options{Node: node.Name(fmt.Sprintf("talker%d@h%d", j+1, j+1)), RunID: proc.RunID(uuid.NewString()), Hidden: true, Transport: m})
 		r.must(err)
 		unlisten, err := m.Listen(s.Receive)
 		r.must(err)
@@ -88,7 +88,7 @@ func (r *run) talk(i int) *conversation {
 	return c
 }
 
-// loop does something in a process, again and again.
+// loop repeats an operation in a process.
 func (c *conversation) loop(ctx context.Context, s *proc.System, do func(self *proc.Self, n int) error) {
 	c.wg.Add(1)
 	_, err := s.Go(func(_ context.Context, self *proc.Self) error {
@@ -107,7 +107,7 @@ func (c *conversation) loop(ctx context.Context, s *proc.System, do func(self *p
 	c.r.must(err)
 }
 
-// errWrong is an answer to something else.
+// errWrong means that the answer belongs to another call.
 var errWrong = errors.New("a wrong answer")
 
 func (c *conversation) call(ctx context.Context, self *proc.Self, n int) error {
@@ -148,8 +148,8 @@ func (c *conversation) spawn(ctx context.Context, self *proc.Self) error {
 	return nil
 }
 
-// note judges one operation: it ends in time, with its own answer, or is told
-// that the connection, the process or the node is gone.
+// note checks the result of one operation. It must be right, or say that the connection, the
+// process or the node is gone.
 func (c *conversation) note(took time.Duration, err error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -165,7 +165,7 @@ func (c *conversation) note(took time.Duration, err error) {
 	}
 }
 
-// end waits until all goes well again, and judges.
+// end waits until the node answers again. Then it checks the whole conversation.
 func (c *conversation) end() {
 	c.r.t.Helper()
 	healed := trace.Now()

@@ -16,47 +16,47 @@ import (
 	"github.com/regent/regent/tests/chaos/trace"
 )
 
-// The lease of embedded servers, and how soon everything has to be at rest
-// after the last fault: twice the lease, the app's Timeout, T_res and 5 s.
+// lease is the lease of nodes with embedded servers. bound is how long the cluster may need to
+// settle after the last fault: two leases, the app's Timeout, T_res and 5 s.
 var lease = policy.NewLease(policy.EmbeddedTTL, policy.EmbeddedKVOutage)
 
 func bound(timeout time.Duration) time.Duration {
 	return 2*lease.TTL + timeout + lease.TRes() + 5*time.Second
 }
 
-// quiet is how long nothing may move at rest, to be called that.
+// quiet is how long nothing may move before the cluster counts as settled.
 const quiet = 1500 * time.Millisecond
 
-// row is one kind of fault, and what must come of it.
+// row is one kind of fault, with the expected result.
 type row struct {
-	name  string
-	what  string // the fault, for the table
-	short bool   // part of the short suite
-	plan  plan
-	both  bool // node and warden are hit together: nothing is promised of the app's children
-	lossy bool // the store itself loses what it acknowledged: nothing can be said of its history
-	do    func(*run)
+	name   string
+	what   string // the name of the fault in the table
+	short  bool   // it is part of the short suite
+	plan   plan
+	frozen bool // the whole host is frozen; then nothing is promised about the app's children
+	lossy  bool // the store loses acknowledged writes; then its history can't be checked
+	do     func(*run)
 }
 
-// run is one execution of a row.
+// run is one run of a row.
 type run struct {
 	*cluster
 	row     *row
 	probers []*prober
-	victim  int             // the node that is hit
-	old     *trace.Instance // what ran when it was
+	victim  int             // the node with the fault
+	old     *trace.Instance // the instance that ran before the fault
 	hitAt   trace.Instant
 	healed  trace.Instant
-	rests   []time.Duration // time from healing to rest
+	rests   []time.Duration // times from the end of the faults until the cluster has settled
 	hits    []hit
 	notes   []string
-	faults  []checkers.Violation // found by the row itself
+	faults  []checkers.Violation // violations that the row itself has found
 }
 
-// hit is what a fault did to an app.
+// hit describes what a fault did to an app.
 type hit struct {
-	start  time.Duration // from the fault to the new start
-	nobody time.Duration // before it, in which no process of the old one was left
+	start  time.Duration // time from the fault to the new start
+	nobody time.Duration // time before the new start in which nothing of the old instance was left
 
 	at       trace.Instant
 	old, new *trace.Instance
@@ -71,14 +71,14 @@ func newRun(t testing.TB, rw *row) *run {
 	return r
 }
 
-// strike hits the node that runs the app.
+// strike applies a fault to the node that runs the app.
 func (r *run) strike(fault func(m *member)) {
 	r.t.Helper()
 	r.victim, r.old = r.owner("one")
 	r.strikeAt(r.victim, fault)
 }
 
-// strikeAt hits a node, whether it runs the app or not.
+// strikeAt applies a fault to a given node.
 func (r *run) strikeAt(i int, fault func(m *member)) {
 	r.t.Helper()
 	_, r.old = r.owner("one")
@@ -86,7 +86,7 @@ func (r *run) strikeAt(i int, fault func(m *member)) {
 	fault(r.nodes[i])
 }
 
-// moves waits for the app to begin on another node, and keeps the figures.
+// moves waits until the app begins on another node, and notes the times.
 func (r *run) moves() *trace.Instance {
 	r.t.Helper()
 	var begun *trace.Instance
@@ -101,18 +101,18 @@ func (r *run) moves() *trace.Instance {
 	})
 	h := hit{start: begun.Begin().Sub(r.hitAt), at: r.hitAt, old: r.old, new: begun}
 	end := r.again(r.old).End()
-	if p, ok := r.again(r.old).Leading(); ok && r.row.both {
+	if p, ok := r.again(r.old).Leading(); ok && r.row.frozen {
 		end = p.End
 	}
 	if end == 0 {
-		end = trace.Now() // an overlap: the checkers will say so
+		end = trace.Now() // the two overlap; the checkers will report that
 	}
 	h.nobody = begun.Begin().Sub(end)
 	r.hits = append(r.hits, h)
 	return begun
 }
 
-// again is an instance as it is by now.
+// again returns the present state of an instance.
 func (r *run) again(in *trace.Instance) *trace.Instance {
 	for _, now := range r.rec.instances(in.App) {
 		if now.Instance == in.Instance {
@@ -122,8 +122,8 @@ func (r *run) again(in *trace.Instance) *trace.Instance {
 	return in
 }
 
-// stays looks on for a while: the instance that ran is the only one. That is a
-// promise for a machine that does not stand still itself.
+// stays checks for a while that only the old instance runs. This is promised only if the machine
+// itself does not stand still.
 func (r *run) stays(d time.Duration) {
 	r.t.Helper()
 	for deadline := time.Now().Add(d); time.Now().Before(deadline); time.Sleep(10 * time.Millisecond) {
@@ -140,8 +140,8 @@ func (r *run) stays(d time.Duration) {
 	}
 }
 
-// lagMax is how long a machine may stand still without an excuse for nodes that
-// move their apps: one request to the store.
+// lagMax is how long the machine may stand still before this excuses a node that moves its app: the
+// time of one request to the store.
 var lagMax = lease.Request
 
 func (r *run) moved(format string, args ...any) {
@@ -168,9 +168,9 @@ func (r *run) must(err error) {
 	}
 }
 
-// heal says that all faults have ended now, and ends those of the network. As a
-// supervisor does, it starts nodes that their wardens have ended: on a busy
-// machine a node may be late to end its apps itself.
+// heal ends the faults of the network, and notes that all faults have ended. Like a supervisor, it
+// restarts nodes that their wardens have killed. On a busy machine a node may be too late to end
+// its apps itself.
 func (r *run) heal() {
 	r.t.Helper()
 	r.must(r.net.heal())
@@ -183,8 +183,8 @@ func (r *run) heal() {
 	r.healed = trace.Now()
 }
 
-// rest waits until the app has come to rest on one of the best nodes (any, if
-// there are none named), and judges how long that took.
+// rest waits until the app has settled on one of the best nodes, and checks how long that took.
+// Without best any node is right.
 func (r *run) rest(best ...int) {
 	r.t.Helper()
 	var names []string
@@ -209,21 +209,21 @@ func (r *run) rest(best ...int) {
 	}
 }
 
-// history is the trace until now.
+// history returns the trace so far.
 func (c *cluster) history() checkers.History {
 	ctx, cancel := context.WithTimeout(context.Background(), 20*time.Second)
 	defer cancel()
 	if err := c.obs.fill(ctx); err != nil {
 		c.t.Errorf("read what was missed of the records: %v", err)
 	}
-	h := checkers.History{Modes: map[string]string{}, Instances: c.rec.instances(""), Records: c.obs.all(), Leases: map[string]checkers.Lease{}, Now: trace.Now(), Lag: c.lag.between}
+	h := checkers.History{Instances: c.rec.instances(""), Records: c.obs.all(), Leases: map[string]checkers.Lease{}, Now: trace.Now(), Lag: c.lag.between}
 	for _, m := range c.nodes[1:] {
 		h.Leases[m.name] = checkers.Lease{Fence: lease.Fence(), Kill: lease.Kill, Late: lease.Late}
 	}
 	return h
 }
 
-// judge ends a run: what was broken, and its line of the table.
+// judge ends a run. It reports all violations and returns the row's line of the table.
 func (r *run) judge() result {
 	r.t.Helper()
 	h := r.history()
@@ -236,7 +236,7 @@ func (r *run) judge() result {
 		h.Leases[nodeName(i)] = checkers.Lease{Fence: l.Fence(), Kill: l.Kill, Late: l.Late}
 	}
 	broken := r.faults
-	h.Leaders = func(*trace.Instance) bool { return r.row.both }
+	h.Leaders = func(*trace.Instance) bool { return r.row.frozen }
 	for _, o := range h.Orphans(lease.Kill) {
 		res.orphan = max(res.orphan, o.Length)
 	}
@@ -255,11 +255,7 @@ func (r *run) judge() result {
 			res.ops[op.Outcome]++
 		}
 	}
-	for _, o := range h.Together() {
-		if !o.Declared {
-			res.overlaps++
-		}
-	}
+	res.overlaps = len(h.Together())
 	for _, v := range broken {
 		r.t.Errorf("%s", v)
 	}
@@ -269,7 +265,7 @@ func (r *run) judge() result {
 	return res
 }
 
-// story tells what happened after an instant.
+// story describes what happened after an instant.
 func (c *cluster) story(h checkers.History, after trace.Instant) string {
 	var b strings.Builder
 	b.WriteString("instances:\n")
@@ -297,8 +293,8 @@ func (c *cluster) story(h checkers.History, after trace.Instant) string {
 			continue
 		}
 		if r.App != nil {
-			fmt.Fprintf(&b, "  %9.3f rev %d %s: owner %q session %.8s epoch %d %s, want %s, next %v, prev %v\n",
-				r.At.Sub(zero).Seconds(), r.Rev, r.App.App, r.App.Owner, r.App.Session, r.App.Epoch, r.App.Phase, r.App.Want, r.App.Next, r.App.Prev)
+			fmt.Fprintf(&b, "  %9.3f rev %d %s: owner %q session %.8s epoch %d %s, want %s, next %v\n",
+				r.At.Sub(zero).Seconds(), r.Rev, r.App.App, r.App.Owner, r.App.Session, r.App.Epoch, r.App.Phase, r.App.Want, r.App.Next)
 		} else if r.Node != nil && (r.Node.Seq <= 1 || r.Node.State != trace.Live) {
 			fmt.Fprintf(&b, "  %9.3f rev %d %s: session %.8s %s\n", r.At.Sub(zero).Seconds(), r.Rev, r.Node.Name, r.Node.Session, r.Node.State)
 		}

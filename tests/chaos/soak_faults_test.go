@@ -12,26 +12,22 @@ import (
 	"time"
 )
 
-// soakFaults are what a storm draws from; one that stands twice is drawn twice
-// as often.
+// soakFaults are the faults of a storm. Each is drawn equally often.
 var soakFaults = map[string]func(*soak, *member){
-	"kill node":   func(s *soak, m *member) { s.hit(m, true, false); send(syscall.SIGKILL, m.pid()) },
-	"kill warden": func(s *soak, m *member) { s.hit(m, false, true); send(syscall.SIGKILL, m.warden()) },
-	"kill both": func(s *soak, m *member) {
-		s.hit(m, true, true)
-		send(syscall.SIGKILL, m.pid(), m.warden())
-	},
-	"kill app": func(s *soak, m *member) { send(syscall.SIGKILL, s.appsOn(m)...) },
+	"kill node":   func(_ *soak, m *member) { send(syscall.SIGKILL, m.pid()) },
+	"kill warden": func(_ *soak, m *member) { send(syscall.SIGKILL, m.warden()) },
+	"kill both":   func(_ *soak, m *member) { send(syscall.SIGKILL, m.pid(), m.warden()) },
+	"kill app":    func(s *soak, m *member) { send(syscall.SIGKILL, s.appsOn(m)...) },
 	"power": func(s *soak, m *member) {
 		s.cutOff(m)
 		m.host.powerOff()
 	},
-	"stop node":   func(s *soak, m *member) { s.hit(m, true, false); s.stop(m.pid()) },
-	"stop warden": func(s *soak, m *member) { s.hit(m, false, true); s.stop(m.warden()) },
-	"stop both":   func(s *soak, m *member) { s.hit(m, true, true); s.stop(m.pid(), m.warden()) },
+	"stop node":   func(s *soak, m *member) { s.stop(m.pid()) },
+	"stop warden": func(s *soak, m *member) { s.stop(m.warden()) },
+	"stop both":   func(s *soak, m *member) { s.stop(m.pid(), m.warden()) },
 	"stop app":    func(s *soak, m *member) { s.stop(s.appsOn(m)...) },
 	"freeze": func(s *soak, m *member) {
-		s.hit(m, true, true)
+		s.frozen(m)
 		s.must(m.host.freeze(true))
 		s.later(200*time.Millisecond, 7*time.Second, func() { s.must(m.host.freeze(false)) })
 	},
@@ -64,7 +60,7 @@ var soakFaults = map[string]func(*soak, *member){
 	"takeover": func(s *soak, m *member) { s.takeover(m) },
 }
 
-// strike draws one fault, and a node for it.
+// strike draws one fault and a node, and applies it.
 func (s *soak) strike() {
 	names := slices.SortedFunc(maps.Keys(soakFaults), cmp.Compare[string])
 	name := names[s.rnd.IntN(len(names))]
@@ -79,7 +75,7 @@ func (s *soak) must(err error) {
 	}
 }
 
-// appsOn are the processes that a node has executed.
+// appsOn returns the processes that a node itself has started for its apps.
 func (s *soak) appsOn(m *member) (pids []int) {
 	for _, in := range s.rec.alive("") {
 		if in.Node == m.name {
@@ -89,7 +85,7 @@ func (s *soak) appsOn(m *member) (pids []int) {
 	return pids
 }
 
-// other is a random node beside m.
+// other returns a random node, but not m.
 func (s *soak) other(m *member) int {
 	i := 1 + s.rnd.IntN(len(s.nodes)-2)
 	if i >= m.host.i {
@@ -98,7 +94,7 @@ func (s *soak) other(m *member) int {
 	return i
 }
 
-// links are those from or to a node's host.
+// links returns the links from a node's host, or those to it.
 func (s *soak) links(m *member, from bool) (all []link) {
 	for _, j := range s.net.everybody() {
 		switch {
@@ -130,7 +126,8 @@ func (s *soak) cutLinks(links ...link) {
 	})
 }
 
-// takeover moves the app that moves by command alone; it may well be refused.
+// takeover sends a takeover command for the app that moves only by command. The command may be
+// refused.
 func (s *soak) takeover(to *member) {
 	home := filepath.Join(s.dir, "h0")
 	cmd := exec.Command(program(), "takeover", "never", "--to", to.name, "--server", s.urls()[s.rnd.IntN(3)], "--cookie-file", filepath.Join(s.dir, "cookie"))

@@ -19,34 +19,33 @@ import (
 	"github.com/regent/regent/tests/chaos/trace"
 )
 
-// soakPlan is four nodes, three of them voters, and an app of each mode.
+// soakPlan has four nodes, of which three are voters, and three apps.
 var soakPlan = plan{
-	nodes: 4, wired: true, apps: []string{"exclusive", "overlap", "never"},
+	nodes: 4, wired: true, apps: []string{"one", "two", "never"},
 	yaml: func(app func(string) string) string {
 		return `distributed:
-  - {app: exclusive, timeout: 0s, nodes: [node1@h1, [node2@h2, node3@h3], node4@h4]}
-  - {app: overlap, timeout: 0s, nodes: [node2@h2, node3@h3, node1@h1]}
+  - {app: one, timeout: 0s, nodes: [node1@h1, [node2@h2, node3@h3], node4@h4]}
+  - {app: two, timeout: 0s, nodes: [node2@h2, node3@h3, node1@h1]}
   - {app: never, timeout: 1s, nodes: [[node3@h3, node1@h1], node4@h4]}
 apps:
-  exclusive: ` + app(", restart: {max: 1000}") + `
-  overlap: ` + app(", restart: {max: 1000}, takeover: overlap") + `
+  one: ` + app(", restart: {max: 1000}") + `
+  two: ` + app(", restart: {max: 1000}") + `
   never: ` + app(", restart: {max: 1000}, takeover: never") + "\n"
 	},
 }
 
-// soakBest is where an app is at rest; one that never moves by itself may be
+// soakBest says where each app must be when the cluster has settled. The app "never" may be
 // anywhere.
-var soakBest = map[string][]string{"exclusive": {"node1@h1"}, "overlap": {"node2@h2"}, "never": nil}
+var soakBest = map[string][]string{"one": {"node1@h1"}, "two": {"node2@h2"}, "never": nil}
 
-// soakCells is how many cells the probers of a storm fight over: what goes wrong
-// once in a hundred thousand compare-and-sets is to be found in an hour.
+// soakCells is how many keys the probers of a storm write. There are several, so that an error in
+// one of a hundred thousand compare-and-sets is found within an hour.
 const soakCells = 6
 
-// soakTimeout is the longest Timeout of the plan.
+// soakTimeout is the longest Timeout in soakPlan.
 const soakTimeout = time.Second
 
-// TestSoak alternates between storms, in which faults are drawn at random, and
-// calms, in which everything must come to rest.
+// TestSoak alternates between storms with random faults and calms in which the cluster must settle.
 func TestSoak(t *testing.T) {
 	if *soakFor <= 0 {
 		t.Skip("SKIPPED: breaks a cluster for as long as it is told, as root: make soak")
@@ -65,29 +64,28 @@ func TestSoak(t *testing.T) {
 	}
 }
 
-// soak is a cluster in a sequence of storms. The faults are a function of the
-// seed; what the machine makes of them is not.
+// soak is a cluster that goes through a series of storms. The seed decides the faults, but not how
+// the machine reacts to them.
 type soak struct {
 	*cluster
 	rnd     *rand.Rand
-	probers [][]*prober // of each cell
+	probers [][]*prober // by key
 	storms  int
 	begun   time.Time
 	counts  map[string]int
 	undo    []undo
-	broken  map[string]bool // violations that were told
+	broken  map[string]bool // rules whose violation was reported
 
-	keeper  chan struct{} // closed: the supervisor ends
+	keeper  chan struct{} // closed when the supervisor must end
 	kept    sync.WaitGroup
 	mu      sync.Mutex
-	ends    map[int]int // exits by code; -1 by a signal
-	hits    map[string]struct{ agent, warden trace.Instant }
-	bereft  map[string]bool // instances whose node and warden were hit together
+	ends    map[int]int     // number of exits by code; -1: ended by a signal
+	bereft  map[string]bool // instances whose host was frozen
 	ops     [3]int
-	longest time.Duration // until everything was at rest
+	longest time.Duration // the longest time until the cluster had settled
 }
 
-// undo ends a fault when its time has come.
+// undo ends a fault at a given time.
 type undo struct {
 	at time.Time
 	do func()
@@ -97,7 +95,7 @@ func newSoak(t *testing.T, seed uint64) *soak {
 	s := &soak{
 		cluster: newCluster(t, soakPlan), rnd: rand.New(rand.NewPCG(seed, 1)), begun: time.Now(),
 		counts: map[string]int{}, broken: map[string]bool{}, keeper: make(chan struct{}), ends: map[int]int{},
-		hits: map[string]struct{ agent, warden trace.Instant }{}, bereft: map[string]bool{},
+		bereft: map[string]bool{},
 	}
 	s.kept.Add(1)
 	go s.supervise(rand.New(rand.NewPCG(seed, 2)))
@@ -105,12 +103,12 @@ func newSoak(t *testing.T, seed uint64) *soak {
 	return s
 }
 
-// between is a random time.
+// between returns a random duration.
 func (s *soak) between(least, most time.Duration) time.Duration {
 	return least + time.Duration(s.rnd.Int64N(int64(most-least)))
 }
 
-// supervise starts nodes that have ended, as a supervisor does.
+// supervise restarts nodes that have ended, as a supervisor would.
 func (s *soak) supervise(rnd *rand.Rand) {
 	defer s.kept.Done()
 	due := map[*member]time.Time{}
@@ -132,7 +130,7 @@ func (s *soak) supervise(rnd *rand.Rand) {
 			case time.Now().After(at):
 				err := s.begin(m)
 				if errors.Is(err, errFrozen) {
-					continue // so is the supervisor
+					continue // a supervisor on this host would be frozen, too
 				}
 				delete(due, m)
 				if err != nil {
@@ -152,7 +150,7 @@ func (s *soak) dismiss() {
 	s.kept.Wait()
 }
 
-// storm draws faults for a while.
+// storm applies random faults for a while.
 func (s *soak) storm() {
 	s.storms++
 	s.probers = nil
@@ -166,7 +164,7 @@ func (s *soak) storm() {
 	}
 }
 
-// settleUntil waits, and ends the faults whose time comes.
+// settleUntil waits until an instant, and ends the faults whose time has come.
 func (s *soak) settleUntil(at time.Time) {
 	for {
 		next := at
@@ -187,44 +185,35 @@ func (s *soak) settleUntil(at time.Time) {
 	}
 }
 
-// later ends a fault after a random time.
+// later lets do end a fault after a random time.
 func (s *soak) later(least, most time.Duration, do func()) {
 	s.undo = append(s.undo, undo{time.Now().Add(s.between(least, most)), do})
 }
 
-// tell reports each violation once.
+// tell reports the first violation of each rule.
 func (s *soak) tell(all []checkers.Violation) {
 	for _, v := range all {
 		if s.broken[v.Rule] {
-			continue // of one kind the first is enough
+			continue // one report per rule is enough
 		}
 		s.broken[v.Rule] = true
 		s.t.Errorf("storm %d: %s", s.storms, v)
 	}
 }
 
-func (s *soak) modes(h *checkers.History) {
-	for app := range soakBest {
-		h.Modes[app] = app
-	}
-	h.Leaders = func(in *trace.Instance) bool { return s.bereft[in.Instance] }
-}
+func (s *soak) leaderAlone(in *trace.Instance) bool { return s.bereft[in.Instance] }
 
-// overlaps is what has to hold in the middle of a storm, too.
+// overlaps returns violations of rules that hold during a storm, too.
 func (s *soak) overlaps() []checkers.Violation {
-	h := checkers.History{Modes: map[string]string{}, Instances: s.rec.instances(""), Now: trace.Now()}
-	s.modes(&h)
+	h := checkers.History{Instances: s.rec.instances(""), Now: trace.Now(), Leaders: s.leaderAlone}
 	var all []checkers.Violation
 	for _, o := range h.Together() {
-		if !o.Declared {
-			all = append(all, checkers.Violation{Rule: "I1", Detail: o.String()})
-		}
+		all = append(all, checkers.Violation{Rule: "I1", Detail: o.String()})
 	}
 	return append(all, h.Epochs()...)
 }
 
-// calm ends all faults; everything must come to rest, and the whole history
-// must be sound.
+// calm ends all faults. The cluster must settle, and the whole history must be correct.
 func (s *soak) calm() {
 	for _, u := range s.undo {
 		u.do()
@@ -234,14 +223,14 @@ func (s *soak) calm() {
 		s.t.Fatal(err)
 	}
 	healed := trace.Now()
-	limit := bound(soakTimeout) + 3*time.Second // the supervisor's, and a node's start
+	limit := bound(soakTimeout) + 3*time.Second // for the supervisor and the start of a node
 	for since := healed; trace.Now() < healed.Add(limit+5*time.Second) && trace.Now().Sub(since) < quiet; time.Sleep(20 * time.Millisecond) {
 		if !s.rested() {
 			since = trace.Now()
 		}
 	}
 	h := s.history()
-	s.modes(&h)
+	h.Leaders = s.leaderAlone
 	for app, best := range soakBest {
 		took, all := h.Settle(app, healed, limit+s.lag.since(healed), best...)
 		s.tell(all)
@@ -263,8 +252,7 @@ func (s *soak) calm() {
 	s.t.Log(s.summary(h))
 }
 
-// rested reports whether every app runs once, where it belongs, and every node
-// is there.
+// rested reports whether all nodes run, and each app runs once on the right node.
 func (s *soak) rested() bool {
 	for app, best := range soakBest {
 		alive := s.rec.alive(app)
@@ -280,7 +268,7 @@ func (s *soak) rested() bool {
 	return true
 }
 
-// panics looks for what no node may ever print.
+// panics fails the test if a node has panicked.
 func (s *soak) panics() {
 	for _, m := range s.nodes[1:] {
 		text, err := os.ReadFile(m.log)
@@ -293,18 +281,11 @@ func (s *soak) panics() {
 	}
 }
 
-// summary is one line.
+// summary returns the counts of the whole soak in one line.
 func (s *soak) summary(h checkers.History) string {
-	kinds, overlaps, declared := map[string]int{}, 0, 0
+	kinds := map[string]int{}
 	for _, in := range h.Instances {
 		kinds[in.Start]++
-	}
-	for _, o := range h.Together() {
-		if o.Declared {
-			declared++
-		} else {
-			overlaps++
-		}
 	}
 	var worst time.Duration
 	for app := range soakBest {
@@ -320,35 +301,22 @@ func (s *soak) summary(h checkers.History) string {
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return fmt.Sprintf("%v, %d storms, %d faults (%s), %d starts, %d failovers, %d takeovers, %d overlaps, %d declared, nobody ran an app for at most %v, at rest after at most %v, compare-and-sets ok %d refused %d unknown %d, exits %v",
+	return fmt.Sprintf("%v, %d storms, %d faults (%s), %d starts, %d failovers, %d takeovers, %d overlaps, nobody ran an app for at most %v, at rest after at most %v, compare-and-sets ok %d refused %d unknown %d, exits %v",
 		time.Since(s.begun).Round(time.Second), s.storms, total, strings.Join(faults, ", "), len(h.Instances), kinds["failover"], kinds["takeover"],
-		overlaps, declared, worst.Round(time.Millisecond), s.longest.Round(time.Millisecond), s.ops[trace.OK], s.ops[trace.Refused], s.ops[trace.Unknown], s.ends)
+		len(h.Together()), worst.Round(time.Millisecond), s.longest.Round(time.Millisecond), s.ops[trace.OK], s.ops[trace.Refused], s.ops[trace.Unknown], s.ends)
 }
 
 func (s *soak) finish() {
 	s.dismiss()
 	h := s.history()
-	s.modes(&h)
+	h.Leaders = s.leaderAlone
 	fmt.Println("soak:", s.summary(h))
 	s.close()
 }
 
-// hit notes that a node or its warden is hit. If both are within a lease nothing
-// is promised of the children of the apps that run there.
-func (s *soak) hit(m *member, agent, warden bool) {
-	h := s.hits[m.name]
-	now := trace.Now()
-	if agent {
-		h.agent = now
-	}
-	if warden {
-		h.warden = now
-	}
-	s.hits[m.name] = h
-	const together = 10 * time.Second // a lease, and the longest that a process stands still
-	if h.agent == 0 || h.warden == 0 || max(h.agent.Sub(h.warden), h.warden.Sub(h.agent)) > together {
-		return
-	}
+// frozen notes that a host is frozen. The kernel kills a frozen node and the first process of each
+// of its apps. Whoever would kill their children is frozen, too.
+func (s *soak) frozen(m *member) {
 	for _, in := range s.rec.alive("") {
 		if in.Node == m.name {
 			s.bereft[in.Instance] = true

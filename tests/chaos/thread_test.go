@@ -10,22 +10,22 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// thread is an OS thread that stands in the namespaces of one host: what it
-// opens and starts is the host's. It lives as long as the host, since the
-// kernel's signal on the death of the parent follows the thread.
+// thread is an OS thread in the namespaces of one host. Everything that it opens or starts belongs
+// to that host. It must live as long as the host: the kernel sends the death signal of a parent
+// when the parent's thread ends.
 type thread struct {
 	orders chan func()
 	done   chan struct{}
 }
 
-// newThread makes a thread that enters the namespaces of a process; 0 means
-// those of the test.
+// newThread makes a thread that enters the namespaces of a process. With pid 0 it stays in those of
+// the test.
 func newThread(pid int, namespaces ...string) (*thread, error) {
 	t := &thread{make(chan func()), make(chan struct{})}
 	entered := make(chan error, 1)
 	go func() {
 		defer close(t.done)
-		runtime.LockOSThread() // without unlocking: the thread ends with the goroutine
+		runtime.LockOSThread() // never unlocked, so the thread ends with the goroutine
 		entered <- enter(pid, namespaces)
 		for order := range t.orders {
 			order()
@@ -51,7 +51,7 @@ func enter(pid int, namespaces []string) error {
 		defer func() { _ = unix.Close(fd) }()
 		fds = append(fds, fd)
 	}
-	// A mount namespace is for threads with a working directory of their own.
+	// A thread can enter a mount namespace only if it has its own working directory.
 	if err := unix.Unshare(unix.CLONE_FS); err != nil {
 		return fmt.Errorf("unshare: %w", os.NewSyscallError("unshare", err))
 	}

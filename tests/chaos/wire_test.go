@@ -13,12 +13,12 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// wire carries the frames between a host and its port of the switch, each
-// delayed. Kernels without netem can't do that.
+// wire carries the frames between a host and its port of the bridge, and can delay them. It is for
+// kernels without netem.
 type wire struct {
 	ends   [2]*os.File
-	delay  atomic.Int64 // of each direction
-	jitter atomic.Int64 // at most this much more; the order stays
+	delay  atomic.Int64 // in each direction
+	jitter atomic.Int64 // at most this much is added; frames keep their order
 }
 
 func newWire(h, hub *host, port string) (*wire, error) {
@@ -39,7 +39,7 @@ func newWire(h, hub *host, port string) (*wire, error) {
 	return w, nil
 }
 
-// openTap makes a network device whose frames a file reads and writes.
+// openTap makes a network device. The returned file reads and writes its frames.
 func openTap(name string) (*os.File, error) {
 	fd, err := unix.Open("/dev/net/tun", unix.O_RDWR|unix.O_CLOEXEC|unix.O_NONBLOCK, 0)
 	if err != nil {
@@ -62,7 +62,7 @@ type frame struct {
 	data []byte
 }
 
-// wireLength is how many frames are under way at most; more are lost.
+// wireLength is how many frames may be under way. More are lost.
 const wireLength = 4096
 
 func (w *wire) carry(from, to *os.File) {
@@ -70,7 +70,7 @@ func (w *wire) carry(from, to *os.File) {
 	go func() {
 		for f := range under {
 			time.Sleep(time.Until(f.at))
-			_, _ = to.Write(f.data) // a frame may be lost
+			_, _ = to.Write(f.data) // a frame may get lost
 		}
 	}()
 	defer close(under)

@@ -16,7 +16,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/regent/regent/embedded/embeddedtest/port"
+	"github.com/regent/regent/tests/port"
 	"github.com/regent/regent/tests/scenario"
 )
 
@@ -26,8 +26,8 @@ var (
 	verbose  = flag.Bool("traces", false, "print what was seen")
 )
 
-// TestConformance plays every scenario on the pure machine, on nodes of regent
-// and on nodes of Erlang, and compares.
+// TestConformance runs every scenario on the machine, on real regent nodes and on real Erlang
+// nodes. It compares what was seen.
 func TestConformance(t *testing.T) {
 	if *which == "" {
 		t.Skip("SKIPPED: plays for minutes: make conformance")
@@ -55,7 +55,7 @@ func TestConformance(t *testing.T) {
 	l.summary(t)
 }
 
-// chosen: the flag is a list of patterns with commas between them.
+// chosen reports whether a name fits the flag, a list of patterns with commas between them.
 func chosen(t *testing.T, name string) bool {
 	t.Helper()
 	return slices.ContainsFunc(strings.Split(*which, ","), func(pattern string) bool {
@@ -67,22 +67,22 @@ func chosen(t *testing.T, name string) bool {
 	})
 }
 
-// lab is what the scenarios share.
+// lab is shared by all scenarios.
 type lab struct {
-	engines []scenario.Engine // of real nodes
+	engines []scenario.Engine // engines with real nodes
 
 	mu     sync.Mutex
-	played map[string]int // by engine
+	played map[string]int // number of scenarios by engine
 	pairs  int            // expected differences
 	again  int
-	alone  sync.Mutex // of those that are played again
+	alone  sync.Mutex // repeated scenarios run one at a time
 	failed int
 	begin  time.Time
 
-	starved atomic.Int64 // when this process, with the NATS server in it, last did not get the processor
+	starved atomic.Int64 // when this process last got no CPU time for too long; the NATS server runs in it
 }
 
-// watch notices when this process does not get the processor in time.
+// watch notices when this process gets no CPU time for too long.
 func (l *lab) watch(ctx context.Context) {
 	for last := time.Now(); ctx.Err() == nil; last = time.Now() {
 		time.Sleep(100 * time.Millisecond)
@@ -113,14 +113,12 @@ func newLab(t *testing.T) *lab {
 	return l
 }
 
-// plays is how often a scenario is played before what was seen is believed
-// although the machine was too busy for it.
+// plays is how often a scenario runs at most, if the machine was too busy for it.
 const plays = 4
 
-// play plays one scenario on all engines, the real ones at once, and compares.
-// Where it fails while processes did not get the processor, or Erlang's nodes
-// did not find one another at boot or did not do what they mostly do, that says
-// nothing: it is played again, one such scenario at a time.
+// play runs one scenario on all engines and compares the traces. The real engines run at the same
+// time. A failure is no proof if a process got no CPU time, or if Erlang's nodes did not find each
+// other at boot or raced. Then the scenario runs again, with no other repeated one beside it.
 func (l *lab) play(t *testing.T, s *scenario.Scenario) {
 	virtual, err := scenario.Play(scenario.Virtual{T: t}, s)
 	if err != nil {
@@ -159,7 +157,7 @@ func (l *lab) play(t *testing.T, s *scenario.Scenario) {
 	}
 }
 
-// all plays on the real engines.
+// all runs a scenario on the engines with real nodes.
 func (l *lab) all(s *scenario.Scenario) []*keeper {
 	var wg sync.WaitGroup
 	var seen []*keeper
@@ -172,7 +170,7 @@ func (l *lab) all(s *scenario.Scenario) []*keeper {
 	return seen
 }
 
-// judge says what is wrong with what was seen, and what may excuse it.
+// judge compares the traces. It returns the failures, and a reason why they may be no proof.
 func judge(s *scenario.Scenario, virtual *scenario.Trace, seen []*keeper) (failures []string, excuse string) {
 	traces := []*scenario.Trace{virtual}
 	for _, k := range seen {
@@ -196,7 +194,7 @@ func judge(s *scenario.Scenario, virtual *scenario.Trace, seen []*keeper) (failu
 	return failures, excuse
 }
 
-// keeper is one play on one engine.
+// keeper is one run of a scenario on one engine.
 type keeper struct {
 	scenario.Engine
 	c     *cluster
@@ -229,7 +227,7 @@ func (l *lab) count(s *scenario.Scenario, seen []*keeper, failed bool) {
 	}
 }
 
-// summary says what was compared, and what was not.
+// summary prints what was compared, and what was not.
 func (l *lab) summary(t *testing.T) {
 	names := []string{"machine", "regent", "Erlang/OTP"}
 	var parts []string

@@ -18,7 +18,7 @@ import (
 	"github.com/regent/regent/tests/scenario"
 )
 
-// erlang is the engine of real Erlang nodes.
+// erlang is the engine with real Erlang nodes.
 type erlang struct {
 	dir  string
 	port int
@@ -26,7 +26,7 @@ type erlang struct {
 	seq  atomic.Int64
 }
 
-// newErlang compiles the module and starts a port mapper of our own.
+// newErlang compiles the module and starts a separate port mapper (epmd).
 func newErlang(dir string, port int) (*erlang, error) {
 	e := &erlang{dir: dir, port: port}
 	if out, err := exec.Command("erlc", "-o", dir, "erlang/conform.erl").CombinedOutput(); err != nil {
@@ -122,8 +122,8 @@ func (k *erlangKind) command(c *cluster, n string, boot int) (*exec.Cmd, error) 
 	return cmd, nil
 }
 
-// phaseTerms are the start phases of an app. Their arguments are what start_phase/3
-// is to say: whose they are, and their name.
+// phaseTerms returns the start phases of an app. The arguments of each phase tell start_phase/3
+// which app to report, and under which name.
 func phaseTerms(s *scenario.Scenario, a scenario.App) (terms []string) {
 	whole := s.Whole(a.Name)
 	for _, p := range a.Phases {
@@ -136,9 +136,8 @@ func phaseTerms(s *scenario.Scenario, a scenario.App) (terms []string) {
 	return terms
 }
 
-// config is the node's sys.config. Without a barrier of the scenario a node
-// waits for those that are there, or come with it: dist_ac meets others only
-// then (A-15).
+// config returns the node's sys.config. Without a barrier in the scenario, the node waits for the
+// nodes that are up or boot with it. dist_ac meets other nodes only in a barrier (A-15).
 func (k *erlangKind) config(c *cluster, n string) string {
 	apps, denied := c.s.AppsOf(n)
 	var specs, permissions []string
@@ -187,8 +186,8 @@ func (k *erlangKind) config(c *cluster, n string) string {
 	return "[{kernel,[" + strings.Join(keys, ",\n ") + "]}].\n"
 }
 
-// known checks that a node met those it should have met: under load a boot now
-// and then leaves a mesh that is not whole.
+// known checks that a node has met all nodes that it should have met. On a busy machine a boot
+// sometimes leaves nodes without a connection to each other.
 func (p *proc) known(nodes []string) {
 	if p.c.s.Barrier != nil {
 		return
@@ -204,7 +203,7 @@ func (k *erlangKind) ended(code int, output string) string {
 	for _, w := range []struct{ text, is string }{
 		{"Distribution mismatch", scenario.ExitDigest}, {"application_terminated", scenario.ExitByApp}, {"mandatory_nodes_down", scenario.ExitSync}, {"seems to be in use", scenario.ExitTaken}, {"invalid config data", scenario.ExitConfig},
 		{"badopt", scenario.ExitConfig}, {"application_start_failure", scenario.ExitByApp},
-		{"Kernel pid terminated (application_controller) ({'", scenario.ExitByApp}, // a start failed elsewhere
+		{"Kernel pid terminated (application_controller) ({'", scenario.ExitByApp}, // the start failed on another node
 	} {
 		if strings.Contains(output, w.text) {
 			return w.is
@@ -216,7 +215,7 @@ func (k *erlangKind) ended(code int, output string) string {
 	return fmt.Sprintf("exits %d", code)
 }
 
-// cut lets a node and the others refuse one another, then drops what there is.
+// cut tells a node and the others to refuse each other. Then it drops their connections.
 func (k *erlangKind) cut(c *cluster, n string) {
 	c.mu.Lock()
 	others := c.company(n)
@@ -255,7 +254,7 @@ func (k *erlangKind) close(*cluster) {}
 
 var callback = regexp.MustCompile(`\{boom,\{conform,start,\[.*\]\}\}`)
 
-// normal takes out the suffix of nodes and the callback that failed.
+// normal removes the suffix of node names, and the callback that failed.
 func (k *erlangKind) normal(result string) string {
 	for _, n := range []string{"n1", "n2", "n3", "n4", "n5"} {
 		result = strings.ReplaceAll(result, k.full(n), n)

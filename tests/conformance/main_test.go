@@ -9,8 +9,8 @@ import (
 	"testing"
 )
 
-// TestMain: the scenarios wait far more than they compute; -together bounds
-// how many are played at once.
+// TestMain allows many parallel tests, since scenarios mostly wait. The flag -together limits how
+// many run at the same time.
 func TestMain(m *testing.M) {
 	flag.Parse()
 	if err := flag.Set("test.parallel", "64"); err != nil {

@@ -18,20 +18,20 @@ import (
 	"github.com/regent/regent/tests/scenario"
 )
 
-// kind is what the nodes of Erlang and of regent do not have in common.
+// kind has everything in which Erlang nodes and regent nodes differ.
 type kind interface {
-	// command is that of a node, in a directory of its own.
+	// command returns the command that starts a node, with its own directory.
 	command(c *cluster, n string, boot int) (*exec.Cmd, error)
-	// ended says how a node ended that was not killed.
+	// ended says how a node ended, if the test did not kill it.
 	ended(code int, output string) string
 	cut(c *cluster, n string)
 	heal(c *cluster, n string)
 	unlink(c *cluster, n, o string)
-	normal(result string) string // as the scenarios write it
+	normal(result string) string // the result in the words of the scenarios
 	close(c *cluster)
 }
 
-// cluster is the world of one scenario, made of processes.
+// cluster is the cluster of one scenario. Its nodes are processes.
 type cluster struct {
 	kind
 	s   *scenario.Scenario
@@ -42,9 +42,9 @@ type cluster struct {
 	nodes  map[string]*proc
 	boots  int
 	cuts   map[string]bool
-	odd    error // a boot that went wrong for a reason beyond the scenario
-	// starved: some process of this cluster did not get the processor for so
-	// long that others must have taken it for dead.
+	odd    error // a boot that failed for a reason outside the scenario
+	// starved: a process of this cluster got no CPU time for so long that others must have thought
+	// it dead.
 	starved bool
 }
 
@@ -57,11 +57,11 @@ type proc struct {
 	killed bool
 	up     bool
 	done   chan struct{}
-	want   []string // nodes that it must have met when it is up; Erlang only
+	want   []string // Erlang only: nodes that it must have met when it is up
 	output strings.Builder
 }
 
-// errOdd is wrapped by what makes the whole scenario be played again.
+// errOdd means that the whole scenario must run again.
 var errOdd = errors.New("the cluster did not come up whole")
 
 // Do implements scenario.World.
@@ -113,7 +113,7 @@ func (c *cluster) setCut(n string, is bool) {
 	c.cuts[n] = is
 }
 
-// up boots nodes at once.
+// up boots several nodes at the same time.
 func (c *cluster) up(names []string) error {
 	var all []*proc
 	c.mu.Lock()
@@ -134,7 +134,7 @@ func (c *cluster) up(names []string) error {
 	return nil
 }
 
-// company are the other nodes that are there and not cut off. With c.mu held.
+// company returns the other nodes that are up and not cut off. The caller must hold c.mu.
 func (c *cluster) company(n string) (others []string) {
 	for _, o := range c.s.Nodes {
 		if p := c.nodes[o]; o != n && p != nil && !p.over() && !c.cuts[o] {
@@ -167,7 +167,7 @@ func (p *proc) begin() error {
 	if err != nil {
 		return err
 	}
-	// The pipe is read to its end before Wait: nothing that the node said is lost.
+	// live reads this pipe to its end, so no output of the node is lost.
 	out, w, err := os.Pipe()
 	if err != nil {
 		return err
@@ -186,7 +186,7 @@ func (p *proc) begin() error {
 	return nil
 }
 
-// live reads what a node says until it has ended.
+// live reads the output of a node until the node has ended.
 func (p *proc) live(out *os.File) {
 	ended := make(chan struct{})
 	go func() {
@@ -202,8 +202,8 @@ func (p *proc) live(out *os.File) {
 			}
 		}
 	}()
-	_ = p.cmd.Wait() // how it ended is in its state
-	// Whatever it started may still have the pipe; its own words are all in it.
+	_ = p.cmd.Wait() // ProcessState has the result
+	// A child of the node may keep the pipe open. The output of the node itself has arrived by now.
 	select {
 	case <-ended:
 	case <-time.After(time.Second):
@@ -221,7 +221,7 @@ func (p *proc) live(out *os.File) {
 
 func now() time.Duration { return time.Duration(time.Now().UnixNano()) }
 
-// heard takes in a line of a node.
+// heard reads one line of a node's output.
 func (p *proc) heard(line string) {
 	p.c.mu.Lock()
 	defer p.c.mu.Unlock()
@@ -273,7 +273,7 @@ func (c *cluster) tell(n, format string, args ...any) {
 	if p == nil || p.stdin == nil {
 		return
 	}
-	_, _ = fmt.Fprintf(p.stdin, format+"\n", args...) // a node that has ended hears nothing
+	_, _ = fmt.Fprintf(p.stdin, format+"\n", args...) // fails if the node has ended
 }
 
 func (c *cluster) kill(n string) {
@@ -293,7 +293,7 @@ func (c *cluster) signal(n string, s syscall.Signal) {
 	p := c.nodes[n]
 	c.mu.Unlock()
 	if p != nil && p.cmd != nil {
-		_ = p.cmd.Process.Signal(s) // it may have ended
+		_ = p.cmd.Process.Signal(s) // fails if the node has ended
 	}
 }
 
@@ -343,9 +343,8 @@ func (c *cluster) Close() {
 	c.close(c)
 }
 
-// excuse says why a play that failed says nothing about its scenario; empty if
-// it does. Under load an Erlang node now and then does not find the others at
-// boot.
+// excuse says why a failed run proves nothing about its scenario; empty: it does prove something.
+// On a busy machine an Erlang node sometimes does not find the others at boot.
 func (c *cluster) excuse() string {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -363,7 +362,7 @@ func (c *cluster) excuse() string {
 	return ""
 }
 
-// log is what the nodes printed.
+// log returns the end of each node's output.
 func (c *cluster) log() string {
 	c.mu.Lock()
 	defer c.mu.Unlock()

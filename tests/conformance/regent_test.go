@@ -15,12 +15,12 @@ import (
 
 	"github.com/nats-io/nats-server/v2/server"
 
-	"github.com/regent/regent/embedded/embeddedtest/port"
+	"github.com/regent/regent/tests/port"
 	"github.com/regent/regent/tests/scenario"
 )
 
-// regent is the engine of real nodes of regent: processes, with their wardens,
-// clients of one NATS server inside the test.
+// regent is the engine with real regent nodes. They are processes with their wardens, and clients
+// of one NATS server inside the test.
 type regent struct {
 	dir     string
 	program string
@@ -74,8 +74,8 @@ type regentKind struct {
 	engine  *regent
 	cluster string
 	mu      sync.Mutex
-	wires   map[string]*wire // of the nodes
-	ports   string           // their part of the configuration, if servers are inside
+	wires   map[string]*wire // by node
+	ports   string           // the addresses in the configuration of nodes with their own servers
 }
 
 func (k *regentKind) command(c *cluster, n string, boot int) (*exec.Cmd, error) {
@@ -106,7 +106,8 @@ func (k *regentKind) command(c *cluster, n string, boot int) (*exec.Cmd, error) 
 	return cmd, nil
 }
 
-// addresses are those of nodes with servers inside: all are voters.
+// addresses returns the configuration of the addresses for nodes with their own servers. All nodes
+// are voters.
 func (k *regentKind) addresses(nodes []string) (string, error) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
@@ -126,8 +127,8 @@ func (k *regentKind) addresses(nodes []string) (string, error) {
 	return k.ports, nil
 }
 
-// alone: no other node of the cluster is there, or waited for. Its first node
-// is then told so, as a person would, who does not want to wait.
+// alone reports whether a node is the first of its cluster and no other node boots with it. It then
+// gets the option for a new cluster and does not wait for others.
 func (c *cluster) alone(n string) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -159,8 +160,7 @@ func (k *regentKind) heal(_ *cluster, n string) {
 	}
 }
 
-// unlink does nothing: nodes of regent are linked to the store, not to one
-// another.
+// unlink does nothing: regent nodes are connected to the store, not to each other.
 func (k *regentKind) unlink(*cluster, string, string) {}
 
 func (k *regentKind) normal(result string) string { return result }

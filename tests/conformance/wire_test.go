@@ -7,8 +7,8 @@ import (
 	"sync"
 )
 
-// wire is what a node's connections go through: it can be cut. Nothing is lost
-// then, it only does not arrive, as on a network whose cable is out.
+// wire carries the connections of a node and can be cut. A cut loses no data. The data arrives
+// after the cut, as on a network with an unplugged cable.
 type wire struct {
 	listener net.Listener
 	to       string
@@ -67,7 +67,7 @@ func (w *wire) accept() {
 	}
 }
 
-// keep is false when the wire is gone.
+// keep adds connections. It returns false if the wire has ended.
 func (w *wire) keep(conns ...net.Conn) bool {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -81,8 +81,8 @@ func (w *wire) keep(conns ...net.Conn) bool {
 	return true
 }
 
-// carry brings bytes from one end to the other while the wire is whole; so it
-// is with the news that one end has closed.
+// carry copies bytes from one connection to the other while the wire is not cut. A cut also delays
+// the news that one end has closed.
 func (w *wire) carry(from, to net.Conn) {
 	defer func() { _ = to.Close() }()
 	buf := make([]byte, 32*1024)
@@ -103,7 +103,7 @@ func (w *wire) carry(from, to net.Conn) {
 	}
 }
 
-// wait returns when the wire is whole; false when it is gone.
+// wait waits until the wire is not cut. It returns false if the wire has ended.
 func (w *wire) wait() bool {
 	w.mu.Lock()
 	defer w.mu.Unlock()

@@ -14,57 +14,45 @@ import (
 	"github.com/nats-io/nats.go"
 
 	"github.com/regent/regent/bus/cred"
-	"github.com/regent/regent/embedded/embeddedtest/port"
+	"github.com/regent/regent/tests/port"
+	"github.com/regent/regent/tests/testcookie"
 )
 
-// least are the permissions of a role, as an operator gives them.
-func least(role cred.Role, cluster string) jwt.Permissions {
-	p := cred.Least(role, cluster, "", "")
+// least returns the minimal permissions of a node, as an operator would set them.
+func least(cluster string) jwt.Permissions {
+	p := cred.Least(cluster, "", "")
 	return jwt.Permissions{
 		Pub: jwt.Permission{Allow: p.Publish, Deny: p.PublishDeny},
 		Sub: jwt.Permission{Allow: p.Subscribe},
 	}
 }
 
-// TestOperatorMode is the life of the example on three servers in operator
-// mode, with nothing but the least permissions: nodes and their wardens, the
-// command line, backup and restore. No server and no node complains of a right
-// that is missing.
+// TestOperatorMode goes through the life of the example on three servers in operator mode. Nodes,
+// wardens and commands have only the minimal permissions. No server and no node may report a
+// missing permission.
 func TestOperatorMode(t *testing.T) {
 	t.Parallel()
 	op := newOperator(t)
 	servers := startCluster(t, op.conf)
 	w := newWorld(t, "", three...)
-	node := w.write("node.creds", string(newCreds(t, op.account, least(cred.NodeRole, w.cluster))))
-	client := w.write("client.creds", string(newCreds(t, op.account, least(cred.ClientRole, w.cluster))))
-	talker := w.write("talker.creds", string(newCreds(t, op.account, least(cred.TalkRole, w.cluster))))
-	keeper := w.write("keeper.creds", string(newCreds(t, op.account, least(cred.KeeperRole, w.cluster))))
+	login := []string{"--server", urls(servers), "--creds", w.write("node.creds", string(newCreds(t, op.account, least(w.cluster))))}
 	full := w.write("full.creds", string(op.creds))
-	r := newRunWith(t, w, connect(t, urls(servers), nats.UserCredentials(full)),
-		[]string{"--server", urls(servers), "--creds", node}, []string{"--server", urls(servers), "--creds", client})
+	r := newRunWith(t, w, connect(t, urls(servers), nats.UserCredentials(full)), login, login)
 	r.begin(3, []string{"s1", "s2", "s3"})
 	r.killAndReturn(2)
 	if out := r.command("events", "--app", app); !strings.Contains(out, "failover") {
 		t.Errorf("no failover in the history:\n%s", out)
 	}
 	r.command("verify")
-	r.talks("--server", urls(servers), "--creds", talker)
+	r.talks(login...)
 	r.command("takeover", app, "--to", "node3@lxw")
 	file := w.path("backup.json")
-	if _, errOut, code := w.run(append([]string{"backup", file}, r.client...)...); code != 4 || !strings.Contains(errOut, "hint: ") {
-		t.Errorf("backup with the rights of a client ended with %d:\n%s", code, errOut)
-	}
-	if out := r.command("doctor"); !strings.Contains(out, "skipped  write: this user may not write") {
-		t.Errorf("doctor with the rights of a client:\n%s", out)
-	}
-	if out := w.must("doctor", "--server", urls(servers), "--creds", node, "--sname", "node1@lxw"); !strings.Contains(out, "ok       permissions: all that a node needs: 8 to publish, 11 to subscribe\n") {
-		t.Errorf("doctor with the rights of a node:\n%s", out)
-	}
-	w.must("backup", file, "--server", urls(servers), "--creds", keeper)
-	if out := w.must("restore", file, "--server", urls(servers), "--creds", keeper); !strings.Contains(out, "app.myapp") || !strings.Contains(out, "kept: ") {
+	r.command("backup", file)
+	if out := r.command("restore", file); !strings.Contains(out, "app.myapp") || !strings.Contains(out, "the backup is not newer") {
 		t.Errorf("restore into the cluster it is of:\n%s", out)
 	}
-	if out := w.must("doctor", "--server", urls(servers), "--creds", keeper); strings.Contains(out, "failed") || !strings.Contains(out, "bucket regent_default has its settings and 3 replicas") {
+	if out := r.command("doctor", "--sname", "node1@lxw"); strings.Contains(out, "failed") || !strings.Contains(out, "bucket regent_default has its settings and 3 replicas") ||
+		!strings.Contains(out, "ok       permissions: this login has all rights that a node needs: 11 to publish, 11 to subscribe\nok       accounts: the nodes are in REGENT;") {
 		t.Errorf("doctor:\n%s", out)
 	}
 	r.end()
@@ -74,20 +62,13 @@ func TestOperatorMode(t *testing.T) {
 		}
 	}
 	for _, s := range servers {
-		log, err := os.ReadFile(s.log)
-		if err != nil {
-			t.Fatal(err)
-		}
-		for line := range strings.Lines(string(log)) {
-			// The backup above, which is refused.
-			if strings.Contains(line, "Violation") && !strings.Contains(line, `"$KV.regent_default.probe"`) {
-				t.Errorf("%s: %s", s.name, line)
-			}
+		if log := string(read(t, s.log)); strings.Contains(log, "Violation") {
+			t.Errorf("%s:\n%s", s.name, log)
 		}
 	}
 }
 
-// talks exchanges messages with node2, by each command that does.
+// talks sends messages to node2 with each command that can do so.
 func (r *run3) talks(login ...string) {
 	r.t.Helper()
 	for _, c := range []struct {
@@ -108,21 +89,19 @@ func (r *run3) talks(login ...string) {
 	}
 }
 
-// TestCookieKey: the cookie is a key, of which a server knows the public half.
-// Another cookie is refused, under the same name and under another one that the
-// server does not know; a name that it knows lives beside the first, unseen.
+// TestCookieKey: the servers know the public key of the cookie. A node with another cookie is
+// refused if it uses the same cluster name. A cluster with its own name and cookie runs beside the
+// first one, and neither sees the other.
 func TestCookieKey(t *testing.T) {
 	t.Parallel()
 	ours, theirs, beside := newWorld(t, "", "node1"), newWorld(t, "", "node2"), newWorld(t, "", "node1")
 	for _, w := range []*world{theirs, beside} {
-		w.write("cookie", "another-cookie-abcdefg-9876543210\n")
+		w.write("cookie", testcookie.Of("another"))
 	}
 	beside.cluster = "beside"
-	// Two clusters in one account: the second user goes beside the first.
-	first, second := ours.must("cookie", "creds", "--stanza", "--system"), beside.must("cookie", "creds", "--stanza")
-	second = second[strings.Index(second, "{ nkey:"):strings.LastIndex(second, "  ]")]
-	conf := strings.Replace(first, "users: [\n", "users: [\n"+second, 1)
-	s := startServer(t, withJetStream+conf)
+	first := ours.must("cookie", "creds", "--stanza", "--system")
+	_, second, _ := strings.Cut(beside.must("cookie", "creds", "--stanza"), "accounts {\n")
+	s := startServer(t, withJetStream+strings.Replace(first, "accounts {\n", "accounts {\n"+strings.TrimSuffix(second, "}\n"), 1))
 
 	n := ours.node("node1", "--server", s.url(""))
 	stranger := theirs.node("node2", "--server", s.url(""))
@@ -154,8 +133,8 @@ func TestCookieKey(t *testing.T) {
 	beside.lives(neighbour, "--server", s.url(""))
 }
 
-// TestContext: a node finds an external NATS by a context of the nats CLI, with
-// user and password, TLS on both sides, and an inbox prefix of its own.
+// TestContext: a node uses a context of the nats CLI. The context has a user with a password, TLS
+// certificates for both sides, and its own inbox prefix.
 func TestContext(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t, "", "node1")
@@ -187,7 +166,7 @@ tls { cert_file: %q, key_file: %q, ca_file: %q, verify: true }
 	w.lives(n, "--context", "prod")
 
 	refused := newWorld(t, "", "node1")
-	refused.node("node1", "--server", s.url("alice:s3cr3t-word")).exits(refusal, 4) // it does not know the CA
+	refused.node("node1", "--server", s.url("alice:s3cr3t-word")).exits(refusal, 4) // it does not know the CA of the server
 	again := newWorld(t, "", "node1")
 	again.node("node1", append([]string{"--server", s.url("alice:wr0ng")}, tls...)...).exits(refusal, 4)
 }
@@ -204,7 +183,7 @@ func (w *world) context(name, text string) {
 	}
 }
 
-// TestNKeyFile: a node with the seed of a key that is not the cookie's.
+// TestNKeyFile: a node uses the seed of a key that does not come from the cookie.
 func TestNKeyFile(t *testing.T) {
 	t.Parallel()
 	seed, key := newUserKey(t)
@@ -220,8 +199,8 @@ func TestNKeyFile(t *testing.T) {
 	w.lives(n, "--server", s.url(""), "--nkey", file)
 }
 
-// TestLeafAndDomain: nodes at both ends of a leaf connection whose two servers
-// have JetStream, and a domain, of their own. The bucket is in the hub's.
+// TestLeafAndDomain: a hub and a leaf server both have JetStream, each with its own domain. One
+// node uses the hub and one the leaf. The bucket is on the hub.
 func TestLeafAndDomain(t *testing.T) {
 	t.Parallel()
 	p := port.Free(t, 1)
@@ -252,8 +231,7 @@ func TestLeafAndDomain(t *testing.T) {
 	}
 }
 
-// TestLeafWithoutJetStream: a leaf that has none hands on to the domain of the
-// hub.
+// TestLeafWithoutJetStream: a leaf server without JetStream passes requests on to the hub.
 func TestLeafWithoutJetStream(t *testing.T) {
 	t.Parallel()
 	p := port.Free(t, 1)

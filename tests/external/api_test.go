@@ -18,8 +18,7 @@ import (
 	"github.com/santhosh-tekuri/jsonschema/v6"
 )
 
-// api asks a node as any NATS client does, and holds what it says against the
-// schemas of the documents.
+// api asks a node as any NATS client would. It checks the answers with the schemas in docs/schema.
 type api struct {
 	t       *testing.T
 	nc      *nats.Conn
@@ -46,7 +45,7 @@ func newAPI(t *testing.T, nc *nats.Conn) *api {
 	return a
 }
 
-// valid reports whether a text is what a schema describes.
+// valid checks a text with a schema.
 func (a *api) valid(schema string, text []byte) error {
 	a.t.Helper()
 	s := a.schemas[schema]
@@ -60,7 +59,7 @@ func (a *api) valid(schema string, text []byte) error {
 	return s.Validate(value)
 }
 
-// check is valid for what a node or a stream has said.
+// check fails the test if a text does not fit a schema.
 func (a *api) check(schema string, text []byte) {
 	a.t.Helper()
 	if err := a.valid(schema, text); err != nil {
@@ -68,8 +67,7 @@ func (a *api) check(schema string, text []byte) {
 	}
 }
 
-// request asks node1 for a verb. The code is that of the error headers, 0
-// without.
+// request sends a request to node1. code comes from the error headers; it is 0 if there are none.
 func (a *api) request(verb, body string) (reply *nats.Msg, code int) {
 	a.t.Helper()
 	ctx, cancel := context.WithTimeout(a.t.Context(), 30*time.Second)
@@ -86,8 +84,8 @@ func (a *api) request(verb, body string) (reply *nats.Msg, code int) {
 	return reply, code
 }
 
-// expect asks, and checks code, schema of the reply, and that the schema of
-// requests agrees with the node about which requests can be read.
+// expect sends a request. It checks the code, and the reply with its schema. The schema of requests
+// must accept exactly the requests that the node can read.
 func (a *api) expect(verb, body string, code int) {
 	a.t.Helper()
 	reply, got := a.request(verb, body)
@@ -107,8 +105,7 @@ func (a *api) expect(verb, body string, code int) {
 	}
 }
 
-// TestAPI: everything that docs/api.md promises to a client that knows NATS and
-// JSON alone.
+// TestAPI checks everything that docs/api.md promises to a client that uses only NATS and JSON.
 func TestAPI(t *testing.T) {
 	t.Parallel()
 	s := startServer(t, withJetStream)
@@ -124,19 +121,19 @@ func TestAPI(t *testing.T) {
 	a.expect("start", `{"app":"myapp","type":"transient"}`, 0)
 	a.expect("start", `{"app":"myapp"}`, 409)
 	a.expect("start", `{"app":"nosuchapp"}`, 404)
-	a.expect("permit", `{"app":"myapp","permitted":true}`, 0) // as it is
+	a.expect("permit", `{"app":"myapp","permitted":true}`, 0) // it is permitted already
 	a.expect("takeover", `{"app":"myapp"}`, 409)
 	a.expect("status", `{}`, 0)
 	a.expect("stop", `{"app":"myapp"}`, 0)
 	a.expect("stop", `{"app":"myapp"}`, 409)
-	a.expect("stop", `{"app":"myapp","all":true}`, 0) // there is nothing to do
+	a.expect("stop", `{"app":"myapp","all":true}`, 0) // it is stopped already
 	a.expect("permit", `{"app":"myapp","permitted":false,"persist":true}`, 0)
 	a.expect("permit", `{"app":"nosuchapp","permitted":false}`, 404)
 	a.expect("load", `{"app":"myapp"}`, 0)
 	a.expect("load", `{"app":"nosuchapp"}`, 404)
 	a.expect("config", `{"apps":[{"app":"myapp","timeout_ms":null,"nodes":[["node1@lxw","node2@lxw"]]}]}`, 0)
 	a.expect("cookie", `{}`, 0)
-	a.expect("cookie", `{"use":"0123456789abcdef"}`, 409) // an external NATS is shown it at a start
+	a.expect("cookie", `{"use":"0123456789abcdef"}`, 409) // more than one step
 	a.expect("status", `{}`, 0)
 	for verb, bodies := range map[string][]string{
 		"start":    {``, `{}`, `nonsense`, `[]`, `"myapp"`, `null`, `{"app":7}`, `{"app":"my app"}`, `{"app":"myapp","typ":"x"}`, `{"app":"myapp","type":"eternal"}`, `{"app":"myapp"} {}`, `{"app":"myapp"`},
@@ -158,7 +155,7 @@ func TestAPI(t *testing.T) {
 	a.events()
 }
 
-// events checks the whole history.
+// events checks every event in the history.
 func (a *api) events() {
 	a.t.Helper()
 	js, err := jetstream.New(a.nc)

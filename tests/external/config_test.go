@@ -10,8 +10,8 @@ import (
 	"time"
 )
 
-// On an external NATS no voters follow from the files: any list of nodes can be
-// applied (A-7, B-10). A permission is kept in its bucket (B-15).
+// On an external NATS the files name no voters, so any list of nodes can be applied (A-7, B-10). A
+// persistent permission is stored in the bucket there (B-15).
 func TestConfigApply(t *testing.T) {
 	t.Parallel()
 	s := startServer(t, withJetStream)
@@ -31,8 +31,10 @@ func TestConfigApply(t *testing.T) {
 	if now := r.w.starts(); len(now) != 1 || now[0] != first || !first.alive() {
 		t.Errorf("it moved something: %v", now)
 	}
+	// node2 still has the old file. It must use the applied specification.
 	r.nodes["node2"].kill()
-	r.w.node("node2", r.node...).exits(refusal, 6)
+	r.nodes["node2"] = r.w.node("node2", r.node...)
+	r.w.waitUp(r.nc, "node2")
 
 	r.command("permit", app, "false", "--on", "node1@lxw", "--persist")
 	r.w.waitStart(30*time.Second, 2, []string{"node3"}, "takeover")

@@ -10,13 +10,9 @@ import (
 	"strings"
 	"testing"
 	"time"
-
-	"github.com/nats-io/nats.go"
-
-	"github.com/regent/regent/bus/cred"
 )
 
-// sleepers is a world whose app only sleeps, as on the page.
+// sleepers makes a world whose app only sleeps, like the app on the page.
 func sleepers(t *testing.T, names ...string) *world {
 	t.Helper()
 	w := newWorld(t, "", names...)
@@ -28,35 +24,39 @@ func sleepers(t *testing.T, names ...string) *world {
 	return w
 }
 
-// TestDeploySingle produces the transcript of one external server.
+// TestDeploySingle makes the transcript with one external server.
 func TestDeploySingle(t *testing.T) {
 	t.Parallel()
 	w := sleepers(t, "node1", "node2")
 	s := newServer(t, "nats1", withJetStream)
 	tr := newTranscript(t, w, "regent ", regentPath+" ", "nats://nats.example:4222", s.url(""), "nats.conf", s.conf, "~/.regent.cookie", w.path("cookie"))
-	tr.run("regent cookie creds --stanza")
 	tr.run("regent cookie creds --stanza >> nats.conf")
-	tr.typed("nats-server -c nats.conf")
+	tr.typed("nats-server --signal reload")
 	s.boot()
 	s.waitHealthy()
 	tr.begin("regent node --sname node1@lxw --config cluster.yaml --server nats://nats.example:4222 --start myapp")
 	tr.begin("regent node --sname node2@lxw --config cluster.yaml --server nats://nats.example:4222 --start myapp")
 	w.runsAt("node1@lxw", "--server", s.url(""))
 	tr.run("regent status --server nats://nats.example:4222")
+	said := tr.run("regent cookie creds --role operator --name alice --dir alice --server nats://nats.example:4222")
+	tr.typed("nats-server --signal reload")
+	s.letIn(said)
+	tr.run("regent stop myapp --all --creds alice")
+	tr.run("regent events --creds alice | grep alice")
+	tr.run("regent cookie revoke alice")
 	tr.run("regent doctor --server nats://nats.example:4222")
 	tr.check("single")
 }
 
-// TestDeployOperator produces the transcript of three external servers in
-// operator mode, where nodes and people have the least permissions.
+// TestDeployOperator makes the transcript with three external servers in operator mode. The nodes
+// have the minimal permissions.
 func TestDeployOperator(t *testing.T) {
 	t.Parallel()
 	op := newOperator(t)
 	servers := startCluster(t, op.conf)
 	w := sleepers(t, "node1", "node2")
-	w.write("node.creds", string(newCreds(t, op.account, least(cred.NodeRole, w.cluster))))
-	w.write("people.creds", string(newCreds(t, op.account, least(cred.KeeperRole, w.cluster))))
-	w.context("prod", fmt.Sprintf(`{"description":"","url":%q,"creds":%q}`, urls(servers), w.path("people.creds")))
+	w.write("node.creds", string(newCreds(t, op.account, least(w.cluster))))
+	w.context("prod", fmt.Sprintf(`{"description":"","url":%q,"creds":%q}`, urls(servers), w.path("node.creds")))
 	const page = "nats://s1.example:4222,nats://s2.example:4222"
 	tr := newTranscript(t, w, "regent ", regentPath+" ", page, servers[0].url("")+","+servers[1].url(""), "~/.regent.cookie", w.path("cookie"))
 	tr.begin("regent node --sname node1@lxw --config cluster.yaml --server " + page + " --creds node.creds --start myapp")
@@ -66,11 +66,10 @@ func TestDeployOperator(t *testing.T) {
 	tr.run("regent takeover myapp --to node2@lxw --context prod")
 	tr.run("regent doctor --config cluster.yaml --context prod")
 	tr.run("regent backup cluster.json --context prod")
-	connect(t, urls(servers), nats.UserCredentials(w.path("people.creds"))) // it may
 	tr.check("operator")
 }
 
-// runsAt waits until the app runs at a node, and all nodes are known.
+// runsAt waits until the app runs on a node and all nodes are known.
 func (w *world) runsAt(name string, login ...string) {
 	w.t.Helper()
 	within(w.t, 40*time.Second, "the app runs at "+name, func() bool {
@@ -83,15 +82,14 @@ func (w *world) runsAt(name string, login ...string) {
 	})
 }
 
-// computer is a host of its own: a network namespace, and a home directory.
+// computer stands for a machine: it has its own network namespace and home directory.
 type computer struct {
 	name, ns string
 	w        *world
 }
 
-// TestDeployMachines produces the transcript of three machines. They are
-// network namespaces with a switch between them, and share nothing but the
-// program.
+// TestDeployMachines makes the transcript with three machines. They are network namespaces that are
+// connected by a switch. They share only the program.
 func TestDeployMachines(t *testing.T) {
 	t.Parallel()
 	if _, err := exec.LookPath("ip"); err != nil || os.Geteuid() != 0 {
@@ -130,7 +128,7 @@ func TestDeployMachines(t *testing.T) {
 	tr.check("machines")
 }
 
-// rotates produces the transcript of another cookie for machines whose nodes run.
+// rotates makes the transcript of a cookie rotation while the nodes run.
 func rotates(machines []*computer) {
 	a := machines[0]
 	tr := newTranscript(a.w.t, a.w, "regent ", regentPath+" ", "~/.regent.cookie", a.w.path(".regent.cookie"))
@@ -151,7 +149,7 @@ func rotates(machines []*computer) {
 	tr.run("regent cookie rotate")
 	for _, m := range machines {
 		tr.at = m
-		tr.typed("mv ~/.regent.cookie.next ~/.regent.cookie")
+		tr.typed("mv -f ~/.regent.cookie.next ~/.regent.cookie")
 		if err := os.Rename(m.w.path(".regent.cookie.next"), m.w.path(".regent.cookie")); err != nil {
 			tr.t.Fatal(err)
 		}
@@ -161,7 +159,7 @@ func rotates(machines []*computer) {
 	tr.check("rotation")
 }
 
-// newMachines makes namespaces with the addresses 10.0.0.1 and on.
+// newMachines makes network namespaces with the addresses 10.0.0.1, 10.0.0.2 and so on.
 func newMachines(t *testing.T, names ...string) []*computer {
 	t.Helper()
 	id := fmt.Sprintf("rgx%d", os.Getpid())
@@ -197,7 +195,7 @@ func (m *computer) ip(t *testing.T, args ...string) {
 	ip(t, append([]string{"-n", m.ns}, args...)...)
 }
 
-// environ is that of a machine on which everything is where it usually is.
+// environ returns the environment of a machine with all files in their usual places.
 func (m *computer) environ() []string {
 	var env []string
 	for _, kv := range m.w.environ() {
@@ -208,10 +206,10 @@ func (m *computer) environ() []string {
 	return env
 }
 
-// waits until the status that this machine sees has all these parts.
+// waits waits until the status on this machine has all these parts.
 func (m *computer) waits(t *testing.T, parts ...string) {
 	t.Helper()
-	var since time.Time // for a second, so that it is so for the next look, too
+	var since time.Time // it must be so for a second, so that the next command sees it too
 	within(t, 60*time.Second, fmt.Sprintf("%s sees %v", m.name, parts), func() bool {
 		cmd := exec.CommandContext(t.Context(), "ip", "netns", "exec", m.ns, regentPath, "status")
 		cmd.Env, cmd.Dir = m.environ(), m.w.dir
@@ -229,7 +227,7 @@ func (m *computer) waits(t *testing.T, parts ...string) {
 	})
 }
 
-// firstYAML is the first block of that kind below a heading of the page.
+// firstYAML returns the first YAML block below a heading of the page.
 func firstYAML(t *testing.T, heading string) string {
 	t.Helper()
 	page, err := os.ReadFile(filepath.Clean(deployPage))

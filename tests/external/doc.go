@@ -1,11 +1,10 @@
-// Package external tests nodes on somebody else's NATS: real nats-server
-// processes with configuration files as an operator writes them, the real
-// program as nodes, and shell scripts as apps; and the ways from servers inside
-// the nodes to others, fewer or more.
+// Package external tests nodes with a NATS that belongs to somebody else. The tests run real
+// nats-server processes with configuration files, real regent nodes, and shell scripts as apps.
+// They also move clusters between servers inside the nodes and other servers, and change the number
+// of voters.
 //
-// What is tested is what users see: exit codes, the status document, the
-// records in the bucket, and what the apps themselves wrote down, one line for
-// every start. An app takes a lock that the kernel frees when the last process
-// of its group is gone, and writes a line when it can't: two instances at once
-// don't go unnoticed, however short.
+// The tests check what users see: exit codes, the status, the records in the bucket, and what the
+// apps have written. An app writes one line for each start. It takes a lock that the kernel frees
+// when the last process of its group has ended. If it can't get the lock, it writes that too. So
+// the tests notice two instances at a time, even for a moment.
 package external

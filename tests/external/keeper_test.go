@@ -12,8 +12,8 @@ import (
 	"github.com/regent/regent/cmd/regent/doctor"
 )
 
-// Files that are no backup, or another cluster's, are errors of usage before
-// anybody is asked; a backup that fails leaves no file.
+// A file that is no backup, or belongs to another cluster, is a usage error before any server is
+// asked. A failed backup leaves no file.
 func TestKeeperMistakes(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t, "", "node1")
@@ -23,7 +23,7 @@ func TestKeeperMistakes(t *testing.T) {
 		"text":    {"hello", "not a backup"},
 		"newer":   {`{"schema":2,"cluster":"default","keys":[]}`, "schema 2"},
 		"theirs":  {`{"schema":1,"cluster":"theirs","keys":[]}`, `a backup of cluster "theirs"`},
-		"damaged": {`{"schema":1,"cluster":"default","keys":[{"key":"app.a"}]}`, "without name or value"},
+		"damaged": {`{"schema":1,"cluster":"default","keys":[{"key":"app.a"}]}`, "a key has no name or no value"},
 	} {
 		_, errOut, code := w.run("restore", w.write(name+".json", c.text), "--server", "nats://127.0.0.1:1")
 		if code != 2 || !strings.Contains(errOut, c.says) {
@@ -32,10 +32,6 @@ func TestKeeperMistakes(t *testing.T) {
 	}
 	if _, _, code := w.run("restore", w.path("none.json")); code != 2 {
 		t.Errorf("a file that is not there: exit %d", code)
-	}
-	before, err := os.ReadDir(w.dir)
-	if err != nil {
-		t.Fatal(err)
 	}
 	if _, errOut, code := w.run("backup", w.path("new.json"), "--server", "nats://127.0.0.1:1"); code != 5 || !strings.Contains(errOut, "hint: ") {
 		t.Errorf("no server: exit %d\n%s", code, errOut)
@@ -49,13 +45,13 @@ func TestKeeperMistakes(t *testing.T) {
 		t.Fatal(err)
 	}
 	for _, f := range after {
-		if len(after) != len(before) && !strings.HasSuffix(f.Name(), ".keys") && strings.Contains(f.Name(), "new.json") {
+		if strings.Contains(f.Name(), "new.json") {
 			t.Errorf("left behind: %s", f.Name())
 		}
 	}
 }
 
-// Every verb has a schema of its requests.
+// Every verb has a schema for its requests.
 func TestVerbsHaveSchemas(t *testing.T) {
 	for _, v := range service.Verbs() {
 		if _, err := os.Stat("../../docs/schema/" + v.Name + ".request.json"); err != nil {
@@ -64,7 +60,7 @@ func TestVerbsHaveSchemas(t *testing.T) {
 	}
 }
 
-// doctor --json says the same as doctor, for programs.
+// "doctor --json" gives programs the same results as doctor.
 func TestDoctorJSON(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t, "", "node1")
@@ -79,7 +75,7 @@ func TestDoctorJSON(t *testing.T) {
 	if err := os.Chmod(w.path("cookie"), 0o444); err != nil {
 		t.Fatal(err)
 	}
-	if out, errOut, code := w.run("doctor"); code != 1 || !strings.Contains(out, "failed   cookie") || !strings.Contains(out, "hint: chmod 0400") {
+	if out, errOut, code := w.run("doctor"); code != 1 || !strings.Contains(out, "failed   cookie") || !strings.Contains(out, "hint: run chmod 0400") {
 		t.Errorf("a cookie that others can read: exit %d\n%s%s", code, out, errOut)
 	}
 }

@@ -12,14 +12,15 @@ import (
 	"github.com/nats-io/nats.go"
 	"github.com/nats-io/nats.go/jetstream"
 
-	"github.com/regent/regent/manager/machine"
-	"github.com/regent/regent/manager/status"
 	"github.com/regent/regent/policy"
+	"github.com/regent/regent/policy/machine"
+	"github.com/regent/regent/policy/status"
+	"github.com/regent/regent/tests/testcookie"
 )
 
 var three = []string{"node1", "node2", "node3"}
 
-// TestSingleServer is the example's life on one server.
+// TestSingleServer goes through the life of the example on one server.
 func TestSingleServer(t *testing.T) {
 	t.Parallel()
 	s := startServer(t, withJetStream)
@@ -29,9 +30,9 @@ func TestSingleServer(t *testing.T) {
 	r.end()
 }
 
-// TestThreeServers is the same on a cluster with stock raft timers, whose
-// servers are first restarted one after the other, then all at once. Nothing
-// moves meanwhile: that is what the default lease of twenty seconds is for.
+// TestThreeServers does the same on a cluster of three servers with default raft timers. First the
+// servers restart one by one, then all at once. No app may move in that time. The default lease of
+// twenty seconds makes this possible.
 func TestThreeServers(t *testing.T) {
 	t.Parallel()
 	servers := startCluster(t, "")
@@ -55,7 +56,7 @@ func TestThreeServers(t *testing.T) {
 	r.end()
 }
 
-// unmoved: the same instance runs in the same sessions as before.
+// unmoved checks that the same instance runs and all sessions are still the same.
 func (r *run3) unmoved(what string, starts []instance, sessions []string) {
 	r.t.Helper()
 	r.w.waitUp(r.nc, "node1")
@@ -67,12 +68,12 @@ func (r *run3) unmoved(what string, starts []instance, sessions []string) {
 	}
 }
 
-// run3 is three nodes on an external NATS.
+// run3 has three nodes on an external NATS.
 type run3 struct {
 	t      *testing.T
 	w      *world
-	node   []string // flags of nodes
-	client []string // flags of commands
+	node   []string // flags of the nodes
+	client []string // flags of the commands
 	nc     *nats.Conn
 	nodes  map[string]*life
 }
@@ -82,8 +83,7 @@ func newRun(t *testing.T, url string) *run3 {
 	return newRunWith(t, newWorld(t, "", three...), connect(t, url), []string{"--server", url}, []string{"--server", url})
 }
 
-// newRunWith has flags of its own for nodes and for commands; nc may do
-// everything.
+// newRunWith has separate flags for nodes and commands. nc must have all rights.
 func newRunWith(t *testing.T, w *world, nc *nats.Conn, node, client []string) *run3 {
 	t.Helper()
 	r := &run3{t: t, w: w, node: node, client: client, nodes: map[string]*life{}, nc: nc}
@@ -99,8 +99,7 @@ func (r *run3) command(args ...string) string {
 	return r.w.must(append(args, r.client...)...)
 }
 
-// begin starts the app and checks what the status document and the records
-// say.
+// begin starts the app and checks the status and the records.
 func (r *run3) begin(replicas int, leaders []string) {
 	r.t.Helper()
 	r.command("start", app, "--all")
@@ -129,7 +128,7 @@ func (r *run3) begin(replicas int, leaders []string) {
 	}
 }
 
-// record is what all tests look at in a record.
+// record has the fields of a record that the tests use.
 type record struct {
 	Name    string `json:"name"`
 	Session string `json:"session"`
@@ -137,8 +136,7 @@ type record struct {
 	TTL     string `json:"ttl"`
 }
 
-// records are those of the keys with this prefix, sorted by key, as the nats
-// CLI reads them.
+// records returns the records whose keys have this prefix, sorted by key.
 func (r *run3) records(prefix string) []record {
 	r.t.Helper()
 	js, err := jetstream.New(r.nc)
@@ -172,7 +170,7 @@ func (r *run3) records(prefix string) []record {
 	return all
 }
 
-// sessions of all nodes.
+// sessions returns the sessions of all nodes.
 func (r *run3) sessions() []string {
 	r.t.Helper()
 	var all []string
@@ -182,8 +180,8 @@ func (r *run3) sessions() []string {
 	return all
 }
 
-// killAndReturn is kill -9 of the owner, failover, and takeover on its return;
-// the failover is the n-th start.
+// killAndReturn kills the owner with kill -9. The app must fail over, and return to the owner when
+// it is back. The failover is the n-th start.
 func (r *run3) killAndReturn(n int) {
 	r.t.Helper()
 	r.nodes["node1"].kill()
@@ -206,7 +204,7 @@ func (r *run3) end() {
 	if last := all[len(all)-1]; last.alive() {
 		r.t.Errorf("%v runs after it was stopped", last)
 	}
-	// Who has it started is known by heartbeats.
+	// Each node learns from heartbeats where the app is started.
 	within(r.t, 5*time.Second, "all nodes know that the app is stopped everywhere", func() bool {
 		return !slices.ContainsFunc(three, func(name string) bool {
 			doc, err := r.w.ask(r.nc, name)
@@ -225,14 +223,15 @@ func (r *run3) end() {
 	}
 }
 
-// Clusters share a server by their names; a name is one cookie's.
+// Several clusters can share a server if they have different names. A cluster name belongs to one
+// cookie.
 func TestOtherCookie(t *testing.T) {
 	t.Parallel()
 	s := startServer(t, withJetStream)
 	nc := connect(t, s.url(""))
 	ours, theirs, beside := newWorld(t, "", "node1"), newWorld(t, "", "node2"), newWorld(t, "", "node1")
 	for _, w := range []*world{theirs, beside} {
-		w.write("cookie", "another-cookie-abcdefg-9876543210\n")
+		w.write("cookie", testcookie.Of("another"))
 	}
 	beside.cluster = "beside"
 	first := ours.node("node1", "--server", s.url(""))
@@ -245,8 +244,8 @@ func TestOtherCookie(t *testing.T) {
 	beside.lives(neighbour, "--server", s.url(""))
 }
 
-// Of two agents with one name, on two data directories, exactly one stays: the
-// name counts, not the directory.
+// Two nodes have the same name but different data directories. Exactly one may continue, since only
+// the name counts.
 func TestOneNameTwice(t *testing.T) {
 	t.Parallel()
 	s := startServer(t, withJetStream)
@@ -262,7 +261,7 @@ func TestOneNameTwice(t *testing.T) {
 	w.lives(first, "--server", s.url(""))
 }
 
-// Of two that come up at the same moment one stays too.
+// Two nodes with the same name start at the same moment. Exactly one may continue.
 func TestOneNameTwiceAtOnce(t *testing.T) {
 	t.Parallel()
 	s := startServer(t, withJetStream)

@@ -13,11 +13,11 @@ import (
 	"github.com/nats-io/nats.go"
 )
 
-// refusal is long enough for the three seconds that a node waits for a server
-// that refuses it, and for a slow machine.
+// refusal is how long a node may take to give up a server that refuses it. The node itself waits
+// three seconds; the rest is for slow machines.
 const refusal = 20 * time.Second
 
-// A server that asks for nothing gets nothing, and a warning is written.
+// If a server wants no credentials, the node sends none and logs a warning.
 func TestOpenServer(t *testing.T) {
 	t.Parallel()
 	s := startServer(t, withJetStream)
@@ -28,17 +28,19 @@ func TestOpenServer(t *testing.T) {
 	if !strings.Contains(n.said(), "no credentials are sent") {
 		t.Errorf("no warning about a server without credentials:\n%s", n.said())
 	}
+	if out := w.must("doctor", "--server", s.url("")); !strings.Contains(out, "warning  accounts: the nodes are in the account $G") {
+		t.Errorf("doctor does not warn of it:\n%s", out)
+	}
 	w.lives(n, "--server", s.url(""))
 }
 
-// lives has an app started and stopped by the command line, and the node
-// ended.
+// lives starts the app with a command and stops the node.
 func (w *world) lives(n *life, login ...string) {
 	w.t.Helper()
 	w.must(append([]string{"start", app, "--on", n.name + "@lxw"}, login...)...)
 	w.waitStart(10*time.Second, 1, []string{n.name}, "normal")
-	// The cookie gives no rights on somebody else's NATS, and the node's own are
-	// none of the app's business.
+	// The cookie gives no rights on somebody else's NATS. The app must not get the credentials of
+	// the node.
 	if told, err := os.ReadFile(w.path("nats.log")); err != nil || len(told) > 0 {
 		w.t.Errorf("the app is told of NATS: %q, %v", told, err)
 	}
@@ -47,8 +49,8 @@ func (w *world) lives(n *life, login ...string) {
 	}
 }
 
-// User and password, or a token, stand in the URL and nowhere else: not in the
-// log, not in the file that other commands of this machine find the node by.
+// A password or token in the URL must appear nowhere else: not in the log, and not in the file by
+// which other commands on this machine find the node.
 func TestPasswordInURL(t *testing.T) {
 	t.Parallel()
 	s := startServer(t, withJetStream+`authorization { users: [ {user: alice, password: "s3cr3t-word"} ] }`)
@@ -83,12 +85,12 @@ func loginInURL(t *testing.T, s *server, right, wrong, secret string) {
 	}
 }
 
-// checkSecret looks for a secret in all files below dir.
+// checkSecret fails the test if a file below dir has the secret.
 func checkSecret(t *testing.T, secret, dir string) {
 	t.Helper()
 	err := filepath.WalkDir(dir, func(path string, d os.DirEntry, err error) error {
 		if err != nil || !d.Type().IsRegular() {
-			return nil // files come and go
+			return nil // files may appear and disappear
 		}
 		if text, err := os.ReadFile(path); err == nil && strings.Contains(string(text), secret) {
 			t.Errorf("the secret is in %s:\n%s", path, tail(path))
@@ -100,8 +102,8 @@ func checkSecret(t *testing.T, secret, dir string) {
 	}
 }
 
-// A server in operator mode wants a credentials file: the right one is let in,
-// one of another operator is refused.
+// A server in operator mode needs a credentials file. It accepts the right one and refuses that of
+// another operator.
 func TestCredentialsFile(t *testing.T) {
 	t.Parallel()
 	op := newOperator(t)
@@ -123,11 +125,11 @@ func TestCredentialsFile(t *testing.T) {
 	if _, errOut, code := w.run("status", "--server", s.url(""), "--creds", wrong); code != 4 {
 		t.Errorf("a client with wrong credentials ended with %d:\n%s", code, errOut)
 	}
-	without.exits(30*time.Second, 1) // an account without JetStream
+	without.exits(30*time.Second, 1) // this account has no JetStream
 	checkHint(t, without)
 }
 
-// Mistakes that can be seen without a server are errors of usage, at once.
+// Errors that can be found without a server are usage errors. The command ends at once.
 func TestMistakes(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t, "", "node1")
@@ -162,8 +164,7 @@ func TestMistakes(t *testing.T) {
 	}
 }
 
-// A server without JetStream may be starting; after ten seconds it is
-// believed.
+// A server without JetStream may still be starting. After ten seconds the node gives up.
 func TestNoJetStream(t *testing.T) {
 	t.Parallel()
 	s := startServer(t, withoutJetStream)
@@ -179,8 +180,7 @@ func checkHint(t *testing.T, n *life) {
 	}
 }
 
-// A node waits for a server that is not there, and says so; a command gives
-// up.
+// If a server is down, a node waits for it and says so. A command gives up.
 func TestUnreachable(t *testing.T) {
 	t.Parallel()
 	s := newServer(t, "late", withJetStream)

@@ -13,16 +13,16 @@ import (
 	"testing"
 )
 
-// The programs under test, built once.
+// regentPath and serverPath are the programs under test. They are built once.
 var regentPath, serverPath string
 
-// spawn starts processes from one OS thread that lives as long as the tests:
-// the kernel's signal on the death of the parent follows the thread.
+// spawn starts processes from one OS thread that lives as long as the tests. The kernel sends the
+// death signal of a parent when the parent's thread ends.
 var spawn = make(chan func())
 
 func TestMain(m *testing.M) {
 	flag.Parse()
-	// The tests wait far more than they compute.
+	// The tests mostly wait, so many can run in parallel.
 	if err := flag.Set("test.parallel", "6"); err != nil {
 		fmt.Fprintln(os.Stderr, err)
 		os.Exit(1)
@@ -48,7 +48,7 @@ func run(m *testing.M) int {
 		regentPath: "github.com/regent/regent/cmd/regent",
 		serverPath: "github.com/nats-io/nats-server/v2",
 	} {
-		if out, err := exec.Command("go", "build", "-o", path, pkg).CombinedOutput(); err != nil {
+		if out, err := exec.Command("go", "build", "-buildvcs=false", "-o", path, pkg).CombinedOutput(); err != nil {
 			fmt.Fprintf(os.Stderr, "build %s: %v\n%s", pkg, err, out)
 			return 1
 		}
@@ -56,7 +56,7 @@ func run(m *testing.M) int {
 	return m.Run()
 }
 
-// process is one process of a test. It ends with the test at the latest.
+// process is one process of a test. The end of the test kills it.
 type process struct {
 	*exec.Cmd
 	done chan struct{} // closed when it has ended
@@ -72,7 +72,7 @@ func start(t *testing.T, cmd *exec.Cmd) *process {
 	}
 	p := &process{cmd, make(chan struct{})}
 	go func() {
-		_ = cmd.Wait() // how it ended is in its state
+		_ = cmd.Wait() // ProcessState has the result
 		close(p.done)
 	}()
 	t.Cleanup(p.kill)
@@ -88,13 +88,13 @@ func (p *process) ended() bool {
 	}
 }
 
-// kill is kill -9; it returns when the process has ended.
+// kill sends SIGKILL and waits for the end.
 func (p *process) kill() {
 	_ = p.Process.Signal(syscall.SIGKILL) // it may have ended
 	<-p.done
 }
 
-// terminate asks it to end and returns its exit code.
+// terminate sends SIGTERM and returns the exit code.
 func (p *process) terminate() int {
 	_ = p.Process.Signal(syscall.SIGTERM)
 	<-p.done

@@ -16,8 +16,7 @@ import (
 	"github.com/regent/regent/tests/natscli"
 )
 
-// cli is the nats CLI beside a world, with the contexts that "cookie creds"
-// makes.
+// cli runs the nats CLI with the contexts from "regent cookie creds".
 type cli struct {
 	*world
 	nats, url, context string
@@ -30,7 +29,7 @@ func newCLI(w *world, url string) *cli {
 	return c
 }
 
-// output is what a command of the nats CLI prints.
+// output returns the output of a command of the nats CLI.
 func (c *cli) output(args ...string) string {
 	c.t.Helper()
 	cmd := exec.CommandContext(c.t.Context(), c.nats, append([]string{"--context", c.context}, args...)...)
@@ -42,7 +41,7 @@ func (c *cli) output(args ...string) string {
 	return string(out)
 }
 
-// shows runs a command whose output has to match each of patterns.
+// shows runs a command. Its output must match all patterns.
 func (c *cli) shows(args []string, patterns ...string) {
 	c.t.Helper()
 	out := c.output(args...)
@@ -53,7 +52,7 @@ func (c *cli) shows(args []string, patterns ...string) {
 	}
 }
 
-// system looks at the servers with the system account of the stanza.
+// system looks at the servers with the login of the system account.
 func (c *cli) system() {
 	c.t.Helper()
 	c.must("cookie", "creds", "--server", c.url, "--context", "regent-sys", "--system")
@@ -62,8 +61,8 @@ func (c *cli) system() {
 	sys.shows([]string{"server", "report", "jetstream"}, `alone `)
 }
 
-// TestNATSCLI: what docs/nats-cli.md shows of an embedded cluster is the same
-// on an external one, with the user that a server there has for people.
+// TestNATSCLI: the commands in docs/nats-cli.md also work with an external NATS, with an ordinary
+// user of that server.
 func TestNATSCLI(t *testing.T) {
 	t.Parallel()
 	s := startServer(t, withJetStream)
@@ -79,7 +78,7 @@ func TestNATSCLI(t *testing.T) {
 	}
 }
 
-// everything is what docs/nats-cli.md shows, of one node that runs the app.
+// everything runs the commands of docs/nats-cli.md for one node that runs the app.
 func (c *cli) everything() {
 	c.t.Helper()
 	c.shows([]string{"kv", "ls"}, `regent_default .* regent cluster default: sessions \(node\.\*\) and ownership \(app\.\*\)`)
@@ -101,7 +100,7 @@ func (c *cli) everything() {
 	c.shows([]string{"req", "regent.default.api.node1=40lxw.start", `not json`}, `"code":400,`)
 }
 
-// messages: what a command sends to a process, as it passes.
+// messages watches the messages that a command sends to a process.
 func (c *cli) messages() {
 	c.t.Helper()
 	want := []*regexp.Regexp{
@@ -129,7 +128,7 @@ func (c *cli) messages() {
 		seen += lines.Text() + "\n"
 		if !sent && strings.Contains(seen, "Subscribing on") {
 			sent = true
-			sending.Go(func() { // again, since the line comes a moment before it listens
+			sending.Go(func() { // repeated, since "nats sub" prints this line before it listens
 				for ctx.Err() == nil {
 					c.run("send", "node1@lxw/inbox", "hello there", "--server", c.url)
 				}
@@ -142,7 +141,7 @@ func (c *cli) messages() {
 	c.t.Errorf("nats sub showed\n%s", seen)
 }
 
-// watches: "kv watch" prints what there is and then waits for more.
+// watches: "kv watch" prints the present records and then waits for changes.
 func (c *cli) watches() {
 	c.t.Helper()
 	ctx, cancel := context.WithTimeout(c.t.Context(), 30*time.Second)
@@ -166,7 +165,7 @@ func (c *cli) watches() {
 	c.t.Errorf("nats kv watch ended without a record of the app: %v", lines.Err())
 }
 
-// views: "stream view" needs a terminal.
+// views runs "stream view", which needs a terminal.
 func (c *cli) views() {
 	c.t.Helper()
 	script, err := exec.LookPath("script")

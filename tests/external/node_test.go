@@ -19,26 +19,26 @@ import (
 
 	"github.com/regent/regent/bus"
 	"github.com/regent/regent/bus/service"
-	"github.com/regent/regent/manager/machine"
-	"github.com/regent/regent/manager/status"
+	"github.com/regent/regent/policy/machine"
 	"github.com/regent/regent/policy/node"
+	"github.com/regent/regent/policy/status"
+	"github.com/regent/regent/tests/testcookie"
 )
 
-// world is the directory of a group of nodes: configuration, cookie, their
-// data, and what their app wrote down.
+// world is the directory of a group of nodes. It has their configuration, cookie and data, and what
+// their app has written.
 type world struct {
 	t       *testing.T
 	dir     string
 	cluster string
 	names   []string
-	config  string // without what servers there are
+	config  string // without the list of servers
 }
 
 const app = "myapp"
 
-// script is the app: it takes the lock, writes down what it is told of NATS and
-// its start, and runs until
-// it is told to end.
+// script is the app. It takes the lock, writes down its NATS login and its start, and runs until it
+// is told to stop.
 const script = `exec 9>>"$WORLD/lock"
 flock -n 9 || echo "overlap $REGENT_NODE $REGENT_EPOCH" >>"$WORLD/app.log"
 env | grep '^REGENT_NATS_' >>"$WORLD/nats.log"
@@ -46,8 +46,8 @@ echo "start $REGENT_NODE $REGENT_EPOCH $REGENT_START_TYPE $$" >>"$WORLD/app.log"
 while :; do sleep 0.2; done
 `
 
-// newWorld makes one for nodes of these names at host lxw; extra is added to
-// the configuration.
+// newWorld makes a directory for nodes with these names on the host lxw. extra is added to the
+// configuration.
 func newWorld(t *testing.T, extra string, names ...string) *world {
 	t.Helper()
 	w := &world{t: t, dir: t.TempDir(), cluster: "default", names: names}
@@ -64,7 +64,7 @@ apps:
 	w.write("cluster.yaml", w.config)
 	w.write("app.sh", script)
 	w.write("app.log", "")
-	w.write("cookie", "external-tests-0123456789-abcdefg\n")
+	w.write("cookie", testcookie.Of("external"))
 	for _, sub := range []string{"run", "tmp", "state"} {
 		if err := os.Mkdir(filepath.Join(w.dir, sub), 0o700); err != nil {
 			t.Fatal(err)
@@ -77,7 +77,7 @@ func (w *world) path(name string) string { return filepath.Join(w.dir, name) }
 
 func (w *world) write(name, text string) string {
 	w.t.Helper()
-	_ = os.Remove(w.path(name)) // it may be read-only
+	_ = os.Remove(w.path(name)) // it may exist and be read-only
 	if err := os.WriteFile(w.path(name), []byte(text), 0o400); err != nil {
 		w.t.Fatal(err)
 	}
@@ -87,7 +87,7 @@ func (w *world) write(name, text string) string {
 	return w.path(name)
 }
 
-// environ is the caller's environment without anything that leads elsewhere.
+// environ returns the environment without variables that lead out of the test.
 func (w *world) environ() []string {
 	env := slices.DeleteFunc(os.Environ(), func(kv string) bool {
 		return slices.ContainsFunc([]string{"REGENT_", "NATS_", "XDG_", "HOME=", "TMPDIR="}, func(p string) bool { return strings.HasPrefix(kv, p) })
@@ -96,7 +96,7 @@ func (w *world) environ() []string {
 		"XDG_STATE_HOME="+w.path("state"), "XDG_RUNTIME_DIR="+w.path("run"), "XDG_CONFIG_HOME="+w.path(".config"))
 }
 
-// life is one life of a node, or one command.
+// life is one process of a node, or one command.
 type life struct {
 	*process
 	t        *testing.T
@@ -114,7 +114,7 @@ func (w *world) launch(name string, args ...string) *life {
 	if err := errors.Join(err1, err2); err != nil {
 		w.t.Fatal(err)
 	}
-	defer func() { _, _ = stdout.Close(), stderr.Close() }() // the process has its own
+	defer func() { _, _ = stdout.Close(), stderr.Close() }() // the process has its own copies
 	cmd.Stdout, cmd.Stderr = stdout, stderr
 	l.process = start(w.t, cmd)
 	w.t.Cleanup(func() {
@@ -126,14 +126,14 @@ func (w *world) launch(name string, args ...string) *life {
 	return l
 }
 
-// node starts a node at host lxw.
+// node starts a node on the host lxw.
 func (w *world) node(name string, flags ...string) *life {
 	w.t.Helper()
 	args := []string{"node", "--sname", name + "@lxw", "--config", w.path("cluster.yaml"), "--cluster", w.cluster, "--log-level", "debug"}
 	return w.launch(name, append(args, flags...)...)
 }
 
-// said is what it has written to standard error.
+// said returns everything that the process has written to standard error.
 func (l *life) said() string {
 	text, err := os.ReadFile(l.err)
 	if err != nil {
@@ -142,7 +142,7 @@ func (l *life) said() string {
 	return string(text)
 }
 
-// exits waits for its end and checks the exit code.
+// exits waits for the end and checks the exit code.
 func (l *life) exits(limit time.Duration, code int) {
 	l.t.Helper()
 	select {
@@ -155,13 +155,13 @@ func (l *life) exits(limit time.Duration, code int) {
 	}
 }
 
-// run runs a command to its end and returns what it printed, and how it ended.
+// run runs a command and waits for its end. It returns the output and the exit code.
 func (w *world) run(args ...string) (stdout, stderr string, code int) {
 	w.t.Helper()
 	return w.runWith("", args...)
 }
 
-// runWith is run with an input.
+// runWith is run with text on standard input.
 func (w *world) runWith(in string, args ...string) (stdout, stderr string, code int) {
 	w.t.Helper()
 	ctx, cancel := context.WithTimeout(w.t.Context(), time.Minute)
@@ -186,7 +186,7 @@ func (w *world) must(args ...string) string {
 	return out
 }
 
-// ask is the status of one node, as the program's own client gets it.
+// ask asks one node for its status, with regent's own client.
 func (w *world) ask(nc *nats.Conn, name string) (status.Document, error) {
 	ctx, cancel := context.WithTimeout(w.t.Context(), 2*time.Second)
 	defer cancel()
@@ -196,8 +196,7 @@ func (w *world) ask(nc *nats.Conn, name string) (status.Document, error) {
 	return doc, err
 }
 
-// waitUp waits until a node sees all nodes of this world up, each with a
-// session.
+// waitUp waits until a node sees all nodes of this world up, each with a session.
 func (w *world) waitUp(nc *nats.Conn, name string) status.Document {
 	w.t.Helper()
 	var doc status.Document
@@ -215,7 +214,7 @@ func (w *world) waitUp(nc *nats.Conn, name string) status.Document {
 	return doc
 }
 
-// starts are the starts of the app, as it wrote them down.
+// starts returns the starts of the app that the app has written down.
 func (w *world) starts() []instance {
 	w.t.Helper()
 	text, err := os.ReadFile(w.path("app.log"))
@@ -240,14 +239,14 @@ type instance struct {
 	pid   int
 }
 
-// alive reports whether its process is there.
+// alive reports whether its process runs.
 func (i instance) alive() bool {
 	stat, err := os.ReadFile(fmt.Sprintf("/proc/%d/stat", i.pid))
 	_, after, ok := bytes.Cut(stat, []byte(") "))
 	return err == nil && ok && after[0] != 'Z' && after[0] != 'X'
 }
 
-// waitStart waits for the n-th start and checks where and as what it was.
+// waitStart waits for the n-th start. It checks the node and the start type.
 func (w *world) waitStart(limit time.Duration, n int, nodes []string, kind string) instance {
 	w.t.Helper()
 	within(w.t, limit, fmt.Sprintf("start %d of the app, as %s on one of %v", n, kind, nodes), func() bool { return len(w.starts()) >= n })

@@ -14,8 +14,8 @@ import (
 	"time"
 )
 
-// TestNodeJS: a client in another language, with the stock NATS library, does
-// start and takeover and follows the events.
+// TestNodeJS: a JavaScript client with the normal NATS library starts an app, moves it and follows
+// the events.
 func TestNodeJS(t *testing.T) {
 	t.Parallel()
 	for _, program := range []string{"node", "npm"} {

@@ -16,8 +16,8 @@ import (
 	"github.com/nats-io/nats.go/jetstream"
 )
 
-// ends runs a node that has to find out by itself what is wrong with the
-// server: one line says what, one what to do, and the exit code fits.
+// ends runs a node with a server that can't work. The node must find the error by itself. It must
+// print one line with the error and one with a hint, and end with the right exit code.
 func ends(t *testing.T, url string, code int, what ...string) {
 	t.Helper()
 	n := newWorld(t, "", "node1").node("node1", "--server", url)
@@ -33,8 +33,8 @@ func ends(t *testing.T, url string, code int, what ...string) {
 	}
 }
 
-// A bucket of the right name and other settings is somebody's: it is left as
-// it is.
+// A bucket with the right name but other settings belongs to somebody else. The node must not
+// change it.
 func TestForeignBucket(t *testing.T) {
 	t.Parallel()
 	s := startServer(t, withJetStream)
@@ -49,7 +49,7 @@ func TestForeignBucket(t *testing.T) {
 	if _, err := kv.PutString(t.Context(), "theirs", "untouched"); err != nil {
 		t.Fatal(err)
 	}
-	ends(t, s.url(""), 1, "bucket has other settings", "allow_direct is true, expected false", "max_msgs_per_subject is 1, expected 10")
+	ends(t, s.url(""), 1, "bucket has other settings", "republish is off", "max_msgs_per_subject is 1, expected at least 10")
 	keys, err := kv.Keys(t.Context())
 	if err != nil || !slices.Equal(keys, []string{"theirs"}) {
 		t.Errorf("keys of the foreign bucket: %v, %v", keys, err)
@@ -61,8 +61,8 @@ func TestForeignBucket(t *testing.T) {
 	}
 }
 
-// A stream that takes everything of regent's leaves no room for the history. The
-// bucket that was made before that was found is taken away again.
+// Another stream already stores the subjects of regent's history. The node must remove the bucket
+// that it has made before it noticed.
 func TestOverlappingStream(t *testing.T) {
 	t.Parallel()
 	s := startServer(t, withJetStream)
@@ -81,8 +81,8 @@ func TestOverlappingStream(t *testing.T) {
 	}
 }
 
-// Settings of our own bucket that somebody has changed are named, with the
-// command that puts them back.
+// Somebody has changed the settings of regent's own bucket. The node names the settings and the
+// command that restores them.
 func TestChangedBucket(t *testing.T) {
 	t.Parallel()
 	s := startServer(t, withJetStream)
@@ -100,17 +100,18 @@ func TestChangedBucket(t *testing.T) {
 		t.Fatal(err)
 	}
 	changed := stream.CachedInfo().Config
-	changed.AllowDirect = true
+	changed.MaxAge = time.Hour
 	if _, err := js.UpdateStream(t.Context(), changed); err != nil {
 		t.Fatal(err)
 	}
-	ends(t, s.url(""), 1, "allow_direct is true, expected false", "nats stream edit")
-	if out, _, code := w.run("doctor", "--server", s.url("")); code != 1 || !strings.Contains(out, "allow_direct is true") {
+	ends(t, s.url(""), 1, "max_age is 1h0m0s, expected 0s", "nats stream edit")
+	if out, _, code := w.run("doctor", "--server", s.url("")); code != 1 || !strings.Contains(out, "max_age is 1h0m0s") {
 		t.Errorf("doctor ended with %d:\n%s", code, out)
 	}
 }
 
-// One replica in a cluster works until its server goes: a warning.
+// One replica on a cluster of servers works only until its server is down. So the node logs a
+// warning.
 func TestOneReplicaInACluster(t *testing.T) {
 	t.Parallel()
 	servers := startCluster(t, "")
@@ -139,22 +140,22 @@ func TestOneReplicaInACluster(t *testing.T) {
 	if said := n.said(); !strings.Contains(said, "one replica in a cluster") || !strings.Contains(said, "--replicas 3") {
 		t.Errorf("no warning about one replica:\n%s", said)
 	}
-	if out := w.must("doctor", "--server", urls(servers)); !strings.Contains(out, "has replicas 1") {
-		t.Errorf("doctor:\n%s", out)
-	}
+	// The servers need a moment to agree on the change.
+	within(t, 20*time.Second, "doctor sees one replica", func() bool {
+		return strings.Contains(w.must("doctor", "--server", urls(servers)), "has 1 replicas")
+	})
 }
 
-// doctorFinds is what doctor says of the users of TestMissingRights.
+// doctorFinds is what doctor must report for each user in TestMissingRights.
 var doctorFinds = map[string]string{
-	"api": "publish $JS.API.STREAM.CREATE.KV_regent_default, publish $JS.API.STREAM.CREATE.regent_default_events, " +
-		"publish $JS.API.STREAM.INFO.KV_regent_default, publish $JS.API.STREAM.MSG.GET.KV_regent_default, publish $JS.API.STREAM.INFO.regent_default_events",
+	"api": "publish $JS.API.STREAM.CREATE.KV_regent_default, publish $JS.API.STREAM.INFO.KV_regent_default, publish $JS.API.STREAM.MSG.GET.KV_regent_default, " +
+		"publish $JS.API.STREAM.CREATE.regent_default_events, publish $JS.API.STREAM.INFO.regent_default_events, publish $JS.API.STREAM.MSG.GET.regent_default_events",
 	"kv":   "publish $KV.regent_default.>",
 	"deaf": "subscribe regent.default.> (of it: regent.default.hb.*)",
 	"dumb": "publish regent.default.> (of it: regent.default.hb.node1=40lxw.doctor.doctor)",
 }
 
-// Rights that are missing are found when the node starts, not when it needs
-// them, and are named.
+// Missing permissions are found and named when the node starts, not when it needs them.
 func TestMissingRights(t *testing.T) {
 	t.Parallel()
 	s := startServer(t, withJetStream+`authorization { users: [
@@ -179,8 +180,8 @@ func TestMissingRights(t *testing.T) {
 	}
 }
 
-// A server that is too old is refused by its version. (What stands before the
-// real server changes nothing but that.)
+// A server with an old version is refused. The test changes only the version that a real server
+// reports.
 func TestOldServer(t *testing.T) {
 	t.Parallel()
 	s := startServer(t, withJetStream)
@@ -193,7 +194,7 @@ func TestOldServer(t *testing.T) {
 
 var versionField = regexp.MustCompile(`"version":"[^"]*"`)
 
-// older is a way to a server on which it calls itself an old one.
+// older returns an address at which the server reports an old version.
 func older(t *testing.T, s *server) string {
 	t.Helper()
 	l, err := net.Listen("tcp", "127.0.0.1:0")
@@ -233,8 +234,8 @@ func relay(client net.Conn, to string) {
 	}
 }
 
-// A server that accepts connections and says nothing is no server: a command
-// gives up after ten seconds, a node waits and says so.
+// A server accepts connections but sends nothing. A command gives up after ten seconds. A node
+// waits and says so.
 func TestSilentServer(t *testing.T) {
 	t.Parallel()
 	l, err := net.Listen("tcp", "127.0.0.1:0")

@@ -9,6 +9,8 @@ import (
 	"maps"
 	"net/http"
 	"os"
+	"os/exec"
+	"regexp"
 	"slices"
 	"strings"
 	"syscall"
@@ -16,28 +18,30 @@ import (
 	"time"
 
 	"github.com/nats-io/nats.go"
+	"github.com/nats-io/nats.go/jetstream"
 
 	"github.com/regent/regent/bus/cred"
-	"github.com/regent/regent/manager/machine"
-	"github.com/regent/regent/manager/status"
+	"github.com/regent/regent/bus/service"
+	"github.com/regent/regent/policy/machine"
+	"github.com/regent/regent/policy/status"
+	"github.com/regent/regent/tests/testcookie"
 )
 
-const (
-	oldCookie = "external-tests-0123456789-abcdefg\n"
-	newCookie = "another-cookie-abcdefg-9876543210\n"
+var (
+	oldCookie = testcookie.Of("external")
+	newCookie = testcookie.Of("another")
 )
 
-// TestCookieRotation: one cookie is replaced by another while everything runs:
-// nodes keep their sessions and the app its process and its epoch. Who was let in
-// by the old cookie is let in no more, and is disconnected; the app's own login
-// goes on. A node that has no new cookie stops the rotation where it is, and one
-// that was left out is refused when it comes back.
+// TestCookieRotation replaces the cookie while everything runs. The nodes keep their sessions, and
+// the app keeps its process and epoch. Whoever has only the old cookie is disconnected and refused.
+// The app's own login stays valid. If a node has no new cookie, the rotation stops at that step. A
+// node that was left out is refused when it returns.
 func TestCookieRotation(t *testing.T) {
 	t.Parallel()
 	four := append(slices.Clone(three), "node4")
 	v := newVoters(t, four...)
 	v.configure(three...)
-	apart := v.write("apart", oldCookie) // of node3, as if on a machine of its own
+	apart := v.write("apart", oldCookie) // the cookie file of node3, as if it were on its own machine
 	v.boot([]string{"node1", "node2", "node4"})
 	v.boot([]string{"node3"}, "--cookie-file", apart)
 	v.healthy("node1", 3, four...)
@@ -46,6 +50,10 @@ func TestCookieRotation(t *testing.T) {
 	before := v.starts()
 	theApp := v.asApp("node1")
 	stranger := v.holder(oldCookie, "node2")
+	leaves := jetstream.StreamConfig{Name: "late", Subjects: []string{"x.*"}, RePublish: &jetstream.RePublish{Source: "x.*", Destination: "$KV.regent_default.app." + app}}
+	if _, err := streams(t, stranger).CreateStream(t.Context(), leaves); err != nil {
+		t.Fatal(err)
+	}
 
 	rotate := func(flags ...string) (string, string, int) {
 		return v.run(append([]string{"cookie", "rotate", "--server", v.tls("node1")}, flags...)...)
@@ -57,11 +65,11 @@ func TestCookieRotation(t *testing.T) {
 	if _, errOut, code := rotate(); code != 1 || !strings.Contains(errOut, "cookie on node3@lxw: no such cookie here") || !strings.Contains(errOut, "hint: ") {
 		t.Errorf("with a node that has no new cookie it ended with %d:\n%s", code, errOut)
 	}
-	v.must("status", "--server", v.tls("node3")) // which shows the old one, and knows no other
+	v.must("status", "--server", v.tls("node3")) // node3 uses the old cookie and knows no other
 	if code := v.nodes["node4"].terminate(); code != 0 {
 		t.Errorf("node4 ended with %d after SIGTERM", code)
 	}
-	v.boot([]string{"node4"}) // amid the rotation
+	v.boot([]string{"node4"}) // in the middle of the rotation
 	v.healthy("node1", 3, four...)
 	sessions := v.sessions("node1")
 	v.nodes["node4"].kill()
@@ -94,19 +102,22 @@ func TestCookieRotation(t *testing.T) {
 		t.Error("the app's connection of before the rotation was kept")
 	}
 	within(t, 10*time.Second, "the holder of the old cookie is out", func() bool { return !stranger.IsConnected() })
+	if _, err := streams(t, v.holder(newCookie, "node1")).Stream(t.Context(), leaves.Name); !errors.Is(err, jetstream.ErrStreamNotFound) {
+		t.Errorf("he has left a stream that writes records: %v", err)
+	}
 
-	v.must("status", "--server", v.tls("node2")) // by cookie.next
+	v.must("status", "--server", v.tls("node2")) // this uses cookie.next
 	v.write("old", oldCookie)
 	if _, errOut, code := v.run("status", "--server", v.tls("node1"), "--cookie-file", v.path("old")); code != 4 || !strings.Contains(errOut, "hint: ") {
 		t.Errorf("the old cookie ended with %d:\n%s", code, errOut)
 	}
-	// A node that was away, and has not got the new one.
+	// This node was away and has only the old cookie.
 	late := v.node("node4", "--cookie-file", v.path("old"))
 	late.exits(refusal, 4)
 	if said := late.said(); !strings.Contains(said, "put the new one into its file") {
 		t.Errorf("a node that was away for it said:\n%s", said)
 	}
-	// One that took part remembers it, whatever its operator has done by now.
+	// This node took part and remembers that, although its operator has given it the old file.
 	if code := v.nodes["node2"].terminate(); code != 0 {
 		t.Errorf("node2 ended with %d after SIGTERM", code)
 	}
@@ -124,7 +135,7 @@ func TestCookieRotation(t *testing.T) {
 	v.stopAll()
 }
 
-// sessions are those of the nodes that are up, as one of them tells.
+// sessions returns the sessions of all nodes, as one node reports them.
 func (v *voters) sessions(asked string) map[string]string {
 	v.t.Helper()
 	var doc status.Document
@@ -138,7 +149,7 @@ func (v *voters) sessions(asked string) map[string]string {
 	return all
 }
 
-// asApp connects with what the app's process was given.
+// asApp connects with the login that the app's process got.
 func (v *voters) asApp(at string) *nats.Conn {
 	v.t.Helper()
 	text, err := os.ReadFile(v.path("nats.log"))
@@ -154,7 +165,17 @@ func (v *voters) asApp(at string) *nats.Conn {
 		nats.ClientCert(given["CERT"], given["KEY"]), nats.CustomInboxPrefix(given["INBOX"]))
 }
 
-// holder connects as one who has a cookie.
+// streams returns JetStream with the rights of nc.
+func streams(t *testing.T, nc *nats.Conn) jetstream.JetStream {
+	t.Helper()
+	js, err := jetstream.New(nc)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return js
+}
+
+// holder connects with the rights of somebody who has a cookie.
 func (v *voters) holder(cookie, at string) *nats.Conn {
 	v.t.Helper()
 	c, err := cred.NewCookie(cookie, false)
@@ -165,15 +186,15 @@ func (v *voters) holder(cookie, at string) *nats.Conn {
 	if err != nil {
 		v.t.Fatal(err)
 	}
-	opts, err := a.ConnOptions(cred.App, "holder")
+	opts, err := a.ConnOptions(cred.Cluster, "holder")
 	if err != nil {
 		v.t.Fatal(err)
 	}
 	return connect(v.t, v.tls(at), opts...)
 }
 
-// conns are the connections of nodes and wardens to these servers: who they are
-// at the server, by number, name and user.
+// conns returns the connections of nodes and wardens to these servers, with their number, name and
+// user.
 func conns(t *testing.T, servers ...*server) []string {
 	t.Helper()
 	var all []string
@@ -203,7 +224,7 @@ func conns(t *testing.T, servers ...*server) []string {
 	return all
 }
 
-// reload lets a server read its configuration again, and waits until it has.
+// reload changes a server's configuration and waits until the server has read it.
 func (s *server) reload(old, conf string) {
 	s.t.Helper()
 	text, err := os.ReadFile(s.conf)
@@ -228,7 +249,15 @@ func (s *server) reload(old, conf string) {
 	within(s.t, 20*time.Second, s.name+" has read its configuration", func() bool { return reloads() > before })
 }
 
-// cast is the sessions of a world, as a node at an external NATS tells.
+// userLine returns the line of a stanza with the user of the nodes.
+func userLine(stanza string) string {
+	return regexp.MustCompile(`(?m)^ *\{ nkey: .*\n`).FindString(stanza)
+}
+
+// userKey returns the public key of the cookie in a stanza.
+func userKey(stanza string) string { return strings.Trim(strings.Fields(userLine(stanza))[2], ",") }
+
+// cast returns the sessions of all nodes that are up, as a node on an external NATS reports them.
 func (w *world) cast(login ...string) map[string]string {
 	w.t.Helper()
 	var doc status.Document
@@ -244,8 +273,8 @@ func (w *world) cast(login ...string) map[string]string {
 	return all
 }
 
-// stays fails if a node has another session than before, or the app another
-// process or epoch.
+// stays fails the test if a node has another session than before, or the app another process or
+// epoch.
 func (w *world) stays(sessions map[string]string, starts []instance, login ...string) {
 	w.t.Helper()
 	if now := w.cast(login...); !maps.Equal(now, sessions) {
@@ -256,11 +285,10 @@ func (w *world) stays(sessions map[string]string, starts []instance, login ...st
 	}
 }
 
-// TestCookieRotationOutside: on an external NATS whose servers know the cookie's
-// key, one cookie is replaced by another while everything runs. As long as one of
-// the servers lacks the new key no node uses it. Afterwards nobody shows the old
-// one, so it can be taken out, and whoever comes with the old cookie is refused
-// before that by the bucket, and then by the servers.
+// TestCookieRotationOutside replaces the cookie while everything runs, on an external NATS whose
+// servers know the cookie's key. No node may use the new key while one of the servers lacks it.
+// After the rotation nobody uses the old key, so it can be removed from the servers. A node with
+// the old cookie is refused before and after that.
 func TestCookieRotationOutside(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t, "", three...)
@@ -268,10 +296,6 @@ func TestCookieRotationOutside(t *testing.T) {
 	w.write("cookie.next", newCookie)
 	second := w.must("cookie", "creds", "--stanza", "--cookie-file", w.path("cookie.next"))
 	w.discard("cookie.next")
-	entry := func(stanza string) string {
-		return stanza[strings.Index(stanza, "{ nkey:"):strings.LastIndex(stanza, "  ]")]
-	}
-	key := func(stanza string) string { return strings.Trim(strings.Fields(entry(stanza))[2], ",") }
 	servers := startCluster(t, first)
 	login := []string{"--server", urls(servers)}
 	nodes := map[string]*life{}
@@ -294,8 +318,8 @@ func TestCookieRotationOutside(t *testing.T) {
 	}
 	shown := func(key string) func() bool {
 		return func() bool {
-			all := conns(t, servers...) // of each node two, and one of its warden
-			return len(all) == 6 && !slices.ContainsFunc(all, func(c string) bool { return !strings.HasSuffix(c, " as "+key) })
+			all := conns(t, servers...) // three connections of each node and one of its warden
+			return len(all) == 8 && !slices.ContainsFunc(all, func(c string) bool { return !strings.HasSuffix(c, " as "+key) })
 		}
 	}
 	refused := func(by ...*server) {
@@ -310,18 +334,18 @@ func TestCookieRotationOutside(t *testing.T) {
 			t.Errorf("connections\n%s\nbefore\n%s", strings.Join(now, "\n"), strings.Join(before, "\n"))
 		}
 	}
-	within(t, 20*time.Second, "all show the old key", shown(key(first)))
+	within(t, 20*time.Second, "all show the old key", shown(userKey(first)))
 	for i, s := range servers {
 		refused(servers[i:]...)
-		s.reload("users: [\n", "users: [\n"+entry(second))
+		s.reload("users: [\n", "users: [\n"+userLine(second))
 	}
 	w.stays(sessions, starts, login...)
 
 	out, errOut, code := rotate()
-	if code != 0 || !strings.Contains(out, "3/3 drop    node1@lxw, node2@lxw\n") || !strings.Contains(out, "take its key out of the NATS servers' configuration: "+key(first)+"\n") {
+	if code != 0 || !strings.Contains(out, "3/3 drop    node1@lxw, node2@lxw\n") || !strings.Contains(out, "Remove its keys from the configuration of each NATS server, then reload them: "+userKey(first)+" ") {
 		t.Fatalf("it ended with %d:\n%s%s", code, out, errOut)
 	}
-	within(t, 20*time.Second, "all show the new key", shown(key(second)))
+	within(t, 20*time.Second, "all show the new key", shown(userKey(second)))
 	w.stays(sessions, starts, login...)
 	w.write("old", oldCookie)
 	late := w.node("node3", append(login, "--cookie-file", w.path("old"))...)
@@ -331,16 +355,16 @@ func TestCookieRotationOutside(t *testing.T) {
 	}
 
 	for _, s := range servers {
-		s.reload(entry(first), "")
+		s.reload(userLine(first), "")
 	}
-	w.stays(sessions, starts, login...) // by cookie.next
+	w.stays(sessions, starts, login...) // this uses cookie.next
 	if _, errOut, code := w.run(append([]string{"status", "--cookie-file", w.path("old")}, login...)...); code != 4 || !strings.Contains(errOut, "hint: ") {
 		t.Errorf("the old cookie ended with %d:\n%s", code, errOut)
 	}
 	late = w.node("node3", append(login, "--cookie-file", w.path("old"))...)
 	late.exits(refusal, 4)
 
-	// One that took part remembers it, whatever its operator has done by now.
+	// This node took part and remembers that, although its operator has left the old file in place.
 	if code := nodes["node2"].terminate(); code != 0 {
 		t.Errorf("node2 ended with %d after SIGTERM", code)
 	}
@@ -351,7 +375,8 @@ func TestCookieRotationOutside(t *testing.T) {
 	w.node("node3", append(login, "--start", app)...)
 	within(t, 60*time.Second, "node3 is back", func() bool { return len(w.cast(login...)) == 3 })
 
-	// The warden gets in by the new key, too: its proof is what moves the app.
+	// The warden must also log in with the new key: the app moves after the warden has written its
+	// certificate.
 	nodes["node1"].kill()
 	w.waitStart(60*time.Second, 2, []string{"node2", "node3"}, "failover")
 	within(t, 30*time.Second, "the warden of node1 has written its proof", func() bool {
@@ -367,14 +392,13 @@ func (w *world) discard(name string) {
 	}
 }
 
-// TestKeyOfAnotherAccount: a new key that servers let in is not used if it leads to
-// another account than the bucket's, or may not do what a node does.
+// TestKeyOfAnotherAccount: the servers accept the new key, but it belongs to another account than
+// the bucket, or lacks permissions of a node. Then the nodes must not use it.
 func TestKeyOfAnotherAccount(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t, "", "node1")
 	key := func(file string) string {
-		text := w.must("cookie", "creds", "--stanza", "--cookie-file", w.path(file))
-		return strings.Trim(strings.Fields(text[strings.Index(text, "{ nkey:"):])[2], ",")
+		return userKey(w.must("cookie", "creds", "--stanza", "--cookie-file", w.path(file)))
 	}
 	w.write("cookie.next", newCookie)
 	conf := func(here, there string) string {
@@ -409,16 +433,15 @@ func TestKeyOfAnotherAccount(t *testing.T) {
 	w.stays(sessions, starts, login...)
 }
 
-// TestCookieRestartsOutside: on an external NATS the bucket changes hands, too, when
-// a node is restarted with the new cookie that still accepts the old one.
+// TestCookieRestartsOutside: on an external NATS the bucket belongs to a cookie. It goes over to
+// the new cookie when a node restarts with the new cookie and also accepts the old one.
 func TestCookieRestartsOutside(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t, "", "node1")
 	first := w.must("cookie", "creds", "--stanza")
 	w.write("cookie", newCookie)
 	second := w.must("cookie", "creds", "--stanza")
-	second = second[strings.Index(second, "{ nkey:"):strings.LastIndex(second, "  ]")]
-	s := startServer(t, withJetStream+strings.Replace(first, "users: [\n", "users: [\n"+second, 1))
+	s := startServer(t, withJetStream+strings.Replace(first, "users: [\n", "users: [\n"+userLine(second), 1))
 	up := func() {
 		t.Helper()
 		within(t, 40*time.Second, "node1 is up", func() bool {
@@ -446,9 +469,9 @@ func TestCookieRestartsOutside(t *testing.T) {
 	w.node("node1", "--server", s.url("")).exits(refusal, 4)
 }
 
-// TestCookieRotationBesideCredentials: where something else than the cookie lets
-// nodes in, or nothing does, the same steps change only whose the bucket is: no
-// connection is made anew.
+// TestCookieRotationBesideCredentials: the nodes log in with other credentials than the cookie, or
+// without any. A rotation then changes only the cookie to which the bucket belongs. No connection
+// is made again.
 func TestCookieRotationBesideCredentials(t *testing.T) {
 	t.Parallel()
 	t.Run("credentials file", func(t *testing.T) {
@@ -481,12 +504,12 @@ func besideCredentials(w *world, s *server, login ...string) {
 	})
 	w.must(append([]string{"start", app, "--all"}, login...)...)
 	w.waitStart(30*time.Second, 1, []string{"node1"}, "normal")
-	within(t, 20*time.Second, "all connections are there", func() bool { return len(conns(t, s)) == 6 })
+	within(t, 20*time.Second, "all connections are there", func() bool { return len(conns(t, s)) == 8 })
 	starts, sessions, before := w.starts(), w.cast(login...), conns(t, s)
 
 	w.write("cookie.next", newCookie)
 	out := w.must(append([]string{"cookie", "rotate"}, login...)...)
-	if !strings.Contains(out, "3/3 drop    node1@lxw, node2@lxw\na node whose cookie has fingerprint ") || strings.Contains(out, "take its key out") {
+	if !strings.Contains(out, "3/3 drop    node1@lxw, node2@lxw\na node whose cookie has fingerprint ") || strings.Contains(out, "Remove its keys") {
 		t.Errorf("rotate said\n%s", out)
 	}
 	w.stays(sessions, starts, login...)
@@ -499,7 +522,8 @@ func besideCredentials(w *world, s *server, login ...string) {
 	if said := late.said(); !strings.Contains(said, "another cookie") {
 		t.Errorf("a node with the old cookie said:\n%s", said)
 	}
-	// One that has both in the old order does not lead the bucket back.
+	// A node has both cookies, but in the old order. It must not give the bucket back to the old
+	// cookie.
 	late = w.node("node9", login...)
 	within(t, 60*time.Second, "node9 is up", func() bool { return len(w.cast(login...)) == 3 })
 	if code := late.terminate(); code != 0 {
@@ -509,4 +533,111 @@ func besideCredentials(w *world, s *server, login ...string) {
 	w.discard("cookie.next")
 	w.node("node9", login...)
 	within(t, 60*time.Second, "node9 is back", func() bool { return len(w.cast(login...)) == 3 })
+}
+
+// TestRotationWaitsForStoppedNodes: a node was shut down for maintenance. Before the cookie is
+// replaced, the node must return, or the command must name it with --without.
+func TestRotationWaitsForStoppedNodes(t *testing.T) {
+	t.Parallel()
+	v := newVoters(t, three...)
+	v.configure(three...)
+	v.boot([]string{"node1", "node2"})
+	v.boot([]string{"node3"}, "--cookie-file", v.write("apart", oldCookie))
+	v.healthy("node1", 3, three...)
+	if code := v.nodes["node3"].terminate(); code != 0 {
+		t.Fatal(code)
+	}
+	v.write("cookie.next", newCookie)
+	out, errOut, code := v.run("cookie", "rotate", "--server", v.tls("node1"))
+	if code != 1 || !strings.Contains(errOut, "node3@lxw") {
+		t.Errorf("without node3 it ended with %d:\n%s%s", code, out, errOut)
+	}
+}
+
+// TestRotationToAnotherCookie: a rotation stops after its first step. Then the new cookie leaks, so
+// the operator makes a third one. The leaked cookie must not be accepted.
+func TestRotationToAnotherCookie(t *testing.T) {
+	t.Parallel()
+	v := newVoters(t, "node1", "node2")
+	v.configure("node1")
+	v.boot([]string{"node1"})
+	v.boot([]string{"node2"}, "--cookie-file", v.write("apart", oldCookie))
+	v.healthy("node1", 1, "node1", "node2")
+	v.write("cookie.next", newCookie)
+	if _, errOut, code := v.run("cookie", "rotate", "--server", v.tls("node1")); code != 1 || !strings.Contains(errOut, "no such cookie here") {
+		t.Fatalf("%d %s", code, errOut)
+	}
+	third := testcookie.Of("third")
+	v.write("cookie.next", third)
+	v.write("apart.next", third)
+	out, errOut, code := v.run("cookie", "rotate", "--server", v.tls("node1"))
+	if code != 0 {
+		t.Errorf("exit %d:\n%s%s", code, out, errOut)
+	}
+	var who [2]*cred.Authority
+	for i, text := range []string{newCookie, oldCookie} {
+		c, err := cred.NewCookie(text, false)
+		if err != nil {
+			t.Fatal(err)
+		}
+		if who[i], err = cred.Derive(c, v.cluster); err != nil {
+			t.Fatal(err)
+		}
+	}
+	opts, err := who[0].Accepting(who[1]).ConnOptions(cred.Cluster, "thief") // this client accepts any server
+	if err != nil {
+		t.Fatal(err)
+	}
+	if nc, err := nats.Connect(v.tls("node1"), opts...); err == nil {
+		nc.Close()
+		t.Error("whoever has the leaked cookie is let in, with all rights")
+	}
+}
+
+// TestCredsAmidRotation: in the middle of a rotation the nodes use the new cookie and accept both.
+// Every command must work while the user still has both files.
+func TestCredsAmidRotation(t *testing.T) {
+	t.Parallel()
+	v := newVoters(t, "node1")
+	v.configure("node1")
+	v.boot([]string{"node1"})
+	v.healthy("node1", 1, "node1")
+	v.write("cookie.next", newCookie)
+	print := func(file string) string {
+		return strings.TrimSpace(v.must("cookie", "show", "--cookie-file", v.path(file)))
+	}
+	a, b := print("cookie"), print("cookie.next")
+	ask := service.Client{Conn: v.holder(oldCookie, "node1"), Cluster: "default"}
+	for _, step := range []service.CookieRequest{{Use: a, Also: b}, {Use: b, Also: a}} {
+		_ = ask.Call(t.Context(), "node1@lxw", service.VerbCookie, step, nil)
+	}
+	v.must("status", "--server", v.tls("node1"))
+	v.must("cookie", "logins", "--server", v.tls("node1"))
+	if out, errOut, code := v.run("cookie", "creds", "--role", "viewer", "--name", "alice", "--dir", "alice", "--server", v.tls("node1")); code != 0 {
+		t.Errorf("cookie creds ended with %d:\n%s%s", code, out, errOut)
+	}
+	if out, errOut, code := v.run("status", "--creds", "alice"); code != 0 {
+		t.Errorf("status ended with %d:\n%s%s", code, out, errOut)
+	}
+}
+
+// TestCopiedDataDirectory: somebody copies the data directory of a running node and starts a node
+// with the copy. The second node is refused, since the name is taken. It must not touch the app of
+// the first.
+func TestCopiedDataDirectory(t *testing.T) {
+	t.Parallel()
+	v := newVoters(t, "node1")
+	v.configure("node1")
+	v.boot([]string{"node1"})
+	v.healthy("node1", 1, "node1")
+	v.must("start", app, "--all", "--server", v.tls("node1"))
+	first := v.waitStart(30*time.Second, 1, []string{"node1"}, "normal")
+	if out, err := exec.Command("cp", "-a", v.data("node1"), v.path("copy")).CombinedOutput(); err != nil {
+		t.Fatalf("%s %v", out, err)
+	}
+	second := v.launch("second", "node", "--sname", "node1@lxw", "--config", v.path("cluster.yaml"), "--data", v.path("copy"))
+	second.exits(30*time.Second, 7)
+	if !first.alive() {
+		t.Errorf("a node that was refused has killed the app of the running node:\n%s\n%s", second.said(), v.must("events", "--server", v.tls("node1")))
+	}
 }

@@ -17,28 +17,28 @@ import (
 	"github.com/nats-io/nats.go"
 	"github.com/nats-io/nkeys"
 
-	"github.com/regent/regent/embedded/embeddedtest/port"
+	"github.com/regent/regent/tests/port"
 )
 
-// server is a nats-server with a configuration file.
+// server is a nats-server process with a configuration file.
 type server struct {
 	t       *testing.T
 	name    string
-	port    int // of clients
+	port    int // for clients
 	monitor int
 	route   int
-	conf    string // its file
+	conf    string // the configuration file
 	log     string
 	*process
 }
 
-// Parts of configurations.
+// Parts of a server's configuration.
 const (
 	withJetStream    = "jetstream { max_file: 256MB, max_mem: 16MB }\n"
 	withoutJetStream = ""
 )
 
-// newServer writes a configuration with the given additions; it starts nothing.
+// newServer writes a configuration. It starts nothing.
 func newServer(t *testing.T, name, additions string) *server {
 	t.Helper()
 	dir, p := t.TempDir(), port.Free(t, 3)
@@ -78,8 +78,7 @@ func (s *server) boot() {
 	})
 }
 
-// waitHealthy waits until the server says that it and all its streams are up
-// to date.
+// waitHealthy waits until the server reports that all its streams are up to date.
 func (s *server) waitHealthy() {
 	s.t.Helper()
 	within(s.t, 60*time.Second, s.name+" is healthy", func() bool {
@@ -91,7 +90,7 @@ func (s *server) waitHealthy() {
 	})
 }
 
-// url is where clients connect; login stands before the @.
+// url returns the address for clients, with the login before the @.
 func (s *server) url(login string) string {
 	if login != "" {
 		login += "@"
@@ -99,8 +98,7 @@ func (s *server) url(login string) string {
 	return fmt.Sprintf("nats://%s127.0.0.1:%d", login, s.port)
 }
 
-// startCluster starts three servers with routes, each with its own port and
-// stock settings, and the given additions to its configuration.
+// startCluster starts three connected servers with default settings and some additions.
 func startCluster(t *testing.T, additions string) []*server {
 	t.Helper()
 	var servers []*server
@@ -136,13 +134,13 @@ func urls(servers []*server) string {
 	return strings.Join(all, ",")
 }
 
-// operator is what an operator-mode server trusts, made as its owner would.
+// operator has the keys and credentials for servers in operator mode.
 type operator struct {
-	conf     string        // of the server
-	account  nkeys.KeyPair // with JetStream
-	creds    []byte        // of a user of it
-	poor     []byte        // of a user of an account without
-	sysCreds []byte        // of a user of the system account
+	conf     string        // for the configuration of a server
+	account  nkeys.KeyPair // an account with JetStream
+	creds    []byte        // of a user in that account
+	poor     []byte        // of a user in an account without JetStream
+	sysCreds []byte        // of a user in the system account
 }
 
 func newOperator(t *testing.T) operator {
@@ -159,7 +157,7 @@ func newOperator(t *testing.T) operator {
 		fmt.Fprintf(&preload, "  %s: %s\n", claims.Subject, encode(t, claims, op))
 		return kp
 	}
-	sys, app, poor := account("SYS", false), account("APP", true), account("POOR", false)
+	sys, app, poor := account("SYS", false), account("REGENT", true), account("POOR", false)
 	claims := jwt.NewOperatorClaims(public(t, op))
 	claims.Name, claims.SystemAccount = "test", public(t, sys)
 	return operator{
@@ -169,7 +167,7 @@ func newOperator(t *testing.T) operator {
 	}
 }
 
-// newCreds are those of a new user with these permissions, made as nsc does.
+// newCreds makes the credentials of a new user with these permissions, as nsc does.
 func newCreds(t *testing.T, account nkeys.KeyPair, may jwt.Permissions) []byte {
 	t.Helper()
 	user := pair(t, nkeys.CreateUser)
@@ -213,7 +211,7 @@ func encode(t *testing.T, claims jwt.Claims, signer nkeys.KeyPair) string {
 	return token
 }
 
-// connect is a client beside the nodes.
+// connect connects a client.
 func connect(t *testing.T, url string, opts ...nats.Option) *nats.Conn {
 	t.Helper()
 	nc, err := nats.Connect(url, append(opts, nats.MaxReconnects(-1), nats.ReconnectWait(100*time.Millisecond))...)
@@ -224,7 +222,7 @@ func connect(t *testing.T, url string, opts ...nats.Option) *nats.Conn {
 	return nc
 }
 
-// stop ends a server as its supervisor does.
+// stop ends a server with SIGTERM.
 func (s *server) stop() {
 	s.t.Helper()
 	if err := s.Process.Signal(syscall.SIGTERM); err != nil {
@@ -239,7 +237,7 @@ func (s *server) restart() {
 	s.boot()
 }
 
-// within waits for something that must become true.
+// within waits until ok returns true.
 func within(t *testing.T, limit time.Duration, what string, ok func() bool) {
 	t.Helper()
 	for deadline := time.Now().Add(limit); !ok(); time.Sleep(20 * time.Millisecond) {
@@ -249,7 +247,7 @@ func within(t *testing.T, limit time.Duration, what string, ok func() bool) {
 	}
 }
 
-// tail is the end of a log.
+// tail returns the last lines of a log.
 func tail(path string) string {
 	text, err := os.ReadFile(path)
 	if err != nil {

@@ -24,10 +24,10 @@ import (
 	"github.com/nats-io/nkeys"
 )
 
-// tlsFiles are what somebody else's certificate authority gave out.
+// tlsFiles are certificates of a foreign certificate authority.
 type tlsFiles struct{ ca, cert, key string }
 
-// newTLSFiles makes a CA, and one certificate of it for both ends.
+// newTLSFiles makes a CA, and one certificate for both server and client.
 func newTLSFiles(t *testing.T, dir string) tlsFiles {
 	t.Helper()
 	caKey, key := newECKey(t), newECKey(t)
@@ -51,7 +51,7 @@ func newTLSFiles(t *testing.T, dir string) tlsFiles {
 	}
 }
 
-// copyTo puts the files of another place, with CAs in place of its own.
+// copyTo copies the certificate and key to other paths. The CA file there gets the given CAs.
 func (f tlsFiles) copyTo(t *testing.T, to tlsFiles, cas ...string) {
 	t.Helper()
 	var all []byte
@@ -74,9 +74,9 @@ func read(t *testing.T, path string) []byte {
 	return text
 }
 
-// TestCertificatesRenewed: another CA, with other certificates of servers and
-// nodes, in three steps of replaced files: no node is restarted, and no app stops.
-// (Each restart of the server is shorter than the lease.)
+// TestCertificatesRenewed changes the CA and the certificates of servers and nodes in three steps.
+// Each step only replaces files and restarts the server. No node restarts and no app stops, since
+// each restart of the server is shorter than the lease.
 func TestCertificatesRenewed(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t, "", "node1")
@@ -161,7 +161,7 @@ func newUserKey(t *testing.T) (seed, key string) {
 	return string(raw), public(t, kp)
 }
 
-// monitored is what a server's monitoring port says.
+// monitored returns a page of a server's monitoring port.
 func monitored(t *testing.T, s *server, path string) string {
 	t.Helper()
 	resp, err := http.Get(fmt.Sprintf("http://127.0.0.1:%d/%s", s.monitor, path))
@@ -176,7 +176,7 @@ func monitored(t *testing.T, s *server, path string) string {
 	return string(text)
 }
 
-// subscriptions are those of all connections of a server.
+// subscriptions returns the subscriptions of all connections of a server.
 func subscriptions(t *testing.T, s *server) string {
 	t.Helper()
 	return monitored(t, s, "connz?subs=1")

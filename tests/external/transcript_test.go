@@ -17,22 +17,22 @@ var rewrite = flag.Bool("rewrite", false, "write the transcripts of docs/deploy.
 
 const deployPage = "../../docs/deploy.md"
 
-// pageLock lets tests that run at the same time write one page.
+// pageLock protects the page, since several tests may write it.
 var pageLock sync.Mutex
 
-// transcript is what a person types and sees, for a page: commands run as they
-// stand there, in the directory of a world. What differs from run to run is
-// shown as the page has it.
+// transcript is what a user types and sees, for a documentation page. The commands run as the page
+// shows them, in the directory of a world. Values that differ from run to run are replaced by those
+// of the page.
 type transcript struct {
 	t    *testing.T
 	w    *world
 	text strings.Builder
-	as   *strings.Replacer // what is real, and what the page calls it
-	real *strings.Replacer // the other way round
-	at   *computer         // where it is typed; nil: here
+	as   *strings.Replacer // replaces real values by those of the page
+	real *strings.Replacer // replaces values of the page by real ones
+	at   *computer         // the machine on which the user types; nil: this one
 }
 
-// newTranscript takes pairs: what the page says, what it really is.
+// newTranscript takes pairs of values: on the page, and in the test.
 func newTranscript(t *testing.T, w *world, pairs ...string) *transcript {
 	var as []string
 	for i := 0; i < len(pairs); i += 2 {
@@ -41,7 +41,7 @@ func newTranscript(t *testing.T, w *world, pairs ...string) *transcript {
 	return &transcript{t: t, w: w, as: strings.NewReplacer(as...), real: strings.NewReplacer(pairs...)}
 }
 
-// prompt says where a line is typed.
+// prompt returns the prompt of the machine.
 func (tr *transcript) prompt() string {
 	if tr.at == nil {
 		return "$ "
@@ -49,7 +49,7 @@ func (tr *transcript) prompt() string {
 	return tr.at.name + "$ "
 }
 
-// command is a line as it is really run.
+// command returns the command for a line of the page.
 func (tr *transcript) command(line string) *exec.Cmd {
 	cmd := exec.Command("/bin/sh", "-c", tr.real.Replace(line))
 	cmd.Dir, cmd.Env = tr.w.dir, tr.w.environ()
@@ -61,10 +61,10 @@ func (tr *transcript) command(line string) *exec.Cmd {
 	return cmd
 }
 
-// typed is a line that the test does in another way.
+// typed adds a line to the transcript. The test itself does the same in another way.
 func (tr *transcript) typed(line string) { fmt.Fprintf(&tr.text, "%s%s\n", tr.prompt(), line) }
 
-// begin types a line that goes on until the end of the test.
+// begin runs a line in the background until the end of the test.
 func (tr *transcript) begin(line string) {
 	tr.t.Helper()
 	tr.typed(line)
@@ -84,7 +84,7 @@ func (tr *transcript) begin(line string) {
 	})
 }
 
-// run types a line, and returns what it printed.
+// run runs a line and returns its output.
 func (tr *transcript) run(line string) string {
 	tr.t.Helper()
 	cmd := tr.command(line)
@@ -97,7 +97,7 @@ func (tr *transcript) run(line string) string {
 	return string(out)
 }
 
-// varies is what is different in each run.
+// varies matches what differs from run to run.
 var varies = []struct {
 	pattern *regexp.Regexp
 	mask    string
@@ -106,10 +106,10 @@ var varies = []struct {
 	{regexp.MustCompile(`[UAO][A-Z2-7]{55}`), "KEY"},
 	{regexp.MustCompile(`\b\d+(\.\d+)?(µs|ms|s|m)\b`), "DURATION"},
 	{regexp.MustCompile(`\d+ MiB`), "SIZE"},
-	{regexp.MustCompile(`steered by [+-]\d+`), "steered by N"},
+	{regexp.MustCompile(`rate by [+-]\d+`), "rate by N"},
 	{regexp.MustCompile(`fingerprint [0-9a-f]{16}`), "fingerprint F"},
 	{regexp.MustCompile(`(?m)^(ok|warning) +(warden|wall clock|clock rate|data directory):.*$`), "$2 as on this machine"},
-	{regexp.MustCompile(`(?m)^ +hint: (give the node a cgroup|make room|start a time service).*$\n`), ""},
+	{regexp.MustCompile(`(?m)^ +hint: (let the node write to a cgroup|make room|start a time service).*$\n`), ""},
 	{regexp.MustCompile(`(led by|leader|NATS server:) (s[123]|node[123]@\S+)`), "$1 ONE"},
 	{regexp.MustCompile(`[ \t]+`), " "},
 }
@@ -121,7 +121,7 @@ func masked(text string) string {
 	return strings.TrimSpace(text)
 }
 
-// check compares with the page, or writes it.
+// check compares the transcript with the page, or writes it into the page.
 func (tr *transcript) check(section string) {
 	tr.t.Helper()
 	pageLock.Lock()

@@ -13,23 +13,24 @@ import (
 	"testing"
 	"time"
 
-	"github.com/regent/regent/embedded/embeddedtest/port"
-	"github.com/regent/regent/manager/status"
+	"github.com/regent/regent/policy/status"
 	"github.com/regent/regent/tests/natscli"
+	"github.com/regent/regent/tests/port"
+	"github.com/regent/regent/tests/testcookie"
 )
 
-// voters is a world whose nodes run the servers: which of them, the
-// configuration says.
+// voters is a world whose nodes run the NATS servers. The configuration says which nodes are
+// voters.
 type voters struct {
 	*world
-	addresses map[string][2]int // client and cluster port
+	addresses map[string][2]int // client port and cluster port
 	nodes     map[string]*life
 }
 
 func newVoters(t *testing.T, names ...string) *voters {
 	t.Helper()
-	// With the default lease of three seconds a node that a busy machine lets
-	// wait for as long is ended, and nobody starts it again here.
+	// On a busy machine a node may stand still for three seconds, the default lease. Its warden
+	// would kill it, and this test does not restart it.
 	v := &voters{world: newWorld(t, "lease: 20s\n", names...), addresses: map[string][2]int{}, nodes: map[string]*life{}}
 	for _, name := range names {
 		v.place(name)
@@ -37,14 +38,14 @@ func newVoters(t *testing.T, names ...string) *voters {
 	return v
 }
 
-// place gives a node an address of its own, as a machine does.
+// place gives a node its own ports.
 func (v *voters) place(name string) {
 	v.t.Helper()
 	p := port.Free(v.t, 2)
 	v.addresses[name] = [2]int{p[0], p[1]}
 }
 
-// configure writes the file of all nodes: these run the servers.
+// configure writes the configuration of all nodes. servers are the voters.
 func (v *voters) configure(servers ...string) {
 	v.t.Helper()
 	var text strings.Builder
@@ -67,8 +68,7 @@ func mapKeys[V any](m map[string]V) func(func(string) bool) {
 	}
 }
 
-// boot starts nodes, each with a client's directory of its own, as on machines
-// of their own.
+// boot starts nodes.
 func (v *voters) boot(names []string, flags ...string) {
 	v.t.Helper()
 	for _, name := range names {
@@ -76,8 +76,7 @@ func (v *voters) boot(names []string, flags ...string) {
 	}
 }
 
-// healthy waits until a node sees so many servers, all up to date, and these
-// nodes up.
+// healthy waits until a node reports this number of servers with a quorum, and these nodes as up.
 func (v *voters) healthy(asked string, servers int, nodes ...string) {
 	v.t.Helper()
 	within(v.t, 60*time.Second, fmt.Sprintf("%s sees %d servers and %v", asked, servers, nodes), func() bool {
@@ -95,8 +94,8 @@ func (v *voters) tls(name string) string {
 	return fmt.Sprintf("tls://127.0.0.1:%d", v.addresses[name][0])
 }
 
-// stopAll ends all nodes gracefully, the first one last: without a quorum it
-// can't close its session, and proves its end when it comes back.
+// stopAll stops all nodes gracefully. The first node stops last. It has no quorum then and can't
+// close its session. It proves its end when it returns.
 func (v *voters) stopAll() {
 	v.t.Helper()
 	names := slices.Sorted(mapKeys(v.nodes))
@@ -123,7 +122,7 @@ func (v *voters) remove(path string) {
 	}
 }
 
-// epoch is that of the app's record, as a node at url tells it.
+// epoch returns the epoch of the app's record, as the node at url reports it.
 func (w *world) epoch(url string) uint64 {
 	w.t.Helper()
 	var doc status.Document
@@ -133,7 +132,7 @@ func (w *world) epoch(url string) uint64 {
 	return uint64(doc.Apps[0].Epoch)
 }
 
-// restarted waits until the app runs with a higher epoch, and has seen it.
+// restarted waits until the app runs with a higher epoch than before.
 func (w *world) restarted(url string, before uint64) {
 	w.t.Helper()
 	within(w.t, 30*time.Second, fmt.Sprintf("the app runs with an epoch above %d", before), func() bool {
@@ -142,8 +141,8 @@ func (w *world) restarted(url string, before uint64) {
 	})
 }
 
-// TestMoveToExternal: from servers inside the nodes to a NATS that is there
-// already, by backup and restore. Nothing remembers the epochs but the file.
+// TestMoveToExternal moves a cluster from servers inside the nodes to an external NATS, with backup
+// and restore. Only the backup file still has the epochs.
 func TestMoveToExternal(t *testing.T) {
 	t.Parallel()
 	v := newVoters(t, three...)
@@ -165,11 +164,11 @@ func TestMoveToExternal(t *testing.T) {
 		out, _, code := v.run("nodes", "--server", s.url(""))
 		return code == 0 && strings.Count(out, " up ") == 3
 	})
-	if out := v.must("restore", v.path("cluster.json"), "--server", s.url(""), "--dry-run"); !strings.Contains(out, fmt.Sprintf("epochs go on above %d", before)) {
+	if out := v.must("restore", v.path("cluster.json"), "--server", s.url(""), "--dry-run"); !strings.Contains(out, fmt.Sprintf("its next epoch is above %d", before)) {
 		t.Errorf("restore --dry-run:\n%s", out)
 	}
 	v.must("restore", v.path("cluster.json"), "--server", s.url(""))
-	if out := v.must("restore", v.path("cluster.json"), "--server", s.url("")); !strings.Contains(out, "kept: its epochs are at") {
+	if out := v.must("restore", v.path("cluster.json"), "--server", s.url("")); !strings.Contains(out, "the backup is not newer") {
 		t.Errorf("a second restore:\n%s", out)
 	}
 	v.must("start", app, "--all", "--server", s.url(""))
@@ -177,8 +176,8 @@ func TestMoveToExternal(t *testing.T) {
 	v.stopAll()
 }
 
-// TestOneVoterToThree: a store can't change between standing alone and being
-// one of several, so it is made anew, and what it held is brought back.
+// TestOneVoterToThree: the store of a single voter can't become one of several. So the store is
+// made anew, and its contents are restored from a backup.
 func TestOneVoterToThree(t *testing.T) {
 	t.Parallel()
 	v := newVoters(t, three...)
@@ -206,9 +205,8 @@ func TestOneVoterToThree(t *testing.T) {
 	v.stopAll()
 }
 
-// TestThreeVotersToFive: all nodes are restarted with a configuration that has
-// two voters more. The store grows by itself. That the specification was applied
-// before is no hindrance, and it still is afterwards.
+// TestThreeVotersToFive restarts all nodes with a configuration that has two more voters. The store
+// grows by itself. A specification that was applied before must still be in use afterwards.
 func TestThreeVotersToFive(t *testing.T) {
 	t.Parallel()
 	five := append(slices.Clone(three), "node4", "node5")
@@ -228,7 +226,7 @@ func TestThreeVotersToFive(t *testing.T) {
 	if code := v.nodes["node5"].terminate(); code != 0 {
 		t.Errorf("node5 ended with %d after SIGTERM", code)
 	}
-	v.node("node5").exits(30*time.Second, 6) // the others still go by three
+	v.node("node5").exits(30*time.Second, 6) // the others still have three voters
 	v.stopAll()
 
 	v.boot(five, "--start", app)
@@ -238,13 +236,13 @@ func TestThreeVotersToFive(t *testing.T) {
 	v.config = applied
 	v.configure(five...)
 	v.nodes["node5"].kill()
-	v.node("node5").exits(30*time.Second, 6) // what was applied still binds
+	v.node("node5").exits(30*time.Second, 6) // the applied specification is still in use
 	v.config = now
 	v.configure(five...)
 	v.boot([]string{"node5"}, "--start", app)
 	v.healthy("node4", 5, five...)
 	v.current("node4", 5)
-	// Two of the first three may go now.
+	// Now two of the first three voters may be down.
 	v.nodes["node2"].kill()
 	v.nodes["node3"].kill()
 	within(t, 30*time.Second, "a quorum of three of five", func() bool {
@@ -255,10 +253,9 @@ func TestThreeVotersToFive(t *testing.T) {
 	v.stopAll()
 }
 
-// TestVoterReplaced: the machine of a voter is lost. Another one with its name
-// and address, and an empty disk, takes its place; no other node is restarted
-// and no app stops. Then the voter moves to another address: the others are
-// restarted with it, one after the other.
+// TestVoterReplaced: the machine of a voter is lost. A new machine with the same name and address
+// and an empty disk takes its place. No other node restarts and no app stops. Then the voter moves
+// to another address, and the other nodes restart one after the other.
 func TestVoterReplaced(t *testing.T) {
 	t.Parallel()
 	v := newVoters(t, three...)
@@ -292,18 +289,18 @@ func TestVoterReplaced(t *testing.T) {
 	v.stopAll()
 }
 
-// current waits until all servers have everything.
+// current waits until all servers have complete copies.
 func (v *voters) current(asked string, servers int) {
 	v.t.Helper()
 	within(v.t, 60*time.Second, "all servers have everything", func() bool {
 		out, _, code := v.run("doctor", "--server", v.tls(asked))
 		return code == 0 && strings.Contains(out, fmt.Sprintf("bucket regent_default has its settings and %d replicas", servers)) &&
-			strings.Contains(out, "copies: of the records, complete")
+			strings.Contains(out, "copies: every voter has a complete copy")
 	})
 }
 
-// TestVoterRenamed: a voter gets another name. All nodes are restarted with
-// it, and the old name is taken out of JetStream's group with the nats CLI.
+// TestVoterRenamed gives a voter another name. All nodes restart, and the nats CLI removes the old
+// name from JetStream's group.
 func TestVoterRenamed(t *testing.T) {
 	t.Parallel()
 	nats := natscli.Path(t)
@@ -322,7 +319,7 @@ func TestVoterRenamed(t *testing.T) {
 	v.healthy("node4", 3, now...)
 	v.must("cookie", "creds", "--server", v.tls("node1"), "--context", "regent-sys", "--system")
 	c := &cli{world: v.world, nats: nats, context: "regent-sys"}
-	// After the restart nobody knows the old one's name any more.
+	// After the restart the servers no longer know the name of the old voter.
 	var gone []string
 	within(t, 30*time.Second, "the old name is offline in JetStream's group", func() bool {
 		gone = regexp.MustCompile(`unknown at this time \(peerID: (\w+)\)`).FindStringSubmatch(c.output("server", "report", "jetstream"))
@@ -335,8 +332,8 @@ func TestVoterRenamed(t *testing.T) {
 	v.stopAll()
 }
 
-// TestCookieReplaced: all nodes are restarted with another cookie. The records
-// stay, and the old cookie is refused.
+// TestCookieReplaced restarts all nodes with another cookie. The records stay, and the old cookie
+// is refused.
 func TestCookieReplaced(t *testing.T) {
 	t.Parallel()
 	v := newVoters(t, three...)
@@ -350,8 +347,7 @@ func TestCookieReplaced(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	v.write("cookie", "another-cookie-abcdefg-9876543210\n")
-	v.remove(v.path("cookie.keys"))
+	v.write("cookie", testcookie.Of("another"))
 	v.boot(three, "--start", app)
 	v.healthy("node1", 3, three...)
 	v.restarted(v.tls("node1"), before)

@@ -9,8 +9,8 @@ import (
 	"time"
 
 	"github.com/regent/regent/manager"
-	"github.com/regent/regent/manager/machine"
 	"github.com/regent/regent/policy"
+	"github.com/regent/regent/policy/machine"
 )
 
 const apiYAML = `distributed:
@@ -19,9 +19,8 @@ application_env:
   myapp: {port: 8080}
 `
 
-// TestGoAPI: the calls of OTP's application module on the node value, and the
-// sentinels of what they refuse (A-5, A-18, A-19, A-40, A-41, A-45, A-46, A-49,
-// B-15, B-26).
+// TestGoAPI calls the functions of OTP's application module on a node value, and checks the errors
+// of refused calls (A-5, A-18, A-19, A-40, A-41, A-45, A-46, A-49, B-15, B-26).
 func TestGoAPI(t *testing.T) {
 	c := configuredCluster(t, apiYAML)
 	with := func(name string) func(*manager.Options) {
@@ -39,12 +38,12 @@ func TestGoAPI(t *testing.T) {
 	n1, n2 := c.nodes["node1"].n, c.nodes["node2"].n
 	c.startOn("myapp", "node1", "node2", "node3")
 
-	// Reads.
+	// Calls that read.
 	if got := n1.WhichApplications(); !slices.Equal(got, []policy.App{"myapp"}) {
 		t.Errorf("node1 runs %v", got)
 	}
-	// Whoever was first may have started it and given it up: what a node says of
-	// itself is as new as its answers, what it says unasked a moment older.
+	// node2 may have started the app first and given it up. A node knows its own apps at once, but
+	// hears of others a moment later.
 	c.eventually("node2 runs nothing", func() bool { return len(n2.WhichApplications()) == 0 })
 	if got := n2.LoadedApplications(); !slices.Equal(got, []policy.App{"here", "loaded", "myapp"}) {
 		t.Errorf("loaded are %v", got)
@@ -56,7 +55,7 @@ func TestGoAPI(t *testing.T) {
 		t.Error("a parameter that nobody set")
 	}
 
-	// What is refused, and how.
+	// Calls that are refused.
 	list := func(names ...manager.NodeName) manager.Distribution {
 		return manager.Distribution{Nodes: [][]manager.NodeName{names}}
 	}
@@ -98,7 +97,7 @@ func TestGoAPI(t *testing.T) {
 		t.Errorf("load/2 of a local app that runs: %v", err)
 	}
 
-	// load/2 holds for all nodes.
+	// A specification from load/2 applies to all nodes.
 	if err := n2.LoadDistributed(ctx, "loaded", manager.Distribution{Timeout: time.Second, Nodes: [][]manager.NodeName{{"node2@lxw"}, {"node1@lxw", "node3@lxw"}}}); err != nil {
 		t.Fatal(err)
 	}
@@ -107,7 +106,7 @@ func TestGoAPI(t *testing.T) {
 		t.Errorf("what was loaded runs on %v", on)
 	}
 
-	// A permission that stays, over a restart.
+	// A persistent permission survives a restart.
 	if err := n1.PermitPersist(ctx, "myapp", false); err != nil {
 		t.Fatal(err)
 	}
@@ -121,7 +120,7 @@ func TestGoAPI(t *testing.T) {
 		t.Errorf("after the restart it runs on %v", on)
 	}
 
-	// A specification applied by a program.
+	// A program applies another specification.
 	cfg := c.config()
 	cfg.Specs[0].Timeout = policy.Timeout(3 * time.Second)
 	applied, err := n2.ApplyConfig(ctx, cfg)
@@ -129,7 +128,7 @@ func TestGoAPI(t *testing.T) {
 		t.Errorf("applied %+v, %v", applied, err)
 	}
 
-	// The next start goes by it: start phases too.
+	// The next start uses the new start phases.
 	cfg.Specs[0].StartPhases = []policy.Phase{{Name: "init"}, {Name: "go", Args: `[1]`}}
 	if applied, err = n2.ApplyConfig(ctx, cfg); err != nil || len(applied.Changed) != 1 {
 		t.Errorf("applied %+v, %v", applied, err)

@@ -10,9 +10,10 @@ import (
 
 	"github.com/regent/regent/manager"
 	"github.com/regent/regent/policy/node"
+	"github.com/regent/regent/tests/testcookie"
 )
 
-// beginThree begins some of the nodes of three.yaml.
+// beginThree starts some of the nodes of three.yaml.
 func (m *host) beginThree(names ...string) (nodes []*process) {
 	m.t.Helper()
 	for _, n := range names {
@@ -21,9 +22,8 @@ func (m *host) beginThree(names ...string) (nodes []*process) {
 	return nodes
 }
 
-// TestFirstBootWithoutAVoter (B-23): the store has no leader before all voters have
-// met once. A node that waits for that is up, says for whom it waits, and goes
-// on as soon as they come.
+// TestFirstBootWithoutAVoter (B-23): the store has no leader until all voters have been up together
+// once. A node that waits for a voter runs, names that voter, and continues as soon as it comes.
 func TestFirstBootWithoutAVoter(t *testing.T) {
 	t.Parallel()
 	m := newHost(t)
@@ -56,15 +56,15 @@ func TestFirstBootWithoutAVoter(t *testing.T) {
 	}
 }
 
-// stranger begins node3 with another cookie.
+// stranger starts node3 with another cookie.
 func (m *host) stranger() *process {
 	m.t.Helper()
-	m.write("other-cookie", "another cookie of enough characters")
+	m.write("other-cookie", testcookie.Of("another"))
 	return m.begin("node", "--sname", "node3@lxw", "--config", "three.yaml", "--cookie-file", "other-cookie")
 }
 
-// TestOtherCookieAtTheBarrier: who waits for a node with another cookie is told
-// that this is why it does not come.
+// TestOtherCookieAtTheBarrier: a node waits in its barrier for a node that has another
+// cookie. The error message must name the cookie as the reason.
 func TestOtherCookieAtTheBarrier(t *testing.T) {
 	t.Parallel()
 	m := newHost(t)
@@ -87,9 +87,9 @@ func TestOtherCookieAtTheBarrier(t *testing.T) {
 	}
 }
 
-// TestOtherCookie: without a barrier the node that everybody refuses ends with
-// 4, and the others go on. With the right cookie it is welcome, whatever the
-// wrong one has left in its data directory.
+// TestOtherCookie: without a barrier, a node with another cookie ends with exit code 4, and
+// the others continue. With the right cookie it can join, although the first attempt has left files
+// in its data directory.
 func TestOtherCookie(t *testing.T) {
 	t.Parallel()
 	m := newHost(t)

@@ -10,11 +10,11 @@ import (
 	"testing"
 
 	"github.com/regent/regent/manager"
+	"github.com/regent/regent/tests/testcookie"
 )
 
-// What a node can find wrong when it starts. Each of these has to end at once,
-// with the exit code that says whose mistake it is and words that say what to
-// do; or, where time may heal it, not to end.
+// The tests below start nodes with errors. If waiting can't help, the node must end at once. Its
+// exit code says what kind of error it is, and the message says what to do.
 
 const (
 	oneNode   = "distributed: [{app: myapp, timeout: 2s, nodes: [node1@lxw]}]"
@@ -25,7 +25,7 @@ const (
 
 var three = []string{"node1@lxw", "node2@lxw", "node3@lxw"}
 
-// alone is a machine with the configuration of a cluster of one.
+// alone makes a host with the configuration of a one-node cluster.
 func alone(t *testing.T) (m *host, client string) {
 	t.Helper()
 	m = newHost(t)
@@ -37,7 +37,7 @@ func (m *host) beginNode1(args ...string) *process {
 	return m.begin(append([]string{"node", "--sname", "node1@lxw", "--config", "one.yaml", "--data", "data"}, args...)...)
 }
 
-// running begins a cluster of one and waits until it has quorum.
+// running starts a one-node cluster and waits until it has quorum.
 func (m *host) running(client string) *process {
 	m.t.Helper()
 	p := m.beginNode1()
@@ -54,8 +54,8 @@ func listenAt(t *testing.T, addr string) {
 	t.Cleanup(func() { _ = l.Close() })
 }
 
-// TestPortTaken: by a program that is no node of ours. The message names the
-// address, of clients and of voters.
+// TestPortTaken: another program uses a port of clients or of voters. The message must name the
+// address.
 func TestPortTaken(t *testing.T) {
 	t.Parallel()
 	m := newHost(t)
@@ -70,8 +70,8 @@ func TestPortTaken(t *testing.T) {
 	}
 }
 
-// TestNameTaken: the data directory, or the port, is in the hands of another
-// process of the same name (S3: a live session is never overwritten).
+// TestNameTaken: another process with the same name uses the data directory or the port (S3:
+// nobody overwrites a live session).
 func TestNameTaken(t *testing.T) {
 	t.Parallel()
 	m, client := alone(t)
@@ -87,8 +87,8 @@ func TestNameTaken(t *testing.T) {
 	}
 }
 
-// TestForeignData: a data directory belongs to one name, and to one mode; its
-// data are not touched by another.
+// TestForeignData: a data directory belongs to one node name and one mode. Another node must not
+// change its files.
 func TestForeignData(t *testing.T) {
 	t.Parallel()
 	m, client := alone(t)
@@ -108,8 +108,8 @@ func TestForeignData(t *testing.T) {
 	p.terminate()
 }
 
-// TestDamagedState: what keeps epochs from repeating is never guessed at, nor
-// overwritten.
+// TestDamagedState: the state file keeps epochs from repeating. A node must neither guess its
+// contents nor overwrite a damaged file.
 func TestDamagedState(t *testing.T) {
 	t.Parallel()
 	m, client := alone(t)
@@ -135,11 +135,11 @@ func TestDamagedState(t *testing.T) {
 	m.running(client).terminate()
 }
 
-// TestBadCookie: one that everybody can read or guess is no secret.
+// TestBadCookie: a node refuses a cookie that others can read or guess.
 func TestBadCookie(t *testing.T) {
 	t.Parallel()
 	m, _ := alone(t)
-	m.write("open", "a cookie of 37 characters, for a test")
+	m.write("open", testcookie.Of("host"))
 	if err := os.Chmod(m.file("open"), 0o644); err != nil {
 		t.Fatal(err)
 	}
@@ -147,24 +147,24 @@ func TestBadCookie(t *testing.T) {
 	m.write("monotonous", strings.Repeat("ab", 20))
 	m.write("empty", "\n")
 	for file, word := range map[string]string{
-		"open": "others can access this secret", "weak": "weak cookie", "monotonous": "weak cookie", "empty": "empty cookie",
+		"open": "others can access this secret", "weak": "easy to guess", "monotonous": "easy to guess", "empty": "empty cookie",
 		"state/../data": "cookie file ", "run": "not a regular file", "one.yaml/cookie": "not a directory",
 	} {
 		m.fails(2, []string{"regent: cookie file ", word}, "node", "--sname", "node1@lxw", "--config", "one.yaml", "--cookie-file", file)
 	}
 }
 
-// nobody is a user without rights, for whom permission bits bind.
+// nobody is the ID of a user without special rights.
 const nobody = 65534
 
-// unprivileged is a machine whose programs run as a user for whom permission
-// bits bind. Its files are that user's.
+// unprivileged makes a host whose programs run as an ordinary user, so that file permissions apply
+// to them. The files belong to that user.
 func unprivileged(t *testing.T) *host {
 	t.Helper()
 	if os.Getuid() != 0 {
 		return newHost(t)
 	}
-	dir, err := os.MkdirTemp("", "regent-nobody-") // below t.TempDir only root may go
+	dir, err := os.MkdirTemp("", "regent-nobody-") // only root may enter t.TempDir
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -181,7 +181,7 @@ func unprivileged(t *testing.T) *host {
 	return m
 }
 
-// give hands a file or directory to the user of the machine's programs.
+// give makes the user of the host's programs the owner of a file or directory.
 func (m *host) give(name string) {
 	m.t.Helper()
 	if m.user != 0 {
@@ -191,14 +191,13 @@ func (m *host) give(name string) {
 	}
 }
 
-// TestPermissions: a cookie that may not be read, and data directories that
-// may not be written.
+// TestPermissions: the cookie can't be read, or the data directory can't be written.
 func TestPermissions(t *testing.T) {
 	t.Parallel()
 	m := unprivileged(t)
 	m.configure("one.yaml", oneNode, "node1@lxw")
-	m.write("cookie", "a cookie of 37 characters, for a test")
-	m.write("closed", "a cookie of 37 characters, for a test")
+	m.write("cookie", testcookie.Of("host"))
+	m.write("closed", testcookie.Of("host"))
 	for _, f := range []string{"one.yaml", "cookie", "closed"} {
 		m.give(f)
 	}
@@ -230,8 +229,8 @@ func TestPermissions(t *testing.T) {
 	m.fails(1, []string{"regent: node node1@lxw: ", "permission denied"}, append(node, "--data", "readonly-store")...)
 }
 
-// TestBadConfiguration: what can't become a cluster is refused before anything
-// is made.
+// TestBadConfiguration: a configuration that can't work is refused before the node creates any
+// file.
 func TestBadConfiguration(t *testing.T) {
 	t.Parallel()
 	m := newHost(t)
@@ -254,8 +253,8 @@ func TestBadConfiguration(t *testing.T) {
 	}
 }
 
-// TestBadValues: what no rule allows is exit 2, with its place where a file or an
-// expression is involved, before anything of the node is there.
+// TestBadValues: a value that no rule allows gives exit code 2, before the node creates any file.
+// The message names the place in the file or expression.
 func TestBadValues(t *testing.T) {
 	t.Parallel()
 	m := newHost(t)
@@ -292,7 +291,7 @@ func TestBadValues(t *testing.T) {
 	}
 }
 
-// TestNoDataDirectory: it can't be made or written.
+// TestNoDataDirectory: the data directory can't be created.
 func TestNoDataDirectory(t *testing.T) {
 	t.Parallel()
 	m, _ := alone(t)
@@ -304,7 +303,7 @@ func TestNoDataDirectory(t *testing.T) {
 	}
 }
 
-// TestDiskFull: nothing of the node fits on its disk.
+// TestDiskFull: the disk has no space for the node's files.
 func TestDiskFull(t *testing.T) {
 	t.Parallel()
 	m, _ := alone(t)
@@ -313,7 +312,7 @@ func TestDiskFull(t *testing.T) {
 		"node", "--sname", "node1@lxw", "--config", "one.yaml", "--data", m.file("full/data"))
 }
 
-// fullDisk mounts a file system without a free byte.
+// fullDisk mounts a file system and fills it.
 func (m *host) fullDisk(name string) {
 	m.t.Helper()
 	dir := m.file(name)
@@ -338,8 +337,8 @@ func (m *host) fullDisk(name string) {
 	_ = f.Close()
 }
 
-// TestUnknownOnCommandLine: an app or a node that nobody knows, and a node that
-// is not there.
+// TestUnknownOnCommandLine: commands name an app or a node that nobody knows, or a node that
+// is down.
 func TestUnknownOnCommandLine(t *testing.T) {
 	t.Parallel()
 	m, client := alone(t)

@@ -18,19 +18,21 @@ import (
 	"testing"
 	"time"
 
-	"github.com/regent/regent/embedded/embeddedtest/port"
 	"github.com/regent/regent/manager"
+	"github.com/regent/regent/tests/embeddedtest"
+	"github.com/regent/regent/tests/port"
+	"github.com/regent/regent/tests/testcookie"
 )
 
-// built is where the program is, below a directory of this run.
+// built has the directory of this test run, with the program.
 var built struct {
 	dir  string
 	once sync.Once
 	err  error
 }
 
-// spawn starts processes from one OS thread that lives as long as the tests:
-// the kernel's signal on the death of the parent follows the thread.
+// spawn starts processes from one OS thread that lives as long as the tests. The kernel sends the
+// death signal of a parent when the parent's thread ends.
 var spawn = make(chan func())
 
 func TestMain(m *testing.M) {
@@ -51,12 +53,13 @@ func TestMain(m *testing.M) {
 	os.Exit(code)
 }
 
-// program is the path of regent, built by the first test that needs it.
+// program returns the path of regent. The first test that needs it builds it.
 func program(t *testing.T) string {
 	t.Helper()
 	path := filepath.Join(built.dir, "regent")
 	built.once.Do(func() {
-		out, err := exec.Command("go", "build", "-o", path, "github.com/regent/regent/cmd/regent").CombinedOutput()
+		// The pages show the version of a program without a commit.
+		out, err := exec.Command("go", "build", "-buildvcs=false", "-o", path, "github.com/regent/regent/cmd/regent").CombinedOutput()
 		if err != nil {
 			built.err = fmt.Errorf("build regent: %w\n%s", err, out)
 		}
@@ -67,32 +70,32 @@ func program(t *testing.T) string {
 	return path
 }
 
-// host is a machine of its own as far as a program can see: home, cookie,
-// state, and nothing of the caller's environment.
+// host gives programs their own machine as far as they can see: their own home directory, cookie
+// and state, and no regent settings from the environment.
 type host struct {
 	t    *testing.T
 	dir  string
 	path string
 	env  []string
-	user int // whose programs run; 0: the test's
+	user int // the user that runs the programs; 0: the user of the test
 }
 
 func newHost(t *testing.T) *host {
 	t.Helper()
-	if raceDetector {
+	if embeddedtest.RaceDetector {
 		t.Skip("SKIPPED: the nodes are processes, which have no race detector")
 	}
 	m := &host{t: t, dir: t.TempDir(), path: program(t)}
 	m.env = append(withoutOurs(os.Environ()), "HOME="+m.dir, "XDG_STATE_HOME="+m.file("state"),
 		"XDG_RUNTIME_DIR="+m.file("run"), "XDG_CONFIG_HOME="+m.file("config"), "REGENT_COOKIE_FILE="+m.file("cookie"))
-	m.write("cookie", "a cookie of 37 characters, for a test")
+	m.write("cookie", testcookie.Of("host"))
 	if err := os.Mkdir(m.file("run"), 0o700); err != nil {
 		t.Fatal(err)
 	}
 	return m
 }
 
-// withoutOurs leaves out what would lead out of the test.
+// withoutOurs removes variables that would lead the programs to files outside of the test.
 func withoutOurs(env []string) (kept []string) {
 	for _, kv := range env {
 		ours := false
@@ -106,7 +109,7 @@ func withoutOurs(env []string) (kept []string) {
 	return kept
 }
 
-// file is a path on the machine. Absolute ones are left as they are.
+// file returns a path on the host. Absolute paths stay as they are.
 func (m *host) file(name string) string {
 	if filepath.IsAbs(name) {
 		return name
@@ -130,8 +133,8 @@ func (m *host) read(name string) string {
 	return string(text)
 }
 
-// configure writes a YAML configuration for nodes on this machine, with free
-// ports, and returns their client addresses.
+// configure writes a YAML configuration for nodes on this host, with free ports. It returns their
+// client addresses.
 func (m *host) configure(name, text string, nodes ...string) (clients map[string]string) {
 	m.t.Helper()
 	clients = map[string]string{}
@@ -147,16 +150,16 @@ func (m *host) configure(name, text string, nodes ...string) (clients map[string
 	return clients
 }
 
-// result is how a program ended.
+// result says how a program ended.
 type result struct {
 	code        int
 	out, errOut string
 }
 
-// runMax is far more than any command that is expected to end may take.
+// runMax is much longer than any command should take that must end.
 const runMax = 60 * time.Second
 
-// run runs regent to its end.
+// run runs regent and waits for its end.
 func (m *host) run(args ...string) result {
 	m.t.Helper()
 	p := m.begin(args...)
@@ -166,8 +169,7 @@ func (m *host) run(args ...string) result {
 	return p.result()
 }
 
-// fails runs regent, which must end with code and say each of words on
-// standard error.
+// fails runs regent. It must end with this exit code and print all words on standard error.
 func (m *host) fails(code int, words []string, args ...string) {
 	m.t.Helper()
 	r := m.run(args...)
@@ -182,7 +184,7 @@ func (m *host) fails(code int, words []string, args ...string) {
 	}
 }
 
-// process is one process of the program.
+// process is a process of regent or of another program.
 type process struct {
 	t           *testing.T
 	cmd         *exec.Cmd
@@ -190,7 +192,7 @@ type process struct {
 	done        chan struct{} // closed when it has ended
 }
 
-// buffer is what a process has printed so far.
+// buffer has the output of a process so far.
 type buffer struct {
 	mu sync.Mutex
 	b  bytes.Buffer
@@ -208,7 +210,7 @@ func (b *buffer) String() string {
 	return b.b.String()
 }
 
-// begin starts regent in the background. It ends with the test at the latest.
+// begin starts regent in the background. The end of the test kills it.
 func (m *host) begin(args ...string) *process {
 	m.t.Helper()
 	return startAs(m.t, m.user, m.dir, m.env, m.path, args...)
@@ -219,7 +221,7 @@ func start(t *testing.T, dir string, env []string, path string, args ...string) 
 	return startAs(t, 0, dir, env, path, args...)
 }
 
-// startAs starts a program as another user; 0 is the test's own.
+// startAs starts a program as another user; 0 is the user of the test.
 func startAs(t *testing.T, user int, dir string, env []string, path string, args ...string) *process {
 	t.Helper()
 	p := &process{t: t, cmd: exec.Command(path, args...), done: make(chan struct{})}
@@ -229,7 +231,7 @@ func startAs(t *testing.T, user int, dir string, env []string, path string, args
 	if user != 0 {
 		p.cmd.SysProcAttr.Credential = &syscall.Credential{Uid: uint32(user), Gid: uint32(user)}
 	}
-	// Apps of a killed node keep its output open until they have died, too.
+	// The apps of a killed node keep its output open until they have died too.
 	p.cmd.WaitDelay = 5 * time.Second
 	started := make(chan error)
 	spawn <- func() { started <- p.cmd.Start() }
@@ -237,7 +239,7 @@ func startAs(t *testing.T, user int, dir string, env []string, path string, args
 		t.Fatal(err)
 	}
 	go func() {
-		_ = p.cmd.Wait() // how it ended is in its state
+		_ = p.cmd.Wait() // ProcessState has the result
 		close(p.done)
 	}()
 	t.Cleanup(func() {
@@ -249,13 +251,13 @@ func startAs(t *testing.T, user int, dir string, env []string, path string, args
 	return p
 }
 
-// kill is kill -9; it returns when the process has ended.
+// kill sends SIGKILL and waits for the end.
 func (p *process) kill() {
 	_ = p.cmd.Process.Signal(syscall.SIGKILL) // it may have ended
 	<-p.done
 }
 
-// terminate asks it to end and returns its exit code.
+// terminate sends SIGTERM and returns the exit code.
 func (p *process) terminate() int {
 	p.t.Helper()
 	_ = p.cmd.Process.Signal(syscall.SIGTERM) // it may have ended
@@ -273,7 +275,7 @@ func (p *process) end() int {
 	return p.cmd.ProcessState.ExitCode()
 }
 
-// says waits for a line of the log with all words.
+// says waits for a line on standard error that has all words.
 func (p *process) says(words ...string) {
 	p.t.Helper()
 	for deadline := time.Now().Add(runMax); time.Now().Before(deadline); time.Sleep(20 * time.Millisecond) {
@@ -299,7 +301,7 @@ func (p *process) result() result {
 	return result{p.cmd.ProcessState.ExitCode(), p.out.String(), p.errOut.String()}
 }
 
-// status asks one node through its own server's port.
+// status asks one node for its status, at its client port.
 func (m *host) status(client string) (manager.ClusterStatus, error) {
 	m.t.Helper()
 	var doc manager.ClusterStatus
@@ -310,7 +312,7 @@ func (m *host) status(client string) (manager.ClusterStatus, error) {
 	return doc, json.Unmarshal([]byte(r.out), &doc)
 }
 
-// until polls a node's status until it is as expected.
+// until asks a node for its status until ok returns true.
 func (m *host) until(what, client string, ok func(manager.ClusterStatus) bool) manager.ClusterStatus {
 	m.t.Helper()
 	var doc manager.ClusterStatus

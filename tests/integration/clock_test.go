@@ -13,9 +13,8 @@ import (
 	"time"
 )
 
-// shiftedClock is a file of package time: the wall clock of the process is off
-// by so many seconds. The clocks that count on are left alone, as they are on a
-// machine whose date is wrong.
+// shiftedClock is an extra file for Go's package time. It makes the wall clock of the process wrong
+// by some seconds. Monotonic clocks stay right, as on a machine with a wrong date.
 const shiftedClock = `package time
 
 import "syscall"
@@ -34,10 +33,9 @@ var clockShift = func() (sec int64) {
 }()
 `
 
-// programWithClock builds regent with a clock that a variable sets off.
+// programWithClock builds regent with a wall clock that an environment variable can change.
 func programWithClock(t *testing.T) string {
 	t.Helper()
-	dir := t.TempDir()
 	root, err := exec.Command("go", "env", "GOROOT").Output()
 	if err != nil {
 		t.Fatal(err)
@@ -51,36 +49,40 @@ func programWithClock(t *testing.T) string {
 	if strings.Count(string(text), now) != 1 {
 		t.Fatal("time.Now of this Go is another one: the test does not know how to set it off")
 	}
-	overlay := map[string]map[string]string{"Replace": {}}
-	for name, text := range map[string]string{
-		"time.go": strings.Replace(string(text), now, now+"\tsec += clockShift\n", 1), "regent_shift.go": shiftedClock,
-	} {
-		if err := os.WriteFile(filepath.Join(dir, name), []byte(text), 0o600); err != nil {
-			t.Fatal(err)
-		}
-		overlay["Replace"][filepath.Join(source, name)] = filepath.Join(dir, name)
-	}
-	table, err := json.Marshal(overlay)
-	if err != nil {
-		t.Fatal(err)
-	}
-	if err := os.WriteFile(filepath.Join(dir, "overlay.json"), table, 0o600); err != nil {
-		t.Fatal(err)
-	}
-	path := filepath.Join(dir, "regent")
-	out, err := exec.Command("go", "build", "-overlay", filepath.Join(dir, "overlay.json"), "-o", path, "github.com/regent/regent/cmd/regent").CombinedOutput()
-	if err != nil {
-		t.Fatalf("build regent with another clock: %v\n%s", err, out)
-	}
-	return path
+	return build(t, "../..", "./cmd/regent", "-overlay", overlay(t, map[string]string{
+		filepath.Join(source, "time.go"):         strings.Replace(string(text), now, now+"\tsec += clockShift\n", 1),
+		filepath.Join(source, "regent_shift.go"): shiftedClock,
+	}))
 }
 
-// TestWrongDates: the date of a machine may be off by decades, and outside the
-// certificates' years. The cluster forms, fails over and takes over all the
-// same: nothing is decided by a wall clock.
+// overlay makes the compiler read other texts instead of some files. It returns the list for the
+// flag -overlay.
+func overlay(t *testing.T, files map[string]string) string {
+	t.Helper()
+	dir, replace := t.TempDir(), map[string]string{}
+	for path, text := range files {
+		replace[path] = filepath.Join(dir, strings.ReplaceAll(path, "/", "_"))
+		if err := os.WriteFile(replace[path], []byte(text), 0o600); err != nil {
+			t.Fatal(err)
+		}
+	}
+	table, err := json.Marshal(map[string]any{"Replace": replace})
+	if err != nil {
+		t.Fatal(err)
+	}
+	list := filepath.Join(dir, "overlay.json")
+	if err := os.WriteFile(list, table, 0o600); err != nil {
+		t.Fatal(err)
+	}
+	return list
+}
+
+// TestWrongDates: the dates of the machines are wrong by decades, and outside the validity of the
+// certificates. The cluster must still form, fail over and take over, since no decision uses the
+// wall clock.
 func TestWrongDates(t *testing.T) {
-	if testing.Short() {
-		t.Skip("SKIPPED: builds the whole program once more")
+	if !*long {
+		t.Skip("SKIPPED: builds the whole program with another clock: make long")
 	}
 	t.Parallel()
 	m := newHost(t)
@@ -98,7 +100,7 @@ func TestWrongDates(t *testing.T) {
 	}
 	at := clients["node2@lxw"]
 	m.until("the first node runs it", at, runsWhere("node1@lxw", "normal"))
-	begun := time.Now() // kill waits for the warden, too
+	begun := time.Now() // before kill, which also waits for the warden
 	nodes["node1@lxw"].kill()
 	m.until("another runs it", at, runsWhere("", "failover"))
 	if took := time.Since(begun); took < 2*time.Second {

@@ -9,8 +9,8 @@ import (
 	"github.com/regent/regent/policy"
 )
 
-// TestThreeNodesInOneProcess is the example's life with graceful stops: start
-// on node1, failover after the Timeout, takeover on return.
+// TestThreeNodesInOneProcess goes through the life of the example: start on node1, a graceful stop
+// and a failover after the Timeout, then a takeover when node1 returns.
 func TestThreeNodesInOneProcess(t *testing.T) {
 	c := newCluster(t)
 	begin := time.Now()

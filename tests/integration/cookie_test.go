@@ -12,15 +12,15 @@ import (
 	"github.com/nats-io/nats.go"
 
 	"github.com/regent/regent/manager"
+	"github.com/regent/regent/tests/testcookie"
 )
 
-// TestGoAppThroughCookies: a program's node goes from one cookie to another by
-// calls, and its app in Go goes on with the connection it has made. What is not a
-// step, or not at hand, is refused and changes nothing.
+// TestGoAppThroughCookies: a Go program moves its node from one cookie to another. Its app keeps
+// the connection that it has made. A wrong step or a missing cookie is refused and changes nothing.
 func TestGoAppThroughCookies(t *testing.T) {
 	t.Parallel()
 	c := configuredCluster(t, "distributed: [{app: myapp, timeout: 2s, nodes: [node1@lxw]}]\n")
-	second := cookie(t, "the cookie that comes next, long enough")
+	second := cookie(t, testcookie.Of("next"))
 	conns := make(chan *nats.Conn, 1)
 	app := manager.Func(func(ctx context.Context, s manager.Start) error {
 		nc, err := nats.Connect(s.NATS.URL, nats.UserJWT(s.NATS.Token, s.NATS.Sign), nats.Secure(s.NATS.TLS()),
@@ -44,18 +44,18 @@ func TestGoAppThroughCookies(t *testing.T) {
 		t.Fatal(err)
 	}
 	nc := <-conns
-	runtime.GC() // the app alone holds its login
+	runtime.GC() // only the app still refers to its login
 
-	a, b := c.cookie.Fingerprint(), second.Fingerprint()
+	a, b := c.cookie.Fingerprint("default"), second.Fingerprint("default")
 	for want, state := range map[error]manager.CookieState{
 		manager.ErrCookieStep: {Use: b}, manager.ErrNoCookie: {Use: a, Also: "0123456789abcdef"},
 	} {
-		if got, err := n.TurnCookie(ctx, state); !errors.Is(err, want) || got != (manager.CookieState{Use: a}) {
+		if got, err := n.ChangeCookies(ctx, state); !errors.Is(err, want) || got != (manager.CookieState{Use: a}) {
 			t.Errorf("turn to %v: %v, %v", state, got, err)
 		}
 	}
 	for _, state := range []manager.CookieState{{Use: a, Also: b}, {Use: b, Also: a}, {Use: b}} {
-		if got, err := n.TurnCookie(ctx, state); err != nil || got != state {
+		if got, err := n.ChangeCookies(ctx, state); err != nil || got != state {
 			t.Fatalf("turn to %v: %v, %v", state, got, err)
 		}
 	}

@@ -13,9 +13,10 @@ import (
 
 	"github.com/regent/regent/bus/cred"
 	"github.com/regent/regent/manager"
+	"github.com/regent/regent/tests/testcookie"
 )
 
-// doorkeeper lets in who shows a key, as often as it was told.
+// doorkeeper is a NATS login check that accepts each key a limited number of times.
 type doorkeeper struct {
 	mu   sync.Mutex
 	left map[string]int
@@ -42,16 +43,15 @@ func keyOf(t *testing.T, c manager.Cookie) string {
 	if err != nil {
 		t.Fatal(err)
 	}
-	return a.PublicKey(cred.App)
+	return a.PublicKey(cred.Cluster)
 }
 
-// TestKeyRefusedAfterItsTrial: a server that lets the trial of a new key in, and
-// then nobody else who shows it, does not cost the node its session: it goes back
-// to the key of before, and takes the step when it is asked again.
+// TestKeyRefusedAfterItsTrial: a server accepts the new key for a trial, and then refuses it. The
+// node must keep its session and return to the old key. It takes the step when it is asked again.
 func TestKeyRefusedAfterItsTrial(t *testing.T) {
 	t.Parallel()
 	c := configuredCluster(t, "distributed: [{app: myapp, timeout: 2s, nodes: [node1@lxw]}]\n")
-	second := cookie(t, "the cookie that comes next, long enough")
+	second := cookie(t, testcookie.Of("next"))
 	oldKey, newKey := keyOf(t, c.cookie), keyOf(t, second)
 	const always = 1 << 30
 	door := &doorkeeper{left: map[string]int{oldKey: always}}
@@ -71,7 +71,7 @@ func TestKeyRefusedAfterItsTrial(t *testing.T) {
 		o.Server, o.NewCluster = s.ClientURL(), true
 		o.Cookies = func() ([]manager.Cookie, error) { return []manager.Cookie{second}, nil }
 	})
-	t.Cleanup(func() { c.halt("node1") }) // before the server
+	t.Cleanup(func() { c.halt("node1") }) // must end before the server
 	<-n.Connected()
 	ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute)
 	defer cancel()
@@ -83,14 +83,14 @@ func TestKeyRefusedAfterItsTrial(t *testing.T) {
 		t.Fatal(err)
 	}
 
-	a, b := c.cookie.Fingerprint(), second.Fingerprint()
+	a, b := c.cookie.Fingerprint("default"), second.Fingerprint("default")
 	both, turned := manager.CookieState{Use: a, Also: b}, manager.CookieState{Use: b, Also: a}
-	if got, err := n.TurnCookie(ctx, both); err != nil || got != both {
+	if got, err := n.ChangeCookies(ctx, both); err != nil || got != both {
 		t.Fatalf("accept: %v, %v", got, err)
 	}
 	for allowed, want := range []error{manager.ErrCookieKey, nil} {
 		door.allow(newKey, allowed)
-		got, err := n.TurnCookie(ctx, turned)
+		got, err := n.ChangeCookies(ctx, turned)
 		if err == nil || got != both || want != nil && !errors.Is(err, want) {
 			t.Errorf("use, when %d may come in by the new key: %v, %v", allowed, got, err)
 		}
@@ -100,7 +100,7 @@ func TestKeyRefusedAfterItsTrial(t *testing.T) {
 	}
 	door.allow(newKey, always)
 	for _, state := range []manager.CookieState{turned, {Use: b}} {
-		if got, err := n.TurnCookie(ctx, state); err != nil || got != state {
+		if got, err := n.ChangeCookies(ctx, state); err != nil || got != state {
 			t.Fatalf("turn to %v: %v, %v", state, got, err)
 		}
 	}

@@ -13,15 +13,15 @@ import (
 	"testing"
 	"time"
 
-	"github.com/regent/regent/embedded/embeddedtest/port"
 	"github.com/regent/regent/manager"
-	"github.com/regent/regent/manager/machine"
+	"github.com/regent/regent/policy/machine"
 	"github.com/regent/regent/tests/natscli"
+	"github.com/regent/regent/tests/port"
 )
 
-// TestTypedCommands does what README.md says under "By hand", and in that
-// cluster what nats-cli.md and operations.md show: every line that runs a
-// program, in the order of the pages, with what they print where they show it.
+// TestTypedCommands does what README.md says under "By hand". In the same cluster it runs all
+// commands of nats-cli.md and the everyday ones of operations.md, in the order of the pages. If a
+// page shows output, it must be right.
 func TestTypedCommands(t *testing.T) {
 	t.Parallel()
 	d := &documented{cli: &cli{host: newHost(t), nats: natscli.Path(t)}}
@@ -46,14 +46,14 @@ func TestTypedCommands(t *testing.T) {
 	}
 }
 
-// documented is the cluster that the pages are about.
+// documented is the cluster that the pages use.
 type documented struct {
 	*cli
 	nodes map[string]*process
-	at    string // where clients reach node2
+	at    string // client address of node2
 }
 
-// classic lays out examples/classic, with free ports in a file of their own.
+// classic copies examples/classic, with free ports in an extra file.
 func (d *documented) classic() {
 	d.t.Helper()
 	files, err := filepath.Glob("../../examples/classic/*.config")
@@ -78,7 +78,7 @@ func (d *documented) classic() {
 	d.nodes = map[string]*process{}
 }
 
-// boot runs a line of erl, with the file of ports beside those that it names.
+// boot runs a line of the page that begins with erl, with the file of ports added.
 func (d *documented) boot(args []string) {
 	d.t.Helper()
 	d.nodes[args[2]] = d.begin(slices.Insert(slices.Clone(args), 3, "-config", "ports.cfg")...)
@@ -90,13 +90,12 @@ func runsWhere(node, kind string) func(manager.ClusterStatus) bool {
 	}
 }
 
-// volatile is what differs from run to run, and how wide columns are.
+// volatile matches what differs from run to run, and the spaces between columns.
 var volatile = regexp.MustCompile(`leader \S+|as seen by \S+|\b\d+(ms|s|m)\b| +`)
 
 func masked(text string) string { return strings.TrimSpace(volatile.ReplaceAllString(text, " ")) }
 
-// looksLike runs a line, which has to print what the page shows but for what is
-// volatile.
+// looksLike runs a command. Its output must be that of the page, except for volatile parts.
 func (d *documented) looksLike(args []string, want string) {
 	d.t.Helper()
 	r := d.host.run(args...)
@@ -105,7 +104,7 @@ func (d *documented) looksLike(args []string, want string) {
 	}
 }
 
-// shown is what a page prints behind a line: up to the next one, or the end of
+// shown returns the output that a page shows after a command, until the next command or the end of
 // the block.
 func (p page) shown(heading, command string) string {
 	p.t.Helper()
@@ -122,7 +121,7 @@ func (p page) shown(heading, command string) string {
 
 var shellWord = regexp.MustCompile(`"[^"]*"|'[^']*'|\S+`)
 
-// shellWords splits a line as a shell does, as far as the pages go.
+// shellWords splits a line into words as a shell does. It knows only what the pages use.
 func shellWords(line string) []string {
 	words := shellWord.FindAllString(line, -1)
 	for i := range words {
@@ -131,7 +130,7 @@ func shellWords(line string) []string {
 	return words
 }
 
-// typed runs every line of a section that has a prompt.
+// typed runs every line of a section that begins with a prompt.
 func (d *documented) typed(p page, heading string) {
 	d.t.Helper()
 	ran := 0
@@ -148,7 +147,7 @@ func (d *documented) typed(p page, heading string) {
 				d.t.Fatalf("%s: the test knows no program %q", heading, words[0])
 			}
 			if len(words) > 4 && words[3] == "stream" && words[4] == "view" {
-				continue // needs a terminal: TestNATSCLI gives it one
+				continue // this needs a terminal; see TestNATSCLI
 			}
 			d.output(path, words[1:]...)
 		}
@@ -158,8 +157,7 @@ func (d *documented) typed(p page, heading string) {
 	}
 }
 
-// everyday runs the commands of a section of that name. What follows goes on
-// until it is interrupted.
+// everyday runs the commands of the section "Everyday". It interrupts those with --follow.
 func (d *documented) everyday(p page) {
 	d.t.Helper()
 	for _, args := range p.commands("Everyday") {
@@ -181,7 +179,7 @@ func (d *documented) everyday(p page) {
 	}
 }
 
-// rotates replaces the cookie as the page it points to says.
+// rotates replaces the cookie, as the page with the details says.
 func (d *documented) rotates(args []string) {
 	d.t.Helper()
 	for _, args := range [][]string{{"cookie", "init", "--cookie-file", d.file("cookie.next")}, args} {
@@ -206,8 +204,8 @@ func (d *documented) interrupted(args []string) {
 	}
 }
 
-// TestThreeMachines boots the nodes of docs/quickstart.md's three machines:
-// here their addresses are of this one, and the cookie need not be copied.
+// TestThreeMachines starts the nodes for the three machines of docs/quickstart.md. Here all
+// addresses belong to this machine, so the cookie need not be copied.
 func TestThreeMachines(t *testing.T) {
 	t.Parallel()
 	doc := readPage(t, "../../docs/quickstart.md")

@@ -12,25 +12,26 @@ import (
 	"testing"
 	"time"
 
+	"github.com/regent/regent/bus"
 	"github.com/regent/regent/bus/cred"
-	"github.com/regent/regent/embedded/embeddedtest/port"
 	"github.com/regent/regent/manager"
 	"github.com/regent/regent/policy"
+	"github.com/regent/regent/tests/port"
+	"github.com/regent/regent/tests/testcookie"
 )
 
-// What an app of a test did, as its journal has it.
+// What an app did, in the journal.
 const (
-	started   = "start"
-	confirmed = "confirmed"
-	stopped   = "stop"
+	started = "start"
+	stopped = "stop"
 )
 
-// journal is what the apps of all nodes of a test did, in order.
+// journal has what the apps of all nodes did, in order.
 type journal struct {
 	mu      sync.Mutex
 	entries []entry
 	alive   map[instanceOf]int
-	most    int // instances of one app at once
+	most    int // the highest number of instances of one app at the same time
 }
 
 type instanceOf struct {
@@ -68,7 +69,7 @@ func (j *journal) add(e entry) {
 	j.most = max(j.most, n)
 }
 
-// running lists where instances are alive, those of some apps or of all.
+// running returns the nodes where some apps run, or all apps.
 func (j *journal) running(apps ...policy.App) []string {
 	j.mu.Lock()
 	defer j.mu.Unlock()
@@ -82,7 +83,7 @@ func (j *journal) running(apps ...policy.App) []string {
 	return on
 }
 
-// of is what happened to one app.
+// of returns the entries of one app.
 func (j *journal) of(app policy.App) []entry {
 	j.mu.Lock()
 	defer j.mu.Unlock()
@@ -98,12 +99,12 @@ func (j *journal) last() entry {
 	return j.entries[len(j.entries)-1]
 }
 
-// testApp keeps the journal.
+// testApp writes what it does into the journal.
 type testApp struct {
 	j    *journal
 	node string
-	fail error         // of the start
-	deaf chan struct{} // if set, the app ignores its context and ends with this
+	fail error         // result of the start
+	deaf chan struct{} // if set, the app ignores its context and ends when this is closed
 	s    manager.Start
 }
 
@@ -129,12 +130,7 @@ func (a *testApp) Run(ctx context.Context) error {
 	return nil
 }
 
-func (a *testApp) Confirmed(context.Context) {
-	a.j.add(entry{node: a.node, what: confirmed, s: a.s})
-}
-
-// cluster is some nodes inside this process, each with its own server if it is
-// a voter.
+// cluster has some nodes inside this process. Each voter has its own server.
 type cluster struct {
 	t      *testing.T
 	dir    string
@@ -144,11 +140,11 @@ type cluster struct {
 	log    *testLog
 }
 
-// testLog is the log of a test until it ends: what belongs to NATS may say a last
-// word after its node has ended, and testing panics at that.
+// testLog writes to the log of the test until the test ends. NATS may log a line after its node has
+// ended, and package testing panics on that.
 type testLog struct {
 	mu sync.Mutex
-	w  io.Writer // nil: ended
+	w  io.Writer // nil: the test has ended
 }
 
 func (l *testLog) Write(line []byte) (int, error) {
@@ -172,13 +168,13 @@ type running struct {
 	exit chan manager.Exit
 }
 
-// newCluster is that of the example.
+// newCluster makes the cluster of the example.
 func newCluster(t *testing.T) *cluster {
 	t.Helper()
 	return leasedCluster(t, 3*time.Second)
 }
 
-// leasedCluster is newCluster with a lease of its own.
+// leasedCluster is newCluster with another lease.
 func leasedCluster(t *testing.T, lease time.Duration) *cluster {
 	t.Helper()
 	return configuredCluster(t, fmt.Sprintf(`lease: %v
@@ -188,10 +184,10 @@ distributed:
 `, lease))
 }
 
-// configuredCluster has free ports for node1, node2 and node3.
+// configuredCluster makes a cluster from YAML, with free ports for node1, node2 and node3.
 func configuredCluster(t *testing.T, yaml string) *cluster {
 	t.Helper()
-	c := &cluster{t: t, dir: t.TempDir(), j: &journal{}, cookie: cookie(t, "integration-test-cookie-0123456789"), nodes: map[string]*running{}, log: &testLog{w: t.Output()}}
+	c := &cluster{t: t, dir: t.TempDir(), j: &journal{}, cookie: cookie(t, testcookie.Of("cluster")), nodes: map[string]*running{}, log: &testLog{w: t.Output()}}
 	p := port.Free(t, 6)
 	yaml += "hosts: {lxw: 127.0.0.1}\naddresses:\n"
 	for i := range 3 {
@@ -230,7 +226,7 @@ func (c *cluster) config() *manager.Config {
 	return cfg
 }
 
-// boot starts a node; change may alter its options.
+// boot starts a node, which ends with the test. change may change its options.
 func (c *cluster) boot(name string, change ...func(*manager.Options)) *manager.Node {
 	c.t.Helper()
 	r := c.begin(name, change...)
@@ -238,7 +234,7 @@ func (c *cluster) boot(name string, change ...func(*manager.Options)) *manager.N
 	return r.n
 }
 
-// begin is boot without the end: whoever begins a node waits for it.
+// begin starts a node. The caller must wait for its end.
 func (c *cluster) begin(name string, change ...func(*manager.Options)) *running {
 	c.t.Helper()
 	o := manager.Options{
@@ -270,7 +266,7 @@ func (c *cluster) halt(name string) manager.Exit {
 	return <-r.exit
 }
 
-// ends waits for a node that ends by itself.
+// ends waits until a node ends by itself.
 func (c *cluster) ends(r *running) manager.Exit {
 	c.t.Helper()
 	defer r.stop()
@@ -284,6 +280,27 @@ func (c *cluster) ends(r *running) manager.Exit {
 	}
 }
 
+// dial connects to node2's server with the rights of a node.
+func (c *cluster) dial(name string) *bus.Conn {
+	c.t.Helper()
+	a, err := cred.Derive(c.cookie, "default")
+	if err != nil {
+		c.t.Fatal(err)
+	}
+	login, err := a.ConnOptions(cred.Cluster, name)
+	if err != nil {
+		c.t.Fatal(err)
+	}
+	ctx, cancel := context.WithTimeout(c.t.Context(), 20*time.Second)
+	defer cancel()
+	conn, err := bus.Dial(ctx, bus.Options{URLs: []string{c.nodes["node2"].n.URL()}, Name: name, Login: login})
+	if err != nil {
+		c.t.Fatal(err)
+	}
+	c.t.Cleanup(conn.Close)
+	return conn
+}
+
 func (c *cluster) eventually(what string, ok func() bool) {
 	c.t.Helper()
 	for deadline := time.Now().Add(30 * time.Second); time.Now().Before(deadline); time.Sleep(20 * time.Millisecond) {
@@ -294,8 +311,7 @@ func (c *cluster) eventually(what string, ok func() bool) {
 	c.t.Fatalf("not within 30 s: %s (running: %v)", what, c.j.running())
 }
 
-// startOn starts an app on some nodes at once and waits until all calls have
-// returned.
+// startOn starts an app on some nodes at the same time and waits until all calls have returned.
 func (c *cluster) startOn(app policy.App, names ...string) {
 	c.t.Helper()
 	ctx, cancel := context.WithTimeout(c.t.Context(), 30*time.Second)

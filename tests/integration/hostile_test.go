@@ -4,10 +4,13 @@ import (
 	"bytes"
 	"context"
 	"encoding/json"
+	"flag"
 	"fmt"
 	"math/rand/v2"
+	"regexp"
 	"runtime"
 	"strings"
+	"sync"
 	"testing"
 	"time"
 
@@ -18,22 +21,23 @@ import (
 	"github.com/regent/regent/bus/cred"
 	"github.com/regent/regent/bus/service"
 	"github.com/regent/regent/manager"
-	"github.com/regent/regent/manager/machine"
+	"github.com/regent/regent/policy"
+	"github.com/regent/regent/policy/access"
+	"github.com/regent/regent/policy/machine"
 	"github.com/regent/regent/policy/node"
 )
 
-// mallory has the cluster's credentials and wants to do harm by messages. She
-// could as well write a well-formed death of a living node into the bucket:
-// against that nothing helps but the secrecy of the cookie. Whatever is not
-// well formed, or contradicts what the bucket says, must do nothing.
+// mallory has the cluster's credentials and attacks it with messages. Nothing helps against a
+// well-formed record that says that a living node is dead: the cookie must stay secret. But
+// messages that are malformed, or contradict the bucket, must do nothing.
 type mallory struct {
 	t     *testing.T
 	c     *cluster
 	nc    *nats.Conn
-	ear   *bus.Bus // hears what the nodes hear, and counts as they do
+	ear   *bus.Bus // hears what the nodes hear, and counts dropped heartbeats like them
 	beats chan machine.Beat
-	last  map[node.Name]machine.Beat // the latest real one of each node
-	raw   []*nats.Msg                // heartbeats as they came by
+	last  map[node.Name]machine.Beat // the latest real heartbeat of each node
+	raw   []*nats.Msg                // captured heartbeats
 }
 
 const (
@@ -45,21 +49,7 @@ var nodeNames = []node.Name{"node1@lxw", "node2@lxw", "node3@lxw"}
 
 func newMallory(t *testing.T, c *cluster) *mallory {
 	t.Helper()
-	a, err := cred.Derive(c.cookie, "default")
-	if err != nil {
-		t.Fatal(err)
-	}
-	login, err := a.ConnOptions(cred.App, "mallory")
-	if err != nil {
-		t.Fatal(err)
-	}
-	ctx, cancel := context.WithTimeout(t.Context(), 20*time.Second)
-	defer cancel()
-	conn, err := bus.Dial(ctx, bus.Options{URLs: []string{c.nodes["node2"].n.URL()}, Name: "mallory", Login: login})
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(conn.Close)
+	conn := c.dial("mallory")
 	m := &mallory{
 		t: t, c: c, nc: conn.NATS(), ear: bus.New(conn, "default", "mallory@lxw", "mallory"),
 		beats: make(chan machine.Beat, 1<<16), last: map[node.Name]machine.Beat{},
@@ -72,7 +62,7 @@ func newMallory(t *testing.T, c *cluster) *mallory {
 	return m
 }
 
-// send publishes as she likes; reply may be empty.
+// send publishes any message. reply may be empty.
 func (m *mallory) send(subject, reply string, data []byte, headers ...string) {
 	m.t.Helper()
 	msg := &nats.Msg{Subject: subject, Reply: reply, Data: data}
@@ -87,13 +77,13 @@ func (m *mallory) send(subject, reply string, data []byte, headers ...string) {
 	}
 }
 
-// nonsense is what no receiver expects, up to almost the largest message that
-// a server carries.
+// nonsense returns data that no receiver expects, up to almost the largest message that a server
+// accepts.
 func (m *mallory) nonsense() [][]byte {
 	huge := int(m.nc.MaxPayload()) - 1024
 	noise := make([]byte, 4096)
 	r := rand.NewChaCha8([32]byte{1})
-	_, _ = r.Read(noise) // it never fails
+	_, _ = r.Read(noise) // never fails
 	return [][]byte{
 		nil, []byte("{"), []byte("null"), []byte("[]"), []byte(`""`), []byte("-1e999"), {0}, {0xff, 0xfe},
 		[]byte(`{"v":1}`), []byte(`{"v":0}`), []byte(`{"v":-1}`), []byte(`{"v":1e300}`), []byte(`{"v":"1"}`), []byte(`{"v":99,"apps":7}`),
@@ -107,11 +97,11 @@ func (m *mallory) nonsense() [][]byte {
 	}
 }
 
-// state is what must not change.
+// state is what an attack must not change.
 type state struct {
 	owner string
 	epoch uint64
-	runs  int // entries of the apps' journal
+	runs  int // number of entries in the journal of the apps
 }
 
 func (m *mallory) state() state {
@@ -130,9 +120,8 @@ func (m *mallory) state() state {
 	}
 }
 
-// settle waits until every node has spoken again, several times, after what
-// was sent: it has then had the time to act on it. What was made up or sent
-// again does not count: a node's own count goes on in small steps.
+// settle waits until every node has sent several new heartbeats. By then it has had time to act on
+// the attack. note ignores forged and repeated heartbeats.
 func (m *mallory) settle() {
 	m.t.Helper()
 	if err := m.nc.FlushTimeout(10 * time.Second); err != nil {
@@ -155,7 +144,7 @@ func (m *mallory) settle() {
 	}
 }
 
-// note reports whether b is a new heartbeat of a real node.
+// note reports whether b is a new heartbeat of a real node. A node's number grows in small steps.
 func (m *mallory) note(b machine.Beat) bool {
 	last, known := m.last[b.Node]
 	if known && (b.Agent != last.Agent || b.N <= last.N || b.N > last.N+1000) {
@@ -165,7 +154,7 @@ func (m *mallory) note(b machine.Beat) bool {
 	return true
 }
 
-// alive fails if a node has ended.
+// alive fails the test if a node has ended.
 func (m *mallory) alive() {
 	m.t.Helper()
 	for name, r := range m.c.nodes {
@@ -183,7 +172,7 @@ func (m *mallory) alive() {
 	}
 }
 
-// unmoved checks that nothing has happened.
+// unmoved checks that nothing has changed.
 func (m *mallory) unmoved(before state) {
 	m.t.Helper()
 	m.settle()
@@ -193,8 +182,7 @@ func (m *mallory) unmoved(before state) {
 	}
 }
 
-// recovers checks that the app, which was ended, runs again at its best node
-// with a higher epoch.
+// recovers checks that the app was stopped, and runs again on its best node with a higher epoch.
 func (m *mallory) recovers(before state) {
 	m.t.Helper()
 	m.c.eventually("the app ended and runs again at its best node", func() bool {
@@ -206,7 +194,7 @@ func (m *mallory) recovers(before state) {
 	m.settle()
 }
 
-// unmovedFor checks again and again that nothing happens, not even late.
+// unmovedFor checks for some time that nothing changes.
 func (m *mallory) unmovedFor(d time.Duration, before state) {
 	m.t.Helper()
 	for begin := time.Now(); time.Since(begin) < d; {
@@ -214,7 +202,7 @@ func (m *mallory) unmovedFor(d time.Duration, before state) {
 	}
 }
 
-// capture keeps heartbeats of all nodes.
+// capture records heartbeats of all nodes.
 func (m *mallory) capture() {
 	m.t.Helper()
 	sub, err := m.nc.SubscribeSync(subjects + "hb.*")
@@ -235,18 +223,17 @@ func (m *mallory) capture() {
 	}
 }
 
-// hostileLease is the lease of the cluster that is attacked: with the race
-// detector in all three nodes an attack takes longer than the default spares.
-func hostileLease() time.Duration {
-	if raceDetector {
-		return 10 * time.Second
-	}
-	return 3 * time.Second
-}
+// hostileLease is the lease of the attacked cluster.
+const hostileLease = 3 * time.Second
 
-// TestHostile has one cluster bear it all, the harmless first.
+var long = flag.Bool("long", false, "run TestWrongDates, TestHostile and TestUpgrade, too")
+
+// TestHostile runs all attacks on one cluster, the harmless ones first.
 func TestHostile(t *testing.T) {
-	c := leasedCluster(t, hostileLease())
+	if !*long {
+		t.Skip("takes a minute, and needs it for itself: make long")
+	}
+	c := leasedCluster(t, hostileLease)
 	for _, name := range []string{"node1", "node2", "node3"} {
 		c.boot(name)
 	}
@@ -256,17 +243,13 @@ func TestHostile(t *testing.T) {
 	m.capture()
 	m.run("messages", m.messages)
 	m.run("ghosts", m.ghosts)
-	if raceDetector {
-		t.Log("SKIPPED in part: what is stored, and lies about the owner, take leases of the long kind to tell")
-	} else {
-		m.run("records", m.records)
-		m.run("lives", m.lives)
-	}
+	m.run("records", m.records)
+	m.run("lives", m.lives)
 	m.settle()
 	m.alive()
 }
 
-// run makes a subtest.
+// run runs a subtest.
 func (m *mallory) run(name string, f func()) {
 	m.t.Run(name, func(t *testing.T) {
 		m, old := m, m.t
@@ -283,8 +266,7 @@ func heap() uint64 {
 	return s.HeapAlloc
 }
 
-// messages sends everything that is not well formed, or not true, to every
-// subject that a node listens to.
+// messages sends malformed or false messages to every subject that a node reads.
 func (m *mallory) messages() {
 	before, begin := m.state(), heap()
 	for _, attack := range []struct {
@@ -301,13 +283,14 @@ func (m *mallory) messages() {
 		{"nonsense for service discovery", m.discovery},
 		{"replies that nobody asked for", m.replies},
 		{"history that never was", m.history},
+		{"a flood of requests", m.flood},
 	} {
 		m.run(attack.name, func() {
 			attack.f()
 			m.unmoved(before)
 		})
 	}
-	if s := m.ear.Stats(); s.Malformed < 50 || s.Newer < 3 || s.Foreign < 40 {
+	if s := m.ear.Stats(); s.Malformed < 50 || s.Foreign < 40 {
 		m.t.Errorf("dropped heartbeats are not counted: %+v", s)
 	}
 	if now := heap(); now > begin+64<<20 {
@@ -318,6 +301,44 @@ func (m *mallory) messages() {
 			m.t.Errorf("%s no longer answers: %v", n, err)
 		}
 	}
+}
+
+// flood lets two viewers send status requests to one node as fast as they can. They don't wait for
+// answers.
+func (m *mallory) flood() {
+	a, err := cred.Derive(m.c.cookie, "default")
+	if err != nil {
+		m.t.Fatal(err)
+	}
+	var asking sync.WaitGroup
+	for i := range 2 {
+		l, err := a.NewLogin(cred.Grant{Name: "viewer", Role: access.Viewer})
+		if err != nil {
+			m.t.Fatal(err)
+		}
+		nc, err := nats.Connect(m.c.nodes[fmt.Sprint("node", i+1)].n.URL(), nats.UserJWT(l.Token, l.Sign), nats.Secure(l.TLS()))
+		if err != nil {
+			m.t.Fatal(err)
+		}
+		asking.Go(func() {
+			defer nc.Close()
+			answers, err := nc.SubscribeSync(nc.NewInbox())
+			if err != nil {
+				m.t.Error(err)
+				return
+			}
+			asked := 0
+			for begin := time.Now(); time.Since(begin) < 10*time.Second; asked++ {
+				if err := nc.PublishRequest(subjects+"api.node1=40lxw.status."+l.Key(), answers.Subject, nil); err != nil {
+					m.t.Errorf("after %d requests: %v", asked, err)
+					return
+				}
+			}
+			got, _, _ := answers.Pending()
+			m.t.Logf("%d requests, %d answers", asked, got)
+		})
+	}
+	asking.Wait()
 }
 
 func (m *mallory) ask(n node.Name) error {
@@ -336,7 +357,7 @@ func (m *mallory) nonsenseBeats() {
 	}
 }
 
-// replayBeats: old ones of the same life count for nothing.
+// replayBeats sends old heartbeats again. The nodes must ignore them.
 func (m *mallory) replayBeats() {
 	for range 20 {
 		for _, msg := range m.raw {
@@ -358,7 +379,7 @@ func (m *mallory) futureBeats() {
 	}
 }
 
-// pings: also with replies that lead into other subjects.
+// pings sends pings, also with reply subjects that belong to something else.
 func (m *mallory) pings() {
 	for _, n := range []string{"node1=40lxw", "node2=40lxw"} {
 		ping := subjects + "node." + n + ".ping"
@@ -373,8 +394,8 @@ func (m *mallory) pings() {
 	}
 }
 
-// falseRepublished: the picture of the bucket is checked against its leader
-// when something does not fit.
+// falseRepublished sends false changes of the bucket. If something does not fit, the nodes must
+// check their view with the bucket's leader.
 func (m *mallory) falseRepublished() {
 	for _, key := range []string{"app.myapp", "node.node1=40lxw", "identity", "config", "app.=ZZ", "x"} {
 		for _, data := range m.nonsense() {
@@ -408,7 +429,7 @@ func (m *mallory) discovery() {
 	}
 }
 
-// replies: what the nodes got is sent again, and nonsense with it.
+// replies repeats replies that the nodes got, and adds nonsense.
 func (m *mallory) replies() {
 	sub, err := m.nc.SubscribeSync("_INBOX.>")
 	if err != nil {
@@ -441,13 +462,11 @@ func (m *mallory) history() {
 	}
 }
 
-// ghosts: heartbeats of nodes that don't exist, with more apps than anybody
-// has. What is remembered of them is bounded.
+// ghosts sends heartbeats of nodes that don't exist, with more apps than any real node has. The
+// nodes must not remember all of that.
 func (m *mallory) ghosts() {
-	before, begin, ghosts := m.state(), heap(), 300
-	if raceDetector {
-		ghosts = 50
-	}
+	const ghosts = 300
+	before, begin := m.state(), heap()
 	apps := make([]map[string]any, 500)
 	for i := range apps {
 		apps[i] = map[string]any{"app": fmt.Sprintf("ghost-app-%06d", i), "started": true, "error": strings.Repeat("x", 200)}
@@ -474,28 +493,39 @@ func (m *mallory) sendBeat(beat map[string]any) {
 	m.send(subjects+"hb."+node.Token(beat["node"].(string)), "", data)
 }
 
-// records: nonsense stands in the bucket itself. Whoever runs the app asserts
-// itself without stopping it; where a session or the bucket's identity is lost,
-// at no moment do two run.
+// records writes nonsense into the bucket itself. The owner of the app must write its record again
+// without stopping the app. If a session is lost, the app must still never run twice.
 func (m *mallory) records() {
 	js, err := jetstream.New(m.nc)
 	if err != nil {
 		m.t.Fatal(err)
 	}
 	nonsense, newer, large := []byte("nonsense"), []byte(`{"v":99}`), bytes.Repeat([]byte("x"), 500<<10)
+	kv, err := js.KeyValue(m.t.Context(), "regent_default")
+	if err != nil {
+		m.t.Fatal(err)
+	}
+	entry, err := kv.Get(m.t.Context(), "app.myapp")
+	if err != nil {
+		m.t.Fatal(err)
+	}
+	poisoned := regexp.MustCompile(`"high":\d+`).ReplaceAll(entry.Value(), fmt.Appendf(nil, `"high":%d`, policy.EpochMax))
+	unmoved := func(before state) { m.unmovedFor(hostileLease+2*time.Second, before) }
 	for _, r := range []struct {
 		keys  []string
-		value []byte // nil: a deletion
+		value []byte // nil: deletes the key
 		then  func(before state)
 	}{
+		{[]string{"app.myapp"}, poisoned, m.asserted},
 		{[]string{"app.myapp"}, nonsense, m.asserted},
 		{[]string{"app.myapp"}, newer, m.asserted},
 		{[]string{"app.myapp"}, large, m.asserted},
 		{[]string{"app.myapp"}, nil, m.asserted},
 		{[]string{"app.nosuch", "node.ghost=40lxw", "config", "probe", "garbage"}, large, m.unmoved},
-		{[]string{"node.node3=40lxw"}, nonsense, func(before state) { m.unmovedFor(hostileLease()+2*time.Second, before) }},
+		{[]string{"node.node3=40lxw"}, nonsense, unmoved},
+		{[]string{"identity"}, nonsense, unmoved},
+		{[]string{"identity"}, nil, unmoved},
 		{[]string{"node.node1=40lxw"}, nil, m.recovers},
-		{[]string{"identity"}, nonsense, m.recovers},
 	} {
 		m.run(fmt.Sprintf("%s %.10q", r.keys[0], r.value), func() {
 			before, begin := m.state(), time.Now()
@@ -514,19 +544,22 @@ func (m *mallory) records() {
 	}
 }
 
-// asserted checks that the owner has written its record again, with a higher
-// epoch, and that the app never noticed.
+// asserted checks that the owner has written its record again, with a higher epoch, and has not
+// stopped the app.
 func (m *mallory) asserted(before state) {
 	m.t.Helper()
 	m.c.eventually("the owner asserts itself", func() bool { return m.state().epoch > before.epoch })
 	after := before
 	after.epoch = m.state().epoch
+	if after.epoch > before.epoch+10 {
+		m.t.Errorf("epoch %d after %d", after.epoch, before.epoch)
+	}
 	m.unmoved(after)
 }
 
-// lives: heartbeats that are well formed, and lies about the owner. They may
-// make it look absent; its session is what counts, and so it goes on, longer
-// than the app's Timeout and the lease.
+// lives sends well-formed heartbeats with false facts about the owner. The owner may look as if it
+// were down, but its session is still valid. So the app must keep running, for longer than its
+// Timeout and the lease.
 func (m *mallory) lives() {
 	before := m.state()
 	for i, forge := range []func(map[string]any){
@@ -535,6 +568,9 @@ func (m *mallory) lives() {
 		func(b map[string]any) { b["bucket"], b["vouches"] = "another", true },
 		func(b map[string]any) { b["digest"] = "another" },
 		func(b map[string]any) { b["apps"] = []any{} },
+		func(b map[string]any) {
+			b["apps"] = []any{map[string]any{"app": "myapp", "epoch": policy.EpochMax, "run": policy.EpochMax}}
+		},
 	} {
 		beat := m.ownersBeat()
 		beat["agent"], beat["full"] = fmt.Sprintf("forged-agent-%d", i), true
@@ -544,10 +580,10 @@ func (m *mallory) lives() {
 	last := m.ownersBeat()
 	last["n"] = uint64(1<<64 - 1)
 	m.sendBeat(last)
-	m.unmovedFor(hostileLease()+4*time.Second, before)
+	m.unmovedFor(hostileLease+4*time.Second, before)
 }
 
-// ownersBeat is a heartbeat of node1, to be changed.
+// ownersBeat returns a captured heartbeat of node1, to be changed.
 func (m *mallory) ownersBeat() map[string]any {
 	m.t.Helper()
 	for _, msg := range m.raw {

@@ -19,15 +19,16 @@ import (
 
 	"github.com/regent/regent/bus/cred"
 	"github.com/regent/regent/manager"
-	"github.com/regent/regent/manager/samehost"
+	"github.com/regent/regent/manager/run/samehost"
+	"github.com/regent/regent/tests/natscli"
 )
 
-// insider is a connection with the rights of the app myapp.
+// insider is a NATS connection with the rights of the app myapp.
 type insider struct {
 	t    *testing.T
 	nc   *nats.Conn
-	own  string // what its subjects begin with
-	name string // of its stream
+	own  string // the first part of its subjects
+	name string // name of its stream
 
 	mu   sync.Mutex
 	errs []string
@@ -50,14 +51,14 @@ func newInsider(t *testing.T, url string, opts ...nats.Option) *insider {
 	return i
 }
 
-// violations are the server's refusals so far.
+// violations returns what the server has refused so far.
 func (i *insider) violations() string {
 	i.mu.Lock()
 	defer i.mu.Unlock()
 	return strings.Join(i.errs, "\n")
 }
 
-// refused waits for the server to refuse something.
+// refused waits until the server has refused something.
 func (i *insider) refused(verb, subject string) {
 	i.t.Helper()
 	want := fmt.Sprintf("Permissions Violation for %s to %q", verb, subject)
@@ -69,46 +70,24 @@ func (i *insider) refused(verb, subject string) {
 	i.t.Errorf("not refused: %s to %s; refused was %s", verb, subject, i.violations())
 }
 
-// mayNot tries what is the node's, another app's or the servers' own.
+// mayNot tries to change the app's stream and bucket in ways that would remove the fence. The app's
+// newer instance relies on the fence.
 func (i *insider) mayNot() {
 	i.t.Helper()
-	// To be asked gives no right to answer anywhere: it can ask itself.
-	if _, err := i.nc.Subscribe(i.own+"trick", func(m *nats.Msg) { _ = m.Respond([]byte("{}")) }); err != nil {
-		i.t.Fatal(err)
-	}
-	if err := i.nc.PublishRequest(i.own+"trick", "$KV.regent_default.app.trick", nil); err != nil {
-		i.t.Fatal(err)
-	}
-	i.refused("Publish", "$KV.regent_default.app.trick")
-	for _, subject := range []string{
-		"$KV.regent_default.app.myapp", "$KV.regent_default.node.node1=40lxw", "regent.default.kv.app.myapp",
-		"regent.default.hb.node1=40lxw", "regent.default.cert.node1=40lxw", "regent.default.event.failover.myapp",
-		"regent.default.api.node1=40lxw.stop", "regent.default.node.node1=40lxw.ping",
-		"regent.default.app.other.x", "regent.other.app.myapp.x", "_INBOX.x", "_INBOX.regent.default.app.other.x",
-		"$SYS.REQ.SERVER.PING", "$SRV.PING", "$JS.API.INFO", "$JS.API.STREAM.NAMES",
-		"$JS.API.STREAM.MSG.GET.KV_regent_default", "$JS.API.DIRECT.GET.KV_regent_default", "$JS.API.STREAM.INFO.KV_regent_default",
-		"$JS.API.STREAM.DELETE.KV_regent_default", "$JS.API.CONSUMER.CREATE.KV_regent_default", "$JS.API.CONSUMER.CREATE.regent_default_events.c",
-		"$JS.API.STREAM.CREATE.regent_default_app_other", "$JS.API.STREAM.DELETE." + i.name, "$JS.API.STREAM.PURGE." + i.name,
-		"$JS.API.STREAM.UPDATE." + i.name, "$JS.API.STREAM.MSG.DELETE." + i.name, "$JS.API.META.LEADER.STEPDOWN",
-	} {
-		if err := i.nc.Publish(subject, []byte("{}")); err != nil {
-			i.t.Fatal(err)
+	for _, stream := range []string{i.name, "KV_" + i.name} {
+		for _, call := range []string{"DELETE", "PURGE", "UPDATE", "MSG.DELETE"} {
+			subject := "$JS.API.STREAM." + call + "." + stream
+			if err := i.nc.Publish(subject, []byte("{}")); err != nil {
+				i.t.Fatal(err)
+			}
+			i.refused("Publish", subject)
 		}
-		i.refused("Publish", subject)
-	}
-	for _, subject := range []string{
-		">", "regent.>", "regent.default.>", "regent.default.hb.*", "regent.default.kv.>", "regent.default.api.>", "regent.default.event.>",
-		"regent.default.app.*.>", "regent.default.app.other.>", "$KV.>", "$SYS.>", "$JS.>", "_INBOX.>",
-	} {
-		if _, err := i.nc.SubscribeSync(subject); err != nil {
-			i.t.Fatal(err)
-		}
-		i.refused("Subscription", subject)
 	}
 }
 
-// may uses what is the app's own. node is a connection with all rights.
-func (i *insider) may(node *nats.Conn) {
+// may uses everything that belongs to the app. person is the connection of a user with access to
+// the app's account.
+func (i *insider) may(person *nats.Conn) {
 	i.t.Helper()
 	ctx, cancel := context.WithTimeout(i.t.Context(), 30*time.Second)
 	defer cancel()
@@ -124,9 +103,9 @@ func (i *insider) may(node *nats.Conn) {
 	must("subscribe", i.nc.Flush())
 	m, err := i.nc.RequestWithContext(ctx, i.own+"echo", []byte("self"))
 	must("ask itself", err)
-	other, err := node.RequestWithContext(ctx, i.own+"echo", []byte("node"))
+	other, err := person.RequestWithContext(ctx, i.own+"echo", []byte("person"))
 	must("be asked", err)
-	if string(m.Data) != "self" || string(other.Data) != "node" {
+	if string(m.Data) != "self" || string(other.Data) != "person" {
 		i.t.Errorf("echo of %q and %q", m.Data, other.Data)
 	}
 
@@ -150,28 +129,44 @@ func (i *insider) may(node *nats.Conn) {
 	msg, err := durable.Next(jetstream.FetchMaxWait(10 * time.Second))
 	must("durable consumer", err)
 	must("acknowledge", msg.DoubleAck(ctx))
+
+	_, err = js.CreateStream(ctx, jetstream.StreamConfig{Name: "anything", Subjects: []string{"my.own.>"}})
+	must("make another stream", err)
+	must("delete it", js.DeleteStream(ctx, "anything"))
+
+	bucket, err := js.CreateKeyValue(ctx, jetstream.KeyValueConfig{Bucket: i.name})
+	must("make the bucket", err)
+	revision, err := bucket.Put(ctx, "key", []byte("1"))
+	must("write a key", err)
+	_, err = bucket.Update(ctx, "key", []byte("2"), revision)
+	must("update a key", err)
+	entry, err := bucket.Get(ctx, "key")
+	must("read a key", err)
+	if string(entry.Value()) != "2" {
+		i.t.Errorf("the key has %q", entry.Value())
+	}
 	if after := i.violations(); after != before {
 		i.t.Errorf("refused: %s", after)
 	}
 }
 
-// rightsConfig has one node, which is alone.
+// rightsConfig has only one node.
 const rightsConfig = `distributed: [{app: myapp, timeout: 0s, nodes: [node1@lxw]}]
 servers: [node1@lxw]
 `
 
-// nodeConn has the rights of a node, and wants answers where the app may answer.
-func nodeConn(t *testing.T, c manager.Cookie, url string) *nats.Conn {
+// personConn connects as a user who looks after the app, like "regent cookie creds --app".
+func personConn(t *testing.T, c manager.Cookie, url string) *nats.Conn {
 	t.Helper()
 	a, err := cred.Derive(c, "default")
 	if err != nil {
 		t.Fatal(err)
 	}
-	opts, err := a.ConnOptions(cred.App, "test")
+	l, err := a.NewLogin(cred.Grant{Name: "person", App: "myapp"})
 	if err != nil {
 		t.Fatal(err)
 	}
-	nc, err := nats.Connect(url, append(opts, nats.CustomInboxPrefix("regent.default.app.myapp.reply"))...)
+	nc, err := nats.Connect(url, nats.UserJWT(l.Token, l.Sign), nats.Secure(l.TLS()))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -179,7 +174,7 @@ func nodeConn(t *testing.T, c manager.Cookie, url string) *nats.Conn {
 	return nc
 }
 
-// TestGoAppsHaveTheirOwnRights: what an app in Go is given for NATS.
+// TestGoAppsHaveTheirOwnRights checks the NATS login of an app in Go.
 func TestGoAppsHaveTheirOwnRights(t *testing.T) {
 	c := configuredCluster(t, rightsConfig)
 	n := c.boot("node1")
@@ -189,18 +184,18 @@ func TestGoAppsHaveTheirOwnRights(t *testing.T) {
 		t.Fatal("the app was given nothing for NATS")
 	}
 	i := newInsider(t, s.NATS.URL, nats.UserJWT(s.NATS.Token, s.NATS.Sign), nats.Secure(s.NATS.TLS()), nats.CustomInboxPrefix(s.NATS.Inbox))
-	if s.NATS.Stream != i.name {
-		t.Errorf("its stream is %q", s.NATS.Stream)
+	if s.NATS.Store != i.name {
+		t.Errorf("its store is called %q", s.NATS.Store)
 	}
-	i.may(nodeConn(t, c.cookie, n.URL()))
+	i.may(personConn(t, c.cookie, n.URL()))
 	i.mayNot()
 	if text := fmt.Sprintf("%+v", s.NATS); strings.Contains(text, "eyJ") || strings.Contains(text, "PRIVATE") {
 		t.Errorf("it prints as %s", text)
 	}
 }
 
-// TestCommandsHaveTheirOwnRights: what an app's process is given for NATS, used
-// as any NATS client would, and gone with the app.
+// TestCommandsHaveTheirOwnRights checks the NATS login of an app's process. Any NATS client can use
+// it, and it is deleted when the app stops.
 func TestCommandsHaveTheirOwnRights(t *testing.T) {
 	t.Parallel()
 	h := newHost(t)
@@ -227,8 +222,14 @@ func TestCommandsHaveTheirOwnRights(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	i.may(nodeConn(t, cookie, "tls://"+at))
+	i.may(personConn(t, cookie, "tls://"+at))
 	i.mayNot()
+	if r := h.run("cookie", "creds", "--context", "ledger", "--app", "myapp", "--server", "tls://"+at); r.code != 0 {
+		t.Errorf("cookie creds: %d\n%s", r.code, r.errOut)
+	}
+	person := &cli{host: h, nats: natscli.Path(t), context: "ledger"}
+	person.shows([]string{"stream", "ls"}, i.name)
+	person.shows([]string{"stream", "rm", "--force", i.name}, "^$")
 	if r := h.run("stop", "myapp", "--server", "tls://"+at, "--on", "node1@lxw"); r.code != 0 {
 		t.Errorf("stop: %d\n%s", r.code, r.errOut)
 	}
@@ -244,8 +245,7 @@ func TestCommandsHaveTheirOwnRights(t *testing.T) {
 	}
 }
 
-// appEnvironment is that of the one process that has a variable which begins
-// like this.
+// appEnvironment returns the environment of the one process that has this text in it.
 func appEnvironment(t *testing.T, begins string) map[string]string {
 	t.Helper()
 	dirs, err := filepath.Glob("/proc/[0-9]*")

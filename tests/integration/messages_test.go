@@ -13,14 +13,15 @@ import (
 	"testing"
 	"time"
 
+	"github.com/regent/regent/bus/proc"
 	"github.com/regent/regent/manager"
-	"github.com/regent/regent/manager/proc"
 	"github.com/regent/regent/policy/config"
 	"github.com/regent/regent/policy/node"
+	"github.com/regent/regent/tests/testcookie"
 )
 
-// adder is a function for other nodes: it adds what it is sent, and answers
-// calls with the sum.
+// adder is a function for other nodes. It adds the numbers that it gets, and answers calls with the
+// sum.
 func adder(ctx context.Context, self *proc.Self) error {
 	sum := 0
 	for {
@@ -41,7 +42,7 @@ func adder(ctx context.Context, self *proc.Self) error {
 	}
 }
 
-// member joins a group and the cluster's name, if it gets it.
+// member joins a group.
 func member(ctx context.Context, self *proc.Self) error {
 	if err := self.Join("team"); err != nil {
 		return err
@@ -54,7 +55,7 @@ func withFunctions(o *manager.Options) {
 	o.Functions = map[string]proc.Func{"adder": proc.Server(adder), "member": proc.Server(member)}
 }
 
-// inProcess runs f as a process of a node, and waits for it.
+// inProcess runs f as a process of a node and waits for its end.
 func inProcess(t *testing.T, s *proc.System, f func(ctx context.Context, self *proc.Self) error) {
 	t.Helper()
 	done := make(chan error, 1)
@@ -70,7 +71,7 @@ func inProcess(t *testing.T, s *proc.System, f func(ctx context.Context, self *p
 	}
 }
 
-// awaitMessage takes the first message of a kind that is wanted.
+// awaitMessage returns the first message of this type that want accepts.
 func awaitMessage[M proc.Message](ctx context.Context, self *proc.Self, want func(M) bool) (M, error) {
 	ctx, cancel := context.WithTimeout(ctx, 30*time.Second)
 	defer cancel()
@@ -82,9 +83,8 @@ func awaitMessage[M proc.Message](ctx context.Context, self *proc.Self, want fun
 	return m.(M), nil
 }
 
-// addTo sends numbers to a new process of a node, and compares the sum. On a
-// busy machine servers may lose each other meanwhile: then there is an error,
-// never a wrong sum.
+// addTo sends numbers to a new process on a node and checks the sum. On a busy machine the servers
+// may lose each other for a moment. Then there must be an error, but never a wrong sum.
 func addTo(ctx context.Context, t *testing.T, self *proc.Self, n node.Name) (pid proc.PID, ref proc.Ref, ok bool) {
 	t.Helper()
 	pid, err := self.Spawn(ctx, n, "adder", nil, proc.Monitored(&ref))
@@ -108,8 +108,8 @@ func addTo(ctx context.Context, t *testing.T, self *proc.Self, n node.Name) (pid
 	return pid, ref, err == nil && none != nil
 }
 
-// TestProcessesOfRealNodes: three nodes with their own servers talk, and are
-// told when one of them goes.
+// TestProcessesOfRealNodes: processes on three nodes with their own servers send each other
+// messages. They are told when a node ends.
 func TestProcessesOfRealNodes(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t)
@@ -172,7 +172,7 @@ func TestProcessesOfRealNodes(t *testing.T) {
 		if err != nil || down.Reason != proc.Shutdown && down.Reason != proc.NoConnection {
 			t.Errorf("%+v %v", down, err)
 		}
-		if _, err := awaitMessage(ctx, self, func(m proc.NodeDown) bool { return m.Node == all[2] && m.Life == pid.Life }); err != nil {
+		if _, err := awaitMessage(ctx, self, func(m proc.NodeDown) bool { return m.Node == all[2] && m.RunID == pid.RunID }); err != nil {
 			t.Error(err)
 		}
 		c.eventually("its member is gone", func() bool { return len(s[0].Members("team")) == 2 })
@@ -180,12 +180,12 @@ func TestProcessesOfRealNodes(t *testing.T) {
 			t.Errorf("call to a node that has ended: %v", err)
 		}
 		c.boot("node3", withFunctions)
-		if _, err := awaitMessage(ctx, self, func(m proc.NodeUp) bool { return m.Node == all[2] && m.Life != pid.Life }); err != nil {
+		if _, err := awaitMessage(ctx, self, func(m proc.NodeUp) bool { return m.Node == all[2] && m.RunID != pid.RunID }); err != nil {
 			t.Error(err)
 		}
 		return nil
 	})
-	// Whose process had the name has ended it, and another one may have it.
+	// The process with the name has ended, so another one may register it.
 	inProcess(t, s[1], func(ctx context.Context, self *proc.Self) error {
 		epoch, err := registerName(ctx, self)
 		if err != nil || epoch != 2 {
@@ -195,7 +195,7 @@ func TestProcessesOfRealNodes(t *testing.T) {
 	})
 }
 
-// registerName waits for the bucket and for the former holder to give it back.
+// registerName repeats until the bucket exists and the former holder has given the name back.
 func registerName(ctx context.Context, self *proc.Self) (epoch uint64, err error) {
 	for deadline := time.Now().Add(30 * time.Second); time.Now().Before(deadline); time.Sleep(20 * time.Millisecond) {
 		if epoch, err = self.RegisterGlobal(ctx, "boss"); err == nil {
@@ -205,7 +205,7 @@ func registerName(ctx context.Context, self *proc.Self) (epoch uint64, err error
 	return 0, err
 }
 
-// TestProcessesWithoutAQuorum: core NATS is all that messages need.
+// TestProcessesWithoutAQuorum: messages need no quorum, only core NATS.
 func TestProcessesWithoutAQuorum(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t)
@@ -225,19 +225,18 @@ func TestProcessesWithoutAQuorum(t *testing.T) {
 	}
 }
 
-// TestCookiePerNode pins A-67 and A-68: with another cookie nodes don't talk;
-// with the other's cookie set at one of them they do, in both directions, and
-// nothing else crosses.
+// TestCookiePerNode (A-67, A-68): nodes with different cookies can't talk. If one node is given the
+// other's cookie, they can talk in both directions. Nothing else is shared.
 func TestCookiePerNode(t *testing.T) {
 	t.Parallel()
-	boot := func(name, secret string) (*cluster, *manager.Node) {
+	boot := func(name, of string) (*cluster, *manager.Node) {
 		c := configuredCluster(t, fmt.Sprintf("distributed: [{app: myapp, timeout: 2s, nodes: [%s@lxw]}]\n", name))
-		c.cookie = cookie(t, secret)
+		c.cookie = cookie(t, testcookie.Of(of))
 		n := c.boot(name, withFunctions)
 		<-n.Connected()
 		return c, n
 	}
-	c, a := boot("node1", "the cookie of the first cluster, long enough")
+	c, a := boot("node1", "the first cluster")
 	other, b := boot("node2", "the cookie of the second cluster, long too")
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	defer cancel()
@@ -270,8 +269,8 @@ func TestCookiePerNode(t *testing.T) {
 			t.Errorf("%s knows %v, %v", n.Name(), doc.Nodes, err)
 		}
 	}
-	// A node that has the name of one there can't come in.
-	c3, x := boot("node3", "the cookie of the first cluster, long enough")
+	// A node can't connect to a cluster that already has a node with its name.
+	c3, x := boot("node3", "the first cluster")
 	x2, y := configuredCluster(t, "distributed: [{app: myapp, timeout: 2s, nodes: [node3@lxw]}]\n"), right
 	x2.cookie = other.cookie
 	namesake := x2.boot("node3", withFunctions)
@@ -287,15 +286,15 @@ func TestCookiePerNode(t *testing.T) {
 	}
 }
 
-// TestCookieOfConfiguration pins A-68: a node whose configuration names the cookie of
-// another one talks to it, once it is there.
+// TestCookieOfConfiguration (A-68): the configuration of a node has the cookie of another node. It
+// can talk to that node as soon as the other one is up.
 func TestCookieOfConfiguration(t *testing.T) {
 	t.Parallel()
 	there := configuredCluster(t, "distributed: [{app: myapp, timeout: 2s, nodes: [node2@lxw]}]\n")
-	secret := "the cookie of the other cluster, long enough"
-	there.cookie = cookie(t, secret)
+	other := testcookie.Of("the other cluster")
+	there.cookie = cookie(t, other)
 	file := filepath.Join(there.dir, "there.cookie")
-	if err := os.WriteFile(file, []byte(secret+"\n"), 0o400); err != nil {
+	if err := os.WriteFile(file, []byte(other+"\n"), 0o400); err != nil {
 		t.Fatal(err)
 	}
 	at := slices.IndexFunc(there.config().Addresses, func(a config.Address) bool { return a.Node == "node2@lxw" })
@@ -317,10 +316,9 @@ cookies: {node2@lxw: {file: %q, server: "tls://%s"}}
 	}
 }
 
-// TestFlood: a node that is sent garbage and more messages than a mailbox holds,
-// as fast as others can, keeps its session and its app, and answers when it is
-// over: at the usual lease, on a machine that gives them their share. No other
-// test runs beside it.
+// TestFlood sends a node garbage, and more messages than a mailbox holds, as fast as possible. The
+// node must keep its session and its app at the usual lease, and answer afterwards. This holds only
+// if the machine gives the nodes enough CPU time, so no other test runs at the same time.
 func TestFlood(t *testing.T) {
 	c := configuredCluster(t, `sync: {mandatory: [node1@lxw, node2@lxw, node3@lxw], timeout: 20s}
 distributed:
@@ -345,7 +343,7 @@ distributed:
 	flooded, stop := context.WithTimeout(ctx, 4*time.Second)
 	defer stop()
 	var wg sync.WaitGroup
-	var stoodStill time.Duration // the machine, or this process on it
+	var stoodStill time.Duration // the longest time without CPU for this process
 	others := shareOfOthers(t)
 	wg.Go(func() {
 		for flooded.Err() == nil {
@@ -359,7 +357,7 @@ distributed:
 		garbage[0], garbage[1] = 1, 7
 		for i := 0; flooded.Err() == nil; i++ {
 			if err := conn.Publish("regent.default.node.node1=40lxw.msg", garbage); err != nil {
-				return // the servers have had enough of this one
+				return // the server has closed this connection
 			}
 			if i%100 == 0 {
 				_ = conn.FlushTimeout(time.Second)
@@ -375,7 +373,7 @@ distributed:
 	}
 	wg.Go(func() {
 		for flooded.Err() == nil {
-			_ = from.Send(flooded, pid, proc.Raw(make([]byte, 1000))) // a reader that is drowned ends the connection
+			_ = from.Send(flooded, pid, proc.Raw(make([]byte, 1000))) // too many messages end the connection
 		}
 	})
 	wg.Wait()
@@ -404,17 +402,15 @@ distributed:
 	}
 }
 
-// stillMax is how long a machine may stand still without an excuse for three
-// nodes in one process that renew within seconds: a few hundredths of a second
-// are usual under the flood itself.
+// stillMax is how long the machine may stand still before this excuses lost leases. A few
+// hundredths of a second are normal during the flood.
 const stillMax = 100 * time.Millisecond
 
-// takenMax is how much of the machine other programs may have: the flood takes all
-// that it gets.
+// takenMax is how much CPU time other programs may use. The flood uses all the rest.
 const takenMax = 0.15
 
-// shareOfOthers measures, from now until it is called again, how much of the
-// processors other programs have had; 0 where there is no /proc/stat.
+// shareOfOthers measures which part of the CPU time other programs use until the returned function
+// is called. Without /proc/stat it returns 0.
 func shareOfOthers(t *testing.T) func() float64 {
 	t.Helper()
 	look := func() (all, busy, own float64) { // in ticks
@@ -429,7 +425,7 @@ func shareOfOthers(t *testing.T) func() float64 {
 				busy += ticks
 			}
 		}
-		_, line, _ = strings.Cut(string(self), ") ") // after the name
+		_, line, _ = strings.Cut(string(self), ") ") // after the program name
 		used := numbers(t, strings.Fields(line)[11:13])
 		return all, busy, used[0] + used[1]
 	}
@@ -455,7 +451,7 @@ func numbers(t *testing.T, words []string) (all []float64) {
 	return all
 }
 
-// slow reads nothing.
+// slow reads no messages.
 func slow(ctx context.Context, _ *proc.Self) error {
 	<-ctx.Done()
 	return context.Cause(ctx)

@@ -14,25 +14,25 @@ import (
 
 	"github.com/regent/regent/manager"
 	"github.com/regent/regent/policy"
+	"github.com/regent/regent/tests/testcookie"
 )
 
-// mixed is a cluster of three voters and a client, node4, which is the best
-// node of an app like any other.
+// mixed is a cluster of three voters and node4. node4 has no server of its own, and is the best
+// node of an app.
 type mixed struct {
 	*cluster
-	deaf    chan struct{} // ends the app that does not listen
-	aborted chan string   // what a program would have ended with
+	deaf    chan struct{} // closed to end the app that ignores its stop
+	aborted chan string   // the reason for which a real program would have ended
 }
 
 const mixedYAML = `servers: [node1@lxw, node2@lxw, node3@lxw]
 distributed:
   - {app: byclient, timeout: 500ms, nodes: [node4@lxw, [node1@lxw, node2@lxw]]}
   - {app: myapp, timeout: 2s, nodes: [node1@lxw, [node2@lxw, node3@lxw]]}
-  - {app: over, timeout: 2s, nodes: [node1@lxw, [node2@lxw, node3@lxw]]}
+  - {app: moved, timeout: 2s, nodes: [node1@lxw, [node2@lxw, node3@lxw]]}
   - {app: bad, timeout: 2s, nodes: [node3@lxw]}
   - {app: deaf, timeout: 2s, nodes: [node3@lxw]}
 apps:
-  over: {takeover: overlap}
   here: {}
   deaf: {stop: {timeout: 300ms}}
 `
@@ -52,7 +52,7 @@ func (m *mixed) apps(name string) func(*manager.Options) {
 		return func() manager.Application { own := a; return &own }
 	}
 	return func(o *manager.Options) {
-		for _, app := range []string{"byclient", "myapp", "over", "here"} {
+		for _, app := range []string{"byclient", "myapp", "moved", "here"} {
 			o.Apps[app] = make(testApp{})
 		}
 		o.Apps["bad"] = make(testApp{fail: errors.New("no licence")})
@@ -62,6 +62,7 @@ func (m *mixed) apps(name string) func(*manager.Options) {
 }
 
 func TestMixedCluster(t *testing.T) {
+	t.Parallel()
 	m := newMixed(t)
 	for _, test := range []struct {
 		name string
@@ -69,7 +70,7 @@ func TestMixedCluster(t *testing.T) {
 	}{
 		{"client owns", m.clientOwns},
 		{"local app", m.localApp},
-		{"overlapping takeover", m.overlap},
+		{"takeover", m.takeover},
 		{"permit", m.permit},
 		{"start fails", m.startFails},
 		{"deaf app", m.deafApp},
@@ -79,12 +80,12 @@ func TestMixedCluster(t *testing.T) {
 		{"name taken", m.nameTaken},
 	} {
 		if !t.Run(test.name, test.f) {
-			return // what follows builds on it
+			return // the next tests need this one
 		}
 	}
 }
 
-// clientOwns: the best node is one without a server.
+// clientOwns: the best node of an app has no server of its own.
 func (m *mixed) clientOwns(t *testing.T) {
 	m.startOn("byclient", "node4", "node1", "node2")
 	m.login()
@@ -93,7 +94,7 @@ func (m *mixed) clientOwns(t *testing.T) {
 	}
 }
 
-// localApp: an app without a list runs wherever it is started, at once.
+// localApp: an app without a list runs at once on every node where it is started.
 func (m *mixed) localApp(t *testing.T) {
 	m.startOn("here", "node2", "node4")
 	if on := m.j.running("here"); !slices.Equal(on, []string{"node2", "node4"}) {
@@ -110,7 +111,7 @@ func (m *mixed) localApp(t *testing.T) {
 	}
 }
 
-// login: an app at a node without a server of its own gets into NATS all the same.
+// login: an app on a node without its own server can also log in to NATS.
 func (m *mixed) login() {
 	m.t.Helper()
 	l := m.j.of("byclient")[0].s.NATS
@@ -121,40 +122,31 @@ func (m *mixed) login() {
 	nc.Close()
 }
 
-// overlap: the new instance starts beside the old one, is confirmed as owner,
-// and then the old one stops.
-func (m *mixed) overlap(t *testing.T) {
-	m.startOn("over", "node1", "node2", "node3")
-	if err := m.nodes["node2"].n.Takeover(t.Context(), "over", ""); err != nil {
+// takeover: the old instance stops before the new one starts.
+func (m *mixed) takeover(t *testing.T) {
+	m.startOn("moved", "node1", "node2", "node3")
+	if err := m.nodes["node2"].n.Takeover(t.Context(), "moved", ""); err != nil {
 		t.Fatal(err)
 	}
-	m.eventually("the old instance ends, the new one is confirmed", func() bool {
-		return len(m.j.of("over")) == 4 && len(m.j.running("over")) == 1
-	})
 	type step struct{ node, what string }
 	var steps []step
-	for _, e := range m.j.of("over") {
+	for _, e := range m.j.of("moved") {
 		steps = append(steps, step{e.node, e.what})
 	}
-	// The two learn of the take on their own, in either order.
-	want := []step{{"node1", started}, {"node2", started}, {"node2", confirmed}, {"node1", stopped}}
-	if len(steps) == 4 && steps[2].what == stopped {
-		steps[2], steps[3] = steps[3], steps[2]
+	if want := []step{{"node1", started}, {"node1", stopped}, {"node2", started}}; !slices.Equal(steps, want) {
+		t.Fatalf("happened %v, want %v", steps, want)
 	}
-	if !slices.Equal(steps, want) {
-		t.Errorf("happened %v, want %v", steps, want)
-	}
-	first, second := m.j.of("over")[0].s, m.j.of("over")[1].s
-	if second.Kind != policy.StartTakeover || second.From != "node1@lxw" || second.Epoch <= first.Epoch || first.Provisional || !second.Provisional {
+	first, second := m.j.of("moved")[0].s, m.j.of("moved")[2].s
+	if second.Kind != policy.StartTakeover || second.From != "node1@lxw" || second.Epoch <= first.Epoch {
 		t.Errorf("the new instance was told %+v after %+v", second, first)
 	}
-	if err := m.nodes["node2"].n.Takeover(t.Context(), "over", ""); !errors.Is(err, manager.ErrAlreadyRunningLocally) {
+	if err := m.nodes["node2"].n.Takeover(t.Context(), "moved", ""); !errors.Is(err, manager.ErrAlreadyRunningLocally) {
 		t.Errorf("takeover by the owner: %v", err)
 	}
 }
 
-// permit: withdrawn where the app runs it moves the app, and the call returns
-// when that is done; given again where it is best it moves it back.
+// permit: if the permission is withdrawn on the owner, the app moves, and the call waits for that.
+// If it is given back on the best node, the app returns.
 func (m *mixed) permit(t *testing.T) {
 	m.startOn("myapp", "node1", "node2", "node3")
 	n := m.nodes["node1"].n
@@ -186,8 +178,8 @@ func (m *mixed) startFails(t *testing.T) {
 	}
 }
 
-// deafApp: a Go app that goes on although its context has ended takes its
-// program with it, soon after the stop timeout.
+// deafApp: a Go app ignores the end of its context. Soon after the stop timeout its whole program
+// must end.
 func (m *mixed) deafApp(t *testing.T) {
 	m.startOn("deaf", "node3")
 	begin := time.Now()
@@ -212,7 +204,7 @@ func (m *mixed) deafApp(t *testing.T) {
 	}
 }
 
-// steady checks that a newcomer that was refused moved nothing.
+// steady checks that f, in which a new node is refused, does not disturb the running apps.
 func (m *mixed) steady(t *testing.T, f func()) {
 	t.Helper()
 	before := len(m.j.of("myapp"))
@@ -246,14 +238,14 @@ func (m *mixed) otherSpecification(t *testing.T) {
 
 func (m *mixed) otherCookie(t *testing.T) {
 	m.steady(t, func() {
-		e := m.ends(m.begin("node5", func(o *manager.Options) { o.Cookie = cookie(t, "another-cookie-0123456789-abcdef") }))
+		e := m.ends(m.begin("node5", func(o *manager.Options) { o.Cookie = cookie(t, testcookie.Of("another")) }))
 		if e.Code != manager.ExitRefused || e.Hint == "" {
 			t.Errorf("exit %+v", e)
 		}
 	})
 }
 
-// nameTaken: of two lives of one name the second ends, and says why.
+// nameTaken: if two nodes have the same name, the second one ends and says why.
 func (m *mixed) nameTaken(t *testing.T) {
 	m.boot("node4", m.apps("node4"))
 	m.eventually("node4 is back", func() bool { return m.nodes["node4"].n.View().Session != "" })
@@ -272,7 +264,7 @@ func (m *mixed) nameTaken(t *testing.T) {
 	}
 }
 
-// clientLeaves: its app fails over to a voter after the Timeout.
+// clientLeaves: the app of node4 moves to a voter after the Timeout.
 func (m *mixed) clientLeaves(t *testing.T) {
 	begin := time.Now()
 	if e := m.halt("node4"); e.Code != manager.ExitOK {
@@ -293,15 +285,15 @@ func (m *mixed) clientLeaves(t *testing.T) {
 	}
 }
 
-// TestBarrierNamesWhoIsMissing: a mandatory node that has another cookie is
-// there, but it is no member: it is named with the reason, and ends itself,
-// since everybody refuses it.
+// TestBarrierNamesWhoIsMissing: a mandatory node runs with another cookie, so it is not a member.
+// The other nodes name it with the reason. It ends itself, since everybody refuses it.
 func TestBarrierNamesWhoIsMissing(t *testing.T) {
+	t.Parallel()
 	c := configuredCluster(t, `sync: {mandatory: [node1@lxw, node2@lxw, node3@lxw, node4@lxw], timeout: 6s}
 distributed:
   - {app: myapp, timeout: 2s, nodes: [node1@lxw, [node2@lxw, node3@lxw]]}
 `)
-	odd := c.begin("node3", func(o *manager.Options) { o.Cookie = cookie(t, "another-cookie-0123456789-abcdef") })
+	odd := c.begin("node3", func(o *manager.Options) { o.Cookie = cookie(t, testcookie.Of("another")) })
 	n1, n2 := c.begin("node1"), c.begin("node2")
 	if e := c.ends(odd); e.Code != manager.ExitRefused || !strings.Contains(e.Reason, "cookie") {
 		t.Errorf("node3: exit %+v", e)

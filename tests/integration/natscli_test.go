@@ -15,14 +15,14 @@ import (
 	"github.com/regent/regent/tests/natscli"
 )
 
-// cli is the nats CLI at a context of a cluster.
+// cli runs the nats CLI with a context for the cluster.
 type cli struct {
 	*host
 	nats, context string
-	url           string // of a node
+	url           string // of one node
 }
 
-// run returns what a command prints.
+// run returns the output of a command.
 func (c *cli) run(args ...string) string {
 	c.t.Helper()
 	return c.output(c.nats, append([]string{"--context", c.context}, args...)...)
@@ -38,11 +38,11 @@ func (c *cli) output(path string, args ...string) string {
 	if r.code != 0 {
 		c.t.Fatalf("%s %s: exit code %d\n%s%s", filepath.Base(path), strings.Join(args, " "), r.code, r.out, r.errOut)
 	}
-	c.t.Logf("$ %s %s\n%s", filepath.Base(path), strings.Join(args, " "), r.out) // docs/nats-cli.md is made of these
+	c.t.Logf("$ %s %s\n%s", filepath.Base(path), strings.Join(args, " "), r.out) // for docs/nats-cli.md
 	return r.out
 }
 
-// shows runs a command whose output has to match each of patterns.
+// shows runs a command. Its output must match all patterns.
 func (c *cli) shows(args []string, patterns ...string) {
 	c.t.Helper()
 	c.matches(strings.Join(args, " "), c.run(args...), patterns)
@@ -57,9 +57,10 @@ func (c *cli) matches(what, out string, patterns []string) {
 	}
 }
 
-// TestNATSCLI: the stock nats CLI, with the context that "cookie creds" makes,
-// shows a person what the cluster is and does.
+// TestNATSCLI: the normal nats CLI shows the state of the cluster, with a context from "regent
+// cookie creds".
 func TestNATSCLI(t *testing.T) {
+	t.Parallel()
 	c := &cli{host: newHost(t), nats: natscli.Path(t), context: "regent"}
 	cluster := newCluster(t)
 	cluster.cookie = cookie(t, strings.TrimSpace(c.read("cookie")))
@@ -96,8 +97,8 @@ func TestNATSCLI(t *testing.T) {
 	c.shows([]string{"server", "report", "connections"}, `node1@lxw`)
 }
 
-// messages: what a command sends to a process, as it passes. It is sent until
-// enough was seen.
+// messages watches the messages that a command sends to a process. It repeats the command until
+// enough has been seen.
 func (c *cli) messages() {
 	c.t.Helper()
 	p := start(c.t, c.dir, c.env, c.nats, "--context", c.context, "sub", "regent.default.node.>", "--count", "20")
@@ -116,13 +117,13 @@ func (c *cli) messages() {
 	})
 }
 
-// creds makes credentials as a user does.
+// creds makes credentials, as a user does.
 func (c *cli) creds(url string, args ...string) {
 	c.t.Helper()
 	c.output(c.path, append([]string{"cookie", "creds", "--server", url}, args...)...)
 }
 
-// ownership: the record of an app begins with what people look for.
+// ownership: the record of an app begins with the owner, which people look for first.
 func (c *cli) ownership() {
 	c.t.Helper()
 	out := c.run("kv", "get", "regent_default", "app.myapp", "--raw")
@@ -141,8 +142,7 @@ func (c *cli) ownership() {
 	}
 }
 
-// events: the history, as "stream view" shows it at a terminal, and without
-// one.
+// events reads the history, also with "stream view", which needs a terminal.
 func (c *cli) events() {
 	c.t.Helper()
 	started := []string{`regent\.default\.event\.app_started\.myapp`, `"type":"app_started","app":"myapp","node":"node1@lxw"`}
@@ -157,7 +157,7 @@ func (c *cli) events() {
 	c.matches("stream view", out, started)
 }
 
-// requests: the micro service of a node, without knowing anything of it.
+// requests calls the service of a node with plain NATS requests.
 func (c *cli) requests() {
 	c.t.Helper()
 	var doc manager.ClusterStatus

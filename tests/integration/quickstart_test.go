@@ -8,12 +8,12 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/regent/regent/embedded/embeddedtest/port"
 	"github.com/regent/regent/manager"
-	"github.com/regent/regent/manager/machine"
+	"github.com/regent/regent/policy/machine"
+	"github.com/regent/regent/tests/port"
 )
 
-// page is a documentation page as blocks of code in their sections.
+// page has the code blocks of a documentation page.
 type page struct {
 	t      *testing.T
 	blocks map[string][]string // by heading
@@ -43,8 +43,8 @@ func readPage(t *testing.T, path string) page {
 	return p
 }
 
-// commands are the arguments of the lines of a section that run regent. What
-// stands behind wide space is a remark.
+// commands returns the arguments of all lines in a section that run regent. Text after two spaces
+// is a remark.
 func (p page) commands(heading string) (out [][]string) {
 	p.t.Helper()
 	for _, block := range p.blocks[heading] {
@@ -61,8 +61,8 @@ func (p page) commands(heading string) (out [][]string) {
 	return out
 }
 
-// TestQuickstart does what docs/quickstart.md says on one machine, with its
-// own configuration and commands, on free ports.
+// TestQuickstart does what docs/quickstart.md says for one machine. It uses the configuration and
+// the commands of the page, with free ports.
 func TestQuickstart(t *testing.T) {
 	t.Parallel()
 	doc := readPage(t, "../../docs/quickstart.md")
@@ -72,7 +72,7 @@ func TestQuickstart(t *testing.T) {
 	h.write("cluster.yaml", doc.blocks[setup][0]+fmt.Sprintf(
 		"\naddresses:\n  node1@lxw: {client: \"127.0.0.1:%d\", cluster: \"127.0.0.1:%d\"}\n  node2@lxw: {client: \"127.0.0.1:%d\", cluster: \"127.0.0.1:%d\"}\n  node3@lxw: {client: \"127.0.0.1:%d\", cluster: \"127.0.0.1:%d\"}\n",
 		ports[0], ports[1], ports[2], ports[3], ports[4], ports[5]))
-	if err := os.Remove(h.file("cookie")); err != nil { // the page makes one
+	if err := os.Remove(h.file("cookie")); err != nil { // a command of the page makes one
 		t.Fatal(err)
 	}
 	at := fmt.Sprintf("127.0.0.1:%d", ports[2])
@@ -99,7 +99,7 @@ func TestQuickstart(t *testing.T) {
 		}
 	}
 	runsOn("node1@lxw", "normal")
-	nodes["node1@lxw"].kill() // the page's pkill -9
+	nodes["node1@lxw"].kill() // the page says: pkill -9
 	runsOn("", "failover")
 	boot(first)
 	runsOn("node1@lxw", "takeover")

@@ -11,14 +11,12 @@ import (
 	"time"
 
 	"github.com/regent/regent/manager"
-	"github.com/regent/regent/manager/machine"
+	"github.com/regent/regent/policy/machine"
 )
 
-// TestDamagedStore: the files of a stopped voter are damaged, as by a bad disk,
-// and it comes back. The other two go on with what they have: the app stays
-// where it is, under the same epoch. The voter rejoins; if its server can't be
-// brought up over the damage, it does so without its store, as
-// docs/operations.md says.
+// TestDamagedStore: a voter is stopped, its files are damaged as by a bad disk, and it starts
+// again. The app must stay on its node with the same epoch. The damaged voter must rejoin. If its
+// server can't start, the test deletes its store first, as docs/operations.md says.
 func TestDamagedStore(t *testing.T) {
 	t.Parallel()
 	m := newHost(t)
@@ -43,7 +41,7 @@ func TestDamagedStore(t *testing.T) {
 	}
 	for _, damage := range []struct {
 		name  string
-		files string // their suffix
+		files string // suffix of the damaged files
 		do    func(text []byte) []byte
 	}{
 		{"blocks cut in half", ".blk", func(text []byte) []byte { return text[:len(text)/2] }},
@@ -77,7 +75,7 @@ func TestDamagedStore(t *testing.T) {
 	}
 }
 
-// within polls a node's status until it is as expected, or time is up.
+// within asks a node for its status until ok returns true or the time is over.
 func (m *host) within(limit time.Duration, client string, ok func(manager.ClusterStatus) bool) bool {
 	m.t.Helper()
 	for deadline := time.Now().Add(limit); time.Now().Before(deadline); time.Sleep(50 * time.Millisecond) {

@@ -12,10 +12,10 @@ import (
 
 	"github.com/creack/pty"
 
-	"github.com/regent/regent/manager/proc"
+	"github.com/regent/regent/bus/proc"
 )
 
-// talkers starts a voter and a node that is its client.
+// talkers starts a voter and a node without its own server.
 func talkers(t *testing.T) *host {
 	t.Helper()
 	m := newHost(t)
@@ -24,7 +24,7 @@ distributed:
   - {app: myapp, timeout: 2s, nodes: [node1@lxw, node2@lxw]}
 apps: {myapp: {command: [sleep, "1000"]}}
 `, "node1@lxw", "node2@lxw")
-	m.write("exec.yaml", "allow_exec: true\n") // on node2 alone
+	m.write("exec.yaml", "allow_exec: true\n") // only on node2
 	m.begin("node", "--sname", "node1@lxw", "--config", "two.yaml")
 	m.begin("node", "--sname", "node2@lxw", "--config", "two.yaml", "--config", "exec.yaml")
 	for _, n := range []string{"node1@lxw", "node2@lxw"} {
@@ -37,7 +37,7 @@ apps: {myapp: {command: [sleep, "1000"]}}
 	return m
 }
 
-// prints runs regent, which must end well, and returns what it prints.
+// prints runs regent, which must succeed, and returns its output.
 func (m *host) prints(args ...string) string {
 	m.t.Helper()
 	r := m.run(args...)
@@ -47,7 +47,7 @@ func (m *host) prints(args ...string) string {
 	return strings.TrimSpace(r.out)
 }
 
-// TestTalk drives the messages of the command line against real nodes.
+// TestTalk sends messages to real nodes from the command line.
 func TestTalk(t *testing.T) {
 	t.Parallel()
 	m := talkers(t)
@@ -97,14 +97,13 @@ func TestTalk(t *testing.T) {
 	} {
 		m.fails(2, nil, strings.Fields(args)...)
 	}
-	// This program is in no list of nodes.
+	// No list of nodes has this program.
 	if out := m.prints("nodes", "--all"); strings.Contains(out, "cli-") {
 		t.Errorf("clients are listed:\n%s", out)
 	}
 }
 
-// exec runs commands of the operating system, which node2 allows and node1 does
-// not.
+// exec runs commands of the operating system. node2 allows that and node1 does not.
 func (m *host) exec() {
 	m.t.Helper()
 	for _, tc := range []struct {
@@ -119,7 +118,7 @@ func (m *host) exec() {
 			m.t.Errorf("exec %q: %s, expected %s", tc.words, out, tc.want)
 		}
 	}
-	// The most that JSON makes of bytes still fits into one answer.
+	// These bytes need the most space in JSON. The answer must still fit.
 	if out := m.prints("rpc", "node2@lxw", "exec", "--", "head", "-c", "300000", "/dev/zero"); !strings.Contains(out, `"status":0`) || !strings.Contains(out, `"truncated":true`) {
 		m.t.Errorf("300,000 zeros: %d bytes, beginning with %.40s", len(out), out)
 	}
@@ -130,7 +129,8 @@ func (m *host) exec() {
 	m.fails(1, []string{"timeout_ms is -1"}, "rpc", "node2@lxw", "exec", `{"command":["echo"],"timeout_ms":-1}`)
 }
 
-// TestNet: connect, disconnect and allow, one node's list being nobody else's.
+// TestNet checks "net connect", "disconnect" and "allow". The list of allowed nodes applies only to
+// its own node.
 func TestNet(t *testing.T) {
 	t.Parallel()
 	m := talkers(t)
@@ -142,7 +142,7 @@ func TestNet(t *testing.T) {
 	}
 	m.fails(1, []string{"not connected to node2@lxw"}, "net", "disconnect", "node2@lxw", "--on", "node1@lxw")
 	m.fails(1, []string{"node9@lxw is not there"}, "net", "connect", "node9@lxw", "--on", "node1@lxw")
-	m.prints("net", "connect", "node1@lxw", "--on", "node2@lxw") // and back
+	m.prints("net", "connect", "node1@lxw", "--on", "node2@lxw") // connects again
 	m.prints("net", "disconnect", "node1@lxw", "--on", "node2@lxw")
 	m.prints("net", "allow", "node1@lxw", "--on", "node2@lxw")
 	m.prints("net", "connect", "node1@lxw", "--on", "node2@lxw")
@@ -150,7 +150,7 @@ func TestNet(t *testing.T) {
 	m.fails(1, []string{"disallowed node"}, "ping", "node2@lxw")
 	m.fails(2, nil, "net", "connect", "no-name")
 	m.fails(2, nil, "net", "forget", "node1@lxw")
-	// Apps are not concerned.
+	// This does not affect apps.
 	m.prints("start", "myapp", "--all")
 	if out := m.prints("nodes", "--known"); !strings.Contains(out, "node1@lxw") || !strings.Contains(out, "node2@lxw") {
 		t.Errorf("known: %s", out)
@@ -158,7 +158,7 @@ func TestNet(t *testing.T) {
 	m.fails(2, nil, "nodes", "--known", "--all")
 }
 
-// TestRemsh types into a terminal.
+// TestRemsh types commands into a terminal.
 func TestRemsh(t *testing.T) {
 	t.Parallel()
 	m := talkers(t)
@@ -178,7 +178,7 @@ func TestRemsh(t *testing.T) {
 	read := make(chan struct{})
 	go func() {
 		defer close(read)
-		_, _ = io.Copy(&screen, tty) // until the terminal is gone
+		_, _ = io.Copy(&screen, tty) // until the terminal is closed
 	}()
 	t.Cleanup(func() {
 		_ = cmd.Process.Kill() // it may have ended
@@ -202,7 +202,7 @@ func TestRemsh(t *testing.T) {
 	count("(node2@lxw)> ", 1)
 	typed("ec\t'a b'\r") // Tab completes
 	count(`"a b"`, 1)
-	typed("\x1b[A\r") // the line before
+	typed("\x1b[A\r") // Up repeats the last line
 	count(`"a b"`, 2)
 	typed("spawn no\t\r")
 	count("<node2@lxw/", 1)
@@ -211,13 +211,13 @@ func TestRemsh(t *testing.T) {
 	typed("send inbox 'good day'\r")
 	typed("inbox\r")
 	count(`"value":"good day"`, 1)
-	typed("\x04") // the end
+	typed("\x04") // Ctrl-D ends it
 	if err := cmd.Wait(); err != nil {
 		t.Errorf("%v\n%q", err, screen.String())
 	}
 }
 
-// TestRemshReadsLines: what is no terminal is a script, without a prompt.
+// TestRemshReadsLines: without a terminal, remsh reads a script and prints no prompt.
 func TestRemshReadsLines(t *testing.T) {
 	t.Parallel()
 	m := talkers(t)

@@ -6,24 +6,26 @@ import (
 	"testing"
 
 	"github.com/regent/regent/manager"
+	"github.com/regent/regent/policy/machine"
 )
 
-// TestTypes: what the end of an app of each type does to its node:
-// it stays, or ends with 8 and says why.
+// TestTypes: an app ends by itself. Depending on the type of the app, its node
+// continues, or ends with exit code 8 and says why.
 func TestTypes(t *testing.T) {
 	t.Parallel()
 	m := newHost(t)
 	client := m.configure("one.yaml", oneNode, "node1@lxw")["node1@lxw"]
 	for _, tt := range []struct {
 		kind, command string
-		code          int // 0: the node stays
+		code          int              // 0: the node continues
+		state         machine.AppState // state of the app if the node continues
 	}{
-		{"temporary", "exit 3", 0},
-		{"temporary", "exit 0", 0},
-		{"transient", "exit 0", 0},
-		{"transient", "exit 3", 8},
-		{"permanent", "exit 0", 8},
-		{"permanent", "exit 3", 8},
+		{"temporary", "exit 3", 0, manager.AppFailed}, // there is no other node to try
+		{"temporary", "exit 0", 0, manager.AppStopped},
+		{"transient", "exit 0", 0, manager.AppStopped},
+		{"transient", "exit 3", 8, ""},
+		{"permanent", "exit 0", 8, ""},
+		{"permanent", "exit 3", 8, ""},
 	} {
 		t.Run(tt.kind+" "+tt.command, func(t *testing.T) {
 			m.t = t
@@ -36,8 +38,8 @@ func TestTypes(t *testing.T) {
 				p.says("regent: node node1@lxw: ", tt.kind+" app myapp terminated")
 				return
 			}
-			m.until("myapp is stopped, the node up", client, func(d manager.ClusterStatus) bool {
-				return d.Apps[0].State == manager.AppStopped && d.Apps[0].Epoch > 0
+			m.until("myapp is "+string(tt.state)+", the node up", client, func(d manager.ClusterStatus) bool {
+				return len(d.Apps) > 0 && d.Apps[0].State == tt.state && d.Apps[0].Epoch > 0
 			})
 			if code := p.terminate(); code != 0 {
 				t.Errorf("the node ended with %d when told to", code)

@@ -18,13 +18,12 @@ import (
 	"github.com/nats-io/nats.go/jetstream"
 
 	"github.com/regent/regent/bus/cred"
-	"github.com/regent/regent/embedded/embeddedtest/port"
-	"github.com/regent/regent/kv"
 	"github.com/regent/regent/manager"
+	"github.com/regent/regent/policy/audit"
+	"github.com/regent/regent/tests/port"
 )
 
-// ledgered is three nodes that show their metrics, and an app that writes down
-// who it is.
+// ledgered has three nodes that show their metrics, and an app that writes down its process IDs.
 type ledgered struct {
 	*host
 	clients, web map[string]string
@@ -50,8 +49,8 @@ func (g *ledgered) boot(name string) {
 	g.nodes[name] = g.begin("node", "--sname", name, "--config", "three.yaml", "--data", "data-"+name, "--start", "myapp", "--http", g.web[name])
 }
 
-// runsOn waits until node asked says that the app runs there, by more than an
-// epoch.
+// runsOn waits until the node asked says that the app runs on node, with an epoch above the given
+// one.
 func (g *ledgered) runsOn(node, asked string, epoch uint64) uint64 {
 	g.t.Helper()
 	doc := g.until("it runs on "+node, g.clients[asked], func(d manager.ClusterStatus) bool {
@@ -70,7 +69,7 @@ func (g *ledgered) pid() int {
 	return pid
 }
 
-// does runs a command that must succeed.
+// does runs a command, which must succeed.
 func (g *ledgered) does(args ...string) result {
 	g.t.Helper()
 	r := g.run(append(args, "--server", "tls://"+g.clients["node2@lxw"])...)
@@ -80,7 +79,7 @@ func (g *ledgered) does(args ...string) result {
 	return r
 }
 
-// shown is what a node says over HTTP.
+// shown returns what a node answers over HTTP.
 func (g *ledgered) shown(node, path string) (int, string) {
 	g.t.Helper()
 	client := http.Client{Timeout: 10 * time.Second}
@@ -106,7 +105,7 @@ func (g *ledgered) eventually(what string, ok func() bool) {
 	}
 }
 
-// verdict is what regent verify --json prints.
+// verdict is the output of "regent verify --json".
 type verdict struct {
 	OK                            bool
 	Events, Claims, Instances     int
@@ -115,7 +114,7 @@ type verdict struct {
 	Findings                      []struct {
 		Kind, App, Text string
 		Exact           bool
-		Events          []kv.Event
+		Events          []audit.Event
 		Records         []map[string]any
 	}
 	NotJudged []struct{ Text string } `json:"not_judged"`
@@ -130,9 +129,9 @@ func (g *ledgered) verify() (v verdict, r result) {
 	return v, r
 }
 
-// TestVerify: an ordinary life with a failover, takeovers, a stop and a restart in
-// place proves itself; violations that are planted are found, and what nodes can
-// see at once they say at once.
+// TestVerify: a cluster goes through a failover, takeovers, a stop and a restart on the same node.
+// "regent verify" must find no violation. Then the test plants violations, and verify must find
+// them. Nodes must report at once those that they can see.
 func TestVerify(t *testing.T) {
 	t.Parallel()
 	g := newLedgered(t)
@@ -168,7 +167,7 @@ func (g *ledgered) ordinary() {
 func (g *ledgered) proved() {
 	g.t.Helper()
 	wardens := g.wardens()
-	lives := len(three) + 1 + wardens // node1@lxw had two, and a warden that writes is one of its own
+	lives := len(three) + 1 + wardens // node1@lxw had two lives; a warden that writes an event counts as one more
 	var v verdict
 	var r result
 	g.eventually("the ledger has all of it", func() bool {
@@ -205,7 +204,7 @@ func (g *ledgered) proved() {
 	})
 }
 
-// metered is the first line that node2's metrics lack.
+// metered returns the first line that node2's metrics lack, or "".
 func (g *ledgered) metered(wardens int) (missing string) {
 	g.t.Helper()
 	_, metrics := g.shown("node2@lxw", "/metrics")
@@ -221,14 +220,13 @@ func (g *ledgered) metered(wardens int) (missing string) {
 	return ""
 }
 
-// wardens is how many deaths the wardens have certified: that of node1@lxw as a
-// rule, and none if its warden was so slow on a busy host that another node ended
-// it and certified the death in its place.
+// wardens returns how many deaths the wardens have certified: usually one, that of node1@lxw. On a
+// busy host the warden may be too slow. Then another node certifies the death, and the result is 0.
 func (g *ledgered) wardens() (n int) {
 	g.t.Helper()
 	g.eventually("a certificate in the history", func() bool {
 		out := g.does("events", "--node", "node1@lxw").out
-		n = strings.Count(out, "by its warden")
+		n = strings.Count(out, "its warden killed")
 		return strings.Contains(out, "certified")
 	})
 	return n
@@ -250,7 +248,7 @@ func (g *ledgered) dial() *nats.Conn {
 	if err != nil {
 		g.t.Fatal(err)
 	}
-	login, err := authority.ConnOptions(cred.App, "node3@lxw")
+	login, err := authority.ConnOptions(cred.Cluster, "node3@lxw")
 	if err != nil {
 		g.t.Fatal(err)
 	}
@@ -262,15 +260,15 @@ func (g *ledgered) dial() *nats.Conn {
 	return nc
 }
 
-// plantEvent writes down an instance that nobody had a right to.
+// plantEvent records an instance without a claim.
 func (g *ledgered) plantEvent() {
 	g.t.Helper()
 	js, err := jetstream.New(g.dial())
 	if err != nil {
 		g.t.Fatal(err)
 	}
-	data, err := json.Marshal(kv.Event{
-		Schema: 1, Time: time.Now(), Type: kv.AppStarting, App: "myapp", Node: "node9@lxw", Epoch: 99, Session: "s", Claim: "c", Run: 1,
+	data, err := json.Marshal(audit.Event{
+		Schema: 1, Time: time.Now(), Type: audit.AppStarting, App: "myapp", Node: "node9@lxw", Epoch: 99, Session: "s", Claim: "c", Run: 1,
 		By: "node9@lxw", Life: "planted", N: 1, Clock: "another", Mono: 1,
 	})
 	if err != nil {
@@ -281,8 +279,7 @@ func (g *ledgered) plantEvent() {
 	}
 }
 
-// plantRecord lets the record's epoch go back, as a store that was set back
-// would.
+// plantRecord sets the epoch of the record back, as if the store had been set back.
 func (g *ledgered) plantRecord() {
 	g.t.Helper()
 	js, err := jetstream.New(g.dial())
@@ -320,7 +317,7 @@ func (g *ledgered) refuted() {
 			return strings.Contains(text, `regent_double_owner_total{app="myapp"} 1`)
 		})
 	}
-	g.runsOn("node1@lxw", "node2@lxw", 1) // it asserts itself and runs on
+	g.runsOn("node1@lxw", "node2@lxw", 1) // its owner writes the record again, and the app keeps running
 	var v verdict
 	var r result
 	by := map[string]bool{}

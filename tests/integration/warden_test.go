@@ -16,12 +16,11 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/regent/regent/manager"
-	"github.com/regent/regent/manager/samehost"
+	"github.com/regent/regent/manager/run/samehost"
 )
 
-// tree is an app that makes trouble for whoever ends it: it ignores SIGTERM, and
-// has a child, a grandchild that was orphaned, and, as daemons do, one in a
-// process session of its own. Each writes its pid down.
+// tree is an app that is hard to kill. It ignores SIGTERM. It has a child, a grandchild without a
+// parent, and a daemon in its own session. Each process writes down its ID.
 const tree = `trap '' TERM
 echo "$$ leader $REGENT_NODE" >>pids
 sh -c 'trap "" TERM; echo "$$ child $REGENT_NODE" >>pids; sleep 1000' &
@@ -30,7 +29,7 @@ setsid sh -c 'echo "$$ daemon $REGENT_NODE" >>pids; exec sleep 1000' &
 while :; do sleep 1; done
 `
 
-// guarded is three nodes on one host with an app of that kind.
+// guarded has three nodes on one host, with the app tree.
 type guarded struct {
 	*host
 	clients map[string]string
@@ -53,8 +52,8 @@ func newGuarded(t *testing.T) *guarded {
 	return g
 }
 
-// canTakeOver reports whether every node has a session, which it has only once
-// it trusts the bucket, and has been told to start the app.
+// canTakeOver reports whether every node has a session and was told to start the app. A node gets a
+// session only after it trusts the bucket.
 func canTakeOver(d manager.ClusterStatus) bool {
 	for _, n := range d.Nodes {
 		if n.Session == "" {
@@ -69,8 +68,7 @@ func (g *guarded) boot(name string, more ...string) {
 	g.nodes[name] = g.begin(append([]string{"node", "--sname", name, "--config", "three.yaml", "--data", "data-" + name, "--start", "myapp"}, more...)...)
 }
 
-// runsOn waits until the app's processes on a node are all there, and returns
-// them.
+// runsOn waits until all processes of the app run on a node, and returns them.
 func (g *guarded) runsOn(node string) []int {
 	g.t.Helper()
 	for deadline := time.Now().Add(runMax); time.Now().Before(deadline); time.Sleep(5 * time.Millisecond) {
@@ -82,11 +80,10 @@ func (g *guarded) runsOn(node string) []int {
 	return nil
 }
 
-// roles are the parts of the tree; the last leaves its group.
+// roles are the processes of tree. The last one leaves the process group.
 var roles = []string{"leader", "child", "orphan", "daemon"}
 
-// pids are the processes of the app on a node in the order of roles; they write
-// themselves down in any.
+// pids returns the processes of the app on a node, in the order of roles.
 func (g *guarded) pids(node string) (pids []int) {
 	text := g.read("pids")
 	for _, role := range roles {
@@ -101,7 +98,7 @@ func (g *guarded) pids(node string) (pids []int) {
 	return pids
 }
 
-// sweep ends what no test should leave.
+// sweep kills all nodes and the processes that are left of the app.
 func (g *guarded) sweep() {
 	for _, p := range g.nodes {
 		p.kill()
@@ -121,7 +118,7 @@ func alive(pid int) bool {
 	return err == nil && !p.Gone()
 }
 
-// cgroups reports whether the node could put its apps into cgroups.
+// cgroups reports whether the nodes could put their apps into cgroups.
 func (g *guarded) cgroups() bool {
 	for _, p := range g.nodes {
 		if strings.Contains(p.errOut.String(), "no cgroups to put apps in") {
@@ -131,7 +128,7 @@ func (g *guarded) cgroups() bool {
 	return true
 }
 
-// warden is the second process of a node, its child.
+// warden returns the warden of a node, which is its child process.
 func (g *guarded) warden(node string) int {
 	g.t.Helper()
 	for deadline := time.Now().Add(runMax); time.Now().Before(deadline); time.Sleep(5 * time.Millisecond) {
@@ -144,10 +141,18 @@ func (g *guarded) warden(node string) int {
 }
 
 func wardenOf(agent int) int {
+	if pids := childrenOf(agent, "regent-warden"); len(pids) > 0 {
+		return pids[0]
+	}
+	return 0
+}
+
+// childrenOf returns the child processes of a node that have this name.
+func childrenOf(agent int, name string) (pids []int) {
 	files, _ := filepath.Glob("/proc/[0-9]*/cmdline")
 	for _, f := range files {
 		line, err := os.ReadFile(f)
-		if err != nil || !strings.HasPrefix(string(line), "regent-warden\x00") {
+		if err != nil || !strings.HasPrefix(string(line), name+"\x00") {
 			continue
 		}
 		pid, _ := strconv.Atoi(filepath.Base(filepath.Dir(f)))
@@ -157,13 +162,13 @@ func wardenOf(agent int) int {
 		}
 		_, after, _ := strings.Cut(string(stat), ") ")
 		if f := strings.Fields(after); len(f) > 1 && f[1] == strconv.Itoa(agent) {
-			return pid
+			pids = append(pids, pid)
 		}
 	}
-	return 0
+	return pids
 }
 
-// watched notes the moment at which each of pids is gone, by its descriptor.
+// watched tells which of some processes are still alive.
 type watched struct {
 	fds  []int
 	pids []int
@@ -187,7 +192,7 @@ func watch(t *testing.T, pids ...int) *watched {
 	return w
 }
 
-// left are those that are alive.
+// left returns the processes that are alive.
 func (w *watched) left() (pids []int) {
 	for i, fd := range w.fds {
 		poll := []unix.PollFd{{Fd: int32(fd), Events: unix.POLLIN}}
@@ -202,7 +207,7 @@ func (w *watched) left() (pids []int) {
 	return pids
 }
 
-// all waits for the end of all.
+// all waits until all are gone.
 func (w *watched) all(t *testing.T, limit time.Duration) {
 	t.Helper()
 	for deadline := time.Now().Add(limit); len(w.left()) > 0; time.Sleep(time.Millisecond) {
@@ -212,8 +217,8 @@ func (w *watched) all(t *testing.T, limit time.Duration) {
 	}
 }
 
-// moved waits until the app has begun elsewhere, and fails if anything of the
-// old instance was alive then. The daemon counts only where there are cgroups.
+// moved waits until the app has begun on another node. It fails the test if a process of the old
+// instance was still alive then. The daemon counts only if there are cgroups.
 func (g *guarded) moved(old []int, w *watched) (to string, took time.Duration) {
 	g.t.Helper()
 	begin := time.Now()
@@ -238,7 +243,7 @@ func (g *guarded) moved(old []int, w *watched) (to string, took time.Duration) {
 func (g *guarded) end() {
 	g.t.Helper()
 	for n, p := range g.nodes {
-		if !alive(p.cmd.Process.Pid) { // its warden may be at work yet
+		if !alive(p.cmd.Process.Pid) { // its warden may still be busy
 			p.end()
 			continue
 		}
@@ -259,8 +264,8 @@ func signal(t *testing.T, sig syscall.Signal, pids ...int) {
 	}
 }
 
-// TestWardenAfterKill (A-29, A-63): after kill -9 of the agent the app's whole tree is gone
-// and certified before anybody starts the app elsewhere (S4).
+// TestWardenAfterKill (A-29, A-63): after kill -9 of a node, all processes of the app must be gone
+// before another node starts the app. The death must be certified (S4).
 func TestWardenAfterKill(t *testing.T) {
 	t.Parallel()
 	g := newGuarded(t)
@@ -278,23 +283,23 @@ func TestWardenAfterKill(t *testing.T) {
 	g.end()
 }
 
-// certified waits for a certificate in the history: the warden's as a rule, and
-// on a host so busy that the warden takes longer than a renewal, another node's.
+// certified waits for the certificate in the history. Usually the warden writes it. If the warden
+// needs longer than a renewal period on a busy host, another node does.
 func (g *guarded) certified(node, client string) {
 	g.t.Helper()
 	var r result
 	for deadline := time.Now().Add(runMax); time.Now().Before(deadline); time.Sleep(50 * time.Millisecond) {
 		r = g.host.run("events", "--server", "tls://"+client, "--node", node)
 		if strings.Contains(r.out, "certified") {
-			g.t.Logf("certified by its warden: %t", strings.Contains(r.out, "by its warden"))
+			g.t.Logf("certified by its warden: %t", strings.Contains(r.out, "its warden killed"))
 			return
 		}
 	}
 	g.t.Errorf("no certificate in the history:\n%s%s", r.out, r.errOut)
 }
 
-// TestWardenAfterStop (A-35): an agent that stands still is dead by the deadline, with
-// its app, before anybody else starts it.
+// TestWardenAfterStop (A-35): a node is stopped with SIGSTOP. At its deadline the node and its app
+// must be killed, before another node starts the app.
 func TestWardenAfterStop(t *testing.T) {
 	t.Parallel()
 	g := newGuarded(t)
@@ -308,12 +313,12 @@ func TestWardenAfterStop(t *testing.T) {
 		t.Errorf("the failover of a node that stands still took %v", took)
 	}
 	w.all(t, 0)
-	g.nodes["node1@lxw"].says("right to run apps has run out")
+	g.nodes["node1@lxw"].says("the lease of the node has ended")
 	g.end()
 }
 
-// TestWardenKilled: another one is started, which knows what runs; the app is
-// not touched. One that stands still is replaced, too.
+// TestWardenKilled: a killed warden is replaced by a new one, which learns what runs. The app is
+// not touched. A stopped warden is replaced, too.
 func TestWardenKilled(t *testing.T) {
 	t.Parallel()
 	g := newGuarded(t)
@@ -323,7 +328,7 @@ func TestWardenKilled(t *testing.T) {
 		first := g.warden("node1@lxw")
 		gone := watch(t, first)
 		signal(t, sig, first)
-		if sig == syscall.SIGSTOP { // it is noticed when there is something to say
+		if sig == syscall.SIGSTOP { // the node notices only when it sends the warden something
 			gone.all(t, runMax)
 		}
 		for deadline := time.Now().Add(runMax); ; time.Sleep(5 * time.Millisecond) {
@@ -339,13 +344,12 @@ func TestWardenKilled(t *testing.T) {
 		}
 	}
 	g.armed("node1@lxw")
-	g.nodes["node1@lxw"].kill() // the new one knows the group
+	g.nodes["node1@lxw"].kill() // the new warden must know the process group
 	g.moved(old, w)
 	g.end()
 }
 
-// armed waits until the newest warden has been told everything: the agent says
-// so in its log, once for each.
+// armed waits until the newest warden knows everything. The node then logs the warden's process ID.
 func (g *guarded) armed(node string) {
 	g.t.Helper()
 	for deadline := time.Now().Add(runMax); time.Now().Before(deadline); time.Sleep(5 * time.Millisecond) {
@@ -357,9 +361,8 @@ func (g *guarded) armed(node string) {
 	g.t.Fatal("the new warden is not ready")
 }
 
-// TestWardenAndAgent: with both killed, or both standing still, the kernel ends
-// the app, and what it does not reach is ended by the other nodes of the host;
-// nobody starts the app before.
+// TestWardenAndAgent: node and warden are both killed or both stopped. The whole app must be gone
+// before another node starts it.
 func TestWardenAndAgent(t *testing.T) {
 	t.Parallel()
 	for _, sig := range []syscall.Signal{syscall.SIGKILL, syscall.SIGSTOP} {
@@ -369,7 +372,7 @@ func TestWardenAndAgent(t *testing.T) {
 			old := g.runsOn("node1@lxw")
 			w := watch(t, old...)
 			if !g.cgroups() {
-				w = watch(t, old[:3]...) // nobody could know of the daemon
+				w = watch(t, old[:3]...) // nobody can find the daemon
 			}
 			signal(t, sig, g.warden("node1@lxw"), g.nodes["node1@lxw"].cmd.Process.Pid)
 			to, took := g.moved(old, w)
@@ -381,15 +384,106 @@ func TestWardenAndAgent(t *testing.T) {
 	}
 }
 
-// TestWardenWithoutNetwork: a warden that can't reach the cluster kills all the
-// same; the lease tells the others.
+// treeMax is how long the processes of an app may outlive their node.
+const treeMax = time.Second
+
+// TestTreeDiesWithNode: all processes of an app must die with their node, even if no warden and no
+// other node is left on the host. The process that waits for the node's next command kills them. So
+// there must always be one, whatever happened to the one before.
+func TestTreeDiesWithNode(t *testing.T) {
+	t.Parallel()
+	for name, kill := range map[string]func(g *guarded, node, warden int){
+		"node and warden are killed": func(g *guarded, node, warden int) {
+			signal(g.t, syscall.SIGKILL, node, warden)
+		},
+		"so is all of the node's process group": func(g *guarded, node, warden int) {
+			signal(g.t, syscall.SIGKILL, warden, -node)
+		},
+		"the waiting process was killed before": func(g *guarded, node, warden int) {
+			waiting := watch(g.t, g.waiting(node))
+			signal(g.t, syscall.SIGKILL, waiting.pids...)
+			waiting.all(g.t, runMax)
+			g.waiting(node)
+			signal(g.t, syscall.SIGKILL, node, warden)
+		},
+		"all had stood still": func(g *guarded, node, warden int) {
+			signal(g.t, syscall.SIGSTOP, g.waiting(node), warden, node)
+			signal(g.t, syscall.SIGKILL, node, warden)
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			g := newLonely(t)
+			old := g.runsOn("node1@lxw")
+			node, warden := g.nodes["node1@lxw"].cmd.Process.Pid, g.warden("node1@lxw")
+			w := watch(t, old...)
+			if !g.cgroups() {
+				w = watch(t, old[:3]...) // nobody can find the daemon
+			}
+			kill(g, node, warden)
+			begin := time.Now()
+			w.all(t, treeMax)
+			t.Logf("the tree was gone after %v", time.Since(begin))
+			_ = syscall.Kill(old[3], syscall.SIGKILL)
+		})
+	}
+}
+
+// TestTreeIsEndedByTheNextLife: the waiting process is killed together with node and warden. The
+// kernel then kills the first process of the app. The node kills the others when it starts again.
+func TestTreeIsEndedByTheNextLife(t *testing.T) {
+	t.Parallel()
+	g := newLonely(t)
+	old := g.runsOn("node1@lxw")
+	leader, others := watch(t, old[0]), watch(t, old[1:3]...)
+	node, warden := g.nodes["node1@lxw"].cmd.Process.Pid, g.warden("node1@lxw")
+	waiting := g.waiting(node)
+	signal(t, syscall.SIGSTOP, warden, node) // so that the node can't start another waiting process
+	signal(t, syscall.SIGKILL, waiting, node, warden)
+	leader.all(t, treeMax)
+	if left := others.left(); len(left) != 2 {
+		t.Errorf("of the children %v only %v are alive: then the documentation can promise more", old[1:3], left)
+	}
+	<-g.nodes["node1@lxw"].done
+	g.boot("node1@lxw")
+	others.all(t, runMax)
+	_ = syscall.Kill(old[3], syscall.SIGKILL)
+	g.end()
+}
+
+// newLonely has only one node on its host, with the app tree.
+func newLonely(t *testing.T) *guarded {
+	t.Helper()
+	g := &guarded{host: newHost(t), nodes: map[string]*process{}}
+	g.write("tree.sh", tree)
+	g.write("pids", "")
+	g.clients = g.configure("three.yaml", oneNode+fmt.Sprintf("\napps: {myapp: {command: [sh, tree.sh], dir: %q, stop: {timeout: 200ms}}}", g.dir), "node1@lxw")
+	t.Cleanup(g.sweep)
+	g.boot("node1@lxw")
+	return g
+}
+
+// waiting returns the process that waits to become the node's next command.
+func (g *guarded) waiting(node int) int {
+	g.t.Helper()
+	for deadline := time.Now().Add(runMax); time.Now().Before(deadline); time.Sleep(time.Millisecond) {
+		if pids := childrenOf(node, "regent-exec"); len(pids) == 1 {
+			return pids[0]
+		}
+	}
+	g.t.Fatal("no process waits")
+	return 0
+}
+
+// TestWardenWithoutNetwork: a warden that can't reach the cluster must still kill the app. The
+// other nodes wait for the end of the lease.
 func TestWardenWithoutNetwork(t *testing.T) {
 	t.Parallel()
 	g := newGuarded(t)
 	old := g.runsOn("node1@lxw")
 	w := watch(t, old...)
 	for _, n := range three[1:] {
-		signal(t, syscall.SIGSTOP, g.nodes[n].cmd.Process.Pid) // its app's deadline does not run there
+		signal(t, syscall.SIGSTOP, g.nodes[n].cmd.Process.Pid) // these nodes run no app, so no deadline kills them
 	}
 	g.nodes["node1@lxw"].kill()
 	if g.cgroups() {
@@ -404,8 +498,8 @@ func TestWardenWithoutNetwork(t *testing.T) {
 	g.end()
 }
 
-// TestWardenModes: off is none, require is one before the first app, and
-// anything else is a mistake.
+// TestWardenModes: "off" starts no warden, "require" starts one before the first app, and other
+// values are errors.
 func TestWardenModes(t *testing.T) {
 	t.Parallel()
 	m, client := alone(t)

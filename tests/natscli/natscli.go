@@ -1,5 +1,5 @@
-// Package natscli gives tests the stock nats CLI, built from its module once
-// for all runs, below the user's cache directory.
+// Package natscli provides the normal nats CLI for tests. It is built once and kept in the user's
+// cache directory.
 package natscli
 
 import (
@@ -8,20 +8,22 @@ import (
 	"os/exec"
 	"path/filepath"
 	"regexp"
+	"sync"
 	"testing"
 )
 
-// The nats CLI that docs/nats-cli.md was written with.
+// The version of the nats CLI for which docs/nats-cli.md was written.
 const (
 	natsPackage = "github.com/nats-io/natscli/nats"
 	natsVersion = "v0.5.1"
 )
 
-// unreachable is what the go command says when there is no module proxy.
+// unreachable matches the errors of the go command if there is no module proxy.
 var unreachable = regexp.MustCompile(`dial tcp|no such host|connection refused|i/o timeout|TLS handshake timeout|proxyconnect|network is unreachable|module lookup disabled`)
 
-// Path is where the program lies. Where it is not there and can't be fetched,
-// the test is skipped.
+var building sync.Mutex
+
+// Path returns the path of the program. If it can't be downloaded, the test is skipped.
 func Path(t *testing.T) string {
 	t.Helper()
 	cache, err := os.UserCacheDir()
@@ -30,6 +32,8 @@ func Path(t *testing.T) string {
 	}
 	dir := filepath.Join(cache, "regent-test", "natscli-"+natsVersion)
 	path := filepath.Join(dir, "nats")
+	building.Lock()
+	defer building.Unlock()
 	if _, err := os.Stat(path); err == nil {
 		return path
 	}

@@ -6,7 +6,7 @@ import (
 	"time"
 )
 
-// fake is an engine whose nodes do what a test says.
+// fake is an engine whose nodes do what the test says.
 type fake struct {
 	side   string
 	events []Event
@@ -63,8 +63,8 @@ func played(t *testing.T, s *Scenario, side string, events []Event) *Trace {
 	return trace
 }
 
-// TestDifferencesNeedAnEntry: what differs without a line for each side is
-// found, and what has them is not.
+// TestDifferencesNeedAnEntry checks that a difference is reported, unless the scenario has a line
+// for each side.
 func TestDifferencesNeedAnEntry(t *testing.T) {
 	s := parse(t, "")
 	a, b := played(t, s, Erlang, started("n1", "normal")), played(t, s, Regent, started("n2", "normal"))
@@ -76,14 +76,13 @@ func TestDifferencesNeedAnEntry(t *testing.T) {
 	if got := Differences(s, a, b); len(got) != 0 {
 		t.Errorf("differences although they are expected: %q", got)
 	}
-	// Two engines of one side have no excuse.
+	// Two engines of the same side must not differ at all.
 	if got := Differences(s, b, played(t, parse(t, "erlang[B-1] expect runs myapp n2\nregent[B-1] expect runs myapp n1"), Regent, started("n1", "normal"))); len(got) != 1 {
 		t.Errorf("differences of one side: %q", got)
 	}
 }
 
-// TestEntriesAreAsserted: an entry whose difference is not there fails on the
-// side that does not differ.
+// TestEntriesAreAsserted checks that a scenario fails if a side does not differ as its line says.
 func TestEntriesAreAsserted(t *testing.T) {
 	s := parse(t, "erlang[B-1] expect runs myapp n1\nregent[B-1] expect runs myapp n2")
 	_, err := Play(&fake{side: Regent, events: started("n1", "normal")}, s)
@@ -92,7 +91,7 @@ func TestEntriesAreAsserted(t *testing.T) {
 	}
 }
 
-// TestMomentsAreNotEnough: what was expected still holds when all is calm.
+// TestMomentsAreNotEnough checks that a fact must still be true when nothing happens any more.
 func TestMomentsAreNotEnough(t *testing.T) {
 	s := parse(t, "expect started myapp n1 normal\nexpect runs myapp n1")
 	events := append(started("n1", "normal"), Event{At: 3, Kind: AppEnds, Node: "n1", App: "myapp"})
@@ -102,7 +101,7 @@ func TestMomentsAreNotEnough(t *testing.T) {
 	}
 }
 
-// slow gives its last event only after some time.
+// slow delays its last event.
 type slow struct{ fake }
 
 func (f *slow) Begin(*Scenario) (World, error) { return &slowWorld{fakeWorld{fake: &f.fake}}, nil }

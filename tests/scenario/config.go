@@ -6,16 +6,15 @@ import (
 	"strings"
 )
 
-// Config is the configuration of a node of regent, in YAML: takeovers and start types are
-// those of OTP unless the scenario wants others, and nothing is restarted in
-// place.
+// Config returns the configuration of a regent node in YAML, with Erlang's rules. Nothing is
+// restarted on the same node. Start types are those of OTP, unless the scenario wants others.
 func Config(s *Scenario, n string) string {
 	var b, apps, permissions strings.Builder
-	b.WriteString("lease: 6s\nkv_outage: 1.3s\n")
+	b.WriteString("rules: erlang\nlease: 6s\nkv_outage: 1.3s\n")
 	var specs strings.Builder
 	own, denied := s.AppsOf(n)
 	for _, a := range own {
-		keys := "restart: {max: 0}, stop: {timeout: 20s}"
+		keys := "stop: {timeout: 20s}"
 		if a.Groups != nil {
 			timeout := strconv.FormatInt(a.Timeout.Milliseconds(), 10) + "ms"
 			if a.Infinite {
@@ -32,7 +31,6 @@ func Config(s *Scenario, n string) string {
 			fmt.Fprintf(&specs, "  - {app: %s, timeout: %s, nodes: [%s]}\n", a.Name, timeout, strings.Join(groups, ", "))
 		}
 		if a.Groups != nil || a.Unloaded {
-			keys += ", takeover: " + map[bool]string{true: "exclusive", false: "overlap"}[a.Exclusive]
 			keys += ", start_type: " + map[bool]string{true: "full", false: "otp"}[a.Full]
 		}
 		if a.Prep {

@@ -1,10 +1,9 @@
-// Package scenario is the language in which the behaviour of distributed
-// applications is written down, once for everything that has them: the pure
-// machine in virtual time, real regent nodes, and real Erlang nodes. A scenario
-// is a file of testdata; docs/conformance.md describes the language.
+// Package scenario has the language that describes how distributed applications behave. The same
+// scenarios run on three systems: the machine of regent in virtual time, real regent nodes, and
+// real Erlang nodes. Each scenario is a file in testdata. docs/conformance.md describes the
+// language.
 //
-// Parse reads a file. An Engine makes a World of it, in which Play performs one
-// statement after the other, checks what is expected and returns the Trace: what
-// could be seen from outside, statement by statement. Differences compares two
-// traces; what may differ is what the file itself expects to.
+// Parse reads a file. An Engine makes a World for it. Play performs one statement after the other,
+// checks what the file expects, and returns a Trace of what could be seen from outside. Differences
+// compares two traces. They may differ only where the file says so.
 package scenario

@@ -11,7 +11,7 @@ import (
 	"time"
 )
 
-// ParseError is what is wrong with a file, and where.
+// ParseError says what is wrong with a file, and where.
 type ParseError struct {
 	File         string
 	Line, Column int
@@ -45,8 +45,8 @@ type parser struct {
 	s    *Scenario
 	err  error
 
-	text  string // of the line
-	words []word // not read yet
+	text  string // the line
+	words []word // words that are not read yet
 }
 
 type word struct {
@@ -79,7 +79,7 @@ func (p *parser) read(line string) {
 	}
 }
 
-// next takes a word; what says what is expected.
+// next reads a word. what describes the expected word for an error.
 func (p *parser) next(what string) string {
 	if len(p.words) == 0 {
 		p.fail(len(p.text)+1, "the line ends where %s should be", what)
@@ -90,7 +90,7 @@ func (p *parser) next(what string) string {
 	return w.text
 }
 
-// take takes a word if it is this one.
+// take reads the next word if it is w.
 func (p *parser) take(w string) bool {
 	if len(p.words) > 0 && p.words[0].text == w {
 		p.words = p.words[1:]
@@ -106,7 +106,7 @@ func (p *parser) column() int {
 	return len(p.text) + 1
 }
 
-// oneOf takes a word that must be one of these.
+// oneOf reads a word that must be in the list.
 func (p *parser) oneOf(words ...string) string {
 	at := p.column()
 	w := p.next("one of " + strings.Join(words, ", "))
@@ -132,7 +132,7 @@ func (p *parser) nodes() []string {
 	return p.s.Nodes
 }
 
-// some takes nodes to the end of the line or to the arrow.
+// some reads nodes until the end of the line or the arrow.
 func (p *parser) some() (nodes []string) {
 	for len(p.words) > 0 && p.words[0].text != arrow && p.err == nil {
 		nodes = append(nodes, p.node())
@@ -154,14 +154,14 @@ func (p *parser) app() string {
 	return a
 }
 
-// unknownApp may be named although nobody configured it.
+// unknownApp may be used although it is not configured.
 const unknownApp = "nosuch"
 
 func (p *parser) isApp(a string) bool {
 	return a == unknownApp || slices.ContainsFunc(p.s.Apps, func(o App) bool { return matches(a, o.Name) })
 }
 
-// matches reports whether an app is meant by a name or a pattern.
+// matches reports whether an app has this name or fits this pattern.
 func matches(pattern, app string) bool {
 	if prefix, many := strings.CutSuffix(pattern, "*"); many {
 		return strings.HasPrefix(app, prefix)
@@ -207,8 +207,8 @@ func (p *parser) finish() {
 	}
 }
 
-// partsBefore is an app whose parts are not declared before it: none includes
-// itself.
+// partsBefore returns an app whose included applications are not declared before it, or "". This
+// order also prevents an app from including itself.
 func (p *parser) partsBefore() string {
 	var seen []string
 	for _, a := range p.s.Apps {
@@ -222,10 +222,9 @@ func (p *parser) partsBefore() string {
 	return ""
 }
 
-// pairs: what one side is expected to do differently is written beside what the
-// other does.
+// pairs checks that each line for one side has a line for the other side about the same.
 func (p *parser) pairs() {
-	var open []Statement // Erlang's, to be answered
+	var open []Statement // lines of Erlang without one of regent so far
 	for _, st := range p.s.Steps {
 		v, ok := st.Expects()
 		if !ok || st.Only == "" {
@@ -258,7 +257,7 @@ func (p *parser) pairs() {
 	}
 }
 
-// Expects is what a statement expects: its fact, or the result of its call.
+// Expects returns what a statement expects: its fact, or the result of its call.
 func (s *Statement) Expects() (Fact, bool) {
 	switch {
 	case s.Fact != nil:
@@ -329,10 +328,10 @@ func (p *parser) rule() {
 	p.s.Rules = append(p.s.Rules, r)
 }
 
-// countMax bounds how many apps one line declares.
+// countMax is how many apps one line may declare.
 const countMax = 999
 
-// declareApp: app NAME [count N] local|unloaded|(TIMEOUT N1 {N2 N3}) options
+// declareApp reads: app NAME [count N] local|unloaded|(TIMEOUT N1 {N2 N3}) options
 func (p *parser) declareApp() {
 	a := App{Name: p.next("a name")}
 	count := 0
@@ -368,14 +367,12 @@ func (p *parser) spec(a *App) {
 		a.Timeout = p.duration()
 	}
 	a.Groups = p.groups()
-	p.options(a, "exclusive", "phases", "includes", "full", "prep")
+	p.options(a, "phases", "includes", "full", "prep")
 }
 
 func (p *parser) options(a *App, options ...string) {
 	for len(p.words) > 0 && p.err == nil {
 		switch p.oneOf(options...) {
-		case "exclusive":
-			a.Exclusive = true
 		case "phases":
 			a.Phases = strings.Split(p.next("phases with commas between them"), ",")
 		case "includes":
@@ -388,7 +385,7 @@ func (p *parser) options(a *App, options ...string) {
 	}
 }
 
-// groups: nodes in order of priority, equals in braces.
+// groups reads nodes in order of priority, with braces around equals.
 func (p *parser) groups() (groups [][]string) {
 	for len(p.words) > 0 && p.err == nil {
 		w := p.words[0].text
@@ -420,7 +417,7 @@ func (p *parser) groups() (groups [][]string) {
 	return groups
 }
 
-// ownSpec: own N none|denied|spec APP …, or own N barrier …
+// ownSpec reads: own N none|denied|spec APP …, or own N barrier …
 func (p *parser) ownSpec() {
 	o := OwnSpec{Node: p.node()}
 	switch p.oneOf("none", "denied", "spec", "barrier") {
@@ -439,7 +436,7 @@ func (p *parser) ownSpec() {
 	p.s.Own = append(p.s.Own, o)
 }
 
-// barrier: barrier TIMEOUT|infinity|none [mandatory …] [optional …]
+// barrier reads: barrier TIMEOUT|infinity|none [mandatory …] [optional …]
 func (p *parser) barrier() *Barrier {
 	b := &Barrier{}
 	if b.Infinite = p.take("infinity"); !b.Infinite && !p.take("none") {
@@ -459,7 +456,7 @@ func (p *parser) barrier() *Barrier {
 	return b
 }
 
-// step reads what happens.
+// step reads a statement that does or expects something.
 func (p *parser) step(st Statement, verb string) {
 	st.Verb = Verb(verb)
 	switch st.Verb {
@@ -502,8 +499,7 @@ func (p *parser) on() {
 	}
 }
 
-// words are the Timeout in milliseconds and the list, equals with commas between
-// them.
+// words returns the Timeout in milliseconds and the list, with commas between equals.
 func (a App) words() string {
 	words := []string{strconv.FormatInt(a.Timeout.Milliseconds(), 10)}
 	for _, g := range a.Groups {
@@ -512,7 +508,7 @@ func (a App) words() string {
 	return strings.Join(words, " ")
 }
 
-// callStep: VERB APP [WORD | TIMEOUT LIST] on N… -> RESULT
+// callStep reads: VERB APP [WORD | TIMEOUT LIST] on N… -> RESULT
 func (p *parser) callStep(st *Statement) {
 	st.App = p.app()
 	if st.Verb == LoadApp || st.Verb == Apply {
@@ -531,7 +527,7 @@ func (p *parser) callStep(st *Statement) {
 	st.Result = p.rest("a result")
 }
 
-// rest is everything to the end of the line.
+// rest reads everything until the end of the line.
 func (p *parser) rest(what string) string {
 	if len(p.words) == 0 {
 		p.fail(len(p.text)+1, "the line ends where %s should be", what)
@@ -592,7 +588,7 @@ func (p *parser) fact() *Fact {
 	return f
 }
 
-// Nowhere is where an app runs that doesn't.
+// Nowhere is the value of Runs if the app does not run.
 const Nowhere = "nowhere"
 
 // Load reads all scenarios of a directory, sorted by name.

@@ -9,8 +9,8 @@ import (
 	"time"
 )
 
-// Play performs a scenario. The error says which line did not come true, and
-// what was seen until then.
+// Play performs a scenario. If an expectation fails, the error has its line and everything that was
+// seen until then.
 func Play(e Engine, s *Scenario) (*Trace, error) {
 	w, err := e.Begin(s)
 	if err != nil {
@@ -32,27 +32,27 @@ func Play(e Engine, s *Scenario) (*Trace, error) {
 	return p.trace, nil
 }
 
-// player is a scenario being played.
+// player holds the state of a scenario while it runs.
 type player struct {
 	w     World
 	s     *Scenario
 	trace *Trace
 
-	nodes map[string]string // how they are
+	nodes map[string]string // the state of each node
 	runs  map[place]int
-	last  map[string]Event // start, by app
+	last  map[string]Event // the last start of each app
 	calls []*issued
-	began time.Duration // of the segment
-	facts []Statement   // that came true in this segment
+	began time.Duration // when the segment began
+	facts []Statement   // facts that were true in this segment
 }
 
 type place struct{ app, node string }
 
-// issued is a call.
+// issued is a call that was made.
 type issued struct {
 	verb      Verb
 	app, node string
-	result    string // empty: not returned
+	result    string // empty: the call has not returned
 }
 
 func (p *player) step(st Statement) error {
@@ -85,7 +85,7 @@ func (p *player) step(st Statement) error {
 	return p.finished(st)
 }
 
-// finished waits for the end of what has one.
+// finished waits until nodes have booted or ended.
 func (p *player) finished(st Statement) error {
 	switch st.Verb {
 	case Up:
@@ -149,7 +149,7 @@ func (p *player) call(st Statement) error {
 	})
 }
 
-// named are the apps that a pattern means; a name alone is itself.
+// named returns the apps that a pattern means. A name without * means itself.
 func (p *player) named(pattern string) []string {
 	if !strings.HasSuffix(pattern, "*") {
 		return []string{pattern}
@@ -195,7 +195,7 @@ func (p *player) check(f Fact) error {
 	return nil
 }
 
-// fact is what is true.
+// fact returns the present value of a fact.
 func (p *player) fact(f Fact) string {
 	switch f.Kind {
 	case Runs:
@@ -243,7 +243,7 @@ func (p *player) running(app string) string {
 	return strings.Join(on, " ")
 }
 
-// until lets time pass until something is so, with patience.
+// until lets time pass until ok returns nil, or patience ends.
 func (p *player) until(ok func() error) error {
 	begin := p.w.Now()
 	for {
@@ -258,7 +258,7 @@ func (p *player) until(ok func() error) error {
 	}
 }
 
-// pulse is between two looks.
+// pulse is the time between two checks.
 const pulse = 10 * time.Millisecond
 
 func (p *player) pass(d time.Duration) error {
@@ -271,7 +271,7 @@ func (p *player) pass(d time.Duration) error {
 	return nil
 }
 
-// calm waits until nothing has happened for some time.
+// calm waits until nothing has happened for a while.
 func (p *player) calm() error {
 	for since := p.w.Now(); p.w.Now()-since < p.w.Calm(); {
 		if p.news() > 0 {
@@ -284,7 +284,8 @@ func (p *player) calm() error {
 	return nil
 }
 
-// settle ends a segment: what came true in it is still so when all is calm.
+// settle ends a segment. It waits until nothing happens, and checks that all expected facts are
+// still true.
 func (p *player) settle() error {
 	if len(p.trace.Segments) == 0 {
 		return nil
@@ -300,7 +301,7 @@ func (p *player) settle() error {
 	return nil
 }
 
-// news takes in what has happened.
+// news reads new events and returns their number.
 func (p *player) news() int {
 	events := p.w.Events()
 	slices.SortStableFunc(events, func(a, b Event) int { return cmp.Compare(a.At, b.At) })
@@ -314,7 +315,7 @@ func (p *player) news() int {
 	return len(events)
 }
 
-// segment is the one that is being played.
+// segment returns the present segment.
 func (p *player) segment() *Segment { return &p.trace.Segments[len(p.trace.Segments)-1] }
 
 func (p *player) see(e Event) {

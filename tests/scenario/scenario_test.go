@@ -16,7 +16,7 @@ var (
 	rewrite = flag.Bool("rewrite", false, "write the table of docs/conformance.md anew")
 )
 
-// TestMachine plays every scenario on the pure machine, in virtual time.
+// TestMachine runs every scenario on the machine, in virtual time.
 func TestMachine(t *testing.T) {
 	for _, s := range load(t) {
 		if ok, err := filepath.Match(*only, s.Name); err != nil || !ok {
@@ -45,17 +45,16 @@ func load(t *testing.T) []*Scenario {
 	return all
 }
 
-// untold are the rules of OTP's distributed applications that no scenario is
-// about, and why.
+// untold lists the rules without a scenario, and says why.
 var untold = map[string]string{
 	"A-24": "a lock, which can't be seen from outside",
 	"A-62": "messages between nodes",
-	"B-18": "hidden nodes: manager/machine, policy/config",
-	"B-25": "hidden nodes: manager/machine",
+	"B-18": "hidden nodes: policy/machine, policy/config",
+	"B-25": "hidden nodes: policy/machine",
 }
 
-// TestRulesAreCovered: every rule of A1 to A12 and B that docs/semantics.md
-// has is told in a scenario, or it is said why not.
+// TestRulesAreCovered checks that each rule of docs/semantics.md has a scenario or an entry in
+// untold. This covers the tables A1 to A12 and B.
 func TestRulesAreCovered(t *testing.T) {
 	text, err := os.ReadFile("../../docs/semantics.md")
 	if err != nil {
@@ -86,8 +85,8 @@ func TestRulesAreCovered(t *testing.T) {
 	}
 }
 
-// TestDifferencesAreRules: whoever differs names a rule of B that the scenario
-// is about.
+// TestDifferencesAreRules checks that each difference names a rule of B, and that the scenario
+// lists that rule.
 func TestDifferencesAreRules(t *testing.T) {
 	for _, s := range load(t) {
 		for _, r := range s.differences() {
@@ -98,7 +97,7 @@ func TestDifferencesAreRules(t *testing.T) {
 	}
 }
 
-// TestTableIsCurrent: docs/conformance.md lists the scenarios.
+// TestTableIsCurrent checks that docs/conformance.md lists all scenarios.
 func TestTableIsCurrent(t *testing.T) {
 	const page, begin, end = "../../docs/conformance.md", "<!-- generated: scenarios -->\n", "<!-- end: scenarios -->\n"
 	text, err := os.ReadFile(page)
@@ -120,7 +119,7 @@ func TestTableIsCurrent(t *testing.T) {
 	}
 }
 
-// TestParseErrors: what is wrong with a file is said with its place.
+// TestParseErrors checks that each error names its place in the file.
 func TestParseErrors(t *testing.T) {
 	const head = "# title\nrules A-1\napp myapp 0s n1 n2\n"
 	for _, c := range []struct{ text, want string }{
@@ -155,7 +154,7 @@ func TestParseErrors(t *testing.T) {
 	}
 }
 
-// FuzzParse: nothing that is read crashes the parser.
+// FuzzParse checks that no text crashes the parser.
 func FuzzParse(f *testing.F) {
 	files, err := filepath.Glob("testdata/*.scenario")
 	if err != nil {

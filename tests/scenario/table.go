@@ -7,8 +7,8 @@ import (
 	"strings"
 )
 
-// Table is docs/conformance.md's table: the scenarios of each rule, and which
-// of them expect Erlang and regent to differ.
+// Table returns the tables in docs/conformance.md: the scenarios of each rule, and in which of them
+// Erlang and regent differ.
 func Table(all []*Scenario) string {
 	var b strings.Builder
 	b.WriteString("| rule | scenarios |\n|---|---|\n")
@@ -45,7 +45,7 @@ func byRule(a, b string) int {
 	return x - y
 }
 
-// differences are the rules by which the sides differ.
+// differences returns the rules by which Erlang and regent differ in this scenario.
 func (s *Scenario) differences() (rules []string) {
 	for _, st := range s.Steps {
 		if st.Only == Regent && !slices.Contains(rules, st.Rule) {

@@ -4,12 +4,12 @@ import (
 	"fmt"
 	"strings"
 
-	"github.com/regent/regent/manager/machine"
+	"github.com/regent/regent/policy/machine"
 )
 
-// Term is the refusal of a call as Erlang says it. Of the reason of a failed
-// start only the word is left, and the node if it failed elsewhere: {error,boom}
-// on the node itself, {error,{n1,boom}} on those that waited for it.
+// Term returns the refusal of a call as an Erlang term. The reason of a failed start is only one
+// word. If the start failed on another node, the term also names that node: {error,boom} on the
+// node itself, {error,{n1,boom}} on nodes that waited for it.
 func Term(r *machine.Refusal, app, word string) string {
 	atom := atoms[string(r.Kind)]
 	switch {
@@ -23,14 +23,14 @@ func Term(r *machine.Refusal, app, word string) string {
 	return fmt.Sprintf("{error,{%s,%s}}", atom, app)
 }
 
-// atoms are the words of refusals in Erlang.
+// atoms are Erlang's words for refusals.
 var atoms = map[string]string{
 	"unknown app": "not_loaded", "not loaded": "not_loaded", "already started": "already_started", "not started": "not_started",
 	"distribution mismatch":   "distribution_mismatch",
 	"not running distributed": "not_running_distributed", "already running locally": "already_running_locally",
 }
 
-// Boom is the reason of all failing starts.
+// Boom is the reason of all failed starts.
 const Boom = "boom"
 
 func failure(reason string) string {

@@ -7,22 +7,22 @@ import (
 	"strings"
 )
 
-// Trace is what was seen of a scenario, from one statement to the next.
+// Trace is what was seen during a scenario, with one segment per statement.
 type Trace struct {
 	Engine, Side string
 	Segments     []Segment
 }
 
-// Segment is what was seen after one thing was done. Order counts within a
-// subject: an app, a node, a call. Between them it is often not determined.
+// Segment is what was seen after one statement. Only the order of events about the same subject
+// matters: an app, a node or a call. The order between subjects is often random.
 type Segment struct {
 	Text, Pos string
 	s         *Scenario
 	log       []Event
-	calls     []*issued // by the number of the event
+	calls     []*issued // by the Call of an event
 }
 
-// subjects is what was seen, by subject, in the order of time.
+// subjects returns the events of each subject, in order of time.
 func (g *Segment) subjects() map[string][]string {
 	out := map[string][]string{}
 	slices.SortStableFunc(g.log, func(a, b Event) int { return cmp.Compare(a.At, b.At) })
@@ -47,11 +47,11 @@ func (g *Segment) add(to map[string][]string, e Event) {
 	case NodeUp:
 		subject, what = "node "+e.Node, string(e.Kind)
 	case NodeEnds:
-		if e.Word == Killed { // it was done to it
+		if e.Word == Killed { // the scenario itself killed it
 			return
 		}
 		subject, what = "node "+e.Node, e.Word
-		if e.Word == ExitDigest { // whether it was up for a moment is chance
+		if e.Word == ExitDigest { // it may or may not have been up for a moment
 			delete(to, subject)
 		}
 	case Reply:
@@ -69,7 +69,7 @@ func isLocal(s *Scenario, app string) bool {
 
 func (c *issued) subject() string { return fmt.Sprintf("call %s %s on %s", c.verb, c.app, c.node) }
 
-// String is the trace in the order of time.
+// String prints all events in order of time.
 func (t *Trace) String() string {
 	var b strings.Builder
 	for _, g := range t.Segments {
@@ -81,8 +81,8 @@ func (t *Trace) String() string {
 	return b.String()
 }
 
-// Differences compares what two engines saw of one scenario. Two of one side
-// see the same; Erlang and regent differ where the scenario says so.
+// Differences compares the traces of one scenario on two engines. Two engines of the same side must
+// see the same. Erlang and regent may differ where the scenario says so.
 func Differences(s *Scenario, a, b *Trace) []string {
 	if len(a.Segments) != len(b.Segments) {
 		return []string{fmt.Sprintf("%s: %d statements on %s, %d on %s", s.Name, len(a.Segments), a.Engine, len(b.Segments), b.Engine)}
@@ -95,6 +95,10 @@ func Differences(s *Scenario, a, b *Trace) []string {
 	for i, g := range a.Segments {
 		was, is := g.subjects(), b.Segments[i].subjects()
 		for _, subject := range keys(was, is) {
+			if a.Side != b.Side {
+				oneAtATime(was[subject])
+				oneAtATime(is[subject])
+			}
 			x, y := strings.Join(was[subject], ", "), strings.Join(is[subject], ", ")
 			if x == y || slices.ContainsFunc(allowed[g.Pos], func(pattern string) bool { return covers(pattern, subject) }) {
 				continue
@@ -103,6 +107,16 @@ func Differences(s *Scenario, a, b *Trace) []string {
 		}
 	}
 	return out
+}
+
+// oneAtATime puts the events of a takeover into regent's order: the old instance ends, then the new
+// one starts. Erlang runs both for a moment, regent never does (B-9).
+func oneAtATime(events []string) {
+	for i := range len(events) - 1 {
+		if _, from, ok := strings.Cut(events[i], " start takeover "); ok && events[i+1] == from+" end" {
+			events[i], events[i+1] = events[i+1], events[i]
+		}
+	}
 }
 
 func orNothing(s string) string {
@@ -122,9 +136,8 @@ func keys(a, b map[string][]string) (all []string) {
 	return slices.Compact(all)
 }
 
-// allowances are the subjects that lines for one side mention, by the
-// statement under which they stand. Where one side waits, what it waits for may
-// come later.
+// allowances returns the subjects that may differ at each statement, because a line for one side
+// mentions them. If a call or a boot waits on one side, its subject may also differ later.
 func allowances(s *Scenario) map[string][]string {
 	out := map[string][]string{}
 	var open []string
@@ -166,8 +179,8 @@ func (s *Statement) mentions() (subjects []string) {
 	return subjects
 }
 
-// covers: the * of a pattern is any rest of an app's name. A local app is
-// another subject on each node.
+// covers reports whether a subject fits a pattern. The * stands for the rest of an app's name. A
+// local app is a separate subject on each node.
 func covers(pattern, subject string) bool {
 	if pattern == subject {
 		return true

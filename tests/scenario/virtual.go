@@ -7,14 +7,14 @@ import (
 	"testing"
 	"time"
 
-	"github.com/regent/regent/manager/machine"
-	"github.com/regent/regent/manager/machine/machinetest"
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/config"
+	"github.com/regent/regent/policy/machine"
 	"github.com/regent/regent/policy/node"
+	"github.com/regent/regent/tests/machinetest"
 )
 
-// Virtual is the engine of the pure machine in virtual time.
+// Virtual is an engine that runs the machine of regent in virtual time.
 type Virtual struct{ T testing.TB }
 
 // Name implements Engine.
@@ -45,19 +45,19 @@ type virtual struct {
 	s      *Scenario
 	w      *machinetest.World
 	events []Event
-	alone  bool // the next node to boot is the first of the cluster, and no other comes
+	alone  bool // the next node to boot is the first one, and boots alone
 	booted bool
 	calls  map[int]Statement
 }
 
 func full(n string) node.Name { return node.Name(n + "@h") }
 
-// load reads the configuration of a node as a node does.
+// load reads the configuration of a node in the same way as a node.
 func (w *virtual) load(n string) (*config.Config, error) {
 	return config.Load(func(string) ([]byte, error) { return []byte(Config(w.s, n)), nil }, "scenario.yaml")
 }
 
-// appsOf is what the machine is told of the apps.
+// appsOf returns the configuration of the apps for the machine.
 func appsOf(c *config.Config) (out []machine.AppConfig) {
 	for _, a := range c.Apps {
 		spec, _ := c.Spec(a.Name)
@@ -70,7 +70,7 @@ func appsOf(c *config.Config) (out []machine.AppConfig) {
 func (w *virtual) configure(cfg *machine.Config) {
 	c, err := w.load(cfg.Self.Base())
 	if err != nil {
-		panic(err) // such a node is not booted
+		panic(err) // Do does not boot a node with such a configuration
 	}
 	cfg.Specification = applied(c.Specs)
 	cfg.Apps, cfg.Digest, cfg.NewCluster = appsOf(c), cfg.Specification.Digest, w.alone
@@ -107,7 +107,7 @@ func (w *virtual) Do(st Statement) error {
 			w.w.Freeze(n)
 		case Thaw:
 			w.w.Thaw(n)
-		case Unlink: // nodes of regent are linked to the store, not to one another
+		case Unlink: // regent's nodes are connected to the store, not to each other
 		case ExitApp:
 			w.w.End(n, app, st.Word == "normal")
 		case Fail, Mend:
@@ -146,7 +146,7 @@ func (w *virtual) Call(number int, st Statement, n string) error {
 	return nil
 }
 
-// fullGroups is the list with the names that nodes have.
+// fullGroups returns the list with full node names.
 func (a App) fullGroups() (groups [][]node.Name) {
 	for _, g := range a.Groups {
 		var group []node.Name
@@ -196,7 +196,7 @@ func (w *virtual) see(s machinetest.Seen) {
 	w.events = append(w.events, e)
 }
 
-// shutdownCall is the number of commands whose answer nobody waits for.
+// shutdownCall is the ID of commands whose answer is ignored.
 const shutdownCall = 1 << 40
 
 // Now implements World.

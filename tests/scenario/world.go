@@ -2,34 +2,34 @@ package scenario
 
 import "time"
 
-// Engine has clusters in which scenarios are played.
+// Engine makes clusters in which scenarios run.
 type Engine interface {
 	Name() string
-	// Side is Erlang or Regent: whose lines of a scenario it plays.
+	// Side is Erlang or Regent. The engine runs the scenario's lines for that side.
 	Side() string
-	// Begin makes the world of a scenario, in which no node has been booted.
+	// Begin makes the cluster of a scenario. All its nodes are down.
 	Begin(s *Scenario) (World, error)
 }
 
-// World is the cluster of one scenario. Nothing it is told to do is waited for.
+// World is the cluster of one scenario. Its methods don't wait until a command has taken effect.
 type World interface {
-	// Do performs a statement that is neither a call, nor wait, nor expect.
+	// Do performs a statement, except calls, wait and expect.
 	Do(st Statement) error
-	// Call issues a call on a node; its result is an event with the number.
+	// Call starts a call on a node. Its result arrives as an event with the same number.
 	Call(number int, st Statement, node string) error
-	// Now is the time, and Pass lets some go by.
+	// Now returns the time. Pass lets time pass.
 	Now() time.Duration
 	Pass(d time.Duration) error
-	// Events are those that came since it was called last.
+	// Events returns the events since the last time.
 	Events() []Event
-	// Calm is how long nothing happens before it is believed that nothing will,
-	// Patience how long something expected may take.
+	// Calm is how long nothing must happen before the cluster counts as settled. Patience is how
+	// long an expected event may take.
 	Calm() time.Duration
 	Patience() time.Duration
 	Close()
 }
 
-// EventKind is what can be seen from outside.
+// EventKind says what kind of event was seen.
 type EventKind string
 
 // The kinds of events.
@@ -37,15 +37,15 @@ const (
 	NodeUp     EventKind = "up"
 	NodeEnds   EventKind = "ends"  // Word says how
 	AppStart   EventKind = "start" // its start callback is called
-	AppPhase   EventKind = "phase" // a start phase; Word is its name, of a part's with the part before it
+	AppPhase   EventKind = "phase" // a start phase; Word is its name, with the included app before it if there is one
 	AppStarted EventKind = "started"
 	AppFailed  EventKind = "failed" // instead of AppStarted
 	AppPrep    EventKind = "prep"   // its prep_stop is called
-	AppEnds    EventKind = "end"    // nothing of the instance is left
+	AppEnds    EventKind = "end"    // all its processes are gone
 	Reply      EventKind = "reply"
 )
 
-// Event is something that was seen.
+// Event is something that was seen from outside.
 type Event struct {
 	At   time.Duration
 	Kind EventKind
@@ -56,14 +56,14 @@ type Event struct {
 	Call int
 }
 
-// How nodes end, beside the names of configuration errors.
+// How a node ended. Errors in the configuration have their own names.
 const (
 	Killed     = "killed"
 	ExitNormal = "exits normal"
 	ExitByApp  = "exits app"       // a permanent app ended
 	ExitSync   = "exits mandatory" // a mandatory node is missing
-	ExitDigest = "exits mismatch"  // the specifications differ
-	ExitTaken  = "exits name"      // a live node has this name
+	ExitDigest = "exits mismatch"  // its specification differs from that of the cluster
+	ExitTaken  = "exits name"      // a live node already has this name
 	ExitConfig = "exits config"
-	ExitFenced = "exits fenced" // its warden ended it at its deadline
+	ExitFenced = "exits fenced" // its warden killed it at its deadline
 )

@@ -5,14 +5,14 @@ import (
 	"slices"
 	"time"
 
-	"github.com/regent/regent/manager/machine"
 	"github.com/regent/regent/policy"
+	"github.com/regent/regent/policy/machine"
 	"github.com/regent/regent/policy/node"
 	"github.com/regent/regent/tests/sim/checkers"
 )
 
-// agent is one node: its data directory, its place in the network, and the
-// agent process that runs now, if one does.
+// agent is one node: its data directory, its links to the others, and its agent process if one
+// runs.
 type agent struct {
 	index int
 	name  node.Name
@@ -22,32 +22,34 @@ type agent struct {
 	life checkers.Life // 0: down
 	m    *machine.Machine
 	runs []*run // app processes of this life
-	held bool   // it is to stay down
-	left int    // app processes of any life that are still there
+	held bool   // the node must stay down
+	old  bool   // this life runs the older version
+	left int    // app processes of all lives that still exist
 
 	tickAt  Time // 0: none is scheduled
 	tickGen uint64
 
-	warden   *warden         // of this life
-	wardenUp bool            // it knows all groups
-	doom     machine.Instant // when the kernel ends this process if it does not say otherwise; 0: never
-	armed    machine.Instant // what the warden was told of that
+	warden   *warden         // the warden of this life
+	wardenUp bool            // the warden knows all process groups
+	doom     machine.Instant // when the kernel kills this process, unless the process moves the deadline; 0: never
+	armed    machine.Instant // the deadline that the warden was told
 
 	disk    machine.Memory
 	writing *diskWrite
 	view    view
-	beat    machine.Beat      // its latest full one
-	renewal machine.RequestID // the latest write, if it is a renewal: for traces
+	beat    machine.Beat      // the latest full heartbeat
+	renewal machine.RequestID // the latest write, if it was a renewal; for traces
 	told    []bool            // by app: start was called here in this calm
 
-	frozen   bool // it takes no step
-	paused   bool // it alone: its apps run on
+	frozen   bool // the agent process executes nothing
+	paused   bool // only the agent is stopped; its apps still run
 	frozenAt machine.Instant
 	backlog  []event
+	inbox    []machine.Event // for the next turn of its loop
 
-	cut              []bool // by node: nothing goes there
-	storeTo, storeBy bool   // cut: no request gets there, no answer comes back
-	storeAlt         bool   // the other server can't be reached either
+	cut              []bool // by node: nothing that this node sends arrives there
+	storeTo, storeBy bool   // requests do not reach the store; answers do not come back
+	storeAlt         bool   // the second server is unreachable too
 }
 
 type diskWrite struct {
@@ -57,7 +59,7 @@ type diskWrite struct {
 
 func (a *agent) renews(r machine.RequestID) bool { return r == a.renewal }
 
-// boot starts the agent, once every process of its former life is gone.
+// boot starts the agent. It waits until nothing of the previous life is in the way.
 func (w *World) boot(a *agent) {
 	if a.life != 0 || a.held {
 		return
@@ -67,6 +69,9 @@ func (w *World) boot(a *agent) {
 		return
 	}
 	w.Stats.Boots++
+	if a.old = w.Knobs.Mixed && w.round.faults && w.versions.happens(0.5); a.old {
+		w.Stats.Old++
+	}
 	nonce := policy.Nonce(w.id())
 	w.lives = append(w.lives, life{host: a.host, nonce: nonce})
 	a.life = checkers.Life(len(w.lives) - 1)
@@ -75,7 +80,7 @@ func (w *World) boot(a *agent) {
 	a.told = make([]bool, len(w.Knobs.Specs))
 	w.check.Booted(a.life, a.name, nonce, a.lease, w.Knobs.Sync, a.disk.Longest)
 	if w.trace.on {
-		w.trace.line(w, a.name, "BOOT", "agent %s life %d boot %d memory %+v", nonce, a.life, a.host.boots, a.disk)
+		w.trace.line(w, a.name, "BOOT", "agent %s life %d boot %d old %t memory %+v", nonce, a.life, a.host.boots, a.old, a.disk)
 	}
 	a.m = machine.New(w.config(a, nonce), a.host.clock.read(w.now))
 	w.arm(a)
@@ -84,9 +89,9 @@ func (w *World) boot(a *agent) {
 	w.hire(a, w.faulty.between(5*time.Millisecond, 300*time.Millisecond))
 }
 
-// clearLeftovers: a node may start beside what its former life has left, since
-// its session tells the two apart, where it can look at that. Elsewhere its
-// supervisor has ended all of it.
+// clearLeftovers reports whether the node may start. With Proofs, nodes can check each other's
+// processes, so a node may start beside processes of its previous life. Without Proofs the
+// supervisor kills them first.
 func (w *World) clearLeftovers(a *agent) bool {
 	if a.left == 0 || w.Knobs.Proofs {
 		return true
@@ -106,22 +111,22 @@ func (w *World) config(a *agent, nonce policy.Nonce) machine.Config {
 		Lease: a.lease, Apps: w.appConfigs(a), Sync: w.Knobs.Sync, Digest: files.Digest, Specification: files,
 		FirstBoot: w.Knobs.Nodes, Memory: a.disk, Version: "sim",
 		NewID: w.id,
-		Wall:  func() int64 { return int64((w.now + w.round.wall) / time.Millisecond) },
+		Wall:  func() int64 { return (w.now + a.host.date).Milliseconds() },
 	}
 }
 
-// files is what the nodes' files say: what was applied last, since whoever
-// applies puts it there too.
+// files is the specification in the nodes' files. After an apply the files hold the applied one.
 func (w *World) files() *policy.SpecRecord {
 	rec := w.store.register(policy.ConfigKey()).asOf(w.now).Config
-	if rec != nil && rec.Applied {
-		return &policy.SpecRecord{Digest: rec.Digest, Specs: rec.Specs}
-	}
-	rec = &policy.SpecRecord{Digest: "first"}
+	files := &policy.SpecRecord{Digest: "first"}
 	for _, s := range w.Knobs.Specs {
-		rec.Specs = policy.PutSpec(rec.Specs, *s)
+		if rec != nil && rec.Applied {
+			files.Digest, s = rec.Digest, new(*rec.Spec(s.App))
+			s.Changes = 0
+		}
+		files.Specs = policy.PutSpec(files.Specs, *s)
 	}
-	return rec
+	return files
 }
 
 func (w *World) appConfigs(a *agent) []machine.AppConfig {
@@ -131,14 +136,14 @@ func (w *World) appConfigs(a *agent) []machine.AppConfig {
 		s = files.Spec(s.App)
 		k := &w.Knobs.Apps[i]
 		cs = append(cs, machine.AppConfig{
-			App: s.App, Spec: s, Defined: true, Type: k.Type, Restart: k.Restart, Start: w.Knobs.AutoStart[a.index][i],
+			App: s.App, Spec: s, Defined: !w.Knobs.lacks(a.name, i), Type: k.Type, Restart: k.Restart, Start: w.Knobs.AutoStart[a.index][i],
 		})
 	}
 	return cs
 }
 
-// arm schedules the next tick. One that is due later than needed is replaced;
-// one that comes too early only arms again.
+// arm schedules the next tick. It replaces a tick that is scheduled too late. A tick that comes too
+// early only calls arm again.
 func (w *World) arm(a *agent) {
 	due := max(a.host.clock.when(a.m.Wake()), w.now)
 	if a.tickAt != 0 && a.tickAt <= due {
@@ -149,7 +154,7 @@ func (w *World) arm(a *agent) {
 	w.schedule(event{at: a.tickAt, kind: kindTick, node: a.index, life: a.life, a: a.tickGen})
 }
 
-// lateness of a timer: mostly little, at worst what the lease allows for.
+// lateness is how late a timer fires: usually about a millisecond, at most what the lease allows.
 func (w *World) lateness() time.Duration {
 	const late = 100 * time.Millisecond * (million - 2*DriftPPM) / million
 	if w.round.late > 0 && w.clocks.happens(w.round.late) {
@@ -170,7 +175,7 @@ func (w *World) tick(a *agent, gen uint64) {
 	w.step(a, machine.Tick{})
 }
 
-// crash ends the agent at once. The kernel kills its app processes with it.
+// crash kills the agent. The kernel then kills the first process of each app.
 func (w *World) crash(a *agent) {
 	if a.life == 0 {
 		return
@@ -180,7 +185,7 @@ func (w *World) crash(a *agent) {
 	w.lostContact(a, 0.7)
 }
 
-// end is the end of the agent process, however it came.
+// end cleans up after an agent process that has ended for any reason.
 func (w *World) end(a *agent) {
 	if w.trace.on {
 		w.trace.line(w, a.name, "END", "life %d", a.life)
@@ -194,15 +199,14 @@ func (w *World) end(a *agent) {
 		w.orphaned(r)
 	}
 	w.inherit(a)
-	a.life, a.m, a.runs, a.frozen, a.paused, a.backlog = 0, nil, nil, false, false, nil
+	a.life, a.m, a.runs, a.frozen, a.paused, a.backlog, a.inbox = 0, nil, nil, false, false, nil, nil
 }
 
-// exited performs an Exit. Whoever ended on purpose or by mistake is started
-// again by its supervisor.
+// exited performs an Exit. The supervisor starts the node again.
 func (w *World) exited(a *agent, x machine.Exit) {
 	w.Stats.Exits++
 	if wd := a.warden; wd != nil && len(a.runs) == 0 && !wd.stopped {
-		a.warden = nil // it says goodbye
+		a.warden = nil // the agent says goodbye to its warden
 		w.dismiss(wd)
 	}
 	w.end(a)
@@ -214,7 +218,7 @@ func (w *World) exited(a *agent, x machine.Exit) {
 	w.after(d, func() { w.boot(a) })
 }
 
-// reboot takes a whole host down and up again, with a new boot.
+// reboot restarts a whole host, with a new boot ID.
 func (w *World) reboot(h *host) {
 	for _, a := range w.agents {
 		if a.host == h && a.life != 0 {
@@ -234,12 +238,12 @@ func (w *World) reboot(h *host) {
 	w.rebootClock(h, slices.Index(w.hosts, h))
 }
 
-// freeze makes a host stand still, its agents, wardens and apps alike.
+// freeze stops everything on a host: agents, wardens and apps.
 func (w *World) freeze(h *host) {
 	if h.frozen {
 		return
 	}
-	h.frozen, h.frozenAt = true, h.clock.read(w.now)
+	h.frozen, h.frozenAt = true, h.counted(w.now)
 	for _, wd := range w.wardens {
 		if wd.agent.host == h {
 			wd.stopped = true
@@ -258,21 +262,21 @@ func (w *World) freeze(h *host) {
 		if w.trace.on {
 			w.trace.line(w, a.name, "FREEZE", "")
 		}
-		a.frozen, a.paused, a.frozenAt = true, false, h.frozenAt // one that was stopped goes on with its host
+		a.frozen, a.paused, a.frozenAt = true, false, h.frozenAt // this one continues together with its host
 		w.stands(a, true)
 		w.check.Froze(a.life)
 	}
 }
 
-// thaw lets a host run on. The kernel's own timers end what is past its time
-// before it can execute again; then the agents learn that they slept, and only
-// then what came in meanwhile.
+// thaw lets a host continue. First the kernel's timers kill every process whose deadline has
+// passed. Then the agents get the events that arrived in the meantime.
 func (w *World) thaw(h *host) {
 	if !h.frozen {
 		return
 	}
 	if h.asleep {
-		h.clock.offset -= h.clock.read(w.now).Sub(h.frozenAt)
+		d := h.counted(w.now).Sub(h.frozenAt)
+		h.clock.offset, h.slept, h.woke = h.clock.offset-d, h.slept+d, w.now
 	}
 	now := h.clock.read(w.now)
 	asleep := func(a *agent) bool { return a.host == h && a.frozen }
@@ -292,7 +296,7 @@ func (w *World) thaw(h *host) {
 		f()
 	}
 	h.frozen = false
-	if h.asleep {
+	if h.asleep || w.drowsy(h) {
 		h.asleep = false
 		w.slept(h)
 	}
@@ -314,25 +318,36 @@ func (w *World) thaw(h *host) {
 	}
 }
 
-// slept: what ran on a host that was paused from outside may run for as long as
-// it takes the nodes to notice, and a kill. No longer.
+// slept checks a host after a pause of the whole machine. An app whose lease has run out may run
+// only as long as its node needs to read the time of day and to kill it.
 func (w *World) slept(h *host) {
-	const grace = 20 * time.Millisecond // until the obituary
+	const grace = 20 * time.Millisecond // until the agent hears that its app is gone
 	w.check.Slept(func(l checkers.Life) bool { return w.lives[l].host == h })
 	for _, r := range w.allRuns() {
-		if r.agent.host != h {
+		if r.agent.host != h || !w.check.Overdue(r.life, r.session) {
 			continue
 		}
-		w.after(r.agent.lease.Kill+grace, func() {
-			if !r.gone && !r.orphan && !h.frozen {
-				w.check.Fail("sleep", "%s: run %d of session %s still runs %v after its host slept", r.agent.name, r.run, r.session, r.agent.lease.Kill+grace)
+		most, woke := r.agent.lease.Late+r.agent.lease.Kill+grace, h.woke
+		w.after(most, func() {
+			if !r.gone && !r.orphan && !h.frozen && h.woke == woke {
+				w.check.Fail("sleep", "%s: run %d of session %s still runs %v after its host slept", r.agent.name, r.run, r.session, most)
 			}
 		})
 	}
+	w.looks(h)
 }
 
-// ended is the kernel's timer for an agent that stood still: SIGKILL to it, and
-// with it to the first process of each app, which executes nothing any more.
+// looks lets the agents of a host read their clocks. Real agents do so every tenth of a second.
+func (w *World) looks(h *host) {
+	for _, a := range w.agents {
+		if a.host == h && a.life != 0 {
+			w.tell(a, w.lateness(), machine.Tick{})
+		}
+	}
+}
+
+// ended is the kernel's timer for an agent that stood still. The kernel kills the agent and the
+// first process of each of its apps.
 func (w *World) ended(a *agent) {
 	runs := slices.Clone(a.runs)
 	w.killAgent(a, a.life)
@@ -348,13 +363,9 @@ func (w *World) wake(a *agent) {
 		w.trace.line(w, a.name, "THAW", "")
 	}
 	w.stands(a, false)
-	slept := !a.paused
 	a.frozen, a.paused = false, false
 	backlog := a.backlog
 	a.backlog = nil
-	if slept {
-		w.step(a, machine.Slept{})
-	}
 	for i := range backlog {
 		if e := &backlog[i]; e.life == a.life && a.life != 0 {
 			w.happen(a, e)
@@ -362,7 +373,7 @@ func (w *World) wake(a *agent) {
 	}
 }
 
-// remember writes to the disk, which may fail and takes its time.
+// remember writes the memory to the disk. The write takes time and may fail.
 func (w *World) remember(a *agent, act machine.Remember) {
 	d := &diskWrite{req: act.Req, mem: act.Memory}
 	a.writing = d
@@ -370,7 +381,7 @@ func (w *World) remember(a *agent, act machine.Remember) {
 }
 
 func (w *World) diskDone(a *agent, d *diskWrite) {
-	ok := !w.faulty.happens(w.round.diskFail)
+	ok := !w.faulty.happens(w.round.diskFail) && (a.name != w.Knobs.BadDisk || w.now < w.Knobs.BadFrom)
 	if ok {
 		a.disk = d.mem
 	}
@@ -380,7 +391,7 @@ func (w *World) diskDone(a *agent, d *diskWrite) {
 	w.step(a, machine.Remembered{Req: d.req, OK: ok})
 }
 
-// prove looks at the processes of another life on the same host.
+// prove checks the processes of another life on the same host.
 func (w *World) prove(a *agent, rec policy.SessionRecord) {
 	asked := a.life
 	w.after(w.faulty.upTo(20*time.Millisecond), func() {
@@ -391,9 +402,9 @@ func (w *World) prove(a *agent, rec policy.SessionRecord) {
 	})
 }
 
-// inquest is what manager/samehost does: the agent is looked at first; what a
-// dead one left is ended, unless its warden is at that and not late; all of it
-// has to be gone, the warden included.
+// inquest does what manager/run/samehost does. It reports true only if the agent, its warden and
+// all its app processes are gone. If the agent is dead, it kills the rest, unless the warden is
+// still in time to do that.
 func (w *World) inquest(a *agent, rec policy.SessionRecord) (gone bool) {
 	id := w.lifeOf[rec.Agent]
 	l := &w.lives[id]

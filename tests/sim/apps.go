@@ -4,13 +4,13 @@ import (
 	"slices"
 	"time"
 
-	"github.com/regent/regent/manager/machine"
 	"github.com/regent/regent/policy"
+	"github.com/regent/regent/policy/machine"
 	"github.com/regent/regent/tests/sim/checkers"
 )
 
-// run is one instance of an app: processes from the order to start them until
-// they are gone.
+// run is one instance of an app: all its processes, from the order to start them until they are
+// gone.
 type run struct {
 	id      uint64
 	agent   *agent
@@ -22,12 +22,12 @@ type run struct {
 	up      bool
 	killed  bool
 	gone    bool
-	waiting bool // to execute its command: no warden knows it yet
-	clan    bool // it has processes that the death signal of their parent does not reach
-	orphan  bool // its agent is gone: nobody is told
-	// nobody is left who would end it in time
+	waiting bool // it has not executed its command yet, because no warden knows it
+	clan    bool // it has child processes that survive when the agent dies
+	orphan  bool // its agent is gone, so nobody is told about it
+	// nobody is left who would kill it in time
 	forsaken bool
-	gen      uint64 // of its plan; what was planned before is void
+	gen      uint64 // number of the current plan; older plans are void
 	end      end    // how the plan ends
 	goneAt   Time   // when the plan ends
 }
@@ -35,11 +35,11 @@ type run struct {
 type end uint8
 
 const (
-	endUp      end = iota // not an end: the start is complete
+	endUp      end = iota // not an end: the start has succeeded
 	endFailed             // the start has failed
-	endCrashed            // it ended by itself
-	endExited             // it ended by itself, normally
-	endStopped            // it was told to
+	endCrashed            // it crashed
+	endExited             // it ended by itself, with exit code 0
+	endStopped            // it was told to stop
 	endKilled
 )
 
@@ -53,20 +53,16 @@ func (w *World) startApp(a *agent, act machine.StartApp) {
 	a.runs = append(a.runs, r)
 	a.left++
 	w.lives[a.life].runs++
-	restart, beside := w.check.Starting(a.life, act.Run, act.App, act.Session, act.Epoch)
-	if restart {
+	if w.check.Starting(a.life, act.Run, act.App, act.Session, act.Epoch) {
 		w.Stats.Restarts++
-	}
-	if beside {
-		w.Stats.Overlaps++
 	}
 	r.waiting = true
 	w.admit(r)
 }
 
-// exec is the instance's first step.
+// exec lets the instance execute its command.
 func (w *World) exec(r *run) {
-	if !r.waiting || r.gone || r.orphan || r.gen > 0 { // or it is told to end already
+	if !r.waiting || r.gone || r.orphan || r.gen > 0 { // it may have been told to stop before it began
 		return
 	}
 	r.waiting = false
@@ -89,7 +85,7 @@ func (w *World) countStart(act machine.StartApp) {
 	}
 }
 
-// plan replaces what is going to happen to an instance.
+// plan replaces what will happen to an instance.
 func (w *World) plan(r *run, d time.Duration, e end) {
 	r.gen++
 	r.end, r.goneAt = e, w.now+d
@@ -102,7 +98,7 @@ func (w *World) runHappens(id, gen uint64) {
 		return
 	}
 	if h := r.agent.host; h.frozen && r.orphan {
-		h.after = append(h.after, func() { // it is killed before it executes again
+		h.after = append(h.after, func() { // the kernel kills it before it executes again
 			if !r.gone && r.gen == gen {
 				w.runGone(r)
 			}
@@ -129,11 +125,11 @@ func (w *World) runUp(r *run) {
 	w.tell(r.agent, 0, machine.Started{Run: r.run})
 }
 
-// runGone is the end of an instance's last process. Of one that stood still
-// and is not to execute again, the end was when it froze.
+// runGone handles the end of an instance's last process. If the instance was frozen and never
+// executed again, its end counts from the moment it froze.
 func (w *World) runGone(r *run) {
 	a := r.agent
-	at := w.lives[r.life].host.clock.read(w.now)
+	at := w.lives[r.life].host.counted(w.now)
 	if a.frozen && !a.paused && r.life == a.life {
 		at = a.frozenAt
 	} else if a.host.frozen {
@@ -153,7 +149,7 @@ func (w *World) runGone(r *run) {
 		return
 	}
 	wd := a.warden
-	w.tellWarden(wd, func() { wd.vigil.Gone(r.id) })
+	w.tellWarden(wd, func() { wd.proof.Gone(r.id) })
 	w.tell(a, w.apps.upTo(5*time.Millisecond), w.obituary(r))
 }
 
@@ -162,7 +158,7 @@ func (w *World) obituary(r *run) machine.Event {
 	case r.up && r.end == endExited:
 		return machine.Exited{Run: r.run, Normal: true, Reason: "exit 0"}
 	case r.up && r.end == endStopped:
-		return machine.Exited{Run: r.run, Normal: true, Payload: []byte("state")}
+		return machine.Exited{Run: r.run, Normal: true}
 	case r.up:
 		if r.end == endCrashed {
 			w.Stats.Crashed++
@@ -182,8 +178,7 @@ func (w *World) runOf(a *agent, id machine.RunID) *run {
 	return nil
 }
 
-// stopApp asks an instance to end. It may take its time; a stubborn one is
-// killed after the stop timeout.
+// stopApp asks an instance to stop. A stubborn instance is killed after the stop timeout.
 func (w *World) stopApp(a *agent, id machine.RunID) {
 	r := w.runOf(a, id)
 	if r == nil || r.killed {
@@ -196,7 +191,7 @@ func (w *World) stopApp(a *agent, id machine.RunID) {
 	w.plan(r, d, endStopped)
 }
 
-// killApp ends an instance whatever it does.
+// killApp kills an instance.
 func (w *World) killApp(a *agent, id machine.RunID) {
 	r := w.runOf(a, id)
 	if r == nil || r.killed {
@@ -206,7 +201,7 @@ func (w *World) killApp(a *agent, id machine.RunID) {
 	w.plan(r, min(w.killTime(r), r.left(w.now)), endKilled)
 }
 
-// left is how long an instance that is ending anyway still has.
+// left is how long an instance that is already ending still has.
 func (r *run) left(now Time) time.Duration {
 	if r.end == endUp || r.goneAt <= now {
 		return time.Hour
@@ -219,8 +214,8 @@ func (w *World) killTime(r *run) time.Duration {
 	return w.apps.upTo(r.agent.lease.Kill * (million - 2*DriftPPM) / million)
 }
 
-// orphaned: the agent is gone, and the kernel kills the first process that it
-// leaves. The rest is the warden's, or that of a node on the same host.
+// orphaned handles an instance whose agent is gone. The kernel kills its first process. The warden,
+// or a node on the same host, must kill the others.
 func (w *World) orphaned(r *run) {
 	r.orphan = true
 	switch {

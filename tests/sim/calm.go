@@ -6,26 +6,26 @@ import (
 	"slices"
 	"time"
 
-	"github.com/regent/regent/manager/machine"
 	"github.com/regent/regent/policy"
+	"github.com/regent/regent/policy/machine"
 	"github.com/regent/regent/policy/node"
 	"github.com/regent/regent/tests/sim/checkers"
 )
 
-// rest is how a calm goes.
+// rest is the kind of a calm: a period without faults.
 type rest int
 
 const (
-	restStart rest = iota // all nodes are up, everything is permitted and started everywhere
-	restLeave             // all nodes are up, nobody tells them anything
-	restFew               // some nodes stay down, nobody tells the others anything
-	restStop              // everything is stopped
+	restStart rest = iota // all nodes are up; every app is permitted and started on all of them
+	restLeave             // all nodes are up and get no commands
+	restFew               // some nodes stay down; the others get no commands
+	restStop              // every app is stopped
 )
 
 var restNames = [...]string{"start all", "leave alone", "some stay down", "stop all"}
 
-// Live runs a whole life: storms and calms in turn until the hours are over.
-// It returns the first violation, or nil.
+// Live runs a whole life: storms and calms in turn, until the hours are over. It returns the first
+// violation, or nil.
 func (w *World) Live(hours float64) *checkers.Violation {
 	if w.Knobs.Big {
 		hours *= bigShare
@@ -47,7 +47,7 @@ func (w *World) Live(hours float64) *checkers.Violation {
 	return w.check.Err()
 }
 
-// rest heals everything and demands that the cluster comes to rest.
+// rest ends all faults and checks that every app ends up where it belongs.
 func (w *World) rest() {
 	how := pick(w.work, restStart, restStart, restStart, restLeave, restLeave, restFew, restStop)
 	w.heal(w.round.number + 1)
@@ -61,16 +61,22 @@ func (w *World) rest() {
 	}
 	w.Stats.Calm++
 	w.quiet(how)
+	if w.check.Err() == nil && w.work.happens(0.5) {
+		w.relist()
+	}
 }
 
-// lastCrash is how long after the last fault some nodes go down for good: just
-// when others that have come back take their apps over.
+// lastCrash is how long after the last fault some nodes may go down for good. At that time nodes
+// that have returned take their apps over.
 const lastCrash = 3 * time.Second
 
-// wakeNodes starts the nodes that are down, or takes some of them down.
+// wakeNodes starts the nodes that are down, or takes some nodes down for good.
 func (w *World) wakeNodes(how rest) (down []node.Name) {
 	for i, a := range w.agents {
 		clear(a.told)
+		if a.old {
+			w.crash(a)
+		}
 		if how == restFew && w.work.happens(0.4) {
 			at := w.work.upTo(lastCrash)
 			if (w.round.number+i)%2 == 0 {
@@ -85,14 +91,14 @@ func (w *World) wakeNodes(how rest) (down []node.Name) {
 	return down
 }
 
-// fall is a crash from which nobody comes back.
+// fall crashes a node that then stays down.
 func (w *World) fall(a *agent) {
 	a.held = true
 	w.crash(a)
 }
 
-// fallAmidTakeover is fall as soon as the node has asked for an app or reserved
-// one, or at the end of the time: what it has written must not stay for good.
+// fallAmidTakeover crashes a node as soon as it is the next owner of some app, or at the time end.
+// Its reservation must not stay in the record for ever.
 func (w *World) fallAmidTakeover(a *agent, end Time) {
 	if w.now >= end || w.isNext(a) {
 		w.fall(a)
@@ -108,13 +114,12 @@ func (w *World) isNext(a *agent) bool {
 	})
 }
 
-// bound is how long a healed cluster may take: two leases, the Timeout, a
-// reservation, and five seconds; before that the nodes' barrier, and an app
-// that still ignores its stop.
+// bound is how long a healed cluster may take for one app: the last crashes, three leases, five
+// seconds, the Timeout, and the longest stop and start of the app.
 func (w *World) bound(app int) time.Duration {
 	d := lastCrash + 3*w.Knobs.leaseMax() + 5*time.Second
-	if w.Knobs.BucketLoss || w.Knobs.Rollback {
-		d += 4 * w.Knobs.leaseMax() // nobody acts on a new bucket, or on an app's lost record, before a lease and a fence
+	if w.Knobs.BucketLoss || w.Knobs.Rollback || w.Knobs.Spoils {
+		d += 4 * w.Knobs.leaseMax() // nobody acts on a new bucket or a lost record before that
 	}
 	if t := w.Knobs.Specs[app].Timeout; t != policy.Infinite {
 		d += time.Duration(t)
@@ -133,11 +138,12 @@ func (w *World) boundOfAll() time.Duration {
 	return d
 }
 
-// settle waits as long as a healed cluster may take, and looks only then: what
-// seems at rest earlier may not be.
+// settle waits as long as a healed cluster may take, and checks only then. A cluster that looks
+// settled earlier may still change.
 func (w *World) settle(how rest) {
+	began := w.now
 	w.waitForRest(how)
-	if how == restStart && w.overtaken() {
+	if w.overtaken(how, began) {
 		for _, a := range w.agents {
 			clear(a.told)
 		}
@@ -145,17 +151,26 @@ func (w *World) settle(how rest) {
 	}
 	if why := w.unsettled(how); why != "" {
 		w.check.Fail("I5/I6", "%s, after the last fault (%s)", why, restNames[how])
+	} else if why := w.untruth(how); why != "" {
+		w.check.Fail("why", "%s, after the last fault (%s)", why, restNames[how])
 	}
 	if how == restStart {
 		w.checkCalls()
 	}
 }
 
-// overtaken: what was under way in the storm may still have stopped an app, or
-// refused a start, after all were told to start it. A user would do it again.
-func (w *World) overtaken() bool {
+// overtaken reports whether the commands of this calm must be given again, as a user would do. A
+// command from the storm may still have stopped an app, refused a start or changed a list
+// afterwards. A node may also have given up a stop while all waited after the loss of the bucket.
+func (w *World) overtaken(how rest, began Time) bool {
+	if how == restStart && w.round.applied > began-w.Knobs.leaseMax() { // some nodes may have read it late
+		return true
+	}
 	for i, s := range w.Knobs.Specs {
-		if st := w.standing(restStart, i, s); len(st.Idle)+len(st.Barred) > 0 || !w.check.Wanted(s.App) {
+		switch st := w.standing(restStart, i); {
+		case how == restStart && (len(st.Idle)+len(st.Barred) > 0 || !w.check.Wanted(s.App)):
+			return true
+		case how == restStop && w.check.Wanted(s.App):
 			return true
 		}
 	}
@@ -172,20 +187,28 @@ func (w *World) waitForRest(how rest) {
 	}
 }
 
-// checkCalls demands that no caller is left waiting.
+// checkCalls checks that every caller got an answer in time.
 func (w *World) checkCalls() {
 	for _, id := range slices.Sorted(maps.Keys(w.calls)) {
 		c := w.calls[id]
-		if c.life == c.agent.life && !c.alone {
-			w.check.Fail("I5", "%s has not answered call %d (%s)", c.agent.name, id, c.verb)
-		} else {
+		switch waits := c.life == c.agent.life && !c.alone; {
+		case !waits:
 			delete(w.calls, id)
+		case c.verb == machine.VerbStart && w.nobodyRuns(c.app): // the start waits until the app runs
+		case w.now-c.at > w.answerMax():
+			w.check.Fail("I5", "%s has not answered call %d (%s)", c.agent.name, id, c.verb)
 		}
 	}
 }
 
-// instruct gives the commands of this calm to every life that has not had
-// them yet, and reports whether it did.
+// nobodyRuns reports whether no node can run the app.
+func (w *World) nobodyRuns(app policy.App) bool {
+	i := slices.IndexFunc(w.Knobs.Specs, func(s *policy.Spec) bool { return s.App == app })
+	return i >= 0 && len(w.standing(restStart, i).Candidates) == 0
+}
+
+// instruct gives the commands of this calm to every life that has not had them yet. It reports
+// whether there was such a life.
 func (w *World) instruct(how rest) (told bool) {
 	if how != restStart && how != restStop {
 		return false
@@ -213,27 +236,27 @@ func (w *World) instructOne(a *agent, how rest, app policy.App) {
 
 func (w *World) unsettled(how rest) string {
 	for i, s := range w.Knobs.Specs {
-		if why := w.unsettledApp(how, i, s); why != "" {
+		if why := w.unsettledApp(how, i, s.App); why != "" {
 			return fmt.Sprintf("%s: %s", s.App, why)
 		}
 	}
 	return ""
 }
 
-func (w *World) unsettledApp(how rest, i int, s *policy.Spec) string {
+func (w *World) unsettledApp(how rest, i int, app policy.App) string {
 	if how == restStop && w.anyUp() {
-		return w.check.Stopped(s.App)
+		return w.check.Stopped(app)
 	}
-	st := w.standing(how, i, s)
+	st := w.standing(how, i)
 	if how == restStart {
 		if len(st.Idle)+len(st.Barred) > 0 {
 			return fmt.Sprintf("all were permitted and told to start it, but %v have not, %v may not", st.Idle, st.Barred)
 		}
-		if len(st.Candidates) > 0 && !w.check.Wanted(s.App) {
+		if len(st.Candidates) > 0 && !w.check.Wanted(app) {
 			return "all nodes were told to start it, but it is not to run"
 		}
 	}
-	return w.check.Converged(s.App, st)
+	return w.check.Converged(app, st)
 }
 
 func (w *World) anyUp() bool {
@@ -245,20 +268,26 @@ func (w *World) anyUp() bool {
 	return false
 }
 
-// standing is what the nodes say of an app.
-func (w *World) standing(how rest, i int, s *policy.Spec) checkers.Standing {
-	st := checkers.Standing{Moved: w.moved[i]}
-	if how != restStart { // a node that was told to start an app takes it all the same
-		st.Spec = w.specVersion(s.App)
+// standing collects what the nodes say about an app.
+func (w *World) standing(how rest, i int) checkers.Standing {
+	s := w.specOf(w.Knobs.Specs[i])
+	st := checkers.Standing{Spec: s, Moved: w.moved[i], Returned: how == restStart}
+	nodes := s.Nodes()
+	rec := w.store.register(policy.AppKey(s.App)).asOf(w.now).App
+	if rec != nil && !slices.Contains(nodes, rec.Owner.Node) {
+		if a := w.agentOf(rec.Owner.Node); a != nil && a.beat.Session == rec.Owner.Session {
+			nodes = append(nodes, a.name) // a node that was removed from the list keeps the app that it runs
+		}
 	}
-	for _, n := range s.Nodes() {
+	for _, n := range nodes {
 		a := w.agentOf(n)
 		if a.life == 0 || a.beat.Phase != machine.BeatUp {
 			continue
 		}
 		b := appBeat(&a.beat, s.App)
 		switch {
-		case b.Denied || b.Failed:
+		case w.Knobs.lacks(a.name, i) || b.Unable == machine.StandingDisk || b.Unable == machine.StandingBlind: // it can't run the app
+		case b.Unable != "":
 			st.Barred = append(st.Barred, n)
 		case b.Started && a.beat.Session != "":
 			st.Candidates = append(st.Candidates, n)
@@ -269,17 +298,12 @@ func (w *World) standing(how rest, i int, s *policy.Spec) checkers.Standing {
 	return st
 }
 
-// specVersion is which specification of an app the cluster goes by; empty: none
-// is stored.
-func (w *World) specVersion(app policy.App) string {
-	rec := w.store.register(policy.ConfigKey()).asOf(w.now).Config
-	if rec == nil {
-		return ""
+// specOf is the specification that the cluster uses now for an app that first had s.
+func (w *World) specOf(s *policy.Spec) *policy.Spec {
+	if rec := w.store.register(policy.ConfigKey()).asOf(w.now).Config; rec != nil {
+		return rec.Spec(s.App)
 	}
-	if s := policy.FindSpec(rec.Effective(), app); s != nil {
-		return s.Version()
-	}
-	return ""
+	return s
 }
 
 func appBeat(b *machine.Beat, app policy.App) machine.AppBeat {
@@ -291,11 +315,14 @@ func appBeat(b *machine.Beat, app policy.App) machine.AppBeat {
 	return machine.AppBeat{}
 }
 
-// quiet demands that a cluster at rest stays so: no app is started or moved,
-// no record written.
+// quiet checks that a settled cluster stays as it is: nobody starts or moves an app or writes a
+// record.
 func (w *World) quiet(how rest) {
 	starts, writes := w.Stats.Starts, w.round.written
 	began := w.now
+	if w.triesAgain() {
+		return // the node may try again at any time in the next ten minutes
+	}
 	w.runUntil(w.now + w.Knobs.leaseMax() + 3*time.Second)
 	w.check.Sweep()
 	switch {
@@ -307,5 +334,26 @@ func (w *World) quiet(how rest) {
 	}
 	if why := w.unsettled(how); why != "" {
 		w.check.Fail("I6", "%s, after rest since %v (%s)", why, began, restNames[how])
+	}
+}
+
+// triesAgain reports whether a node will try again to start an app, because the last start failed
+// there.
+func (w *World) triesAgain() bool {
+	return slices.ContainsFunc(w.agents, func(a *agent) bool {
+		return a.life != 0 && slices.ContainsFunc(a.beat.Apps, func(b machine.AppBeat) bool { return b.Unable == machine.StandingFailed })
+	})
+}
+
+// relist gives the apps of a settled cluster other lists. No running app may move because of that
+//
+func (w *World) relist() {
+	runs, began := w.allRuns(), w.now
+	w.command(pick(w.work, w.agents...), machine.Command{Verb: machine.VerbConfig, Apply: w.specification()})
+	w.runUntil(w.now + w.Knobs.leaseMax() + 3*time.Second)
+	for _, r := range runs {
+		if r.gone {
+			w.check.Fail("I6", "%s was stopped on %s by the lists applied at %v", r.app, r.agent.name, began)
+		}
 	}
 }

@@ -3,14 +3,14 @@ package sim
 import (
 	"time"
 
-	"github.com/regent/regent/manager/machine"
+	"github.com/regent/regent/policy/machine"
 )
 
-// clock is the clock of one host: it began somewhere and runs a little too
-// fast or too slow, for ever.
+// clock is the clock of one host. It starts at any value and always runs a little too fast or too
+// slow.
 type clock struct {
-	offset time.Duration // what it showed when the world began
-	ppm    int64         // how much faster than real time
+	offset time.Duration // what it showed when the simulation began
+	ppm    int64         // how much faster than real time, in parts per million
 }
 
 const million = 1_000_000

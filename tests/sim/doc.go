@@ -1,19 +1,18 @@
-// Package sim runs whole lives of clusters in simulated time: several
-// machines, a store, a network, app processes and everything that can go wrong
-// with them, all from one number, the seed. The same seed gives the same life,
-// event by event.
+// Package sim runs whole lives of clusters in simulated time, with several machines, a store, a
+// network, app processes and many kinds of faults. One number, the seed, decides everything: the
+// same seed gives the same life, event by event.
 //
-// A life is a series of rounds. In each, faults of a few kinds happen at random
-// rates while package checkers watches for unsafe steps; then everything is
-// healed, and the cluster must come to rest with each app where it belongs.
+// A life is a series of rounds. In each round a few kinds of faults happen at random times, while
+// package checkers watches for unsafe steps. Then all faults end, and each app must end up where it
+// belongs.
 //
 //	go test ./tests/sim                                  some hundred lives
 //	go test ./tests/sim -run TestSeed$ -seed=17 -v        one life, event by event
-//	make sim                                             a soak: -seeds -hours -duration -from
-//	make teeth                                           are broken protocols caught?
+//	make sim                                             a long run: -seeds -hours -duration -from
+//	make teeth                                           does it notice broken protocols?
 //
-// What is real here is the machine. What is assumed is what docs/protocol.md
-// says of the world: the store is linearizable per key, clocks differ in rate
-// by at most one in a thousand, a killed process is gone within Lease.Kill, a
-// timer fires at most Lease.Late late. Everything else is hostile.
+// Only the machine (policy/machine) is real. The simulation assumes what docs/protocol.md assumes:
+// the store is linearizable per key, the rates of clocks differ by at most one in a thousand, a
+// killed process is gone within Lease.Kill, and a timer fires at most Lease.Late late. Everything
+// else may go wrong.
 package sim

@@ -7,9 +7,8 @@ import (
 	"github.com/regent/regent/policy"
 )
 
-// TestDrift: the lease holds up to the drift of clocks that it was made for,
-// and breaks beyond what Kill and Late leave of it. Both say that the figures
-// in Lease.Fence are what they must be.
+// TestDrift checks that the lease holds up to the drift of clocks that it was made for. With far
+// more drift it must break. Otherwise the margins in Lease.Fence would be larger than needed.
 func TestDrift(t *testing.T) {
 	const lives, hours = 12, 1
 	broken := 0
@@ -29,8 +28,8 @@ func TestDrift(t *testing.T) {
 	t.Logf("%d of %d lives broke with clocks that are 5%% off", broken, lives)
 }
 
-// drifting makes a life of long leases, of which a drift takes much, with the
-// faults that make a difference.
+// drifting makes a life with long leases, since a drift takes most from those. The only fault is a
+// node that is cut off from the store.
 func drifting(seed uint64, ppm int64) *Knobs {
 	k := NewKnobs(seed)
 	k.DriftPPM, k.BucketLoss, k.Proofs = ppm, false, false

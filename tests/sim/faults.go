@@ -4,12 +4,12 @@ import (
 	"slices"
 	"time"
 
-	"github.com/regent/regent/manager/machine"
 	"github.com/regent/regent/policy"
+	"github.com/regent/regent/policy/machine"
+	"github.com/regent/regent/policy/node"
 )
 
-// round is the weather of one stretch of a life: what goes wrong in it, and
-// how often.
+// round is one stretch of a life: it says which faults happen, and how often.
 type round struct {
 	number int
 	faults bool // false in a calm
@@ -17,10 +17,11 @@ type round struct {
 
 	beatLoss, beatTwice float64
 	beatLate            time.Duration
+	beatSpoilt          float64 // heartbeats with impossible epochs
 
 	lose, loseReply, straggle float64
 	slow                      time.Duration // a slow way to or from the store
-	stale                     float64       // reads and snapshots of the past
+	stale                     float64       // reads and snapshots that return old values
 	hole                      float64       // changes that are not delivered
 	lag                       float64       // changes that are delivered late
 	lagMax                    time.Duration
@@ -32,8 +33,8 @@ type round struct {
 	stopMax  time.Duration
 
 	outage  Time // the store answers nothing until then
-	written Time // when an app's record last changed
-	wall    time.Duration
+	written Time // when the record of an app last changed
+	applied Time // when the specification last changed
 }
 
 type faultKind int
@@ -44,10 +45,10 @@ const (
 	faultFreeze
 	faultSplit
 	faultPair
-	faultCutOff // a node from the store
-	faultOutage // of the store
-	faultHint   // a false one
-	faultWipe   // a node's disk, while it is down
+	faultCutOff // a node is cut off from the store
+	faultOutage // the store answers nothing
+	faultHint   // a node is told that a connection has ended, but it has not
+	faultWipe   // a node crashes and loses its disk
 	faultReboot
 	faultWall // the wall clock jumps
 	faultPause
@@ -55,13 +56,15 @@ const (
 	faultCommand
 	faultWardenDeath
 	faultWardenPause
-	faultSocket        // between agent and warden: it ends, and both live
-	faultWardenCut     // a warden from the store
-	faultBoth          // agent and warden are killed, or stopped
-	faultForge         // a certificate that is made up, or an old one
-	faultRollback      // the store is set back
-	faultSleep         // a host is paused from outside, its clocks too
-	faultKinds     int = iota
+	faultSocket          // the socket between agent and warden closes; both processes live
+	faultWardenCut       // a warden is cut off from the store
+	faultBoth            // agent and warden are killed or stopped together
+	faultForge           // a forged certificate, or an old one that is sent again
+	faultRollback        // the store is set back
+	faultSleep           // a host is paused from outside, with its clocks
+	faultShortSleeps     // the same, many times for a moment
+	faultRecord          // somebody who is no node writes an app's record
+	faultKinds       int = iota
 )
 
 // calm is a round without faults.
@@ -72,7 +75,7 @@ func calm() round {
 	}
 }
 
-// storm draws a round: of everything that can go wrong, some.
+// storm draws a round with faults: some of everything that can go wrong.
 func (w *World) storm() round {
 	c := w.faulty
 	sometimes := func(p, most float64) float64 {
@@ -90,7 +93,7 @@ func (w *World) storm() round {
 		lagMax: c.scale(5*time.Millisecond, ttl), diskFail: sometimes(0.3, 0.5),
 		diskMax: c.scale(time.Millisecond, time.Second), late: sometimes(0.6, 1),
 		startMax: time.Hour, stopMax: time.Hour,
-		outage: w.round.outage, written: w.round.written, wall: w.round.wall,
+		outage: w.round.outage, written: w.round.written, applied: w.round.applied,
 	}
 	if c.happens(0.4) {
 		r.beatLate = c.scale(10*time.Millisecond, ttl)
@@ -98,14 +101,17 @@ func (w *World) storm() round {
 	if c.happens(0.4) {
 		r.slow = c.scale(10*time.Millisecond, ttl/7)
 	}
+	if w.Knobs.Spoils {
+		r.beatSpoilt = sometimes(0.5, 0.2)
+	}
 	for k := range r.every {
 		if c.happens(0.4) && w.allowed(faultKind(k)) {
 			r.every[k] = time.Duration(float64(c.scale(4*time.Second, 10*time.Minute)) / w.Knobs.Busy)
 		}
 	}
-	for _, k := range []faultKind{faultBucket, faultRollback} {
+	for _, k := range []faultKind{faultBucket, faultRollback, faultRecord} {
 		if r.every[k] > 0 {
-			r.every[k] = c.scale(2*time.Minute, time.Hour) // one is a lot to bear
+			r.every[k] = c.scale(2*time.Minute, time.Hour) // rare: the cluster needs time to recover from one
 		}
 	}
 	if w.Knobs.Lively || c.happens(0.3) {
@@ -116,13 +122,13 @@ func (w *World) storm() round {
 
 func (w *World) allowed(k faultKind) bool {
 	if k == faultBucket && !w.Knobs.BucketLoss || k == faultPause && !w.Knobs.Pauses ||
-		k == faultRollback && !w.Knobs.Rollback || k == faultSleep && !w.Knobs.Sleeps {
+		k == faultRecord && !w.Knobs.Spoils || k == faultWipe && w.Knobs.Spoils || k == faultRollback && !w.Knobs.Rollback || (k == faultSleep || k == faultShortSleeps) && !w.Knobs.Sleeps {
 		return false
 	}
 	return w.Knobs.Only == nil || slices.Contains(w.Knobs.Only, k)
 }
 
-// begin makes a storm the weather.
+// begin starts a storm.
 func (w *World) begin(r round) {
 	w.round = r
 	for _, a := range w.agents {
@@ -184,7 +190,7 @@ func (w *World) strike(k faultKind) {
 	case faultReboot:
 		w.strikeReboot(a.host)
 	case faultWall:
-		w.round.wall = w.faulty.upTo(2*time.Hour) - time.Hour
+		w.strikeDate(a.host)
 	case faultPause:
 		w.strikePause(a)
 	case faultBucket:
@@ -198,11 +204,16 @@ func (w *World) strike(k faultKind) {
 	case faultRollback:
 		w.strikeRollback()
 	case faultSleep:
-		w.strikeSleep(a.host)
+		w.strikeSleep(a.host, w.faulty.scale(150*time.Millisecond, 3*w.Knobs.leaseMax()))
+	case faultShortSleeps:
+		w.strikeShortSleeps(a.host, w.faulty.IntN(40))
+	case faultRecord:
+		w.strikeRecord()
 	}
 }
 
-// strikeBoth leaves an app to the kernel.
+// strikeBoth stops or kills an agent and its warden together. Then only the kernel can kill the
+// app.
 func (w *World) strikeBoth(a *agent) {
 	if a.frozen || a.life == 0 || a.warden == nil || a.warden.stopped {
 		return
@@ -217,10 +228,9 @@ func (w *World) strikeBoth(a *agent) {
 	w.dismiss(wd)
 }
 
-var faultNames = [...]string{"crash", "freeze", "split", "pair", "cut off from the store", "outage of the store", "false hint", "disk wiped", "reboot", "wall clock", "pause", "bucket lost", "command", "warden killed", "warden stopped", "socket closed", "warden cut off", "agent and warden", "forged certificate", "store set back", "host paused"}
+var faultNames = [...]string{"crash", "freeze", "split", "pair", "cut off from the store", "outage of the store", "false hint", "disk wiped", "reboot", "wall clock", "pause", "bucket lost", "command", "warden killed", "warden stopped", "socket closed", "warden cut off", "agent and warden", "forged certificate", "store set back", "host paused", "host paused for moments", "record spoilt"}
 
-// healLater ends a cut of the network. Cuts may end one another: that is only
-// one more kind of weather.
+// healLater ends a cut of the network after a while. It may end other cuts too.
 func (w *World) healLater(heal func()) {
 	w.after(w.faulty.scale(200*time.Millisecond, 5*w.Knobs.leaseMax()), heal)
 }
@@ -238,10 +248,10 @@ func (w *World) strikeFreeze(h *host) {
 	w.after(w.faulty.scale(150*time.Millisecond, 3*w.Knobs.leaseMax()), func() { w.thaw(h) })
 }
 
-// strikePause stops an agent alone; its apps run on, and nothing but the timer
-// that it armed in the kernel watches over them.
+// strikePause stops an agent alone. Its apps still run, and only the timer that it has set in the
+// kernel can end them.
 func (w *World) strikePause(a *agent) {
-	if a.life == 0 || a.frozen {
+	if a.life == 0 || a.frozen || w.drowsy(a.host) {
 		return
 	}
 	w.Stats.Pauses++
@@ -262,8 +272,7 @@ func (w *World) strikePause(a *agent) {
 	}
 }
 
-// strikeBucket loses the bucket: another one, empty, is in its place. Clients
-// find out in their own time.
+// strikeBucket replaces the bucket by an empty one. Each client notices at another time.
 func (w *World) strikeBucket() {
 	w.Stats.Buckets++
 	w.store = newStore(w.id())
@@ -277,8 +286,8 @@ func (w *World) strikeBucket() {
 	}
 }
 
-// strikeRollback loses what the store has acknowledged lately, as when all its
-// machines lose power before they have synced. It goes on from there.
+// strikeRollback lets the store lose its latest acknowledged writes. This happens if all its
+// machines lose power before their disks have synced.
 func (w *World) strikeRollback() {
 	w.Stats.Rollbacks++
 	w.store.setBack(w.now - w.faulty.upTo(staleMax))
@@ -290,19 +299,88 @@ func (w *World) strikeRollback() {
 	w.round.outage = max(w.round.outage, w.now+w.faulty.upTo(time.Second))
 }
 
-// strikeSleep pauses a host from outside, as a virtual machine: its clocks stand
-// still too, but for the time of day, which is set right afterwards. Nothing on
-// it can know in time: what it ran may run beside another for the moment that it
-// takes to notice and to kill.
-func (w *World) strikeSleep(h *host) {
-	if h.frozen {
+// strikeRecord writes an app's record: garbage, an impossible epoch, or a value that the record had
+// before.
+func (w *World) strikeRecord() {
+	r := w.store.register(policy.AppKey(w.Knobs.Specs[w.faulty.IntN(len(w.Knobs.Specs))].App))
+	cell := r.asOf(w.now)
+	if cell.App == nil {
+		return
+	}
+	back := false
+	switch rec := *cell.App; w.faulty.IntN(4) {
+	case 0:
+		cell = policy.Cell{Key: r.key, Damaged: "garbage"}
+	case 1:
+		cell = r.values[w.faulty.IntN(len(r.values))].cell
+		if cell.App == nil {
+			return
+		}
+		back = !cell.App.High.Impossible(1) // the old value may have been spoilt, too
+	default:
+		rec.High = pick(w.faulty, 1<<40, policy.EpochMax/2, policy.EpochMax)
+		if w.faulty.happens(0.5) {
+			rec.Owner.Epoch = rec.High
+		}
+		cell.App = &rec
+	}
+	w.Stats.Spoilt++
+	if w.faulty.happens(0.4) {
+		w.blind(r.asOf(w.now).App.Owner.Node)
+	}
+	cell.Rev, _ = w.store.cas(&policy.Write{Cell: cell, Expect: r.last(), ID: w.id()}, w.now)
+	w.round.written = w.now
+	w.check.Spoilt(cell, back)
+	w.publish(cell.Rev)
+}
+
+// blind cuts a node off from its usual server of the store, but not from the second one. The node
+// can renew its lease but sees no changes. Some of the other nodes don't hear it.
+func (w *World) blind(n node.Name) {
+	a := w.agentOf(n)
+	if a == nil {
+		return
+	}
+	w.cutStore(a, true, true, false)
+	for i := range a.cut {
+		a.cut[i] = w.faulty.happens(0.5)
+	}
+	w.healLater(w.healNet)
+}
+
+// strikeSleep pauses a host from outside, like a virtual machine. All its clocks stand still. Only
+// the time of day is corrected afterwards. Nothing on the host can notice in time, so its apps may
+// run beside others until the nodes notice and kill them.
+func (w *World) strikeSleep(h *host, d time.Duration) {
+	left := func(a *agent) bool { return a.host == h && a.paused } // the kernel's timer would stand still, too
+	if h.frozen || slices.ContainsFunc(w.agents, left) {
 		return
 	}
 	w.Stats.Sleeps++
 	w.freeze(h)
 	h.asleep = true
-	d := w.faulty.scale(150*time.Millisecond, 3*w.Knobs.leaseMax())
 	w.after(d, func() { w.thaw(h) })
+}
+
+// strikeShortSleeps pauses a host many times for a moment. Together the pauses may cost it a lease.
+func (w *World) strikeShortSleeps(h *host, times int) {
+	if times == 0 || h.frozen || !w.round.faults {
+		return
+	}
+	d := w.faulty.between(10*time.Millisecond, 200*time.Millisecond)
+	w.strikeSleep(h, d)
+	w.after(d+w.faulty.between(time.Millisecond, 200*time.Millisecond), func() { w.strikeShortSleeps(h, times-1) })
+}
+
+// strikeDate changes a host's time of day, mostly by as little as NTP does. With Sleeps it never
+// sets the date back, since that could hide a sleep from the nodes.
+func (w *World) strikeDate(h *host) {
+	most := pick(w.faulty, time.Second, time.Second, time.Hour)
+	h.date += w.faulty.upTo(most)
+	if !w.Knobs.Sleeps {
+		h.date -= w.faulty.upTo(2 * most)
+	}
+	w.looks(h)
 }
 
 func (w *World) strikeWipe(a *agent) {
@@ -331,11 +409,11 @@ func (w *World) strikeReboot(h *host) {
 	})
 }
 
-// heal ends every fault and starts every node.
+// heal ends all faults of the network, hosts, agents and wardens.
 func (w *World) heal(number int) {
-	outage, written, wall := w.round.outage, w.round.written, w.round.wall
+	outage, written, applied := w.round.outage, w.round.written, w.round.applied
 	w.round = calm()
-	w.round.number, w.round.written, w.round.wall = number, written, wall
+	w.round.number, w.round.written, w.round.applied = number, written, applied
 	w.round.outage = min(outage, w.now)
 	w.healNet()
 	for _, h := range w.hosts {
@@ -354,7 +432,7 @@ func (w *World) heal(number int) {
 	for _, r := range w.allRuns() {
 		switch {
 		case r.up && (r.end == endCrashed || r.end == endExited):
-			r.gen++ // it does not crash any more
+			r.gen++ // cancels the planned crash
 			r.end = endUp
 		case r.end == endFailed:
 			r.end = endUp

@@ -8,33 +8,42 @@ import (
 	"strings"
 	"time"
 
-	"github.com/regent/regent/manager/machine"
 	"github.com/regent/regent/policy"
+	"github.com/regent/regent/policy/machine"
 	"github.com/regent/regent/policy/node"
 )
 
-// Knobs are what stays the same through one life.
+// Knobs are the settings of one life. They never change during it.
 type Knobs struct {
 	Nodes      []node.Name
-	Hosts      []int          // of each node
-	Leases     []policy.Lease // of each node: their TTLs may differ
-	Proofs     bool           // nodes of one host may look at one another's processes
+	Hosts      []int          // the host of each node
+	Leases     []policy.Lease // the lease of each node; TTLs may differ
+	Proofs     bool           // nodes on one host may check each other's processes
 	DriftPPM   int64          // clocks are at most this much too fast or too slow
 	Specs      []*policy.Spec
 	Apps       []AppKnobs
 	AutoStart  [][]bool // by node and app: started at boot
 	Sync       machine.Sync
-	Audit      time.Duration // between two comparisons of the picture with the store
-	Round      time.Duration // faults last about this long, then comes a calm
-	Only       []faultKind   // the only faults there are; nil: all kinds
-	BucketLoss bool          // the bucket is deleted and made again now and then
-	Rollback   bool          // the store is set back now and then
-	Sleeps     bool          // hosts are paused from outside, clocks and all
-	Pauses     bool          // agents alone may stand still; the kernel's timer ends them at their deadline
+	Audit      time.Duration // time between two comparisons of a node's view with the store
+	Round      time.Duration // about how long the faults last before the next calm
+	Turn       time.Duration // how long events wait for an agent's loop; 0: no wait
+	DiskSync   time.Duration // how long the store's disk needs for one write; 0: almost nothing
+	Only       []faultKind   // only these faults happen; nil: all kinds
+	BucketLoss bool          // the bucket is sometimes deleted and made again
+	Rollback   bool          // the store is sometimes set back
+	Spoils     bool          // somebody writes into the records of apps, and heartbeats are damaged
+	Sleeps     bool          // hosts are sometimes paused from outside, with their clocks
+	Pauses     bool          // agents may be stopped alone; the kernel's timer kills them at their deadline
 	Warden     wardenMode
 	Busy       float64 // makes faults and commands this many times as frequent
 	Lively     bool    // many commands
-	Big        bool    // many nodes and apps: its life is shorter
+	Big        bool    // many nodes and apps, and a shorter life
+	Mixed      bool    // nodes are of two versions
+
+	Poor    node.Name // Poor's configuration has no command for the apps with the numbers in Lacks
+	Lacks   []int
+	BadDisk node.Name // the disk of this node breaks for good at BadFrom; empty: none does
+	BadFrom Time
 }
 
 // AppKnobs are how an app behaves.
@@ -42,29 +51,29 @@ type AppKnobs struct {
 	Type      policy.RestartType
 	Restart   machine.Restart
 	StartMax  time.Duration
-	StopMax   time.Duration // the stop timeout: then it is killed
+	StopMax   time.Duration // the stop timeout: then the app is killed
 	FailStart float64
 	CrashMean time.Duration // 0: it never ends by itself
-	Clan      float64       // how often it has processes that the death of the agent does not end
-	Stubborn  float64       // how often it ignores a stop until its timeout
+	Clan      float64       // probability of child processes that survive the death of the agent
+	Stubborn  float64       // probability that it ignores a stop until the timeout
 }
 
-// One seed in bigEvery is a big cluster, which lives bigShare as long: a simulated
-// hour of it costs that much more.
+// One seed in bigEvery gives a big cluster. It lives only bigShare as long, since each hour costs
+// much more computing time.
 const (
 	bigEvery = 25
 	bigShare = 1.0 / 20
 )
 
-// DriftPPM is the most a clock may be off: two of them then differ in rate by
-// one in a thousand.
+// DriftPPM is the largest error of a clock. Two clocks then differ in rate by at most one in a
+// thousand.
 const DriftPPM = 500
 
-// chance is a stream of random numbers for one concern: a draw added to one
-// does not move the others.
+// chance is one stream of random numbers. Each concern has its own, so that one more draw in one
+// stream does not change the others.
 type chance struct{ *rand.Rand }
 
-// Streams of chance.
+// The streams of random numbers.
 const (
 	streamKnobs = iota
 	streamNet
@@ -73,6 +82,7 @@ const (
 	streamWork
 	streamApps
 	streamClock
+	streamVersions
 )
 
 func newChance(seed uint64, stream uint64) chance {
@@ -81,7 +91,7 @@ func newChance(seed uint64, stream uint64) chance {
 
 func (c chance) happens(p float64) bool { return p > 0 && c.Float64() < p }
 
-// upTo is uniform in [0, d].
+// upTo is uniformly distributed in [0, d].
 func (c chance) upTo(d time.Duration) time.Duration {
 	if d <= 0 {
 		return 0
@@ -91,20 +101,20 @@ func (c chance) upTo(d time.Duration) time.Duration {
 
 func (c chance) between(lo, hi time.Duration) time.Duration { return lo + c.upTo(hi-lo) }
 
-// scale is log-uniform: as often between 1 and 10 as between 10 and 100.
+// scale is log-uniform: values between 1 and 10 are as frequent as between 10 and 100.
 func (c chance) scale(lo, hi time.Duration) time.Duration {
 	l, h := math.Log(float64(lo)), math.Log(float64(hi))
 	return time.Duration(math.Exp(l + (h-l)*c.Float64()))
 }
 
-// mean is exponential.
+// mean is exponentially distributed with mean d.
 func (c chance) mean(d time.Duration) time.Duration {
 	return time.Duration(c.ExpFloat64() * float64(d))
 }
 
 func pick[T any](c chance, of ...T) T { return of[c.IntN(len(of))] }
 
-// NewKnobs draws the knobs of a seed.
+// NewKnobs draws the settings of a seed.
 func NewKnobs(seed uint64) *Knobs {
 	c := newChance(seed, streamKnobs)
 	k := &Knobs{DriftPPM: DriftPPM, Busy: 1}
@@ -142,13 +152,44 @@ func NewKnobs(seed uint64) *Knobs {
 			k.Apps[i].Clan = c.Float64()
 		}
 	}
+	k.drawDefects(c)
+	k.Mixed = c.happens(0.2)
+	if k.Spoils = !k.Rollback && c.happens(0.3); k.Spoils {
+		k.BadDisk = "" // a node that remembers nothing would believe a spoilt record
+	}
+	if c.happens(0.3) {
+		k.Turn = c.scale(time.Millisecond, 50*time.Millisecond)
+	}
 	return k
+}
+
+// lacks reports whether a node has no command for the i-th app.
+func (k *Knobs) lacks(n node.Name, i int) bool { return n == k.Poor && slices.Contains(k.Lacks, i) }
+
+// drawDefects makes some nodes unable to run some apps. One node of each list can always run the
+// app, since a start waits for one.
+func (k *Knobs) drawDefects(c chance) {
+	if len(k.Nodes) < 3 {
+		return
+	}
+	n := k.Nodes[c.IntN(len(k.Nodes))]
+	if c.happens(0.25) {
+		k.BadDisk, k.BadFrom = n, c.upTo(2*k.Round)
+	}
+	if c.happens(0.25) {
+		k.Poor = n
+		for i, s := range k.Specs {
+			if c.happens(0.5) && len(s.Nodes()) > 1 {
+				k.Lacks = append(k.Lacks, i)
+			}
+		}
+	}
 }
 
 func (k *Knobs) drawHosts(c chance) {
 	layout := c.IntN(4)
 	for i := range k.Nodes {
-		host := i // each has its own
+		host := i // by default each node has its own host
 		switch layout {
 		case 0:
 			host = 0
@@ -160,8 +201,8 @@ func (k *Knobs) drawHosts(c chance) {
 	k.Proofs = c.happens(0.7)
 }
 
-// drawLeases makes heartbeats rarer than in production: they cost most of the
-// time of a simulation and decide least.
+// drawLeases makes heartbeats rarer than in production. They cost most of the computing time and
+// rarely matter.
 func (k *Knobs) drawLeases(c chance) {
 	ttl, skew := c.scale(2*time.Second, 20*time.Second), c.happens(0.15)
 	beat := ttl / time.Duration(3+c.IntN(5))
@@ -180,14 +221,16 @@ func (k *Knobs) drawApp(c chance, i int) {
 		App:       appName(i),
 		Timeout:   pick(c, 0, 0, policy.Timeout(c.upTo(10*time.Second)), policy.Timeout(c.upTo(3*time.Second)), policy.Infinite),
 		Groups:    k.drawGroups(c),
-		Takeover:  pick(c, policy.Exclusive, policy.Exclusive, policy.Overlap, policy.Overlap, policy.Never),
+		Takeover:  drawTakeover(c),
 		FullStart: c.happens(0.5),
+
+		OnCrashLoop: pick(c, policy.CrashStop, policy.CrashNextNode),
 	})
 	a := AppKnobs{
 		Type:     pick(c, policy.Temporary, policy.Temporary, policy.Transient, policy.Permanent, policy.Permanent),
 		Restart:  machine.Restart{Max: c.IntN(4), Within: c.scale(time.Second, time.Minute), Backoff: c.upTo(time.Second)},
 		StartMax: c.scale(time.Millisecond, 3*time.Second),
-		StopMax:  c.scale(10*time.Millisecond, 5*time.Second),
+		StopMax:  c.scale(10*time.Millisecond, pick(c, 5*time.Second, 5*time.Second, 5*time.Second, 30*time.Second)),
 	}
 	if c.happens(0.3) {
 		a.FailStart = 0.3 * c.Float64()
@@ -201,7 +244,11 @@ func (k *Knobs) drawApp(c chance, i int) {
 	k.Apps = append(k.Apps, a)
 }
 
-// appName keeps the order of names that of numbers.
+func drawTakeover(c chance) policy.TakeoverMode {
+	return pick(c, policy.Exclusive, policy.Exclusive, policy.Exclusive, policy.Exclusive, policy.Never)
+}
+
+// appName gives names that sort like their numbers.
 func appName(i int) policy.App {
 	if names := []string{"red", "sea", "tin"}; i < len(names) {
 		return policy.App(names[i])
@@ -209,7 +256,7 @@ func appName(i int) policy.App {
 	return policy.App(fmt.Sprintf("u%02d", i))
 }
 
-// drawGroups is a priority list of some or all nodes, with or without tuples.
+// drawGroups draws a priority list of some or all nodes, with or without groups of equals.
 func (k *Knobs) drawGroups(c chance) (groups [][]node.Name) {
 	order := slices.Clone(k.Nodes)
 	c.Shuffle(len(order), func(i, j int) { order[i], order[j] = order[j], order[i] })
@@ -227,7 +274,7 @@ func (k *Knobs) drawGroups(c chance) (groups [][]node.Name) {
 	return groups
 }
 
-// starts draws which apps a node starts at boot: mostly all.
+// starts draws which apps a node starts at boot: most of them.
 func starts(c chance, apps int) []bool {
 	s := make([]bool, apps)
 	for i := range s {
@@ -263,7 +310,7 @@ func (k *Knobs) leaseMax() time.Duration {
 	return d
 }
 
-// Describe is the knobs in a few lines, for people.
+// Describe prints the settings in a few lines.
 func (k *Knobs) Describe() string {
 	var b strings.Builder
 	fmt.Fprintf(&b, "%d nodes on hosts %v, TTL", len(k.Nodes), k.Hosts)

@@ -6,18 +6,17 @@ import (
 	"strings"
 	"time"
 
-	"github.com/regent/regent/manager/machine"
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/audit"
 	"github.com/regent/regent/tests/sim/checkers"
 )
 
-// ledger is what all agents of a life have to say, complete, as the event stream
-// would have it.
+// ledger has all events that the agents of a life report, without gaps. In production they go to
+// the event stream.
 type ledger struct {
 	events []audit.Event
 	n      map[checkers.Life]uint64
-	still  map[policy.Nonce][]stretch // when an agent stood still
+	still  map[policy.Nonce][]stretch // when an agent executed nothing
 }
 
 // stretch is a piece of real time; to is 0 while it lasts.
@@ -26,16 +25,13 @@ type stretch struct{ from, to Time }
 // realBegin is the time of day at which every life begins.
 var realBegin = time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC)
 
-// write adds a line. The time of day is the true one: clocks that lie are for
-// the machines.
-func (w *World) write(a *agent, h machine.History) {
+// write adds an event with the true time of day. Only the machines see wrong clocks.
+func (w *World) write(a *agent, e audit.Event) {
 	l := &w.ledger
 	l.n[a.life]++
-	l.events = append(l.events, audit.Event{
-		Seq: uint64(len(l.events) + 1), Time: realBegin.Add(w.now), Type: h.Type, App: h.App, Node: h.Node, From: h.From,
-		Epoch: h.Epoch, Detail: h.Detail, Session: h.Session, Claim: h.Claim, Run: uint64(h.Run), Op: string(h.Op),
-		By: a.name, Life: lifeName(a.life), N: l.n[a.life], Clock: clockName(w, a), Mono: time.Duration(h.At), Sent: time.Duration(h.Sent),
-	})
+	e.Seq, e.Time = uint64(len(l.events)+1), realBegin.Add(w.now)
+	e.By, e.Life, e.N, e.Clock = a.name, lifeName(a.life), l.n[a.life], clockName(w, a)
+	l.events = append(l.events, e)
 }
 
 func lifeName(l checkers.Life) policy.Nonce { return policy.Nonce(fmt.Sprint("life", l)) }
@@ -44,7 +40,7 @@ func clockName(w *World, a *agent) string {
 	return fmt.Sprintf("host%d.%d", slices.Index(w.hosts, a.host), a.host.boots)
 }
 
-// stands notes that an agent stands still, or goes on.
+// stands notes that an agent stops or continues to execute.
 func (w *World) stands(a *agent, still bool) {
 	name := lifeName(a.life)
 	s := w.ledger.still[name]
@@ -56,13 +52,12 @@ func (w *World) stands(a *agent, still bool) {
 	w.ledger.still[name] = s
 }
 
-// auditSkew is more than the drift of a clock makes of one request.
+// auditSkew is more than a clock can drift during one request.
 const auditSkew = 10 * time.Millisecond
 
-// verify judges the ledger of a whole life as regent verify does: what the
-// checkers did not see happen must not stand there. Of what a lost bucket may do
-// to epochs the checkers know; and an agent that stood still learns late that
-// its apps have ended.
+// verify checks the ledger of the whole life as "regent verify" does. It may find only what the
+// checkers know: apps whose history is Broken, and overlaps of an agent that stood still. Such an
+// agent learns late that its apps have ended.
 func (w *World) verify() {
 	r := audit.Check(w.ledger.events, nil, audit.Options{Skew: auditSkew})
 	for _, f := range r.Findings {
@@ -85,8 +80,7 @@ func (w *World) verify() {
 	w.Stats.Unjudged += r.Unjudged
 }
 
-// stoodStill reports whether one of those who wrote the evidence stood still in
-// the time that it is about.
+// stoodStill reports whether an author of the evidence stood still at the time in question.
 func (w *World) stoodStill(evidence []audit.Event) bool {
 	from, to := evidence[0].Time, evidence[0].Time
 	for _, e := range evidence {

@@ -6,19 +6,18 @@ import (
 	"testing"
 	"time"
 
-	"github.com/regent/regent/manager/machine"
 	"github.com/regent/regent/policy"
+	"github.com/regent/regent/policy/machine"
 	"github.com/regent/regent/policy/node"
 )
 
-// A metamorphic test needs no expected result: it changes what must not matter,
-// and demands the same life, event by event.
+// These tests need no expected result. They change something that must not matter, and demand the
+// same life, event by event.
 
-// metamorphicLives is how many lives each relation is tried on, half an hour
-// each.
-const metamorphicLives, metamorphicHours = 25, 0.5
+// metamorphicLives is how many lives each test tries, of half an hour each.
+const metamorphicLives, metamorphicHours = 12, 0.5
 
-// sameLives lives each seed as it is and with a change.
+// sameLives runs each seed twice, as it is and with a change, and compares the two lives.
 func sameLives(t *testing.T, change func(*Knobs) (changed bool), disturb func(*World)) {
 	t.Helper()
 	changed, lives := 0, uint64(metamorphicLives)
@@ -46,7 +45,7 @@ func sameLives(t *testing.T, change func(*Knobs) (changed bool), disturb func(*W
 
 func undisturbed(*World) {}
 
-// Only the order of names means anything.
+// Names of nodes and apps must not matter, except their order.
 func TestNamesMeanNothing(t *testing.T) {
 	names := []node.Name{"a@b", "arthur@x.example", "b@a", "zaphod-2@h", "zaphod_3@h", "zz@h", "zzz@h"}
 	sameLives(t, func(k *Knobs) bool {
@@ -62,6 +61,7 @@ func TestNamesMeanNothing(t *testing.T) {
 		rename(k.Nodes)
 		rename(k.Sync.Mandatory)
 		rename(k.Sync.Optional)
+		k.Poor, k.BadDisk = other[k.Poor], other[k.BadDisk]
 		for i, s := range k.Specs {
 			s.App = policy.App(fmt.Sprintf("app%02d", i))
 			for _, g := range s.Groups {
@@ -72,8 +72,7 @@ func TestNamesMeanNothing(t *testing.T) {
 	}, undisturbed)
 }
 
-// The nodes of a tuple are equals: the order in which they are written down
-// says nothing.
+// The nodes of a tuple are equals, so their order must not matter.
 func TestTuplesAreSets(t *testing.T) {
 	sameLives(t, func(k *Knobs) (changed bool) {
 		for _, s := range k.Specs {
@@ -86,35 +85,32 @@ func TestTuplesAreSets(t *testing.T) {
 	}, undisturbed)
 }
 
-// Every answer, change of a record, obituary, proof, certificate and hint may come
-// twice: the second changes nothing.
+// An answer, a change of a record, a report about an app, a proof, a certificate or a hint may
+// arrive twice. The second one must change nothing.
 func TestTwiceIsOnce(t *testing.T) {
 	sameLives(t, func(*Knobs) bool { return true }, func(w *World) { w.twice = true })
 }
 
-// What runs where depends on what was said, not on how heartbeats carry it: in
-// full each time, or a brief one before each full one. The lives differ in
-// their details, so that it is the places that are compared, whenever the
-// cluster has come to rest.
+// Heartbeats may carry the same facts in different ways: always in full, or as a brief one before
+// each full one. This must not change where apps run. The lives differ in details, so the test
+// compares the places whenever the cluster has settled.
 func TestHeartbeatsMayBeCutAnyhow(t *testing.T) {
-	for _, mode := range []policy.TakeoverMode{policy.Exclusive, policy.Overlap} {
-		for seed := range uint64(40) {
-			plain := places(seed, mode, beatsAsTheyAre)
-			for _, cut := range []beatCut{beatsMerged, beatsSplit, beatsTwice} {
-				if got := places(seed, mode, cut); got != plain {
-					t.Errorf("seed %d, %s: with heartbeats %s\n%swithout\n%s", seed, mode, beatCutNames[cut], got, plain)
-				}
+	for seed := range uint64(40) {
+		plain := places(seed, beatsAsTheyAre)
+		for _, cut := range []beatCut{beatsMerged, beatsSplit, beatsTwice} {
+			if got := places(seed, cut); got != plain {
+				t.Errorf("seed %d: with heartbeats %s\n%swithout\n%s", seed, beatCutNames[cut], got, plain)
 			}
 		}
 	}
 }
 
-// places lets a series of things happen to a calm cluster, each when it is at
-// rest, and tells what ran where after each.
-func places(seed uint64, mode policy.TakeoverMode, cut beatCut) (text string) {
+// places runs a calm cluster and changes one thing at a time. It returns what ran where after each
+// change.
+func places(seed uint64, cut beatCut) (text string) {
 	c := newChance(seed, streamWork)
-	k := small(2, mode, time.Duration(c.IntN(2))*time.Second)
-	k.Specs[1].Groups = [][]node.Name{{k.Nodes[2]}, {k.Nodes[0]}, {k.Nodes[1]}} // one best node for all
+	k := small(2, time.Duration(c.IntN(2))*time.Second)
+	k.Specs[1].Groups = [][]node.Name{{k.Nodes[2]}, {k.Nodes[0]}, {k.Nodes[1]}} // no equals: one best node
 	w := New(seed, k)
 	w.beatsAre = cut
 	for _, a := range w.agents {

@@ -4,10 +4,11 @@ import (
 	"slices"
 	"time"
 
-	"github.com/regent/regent/manager/machine"
+	"github.com/regent/regent/policy"
+	"github.com/regent/regent/policy/machine"
 )
 
-// sendBeat carries a heartbeat to everybody else, or not.
+// sendBeat sends a heartbeat to all other nodes. It may be lost, late or doubled.
 func (w *World) sendBeat(a *agent, b machine.Beat) {
 	b.Heard = asSent(b.Heard)
 	if b.Full {
@@ -15,7 +16,10 @@ func (w *World) sendBeat(a *agent, b machine.Beat) {
 	} else {
 		a.beat.Phase, a.beat.Session = b.Phase, b.Session
 	}
-	b.N *= 2 // leaves room for one that is cut off
+	if w.net.happens(w.round.beatSpoilt) {
+		b.Apps = spoilt(b.Apps)
+	}
+	b.N *= 2 // leaves a free number for beatsSplit
 	if w.beatsAre == beatsMerged && !b.Full {
 		b = a.merged(b)
 	}
@@ -34,8 +38,19 @@ func (w *World) sendBeat(a *agent, b machine.Beat) {
 	}
 }
 
-// asSent says which heartbeats were heard by the numbers that their senders gave
-// them.
+// spoilt returns the apps of a heartbeat with impossible epochs.
+func spoilt(apps []machine.AppBeat) []machine.AppBeat {
+	apps = slices.Clone(apps)
+	for i := range apps {
+		apps[i].Epoch = policy.EpochMax - 1
+		if apps[i].Run != 0 {
+			apps[i].Run = apps[i].Epoch
+		}
+	}
+	return apps
+}
+
+// asSent changes the numbers of heard heartbeats back to those of their senders.
 func asSent(heard []machine.Echo) []machine.Echo {
 	heard = slices.Clone(heard)
 	for i := range heard {
@@ -44,7 +59,7 @@ func asSent(heard []machine.Echo) []machine.Echo {
 	return heard
 }
 
-// merged is a brief heartbeat as a full one: with what the latest full one said.
+// merged makes a brief heartbeat a full one. The rest is copied from the latest full one.
 func (a *agent) merged(b machine.Beat) machine.Beat {
 	if a.beat.N == 0 {
 		return b
@@ -54,7 +69,7 @@ func (a *agent) merged(b machine.Beat) machine.Beat {
 	return full
 }
 
-// split is what a short heartbeat has of a full one.
+// split makes a brief heartbeat of a full one.
 func split(b machine.Beat) machine.Beat {
 	return machine.Beat{Node: b.Node, Agent: b.Agent, Session: b.Session, N: b.N - 1, Phase: b.Phase, Hidden: b.Hidden}
 }
@@ -70,7 +85,7 @@ func (w *World) carry(from, to *agent, ev machine.Event) {
 	w.schedule(event{at: w.now + d, kind: kindBeat, node: to.index, life: to.life, a: uint64(from.index), what: ev})
 }
 
-// lostContact tells some of the others that a node's connection has ended.
+// lostContact tells some other nodes that the connection of a node has ended.
 func (w *World) lostContact(a *agent, p float64) {
 	for _, o := range w.agents {
 		if o != a && o.life != 0 && w.net.happens(p) {
@@ -79,8 +94,8 @@ func (w *World) lostContact(a *agent, p float64) {
 	}
 }
 
-// split cuts a group of nodes off from the others, in one direction or both.
-// One side may lose the store as well.
+// split cuts a group of nodes off from the others, in one direction or both. One side may also lose
+// the store.
 func (w *World) split() (heal func()) {
 	group := make([]bool, len(w.agents))
 	for i := range group {
@@ -101,7 +116,7 @@ func (w *World) split() (heal func()) {
 	return w.healNet
 }
 
-// pair cuts one link.
+// pair cuts the link between two nodes, in one direction or both.
 func (w *World) pair() (heal func()) {
 	i, j := w.faulty.IntN(len(w.agents)), w.faulty.IntN(len(w.agents))
 	w.agents[i].cut[j] = true
@@ -112,7 +127,7 @@ func (w *World) pair() (heal func()) {
 	return w.healNet
 }
 
-// noticeCuts gives some nodes the hint that a connection has ended.
+// noticeCuts tells some nodes that a connection has ended.
 func (w *World) noticeCuts() {
 	for _, a := range w.agents {
 		for _, o := range w.agents {

@@ -6,8 +6,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/regent/regent/manager/machine"
 	"github.com/regent/regent/policy"
+	"github.com/regent/regent/policy/machine"
 	"github.com/regent/regent/policy/node"
 )
 
@@ -17,7 +17,7 @@ type incident struct {
 	do   func(*World)
 }
 
-// Three nodes, 1 to 3 in order of priority.
+// The functions below make incidents. The nodes are numbered 1 to 3, in order of priority.
 func killed(i int) incident {
 	return incident{fmt.Sprint("kill ", i), func(w *World) {
 		if a := w.agents[i-1]; a.life != 0 {
@@ -71,8 +71,8 @@ func cutOff(i int) incident {
 
 func healed() incident { return incident{"heal", (*World).healNet} }
 
-// small is a calm cluster of three nodes on hosts of their own.
-func small(apps int, takeover policy.TakeoverMode, timeout time.Duration) *Knobs {
+// small makes a cluster of three nodes without faults, each on its own host.
+func small(apps int, timeout time.Duration) *Knobs {
 	k := &Knobs{Busy: 1, Audit: time.Second, Round: time.Hour}
 	l := policy.NewLease(2*time.Second, 0)
 	l.Heartbeat = 250 * time.Millisecond
@@ -90,14 +90,14 @@ func small(apps int, takeover policy.TakeoverMode, timeout time.Duration) *Knobs
 			groups = [][]node.Name{{k.Nodes[2]}, {k.Nodes[0], k.Nodes[1]}}
 		}
 		k.Specs = append(k.Specs, &policy.Spec{
-			App: policy.App([]string{"red", "sea"}[i]), Takeover: takeover, Timeout: policy.Timeout(timeout), Groups: groups,
+			App: policy.App([]string{"red", "sea"}[i]), Takeover: policy.Exclusive, OnCrashLoop: policy.CrashStop, Timeout: policy.Timeout(timeout), Groups: groups,
 		})
 		k.Apps = append(k.Apps, AppKnobs{Type: policy.Temporary, StartMax: 100 * time.Millisecond, StopMax: 100 * time.Millisecond})
 	}
 	return k
 }
 
-// startSmall boots all nodes of a calm cluster and lets it come to rest.
+// startSmall boots all nodes and waits until the cluster has settled.
 func startSmall(k *Knobs) *World {
 	w := New(1, k)
 	for _, a := range w.agents {
@@ -107,13 +107,13 @@ func startSmall(k *Knobs) *World {
 	return w
 }
 
-// settled is the longest that a small cluster may take to come to rest.
+// settled is the longest time that a small cluster may need to settle.
 func settled(k *Knobs) time.Duration {
 	return 3*k.leaseMax() + time.Duration(k.Specs[0].Timeout) + time.Second
 }
 
-// order lets incidents happen one after another, and then demands that the
-// healed cluster comes to rest. The invariants are checked at every step.
+// order lets incidents happen one after another. Then it heals the cluster and checks that it
+// settles. The invariants are checked at every step.
 func order(k *Knobs, gap time.Duration, incidents []incident) error {
 	w := startSmall(k)
 	for _, in := range incidents {
@@ -157,7 +157,7 @@ func permutations(ins []incident, f func([]incident)) {
 	turn(len(ins))
 }
 
-// sequences calls f with every sequence of n incidents, repetitions included.
+// sequences calls f with every sequence of n incidents. An incident may occur more than once.
 func sequences(alphabet []incident, n int, f func([]incident)) {
 	ins := make([]incident, n)
 	var fill func(i int)
@@ -174,8 +174,8 @@ func sequences(alphabet []incident, n int, f func([]incident)) {
 	fill(0)
 }
 
-// TestAllOrders: what happens to a small cluster may happen in any order, and
-// amid anything that is still under way.
+// TestAllOrders lets things happen to a small cluster in every order, also while something else is
+// still going on.
 func TestAllOrders(t *testing.T) {
 	if testing.Short() {
 		t.Skip("ten seconds")
@@ -200,11 +200,9 @@ func TestAllOrders(t *testing.T) {
 		killed(1), killed(2), returned(1), told(machine.VerbStart, 1), told(machine.VerbStop, 1),
 		told(machine.VerbTakeover, 2), denied(1), allowed(1), cutOff(1), healed(),
 	}
-	for _, mode := range []policy.TakeoverMode{policy.Exclusive, policy.Overlap} {
-		permutations(orders, try(small(1, mode, 0), 130*time.Millisecond))
-		permutations(orders[:5], try(small(2, mode, time.Second), 700*time.Millisecond))
-		sequences(alphabet, 3, try(small(1, mode, 0), 300*time.Millisecond))
-		sequences(alphabet, 2, try(small(2, mode, time.Second), 3*time.Second))
-	}
+	permutations(orders, try(small(1, 0), 130*time.Millisecond))
+	permutations(orders[:5], try(small(2, time.Second), 700*time.Millisecond))
+	sequences(alphabet, 3, try(small(1, 0), 300*time.Millisecond))
+	sequences(alphabet, 2, try(small(2, time.Second), 3*time.Second))
 	t.Logf("%d orders", count)
 }

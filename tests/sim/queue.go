@@ -6,16 +6,16 @@ import (
 	"github.com/regent/regent/tests/sim/checkers"
 )
 
-// Time is real time since the world began. Only the world knows it.
+// Time is real time since the simulation began. Nodes never see it.
 type Time = time.Duration
 
-// event is one thing that will happen. what it carries depends on its kind.
+// event is one thing that will happen. The type of the field what depends on kind.
 type event struct {
 	at   Time
-	seq  uint64 // events of one instant happen in the order they were scheduled
+	seq  uint64 // events at the same time happen in the order in which they were scheduled
 	kind kind
-	node int           // whom it happens to; nobody: to the world
-	life checkers.Life // it is void when that agent process is gone
+	node int           // the node that it happens to; nobody: it belongs to no node
+	life checkers.Life // the event is void if this agent process is gone
 	a, b uint64
 	what any
 }
@@ -26,23 +26,25 @@ type kind uint8
 
 // Kinds of events.
 const (
-	kindCall   kind = iota // what is a func()
-	kindEvent              // what is a machine.Event
+	kindCall   kind = iota // what: a func()
+	kindEvent              // what: a machine.Event
 	kindTick               // a: generation
-	kindWrite              // what is a *request that reaches the store
-	kindRead               // the same
-	kindAnswer             // what is a *request whose answer arrives
-	kindGiveUp             // what is a *request that was not answered in time
-	kindView               // a: revision, b: generation of the stream
-	kindSnap               // b: generation of the stream
-	kindAudit              // the picture is compared with the store
+	kindTurn               // the next turn of the agent's loop
+	kindWrite              // what: a *request that reaches the store
+	kindSynced             // what: a *request that a slow disk has synced
+	kindRead               // what: a *request that reaches the store
+	kindAnswer             // what: a *request whose answer arrives
+	kindGiveUp             // what: a *request that was not answered in time
+	kindView               // a: revision and era, b: generation of the watch
+	kindSnap               // b: generation of the watch
+	kindAudit              // the view is compared with the store
 	kindRun                // a: run, b: generation of its plan
-	kindDisk               // what is a *diskWrite
-	kindBeat               // what is a *machine.Heard, boxed; a: sender
+	kindDisk               // what: a *diskWrite
+	kindBeat               // what: a machine.Heard; a: the sender
 )
 
-// queue is a heap of events by time, four children wide: shallower than a
-// binary one and kinder to the cache.
+// queue is a heap of events by time. Each item has four children: this is faster than a binary
+// heap.
 type queue struct{ items []event }
 
 func (e *event) before(o *event) bool { return e.at < o.at || e.at == o.at && e.seq < o.seq }
@@ -72,7 +74,7 @@ func (q *queue) pop() event {
 	return top
 }
 
-// sink puts e at the root and lets it fall to its place.
+// sink puts e at the root and moves it down to its place.
 func (q *queue) sink(e event) {
 	n, i := len(q.items), 0
 	for {

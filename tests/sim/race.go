@@ -2,5 +2,5 @@
 
 package sim
 
-// raceDetector makes everything several times slower.
+// raceDetector is true if the race detector is on. It makes everything several times slower.
 const raceDetector = true

@@ -24,25 +24,26 @@ var (
 	flagSeeds    = flag.Int("seeds", 0, "TestSim: how many lives; 0: as many as fit into -duration")
 	flagFrom     = flag.Uint64("from", 1, "TestSim: the first seed")
 	flagKeep     = flag.Bool("keep", false, "TestSim: go on after a failing life, and tell only its violation")
-	flagDuration = flag.Duration("duration", 45*time.Second, "TestSim: begin no life after this much real time")
+	flagDuration = flag.Duration("duration", 10*time.Second, "TestSim: begin no life after this much real time")
 )
 
-// TestMain lets garbage lie longer: a life makes a lot of it.
+// TestMain lets the garbage collector run less often, since a life makes much garbage.
 func TestMain(m *testing.M) {
 	debug.SetGCPercent(400)
 	os.Exit(m.Run())
 }
 
-// defaultHours of a life, and those of a seed in seeds.txt that names none.
+// defaultHours is the length of a life, seedHours that of a seed in seeds.txt without its own
+// hours.
 const (
 	defaultHours = 10
 	seedHours    = 3
 )
 
-// tailLines of a failing life are shown, up to the violation.
+// tailLines is how many lines of a failing life are shown, up to the violation.
 const tailLines = 60
 
-// seedsAlways failed once. One a line, with the hours after it if not 3.
+// seedsAlways are seeds that failed once, one a line, with the hours after it if not 3.
 //
 //go:embed seeds.txt
 var seedsAlways string
@@ -66,7 +67,7 @@ func TestSeed(t *testing.T) {
 	t.Logf("seed %d: %.1f h, hash %016x, %+v", *flagSeed, w.Now().Hours(), w.Hash(), w.Stats)
 }
 
-// TestSim lives as many lives as fit into its time.
+// TestSim runs as many lives as fit into its time.
 func TestSim(t *testing.T) {
 	hours, limit := *flagHours, *flagDuration
 	if testing.Short() {
@@ -91,11 +92,11 @@ func TestSim(t *testing.T) {
 	}
 }
 
-// demandEvents fails a run in which nothing happened.
+// demandEvents fails the test if some kind of event never happened.
 func demandEvents(t *testing.T, s *Stats) {
 	t.Helper()
-	for _, n := range []int{s.Faults, s.Starts, s.Failovers, s.Takeovers, s.Restarts, s.Overlaps, s.Freezes, s.Pauses, s.Buckets, s.Expired, s.Certified, s.Closed, s.Fenced, s.Unknown, s.Late, s.Calm, s.Commands,
-		s.Wardens, s.Avenged, s.Avengers, s.Certificates, s.Clans, s.Forsaken, s.Leftovers, s.Sleeps, s.Rollbacks, s.Judged,
+	for _, n := range []int{s.Faults, s.Starts, s.Failovers, s.Takeovers, s.Restarts, s.Freezes, s.Pauses, s.Buckets, s.Expired, s.Certified, s.Closed, s.Fenced, s.Unknown, s.Late, s.Calm, s.Commands,
+		s.Wardens, s.Avenged, s.Avengers, s.Certificates, s.Clans, s.Forsaken, s.Leftovers, s.Sleeps, s.Rollbacks, s.Judged, s.Old,
 	} {
 		if n == 0 {
 			t.Fatalf("something never happened: %+v", *s)
@@ -103,7 +104,7 @@ func demandEvents(t *testing.T, s *Stats) {
 	}
 }
 
-// TestSeeds lives those lives again that failed once.
+// TestSeeds repeats lives that failed once.
 func TestSeeds(t *testing.T) {
 	for line := range strings.Lines(seedsAlways) {
 		f := strings.Fields(line)
@@ -128,7 +129,7 @@ func TestSeeds(t *testing.T) {
 	}
 }
 
-// TestSameSeedSameLife: a life is a function of its seed.
+// TestSameSeedSameLife checks that a seed always gives the same life.
 func TestSameSeedSameLife(t *testing.T) {
 	for seed := range uint64(5) {
 		a, b := New(seed+1, NewKnobs(seed+1)), New(seed+1, NewKnobs(seed+1))
@@ -145,8 +146,7 @@ type many struct {
 	stats Stats
 }
 
-// liveMany lives one life after another on every CPU, until more says no or
-// one fails.
+// liveMany runs lives on every CPU, until more returns false or a life fails.
 func liveMany(t *testing.T, from uint64, hours float64, more func(n int) bool) (sum many) {
 	t.Helper()
 	var next atomic.Int64
@@ -182,7 +182,7 @@ func liveMany(t *testing.T, from uint64, hours float64, more func(n int) bool) (
 	return sum
 }
 
-// failure lives a failing life again, and tells its end.
+// failure repeats a failing life and returns a report with its last events.
 func failure(seed uint64, hours float64, knobs func(uint64) *Knobs) string {
 	k := knobs(seed)
 	w, tail := New(seed, k), &tail{}

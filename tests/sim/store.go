@@ -4,25 +4,27 @@ import (
 	"slices"
 	"time"
 
-	"github.com/regent/regent/manager/machine"
 	"github.com/regent/regent/policy"
+	"github.com/regent/regent/policy/machine"
 	"github.com/regent/regent/tests/sim/checkers"
 )
 
-// store is the bucket: one value per key, changed by compare-and-set, with a
-// revision that counts all writes, and a short memory of message ids.
+// store is the bucket. Each key has one value, which changes only by compare-and-set. A revision
+// counts all writes. The store remembers recent message IDs.
 type store struct {
 	identity policy.Identity
 	era      uint64 // how often it was set back
 	seq      policy.Revision
-	keys     []*register // sorted by nothing: in order of their creation
+	keys     []*register // in order of their creation
 	log      []entry     // the latest writes, by revision modulo logLen
 	ids      map[string]policy.Revision
 	idAge    []idSeen
+
+	free    Time                // when the disk will have synced all writes
+	syncing map[policy.Key]Time // when the disk will have synced the write of a key
 }
 
-// register is one key: its value and those before it, so that stale reads are
-// possible.
+// register is one key with its present value. It keeps old values for stale reads.
 type register struct {
 	key    policy.Key
 	values []value
@@ -33,7 +35,7 @@ type value struct {
 	at   Time
 }
 
-// entry is one write as its watchers are told of it.
+// entry is one write in the form in which its watchers get it.
 type entry struct {
 	rev    policy.Revision
 	era    uint64
@@ -47,13 +49,13 @@ type idSeen struct {
 }
 
 const (
-	logLen    = 1 << 10         // a watcher that is further behind has a hole
-	dedupeFor = 2 * time.Minute // as the bucket's stream is configured
+	logLen    = 1 << 10         // a watcher that is further behind misses changes
+	dedupeFor = 2 * time.Minute // like the stream of the real bucket
 	staleMax  = 10 * time.Second
 )
 
 func newStore(identity string) store {
-	return store{identity: policy.Identity(identity), log: make([]entry, logLen), ids: map[string]policy.Revision{}}
+	return store{identity: policy.Identity(identity), log: make([]entry, logLen), ids: map[string]policy.Revision{}, syncing: map[policy.Key]Time{}}
 }
 
 func (s *store) register(k policy.Key) *register {
@@ -67,7 +69,7 @@ func (s *store) register(k policy.Key) *register {
 	return r
 }
 
-// asOf is what the register held at a time, which must not be long ago.
+// asOf returns the value at a time, which must be recent.
 func (r *register) asOf(t Time) policy.Cell {
 	for i := len(r.values) - 1; i >= 0; i-- {
 		if r.values[i].at <= t {
@@ -84,8 +86,8 @@ func (r *register) last() policy.Revision {
 	return 0
 }
 
-// cas is the only way to change anything. A repeated message id is answered
-// with the revision that it got at first.
+// cas is the only way to change a value. If a message ID is repeated, cas returns the first
+// revision again.
 func (s *store) cas(w *policy.Write, now Time) (policy.Revision, policy.Outcome) {
 	if rev, ok := s.ids[w.ID]; ok {
 		return rev, policy.OutcomeOK
@@ -104,7 +106,7 @@ func (s *store) cas(w *policy.Write, now Time) (policy.Revision, policy.Outcome)
 	return s.seq, policy.OutcomeOK
 }
 
-// push drops the values that no read can see any more.
+// push adds a value and drops those that are too old for any read.
 func (r *register) push(v value) {
 	old := 0
 	for old+1 < len(r.values) && r.values[old+1].at < v.at-staleMax {
@@ -122,8 +124,7 @@ func (s *store) remember(id string, now Time) {
 	}
 }
 
-// setBack loses all that was written after a time, which must not be long ago:
-// revisions will be given again.
+// setBack loses all writes after t, which must be recent. Their revisions will be used again.
 func (s *store) setBack(t Time) {
 	s.era++
 	s.seq = 0
@@ -142,7 +143,7 @@ func (s *store) setBack(t Time) {
 	}
 }
 
-// snapshot is the whole bucket as it was at a time.
+// snapshot returns the whole bucket at time t.
 func (s *store) snapshot(t Time) policy.View {
 	v := policy.View{Snapshot: true, Identity: s.identity}
 	for _, r := range s.keys {
@@ -154,18 +155,19 @@ func (s *store) snapshot(t Time) policy.View {
 	return v
 }
 
-// request is a write or read on its way.
+// request is a write or a read under way.
 type request struct {
 	agent   *agent
 	life    checkers.Life
 	req     machine.RequestID
 	op      machine.Op
 	write   policy.Write
-	key     policy.Key // of a read
+	key     policy.Key // of a read only
 	sent    Time
 	giveUp  Time // when the client stops waiting
-	told    bool // the agent was told something
-	willEnd bool // giving up is scheduled
+	told    bool // the agent has got an answer, or has given up
+	willEnd bool // a kindGiveUp event is scheduled
+	syncs   bool // the disk needs time for it
 	rev     policy.Revision
 	outcome policy.Outcome
 	cell    policy.Cell
@@ -178,6 +180,7 @@ func (w *World) request(a *agent, req machine.RequestID) *request {
 
 func (w *World) send(a *agent, act machine.Write) {
 	w.Stats.Writes++
+	act.Write = w.written(a, act.Write)
 	w.check.Sent(a.life, act.Op, act.Req, &act.Write)
 	r := w.request(a, act.Req)
 	r.op, r.write = act.Op, act.Write
@@ -186,18 +189,18 @@ func (w *World) send(a *agent, act machine.Write) {
 
 func (w *World) read(a *agent, act machine.Read) {
 	r := w.request(a, act.Req)
-	r.key = act.Key
-	w.dispatchRequest(a, r, kindRead, a.unreachable(false))
+	r.key, r.write.Alt = act.Key, act.Alt
+	w.dispatchRequest(a, r, kindRead, a.unreachable(act.Alt))
 }
 
-// unreachable says that nothing that the agent sends gets to the store.
+// unreachable reports whether requests of the agent do not reach the store. alt: through the second
+// server.
 func (a *agent) unreachable(alt bool) bool { return a.storeTo && (!alt || a.storeAlt) }
 
-// unanswerable says that nothing that the store sends gets to the agent.
+// unanswerable reports whether answers of the store do not reach the agent.
 func (a *agent) unanswerable(alt bool) bool { return a.storeBy && (!alt || a.storeAlt) }
 
-// dispatchRequest sends a request on its way: it may be lost, or arrive long
-// after its sender has given it up.
+// dispatchRequest sends a request. It may be lost, or arrive long after its sender has given up.
 func (w *World) dispatchRequest(a *agent, r *request, k kind, cut bool) {
 	if cut || w.stores.happens(w.round.lose) {
 		w.giveUpAt(r)
@@ -207,7 +210,7 @@ func (w *World) dispatchRequest(a *agent, r *request, k kind, cut bool) {
 	if w.stores.happens(w.round.straggle) {
 		d = w.stores.upTo(10 * a.lease.Request)
 		if w.stores.happens(0.3) {
-			r.giveUp = min(r.giveUp, w.now+w.stores.upTo(a.lease.Request)) // the connection broke
+			r.giveUp = min(r.giveUp, w.now+w.stores.upTo(a.lease.Request)) // the connection has ended
 		}
 	}
 	if w.now+d >= r.giveUp {
@@ -216,7 +219,7 @@ func (w *World) dispatchRequest(a *agent, r *request, k kind, cut bool) {
 	w.schedule(event{at: w.now + d, kind: k, node: nobody, what: r})
 }
 
-// hop is the delay of one way to or from the store.
+// hop is the delay of one way, to or from the store.
 func (w *World) hop() time.Duration {
 	if w.round.slow > 0 && w.stores.happens(0.2) {
 		return w.stores.upTo(w.round.slow)
@@ -232,8 +235,8 @@ func (w *World) giveUpAt(r *request) {
 	w.schedule(event{at: r.giveUp, kind: kindGiveUp, node: r.agent.index, life: r.life, what: r})
 }
 
-// standsStill: a store without a leader answers nothing. What reaches it then
-// is lost, or waits for the next leader.
+// standsStill reports whether the store has no leader and answers nothing. A request that arrives
+// then is lost, or waits for the next leader.
 func (w *World) standsStill(r *request, k kind) bool {
 	if w.now >= w.round.outage {
 		return false
@@ -245,7 +248,31 @@ func (w *World) standsStill(r *request, k kind) bool {
 	return true
 }
 
+// sync queues a write for a slow disk, which syncs one write after the other. A write that the
+// store refuses, or has applied already, takes no time. A write of a key that is still being synced
+// is answered when the sync ends.
+func (w *World) sync(r *request) {
+	s, key := &w.store, r.write.Cell.Key
+	at, syncing := s.syncing[key]
+	switch {
+	case syncing:
+	case s.register(key).last() == r.write.Expect:
+		s.free = max(s.free, w.now) + w.Knobs.DiskSync
+		at, r.syncs = s.free, true
+		s.syncing[key] = at
+	default:
+		at = w.now
+	}
+	if at >= r.giveUp {
+		w.giveUpAt(r)
+	}
+	w.schedule(event{at: at, kind: kindSynced, node: nobody, what: r})
+}
+
 func (w *World) writeArrives(r *request) {
+	if r.syncs {
+		delete(w.store.syncing, r.write.Cell.Key)
+	}
 	if w.standsStill(r, kindWrite) {
 		return
 	}
@@ -262,7 +289,7 @@ func (w *World) writeArrives(r *request) {
 
 func (w *World) applied(r *request) { w.change(r.life, &r.write, r.rev, r.op) }
 
-// change tells everybody of a write.
+// change informs the checker and all watchers about a write.
 func (w *World) change(by checkers.Life, write *policy.Write, rev policy.Revision, op machine.Op) {
 	cell := &write.Cell
 	w.mix(uint64(rev))
@@ -273,6 +300,9 @@ func (w *World) change(by checkers.Life, write *policy.Write, rev policy.Revisio
 		w.Stats.Certified++
 	case machine.OpClose:
 		w.Stats.Closed++
+	}
+	if cell.Config != nil {
+		w.round.applied = w.now
 	}
 	if cell.App != nil {
 		w.round.written = w.now
@@ -294,7 +324,7 @@ func (w *World) readArrives(r *request) {
 	w.answer(r)
 }
 
-// answer sends the answer back, which may be lost or come too late.
+// answer sends the answer to the agent. It may be lost or late.
 func (w *World) answer(r *request) {
 	a := r.agent
 	if r.life != a.life {
@@ -327,8 +357,7 @@ func (w *World) gaveUp(a *agent, r *request) {
 	w.step(a, machine.Wrote{Req: r.req, Outcome: policy.OutcomeUnknown})
 }
 
-// answered delivers an answer; one that comes after the sender gave up is
-// delivered too.
+// answered delivers an answer, even if the sender has given up.
 func (w *World) answered(a *agent, r *request) {
 	late := r.told
 	r.told = true
@@ -336,7 +365,7 @@ func (w *World) answered(a *agent, r *request) {
 		w.Stats.Late++
 	}
 	if r.op == "" {
-		w.check.Saw(a.life, r.cell)
+		w.check.Saw(a.life, a.reads(r.cell))
 		w.step(a, machine.ReadDone{Req: r.req, OK: true, Cell: r.cell})
 		return
 	}

@@ -20,13 +20,13 @@ var (
 	flagToothRun = flag.String("tooth", "", "TestTeeth: only those whose name contains this")
 )
 
-// A tooth is one way to break the protocol: a change of the source, which the
-// simulation must notice, or a test of the package if it is about what the
-// simulation only models. The change is made in the compiler's view of the files
-// (go build -overlay), never in the files.
+// tooth is one way to break the protocol. Most change the source of a package, and the simulation
+// must notice. Those with pkg change something that the simulation only models, and a test of that
+// package must notice. The change is an overlay for the compiler (go build -overlay). The files
+// stay as they are.
 type tooth struct {
 	name  string
-	by    string // a regular expression that the violation must match; or, with pkg, the name of the test
+	by    string // a regular expression that the violation must match; with pkg: the name of the test
 	edits []edit
 	pkg   string // below the module's root; empty: this one
 }
@@ -34,8 +34,7 @@ type tooth struct {
 // edit replaces the only occurrence of old in a file below the module's root.
 type edit struct{ file, old, new string }
 
-// toothLives and toothHours bound the search for a violation; TestSim lives at
-// least as long.
+// A violation must be found in toothLives lives of toothHours hours. TestSim runs at least as long.
 const (
 	toothLives = 120
 	toothHours = 3
@@ -44,8 +43,7 @@ const (
 // caught matches the report of a violation, not of a crash.
 var caught = regexp.MustCompile(`seed (\d+) at (\S+): ([A-Z]\d\S*|machine|reply|sleep|rule 9|alarm): (.*)`)
 
-// TestTeeth: a simulation that finds nothing proves something only if it finds
-// what is broken.
+// TestTeeth breaks the protocol in many ways. The simulation must notice each of them.
 func TestTeeth(t *testing.T) {
 	if !*flagTeeth {
 		t.Skip("takes minutes: make teeth")
@@ -68,7 +66,7 @@ func TestTeeth(t *testing.T) {
 	}
 }
 
-// TestTeethFit: every edit finds exactly the place it was made for.
+// TestTeethFit checks that each edit still fits exactly one place in the source.
 func TestTeethFit(t *testing.T) {
 	for _, tt := range slices.Concat(teeth, packageTeeth) {
 		files, err := tt.apply("../..")
@@ -101,7 +99,7 @@ func (tt *tooth) apply(root string) (map[string]string, error) {
 	return files, nil
 }
 
-// bite builds this package with the broken protocol and lives with it.
+// bite builds this package with the broken protocol and runs the simulation.
 func bite(t *testing.T, tt *tooth) {
 	t.Helper()
 	bin := filepath.Join(t.TempDir(), "sim.test")
@@ -168,56 +166,67 @@ func (tt *tooth) overlay(t *testing.T) string {
 }
 
 const (
-	fileAlarm     = "manager/machine/alarm.go"
-	fileBucket    = "manager/machine/bucket.go"
-	fileChecker   = "tests/sim/checkers/checker.go"
-	fileInstances = "tests/sim/checkers/instances.go"
-	fileClaim     = "manager/machine/claim.go"
-	fileClose     = "manager/machine/close.go"
-	fileMachine   = "manager/machine/machine.go"
-	fileMember    = "manager/machine/member.go"
-	fileOwner     = "manager/machine/owner.go"
-	filePermit    = "manager/machine/permit.go"
-	fileRequest   = "manager/machine/request.go"
-	fileSession   = "manager/machine/session.go"
-	fileTakeover  = "manager/machine/takeover.go"
-	fileRecord    = "policy/record.go"
-	fileApp       = "manager/machine/app.go"
-	fileRun       = "manager/machine/run.go"
-	fileVigil     = "manager/warden/vigil/vigil.go"
-	fileWatch     = "manager/warden/watch_linux.go"
-	fileProve     = "manager/samehost/prove_linux.go"
-	fileLoop      = "manager/agent/loop.go"
-	fileCAS       = "kv/cas.go"
-	fileStore     = "tests/sim/store.go"
-	fileWarden    = "tests/sim/warden.go"
-	fileAgent     = "tests/sim/agent.go"
+	fileAlarm         = "policy/machine/alarm.go"
+	fileBucket        = "policy/machine/bucket.go"
+	fileChecker       = "tests/sim/checkers/checker.go"
+	fileInstances     = "tests/sim/checkers/instances.go"
+	fileClaim         = "policy/machine/claim.go"
+	fileAble          = "policy/machine/able.go"
+	fileClose         = "policy/machine/close.go"
+	fileMachine       = "policy/machine/machine.go"
+	fileMember        = "policy/machine/member.go"
+	fileOwner         = "policy/machine/owner.go"
+	filePicture       = "policy/machine/picture.go"
+	fileRequest       = "policy/machine/request.go"
+	fileSession       = "policy/machine/session.go"
+	fileTakeover      = "policy/machine/takeover.go"
+	fileRecord        = "policy/record.go"
+	fileSpec          = "policy/app.go"
+	fileApp           = "policy/machine/app.go"
+	fileAppRecord     = "policy/machine/record.go"
+	fileEpoch         = "policy/machine/epoch.go"
+	fileFailover      = "policy/machine/failover.go"
+	fileMissing       = "policy/machine/missing.go"
+	filePlace         = "policy/machine/place.go"
+	fileRun           = "policy/machine/run.go"
+	fileProof         = "policy/proof/warden.go"
+	fileWatch         = "manager/run/warden/watch_linux.go"
+	fileProve         = "manager/run/samehost/prove_linux.go"
+	fileCAS           = "kv/cas.go"
+	fileKVBucket      = "kv/bucket.go"
+	fileKVView        = "kv/view.go"
+	fileState         = "manager/statefile.go"
+	fileServerOptions = "embedded/options.go"
+	fileStore         = "tests/sim/store.go"
+	fileWarden        = "tests/sim/warden.go"
+	fileAgent         = "tests/sim/agent.go"
 )
 
 var teeth = []tooth{
 	{name: "fence counted from the acknowledgement", by: `I[1248]`, edits: []edit{
-		{fileSession, "s.rev = cell.Rev\n\t\t\tm.prolong(r.sent)", "s.rev = cell.Rev\n\t\t\tm.prolong(m.now)"},
+		{fileSession, "s.rev = cell.Rev\n\t\t\tm.prolong(r)", "s.rev = cell.Rev\n\t\t\tr.sent, r.wall = m.now, m.cfg.Wall()\n\t\t\tm.prolong(r)"},
 	}},
 	{name: "a repeated renewal counts from the repeat", by: `I[1248]`, edits: []edit{
-		{fileRequest, "\tr.write.Alt = alternate\n", "\tr.write.Alt = alternate\n\tr.sent = m.now\n"},
+		{fileRequest, "\tr.write.Alt = alternate\n", "\tr.write.Alt = alternate\n\tr.sent, r.wall = m.now, m.cfg.Wall()\n"},
 	}},
 	{name: "a registration that was read prolongs", by: `I[1248]`, edits: []edit{
-		{fileSession, "fenced: m.session.fenced}\n\tm.beats.changed = true\n}", "fenced: m.session.fenced}\n\tm.beats.changed = true\n\tm.prolong(m.now)\n}"},
+		{fileSession, "fenced: m.session.fenced}\n\tm.beats.changed = true\n}", "fenced: m.session.fenced}\n\tm.beats.changed = true\n\tr.sent, r.wall = m.now, m.cfg.Wall()\n\tm.prolong(r)\n}"},
 	}},
 	{name: "no self-fence", by: `machine|I4`, edits: []edit{
 		{fileSession, "func (m *Machine) fenceIfDue() {\n", "func (m *Machine) fenceIfDue() {\n\tif m.cfg.Self != \"\" {\n\t\treturn\n\t}\n"},
 	}},
 	{name: "expiry counts from the first sight of the session", by: `I8`, edits: []edit{
-		{fileMember, "\tmb.cell, mb.seen = c, m.now\n", "\tif old.Node == nil || c.Node.Session != old.Node.Session {\n\t\tmb.seen = m.now\n\t}\n\tmb.cell = c\n"},
+		{fileMember, "\tmb.unchangedSince = m.now\n\tm.noteLease", "\tif old.Node == nil || c.Node.Session != old.Node.Session {\n\t\tmb.unchangedSince = m.now\n\t}\n\tm.noteLease"},
+		{fileMember, "max(mb.unchangedSince, mb.since)", "mb.unchangedSince"},
 	}},
 	{name: "an expiry that was only sent counts", by: `A1/A3|I[18]|S1`, edits: []edit{
-		{fileMember, "\tmb.req.member = mb\n", "\tmb.req.member = mb\n\tmb.cell.Node = &rec\n"},
+		{fileMember, "policy.Cell{Node: &rec}, mb.rev)\n", "policy.Cell{Node: &rec}, mb.rev)\n\tmb.cell.Node = &rec\n"},
 	}},
 	{name: "expiry after the own TTL, whatever the other's", by: `I9`, edits: []edit{
 		{fileMember, "max(m.cfg.Lease.TTL, rec.TTL)", "m.cfg.Lease.TTL"},
 	}},
 	{name: "expire only with a session", by: `I5`, edits: []edit{
-		{fileMember, "\tcase m.passed(mb.seen.Add(", "\tcase m.session.id != \"\" && m.passed(mb.seen.Add("},
+		{fileMember, "\tcase m.passed(max(mb.unchangedSince, mb.since).Add(", "\tcase m.session.id != \"\" && m.passed(max(mb.unchangedSince, mb.since).Add("},
 	}},
 	{name: "certified without proof", by: `S4|I4`, edits: []edit{
 		{fileMember, "\tif ev.Gone {\n", "\tif ev.Agent != \"\" {\n"},
@@ -235,50 +244,56 @@ var teeth = []tooth{
 		{fileSession, "|| m.anyDistributed() ", ""},
 	}},
 	{name: "closed before the processes are gone", by: `I4`, edits: []edit{
-		{fileClose, "if m.life != lifeClosing || m.anyRun() {", "if m.life != lifeClosing {"},
+		{fileClose, "\tif m.anyRun() {\n\t\tm.passOnEnded()", "\tif false {\n\t\tm.passOnEnded()"},
 	}},
 	{name: "an unknown claim is taken for granted", by: `I2`, edits: []edit{
-		{fileRequest, "\tif r.op == OpRenew && m.session.valid(m.now) {\n", "\tif r.op == OpClaim {\n\t\tm.forget(r)\n\t\tm.accepted(r, r.write.Expect+1)\n\t\treturn\n\t}\n\tif r.op == OpRenew && m.session.valid(m.now) {\n"},
+		{fileRequest, "\tr.unanswered++\n", "\tr.unanswered++\n\tif r.op == OpClaim {\n\t\tm.forget(r)\n\t\tm.accepted(r, r.write.Expect+1)\n\t\treturn\n\t}\n"},
 	}},
 	{name: "the answer to an older claim counts", by: `I2`, edits: []edit{
 		{fileRequest, "func (m *Machine) forget(r *request) {\n\tdelete(m.requests, r.writes)\n", "func (m *Machine) forget(r *request) {\n\tif r.op != OpClaim {\n\t\tdelete(m.requests, r.writes)\n\t}\n"},
-		{fileRequest, "ev.Req || r.settled {", "ev.Req || r.settled && r.op != OpClaim {"},
+		{fileRequest, "ev.Req || r.resolving {", "ev.Req || r.resolving && r.op != OpClaim {"},
 	}},
 	{name: "resumed without a new claim", by: `I2`, edits: []edit{
 		{fileMachine, "s.Node == m.cfg.Self && m.session.id != \"\" && s.Session == m.session.id", "s.Node == m.cfg.Self && m.session.id != \"\""},
-		{fileOwner, "\ta.claim = nil\n\tif m.claimable(a)", "\tif a.rec.Owner.Session != m.session.id {\n\t\ta.claim = &claim{epoch: a.rec.Owner.Epoch, nonce: a.rec.Owner.Nonce, session: m.session.id}\n\t\tm.touch()\n\t\treturn\n\t}\n\ta.claim = nil\n\tif m.claimable(a)"},
+		{fileOwner, "\ta.claim = nil\n\tif m.mayClaim(a)", "\tif a.rec.Owner.Session != m.session.id {\n\t\ta.claim = &claim{epoch: a.rec.Owner.Epoch, nonce: a.rec.Owner.Nonce, session: m.session.id}\n\t\tm.markDirty()\n\t\treturn\n\t}\n\ta.claim = nil\n\tif m.mayClaim(a)"},
 	}},
 	{name: "released before the app is gone", by: `A1/A3`, edits: []edit{
-		{fileOwner, "\tcase a.run != nil:\n\tcase why", "\tcase a.run != nil && !a.run.ordered:\n\tcase why"},
+		{fileOwner, "\tcase a.run != nil:\n\tcase why", "\tcase a.run != nil && !a.run.stopping:\n\tcase why"},
 	}},
 	{name: "restarted after a release of unknown outcome", by: `I2`, edits: []edit{
 		{fileOwner, "func (m *Machine) release(a *app) {\n\tif a.claim != nil {\n\t\ta.claim.givenUp = true\n", "func (m *Machine) release(a *app) {\n\tif a.claim != nil {\n\t\ta.claim.over = nil\n"},
 	}},
 	{name: "started on the release, without a claim", by: `I2`, edits: []edit{
-		{fileTakeover, "\tcase m.claimable(a) && m.chosen(a):\n\t\tm.sendClaim(a)\n\t}\n}", "\tcase a.rec.Owner.Empty() && a.run == nil:\n\t\ta.claim = &claim{epoch: a.allot(m), nonce: policy.Nonce(m.cfg.NewID()), session: m.session.id}\n\t\tm.start(a)\n\t}\n}"},
-	}},
-	{name: "a reservation is not counted in high", by: `I3`, edits: []edit{
-		{fileTakeover, "\t\trec.High = c.epoch\n", ""},
-	}},
-	{name: "the old owner is not named in prev", by: `A1/A3`, edits: []edit{
-		{fileTakeover, "\t\t\trec.Prev = old\n", ""},
-	}},
-	{name: "a live reservation is replaced (overlap)", by: `I1|A1/A3`, edits: []edit{
-		{fileClaim, "\tcase !a.exclusive():\n\t\treturn false\n\tcase !a.rec.Owner.Empty():", "\tcase !a.exclusive():\n\t\treturn true\n\tcase !a.rec.Owner.Empty():"},
+		{fileTakeover, "\tcase m.mayClaim(a):\n\t\tm.sendClaim(a)\n\t}\n}", "\tcase a.rec.Owner.Empty() && a.run == nil:\n\t\ta.claim = &claim{epoch: a.allot(m), nonce: policy.Nonce(m.cfg.NewID()), session: m.session.id}\n\t\tm.start(a)\n\t}\n}"},
 	}},
 	{name: "a dead next is never cleared", by: `I5/I6: .*next is "n`, edits: []edit{
-		{fileOwner, "case !rec.Next.Empty() && m.ended(rec.Next):", "case false:"},
+		{fileOwner, "case m.ended(rec.Next):", "case false:"},
 	}},
 	{name: "an own landed claim can't be claimed", by: `I5/I6: .*no instance|I5`, edits: []edit{
-		{fileClaim, "case owner.Empty() || m.mine(owner):", "case owner.Empty():"},
-		{fileOwner, "\tm.release(a)\n}\n\n// restartInPlace", "}\n\n// restartInPlace"},
+		{fileClaim, "\tcase m.mine(owner):\n\tcase m.contradicted(a):", "\tcase m.contradicted(a):"},
+		{fileOwner, "\tm.release(a)\n}\n\n// release gives", "}\n\n// release gives"},
+	}},
+	{name: "a claim whose start can't happen is kept", by: `I5/I6: .*no instance|I5`, edits: []edit{
+		{fileOwner, "case !m.runnable(a) && (c.over == nil || c.over.followUp == restartHere):", "case false:"},
+	}},
+	{name: "nobody says that it has no command for an app", by: `I5/I6: .*no instance|I5`, edits: []edit{
+		{fileAble, "\tcase !a.Defined:\n\t\treturn StandingUndefined, \"\"\n", ""},
 	}},
 	{name: "the Timeout is cancelled by the return of the node", by: `I5/I6: .*no instance|I6`, edits: []edit{
-		{fileClaim, "mb.present() && mb.beat.Session == a.rec.Owner.Session && !m.ended(a.rec.Owner)", "mb.present()"},
+		{fileFailover, "mb.present() && mb.beat.Session == a.rec.Owner.Session && !m.ended(a.rec.Owner)", "mb.present()"},
 	}},
 	{name: "a lost bucket's successor is acted on at once", by: `I[145]|A1/A3|S1`, edits: []edit{
 		{fileBucket, "if m.knowsBucket() || ", "if b.ready || m.knowsBucket() || "},
-		{fileClaim, "(a.started || a.stopping) && m.passed(a.missing.Add(m.quarantine())):", "a.started:"},
+		{fileMissing, "(a.started || a.order == orderStop || mine) && m.passed(a.missing.Add(m.quarantine())):", "a.started:"},
+	}},
+	{name: "an older node writes anew what only a newer one may", by: `I[1358]|A1/A3|rule 9`, edits: []edit{
+		{fileMissing, "if !a.looked || a.newer {", "if !a.looked {"},
+	}},
+	{name: "a changed list moves a running app", by: `I6: .* by the lists applied`, edits: []edit{
+		{fileTakeover, "a.respecified() && !m.hasReturned(a) || ", ""},
+	}},
+	{name: "a list that is changed back moves a running app", by: `I6: .* by the lists applied`, edits: []edit{
+		{fileSpec, "if s.Changes > 0 {", "if false {"},
 	}},
 	{name: "an alarm for any two that are heard to run", by: `alarm`, edits: []edit{
 		{fileAlarm, "m.echoed(b) > l.mark", "m.echoed(b) >= 0"},
@@ -296,65 +311,94 @@ var teeth = []tooth{
 		{fileRequest, "\tcase policy.OutcomeRefused:\n", "\tcase policy.OutcomeRefused:\n\t\tif r.op == OpExpire {\n\t\t\tm.forget(r)\n\t\t\tm.accepted(r, r.write.Expect+1)\n\t\t\treturn\n\t\t}\n"},
 	}},
 	{name: "the epoch is the revision", by: `I[23]`, edits: []edit{
-		{fileApp, "\ta.allotted = max(a.allotted, m.heardEpoch(a)) + 1\n", "\ta.allotted = policy.Epoch(m.bucket.most) + 1\n"},
+		{fileEpoch, "\ta.allotted = max(a.allotted, m.heardEpoch(a)) + 1\n", "\ta.allotted = policy.Epoch(m.bucket.most) + 1\n"},
+	}},
+	{name: "an impossible epoch in a record is news", by: `I3`, edits: []edit{
+		{fileAppRecord, "\tcase c.App.High.Impossible(a.allotted):\n", "\tcase false:\n"},
+	}},
+	{name: "an impossible epoch in a heartbeat is news", by: `I3`, edits: []edit{
+		{fileEpoch, " && !e.Impossible(max(a.allotted, 1))", ""},
 	}},
 	{name: "a host that slept stops nothing", by: `sleep|I[14]`, edits: []edit{
-		{fileSession, "\tm.fence(\"the host slept or stood still\")\n", ""},
+		{fileSession, "return min(s.deadline, m.now.Add(time.Duration(s.wallEnd-m.cfg.Wall())*time.Millisecond))", "return s.deadline + 0*Instant(time.Second)"},
+	}},
+	{name: "the time of day counts from the acknowledgement", by: `sleep|I[148]`, edits: []edit{
+		{fileSession, "r.wall+fence.Milliseconds()", "m.cfg.Wall()+fence.Milliseconds()"},
 	}},
 	{name: "a store that was set back and went on is an old picture", by: `rule 9|I[1358]|A1/A3|S1`, edits: []edit{
 		{fileBucket, "\tif m.forgotten() {", "\tif m.forgotten() && false {"},
-		{fileBucket, "case !b.regress && m.overtaken():", "case false:"},
+		{fileBucket, "case !b.maybeSetBack && m.pictureContradicts():", "case false:"},
 		{fileRequest, "if ev.Rev <= r.seen {", "if false {"},
 		{fileBucket, "if b.ahead > 0 && b.lost == ", "if false && b.lost == "},
 	}},
 	{name: "certified, and the groups not killed", by: `I4`, edits: []edit{
-		{fileVigil, "[]Target[G]{{Agent: true}}, v.targets()...)", "[]Target[G]{{Agent: true}})"},
-		{fileVigil, "case agentGone && len(v.groups) == 0:", "case agentGone:"},
+		{fileProof, "[]Target[G]{{Agent: true}}, v.targets()...)", "[]Target[G]{{Agent: true}})"},
+		{fileProof, "case agentGone && len(v.groups) == 0:", "case agentGone:"},
 	}},
 	{name: "certified by the agent's pid alone", by: `I4`, edits: []edit{
-		{fileVigil, "case agentGone && len(v.groups) == 0:", "case agentGone:"},
+		{fileProof, "case agentGone && len(v.groups) == 0:", "case agentGone:"},
 	}},
 	{name: "the agent is left alive when its socket ends", by: `S4`, edits: []edit{
-		{fileVigil, "[]Target[G]{{Agent: true}}, v.targets()...)", "[]Target[G]{}, v.targets()...)"},
-		{fileVigil, "case agentGone && len(v.groups) == 0:", "case len(v.groups) == 0:"},
+		{fileProof, "[]Target[G]{{Agent: true}}, v.targets()...)", "[]Target[G]{}, v.targets()...)"},
+		{fileProof, "case agentGone && len(v.groups) == 0:", "case len(v.groups) == 0:"},
 	}},
 	{name: "certified by a plain put", by: `S[14]|I[148]`, edits: []edit{
 		{fileWarden, "\trev, outcome := w.store.cas(&write, w.now)\n", "\twrite.Expect = w.store.register(write.Cell.Key).last()\n\trev, outcome := w.store.cas(&write, w.now)\n"},
 	}},
 	{name: "certified, whatever session is there", by: `S4|I4`, edits: []edit{
-		{fileVigil, "rec == nil || rec.Agent != l.Agent ||", "rec == nil ||"},
+		{fileProof, "rec == nil || rec.Agent != l.Agent ||", "rec == nil ||"},
 	}},
 	{name: "a certificate is accepted by the node's name", by: `A1/A3|I[148]|S[14]`, edits: []edit{
 		{fileMember, "rec == nil || rec.Session != ev.Session || rec.Agent != ev.Agent {", "rec == nil {"},
 		{fileMember, "\tif mb.present() && mb.agent == ev.Agent {\n", "\tdead := *mb.cell.Node\n\tdead.State = policy.SessionDead\n\tm.learnNode(policy.Cell{Key: policy.NodeKey(mb.name), Rev: ev.Rev, Node: &dead})\n\tif mb.present() && mb.agent == ev.Agent {\n"},
 	}},
 	{name: "a group that its warden does not know", by: `I4`, edits: []edit{
-		{fileVigil, "func (v *Vigil[G]) Add(g G) { v.groups", "func (v *Vigil[G]) Add(g G) {\n\tif v.all {\n\t\treturn\n\t}\n\tv.groups"},
+		{fileProof, "func (v *Warden[G]) Add(g G) { v.groups", "func (v *Warden[G]) Add(g G) {\n\tif v.all {\n\t\treturn\n\t}\n\tv.groups"},
 	}},
 	{name: "proved by the agent's pid alone, on its host", by: `I4`, edits: []edit{
 		{fileAgent, "\tif l.runs == 0 {\n", "\tif l.over {\n"},
 	}},
 }
 
-// packageTeeth are the same in packages of which the simulation has only a model,
-// or only a part.
+// packageTeeth break what the simulation does not have, or has only as a model.
 var packageTeeth = []tooth{
-	{name: "package machine: a registration from before a sleep counts", pkg: "manager/machine", by: "TestRule3Fence", edits: []edit{
-		{fileSession, "\tif r := m.self.req; r != nil {\n\t\tm.settle(r)\n\t}\n}\n\n// ownCell", "}\n\n// ownCell"},
+	{name: "package manager: the state file is not synced", pkg: "manager", by: "TestStateIsSynced", edits: []edit{
+		{fileState, "err = file.Sync()", "err = nil"},
 	}},
-	{name: "package machine: an alarm for a reservation that came to nothing", pkg: "manager/machine", by: "TestNoAlarmForAReservationThatCameToNothing", edits: []edit{
+	{name: "package embedded: the server does not sync", pkg: "embedded", by: "TestEachWriteIsSynced", edits: []edit{
+		{fileServerOptions, "SyncAlways:             true", "SyncAlways:             false"},
+	}},
+	{name: "package kv: a history that changed is not noticed", pkg: "kv", by: "TestAWatchNoticesAHistoryThatChanged", edits: []edit{
+		{fileKVView, "case seq <= w.seq && seq > w.keys[key]:", "case false:"},
+	}},
+	{name: "package policy: another text under the digest", pkg: "policy", by: "TestDigestStaysAsItIs", edits: []edit{
+		{fileSpec, "cluster %s\\nvoters", "cluster: %s\\nvoters"},
+	}},
+	{name: "package machine: a session of a newer version is ended", pkg: "policy/machine", by: "TestNewerSession", edits: []edit{
+		{fileMember, "!n.State.Over() && !mb.newer", "!n.State.Over()"},
+	}},
+	{name: "package machine: a newer node waits for an older one that can't run the app", pkg: "tests/machinetest", by: "TestNewerNodesDoNotWaitForOlderOnes", edits: []edit{
+		{fileAble, "case a.newer && a.claim == nil || m.spec.newer", "case m.spec.newer"},
+	}},
+	{name: "package machine: an alarm for a later claim", pkg: "policy/machine", by: "TestNoAlarmForALaterClaim", edits: []edit{
 		{fileAlarm, "case ab.Run >= rec.Owner.Epoch:", "case ab.Run > rec.High:"},
 	}},
-	{name: "package machine: restarted while a re-assertion is open", pkg: "manager/machine", by: "TestRule6Claim", edits: []edit{
+	{name: "package machine: restarted while a re-assertion is open", pkg: "policy/machine", by: "TestRule6Claim", edits: []edit{
 		{fileRun, "if c.over != nil && a.reasserting() {", "if false {"},
 	}},
-	{name: "package machine: a stop is not written into a record that was lost", pkg: "manager/machine", by: "TestRule6Stop", edits: []edit{
-		{fileClaim, "(a.started || a.stopping) && m.passed", "a.started && m.passed"},
+	{name: "package machine: a stop is not written into a record that was lost", pkg: "policy/machine", by: "TestRule6Stop", edits: []edit{
+		{fileMissing, "(a.started || a.order == orderStop || mine) && m.passed", "a.started && m.passed"},
 	}},
-	{name: "package machine: what was acknowledged is waited for, for ever", pkg: "manager/machine", by: "TestRule8BucketIdentity", edits: []edit{
+	{name: "package machine: a lost record goes on just above what is remembered", pkg: "policy/machine", by: "TestRule6Claim", edits: []edit{
+		{fileMissing, "max(a.seen, m.heardEpoch(a))+policy.EpochGap)", "max(a.seen, m.heardEpoch(a)))"},
+	}},
+	{name: "package machine: what is remembered stands against who runs the app", pkg: "policy/machine", by: "TestRule7ImpossibleEpochs", edits: []edit{
+		{fileApp, "\t\tm.reconsider(a)\n", ""},
+	}},
+	{name: "package machine: what was acknowledged is waited for, for ever", pkg: "policy/machine", by: "TestRule8BucketIdentity", edits: []edit{
 		{fileBucket, "if b.ahead > 0 && b.lost == ", "if false && b.lost == "},
 	}},
-	{name: "package machine: a lease on disk is not waited for", pkg: "manager/machine", by: "TestRule8BucketIdentity", edits: []edit{
+	{name: "package machine: a lease on disk is not waited for", pkg: "policy/machine", by: "TestRule8BucketIdentity", edits: []edit{
 		{fileMachine, "m.longest = max(m.longest, cfg.Memory.Longest)", "_ = cfg"},
 	}},
 	{name: "package checkers: every write after a set back is excused", pkg: "tests/sim/checkers", by: "TestStray", edits: []edit{
@@ -366,51 +410,69 @@ var packageTeeth = []tooth{
 	{name: "package checkers: any longer lease is excused", pkg: "tests/sim/checkers", by: "TestLostBucket", edits: []edit{
 		{fileInstances, "o.bucket < by.bucket && ", ""},
 	}},
-	{name: "package machine: an owner without permission waits for one that does nothing", pkg: "manager/machine", by: "TestOverlapPermit", edits: []edit{
-		{filePermit, " && !m.passed(a.barred.Add(m.cfg.Lease.TRes()))", ""},
+	{name: "package machine: a start over an owner that is heard again is still one", pkg: "policy/machine", by: "TestStartOverADeadOwner", edits: []edit{
+		{fileFailover, `a.silence.session, a.silence.atStart = "", ""`, `a.silence.session = ""`},
 	}},
-	{name: "package machine: a start over an owner that is heard again is still one", pkg: "manager/machine", by: "TestStartOverADeadOwner", edits: []edit{
-		{fileClaim, `a.suspect, a.bereft = "", ""`, `a.suspect = ""`},
+	{name: "package machine: a crash loop stops the app although the next node should try", pkg: "policy/machine", by: "TestCrashLoop", edits: []edit{
+		{fileOwner, "case over.stopped, over.followUp == tryNextNode:", "case over.stopped:"},
 	}},
-	{name: "package machine: failed for ever", pkg: "manager/machine", by: "TestFirstStartGo", edits: []edit{
-		{fileApp, `a.failed, m.beats.changed = "", true`, "m.beats.changed = true"},
+	{name: "package machine: of equals the one that is told first runs the app", pkg: "policy/machine", by: "TestFirstStartWaits", edits: []edit{
+		{filePlace, " || m.expected(a, n)", ""},
+	}},
+	{name: "package machine: failed for ever", pkg: "policy/machine", by: "TestFirstStartGo", edits: []edit{
+		{fileAppRecord, `a.failed, m.beats.changed = "", true`, "m.beats.changed = true"},
 	}},
 	{name: "package sim: released before the app is gone, by orders", pkg: "tests/sim", by: "TestAllOrders", edits: []edit{
-		{fileOwner, "\tcase a.run != nil:\n\tcase why", "\tcase a.run != nil && !a.run.ordered:\n\tcase why"},
+		{fileOwner, "\tcase a.run != nil:\n\tcase why", "\tcase a.run != nil && !a.run.stopping:\n\tcase why"},
 	}},
-	{name: "package samehost: proved by the agent's pid alone", pkg: "manager/samehost", by: "TestProofNeedsAgentAndGroupsGone", edits: []edit{
+	{name: "package samehost: proved by the agent's pid alone", pkg: "manager/run/samehost", by: "TestProofNeedsAgentAndGroupsGone", edits: []edit{
 		{fileProve, "\tfor _, g := range groups {\n\t\talive, err := g.Alive()", "\tfor _, g := range groups[:0] {\n\t\talive, err := g.Alive()"},
 	}},
-	{name: "package samehost: another PID namespace is the same host", pkg: "manager/samehost", by: "TestNoProof", edits: []edit{
+	{name: "package samehost: another PID namespace is the same host", pkg: "manager/run/samehost", by: "TestNoProof", edits: []edit{
 		{fileProve, "case rec.Host != here:", "case rec.Host.BootID != here.BootID:"},
 	}},
-	{name: "package warden: the agent is left alive", pkg: "manager/warden", by: "TestAgentStandsStill", edits: []edit{
+	{name: "package warden: the agent is left alive", pkg: "manager/run/warden", by: "TestAgentStandsStill", edits: []edit{
 		{fileWatch, "\t\t\tw.agent.kill()\n", ""},
 	}},
-	{name: "package warden: the groups are not killed", pkg: "manager/warden", by: "TestAgentKilled", edits: []edit{
-		{fileWatch, "\t\tt.Group.kill()\n", ""},
+	{name: "package warden: the groups are not killed", pkg: "manager/run/warden", by: "TestAgentKilled", edits: []edit{
+		{fileWatch, "\t\tkillGroup(t.Group)\n", ""},
 	}},
-	{name: "package warden: certified before the groups are gone", pkg: "manager/warden", by: "TestAgentKilled", edits: []edit{
-		{fileWatch, "w.agent.gone(), group.gone)", "w.agent.gone(), func(group) bool { return true })"},
-		{fileWatch, "\t\tt.Group.kill()\n", ""},
+	{name: "package warden: certified before the groups are gone", pkg: "manager/run/warden", by: "TestAgentKilled", edits: []edit{
+		{fileWatch, "w.agent.endsWithin(0), groupGone)", "w.agent.endsWithin(0), func(samehost.Group) bool { return true })"},
+		{fileWatch, "\t\tkillGroup(t.Group)\n", ""},
 	}},
-	{name: "package warden: a group is not entered", pkg: "manager/warden", by: "TestAgentKilled", edits: []edit{
-		{fileWatch, "\t\tw.vigil.Add(*f.Add)\n", ""},
+	{name: "package warden: a group is not entered", pkg: "manager/run/warden", by: "TestAgentKilled", edits: []edit{
+		{fileWatch, "\t\tw.proof.Add(*f.Add)\n", ""},
 	}},
-	{name: "package warden: the deadline is not watched", pkg: "manager/warden", by: "TestAgentStandsStill", edits: []edit{
-		{fileWatch, "\tw.vigil.Arm(a.At)\n", ""},
+	{name: "package warden: the deadline is not watched", pkg: "manager/run/warden", by: "TestAgentStandsStill", edits: []edit{
+		{fileWatch, "\tw.proof.Arm(a.At)\n", ""},
 	}},
-	{name: "package vigil: a successor certifies what it was not told", pkg: "manager/warden/vigil", by: "TestVerdicts", edits: []edit{
-		{fileVigil, "\t\tif !v.all {\n", "\t\tif v.life.Agent == \"\" {\n"},
+	{name: "package proof: a successor certifies what it was not told", pkg: "policy/proof", by: "TestVerdicts", edits: []edit{
+		{fileProof, "\t\tif !v.all {\n", "\t\tif v.life.Agent == \"\" {\n"},
 	}},
-	{name: "package vigil: certified by name", pkg: "manager/warden/vigil", by: "TestCertificate", edits: []edit{
-		{fileVigil, "rec == nil || rec.Agent != l.Agent ||", "rec == nil ||"},
+	{name: "package proof: certified by name", pkg: "policy/proof", by: "TestCertificate", edits: []edit{
+		{fileProof, "rec == nil || rec.Agent != l.Agent ||", "rec == nil ||"},
 	}},
-	{name: "package vigil: certified by a plain put", pkg: "manager/warden/vigil", by: "TestCertificate", edits: []edit{
-		{fileVigil, ", Expect: c.Rev}", "}"},
+	{name: "package proof: certified by a plain put", pkg: "policy/proof", by: "TestCertificate", edits: []edit{
+		{fileProof, ", Expect: c.Rev}", "}"},
 	}},
-	{name: "package agent: sleep is not noticed", pkg: "manager/agent", by: "TestWallClockJumpFences", edits: []edit{
-		{fileLoop, "\tif slept {\n", "\tif slept && n == nil {\n"},
+	{name: "package agent: all claims are sent at once", pkg: "manager/agent", by: "TestManyClaimsDoNotCostTheLease", edits: []edit{
+		{fileRequest, "roomMin, roomMax = 2, 32", "roomMin, roomMax = 1 << 20, 1 << 20"},
+	}},
+	{name: "package machine: a picture shares what changes", pkg: "policy/machine", by: "TestPictureStandsStill", edits: []edit{
+		{filePicture, "p.members = append(p.members, &members[i])", "p.members = append(p.members, mb)"},
+	}},
+	{name: "package machine: short pauses are forgotten", pkg: "policy/machine", by: "TestRule3Fence", edits: []edit{
+		{fileSession, "func (m *Machine) fenceIfDue() {\n", "func (m *Machine) fenceIfDue() {\n\tif left := m.session.wallEnd - m.cfg.Wall(); left > 0 {\n\t\tm.session.wallEnd = m.cfg.Wall() + m.session.deadline.Sub(m.now).Milliseconds()\n\t}\n"},
+	}},
+	{name: "a lost record is written anew beside a node that may not see it", pkg: "tests/machinetest", by: "TestNobodyTakesTheAppOfABlindNode", edits: []edit{
+		{fileMissing, "\tcase m.livesUnheard(a):\n", "\tcase false:\n"},
+	}},
+	{name: "package kv: garbage in the identity makes another bucket", pkg: "kv", by: "TestADamagedIdentityIsPutBack", edits: []edit{
+		{fileKVBucket, "ID: cmp.Or(found.ID, uuid.NewString())", "ID: uuid.NewString()"},
+	}},
+	{name: "package kv: somebody's bucket is replaced", pkg: "kv", by: "TestAForeignBucketIsRefusedWithTheDifferences", edits: []edit{
+		{fileKVBucket, "; !inBucket || !cell && key != probeKey {", "; !inBucket && !cell {"},
 	}},
 	{name: "package kv: no compare-and-set", pkg: "kv", by: "TestStoreOnOneServerConforms", edits: []edit{
 		{fileCAS, "msg.Header.Set(jetstream.ExpectedLastSubjSeqHeader, strconv.FormatUint(uint64(*expect), 10))", "_ = strconv.FormatUint(uint64(*expect), 10)"},

@@ -5,22 +5,22 @@ import (
 	"io"
 	"strings"
 
-	"github.com/regent/regent/manager/machine"
 	"github.com/regent/regent/policy"
+	"github.com/regent/regent/policy/machine"
 	"github.com/regent/regent/policy/node"
 )
 
-// tracer writes one dense line per event; renewals and heartbeats, which say
-// nothing, only on demand.
+// tracer writes one short line per event. Renewals, ticks and unchanged heartbeats appear only on
+// demand.
 type tracer struct {
 	on    bool
 	all   bool
 	out   io.Writer
-	beats map[*agent]string // the last one told
+	beats map[*agent]string // the last heartbeat that was written
 }
 
-// Trace makes a world tell what happens, one line per event. all includes
-// heartbeats, renewals and ticks.
+// Trace writes what happens to out, one line per event. all includes heartbeats, renewals and
+// ticks.
 func (w *World) Trace(out io.Writer, all bool) {
 	w.trace = tracer{on: true, all: all, out: out, beats: map[*agent]string{}}
 }
@@ -82,7 +82,7 @@ func (t *tracer) action(w *World, a *agent, act machine.Action) {
 	case machine.Remember:
 		t.line(w, a.name, "> memory", "req %d %+v", act.Req, act.Memory)
 	case machine.Emit:
-		t.line(w, a.name, "> emit", "%+v", act.Record)
+		t.line(w, a.name, "> emit", "%+v", act.Event)
 	case machine.Reply:
 		t.line(w, a.name, "> reply", "%d %v", act.ID, act.Err)
 	default:
@@ -90,7 +90,7 @@ func (t *tracer) action(w *World, a *agent, act machine.Action) {
 	}
 }
 
-// beat tells a heartbeat that says something new.
+// beat writes a heartbeat if it says something new.
 func (t *tracer) beat(w *World, a *agent, b machine.Beat) {
 	if !b.Full && !t.all {
 		return
@@ -98,7 +98,7 @@ func (t *tracer) beat(w *World, a *agent, b machine.Beat) {
 	var sb strings.Builder
 	fmt.Fprintf(&sb, "%s %s waits %q", b.Phase, b.Session, strings.Join(b.Waiting, "; "))
 	for _, ab := range b.Apps {
-		fmt.Fprintf(&sb, " %s{started=%t denied=%t failed=%t running=%t epoch=%d}", ab.App, ab.Started, ab.Denied, ab.Failed, ab.Running, ab.Epoch)
+		fmt.Fprintf(&sb, " %s{started=%t unable=%s running=%t epoch=%d}", ab.App, ab.Started, ab.Unable, ab.Running, ab.Epoch)
 	}
 	if text := sb.String(); t.all || t.beats[a] != text {
 		t.beats[a] = text
@@ -119,8 +119,8 @@ func cellText(c policy.Cell) string {
 		return fmt.Sprintf("%s@%d{%s %s agent %s seq %d}", c.Key, c.Rev, n.Session, n.State, n.Agent, n.Seq)
 	case c.App != nil:
 		a := c.App
-		return fmt.Sprintf("%s@%d{owner %s %s high %d next %s prev %s want %s first %q pinned %t}", c.Key, c.Rev,
-			slotText(a.Owner), a.Phase, a.High, slotText(a.Next), slotText(a.Prev), a.Want, a.First, a.Pinned)
+		return fmt.Sprintf("%s@%d{owner %s %s high %d next %s want %s first %q pinned %t}", c.Key, c.Rev,
+			slotText(a.Owner), a.Phase, a.High, slotText(a.Next), a.Want, a.First, a.Pinned)
 	case c.Permit != nil:
 		return fmt.Sprintf("%s@%d%v", c.Key, c.Rev, c.Permit.Nodes)
 	case c.Config != nil:

@@ -3,25 +3,24 @@ package sim
 import (
 	"time"
 
-	"github.com/regent/regent/manager/machine"
 	"github.com/regent/regent/policy"
+	"github.com/regent/regent/policy/machine"
 )
 
-// view is an agent's picture of the bucket as its client keeps it: a snapshot,
-// then changes without a gap. What arrives out of order is a hole, and the
-// picture is lost until the next snapshot.
+// view is an agent's copy of the bucket: a snapshot, then all changes in order. If a change is
+// missing, the view is lost until the next snapshot.
 type view struct {
 	current bool
-	seq     policy.Revision // complete up to here
-	era     uint64          // of the store when the picture was loaded
-	gen     uint64          // of the stream; a new one begins when the picture is lost
-	last    Time            // when the latest change in flight arrives: they keep their order
+	seq     policy.Revision // all changes up to here have arrived
+	era     uint64          // how often the store had been set back when the view was loaded
+	gen     uint64          // number of the watch; a new watch begins when the view is lost
+	last    Time            // when the latest change under way arrives, since changes keep their order
 	loading bool
-	most    policy.Revision // the most that was ever delivered
-	old     bool            // the latest snapshot went back behind it, and was found out: another one is due
+	most    policy.Revision // the highest revision that was ever delivered
+	old     bool            // the latest snapshot was older than this, and audit will notice
 }
 
-// publish sends a write to all watchers, each in its own time.
+// publish sends a change to all watchers. Each gets it at its own time.
 func (w *World) publish(rev policy.Revision) {
 	for _, a := range w.agents {
 		if a.life != 0 && a.view.current && !a.storeBy && !w.stores.happens(w.round.hole) {
@@ -39,7 +38,7 @@ func (w *World) forward(a *agent, rev policy.Revision) {
 	w.schedule(event{at: a.view.last, kind: kindView, node: a.index, life: a.life, a: uint64(rev) | w.store.era<<eraShift, b: a.view.gen})
 }
 
-// eraShift leaves room for revisions.
+// eraShift is the number of bits for the revision, below the era.
 const eraShift = 40
 
 func (w *World) viewArrives(a *agent, which uint64, gen uint64) {
@@ -50,7 +49,7 @@ func (w *World) viewArrives(a *agent, which uint64, gen uint64) {
 	}
 	e := &w.store.log[rev%logLen]
 	switch {
-	case era != w.store.era: // what it said is gone
+	case era != w.store.era: // the store was set back and has lost this change
 		return
 	case rev <= v.seq && era != v.era:
 		w.viewLost(a, "the history of the bucket changed")
@@ -63,7 +62,7 @@ func (w *World) viewArrives(a *agent, which uint64, gen uint64) {
 		return
 	}
 	v.seq, v.most = rev, max(v.most, rev)
-	w.check.Saw(a.life, e.cell)
+	w.check.Saw(a.life, a.reads(e.cell))
 	w.step(a, e.viewed)
 }
 
@@ -82,7 +81,7 @@ func (w *World) snapshotSoon(a *agent) {
 	w.schedule(event{at: w.now + 2*w.hop() + w.stores.upTo(w.round.lagMax), kind: kindSnap, node: a.index, life: a.life, b: a.view.gen})
 }
 
-// snapshotArrives: the picture is whole again, though it may be an old one.
+// snapshotArrives gives the agent a whole view again. It may be an old one.
 func (w *World) snapshotArrives(a *agent, gen uint64) {
 	v := &a.view
 	v.loading = false
@@ -101,7 +100,7 @@ func (w *World) snapshotArrives(a *agent, gen uint64) {
 	v.current, v.seq, v.gen, v.era = true, snap.Seq, v.gen+1, w.store.era
 	v.old, v.most = snap.Seq < v.most && w.stores.happens(0.5), max(v.most, snap.Seq)
 	for _, c := range snap.Cells {
-		w.check.Saw(a.life, c)
+		w.check.Saw(a.life, a.reads(c))
 	}
 	for rev := snap.Seq + 1; rev <= w.store.seq; rev++ {
 		w.forward(a, rev)
@@ -114,7 +113,7 @@ func (w *World) retrySnapshot(a *agent) {
 	w.schedule(event{at: w.now + w.stores.between(100*time.Millisecond, time.Second), kind: kindSnap, node: a.index, life: a.life, b: a.view.gen})
 }
 
-// audit compares, now and then, the picture with the store.
+// audit compares the view with the store from time to time.
 func (w *World) audit(a *agent) {
 	w.auditLater(a)
 	v := &a.view

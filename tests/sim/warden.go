@@ -4,40 +4,40 @@ import (
 	"slices"
 	"time"
 
-	"github.com/regent/regent/manager/machine"
-	"github.com/regent/regent/manager/warden/vigil"
 	"github.com/regent/regent/policy"
+	"github.com/regent/regent/policy/machine"
+	"github.com/regent/regent/policy/proof"
 	"github.com/regent/regent/tests/sim/checkers"
 )
 
-// warden is the second process of one life of a node. What it decides is
-// decided by package vigil, as in production; its socket, its clock, its timer
-// in the kernel and its way to the store are the world's.
+// warden is the second process of one life of a node. Package proof makes its decisions, as in
+// production. Its socket, its clock, its timer in the kernel and its way to the store are
+// simulated.
 type warden struct {
 	agent *agent
-	life  checkers.Life // its agent
-	vigil vigil.Vigil[uint64]
+	life  checkers.Life // the life of its agent
+	proof proof.Warden[uint64]
 
 	over    bool
-	stopped bool            // it takes no step, alone or with its host
-	inbox   []func()        // what it is told meanwhile
-	last    machine.Instant // when the kernel ends it if it has not been told another time; 0: never
-	alarmAt Time            // when its alarm is set to; 0: not at all
+	stopped bool            // it executes nothing, alone or together with its host
+	inbox   []func()        // messages that arrive meanwhile
+	last    machine.Instant // when the kernel kills it, unless its agent moves the time; 0: never
+	alarmAt Time            // when it looks at the clock next; 0: never
 	acting  bool            // it has begun to kill
-	cut     bool            // it does not reach the store
-	until   Time            // with a certificate to write: until when it tries
+	cut     bool            // it is cut off from the store
+	until   Time            // how long it tries to write the certificate
 }
 
-// wardenMode is what an app's start does without a warden.
+// wardenMode says what the start of an app does if there is no warden.
 type wardenMode int
 
 const (
-	wardenAuto    wardenMode = iota // waits for one, but no longer than a renewal period
-	wardenOff                       // there never is one
-	wardenRequire                   // fails
+	wardenAuto    wardenMode = iota // it waits for a warden, at most for a renewal period
+	wardenOff                       // it starts at once; there never is a warden
+	wardenRequire                   // it fails
 )
 
-// tell gives a warden a message, which it reads when it can.
+// tellWarden gives a warden a message. A stopped warden reads it later.
 func (w *World) tellWarden(wd *warden, f func()) {
 	switch {
 	case wd == nil || wd.over:
@@ -48,7 +48,7 @@ func (w *World) tellWarden(wd *warden, f func()) {
 	}
 }
 
-// hire starts a warden of an agent's present life, after a while.
+// hire starts a warden for the present life of an agent, after d.
 func (w *World) hire(a *agent, d time.Duration) {
 	if w.Knobs.Warden == wardenOff {
 		return
@@ -62,7 +62,7 @@ func (w *World) hire(a *agent, d time.Duration) {
 		default:
 			w.Stats.Wardens++
 			wd := &warden{agent: a, life: life}
-			wd.vigil.Meet(vigil.Life{Node: a.name, Agent: w.lives[life].nonce, TTL: a.lease.TTL})
+			wd.proof.Meet(proof.Life{Node: a.name, Agent: w.lives[life].nonce, TTL: a.lease.TTL})
 			a.warden, a.wardenUp = wd, false
 			w.wardens = append(w.wardens, wd)
 			w.after(w.faulty.upTo(5*time.Millisecond), func() { w.greet(a, wd) })
@@ -70,8 +70,8 @@ func (w *World) hire(a *agent, d time.Duration) {
 	})
 }
 
-// greet tells a new warden all that it has to know; then the starts that waited
-// for it go on.
+// greet tells a new warden which processes exist. Then the starts that waited for a warden
+// continue.
 func (w *World) greet(a *agent, wd *warden) {
 	if a.life != wd.life || a.warden != wd {
 		return
@@ -83,17 +83,16 @@ func (w *World) greet(a *agent, wd *warden) {
 	a.wardenUp = true
 	w.tellWarden(wd, func() {
 		for _, r := range a.runs {
-			wd.vigil.Add(r.id)
+			wd.proof.Add(r.id)
 			w.exec(r)
 		}
-		wd.vigil.All()
+		wd.proof.All()
 		a.armed = 0
 		w.armWarden(a)
 	})
 }
 
-// admit lets an instance execute its command when a warden knows of it, or when
-// there is none to be had.
+// admit lets an instance execute its command as soon as a warden knows it, or when no warden comes.
 func (w *World) admit(r *run) {
 	a := r.agent
 	if w.Knobs.Warden == wardenOff {
@@ -103,7 +102,7 @@ func (w *World) admit(r *run) {
 	if a.warden != nil && a.wardenUp {
 		wd := a.warden
 		w.tellWarden(wd, func() {
-			wd.vigil.Add(r.id)
+			wd.proof.Add(r.id)
 			w.exec(r)
 		})
 	}
@@ -120,8 +119,8 @@ func (w *World) admit(r *run) {
 	}
 }
 
-// armWarden passes on how long the agent's apps may run: the warden acts a
-// little before the kernel does.
+// armWarden tells the warden how long the apps of its agent may run. The warden acts a little
+// before the kernel does.
 func (w *World) armWarden(a *agent) {
 	wd := a.warden
 	if wd == nil || !a.wardenUp || a.armed == a.doom {
@@ -130,16 +129,17 @@ func (w *World) armWarden(a *agent) {
 	a.armed = a.doom
 	at, last := a.doom, a.doom
 	if at != 0 {
-		at, last = at.Add(-a.lease.Late/2), last.Add(a.lease.TTL) // one that is late is left to its work
+		at, last = at.Add(-a.lease.Late/2), last.Add(a.lease.TTL) // time for a late warden to finish
 	}
 	w.tellWarden(wd, func() {
-		wd.vigil.Arm(time.Duration(at))
+		wd.proof.Arm(time.Duration(at))
 		wd.last = last
 		w.setAlarm(wd, at)
 	})
 }
 
-// setAlarm leaves one that comes earlier alone: it looks, and sets another.
+// setAlarm sets when the warden looks at the clock. It keeps an earlier alarm, since that one sets
+// the next.
 func (w *World) setAlarm(wd *warden, at machine.Instant) {
 	due := wd.agent.host.clock.when(at)
 	if at == 0 || wd.alarmAt != 0 && wd.alarmAt <= due {
@@ -155,7 +155,7 @@ func (w *World) setAlarm(wd *warden, at machine.Instant) {
 			wd.alarmAt = 0
 			now := wd.agent.host.clock.read(w.now)
 			switch {
-			case wd.vigil.Passed(time.Duration(now)):
+			case wd.proof.Passed(time.Duration(now)):
 				w.avenge(wd)
 			case wd.last != 0:
 				w.setAlarm(wd, wd.last.Add(-wd.agent.lease.TTL-wd.agent.lease.Late/2))
@@ -164,7 +164,7 @@ func (w *World) setAlarm(wd *warden, at machine.Instant) {
 	})
 }
 
-// avenge ends an agent and all that it has started.
+// avenge kills an agent and everything that it has started.
 func (w *World) avenge(wd *warden) {
 	if wd.over || wd.acting {
 		return
@@ -172,13 +172,13 @@ func (w *World) avenge(wd *warden) {
 	w.Stats.Avenged++
 	wd.acting, wd.last = true, 0
 	if w.trace.on {
-		w.trace.line(w, wd.agent.name, "AVENGE", "life %d, %d groups", wd.life, wd.vigil.Groups())
+		w.trace.line(w, wd.agent.name, "AVENGE", "life %d, %d groups", wd.life, wd.proof.Groups())
 	}
-	w.killFor(wd, wd.vigil.Begin(time.Duration(wd.agent.host.clock.read(w.now))))
+	w.killFor(wd, wd.proof.Begin(time.Duration(wd.agent.host.clock.read(w.now))))
 	w.lookAgain(wd, w.apps.between(500*time.Microsecond, 5*time.Millisecond))
 }
 
-func (w *World) killFor(wd *warden, targets []vigil.Target[uint64]) {
+func (w *World) killFor(wd *warden, targets []proof.Target[uint64]) {
 	for _, t := range targets {
 		if t.Agent {
 			w.killAgent(wd.agent, wd.life)
@@ -190,7 +190,7 @@ func (w *World) killFor(wd *warden, targets []vigil.Target[uint64]) {
 	}
 }
 
-// killAgent is SIGKILL to one life of a node. Its supervisor starts another.
+// killAgent sends SIGKILL to one life of a node. Its supervisor starts another.
 func (w *World) killAgent(a *agent, l checkers.Life) {
 	if a.life != l {
 		return
@@ -199,7 +199,7 @@ func (w *World) killAgent(a *agent, l checkers.Life) {
 	w.after(w.faulty.scale(20*time.Millisecond, time.Minute), func() { w.boot(a) })
 }
 
-// killGroup is SIGKILL to a whole process group, by whoever is not its agent.
+// killGroup sends SIGKILL to a whole process group. Its own agent does not use this.
 func (w *World) killGroup(r *run) {
 	if r.killed && r.end == endKilled {
 		return
@@ -212,23 +212,23 @@ func (w *World) lookAgain(wd *warden, d time.Duration) {
 	w.after(d, func() { w.tellWarden(wd, func() { w.look(wd) }) })
 }
 
-// look is one look at what was killed.
+// look checks whether everything that was killed is gone.
 func (w *World) look(wd *warden) {
 	now := time.Duration(wd.agent.host.clock.read(w.now))
-	targets, verdict := wd.vigil.Look(now, w.lives[wd.life].over, func(id uint64) bool { return w.runs[id] == nil })
+	targets, verdict := wd.proof.Look(now, w.lives[wd.life].over, func(id uint64) bool { return w.runs[id] == nil })
 	switch verdict {
-	case vigil.Wait:
+	case proof.Wait:
 		w.killFor(wd, targets)
 		w.lookAgain(wd, w.apps.between(time.Millisecond, 20*time.Millisecond))
-	case vigil.Certify:
-		wd.until = w.now + wd.vigil.Patience()
+	case proof.Certify:
+		wd.until = w.now + wd.proof.Patience()
 		w.certify(wd)
 	default:
 		w.dismiss(wd)
 	}
 }
 
-// dismiss is the end of a warden, however it came.
+// dismiss ends a warden, for whatever reason.
 func (w *World) dismiss(wd *warden) {
 	if wd.over {
 		return
@@ -248,8 +248,8 @@ func (w *World) dismiss(wd *warden) {
 	w.hire(a, w.faulty.between(25*time.Millisecond, 300*time.Millisecond))
 }
 
-// certify is one attempt at row S4: a read, then a write of exactly what was
-// read. Whatever goes wrong, it reads again.
+// certify tries once to write a certificate (row S4). It reads the session record and replaces
+// exactly the value that it has read. After any error it reads again.
 func (w *World) certify(wd *warden) {
 	again := func(d time.Duration) {
 		w.after(d, func() { w.tellWarden(wd, func() { w.certify(wd) }) })
@@ -268,7 +268,7 @@ func (w *World) certify(wd *warden) {
 			at -= w.stores.upTo(staleMax)
 		}
 		read := w.store.register(policy.NodeKey(wd.agent.name)).asOf(at)
-		write, over := wd.vigil.Certificate(read)
+		write, over := wd.proof.Certificate(read)
 		if over {
 			w.after(w.hop(), func() { w.dismiss(wd) })
 			return
@@ -277,7 +277,7 @@ func (w *World) certify(wd *warden) {
 		w.check.Certifies(read, &write)
 		d := 2 * w.hop()
 		if w.stores.happens(w.round.straggle) {
-			d = w.stores.upTo(4 * time.Second) // it lands after it was given up
+			d = w.stores.upTo(4 * time.Second) // the write arrives after the warden has given it up
 		}
 		w.after(d, func() { w.certificateArrives(wd, write, d) })
 		if d > 400*time.Millisecond {
@@ -298,7 +298,7 @@ func (w *World) certificateArrives(wd *warden, write policy.Write, took time.Dur
 		w.change(wd.life, &write, rev, machine.OpCertify)
 	}
 	if took > 400*time.Millisecond {
-		return // it has been given up
+		return // the warden has given it up
 	}
 	if outcome != policy.OutcomeOK || w.stores.happens(w.round.loseReply) {
 		w.after(w.stores.between(10*time.Millisecond, 410*time.Millisecond), func() { w.tellWarden(wd, func() { w.certify(wd) }) })
@@ -309,10 +309,10 @@ func (w *World) certificateArrives(wd *warden, write policy.Write, took time.Dur
 	w.dismiss(wd)
 }
 
-// certsKept are the certificates that are heard again some day.
+// certsKept is how many certificates are kept, to be sent again later.
 const certsKept = 16
 
-// announce broadcasts a certificate. Not all hear it, some late or twice.
+// announce broadcasts a certificate. Some nodes miss it, or get it late or twice.
 func (w *World) announce(c machine.Certified) {
 	if w.certs = append(w.certs, c); len(w.certs) > certsKept {
 		w.certs = w.certs[1:]
@@ -336,8 +336,8 @@ func (w *World) spread(c machine.Certified) {
 	}
 }
 
-// forge makes a certificate up, from what somebody who knows the cookie may
-// know, or repeats an old one.
+// forge sends a false certificate, with facts that anybody with the cookie may know. Or it repeats
+// an old one.
 func (w *World) forge() {
 	c := w.faulty
 	if len(w.certs) > 0 && c.happens(0.4) {
@@ -381,8 +381,8 @@ func (w *World) strikeWarden(a *agent, k faultKind) {
 	}
 }
 
-// stopWarden is SIGSTOP. The agent that gets no answer kills it and starts
-// another; the kernel ends it when its time has come.
+// stopWarden sends SIGSTOP. The agent gets no answer, kills the warden and starts another. If the
+// agent can't do that, the kernel kills the warden at its deadline.
 func (w *World) stopWarden(wd *warden, d time.Duration) {
 	a := wd.agent
 	wd.stopped = true
@@ -407,13 +407,13 @@ func (w *World) stopWarden(wd *warden, d time.Duration) {
 	w.after(a.lease.Renew+w.faulty.upTo(a.lease.Renew), replace)
 }
 
-// resume lets a warden go on with what it was told meanwhile.
+// resume lets a stopped warden continue. It first reads the messages that have arrived.
 func (w *World) resume(wd *warden) {
 	if !wd.stopped || wd.over || wd.agent.host.frozen {
 		return
 	}
 	if now := wd.agent.host.clock.read(w.now); wd.last != 0 && now >= wd.last {
-		w.dismiss(wd) // the kernel was quicker
+		w.dismiss(wd) // the kernel was faster
 		return
 	}
 	wd.stopped = false
@@ -428,7 +428,7 @@ func (w *World) resume(wd *warden) {
 	}
 }
 
-// wardenOf is the warden of a life, if it can act.
+// wardenOf returns the warden of a life, or nil.
 func (w *World) wardenOf(l checkers.Life) *warden {
 	for _, wd := range w.wardens {
 		if wd.life == l {
@@ -438,8 +438,7 @@ func (w *World) wardenOf(l checkers.Life) *warden {
 	return nil
 }
 
-// inherit is what an agent's end leaves to its warden, which learns of it by
-// the end of its socket.
+// inherit tells the warden that its agent has ended. The warden notices because the socket closes.
 func (w *World) inherit(a *agent) {
 	wd := a.warden
 	a.warden, a.wardenUp, a.doom, a.armed = nil, false, 0, 0
@@ -449,8 +448,8 @@ func (w *World) inherit(a *agent) {
 	w.after(w.apps.upTo(2*time.Millisecond), func() { w.tellWarden(wd, func() { w.avenge(wd) }) })
 }
 
-// forsake: nobody is left who would end what the kernel has not. At most one
-// does not hold for it then, as documented; a certificate still needs its end.
+// forsake marks an instance that nobody will kill: neither the kernel nor a warden. It may run
+// beside another instance, as documented. A certificate still needs its end.
 func (w *World) forsake(r *run) {
 	if r.forsaken || !r.clan {
 		return
@@ -466,8 +465,8 @@ func (w *World) forsake(r *run) {
 	}
 }
 
-// endForsaken is an operator, or the supervisor's cgroup, before a calm can
-// be one.
+// endForsaken kills such instances before a calm. In production an operator does that, or the
+// supervisor's cgroup.
 func (w *World) endForsaken() {
 	for _, r := range w.allRuns() {
 		if r.forsaken || r.orphan && w.wardenOf(r.life) == nil {

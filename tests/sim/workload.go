@@ -5,20 +5,27 @@ import (
 	"slices"
 	"time"
 
-	"github.com/regent/regent/manager/machine"
 	"github.com/regent/regent/policy"
+	"github.com/regent/regent/policy/machine"
+	"github.com/regent/regent/policy/node"
 	"github.com/regent/regent/tests/sim/checkers"
 )
 
-// call is a command that was not answered yet.
+// call is a command without an answer so far.
 type call struct {
 	agent *agent
 	life  checkers.Life
 	verb  machine.Verb
-	alone bool // its caller goes away: it need not be answered
+	app   policy.App
+	alone bool // its caller has gone, so it needs no answer
+	at    Time
 }
 
-// command gives an agent a command, now.
+// answerMax is how long a call may wait for its answer. A node gives up a write after 30 s. After
+// the loss of a bucket it waits longer.
+func (w *World) answerMax() time.Duration { return 31*time.Second + 2*w.Knobs.leaseMax() }
+
+// command gives an agent a command.
 func (w *World) command(a *agent, c machine.Command) {
 	if a.life == 0 || a.frozen {
 		return
@@ -26,7 +33,7 @@ func (w *World) command(a *agent, c machine.Command) {
 	w.Stats.Commands++
 	c.ID = machine.CallID(w.Stats.Commands)
 	alone := w.round.faults && w.work.happens(0.05)
-	w.calls[c.ID] = call{a, a.life, c.Verb, alone}
+	w.calls[c.ID] = call{a, a.life, c.Verb, c.App, alone, w.now}
 	w.tell(a, 0, c)
 	if alone {
 		w.tell(a, w.work.upTo(2*time.Second), machine.Cancel{ID: c.ID})
@@ -41,7 +48,7 @@ func (w *World) replied(a *agent, r machine.Reply) {
 	delete(w.calls, r.ID)
 }
 
-// randomCommand is a user at work.
+// randomCommand gives a random command, as a user would.
 func (w *World) randomCommand() {
 	c := w.work
 	a, app := w.agents[c.IntN(len(w.agents))], c.IntN(len(w.Knobs.Specs))
@@ -69,12 +76,13 @@ func (w *World) randomCommand() {
 	w.command(a, cmd)
 }
 
-// specification is another one to apply: with Timeouts that are not longer than
-// the first ones, so that the cluster comes to rest as soon.
+// specification makes another specification to apply, with other lists. Its Timeouts are not longer
+// than the first ones, so that the cluster settles as fast.
 func (w *World) specification() *policy.SpecRecord {
 	rec := &policy.SpecRecord{}
-	for _, s := range w.Knobs.Specs {
+	for i, s := range w.Knobs.Specs {
 		other := *s
+		other.Groups, other.Takeover = w.list(i), drawTakeover(w.work)
 		if other.Timeout > 0 {
 			other.Timeout = policy.Timeout(w.work.upTo(time.Duration(other.Timeout)))
 		}
@@ -84,11 +92,25 @@ func (w *World) specification() *policy.SpecRecord {
 	return rec
 }
 
+// list draws another list for the i-th app. At least one node of the list can always run the app.
+// Without failover that may be only the last owner, so the list then has all nodes.
+func (w *World) list(i int) [][]node.Name {
+	k := w.Knobs
+	able := func(n node.Name) bool { return n != k.BadDisk && !k.lacks(n, i) }
+	for {
+		groups := k.drawGroups(w.work)
+		nodes := slices.Concat(groups...)
+		if len(nodes) == len(k.Nodes) || k.Specs[i].Timeout != policy.Infinite && slices.ContainsFunc(nodes, able) {
+			return groups
+		}
+	}
+}
+
 func (w *World) shutdown(a *agent) {
 	w.command(a, machine.Command{Verb: machine.VerbShutdown})
 }
 
-// allRuns are the instances that are alive, oldest first.
+// allRuns returns the instances that exist, oldest first.
 func (w *World) allRuns() []*run {
 	var rs []*run
 	for _, id := range slices.Sorted(maps.Keys(w.runs)) {

@@ -4,8 +4,9 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/regent/regent/manager/machine"
 	"github.com/regent/regent/policy"
+	"github.com/regent/regent/policy/audit"
+	"github.com/regent/regent/policy/machine"
 	"github.com/regent/regent/policy/node"
 	"github.com/regent/regent/tests/sim/checkers"
 )
@@ -22,7 +23,7 @@ type World struct {
 	hash  uint64
 	ids   uint64
 
-	net, stores, faulty, work, apps, clocks chance
+	net, stores, faulty, work, apps, clocks, versions chance
 
 	hosts  []*host
 	agents []*agent
@@ -34,45 +35,55 @@ type World struct {
 	trace  tracer
 	ledger ledger
 
-	wardens []*warden // those alive
+	wardens []*warden // those that exist
 	certs   []machine.Certified
 
 	calls map[machine.CallID]call
 	runs  map[uint64]*run
 	runID uint64
-	moved []bool // by app: some command moved it
+	moved []bool // by app: a command has moved it
 
-	// What must make no difference.
-	twice bool // every answer and every change of a record is told twice
+	// The fields below must not change what happens; see metamorphic_test.go.
+	twice bool // every answer and every change of a record arrives twice
 
 	beatsAre beatCut
 }
 
-// beatCut is how heartbeats carry what they say.
+// beatCut says how heartbeats carry their facts.
 type beatCut int
 
 const (
 	beatsAsTheyAre beatCut = iota
-	beatsMerged            // all in full
-	beatsSplit             // each full one after a brief one
-	beatsTwice             // each twice
+	beatsMerged            // every heartbeat is full
+	beatsSplit             // a brief heartbeat comes before each full one
+	beatsTwice             // each heartbeat comes twice
 )
 
 var beatCutNames = [...]string{"as they are", "merged", "split", "told twice"}
 
-// host is what its nodes share: a clock and a process table.
+// host is a machine. Its nodes share a clock and a process table.
 type host struct {
 	clock clock
 	id    policy.Host
 	boots int
 
 	frozen   bool
-	asleep   bool // its clock stands still, too
+	asleep   bool          // its clock stands still, too
+	slept    time.Duration // how long its clock stood still since the last boot
+	woke     Time          // when it last continued
+	date     time.Duration // how far its time of day is ahead
 	frozenAt machine.Instant
-	after    []func() // what becomes of orphans when it runs on
+	after    []func() // what happens to processes without an agent when the host continues
 }
 
-// life is one agent process, also after its end.
+// counted is the clock of the host as if it had never stood still.
+func (h *host) counted(t Time) machine.Instant { return h.clock.read(t).Add(h.slept) }
+
+// drowsy reports whether the host's clock stood still not long ago. The kernel's timers on this
+// host are late then, so an app may run although its lease has run out.
+func (w *World) drowsy(h *host) bool { return h.slept > 0 && w.now-h.woke < w.Knobs.leaseMax() }
+
+// life is one agent process. It is kept after the end of the process.
 type life struct {
 	host   *host
 	nonce  policy.Nonce
@@ -81,20 +92,20 @@ type life struct {
 	runs   int // app processes that are still there
 }
 
-// Stats counts what happened, so that a run in which nothing did is seen.
+// Stats counts what happened. Tests use it to notice a run in which nothing happened.
 type Stats struct {
-	Events, Steps, Faults, Commands, Replies         int
-	Boots, Crashes, Freezes, Pauses, Exits, Buckets  int
-	Starts, Failovers, Takeovers, Restarts, Overlaps int
-	Writes, Unknown, Late, Refused                   int
-	Expired, Certified, Closed, Fenced               int
-	Rounds, Calm, StartFails, Crashed                int
-	Wardens, Avenged, Avengers, Certificates         int
-	Clans, Forsaken, Leftovers, Sleeps, Rollbacks    int
-	Alarms, Judged, Unjudged                         int
+	Events, Steps, Faults, Commands, Replies        int
+	Boots, Crashes, Freezes, Pauses, Exits, Buckets int
+	Starts, Failovers, Takeovers, Restarts          int
+	Writes, Unknown, Late, Refused                  int
+	Expired, Certified, Closed, Fenced              int
+	Rounds, Calm, StartFails, Crashed               int
+	Wardens, Avenged, Avengers, Certificates        int
+	Clans, Forsaken, Leftovers, Sleeps, Rollbacks   int
+	Alarms, Judged, Unjudged, Old, Spoilt           int
 }
 
-// Add adds up the counts of another life.
+// Add adds the counts of another life.
 func (s *Stats) Add(o Stats) {
 	a, b := s.all(), o.all()
 	for i := range a {
@@ -106,28 +117,29 @@ func (s *Stats) all() []*int {
 	return []*int{
 		&s.Events, &s.Steps, &s.Faults, &s.Commands, &s.Replies,
 		&s.Boots, &s.Crashes, &s.Freezes, &s.Pauses, &s.Exits, &s.Buckets,
-		&s.Starts, &s.Failovers, &s.Takeovers, &s.Restarts, &s.Overlaps,
+		&s.Starts, &s.Failovers, &s.Takeovers, &s.Restarts,
 		&s.Writes, &s.Unknown, &s.Late, &s.Refused,
 		&s.Expired, &s.Certified, &s.Closed, &s.Fenced,
 		&s.Rounds, &s.Calm, &s.StartFails, &s.Crashed,
 		&s.Wardens, &s.Avenged, &s.Avengers, &s.Certificates,
 		&s.Clans, &s.Forsaken, &s.Leftovers, &s.Sleeps, &s.Rollbacks,
-		&s.Alarms, &s.Judged, &s.Unjudged,
+		&s.Alarms, &s.Judged, &s.Unjudged, &s.Old, &s.Spoilt,
 	}
 }
 
-// New makes the world of a seed with the given knobs.
+// New makes the world for a seed with the given settings.
 func New(seed uint64, k *Knobs) *World {
 	w := &World{
 		Seed: seed, Knobs: k, hash: 14695981039346656037,
 		net: newChance(seed, streamNet), stores: newChance(seed, streamStore),
 		faulty: newChance(seed, streamFaults), work: newChance(seed, streamWork),
 		apps: newChance(seed, streamApps), clocks: newChance(seed, streamClock),
-		lives: make([]life, 1), lifeOf: map[policy.Nonce]checkers.Life{},
+		versions: newChance(seed, streamVersions),
+		lives:    make([]life, 1), lifeOf: map[policy.Nonce]checkers.Life{},
 		calls: map[machine.CallID]call{}, runs: map[uint64]*run{},
 		moved: make([]bool, len(k.Specs)),
 	}
-	w.check = checkers.New(k.Specs, func(l checkers.Life) machine.Instant { return w.lives[l].host.clock.read(w.now) })
+	w.check = checkers.New(k.Specs, func(l checkers.Life) machine.Instant { return w.lives[l].host.counted(w.now) })
 	w.store = newStore(w.id())
 	w.ledger = ledger{n: map[checkers.Life]uint64{}, still: map[policy.Nonce][]stretch{}}
 	w.makeHosts()
@@ -148,9 +160,10 @@ func (w *World) makeHosts() {
 	}
 }
 
-// rebootClock begins a new boot of a host: its clock starts anew.
+// rebootClock starts a host's clock anew, with a new boot ID.
 func (w *World) rebootClock(h *host, index int) {
 	h.boots++
+	h.slept = 0
 	h.clock = clock{ppm: w.clocks.Int64N(2*w.Knobs.DriftPPM+1) - w.Knobs.DriftPPM}
 	h.clock.offset = -w.now + w.clocks.between(time.Second, time.Hour)
 	if w.Knobs.Proofs {
@@ -158,7 +171,7 @@ func (w *World) rebootClock(h *host, index int) {
 	}
 }
 
-// id is a fresh identifier, in no order that means anything.
+// id returns a new identifier. The identifiers have no useful order.
 func (w *World) id() string {
 	w.ids++
 	z := w.ids * 0x9e3779b97f4a7c15
@@ -176,7 +189,7 @@ func (w *World) id() string {
 // mix adds a number to the hash of this life.
 func (w *World) mix(v uint64) { w.hash = (w.hash ^ v) * 1099511628211 }
 
-// Hash is equal for equal lives.
+// Hash is the same for two equal lives.
 func (w *World) Hash() uint64 { return w.hash }
 
 // Now is the real time.
@@ -189,17 +202,17 @@ func (w *World) schedule(e event) {
 	w.queue.push(e)
 }
 
-// after calls f when d has passed, whatever happens to nodes.
+// after calls f after d. It does not depend on any node.
 func (w *World) after(d time.Duration, f func()) {
 	w.schedule(event{at: w.now + d, kind: kindCall, node: nobody, what: f})
 }
 
-// tell gives an agent an event when d has passed, if it still lives.
+// tell gives an agent an event after d, if the agent still lives.
 func (w *World) tell(a *agent, d time.Duration, ev machine.Event) {
 	w.schedule(event{at: w.now + d, kind: kindEvent, node: a.index, life: a.life, what: ev})
 }
 
-// runUntil lets time pass.
+// runUntil lets time pass until t.
 func (w *World) runUntil(t Time) {
 	for w.check.Err() == nil && len(w.queue.items) > 0 && w.queue.items[0].at <= t {
 		e := w.queue.pop()
@@ -235,7 +248,15 @@ func (w *World) happen(a *agent, e *event) {
 		w.step(a, e.what.(machine.Event))
 	case kindTick:
 		w.tick(a, e.a)
+	case kindTurn:
+		w.turn(a)
 	case kindWrite:
+		if r := e.what.(*request); w.Knobs.DiskSync > 0 {
+			w.sync(r)
+		} else {
+			w.writeArrives(r)
+		}
+	case kindSynced:
 		w.writeArrives(e.what.(*request))
 	case kindRead:
 		w.readArrives(e.what.(*request))
@@ -259,14 +280,33 @@ func (w *World) happen(a *agent, e *event) {
 	}
 }
 
-// step gives an agent's machine one event and does what it orders.
+// step gives an agent's machine an event. If the agent's loop is slow, the event waits for the next
+// turn. A tick starts a turn at once.
 func (w *World) step(a *agent, ev machine.Event) {
-	w.Stats.Steps++
-	now := a.host.clock.read(w.now)
+	if a.old {
+		ev = a.understood(ev)
+	}
 	if w.trace.on {
 		w.trace.event(w, a, ev)
 	}
-	actions := a.m.Step(now, ev)
+	a.inbox = append(a.inbox, ev)
+	if _, timer := ev.(machine.Tick); timer || w.Knobs.Turn == 0 {
+		w.turn(a)
+	} else if len(a.inbox) == 1 {
+		w.schedule(event{at: w.now + w.Knobs.Turn, kind: kindTurn, node: a.index, life: a.life})
+	}
+}
+
+// turn gives an agent's machine all waiting events, and performs its actions.
+func (w *World) turn(a *agent) {
+	if len(a.inbox) == 0 {
+		return
+	}
+	w.Stats.Steps++
+	now := a.host.clock.read(w.now)
+	events := a.inbox
+	a.inbox = nil
+	actions := a.m.Step(now, events...)
 	if doom := a.m.Doom(); doom != a.doom {
 		a.doom = doom
 		w.armWarden(a)
@@ -277,8 +317,7 @@ func (w *World) step(a *agent, ev machine.Event) {
 			return
 		}
 	}
-	if w.twice && repeatable(ev) {
-
+	if ev := events[0]; w.twice && len(events) == 1 && repeatable(ev) {
 		if again := a.m.Step(now, ev); len(again) > 0 {
 			w.check.Fail("reply", "%s: %T, told twice, led to %T: %+v, then %+v", a.name, ev, again[0], actions, again)
 		}
@@ -289,13 +328,14 @@ func (w *World) step(a *agent, ev machine.Event) {
 	w.arm(a)
 }
 
-// repeatable: what may come twice. A command that does is another command.
+// repeatable reports whether an event may arrive twice. A command that arrives twice is two
+// commands.
 func repeatable(ev machine.Event) bool {
 	switch ev.(type) {
-	case machine.Command, machine.Cancel, machine.Tick, machine.Slept:
+	case machine.Command, machine.Cancel, machine.Tick:
 		return false
 	case machine.Heard:
-		return false // one that was turned away is news when the life that was believed has been silent for long enough
+		return false // a rejected heartbeat may count later, when the old life has been silent for long
 	}
 	return true
 }
@@ -317,7 +357,6 @@ func (w *World) perform(a *agent, act machine.Action) {
 		w.stopApp(a, act.Run)
 	case machine.KillApp:
 		w.killApp(a, act.Run)
-	case machine.ConfirmApp:
 	case machine.SendBeat:
 		w.sendBeat(a, act.Beat)
 	case machine.Prove:
@@ -325,7 +364,7 @@ func (w *World) perform(a *agent, act machine.Action) {
 	case machine.Reply:
 		w.replied(a, act)
 	case machine.Emit:
-		w.emitted(a, act.Record)
+		w.emitted(a, act.Event)
 	case machine.Exit:
 		w.exited(a, act)
 	default:
@@ -333,14 +372,14 @@ func (w *World) perform(a *agent, act machine.Action) {
 	}
 }
 
-func (w *World) emitted(a *agent, h machine.History) {
-	w.write(a, h)
-	switch h.Type {
-	case "fenced":
+func (w *World) emitted(a *agent, e audit.Event) {
+	w.write(a, e)
+	switch e.Type {
+	case audit.Fenced:
 		w.Stats.Fenced++
-	case "double_owner":
+	case audit.DoubleOwner:
 		w.Stats.Alarms++
-		w.check.Alarmed(a.name, h.App, h.Detail)
+		w.check.Alarmed(a.name, e.App, e.Detail)
 	}
 }
 

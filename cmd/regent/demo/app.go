@@ -9,7 +9,7 @@ import (
 	"time"
 )
 
-// entry is one line of the app's log.
+// entry is a line of the app's log.
 type entry struct {
 	Time      time.Time `json:"time"`
 	Event     event     `json:"event"`
@@ -28,13 +28,12 @@ const (
 	stopped event = "stop"
 )
 
-// tickEvery is how often the app shows that it is alive: how exactly its death
-// can be told from its log.
+// tickEvery is the time between two lines of a running app. So the log shows the end of the app
+// with this precision.
 const tickEvery = 50 * time.Millisecond
 
-// App is the app that the demo's nodes run: it appends its start, a line every
-// 50 ms, and, when ctx ends, its stop to the log, which must exist. It ends
-// with an error when the log has gone.
+// App is the app that the nodes of the demo run. It writes to the log when it starts, every 50 ms,
+// and when ctx ends. The log must exist. If the log is deleted, App returns an error.
 func App(ctx context.Context, log string) error {
 	epoch, err := strconv.ParseUint(os.Getenv("REGENT_EPOCH"), 10, 64)
 	if err != nil {
@@ -61,7 +60,7 @@ func App(ctx context.Context, log string) error {
 	}
 }
 
-// append writes one line at once, so that lines of two processes never mix.
+// append writes a line with a single write, so that lines of two processes never mix.
 func (e entry) append(log string, what event) error {
 	e.Time, e.Event = time.Now().UTC(), what
 	line, err := json.Marshal(e)

@@ -18,11 +18,10 @@ import (
 
 	"github.com/regent/regent/bus/cred"
 	"github.com/regent/regent/examples/classic"
-	"github.com/regent/regent/policy/erlterm"
 	"github.com/regent/regent/policy/node"
 )
 
-// The cluster of the classic configuration.
+// Names from the classic configuration.
 const (
 	app   = "myapp"
 	host  = "lxw"
@@ -37,22 +36,22 @@ const (
 
 var allNodes = []node.Name{node1, node2, node3}
 
-// cluster is the demo's directory and the processes that run in it.
+// cluster is the directory of the demo and its processes.
 type cluster struct {
 	executable string
 	dir        string
 	clientPort int
-	timeout    time.Duration // of the app
+	timeout    time.Duration // timeout of the app
 	spawner    *spawner
-	nodes      map[node.Name]*process // the latest life of each
+	nodes      map[node.Name]*process // latest process of each node
 }
 
-// process is one life of one node.
+// process is one process of a node.
 type process struct {
 	node     node.Name
 	cmd      *exec.Cmd
-	done     chan struct{} // closed when it has ended
-	expected bool          // its end was asked for
+	done     chan struct{} // closed when the process has ended
+	expected bool          // the demo has ended it
 }
 
 func newCluster(executable string, fast bool) (*cluster, error) {
@@ -74,10 +73,10 @@ func newCluster(executable string, fast bool) (*cluster, error) {
 	return c, nil
 }
 
-// fastTimeout is still long enough for a node to return within it.
+// fastTimeout is long enough for a node to restart within it.
 const fastTimeout = 3 * time.Second
 
-// fill writes what the nodes read.
+// fill writes the files for the nodes.
 func (c *cluster) fill(fast bool) error {
 	for _, sub := range []string{"run", "tmp", "state"} {
 		if err := os.Mkdir(filepath.Join(c.dir, sub), 0o700); err != nil {
@@ -103,7 +102,7 @@ func (c *cluster) fill(fast bool) error {
 	return errors.Join(c.writeApps(), os.WriteFile(c.appLog(), nil, 0o600))
 }
 
-// shorten replaces the app's timeout of five seconds.
+// shorten replaces the timeout of the app, five seconds, by fastTimeout.
 func shorten(text []byte) ([]byte, error) {
 	old, short := []byte("{myapp, 5000,"), fmt.Appendf(nil, "{myapp, %d,", fastTimeout.Milliseconds())
 	if bytes.Count(text, old) != 1 {
@@ -112,29 +111,22 @@ func shorten(text []byte) ([]byte, error) {
 	return bytes.Replace(text, old, short, 1), nil
 }
 
-// writeApps writes the second configuration file: the command of the app, and
-// free ports.
+// writeApps writes the second configuration file: the command of the app, and free ports.
 func (c *cluster) writeApps() error {
 	base, err := freePorts(2 * len(allNodes))
 	if err != nil {
 		return err
 	}
 	c.clientPort = base
-	pair := func(key string, value erlterm.Term) erlterm.Term {
-		return erlterm.NewTuple(erlterm.NewAtom(key), value)
-	}
-	port := func(n int) erlterm.Term { return erlterm.NewInteger(strconv.Itoa(n)) }
-	term := erlterm.NewList(pair("regent", erlterm.NewList(
-		pair("ports", erlterm.NewList(pair("client", port(base)), pair("cluster", port(base+len(allNodes))))),
-		pair("apps", erlterm.NewList(pair(app, erlterm.NewList(pair("command", erlterm.NewList(
-			erlterm.NewString(c.executable), erlterm.NewString("demo-app"), erlterm.NewString(c.appLog()),
-		)))))),
-	)))
-	return os.WriteFile(filepath.Join(c.dir, "apps.config"), []byte(term.Pretty()+".\n"), 0o600)
+	text := fmt.Sprintf(`[{regent,
+  [{ports, [{client, %d}, {cluster, %d}]},
+   {apps, [{%s, [{command, [%q, "demo-app", %q]}]}]}]}].
+`, base, base+len(allNodes), app, c.executable, c.appLog())
+	return os.WriteFile(filepath.Join(c.dir, "apps.config"), []byte(text), 0o600)
 }
 
-// freePorts finds n ports in a row that nobody listens at, below those that
-// systems give to outgoing connections.
+// freePorts finds n free ports in a row. They are below the ports that systems use for outgoing
+// connections.
 func freePorts(n int) (base int, err error) {
 	for range 100 {
 		base = 20000 + rand.IntN(10000)
@@ -163,7 +155,8 @@ func (c *cluster) cookieFile() string { return filepath.Join(c.dir, "cookie") }
 
 func (c *cluster) nodeLog(n node.Name) string { return filepath.Join(c.dir, n.Base()+".log") }
 
-// url is the client port of a node: they are given out in the order of names.
+// url returns the URL of a node's client port. The nodes get their ports in the order of their
+// names.
 func (c *cluster) url(n node.Name) string {
 	return "nats://" + net.JoinHostPort(loopback, strconv.Itoa(c.clientPort+slices.Index(allNodes, n)))
 }
@@ -176,8 +169,7 @@ func (c *cluster) authority() (*cred.Authority, error) {
 	return cred.Derive(cookie, clusterName)
 }
 
-// environ is the caller's environment without anything that would lead out of
-// the demo.
+// environ returns the user's environment without variables that point outside the demo.
 func (c *cluster) environ() []string {
 	env := slices.DeleteFunc(os.Environ(), func(kv string) bool {
 		return slices.ContainsFunc([]string{"REGENT_", "NATS_", "XDG_", "HOME=", "TMPDIR="}, func(p string) bool {
@@ -194,7 +186,7 @@ func (c *cluster) environ() []string {
 	)
 }
 
-// arguments are the command line of a node, as a user would write it.
+// arguments returns the command line of a node, as a user would write it.
 func arguments(n node.Name) []string {
 	return []string{"erl", "-sname", string(n), "-config", n.Base(), "-config", "apps", "-eval", evalStart}
 }
@@ -206,13 +198,13 @@ func (c *cluster) command(args ...string) *exec.Cmd {
 	return cmd
 }
 
-// start starts a node, whose output is added to its log.
+// start starts a node and appends its output to its log.
 func (c *cluster) start(n node.Name) error {
 	log, err := os.OpenFile(c.nodeLog(n), os.O_CREATE|os.O_APPEND|os.O_WRONLY, 0o600)
 	if err != nil {
 		return fmt.Errorf("start %s: %w", n, err)
 	}
-	defer func() { _ = log.Close() }() // the process has its own
+	defer func() { _ = log.Close() }() // the process has its own copy
 	p := &process{node: n, cmd: c.command(arguments(n)...), done: make(chan struct{})}
 	p.cmd.Stdout, p.cmd.Stderr = log, log
 	if err := c.spawner.start(p.cmd); err != nil {
@@ -220,13 +212,13 @@ func (c *cluster) start(n node.Name) error {
 	}
 	c.nodes[n] = p
 	go func() {
-		_ = p.cmd.Wait() // how it ended is in its state
+		_ = p.cmd.Wait() // the result is in ProcessState
 		close(p.done)
 	}()
 	return nil
 }
 
-// run runs a command of the program and returns what it printed.
+// run runs a regent command and returns its output.
 func (c *cluster) run(ctx context.Context, args ...string) (string, error) {
 	cmd := c.command(args...)
 	var out bytes.Buffer
@@ -254,7 +246,7 @@ func (p *process) ended() bool {
 	}
 }
 
-// kill is kill -9 of the node's agent; it returns when it has ended.
+// kill kills the agent of the node, like kill -9, and waits until it has ended.
 func (p *process) kill() error {
 	p.expected = true
 	if err := kill(p.pid()); err != nil {
@@ -264,7 +256,7 @@ func (p *process) kill() error {
 	return nil
 }
 
-// close ends all processes and removes the directory.
+// close kills all processes and removes the directory.
 func (c *cluster) close() {
 	for _, n := range allNodes {
 		if p := c.nodes[n]; p != nil && !p.ended() {
@@ -274,14 +266,14 @@ func (c *cluster) close() {
 	}
 	c.spawner.close()
 	c.endApps()
-	_ = os.RemoveAll(c.dir) // nothing that could be done about it
+	_ = os.RemoveAll(c.dir) // if this fails, nothing else can help
 }
 
-// appsMax is how long the apps may take to follow their nodes.
+// appsMax is how long close waits for the apps to end.
 const appsMax = 2 * time.Second
 
-// endApps waits until every instance in the log is gone: they die with their
-// nodes, or else of the loss of their log.
+// endApps waits until all instances in the log have ended. They end with their nodes, or because
+// their log is deleted.
 func (c *cluster) endApps() {
 	h, err := readLog(c.appLog())
 	if err != nil {
@@ -289,13 +281,13 @@ func (c *cluster) endApps() {
 	}
 	_ = os.Remove(c.appLog())
 	for deadline := time.Now().Add(appsMax); time.Now().Before(deadline); time.Sleep(5 * time.Millisecond) {
-		if !slices.ContainsFunc(h.runs(), func(r run) bool { return !gone(r.first.PID) }) {
+		if !slices.ContainsFunc(h.instances(), func(r instance) bool { return !gone(r.first.PID) }) {
 			return
 		}
 	}
 }
 
-// tail is the end of a node's log.
+// tail returns the last lines of a node's log.
 func (c *cluster) tail(n node.Name, lines int) []string {
 	text, err := os.ReadFile(c.nodeLog(n))
 	if err != nil {

@@ -1,18 +1,15 @@
-// Package demo is the rehearsal of "regent demo": three real nodes on this
-// machine, of which one is killed and comes back.
+// Package demo runs "regent demo": three real nodes on this machine. The demo kills one of them and
+// starts it again.
 //
-// The nodes are processes of the program itself, with the classic
-// configuration files unchanged and a second file that gives the app a command
-// and the cluster free ports. They live in a temporary directory, with a cookie
-// and an environment of their own: nothing of the caller's configuration is
-// used or touched.
+// The nodes are processes of the regent program. They use the files of examples/classic unchanged,
+// and a second file with the command of the app and free ports. They have a temporary directory, a
+// cookie and an environment of their own. The demo doesn't read or change the user's configuration.
 //
-// Nothing is believed because a node says so. Each step is checked from
-// outside: in the log that the app itself writes, and in the ownership record,
-// read as any NATS client would read it. The first step that is not observed
-// ends the demo with what was missing.
+// The demo doesn't trust what the nodes report. It checks each step in the log that the app writes,
+// and in the ownership record, which it reads like any NATS client. If a step is not seen, the demo
+// ends and says what is missing.
 //
-// When Run returns no process and no file of it is left. The nodes die with the
-// demo even if it is killed (Linux), the apps with their nodes; an app whose
-// log has gone ends by itself.
+// When Run returns, all processes and files of the demo are gone. On Linux the nodes end even if
+// the demo itself is killed. The apps end with their nodes. An app also ends when its log was
+// deleted.
 package demo

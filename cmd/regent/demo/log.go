@@ -9,10 +9,10 @@ import (
 	"time"
 )
 
-// history is what the app's log says, in the order it was written.
+// history is the app's log, in the order in which it was written.
 type history []entry
 
-// readLog reads the log; a last line that is not complete yet is left out.
+// readLog reads the log. It ignores an incomplete last line.
 func readLog(path string) (history, error) {
 	text, err := os.ReadFile(path)
 	if err != nil {
@@ -32,19 +32,19 @@ func readLog(path string) (history, error) {
 	return h, nil
 }
 
-// run is one instance of the app: it was alive from its first to its last line.
-type run struct {
+// instance is one run of the app, with its first and last line in the log.
+type instance struct {
 	first, last entry
-	stopped     bool // it was asked to stop, and said so
+	stopped     bool // it was asked to stop, and logged that
 }
 
-// runs lists the instances in the order of their starts.
-func (h history) runs() []run {
-	var runs []run
+// instances returns the runs of the app in the order of their starts.
+func (h history) instances() []instance {
+	var runs []instance
 	for _, e := range h {
-		i := slices.IndexFunc(runs, func(r run) bool { return r.first.PID == e.PID && r.first.Epoch == e.Epoch })
+		i := slices.IndexFunc(runs, func(r instance) bool { return r.first.PID == e.PID && r.first.Epoch == e.Epoch })
 		if i < 0 {
-			runs = append(runs, run{first: e})
+			runs = append(runs, instance{first: e})
 			i = len(runs) - 1
 		}
 		runs[i].last = e
@@ -53,14 +53,14 @@ func (h history) runs() []run {
 	return runs
 }
 
-// startsAfter lists the instances that began after t.
-func (h history) startsAfter(t time.Time) []run {
-	return slices.DeleteFunc(h.runs(), func(r run) bool { return !r.first.Time.After(t) })
+// startsAfter returns the instances that started after t.
+func (h history) startsAfter(t time.Time) []instance {
+	return slices.DeleteFunc(h.instances(), func(r instance) bool { return !r.first.Time.After(t) })
 }
 
-// overlap finds two instances of which one began before the other had ended.
-func (h history) overlap() (a, b run, found bool) {
-	runs := h.runs()
+// overlap finds two instances that ran at the same time.
+func (h history) overlap() (a, b instance, found bool) {
+	runs := h.instances()
 	for i, a := range runs {
 		for _, b := range runs[i+1:] {
 			if b.first.Time.Before(a.last.Time) {
@@ -68,13 +68,13 @@ func (h history) overlap() (a, b run, found bool) {
 			}
 		}
 	}
-	return run{}, run{}, false
+	return instance{}, instance{}, false
 }
 
-// epochsGrow reports whether each instance has a higher epoch than all before.
+// epochsGrow reports whether each instance has a higher epoch than all earlier ones.
 func (h history) epochsGrow() bool {
 	var last uint64
-	for _, r := range h.runs() {
+	for _, r := range h.instances() {
 		if r.first.Epoch <= last {
 			return false
 		}
@@ -83,7 +83,7 @@ func (h history) epochsGrow() bool {
 	return true
 }
 
-func (r run) String() string {
+func (r instance) String() string {
 	text := fmt.Sprintf("%s (%s, epoch %d, pid %d)", r.first.Node, r.first.StartType, r.first.Epoch, r.first.PID)
 	if r.first.From != "" {
 		text = fmt.Sprintf("%s (%s from %s, epoch %d, pid %d)", r.first.Node, r.first.StartType, r.first.From, r.first.Epoch, r.first.PID)

@@ -21,7 +21,7 @@ func at(ms int, what event, pid int, epoch uint64) entry {
 
 func TestRunsOfALog(t *testing.T) {
 	h := history{at(0, started, 1, 1), at(50, ticked, 1, 1), at(5000, started, 2, 2), at(5050, ticked, 2, 2), at(5060, stopped, 2, 2)}
-	runs := h.runs()
+	runs := h.instances()
 	if len(runs) != 2 || runs[0].stopped || !runs[1].stopped || runs[1].last.Time != zero.Add(5060*time.Millisecond) {
 		t.Fatalf("runs %v", runs)
 	}
@@ -98,7 +98,7 @@ func TestAppWritesItsLife(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	runs := h.runs()
+	runs := h.instances()
 	if len(runs) != 1 || !runs[0].stopped || runs[0].first.PID != os.Getpid() {
 		t.Fatalf("runs %v", runs)
 	}

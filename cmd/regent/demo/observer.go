@@ -15,11 +15,11 @@ import (
 	"github.com/regent/regent/bus"
 	"github.com/regent/regent/bus/cred"
 	"github.com/regent/regent/bus/service"
-	"github.com/regent/regent/manager/status"
 	"github.com/regent/regent/policy/node"
+	"github.com/regent/regent/policy/status"
 )
 
-// observer looks at the cluster from outside and tells what it sees.
+// observer checks the cluster from outside and prints what it sees.
 type observer struct {
 	out     io.Writer
 	begun   time.Time
@@ -29,23 +29,23 @@ type observer struct {
 
 const (
 	lookEvery  = 20 * time.Millisecond
-	requestMax = 400 * time.Millisecond // one question to NATS
+	requestMax = 400 * time.Millisecond // timeout of a request to NATS
 )
 
-// say prints a line with the time since the beginning.
+// say prints a line with the time since the start of the demo.
 func (o *observer) say(format string, args ...any) {
 	fmt.Fprintf(o.out, "T+%6.2fs  %s\n", time.Since(o.begun).Seconds(), fmt.Sprintf(format, args...))
 }
 
-// sight is what one look has shown: ok says that it is what was looked for.
-type sight struct {
+// observation is the result of one check. ok: the expected state was seen.
+type observation struct {
 	ok   bool
 	seen string
 }
 
-// await looks until what is expected is seen. The error says what was expected
-// and what was seen instead.
-func (o *observer) await(ctx context.Context, most time.Duration, expected string, look func(context.Context) (sight, error)) error {
+// await repeats a check until the expected state is seen. The error names both the expected and the
+// actual state.
+func (o *observer) await(ctx context.Context, most time.Duration, expected string, look func(context.Context) (observation, error)) error {
 	deadline := time.Now().Add(most)
 	for {
 		s, err := look(ctx)
@@ -75,7 +75,7 @@ func pause(ctx context.Context, d time.Duration) {
 	}
 }
 
-// anyDead notices a node that has ended without being asked to.
+// anyDead returns an error if a node has ended unexpectedly.
 func (o *observer) anyDead() error {
 	for _, n := range allNodes {
 		if p := o.cluster.nodes[n]; p != nil && p.ended() && !p.expected {
@@ -85,14 +85,14 @@ func (o *observer) anyDead() error {
 	return nil
 }
 
-// connect connects as any NATS client with the cookie's credentials could, to
-// node1 first, since it is alone in the beginning.
+// connect connects like any NATS client with credentials from the cookie. It tries node1 first,
+// because only node1 runs at this time.
 func (o *observer) connect(ctx context.Context) error {
 	a, err := o.cluster.authority()
 	if err != nil {
 		return err
 	}
-	opts, err := a.ConnOptions(cred.App, "regent demo")
+	opts, err := a.ConnOptions(cred.Cluster, "regent demo")
 	if err != nil {
 		return err
 	}
@@ -103,18 +103,18 @@ func (o *observer) connect(ctx context.Context) error {
 	opts = append(opts, nats.DontRandomize(), nats.Timeout(time.Second),
 		nats.MaxReconnects(-1), nats.ReconnectWait(50*time.Millisecond), nats.ReconnectJitter(0, 0),
 		nats.PingInterval(time.Second), nats.MaxPingsOutstanding(2),
-		nats.ErrorHandler(func(*nats.Conn, *nats.Subscription, error) {})) // servers come and go; the default writes to standard error
-	return o.await(ctx, 10*time.Second, "node1@lxw has a NATS server", func(context.Context) (sight, error) {
+		nats.ErrorHandler(func(*nats.Conn, *nats.Subscription, error) {})) // errors are normal here; the default handler prints them
+	return o.await(ctx, 10*time.Second, "node1@lxw has a NATS server", func(context.Context) (observation, error) {
 		nc, err := nats.Connect(strings.Join(urls, ","), opts...)
 		if err != nil {
-			return sight{seen: err.Error()}, nil
+			return observation{seen: err.Error()}, nil
 		}
 		o.nc = nc
-		return sight{ok: true}, nil
+		return observation{ok: true}, nil
 	})
 }
 
-// status asks a node.
+// status asks a node for its status.
 func (o *observer) status(ctx context.Context, n node.Name) (*status.Document, error) {
 	ctx, cancel := context.WithTimeout(ctx, 2*requestMax)
 	defer cancel()
@@ -126,7 +126,7 @@ func (o *observer) status(ctx context.Context, n node.Name) (*status.Document, e
 	return &doc, nil
 }
 
-// record is what the demo reads of the ownership record.
+// record has the fields of the ownership record that the demo needs.
 type record struct {
 	Owner   node.Name `json:"owner"`
 	Epoch   uint64    `json:"epoch"`
@@ -144,7 +144,7 @@ func (r record) String() string {
 
 var errNoRecord = errors.New("no ownership record")
 
-// record reads the ownership record as "nats kv get" does.
+// record reads the ownership record, like "nats kv get".
 func (o *observer) record(ctx context.Context) (record, error) {
 	ctx, cancel := context.WithTimeout(ctx, requestMax)
 	defer cancel()
@@ -172,28 +172,28 @@ func (o *observer) record(ctx context.Context) (record, error) {
 
 func (o *observer) log() (history, error) { return readLog(o.cluster.appLog()) }
 
-// running looks for the one instance that a check accepts, alive and named by
-// the record, among those that began after t.
-func (o *observer) running(ctx context.Context, t time.Time, accept func(run) error) (run, record, sight, error) {
+// running returns the only instance that started after t, if accept returns nil. observation.ok: the
+// ownership record names this instance.
+func (o *observer) running(ctx context.Context, t time.Time, accept func(instance) error) (instance, record, observation, error) {
 	h, err := o.log()
 	if err != nil {
-		return run{}, record{}, sight{}, err
+		return instance{}, record{}, observation{}, err
 	}
 	starts := h.startsAfter(t)
 	if len(starts) == 0 {
-		return run{}, record{}, sight{seen: "the app's log has no new start"}, nil
+		return instance{}, record{}, observation{seen: "the app's log has no new start"}, nil
 	}
 	r := starts[0]
 	if err := accept(r); err != nil {
-		return run{}, record{}, sight{}, err
+		return instance{}, record{}, observation{}, err
 	}
 	if len(starts) > 1 {
-		return run{}, record{}, sight{}, fmt.Errorf("the app's log has another start, %s, after %s", starts[1], r)
+		return instance{}, record{}, observation{}, fmt.Errorf("the app's log has another start, %s, after %s", starts[1], r)
 	}
 	rec, err := o.record(ctx)
 	if err != nil {
-		return run{}, record{}, sight{seen: err.Error()}, nil
+		return instance{}, record{}, observation{seen: err.Error()}, nil
 	}
 	agree := string(rec.Owner) == r.first.Node && rec.Epoch == r.first.Epoch && rec.Phase == "running"
-	return r, rec, sight{agree, fmt.Sprintf("the app's log has %s, %s", r, rec)}, nil
+	return r, rec, observation{agree, fmt.Sprintf("the app's log has %s, %s", r, rec)}, nil
 }

@@ -7,15 +7,14 @@ import (
 	"syscall"
 )
 
-// bind gives cmd a process group of its own, so that Ctrl-C at the terminal
-// reaches the demo alone.
+// bind puts cmd into its own process group. So Ctrl-C at the terminal only reaches the demo.
 func bind(cmd *exec.Cmd) { cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true} }
 
-// kill ends one process at once, as kill -9 does.
+// kill kills one process, like kill -9.
 func kill(pid int) error { return syscall.Kill(pid, syscall.SIGKILL) }
 
-// killGroup ends a process and all of its group.
-func killGroup(pid int) { _ = syscall.Kill(-pid, syscall.SIGKILL) } // it may be gone
+// killGroup kills a process and its whole group.
+func killGroup(pid int) { _ = syscall.Kill(-pid, syscall.SIGKILL) } // it may have ended already
 
 func terminate(pid int) error { return syscall.Kill(pid, syscall.SIGTERM) }
 

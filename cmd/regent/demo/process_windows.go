@@ -5,10 +5,10 @@ import (
 	"os/exec"
 )
 
-// bind has nothing to do.
+// bind does nothing on Windows.
 func bind(*exec.Cmd) {}
 
-// kill ends one process at once.
+// kill kills one process.
 func kill(pid int) error {
 	p, err := os.FindProcess(pid)
 	if err != nil {
@@ -17,9 +17,9 @@ func kill(pid int) error {
 	return p.Kill()
 }
 
-func killGroup(pid int) { _ = kill(pid) } // it may be gone
+func killGroup(pid int) { _ = kill(pid) } // it may have ended already
 
-// terminate has no gentler way here.
+// terminate kills the process, because Windows has no SIGTERM.
 func terminate(pid int) error { return kill(pid) }
 
 // gone reports whether a process has ended.

@@ -7,32 +7,32 @@ import (
 	"io"
 	"time"
 
-	"github.com/regent/regent/manager/status"
 	"github.com/regent/regent/policy/node"
+	"github.com/regent/regent/policy/status"
 )
 
 // Options of a demo.
 type Options struct {
-	Executable string // this program
-	Fast       bool   // with a shorter timeout of the app
+	Executable string // path of this program
+	Fast       bool   // use a shorter timeout for the app
 	Out        io.Writer
 }
 
-// ErrInterrupted is returned when the demo was ended from outside.
+// ErrInterrupted: the user stopped the demo.
 var ErrInterrupted = errors.New("interrupted")
 
-// tailLines of each node's log are shown when something was not observed.
+// tailLines is how many lines of each node's log are shown after a failed step.
 const tailLines = 12
 
-// Run is the whole demo. It returns nil only if every step was observed. When
-// it returns, nothing of it is left.
+// Run runs the demo. It returns nil only if every step was seen. All processes and files of the
+// demo are gone when it returns.
 func Run(ctx context.Context, o Options) error {
 	c, err := newCluster(o.Executable, o.Fast)
 	if err != nil {
 		return err
 	}
 	defer c.close()
-	d := &rehearsal{observer: &observer{out: o.Out, begun: time.Now(), cluster: c}}
+	d := &demoRun{observer: &observer{out: o.Out, begun: time.Now(), cluster: c}}
 	defer func() {
 		if d.nc != nil {
 			d.nc.Close()
@@ -53,18 +53,18 @@ func Run(ctx context.Context, o Options) error {
 	return nil
 }
 
-func (d *rehearsal) introduce(fast bool) {
+func (d *demoRun) introduce(fast bool) {
 	fmt.Fprintf(d.out, `Three nodes on this machine, in %s, with the files of examples/classic:
   {distributed, [{myapp, %d, [node1@lxw, {node2@lxw, node3@lxw}]}]}
-myapp writes down when it is started, that it lives, and when it is stopped.
-What is said below was seen in that log and in the ownership record in NATS.
+myapp writes into a log when it starts, while it runs, and when it stops.
+The demo reads each line below in that log, or in the records of the cluster in NATS.
 `, d.cluster.dir, d.cluster.timeout.Milliseconds())
 	if fast {
 		fmt.Fprintf(d.out, "--fast: the timeout is %v here; in examples/classic it is 5s.\n", d.cluster.timeout)
 	}
 }
 
-func (d *rehearsal) showLogs() {
+func (d *demoRun) showLogs() {
 	for _, n := range allNodes {
 		if d.cluster.nodes[n] == nil {
 			continue

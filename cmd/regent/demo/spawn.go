@@ -5,10 +5,9 @@ import (
 	"runtime"
 )
 
-// spawner starts processes from one OS thread. The kernel's signal on the death
-// of the parent (PR_SET_PDEATHSIG) follows the thread that forked, and the Go
-// runtime ends threads as it likes: this one lives until close, whose end the
-// children don't survive.
+// spawner starts all processes from one OS thread. The kernel kills a child when the thread that
+// started it ends (PR_SET_PDEATHSIG). The Go runtime may end a thread at any time, but this thread
+// runs until close. After close all children are killed.
 type spawner struct {
 	orders chan order
 	done   chan struct{}
@@ -27,7 +26,7 @@ func newSpawner() *spawner {
 
 func (s *spawner) loop() {
 	defer close(s.done)
-	runtime.LockOSThread() // without unlocking: the thread ends with the goroutine
+	runtime.LockOSThread() // never unlocked: so the thread ends with this goroutine
 	for o := range s.orders {
 		o.result <- o.cmd.Start()
 	}

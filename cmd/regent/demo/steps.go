@@ -8,35 +8,34 @@ import (
 	"strings"
 	"time"
 
-	"github.com/regent/regent/manager/machine"
+	"github.com/regent/regent/policy/machine"
 	"github.com/regent/regent/policy/node"
 )
 
-// rehearsal is the state of a demo between its steps.
-type rehearsal struct {
+// demoRun is the state of the demo between two steps.
+type demoRun struct {
 	*observer
-	current run    // the instance that runs
-	record_ record // what the ownership record said of it
+	current    instance // the running instance
+	lastRecord record   // ownership record of that instance
 }
 
-// step is a part of the demo: it makes something happen and returns what was
-// not observed.
+// step is a step of the demo. run returns an error if it did not see what it expected.
 type step struct {
 	title string
-	run   func(*rehearsal, context.Context) error
+	run   func(*demoRun, context.Context) error
 }
 
 var steps = []step{
-	{"The barrier: a node waits for the nodes it must have", (*rehearsal).barrier},
-	{"Start: the app runs on the first node of its list", (*rehearsal).firstStart},
-	{"kill -9: another node takes over after the timeout, not before", (*rehearsal).failover},
-	{"Return: the first node of the list gets its app back", (*rehearsal).takeover},
-	{"A short absence: back within the timeout, no failover", (*rehearsal).blip},
-	{"Stop", (*rehearsal).stop},
-	{"End", (*rehearsal).end},
+	{"The barrier: a node waits for the nodes it must have", (*demoRun).barrier},
+	{"Start: the app runs on the first node of its list", (*demoRun).firstStart},
+	{"kill -9: another node takes over after the timeout, not before", (*demoRun).failover},
+	{"Return: the first node of the list gets its app back", (*demoRun).takeover},
+	{"A short absence: back within the timeout, no failover", (*demoRun).shortRestart},
+	{"Stop", (*demoRun).stop},
+	{"End", (*demoRun).end},
 }
 
-func (d *rehearsal) launch(n node.Name) error {
+func (d *demoRun) launch(n node.Name) error {
 	d.say("$ regent %s", commandLine(n))
 	return d.cluster.start(n)
 }
@@ -47,7 +46,7 @@ func commandLine(n node.Name) string {
 	return strings.Join(args, " ")
 }
 
-func (d *rehearsal) barrier(ctx context.Context) error {
+func (d *demoRun) barrier(ctx context.Context) error {
 	if err := d.launch(node1); err != nil {
 		return err
 	}
@@ -70,22 +69,22 @@ func (d *rehearsal) barrier(ctx context.Context) error {
 	return nil
 }
 
-func (d *rehearsal) waits(ctx context.Context) (sight, error) {
+func (d *demoRun) waits(ctx context.Context) (observation, error) {
 	doc, err := d.status(ctx, node1)
 	if err != nil {
-		return sight{seen: err.Error()}, nil
+		return observation{seen: err.Error()}, nil
 	}
 	i := slices.IndexFunc(doc.Nodes, named(node1))
-	return sight{
+	return observation{
 		ok:   i >= 0 && doc.Nodes[i].State == machine.NodeSyncing && slices.Equal(doc.WaitingFor, []node.Name{node2, node3}),
 		seen: fmt.Sprintf("waiting for %v", doc.WaitingFor),
 	}, nil
 }
 
-func (d *rehearsal) allUp(ctx context.Context) (sight, error) {
+func (d *demoRun) allUp(ctx context.Context) (observation, error) {
 	doc, err := d.status(ctx, node1)
 	if err != nil {
-		return sight{seen: err.Error()}, nil
+		return observation{seen: err.Error()}, nil
 	}
 	var states []string
 	up := 0
@@ -95,21 +94,21 @@ func (d *rehearsal) allUp(ctx context.Context) (sight, error) {
 			up++
 		}
 	}
-	return sight{up == len(allNodes), strings.Join(states, ", ")}, nil
+	return observation{up == len(allNodes), strings.Join(states, ", ")}, nil
 }
 
-func (d *rehearsal) firstStart(ctx context.Context) error {
+func (d *demoRun) firstStart(ctx context.Context) error {
 	if err := d.starts(ctx, 15*time.Second, "the app runs on node1@lxw", time.Time{}, onNode(node1, "normal")); err != nil {
 		return err
 	}
 	d.say("it runs: %s", d.current)
-	d.say("%s", d.record_)
+	d.say("%s", d.lastRecord)
 	return nil
 }
 
-// onNode accepts an instance by its node and start type.
-func onNode(n node.Name, kind string) func(run) error {
-	return func(r run) error {
+// onNode accepts an instance with this node and start type.
+func onNode(n node.Name, kind string) func(instance) error {
+	return func(r instance) error {
 		if r.first.Node != string(n) || r.first.StartType != kind {
 			return fmt.Errorf("the app's log has a start at %s, expected one at %s (%s)", r, n, kind)
 		}
@@ -117,11 +116,11 @@ func onNode(n node.Name, kind string) func(run) error {
 	}
 }
 
-// starts waits until an instance that began after t runs, and the record
-// agrees.
-func (d *rehearsal) starts(ctx context.Context, most time.Duration, expected string, t time.Time, accept func(run) error) error {
+// starts waits until an instance that started after t is running, and the ownership record names
+// it.
+func (d *demoRun) starts(ctx context.Context, most time.Duration, expected string, t time.Time, accept func(instance) error) error {
 	before := d.current.first.Epoch
-	return d.await(ctx, most, expected, func(ctx context.Context) (sight, error) {
+	return d.await(ctx, most, expected, func(ctx context.Context) (observation, error) {
 		r, rec, s, err := d.running(ctx, t, accept)
 		if err != nil || !s.ok {
 			return s, err
@@ -129,23 +128,22 @@ func (d *rehearsal) starts(ctx context.Context, most time.Duration, expected str
 		if r.first.Epoch <= before {
 			return s, fmt.Errorf("epoch %d after epoch %d: it must grow", r.first.Epoch, before)
 		}
-		d.current, d.record_ = r, rec
+		d.current, d.lastRecord = r, rec
 		return s, nil
 	})
 }
 
-// murder kills the agent of the node that runs the app, and waits for the death
-// of the app.
-func (d *rehearsal) murder(ctx context.Context) (at time.Time, err error) {
-	victim := d.cluster.nodes[node.Name(d.current.first.Node)]
+// killRunner kills the agent of the node that runs the app. It waits until the app has died too.
+func (d *demoRun) killRunner(ctx context.Context) (at time.Time, err error) {
+	runner := d.cluster.nodes[node.Name(d.current.first.Node)]
 	at = time.Now()
-	d.say("$ kill -9 %d    # %s", victim.pid(), victim.node)
-	if err := victim.kill(); err != nil {
+	d.say("$ kill -9 %d    # %s", runner.pid(), runner.node)
+	if err := runner.kill(); err != nil {
 		return at, err
 	}
 	pid := d.current.first.PID
-	err = d.await(ctx, 2*time.Second, fmt.Sprintf("the app's process %d dies with its node", pid), func(context.Context) (sight, error) {
-		return sight{gone(pid), "it lives"}, nil
+	err = d.await(ctx, 2*time.Second, fmt.Sprintf("the app's process %d dies with its node", pid), func(context.Context) (observation, error) {
+		return observation{gone(pid), "it lives"}, nil
 	})
 	if err != nil {
 		return at, err
@@ -154,26 +152,27 @@ func (d *rehearsal) murder(ctx context.Context) (at time.Time, err error) {
 	return at, nil
 }
 
-func (d *rehearsal) failover(ctx context.Context) error {
-	killed, err := d.murder(ctx)
+func (d *demoRun) failover(ctx context.Context) error {
+	killed, err := d.killRunner(ctx)
 	if err != nil {
 		return err
 	}
-	asked, err := d.nobody(ctx, killed)
+	asked, err := d.checkNobodyRuns(ctx, killed)
 	if err != nil {
 		return err
 	}
 	d.say("for %v nobody ran it: nothing in its log, and the record was read %d times", d.cluster.timeout, asked)
-	if err := d.starts(ctx, 10*time.Second, "node2@lxw or node3@lxw runs the app", killed, d.survivor(killed)); err != nil {
+	if err := d.starts(ctx, 10*time.Second, "node2@lxw or node3@lxw runs the app", killed, d.startedByFailover(killed)); err != nil {
 		return err
 	}
 	d.say("%.3f s after the kill it was started: %s", d.current.first.Time.Sub(killed).Seconds(), d.current)
-	d.say("%s", d.record_)
+	d.say("%s", d.lastRecord)
 	return nil
 }
 
-// nobody watches log and record until the timeout has passed since t.
-func (d *rehearsal) nobody(ctx context.Context, t time.Time) (asked int, err error) {
+// checkNobodyRuns checks, until the timeout has passed since t, that no node runs the app. asked is how
+// often it has read the record.
+func (d *demoRun) checkNobodyRuns(ctx context.Context, t time.Time) (asked int, err error) {
 	for {
 		rec, err := d.record(ctx)
 		now := time.Now()
@@ -185,7 +184,7 @@ func (d *rehearsal) nobody(ctx context.Context, t time.Time) (asked int, err err
 		}
 		if err == nil {
 			asked++
-			if rec.Owner != node1 || rec.Epoch != d.record_.Epoch {
+			if rec.Owner != node1 || rec.Epoch != d.lastRecord.Epoch {
 				return asked, fmt.Errorf("%.3f s after the kill %s: too early", now.Sub(t).Seconds(), rec)
 			}
 		}
@@ -196,11 +195,10 @@ func (d *rehearsal) nobody(ctx context.Context, t time.Time) (asked int, err err
 	}
 }
 
-// survivor accepts an instance on the other nodes that began after the
-// timeout. (Its type is normal: OTP says failover only for apps with start
-// phases.)
-func (d *rehearsal) survivor(killed time.Time) func(run) error {
-	return func(r run) error {
+// startedByFailover accepts an instance on one of the other nodes that started after the timeout. Its start
+// type is normal: OTP reports a failover only to apps with start phases.
+func (d *demoRun) startedByFailover(killed time.Time) func(instance) error {
+	return func(r instance) error {
 		after := r.first.Time.Sub(killed)
 		switch n := node.Name(r.first.Node); {
 		case n != node2 && n != node3:
@@ -214,13 +212,13 @@ func (d *rehearsal) survivor(killed time.Time) func(run) error {
 	}
 }
 
-func (d *rehearsal) takeover(ctx context.Context) error {
+func (d *demoRun) takeover(ctx context.Context) error {
 	other := d.current
 	back := time.Now()
 	if err := d.launch(node1); err != nil {
 		return err
 	}
-	err := d.starts(ctx, 20*time.Second, "node1@lxw takes the app over", back, func(r run) error {
+	err := d.starts(ctx, 20*time.Second, "node1@lxw takes the app over", back, func(r instance) error {
 		if r.first.From != other.first.Node {
 			return fmt.Errorf("the app's log has a start at %s, expected a takeover from %s", r, other.first.Node)
 		}
@@ -235,19 +233,19 @@ func (d *rehearsal) takeover(ctx context.Context) error {
 	}
 	d.say("%s was asked to stop, and stopped", other.first.Node)
 	d.say("%.0f ms later node1@lxw started it: %s", float64(d.current.first.Time.Sub(stop).Microseconds())/1000, d.current)
-	d.say("%s", d.record_)
+	d.say("%s", d.lastRecord)
 	return nil
 }
 
-// endOf finds the regular end of an instance, which must lie before the start
-// of the present one.
-func (d *rehearsal) endOf(old run) (time.Time, error) {
+// endOf returns the time at which an instance stopped. It must be before the start of the current
+// instance.
+func (d *demoRun) endOf(old instance) (time.Time, error) {
 	h, err := d.log()
 	if err != nil {
 		return time.Time{}, err
 	}
-	runs := h.runs()
-	i := slices.IndexFunc(runs, func(r run) bool { return r.first == old.first })
+	runs := h.instances()
+	i := slices.IndexFunc(runs, func(r instance) bool { return r.first == old.first })
 	switch {
 	case i < 0 || !runs[i].stopped:
 		return time.Time{}, fmt.Errorf("the app's log has no stop of %s", old)
@@ -257,9 +255,9 @@ func (d *rehearsal) endOf(old run) (time.Time, error) {
 	return runs[i].last.Time, nil
 }
 
-func (d *rehearsal) blip(ctx context.Context) error {
-	session := d.record_.Session
-	killed, err := d.murder(ctx)
+func (d *demoRun) shortRestart(ctx context.Context) error {
+	session := d.lastRecord.Session
+	killed, err := d.killRunner(ctx)
 	if err != nil {
 		return err
 	}
@@ -274,15 +272,15 @@ func (d *rehearsal) blip(ctx context.Context) error {
 	switch {
 	case after >= d.cluster.timeout:
 		return fmt.Errorf("node1@lxw ran the app again only after %.3f s: this machine is too slow for the demo", after.Seconds())
-	case d.record_.Session == session:
+	case d.lastRecord.Session == session:
 		return errors.New("the record names the session of the dead node")
 	}
 	d.say("%.3f s after the kill node1@lxw runs it again: %s; new session, higher epoch, no failover", after.Seconds(), d.current)
-	d.say("%s", d.record_)
+	d.say("%s", d.lastRecord)
 	return nil
 }
 
-func (d *rehearsal) stop(ctx context.Context) error {
+func (d *demoRun) stop(ctx context.Context) error {
 	d.say("$ regent stop %s --all", app)
 	if _, err := d.cluster.run(ctx, "stop", app, "--all"); err != nil {
 		return err
@@ -294,32 +292,32 @@ func (d *rehearsal) stop(ctx context.Context) error {
 	return nil
 }
 
-func (d *rehearsal) isStopped(ctx context.Context) (sight, error) {
+func (d *demoRun) isStopped(ctx context.Context) (observation, error) {
 	h, err := d.log()
 	if err != nil {
-		return sight{}, err
+		return observation{}, err
 	}
-	runs := h.runs()
+	runs := h.instances()
 	last := runs[len(runs)-1]
 	if !last.stopped || !gone(last.first.PID) {
-		return sight{seen: fmt.Sprintf("%s has not stopped", last)}, nil
+		return observation{seen: fmt.Sprintf("%s has not stopped", last)}, nil
 	}
 	rec, err := d.record(ctx)
 	if err != nil || rec.Owner != "" || rec.Want != "stopped" {
-		return sight{seen: fmt.Sprint(rec, err)}, nil
+		return observation{seen: fmt.Sprint(rec, err)}, nil
 	}
 	doc, err := d.status(ctx, node1)
 	if err != nil || len(doc.Apps) != 1 {
-		return sight{seen: fmt.Sprint("status of node1@lxw: ", err)}, nil
+		return observation{seen: fmt.Sprint("status of node1@lxw: ", err)}, nil
 	}
 	a := doc.Apps[0]
-	return sight{
+	return observation{
 		ok:   a.State == machine.AppStopped && len(a.StartedOn) == 0,
 		seen: fmt.Sprintf("the app is %s, started on %v", a.State, a.StartedOn),
 	}, nil
 }
 
-func (d *rehearsal) end(ctx context.Context) error {
+func (d *demoRun) end(ctx context.Context) error {
 	d.say("$ kill %d %d %d", d.cluster.nodes[node1].pid(), d.cluster.nodes[node2].pid(), d.cluster.nodes[node3].pid())
 	for _, n := range allNodes {
 		p := d.cluster.nodes[n]
@@ -332,24 +330,24 @@ func (d *rehearsal) end(ctx context.Context) error {
 		return err
 	}
 	d.say("all nodes have ended with exit code 0")
-	return d.verdict()
+	return d.checkLog()
 }
 
-func (d *rehearsal) allEnded(context.Context) (sight, error) {
+func (d *demoRun) allEnded(context.Context) (observation, error) {
 	for _, n := range allNodes {
 		p := d.cluster.nodes[n]
 		if !p.ended() {
-			return sight{seen: fmt.Sprintf("%s still runs", n)}, nil
+			return observation{seen: fmt.Sprintf("%s still runs", n)}, nil
 		}
 		if code := p.cmd.ProcessState.ExitCode(); code != 0 {
-			return sight{}, fmt.Errorf("%s has ended: %s", n, p.cmd.ProcessState)
+			return observation{}, fmt.Errorf("%s has ended: %s", n, p.cmd.ProcessState)
 		}
 	}
-	return sight{ok: true}, nil
+	return observation{ok: true}, nil
 }
 
-// verdict looks at the whole history once more.
-func (d *rehearsal) verdict() error {
+// checkLog checks the whole log at the end.
+func (d *demoRun) checkLog() error {
 	h, err := d.log()
 	if err != nil {
 		return err
@@ -360,6 +358,6 @@ func (d *rehearsal) verdict() error {
 	if !h.epochsGrow() {
 		return errors.New("the epochs in the app's log don't grow")
 	}
-	d.say("in %d starts no two instances ever ran at once, and each had a higher epoch", len(h.runs()))
+	d.say("in %d starts no two instances ever ran at once, and each had a higher epoch", len(h.instances()))
 	return nil
 }

@@ -2,10 +2,10 @@ package doctor
 
 import "fmt"
 
-// Result of one check.
+// Result is the result of a check.
 type Result string
 
-// Results.
+// Results of a check.
 const (
 	OK      Result = "ok"
 	Warning Result = "warning"
@@ -13,7 +13,7 @@ const (
 	Skipped Result = "skipped"
 )
 
-// Check is one thing that was looked at.
+// Check is one check with its result.
 type Check struct {
 	Name   string `json:"name"`
 	Result Result `json:"result"`
@@ -21,14 +21,14 @@ type Check struct {
 	Hint   string `json:"hint,omitempty"`
 }
 
-// Report is what "doctor --json" prints.
+// Report is the document of "doctor --json".
 type Report struct {
 	Schema int     `json:"schema"` // 1
-	OK     bool    `json:"ok"`     // nothing failed
+	OK     bool    `json:"ok"`     // no check failed
 	Checks []Check `json:"checks"`
 }
 
-// NewReport sums up.
+// NewReport returns a report of these checks.
 func NewReport(checks []Check) Report {
 	r := Report{Schema: 1, OK: true, Checks: checks}
 	for _, c := range checks {

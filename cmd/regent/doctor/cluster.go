@@ -9,25 +9,34 @@ import (
 	"strings"
 	"time"
 
+	"github.com/nats-io/nats.go"
+
+	"github.com/regent/regent/bus"
 	"github.com/regent/regent/kv"
-	"github.com/regent/regent/manager/machine"
-	"github.com/regent/regent/manager/status"
+	"github.com/regent/regent/policy"
+	"github.com/regent/regent/policy/machine"
 	"github.com/regent/regent/policy/node"
+	"github.com/regent/regent/policy/status"
 )
 
-// slowWrite is a write that takes a good part of the embedded lease's request.
+// slowWrite: writes slower than this use up too much of the time for renewing an embedded lease.
 const slowWrite = 200 * time.Millisecond
 
-// Server looks at the version of a NATS server.
-func Server(name, version string) Check {
+// Server checks the version of a NATS server, and whether the connection uses TLS.
+func Server(nc *nats.Conn) Check {
+	const check = "NATS server"
+	name, version := nc.ConnectedServerName(), nc.ConnectedServerVersion()
 	if err := kv.CheckServer(version); err != nil {
-		return failed("NATS server", kv.Hint(err), "%s: %v", name, err)
+		return failed(check, kv.Hint(err), "%s: %v", name, err)
 	}
-	return ok("NATS server", "%s, version %s", name, version)
+	if bus.ClearText(nc) != "" {
+		return warning(check, bus.ClearTextHint, "%s has no TLS: %s", name, bus.ClearTextRisk)
+	}
+	return ok(check, "%s, version %s", name, version)
 }
 
-// Bucket looks at the settings of the bucket, at its replicas, and whether a
-// write is acknowledged: a store can look healthy and be wedged.
+// Bucket checks the settings of the bucket, its replicas, and a write. The write is necessary: a
+// store can look healthy but accept nothing.
 func Bucket(ctx context.Context, s *kv.Store, err error) []Check {
 	const name = "JetStream"
 	if err != nil {
@@ -48,7 +57,7 @@ func Bucket(ctx context.Context, s *kv.Store, err error) []Check {
 	}
 	took := time.Since(begin)
 	if took > slowWrite {
-		return append(checks, warning("write", "look at the servers' disks and at the network between them", "acknowledged after %v", took.Round(time.Millisecond)))
+		return append(checks, warning("write", fmt.Sprintf("check the servers' disks and the network between them, or set a lease of at least %v", policy.LeaseFor(took)), "acknowledged after %v", took.Round(time.Millisecond)))
 	}
 	return append(checks, ok("write", "acknowledged after %v", took.Round(100*time.Microsecond)))
 }
@@ -59,24 +68,38 @@ func replicas(bucket string, q kv.Quorum) Check {
 	for _, p := range q.Peers {
 		switch {
 		case p.Offline:
-			behind = append(behind, p.Name+" is not heard")
+			behind = append(behind, p.Name+" is down")
 		case !p.Current:
-			behind = append(behind, fmt.Sprintf("%s is %d behind", p.Name, p.Lag))
+			behind = append(behind, fmt.Sprintf("%s lacks %d changes", p.Name, p.Lag))
 		}
 	}
 	switch {
 	case !q.OK:
-		return failed(name, "start the missing servers: a majority must run and reach one another", "bucket %s: %s", bucket, strings.Join(behind, ", "))
+		return failed(name, "start these servers: most of them must run and reach one another", "bucket %s: %s", bucket, strings.Join(behind, ", "))
 	case len(behind) > 0:
-		return warning(name, "see what holds it up; one more and nothing can be written", "bucket %s: %s", bucket, strings.Join(behind, ", "))
+		return warning(name, "start them, or wait until they have caught up. If one more goes down, all apps may stop", "bucket %s: %s", bucket, strings.Join(behind, ", "))
 	case q.Servers < 3:
-		return warning(name, "three voters, or three NATS servers and replicas, survive the loss of one",
-			"bucket %s has replicas %d, at %s: without it nothing starts, and what runs stops", bucket, q.Servers, q.Leader)
+		return warning(name, "with three voters, or three NATS servers and replicas, one of them may go down",
+			"bucket %s has %d replicas, and %s leads it: if a server goes down, all apps stop", bucket, q.Servers, q.Leader)
 	}
 	return ok(name, "bucket %s has its settings and %d replicas, led by %s", bucket, q.Servers, q.Leader)
 }
 
-// Cluster looks at what a node says of all of them.
+// Missing returns the servers that should have a copy of the records but are down.
+func Missing(ctx context.Context, s *kv.Store) (names []string) {
+	q, err := s.Quorum(ctx)
+	if err != nil {
+		return nil // Bucket reports this error
+	}
+	for _, p := range q.Peers {
+		if p.Offline {
+			names = append(names, p.Name)
+		}
+	}
+	return names
+}
+
+// Cluster checks the status of the cluster.
 func Cluster(d *status.Document) []Check {
 	checks := []Check{quorum(d)}
 	versions := map[string]bool{}
@@ -105,10 +128,10 @@ func Cluster(d *status.Document) []Check {
 	return checks
 }
 
-// Copies looks at what the nodes that answered say of their own copies of the
-// records: the leader takes a replica for current that still fetches what the
-// log refers to. Servers that are somebody else's are not theirs to judge.
-func Copies(d *status.Document, behind map[node.Name]string) []Check {
+// Copies checks whether the copy of the records on each node is complete. The JetStream leader
+// can't tell: it counts a replica as current while that replica still loads data. External servers
+// are not checked.
+func Copies(d *status.Document, behind map[node.Name]string, missing []string) []Check {
 	if d.Quorum.Mode != status.Embedded {
 		return nil
 	}
@@ -118,15 +141,18 @@ func Copies(d *status.Document, behind map[node.Name]string) []Check {
 			incomplete = append(incomplete, fmt.Sprintf("%s: %s", n, why))
 		}
 	}
-	if len(incomplete) > 0 {
-		return []Check{warning("copies", "take no other voter away until they are complete", "of the records, incomplete: %s", strings.Join(incomplete, "; "))}
+	for _, server := range missing {
+		incomplete = append(incomplete, server+" is down")
 	}
-	return []Check{ok("copies", "of the records, complete at every voter that answered")}
+	if len(incomplete) > 0 {
+		return []Check{warning("copies", "stop no other voter until they are complete", "incomplete: %s", strings.Join(incomplete, "; "))}
+	}
+	return []Check{ok("copies", "every voter has a complete copy of the records")}
 }
 
 func quorum(d *status.Document) Check {
 	if d.Quorum.OK {
-		return ok("quorum", "as seen by %s: servers %d, %s", d.Node, d.Quorum.Servers, d.Quorum.Mode)
+		return ok("quorum", "%s sees %d servers, %s", d.Node, d.Quorum.Servers, d.Quorum.Mode)
 	}
-	return failed("quorum", "start the missing ones: a majority must run and reach one another", "as seen by %s there is none", d.Node)
+	return failed("quorum", "start the voters that are down: most of them must run and reach one another", "%s sees none", d.Node)
 }

@@ -14,7 +14,7 @@ import (
 	"github.com/regent/regent/policy/node"
 )
 
-// Config looks at what the files say for a node: self may be empty.
+// Config checks the configuration of the node self. self may be empty.
 func Config(c *config.Config, self node.Name, external bool) []Check {
 	checks := []Check{ok("configuration", "apps %d, nodes %s", len(c.Apps), names(c.Nodes()))}
 	for _, w := range c.Warnings {
@@ -24,10 +24,10 @@ func Config(c *config.Config, self node.Name, external bool) []Check {
 	if err != nil {
 		checks = append(checks, failed("lease", "raise lease or lower kv_outage", "%v", err))
 	} else {
-		checks = append(checks, ok("lease", "%v: a lost host's apps start elsewhere at most %v after its last sign of life, or after their Timeout", l.TTL, l.FailoverMax()))
+		checks = append(checks, ok("lease", "%v: if a machine is lost, its apps start elsewhere after at most %v, or after their Timeout if that is longer", l.TTL, l.FailoverMax()))
 	}
 	if self != "" && !slices.Contains(c.Nodes(), self) {
-		checks = append(checks, warning("name", "start it with a name of the list if it shall run apps", "%s is in no list of the configuration", self))
+		checks = append(checks, warning("name", "to run apps there, start it with a name from the configuration", "%s is in no list of the configuration", self))
 	}
 	if external {
 		return checks
@@ -47,11 +47,11 @@ func names(nodes []node.Name) string {
 	return strings.Join(all, ", ")
 }
 
-// dialMax is for one port.
+// dialMax is the timeout for one port.
 const dialMax = time.Second
 
-// Ports looks whether the ports of the voters answer, and whether self's own
-// are free or its own. here says that self runs on this machine.
+// Ports checks whether the ports of the other voters answer, and whether self's ports are free.
+// here: self runs on this machine, so its ports must answer.
 func Ports(ctx context.Context, addresses []config.Address, voters []node.Name, self node.Name, here bool) []Check {
 	checks := make([]Check, len(addresses))
 	var wg sync.WaitGroup
@@ -81,9 +81,9 @@ func ownPorts(a config.Address) Check {
 		l, err := net.Listen("tcp", ":"+port)
 		switch {
 		case errors.Is(err, syscall.EADDRINUSE):
-			return failed(name, "another program has it; choose other bases with ports, or stop it", "%s is taken", addr)
+			return failed(name, "another program uses this port. Stop that program, or choose other ports", "%s is taken", addr)
 		case err != nil:
-			return failed(name, "let this user bind it, or choose another", "%v", err)
+			return failed(name, "let this user listen there, or choose another port", "%v", err)
 		}
 		_ = l.Close()
 	}
@@ -96,7 +96,7 @@ func peerPorts(ctx context.Context, a config.Address) Check {
 	for _, addr := range []string{a.Client, a.Cluster} {
 		c, err := d.DialContext(ctx, "tcp", addr)
 		if err != nil {
-			return warning(name, "start it, or let its ports through the firewall", "%s does not answer (%v)", addr, err)
+			return warning(name, "start this node, or open its ports in the firewall", "%s does not answer (%v)", addr, err)
 		}
 		_ = c.Close()
 	}

@@ -1,7 +1,6 @@
-// Package doctor looks at a machine and at a cluster as a node would, changes
-// nothing but the key that proves that writes work, and says what is wrong and
-// what to do about it.
+// Package doctor checks a machine and a cluster, and says what is wrong and what to do. It changes
+// nothing, except the key that tests whether writes work.
 //
-// Each check has one of four results: OK, Warning (works, and not as it should
-// be), Failed (a node would not work), Skipped (nothing to look at was given).
+// Each check has one of four results. OK. Warning: it works, but something should be fixed. Failed:
+// a node would not work. Skipped: there was nothing to check.
 package doctor

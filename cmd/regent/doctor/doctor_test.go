@@ -8,10 +8,10 @@ import (
 	"testing"
 	"time"
 
-	"github.com/regent/regent/embedded/embeddedtest/port"
-	"github.com/regent/regent/manager/status"
 	"github.com/regent/regent/policy/config"
 	"github.com/regent/regent/policy/node"
+	"github.com/regent/regent/policy/status"
+	"github.com/regent/regent/tests/port"
 )
 
 func TestClock(t *testing.T) {
@@ -111,14 +111,17 @@ func TestPorts(t *testing.T) {
 // that did not answer, and servers of somebody else, say nothing.
 func TestCopies(t *testing.T) {
 	own := &status.Document{Quorum: status.Quorum{Mode: status.Embedded}}
-	got := Copies(own, map[node.Name]string{"node1@lxw": "", "node2@lxw": "KV_regent_default: stream catching up"})
+	got := Copies(own, map[node.Name]string{"node1@lxw": "", "node2@lxw": "KV_regent_default: stream catching up"}, nil)
 	if len(got) != 1 || got[0].Result != Warning || got[0].Hint == "" || !strings.Contains(got[0].Detail, "node2@lxw: KV_regent_default: stream catching up") {
 		t.Errorf("one behind: %+v", got)
 	}
-	if got := Copies(own, map[node.Name]string{"node1@lxw": "", "node2@lxw": ""}); len(got) != 1 || got[0].Result != OK {
+	if got := Copies(own, map[node.Name]string{"node1@lxw": "", "node2@lxw": ""}, nil); len(got) != 1 || got[0].Result != OK {
 		t.Errorf("all complete: %+v", got)
 	}
-	if got := Copies(&status.Document{Quorum: status.Quorum{Mode: status.External}}, nil); len(got) != 0 {
+	if got := Copies(own, map[node.Name]string{"node1@lxw": ""}, []string{"node2@lxw"}); len(got) != 1 || got[0].Result != Warning || !strings.Contains(got[0].Detail, "node2@lxw is down") {
+		t.Errorf("a voter is missing: %+v", got)
+	}
+	if got := Copies(&status.Document{Quorum: status.Quorum{Mode: status.External}}, nil, nil); len(got) != 0 {
 		t.Errorf("an external NATS: %+v", got)
 	}
 }

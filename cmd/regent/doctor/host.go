@@ -7,24 +7,25 @@ import (
 	"runtime"
 	"time"
 
-	"github.com/regent/regent/manager/warden"
+	"github.com/regent/regent/manager/run/private"
+	"github.com/regent/regent/manager/run/warden"
 )
 
-// driftMax is the difference in rate of two clocks that leases allow for; each
-// may have half of it.
+// driftMax is the difference in speed between two clocks that leases allow. Each clock may have
+// half of it.
 const driftMax = 1e-3
 
-// Clock looks at the rate of this machine's clock, and at how far its wall
-// clock is from a server's. Only the rate counts: leases are durations.
+// Clock checks the speed of this machine's clock and its difference from a server's clock. Only the
+// speed matters for failover, because leases are durations.
 func Clock(ahead time.Duration, known bool) []Check {
 	checks := []Check{clockRate()}
 	switch {
 	case !known:
 	case ahead.Abs() > time.Minute:
-		checks = append(checks, warning("wall clock", "start a time service; leases don't need it, people who read logs do",
-			"%v off the NATS server's", ahead.Round(time.Second)))
+		checks = append(checks, warning("wall clock", "start a time service, so that the times in logs are right. Failover works without it",
+			"it differs by %v from that of the NATS server", ahead.Round(time.Second)))
 	default:
-		checks = append(checks, ok("wall clock", "within a minute of the NATS server's"))
+		checks = append(checks, ok("wall clock", "it agrees with that of the NATS server within a minute"))
 	}
 	return checks
 }
@@ -35,28 +36,28 @@ func clockRate() Check {
 	case err != nil:
 		return skipped("clock rate", "can't be read here: %v", err)
 	case rate > driftMax/2 || rate < -driftMax/2:
-		return failed("clock rate", "let the time service steer it less: leases allow for one in a thousand between two hosts",
-			"it is steered by %+.0f parts in a million", rate*1e6)
+		return failed("clock rate", "make the time service correct the clock more slowly: leases allow for one in a thousand between two machines",
+			"the time service changes its rate by %+.0f parts in a million", rate*1e6)
 	}
-	return ok("clock rate", "steered by %+.0f parts in a million", rate*1e6)
+	return ok("clock rate", "the time service changes its rate by %+.0f parts in a million", rate*1e6)
 }
 
-// Warden looks at what ends a node's apps should the node die.
+// Warden checks whether a warden can kill the apps of a dead node.
 func Warden() Check {
 	if runtime.GOOS != "linux" {
-		return warning("warden", "expect failovers after the lease, not sooner", "none on %s: the lease alone decides", runtime.GOOS)
+		return warning("warden", "if only the node's process dies, other nodes take its apps over when its lease has ended", "there is no warden on %s", runtime.GOOS)
 	}
 	if err := warden.Cgroups(); err != nil {
-		return warning("warden", "give the node a cgroup of its own to write in (systemd: Delegate=yes)",
-			"it ends process groups; what leaves its group is not ended (%v)", err)
+		return warning("warden", "let the node write to a cgroup of its own (systemd: Delegate=yes)",
+			"it can't kill processes that leave their process group (%v)", err)
 	}
-	return ok("warden", "cgroups of version 2 are writable: whatever an app starts ends with it")
+	return ok("warden", "cgroups of version 2 are writable: it kills everything that an app has started")
 }
 
-// spaceMin is what a voter's store may need, with room for others' files.
+// spaceMin is enough for a voter's store and some other files.
 const spaceMin = 256 << 20
 
-// DataDir looks at where a node keeps its state.
+// DataDir checks the data directory of a node.
 func DataDir(dir string) Check {
 	const name = "data directory"
 	at := dir
@@ -74,6 +75,11 @@ func DataDir(dir string) Check {
 		}
 		at = parent
 	}
+	if at == dir {
+		if _, err := private.Tree(dir); err != nil {
+			return failed(name, "a node does not start with this directory", "%v", err)
+		}
+	}
 	probe, err := os.CreateTemp(at, ".regent-doctor-*")
 	if err != nil {
 		return failed(name, "let this user write there, or choose another --data", "%v", err)
@@ -84,7 +90,7 @@ func DataDir(dir string) Check {
 	case err != nil:
 		return ok(name, "%s can be written", dir)
 	case free < spaceMin:
-		return warning(name, "make room: a voter that can't write can't vote", "%s has %s free", dir, megabytes(free))
+		return warning(name, "make room: a voter needs to write to this disk", "%s has %s free", dir, megabytes(free))
 	}
 	return ok(name, "%s can be written, %s free", dir, megabytes(free))
 }

@@ -2,15 +2,14 @@ package doctor
 
 import "golang.org/x/sys/unix"
 
-// drift is by how much the kernel lets its clock run fast, as a fraction: tick
-// in microseconds of a tick's nominal length, freq in millionths with 16 bits
-// behind the point.
+// drift returns how much faster the kernel lets its clock run, as a fraction. The kernel gives two
+// values: Tick in microseconds per tick, and Freq in parts per million with a 16-bit fraction.
 func drift() (float64, error) {
 	var t unix.Timex
 	if _, err := unix.Adjtimex(&t); err != nil {
 		return 0, err
 	}
-	const tickNominal = 10000.0 // at 100 Hz, which is what the kernel tells users
+	const tickNominal = 10000.0 // 100 Hz, the rate that the kernel reports to programs
 	return float64(t.Tick)/tickNominal - 1 + float64(t.Freq)/(1<<16)/1e6, nil
 }
 

@@ -13,17 +13,12 @@ import (
 	"github.com/regent/regent/policy/node"
 )
 
-// Permissions asks a server for every right on the list of a role, without doing
-// what the right is for: messages that nobody listens to, requests that say
-// nothing, and a write to the bucket that demands another one. The
-// connection is used for nothing else, and end ends it. self is the node whose
-// rights they are; empty: those of the command line.
+// Permissions checks whether the server grants every right that a node needs. The tests have no
+// effect: messages that nobody receives, empty requests, and a write to the bucket that the server
+// must reject. nc must not be used for anything else; end must close it. self is the node; empty:
+// any node.
 func Permissions(ctx context.Context, nc *nats.Conn, self node.Name, cluster bus.Cluster, need cred.Permissions, end func()) Check {
 	const name = "permissions"
-	who := "the command line"
-	if self != "" {
-		who = "a node"
-	}
 	var refused refusals
 	closed := make(chan struct{})
 	before := nc.ClosedHandler()
@@ -37,19 +32,19 @@ func Permissions(ctx context.Context, nc *nats.Conn, self node.Name, cluster bus
 	rights := rightsOf(need, self, cluster)
 	err := try(ctx, nc, rights)
 	end()
-	<-closed // its handlers run one after the other, this one last
+	<-closed // the closed handler runs after all error handlers
 	if err != nil {
-		return failed(name, "see that the server is reached, then try again", "not tried: %v", err)
+		return failed(name, "check that this machine reaches the server, then run the command again", "not tried: %v", err)
 	}
 	missing := refused.of(rights)
 	if len(missing) == 0 {
-		return ok(name, "all that %s needs: %d to publish, %d to subscribe", who, len(need.Publish), len(need.Subscribe))
+		return ok(name, "this login has all rights that a node needs: %d to publish, %d to subscribe", len(need.Publish), len(need.Subscribe))
 	}
 	return failed(name, "grant them to this user, in the server's configuration (permissions) or with nsc (edit user --allow-pub, --allow-sub); docs/deploy.md lists all",
-		"%s lacks: %s", who, strings.Join(missing, ", "))
+		"a node lacks: %s", strings.Join(missing, ", "))
 }
 
-// right is one on the list, and subjects by which it is tried.
+// right is a permission and the subjects that test it.
 type right struct {
 	publish bool
 	subject string
@@ -74,7 +69,7 @@ func rightsOf(need cred.Permissions, self node.Name, cluster bus.Cluster) (all [
 		if s == own+">" {
 			r.tries = nil
 			for _, kind := range []bus.Kind{bus.KindBeat, bus.KindCert, bus.KindAPI, bus.KindNode, bus.KindEvent} {
-				r.tries = append(r.tries, own+string(kind)+"."+who+".doctor.doctor") // longer than any that somebody reads
+				r.tries = append(r.tries, own+string(kind)+"."+who+".doctor.doctor") // longer than any subject that a node listens to
 			}
 		}
 		all = append(all, r)
@@ -90,7 +85,7 @@ func rightsOf(need cred.Permissions, self node.Name, cluster bus.Cluster) (all [
 	return all
 }
 
-// example is a subject that a list allows to publish to, and that means nothing.
+// example returns a subject that the permission covers and that has no meaning.
 func example(subject string) string {
 	if prefix, all := strings.CutSuffix(subject, ">"); all {
 		subject = prefix + "doctor"
@@ -98,8 +93,7 @@ func example(subject string) string {
 	return strings.ReplaceAll(subject, "*", "doctor")
 }
 
-// try asks for every right. The answer to the last flush comes after all
-// refusals.
+// try uses every right once. When the flush returns, all refusals have arrived.
 func try(ctx context.Context, nc *nats.Conn, rights []right) error {
 	for _, r := range rights {
 		for _, subject := range r.tries {
@@ -110,7 +104,7 @@ func try(ctx context.Context, nc *nats.Conn, rights []right) error {
 				continue
 			}
 			msg := nats.NewMsg(subject)
-			msg.Data = []byte("{}") // what a request needs is missing
+			msg.Data = []byte("{}") // the request is incomplete, so nothing happens
 			msg.Header.Set(nats.ExpectedStreamHdr, "doctor")
 			if err := nc.PublishMsg(msg); err != nil {
 				return err
@@ -120,7 +114,7 @@ func try(ctx context.Context, nc *nats.Conn, rights []right) error {
 	return nc.FlushWithContext(ctx)
 }
 
-// refusals are what a server has forbidden.
+// refusals are the error messages of the server.
 type refusals struct {
 	mu  sync.Mutex
 	all []string
@@ -132,8 +126,8 @@ func (r *refusals) add(err error) {
 	r.all = append(r.all, strings.ToLower(err.Error()))
 }
 
-// of are the rights that were refused, with the subject that showed it where it
-// is a part of what is on the list.
+// of returns the rights that were refused. If only some subjects of a right were refused, it names
+// them.
 func (r *refusals) of(rights []right) (missing []string) {
 	r.mu.Lock()
 	defer r.mu.Unlock()

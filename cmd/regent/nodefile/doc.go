@@ -1,13 +1,11 @@
-// Package nodefile lets client commands find the nodes that run on this
-// machine as this user.
+// Package nodefile lets client commands find the nodes that run on this machine as the same user.
 //
-// Each running node keeps one small file, with its name and the URL of its
-// client port and no secret, in the directory $XDG_RUNTIME_DIR/regent, or
-// regent-UID below the directory for temporary files where that variable is
-// not set. [List] looks at both, since a service and a login shell often differ
-// in it.
+// Each running node has one small file, with its name and the URL of its client port. The file
+// contains no secret. It is in $XDG_RUNTIME_DIR/regent or, if that variable is not set, in
+// regent-UID in the directory for temporary files. [List] reads both directories, because a service
+// and a login shell often have different environments.
 //
-// The directory belongs to the user alone (mode 0700): anybody can make one of
-// that name first, so another owner or wider rights are an error, never used.
-// A file whose process is gone is stale: it is skipped and removed.
+// The directory must belong to the user and have mode 0700. Otherwise the package returns an error
+// and doesn't use it, because another user could have made it. The file of an ended process is
+// ignored and removed.
 package nodefile

@@ -10,30 +10,28 @@ import (
 	"slices"
 	"strconv"
 	"strings"
-	"time"
 
 	"github.com/regent/regent/policy/node"
 )
 
-// File is what is known of a node on this machine.
+// File describes a node on this machine.
 type File struct {
 	Node    node.Name `json:"node"`
 	Cluster string    `json:"cluster"`
-	URL     string    `json:"url"` // where clients connect: its own server's port, or the one it uses
+	URL     string    `json:"url"` // for clients: the node's own server, or the external one that it uses
 	PID     int       `json:"pid"`
-	Started time.Time `json:"started"`
 
-	// StartTime of the process in clock ticks after boot: process ids are
-	// reused. 0 where that can't be known.
+	// StartTime is the start of the process in clock ticks after boot. It is necessary because
+	// process ids are reused. 0: unknown.
 	StartTime uint64 `json:"start_time,omitempty"`
 }
 
-// ErrUnsafe is wrapped when the directory is not this user's alone.
+// ErrUnsafe is wrapped if other users can access the directory.
 var ErrUnsafe = errors.New("the directory is not this user's alone")
 
 const suffix = ".json"
 
-// dirs are the directories that node files may be in, the preferred one first.
+// dirs returns the directories that can contain node files. Write uses the first one.
 func dirs() []string {
 	temp := filepath.Join(os.TempDir(), "regent-"+strconv.Itoa(os.Getuid()))
 	if run := os.Getenv("XDG_RUNTIME_DIR"); run != "" {
@@ -42,18 +40,17 @@ func dirs() []string {
 	return []string{temp}
 }
 
-// Write keeps f as the file of this process until remove is called. It fills
-// in PID, StartTime and Started. A reader sees the whole file or none.
+// Write writes f as the file of this process, and sets PID and StartTime. remove deletes the file.
+// Readers never see half a file.
 func Write(f File) (remove func(), err error) {
 	f.PID, f.StartTime = os.Getpid(), startTime(os.Getpid())
-	f.Started = time.Now().UTC().Truncate(time.Millisecond)
 	path, err := write(f)
 	if err != nil {
 		return nil, fmt.Errorf("write node file: %w", err)
 	}
 	return func() {
 		if now, err := read(path); err == nil && now.PID == f.PID && now.StartTime == f.StartTime {
-			_ = os.Remove(path) // what stays is stale, and removed by whoever lists it
+			_ = os.Remove(path) // if this fails, the next List removes the file
 		}
 	}, nil
 }
@@ -85,7 +82,7 @@ func write(f File) (path string, err error) {
 	return path, nil
 }
 
-// check refuses a directory that somebody else could have filled.
+// check returns an error if another user could have written into the directory.
 func check(dir string) error {
 	info, err := os.Lstat(dir)
 	switch {
@@ -99,9 +96,9 @@ func check(dir string) error {
 	return nil
 }
 
-// List returns the nodes that run here as this user, sorted by cluster and
-// name. Stale files are removed. A directory that is not this user's alone is
-// ErrUnsafe, returned beside what others hold.
+// List returns the nodes that run on this machine as this user, sorted by cluster and name. It
+// removes files of ended processes. If other users can access a directory, the error wraps
+// ErrUnsafe, and List still returns the nodes from the other directory.
 func List() ([]File, error) {
 	var files []File
 	var errs []error
@@ -135,9 +132,9 @@ func list(dir string) ([]File, error) {
 		path := filepath.Join(dir, e.Name())
 		f, err := read(path)
 		switch {
-		case err != nil: // removed meanwhile, or not written by us
+		case err != nil: // removed just now, or not a node file
 		case !alive(f):
-			_ = os.Remove(path) // another command may have done so
+			_ = os.Remove(path) // another command may have removed it
 		default:
 			files = append(files, f)
 		}

@@ -56,7 +56,7 @@ func TestWriteListRemove(t *testing.T) {
 	if len(files) != 2 || files[0].Node != "a@h" || files[1].Node != "b@h" {
 		t.Fatalf("listed %v, want a@h and b@h", names(files))
 	}
-	if f := files[0]; f.PID != os.Getpid() || f.URL != "nats://127.0.0.1:4222" || f.Cluster != "default" || f.Started.IsZero() {
+	if f := files[0]; f.PID != os.Getpid() || f.URL != "nats://127.0.0.1:4222" || f.Cluster != "default" {
 		t.Errorf("read %+v", f)
 	}
 	if info, err := os.Stat(run); err != nil || info.Mode().Perm() != 0o700 {

@@ -6,10 +6,10 @@ import (
 	"os"
 	"syscall"
 
-	"github.com/regent/regent/manager/samehost"
+	"github.com/regent/regent/manager/run/samehost"
 )
 
-// private reports whether only this user can look into or change a directory.
+// private reports whether only this user can read and change a directory.
 func private(info fs.FileInfo) bool {
 	st, ok := info.Sys().(*syscall.Stat_t)
 	return ok && int(st.Uid) == os.Getuid() && info.Mode().Perm()&0o077 == 0
@@ -23,8 +23,8 @@ func startTime(pid int) uint64 {
 	return p.StartTime
 }
 
-// alive reports whether the very process that wrote f still runs. What can't be
-// looked up counts as running.
+// alive reports whether the process that wrote f still runs. If this can't be found out, the answer
+// is true.
 func alive(f File) bool {
 	p, err := samehost.Find(f.PID)
 	if err != nil {

@@ -18,11 +18,13 @@ reply(To, Ref) -> To ! {Ref, ok}.
 
 run([Node, File]) ->
     true = net_kernel:connect_node(Node),
+    await_server(Node),
+    count(Node), % what an earlier attempt has left
     {ok, F} = file:open(File, [write]),
     B = binary:copy(<<"x">>, 100),
     Series = [{call, 5000, fun() -> call(Node, B) end},
               {apply, 5000, fun() -> B = erpc:call(Node, erlang, hd, [[B]]) end},
-              {spawn, 5000, fun() -> R = make_ref(), spawn(Node, ?MODULE, reply, [self(), R]), receive {R, ok} -> ok end end}],
+              {spawn, 5000, fun() -> R = make_ref(), spawn(Node, ?MODULE, reply, [self(), R]), receive {R, ok} -> ok after 10000 -> halt(1) end end}],
     [begin
          [Do() || _ <- lists:seq(1, 500)],
          T = lists:sort([time(Do) || _ <- lists:seq(1, N)]),
@@ -32,6 +34,13 @@ run([Node, File]) ->
     file:close(F),
     halt(0).
 
+%% A message to a name that is not registered yet is lost.
+await_server(Node) ->
+    case erpc:call(Node, erlang, whereis, [server]) of
+        undefined -> timer:sleep(10), await_server(Node);
+        _ -> ok
+    end.
+
 time(Do) ->
     T = erlang:monotonic_time(nanosecond),
     Do(),
@@ -40,14 +49,18 @@ time(Do) ->
 call(Node, M) ->
     R = make_ref(),
     {server, Node} ! {call, self(), R, M},
-    receive {R, M} -> ok end.
+    receive {R, M} -> ok after 10000 -> halt(1) end.
+
+%% A connection that broke has lost messages. The measurement is then repeated.
+count(Node) ->
+    R = make_ref(),
+    {server, Node} ! {count, self(), R},
+    receive {R, Got} -> Got after 10000 -> halt(1) end.
 
 throughput(F, Node, Size, N) ->
     M = binary:copy(<<"x">>, Size),
     D = time(fun() ->
         [{server, Node} ! M || _ <- lists:seq(1, N)],
-        R = make_ref(),
-        {server, Node} ! {count, self(), R},
-        receive {R, N} -> ok end
+        N = count(Node)
     end),
     io:format(F, "one-way-~b ~b ~b~n", [Size, N, N * 1000000000 div D]).

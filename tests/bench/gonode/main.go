@@ -1,4 +1,5 @@
-// Gonode is a node whose app is a Go callback that writes down when it began.
+// Gonode is a node that starts every app of its configuration. The apps are Go callbacks that write
+// down when they began.
 //
 //	gonode NAME CONFIG COOKIE DATA FILE
 package main
@@ -32,10 +33,13 @@ func run(ctx context.Context, name, config, cookie, data, file string) error {
 	}
 	o := manager.Options{
 		Name: name, Config: c, DataDir: data, Logger: slog.New(slog.NewTextHandler(os.Stderr, nil)),
-		Start: []manager.StartRequest{{App: "bench"}},
-		Apps: map[string]func() manager.Application{"bench": func() manager.Application {
+		Apps: map[string]func() manager.Application{},
+	}
+	for _, a := range c.Apps {
+		o.Start = append(o.Start, manager.StartRequest{App: a.Name})
+		o.Apps[string(a.Name)] = func() manager.Application {
 			return manager.Func(func(ctx context.Context, s manager.Start) error { return stamp(ctx, file, s) })
-		}},
+		}
 	}
 	if o.Cookie, err = manager.LoadCookie(cookie); err != nil {
 		return err
@@ -57,7 +61,7 @@ func stamp(ctx context.Context, file string, s manager.Start) error {
 		return err
 	}
 	defer func() { _ = f.Close() }()
-	if _, err := fmt.Fprintf(f, "%d %s\n", now.UnixNano(), s.Node); err != nil {
+	if _, err := fmt.Fprintf(f, "%d %s %s\n", now.UnixNano(), s.Node, s.App); err != nil {
 		return err
 	}
 	<-ctx.Done()

@@ -1,4 +1,4 @@
-// Stamp is the smallest app: it writes down when it began, and waits.
+// Stamp is a minimal app. It writes down when it began, and waits.
 //
 //	stamp FILE WHO
 package main
@@ -23,9 +23,9 @@ func main() {
 		fmt.Fprintln(os.Stderr, err)
 		os.Exit(1)
 	}
-	if len(os.Args) > 3 { // to measure the start alone
+	if len(os.Args) > 3 { // used to measure only the start
 		return
 	}
-	_, _ = os.Stdin.Read(make([]byte, 1)) // ends with Erlang's port
+	_, _ = os.Stdin.Read(make([]byte, 1)) // so it ends when Erlang closes its port
 	time.Sleep(time.Hour)
 }

@@ -9,11 +9,11 @@ import (
 	"github.com/regent/regent/tests/chaos/trace"
 )
 
-// second is the instant so many seconds after the beginning of a test's trace.
+// second returns the instant s seconds after the beginning of a test.
 func second(s float64) trace.Instant { return trace.Instant(100e9 + s*1e9) }
 
-// instance is one of "one" with a leader alone, from and until so many seconds;
-// until 0 it is alive.
+// instance makes an instance of "one" without child processes, with its begin and end in seconds.
+// until 0 means that it still runs.
 func instance(n string, epoch uint64, from, until float64) *trace.Instance {
 	p := trace.Process{Proc: int(from * 1000), Role: trace.Leader, Begin: second(from)}
 	if until != 0 {
@@ -30,11 +30,10 @@ func owner(rev uint64, at float64, n, session string, epoch, high, srev uint64) 
 	return trace.Record{Rev: rev, At: second(at), Key: "app.one", App: &trace.AppRecord{App: "one", Owner: n, Session: session, Epoch: epoch, High: high, SRev: srev}}
 }
 
-// sound is a history in which b takes over from a, which was cut off.
+// sound makes a correct history: a is cut off, and b takes over.
 func sound() *History {
 	l := Lease{Fence: 2700 * time.Millisecond, Kill: 200 * time.Millisecond, Late: 100 * time.Millisecond}
 	return &History{
-		Modes:     map[string]string{"one": "exclusive"},
 		Leases:    map[string]Lease{"a": l, "b": l},
 		Instances: []*trace.Instance{instance("a", 1, 1, 6.8), instance("b", 2, 7.1, 0)},
 		Records: []trace.Record{
@@ -62,8 +61,7 @@ func TestSoundHistoryIsAccepted(t *testing.T) {
 	}
 }
 
-// TestPlantedViolations: each way in which a history can be wrong is told by the
-// rule that it breaks.
+// TestPlantedViolations makes one error at a time. The check of the right rule must find it.
 func TestPlantedViolations(t *testing.T) {
 	for name, c := range map[string]struct {
 		rule  string
@@ -72,17 +70,6 @@ func TestPlantedViolations(t *testing.T) {
 		"the old instance ends after the new one begins": {"I1", func(h *History) { h.Instances[0].Procs[0].End = second(7.2) }},
 		"a child outlives the old instance": {"I1", func(h *History) {
 			h.Instances[0].Procs = append(h.Instances[0].Procs, trace.Process{Proc: 9, Role: trace.Child, Begin: second(1.1)})
-		}},
-		"an overlap that nobody declared": {"I1", func(h *History) {
-			h.Modes["one"] = Overlapping
-			h.Instances[0].Procs[0].End = second(7.2)
-		}},
-		"a third one beside two that are declared": {"I1", func(h *History) {
-			h.Modes["one"] = Overlapping
-			b, c := instance("b", 2, 5, 6.7), instance("c", 3, 6, 6.7)
-			b.Start, b.From, c.Start, c.From = "takeover", "a", "takeover", "b"
-			h.Instances = []*trace.Instance{h.Instances[0], b, c, h.Instances[1]}
-			h.Instances[3].Epoch = 4
 		}},
 		"a start that no record allows": {"I2", func(h *History) { h.Instances[1].Epoch = 3 }},
 		"a start in another session":    {"I2", func(h *History) { h.Instances[1].Session = "sx" }},
@@ -113,21 +100,8 @@ func TestPlantedViolations(t *testing.T) {
 	}
 }
 
-func TestDeclaredOverlapIsAccepted(t *testing.T) {
-	h := sound()
-	h.Modes["one"] = Overlapping
-	h.Instances[1].Start, h.Instances[1].From = "takeover", "a"
-	h.Instances[0].Procs[0].End = second(7.2)
-	h.Records[3].At = second(4.6) // its lease is long enough for that
-	for _, v := range h.Check() {
-		if v.Rule == "I1" {
-			t.Error(v)
-		}
-	}
-}
-
-// TestLeadersAlone: where it says so, only the executed process counts, and what
-// is left of the others is listed.
+// TestLeadersAlone checks that only the process of the node counts where Leaders says so. Orphans
+// must list the others.
 func TestLeadersAlone(t *testing.T) {
 	h := sound()
 	h.Instances[0].Procs = append(h.Instances[0].Procs, trace.Process{Proc: 9, Role: trace.Child, Begin: second(1.1), End: second(8)})
@@ -140,8 +114,8 @@ func TestLeadersAlone(t *testing.T) {
 	}
 }
 
-// TestLagExcusesALateEndAlone: a machine that stood still is an excuse for the
-// fence, as far as it goes, and none for two at once.
+// TestLagExcusesALateEndAlone checks that a machine that stood still excuses an end that is late by
+// no more than that time. It never excuses two instances at once.
 func TestLagExcusesALateEndAlone(t *testing.T) {
 	h := sound()
 	h.Instances[0].Procs[0].End = second(7.05)
@@ -189,7 +163,7 @@ func TestEarlyStartBreaksTheBarrier(t *testing.T) {
 	}
 }
 
-// op is a compare-and-set from and until so many seconds.
+// op makes a compare-and-set, with its call and return in seconds.
 func op(expect, value string, outcome trace.Outcome, from, until float64) trace.Op {
 	return trace.Op{Expect: expect, New: value, Outcome: outcome, Call: second(from), Return: second(until)}
 }

@@ -1,29 +1,26 @@
-// Package checkers judges a trace of a cluster that was broken. It knows what
-// could be seen from outside (package trace) and nothing else: no state of a
-// node, no log.
+// Package checkers judges the trace of a cluster that went through faults. It uses only what can be
+// seen from outside (package trace): no state of a node and no log.
 //
-// Of the invariants of docs/testing.md it checks:
+// It checks these invariants of docs/testing.md:
 //
-//	I1  Together: exclusive, at most one instance has a living process at any
-//	    time; overlap, at most two, and only a successor that was told whom it
-//	    replaces beside that one
+//	I1  Together: at most one instance of an app has a living process at any time
 //	I2  Claims: an instance begins only if the store has held a record with this
-//	    node, session and epoch as owner, or as next where apps overlap
-//	I3  Epochs: they grow over starts, except that one claim may start again in
-//	    place; the highest epoch of a record never falls
-//	I4  Fences: an instance is gone FENCE + Kill + Late after its session's last
-//	    renewal. When that was sent can't be seen from outside; when it was stored
-//	    can, which is later by one way through the network
+//	    node, session and epoch as owner
+//	I3  Epochs: each start has a higher epoch, except that one claim may start
+//	    again on the same node; the highest epoch of a record never falls
+//	I4  Fences: an instance is gone at the latest FENCE + Kill + Late after its
+//	    session's last renewal; the check uses the time when the renewal was
+//	    stored, which is a little later than the time when it was sent
 //	I5, I6
-//	    Settle: within a bound after the faults exactly one instance runs, on the
-//	    best node, and then nothing moves
-//	I7  Barrier: nothing begins before an instant
-//	I8  Endings: a session is expired only when FENCE has passed since its last
-//	    renewal was stored; certified only when its processes are gone; and an
-//	    ownership changes hands only from a session that has ended
+//	    Settle: within a time limit after the faults exactly one instance runs, on
+//	    the best node, and then nothing moves
+//	I7  Barrier: nothing begins before the end of the barrier
+//	I8  Endings: a session is expired only after FENCE has passed since its last
+//	    renewal was stored; it is certified dead only when its processes are gone;
+//	    an app gets a new owner only after the session of the old one has ended
 //
-// And Linear: the compare-and-sets of all clients are linearizable.
+// Linear checks that the compare-and-sets of all clients are linearizable.
 //
-// What was missed makes Claims and Fences too strict, never too lax: whoever
-// collects the records reads again what it has not seen.
+// If records are missing, Claims and Fences report too much, never too little. So whoever collects
+// the records must read the missing ones again.
 package checkers

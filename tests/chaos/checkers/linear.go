@@ -13,8 +13,8 @@ import (
 	"github.com/regent/regent/tests/chaos/trace"
 )
 
-// register is a cell that knows compare-and-set, told by its values, which are
-// unique: revisions may come again.
+// register is a model of one key with compare-and-set. It uses the values and not the revisions:
+// each value is unique, but revisions may be used again.
 var register = porcupine.Model{
 	Init: func() any { return "" },
 	Step: func(state, input, output any) (bool, any) {
@@ -26,19 +26,19 @@ var register = porcupine.Model{
 	},
 }
 
-// Linear checks the history of one cell whose first value is "". An operation
-// of unknown outcome whose value was seen was applied before whoever saw it
-// called; one whose value nobody has seen may be left out, unless it
-// explains a refusal, which a value that somebody saw does as well.
+// Linear checks the history of one key whose first value is "". Some operations have an unknown
+// outcome. If somebody has seen the new value of such an operation, the operation was applied
+// before that. If nobody has seen the value, the operation is left out. It could only explain a
+// refusal, and the value of a later operation does that as well.
 func Linear(ops []trace.Op, limit time.Duration) []Violation {
 	seen := map[string]trace.Instant{}
 	for _, op := range ops {
 		if at, ok := seen[op.Expect]; !ok || op.Call < at {
-			seen[op.Expect] = op.Call // it was read before
+			seen[op.Expect] = op.Call // the value had been read by then
 		}
 	}
 	var history []porcupine.Operation
-	var left []trace.Op // that were left out
+	var left []trace.Op // operations that were left out
 	for _, op := range ops {
 		end := op.Return
 		if op.Outcome == trace.Unknown {
@@ -62,15 +62,14 @@ func Linear(ops []trace.Op, limit time.Duration) []Violation {
 	return nil
 }
 
-// around is how many operations are told before and after the point at which
-// no order goes on.
+// around is how many operations are printed before and after the point where no order fits.
 const around = 8
 
-// beside is how long ago an unseen operation may have ended that is told.
+// beside limits which unseen operations are printed: they ended at most this long before.
 const beside = 2 * time.Second
 
-// stuck tells where the longest order ends: its last operations, those that were
-// called next, of which none fits, and those beside them that nobody saw.
+// stuck describes where the longest possible order ends. It lists the last operations of this
+// order, the next operations, of which none fits, and the unseen operations at that time.
 func stuck(history []porcupine.Operation, left []trace.Op, limit time.Duration) string {
 	_, info := porcupine.CheckOperationsVerbose(register, history, limit)
 	var longest []int

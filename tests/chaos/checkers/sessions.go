@@ -7,7 +7,7 @@ import (
 	"github.com/regent/regent/tests/chaos/trace"
 )
 
-// Fences is I4.
+// Fences checks I4.
 func (h *History) Fences() (all []Violation) {
 	renewed := map[string]trace.Instant{}
 	for _, r := range h.Records {
@@ -33,14 +33,14 @@ func (h *History) Fences() (all []Violation) {
 	return all
 }
 
-// Endings is I8, for sessions and for ownerships.
+// Endings checks I8, for sessions and for owners.
 func (h *History) Endings() (all []Violation) {
 	renewed := map[string]trace.Instant{}
-	nodes := map[string][]trace.Record{} // of this bucket, by name
+	nodes := map[string][]trace.Record{} // records of this bucket by node name
 	apps := map[string]trace.Record{}
 	bucket := 0
 	for _, r := range h.sorted() {
-		if r.Bucket != bucket { // nothing is known of what it was made of
+		if r.Bucket != bucket { // a new bucket: its earlier records are unknown
 			bucket = r.Bucket
 			clear(nodes)
 			clear(apps)
@@ -59,7 +59,7 @@ func (h *History) Endings() (all []Violation) {
 	return all
 }
 
-// ending checks one revision of a node's record.
+// ending checks one revision of a node's session record.
 func (h *History) ending(r trace.Record, renewed map[string]trace.Instant) (all []Violation) {
 	s := r.Node.Session
 	switch r.Node.State {
@@ -79,15 +79,11 @@ func (h *History) ending(r trace.Record, renewed map[string]trace.Instant) (all 
 	return all
 }
 
-// handOver checks that an owner is replaced only when its session has ended,
-// unless a successor was declared.
+// handOver checks that an app gets a new owner only after the session of the old one has ended.
 func handOver(before, after trace.Record, nodes map[string][]trace.Record) []Violation {
 	was, is := before.App, after.App
 	if was.Owner == "" || is.Owner == "" || was.Session == is.Session {
 		return nil
-	}
-	if n := was.Next; n != nil && n.Session == is.Session && n.Epoch != 0 {
-		return nil // an overlapping takeover: the old owner stands in prev
 	}
 	for _, r := range nodes[was.Owner] {
 		same := r.Node.Session == was.Session
@@ -98,7 +94,7 @@ func handOver(before, after trace.Record, nodes map[string][]trace.Record) []Vio
 	return []Violation{broken("I8", "%s was taken from %s, whose session had not ended, at revision %d", is.App, was.Owner, after.Rev)}
 }
 
-// Barrier is I7: nothing begins before an instant.
+// Barrier checks I7: nothing begins between from and until.
 func (h *History) Barrier(from, until trace.Instant) (all []Violation) {
 	for _, in := range h.Instances {
 		if begin := in.Begin(); from < begin && begin < until {
@@ -108,9 +104,9 @@ func (h *History) Barrier(from, until trace.Instant) (all []Violation) {
 	return all
 }
 
-// Settle is I5 and I6 for one app: from some instant, no later than healed and
-// bound, until the end of the history, one instance runs, on one of the best
-// nodes (any, if there are none named). It tells how long that took.
+// Settle checks I5 and I6 for one app. At most bound after healed, exactly one instance must run
+// until the end of the history, on one of the best nodes. Without best any node is right. It
+// returns how long that took.
 func (h *History) Settle(app string, healed trace.Instant, bound time.Duration, best ...string) (took time.Duration, all []Violation) {
 	settled := healed
 	var on *trace.Instance

@@ -7,11 +7,10 @@ import (
 	"github.com/regent/regent/tests/chaos/trace"
 )
 
-// Overlap is two instances of one app of which processes were alive at once.
+// Overlap is a time in which two instances of one app had living processes.
 type Overlap struct {
 	First, Second *trace.Instance
 	Length        time.Duration
-	Declared      bool // an overlapping takeover
 }
 
 func (o Overlap) String() string {
@@ -21,7 +20,6 @@ func (o Overlap) String() string {
 // Together lists all overlaps.
 func (h *History) Together() (all []Overlap) {
 	for i, a := range h.Instances {
-		beside := 0
 		for _, b := range h.Instances[i+1:] {
 			if b.App != a.App {
 				continue
@@ -30,39 +28,20 @@ func (h *History) Together() (all []Overlap) {
 			if length <= 0 {
 				continue
 			}
-			beside++
-			o := Overlap{First: a, Second: b, Length: length}
-			o.Declared = h.Modes[a.App] == Overlapping && b.Start == "takeover" && b.From == a.Node && b.Node != a.Node && beside == 1
-			all = append(all, o)
-		}
-	}
-	return h.undeclare(all)
-}
-
-// undeclare: three at once are not declared, whatever each pair may be.
-func (h *History) undeclare(all []Overlap) []Overlap {
-	for i := range all {
-		at, n := all[i].Second.Begin(), 0
-		for _, in := range h.Instances {
-			if in.App == all[i].First.App && in.Begin() <= at && at < h.end(in) {
-				n++
-			}
-		}
-		if n > 2 {
-			all[i].Declared = false
+			all = append(all, Overlap{First: a, Second: b, Length: length})
 		}
 	}
 	return all
 }
 
-// Orphan is a process that was alive after its leader.
+// Orphan is a process that lived longer than the process that the node started.
 type Orphan struct {
 	Of     *trace.Instance
 	Length time.Duration
 }
 
-// Orphans lists the processes that were alive for longer than grace after the
-// one that the node executed.
+// Orphans lists the processes that lived more than grace longer than the process that the node
+// started.
 func (h *History) Orphans(grace time.Duration) (all []Orphan) {
 	for _, in := range h.Instances {
 		lead, ok := in.Leading()

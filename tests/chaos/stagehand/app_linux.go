@@ -15,14 +15,13 @@ import (
 	"github.com/regent/regent/tests/chaos/trace"
 )
 
-// instanceVariable tells a child whose it is.
+// instanceVariable tells a child process to which instance it belongs.
 const instanceVariable = "CHAOS_INSTANCE"
 
-// tickEvery is how often a process says that it executes.
+// tickEvery is how often a process reports that it executes.
 const tickEvery = 20 * time.Millisecond
 
-// runApp is an app: it ends when it is told to, or when there is no recorder any
-// more.
+// runApp is an app. It ends when it gets SIGTERM, or when the recorder has gone.
 func runApp(socket string) error {
 	begun := trace.Now()
 	told := make(chan os.Signal, 1)
@@ -59,8 +58,7 @@ func runApp(socket string) error {
 	}
 }
 
-// bearChild starts a child in the same process group, which the node has to end
-// too.
+// bearChild starts a child in the same process group. The node must kill the child, too.
 func bearChild(socket, instance string) error {
 	child := exec.Command("/proc/self/exe", "app", socket)
 	child.Env = append(os.Environ(), instanceVariable+"="+instance)

@@ -1,13 +1,12 @@
-// Command stagehand is what the chaos suite runs beside regent itself, one
-// program with a role as its first argument:
+// Command stagehand has the helper programs of the chaos tests. The first argument selects one:
 //
-//	app SOCKET     an app with a child: both say who they are and when they
-//	               began, and go on saying that they execute
+//	app SOCKET     an app with a child process; both report who they are and when
+//	               they began, and then again and again that they execute
 //	recorder SOCKET
-//	               outside all namespaces: holds a descriptor of each of these
-//	               processes and writes down when they begin and when they are gone
-//	init           the first process of a host: everything on the host ends with it
-//	hold           keeps the namespaces that it was started in
+//	               runs outside all namespaces; it holds a descriptor of each app
+//	               process and writes down when the process begins and is gone
+//	init           the first process of a host; everything on the host ends with it
+//	hold           keeps the namespaces in which it was started
 //
-// Linux only.
+// It works only on Linux.
 package main

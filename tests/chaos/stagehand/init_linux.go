@@ -10,9 +10,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// runInit is the first process of a PID namespace: it mounts the namespace's
-// /proc, says so, buries orphans, and ends when the harness does. The kernel
-// then ends everything else of the host.
+// runInit is the first process of a PID namespace. It mounts /proc for the namespace, reports that
+// it is ready, and ends together with the test. Then the kernel kills everything else on the host.
 func runInit() error {
 	if err := unix.Mount("", "/", "", unix.MS_REC|unix.MS_PRIVATE, ""); err != nil {
 		return fmt.Errorf("private mounts: %w", err)
@@ -20,7 +19,7 @@ func runInit() error {
 	if err := unix.Mount("proc", "/proc", "proc", unix.MS_NOSUID|unix.MS_NODEV|unix.MS_NOEXEC, ""); err != nil {
 		return fmt.Errorf("mount /proc: %w", err)
 	}
-	signal.Ignore(syscall.SIGCHLD) // the kernel takes orphans away, then
+	signal.Ignore(syscall.SIGCHLD) // so the kernel removes dead orphans
 	return hold()
 }
 

@@ -13,14 +13,14 @@ import (
 	"github.com/regent/regent/tests/chaos/trace"
 )
 
-// recorder waits on one epoll for everything: its lines are in the order in
-// which it saw things, and it has nothing else to do that could make it late.
+// recorder waits for everything with one epoll. So its lines are in the order in which it saw the
+// events, and nothing else can make it late.
 type recorder struct {
 	epoll  int
 	listen int
 	out    *bufio.Writer
 	count  int
-	by     map[int32]*watched // by its connection's and by its process's descriptor
+	by     map[int32]*watched // by the descriptors of the connection and of the process
 }
 
 // watched is one process of an app.
@@ -31,7 +31,7 @@ type watched struct {
 	tick         trace.Instant
 }
 
-// runRecorder records until its standard input ends.
+// runRecorder records until its standard input is closed.
 func runRecorder(socket string) error {
 	r := &recorder{out: bufio.NewWriter(os.Stdout), by: map[int32]*watched{}}
 	var err error
@@ -95,8 +95,8 @@ func (r *recorder) loop() error {
 	}
 }
 
-// accept takes a process in. One that is dead already has left its hello, and
-// the socket still knows who it was.
+// accept adds a process. The process may be dead already: then its hello is still in the socket,
+// and the socket still has its process ID.
 func (r *recorder) accept() error {
 	conn, _, err := unix.Accept4(r.listen, unix.SOCK_CLOEXEC|unix.SOCK_NONBLOCK)
 	if errors.Is(err, unix.EAGAIN) || errors.Is(err, unix.ECONNABORTED) {
@@ -112,10 +112,10 @@ func (r *recorder) accept() error {
 	r.count++
 	w := &watched{number: r.count, pid: int(cred.Pid), conn: conn, pidfd: -1}
 	if w.pidfd, err = unix.GetsockoptInt(conn, unix.SOL_SOCKET, unix.SO_PEERPIDFD); errors.Is(err, unix.ENOPROTOOPT) {
-		w.pidfd, err = unix.PidfdOpen(w.pid, 0) // a kernel before 6.5
+		w.pidfd, err = unix.PidfdOpen(w.pid, 0) // for kernels before 6.5
 	}
 	if err != nil {
-		w.pidfd = -1 // it is gone: its end is told with its hello
+		w.pidfd = -1 // it is gone; said reports its end after its hello
 	} else {
 		r.by[int32(w.pidfd)] = w
 		if err := r.add(w.pidfd); err != nil {
@@ -126,23 +126,23 @@ func (r *recorder) accept() error {
 	return r.add(conn)
 }
 
-// heard is something that a process says, or its end.
+// heard handles a message of a process, or its end.
 func (r *recorder) heard(fd int32, now trace.Instant) error {
 	w := r.by[fd]
 	if w == nil {
-		return nil // of this very round, and closed in it
+		return nil // an earlier event of this round has closed it
 	}
 	if fd == int32(w.conn) {
 		return r.said(w)
 	}
-	if err := r.drain(w); err != nil { // what it has said before its end
+	if err := r.drain(w); err != nil { // read its last messages first
 		return err
 	}
 	delete(r.by, fd)
 	_ = unix.Close(w.pidfd)
 	r.hangUp(w)
 	if !w.said {
-		return nil // it has begun nothing
+		return nil // it ended before its hello
 	}
 	return r.write(trace.Line{At: now, Proc: w.number, PID: w.pid, Tick: w.tick})
 }
@@ -161,7 +161,7 @@ func (r *recorder) drain(w *watched) error {
 	return nil
 }
 
-// said reads one message: the hello first, then ticks.
+// said reads one message. The first is the hello, the others are ticks.
 func (r *recorder) said(w *watched) error {
 	buf := make([]byte, 4096)
 	n, err := unix.Read(w.conn, buf)

@@ -13,7 +13,7 @@ import (
 	"github.com/regent/regent/tests/chaos/trace"
 )
 
-// asProgram makes the test binary the program itself.
+// asProgram makes the test binary run as stagehand.
 const asProgram = "STAGEHAND_TEST"
 
 func TestMain(m *testing.M) {
@@ -33,8 +33,8 @@ func program(t *testing.T, env []string, args ...string) *exec.Cmd {
 	return cmd
 }
 
-// TestRecorderSeesBeginAndEnd: both processes of an app are written down with
-// who they are, and each when it is gone, however it went.
+// TestRecorderSeesBeginAndEnd checks that the recorder reports both processes of an app when they
+// begin and when they are killed.
 func TestRecorderSeesBeginAndEnd(t *testing.T) {
 	socket := filepath.Join(t.TempDir(), "s")
 	rec := program(t, nil, "recorder", socket)
@@ -82,7 +82,7 @@ func TestRecorderSeesBeginAndEnd(t *testing.T) {
 	if in := cast.All(); len(in) != 1 || !in[0].Alive(trace.Now()) || in[0].End() != 0 {
 		t.Errorf("%+v", in)
 	}
-	time.Sleep(3 * tickEvery) // they have to say that they execute; how often does not matter
+	time.Sleep(3 * tickEvery) // each must report at least once that it executes
 	killed := trace.Now()
 	if err := syscall.Kill(-app.Process.Pid, syscall.SIGKILL); err != nil {
 		t.Fatal(err)

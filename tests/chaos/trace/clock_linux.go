@@ -6,7 +6,7 @@ import "golang.org/x/sys/unix"
 func Now() Instant {
 	var ts unix.Timespec
 	if err := unix.ClockGettime(unix.CLOCK_BOOTTIME, &ts); err != nil {
-		panic(err) // every kernel that Go runs on has it
+		panic(err) // every kernel that Go supports has this clock
 	}
 	return Instant(ts.Nano())
 }

@@ -1,9 +1,9 @@
-// Package trace is what was seen of a cluster from outside: which processes ran
-// when, what the store held, what clients of the store were answered. It is
-// written by package stagehand and by the harness, and read by the checkers.
+// Package trace has the types for what was seen of a cluster from outside: which processes ran
+// when, what the store held, and which answers its clients got. Command stagehand and the chaos
+// tests write traces. Package checkers reads them.
 //
-// All instants are of CLOCK_BOOTTIME, which is one clock for all namespaces of a
-// machine and goes on through everything that the harness does to them.
+// All instants are readings of CLOCK_BOOTTIME. This clock is the same in all namespaces of a
+// machine, and no fault of the tests changes it.
 package trace
 
 import (
@@ -22,9 +22,9 @@ func (i Instant) Add(d time.Duration) Instant { return i + Instant(d) }
 // Sub is the time from j to i.
 func (i Instant) Sub(j Instant) time.Duration { return time.Duration(i - j) }
 
-// Hello is what a process of an app says first, on a socket of the recorder.
+// Hello is the first message of an app's process to the recorder.
 type Hello struct {
-	At       Instant `json:"at"` // its first instruction that is its own
+	At       Instant `json:"at"` // when the process began to execute its own code
 	Instance string  `json:"instance"`
 	Role     Role    `json:"role"`
 	App      string  `json:"app"`
@@ -35,26 +35,26 @@ type Hello struct {
 	From     string  `json:"from"`
 }
 
-// Role is the place of a process in the tree of its app.
+// Role says which process of an app it is.
 type Role string
 
-// Roles: the leader is what the node executes, the child is the leader's.
+// The node starts the leader. The leader starts the child.
 const (
 	Leader Role = "leader"
 	Child  Role = "child"
 )
 
-// Line is one line of the recorder: a process said hello, or is gone.
+// Line is one line of the recorder: a process has said hello, or is gone.
 type Line struct {
 	At    Instant `json:"at"`
-	Proc  int     `json:"proc"` // counts processes; pids may come again
-	PID   int     `json:"pid"`  // as the harness sees it
+	Proc  int     `json:"proc"` // number of the process; a PID may be used again
+	PID   int     `json:"pid"`  // the PID outside of the host's namespace
 	Hello *Hello  `json:"hello,omitempty"`
-	// Tick is, of one that is gone, when it last executed.
+	// Tick is when a process that is gone last executed.
 	Tick Instant `json:"tick,omitempty"`
 }
 
-// Instance is one execution of an app with all its processes.
+// Instance is one run of an app, with all its processes.
 type Instance struct {
 	Hello // of the leader, or of the first process seen
 	Procs []Process
@@ -96,7 +96,7 @@ func (in *Instance) Alive(t Instant) bool {
 	return in.Begin() <= t && (end == 0 || t < end)
 }
 
-// Leading is the process that the node executed, if it was seen.
+// Leading returns the process that the node itself started, if it was seen.
 func (in *Instance) Leading() (Process, bool) {
 	i := slices.IndexFunc(in.Procs, func(p Process) bool { return p.Role == Leader })
 	if i < 0 {
@@ -109,14 +109,14 @@ func (in *Instance) String() string {
 	return fmt.Sprintf("%s on %s (%s, epoch %d)", in.App, in.Node, in.Start, in.Epoch)
 }
 
-// Cast puts the recorder's lines together, one after the other.
+// Cast builds instances from the recorder's lines.
 type Cast struct {
 	all      []*Instance
 	instance map[string]*Instance
 	proc     map[int]*Instance
 }
 
-// Add takes the next line.
+// Add adds the next line.
 func (c *Cast) Add(l Line) {
 	if c.instance == nil {
 		c.instance, c.proc = map[string]*Instance{}, map[int]*Instance{}
@@ -150,7 +150,7 @@ func (c *Cast) begun(l Line) {
 	in.Procs = append(in.Procs, Process{Proc: l.Proc, PID: l.PID, Role: l.Hello.Role, Begin: l.Hello.At})
 }
 
-// All are the instances in the order of their begin.
+// All returns the instances in the order in which they began.
 func (c *Cast) All() []*Instance {
 	slices.SortStableFunc(c.all, func(a, b *Instance) int { return cmp.Compare(a.Begin(), b.Begin()) })
 	return c.all
@@ -158,15 +158,15 @@ func (c *Cast) All() []*Instance {
 
 // Record is one revision of a record of the store.
 type Record struct {
-	Bucket int     // counts buckets: revisions begin again in a new one
-	Rev    uint64  // within it
-	At     Instant // stored, by the clock of the server that led then
+	Bucket int     // number of the bucket; a new one begins with low revisions
+	Rev    uint64  // within the bucket
+	At     Instant // when it was stored, by the clock of the leading server
 	Key    string
 	Node   *NodeRecord
 	App    *AppRecord
 }
 
-// NodeRecord is what the checkers read of a node's lease.
+// NodeRecord has the fields of a node's session record that the checkers need.
 type NodeRecord struct {
 	Name    string `json:"name"`
 	Session string `json:"session"`
@@ -176,10 +176,10 @@ type NodeRecord struct {
 	Agent   string `json:"agent"`
 }
 
-// Live is the state of a lease that nobody has ended.
+// Live is the state of a session that has not ended.
 const Live = "live"
 
-// AppRecord is what the checkers read of an ownership record.
+// AppRecord has the fields of an app's record that the checkers need.
 type AppRecord struct {
 	App     string `json:"app"`
 	Owner   string `json:"owner"`
@@ -190,34 +190,32 @@ type AppRecord struct {
 	Want    string `json:"want"`
 	High    uint64 `json:"high"`
 	Next    *Slot  `json:"next"`
-	Prev    *Slot  `json:"prev"`
 }
 
-// Slot is a right beside the owner's.
+// Slot is the right of the next owner.
 type Slot struct {
 	Node    string `json:"node"`
 	Session string `json:"session"`
 	Epoch   uint64 `json:"epoch"`
 }
 
-// Op is one compare-and-set of a client of the store, from the call to the
-// answer. Values are unique.
+// Op is one compare-and-set of a client, from the call to the answer. Each new value is unique.
 type Op struct {
 	Client       int
 	Expect, New  string
-	Rev          uint64 // at which Expect was read; for people
+	Rev          uint64 // revision of Expect; only for messages
 	Call, Return Instant
 	Outcome      Outcome
 }
 
-// Outcome of an Op.
+// Outcome is the result of an Op.
 type Outcome int
 
-// Outcomes.
+// The possible outcomes.
 const (
 	OK Outcome = iota
 	Refused
-	Unknown // it may have been applied, or may yet be
+	Unknown // it may have been applied, or may still be
 )
 
 func (o Outcome) String() string { return [...]string{"ok", "refused", "unknown"}[o] }

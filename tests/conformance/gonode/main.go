@@ -1,6 +1,6 @@
-// Gonode is a real node whose apps are those of a scenario: one command a line
-// on standard input, one event a line (with @ in front) on standard output. The
-// words are those of the Erlang module beside it.
+// Gonode is a real regent node with the apps of a scenario. It reads one command per line from
+// standard input. It prints one event per line, with @ in front. The Erlang module in the directory
+// erlang uses the same words.
 //
 //	gonode NAME CLUSTER CONFIG DATA URL [new]
 package main
@@ -19,9 +19,10 @@ import (
 	"time"
 
 	"github.com/regent/regent/manager"
-	"github.com/regent/regent/manager/machine"
 	"github.com/regent/regent/policy"
+	"github.com/regent/regent/policy/machine"
 	"github.com/regent/regent/tests/scenario"
+	"github.com/regent/regent/tests/testcookie"
 )
 
 func main() {
@@ -36,7 +37,7 @@ func main() {
 }
 
 func run(args []string) manager.Exit {
-	cookie, err := manager.NewCookie("the cookie of all scenarios 0123456789")
+	cookie, err := manager.NewCookie(testcookie.Of("scenarios"))
 	if err != nil {
 		return manager.Exit{Code: manager.ExitConfig, Reason: err.Error()}
 	}
@@ -69,14 +70,14 @@ func run(args []string) manager.Exit {
 
 var stdout sync.Mutex
 
-// say writes an event.
+// say prints an event.
 func say(format string, args ...any) {
 	stdout.Lock()
 	defer stdout.Unlock()
 	_, _ = fmt.Fprintf(os.Stdout, "@ %d %s\n", time.Now().UnixNano(), fmt.Sprintf(format, args...))
 }
 
-// control is what the commands act on.
+// control carries out the commands.
 type control struct {
 	node     *manager.Node
 	config   *manager.Config
@@ -84,7 +85,7 @@ type control struct {
 	settings map[string]*setting
 }
 
-// setting is how instances of an app behave.
+// setting says how instances of an app behave.
 type setting struct {
 	mu          sync.Mutex
 	fails       bool
@@ -92,7 +93,7 @@ type setting struct {
 	running     *app
 }
 
-// up tells when the node is through its barrier.
+// up reports when the node has passed its barrier.
 func (c *control) up(ctx context.Context) {
 	select {
 	case <-ctx.Done():
@@ -109,10 +110,11 @@ func (c *control) up(ctx context.Context) {
 	say("up")
 }
 
-// starvation is what others take for death: they miss three heartbeats.
+// starvation is how long a node may get no CPU time before others think that it is dead: they miss
+// three heartbeats.
 const starvation = 300 * time.Millisecond
 
-// watch tells when this process did not get the processor in time.
+// watch reports when this process got no CPU time for too long.
 func watch() {
 	for last := time.Now(); ; last = time.Now() {
 		time.Sleep(starvation / 3)
@@ -129,7 +131,7 @@ func (c *control) read() {
 			c.do(words)
 		}
 	}
-	os.Exit(1) // whoever started it has gone
+	os.Exit(1) // the test has ended
 }
 
 func (c *control) do(words []string) {
@@ -192,8 +194,7 @@ func (c *control) call(number, verb, name string, args []string) {
 	say("reply %s %s", number, result(err, name, word))
 }
 
-// distribution reads a Timeout in milliseconds and a list, equals with commas
-// between them.
+// distribution reads a Timeout in milliseconds and a list, with commas between equals.
 func distribution(words []string) (d manager.Distribution) {
 	ms, _ := strconv.Atoi(words[0])
 	d.Timeout = time.Duration(ms) * time.Millisecond
@@ -207,7 +208,7 @@ func distribution(words []string) (d manager.Distribution) {
 	return d
 }
 
-// with is the configuration with another distribution of one app.
+// with returns the configuration with another distribution of one app.
 func (c *control) with(a manager.App, d manager.Distribution) *manager.Config {
 	cfg := *c.config
 	cfg.Specs = policy.PutSpec(slices.Clone(cfg.Specs), cfg.Distribute(a, policy.Timeout(d.Timeout), d.Nodes))
@@ -230,7 +231,7 @@ type app struct {
 	name string
 	*setting
 	end  chan string
-	prep bool // tell of prep_stop
+	prep bool // report when PrepStop is called
 }
 
 var errBoom = errors.New(scenario.Boom)
@@ -262,7 +263,7 @@ func (a *app) StartPhase(_ context.Context, p manager.Phase, s manager.Start) er
 	return nil
 }
 
-// Included implements manager.Includer: the parts of an app do nothing but tell.
+// Included implements manager.Includer. The included applications only report what is called.
 func (a *app) Included(manager.App) manager.PhaseStarter { return a }
 
 func (a *app) PrepStop(context.Context) {

@@ -2,15 +2,16 @@ package checkers
 
 import (
 	"fmt"
+	"maps"
 	"slices"
 	"time"
 
-	"github.com/regent/regent/manager/machine"
 	"github.com/regent/regent/policy"
+	"github.com/regent/regent/policy/machine"
 	"github.com/regent/regent/policy/node"
 )
 
-// Life numbers the agent processes of a run; it begins at 1.
+// Life is the number of an agent process in this simulation; the first is 1.
 type Life int
 
 // Violation is one broken invariant.
@@ -21,29 +22,32 @@ type Violation struct {
 
 func (v *Violation) Error() string { return v.Rule + ": " + v.Detail }
 
-// Checker holds what has been seen so far. Facts are its methods.
+// Checker remembers what has happened so far. Its methods report one fact each.
 type Checker struct {
-	clock     func(Life) machine.Instant
-	lives     []agent // by Life; 0 is nobody
-	byNonce   map[policy.Nonce]Life
-	sessions  map[policy.Session]*session
-	nodes     map[node.Name]policy.SessionRecord
-	apps      map[policy.App]*app
-	instances []instance // those alive
-	cells     map[policy.Key]*held
-	buckets   int              // how many were lost
-	based     map[string]*held // by the id of a write: the value that its sender knew at its revision; nil: none
-	basedIDs  []string         // the oldest first
-	seq       policy.Revision  // of the latest write
-	kept, top policy.Revision  // what is above kept, up to top, may have been given more than once
-	err       *Violation
+	clock      func(Life) machine.Instant
+	lives      []agent // by Life; 0 is nobody
+	byNonce    map[policy.Nonce]Life
+	sessions   map[policy.Session]*session
+	nodes      map[node.Name]policy.SessionRecord
+	apps       map[policy.App]*app
+	instances  []instance // those alive
+	cells      map[policy.Key]*held
+	buckets    int              // how many buckets were lost so far
+	wasSetBack bool             // the store was set back, so two values may have had the same revision
+	based      map[string]*held // by the ID of a write: the value its sender knew at that revision; nil: none
+	basedIDs   []string         // the oldest first
+	seq        policy.Revision  // of the latest write
+	kept, top  policy.Revision  // revisions above kept, up to top, may have been used more than once
+	err        *Violation
 }
 
-// held is what the store holds by one key.
+// held is the value that the store has for one key.
 type held struct {
 	cell   policy.Cell
-	told   map[Life]bool // who was told of it
-	common bool          // it was the value once before, so that anybody may know it
+	told   map[Life]bool // which lives were told this value
+	common bool          // the key had this value before as well, so any life may know it
+	odd    bool          // it was written by somebody who is no node
+	spoilt bool          // written by somebody who is no node, and its epochs count for nothing
 }
 
 // agent is one agent process.
@@ -53,35 +57,33 @@ type agent struct {
 	barrier machine.Sync
 	heard   []node.Name
 	born    machine.Instant
-	bucket  int           // how many buckets had been lost before it
-	longest time.Duration // the longest lease that its disk knew of when it began
+	bucket  int           // how many buckets were lost before it began
+	longest time.Duration // the longest lease that its disk knew when it began
 	over    bool
-	renewID string // of the last registration or renewal sent
+	renewID string // ID of the last registration or renewal that it sent
 	sentAt  machine.Instant
 	rights  []right
 	read    map[policy.App]epochRead
 }
 
-// epochRead is what an agent has read of an app's epochs, at which revision.
+// epochRead is the highest epoch of an app that an agent has read, and the revision of that record.
 type epochRead struct {
 	rev  policy.Revision
 	high policy.Epoch
 }
 
-// session is one lease.
+// session is one session of a node, with its lease.
 type session struct {
 	life  Life
-	acked machine.Instant // t_send of the last acknowledged renewal
-	valid bool            // one was acknowledged at all
+	acked machine.Instant // when the last acknowledged renewal was sent
+	valid bool            // at least one renewal was acknowledged
 
-	shaken bool            // the store was set back behind it
-	until  machine.Instant // with that: when its node must have noticed
-	slept  bool            // its host stood still, clocks and all
-	woke   machine.Instant // with that: when it went on
+	shaken bool            // the store was set back and has lost the node's session or its renewals
+	until  machine.Instant // if shaken: when its node must have noticed
 }
 
-// New makes a checker of the given apps. clock reads the clock of the host
-// that a life runs on.
+// New makes a checker for the given apps. clock returns the time on the host of a life; this clock
+// also counts while the host is paused.
 func New(specs []*policy.Spec, clock func(Life) machine.Instant) *Checker {
 	c := &Checker{
 		clock: clock, lives: make([]agent, 1),
@@ -93,7 +95,7 @@ func New(specs []*policy.Spec, clock func(Life) machine.Instant) *Checker {
 	}
 	for _, s := range specs {
 		c.apps[s.App] = &app{
-			spec: s, ranOn: map[node.Name]policy.Epoch{},
+			name: s.App, ranOn: map[node.Name]policy.Epoch{},
 			allotted: map[policy.Epoch]policy.Nonce{}, ever: map[policy.Epoch]policy.Nonce{},
 		}
 	}
@@ -103,26 +105,25 @@ func New(specs []*policy.Spec, clock func(Life) machine.Instant) *Checker {
 // Err is the first violation, or nil.
 func (c *Checker) Err() *Violation { return c.err }
 
-// Fail records a violation that was found elsewhere; the first one stays.
+// Fail records a violation that somebody else has found. Only the first violation is kept.
 func (c *Checker) Fail(rule, format string, args ...any) {
 	if c.err == nil {
 		c.err = &Violation{Rule: rule, Detail: fmt.Sprintf(format, args...)}
 	}
 }
 
-// Booted says that an agent process has started. Lives are counted up.
-// longest is the longest lease that it knows of from its disk.
+// Booted says that an agent process has started. Each life has the next number. longest is the
+// longest lease that its disk knows.
 func (c *Checker) Booted(l Life, n node.Name, nonce policy.Nonce, lease policy.Lease, barrier machine.Sync, longest time.Duration) {
 	c.lives = append(c.lives, agent{node: n, lease: lease, barrier: barrier, bucket: c.buckets, longest: max(lease.TTL, longest)})
 	c.byNonce[nonce] = l
 	c.lives[l].born = c.clock(l)
 }
 
-// Died says that an agent process is gone. Its app processes may still be
-// there.
+// Died says that an agent process is gone. Its app processes may still exist.
 func (c *Checker) Died(l Life) { c.lives[l].over, c.lives[l].rights = true, nil }
 
-// Heard says that a heartbeat of another node was delivered.
+// Heard says that an agent got a heartbeat of another node.
 func (c *Checker) Heard(l Life, from node.Name) {
 	a := &c.lives[l]
 	if len(a.barrier.Mandatory)+len(a.barrier.Optional) == 0 {
@@ -133,7 +134,7 @@ func (c *Checker) Heard(l Life, from node.Name) {
 	}
 }
 
-// Sent says that an agent has handed a write to its client.
+// Sent says that an agent has given a write to its client.
 func (c *Checker) Sent(l Life, op machine.Op, req machine.RequestID, w *policy.Write) {
 	a := &c.lives[l]
 	h := c.cells[w.Cell.Key]
@@ -150,8 +151,8 @@ func (c *Checker) Sent(l Life, op machine.Op, req machine.RequestID, w *policy.W
 	c.claimSent(l, op, req, w)
 }
 
-// Acknowledged says that an agent was told that its write is applied. late
-// means that it had been told before that the outcome is unknown.
+// Acknowledged says that an agent was told that its write was applied. late: the agent had already
+// been told that the outcome is unknown.
 func (c *Checker) Acknowledged(l Life, op machine.Op, req machine.RequestID, w *policy.Write, late bool) {
 	c.tell(l, w.Cell)
 	if w.Cell.App != nil {
@@ -171,11 +172,9 @@ func (c *Checker) Acknowledged(l Life, op machine.Op, req machine.RequestID, w *
 	s := c.session(w.Cell.Node.Session, l)
 	s.acked = max(s.acked, a.sentAt)
 	s.valid = true
-	s.slept = s.slept && a.sentAt < s.woke // since then its clock has run
 }
 
-// Saw says that a cell was delivered to an agent by a read or by its picture
-// of the bucket.
+// Saw says that an agent got a cell, by a read or by its watch of the bucket.
 func (c *Checker) Saw(l Life, cell policy.Cell) {
 	c.tell(l, cell)
 	if cell.App != nil {
@@ -183,8 +182,8 @@ func (c *Checker) Saw(l Life, cell policy.Cell) {
 	}
 }
 
-// excused: the session's renewals were forgotten, and its node need not
-// have noticed yet.
+// excused reports whether the store has lost the session's renewals and its node need not have
+// noticed yet.
 func (s *session) excused(now machine.Instant) bool { return s.shaken && now <= s.until }
 
 func (c *Checker) session(id policy.Session, l Life) *session {
@@ -196,8 +195,8 @@ func (c *Checker) session(id policy.Session, l Life) *session {
 	return s
 }
 
-// Deadline is the instant, on the clock of the session's host, at which its
-// right to act ends; ok is false when it never had any.
+// Deadline is when the session's right to act ends, on the clock of its host. ok is false if the
+// session never had that right.
 func (c *Checker) Deadline(id policy.Session) (at machine.Instant, ok bool) {
 	s := c.sessions[id]
 	if s == nil || !s.valid {
@@ -206,16 +205,17 @@ func (c *Checker) Deadline(id policy.Session) (at machine.Instant, ok bool) {
 	return s.acked.Add(c.lives[s.life].lease.Fence()), true
 }
 
-// tell notes who was told of the value that a key has now.
+// tell notes that a life was told the present value of a key.
 func (c *Checker) tell(l Life, cell policy.Cell) {
 	if h := c.cells[cell.Key]; h != nil && h.cell.App == cell.App && h.cell.Node == cell.Node {
 		h.told[l] = true
-		c.lives[l].reads(cell)
+		if !h.spoilt {
+			c.lives[l].reads(cell)
+		}
 	}
 }
 
-// reads keeps the highest epoch of the records that an agent was told of, each
-// newer than those before.
+// reads keeps the highest epoch that an agent has read. Only newer records count.
 func (a *agent) reads(cell policy.Cell) {
 	if cell.App == nil || cell.Rev <= a.read[cell.App.App].rev {
 		return
@@ -226,7 +226,7 @@ func (a *agent) reads(cell policy.Cell) {
 	a.read[cell.App.App] = epochRead{cell.Rev, max(cell.App.High, a.read[cell.App.App].high)}
 }
 
-// Certifies says that a warden writes what follows from a value that it has read.
+// Certifies says that a warden writes a certificate, based on a value that it has read.
 func (c *Checker) Certifies(read policy.Cell, w *policy.Write) {
 	h := c.cells[w.Cell.Key]
 	if h != nil && h.cell.Node != read.Node {
@@ -235,7 +235,7 @@ func (c *Checker) Certifies(read policy.Cell, w *policy.Write) {
 	c.base(w, h)
 }
 
-// basedMax is how many writes are remembered; older ones have long landed.
+// basedMax is how many writes are remembered. Older ones have arrived long ago.
 const basedMax = 1 << 14
 
 func (c *Checker) base(w *policy.Write, h *held) {
@@ -253,10 +253,12 @@ func (c *Checker) base(w *policy.Write, h *held) {
 	}
 }
 
-// Applied says that the store has accepted a life's write, which then is the
-// value of its key, at a revision.
+// Applied says that the store has accepted a write, at revision rev.
 func (c *Checker) Applied(by Life, w *policy.Write, rev policy.Revision) {
 	stray := c.stray(w)
+	if h := c.cells[w.Cell.Key]; h != nil && h.odd {
+		c.forget(c.apps[policy.App(w.Cell.Key.Name)])
+	}
 	cell := w.Cell
 	cell.Rev = rev
 	c.seq = rev
@@ -271,17 +273,16 @@ func (c *Checker) Applied(by Life, w *policy.Write, rev policy.Revision) {
 	}
 }
 
-// stray: the write names a revision that was given twice, and when it was sent its
-// sender had not been told of the value that has it now. So it is about the one
-// before, which the store has forgotten, and no compare-and-set can tell them
-// apart.
+// stray reports whether a write replaces another value than its sender knew. This happens after the
+// store was set back: the same revision then belongs to another value, so compare-and-set can't
+// tell the two apart.
 func (c *Checker) stray(w *policy.Write) bool {
 	h := c.cells[w.Cell.Key]
 	knew, known := c.based[w.ID]
 	return known && h != nil && h != knew && !h.common && h.cell.Rev == w.Expect && w.Expect > c.kept && w.Expect <= c.top
 }
 
-// given: from now on what is above rev is given again.
+// given says that the store uses the revisions above rev once more.
 func (c *Checker) given(rev policy.Revision) {
 	if c.top == 0 {
 		c.kept = rev
@@ -290,8 +291,8 @@ func (c *Checker) given(rev policy.Revision) {
 	c.seq = rev
 }
 
-// Recreated says that the bucket was lost and that an empty one is in its
-// place. Epochs that no living node remembers may come again.
+// Recreated says that the bucket was lost and replaced by an empty one. Epochs that no living node
+// remembers may be used again.
 func (c *Checker) Recreated() {
 	c.buckets++
 	c.given(0)
@@ -320,13 +321,40 @@ func (c *Checker) nodeApplied(by Life, now *policy.SessionRecord) {
 		c.replaced(&was, now)
 	case was.State == policy.SessionLive && now.State != policy.SessionLive:
 		c.sessionEnded(by, &was, now.State)
-	case was.State != policy.SessionLive && now.Session == was.Session:
+	case was.State != policy.SessionLive && now.Session == was.Session && (now.State == policy.SessionLive || !c.wasSetBack):
 		c.Fail("I8", "session %s of %s was %s and is %s again", now.Session, now.Node, was.State, now.State)
 	}
 }
 
-// nodeStray: a session that others hold for live is gone, and its node can't know
-// that yet. One that is live again by such a write has to be ended once more.
+// Spoilt says that somebody who is no node has written an app's record. back: it is a value that
+// the record had before. Any other value counts for nothing, and nobody loses a right by it.
+func (c *Checker) Spoilt(cell policy.Cell, back bool) {
+	a := c.apps[policy.App(cell.Key.Name)]
+	c.seq = cell.Rev
+	c.cells[cell.Key] = &held{cell: cell, told: map[Life]bool{}, odd: true, spoilt: !back}
+	a.breaks("somebody has written into its record")
+	if back {
+		was := a.record
+		a.record = *cell.App
+		c.strayed(a, &was)
+	}
+}
+
+// forget is called when a node continues from a value that somebody else has written. Epochs that
+// no living agent has read may then be used again.
+func (c *Checker) forget(a *app) {
+	var known policy.Epoch
+	for i := range c.lives {
+		if l := &c.lives[i]; !l.over {
+			known = max(known, l.read[a.name].high)
+		}
+	}
+	maps.DeleteFunc(a.allotted, func(e policy.Epoch, _ policy.Nonce) bool { return e > known })
+	a.record.High, a.started = min(a.record.High, known), min(a.started, known)
+}
+
+// nodeStray handles a stray write of a session record. The session that was there before may be
+// lost, and its node can't know that yet.
 func (c *Checker) nodeStray(now *policy.SessionRecord) {
 	was := c.nodes[now.Node]
 	c.nodes[now.Node] = *now
@@ -349,7 +377,7 @@ func (c *Checker) replaced(was, now *policy.SessionRecord) {
 func (c *Checker) sessionEnded(by Life, was *policy.SessionRecord, state policy.SessionState) {
 	l := c.byNonce[was.Agent]
 	s := c.session(was.Session, l)
-	if at, ok := c.Deadline(was.Session); ok && state == policy.SessionExpired && !c.lives[l].over && c.clock(l) < at && !s.excused(c.clock(l)) && !s.slept {
+	if at, ok := c.Deadline(was.Session); ok && state == policy.SessionExpired && !c.lives[l].over && c.clock(l) < at && !s.excused(c.clock(l)) {
 		rule := "I8"
 		if ttl := c.lives[by].lease.TTL; ttl < c.lives[l].lease.TTL {
 			rule = "I9"

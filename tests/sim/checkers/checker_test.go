@@ -7,21 +7,20 @@ import (
 	"testing"
 	"time"
 
-	"github.com/regent/regent/manager/machine"
 	"github.com/regent/regent/policy"
+	"github.com/regent/regent/policy/machine"
 	"github.com/regent/regent/policy/node"
 )
 
-// What the checkers excuse ends where a real violation begins: each test has
-// both, side by side.
+// Each test runs twice: once with something that the checkers must excuse, and once with a
+// violation that looks almost the same.
 
 const (
 	n1, n2 = node.Name("n1@h"), node.Name("n2@h")
 	red    = policy.App("red")
 )
 
-// world tells a Checker what happens to two nodes and one app. All clocks are
-// one.
+// world tells a Checker what happens to two nodes and one app. All hosts have the same clock.
 type world struct {
 	t     *testing.T
 	c     *Checker
@@ -34,7 +33,7 @@ type world struct {
 
 func newWorld(t *testing.T) *world {
 	w := &world{t: t, now: machine.Instant(time.Hour), runs: map[Life]machine.RunID{}, cells: map[policy.Key]policy.Cell{}}
-	spec := &policy.Spec{App: red, Takeover: policy.Exclusive, Groups: [][]node.Name{{n1}, {n2}}}
+	spec := &policy.Spec{App: red, Takeover: policy.Exclusive, OnCrashLoop: policy.CrashStop, Groups: [][]node.Name{{n1}, {n2}}}
 	w.c = New([]*policy.Spec{spec}, func(Life) machine.Instant { return w.now })
 	return w
 }
@@ -61,8 +60,7 @@ func (w *world) agent(l Life) policy.Nonce {
 
 func (w *world) pass(d time.Duration) { w.now = w.now.Add(d) }
 
-// write is one that its sender bases on what the key holds now, if it was told of
-// that, else on another value at that revision.
+// write makes a write to the present revision of the key.
 func (w *world) write(cell policy.Cell) *policy.Write {
 	w.ids++
 	return &policy.Write{ID: fmt.Sprint("id", w.ids), Cell: cell, Expect: w.cells[cell.Key].Rev}
@@ -89,7 +87,7 @@ func (w *world) ok(l Life, op machine.Op, cell policy.Cell) *policy.Write {
 	return wr
 }
 
-// told tells a life of all that the store holds.
+// told tells a life everything that the store holds.
 func (w *world) told(l Life) {
 	for _, c := range w.cells {
 		w.c.Saw(l, c)
@@ -132,14 +130,14 @@ func (w *world) start(l Life, s policy.Session, e policy.Epoch) machine.RunID {
 	return w.runs[l]
 }
 
-// runs makes a life run the app.
+// run registers a life, claims the app and starts it.
 func (w *world) run(l Life, s policy.Session, e policy.Epoch) machine.RunID {
 	w.register(l, s)
 	w.claim(l, s, e)
 	return w.start(l, s, e)
 }
 
-// checkpoint is what a set back goes back to.
+// checkpoint is a state of the store that setBack can restore.
 type checkpoint struct {
 	rev   policy.Revision
 	cells map[policy.Key]policy.Cell
@@ -166,7 +164,7 @@ func (w *world) loseBucket() {
 	w.c.Recreated()
 }
 
-// excused demands that nothing was wrong; caught, that this was.
+// excused fails the test if there was a violation. caught fails it if there was none of that rule.
 func (w *world) excused() {
 	w.t.Helper()
 	if err := w.c.Err(); err != nil {
@@ -183,7 +181,7 @@ func (w *world) caught(rule string) {
 	}
 }
 
-// both runs a life of two nodes twice: with what is excused, and with what is not.
+// both runs a scenario twice: without a violation, then with one.
 func both(t *testing.T, name, rule string, live func(w *world, violate bool)) {
 	t.Helper()
 	t.Run(name, func(t *testing.T) {
@@ -207,7 +205,7 @@ func TestStray(t *testing.T) {
 		w.c.Died(a)
 		w.setBack(cp)
 		b := w.boot(n1, short)
-		w.register(b, "s2") // at the revision of s1
+		w.register(b, "s2") // this registration gets the revision that s1 had
 		if told {
 			w.told(a)
 		}
@@ -220,7 +218,7 @@ func TestStray(t *testing.T) {
 		cp := w.checkpoint()
 		w.claim(a, "s1", 1)
 		w.setBack(cp)
-		w.claim(b, "s2", 2) // at the revision of the first
+		w.claim(b, "s2", 2) // this claim gets the revision that the first claim had
 		w.start(b, "s2", 2)
 		if told {
 			w.told(a)
@@ -250,7 +248,7 @@ func TestStray(t *testing.T) {
 }
 
 func TestSetBack(t *testing.T) {
-	// forgotten runs the app on n1 by a claim that the store forgets.
+	// forgotten runs the app on n1 by a claim that the store then loses.
 	forgotten := func(w *world) (a, b Life, cp checkpoint) {
 		a, b = w.boot(n1, short), w.boot(n2, short)
 		w.register(a, "s1")
@@ -446,24 +444,27 @@ func TestLostBucket(t *testing.T) {
 }
 
 func TestPause(t *testing.T) {
-	both(t, "a host that was paused, until its lease is renewed", "I8", func(w *world, renewed bool) {
-		a, b := w.boot(n1, short), w.boot(n2, short)
-		w.register(a, "s1")
-		w.c.Slept(func(l Life) bool { return l == a })
-		if renewed {
-			w.renew(a, "s1")
-		}
-		w.told(b)
-		w.ok(b, machine.OpExpire, w.node(a, "s1", policy.SessionExpired))
-	})
-	both(t, "another host was", "I1", func(w *world, other bool) {
-		a, b := w.boot(n1, short), w.boot(n2, short)
-		w.register(b, "s2")
-		w.run(a, "s1", 1)
-		w.c.Slept(func(l Life) bool { return (l == b) == other })
+	// start lets b start the app that a runs, just when the paused host continues.
+	start := func(w *world, b, paused Life) {
+		w.c.Slept(func(l Life) bool { return l == paused })
 		w.c.apps[red].record.Owner = policy.Slot{}
+		w.register(b, "s2")
 		w.claim(b, "s2", 2)
 		w.start(b, "s2", 2)
+	}
+	both(t, "its lease ran out while its host was paused, and not another", "I1", func(w *world, other bool) {
+		a, b := w.boot(n1, short), w.boot(n2, short)
+		w.run(a, "s1", 1)
+		w.pass(short.TTL)
+		start(w, b, map[bool]Life{false: a, true: b}[other])
+	})
+	both(t, "nor while it has a lease", "I1", func(w *world, within bool) {
+		a, b := w.boot(n1, short), w.boot(n2, short)
+		w.run(a, "s1", 1)
+		if !within {
+			w.pass(short.TTL)
+		}
+		start(w, b, a)
 	})
 	both(t, "nobody is left who would end it: an expiry, not a certificate", "I4", func(w *world, dead bool) {
 		a, b := w.boot(n1, short), w.boot(n2, short)
@@ -495,21 +496,24 @@ func TestAlarm(t *testing.T) {
 	})
 }
 
-// an owner that was chosen by another specification stays, unless a node was
-// told to start the app since.
+// an owner keeps the app when the app's list changes, until a better node returns.
 func TestConvergedRespecified(t *testing.T) {
 	w := newWorld(t)
 	b := w.boot(n2, short)
 	w.register(b, "s2")
+	spec := &policy.Spec{App: red, Takeover: policy.Exclusive, Groups: [][]node.Name{{n1}, {n2}}}
 	rec := w.record(b, "s2", 1)
-	rec.App.Spec = "old"
+	rec.App.Spec = spec.Version()
 	w.ok(b, machine.OpClaim, rec)
 	w.start(b, "s2", 1)
-	st := Standing{Candidates: []node.Name{n1, n2}}
-	for spec, stays := range map[string]bool{"": false, "old": false, "new": true} {
-		st.Spec = spec
-		if why := w.c.Converged(red, st); (why == "") != stays || !stays && !strings.Contains(why, "are candidates") {
-			t.Errorf("specification %q: %q", spec, why)
+	for _, tc := range []struct {
+		changes         int
+		returned, stays bool
+	}{{0, false, false}, {1, false, true}, {1, true, false}} {
+		spec.Changes = tc.changes
+		why := w.c.Converged(red, Standing{Candidates: []node.Name{n1, n2}, Spec: spec, Returned: tc.returned})
+		if (why == "") != tc.stays || !tc.stays && !strings.Contains(why, "are candidates") {
+			t.Errorf("%+v: %q", tc, why)
 		}
 	}
 }

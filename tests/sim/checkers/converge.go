@@ -8,18 +8,17 @@ import (
 	"github.com/regent/regent/policy/node"
 )
 
-// Standing is what nodes say of one app in their heartbeats, when no fault is
-// left.
+// Standing is what the nodes say about one app in their heartbeats, when all faults have ended.
 type Standing struct {
-	Candidates []node.Name // up, permitted, started, not failed
+	Candidates []node.Name // up, permitted and started; the start did not fail
 	Idle       []node.Name // up and permitted, but not started there
 	Barred     []node.Name // up, but not permitted, or its start failed there
-	Moved      bool        // some command moved it at some time
-	Spec       string      // by which it is placed where no node was told to start it since; empty: whichever
+	Moved      bool        // a command has moved the app at some time
+	Returned   bool        // all candidates were told to start the app after its specification changed
+	Spec       *policy.Spec
 }
 
-// Converged is I5 and I6: it says why the app is not where it should be, or
-// returns "".
+// Converged checks I5 and I6. It says why the app is not where it should be, or returns "".
 func (c *Checker) Converged(name policy.App, st Standing) string {
 	a := c.apps[name]
 	rec := &a.record
@@ -37,8 +36,7 @@ func (c *Checker) Converged(name policy.App, st Standing) string {
 	return c.settled(a, &alive[0], st)
 }
 
-// Stopped is I5 after a stop everywhere: it says what is still there, or
-// returns "".
+// Stopped checks I5 after a stop on all nodes. It says what still runs, or returns "".
 func (c *Checker) Stopped(name policy.App) string {
 	a := c.apps[name]
 	if a.exists && a.record.Want != policy.WantStopped {
@@ -62,8 +60,8 @@ func (c *Checker) aliveOf(name policy.App) (alive []instance) {
 	return alive
 }
 
-// idle: nothing should run. unable means that no node can, so that a record
-// may still name an owner that has died.
+// idle checks that nothing runs. unable means that no node can run the app; then the record may
+// still name an owner that has died.
 func (c *Checker) idle(rec *policy.AppRecord, alive []instance, unable bool) string {
 	switch {
 	case len(alive) > 0:
@@ -77,34 +75,33 @@ func (c *Checker) idle(rec *policy.AppRecord, alive []instance, unable bool) str
 }
 
 func (a *app) absent(st Standing) string {
-	best := func(n node.Name) bool { return a.best(st.Candidates, n) }
 	awaited := func(n node.Name) bool {
-		return slices.ContainsFunc(st.Candidates, func(c node.Name) bool { return best(c) && a.spec.Better(n, c) })
+		return slices.ContainsFunc(st.Candidates, func(c node.Name) bool { return st.best(c) && st.Spec.Better(n, c) })
 	}
 	if a.record.First == policy.FirstWait && slices.ContainsFunc(st.Idle, awaited) {
 		return "" // a first start waits for a better node that has not been told to start
 	}
-	if owner := a.record.Owner.Node; a.spec.Timeout == policy.Infinite && owner != "" && !slices.Contains(st.Candidates, owner) {
+	if owner := a.record.Owner.Node; st.Spec.Timeout == policy.Infinite && slices.Contains(st.Spec.Nodes(), owner) && !slices.Contains(st.Candidates, owner) {
 		return "" // no failover with an infinite Timeout
 	}
-	return fmt.Sprintf("no instance, but %v could run it (owner %q, next %q, prev %q, first %q)",
-		st.Candidates, a.record.Owner.Node, a.record.Next.Node, a.record.Prev.Node, a.record.First)
+	return fmt.Sprintf("no instance, but %v could run it (owner %q, next %q, first %q)",
+		st.Candidates, a.record.Owner.Node, a.record.Next.Node, a.record.First)
 }
 
-// live: the session that a slot names has not ended.
+// live reports whether the session in a slot has not ended.
 func (c *Checker) live(s policy.Slot) bool {
 	n := c.nodes[s.Node]
 	return n.Session == s.Session && n.State == policy.SessionLive
 }
 
-func (a *app) best(candidates []node.Name, n node.Name) bool {
-	return !slices.ContainsFunc(candidates, func(c node.Name) bool { return a.spec.Better(c, n) })
+func (st *Standing) best(n node.Name) bool {
+	return !slices.ContainsFunc(st.Candidates, func(c node.Name) bool { return st.Spec.Better(c, n) })
 }
 
 func (c *Checker) settled(a *app, in *instance, st Standing) string {
 	rec := &a.record
-	respecified := st.Spec != "" && rec.Spec != "" && rec.Spec != st.Spec // that moves nothing by itself
-	free := a.spec.Takeover == policy.Never || rec.Pinned && st.Moved || respecified
+	respecified := !st.Returned && rec.Spec != "" && rec.Spec != st.Spec.Version() // this alone moves no app
+	free := st.Spec.Takeover == policy.Never || rec.Pinned && st.Moved || respecified
 	switch {
 	case !in.up:
 		return in.name() + " is still starting"
@@ -112,11 +109,11 @@ func (c *Checker) settled(a *app, in *instance, st Standing) string {
 		return fmt.Sprintf("%s runs, but the owner is %q", in.name(), rec.Owner.Node)
 	case rec.Phase != policy.PhaseRunning:
 		return in.name() + " runs, but the record says " + string(rec.Phase)
-	case !rec.Next.Empty() || !rec.Prev.Empty() && c.live(rec.Prev):
-		return fmt.Sprintf("%s runs, but next is %q and prev is %q", in.name(), rec.Next.Node, rec.Prev.Node)
+	case !rec.Next.Empty():
+		return fmt.Sprintf("%s runs, but next is %q", in.name(), rec.Next.Node)
 	case !slices.Contains(st.Candidates, in.node):
 		return in.name() + " runs on a node that may not run it"
-	case !free && !a.best(st.Candidates, in.node):
+	case !free && !st.best(in.node):
 		return fmt.Sprintf("%s runs, but %v are candidates", in.name(), st.Candidates)
 	}
 	return ""

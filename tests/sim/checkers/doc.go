@@ -1,61 +1,56 @@
-// Package checkers judges one life of a cluster by what could be seen from
-// outside: what was sent, what the store applied, what was answered, which
-// processes ran when. It knows nothing of the state of the machines.
+// Package checkers judges one life of a simulated cluster. It uses only what can be seen from
+// outside: what nodes sent, what the store applied and answered, and which processes ran when. It
+// does not look into the machines.
 //
-// The facts are told to a Checker one by one, in the order of real time; the
-// first broken invariant is kept as Err. The invariants are those of
-// docs/testing.md:
+// A Checker is told one fact after the other, in the order of real time. Err keeps the first broken
+// invariant. docs/testing.md explains the invariants:
 //
-//	I1  exclusive: at most one instance executes at any time; overlap: at most
-//	    two, and only an owner and a declared successor
+//	I1  at most one instance of an app executes at any time
 //	I2  an instance starts only in a valid session, under the latest claim of
-//	    its agent, which is known to have been applied and was not given up
-//	I3  epochs strictly grow over starts (restarts in place excepted), and no
-//	    epoch is allotted twice
-//	I4  an instance ends no later than t_send of the last acknowledged renewal
-//	    + FENCE + Kill + Late on the clock of its host
-//	I5  after faults have ended exactly one instance runs (none after a stop)
+//	    its agent; the agent knows that the claim was applied, and has not
+//	    given it up
+//	I3  each start has a higher epoch than the last one, except a restart in
+//	    place; no epoch is given to two claims
+//	I4  an instance ends at the latest FENCE + Kill + Late after the last
+//	    acknowledged renewal was sent, on the clock of its host
+//	I5  after the faults exactly one instance runs, or none after a stop
 //	I6  it runs on the best candidate, and then nothing moves any more
 //	I7  nothing starts before the barrier
-//	I8  a session is ended by others only when its right to act is over
-//	I9  that holds for observers with a shorter lease, too
+//	I8  others end a session only after its right to act is over
+//	I9  this also holds if the other node has a shorter lease
 //
-// And a node raises the alarm of a double owner only where one epoch was given
-// twice, the epochs of a record went back, or two may have run as documented.
+// A node may raise the alarm of a double owner only in three cases: one epoch was given twice, the
+// epochs of a record went back, or two instances may have run as documented.
 //
-// Where docs/protocol.md says that at most one does not hold, something is excused,
-// and nothing else (checker_test.go has each beside a violation that is caught):
+// docs/protocol.md names the cases in which two instances may run. The checkers excuse exactly
+// these. checker_test.go tests each beside a violation that must be caught.
 //
-//	what is excused                 why                                 until when
-//	--------------------------------------------------------------------------------------------
-//	shaken: an instance or a        the store was set back and has      its lease, renewed once more
-//	session beside others, or       forgotten its claim or renewals;    before it was over: 2 FENCE +
-//	ended by them                   its node can't know yet             Late + Kill, from the first
-//	                                                                    set back that forgot it; or
-//	                                                                    until it is renewed
-//	lost: a start by a claim that   the same                            the same, from that set back
-//	was forgotten
-//	stray: a write over a right     sent by what was forgotten, at a    that write; who loses by it
-//	that somebody has               revision given again, whose value   is shaken from then on
-//	                                its sender had not been told
-//	epochs above those that the     rule 7: nobody may remember them    for good; not for a node that
-//	store still has, given again                                        has started by one, or read of
-//	                                                                    one above it
-//	bygone: an epoch of a lost      rule 8: revisions and records       the end of the instance; on a
-//	bucket beside those of the new  begin anew                          node's disk they go on growing
-//	unknown: an instance of a lost  rule 8 waits for the longest lease  its fence (I4)
-//	bucket beside one of the new    known; a life that began later, by
-//	                                a shorter lease and with an empty
-//	                                disk, knows of none
-//	slept: a session ended before   its host was paused, clocks and     its next renewal that was sent
-//	its own clock says so           all; others count on                since
-//	excused: an instance that was   the same: nothing can know that in  its end: sim demands it within
-//	on a paused host                time                                a kill of going on
-//	excused: an instance that       agent and warden are gone, and the  its end, without which nobody
-//	outlives its node               kernel does not reach it            may certify (I4)
-//	frozen: not executing           it does nothing                     it executes again
-//	broken: alarms and findings of  two may have run; who sees the      for good: a record is read,
-//	the audit about an app          trace of it later is right          and evidence stored, any time
-//	respecified: not on the best    A-7: a specification that changed   a node is told to start it
-//	candidate                       moves nothing by itself
+//   - shaken: the store was set back and has lost the claim of an instance, or the renewals of
+//     a session. The node can't know that yet. Excused until the session is renewed, at most
+//     for 2 FENCE + Late + Kill after the first set back that lost it. In that time the lease
+//     is renewed once more and runs out.
+//   - lost: an instance starts by a claim that the store has lost in this way. Excused for the
+//     same time.
+//   - stray: a write replaces the right of another node. The store had lost what the sender
+//     knew and used the revision again for another value. Only this write is excused. Whoever
+//     loses a right by it is shaken from then on.
+//   - Epochs may be used again if the store has lost them (rule 7). A node that has started an
+//     app by an epoch, or has read it, must still not use a lower one.
+//   - bygone: an instance has an epoch from a lost bucket, and the new bucket begins with low
+//     epochs (rule 8). Excused until the instance ends. On the disk of a node the epochs still
+//     grow.
+//   - unknown: an instance from a lost bucket has a longer lease than a node knows that starts
+//     later, with a shorter lease and an empty disk. Rule 8 lets that node wait only for the
+//     longest lease that it knows. Excused until the fence of the instance (I4).
+//   - excused, after a pause: the host of an instance was paused with all its clocks, and the
+//     lease has run out. Nothing on the host can know that in time. Package sim demands that
+//     the instance ends within Late + Kill after the host continues.
+//   - excused, without a warden: agent and warden are gone, and the kernel does not kill the
+//     instance. Excused until it ends. Nobody may certify the death of its node before that
+//     (I4).
+//   - frozen: the instance executes nothing. Excused until it executes again.
+//   - broken: two instances of an app may have run. Later alarms and findings of the audit
+//     about this app are right, for good.
+//   - respecified: the app is not on the best candidate, because a changed specification alone
+//     moves nothing. Excused until a node is told to start the app.
 package checkers

@@ -5,71 +5,67 @@ import (
 	"slices"
 	"time"
 
-	"github.com/regent/regent/manager/machine"
 	"github.com/regent/regent/policy"
+	"github.com/regent/regent/policy/machine"
 	"github.com/regent/regent/policy/node"
 )
 
-// app is what has been seen of one app.
+// app is what the checker knows about one app.
 type app struct {
-	spec     *policy.Spec
+	name     policy.App
 	record   policy.AppRecord
 	exists   bool
 	allotted map[policy.Epoch]policy.Nonce
-	started  policy.Epoch                  // the highest epoch that was started under
-	ranOn    map[node.Name]policy.Epoch    // likewise on each node, which has it on disk whatever becomes of the store
-	ever     map[policy.Epoch]policy.Nonce // allotted, whatever became of the bucket
-	highest  policy.Epoch                  // likewise
-	broken   string                        // why its history may not be that of one owner at a time; empty: it is
+	started  policy.Epoch                  // the highest epoch of any start
+	ranOn    map[node.Name]policy.Epoch    // the highest epoch of any start on a node; the node keeps it on disk
+	ever     map[policy.Epoch]policy.Nonce // like allotted, but kept when the bucket is lost
+	highest  policy.Epoch                  // the highest epoch in any record, kept when the bucket is lost
+	broken   string                        // why there may have been two owners at a time; empty: there were not
 }
 
-// right is a claim or reservation that an agent knows to have been applied, or
-// has at least sent.
+// right is a claim that an agent has sent.
 type right struct {
-	app      policy.App
-	req      machine.RequestID // that asked for it
-	session  policy.Session
-	epoch    policy.Epoch
-	nonce    policy.Nonce
-	known    bool // acknowledged or read
-	latest   bool // no later claim was sent
-	reserved bool // began as a reservation (overlap)
-	started  bool
-	givenUp  bool
-	lost     bool            // the store was set back behind it
-	until    machine.Instant // with that: when its node must have noticed
-	bucket   int             // how many buckets had been lost when it was asked for
-	bygone   bool            // its bucket was lost
+	app     policy.App
+	req     machine.RequestID // the request that made the claim
+	session policy.Session
+	epoch   policy.Epoch
+	nonce   policy.Nonce
+	known   bool // acknowledged or read
+	latest  bool // the agent has sent no later claim
+	started bool
+	givenUp bool
+	lost    bool            // the store was set back and has lost this claim
+	until   machine.Instant // if lost: when its node must have noticed
+	bucket  int             // how many buckets were lost before the claim
+	bygone  bool            // its bucket was lost
 }
 
-// rightsMax bounds how many claims of one agent are remembered, per app: older
-// ones can only be stragglers.
+// rightsMax is how many claims of one agent are remembered, per app. Nothing but late messages can
+// refer to older ones.
 const rightsMax = 32
 
 // instance is one app process from the order to start it until it is gone.
 type instance struct {
-	life     Life
-	node     node.Name
-	run      machine.RunID
-	app      policy.App
-	session  policy.Session
-	epoch    policy.Epoch
-	reserved bool
-	restart  bool
-	up       bool // its start is complete
-	frozen   bool // alive, but not executing
-	shaken   bool // the store was set back behind its claim or its lease
-	until    machine.Instant
-	excused  bool // what ends it in time is lost, as the documents say it may be
-	bucket   int  // how many had been lost when its right was asked for
-	bygone   bool // started by a right of a bucket that was lost
-	unknown  bool // its lease was of such a bucket, and longer than somebody could know
+	life    Life
+	node    node.Name
+	run     machine.RunID
+	app     policy.App
+	session policy.Session
+	epoch   policy.Epoch
+	restart bool
+	up      bool // its start is complete
+	frozen  bool // it exists, but executes nothing
+	shaken  bool // the store was set back and has lost its claim or its lease
+	until   machine.Instant
+	excused bool // whatever would have ended it in time is gone; the documents allow this case
+	bucket  int  // how many buckets were lost before its claim
+	bygone  bool // its claim was in a bucket that was lost
+	unknown bool // its lease was in a lost bucket and was longer than another node could know
 }
 
-// unknowable: rule 8 waits for the longest lease that a node knows of. One whose
-// life began when o's bucket was lost already has read of no lease in it, and o may
-// run by a longer one than its own, and than those on its disk: until that is over,
-// as I4 says.
+// unknowable reports whether in could not know how long the lease of o is. After the loss of a
+// bucket, a node waits for the longest lease that it knows (rule 8). A node that started after the
+// loss has read no lease in the old bucket. The instance o may then run until its fence (I4).
 func (c *Checker) unknowable(o, in *instance) bool {
 	of, by := &c.lives[o.life], &c.lives[in.life]
 	return o.app == in.app && o.bucket < by.bucket && of.lease.TTL > by.longest
@@ -79,20 +75,18 @@ func (in *instance) name() string {
 	return fmt.Sprintf("%s@%s run %d epoch %d", in.app, in.node, in.run, in.epoch)
 }
 
-// claimSent keeps the rights of an agent in step with what it asks for.
+// claimSent updates the rights of an agent when it sends a write.
 func (c *Checker) claimSent(l Life, op machine.Op, req machine.RequestID, w *policy.Write) {
 	a, rec := &c.lives[l], w.Cell.App
 	switch op {
 	case machine.OpClaim, machine.OpRecreate:
-		c.claims(a, rec.App, req, rec.Owner, false)
+		c.claims(a, rec.App, req, rec.Owner)
 	case machine.OpReassert:
 		going := slices.ContainsFunc(a.rights, func(r right) bool { return r.app == rec.App && r.latest && r.started && !r.givenUp })
-		if r := c.claims(a, rec.App, req, rec.Owner, false); r != nil {
-			r.started = going // what runs goes on by it: the next start is one in place
+		if r := c.claims(a, rec.App, req, rec.Owner); r != nil {
+			r.started = going // the running app continues under the new claim; its next start is a restart in place
 		}
-	case machine.OpReserve:
-		c.claims(a, rec.App, req, rec.Next, true)
-	case machine.OpRelease, machine.OpClearNext, machine.OpClearPrev:
+	case machine.OpRelease, machine.OpClearNext:
 		for i := range a.rights {
 			if r := &a.rights[i]; r.app == rec.App && r.latest {
 				r.givenUp = true
@@ -101,12 +95,12 @@ func (c *Checker) claimSent(l Life, op machine.Op, req machine.RequestID, w *pol
 	}
 }
 
-// claims returns the new right; nil: it is an old one.
-func (c *Checker) claims(a *agent, app policy.App, req machine.RequestID, s policy.Slot, reserved bool) *right {
+// claims returns the new right, or nil if the claim was sent before.
+func (c *Checker) claims(a *agent, app policy.App, req machine.RequestID, s policy.Slot) *right {
 	for i := range a.rights {
 		r := &a.rights[i]
 		if r.app == app && r.epoch == s.Epoch && r.nonce == s.Nonce {
-			return nil // a repeat
+			return nil // the same claim, sent again
 		}
 	}
 	if len(a.rights) >= rightsMax*(1+len(c.apps)) {
@@ -117,7 +111,7 @@ func (c *Checker) claims(a *agent, app policy.App, req machine.RequestID, s poli
 			a.rights[i].latest = false
 		}
 	}
-	a.rights = append(a.rights, right{bucket: c.buckets, app: app, req: req, session: s.Session, epoch: s.Epoch, nonce: s.Nonce, latest: true, reserved: reserved})
+	a.rights = append(a.rights, right{bucket: c.buckets, app: app, req: req, session: s.Session, epoch: s.Epoch, nonce: s.Nonce, latest: true})
 	return &a.rights[len(a.rights)-1]
 }
 
@@ -128,20 +122,17 @@ func (c *Checker) learnRight(l Life, rec *policy.AppRecord) {
 		if r.app != rec.App || r.known {
 			continue
 		}
-		for _, s := range [2]policy.Slot{rec.Owner, rec.Next} {
-			if s.Session == r.session && s.Epoch == r.epoch && s.Nonce == r.nonce {
-				r.known = true
-			}
+		if s := rec.Owner; s.Session == r.session && s.Epoch == r.epoch && s.Nonce == r.nonce {
+			r.known = true
 		}
 	}
 }
 
-// confirmRight: an acknowledged write that is no claim shows that the claim it
-// carries is the record's still, and voids one that was sent before it and
-// refused or never answered.
+// confirmRight handles an acknowledged write that is no claim. The claim in this record is still
+// valid. Claims that were sent earlier, and refused or never answered, are void.
 func (c *Checker) confirmRight(l Life, op machine.Op, req machine.RequestID, rec *policy.AppRecord) {
 	switch op {
-	case machine.OpClaim, machine.OpReserve, machine.OpReassert, machine.OpRecreate:
+	case machine.OpClaim, machine.OpReassert, machine.OpRecreate:
 		return
 	}
 	a := &c.lives[l]
@@ -159,17 +150,17 @@ func (c *Checker) confirmRight(l Life, op machine.Op, req machine.RequestID, rec
 	}
 }
 
-// Starting says that an agent has ordered an instance to start. It reports
-// whether that is a restart in place, and whether another instance is alive.
-func (c *Checker) Starting(l Life, run machine.RunID, name policy.App, s policy.Session, e policy.Epoch) (restart, beside bool) {
+// Starting says that an agent has ordered an instance to start. It reports whether this is a
+// restart in place.
+func (c *Checker) Starting(l Life, run machine.RunID, name policy.App, s policy.Session, e policy.Epoch) (restart bool) {
 	a := &c.lives[l]
 	in := instance{life: l, node: a.node, run: run, app: name, session: s, epoch: e}
 	c.checkBarrier(a, &in)
 	c.checkRight(a, &in)
 	c.checkEpoch(c.apps[name], &in)
-	beside = c.checkTogether(c.apps[name].spec, &in)
+	c.checkTogether(&in)
 	c.instances = append(c.instances, in)
-	return in.restart, beside
+	return in.restart
 }
 
 // Up says that an instance's start is complete.
@@ -183,7 +174,7 @@ func (c *Checker) find(l Life, run machine.RunID) int {
 	return slices.IndexFunc(c.instances, func(in instance) bool { return in.life == l && in.run == run })
 }
 
-// checkBarrier is I7.
+// checkBarrier checks I7.
 func (c *Checker) checkBarrier(a *agent, in *instance) {
 	b := &a.barrier
 	if !b.Defined {
@@ -198,9 +189,9 @@ func (c *Checker) checkBarrier(a *agent, in *instance) {
 	}
 }
 
-// checkRight is I2.
+// checkRight checks I2.
 func (c *Checker) checkRight(a *agent, in *instance) {
-	if at, ok := c.Deadline(in.session); !ok || c.clock(in.life) >= at {
+	if c.Overdue(in.life, in.session) {
 		c.Fail("I2", "%s started in session %s that is not valid", in.name(), in.session)
 	}
 	i := slices.IndexFunc(a.rights, func(r right) bool {
@@ -219,7 +210,7 @@ func (c *Checker) checkRight(a *agent, in *instance) {
 	case r.givenUp:
 		c.Fail("I2", "%s started under a claim that was given up", in.name())
 	}
-	in.restart, in.reserved, in.bucket, in.bygone = r.started, r.reserved, r.bucket, r.bygone
+	in.restart, in.bucket, in.bygone = r.started, r.bucket, r.bygone
 	if r.lost {
 		in.shaken, in.until = true, r.until
 	} else if s := c.sessions[in.session]; s != nil && s.shaken {
@@ -228,7 +219,7 @@ func (c *Checker) checkRight(a *agent, in *instance) {
 	r.started = true
 }
 
-// checkEpoch is I3 for starts.
+// checkEpoch checks I3 for starts.
 func (c *Checker) checkEpoch(a *app, in *instance) {
 	if in.restart {
 		return
@@ -241,7 +232,7 @@ func (c *Checker) checkEpoch(a *app, in *instance) {
 		c.Fail("I3", "%s started, and its node has read of epoch %d", in.name(), e.high)
 	}
 	if in.shaken || in.bygone {
-		return // its epoch says nothing about those of the store that there is now
+		return // its epoch comes from an earlier state of the store and can't be compared
 	}
 	if in.epoch <= a.started {
 		c.Fail("I3", "%s started after epoch %d", in.name(), a.started)
@@ -249,9 +240,8 @@ func (c *Checker) checkEpoch(a *app, in *instance) {
 	a.started = max(a.started, in.epoch)
 }
 
-// checkTogether is I1.
-func (c *Checker) checkTogether(s *policy.Spec, in *instance) bool {
-	others := 0
+// checkTogether checks I1.
+func (c *Checker) checkTogether(in *instance) {
 	for i := range c.instances {
 		o := &c.instances[i]
 		if c.unknowable(o, in) {
@@ -261,17 +251,12 @@ func (c *Checker) checkTogether(s *policy.Spec, in *instance) bool {
 		if o.app != in.app || o.frozen || o.excused || o.unknown || c.tolerated(o) || in.shaken {
 			continue
 		}
-		others++
-		declared := s.Takeover == policy.Overlap && o.node != in.node && (in.reserved || o.reserved && in.restart)
-		if others > 1 || !declared {
-			c.Fail("I1", "%s started beside %s", in.name(), o.name())
-		}
+		c.Fail("I1", "%s started beside %s", in.name(), o.name())
 	}
-	return others > 0
 }
 
-// Gone says that an instance's processes do not exist any more. Of one that
-// stood still and never executed again, at is when it stopped executing.
+// Gone says that all processes of an instance are gone. If the instance was frozen and never
+// executed again, at is when it froze.
 func (c *Checker) Gone(l Life, run machine.RunID, at machine.Instant) {
 	i := c.find(l, run)
 	if i < 0 {
@@ -281,7 +266,7 @@ func (c *Checker) Gone(l Life, run machine.RunID, at machine.Instant) {
 	c.instances = slices.Delete(c.instances, i, i+1)
 }
 
-// checkFence is I4.
+// checkFence checks I4.
 func (c *Checker) checkFence(in *instance, at machine.Instant) {
 	deadline, ok := c.Deadline(in.session)
 	lease := &c.lives[in.life].lease
@@ -290,7 +275,7 @@ func (c *Checker) checkFence(in *instance, at machine.Instant) {
 	}
 }
 
-// Sweep checks I4 for what is alive and executing now.
+// Sweep checks I4 for all instances that execute now.
 func (c *Checker) Sweep() {
 	for i := range c.instances {
 		if in := &c.instances[i]; !in.frozen {
@@ -308,15 +293,15 @@ func (c *Checker) Froze(l Life) {
 	}
 }
 
-// Wiped says that a node has lost its disk, and what it remembered.
+// Wiped says that a node has lost its disk.
 func (c *Checker) Wiped(n node.Name) {
 	for _, a := range c.apps {
 		delete(a.ranOn, n)
 	}
 }
 
-// tolerated: the store had forgotten this instance's right. It ends when its
-// node notices, at the latest with the lease that was renewed once more.
+// tolerated reports whether an instance may still run although the store has lost its claim. Its
+// node must notice by in.until.
 func (c *Checker) tolerated(in *instance) bool {
 	if in.shaken && c.clock(in.life) > in.until {
 		c.Fail("rule 9", "%s runs although the store was set back behind it, %v after it should have been noticed", in.name(), c.clock(in.life).Sub(in.until))
@@ -324,8 +309,9 @@ func (c *Checker) tolerated(in *instance) bool {
 	return in.shaken
 }
 
-// SetBack says that the store was set back, and what it holds now.
+// SetBack says that the store was set back, and which cells it holds now.
 func (c *Checker) SetBack(cells []policy.Cell) {
+	c.wasSetBack = true
 	was := c.nodes
 	c.nodes = map[node.Name]policy.SessionRecord{}
 	for _, a := range c.apps {
@@ -342,7 +328,7 @@ func (c *Checker) SetBack(cells []policy.Cell) {
 		}
 	}
 	for _, a := range c.apps {
-		a.started = min(a.started, a.record.High) // what is above may be given again
+		a.started = min(a.started, a.record.High) // higher epochs may be used again
 		for e := range a.allotted {
 			if e > a.record.High {
 				delete(a.allotted, e)
@@ -373,8 +359,8 @@ func (c *Checker) SetBack(cells []policy.Cell) {
 	}
 }
 
-// restore makes what a store that was set back holds the values of its keys. Those
-// that are so again may be known to anybody.
+// restore makes the cells of a store that was set back the present values. Any life may know a
+// value that was there before.
 func (c *Checker) restore(cells []policy.Cell) {
 	var seq policy.Revision
 	now := map[policy.Key]*held{}
@@ -393,7 +379,7 @@ func (c *Checker) restore(cells []policy.Cell) {
 	c.given(seq)
 }
 
-// unsettle: the store has forgotten by what an instance runs.
+// unsettle marks an instance whose claim or session the store has lost.
 func (c *Checker) unsettle(in *instance) {
 	if !in.shaken {
 		in.shaken, in.until = true, c.noticed(in.life)
@@ -401,14 +387,14 @@ func (c *Checker) unsettle(in *instance) {
 	c.apps[in.app].breaks("the store was set back behind an instance")
 }
 
-// noticed is by when a life knows, at the latest, that the store has forgotten its
-// lease or a claim: its lease is over then, renewed once more before it was.
+// noticed is the latest time at which a life knows that the store has lost its session or a claim.
+// In the worst case the lease was renewed once more, and then runs out.
 func (c *Checker) noticed(l Life) machine.Instant {
 	lease := c.lives[l].lease
 	return c.clock(l).Add(2*lease.Fence() + lease.Late + lease.Kill)
 }
 
-// shake: the store no longer has a session, which its node can't know yet.
+// shake marks a session that the store has lost. Its node can't know that yet.
 func (c *Checker) shake(id policy.Session) {
 	s := c.sessions[id]
 	if s == nil {
@@ -424,8 +410,8 @@ func (c *Checker) shake(id policy.Session) {
 	}
 }
 
-// renewed: the store has a session again that was set back, and so what runs by
-// claims that it has, too, is as good as before.
+// renewed says that the store has a lost session again. Instances whose claims are in the store too
+// are then as good as before.
 func (c *Checker) renewed(id policy.Session) {
 	s := c.sessions[id]
 	if s == nil || !s.shaken {
@@ -442,49 +428,43 @@ func (c *Checker) renewed(id policy.Session) {
 func (a *app) holds(s policy.Session, e policy.Epoch) bool { return holds(&a.record, s, e) }
 
 func holds(rec *policy.AppRecord, s policy.Session, e policy.Epoch) bool {
-	for _, slot := range [...]policy.Slot{rec.Owner, rec.Next, rec.Prev} {
-		if slot.Session == s && slot.Epoch == e {
-			return true
-		}
-	}
-	return false
+	return rec.Owner.Session == s && rec.Owner.Epoch == e
 }
 
-// restored: a claim that is applied is not lost, whatever happened before.
+// restored marks a claim as not lost when the store has applied it.
 func (c *Checker) restored(now *policy.AppRecord) {
-	for _, slot := range [2]policy.Slot{now.Owner, now.Next} {
-		s := c.sessions[slot.Session]
-		if s == nil {
-			continue
-		}
-		rights := c.lives[s.life].rights
-		for i := range rights {
-			if r := &rights[i]; r.lost && r.app == now.App && r.nonce == slot.Nonce {
-				r.lost = false
-			}
+	s := c.sessions[now.Owner.Session]
+	if s == nil {
+		return
+	}
+	rights := c.lives[s.life].rights
+	for i := range rights {
+		if r := &rights[i]; r.lost && r.app == now.App && r.nonce == now.Owner.Nonce {
+			r.lost = false
 		}
 	}
 }
 
-// Slept says that a host which could not know how long it was paused goes on:
-// what is left there of its lives' sessions is over, and notices it now.
+// Slept says that a host continues after it was paused with its clocks. Instances there whose lease
+// has run out are excused: their nodes need a moment to notice.
 func (c *Checker) Slept(on func(Life) bool) {
-	for _, s := range c.sessions {
-		if on(s.life) && !c.lives[s.life].over {
-			s.slept, s.woke = true, c.clock(s.life)
-		}
-	}
 	for i := range c.instances {
-		if in := &c.instances[i]; on(in.life) {
+		in := &c.instances[i]
+		if on(in.life) && c.Overdue(in.life, in.session) {
 			in.excused = true
 			c.apps[in.app].breaks("the host of an instance was paused")
 		}
 	}
 }
 
-// Excuse says that nobody is left who would end an instance in time: it is no
-// argument against what others do by its lease. A certificate still needs its
-// end.
+// Overdue reports whether a session's right to act has ended.
+func (c *Checker) Overdue(l Life, id policy.Session) bool {
+	at, ok := c.Deadline(id)
+	return !ok || c.clock(l) >= at
+}
+
+// Excuse says that nobody is left who would kill an instance in time. Others may then run the app
+// beside it. A certificate still needs the end of the instance.
 func (c *Checker) Excuse(l Life, run machine.RunID) {
 	if i := c.find(l, run); i >= 0 {
 		c.instances[i].excused = true
@@ -492,7 +472,7 @@ func (c *Checker) Excuse(l Life, run machine.RunID) {
 	}
 }
 
-// ThawedRest says that what is left of dead lives on a host executes again.
+// ThawedRest says that processes of dead lives on a host execute again.
 func (c *Checker) ThawedRest(on func(Life) bool) {
 	for i := range c.instances {
 		if in := &c.instances[i]; in.frozen && on(in.life) {
@@ -501,7 +481,7 @@ func (c *Checker) ThawedRest(on func(Life) bool) {
 	}
 }
 
-// Thawed says that what is left of a life's instances executes again.
+// Thawed says that the instances of a life execute again.
 func (c *Checker) Thawed(l Life) {
 	for i := range c.instances {
 		in := &c.instances[i]
@@ -511,16 +491,15 @@ func (c *Checker) Thawed(l Life) {
 		in.frozen = false
 		for j := range c.instances {
 			o := &c.instances[j]
-			if j != i && o.app == in.app && !o.frozen && !in.excused && !o.excused && !in.unknown && !o.unknown && !c.tolerated(in) && !c.tolerated(o) && c.apps[in.app].spec.Takeover != policy.Overlap {
+			if j != i && o.app == in.app && !o.frozen && !in.excused && !o.excused && !in.unknown && !o.unknown && !c.tolerated(in) && !c.tolerated(o) {
 				c.Fail("I1", "%s woke up beside %s", in.name(), o.name())
 			}
 		}
 	}
 }
 
-// appApplied checks I3 for claims, and that nobody gives away or takes a right
-// whose instance still executes. A stray write may do so: rule 9 ends who has lost
-// his right by it, and what it says of epochs is of the store before.
+// appApplied checks I3 for claims. It also checks that nobody gives away or takes a right while its
+// instance still executes. A stray write may do so; rule 9 ends the instance that lost its right.
 func (c *Checker) appApplied(now *policy.AppRecord, stray bool) {
 	a := c.apps[now.App]
 	was := a.record
@@ -531,80 +510,74 @@ func (c *Checker) appApplied(now *policy.AppRecord, stray bool) {
 		c.strayed(a, &was)
 		return
 	}
-	if now.High < was.High || now.Owner.Epoch > now.High || now.Next.Epoch > now.High {
-		c.Fail("I3", "%s: highest epoch %d after %d (owner %d, next %d)", now.App, now.High, was.High, now.Owner.Epoch, now.Next.Epoch)
+	if now.High < was.High || now.Owner.Epoch > now.High || now.High > policy.EpochMax {
+		c.Fail("I3", "%s: highest epoch %d after %d (owner %d)", now.App, now.High, was.High, now.Owner.Epoch)
 	}
 	c.allot(a, now.Owner)
-	if a.spec.Takeover == policy.Overlap {
-		c.allot(a, now.Next)
-	}
 	if now.Owner.Session == was.Owner.Session || was.Owner.Empty() {
 		return
 	}
 	for i := range c.instances {
 		in := &c.instances[i]
-		if in.app == now.App && in.session == was.Owner.Session && !in.frozen && !in.excused && !in.shaken && now.Prev.Session != in.session {
+		if in.app == now.App && in.session == was.Owner.Session && !in.frozen && !in.excused && !in.shaken {
 			c.Fail("A1/A3", "%s: owner %s replaced by %q while %s is alive", now.App, was.Owner.Node, now.Owner.Node, in.name())
 		}
 	}
 }
 
-// strayed: the rights that were in a record were written over.
+// strayed handles a stray write that has replaced an app's record, with the rights in it.
 func (c *Checker) strayed(a *app, was *policy.AppRecord) {
 	over := func(s policy.Session, e policy.Epoch) bool { return holds(was, s, e) && !a.holds(s, e) }
 	a.breaks("a write from before the store was set back found its revision given again")
 	a.started = min(a.started, a.record.High)
-	for _, s := range [2]policy.Slot{a.record.Owner, a.record.Next} {
-		if s.Epoch != 0 && !s.Empty() {
-			a.allotted[s.Epoch] = s.Nonce
-		}
+	if s := a.record.Owner; s.Epoch != 0 && !s.Empty() {
+		a.allotted[s.Epoch] = s.Nonce
 	}
 	for i := range c.lives {
 		for j := range c.lives[i].rights {
-			if r := &c.lives[i].rights[j]; r.app == a.spec.App && !r.lost && over(r.session, r.epoch) {
+			if r := &c.lives[i].rights[j]; r.app == a.name && !r.lost && over(r.session, r.epoch) {
 				r.lost, r.until = true, c.noticed(Life(i))
 			}
 		}
 	}
 	for i := range c.instances {
-		if in := &c.instances[i]; in.app == a.spec.App && over(in.session, in.epoch) {
+		if in := &c.instances[i]; in.app == a.name && over(in.session, in.epoch) {
 			c.unsettle(in)
 		}
 	}
 }
 
-// follow keeps what an alarm is judged by: that a lost bucket makes epochs come
-// again breaks no rule of the store, and is what an alarm is for.
+// follow notes when epochs repeat or go back. A lost bucket may cause this without breaking a rule,
+// but then a node is right to raise an alarm.
 func (a *app) follow(now *policy.AppRecord) {
 	if now.High < a.highest {
 		a.breaks(fmt.Sprintf("highest epoch %d after %d", now.High, a.highest))
 	}
 	a.highest = max(a.highest, now.High)
-	for _, s := range [2]policy.Slot{now.Owner, now.Next} {
-		if s.Epoch == 0 || s.Nonce == "" {
-			continue
-		}
-		if n, ok := a.ever[s.Epoch]; ok && n != s.Nonce {
-			a.breaks(fmt.Sprintf("epoch %d was given to two claims", s.Epoch))
-		}
-		a.ever[s.Epoch] = s.Nonce
+	s := now.Owner
+	if s.Epoch == 0 || s.Nonce == "" {
+		return
 	}
+	if n, ok := a.ever[s.Epoch]; ok && n != s.Nonce {
+		a.breaks(fmt.Sprintf("epoch %d was given to two claims", s.Epoch))
+	}
+	a.ever[s.Epoch] = s.Nonce
 }
 
-// breaks notes the first thing after which two may run.
+// breaks notes the first reason why two instances may run.
 func (a *app) breaks(why string) {
 	if a.broken == "" {
 		a.broken = why
 	}
 }
 
-// Broken reports whether the history of an app may be that of more than one
-// owner at a time, as after the loss of a bucket or the pause of a host.
+// Broken reports whether an app may have had more than one owner at a time, for example after the
+// loss of a bucket or the pause of a host.
 func (c *Checker) Broken(name policy.App) bool {
 	return c.apps[name] != nil && c.apps[name].broken != ""
 }
 
-// Alarmed judges an alarm: a node says that an app has two owners.
+// Alarmed checks an alarm of a node that an app has two owners.
 func (c *Checker) Alarmed(n node.Name, name policy.App, why string) {
 	if c.apps[name].broken == "" {
 		c.Fail("alarm", "%s raises an alarm for nothing: %s: %s", n, name, why)
@@ -616,7 +589,7 @@ func (c *Checker) allot(a *app, s policy.Slot) {
 		return
 	}
 	if n, ok := a.allotted[s.Epoch]; ok && n != s.Nonce {
-		c.Fail("I3", "%s: epoch %d was allotted to two claims", a.spec.App, s.Epoch)
+		c.Fail("I3", "%s: epoch %d was allotted to two claims", a.name, s.Epoch)
 	}
 	a.allotted[s.Epoch] = s.Nonce
 }

@@ -1,0 +1,52 @@
+package bus
+
+import (
+	"net"
+	"testing"
+
+	"github.com/nats-io/nats.go"
+)
+
+// elsewhere is a connection that seems to lead from one address to another.
+type elsewhere struct {
+	net.Conn
+	from, to string
+}
+
+type address string
+
+func (address) Network() string  { return "tcp" }
+func (a address) String() string { return string(a) }
+
+func (e elsewhere) LocalAddr() net.Addr  { return address(e.from) }
+func (e elsewhere) RemoteAddr() net.Addr { return address(e.to) }
+
+func (e elsewhere) Dial(network, addr string) (net.Conn, error) {
+	conn, err := net.Dial(network, addr)
+	e.Conn = conn
+	return e, err
+}
+
+// Only what crosses the network without TLS is worth a warning.
+func TestClearText(t *testing.T) {
+	ours := newAuthority(t)
+	plain, secure := startServer(t), startServer(t, withTLS(ours.config(t)))
+	for _, c := range []struct {
+		url, from, to, want string
+		opts                []nats.Option
+	}{
+		{plain.ClientURL(), "10.0.0.1:5", "10.0.0.2:4222", "10.0.0.2:4222", nil},
+		{plain.ClientURL(), "10.0.0.2:5", "10.0.0.2:4222", "", nil},
+		{plain.ClientURL(), "127.0.0.1:5", "127.0.0.2:4222", "", nil},
+		{secure.ClientURL(), "10.0.0.1:5", "10.0.0.2:4222", "", []nats.Option{nats.Secure(ours.config(t))}},
+	} {
+		nc, err := nats.Connect(c.url, append(c.opts, nats.SetCustomDialer(elsewhere{nil, c.from, c.to}))...)
+		if err != nil {
+			t.Fatal(err)
+		}
+		if got := ClearText(nc); got != c.want {
+			t.Errorf("from %s to %s: %q, want %q", c.from, c.to, got, c.want)
+		}
+		nc.Close()
+	}
+}

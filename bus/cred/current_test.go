@@ -1,0 +1,85 @@
+package cred
+
+import (
+	"crypto/tls"
+	"testing"
+
+	"github.com/nats-io/jwt/v2"
+
+	"github.com/regent/regent/tests/testcookie"
+)
+
+// endConfig is the configuration of one end.
+func endConfig(r *CurrentAuthority) *tls.Config {
+	return r.TLSConfig(func(a *Authority) (tls.Certificate, error) { return a.NewLeaf("n1@h") }, nil)
+}
+
+// After Set an end shows and demands another cookie at the next handshake,
+// at both ends, without a new configuration.
+func TestCurrentAuthority(t *testing.T) {
+	old, other := mustDerive(t, good, "default"), mustDerive(t, testcookie.Of("other"), "default")
+	server, client := NewCurrentAuthority(old), NewCurrentAuthority(old)
+	serves, dials := endConfig(server), endConfig(client)
+	meet := func(want bool, when string) {
+		t.Helper()
+		if _, cerr, serr := handshake(t, dials, serves); (cerr == nil && serr == nil) != want {
+			t.Errorf("%s: they meet should be %v: %v, %v", when, want, cerr, serr)
+		}
+	}
+	meet(true, "both with the old one")
+	server.Set(old.Accepting(other))
+	meet(true, "the server accepts the new one too")
+	client.Set(other.Accepting(old))
+	meet(true, "the client shows the new one")
+	server.Set(other)
+	client.Set(other)
+	meet(true, "both with the new one")
+	client.Set(old)
+	meet(false, "a client with the old one")
+	client.Set(old.Accepting(other))
+	meet(false, "a client that shows the old one")
+	server.Set(old)
+	client.Set(other)
+	meet(false, "a server with the old one")
+	client.Set(old)
+	meet(true, "both back")
+}
+
+// A login that was renewed has the key it had, and is let in by the other cookie
+// with the configuration it has given out before.
+func TestLoginIsRenewed(t *testing.T) {
+	old := mustDerive(t, good, "default")
+	other := mustDerive(t, testcookie.Of("other"), "default")
+	login := mustLogin(t, old)
+	dir := t.TempDir()
+	if err := login.Write(dir); err != nil {
+		t.Fatal(err)
+	}
+	config := login.TLS()
+	before, err := login.Token()
+	if err != nil {
+		t.Fatal(err)
+	}
+	if err := login.Renew(other); err != nil {
+		t.Fatal(err)
+	}
+	if err := login.Rewrite(dir); err != nil {
+		t.Fatal(err)
+	}
+	after, err := login.Token()
+	if err != nil {
+		t.Fatal(err)
+	}
+	was, err1 := jwt.DecodeUserClaims(before)
+	is, err2 := jwt.DecodeUserClaims(after)
+	if err1 != nil || err2 != nil || was.Subject != is.Subject || was.Issuer == is.Issuer || is.IssuerAccount != old.Identity().AppAccount("x") {
+		t.Errorf("claims %+v and %+v (%v, %v)", was, is, err1, err2)
+	}
+	leaf, err := other.NewLeaf("n1@h")
+	if err != nil {
+		t.Fatal(err)
+	}
+	if _, cerr, serr := handshake(t, config, other.TLSConfig(leaf)); cerr != nil || serr != nil {
+		t.Errorf("as a client of the new cookie: %v, %v", cerr, serr)
+	}
+}

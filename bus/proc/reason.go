@@ -1,0 +1,137 @@
+package proc
+
+import (
+	"errors"
+	"fmt"
+	"strings"
+)
+
+// Reason says why a process ended (OTP: the exit reason).
+type Reason string
+
+// Reasons with a special meaning. Any other text is allowed too.
+const (
+	Normal       Reason = "normal"       // the function returned without an error; linked processes don't end
+	Shutdown     Reason = "shutdown"     // the node is stopping, or somebody has asked the process to end
+	Kill         Reason = "kill"         // can't be trapped; linked processes get Killed
+	Killed       Reason = "killed"       // the process was ended with Kill
+	NoProc       Reason = "noproc"       // there is no such process
+	NoConnection Reason = "noconnection" // the node can't be reached; its processes may be alive
+	MailboxFull  Reason = "mailbox_full" // see FullExit
+)
+
+const reasonMax = 1024 // bytes
+
+// reasonOf returns the exit reason for the error of a process's function.
+func reasonOf(err error) Reason {
+	if err == nil {
+		return Normal
+	}
+	if exit, ok := errors.AsType[*ExitError](err); ok {
+		return exit.Reason
+	}
+	return cleanReason(Reason(err.Error()))
+}
+
+// cleanReason turns any text into one line of at most reasonMax bytes.
+func cleanReason(r Reason) Reason {
+	s := strings.Map(func(c rune) rune {
+		if c < ' ' || c == 0x7f {
+			return ' '
+		}
+		return c
+	}, strings.ToValidUTF8(string(r), "\uFFFD"))
+	if len(s) > reasonMax {
+		s = strings.ToValidUTF8(s[:reasonMax], "")
+	}
+	if s = strings.TrimSpace(s); s == "" {
+		return "unknown"
+	}
+	return Reason(s)
+}
+
+// ExitError says that a process has ended. It has three uses:
+//   - A function returns it to end with this reason.
+//   - It is the cause of the context of a process that was told to end.
+//   - A call returns it if the process ended before it answered.
+type ExitError struct{ Reason Reason }
+
+func (e *ExitError) Error() string { return "exit: " + string(e.Reason) }
+
+// Is makes errors.Is work with ErrNoProc and ErrNoConnection.
+func (e *ExitError) Is(target error) bool {
+	switch target {
+	case ErrNoProc:
+		return e.Reason == NoProc
+	case ErrNoConnection:
+		return e.Reason == NoConnection
+	}
+	return false
+}
+
+// Errors of a System, besides *ExitError.
+var (
+	// ErrNoProc: there is no such process. Nothing was done.
+	ErrNoProc = errors.New("no such process")
+
+	// ErrNoFunction: the node has no function with this name. Nothing was done.
+	ErrNoFunction = errors.New("no such function")
+
+	// ErrNoConnection: the node can't be reached, or the connection ended before the answer. In the
+	// second case the request may have been done.
+	ErrNoConnection = errors.New("no connection to the node")
+
+	// ErrNotAllowed: one of the two nodes has called Allow, and the other node is not in its list.
+	ErrNotAllowed = errors.New("disallowed node")
+
+	// ErrNewer: the other node uses a newer version of the protocol and refuses ours.
+	ErrNewer = errors.New("the nodes speak different versions")
+
+	// ErrTooLarge: the payload is too large for one message. Nothing was sent.
+	ErrTooLarge = errors.New("payload too large")
+
+	// ErrMailboxFull: the mailbox of the process is full. Nothing was done.
+	ErrMailboxFull = errors.New("mailbox full")
+
+	// ErrPayload: a payload can't be encoded or decoded.
+	ErrPayload = errors.New("payload")
+
+	// ErrNameTaken: the name is registered already.
+	ErrNameTaken = errors.New("name already registered")
+
+	// ErrNotRegistered: no process has the name.
+	ErrNotRegistered = errors.New("name not registered")
+
+	// ErrClosed: the system has ended.
+	ErrClosed = errors.New("the node has ended")
+)
+
+// RemoteError is the error of a function on the other side.
+type RemoteError struct{ Text string }
+
+func (e *RemoteError) Error() string { return e.Text }
+
+// failure is the kind of an error in a frame.
+type failure byte
+
+const (
+	failNone failure = iota
+	failExit         // the process has ended; text is the reason
+	failNoFunction
+	failMailbox
+	failError // error of the function itself
+)
+
+func (f failure) error(text string) error {
+	switch f {
+	case failNone:
+		return nil
+	case failExit:
+		return &ExitError{Reason(text)}
+	case failNoFunction:
+		return fmt.Errorf("%w: %s", ErrNoFunction, text)
+	case failMailbox:
+		return ErrMailboxFull
+	}
+	return &RemoteError{text}
+}

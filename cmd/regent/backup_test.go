@@ -1,0 +1,41 @@
+//go:build unix
+
+package main
+
+import (
+	"os"
+	"path/filepath"
+	"syscall"
+	"testing"
+)
+
+// TestBackupReplacesFilesOnly: a backup into a link, a pipe or /dev/null leaves those there.
+func TestBackupReplacesFilesOnly(t *testing.T) {
+	dir := t.TempDir()
+	file, link, pipe := filepath.Join(dir, "file"), filepath.Join(dir, "link"), filepath.Join(dir, "pipe")
+	if err := os.WriteFile(file, []byte("old"), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	if err := os.Symlink(file, link); err != nil {
+		t.Fatal(err)
+	}
+	if err := syscall.Mkfifo(pipe, 0o600); err != nil {
+		t.Fatal(err)
+	}
+	reader, err := os.OpenFile(pipe, os.O_RDWR, 0) // so that writing does not wait
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer reader.Close()
+	for path, want := range map[string]os.FileMode{link: os.ModeSymlink, pipe: os.ModeNamedPipe, file: 0} {
+		if err := saveBackup(path, backup{Cluster: "c"}); err != nil {
+			t.Errorf("%s: %v", path, err)
+		}
+		if s, err := os.Lstat(path); err != nil || s.Mode().Type() != want {
+			t.Errorf("%s is now %v, %v", path, s, err)
+		}
+	}
+	if raw, err := os.ReadFile(file); err != nil || string(raw) == "old" {
+		t.Errorf("the file has %q, %v", raw, err)
+	}
+}

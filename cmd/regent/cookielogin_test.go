@@ -1,0 +1,28 @@
+package main
+
+import (
+	"bytes"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/regent/regent/policy/access"
+)
+
+// TestStateOfLogins: replacing the cookie ends a login, but not on an external NATS.
+func TestStateOfLogins(t *testing.T) {
+	all := access.Logins{{Name: "alice", Key: "A", Cookie: "old"}, {Name: "bob", Key: "B", Cookie: "now"}, {Name: "carol", Key: "C", Cookie: "old", Revoked: true}}
+	for external, want := range map[bool]string{false: "ended valid revoked", true: "valid valid revoked"} {
+		var out bytes.Buffer
+		if err := printLogins(&out, all, access.Servers{External: external, Cookies: []string{"now"}}, time.Now()); err != nil {
+			t.Fatal(err)
+		}
+		var states []string
+		for line := range strings.Lines(out.String()) {
+			states = append(states, strings.Fields(line)[2])
+		}
+		if got := strings.Join(states[1:], " "); got != want {
+			t.Errorf("external %t: %s, want %s", external, got, want)
+		}
+	}
+}

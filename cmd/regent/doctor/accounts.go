@@ -1,0 +1,82 @@
+package doctor
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"time"
+
+	"github.com/nats-io/nats.go"
+
+	"github.com/regent/regent/bus"
+)
+
+// sharedAccount is the account of all users for whom the server has no other account.
+const sharedAccount = "$G"
+
+// Accounts checks that an app can't reach the account of the nodes. If app is nil, it checks only
+// the account of the nodes.
+func Accounts(ctx context.Context, nodes, app *nats.Conn, cluster bus.Cluster) Check {
+	const name, hint = "accounts", "give the cluster accounts of its own, and take its records along: docs/deploy.md, One external server"
+	ours := AccountOf(ctx, nodes)
+	switch {
+	case ours.ID == sharedAccount:
+		return warning(name, hint, "the nodes are in the account %s, like everybody who has no other: they all can control the cluster", ours)
+	case app == nil && ours.ID == "":
+		return skipped(name, "this login may not ask for its account")
+	case app == nil:
+		return ok(name, "the nodes are in %s; to check that an app can't reach it, add --app-context NAME", ours)
+	}
+	theirs := AccountOf(ctx, app)
+	heard, err := hears(ctx, nodes, app, "regent."+string(cluster)+".doctor."+nats.NewInbox())
+	switch {
+	case err != nil:
+		return failed(name, "check that this machine reaches the server, then run the command again", "not tried: %v", err)
+	case heard || ours.ID != "" && ours.ID == theirs.ID:
+		return failed(name, hint+"; and give each app an account, as docs/fencing.md shows", "the app reaches the account of the nodes: it can control the cluster")
+	case ours.ID == "" || theirs.ID == "":
+		return warning(name, "allow both users to publish to $SYS.REQ.USER.INFO", "a message of the app does not reach the nodes, but the server does not say which accounts they are in")
+	}
+	return ok(name, "the app is in %s and does not reach the nodes in %s", theirs, ours)
+}
+
+// Account is an account of a NATS server.
+type Account struct {
+	ID   string `json:"account"` // empty: unknown
+	Name string `json:"account_name"`
+}
+
+func (a Account) String() string { return cmp.Or(a.Name, a.ID) }
+
+// AccountOf returns the account of a connection.
+func AccountOf(ctx context.Context, nc *nats.Conn) Account {
+	ctx, cancel := context.WithTimeout(ctx, time.Second)
+	defer cancel()
+	var info struct {
+		Data Account `json:"data"`
+	}
+	msg, err := nc.RequestWithContext(ctx, "$SYS.REQ.USER.INFO", nil)
+	if err != nil || json.Unmarshal(msg.Data, &info) != nil {
+		return Account{}
+	}
+	return info.Data
+}
+
+// hears reports whether one connection receives a message of the other. It waits up to a second,
+// because they may use different servers.
+func hears(ctx context.Context, to, from *nats.Conn, subject string) (bool, error) {
+	ctx, cancel := context.WithTimeout(ctx, time.Second)
+	defer cancel()
+	sub, err := to.SubscribeSync(subject)
+	if err == nil {
+		err = to.FlushWithContext(ctx)
+	}
+	if err == nil {
+		err = from.Publish(subject, nil)
+	}
+	if err != nil {
+		return false, err
+	}
+	_, err = sub.NextMsgWithContext(ctx)
+	return err == nil, nil
+}

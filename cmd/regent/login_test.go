@@ -1,0 +1,39 @@
+package main
+
+import (
+	"testing"
+	"time"
+
+	"github.com/regent/regent/bus/cred"
+	"github.com/regent/regent/policy/access"
+	"github.com/regent/regent/tests/testcookie"
+)
+
+// TestServersDecideWhetherALoginHasExpired: by the clock of this machine it has, but that clock
+// may be ahead.
+func TestServersDecideWhetherALoginHasExpired(t *testing.T) {
+	cookie, err := cred.NewCookie(testcookie.Of("roles"), false)
+	if err != nil {
+		t.Fatal(err)
+	}
+	a, err := cred.Derive(cookie, "default")
+	if err != nil {
+		t.Fatal(err)
+	}
+	l, err := a.NewLogin(cred.Grant{Name: "alice", Role: access.Viewer, Expires: time.Now().Add(-time.Hour)})
+	if err != nil {
+		t.Fatal(err)
+	}
+	dir := t.TempDir()
+	if err := l.WriteAll(dir, "tls://127.0.0.1:1"); err != nil {
+		t.Fatal(err)
+	}
+	status, _, err := newRoot().Find([]string{"status"})
+	if err != nil {
+		t.Fatal(err)
+	}
+	login := target{command: status, loginFlags: loginFlags{creds: dir}}
+	if err := login.readLogin(); err != nil || login.who.Name != "alice" {
+		t.Errorf("%s is refused before a server is asked: %v", login.who.Name, err)
+	}
+}

@@ -1,0 +1,19 @@
+package main
+
+import "testing"
+
+// What an app prints can colour the node's terminal, and nothing else.
+func TestOutputOnATerminal(t *testing.T) {
+	for text, want := range map[string]string{
+		"plain\ttext ü":         "plain\ttext ü",
+		"\x1b[31mred\x1b[0m":    "\x1b[31mred\x1b[0m\x1b[0m",
+		"\x1b]0;title\x07":      "\uFFFD]0;title\uFFFD",
+		"\x1b[2J\x1b[6n":        "\uFFFD[2J\uFFFD[6n",
+		"\rdb: another app":     "\uFFFDdb: another app",
+		"\u009b2J and \x1b[1;2": "\uFFFD2J and \uFFFD[1;2",
+	} {
+		if got := cleaned(text); got != want {
+			t.Errorf("%q becomes %q, want %q", text, got, want)
+		}
+	}
+}

@@ -1,0 +1,70 @@
+package embedded
+
+import (
+	"errors"
+	"fmt"
+	"testing"
+
+	"github.com/nats-io/jwt/v2"
+	"github.com/nats-io/nats-server/v2/server"
+
+	"github.com/regent/regent/bus/cred"
+	"github.com/regent/regent/tests/testcookie"
+)
+
+func testAuthority(t *testing.T) *cred.CurrentAuthority {
+	t.Helper()
+	c, err := cred.NewCookie(testcookie.Of("accounts"), false)
+	if err != nil {
+		t.Fatal(err)
+	}
+	a, err := cred.Derive(c, "test")
+	if err != nil {
+		t.Fatal(err)
+	}
+	return cred.NewCurrentAuthority(a)
+}
+
+// TestAccountsOfUnknownAppsAreFew: the server looks accounts up for anybody who has
+// a client's certificate. That must neither fill its memory nor shut out an app of
+// the cluster.
+func TestAccountsOfUnknownAppsAreFew(t *testing.T) {
+	authority := testAuthority(t)
+	id := authority.Get().Identity()
+	var apps []string
+	for i := range accountsMax {
+		apps = append(apps, fmt.Sprintf("app%d", i))
+	}
+	r, err := newAccounts(authority, func() []string { return apps }, nil)
+	if err != nil {
+		t.Fatal(err)
+	}
+	fetch := func(app string) error {
+		token, err := r.Fetch(id.AppAccount(app))
+		if err == nil {
+			_, err = jwt.DecodeAccountClaims(token)
+		}
+		return err
+	}
+	for _, app := range apps[1:] {
+		if err := fetch(app); err != nil {
+			t.Fatalf("%s: %v", app, err)
+		}
+	}
+	for i := range accountsMax {
+		if err := fetch(fmt.Sprintf("unknown%d", i)); err != nil {
+			t.Fatalf("unknown app %d: %v", i, err)
+		}
+	}
+	if err := fetch("one more"); !errors.Is(err, server.ErrMissingAccount) {
+		t.Errorf("one unknown app too many: %v", err)
+	}
+	for _, app := range []string{apps[0], apps[1], "unknown1"} {
+		if err := fetch(app); err != nil {
+			t.Errorf("%s is shut out: %v", app, err)
+		}
+	}
+	if _, err := r.Fetch("A-other"); !errors.Is(err, server.ErrMissingAccount) {
+		t.Errorf("an account that is no app's: %v", err)
+	}
+}

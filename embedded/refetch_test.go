@@ -1,0 +1,124 @@
+//go:build linux
+
+package embedded_test
+
+import (
+	"bytes"
+	"os"
+	"path/filepath"
+	"reflect"
+	"strings"
+	"syscall"
+	"testing"
+
+	"github.com/regent/regent/embedded"
+	"github.com/regent/regent/tests/embeddedtest"
+)
+
+// A bad disk has changed the oldest message that one voter has stored. The voter
+// fetches the stream again, and has everything.
+func TestRefetch(t *testing.T) {
+	embeddedtest.RestartsJetStream(t)
+	c := embeddedtest.StartCluster(t, 3)
+	nc := c.Client()
+	kv := bucket(t, nc, 3)
+	for _, key := range []string{"first", "key", "last"} {
+		if _, err := kv.PutString(t.Context(), key, "value"); err != nil {
+			t.Fatal(err)
+		}
+	}
+	c.WaitCurrent("KV_b")
+	const whole, bad = 0, 2
+	c.Stop(whole)
+	healthy := embeddedtest.StartWith(t, c.Options(whole))
+	dir := c.Options(bad).DataDir
+	embeddedtest.Eventually(t, "a raft log that can't replace the messages", func() bool {
+		c.Stop(bad) // mostly makes a snapshot
+		c.Restart(bad)
+		c.WaitCurrent("KV_b")
+		snapshots, _ := filepath.Glob(filepath.Join(dir, "jetstream/*/_js_/S-*/snapshots/*"))
+		return len(snapshots) > 0
+	})
+	putSoon(t, nc, "value")
+	c.WaitCurrent("KV_b")
+	c.Kill(bad)
+
+	const first = "$KV.b.first"
+	for _, end := range []string{"a crash", "a stop"} {
+		damage(t, dir, "KV_b", first)
+		s := embeddedtest.StartWith(t, c.Options(bad))
+		embeddedtest.WaitReady(t, s)
+		embeddedtest.Eventually(t, "the damage is found after "+end, func() bool {
+			last, newest, err := s.ReadCopy("KV_b")
+			return s.StreamLeader("KV_b") != "" && (err != nil || last > 0 && newest[first] == 0)
+		})
+		if err := s.Refetch(t.Context(), "KV_b", func() bool { return true }); err != nil {
+			t.Fatal(err)
+		}
+		embeddedtest.Eventually(t, "the copies are the same after "+end, func() bool {
+			return s.WhyIncomplete() == "" && reflect.DeepEqual(copyOf(t, s), copyOf(t, healthy))
+		})
+		embeddedtest.Stop(t, s)
+	}
+}
+
+func copyOf(t *testing.T, s *embedded.Server) map[string]uint64 {
+	t.Helper()
+	_, newest, err := s.ReadCopy("KV_b")
+	if err != nil {
+		t.Fatal(err)
+	}
+	return newest
+}
+
+// damage changes one byte of each message of a subject.
+func damage(t *testing.T, dir, stream, subject string) {
+	t.Helper()
+	blocks, err := filepath.Glob(filepath.Join(dir, "jetstream", "*", "streams", stream, "msgs", "*.blk"))
+	if err != nil || len(blocks) == 0 {
+		t.Fatalf("%q, %v", blocks, err)
+	}
+	other := subject[:len(subject)-1] + "?"
+	for _, block := range blocks {
+		text, err := os.ReadFile(block)
+		if err != nil {
+			t.Fatal(err)
+		}
+		if err := os.WriteFile(block, bytes.ReplaceAll(text, []byte(subject), []byte(other)), 0o600); err != nil {
+			t.Fatal(err)
+		}
+	}
+}
+
+// The disk of one voter was full for a while.
+func TestRestartJetStream(t *testing.T) {
+	embeddedtest.RestartsJetStream(t)
+	c := embeddedtest.StartCluster(t, 3)
+	nc := c.Client()
+	bucket(t, nc, 3)
+	c.WaitCurrent("KV_b")
+	const full = 2
+	c.Stop(full)
+	o := c.Options(full)
+	disk := t.TempDir()
+	if err := syscall.Mount("tmpfs", disk, "tmpfs", 0, "size=32m"); err != nil {
+		t.Skipf("SKIPPED: a full disk needs the right to mount one: %v", err)
+	}
+	defer func() { _ = syscall.Unmount(disk, syscall.MNT_DETACH) }()
+	o.DataDir = filepath.Join(disk, "data")
+	s := embeddedtest.StartWith(t, o)
+	embeddedtest.WaitReady(t, s)
+	filler := filepath.Join(disk, "filler")
+	if err := os.WriteFile(filler, make([]byte, 64<<20), 0o600); err == nil {
+		t.Fatal("the disk is not full")
+	}
+	embeddedtest.Eventually(t, "JetStream is off", func() bool {
+		putSoon(t, nc, strings.Repeat("x", 10_000))
+		return !s.Ready() && s.RestartJetStream() != nil
+	})
+	if err := os.Remove(filler); err != nil {
+		t.Fatal(err)
+	}
+	embeddedtest.Eventually(t, "the copy is complete again", func() bool { return s.RestartJetStream() == nil && s.Ready() && s.WhyIncomplete() == "" })
+	embeddedtest.Stop(t, s)
+}

@@ -1,0 +1,132 @@
+package agent
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/regent/regent/manager/run"
+	"github.com/regent/regent/policy"
+	"github.com/regent/regent/policy/machine"
+	"github.com/regent/regent/tests/kvtest"
+)
+
+// slowStore writes one value after the other. Whoever gives up waiting shortens nobody's wait.
+type slowStore struct {
+	*kvtest.Memory
+	write time.Duration
+	mu    sync.Mutex
+	free  time.Time // when all that has come is written
+}
+
+func (s *slowStore) CAS(ctx context.Context, w policy.Write) (policy.Revision, policy.Outcome, error) {
+	s.mu.Lock()
+	if now := time.Now(); s.free.Before(now) {
+		s.free = now
+	}
+	s.free = s.free.Add(s.write)
+	wait := time.Until(s.free)
+	s.mu.Unlock()
+	type result struct {
+		rev     policy.Revision
+		outcome policy.Outcome
+		err     error
+	}
+	done := make(chan result, 1)
+	time.AfterFunc(wait, func() {
+		rev, outcome, err := s.Memory.CAS(context.WithoutCancel(ctx), w)
+		done <- result{rev, outcome, err}
+	})
+	select {
+	case r := <-done:
+		return r.rev, r.outcome, r.err
+	case <-ctx.Done():
+		return 0, policy.OutcomeUnknown, context.Cause(ctx)
+	}
+}
+
+// manyApps gives a node so many, all started by itself.
+func (r *rig) manyApps(n int) func(*Options) {
+	return func(o *Options) {
+		o.Machine.Apps = nil
+		for i := range n {
+			s := r.spec
+			s.App = policy.App(fmt.Sprintf("app%04d", i))
+			o.Machine.Apps = append(o.Machine.Apps, machine.AppConfig{App: s.App, Spec: &s, Defined: true, Type: policy.Temporary, Start: true})
+		}
+	}
+}
+
+func allRun(s *machine.Status) bool {
+	return len(s.Apps) > 0 && !slices.ContainsFunc(s.Apps, func(a machine.AppStatus) bool { return a.State != machine.AppRunning })
+}
+
+// The claims of many apps take the store longer than the lease lasts. No renewal waits behind all of them.
+func TestManyClaimsDoNotCostTheLease(t *testing.T) {
+	inBubble(t, func(r *rig) {
+		slow := &slowStore{Memory: r.store, write: 10 * time.Millisecond}
+		begin := time.Now()
+		n := r.boot("n1@h", r.manyApps(300), func(o *Options) { o.Store = slow })
+		n.await(r.t, "all apps run", allRun)
+		if took := time.Since(begin); took < 2*lease.TTL {
+			r.t.Fatalf("took %v: no load", took)
+		}
+		if slices.Contains(n.ledger.types(), "fenced") {
+			r.t.Error("the node lost its lease")
+		}
+	})
+}
+
+// A status that takes for ever to make delays neither the end of an app nor the next status.
+func TestSlowStatusDoesNotDelayTheFence(t *testing.T) {
+	inBubble(t, func(r *rig) {
+		n := r.boot("n1@h")
+		n.startApp(r.t)
+		<-n.idle // as if one were being made from now on
+		before := n.Status()
+		r.store.Down(true)
+		begin := time.Now()
+		i := n.apps.last()
+		<-i.ended
+		if d := i.end.Sub(begin); d > lease.Fence() || !errors.Is(i.cause, run.ErrFenced) {
+			r.t.Errorf("fenced after %v by %v, the fence is %v", d, i.cause, lease.Fence())
+		}
+		if n.Status() != before {
+			r.t.Error("another status was made meanwhile")
+		}
+		changed := n.Changed()
+		n.idle <- struct{}{}
+		<-changed
+		if s := n.Status(); s.Session != "" || n.runs(s) {
+			r.t.Errorf("the next status is of before the end: %+v", s)
+		}
+	})
+}
+
+// Whoever is answered finds in the status what he asked for, however many ask at once.
+func TestAnswersComeWithTheStatus(t *testing.T) {
+	inBubble(t, func(r *rig) {
+		n := r.boot("n1@h", r.manyApps(100), func(o *Options) {
+			for i := range o.Machine.Apps {
+				o.Machine.Apps[i].Start = false
+			}
+		})
+		var calls sync.WaitGroup
+		for i := range 100 {
+			calls.Go(func() {
+				app := policy.App(fmt.Sprintf("app%04d", i))
+				if err := n.Call(r.t.Context(), machine.Command{Verb: machine.VerbStart, App: app}); err != nil {
+					r.t.Errorf("start %s: %v", app, err)
+				}
+				if s := n.Status(); s.Apps[i].State != machine.AppRunning {
+					r.t.Errorf("%s was started and is %s", app, s.Apps[i].State)
+				}
+			})
+		}
+		calls.Wait()
+	})
+}

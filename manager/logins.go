@@ -1,0 +1,221 @@
+package manager
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io/fs"
+	"log/slog"
+	"os"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/nats-io/nats.go"
+
+	"github.com/regent/regent/bus/service"
+	"github.com/regent/regent/embedded"
+	"github.com/regent/regent/kv"
+	"github.com/regent/regent/policy"
+	"github.com/regent/regent/policy/access"
+)
+
+// people manages the logins of people. The list of logins is in the bucket. Each node keeps a copy
+// on its disk, because its server must refuse revoked logins before there is a quorum.
+type people struct {
+	path    string
+	log     *slog.Logger
+	store   *store
+	server  *embedded.Server // nil: this node has no server
+	servers func() access.Servers
+	news    chan struct{} // has a value if the list may have changed
+
+	changing sync.Mutex    // one reader at a time, so that the last one has the newest list
+	kept     access.Logins // the list on the disk
+	refused  []string      // public keys that the server refuses
+
+	mu     sync.Mutex
+	logins access.Logins // written only while changing is locked too
+	read   bool          // true once this process has read the list from the bucket
+}
+
+const loginsFile = "logins.json"
+
+func openPeople(dir string, log *slog.Logger, servers func() access.Servers) (*people, error) {
+	p := &people{path: filepath.Join(dir, loginsFile), log: log, servers: servers, news: make(chan struct{}, 1)}
+	raw, err := os.ReadFile(p.path)
+	if errors.Is(err, fs.ErrNotExist) {
+		return p, nil
+	}
+	if err == nil {
+		err = json.Unmarshal(raw, &p.logins)
+	}
+	if err != nil {
+		return nil, fmt.Errorf("%s can't be read, and without it the node might let in somebody whose login was revoked: %w", p.path, err)
+	}
+	p.kept, p.refused = p.logins, p.logins.RevokedKeys()
+	return p, nil
+}
+
+// errLoginsUnread refuses commands until this node has read the list of logins.
+var errLoginsUnread = &service.Error{Code: service.CodeUnavailable, Description: "this node has not read yet which logins hold"}
+
+var userKey = regexp.MustCompile(`^U[A-Z2-7]{55}$`)
+
+var errUnlisted = &service.Error{Code: service.CodeForbidden, Description: access.ErrUnlisted.Error()}
+
+// authorize finds out who sends a request, and refuses an invalid login. Our own servers refuse it
+// too, but an external NATS does not know the list. There, a key without a name comes from "regent
+// cookie creds", so it must be in the list.
+func (p *people) authorize(a service.Asker, now time.Time) (access.Caller, error) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	login, err := p.logins.Lookup(a.Key, p.servers(), now)
+	c := access.Caller{Name: login.Name, Role: login.Role, From: a.From}
+	switch {
+	case err != nil:
+		return c, &service.Error{Code: service.CodeForbidden, Description: err.Error()}
+	case a.Key == "":
+		c.Name = access.CookieHolder
+		return c, nil
+	case c.Name == "" && a.Name != "" && a.Name != access.CookieHolder:
+		c.Name = a.Name
+	case c.Name == "":
+		c.Name = a.Key
+	}
+	if !p.read {
+		return c, errLoginsUnread
+	}
+	if login.Key == "" && a.Name == "" && userKey.MatchString(a.Key) && p.servers().External {
+		return c, errUnlisted
+	}
+	return c, nil
+}
+
+func (p *people) refresh(ctx context.Context) (access.Logins, error) {
+	return p.change(ctx, func(all access.Logins) (access.Logins, error) { return all, nil })
+}
+
+// change replaces the list by what next returns. If the bucket has lost the list or has an old one,
+// the node adds what it knows. So a revoked login stays revoked.
+func (p *people) change(ctx context.Context, next func(access.Logins) (access.Logins, error)) (access.Logins, error) {
+	s := p.store.opened.Load()
+	if s == nil {
+		return nil, errNotOpen
+	}
+	p.changing.Lock()
+	defer p.changing.Unlock()
+	for {
+		read, rev, err := s.kv.ReadLogins(ctx)
+		if err != nil {
+			return nil, err
+		}
+		all := read
+		if read == nil {
+			all = p.logins
+		}
+		all = all.After(p.logins, p.servers(), time.Now())
+		if err := p.adopt(all); err != nil {
+			return nil, err
+		}
+		changed, err := next(all)
+		if err != nil {
+			return nil, &service.Error{Code: service.CodeRefused, Description: err.Error()}
+		}
+		if slices.Equal(read, changed) {
+			return changed, nil
+		}
+		switch outcome, err := s.kv.WriteLogins(ctx, changed, rev); outcome {
+		case policy.OutcomeOK:
+			return changed, p.adopt(changed)
+		case policy.OutcomeUnknown:
+			return nil, err
+		}
+	}
+}
+
+// adopt applies a list, even if the disk can't store it. Only change calls it.
+func (p *people) adopt(all access.Logins) error {
+	p.mu.Lock()
+	p.logins, p.read = all, true
+	p.mu.Unlock()
+	if revoked := all.RevokedKeys(); p.server != nil && !slices.Equal(p.refused, revoked) {
+		if err := p.server.Revoke(revoked); err != nil {
+			p.log.Warn("the NATS server of this node may still let in revoked logins", "err", err)
+			return err
+		}
+		p.refused = revoked
+	}
+	if slices.Equal(p.kept, all) {
+		return nil
+	}
+	text, err := json.Marshal(all)
+	if err == nil {
+		err = replaceFile(p.path, text)
+	}
+	if err != nil {
+		p.log.Warn("can't write the list of logins: after a restart, this node lets in revoked logins until it has read the list from the cluster", "err", err)
+		return nil
+	}
+	p.kept = all
+	return nil
+}
+
+// loginsEvery is how often the node reads the list if it hears of no change.
+const loginsEvery = time.Minute
+
+func (p *people) wake() {
+	select {
+	case p.news <- struct{}{}:
+	default:
+	}
+}
+
+// follow reads the list after every change, until ctx ends.
+func (p *people) follow(ctx context.Context, nc *nats.Conn, cluster string) {
+	sub, err := nc.Subscribe("regent."+cluster+".kv."+kv.LoginsKey, func(*nats.Msg) { p.wake() })
+	if err == nil {
+		defer func() { _ = sub.Unsubscribe() }() // fails only if the connection is gone
+	}
+	for {
+		wait := loginsEvery
+		if _, err := p.refresh(ctx); err != nil && ctx.Err() == nil {
+			wait = time.Second
+			p.log.Debug("list of logins", "err", err)
+		}
+		select {
+		case <-ctx.Done():
+			return
+		case <-p.news:
+		case <-time.After(wait):
+		}
+	}
+}
+
+func (c control) login(ctx context.Context, raw json.RawMessage) (any, error) {
+	var r service.LoginRequest
+	if err := service.Decode(raw, &r); err != nil {
+		return nil, err
+	}
+	var all access.Logins
+	var err error
+	switch now := time.Now(); {
+	case r.Add != nil:
+		all, err = c.people.change(ctx, func(l access.Logins) (access.Logins, error) { return l.Add(*r.Add, c.people.servers(), now) })
+	case r.Revoke != "":
+		all, err = c.people.change(ctx, func(l access.Logins) (access.Logins, error) { return l.Revoke(r.Revoke) })
+	default:
+		all, err = c.people.refresh(ctx)
+	}
+	if errors.Is(err, errNotOpen) || errors.Is(err, kv.ErrNoAnswer) || errors.Is(err, kv.ErrNoQuorum) {
+		err = &service.Error{Code: service.CodeUnavailable, Description: err.Error()}
+	}
+	return service.LoginReply{Logins: all}, err
+}
+
+func (n *Node) servers() access.Servers {
+	return access.Servers{External: n.plan.external, Cookies: n.authority.Get().Fingerprints()}
+}

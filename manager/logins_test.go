@@ -1,0 +1,246 @@
+package manager
+
+import (
+	"bytes"
+	"context"
+	"fmt"
+	"log/slog"
+	"net"
+	"path/filepath"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/nats-io/nats-server/v2/server"
+	"github.com/nats-io/nats.go"
+	"github.com/nats-io/nkeys"
+
+	"github.com/regent/regent/bus/service"
+	"github.com/regent/regent/kv"
+	"github.com/regent/regent/policy"
+	"github.com/regent/regent/policy/access"
+)
+
+// startNATS runs a server with JetStream until the end of the test, and returns its URL.
+func startNATS(t *testing.T) string {
+	t.Helper()
+	s, err := server.NewServer(&server.Options{ServerName: "alone", Host: "127.0.0.1", Port: -1, JetStream: true, StoreDir: t.TempDir(), NoSigs: true, NoLog: true})
+	if err != nil {
+		t.Fatal(err)
+	}
+	s.Start()
+	t.Cleanup(func() { s.Shutdown(); s.WaitForShutdown() })
+	if !s.ReadyForConnections(10 * time.Second) {
+		t.Fatal("the server is not ready")
+	}
+	return s.ClientURL()
+}
+
+func openBucket(t *testing.T, url string, opts ...nats.Option) (*store, *nats.Conn) {
+	t.Helper()
+	nc, err := nats.Connect(url, opts...)
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(nc.Close)
+	b, err := kv.Open(t.Context(), nc, kv.Options{Cluster: "test", Node: "n1@h", WaitFor: 30 * time.Second})
+	if err != nil {
+		t.Fatal(err)
+	}
+	s := &store{}
+	s.opened.Store(&opened{kv: b})
+	return s, nc
+}
+
+func peopleIn(t *testing.T, dir string, s *store) *people {
+	t.Helper()
+	p, err := openPeople(dir, slog.New(slog.DiscardHandler), func() access.Servers { return access.Servers{} })
+	if err != nil {
+		t.Fatal(err)
+	}
+	p.store = s
+	return p
+}
+
+func (p *people) addLogin(t *testing.T, name, key string) {
+	t.Helper()
+	if _, err := p.change(t.Context(), func(l access.Logins) (access.Logins, error) {
+		return l.Add(access.Login{Name: name, Role: access.Admin, Key: key}, p.servers(), time.Now())
+	}); err != nil {
+		t.Error(err)
+	}
+}
+
+func (p *people) revokeLogin(t *testing.T, name string) {
+	t.Helper()
+	if _, err := p.change(t.Context(), func(l access.Logins) (access.Logins, error) { return l.Revoke(name) }); err != nil {
+		t.Error(err)
+	}
+}
+
+func (p *people) refuses(key string) bool {
+	_, err := p.authorize(service.Asker{Key: key}, time.Now())
+	return err != nil
+}
+
+// TestRevokedAlthoughBucketIsLost: alice was revoked while n2 was down. Then the bucket is lost,
+// and n2 is the first that is back. It writes its old list.
+func TestRevokedAlthoughBucketIsLost(t *testing.T) {
+	first, _ := openBucket(t, startNATS(t))
+	dir1, dir2 := t.TempDir(), t.TempDir()
+	n1, n2 := peopleIn(t, dir1, first), peopleIn(t, dir2, first)
+	n1.addLogin(t, "alice", "A")
+	if _, err := n2.refresh(t.Context()); err != nil {
+		t.Fatal(err)
+	}
+	n1.revokeLogin(t, "alice")
+
+	second, _ := openBucket(t, startNATS(t))
+	n1, n2 = peopleIn(t, dir1, second), peopleIn(t, dir2, second)
+	n3 := peopleIn(t, t.TempDir(), second) // a new machine
+	for _, p := range []*people{n2, n1, n3, n2} {
+		if _, err := p.refresh(t.Context()); err != nil {
+			t.Fatal(err)
+		}
+	}
+	for name, p := range map[string]*people{"n1": n1, "n2": n2, "n3": n3} {
+		if all, err := p.refresh(t.Context()); !p.refuses("A") || err != nil || !all[0].Revoked {
+			t.Errorf("%s lets alice in: %+v, %v", name, all, err)
+		}
+	}
+}
+
+// TestRevokedAlthoughDiskIsFull: the node refuses the login, warns, and writes the list as soon
+// as it can.
+func TestRevokedAlthoughDiskIsFull(t *testing.T) {
+	s, _ := openBucket(t, startNATS(t))
+	dir := t.TempDir()
+	p := peopleIn(t, dir, s)
+	var log bytes.Buffer
+	p.log = slog.New(slog.NewTextHandler(&log, &slog.HandlerOptions{Level: slog.LevelWarn}))
+	p.addLogin(t, "alice", "A")
+	path := p.path
+	p.path = filepath.Join(dir, "missing", loginsFile) // nothing can be written
+	p.revokeLogin(t, "alice")
+	if !p.refuses("A") || !strings.Contains(log.String(), "can't write the list of logins") {
+		t.Errorf("alice is refused: %t; the log says %q", p.refuses("A"), &log)
+	}
+	p.path = path
+	if _, err := p.refresh(t.Context()); err != nil {
+		t.Fatal(err)
+	}
+	if again := peopleIn(t, dir, s); !again.logins[0].Revoked {
+		t.Error("the revocation is not on the disk")
+	}
+}
+
+// TestLoginsMadeAtTwoNodes: two people make logins at the same time.
+func TestLoginsMadeAtTwoNodes(t *testing.T) {
+	s, _ := openBucket(t, startNATS(t))
+	nodes := []*people{peopleIn(t, t.TempDir(), s), peopleIn(t, t.TempDir(), s)}
+	var both sync.WaitGroup
+	for i, p := range nodes {
+		both.Go(func() {
+			for j := range 20 {
+				p.addLogin(t, "x", fmt.Sprint(i, "-", j))
+			}
+		})
+	}
+	both.Wait()
+	if all, err := nodes[0].refresh(t.Context()); err != nil || len(all) != 40 {
+		t.Errorf("%d logins, %v", len(all), err)
+	}
+}
+
+// TestForgottenLogin: on an external NATS, the server still lets in a login that the list has
+// forgotten. The node refuses it, but not those that an operator has made with nsc.
+func TestForgottenLogin(t *testing.T) {
+	pair, err := nkeys.CreateUser()
+	if err != nil {
+		t.Fatal(err)
+	}
+	key, err := pair.PublicKey()
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, external := range []bool{true, false} {
+		p := peopleIn(t, t.TempDir(), nil)
+		p.servers = func() access.Servers { return access.Servers{External: external} }
+		if err := p.adopt(nil); err != nil {
+			t.Fatal(err)
+		}
+		for asker, refused := range map[service.Asker]bool{
+			{Key: key}: external, {Key: key, Name: "made-with-nsc"}: false, {Key: "user-with-password"}: false, {}: false,
+		} {
+			if _, err := p.authorize(asker, time.Now()); (err != nil) != refused {
+				t.Errorf("external %t, %+v: %v", external, asker, err)
+			}
+		}
+	}
+}
+
+// cable is a network connection that can be cut and mended.
+type cable struct {
+	cut atomic.Bool
+	mu  sync.Mutex
+	all []net.Conn
+}
+
+func (c *cable) Dial(network, address string) (net.Conn, error) {
+	if c.cut.Load() {
+		return nil, net.ErrClosed
+	}
+	conn, err := net.Dial(network, address)
+	if err != nil {
+		return nil, err
+	}
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.all = append(c.all, conn)
+	return conn, nil
+}
+
+func (c *cable) breaks() {
+	c.cut.Store(true)
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	for _, conn := range c.all {
+		_ = conn.Close()
+	}
+}
+
+// TestRevokedWhileCutOff: a node was cut off while alice was revoked. It refuses her as soon as it
+// is back.
+func TestRevokedWhileCutOff(t *testing.T) {
+	url := startNATS(t)
+	s, _ := openBucket(t, url)
+	one := peopleIn(t, t.TempDir(), s)
+	one.addLogin(t, "alice", "A")
+	var c cable
+	cutOff, nc := openBucket(t, url, nats.SetCustomDialer(&c), nats.ReconnectWait(10*time.Millisecond), nats.MaxReconnects(-1))
+	two := peopleIn(t, t.TempDir(), cutOff)
+	cutOff.loaded = two.wake
+	ctx, end := context.WithCancel(t.Context())
+	var follows sync.WaitGroup
+	follows.Go(func() { _ = cutOff.Watch(ctx, func(policy.View) {}) })
+	follows.Go(func() {
+		two.follow(ctx, nc, "test")
+	})
+	t.Cleanup(func() { end(); follows.Wait() })
+	until := func(what string, ok func() bool) {
+		t.Helper()
+		for began := time.Now(); !ok(); time.Sleep(10 * time.Millisecond) {
+			if time.Since(began) > 10*time.Second {
+				t.Fatalf("not within 10 s: %s", what)
+			}
+		}
+	}
+	until("the node lets alice in", func() bool { return !two.refuses("A") })
+	c.breaks()
+	until("the node is cut off", func() bool { return !nc.IsConnected() })
+	one.revokeLogin(t, "alice")
+	c.cut.Store(false)
+	until("the node refuses alice", func() bool { return two.refuses("A") })
+}

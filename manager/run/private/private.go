@@ -1,0 +1,110 @@
+package private
+
+import (
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+)
+
+// ErrUnsafe is wrapped when another user can have written a file, or when the path is a symbolic
+// link.
+var ErrUnsafe = errors.New("not safe to use")
+
+const (
+	writable fs.FileMode = 0o022 // by group or others
+	anything fs.FileMode = 0o077 // any access, also reading
+)
+
+// Open opens a regular file for reading. The file and its directory must belong to this user, and
+// no other user may have any access to the directory. The file must not be a symbolic link.
+func Open(path string) (*os.File, error) {
+	// With the dot, opening fails if the directory is really a FIFO. Without it, opening a FIFO
+	// would block.
+	dir, err := os.OpenRoot(filepath.Dir(path) + "/.")
+	if err != nil {
+		return nil, err
+	}
+	defer func() { _ = dir.Close() }()
+	info, err := dir.Stat(".")
+	if err == nil {
+		err = check(filepath.Dir(path), info, anything)
+	}
+	if err != nil {
+		return nil, err
+	}
+	// Check the type first, because opening a FIFO would block.
+	name := filepath.Base(path)
+	if info, err = dir.Lstat(name); err != nil {
+		return nil, err
+	}
+	if !info.Mode().IsRegular() {
+		return nil, fmt.Errorf("%w: %s is not a regular file", ErrUnsafe, path)
+	}
+	f, err := dir.Open(name)
+	if err != nil {
+		return nil, err
+	}
+	opened, err := f.Stat()
+	if err == nil && !os.SameFile(info, opened) {
+		err = fmt.Errorf("%w: %s was exchanged", ErrUnsafe, path)
+	}
+	if err == nil {
+		err = check(path, opened, writable)
+	}
+	if err != nil {
+		return nil, errors.Join(err, f.Close())
+	}
+	return f, nil
+}
+
+// Tree checks a directory and everything in it. All of it must belong to this user, no other user
+// may have write access, and there may be no symbolic link. Afterwards only this user can change
+// the tree, so its files can safely be opened by path. Tree returns the absolute path of the
+// directory without symbolic links.
+func Tree(dir string) (string, error) {
+	// The path may contain a symbolic link, but not one that another user has made. In a directory
+	// for temporary files every user can make one.
+	info, err := os.Lstat(dir)
+	if err == nil {
+		err = checkOwner(dir, info)
+	}
+	if err != nil {
+		return "", err
+	}
+	if dir, err = filepath.EvalSymlinks(dir); err == nil {
+		dir, err = filepath.Abs(dir)
+	}
+	if err != nil {
+		return "", err
+	}
+	return dir, filepath.WalkDir(dir, func(path string, d fs.DirEntry, err error) error {
+		var info fs.FileInfo
+		if err == nil {
+			info, err = d.Info()
+		}
+		switch {
+		case errors.Is(err, fs.ErrNotExist) && path != dir:
+			return nil // a running node may have just removed it
+		case err != nil:
+			return err
+		case info.Mode().Type() == fs.ModeSymlink:
+			return fmt.Errorf("%w: %s is a symbolic link. Put the file itself there, or run: rm %[2]s", ErrUnsafe, path)
+		}
+		return check(path, info, writable)
+	})
+}
+
+// check returns an error if the file belongs to another user, or if others have one of these
+// rights.
+func check(path string, info fs.FileInfo, rights fs.FileMode) error {
+	if err := checkOwner(path, info); err != nil {
+		return err
+	}
+	if mode := info.Mode().Perm(); hasOwner && mode&rights != 0 {
+		return fmt.Errorf("%w: other users have access to %s (mode %04o). If you trust its content, run: chmod -R go-w %[2]s",
+			ErrUnsafe, path, mode)
+	}
+	return nil
+}

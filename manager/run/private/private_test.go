@@ -1,0 +1,128 @@
+//go:build unix
+
+package private
+
+import (
+	"errors"
+	"io"
+	"os"
+	"path/filepath"
+	"syscall"
+	"testing"
+)
+
+// must fails the test at the first error.
+func must(t *testing.T, errs ...error) {
+	t.Helper()
+	if err := errors.Join(errs...); err != nil {
+		t.Fatal(err)
+	}
+}
+
+// another is a user who is not the one of this test.
+const another = 65534
+
+// needRoot skips a test that gives files to another user.
+func needRoot(t *testing.T) {
+	t.Helper()
+	if os.Getuid() != 0 {
+		t.Skip("SKIPPED: only root can give a file to another user")
+	}
+}
+
+// newTree has the directory d with the file d/f and the directory d/sub.
+func newTree(t *testing.T) (d, f string) {
+	t.Helper()
+	d = filepath.Join(t.TempDir(), "d")
+	f = filepath.Join(d, "f")
+	must(t, os.Mkdir(d, 0o700), os.WriteFile(f, []byte("text"), 0o600), os.Mkdir(filepath.Join(d, "sub"), 0o700))
+	return d, f
+}
+
+func TestOpen(t *testing.T) {
+	d, path := newTree(t)
+	f, err := Open(path)
+	must(t, err)
+	text, err := io.ReadAll(f)
+	must(t, err, f.Close())
+	if string(text) != "text" {
+		t.Errorf("read %q", text)
+	}
+	// A link to the directory is no way round the checks: they look at what it leads to.
+	link := filepath.Join(t.TempDir(), "link")
+	must(t, os.Symlink(d, link))
+	f, err = Open(filepath.Join(link, "f"))
+	must(t, err, f.Close())
+}
+
+// spoil is a way to make a tree unsafe; owner says that it needs root.
+type spoil struct {
+	owner bool
+	do    func(d, f string) error
+}
+
+func refused(t *testing.T, spoils map[string]spoil, open func(d, f string) error) {
+	t.Helper()
+	for name, s := range spoils {
+		t.Run(name, func(t *testing.T) {
+			if s.owner {
+				needRoot(t)
+			}
+			d, f := newTree(t)
+			must(t, open(d, f), s.do(d, f))
+			if err := open(d, f); !errors.Is(err, ErrUnsafe) {
+				t.Errorf("got %v", err)
+			}
+		})
+	}
+}
+
+func TestOpenRefuses(t *testing.T) {
+	refused(t, map[string]spoil{
+		"directory open to all":   {false, func(d, _ string) error { return os.Chmod(d, 0o755) }},
+		"directory of another":    {true, func(d, _ string) error { return os.Chown(d, another, -1) }},
+		"file that a group may":   {false, func(_, f string) error { return os.Chmod(f, 0o620) }},
+		"file of another":         {true, func(_, f string) error { return os.Chown(f, another, -1) }},
+		"link to a file":          {false, func(d, f string) error { return errors.Join(os.Rename(f, d+"/g"), os.Symlink("g", f)) }},
+		"FIFO, which would block": {false, func(_, f string) error { return errors.Join(os.Remove(f), syscall.Mkfifo(f, 0o600)) }},
+	}, func(_, f string) error {
+		file, err := Open(f)
+		_ = file.Close()
+		return err
+	})
+	_, fifo := newTree(t)
+	must(t, os.Remove(fifo), syscall.Mkfifo(fifo, 0o600))
+	if f, err := Open(filepath.Join(fifo, "f")); err == nil {
+		t.Errorf("opened %s", f.Name())
+	}
+}
+
+func TestTreeRefuses(t *testing.T) {
+	refused(t, map[string]spoil{
+		"directory that a group may write": {false, func(d, _ string) error { return os.Chmod(d, 0o770) }},
+		"directory of another":             {true, func(d, _ string) error { return os.Chown(d, another, -1) }},
+		"directory below that all write":   {false, func(d, _ string) error { return os.Chmod(d+"/sub", 0o777) }},
+		"file of another below":            {true, func(_, f string) error { return os.Chown(f, another, -1) }},
+		"link":                             {false, func(d, _ string) error { return os.Symlink("/etc/passwd", d+"/sub/x") }},
+		"link to nothing":                  {false, func(d, _ string) error { return os.Symlink("nothing", d+"/sub/x") }},
+	}, func(d, _ string) error {
+		_, err := Tree(d)
+		return err
+	})
+}
+
+// TestTreeBehindALink: a user may keep the directory elsewhere, but nobody else
+// may lead there.
+func TestTreeBehindALink(t *testing.T) {
+	d, _ := newTree(t)
+	link := filepath.Join(t.TempDir(), "link")
+	must(t, os.Symlink(d, link))
+	if got, err := Tree(link); err != nil || got != d {
+		t.Errorf("got %q, %v, want %q", got, err, d)
+	}
+	needRoot(t)
+	must(t, os.Lchown(link, another, -1))
+	if _, err := Tree(link); !errors.Is(err, ErrUnsafe) {
+		t.Errorf("the link of another user: %v", err)
+	}
+}

@@ -1,0 +1,224 @@
+package samehost
+
+import (
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"time"
+
+	"github.com/regent/regent/policy"
+)
+
+// Prove reports whether a node's run is over: its agent and all process groups on its list are
+// gone. Once true, the answer stays true. False without an error means that something is alive. An
+// error wraps ErrNoProof and says why this process can't find out.
+func Prove(rec policy.SessionRecord) (gone bool, err error) {
+	groups, gone, err := leftovers(rec)
+	if err != nil || !gone {
+		return false, err
+	}
+	if wardenAlive(groups) {
+		return false, nil
+	}
+	for _, g := range groups {
+		alive, err := g.Alive()
+		if err != nil {
+			return false, fmt.Errorf("%w: %w", ErrNoProof, err)
+		}
+		if alive {
+			return false, nil
+		}
+	}
+	return true, nil
+}
+
+// AgentGone reports whether the agent itself is gone. Its apps may still run.
+func AgentGone(rec policy.SessionRecord) (bool, error) {
+	if err := checkVisible(rec); err != nil {
+		return false, err
+	}
+	alive, err := agentAlive(rec)
+	return err == nil && !alive, err
+}
+
+// KillLeftovers sends SIGKILL to the process groups that a dead agent has left, and returns how
+// many living processes they had. It kills nothing while the agent lives, and no group that it
+// can't recognize; then it returns an error. Call Prove to learn whether the groups are gone.
+//
+// The agent's warden kills the groups too. It is faster, unless it hangs or is dead.
+func KillLeftovers(rec policy.SessionRecord, scope KillScope) (killed int, err error) {
+	groups, _, err := leftovers(rec)
+	if err != nil {
+		return 0, err
+	}
+	if scope == AppsIfNoWarden && wardenAlive(groups) {
+		return 0, nil
+	}
+	var errs []error
+	for _, g := range groups {
+		if g.App == "" && scope != AppsAndWarden {
+			continue
+		}
+		n, err := g.Kill(rec.Session)
+		killed += n
+		errs = append(errs, err)
+	}
+	return killed, errors.Join(errs...)
+}
+
+// KillPreviousRun kills what an earlier run of a node has left, according to the groups file of
+// that run. It returns how many living processes there were. Nil means that nothing on the list is
+// alive any more. An error means that something is alive or was not recognized ([ErrUnrecognized]),
+// or that the list can't be read.
+//
+// Only a process that has locked the node's data directory and starts a new run may call
+// KillPreviousRun. It needs no session record, because the old agent is gone even if its lease
+// still runs.
+func KillPreviousRun(path, node string, limit time.Duration) (killed int, err error) {
+	l, err := readGroupsFile(path)
+	if err != nil {
+		return 0, err
+	}
+	if alive, err := agentAlive(policy.SessionRecord{PID: l.pid, StartTime: l.start}); err != nil || alive {
+		return 0, fmt.Errorf("%w: agent %d is alive: this is a copy of its list (%v)", ErrNoProof, l.pid, err)
+	}
+	killed, err = killAndWait(l.groups, byEnv("REGENT_NODE", node), limit)
+	if errors.Is(err, ErrUnrecognized) && beforeBoot(path) {
+		err = nil // a reboot has ended all processes of that run
+	}
+	return killed, err
+}
+
+// beforeBoot reports whether a file was last written before this host booted.
+func beforeBoot(path string) bool {
+	info, err := os.Stat(path)
+	return err == nil && info.ModTime().Before(time.Now().Add(-Boottime()))
+}
+
+// KillAppsOfDeadParent waits until the agent of a groups file is gone, then sends SIGKILL to the
+// apps that it has left. It is for a child of this agent that is still running. If the agent is
+// alive after limit, KillAppsOfDeadParent kills nothing.
+//
+// If the first process of a group is gone, KillAppsOfDeadParent recognizes the group by its process
+// session. The environment is no reliable sign, because an app may have changed it.
+func KillAppsOfDeadParent(path string, limit time.Duration) error {
+	l, err := readGroupsFile(path)
+	if err != nil {
+		return err
+	}
+	agent := policy.SessionRecord{PID: l.pid, StartTime: l.start}
+	for deadline := time.Now().Add(limit); ; time.Sleep(time.Millisecond) {
+		alive, err := agentAlive(agent)
+		if err == nil && alive && time.Now().After(deadline) {
+			err = fmt.Errorf("%w: agent %d is alive", ErrNoProof, l.pid)
+		}
+		if err != nil {
+			return err
+		}
+		if !alive {
+			break
+		}
+	}
+	if l, err = readGroupsFile(path); err != nil { // read it again: now that the agent is dead, the list can't grow
+		return err
+	}
+	_, err = killAndWait(l.groups, Group.bySession, limit)
+	return err
+}
+
+// killAndWait sends SIGKILL to the apps among the groups and waits until they are gone.
+func killAndWait(groups []Group, isMember func(g Group, pid int) bool, limit time.Duration) (killed int, err error) {
+	var left []Group
+	var errs []error
+	for _, g := range groups {
+		if g.App == "" || g.PGID == os.Getpid() {
+			continue // the warden and the caller end by themselves
+		}
+		n, err := g.kill(isMember)
+		killed += n
+		if err != nil {
+			errs = append(errs, err)
+			continue
+		}
+		left = append(left, g)
+	}
+	for deadline := time.Now().Add(limit); len(left) > 0; {
+		g := left[0]
+		alive, err := g.Alive()
+		if err == nil && alive && time.Now().After(deadline) {
+			err = fmt.Errorf("process group %d of app %q is alive %v after SIGKILL", g.PGID, g.App, limit)
+		}
+		if err != nil || !alive {
+			errs, left = append(errs, err), left[1:]
+			continue
+		}
+		time.Sleep(time.Millisecond)
+		_, _ = g.kill(isMember) // the first kill may have missed a process that was just forked
+	}
+	return killed, errors.Join(errs...)
+}
+
+// wardenAlive reports whether the dead agent's warden is alive. It checks only that one process.
+func wardenAlive(groups []Group) bool {
+	for _, g := range groups {
+		if g.App != "" {
+			continue
+		}
+		if p, err := Find(g.PGID); err == nil && p.StartTime == g.StartTime && !p.Gone() {
+			return true
+		}
+	}
+	return false
+}
+
+// leftovers returns the groups of a dead agent that are not known to be gone. It checks the agent
+// before it reads the list, because the list can't grow once the agent is dead.
+func leftovers(rec policy.SessionRecord) (groups []Group, dead bool, err error) {
+	if err := checkVisible(rec); err != nil {
+		return nil, false, err
+	}
+	alive, err := agentAlive(rec)
+	if err != nil || alive {
+		return nil, false, err
+	}
+	l, err := readGroupsFile(rec.Groups)
+	if err != nil {
+		return nil, false, err
+	}
+	// A forged record could name the list of an agent that is alive.
+	if l.pid != rec.PID || l.start != rec.StartTime {
+		return nil, false, fmt.Errorf("%w: the record of node %q names process %d, its groups file names %d", ErrNoProof, rec.Node, rec.PID, l.pid)
+	}
+	return l.groups, true, nil
+}
+
+// checkVisible returns an error if this process could not see the record's processes.
+func checkVisible(rec policy.SessionRecord) error {
+	here, err := Host()
+	switch {
+	case err != nil:
+		return err
+	case rec.Host != here:
+		return fmt.Errorf("%w: node %q lived on another host or in another PID namespace", ErrNoProof, rec.Node)
+	case rec.UID != os.Getuid():
+		return fmt.Errorf("%w: node %q ran as user %d", ErrNoProof, rec.Node, rec.UID)
+	case rec.PID <= 0 || rec.StartTime == 0 || rec.Groups == "":
+		return fmt.Errorf("%w: the record of node %q names no process", ErrNoProof, rec.Node)
+	case filepath.Base(rec.Groups) != string(rec.Agent):
+		return fmt.Errorf("%w: the record of node %q names the groups file of another agent", ErrNoProof, rec.Node)
+	}
+	return nil
+}
+
+func agentAlive(rec policy.SessionRecord) (bool, error) {
+	p, err := Find(rec.PID)
+	switch {
+	case errors.Is(err, fs.ErrNotExist):
+		return false, nil
+	case err != nil:
+		return true, fmt.Errorf("%w: %w", ErrNoProof, err)
+	}
+	return p.StartTime == rec.StartTime && !p.Gone(), nil
+}

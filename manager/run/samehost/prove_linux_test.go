@@ -1,0 +1,429 @@
+package samehost
+
+import (
+	"bufio"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"slices"
+	"strconv"
+	"strings"
+	"syscall"
+	"testing"
+	"time"
+
+	"golang.org/x/sys/unix"
+
+	"github.com/regent/regent/policy"
+)
+
+// Every process that a test starts has this variable, so that TestMain can see
+// whether one is left.
+const mark = "SAMEHOST_TEST_RUN"
+
+func TestMain(m *testing.M) {
+	if script := os.Getenv("SAMEHOST_TEST_AGENT"); script != "" {
+		agent(script)
+	}
+	value := strconv.Itoa(os.Getpid())
+	_ = os.Setenv(mark, value)
+	code := m.Run()
+	if left := marked(value); len(left) > 0 {
+		fmt.Fprintln(os.Stderr, "processes left behind:", left)
+		code = 1
+	}
+	os.Exit(code)
+}
+
+// marked lists living processes of this test run other than this one.
+func marked(value string) (left []Process) {
+	entries, _ := os.ReadDir("/proc")
+	for _, e := range entries {
+		pid, err := strconv.Atoi(e.Name())
+		if err != nil || pid == os.Getpid() {
+			continue
+		}
+		if p, err := Find(pid); err == nil && !p.Gone() && hasEnv(pid, mark+"="+value) {
+			left = append(left, p)
+		}
+	}
+	return left
+}
+
+// noSession leaves the group in the process session of its agent. No node starts an app so.
+const noSession = "SAMEHOST_TEST_SETSID"
+
+const (
+	session = "11111111-2222-3333-4444-555555555555"
+	nonce   = "life"
+)
+
+// agent is the process that the tests kill: it starts script in a process group
+// that is on its list, prints its record and waits for the end of its input.
+func agent(script string) {
+	rec, err := startGroup(script)
+	if err == nil {
+		err = json.NewEncoder(os.Stdout).Encode(rec)
+	}
+	if err != nil {
+		fmt.Fprintln(os.Stderr, err)
+		os.Exit(1)
+	}
+	_, _ = os.Stdin.Read(make([]byte, 1))
+	os.Exit(0)
+}
+
+func startGroup(script string) (rec policy.SessionRecord, err error) {
+	rec = policy.SessionRecord{Node: "n1@h", Agent: nonce, Session: session, State: policy.SessionLive, UID: os.Getuid()}
+	self, err := Self()
+	if err != nil {
+		return rec, err
+	}
+	rec.PID, rec.StartTime = self.PID, self.StartTime
+	if rec.Host, err = Host(); err != nil {
+		return rec, err
+	}
+	list, err := CreateGroups(os.Getenv("SAMEHOST_TEST_LISTS"), nonce)
+	if err != nil {
+		return rec, err
+	}
+	rec.Groups = list.Path()
+	cmd := exec.Command("/bin/sh", "-c", script)
+	cmd.SysProcAttr = &syscall.SysProcAttr{Setsid: true}
+	if os.Getenv(noSession) != "" {
+		cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
+	}
+	if err := cmd.Start(); err != nil {
+		return rec, err
+	}
+	leader, err := Find(cmd.Process.Pid)
+	if err != nil {
+		return rec, err
+	}
+	if strings.HasSuffix(script, "&") {
+		err = cmd.Wait() // the leader is gone, not even a zombie
+	}
+	return rec, errors.Join(err, list.Add(Group{App: "a", PGID: leader.PID, StartTime: leader.StartTime}))
+}
+
+// life is an agent process under test, with its record and its only group.
+type life struct {
+	policy.SessionRecord
+	cmd   *exec.Cmd
+	group Group
+}
+
+func newLife(t *testing.T, script string, env ...string) *life {
+	t.Helper()
+	l := &life{cmd: exec.Command(os.Args[0])}
+	l.cmd.Env = append(os.Environ(), "SAMEHOST_TEST_AGENT="+script, "SAMEHOST_TEST_LISTS="+filepath.Join(t.TempDir(), "groups"))
+	l.cmd.Env = append(l.cmd.Env, env...)
+	l.cmd.Stderr = os.Stderr
+	stdin, err := l.cmd.StdinPipe()
+	if err != nil {
+		t.Fatal(err)
+	}
+	stdout, err := l.cmd.StdoutPipe()
+	if err != nil {
+		t.Fatal(err)
+	}
+	if err := l.cmd.Start(); err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { _ = stdin.Close(); l.end(t) })
+	line, err := bufio.NewReader(stdout).ReadBytes('\n')
+	if err != nil {
+		t.Fatal(err)
+	}
+	if err := json.Unmarshal(line, &l.SessionRecord); err != nil {
+		t.Fatal(err)
+	}
+	list, err := readGroupsFile(l.Groups)
+	if err != nil || len(list.groups) != 1 {
+		t.Fatal(list, err)
+	}
+	l.group = list.groups[0]
+	return l
+}
+
+// kill ends the agent and leaves a zombie.
+func (l *life) kill(t *testing.T) {
+	t.Helper()
+	if err := l.cmd.Process.Kill(); err != nil {
+		t.Fatal(err)
+	}
+	eventually(t, "agent a zombie", func() bool { p, err := Find(l.PID); return err == nil && p.Gone() })
+}
+
+// end leaves nothing of the life.
+func (l *life) end(t *testing.T) {
+	_ = l.cmd.Process.Kill()
+	_ = l.cmd.Wait()
+	_ = unix.Kill(-l.group.PGID, unix.SIGKILL)
+	eventually(t, "group gone", func() bool { alive, err := l.group.Alive(); return !alive && err == nil })
+}
+
+func eventually(t *testing.T, what string, ok func() bool) {
+	t.Helper()
+	for deadline := time.Now().Add(10 * time.Second); !ok(); time.Sleep(time.Millisecond) {
+		if time.Now().After(deadline) {
+			t.Fatal("not within 10 s: " + what)
+		}
+	}
+}
+
+func expectProof(t *testing.T, rec policy.SessionRecord, want bool) {
+	t.Helper()
+	if gone, err := Prove(rec); gone != want || err != nil {
+		t.Errorf("Prove: %t, %v; expected %t", gone, err, want)
+	}
+}
+
+func TestProofNeedsAgentAndGroupsGone(t *testing.T) {
+	l := newLife(t, "exec sleep 1000")
+	expectProof(t, l.SessionRecord, false)
+	if n, err := KillLeftovers(l.SessionRecord, AppsAndWarden); n != 0 || err != nil {
+		t.Errorf("KillLeftovers beside a living agent: %d, %v", n, err)
+	}
+	l.kill(t)
+	expectProof(t, l.SessionRecord, false)
+	if alive, err := l.group.Alive(); !alive || err != nil {
+		t.Fatalf("group: alive %t, %v", alive, err)
+	}
+	if n, err := KillLeftovers(l.SessionRecord, AppsAndWarden); n != 1 || err != nil {
+		t.Errorf("KillLeftovers: %d, %v", n, err)
+	}
+	eventually(t, "proof, the agent being a zombie", func() bool { gone, err := Prove(l.SessionRecord); return gone && err == nil })
+	_ = l.cmd.Wait()
+	expectProof(t, l.SessionRecord, true)
+	if n, err := KillLeftovers(l.SessionRecord, AppsAndWarden); n != 0 || err != nil {
+		t.Errorf("KillLeftovers with nothing left: %d, %v", n, err)
+	}
+}
+
+func TestOrphansOfADeadLeaderAreKnownByTheirSession(t *testing.T) {
+	l := newLife(t, "sleep 1000 &", "REGENT_SESSION="+session)
+	l.kill(t)
+	expectProof(t, l.SessionRecord, false)
+	if n, err := KillLeftovers(l.SessionRecord, AppsAndWarden); n != 1 || err != nil {
+		t.Errorf("KillLeftovers: %d, %v", n, err)
+	}
+	eventually(t, "proof", func() bool { gone, err := Prove(l.SessionRecord); return gone && err == nil })
+}
+
+func TestUnrecognizedMembersAreNeitherKilledNorGone(t *testing.T) {
+	l := newLife(t, "sleep 1000 &", "REGENT_SESSION=another")
+	l.kill(t)
+	if n, err := KillLeftovers(l.SessionRecord, AppsAndWarden); n != 0 || !errors.Is(err, ErrNoProof) {
+		t.Errorf("KillLeftovers: %d, %v", n, err)
+	}
+	expectProof(t, l.SessionRecord, false)
+}
+
+// TestFormerLifeIsEnded: whoever holds the data directory ends what is left of
+// the life before, and nothing else.
+func TestFormerLifeIsEnded(t *testing.T) {
+	l := newLife(t, "sleep 1000 &", "REGENT_NODE=n1@h")
+	l.kill(t)
+	if n, err := KillPreviousRun(l.Groups, "n2@h", time.Second); n != 0 || !errors.Is(err, ErrUnrecognized) {
+		t.Errorf("KillPreviousRun of another node: %d, %v", n, err)
+	}
+	written := time.Now()
+	for at, want := range map[time.Time]error{written.Add(-Boottime() - time.Hour): nil, written: ErrUnrecognized} {
+		if err := os.Chtimes(l.Groups, at, at); err != nil {
+			t.Fatal(err)
+		}
+		if _, err := KillPreviousRun(l.Groups, "n2@h", time.Second); !errors.Is(err, want) {
+			t.Errorf("with a list written at %v: %v, want %v", at, err, want)
+		}
+	}
+	if alive, err := l.group.Alive(); !alive || err != nil {
+		t.Errorf("another node's process was ended: alive %t, %v", alive, err)
+	}
+	if n, err := KillPreviousRun(l.Groups, "n1@h", 10*time.Second); n != 1 || err != nil {
+		t.Errorf("KillPreviousRun: %d, %v", n, err)
+	}
+	if alive, err := l.group.Alive(); alive || err != nil {
+		t.Errorf("the group is alive %t, %v", alive, err)
+	}
+	if n, err := KillPreviousRun(l.Groups, "n1@h", time.Second); n != 0 || err != nil {
+		t.Errorf("KillPreviousRun with nothing left: %d, %v", n, err)
+	}
+	if _, err := KillPreviousRun(garbage(t), "n1@h", time.Second); !errors.Is(err, ErrNoProof) {
+		t.Errorf("KillPreviousRun by garbage: %v", err)
+	}
+}
+
+// TestOrphansAreEnded: a process of the dead agent ends the others by their process
+// session. Nothing else shows whose they are: the leader is gone, and the environment
+// says nothing.
+func TestOrphansAreEnded(t *testing.T) {
+	l := newLife(t, "sleep 1000 &")
+	if err := KillAppsOfDeadParent(l.Groups, 100*time.Millisecond); !errors.Is(err, ErrNoProof) {
+		t.Errorf("KillAppsOfDeadParent beside a living agent: %v", err)
+	}
+	if alive, err := l.group.Alive(); !alive || err != nil {
+		t.Errorf("an app of a living agent was ended: alive %t, %v", alive, err)
+	}
+	l.kill(t)
+	if err := KillAppsOfDeadParent(l.Groups, 10*time.Second); err != nil {
+		t.Error(err)
+	}
+	if alive, err := l.group.Alive(); alive || err != nil {
+		t.Errorf("the group is alive %t, %v", alive, err)
+	}
+
+	other := newLife(t, "sleep 1000 &", noSession+"=1")
+	other.kill(t)
+	if err := KillAppsOfDeadParent(other.Groups, time.Second); !errors.Is(err, ErrNoProof) {
+		t.Errorf("KillAppsOfDeadParent by a group of another session: %v", err)
+	}
+	if alive, err := other.group.Alive(); !alive || err != nil {
+		t.Errorf("a group of another session was ended: alive %t, %v", alive, err)
+	}
+}
+
+// TestGroupThatEndedWhileTheDiskWasFull: the list drops it as soon as there is space again.
+// Otherwise KillAppsOfDeadParent could kill others that have got its number since.
+func TestGroupThatEndedWhileTheDiskWasFull(t *testing.T) {
+	g := newGroups(t)
+	ended, next := Group{App: "web", PGID: 100, StartTime: 7}, Group{App: "db", PGID: 101, StartTime: 8}
+	if err := g.Add(ended); err != nil {
+		t.Fatal(err)
+	}
+	file := g.file
+	full, err := os.OpenFile("/dev/full", os.O_WRONLY, 0)
+	if err != nil {
+		t.Fatal(err)
+	}
+	g.file = full
+	g.Remove(ended)
+	if err := g.Add(next); !errors.Is(err, unix.ENOSPC) {
+		t.Errorf("Add on a full disk: %v", err)
+	}
+	g.file = file
+	if err := errors.Join(full.Close(), g.Add(next)); err != nil {
+		t.Fatal(err)
+	}
+	if l, err := readGroupsFile(g.Path()); err != nil || !slices.Equal(l.groups, []Group{next}) {
+		t.Errorf("the list has %+v, %v", l.groups, err)
+	}
+}
+
+func TestReusedGroupNumberIsNotTheRecordedGroup(t *testing.T) {
+	l := newLife(t, "exec sleep 1000")
+	old := l.group
+	old.StartTime--
+	if alive, err := old.Alive(); alive || err != nil {
+		t.Errorf("alive %t, %v", alive, err)
+	}
+	if n, err := old.Kill(session); n != 0 || err != nil {
+		t.Errorf("Kill: %d, %v", n, err)
+	}
+	if alive, err := l.group.Alive(); !alive || err != nil {
+		t.Errorf("a group of the same number was hit: alive %t, %v", alive, err)
+	}
+}
+
+func TestReusedAgentPidIsNotTheAgent(t *testing.T) {
+	l := newLife(t, "exec sleep 1000")
+	l.group.StartTime-- // as if the group had been another too
+	l.StartTime--
+	if err := os.WriteFile(l.Groups, []byte(fmt.Sprintf(headerFormat, l.PID, l.StartTime)+l.group.line(lineAdd)), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	expectProof(t, l.SessionRecord, true)
+	l.group.StartTime++
+}
+
+func TestNoProof(t *testing.T) {
+	l := newLife(t, "exec sleep 1000")
+	l.end(t)
+	expectProof(t, l.SessionRecord, true)
+	for name, change := range map[string]func(*policy.SessionRecord){
+		"other machine":       func(r *policy.SessionRecord) { r.Host.MachineID = "x" },
+		"other boot":          func(r *policy.SessionRecord) { r.Host.BootID = "x" },
+		"other PID namespace": func(r *policy.SessionRecord) { r.Host.PIDNamespace++ },
+		"no host":             func(r *policy.SessionRecord) { r.Host = policy.Host{} },
+		"other user":          func(r *policy.SessionRecord) { r.UID++ },
+		"no pid":              func(r *policy.SessionRecord) { r.PID = 0 },
+		"no start time":       func(r *policy.SessionRecord) { r.StartTime = 0 },
+		"no list":             func(r *policy.SessionRecord) { r.Groups = "" },
+		"list missing":        func(r *policy.SessionRecord) { r.Groups = filepath.Join(t.TempDir(), nonce) },
+		"list is garbage":     func(r *policy.SessionRecord) { r.Groups = garbage(t) },
+		"list is a FIFO":      func(r *policy.SessionRecord) { r.Groups = fifo(t) },
+	} {
+		rec := l.SessionRecord
+		change(&rec)
+		if gone, err := Prove(rec); gone || !errors.Is(err, ErrNoProof) {
+			t.Errorf("%s: Prove: %t, %v", name, gone, err)
+		}
+		if n, err := KillLeftovers(rec, AppsAndWarden); n != 0 || !errors.Is(err, ErrNoProof) {
+			t.Errorf("%s: KillLeftovers: %d, %v", name, n, err)
+		}
+	}
+}
+
+// TestOnlyCgroupsAreKilled: a directory that looks like a cgroup of the agent
+// but is none is no place to write to.
+func TestOnlyCgroupsAreKilled(t *testing.T) {
+	dir := filepath.Join(t.TempDir(), CgroupName(nonce))
+	line := Group{App: "a", PGID: 100, StartTime: 7, Cgroup: Cgroup(filepath.Join(dir, "3"))}.line(lineAdd)
+	path := written(t, fmt.Sprintf(headerFormat, 77, 5)+line)
+	if _, err := readGroupsFile(path); err != nil {
+		t.Errorf("a cgroup that is gone: %v", err)
+	}
+	if err := os.Mkdir(dir, 0o700); err != nil {
+		t.Fatal(err)
+	}
+	if l, err := readGroupsFile(path); !errors.Is(err, ErrNoProof) {
+		t.Errorf("no cgroup: %+v, %v", l, err)
+	}
+}
+
+func garbage(t *testing.T) string { return written(t, "regent groups 2 77 5\n+ 1") }
+
+func fifo(t *testing.T) string {
+	path := newGroups(t).Path()
+	if err := errors.Join(os.Remove(path), unix.Mkfifo(path, 0o600)); err != nil {
+		t.Fatal(err)
+	}
+	return path
+}
+
+func TestZombieIsGone(t *testing.T) {
+	cmd := exec.Command("/bin/sh", "-c", "exit 0")
+	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
+	if err := cmd.Start(); err != nil {
+		t.Fatal(err)
+	}
+	var p Process
+	eventually(t, "zombie", func() (ok bool) { p, _ = Find(cmd.Process.Pid); return p.Gone() })
+	if err := unix.Kill(-p.PGID, 0); err != nil {
+		t.Errorf("a signal reaches a group of zombies: %v", err)
+	}
+	if alive, err := (Group{App: "a", PGID: p.PGID, StartTime: p.StartTime}).Alive(); !p.Gone() || alive || err != nil {
+		t.Errorf("gone %t, group alive %t, %v", p.Gone(), alive, err)
+	}
+	if err := cmd.Wait(); err != nil {
+		t.Fatal(err)
+	}
+	if _, err := Find(p.PID); !errors.Is(err, fs.ErrNotExist) {
+		t.Errorf("Find of no process: %v", err)
+	}
+}
+
+func TestHostAndSelf(t *testing.T) {
+	h, err := Host()
+	if err != nil || h.BootID == "" || h.PIDNamespace == 0 || strings.ContainsAny(h.MachineID+h.BootID, "\n ") {
+		t.Errorf("%+v, %v", h, err)
+	}
+	p, err := Self()
+	if err != nil || p.PID != os.Getpid() || p.StartTime == 0 || p.Gone() {
+		t.Errorf("%+v, %v", p, err)
+	}
+}

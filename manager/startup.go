@@ -1,0 +1,290 @@
+package manager
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net"
+	"path/filepath"
+	"runtime/debug"
+	"slices"
+	"sync"
+	"syscall"
+	"time"
+
+	"github.com/google/uuid"
+
+	"github.com/regent/regent/bus"
+	"github.com/regent/regent/bus/cred"
+	"github.com/regent/regent/bus/proc"
+	"github.com/regent/regent/bus/service"
+	"github.com/regent/regent/embedded"
+	"github.com/regent/regent/manager/agent"
+	"github.com/regent/regent/manager/run/samehost"
+	"github.com/regent/regent/manager/run/warden"
+	"github.com/regent/regent/policy"
+	"github.com/regent/regent/policy/audit"
+	"github.com/regent/regent/policy/machine"
+	"github.com/regent/regent/policy/node"
+)
+
+// parts are the parts of a running node.
+type parts struct {
+	node             *Node
+	id               policy.Nonce // new at each start of the node
+	dir              string       // the data directory
+	groups           *samehost.Groups
+	warden           *warden.Client // nil: the node has no warden
+	server           *embedded.Server
+	conn             *bus.Conn
+	cookieKey        bool // an external NATS accepts the key that is derived from the cookie
+	bus              *bus.Bus
+	store            *store
+	agent            *agent.Agent
+	appFilesDir      string      // directory for the files that apps get
+	otherAppFilesDir string      // likewise, for apps that run as another user
+	extraConns       []*bus.Conn // separate connections for requests and messages, which may be many
+	logins           appLogins   // of the running apps
+	people           *people     // users with their own logins
+	procs            *proc.System
+	router           *router
+	service          *service.Service
+	view             *httpView     // nil: no HTTP
+	oldEvents        []audit.Event // events of earlier runs of this node that are not in the ledger yet
+	stops            []func()      // called in reverse order
+}
+
+func (p *parts) open(ctx context.Context) error {
+	n := p.node
+	p.id = policy.Nonce(uuid.NewString())
+	dir, err := n.opts.openDataDir()
+	if err != nil {
+		return err
+	}
+	p.dir = dir
+	lock, err := embedded.LockDir(dir) // keeps a second node out of the data directory
+	if err != nil {
+		return err
+	}
+	p.stops = append(p.stops, func() { _ = lock.Close() })
+	if err := n.killFormerProcesses(dir); err != nil {
+		return err
+	}
+	if err := p.openAppFilesDirs(); err != nil {
+		return err
+	}
+	if err := n.awaitAddresses(ctx); err != nil {
+		return err
+	}
+	if err := p.openHTTP(); err != nil {
+		return err
+	}
+	state := openState(dir, n.opts.Name)
+	memory, err := state.Load()
+	if err != nil {
+		return err
+	}
+	n.timeDisk(state)
+	if p.people, err = openPeople(dir, n.log, n.servers); err != nil {
+		return err
+	}
+	if err := p.openServer(ctx); err != nil {
+		return err
+	}
+	if p.groups, err = samehost.CreateGroups(filepath.Join(dir, groupsDir), p.id); err != nil {
+		return err
+	}
+	p.stops = append(p.stops, func() { _ = p.groups.Close() })
+	if err := p.connect(ctx, memory.Identity); err != nil {
+		return err
+	}
+	if err := p.openWarden(); err != nil {
+		return err
+	}
+	if err := p.openProcesses(ctx); err != nil {
+		return err
+	}
+	return p.openAgent(ctx, memory, state)
+}
+
+func (p *parts) close() {
+	for i := len(p.stops) - 1; i >= 0; i-- {
+		p.stops[i]()
+	}
+}
+
+// openServer starts the NATS server if this node is a voter.
+func (p *parts) openServer(ctx context.Context) error {
+	n := p.node
+	authority, err := n.firstCookies(p.dir)
+	if err != nil {
+		return err
+	}
+	n.authority = cred.NewCurrentAuthority(authority)
+	debug.FreeOSMemory() // deriving keys from a cookie that is not random needed 64 MiB
+	if !n.plan.voter {
+		return nil
+	}
+	opts := n.plan.server
+	opts.Authority, opts.DataDir, opts.Logger = authority, filepath.Join(p.dir, "nats"), n.log
+	opts.OnPeer, opts.OnRefusal = p.peerChanged, p.view.refused
+	opts.Apps, opts.Revoked = n.knownApps, p.people.logins.RevokedKeys()
+	p.server, err = embedded.Start(ctx, opts)
+	p.people.server = p.server
+	if errors.Is(err, embedded.ErrPortTaken) && n.nameTaken(ctx) {
+		return fmt.Errorf("%w: %s (%w)", ErrNameTaken, n.plan.self, err)
+	}
+	if err != nil {
+		return err
+	}
+	p.stops = append(p.stops, p.stopServer)
+	return nil
+}
+
+// serverStop limits the graceful stop of the server, which first hands over its leadership.
+const serverStop = 3 * time.Second
+
+func (p *parts) stopServer() {
+	ctx, cancel := context.WithTimeout(context.Background(), serverStop)
+	defer cancel()
+	if err := p.server.Shutdown(ctx); err != nil {
+		p.node.log.Warn("stop server", "err", err)
+	}
+}
+
+// peerChanged is called when the route to another voter opens or closes. If it closes, that voter
+// has ended or is cut off.
+func (p *parts) peerChanged(name string, up bool) {
+	if !up && p.node.running() != nil {
+		p.agent.Post(machine.Disconnected{Node: node.Name(name)})
+		p.procs.Lost(node.Name(name))
+	}
+}
+
+func (p *parts) openAgent(ctx context.Context, memory machine.Memory, state stateFile) error {
+	n := p.node
+	l := n.plan.lease
+	n.log.Info("lease", "ttl", l.TTL, "renewal", l.Renew, "fence", l.Fence(), "kv_outage", l.KVOutage, "failover_at_most", l.FailoverMax())
+	if tick := n.opts.Config.NetTicktime; tick > 0 {
+		n.log.Info("net_ticktime counts for messages only. For apps the lease counts", "net_ticktime", tick, "silent_node_keeps_its_apps_for", l.TTL)
+	}
+	ready := p.pool()
+	p.stops = append(p.stops, ready.Close)
+	j, left, err := openJournal(p.dir)
+	if err != nil {
+		return err
+	}
+	p.stops = append(p.stops, j.Close)
+	p.oldEvents = left
+	a, err := agent.New(agent.Options{
+		Machine: n.machineConfig(p, memory),
+		Cluster: n.opts.Cluster,
+		Store:   p.store, Bus: p.bus, Ledger: p.store,
+		Disk:    state,
+		Prover:  newProver(l.Renew, n.log),
+		Runners: p.runners(ready),
+		Clock:   clock{p.id},
+		Last:    p.lastResort(),
+		Logger:  n.log,
+		Args:    n.args, Phases: n.opts.Config.Phases,
+		Observer: p.view.observe(), Journal: j,
+	})
+	if err != nil {
+		return err
+	}
+	p.agent = a
+	filter := newBeatFilter(n.opts.Config, a.Status, n.log)
+	stop, err := p.bus.SubscribeBeats(func(b machine.Beat) {
+		if b, ok := filter.take(b); ok {
+			a.Post(machine.Heard{Beat: b})
+			p.heard(b)
+		}
+	})
+	if err != nil {
+		return err
+	}
+	p.stops = append(p.stops, stop)
+	if stop, err = p.bus.SubscribeCertificates(func(c machine.Certified) { p.view.heard(c); a.Post(c); p.procs.Lost(c.Node) }); err != nil {
+		return err
+	}
+	p.stops = append(p.stops, stop)
+	if stop, err = p.bus.AnswerPings(); err != nil {
+		return err
+	}
+	p.stops = append(p.stops, stop)
+	return p.serve(ctx)
+}
+
+// addressEvery is the pause between two checks for an address.
+const addressEvery = 500 * time.Millisecond
+
+// awaitAddresses waits until this machine has the addresses that the node listens on. After a
+// reboot, the network may come up later than the node.
+func (n *Node) awaitAddresses(ctx context.Context) error {
+	listen := []string{n.opts.HTTP}
+	if n.plan.voter {
+		listen = append(listen, n.plan.server.ClientListen, n.plan.server.ClusterListen)
+	}
+	for _, addr := range listen {
+		host, _, err := net.SplitHostPort(addr)
+		if err != nil {
+			continue // no address, or a wrong one: listening reports the mistake later
+		}
+		for said := false; missing(host); said = true {
+			if !said {
+				n.log.Warn("this machine does not have its address yet: the node waits", "address", host, "hint", "does the address belong to another machine? Then correct the configuration")
+			}
+			select {
+			case <-ctx.Done():
+				return context.Cause(ctx)
+			case <-time.After(addressEvery):
+			}
+		}
+	}
+	return nil
+}
+
+func missing(host string) bool {
+	l, err := net.Listen("tcp", net.JoinHostPort(host, "0"))
+	if err == nil {
+		_ = l.Close()
+	}
+	return errors.Is(err, syscall.EADDRNOTAVAIL)
+}
+
+// startUnknown starts the apps of Options.Start that are neither configured nor written in Go. They
+// may have been loaded at run time.
+func (p *parts) startUnknown(ctx context.Context) {
+	n := p.node
+	unknown := slices.DeleteFunc(slices.Clone(n.opts.Start), func(s StartRequest) bool {
+		_, configured := n.opts.Config.App(s.App)
+		return configured || n.opts.Apps[string(s.App)] != nil
+	})
+	if len(unknown) == 0 || !p.awaitSession(ctx) {
+		return
+	}
+	var starting sync.WaitGroup
+	for _, s := range unknown {
+		starting.Go(func() {
+			if err := n.StartApp(ctx, s.App, s.Type); err != nil && ctx.Err() == nil {
+				n.Note(audit.Event{Type: audit.AppStartFailed, App: s.App, Node: n.plan.self, Detail: err.Error()})
+			}
+		})
+	}
+	starting.Wait()
+}
+
+// awaitSession waits until the node has a session. It returns false if ctx ends first.
+func (p *parts) awaitSession(ctx context.Context) bool {
+	for {
+		changed := p.agent.Changed()
+		if p.agent.Status().Session != "" {
+			return true
+		}
+		select {
+		case <-ctx.Done():
+			return false
+		case <-changed:
+		}
+	}
+}

@@ -1,0 +1,32 @@
+//go:build unix
+
+package manager
+
+import (
+	"errors"
+	"io"
+	"os"
+	"path/filepath"
+	"syscall"
+	"testing"
+)
+
+// What can't be synced is an error: a pipe takes the data, and has no disk.
+func TestStateIsSynced(t *testing.T) {
+	pipe := filepath.Join(t.TempDir(), "pipe")
+	if err := syscall.Mkfifo(pipe, 0o600); err != nil {
+		t.Fatal(err)
+	}
+	reader, err := os.OpenFile(pipe, os.O_RDWR, 0) // so that nobody waits for the other end
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer reader.Close()
+	if err := writeSynced(pipe, []byte("state")); !errors.Is(err, syscall.EINVAL) {
+		t.Errorf("written without a sync: %v", err)
+	}
+	got := make([]byte, len("state"))
+	if _, err := io.ReadFull(reader, got); err != nil || string(got) != "state" {
+		t.Errorf("it has %q, %v", got, err)
+	}
+}

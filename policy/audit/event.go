@@ -1,0 +1,99 @@
+package audit
+
+import (
+	"encoding/json"
+	"errors"
+	"strconv"
+	"time"
+
+	"github.com/regent/regent/policy"
+	"github.com/regent/regent/policy/access"
+	"github.com/regent/regent/policy/node"
+)
+
+// schema is the version of the events that this program writes.
+const schema = 1
+
+// Event is one entry of a cluster's history. Nodes decide nothing by it. People read it, and Check
+// uses it as evidence.
+type Event struct {
+	Schema int          `json:"schema"` // higher than 1: from a newer version
+	Time   time.Time    `json:"time"`
+	Seq    uint64       `json:"seq,omitempty"` // position in the stream; set by the server
+	Type   EventType    `json:"type"`
+	App    policy.App   `json:"app"`
+	Node   node.Name    `json:"node"`
+	From   node.Name    `json:"from"`
+	Epoch  policy.Epoch `json:"epoch"`
+	Detail string       `json:"detail"`
+
+	Who *access.Caller `json:"who,omitempty"` // who gave the command, according to the NATS server
+
+	// The following fields are the evidence. Some events lack some of them.
+	Session policy.Session `json:"session,omitempty"` // the session that the event is about
+	Claim   policy.Nonce   `json:"claim,omitempty"`   // nonce of the claim
+	Run     uint64         `json:"run,omitempty"`     // the instance; numbered within Life
+	Op      string         `json:"op,omitempty"`      // the acknowledged row of the protocol
+	By      node.Name      `json:"by,omitempty"`      // the node that wrote the event
+	Life    policy.Nonce   `json:"life,omitempty"`    // the process of that node
+	N       uint64         `json:"n,omitempty"`       // counts the events of Life from 1
+	Lost    uint64         `json:"lost,omitempty"`    // how many events of Life before this one were dropped for lack of space
+	Clock   string         `json:"clock,omitempty"`   // the clock of Mono and Sent
+	Mono    time.Duration  `json:"mono,omitempty"`    // when the node learned of it
+	Sent    time.Duration  `json:"sent,omitempty"`    // when the acknowledged request was sent
+
+	extra policy.Extra
+}
+
+// Newer reports whether only a newer version can judge the event.
+func (e *Event) Newer() bool { return e.Schema > schema }
+
+// ID identifies the event. It stays the same if the event is written again.
+func (e *Event) ID() string { return string(e.Life) + "-" + strconv.FormatUint(e.N, 10) }
+
+// Text returns the detail and who gave the command.
+func (e *Event) Text() string { return access.ByWhom(e.Detail, e.Who) }
+
+// MarshalJSON keeps the fields that a newer version has added.
+func (e Event) MarshalJSON() ([]byte, error) {
+	type plain Event
+	e.Schema = max(e.Schema, schema)
+	return policy.EncodeObject(plain(e), e.extra)
+}
+
+// UnmarshalJSON ignores fields to which a newer version has given another type.
+func (e *Event) UnmarshalJSON(b []byte) (err error) {
+	type plain Event
+	e.extra, err = policy.DecodeObject(b, (*plain)(e))
+	if _, other := errors.AsType[*json.UnmarshalTypeError](err); other {
+		return nil
+	}
+	return err
+}
+
+// EventType says what happened.
+type EventType string
+
+// The types of events.
+const (
+	NodeSyncing    EventType = "node_syncing"
+	NodeUp         EventType = "node_up"
+	NodeSuspect    EventType = "node_suspect"
+	NodeDown       EventType = "node_down"
+	NodeLeft       EventType = "node_left"
+	AppStarting    EventType = "app_starting"
+	AppStarted     EventType = "app_started"
+	AppStartFailed EventType = "app_start_failed"
+	AppStopping    EventType = "app_stopping"
+	AppStopped     EventType = "app_stopped"
+	AppExited      EventType = "app_exited"
+	Failover       EventType = "failover"
+	Takeover       EventType = "takeover"
+	Claimed        EventType = "claimed"
+	Fenced         EventType = "fenced"
+	Certified      EventType = "certified"
+	DoubleOwner    EventType = "double_owner"
+	Permit         EventType = "permit"
+	Config         EventType = "config"
+	Command        EventType = "command"
+)

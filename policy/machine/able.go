@@ -1,0 +1,154 @@
+package machine
+
+import (
+	"time"
+
+	"github.com/regent/regent/policy/node"
+)
+
+// This file says whether a node can run an app. Claims, heartbeats, why, status and doctor all ask
+// here.
+
+// inability returns why a node can't run the app now; empty: it can.
+func (m *Machine) inability(a *app, n node.Name) (Standing, string) {
+	if n == m.cfg.Self {
+		return m.ownInability(a)
+	}
+	mb := m.memberOf[n]
+	if mb == nil || !mb.present() {
+		return StandingAbsent, ""
+	}
+	ab := mb.apps[a.App]
+	switch {
+	case mb.beat.Hidden:
+		return StandingHidden, ""
+	case mb.beat.Phase == BeatSyncing:
+		return StandingSyncing, ""
+	case mb.beat.Phase == BeatClosing:
+		return StandingClosing, ""
+	case !ab.Started:
+		return StandingUnstarted, ""
+	case ab.Unable == StandingFailed && (a.startedAgain() || ab.Retry && m.liveOwner(a) == ""):
+	case ab.Unable != "":
+		return ab.Unable, ab.Error
+	}
+	if mb.beat.Session == "" {
+		return StandingNoSession, ""
+	}
+	return "", ""
+}
+
+func (m *Machine) ownInability(a *app) (Standing, string) {
+	switch {
+	case m.cfg.Hidden:
+		return StandingHidden, ""
+	case m.life == lifeSyncing:
+		return StandingSyncing, ""
+	case m.life != lifeUp:
+		return StandingClosing, ""
+	case !a.started:
+		return StandingUnstarted, ""
+	}
+	if s, why := m.unableEvenIfTold(a); s != "" && !(s == StandingFailed && m.mayTryAgain(a)) {
+		return s, why
+	}
+	if !m.session.valid(m.now) {
+		return StandingNoSession, ""
+	}
+	return "", ""
+}
+
+// runnable reports whether this node may run the app, with or without a session.
+func (m *Machine) runnable(a *app) bool {
+	s, _ := m.ownInability(a)
+	return s == "" || s == StandingNoSession
+}
+
+// unableEvenIfTold returns why this node could not run the app even if it was told to. The
+// heartbeats say so.
+func (m *Machine) unableEvenIfTold(a *app) (Standing, string) {
+	switch {
+	case !a.permitted:
+		return StandingDenied, ""
+	case !a.Defined:
+		return StandingUndefined, ""
+	case a.newer && a.claim == nil || m.spec.newer && !m.spec.settled():
+		return StandingNewer, ""
+	case a.failed != "":
+		return StandingFailed, a.failed
+	case m.lacksDisk(a):
+		return StandingDisk, ""
+	case a.Spec != nil && a.claim == nil && m.blind():
+		return StandingBlind, ""
+	}
+	return "", ""
+}
+
+const noStateFile = "the data directory: its state file can't be written"
+
+// diskPatience is how long writes of the state file may fail before this node counts as unable.
+const diskPatience = time.Second
+
+// lacksDisk reports whether a start needs an epoch that can't be written to disk. An app that runs
+// already goes on.
+func (m *Machine) lacksDisk(a *app) bool {
+	if a.Spec == nil || a.run != nil || a.claim != nil && a.durable >= a.claim.epoch {
+		return false
+	}
+	return m.stuck() || m.disk.broken && m.passed(m.disk.since.Add(diskPatience))
+}
+
+// failure is the last failed start of an app on this node. The node is not chosen for a while.
+type failure struct {
+	failed   string        // why the app failed here; empty: it may start
+	tryAgain Instant       // when this node may be chosen again
+	pause    time.Duration // length of the pause until then
+	retries  bool          // the pause is over, and the others were told
+}
+
+// The pause after a failed start doubles each time.
+const (
+	failurePause    = 10 * time.Second
+	failurePauseMax = 10 * time.Minute
+)
+
+// failedHere notes that the app failed here, and begins the pause.
+func (m *Machine) failedHere(a *app, why string) {
+	if m.now.Sub(a.tryAgain) > failurePauseMax {
+		a.pause = 0 // the app has run well since, or was not needed here
+	}
+	a.pause = min(max(2*a.pause, failurePause), failurePauseMax)
+	a.failed, a.take, a.tryAgain, a.retries = why, takeNone, m.now.Add(a.pause), false
+	m.beats.changed = true
+}
+
+// startsElsewhere shortens the pause when the app runs on another node. The reason for the failure
+// here may be gone, and this node may be needed for a failover.
+func (m *Machine) startsElsewhere(a *app) {
+	a.pause, a.tryAgain = 0, min(a.tryAgain, m.now.Add(failurePause))
+}
+
+// mayTryAgain reports whether the pause after a failed start is over and nobody else runs the app.
+// A running app is never moved to a node where it failed.
+func (m *Machine) mayTryAgain(a *app) bool {
+	if a.Spec == nil || !m.passed(a.tryAgain) {
+		return false
+	}
+	owner := m.liveOwner(a)
+	return owner == "" || owner == m.cfg.Self
+}
+
+// sayRetry tells the others when the pause after a failed start is over.
+func (m *Machine) sayRetry(a *app) {
+	if a.failed != "" && !a.retries && a.Spec != nil && m.passed(a.tryAgain) {
+		a.retries, m.beats.changed = true, true
+	}
+}
+
+func (a *app) listed(n node.Name) bool {
+	if a.Spec == nil {
+		return false
+	}
+	_, listed := a.Spec.Priority(n)
+	return listed
+}

@@ -1,0 +1,181 @@
+package machine
+
+import (
+	"time"
+
+	"github.com/regent/regent/policy"
+	"github.com/regent/regent/policy/audit"
+	"github.com/regent/regent/policy/node"
+)
+
+// Action is something that the caller must do.
+type Action interface{ action() }
+
+type (
+	// Write is a compare-and-set. Wrote answers it within the lease's Request time, with
+	// OutcomeUnknown if the store did not answer. Op is for traces.
+	Write struct {
+		Req   RequestID
+		Op    Op
+		Write policy.Write
+	}
+
+	// Read reads a cell through the stream leader. ReadDone answers it within the lease's Request
+	// time.
+	Read struct {
+		Req RequestID
+		Key policy.Key
+		Alt bool // use another server than usual
+	}
+
+	// Remember writes Memory to disk. Remembered answers it. At most one is open at a time.
+	Remember struct {
+		Req    RequestID
+		Memory Memory
+	}
+
+	// StartApp starts an instance. Started or StartFailed answers it. Session and Epoch are empty
+	// for a local app.
+	StartApp struct {
+		Run     RunID
+		App     policy.App
+		Session policy.Session
+		Epoch   policy.Epoch
+		Kind    policy.StartKind
+		From    node.Name
+		Phases  []policy.Phase // of a distributed app, from the cluster's specification
+	}
+
+	// StopApp stops an instance gracefully. Exited follows, or StartFailed if the start was not
+	// complete.
+	StopApp struct{ Run RunID }
+
+	// KillApp kills an instance at once. Exited or StartFailed follows.
+	KillApp struct {
+		Run   RunID
+		Cause string
+	}
+
+	// SendBeat publishes a heartbeat. It needs no answer.
+	SendBeat struct{ Beat Beat }
+
+	// Prove asks whether all processes of a node on this host are gone. Proved answers it.
+	Prove struct{ Record policy.SessionRecord }
+
+	// Reply answers a Command. Err is nil on success.
+	Reply struct {
+		ID  CallID
+		Err *Refusal
+	}
+
+	// Emit adds an event to the history. It needs no answer, and nothing waits for it.
+	Emit struct{ Event audit.Event }
+
+	// Exit ends the node with an exit code. It is the last action.
+	Exit struct {
+		Code   int
+		Reason string
+		Hint   string
+		Theirs *policy.SpecRecord // the cluster's specification, if the node ends because its own differs
+	}
+)
+
+func (Write) action()    {}
+func (Read) action()     {}
+func (Remember) action() {}
+func (StartApp) action() {}
+func (StopApp) action()  {}
+func (KillApp) action()  {}
+func (SendBeat) action() {}
+func (Prove) action()    {}
+func (Reply) action()    {}
+func (Emit) action()     {}
+func (Exit) action()     {}
+
+// Op says what a write is for. Most are rows of the table in docs/protocol.md.
+type Op string
+
+// The purposes of writes.
+const (
+	OpRegister  Op = "S1 register"
+	OpRenew     Op = "S2 renew"
+	OpExpire    Op = "S3 expire"
+	OpCertify   Op = "S4 certify"
+	OpClose     Op = "S5 close"
+	OpCreate    Op = "A0 create"
+	OpClaim     Op = "A1 claim"
+	OpRunning   Op = "A2 running"
+	OpRelease   Op = "A3 release"
+	OpAsk       Op = "A4 ask"
+	OpClearNext Op = "A5 clear own next"
+	OpClearDead Op = "A6 clear dead next"
+	OpStopWant  Op = "A11 stop"
+	OpStartWant Op = "A11 start"
+	OpMarkEnded Op = "B-6 mark ended"
+	OpReassert  Op = "rule 6 re-assert"
+	OpRecreate  Op = "rule 6 re-create"
+	OpPermit    Op = "B-15 persist permission"
+	OpSpec      Op = "B-10 write specification"
+)
+
+// Memory is what a node keeps on disk: the bucket it trusts, and the highest epochs. So no epoch is
+// given twice, even if the bucket is lost or the node restarts. Longest is the longest lease seen
+// in that bucket: if the bucket is lost, an old instance may run that long.
+type Memory struct {
+	Longest  time.Duration // 0: none was longer than this node's own
+	Identity policy.Identity
+	Seq      policy.Revision // highest revision seen in that bucket
+	Apps     []AppMemory     // sorted by app
+	Permits  []PermitMemory  // sorted by app: permissions that survive a restart
+}
+
+// PermitMemory is this node's persisted permission for one app.
+type PermitMemory struct {
+	App       policy.App
+	Permitted bool
+}
+
+// AppMemory holds the epochs of one app. Seen is the highest epoch that was read in a record or
+// acknowledged. Allotted is the highest epoch that may have been given, acknowledged or not.
+type AppMemory struct {
+	App      policy.App
+	Seen     policy.Epoch
+	Allotted policy.Epoch
+}
+
+// Refusal says why a command was refused. The command line and the micro service translate it.
+type Refusal struct {
+	Kind   RefusalKind
+	Reason string
+}
+
+// RefusalKind is the class of a Refusal.
+type RefusalKind string
+
+// Refusal kinds. Where OTP's application module has a word for one, it is used here.
+const (
+	RefuseNotLoaded      RefusalKind = "not loaded"    // no configuration describes the app
+	RefuseUndefined      RefusalKind = "undefined app" // the app has no command and is not registered
+	RefuseAlreadyStarted RefusalKind = "already started"
+	RefuseNotStarted     RefusalKind = "not started"
+	RefuseNotRunning     RefusalKind = "not running distributed"
+	RefuseRunsHere       RefusalKind = "already running locally"
+	RefuseBadType        RefusalKind = "bad type"
+	RefuseFailed         RefusalKind = "start failed"
+	RefuseClosing        RefusalKind = "closing"
+	RefuseStopped        RefusalKind = "stopped"   // a later stop cancelled the command
+	RefuseOvertaken      RefusalKind = "overtaken" // a later command replaced this one
+	RefuseInUse          RefusalKind = "running"   // the app must be stopped before this change
+	RefuseMismatch       RefusalKind = "distribution mismatch"
+	RefuseTooMany        RefusalKind = "too many apps"
+	RefuseVoters         RefusalKind = "specification differs" // the voters can't change while nodes run
+	RefuseNoVerb         RefusalKind = "unknown verb"
+	RefuseGivenUp        RefusalKind = "given up" // not written in time, or the caller has gone
+)
+
+func (r *Refusal) Error() string {
+	if r.Reason == "" {
+		return string(r.Kind)
+	}
+	return string(r.Kind) + ": " + r.Reason
+}

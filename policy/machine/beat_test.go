@@ -1,0 +1,56 @@
+package machine
+
+import (
+	"fmt"
+	"testing"
+	"time"
+
+	"github.com/regent/regent/policy"
+)
+
+// Each change is told at once. A crowd of them in a cluster with many apps is told ten times a second, and callers
+// are answered when the others have been told.
+func TestCrowdOfChanges(t *testing.T) {
+	r := newRig(t, config(func(c *Config) {
+		for i := range 1000 {
+			c.Apps = append(c.Apps, AppConfig{App: policy.App(fmt.Sprintf("local%04d", i)), Defined: true})
+		}
+	}))
+	id, untold := CallID(0), 0
+	change := func() (told int) {
+		id++
+		untold++
+		for _, a := range r.m.Step(r.now, Command{ID: id, Verb: VerbPermit, App: "local0000", Permitted: id%2 == 0}) {
+			switch a := a.(type) {
+			case SendBeat:
+				if a.Beat.Full {
+					told++
+				}
+			case Reply:
+				untold--
+			}
+		}
+		if told > 0 != (untold == 0) {
+			t.Fatalf("change %d: %d heartbeats, %d callers wait", id, told, untold)
+		}
+		return told
+	}
+	for range 5 {
+		r.jump(2 * time.Second)
+		if told := change(); told != 1 {
+			t.Fatalf("a single change was told %d times", told)
+		}
+	}
+	r.jump(2 * time.Second)
+	beats := 0
+	for range 2000 {
+		r.now = r.now.Add(time.Millisecond)
+		beats += change()
+	}
+	if beats < 20 || beats > 31 {
+		t.Errorf("2000 changes in two seconds were told by %d heartbeats", beats)
+	}
+	if wait := r.m.Wake().Sub(r.now); untold > 0 && wait > priceMax {
+		t.Errorf("the last change waits for %v", wait)
+	}
+}

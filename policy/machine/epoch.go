@@ -1,0 +1,78 @@
+package machine
+
+import "github.com/regent/regent/policy"
+
+// epochs are the highest epochs of an app that this node knows.
+type epochs struct {
+	seen     policy.Epoch // highest read or acknowledged
+	allotted policy.Epoch // highest that may have been given, acknowledged or not
+	durable  policy.Epoch // highest that is on disk
+	said     policy.Epoch // highest in any heartbeat so far
+}
+
+func (a *app) see(m *Machine, e policy.Epoch) {
+	if e > a.seen {
+		a.seen = e
+		a.allotted = max(a.allotted, e)
+		m.disk.note(a.App, a.seen, a.allotted)
+		m.beats.changed = true
+	}
+}
+
+// allot returns the next epoch. It is above every epoch that was ever given, as far as anybody
+// knows.
+func (a *app) allot(m *Machine) policy.Epoch {
+	if a.rec != nil {
+		a.allotted = max(a.allotted, a.rec.High)
+	}
+	a.allotted = max(a.allotted, m.heardEpoch(a)) + 1
+	m.disk.note(a.App, a.seen, a.allotted)
+	m.markDirty()
+	return a.allotted
+}
+
+// heardEpoch is the highest epoch of an app that any live node remembers. If no node ever reported
+// more than the record has, there is no need to look at each node.
+func (m *Machine) heardEpoch(a *app) policy.Epoch {
+	if a.rec != nil && a.said <= a.rec.High {
+		return a.said
+	}
+	return m.highest(a, func(ab AppBeat) policy.Epoch { return ab.Epoch })
+}
+
+// highest returns the highest epoch of one kind in the heartbeats of live nodes. It ignores
+// impossible epochs: they were damaged on the way, or forged.
+func (m *Machine) highest(a *app, of func(AppBeat) policy.Epoch) (high policy.Epoch) {
+	for _, mb := range m.members {
+		if e := of(mb.apps[a.App]); mb.present() && !e.Impossible(max(a.allotted, 1)) {
+			high = max(high, e)
+		}
+	}
+	return high
+}
+
+// contradicted reports whether a live node knows a later epoch than the record, which may have lost
+// its last change. A node that runs the app under a later epoch is always believed. A node that
+// only remembers one is believed until nothing can run under it any more.
+func (m *Machine) contradicted(a *app) bool {
+	heard := m.heardEpoch(a)
+	if heard <= a.rec.High {
+		return false
+	}
+	a.allotted = max(a.allotted, heard) // remember it, also when that node is down
+	runs := m.highest(a, func(ab AppBeat) policy.Epoch { return ab.Run })
+	return runs > a.rec.High || !m.passed(a.since.Add(m.quarantine()))
+}
+
+// outdated reports whether this node owns and runs the app, but the record has lost epochs that
+// others remember.
+func (m *Machine) outdated(a *app) bool {
+	return a.ownsByClaim(m) && a.run != nil && !a.run.stopping && m.heardEpoch(a) > a.rec.High
+}
+
+// raiseHigh repairs a record that has lost epochs: it raises High to the highest epoch that others
+// remember, so that they can use the record. An instance that still runs needs no new epoch,
+// because it is about to end.
+func (m *Machine) raiseHigh(a *app, rec *policy.AppRecord) {
+	rec.High = max(rec.High, m.heardEpoch(a))
+}

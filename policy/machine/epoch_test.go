@@ -1,0 +1,101 @@
+package machine
+
+import (
+	"testing"
+	"time"
+
+	"github.com/regent/regent/policy"
+	"github.com/regent/regent/policy/audit"
+)
+
+// Rule 7: an epoch that no app can have had is damage, not news.
+
+// madeUp are epochs that somebody may write into a record.
+var madeUp = []policy.Epoch{1 << 30, policy.EpochMax / 2, policy.EpochMax}
+
+func TestRule7ImpossibleEpochs(t *testing.T) {
+	t.Run("in the record of what runs here: it goes on, by the next epoch", func(t *testing.T) {
+		r := newRig(t)
+		_, c := r.owns()
+		next := c.App.High
+		for _, e := range madeUp {
+			r.edit(func(rec *policy.AppRecord) { rec.High = e })
+			next++
+			if back := r.ok(r.write(OpReassert)).App; back.High != next || back.Owner.Epoch != next {
+				t.Errorf("after %d: %+v, want epoch %d", e, back, next)
+			}
+		}
+		r.pass(time.Second)
+		r.quiet()
+		if countHistory(r, audit.DoubleOwner) > 0 {
+			t.Error("an alarm for a damaged record")
+		}
+	})
+	t.Run("in a heartbeat", func(t *testing.T) {
+		r := newRig(t)
+		q := r.standby(n3)
+		r.owns()
+		for _, e := range madeUp {
+			q.says(func(a *AppBeat) { a.Epoch, a.Run = e, e })
+			r.quiet()
+		}
+	})
+	t.Run("in a heartbeat about an app that never ran", func(t *testing.T) {
+		r := newRig(t)
+		q := r.join(n3)
+		q.says(func(a *AppBeat) { a.Epoch = policy.EpochMax })
+		r.call(VerbStart)
+		r.ok(r.write(OpCreate))
+		if w := r.write(OpClaim); w.Write.Cell.App.High != 1 {
+			t.Errorf("claim = %+v", w.Write.Cell.App)
+		}
+	})
+	t.Run("in a free record: above what may have been given meanwhile", func(t *testing.T) {
+		r := newRig(t)
+		r.follow().ends(policy.SessionDead)
+		r.put(free(policy.EpochMax))
+		r.nearQuarantine()
+		r.quiet()
+		r.pass(50 * time.Millisecond)
+		anew := r.ok(r.write(OpRecreate)).App.High
+		if anew < 1000 || anew.Impossible(4) {
+			t.Errorf("written anew at %d", anew)
+		}
+		if w := r.write(OpClaim); w.Write.Cell.App.Owner.Epoch != anew+1 {
+			t.Errorf("claim = %+v", w.Write.Cell.App)
+		}
+	})
+	t.Run("a node that remembers none believes the record", func(t *testing.T) {
+		r := newRig(t)
+		r.put(free(1 << 40))
+		r.call(VerbStart)
+		if w := r.write(OpClaim); w.Write.Cell.App.Owner.Epoch != 1<<40+1 {
+			t.Errorf("claim = %+v", w.Write.Cell.App)
+		}
+	})
+	t.Run("but not if no epoch is left above it", func(t *testing.T) {
+		r := newRig(t)
+		r.put(free(policy.EpochMax))
+		r.call(VerbStart)
+		r.pass(r.m.quarantine() + 50*time.Millisecond)
+		r.ok(r.write(OpRecreate))
+	})
+	for _, e := range []policy.Epoch{1 << 40, 5} {
+		t.Run("who runs the app by an epoch is believed, whatever is remembered", func(t *testing.T) {
+			r := newRig(t)
+			r.put(free(map[policy.Epoch]policy.Epoch{1 << 40: 4, 5: 1 << 40}[e])) // the latter without a memory
+			p := r.join(n1)
+			r.put(ownedBy(p, e))
+			p.says(func(a *AppBeat) { a.Epoch, a.Run = e, e })
+			r.call(VerbStart)
+			if err := r.answer(); err != nil {
+				t.Errorf("start: %v", err)
+			}
+			p.ends(policy.SessionDead)
+			r.pass(5 * time.Second)
+			if w := r.write(OpClaim); w.Write.Cell.App.Owner.Epoch != e+1 {
+				t.Errorf("claim = %+v", w.Write.Cell.App)
+			}
+		})
+	}
+}

@@ -1,0 +1,155 @@
+package machine
+
+import (
+	"time"
+
+	"github.com/regent/regent/policy"
+	"github.com/regent/regent/policy/node"
+)
+
+// Instant is a time on this host's clock since boot. The clock also counts while the host is
+// suspended (CLOCK_BOOTTIME). Never compare instants of two hosts.
+type Instant time.Duration
+
+// Add returns the instant d after i.
+func (i Instant) Add(d time.Duration) Instant { return i + Instant(d) }
+
+// Sub returns the duration from j to i.
+func (i Instant) Sub(j Instant) time.Duration { return time.Duration(i - j) }
+
+// RequestID numbers the requests of one machine, from 1.
+type RequestID uint64
+
+// RunID numbers the instances that one machine started, from 1.
+type RunID uint64
+
+// CallID connects a command with its reply. The caller chooses it.
+type CallID uint64
+
+// Event is something that the machine is told.
+type Event interface{ event() }
+
+type (
+	// Tick says that time has passed. It is due at Wake.
+	Tick struct{}
+
+	// Heard is a heartbeat of another node, or of another process that uses this node's name.
+	Heard struct{ Beat Beat }
+
+	// Disconnected says that a node's connection has ended. The machine suspects the node at once.
+	// This proves nothing.
+	Disconnected struct{ Node node.Name }
+
+	// Certified says that a warden has written the death of its node into the node's record, at
+	// this revision. The machine then reads the record. The message alone proves nothing.
+	Certified struct {
+		Node    node.Name
+		Session policy.Session
+		Agent   policy.Nonce
+		Rev     policy.Revision
+	}
+
+	// RefusedBy says that a node answers but refuses our credentials: it has another cookie. The
+	// machine uses this only to explain why it waits.
+	RefusedBy struct{ Node node.Name }
+
+	// Viewed is an update of the picture of the bucket.
+	Viewed struct{ View policy.View }
+
+	// Wrote answers a Write. Rev is set with OutcomeOK. Hint may explain an unknown outcome to
+	// people.
+	Wrote struct {
+		Req     RequestID
+		Outcome policy.Outcome
+		Rev     policy.Revision
+		Hint    string
+	}
+
+	// ReadDone answers a Read. Without OK the read has failed.
+	ReadDone struct {
+		Req  RequestID
+		OK   bool
+		Cell policy.Cell
+	}
+
+	// Remembered answers a Remember. Without OK the disk still has the Memory from before.
+	Remembered struct {
+		Req RequestID
+		OK  bool
+	}
+
+	// Started answers a StartApp: the start is complete.
+	Started struct{ Run RunID }
+
+	// StartFailed answers a StartApp: the app did not start, and all its processes are gone.
+	StartFailed struct {
+		Run    RunID
+		Reason string
+	}
+
+	// Exited says that an instance has ended, and that all its processes are confirmed gone. It
+	// comes whether or not the instance was told to stop.
+	Exited struct {
+		Run    RunID
+		Normal bool
+		Reason string
+	}
+
+	// Proved answers a Prove. Gone means that the agent and all its recorded process groups are
+	// confirmed gone.
+	Proved struct {
+		Node  node.Name
+		Agent policy.Nonce
+		Gone  bool
+	}
+
+	// Command is a request of a user. One Reply answers it, maybe much later.
+	Command struct {
+		ID        CallID
+		Verb      Verb
+		App       policy.App
+		Type      policy.RestartType // start, takeover; empty: the app's own
+		All       bool               // stop: on all nodes, whichever owns the app
+		Permitted bool               // permit
+		Persist   bool               // permit: also after a restart
+		Apply     *policy.SpecRecord // config: its Digest, Voters and Specs come from the files
+		Spec      *policy.Spec       // load: the app's entry in distributed; nil: keep the known one
+		Detail    string             // config: text for the history
+		Code      int                // shutdown: exit code
+		Lasting   bool               // the node told itself: no caller waits, and the command holds as long as the node runs
+	}
+
+	// Cancel says that the caller of a command has gone away. The machine drops the command. It
+	// also gives up what the command asked for, unless that is already written.
+	Cancel struct{ ID CallID }
+)
+
+// Verb names a command, as in OTP's application module.
+type Verb string
+
+// Verbs.
+const (
+	VerbStart    Verb = "start"
+	VerbStop     Verb = "stop"
+	VerbTakeover Verb = "takeover"
+	VerbPermit   Verb = "permit"
+	VerbLoad     Verb = "load"
+	VerbConfig   Verb = "config"   // make a specification the one of the whole cluster
+	VerbShutdown Verb = "shutdown" // stop all apps, close the session, exit
+)
+
+func (Tick) event()         {}
+func (Heard) event()        {}
+func (Disconnected) event() {}
+func (Certified) event()    {}
+func (RefusedBy) event()    {}
+func (Viewed) event()       {}
+func (Wrote) event()        {}
+func (ReadDone) event()     {}
+func (Remembered) event()   {}
+func (Started) event()      {}
+func (StartFailed) event()  {}
+func (Exited) event()       {}
+func (Proved) event()       {}
+func (Command) event()      {}
+func (Cancel) event()       {}

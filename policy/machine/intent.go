@@ -1,0 +1,117 @@
+package machine
+
+import (
+	"fmt"
+	"time"
+
+	"github.com/regent/regent/policy"
+	"github.com/regent/regent/policy/audit"
+)
+
+// intent is what a command asks for, until the record says so. It is given up if it can't be
+// written in time, or if the caller goes away first: no command may take effect long after it was
+// given. What a node was told when it booted has no caller, and is not given up.
+type intent struct {
+	verb    Verb
+	since   Instant
+	started bool // the app was started here before the command
+	sure    bool // the record was read since the command
+}
+
+// intentMax is how long a command waits to be written. Without a quorum, callers wait a little
+// longer than that: they must hear that the command was given up.
+const intentMax = 25 * time.Second
+
+const (
+	noQuorum   = "the records could not be written in time"
+	callerLeft = "whoever gave the command has gone away"
+)
+
+// intend notes what a command asks of a distributed app. The latest command counts.
+func (m *Machine) intend(a *app, c Command, started bool) {
+	a.intent = nil
+	if a.Spec != nil && !c.Lasting {
+		a.intent = &intent{verb: c.Verb, since: m.now, started: started}
+	}
+}
+
+// unwritten reports whether the record does not show the intent yet.
+func (m *Machine) unwritten(a *app) bool {
+	if a.intent == nil {
+		return false
+	}
+	return a.order != orderNone || m.takesOver(a) && (a.rec == nil || !m.mine(a.rec.Next))
+}
+
+// takesOver reports whether a takeover command is not finished. If this node loses its session
+// meanwhile, it must ask again.
+func (m *Machine) takesOver(a *app) bool {
+	return a.intent.verb == VerbTakeover && a.take == takeCommand
+}
+
+// looksAgain is called if the record already says what a command asks for. If the picture may be
+// old, it reads the record once more and returns true.
+func (m *Machine) looksAgain(a *app) bool {
+	if a.intent == nil || a.intent.sure || m.bucket.lost == "" {
+		return false
+	}
+	a.intent.sure = true
+	m.confirm(&a.cellState)
+	return true
+}
+
+func (m *Machine) decideIntent(a *app) {
+	switch {
+	case a.intent == nil || !m.unwritten(a) && m.takesOver(a):
+	case !m.unwritten(a):
+		a.intent = nil
+	case a.newer:
+		m.giveUp(a, "the record was "+policy.ByNewer)
+	case m.life != lifeUp:
+		a.intent.since = m.now // the time counts from when the node is up
+	case m.passed(a.intent.since.Add(intentMax)):
+		m.giveUp(a, noQuorum)
+	}
+}
+
+// giveUp puts the app back to how it was before the command, as far as this node can tell. A write
+// without an answer may still have been applied.
+func (m *Machine) giveUp(a *app, why string) {
+	i := a.intent
+	a.intent, a.order, a.take = nil, orderNone, takeNone
+	a.started = i.started
+	m.beats.changed = true
+	m.emit(audit.Event{Type: audit.Command, App: a.App, Node: m.cfg.Self, Detail: fmt.Sprintf("%s given up: %s", i.verb, why)})
+	m.refuseCalls(a, i.verb, notWritten(why, a.hasOpenWrite()))
+	m.markDirty()
+}
+
+// notWritten tells callers that their command was given up. If a write had no answer, it may still
+// take effect.
+func notWritten(why string, unanswered bool) *Refusal {
+	if unanswered {
+		why += "; a write had no answer, so it may still be done"
+	}
+	return &Refusal{RefuseGivenUp, why}
+}
+
+// callerGone drops a command whose caller has gone away. What the command asked for is given up,
+// unless it is written or another caller waits for the same.
+func (m *Machine) callerGone(id CallID) {
+	for _, c := range m.calls {
+		if c.id != id {
+			continue
+		}
+		m.cancel(id)
+		switch a := c.app; {
+		case c.spec != nil:
+			m.dropChange(c.spec, &Refusal{RefuseGivenUp, callerLeft})
+		case a != nil && m.unwritten(a) && a.intent.verb == c.verb && !m.pending(a, c.verb):
+			m.giveUp(a, callerLeft)
+		case a != nil && a.persist != nil && c.verb == VerbPermit && !m.pending(a, c.verb):
+			a.persist = nil
+			m.emit(audit.Event{Type: audit.Command, App: a.App, Node: m.cfg.Self, Detail: "permit over restarts given up: " + callerLeft})
+		}
+		return
+	}
+}

@@ -1,0 +1,116 @@
+package machine
+
+import (
+	"fmt"
+	"slices"
+
+	"github.com/regent/regent/policy"
+	"github.com/regent/regent/policy/audit"
+	"github.com/regent/regent/policy/node"
+)
+
+// local is what only matters for an app that is local, or was.
+type local struct {
+	restartAt      Instant         // no restart before this time
+	pending        *policy.Spec    // the app's entry in the specification: it becomes distributed as soon as it has stopped here
+	distributedRev policy.Revision // revision that made the app distributed; until all nodes use it, one may still run the app as a local one
+}
+
+// decideLocal starts and stops a local app. Such an app runs on every node where it is started,
+// without a claim.
+func (m *Machine) decideLocal(a *app) {
+	unable, _ := m.unableEvenIfTold(a)
+	// Until this node knows the cluster's specification, the app may turn out to be distributed.
+	want := a.started && unable == "" && m.life == lifeUp && (m.spec.settled() || a.run != nil)
+	switch {
+	case a.run == nil && want && m.passed(a.restartAt):
+		r := m.newRun(a)
+		m.recordRun(a, r, audit.AppStarting, string(policy.StartNormal))
+		m.do(StartApp{Run: r.id, App: a.App, Kind: policy.StartNormal})
+	case a.run != nil && !want:
+		m.stop(a, "stopped")
+	case a.run == nil && a.pending != nil:
+		m.distribute(a)
+	}
+}
+
+func (m *Machine) localOver(a *app, e ended) {
+	switch {
+	case e.stopped:
+	case e.failed:
+		a.failed = e.reason
+		m.localEnds(a, e)
+	default:
+		if wait, again := a.crashes.restartIn(m.now, a.Restart); again && (!e.normal || a.kind == policy.Permanent) {
+			a.restartAt = m.now.Add(wait)
+			return
+		}
+		a.started = false
+		m.localEnds(a, e)
+	}
+}
+
+func (m *Machine) localEnds(a *app, e ended) {
+	if a.endsNode(e) {
+		m.beginClose(exitApp, fmt.Sprintf("%s app %s terminated: %s", a.kind, a.App, e.reason))
+	}
+}
+
+// distribute turns a local app into a distributed one, after it has stopped here.
+func (m *Machine) distribute(a *app) {
+	if a.run != nil {
+		return
+	}
+	a.Spec, a.pending, a.failed = a.pending, nil, ""
+	a.looked = m.bucket.ready
+	if c, found := m.undistributedRecords[a.App]; found {
+		delete(m.undistributedRecords, a.App)
+		m.learnApp(c)
+	}
+	m.beats.changed = true
+	m.markDirty()
+}
+
+// keepUndistributed keeps the newest record of an app that is not distributed here: a later
+// specification may add the app.
+func (m *Machine) keepUndistributed(c policy.Cell) {
+	name := policy.App(c.Key.Name)
+	if old, known := m.undistributedRecords[name]; !known || c.Rev > old.Rev {
+		m.undistributedRecords[name] = c
+	}
+}
+
+// undistributed reports whether an app still runs here as a local one and will become distributed.
+func (m *Machine) undistributed() bool {
+	return slices.ContainsFunc(m.apps, func(a *app) bool { return a.pending != nil })
+}
+
+// wasLocal reports whether another node may still run the app as a local one: it does not use the
+// new specification yet, or is still stopping the app.
+func (m *Machine) wasLocal(a *app) bool {
+	if a.distributedRev == 0 {
+		return false
+	}
+	runs := func(mb *member) bool { return mb.present() && mb.apps[a.App].Running }
+	if m.anyNodeBehind(a.distributedRev) || slices.ContainsFunc(m.members, runs) {
+		return true
+	}
+	a.distributedRev = 0
+	return false
+}
+
+// mayRunLocally returns a silent node that may still run a local app. Local apps don't stop at the
+// end of a lease, so only proof that the node's processes are gone is enough.
+func (m *Machine) mayRunLocally(a *app) node.Name {
+	if a.Spec != nil {
+		return ""
+	}
+	for _, mb := range m.members {
+		rec := mb.cell.Node
+		gone := rec != nil && !mb.newer && (rec.State == policy.SessionClosed || rec.State == policy.SessionDead)
+		if !mb.present() && !gone && (mb.apps[a.App].Started || !mb.known && rec != nil) {
+			return mb.name
+		}
+	}
+	return ""
+}

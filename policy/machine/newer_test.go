@@ -1,0 +1,193 @@
+package machine
+
+import (
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/regent/regent/policy"
+)
+
+// A newer version has written what this one must not act on: it is left alone for as long as
+// it takes, and whoever asks is told why.
+
+var newerCell = policy.Cell{Key: policy.AppKey(theApp), Newer: true}
+
+// saysNewer checks an answer.
+func saysNewer(t *testing.T, what string, err *Refusal) {
+	t.Helper()
+	if err == nil || !strings.Contains(err.Reason, policy.ByNewer) {
+		t.Errorf("%s: %v", what, err)
+	}
+}
+
+func (r *rig) appStatus() AppStatus { return r.m.Status().Apps[0] }
+
+func TestNewerRecord(t *testing.T) {
+	t.Run("is left alone, whoever runs the app", func(t *testing.T) {
+		r := newRig(t)
+		p := r.follow()
+		r.store(newerCell)
+		if r.beat.Apps[0].Unable != StandingNewer {
+			t.Errorf("it says %+v, and the others wait for it", r.beat.Apps[0])
+		}
+		if s := r.appStatus(); s.State != AppWaiting || s.Cause != CauseNewer || !strings.Contains(s.Error, policy.ByNewer) {
+			t.Errorf("status: %+v", s)
+		}
+		p.says(func(ab *AppBeat) { ab.Run, ab.Epoch = 9, 9 })
+		if s := r.appStatus(); s.State != AppRunning || s.Node != n1 || s.Epoch != 9 {
+			t.Errorf("status while it runs: %+v", s)
+		}
+		r.pass(time.Minute)
+		p.ends(policy.SessionDead)
+		r.pass(time.Minute)
+		r.quiet()
+		r.put(free(9))
+		r.ok(r.write(OpClaim))
+	})
+	t.Run("commands that would write are refused", func(t *testing.T) {
+		r := newRig(t)
+		r.store(newerCell)
+		r.call(VerbStart)
+		saysNewer(t, "start", r.answer())
+		r.call(VerbStop, everywhere)
+		saysNewer(t, "stop", r.answer())
+		r.quiet()
+	})
+	t.Run("the owner restarts nothing by it: the newer version may have given the app to another node", func(t *testing.T) {
+		r := newRig(t, config(func(c *Config) { c.Apps[0].Restart = Restart{Max: 3, Within: time.Minute} }))
+		run, _ := r.owns()
+		r.store(newerCell)
+		r.step(Exited{Run: run, Reason: "crash"})
+		r.pass(time.Minute)
+		r.noStart()
+	})
+	t.Run("the owner goes on by its claim", func(t *testing.T) {
+		r := newRig(t, config(func(c *Config) { c.Apps[0].Restart = Restart{Max: 3, Within: time.Minute} }))
+		run, _ := r.owns()
+		r.store(newerCell)
+		r.pass(time.Minute)
+		r.quiet()
+		if s := r.appStatus(); s.State != AppRunning || s.Node != n2 {
+			t.Errorf("status: %+v", s)
+		}
+		r.fenceNow()
+		if r.killed() != run {
+			t.Error("killed another run")
+		}
+		r.step(Exited{Run: run})
+		r.ok(r.write(OpRegister))
+		r.pass(time.Minute)
+		r.quiet()
+	})
+}
+
+func TestNewerSession(t *testing.T) {
+	cell := func(n string) policy.Cell {
+		return policy.Cell{Key: policy.Key{Kind: policy.KeyNode, Name: n}, Newer: true}
+	}
+	t.Run("is not ended, though nobody hears the node", func(t *testing.T) {
+		r := newRig(t)
+		p := r.follow()
+		r.store(cell(string(n1)))
+		p.silent = true
+		r.pass(time.Minute)
+		r.quiet()
+		if s := r.appStatus(); s.Cause != CauseNewer {
+			t.Errorf("status: %+v", s)
+		}
+	})
+	t.Run("takes back no proof", func(t *testing.T) {
+		r := newRig(t)
+		r.follow().ends(policy.SessionClosed)
+		r.store(cell(string(n1)))
+		r.quiet() // its Timeout is not over
+		r.pass(6 * time.Second)
+		r.write(OpClaim)
+	})
+	t.Run("of this very node: it has none", func(t *testing.T) {
+		r := bareRig(t)
+		r.cells[policy.NodeKey(n2)] = func() policy.Cell { c := cell(string(n2)); c.Rev = 5; return c }()
+		r.snapshot()
+		r.pass(time.Minute)
+		r.quiet()
+		if w := r.m.Status().Waiting; len(w) != 1 || !strings.Contains(w[0], policy.ByNewer) {
+			t.Errorf("waits for %q", w)
+		}
+	})
+}
+
+// A word that only a newer version knows says nothing of the end of a session.
+func TestUnknownSessionState(t *testing.T) {
+	r := newRig(t, timeout(0))
+	p := r.follow()
+	p.rec.State = "resting"
+	p.renew()
+	r.pass(time.Second)
+	r.quiet()
+	p.silent = true
+	r.pass(r.lease().TTL + 100*time.Millisecond)
+	r.ok(r.write(OpExpire))
+	r.write(OpClaim)
+}
+
+func keepsSpec(c *Config) {
+	c.Specification = &policy.SpecRecord{Node: n2, Digest: "d", Specs: []policy.Spec{*c.Apps[0].Spec}}
+}
+
+func TestNewerSpecification(t *testing.T) {
+	newer := policy.Cell{Key: policy.ConfigKey(), Newer: true}
+	t.Run("is not replaced, and the one before it holds", func(t *testing.T) {
+		r := newRig(t, config(keepsSpec))
+		r.ok(r.write(OpSpec))
+		r.join(n1)
+		r.store(newer)
+		r.pass(time.Minute)
+		r.quiet()
+		r.call(VerbConfig, func(c *Command) { c.App, c.Apply = "", &policy.SpecRecord{Digest: "e"} })
+		saysNewer(t, "config", r.answer())
+		r.claims()
+	})
+	t.Run("was there before this node: it runs nothing and says so", func(t *testing.T) {
+		r := bareRig(t, config(keepsSpec))
+		newer.Rev = 5
+		r.cells[newer.Key] = newer
+		r.snapshot()
+		r.ok(r.write(OpRegister))
+		r.put(free(4))
+		r.call(VerbStart)
+		r.pass(time.Minute)
+		r.quiet()
+		if r.exit != nil {
+			t.Errorf("it ends: %+v", r.exit)
+		}
+		if s := r.appStatus(); s.Cause != CauseNewer || r.beat.Apps[0].Unable != StandingNewer {
+			t.Errorf("status: %+v, beat %+v", s, r.beat.Apps)
+		}
+	})
+}
+
+func TestNewerPermissions(t *testing.T) {
+	r := newRig(t)
+	r.store(policy.Cell{Key: policy.PermitKey(theApp), Newer: true})
+	r.call(VerbPermit, func(c *Command) { c.Persist = true })
+	saysNewer(t, "permit", r.answer())
+	r.pass(time.Minute)
+	r.quiet()
+}
+
+// An app that is to move in a way that only a newer version knows is not moved by this one. It
+// fails over as ever.
+func TestUnknownTakeover(t *testing.T) {
+	r := newRig(t, timeout(0), func(r *rig, _ *Config) { r.spec.Takeover = "overlap" })
+	p := r.standby(n3)
+	r.put(ownedBy(p, 4))
+	r.call(VerbStart)
+	r.pass(time.Minute)
+	r.quiet()
+	if s := r.appStatus(); s.Cause != CauseNewer {
+		t.Errorf("status: %+v", s)
+	}
+	p.ends(policy.SessionDead)
+	r.write(OpClaim)
+}

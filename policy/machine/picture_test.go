@@ -1,0 +1,30 @@
+package machine
+
+import (
+	"fmt"
+	"math/rand/v2"
+	"testing"
+)
+
+// The Status of a picture is the same at any time, whatever the machine does meanwhile. With the race detector the
+// test also fails if the two touch the same memory.
+func TestPictureStandsStill(t *testing.T) {
+	for seed := range uint64(25) {
+		w := newWorld(t, rand.New(rand.NewPCG(seed, 0)).IntN)
+		for range turnsMax {
+			if w.exit {
+				break
+			}
+			p := w.m.Picture()
+			status := func() string { return fmt.Sprintf("%+v", p.Status()) }
+			want, meanwhile := status(), make(chan string)
+			go func() { meanwhile <- status() }()
+			w.turn()
+			for _, got := range []string{<-meanwhile, status()} {
+				if got != want {
+					t.Fatalf("seed %d: the status of a picture was\n%s\nand is now\n%s", seed, want, got)
+				}
+			}
+		}
+	}
+}

@@ -1,0 +1,464 @@
+package machine
+
+import (
+	"fmt"
+	"slices"
+
+	"github.com/regent/regent/policy"
+	"github.com/regent/regent/policy/audit"
+)
+
+// spec is the specification that this node uses, and the record config with the cluster's
+// specification.
+type spec struct {
+	cellState
+
+	current policy.SpecRecord // from this node's files, later from the record
+	kept    bool              // the cluster stores its specification
+	joined  bool              // this process had a session or adopted a specification: now it adopts every applied one
+	adopted policy.Revision   // revision of the record that current is from; 0: none yet
+	changes []*specChange     // what commands have asked for, the oldest first
+}
+
+// specChange is a change of the specification that a command asks for.
+type specChange struct {
+	apply      *policy.SpecRecord // set by the command config
+	load       *policy.Spec       // set by load/2
+	detail     string             // for the history
+	since      Instant            // when it was asked for
+	writtenRev policy.Revision    // revision of the record that has the change; 0: not written yet
+}
+
+func newSpec(own *policy.SpecRecord) spec {
+	s := spec{cellState: cellState{key: policy.ConfigKey()}}
+	if own != nil {
+		s.current, s.kept = *own, true
+	}
+	return s
+}
+
+// settled reports whether this node knows and uses the cluster's specification. Before that, it
+// claims no app.
+func (s *spec) settled() bool { return !s.kept || s.adopted > 0 }
+
+func (s *spec) forget(m *Machine) {
+	m.forgetCell(&s.cellState)
+	if s.adopted > 0 {
+		s.adopted = 1 // stay settled; if the record is lost, this node writes it again
+	}
+	for _, c := range m.calls {
+		if c.spec != nil && c.spec.writtenRev > 0 {
+			c.spec.writtenRev = 1 // revisions start again at 1
+		}
+	}
+}
+
+// record returns the newest readable specification in the bucket; nil: there is none.
+func (s *spec) record() *policy.SpecRecord { return s.cell.Config }
+
+// agrees reports whether the record has the specification that this node uses.
+func (s *spec) agrees(m *Machine) bool {
+	rec := s.record()
+	return rec != nil && rec.Digest == m.cfg.Digest
+}
+
+func (m *Machine) learnSpec(c policy.Cell) {
+	s := &m.spec
+	if !s.update(c, m.now) {
+		return
+	}
+	m.markDirty()
+	if s.record() == nil {
+		return
+	}
+	if rec := s.record(); rec.Digest != m.cfg.Digest && rec.Same(&s.current) {
+		m.cfg.Digest, s.current.Digest, m.beats.changed = rec.Digest, rec.Digest, true // same content, another digest: use that of the record
+	}
+	s.noteChange(m)
+}
+
+// noteChange checks whether the newest record has the oldest change that a command asked for.
+func (s *spec) noteChange(m *Machine) {
+	rec := s.record()
+	if len(s.changes) == 0 || !s.readable() || !s.changes[0].holds(rec) {
+		return
+	}
+	detail := s.changes[0].detail
+	s.written()
+	if rec.Session == m.session.id && rec.Node == m.cfg.Self { // otherwise another node has made the same change
+		m.emit(audit.Event{Type: audit.Config, Node: m.cfg.Self, Detail: detail})
+	}
+}
+
+// written notes that the record has the oldest change.
+func (s *spec) written() {
+	s.changes[0].writtenRev = s.cell.Rev
+	s.changes = s.changes[1:]
+}
+
+// holds reports whether a record has the change.
+func (c *specChange) holds(rec *policy.SpecRecord) bool {
+	if c.load != nil {
+		have := rec.Spec(c.load.App)
+		return have != nil && have.Term() == c.load.Term() // load/2 sets nothing else
+	}
+	return rec.Applied && rec.Same(c.apply)
+}
+
+// decideSpec makes all nodes use one specification (B-10, A-7):
+//   - The first node writes that of its files.
+//   - A node that joins with another one exits, unless joinApplied lets it in.
+//   - A node that has joined adopts whatever is applied.
+func (m *Machine) decideSpec() {
+	if m.decideDigest(); m.life == lifeOver || !m.spec.kept {
+		return
+	}
+	s := &m.spec
+	s.joined = s.joined || m.session.id != ""
+	if !m.readyShared(&s.cellState) {
+		return
+	}
+	rec := s.record()
+	switch {
+	case !s.readable(): // damaged or deleted
+		m.repairSpec()
+	case rec != nil && s.movesVoters(m, rec):
+		m.decideOwnSpec(rec)
+	case s.disagrees(m):
+		m.joinApplied(rec)
+	case s.ownIsNewer(m, rec):
+		if m.session.valid(m.now) && m.life == lifeUp {
+			m.writeOwnSpec()
+		}
+	case rec != nil && (rec.Digest == m.cfg.Digest || rec.Applied):
+		m.adopt(rec)
+		m.decideChange()
+	default:
+		m.decideOwnSpec(rec)
+	}
+}
+
+// ownIsNewer reports whether this node must replace the record. It uses an applied specification,
+// and the record has an older one. So the record was lost, and a node that had missed the change
+// wrote it again.
+func (s *spec) ownIsNewer(m *Machine, rec *policy.SpecRecord) bool {
+	return rec != nil && !rec.Applied && s.joined && s.current.Applied && rec.Digest != m.cfg.Digest &&
+		slices.Contains(s.current.Before, rec.Digest)
+}
+
+// movesVoters reports whether this node's files differ from the applied specification only in the
+// voters. Such a node may replace the record if no live node uses it: to change voters, all nodes
+// are restarted.
+func (s *spec) movesVoters(m *Machine, rec *policy.SpecRecord) bool {
+	return rec.Applied && rec.Digest != m.cfg.Digest && s.adopted == 0 && !m.cfg.Hidden &&
+		!slices.Equal(rec.Voters, s.current.Voters) && policy.SameSpecs(rec.Specs, s.current.Specs)
+}
+
+const digestHint = "to compare files, run: regent config check FILE...; to change the cluster while its nodes run: regent config apply FILE..."
+
+// decideOwnSpec writes this node's specification if there is no other, or if no live node uses the
+// other one. If a live node uses it, this node exits.
+func (m *Machine) decideOwnSpec(rec *policy.SpecRecord) {
+	if !m.session.valid(m.now) || m.life != lifeUp {
+		return
+	}
+	if rec != nil {
+		used, unheard := m.liveNodeUses(rec)
+		if used {
+			m.exit(exitDigest, "the specification differs from that of "+string(rec.Node), digestHint)
+		}
+		if used || unheard {
+			return
+		}
+	}
+	m.writeOwnSpec()
+}
+
+func (m *Machine) writeOwnSpec() {
+	own := m.spec.current
+	if rec := m.spec.record(); rec != nil && m.spec.movesVoters(m, rec) {
+		own.Applied, own.Loaded = true, rec.Loaded
+	}
+	own.Node, own.Session = m.cfg.Self, m.session.id
+	m.put(&m.spec.cellState, OpSpec, policy.Cell{Config: &own}, m.spec.rev)
+}
+
+// repairSpec replaces a record that is damaged or deleted. Nodes that have used it do so. Another
+// node does so only if no node is up that could.
+func (m *Machine) repairSpec() {
+	others := slices.ContainsFunc(m.members, (*member).able)
+	if m.session.valid(m.now) && m.life == lifeUp && (m.spec.adopted > 0 || !others) {
+		m.writeOwnSpec()
+	}
+}
+
+// liveNodeUses says who uses the record. used: a node that is up does. unheard: a node with a live
+// session may use it, but is not heard.
+func (m *Machine) liveNodeUses(rec *policy.SpecRecord) (used, unheard bool) {
+	for _, mb := range m.members {
+		switch {
+		case mb.liveCell() == nil && !mb.newer:
+		case !mb.able() || !mb.known:
+			unheard = true
+		case mb.beat.Digest == rec.Digest:
+			used = true
+		}
+	}
+	return used, unheard
+}
+
+// unread reports whether this node has not read the cluster's specification yet.
+func (s *spec) unread() bool { return s.kept && s.rev == 0 }
+
+// older reports whether this node's files have an earlier specification of the cluster.
+func (s *spec) older(m *Machine) bool {
+	rec := s.record()
+	return rec != nil && slices.Contains(rec.Before, m.cfg.Digest)
+}
+
+// disagrees reports whether this node has not joined yet, and its files differ from the applied
+// specification.
+func (s *spec) disagrees(m *Machine) bool {
+	rec := s.record()
+	return rec != nil && rec.Applied && rec.Digest != m.cfg.Digest && !s.joined && !m.cfg.Hidden && !s.movesVoters(m, rec)
+}
+
+// joinApplied handles a node whose files differ from the applied specification. It adopts the
+// applied one if its files are merely old, or if no other node is up: after a power failure, one
+// forgotten file must not keep the cluster down. Otherwise, or if the voters differ, it exits.
+func (m *Machine) joinApplied(rec *policy.SpecRecord) {
+	used, unheard := m.liveNodeUses(rec)
+	voters := slices.Equal(rec.Voters, m.spec.current.Voters)
+	switch {
+	case voters && (m.spec.older(m) || !used && !unheard):
+		m.emit(audit.Event{Type: audit.Config, Node: m.cfg.Self, Detail: "the files of this node are older than the configuration applied by " + string(rec.Node) +
+			". It uses the applied one. Copy the applied files to this machine"})
+		m.adopt(rec)
+	case voters && !used: // wait: a node that is not heard yet may use it
+	default:
+		m.exit(exitDigest, "the specification differs from the one applied by "+string(rec.Node), digestHint)
+	}
+}
+
+// adopt makes this node use the specification in the record.
+func (m *Machine) adopt(rec *policy.SpecRecord) {
+	s := &m.spec
+	if s.adopted == s.cell.Rev {
+		return
+	}
+	s.adopted, s.joined = s.cell.Rev, true
+	s.current = *rec
+	m.cfg.Digest = rec.Digest
+	m.respecify(rec.Effective())
+	m.beats.changed = true
+	m.markDirty()
+}
+
+// respecify gives every app its new specification. No running app moves.
+func (m *Machine) respecify(specs []policy.Spec) {
+	for _, a := range m.apps {
+		if a.Spec != nil && policy.FindSpec(specs, a.App) == nil {
+			m.drop(a)
+		}
+	}
+	for i := range specs {
+		m.specify(&specs[i])
+	}
+	m.loads = nil // relist has counted planned placements in it
+}
+
+func (m *Machine) specify(s *policy.Spec) {
+	a := m.appOf[s.App]
+	if a == nil {
+		a = m.addApp(AppConfig{App: s.App, Type: policy.Temporary})
+		if p := m.permits[s.App]; p != nil {
+			if permitted, said := p.cell.Permit.Of(m.cfg.Self); said {
+				a.permitted = permitted
+			}
+		}
+	}
+	a.dropped = false
+	switch {
+	case a.Spec == nil:
+		a.started, a.pending, a.distributedRev = false, s, m.spec.adopted
+		m.distribute(a)
+	case a.Spec.Version() != s.Version():
+		m.relist(a, s)
+	}
+}
+
+// drop removes an app from the specification. Only stopped apps can be removed. If the app was
+// started in the meantime, this node stops it.
+func (m *Machine) drop(a *app) {
+	if a.dropped {
+		return
+	}
+	a.dropped, a.started, a.take = true, false, takeNone
+	if a.order.starts() {
+		a.order = orderNone
+	}
+	for _, v := range []Verb{VerbStart, VerbStop, VerbTakeover, VerbPermit} {
+		m.refuseCalls(a, v, &Refusal{RefuseNotLoaded, fmt.Sprintf("%s was taken out of distributed", a.App)})
+	}
+	m.beats.changed = true
+}
+
+// commandSpec handles the commands config and load/2.
+func (m *Machine) commandSpec(c Command) {
+	ch := &specChange{apply: c.Apply, load: c.Spec, detail: c.Detail, since: m.now}
+	if refusal := m.refuseChange(ch); refusal != nil {
+		m.reply(c.ID, refusal)
+		return
+	}
+	m.spec.changes = append(m.spec.changes, ch)
+	m.calls = append(m.calls, &call{id: c.ID, verb: c.Verb, spec: ch})
+	m.markDirty()
+}
+
+// refuseChange says why a change is refused; nil: it is not. While an app is in use, it can't
+// change between local and distributed, and load/2 can't change its specification.
+func (m *Machine) refuseChange(ch *specChange) *Refusal {
+	if !m.spec.kept {
+		return &Refusal{RefuseNoVerb, "this node keeps no specification"}
+	}
+	if ch.load != nil {
+		return m.refuseLoad(ch.load)
+	}
+	if now := m.spec.current.Voters; !slices.Equal(now, ch.apply.Voters) {
+		return &Refusal{RefuseVoters, fmt.Sprintf("voters: %v of the running nodes, %v asked for; name them with servers, or stop all nodes first", now, ch.apply.Voters)}
+	}
+	for _, a := range m.apps {
+		s := policy.FindSpec(ch.apply.Specs, a.App)
+		what := ""
+		switch {
+		case a.dropped || !m.inUse(a):
+		case s == nil && policy.FindSpec(m.spec.current.Loaded, a.App) != nil:
+			// Apps that were loaded at run time stay.
+		case s == nil && a.Spec != nil:
+			what = "can't be taken out of distributed"
+		case s == nil:
+		case a.Spec == nil:
+			what = "runs as a local app and can't become distributed"
+		}
+		if n := m.mayRunLocally(a); s != nil && n != "" {
+			return &Refusal{RefuseInUse, fmt.Sprintf("%s is not heard and may still run %s as a local app. Start that node, or make sure that it is off and start it anew", n, a.App)}
+		}
+		if what != "" {
+			return &Refusal{RefuseInUse, fmt.Sprintf("%s %s and %s; stop it first: regent stop %[1]s --all", a.App, m.use(a), what)}
+		}
+	}
+	return nil
+}
+
+func (m *Machine) refuseLoad(s *policy.Spec) *Refusal {
+	a := m.appOf[s.App]
+	if a == nil || a.dropped || !m.inUse(a) || a.Spec != nil && a.Spec.Term() == s.Term() {
+		return nil
+	}
+	if a.Spec == nil {
+		return &Refusal{RefuseInUse, fmt.Sprintf("%s runs as a local app; stop it first", s.App)}
+	}
+	return &Refusal{RefuseMismatch, fmt.Sprintf("%s is started by %s, asked for is %s", s.App, a.Spec.Term(), s.Term())}
+}
+
+// inUse reports whether any node has the app started or runs it, as far as this node can tell.
+func (m *Machine) inUse(a *app) bool {
+	owned := func(rec *policy.AppRecord) bool { return rec != nil && m.live(rec.Owner) }
+	return len(m.startedOn(a)) > 0 || a.run != nil || owned(a.rec) || owned(a.refused()) || m.mayRunUnseen(a)
+}
+
+func (m *Machine) use(a *app) string {
+	if m.mayRunUnseen(a) && len(m.startedOn(a)) == 0 && a.run == nil {
+		return "may run still, since its record is lost or damaged,"
+	}
+	return "is started"
+}
+
+// mayRunUnseen reports whether the app may still run although its record is lost or damaged.
+func (m *Machine) mayRunUnseen(a *app) bool {
+	if a.Spec == nil || a.rec != nil || a.rev == 0 && a.seen == 0 && m.heardEpoch(a) == 0 {
+		return false
+	}
+	return a.missing == 0 || m.now < a.missing.Add(m.quarantine())
+}
+
+// decideChange writes the oldest change that a command asked for.
+func (m *Machine) decideChange() {
+	s := &m.spec
+	if len(s.changes) == 0 || m.life != lifeUp {
+		return
+	}
+	ch := s.changes[0]
+	if ch.holds(s.record()) && len(s.open) == 0 {
+		s.written()
+		m.markDirty()
+		return
+	}
+	if refusal := m.refuseChange(ch); refusal != nil && len(s.open) == 0 { // apps may have been started since the command
+		m.dropChange(ch, refusal)
+		return
+	}
+	old := s.record()
+	rec := *old
+	rec.Node, rec.Session = m.cfg.Self, m.session.id
+	rec.Loaded = slices.Clone(rec.Loaded)
+	if ch.load != nil {
+		rec.Loaded = policy.PutSpec(rec.Loaded, old.Next(*ch.load))
+	} else {
+		was := rec.Digest
+		rec.Applied, rec.Digest, rec.Voters, rec.Specs = true, ch.apply.Digest, ch.apply.Voters, nil
+		for _, spec := range ch.apply.Specs {
+			rec.Specs = append(rec.Specs, old.Next(spec))
+		}
+		rec.Follow(was)
+		rec.Loaded = slices.DeleteFunc(rec.Loaded, func(s policy.Spec) bool { return policy.FindSpec(rec.Specs, s.App) != nil })
+	}
+	if why := rec.TooLarge(ch.load != nil); why != "" {
+		m.dropChange(ch, &Refusal{RefuseTooMany, why})
+		return
+	}
+	m.put(&s.cellState, OpSpec, policy.Cell{Config: &rec}, s.rev)
+}
+
+// dropChange gives up a change that is not written yet, so that later ones don't wait for ever.
+func (m *Machine) dropChange(ch *specChange, why *Refusal) {
+	if ch.writtenRev != 0 {
+		return
+	}
+	m.spec.changes = slices.DeleteFunc(m.spec.changes, func(c *specChange) bool { return c == ch })
+	m.emit(audit.Event{Type: audit.Config, Node: m.cfg.Self, Detail: "given up: " + why.Error()})
+	m.calls = slices.DeleteFunc(m.calls, func(c *call) bool {
+		if c.spec == ch {
+			m.reply(c.id, why)
+		}
+		return c.spec == ch
+	})
+	m.markDirty()
+}
+
+// specSettled reports whether all nodes that are up use the change that a command asked for.
+func (m *Machine) specSettled(c *call) (bool, *Refusal) {
+	ch := c.spec
+	switch {
+	case ch == nil: // load/1
+		return true, nil
+	case ch.writtenRev == 0 && m.spec.newer:
+		m.dropChange(ch, &Refusal{RefuseGivenUp, "the specification was " + policy.ByNewer})
+		return false, nil // dropChange has answered the call
+	case ch.writtenRev == 0 && m.life == lifeUp && m.passed(ch.since.Add(intentMax)):
+		m.dropChange(ch, notWritten(noQuorum, m.spec.hasOpenWrite()))
+		return false, nil // dropChange has answered the call
+	case ch.writtenRev == 0 || m.spec.record() == nil || m.session.id != "" && m.spec.adopted < ch.writtenRev || m.anyNodeBehind(ch.writtenRev) || m.undistributed():
+		return false, nil
+	case !ch.holds(m.spec.record()):
+		return true, &Refusal{RefuseOvertaken, "another specification was applied"}
+	}
+	return true, nil
+}
+
+// anyNodeBehind reports whether a node that is up does not use this revision of the record yet.
+func (m *Machine) anyNodeBehind(rev policy.Revision) bool {
+	return slices.ContainsFunc(m.members, func(mb *member) bool {
+		return mb.able() && (!mb.known || mb.beat.Spec < rev)
+	})
+}

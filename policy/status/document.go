@@ -1,0 +1,132 @@
+package status
+
+import (
+	"time"
+
+	"github.com/regent/regent/policy"
+	"github.com/regent/regent/policy/machine"
+	"github.com/regent/regent/policy/node"
+)
+
+// Schema is the version of every document.
+const Schema = 1
+
+// Document describes a cluster as one node sees it.
+type Document struct {
+	Schema  int       `json:"schema"`
+	Cluster string    `json:"cluster"`
+	Node    node.Name `json:"node"` // the node that made the document
+	Paused  bool      `json:"paused"`
+	Quorum  Quorum    `json:"quorum"`
+
+	// WaitingFor lists the nodes that are down and that this one needs for its barrier or for a
+	// quorum. Waiting says in words everything that it waits for.
+	WaitingFor []node.Name `json:"waiting_for,omitempty"`
+	Waiting    []string    `json:"waiting,omitempty"`
+
+	Nodes     []Node `json:"nodes"`
+	MoreNodes int    `json:"more_nodes,omitempty"` // how many are left out of Nodes: they are down and not configured
+	Apps      []App  `json:"apps"`
+}
+
+// Mode says which servers keep the records.
+type Mode string
+
+// The modes.
+const (
+	Embedded Mode = "embedded" // inside the nodes
+	External Mode = "external" // an external NATS
+)
+
+// Quorum is the state of the store.
+type Quorum struct {
+	OK      bool   `json:"ok"`
+	Servers int    `json:"servers"` // servers with a copy of the records
+	Leader  string `json:"leader"`  // server name; for an embedded server, the node's name
+	Mode    Mode   `json:"mode"`
+
+	// Behind says why this node's own copy of the records is incomplete. Until it is complete,
+	// don't stop another voter. Empty: it is complete, or this node runs no server.
+	Behind string `json:"behind,omitempty"`
+}
+
+// Node describes one node.
+type Node struct {
+	Name    node.Name         `json:"name"`
+	State   machine.NodeState `json:"state"`
+	Hidden  bool              `json:"hidden"`
+	Session policy.Session    `json:"session"`
+	Since   Time              `json:"since"`
+	Host    string            `json:"host"`
+	Version string            `json:"version"`
+	Drained bool              `json:"drained"`
+	Running []policy.App      `json:"running"`
+}
+
+// App describes one app. While it does not run, Node is empty, Epoch is its last epoch, and Since
+// is the time of the last change. StartType and From are what its process was told.
+type App struct {
+	Name       policy.App         `json:"name"`
+	State      machine.AppState   `json:"state"`
+	Node       node.Name          `json:"node"`
+	Epoch      policy.Epoch       `json:"epoch"`
+	StartType  policy.StartKind   `json:"start_type"`
+	From       node.Name          `json:"from"`
+	Since      Time               `json:"since"`
+	FailoverAt Time               `json:"failover_at"` // during a failover with a finite Timeout
+	TimeoutMS  *int64             `json:"timeout_ms"`  // nil: infinity, or a local app
+	Nodes      [][]node.Name      `json:"nodes"`       // in order of priority; empty: a local app
+	StartedOn  []node.Name        `json:"started_on"`
+	Permitted  map[node.Name]bool `json:"permitted"`            // has every node of Nodes
+	RunningOn  []node.Name        `json:"running_on,omitempty"` // only for a local app
+	WaitingFor node.Name          `json:"waiting_for,omitempty"`
+	Next       node.Name          `json:"next,omitempty"` // the node that has asked to take it over
+	Error      string             `json:"error"`
+	Cause      machine.Cause      `json:"cause"`                // why it runs there, or why it does not run
+	Candidates []Candidate        `json:"candidates,omitempty"` // one per node of its list
+}
+
+// Local reports whether a is not distributed: it runs on every node where it is started.
+func (a *App) Local() bool { return len(a.Nodes) == 0 }
+
+// NodeList is the output of "regent nodes --json".
+type NodeList struct {
+	Schema int    `json:"schema"`
+	Nodes  []Node `json:"nodes"`
+}
+
+// AppList is the output of "regent apps --json".
+type AppList struct {
+	Schema int   `json:"schema"`
+	Apps   []App `json:"apps"`
+}
+
+// Time is written in JSON as RFC 3339, in UTC with milliseconds. The zero Time is null.
+type Time struct{ time.Time }
+
+const timeFormat = "2006-01-02T15:04:05.000Z"
+
+// UnixMilli returns the time ms milliseconds after 1970; 0 gives the zero Time.
+func UnixMilli(ms int64) Time {
+	if ms == 0 {
+		return Time{}
+	}
+	return Time{time.UnixMilli(ms).UTC()}
+}
+
+// MarshalJSON writes null or RFC 3339.
+func (t Time) MarshalJSON() ([]byte, error) {
+	if t.IsZero() {
+		return []byte("null"), nil
+	}
+	return []byte(`"` + t.UTC().Format(timeFormat) + `"`), nil
+}
+
+// UnmarshalJSON reads null or RFC 3339.
+func (t *Time) UnmarshalJSON(b []byte) error {
+	if string(b) == "null" {
+		*t = Time{}
+		return nil
+	}
+	return t.Time.UnmarshalJSON(b)
+}

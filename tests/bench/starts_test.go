@@ -1,0 +1,51 @@
+//go:build linux
+
+package bench
+
+import (
+	"os"
+	"testing"
+	"time"
+
+	"github.com/regent/regent/manager"
+	"github.com/regent/regent/manager/run"
+	"github.com/regent/regent/manager/run/osproc"
+	"github.com/regent/regent/manager/run/samehost"
+)
+
+func TestMain(m *testing.M) {
+	manager.Main() // the node's commands start as this program
+	os.Exit(m.Run())
+}
+
+// refilled is the pause between two starts. In this time the next waiting process gets ready.
+const refilled = 500 * time.Millisecond
+
+// commandStarts measures the time from a node's decision to start a command until the command is
+// executed. ready says whether a process waits for the command.
+func commandStarts(t *testing.T, n int, ready bool) (times []time.Duration) {
+	t.Helper()
+	groups, err := samehost.CreateGroups(t.TempDir()+"/groups", "life")
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer func() { _ = groups.Close() }()
+	r := osproc.Runner{Command: osproc.Command{Args: []string{"/bin/true"}}, Ledger: groups}
+	if ready {
+		r.Pool = osproc.NewPool(1, nil, groups.Path())
+		defer r.Pool.Close()
+	}
+	for range n {
+		time.Sleep(refilled)
+		begin := time.Now()
+		i := r.Start(run.Start{App: "a"})
+		select {
+		case <-i.Started():
+			times = append(times, time.Since(begin))
+		case <-i.Done():
+			t.Fatal(i.Exit().Reason)
+		}
+		<-i.Done()
+	}
+	return times
+}

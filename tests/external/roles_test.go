@@ -1,0 +1,323 @@
+//go:build linux
+
+package external
+
+import (
+	"errors"
+	"fmt"
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/nats-io/nats.go"
+
+	"github.com/regent/regent/bus/service"
+	"github.com/regent/regent/policy/access"
+	"github.com/regent/regent/tests/roletable"
+)
+
+// withRoles makes a world whose app runs on node1. Its server has the configuration from "cookie
+// creds --stanza" and more.
+func withRoles(t *testing.T, more string, flags ...string) (*world, *server) {
+	t.Helper()
+	w := newWorld(t, "", "node1")
+	s := startServer(t, more+w.must(append([]string{"cookie", "creds", "--stanza"}, flags...)...))
+	w.node("node1", append(flags, "--server", s.url(""), "--start", app)...)
+	w.waitStart(40*time.Second, 1, []string{"node1"}, "normal")
+	return w, s
+}
+
+var newUser = regexp.MustCompile(`account (\S+), in the configuration of each NATS server, and of no other account:\n  (\{ nkey: (\w+), .* # \w+)\nThen run: `)
+
+// makeLogin makes a login in the directory name. It returns the output of the command.
+func (w *world) makeLogin(s *server, role, name string, flags ...string) string {
+	w.t.Helper()
+	return w.must(append([]string{"cookie", "creds", "--role", role, "--name", name, "--dir", name, "--server", s.url("")}, flags...)...)
+}
+
+// letIn adds the new user to the server, as "cookie creds" says. It returns the public key of the
+// login.
+func (s *server) letIn(said string) string {
+	s.t.Helper()
+	found := newUser.FindStringSubmatch(said)
+	if found == nil {
+		s.t.Fatalf("it does not say which user the server needs:\n%s", said)
+	}
+	users := "  " + found[1] + " {\n    users: [\n"
+	s.reload(users, users+found[2]+"\n")
+	return found[3]
+}
+
+// TestRolesTable checks each cell of the table in docs/access.md.
+func TestRolesTable(t *testing.T) {
+	t.Parallel()
+	w, s := withRoles(t, withJetStream)
+	for _, role := range roletable.Who[:3] {
+		s.letIn(w.makeLogin(s, role, role))
+	}
+	for _, c := range roletable.Read(t, app, "node1@lxw") {
+		for _, role := range roletable.Who {
+			with := slices.Clone(c.Args)
+			if role != "cookie" {
+				with = append(with, "--cookie-file", w.path("none"))
+				if with[0] != "cookie" || with[1] != "creds" {
+					with = append(with, "--creds", role)
+				}
+			}
+			_, errOut, code := w.run(with...)
+			refused := code == 4 || strings.Contains(errOut, "cookie file")
+			if c.May[role] == refused {
+				t.Errorf("%s: regent %s ended with %d, the table says %t:\n%s", role, strings.Join(with, " "), code, c.May[role], errOut)
+			}
+		}
+	}
+}
+
+// TestRolesAreEnforced: the server itself must refuse what a role may not do, whatever program is
+// used. A user must also be unable to direct an answer to a subject where the role may not publish.
+func TestRolesAreEnforced(t *testing.T) {
+	t.Parallel()
+	w, s := withRoles(t, withJetStream)
+	w.must("cookie", "creds", "--dir", "nodes", "--server", s.url(""))
+	for _, r := range access.Roles {
+		s.letIn(w.makeLogin(s, string(r), string(r)))
+	}
+	node := connect(t, s.url(""), nkeyIn(t, w.path("nodes/nkey")))
+	heard, err := node.SubscribeSync(">")
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, r := range access.Roles {
+		nc := connect(t, s.url(""), nkeyIn(t, w.path(string(r)+"/nkey")), nats.ErrorHandler(func(*nats.Conn, *nats.Subscription, error) {}))
+		key := nc.Opts.Nkey
+		api := "regent.default.api.node1=40lxw."
+		for _, v := range service.Verbs() {
+			_, err := nc.Request(api+v.Name+"."+key, []byte(`{"nonsense":1}`), 10*time.Second)
+			if err != nil && !errors.Is(err, nats.ErrNoResponders) {
+				t.Fatalf("%s: %v", v.Name, err)
+			}
+			if may, want := err == nil, slices.Contains(r.Verbs(), v.Name); may != want {
+				t.Errorf("%s may %s: %t, want %t", r, v.Name, may, want)
+			}
+		}
+		for _, request := range []string{
+			api + "status." + key, "regent.default.node.node1=40lxw.ping", "$SRV.INFO.regent",
+			"$JS.regent.API.STREAM.INFO.KV_regent_default", "$JS.regent.API.STREAM.INFO.regent_default_events", "$JS.regent.API.DIRECT.GET.regent_default_events",
+		} {
+			for _, target := range []string{"$KV.regent_default.mallory", "regent.default.node.node1=40lxw.mallory", api + "login", api + "cookie"} {
+				if err := nc.PublishMsg(&nats.Msg{Subject: request, Reply: target, Data: []byte(`{"seq":1}`)}); err != nil {
+					t.Fatal(err)
+				}
+			}
+		}
+		if _, err := nc.Request(api+"status."+key, nil, 10*time.Second); err != nil { // answered after all requests before it
+			t.Fatal(err)
+		}
+	}
+	if err := node.Publish("last", nil); err != nil {
+		t.Fatal(err)
+	}
+	for {
+		m, err := heard.NextMsg(10 * time.Second)
+		if err != nil {
+			t.Fatal(err)
+		}
+		if m.Subject == "last" {
+			break
+		}
+		if strings.HasSuffix(m.Subject, ".mallory") || strings.HasSuffix(m.Subject, ".login") || strings.HasSuffix(m.Subject, ".cookie") {
+			t.Errorf("somebody with a role sent into the nodes' account: %s %s", m.Subject, m.Data)
+		}
+	}
+}
+
+func nkeyIn(t *testing.T, file string) nats.Option {
+	t.Helper()
+	option, err := nats.NkeyOptionFromSeed(file)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return option
+}
+
+// TestLoginWithRole: a user gets a login, uses it and loses it. The nodes must refuse a login that
+// was revoked or has expired, although the server still has its key.
+func TestLoginWithRole(t *testing.T) {
+	t.Parallel()
+	files := newTLSFiles(t, t.TempDir())
+	for name, c := range map[string]struct {
+		server string
+		flags  []string
+	}{
+		"usual names": {withJetStream, nil},
+		"a domain":    {strings.Replace(withJetStream, "{", "{ domain: hub,", 1), []string{"--js-domain", "hub"}},
+		"TLS":         {withJetStream + fmt.Sprintf("tls { cert_file: %q, key_file: %q }\n", files.cert, files.key), []string{"--tlsca", files.ca}},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			w, s := withRoles(t, c.server, c.flags...)
+			said := w.makeLogin(s, "operator", "alice", c.flags...)
+			if _, errOut, code := w.run("status", "--creds", "alice"); code != 4 || !strings.Contains(errOut, "don't have the key of alice") {
+				t.Errorf("before the server knows the key: exit %d\n%s", code, errOut)
+			}
+			key := s.letIn(said)
+			w.must("status", "--creds", "alice")
+			w.must("doctor", "--creds", "alice")
+			s.letIn(w.must(append([]string{"cookie", "creds", "--role", "viewer", "--name", "victor", "--context", "victor", "--server", s.url("")}, c.flags...)...))
+			w.must("events", "--context", "victor")
+			if _, errOut, code := w.run("stop", app, "--all", "--context", "victor"); code != 4 || !strings.Contains(errOut, "victor has the role viewer") {
+				t.Errorf("a viewer stops an app: exit %d\n%s", code, errOut)
+			}
+			w.must("stop", app, "--all", "--creds", "alice")
+			if out := w.must("events", "--creds", "alice"); !strings.Contains(out, "stop everywhere, by alice (operator) from alone") {
+				t.Errorf("the history does not say who stopped the app:\n%s", out)
+			}
+			s.letIn(w.makeLogin(s, "operator", "bob", append(c.flags, "--expires", "1s")...))
+
+			if out := w.must(append([]string{"cookie", "revoke", "alice"}, c.flags...)...); !strings.HasSuffix(out, "Then run: nats-server --signal reload\n  "+key+"\n") {
+				t.Errorf("revoke says\n%s", out)
+			}
+			for who, why := range map[string]string{"alice": "this login was revoked", "bob": "this login has expired"} {
+				within(t, 10*time.Second, "the login of bob has expired", func() bool { _, _, code := w.run("status", "--creds", who); return code == 4 })
+				for _, command := range [][]string{{"status"}, {"start", app, "--on", "node1@lxw"}} {
+					if _, errOut, code := w.run(append(command, "--creds", who)...); code != 4 || !strings.Contains(errOut, why) || !strings.Contains(errOut, "hint: ") {
+						t.Errorf("%s as %s: exit %d\n%s", command[0], who, code, errOut)
+					}
+				}
+			}
+			if all := w.starts(); len(all) != 1 {
+				t.Errorf("starts of the app: %v", all)
+			}
+		})
+	}
+}
+
+// TestAppsAccount: doctor reports whether an app can reach the account of the nodes.
+func TestAppsAccount(t *testing.T) {
+	t.Parallel()
+	w := newWorld(t, "", "node1")
+	stanza := w.must("cookie", "creds", "--stanza")
+	const ours = "    jetstream: enabled\n"
+	s := startServer(t, withJetStream+strings.NewReplacer(
+		"accounts {\n", `accounts {
+  GOOD { users: [ { user: good, password: p } ] }
+  LEAK { users: [ { user: leak, password: p } ], exports: [ { stream: "regent.default.>" } ] }
+`,
+		ours, ours+`    imports: [ { stream: { account: LEAK, subject: "regent.default.>" } } ]
+`,
+		"    users: [\n      { nkey", "    users: [\n      { user: same, password: p }\n      { nkey").Replace(stanza))
+	w.node("node1", "--server", s.url(""), "--start", app)
+	w.waitStart(40*time.Second, 1, []string{"node1"}, "normal")
+	for user, want := range map[string]string{
+		"":     "ok       accounts: the nodes are in REGENT_default; ",
+		"good": "ok       accounts: the app is in GOOD and does not reach the nodes in REGENT_default\n",
+		"same": "failed   accounts: the app reaches the account of the nodes: it can control the cluster\n",
+		"leak": "failed   accounts: the app reaches the account of the nodes: it can control the cluster\n",
+	} {
+		args := []string{"doctor", "--server", s.url("")}
+		if user != "" {
+			w.context(user, `{"url":"`+s.url(user+":p")+`"}`)
+			args = append(args, "--app-context", user)
+		}
+		if out, _, _ := w.run(args...); !strings.Contains(out, want) {
+			t.Errorf("the app %q: no %q in\n%s", user, want, out)
+		}
+	}
+}
+
+// TestLoginNeedsTLS: a login for the servers inside the nodes must not be sent to a server without
+// TLS.
+func TestLoginNeedsTLS(t *testing.T) {
+	t.Parallel()
+	v := newVoters(t, "node1")
+	v.configure("node1")
+	v.boot(v.names)
+	v.healthy("node1", 1, "node1")
+	v.must("cookie", "creds", "--role", "viewer", "--name", "alice", "--dir", "alice")
+	v.must("status", "--creds", "alice")
+	plain := startServer(t, withJetStream)
+	if _, errOut, code := v.run("status", "--creds", "alice", "--server", plain.url("")); code != 4 || !strings.Contains(errOut, "this server does not use TLS") || !strings.Contains(errOut, v.tls("node1")) {
+		t.Errorf("exit %d\n%s", code, errOut)
+	}
+}
+
+// TestKeyInAWrongAccount: somebody has put the key of an operator into the account of the nodes,
+// where it would have all rights.
+func TestKeyInAWrongAccount(t *testing.T) {
+	t.Parallel()
+	w, s := withRoles(t, withJetStream)
+	line := newUser.FindStringSubmatch(w.makeLogin(s, "operator", "alice"))[2]
+	users := "  REGENT_default {\n    jetstream: enabled\n    users: [\n"
+	s.reload(users, users+line+"\n")
+	if _, errOut, code := w.run("status", "--creds", "alice"); code != 4 || !strings.Contains(errOut, "the key of alice is in the account of the nodes") || !strings.Contains(errOut, "REGENT_default/operator") {
+		t.Errorf("exit %d\n%s", code, errOut)
+	}
+}
+
+func (w *world) creds(s *server) string {
+	w.must("cookie", "creds", "--dir", "nodes", "--server", s.url(""))
+	return w.path("nodes/nkey")
+}
+
+// TestEachCommandIsRecorded: alice stops the app everywhere, twice a second. Somebody starts it on
+// node2, and her next command stops it again. The history must say that alice did it. It must also
+// have both of two different commands of the same kind.
+func TestEachCommandIsRecorded(t *testing.T) {
+	t.Parallel()
+	w := newWorld(t, "", "node1", "node2")
+	s := startServer(t, withJetStream+w.must("cookie", "creds", "--stanza"))
+	w.node("node1", "--server", s.url(""))
+	w.node("node2", "--server", s.url(""))
+	w.waitUp(connect(t, s.url(""), nkeyIn(t, w.creds(s))), "node1")
+	key := s.letIn(w.makeLogin(s, "admin", "alice"))
+	nc := connect(t, s.url(""), nkeyIn(t, w.path("alice/nkey")))
+	ask := func(verb, body string) {
+		t.Helper()
+		if m, err := nc.Request("regent.default.api.node1=40lxw."+verb+"."+key, []byte(body), 10*time.Second); err != nil || string(m.Data) != `{"schema":1}` {
+			t.Fatalf("%s: %+v, %v", verb, m, err)
+		}
+	}
+	ask("allow", `{"node":"node2@lxw"}`)
+	ask("allow", `{"node":"evil@lxw"}`)
+	w.must("permit", app, "false", "--on", "node1@lxw", "--server", s.url(""))
+	for i := range 12 {
+		ask("stop", `{"app":"`+app+`","all":true}`)
+		if i == 6 {
+			w.must("start", app, "--on", "node2@lxw", "--server", s.url(""))
+		}
+		time.Sleep(500 * time.Millisecond)
+	}
+	said := w.must("events", "--server", s.url(""))
+	if n := strings.Count(said, " allow, by alice"); n != 2 {
+		t.Errorf("alice has allowed two nodes, the history has %d commands", n)
+	}
+	if _, after, _ := strings.Cut(said, "app_started"); !strings.Contains(after, "app_stopped") || !strings.Contains(after, "stop everywhere, by alice") {
+		t.Errorf("it does not say who stopped the app that was started at node2:\n%s", said)
+	}
+}
+
+// TestOneAdminShutsNobodyOut: an admin opens as many connections as possible. Whoever has the
+// cookie must still be able to give commands.
+func TestOneAdminShutsNobodyOut(t *testing.T) {
+	t.Parallel()
+	v := newVoters(t, "node1")
+	v.configure("node1")
+	v.boot([]string{"node1"})
+	v.healthy("node1", 1, "node1")
+	v.must("cookie", "creds", "--role", "admin", "--name", "bob", "--dir", "bob", "--server", v.tls("node1"))
+	file := func(name string) string { return v.path("bob/" + name) }
+	for range 200 {
+		nc, err := nats.Connect(v.tls("node1"), nats.UserCredentials(file("creds")), nats.RootCAs(file("ca")), nats.ClientCert(file("cert"), file("key")), nats.NoReconnect())
+		if err != nil {
+			t.Log(err)
+			break
+		}
+		t.Cleanup(nc.Close)
+	}
+	begin := time.Now()
+	if out, errOut, code := v.run("start", app, "--on", "node1@lxw", "--server", v.tls("node1")); code != 0 {
+		t.Errorf("start by the cookie's holder ended with %d after %v:\n%s%s", code, time.Since(begin), out, errOut)
+	}
+}

@@ -1,0 +1,45 @@
+package integration
+
+import (
+	"testing"
+	"time"
+
+	"github.com/nats-io/nats.go/jetstream"
+
+	"github.com/regent/regent/manager"
+)
+
+// TestBucketMadeAnew: somebody deletes the bucket while the nodes run, and creates it again with
+// "nats kv add". The nodes correct its settings, and the app runs again.
+func TestBucketMadeAnew(t *testing.T) {
+	t.Parallel()
+	c := configuredCluster(t, `lease: 2s
+kv_outage: 500ms
+sync: {mandatory: [node1@lxw, node2@lxw, node3@lxw], timeout: 20s}
+distributed:
+  - {app: myapp, nodes: [node1@lxw, node2@lxw, node3@lxw]}
+`)
+	for _, name := range []string{"node1", "node2", "node3"} {
+		c.boot(name)
+	}
+	c.startOn("myapp", "node1", "node2", "node3")
+	js, err := jetstream.New(c.dial("tester").NATS())
+	if err != nil {
+		t.Fatal(err)
+	}
+	before := time.Now()
+	if err := js.DeleteKeyValue(t.Context(), "regent_default"); err != nil {
+		t.Fatal(err)
+	}
+	if _, err := js.CreateKeyValue(t.Context(), jetstream.KeyValueConfig{Bucket: "regent_default"}); err != nil {
+		t.Fatal(err)
+	}
+	c.eventually("the app runs again", func() bool {
+		doc, err := c.nodes["node3"].n.Status(t.Context())
+		return err == nil && doc.Apps[0].State == manager.AppRunning && c.j.last().what == started && c.j.last().at.After(before)
+	})
+	if on := c.j.running(); len(on) != 1 || c.j.most != 1 {
+		t.Errorf("it runs on %v; %d at once", on, c.j.most)
+	}
+	t.Logf("after %v", time.Since(before))
+}

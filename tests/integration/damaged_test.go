@@ -1,0 +1,302 @@
+//go:build linux
+
+package integration
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"os"
+	"path/filepath"
+	"reflect"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/nats-io/nats.go"
+	"github.com/nats-io/nats.go/jetstream"
+
+	"github.com/regent/regent/bus"
+	"github.com/regent/regent/bus/cred"
+	"github.com/regent/regent/bus/service"
+	"github.com/regent/regent/kv"
+	"github.com/regent/regent/policy/node"
+	"github.com/regent/regent/policy/status"
+	"github.com/regent/regent/tests/embeddedtest"
+)
+
+// TestDamagedCopy: node3 crashes, and its disk damages some records. node3 reports what it has
+// lost. It keeps its copy while another voter is down. When all voters are up, it fetches a new
+// copy. Then each voter leads once and must have the same records. The app runs all the time.
+func TestDamagedCopy(t *testing.T) {
+	t.Parallel()
+	m := newHost(t)
+	clients := m.configure("three.yaml", "lease: 10s\n"+threeOnes+sleeper, three...) // node1 has no quorum for a moment
+	nodes := map[string]*process{}
+	boot := func(n string) {
+		nodes[n] = m.begin("node", "--sname", n, "--config", "three.yaml", "--data", "data-"+n, "--start", "myapp")
+	}
+	for _, n := range three {
+		boot(n)
+	}
+	unmoved := runsWhere("node1@lxw", "normal")
+	m.until("the app runs", clients["node1@lxw"], unmoved)
+	c := m.client(clients["node1@lxw"])
+	c.complete(three...)
+	c.until("node3's raft logs can't replace the records", func() bool {
+		nodes["node3@lxw"].terminate() // this usually makes snapshots
+		boot("node3@lxw")
+		c.complete(three...)
+		logs, _ := filepath.Glob(m.file("data-node3@lxw/nats/jetstream/*/_js_/S-*"))
+		snapshots, _ := filepath.Glob(m.file("data-node3@lxw/nats/jetstream/*/_js_/S-*/snapshots/*"))
+		return len(snapshots) >= len(logs)
+	})
+
+	nodes["node3@lxw"].kill()
+	msgs := damageRecords(t, m.file("data-node3@lxw"), "identity", "config", "app.myapp")
+	kept := filepath.Join(msgs, "kept")
+	if err := os.WriteFile(kept, nil, 0o600); err != nil {
+		t.Fatal(err)
+	}
+	nodes["node2@lxw"].terminate()
+	boot("node3@lxw")
+	c.until("node3 says what it waits for", func() bool {
+		why := c.behind("node3@lxw")
+		return strings.Contains(why, "damaged, it has lost app.myapp, config, identity") && strings.Contains(why, "node2@lxw")
+	})
+	if _, err := os.Stat(kept); err != nil {
+		t.Errorf("node2 is down, and node3 has removed its copy: %v", err)
+	}
+	store := c.store()
+	if err := store.StepDown(t.Context(), "node3@lxw"); err != nil {
+		t.Error(err)
+	}
+	c.until("there is a leader again", func() bool {
+		leader, err := store.Leader(t.Context())
+		if leader == "node3@lxw" {
+			t.Fatal("node3 leads with a damaged copy")
+		}
+		return err == nil && leader != ""
+	})
+
+	boot("node2@lxw")
+	c.complete(three...)
+	if _, err := os.Stat(kept); err == nil {
+		t.Error("the damaged copy is still there")
+	}
+	first := c.lead("node1@lxw")
+	for _, n := range three[1:] {
+		if got := c.lead(n); !reflect.DeepEqual(got, first) {
+			t.Errorf("%s has %v,\nnode1@lxw %v", n, got, first)
+		}
+	}
+	if d := m.until("a status", clients["node1@lxw"], unmoved); d.Apps[0].Epoch != 1 {
+		t.Errorf("the app did not run on: %+v", d.Apps[0])
+	}
+	for n, p := range nodes {
+		if code := p.terminate(); code != 0 {
+			t.Errorf("%s ended with %d", n, code)
+		}
+	}
+}
+
+// records asks nodes and their store, with the rights of a node.
+type records struct {
+	t   *testing.T
+	nc  *nats.Conn
+	svc service.Client
+}
+
+func (m *host) client(addr string) *records {
+	m.t.Helper()
+	authority, err := cred.Derive(cookie(m.t, m.read("cookie")), "default")
+	if err != nil {
+		m.t.Fatal(err)
+	}
+	login, err := authority.ConnOptions(cred.Cluster, "test")
+	if err != nil {
+		m.t.Fatal(err)
+	}
+	nc, err := nats.Connect("tls://"+addr, login...)
+	if err != nil {
+		m.t.Fatal(err)
+	}
+	m.t.Cleanup(nc.Close)
+	return &records{m.t, nc, service.Client{Conn: nc, Cluster: bus.Cluster("default")}}
+}
+
+func (r *records) until(what string, ok func() bool) {
+	r.t.Helper()
+	for deadline := time.Now().Add(runMax); time.Now().Before(deadline); time.Sleep(50 * time.Millisecond) {
+		if ok() {
+			return
+		}
+	}
+	r.t.Fatalf("not within %v: %s", runMax, what)
+}
+
+// behind returns what a node says is missing from its copy.
+func (r *records) behind(n string) string {
+	ctx, cancel := context.WithTimeout(r.t.Context(), time.Second)
+	defer cancel()
+	var said status.Document
+	if err := r.svc.Call(ctx, node.Name(n), service.VerbStatus, nil, &said); err != nil {
+		return err.Error()
+	}
+	return said.Quorum.Behind
+}
+
+func (r *records) complete(nodes ...string) {
+	r.t.Helper()
+	for _, n := range nodes {
+		why := ""
+		r.until(n+" has a complete copy", func() bool {
+			if now := r.behind(n); now != why {
+				why = now
+				r.t.Log(n, "says of its copy:", why)
+			}
+			return why == ""
+		})
+	}
+}
+
+func (r *records) store() *kv.Store {
+	r.t.Helper()
+	store, err := kv.Bind(r.t.Context(), r.nc, kv.Options{Cluster: "default", Node: "test"})
+	if err != nil {
+		r.t.Fatal(err)
+	}
+	return store
+}
+
+// lead makes a voter the leader. It returns the voter's copy of some records with their history,
+// which do not change while nothing happens.
+func (r *records) lead(n string) map[string][]string {
+	r.t.Helper()
+	store := r.store()
+	r.until(n+" leads", func() bool {
+		leader, err := store.Leader(r.t.Context())
+		if err == nil && leader != n {
+			_ = store.StepDown(r.t.Context(), n) // repeated until it leads
+		}
+		return err == nil && leader == n
+	})
+	js, err := jetstream.New(r.nc)
+	if err != nil {
+		r.t.Fatal(err)
+	}
+	stream, err := js.Stream(r.t.Context(), "KV_regent_default")
+	if err != nil {
+		r.t.Fatal(err)
+	}
+	found := map[string][]string{}
+	for _, key := range []string{"identity", "config", "app.myapp"} {
+		subject := jetstream.WithGetMsgSubject("$KV.regent_default." + key)
+		for seq := uint64(1); ; {
+			msg, err := stream.GetMsg(r.t.Context(), seq, subject) // the next one of this key
+			if errors.Is(err, jetstream.ErrMsgNotFound) {
+				break
+			}
+			if err != nil {
+				r.t.Fatalf("%s of %s: %v", key, n, err)
+			}
+			found[key] = append(found[key], string(msg.Data))
+			seq = msg.Sequence + 1
+		}
+	}
+	return found
+}
+
+// damageRecords changes one byte in each stored message of some keys. It returns the directory of
+// the messages.
+func damageRecords(t *testing.T, data string, keys ...string) (dir string) {
+	t.Helper()
+	blocks, err := filepath.Glob(filepath.Join(data, "nats/jetstream/*/streams/KV_regent_default/msgs/*.blk"))
+	if err != nil || len(blocks) == 0 {
+		t.Fatalf("no records below %s: %v", data, err)
+	}
+	for _, block := range blocks {
+		text, err := os.ReadFile(block)
+		if err != nil {
+			t.Fatal(err)
+		}
+		for _, key := range keys {
+			subject := "$KV.regent_default." + key
+			text = bytes.ReplaceAll(text, []byte(subject), []byte(subject[:len(subject)-1]+"?"))
+		}
+		if err := os.WriteFile(block, text, 0o600); err != nil {
+			t.Fatal(err)
+		}
+	}
+	return filepath.Dir(blocks[0])
+}
+
+// TestDamagedLeader: all voters were down, and the one that must lead now has a damaged disk.
+// Another voter notices that and takes its place.
+func TestDamagedLeader(t *testing.T) {
+	embeddedtest.RestartsJetStream(t)
+	t.Parallel()
+	// Without node1 the others stay in their barrier, so they don't write the specification again.
+	c := configuredCluster(t, "sync: {mandatory: [node1@lxw, node2@lxw, node3@lxw], timeout: 60s}\n"+threeOnes+"\n")
+	names := []string{"node1", "node2", "node3"}
+	for _, name := range names {
+		c.boot(name)
+	}
+	quorum := func(name string) status.Quorum {
+		st, err := c.nodes[name].n.Status(t.Context())
+		if err != nil {
+			return status.Quorum{Behind: err.Error()}
+		}
+		return st.Quorum
+	}
+	c.eventually("complete copies", func() bool {
+		return !slices.ContainsFunc(names, func(name string) bool { q := quorum(name); return !q.OK || q.Behind != "" })
+	})
+	for _, name := range []string{"node2", "node1", "node3"} { // node2 must vote for node3, which has more
+		c.halt(name)
+	}
+	damageRecords(t, filepath.Join(c.dir, "node3"), "config")
+
+	c.boot("node2")
+	c.boot("node3")
+	c.eventually("node2 leads", func() bool { return quorum("node2").Leader == "node2@lxw" })
+	c.eventually("node3 says that its copy is damaged", func() bool {
+		return strings.Contains(quorum("node3").Behind, "damaged, it has lost config")
+	})
+}
+
+// TestRemovedCopy: somebody deletes the files of a running voter. It fetches them again from the
+// others.
+func TestRemovedCopy(t *testing.T) {
+	embeddedtest.RestartsJetStream(t)
+	t.Parallel()
+	c := newCluster(t)
+	names := []string{"node1", "node2", "node3"}
+	for _, name := range names {
+		c.boot(name)
+	}
+	behind := func(name string) string {
+		st, err := c.nodes[name].n.Status(t.Context())
+		if err != nil {
+			return err.Error()
+		}
+		return st.Quorum.Behind
+	}
+	complete := func() bool {
+		return !slices.ContainsFunc(names, func(name string) bool { return behind(name) != "" })
+	}
+	c.eventually("complete copies", complete)
+	files := filepath.Join(c.dir, "node2", "nats")
+	if err := os.RemoveAll(files); err != nil {
+		t.Fatal(err)
+	}
+	c.eventually("node2 says it", func() bool { return strings.Contains(behind("node2"), "removed its files") })
+	c.eventually("complete copies again", complete)
+	if stored, _ := filepath.Glob(filepath.Join(files, "jetstream", "*", "streams", "KV_regent_default", "msgs", "*")); len(stored) == 0 {
+		t.Error("node2 has no records on disk")
+	}
+	c.halt("node2")
+	c.boot("node2")
+	c.eventually("complete copies after a restart", complete)
+}

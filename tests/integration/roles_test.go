@@ -1,0 +1,124 @@
+//go:build linux
+
+package integration
+
+import (
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/regent/regent/manager"
+	"github.com/regent/regent/policy/machine"
+	"github.com/regent/regent/policy/status"
+	"github.com/regent/regent/tests/roletable"
+)
+
+// TestRolesTable checks each cell of the table of roles with the command line. tests/security
+// checks that the servers enforce the table.
+func TestRolesTable(t *testing.T) {
+	t.Parallel()
+	m := newHost(t)
+	url := m.configure("cluster.yaml", "distributed: [{app: web, nodes: [n1@lxw]}]\napps: {web: {command: [/bin/sleep, infinity]}}", "n1@lxw")["n1@lxw"]
+	m.begin("node", "--sname", "n1@lxw", "--config", "cluster.yaml", "--start", "web")
+	m.until("web runs", url, runsOn("web", "n1@lxw"))
+	for _, role := range roletable.Who[:3] {
+		if r := m.run("cookie", "creds", "--role", role, "--name", role, "--dir", role); r.code != 0 {
+			t.Fatal(r.errOut)
+		}
+	}
+	cookie := m.file("cookie")
+	for _, c := range roletable.Read(t, "web", "n1@lxw") {
+		for _, role := range roletable.Who {
+			with := c.Args
+			m.env = append(withoutOurs(m.env), "HOME="+m.dir, "XDG_RUNTIME_DIR="+m.file("run"))
+			if role == "cookie" {
+				m.env = append(m.env, "REGENT_COOKIE_FILE="+cookie)
+			} else if with[0] != "cookie" || with[1] != "creds" {
+				with = append(slices.Clone(with), "--creds", role)
+			}
+			r := m.run(with...)
+			refused := r.code == 4 || strings.Contains(r.errOut, "cookie file")
+			if c.May[role] == refused {
+				t.Errorf("%s: regent %s ended with %d, the table says %t:\n%s", role, strings.Join(with, " "), r.code, c.May[role], r.errOut)
+			}
+		}
+	}
+}
+
+// TestRevokedLogin: a revoked login ends at once on every server, even while it is in use. It stays
+// refused after a restart without quorum. A user whose login has expired is told so.
+func TestRevokedLogin(t *testing.T) {
+	t.Parallel()
+	m := newHost(t)
+	nodes := []string{"n1@lxw", "n2@lxw", "n3@lxw"}
+	urls := m.configure("cluster.yaml", "sync: {optional: [n1@lxw, n2@lxw, n3@lxw], timeout: 20s}\ndistributed: [{app: web, nodes: [n1@lxw, n2@lxw, n3@lxw]}]\napps: {web: {command: [/bin/sleep, infinity]}}", nodes...)
+	running := map[string]*process{}
+	for _, n := range nodes {
+		running[n] = m.begin("node", "--sname", n, "--config", "cluster.yaml", "--start", "web")
+	}
+	for _, n := range nodes {
+		m.until("web runs", urls[n], runsOn("web", "n1@lxw"))
+	}
+	for _, args := range []string{"--name alice --expires 30d", "--name bob --expires 1s"} {
+		name := strings.Fields(args)[1]
+		if r := m.run(append(strings.Fields("cookie creds --role operator --dir "+name), strings.Fields(args)...)...); r.code != 0 {
+			t.Fatal(r.errOut)
+		}
+	}
+	as := func(who, node string, args ...string) result {
+		return m.run(append(args, "--creds", who, "--server", "tls://"+urls[node])...)
+	}
+	follows := m.begin("events", "--follow", "--creds", "alice", "--server", "tls://"+urls["n2@lxw"])
+	within(t, "alice follows the history", func() bool { return strings.Contains(follows.out.String(), "app_started") })
+	if r := as("alice", "n3@lxw", "stop", "web", "--all"); r.code != 0 {
+		t.Fatal(r.errOut)
+	}
+	if r := m.run("events", "--app", "web"); !strings.Contains(r.out, "stop everywhere, by alice (operator) from n3@lxw") {
+		t.Errorf("the history does not say who stopped web:\n%s", r.out)
+	}
+	if r := m.run("cookie", "logins"); !regexp.MustCompile(`(?m)^alice +operator +valid `).MatchString(r.out) {
+		t.Errorf("%+v", r)
+	}
+	if r := m.run("cookie", "revoke", "alice"); r.code != 0 || r.errOut != "" {
+		t.Fatalf("%+v", r)
+	}
+	for _, n := range nodes {
+		if r := as("alice", n, "status"); r.code != 4 || !strings.Contains(r.errOut, "the login was revoked") {
+			t.Errorf("%s lets alice in: %+v", n, r)
+		}
+	}
+	if code := follows.end(); code != 4 {
+		t.Errorf("what alice was following ends with %d:\n%s", code, &follows.errOut)
+	}
+	for _, n := range nodes {
+		running[n].kill()
+	}
+	again := m.begin("node", "--sname", "n2@lxw", "--config", "cluster.yaml")
+	again.says("waits for")
+	if r := as("alice", "n2@lxw", "status"); r.code != 4 {
+		t.Errorf("without a quorum n2 lets alice in: %+v", r)
+	}
+	within(t, "bob's login has expired", func() bool { return as("bob", "n2@lxw", "status").code == 4 })
+	if r := as("bob", "n2@lxw", "status"); !strings.Contains(r.errOut, "the login of bob expired at") {
+		t.Errorf("%+v", r)
+	}
+}
+
+func runsOn(app, node string) func(manager.ClusterStatus) bool {
+	return func(d manager.ClusterStatus) bool {
+		return slices.ContainsFunc(d.Apps, func(a status.App) bool {
+			return string(a.Name) == app && a.State == machine.AppRunning && string(a.Node) == node
+		})
+	}
+}
+
+func within(t *testing.T, what string, ok func() bool) {
+	t.Helper()
+	for deadline := time.Now().Add(runMax); !ok(); time.Sleep(100 * time.Millisecond) {
+		if time.Now().After(deadline) {
+			t.Fatalf("not within %v: %s", runMax, what)
+		}
+	}
+}

@@ -1,0 +1,262 @@
+//go:build linux
+
+package integration
+
+import (
+	"encoding/json"
+	"fmt"
+	"maps"
+	"os"
+	"os/exec"
+	"slices"
+	"strconv"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/regent/regent/manager"
+	"github.com/regent/regent/policy"
+)
+
+// rollout is a cluster of three voters that is upgraded and downgraded.
+type rollout struct {
+	t        *testing.T
+	old, new string // paths of the programs
+	voters   []*voter
+	steps    []string   // what the page says to do on each machine
+	newest   policy.App // this app uses a feature of the new version; empty: none does
+	stranded time.Time  // when the last node that could run newest was downgraded
+}
+
+// voter is a host with one node.
+type voter struct {
+	*host
+	name string
+	node *process
+}
+
+// pulses are apps that write down when they run, with the order of their nodes.
+var pulses = map[string]string{"one": "1 2 3", "two": "2 3 1", "three": "3 1 2", "fresh": "1 2 3"}
+
+const upgradePage = "../../docs/upgrading.md"
+
+func newRollout(t *testing.T, pulse, old, new string) *rollout {
+	t.Helper()
+	r := &rollout{t: t, old: old, new: new}
+	for i := range 3 {
+		v := &voter{host: newHost(t), name: fmt.Sprintf("node%d@lxw", i+1)}
+		v.path = v.file("regent")
+		r.voters = append(r.voters, v)
+	}
+	var distributed, apps strings.Builder
+	for _, app := range slices.Sorted(maps.Keys(pulses)) {
+		nodes := "node" + strings.ReplaceAll(pulses[app], " ", "@lxw, node") + "@lxw"
+		fmt.Fprintf(&distributed, "  - {app: %s, timeout: 0s, nodes: [%s]}\n", app, nodes)
+		fmt.Fprintf(&apps, "  %s: {command: [%q, %q]}\n", app, pulse, r.voters[0].file(app))
+	}
+	r.voters[0].configure("cluster.yaml", "distributed:\n"+distributed.String()+"apps:\n"+apps.String(), "node1@lxw", "node2@lxw", "node3@lxw")
+	config := r.voters[0].read("cluster.yaml")
+	for _, v := range r.voters {
+		v.write("cluster.yaml", config)
+		v.install(old)
+		v.boot()
+	}
+	page, err := os.ReadFile(upgradePage)
+	if err != nil {
+		t.Fatal(err)
+	}
+	blocks := strings.Split(string(page), "```\n")
+	r.settled()
+	r.voters[0].does(strings.TrimSpace(blocks[1]), "")
+	r.steps = strings.Split(strings.TrimSpace(blocks[3]), "\n")
+	return r
+}
+
+func (v *voter) install(program string) {
+	v.t.Helper()
+	v.does("install -m 755 regent-new /usr/local/bin/regent", program)
+}
+
+func (v *voter) boot() {
+	args := []string{"node", "--sname", v.name, "--config", "cluster.yaml"}
+	for _, app := range slices.Sorted(maps.Keys(pulses)) {
+		args = append(args, "--start", app)
+	}
+	v.node = v.begin(args...)
+}
+
+// does carries out one line of the page. program replaces regent-new.
+func (v *voter) does(line, program string) {
+	v.t.Helper()
+	switch {
+	case line == "systemctl restart regent":
+		if code := v.node.terminate(); code != 0 {
+			v.t.Errorf("%s ended with %d when it was told to stop", v.name, code)
+		}
+		v.boot()
+	case line == "regent doctor":
+		within(v.t, "regent doctor at "+v.name+" says ok for nodes and copies", func() bool {
+			out := v.run("doctor").out
+			return strings.Contains(out, "ok       nodes:") && strings.Contains(out, "ok       copies:")
+		})
+	case strings.HasPrefix(line, "regent "):
+		v.prints(strings.Fields(line)[1:]...)
+	default:
+		cmd := exec.Command("/bin/sh", "-c", strings.NewReplacer("regent-new", program, "/usr/local/bin/regent", v.path).Replace(line))
+		if out, err := cmd.CombinedOutput(); err != nil {
+			v.t.Fatalf("%s: %v\n%s", line, err, out)
+		}
+	}
+}
+
+// sees returns the cluster's status as this node shows it.
+func (v *voter) sees() manager.ClusterStatus {
+	var doc manager.ClusterStatus
+	if out := v.run("status", "--json"); out.code == 0 {
+		_ = json.Unmarshal([]byte(out.out), &doc) // on an error doc has no apps
+	}
+	return doc
+}
+
+// settled waits until every app runs on the first node of its list.
+func (r *rollout) settled() {
+	r.t.Helper()
+	within(r.t, "every app runs at the best node", func() bool {
+		apps := r.voters[2].sees().Apps
+		return len(apps) == len(pulses) && !slices.ContainsFunc(apps, func(a manager.AppStatus) bool {
+			return a.Name != r.newest && (a.State != manager.AppRunning || a.Node != a.Nodes[0][0])
+		})
+	})
+}
+
+// roll changes the version on one host, as the page says.
+func (r *rollout) roll(v *voter, program string) {
+	r.t.Helper()
+	for _, line := range r.steps {
+		v.does(line, program)
+	}
+}
+
+// play upgrades and downgrades the cluster. In between nodes crash, the specification changes and
+// nodes send messages.
+func (r *rollout) play() {
+	first, second, third := r.voters[0], r.voters[1], r.voters[2]
+	r.roll(first, r.new)
+	r.settled()
+	r.talk(first, second)
+	r.crash(second) // runs the old version
+	r.apply(first, "1s")
+	r.roll(second, r.new)
+	r.settled()
+	r.crash(second) // runs the new version; for one of its apps the next node is an old one
+	r.apply(third, "0s")
+	r.talk(third, first)
+	r.roll(third, r.new)
+
+	r.roll(third, r.old)
+	r.roll(second, r.old)
+	r.stranded = time.Now()
+	r.roll(first, r.old)
+	r.settled()
+	if r.newest != "" {
+		r.waitsForNewer()
+	}
+	r.judge()
+}
+
+// crash kills a node. Its apps must start on other nodes, and return with the node.
+func (r *rollout) crash(v *voter) {
+	r.t.Helper()
+	v.node.kill()
+	within(r.t, "the apps of "+v.name+" run elsewhere", func() bool {
+		apps := r.voters[2].sees().Apps
+		return len(apps) == len(pulses) && !slices.ContainsFunc(apps, func(a manager.AppStatus) bool {
+			return a.State != manager.AppRunning || string(a.Node) == v.name
+		})
+	})
+	v.boot()
+	v.does("regent doctor", "")
+	r.settled()
+}
+
+// talk sends commands and messages from one host to nodes of both versions.
+func (r *rollout) talk(from, to *voter) {
+	r.t.Helper()
+	for _, n := range r.voters {
+		if out := from.prints("rpc", n.name, "echo", "hello"); out != `"hello"` {
+			r.t.Errorf("%s echoes %s", n.name, out)
+		}
+	}
+	from.prints("net", "connect", to.name, "--on", from.name)
+	from.prints("takeover", "three", "--to", to.name)
+	from.prints("takeover", "three", "--to", r.voters[2].name)
+}
+
+// apply changes the specification of the running cluster with the program of one host.
+func (r *rollout) apply(v *voter, timeout string) {
+	r.t.Helper()
+	old := v.read("cluster.yaml")
+	begin, rest, _ := strings.Cut(old, "{app: three, timeout: ")
+	_, end, _ := strings.Cut(rest, ",")
+	for _, each := range r.voters {
+		each.write("cluster.yaml", begin+"{app: three, timeout: "+timeout+","+end)
+	}
+	if out := v.prints("config", "apply", "cluster.yaml"); !strings.Contains(out, "three") || strings.Count(out, "@lxw") < 3 {
+		r.t.Errorf("config apply: %s", out)
+	}
+}
+
+// waitsForNewer: no node is left that may use the record of the newest app. All nodes must say so.
+// The app runs again as soon as one node is upgraded.
+func (r *rollout) waitsForNewer() {
+	r.t.Helper()
+	v := r.voters[0]
+	for _, command := range [][]string{{"why", string(r.newest)}, {"status"}} {
+		if out := v.prints(command...); !strings.Contains(out, policy.ByNewer) {
+			r.t.Errorf("regent %s does not say why %s waits:\n%s", command[0], r.newest, out)
+		}
+	}
+	v.node.says(policy.ByNewer)
+	r.roll(v, r.new)
+	within(r.t, string(r.newest)+" runs again", func() bool {
+		return slices.ContainsFunc(v.sees().Apps, func(a manager.AppStatus) bool { return a.Name == r.newest && string(a.Node) == v.name })
+	})
+}
+
+// pauseMax is how long an app may stand still when a machine is lost.
+var pauseMax = policy.NewLease(policy.EmbeddedTTL, policy.EmbeddedKVOutage).FailoverMax()
+
+// judge reads what the apps have written. Instances must run one after the other, without a long
+// pause.
+func (r *rollout) judge() {
+	r.t.Helper()
+	for app := range pulses {
+		ended := map[string]bool{}
+		var last time.Time
+		now, moves, longest := "", 0, time.Duration(0)
+		for line := range strings.Lines(r.voters[0].read(app)) {
+			at, who, _ := strings.Cut(strings.TrimSpace(line), " ")
+			ms, err := strconv.ParseInt(at, 10, 64)
+			if err != nil {
+				r.t.Fatal(err)
+			}
+			t := time.UnixMilli(ms)
+			if now != "" && (policy.App(app) != r.newest || last.Before(r.stranded)) {
+				longest = max(longest, t.Sub(last))
+			}
+			if who != now {
+				if ended[who] {
+					r.t.Fatalf("%s: %s and %s ran at the same time", app, now, who)
+				}
+				ended[now], now = true, who
+				moves++
+			}
+			last = t
+		}
+		r.t.Logf("%s moved %d times, and stood still for at most %v", app, moves-1, longest)
+		if longest > pauseMax {
+			r.t.Errorf("that is more than %v", pauseMax)
+		}
+	}
+	r.voters[0].prints("verify")
+}

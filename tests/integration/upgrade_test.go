@@ -1,0 +1,118 @@
+//go:build linux
+
+package integration
+
+import (
+	"os"
+	"os/exec"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+)
+
+// TestUpgrade upgrades and downgrades running clusters, as docs/upgrading.md says: from the last
+// version with another format to this one, and from this one to a future version.
+func TestUpgrade(t *testing.T) {
+	if !*long {
+		t.Skip("SKIPPED: builds the programs of three versions: make upgrade")
+	}
+	present, pulse := program(t), build(t, "../..", "./tests/upgrade/pulse")
+	t.Run("from the last format", func(t *testing.T) {
+		t.Parallel()
+		newRollout(t, pulse, baseline(t), present).play()
+	})
+	t.Run("to a newer version", func(t *testing.T) {
+		t.Parallel()
+		r := newRollout(t, pulse, present, newerProgram(t))
+		r.newest = "fresh"
+		r.play()
+	})
+}
+
+// build builds a program from the source in a directory.
+func build(t *testing.T, dir, pkg string, flags ...string) string {
+	t.Helper()
+	path := filepath.Join(t.TempDir(), "program")
+	cmd := exec.Command("go", slices.Concat([]string{"build", "-buildvcs=false", "-trimpath", "-o", path}, flags, []string{pkg})...)
+	cmd.Dir = dir
+	if out, err := cmd.CombinedOutput(); err != nil {
+		t.Fatalf("%v: %v\n%s", cmd.Args, err, out)
+	}
+	return path
+}
+
+// baseline builds the program of the last commit that changed a format.
+func baseline(t *testing.T) string {
+	t.Helper()
+	git := func(args ...string) string {
+		cmd := exec.Command("git", args...)
+		cmd.Dir = "../.."
+		out, err := cmd.Output()
+		if err != nil {
+			t.Skipf("SKIPPED: the program of the last format can't be built without the history of the source: git %v: %v", args, err)
+		}
+		return strings.TrimSpace(string(out))
+	}
+	commit := git("log", "-1", "--format=%H", "--", "tests/upgrade/FORMAT")
+	if commit == "" {
+		t.Skip("SKIPPED: no commit has tests/upgrade/FORMAT")
+	}
+	dir := t.TempDir()
+	git("archive", "--output="+filepath.Join(dir, "source.tar"), commit)
+	if out, err := exec.Command("tar", "-x", "-f", filepath.Join(dir, "source.tar"), "-C", dir).CombinedOutput(); err != nil {
+		t.Fatalf("tar: %v\n%s", err, out)
+	}
+	return build(t, dir, "./cmd/regent")
+}
+
+// inNewer are changes that a future version may make. It has fields and words that this version
+// does not know, and higher versions of heartbeats and events. Records have a higher version too,
+// for an app that uses a new feature.
+var inNewer = map[string][][2]string{
+	"bus/beat.go": {
+		{"const wireVersion = 1\n", "const wireVersion = 2\n"},
+		{"\tFull   bool   `json:\"full,omitempty\"`\n", "\tFull   bool   `json:\"full,omitempty\"`\n\tMood   []int  `json:\"mood\"`\n"},
+		{"Phase:  string(b.Phase), ", "Phase:  strings.Replace(string(b.Phase), \"closing\", \"draining\", 1), Mood: []int{1}, "},
+		{"Type: string(a.Type),", "Type: \"eternal\","},
+	},
+	"kv/record.go": {
+		{"return head.V > recordVersion, \"\"", "return head.V > 2, \"\""},
+		{"\tSeq     uint64              `json:\"seq\"`\n", "\tSeq     uint64              `json:\"seq\"`\n\tMood    string              `json:\"mood\"`\n"},
+		{"State: r.State, Since", "State: policy.SessionState(strings.Replace(string(r.State), \"live\", \"lively\", 1)), Mood: \"good\", Since"},
+		{"Agent: j.Agent, State: j.State,", "Agent: j.Agent, State: policy.SessionState(strings.Replace(string(j.State), \"lively\", \"live\", 1)),"},
+		{"\tfor _, e := range r.Ended {\n\t\tj.Ended", "\tif r.App == \"fresh\" {\n\t\tj.V = 2\n\t}\n\tfor _, e := range r.Ended {\n\t\tj.Ended"},
+	},
+	"policy/specjson.go": {
+		{"EncodeObject(s.toJSON(), s.Extra)", "EncodeObject(s.toJSON(), `{\"memory\":\"1G\"}`)"},
+	},
+	"policy/audit/event.go": {
+		{"const schema = 1\n", "const schema = 2\n"},
+		{"\textra policy.Extra\n}", "\tMood string `json:\"mood\"`\n\n\textra policy.Extra\n}"},
+	},
+}
+
+// newerProgram builds regent with these changes.
+func newerProgram(t *testing.T) string {
+	t.Helper()
+	root, err := filepath.Abs("../..")
+	if err != nil {
+		t.Fatal(err)
+	}
+	files := map[string]string{}
+	for name, edits := range inNewer {
+		path := filepath.Join(root, name)
+		text, err := os.ReadFile(path)
+		if err != nil {
+			t.Fatal(err)
+		}
+		files[path] = string(text)
+		for _, e := range edits {
+			if strings.Count(files[path], e[0]) != 1 {
+				t.Fatalf("%s has not exactly once: %s", name, e[0])
+			}
+			files[path] = strings.Replace(files[path], e[0], e[1], 1)
+		}
+	}
+	return build(t, root, "./cmd/regent", "-overlay", overlay(t, files), "-ldflags", "-X main.release=v99.0.0")
+}

@@ -1,0 +1,85 @@
+package machinetest
+
+import (
+	"testing"
+	"time"
+
+	"github.com/regent/regent/policy"
+	"github.com/regent/regent/policy/machine"
+)
+
+// A caller gives a command to a node that is cut off, and goes away. The node must not carry out
+// the command an hour later, when the cut heals.
+func TestCallerLeavesACutOffNode(t *testing.T) {
+	t.Run("takeover", func(t *testing.T) {
+		c := threeNodes(t, often, "n1", "n2", "n3")
+		n3 := c.node("n3")
+		c.node("n1").slowStop = time.Second
+		n3.call(machine.Command{Verb: machine.VerbTakeover, App: "myapp"})
+		c.run(100 * time.Millisecond) // now n1 has got the request
+		n3.cut = true
+		c.run(5 * time.Second)
+		n3.step(machine.Cancel{ID: machine.CallID(n3.calls)})
+		c.run(5 * time.Minute)
+		c.runsOn(t, "n1")
+		n3.cut = false
+		n3.snapshot()
+		c.run(time.Minute)
+		c.runsOn(t, "n1")
+	})
+	t.Run("permit over restarts", func(t *testing.T) {
+		c := threeNodes(t, often, "n1", "n2", "n3")
+		n3 := c.node("n3")
+		n3.cut = true
+		c.run(10 * time.Second)
+		n3.call(machine.Command{Verb: machine.VerbPermit, App: "myapp", Persist: true})
+		c.run(5 * time.Second)
+		n3.step(machine.Cancel{ID: machine.CallID(n3.calls)})
+		n3.cut = false
+		n3.snapshot()
+		c.run(time.Minute)
+		if rec := c.cells[policy.PermitKey("myapp")].Permit; rec != nil {
+			t.Errorf("stored: %+v", rec.Nodes)
+		}
+	})
+}
+
+// A node that has lost its view of the records reads the record first. Only then may it answer that
+// there is nothing to do.
+func TestCommandAtANodeWithAnOldPicture(t *testing.T) {
+	behind := func(n *testNode) {
+		n.deaf = true
+		n.step(machine.Viewed{View: policy.View{Lost: "reconnecting"}})
+	}
+	t.Run("stop", func(t *testing.T) {
+		c := threeNodes(t, often, "n1", "n2", "n3")
+		stop := machine.Command{Verb: machine.VerbStop, App: "myapp", All: true}
+		c.node("n1").call(stop)
+		c.run(5 * time.Second)
+		behind(c.node("n3"))
+		c.starts("n1")
+		c.runsOn(t, "n1")
+		c.node("n3").call(stop)
+		c.run(10 * time.Second)
+		if on := c.alive(); len(on) != 0 {
+			t.Errorf("it runs on %v", on)
+		}
+	})
+	for _, before := range []bool{false, true} {
+		name := map[bool]string{false: "start", true: "start where it was started before"}[before]
+		t.Run(name, func(t *testing.T) {
+			c := threeNodes(t, often, "n1", "n2")
+			if before {
+				c.starts("n3")
+			}
+			behind(c.node("n3"))
+			c.node("n1").call(machine.Command{Verb: machine.VerbStop, App: "myapp", All: true})
+			c.run(100 * time.Millisecond)
+			c.node("n3").call(machine.Command{Verb: machine.VerbStart, App: "myapp"})
+			c.run(10 * time.Second)
+			if on := c.alive(); len(on) != 1 {
+				t.Errorf("it runs on %v", on)
+			}
+		})
+	}
+}

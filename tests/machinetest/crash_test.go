@@ -1,0 +1,179 @@
+package machinetest
+
+import (
+	"testing"
+	"time"
+
+	"github.com/regent/regent/policy"
+	"github.com/regent/regent/policy/machine"
+	"github.com/regent/regent/policy/node"
+)
+
+var often = machine.Restart{Max: 3, Within: 5 * time.Second, Backoff: 200 * time.Millisecond}
+
+// threeNodes makes a cluster with one app on n1, n2 and n3, in this order of priority. It starts
+// the app on the nodes in start.
+func threeNodes(t *testing.T, restart machine.Restart, start ...string) *cluster {
+	h1, h2, h3 := node.Name("n1@h"), node.Name("n2@h"), node.Name("n3@h")
+	c := newCluster(t, h1, h2, h3)
+	c.spec.Groups = [][]node.Name{{h1}, {h2}, {h3}}
+	c.spec.Timeout = 0
+	c.spec.OnCrashLoop = policy.CrashNextNode
+	c.apps = []machine.AppConfig{{App: "myapp", Spec: &c.spec, Defined: true, Type: policy.Temporary, Restart: restart}}
+	for _, n := range c.nodes {
+		n.boot()
+	}
+	c.settle()
+	c.starts(start...)
+	return c
+}
+
+func (c *cluster) starts(nodes ...string) {
+	for _, n := range nodes {
+		c.node(n).call(machine.Command{Verb: machine.VerbStart, App: "myapp"})
+	}
+	c.run(time.Second)
+}
+
+func (c *cluster) runsOn(t *testing.T, want string) {
+	t.Helper()
+	if got := c.alive(); len(got) != 1 || got[0] != want {
+		trace := c.trace.String()
+		t.Errorf("it runs on %v, want %s\n%s", got, want, trace[max(0, len(trace)-3000):])
+	}
+}
+
+// The pauses before restarts grow. The nodes must still notice a crash loop.
+func TestPausesDoNotHideACrashLoop(t *testing.T) {
+	for _, limit := range []int{3, 5, 10} {
+		restart := often
+		restart.Max = limit
+		c := threeNodes(t, restart, "n1", "n2", "n3")
+		crashes := 0
+		for range 10 * 60 * 20 { // ten minutes; on n1 the app crashes after 50 ms
+			if len(c.node("n1").runIDs()) > 0 {
+				c.node("n1").crash("", false)
+				crashes++
+			}
+			c.run(50 * time.Millisecond)
+		}
+		if crashes != limit+1 {
+			t.Errorf("restart.max %d: it crashed %d times on n1", limit, crashes)
+		}
+		c.runsOn(t, "n2")
+	}
+}
+
+// A restart that fails counts as a crash. The node tries again, up to the limit.
+func TestRestartThatFails(t *testing.T) {
+	c := threeNodes(t, often, "n1", "n2", "n3")
+	c.node("n1").failStart = 1
+	c.node("n1").crash("", false)
+	c.run(time.Minute)
+	c.runsOn(t, "n1")
+
+	c.node("n1").failStart = 10
+	c.node("n1").crash("", false)
+	c.run(time.Minute)
+	c.runsOn(t, "n2")
+	if a := c.cells[policy.AppKey("myapp")].App; a.StartKind != policy.StartFailover || a.StartFrom != "n1@h" {
+		t.Errorf("n2 is told {%s, %s}, though n1 ran it", a.StartKind, a.StartFrom)
+	}
+}
+
+// With "on_crash_loop: stop", an app whose restarts fail does not move to another node.
+func TestRestartsThatFailStopIt(t *testing.T) {
+	c := threeNodes(t, often, "n1", "n2", "n3")
+	c.spec.OnCrashLoop = policy.CrashStop
+	c.node("n1").failStart = 10
+	c.node("n1").crash("", false)
+	c.run(time.Minute)
+	if on := c.alive(); len(on) > 0 {
+		t.Errorf("it runs on %v", on)
+	}
+}
+
+// A takeover command does not wait for the Timeout of a dead owner.
+func TestTakeoverFromTheDead(t *testing.T) {
+	c := threeNodes(t, often, "n1", "n2", "n3")
+	c.spec.Timeout = policy.Infinite
+	c.node("n1").kill()
+	c.run(20 * time.Second)
+	c.node("n3").call(machine.Command{Verb: machine.VerbTakeover, App: "myapp"})
+	c.run(time.Second)
+	c.runsOn(t, "n3")
+}
+
+// A takeover that was refused because the app is stopped must not happen later.
+func TestRefusedTakeoverIsForgotten(t *testing.T) {
+	c := threeNodes(t, often, "n1", "n2", "n3")
+	c.node("n1").slowStop = time.Second
+	c.node("n3").call(machine.Command{Verb: machine.VerbTakeover, App: "myapp"})
+	c.run(100 * time.Millisecond)
+	c.node("n1").call(machine.Command{Verb: machine.VerbStop, App: "myapp"})
+	c.run(10 * time.Second)
+	c.starts("n1")
+	c.run(20 * time.Second)
+	c.runsOn(t, "n1")
+}
+
+// The store's answer to "the app runs" is lost. This must not change what happens after a crash.
+func TestAnswerToRunningIsLost(t *testing.T) {
+	c := threeNodes(t, often)
+	n := c.node("n1")
+	n.slowStart = 100 * time.Millisecond
+	n.call(machine.Command{Verb: machine.VerbStart, App: "myapp"})
+	n.unknown = 4 // the first write and its repeats
+	c.run(time.Second)
+	c.starts("n2")
+	c.run(24 * time.Second)
+	c.runsOn(t, "n1")
+	n.failStart = 10
+	n.crash("", false)
+	c.run(20 * time.Second)
+	c.runsOn(t, "n2")
+}
+
+// Two nodes get a takeover command at the same time, while the old instance stops slowly. The later
+// command wins, and then the app stays there.
+func TestTwoTakeoversAtOnce(t *testing.T) {
+	c := threeNodes(t, machine.Restart{}, "n1", "n2", "n3")
+	c.node("n1").slowStop = 5 * time.Second
+	c.node("n2").step(machine.Command{ID: 90, Verb: machine.VerbTakeover, App: "myapp"})
+	c.node("n3").step(machine.Command{ID: 91, Verb: machine.VerbTakeover, App: "myapp"})
+	c.run(10 * time.Second)
+	c.runsOn(t, "n3")
+	owner := c.cells[policy.AppKey("myapp")].App.Owner
+	c.run(time.Minute)
+	if now := c.cells[policy.AppKey("myapp")].App.Owner; now != owner {
+		t.Errorf("a minute later its owner is %+v, not %+v", now, owner)
+	}
+}
+
+// A stop and a start give an app all its restarts again, also if the app was waiting for a restart.
+func TestStartForgetsCrashes(t *testing.T) {
+	c := threeNodes(t, machine.Restart{Max: 1, Within: 5 * time.Second, Backoff: time.Minute}, "n1", "n2", "n3")
+	c.node("n1").crash("", false)
+	c.run(time.Second)
+	c.node("n1").call(machine.Command{Verb: machine.VerbStop, App: "myapp"})
+	c.run(time.Second)
+	c.starts("n1")
+	c.runsOn(t, "n1")
+	c.node("n1").crash("", false)
+	c.run(2 * time.Minute)
+	c.runsOn(t, "n1")
+}
+
+// Status must not show an app as running while it waits for its restart after a crash.
+func TestStatusBetweenCrashAndRestart(t *testing.T) {
+	c := threeNodes(t, machine.Restart{Max: 3, Within: time.Hour, Backoff: 5 * time.Minute}, "n1", "n2", "n3")
+	for _, want := range []machine.AppState{machine.AppRunning, machine.AppStarting} {
+		for _, n := range c.nodes {
+			if a := n.m.Status().Apps[0]; a.State != want {
+				t.Errorf("%s says %s, want %s", n.name, a.State, want)
+			}
+		}
+		c.node("n1").crash("", false)
+		c.run(time.Minute)
+	}
+}

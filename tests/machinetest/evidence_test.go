@@ -1,0 +1,118 @@
+package machinetest
+
+import (
+	"testing"
+	"time"
+
+	"github.com/regent/regent/policy"
+	"github.com/regent/regent/policy/machine"
+	"github.com/regent/regent/policy/node"
+)
+
+// The store has lost the newest value of the app's record. A node boots that was down when this
+// value was written. It hears that another node runs the app with a later epoch.
+func TestOutdatedRecordGivesNoRight(t *testing.T) {
+	c := threeNodes(t, often)
+	c.spec.Groups = [][]node.Name{{"n1@h"}, {"n3@h"}, {"n2@h"}}
+	c.starts("n1", "n2", "n3")
+	key := policy.AppKey("myapp")
+	old := c.cells[key] // n1 owns it
+	c.node("n3").kill()
+	c.run(time.Second)
+	c.node("n1").kill()
+	c.run(10 * time.Second)
+	c.runsOn(t, "n2")
+	c.cells[key] = old
+	c.node("n3").boot()
+	c.run(3 * time.Second)
+	c.starts("n3")
+	c.run(time.Minute) // the cluster fails the test if two instances run
+	c.runsOn(t, "n2")
+	last := c.node("n2").runs
+	c.node("n2").kill()
+	c.run(20 * time.Second)
+	c.runsOn(t, "n3")
+	for _, was := range last {
+		for _, is := range c.node("n3").runs {
+			if is.start.Epoch <= was.start.Epoch {
+				t.Errorf("n3 runs it by epoch %d, n2 did by epoch %d", is.start.Epoch, was.start.Epoch)
+			}
+		}
+	}
+}
+
+// An app must never be local on one node and distributed on others.
+func TestLocalAndDistributed(t *testing.T) {
+	t.Run("a node that is cut off runs it as a local app", func(t *testing.T) {
+		c := newCluster(t, "n1@h", "n2@h", "n3@h")
+		c.keeps = true
+		c.apps = []machine.AppConfig{{App: "myapp", Defined: true, Type: policy.Temporary}}
+		for _, n := range c.nodes {
+			n.boot()
+		}
+		c.run(8 * time.Second)
+		c.starts("n3")
+		c.node("n3").cut = true
+		c.run(10 * time.Second)
+		s := policy.Spec{App: "myapp", Takeover: policy.Exclusive, OnCrashLoop: policy.CrashStop, Groups: [][]node.Name{{"n1@h"}, {"n2@h"}, {"n3@h"}}}
+		c.node("n1").call(machine.Command{Verb: machine.VerbConfig, Apply: c.applied([]policy.Spec{s})})
+		c.run(time.Second)
+		c.starts("n1")
+		c.run(time.Minute)
+		if on := c.alive(); len(on) != 2 { // the app is local on both, and all nodes know that
+			t.Errorf("it runs on %v", on)
+		}
+	})
+	for _, cut := range []bool{false, true} {
+		c := newCluster(t, "n1@h", "n2@h", "n3@h")
+		c.keeps = true
+		c.spec.Groups = [][]node.Name{{"n1@h"}, {"n2@h"}}
+		c.conf = func(cfg *machine.Config) {
+			if cfg.Self == "n3@h" { // its files are older than the entry of the app
+				cfg.Apps = []machine.AppConfig{{App: "myapp", Defined: true, Type: policy.Temporary, Start: true}}
+				cfg.Specification = c.applied(nil)
+				cfg.Digest = cfg.Specification.Digest
+			}
+		}
+		c.node("n1").boot()
+		c.node("n2").boot()
+		c.run(8 * time.Second)
+		c.starts("n1")
+		c.node("n3").boot()
+		c.node("n3").cut = cut
+		for range 6000 {
+			c.run(10 * time.Millisecond)
+			if on := c.alive(); len(on) != 1 {
+				t.Fatalf("n3 boots with old files, cut off %t: it runs on %v", cut, on)
+			}
+		}
+	}
+}
+
+// The power fails after a new specification was applied. The files on the machines still have the
+// old one.
+func TestPowerFailureWithOldFiles(t *testing.T) {
+	c := newCluster(t, "n1@h", "n2@h", "n3@h")
+	c.keeps = true
+	c.conf = func(cfg *machine.Config) { cfg.Apps[0].Start = true }
+	for _, n := range c.nodes {
+		n.boot()
+	}
+	c.run(8 * time.Second)
+	s := c.spec
+	s.Timeout = policy.Timeout(6 * time.Second)
+	c.node("n1").call(machine.Command{Verb: machine.VerbConfig, Apply: c.applied([]policy.Spec{s})})
+	c.run(time.Minute)
+	for _, n := range c.nodes {
+		n.kill()
+	}
+	c.run(10 * time.Second)
+	for _, n := range c.nodes {
+		n.boot()
+	}
+	c.run(time.Minute)
+	c.runsOn(t, "n1")
+	if got := c.node("n2").m.Status().Apps[0].Timeout; got != s.Timeout {
+		t.Errorf("the Timeout is %v, applied was %v", got, s.Timeout)
+	}
+}

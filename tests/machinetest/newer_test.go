@@ -1,0 +1,78 @@
+package machinetest
+
+import (
+	"testing"
+	"time"
+
+	"github.com/regent/regent/policy/machine"
+	"github.com/regent/regent/policy/node"
+)
+
+// An app uses a feature that only newer nodes know. They run the app among themselves, and don't
+// wait for an older node that is first in the list. The older node touches nothing.
+func TestNewerNodesDoNotWaitForOlderOnes(t *testing.T) {
+	c := newCluster(t, "n1@h", "n2@h", "n3@h")
+	c.spec.Groups = [][]node.Name{{"n1@h"}, {"n2@h"}, {"n3@h"}}
+	c.node("n1").old = true
+	for _, n := range c.nodes {
+		n.boot()
+		n.call(machine.Command{Verb: machine.VerbStart, App: c.spec.App})
+	}
+	c.run(8 * time.Second)
+	c.runsOn(t, "n1")
+	c.node("n1").kill()
+	c.run(10 * time.Second)
+	c.runsOn(t, "n2")
+	c.node("n1").boot()
+	c.node("n1").call(machine.Command{Verb: machine.VerbStart, App: c.spec.App, Lasting: true})
+	c.run(10 * time.Second)
+	c.runsOn(t, "n2")
+	c.node("n2").kill()
+	c.run(15 * time.Second)
+	c.runsOn(t, "n3")
+	c.node("n3").kill()
+	c.run(time.Minute)
+	if on := c.alive(); len(on) > 0 {
+		t.Errorf("it runs on %v\n%s", on, c.trace.String())
+	}
+
+	c.node("n1").kill()
+	c.node("n1").old = false
+	c.node("n1").boot()
+	c.node("n1").call(machine.Command{Verb: machine.VerbStart, App: c.spec.App})
+	c.run(10 * time.Second)
+	c.runsOn(t, "n1")
+}
+
+// Each node is upgraded to a version that computes another digest of the same specification. The
+// specification came from the files or from a command.
+func TestAnotherDigestOfTheSame(t *testing.T) {
+	for name, applied := range map[string]bool{"of the files": false, "applied": true} {
+		t.Run(name, func(t *testing.T) {
+			c := newCluster(t, "n1@h", "n2@h", "n3@h")
+			c.keeps = true
+			for _, n := range c.nodes {
+				n.boot()
+			}
+			c.run(5 * time.Second)
+			if applied {
+				c.node("n1").call(machine.Command{Verb: machine.VerbConfig, Apply: c.node("n1").specification()})
+				c.run(time.Second)
+			}
+			c.conf = func(cfg *machine.Config) {
+				rec := *cfg.Specification
+				rec.Digest += " in other words"
+				cfg.Specification, cfg.Digest = &rec, rec.Digest
+			}
+			for _, n := range c.nodes {
+				n.kill()
+				c.run(4 * time.Second)
+				n.boot()
+				c.run(4 * time.Second)
+				if n.exit != nil {
+					t.Fatalf("%s, upgraded: exit %d: %s", n.name, n.exit.Code, n.exit.Reason)
+				}
+			}
+		})
+	}
+}

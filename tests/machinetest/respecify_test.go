@@ -1,0 +1,122 @@
+package machinetest
+
+import (
+	"testing"
+	"time"
+
+	"github.com/regent/regent/policy"
+	"github.com/regent/regent/policy/machine"
+)
+
+// listed makes a cluster of n1, n2 and n3, with one app that has this list.
+func listed(t *testing.T, list ...string) *cluster {
+	c := newCluster(t, "n1@h", "n2@h", "n3@h")
+	c.spec.Groups, c.keeps = groupsOf(list), true
+	for _, n := range c.nodes {
+		n.boot()
+	}
+	c.run(8 * time.Second)
+	return c
+}
+
+// apply gives the app another list while the nodes run.
+func (c *cluster) apply(list ...string) {
+	s := c.spec
+	s.Groups = groupsOf(list)
+	c.applySpec(s)
+}
+
+func (c *cluster) applySpec(s policy.Spec) {
+	c.node("n1").call(machine.Command{Verb: machine.VerbConfig, Apply: c.applied([]policy.Spec{s})})
+	c.run(5 * time.Second)
+}
+
+func (c *cluster) restart(name string) {
+	c.node(name).kill()
+	c.run(10 * time.Second)
+	c.node(name).boot()
+	c.run(time.Second)
+	c.starts(name)
+}
+
+// returns are the ways in which a node can come back to an app.
+var returns = map[string]func(c *cluster, n *testNode){
+	"restarted": func(c *cluster, n *testNode) { c.restart(n.name.Base()) },
+	"cut off": func(c *cluster, n *testNode) {
+		n.cut = true
+		c.run(10 * time.Second)
+		n.cut = false
+		n.snapshot()
+	},
+	"stopped and started": func(c *cluster, n *testNode) {
+		n.call(machine.Command{Verb: machine.VerbStop, App: "myapp"})
+		c.starts(n.name.Base())
+	},
+	"permitted": func(_ *cluster, n *testNode) {
+		n.call(machine.Command{Verb: machine.VerbPermit, App: "myapp", Permitted: true})
+	},
+}
+
+// an applied specification moves no running app. When the best node of the new list returns,
+// it takes the app over.
+func TestApplyMovesNothing(t *testing.T) {
+	all := []string{"n1", "n2", "n3"}
+	for _, tc := range []struct {
+		name     string
+		play     func(c *cluster)
+		list     []string // the first list
+		on, best string   // where the app runs after play, and the best node of the last list
+	}{
+		{"the list is reordered", func(c *cluster) {
+			c.starts(all...)
+			c.apply("n3", "n2", "n1")
+		}, all, "n1", "n3"},
+		{"a node that has it started is added first", func(c *cluster) {
+			c.starts(all...)
+			c.apply("n3", "n1", "n2")
+		}, []string{"n1", "n2"}, "n1", "n3"},
+		{"so is one, while the app starts", func(c *cluster) {
+			c.node("n1").slowStart = 3 * time.Second
+			c.starts(all...)
+			c.apply("n3", "n1", "n2")
+		}, []string{"n1", "n2"}, "n1", "n3"},
+		{"the owner is removed", func(c *cluster) {
+			c.starts(all...)
+			c.apply("n2", "n3")
+		}, all, "n1", "n2"},
+		{"equals are equals no more", func(c *cluster) {
+			c.starts(all...)
+			c.apply("n3", "n1+n2")
+		}, []string{"n1+n2+n3"}, "n1", "n3"},
+		{"the list is changed back", func(c *cluster) {
+			c.node("n1").kill()
+			c.run(10 * time.Second)
+			c.starts("n2", "n3")
+			c.node("n1").boot()
+			c.apply("n2", "n3", "n1")
+			c.starts("n1")
+			c.apply(all...)
+		}, all, "n2", "n1"},
+		{"takeovers are allowed", func(c *cluster) {
+			never := c.spec
+			never.Takeover = policy.Never
+			c.applySpec(never)
+			c.starts(all...)
+			c.restart("n1")
+			c.applySpec(c.spec)
+		}, all, "n2", "n1"},
+	} {
+		t.Run(tc.name, func(t *testing.T) {
+			for how, comeBack := range returns {
+				c := listed(t, tc.list...)
+				tc.play(c)
+				c.runsOn(t, tc.on)
+				comeBack(c, c.node(tc.best))
+				c.run(10 * time.Second)
+				if on := c.alive(); len(on) != 1 || on[0] != tc.best {
+					t.Errorf("%s was %s, and it runs on %v", tc.best, how, on)
+				}
+			}
+		})
+	}
+}

@@ -1,0 +1,257 @@
+package machinetest
+
+import (
+	"testing"
+	"time"
+
+	"github.com/regent/regent/policy"
+	"github.com/regent/regent/policy/machine"
+)
+
+// downFor runs the cluster for d. It returns for how long the app ran nowhere.
+func (c *cluster) downFor(d time.Duration, runs func() bool) (down time.Duration) {
+	const tick = 100 * time.Millisecond
+	for ; d > 0; d -= tick {
+		if c.run(tick); !runs() {
+			down += tick
+		}
+	}
+	return down
+}
+
+// A start that never returns counts as failed after a while. Then another node tries.
+func TestStartThatNeverReturns(t *testing.T) {
+	for _, again := range []bool{false, true} {
+		c := threeNodes(t, often)
+		if again { // a restart on the same node, after a crash
+			c.starts("n1", "n2", "n3")
+		}
+		c.node("n1").slowStart = 1000 * time.Hour
+		if again {
+			c.node("n1").crash("", false)
+		} else {
+			c.starts("n1", "n2", "n3")
+		}
+		c.run(6 * time.Minute)
+		c.runsOn(t, "n2")
+	}
+}
+
+// A node that writes its state file too slowly gives the app back. It must not take the app again
+// and again.
+func TestSlowDiskTakesNoAppTwice(t *testing.T) {
+	c := threeNodes(t, often, "n1", "n2", "n3")
+	n1 := c.node("n1")
+	n1.kill()
+	c.run(10 * time.Second)
+	n1.diskSlow = 10 * time.Second
+	n1.boot()
+	c.run(15 * time.Second)
+	c.starts("n1")
+	if down := c.downFor(10*time.Minute, func() bool { return len(c.alive()) > 0 }); down > 10*time.Second {
+		t.Errorf("the app ran nowhere for %v", down)
+	}
+	n1.diskSlow = 0
+	c.run(30 * time.Second)
+	c.runsOn(t, "n1")
+}
+
+// The owner rewrote a damaged record, but could not write the new epoch to its disk. After a crash
+// it can't start the app again.
+func TestCrashWithoutADurableEpoch(t *testing.T) {
+	c := threeNodes(t, often, "n1", "n2", "n3")
+	c.node("n1").diskFull = true
+	c.run(5 * time.Second)
+	c.damage(appKey)
+	c.run(5 * time.Second)
+	c.runsOn(t, "n1")
+	c.node("n1").crash("", false)
+	c.run(20 * time.Second)
+	c.runsOn(t, "n2")
+}
+
+// A node shuts down, and one of its apps needs minutes to stop. The other apps must not wait for
+// that one.
+func TestSlowStopHoldsNoOtherApp(t *testing.T) {
+	c := manyApps(t, "quick", "slow")
+	c.node("n1").slowStops = map[policy.App]time.Duration{"slow": 5 * time.Minute}
+	c.node("n1").call(machine.Command{Verb: machine.VerbShutdown})
+	down := c.downFor(time.Minute, func() bool { return len(c.hosts("quick")) > 0 })
+	if timeout := time.Duration(c.spec.Timeout); down < timeout-time.Second || down > timeout+time.Second {
+		t.Errorf("it ran nowhere for %v, the Timeout is %v", down, timeout)
+	}
+}
+
+// After a power failure all nodes start the app at boot. The first start fails on each, because
+// something that the app needs comes a few seconds later.
+func TestStartAtBootIsTriedAgain(t *testing.T) {
+	c := threeNodes(t, machine.Restart{}, "n1", "n2", "n3")
+	for _, n := range c.nodes {
+		n.kill()
+	}
+	c.run(10 * time.Second)
+	for _, n := range c.nodes {
+		n.failStart = 1
+		n.boot()
+		n.call(machine.Command{Verb: machine.VerbStart, App: "myapp", Lasting: true})
+	}
+	c.run(30 * time.Second)
+	if on := c.alive(); len(on) != 1 {
+		t.Errorf("it runs on %v", on)
+	}
+}
+
+// The Timeout is infinite, so the app waits for its dead owner. Then the bucket is lost. Commands
+// must still move the app.
+func TestInfinityAfterALostBucket(t *testing.T) {
+	lose := func(t *testing.T) *cluster {
+		c := threeNodes(t, often, "n1", "n2", "n3")
+		c.spec.Timeout = policy.Infinite
+		c.node("n1").kill()
+		c.run(time.Minute)
+		c.cells, c.rev, c.identity = map[policy.Key]policy.Cell{}, 0, "bucket-2"
+		for _, n := range c.nodes {
+			if n.m != nil {
+				n.snapshot()
+			}
+		}
+		c.run(time.Minute)
+		if on := c.alive(); len(on) != 0 {
+			t.Fatalf("it runs on %v", on)
+		}
+		return c
+	}
+	t.Run("takeover", func(t *testing.T) {
+		c := lose(t)
+		c.node("n3").call(machine.Command{Verb: machine.VerbTakeover, App: "myapp"})
+		c.run(10 * time.Second)
+		c.runsOn(t, "n3")
+	})
+	t.Run("stop and start", func(t *testing.T) {
+		c := lose(t)
+		for _, n := range []string{"n2", "n3"} {
+			c.node(n).call(machine.Command{Verb: machine.VerbStop, App: "myapp", All: true})
+		}
+		c.run(5 * time.Second)
+		c.starts("n2", "n3")
+		c.run(10 * time.Second)
+		c.runsOn(t, "n2")
+	})
+}
+
+// The session record of the owner is damaged, and no other node has ever read it.
+func TestSessionThatNobodyHasRead(t *testing.T) {
+	c := threeNodes(t, often, "n1", "n2", "n3")
+	n1, others := c.node("n1"), []*testNode{c.node("n2"), c.node("n3")}
+	n1.kill()
+	c.run(10 * time.Second)
+	for _, n := range others {
+		n.call(machine.Command{Verb: machine.VerbPermit, App: "myapp"})
+	}
+	c.run(time.Second)
+	for _, n := range others {
+		n.deaf = true
+	}
+	n1.boot()
+	c.starts("n1")
+	c.run(time.Second)
+	c.runsOn(t, "n1")
+	n1.kill()
+	c.damage(policy.NodeKey("n1@h"))
+	for _, n := range others {
+		n.deaf = false
+		n.snapshot()
+		n.call(machine.Command{Verb: machine.VerbPermit, App: "myapp", Permitted: true})
+	}
+	c.run(time.Minute)
+	c.runsOn(t, "n2")
+}
+
+// A specification was applied while n3 was cut off. Then the records are lost, and n3 is the first
+// to write them again. The applied specification must still be in use, and no node may exit.
+func TestAppliedSpecificationAfterALostBucket(t *testing.T) {
+	c := newCluster(t, "n1@h", "n2@h", "n3@h")
+	c.keeps = true
+	for _, n := range c.nodes {
+		n.boot()
+	}
+	c.run(8 * time.Second)
+	c.starts("n1", "n2", "n3")
+	n3 := c.node("n3")
+	n3.cut = true
+	c.run(10 * time.Second)
+	s := c.spec
+	s.Timeout = policy.Timeout(6 * time.Second)
+	c.applySpec(s)
+	n3.cut = false
+	c.cells, c.rev, c.identity = map[policy.Key]policy.Cell{}, 0, "bucket-2"
+	n3.snapshot()
+	c.run(time.Second)
+	c.node("n1").snapshot()
+	c.node("n2").snapshot()
+	c.run(time.Minute)
+	for _, n := range c.nodes {
+		if n.exit != nil {
+			t.Errorf("%s ended with %d: %s", n.name, n.exit.Code, n.exit.Reason)
+		} else if got := n.m.Status().Apps[0].Timeout; got != s.Timeout {
+			t.Errorf("%s goes by the Timeout %v", n.name, got)
+		}
+	}
+	c.runsOn(t, "n1")
+}
+
+// A node claims an app at the moment when it is told to shut down. Another of its apps needs long
+// to stop.
+func TestAppClaimedByANodeThatStops(t *testing.T) {
+	c := manyApps(t, "quick", "slow")
+	n1 := c.node("n1")
+	c.node("n3").call(machine.Command{Verb: machine.VerbStop, App: "quick", All: true})
+	c.run(5 * time.Second)
+	n1.slowStops = map[policy.App]time.Duration{"slow": 5 * time.Minute}
+	n1.diskSlow = 200 * time.Millisecond // so the epoch is not on disk yet
+	for _, n := range []string{"n1", "n2"} {
+		c.node(n).call(machine.Command{Verb: machine.VerbStart, App: "quick"})
+	}
+	n1.call(machine.Command{Verb: machine.VerbShutdown})
+	if down := c.downFor(time.Minute, func() bool { return len(c.hosts("quick")) > 0 }); down > 20*time.Second {
+		t.Errorf("it ran nowhere for %v", down)
+	}
+}
+
+// The cluster was built anew with other files while n3 was cut off. n3 must not overrule the
+// others.
+func TestOldNodeMeetsANewCluster(t *testing.T) {
+	c := newCluster(t, "n1@h", "n2@h", "n3@h")
+	c.keeps = true
+	s := c.spec
+	c.apps = []machine.AppConfig{{App: "myapp", Spec: &s, Defined: true, Type: policy.Temporary, Start: true}}
+	for _, n := range c.nodes {
+		n.boot()
+	}
+	c.run(8 * time.Second)
+	applied := s
+	applied.Timeout = policy.Timeout(6 * time.Second)
+	c.applySpec(applied)
+	n1, n2, n3 := c.node("n1"), c.node("n2"), c.node("n3")
+	n1.kill()
+	n2.kill()
+	c.lost = true
+	n3.step(machine.Viewed{View: policy.View{Lost: "no majority"}})
+	c.run(time.Minute)
+
+	other := s
+	other.App = "new"
+	c.apps = append(c.apps, machine.AppConfig{App: "new", Spec: &other, Defined: true, Type: policy.Temporary, Start: true})
+	c.cells, c.rev, c.identity, c.lost = map[policy.Key]policy.Cell{}, 0, "bucket-2", false
+	n1.memory, n2.memory = machine.Memory{}, machine.Memory{}
+	n3.cut = true
+	n1.boot()
+	n2.boot()
+	c.run(time.Minute)
+	n3.cut = false
+	n3.snapshot()
+	c.run(time.Minute)
+	if on := c.hosts("new"); len(on) != 1 {
+		t.Errorf("the new app runs on %v", on)
+	}
+}

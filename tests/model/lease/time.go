@@ -1,0 +1,66 @@
+package lease
+
+import "github.com/regent/regent/tests/model"
+
+// fences reports whether somebody will kill the app of a node at its deadline: its
+// agent, or its warden if the agent can't.
+func (m *Model) fences(n *Node) bool {
+	if n.App == None || m.Flaw == NoFence {
+		return false
+	}
+	return n.Mode == Up || m.Flaw != NoWarden && m.Flaw != HostStandsStill
+}
+
+// deadline: the app is killed when the last renewal was sent too long ago.
+func (t *turn) deadline() {
+	if t.fences(t.Node) && t.Age >= t.Fence {
+		_, n := t.step("the deadline of %v has come, and its app is killed", t.id)
+		n.App, n.Age = None, t.Fence+1
+		if t.Mode == Up {
+			n.giveUp()
+		}
+	}
+}
+
+// faults adds what can go wrong with an agent.
+func (t *turn) faults() {
+	switch {
+	case t.Mode == Paused:
+		_, n := t.step("the agent of %v runs on", t.id)
+		n.Mode = Up
+	case t.Mode == Down:
+		_, n := t.step("the agent of %v is started again", t.id)
+		n.Mode, n.App = Up, None
+	case t.now.Left.Faults > 0:
+		s, n := t.chance("the agent of %v stands still", t.id)
+		s.Left.Faults--
+		n.Mode = Paused
+		s, n = t.chance("the agent of %v is killed", t.id)
+		s.Left.Faults--
+		n.giveUp()
+		*n = Node{Live: n.Live, Late: n.Late, App: n.App, Mode: Down, Age: t.Fence + 1}
+		if t.Flaw != NoWarden {
+			n.App = None
+		}
+	}
+}
+
+// tick lets time pass. It can't pass a deadline before the app is killed.
+func (m *Model) tick(s *State, steps *model.Steps[State]) {
+	for i := range s.Nodes {
+		if n := &s.Nodes[i]; m.fences(n) && n.Age >= m.Fence {
+			return
+		}
+	}
+	next := steps.Add(s, true, "time passes")
+	for i := range next.Nodes {
+		n := &next.Nodes[i]
+		n.Age = min(n.Age+1, m.Fence+1)
+		n.SentAgo = min(n.SentAgo+1, m.Fence+1)
+		n.Seen.Age = min(n.Seen.Age+1, m.Expire)
+		claims := n.Request == Claim || n.Answer.Kind == Claim
+		if claims && n.Age > m.Fence && n.Mode == Up && m.Flaw != NoFence {
+			n.giveUp() // its session is over
+		}
+	}
+}

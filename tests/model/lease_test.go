@@ -1,0 +1,62 @@
+package model_test
+
+import (
+	"testing"
+
+	"github.com/regent/regent/tests/model"
+	"github.com/regent/regent/tests/model/lease"
+)
+
+// TestLease: the lease keeps the app on one node as long as a node kills its app
+// earlier than others may expire its session.
+func TestLease(t *testing.T) {
+	for _, c := range []struct {
+		name  string
+		large bool
+		model lease.Model
+	}{
+		{"nothing goes wrong", false, lease.Model{Fence: 1, Expire: 2}},
+		{"a fault", false, lease.Model{Fence: 1, Expire: 2, Budget: lease.Budget{Faults: 1}}},
+		{"a slow request", true, lease.Model{Fence: 1, Expire: 2, Budget: lease.Budget{Slow: 1}}},
+		{"a fault and a slow request", true, lease.Model{Fence: 1, Expire: 2, Budget: lease.Budget{Faults: 1, Slow: 1}}},
+		{"a longer lease", true, lease.Model{Fence: 2, Expire: 3, Budget: lease.Budget{Faults: 1}}},
+		{"a longer lease and a slow request", true, lease.Model{Fence: 2, Expire: 3, Budget: lease.Budget{Slow: 1}}},
+	} {
+		if !c.large || *everything {
+			t.Run(c.name, func(t *testing.T) { holds(t, &c.model) })
+		}
+	}
+}
+
+// TestLeaseFlaws: each flaw of the lease leads to two instances.
+func TestLeaseFlaws(t *testing.T) {
+	for _, c := range []struct {
+		name  string
+		model lease.Model
+	}{
+		{"the deadline is not before the expiry", lease.Model{Fence: 2, Expire: 2}},
+		{"the deadline is after the expiry", lease.Model{Fence: 2, Expire: 1}},
+		{"", lease.Model{Flaw: lease.FenceFromAnswer}},
+		{"", lease.Model{Flaw: lease.NoFence}},
+		{"", lease.Model{Flaw: lease.NoWarden, Budget: lease.Budget{Faults: 1}}},
+		{"", lease.Model{Flaw: lease.HostStandsStill, Budget: lease.Budget{Faults: 1}}},
+		{"", lease.Model{Flaw: lease.ExpireOverwrites}},
+		{"", lease.Model{Flaw: lease.RefusalCounts}},
+		{"", lease.Model{Flaw: lease.StoreExpires}},
+		{"", lease.Model{Flaw: lease.ClaimOverwrites}},
+		{"", lease.Model{Flaw: lease.UnknownCounts, Budget: lease.Budget{Slow: 2}}},
+		{"", lease.Model{Flaw: lease.OldClaimCounts}},
+		{"", lease.Model{Flaw: lease.StoreLosesClaim}},
+	} {
+		if c.model.Flaw != lease.NoFlaw {
+			c.name, c.model.Fence, c.model.Expire = string(c.model.Flaw), 1, 2
+		}
+		t.Run(c.name, func(t *testing.T) {
+			v := model.Explore(&c.model)
+			if v.Broken == "" {
+				t.Errorf("expected two instances: %v", v)
+			}
+			t.Log(v)
+		})
+	}
+}

@@ -1,0 +1,150 @@
+package ownership
+
+// mayRun reports whether the app may run on this node.
+func (a *Agent) mayRun() bool { return a.Phase == Up && a.Started && !a.Failed && !a.Banned }
+
+// idle reports whether the agent waits for no answer. It sends one request at a time.
+func (a *Agent) idle() bool { return a.Request.Kind == NoRequest && a.Answer == None }
+
+// answer: the answer to a claim arrives. Only now may the node start the app.
+func (t *turn) answer() {
+	a := &t.Agent
+	switch {
+	case a.Answer == None:
+		return
+	case a.Phase == Closing && t.Flaw != StartsAfterClose:
+		_, n := t.step("%v learns that it owns the app, but the node is ending", t.id)
+		n.Agent.Answer = None
+	case !a.Started || a.Failed || a.Banned:
+		_, n := t.step("%v learns that it owns the app, but may not run it any more", t.id)
+		n.Agent.Answer, n.Agent.Claim = None, GaveUp
+	default:
+		s, n := t.step("%v learns that it owns the app, and starts it", t.id)
+		n.Agent.Answer, n.Agent.Claim = None, Owns
+		t.start(s, t.id, a.Answer)
+	}
+	if t.now.Left.Slow > 0 {
+		s, n := t.chance("the answer to the claim of %v is lost", t.id)
+		s.Left.Slow--
+		n.Agent.Answer = None
+	}
+}
+
+// start starts the app by a right that the node was given.
+func (m *Model) start(s *State, id ID, by Right) {
+	if s.App.Ran {
+		m.breach(s, EpochsGrow)
+	}
+	if by != Current || !s.owns(id) {
+		m.breach(s, StartsByClaim)
+	}
+	s.Nodes[id].Agent.App, s.App.Ran = by, s.App.Ran || by == Current
+}
+
+// startedAnew reports whether the app was stopped and started again since it was last
+// claimed.
+func (t *turn) startedAnew() bool { return t.now.App.First != Claimed && t.Flaw != IgnoresNewStart }
+
+// mustStop reports whether the owner has to stop the app.
+func (t *turn) mustStop() bool {
+	a, next := &t.Agent, t.now.App.Next
+	unwanted := t.now.App.Want != Run || t.startedAnew()
+	forbidden := a.Phase == Closing || a.Banned || !a.Started && !a.Stop
+	handsOver := !next.empty() && !t.now.isNext(t.id) && !t.ended(t.now, next)
+	return unwanted || forbidden || handsOver
+}
+
+// obey adds what a node does when it reads the app's record.
+func (t *turn) obey() {
+	a, owns := &t.Agent, t.now.owns(t.id)
+	if a.Claim != NoClaim && !owns {
+		_, n := t.step("%v reads that it does not own the app any more, and kills it", t.id)
+		n.Agent.App, n.Agent.Claim, n.Agent.First = None, NoClaim, false
+	}
+	if a.Claim == Owns && owns && t.mustStop() && t.Flaw != ReleasesBeforeGone {
+		_, n := t.step("%v stops the app, and sees it gone", t.id)
+		n.Agent.App, n.Agent.Claim = None, GaveUp
+	}
+	if a.Claim == Owns && a.App == None && a.mayRun() {
+		s, n := t.step("%v starts the app again", t.id)
+		n.Agent.App = Current
+		if !owns {
+			t.breach(s, StartsByClaim)
+		}
+	}
+}
+
+// forgetFailure: a new start gives the app another chance on every node.
+func (t *turn) forgetFailure() {
+	a := &t.Agent
+	if a.Failed && a.Claim == NoClaim && a.idle() && t.now.App.First != Claimed && t.Flaw != WaitsForFailed {
+		_, n := t.step("%v reads of a new start, and forgets that the app has failed there", t.id)
+		n.Agent.Failed = false
+	}
+}
+
+// ask adds the requests that a node sends.
+func (t *turn) ask() {
+	a, app := &t.Agent, &t.now.App
+	if !a.idle() {
+		return
+	}
+	if a.Phase == Closing && (a.App == None || t.Flaw == ClosesBeforeGone) {
+		t.send(CloseSession)
+	}
+	if app.Want == NoRecord {
+		if a.Started {
+			t.send(CreateApp)
+		}
+		return
+	}
+	owns := t.now.owns(t.id)
+	if a.Stop && app.Want == Run && (owns || t.StopEverywhere || t.Flaw == StopsInTwoWrites) {
+		t.send(StopApp)
+	}
+	if a.Start != NoCall && (app.Want == Stopped || t.Late.Kind == StopApp) {
+		t.send(StartApp)
+	}
+	if owns {
+		t.release()
+	}
+	t.clearNext()
+	if a.mayRun() && app.Want == Run && a.Claim == NoClaim && a.App == None {
+		t.claim()
+		t.askOwner()
+	}
+}
+
+// release: the owner gives up the record, after it has seen the app gone. If somebody
+// stops the app on the owner, that is written first. Otherwise another node would
+// start the app.
+func (t *turn) release() {
+	a, app := &t.Agent, &t.now.App
+	if t.Flaw == ReleasesBeforeGone && a.Claim == Owns && t.mustStop() {
+		t.send(ReleaseApp)
+	}
+	gone := a.Claim == GaveUp || a.Claim == Finished
+	unused := a.Claim == NoClaim && (!a.mayRun() || app.Want != Run || t.startedAnew())
+	if a.App != None || !gone && !unused || a.Stop && app.Want == Run {
+		return
+	}
+	finished := a.Claim == Finished && (app.First == Claimed || t.Flaw == ExitCancelsStart)
+	lastFailure := a.Failed && app.First == Claimed && t.Flaw == FailureIsWritten && !t.candidateBefore(maxNodes)
+	if app.Want == Run && (finished || lastFailure) {
+		t.send(ReleaseForGood)
+	} else {
+		t.send(ReleaseApp)
+	}
+}
+
+// clearNext: the owner removes a dead node from next. A node that can't run the app
+// removes itself.
+func (t *turn) clearNext() {
+	a, app, next := &t.Agent, &t.now.App, t.now.isNext(t.id)
+	if t.now.owns(t.id) && a.Claim != NoClaim && !next && t.ended(t.now, app.Next) && t.Flaw != DeadNextStays {
+		t.send(ClearNext)
+	}
+	if next && a.Claim == NoClaim && a.App == None && (!a.mayRun() || app.Want != Run) && t.Flaw != OwnNextStays {
+		t.send(ClearNext)
+	}
+}

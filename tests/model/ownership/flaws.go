@@ -1,0 +1,59 @@
+package ownership
+
+// Flaw is one way to get the protocol wrong. Each must lead to a broken rule or to a
+// cluster that is stuck: this shows that the protocol needs the rule, and that the
+// model would notice.
+type Flaw string
+
+// Flaws.
+const (
+	NoFlaw Flaw = ""
+
+	// Proof of death.
+	CertifiesBeforeKill   Flaw = "the warden certifies a death before the apps are gone"
+	CertifiesByPid        Flaw = "a node of the same host looks at the agent's process only"
+	CertifiesAnyLife      Flaw = "the certificate ends whatever session the record names"
+	CertificateOverwrites Flaw = "the certificate is written without comparing revisions"
+	SparesAgent           Flaw = "the warden kills the apps, but not the agent"
+	KillsKnownGroups      Flaw = "an app may run before the warden knows its process group"
+	AppOutlivesBoth       Flaw = "an app survives when agent and warden die"
+	RegistersOverLive     Flaw = "a new agent replaces a session that is still live"
+	EndedByName           Flaw = "a session counts as ended because an earlier one of the same node has ended"
+	ReplacedIsNotEnded    Flaw = "a newer session does not count as the end of the older one"
+	ExpiryNeedsSession    Flaw = "only a node with a session may expire another"
+	ReturnStopsFailover   Flaw = "a node that comes back without the app stops the failover"
+	StartWaitsForTimeout  Flaw = "the failover timeout delays a start, too"
+
+	// Claims and starts.
+	UnknownClaimCounts Flaw = "a claim without an answer counts as accepted"
+	StartsAfterFence   Flaw = "an answer counts although the session was given up"
+	StartsAfterClose   Flaw = "an answer counts although the node has closed its session"
+	ClosesBeforeGone   Flaw = "a node closes its session before its app is gone"
+	ClaimOverwrites    Flaw = "a claim is written without comparing revisions"
+	OwnClaimIsForeign  Flaw = "a node can't claim again what the record says that it owns"
+	TrustsReadClaim    Flaw = "a node starts the app when it reads its own claim, with another one open"
+
+	// Releases and takeovers.
+	ReleaseOverwrites    Flaw = "a release is written without comparing revisions"
+	ReleasesBeforeGone   Flaw = "the owner releases the app, and then stops it"
+	RestartsAfterRelease Flaw = "the owner starts the app again after a release without an answer"
+	StartsOnStopping     Flaw = "the next node starts when the owner begins to stop"
+	StartsOnRelease      Flaw = "the next node starts when the record is free, without a claim"
+	StartsOnAsk          Flaw = "a node starts when the record is free, because it once asked"
+	DeadNextStays        Flaw = "nobody removes a dead node from next"
+	OwnNextStays         Flaw = "a node in next that can't run the app stays there"
+	ClaimKeepsNext       Flaw = "a claim leaves next as it is"
+	IgnoresNext          Flaw = "a free app is claimed by the best node only, even if another is next"
+
+	// Starts and stops by command, and apps that end by themselves.
+	WaitsForDead     Flaw = "the first claim waits for a node that is down"
+	WaitsForBanned   Flaw = "the first claim waits for a node without permission"
+	WaitsForFailed   Flaw = "the first claim waits for a node on which the app has failed"
+	WaitsAgain       Flaw = "the first claim waits for a node that ended and came back"
+	EveryStartWaits  Flaw = "a start waits for better nodes although the app was started here before"
+	ClaimKeepsFirst  Flaw = "a claim leaves first as it is"
+	IgnoresNewStart  Flaw = "the owner runs on although the app was stopped and started again"
+	StopsInTwoWrites Flaw = "an app that has ended is released first and marked as stopped later"
+	ExitCancelsStart Flaw = "the end of an app marks it as stopped although somebody started it again"
+	FailureIsWritten Flaw = "the last node on which the app fails marks it as stopped"
+)

@@ -1,0 +1,95 @@
+// Package ownership is a model of who may run an app: how nodes claim it, hand it over
+// and prove that another one is gone. See package model.
+package ownership
+
+import "github.com/regent/regent/tests/model"
+
+// Model says what to explore.
+type Model struct {
+	Nodes  int
+	Budget Budget
+
+	Fresh          bool // the app has no record yet, and was not started anywhere
+	Temporary      bool // the app may end by itself; else its node ends with it
+	AnyTakeover    bool // a command may tell any node to take over; else only better nodes do
+	StopEverywhere bool // a stop on any node stops the app; else only a stop on its owner
+	NoFailover     bool // the failover timeout is infinity
+	MustRun        bool // after a start, it is not enough to wait for a better node
+
+	Flaw Flaw
+	Only Rule // the only rule to watch; 0: all
+}
+
+// First is a cluster in which all nodes are up. The app is free and started
+// everywhere, unless the model is fresh.
+func (m *Model) First() State {
+	s := State{Left: m.Budget}
+	for i := range m.Nodes {
+		s.Nodes[i] = Node{
+			Cell:  Cell{Life: 1, State: Live},
+			Agent: Agent{Phase: Up, Session: 1, Warden: true, Started: !m.Fresh},
+		}
+	}
+	if !m.Fresh {
+		s.App.Want = Run
+	}
+	return s
+}
+
+// Next adds the steps of each node.
+func (m *Model) Next(s *State, steps *model.Steps[State]) {
+	for i := range m.Nodes {
+		t := turn{Model: m, now: s, id: ID(i), Node: &s.Nodes[i], steps: steps}
+		t.network()
+		t.abandonedSession()
+		t.warden()
+		if t.Agent.Phase == Down {
+			t.restart()
+			continue
+		}
+		t.commands()
+		t.faults()
+		t.newWarden()
+		t.forgetFailure()
+		t.session()
+		t.answer()
+		if t.Agent.Session != 0 {
+			t.obey()
+			t.wrongStarts()
+			t.ask()
+		}
+	}
+	m.timeout(s, steps)
+	for next := range steps.All {
+		m.tidy(next)
+	}
+}
+
+// A turn adds the steps that one node can take, or that can happen to it.
+type turn struct {
+	*Model
+	*Node // the node before the step
+	now   *State
+	id    ID
+	steps *model.Steps[State]
+}
+
+// step adds something that happens by itself. The caller changes the state that it gets
+// into the one after the step.
+func (t *turn) step(format string, args ...any) (*State, *Node) {
+	s := t.steps.Add(t.now, true, format, args...)
+	return s, &s.Nodes[t.id]
+}
+
+// chance adds something that may happen, but that nobody can rely on.
+func (t *turn) chance(format string, args ...any) (*State, *Node) {
+	s := t.steps.Add(t.now, false, format, args...)
+	return s, &s.Nodes[t.id]
+}
+
+// fault adds something that goes wrong.
+func (t *turn) fault(format string, args ...any) (*State, *Node) {
+	s, n := t.chance(format, args...)
+	s.Left.Faults--
+	return s, n
+}

@@ -1,0 +1,206 @@
+package ownership
+
+import "fmt"
+
+// maxNodes is how many nodes a state has room for.
+const maxNodes = 3
+
+// ID is a node. The app's list of nodes has them in the order of their IDs: 0 is the
+// best place to run the app.
+type ID uint8
+
+func (id ID) String() string { return fmt.Sprintf("n%d", id+1) }
+
+// Life numbers the sessions of one node in the order in which they were registered.
+// It stands for the session's UUID and for the revision that registered it. 0 is no
+// session.
+type Life uint8
+
+// State is one moment of the whole cluster.
+type State struct {
+	Nodes       [maxNodes]Node
+	App         Record
+	TimeoutOver bool // the failover timeout of the owner in the record has passed
+	Left        Budget
+	Broken      Rule // a rule that a step has broken
+}
+
+// Budget says how much may still go wrong, and which commands may still be given.
+type Budget struct {
+	Faults uint8 // something dies, stands still, fails or loses a permission
+	Slow   uint8 // a request or an answer is slow or lost
+	Starts uint8 // somebody starts the app on a node
+	Stops  uint8 // somebody stops it on a node
+	Closes uint8 // a node is told to end
+}
+
+// Node is one node and everything that belongs to it.
+type Node struct {
+	Cell   Cell    // its record in the store
+	Agent  Agent   // the process of the node
+	Former Former  // what a former agent has left behind
+	Late   Request // an unanswered request that its sender has given up; the store may still apply it
+}
+
+// Cell is the record node.NODE: the session of the node's latest life.
+type Cell struct {
+	Life  Life
+	State CellState
+}
+
+// CellState says what is known about a session.
+type CellState uint8
+
+// States of a session.
+const (
+	Absent CellState = iota
+	Live
+	Lapsed // the record says live, but the deadline has passed and the apps were killed
+	Ended  // the record says closed, expired or dead
+)
+
+// live reports whether the record says that the session is live.
+func (c *Cell) live() bool { return c.State == Live || c.State == Lapsed }
+
+// Agent is the process of a node, with what it remembers. A killed agent leaves
+// nothing of it behind.
+type Agent struct {
+	Phase   Phase
+	Session Life // the session that it holds
+	Fenced  bool // it gave up the session in the cell itself, after it had killed its app
+	Warden  bool // its warden is alive
+
+	App     Right // by which right its app runs
+	Claim   Claim
+	First   bool    // its claim was the first since somebody started the app
+	Request Request // under way to the store
+	Answer  Right   // the store has accepted its claim; the answer is under way
+
+	Started bool // somebody started the app here
+	Failed  bool // the app could not be started here
+	Banned  bool // the app has no permission to run here
+	Start   Call // a start that has to be written into the app's record
+	Stop    bool // a stop that has to be written into the app's record
+	Skips   Set  // nodes that it does not wait for, because it saw their sessions end
+
+	Asked bool // its request to take over was accepted; only StartsOnAsk looks at it
+}
+
+// Phase is what an agent is doing.
+type Phase uint8
+
+// Phases of an agent.
+const (
+	Down Phase = iota
+	Up
+	Closing // it ends gracefully
+)
+
+// Right relates an instance of the app, or the permission to start one, to the claim
+// in the app's record. The claim stands for its epoch: each claim gets a higher one.
+type Right uint8
+
+// Rights.
+const (
+	None     Right = iota
+	Current        // by the latest claim
+	Outdated       // by an earlier claim
+)
+
+// Claim is what a node believes about its ownership of the app.
+type Claim uint8
+
+// States of a claim.
+const (
+	NoClaim  Claim = iota
+	Owns           // it may run the app, and start it again
+	GaveUp         // the app is gone for good under this claim: release it
+	Finished       // the same, and the app has ended by itself: nobody may start it again
+)
+
+// Call is a start that was asked for.
+type Call uint8
+
+// Kinds of calls.
+const (
+	NoCall     Call = iota
+	StartHere       // the app was not started on this node before
+	StartAgain      // it was: no better node is waited for
+)
+
+// Former is what an agent has left behind when it was killed.
+type Former struct {
+	Life   Life // the session that it held
+	App    Right
+	Warden bool
+	Proof  Proof
+}
+
+// Proof is how far the proof has come that a former life is gone.
+type Proof uint8
+
+// Stages of a proof.
+const (
+	Open      Proof = iota
+	Gone            // all its processes were killed and seen gone
+	Certified       // the certificate is under way to the store
+)
+
+// Record is the record app.APP.
+type Record struct {
+	Owner Slot
+	Next  Slot // the node that asked to take over
+	Want  Want
+	First Wait
+
+	// The protocol has no such fields. They remember what the rules are about.
+	Ran    bool // an instance was started by the latest claim
+	Exited bool // a temporary app has ended by itself and nobody has started it since
+}
+
+// Slot is a session of a node in the app's record. Life 0 is an empty slot.
+type Slot struct {
+	Node ID
+	Life Life
+}
+
+func (s Slot) empty() bool { return s.Life == 0 }
+
+// Want says whether the app is meant to run.
+type Want uint8
+
+// What is wanted of an app.
+const (
+	NoRecord Want = iota
+	Run
+	Stopped
+)
+
+// Wait says which nodes a claim has to wait for after a start.
+type Wait uint8
+
+// Values of the field first.
+const (
+	Claimed       Wait = iota // the app was claimed since it was started
+	WaitForBetter             // better nodes come first, even if the app was not started there yet
+	Go                        // only nodes on which the app is started count
+)
+
+// Set is a set of nodes.
+type Set uint8
+
+func (s Set) has(id ID) bool { return s>>id&1 == 1 }
+func (s *Set) add(id ID)     { *s |= 1 << id }
+
+// slot is the present session of a node.
+func (s *State) slot(id ID) Slot { return Slot{id, s.Nodes[id].Agent.Session} }
+
+// owns reports whether the app's record names the present session of a node as the owner.
+func (s *State) owns(id ID) bool {
+	return !s.App.Owner.empty() && s.App.Owner == s.slot(id)
+}
+
+// isNext reports whether the present session of a node has asked to take over.
+func (s *State) isNext(id ID) bool {
+	return !s.App.Next.empty() && s.App.Next == s.slot(id)
+}

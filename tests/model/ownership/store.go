@@ -1,0 +1,231 @@
+package ownership
+
+// Request is a write that a node asks of the store. The store accepts it only if the
+// record was not written since the node read it. So a request is dropped as soon as
+// somebody else writes the record.
+type Request struct {
+	Kind Kind
+	Life Life // the session in which it was sent
+}
+
+// Kind is what a request does. The comments name the rows of docs/protocol.md.
+type Kind uint8
+
+// Kinds of requests.
+const (
+	NoRequest      Kind = iota
+	CloseSession        // S5
+	CreateApp           // A0
+	ClaimApp            // A1
+	ReleaseApp          // A3
+	ReleaseForGood      // A3 of an app that has ended by itself
+	AskForApp           // A4
+	ClearNext           // A5, A6
+	StopApp             // A11
+	StartApp            // A11
+)
+
+func (k Kind) String() string {
+	return [...]string{
+		CloseSession:   "closes its session",
+		CreateApp:      "writes the first record of the app",
+		ClaimApp:       "claims the app",
+		ReleaseApp:     "releases the app",
+		ReleaseForGood: "releases the app and marks it as stopped",
+		AskForApp:      "asks the owner to hand over the app",
+		ClearNext:      "removes the next node from the record",
+		StopApp:        "marks the app as stopped",
+		StartApp:       "marks the app as started",
+	}[k]
+}
+
+// send adds a request: the store accepts it at once, or it is slow.
+func (t *turn) send(k Kind) {
+	r := Request{k, t.Agent.Session}
+	s, _ := t.step("%v %v", t.id, k)
+	t.answered(s, t.id, r)
+	t.sendSlowly(r)
+}
+
+func (t *turn) sendSlowly(r Request) {
+	if t.now.Left.Slow > 0 {
+		s, n := t.chance("%v %v, but the request is slow", t.id, r.Kind)
+		s.Left.Slow--
+		n.Agent.Request = r
+	}
+}
+
+// network adds what can happen to requests under way.
+func (t *turn) network() {
+	if r := t.Agent.Request; r.Kind != NoRequest {
+		s, n := t.step("the store accepts the slow request: %v %v", t.id, r.Kind)
+		n.Agent.Request = Request{}
+		t.answered(s, t.id, r)
+		if t.Late.Kind == NoRequest {
+			t.giveUp(r)
+		}
+	}
+	if r := t.Late; r.Kind != NoRequest {
+		s, n := t.step("the store accepts a request that was given up: %v %v", t.id, r.Kind)
+		n.Late = Request{}
+		t.write(s, t.id, r)
+		_, n = t.chance("the request that %v has given up is lost", t.id)
+		n.Late = Request{}
+	}
+}
+
+// giveUp: the node waits no longer for an answer. It does not know whether the store
+// has accepted the request, or still will.
+func (t *turn) giveUp(r Request) {
+	s, n := t.chance("%v waits no longer for an answer: the outcome is unknown", t.id)
+	n.Late, n.Agent.Request = r, Request{}
+	switch {
+	case r.Kind == CloseSession:
+		t.kill(s, t.id)
+	case r.Kind == ReleaseApp && t.Flaw == RestartsAfterRelease && s.owns(t.id):
+		n.Agent.Claim = Owns
+	case r.Kind == ClaimApp && t.Flaw == UnknownClaimCounts:
+		n.Agent.Claim = Owns
+		t.start(s, t.id, Outdated)
+	}
+}
+
+// answered: the store accepts a request, and its sender learns of it. Only the answer
+// to a claim takes time, because only that one allows a start.
+func (m *Model) answered(s *State, id ID, r Request) {
+	m.write(s, id, r)
+	a := &s.Nodes[id].Agent
+	switch r.Kind {
+	case ClaimApp:
+		a.Answer = Current
+	case CloseSession:
+		if m.Flaw != ClosesBeforeGone {
+			*a = Agent{}
+			m.sessionEnded(s, id)
+		}
+	case ReleaseApp, ReleaseForGood:
+		a.Claim, a.First = NoClaim, false
+		if m.Flaw == ReleasesBeforeGone {
+			a.Claim = GaveUp
+		}
+	case StopApp:
+		a.Stop = false
+	case StartApp:
+		a.Start = NoCall
+	case AskForApp:
+		a.Asked = true
+	}
+}
+
+// write changes a record as the request of a node asks.
+func (m *Model) write(s *State, id ID, r Request) {
+	app := &s.App
+	switch r.Kind {
+	case CloseSession:
+		m.endSession(s, id)
+		return
+	case CreateApp:
+		app.Want, app.First = Run, WaitForBetter
+	case ClaimApp:
+		m.writeClaim(s, id, r.Life)
+	case ReleaseApp:
+		app.Owner = Slot{}
+	case ReleaseForGood:
+		m.writeEnd(s, id)
+	case AskForApp:
+		app.Next = Slot{id, r.Life}
+	case ClearNext:
+		app.Next = Slot{}
+	case StopApp:
+		app.Want, app.First, app.Next = Stopped, Claimed, Slot{}
+	case StartApp:
+		if app.Want == Stopped {
+			app.First = WaitForBetter
+			if s.Nodes[id].Agent.Start == StartAgain && m.Flaw != EveryStartWaits {
+				app.First = Go
+			}
+		}
+		app.Want, app.Exited = Run, false
+	}
+	m.appWritten(s)
+}
+
+// writeClaim makes a node the owner.
+func (m *Model) writeClaim(s *State, id ID, life Life) {
+	a, app := &s.Nodes[id].Agent, &s.App
+	if app.Exited {
+		m.breach(s, ExitIsFinal)
+	}
+	if app.First != Claimed {
+		a.First = m.Temporary
+	} else if app.Owner.empty() || app.Owner.Node != id {
+		a.First = false
+	}
+	for i := range s.Nodes {
+		n := &s.Nodes[i]
+		n.Agent.App.outdate()
+		n.Agent.Answer.outdate()
+		n.Former.App.outdate()
+	}
+	app.Owner, app.Ran = Slot{id, life}, false
+	if m.Flaw != ClaimKeepsFirst {
+		app.First = Claimed
+	}
+	if m.Flaw != ClaimKeepsNext {
+		app.Next = Slot{}
+	}
+}
+
+// outdate says that there is a newer claim.
+func (r *Right) outdate() {
+	if *r == Current {
+		*r = Outdated
+	}
+}
+
+// writeEnd releases an app that has ended by itself. It runs again when somebody
+// starts it.
+func (m *Model) writeEnd(s *State, id ID) {
+	app := &s.App
+	if app.First != Claimed {
+		m.breach(s, StartsAreKept)
+	}
+	*app = Record{Want: Stopped, Ran: app.Ran, Exited: m.Temporary}
+	switch m.Flaw {
+	case StopsInTwoWrites:
+		app.Want, s.Nodes[id].Agent.Stop = Run, true
+	case FailureIsWritten:
+		for i := range s.Nodes {
+			if a := &s.Nodes[i].Agent; a.Phase == Up && a.Started && !a.Failed {
+				m.breach(s, StartsAreKept)
+			}
+		}
+	}
+}
+
+// appWritten drops the requests that expect an older revision of the app's record.
+func (m *Model) appWritten(s *State) {
+	s.TimeoutOver = false
+	for i := range s.Nodes {
+		n := &s.Nodes[i]
+		for _, r := range []*Request{&n.Agent.Request, &n.Late} {
+			overwrites := r.Kind == ClaimApp && m.Flaw == ClaimOverwrites || r.Kind == ReleaseApp && m.Flaw == ReleaseOverwrites
+			if r.Kind != CloseSession && !overwrites {
+				*r = Request{}
+			}
+		}
+	}
+}
+
+// cellWritten drops the requests that expect an older revision of a node's record.
+func (m *Model) cellWritten(s *State, id ID) {
+	n := &s.Nodes[id]
+	for _, r := range []*Request{&n.Agent.Request, &n.Late} {
+		if r.Kind == CloseSession {
+			*r = Request{}
+		}
+	}
+	if n.Former.Proof == Certified && m.Flaw != CertificateOverwrites {
+		n.Former.Proof = Gone
+	}
+}

@@ -1,0 +1,25 @@
+package ownership
+
+// tidy forgets what can't matter any more, so that states that have the same future
+// are the same state.
+func (m *Model) tidy(s *State) {
+	for i := range m.Nodes {
+		n := &s.Nodes[i]
+		f, a := &n.Former, &n.Agent
+		if f.Proof == Gone && f.App == None && (f.Life != n.Cell.Life || !n.Cell.live()) && m.Flaw != CertifiesAnyLife {
+			*f = Former{}
+		}
+		if a.Start != NoCall && a.Request.Kind != StartApp && n.Late.Kind != StopApp && (s.App.Want == Run || a.Failed) {
+			a.Start = NoCall
+		}
+		if a.Stop && a.Request.Kind != StopApp && (s.App.Want == Stopped || !m.StopEverywhere && m.Flaw != StopsInTwoWrites && !s.owns(ID(i))) {
+			a.Stop = false
+		}
+		if s.App.First != WaitForBetter {
+			a.Skips = 0
+		}
+		if m.Flaw != StartsOnAsk {
+			a.Asked = false
+		}
+	}
+}

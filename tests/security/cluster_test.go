@@ -1,0 +1,202 @@
+package security
+
+import (
+	"context"
+	"fmt"
+	"log/slog"
+	"os"
+	"path/filepath"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/nats-io/nats.go"
+
+	"github.com/regent/regent/bus/cred"
+	"github.com/regent/regent/manager"
+	"github.com/regent/regent/tests/port"
+	"github.com/regent/regent/tests/testcookie"
+)
+
+// patience is how long a test waits for something that must happen.
+const patience = 30 * time.Second
+
+// cluster has three nodes, each with a server. myapp runs on one of them.
+type cluster struct {
+	authority *cred.Authority
+	nodes     []*manager.Node
+	routes    []string      // addresses for connections between the servers
+	http      string        // address of the first node's metrics
+	app       manager.Start // what the instance of myapp got at its start
+}
+
+// victim is an app that reports what it got at its start.
+type victim chan manager.Start
+
+func (v victim) Start(_ context.Context, s manager.Start) error { v <- s; return nil }
+func (v victim) Run(ctx context.Context) error                  { <-ctx.Done(); return nil }
+
+func startCluster(t *testing.T) *cluster {
+	t.Helper()
+	secret, err := cred.NewCookie(testcookie.Of("security"), false)
+	if err != nil {
+		t.Fatal(err)
+	}
+	c := &cluster{http: port.Addrs(t, 1)[0]}
+	if c.authority, err = cred.Derive(secret, "default"); err != nil {
+		t.Fatal(err)
+	}
+	var yaml strings.Builder
+	yaml.WriteString("distributed: [{app: myapp, timeout: 1s, nodes: [n1@lxw, n2@lxw, n3@lxw]}]\nhosts: {lxw: 127.0.0.1}\naddresses:\n")
+	for i, addr := range port.Addrs(t, 6) {
+		if i%2 == 0 {
+			fmt.Fprintf(&yaml, "  n%d@lxw: {client: %q, ", i/2+1, addr)
+		} else {
+			fmt.Fprintf(&yaml, "cluster: %q}\n", addr)
+			c.routes = append(c.routes, addr)
+		}
+	}
+	dir, started := t.TempDir(), make(victim, 10)
+	file := filepath.Join(dir, "cluster.yaml")
+	if err := os.WriteFile(file, []byte(yaml.String()), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	config, err := manager.LoadConfig(file)
+	if err != nil {
+		t.Fatal(err)
+	}
+	ctx, stop := context.WithCancel(context.Background())
+	var running sync.WaitGroup
+	t.Cleanup(func() { stop(); running.Wait() })
+	for i := range 3 {
+		http := ""
+		if i == 0 {
+			http = c.http
+		}
+		n, err := manager.New(manager.Options{
+			HTTP: http,
+			Name: fmt.Sprintf("n%d@lxw", i+1), Config: config, Cookie: secret, Shared: true, NewCluster: true,
+			DataDir: filepath.Join(dir, fmt.Sprint(i)), Logger: slog.New(slog.DiscardHandler),
+			Apps:  map[string]func() manager.Application{"myapp": func() manager.Application { return started }},
+			Start: []manager.StartRequest{{App: "myapp"}},
+		})
+		if err != nil {
+			t.Fatal(err)
+		}
+		c.nodes = append(c.nodes, n)
+		running.Go(func() {
+			if exit := n.Run(ctx); exit.Code != 0 {
+				t.Errorf("%s ended: %+v", n.Name(), exit)
+			}
+		})
+	}
+	select {
+	case c.app = <-started:
+	case <-time.After(patience):
+		t.Fatal("the app does not start")
+	}
+	return c
+}
+
+// connect connects to a server. The end of the test closes the connection.
+func connect(t *testing.T, url string, opts ...nats.Option) *nats.Conn {
+	t.Helper()
+	nc, err := nats.Connect(url, append(opts, nats.IgnoreDiscoveredServers(), nats.Timeout(patience))...)
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(nc.Close)
+	return nc
+}
+
+// asNode connects with all rights in the cluster's account.
+func (c *cluster) asNode(t *testing.T, url string) *nats.Conn {
+	t.Helper()
+	opts, err := c.authority.ConnOptions(cred.Cluster, "node")
+	if err != nil {
+		t.Fatal(err)
+	}
+	return connect(t, url, opts...)
+}
+
+// asApp connects with the login of the app's instance.
+func (c *cluster) asApp(t *testing.T) *nats.Conn {
+	t.Helper()
+	url, _, _ := strings.Cut(c.app.NATS.URL, ",")
+	return connect(t, url, nats.UserJWT(c.app.NATS.Token, c.app.NATS.Sign), nats.Secure(c.app.NATS.TLS()))
+}
+
+// asOther connects as another app.
+func (c *cluster) asOther(t *testing.T, url string) *nats.Conn {
+	t.Helper()
+	l, err := c.authority.NewLogin(cred.Grant{Name: "other", App: "other"})
+	if err != nil {
+		t.Fatal(err)
+	}
+	return connect(t, url, nats.UserJWT(l.Token, l.Sign), nats.Secure(l.TLS()))
+}
+
+// ear keeps all messages of an account.
+type ear struct {
+	nc *nats.Conn
+	mu sync.Mutex
+	b  strings.Builder
+}
+
+func listen(t *testing.T, nc *nats.Conn) *ear {
+	t.Helper()
+	e := &ear{nc: nc}
+	_, err := nc.Subscribe(">", func(m *nats.Msg) {
+		e.mu.Lock()
+		defer e.mu.Unlock()
+		fmt.Fprintf(&e.b, "%s %s\n", m.Subject, m.Data)
+	})
+	if err == nil {
+		err = nc.FlushTimeout(patience)
+	}
+	if err != nil {
+		t.Fatal(err)
+	}
+	return e
+}
+
+func (e *ear) heard(word string) bool {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	return strings.Contains(e.b.String(), word)
+}
+
+// lines returns the messages that have this word.
+func (e *ear) lines(word string) string {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	var found strings.Builder
+	for line := range strings.Lines(e.b.String()) {
+		if strings.Contains(line, word) {
+			found.WriteString(line)
+		}
+	}
+	return found.String()
+}
+
+// subject returns a subject with this word on which there was a message. The message text does not
+// count: voters send each other the names of the apps' streams.
+func (e *ear) subject(word string) string {
+	for line := range strings.Lines(e.lines(word)) {
+		if on, _, _ := strings.Cut(line, " "); strings.Contains(on, word) {
+			return on
+		}
+	}
+	return ""
+}
+
+// wait fails the test if the word does not come.
+func (e *ear) wait(t *testing.T, word string) {
+	t.Helper()
+	for deadline := time.Now().Add(patience); !e.heard(word); time.Sleep(time.Millisecond) {
+		if time.Now().After(deadline) {
+			t.Fatalf("not heard: %s", word)
+		}
+	}
+}

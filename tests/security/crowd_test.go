@@ -1,0 +1,95 @@
+//go:build linux
+
+package security
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/google/uuid"
+
+	"github.com/regent/regent/bus/service"
+	"github.com/regent/regent/policy"
+	"github.com/regent/regent/policy/node"
+	"github.com/regent/regent/policy/status"
+)
+
+// TestMadeUpNodesDoNotFillTheStatus: somebody writes records of nodes that don't exist. The status
+// must stay limited and still show the real node.
+func TestMadeUpNodesDoNotFillTheStatus(t *testing.T) {
+	n := newTarget(t, "{command: [sleep, 1000]}")
+	n.start()
+	store := n.records()
+	const made, listed = 130, 100
+	for i := range made {
+		name := node.Name(fmt.Sprintf("ghost%d@lxw", i))
+		_, outcome, err := store.CAS(t.Context(), policy.Write{ID: uuid.NewString(), Cell: policy.Cell{Key: policy.NodeKey(name), Node: &policy.SessionRecord{
+			Node: name, Session: policy.Session(uuid.NewString()), Agent: policy.Nonce(uuid.NewString()), State: policy.SessionLive, TTL: time.Hour, Since: int64(i + 1),
+		}}})
+		if outcome != policy.OutcomeOK {
+			t.Fatalf("%s: %v, %v", name, outcome, err)
+		}
+	}
+	ask := service.Client{Conn: n.conn, Cluster: "default"}
+	var doc status.Document
+	eventually(t, "the node knows of all", func() bool {
+		doc = status.Document{}
+		return ask.Call(t.Context(), nodeName, service.VerbStatus, nil, &doc) == nil && len(doc.Nodes)+doc.MoreNodes == made+1
+	})
+	has := func(name node.Name) bool {
+		return slices.ContainsFunc(doc.Nodes, func(n status.Node) bool { return n.Name == name })
+	}
+	latest, oldest := node.Name(fmt.Sprintf("ghost%d@lxw", made-1)), node.Name("ghost0@lxw")
+	if doc.MoreNodes != made-listed || !has(nodeName) || !has(latest) || has(oldest) {
+		t.Errorf("the status has %d nodes and leaves out %d; %s: %t, %s: %t, %s: %t", len(doc.Nodes), doc.MoreNodes,
+			nodeName, has(nodeName), latest, has(latest), oldest, has(oldest))
+	}
+}
+
+// TestLoadedAppsAreBounded: an admin loads apps until the record of the specification is full. The
+// admin gets an error, and others can still change the record.
+func TestLoadedAppsAreBounded(t *testing.T) {
+	n := newTarget(t, "{command: [sleep, 1000]}")
+	n.start()
+	n.records()
+	ask := service.Client{Conn: n.conn, Cluster: "default"}
+	call := func(verb string, request any) string {
+		ctx, cancel := context.WithTimeout(t.Context(), patience)
+		defer cancel()
+		if err := ask.Call(ctx, nodeName, verb, request, nil); err != nil {
+			return err.Error()
+		}
+		return "done"
+	}
+	list := func(app string, bytes int) [][]node.Name {
+		var names [][]node.Name
+		for i := range bytes / 250 {
+			names = append(names, []node.Name{node.Name(fmt.Sprintf("%s%0*d@lxw", app, 240-len(app), i))})
+		}
+		return names
+	}
+	load := func(app string, bytes int) string {
+		return call(service.VerbLoad, service.LoadRequest{App: policy.App(app), Nodes: list(app, bytes)})
+	}
+	for _, app := range []string{"a", "b", "c"} {
+		if said := load(app, 40<<10); said != "done" {
+			t.Fatalf("load %s: %s", app, said)
+		}
+	}
+	if said := load("d", 40<<10); !strings.HasPrefix(said, "too many apps: 4 apps loaded ") || !strings.Contains(said, "regent config apply") {
+		t.Errorf("load one too many: %s", said)
+	}
+	config := service.ConfigRequest{Voters: []node.Name{nodeName}, Apps: []policy.SpecJSON{
+		{App: "web", Nodes: [][]node.Name{{nodeName}}}, {App: "huge", Nodes: list("huge", 450<<10)},
+	}}
+	if said := call(service.VerbConfig, config); !strings.HasPrefix(said, "too many apps: 5 apps ") {
+		t.Errorf("a configuration that is too large: %s", said)
+	}
+	if said := load("e", 250); said != "done" {
+		t.Errorf("load a small one: %s", said)
+	}
+}

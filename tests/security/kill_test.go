@@ -1,0 +1,95 @@
+//go:build linux
+
+package security
+
+import (
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"testing"
+	"time"
+
+	"github.com/google/uuid"
+
+	"github.com/regent/regent/kv"
+	"github.com/regent/regent/manager/run/samehost"
+	"github.com/regent/regent/policy"
+	"github.com/regent/regent/policy/node"
+)
+
+// dead returns a process that has ended.
+func dead(t *testing.T) samehost.Process {
+	t.Helper()
+	cmd := exec.Command("true")
+	must(t, cmd.Run())
+	return samehost.Process{PID: cmd.Process.Pid, StartTime: 1}
+}
+
+// groupsOf returns the contents of a node's groups file, with its warden and one app.
+func groupsOf(agent, warden, app samehost.Process) []byte {
+	return fmt.Appendf(nil, "regent groups 2 %d %d\n+ %d %d -\n+ %d %d web\n",
+		agent.PID, agent.StartTime, warden.PID, warden.StartTime, app.PID, app.StartTime)
+}
+
+// forge writes the record of a node that seems to have died on this host and left this groups file.
+func forge(t *testing.T, s *kv.Store, name node.Name, agent samehost.Process, groups string) {
+	t.Helper()
+	host, err := samehost.Host()
+	must(t, err)
+	_, outcome, err := s.CAS(t.Context(), policy.Write{ID: uuid.NewString(), Cell: policy.Cell{Key: policy.NodeKey(name), Node: &policy.SessionRecord{
+		Node: name, Session: policy.Session(uuid.NewString()), Agent: policy.Nonce(filepath.Base(groups)), State: policy.SessionLive,
+		Host: host, PID: agent.PID, StartTime: agent.StartTime, UID: os.Getuid(), Groups: groups, TTL: time.Minute, Since: time.Now().UnixMilli(),
+	}}})
+	if outcome != policy.OutcomeOK {
+		t.Fatalf("write the record of %s: %v, %v", name, outcome, err)
+	}
+}
+
+// TestRecordKillsNobody: a record has the path of a groups file, and the processes in that file are
+// killed. Somebody who can write records must not be able to choose these processes.
+func TestRecordKillsNobody(t *testing.T) {
+	needRoot(t)
+	n := newTarget(t, "{command: [sleep, 1000]}")
+	n.start()
+	store, agent := n.records(), dead(t)
+
+	// This file belongs to another user.
+	byOther := bystander(t)
+	foreign := filepath.Join(t.TempDir(), "foreign", "life")
+	must(t, os.Mkdir(filepath.Dir(foreign), 0o700), os.WriteFile(foreign, groupsOf(agent, agent, byOther), 0o600),
+		os.Chown(foreign, nobody, nobody), os.Chown(filepath.Dir(foreign), nobody, nobody))
+	forge(t, store, "foreign@lxw", agent, foreign)
+
+	// This file is genuine, but its node is alive: this process.
+	app := bystander(t)
+	living, err := samehost.CreateGroups(filepath.Join(t.TempDir(), "groups"), "living")
+	must(t, err, living.Add(samehost.Group{App: "web", PGID: app.PID, StartTime: app.StartTime}))
+	defer func() { _ = living.Close() }()
+	forge(t, store, "living@lxw", agent, living.Path())
+
+	// This file belongs to a dead node, so its processes must be killed. The warden comes last,
+	// after a while. By then the node has checked the other records several times.
+	warden, left := bystander(t), bystander(t)
+	genuine := filepath.Join(t.TempDir(), "groups", "life")
+	must(t, os.Mkdir(filepath.Dir(genuine), 0o700), os.WriteFile(genuine, groupsOf(agent, warden, left), 0o600))
+	forge(t, store, "dead@lxw", agent, genuine)
+	eventually(t, "the death of dead@lxw is certified", func() bool {
+		c, err := store.Read(t.Context(), policy.NodeKey("dead@lxw"))
+		return err == nil && c.Node != nil && c.Node.State == policy.SessionDead
+	})
+	if alive(left.PID) || alive(warden.PID) {
+		t.Error("what a dead node left is alive")
+	}
+	if !alive(byOther.PID) {
+		t.Error("a process was killed because a file of another user names it")
+	}
+	if !alive(app.PID) {
+		t.Error("an app of a living node was killed because a record says that its node is dead")
+	}
+	for _, name := range []node.Name{"foreign@lxw", "living@lxw"} {
+		if c, err := store.Read(t.Context(), policy.NodeKey(name)); err != nil || c.Node == nil || c.Node.State != policy.SessionLive {
+			t.Errorf("%s: %+v, %v; its death can't be proved", name, c.Node, err)
+		}
+	}
+}

@@ -1,0 +1,194 @@
+//go:build linux
+
+package security
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"os"
+	"os/exec"
+	"os/signal"
+	"path/filepath"
+	"strconv"
+	"syscall"
+	"testing"
+	"time"
+
+	"github.com/nats-io/nats.go"
+
+	"github.com/regent/regent/bus"
+	"github.com/regent/regent/bus/cred"
+	"github.com/regent/regent/kv"
+	"github.com/regent/regent/manager"
+	"github.com/regent/regent/manager/run/samehost"
+	"github.com/regent/regent/tests/port"
+	"github.com/regent/regent/tests/testcookie"
+)
+
+const (
+	nodeName = "n1@lxw"
+	nobody   = 65534
+	// nodeDir is a variable that makes this program run as a node. Its value is the directory with
+	// the configuration.
+	nodeDir = "SECURITY_TEST_NODE"
+	// nodeUser is a variable with the ID of the node's user.
+	nodeUser = "SECURITY_TEST_USER"
+)
+
+func TestMain(m *testing.M) {
+	manager.Main() // commands and the warden start as this program
+	if dir := os.Getenv(nodeDir); dir != "" {
+		e := runNode(dir)
+		fmt.Fprintln(os.Stderr, "ended:", e.Reason, e.Hint)
+		os.Exit(e.Code)
+	}
+	os.Exit(m.Run())
+}
+
+func testCookie() (manager.Cookie, error) {
+	return cred.NewCookie(testcookie.Of("node"), false)
+}
+
+func runNode(dir string) manager.Exit {
+	config, err := manager.LoadConfig(filepath.Join(dir, "node.yaml"))
+	cookie, errCookie := testCookie()
+	if err := errors.Join(err, errCookie); err != nil {
+		return manager.Exit{Code: manager.ExitFailed, Reason: err.Error()}
+	}
+	if uid, err := strconv.Atoi(os.Getenv(nodeUser)); err == nil {
+		if err := syscall.Setuid(uid); err != nil {
+			return manager.Exit{Code: manager.ExitFailed, Reason: err.Error()}
+		}
+	}
+	n, err := manager.New(manager.Options{
+		Name: nodeName, Config: config, Cookie: cookie, DataDir: filepath.Join(dir, "data"), NewCluster: true,
+		Start: []manager.StartRequest{{App: "web"}}, Logger: slog.New(slog.NewTextHandler(os.Stderr, nil)),
+	})
+	if err != nil {
+		return manager.Exit{Code: manager.ExitConfig, Reason: err.Error()}
+	}
+	ctx, stop := signal.NotifyContext(context.Background(), syscall.SIGTERM)
+	defer stop()
+	return n.Run(ctx)
+}
+
+// target is a node to attack. It runs as its own process, with the app web.
+type target struct {
+	t    *testing.T
+	dir  string // has the configuration, and the data directory "data"
+	url  string
+	conn *nats.Conn // set by records
+	cmd  *exec.Cmd
+	end  chan struct{} // closed when the process has ended
+}
+
+// newTarget writes the configuration of a node. web is the entry of the app.
+func newTarget(t *testing.T, web string) *target {
+	t.Helper()
+	p := port.Free(t, 1)[0]
+	n := &target{t: t, dir: t.TempDir(), url: fmt.Sprintf("nats://127.0.0.1:%d", p), end: make(chan struct{})}
+	must(t, os.WriteFile(filepath.Join(n.dir, "node.yaml"), fmt.Appendf(nil, `hosts: {lxw: 127.0.0.1}
+addresses: {%s: {client: "127.0.0.1:%d"}}
+distributed: [{app: web, nodes: [%[1]s]}]
+apps: {web: %[3]s}
+`, nodeName, p, web), 0o600))
+	return n
+}
+
+func (n *target) start(env ...string) {
+	n.t.Helper()
+	n.cmd = exec.Command(os.Args[0])
+	n.cmd.Env = append(os.Environ(), nodeDir+"="+n.dir)
+	n.cmd.Env = append(n.cmd.Env, env...)
+	log, err := os.Create(filepath.Join(n.dir, "log"))
+	must(n.t, err)
+	n.cmd.Stderr = log
+	must(n.t, n.cmd.Start(), log.Close())
+	go func() { _ = n.cmd.Wait(); close(n.end) }()
+	n.t.Cleanup(func() {
+		_ = n.cmd.Process.Signal(syscall.SIGTERM)
+		<-n.end
+		if n.t.Failed() {
+			n.t.Logf("the node said:\n%s", n.said())
+		}
+	})
+}
+
+// said returns the log of the node, with the output of its app.
+func (n *target) said() string {
+	n.t.Helper()
+	text, err := os.ReadFile(filepath.Join(n.dir, "log"))
+	must(n.t, err)
+	return string(text)
+}
+
+// records connects to the records with the right to write them.
+func (n *target) records() *kv.Store {
+	n.t.Helper()
+	cookie, err := testCookie()
+	must(n.t, err)
+	a, err := cred.Derive(cookie, "default")
+	must(n.t, err)
+	login, err := a.ConnOptions(cred.Cluster, "mallory")
+	must(n.t, err)
+	var store *kv.Store
+	eventually(n.t, "connected to the records", func() bool {
+		ctx, cancel := context.WithTimeout(n.t.Context(), time.Second)
+		defer cancel()
+		conn, err := bus.Dial(ctx, bus.Options{URLs: []string{n.url}, Name: "mallory", Login: login})
+		if err != nil {
+			return false
+		}
+		if store, err = kv.Bind(ctx, conn.NATS(), kv.Options{Cluster: "default", Node: "mallory@lxw"}); err != nil {
+			conn.Close()
+			return false
+		}
+		n.t.Cleanup(conn.Close)
+		n.conn = conn.NATS()
+		return true
+	})
+	return store
+}
+
+// bystander starts a process that belongs to no node.
+func bystander(t *testing.T) samehost.Process {
+	t.Helper()
+	cmd := exec.Command("sleep", "1000")
+	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
+	must(t, cmd.Start())
+	t.Cleanup(func() { _ = cmd.Process.Kill(); _ = cmd.Wait() })
+	p, err := samehost.Find(cmd.Process.Pid)
+	must(t, err)
+	return p
+}
+
+func alive(pid int) bool {
+	p, err := samehost.Find(pid)
+	return err == nil && !p.Gone()
+}
+
+func eventually(t *testing.T, what string, ok func() bool) {
+	t.Helper()
+	for deadline := time.Now().Add(20 * time.Second); !ok(); time.Sleep(10 * time.Millisecond) {
+		if time.Now().After(deadline) {
+			t.Fatalf("not within 20 s: %s", what)
+		}
+	}
+}
+
+// must fails the test if there is an error.
+func must(t *testing.T, errs ...error) {
+	t.Helper()
+	if err := errors.Join(errs...); err != nil {
+		t.Fatal(err)
+	}
+}
+
+func needRoot(t *testing.T) {
+	t.Helper()
+	if os.Getuid() != 0 {
+		t.Skip("SKIPPED: only root can act as another user")
+	}
+}

@@ -1,0 +1,139 @@
+//go:build linux
+
+package security
+
+import (
+	"context"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/google/uuid"
+	"github.com/nats-io/nats.go"
+
+	"github.com/regent/regent/bus"
+	"github.com/regent/regent/bus/cred"
+	"github.com/regent/regent/bus/proc"
+	"github.com/regent/regent/manager"
+	"github.com/regent/regent/policy"
+	"github.com/regent/regent/policy/node"
+)
+
+const evil, subjects = node.Name("evil@x"), bus.Cluster("default")
+
+// wire carries the messages of a false node.
+type wire struct {
+	nc *nats.Conn
+	to string // subject for its messages
+}
+
+func (w wire) Send(_ node.Name, frame []byte) error   { return w.nc.Publish(w.to, frame) }
+func (w wire) Absent(context.Context, node.Name) bool { return false }
+func (w wire) MaxFrame() int                          { return int(w.nc.MaxPayload()) }
+
+// pose creates a false node and asks the real node to run a command.
+func (w wire) pose(t *testing.T, from string, command ...string) (manager.ExecResult, error) {
+	t.Helper()
+	s, err := proc.New(proc.Options{Node: evil, RunID: proc.RunID(uuid.NewString()), Hidden: true, Transport: w})
+	must(t, err)
+	_, err = w.nc.Subscribe(from, func(m *nats.Msg) { s.Receive(m.Data) })
+	must(t, err)
+	ctx, stop := context.WithCancel(t.Context())
+	done := make(chan struct{})
+	go func() { defer close(done); s.Run(ctx) }()
+	defer func() { stop(); <-done }()
+	return proc.Apply[manager.ExecResult](ctx, s, nodeName, manager.FunctionExec, command)
+}
+
+// tunnel makes a stream that republishes messages to the subject of the real node. The servers
+// carry the messages, so the login needs no permission for the subjects of nodes.
+func tunnel(t *testing.T, nc *nats.Conn) wire {
+	t.Helper()
+	a := attacker{t, nc}
+	a.ask("STREAM.CREATE.pose", object{
+		"name": "pose", "storage": "file", "retention": "limits", "num_replicas": 1,
+		"subjects":  []string{"pose.out", subjects.Messages(evil)},
+		"republish": object{"src": "pose.out", "dest": subjects.Messages(nodeName)},
+	})
+	a.consumer("pose", object{"deliver_subject": "pose.in", "filter_subject": subjects.Messages(evil), "ack_policy": "none"})
+	return wire{nc, "pose.out"}
+}
+
+// TestAppCanNotPoseAsNode: with allow_exec a node runs commands for other nodes. An app pretends to
+// be a node.
+func TestAppCanNotPoseAsNode(t *testing.T) {
+	n := newTarget(t, "{command: [sleep, 1000]}")
+	config, err := os.OpenFile(filepath.Join(n.dir, "node.yaml"), os.O_APPEND|os.O_WRONLY, 0)
+	must(t, err)
+	_, err = config.WriteString("allow_exec: true\n")
+	must(t, err, config.Close())
+	n.start()
+	n.records()
+	if r, err := (wire{n.conn, subjects.Messages(nodeName)}).pose(t, subjects.Messages(evil), "echo", "hello"); err != nil || r.Output != "hello\n" {
+		t.Fatalf("somebody with the cookie: %+v, %v", r, err)
+	}
+	n.find("program=echo")
+
+	cookie, err := testCookie()
+	must(t, err)
+	authority, err := cred.Derive(cookie, "default")
+	must(t, err)
+	login, err := authority.NewLogin(cred.Grant{Name: "web", App: "web"})
+	must(t, err)
+	app := connect(t, n.url, nats.UserJWT(login.Token, login.Sign), nats.Secure(login.TLS()))
+	own := listen(t, app)
+	file := filepath.Join(t.TempDir(), "file")
+	if r, err := tunnel(t, app).pose(t, "pose.in", "touch", file); err == nil {
+		t.Errorf("an app ran a command: %+v", r)
+	}
+	own.wait(t, subjects.Messages(nodeName)) // the message has arrived in the app's own account
+	if _, err := os.Stat(file); err == nil || strings.Contains(n.said(), "program=touch") {
+		t.Errorf("the node ran the command of an app: %v", err)
+	}
+}
+
+// TestStreamsSpeakForNobody: a stream may still exist after the cookie of its creator was replaced.
+// So nodes must not accept messages or commands from a stream.
+func TestStreamsSpeakForNobody(t *testing.T) {
+	n := newTarget(t, "{command: [sleep, 1000]}")
+	config, err := os.OpenFile(filepath.Join(n.dir, "node.yaml"), os.O_APPEND|os.O_WRONLY, 0)
+	must(t, err)
+	_, err = config.WriteString("allow_exec: true\n")
+	must(t, err, config.Close())
+	n.start()
+	store := n.records()
+	running := func() bool {
+		c, err := store.Read(t.Context(), policy.AppKey("web"))
+		return err == nil && c.App != nil && c.App.Want == policy.WantRun && c.App.Phase == policy.PhaseRunning
+	}
+	eventually(t, "the app runs", running)
+
+	file := filepath.Join(t.TempDir(), "file")
+	if r, err := tunnel(t, n.conn).pose(t, "pose.in", "touch", file); err == nil {
+		t.Errorf("a stream ran a command: %+v", r)
+	}
+	api := subjects.API(nodeName, "stop")
+	heard, err := n.conn.SubscribeSync(api)
+	must(t, err)
+	a := attacker{t, n.conn}
+	a.ask("STREAM.CREATE.late", object{
+		"name": "late", "storage": "file", "retention": "limits", "num_replicas": 1,
+		"subjects": []string{"late"}, "republish": object{"src": "late", "dest": api},
+	})
+	a.consumer("late", object{"deliver_subject": api, "ack_policy": "none"})
+	for _, header := range []nats.Header{nil, {"A": {"\r\n\r\nB"}}} {
+		must(t, n.conn.PublishMsg(&nats.Msg{Subject: "late", Header: header, Data: []byte(`{"app":"web","all":true}`)}))
+	}
+	for range 4 {
+		_, err := heard.NextMsg(20 * time.Second)
+		must(t, err)
+	}
+	if _, err := n.conn.Request(subjects.API(nodeName, "status"), nil, 20*time.Second); err != nil || !running() {
+		t.Errorf("a stream has stopped the app, or: %v", err)
+	}
+	if _, err := n.conn.Request(api, []byte(`{"app":"web","all":true}`), 20*time.Second); err != nil || running() {
+		t.Errorf("somebody with the cookie has not stopped the app: %v", err)
+	}
+}

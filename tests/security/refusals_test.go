@@ -1,0 +1,127 @@
+package security
+
+import (
+	"crypto/tls"
+	"fmt"
+	"io"
+	"maps"
+	"net/http"
+	"regexp"
+	"strconv"
+	"testing"
+	"time"
+
+	"github.com/nats-io/nats.go"
+
+	"github.com/regent/regent/bus/cred"
+	"github.com/regent/regent/bus/service"
+	"github.com/regent/regent/policy/access"
+	"github.com/regent/regent/tests/testcookie"
+)
+
+// refusals returns how many requests the first node has refused, by reason.
+func (c *cluster) refusals(t *testing.T) map[string]int {
+	t.Helper()
+	r, err := http.Get("http://" + c.http + "/metrics")
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer func() { _ = r.Body.Close() }()
+	text, err := io.ReadAll(r.Body)
+	if err != nil {
+		t.Fatal(err)
+	}
+	counted := map[string]int{}
+	for _, m := range regexp.MustCompile(`(?m)^regent_refused_total\{reason="(.*)"\} (\d+)$`).FindAllStringSubmatch(string(text), -1) {
+		if counted[m[1]], err = strconv.Atoi(m[2]); err != nil {
+			t.Fatal(err)
+		}
+	}
+	return counted
+}
+
+// TestRefusalsAreCounted: every refusal counts, also those that are not logged. A cluster without
+// attacks counts none.
+func TestRefusalsAreCounted(t *testing.T) {
+	c := startCluster(t)
+	want := map[string]int{"certificate": 0, "login": 0, "subject": 0, "full": 0, "command": 0}
+	if got := c.refusals(t); !maps.Equal(got, want) {
+		t.Fatalf("before anybody was refused: %v", got)
+	}
+	const times = 20
+	expect := func(t *testing.T, reason string, n int) {
+		t.Helper()
+		want[reason] += n
+		var got map[string]int
+		for deadline := time.Now().Add(patience); !maps.Equal(got, want); time.Sleep(10 * time.Millisecond) {
+			if got = c.refusals(t); time.Now().After(deadline) {
+				t.Fatalf("counted %v, want %v", got, want)
+			}
+		}
+	}
+	refused := func(t *testing.T, opts ...nats.Option) {
+		t.Helper()
+		if nc, err := nats.Connect(c.nodes[0].URL(), append(opts, nats.Timeout(patience), nats.IgnoreDiscoveredServers())...); err == nil {
+			nc.Close()
+			t.Fatal("he was let in")
+		}
+	}
+
+	for range times {
+		refused(t, nats.Secure(&tls.Config{InsecureSkipVerify: true}))
+	}
+	expect(t, "certificate", times)
+
+	cookie, err := cred.NewCookie(testcookie.Of("another"), false)
+	if err != nil {
+		t.Fatal(err)
+	}
+	other, err := cred.Derive(cookie, "default")
+	if err != nil {
+		t.Fatal(err)
+	}
+	opts, err := other.ConnOptions(cred.Cluster, "node")
+	if err != nil {
+		t.Fatal(err)
+	}
+	refused(t, opts...)
+	expect(t, "certificate", 1)
+
+	l, err := c.authority.NewLogin(cred.Grant{Name: "mallory", Role: access.Operator})
+	if err != nil {
+		t.Fatal(err)
+	}
+	ask := service.Client{Conn: c.asNode(t, c.nodes[0].URL()), Cluster: "default"}
+	for _, r := range []service.LoginRequest{{Add: &access.Login{Name: "mallory", Role: access.Operator, Key: l.Key()}}, {Revoke: "mallory"}} {
+		if err := ask.Call(t.Context(), c.nodes[0].Name(), service.VerbLogin, r, nil); err != nil {
+			t.Fatal(err)
+		}
+	}
+	for range times {
+		refused(t, nats.UserJWT(l.Token, l.Sign), nats.Secure(l.TLS()))
+	}
+	expect(t, "login", times)
+
+	viewer := c.asPerson(t, access.Viewer)
+	for i := range times {
+		if err := viewer.Publish(fmt.Sprintf("regent.default.api.n%d=40lxw.stop", i), nil); err != nil {
+			t.Fatal(err)
+		}
+	}
+	if _, err := viewer.SubscribeSync("regent.default.hb.>"); err != nil {
+		t.Fatal(err)
+	}
+	expect(t, "subject", times+1)
+
+	// The servers of an external NATS do not know revoked logins. They only reserve the subjects
+	// with a key for its owner. So the node itself must refuse such a request.
+	for range times {
+		m, err := ask.Conn.RequestMsg(&nats.Msg{
+			Subject: "regent.default.api.n1=40lxw.status." + l.Key(),
+		}, patience)
+		if err != nil || m.Header.Get("Nats-Service-Error-Code") != "403" {
+			t.Fatalf("%+v, %v", m, err)
+		}
+	}
+	expect(t, "command", times)
+}

@@ -1,0 +1,128 @@
+package security
+
+import (
+	"errors"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/nats-io/nats.go"
+
+	"github.com/regent/regent/bus/cred"
+	"github.com/regent/regent/bus/service"
+	"github.com/regent/regent/policy/access"
+	"github.com/regent/regent/policy/machine"
+)
+
+// person is a user with a role who uses a NATS client instead of regent.
+type person struct {
+	*nats.Conn
+	key     string
+	refused chan string // errors from the server about refused requests
+}
+
+func (c *cluster) asPerson(t *testing.T, r access.Role) person {
+	t.Helper()
+	l, err := c.authority.NewLogin(cred.Grant{Name: "mallory", Role: r})
+	if err != nil {
+		t.Fatal(err)
+	}
+	p := person{key: l.Key(), refused: make(chan string, 100)}
+	p.Conn = connect(t, c.nodes[0].URL(), nats.UserJWT(l.Token, l.Sign), nats.Secure(l.TLS()),
+		nats.ErrorHandler(func(_ *nats.Conn, _ *nats.Subscription, err error) { p.refused <- err.Error() }))
+	return p
+}
+
+// may reports whether the servers accept a request to n1. The request makes no sense, so no node
+// acts on it.
+func (p person) may(t *testing.T, verb string) bool {
+	t.Helper()
+	subject := "regent.default.api.n1=40lxw." + verb + "." + p.key
+	answer := make(chan error, 1)
+	go func() {
+		_, err := p.Request(subject, []byte(`{"nonsense":1}`), patience)
+		answer <- err
+	}()
+	for {
+		select {
+		case err := <-answer:
+			if err != nil && !errors.Is(err, nats.ErrNoResponders) {
+				t.Fatalf("%s: %v", verb, err)
+			}
+			return err == nil
+		case why := <-p.refused:
+			if strings.Contains(why, subject) {
+				return false
+			}
+		}
+	}
+}
+
+// TestRolesAreEnforced: the servers must let each role send only the requests that it needs. A user
+// must also be unable to direct an answer to a subject where the role may not publish.
+func TestRolesAreEnforced(t *testing.T) {
+	c := startCluster(t)
+	node := c.asNode(t, c.nodes[1].URL())
+	nodes := listen(t, node)
+	for _, r := range access.Roles {
+		p := c.asPerson(t, r)
+		for _, v := range service.Verbs() {
+			if got, want := p.may(t, v.Name), slices.Contains(r.Verbs(), v.Name); got != want {
+				t.Errorf("%s may %s: %t, want %t", r, v.Name, got, want)
+			}
+		}
+		other := c.asPerson(t, r)
+		if err := p.Publish("regent.default.api.n1=40lxw.status."+other.key, nil); err != nil {
+			t.Fatal(err)
+		}
+		select {
+		case why := <-p.refused:
+			if !strings.Contains(why, other.key) {
+				t.Errorf("%s asks in the name of another: %s", r, why)
+			}
+		case <-time.After(patience):
+			t.Errorf("%s can ask in the name of another", r)
+		}
+		for _, secret := range []string{"regent.default.hb.>", "regent.default.kv.>", "$KV.regent_default.>", "regent.default.node.>", ">"} {
+			if _, err := p.SubscribeSync(secret); err != nil {
+				t.Fatal(err)
+			}
+			if why := <-p.refused; !strings.Contains(why, secret) {
+				t.Errorf("%s listens to %s: %s", r, secret, why)
+			}
+		}
+		// Send every allowed request, with each forbidden subject for its answer.
+		for _, request := range []string{
+			"regent.default.api.n1=40lxw.status." + p.key, "regent.default.node.n1=40lxw.ping", "$SRV.INFO.regent",
+			"$JS.regent.API.STREAM.INFO.KV_regent_default", "$JS.regent.API.STREAM.INFO.regent_default_events", "$JS.regent.API.DIRECT.GET.regent_default_events",
+		} {
+			body := ""
+			if strings.Contains(request, "DIRECT.GET") {
+				body = `{"seq":1}`
+			}
+			for _, target := range []string{"$KV.regent_default.mallory", "regent.default.node.n1=40lxw.mallory", "regent.default.api.n1=40lxw.login", "regent.default.api.n1=40lxw.cookie"} {
+				if err := p.PublishMsg(&nats.Msg{Subject: request, Reply: target, Data: []byte(body)}); err != nil {
+					t.Fatal(err)
+				}
+			}
+		}
+		// Servers and nodes handle requests in order, so this one comes after the attacks.
+		if _, err := p.Request("regent.default.api.n1=40lxw.status."+p.key, nil, patience); err != nil {
+			t.Fatal(err)
+		}
+	}
+	if err := node.Publish("regent.default.said.last", nil); err != nil {
+		t.Fatal(err)
+	}
+	nodes.wait(t, "regent.default.said.last")
+	for _, word := range []string{".mallory ", ".login ", ".cookie "} {
+		if nodes.heard(word) {
+			t.Errorf("somebody with a role sent %q into the cluster's account:\n%s", word, nodes.lines(word))
+		}
+	}
+	doc, err := c.nodes[0].Status(t.Context())
+	if err != nil || len(doc.Apps) != 1 || doc.Apps[0].State != machine.AppRunning || doc.Apps[0].Epoch != c.app.Epoch {
+		t.Errorf("after the attacks: %+v, %v", doc, err)
+	}
+}

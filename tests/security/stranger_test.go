@@ -1,0 +1,73 @@
+//go:build !windows
+
+package security
+
+import (
+	"crypto/tls"
+	"io"
+	"net"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/nats-io/nats.go/jetstream"
+
+	"github.com/regent/regent/tests/embeddedtest"
+)
+
+// TestStrangersDoNotFillTheLog: somebody without a cookie connects to both ports again and again,
+// with and without TLS. The log must stay short.
+func TestStrangersDoNotFillTheLog(t *testing.T) {
+	c := embeddedtest.NewCluster(t, 3)
+	c.Restart(0)
+	o := c.Options(0)
+	const times = 200
+	for range times {
+		for _, addr := range []string{o.ClientListen, o.ClusterListen} {
+			conn, err := net.Dial("tcp", addr)
+			if err != nil {
+				t.Fatal(err)
+			}
+			if err := conn.SetDeadline(time.Now().Add(patience)); err != nil {
+				t.Fatal(err)
+			}
+			_, _ = conn.Write([]byte("GET / HTTP/1.1\r\n\r\n"))
+			_, _ = io.Copy(io.Discard, conn) // until the server closes the connection and logs that
+			_ = conn.Close()
+		}
+		if _, err := tls.Dial("tcp", o.ClusterListen, &tls.Config{ServerName: "x"}); err == nil {
+			t.Fatal("a stranger's handshake succeeded")
+		}
+	}
+	embeddedtest.Eventually(t, "the log says that somebody was there", func() bool { return strings.Contains(c.Log(0), "TLS handshake failed") })
+	if n := strings.Count(c.Log(0), "127.0.0.1"); n > times/10 {
+		t.Errorf("%d lines after %d connections:\n%s", n, 3*times, c.Log(0))
+	}
+}
+
+// TestStrangersDoNotTakeAllFiles: somebody without a cookie opens many idle connections. The server
+// must still be able to open the files of its streams.
+func TestStrangersDoNotTakeAllFiles(t *testing.T) {
+	const files = 200
+	c := embeddedtest.StartCluster(t, 1, embeddedtest.Files(files))
+	js, err := jetstream.New(c.Client())
+	if err != nil {
+		t.Fatal(err)
+	}
+	for range 2 * files {
+		conn, err := net.Dial("tcp", c.Options(0).ClientListen)
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer func() { _ = conn.Close() }()
+	}
+	embeddedtest.Eventually(t, "connections are refused", func() bool { return strings.Contains(c.Log(0), "maximum connections exceeded") })
+	for _, name := range []string{"a", "b", "c"} {
+		if _, err := js.CreateStream(t.Context(), jetstream.StreamConfig{Name: name}); err != nil {
+			t.Errorf("the server can't make a stream: %v", err)
+		}
+	}
+	if log := c.Log(0); strings.Contains(log, "too many open files") {
+		t.Errorf("log:\n%s", log)
+	}
+}

@@ -1,0 +1,83 @@
+package sim
+
+import (
+	"fmt"
+	"slices"
+
+	"github.com/regent/regent/policy"
+	"github.com/regent/regent/policy/machine"
+	"github.com/regent/regent/tests/sim/checkers"
+)
+
+// When a cluster has settled, every node must give the true reason why an app runs where it runs,
+// or runs nowhere.
+
+// causesOfRest are the reasons that a settled cluster may give: for an app that runs (true), and
+// for one that does not (false). All other causes pass by themselves.
+var causesOfRest = map[bool][]machine.Cause{
+	true:  {machine.CauseBest, machine.CauseEqual, machine.CausePinned, machine.CauseChanged, machine.CauseNever},
+	false: {machine.CauseStopped, machine.CauseUnstarted, machine.CauseInfinite, machine.CauseAwaited, machine.CauseFailed, machine.CauseNobody},
+}
+
+// untruth returns the first wrong statement of a node about an app; empty: all are true.
+func (w *World) untruth(how rest) string {
+	for _, a := range w.agents {
+		if a.life == 0 || a.beat.Phase != machine.BeatUp || a.beat.Session == "" {
+			continue
+		}
+		for _, said := range a.m.Status().Apps {
+			i := slices.IndexFunc(w.Knobs.Specs, func(s *policy.Spec) bool { return s.App == said.Name })
+			if why := w.contradicts(&said, w.standing(how, i), i); why != "" {
+				return fmt.Sprintf("%s says of %s: %s: %s", a.name, said.Name, said.Cause, why)
+			}
+		}
+	}
+	return ""
+}
+
+func (w *World) contradicts(said *machine.AppStatus, st checkers.Standing, i int) string {
+	runs := w.allRuns()
+	at := slices.IndexFunc(runs, func(r *run) bool { return r.app == said.Name })
+	switch {
+	case at >= 0 != (said.State == machine.AppRunning):
+		return fmt.Sprintf("it is %s", said.State)
+	case at >= 0 && runs[at].agent.name != said.Node:
+		return fmt.Sprintf("it runs at %s, not at %s", runs[at].agent.name, said.Node)
+	case !slices.Contains(causesOfRest[at >= 0], said.Cause):
+		return "that would pass"
+	case said.Cause == machine.CauseStopped && w.check.Wanted(said.Name):
+		return "it was not stopped"
+	case said.Cause == machine.CauseNobody && len(st.Candidates) > 0:
+		return fmt.Sprintf("%v could", st.Candidates)
+	}
+	for _, v := range said.Verdicts {
+		a := w.agentOf(v.Node)
+		if appBeat(&a.beat, said.Name).Retry {
+			continue // its last start failed: it may run an app that runs nowhere, but gets no other
+		}
+		could := slices.Contains(st.Candidates, v.Node)
+		switch v.Standing {
+		case machine.StandingAbsent:
+			if a.life != 0 {
+				return fmt.Sprintf("%s is there", v.Node)
+			}
+		case machine.StandingUndefined:
+			if !w.Knobs.lacks(v.Node, i) {
+				return fmt.Sprintf("%s has a command", v.Node)
+			}
+		case machine.StandingDisk:
+			if w.Knobs.BadDisk != v.Node {
+				return fmt.Sprintf("%s has a good disk", v.Node)
+			}
+		case machine.StandingRuns, machine.StandingChosen, machine.StandingPriority, machine.StandingOwner, machine.StandingWeight, machine.StandingName, machine.StandingBetter:
+			if !could {
+				return fmt.Sprintf("%s can't run it, and is %s", v.Node, v.Standing)
+			}
+		default:
+			if could {
+				return fmt.Sprintf("%s could run it, and is %s", v.Node, v.Standing)
+			}
+		}
+	}
+	return ""
+}

@@ -6,6 +6,7 @@ import (
 	"maps"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 
 	"github.com/nats-io/nats-server/v2/server"
@@ -211,5 +212,25 @@ func TestStreamInfoWithoutALeaderIsNoAnswerOfTheLeader(t *testing.T) {
 	mu.Unlock()
 	if q, err := s.Quorum(t.Context()); q.OK || q.Servers != 1 || !errors.Is(err, kv.ErrNoQuorum) {
 		t.Errorf("quorum without a leader: %+v, %v", q, err)
+	}
+}
+
+// The leader of a new history says three times that a server has no copy yet.
+func TestAwaitCopies(t *testing.T) {
+	servers := []*server.Server{startServer(t)}
+	var lacking atomic.Int32
+	proxy(t, servers, func(verb string, answer []byte) []byte {
+		if !strings.HasSuffix(verb, "_events") || lacking.Load() == 0 {
+			return answer
+		}
+		lacking.Add(-1)
+		return []byte(`{"cluster": {"leader": "a", "replicas": [{"name": "b", "current": true, "active": 1}, {"name": "c", "lag": 1}]}}`)
+	})
+	s := open(t, connect(t, servers), func(o *kv.Options) { o.APIPrefix = "FAKE" })
+	openLedger(t, s)
+	lacking.Store(3)
+	s.AwaitCopies(t.Context())
+	if lacking.Load() > 0 {
+		t.Error("AwaitCopies has returned while a copy was missing")
 	}
 }

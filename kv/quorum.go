@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
@@ -52,6 +53,29 @@ func quorumOf(c *jetstream.ClusterInfo) Quorum {
 	}
 	q.OK = heard > q.Servers/2
 	return q
+}
+
+// firstCopyMax is how long after the creation of a stream AwaitCopies waits for its copies.
+const firstCopyMax = 3 * time.Second
+
+// AwaitCopies waits until every server has its first copy of the bucket and of the history, if they
+// are new. nats-server does not count the vote of a server without a copy. Until then, the loss of
+// one server may leave the others without a leader until it returns.
+func (s *Store) AwaitCopies(ctx context.Context) {
+	ctx, cancel := context.WithTimeout(ctx, firstCopyMax)
+	defer cancel()
+	lacksCopy := func(p *jetstream.PeerInfo) bool { return !p.Current || p.Active == 0 }
+	for _, stream := range []string{s.stream, ledgerOf(s).stream} {
+		for {
+			info, err := s.api.info(ctx, stream, "")
+			if err == nil && (info.Cluster == nil || info.TimeStamp.Sub(info.Created) > firstCopyMax || !slices.ContainsFunc(info.Cluster.Replicas, lacksCopy)) {
+				break
+			}
+			if pause(ctx, stalePause) != nil {
+				return
+			}
+		}
+	}
 }
 
 // ServerTime returns the wall clock of the server that leads the bucket's stream. It is for people;

@@ -60,7 +60,7 @@ func (s *store) open(ctx context.Context, deliver func(policy.View)) error {
 		}
 		return err
 	}
-	ledger, err := kv.OpenLedger(ctx, b)
+	ledger, err := s.openLedger(ctx, b)
 	if err != nil {
 		if ctx.Err() == nil && s.fatal != nil {
 			if left := b.Abandon(ctx); left != nil {
@@ -70,8 +70,22 @@ func (s *store) open(ctx context.Context, deliver func(policy.View)) error {
 		}
 		return err
 	}
+	b.AwaitCopies(ctx)
 	s.opened.Store(&opened{b, ledger})
 	return nil
+}
+
+// openLedger waits only ledgerMax for the history: apps can run without it. Events wait in the node
+// until the history answers.
+func (s *store) openLedger(ctx context.Context, b *kv.Store) (*kv.Ledger, error) {
+	limited, cancel := context.WithTimeout(ctx, ledgerMax)
+	defer cancel()
+	ledger, err := kv.OpenLedger(limited, b)
+	if err != nil && limited.Err() != nil && ctx.Err() == nil {
+		s.log.Warn("the history does not answer: the node goes on, and writes its events later", "err", err)
+		return kv.BindLedger(b), nil
+	}
+	return ledger, err
 }
 
 // changeCookies changes the cookies of the bucket. See [kv.Store.Turn].
@@ -124,7 +138,7 @@ func (s *store) Append(ctx context.Context, e audit.Event) error {
 	return err
 }
 
-// ledgerMax limits one attempt to create the history again.
+// ledgerMax limits one attempt to open or create the history.
 const ledgerMax = 5 * time.Second
 
 // quorum asks the store for its state.

@@ -1,6 +1,9 @@
 package integration
 
 import (
+	"context"
+	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -35,4 +38,45 @@ func TestHistoryIsMadeAgain(t *testing.T) {
 			t.Fatalf("no history: %v", err)
 		}
 	}
+}
+
+// The history has no leader: its only copy is on a node that is down. A node that starts now runs
+// apps all the same.
+func TestAppsRunWithoutTheHistory(t *testing.T) {
+	t.Parallel()
+	c := configuredCluster(t, "distributed: [{app: myapp, timeout: 0s, nodes: [node1@lxw, node2@lxw, node3@lxw]}]\n")
+	nodes := []string{"node1", "node2", "node3"}
+	for _, n := range nodes {
+		c.boot(n)
+	}
+	c.startOn("myapp", nodes...)
+	js, err := jetstream.New(c.dial("test").NATS())
+	if err != nil {
+		t.Fatal(err)
+	}
+	var holder string
+	c.eventually("the history has one copy", func() bool {
+		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
+		defer cancel()
+		s, err := js.Stream(ctx, "regent_default_events")
+		if err != nil {
+			return false
+		}
+		info := s.CachedInfo()
+		if info.Config.Replicas > 1 {
+			info.Config.Replicas = 1
+			_, _ = js.UpdateStream(ctx, info.Config) // repeated until it works
+			return false
+		}
+		holder, _, _ = strings.Cut(info.Cluster.Leader, "@")
+		return holder != "" && len(info.Cluster.Replicas) == 0
+	})
+	for _, n := range nodes {
+		c.halt(n)
+	}
+	nodes = slices.DeleteFunc(nodes, func(n string) bool { return n == holder })
+	for _, n := range nodes {
+		c.boot(n)
+	}
+	c.startOn("myapp", nodes...)
 }

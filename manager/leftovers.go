@@ -62,7 +62,7 @@ func (p *parts) removeFormerLists(ctx context.Context) {
 // prover proves that an earlier run of a node on this host has ended, and kills what its warden has
 // left.
 type prover struct {
-	patience time.Duration // how long a warden may take before it is killed too
+	patience time.Duration // how long a warden may take before this node certifies in its place
 	log      *slog.Logger
 
 	mu   sync.Mutex
@@ -78,8 +78,12 @@ func (p *prover) Prove(rec policy.SessionRecord) bool {
 		p.debug(rec, err)
 		return false
 	}
-	if _, err := samehost.KillLeftovers(rec, p.spare(rec.Agent)); err != nil && !errors.Is(err, samehost.ErrNoProof) {
+	scope := p.spare(rec.Agent)
+	if _, err := samehost.KillLeftovers(rec, scope); err != nil && !errors.Is(err, samehost.ErrNoProof) {
 		p.log.Warn("end leftovers", "node", string(rec.Node), "err", err)
+	}
+	if scope != samehost.AppsAndStoppedWarden && samehost.WardenAlive(rec) {
+		return false
 	}
 	gone, err := samehost.Prove(rec)
 	p.debug(rec, err)
@@ -110,7 +114,7 @@ func (p *prover) spare(agent policy.Nonce) samehost.KillScope {
 		return samehost.AppsIfNoWarden
 	}
 	if time.Since(first) > p.patience {
-		return samehost.AppsAndWarden
+		return samehost.AppsAndStoppedWarden
 	}
 	return samehost.AppsOnly
 }

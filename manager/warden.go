@@ -151,7 +151,7 @@ type certifier struct {
 	authority *cred.CurrentAuthority // keys from the cookie; nil: the login does not use the cookie
 	stop      context.CancelFunc
 	open      chan *recordsConn // holds the connection as soon as there is one
-	sent      time.Duration     // when the first certificate was sent; 0: none yet
+	sent      time.Duration     // when the first certificate was sent that the store has not refused; 0: none yet
 	cert      *audit.Event      // the certificate that this process wrote; nil: none
 }
 
@@ -327,8 +327,11 @@ func (c *certifier) attempt(ctx context.Context, r *recordsConn) (done bool, err
 		return true, nil
 	}
 	w.ID = uuid.NewString()
-	c.sent = cmp.Or(c.sent, samehost.Boottime())
+	sent := cmp.Or(c.sent, samehost.Boottime())
 	rev, outcome, err := r.store.CAS(ctx, w)
+	if outcome != policy.OutcomeRefused {
+		c.sent = sent
+	}
 	if outcome != policy.OutcomeOK {
 		return false, err
 	}

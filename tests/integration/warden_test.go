@@ -240,15 +240,22 @@ func (g *guarded) moved(old []int, w *watched) (to string, took time.Duration) {
 	return "", 0
 }
 
+// end stops all nodes at once: a node that is left alone would lose its lease.
 func (g *guarded) end() {
 	g.t.Helper()
+	wardens := map[string]*watched{}
 	for n, p := range g.nodes {
-		if !alive(p.cmd.Process.Pid) { // its warden may still be busy
-			p.end()
-			continue
+		if alive(p.cmd.Process.Pid) {
+			wardens[n] = watch(g.t, g.warden(n))
+		} else {
+			p.end() // its warden may still be busy
 		}
-		w := watch(g.t, g.warden(n))
-		if code := p.terminate(); code != 0 {
+	}
+	for n := range wardens {
+		signal(g.t, syscall.SIGTERM, g.nodes[n].cmd.Process.Pid)
+	}
+	for n, w := range wardens {
+		if code := g.nodes[n].end(); code != 0 {
 			g.t.Errorf("%s ended with %d", n, code)
 		}
 		w.all(g.t, 2*time.Second)

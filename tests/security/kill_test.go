@@ -7,6 +7,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"syscall"
 	"testing"
 	"time"
 
@@ -68,9 +69,10 @@ func TestRecordKillsNobody(t *testing.T) {
 	defer func() { _ = living.Close() }()
 	forge(t, store, "living@lxw", agent, living.Path())
 
-	// This file belongs to a dead node, so its processes must be killed. The warden comes last,
+	// This file belongs to a dead node, so its processes must be killed. The stopped warden comes last,
 	// after a while. By then the node has checked the other records several times.
 	warden, left := bystander(t), bystander(t)
+	must(t, syscall.Kill(warden.PID, syscall.SIGSTOP))
 	genuine := filepath.Join(t.TempDir(), "groups", "life")
 	must(t, os.Mkdir(filepath.Dir(genuine), 0o700), os.WriteFile(genuine, groupsOf(agent, warden, left), 0o600))
 	forge(t, store, "dead@lxw", agent, genuine)
@@ -78,9 +80,10 @@ func TestRecordKillsNobody(t *testing.T) {
 		c, err := store.Read(t.Context(), policy.NodeKey("dead@lxw"))
 		return err == nil && c.Node != nil && c.Node.State == policy.SessionDead
 	})
-	if alive(left.PID) || alive(warden.PID) {
-		t.Error("what a dead node left is alive")
+	if alive(left.PID) {
+		t.Error("the app of a dead node is alive")
 	}
+	eventually(t, "its warden is killed", func() bool { return !alive(warden.PID) })
 	if !alive(byOther.PID) {
 		t.Error("a process was killed because a file of another user names it")
 	}

@@ -32,9 +32,9 @@ type KillScope int
 // The values of KillScope. The agent's warden kills the apps too. The longer they survive, the less
 // a node relies on the warden.
 const (
-	AppsIfNoWarden KillScope = iota // the apps, but only if the warden is dead
-	AppsOnly                        // the apps, although the warden is alive: it may hang
-	AppsAndWarden                   // everything
+	AppsIfNoWarden       KillScope = iota // the apps, but only if the warden is dead
+	AppsOnly                              // the apps, although the warden is alive: it may hang
+	AppsAndStoppedWarden                  // also the warden, if a signal has stopped it; one that runs may be writing to the history
 )
 
 // Cgroup is the directory of a cgroup (version 2). It holds only one process group, and the

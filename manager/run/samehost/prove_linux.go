@@ -6,12 +6,13 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"slices"
 	"time"
 
 	"github.com/regent/regent/policy"
 )
 
-// Prove reports whether a node's run is over: its agent and all process groups on its list are
+// Prove reports whether a node's run is over: its agent and the process groups of its apps are
 // gone. Once true, the answer stays true. False without an error means that something is alive. An
 // error wraps ErrNoProof and says why this process can't find out.
 func Prove(rec policy.SessionRecord) (gone bool, err error) {
@@ -19,9 +20,7 @@ func Prove(rec policy.SessionRecord) (gone bool, err error) {
 	if err != nil || !gone {
 		return false, err
 	}
-	if wardenAlive(groups) {
-		return false, nil
-	}
+	groups = slices.DeleteFunc(groups, Group.isWarden)
 	for _, g := range groups {
 		alive, err := g.Alive()
 		if err != nil {
@@ -53,12 +52,13 @@ func KillLeftovers(rec policy.SessionRecord, scope KillScope) (killed int, err e
 	if err != nil {
 		return 0, err
 	}
-	if scope == AppsIfNoWarden && wardenAlive(groups) {
+	warden, alive := findWarden(groups)
+	if scope == AppsIfNoWarden && alive {
 		return 0, nil
 	}
 	var errs []error
 	for _, g := range groups {
-		if g.App == "" && scope != AppsAndWarden {
+		if g.isWarden() && (scope != AppsAndStoppedWarden || !warden.stopped()) {
 			continue
 		}
 		n, err := g.Kill(rec.Session)
@@ -133,7 +133,7 @@ func killAndWait(groups []Group, isMember func(g Group, pid int) bool, limit tim
 	var left []Group
 	var errs []error
 	for _, g := range groups {
-		if g.App == "" || g.PGID == os.Getpid() {
+		if g.isWarden() || g.PGID == os.Getpid() {
 			continue // the warden and the caller end by themselves
 		}
 		n, err := g.kill(isMember)
@@ -160,18 +160,28 @@ func killAndWait(groups []Group, isMember func(g Group, pid int) bool, limit tim
 	return killed, errors.Join(errs...)
 }
 
-// wardenAlive reports whether the dead agent's warden is alive. It checks only that one process.
-func wardenAlive(groups []Group) bool {
+// WardenAlive reports whether the warden of a dead agent is alive.
+func WardenAlive(rec policy.SessionRecord) bool {
+	groups, _, _ := leftovers(rec)
+	_, alive := findWarden(groups)
+	return alive
+}
+
+func findWarden(groups []Group) (warden Process, alive bool) {
 	for _, g := range groups {
-		if g.App != "" {
+		if !g.isWarden() {
 			continue
 		}
 		if p, err := Find(g.PGID); err == nil && p.StartTime == g.StartTime && !p.Gone() {
-			return true
+			return p, true
 		}
 	}
-	return false
+	return Process{}, false
 }
+
+func (g Group) isWarden() bool { return g.App == "" }
+
+func (p Process) stopped() bool { return p.State == 'T' || p.State == 't' }
 
 // leftovers returns the groups of a dead agent that are not known to be gone. It checks the agent
 // before it reads the list, because the list can't grow once the agent is dead.

@@ -54,6 +54,9 @@ func marked(value string) (left []Process) {
 	return left
 }
 
+// asWarden makes the group that of the warden.
+const asWarden = "SAMEHOST_TEST_WARDEN"
+
 // noSession leaves the group in the process session of its agent. No node starts an app so.
 const noSession = "SAMEHOST_TEST_SETSID"
 
@@ -107,7 +110,11 @@ func startGroup(script string) (rec policy.SessionRecord, err error) {
 	if strings.HasSuffix(script, "&") {
 		err = cmd.Wait() // the leader is gone, not even a zombie
 	}
-	return rec, errors.Join(err, list.Add(Group{App: "a", PGID: leader.PID, StartTime: leader.StartTime}))
+	app := policy.App("a")
+	if os.Getenv(asWarden) != "" {
+		app = ""
+	}
+	return rec, errors.Join(err, list.Add(Group{App: app, PGID: leader.PID, StartTime: leader.StartTime}))
 }
 
 // life is an agent process under test, with its record and its only group.
@@ -186,7 +193,7 @@ func expectProof(t *testing.T, rec policy.SessionRecord, want bool) {
 func TestProofNeedsAgentAndGroupsGone(t *testing.T) {
 	l := newLife(t, "exec sleep 1000")
 	expectProof(t, l.SessionRecord, false)
-	if n, err := KillLeftovers(l.SessionRecord, AppsAndWarden); n != 0 || err != nil {
+	if n, err := KillLeftovers(l.SessionRecord, AppsAndStoppedWarden); n != 0 || err != nil {
 		t.Errorf("KillLeftovers beside a living agent: %d, %v", n, err)
 	}
 	l.kill(t)
@@ -194,22 +201,39 @@ func TestProofNeedsAgentAndGroupsGone(t *testing.T) {
 	if alive, err := l.group.Alive(); !alive || err != nil {
 		t.Fatalf("group: alive %t, %v", alive, err)
 	}
-	if n, err := KillLeftovers(l.SessionRecord, AppsAndWarden); n != 1 || err != nil {
+	if n, err := KillLeftovers(l.SessionRecord, AppsAndStoppedWarden); n != 1 || err != nil {
 		t.Errorf("KillLeftovers: %d, %v", n, err)
 	}
 	eventually(t, "proof, the agent being a zombie", func() bool { gone, err := Prove(l.SessionRecord); return gone && err == nil })
 	_ = l.cmd.Wait()
 	expectProof(t, l.SessionRecord, true)
-	if n, err := KillLeftovers(l.SessionRecord, AppsAndWarden); n != 0 || err != nil {
+	if n, err := KillLeftovers(l.SessionRecord, AppsAndStoppedWarden); n != 0 || err != nil {
 		t.Errorf("KillLeftovers with nothing left: %d, %v", n, err)
 	}
+}
+
+// A warden that runs may have written its certificate, but not the event for the history yet.
+func TestOnlyAStoppedWardenIsKilled(t *testing.T) {
+	l := newLife(t, "exec sleep 1000", asWarden+"=1")
+	l.kill(t)
+	if n, err := KillLeftovers(l.SessionRecord, AppsAndStoppedWarden); n != 0 || err != nil || !WardenAlive(l.SessionRecord) {
+		t.Errorf("KillLeftovers beside a warden that runs: %d, %v", n, err)
+	}
+	expectProof(t, l.SessionRecord, true)
+	if err := unix.Kill(l.group.PGID, unix.SIGSTOP); err != nil {
+		t.Fatal(err)
+	}
+	eventually(t, "the stopped warden is killed", func() bool {
+		_, err := KillLeftovers(l.SessionRecord, AppsAndStoppedWarden)
+		return err == nil && !WardenAlive(l.SessionRecord)
+	})
 }
 
 func TestOrphansOfADeadLeaderAreKnownByTheirSession(t *testing.T) {
 	l := newLife(t, "sleep 1000 &", "REGENT_SESSION="+session)
 	l.kill(t)
 	expectProof(t, l.SessionRecord, false)
-	if n, err := KillLeftovers(l.SessionRecord, AppsAndWarden); n != 1 || err != nil {
+	if n, err := KillLeftovers(l.SessionRecord, AppsAndStoppedWarden); n != 1 || err != nil {
 		t.Errorf("KillLeftovers: %d, %v", n, err)
 	}
 	eventually(t, "proof", func() bool { gone, err := Prove(l.SessionRecord); return gone && err == nil })
@@ -218,7 +242,7 @@ func TestOrphansOfADeadLeaderAreKnownByTheirSession(t *testing.T) {
 func TestUnrecognizedMembersAreNeitherKilledNorGone(t *testing.T) {
 	l := newLife(t, "sleep 1000 &", "REGENT_SESSION=another")
 	l.kill(t)
-	if n, err := KillLeftovers(l.SessionRecord, AppsAndWarden); n != 0 || !errors.Is(err, ErrNoProof) {
+	if n, err := KillLeftovers(l.SessionRecord, AppsAndStoppedWarden); n != 0 || !errors.Is(err, ErrNoProof) {
 		t.Errorf("KillLeftovers: %d, %v", n, err)
 	}
 	expectProof(t, l.SessionRecord, false)
@@ -362,7 +386,7 @@ func TestNoProof(t *testing.T) {
 		if gone, err := Prove(rec); gone || !errors.Is(err, ErrNoProof) {
 			t.Errorf("%s: Prove: %t, %v", name, gone, err)
 		}
-		if n, err := KillLeftovers(rec, AppsAndWarden); n != 0 || !errors.Is(err, ErrNoProof) {
+		if n, err := KillLeftovers(rec, AppsAndStoppedWarden); n != 0 || !errors.Is(err, ErrNoProof) {
 			t.Errorf("%s: KillLeftovers: %d, %v", name, n, err)
 		}
 	}

@@ -25,6 +25,9 @@ func Prove(policy.SessionRecord) (gone bool, err error) { return false, noProof(
 // AgentGone always fails on this system.
 func AgentGone(policy.SessionRecord) (bool, error) { return false, noProof() }
 
+// WardenAlive is false: there are no wardens on this system.
+func WardenAlive(policy.SessionRecord) bool { return false }
+
 // KillLeftovers kills nothing on this system.
 func KillLeftovers(policy.SessionRecord, KillScope) (killed int, err error) { return 0, noProof() }
 

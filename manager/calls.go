@@ -33,6 +33,7 @@ var (
 	ErrTooManyApps           = errors.New("too many apps")           // the specification does not fit into its record
 	ErrVoters                = errors.New("specification differs")   // in the voters, which can't change while nodes run
 	ErrClosing               = errors.New("the node stops")
+	ErrBehind                = errors.New("applied, but not on all nodes")
 	ErrGivenUp               = errors.New("given up") // there was no quorum in time
 )
 
@@ -48,6 +49,7 @@ var refusals = map[machine.RefusalKind]error{
 	machine.RefuseOvertaken:      ErrOvertaken,
 	machine.RefuseBadType:        ErrBadType,
 	machine.RefuseClosing:        ErrClosing,
+	machine.RefuseBehind:         ErrBehind,
 	machine.RefuseGivenUp:        ErrGivenUp,
 	machine.RefuseInUse:          ErrInUse,
 	machine.RefuseMismatch:       ErrMismatch,

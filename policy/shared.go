@@ -88,10 +88,10 @@ func (r *SpecRecord) Follow(digest string) {
 }
 
 // Next returns s with Changes set, if r has a spec of the same app: the old number of changes, plus
-// one if s differs from the old spec.
+// one if s differs from the old spec. Fields that only a newer version knows stay.
 func (r *SpecRecord) Next(s Spec) Spec {
 	if old := r.Spec(s.App); old != nil {
-		s.Changes = old.Changes
+		s.Changes, s.Extra = old.Changes, cmp.Or(s.Extra, old.Extra)
 		if s.Canonical() != old.Canonical() {
 			s.Changes++
 		}

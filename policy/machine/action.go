@@ -169,6 +169,7 @@ const (
 	RefuseMismatch       RefusalKind = "distribution mismatch"
 	RefuseTooMany        RefusalKind = "too many apps"
 	RefuseVoters         RefusalKind = "specification differs" // the voters can't change while nodes run
+	RefuseBehind         RefusalKind = "applied, but not on all nodes"
 	RefuseNoVerb         RefusalKind = "unknown verb"
 	RefuseGivenUp        RefusalKind = "given up" // not written in time, or the caller has gone
 )

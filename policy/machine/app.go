@@ -19,6 +19,7 @@ type app struct {
 
 	silence    silence    // of the owner
 	firstStart firstStart // for whom this node waits
+	yielding   yielding
 	alarms     alarms
 }
 

@@ -22,15 +22,21 @@ type call struct {
 
 // commands is what this node was told about an app.
 type commands struct {
-	started bool               // start was called here (OTP: started)
-	lasting bool               // the node was told to start the app when it booted: the app stays started even if a start fails
+	starts
+	standby bool               // the latest start found this node a standby: it stays one if that start fails
 	kind    policy.RestartType // from the latest start or takeover
-	order   order
 	intent  *intent
 
 	permitted    bool
 	permitCalled bool  // permit was called since this node started: that overrides what is persisted
 	persist      *bool // a permission that is not written to its cell yet
+}
+
+// starts is what the starts and stops on this node add up to.
+type starts struct {
+	started bool // start was called here (OTP: started)
+	lasting bool // the node was told to start the app when it booted: the app stays started even if a start fails
+	order   order
 }
 
 // order is a start or stop that is not in the app's record yet.
@@ -129,12 +135,14 @@ func (m *Machine) commandStart(a *app, c Command) *Refusal {
 		return nil
 	case a.started && a.failed == "" && !a.isStopped() && !m.overHere(a) && m.bucket.lost == "":
 		return &Refusal{RefuseAlreadyStarted, string(a.App)}
+	case a.Spec == nil && m.cutOff():
+		return &Refusal{RefuseGivenUp, fmt.Sprintf("%s can't read the records, and the cluster may have made %s a distributed app", m.cfg.Self, a.App)}
 	}
 	a.noteOwnerDown()
-	before := a.started
+	m.intend(a, c)
+	a.lasting = c.Lasting || a.started && a.lasting
+	a.standby = a.started && a.Spec != nil && !a.isStopped()
 	m.beginStart(a, c.Type)
-	a.lasting = c.Lasting
-	m.intend(a, c, before)
 	return nil
 }
 
@@ -184,7 +192,7 @@ func (m *Machine) commandStop(a *app, c Command) *Refusal {
 	}
 	m.refuseCalls(a, VerbStart, &Refusal{RefuseStopped, string(a.App)})
 	m.refuseCalls(a, VerbTakeover, &Refusal{RefuseStopped, string(a.App)})
-	m.intend(a, c, a.started)
+	m.intend(a, c)
 	a.started, a.order, a.take = false, orderNone, takeNone
 	if a.Spec != nil && (owner || c.All) {
 		a.order = orderStop
@@ -255,8 +263,8 @@ func (m *Machine) takeover(a *app, c Command) *Refusal {
 	if c.Type != "" {
 		a.kind = c.Type
 	}
+	m.intend(a, c)
 	a.take, a.asked, a.failed = takeCommand, false, ""
-	m.intend(a, c, a.started)
 	m.beats.changed = true
 	return nil
 }
@@ -316,7 +324,7 @@ func (m *Machine) startSettled(a *app) (bool, *Refusal) {
 	case m.life == lifeSyncing:
 		return false, nil
 	case a.failed != "":
-		a.started = a.lasting
+		a.started = a.lasting || a.standby
 		m.beats.changed = true
 		return true, &Refusal{RefuseFailed, a.failed}
 	case a.Spec == nil:
@@ -324,7 +332,7 @@ func (m *Machine) startSettled(a *app) (bool, *Refusal) {
 	case a.order.starts() || a.rec == nil || a.req != nil:
 		return false, nil
 	case a.rec.Want == policy.WantStopped:
-		a.started = false
+		a.started = a.lasting || a.standby
 		m.beats.changed = true
 		if a.rec.Error != "" {
 			return true, &Refusal{RefuseFailed, a.rec.Error}

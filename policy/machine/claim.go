@@ -48,6 +48,8 @@ func (m *Machine) mayClaim(a *app) bool {
 	case m.mine(owner):
 	case m.contradicted(a):
 		return false
+	case m.awaitsFirstBeats(a):
+		return false
 	case owner.Empty() && m.nextGoesFirst(a):
 		return false
 	case owner.Empty():
@@ -70,7 +72,26 @@ func (m *Machine) mayClaim(a *app) bool {
 	case m.awaitsStart(a):
 		return false
 	}
-	return m.placeAndCount(a) == m.cfg.Self
+	best := m.placeAndCount(a)
+	return best == m.cfg.Self || m.equalDoesNotClaim(a, best)
+}
+
+// yielding says since when this node leaves the claim of a free app to an equal node.
+type yielding struct {
+	rev   policy.Revision // of the app's record
+	since Instant
+}
+
+// equalDoesNotClaim reports whether this node has waited long enough for the claim of an equal
+// node. Two nodes that count the apps differently would otherwise wait for each other for ever.
+func (m *Machine) equalDoesNotClaim(a *app, best node.Name) bool {
+	if a.Spec.Better(best, m.cfg.Self) {
+		return false
+	}
+	if a.yielding.rev != a.rev {
+		a.yielding = yielding{rev: a.rev, since: m.now}
+	}
+	return m.passed(a.yielding.since.Add(2 * m.quarantine()))
 }
 
 // nextGoesFirst reports whether a live node in Next may still claim before this one. It has TRes to
@@ -175,7 +196,7 @@ func (m *Machine) appWriteAccepted(r *request, cell policy.Cell) {
 	switch r.op {
 	case OpClaim:
 		a.claim = r.claim
-		a.take = takeNone
+		a.take, a.asked = takeNone, false
 		if a.failed != "" {
 			a.failed, m.beats.changed = "", true // this node tries again
 		}

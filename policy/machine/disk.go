@@ -65,11 +65,11 @@ func (d *disk) trust(id policy.Identity, seq policy.Revision) {
 	d.wanted.Identity, d.wanted.Seq = id, seq
 }
 
-func (d *disk) note(app policy.App, seen, allotted policy.Epoch) {
-	i, found := slices.BinarySearchFunc(d.wanted.Apps, app, func(am AppMemory, app policy.App) int {
+func (d *disk) note(a *app) {
+	i, found := slices.BinarySearchFunc(d.wanted.Apps, a.App, func(am AppMemory, app policy.App) int {
 		return strings.Compare(string(am.App), string(app))
 	})
-	am := AppMemory{App: app, Seen: seen, Allotted: allotted}
+	am := AppMemory{App: a.App, Seen: a.seen, Allotted: max(a.allotted, a.reserved)}
 	if !found {
 		d.wanted.Apps = slices.Insert(d.wanted.Apps, i, am)
 		d.changed = true

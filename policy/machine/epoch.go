@@ -1,11 +1,16 @@
 package machine
 
-import "github.com/regent/regent/policy"
+import (
+	"slices"
+
+	"github.com/regent/regent/policy"
+)
 
 // epochs are the highest epochs of an app that this node knows.
 type epochs struct {
 	seen     policy.Epoch // highest read or acknowledged
 	allotted policy.Epoch // highest that may have been given, acknowledged or not
+	reserved policy.Epoch // highest that goes to disk before its claim; see reserveEpoch
 	durable  policy.Epoch // highest that is on disk
 	said     policy.Epoch // highest in any heartbeat so far
 }
@@ -14,7 +19,7 @@ func (a *app) see(m *Machine, e policy.Epoch) {
 	if e > a.seen {
 		a.seen = e
 		a.allotted = max(a.allotted, e)
-		m.disk.note(a.App, a.seen, a.allotted)
+		m.disk.note(a)
 		m.beats.changed = true
 	}
 }
@@ -26,9 +31,20 @@ func (a *app) allot(m *Machine) policy.Epoch {
 		a.allotted = max(a.allotted, a.rec.High)
 	}
 	a.allotted = max(a.allotted, m.heardEpoch(a)) + 1
-	m.disk.note(a.App, a.seen, a.allotted)
+	m.disk.note(a)
 	m.markDirty()
 	return a.allotted
+}
+
+// reserveEpoch writes the epoch of this node's next claim to disk, and reports whether it is there.
+// A node does this before a takeover, so that no owner stops its app for a node with a broken disk.
+func (m *Machine) reserveEpoch(a *app) bool {
+	if next := max(a.allotted, a.rec.High) + 1; next > a.reserved {
+		a.reserved = next
+		m.disk.note(a)
+		m.markDirty()
+	}
+	return a.durable >= a.reserved && !m.disk.broken
 }
 
 // heardEpoch is the highest epoch of an app that any live node remembers. If no node ever reported
@@ -62,6 +78,14 @@ func (m *Machine) contradicted(a *app) bool {
 	a.allotted = max(a.allotted, heard) // remember it, also when that node is down
 	runs := m.highest(a, func(ab AppBeat) policy.Epoch { return ab.Run })
 	return runs > a.rec.High || !m.passed(a.since.Add(m.quarantine()))
+}
+
+// awaitsFirstBeats reports whether this node has just started, and has not heard a node that holds a
+// lease and may run the app. That node may know that the record is outdated. The wait ends after
+// one lease: by then a node that runs the app has written the record again.
+func (m *Machine) awaitsFirstBeats(a *app) bool {
+	unheard := func(mb *member) bool { return !mb.known && mb.liveCell() != nil && a.listed(mb.name) }
+	return !m.passed(m.bucket.since.Add(m.longest)) && slices.ContainsFunc(m.members, unheard)
 }
 
 // outdated reports whether this node owns and runs the app, but the record has lost epochs that

@@ -12,10 +12,10 @@ import (
 // written in time, or if the caller goes away first: no command may take effect long after it was
 // given. What a node was told when it booted has no caller, and is not given up.
 type intent struct {
-	verb    Verb
-	since   Instant
-	started bool // the app was started here before the command
-	sure    bool // the record was read since the command
+	verb   Verb
+	since  Instant
+	before starts // what holds again if the command is given up
+	sure   bool   // the record was read since the command
 }
 
 // intentMax is how long a command waits to be written. Without a quorum, callers wait a little
@@ -27,11 +27,19 @@ const (
 	callerLeft = "whoever gave the command has gone away"
 )
 
-// intend notes what a command asks of a distributed app. The latest command counts.
-func (m *Machine) intend(a *app, c Command, started bool) {
+// intend notes what a command asks of a distributed app, before the command changes anything. The
+// latest command replaces one that is not written yet.
+func (m *Machine) intend(a *app, c Command) {
+	before := a.starts
+	if m.unwritten(a) {
+		before = a.intent.before
+	}
+	if c.Verb == VerbTakeover {
+		before.started = a.started // the caller of an earlier start may still wait
+	}
 	a.intent = nil
 	if a.Spec != nil && !c.Lasting {
-		a.intent = &intent{verb: c.Verb, since: m.now, started: started}
+		a.intent = &intent{verb: c.Verb, since: m.now, before: before}
 	}
 }
 
@@ -61,6 +69,9 @@ func (m *Machine) looksAgain(a *app) bool {
 }
 
 func (m *Machine) decideIntent(a *app) {
+	if a.intent != nil && a.order == orderNone {
+		a.intent.before.order = orderNone // it is written, and must not be written again
+	}
 	switch {
 	case a.intent == nil || !m.unwritten(a) && m.takesOver(a):
 	case !m.unwritten(a):
@@ -78,8 +89,7 @@ func (m *Machine) decideIntent(a *app) {
 // without an answer may still have been applied.
 func (m *Machine) giveUp(a *app, why string) {
 	i := a.intent
-	a.intent, a.order, a.take = nil, orderNone, takeNone
-	a.started = i.started
+	a.intent, a.starts, a.take = nil, i.before, takeNone
 	m.beats.changed = true
 	m.emit(audit.Event{Type: audit.Command, App: a.App, Node: m.cfg.Self, Detail: fmt.Sprintf("%s given up: %s", i.verb, why)})
 	m.refuseCalls(a, i.verb, notWritten(why, a.hasOpenWrite()))

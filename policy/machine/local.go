@@ -6,7 +6,6 @@ import (
 
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/audit"
-	"github.com/regent/regent/policy/node"
 )
 
 // local is what only matters for an app that is local, or was.
@@ -21,7 +20,7 @@ type local struct {
 func (m *Machine) decideLocal(a *app) {
 	unable, _ := m.unableEvenIfTold(a)
 	// Until this node knows the cluster's specification, the app may turn out to be distributed.
-	want := a.started && unable == "" && m.life == lifeUp && (m.spec.settled() || a.run != nil)
+	want := a.started && a.pending == nil && unable == "" && m.life == lifeUp && (m.spec.settled() || a.run != nil)
 	switch {
 	case a.run == nil && want && m.passed(a.restartAt):
 		r := m.newRun(a)
@@ -62,6 +61,9 @@ func (m *Machine) distribute(a *app) {
 		return
 	}
 	a.Spec, a.pending, a.failed = a.pending, nil, ""
+	if a.started && !m.cfg.Hidden {
+		a.order = orderStart
+	}
 	a.looked = m.bucket.ready
 	if c, found := m.undistributedRecords[a.App]; found {
 		delete(m.undistributedRecords, a.App)
@@ -85,32 +87,43 @@ func (m *Machine) undistributed() bool {
 	return slices.ContainsFunc(m.apps, func(a *app) bool { return a.pending != nil })
 }
 
+// cutOff reports whether this node may have missed a change of the specification. Such a node
+// refuses to start a local app.
+func (m *Machine) cutOff() bool {
+	return m.spec.adopted > 0 && (m.blind() || m.session.fenced && m.session.id == "")
+}
+
 // wasLocal reports whether another node may still run the app as a local one: it does not use the
-// new specification yet, or is still stopping the app.
+// new specification yet, or is still stopping the app. A node that stays behind for long is cut off.
+// It only counts if the app is started there.
 func (m *Machine) wasLocal(a *app) bool {
 	if a.distributedRev == 0 {
 		return false
 	}
-	runs := func(mb *member) bool { return mb.present() && mb.apps[a.App].Running }
-	if m.anyNodeBehind(a.distributedRev) || slices.ContainsFunc(m.members, runs) {
-		return true
+	for _, mb := range m.members {
+		said := mb.apps[a.App]
+		if mb.present() && said.Running || mb.behind(a.distributedRev) && (said.Started || !m.passed(m.spec.since.Add(m.quarantine()))) {
+			return true
+		}
 	}
 	a.distributedRev = 0
 	return false
 }
 
-// mayRunLocally returns a silent node that may still run a local app. Local apps don't stop at the
-// end of a lease, so only proof that the node's processes are gone is enough.
-func (m *Machine) mayRunLocally(a *app) node.Name {
-	if a.Spec != nil {
-		return ""
+// refuseLocal refuses to make an app distributed while a silent node may still run it as a local
+// one. Local apps don't stop at the end of a lease, so only proof that the node's processes are gone
+// is enough.
+func (m *Machine) refuseLocal(name policy.App) *Refusal {
+	if m.spec.current.Spec(name) != nil {
+		return nil
 	}
+	localHere := m.appOf[name] != nil && m.appOf[name].Spec == nil
 	for _, mb := range m.members {
 		rec := mb.cell.Node
 		gone := rec != nil && !mb.newer && (rec.State == policy.SessionClosed || rec.State == policy.SessionDead)
-		if !mb.present() && !gone && (mb.apps[a.App].Started || !mb.known && rec != nil) {
-			return mb.name
+		if !mb.present() && !gone && (mb.apps[name].Started || localHere && !mb.known && rec != nil) {
+			return &Refusal{RefuseInUse, fmt.Sprintf("%s does not answer and may still run %s as a local app. Bring that node back first", mb.name, name)}
 		}
 	}
-	return ""
+	return nil
 }

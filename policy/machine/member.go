@@ -339,15 +339,18 @@ func (m *Machine) decideCell(mb *member) {
 	}
 }
 
-// endForgotten ends the session of an owner whose registration the store has lost. The store has an
-// earlier session of that node, which has ended. That proves nothing about the owner's session. But
-// an owner that is alive would have registered again by now.
+// endForgotten ends the session of an owner whose registration the store has lost. The store has no
+// session of that node, or an earlier one that has ended. That proves nothing about the owner's
+// session. But an owner that is alive would have registered again by now.
 func (m *Machine) endForgotten(a *app) {
 	if a.rec == nil || a.rec.Owner.Empty() || a.rec.Owner.Node == m.cfg.Self || !m.mayWrite() {
 		return
 	}
 	owner, mb := a.rec.Owner, m.member(a.rec.Owner.Node)
 	last := mb.cell.Node
+	if mb.rev == 0 && m.live(owner) {
+		last = &policy.SessionRecord{Node: mb.name, TTL: m.cfg.Lease.TTL, State: policy.SessionExpired}
+	}
 	if last == nil || !last.State.Over() || last.Session == owner.Session || mb.cell.Rev > owner.SRev || mb.newer || mb.present() || mb.req != nil {
 		return
 	}

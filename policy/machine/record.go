@@ -106,8 +106,8 @@ func (m *Machine) reconsider(a *app) {
 		return
 	}
 	a.rec, a.last, a.damaged, a.missing = rec, rec, "", 0
-	a.seen, a.allotted, a.durable = rec.High, rec.High, 0
-	m.disk.note(a.App, a.seen, a.allotted)
+	a.seen, a.allotted, a.reserved, a.durable = rec.High, rec.High, 0, 0
+	m.disk.note(a)
 	m.beats.changed = true
 	m.markDirty()
 }

@@ -1,6 +1,7 @@
 package machine
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 
@@ -280,7 +281,8 @@ func (m *Machine) specify(s *policy.Spec) {
 	a.dropped = false
 	switch {
 	case a.Spec == nil:
-		a.started, a.pending, a.distributedRev = false, s, m.spec.adopted
+		a.started = a.started && (a.lasting || m.pending(a, VerbStart))
+		a.pending, a.distributedRev = s, m.spec.adopted
 		m.distribute(a)
 	case a.Spec.Version() != s.Version():
 		m.relist(a, s)
@@ -322,10 +324,15 @@ func (m *Machine) refuseChange(ch *specChange) *Refusal {
 		return &Refusal{RefuseNoVerb, "this node keeps no specification"}
 	}
 	if ch.load != nil {
-		return m.refuseLoad(ch.load)
+		return cmp.Or(m.refuseLocal(ch.load.App), m.refuseLoad(ch.load))
 	}
 	if now := m.spec.current.Voters; !slices.Equal(now, ch.apply.Voters) {
 		return &Refusal{RefuseVoters, fmt.Sprintf("voters: %v of the running nodes, %v asked for; name them with servers, or stop all nodes first", now, ch.apply.Voters)}
+	}
+	for _, s := range ch.apply.Specs {
+		if refusal := m.refuseLocal(s.App); refusal != nil {
+			return refusal
+		}
 	}
 	for _, a := range m.apps {
 		s := policy.FindSpec(ch.apply.Specs, a.App)
@@ -339,9 +346,6 @@ func (m *Machine) refuseChange(ch *specChange) *Refusal {
 		case s == nil:
 		case a.Spec == nil:
 			what = "runs as a local app and can't become distributed"
-		}
-		if n := m.mayRunLocally(a); s != nil && n != "" {
-			return &Refusal{RefuseInUse, fmt.Sprintf("%s is not heard and may still run %s as a local app. Start that node, or make sure that it is off and start it anew", n, a.App)}
 		}
 		if what != "" {
 			return &Refusal{RefuseInUse, fmt.Sprintf("%s %s and %s; stop it first: regent stop %[1]s --all", a.App, m.use(a), what)}
@@ -448,17 +452,20 @@ func (m *Machine) specSettled(c *call) (bool, *Refusal) {
 	case ch.writtenRev == 0 && m.life == lifeUp && m.passed(ch.since.Add(intentMax)):
 		m.dropChange(ch, notWritten(noQuorum, m.spec.hasOpenWrite()))
 		return false, nil // dropChange has answered the call
-	case ch.writtenRev == 0 || m.spec.record() == nil || m.session.id != "" && m.spec.adopted < ch.writtenRev || m.anyNodeBehind(ch.writtenRev) || m.undistributed():
+	case ch.writtenRev == 0 || m.spec.record() == nil || m.session.id != "" && m.spec.adopted < ch.writtenRev || m.undistributed():
 		return false, nil
 	case !ch.holds(m.spec.record()):
 		return true, &Refusal{RefuseOvertaken, "another specification was applied"}
 	}
+	for _, mb := range m.members {
+		if mb.behind(ch.writtenRev) {
+			return m.passed(ch.since.Add(intentMax)), &Refusal{RefuseBehind, string(mb.name) + " can't read the records now, and follows when it can"}
+		}
+	}
 	return true, nil
 }
 
-// anyNodeBehind reports whether a node that is up does not use this revision of the record yet.
-func (m *Machine) anyNodeBehind(rev policy.Revision) bool {
-	return slices.ContainsFunc(m.members, func(mb *member) bool {
-		return mb.able() && (!mb.known || mb.beat.Spec < rev)
-	})
+// behind reports whether the node is up, and does not use this revision of the specification yet.
+func (mb *member) behind(rev policy.Revision) bool {
+	return mb.able() && (!mb.known || mb.beat.Spec < rev)
 }

@@ -66,7 +66,7 @@ func (m *Machine) goUp() {
 	m.beats.changed = true
 	m.emit(audit.Event{Type: audit.NodeUp, Node: m.cfg.Self})
 	for _, a := range m.apps {
-		if !a.Start {
+		if !a.Start || a.dropped {
 			continue
 		}
 		if refusal := m.undefined(a); refusal != nil {

@@ -36,7 +36,9 @@ func (m *Machine) decideTakeover(a *app) {
 		}
 		return
 	}
-	m.ask(a)
+	if m.reserveEpoch(a) {
+		m.ask(a)
+	}
 }
 
 // wantsTake reports whether this node should take the app from its live owner.
@@ -51,6 +53,8 @@ func (m *Machine) wantsTake(a *app) bool {
 		return false
 	case a.take == takeCommand:
 		return true
+	case a.failed != "": // the owner may only be silent for a moment
+		return false
 	case a.Spec.Takeover != policy.Exclusive || !a.Spec.Better(m.cfg.Self, rec.Owner.Node):
 		return false
 	case a.respecified() && !m.hasReturned(a) || rec.Pinned && a.take != takeOnStart:

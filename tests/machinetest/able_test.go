@@ -1,6 +1,7 @@
 package machinetest
 
 import (
+	"fmt"
 	"testing"
 	"time"
 
@@ -157,4 +158,61 @@ func TestFailedNodesAreForgivenWhenTheAppRuns(t *testing.T) {
 	c.node("n1").kill()
 	c.run(15 * time.Second)
 	c.runsOn(t, "n2")
+}
+
+// The best node returns, and does not know yet that its disk is full.
+func TestNoTakeoverWithAFullDisk(t *testing.T) {
+	c := clusterWith(t, startedAtBoot(distributedApp(myappSpec)))
+	c.bootAll()
+	n1 := c.node("n1")
+	n1.cut, n1.diskFull = true, true
+	c.run(20 * time.Second)
+	c.runsOn(t, "n2")
+	before := c.cells[appKey].App.Owner
+	n1.cut = false
+	n1.snapshot()
+	c.run(20 * time.Second)
+	if c.cells[appKey].App.Owner != before {
+		c.failWithTrace("the copy on n2 was stopped")
+	}
+}
+
+// Starts fail on all nodes for a while. An operator tries one too.
+func TestRetriesSurviveAStartByHand(t *testing.T) {
+	for _, manual := range []bool{false, true} {
+		t.Run(fmt.Sprint(manual), func(t *testing.T) {
+			c := clusterWith(t, startedAtBoot(distributedApp(myappSpec)))
+			for _, n := range c.nodes {
+				n.failStart = 1000
+			}
+			c.bootAll()
+			c.run(5 * time.Second)
+			if manual {
+				c.starts("n1", "n2", "n3")
+			}
+			for _, n := range c.nodes {
+				n.failStart = 0
+			}
+			c.run(30 * time.Minute)
+			c.wantCopies(1)
+		})
+	}
+}
+
+// The best node, where the app fails, does not hear the owner for a second.
+func TestNoTakeoverAfterAFailedStart(t *testing.T) {
+	c := clusterWith(t, startedAtBoot(distributedApp(myappSpec)))
+	n1 := c.node("n1")
+	n1.failStart = 1000
+	c.bootAll()
+	c.run(time.Minute)
+	c.runsOn(t, "n2")
+	before := c.cells[appKey].App.Owner
+	n1.deafTo = c.node("n2")
+	c.run(time.Second)
+	n1.deafTo = nil
+	c.run(20 * time.Second)
+	if c.cells[appKey].App.Owner != before {
+		c.failWithTrace("the copy on n2 was stopped")
+	}
 }

@@ -197,3 +197,15 @@ func TestCrashAtABlindOwner(t *testing.T) {
 		}
 	})
 }
+
+// An app becomes distributed while a node can't read the records.
+func TestBlindNodeHoldsNoNewAppUp(t *testing.T) {
+	c := clusterWith(t, distributedApp(baseSpec), localApp)
+	c.bootAll()
+	c.node("n3").blinded()
+	c.run(10 * time.Second)
+	c.applyAt("n1", baseSpec, specOf("myapp", "n1", "n2"))
+	c.starts("n1", "n2")
+	c.run(10 * time.Minute)
+	c.wantCopies(1)
+}

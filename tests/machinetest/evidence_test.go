@@ -116,3 +116,67 @@ func TestPowerFailureWithOldFiles(t *testing.T) {
 		t.Errorf("the Timeout is %v, applied was %v", got, s.Timeout)
 	}
 }
+
+// An app becomes distributed while a node that has it as a local one is cut off.
+func TestNoLocalCopyBesideADistributedOne(t *testing.T) {
+	my := specOf("myapp", "n2", "n3")
+	for _, how := range []string{"load", "apply where the app is unknown", "apply where it was dropped", "started after the cut"} {
+		t.Run(how, func(t *testing.T) {
+			c := clusterWith(t, distributedApp(baseSpec), localApp)
+			switch how {
+			case "apply where the app is unknown":
+				c.conf = func(cfg *machine.Config) {
+					if cfg.Self == "n1@h" {
+						cfg.Apps = cfg.Apps[:1]
+					}
+				}
+			case "apply where it was dropped":
+				c.apps[1] = distributedApp(my)
+			}
+			c.bootAll()
+			if how == "apply where it was dropped" {
+				c.applyAt("n1", baseSpec)
+				c.apps[1] = localApp
+				c.restart("n3")
+			}
+			if how != "started after the cut" {
+				c.starts("n3")
+			}
+			c.node("n3").cut = true
+			c.run(10 * time.Second)
+			if how == "load" {
+				c.node("n1").call(machine.Command{Verb: machine.VerbLoad, App: "myapp", Spec: &my})
+				c.run(time.Second)
+			} else {
+				c.applyAt("n1", baseSpec, my)
+			}
+			c.starts("n2", "n3")
+			c.run(time.Minute)
+			if c.cells[appKey].App != nil {
+				c.wantCopies(1)
+			}
+		})
+	}
+}
+
+// The record is outdated as above. The node that boots reads it before it hears the node that runs
+// the app.
+func TestBootWaitsForHeartbeats(t *testing.T) {
+	c := clusterWith(t, startedAtBoot(distributedApp(myappSpec)))
+	c.bootAll()
+	old, n3 := c.cells[appKey], c.node("n3")
+	n3.kill()
+	c.node("n1").kill()
+	c.run(10 * time.Second)
+	c.runsOn(t, "n2")
+	c.cells[appKey] = old
+	n3.deafTo = c.node("n2")
+	n3.boot()
+	c.run(time.Second)
+	n3.deafTo = nil
+	c.run(time.Minute)
+	c.runsOn(t, "n2")
+	if got := c.cells[appKey].App.Owner.Node; got == n3.name {
+		c.failWithTrace("n3 has claimed by the outdated record")
+	}
+}

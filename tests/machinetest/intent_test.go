@@ -1,6 +1,7 @@
 package machinetest
 
 import (
+	"fmt"
 	"testing"
 	"time"
 
@@ -49,5 +50,48 @@ func TestCommandsEndWithTheirCallers(t *testing.T) {
 				t.Errorf("%s, its caller leaves %t: it runs on %v\n%s", name, leaves, on, c.trace.String()[max(0, c.trace.Len()-3000):])
 			}
 		}
+	}
+}
+
+// A new cluster has no quorum yet, and an operator tries a start.
+func TestGivenUpStartKeepsTheBootStart(t *testing.T) {
+	for _, manual := range []bool{false, true} {
+		t.Run(fmt.Sprint(manual), func(t *testing.T) {
+			c := clusterWith(t, startedAtBoot(distributedApp(myappSpec)))
+			c.lost = true
+			c.bootAll()
+			for _, n := range c.nodes {
+				n.step(machine.Viewed{View: policy.View{Lost: "no majority"}})
+			}
+			if manual {
+				c.starts("n1", "n2", "n3")
+			}
+			c.run(time.Minute)
+			c.lost = false
+			for _, n := range c.nodes {
+				n.snapshot()
+			}
+			c.run(10 * time.Minute)
+			c.starts("n1")
+			c.wantCopies(1)
+		})
+	}
+}
+
+// An operator repeats a stop while there is no quorum.
+func TestStopsThatAreGivenUpChangeNothing(t *testing.T) {
+	for _, stops := range []int{1, 2} {
+		t.Run(fmt.Sprint(stops), func(t *testing.T) {
+			c := threeNodes(t, often, "n1", "n2", "n3")
+			c.lost = true
+			c.run(10 * time.Second)
+			for range stops {
+				c.stopAll()
+			}
+			c.run(time.Minute)
+			c.lost = false
+			c.run(10 * time.Minute)
+			c.wantCopies(1)
+		})
 	}
 }

@@ -4,6 +4,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/machine"
 	"github.com/regent/regent/policy/node"
 )
@@ -74,5 +75,22 @@ func TestAnotherDigestOfTheSame(t *testing.T) {
 				}
 			}
 		})
+	}
+}
+
+// An older node applies a specification.
+func TestApplyKeepsNewerFields(t *testing.T) {
+	c := clusterWith(t, distributedApp(baseSpec), distributedApp(myappSpec))
+	c.bootAll()
+	rec := *c.cells[policy.ConfigKey()].Config
+	rec.Specs = []policy.Spec{baseSpec, myappSpec}
+	rec.Specs[0].Extra = `{"health":"x"}`
+	rec.Applied, rec.Digest = true, "newer"
+	c.rev++
+	c.put(policy.Cell{Key: policy.ConfigKey(), Config: &rec})
+	c.run(time.Second)
+	c.applyAt("n1", baseSpec, specOf("myapp", "n2", "n1"))
+	if c.cells[policy.ConfigKey()].Config.Specs[0].Extra == "" {
+		t.Error("the unknown field of the untouched app is gone")
 	}
 }

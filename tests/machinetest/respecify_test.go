@@ -6,6 +6,7 @@ import (
 
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/machine"
+	"github.com/regent/regent/policy/node"
 )
 
 // listed makes a cluster of n1, n2 and n3, with one app that has this list.
@@ -119,4 +120,55 @@ func TestApplyMovesNothing(t *testing.T) {
 			}
 		})
 	}
+}
+
+// The app is local in the files, and distributed in the applied specification. The power fails.
+func TestOldFilesKeepTheStart(t *testing.T) {
+	c := clusterWith(t, distributedApp(baseSpec), startedAtBoot(localApp))
+	c.bootAll()
+	c.stopAll()
+	c.applyAt("n1", baseSpec, myappSpec)
+	c.starts("n1", "n2", "n3")
+	c.runsOn(t, "n1")
+	c.powerOff()
+	c.bootAll()
+	c.run(10 * time.Minute)
+	c.wantCopies(1)
+}
+
+// The old files still have the app. The nodes read the applied specification in their barrier.
+func TestRemovedAppStaysRemoved(t *testing.T) {
+	c := clusterWith(t, distributedApp(baseSpec), startedAtBoot(distributedApp(myappSpec)))
+	c.sync = machine.Sync{Optional: []node.Name{"n1@h", "n2@h", "n3@h"}, Timeout: policy.Timeout(5 * time.Second), Defined: true}
+	c.bootAll()
+	c.stopAll()
+	c.applyAt("n1", baseSpec)
+	c.wantCopies(0)
+	c.powerOff()
+	c.node("n1").boot()
+	c.node("n2").boot()
+	c.run(2 * time.Second)
+	c.node("n3").boot()
+	c.run(time.Minute)
+	c.stopAll()
+	c.wantCopies(0)
+}
+
+// The app is local in the files, and load/2 has made it distributed. The nodes restart one by one.
+func TestLoadedAppKeepsTheStart(t *testing.T) {
+	c := clusterWith(t, distributedApp(baseSpec), localApp)
+	c.bootAll()
+	my := myappSpec
+	c.node("n1").call(machine.Command{Verb: machine.VerbLoad, App: "myapp", Spec: &my})
+	c.run(time.Second)
+	c.starts("n1", "n2", "n3")
+	c.runsOn(t, "n1")
+	c.apps[1].Start = true
+	for _, n := range c.nodes {
+		n.call(machine.Command{Verb: machine.VerbShutdown})
+		c.run(time.Second)
+		n.boot()
+		c.run(time.Minute)
+	}
+	c.wantCopies(1)
 }

@@ -255,3 +255,39 @@ func TestOldNodeMeetsANewCluster(t *testing.T) {
 		t.Errorf("the new app runs on %v", on)
 	}
 }
+
+// The older node n2 can't read the record of a, and does not count a for n1. So n1 and n2 choose each
+// other for myapp.
+func TestEqualsThatCountDifferently(t *testing.T) {
+	c := clusterWith(t, startedAtBoot(distributedApp(specOf("a", "n1"))), startedAtBoot(distributedApp(specOf("myapp", "n3", "n1+n2"))))
+	c.bootAll()
+	c.wantCopies(1)
+	key := policy.AppKey("a")
+	cell := c.cells[key]
+	c.rev++
+	cell.Rev = c.rev
+	c.cells[key] = cell
+	for _, n := range c.nodes {
+		seen := cell
+		if n.name == "n2@h" {
+			seen = policy.Cell{Key: key, Rev: c.rev, Newer: true}
+		}
+		n.later(machine.Viewed{View: policy.View{Identity: c.identity, Seq: c.rev, Cells: []policy.Cell{seen}}})
+	}
+	c.run(time.Second)
+	c.node("n3").kill()
+	c.run(10 * time.Minute)
+	c.wantCopies(1)
+}
+
+// Somebody has purged the session record of a dead owner.
+func TestOwnerWithoutASessionRecord(t *testing.T) {
+	c := clusterWith(t, startedAtBoot(distributedApp(myappSpec)))
+	c.bootAll()
+	c.powerOff()
+	delete(c.cells, policy.NodeKey("n1@h"))
+	c.node("n2").boot()
+	c.node("n3").boot()
+	c.run(10 * time.Minute)
+	c.wantCopies(1)
+}

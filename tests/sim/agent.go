@@ -37,9 +37,10 @@ type agent struct {
 	disk    machine.Memory
 	writing *diskWrite
 	view    view
-	beat    machine.Beat      // the latest full heartbeat
-	renewal machine.RequestID // the latest write, if it was a renewal; for traces
-	told    []bool            // by app: start was called here in this calm
+	beat    machine.Beat       // the latest full heartbeat
+	renewal machine.RequestID  // the latest write, if it was a renewal; for traces
+	told    []bool             // by app: start was called here in this calm
+	stops   map[policy.App]int // stop commands in this life that the node has not given up
 
 	frozen   bool // the agent process executes nothing
 	paused   bool // only the agent is stopped; its apps still run
@@ -77,6 +78,7 @@ func (w *World) boot(a *agent) {
 	a.life = checkers.Life(len(w.lives) - 1)
 	w.lifeOf[nonce] = a.life
 	a.tickAt, a.writing, a.beat, a.view = 0, nil, machine.Beat{}, view{}
+	a.stops = map[policy.App]int{}
 	a.told = make([]bool, len(w.Knobs.Specs))
 	w.check.Booted(a.life, a.name, nonce, a.lease, w.Knobs.Sync, a.disk.Longest)
 	if w.trace.on {
@@ -105,22 +107,25 @@ func (w *World) clearLeftovers(a *agent) bool {
 }
 
 func (w *World) config(a *agent, nonce policy.Nonce) machine.Config {
-	files := w.files()
+	files := w.files(w.round.faults && w.versions.happens(oldFilesChance))
 	return machine.Config{
 		Self: a.name, Agent: nonce, Host: a.host.id, PID: int(a.life), Started: uint64(a.life), UID: 1,
-		Lease: a.lease, Apps: w.appConfigs(a), Sync: w.Knobs.Sync, Digest: files.Digest, Specification: files,
+		Lease: a.lease, Apps: w.appConfigs(a, files), Sync: w.Knobs.Sync, Digest: files.Digest, Specification: files,
 		FirstBoot: w.Knobs.Nodes, Memory: a.disk, Version: "sim",
 		NewID: w.id,
 		Wall:  func() int64 { return (w.now + a.host.date).Milliseconds() },
 	}
 }
 
-// files is the specification in the nodes' files. After an apply the files hold the applied one.
-func (w *World) files() *policy.SpecRecord {
+// oldFilesChance is how often a node boots in a storm with the files that the cluster began with.
+const oldFilesChance = 0.3
+
+// files is the specification in a node's files: the applied one, or the first one if they are old.
+func (w *World) files(old bool) *policy.SpecRecord {
 	rec := w.store.register(policy.ConfigKey()).asOf(w.now).Config
 	files := &policy.SpecRecord{Digest: "first"}
 	for _, s := range w.Knobs.Specs {
-		if rec != nil && rec.Applied {
+		if rec != nil && rec.Applied && !old {
 			files.Digest, s = rec.Digest, new(*rec.Spec(s.App))
 			s.Changes = 0
 		}
@@ -129,9 +134,8 @@ func (w *World) files() *policy.SpecRecord {
 	return files
 }
 
-func (w *World) appConfigs(a *agent) []machine.AppConfig {
+func (w *World) appConfigs(a *agent, files *policy.SpecRecord) []machine.AppConfig {
 	var cs []machine.AppConfig
-	files := w.files()
 	for i, s := range w.Knobs.Specs {
 		s = files.Spec(s.App)
 		k := &w.Knobs.Apps[i]
@@ -391,6 +395,17 @@ func (w *World) diskDone(a *agent, d *diskWrite) {
 	w.step(a, machine.Remembered{Req: d.req, OK: ok})
 }
 
+// checkTakeover checks that no owner is asked to stop its app for a node whose disk may be broken.
+func (w *World) checkTakeover(a *agent, act machine.Write) {
+	if act.Op != machine.OpAsk || act.Write.Cell.App.Next.Command {
+		return
+	}
+	rec := act.Write.Cell.App
+	if !slices.ContainsFunc(a.disk.Apps, func(m machine.AppMemory) bool { return m.App == rec.App && m.Allotted > rec.High }) {
+		w.check.Fail("I6", "%s asks for %s without the next epoch on its disk", a.name, rec.App)
+	}
+}
+
 // prove checks the processes of another life on the same host.
 func (w *World) prove(a *agent, rec policy.SessionRecord) {
 	asked := a.life
@@ -402,8 +417,8 @@ func (w *World) prove(a *agent, rec policy.SessionRecord) {
 	})
 }
 
-// inquest does what manager/run/samehost does. It reports true only if the agent, its warden and
-// all its app processes are gone. If the agent is dead, it kills the rest, unless the warden is
+// inquest does what manager/run/samehost does. It reports true only if the agent and all its
+// app processes are gone. If the agent is dead, it kills the rest, unless the warden is
 // still in time to do that.
 func (w *World) inquest(a *agent, rec policy.SessionRecord) (gone bool) {
 	id := w.lifeOf[rec.Agent]
@@ -415,7 +430,7 @@ func (w *World) inquest(a *agent, rec policy.SessionRecord) (gone bool) {
 	if wd != nil && w.now-l.overAt <= a.lease.Renew {
 		return false
 	}
-	if wd != nil {
+	if wd != nil && wd.stopped {
 		w.dismiss(wd)
 	}
 	if l.runs == 0 {

@@ -141,9 +141,9 @@ func (w *World) boundOfAll() time.Duration {
 // settle waits as long as a healed cluster may take, and checks only then. A cluster that looks
 // settled earlier may still change.
 func (w *World) settle(how rest) {
-	began := w.now
+	began, behind := w.now, w.anyBehind()
 	w.waitForRest(how)
-	if w.overtaken(how, began) {
+	if how == restStart && behind || w.overtaken(how, began) {
 		for _, a := range w.agents {
 			clear(a.told)
 		}
@@ -156,6 +156,26 @@ func (w *World) settle(how rest) {
 	}
 	if how == restStart {
 		w.checkCalls()
+	}
+	w.checkBootStarts()
+}
+
+// anyBehind reports whether a node has not read the latest specification yet. For that node, a
+// start comes before the change, so the start moves nothing.
+func (w *World) anyBehind() bool {
+	rev := w.store.register(policy.ConfigKey()).asOf(w.now).Rev
+	return slices.ContainsFunc(w.agents, func(a *agent) bool { return a.life != 0 && a.beat.Spec < rev })
+}
+
+// checkBootStarts checks that only a stop ends what a node was told when it booted.
+func (w *World) checkBootStarts() {
+	for _, a := range w.agents {
+		for i, s := range w.Knobs.Specs {
+			told := w.Knobs.AutoStart[a.index][i] && !w.Knobs.lacks(a.name, i) && a.stops[s.App] == 0
+			if told && a.life != 0 && a.beat.Phase == machine.BeatUp && !appBeat(&a.beat, s.App).Started {
+				w.check.Fail("I5", "%s has forgotten that it was told to start %s when it booted", a.name, s.App)
+			}
+		}
 	}
 }
 

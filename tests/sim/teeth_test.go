@@ -289,6 +289,15 @@ var teeth = []tooth{
 	{name: "an older node writes anew what only a newer one may", by: `I[1358]|A1/A3|rule 9`, edits: []edit{
 		{fileMissing, "if !a.looked || a.newer {", "if !a.looked {"},
 	}},
+	{name: "a takeover begins before the disk has answered", by: `I6: .* on its disk`, edits: []edit{
+		{fileTakeover, "if m.reserveEpoch(a) {", "if true {"},
+	}},
+	{name: "a start by hand ends what the node was told at boot", by: `I5: .* has forgotten`, edits: []edit{
+		{"policy/machine/call.go", "c.Lasting || a.started && a.lasting", "c.Lasting"},
+	}},
+	{name: "a node that has just booted claims before it has heard the others", pkg: "tests/machinetest", by: "TestBootWaitsForHeartbeats", edits: []edit{
+		{fileClaim, "case m.awaitsFirstBeats(a):", "case false:"},
+	}},
 	{name: "a changed list moves a running app", by: `I6: .* by the lists applied`, edits: []edit{
 		{fileTakeover, "a.respecified() && !m.hasReturned(a) || ", ""},
 	}},

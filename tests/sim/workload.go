@@ -34,6 +34,9 @@ func (w *World) command(a *agent, c machine.Command) {
 	c.ID = machine.CallID(w.Stats.Commands)
 	alone := w.round.faults && w.work.happens(0.05)
 	w.calls[c.ID] = call{a, a.life, c.Verb, c.App, alone, w.now}
+	if c.Verb == machine.VerbStop {
+		a.stops[c.App]++
+	}
 	w.tell(a, 0, c)
 	if alone {
 		w.tell(a, w.work.upTo(2*time.Second), machine.Cancel{ID: c.ID})
@@ -42,8 +45,12 @@ func (w *World) command(a *agent, c machine.Command) {
 
 func (w *World) replied(a *agent, r machine.Reply) {
 	w.Stats.Replies++
-	if _, open := w.calls[r.ID]; !open {
+	c, open := w.calls[r.ID]
+	if !open {
 		w.check.Fail("reply", "%s answered call %d twice, or never asked", a.name, r.ID)
+	}
+	if c.verb == machine.VerbStop && r.Err != nil && r.Err.Kind == machine.RefuseGivenUp {
+		a.stops[c.app]--
 	}
 	delete(w.calls, r.ID)
 }

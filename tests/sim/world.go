@@ -346,6 +346,7 @@ func (w *World) perform(a *agent, act machine.Action) {
 	}
 	switch act := act.(type) {
 	case machine.Write:
+		w.checkTakeover(a, act)
 		w.send(a, act)
 	case machine.Read:
 		w.read(a, act)

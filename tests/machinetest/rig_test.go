@@ -1,0 +1,80 @@
+package machinetest
+
+import (
+	"fmt"
+	"testing"
+	"time"
+
+	"github.com/regent/regent/policy"
+	"github.com/regent/regent/policy/machine"
+)
+
+func specOf(app policy.App, list ...string) policy.Spec {
+	return policy.Spec{App: app, Takeover: policy.Exclusive, OnCrashLoop: policy.CrashNextNode, Groups: groupsOf(list)}
+}
+
+func distributedApp(s policy.Spec) machine.AppConfig {
+	return machine.AppConfig{App: s.App, Spec: &s, Defined: true, Type: policy.Temporary}
+}
+
+func clusterWith(t *testing.T, apps ...machine.AppConfig) *cluster {
+	c := newCluster(t, "n1@h", "n2@h", "n3@h")
+	c.keeps, c.apps = true, apps
+	return c
+}
+
+func (c *cluster) bootAll() {
+	for _, n := range c.nodes {
+		n.boot()
+	}
+	c.run(10 * time.Second)
+}
+
+func (c *cluster) powerOff() {
+	for _, n := range c.nodes {
+		n.kill()
+	}
+	c.run(10 * time.Second)
+}
+
+func (c *cluster) applyAt(at string, s ...policy.Spec) {
+	c.node(at).call(machine.Command{Verb: machine.VerbConfig, Apply: c.applied(s)})
+	c.run(time.Second)
+}
+
+func (c *cluster) stopAll() {
+	for _, n := range c.nodes {
+		n.call(machine.Command{Verb: machine.VerbStop, App: "myapp", All: true})
+	}
+	c.run(2 * time.Second)
+}
+
+func (c *cluster) wantCopies(count int) {
+	c.t.Helper()
+	if on := c.hosts("myapp"); len(on) != count {
+		c.failWithTrace(fmt.Sprintf("myapp runs on %v, want %d copies", on, count))
+	}
+}
+
+func (c *cluster) failWithTrace(s string) {
+	c.t.Helper()
+	for _, n := range c.nodes {
+		if n.m != nil {
+			for _, a := range n.m.Status().Apps {
+				if a.Name == "myapp" {
+					s += "\n" + string(n.name) + ": " + whyLine(a)
+				}
+			}
+		}
+	}
+	tr := c.trace.String()
+	c.t.Errorf("%s\n%s", s, tr[max(0, len(tr)-1000):])
+}
+
+var (
+	baseSpec  = specOf("base", "n1", "n2", "n3")
+	myappSpec = specOf("myapp", "n1", "n2", "n3")
+	localApp  = machine.AppConfig{App: "myapp", Defined: true, Type: policy.Temporary}
+)
+
+func startedAtBoot(a machine.AppConfig) machine.AppConfig { a.Start = true; return a }

@@ -87,6 +87,9 @@ func startLocked(ctx context.Context, o Options) (*Server, error) {
 		return nil, fmt.Errorf("configure server: %w", err)
 	}
 	chooseTiming(o.Lease, o.Logger)
+	if !tracingOff {
+		o.Logger.Warn("regent can't turn message tracing off in this version of nats-server: an app may be able to reach the streams of others")
+	}
 	ns, err := run(so, newBridge(o.Logger, o.Voters, o.OnRefusal))
 	if err != nil {
 		return nil, err

@@ -153,5 +153,8 @@ func (o *Options) openDataDir() (string, error) {
 	case err != nil:
 		return "", fmt.Errorf("data directory: %w", err)
 	}
+	if err := private.Parents(dir); err != nil {
+		o.Logger.Warn(err.Error(), "hint", private.ParentsHint)
+	}
 	return dir, nil
 }

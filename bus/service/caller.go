@@ -92,12 +92,16 @@ func (s *Service) subscribeLogins() error {
 // account.
 const requestInfo = "Nats-Request-Info"
 
-// hiddenMin is smaller than the shortest possible requestInfo header.
-const hiddenMin = 64 // bytes
+// traceHeader asks an external NATS for a trace. The server then rewrites the headers in a way that
+// lets a client replace requestInfo. Afterwards the message ends with this header.
+const traceHeader = "Nats-Trace-Dest"
+
+// hiddenMin is the length of the shortest header that a server adds.
+const hiddenMin = len(traceHeader + ": trace disabled\r\n")
 
 // slackMax is how many bytes too much nats.Msg.Size can count for the first and the last header
-// line.
-const slackMax = 26
+// line, unless the first one has a status.
+const slackMax = 4
 
 // askerOf reads who sent a request. The server adds its header to the headers of the client. The
 // server and the client library read malformed headers differently. So a client could hide the
@@ -120,7 +124,8 @@ func (s *Service) askerOf(m *nats.Msg) Asker {
 	for _, values := range m.Header {
 		most -= 2 * len(values) // the library counts a blank and a CR for each value, which may be missing in the message
 	}
-	if len(said) != 1 || m.Size() >= most+hiddenMin || json.Unmarshal([]byte(said[0]), &info) != nil {
+	unusual := len(m.Header[traceHeader])+len(m.Header["Status"]) > 0
+	if unusual || len(said) != 1 || m.Size() >= most+hiddenMin || json.Unmarshal([]byte(said[0]), &info) != nil {
 		return a
 	}
 	a.Name, a.From = info.Name, info.Host

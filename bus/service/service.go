@@ -2,6 +2,7 @@ package service
 
 import (
 	"context"
+	"crypto/sha256"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -171,9 +172,6 @@ func (s *Service) config(session policy.Session) micro.Config {
 			MetaSession: string(session), MetaVersion: s.o.Version,
 		},
 		StatsHandler: s.stats,
-		ErrorHandler: func(_ micro.Service, err *micro.NATSError) {
-			s.o.Logger.Warn("service", "subject", err.Subject, "cause", err.Description)
-		},
 	}
 }
 
@@ -247,7 +245,7 @@ func (s *Service) accept(e *endpoint, data []byte, replyTo string, header nats.H
 		if len(name) > nameMax {
 			return badRequest(fmt.Sprintf("%s has more than %d bytes", headerRequest, nameMax))
 		}
-		r.name = who.Key + " " + e.verb.Name + " " + name
+		r.name = fmt.Sprintf("%s %s %s %x", who.Key, e.verb.Name, name, sha256.Sum256(data)) // other data is another command
 		a, do := s.attempts.begin(r.name, r.to, time.Now())
 		if a.done {
 			s.begin(func() { s.answer(e, r.to, a.reply, a.err) })

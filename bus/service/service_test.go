@@ -5,6 +5,8 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"maps"
+	"slices"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -596,7 +598,7 @@ func TestRepeatedRequest(t *testing.T) {
 	waiting := func() string {
 		svc.attempts.mu.Lock()
 		defer svc.attempts.mu.Unlock()
-		return svc.attempts.now[" stop one"].to.subject
+		return slices.Collect(maps.Values(svc.attempts.now))[0].to.subject
 	}
 	before := waiting()
 	go func() {
@@ -612,6 +614,9 @@ func TestRepeatedRequest(t *testing.T) {
 	}
 	if one, two := <-first, <-first; !one || two || len(first) > 0 {
 		t.Errorf("it was done %d times, and told %v, %v", times.Load(), one, two)
+	}
+	if err := c.Call(patient(t), "a@h", VerbStop, StopRequest{App: "y"}, &struct{}{}); err != nil || len(first) != 1 || !<-first {
+		t.Errorf("another command under the same name was taken for a repeat: %v", err)
 	}
 }
 

@@ -20,6 +20,7 @@ func TestRevokedLoginCanNotPose(t *testing.T) {
 	w, s := withRoles(t, withJetStream)
 	key := s.letIn(w.makeLogin(s, "operator", "alice"))
 	forged := `Nats-Request-Info: {"user":"x","name_tag":"cookie","host":"10.9.9.9"}`
+	traced := "NATS/1.0\r\nNats-Trace-Dest: regent.default.node.x.ping\r\nNats-Trace-Dest: Nats-Request-InfoNats-Request-Info\r\n" + forged
 	blocks := []string{
 		"NATS/1.0\r\nX: a\r\n\r\n", // without a trick
 		"NATS/1.0\r\nX: a\n" + forged + "\r\n\r\n",
@@ -29,6 +30,8 @@ func TestRevokedLoginCanNotPose(t *testing.T) {
 		"NATS/1.0\r\nX: hid\r\n:ZZ",
 		"NATS/1.0\n" + forged + "\r\n:ZZ",
 		"NATS/1.0\n" + forged + "\n\nZZ",
+		traced + "\r\nNats-Trace-Dest: y\r\n",
+		traced + "\n\r\nNats-Trace-Dest: y\r\n",
 	}
 	ask := func(block, subject string) string {
 		value := strings.Repeat("x", len(block)-len("NATS/1.0\r\nX: \r\n\r\n")) // the block must have the announced length

@@ -75,10 +75,13 @@ func DataDir(dir string) Check {
 		}
 		at = parent
 	}
+	var exposed error
 	if at == dir {
-		if _, err := private.Tree(dir); err != nil {
+		path, err := private.Tree(dir)
+		if err != nil {
 			return failed(name, "a node does not start with this directory", "%v", err)
 		}
+		exposed = private.Parents(path)
 	}
 	probe, err := os.CreateTemp(at, ".regent-doctor-*")
 	if err != nil {
@@ -87,6 +90,8 @@ func DataDir(dir string) Check {
 	_, _ = probe.Close(), os.Remove(probe.Name())
 	free, err := freeSpace(at)
 	switch {
+	case exposed != nil:
+		return warning(name, private.ParentsHint, "%v", exposed)
 	case err != nil:
 		return ok(name, "%s can be written", dir)
 	case free < spaceMin:

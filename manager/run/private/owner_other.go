@@ -8,3 +8,5 @@ import "io/fs"
 const hasOwner = false
 
 func checkOwner(string, fs.FileInfo) error { return nil }
+
+func ownedByRoot(fs.FileInfo) bool { return false }

@@ -20,3 +20,8 @@ func checkOwner(path string, info fs.FileInfo) error {
 	}
 	return nil
 }
+
+func ownedByRoot(info fs.FileInfo) bool {
+	st, ok := info.Sys().(*syscall.Stat_t)
+	return ok && st.Uid == 0
+}

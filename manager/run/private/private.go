@@ -96,6 +96,26 @@ func Tree(dir string) (string, error) {
 	})
 }
 
+// Parents returns an error if another user than this one or root can replace dir by a directory of
+// their own. dir is a result of Tree.
+func Parents(dir string) error {
+	for parent := dir; hasOwner && parent != filepath.Dir(parent); {
+		parent = filepath.Dir(parent)
+		info, err := os.Stat(parent)
+		if err != nil {
+			return err
+		}
+		open := info.Mode()&writable != 0 && info.Mode()&fs.ModeSticky == 0
+		if open || checkOwner(parent, info) != nil && !ownedByRoot(info) {
+			return fmt.Errorf("other users can write to %s, so they can replace %s", parent, dir)
+		}
+	}
+	return nil
+}
+
+// ParentsHint says what to do about an error of Parents.
+const ParentsHint = "choose a --data below directories that only root or this user can write to"
+
 // check returns an error if the file belongs to another user, or if others have one of these
 // rights.
 func check(path string, info fs.FileInfo, rights fs.FileMode) error {

@@ -7,6 +7,7 @@ import (
 	"io"
 	"os"
 	"path/filepath"
+	"strings"
 	"syscall"
 	"testing"
 )
@@ -124,5 +125,22 @@ func TestTreeBehindALink(t *testing.T) {
 	must(t, os.Lchown(link, another, -1))
 	if _, err := Tree(link); !errors.Is(err, ErrUnsafe) {
 		t.Errorf("the link of another user: %v", err)
+	}
+}
+
+func TestParents(t *testing.T) {
+	d, _ := newTree(t)
+	named := func() bool {
+		err := Parents(d + "/sub")
+		return err != nil && strings.Contains(err.Error(), d+",")
+	}
+	for mode, want := range map[os.FileMode]bool{0o755: false, 0o775: true, 0o777 | os.ModeSticky: false} {
+		if must(t, os.Chmod(d, mode)); named() != want {
+			t.Errorf("a parent with mode %v is named: %t", mode, !want)
+		}
+	}
+	needRoot(t)
+	if must(t, os.Chmod(d, 0o755), os.Chown(d, another, -1)); !named() {
+		t.Error("a parent of another user is not named")
 	}
 }

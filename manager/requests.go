@@ -135,6 +135,7 @@ func (p *parts) serve(ctx context.Context) error {
 	s, err := service.Start(service.Options{
 		Conn: conn.NATS(), Cluster: bus.Cluster(n.opts.Cluster), Node: n.plan.self,
 		Version: n.opts.Version, Control: control{n, p.people, p.view, &sharedStatus{}}, Logger: n.log,
+		CanWrite: p.canWrite,
 	})
 	if err != nil {
 		return err
@@ -142,6 +143,12 @@ func (p *parts) serve(ctx context.Context) error {
 	p.service = s
 	p.stops = append(p.stops, func() { _ = s.Stop() })
 	return nil
+}
+
+// canWrite reports whether the store has acknowledged one of the last two renewals of the lease.
+func (p *parts) canWrite() bool {
+	st, lease := p.agent.Status(), p.node.plan.lease
+	return st.Session != "" && st.Fence.Sub(clock{}.Now()) > lease.Fence()-2*lease.Renew
 }
 
 // watchStatus publishes the node's current session in the metadata of its NATS service. It also

@@ -83,7 +83,7 @@ func (s *Service) subscribeLogins() error {
 		if err != nil {
 			return fmt.Errorf("answer %s to people: %w", e.verb.Name, err)
 		}
-		s.loginSubs = append(s.loginSubs, sub)
+		s.subs = append(s.subs, sub)
 	}
 	return nil
 }

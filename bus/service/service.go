@@ -59,6 +59,9 @@ type Options struct {
 	Verbs   []Verb // nil: Verbs()
 	Control Control
 	Logger  *slog.Logger // nil: no log
+
+	// CanWrite reports whether the node can write the records now. nil: it always can.
+	CanWrite func() bool
 }
 
 // Service is the service of one node.
@@ -67,15 +70,16 @@ type Service struct {
 	endpoints []*endpoint
 	asked     counter
 	attempts  attempts
+	waiters   sync.Map // *waiter by headerRequest
 
 	ctx  context.Context // context of all requests; ends with Stop
 	end  context.CancelCauseFunc
 	work sync.WaitGroup // running requests
 
-	mu        sync.Mutex
-	stopped   bool
-	running   micro.Service
-	loginSubs []*nats.Subscription
+	mu      sync.Mutex
+	stopped bool
+	running micro.Service
+	subs    []*nats.Subscription
 }
 
 // endpoint is one verb of the service.
@@ -142,7 +146,7 @@ func Start(o Options) (*Service, error) {
 		return nil, err
 	}
 	s.running = running
-	if err := s.subscribeLogins(); err != nil {
+	if err := errors.Join(s.subscribeLogins(), s.subscribeSigns()); err != nil {
 		return nil, errors.Join(err, s.Stop())
 	}
 	return s, nil
@@ -203,7 +207,7 @@ func (s *Service) Stop() error {
 	s.mu.Lock()
 	s.stopped = true
 	err := s.running.Stop()
-	for _, sub := range s.loginSubs {
+	for _, sub := range s.subs {
 		_ = sub.Unsubscribe() // fails only if the connection is gone
 	}
 	s.mu.Unlock()
@@ -246,6 +250,7 @@ func (s *Service) accept(e *endpoint, data []byte, replyTo string, header nats.H
 			return badRequest(fmt.Sprintf("%s has more than %d bytes", headerRequest, nameMax))
 		}
 		r.name = fmt.Sprintf("%s %s %s %x", who.Key, e.verb.Name, name, sha256.Sum256(data)) // other data is another command
+		r.given = name
 		a, do := s.attempts.begin(r.name, r.to, time.Now())
 		if a.done {
 			s.begin(func() { s.answer(e, r.to, a.reply, a.err) })
@@ -267,11 +272,12 @@ func (s *Service) accept(e *endpoint, data []byte, replyTo string, header nats.H
 
 // request is a request that is running.
 type request struct {
-	e    *endpoint
-	data []byte
-	who  Asker
-	to   address
-	name string // from headerRequest; may be empty
+	e     *endpoint
+	data  []byte
+	who   Asker
+	to    address
+	given string // headerRequest; may be empty
+	name  string // given, with the sender and the content
 }
 
 // begin runs work on a goroutine that Stop waits for. It returns false if the service has stopped.
@@ -289,6 +295,9 @@ func (s *Service) do(r request) {
 	ctx := context.WithValue(s.ctx, askerKey{}, r.who)
 	if r.name != "" {
 		ctx = context.WithValue(ctx, firstKey{}, func() bool { return s.attempts.note(r.name) })
+		var done func()
+		ctx, done = s.whileCallerWaits(ctx, r.given)
+		defer done()
 	}
 	reply, err := s.o.Control.Do(ctx, r.e.verb.Name, normal(r.data))
 	if err != nil && s.ctx.Err() != nil {

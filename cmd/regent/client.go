@@ -186,6 +186,8 @@ func (c *client) persist(ctx context.Context, n node.Name, verb string, request,
 	unanswered := false
 	svc := *c.svc
 	svc.Request = uuid.NewString()
+	leave := svc.Wait(n)
+	defer func() { leave(ctx.Err() == nil) }()
 	for {
 		attempt, cancel := context.WithTimeout(ctx, answerMax)
 		err := svc.Call(attempt, n, verb, request, reply)
@@ -206,6 +208,8 @@ func (c *client) persist(ctx context.Context, n node.Name, verb string, request,
 			return err
 		case time.Since(begun) > quorumMax:
 			return fmt.Errorf("%w (%w)", errNoQuorum, err)
+		default:
+			unanswered = true // the node may have written the command before it gave up
 		}
 		if !pause(ctx, againPause) {
 			return context.Cause(ctx)
@@ -285,13 +289,13 @@ func commandError(n node.Name, verb string, err error) error {
 	case codeOf(err) == service.CodeUnknown && strings.HasPrefix(err.Error(), string(machine.RefuseNotLoaded)):
 		e.Hint = hintNotLoaded
 	case errors.Is(err, errTimeout), errors.Is(err, context.Canceled):
-		e.Hint = "the cluster may still do it. Run: regent status"
+		e.Hint = "if the cluster has begun with it, it goes on. Run: regent status"
 	}
 	return e
 }
 
 // hintNotLoaded is the hint for an app that no configuration has (B-26).
-const hintNotLoaded = "no configuration file has this app. To list the apps, run: regent apps"
+const hintNotLoaded = "the cluster's configuration does not have this app. To list the apps, run: regent apps"
 
 // pause returns false if ctx ends first.
 func pause(ctx context.Context, d time.Duration) bool {

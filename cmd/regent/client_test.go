@@ -359,7 +359,7 @@ func TestTimeoutSaysWhetherThereWasAQuorum(t *testing.T) {
 	c := startCluster(t, "node1@lxw")
 	c.answer = func(node.Name, string, policy.App) error { return errBlocks }
 	code, _, errOut := c.regent(t, "start", "myapp", "--on", "node1@lxw", "--timeout", "300ms")
-	if code != 1 || !strings.HasPrefix(errOut, "regent: start on node1@lxw: not done in time (300ms)\nhint: the cluster may still do it") {
+	if code != 1 || !strings.HasPrefix(errOut, "regent: start on node1@lxw: not done in time (300ms)\nhint: if the cluster has begun with it, it goes on") {
 		t.Errorf("with a quorum: exit %d, %q", code, errOut)
 	}
 	c.quorum = false

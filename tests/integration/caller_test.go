@@ -1,0 +1,54 @@
+//go:build linux
+
+package integration
+
+import (
+	"strings"
+	"syscall"
+	"testing"
+
+	"github.com/regent/regent/manager"
+	"github.com/regent/regent/policy/machine"
+)
+
+// Somebody gives a command while there is no quorum, and ends it. Soon the quorum returns. The
+// command must not take effect then.
+func TestCommandEndsWithItsProcess(t *testing.T) {
+	t.Parallel()
+	m := newHost(t)
+	clients := m.configure("three.yaml", threeOnes+sleeper, three...)
+	m.write("other.yaml", strings.Replace(m.read("three.yaml"), "timeout: 2s", "timeout: 1s", 1))
+	nodes := map[string]*process{}
+	for _, n := range three {
+		nodes[n] = m.begin("node", "--sname", n, "--config", "three.yaml", "--data", "data-"+n, "--start", "myapp")
+	}
+	at := clients["node1@lxw"]
+	m.until("all can run the app", at, canTakeOver)
+	m.until("the app runs", at, func(d manager.ClusterStatus) bool { return d.Apps[0].Node == "node1@lxw" })
+	m.client(at).complete(three...)
+	nodes["node2@lxw"].terminate()
+	nodes["node3@lxw"].terminate()
+	node1 := nodes["node1@lxw"]
+	node1.says("fenced")
+
+	for _, c := range []struct {
+		args           []string
+		sig            syscall.Signal
+		given, dropped string
+	}{
+		{[]string{"stop", "myapp", "--all"}, syscall.SIGKILL, "stop everywhere", "msg=command"},
+		{[]string{"config", "apply", "other.yaml"}, syscall.SIGINT, `detail="config`, "msg=config"},
+	} {
+		caller := m.begin(append(c.args, "--server", "tls://"+at)...)
+		node1.says(c.given)
+		signal(t, c.sig, caller.cmd.Process.Pid)
+		node1.says(c.dropped, "whoever gave the command has gone away")
+	}
+
+	m.begin("node", "--sname", "node2@lxw", "--config", "three.yaml", "--data", "data-node2@lxw")
+	m.begin("node", "--sname", "node3@lxw", "--config", "three.yaml", "--data", "data-node3@lxw")
+	m.until("the app runs again, with its old Timeout", at, func(d manager.ClusterStatus) bool {
+		a := d.Apps[0]
+		return a.State == machine.AppRunning && a.Epoch > 1 && *a.TimeoutMS == 2000
+	})
+}

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"time"
 
 	"github.com/nats-io/nats-server/v2/server"
 )
@@ -41,6 +42,22 @@ func (s *Server) Refetch(ctx context.Context, stream string, safe func() bool) e
 	removed := s.removeCopy(stream, group)
 	return errors.Join(s.startJetStream(), removed)
 }
+
+// Reopen restarts JetStream with the files that are on the disk, and removes none. A server whose
+// files were deleted can't vote any more until it does this.
+func (s *Server) Reopen() error {
+	s.reconfiguring.Lock()
+	defer s.reconfiguring.Unlock()
+	if err := s.nats.ShutdownJetStream(); err != nil {
+		return fmt.Errorf("stop JetStream: %w", err)
+	}
+	time.Sleep(raftStop)
+	return s.startJetStream()
+}
+
+// raftStop is time for the raft groups to close their files. ShutdownJetStream does not wait for
+// all of them.
+const raftStop = 200 * time.Millisecond
 
 func (s *Server) startJetStream() error {
 	if err := s.nats.EnableJetStream(&server.JetStreamConfig{StoreDir: s.options.DataDir, MaxStore: diskMax}); err != nil {

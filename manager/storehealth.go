@@ -101,6 +101,7 @@ const (
 	reviveEvery  = 5 * time.Second  // between two attempts to restart JetStream
 	refetchEvery = 10 * time.Minute // copying stops JetStream; a broken disk must not cause that all the time
 	answerMax    = time.Second      // for the answer of another voter about its copy
+	removedMax   = 10 * time.Second // how long a voter without files waits for the others to be complete
 	lostMax      = 3                // how many lost records a status names
 )
 
@@ -121,6 +122,7 @@ type repair struct {
 	revived   time.Time
 	swept     bool
 	removed   bool // somebody has deleted files of this copy
+	removedAt time.Time
 }
 
 func (p *parts) repairCopy(ctx context.Context) (wait func()) {
@@ -148,7 +150,7 @@ func (r *repair) revive() {
 	}
 	r.revived = time.Now()
 	if removed, err := r.server.RestoreMarker(); removed {
-		r.removed, r.next = true, time.Time{}
+		r.removed, r.removedAt, r.next = true, time.Now(), time.Time{}
 		r.node.log.Error("somebody has removed files of this node's data directory", "err", err)
 	}
 	if err := r.server.RestartJetStream(); err != nil {
@@ -162,6 +164,10 @@ func (r *repair) setFault(why string) { r.node.copy.fault.Store(&why) }
 func (r *repair) checkCopy(ctx context.Context, records *kv.Store) {
 	if leader := r.server.StreamLeader(records.Stream()); leader != r.leader {
 		r.leader, r.next = leader, time.Time{}
+	}
+	if r.removed && time.Since(r.removedAt) > removedMax && len(r.server.Missing()) == 0 {
+		r.reopen()
+		return
 	}
 	if r.removed {
 		r.damaged("somebody has removed its files")
@@ -277,6 +283,14 @@ func (r *repair) refetch(ctx context.Context, records *kv.Store) {
 		r.node.log.Error("the node could not copy the records again", "err", err)
 		return
 	}
+	r.damage, r.removed = "", false
+	r.setFault(notCompared)
+}
+
+// reopen ends the wait of a voter whose files are gone, although another voter is incomplete too.
+// Two such voters would wait for each other for ever. No copy on a disk is lost by this.
+func (r *repair) reopen() {
+	r.node.log.Warn("this node restarts JetStream without its removed files", "err", r.server.Reopen())
 	r.damage, r.removed = "", false
 	r.setFault(notCompared)
 }

@@ -268,7 +268,12 @@ func TestDamagedLeader(t *testing.T) {
 
 // TestRemovedCopy: somebody deletes the files of a running voter. It fetches them again from the
 // others.
-func TestRemovedCopy(t *testing.T) {
+func TestRemovedCopy(t *testing.T) { removeCopies(t, "node2") }
+
+// Two voters whose files are gone must not wait for each other.
+func TestTwoRemovedCopies(t *testing.T) { removeCopies(t, "node1", "node2") }
+
+func removeCopies(t *testing.T, of ...string) {
 	embeddedtest.RestartsJetStream(t)
 	t.Parallel()
 	c := newCluster(t)
@@ -288,8 +293,8 @@ func TestRemovedCopy(t *testing.T) {
 	}
 	c.eventually("complete copies", complete)
 	files := filepath.Join(c.dir, "node2", "nats")
-	if err := os.RemoveAll(files); err != nil {
-		t.Fatal(err)
+	for _, name := range of {
+		c.eventually("the files are gone", func() bool { return os.RemoveAll(filepath.Join(c.dir, name, "nats")) == nil })
 	}
 	c.eventually("node2 says it", func() bool { return strings.Contains(behind("node2"), "removed its files") })
 	c.eventually("complete copies again", complete)

@@ -87,7 +87,7 @@ func (s *Store) restoreValue(ctx context.Context, e Entry, plan bool) (Restored,
 	case err != nil:
 		return Restored{}, err
 	case value != nil:
-		return Restored{Key: e.Key, What: "skipped: the cluster has one"}, nil
+		return Restored{Key: e.Key, What: "skipped: the cluster has one", Warning: otherSpecs(e, value)}, nil
 	case plan:
 		return Restored{Key: e.Key, Changed: true, What: "written"}, nil
 	}
@@ -99,6 +99,30 @@ func (s *Store) restoreValue(ctx context.Context, e Entry, plan bool) (Restored,
 		return Restored{Key: e.Key, What: "skipped: the cluster has one"}, nil
 	}
 	return Restored{}, err
+}
+
+// otherSpecs returns a warning if the entry is a specification, and the cluster's differs from it.
+// Restore can't know which of the two is wanted.
+func otherSpecs(e Entry, current []byte) string {
+	key := policy.ConfigKey()
+	if e.Key != key.String() {
+		return ""
+	}
+	old, now := decode(key, e.Revision, e.Value).Config, decode(key, e.Revision, current).Config
+	if old == nil || now == nil {
+		return ""
+	}
+	var other []string
+	for _, was := range old.Effective() {
+		if is := now.Spec(was.App); is == nil || is.Canonical() != was.Canonical() {
+			other = append(other, was.Term())
+		}
+	}
+	if len(other) == 0 {
+		return ""
+	}
+	return "the cluster keeps its own lists and rules. The backup has others: " + strings.Join(other, ", ") +
+		". To use them, write them into the configuration. Then run: regent config apply FILE"
 }
 
 // restoreLogins adds the logins of the backup. A login that was revoked in the backup becomes

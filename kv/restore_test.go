@@ -2,6 +2,7 @@ package kv_test
 
 import (
 	"slices"
+	"strings"
 	"testing"
 
 	"github.com/google/uuid"
@@ -11,6 +12,7 @@ import (
 	"github.com/regent/regent/kv"
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/access"
+	"github.com/regent/regent/policy/node"
 )
 
 // Entries of one bucket are restored into another: records of apps without an
@@ -120,5 +122,24 @@ func TestGrow(t *testing.T) {
 	}
 	if _, err := tryOpen(t, nc, patience, kv.Options{Replicas: 1}); err == nil {
 		t.Error("a bucket with more replicas than voters was taken")
+	}
+}
+
+func TestRestoreNamesOtherLists(t *testing.T) {
+	with := func(n node.Name) *kv.Store {
+		s := open(t, connect(t, []*server.Server{startServer(t)}))
+		spec := policy.Spec{App: "db", Takeover: policy.Exclusive, OnCrashLoop: policy.CrashStop, Groups: [][]node.Name{{n}}}
+		put(t, s, policy.Write{ID: "1", Cell: policy.Cell{Key: policy.ConfigKey(), Config: &policy.SpecRecord{Node: n, Digest: string(n), Specs: []policy.Spec{spec}}}})
+		return s
+	}
+	entries, err := with("n3@h").Entries(t.Context())
+	if err != nil {
+		t.Fatal(err)
+	}
+	for n, warns := range map[node.Name]bool{"n1@h": true, "n3@h": false} {
+		got, err := with(n).Restore(t.Context(), entries, false)
+		if err != nil || len(got) != 1 || strings.Contains(got[0].Warning, "n3@h") != warns {
+			t.Errorf("the cluster has db on %s: %+v, %v", n, got, err)
+		}
 	}
 }

@@ -124,9 +124,10 @@ func newRestore() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "restore FILE",
 		Short: "Bring back records from a backup, without ever lowering an epoch",
-		Long: `Writes the records that the backup has and the cluster has lost: those of apps, permissions
-that last, and the specification. It also adds logins and revocations. The nodes must run. Restore
-before you start the apps.
+		Long: `Writes the records that the backup has and the cluster has lost: the epochs of apps, and
+permissions given with --persist. It also adds logins and revocations. The cluster keeps its own
+lists of nodes; the command warns if the backup has others. The nodes must run. Restore before you
+start the apps.
 
 The command never undoes anything newer. An app that has a record stays where it is, and the
 higher of both epochs counts. Sessions are not restored: each belongs to one run of a node.`,

@@ -57,6 +57,7 @@ type beat struct {
 	Full   bool   `json:"full,omitempty"`
 
 	Digest  string    `json:"digest,omitempty"`
+	Files   string    `json:"files,omitempty"`
 	Spec    uint64    `json:"spec,omitempty"`
 	Version string    `json:"version,omitempty"`
 	Since   string    `json:"since,omitempty"`
@@ -174,7 +175,7 @@ func toWire(b machine.Beat) beat {
 	if !b.Full {
 		return w
 	}
-	w.Digest, w.Spec, w.Version, w.Since = b.Digest, uint64(b.Spec), b.Version, formatTime(b.Since)
+	w.Digest, w.Files, w.Spec, w.Version, w.Since = b.Digest, b.Files, uint64(b.Spec), b.Version, formatTime(b.Since)
 	w.Bucket, w.Memory, w.Vouches = string(b.Identity), b.Memory, b.Vouches
 	for _, a := range b.Apps {
 		w.Apps = append(w.Apps, appBeat{
@@ -228,6 +229,7 @@ func phase(s string) machine.BeatPhase {
 
 // fillFull adds the fields that only a full heartbeat has.
 func fillFull(b *machine.Beat, w beat) {
+	b.Files = label(w.Files, labelMax)
 	b.Digest, b.Version, b.Identity = label(w.Digest, labelMax), label(w.Version, labelMax), policy.Identity(label(w.Bucket, labelMax))
 	b.Spec, b.Since, b.Seq = policy.Revision(w.Spec), parseTime(w.Since), policy.Revision(w.Seq)
 	b.Memory, b.Vouches = w.Memory, w.Vouches

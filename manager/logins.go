@@ -54,7 +54,7 @@ func openPeople(dir string, log *slog.Logger, servers func() access.Servers) (*p
 		err = json.Unmarshal(raw, &p.logins)
 	}
 	if err != nil {
-		return nil, fmt.Errorf("%s can't be read, and without it the node might let in somebody whose login was revoked: %w", p.path, err)
+		return nil, fmt.Errorf("%s can't be read, and without it the node might let in somebody whose login was revoked: %w. Copy this file from another node", p.path, err)
 	}
 	p.kept, p.refused = p.logins, p.logins.RevokedKeys()
 	return p, nil

@@ -208,6 +208,13 @@ func printApps(w io.Writer, apps []status.App) error {
 		if a.Error != "" {
 			fmt.Fprintf(w, "%s: %s\n", a.Name, oneLine(a.Error))
 		}
+		for _, standby := range a.UnableStandbys() {
+			switch standby.Standing {
+			case machine.StandingAbsent, machine.StandingUnstarted, machine.StandingDenied: // the table marks these
+			default:
+				fmt.Fprintf(w, "%s: %s\n", a.Name, oneLine(standby.Text))
+			}
+		}
 	}
 	return nil
 }

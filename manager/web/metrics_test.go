@@ -25,7 +25,7 @@ func status() *machine.Status {
 		Nodes: []machine.NodeStatus{{Name: "n1@h", State: machine.NodeUp}, {Name: "n2@h", State: machine.NodeUp}, {Name: "n3@h", State: machine.NodeDown}},
 		Apps: []machine.AppStatus{
 			{Name: "here", State: machine.AppRunning, Node: "n1@h", Epoch: 7},
-			{Name: "there", State: machine.AppRunning, Node: "n2@h", Epoch: 9},
+			{Name: "there", State: machine.AppRunning, Node: "n2@h", Epoch: 9, Verdicts: []machine.Verdict{{Node: "n3@h", Standing: machine.StandingAbsent}}},
 			{Name: "local", State: machine.AppRunning, Local: true, RunningOn: []node.Name{"n1@h"}},
 		},
 	}

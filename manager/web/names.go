@@ -25,6 +25,7 @@ const (
 	nameAppRunning     = "regent_app_running"
 	nameAppOwned       = "regent_app_owned"
 	nameAppEpoch       = "regent_app_epoch"
+	nameStandbyUnable  = "regent_standby_unable"
 	nameRefused        = "regent_refused_total"
 	nameMessages       = "regent_messages_dropped_total"
 	nameEventsLost     = "regent_events_lost_total"
@@ -38,7 +39,7 @@ const (
 	labelKind    = "kind"    // of a claim: claim, reassert; of a start: normal, failover, takeover
 	labelOutcome = "outcome" // of a renewal: ok, refused, unknown
 	labelState   = "state"   // of a node
-	labelReason  = "reason"  // why a message was dropped, or why something was refused
+	labelReason  = "reason"  // why a message was dropped, something was refused, or a standby is not ready
 	labelVersion = "version"
 	labelCluster = "cluster"
 	labelNode    = "node"

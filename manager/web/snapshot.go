@@ -40,6 +40,7 @@ var (
 	descRunning  = desc(nameAppRunning, "1 if the app runs somewhere, as this node sees it.", labelApp)
 	descOwned    = desc(nameAppOwned, "1 if the app runs on this node.", labelApp)
 	descEpoch    = desc(nameAppEpoch, "The app's epoch, as this node sees it. Must never go down.", labelApp)
+	descUnable   = desc(nameStandbyUnable, "1 for each node of a running app that is not ready to take it over.", labelApp, labelNode, labelReason)
 	descMessages = desc(nameMessages, "Messages that were dropped, by reason.", labelReason)
 	descLost     = desc(nameEventsLost, "Events of this node that are missing in the ledger.")
 	descWaiting  = desc(nameEventsWaiting, "Events of this node that the ledger has not taken yet.")
@@ -49,7 +50,7 @@ var (
 func (snapshot) Describe(ch chan<- *prometheus.Desc) {
 	for _, d := range []*prometheus.Desc{
 		descSession, descDeadline, descQuorum, descServers, descNodes, descRunning, descOwned, descEpoch,
-		descMessages, descLost, descWaiting,
+		descUnable, descMessages, descLost, descWaiting,
 	} {
 		ch <- d
 	}
@@ -113,6 +114,11 @@ func (snapshot) collectApps(st *machine.Status, gauge func(*prometheus.Desc, flo
 		gauge(descOwned, one(here), string(a.Name))
 		if !a.Local {
 			gauge(descEpoch, float64(a.Epoch), string(a.Name))
+		}
+		for _, v := range a.Verdicts {
+			if a.State == machine.AppRunning && v.Standing.Unable() {
+				gauge(descUnable, 1, string(a.Name), string(v.Node), string(v.Standing))
+			}
 		}
 	}
 }

@@ -175,7 +175,10 @@ func (c *yamlConverter) scalar(v value, n ast.Node) (value, error) {
 	case *ast.BoolNode:
 		v.kind, v.text = kindBool, fmt.Sprint(n.Value)
 	case *ast.IntegerNode:
-		v.kind, v.text, v.raw = kindInt, integerText(n), n.Token.Value
+		if n.Value == nil {
+			return v, Diagnostic{Position: v.at, Message: "number out of range"}
+		}
+		v.kind, v.text, v.raw = kindInt, fmt.Sprint(n.Value), n.Token.Value
 	case *ast.FloatNode:
 		if math.IsInf(n.Value, 0) {
 			return v, Diagnostic{Position: v.at, Message: "number out of range"}
@@ -192,13 +195,6 @@ func (c *yamlConverter) scalar(v value, n ast.Node) (value, error) {
 		return v, Diagnostic{Position: v.at, Message: "illegal character, or invalid UTF-8"}
 	}
 	return v, nil
-}
-
-func integerText(n *ast.IntegerNode) string {
-	if n.Value == nil { // does not fit into 64 bits
-		return "0"
-	}
-	return fmt.Sprint(n.Value)
 }
 
 func (c *yamlConverter) sequence(v value, n *ast.SequenceNode, depth int) (value, error) {

@@ -26,7 +26,7 @@ func (m *Machine) inability(a *app, n node.Name) (Standing, string) {
 		return StandingSyncing, ""
 	case mb.beat.Phase == BeatClosing:
 		return StandingClosing, ""
-	case !ab.Started:
+	case !ab.Started && ab.Unable != StandingUndefined:
 		return StandingUnstarted, ""
 	case ab.Unable == StandingFailed && (a.startedAgain() || ab.Retry && m.liveOwner(a) == ""):
 	case ab.Unable != "":
@@ -46,6 +46,8 @@ func (m *Machine) ownInability(a *app) (Standing, string) {
 		return StandingSyncing, ""
 	case m.life != lifeUp:
 		return StandingClosing, ""
+	case !a.Defined && a.permitted:
+		return StandingUndefined, ""
 	case !a.started:
 		return StandingUnstarted, ""
 	}

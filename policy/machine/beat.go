@@ -30,6 +30,7 @@ type Beat struct {
 	Full    bool
 
 	Digest   string          // hash of what all nodes must agree on
+	Files    string          // the same hash of the node's files, if they differ from what the node uses
 	Spec     policy.Revision // revision of the cell config that the node uses; 0: none yet
 	Version  string
 	Since    int64 // Unix milliseconds when the agent started, for people
@@ -127,6 +128,9 @@ func (m *Machine) sendBeat(full bool) {
 	if full {
 		b.Digest, b.Spec, b.Version, b.Since = m.cfg.Digest, m.spec.adopted, m.cfg.Version, m.cfg.Since
 		b.Identity, b.Memory, b.Vouches = m.bucket.identity, m.disk.remembers(), m.mayWrite()
+		if m.spec.files != m.cfg.Digest {
+			b.Files = m.spec.files
+		}
 		b.Apps = m.appBeats()
 		b.Waiting = m.waitingFor()
 		b.Seq, b.Heard = m.bucket.seq, m.echoes(b.Apps)

@@ -400,7 +400,7 @@ func (m *Machine) proved(ev Proved) {
 // decideDigest ends this node if other nodes use another specification (B-10). A node that has a
 // session stays.
 func (m *Machine) decideDigest() {
-	if m.session.id != "" || m.cfg.Hidden || m.life == lifeClosing || m.spec.agrees(m) || m.spec.unread() || m.spec.older(m) || m.spec.ownIsNewer(m, m.spec.record()) {
+	if m.session.id != "" || m.cfg.Hidden || m.life == lifeClosing || m.spec.agrees(m) || m.spec.unread() || m.spec.knownFiles(m) || m.spec.ownIsNewer(m, m.spec.record()) {
 		return
 	}
 	rec := m.spec.record()

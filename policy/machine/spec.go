@@ -15,6 +15,7 @@ type spec struct {
 	cellState
 
 	current policy.SpecRecord // from this node's files, later from the record
+	files   string            // digest of this node's files
 	kept    bool              // the cluster stores its specification
 	joined  bool              // this process had a session or adopted a specification: now it adopts every applied one
 	adopted policy.Revision   // revision of the record that current is from; 0: none yet
@@ -33,7 +34,7 @@ type specChange struct {
 func newSpec(own *policy.SpecRecord) spec {
 	s := spec{cellState: cellState{key: policy.ConfigKey()}}
 	if own != nil {
-		s.current, s.kept = *own, true
+		s.current, s.files, s.kept = *own, own.Digest, true
 	}
 	return s
 }
@@ -211,10 +212,12 @@ func (m *Machine) liveNodeUses(rec *policy.SpecRecord) (used, unheard bool) {
 // unread reports whether this node has not read the cluster's specification yet.
 func (s *spec) unread() bool { return s.kept && s.rev == 0 }
 
-// older reports whether this node's files have an earlier specification of the cluster.
-func (s *spec) older(m *Machine) bool {
+// knownFiles reports whether the cluster knows this node's files: they have an earlier specification
+// of the cluster, or a node that is up has joined with the same ones.
+func (s *spec) knownFiles(m *Machine) bool {
 	rec := s.record()
-	return rec != nil && slices.Contains(rec.Before, m.cfg.Digest)
+	same := func(mb *member) bool { return mb.present() && mb.beat.Files == s.files }
+	return rec != nil && (slices.Contains(rec.Before, m.cfg.Digest) || slices.ContainsFunc(m.members, same))
 }
 
 // disagrees reports whether this node has not joined yet, and its files differ from the applied
@@ -225,15 +228,15 @@ func (s *spec) disagrees(m *Machine) bool {
 }
 
 // joinApplied handles a node whose files differ from the applied specification. It adopts the
-// applied one if its files are merely old, or if no other node is up: after a power failure, one
+// applied one if the cluster knows its files, or if no other node is up: after a power failure, one
 // forgotten file must not keep the cluster down. Otherwise, or if the voters differ, it exits.
 func (m *Machine) joinApplied(rec *policy.SpecRecord) {
 	used, unheard := m.liveNodeUses(rec)
 	voters := slices.Equal(rec.Voters, m.spec.current.Voters)
 	switch {
-	case voters && (m.spec.older(m) || !used && !unheard):
-		m.emit(audit.Event{Type: audit.Config, Node: m.cfg.Self, Detail: "the files of this node are older than the configuration applied by " + string(rec.Node) +
-			". It uses the applied one. Copy the applied files to this machine"})
+	case voters && (m.spec.knownFiles(m) || !used && !unheard):
+		m.emit(audit.Event{Type: audit.Config, Node: m.cfg.Self, Detail: "the files of this node differ from the configuration applied by " + string(rec.Node) +
+			". It uses the applied one. If its files are old, replace them. If they are new, run: regent config apply FILE"})
 		m.adopt(rec)
 	case voters && !used: // wait: a node that is not heard yet may use it
 	default:
@@ -294,6 +297,9 @@ func (m *Machine) specify(s *policy.Spec) {
 func (m *Machine) drop(a *app) {
 	if a.dropped {
 		return
+	}
+	if a.Start && (a.started || m.life == lifeSyncing) {
+		m.emit(audit.Event{Type: audit.AppStartFailed, App: a.App, Node: m.cfg.Self, Detail: "the applied configuration does not have this app"})
 	}
 	a.dropped, a.started, a.take = true, false, takeNone
 	if a.order.starts() {
@@ -402,6 +408,9 @@ func (m *Machine) decideChange() {
 		m.dropChange(ch, refusal)
 		return
 	}
+	if !m.session.valid(m.now) && !m.cfg.Hidden {
+		return // a store without a quorum may apply a write much later
+	}
 	old := s.record()
 	rec := *old
 	rec.Node, rec.Session = m.cfg.Self, m.session.id
@@ -430,7 +439,7 @@ func (m *Machine) dropChange(ch *specChange, why *Refusal) {
 		return
 	}
 	m.spec.changes = slices.DeleteFunc(m.spec.changes, func(c *specChange) bool { return c == ch })
-	m.emit(audit.Event{Type: audit.Config, Node: m.cfg.Self, Detail: "given up: " + why.Error()})
+	m.emit(audit.Event{Type: audit.Config, Node: m.cfg.Self, Detail: "given up: " + why.Reason})
 	m.calls = slices.DeleteFunc(m.calls, func(c *call) bool {
 		if c.spec == ch {
 			m.reply(c.id, why)

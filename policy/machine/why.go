@@ -64,6 +64,15 @@ const (
 	StandingBetter    Standing = "better"      // better than the owner; the Cause says why the app is not there
 )
 
+// Unable reports whether a node with this standing can't run the app now.
+func (s Standing) Unable() bool {
+	switch s {
+	case StandingRuns, StandingChosen, StandingPriority, StandingOwner, StandingWeight, StandingName, StandingBetter:
+		return false
+	}
+	return true
+}
+
 // Verdict is the standing of one node of an app's list.
 type Verdict struct {
 	Node     node.Name

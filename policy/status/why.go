@@ -59,6 +59,16 @@ func (d *Document) Explain(a *App) Why {
 	return w
 }
 
+// UnableStandbys returns the nodes of a running app that are not ready to take it over.
+func (a *App) UnableStandbys() (unable []WhyNode) {
+	for _, c := range a.Candidates {
+		if a.State == machine.AppRunning && c.Standing.Unable() {
+			unable = append(unable, WhyNode{c, fmt.Sprintf("%s is not ready to take over: %s", c.Node, a.about(c))})
+		}
+	}
+	return unable
+}
+
 // sentence says where the app runs now.
 func (a *App) sentence() string {
 	switch {

@@ -172,3 +172,21 @@ func TestLoadedAppKeepsTheStart(t *testing.T) {
 	}
 	c.wantCopies(1)
 }
+
+// The power fails after all files were changed, but before they were applied. The nodes return one
+// after the other.
+func TestPowerFailureWithNewFiles(t *testing.T) {
+	c := clusterWith(t, startedAtBoot(distributedApp(myappSpec)))
+	c.bootAll()
+	c.applyAt("n1", specOf("myapp", "n3", "n2", "n1"))
+	c.powerOff()
+	c.apps[0].Spec = new(specOf("myapp", "n2", "n1", "n3"))
+	for _, n := range c.nodes {
+		n.boot()
+		c.run(10 * time.Second)
+		if n.exit != nil {
+			t.Errorf("%s has ended: %s", n.name, n.exit.Reason)
+		}
+	}
+	c.runsOn(t, "n3")
+}

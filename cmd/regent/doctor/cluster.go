@@ -77,7 +77,7 @@ func replicas(bucket string, q kv.Quorum) Check {
 	case !q.OK:
 		return failed(name, "start these servers: most of them must run and reach one another", "bucket %s: %s", bucket, strings.Join(behind, ", "))
 	case len(behind) > 0:
-		return warning(name, "start them, or wait until they have caught up. If one more goes down, all apps may stop", "bucket %s: %s", bucket, strings.Join(behind, ", "))
+		return warning(name, "start those that are down, and check the disks of the others. If one more goes down, all apps may stop", "bucket %s: %s", bucket, strings.Join(behind, ", "))
 	case q.Servers < 3:
 		return warning(name, "with three voters, or three NATS servers and replicas, one of them may go down",
 			"bucket %s has %d replicas, and %s leads it: if a server goes down, all apps stop", bucket, q.Servers, q.Leader)
@@ -124,6 +124,9 @@ func Cluster(d *status.Document) []Check {
 		if a.State == machine.AppFailed {
 			checks = append(checks, warning("app "+string(a.Name), "see: regent why "+string(a.Name), "failed: %s", a.Error))
 		}
+		for _, standby := range a.UnableStandbys() {
+			checks = append(checks, warning("app "+string(a.Name), "see: regent why "+string(a.Name), "%s", standby.Text))
+		}
 	}
 	return checks
 }
@@ -146,6 +149,9 @@ func Copies(d *status.Document, behind map[node.Name]string, missing []string) [
 	}
 	if len(incomplete) > 0 {
 		return []Check{warning("copies", "stop no other voter until they are complete", "incomplete: %s", strings.Join(incomplete, "; "))}
+	}
+	if !d.Quorum.OK {
+		return []Check{skipped("copies", "without a quorum, the voters can't compare their copies")}
 	}
 	return []Check{ok("copies", "every voter has a complete copy of the records")}
 }

@@ -110,7 +110,7 @@ func TestPorts(t *testing.T) {
 // A copy that is not complete is named, with its node and the reason; a node
 // that did not answer, and servers of somebody else, say nothing.
 func TestCopies(t *testing.T) {
-	own := &status.Document{Quorum: status.Quorum{Mode: status.Embedded}}
+	own := &status.Document{Quorum: status.Quorum{OK: true, Mode: status.Embedded}}
 	got := Copies(own, map[node.Name]string{"node1@lxw": "", "node2@lxw": "KV_regent_default: stream catching up"}, nil)
 	if len(got) != 1 || got[0].Result != Warning || got[0].Hint == "" || !strings.Contains(got[0].Detail, "node2@lxw: KV_regent_default: stream catching up") {
 		t.Errorf("one behind: %+v", got)

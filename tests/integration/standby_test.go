@@ -1,0 +1,49 @@
+//go:build linux
+
+package integration
+
+import (
+	"io"
+	"net/http"
+	"strings"
+	"testing"
+
+	"github.com/regent/regent/manager"
+	"github.com/regent/regent/tests/port"
+)
+
+// The app fails to start on node1, and node3 has no command for it. status, doctor and the metrics
+// must name both.
+func TestUnableStandbysAreNamed(t *testing.T) {
+	t.Parallel()
+	m := newHost(t)
+	clients := m.configure("three.yaml", threeOnes, three...)
+	web := port.Addrs(t, len(three))
+	for i, apps := range []string{"apps: {myapp: {command: [/no/such/program]}}", sleeper, "apps: {}"} {
+		n := three[i]
+		m.write(n+".yaml", apps)
+		m.begin("node", "--sname", n, "--config", "three.yaml", "--config", n+".yaml", "--data", "data-"+n, "--start", "myapp", "--http", web[i])
+	}
+	at := clients["node2@lxw"]
+	m.until("the app runs on node2", at, func(d manager.ClusterStatus) bool { return d.Apps[0].Node == "node2@lxw" })
+	m.run("takeover", "myapp", "--to", "node1@lxw") // fails; node1 may have come too late for the first start
+	m.until("two standbys are unable", at, func(d manager.ClusterStatus) bool { return len(d.Apps[0].UnableStandbys()) == 2 })
+	has := func(what, text string, wants ...string) {
+		for _, want := range wants {
+			if !strings.Contains(text, want) {
+				t.Errorf("%s does not say %q:\n%s", what, want, text)
+			}
+		}
+	}
+	for _, command := range []string{"status", "doctor"} {
+		has(command, m.run(command, "--server", "tls://"+at).out,
+			"node1@lxw is not ready to take over: it failed there", "node3@lxw is not ready to take over: its configuration has no command")
+	}
+	reply, err := http.Get("http://" + web[1] + "/metrics")
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer func() { _ = reply.Body.Close() }()
+	metrics, _ := io.ReadAll(reply.Body)
+	has("/metrics", string(metrics), `regent_standby_unable{app="myapp",node="node1@lxw",reason="failed"} 1`, `node="node3@lxw",reason="no_command"} 1`)
+}

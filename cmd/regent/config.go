@@ -32,7 +32,7 @@ func newConfigCheck() *cobra.Command {
 		Short: "Validate configuration files, and whether they agree",
 		Long: `Checks each file and prints errors and warnings as FILE:LINE:COL: message. It also compares
 the files with one another: all nodes of a cluster must have the same distributed apps,
-rules, servers and ports. It does not compare files without "distributed".
+rules, servers and ports. Of a file without "distributed", it compares only "rules".
 
 The last line names the rules of the apps, erlang or regent. They decide some defaults. To
 see these, run: regent config show FILE
@@ -111,8 +111,8 @@ type configCheck struct {
 // them.
 func checkConfigs(read config.Reader, files []string) *configCheck {
 	c := &configCheck{Schema: 1, OK: true, Findings: []finding{}}
-	var first *config.Config
-	var firstFile string
+	var first, ruled *config.Config
+	var firstFile, ruledFile string
 	for _, file := range files {
 		cfg, err := config.Load(read, file)
 		if err != nil {
@@ -124,12 +124,18 @@ func checkConfigs(read config.Reader, files []string) *configCheck {
 		}
 		c.checkAlone(file, cfg)
 		c.Rules = cfg.Rules
+		if cfg.RulesGiven {
+			if ruled != nil && ruled.Rules != cfg.Rules && min(len(ruled.Specs), len(cfg.Specs)) == 0 { // otherwise Compare finds it
+				c.differ(ruledFile, file, config.Difference{What: "rules", A: string(ruled.Rules), B: string(cfg.Rules)})
+			}
+			ruled, ruledFile = cfg, file
+		}
 		switch {
 		case len(cfg.Specs) == 0:
 		case first == nil:
 			first, firstFile = cfg, file
 		default:
-			c.compare(firstFile, first, file, cfg)
+			c.differ(firstFile, file, config.Compare(first, cfg)...)
 		}
 	}
 	if len(files) > 1 {
@@ -155,12 +161,12 @@ func (c *configCheck) checkAlone(file string, cfg *config.Config) {
 		c.add(file, false, err)
 	}
 	if err := manager.CheckSpecs(cfg.Specs); err != nil {
-		c.add(file, false, err)
+		c.add(file, true, fmt.Errorf("the file is valid, but no node can start with it: %w", err))
 	}
 }
 
-func (c *configCheck) compare(fileA string, a *config.Config, fileB string, b *config.Config) {
-	for _, d := range config.Compare(a, b) {
+func (c *configCheck) differ(fileA, fileB string, differences ...config.Difference) {
+	for _, d := range differences {
 		c.OK = false
 		c.Findings = append(c.Findings, finding{
 			File: fileB, Message: fmt.Sprintf("%s: %s has %s, %s has %s", subject(d), fileA, d.A, fileB, d.B),

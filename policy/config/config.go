@@ -20,6 +20,7 @@ import (
 //   - a line in Config.YAML
 type Config struct {
 	Rules       policy.Rules
+	RulesGiven  bool          // a file has the key rules
 	Specs       []policy.Spec // distributed apps
 	Apps        []App         // all apps that are defined or distributed
 	Sync        Sync

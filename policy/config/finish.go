@@ -13,7 +13,7 @@ import (
 // finish fills in the defaults and checks the configuration as a whole.
 func (d *decoder) finish() *Config {
 	c := d.config
-	if c.Rules == "" {
+	if c.RulesGiven = c.Rules != ""; !c.RulesGiven {
 		c.Rules = d.defaultRules()
 	}
 	c.Sync.Mandatory, c.Sync.Optional = values(d.mandatory.nodes), values(d.optional.nodes)

@@ -117,6 +117,8 @@ func TestHostileInput(t *testing.T) {
 		"billion laughs":       {laughs.String(), "a:6:25: too many values"},
 		"aliases of long text": {"apps: {a: {args: [&a '" + strings.Repeat("x", 1<<20) + "', " + strings.Repeat("*a, ", 100_000) + "]}}", "too many values"},
 		"blank lines":          {"a: |\n" + strings.Repeat("\n", n), "a:51:1: more than 50 blank lines in a row"},
+		"long key":             {strings.Repeat("k", 100_000) + ": [" + strings.Repeat("1,", 9000) + "]", "a:1:1: a key of more than 512 bytes"},
+		"long keys":            {"a: " + strings.Repeat("{"+strings.Repeat("k", 500)+": ", 90) + "[" + strings.Repeat("1,", 9000), "too many values below long keys"},
 		"less":                 {"a: " + strings.Repeat("<", n), "a:1:54: more than 50 times '<' in a row"},
 		"values":               {"a: [" + strings.Repeat("a,", 2*n), "more than 500000 keys, values and lines"},
 		"size":                 {strings.Repeat(" ", 5<<20), "a:1:1: the configuration is larger than 4 MiB"},

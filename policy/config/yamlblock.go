@@ -17,13 +17,16 @@ import (
 //
 //   - keys of a block mapping, nulls, and brackets within brackets
 //   - blank lines at the end of a block scalar, and a row of "<"
+//   - long keys above many values
 //
 // So regent passes large blocks to the library in pieces, and refuses other large input first.
 const (
-	pieceMax = 500     // tokens that the library gets at once, if the block can be divided
-	blockMax = 10_000  // tokens of a block that can't be divided
-	marksMax = 500_000 // see checkYAML
-	rowMax   = 50      // blank lines in a row, or "<" in a row
+	pieceMax = 500       // tokens that the library gets at once, if the block can be divided
+	blockMax = 10_000    // tokens of a block that can't be divided
+	marksMax = 500_000   // see checkYAML
+	rowMax   = 50        // blank lines in a row, or "<" in a row
+	keyMax   = 512       // bytes
+	pathsMax = 200 << 20 // see checkPaths
 )
 
 // checkYAML refuses input for which even the tokenizer of the library would need too long. marksMax
@@ -80,7 +83,35 @@ func yamlTokens(name string, src []byte) (token.Tokens, error) {
 			return nil, tooDeep(tokenPosition(name, t))
 		}
 	}
-	return tokens, nil
+	return tokens, checkPaths(name, tokens)
+}
+
+// checkPaths refuses long keys. The library gives each value a copy of all keys above it.
+func checkPaths(name string, tokens token.Tokens) error {
+	type key struct{ depth, column, path int }
+	above, depth, copied := []key{{-1, 0, 0}}, 0, 0
+	for i, t := range tokens {
+		depth += nesting(t)
+		if t.Type == token.MappingValueType && i > 0 {
+			t = tokens[i-1]
+			if len(t.Value) > keyMax {
+				return Diagnostic{Position: tokenPosition(name, t), Message: fmt.Sprintf("a key of more than %d bytes", keyMax)}
+			}
+			k := key{depth: max(depth, 0)}
+			if depth <= 0 {
+				k.column = t.Position.Column
+			}
+			for last := above[len(above)-1]; last.depth > k.depth || last.depth == k.depth && last.column >= k.column; last = above[len(above)-1] {
+				above = above[:len(above)-1]
+			}
+			k.path = above[len(above)-1].path + len(t.Value)
+			above = append(above, k)
+		}
+		if copied += above[len(above)-1].path; copied > pathsMax {
+			return Diagnostic{Position: tokenPosition(name, t), Message: "too many values below long keys"}
+		}
+	}
+	return nil
 }
 
 func nesting(t *token.Token) int {

@@ -76,8 +76,27 @@ func (t *target) dial(ctx context.Context, user cred.User, warn io.Writer) (*lin
 		return nil, usage("--cluster", "%w", err)
 	}
 	if err := t.readLogin(); err != nil {
+		if t.who.Role != "" {
+			t.reportRefusal(ctx, cluster, user)
+		}
 		return nil, err
 	}
+	return t.connect(ctx, cluster, user, warn)
+}
+
+// reportRefusal lets the servers log and count a command that the role does not allow. It publishes
+// to a subject that no role may use.
+func (t *target) reportRefusal(ctx context.Context, cluster bus.Cluster, user cred.User) {
+	ctx, cancel := context.WithTimeout(ctx, time.Second)
+	defer cancel()
+	if l, err := t.connect(ctx, cluster, user, io.Discard); err == nil {
+		defer l.close()
+		_ = l.nc.Publish("refused."+node.Token(title(t.command)), nil)
+		_ = l.nc.FlushWithContext(ctx)
+	}
+}
+
+func (t *target) connect(ctx context.Context, cluster bus.Cluster, user cred.User, warn io.Writer) (_ *link, err error) {
 	l := &link{cluster: cluster, user: user, apiPrefix: t.apiPrefix()}
 	files, listErr := nodefile.List()
 	l.local = slices.DeleteFunc(slices.Clone(files), func(f nodefile.File) bool { return f.Cluster != t.cluster })

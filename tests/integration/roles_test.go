@@ -21,13 +21,15 @@ func TestRolesTable(t *testing.T) {
 	t.Parallel()
 	m := newHost(t)
 	url := m.configure("cluster.yaml", "distributed: [{app: web, nodes: [n1@lxw]}]\napps: {web: {command: [/bin/sleep, infinity]}}", "n1@lxw")["n1@lxw"]
-	m.begin("node", "--sname", "n1@lxw", "--config", "cluster.yaml", "--start", "web")
+	n1 := m.begin("node", "--sname", "n1@lxw", "--config", "cluster.yaml", "--start", "web")
 	m.until("web runs", url, runsOn("web", "n1@lxw"))
 	for _, role := range roletable.Who[:3] {
 		if r := m.run("cookie", "creds", "--role", role, "--name", role, "--dir", role); r.code != 0 {
 			t.Fatal(r.errOut)
 		}
 	}
+	m.run("stop", "web", "--creds", "viewer")
+	n1.says("refused.stop") // the server logs and counts what the command line refuses
 	cookie := m.file("cookie")
 	for _, c := range roletable.Read(t, "web", "n1@lxw") {
 		for _, role := range roletable.Who {

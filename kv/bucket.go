@@ -63,6 +63,10 @@ type Options struct {
 	// has another identity, so all nodes notice it.
 	Recreate bool
 
+	// OwnAccount says that the NATS account is only for this cluster. Then no key in a bucket of this
+	// name can be somebody else's data.
+	OwnAccount bool
+
 	// Check is how often Watch compares its state with the leader's last sequence. 0: 5 s. If the
 	// last change before a quiet time is lost, Watch notices after at most this time.
 	Check time.Duration
@@ -331,7 +335,9 @@ func (s *Store) removeUnused(ctx context.Context, foreign error) error {
 	}
 	for subject := range info.State.Subjects {
 		key, inBucket := strings.CutPrefix(subject, s.prefix)
-		if _, cell := keyOf(key); !inBucket || !cell && key != probeKey {
+		_, cell := keyOf(key)
+		ours := inBucket && (cell || key == probeKey || key == LoginsKey)
+		if key == identityKey || !ours && !s.opts.OwnAccount {
 			return foreign
 		}
 	}

@@ -1,6 +1,7 @@
 package integration
 
 import (
+	"errors"
 	"testing"
 	"time"
 
@@ -31,8 +32,13 @@ distributed:
 	if err := js.DeleteKeyValue(t.Context(), "regent_default"); err != nil {
 		t.Fatal(err)
 	}
-	if _, err := js.CreateKeyValue(t.Context(), jetstream.KeyValueConfig{Bucket: "regent_default"}); err != nil {
+	switch made, err := js.CreateKeyValue(t.Context(), jetstream.KeyValueConfig{Bucket: "regent_default"}); {
+	case errors.Is(err, jetstream.ErrBucketExists):
+		t.Log("a node was faster")
+	case err != nil:
 		t.Fatal(err)
+	default:
+		_, _ = made.PutString(t.Context(), "hello", "world") // fails if a node has removed the bucket already
 	}
 	c.eventually("the app runs again", func() bool {
 		doc, err := c.nodes["node3"].n.Status(t.Context())

@@ -481,7 +481,7 @@ var packageTeeth = []tooth{
 		{fileKVBucket, "ID: cmp.Or(found.ID, uuid.NewString())", "ID: uuid.NewString()"},
 	}},
 	{name: "package kv: somebody's bucket is replaced", pkg: "kv", by: "TestAForeignBucketIsRefusedWithTheDifferences", edits: []edit{
-		{fileKVBucket, "; !inBucket || !cell && key != probeKey {", "; !inBucket && !cell {"},
+		{fileKVBucket, "|| !ours && !s.opts.OwnAccount {", "|| !ours && false {"},
 	}},
 	{name: "package kv: no compare-and-set", pkg: "kv", by: "TestStoreOnOneServerConforms", edits: []edit{
 		{fileCAS, "msg.Header.Set(jetstream.ExpectedLastSubjSeqHeader, strconv.FormatUint(uint64(*expect), 10))", "_ = strconv.FormatUint(uint64(*expect), 10)"},

@@ -94,6 +94,7 @@ type appBeat struct {
 	Running bool   `json:"running,omitempty"`
 	Epoch   uint64 `json:"epoch,omitempty"`
 	Run     uint64 `json:"run,omitempty"`
+	Given   uint64 `json:"given,omitempty"`
 	Ending  bool   `json:"ending,omitempty"`
 }
 
@@ -181,7 +182,7 @@ func toWire(b machine.Beat) beat {
 		w.Apps = append(w.Apps, appBeat{
 			App: string(a.App), Started: a.Started, Type: string(a.Type),
 			Unable: string(a.Unable), Retry: a.Retry, Error: clip(a.Error), Running: a.Running, Epoch: uint64(a.Epoch),
-			Run: uint64(a.Run), Ending: a.Ending,
+			Run: uint64(a.Run), Given: uint64(a.Given), Ending: a.Ending,
 		})
 	}
 	slices.SortFunc(w.Apps, func(x, y appBeat) int { return cmp.Compare(x.App, y.App) })
@@ -252,14 +253,14 @@ func fillFull(b *machine.Beat, w beat) {
 
 func readApp(a appBeat) (app machine.AppBeat, ok bool) {
 	name, err := policy.ParseApp(a.App)
-	if err != nil || max(a.Epoch, a.Run) > uint64(policy.EpochMax) {
+	if err != nil || max(a.Epoch, a.Run, a.Given) > uint64(policy.EpochMax) {
 		return machine.AppBeat{}, false
 	}
 	typ, _ := policy.ParseRestartType(a.Type)
 	return machine.AppBeat{
 		App: name, Started: a.Started, Type: typ, Unable: machine.Standing(clip(a.Unable)), Retry: a.Retry,
 		Error: clip(a.Error), Running: a.Running, Epoch: policy.Epoch(a.Epoch),
-		Run: policy.Epoch(a.Run), Ending: a.Ending,
+		Run: policy.Epoch(a.Run), Given: policy.Epoch(a.Given), Ending: a.Ending,
 	}, true
 }
 

@@ -30,7 +30,7 @@ func fullBeat() machine.Beat {
 		Apps: []machine.AppBeat{
 			{App: "failed", Started: true, Type: policy.Permanent, Unable: machine.StandingFailed, Retry: true, Error: "exit status 1: \"no\" <disk>", Epoch: 3},
 			{App: "local", Started: true, Type: policy.Temporary, Running: true},
-			{App: "runs", Started: true, Type: policy.Temporary, Epoch: 8, Run: 7, Ending: true},
+			{App: "runs", Started: true, Type: policy.Temporary, Epoch: 8, Run: 7, Given: 6, Ending: true},
 			{App: "shut", Unable: machine.StandingDenied, Epoch: 1<<52 - 1},
 		},
 		Identity: "2026-01-02T15:04:05.123456789Z/4be1", Memory: true, Vouches: true,

@@ -187,6 +187,9 @@ func (n *Agent) keepJournal() {
 func (n *Agent) keepLog() {
 	for r := range n.history.toLog {
 		level := slog.LevelInfo
+		if r.Warning {
+			level = slog.LevelWarn
+		}
 		if r.Type == audit.DoubleOwner { // this must never happen
 			level = slog.LevelError
 		}

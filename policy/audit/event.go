@@ -42,6 +42,8 @@ type Event struct {
 	Mono    time.Duration  `json:"mono,omitempty"`    // when the node learned of it
 	Sent    time.Duration  `json:"sent,omitempty"`    // when the acknowledged request was sent
 
+	Warning bool `json:"-"` // the node logs the event as a warning
+
 	extra policy.Extra
 }
 

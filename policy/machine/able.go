@@ -76,12 +76,12 @@ func (m *Machine) unableEvenIfTold(a *app) (Standing, string) {
 		return StandingUndefined, ""
 	case a.newer && a.claim == nil || m.spec.newer && !m.spec.settled():
 		return StandingNewer, ""
-	case a.failed != "":
-		return StandingFailed, a.failed
 	case m.lacksDisk(a):
 		return StandingDisk, ""
 	case a.Spec != nil && a.claim == nil && m.blind():
 		return StandingBlind, ""
+	case a.failed != "": // last, because the node may try again in spite of it
+		return StandingFailed, a.failed
 	}
 	return "", ""
 }

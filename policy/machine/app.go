@@ -3,7 +3,8 @@ package machine
 // app is everything that this node knows about one app, and what it still has to do.
 type app struct {
 	AppConfig
-	dropped bool // no longer in the specification: counts as not loaded
+	dropped         bool // no longer in the specification: counts as not loaded
+	startsIfApplied bool // dropped although the node was told to start it at boot
 	local
 
 	recordState // what the app's record says

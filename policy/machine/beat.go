@@ -63,7 +63,8 @@ type AppBeat struct {
 	Error   string       // why it failed
 	Running bool         // local apps only: distributed ones are in the records
 	Epoch   policy.Epoch // highest remembered
-	Run     policy.Epoch // distributed apps: epoch of the instance that is alive here; 0: none
+	Run     policy.Epoch // distributed apps: epoch of the latest claim for the instance that is alive here; 0: none
+	Given   policy.Epoch // the epoch that this instance got at its start, if it is not Run
 	Ending  bool         // that instance was told to stop
 }
 
@@ -152,6 +153,9 @@ func (m *Machine) appBeats() []AppBeat {
 		ab.Running = a.Spec == nil && a.run != nil && (a.run.up || a.pending != nil)
 		if a.Spec != nil && a.run != nil {
 			ab.Run, ab.Ending = a.run.claimed, a.run.stopping
+			if a.run.epoch != ab.Run {
+				ab.Given = a.run.epoch
+			}
 		}
 		if ab == (AppBeat{App: a.App}) {
 			continue

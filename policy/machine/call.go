@@ -1,6 +1,7 @@
 package machine
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 
@@ -260,10 +261,8 @@ func (m *Machine) takeover(a *app, c Command) *Refusal {
 	case m.lacksDisk(a):
 		return &Refusal{RefuseFailed, noStateFile}
 	}
-	if c.Type != "" {
-		a.kind = c.Type
-	}
 	m.intend(a, c)
+	a.kind = cmp.Or(c.Type, a.kind)
 	a.take, a.asked, a.failed = takeCommand, false, ""
 	m.beats.changed = true
 	return nil

@@ -1,6 +1,7 @@
 package machine
 
 import (
+	"cmp"
 	"fmt"
 	"time"
 
@@ -14,8 +15,16 @@ import (
 type intent struct {
 	verb   Verb
 	since  Instant
-	before starts // what holds again if the command is given up
-	sure   bool   // the record was read since the command
+	before undo
+	sure   bool // the record was read since the command
+}
+
+// undo is what a command changes on its node. It holds again if the command is given up.
+type undo struct {
+	starts
+	kind         policy.RestartType
+	failed       string
+	noTakeoverIn policy.Session
 }
 
 // intentMax is how long a command waits to be written. Without a quorum, callers wait a little
@@ -30,7 +39,7 @@ const (
 // intend notes what a command asks of a distributed app, before the command changes anything. The
 // latest command replaces one that is not written yet.
 func (m *Machine) intend(a *app, c Command) {
-	before := a.starts
+	before := undo{a.starts, a.kind, a.failed, a.noTakeoverIn}
 	if m.unwritten(a) {
 		before = a.intent.before
 	}
@@ -48,7 +57,7 @@ func (m *Machine) unwritten(a *app) bool {
 	if a.intent == nil {
 		return false
 	}
-	return a.order != orderNone || m.takesOver(a) && (a.rec == nil || !m.mine(a.rec.Next))
+	return a.order != orderNone || m.takesOver(a) && !a.owns(m) && (a.rec == nil || !m.mine(a.rec.Next))
 }
 
 // takesOver reports whether a takeover command is not finished. If this node loses its session
@@ -89,7 +98,9 @@ func (m *Machine) decideIntent(a *app) {
 // without an answer may still have been applied.
 func (m *Machine) giveUp(a *app, why string) {
 	i := a.intent
-	a.intent, a.starts, a.take = nil, i.before, takeNone
+	a.intent, a.starts, a.take = nil, i.before.starts, takeNone
+	a.kind, a.failed = i.before.kind, cmp.Or(a.failed, i.before.failed)
+	a.noTakeoverIn = cmp.Or(a.noTakeoverIn, i.before.noTakeoverIn)
 	m.beats.changed = true
 	m.emit(audit.Event{Type: audit.Command, App: a.App, Node: m.cfg.Self, Detail: fmt.Sprintf("%s given up: %s", i.verb, why)})
 	m.refuseCalls(a, i.verb, notWritten(why, a.hasOpenWrite()))

@@ -118,6 +118,7 @@ func (m *Machine) reasserted(a *app, r *request) {
 	}
 	if a.run != nil && a.claim != nil && a.run.nonce == a.claim.nonce {
 		a.run.nonce, a.run.claimed = c.nonce, c.epoch
+		m.beats.changed = true
 	}
 	a.claim = c
 }

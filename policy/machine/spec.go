@@ -235,7 +235,7 @@ func (m *Machine) joinApplied(rec *policy.SpecRecord) {
 	voters := slices.Equal(rec.Voters, m.spec.current.Voters)
 	switch {
 	case voters && (m.spec.knownFiles(m) || !used && !unheard):
-		m.emit(audit.Event{Type: audit.Config, Node: m.cfg.Self, Detail: "the files of this node differ from the configuration applied by " + string(rec.Node) +
+		m.emit(audit.Event{Type: audit.Config, Node: m.cfg.Self, Warning: true, Detail: "the files of this node differ from the configuration applied by " + string(rec.Node) +
 			". It uses the applied one. If its files are old, replace them. If they are new, run: regent config apply FILE"})
 		m.adopt(rec)
 	case voters && !used: // wait: a node that is not heard yet may use it
@@ -290,6 +290,9 @@ func (m *Machine) specify(s *policy.Spec) {
 	case a.Spec.Version() != s.Version():
 		m.relist(a, s)
 	}
+	if a.startsIfApplied && m.life == lifeUp {
+		m.startAsToldAtBoot(a)
+	}
 }
 
 // drop removes an app from the specification. Only stopped apps can be removed. If the app was
@@ -299,7 +302,8 @@ func (m *Machine) drop(a *app) {
 		return
 	}
 	if a.Start && (a.started || m.life == lifeSyncing) {
-		m.emit(audit.Event{Type: audit.AppStartFailed, App: a.App, Node: m.cfg.Self, Detail: "the applied configuration does not have this app"})
+		a.startsIfApplied = true
+		m.emit(audit.Event{Type: audit.AppStartFailed, App: a.App, Node: m.cfg.Self, Warning: true, Detail: "the applied configuration does not have this app"})
 	}
 	a.dropped, a.started, a.take = true, false, takeNone
 	if a.order.starts() {

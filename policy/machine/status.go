@@ -246,7 +246,20 @@ func (m *Machine) appStatus(a *app) AppStatus {
 	if a.newer {
 		m.newerStatus(a, &s)
 	}
+	s.Epoch = cmp.Or(m.givenEpoch(a, s.Node), s.Epoch)
 	return s
+}
+
+// givenEpoch returns the epoch that the instance on node n got at its start; 0: none is known. After
+// damage, the record has another epoch.
+func (m *Machine) givenEpoch(a *app, n node.Name) policy.Epoch {
+	if n == m.cfg.Self && a.run != nil {
+		return a.run.epoch
+	}
+	if mb := m.memberOf[n]; mb != nil && mb.present() && !mb.apps[a.App].Ending {
+		return cmp.Or(mb.apps[a.App].Given, mb.apps[a.App].Run)
+	}
+	return 0
 }
 
 // newerStatus describes an app whose record a newer regent wrote, by what the nodes' heartbeats
@@ -254,7 +267,7 @@ func (m *Machine) appStatus(a *app) AppStatus {
 func (m *Machine) newerStatus(a *app, s *AppStatus) {
 	s.Error = "its record was " + policy.ByNewer
 	if a.run != nil {
-		s.State, s.Node, s.Epoch = AppRunning, m.cfg.Self, a.run.claimed
+		s.State, s.Node = AppRunning, m.cfg.Self
 	}
 	for _, mb := range m.members {
 		if ab := mb.apps[a.App]; mb.present() && ab.Run != 0 {

@@ -66,15 +66,19 @@ func (m *Machine) goUp() {
 	m.beats.changed = true
 	m.emit(audit.Event{Type: audit.NodeUp, Node: m.cfg.Self})
 	for _, a := range m.apps {
-		if !a.Start || a.dropped {
-			continue
+		if a.Start && !a.dropped {
+			m.startAsToldAtBoot(a)
 		}
-		if refusal := m.undefined(a); refusal != nil {
-			m.emit(audit.Event{Type: audit.AppStartFailed, App: a.App, Node: m.cfg.Self, Detail: refusal.Error()})
-			continue
-		}
-		m.beginStart(a, a.Type)
-		a.lasting = true
 	}
 	m.markDirty()
+}
+
+// startAsToldAtBoot carries out --start. It replaces a command that is not written yet.
+func (m *Machine) startAsToldAtBoot(a *app) {
+	if refusal := m.undefined(a); refusal != nil {
+		m.emit(audit.Event{Type: audit.AppStartFailed, App: a.App, Node: m.cfg.Self, Detail: refusal.Error()})
+		return
+	}
+	m.beginStart(a, a.Type)
+	a.lasting, a.intent, a.startsIfApplied = true, nil, false
 }

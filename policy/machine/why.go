@@ -106,7 +106,7 @@ func (m *Machine) preferred(a *app, load weights) node.Name {
 			cs = append(cs, policy.Candidate{Node: n, Weight: load[n]})
 		}
 	}
-	return policy.Place(a.Spec, cs, m.liveOwner(a))
+	return policy.Place(a.Spec, m.inTurn(a, cs), m.liveOwner(a))
 }
 
 // liveOwner returns the node that runs the app by its record, if that node is up.

@@ -137,7 +137,7 @@ func (a *App) ruleFree() string {
 		}
 		return "its node is dead. Another node starts it when its Timeout is over"
 	case machine.CauseInfinite:
-		return "its node is dead, and its Timeout is infinity, so it waits for that node. " + a.toMove()
+		return "its Timeout is infinity, so it waits until its last node can run it again. " + a.toMove()
 	case machine.CauseAwaited:
 		return fmt.Sprintf("%s comes earlier in its list and is up, but %s was not started there. Run: regent start %s --all", orElse(string(a.WaitingFor), "another node"), a.Name, a.Name)
 	case machine.CauseReserved:

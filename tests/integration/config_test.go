@@ -97,7 +97,7 @@ func TestConfigApply(t *testing.T) {
 	m.fails(6, []string{"myapp: ", "timeout differs: 500ms and 9s (theirs and ours)", "\nhint: "},
 		"node", "--sname", "node1@lxw", "--config", "never.yaml", "--data", "node1@lxw")
 	back := m.begin("node", "--sname", "node1@lxw", "--config", "old.yaml", "--data", "node1@lxw")
-	back.says("the files of this node differ from the configuration applied by ")
+	back.says("level=WARN", "the files of this node differ from the configuration applied by ")
 	m.until("node1 is up with the old file", client, func(d manager.ClusterStatus) bool {
 		return d.Nodes[0].Name == "node1@lxw" && d.Nodes[0].State == manager.NodeUp
 	})

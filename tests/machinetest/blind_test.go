@@ -209,3 +209,23 @@ func TestBlindNodeHoldsNoNewAppUp(t *testing.T) {
 	c.run(10 * time.Minute)
 	c.wantCopies(1)
 }
+
+// A start failed once on the best node. Later that node is blind, and the owner dies.
+func TestOldFailureDoesNotHideBlindness(t *testing.T) {
+	withAndWithout(t, "a failed start", func(t *testing.T, failed bool) {
+		c := clusterWith(t, startedAtBoot(distributedApp(myappSpec)))
+		if failed {
+			c.node("n1").failStart = 1
+		}
+		c.bootAll()
+		c.node("n2").call(machine.Command{Verb: machine.VerbTakeover, App: "myapp"})
+		c.run(time.Minute)
+		c.runsOn(t, "n2")
+		c.node("n1").blinded()
+		c.node("n1").readsNothing = true
+		c.run(10 * time.Second)
+		c.node("n2").kill()
+		c.run(10 * time.Minute)
+		c.wantCopies(1)
+	})
+}

@@ -1,6 +1,7 @@
 package machinetest
 
 import (
+	"fmt"
 	"testing"
 	"time"
 
@@ -198,4 +199,27 @@ func TestLocalBecomesDistributed(t *testing.T) {
 			t.Errorf("it was made distributed, and runs on %v\n%s", c.alive(), c.trace.String())
 		}
 	})
+}
+
+// The app shows its epoch to others, so status must show the same one.
+func TestStatusShowsTheEpochOfTheInstance(t *testing.T) {
+	c := threeNodes(t, often, "n1", "n2", "n3")
+	given := c.cells[appKey].App.High
+	check := func(after string) {
+		c.run(10 * time.Second)
+		for _, n := range c.nodes {
+			if a := n.m.Status().Apps[0]; a.State != machine.AppRunning || a.Epoch != given {
+				t.Errorf("after %s, %s says: %s with epoch %d", after, n.name, a.State, a.Epoch)
+			}
+		}
+	}
+	for _, epoch := range []policy.Epoch{50, 2, policy.EpochMax - 1} {
+		rec := *c.cells[appKey].App
+		rec.High, rec.Owner.Epoch = epoch, epoch
+		c.rev++
+		c.put(policy.Cell{Key: appKey, App: &rec})
+		check(fmt.Sprint("epoch ", epoch))
+	}
+	c.damage(appKey)
+	check("garbage")
 }

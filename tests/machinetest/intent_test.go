@@ -7,6 +7,7 @@ import (
 
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/machine"
+	"github.com/regent/regent/policy/node"
 )
 
 // A node that is cut off gets a command. Its caller goes away, or waits for nothing. When the cut
@@ -92,6 +93,83 @@ func TestStopsThatAreGivenUpChangeNothing(t *testing.T) {
 			c.lost = false
 			c.run(10 * time.Minute)
 			c.wantCopies(1)
+		})
+	}
+}
+
+// After a power failure n1 is back first. An operator tries a start while n1 is in its barrier.
+func TestStartInTheBarrierKeepsTheBootStart(t *testing.T) {
+	withAndWithout(t, "a start by hand", func(t *testing.T, manual bool) {
+		c := clusterWith(t, startedAtBoot(distributedApp(specOf("myapp", "n1", "n2"))))
+		c.sync = machine.Sync{Optional: []node.Name{"n2@h", "n3@h"}, Timeout: policy.Timeout(5 * time.Second), Defined: true}
+		c.voters = 3
+		c.bootAll()
+		c.powerOff()
+		c.node("n1").boot()
+		if manual {
+			c.starts("n1")
+		}
+		c.run(time.Minute)
+		c.node("n3").boot()
+		c.run(10 * time.Minute)
+		c.wantCopies(1)
+	})
+}
+
+// The app can't start on n1. A command there is given up, and must not move the app later.
+func TestGivenUpCommandKeepsTheFailure(t *testing.T) {
+	for _, verb := range []machine.Verb{machine.VerbStart, machine.VerbTakeover} {
+		withAndWithout(t, string(verb), func(t *testing.T, called bool) {
+			c := clusterWith(t, startedAtBoot(distributedApp(myappSpec)))
+			n1 := c.node("n1")
+			n1.failStart = 1000
+			c.bootAll()
+			before := c.cells[appKey].App.Owner
+			n1.disconnect()
+			if called {
+				n1.call(machine.Command{Verb: verb, App: "myapp"})
+			}
+			c.run(5 * time.Minute)
+			n1.reconnect()
+			if c.cells[appKey].App.Owner != before {
+				c.failWithTrace("the copy on n2 was stopped")
+			}
+		})
+	}
+}
+
+// A takeover as permanent is given up. The app is still temporary, so its end ends no node.
+func TestGivenUpCommandKeepsTheType(t *testing.T) {
+	c := threeNodes(t, machine.Restart{}, "n1", "n2", "n3")
+	n2 := c.node("n2")
+	n2.disconnect()
+	n2.call(machine.Command{Verb: machine.VerbTakeover, App: "myapp", Type: policy.Permanent})
+	c.run(time.Minute)
+	n2.reconnect()
+	c.node("n1").kill()
+	c.run(10 * time.Second)
+	c.runsOn(t, "n2")
+	n2.crash("", false)
+	c.run(10 * time.Second)
+	if n2.exit != nil {
+		t.Errorf("n2 has ended: %s", n2.exit.Reason)
+	}
+}
+
+// A takeover that succeeds is answered with success, however long the old copy needs to stop.
+func TestTakeoverAfterASlowStop(t *testing.T) {
+	for _, stop := range []time.Duration{20 * time.Second, 30 * time.Second} {
+		t.Run(stop.String(), func(t *testing.T) {
+			c := threeNodes(t, often, "n1", "n2", "n3")
+			c.node("n1").slowStop = stop
+			c.see = func(s Seen) {
+				if s.What == SeenReply && s.Err != nil {
+					t.Errorf("the caller is told: %v", s.Err)
+				}
+			}
+			c.node("n2").call(machine.Command{Verb: machine.VerbTakeover, App: "myapp"})
+			c.run(time.Minute)
+			c.runsOn(t, "n2")
 		})
 	}
 }

@@ -190,3 +190,17 @@ func TestPowerFailureWithNewFiles(t *testing.T) {
 	}
 	c.runsOn(t, "n3")
 }
+
+// The nodes boot with a new app in their files and --start. The operator applies the files, as the
+// log says.
+func TestBootStartOfAnAppThatIsAppliedLater(t *testing.T) {
+	c := clusterWith(t, distributedApp(baseSpec))
+	c.bootAll()
+	c.applyAt("n1", baseSpec)
+	c.powerOff()
+	c.apps = append(c.apps, startedAtBoot(distributedApp(myappSpec)))
+	c.bootAll()
+	c.applyAt("n1", baseSpec, myappSpec)
+	c.run(10 * time.Minute)
+	c.wantCopies(1)
+}

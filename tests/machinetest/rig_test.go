@@ -78,3 +78,21 @@ var (
 )
 
 func startedAtBoot(a machine.AppConfig) machine.AppConfig { a.Start = true; return a }
+
+// withAndWithout runs a test twice. The run without the cause is the control.
+func withAndWithout(t *testing.T, cause string, test func(t *testing.T, with bool)) {
+	t.Run("without "+cause, func(t *testing.T) { test(t, false) })
+	t.Run("with "+cause, func(t *testing.T) { test(t, true) })
+}
+
+func (n *testNode) disconnect() {
+	n.cut = true
+	n.step(machine.Viewed{View: policy.View{Lost: "cut"}})
+	n.c.run(10 * time.Second)
+}
+
+func (n *testNode) reconnect() {
+	n.cut = false
+	n.snapshot()
+	n.c.run(time.Minute)
+}

@@ -1,6 +1,7 @@
 package machinetest
 
 import (
+	"fmt"
 	"testing"
 	"time"
 
@@ -290,4 +291,25 @@ func TestOwnerWithoutASessionRecord(t *testing.T) {
 	c.node("n3").boot()
 	c.run(10 * time.Minute)
 	c.wantCopies(1)
+}
+
+// The start hangs on all nodes but the last. That node gets its turn before others get a second.
+func TestHangingStartsDoNotStarveAStandby(t *testing.T) {
+	for _, bad := range []int{2, 3} {
+		t.Run(fmt.Sprint(bad), func(t *testing.T) {
+			c := newCluster(t, "n1@h", "n2@h", "n3@h", "n4@h")
+			c.apps = []machine.AppConfig{startedAtBoot(distributedApp(specOf("myapp", "n1", "n2", "n3", "n4")))}
+			for _, n := range c.nodes[:bad] {
+				n.slowStart = 6 * time.Minute
+			}
+			c.bootAll()
+			good, minutes := c.nodes[bad], 0
+			for ; minutes < 180 && len(good.runs) == 0; minutes++ {
+				c.run(time.Minute)
+			}
+			if minutes > 5*bad+1 {
+				t.Errorf("%d starts on %s after %d minutes", len(good.runs), good.name, minutes)
+			}
+		})
+	}
 }

@@ -18,6 +18,7 @@ type run struct {
 	run     machine.RunID
 	app     policy.App
 	session policy.Session
+	epoch   policy.Epoch
 	knobs   *AppKnobs
 	up      bool
 	killed  bool
@@ -48,7 +49,7 @@ func (w *World) startApp(a *agent, act machine.StartApp) {
 	w.countStart(act)
 	w.mix(uint64(act.Epoch))
 	w.runID++
-	r := &run{id: w.runID, agent: a, life: a.life, run: act.Run, app: act.App, session: act.Session, knobs: &w.Knobs.Apps[i]}
+	r := &run{id: w.runID, agent: a, life: a.life, run: act.Run, app: act.App, session: act.Session, epoch: act.Epoch, knobs: &w.Knobs.Apps[i]}
 	w.runs[r.id] = r
 	a.runs = append(a.runs, r)
 	a.left++

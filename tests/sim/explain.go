@@ -43,6 +43,8 @@ func (w *World) contradicts(said *machine.AppStatus, st checkers.Standing, i int
 		return fmt.Sprintf("it is %s", said.State)
 	case at >= 0 && runs[at].agent.name != said.Node:
 		return fmt.Sprintf("it runs at %s, not at %s", runs[at].agent.name, said.Node)
+	case at >= 0 && runs[at].epoch != said.Epoch:
+		return fmt.Sprintf("it runs with epoch %d, not %d", runs[at].epoch, said.Epoch)
 	case !slices.Contains(causesOfRest[at >= 0], said.Cause):
 		return "that would pass"
 	case said.Cause == machine.CauseStopped && w.check.Wanted(said.Name):

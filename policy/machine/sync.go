@@ -73,12 +73,15 @@ func (m *Machine) goUp() {
 	m.markDirty()
 }
 
-// startAsToldAtBoot carries out --start. It replaces a command that is not written yet.
+// startAsToldAtBoot carries out --start.
 func (m *Machine) startAsToldAtBoot(a *app) {
 	if refusal := m.undefined(a); refusal != nil {
 		m.emit(audit.Event{Type: audit.AppStartFailed, App: a.App, Node: m.cfg.Self, Detail: refusal.Error()})
 		return
 	}
 	m.beginStart(a, a.Type)
-	a.lasting, a.intent, a.startsIfApplied = true, nil, false
+	a.lasting, a.startsIfApplied = true, false
+	if a.intent != nil {
+		a.intent.before.starts = a.starts // this start stays if an earlier command is given up
+	}
 }

@@ -63,7 +63,7 @@ func (s *Server) startJetStream() error {
 	if err := s.nats.EnableJetStream(&server.JetStreamConfig{StoreDir: s.options.DataDir, MaxStore: diskMax}); err != nil {
 		return fmt.Errorf("start JetStream: %w", err)
 	}
-	return nil
+	return s.guardJetStream()
 }
 
 // freeSpaceMin is the free disk space, in bytes, that JetStream needs to start again.

@@ -95,6 +95,11 @@ func startLocked(ctx context.Context, o Options) (*Server, error) {
 		return nil, err
 	}
 	s := &Server{nats: ns, authority: authority, accounts: accounts, options: o, log: o.Logger, stopped: make(chan struct{})}
+	if err := s.guardJetStream(); err != nil {
+		ns.Shutdown()
+		ns.WaitForShutdown()
+		return nil, err
+	}
 	s.watchPeers()
 	return s, nil
 }

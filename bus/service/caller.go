@@ -121,10 +121,13 @@ func (s *Service) askerOf(m *nats.Msg) Asker {
 		Server string `json:"server"`
 	}
 	most := read.Size() - slackMax // least number of bytes that the headers we read took in the message
-	for _, values := range m.Header {
+	unusual := false
+	for key, values := range m.Header {
+		// After a line without an end, the server's header becomes a part of that line.
+		swallowed := key != requestInfo && strings.Contains(strings.ToLower(key+strings.Join(values, "")), strings.ToLower(requestInfo))
+		unusual = unusual || swallowed || key == traceHeader || key == "Status"
 		most -= 2 * len(values) // the library counts a blank and a CR for each value, which may be missing in the message
 	}
-	unusual := len(m.Header[traceHeader])+len(m.Header["Status"]) > 0
 	if unusual || len(said) != 1 || m.Size() >= most+hiddenMin || json.Unmarshal([]byte(said[0]), &info) != nil {
 		return a
 	}

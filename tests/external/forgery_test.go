@@ -30,6 +30,8 @@ func TestRevokedLoginCanNotPose(t *testing.T) {
 		"NATS/1.0\r\nX: hid\r\n:ZZ",
 		"NATS/1.0\n" + forged + "\r\n:ZZ",
 		"NATS/1.0\n" + forged + "\n\nZZ",
+		"NATS/1.0\r\nA: b\n" + forged + "\r\nX: \r\n",
+		"NATS/1.0\r\nA: b\n" + forged + "\r\nX\r\n",
 		traced + "\r\nNats-Trace-Dest: y\r\n",
 		traced + "\n\r\nNats-Trace-Dest: y\r\n",
 	}

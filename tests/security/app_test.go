@@ -30,8 +30,11 @@ func (a attacker) ask(subject string, body any) *nats.Msg {
 		a.t.Fatal(err)
 	}
 	m, err := a.nc.Request("$JS.API."+subject, raw, patience)
-	if err != nil || strings.Contains(string(m.Data), `"error":`) {
-		a.t.Fatalf("%s: %+v, %v", subject, m, err)
+	if err != nil {
+		a.t.Fatalf("%s: %v", subject, err)
+	}
+	if strings.Contains(string(m.Data), `"error":`) {
+		a.t.Fatalf("%s: %s", subject, m.Data)
 	}
 	return m
 }

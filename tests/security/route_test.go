@@ -1,0 +1,38 @@
+package security
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+)
+
+// TestAppCanNotWriteToARoute: an app gives JetStream a "subject" with line breaks. If one server
+// sent it to another, the lines would be a command in the cluster's account.
+func TestAppCanNotWriteToARoute(t *testing.T) {
+	c := startCluster(t)
+	const stop = `{"app":"myapp","all":true}`
+	lines := fmt.Sprintf("%q", fmt.Sprintf("out.x 0 0\r\n\r\nRMSG %s %s + r q %d\r\n%s\r\nHMSG %s x",
+		c.authority.Identity().Cluster, subjects.API("n1@lxw", "stop"), len(stop), stop, c.authority.Identity().AppAccount("other")))
+	for _, n := range c.nodes {
+		nc := c.asOther(t, n.URL())
+		for _, request := range [][2]string{
+			{"STREAM.CREATE.s", `{"name":"s","mirror":{"name":` + lines + `,"external":{"api":"out"}}}`},
+			{"STREAM.CREATE.s", `{"name":"s","MIRROR":{"name":"a"}}`},
+			{"STREAM.CREATE.s", `{"name":"s","sources":[{"name":"a"}]}`},
+			{"STREAM.CREATE.s", `{"name":"s","allow_batched":true}`},
+			{"STREAM.CREATE.s", `{"name":"s"}{"allow_batched":true}`},
+			{"STREAM.UPDATE.s", `{"name":"s","republish":{"dest":` + lines + `},"republish":{"src":"s"}}`},
+			{"STREAM.SNAPSHOT.s", `{"deliver_subject":` + lines + `}`},
+			{"STREAM.RESTORE.s", `{"config":{"name":"s"},"state":{}}`},
+		} {
+			answer, err := nc.Request("$JS.API."+request[0], []byte(request[1]), patience)
+			if err != nil {
+				t.Fatal(err)
+			}
+			if !strings.Contains(string(answer.Data), `"description":"regent: `) {
+				t.Errorf("%s is not refused: %s", request, answer.Data)
+			}
+		}
+	}
+	attacker{t, c.asApp(t)}.stream("honest", object{"description": "two words", "metadata": object{"a": "b c"}, "sources": []object{}, "mirror": nil})
+}

@@ -51,7 +51,10 @@ func (s *store) open(ctx context.Context, deliver func(policy.View)) error {
 	opts := s.opts
 	opts.Waiting = func(err error) {
 		s.log.Debug("store", "waits", err)
-		deliver(policy.View{Lost: err.Error()})
+		// Later only Watch may say that the picture is lost, because only Watch loads it again.
+		if s.opened.Load() == nil {
+			deliver(policy.View{Lost: err.Error()})
+		}
 	}
 	b, err := kv.Open(ctx, s.nc, opts)
 	if err != nil {

@@ -8,6 +8,8 @@ import (
 	"time"
 
 	"github.com/nats-io/nats.go/jetstream"
+
+	"github.com/regent/regent/policy/machine"
 )
 
 // Somebody deletes the history while the nodes run. They create it again.
@@ -79,4 +81,14 @@ func TestAppsRunWithoutTheHistory(t *testing.T) {
 		c.boot(n)
 	}
 	c.startOn("myapp", nodes...)
+	// The nodes try again and again to write their events. That says nothing about the records.
+	c.eventually("the node can read the records for a second", func() bool {
+		for range 20 {
+			if c.nodes[nodes[0]].n.View().Apps[0].Cause == machine.CauseStore {
+				return false
+			}
+			time.Sleep(50 * time.Millisecond)
+		}
+		return true
+	})
 }

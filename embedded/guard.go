@@ -81,8 +81,13 @@ func (s *Server) guarded(handle apiHandler) apiHandler {
 	}
 }
 
-// notForApps are settings of a stream with which the server takes subjects from headers or answers.
-var notForApps = []string{"mirror", "sources", "allow_batched", "allow_msg_schedules"}
+// notForApps are settings of a stream with which the server makes subjects that regent can't check.
+var notForApps = []string{"mirror", "sources", "subject_transform", "allow_batched", "allow_msg_schedules"}
+
+const (
+	subjectMax = 1024    // bytes of a name or subject; a server closes a route that carries a very long one
+	reserveMax = 1 << 40 // max_bytes of a stream; all apps reserve it from the same diskMax
+)
 
 // checkAppRequest returns why an app may not send this request to JetStream.
 func checkAppRequest(subject string, body []byte) error {
@@ -111,11 +116,8 @@ func checkValue(d *json.Decoder, key string) error {
 	if set && slices.ContainsFunc(notForApps, func(name string) bool { return strings.EqualFold(name, key) }) {
 		return fmt.Errorf("the stream of an app may not have %q", key)
 	}
-	if text, _ := token.(string); strings.ContainsFunc(text, func(r rune) bool { return r <= ' ' }) {
-		return fmt.Errorf("%q may not contain blanks or line breaks", key)
-	}
 	if !nested {
-		return nil
+		return checkScalar(key, token)
 	}
 	for d.More() {
 		if token == json.Delim('{') {
@@ -128,4 +130,20 @@ func checkValue(d *json.Decoder, key string) error {
 	}
 	_, err = d.Token()
 	return err
+}
+
+func checkScalar(key string, value json.Token) error {
+	text, _ := value.(string)
+	number, _ := value.(float64)
+	switch {
+	case strings.ContainsFunc(text, func(r rune) bool { return r <= ' ' }):
+		return fmt.Errorf("%q may not contain blanks or line breaks", key)
+	case len(text) > subjectMax:
+		return fmt.Errorf("%q may have %d bytes at most", key, subjectMax)
+	case strings.EqualFold(key, "dest") && strings.ContainsAny(text, "${"): // each use can make the subject longer
+		return fmt.Errorf("%q may not contain $ or {", key)
+	case strings.EqualFold(key, "max_bytes") && number > reserveMax:
+		return fmt.Errorf("%q may be 1 TiB at most", key)
+	}
+	return nil
 }

@@ -30,6 +30,11 @@ func (a attacker) ask(subject string, body any) *nats.Msg {
 		a.t.Fatal(err)
 	}
 	m, err := a.nc.Request("$JS.API."+subject, raw, patience)
+	// In the first seconds of a cluster, the leader may not know all servers.
+	for deadline := time.Now().Add(patience); err == nil && strings.Contains(string(m.Data), "no suitable peers") && time.Now().Before(deadline); {
+		time.Sleep(100 * time.Millisecond)
+		m, err = a.nc.Request("$JS.API."+subject, raw, patience)
+	}
 	if err != nil {
 		a.t.Fatalf("%s: %v", subject, err)
 	}

@@ -96,6 +96,9 @@ func startCluster(t *testing.T) *cluster {
 	case <-time.After(patience):
 		t.Fatal("the app does not start")
 	}
+	for _, n := range c.nodes {
+		<-n.Connected()
+	}
 	return c
 }
 

@@ -7,7 +7,8 @@ import (
 )
 
 // TestAppCanNotWriteToARoute: an app gives JetStream a "subject" with line breaks. If one server
-// sent it to another, the lines would be a command in the cluster's account.
+// sent it to another, the lines would be a command in the cluster's account. A very long subject
+// would close the route.
 func TestAppCanNotWriteToARoute(t *testing.T) {
 	c := startCluster(t)
 	const stop = `{"app":"myapp","all":true}`
@@ -22,6 +23,10 @@ func TestAppCanNotWriteToARoute(t *testing.T) {
 			{"STREAM.CREATE.s", `{"name":"s","allow_batched":true}`},
 			{"STREAM.CREATE.s", `{"name":"s"}{"allow_batched":true}`},
 			{"STREAM.UPDATE.s", `{"name":"s","republish":{"dest":` + lines + `},"republish":{"src":"s"}}`},
+			{"STREAM.CREATE.s", `{"name":"s","subjects":["` + strings.Repeat("x", 70_000) + `"]}`},
+			{"STREAM.CREATE.s", `{"name":"s","subjects":["s.*"],"republish":{"src":"s.*","dest":"out.$1.$1"}}`},
+			{"STREAM.CREATE.s", `{"name":"s","subject_transform":{"dest":"out"}}`},
+			{"STREAM.CREATE.s", `{"name":"s","max_bytes":1152921504606846976}`},
 			{"STREAM.SNAPSHOT.s", `{"deliver_subject":` + lines + `}`},
 			{"STREAM.RESTORE.s", `{"config":{"name":"s"},"state":{}}`},
 		} {
@@ -30,7 +35,7 @@ func TestAppCanNotWriteToARoute(t *testing.T) {
 				t.Fatal(err)
 			}
 			if !strings.Contains(string(answer.Data), `"description":"regent: `) {
-				t.Errorf("%s is not refused: %s", request, answer.Data)
+				t.Errorf("%.200s is not refused: %s", request, answer.Data)
 			}
 		}
 	}

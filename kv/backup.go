@@ -50,7 +50,7 @@ type Restored struct {
 const restoreTries = 100
 
 // Restore adds the entries that the bucket lacks. It never takes anything back: an existing app
-// record keeps its owner, and its highest epoch becomes the higher one of both. Restore skips
+// record keeps its owner, and its epochs never go down. Restore skips
 // sessions, because each belongs to one run of a node. With plan, Restore changes nothing and only
 // reports what it would do.
 func (s *Store) Restore(ctx context.Context, entries []Entry, plan bool) ([]Restored, error) {
@@ -141,7 +141,8 @@ func (s *Store) restoreLogins(ctx context.Context, e Entry, plan bool) (Restored
 		if slices.Equal(now, next) {
 			return Restored{Key: e.Key, What: "skipped: the cluster has all logins of the backup"}, nil
 		}
-		r := Restored{Key: e.Key, Changed: true, What: "written: the cluster has the logins of the backup too, and what was revoked stays revoked"}
+		r := Restored{Key: e.Key, Changed: true, What: "written: the cluster has the logins and revocations of the backup too",
+			Warning: "a login that was revoked after the backup may work again. To check, run: regent cookie logins. To end all logins, run: regent cookie rotate"}
 		if plan {
 			return r, nil
 		}
@@ -155,7 +156,8 @@ func (s *Store) restoreLogins(ctx context.Context, e Entry, plan bool) (Restored
 	return Restored{}, errors.New("the list of logins changes faster than it can be written")
 }
 
-// restoreApp makes sure that the app's next epoch is above all epochs of the backup.
+// restoreApp makes sure that the app's next epoch is above all epochs of the backup. If the cluster
+// has lost them, it has also lost those given after the backup. So restoreApp skips policy.EpochGap.
 func (s *Store) restoreApp(ctx context.Context, key policy.Key, e Entry, plan bool) (Restored, error) {
 	old := decode(key, e.Revision, e.Value)
 	if old.App == nil {
@@ -203,8 +205,8 @@ func restoredApp(now policy.Cell, old *policy.AppRecord, high policy.Epoch) (pol
 		return now, r
 	case now.App != nil:
 		rec := *now.App
-		rec.High = high
-		r.Changed, r.What = true, fmt.Sprintf("the next epoch is above %d instead of %d", high, known)
+		rec.High = high + policy.EpochGap
+		r.Changed, r.What = true, fmt.Sprintf("the next epoch is above %d instead of %d", rec.High, known)
 		if rec.Owner.Node != "" && rec.Owner.Epoch < high {
 			r.Warning = fmt.Sprintf("%s runs at %s with epoch %d, below the %d of the backup: stop it and start it again", old.App, rec.Owner.Node, rec.Owner.Epoch, high)
 		}
@@ -216,6 +218,7 @@ func restoredApp(now policy.Cell, old *policy.AppRecord, high policy.Epoch) (pol
 		r.What, r.Warning = "skipped: damaged", fmt.Sprintf("the record of %s is damaged (%s). The nodes repair it. Then run this command again", old.App, now.Damaged)
 		return now, r
 	}
+	high += policy.EpochGap
 	r.Changed, r.What = true, fmt.Sprintf("written: no node runs it, and its next epoch is above %d", high)
 	return policy.Cell{Key: now.Key, App: &policy.AppRecord{
 		App: old.App, High: high, Want: old.Want, Pinned: old.Pinned, Since: old.Since, From: old.From,

@@ -50,7 +50,7 @@ func TestBackupAndRestore(t *testing.T) {
 		}
 	}
 	cell, err := to.Read(t.Context(), policy.AppKey("a"))
-	if err != nil || cell.App == nil || !cell.App.Owner.Empty() || cell.App.High != 5 || cell.App.Want != policy.WantRun {
+	if err != nil || cell.App == nil || !cell.App.Owner.Empty() || cell.App.High != 5+policy.EpochGap || cell.App.Want != policy.WantRun {
 		t.Errorf("restored: %+v, %v", cell.App, err)
 	}
 	if value, _, err := to.ReadKey(t.Context(), "permit.a"); string(value) != `{"v":1}` || err != nil {

@@ -129,8 +129,8 @@ permissions given with --persist. It also adds logins and revocations. The clust
 lists of nodes; the command warns if the backup has others. The nodes must run. Restore before you
 start the apps.
 
-The command never undoes anything newer. An app that has a record stays where it is, and the
-higher of both epochs counts. Sessions are not restored: each belongs to one run of a node.`,
+The command never undoes anything newer. An app that has a record stays where it is. Lost epochs
+go on 100,000 above those of the backup. Sessions are not restored: each belongs to one run of a node.`,
 		Example: `  regent restore cluster.json --dry-run
   regent restore cluster.json`,
 		Args: arguments(false, "FILE"),

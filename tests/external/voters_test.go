@@ -13,6 +13,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/status"
 	"github.com/regent/regent/tests/natscli"
 	"github.com/regent/regent/tests/port"
@@ -164,7 +165,7 @@ func TestMoveToExternal(t *testing.T) {
 		out, _, code := v.run("nodes", "--server", s.url(""))
 		return code == 0 && strings.Count(out, " up ") == 3
 	})
-	if out := v.must("restore", v.path("cluster.json"), "--server", s.url(""), "--dry-run"); !strings.Contains(out, fmt.Sprintf("its next epoch is above %d", before)) {
+	if out := v.must("restore", v.path("cluster.json"), "--server", s.url(""), "--dry-run"); !strings.Contains(out, fmt.Sprintf("its next epoch is above %d", policy.Epoch(before)+policy.EpochGap)) {
 		t.Errorf("restore --dry-run:\n%s", out)
 	}
 	v.must("restore", v.path("cluster.json"), "--server", s.url(""))

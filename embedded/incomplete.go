@@ -1,6 +1,9 @@
 package embedded
 
 import (
+	"cmp"
+	"os"
+	"path/filepath"
 	"strings"
 
 	"github.com/nats-io/nats-server/v2/server"
@@ -22,7 +25,7 @@ func (s *Server) WhyIncomplete() string {
 		return ""
 	}
 	if !s.nats.JetStreamEnabled() {
-		return "JetStream is off, as it is when the disk is full"
+		return "JetStream is off: is the disk full, or can it not be written?"
 	}
 	health := s.nats.Healthz(&server.HealthzOptions{Details: true})
 	for _, e := range health.Errors {
@@ -38,4 +41,11 @@ func (s *Server) WhyIncomplete() string {
 		}
 	}
 	return ""
+}
+
+// CheckDisk creates a file in the data directory, and removes it. A voter needs a new file for each
+// vote, so an election would be the first to notice that the directory can't be written.
+func (s *Server) CheckDisk() error {
+	path := filepath.Join(s.options.DataDir, "probe")
+	return cmp.Or(os.WriteFile(path, []byte{'\n'}, 0o600), os.Remove(path))
 }

@@ -146,15 +146,15 @@ func (o *Options) openDataDir() (string, error) {
 	if err := os.MkdirAll(dir, 0o700); err != nil {
 		return "", fmt.Errorf("make data directory: %w", err)
 	}
+	if err := private.Parents(dir); err != nil {
+		o.Logger.Warn(err.Error(), "hint", private.ParentsHint)
+	}
 	dir, err = private.Tree(dir)
 	switch {
 	case errors.Is(err, private.ErrUnsafe):
 		return "", fmt.Errorf("%w: data directory: %w", ErrOptions, err)
 	case err != nil:
 		return "", fmt.Errorf("data directory: %w", err)
-	}
-	if err := private.Parents(dir); err != nil {
-		o.Logger.Warn(err.Error(), "hint", private.ParentsHint)
 	}
 	return dir, nil
 }

@@ -30,10 +30,14 @@ type control struct {
 var errNotReady = &service.Error{Code: service.CodeUnavailable, Description: ErrNotRunning.Error()}
 
 func (c control) Do(ctx context.Context, verb string, raw json.RawMessage) (any, error) {
-	err := c.admit(ctx, verb, raw)
+	noted, err := c.admit(ctx, verb, raw)
 	var reply any
 	if err == nil {
 		reply, err = c.do(ctx, verb, raw)
+	}
+	if err != nil && noted && verb == service.VerbLogin { // no other event says how this command has ended
+		_, what := inWords(verb, raw)
+		c.node.Note(audit.Event{Type: audit.Command, Node: c.node.plan.self, Detail: fmt.Sprintf("could not %s: %v. To check, run: regent cookie logins", what, err)})
 	}
 	if errors.Is(err, ErrNotRunning) {
 		err = errNotReady
@@ -181,7 +185,7 @@ func (p *parts) watchStatus(ctx context.Context) {
 
 // admit finds out who sends a request, refuses an invalid login, and writes each command to the
 // history once.
-func (c control) admit(ctx context.Context, verb string, raw json.RawMessage) error {
+func (c control) admit(ctx context.Context, verb string, raw json.RawMessage) (noted bool, _ error) {
 	asker := service.AskerOf(ctx)
 	if c.node.authority.Get().IsHolder(asker.Key) {
 		asker.Key = ""
@@ -196,17 +200,17 @@ func (c control) admit(ctx context.Context, verb string, raw json.RawMessage) er
 		c.view.refused(refusedCommand)
 	}
 	if verb == service.VerbStatus && errors.Is(err, errLoginsUnread) {
-		return nil // without a quorum, the list can't be read, but people need the status
+		return false, nil // without a quorum, the list can't be read, but people need the status
 	}
 	if err != nil || verb == service.VerbStatus || string(raw) == "{}" { // an empty request only asks
-		return err
+		return false, err
 	}
 	if !service.First(ctx) {
-		return nil
+		return false, nil
 	}
 	app, what := inWords(verb, raw)
 	c.node.Note(audit.Event{Type: audit.Command, App: app, Node: c.node.plan.self, Detail: what, Who: &who})
-	return nil
+	return true, nil
 }
 
 func inWords(verb string, raw json.RawMessage) (policy.App, string) {

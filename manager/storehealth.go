@@ -22,9 +22,10 @@ import (
 )
 
 const (
-	copyEvery = 200 * time.Millisecond // how often a voter checks its own copy
-	copyMax   = 2 * time.Second        // after this time without a check, the copy counts as incomplete
-	copyStop  = time.Second            // how long the end of the node waits for a check
+	copyEvery      = 200 * time.Millisecond // how often a voter checks its own copy
+	copyMax        = 2 * time.Second        // after this time without a check, the copy counts as incomplete
+	probeDiskEvery = 2 * time.Second
+	copyStop       = time.Second // how long the end of the node waits for a check
 )
 
 // ownCopy is what the node knows about the copy of the records on its own disk. The disk can hang,
@@ -45,8 +46,16 @@ func (c *ownCopy) startChecks(ctx context.Context, s *embedded.Server) (wait fun
 		return func() {}
 	}
 	c.last.Store(&copyCheck{at: clock{}.Now(), behind: "not looked at yet"})
+	var disk error
+	var probed time.Time
 	return checkPeriodically(ctx, func() {
+		if time.Since(probed) > probeDiskEvery {
+			disk, probed = s.CheckDisk(), time.Now()
+		}
 		behind := s.WhyIncomplete()
+		if behind == "" && disk != nil {
+			behind = "its disk can't be written: " + disk.Error()
+		}
 		c.last.Store(&copyCheck{at: clock{}.Now(), behind: behind})
 	})
 }
@@ -154,7 +163,7 @@ func (r *repair) revive() {
 		r.node.log.Error("somebody has removed files of this node's data directory", "err", err)
 	}
 	if err := r.server.RestartJetStream(); err != nil {
-		r.node.log.Error("this node keeps no records: JetStream is off", "err", err, "hint", "make room on the disk of the data directory")
+		r.node.log.Error("this node keeps no records: JetStream is off", "err", err, "hint", "the disk of the data directory needs free space, and must be writable")
 	}
 }
 

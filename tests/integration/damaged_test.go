@@ -305,3 +305,18 @@ func removeCopies(t *testing.T, of ...string) {
 	c.boot("node2")
 	c.eventually("complete copies after a restart", complete)
 }
+
+// A voter that can't create files can't vote, so nobody may stop another voter.
+func TestUnwritableDiskIsNoCompleteCopy(t *testing.T) {
+	t.Parallel()
+	c := configuredCluster(t, "distributed: [{app: myapp, nodes: [node1@lxw, node2@lxw, node3@lxw]}]\n")
+	n := c.boot("node1")
+	c.boot("node2")
+	c.boot("node3")
+	probe := filepath.Join(c.dir, "node1", "nats", "probe")
+	c.eventually("the probe can't be created, not even by root", func() bool { return os.MkdirAll(filepath.Join(probe, "x"), 0o700) == nil })
+	c.eventually("node1 says it", func() bool {
+		st, err := n.Status(t.Context())
+		return err == nil && strings.Contains(st.Quorum.Behind, "its disk can't be written")
+	})
+}

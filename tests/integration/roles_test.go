@@ -83,6 +83,8 @@ func TestRevokedLogin(t *testing.T) {
 	if r := m.run("cookie", "logins"); !regexp.MustCompile(`(?m)^alice +operator +valid `).MatchString(r.out) {
 		t.Errorf("%+v", r)
 	}
+	m.run("cookie", "revoke", "alcie")
+	within(t, "the history says that a revocation has failed", func() bool { return strings.Contains(m.run("events").out, "could not revoke the logins of alcie") })
 	if r := m.run("cookie", "revoke", "alice"); r.code != 0 || r.errOut != "" {
 		t.Fatalf("%+v", r)
 	}

@@ -77,11 +77,10 @@ func DataDir(dir string) Check {
 	}
 	var exposed error
 	if at == dir {
-		path, err := private.Tree(dir)
-		if err != nil {
+		if _, err := private.Tree(dir); err != nil {
 			return failed(name, "a node does not start with this directory", "%v", err)
 		}
-		exposed = private.Parents(path)
+		exposed = private.Parents(dir)
 	}
 	probe, err := os.CreateTemp(at, ".regent-doctor-*")
 	if err != nil {

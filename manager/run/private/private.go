@@ -1,6 +1,7 @@
 package private
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -97,8 +98,16 @@ func Tree(dir string) (string, error) {
 }
 
 // Parents returns an error if another user than this one or root can replace dir by a directory of
-// their own. dir is a result of Tree.
+// their own. It checks the path as it is given, and without its symbolic links.
 func Parents(dir string) error {
+	given, err := filepath.Abs(dir)
+	if err == nil {
+		dir, err = filepath.EvalSymlinks(given)
+	}
+	return cmp.Or(err, checkParents(given), checkParents(dir))
+}
+
+func checkParents(dir string) error {
 	for parent := dir; hasOwner && parent != filepath.Dir(parent); {
 		parent = filepath.Dir(parent)
 		info, err := os.Stat(parent)

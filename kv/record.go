@@ -63,8 +63,9 @@ type appJSON struct {
 }
 
 type endedJSON struct {
-	Node node.Name `json:"node"`
-	At   stamp     `json:"at"`
+	Node   node.Name `json:"node"`
+	At     stamp     `json:"at"`
+	Failed bool      `json:"failed,omitempty"`
 }
 
 // stamp is a time in Unix milliseconds, stored as RFC 3339 in UTC. It is only for people, so an
@@ -257,7 +258,7 @@ func appToJSON(r *policy.AppRecord) appJSON {
 		j.Next = &r.Next
 	}
 	for _, e := range r.Ended {
-		j.Ended = append(j.Ended, endedJSON{e.Node, stamp(e.At)})
+		j.Ended = append(j.Ended, endedJSON{e.Node, stamp(e.At), e.Failed})
 	}
 	return j
 }
@@ -277,7 +278,7 @@ func appFromJSON(j *appJSON) *policy.AppRecord {
 		r.Next = *j.Next
 	}
 	for _, e := range j.Ended {
-		r.Ended = append(r.Ended, policy.EndedNode{Node: e.Node, At: int64(e.At)})
+		r.Ended = append(r.Ended, policy.EndedNode{Node: e.Node, At: int64(e.At), Failed: e.Failed})
 	}
 	return r
 }

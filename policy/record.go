@@ -192,8 +192,9 @@ type AppRecord struct {
 // EndedNode is a node that exited because this app ended on it (see RestartType). If the app does
 // the same to a second node soon after, the app stays stopped.
 type EndedNode struct {
-	Node node.Name
-	At   int64 // Unix milliseconds
+	Node   node.Name
+	At     int64 // Unix milliseconds
+	Failed bool  // the start of the app failed
 }
 
 // Key is a key of the bucket.

@@ -3,6 +3,7 @@ package machine
 import (
 	"time"
 
+	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/node"
 )
 
@@ -122,6 +123,22 @@ func (m *Machine) failedHere(a *app, why string) {
 	a.pause = min(max(2*a.pause, failurePause), failurePauseMax)
 	a.failed, a.take, a.tryAgain, a.retries = why, takeNone, m.now.Add(a.pause), false
 	m.beats.changed = true
+}
+
+// recallFailure is called with the first record that this process reads. If a failed start or
+// repeated crashes have just made this node exit, the failure still counts. Otherwise a supervisor that
+// restarts the node within the Timeout would keep the app from all other nodes.
+func (m *Machine) recallFailure(a *app, rec *policy.AppRecord) {
+	exits, failed := 0, false
+	for _, e := range rec.Ended {
+		if e.Node == m.cfg.Self && recent(e, m.cfg.Wall()) {
+			exits, failed = exits+1, e.Failed
+		}
+	}
+	if (failed || exits > 1) && a.Spec.Timeout != policy.Infinite && a.intent == nil {
+		m.failedHere(a, "it has made this node exit")
+		a.tryAgain = a.tryAgain.Add(a.timeout())
+	}
 }
 
 // startsElsewhere shortens the pause when the app runs on another node. The reason for the failure

@@ -143,6 +143,9 @@ func (m *Machine) commandStart(a *app, c Command) *Refusal {
 	m.intend(a, c)
 	a.lasting = c.Lasting || a.started && a.lasting
 	a.standby = a.started && a.Spec != nil && !a.isStopped()
+	if !c.Lasting || a.Spec == nil {
+		a.failed = "" // only a person overrules a failure
+	}
 	m.beginStart(a, c.Type)
 	return nil
 }
@@ -177,7 +180,7 @@ func (m *Machine) beginStart(a *app, t policy.RestartType) {
 	default:
 		a.order = orderStart
 	}
-	a.kind, a.started, a.failed = t, true, ""
+	a.kind, a.started = t, true
 	a.noteReturn()
 	m.beats.changed = true
 	m.markDirty()
@@ -222,7 +225,7 @@ func (m *Machine) refuseCalls(a *app, v Verb, why *Refusal) {
 // node that the app runs, before this node knows it. So if the app seems to run nowhere, this node
 // reads the record from the leader once before it answers.
 func (m *Machine) commandTakeover(a *app, c Command) *Refusal {
-	if a.Spec == nil || !a.started {
+	if a.Spec == nil || !a.started || m.unwritten(a) && !a.intent.before.started {
 		return &Refusal{RefuseNotRunning, fmt.Sprintf("%s is not started on %s. Run first: regent start %[1]s --on %[2]s", a.App, m.cfg.Self)}
 	}
 	if !a.listed(m.cfg.Self) {

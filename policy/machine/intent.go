@@ -43,9 +43,6 @@ func (m *Machine) intend(a *app, c Command) {
 	if m.unwritten(a) {
 		before = a.intent.before
 	}
-	if c.Verb == VerbTakeover {
-		before.started = a.started // the caller of an earlier start may still wait
-	}
 	a.intent = nil
 	if a.Spec != nil && !c.Lasting {
 		a.intent = &intent{verb: c.Verb, since: m.now, before: before}
@@ -129,9 +126,13 @@ func (m *Machine) callerGone(id CallID) {
 			m.dropChange(c.spec, &Refusal{RefuseGivenUp, callerLeft})
 		case a != nil && m.unwritten(a) && a.intent.verb == c.verb && !m.pending(a, c.verb):
 			m.giveUp(a, callerLeft)
+		case a != nil && a.Spec == nil && c.verb == VerbStart && a.run == nil && !a.lasting && !m.pending(a, c.verb):
+			a.started, m.beats.changed = false, true
+			m.markDirty()
+			m.emit(audit.Event{Type: audit.Command, App: a.App, Node: m.cfg.Self, Detail: "start given up: " + callerLeft})
 		case a != nil && a.persist != nil && c.verb == VerbPermit && !m.pending(a, c.verb):
 			a.persist = nil
-			m.emit(audit.Event{Type: audit.Command, App: a.App, Node: m.cfg.Self, Detail: "permit over restarts given up: " + callerLeft})
+			m.emit(audit.Event{Type: audit.Command, App: a.App, Node: m.cfg.Self, Detail: "the permission lasts only until this node restarts: " + callerLeft})
 		}
 		return
 	}

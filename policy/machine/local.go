@@ -90,7 +90,7 @@ func (m *Machine) undistributed() bool {
 // cutOff reports whether this node may have missed a change of the specification. Such a node
 // refuses to start a local app.
 func (m *Machine) cutOff() bool {
-	return m.spec.adopted > 0 && (m.blind() || m.session.fenced && m.session.id == "")
+	return m.spec.adopted > 0 && (m.spec.newer || m.blind() || m.session.fenced && m.session.id == "")
 }
 
 // wasLocal reports whether another node may still run the app as a local one: it does not use the
@@ -102,7 +102,7 @@ func (m *Machine) wasLocal(a *app) bool {
 	}
 	for _, mb := range m.members {
 		said := mb.apps[a.App]
-		if mb.present() && said.Running || mb.behind(a.distributedRev) && (said.Started || !m.passed(m.spec.since.Add(m.quarantine()))) {
+		if said.Running && !mb.gone() || mb.behind(a.distributedRev) && (said.Started || !m.passed(m.spec.since.Add(m.quarantine()))) {
 			return true
 		}
 	}
@@ -117,13 +117,17 @@ func (m *Machine) refuseLocal(name policy.App) *Refusal {
 	if m.spec.current.Spec(name) != nil {
 		return nil
 	}
-	localHere := m.appOf[name] != nil && m.appOf[name].Spec == nil
+	localHere := m.appOf[name] != nil && (m.appOf[name].Spec == nil || m.appOf[name].dropped)
 	for _, mb := range m.members {
-		rec := mb.cell.Node
-		gone := rec != nil && !mb.newer && (rec.State == policy.SessionClosed || rec.State == policy.SessionDead)
-		if !mb.present() && !gone && (mb.apps[name].Started || localHere && !mb.known && rec != nil) {
+		if rec := mb.cell.Node; !mb.present() && !mb.gone() && (mb.apps[name].Started || localHere && !mb.known && rec != nil) {
 			return &Refusal{RefuseInUse, fmt.Sprintf("%s does not answer and may still run %s as a local app. Bring that node back first", mb.name, name)}
 		}
 	}
 	return nil
+}
+
+// gone reports whether a node is down, and all its processes are proved to be gone.
+func (mb *member) gone() bool {
+	rec := mb.cell.Node
+	return !mb.present() && rec != nil && !mb.newer && (rec.State == policy.SessionClosed || rec.State == policy.SessionDead)
 }

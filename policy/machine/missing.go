@@ -44,7 +44,7 @@ func (m *Machine) livesUnheard(a *app) bool {
 // decideNever handles an app that never had a record, as far as anybody remembers.
 func (m *Machine) decideNever(a *app) {
 	switch {
-	case a.order.starts():
+	case a.order.starts(), a.started && a.last != nil && a.last.Want == policy.WantRun: // or lost before its first claim
 		m.write(a, OpCreate, func(rec *policy.AppRecord) {
 			rec.First, rec.Since = policy.FirstWait, m.cfg.Wall()
 		})
@@ -73,6 +73,8 @@ func (m *Machine) recreate(a *app) {
 		case last != nil && a.Spec.Timeout == policy.Infinite && !a.order.starts() && a.listed(last.Owner.Node):
 			rec.First = policy.FirstNone
 			rec.Owner = policy.Slot{Node: last.Owner.Node, Session: last.Owner.Session} // a slot without SRev and Nonce gives no right
+		case !a.order.starts():
+			rec.First = policy.FirstNone // no first start: if it fails, the next node tries
 		}
 	})
 }

@@ -151,7 +151,7 @@ func (m *Machine) markEnded(a *app) {
 	}
 	m.write(a, OpMarkEnded, func(rec *policy.AppRecord) {
 		rec.Ended = slices.DeleteFunc(rec.Ended, func(e policy.EndedNode) bool { return !recent(e, now) })
-		rec.Ended = append(rec.Ended, policy.EndedNode{Node: m.cfg.Self, At: now})
+		rec.Ended = append(rec.Ended, policy.EndedNode{Node: m.cfg.Self, At: now, Failed: over.failed})
 		rec.Error = fmt.Sprintf("%s: %s", m.cfg.Self, over.reason)
 		if again {
 			m.releaseInto(a, rec)

@@ -367,7 +367,7 @@ func TestRule6Claim(t *testing.T) {
 			r.quiet()
 			r.pass(50 * time.Millisecond)
 			w := r.wants(OpRecreate, policy.Cell{Rev: c.Rev}, func(rec *policy.AppRecord) {
-				rec.Want, rec.First, rec.High, rec.Since = policy.WantRun, policy.FirstGo, 5+policy.EpochGap, rigWall
+				rec.Want, rec.High, rec.Since = policy.WantRun, 5+policy.EpochGap, rigWall
 			})
 			r.ok(w)
 			r.ok(r.write(OpClaim))

@@ -171,6 +171,7 @@ func (m *Machine) runStarted(ev Started) {
 		return
 	}
 	a.run.up = true
+	m.beats.changed = m.beats.changed || a.Spec == nil // only heartbeats tell of local apps
 	if a.claim != nil && a.claim.nonce == a.run.nonce {
 		a.claim.ran = true
 	}

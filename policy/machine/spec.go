@@ -144,7 +144,7 @@ func (m *Machine) decideSpec() {
 // and the record has an older one. So the record was lost, and a node that had missed the change
 // wrote it again.
 func (s *spec) ownIsNewer(m *Machine, rec *policy.SpecRecord) bool {
-	return rec != nil && !rec.Applied && s.joined && s.current.Applied && rec.Digest != m.cfg.Digest &&
+	return rec != nil && !slices.Contains(rec.Before, m.cfg.Digest) && s.joined && s.current.Applied && rec.Digest != m.cfg.Digest &&
 		slices.Contains(s.current.Before, rec.Digest)
 }
 
@@ -281,7 +281,9 @@ func (m *Machine) specify(s *policy.Spec) {
 			}
 		}
 	}
-	a.dropped = false
+	if a.dropped { // a node that has started since may run it as a local app
+		a.dropped, a.distributedRev = false, m.spec.adopted
+	}
 	switch {
 	case a.Spec == nil:
 		a.started = a.started && (a.lasting || m.pending(a, VerbStart))

@@ -150,7 +150,7 @@ func (m *Machine) waitingFor() []string {
 	}
 	switch b := &m.bucket; {
 	case m.life != lifeUp:
-	case b.lost != "" && (!b.ready || m.session.id == ""): // a node with a session can go on for a while
+	case b.lost != "" && (!b.ready || m.session.id == "" || m.blind()): // a node with a session can go on for a while
 		out = append(out, "the store: "+b.lost)
 	case !b.ready:
 		out = append(out, "the store to answer")

@@ -83,3 +83,43 @@ func TestCommandAtANodeWithAnOldPicture(t *testing.T) {
 		})
 	}
 }
+
+// A node has booted without a quorum. The caller of a local start goes away.
+func TestLocalStartEndsWithItsCaller(t *testing.T) {
+	c := clusterWith(t, distributedApp(baseSpec), localApp)
+	c.voters = 3
+	c.bootAll()
+	c.powerOff()
+	n1 := c.node("n1")
+	n1.boot()
+	c.starts("n1")
+	c.run(time.Minute)
+	n1.step(machine.Cancel{ID: machine.CallID(n1.calls)})
+	c.run(10 * time.Minute)
+	c.wantCopies(0)
+	c.node("n2").boot()
+	c.run(time.Minute)
+	c.wantCopies(0)
+}
+
+// A node that is cut off gets a start and a takeover. Both callers go away.
+func TestStartBeforeATakeoverEndsWithItsCaller(t *testing.T) {
+	withAndWithout(t, "a takeover", func(t *testing.T, takeover bool) {
+		c := threeNodes(t, often, "n1", "n2", "n3")
+		n1 := c.node("n1")
+		n1.reboot()
+		c.runsOn(t, "n2")
+		n1.disconnect()
+		c.starts("n1")
+		start := n1.calls
+		if takeover {
+			n1.call(machine.Command{Verb: machine.VerbTakeover, App: "myapp"})
+		}
+		for id := start; id <= n1.calls; id++ {
+			n1.step(machine.Cancel{ID: machine.CallID(id)})
+		}
+		c.run(5 * time.Minute)
+		n1.reconnect()
+		c.runsOn(t, "n2")
+	})
+}

@@ -177,3 +177,52 @@ func TestStatusBetweenCrashAndRestart(t *testing.T) {
 		c.run(time.Minute)
 	}
 }
+
+// A permanent app can't start on n1, so n1 exits. Its supervisor starts it again, with --start.
+func TestNoTakeoverByANodeThatTheFailedStartHasEnded(t *testing.T) {
+	app := startedAtBoot(distributedApp(myappSpec))
+	app.Type = policy.Permanent
+	c := clusterWith(t, app)
+	n1 := c.node("n1")
+	n1.failStart = 1000
+	c.bootAll()
+	c.runsOn(t, "n2")
+	stops := 0
+	c.see = func(s Seen) {
+		if s.What == SeenStop {
+			stops++
+		}
+	}
+	for range 20 {
+		if n1.m == nil {
+			n1.boot()
+		}
+		c.run(3 * time.Second)
+	}
+	if stops > 0 {
+		t.Errorf("the healthy copy was stopped %d times in a minute", stops)
+	}
+}
+
+// A permanent app can't start on n1, so n1 exits. Its supervisor starts it again within the Timeout,
+// as the unit in docs/operations.md does. The next node must still get its turn (A-22, B-7).
+func TestRestartedNodeDoesNotStarveTheStandbys(t *testing.T) {
+	withAndWithout(t, "a supervisor", func(t *testing.T, supervised bool) {
+		app := startedAtBoot(distributedApp(myappSpec))
+		app.Type, app.Spec.Timeout = policy.Permanent, policy.Timeout(5*time.Second)
+		c := clusterWith(t, app)
+		c.bootAll()
+		n1 := c.node("n1")
+		n1.failing = []policy.App{"myapp"}
+		n1.crash("", false)
+		for range 450 {
+			if c.most(2*time.Second) > 0 {
+				return
+			}
+			if supervised && n1.m == nil {
+				n1.boot()
+			}
+		}
+		c.failWithTrace("myapp has run nowhere for 15 minutes")
+	})
+}

@@ -223,3 +223,53 @@ func TestStatusShowsTheEpochOfTheInstance(t *testing.T) {
 	c.damage(appKey)
 	check("garbage")
 }
+
+// The app runs on n2, since it can't start on n1. A record that is written anew is no first start.
+func TestFailedStartAfterALostBucketTriesTheNextNode(t *testing.T) {
+	c := threeNodes(t, machine.Restart{}, "n1", "n2", "n3")
+	c.node("n1").failStart = 1000
+	c.node("n1").crash("", false)
+	c.run(time.Minute)
+	c.runsOn(t, "n2")
+	c.loseTheBucket()
+	c.run(20 * time.Minute)
+	c.wantCopies(1)
+}
+
+// The bucket is lost after --start was written, but before any node was permitted to claim.
+func TestBootStartSurvivesALostBucketBeforeTheFirstClaim(t *testing.T) {
+	withAndWithout(t, "a lost bucket", func(t *testing.T, lost bool) {
+		c := clusterWith(t, startedAtBoot(distributedApp(myappSpec)))
+		for _, n := range c.nodes {
+			n.denied = true
+		}
+		c.bootAll()
+		if lost {
+			c.loseTheBucket()
+		}
+		c.run(time.Minute)
+		c.node("n1").call(machine.Command{Verb: machine.VerbPermit, App: "myapp", Permitted: true})
+		c.starts("n1")
+		c.run(10 * time.Minute)
+		c.wantCopies(1)
+	})
+}
+
+// n1 has missed the apply that added the app. It returns when the bucket is lost.
+func TestLatestApplySurvivesALostBucket(t *testing.T) {
+	withAndWithout(t, "an earlier apply", func(t *testing.T, earlier bool) {
+		c := clusterWith(t, distributedApp(baseSpec), localApp)
+		c.bootAll()
+		if earlier {
+			c.applyAt("n2", baseSpec)
+		}
+		c.node("n1").disconnect()
+		c.applyAt("n2", baseSpec, specOf("myapp", "n2", "n3"))
+		c.starts("n2", "n3")
+		c.runsOn(t, "n2")
+		c.node("n1").cut = false
+		c.loseTheBucket()
+		c.run(10 * time.Minute)
+		c.wantCopies(1)
+	})
+}

@@ -180,3 +180,43 @@ func TestBootWaitsForHeartbeats(t *testing.T) {
 		c.failWithTrace("n3 has claimed by the outdated record")
 	}
 }
+
+// An app is made local, and n3 is restarted to run it so. Then the operator rolls the change back.
+func TestRollbackWaitsForTheLocalCopy(t *testing.T) {
+	c := clusterWith(t, distributedApp(baseSpec), distributedApp(myappSpec))
+	c.bootAll()
+	c.applyAt("n1", baseSpec)
+	c.apps[1] = startedAtBoot(localApp)
+	n3 := c.node("n3")
+	n3.reboot()
+	c.runsOn(t, "n3")
+	n3.slowStop = 4 * time.Second
+	c.applyAt("n1", baseSpec, myappSpec)
+	c.starts("n1")
+	c.wantAtMostOneCopyFor(10 * time.Second)
+}
+
+// n3 runs a local app and is cut off. n1 has no such app, is restarted, and gets the apply.
+func TestApplyAtANodeWithoutTheLocalApp(t *testing.T) {
+	withAndWithout(t, "a restart", func(t *testing.T, restarted bool) {
+		c := clusterWith(t, distributedApp(baseSpec), localApp)
+		c.conf = func(cfg *machine.Config) {
+			if cfg.Self == "n1@h" {
+				cfg.Apps = cfg.Apps[:1]
+			}
+		}
+		c.bootAll()
+		c.starts("n3")
+		c.node("n3").disconnect()
+		if restarted {
+			c.node("n1").reboot()
+		}
+		c.applyAt("n1", baseSpec, specOf("myapp", "n2", "n3"))
+		if c.cells[policy.ConfigKey()].Config.Spec("myapp") == nil {
+			return // refused
+		}
+		c.starts("n2")
+		c.run(time.Minute)
+		c.wantCopies(1)
+	})
+}

@@ -94,3 +94,23 @@ func TestApplyKeepsNewerFields(t *testing.T) {
 		t.Error("the unknown field of the untouched app is gone")
 	}
 }
+
+// A node that can't read the specification any more must not act on the one that it had.
+func TestOldNodeUnderANewerSpecification(t *testing.T) {
+	t.Run("starts no local copy", func(t *testing.T) {
+		c := clusterWith(t, distributedApp(baseSpec), localApp)
+		c.bootAll()
+		c.applyAsNewer(c.node("n3"), baseSpec, myappSpec)
+		c.starts("n1", "n2", "n3")
+		c.run(time.Minute)
+		c.wantCopies(1)
+	})
+	t.Run("is not waited for", func(t *testing.T) {
+		c := clusterWith(t, startedAtBoot(distributedApp(myappSpec)))
+		c.bootAll()
+		c.applyAsNewer(c.node("n3"), specOf("myapp", "n1", "n3", "n2"))
+		c.node("n1").kill()
+		c.run(10 * time.Minute)
+		c.wantCopies(1)
+	})
+}

@@ -96,3 +96,34 @@ func (n *testNode) reconnect() {
 	n.snapshot()
 	n.c.run(time.Minute)
 }
+
+func (c *cluster) loseTheBucket() {
+	c.cells, c.rev, c.identity = map[policy.Key]policy.Cell{}, 0, "bucket-2"
+	for _, n := range c.nodes {
+		n.snapshot()
+	}
+}
+
+func (n *testNode) reboot() {
+	n.call(machine.Command{Verb: machine.VerbShutdown})
+	n.c.run(time.Second)
+	n.boot()
+	n.c.run(10 * time.Second)
+}
+
+func (c *cluster) wantAtMostOneCopyFor(d time.Duration) {
+	c.t.Helper()
+	if c.most(d) > 1 {
+		c.failWithTrace("a local copy ran beside the distributed one")
+	}
+}
+
+// applyAsNewer applies a specification at n1, in a version that the node old can't read.
+func (c *cluster) applyAsNewer(old *testNode, specs ...policy.Spec) {
+	old.deaf = true
+	c.node("n1").call(machine.Command{Verb: machine.VerbConfig, Apply: c.applied(specs)})
+	old.deaf = false
+	cell := policy.Cell{Key: policy.ConfigKey(), Rev: c.cells[policy.ConfigKey()].Rev, Newer: true}
+	old.step(machine.Viewed{View: policy.View{Identity: c.identity, Seq: c.rev, Cells: []policy.Cell{cell}}})
+	c.run(time.Minute)
+}

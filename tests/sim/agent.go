@@ -240,6 +240,7 @@ func (w *World) reboot(h *host) {
 		}
 	}
 	w.rebootClock(h, slices.Index(w.hosts, h))
+	h.frozenAt = h.counted(w.now) // a pause that goes on is measured by the new clock
 }
 
 // freeze stops everything on a host: agents, wardens and apps.

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"reflect"
+	"regexp"
 	"slices"
 	"strings"
 	"unsafe"
@@ -132,6 +133,9 @@ func checkValue(d *json.Decoder, key string) error {
 	return err
 }
 
+// placeholder finds the parts of a subject that the server fills in. Each can make it much longer.
+var placeholder = regexp.MustCompile(`\$[^A-Za-z]|\{`)
+
 func checkScalar(key string, value json.Token) error {
 	text, _ := value.(string)
 	number, _ := value.(float64)
@@ -140,8 +144,8 @@ func checkScalar(key string, value json.Token) error {
 		return fmt.Errorf("%q may not contain blanks or line breaks", key)
 	case len(text) > subjectMax:
 		return fmt.Errorf("%q may have %d bytes at most", key, subjectMax)
-	case strings.EqualFold(key, "dest") && strings.ContainsAny(text, "${"): // each use can make the subject longer
-		return fmt.Errorf("%q may not contain $ or {", key)
+	case strings.EqualFold(key, "dest") && placeholder.MatchString(text):
+		return fmt.Errorf("%q may not contain placeholders such as $1", key)
 	case strings.EqualFold(key, "max_bytes") && number > reserveMax:
 		return fmt.Errorf("%q may be 1 TiB at most", key)
 	}

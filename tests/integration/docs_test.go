@@ -33,6 +33,7 @@ func TestTypedCommands(t *testing.T) {
 			continue
 		}
 		d.until("myapp runs", d.at, runsWhere("node1@lxw", "normal"))
+		d.until("the cluster is at rest", d.at, atRest)
 		d.looksLike(args, readme.shown("By hand", strings.Join(args, " ")))
 	}
 	for _, heading := range []string{"Getting in", "Records", "History", "Heartbeats and changes", "The nodes' service", "The servers"} {

@@ -70,6 +70,7 @@ func TestNATSCLI(t *testing.T) {
 	cluster.startOn("myapp", "node1", "node2", "node3")
 	n := cluster.nodes["node1"].n
 	c.url = n.URL()
+	c.until("the cluster is at rest", strings.TrimPrefix(c.url, "tls://"), atRest)
 	c.creds(n.URL(), "--context", "regent")
 	c.creds(n.URL(), "--context", "regent-sys", "--system")
 
@@ -95,6 +96,13 @@ func TestNATSCLI(t *testing.T) {
 	c.shows([]string{"server", "ls"}, `node1@lxw .* default `, `node2@lxw .* default `, `node3@lxw .* default `)
 	c.shows([]string{"server", "report", "jetstream"}, `RAFT Meta Group Information`, `node1@lxw`, `node2@lxw`, `node3@lxw`)
 	c.shows([]string{"server", "report", "connections"}, `node1@lxw`)
+}
+
+// atRest reports whether all nodes are ready, and the app's node has handed the lead of the records
+// to another one. The nats CLI does not repeat a request that falls into this change.
+func atRest(d manager.ClusterStatus) bool {
+	a := d.Apps[0]
+	return a.State == manager.AppRunning && len(a.UnableStandbys()) == 0 && d.Quorum.OK && d.Quorum.Leader != string(a.Node)
 }
 
 // messages watches the messages that a command sends to a process. It repeats the command until

@@ -135,8 +135,12 @@ func (m *Machine) recallFailure(a *app, rec *policy.AppRecord) {
 			exits, failed = exits+1, e.Failed
 		}
 	}
-	if (failed || exits > 1) && a.Spec.Timeout != policy.Infinite && a.intent == nil {
-		m.failedHere(a, "it has made this node exit")
+	awaited := a.Spec.Timeout == policy.Infinite && rec.Owner.Node == m.cfg.Self // no other node would try
+	if !failed && exits < 2 || awaited || a.intent != nil {
+		return
+	}
+	m.failedHere(a, "it has made this node exit")
+	if a.Spec.Timeout != policy.Infinite {
 		a.tryAgain = a.tryAgain.Add(a.timeout())
 	}
 }

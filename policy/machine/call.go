@@ -473,10 +473,12 @@ func (m *Machine) requestStart(a *app) {
 		m.markDirty()
 		return
 	}
-	stopped := a.rec.Want == policy.WantStopped
+	// If the app has made nodes exit (B-6), only a person wipes that out. After --start, the other
+	// nodes try first.
+	afresh := a.isStopped() && (a.intent != nil || len(a.rec.Ended) < 2 || a.rec.Error == "")
 	m.write(a, OpStartWant, func(rec *policy.AppRecord) {
 		rec.Want, rec.Since = policy.WantRun, m.cfg.Wall()
-		if stopped {
+		if afresh {
 			rec.First, rec.Error, rec.Ended = policy.FirstWait, "", nil
 			if a.order == orderStartAgain {
 				rec.First = policy.FirstGo

@@ -110,6 +110,12 @@ func (m *Machine) wasLocal(a *app) bool {
 	return false
 }
 
+// runsLocally reports whether a node that is up still stops its local copy. A node that has started
+// since the change of the specification knows that only from heartbeats.
+func (m *Machine) runsLocally(a *app) bool {
+	return slices.ContainsFunc(m.members, func(mb *member) bool { return mb.present() && mb.apps[a.App].Running })
+}
+
 // refuseLocal refuses to make an app distributed while a silent node may still run it as a local
 // one. Local apps don't stop at the end of a lease, so only proof that the node's processes are gone
 // is enough.

@@ -21,6 +21,9 @@ func (m *Machine) decideOwned(a *app) {
 	case a.run != nil && a.run.up && !a.run.stopping && rec.Phase == policy.PhaseStarting:
 		m.write(a, OpRunning, func(rec *policy.AppRecord) {
 			rec.Phase, rec.Since = policy.PhaseRunning, m.cfg.Wall()
+			for i, e := range rec.Ended {
+				rec.Ended[i].Failed = e.Failed && e.Node != m.cfg.Self
+			}
 		})
 	case m.ended(rec.Next):
 		m.write(a, OpClearDead, func(rec *policy.AppRecord) { rec.Next = policy.Slot{} })
@@ -120,13 +123,13 @@ func (m *Machine) passedOn(a *app) bool {
 //   - The app makes its node exit: that is a failover (B-6).
 func (m *Machine) endStops(a *app, over ended) bool {
 	switch {
-	case over.stopped, over.followUp == tryNextNode:
+	case over.stopped, over.followUp != noRestart:
 		return false
 	case over.failed:
 		inLoop := a.claim.ran && a.Spec.OnCrashLoop == policy.CrashStop
 		return a.kind == policy.Temporary && (a.firstAttempt && !a.lasting || inLoop)
 	}
-	return over.followUp != restartHere && !a.endsNode(over)
+	return !a.endsNode(over)
 }
 
 // endedWindow is in milliseconds. If an app makes two nodes exit within that time, it stays stopped

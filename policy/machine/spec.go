@@ -261,7 +261,7 @@ func (m *Machine) adopt(rec *policy.SpecRecord) {
 // respecify gives every app its new specification. No running app moves.
 func (m *Machine) respecify(specs []policy.Spec) {
 	for _, a := range m.apps {
-		if a.Spec != nil && policy.FindSpec(specs, a.App) == nil {
+		if (a.Spec != nil || a.pending != nil) && policy.FindSpec(specs, a.App) == nil {
 			m.drop(a)
 		}
 	}

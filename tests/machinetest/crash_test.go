@@ -226,3 +226,83 @@ func TestRestartedNodeDoesNotStarveTheStandbys(t *testing.T) {
 		c.failWithTrace("myapp has run nowhere for 15 minutes")
 	})
 }
+
+// A permanent app can't start on n1, so n1 exits. The operator moves the app to n2. Then n1's
+// supervisor starts n1 again.
+func TestFailedNodeDoesNotUndoTheRescue(t *testing.T) {
+	withAndWithout(t, "Timeout infinity", func(t *testing.T, infinite bool) {
+		app := permanentApp(policy.Timeout(time.Hour))
+		if infinite {
+			app.Spec.Timeout = policy.Infinite
+		}
+		c := clusterWith(t, app)
+		c.node("n1").failing = []policy.App{"myapp"}
+		c.bootAll()
+		c.node("n2").call(machine.Command{Verb: machine.VerbTakeover, App: "myapp"})
+		c.run(time.Second)
+		c.runsOn(t, "n2")
+		c.supervise(time.Minute)
+		c.wantCopies(1)
+	})
+}
+
+// A permanent app can start only on n3. Either n3 gets its turn (B-7), or the app stays stopped
+// (B-6). The other two nodes must not exit for ever.
+func TestTwoFailingNodesComeToRest(t *testing.T) {
+	c := clusterWith(t, permanentApp(policy.Timeout(5*time.Second)))
+	c.node("n1").failing = []policy.App{"myapp"}
+	c.node("n2").failing = []policy.App{"myapp"}
+	c.bootAll()
+	c.supervise(time.Minute)
+	exits := 0
+	c.see = func(s Seen) {
+		if s.What == SeenExit {
+			exits++
+		}
+	}
+	c.supervise(5 * time.Minute)
+	if exits > 0 {
+		t.Errorf("%d more exits in five minutes; myapp runs on %v", exits, c.hosts("myapp"))
+	}
+}
+
+// One of ten restarts has failed on n1, and on_crash_loop is stop. In the pause before the next
+// one, the operator moves the app away.
+func TestHandOverAfterAFailedRestart(t *testing.T) {
+	for at, move := range map[string]machine.Command{
+		"n2": {Verb: machine.VerbTakeover, App: "myapp"},
+		"n1": {Verb: machine.VerbPermit, App: "myapp", Permitted: false},
+	} {
+		withAndWithout(t, "a failed restart before "+string(move.Verb), func(t *testing.T, fails bool) {
+			app := startedAtBoot(distributedApp(myappSpec))
+			app.Spec.OnCrashLoop = policy.CrashStop
+			app.Restart = machine.Restart{Max: 10, Within: time.Minute, Backoff: 5 * time.Second}
+			c := clusterWith(t, app)
+			c.bootAll()
+			if fails {
+				c.node("n1").failStart = 1
+			}
+			c.node("n1").crash("", false)
+			c.run(7 * time.Second)
+			c.node(at).call(move)
+			c.run(time.Minute)
+			c.wantCopies(1)
+		})
+	}
+}
+
+// A start has failed on n1 once. The app has run there since. Then n1 is restarted.
+func TestSuccessfulStartEndsTheRecalledFailure(t *testing.T) {
+	c := clusterWith(t, permanentApp(0))
+	n1 := c.node("n1")
+	n1.failStart = 1
+	c.bootAll()
+	c.supervise(10 * time.Second)
+	c.starts("n1")
+	c.runsOn(t, "n1")
+	n1.reboot()
+	c.run(11 * time.Minute)
+	if on := c.hosts("myapp"); len(on) != 1 || on[0] != "n1" {
+		c.failWithTrace("myapp has not returned to n1, where its last start succeeded")
+	}
+}

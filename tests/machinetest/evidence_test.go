@@ -220,3 +220,26 @@ func TestApplyAtANodeWithoutTheLocalApp(t *testing.T) {
 		c.wantCopies(1)
 	})
 }
+
+// After the apply, n1 is restarted with --start. It hears that n3 still runs its local copy.
+func TestRestartedNodeWaitsForTheLocalCopy(t *testing.T) {
+	for name, files := range map[string][]policy.Spec{"old files": nil, "new files": {myappSpec}} {
+		t.Run(name, func(t *testing.T) {
+			c := stoppingLocalCopy(t)
+			c.apps[1].Start, c.node("n1").files = true, files
+			c.node("n1").reboot()
+			c.wantAtMostOneCopyFor(time.Minute)
+		})
+	}
+}
+
+// The apply is taken back before the local copy on n3 is gone.
+func TestRollbackReachesAnAppThatStillStops(t *testing.T) {
+	c := stoppingLocalCopy(t)
+	c.applyAt("n1", baseSpec)
+	c.run(time.Minute)
+	c.starts("n3")
+	if c.cells[appKey].App != nil {
+		c.failWithTrace("n3 treats myapp as distributed, but the specification does not have it")
+	}
+}

@@ -127,3 +127,31 @@ func (c *cluster) applyAsNewer(old *testNode, specs ...policy.Spec) {
 	old.step(machine.Viewed{View: policy.View{Identity: c.identity, Seq: c.rev, Cells: []policy.Cell{cell}}})
 	c.run(time.Minute)
 }
+
+// supervise lets time pass, and boots every node that has exited, as Restart=always does.
+func (c *cluster) supervise(d time.Duration) {
+	for end := c.now.Add(d); c.now < end; c.run(2 * time.Second) {
+		for _, n := range c.nodes {
+			if n.m == nil {
+				n.boot()
+			}
+		}
+	}
+}
+
+func permanentApp(timeout policy.Timeout) machine.AppConfig {
+	app := startedAtBoot(distributedApp(myappSpec))
+	app.Type, app.Spec.Timeout = policy.Permanent, timeout
+	return app
+}
+
+// stoppingLocalCopy makes myapp distributed while its local copy on n3 still stops.
+func stoppingLocalCopy(t *testing.T) *cluster {
+	c := clusterWith(t, distributedApp(baseSpec), localApp)
+	c.bootAll()
+	c.starts("n3")
+	c.node("n3").slowStop = 30 * time.Second
+	c.stopAll()
+	c.applyAt("n1", baseSpec, myappSpec)
+	return c
+}

@@ -423,7 +423,7 @@ var packageTeeth = []tooth{
 		{fileFailover, `a.silence.session, a.silence.atStart = "", ""`, `a.silence.session = ""`},
 	}},
 	{name: "package machine: a crash loop stops the app although the next node should try", pkg: "policy/machine", by: "TestCrashLoop", edits: []edit{
-		{fileOwner, "case over.stopped, over.followUp == tryNextNode:", "case over.stopped:"},
+		{fileOwner, "case over.stopped, over.followUp != noRestart:", "case over.stopped:"},
 	}},
 	{name: "package machine: of equals the one that is told first runs the app", pkg: "policy/machine", by: "TestFirstStartWaits", edits: []edit{
 		{filePlace, " || m.expected(a, n)", ""},

@@ -225,7 +225,9 @@ func (o *Options) addCluster(so *server.Options, config *tls.Config) error {
 		PingInterval:  routePingEvery,
 		MaxPingsOut:   pingsOutMax,
 		WriteDeadline: writeDeadline,
-		PoolSize:      1, // one connection for the cluster's account; the system account has its own
+		PoolSize:      1, // for apps and people; the system account has its own connection
+		// So has the cluster's account. An app can make the server close the connection that it uses.
+		PinnedAccounts: []string{o.Authority.Identity().Cluster},
 	}
 	for _, p := range o.Voters {
 		so.Routes = append(so.Routes, &url.URL{Scheme: "nats-route", Host: p.ClusterAddr})

@@ -141,6 +141,7 @@ func (a *Authority) roleClaims(claims *jwt.UserClaims, r access.Role) {
 	claims.IssuerAccount = a.identity.RoleAccount(r)
 	claims.Tags.Add(roleTag + string(r))
 	claims.Sub.Allow.Add("_INBOX.>")
+	claims.Sub.Deny.Add("> >") // no queue groups: many long names close the route between two servers
 	for _, o := range openings(r, a.cluster, usualAPI) {
 		if o.stream {
 			claims.Sub.Allow.Add(o.subject)

@@ -6,6 +6,9 @@ import (
 	"fmt"
 	"strings"
 	"testing"
+	"time"
+
+	"github.com/regent/regent/policy/access"
 )
 
 // TestAppCanNotWriteToARoute: an app gives JetStream a "subject" with line breaks. If one server
@@ -42,4 +45,29 @@ func TestAppCanNotWriteToARoute(t *testing.T) {
 		}
 	}
 	attacker{t, c.asApp(t)}.stream("honest", object{"description": "two words", "metadata": object{"a": "b c"}, "sources": []object{}, "mirror": nil})
+}
+
+// TestQueueGroupsDoNotCutTheNodes: a server names all queue groups of a message in one line, and
+// closes a route if that line is too long. No message between nodes may get lost by that.
+func TestQueueGroupsDoNotCutTheNodes(t *testing.T) {
+	c := startCluster(t)
+	here, there := c.nodes[0].URL(), c.nodes[1].URL()
+	viewer := c.asPerson(t, access.Viewer)
+	_, err := viewer.QueueSubscribeSync("regent.default.event.>", "group")
+	must(t, err)
+	eventually(t, "a viewer's queue group is refused", func() bool { return len(viewer.refused) > 0 })
+
+	node, listener, sender := c.asNode(t, here), c.asOther(t, there), c.asOther(t, here)
+	ping := func() error {
+		_, err := node.Request(subjects.Ping("n2@lxw"), nil, 5*time.Second)
+		return err
+	}
+	eventually(t, "n2 answers", func() bool { return ping() == nil })
+	for i := range 18 {
+		_, err := listener.QueueSubscribeSync("x", fmt.Sprint(strings.Repeat("q", 3900), i))
+		must(t, err, listener.Flush())
+	}
+	for range 500 {
+		must(t, sender.Publish("x", nil), sender.Flush(), ping())
+	}
 }

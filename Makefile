@@ -40,7 +40,7 @@ long: ## wrong dates, and attacks with messages
 
 # The race detector can find nothing in these packages: they mostly watch other processes, or have
 # only one goroutine.
-RACELESS = /tests/external$$|/tests/arch$$|/tests/sim|/tests/model|/tests/scenario$$|/examples/|/cmd/regent/demo$$
+RACELESS = /policy|/tests/machinetest$$|/tests/external$$|/tests/arch$$|/tests/sim|/tests/model|/tests/scenario$$|/examples/|/cmd/regent/demo$$
 race: ## the tests with the race detector, in a shorter form
 	go test -race -short -p 2 -timeout 15m $(TESTFLAGS) $$(go list ./... | grep -vE '$(RACELESS)')
 

@@ -140,7 +140,7 @@ func (m *Machine) recallFailure(a *app, rec *policy.AppRecord) {
 		return
 	}
 	m.failedHere(a, "it has made this node exit")
-	if a.Spec.Timeout != policy.Infinite {
+	if a.Spec.Timeout != policy.Infinite && rec.Owner.Node == m.cfg.Self { // the others wait for the Timeout first
 		a.tryAgain = a.tryAgain.Add(a.timeout())
 	}
 }

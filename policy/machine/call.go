@@ -430,7 +430,7 @@ func (m *Machine) permitSettled(c *call) (bool, *Refusal) {
 	case !a.started:
 		return true, nil
 	case a.Spec == nil:
-		return (a.run != nil) == a.permitted, nil
+		return (a.run != nil) == a.permitted || a.failed != "", nil
 	case a.rec == nil || a.rec.Want == policy.WantStopped:
 		return a.run == nil, nil
 	case a.permitted && a.owns(m):

@@ -50,7 +50,7 @@ func (m *Machine) mayClaim(a *app) bool {
 		return false
 	case m.awaitsFirstBeats(a):
 		return false
-	case owner.Empty() && (m.nextGoesFirst(a) || m.runsLocally(a)):
+	case owner.Empty() && (m.nextGoesFirst(a) || m.localCopy(a) != ""):
 		return false
 	case owner.Empty():
 	case !m.ended(owner):

@@ -6,6 +6,7 @@ import (
 
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/audit"
+	"github.com/regent/regent/policy/node"
 )
 
 // local is what only matters for an app that is local, or was.
@@ -110,10 +111,15 @@ func (m *Machine) wasLocal(a *app) bool {
 	return false
 }
 
-// runsLocally reports whether a node that is up still stops its local copy. A node that has started
-// since the change of the specification knows that only from heartbeats.
-func (m *Machine) runsLocally(a *app) bool {
-	return slices.ContainsFunc(m.members, func(mb *member) bool { return mb.present() && mb.apps[a.App].Running })
+// localCopy returns a node whose local copy of a distributed app is not known to be gone. A node
+// that has started since the change of the specification knows that only from heartbeats.
+func (m *Machine) localCopy(a *app) node.Name {
+	for _, mb := range m.members {
+		if mb.apps[a.App].Running && !mb.gone() {
+			return mb.name
+		}
+	}
+	return ""
 }
 
 // refuseLocal refuses to make an app distributed while a silent node may still run it as a local

@@ -1,6 +1,7 @@
 package machine
 
 import (
+	"cmp"
 	"slices"
 	"time"
 
@@ -68,10 +69,10 @@ func (m *Machine) placeAndCount(a *app) node.Name {
 // inTurn lets an app that has just failed go on down its list, before it returns to a node where it
 // has failed. Otherwise nodes whose starts hang would pass the app among themselves.
 func (m *Machine) inTurn(a *app, all []policy.Candidate) []policy.Candidate {
-	if a.rec == nil || !a.rec.Owner.Empty() || a.rec.Error == "" {
+	if a.rec == nil || m.live(a.rec.Owner) || a.rec.Error == "" {
 		return all
 	}
-	last := a.rec.From
+	last := cmp.Or(a.rec.Owner.Node, a.rec.From)
 	rest := slices.DeleteFunc(slices.Clone(all), func(c policy.Candidate) bool {
 		failed := c.Node == m.cfg.Self && a.failed != "" || m.member(c.Node).apps[a.App].Unable == StandingFailed
 		return failed && (a.Spec.Better(c.Node, last) || !a.Spec.Better(last, c.Node) && c.Node <= last)

@@ -173,7 +173,16 @@ func (m *Machine) decideOwnSpec(rec *policy.SpecRecord) {
 			return
 		}
 	}
-	m.writeOwnSpec()
+	if rec != nil || !m.othersRememberSpec() {
+		m.writeOwnSpec()
+	}
+}
+
+// othersRememberSpec reports whether this node leaves it to others to write a lost specification
+// again. They know what was applied or loaded, and this node has only its files.
+func (m *Machine) othersRememberSpec() bool {
+	remembers := func(mb *member) bool { return mb.present() && !mb.beat.Hidden && mb.beat.Spec > 0 }
+	return m.spec.adopted == 0 && slices.ContainsFunc(m.members, remembers) && !m.passed(m.bucket.since.Add(2*m.quarantine()))
 }
 
 func (m *Machine) writeOwnSpec() {

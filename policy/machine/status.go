@@ -233,6 +233,9 @@ func (m *Machine) appStatus(a *app) AppStatus {
 	}
 	s.State = m.appState(a, len(s.StartedOn) > 0)
 	s.WaitingFor = a.firstStart.node
+	if s.State != AppRunning && m.localCopy(a) != "" {
+		s.Error = "waits until its local copy on " + string(m.localCopy(a)) + " is certainly gone"
+	}
 	switch s.State {
 	case AppRunning, AppStarting, AppStopping:
 		s.Node = a.rec.Owner.Node

@@ -124,6 +124,8 @@ func (m *Machine) cause(a *app, next node.Name) Cause {
 		return CauseStore
 	case a.newer || m.spec.newer && !m.spec.settled():
 		return CauseNewer
+	case owner == "" && m.localCopy(a) != "":
+		return CauseProof
 	case rec == nil && m.mayRunUnseen(a):
 		return CauseDamaged
 	case rec == nil && len(m.startedOn(a)) == 0:

@@ -306,3 +306,35 @@ func TestSuccessfulStartEndsTheRecalledFailure(t *testing.T) {
 		c.failWithTrace("myapp has not returned to n1, where its last start succeeded")
 	}
 }
+
+// A permanent app can start only on n3. The exits of n1 and n2 are ten minutes apart.
+func TestLongTimeoutDoesNotStarveTheThirdNode(t *testing.T) {
+	withAndWithout(t, "a long Timeout", func(t *testing.T, long bool) {
+		timeout := time.Minute
+		if long {
+			timeout = 10 * time.Minute
+		}
+		c := clusterWith(t, permanentApp(policy.Timeout(timeout)))
+		c.node("n1").failing = []policy.App{"myapp"}
+		c.node("n2").failing = []policy.App{"myapp"}
+		c.bootAll()
+		c.supervise(6 * timeout)
+		c.wantCopies(1)
+	})
+}
+
+// A start has failed once on n1. The app runs elsewhere, so the pause of n1 is 10 s (B-7).
+func TestRecalledFailureHasAShortPauseIfTheAppRuns(t *testing.T) {
+	app := permanentApp(policy.Timeout(time.Hour))
+	app.Spec.Groups = groupsOf([]string{"n1", "n2"})
+	c := clusterWith(t, app)
+	c.node("n1").failStart = 1
+	c.bootAll()
+	c.node("n2").call(machine.Command{Verb: machine.VerbTakeover, App: "myapp"})
+	c.run(time.Second)
+	c.supervise(time.Minute)
+	c.runsOn(t, "n2")
+	c.node("n2").call(machine.Command{Verb: machine.VerbPermit, App: "myapp", Permitted: false})
+	c.run(11 * time.Minute)
+	c.wantCopies(1)
+}

@@ -273,3 +273,38 @@ func TestLatestApplySurvivesALostBucket(t *testing.T) {
 		c.wantCopies(1)
 	})
 }
+
+// n2 and n3 still know what load/2 said.
+func TestLoadedAppSurvivesALostBucket(t *testing.T) {
+	withAndWithout(t, "a restart", func(t *testing.T, restart bool) {
+		c := clusterWith(t, distributedApp(baseSpec), localApp)
+		c.bootAll()
+		c.node("n2").call(machine.Command{Verb: machine.VerbLoad, App: "myapp", Spec: new(myappSpec)})
+		c.run(time.Second)
+		c.starts("n1", "n2", "n3")
+		c.wantCopies(1)
+		if restart {
+			c.loseTheBucketWhileN1Restarts()
+		} else {
+			c.loseTheBucket()
+		}
+		c.run(2 * time.Minute)
+		c.wantCopies(1)
+	})
+}
+
+// n1 has old files and --start. It hears that n2 and n3 use another specification.
+func TestOldFilesStartNoLocalCopyAfterALostBucket(t *testing.T) {
+	c := clusterWith(t, distributedApp(baseSpec), localApp)
+	c.bootAll()
+	c.applyAt("n2", baseSpec, myappSpec)
+	c.starts("n1", "n2", "n3")
+	c.apps[1].Start = true
+	c.loseTheBucketWhileN1Restarts()
+	c.run(time.Minute)
+	for _, r := range c.node("n1").runs {
+		if r.start.App == "myapp" && r.start.Session == "" {
+			c.failWithTrace("n1 has run myapp as a local app")
+		}
+	}
+}

@@ -1,6 +1,7 @@
 package machinetest
 
 import (
+	"strings"
 	"testing"
 	"time"
 
@@ -242,4 +243,28 @@ func TestRollbackReachesAnAppThatStillStops(t *testing.T) {
 	if c.cells[appKey].App != nil {
 		c.failWithTrace("n3 treats myapp as distributed, but the specification does not have it")
 	}
+}
+
+// n3 loses power while its local copy stops. The others wait for it, and must say so.
+func TestWhyNamesTheNodeWithTheLocalCopy(t *testing.T) {
+	c := stoppingLocalCopy(t)
+	c.node("n3").kill()
+	c.run(time.Minute)
+	c.starts("n1", "n2")
+	c.run(10 * time.Second)
+	for _, a := range c.node("n1").m.Status().Apps {
+		if a.Name == "myapp" && (a.Cause != machine.CauseProof || !strings.Contains(a.Error, "local copy on n3")) {
+			c.failWithTrace("why does not tell of the local copy: " + whyLine(a))
+		}
+	}
+}
+
+// n1 was restarted after the apply. Then it misses a second of the heartbeats of n3.
+func TestRestartedNodeWaitsForASilentLocalCopy(t *testing.T) {
+	c := stoppingLocalCopy(t)
+	n1 := c.node("n1")
+	c.apps[1].Start, n1.files = true, []policy.Spec{myappSpec}
+	n1.reboot()
+	n1.deafTo = c.node("n3")
+	c.wantAtMostOneCopyFor(time.Second)
 }

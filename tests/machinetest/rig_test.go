@@ -155,3 +155,17 @@ func stoppingLocalCopy(t *testing.T) *cluster {
 	c.applyAt("n1", baseSpec, myappSpec)
 	return c
 }
+
+// loseTheBucketWhileN1Restarts lets n1 reach the new bucket a second before the others.
+func (c *cluster) loseTheBucketWhileN1Restarts() {
+	c.node("n1").kill()
+	c.cells, c.rev, c.identity = map[policy.Key]policy.Cell{}, 0, "bucket-2"
+	c.node("n2").disconnect()
+	c.node("n3").disconnect()
+	c.node("n1").boot()
+	c.run(time.Second)
+	for _, n := range c.nodes[1:] {
+		n.cut = false
+		n.snapshot()
+	}
+}

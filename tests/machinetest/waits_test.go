@@ -313,3 +313,18 @@ func TestHangingStartsDoNotStarveAStandby(t *testing.T) {
 		})
 	}
 }
+
+// The --start of a local app has failed. The operator permits the app.
+func TestPermitOfAFailedLocalAppIsAnswered(t *testing.T) {
+	c := clusterWith(t, distributedApp(baseSpec), startedAtBoot(localApp))
+	n1 := c.node("n1")
+	n1.failStart = 1
+	c.bootAll()
+	answered := false
+	c.see = func(s Seen) { answered = answered || s.What == SeenReply }
+	n1.call(machine.Command{Verb: machine.VerbPermit, App: "myapp", Permitted: true})
+	c.run(11 * time.Minute)
+	if !answered {
+		c.failWithTrace("permit has no answer")
+	}
+}

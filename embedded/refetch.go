@@ -4,8 +4,10 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io/fs"
 	"os"
 	"path/filepath"
+	"slices"
 	"time"
 
 	"github.com/nats-io/nats-server/v2/server"
@@ -93,16 +95,30 @@ func (s *Server) RestartJetStream() error {
 // stream begins after the lost messages. removeCopy keeps the file with this voter's last vote, so
 // that it never votes twice.
 func (s *Server) removeCopy(stream, group string) error {
-	id := s.accounts.startAuthority.Identity()
-	dir := filepath.Join(s.options.DataDir, streamsDir)
-	raft := filepath.Join(dir, id.System, "_js_", group)
+	raft, messages := s.copyDirs(stream, group)
 	err := errors.Join(
 		os.RemoveAll(filepath.Join(raft, "msgs")),
 		os.RemoveAll(filepath.Join(raft, "snapshots")),
-		os.RemoveAll(filepath.Join(dir, id.Cluster, "streams", stream, "msgs")),
+		os.RemoveAll(messages),
 	)
 	if err != nil {
 		return fmt.Errorf("remove the copy of %s: %w", stream, err)
 	}
 	return nil
+}
+
+func (s *Server) copyDirs(stream, group string) (raft, messages string) {
+	id, dir := s.accounts.startAuthority.Identity(), filepath.Join(s.options.DataDir, streamsDir)
+	return filepath.Join(dir, id.System, "_js_", group), filepath.Join(dir, id.Cluster, "streams", stream, "msgs")
+}
+
+// LacksFiles reports whether this voter runs a copy of a stream, and one of its directories is gone.
+// That is also so for a moment while the stream is deleted.
+func (s *Server) LacksFiles(stream string) bool {
+	group := s.detail(stream).RaftGroup
+	raft, messages := s.copyDirs(stream, group)
+	return group != "" && slices.ContainsFunc([]string{raft, messages}, func(dir string) bool {
+		_, err := os.Stat(dir)
+		return errors.Is(err, fs.ErrNotExist)
+	})
 }

@@ -132,6 +132,7 @@ type repair struct {
 	swept     bool
 	removed   bool // somebody has deleted files of this copy
 	removedAt time.Time
+	lacked    bool // a directory of this copy was missing at the last check
 }
 
 func (p *parts) repairCopy(ctx context.Context) (wait func()) {
@@ -158,7 +159,9 @@ func (r *repair) revive() {
 		return
 	}
 	r.revived = time.Now()
-	if removed, err := r.server.RestoreMarker(); removed {
+	o, before := r.store.opened.Load(), r.lacked
+	r.lacked = o != nil && !r.removed && r.server.LacksFiles(o.kv.Stream())
+	if removed, err := r.server.RestoreMarker(); removed || before && r.lacked {
 		r.removed, r.removedAt, r.next = true, time.Now(), time.Time{}
 		r.node.log.Error("somebody has removed files of this node's data directory", "err", err)
 	}

@@ -268,12 +268,15 @@ func TestDamagedLeader(t *testing.T) {
 
 // TestRemovedCopy: somebody deletes the files of a running voter. It fetches them again from the
 // others.
-func TestRemovedCopy(t *testing.T) { removeCopies(t, "node2") }
+func TestRemovedCopy(t *testing.T) { removeCopies(t, "node2/nats") }
+
+// A voter without its raft logs can't vote, although it still has all records.
+func TestRemovedRaftLogs(t *testing.T) { removeCopies(t, "node2/nats/jetstream/*/_js_/S-*") }
 
 // Two voters whose files are gone must not wait for each other.
-func TestTwoRemovedCopies(t *testing.T) { removeCopies(t, "node1", "node2") }
+func TestTwoRemovedCopies(t *testing.T) { removeCopies(t, "node[12]/nats") }
 
-func removeCopies(t *testing.T, of ...string) {
+func removeCopies(t *testing.T, pattern string) {
 	embeddedtest.RestartsJetStream(t)
 	t.Parallel()
 	c := newCluster(t)
@@ -293,8 +296,9 @@ func removeCopies(t *testing.T, of ...string) {
 	}
 	c.eventually("complete copies", complete)
 	files := filepath.Join(c.dir, "node2", "nats")
-	for _, name := range of {
-		c.eventually("the files are gone", func() bool { return os.RemoveAll(filepath.Join(c.dir, name, "nats")) == nil })
+	dirs, _ := filepath.Glob(filepath.Join(c.dir, pattern))
+	for _, dir := range dirs {
+		c.eventually("the files are gone", func() bool { return os.RemoveAll(dir) == nil })
 	}
 	c.eventually("node2 says it", func() bool { return strings.Contains(behind("node2"), "removed its files") })
 	c.eventually("complete copies again", complete)

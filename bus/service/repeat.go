@@ -2,6 +2,7 @@ package service
 
 import (
 	"context"
+	"errors"
 	"sync"
 	"time"
 )
@@ -71,6 +72,7 @@ func (s *attempts) end(name string, reply any, err error) address {
 	defer s.mu.Unlock()
 	a := s.now[name]
 	a.doing, a.done = false, errorCode(err) != CodeUnavailable
+	a.noted = a.noted && !errors.Is(err, errCallerGone) // whoever sends it again gives a new command
 	if a.done {
 		a.reply, a.err = reply, err
 	}

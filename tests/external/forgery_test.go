@@ -39,7 +39,8 @@ func TestRevokedLoginCanNotPose(t *testing.T) {
 		value := strings.Repeat("x", len(block)-len("NATS/1.0\r\nX: \r\n\r\n")) // the block must have the announced length
 		nc := connect(t, s.url(""), nkeyIn(t, w.path("alice/nkey")), nats.SetCustomDialer(forger{"NATS/1.0\r\nX: " + value + "\r\n\r\n", block}),
 			nats.ErrorHandler(func(*nats.Conn, *nats.Subscription, error) {}))
-		defer nc.Close() // an account takes few connections
+		time.Sleep(150 * time.Millisecond) // a node takes ten commands a second from a login
+		defer nc.Close()                   // an account takes few connections
 		m, err := nc.RequestMsg(&nats.Msg{Subject: subject, Data: []byte(`{"app":"` + app + `","permitted":true}`), Header: nats.Header{"X": {value}}}, time.Second)
 		if err != nil {
 			return ""

@@ -1,6 +1,7 @@
 package embedded
 
 import (
+	"regexp"
 	_ "unsafe" // for go:linkname
 
 	"github.com/nats-io/nats-server/v2/server"
@@ -20,10 +21,16 @@ var traceHeader []byte
 //go:linkname traceParentHeader github.com/nats-io/nats-server/v2/server.traceParentHdrAsBytes
 var traceParentHeader []byte
 
-// tracingOff is false if another version of nats-server has renamed the variables.
-var tracingOff bool
+// The system account has mappings that split subjects at a carriage return (see cred.apiMappings).
+// nats-server would skip this argument as white space.
+
+//go:linkname argumentSeparator github.com/nats-io/nats-server/v2/server.commaSeparatorRegEx
+var argumentSeparator *regexp.Regexp
+
+// hardened is false if another version of nats-server has renamed one of the variables.
+var hardened bool
 
 func init() {
-	tracingOff = string(traceHeader) == server.MsgTraceDest && len(traceParentHeader) > 0
-	traceHeader, traceParentHeader = nil, nil
+	hardened = string(traceHeader) == server.MsgTraceDest && len(traceParentHeader) > 0 && argumentSeparator != nil
+	traceHeader, traceParentHeader, argumentSeparator = nil, nil, regexp.MustCompile(`,[ \t]*`)
 }

@@ -120,12 +120,12 @@ func (w *World) config(a *agent, nonce policy.Nonce) machine.Config {
 // oldFilesChance is how often a node boots in a storm with the files that the cluster began with.
 const oldFilesChance = 0.3
 
-// files is the specification in a node's files: the applied one, or the first one if they are old.
+// files is the specification in a node's files: the cluster's, or the first one if they are old.
 func (w *World) files(old bool) *policy.SpecRecord {
 	rec := w.store.register(policy.ConfigKey()).asOf(w.now).Config
 	files := &policy.SpecRecord{Digest: "first"}
 	for _, s := range w.Knobs.Specs {
-		if rec != nil && rec.Applied && !old {
+		if rec != nil && !old {
 			files.Digest, s = rec.Digest, new(*rec.Spec(s.App))
 			s.Changes = 0
 		}

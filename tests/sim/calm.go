@@ -198,10 +198,13 @@ func (w *World) overtaken(how rest, began Time) bool {
 }
 
 func (w *World) waitForRest(how rest) {
-	healed := w.now
+	began, healed := w.now, w.now
 	for w.check.Err() == nil && w.now-healed <= w.boundOfAll() {
 		if w.instruct(how) {
 			healed = w.now
+		}
+		if healed-began > time.Hour {
+			w.check.Fail("I5", "nodes still restart an hour after the last fault")
 		}
 		w.runUntil(w.now + time.Second)
 	}

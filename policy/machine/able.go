@@ -107,6 +107,7 @@ type failure struct {
 	tryAgain Instant       // when this node may be chosen again
 	pause    time.Duration // length of the pause until then
 	retries  bool          // the pause is over, and the others were told
+	recalled bool          // see recallFailure
 }
 
 // The pause after a failed start doubles each time.
@@ -125,10 +126,15 @@ func (m *Machine) failedHere(a *app, why string) {
 	m.beats.changed = true
 }
 
-// recallFailure is called with the first record that this process reads. If a failed start or
+// recallFailure looks at the record once, before the first claim. If a failed start or
 // repeated crashes have just made this node exit, the failure still counts. Otherwise a supervisor that
 // restarts the node within the Timeout would keep the app from all other nodes.
-func (m *Machine) recallFailure(a *app, rec *policy.AppRecord) {
+func (m *Machine) recallFailure(a *app) {
+	rec := a.rec
+	if a.recalled || rec == nil || !m.spec.settled() {
+		return
+	}
+	a.recalled = true
 	exits, failed := 0, false
 	for _, e := range rec.Ended {
 		if e.Node == m.cfg.Self && recent(e, m.cfg.Wall()) {

@@ -139,8 +139,8 @@ func (m *Machine) commandStart(a *app, c Command) *Refusal {
 	case a.Spec == nil && m.cutOff():
 		return &Refusal{RefuseGivenUp, fmt.Sprintf("%s can't read the records, and the cluster may have made %s a distributed app", m.cfg.Self, a.App)}
 	}
-	a.noteOwnerDown()
 	m.intend(a, c)
+	a.noteOwnerDown()
 	a.lasting = c.Lasting || a.started && a.lasting
 	a.standby = a.started && a.Spec != nil && !a.isStopped()
 	if !c.Lasting || a.Spec == nil {
@@ -440,7 +440,7 @@ func (m *Machine) permitSettled(c *call) (bool, *Refusal) {
 	case a.run != nil || a.owns(m):
 		return false, nil
 	}
-	return m.isRunning(a) || m.placeAndCount(a) == "", nil
+	return m.isRunning(a) || m.placeAndCount(a) == "" || m.awaitsReturn(a), nil
 }
 
 // requestStop writes that the app is to be stopped (A11). The owner does this when told to stop,

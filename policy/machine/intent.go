@@ -25,6 +25,7 @@ type undo struct {
 	kind         policy.RestartType
 	failed       string
 	noTakeoverIn policy.Session
+	ownerDown    policy.Session // silence.atStart
 }
 
 // intentMax is how long a command waits to be written. Without a quorum, callers wait a little
@@ -39,7 +40,7 @@ const (
 // intend notes what a command asks of a distributed app, before the command changes anything. The
 // latest command replaces one that is not written yet.
 func (m *Machine) intend(a *app, c Command) {
-	before := undo{a.starts, a.kind, a.failed, a.noTakeoverIn}
+	before := undo{a.starts, a.kind, a.failed, a.noTakeoverIn, a.silence.atStart}
 	if m.unwritten(a) {
 		before = a.intent.before
 	}
@@ -97,6 +98,7 @@ func (m *Machine) giveUp(a *app, why string) {
 	i := a.intent
 	a.intent, a.starts, a.take = nil, i.before.starts, takeNone
 	a.kind, a.failed = i.before.kind, cmp.Or(a.failed, i.before.failed)
+	a.silence.atStart = i.before.ownerDown
 	a.noTakeoverIn = cmp.Or(a.noTakeoverIn, i.before.noTakeoverIn)
 	m.beats.changed = true
 	m.emit(audit.Event{Type: audit.Command, App: a.App, Node: m.cfg.Self, Detail: fmt.Sprintf("%s given up: %s", i.verb, why)})
@@ -126,6 +128,8 @@ func (m *Machine) callerGone(id CallID) {
 			m.dropChange(c.spec, &Refusal{RefuseGivenUp, callerLeft})
 		case a != nil && m.unwritten(a) && a.intent.verb == c.verb && !m.pending(a, c.verb):
 			m.giveUp(a, callerLeft)
+		case a != nil && m.unwritten(a) && c.verb == VerbTakeover && !m.pending(a, c.verb):
+			a.take = min(a.take, takeOnStart) // a start has replaced its intent
 		case a != nil && a.Spec == nil && c.verb == VerbStart && a.run == nil && !a.lasting && !m.pending(a, c.verb):
 			a.started, m.beats.changed = false, true
 			m.markDirty()

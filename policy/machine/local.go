@@ -11,6 +11,7 @@ import (
 
 // local is what only matters for an app that is local, or was.
 type local struct {
+	ranLocally     bool            // this process has run it, so the others have heard of that
 	restartAt      Instant         // no restart before this time
 	pending        *policy.Spec    // the app's entry in the specification: it becomes distributed as soon as it has stopped here
 	distributedRev policy.Revision // revision that made the app distributed; until all nodes use it, one may still run the app as a local one
@@ -23,7 +24,8 @@ func (m *Machine) decideLocal(a *app) {
 	// Until this node knows the cluster's specification, the app may turn out to be distributed.
 	want := a.started && a.pending == nil && unable == "" && m.life == lifeUp && (m.spec.settled() || a.run != nil)
 	switch {
-	case a.run == nil && want && m.passed(a.restartAt):
+	case a.run == nil && want && (a.ranLocally || !m.cutOff()) && m.passed(a.restartAt):
+		a.ranLocally = true
 		r := m.newRun(a)
 		m.recordRun(a, r, audit.AppStarting, string(policy.StartNormal))
 		m.do(StartApp{Run: r.id, App: a.App, Kind: policy.StartNormal})

@@ -104,7 +104,8 @@ func (c *specChange) holds(rec *policy.SpecRecord) bool {
 		have := rec.Spec(c.load.App)
 		return have != nil && have.Term() == c.load.Term() // load/2 sets nothing else
 	}
-	return rec.Applied && rec.Same(c.apply)
+	overrides := func(s policy.Spec) bool { return policy.FindSpec(c.apply.Specs, s.App) != nil }
+	return rec.Applied && rec.Same(c.apply) && !slices.ContainsFunc(rec.Loaded, overrides)
 }
 
 // decideSpec makes all nodes use one specification (B-10, A-7):

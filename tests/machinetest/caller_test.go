@@ -123,3 +123,22 @@ func TestStartBeforeATakeoverEndsWithItsCaller(t *testing.T) {
 		c.runsOn(t, "n2")
 	})
 }
+
+// A takeover and then a start wait at a node that is cut off. The caller of the takeover leaves.
+func TestTakeoverBeforeAStartEndsWithItsCaller(t *testing.T) {
+	withAndWithout(t, "a start", func(t *testing.T, start bool) {
+		c := clusterWith(t, startedAtBoot(distributedApp(myappSpec)))
+		c.bootAll()
+		n3 := c.node("n3")
+		n3.disconnect()
+		n3.step(machine.Command{ID: 90, Verb: machine.VerbTakeover, App: "myapp"})
+		if start {
+			c.starts("n3")
+		}
+		n3.step(machine.Cancel{ID: 90})
+		n3.reconnect()
+		if on := c.hosts("myapp"); len(on) != 1 || on[0] != "n1" {
+			c.failWithTrace("myapp was moved")
+		}
+	})
+}

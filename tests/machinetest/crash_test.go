@@ -338,3 +338,21 @@ func TestRecalledFailureHasAShortPauseIfTheAppRuns(t *testing.T) {
 	c.run(11 * time.Minute)
 	c.wantCopies(1)
 }
+
+// The applied Timeout is 5 s. A permanent app can't start on n1, which has a supervisor.
+func TestRecalledFailureUsesTheAppliedTimeout(t *testing.T) {
+	withAndWithout(t, "infinity in the old files", func(t *testing.T, old bool) {
+		applied := permanentApp(policy.Timeout(5 * time.Second))
+		files := applied
+		if old {
+			files = permanentApp(policy.Infinite)
+		}
+		c := clusterWith(t, files)
+		c.bootAll()
+		c.applyAt("n2", *applied.Spec)
+		c.node("n1").failing = []policy.App{"myapp"}
+		c.node("n1").crash("", false)
+		c.supervise(15 * time.Minute)
+		c.wantCopies(1)
+	})
+}

@@ -268,3 +268,22 @@ func TestRestartedNodeWaitsForASilentLocalCopy(t *testing.T) {
 	n1.deafTo = c.node("n3")
 	c.wantAtMostOneCopyFor(time.Second)
 }
+
+// n3 has --start for a local app, and is cut off in its barrier. The app becomes distributed.
+func TestCutOffNodeStartsNoLocalCopyAfterItsBarrier(t *testing.T) {
+	withAndWithout(t, "a cut", func(t *testing.T, cut bool) {
+		c := clusterWith(t, distributedApp(baseSpec), startedAtBoot(localApp))
+		c.bootAll()
+		c.stopAll()
+		n3 := c.node("n3")
+		n3.sync = &machine.Sync{Optional: []node.Name{"gone@h"}, Timeout: policy.Timeout(time.Minute), Defined: true}
+		n3.reboot()
+		if cut {
+			n3.disconnect()
+		}
+		c.applyAt("n1", baseSpec, myappSpec)
+		c.starts("n1")
+		c.runsOn(t, "n1")
+		c.wantAtMostOneCopyFor(time.Minute)
+	})
+}

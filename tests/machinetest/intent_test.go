@@ -173,3 +173,17 @@ func TestTakeoverAfterASlowStop(t *testing.T) {
 		})
 	}
 }
+
+// A start at a standby without a quorum is given up. It must not end the Timeout later.
+func TestGivenUpStartKeepsTheTimeout(t *testing.T) {
+	withAndWithout(t, "a start", func(t *testing.T, start bool) {
+		c := awaitingN1(t)
+		c.node("n2").disconnect()
+		if start {
+			c.starts("n2")
+		}
+		c.run(5 * time.Minute)
+		c.node("n2").reconnect()
+		c.wantCopies(0)
+	})
+}

@@ -204,3 +204,19 @@ func TestBootStartOfAnAppThatIsAppliedLater(t *testing.T) {
 	c.run(10 * time.Minute)
 	c.wantCopies(1)
 }
+
+// An apply replaces what load/2 said about an app, also if the same files were applied before.
+func TestRepeatedApplyReplacesALoad(t *testing.T) {
+	withAndWithout(t, "an earlier apply", func(t *testing.T, earlier bool) {
+		c := clusterWith(t, distributedApp(myappSpec))
+		c.bootAll()
+		if earlier {
+			c.applyAt("n1", myappSpec)
+		}
+		c.node("n1").call(machine.Command{Verb: machine.VerbLoad, App: "myapp", Spec: new(specOf("myapp", "n3"))})
+		c.run(time.Second)
+		c.applyAt("n1", myappSpec)
+		c.starts("n1", "n2")
+		c.wantCopies(1)
+	})
+}

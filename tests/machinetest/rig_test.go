@@ -169,3 +169,12 @@ func (c *cluster) loseTheBucketWhileN1Restarts() {
 		n.snapshot()
 	}
 }
+
+// awaitingN1 makes a cluster whose app waits without limit for its dead owner n1.
+func awaitingN1(t *testing.T) *cluster {
+	c := clusterWith(t, permanentApp(policy.Infinite))
+	c.bootAll()
+	c.node("n1").kill()
+	c.run(10 * time.Second)
+	return c
+}

@@ -328,3 +328,15 @@ func TestPermitOfAFailedLocalAppIsAnswered(t *testing.T) {
 		c.failWithTrace("permit has no answer")
 	}
 }
+
+// Nothing runs on the standby, and nothing is to be moved.
+func TestPermitFalseIsAnsweredWhileTheOwnerIsAwaited(t *testing.T) {
+	c := awaitingN1(t)
+	answered := false
+	c.see = func(s Seen) { answered = answered || s.What == SeenReply }
+	c.node("n3").call(machine.Command{Verb: machine.VerbPermit, App: "myapp", Permitted: false})
+	c.run(5 * time.Minute)
+	if !answered {
+		c.failWithTrace("permit false has no answer")
+	}
+}

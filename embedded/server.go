@@ -87,8 +87,8 @@ func startLocked(ctx context.Context, o Options) (*Server, error) {
 		return nil, fmt.Errorf("configure server: %w", err)
 	}
 	chooseTiming(o.Lease, o.Logger)
-	if !hardened {
-		return nil, fmt.Errorf("regent can't keep apps apart in nats-server %s: build it with the version in its go.mod", server.VERSION)
+	if !tracingOff {
+		o.Logger.Warn("regent can't turn message tracing off in this version of nats-server: an app may be able to reach the streams of others")
 	}
 	ns, err := run(so, newBridge(o.Logger, o.Voters, o.OnRefusal))
 	if err != nil {

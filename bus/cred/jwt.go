@@ -43,7 +43,7 @@ func (a *Authority) accountJWT(u User, operator *Authority) (string, error) {
 	claims := jwt.NewAccountClaims(a.identity.account(u))
 	claims.Name = "regent"
 	if u == System {
-		claims.Name, claims.Mappings = "system", apiMappings()
+		claims.Name = "system"
 	} else {
 		claims.Limits.JetStreamLimits = jwt.JetStreamLimits{
 			MemoryStorage: jwt.NoLimit, DiskStorage: jwt.NoLimit,
@@ -52,24 +52,6 @@ func (a *Authority) accountJWT(u User, operator *Authority) (string, error) {
 		claims.Exports = exports(a.cluster)
 	}
 	return a.signAccount(claims, u, operator)
-}
-
-// apiTokensMax limits the parts of a JetStream request's subject, after $JS.API.
-const apiTokensMax = 24
-
-// apiMappings replace each carriage return in the subject of a JetStream request by a dot. These
-// requests of all accounts travel in the system account. nats-server 2.15 lets a client put a
-// carriage return into a subject, and the next server reads it as a blank. It would send its answer
-// to the rest of the subject, as a request of the system account.
-func apiMappings() jwt.Mapping {
-	from, to := usualAPI, usualAPI
-	all := jwt.Mapping{}
-	for i := range apiTokensMax {
-		from, to = from+".*", to+fmt.Sprintf(".{{split(%d,\r)}}", i+1)
-		all[jwt.Subject(from)] = []jwt.WeightedMapping{{Subject: jwt.Subject(to)}}
-	}
-	all[jwt.Subject(from+".>")] = []jwt.WeightedMapping{{Subject: "too-long.>"}} // nobody listens there
-	return all
 }
 
 // Limits for one app, so that it can't take all connections and memory of the servers. Each server

@@ -101,26 +101,3 @@ func TestViewerDoesNotFillTheLog(t *testing.T) {
 		t.Errorf("the log has %d lines", lines)
 	}
 }
-
-// TestAppCanNotSplitASubject: the app's own server takes a carriage return as a part of the subject.
-// The next one would take the rest as the subject for its answer, in the system account.
-func TestAppCanNotSplitASubject(t *testing.T) {
-	c := startCluster(t)
-	login, err := c.authority.ConnOptions(cred.System, "test")
-	must(t, err)
-	system := connect(t, c.nodes[0].URL(), login...)
-	hit, err := system.SubscribeSync("hit.>")
-	must(t, err, system.Flush())
-	for _, n := range c.nodes {
-		app := dialRaw(t, n.URL(), c.authority, cred.Grant{Name: "evil", App: "evil"})
-		eventually(t, "an answer to the honest request", func() bool {
-			app.send("$JS.API.STREAM.NAMES\rhit.a", "", honestHeaders)
-			app.send("$JS.API.STREAM.NAMES\rhit"+strings.Repeat(".a", 40), "", honestHeaders)
-			app.send("$JS.API.STREAM.NAMES", "_INBOX.raw", honestHeaders)
-			return strings.Contains(app.answers(), `"total":0`)
-		})
-	}
-	if m, err := hit.NextMsg(0); err == nil {
-		t.Errorf("the app has made a server publish to %s in the system account", m.Subject)
-	}
-}

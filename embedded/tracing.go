@@ -1,7 +1,6 @@
 package embedded
 
 import (
-	"regexp"
 	_ "unsafe" // for go:linkname
 
 	"github.com/nats-io/nats-server/v2/server"
@@ -21,16 +20,10 @@ var traceHeader []byte
 //go:linkname traceParentHeader github.com/nats-io/nats-server/v2/server.traceParentHdrAsBytes
 var traceParentHeader []byte
 
-// The system account has mappings that split subjects at a carriage return (see cred.apiMappings).
-// nats-server would skip this argument as white space.
-
-//go:linkname argumentSeparator github.com/nats-io/nats-server/v2/server.commaSeparatorRegEx
-var argumentSeparator *regexp.Regexp
-
-// hardened is false if another version of nats-server has renamed one of the variables.
-var hardened bool
+// tracingOff is false if another version of nats-server has renamed the variables.
+var tracingOff bool
 
 func init() {
-	hardened = string(traceHeader) == server.MsgTraceDest && len(traceParentHeader) > 0 && argumentSeparator != nil
-	traceHeader, traceParentHeader, argumentSeparator = nil, nil, regexp.MustCompile(`,[ \t]*`)
+	tracingOff = string(traceHeader) == server.MsgTraceDest && len(traceParentHeader) > 0
+	traceHeader, traceParentHeader = nil, nil
 }

@@ -97,7 +97,7 @@ func (n *Node) run(ctx context.Context) Exit {
 	}
 	watch, stop := context.WithCancel(ctx)
 	defer stop()
-	waitCopyChecks := n.copy.startChecks(watch, parts.server) // before anybody can ask for the status
+	waitCopyChecks := n.copy.startChecks(watch, parts.server, parts.agent.Post) // before anybody can ask for the status
 	waitRepair := parts.repairCopy(watch)
 	n.mu.Lock()
 	n.parts, n.procs = parts, parts.procs

@@ -41,7 +41,7 @@ type copyCheck struct {
 	behind string
 }
 
-func (c *ownCopy) startChecks(ctx context.Context, s *embedded.Server) (wait func()) {
+func (c *ownCopy) startChecks(ctx context.Context, s *embedded.Server, post func(machine.Event)) (wait func()) {
 	if s == nil {
 		return func() {}
 	}
@@ -50,7 +50,9 @@ func (c *ownCopy) startChecks(ctx context.Context, s *embedded.Server) (wait fun
 	var probed time.Time
 	return checkPeriodically(ctx, func() {
 		if time.Since(probed) > probeDiskEvery {
-			disk, probed = s.CheckDisk(), time.Now()
+			if disk, probed = s.CheckDisk(), time.Now(); disk != nil {
+				post(machine.DiskDoubted{})
+			}
 		}
 		behind := s.WhyIncomplete()
 		if behind == "" && disk != nil {

@@ -341,7 +341,12 @@ restart.`,
 			if persist {
 				done = "kept: " + done
 			}
-			return f.one(cmd, done, service.VerbPermit, service.PermitRequest{App: app, Permitted: &permitted, Persist: persist})
+			err = f.one(cmd, done, service.VerbPermit, service.PermitRequest{App: app, Permitted: &permitted, Persist: persist})
+			unfinished := errors.Is(err, context.Canceled) || errors.Is(err, errTimeout) || errors.Is(err, errNoQuorum)
+			if e, ok := errors.AsType[*ExitError](err); ok && persist && unfinished {
+				e.Hint = "the permission may last only until the node restarts. Run this command again when there is a quorum"
+			}
+			return err
 		},
 	}
 	f.bind(cmd, "")

@@ -33,6 +33,10 @@ type (
 	// Tick says that time has passed. It is due at Wake.
 	Tick struct{}
 
+	// DiskDoubted says that another write to the data directory has failed. The node then writes its
+	// state file, to learn before the next failover whether it could start an app.
+	DiskDoubted struct{}
+
 	// Heard is a heartbeat of another node, or of another process that uses this node's name.
 	Heard struct{ Beat Beat }
 
@@ -139,6 +143,7 @@ const (
 )
 
 func (Tick) event()         {}
+func (DiskDoubted) event()  {}
 func (Heard) event()        {}
 func (Disconnected) event() {}
 func (Certified) event()    {}

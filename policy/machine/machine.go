@@ -142,6 +142,9 @@ func (m *Machine) absorb(ev Event) {
 		m.wrote(ev)
 	case ReadDone:
 		m.readDone(ev)
+	case DiskDoubted:
+		m.disk.changed = m.disk.changed || m.mayWrite()
+		m.markDirty()
 	case Remembered:
 		m.remembered(ev)
 	case Started:

@@ -45,6 +45,10 @@ func TestCommandEndsWithItsProcess(t *testing.T) {
 		node1.says(c.dropped, "whoever gave the command has gone away")
 	}
 
+	if r := m.run("permit", "myapp", "true", "--persist", "--on", "node1@lxw", "--timeout", "1s", "--server", "tls://"+at); !strings.Contains(r.errOut, "only until the node restarts") {
+		t.Errorf("permit --persist does not say that it is half done: %s", r.errOut)
+	}
+
 	m.begin("node", "--sname", "node2@lxw", "--config", "three.yaml", "--data", "data-node2@lxw")
 	m.begin("node", "--sname", "node3@lxw", "--config", "three.yaml", "--data", "data-node3@lxw")
 	m.until("the app runs again, with its old Timeout", at, func(d manager.ClusterStatus) bool {

@@ -21,6 +21,7 @@ import (
 	"github.com/regent/regent/bus/cred"
 	"github.com/regent/regent/bus/service"
 	"github.com/regent/regent/kv"
+	"github.com/regent/regent/policy/machine"
 	"github.com/regent/regent/policy/node"
 	"github.com/regent/regent/policy/status"
 	"github.com/regent/regent/tests/embeddedtest"
@@ -310,17 +311,21 @@ func removeCopies(t *testing.T, pattern string) {
 	c.eventually("complete copies after a restart", complete)
 }
 
-// A voter that can't create files can't vote, so nobody may stop another voter.
+// A voter that can't create files can't vote, so nobody may stop another voter. It can't take an
+// app over either.
 func TestUnwritableDiskIsNoCompleteCopy(t *testing.T) {
 	t.Parallel()
 	c := configuredCluster(t, "distributed: [{app: myapp, nodes: [node1@lxw, node2@lxw, node3@lxw]}]\n")
-	n := c.boot("node1")
+	c.boot("node1")
 	c.boot("node2")
-	c.boot("node3")
-	probe := filepath.Join(c.dir, "node1", "nats", "probe")
-	c.eventually("the probe can't be created, not even by root", func() bool { return os.MkdirAll(filepath.Join(probe, "x"), 0o700) == nil })
-	c.eventually("node1 says it", func() bool {
+	n := c.boot("node3")
+	c.startOn("myapp", "node1", "node2", "node3")
+	for _, file := range []string{"state.json.next", "nats/probe"} {
+		probe := filepath.Join(c.dir, "node3", file)
+		c.eventually("not even root can create "+file, func() bool { return os.MkdirAll(filepath.Join(probe, "x"), 0o700) == nil })
+	}
+	c.eventually("node3 says it", func() bool {
 		st, err := n.Status(t.Context())
-		return err == nil && strings.Contains(st.Quorum.Behind, "its disk can't be written")
+		return err == nil && strings.Contains(st.Quorum.Behind, "its disk can't be written") && st.Apps[0].Candidates[2].Standing == machine.StandingDisk
 	})
 }

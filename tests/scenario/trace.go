@@ -94,6 +94,8 @@ func Differences(s *Scenario, a, b *Trace) []string {
 	var out []string
 	for i, g := range a.Segments {
 		was, is := g.subjects(), b.Segments[i].subjects()
+		ignoreWhichEqual(s, was)
+		ignoreWhichEqual(s, is)
 		for _, subject := range keys(was, is) {
 			if a.Side != b.Side {
 				oneAtATime(was[subject])
@@ -107,6 +109,28 @@ func Differences(s *Scenario, a, b *Trace) []string {
 		}
 	}
 	return out
+}
+
+// manyApps is more apps than a node claims at once.
+const manyApps = 10
+
+// ignoreWhichEqual makes many apps with equal nodes interchangeable: it sorts their events. Which
+// equal gets which app depends on whose claims are answered first. How many each gets does not.
+func ignoreWhichEqual(s *Scenario, subjects map[string][]string) {
+	var names []string
+	var events [][]string
+	for _, a := range s.Apps {
+		if slices.ContainsFunc(a.Groups, func(g []string) bool { return len(g) > 1 }) {
+			names, events = append(names, "app "+a.Name), append(events, subjects["app "+a.Name])
+		}
+	}
+	if len(names) < manyApps {
+		return
+	}
+	slices.SortFunc(events, slices.Compare)
+	for i, name := range names {
+		subjects[name] = events[i]
+	}
 }
 
 // oneAtATime puts the events of a takeover into regent's order: the old instance ends, then the new

@@ -71,6 +71,7 @@ func TestCookieRotation(t *testing.T) {
 	}
 	v.boot([]string{"node4"}) // in the middle of the rotation
 	v.healthy("node1", 3, four...)
+	within(t, 30*time.Second, "node4 has a session, so that its end is a death", func() bool { return v.sessions("node1")["node4@lxw"] != "" })
 	sessions := v.sessions("node1")
 	v.nodes["node4"].kill()
 	within(t, 30*time.Second, "node4 is down", func() bool {

@@ -3,6 +3,7 @@
 package external
 
 import (
+	"context"
 	"encoding/json"
 	"fmt"
 	"os"
@@ -320,6 +321,14 @@ func TestVoterRenamed(t *testing.T) {
 	v.healthy("node4", 3, now...)
 	v.must("cookie", "creds", "--server", v.tls("node1"), "--context", "regent-sys", "--system")
 	c := &cli{world: v.world, nats: nats, context: "regent-sys"}
+	// The streams can have leaders before JetStream's own group has one. Only that leader removes a peer.
+	js := streams(t, v.holder(oldCookie, "node1"))
+	within(t, 30*time.Second, "JetStream's group has a leader", func() bool {
+		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
+		defer cancel()
+		_, err := js.AccountInfo(ctx)
+		return err == nil
+	})
 	// After the restart the servers no longer know the name of the old voter.
 	var gone []string
 	within(t, 30*time.Second, "the old name is offline in JetStream's group", func() bool {

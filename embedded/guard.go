@@ -32,15 +32,19 @@ func sendReply(s *server.Server, in *server.Account, subject string, body any) e
 // guardJetStream must be called after each start of JetStream. No request of an app gets through
 // before that: only an elected leader creates streams and consumers.
 func (s *Server) guardJetStream() (err error) {
-	defer func() {
-		if cause := recover(); cause != nil { // a field has another name or type
-			err = fmt.Errorf("regent can't check the requests of apps in nats-server %s: %v", server.VERSION, cause)
-		}
-	}()
+	defer recoverFromOtherVersion(&err)
 	pointer := reflect.ValueOf(s.nats).Elem().FieldByName("js") // an atomic.Pointer, whose first field names its type
 	jetStream := reflect.NewAt(pointer.Field(0).Type().Elem().Elem(), pointer.FieldByName("v").UnsafePointer()).Elem()
 	handlers := *fieldOf(jetStream, "apiSubs").Interface().(**server.Sublist)
 	return wrapHandlers(handlers.All, handlers.Remove, handlers.Insert, s.guarded)
+}
+
+// recoverFromOtherVersion turns a panic into an error. Reflection panics if a field of nats-server
+// has another name or type.
+func recoverFromOtherVersion(err *error) {
+	if cause := recover(); cause != nil {
+		*err = fmt.Errorf("regent can't protect nats-server %s: %v; build with the version in regent's go.mod", server.VERSION, cause)
+	}
 }
 
 // fieldOf returns a pointer to an unexported field.
@@ -75,6 +79,7 @@ func (s *Server) guarded(handle apiHandler) apiHandler {
 			handle(sub, client, in, subject, reply, msg)
 			return
 		}
+		s.bridge.onRefusal(RefusedMalformed)
 		if reply != "" {
 			answer := server.ApiError{Code: 400, ErrCode: uint16(server.JSBadRequestErr), Description: "regent: " + refusal.Error()}
 			_ = sendReply(s.nats, nil, reply, server.ApiResponse{Type: server.JSApiSystemResponseType, Error: &answer})
@@ -85,10 +90,8 @@ func (s *Server) guarded(handle apiHandler) apiHandler {
 // notForApps are settings of a stream with which the server makes subjects that regent can't check.
 var notForApps = []string{"mirror", "sources", "subject_transform", "allow_batched", "allow_msg_schedules"}
 
-const (
-	subjectMax = 1024    // bytes of a name or subject; a server closes a route that carries a very long one
-	reserveMax = 1 << 40 // max_bytes of a stream; all apps reserve it from the same diskMax
-)
+// reserveMax limits max_bytes of a stream. All apps reserve it from the same diskMax.
+const reserveMax = 1 << 40
 
 // checkAppRequest returns why an app may not send this request to JetStream.
 func checkAppRequest(subject string, body []byte) error {
@@ -140,7 +143,7 @@ func checkScalar(key string, value json.Token) error {
 	text, _ := value.(string)
 	number, _ := value.(float64)
 	switch {
-	case strings.ContainsFunc(text, func(r rune) bool { return r <= ' ' }):
+	case notOneWord(text):
 		return fmt.Errorf("%q may not contain blanks or line breaks", key)
 	case len(text) > subjectMax:
 		return fmt.Errorf("%q may have %d bytes at most", key, subjectMax)
@@ -148,6 +151,8 @@ func checkScalar(key string, value json.Token) error {
 		return fmt.Errorf("%q may not contain placeholders such as $1", key)
 	case strings.EqualFold(key, "max_bytes") && number > reserveMax:
 		return fmt.Errorf("%q may be 1 TiB at most", key)
+	case strings.EqualFold(key, "dest"), strings.EqualFold(key, "deliver_subject") && text != "":
+		return checkTarget(text)
 	}
 	return nil
 }

@@ -62,9 +62,6 @@ func (b *bridge) trouble(level slog.Level, format string, v []any) {
 		return
 	}
 	if m := aboutConn.FindStringSubmatch(text); m != nil {
-		if r := refusalOf(m[3]); r != "" {
-			b.onRefusal(r) // for each refusal, also if it is not logged
-		}
 		b.conn(level, m[1], m[2] == "r", m[3])
 		return
 	}
@@ -81,11 +78,12 @@ const (
 	RefusedCertificate Refusal = "certificate" // no certificate, or one of another cookie or cluster
 	RefusedLogin       Refusal = "login"       // revoked, expired or unknown login
 	RefusedSubject     Refusal = "subject"     // the login may not publish or subscribe to this subject
+	RefusedMalformed   Refusal = "malformed"   // a command or a request to JetStream that regent does not pass on
 	RefusedFull        Refusal = "full"        // too many connections
 )
 
 // Refusals lists all refusals.
-var Refusals = []Refusal{RefusedCertificate, RefusedLogin, RefusedSubject, RefusedFull}
+var Refusals = []Refusal{RefusedCertificate, RefusedLogin, RefusedSubject, RefusedMalformed, RefusedFull}
 
 // refusalOf finds the refusal in a log line about a connection. Empty: the server refused nobody,
 // or the other side spoke no TLS.
@@ -96,6 +94,8 @@ func refusalOf(text string) Refusal {
 		return RefusedCertificate
 	case handshake != nil:
 		return ""
+	case strings.HasPrefix(text, errMalformed.Error()):
+		return RefusedMalformed
 	case violation.MatchString(text):
 		return RefusedSubject
 	case strings.Contains(text, server.ErrAuthentication.Error()):
@@ -118,6 +118,7 @@ func suppressed(n int) []any {
 // that Peers and WaitReady report better.
 var ordinary = []string{
 	"Error trying to connect to route",
+	"Temporary Route Accept Error", // see takeClusterPort
 	"Waiting for routing to be established",
 	"JetStream has not established contact with a meta leader",
 	"Metalayer blocking snapshot",
@@ -169,6 +170,9 @@ const textMax = 1 << 10
 // conn logs a problem with one connection. An operator must be able to see here that a node has
 // another cookie.
 func (b *bridge) conn(level slog.Level, addr string, server bool, text string) {
+	if r := refusalOf(text); r != "" {
+		b.onRefusal(r) // for each refusal, also if it is not logged
+	}
 	text = text[:min(len(text), textMax)]
 	from, key := "client", hostOf(addr)
 	if server {

@@ -147,12 +147,13 @@ func (o *Options) serverOptions(authority *cred.CurrentAuthority, accounts *acco
 		Port:            randomIfZero(port),
 		ClientAdvertise: o.ClientAdvertise,
 		NoSigs:          true,
-		MaxConn:         connsMax(filesMax()),
+		MaxControlLine:  controlLineMax,
 
-		TLS:        true,
-		TLSVerify:  true,
-		TLSConfig:  authority.TLSConfig(leaf, nil),
-		TLSTimeout: tlsTimeout.Seconds(),
+		TLS:         true,
+		TLSVerify:   true,
+		TLSConfig:   authority.TLSConfig(leaf, nil),
+		TLSTimeout:  tlsTimeout.Seconds(),
+		AllowNonTLS: true, // clientPort has done the TLS already
 
 		PingInterval:  clientPingEvery,
 		MaxPingsOut:   pingsOutMax,
@@ -173,15 +174,6 @@ func (o *Options) serverOptions(authority *cred.CurrentAuthority, accounts *acco
 		return so, o.addCluster(so, authority.TLSConfig(leaf, serversOnly))
 	}
 	return so, nil
-}
-
-// connsMax limits connections to half of the files that the process may open. Strangers can open
-// connections, and JetStream can't write without free file descriptors.
-func connsMax(files uint64) int {
-	if files == 0 {
-		return server.DEFAULT_MAX_CONNECTIONS
-	}
-	return int(min(files/2, server.DEFAULT_MAX_CONNECTIONS))
 }
 
 // randomIfZero: for nats-server 0 means its default port, and -1 means a free port.
@@ -245,6 +237,10 @@ func serversOnly(cs tls.ConnectionState) error {
 	}
 	return nil
 }
+
+// controlLineMax is large, because a server closes a route that carries a line of 16 times this
+// size. A line names all queue groups of a message. For clients, the filter has a lower limit.
+const controlLineMax = 1 << 20 // bytes
 
 // pendingMax limits the data that the server keeps for a client that does not read. Several such
 // clients must not fill the memory.

@@ -33,28 +33,21 @@ func (s *Server) Missing() []string {
 // route may have replaced another between two counts.
 const peersFull = time.Second
 
-func (s *Server) watchPeers() {
-	ctx, cancel := context.WithCancel(context.Background())
-	s.stopWatch = cancel
-	if !s.options.clustered() {
-		return
-	}
-	s.watching.Go(func() {
-		tick := time.NewTicker(peersEvery)
-		defer tick.Stop()
-		counted, named := -1, time.Time{}
-		for {
-			select {
-			case <-ctx.Done():
-				return
-			case now := <-tick.C:
-				if n := s.nats.NumRoutes(); n != counted || now.Sub(named) >= peersFull {
-					counted, named = n, now
-					s.updatePeers()
-				}
+func (s *Server) watchPeers(ctx context.Context) {
+	tick := time.NewTicker(peersEvery)
+	defer tick.Stop()
+	counted, named := -1, time.Time{}
+	for {
+		select {
+		case <-ctx.Done():
+			return
+		case now := <-tick.C:
+			if n := s.nats.NumRoutes(); n != counted || now.Sub(named) >= peersFull {
+				counted, named = n, now
+				s.updatePeers()
 			}
 		}
-	})
+	}
 }
 
 // updatePeers updates peers and reports the changes: first the closed routes, then the new ones.

@@ -25,6 +25,7 @@ type Server struct {
 	accounts  *accounts
 	options   Options
 	log       *slog.Logger
+	bridge    *bridge
 	lock      *os.File
 
 	stopWatch context.CancelFunc
@@ -90,17 +91,21 @@ func startLocked(ctx context.Context, o Options) (*Server, error) {
 	if !tracingOff {
 		o.Logger.Warn("regent can't turn message tracing off in this version of nats-server: an app may be able to reach the streams of others")
 	}
-	ns, err := run(so, newBridge(o.Logger, o.Voters, o.OnRefusal))
+	log := newBridge(o.Logger, o.Voters, o.OnRefusal)
+	ns, err := run(so, o.ClientListen, log)
 	if err != nil {
 		return nil, err
 	}
-	s := &Server{nats: ns, authority: authority, accounts: accounts, options: o, log: o.Logger, stopped: make(chan struct{})}
-	if err := s.guardJetStream(); err != nil {
-		ns.Shutdown()
-		ns.WaitForShutdown()
+	s := &Server{nats: ns, authority: authority, accounts: accounts, options: o, log: o.Logger, bridge: log, stopped: make(chan struct{})}
+	ctx, s.stopWatch = context.WithCancel(context.WithoutCancel(ctx))
+	if err = s.guardJetStream(); err == nil && o.clustered() {
+		s.watching.Go(func() { s.watchPeers(ctx) })
+		err = s.takeClusterPort(ctx)
+	}
+	if err != nil {
+		s.Close()
 		return nil, err
 	}
-	s.watchPeers()
 	return s, nil
 }
 
@@ -122,13 +127,19 @@ func (o *Options) claimData() error {
 }
 
 // run starts nats-server. It returns an error where nats-server would exit the process.
-func run(so *server.Options, log *bridge) (*server.Server, error) {
+func run(so *server.Options, clientListen string, log *bridge) (*server.Server, error) {
 	ns, err := server.NewServer(so)
 	if err != nil {
 		return nil, fmt.Errorf("configure server: %w", err)
 	}
 	ns.SetLoggerV2(log, false, false, false)
-	ns.Start()
+	l, err := listen(clientListen)
+	if err != nil {
+		return nil, err
+	}
+	if err := startOn(ns, &clientPort{Listener: l, tls: so.TLSConfig, log: log, open: make(slots, connsMax(filesMax()))}); err != nil {
+		return nil, errors.Join(err, l.Close())
+	}
 	ready := log.failure() == nil && ns.ReadyForConnections(startMax)
 	if err := log.failure(); err != nil || !ready {
 		ns.Shutdown()

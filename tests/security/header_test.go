@@ -26,7 +26,8 @@ type rawClient struct {
 	in   *bufio.Reader
 }
 
-func dialRaw(t *testing.T, url string, a *cred.Authority, g cred.Grant) rawClient {
+// greet reads the server's greeting, and returns the line that logs in.
+func greet(t *testing.T, url string, a *cred.Authority, g cred.Grant) (_ net.Conn, connect string, _ *tls.Config) {
 	t.Helper()
 	login, err := a.NewLogin(g)
 	must(t, err)
@@ -40,8 +41,14 @@ func dialRaw(t *testing.T, url string, a *cred.Authority, g cred.Grant) rawClien
 	token, tokenErr := login.Token()
 	signature, err := login.Sign([]byte(info.Nonce))
 	must(t, tokenErr, err)
-	conn := tls.Client(plain, login.TLS())
-	_, err = fmt.Fprintf(conn, "CONNECT {\"verbose\":false,\"headers\":true,\"jwt\":%q,\"sig\":%q}\r\nSUB _INBOX.raw 1\r\n", token, base64.RawURLEncoding.EncodeToString(signature))
+	return plain, fmt.Sprintf("CONNECT {\"verbose\":false,\"headers\":true,\"jwt\":%q,\"sig\":%q}\r\n", token, base64.RawURLEncoding.EncodeToString(signature)), login.TLS()
+}
+
+func dialRaw(t *testing.T, url string, a *cred.Authority, g cred.Grant) rawClient {
+	t.Helper()
+	plain, connect, config := greet(t, url, a, g)
+	conn := tls.Client(plain, config)
+	_, err := io.WriteString(conn, connect+"SUB _INBOX.raw 1\r\n")
 	must(t, err)
 	return rawClient{t, conn, bufio.NewReader(conn)}
 }
@@ -63,6 +70,15 @@ func (c rawClient) answers() string {
 	return string(text)
 }
 
+// expectRefusal waits until the server closes the connection.
+func (c rawClient) expectRefusal() {
+	c.t.Helper()
+	must(c.t, c.conn.SetReadDeadline(time.Now().Add(patience)))
+	if said, _ := io.ReadAll(c.in); !strings.Contains(string(said), "-ERR 'regent: ") || strings.Contains(string(said), "MSG ") {
+		c.t.Errorf("the server has not refused the message: %s", said)
+	}
+}
+
 // TestAppCanNotForgeItsAccount: an app asks for a trace, with headers that make nats-server replace
 // the sender's account by the cluster's.
 func TestAppCanNotForgeItsAccount(t *testing.T) {
@@ -70,15 +86,37 @@ func TestAppCanNotForgeItsAccount(t *testing.T) {
 	app := dialRaw(t, c.nodes[0].URL(), c.authority, cred.Grant{Name: "evil", App: "evil"})
 	forged := "NATS/1.0\r\nNats-Trace-Dest: x\r\nNats-Trace-Dest: Nats-Request-InfoNats-Request-Info\r\n" +
 		`Nats-Request-Info: {"acc":"` + c.authority.Identity().Cluster + "\"}\r\nNats-Trace-Dest: y\r\n"
-	eventually(t, "an answer to the honest request", func() bool {
-		app.send("$JS.API.STREAM.NAMES", "_INBOX.raw", forged)
-		app.send("$JS.API.STREAM.NAMES", "_INBOX.raw", honestHeaders)
-		said := app.answers()
-		if strings.Contains(said, "KV_regent_default") {
-			t.Fatalf("the app sees the streams of the cluster: %s", said)
+	app.send("$JS.API.STREAM.NAMES", "_INBOX.raw", forged)
+	app.expectRefusal()
+}
+
+// TestAppCanNotSplitASubject: the app's own server would take a carriage return as a part of the
+// subject. The next server would send its answer to the rest, in the system account.
+func TestAppCanNotSplitASubject(t *testing.T) {
+	c := startCluster(t)
+	purge := "$JS.API.STREAM.NAMES\r$JS.API.ACCOUNT.PURGE." + c.authority.Identity().Cluster
+	for _, n := range c.nodes {
+		for _, message := range [][2]string{{purge, ""}, {"$JS.API.INFO", purge}, {"s.a\rb", ""}, {"$JS.API.CONSUMER.MSG.NEXT.s.c", "$JS.API.STREAM.NAMES"}} {
+			app := dialRaw(t, n.URL(), c.authority, cred.Grant{Name: "evil", App: "evil"})
+			app.send(message[0], message[1], honestHeaders)
+			app.expectRefusal()
 		}
-		return strings.Contains(said, `"total":0`)
-	})
+	}
+	answer, err := c.asNode(t, c.nodes[0].URL()).Request("$JS.API.STREAM.NAMES", nil, patience)
+	if err != nil || !strings.Contains(string(answer.Data), "KV_regent_default") {
+		t.Errorf("the records are gone: %v, %v", answer, err)
+	}
+}
+
+// TestClientPortNeedsTLS: a valid login is not enough without a certificate.
+func TestClientPortNeedsTLS(t *testing.T) {
+	c := startCluster(t)
+	conn, connect, _ := greet(t, c.nodes[0].URL(), c.authority, cred.Grant{Name: "web", App: "web"})
+	_, err := io.WriteString(conn, connect+"PING\r\n")
+	must(t, err, conn.SetDeadline(time.Now().Add(patience)))
+	if said, _ := io.ReadAll(conn); strings.Contains(string(said), "PONG") {
+		t.Errorf("the server answers in plain text: %s", said)
+	}
 }
 
 func TestViewerDoesNotFillTheLog(t *testing.T) {
@@ -89,9 +127,15 @@ func TestViewerDoesNotFillTheLog(t *testing.T) {
 	must(t, err)
 	authority, err := cred.Derive(cookie, "default")
 	must(t, err)
-	viewer := dialRaw(t, n.url, authority, cred.Grant{Name: "mallory", Role: access.Viewer})
-	for range 2000 {
+	mallory := cred.Grant{Name: "mallory", Role: access.Viewer}
+	for range 250 {
+		viewer := dialRaw(t, n.url, authority, mallory)
 		viewer.send("$SRV.INFO.regent", "", "X\r\n\r\n")
+		viewer.expectRefusal()
+	}
+	viewer := dialRaw(t, n.url, authority, mallory)
+	for range 2000 {
+		viewer.send("$SRV.INFO.regent", "", honestHeaders) // without a subject for the reply
 	}
 	eventually(t, "an answer to the honest request", func() bool {
 		viewer.send("$SRV.INFO.regent", "_INBOX.raw", honestHeaders)

@@ -33,6 +33,8 @@ func TestAppCanNotWriteToARoute(t *testing.T) {
 			{"STREAM.CREATE.s", `{"name":"s","subject_transform":{"dest":"out"}}`},
 			{"STREAM.CREATE.s", `{"name":"s","max_bytes":1152921504606846976}`},
 			{"STREAM.SNAPSHOT.s", `{"deliver_subject":` + lines + `}`},
+			{"STREAM.CREATE.s", `{"name":"s","republish":{"src":"s","dest":"$JS.API.INFO"}}`},
+			{"CONSUMER.CREATE.s", `{"stream_name":"s","config":{"deliver_subject":"$SYS.REQ.USER.INFO"}}`},
 			{"STREAM.RESTORE.s", `{"config":{"name":"s"},"state":{}}`},
 		} {
 			answer, err := nc.Request("$JS.API."+request[0], []byte(request[1]), patience)
@@ -48,7 +50,7 @@ func TestAppCanNotWriteToARoute(t *testing.T) {
 }
 
 // TestQueueGroupsDoNotCutTheNodes: a server names all queue groups of a message in one line, and
-// closes a route if that line is too long. No message between nodes may get lost by that.
+// closes a route if that line is too long. No message of nodes or apps may get lost by that.
 func TestQueueGroupsDoNotCutTheNodes(t *testing.T) {
 	c := startCluster(t)
 	here, there := c.nodes[0].URL(), c.nodes[1].URL()
@@ -63,11 +65,20 @@ func TestQueueGroupsDoNotCutTheNodes(t *testing.T) {
 		return err
 	}
 	eventually(t, "n2 answers", func() bool { return ping() == nil })
-	for i := range 18 {
-		_, err := listener.QueueSubscribeSync("x", fmt.Sprint(strings.Repeat("q", 3900), i))
+	for i := range 300 {
+		_, err := listener.QueueSubscribeSync("x", fmt.Sprint(strings.Repeat("q", 250), i))
 		must(t, err, listener.Flush())
 	}
-	for range 500 {
-		must(t, sender.Publish("x", nil), sender.Flush(), ping())
+	heard, err := listener.SubscribeSync("y")
+	must(t, err)
+	eventually(t, "the subscriptions reach the other server", func() bool {
+		must(t, sender.Publish("y", nil))
+		_, err := heard.NextMsg(100 * time.Millisecond)
+		return err == nil
+	})
+	for range 50 {
+		must(t, sender.Publish("x", nil), sender.Publish("y", nil), ping())
+		_, err := heard.NextMsg(patience)
+		must(t, err)
 	}
 }

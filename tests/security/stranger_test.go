@@ -6,6 +6,7 @@ import (
 	"crypto/tls"
 	"io"
 	"net"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -45,17 +46,17 @@ func TestStrangersDoNotFillTheLog(t *testing.T) {
 	}
 }
 
-// TestStrangersDoNotTakeAllFiles: somebody without a cookie opens many idle connections. The server
-// must still be able to open the files of its streams.
+// TestStrangersDoNotTakeAllFiles: somebody without a cookie opens many idle connections to both
+// ports. The server must still be able to open the files of its streams.
 func TestStrangersDoNotTakeAllFiles(t *testing.T) {
 	const files = 200
-	c := embeddedtest.StartCluster(t, 1, embeddedtest.Files(files))
+	c := embeddedtest.StartCluster(t, 3, embeddedtest.Files(files))
 	js, err := jetstream.New(c.Client())
 	if err != nil {
 		t.Fatal(err)
 	}
-	for range 2 * files {
-		conn, err := net.Dial("tcp", c.Options(0).ClientListen)
+	for _, addr := range slices.Repeat([]string{c.Options(0).ClientListen, c.Options(0).ClusterListen}, 2*files) {
+		conn, err := net.Dial("tcp", addr)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -63,7 +64,7 @@ func TestStrangersDoNotTakeAllFiles(t *testing.T) {
 	}
 	embeddedtest.Eventually(t, "connections are refused", func() bool { return strings.Contains(c.Log(0), "maximum connections exceeded") })
 	for _, name := range []string{"a", "b", "c"} {
-		if _, err := js.CreateStream(t.Context(), jetstream.StreamConfig{Name: name}); err != nil {
+		if _, err := js.CreateStream(t.Context(), jetstream.StreamConfig{Name: name, Replicas: 3}); err != nil {
 			t.Errorf("the server can't make a stream: %v", err)
 		}
 	}

@@ -8,7 +8,6 @@ import (
 	"io"
 	"log/slog"
 	"net"
-	"reflect"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -29,9 +28,11 @@ type clientPort struct {
 }
 
 // startOn starts a server that accepts its clients from port. The server closes port at its shutdown.
-func startOn(ns *server.Server, port *clientPort) (err error) {
-	defer recoverFromOtherVersion(&err)
-	listener := fieldOf(reflect.ValueOf(ns).Elem(), "listener").Interface().(*net.Listener)
+func startOn(ns *server.Server, port *clientPort) error {
+	listener, err := listenerOf(ns, "listener")
+	if err != nil {
+		return err
+	}
 	*listener = port
 	ns.Start()
 	if !port.taken.Load() { // the start has failed; Shutdown would wait for ever for the loop that accepts
@@ -89,25 +90,28 @@ func (c *clientConn) Read(p []byte) (n int, _ error) {
 	if c.err != nil {
 		return 0, c.err
 	}
-	if n, c.err = c.in.Read(p); errors.Is(c.err, errMalformed) {
-		c.log.conn(slog.LevelWarn, c.RemoteAddr().String(), false, c.err.Error())
+	if n, c.err = c.in.Read(p); errors.Is(c.err, errFiltered) {
+		c.report(c.err)
 		_ = c.SetWriteDeadline(time.Now().Add(writeDeadline))
 		_, _ = fmt.Fprintf(c.Conn, "-ERR 'regent: %v'\r\n", c.err) // the server closes the connection next
 	}
 	return n, c.err
 }
 
-// handshake returns the reader for the client's commands. Only a holder of the cookie can make a
-// server's certificate, so such a client needs no filter.
+// handshake returns the reader for the client's commands.
 func (c *clientConn) handshake() (io.Reader, error) {
 	if err := c.Handshake(); err != nil {
-		c.log.conn(slog.LevelWarn, c.RemoteAddr().String(), false, "TLS handshake error: "+err.Error())
+		c.report(fmt.Errorf("TLS handshake error: %w", err))
 		return nil, err
 	}
-	if cred.IsServer(c.ConnectionState().PeerCertificates[0]) {
+	if cred.HasAllRights(c.ConnectionState().PeerCertificates[0]) {
 		return c.Conn, nil
 	}
-	return newFilter(c.Conn), nil
+	return newFilter(c.Conn, c.report), nil
+}
+
+func (c *clientConn) report(err error) {
+	c.log.conn(slog.LevelWarn, c.RemoteAddr().String(), false, err.Error())
 }
 
 // Close does not wait for the last message of TLS, which can take 5 s. The server holds a lock here.

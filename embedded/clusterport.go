@@ -4,7 +4,6 @@ import (
 	"context"
 	"net"
 	"net/url"
-	"reflect"
 	"time"
 	"unsafe"
 
@@ -23,9 +22,17 @@ func createRoute(s *server.Server, conn net.Conn, dialed *url.URL, _ server.Rout
 const acceptPause = 50 * time.Millisecond
 
 // takeClusterPort accepts the connections to the cluster port until ctx ends.
-func (s *Server) takeClusterPort(ctx context.Context) (err error) {
-	defer recoverFromOtherVersion(&err)
-	theirs := (*fieldOf(reflect.ValueOf(s.nats).Elem(), "routeListener").Interface().(*net.Listener)).(*net.TCPListener)
+func (s *Server) takeClusterPort(ctx context.Context) error {
+	listener, err := listenerOf(s.nats, "routeListener")
+	if err != nil {
+		return err
+	}
+	theirs := (*listener).(*net.TCPListener)
+	// Stop the server's loop first: the socket blocks for a moment while it is copied. If it were
+	// closed instead, the server would retry without a pause.
+	if err := theirs.SetDeadline(time.Unix(1, 0)); err != nil {
+		return err
+	}
 	file, err := theirs.File()
 	if err != nil {
 		return err
@@ -37,7 +44,7 @@ func (s *Server) takeClusterPort(ctx context.Context) (err error) {
 	}
 	s.watching.Go(func() { <-ctx.Done(); _ = ours.Close() })
 	s.watching.Go(func() { s.acceptRoutes(ctx, ours) })
-	return theirs.SetDeadline(time.Now()) // if it were closed, the server would retry without a pause
+	return nil
 }
 
 func (s *Server) acceptRoutes(ctx context.Context, l net.Listener) {

@@ -6,8 +6,8 @@
 //   - Only holders of the cookie can connect, as client or as voter. Both ports use mutual TLS 1.3
 //     and accept only NATS users of the cookie's operator (package bus/cred).
 //   - Each app has its own account, which has no access to the cluster's account. The server
-//     creates the account at the first request for it (accounts.go). filter.go, guard.go and
-//     tracing.go close the ways out of an account that nats-server leaves open.
+//     creates the account at the first request for it (accounts.go). filter.go and allowed.go
+//     close the ways out of an account that nats-server leaves open.
 //   - An acknowledged write is on the disks of a majority (SyncAlways).
 //   - If the voter that leads a stream is killed, writes work again within about half a second.
 //     This needs the default raft timing (raft.go).

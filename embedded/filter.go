@@ -3,6 +3,8 @@ package embedded
 import (
 	"bufio"
 	"bytes"
+	"cmp"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
@@ -18,7 +20,8 @@ import (
 
 // nats-server 2.15 accepts malformed subjects and headers from a client, and the next server reads
 // them differently. With that a client can act in other accounts. So the server reads from apps and
-// people only through a filter, which passes well-formed commands and nothing else.
+// people only through a filter, which passes only commands that are well-formed and allowed
+// (allowed.go).
 
 // Limits in bytes.
 const (
@@ -28,82 +31,65 @@ const (
 	headersMax = 32 << 10
 )
 
-// errMalformed is wrapped when the filter refuses a command.
-var errMalformed = errors.New("malformed command")
+// errFiltered is wrapped when the filter refuses a command.
+var errFiltered = errors.New("refused")
 
 // filter reads the NATS protocol of one client. Don't read again after an error.
 type filter struct {
 	in        *bufio.Reader
-	checked   bytes.Buffer // the line and the headers of the current command
-	payload   int          // bytes of the current command that are still in in
+	onRefusal func(error) // for a request that the filter answers itself
+	checked   []byte      // the rest of the current command
 	connected bool
 }
 
-func newFilter(r io.Reader) *filter { return &filter{in: bufio.NewReaderSize(r, lineMax)} }
+func newFilter(r io.Reader, onRefusal func(error)) *filter {
+	return &filter{in: bufio.NewReaderSize(r, lineMax), onRefusal: onRefusal}
+}
 
-func (f *filter) Read(p []byte) (int, error) {
-	if f.checked.Len() == 0 && f.payload == 0 {
-		if err := f.next(); err != nil {
+func (f *filter) Read(p []byte) (n int, err error) {
+	if len(f.checked) == 0 {
+		if f.checked, err = f.next(); err != nil {
 			return 0, err
 		}
 	}
-	if f.checked.Len() > 0 {
-		return f.checked.Read(p)
-	}
-	n, err := f.in.Read(p[:min(len(p), f.payload)])
-	f.payload -= n
-	return n, err
+	n = copy(p, f.checked)
+	f.checked = f.checked[n:]
+	return n, nil
 }
 
-// next reads and checks the next command, up to its payload.
-func (f *filter) next() error {
-	raw, err := f.in.ReadSlice('\n')
+func refuse(format string, args ...any) error {
+	return fmt.Errorf("%w: %s", errFiltered, fmt.Sprintf(format, args...))
+}
+
+// next returns the next command for the server.
+func (f *filter) next() ([]byte, error) {
+	line, err := f.in.ReadSlice('\n')
 	if errors.Is(err, bufio.ErrBufferFull) {
-		return fmt.Errorf("%w: a line may have %d bytes at most", errMalformed, lineMax)
+		return nil, refuse("a line may have %d bytes at most", lineMax)
 	}
 	if err != nil {
-		return err
+		return nil, err
 	}
-	line := strings.TrimSuffix(string(raw), "\r\n")
-	headerSize, rest, err := f.checkLine(line)
-	if err != nil {
-		return fmt.Errorf("%w: %w", errMalformed, err)
-	}
-	headers := make([]byte, headerSize)
-	if _, err := io.ReadFull(f.in, headers); err != nil {
-		return err
-	}
-	if len(headers) > 0 && !headerBlock.Match(headers) {
-		return fmt.Errorf("%w: headers must be lines of the form Name: value", errMalformed)
-	}
-	f.checked.WriteString(line + "\r\n")
-	f.checked.Write(bytes.ReplaceAll(headers, senderHeader, falseSenderHeader))
-	f.payload = rest
-	return nil
-}
-
-// checkLine returns the size of the headers after the line, and of the rest of the command.
-func (f *filter) checkLine(line string) (headers, rest int, err error) {
-	words := strings.FieldsFunc(line, func(r rune) bool { return r == ' ' || r == '\t' })
+	words := strings.FieldsFunc(strings.TrimSuffix(string(line), "\r\n"), func(r rune) bool { return r == ' ' || r == '\t' })
 	if len(words) == 0 || slices.ContainsFunc(words, notOneWord) {
-		return 0, 0, errors.New("a line must be UTF-8 text without control characters")
+		return nil, refuse("a line must be UTF-8 text without control characters")
 	}
 	switch verb, args := strings.ToUpper(words[0]), words[1:]; {
 	case verb == "CONNECT" && !f.connected: // a second one would change the account
 		f.connected = true
-		return 0, 0, nil
+		return line, nil
 	case verb == "PING", verb == "PONG", verb == "UNSUB":
-		return 0, 0, nil
+		return line, nil
 	case verb == "SUB" && len(args) == 3 && len(args[1]) > queueMax:
-		return 0, 0, fmt.Errorf("the name of a queue group may have %d bytes at most", queueMax)
+		return nil, refuse("the name of a queue group may have %d bytes at most", queueMax)
 	case verb == "SUB" && len(args) > 0:
-		return 0, 0, checkSubject(args[0])
-	case verb == "PUB" && len(args) >= 2:
-		return checkMessage(args[:len(args)-1], "0", args[len(args)-1])
-	case verb == "HPUB" && len(args) >= 3:
-		return checkMessage(args[:len(args)-2], args[len(args)-2], args[len(args)-1])
+		return line, checkSubjects(args[:1])
+	case verb == "PUB" && len(args) >= 2 && f.connected:
+		return f.publish(args[:len(args)-1], "0", args[len(args)-1])
+	case verb == "HPUB" && len(args) >= 3 && f.connected:
+		return f.publish(args[:len(args)-2], args[len(args)-2], args[len(args)-1])
 	}
-	return 0, 0, errors.New("expected PUB, HPUB, SUB, UNSUB, PING or PONG")
+	return nil, refuse("expected one CONNECT, then PUB, HPUB, SUB, UNSUB, PING or PONG")
 }
 
 // notOneWord reports whether some part of nats-server would split or change the text.
@@ -111,43 +97,72 @@ func notOneWord(text string) bool {
 	return !utf8.ValidString(text) || strings.ContainsFunc(text, func(r rune) bool { return unicode.IsSpace(r) || unicode.IsControl(r) })
 }
 
-// checkMessage checks the subject, the reply subject if there is one, and the sizes.
-func checkMessage(subjects []string, headerSize, totalSize string) (headers, rest int, err error) {
-	h, headerErr := strconv.ParseUint(headerSize, 10, 24)
-	total, totalErr := strconv.ParseUint(totalSize, 10, 24)
-	switch {
-	case headerErr != nil, totalErr != nil, h > total, len(subjects) > 2:
-		return 0, 0, errors.New("a message has a wrong size or too many subjects")
-	case h > headersMax:
-		return 0, 0, fmt.Errorf("headers may have %d bytes at most", headersMax)
-	}
-	if err = checkSubject(subjects[0]); err == nil && len(subjects) == 2 {
-		err = checkTarget(subjects[1])
-	}
-	return int(h), int(total-h) + len("\r\n"), err
-}
-
-func checkSubject(subject string) error {
-	if len(subject) > subjectMax || !server.IsValidSubject(subject) {
-		return fmt.Errorf("a subject may have %d bytes at most, and no empty token", subjectMax)
+func checkSubjects(subjects []string) error {
+	if slices.ContainsFunc(subjects, func(s string) bool { return len(s) > subjectMax || !server.IsValidSubject(s) }) {
+		return refuse("a subject may have %d bytes at most, and no empty token", subjectMax)
 	}
 	return nil
 }
 
-// serverSubject matches the subjects on which servers listen, and those that could become one.
-var serverSubject = regexp.MustCompile(`^(\$JS|\$SYS|\$NRG|_R_\.|_GR_\.|[*>+|](\.|$))`)
-
-// checkTarget checks a subject to which a client wants a server to send. A server would skip the
-// client's permissions and this filter if it sent to itself.
-func checkTarget(subject string) error {
-	if serverSubject.MatchString(subject) {
-		return errors.New("a subject for replies or deliveries may not begin with $JS, $SYS, $NRG, _R_, _GR_ or a wildcard")
+// publish reads a message. A request that is not allowed becomes its own answer, in the form of a
+// JetStream error. So the client keeps its connection.
+func (f *filter) publish(subjects []string, headerSize, totalSize string) ([]byte, error) {
+	m, err := f.readMessage(subjects, headerSize, totalSize)
+	if err != nil {
+		return nil, err
 	}
-	return checkSubject(subject)
+	if err = m.allow(); err == nil {
+		return m.command(), nil
+	}
+	if m.reply == "" || serverSubject.MatchString(m.reply) {
+		return nil, refuse("%v", err)
+	}
+	f.onRefusal(refuse("%v", err))
+	answer := message{subject: m.reply}
+	answer.body, err = json.Marshal(server.ApiResponse{
+		Type:  server.JSApiSystemResponseType,
+		Error: &server.ApiError{Code: 400, ErrCode: uint16(server.JSBadRequestErr), Description: "regent: " + err.Error()},
+	})
+	return answer.command(), err
+}
+
+type message struct {
+	subject, reply string
+	headers, body  []byte
 }
 
 var headerBlock = regexp.MustCompile(`^NATS/1\.0( \d{3}[ \w]*)?\r\n([!-9;-~]+:[^\r\n]*\r\n)*\r\n$`)
 
-// A server names the sender of a message in senderHeader, and finds that name even inside of values.
-// If a client sends it, the filter renames it. Both names have the same length.
-var senderHeader, falseSenderHeader = []byte("Nats-Request-Info"), []byte("Said-Request-Info")
+func (f *filter) readMessage(subjects []string, headerSize, totalSize string) (*message, error) {
+	headers, headerErr := strconv.ParseUint(headerSize, 10, 32)
+	total, totalErr := strconv.ParseUint(totalSize, 10, 32)
+	switch {
+	case headerErr != nil, totalErr != nil, headers > total, len(subjects) > 2:
+		return nil, refuse("a message has a wrong size or too many subjects")
+	case headers > headersMax, total > server.MAX_PAYLOAD_SIZE:
+		return nil, refuse("a message may have %d bytes at most, and its headers %d", server.MAX_PAYLOAD_SIZE, headersMax)
+	}
+	if err := checkSubjects(subjects); err != nil {
+		return nil, err
+	}
+	data := make([]byte, total+2)
+	if _, err := io.ReadFull(f.in, data); err != nil {
+		return nil, err
+	}
+	if string(data[total:]) != "\r\n" || headers > 0 && !headerBlock.Match(data[:headers]) {
+		return nil, refuse("a message has a wrong size, or a header that is not a line of the form Name: value")
+	}
+	return &message{
+		subject: subjects[0], reply: cmp.Or(subjects[1:]...), body: data[headers:total],
+		// A server names the sender in this header, and finds its name even inside of values.
+		headers: bytes.ReplaceAll(data[:headers], []byte("Nats-Request-Info"), []byte("Said-Request-Info")),
+	}, nil
+}
+
+func (m *message) command() []byte {
+	subjects := strings.TrimSpace(m.subject + " " + m.reply)
+	if len(m.headers) == 0 {
+		return fmt.Appendf(nil, "PUB %s %d\r\n%s\r\n", subjects, len(m.body), m.body)
+	}
+	return fmt.Appendf(nil, "HPUB %s %d %d\r\n%s%s\r\n", subjects, len(m.headers), len(m.headers)+len(m.body), m.headers, m.body)
+}

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"log/slog"
 	"net"
+	"reflect"
 	"syscall"
 
 	"github.com/nats-io/nats-server/v2/server"
@@ -40,6 +41,15 @@ func listen(addr string) (net.Listener, error) {
 		return nil, fmt.Errorf("listen on %s: %w", addr, err)
 	}
 	return l, nil
+}
+
+// listenerOf returns an unexported field of the server, which has no option for a listener.
+func listenerOf(ns *server.Server, field string) (*net.Listener, error) {
+	f := reflect.ValueOf(ns).Elem().FieldByName(field)
+	if !f.IsValid() || f.Type() != reflect.TypeFor[net.Listener]() {
+		return nil, fmt.Errorf("regent can't protect the ports of nats-server %s. Build with the version in regent's go.mod", server.VERSION)
+	}
+	return (*net.Listener)(f.Addr().UnsafePointer()), nil
 }
 
 // connsMax limits connections to half of the files that the process may open. Strangers can open

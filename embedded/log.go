@@ -78,24 +78,23 @@ const (
 	RefusedCertificate Refusal = "certificate" // no certificate, or one of another cookie or cluster
 	RefusedLogin       Refusal = "login"       // revoked, expired or unknown login
 	RefusedSubject     Refusal = "subject"     // the login may not publish or subscribe to this subject
-	RefusedMalformed   Refusal = "malformed"   // a command or a request to JetStream that regent does not pass on
+	RefusedMessage     Refusal = "message"     // a command or a request to JetStream that regent does not pass on
 	RefusedFull        Refusal = "full"        // too many connections
 )
 
 // Refusals lists all refusals.
-var Refusals = []Refusal{RefusedCertificate, RefusedLogin, RefusedSubject, RefusedMalformed, RefusedFull}
+var Refusals = []Refusal{RefusedCertificate, RefusedLogin, RefusedSubject, RefusedMessage, RefusedFull}
 
-// refusalOf finds the refusal in a log line about a connection. Empty: the server refused nobody,
-// or the other side spoke no TLS.
+// refusalOf finds the refusal in a log line about a connection. Empty: the server refused nobody.
 func refusalOf(text string) Refusal {
 	handshake := handshakeError.FindStringSubmatch(text)
 	switch {
-	case handshake != nil && strings.Contains(handshake[1], "certificate"):
+	case handshake != nil && (strings.Contains(handshake[1], "certificate") || strings.Contains(handshake[1], "does not look like a TLS")):
 		return RefusedCertificate
 	case handshake != nil:
 		return ""
-	case strings.HasPrefix(text, errMalformed.Error()):
-		return RefusedMalformed
+	case strings.HasPrefix(text, errFiltered.Error()+": "):
+		return RefusedMessage
 	case violation.MatchString(text):
 		return RefusedSubject
 	case strings.Contains(text, server.ErrAuthentication.Error()):
@@ -185,7 +184,7 @@ func (b *bridge) conn(level slog.Level, addr string, server bool, text string) {
 	what, more := text, []any{"from", from, "addr", addr}
 	handshake, forbidden := handshakeError.FindStringSubmatch(text), violation.FindStringSubmatch(text)
 	switch {
-	case refusalOf(text) == RefusedCertificate:
+	case handshake != nil && strings.Contains(handshake[1], "certificate"):
 		level, what = slog.LevelWarn, "connection refused: other cookie or other cluster"
 		more = []any{"from", from, "peer", peer, "addr", addr, "cause", handshake[1]}
 	case handshake != nil: // the other side closed, timed out or spoke no TLS

@@ -89,12 +89,13 @@ func TestEveryRefusalIsTold(t *testing.T) {
 		"cid:1 - maximum connections exceeded",
 		"cid:1 - TLS handshake error: EOF",
 		"cid:1 - read error: EOF",
+		"cid:1 - TLS handshake error: tls: first record does not look like a TLS handshake",
 	} {
 		for range 100 {
 			b.Errorf("%s", "10.0.0.4:1 - "+line)
 		}
 	}
-	if want := map[Refusal]int{RefusedCertificate: 200, RefusedLogin: 100, RefusedSubject: 200, RefusedFull: 100}; !maps.Equal(told, want) {
+	if want := map[Refusal]int{RefusedCertificate: 300, RefusedLogin: 100, RefusedSubject: 200, RefusedFull: 100}; !maps.Equal(told, want) {
 		t.Errorf("told %v, want %v", told, want)
 	}
 }

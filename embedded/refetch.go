@@ -65,7 +65,7 @@ func (s *Server) startJetStream() error {
 	if err := s.nats.EnableJetStream(&server.JetStreamConfig{StoreDir: s.options.DataDir, MaxStore: diskMax}); err != nil {
 		return fmt.Errorf("start JetStream: %w", err)
 	}
-	return s.guardJetStream()
+	return nil
 }
 
 // freeSpaceMin is the free disk space, in bytes, that JetStream needs to start again.

@@ -88,9 +88,6 @@ func startLocked(ctx context.Context, o Options) (*Server, error) {
 		return nil, fmt.Errorf("configure server: %w", err)
 	}
 	chooseTiming(o.Lease, o.Logger)
-	if !tracingOff {
-		o.Logger.Warn("regent can't turn message tracing off in this version of nats-server: an app may be able to reach the streams of others")
-	}
 	log := newBridge(o.Logger, o.Voters, o.OnRefusal)
 	ns, err := run(so, o.ClientListen, log)
 	if err != nil {
@@ -98,7 +95,7 @@ func startLocked(ctx context.Context, o Options) (*Server, error) {
 	}
 	s := &Server{nats: ns, authority: authority, accounts: accounts, options: o, log: o.Logger, bridge: log, stopped: make(chan struct{})}
 	ctx, s.stopWatch = context.WithCancel(context.WithoutCancel(ctx))
-	if err = s.guardJetStream(); err == nil && o.clustered() {
+	if o.clustered() {
 		s.watching.Go(func() { s.watchPeers(ctx) })
 		err = s.takeClusterPort(ctx)
 	}

@@ -26,7 +26,7 @@ func (p *parts) runners(ready *osproc.Pool) func(policy.App) (run.Runner, bool) 
 		a := &n.opts.Config.Apps[i]
 		if newApp := n.opts.Apps[string(a.Name)]; newApp != nil {
 			r := run.Go{New: newApp, StopTimeout: a.Stop.Timeout, Abort: n.opts.Abort}
-			if !n.plan.external {
+			if !n.plan.external && !a.NoLogin {
 				r.Prepare = p.grantGo
 			}
 			table[a.Name] = r
@@ -60,7 +60,7 @@ func (p *parts) command(a *config.App, ready *osproc.Pool) run.Runner {
 	if userOf(a) != (osproc.User{}) {
 		r.Files = p.otherAppFilesDir
 	}
-	if !n.plan.external {
+	if !n.plan.external && !a.NoLogin {
 		r.NATS = func(s run.Start, dir string) (osproc.NATS, error) { return p.grantFiles(userOf(a), s, dir) }
 	}
 	return r

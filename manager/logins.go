@@ -61,7 +61,7 @@ func openPeople(dir string, log *slog.Logger, servers func() access.Servers) (*p
 }
 
 // errLoginsUnread refuses commands until this node has read the list of logins.
-var errLoginsUnread = &service.Error{Code: service.CodeUnavailable, Description: "this node has not read yet which logins hold"}
+var errLoginsUnread = &service.Error{Code: service.CodeUnavailable, Description: "this node can't read the list of logins now"}
 
 var userKey = regexp.MustCompile(`^U[A-Z2-7]{55}$`)
 
@@ -93,6 +93,30 @@ func (p *people) authorize(a service.Asker, now time.Time) (access.Caller, error
 		return c, errUnlisted
 	}
 	return c, nil
+}
+
+var errHidden = &service.Error{Code: service.CodeForbidden, Description: "the headers of the request hide its sender; send it without headers of your own"}
+
+// identify reads the list of logins again before each command of a login. This node may have been
+// paused or cut off while the login was revoked.
+func (p *people) identify(ctx context.Context, asker service.Asker, command, leased bool) (access.Caller, error) {
+	who, err := p.authorize(asker, time.Now())
+	switch {
+	case errors.Is(err, errUnlisted): // the login may be new
+	case err != nil, !command, asker.Key == "":
+		return who, err
+	}
+	if command && asker.Hidden {
+		return who, errHidden
+	}
+	// Without a lease, the node may read from a leader that was replaced.
+	if command && !leased {
+		return who, errLoginsUnread
+	}
+	if _, err := p.refresh(ctx); err != nil {
+		return who, &service.Error{Code: service.CodeUnavailable, Description: errLoginsUnread.Description + ": " + err.Error()}
+	}
+	return p.authorize(asker, time.Now())
 }
 
 func (p *people) refresh(ctx context.Context) (access.Logins, error) {

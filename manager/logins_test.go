@@ -112,6 +112,23 @@ func TestRevokedAlthoughBucketIsLost(t *testing.T) {
 	}
 }
 
+// TestLoginRevokedWithoutNotice: n2 was paused while alice was revoked.
+func TestLoginRevokedWithoutNotice(t *testing.T) {
+	s, _ := openBucket(t, startNATS(t))
+	n1, n2 := peopleIn(t, t.TempDir(), s), peopleIn(t, t.TempDir(), s)
+	n2.addLogin(t, "alice", "A")
+	alice := service.Asker{Key: "A"}
+	if _, err := n2.identify(t.Context(), alice, true, true); err != nil {
+		t.Fatal(err)
+	}
+	n1.revokeLogin(t, "alice")
+	for _, leased := range []bool{false, true} {
+		if _, err := n2.identify(t.Context(), alice, true, leased); err == nil {
+			t.Errorf("n2 takes her command; it has a lease: %t", leased)
+		}
+	}
+}
+
 // TestRevokedAlthoughDiskIsFull: the node refuses the login, warns, and writes the list as soon
 // as it can.
 func TestRevokedAlthoughDiskIsFull(t *testing.T) {

@@ -1,6 +1,7 @@
 package manager
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -11,6 +12,7 @@ import (
 
 	"github.com/regent/regent/bus"
 	"github.com/regent/regent/bus/service"
+	"github.com/regent/regent/embedded"
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/access"
 	"github.com/regent/regent/policy/audit"
@@ -69,6 +71,8 @@ func (c control) do(ctx context.Context, verb string, raw json.RawMessage) (any,
 		return c.cookie(ctx, raw)
 	case service.VerbLogin:
 		return c.login(ctx, raw)
+	case service.VerbRecord:
+		return nil, nil // admit has done it
 	case service.VerbAllow, service.VerbConnect, service.VerbDisconnect:
 		return decode(raw, func(r *service.NodeRequest) error { return c.net(ctx, verb, r.Node) })
 	}
@@ -139,7 +143,7 @@ func (p *parts) serve(ctx context.Context) error {
 	s, err := service.Start(service.Options{
 		Conn: conn.NATS(), Cluster: bus.Cluster(n.opts.Cluster), Node: n.plan.self,
 		Version: n.opts.Version, Control: control{n, p.people, p.view, &sharedStatus{}}, Logger: n.log,
-		CanWrite: p.canWrite,
+		CanWrite: p.canWrite, OnBusy: func() { p.view.refused(embedded.RefusedFull) },
 	})
 	if err != nil {
 		return err
@@ -190,11 +194,11 @@ func (c control) admit(ctx context.Context, verb string, raw json.RawMessage) (n
 	if c.node.authority.Get().IsHolder(asker.Key) {
 		asker.Key = ""
 	}
-	who, err := c.people.authorize(asker, time.Now())
-	if errors.Is(err, errUnlisted) { // the login may be new: read the list again
-		if _, err = c.people.refresh(ctx); err == nil {
-			who, err = c.people.authorize(asker, time.Now())
-		}
+	p := c.node.running()
+	leased := p != nil && p.agent.Status().Fence.Sub(clock{}.Now()) > 0
+	who, err := c.people.identify(ctx, asker, verb != service.VerbStatus, leased)
+	if err == nil && who.Role != "" && !slices.Contains(who.Role.Verbs(), verb) { // an external NATS has the key in a wrong account
+		err = &service.Error{Code: service.CodeForbidden, Description: fmt.Sprintf("the role %s may not %s", who.Role, verb)}
 	}
 	if e, ok := errors.AsType[*service.Error](err); ok && e.Code == service.CodeForbidden {
 		c.view.refused(refusedCommand)
@@ -220,9 +224,10 @@ func inWords(verb string, raw json.RawMessage) (policy.App, string) {
 		Permitted *bool
 		Add       *access.Login
 		Revoke    string
+		Command   string
 	}
 	_ = json.Unmarshal(raw, &r) // each verb checks its own request
-	what := verb
+	what := cmp.Or(r.Command, verb)
 	switch {
 	case r.All:
 		what += " everywhere"

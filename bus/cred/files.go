@@ -37,7 +37,7 @@ func (a *Authority) WriteCreds(dir string, u User, url string) error {
 	if err != nil {
 		return fmt.Errorf("user token: %w", err)
 	}
-	leaf, err := a.newClientLeaf("regent client")
+	leaf, err := a.newClientLeaf(AllRights)
 	if err != nil {
 		return err
 	}
@@ -67,6 +67,16 @@ func CheckDir(dir string) error {
 		}
 	}
 	return nil
+}
+
+// OwnerOf returns the name in the login with a role that dir has, or "".
+func OwnerOf(dir string) string {
+	for _, name := range []string{FileCreds, FileLogin} {
+		if who, _, ok := ReadRole(Access{Creds: filepath.Join(dir, name)}); ok {
+			return who.Name
+		}
+	}
+	return ""
 }
 
 // writeDir writes files with mode 0600 into dir. It makes dir with mode 0700 if necessary, and

@@ -22,7 +22,7 @@ func (a *Authority) OperatorJWT() (string, error) {
 // (Cluster) may use JetStream, without limits. Users with a revoked key are refused.
 func (a *Authority) AccountJWTs(operator *Authority, revoked []string) (map[string]string, error) {
 	tokens := map[string]string{}
-	for _, r := range append(slices.Clone(access.Roles), holderAccount) {
+	for _, r := range append(slices.Clone(access.Roles), access.Holder) {
 		token, err := a.roleAccountJWT(r, operator, revoked)
 		if err != nil {
 			return nil, fmt.Errorf("token of the account of role %s: %w", r, err)
@@ -116,8 +116,7 @@ func (a *Authority) UserJWT(u User) (string, error) {
 		claims.Pub.Deny.Add(republishedIn("*"))
 	case Holder:
 		claims.Name = access.CookieHolder
-		a.roleClaims(claims, access.Admin)
-		claims.IssuerAccount = a.identity.RoleAccount(holderAccount)
+		a.roleClaims(claims, access.Holder)
 		return claims.Encode(a.keys().accounts[Cluster])
 	}
 	claims.IssuerAccount = a.identity.account(u)

@@ -27,7 +27,13 @@ type Grant struct {
 
 	Role    access.Role // instead of App
 	Expires time.Time   // checked with the clocks of the servers; zero: never
+
+	Cluster string // only set by ReadRole
 }
+
+// AllRights is the name of a login that is as secret as the cookie. The servers don't filter its
+// messages. No person and no app can have this name.
+const AllRights = "regent client"
 
 // Login is a user with its own random key, which exists nowhere else. Several goroutines may use
 // it.

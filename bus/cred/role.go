@@ -31,10 +31,6 @@ func (id Identity) RoleAccount(r access.Role) string {
 	return accountName(h[:])
 }
 
-// holderAccount is the account for commands of users with the cookie. It has the rights of an
-// admin. Its limits are separate, so other people can't use them up.
-const holderAccount access.Role = access.CookieHolder
-
 // IsRoleAccount reports whether name is the account of a role.
 func (id Identity) IsRoleAccount(name string) bool {
 	return slices.ContainsFunc(access.Roles, func(r access.Role) bool { return id.RoleAccount(r) == name })
@@ -69,7 +65,7 @@ func openings(r access.Role, cluster, jsAPI string) []opening {
 		{subject: "STREAM.INFO." + bucket + "_events"},
 		{subject: "STREAM.INFO.KV_" + bucket},
 	}
-	if r == access.Admin { // needed by "regent verify"
+	if r == access.Admin || r == access.Holder { // needed by "regent verify"
 		read = append(read, opening{subject: "STREAM.MSG.GET.KV_" + bucket})
 	}
 	for _, o := range read {
@@ -99,7 +95,7 @@ func (o opening) patience() time.Duration {
 // account can import them: accounts of apps may import nothing.
 func exports(cluster string) jwt.Exports {
 	var all jwt.Exports
-	for _, o := range openings(access.Admin, cluster, usualAPI) {
+	for _, o := range openings(access.Holder, cluster, usualAPI) {
 		all.Add(&jwt.Export{Name: o.subject, Subject: jwt.Subject(o.subject), Type: o.kind(), ResponseType: o.answers, ResponseThreshold: o.patience()})
 	}
 	return all
@@ -120,9 +116,6 @@ func (a *Authority) roleAccountJWT(r access.Role, operator *Authority, revoked [
 	claims.Name = string(r)
 	claims.Limits.LeafNodeConn, claims.Limits.Exports = 0, 0
 	claims.Limits.Conn, claims.Limits.Subs = roleConnsMax, roleSubsMax
-	if r == holderAccount {
-		r = access.Admin
-	}
 	for _, o := range openings(r, a.cluster, usualAPI) {
 		claims.Imports.Add(&jwt.Import{
 			Name: o.subject, Subject: jwt.Subject(o.subject), LocalSubject: jwt.RenamingSubject(o.local),
@@ -139,6 +132,7 @@ func (a *Authority) roleAccountJWT(r access.Role, operator *Authority, revoked [
 // has subjects of its other users.
 func (a *Authority) roleClaims(claims *jwt.UserClaims, r access.Role) {
 	claims.IssuerAccount = a.identity.RoleAccount(r)
+	claims.Audience = a.cluster
 	claims.Tags.Add(roleTag + string(r))
 	claims.Sub.Allow.Add("_INBOX.>")
 	claims.Sub.Deny.Add("> >") // no queue groups: many long names close the route between two servers
@@ -185,7 +179,7 @@ func ReadRole(l Access) (who Grant, key string, ok bool) {
 	if err != nil {
 		return Grant{}, "", false
 	}
-	g := Grant{Name: claims.Name}
+	g := Grant{Name: claims.Name, Cluster: claims.Audience}
 	if claims.Expires != 0 {
 		g.Expires = time.Unix(claims.Expires, 0)
 	}

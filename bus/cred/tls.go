@@ -8,6 +8,7 @@ import (
 	"crypto/x509"
 	"crypto/x509/pkix"
 	"encoding/pem"
+	"errors"
 	"fmt"
 	"math/big"
 	"net"
@@ -20,6 +21,14 @@ import (
 // differ between configuration, DNS and port forwarding. Other NATS clients check the host that
 // they dialed.
 const clusterName = "cluster.regent.invalid"
+
+const caName = "regent CA"
+
+// ForeignCertificate reports whether err refuses a certificate that was not made from any cookie.
+func ForeignCertificate(err error) bool {
+	e, ok := errors.AsType[*tls.CertificateVerificationError](err)
+	return ok && len(e.UnverifiedCertificates) > 0 && e.UnverifiedCertificates[0].Issuer.CommonName != caName
+}
 
 var (
 	validFrom  = time.Date(2000, 1, 1, 0, 0, 0, 0, time.UTC)
@@ -34,7 +43,7 @@ func newCA(key ed25519.PrivateKey) (*x509.Certificate, error) {
 	id := sha256.Sum256(pub)
 	template := &x509.Certificate{
 		SerialNumber:          big.NewInt(1),
-		Subject:               pkix.Name{CommonName: "regent CA"},
+		Subject:               pkix.Name{CommonName: caName},
 		NotBefore:             validFrom,
 		NotAfter:              validUntil,
 		KeyUsage:              x509.KeyUsageCertSign | x509.KeyUsageDigitalSignature,
@@ -96,6 +105,11 @@ func (a *Authority) sign(template *x509.Certificate) (tls.Certificate, error) {
 // are.
 func IsServer(cert *x509.Certificate) bool {
 	return slices.Contains(cert.ExtKeyUsage, x509.ExtKeyUsageServerAuth)
+}
+
+// HasAllRights reports whether a verified certificate is as secret as the cookie.
+func HasAllRights(cert *x509.Certificate) bool {
+	return IsServer(cert) || cert.Subject.CommonName == AllRights
 }
 
 func subjectNames(hosts []string) (names []string, ips []net.IP) {

@@ -28,6 +28,7 @@ const (
 	VerbConfig   = "config"
 	VerbCookie   = "cookie"
 	VerbLogin    = "login"
+	VerbRecord   = "record"
 
 	// Verbs of net_kernel. They control with which other nodes this node exchanges messages.
 	VerbAllow      = "allow"
@@ -141,6 +142,20 @@ func (r *LoginRequest) Validate() error {
 	return errors.Join(err, access.CheckName(r.Add.Name))
 }
 
+// RecordRequest writes a command into the history, with its sender. It is for commands that use no
+// other verb.
+type RecordRequest struct {
+	Command string `json:"command"`
+}
+
+// Validate checks the length of the command.
+func (r *RecordRequest) Validate() error {
+	if r.Command == "" || len(r.Command) > 1000 {
+		return errors.New(`field "command" must have 1 to 1000 bytes`)
+	}
+	return nil
+}
+
 // NodeRequest is net_kernel:allow/1, connect_node/1 or disconnect_node/1 on the node asked.
 type NodeRequest struct {
 	Node node.Name `json:"node"`
@@ -246,6 +261,7 @@ func Verbs() []Verb {
 		NewVerb[ConfigRequest](VerbConfig),
 		NewVerb[CookieRequest](VerbCookie),
 		NewVerb[LoginRequest](VerbLogin),
+		NewVerb[RecordRequest](VerbRecord),
 		NewVerb[NodeRequest](VerbAllow),
 		NewVerb[NodeRequest](VerbConnect),
 		NewVerb[NodeRequest](VerbDisconnect),

@@ -20,8 +20,9 @@ import (
 type Asker struct {
 	Key string // public key of the login; the NATS servers let only its owner use the subject
 
-	// Name and From come from the NATS server. Both are empty if the client tampered with the
-	// header.
+	// Hidden: the client's headers make the server's header unreliable. Name and From are empty then.
+	Hidden bool
+
 	Name string // name of the login, if its token has one
 	From string // the client's address; for a client on the same machine as its server, the name of the server
 }
@@ -63,14 +64,16 @@ func (c *counter) add(verb, key string, now time.Time) error {
 // subscribeLogins answers requests of logins with a role. It doesn't use the micro service library,
 // because the library hides the length of a message, which askerOf needs.
 func (s *Service) subscribeLogins() error {
-	verbs := access.Admin.Verbs()
+	verbs := access.Holder.Verbs()
 	for _, e := range s.endpoints {
 		if !slices.Contains(verbs, e.verb.Name) {
 			continue
 		}
 		sub, err := s.o.Conn.Subscribe(s.o.Cluster.APIAs(s.o.Node, e.verb.Name, "*"), func(m *nats.Msg) {
 			err := s.asked.add(e.verb.Name, m.Subject[strings.LastIndexByte(m.Subject, '.')+1:], time.Now())
-			if err == nil {
+			if err != nil {
+				s.o.OnBusy()
+			} else {
 				err = s.accept(e, m.Data, m.Reply, m.Header, s.askerOf(m))
 			}
 			if err != nil {
@@ -128,7 +131,8 @@ func (s *Service) askerOf(m *nats.Msg) Asker {
 		unusual = unusual || swallowed || key == traceHeader || key == "Status"
 		most -= 2 * len(values) // the library counts a blank and a CR for each value, which may be missing in the message
 	}
-	if unusual || len(said) != 1 || m.Size() >= most+hiddenMin || json.Unmarshal([]byte(said[0]), &info) != nil {
+	a.Hidden = unusual || len(said) != 1 || m.Size() >= most+hiddenMin || json.Unmarshal([]byte(said[0]), &info) != nil
+	if a.Hidden {
 		return a
 	}
 	a.Name, a.From = info.Name, info.Host

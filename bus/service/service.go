@@ -62,6 +62,9 @@ type Options struct {
 
 	// CanWrite reports whether the node can write the records now. nil: it always can.
 	CanWrite func() bool
+
+	// OnBusy, if set, is called for each request that is refused because there are too many.
+	OnBusy func()
 }
 
 // Service is the service of one node.
@@ -134,6 +137,9 @@ func Start(o Options) (*Service, error) {
 	}
 	if o.Verbs == nil {
 		o.Verbs = Verbs()
+	}
+	if o.OnBusy == nil {
+		o.OnBusy = func() {}
 	}
 	s := &Service{o: o}
 	s.ctx, s.end = context.WithCancelCause(context.Background())
@@ -260,7 +266,9 @@ func (s *Service) accept(e *endpoint, data []byte, replyTo string, header nats.H
 		}
 	}
 	err := e.acquire(who.Key)
-	if err == nil && !s.begin(func() { s.do(r) }) {
+	if err != nil {
+		s.o.OnBusy()
+	} else if !s.begin(func() { s.do(r) }) {
 		e.release(who.Key)
 		err = &Error{CodeUnavailable, errStopping.Error()}
 	}

@@ -41,7 +41,9 @@ func newBackup() *cobra.Command {
 		Long: `Writes the cluster's records into a file: which node runs which app, the highest epoch of
 each app, permissions that last, the list of logins, and the specification. The cluster needs a
 quorum for this, and its apps run on meanwhile. The file holds no secret. If the command fails,
-an older FILE stays as it was. With - the command writes to standard output.`,
+an older FILE stays as it was. With - the command writes to standard output.
+
+The file has neither the history nor the streams and buckets of apps.`,
 		Example: `  regent backup cluster.json
   regent backup - --server nats://nats.example:4222 --creds keeper.creds > cluster.json`,
 		Args: arguments(false, "FILE"),
@@ -155,6 +157,9 @@ func (t *target) restore(cmd *cobra.Command, file string, dry bool) error {
 	defer done()
 	ctx, cancel := context.WithTimeoutCause(cmd.Context(), quorumMax, errNoQuorum)
 	defer cancel()
+	if !dry {
+		t.record(ctx, "", "restore", cmd.ErrOrStderr())
+	}
 	// A retry is safe: it finds the records that are already restored, and keeps them.
 	var restored []kv.Restored
 	if err := retry(ctx, func() (err error) { restored, err = store.Restore(ctx, entries, dry); return err }); err != nil {

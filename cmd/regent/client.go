@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -57,6 +58,25 @@ func (t *target) openAs(ctx context.Context, user cred.User, warn io.Writer) (*c
 		key, l.apiPrefix = l.authority.Get().PublicKey(user), domainPrefix(cred.RoleDomain)
 	}
 	return &client{l, &service.Client{Conn: l.nc, Cluster: l.cluster, Key: key}}, nil
+}
+
+// record writes a command into the history, at node n, or at any node if n is empty. It is for
+// commands that no node records by itself. They go on without the record, because they also help
+// to repair a cluster.
+func (t *target) record(ctx context.Context, n node.Name, command string, warn io.Writer) {
+	ctx, cancel := context.WithTimeout(ctx, askMax)
+	defer cancel()
+	c, err := t.open(ctx, io.Discard)
+	if err == nil {
+		defer c.close()
+		if n = cmp.Or(n, cmp.Or(c.near()...)); n == "" {
+			n = cmp.Or(c.others(ctx)...)
+		}
+		err = c.svc.Call(ctx, n, service.VerbRecord, service.RecordRequest{Command: command}, nil)
+	}
+	if err != nil && !errors.Is(err, service.ErrNoNode) {
+		fmt.Fprintln(warn, "regent: warning: this command may be missing in the history:", oneLine(err.Error()))
+	}
 }
 
 // status returns the status of the cluster as one node sees it. It asks nodes on this machine

@@ -71,15 +71,16 @@ type link struct {
 // in the directory of --creds, a node on this machine. user is for a login with the cookie. The
 // errors contain the exit code.
 func (t *target) dial(ctx context.Context, user cred.User, warn io.Writer) (*link, error) {
+	refusal := t.readLogin() // first, because the login may name the cluster
 	cluster, err := bus.ParseCluster(t.cluster)
 	if err != nil {
 		return nil, usage("--cluster", "%w", err)
 	}
-	if err := t.readLogin(); err != nil {
+	if refusal != nil {
 		if t.who.Role != "" {
 			t.reportRefusal(ctx, cluster, user)
 		}
-		return nil, err
+		return nil, refusal
 	}
 	return t.connect(ctx, cluster, user, warn)
 }
@@ -209,7 +210,7 @@ func (t *target) dialCookie(ctx context.Context, l *link, urls []string, given c
 	}
 	if given == (cred.Access{}) {
 		c, err := l.dialNodes(ctx, urls, a, next)
-		if !errors.Is(err, nats.ErrSecureConnWanted) {
+		if !externalServer(err) {
 			return c, err
 		}
 	}
@@ -243,7 +244,7 @@ func (l *link) dialNodes(ctx context.Context, urls []string, a, next *cred.Autho
 	var c *bus.Conn
 	for _, way := range ways {
 		authority.Set(way)
-		if c, err = bus.Dial(ctx, bus.Options{URLs: urls, Name: clientName, Login: login, Events: l.refusal.events()}); !errors.Is(err, bus.ErrRefused) || errors.Is(err, nats.ErrSecureConnWanted) {
+		if c, err = bus.Dial(ctx, bus.Options{URLs: urls, Name: clientName, Login: login, Events: l.refusal.events()}); !errors.Is(err, bus.ErrRefused) || externalServer(err) {
 			break
 		}
 	}
@@ -251,6 +252,11 @@ func (l *link) dialNodes(ctx context.Context, urls []string, a, next *cred.Autho
 		l.authority = authority
 	}
 	return c, err
+}
+
+// externalServer reports whether a connection has failed because the server is not a node's.
+func externalServer(err error) bool {
+	return errors.Is(err, nats.ErrSecureConnWanted) || cred.ForeignCertificate(err)
 }
 
 func dialError(err error) error {
@@ -379,7 +385,7 @@ func (t *target) refusedError(err error) error {
 		if t.credsURL != "" {
 			e.Hint += "; the login was made for " + t.credsURL
 		}
-	case t.byKey && unknownCA:
+	case unknownCA && (t.byKey || t.who.Role == "" && cred.ForeignCertificate(err)):
 		e.Hint = "name the CA of the server's certificate with --tlsca FILE"
 	case !t.who.Expires.IsZero() && time.Now().After(t.who.Expires):
 		e.Err = fmt.Errorf("the login of %s expired at %s: %w", t.who.Name, t.who.Expires.UTC().Format(time.RFC3339), err)

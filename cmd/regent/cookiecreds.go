@@ -13,7 +13,6 @@ import (
 	"strings"
 	"time"
 
-	"github.com/nats-io/nats.go"
 	"github.com/spf13/cobra"
 
 	"github.com/regent/regent/bus"
@@ -28,7 +27,7 @@ import (
 type credsFlags struct {
 	dir, context    string
 	stanza          bool
-	system          bool
+	system, backup  bool
 	app             string
 	person          loginFor
 	server, ca      string
@@ -81,6 +80,9 @@ On an external NATS, the command writes the files url and nkey, with --tlsca the
 			if !f.person.given() && cmd.Flags().Changed("expires") {
 				return usage("--expires", "only a login with --role and --name can expire")
 			}
+			if f.backup && f.app == "" {
+				return usage("--backup", "name the app with --app")
+			}
 			if f.stanza {
 				return f.printStanza(cmd.OutOrStdout())
 			}
@@ -105,6 +107,7 @@ func (f *credsFlags) bind(cmd *cobra.Command) {
 	cmd.MarkFlagsMutuallyExclusive("dir", "context", "stanza")
 	fs.BoolVar(&f.system, "system", false, "for the system account")
 	fs.StringVar(&f.app, "app", "", "for the account of `APP`")
+	fs.BoolVar(&f.backup, "backup", false, "with --app: may also back up and restore streams; keep these files as secret as the cookie")
 	fs.StringVar(&f.person.role, "role", "", "for somebody who may do what `ROLE` may: viewer, operator or admin")
 	fs.StringVar(&f.person.name, "name", "", "with --role: `NAME` of who gets the login")
 	f.person.expires = expiresDefault
@@ -160,6 +163,9 @@ func (f *credsFlags) write(ctx context.Context, warn io.Writer) (path, user stri
 	if err := cred.CheckDir(dir); err != nil { // check first: afterwards the cluster already has the new login
 		return "", "", err
 	}
+	if owner := cred.OwnerOf(dir); owner != "" && owner != f.person.name {
+		return "", "", fmt.Errorf("%s has the login of %s. Choose another --dir or --context, or remove that directory", dir, owner)
+	}
 	urls, err := f.urls()
 	if err != nil {
 		return "", "", err
@@ -214,6 +220,9 @@ func (f *credsFlags) write(ctx context.Context, warn io.Writer) (path, user stri
 
 // login makes a login for an app or a role. It returns nil if the flags name neither.
 func (f *credsFlags) login(ctx context.Context, a *cred.Authority, servers string, warn io.Writer) (*cred.Login, error) {
+	if f.backup {
+		return a.NewLogin(cred.Grant{Name: cred.AllRights, App: f.app})
+	}
 	if f.app != "" {
 		return a.NewLogin(cred.Grant{Name: "regent", App: f.app})
 	}
@@ -289,12 +298,12 @@ func (f *credsFlags) authority(ctx context.Context, urls []string, warn io.Write
 	dial, cancel := context.WithTimeout(ctx, checkMax)
 	defer cancel()
 	c, err := f.try(dial, urls, a)
-	if next != nil && errors.Is(err, bus.ErrRefused) && !errors.Is(err, nats.ErrSecureConnWanted) { // the nodes use the next cookie already
+	if next != nil && errors.Is(err, bus.ErrRefused) && !externalServer(err) { // the nodes use the next cookie already
 		a = next
 		c, err = f.try(dial, urls, a)
 	}
 	switch {
-	case errors.Is(err, nats.ErrSecureConnWanted):
+	case externalServer(err):
 		return a, nil, true, f.tryKey(ctx, urls, a, warn)
 	case errors.Is(err, bus.ErrUnreachable):
 		untried(warn, urls)
@@ -349,6 +358,8 @@ func (f *credsFlags) tryKey(ctx context.Context, urls []string, a *cred.Authorit
 		c.Close()
 	case errors.Is(err, bus.ErrUnreachable):
 		untried(warn, urls)
+	case cred.ForeignCertificate(err):
+		return dialError(err)
 	default:
 		return &ExitError{
 			Code: exitRefused, What: "connect", Err: err,

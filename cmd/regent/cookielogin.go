@@ -47,7 +47,7 @@ func (f *loginFor) grant(now time.Time) (cred.Grant, error) {
 // loginRequest changes the list of logins on one node and then makes all other nodes read it. It
 // prints a warning for each node that could not do so. external: the NATS servers are external.
 func (t *target) loginRequest(ctx context.Context, r service.LoginRequest, warn io.Writer) (all access.Logins, external bool, err error) {
-	c, err := t.openAs(ctx, cred.Cluster, warn)
+	c, err := t.open(ctx, warn)
 	if err != nil {
 		return nil, false, err
 	}
@@ -139,6 +139,11 @@ func newCookieLogins() *cobra.Command {
 			servers := access.Servers{External: external, Cookies: a.Fingerprints()}
 			if next != nil {
 				servers.Cookies = append(servers.Cookies, next.Fingerprint())
+			}
+			for _, l := range all {
+				if why := servers.Check(l, time.Now()); external && why != nil {
+					fmt.Fprintf(cmd.ErrOrStderr(), "regent: warning: %s: %v. It can read the history while the NATS servers have its key %s\n", l.Name, why, l.Key)
+				}
 			}
 			return failed("cookie logins", printLogins(cmd.OutOrStdout(), all, servers, time.Now()))
 		},

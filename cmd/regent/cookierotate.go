@@ -125,6 +125,7 @@ func (r *rotation) run(cmd *cobra.Command) error {
 		return err
 	}
 	defer r.c.close()
+	r.record(ctx, "", "cookie rotate", cmd.ErrOrStderr())
 	out := cmd.OutOrStdout()
 	for i, s := range r.steps() {
 		nodes, err := r.nodes(ctx)

@@ -168,7 +168,13 @@ func (t *target) checkRole() error {
 	}
 	e := &ExitError{Code: exitRefused, What: title(t.command)}
 	least, enough := leastRole[title(t.command)]
+	if !t.command.Flags().Changed("cluster") {
+		t.cluster = cmp.Or(who.Cluster, t.cluster)
+	}
 	switch {
+	case who.Cluster != "" && who.Cluster != t.cluster:
+		e.Err = fmt.Errorf("the login of %s is for another cluster: %s", who.Name, who.Cluster)
+		e.Hint = "leave out --cluster, or " + newLoginHint(who.Role, who.Name) + " --cluster " + t.cluster
 	case !enough:
 		e.Err = errors.New("this command needs the cookie; no role may use it")
 		e.Hint = "run it on a machine that has the cookie, without --creds and --context"

@@ -79,6 +79,12 @@ func (t *talk) with(cmd *cobra.Command, name string, do func(ctx context.Context
 		return err
 	}
 	defer s.close()
+	switch words := cmd.Flags().Args(); cmd.Name() {
+	case "rpc", "spawn": // only the function: its arguments may be secret
+		t.record(ctx, n, fmt.Sprintf("%s %.100s", cmd.Name(), words[1]), cmd.ErrOrStderr())
+	case "send", "remsh":
+		t.record(ctx, n, cmd.Name(), cmd.ErrOrStderr())
+	}
 	return talkError(cmd.Name()+" "+name, do(ctx, s, n))
 }
 

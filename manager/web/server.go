@@ -10,12 +10,15 @@ import (
 	"net/http"
 	"strings"
 	"time"
+
+	"golang.org/x/net/netutil"
 )
 
 // Monitoring sends small requests and reads the answers quickly.
 const (
 	requestMax = 10 * time.Second
 	headersMax = 16 << 10
+	connsMax   = 64 // strangers must not use up the open files of the node
 	closeMax   = time.Second
 )
 
@@ -44,11 +47,12 @@ func Listen(addr string, m *Metrics, h Health, log *slog.Logger) (*Server, error
 	mux.HandleFunc("GET /healthz", func(rw http.ResponseWriter, _ *http.Request) { answer(rw, h.Unhealthy()) })
 	mux.HandleFunc("GET /readyz", func(rw http.ResponseWriter, _ *http.Request) { answer(rw, h.Unready()) })
 	s := &Server{listener: l, served: make(chan struct{}), http: &http.Server{
-		Handler: mux, ReadTimeout: requestMax, WriteTimeout: requestMax, IdleTimeout: time.Minute, MaxHeaderBytes: headersMax,
+		Handler: mux, ReadTimeout: requestMax, WriteTimeout: requestMax, MaxHeaderBytes: headersMax,
 	}}
+	s.http.SetKeepAlivesEnabled(false)
 	go func() {
 		defer close(s.served)
-		if err := s.http.Serve(l); !errors.Is(err, http.ErrServerClosed) {
+		if err := s.http.Serve(netutil.LimitListener(l, connsMax)); !errors.Is(err, http.ErrServerClosed) {
 			log.Warn("http", "err", err)
 		}
 	}()

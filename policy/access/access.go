@@ -21,6 +21,8 @@ const (
 	Viewer   Role = "viewer"   // sees status and history
 	Operator Role = "operator" // also starts, stops and moves apps
 	Admin    Role = "admin"    // also changes what the cluster consists of
+
+	Holder Role = CookieHolder // commands with the cookie; no login can have this role
 )
 
 // Roles are all roles, the one with the fewest rights first.
@@ -31,6 +33,7 @@ var verbs = map[Role][]string{
 	Viewer:   {"status"},
 	Operator: {"start", "stop", "takeover", "permit"},
 	Admin:    {"load", "config", "allow", "connect", "disconnect"},
+	Holder:   {"login", "record"},
 }
 
 // ParseRole returns the role with this name.
@@ -44,7 +47,7 @@ func ParseRole(s string) (Role, error) {
 // Verbs returns the requests that a role may send to nodes.
 func (r Role) Verbs() []string {
 	var all []string
-	for _, least := range Roles {
+	for _, least := range append(slices.Clone(Roles), Holder) {
 		all = append(all, verbs[least]...)
 		if least == r {
 			return all

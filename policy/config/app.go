@@ -26,6 +26,7 @@ type App struct {
 	Env         []Variable
 	Dir         string
 	User, Group string             // of the process; empty: the node's user, and the main group of the user
+	NoLogin     bool               // the app gets no NATS login
 	Args        string             // JSON; "": not set
 	Type        policy.RestartType // used if a start names no type
 	Stop        Stop
@@ -138,6 +139,8 @@ func (d *decoder) appKeys(def *definition) []field {
 			value: "name", defaultValue: "the node's", meaning: "user as whom the command runs. The node must run as root: [another user](#another-user)"}},
 		{"group", func(v value) { storeIfOK(&def.Group)(d.text(v, "a group")) }, doc{
 			value: "name", defaultValue: "the user's", meaning: "main group of the command"}},
+		{"nats", func(v value) { login, ok := d.bool(v, "nats"); def.NoLogin = ok && !login }, doc{
+			value: "`true` or `false`", defaultValue: code(true), meaning: "the app gets [a login for the cluster's NATS](fencing.md#what-an-app-may-do-in-nats)"}},
 		{"args", func(v value) { def.Args = string(v.appendJSON(nil)) }, doc{
 			value: "anything", meaning: "the app gets it as JSON"}},
 		{"type", func(v value) { storeIfOK(&def.Type)(oneOf(d, v, "type", restartTypes...)) }, doc{
@@ -344,6 +347,9 @@ func (y *yamlPrinter) app(c *Config, a App) {
 	y.text(2, "dir", a.Dir)
 	y.text(2, "user", a.User)
 	y.text(2, "group", a.Group)
+	if a.NoLogin {
+		y.line(2, "nats", "false")
+	}
 	if a.Args != "" {
 		y.line(2, "args", a.Args)
 	}

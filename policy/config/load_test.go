@@ -108,7 +108,7 @@ const rich = `
    {servers, [node1@lxw, node2@lxw]}, {arbiter, arb@lxw},
    {allow_exec, true}, {cookies, [{far@away, [{file, "/c"}, {server, "tls://away:4222"}, {cluster, east}]}, {near@by, [{file, "d"}, {server, "by"}]}]},
    {apps, [
-     {myapp, [{command, ["/usr/bin/myapp", "--port", 8080]}, {env, [{"KEY", "v a"}, {other, true}]}, {dir, "/srv"}, {user, "u"}, {group, "g"},
+     {myapp, [{command, ["/usr/bin/myapp", "--port", 8080]}, {env, [{"KEY", "v a"}, {other, true}]}, {dir, "/srv"}, {user, "u"}, {group, "g"}, {nats, false},
               {args, #{any => [1, 2.5, {a, "b", <<"ü"/utf8>>}, true, null, []], list => [{k, v}], text => [104, 105], ports => {80, 90}}},
               {takeover, never}, {on_crash_loop, stop}, {stop, [{signal, 'SIGINT'}, {timeout, 0}]}, {restart, [{max, 7}, {within, 1000}, {backoff, 0}]},
               {start_phases, [init, {go, [1000]}]}, {included_applications, [part]}, {type, permanent}, {start_type, full}]},
@@ -145,6 +145,7 @@ apps:
     dir: /srv
     user: u
     group: g
+    nats: false
     args: {any: [1, 2.5, [a, b, ü], true, null, []], list: [[k, v]], text: hi, ports: [80, 90]}
     takeover: never
     on_crash_loop: stop
@@ -193,7 +194,7 @@ func TestRichConfig(t *testing.T) {
 	c := mustLoad(t, files{"a.config": rich}, "a.config")
 	app, _ := c.App("myapp")
 	want := App{
-		Name: "myapp", Command: []string{"/usr/bin/myapp", "--port", "8080"}, Dir: "/srv", User: "u", Group: "g",
+		Name: "myapp", Command: []string{"/usr/bin/myapp", "--port", "8080"}, Dir: "/srv", User: "u", Group: "g", NoLogin: true,
 		Env:         []Variable{{"KEY", "v a"}, {"other", "true"}},
 		Args:        `{"any":[1,2.5,["a","b","ü"],true,null,[]],"list":[["k","v"]],"ports":[80,90],"text":"hi"}`,
 		Type:        policy.Permanent,

@@ -32,7 +32,8 @@ type world struct {
 	dir     string
 	cluster string
 	names   []string
-	config  string // without the list of servers
+	config  string   // without the list of servers
+	env     []string // more variables for commands
 }
 
 const app = "myapp"
@@ -92,7 +93,7 @@ func (w *world) environ() []string {
 	env := slices.DeleteFunc(os.Environ(), func(kv string) bool {
 		return slices.ContainsFunc([]string{"REGENT_", "NATS_", "XDG_", "HOME=", "TMPDIR="}, func(p string) bool { return strings.HasPrefix(kv, p) })
 	})
-	return append(env, "REGENT_COOKIE_FILE="+w.path("cookie"), "HOME="+w.dir, "TMPDIR="+w.path("tmp"),
+	return append(append(env, w.env...), "REGENT_COOKIE_FILE="+w.path("cookie"), "HOME="+w.dir, "TMPDIR="+w.path("tmp"),
 		"XDG_STATE_HOME="+w.path("state"), "XDG_RUNTIME_DIR="+w.path("run"), "XDG_CONFIG_HOME="+w.path(".config"))
 }
 

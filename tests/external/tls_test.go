@@ -125,6 +125,20 @@ func TestCertificatesRenewed(t *testing.T) {
 	}
 }
 
+// TestCookieAndForeignCertificate: a command that has only the cookie uses the CAs of the system.
+func TestCookieAndForeignCertificate(t *testing.T) {
+	t.Parallel()
+	w, f := newWorld(t, "", "node1"), newTLSFiles(t, t.TempDir())
+	s := startServer(t, withJetStream+fmt.Sprintf("tls { cert_file: %q, key_file: %q }\n", f.cert, f.key))
+	w.node("node1", "--tlsca", f.ca, "--server", s.url(""))
+	w.waitUp(connect(t, s.url(""), nats.RootCAs(f.ca)), "node1")
+	if _, errOut, code := w.run("status", "--server", s.url("")); code != 4 || !strings.Contains(errOut, "--tlsca FILE") {
+		t.Errorf("with an unknown CA it ended with %d:\n%s", code, errOut)
+	}
+	w.env = append(w.env, "SSL_CERT_FILE="+f.ca)
+	w.must("status", "--server", s.url(""))
+}
+
 func newECKey(t *testing.T) *ecdsa.PrivateKey {
 	t.Helper()
 	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)

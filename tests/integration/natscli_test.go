@@ -179,3 +179,25 @@ func (c *cli) requests() {
 	c.shows([]string{"req", "regent.default.api.node1=40lxw.start", `{"app":"myapp"}`}, `"code":409,"error":"already started: myapp"`)
 	c.shows([]string{"req", "regent.default.api.node1=40lxw.stop", `{"app":"nosuchapp"}`}, `"code":404,"error":"not loaded: unknown app nosuchapp"`)
 }
+
+// TestDataOfAnApp follows "Backup and restore" of docs/operations.md.
+func TestDataOfAnApp(t *testing.T) {
+	t.Parallel()
+	c := &cli{host: newHost(t), nats: natscli.Path(t)}
+	url := c.configure("cluster.yaml", "distributed: [{app: web, nodes: [n1@lxw]}]\napps: {web: {command: [/bin/sleep, infinity]}}", "n1@lxw")["n1@lxw"]
+	c.begin("node", "--sname", "n1@lxw", "--config", "cluster.yaml", "--start", "web")
+	c.until("web runs", url, runsOn("web", "n1@lxw"))
+	c.creds("tls://"+url, "--app", "web", "--context", "web")
+	c.creds("tls://"+url, "--app", "web", "--context", "data", "--backup")
+	for _, line := range []string{
+		"web kv add cart", "web kv put cart k apples", "web kv ls cart", "web object add files", "web object put files cluster.yaml",
+		"web stream add s --subjects s --defaults", "web req s one", "web consumer add s c --pull --defaults", "web consumer next s c",
+		"data account backup saved --force", "web kv del cart --force", "web object del files --force", "web stream rm s --force",
+		"data account restore saved", "web object get files cluster.yaml --output copy.yaml",
+	} {
+		words := strings.Fields(line)
+		c.context = words[0]
+		c.run(words[1:]...)
+	}
+	c.shows([]string{"kv", "get", "cart", "k"}, "apples")
+}

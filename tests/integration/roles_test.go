@@ -83,6 +83,14 @@ func TestRevokedLogin(t *testing.T) {
 	if r := m.run("cookie", "logins"); !regexp.MustCompile(`(?m)^alice +operator +valid `).MatchString(r.out) {
 		t.Errorf("%+v", r)
 	}
+	m.run("rpc", "n2@lxw", "echo", "secret")
+	m.run("backup", "saved.json")
+	m.run("restore", "saved.json")
+	for _, command := range []string{"make a login for alice (operator)", "rpc echo", "restore"} {
+		within(t, "the history has: "+command, func() bool {
+			return strings.Contains(m.run("events").out, command+", by somebody with the cookie from n")
+		})
+	}
 	m.run("cookie", "revoke", "alcie")
 	within(t, "the history says that a revocation has failed", func() bool { return strings.Contains(m.run("events").out, "could not revoke the logins of alcie") })
 	if r := m.run("cookie", "revoke", "alice"); r.code != 0 || r.errOut != "" {
@@ -125,4 +133,16 @@ func within(t *testing.T, what string, ok func() bool) {
 			t.Fatalf("not within %v: %s", runMax, what)
 		}
 	}
+}
+
+// TestLoginBelongsToOnePersonAndCluster: a login needs no --cluster, and nobody overwrites it by mistake.
+func TestLoginBelongsToOnePersonAndCluster(t *testing.T) {
+	t.Parallel()
+	m := newHost(t)
+	m.configure("cluster.yaml", "distributed: [{app: web, nodes: [n1@lxw]}]\napps: {web: {command: [/bin/sleep, infinity]}}", "n1@lxw")
+	m.begin("node", "--sname", "n1@lxw", "--config", "cluster.yaml", "--start", "web", "--cluster", "prod").says("app_started")
+	m.prints(strings.Fields("cookie creds --role viewer --name alice --cluster prod")...)
+	m.prints("status", "--creds", "alice")
+	m.fails(4, []string{"for another cluster: prod"}, "status", "--creds", "alice", "--cluster", "test")
+	m.fails(1, []string{"has the login of alice"}, strings.Fields("cookie creds --role admin --name bob --dir alice --cluster prod")...)
 }

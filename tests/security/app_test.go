@@ -4,6 +4,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"maps"
+	"regexp"
 	"strings"
 	"testing"
 	"time"
@@ -22,6 +23,9 @@ type attacker struct {
 	nc *nats.Conn
 }
 
+// tooEarly: at first the leader may not know all servers, or the account.
+var tooEarly = regexp.MustCompile(`no suitable peers|"err_code":10039`)
+
 // ask sends a request to JetStream, which must succeed.
 func (a attacker) ask(subject string, body any) *nats.Msg {
 	a.t.Helper()
@@ -30,8 +34,7 @@ func (a attacker) ask(subject string, body any) *nats.Msg {
 		a.t.Fatal(err)
 	}
 	m, err := a.nc.Request("$JS.API."+subject, raw, patience)
-	// In the first seconds of a cluster, the leader may not know all servers.
-	for deadline := time.Now().Add(patience); err == nil && strings.Contains(string(m.Data), "no suitable peers") && time.Now().Before(deadline); {
+	for deadline := time.Now().Add(patience); err == nil && tooEarly.Match(m.Data) && time.Now().Before(deadline); {
 		time.Sleep(100 * time.Millisecond)
 		m, err = a.nc.Request("$JS.API."+subject, raw, patience)
 	}

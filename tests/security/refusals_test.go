@@ -44,7 +44,7 @@ func (c *cluster) refusals(t *testing.T) map[string]int {
 // attacks counts none.
 func TestRefusalsAreCounted(t *testing.T) {
 	c := startCluster(t)
-	want := map[string]int{"certificate": 0, "login": 0, "subject": 0, "malformed": 0, "full": 0, "command": 0}
+	want := map[string]int{"certificate": 0, "login": 0, "subject": 0, "message": 0, "full": 0, "command": 0}
 	if got := c.refusals(t); !maps.Equal(got, want) {
 		t.Fatalf("before anybody was refused: %v", got)
 	}
@@ -117,7 +117,7 @@ func TestRefusalsAreCounted(t *testing.T) {
 	if err := app.PublishRequest("a", "$JS.API.INFO", nil); err != nil {
 		t.Fatal(err)
 	}
-	expect(t, "malformed", 1)
+	expect(t, "message", 1)
 
 	// The servers of an external NATS do not know revoked logins. They only reserve the subjects
 	// with a key for its owner. So the node itself must refuse such a request.

@@ -13,6 +13,7 @@ import (
 	"github.com/regent/regent/bus/service"
 	"github.com/regent/regent/policy/access"
 	"github.com/regent/regent/policy/machine"
+	"github.com/regent/regent/tests/embeddedtest"
 )
 
 // person is a user with a role who uses a NATS client instead of regent.
@@ -125,4 +126,20 @@ func TestRolesAreEnforced(t *testing.T) {
 	if err != nil || len(doc.Apps) != 1 || doc.Apps[0].State != machine.AppRunning || doc.Apps[0].Epoch != c.app.Epoch {
 		t.Errorf("after the attacks: %+v, %v", doc, err)
 	}
+}
+
+// permit sends a harmless command to n1, and returns the code of the error.
+func (p person) permit(t *testing.T, header nats.Header) string {
+	t.Helper()
+	m, err := p.RequestMsg(&nats.Msg{Subject: "regent.default.api.n1=40lxw.permit." + p.key, Header: header, Data: []byte(`{"app":"myapp","permitted":true}`)}, patience)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return m.Header.Get("Nats-Service-Error-Code")
+}
+
+func TestSenderCanNotHide(t *testing.T) {
+	p := startCluster(t).asPerson(t, access.Operator)
+	embeddedtest.Eventually(t, "the command works", func() bool { return p.permit(t, nats.Header{"Nats-Request-Info": {"{}"}}) == "" })
+	embeddedtest.Eventually(t, "the command is refused", func() bool { return p.permit(t, nats.Header{"Status": {"x"}}) == "403" })
 }

@@ -4,9 +4,12 @@ package security
 
 import (
 	"fmt"
+	"regexp"
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/nats-io/nats.go"
 
 	"github.com/regent/regent/policy/access"
 )
@@ -35,6 +38,11 @@ func TestAppCanNotWriteToARoute(t *testing.T) {
 			{"STREAM.SNAPSHOT.s", `{"deliver_subject":` + lines + `}`},
 			{"STREAM.CREATE.s", `{"name":"s","republish":{"src":"s","dest":"$JS.API.INFO"}}`},
 			{"CONSUMER.CREATE.s", `{"stream_name":"s","config":{"deliver_subject":"$SYS.REQ.USER.INFO"}}`},
+			{"STREAM.CREATE.s", `{"name":"s","first_seq":18446744073709551614}`},
+			{"STREAM.CREATE.s", `{"name":"s","subjects":[` + strings.Repeat(`"a",`, 1000) + `"b"]}`},
+			{"STREAM.UPDATE.s", `{"name":"s","republish":{"src":"s.>"}}`},
+			{"STREAM.NAMES", `{"offset":-1}`},
+			{"STREAM.LEADER.STEPDOWN.s", ``},
 			{"STREAM.RESTORE.s", `{"config":{"name":"s"},"state":{}}`},
 		} {
 			answer, err := nc.Request("$JS.API."+request[0], []byte(request[1]), patience)
@@ -47,6 +55,27 @@ func TestAppCanNotWriteToARoute(t *testing.T) {
 		}
 	}
 	attacker{t, c.asApp(t)}.stream("honest", object{"description": "two words", "metadata": object{"a": "b c"}, "sources": []object{}, "mirror": nil})
+}
+
+// TestAppCanNotFakeAFullDisk: nats-server would quote this header in an error, find the words in
+// that error, and turn JetStream off.
+func TestAppCanNotFakeAFullDisk(t *testing.T) {
+	a := attacker{t, startCluster(t).asApp(t)}
+	a.stream("s", nil)
+	for _, name := range []string{"Nats-Expected-Last-Msg-Id", "Nats-Expected-Stream"} {
+		answer, err := a.nc.RequestMsg(&nats.Msg{Subject: "s.in", Header: nats.Header{name: {"no space left"}}}, patience)
+		if err != nil || !strings.Contains(string(answer.Data), `"description":"regent: `) {
+			t.Errorf("%s is not refused: %v, %v", name, answer, err)
+		}
+	}
+}
+
+func TestAppWithoutLogin(t *testing.T) {
+	for setting, want := range map[string]string{"true": "login=yes.", "false": "login=."} {
+		n := newTarget(t, `{nats: `+setting+`, command: [sh, -c, "echo login=${REGENT_NATS_CREDS:+yes}.; exec sleep 1000"]}`)
+		n.start()
+		n.find(regexp.QuoteMeta(want))
+	}
 }
 
 // TestQueueGroupsDoNotCutTheNodes: a server names all queue groups of a message in one line, and

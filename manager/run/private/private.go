@@ -67,6 +67,7 @@ func Open(path string) (*os.File, error) {
 func Tree(dir string) (string, error) {
 	// The path may contain a symbolic link, but not one that another user has made. In a directory
 	// for temporary files every user can make one.
+	dir = filepath.Clean(dir) // with a slash at the end, Lstat would follow the link
 	info, err := os.Lstat(dir)
 	if err == nil {
 		err = checkOwner(dir, info)
@@ -110,11 +111,11 @@ func Parents(dir string) error {
 func checkParents(dir string) error {
 	for parent := dir; hasOwner && parent != filepath.Dir(parent); {
 		parent = filepath.Dir(parent)
-		info, err := os.Stat(parent)
+		info, err := os.Lstat(parent)
 		if err != nil {
 			return err
 		}
-		open := info.Mode()&writable != 0 && info.Mode()&fs.ModeSticky == 0
+		open := info.Mode()&writable != 0 && info.Mode()&(fs.ModeSticky|fs.ModeSymlink) == 0
 		if open || checkOwner(parent, info) != nil && !ownedByRoot(info) {
 			return fmt.Errorf("other users can write to %s, so they can replace %s", parent, dir)
 		}

@@ -144,3 +144,16 @@ func TestParents(t *testing.T) {
 		t.Error("a parent of another user is not named")
 	}
 }
+
+func TestLinkOfAnotherUserInThePath(t *testing.T) {
+	needRoot(t)
+	d, _ := newTree(t)
+	link := filepath.Join(t.TempDir(), "link")
+	must(t, os.Symlink(d, link), os.Lchown(link, another, another))
+	if _, err := Tree(link + "/"); !errors.Is(err, ErrUnsafe) {
+		t.Errorf("with a slash at the end: %v", err)
+	}
+	if Parents(link+"/sub") == nil {
+		t.Error("no warning for a directory below the link")
+	}
+}

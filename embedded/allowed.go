@@ -1,0 +1,183 @@
+package embedded
+
+import (
+	"bytes"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"regexp"
+	"slices"
+	"strings"
+)
+
+// All accounts share one JetStream, and its rarely used parts are not safe against a hostile client.
+// A mirror's name can carry commands to another server, a first_seq can make a purge loop for ever,
+// and a header can fake a full disk. So apps and people may use only what these lists name. Before
+// you add an entry, read what nats-server does with it.
+
+// allowedRequest matches the allowed subjects among those on which servers listen.
+var allowedRequest = regexp.MustCompile(`^(\$SYS\.REQ\.USER\.INFO|\$JS\.(ACK|FC)|\$JS(\.regent)?\.API\.(INFO|DIRECT\.GET` +
+	`|STREAM\.(CREATE|UPDATE|NAMES|LIST|INFO|DELETE|PURGE|MSG\.GET|MSG\.DELETE)` +
+	`|CONSUMER\.(CREATE|DURABLE\.CREATE|NAMES|LIST|INFO|DELETE|MSG\.NEXT)))(\.|$)`)
+
+// allowedFields are the fields of such requests: for streams, for consumers, and for the rest. Other
+// fields must be empty.
+var allowedFields = strings.Fields(`
+	name subjects retention max_consumers max_msgs max_bytes max_age max_msgs_per_subject max_msg_size discard storage
+	num_replicas no_ack duplicate_window placement compression republish src dest allow_direct discard_new_per_subject
+	sealed deny_delete deny_purge allow_rollup_hdrs consumer_limits allow_msg_ttl subject_delete_marker_ttl persist_mode
+
+	stream_name config action pedantic durable_name deliver_policy opt_start_seq opt_start_time ack_policy ack_wait
+	max_deliver backoff filter_subject filter_subjects replay_policy max_waiting max_ack_pending flow_control headers_only
+	max_batch max_expires deliver_subject deliver_group idle_heartbeat inactive_threshold mem_storage pause_until priority_policy
+
+	offset subject subjects_filter seq last_by_subj next_by_subj start_time batch expires no_wait delay filter keep no_erase`)
+
+// allowedHeaders are the allowed names that begin with "Nats-". An app may pass on those of the
+// second line from a message that it has got.
+var allowedHeaders = strings.Fields(`
+	Expected-Stream Expected-Last-Sequence Expected-Last-Subject-Sequence Expected-Last-Subject-Sequence-Subject Rollup TTL
+	Stream Subject Sequence Last-Sequence Time-Stamp Msg-Size Num-Pending Required-Api-Level Service-Error-Code`)
+
+// Limits of a request to the servers.
+const (
+	requestMax = 32 << 10 // bytes
+	listMax    = 256      // entries; the server compares each subject of a list with each other one
+	numberMax  = 1 << 60  // far from an overflow; 36 years in nanoseconds
+	reserveMax = 1 << 40  // max_bytes; all streams reserve it from the same diskMax
+)
+
+// allow returns why a client may not send m. It rewrites the JSON of a request to the servers, so
+// that they read exactly what was checked.
+func (m *message) allow() error {
+	if err := checkHeaders(m.headers); err != nil {
+		return err
+	}
+	if m.reply != "" && serverSubject.MatchString(m.reply) {
+		return errTarget
+	}
+	switch {
+	case !serverSubject.MatchString(m.subject):
+		return nil
+	case strings.HasPrefix(m.subject, "$JS.API.STREAM.SNAPSHOT."), strings.HasPrefix(m.subject, "$JS.API.STREAM.RESTORE."):
+		return errors.New("backups need another login. Run: regent cookie creds --app APP --backup --context NAME")
+	case !allowedRequest.MatchString(m.subject):
+		return fmt.Errorf("this login may not send to %.100s", m.subject)
+	case len(m.body) > requestMax:
+		return fmt.Errorf("a request to JetStream may have %d bytes at most", requestMax)
+	}
+	return m.allowBody()
+}
+
+// serverSubject matches the subjects on which servers listen, and those that could become one.
+var serverSubject = regexp.MustCompile(`^(\$JS|\$SYS|\$NRG|_R_\.|_GR_\.|[*>+|](\.|$))`)
+
+// errTarget: a server that sends to itself would skip the client's permissions and these checks.
+var errTarget = errors.New("a subject for replies or deliveries may not be empty, or begin with $JS, $SYS, $NRG, _R_, _GR_ or a wildcard")
+
+func checkHeaders(headers []byte) error {
+	for line := range strings.Lines(string(headers)) {
+		name, value, _ := strings.Cut(line, ":")
+		switch short, special := strings.CutPrefix(name, "Nats-"); {
+		case !special, short == "Msg-Id", short == "Service-Error": // any text
+		case !slices.Contains(allowedHeaders, short):
+			return fmt.Errorf("this login may not use the header %.100s", name)
+		case len(value) > subjectMax || notOneWord(strings.Trim(value, " \r\n")):
+			return fmt.Errorf("the header %s must be one word", name)
+		}
+	}
+	return nil
+}
+
+// ackWord is the first word of an acknowledgement. JSON may follow, except after +TERM.
+var ackWord = regexp.MustCompile(`^(?s:\+TERM.*|[-+][A-Z]{2,3} ?)`)
+
+func (m *message) allowBody() error {
+	word := ackWord.Find(m.body)
+	text := bytes.TrimSpace(m.body[len(word):])
+	if len(text) == 0 {
+		return nil
+	}
+	var request any
+	d := json.NewDecoder(bytes.NewReader(text))
+	if d.UseNumber(); !json.Valid(text) || d.Decode(&request) != nil {
+		return errors.New("the request is not JSON")
+	}
+	if err := checkField("batch", request); err != nil { // a number alone asks for that many messages
+		return err
+	}
+	text, err := json.Marshal(request)
+	m.body = slices.Concat(word, text)
+	return err
+}
+
+func checkField(name string, value any) error {
+	switch v := value.(type) {
+	case map[string]any:
+		if name == "republish" && v["dest"] == nil {
+			return errTarget
+		}
+		return checkObject(v)
+	case []any:
+		if len(v) > listMax {
+			return fmt.Errorf("%q may have %d entries at most", name, listMax)
+		}
+		for _, entry := range v {
+			if err := checkField(name, entry); err != nil {
+				return err
+			}
+		}
+	case json.Number:
+		return checkNumber(name, v)
+	case string:
+		return checkText(name, v)
+	}
+	return nil
+}
+
+// checkObject also removes empty fields that are not in the list. Client libraries send many.
+func checkObject(object map[string]any) error {
+	for name, value := range object {
+		switch list, isList := value.([]any); {
+		case name == "description", name == "metadata": // text for people
+		case slices.Contains(allowedFields, name):
+			if err := checkField(name, value); err != nil {
+				return err
+			}
+		case value == nil, value == false, value == "", value == json.Number("0"), isList && len(list) == 0:
+			delete(object, name)
+		default:
+			return fmt.Errorf("this login may not use %.100q in JetStream", name)
+		}
+	}
+	return nil
+}
+
+func checkNumber(name string, value json.Number) error {
+	most := int64(numberMax)
+	if name == "max_bytes" {
+		most = reserveMax
+	}
+	n, err := value.Int64()
+	if unlimited := n == -1 && strings.HasPrefix(name, "max_"); err != nil || n > most || n < 0 && !unlimited {
+		return fmt.Errorf("%q must be a whole number from 0 to %d", name, most)
+	}
+	return nil
+}
+
+// placeholder finds the parts of a subject that the server fills in. Each can make it much longer.
+var placeholder = regexp.MustCompile(`\$[^A-Za-z]|\{`)
+
+func checkText(name, text string) error {
+	switch {
+	case notOneWord(text):
+		return fmt.Errorf("%q may not contain blanks or line breaks", name)
+	case len(text) > subjectMax:
+		return fmt.Errorf("%q may have %d bytes at most", name, subjectMax)
+	case name == "dest" && placeholder.MatchString(text):
+		return fmt.Errorf("%q may not contain placeholders such as $1", name)
+	case name == "dest" && text == "", (name == "dest" || name == "deliver_subject") && serverSubject.MatchString(text):
+		return errTarget
+	}
+	return nil
+}

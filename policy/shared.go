@@ -61,6 +61,7 @@ type SpecRecord struct {
 	Specs   []Spec      `json:"apps"`              // from the configuration files, sorted by app
 	Loaded  []Spec      `json:"loaded,omitempty"`  // added at run time (OTP: application:load/2), sorted by app; they override Specs
 	Before  []string    `json:"before,omitempty"`  // earlier digests of the cluster, the latest last
+	Serial  int64       `json:"serial,omitempty"`  // grows with each change; unlike a revision, it still counts in another bucket
 	Extra   Extra       `json:"-"`
 }
 
@@ -69,6 +70,21 @@ type SpecRecord struct {
 func (r *SpecRecord) Same(o *SpecRecord) bool {
 	return r.Digest == o.Digest || slices.Equal(r.Voters, o.Voters) && SameSpecs(r.Specs, o.Specs)
 }
+
+// Supersedes reports whether r is a later specification of the same cluster than o. Files that r
+// never had are those of a cluster that was set up anew.
+func (r *SpecRecord) Supersedes(o *SpecRecord) bool {
+	switch {
+	case !slices.Equal(r.Voters, o.Voters), !o.Applied && o.Digest != r.Digest && !slices.Contains(r.Before, o.Digest):
+		return false
+	case r.Applied != o.Applied:
+		return r.Applied
+	}
+	return r.Serial > o.Serial
+}
+
+// NextSerial returns the serial of the record that replaces r. It does not overflow.
+func (r *SpecRecord) NextSerial() int64 { return max(r.Serial, r.Serial+1) }
 
 // SameSpecs reports whether two lists of specs are the same. Both must be sorted by app.
 func SameSpecs(a, b []Spec) bool {

@@ -225,14 +225,12 @@ func replacedBy(known, c policy.Cell) bool {
 			o.High != n.High || o.Want != n.Want
 	case known.Config != nil && c.Config != nil:
 		o, n := known.Config, c.Config
-		return o.Session != n.Session || o.Digest != n.Digest || !slices.EqualFunc(o.Loaded, n.Loaded, sameTerm)
+		return o.Session != n.Session || o.Digest != n.Digest || o.Serial != n.Serial
 	case known.Permit != nil && c.Permit != nil:
 		return !slices.Equal(known.Permit.Nodes, c.Permit.Nodes)
 	}
 	return false
 }
-
-func sameTerm(a, b policy.Spec) bool { return a.App == b.App && a.Term() == b.Term() }
 
 // wentBack handles a store that was certainly set back. This node forgets all revisions, as for a
 // new bucket. Its apps run on until the deadline, or until their record names another owner. So it

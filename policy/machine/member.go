@@ -404,6 +404,9 @@ func (m *Machine) decideDigest() {
 		return
 	}
 	rec := m.spec.record()
+	if rec != nil && rec.Applied && m.spec.adopted > 0 && slices.Equal(rec.Voters, m.spec.current.Voters) {
+		return // this node will adopt it
+	}
 	for _, mb := range m.members {
 		// Ignore nodes whose digest is not the stored one: another version may compute another
 		// digest for the same specification.

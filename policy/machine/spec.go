@@ -141,12 +141,10 @@ func (m *Machine) decideSpec() {
 	}
 }
 
-// ownIsNewer reports whether this node must replace the record. It uses an applied specification,
-// and the record has an older one. So the record was lost, and a node that had missed the change
-// wrote it again.
+// ownIsNewer reports whether this node must replace the record, because it has used a later one. So
+// the record was lost, and a node that had missed a change wrote it again.
 func (s *spec) ownIsNewer(m *Machine, rec *policy.SpecRecord) bool {
-	return rec != nil && !slices.Contains(rec.Before, m.cfg.Digest) && s.joined && s.current.Applied && rec.Digest != m.cfg.Digest &&
-		slices.Contains(s.current.Before, rec.Digest)
+	return rec != nil && !m.cfg.Hidden && s.current.Supersedes(rec)
 }
 
 // movesVoters reports whether this node's files differ from the applied specification only in the
@@ -188,8 +186,13 @@ func (m *Machine) othersRememberSpec() bool {
 
 func (m *Machine) writeOwnSpec() {
 	own := m.spec.current
-	if rec := m.spec.record(); rec != nil && m.spec.movesVoters(m, rec) {
+	rec := m.spec.record()
+	if rec != nil && m.spec.movesVoters(m, rec) {
 		own.Applied, own.Loaded = true, rec.Loaded
+	}
+	if rec != nil && m.spec.readable() && !own.Supersedes(rec) { // other files replace the record
+		own.Serial, own.Before = max(own.Serial, rec.NextSerial()), slices.Concat(rec.Before, own.Before)
+		own.Follow(rec.Digest)
 	}
 	own.Node, own.Session = m.cfg.Self, m.session.id
 	m.put(&m.spec.cellState, OpSpec, policy.Cell{Config: &own}, m.spec.rev)
@@ -227,7 +230,7 @@ func (s *spec) unread() bool { return s.kept && s.rev == 0 }
 func (s *spec) knownFiles(m *Machine) bool {
 	rec := s.record()
 	same := func(mb *member) bool { return mb.present() && mb.beat.Files == s.files }
-	return rec != nil && (slices.Contains(rec.Before, m.cfg.Digest) || slices.ContainsFunc(m.members, same))
+	return rec != nil && rec.Applied && (slices.Contains(rec.Before, m.cfg.Digest) || slices.ContainsFunc(m.members, same))
 }
 
 // disagrees reports whether this node has not joined yet, and its files differ from the applied
@@ -430,6 +433,8 @@ func (m *Machine) decideChange() {
 	old := s.record()
 	rec := *old
 	rec.Node, rec.Session = m.cfg.Self, m.session.id
+	// The time of day puts this change after those that only a cut-off node remembers of a lost bucket.
+	rec.Serial = max(old.NextSerial(), m.cfg.Wall())
 	rec.Loaded = slices.Clone(rec.Loaded)
 	if ch.load != nil {
 		rec.Loaded = policy.PutSpec(rec.Loaded, old.Next(*ch.load))

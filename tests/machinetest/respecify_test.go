@@ -220,3 +220,79 @@ func TestRepeatedApplyReplacesALoad(t *testing.T) {
 		c.wantCopies(1)
 	})
 }
+
+// n1 has missed a change. It is the first to write the specification into a new bucket.
+func TestStaleNodeLosesAfterALostBucket(t *testing.T) {
+	other := specOf("myapp", "n3", "n2")
+	load := func(c *cluster) {
+		c.node("n2").call(machine.Command{Verb: machine.VerbLoad, App: "myapp", Spec: &other})
+		c.run(time.Second)
+	}
+	for name, miss := range map[string]func(c *cluster, n1 *testNode){
+		"a load": func(c *cluster, n1 *testNode) {
+			n1.disconnect()
+			load(c)
+		},
+		"a load, and has restarted": func(c *cluster, n1 *testNode) {
+			n1.kill()
+			load(c)
+		},
+		"a rollback": func(c *cluster, n1 *testNode) {
+			c.applyAt("n2", other)
+			c.applyAt("n2", myappSpec)
+			n1.disconnect()
+			c.applyAt("n2", other)
+		},
+		"new files": func(c *cluster, n1 *testNode) {
+			c.powerOff()
+			for _, n := range c.nodes[1:] {
+				n.files = []policy.Spec{other}
+				n.boot()
+			}
+			c.run(10 * time.Second)
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			c := clusterWith(t, distributedApp(myappSpec))
+			c.bootAll()
+			miss(c, c.node("n1"))
+			c.leaveANewBucketToN1()
+			c.wantBackWith(other)
+		})
+	}
+}
+
+// n2 and n3 remember more changes than the new bucket has seen, but earlier ones.
+func TestApplyInANewBucketStays(t *testing.T) {
+	c := clusterWith(t, distributedApp(myappSpec))
+	c.bootAll()
+	c.node("n1").disconnect()
+	c.applyAt("n2", specOf("myapp", "n2"))
+	c.applyAt("n2", specOf("myapp", "n3"))
+	c.leaveANewBucketToN1()
+	c.applyAt("n1", specOf("myapp", "n1"))
+	c.wantBackWith(specOf("myapp", "n1"))
+}
+
+func (c *cluster) leaveANewBucketToN1() {
+	c.node("n2").disconnect()
+	c.node("n3").disconnect()
+	c.loseTheBucket()
+	if c.node("n1").m == nil {
+		c.node("n1").boot()
+	}
+	c.node("n1").reconnect()
+}
+
+// wantBackWith reconnects n2 and n3. They must stay up, and the cluster must use this spec.
+func (c *cluster) wantBackWith(want policy.Spec) {
+	c.t.Helper()
+	for _, n := range c.nodes[1:] {
+		if n.reconnect(); n.exit != nil {
+			c.t.Errorf("%s has ended: %s", n.name, n.exit.Reason)
+		}
+	}
+	if got := c.cells[policy.ConfigKey()].Config.Spec("myapp"); got.Term() != want.Term() {
+		c.t.Errorf("the cluster uses %s, want %s", got.Term(), want.Term())
+	}
+}

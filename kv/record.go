@@ -32,6 +32,7 @@ type nodeJSON struct {
 	UID     int                 `json:"uid"`
 	Groups  string              `json:"groups"`
 	Host    policy.Host         `json:"host"`
+	Local   string              `json:"local,omitempty"`
 }
 
 // appJSON is the stored form of an AppRecord. The fields owner, epoch, session, nonce, srev and
@@ -233,7 +234,7 @@ func nodeToJSON(r *policy.SessionRecord) nodeJSON {
 		Name: r.Node, Session: r.Session, State: r.State, Since: stamp(r.Since), V: recordVersion,
 		Seq: r.Seq, TTL: duration(r.TTL), Agent: r.Agent,
 		PID: r.PID, Start: r.StartTime, UID: r.UID, Groups: r.Groups,
-		Host: r.Host,
+		Host: r.Host, Local: r.Local,
 	}
 }
 
@@ -241,7 +242,7 @@ func nodeFromJSON(j *nodeJSON) *policy.SessionRecord {
 	return &policy.SessionRecord{
 		Node: j.Name, Session: j.Session, Agent: j.Agent, State: j.State,
 		Host: j.Host, PID: j.PID, StartTime: j.Start, UID: j.UID, Groups: j.Groups,
-		TTL: time.Duration(j.TTL), Seq: j.Seq, Since: int64(j.Since),
+		TTL: time.Duration(j.TTL), Seq: j.Seq, Since: int64(j.Since), Local: j.Local,
 	}
 }
 

@@ -67,6 +67,7 @@ var (
 			StartTime: rapid.Uint64().Draw(t, "start"),
 			UID:       rapid.Int().Draw(t, "uid"),
 			Groups:    rapid.String().Draw(t, "groups"),
+			Local:     rapid.String().Draw(t, "local"),
 			TTL:       time.Duration(rapid.Int64().Draw(t, "ttl")),
 			Seq:       rapid.Uint64().Draw(t, "seq"),
 			Since:     anyTime.Draw(t, "since"),

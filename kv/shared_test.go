@@ -46,6 +46,7 @@ var (
 			Digest: rapid.String().Draw(t, "digest"), Applied: rapid.Bool().Draw(t, "applied"),
 			Voters: rapid.SampledFrom([][]node.Name{nil, {"n1@h"}, {"n1@h", "n2@h", "n3@h"}}).Draw(t, "voters"),
 			Specs:  anySpecs.Draw(t, "specs"), Loaded: anySpecs.Draw(t, "loaded"),
+			Serial: rapid.Int64().Draw(t, "serial"),
 		}
 	})
 )

@@ -90,6 +90,7 @@ type SessionRecord struct {
 	Groups    string        // file on that host with the process groups of the node's apps
 	TTL       time.Duration // the lease of this node; observers wait for the longer of this one and their own
 	Seq       uint64        // counts renewals
+	Local     string        // the local apps that the node may run, separated by spaces; they outlive its lease
 	Since     int64         // Unix milliseconds, for people only
 	Extra     Extra
 }

@@ -62,7 +62,6 @@ func (m *Machine) decideApp(a *app) {
 		return
 	}
 	switch rec := a.rec; {
-	case m.wasLocal(a):
 	case rec == nil:
 		m.decideMissing(a)
 	case a.order == orderStop:

@@ -150,7 +150,7 @@ func (m *Machine) appBeats() []AppBeat {
 		if a.Defined || a.listed(m.cfg.Self) { // elsewhere nobody expects the app to run
 			ab.Unable, ab.Error = m.unableEvenIfTold(a)
 		}
-		ab.Running = a.Spec == nil && a.run != nil && (a.run.up || a.pending != nil)
+		ab.Running = a.Spec == nil && a.run != nil && (a.run.up || !a.started || a.pending != nil)
 		if a.Spec != nil && a.run != nil {
 			ab.Run, ab.Ending = a.run.claimed, a.run.stopping
 			if a.run.epoch != ab.Run {

@@ -30,6 +30,7 @@ type bucket struct {
 	// write is newer, or no longer true. nil: the store has sent nothing yet.
 	picture map[policy.Key]policy.Cell
 	at      policy.Revision // revision of picture
+	watched bool            // a decision waits for the next change of picture, even if that is only a renewal
 
 	ahead   policy.Revision // revision that is known from answers and not in the picture yet; 0: none
 	aheadAt Instant         // since when this node waits for it
@@ -53,6 +54,10 @@ func (m *Machine) viewed(v policy.View) {
 		m.snapshot(v)
 	} else {
 		m.changed(v)
+	}
+	if b.watched && v.Seq > b.seq {
+		b.watched = false
+		m.markDirty()
 	}
 	b.seq = max(b.seq, v.Seq)
 	b.saw(v.Seq, m.now)

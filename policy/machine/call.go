@@ -16,8 +16,9 @@ type call struct {
 	verb     Verb
 	app      *app // nil: config, or load with a specification
 	all      bool
+	lasting  bool        // given when the node booted: it waits without limit
 	spec     *specChange // load and config: the change that it waits for
-	at       Instant     // when the command was given
+	at       Instant     // when the command was given, or the barrier ended
 	deferred *Command    // takeover: the command, while this node reads the record before it answers
 }
 
@@ -92,7 +93,7 @@ func (m *Machine) command(c Command) {
 		m.reply(c.ID, refusal)
 		return
 	}
-	m.calls = append(m.calls, &call{id: c.ID, verb: c.Verb, app: a, all: c.All, at: m.now, deferred: m.deferredCommand(a, c)})
+	m.calls = append(m.calls, &call{id: c.ID, verb: c.Verb, app: a, all: c.All, lasting: c.Lasting, at: m.now, deferred: m.deferredCommand(a, c)})
 }
 
 func (c Command) typed() bool {
@@ -169,7 +170,7 @@ func (m *Machine) beginStart(a *app, t policy.RestartType) {
 	if t == "" {
 		t = a.Type
 	}
-	if a.order == orderStop {
+	if a.order == orderStop || a.Spec == nil {
 		m.refuseCalls(a, VerbStop, &Refusal{RefuseOvertaken, "started again"})
 	}
 	switch {
@@ -311,7 +312,7 @@ func (m *Machine) settled(c *call) (bool, *Refusal) {
 	case VerbConfig, VerbLoad:
 		return m.specSettled(c)
 	case VerbStart:
-		return m.startSettled(c.app)
+		return m.startSettled(c)
 	case VerbStop:
 		return m.stopSettled(c)
 	case VerbTakeover:
@@ -321,7 +322,8 @@ func (m *Machine) settled(c *call) (bool, *Refusal) {
 	}
 }
 
-func (m *Machine) startSettled(a *app) (bool, *Refusal) {
+func (m *Machine) startSettled(c *call) (bool, *Refusal) {
+	a := c.app
 	switch {
 	case m.life == lifeSyncing:
 		return false, nil
@@ -329,6 +331,9 @@ func (m *Machine) startSettled(a *app) (bool, *Refusal) {
 		a.started = a.lasting || a.standby
 		m.beats.changed = true
 		return true, &Refusal{RefuseFailed, a.failed}
+	case a.permitted && m.notAdmittedInTime(c):
+		a.started, m.beats.changed = a.lasting, true
+		return true, notWritten(noQuorum, false)
 	case a.Spec == nil:
 		return a.run != nil && a.run.up || !a.permitted, nil
 	case a.order.starts() || a.rec == nil || a.req != nil:
@@ -346,10 +351,10 @@ func (m *Machine) startSettled(a *app) (bool, *Refusal) {
 	return m.nobodyPermitted(a) || m.awaitsReturn(a), nil
 }
 
-// awaitsReturn reports whether the app waits without limit until its dead owner, another node,
-// comes back.
+// awaitsReturn reports whether the app waits without limit until its dead owner comes back.
+// This node is not back while it can't run the app.
 func (m *Machine) awaitsReturn(a *app) bool {
-	return m.cause(a, "") == CauseInfinite && a.rec.Owner.Node != m.cfg.Self
+	return m.cause(a, "") == CauseInfinite && (a.rec.Owner.Node != m.cfg.Self || !m.runnable(a))
 }
 
 func (m *Machine) isRunning(a *app) bool {
@@ -430,7 +435,7 @@ func (m *Machine) permitSettled(c *call) (bool, *Refusal) {
 	case !a.started:
 		return true, nil
 	case a.Spec == nil:
-		return (a.run != nil) == a.permitted || a.failed != "", nil
+		return (a.run != nil) == a.permitted || a.failed != "" || m.notAdmittedInTime(c), nil
 	case a.rec == nil || a.rec.Want == policy.WantStopped:
 		return a.run == nil, nil
 	case a.permitted && a.owns(m):

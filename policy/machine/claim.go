@@ -50,7 +50,7 @@ func (m *Machine) mayClaim(a *app) bool {
 		return false
 	case m.awaitsFirstBeats(a):
 		return false
-	case owner.Empty() && (m.nextGoesFirst(a) || m.localCopy(a) != ""):
+	case owner.Empty() && m.nextGoesFirst(a):
 		return false
 	case owner.Empty():
 	case !m.ended(owner):
@@ -62,6 +62,8 @@ func (m *Machine) mayClaim(a *app) bool {
 	}
 	// Is this node the one to claim it?
 	switch {
+	case m.mayRunLocally(a):
+		return false
 	case !m.candidate(a, m.cfg.Self):
 		m.placeAndCount(a) // counts the app for the node that will get it
 		return false

@@ -1,31 +1,41 @@
 package machine
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
+	"strings"
 
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/audit"
 	"github.com/regent/regent/policy/node"
 )
 
+// A local app has no lease, so a silent node may still run it. Two rules keep it apart from a
+// distributed app of the same name. By both, a node reads the bucket up to a write before it acts:
+//   - A node announces a local app in its session record. It starts the app when its picture has
+//     that record, and the app is still local.
+//   - A node claims an app when its picture has the specification, and no node announces the app.
+//
+// The store orders the announcement and the specification, so one of the two nodes sees both.
+
 // local is what only matters for an app that is local, or was.
 type local struct {
-	ranLocally     bool            // this process has run it, so the others have heard of that
-	restartAt      Instant         // no restart before this time
-	pending        *policy.Spec    // the app's entry in the specification: it becomes distributed as soon as it has stopped here
-	distributedRev policy.Revision // revision that made the app distributed; until all nodes use it, one may still run the app as a local one
+	announced uint64       // all session records of this process from this Seq on name the app; 0: the latest does not
+	admitted  bool         // the app has run since it was started here: it may restart without the store
+	restartAt Instant      // no restart before this time
+	pending   *policy.Spec // the app's entry in the specification: it becomes distributed as soon as it has stopped here
 }
 
 // decideLocal starts and stops a local app. Such an app runs on every node where it is started,
 // without a claim.
 func (m *Machine) decideLocal(a *app) {
+	a.admitted = a.admitted && (a.started || a.run != nil)
 	unable, _ := m.unableEvenIfTold(a)
-	// Until this node knows the cluster's specification, the app may turn out to be distributed.
-	want := a.started && a.pending == nil && unable == "" && m.life == lifeUp && (m.spec.settled() || a.run != nil)
+	want := a.started && a.pending == nil && unable == "" && m.life == lifeUp
 	switch {
-	case a.run == nil && want && (a.ranLocally || !m.cutOff()) && m.passed(a.restartAt):
-		a.ranLocally = true
+	case a.run == nil && want && (a.admitted || m.admits(a)) && m.passed(a.restartAt):
+		a.admitted = true
 		r := m.newRun(a)
 		m.recordRun(a, r, audit.AppStarting, string(policy.StartNormal))
 		m.do(StartApp{Run: r.id, App: a.App, Kind: policy.StartNormal})
@@ -83,6 +93,10 @@ func (m *Machine) keepUndistributed(c policy.Cell) {
 	if old, known := m.undistributedRecords[name]; !known || c.Rev > old.Rev {
 		m.undistributedRecords[name] = c
 	}
+	if a := m.appOf[name]; a != nil && a.unusable(c) == "" && c.App.High > a.seen {
+		a.see(m, c.App.High) // the bucket may be lost before the app is distributed again
+		m.markDirty()
+	}
 }
 
 // undistributed reports whether an app still runs here as a local one and will become distributed.
@@ -96,52 +110,118 @@ func (m *Machine) cutOff() bool {
 	return m.spec.adopted > 0 && (m.spec.newer || m.blind() || m.session.fenced && m.session.id == "")
 }
 
-// wasLocal reports whether another node may still run the app as a local one: it does not use the
-// new specification yet, or is still stopping the app. A node that stays behind for long is cut off.
-// It only counts if the app is started there.
-func (m *Machine) wasLocal(a *app) bool {
-	if a.distributedRev == 0 {
-		return false
-	}
-	for _, mb := range m.members {
-		said := mb.apps[a.App]
-		if said.Running && !mb.gone() || mb.behind(a.distributedRev) && (said.Started || !m.passed(m.spec.since.Add(m.quarantine()))) {
-			return true
-		}
-	}
-	a.distributedRev = 0
-	return false
+// notAdmittedInTime reports whether a caller has waited long enough for the first copy of a local app.
+func (m *Machine) notAdmittedInTime(c *call) bool {
+	return c.app.Spec == nil && !c.app.admitted && !c.lasting && m.passed(c.at.Add(intentMax))
 }
 
-// localCopy returns a node whose local copy of a distributed app is not known to be gone. A node
-// that has started since the change of the specification knows that only from heartbeats.
+// announces reports whether this node's next session record names the app as a local one.
+func (m *Machine) announces(a *app) bool {
+	if a.Spec != nil || !m.spec.kept {
+		return false
+	}
+	return a.run != nil || a.started && (a.announced > 0 || a.permitted && m.spec.inForce() && !m.spec.newer && m.bucket.lost == "")
+}
+
+// announcementDue reports whether the latest session record names other local apps than it should.
+func (m *Machine) announcementDue() bool {
+	return slices.ContainsFunc(m.apps, func(a *app) bool { return m.announces(a) != (a.announced > 0) })
+}
+
+// announce returns the local apps for the session record that this node is about to write.
+func (m *Machine) announce() string {
+	var names []string
+	for _, a := range m.apps {
+		if !m.announces(a) {
+			a.announced, a.admitted = 0, false
+			continue
+		}
+		a.announced = cmp.Or(a.announced, m.session.seq)
+		names = append(names, string(a.App))
+	}
+	return strings.Join(names, " ")
+}
+
+// admits reports whether this node may start its first local copy of the app.
+func (m *Machine) admits(a *app) bool {
+	if !m.spec.kept || m.cfg.Hidden { // a hidden node has no session record
+		return m.spec.settled() && !m.cutOff()
+	}
+	own := m.bucket.picture[m.self.key].Node
+	if a.announced == 0 || own == nil || own.Session != m.session.id || own.Seq < a.announced {
+		m.bucket.watched = true
+		return false
+	}
+	return m.mayWriteApps() && m.spec.inForce() && m.spec.readable() && !m.mayRunDistributed(a)
+}
+
+// mayRunDistributed reports whether another node may still treat a local app as distributed. A node
+// that stays behind for long is blind or has lost its lease, and claims nothing.
+func (m *Machine) mayRunDistributed(a *app) bool {
+	if rec := m.undistributedRecords[a.App].App; rec != nil && m.live(rec.Owner) {
+		m.bucket.watched = true
+		return true
+	}
+	behind := func(mb *member) bool {
+		acts := mb.liveCell() != nil || mb.present() && !mb.beat.Hidden && mb.beat.Spec > 0
+		return acts && (mb.beat.Identity != m.bucket.identity || mb.beat.Spec < m.spec.adopted)
+	}
+	return slices.ContainsFunc(m.members, behind) && !m.passed(m.spec.since.Add(2*m.quarantine()))
+}
+
+// mayRunLocally reports whether a node may run a local copy of an app that is distributed here.
+func (m *Machine) mayRunLocally(a *app) bool {
+	if m.bucket.seq < m.spec.adopted { // an announcement from before the specification may be missing
+		m.bucket.watched = true
+		return true
+	}
+	return !m.spec.inForce() || m.localCopy(a) != ""
+}
+
+// localCopy returns a node whose local copy of a distributed app is not known to be gone.
 func (m *Machine) localCopy(a *app) node.Name {
 	for _, mb := range m.members {
-		if mb.apps[a.App].Running && !mb.gone() {
+		if m.hasLocal(mb, a.App) {
 			return mb.name
 		}
 	}
 	return ""
 }
 
+// hasLocal reports whether a node may run the app as a local one. For a hidden node, only its
+// heartbeats say so.
+func (m *Machine) hasLocal(mb *member, name policy.App) bool {
+	said := mb.apps[name]
+	if !slices.Contains(mb.local, string(name)) {
+		return said.Running && (mb.present() || mb.beat.Hidden)
+	}
+	// A node with a broken disk may be unable to write its record again. If it has seen that it has
+	// no session, it admits no app, and its heartbeat counts.
+	if mb.liveCell() == nil && mb.readable() && mb.beat.Identity == m.bucket.identity && mb.beat.Seq >= mb.rev {
+		return said.Running || said.Started && mb.agent == mb.localBy
+	}
+	return true
+}
+
 // refuseLocal refuses to make an app distributed while a silent node may still run it as a local
-// one. Local apps don't stop at the end of a lease, so only proof that the node's processes are gone
-// is enough.
+// one. Nobody could claim the app.
 func (m *Machine) refuseLocal(name policy.App) *Refusal {
 	if m.spec.current.Spec(name) != nil {
 		return nil
 	}
-	localHere := m.appOf[name] != nil && (m.appOf[name].Spec == nil || m.appOf[name].dropped)
 	for _, mb := range m.members {
-		if rec := mb.cell.Node; !mb.present() && !mb.gone() && (mb.apps[name].Started || localHere && !mb.known && rec != nil) {
+		if !mb.present() && m.hasLocal(mb, name) {
 			return &Refusal{RefuseInUse, fmt.Sprintf("%s does not answer and may still run %s as a local app. Bring that node back first", mb.name, name)}
 		}
 	}
 	return nil
 }
 
-// gone reports whether a node is down, and all its processes are proved to be gone.
-func (mb *member) gone() bool {
-	rec := mb.cell.Node
-	return !mb.present() && rec != nil && !mb.newer && (rec.State == policy.SessionClosed || rec.State == policy.SessionDead)
+// localApps returns the local apps that may still run by a session record. Only proof that the
+// processes are gone ends them, the end of the lease does not.
+func localApps(rec *policy.SessionRecord) []string {
+	if rec.State == policy.SessionClosed || rec.State == policy.SessionDead {
+		return nil
+	}
+	return strings.Fields(rec.Local)
 }

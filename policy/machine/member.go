@@ -30,9 +30,11 @@ type member struct {
 	refused        bool // it has another cookie and refuses our credentials
 
 	// From the bucket.
-	cellState              // the session record
-	unchangedSince Instant // since when the readable value has not changed
-	changes        int     // for this node's own name: renewals seen from another process
+	cellState                   // the session record
+	unchangedSince Instant      // since when the readable value has not changed
+	local          []string     // see localApps; stays if the bucket is lost
+	localBy        policy.Nonce // the process that has announced them
+	changes        int          // for this node's own name: renewals seen from another process
 
 	proveAt Instant
 	proving policy.Nonce // the process that a Prove is checking now
@@ -252,6 +254,7 @@ func (m *Machine) learnNode(c policy.Cell) {
 	}
 	mb.unchangedSince = m.now
 	m.noteLease(c.Node.TTL)
+	mb.local, mb.localBy = localApps(c.Node), c.Node.Agent
 	m.noteEnd(mb, old)
 	m.noteDeath(mb)
 	if mb == m.self {

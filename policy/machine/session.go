@@ -116,7 +116,7 @@ func (m *Machine) decideSession() {
 
 func (m *Machine) decideRenew() {
 	s := &m.session
-	if m.life == lifeClosing && !m.anyRun() || s.bucketGone || m.self.newer || !m.passed(s.renewAt) || !m.passed(m.self.hold) {
+	if m.life == lifeClosing && !m.anyRun() || s.bucketGone || m.self.newer || !m.announcementDue() && !m.passed(s.renewAt) || !m.passed(m.self.hold) {
 		return
 	}
 	rec := m.ownRecord(s.id)
@@ -151,7 +151,7 @@ func (m *Machine) ownRecord(id policy.Session) *policy.SessionRecord {
 	return &policy.SessionRecord{
 		Node: c.Self, Session: id, Agent: c.Agent, State: policy.SessionLive,
 		Host: c.Host, PID: c.PID, StartTime: c.Started, UID: c.UID, Groups: c.Groups,
-		TTL: c.Lease.TTL, Seq: m.session.seq,
+		TTL: c.Lease.TTL, Seq: m.session.seq, Local: m.announce(),
 	}
 }
 

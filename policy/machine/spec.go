@@ -43,6 +43,11 @@ func newSpec(own *policy.SpecRecord) spec {
 // claims no app.
 func (s *spec) settled() bool { return !s.kept || s.adopted > 0 }
 
+// inForce reports whether this node uses the newest specification that it can read in this bucket.
+func (s *spec) inForce() bool {
+	return !s.kept || s.newer || s.record() != nil && s.adopted == s.cell.Rev
+}
+
 func (s *spec) forget(m *Machine) {
 	m.forgetCell(&s.cellState)
 	if s.adopted > 0 {
@@ -294,13 +299,11 @@ func (m *Machine) specify(s *policy.Spec) {
 			}
 		}
 	}
-	if a.dropped { // a node that has started since may run it as a local app
-		a.dropped, a.distributedRev = false, m.spec.adopted
-	}
+	a.dropped = false
 	switch {
 	case a.Spec == nil:
 		a.started = a.started && (a.lasting || m.pending(a, VerbStart))
-		a.pending, a.distributedRev = s, m.spec.adopted
+		a.pending = s
 		m.distribute(a)
 	case a.Spec.Version() != s.Version():
 		m.relist(a, s)

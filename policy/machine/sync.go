@@ -65,6 +65,9 @@ func (m *Machine) goUp() {
 	m.life = lifeUp
 	m.beats.changed = true
 	m.emit(audit.Event{Type: audit.NodeUp, Node: m.cfg.Self})
+	for _, c := range m.calls {
+		c.at = m.now
+	}
 	for _, a := range m.apps {
 		if a.Start && !a.dropped {
 			m.startAsToldAtBoot(a)

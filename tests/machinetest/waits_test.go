@@ -340,3 +340,16 @@ func TestPermitFalseIsAnsweredWhileTheOwnerIsAwaited(t *testing.T) {
 		c.failWithTrace("permit false has no answer")
 	}
 }
+
+// The app waits without limit for n1. That node returns with a full disk, and is told to start it.
+func TestStartAtAnAwaitedNodeWithAFullDiskIsAnswered(t *testing.T) {
+	c := awaitingN1(t)
+	n1 := c.node("n1")
+	c.apps[0].Start, n1.diskFull = false, true
+	n1.boot()
+	n1.step(machine.DiskDoubted{})
+	c.run(5 * time.Second)
+	n1.step(machine.Command{ID: 91, Verb: machine.VerbStart, App: "myapp"})
+	c.run(time.Minute)
+	c.wantInTrace("n1 reply 91")
+}

@@ -6,7 +6,7 @@
 //
 // # What is modelled
 //
-// There are two models. They share the explorer in this package.
+// There are three models. They share the explorer in this package.
 //
 //   - Package lease has two nodes, a clock and one app. Requests are late or lost,
 //     agents stand still or die, and each node knows only what it read last. The model
@@ -14,6 +14,7 @@
 //   - Package ownership has up to three nodes and one app. It has the rows of
 //     docs/protocol.md: claims, releases and takeovers, starts and stops, certificates of
 //     the warden, nodes that end and come back.
+//   - Package local has two nodes, and a local app that becomes distributed.
 //
 // The explorer visits each state and checks two things:
 //

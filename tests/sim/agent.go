@@ -1,6 +1,7 @@
 package sim
 
 import (
+	"fmt"
 	"maps"
 	"slices"
 	"time"
@@ -25,6 +26,9 @@ type agent struct {
 	held bool   // the node must stay down
 	old  bool   // this life runs the older version
 	left int    // app processes of all lives that still exist
+
+	adopted   *policy.SpecRecord // the latest specification that this life is known to use
+	forgotten bool               // the store may have lost the announcement of its local app
 
 	tickAt  Time // 0: none is scheduled
 	tickGen uint64
@@ -78,7 +82,7 @@ func (w *World) boot(a *agent) {
 	a.life = checkers.Life(len(w.lives) - 1)
 	w.lifeOf[nonce] = a.life
 	a.tickAt, a.writing, a.beat, a.view = 0, nil, machine.Beat{}, view{}
-	a.stops = map[policy.App]int{}
+	a.stops, a.adopted = map[policy.App]int{}, nil
 	a.told = make([]bool, len(w.Knobs.Specs))
 	w.check.Booted(a.life, a.name, nonce, a.lease, w.Knobs.Sync, a.disk.Longest)
 	if w.trace.on {
@@ -93,9 +97,10 @@ func (w *World) boot(a *agent) {
 
 // clearLeftovers reports whether the node may start. With Proofs, nodes can check each other's
 // processes, so a node may start beside processes of its previous life. Without Proofs the
-// supervisor kills them first.
+// supervisor kills them first. Local apps are always killed first.
 func (w *World) clearLeftovers(a *agent) bool {
-	if a.left == 0 || w.Knobs.Proofs {
+	local := func(r *run) bool { return r.agent == a && r.local() }
+	if a.left == 0 || w.Knobs.Proofs && !slices.ContainsFunc(w.allRuns(), local) {
 		return true
 	}
 	for _, r := range w.allRuns() {
@@ -126,10 +131,20 @@ func (w *World) files(old bool) *policy.SpecRecord {
 	files := &policy.SpecRecord{Digest: "first"}
 	for _, s := range w.Knobs.Specs {
 		if rec != nil && !old {
-			files.Digest, s = rec.Digest, new(*rec.Spec(s.App))
+			files.Digest, s = rec.Digest, new(*policy.FindSpec(rec.Specs, s.App))
 			s.Changes = 0
 		}
 		files.Specs = policy.PutSpec(files.Specs, *s)
+	}
+	distributed := rec != nil && !old && policy.FindSpec(rec.Specs, switcher) != nil
+	if w.Knobs.ByFiles {
+		if w.round.faults {
+			distributed = w.newFiles && !old
+		}
+		files.Digest = fmt.Sprint("files-", distributed)
+	}
+	if distributed {
+		files.Specs = policy.PutSpec(files.Specs, *w.switcherSpec())
 	}
 	return files
 }
@@ -141,6 +156,11 @@ func (w *World) appConfigs(a *agent, files *policy.SpecRecord) []machine.AppConf
 		k := &w.Knobs.Apps[i]
 		cs = append(cs, machine.AppConfig{
 			App: s.App, Spec: s, Defined: !w.Knobs.lacks(a.name, i), Type: k.Type, Restart: k.Restart, Start: w.Knobs.AutoStart[a.index][i],
+		})
+	}
+	if w.Knobs.Local {
+		cs = append(cs, machine.AppConfig{
+			App: switcher, Spec: files.Spec(switcher), Defined: true, Type: switcherKnobs.Type, Restart: switcherKnobs.Restart, Start: w.work.happens(0.5),
 		})
 	}
 	return cs
@@ -329,7 +349,7 @@ func (w *World) slept(h *host) {
 	const grace = 20 * time.Millisecond // until the agent hears that its app is gone
 	w.check.Slept(func(l checkers.Life) bool { return w.lives[l].host == h })
 	for _, r := range w.allRuns() {
-		if r.agent.host != h || !w.check.Overdue(r.life, r.session) {
+		if r.agent.host != h || r.local() || !w.check.Overdue(r.life, r.session) {
 			continue
 		}
 		most, woke := r.agent.lease.Late+r.agent.lease.Kill+grace, h.woke

@@ -49,12 +49,17 @@ func (w *World) startApp(a *agent, act machine.StartApp) {
 	w.countStart(act)
 	w.mix(uint64(act.Epoch))
 	w.runID++
-	r := &run{id: w.runID, agent: a, life: a.life, run: act.Run, app: act.App, session: act.Session, epoch: act.Epoch, knobs: &w.Knobs.Apps[i]}
+	r := &run{id: w.runID, agent: a, life: a.life, run: act.Run, app: act.App, session: act.Session, epoch: act.Epoch, knobs: &switcherKnobs}
+	if i >= 0 {
+		r.knobs = &w.Knobs.Apps[i]
+	} else {
+		w.switcherStarts(r)
+	}
 	w.runs[r.id] = r
 	a.runs = append(a.runs, r)
 	a.left++
 	w.lives[a.life].runs++
-	if w.check.Starting(a.life, act.Run, act.App, act.Session, act.Epoch) {
+	if !r.local() && w.check.Starting(a.life, act.Run, act.App, act.Session, act.Epoch) {
 		w.Stats.Restarts++
 	}
 	r.waiting = true

@@ -61,7 +61,7 @@ func (w *World) rest() {
 	}
 	w.Stats.Calm++
 	w.quiet(how)
-	if w.check.Err() == nil && w.work.happens(0.5) {
+	if w.check.Err() == nil && !w.Knobs.ByFiles && w.work.happens(0.5) {
 		w.relist()
 	}
 }
@@ -155,6 +155,7 @@ func (w *World) settle(how rest) {
 		w.check.Fail("why", "%s, after the last fault (%s)", why, restNames[how])
 	}
 	if how == restStart {
+		w.checkSwitcher()
 		w.checkCalls()
 	}
 	w.checkBootStarts()
@@ -243,6 +244,9 @@ func (w *World) instruct(how rest) (told bool) {
 			}
 			a.told[i], told = true, true
 			w.instructOne(a, how, w.Knobs.Specs[i].App)
+			if i == 0 && w.Knobs.Local {
+				w.instructOne(a, how, switcher)
+			}
 		}
 	}
 	return told
@@ -372,7 +376,7 @@ func (w *World) triesAgain() bool {
 //
 func (w *World) relist() {
 	runs, began := w.allRuns(), w.now
-	w.command(pick(w.work, w.agents...), machine.Command{Verb: machine.VerbConfig, Apply: w.specification()})
+	w.command(pick(w.work, w.agents...), machine.Command{Verb: machine.VerbConfig, Apply: w.specification(w.switched())})
 	w.runUntil(w.now + w.Knobs.leaseMax() + 3*time.Second)
 	for _, r := range runs {
 		if r.gone {

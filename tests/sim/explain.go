@@ -27,6 +27,9 @@ func (w *World) untruth(how rest) string {
 		}
 		for _, said := range a.m.Status().Apps {
 			i := slices.IndexFunc(w.Knobs.Specs, func(s *policy.Spec) bool { return s.App == said.Name })
+			if i < 0 {
+				continue // see checkSwitcher
+			}
 			if why := w.contradicts(&said, w.standing(how, i), i); why != "" {
 				return fmt.Sprintf("%s says of %s: %s: %s", a.name, said.Name, said.Cause, why)
 			}

@@ -277,6 +277,7 @@ func (w *World) strikeBucket() {
 	w.Stats.Buckets++
 	w.store = newStore(w.id())
 	w.check.Recreated()
+	w.storeForgot()
 	for _, a := range w.agents {
 		a.view.current, a.view.most = false, 0
 		a.view.gen++
@@ -296,6 +297,7 @@ func (w *World) strikeRollback() {
 		cells = append(cells, r.asOf(w.now))
 	}
 	w.check.SetBack(cells)
+	w.storeForgot()
 	w.round.outage = max(w.round.outage, w.now+w.faulty.upTo(time.Second))
 }
 

@@ -39,6 +39,8 @@ type Knobs struct {
 	Lively     bool    // many commands
 	Big        bool    // many nodes and apps, and a shorter life
 	Mixed      bool    // nodes are of two versions
+	Local      bool    // there is one more app, which changes between local and distributed; see local.go
+	ByFiles    bool    // with Local: nobody applies a specification, so other files replace it
 
 	Poor    node.Name // Poor's configuration has no command for the apps with the numbers in Lacks
 	Lacks   []int
@@ -160,6 +162,8 @@ func NewKnobs(seed uint64) *Knobs {
 	if c.happens(0.3) {
 		k.Turn = c.scale(time.Millisecond, 50*time.Millisecond)
 	}
+	k.Local = c.happens(0.3)
+	k.ByFiles = k.Local && c.happens(0.3)
 	return k
 }
 

@@ -13,6 +13,7 @@ func (w *World) sendBeat(a *agent, b machine.Beat) {
 	b.Heard = asSent(b.Heard)
 	if b.Full {
 		a.beat = b
+		w.checkAdopted(a)
 	} else {
 		a.beat.Phase, a.beat.Session = b.Phase, b.Session
 	}

@@ -301,6 +301,9 @@ func (w *World) change(by checkers.Life, write *policy.Write, rev policy.Revisio
 	case machine.OpClose:
 		w.Stats.Closed++
 	}
+	if op == machine.OpRenew && cell.Node.Local == "" {
+		w.agentOf(cell.Node.Node).forgotten = false
+	}
 	if cell.Config != nil {
 		w.round.applied = w.now
 	}

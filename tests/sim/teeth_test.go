@@ -173,6 +173,7 @@ const (
 	fileClaim         = "policy/machine/claim.go"
 	fileAble          = "policy/machine/able.go"
 	fileClose         = "policy/machine/close.go"
+	fileLocal         = "policy/machine/local.go"
 	fileMachine       = "policy/machine/machine.go"
 	fileMember        = "policy/machine/member.go"
 	fileOwner         = "policy/machine/owner.go"
@@ -297,6 +298,15 @@ var teeth = []tooth{
 	}},
 	{name: "a node that has just booted claims before it has heard the others", pkg: "tests/machinetest", by: "TestBootWaitsForHeartbeats", edits: []edit{
 		{fileClaim, "case m.awaitsFirstBeats(a):", "case false:"},
+	}},
+	{name: "a local app starts without an announcement", by: `L1`, edits: []edit{
+		{fileLocal, "if !m.spec.kept || m.cfg.Hidden {", "if true {"},
+	}},
+	{name: "a local app is taken to end with the lease", by: `L1`, edits: []edit{
+		{fileLocal, "rec.State == policy.SessionClosed || rec.State == policy.SessionDead", "rec.State.Over()"},
+	}},
+	{name: "a node goes back to an earlier specification", by: `L2`, edits: []edit{
+		{"policy/shared.go", "return r.Serial > o.Serial", "return false"},
 	}},
 	{name: "a changed list moves a running app", by: `I6: .* by the lists applied`, edits: []edit{
 		{fileTakeover, "a.respecified() && !m.hasReturned(a) || ", ""},

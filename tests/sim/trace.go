@@ -124,7 +124,8 @@ func cellText(c policy.Cell) string {
 	case c.Permit != nil:
 		return fmt.Sprintf("%s@%d%v", c.Key, c.Rev, c.Permit.Nodes)
 	case c.Config != nil:
-		return fmt.Sprintf("%s@%d{%s by %s applied %t}", c.Key, c.Rev, c.Config.Digest, c.Config.Node, c.Config.Applied)
+		return fmt.Sprintf("%s@%d{%s by %s applied %t serial %d, %s distributed %t}",
+			c.Key, c.Rev, c.Config.Digest, c.Config.Node, c.Config.Applied, c.Config.Serial, switcher, c.Config.Spec(switcher) != nil)
 	}
 	return fmt.Sprintf("%s@%d{}", c.Key, c.Rev)
 }

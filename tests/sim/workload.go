@@ -52,12 +52,19 @@ func (w *World) replied(a *agent, r machine.Reply) {
 	if c.verb == machine.VerbStop && r.Err != nil && r.Err.Kind == machine.RefuseGivenUp {
 		a.stops[c.app]--
 	}
+	if c.verb == machine.VerbLoad && r.Err == nil {
+		w.Stats.Loads++
+	}
 	delete(w.calls, r.ID)
 }
 
 // randomCommand gives a random command, as a user would.
 func (w *World) randomCommand() {
 	c := w.work
+	if w.Knobs.Local && c.happens(0.4) {
+		w.switcherCommand()
+		return
+	}
 	a, app := w.agents[c.IntN(len(w.agents))], c.IntN(len(w.Knobs.Specs))
 	cmd := machine.Command{App: w.Knobs.Specs[app].App}
 	switch c.IntN(14) {
@@ -75,7 +82,10 @@ func (w *World) randomCommand() {
 	case 9, 10:
 		cmd.Verb, cmd.Permitted, cmd.Persist = machine.VerbPermit, true, c.IntN(2) == 0
 	case 12, 13:
-		cmd.Verb, cmd.Apply = machine.VerbConfig, w.specification()
+		cmd.Verb, cmd.Apply = machine.VerbConfig, w.specification(w.switched())
+		if w.Knobs.ByFiles || w.Knobs.Local && c.happens(0.5) {
+			cmd.Verb, cmd.Spec, cmd.Apply = machine.VerbLoad, cmd.Apply.Spec(cmd.App), nil
+		}
 	case 11:
 		w.shutdown(a)
 		return
@@ -85,7 +95,7 @@ func (w *World) randomCommand() {
 
 // specification makes another specification to apply, with other lists. Its Timeouts are not longer
 // than the first ones, so that the cluster settles as fast.
-func (w *World) specification() *policy.SpecRecord {
+func (w *World) specification(withSwitcher bool) *policy.SpecRecord {
 	rec := &policy.SpecRecord{}
 	for i, s := range w.Knobs.Specs {
 		other := *s
@@ -94,6 +104,9 @@ func (w *World) specification() *policy.SpecRecord {
 			other.Timeout = policy.Timeout(w.work.upTo(time.Duration(other.Timeout)))
 		}
 		rec.Specs = policy.PutSpec(rec.Specs, other)
+	}
+	if withSwitcher {
+		rec.Specs = policy.PutSpec(rec.Specs, *w.switcherSpec())
 	}
 	rec.Digest = policy.Digest("sim", nil, rec.Specs)
 	return rec

@@ -2,6 +2,7 @@ package sim
 
 import (
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/regent/regent/policy"
@@ -42,6 +43,9 @@ type World struct {
 	runs  map[uint64]*run
 	runID uint64
 	moved []bool // by app: a command has moved it
+
+	newFiles bool // with ByFiles: the latest files have switcher as a distributed app
+	forgotAt Time // when the store last lost writes
 
 	// The fields below must not change what happens; see metamorphic_test.go.
 	twice bool // every answer and every change of a record arrives twice
@@ -103,6 +107,7 @@ type Stats struct {
 	Wardens, Avenged, Avengers, Certificates        int
 	Clans, Forsaken, Leftovers, Sleeps, Rollbacks   int
 	Alarms, Judged, Unjudged, Old, Spoilt           int
+	Local, Switched, Loads, Refiled                 int
 }
 
 // Add adds the counts of another life.
@@ -124,6 +129,7 @@ func (s *Stats) all() []*int {
 		&s.Wardens, &s.Avenged, &s.Avengers, &s.Certificates,
 		&s.Clans, &s.Forsaken, &s.Leftovers, &s.Sleeps, &s.Rollbacks,
 		&s.Alarms, &s.Judged, &s.Unjudged, &s.Old, &s.Spoilt,
+		&s.Local, &s.Switched, &s.Loads, &s.Refiled,
 	}
 }
 
@@ -139,7 +145,7 @@ func New(seed uint64, k *Knobs) *World {
 		calls: map[machine.CallID]call{}, runs: map[uint64]*run{},
 		moved: make([]bool, len(k.Specs)),
 	}
-	w.check = checkers.New(k.Specs, func(l checkers.Life) machine.Instant { return w.lives[l].host.counted(w.now) })
+	w.check = checkers.New(append(slices.Clone(k.Specs), w.switcherSpec()), func(l checkers.Life) machine.Instant { return w.lives[l].host.counted(w.now) })
 	w.store = newStore(w.id())
 	w.ledger = ledger{n: map[checkers.Life]uint64{}, still: map[policy.Nonce][]stretch{}}
 	w.makeHosts()

@@ -1,0 +1,119 @@
+package machinetest
+
+import (
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/regent/regent/policy"
+	"github.com/regent/regent/policy/machine"
+)
+
+// refiledWithoutN3 makes myapp distributed by new files, while n3 runs it and is cut off.
+func refiledWithoutN3(t *testing.T) *cluster {
+	c := clusterWith(t, distributedApp(baseSpec), startedAtBoot(localApp))
+	c.bootAll()
+	c.node("n3").disconnect()
+	c.node("n1").kill()
+	c.node("n2").kill()
+	c.apps[1].Spec = &myappSpec
+	c.node("n1").boot()
+	c.node("n2").boot()
+	c.run(time.Minute)
+	c.runsOn(t, "n3")
+	return c
+}
+
+func TestNewFilesWaitForALocalCopy(t *testing.T) {
+	t.Run("until its node is back", func(t *testing.T) {
+		c := refiledWithoutN3(t)
+		c.node("n3").reconnect()
+		c.supervise(time.Minute)
+		c.runsOn(t, "n1")
+	})
+	t.Run("until its node is back with an empty and full disk", func(t *testing.T) {
+		c := refiledWithoutN3(t)
+		n3 := c.node("n3")
+		n3.kill()
+		n3.memory, n3.diskFull = machine.Memory{}, true
+		n3.boot()
+		c.run(time.Minute)
+		c.runsOn(t, "n1")
+	})
+	t.Run("until the operator removes its session record", func(t *testing.T) {
+		c := refiledWithoutN3(t)
+		c.node("n3").kill()
+		c.damage(policy.NodeKey("n3@h"))
+		c.run(time.Minute)
+		c.runsOn(t, "n1")
+	})
+}
+
+// n3 is told to start a local app just after it was cut off. Its lease has not run out yet.
+func TestNoLocalStartJustAfterACut(t *testing.T) {
+	c := clusterWith(t, distributedApp(baseSpec), localApp)
+	c.bootAll()
+	c.node("n3").cut = true
+	c.starts("n3")
+	c.run(10 * time.Second)
+	c.applyAt("n1", baseSpec, myappSpec)
+	c.starts("n1")
+	c.run(time.Minute)
+	c.runsOn(t, "n1")
+	c.wantInTrace("could not be written in time")
+}
+
+// The machine of n3 dies without a local copy. n1 has restarted since, and has never heard n3.
+func TestDeadMachineWithoutALocalCopyBlocksNothing(t *testing.T) {
+	c := clusterWith(t, distributedApp(baseSpec), startedAtBoot(localApp))
+	c.bootAll()
+	c.stopAll()
+	c.node("n3").kill()
+	c.node("n1").reboot()
+	c.stopAll()
+	c.applyAt("n1", baseSpec, myappSpec)
+	c.starts("n1", "n2")
+	c.run(time.Minute)
+	c.wantCopies(1)
+}
+
+func TestLocalStopIsAnsweredIfAStartOvertakesIt(t *testing.T) {
+	c := clusterWith(t, distributedApp(baseSpec), startedAtBoot(localApp))
+	c.bootAll()
+	c.node("n1").slowStop = 5 * time.Second
+	c.node("n1").call(machine.Command{Verb: machine.VerbStop, App: "myapp"})
+	c.starts("n1")
+	c.run(time.Minute)
+	c.wantCopies(3)
+	c.wantInTrace("started again")
+}
+
+func (c *cluster) wantInTrace(text string) {
+	c.t.Helper()
+	if !strings.Contains(c.trace.String(), text) {
+		c.failWithTrace("nobody has said: " + text)
+	}
+}
+
+// The app is local for a while. In that time the nodes lose their disks, and later the bucket.
+func TestEpochsGrowOverALocalTime(t *testing.T) {
+	c := clusterWith(t, distributedApp(baseSpec), startedAtBoot(distributedApp(myappSpec)))
+	c.bootAll()
+	c.stopAll()
+	c.applyAt("n1", baseSpec)
+	last := c.cells[appKey].App.High
+	c.powerOff()
+	c.apps[1] = localApp
+	for _, n := range c.nodes {
+		n.memory = machine.Memory{}
+	}
+	c.bootAll()
+	c.loseTheBucket()
+	c.run(time.Minute)
+	c.applyAt("n1", baseSpec, myappSpec)
+	c.starts("n1")
+	c.run(time.Minute)
+	if got := c.cells[appKey].App.Owner.Epoch; got <= last {
+		t.Errorf("epoch %d follows epoch %d", got, last)
+	}
+}

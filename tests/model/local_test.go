@@ -1,0 +1,18 @@
+package model_test
+
+import (
+	"testing"
+
+	"github.com/regent/regent/tests/model"
+	"github.com/regent/regent/tests/model/local"
+)
+
+// TestLocal: no local copy runs beside a distributed one, and each flaw breaks that.
+func TestLocal(t *testing.T) {
+	holds(t, &local.Model{})
+	for _, flaw := range []local.Flaw{local.StartsUnread, local.ClaimsUnread, local.ExpiryCounts} {
+		if v := model.Explore(&local.Model{Flaw: flaw}); v.Broken == "" {
+			t.Errorf("%s: expected two copies: %v", flaw, v)
+		}
+	}
+}

@@ -1,0 +1,198 @@
+package sim
+
+import (
+	"slices"
+	"time"
+
+	"github.com/regent/regent/policy"
+	"github.com/regent/regent/policy/machine"
+	"github.com/regent/regent/policy/node"
+)
+
+// switcher is an app that is local at first. Operators make it distributed and local again: by
+// config apply, by load/2, and by other files.
+const switcher policy.App = "zed"
+
+var switcherKnobs = AppKnobs{
+	Type: policy.Temporary, Restart: machine.Restart{Max: 3, Within: time.Minute, Backoff: time.Second},
+	StartMax: time.Second, StopMax: 2 * time.Second, CrashMean: 2 * time.Minute,
+}
+
+func (w *World) switcherSpec() *policy.Spec {
+	return &policy.Spec{App: switcher, Groups: [][]node.Name{w.Knobs.Nodes}, Takeover: policy.Exclusive, OnCrashLoop: policy.CrashStop}
+}
+
+func (r *run) local() bool { return r.session == "" }
+
+// switched reports whether the store has switcher as a distributed app.
+func (w *World) switched() bool {
+	rec := w.store.register(policy.ConfigKey()).asOf(w.now).Config
+	return rec != nil && rec.Spec(switcher) != nil
+}
+
+// switcherCommand starts or stops switcher on one node, or changes its kind.
+func (w *World) switcherCommand() {
+	c := w.work
+	a := pick(c, w.agents...)
+	switch {
+	case a.m != nil && !w.switched() && !isLocal(a.m):
+		w.shutdown(a) // only a restart makes a distributed app local
+	case c.happens(0.6):
+		w.command(a, machine.Command{Verb: pick(c, machine.VerbStart, machine.VerbStart, machine.VerbStop), App: switcher})
+	case w.Knobs.ByFiles && c.happens(0.6):
+		w.refile(a)
+	case w.Knobs.ByFiles || c.happens(0.3):
+		w.switchBy(a, machine.Command{Verb: machine.VerbLoad, App: switcher, Spec: w.switcherSpec()})
+	default:
+		w.switchBy(a, machine.Command{Verb: machine.VerbConfig, Apply: w.specification(w.files(false).Spec(switcher) == nil)})
+	}
+}
+
+func isLocal(m *machine.Machine) bool {
+	return slices.ContainsFunc(m.Status().Apps, func(s machine.AppStatus) bool { return s.Local })
+}
+
+// switchBy stops switcher everywhere, and gives a node the command that changes its kind. At about
+// the same time, others start the app again or restart nodes, and a node may be cut off.
+func (w *World) switchBy(at *agent, change machine.Command) {
+	wait, lease := switcherKnobs.StopMax, w.Knobs.leaseMax()
+	var missed *agent // is cut off for long, and gets no stop
+	if a := pick(w.work, w.agents...); a != at && w.work.happens(0.4) {
+		missed, wait = a, 2*lease
+		w.isolate(missed, 4*lease)
+		if w.Knobs.BucketLoss && w.work.happens(0.3) {
+			if !w.Knobs.ByFiles { // the node misses this change even if the other one is refused
+				w.command(at, machine.Command{Verb: machine.VerbConfig, Apply: w.specification(w.switched())})
+			}
+			w.inStorm(4*lease, w.strikeBucket)
+		}
+	}
+	soon := func(f func()) { w.inStorm(wait+w.work.scale(time.Millisecond, lease), f) }
+	soon(func() {
+		w.command(at, change)
+		w.inStorm(w.work.upTo(lease), func() { w.command(at, machine.Command{Verb: machine.VerbStart, App: switcher}) })
+	})
+	for _, a := range w.agents {
+		if a == missed {
+			continue
+		}
+		w.command(a, machine.Command{Verb: machine.VerbStop, App: switcher, All: true})
+		switch w.work.IntN(8) {
+		case 0:
+			soon(func() { w.shutdown(a) })
+		case 1:
+			soon(func() { w.isolate(a, w.work.upTo(2*lease)) })
+			fallthrough
+		case 2, 3, 4:
+			soon(func() { w.command(a, machine.Command{Verb: machine.VerbStart, App: switcher}) })
+		}
+	}
+}
+
+// refile restarts the nodes with other files, except one that is cut off.
+func (w *World) refile(missed *agent) {
+	w.Stats.Refiled++
+	w.newFiles = !w.newFiles
+	w.isolate(missed, w.work.upTo(time.Minute+4*w.Knobs.leaseMax()))
+	for _, a := range w.agents {
+		if a != missed {
+			w.shutdown(a)
+		}
+	}
+}
+
+// isolate lets nothing of a node reach the store or another node for a while.
+func (w *World) isolate(a *agent, d time.Duration) {
+	w.cutStore(a, true, true, true)
+	for i := range a.cut {
+		a.cut[i] = true
+	}
+	w.inStorm(d, func() {
+		w.joinStore(a)
+		clear(a.cut)
+	})
+}
+
+// inStorm calls f after d, unless a calm has begun.
+func (w *World) inStorm(d time.Duration, f func()) {
+	w.after(d, func() {
+		if w.round.faults {
+			f()
+		}
+	})
+}
+
+// storeForgot notes that the store has lost writes.
+func (w *World) storeForgot() {
+	w.forgotAt = w.now
+	for _, a := range w.agents {
+		a.forgotten = true
+	}
+}
+
+// switcherStarts checks L1: no local copy runs beside a distributed instance.
+func (w *World) switcherStarts(r *run) {
+	if r.local() {
+		w.Stats.Local++
+	} else {
+		w.Stats.Switched++
+	}
+	for _, o := range w.allRuns() {
+		local, owned := r, o
+		if o.local() {
+			local, owned = o, r
+		}
+		switch {
+		case o.app != switcher || o.local() == r.local():
+		case local.agent.forgotten:
+		case w.Knobs.Rollback && w.forgotAt > 0 && w.now-w.forgotAt < 2*w.Knobs.leaseMax(): // the store may have lost the claim
+		case w.check.Overdue(owned.life, owned.session): // its host is frozen or was paused; I4 checks that
+		default:
+			w.check.Fail("L1", "%s runs as a local app on %s, and as a distributed one on %s", switcher, local.agent.name, owned.agent.name)
+		}
+	}
+}
+
+// checkSwitcher checks a settled cluster. A local switcher runs on every node where it is started,
+// and a distributed one runs once.
+func (w *World) checkSwitcher() {
+	want, got := 0, 0
+	for _, a := range w.agents {
+		if b := appBeat(&a.beat, switcher); a.life != 0 && a.beat.Session != "" && b.Started && b.Unable == "" {
+			want++
+		}
+	}
+	if w.switched() {
+		want = min(want, 1)
+		if !w.check.Wanted(switcher) {
+			want = 0
+		}
+	}
+	for _, r := range w.allRuns() {
+		switch {
+		case r.app != switcher:
+		case r.agent.beat.Session != "":
+			got++
+		case w.switched() && r.agent.name == w.Knobs.BadDisk:
+			return // that node can't act on a new bucket, so it keeps its local copy
+		}
+	}
+	if got != want {
+		w.check.Fail("I5", "%s (distributed: %t) runs %d times, not %d", switcher, w.switched(), got, want)
+	}
+}
+
+// checkAdopted checks L2: a running node never goes back to an earlier specification.
+func (w *World) checkAdopted(a *agent) {
+	if !w.Knobs.BucketLoss || w.Knobs.Rollback { // after a rollback, a revision may name two values
+		return
+	}
+	cell := w.store.register(policy.ConfigKey()).asOf(w.now)
+	if cell.Config == nil || a.beat.Identity != w.store.identity || a.beat.Spec != cell.Rev {
+		return
+	}
+	if was := a.adopted; was != nil && cell.Config.Serial < was.Serial && cell.Config.Applied == was.Applied {
+		w.check.Fail("L2", "%s went back from specification %d to %d", a.name, was.Serial, cell.Config.Serial)
+	}
+	a.adopted = cell.Config
+}

@@ -9,7 +9,6 @@ import (
 	"net"
 	"os"
 	"slices"
-	"sync"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -19,7 +18,6 @@ import (
 	"github.com/regent/regent/cmd/regent/nodefile"
 	"github.com/regent/regent/kv"
 	"github.com/regent/regent/policy/config"
-	"github.com/regent/regent/policy/machine"
 	"github.com/regent/regent/policy/node"
 	"github.com/regent/regent/policy/status"
 )
@@ -217,7 +215,7 @@ func (f *doctorFlags) lookAtCluster(ctx context.Context) seen {
 	}
 	defer c.close()
 	got := seen{reached: true, checks: []doctor.Check{doctor.Server(c.nc)}}
-	var missing []string
+	var voters []node.Name
 	records := []doctor.Check{{Name: "JetStream", Result: doctor.Skipped, Detail: "logins with a role may not read the records"}}
 	if f.who.Role == "" {
 		ctx, cancel := context.WithTimeout(ctx, reachMax)
@@ -230,7 +228,7 @@ func (f *doctorFlags) lookAtCluster(ctx context.Context) seen {
 		}
 		records = doctor.Bucket(ctx, s, err)
 		if err == nil {
-			missing = doctor.Missing(ctx, s)
+			voters = doctor.Voters(ctx, s)
 		}
 	}
 	doc, err := c.status(ctx)
@@ -238,35 +236,14 @@ func (f *doctorFlags) lookAtCluster(ctx context.Context) seen {
 	case err == nil:
 		got.external = doc.Quorum.Mode == status.External
 		got.checks = append(got.checks, doctor.Cluster(doc)...)
-		got.checks = append(got.checks, doctor.Copies(doc, c.behind(ctx, doc), missing)...)
+		ask := func(n node.Name) (*status.Document, error) { return c.statusOf(ctx, n, askMax) }
+		got.checks = append(got.checks, doctor.Copies(doc, voters, ask)...)
 	default:
 		got.external = named
 		got.checks = append(got.checks, doctor.Check{Name: "nodes", Result: doctor.Warning, Detail: "none answers", Hint: "NATS is there: start nodes"})
 	}
 	got.checks = append(got.checks, records...)
 	return got
-}
-
-// behind asks each running node which records are missing in its own copy. Only the node itself
-// knows this. Nodes that don't answer are not in the result.
-func (c *client) behind(ctx context.Context, doc *status.Document) map[node.Name]string {
-	var mu sync.Mutex
-	var asked sync.WaitGroup
-	said := map[node.Name]string{}
-	for _, n := range doc.Nodes {
-		if n.State != machine.NodeUp && n.State != machine.NodeSyncing {
-			continue
-		}
-		asked.Go(func() {
-			if own, err := c.statusOf(ctx, n.Name, askMax); err == nil {
-				mu.Lock()
-				defer mu.Unlock()
-				said[n.Name] = own.Quorum.Behind
-			}
-		})
-	}
-	asked.Wait()
-	return said
 }
 
 // permissions checks whether an external NATS gives us the rights that a node needs.

@@ -4,9 +4,9 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"maps"
 	"slices"
 	"strings"
+	"sync"
 	"time"
 
 	"github.com/nats-io/nats.go"
@@ -85,16 +85,15 @@ func replicas(bucket string, q kv.Quorum) Check {
 	return ok(name, "bucket %s has its settings and %d replicas, led by %s", bucket, q.Servers, q.Leader)
 }
 
-// Missing returns the servers that should have a copy of the records but are down.
-func Missing(ctx context.Context, s *kv.Store) (names []string) {
+// Voters returns the nodes that should have a copy of the records, or nil if the store does not say.
+func Voters(ctx context.Context, s *kv.Store) []node.Name {
 	q, err := s.Quorum(ctx)
 	if err != nil {
 		return nil // Bucket reports this error
 	}
+	names := []node.Name{node.Name(q.Leader)}
 	for _, p := range q.Peers {
-		if p.Offline {
-			names = append(names, p.Name)
-		}
+		names = append(names, node.Name(p.Name))
 	}
 	return names
 }
@@ -121,32 +120,59 @@ func Cluster(d *status.Document) []Check {
 		checks = append(checks, warning("versions", "bring all nodes to the same", "%d different ones run", len(versions)))
 	}
 	for _, a := range d.Apps {
-		if a.State == machine.AppFailed {
-			checks = append(checks, warning("app "+string(a.Name), "see: regent why "+string(a.Name), "failed: %s", a.Error))
-		}
-		for _, standby := range a.UnableStandbys() {
-			checks = append(checks, warning("app "+string(a.Name), "see: regent why "+string(a.Name), "%s", standby.Text))
+		for _, text := range troubles(d, &a) {
+			checks = append(checks, warning("app "+string(a.Name), "see: regent why "+string(a.Name), "%s", text))
 		}
 	}
 	return checks
 }
 
-// Copies checks whether the copy of the records on each node is complete. The JetStream leader
-// can't tell: it counts a replica as current while that replica still loads data. External servers
-// are not checked.
-func Copies(d *status.Document, behind map[node.Name]string, missing []string) []Check {
+// troubles says why a started app runs nowhere, or which of its standbys are not ready.
+func troubles(d *status.Document, a *status.App) (texts []string) {
+	switch {
+	case a.Local() && a.State == machine.AppFailed:
+		return []string{"failed: " + a.Error}
+	case a.State == machine.AppWaiting, a.State == machine.AppFailingOver, a.State == machine.AppFailed:
+		why := d.Explain(a)
+		text := "runs nowhere: " + why.Rule
+		for _, c := range why.Candidates {
+			if c.Standing.Unable() {
+				text += fmt.Sprintf(" (%s: %s)", c.Node, c.Text)
+			}
+		}
+		return []string{text}
+	}
+	for _, standby := range a.UnableStandbys() {
+		texts = append(texts, standby.Text)
+	}
+	return texts
+}
+
+// Copies asks each voter whether its copy of the records is complete. The JetStream leader can't
+// tell: it counts a replica as current while that replica still loads data, or has just died. If the
+// voters are not known, all nodes must answer. External servers are not checked.
+func Copies(d *status.Document, voters []node.Name, ask func(node.Name) (*status.Document, error)) []Check {
 	if d.Quorum.Mode != status.Embedded {
 		return nil
 	}
-	var incomplete []string
-	for _, n := range slices.Sorted(maps.Keys(behind)) {
-		if why := behind[n]; why != "" {
-			incomplete = append(incomplete, fmt.Sprintf("%s: %s", n, why))
+	if voters == nil {
+		for _, n := range d.Nodes {
+			voters = append(voters, n.Name)
 		}
 	}
-	for _, server := range missing {
-		incomplete = append(incomplete, server+" is down")
+	incomplete := make([]string, len(voters))
+	var asked sync.WaitGroup
+	for i, n := range slices.Sorted(slices.Values(voters)) {
+		asked.Go(func() {
+			if own, err := ask(n); err != nil {
+				incomplete[i] = fmt.Sprintf("%s does not answer", n)
+			} else if own.Quorum.Behind != "" {
+				incomplete[i] = fmt.Sprintf("%s: %s", n, own.Quorum.Behind)
+			}
+		})
 	}
+	asked.Wait()
+	incomplete = slices.DeleteFunc(incomplete, func(why string) bool { return why == "" })
 	if len(incomplete) > 0 {
 		return []Check{warning("copies", "stop no other voter until they are complete", "incomplete: %s", strings.Join(incomplete, "; "))}
 	}

@@ -1,14 +1,15 @@
 package doctor
 
 import (
+	"context"
 	"net"
 	"os"
 	"path/filepath"
-	"strings"
 	"testing"
 	"time"
 
 	"github.com/regent/regent/policy/config"
+	"github.com/regent/regent/policy/machine"
 	"github.com/regent/regent/policy/node"
 	"github.com/regent/regent/policy/status"
 	"github.com/regent/regent/tests/port"
@@ -107,19 +108,39 @@ func TestPorts(t *testing.T) {
 	}
 }
 
-// A copy that is not complete is named, with its node and the reason; a node
-// that did not answer, and servers of somebody else, say nothing.
+func TestAppThatRunsNowhere(t *testing.T) {
+	for state, warned := range map[machine.AppState]bool{machine.AppWaiting: true, machine.AppFailingOver: true, machine.AppFailed: true, machine.AppStopped: false} {
+		checks := Cluster(&status.Document{Apps: []status.App{{
+			Name: "web", State: state, Cause: machine.CauseNobody, Nodes: [][]node.Name{{"n1@a"}},
+			Candidates: []status.Candidate{{Node: "n1@a", Standing: machine.StandingUndefined}},
+		}}})
+		const want = "runs nowhere: no node of its list that is up can run it (n1@a: its configuration has no command for the app)"
+		if last := checks[len(checks)-1]; (last.Result == Warning && last.Detail == want) != warned {
+			t.Errorf("%s: %+v", state, last)
+		}
+	}
+}
+
+// A copy counts as complete only if its voter says so, even if the status still shows the voter as up.
 func TestCopies(t *testing.T) {
-	own := &status.Document{Quorum: status.Quorum{OK: true, Mode: status.Embedded}}
-	got := Copies(own, map[node.Name]string{"node1@lxw": "", "node2@lxw": "KV_regent_default: stream catching up"}, nil)
-	if len(got) != 1 || got[0].Result != Warning || got[0].Hint == "" || !strings.Contains(got[0].Detail, "node2@lxw: KV_regent_default: stream catching up") {
-		t.Errorf("one behind: %+v", got)
+	own := &status.Document{Quorum: status.Quorum{OK: true, Mode: status.Embedded}, Nodes: []status.Node{{Name: "dead@a", State: machine.NodeUp}}}
+	ask := func(n node.Name) (*status.Document, error) {
+		switch n {
+		case "dead@a":
+			return nil, context.DeadlineExceeded
+		case "late@a":
+			return &status.Document{Quorum: status.Quorum{Behind: "catching up"}}, nil
+		}
+		return own, nil
 	}
-	if got := Copies(own, map[node.Name]string{"node1@lxw": "", "node2@lxw": ""}, nil); len(got) != 1 || got[0].Result != OK {
-		t.Errorf("all complete: %+v", got)
-	}
-	if got := Copies(own, map[node.Name]string{"node1@lxw": ""}, []string{"node2@lxw"}); len(got) != 1 || got[0].Result != Warning || !strings.Contains(got[0].Detail, "node2@lxw is down") {
-		t.Errorf("a voter is missing: %+v", got)
+	for want, voters := range map[string][]node.Name{
+		"ok every voter has a complete copy of the records":               {"good@a"},
+		"warning incomplete: dead@a does not answer; late@a: catching up": {"late@a", "good@a", "dead@a"},
+		"warning incomplete: dead@a does not answer":                      nil,
+	} {
+		if got := Copies(own, voters, ask); len(got) != 1 || string(got[0].Result)+" "+got[0].Detail != want {
+			t.Errorf("%v: %+v, want %s", voters, got, want)
+		}
 	}
 	if got := Copies(&status.Document{Quorum: status.Quorum{Mode: status.External}}, nil, nil); len(got) != 0 {
 		t.Errorf("an external NATS: %+v", got)

@@ -62,16 +62,21 @@ func (s *Server) AvoidLeading(stream string, avoid bool) {
 
 // detail returns the state of this server's copy of a stream, or the zero value if it has none.
 func (s *Server) detail(stream string) server.StreamDetail {
-	account, err := s.nats.JszAccount(&server.JSzOptions{Account: s.account(), Streams: true, RaftGroups: true})
-	if err != nil {
-		return server.StreamDetail{} // JetStream is down
-	}
-	for _, found := range account.Streams {
+	for _, found := range s.details() {
 		if found.Name == stream {
 			return found
 		}
 	}
 	return server.StreamDetail{}
+}
+
+// details returns the state of this server's copies of the cluster's own streams.
+func (s *Server) details() []server.StreamDetail {
+	account, err := s.nats.JszAccount(&server.JSzOptions{Account: s.account(), Streams: true, RaftGroups: true})
+	if err != nil {
+		return nil // JetStream is down
+	}
+	return account.Streams
 }
 
 // account is the account with the cluster's own streams.

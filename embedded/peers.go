@@ -37,6 +37,7 @@ func (s *Server) watchPeers(ctx context.Context) {
 	tick := time.NewTicker(peersEvery)
 	defer tick.Stop()
 	counted, named := -1, time.Time{}
+	t, campaigned := chosenTiming(), time.Time{}
 	for {
 		select {
 		case <-ctx.Done():
@@ -46,8 +47,27 @@ func (s *Server) watchPeers(ctx context.Context) {
 				counted, named = n, now
 				s.updatePeers()
 			}
+			if t.InTurn && now.Sub(campaigned) > t.CampaignMax && s.replaceLostLeaders() {
+				campaigned = time.Now()
+			}
 		}
 	}
+}
+
+// replaceLostLeaders starts an election for each stream whose leader has no route any more. With slow
+// disks, the wait for a voter's turn would take much of each lease. Only the first of the remaining
+// voters does this; the others return false.
+func (s *Server) replaceLostLeaders() bool {
+	peers, missing := s.Peers(), s.Missing()
+	if len(missing) == 0 || len(peers) < len(missing) || peers[0] < s.options.Name {
+		return false
+	}
+	for _, stream := range s.details() {
+		if node := lookupRaftNode(s.nats, stream.RaftGroup); node != nil && stream.Cluster != nil && slices.Contains(missing, stream.Cluster.Leader) {
+			_ = node.Campaign() // an error means that this server leads already
+		}
+	}
+	return true
 }
 
 // updatePeers updates peers and reports the changes: first the closed routes, then the new ones.

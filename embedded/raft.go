@@ -2,6 +2,9 @@ package embedded
 
 import (
 	"log/slog"
+	"os"
+	"path/filepath"
+	"slices"
 	"sync"
 	"time"
 	_ "unsafe" // for go:linkname
@@ -44,6 +47,7 @@ type raftTiming struct {
 	CampaignMin, CampaignMax     time.Duration // delay of an election that no timeout has caused
 	Heartbeat                    time.Duration // interval of an idle leader
 	LostQuorum, LostQuorumChecks time.Duration // a leader resigns after this much silence of its followers; interval of the check
+	InTurn                       bool          // the disk is slow: see inTurn
 }
 
 var stockTiming = raftTiming{
@@ -80,6 +84,57 @@ func timingFor(lease time.Duration) raftTiming {
 	return t
 }
 
+// inTurn gives the voter of this rank a time of its own to start an election. That is for slow disks.
+//
+// A candidate waits four times for its disk before it asks for votes, and a voter four times before
+// it answers. With 50 ms for each wait, random times would let two candidates block each other again
+// and again. So the first turn is longer than eight waits, and more than four lie between two turns.
+func (t raftTiming) inTurn(rank int, fsync time.Duration) raftTiming {
+	wait := max(fsync, t.ElectionMin/6)
+	t.ElectionMin = time.Duration(10+7*rank) * wait
+	t.ElectionMax, t.InTurn = t.ElectionMin+2*wait, true
+	return t
+}
+
+// raftTiming returns the timing for this voter's lease and disk.
+func (o *Options) raftTiming() raftTiming {
+	t := timingFor(o.Lease)
+	if !o.clustered() {
+		return t
+	}
+	fsync := SlowSync(o.DataDir, t.ElectionMin/20)
+	if fsync == 0 {
+		return t
+	}
+	rank := 0
+	for _, v := range o.Voters {
+		if v.Name < o.Name {
+			rank++
+		}
+	}
+	t = t.inTurn(rank, fsync)
+	o.Logger.Info("the disk is slow: this voter waits longer before an election", "fsync", fsync.Round(time.Millisecond), "wait", t.ElectionMin.Round(time.Millisecond))
+	return t
+}
+
+// SlowSync returns the time of the quickest of five synced writes, or 0 if one is within limit.
+func SlowSync(dir string, limit time.Duration) time.Duration {
+	f, err := os.Create(filepath.Join(dir, "probe"))
+	if err != nil {
+		return 0 // CheckDisk reports this error
+	}
+	defer func() { _, _ = f.Close(), os.Remove(f.Name()) }()
+	var times []time.Duration
+	for range 5 {
+		begin := time.Now()
+		if _, err := f.WriteString("\n"); err != nil || f.Sync() != nil || time.Since(begin) <= limit {
+			return 0
+		}
+		times = append(times, time.Since(begin))
+	}
+	return slices.Min(times)
+}
+
 func currentTiming() raftTiming {
 	return raftTiming{
 		ElectionMin: minElectionTimeout, ElectionMax: maxElectionTimeout,
@@ -103,16 +158,21 @@ var timing struct {
 	chosen raftTiming
 }
 
-// chooseTiming sets the raft timers of this process once, before its first server starts.
-func chooseTiming(lease time.Duration, log *slog.Logger) {
+func chosenTiming() raftTiming {
 	timing.Lock()
 	defer timing.Unlock()
-	t := timingFor(lease)
+	return timing.chosen
+}
+
+// chooseTiming sets the raft timers of this process once, before its first server starts.
+func chooseTiming(t raftTiming, log *slog.Logger) {
+	timing.Lock()
+	defer timing.Unlock()
 	switch {
 	case timing.chosen == t:
 		return
 	case timing.chosen != raftTiming{}:
-		log.Warn("an earlier server of this process has set the raft timers for another lease")
+		log.Warn("an earlier server of this process has set the raft timers for another lease or disk")
 		return
 	case currentTiming() != stockTiming:
 		log.Warn("raft timing of this nats-server is not what was expected and is left alone: expect writes to stop for 4 to 9 s when a voter dies")

@@ -34,6 +34,15 @@ func TestTimingRelations(t *testing.T) {
 	}
 }
 
+func TestTurnsLeaveTimeForSlowDisks(t *testing.T) {
+	for rank, fsync := range []time.Duration{200 * time.Millisecond, 50 * time.Millisecond, 20 * time.Millisecond} {
+		own, next := fastTiming.inTurn(rank, fsync), fastTiming.inTurn(rank+1, fsync)
+		if own.ElectionMin <= 8*fsync || own.ElectionMax <= own.ElectionMin || next.ElectionMin-own.ElectionMax <= 4*fsync {
+			t.Errorf("rank %d has %+v, the next %+v", rank, own, next)
+		}
+	}
+}
+
 func TestTimingIsChosenOnce(t *testing.T) {
 	log := slog.New(slog.DiscardHandler)
 	linked, chosen := currentTiming(), timing.chosen
@@ -44,8 +53,8 @@ func TestTimingIsChosenOnce(t *testing.T) {
 	for _, lease := range []time.Duration{time.Hour, 3 * time.Second} {
 		stockTiming.apply()
 		timing.chosen = raftTiming{}
-		chooseTiming(lease, log)
-		chooseTiming(10*time.Second, log)
+		chooseTiming(timingFor(lease), log)
+		chooseTiming(timingFor(10*time.Second), log)
 		if got := currentTiming(); got != timingFor(lease) {
 			t.Errorf("%v: %+v", lease, got)
 		}
@@ -55,7 +64,7 @@ func TestTimingIsChosenOnce(t *testing.T) {
 	stockTiming.apply()
 	lostQuorumCheck++ // as if nats-server had other values
 	moved := currentTiming()
-	chooseTiming(0, log)
+	chooseTiming(timingFor(0), log)
 	if currentTiming() != moved {
 		t.Error("unknown timers were touched")
 	}

@@ -87,7 +87,7 @@ func startLocked(ctx context.Context, o Options) (*Server, error) {
 	if err != nil {
 		return nil, fmt.Errorf("configure server: %w", err)
 	}
-	chooseTiming(o.Lease, o.Logger)
+	chooseTiming(o.raftTiming(), o.Logger)
 	log := newBridge(o.Logger, o.Voters, o.OnRefusal)
 	ns, err := run(so, o.ClientListen, log)
 	if err != nil {

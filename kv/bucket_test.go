@@ -348,7 +348,7 @@ func TestReplicasFollowTheNumberOfServers(t *testing.T) {
 	s := open(t, connect(t, servers))
 	await(t, "a quorum of three", func() bool {
 		q, err := s.Quorum(t.Context())
-		return err == nil && q.OK && q.Servers == 3 && q.Leader != "" && len(q.Peers) == 2
+		return err == nil && q.OK && q.Servers == 3 && q.Leader != "" && len(q.Peers) == 2 && q.Led > 0
 	})
 }
 

@@ -14,10 +14,11 @@ import (
 // Quorum is the state of the bucket's replicas according to their leader. It is for people and for
 // choosing the leader. Only Probe proves that writes work.
 type Quorum struct {
-	OK      bool   // there is a leader, and it hears a majority
-	Servers int    // replicas of the bucket
-	Leader  string // server name
-	Peers   []Peer // the other replicas, as listed by the leader
+	OK      bool          // there is a leader, and it hears a majority
+	Servers int           // replicas of the bucket
+	Leader  string        // server name
+	Led     time.Duration // how long it has been the leader; 0: unknown
+	Peers   []Peer        // the other replicas, as listed by the leader
 }
 
 // Peer is one follower.
@@ -39,7 +40,11 @@ func (s *Store) Quorum(ctx context.Context) (Quorum, error) {
 	if info.Cluster == nil || info.Cluster.Leader == "" {
 		return Quorum{OK: true, Servers: 1, Leader: s.api.nc.ConnectedServerName()}, nil
 	}
-	return quorumOf(info.Cluster), nil
+	q := quorumOf(info.Cluster)
+	if since := info.Cluster.LeaderSince; since != nil {
+		q.Led = info.TimeStamp.Sub(*since)
+	}
+	return q, nil
 }
 
 func quorumOf(c *jetstream.ClusterInfo) Quorum {

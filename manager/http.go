@@ -142,7 +142,7 @@ func (v *httpView) unready() (why []string) {
 	if st.Phase != machine.BeatUp {
 		why = append(why, string(st.Phase))
 	}
-	if !v.node.opts.Hidden && (st.Session == "" || (clock{}).Now() >= st.Fence) {
+	if p := v.node.running(); !v.node.opts.Hidden && (p == nil || (clock{}).Now() >= p.agent.Fence()) {
 		why = append(why, "this node has no lease")
 	}
 	if _, ok := v.askQuorum(); !ok {

@@ -155,8 +155,8 @@ func (p *parts) serve(ctx context.Context) error {
 
 // canWrite reports whether the store has acknowledged one of the last two renewals of the lease.
 func (p *parts) canWrite() bool {
-	st, lease := p.agent.Status(), p.node.plan.lease
-	return st.Session != "" && st.Fence.Sub(clock{}.Now()) > lease.Fence()-2*lease.Renew
+	fence, lease := p.agent.Fence(), p.node.plan.lease
+	return fence > 0 && fence.Sub(clock{}.Now()) > lease.Fence()-2*lease.Renew
 }
 
 // watchStatus publishes the node's current session in the metadata of its NATS service. It also

@@ -5,7 +5,7 @@ import (
 	"context"
 	"fmt"
 	"maps"
-	"os"
+	"path/filepath"
 	"slices"
 	"strings"
 	"sync/atomic"
@@ -392,7 +392,7 @@ func (p *parts) moveLeader(ctx context.Context) bool {
 	switch {
 	case move && !p.complete(ask, node.Name(to)):
 		return false
-	case !move && !n.renewalsStuck(st):
+	case !move && !leaderStuck(q, n.plan.lease, p.agent.Fence(), clock{}.Now()):
 		return false
 	case !move:
 		n.log.Warn("the leader of the records does not answer: another voter takes its place", "leader", q.Leader)
@@ -421,10 +421,10 @@ func leaderTarget(q kv.Quorum, st *machine.Status, self node.Name) (string, bool
 	return best.Name, owned[best.Name] < owned[string(self)]
 }
 
-// renewalsStuck reports whether no renewal was acknowledged for two thirds of the fence time.
-func (n *Node) renewalsStuck(st *machine.Status) bool {
-	left := st.Fence.Sub(clock{}.Now())
-	return st.Session != "" && st.Fence > 0 && left < n.plan.lease.Fence()/3
+// leaderStuck reports whether no renewal was acknowledged for two thirds of the fence time. A leader
+// that was just elected is not the cause, and a second election would take the rest of all leases.
+func leaderStuck(q kv.Quorum, lease policy.Lease, fence, now machine.Instant) bool {
+	return fence > 0 && fence.Sub(now) < lease.Fence()/3 && q.Led > lease.Fence()/2
 }
 
 const (
@@ -468,18 +468,15 @@ func (n *Node) warnIfSlow(what string, took, renewal time.Duration) {
 	}
 }
 
-// timeDisk measures the disk of a voter. Each renewal of each node is synced twice.
+// timeDisk measures the disk of a voter. Each renewal of each node is synced twice. An election
+// needs as long a lease as the renewals of ten nodes.
 func (n *Node) timeDisk(state stateFile) {
 	if !n.plan.voter {
 		return
 	}
-	file, begin := state.path+".try", time.Now()
-	err := writeSynced(file, []byte{'\n'})
-	took := time.Since(begin)
-	_ = os.Remove(file)
-	if err == nil { // the agent reports errors of the disk
-		n.warnIfSlow("a synced write to the data directory", took, took*time.Duration(len(n.opts.Config.Nodes()))/2)
-	}
+	nodes := time.Duration(max(len(n.opts.Config.Nodes()), 10))
+	took := embedded.SlowSync(filepath.Dir(state.path), n.plan.lease.Request/nodes)
+	n.warnIfSlow("a synced write to the data directory", took, took*nodes/2)
 }
 
 // slowChecks is how many checks in a row must find slow renewals. An election makes one slow.

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/regent/regent/kv"
+	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/machine"
 	"github.com/regent/regent/policy/node"
 )
@@ -72,15 +73,25 @@ func TestWedgedStore(t *testing.T) {
 		want bool
 	}{{0.9, false}, {0.5, false}, {0.2, true}, {-0.1, true}} {
 		fence := now.Add(timesFence(n, c.left))
-		if got := n.renewalsStuck(&machine.Status{Session: "s", Fence: fence}); got != c.want {
+		if got := leaderStuck(kv.Quorum{Led: time.Hour}, n.plan.lease, fence, now); got != c.want {
 			t.Errorf("%v of the fence left: wedged %t", c.left, got)
 		}
 	}
-	if n.renewalsStuck(&machine.Status{}) {
+	if leaderStuck(kv.Quorum{Led: time.Hour}, n.plan.lease, 0, now) {
 		t.Error("wedged without a session")
 	}
 }
 
 func timesFence(n *Node, x float64) time.Duration {
 	return time.Duration(x * float64(n.plan.lease.Fence()))
+}
+
+func TestNewLeaderIsNotStuck(t *testing.T) {
+	lease := policy.NewLease(policy.EmbeddedTTL, policy.EmbeddedKVOutage)
+	now := machine.Instant(0).Add(time.Hour)
+	for led, want := range map[time.Duration]bool{lease.Request: false, lease.TTL: true} {
+		if got := leaderStuck(kv.Quorum{Led: led}, lease, now.Add(lease.Renew), now); got != want {
+			t.Errorf("a leader since %v: stuck is %v", led, got)
+		}
+	}
 }

@@ -80,6 +80,7 @@ type Agent struct {
 	history    history
 	checkpoint time.Duration // the longest sleep of the loop
 	turned     atomic.Int64  // when the loop last handled its events
+	fence      atomic.Int64  // see Fence
 
 	exit *Exit
 	done chan struct{}

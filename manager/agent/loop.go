@@ -51,10 +51,15 @@ func (n *Agent) step(ctx context.Context, events []machine.Event) {
 	actions := n.machine.Step(n.opts.Clock.Now(), events...)
 	mustHold(n.machine.Check(), events, n.machine.Status)
 	n.arm(n.machine.Doom()) // before the actions: this process may hang as soon as an app runs
+	n.fence.Store(int64(n.machine.Fence()))
 	for _, a := range actions {
 		n.perform(ctx, a)
 	}
 }
+
+// Fence returns when the node must kill its apps unless it renews its lease, or 0 without a lease.
+// The Status has this time too, but with many apps the Status can be seconds old.
+func (n *Agent) Fence() machine.Instant { return machine.Instant(n.fence.Load()) }
 
 func (n *Agent) arm(at machine.Instant) {
 	if n.opts.Last != nil {

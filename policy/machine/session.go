@@ -38,6 +38,9 @@ func (m *Machine) leaseEnds() Instant {
 	return min(s.deadline, m.now.Add(time.Duration(s.wallEnd-m.cfg.Wall())*time.Millisecond))
 }
 
+// Fence returns the deadline of the session, or 0 if it has none.
+func (m *Machine) Fence() Instant { return m.session.deadline }
+
 // fenceIfDue gives up the session at its deadline, without asking anybody (rule 3).
 func (m *Machine) fenceIfDue() {
 	if m.now < m.leaseEnds() {

@@ -17,14 +17,21 @@ var apps = flag.Int("apps", 300, "TestManyApps: so many")
 // TestManyApps starts a cluster with many apps and kills the node that runs them. The other nodes
 // have much to do at once, but must keep their leases.
 func TestManyApps(t *testing.T) {
-	b := newLab(t, "tests/bench/gonode")
+	t.Run("go", func(t *testing.T) { manyApps(t, goApp, "tests/bench/gonode") })
+	t.Run("commands", func(t *testing.T) { manyApps(t, processApp, "cmd/regent", "tests/bench/stamp") })
+}
+
+func manyApps(t *testing.T, k kind, programs ...string) {
+	b := newLab(t, programs...)
+	var names []string
 	var text strings.Builder
 	text.WriteString("sync: {mandatory: [node1@lab, node2@lab, node3@lab], timeout: 20s}\ndistributed:\n")
 	for i := range *apps {
-		fmt.Fprintf(&text, "  - {app: app%04d, timeout: 0s, nodes: [node1@lab, node2@lab, node3@lab]}\n", i)
+		names = append(names, fmt.Sprintf("app%04d", i))
+		fmt.Fprintf(&text, "  - {app: %s, timeout: 0s, nodes: [node1@lab, node2@lab, node3@lab]}\n", names[i])
 	}
 	begin := time.Now()
-	c := b.cluster(goApp, text.String())
+	c := b.cluster(k, text.String(), names...)
 	c.allRunOn("node1@lab", "cold start", begin)
 	begin = time.Now()
 	if err := c.nodes[0].cmd.Process.Kill(); err != nil {
@@ -32,8 +39,14 @@ func TestManyApps(t *testing.T) {
 	}
 	c.allRunOn("node2@lab", "failover", begin)
 	for _, n := range c.nodes {
-		if log, err := os.ReadFile(c.logOf(n)); err != nil || bytes.Contains(log, []byte("msg=fenced")) {
-			t.Errorf("%s lost its lease (%v)", n.name, err)
+		log, err := os.ReadFile(c.logOf(n))
+		if err != nil {
+			t.Fatal(err)
+		}
+		for _, bad := range []string{"msg=fenced", "msg=app_start_failed", "the leader of the records does not answer"} {
+			if bytes.Contains(log, []byte(bad)) {
+				t.Errorf("%s says: %s", n.name, bad)
+			}
 		}
 	}
 }

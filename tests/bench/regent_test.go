@@ -42,11 +42,11 @@ var cookieText = testcookie.Of("bench")
 // after a failover.
 func (b *lab) regent(k kind) *cluster {
 	b.t.Helper()
-	return b.cluster(k, "distributed: [{app: bench, timeout: 0s, nodes: [[node1@lab, node2@lab, node3@lab]]}]\n")
+	return b.cluster(k, "distributed: [{app: bench, timeout: 0s, nodes: [[node1@lab, node2@lab, node3@lab]]}]\n", "bench")
 }
 
 // cluster starts three nodes and waits until an app has begun. config has no addresses.
-func (b *lab) cluster(k kind, config string) *cluster {
+func (b *lab) cluster(k kind, config string, apps ...string) *cluster {
 	b.t.Helper()
 	dir, err := os.MkdirTemp(b.dir, "regent-")
 	if err != nil {
@@ -59,8 +59,13 @@ func (b *lab) cluster(k kind, config string) *cluster {
 	for i := range 3 {
 		fmt.Fprintf(&text, "  node%d@lab: {client: \"127.0.0.1:%d\", cluster: \"127.0.0.1:%d\"}\n", i+1, c.ports[2*i], c.ports[2*i+1])
 	}
+	var starts []string
 	if k == processApp {
-		fmt.Fprintf(&text, "apps: {bench: {command: [%q, %q, \"-\"]}}\n", b.path("stamp"), c.stamps.path)
+		text.WriteString("apps:\n")
+		for _, app := range apps {
+			fmt.Fprintf(&text, "  %s: {command: [%q, %q, \"-\"]}\n", app, b.path("stamp"), c.stamps.path)
+			starts = append(starts, "--start", app)
+		}
 	}
 	file, cookie := filepath.Join(dir, "cluster.yaml"), filepath.Join(dir, "cookie")
 	for path, content := range map[string]string{file: text.String(), cookie: cookieText} {
@@ -72,7 +77,8 @@ func (b *lab) cluster(k kind, config string) *cluster {
 		name := fmt.Sprintf("node%d@lab", i+1)
 		args := []string{b.path("gonode"), name, file, cookie, filepath.Join(dir, name), c.stamps.path}
 		if k == processApp {
-			args = []string{b.path("regent"), "node", "--sname", name, "--config", file, "--cookie-file", cookie, "--data", filepath.Join(dir, name), "--start", "bench"}
+			args = []string{b.path("regent"), "node", "--sname", name, "--config", file, "--cookie-file", cookie, "--data", filepath.Join(dir, name)}
+			args = append(args, starts...)
 		}
 		c.nodes = append(c.nodes, &node{name: name, args: args, dir: filepath.Join(dir, name)})
 	}

@@ -13,12 +13,41 @@ import (
 // run starts the command and returns when all its processes have ended. It locks the thread: the
 // kernel kills the child when the thread that started it ends.
 func (i *instance) run() {
+	defer close(i.done)
+	if !i.awaitTurn() {
+		i.exit = i.notStarted(run.ErrStopped)
+		return
+	}
 	runtime.LockOSThread()
 	defer runtime.UnlockOSThread()
-	defer close(i.done)
 	if err := i.tryRun(); err != nil {
 		i.exit = i.notStarted(err)
 	}
+}
+
+// turns limits how many commands start at the same time. Hundreds of starts would take the CPU from
+// the renewals of the lease, and from each other until they time out.
+var turns = make(chan struct{}, 2*runtime.GOMAXPROCS(0))
+
+// turnMax is how long a start that hangs can hold up the next one.
+const turnMax = time.Second
+
+// awaitTurn waits until the command may start. It returns false if the instance is killed first.
+func (i *instance) awaitTurn() bool {
+	select {
+	case turns <- struct{}{}:
+	case <-i.killSent:
+		return false
+	}
+	go func() {
+		select {
+		case <-i.started:
+		case <-i.done:
+		case <-time.After(turnMax):
+		}
+		<-turns
+	}()
+	return true
 }
 
 // tryRun returns an error if it could not start a process.

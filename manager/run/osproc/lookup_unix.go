@@ -36,7 +36,7 @@ func lookPath(name, dir, path string) (string, error) {
 			notFound = err
 		}
 	}
-	return "", fmt.Errorf("%q is not in PATH %q: %w", name, path, notFound)
+	return "", fmt.Errorf("%q is not in PATH: %w", name, notFound)
 }
 
 // executable returns why file can't be executed, or nil. It checks only the file's mode.

@@ -95,7 +95,7 @@ func TestFailedStartIsReportedInWords(t *testing.T) {
 		{"empty", Command{}, ErrNoCommand, ""},
 		{"empty name", Command{Args: []string{""}}, ErrNoCommand, ""},
 		{"missing", Command{Args: []string{dir + "/none"}}, fs.ErrNotExist, dir + "/none"},
-		{"not in PATH", Command{Args: []string{"no-such-command"}}, fs.ErrNotExist, `"no-such-command" is not in PATH`},
+		{"not in PATH", Command{Args: []string{"no-such-command"}}, fs.ErrNotExist, `"no-such-command" is not in PATH: file does not exist`},
 		{"own PATH", Command{Args: []string{"sh"}, Env: map[string]string{"PATH": ".:" + dir}}, fs.ErrNotExist, `"sh" is not in PATH`},
 		{"not executable", Command{Args: []string{plain}}, fs.ErrPermission, plain},
 		{"not executable in PATH", Command{Args: []string{"plain"}, Env: map[string]string{"PATH": dir}}, fs.ErrPermission, plain},

@@ -15,7 +15,7 @@ func main() {
 	if err == nil {
 		who := os.Args[2]
 		if who == "-" {
-			who = os.Getenv("REGENT_NODE")
+			who = os.Getenv("REGENT_NODE") + " " + os.Getenv("REGENT_APP")
 		}
 		_, err = fmt.Fprintf(f, "%d %s\n", now.UnixNano(), who)
 	}

@@ -36,6 +36,8 @@ type row struct {
 	frozen bool // the whole host is frozen; then nothing is promised about the app's children
 	lossy  bool // the store loses acknowledged writes; then its history can't be checked
 	do     func(*run)
+
+	unprobed bool // the store is too slow for the writes of the probers
 }
 
 // run is one run of a row.
@@ -65,7 +67,7 @@ type hit struct {
 func newRun(t testing.TB, rw *row) *run {
 	t.Helper()
 	r := &run{cluster: newCluster(t, rw.plan), row: rw}
-	if !rw.lossy {
+	if !rw.lossy && !rw.unprobed {
 		r.probers = newProbers(t, r.cluster, probeCell)
 	}
 	return r

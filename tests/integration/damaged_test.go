@@ -267,6 +267,40 @@ func TestDamagedLeader(t *testing.T) {
 	})
 }
 
+// Two voters have lost the specification, and the third is down. The app must run without it.
+func TestTwoDamagedCopies(t *testing.T) {
+	t.Parallel()
+	m := newHost(t)
+	clients := m.configure("three.yaml", threeOnes+sleeper, three...)
+	boot := func(names ...string) (nodes []*process) {
+		for _, n := range names {
+			nodes = append(nodes, m.begin("node", "--sname", n, "--config", "three.yaml", "--data", "data-"+n, "--start", "myapp"))
+		}
+		return nodes
+	}
+	runsOn := func(n node.Name) {
+		begun := time.Now()
+		m.until("the app runs on "+string(n), clients[string(n)], func(d status.Document) bool {
+			return d.Apps[0].State == machine.AppRunning && d.Apps[0].Node == n
+		})
+		t.Logf("the app runs on %s after %v", n, time.Since(begun))
+	}
+	nodes := boot(three...)
+	runsOn("node1@lxw")
+	m.client(clients["node1@lxw"]).complete(three...)
+	for _, p := range nodes {
+		p.kill()
+	}
+	for _, n := range three[1:] {
+		damageRecords(t, m.file("data-"+n), "config")
+	}
+	boot(three[1:]...)
+	runsOn("node2@lxw")
+	boot("node1@lxw")
+	runsOn("node1@lxw")
+	m.client(clients["node1@lxw"]).complete(three...)
+}
+
 // TestRemovedCopy: somebody deletes the files of a running voter. It fetches them again from the
 // others.
 func TestRemovedCopy(t *testing.T) { removeCopies(t, "node2/nats") }

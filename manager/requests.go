@@ -195,7 +195,7 @@ func (c control) admit(ctx context.Context, verb string, raw json.RawMessage) (n
 		asker.Key = ""
 	}
 	p := c.node.running()
-	leased := p != nil && p.agent.Status().Fence.Sub(clock{}.Now()) > 0
+	leased := p != nil && p.agent.Fence() > clock{}.Now()
 	who, err := c.people.identify(ctx, asker, verb != service.VerbStatus, leased)
 	if err == nil && who.Role != "" && !slices.Contains(who.Role.Verbs(), verb) { // an external NATS has the key in a wrong account
 		err = &service.Error{Code: service.CodeForbidden, Description: fmt.Sprintf("the role %s may not %s", who.Role, verb)}
@@ -219,12 +219,12 @@ func (c control) admit(ctx context.Context, verb string, raw json.RawMessage) (n
 
 func inWords(verb string, raw json.RawMessage) (policy.App, string) {
 	var r struct {
-		App       policy.App
-		All       bool
-		Permitted *bool
-		Add       *access.Login
-		Revoke    string
-		Command   string
+		App          policy.App
+		All          bool
+		Permitted    *bool
+		Add          *access.Login
+		Revoke, Node string
+		Command      string
 	}
 	_ = json.Unmarshal(raw, &r) // each verb checks its own request
 	what := cmp.Or(r.Command, verb)
@@ -235,6 +235,8 @@ func inWords(verb string, raw json.RawMessage) (policy.App, string) {
 		what += fmt.Sprintf(" %t", *r.Permitted)
 	case r.Add != nil:
 		what = fmt.Sprintf("make a login for %s (%s)", r.Add.Name, r.Add.Role)
+	case r.Node != "":
+		what += " " + r.Node
 	case r.Revoke != "":
 		what = "revoke the logins of " + r.Revoke
 	}

@@ -115,7 +115,9 @@ func (a *Authority) roleAccountJWT(r access.Role, operator *Authority, revoked [
 	claims := jwt.NewAccountClaims(a.identity.RoleAccount(r))
 	claims.Name = string(r)
 	claims.Limits.LeafNodeConn, claims.Limits.Exports = 0, 0
-	claims.Limits.Conn, claims.Limits.Subs = roleConnsMax, roleSubsMax
+	if r != access.Holder {
+		claims.Limits.Conn, claims.Limits.Subs = roleConnsMax, roleSubsMax
+	}
 	for _, o := range openings(r, a.cluster, usualAPI) {
 		claims.Imports.Add(&jwt.Import{
 			Name: o.subject, Subject: jwt.Subject(o.subject), LocalSubject: jwt.RenamingSubject(o.local),

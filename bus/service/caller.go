@@ -52,7 +52,10 @@ func (c *counter) add(verb, key string, now time.Time) error {
 		c.second, c.asked = s, map[string]int{}
 	}
 	most := commandMax
-	if verb == VerbStatus {
+	switch verb {
+	case VerbRecord: // only for the cookie; the command itself would run anyway
+		return nil
+	case VerbStatus:
 		most = statusMax
 	}
 	if c.asked[verb+key]++; c.asked[verb+key] > most {

@@ -63,6 +63,7 @@ func (t *target) backup(cmd *cobra.Command, file string) error {
 	defer done()
 	ctx, cancel := context.WithTimeoutCause(cmd.Context(), quorumMax, errNoQuorum)
 	defer cancel()
+	t.record(ctx, "", "backup", cmd.ErrOrStderr())
 	var entries []kv.Entry
 	if err := retry(ctx, func() (err error) { entries, err = store.Entries(ctx); return err }); err != nil {
 		return err

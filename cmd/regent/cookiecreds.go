@@ -312,7 +312,10 @@ func (f *credsFlags) authority(ctx context.Context, urls []string, warn io.Write
 		return nil, nil, false, dialError(err)
 	}
 	defer c.Close()
-	return a, append(c.NATS().DiscoveredServers(), c.NATS().ConnectedUrl()), false, nil
+	if len(urls) > 1 { // ask one server for the others: urls may name those of another cluster
+		return f.authority(ctx, []string{c.NATS().ConnectedUrl()}, warn)
+	}
+	return a, c.NATS().Servers(), false, nil
 }
 
 // try logs in to the servers of nodes.

@@ -87,7 +87,7 @@ servers close their connections at once and refuse new ones.
 
 On an external NATS the nodes refuse all requests of these logins at once. The command says
 which keys to remove from the configuration of the servers. Until then these logins can still
-read the cluster's history.`,
+read the cluster's history, and those of admins also the records.`,
 		Example: `  regent cookie revoke alice`,
 		Args:    arguments(false, "NAME"),
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -142,7 +142,7 @@ func newCookieLogins() *cobra.Command {
 			}
 			for _, l := range all {
 				if why := servers.Check(l, time.Now()); external && why != nil {
-					fmt.Fprintf(cmd.ErrOrStderr(), "regent: warning: %s: %v. It can read the history while the NATS servers have its key %s\n", l.Name, why, l.Key)
+					fmt.Fprintf(cmd.ErrOrStderr(), "regent: warning: %s: %v. It can read the history (an admin: the records, too) while the NATS servers have its key %s\n", l.Name, why, l.Key)
 				}
 			}
 			return failed("cookie logins", printLogins(cmd.OutOrStdout(), all, servers, time.Now()))

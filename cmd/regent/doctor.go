@@ -216,7 +216,7 @@ func (f *doctorFlags) lookAtCluster(ctx context.Context) seen {
 	defer c.close()
 	got := seen{reached: true, checks: []doctor.Check{doctor.Server(c.nc)}}
 	var voters []node.Name
-	records := []doctor.Check{{Name: "JetStream", Result: doctor.Skipped, Detail: "logins with a role may not read the records"}}
+	records := []doctor.Check{{Name: "JetStream", Result: doctor.Skipped, Detail: "this check needs the cookie"}}
 	if f.who.Role == "" {
 		ctx, cancel := context.WithTimeout(ctx, reachMax)
 		defer cancel()

@@ -142,6 +142,7 @@ var leastRole = map[string]access.Role{
 	"permit":   access.Operator,
 
 	"verify":         access.Admin,
+	"config show":    access.Admin,
 	"config apply":   access.Admin,
 	"net allow":      access.Admin,
 	"net connect":    access.Admin,

@@ -203,8 +203,10 @@ func TestAppsAccount(t *testing.T) {
 	s := startServer(t, withJetStream+strings.NewReplacer(
 		"accounts {\n", `accounts {
   GOOD { users: [ { user: good, password: p } ] }
+  STOP { users: [ { user: stop, password: p } ], imports: [ { service: { account: REGENT_default, subject: "regent.default.api.*.stop" } } ] }
   LEAK { users: [ { user: leak, password: p } ], exports: [ { stream: "regent.default.>" } ] }
 `,
+		"    exports: [\n", "    exports: [\n      { service: \"regent.default.api.*.stop\" }\n",
 		ours, ours+`    imports: [ { stream: { account: LEAK, subject: "regent.default.>" } } ]
 `,
 		"    users: [\n      { nkey", "    users: [\n      { user: same, password: p }\n      { nkey").Replace(stanza))
@@ -214,6 +216,7 @@ func TestAppsAccount(t *testing.T) {
 		"":     "ok       accounts: the nodes are in REGENT_default; ",
 		"good": "ok       accounts: the app is in GOOD and does not reach the nodes in REGENT_default\n",
 		"same": "failed   accounts: the app reaches the account of the nodes: it can control the cluster\n",
+		"stop": "failed   accounts: the app reaches the account of the nodes: it can control the cluster\n",
 		"leak": "failed   accounts: the app reaches the account of the nodes: it can control the cluster\n",
 	} {
 		args := []string{"doctor", "--server", s.url("")}

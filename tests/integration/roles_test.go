@@ -69,6 +69,9 @@ func TestRevokedLogin(t *testing.T) {
 			t.Fatal(r.errOut)
 		}
 	}
+	if servers := m.read("alice/url"); strings.Count(servers, "tls://") != 3 {
+		t.Errorf("a login names only these servers: %s", servers)
+	}
 	as := func(who, node string, args ...string) result {
 		return m.run(append(args, "--creds", who, "--server", "tls://"+urls[node])...)
 	}

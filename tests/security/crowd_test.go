@@ -5,12 +5,14 @@ package security
 import (
 	"context"
 	"fmt"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
 	"time"
 
 	"github.com/google/uuid"
+	"github.com/nats-io/nats.go/jetstream"
 
 	"github.com/regent/regent/bus/service"
 	"github.com/regent/regent/policy"
@@ -91,5 +93,42 @@ func TestLoadedAppsAreBounded(t *testing.T) {
 	}
 	if said := load("e", 250); said != "done" {
 		t.Errorf("load a small one: %s", said)
+	}
+}
+
+// TestPoisonedRecordsStopNoApp: somebody writes garbage as the bucket's identity, and the largest
+// epoch into the record of an app.
+func TestPoisonedRecordsStopNoApp(t *testing.T) {
+	c := startCluster(t)
+	js, err := jetstream.New(c.asNode(t, c.nodes[0].URL()))
+	must(t, err)
+	bucket, err := js.KeyValue(t.Context(), "regent_default")
+	must(t, err)
+	value := func(key string) (text string) {
+		eventually(t, "the key "+key+" can be read", func() bool {
+			e, err := bucket.Get(t.Context(), key)
+			if err == nil {
+				text = string(e.Value())
+			}
+			return err == nil
+		})
+		return text
+	}
+	eventually(t, "the app runs", func() bool { return strings.Contains(value("app.myapp"), `"running"`) })
+	const largest = "18446744073709551615"
+	for key, poison := range map[string]string{
+		"identity":  largest,
+		"app.myapp": regexp.MustCompile(`"high":\d+`).ReplaceAllString(value("app.myapp"), `"high":`+largest),
+	} {
+		var written uint64
+		eventually(t, key+" is poisoned", func() bool { written, err = bucket.PutString(t.Context(), key, poison); return err == nil })
+		eventually(t, key+" is repaired", func() bool {
+			e, err := bucket.Get(t.Context(), key)
+			return err == nil && e.Revision() > written && !strings.Contains(string(e.Value()), largest)
+		})
+	}
+	doc, err := c.nodes[0].Status(t.Context())
+	if err != nil || doc.Apps[0].Node == "" || doc.Apps[0].Epoch != c.app.Epoch {
+		t.Errorf("after the attacks: %+v, %v", doc, err)
 	}
 }

@@ -143,3 +143,18 @@ func TestSenderCanNotHide(t *testing.T) {
 	embeddedtest.Eventually(t, "the command works", func() bool { return p.permit(t, nats.Header{"Nats-Request-Info": {"{}"}}) == "" })
 	embeddedtest.Eventually(t, "the command is refused", func() bool { return p.permit(t, nats.Header{"Status": {"x"}}) == "403" })
 }
+
+// TestCookieHasNoLimits: people with the cookie share one login. They must not lock each other out.
+func TestCookieHasNoLimits(t *testing.T) {
+	c := startCluster(t)
+	for range 40 {
+		login, err := c.authority.ConnOptions(cred.Holder, "test")
+		if err == nil {
+			ask := service.Client{Conn: connect(t, c.nodes[0].URL(), login...), Cluster: "default", Key: c.authority.PublicKey(cred.Holder)}
+			err = ask.Call(t.Context(), c.nodes[0].Name(), service.VerbRecord, service.RecordRequest{Command: "rpc echo"}, nil)
+		}
+		if err != nil {
+			t.Fatal(err)
+		}
+	}
+}

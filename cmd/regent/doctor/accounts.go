@@ -3,12 +3,17 @@ package doctor
 import (
 	"cmp"
 	"context"
+	"crypto/rand"
 	"encoding/json"
+	"strings"
 	"time"
 
 	"github.com/nats-io/nats.go"
 
 	"github.com/regent/regent/bus"
+	"github.com/regent/regent/bus/cred"
+	"github.com/regent/regent/bus/service"
+	"github.com/regent/regent/policy/node"
 )
 
 // sharedAccount is the account of all users for whom the server has no other account.
@@ -28,11 +33,12 @@ func Accounts(ctx context.Context, nodes, app *nats.Conn, cluster bus.Cluster) C
 		return ok(name, "the nodes are in %s; to check that an app can't reach it, add --app-context NAME", ours)
 	}
 	theirs := AccountOf(ctx, app)
-	heard, err := hears(ctx, nodes, app, "regent."+string(cluster)+".doctor."+nats.NewInbox())
+	heard, err := hears(ctx, nodes, app, probes(cluster))
+	asPerson := strings.HasPrefix(theirs.Name, cred.ExternalAccount(string(cluster), "")+"/")
 	switch {
 	case err != nil:
 		return failed(name, "check that this machine reaches the server, then run the command again", "not tried: %v", err)
-	case heard || ours.ID != "" && ours.ID == theirs.ID:
+	case heard || asPerson || ours.ID != "" && ours.ID == theirs.ID:
 		return failed(name, hint+"; and give each app an account, as docs/fencing.md shows", "the app reaches the account of the nodes: it can control the cluster")
 	case ours.ID == "" || theirs.ID == "":
 		return warning(name, "allow both users to publish to $SYS.REQ.USER.INFO", "a message of the app does not reach the nodes, but the server does not say which accounts they are in")
@@ -62,21 +68,36 @@ func AccountOf(ctx context.Context, nc *nats.Conn) Account {
 	return info.Data
 }
 
+// probes returns subjects of the cluster that an account could import. They name a node that does
+// not exist, so nobody acts on them.
+func probes(cluster bus.Cluster) []string {
+	nobody := node.Name(rand.Text() + "@doctor")
+	subjects := []string{cluster.Messages(nobody)}
+	for _, verb := range service.Verbs() {
+		subjects = append(subjects, cluster.API(nobody, verb.Name), cluster.APIAs(nobody, verb.Name, "doctor"))
+	}
+	return subjects
+}
+
 // hears reports whether one connection receives a message of the other. It waits up to a second,
 // because they may use different servers.
-func hears(ctx context.Context, to, from *nats.Conn, subject string) (bool, error) {
+func hears(ctx context.Context, to, from *nats.Conn, subjects []string) (bool, error) {
 	ctx, cancel := context.WithTimeout(ctx, time.Second)
 	defer cancel()
-	sub, err := to.SubscribeSync(subject)
-	if err == nil {
-		err = to.FlushWithContext(ctx)
+	heard := make(chan *nats.Msg, len(subjects))
+	for _, subject := range subjects {
+		if _, err := to.ChanSubscribe(subject, heard); err != nil {
+			return false, err
+		}
 	}
-	if err == nil {
-		err = from.Publish(subject, nil)
+	err := to.FlushWithContext(ctx)
+	for _, subject := range subjects {
+		err = cmp.Or(err, from.Publish(subject, nil))
 	}
-	if err != nil {
+	select {
+	case <-heard:
+		return true, nil
+	case <-ctx.Done():
 		return false, err
 	}
-	_, err = sub.NextMsgWithContext(ctx)
-	return err == nil, nil
 }

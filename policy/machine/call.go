@@ -7,6 +7,7 @@ import (
 
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/audit"
+	"github.com/regent/regent/policy/node"
 )
 
 // call is a command that waits for its result. No goroutine is blocked, so nothing else waits for
@@ -137,7 +138,7 @@ func (m *Machine) commandStart(a *app, c Command) *Refusal {
 		return nil
 	case a.started && a.failed == "" && !a.isStopped() && !m.overHere(a) && m.bucket.lost == "":
 		return &Refusal{RefuseAlreadyStarted, string(a.App)}
-	case a.Spec == nil && m.cutOff():
+	case a.Spec == nil && m.cutOff() && !c.Lasting:
 		return &Refusal{RefuseGivenUp, fmt.Sprintf("%s can't read the records, and the cluster may have made %s a distributed app", m.cfg.Self, a.App)}
 	}
 	m.intend(a, c)
@@ -347,8 +348,19 @@ func (m *Machine) startSettled(c *call) (bool, *Refusal) {
 		return true, &Refusal{RefuseStopped, string(a.App)}
 	case m.isRunning(a):
 		return a.owns(m) || !m.wantsTake(a), nil
+	case m.nobodyPermitted(a) || m.awaitsReturn(a):
+		return true, nil
+	case m.awaitsDisk(a) && m.passed(c.at.Add(intentMax)):
+		a.started, m.beats.changed = a.lasting || a.standby, true
+		return true, &Refusal{RefuseFailed, noStateFile}
 	}
-	return m.nobodyPermitted(a) || m.awaitsReturn(a), nil
+	return false, nil
+}
+
+// awaitsDisk reports whether this node can't start the app because of its disk, and no other node can.
+func (m *Machine) awaitsDisk(a *app) bool {
+	candidate := func(n node.Name) bool { return m.candidate(a, n) }
+	return m.lacksDisk(a) && a.listed(m.cfg.Self) && !m.live(a.rec.Owner) && !slices.ContainsFunc(a.Spec.Nodes(), candidate)
 }
 
 // awaitsReturn reports whether the app waits without limit until its dead owner comes back.

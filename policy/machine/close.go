@@ -11,6 +11,7 @@ import (
 type closing struct {
 	code   int
 	reason string
+	hint   string
 	closed bool           // S5 was acknowledged
 	of     policy.Session // the session that S5 closes
 	began  Instant
@@ -88,5 +89,5 @@ func (m *Machine) leave() {
 	}
 	m.session = session{}
 	m.emit(h)
-	m.exit(m.closing.code, m.closing.reason, "")
+	m.exit(m.closing.code, m.closing.reason, m.closing.hint)
 }

@@ -105,7 +105,7 @@ func (m *Machine) undistributed() bool {
 }
 
 // cutOff reports whether this node may have missed a change of the specification. Such a node
-// refuses to start a local app.
+// refuses to start a local app, unless it was told at its own start: then the start waits.
 func (m *Machine) cutOff() bool {
 	return m.spec.adopted > 0 && (m.spec.newer || m.blind() || m.session.fenced && m.session.id == "")
 }
@@ -141,6 +141,10 @@ func (m *Machine) announce() string {
 	}
 	return strings.Join(names, " ")
 }
+
+// mustWithdraw reports whether this node has to end an announcement before it exits. Otherwise the
+// others would wait for a local copy that is gone.
+func (m *Machine) mustWithdraw() bool { return len(m.self.local) > 0 && m.mayWrite() }
 
 // admits reports whether this node may start its first local copy of the app.
 func (m *Machine) admits(a *app) bool {

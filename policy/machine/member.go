@@ -410,6 +410,9 @@ func (m *Machine) decideDigest() {
 	if rec != nil && rec.Applied && m.spec.adopted > 0 && slices.Equal(rec.Voters, m.spec.current.Voters) {
 		return // this node will adopt it
 	}
+	if rec != nil && !rec.Applied && m.mustWithdraw() {
+		return // decideOwnSpec ends this node when it has a session
+	}
 	for _, mb := range m.members {
 		// Ignore nodes whose digest is not the stored one: another version may compute another
 		// digest for the same specification.

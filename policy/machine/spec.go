@@ -170,8 +170,12 @@ func (m *Machine) decideOwnSpec(rec *policy.SpecRecord) {
 	}
 	if rec != nil {
 		used, unheard := m.liveNodeUses(rec)
-		if used {
-			m.exit(exitDigest, "the specification differs from that of "+string(rec.Node), digestHint)
+		switch why := "the specification differs from that of " + string(rec.Node); {
+		case used && m.mustWithdraw():
+			m.beginClose(exitDigest, why)
+			m.closing.hint = digestHint
+		case used:
+			m.exit(exitDigest, why, digestHint)
 		}
 		if used || unheard {
 			return
@@ -421,7 +425,8 @@ func (m *Machine) decideChange() {
 		return
 	}
 	ch := s.changes[0]
-	if ch.holds(s.record()) && len(s.open) == 0 {
+	connected := m.session.valid(m.now) || m.cfg.Hidden
+	if ch.holds(s.record()) && len(s.open) == 0 && connected && m.bucket.lost == "" { // an old picture proves nothing
 		s.written()
 		m.markDirty()
 		return
@@ -430,7 +435,7 @@ func (m *Machine) decideChange() {
 		m.dropChange(ch, refusal)
 		return
 	}
-	if !m.session.valid(m.now) && !m.cfg.Hidden {
+	if !connected {
 		return // a store without a quorum may apply a write much later
 	}
 	old := s.record()

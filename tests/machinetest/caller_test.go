@@ -142,3 +142,30 @@ func TestTakeoverBeforeAStartEndsWithItsCaller(t *testing.T) {
 		}
 	})
 }
+
+// n3 has missed a change, so its picture already has what the rollback asks for.
+func TestRollbackAtACutOffNodeIsGivenUp(t *testing.T) {
+	c := clusterWith(t, distributedApp(myappSpec))
+	c.bootAll()
+	c.applyAt("n1", myappSpec)
+	c.node("n3").disconnect()
+	c.applyAt("n1", specOf("myapp", "n2"))
+	c.applyAt("n3", myappSpec)
+	c.run(time.Minute)
+	c.wantInTrace("n3 reply 1: given up")
+}
+
+func TestStartWithAFullDiskIsAnswered(t *testing.T) {
+	for lasting, copies := range map[bool]int{false: 0, true: 1} {
+		c := clusterWith(t, distributedApp(myappSpec))
+		c.bootAll()
+		n1 := c.node("n1")
+		n1.diskFull = true
+		n1.call(machine.Command{Verb: machine.VerbStart, App: "myapp", Lasting: lasting})
+		c.run(time.Minute)
+		c.wantInTrace("its state file can't be written")
+		n1.diskFull = false
+		c.run(time.Minute)
+		c.wantCopies(copies)
+	}
+}

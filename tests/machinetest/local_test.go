@@ -28,7 +28,20 @@ func TestNewFilesWaitForALocalCopy(t *testing.T) {
 	t.Run("until its node is back", func(t *testing.T) {
 		c := refiledWithoutN3(t)
 		c.node("n3").reconnect()
+		c.wantInTrace("n3 exit 6")
+		c.runsOn(t, "n1")
 		c.supervise(time.Minute)
+		c.runsOn(t, "n1")
+	})
+	t.Run("until its node is back, and hears the others before it has a session", func(t *testing.T) {
+		c := refiledWithoutN3(t)
+		n3 := c.node("n3")
+		n3.cut, n3.blind, n3.readsNothing = false, true, true
+		c.run(5 * time.Second)
+		n3.blind = false
+		n3.reconnect()
+		c.wantInTrace("n3 exit 6")
+		c.node("n1").reboot()
 		c.runsOn(t, "n1")
 	})
 	t.Run("until its node is back with an empty and full disk", func(t *testing.T) {
@@ -116,4 +129,17 @@ func TestEpochsGrowOverALocalTime(t *testing.T) {
 	if got := c.cells[appKey].App.Owner.Epoch; got <= last {
 		t.Errorf("epoch %d follows epoch %d", got, last)
 	}
+}
+
+// An earlier call of -eval has taken long, and the node was cut off meanwhile.
+func TestLocalStartByEvalOutlastsACut(t *testing.T) {
+	c := clusterWith(t, distributedApp(baseSpec), localApp)
+	c.bootAll()
+	n1 := c.node("n1")
+	n1.disconnect()
+	n1.call(machine.Command{Verb: machine.VerbStart, App: "myapp", Lasting: true})
+	c.run(time.Minute)
+	c.wantCopies(0)
+	n1.reconnect()
+	c.runsOn(t, "n1")
 }

@@ -487,6 +487,15 @@ var packageTeeth = []tooth{
 	{name: "a lost record is written anew beside a node that may not see it", pkg: "tests/machinetest", by: "TestNobodyTakesTheAppOfABlindNode", edits: []edit{
 		{fileMissing, "\tcase m.livesUnheard(a):\n", "\tcase false:\n"},
 	}},
+	{name: "after a cut: the announcement stays after exit code 6", pkg: "tests/machinetest", by: "TestNewFilesWaitForALocalCopy", edits: []edit{
+		{fileLocal, `len(m.self.local) > 0 && m.mayWrite()`, "false"},
+	}},
+	{name: "after a cut: a node without a session exits before it withdraws", pkg: "tests/machinetest", by: "TestNewFilesWaitForALocalCopy", edits: []edit{
+		{fileMember, `!rec.Applied && m.mustWithdraw()`, "false"},
+	}},
+	{name: "after a cut: an old picture answers an apply", pkg: "tests/machinetest", by: "TestRollbackAtACutOffNodeIsGivenUp", edits: []edit{
+		{"policy/machine/spec.go", ` && connected && m.bucket.lost == ""`, ""},
+	}},
 	{name: "package kv: garbage in the identity makes another bucket", pkg: "kv", by: "TestADamagedIdentityIsPutBack", edits: []edit{
 		{fileKVBucket, "ID: cmp.Or(found.ID, uuid.NewString())", "ID: uuid.NewString()"},
 	}},

@@ -16,9 +16,13 @@ import (
 // you add an entry, read what nats-server does with it.
 
 // allowedRequest matches the allowed subjects among those on which servers listen.
-var allowedRequest = regexp.MustCompile(`^(\$SYS\.REQ\.USER\.INFO|\$JS\.(ACK|FC)|\$JS(\.regent)?\.API\.(INFO|DIRECT\.GET` +
+var allowedRequest = regexp.MustCompile(`^(\$SYS\.REQ\.USER\.INFO|\$JS\.FC|\$JS(\.regent)?\.API\.(INFO|DIRECT\.GET` +
 	`|STREAM\.(CREATE|UPDATE|NAMES|LIST|INFO|DELETE|PURGE|MSG\.GET|MSG\.DELETE)` +
 	`|CONSUMER\.(CREATE|DURABLE\.CREATE|NAMES|LIST|INFO|DELETE|MSG\.NEXT)))(\.|$)`)
+
+// allowedAck matches both forms of an acknowledgement. Its first number counts the deliveries. The
+// server stores that number and uses it as an index.
+var allowedAck = regexp.MustCompile(`^\$JS\.ACK(\.[^.]+\.[^.]+){1,2}\.[1-9]\d{0,8}(\.\d{1,15}){2}\.\d{1,19}\.\d{1,15}$`)
 
 // allowedFields are the fields of such requests: for streams, for consumers, and for the rest. Other
 // fields must be empty.
@@ -53,15 +57,16 @@ func (m *message) allow() error {
 	if err := checkHeaders(m.headers); err != nil {
 		return err
 	}
-	if m.reply != "" && serverSubject.MatchString(m.reply) {
-		return errTarget
-	}
 	switch {
+	case serverSubject.MatchString(m.reply):
+		return errTarget
+	case eventSubject.MatchString(m.reply): // others with the same role would take the answer for an event
+		return errors.New("a subject for replies may not be that of an event")
 	case !serverSubject.MatchString(m.subject):
 		return nil
 	case strings.HasPrefix(m.subject, "$JS.API.STREAM.SNAPSHOT."), strings.HasPrefix(m.subject, "$JS.API.STREAM.RESTORE."):
 		return errors.New("backups need another login. Run: regent cookie creds --app APP --backup --context NAME")
-	case !allowedRequest.MatchString(m.subject):
+	case !allowedRequest.MatchString(m.subject) && !allowedAck.MatchString(m.subject):
 		return fmt.Errorf("this login may not send to %.100s", m.subject)
 	case len(m.body) > requestMax:
 		return fmt.Errorf("a request to JetStream may have %d bytes at most", requestMax)
@@ -71,6 +76,8 @@ func (m *message) allow() error {
 
 // serverSubject matches the subjects on which servers listen, and those that could become one.
 var serverSubject = regexp.MustCompile(`^(\$JS|\$SYS|\$NRG|_R_\.|_GR_\.|[*>+|](\.|$))`)
+
+var eventSubject = regexp.MustCompile(`^regent\.[^.]+\.event\.`)
 
 // errTarget: a server that sends to itself would skip the client's permissions and these checks.
 var errTarget = errors.New("a subject for replies or deliveries may not be empty, or begin with $JS, $SYS, $NRG, _R_, _GR_ or a wildcard")
@@ -105,6 +112,9 @@ func (m *message) allowBody() error {
 	}
 	if err := checkField("batch", request); err != nil { // a number alone asks for that many messages
 		return err
+	}
+	if fields, _ := request.(map[string]any); strings.Contains(m.subject, "API.STREAM.PURGE.") && fields["seq"] != nil && fields["seq"] != json.Number("0") {
+		return errors.New(`this login may not purge up to a sequence; use "keep" or "filter"`) // it would work like first_seq
 	}
 	text, err := json.Marshal(request)
 	m.body = slices.Concat(word, text)

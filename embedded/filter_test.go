@@ -58,10 +58,16 @@ func TestServerReadsWhatWasChecked(t *testing.T) {
 		`+TERM a reason`:                                                           `+TERM a reason`,
 		`+NXT 5`:                                                                   `+NXT 5`,
 	} {
-		m := message{subject: "$JS.ACK.s", body: []byte(sent)}
+		m := message{subject: "$JS.ACK.s.c.1.2.3.1766000000000000000.0", body: []byte(sent)}
 		if err := m.allow(); err != nil || string(m.body) != want {
 			t.Errorf("%s became %s, %v", sent, m.body, err)
 		}
+	}
+}
+
+func TestAnswerCanNotPoseAsEvent(t *testing.T) {
+	if m := (message{subject: "a", reply: "regent.default.event.x"}); m.allow() == nil {
+		t.Error("the request is allowed")
 	}
 }
 

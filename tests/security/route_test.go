@@ -41,6 +41,7 @@ func TestAppCanNotWriteToARoute(t *testing.T) {
 			{"STREAM.CREATE.s", `{"name":"s","first_seq":18446744073709551614}`},
 			{"STREAM.CREATE.s", `{"name":"s","subjects":[` + strings.Repeat(`"a",`, 1000) + `"b"]}`},
 			{"STREAM.UPDATE.s", `{"name":"s","republish":{"src":"s.>"}}`},
+			{"STREAM.PURGE.s", `{"seq":1000000000000000}`},
 			{"STREAM.NAMES", `{"offset":-1}`},
 			{"STREAM.LEADER.STEPDOWN.s", ``},
 			{"STREAM.RESTORE.s", `{"config":{"name":"s"},"state":{}}`},
@@ -66,6 +67,19 @@ func TestAppCanNotFakeAFullDisk(t *testing.T) {
 		answer, err := a.nc.RequestMsg(&nats.Msg{Subject: "s.in", Header: nats.Header{name: {"no space left"}}}, patience)
 		if err != nil || !strings.Contains(string(answer.Data), `"description":"regent: `) {
 			t.Errorf("%s is not refused: %v, %v", name, answer, err)
+		}
+	}
+}
+
+// TestAppCanNotForgeADeliveryCount: the servers would store the count, and panic at each start.
+func TestAppCanNotForgeADeliveryCount(t *testing.T) {
+	a := attacker{t, startCluster(t).asApp(t)}
+	a.stream("s", nil)
+	a.consumer("s", object{"ack_policy": "explicit", "backoff": []time.Duration{time.Second}})
+	for _, subject := range []string{"s.c.9223372036854775808.1.1.1.0", "s.c.x.1.1.1.0", "s.c.0.1.1.1.0", "_.a.s.c.9223372036854775808.1.1.1.0"} {
+		answer, err := a.nc.Request("$JS.ACK."+subject, []byte(`-NAK {"delay":1}`), patience)
+		if err != nil || !strings.Contains(string(answer.Data), `"description":"regent: `) {
+			t.Errorf("%s is not refused: %v, %v", subject, answer, err)
 		}
 	}
 }

@@ -18,6 +18,7 @@ type call struct {
 	app      *app // nil: config, or load with a specification
 	all      bool
 	lasting  bool        // given when the node booted: it waits without limit
+	owner    bool        // this node had the app when the command was given
 	spec     *specChange // load and config: the change that it waits for
 	at       Instant     // when the command was given, or the barrier ended
 	deferred *Command    // takeover: the command, while this node reads the record before it answers
@@ -94,7 +95,10 @@ func (m *Machine) command(c Command) {
 		m.reply(c.ID, refusal)
 		return
 	}
-	m.calls = append(m.calls, &call{id: c.ID, verb: c.Verb, app: a, all: c.All, lasting: c.Lasting, at: m.now, deferred: m.deferredCommand(a, c)})
+	m.calls = append(m.calls, &call{
+		id: c.ID, verb: c.Verb, app: a, all: c.All, lasting: c.Lasting,
+		owner: a.run != nil || a.owns(m), at: m.now, deferred: m.deferredCommand(a, c),
+	})
 }
 
 func (c Command) typed() bool {
@@ -301,8 +305,20 @@ func (m *Machine) decideCalls() {
 		if done, err := m.settled(c); done {
 			m.cancel(c.id)
 			m.reply(c.id, err)
+		} else if m.missesResult(c) {
+			m.cancel(c.id)
+			m.reply(c.id, &Refusal{RefuseGivenUp, "the records could not be read in time, so the result is unknown"})
 		}
 	}
+}
+
+// missesResult reports whether a caller has waited long enough for a result that this node can't
+// see. Only a start waits without limit.
+func (m *Machine) missesResult(c *call) bool {
+	if c.app == nil || c.app.Spec == nil || c.verb == VerbStart || c.lasting || m.life != lifeUp || m.unwritten(c.app) {
+		return false
+	}
+	return m.bucket.lost != "" && m.passed(max(c.at, m.bucket.lostAt).Add(intentMax))
 }
 
 func (m *Machine) settled(c *call) (bool, *Refusal) {
@@ -419,6 +435,9 @@ func (m *Machine) takeoverSettled(c *call) (bool, *Refusal) {
 	case a.failed != "":
 		return true, &Refusal{RefuseFailed, a.failed}
 	case m.lacksDisk(a):
+		if a.intent != nil && m.takesOver(a) {
+			m.undoIntent(a)
+		}
 		a.take = takeNone
 		return true, &Refusal{RefuseFailed, noStateFile}
 	case a.isStopped():
@@ -431,8 +450,8 @@ func (m *Machine) takeoverSettled(c *call) (bool, *Refusal) {
 }
 
 // permitSettled reports whether a permit command is done. After "permit false" the app must be gone
-// from here, and run on another node if one can run it. After "permit true" everything that this
-// starts here must be done.
+// from here. If it was here, it must run on another node if one can run it. After "permit true"
+// everything that this starts here must be done.
 func (m *Machine) permitSettled(c *call) (bool, *Refusal) {
 	a := c.app
 	switch {
@@ -457,7 +476,7 @@ func (m *Machine) permitSettled(c *call) (bool, *Refusal) {
 	case a.run != nil || a.owns(m):
 		return false, nil
 	}
-	return m.isRunning(a) || m.placeAndCount(a) == "" || m.awaitsReturn(a), nil
+	return !c.owner || m.isRunning(a) || m.placeAndCount(a) == "" || m.awaitsReturn(a), nil
 }
 
 // requestStop writes that the app is to be stopped (A11). The owner does this when told to stop,

@@ -96,13 +96,18 @@ func (m *Machine) decideIntent(a *app) {
 // without an answer may still have been applied.
 func (m *Machine) giveUp(a *app, why string) {
 	i := a.intent
+	m.undoIntent(a)
+	m.emit(audit.Event{Type: audit.Command, App: a.App, Node: m.cfg.Self, Detail: fmt.Sprintf("%s given up: %s", i.verb, why)})
+	m.refuseCalls(a, i.verb, notWritten(why, a.hasOpenWrite()))
+}
+
+func (m *Machine) undoIntent(a *app) {
+	i := a.intent
 	a.intent, a.starts, a.take = nil, i.before.starts, takeNone
 	a.kind, a.failed = i.before.kind, cmp.Or(a.failed, i.before.failed)
 	a.silence.atStart = i.before.ownerDown
 	a.noTakeoverIn = cmp.Or(a.noTakeoverIn, i.before.noTakeoverIn)
 	m.beats.changed = true
-	m.emit(audit.Event{Type: audit.Command, App: a.App, Node: m.cfg.Self, Detail: fmt.Sprintf("%s given up: %s", i.verb, why)})
-	m.refuseCalls(a, i.verb, notWritten(why, a.hasOpenWrite()))
 	m.markDirty()
 }
 

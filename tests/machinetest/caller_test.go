@@ -169,3 +169,46 @@ func TestStartWithAFullDiskIsAnswered(t *testing.T) {
 		c.wantCopies(copies)
 	}
 }
+
+// a node that does not run the app only remembers the permission. Here the first start waits
+// for n1.
+func TestPermitFalseAtAStandbyIsAnsweredAtOnce(t *testing.T) {
+	c := clusterWith(t, distributedApp(myappSpec))
+	c.bootAll()
+	c.starts("n2", "n3")
+	c.node("n3").step(machine.Command{ID: 91, Verb: machine.VerbPermit, App: "myapp"})
+	c.run(time.Second)
+	c.wantInTrace("n3 reply 91: ok")
+}
+
+// The app has failed on n1. A takeover there is refused, since the disk is full. Then the disk has
+// room again.
+func TestRefusedTakeoverKeepsTheFailure(t *testing.T) {
+	c := clusterWith(t, startedAtBoot(distributedApp(myappSpec)))
+	n1 := c.node("n1")
+	n1.failStart = 1
+	c.bootAll()
+	c.runsOn(t, "n2")
+	n1.diskFull = true
+	n1.call(machine.Command{Verb: machine.VerbTakeover, App: "myapp"})
+	c.run(time.Minute)
+	c.wantInTrace("its state file can't be written")
+	n1.diskFull = false
+	c.run(time.Minute)
+	c.runsOn(t, "n2")
+}
+
+// n3 has written the command, and is cut off before it sees the result.
+func TestWrittenCommandIsAnsweredAfterACut(t *testing.T) {
+	for verb, cutAfter := range map[machine.Verb]time.Duration{machine.VerbStop: time.Second, machine.VerbTakeover: 3 * time.Second} {
+		c := clusterWith(t, startedAtBoot(distributedApp(myappSpec)))
+		c.bootAll()
+		n3 := c.node("n3")
+		c.node("n1").slowStop, n3.slowStart = 2*time.Second, 2*time.Second
+		n3.call(machine.Command{Verb: verb, App: "myapp", All: verb == machine.VerbStop})
+		c.run(cutAfter)
+		n3.disconnect()
+		c.run(20 * time.Second)
+		c.wantInTrace("so the result is unknown")
+	}
+}

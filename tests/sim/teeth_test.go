@@ -174,6 +174,7 @@ const (
 	fileAble          = "policy/machine/able.go"
 	fileClose         = "policy/machine/close.go"
 	fileLocal         = "policy/machine/local.go"
+	fileCall          = "policy/machine/call.go"
 	fileMachine       = "policy/machine/machine.go"
 	fileMember        = "policy/machine/member.go"
 	fileOwner         = "policy/machine/owner.go"
@@ -294,7 +295,7 @@ var teeth = []tooth{
 		{fileTakeover, "if m.reserveEpoch(a) {", "if true {"},
 	}},
 	{name: "a start by hand ends what the node was told at boot", by: `I5: .* has forgotten`, edits: []edit{
-		{"policy/machine/call.go", "c.Lasting || a.started && a.lasting", "c.Lasting"},
+		{fileCall, "c.Lasting || a.started && a.lasting", "c.Lasting"},
 	}},
 	{name: "a node that has just booted claims before it has heard the others", pkg: "tests/machinetest", by: "TestBootWaitsForHeartbeats", edits: []edit{
 		{fileClaim, "case m.awaitsFirstBeats(a):", "case false:"},
@@ -495,6 +496,15 @@ var packageTeeth = []tooth{
 	}},
 	{name: "after a cut: an old picture answers an apply", pkg: "tests/machinetest", by: "TestRollbackAtACutOffNodeIsGivenUp", edits: []edit{
 		{"policy/machine/spec.go", ` && connected && m.bucket.lost == ""`, ""},
+	}},
+	{name: "commands: permit false waits at a standby", pkg: "tests/machinetest", by: "TestPermitFalseAtAStandbyIsAnsweredAtOnce", edits: []edit{
+		{fileCall, `!c.owner`, "false"},
+	}},
+	{name: "commands: a refused takeover clears a failure", pkg: "tests/machinetest", by: "TestRefusedTakeoverKeepsTheFailure", edits: []edit{
+		{fileCall, `a.intent != nil && m.takesOver(a)`, "false"},
+	}},
+	{name: "commands: no answer after a cut", pkg: "tests/machinetest", by: "TestWrittenCommandIsAnsweredAfterACut", edits: []edit{
+		{fileCall, `m.missesResult(c)`, "false"},
 	}},
 	{name: "package kv: garbage in the identity makes another bucket", pkg: "kv", by: "TestADamagedIdentityIsPutBack", edits: []edit{
 		{fileKVBucket, "ID: cmp.Or(found.ID, uuid.NewString())", "ID: uuid.NewString()"},

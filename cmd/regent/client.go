@@ -12,6 +12,7 @@ import (
 
 	"github.com/google/uuid"
 
+	"github.com/regent/regent/bus"
 	"github.com/regent/regent/bus/cred"
 	"github.com/regent/regent/bus/service"
 	"github.com/regent/regent/policy/machine"
@@ -38,7 +39,8 @@ var (
 // client sends requests to the nodes of a cluster.
 type client struct {
 	*link
-	svc *service.Client
+	svc    *service.Client
+	target *target
 }
 
 // open connects for requests to nodes. It uses the login cred.Holder, so that the NATS servers tell
@@ -57,7 +59,7 @@ func (t *target) openAs(ctx context.Context, user cred.User, warn io.Writer) (*c
 	if l.authority != nil && user == cred.Holder {
 		key, l.apiPrefix = l.authority.Get().PublicKey(user), domainPrefix(cred.RoleDomain)
 	}
-	return &client{l, &service.Client{Conn: l.nc, Cluster: l.cluster, Key: key}}, nil
+	return &client{l, &service.Client{Conn: l.nc, Cluster: l.cluster, Key: key}, t}, nil
 }
 
 // record writes a command into the history, at node n, or at any node if n is empty. It is for
@@ -101,6 +103,9 @@ func (c *client) status(ctx context.Context) (*status.Document, error) {
 		}
 		if err != nil {
 			failure = err
+		}
+		if !c.nc.IsConnected() && c.target.expired() {
+			return nil, c.target.refusedError(bus.ErrRefused)
 		}
 		if code := codeOf(err); code != 0 && code != service.CodeUnavailable || !pause(ctx, againPause) {
 			return nil, failure

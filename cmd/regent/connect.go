@@ -3,7 +3,6 @@ package main
 import (
 	"cmp"
 	"context"
-	"crypto/tls"
 	"errors"
 	"fmt"
 	"io"
@@ -375,25 +374,26 @@ func (r *refusal) ending(ctx context.Context) (context.Context, context.CancelFu
 	return ctx, func() { end(nil) }
 }
 
+func (t *target) expired() bool { return !t.who.Expires.IsZero() && time.Now().After(t.who.Expires) }
+
 // refusedError returns the error for a login that the servers refuse.
 func (t *target) refusedError(err error) error {
 	e := &ExitError{Code: exitRefused, What: "connect", Err: err}
-	_, unknownCA := errors.AsType[*tls.CertificateVerificationError](err)
 	switch {
 	case errors.Is(err, nats.ErrSecureConnWanted):
 		e.Hint = "this server does not use TLS. Your login was not sent. Name a server with TLS: --server tls://HOST:4222"
 		if t.credsURL != "" {
 			e.Hint += "; the login was made for " + t.credsURL
 		}
-	case unknownCA && (t.byKey || t.who.Role == "" && cred.ForeignCertificate(err)):
+	case cred.ForeignCertificate(err) && (t.byKey || t.who.Role == ""):
 		e.Hint = "name the CA of the server's certificate with --tlsca FILE"
-	case !t.who.Expires.IsZero() && time.Now().After(t.who.Expires):
+	case t.expired():
 		e.Err = fmt.Errorf("the login of %s expired at %s: %w", t.who.Name, t.who.Expires.UTC().Format(time.RFC3339), err)
-		e.Hint = newLoginHint(t.who.Role, t.who.Name)
-	case t.byKey:
+		e.Hint = t.newLoginHint(t.who.Role)
+	case t.byKey && errors.Is(err, nats.ErrAuthorization):
 		e.Hint = fmt.Sprintf("the NATS servers don't have the key of %s. Add the line that \"regent cookie creds\" printed, then reload them. If the login was revoked, ask for a new one", t.who.Name)
 	case t.who.Role != "":
-		e.Hint = "the login was revoked or has expired, or it is of another cluster or an older cookie; " + newLoginHint(t.who.Role, t.who.Name)
+		e.Hint = "the login was revoked or has expired, or it is of another cluster or an older cookie; " + t.newLoginHint(t.who.Role)
 	case t.context != "":
 		e.Hint = "check the credentials of nats context " + t.context
 	default:

@@ -54,7 +54,7 @@ Without --role and --app, the files give full control of the cluster, like the c
 "cookie revoke" can't end them. To let somebody look, use --role viewer. With --system they are
 for the system account: servers, connections, the meta leader.
 
-The files name the servers of --server or NATS_URL, else all servers of the cluster. A login with
+The files name the servers of --server or NATS_URL, else all voters that are up. A login with
 --role can only be made while the cluster runs. Other files are written anyway if no server
 answers, with a warning. If a server refuses the cookie, the command fails.
 

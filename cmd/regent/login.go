@@ -175,21 +175,25 @@ func (t *target) checkRole() error {
 	switch {
 	case who.Cluster != "" && who.Cluster != t.cluster:
 		e.Err = fmt.Errorf("the login of %s is for another cluster: %s", who.Name, who.Cluster)
-		e.Hint = "leave out --cluster, or " + newLoginHint(who.Role, who.Name) + " --cluster " + t.cluster
+		e.Hint = "leave out --cluster, or " + t.newLoginHint(who.Role)
 	case !enough:
 		e.Err = errors.New("this command needs the cookie; no role may use it")
 		e.Hint = "run it on a machine that has the cookie, without --creds and --context"
 	case !who.Role.Includes(least):
 		e.Err = fmt.Errorf("%s has the role %s; this command needs the role %s", who.Name, who.Role, least)
-		e.Hint = newLoginHint(least, who.Name)
+		e.Hint = t.newLoginHint(least)
 	default:
 		return nil
 	}
 	return e
 }
 
-func newLoginHint(r access.Role, name string) string {
-	return fmt.Sprintf("ask somebody who has the cookie to run: regent cookie creds --role %s --name %s --dir %[2]s", r, name)
+func (t *target) newLoginHint(r access.Role) string {
+	hint := fmt.Sprintf("ask somebody who has the cookie to run: regent cookie creds --role %s --name %s --dir %[2]s", r, t.who.Name)
+	if t.cluster != defaultCluster {
+		hint += " --cluster " + t.cluster
+	}
+	return hint
 }
 
 // setServer sets the external NATS of a node and the login for it. Flags override the context.

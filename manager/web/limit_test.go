@@ -15,21 +15,19 @@ func TestIdleConnectionsAreLimited(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer s.Close()
-	var last io.Closer
-	for range connsMax {
-		if last, err = net.Dial("tcp", s.Addr()); err != nil {
+	idle := make([]net.Conn, connsMax)
+	for i := range idle {
+		if idle[i], err = net.Dial("tcp", s.Addr()); err != nil {
 			t.Fatal(err)
 		}
-		defer last.Close()
+		defer idle[i].Close()
 	}
-	answers := func(within time.Duration) bool {
-		r, err := (&http.Client{Timeout: within}).Get("http://" + s.Addr())
-		return err == nil && r.Body.Close() == nil
+	r, err := (&http.Client{Timeout: requestMax / 2}).Get("http://" + s.Addr())
+	if err != nil {
+		t.Fatal(err)
 	}
-	if answers(200 * time.Millisecond) {
-		t.Error("the server accepts more connections than its limit")
-	}
-	if _ = last.Close(); !answers(requestMax) {
-		t.Error("the server does not use a free connection")
+	_, _ = r.Body.Close(), idle[0].SetDeadline(time.Now().Add(time.Second))
+	if _, err := idle[0].Read(make([]byte, 1)); err != io.EOF {
+		t.Errorf("the oldest connection is not closed: %v", err)
 	}
 }

@@ -8,10 +8,10 @@ import (
 	"log/slog"
 	"net"
 	"net/http"
+	"slices"
 	"strings"
+	"sync"
 	"time"
-
-	"golang.org/x/net/netutil"
 )
 
 // Monitoring sends small requests and reads the answers quickly.
@@ -47,16 +47,36 @@ func Listen(addr string, m *Metrics, h Health, log *slog.Logger) (*Server, error
 	mux.HandleFunc("GET /healthz", func(rw http.ResponseWriter, _ *http.Request) { answer(rw, h.Unhealthy()) })
 	mux.HandleFunc("GET /readyz", func(rw http.ResponseWriter, _ *http.Request) { answer(rw, h.Unready()) })
 	s := &Server{listener: l, served: make(chan struct{}), http: &http.Server{
-		Handler: mux, ReadTimeout: requestMax, WriteTimeout: requestMax, MaxHeaderBytes: headersMax,
+		Handler: mux, ReadTimeout: requestMax, WriteTimeout: requestMax, IdleTimeout: time.Minute, MaxHeaderBytes: headersMax,
 	}}
-	s.http.SetKeepAlivesEnabled(false)
+	s.http.ConnState = closeOldest()
 	go func() {
 		defer close(s.served)
-		if err := s.http.Serve(netutil.LimitListener(l, connsMax)); !errors.Is(err, http.ErrServerClosed) {
+		if err := s.http.Serve(l); !errors.Is(err, http.ErrServerClosed) {
 			log.Warn("http", "err", err)
 		}
 	}()
 	return s, nil
+}
+
+// closeOldest limits the connections. The newest one always gets in, so that idle connections of a
+// stranger don't block a health check.
+func closeOldest() func(net.Conn, http.ConnState) {
+	var mu sync.Mutex
+	var open []net.Conn
+	return func(conn net.Conn, state http.ConnState) {
+		mu.Lock()
+		defer mu.Unlock()
+		switch state {
+		case http.StateNew:
+			if open = append(open, conn); len(open) > connsMax {
+				_ = open[0].Close()
+				open = open[1:]
+			}
+		case http.StateClosed:
+			open = slices.DeleteFunc(open, func(c net.Conn) bool { return c == conn })
+		}
+	}
 }
 
 // Addr returns the address on which the server listens.

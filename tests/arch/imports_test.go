@@ -41,7 +41,6 @@ var libraries = map[string][]string{
 	"github.com/spf13/...":                     {"cmd/regent"},
 	"github.com/synadia-io/orbit.go/...":       {"cmd/regent"},
 	"golang.org/x/crypto/argon2":               {"bus/cred"},
-	"golang.org/x/net/netutil":                 {"manager/web"},
 	"golang.org/x/sys/unix":                    {"manager/run/...", "cmd/regent/..."},
 	"golang.org/x/term":                        {"cmd/regent"},
 }

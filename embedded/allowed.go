@@ -8,6 +8,7 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+	"time"
 )
 
 // All accounts share one JetStream, and its rarely used parts are not safe against a hostile client.
@@ -184,10 +185,19 @@ func checkText(name, text string) error {
 		return fmt.Errorf("%q may not contain blanks or line breaks", name)
 	case len(text) > subjectMax:
 		return fmt.Errorf("%q may have %d bytes at most", name, subjectMax)
+	case (name == "pause_until" || strings.HasSuffix(name, "_time")) && !validTime(text):
+		return fmt.Errorf("%q must be a time such as 2026-01-02T15:04:05Z", name)
 	case name == "dest" && placeholder.MatchString(text):
 		return fmt.Errorf("%q may not contain placeholders such as $1", name)
 	case name == "dest" && text == "", (name == "dest" || name == "deliver_subject") && serverSubject.MatchString(text):
 		return errTarget
 	}
 	return nil
+}
+
+// validTime: Go reads some times that it can't write again. The server would store empty settings.
+func validTime(text string) bool {
+	t, readErr := time.Parse(time.RFC3339, text)
+	_, writeErr := t.MarshalText()
+	return readErr == nil && writeErr == nil
 }

@@ -42,6 +42,7 @@ func TestAppCanNotWriteToARoute(t *testing.T) {
 			{"STREAM.CREATE.s", `{"name":"s","subjects":[` + strings.Repeat(`"a",`, 1000) + `"b"]}`},
 			{"STREAM.UPDATE.s", `{"name":"s","republish":{"src":"s.>"}}`},
 			{"STREAM.PURGE.s", `{"seq":1000000000000000}`},
+			{"CONSUMER.CREATE.s", `{"stream_name":"s","config":{"opt_start_time":"2020-01-01T00:00:00+24:00"}}`},
 			{"STREAM.NAMES", `{"offset":-1}`},
 			{"STREAM.LEADER.STEPDOWN.s", ``},
 			{"STREAM.RESTORE.s", `{"config":{"name":"s"},"state":{}}`},

@@ -320,7 +320,7 @@ func commandError(n node.Name, verb string, err error) error {
 }
 
 // hintNotLoaded is the hint for an app that no configuration has (B-26).
-const hintNotLoaded = "the cluster's configuration does not have this app. To list the apps, run: regent apps"
+const hintNotLoaded = "the cluster's configuration does not have this app. A node reads its local apps only when it starts. To list the apps, run: regent apps"
 
 // pause returns false if ctx ends first.
 func pause(ctx context.Context, d time.Duration) bool {

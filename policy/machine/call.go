@@ -83,7 +83,10 @@ func (m *Machine) command(c Command) {
 	case c.Verb == VerbConfig || c.Verb == VerbLoad && c.Spec != nil:
 		m.commandSpec(c)
 		return
-	case a == nil || a.dropped:
+	case a != nil && a.dropped:
+		m.reply(c.ID, &Refusal{RefuseNotLoaded, fmt.Sprintf("%s was taken out of distributed. To run it as a local app, restart this node with the new file", c.App)})
+		return
+	case a == nil:
 		m.reply(c.ID, &Refusal{RefuseNotLoaded, fmt.Sprintf("unknown app %s", c.App)})
 		return
 	}

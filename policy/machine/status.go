@@ -114,6 +114,10 @@ func (p Picture) Status() Status {
 		if a.dropped && !m.inUse(a) {
 			continue
 		}
+		if a.dropped && a.run == nil && m.localCopy(a) != "" { // local at nodes that have started with new files
+			a = new(*a)
+			a.Spec = nil
+		}
 		st := m.appStatus(a)
 		st.Cause, st.Verdicts = m.explain(a, load)
 		s.Apps = append(s.Apps, st)

@@ -287,3 +287,18 @@ func TestCutOffNodeStartsNoLocalCopyAfterItsBarrier(t *testing.T) {
 		c.wantAtMostOneCopyFor(time.Minute)
 	})
 }
+
+// n3 has restarted with the new file, n1 has not.
+func TestStatusOfAnAppThatBecameLocal(t *testing.T) {
+	c := clusterWith(t, distributedApp(baseSpec), distributedApp(specOf("myapp", "n2", "n3")))
+	c.bootAll()
+	c.applyAt("n1", baseSpec)
+	c.apps[1] = localApp
+	c.restart("n3")
+	c.starts("n3")
+	c.run(30 * time.Second)
+	apps := c.node("n1").m.Status().Apps
+	if got := apps[len(apps)-1]; got.Name != "myapp" || !got.Local || got.State != machine.AppRunning || got.Error != "" {
+		t.Errorf("n1 says %+v", got)
+	}
+}

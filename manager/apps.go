@@ -185,8 +185,9 @@ func (p *parts) appURLs() string {
 
 // appLogins are the NATS logins of the running apps. When the cookie changes, they are renewed.
 type appLogins struct {
-	mu  sync.Mutex // also held while a login is made, so that renew misses none
-	all []granted
+	mu   sync.Mutex // also held while a login is made, so that renew misses none
+	all  []granted
+	kept int // length of all after the last removal of ended apps
 }
 
 // granted is the login of one app: in files for a command, in memory for an app in Go.
@@ -208,8 +209,14 @@ func (g *granted) current() *cred.Login {
 	return g.login
 }
 
+// addLocked removes the logins of ended apps only when the list has doubled: each check of a command
+// is a system call.
 func (l *appLogins) addLocked(g granted) {
-	l.all = append(slices.DeleteFunc(l.all, func(g granted) bool { return g.current() == nil }), g)
+	if len(l.all) >= 2*l.kept {
+		l.all = slices.DeleteFunc(l.all, func(g granted) bool { return g.current() == nil })
+		l.kept = len(l.all)
+	}
+	l.all = append(l.all, g)
 }
 
 // renew renews all logins. An app reads its files again when it reconnects.

@@ -51,3 +51,23 @@ func TestRenewedLoginIsStillReadable(t *testing.T) {
 		}
 	}
 }
+
+// A start must not check the logins of all other apps, but those of ended apps must go at some time.
+func TestEndedLoginsAreRemovedNowAndThen(t *testing.T) {
+	var l appLogins
+	dir := t.TempDir()
+	for range 100 {
+		l.addLocked(granted{login: new(cred.Login), dir: dir})
+	}
+	removals := 0
+	for range 1000 {
+		before := len(l.all)
+		l.addLocked(granted{login: new(cred.Login), dir: filepath.Join(dir, "ended")})
+		if len(l.all) <= before {
+			removals++
+		}
+	}
+	if removals > 20 || len(l.all) < 100 || len(l.all) > 200 {
+		t.Errorf("%d logins after %d removals, with 100 running apps", len(l.all), removals)
+	}
+}

@@ -446,7 +446,7 @@ var packageTeeth = []tooth{
 		{fileOwner, "\tcase a.run != nil:\n\tcase why", "\tcase a.run != nil && !a.run.stopping:\n\tcase why"},
 	}},
 	{name: "package samehost: proved by the agent's pid alone", pkg: "manager/run/samehost", by: "TestProofNeedsAgentAndGroupsGone", edits: []edit{
-		{fileProve, "\tfor _, g := range groups {\n\t\talive, err := g.Alive()", "\tfor _, g := range groups[:0] {\n\t\talive, err := g.Alive()"},
+		{fileProve, "living(slices.DeleteFunc(groups, Group.isWarden))", "living(groups[:0])"},
 	}},
 	{name: "package samehost: another PID namespace is the same host", pkg: "manager/run/samehost", by: "TestNoProof", edits: []edit{
 		{fileProve, "case rec.Host != here:", "case rec.Host.BootID != here.BootID:"},

@@ -221,7 +221,7 @@ const (
 )
 
 // killRest returns when only the dead leader of the group is left. The last check must follow a
-// kill: see samehost.Members.
+// kill: see samehost.Table.
 func (i *instance) killRest(c *child) {
 	pause := checkPauseMin
 	wait := func() { time.Sleep(pause); pause = min(2*pause, checkPauseMax) }

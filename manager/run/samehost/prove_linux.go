@@ -20,17 +20,11 @@ func Prove(rec policy.SessionRecord) (gone bool, err error) {
 	if err != nil || !gone {
 		return false, err
 	}
-	groups = slices.DeleteFunc(groups, Group.isWarden)
-	for _, g := range groups {
-		alive, err := g.Alive()
-		if err != nil {
-			return false, fmt.Errorf("%w: %w", ErrNoProof, err)
-		}
-		if alive {
-			return false, nil
-		}
+	alive, err := living(slices.DeleteFunc(groups, Group.isWarden))
+	if err != nil {
+		return false, fmt.Errorf("%w: %w", ErrNoProof, err)
 	}
-	return true, nil
+	return len(alive) == 0, nil
 }
 
 // AgentGone reports whether the agent itself is gone. Its apps may still run.
@@ -56,12 +50,13 @@ func KillLeftovers(rec policy.SessionRecord, scope KillScope) (killed int, err e
 	if scope == AppsIfNoWarden && alive {
 		return 0, nil
 	}
+	var table Table
 	var errs []error
 	for _, g := range groups {
 		if g.isWarden() && (scope != AppsAndStoppedWarden || !warden.stopped()) {
 			continue
 		}
-		n, err := g.Kill(rec.Session)
+		n, err := g.kill(&table, byEnv("REGENT_SESSION", string(rec.Session)))
 		killed += n
 		errs = append(errs, err)
 	}
@@ -130,13 +125,13 @@ func KillAppsOfDeadParent(path string, limit time.Duration) error {
 
 // killAndWait sends SIGKILL to the apps among the groups and waits until they are gone.
 func killAndWait(groups []Group, isMember func(g Group, pid int) bool, limit time.Duration) (killed int, err error) {
+	// The warden and the caller end by themselves.
+	groups = slices.DeleteFunc(groups, func(g Group) bool { return g.isWarden() || g.PGID == os.Getpid() })
+	var table Table
 	var left []Group
 	var errs []error
 	for _, g := range groups {
-		if g.isWarden() || g.PGID == os.Getpid() {
-			continue // the warden and the caller end by themselves
-		}
-		n, err := g.kill(isMember)
+		n, err := g.kill(&table, isMember)
 		killed += n
 		if err != nil {
 			errs = append(errs, err)
@@ -144,20 +139,20 @@ func killAndWait(groups []Group, isMember func(g Group, pid int) bool, limit tim
 		}
 		left = append(left, g)
 	}
-	for deadline := time.Now().Add(limit); len(left) > 0; {
-		g := left[0]
-		alive, err := g.Alive()
-		if err == nil && alive && time.Now().After(deadline) {
-			err = fmt.Errorf("process group %d of app %q is alive %v after SIGKILL", g.PGID, g.App, limit)
+	for deadline := time.Now().Add(limit); ; {
+		left, err = living(left)
+		if len(left) > 0 && time.Now().After(deadline) {
+			err = fmt.Errorf("process group %d of app %q is alive %v after SIGKILL", left[0].PGID, left[0].App, limit)
 		}
-		if err != nil || !alive {
-			errs, left = append(errs, err), left[1:]
-			continue
+		if err != nil || len(left) == 0 {
+			return killed, errors.Join(append(errs, err)...)
 		}
 		time.Sleep(time.Millisecond)
-		_, _ = g.kill(isMember) // the first kill may have missed a process that was just forked
+		table = Table{}
+		for _, g := range left {
+			_, _ = g.kill(&table, isMember) // the first kill may have missed a process that was just forked
+		}
 	}
-	return killed, errors.Join(errs...)
 }
 
 // WardenAlive reports whether the warden of a dead agent is alive.

@@ -171,7 +171,7 @@ func (l *life) end(t *testing.T) {
 	_ = l.cmd.Process.Kill()
 	_ = l.cmd.Wait()
 	_ = unix.Kill(-l.group.PGID, unix.SIGKILL)
-	eventually(t, "group gone", func() bool { alive, err := l.group.Alive(); return !alive && err == nil })
+	eventually(t, "group gone", func() bool { alive, err := l.group.alive(); return !alive && err == nil })
 }
 
 func eventually(t *testing.T, what string, ok func() bool) {
@@ -198,7 +198,7 @@ func TestProofNeedsAgentAndGroupsGone(t *testing.T) {
 	}
 	l.kill(t)
 	expectProof(t, l.SessionRecord, false)
-	if alive, err := l.group.Alive(); !alive || err != nil {
+	if alive, err := l.group.alive(); !alive || err != nil {
 		t.Fatalf("group: alive %t, %v", alive, err)
 	}
 	if n, err := KillLeftovers(l.SessionRecord, AppsAndStoppedWarden); n != 1 || err != nil {
@@ -265,13 +265,13 @@ func TestFormerLifeIsEnded(t *testing.T) {
 			t.Errorf("with a list written at %v: %v, want %v", at, err, want)
 		}
 	}
-	if alive, err := l.group.Alive(); !alive || err != nil {
+	if alive, err := l.group.alive(); !alive || err != nil {
 		t.Errorf("another node's process was ended: alive %t, %v", alive, err)
 	}
 	if n, err := KillPreviousRun(l.Groups, "n1@h", 10*time.Second); n != 1 || err != nil {
 		t.Errorf("KillPreviousRun: %d, %v", n, err)
 	}
-	if alive, err := l.group.Alive(); alive || err != nil {
+	if alive, err := l.group.alive(); alive || err != nil {
 		t.Errorf("the group is alive %t, %v", alive, err)
 	}
 	if n, err := KillPreviousRun(l.Groups, "n1@h", time.Second); n != 0 || err != nil {
@@ -290,14 +290,14 @@ func TestOrphansAreEnded(t *testing.T) {
 	if err := KillAppsOfDeadParent(l.Groups, 100*time.Millisecond); !errors.Is(err, ErrNoProof) {
 		t.Errorf("KillAppsOfDeadParent beside a living agent: %v", err)
 	}
-	if alive, err := l.group.Alive(); !alive || err != nil {
+	if alive, err := l.group.alive(); !alive || err != nil {
 		t.Errorf("an app of a living agent was ended: alive %t, %v", alive, err)
 	}
 	l.kill(t)
 	if err := KillAppsOfDeadParent(l.Groups, 10*time.Second); err != nil {
 		t.Error(err)
 	}
-	if alive, err := l.group.Alive(); alive || err != nil {
+	if alive, err := l.group.alive(); alive || err != nil {
 		t.Errorf("the group is alive %t, %v", alive, err)
 	}
 
@@ -306,7 +306,7 @@ func TestOrphansAreEnded(t *testing.T) {
 	if err := KillAppsOfDeadParent(other.Groups, time.Second); !errors.Is(err, ErrNoProof) {
 		t.Errorf("KillAppsOfDeadParent by a group of another session: %v", err)
 	}
-	if alive, err := other.group.Alive(); !alive || err != nil {
+	if alive, err := other.group.alive(); !alive || err != nil {
 		t.Errorf("a group of another session was ended: alive %t, %v", alive, err)
 	}
 }
@@ -342,13 +342,13 @@ func TestReusedGroupNumberIsNotTheRecordedGroup(t *testing.T) {
 	l := newLife(t, "exec sleep 1000")
 	old := l.group
 	old.StartTime--
-	if alive, err := old.Alive(); alive || err != nil {
+	if alive, err := old.alive(); alive || err != nil {
 		t.Errorf("alive %t, %v", alive, err)
 	}
-	if n, err := old.Kill(session); n != 0 || err != nil {
+	if n, err := old.kill(new(Table), byEnv("REGENT_SESSION", session)); n != 0 || err != nil {
 		t.Errorf("Kill: %d, %v", n, err)
 	}
-	if alive, err := l.group.Alive(); !alive || err != nil {
+	if alive, err := l.group.alive(); !alive || err != nil {
 		t.Errorf("a group of the same number was hit: alive %t, %v", alive, err)
 	}
 }
@@ -430,7 +430,7 @@ func TestZombieIsGone(t *testing.T) {
 	if err := unix.Kill(-p.PGID, 0); err != nil {
 		t.Errorf("a signal reaches a group of zombies: %v", err)
 	}
-	if alive, err := (Group{App: "a", PGID: p.PGID, StartTime: p.StartTime}).Alive(); !p.Gone() || alive || err != nil {
+	if alive, err := (Group{App: "a", PGID: p.PGID, StartTime: p.StartTime}).alive(); !p.Gone() || alive || err != nil {
 		t.Errorf("gone %t, group alive %t, %v", p.Gone(), alive, err)
 	}
 	if err := cmd.Wait(); err != nil {
@@ -449,5 +449,52 @@ func TestHostAndSelf(t *testing.T) {
 	p, err := Self()
 	if err != nil || p.PID != os.Getpid() || p.StartTime == 0 || p.Gone() {
 		t.Errorf("%+v, %v", p, err)
+	}
+}
+
+func (g Group) alive() (bool, error) {
+	left, err := living([]Group{g})
+	return len(left) > 0, err
+}
+
+// manyGroups starts groups that stay zombies after their end, as with a slow parent.
+func manyGroups(t *testing.T, n int) (groups []Group) {
+	t.Helper()
+	for range n {
+		cmd := exec.Command("sleep", "1000")
+		cmd.SysProcAttr = &syscall.SysProcAttr{Setsid: true}
+		if err := cmd.Start(); err != nil {
+			t.Fatal(err)
+		}
+		t.Cleanup(func() { _ = cmd.Process.Kill(); _ = cmd.Wait() })
+		p, err := Find(cmd.Process.Pid)
+		if err != nil {
+			t.Fatal(err)
+		}
+		groups = append(groups, Group{App: "a", PGID: p.PID, StartTime: p.StartTime})
+	}
+	return groups
+}
+
+func TestManyGroupsNeedFewSearches(t *testing.T) {
+	const n = 200
+	groups, before := manyGroups(t, n), searches.begun.Load()
+	if killed, err := killAndWait(groups, Group.bySession, 10*time.Second); killed != n || err != nil {
+		t.Errorf("killed %d, %v", killed, err)
+	}
+	if count := searches.begun.Load() - before; count >= n {
+		t.Errorf("%d searches for %d groups", count, n)
+	}
+}
+
+// A search from before the question could overlook a living process.
+func TestSharedSearchIsNewerThanTheQuestion(t *testing.T) {
+	for range 20 {
+		t.Run("", func(t *testing.T) {
+			t.Parallel()
+			if members, err := Members(manyGroups(t, 1)[0].PGID); len(members) != 1 || err != nil {
+				t.Errorf("members %v, %v", members, err)
+			}
+		})
 	}
 }

@@ -36,9 +36,3 @@ func KillPreviousRun(string, string, time.Duration) (killed int, err error) { re
 
 // KillAppsOfDeadParent ends nothing on this system.
 func KillAppsOfDeadParent(string, time.Duration) error { return noProof() }
-
-// Alive always fails on this system.
-func (g Group) Alive() (bool, error) { return true, noProof() }
-
-// Kill kills nothing on this system.
-func (g Group) Kill(policy.Session) (killed int, err error) { return 0, noProof() }

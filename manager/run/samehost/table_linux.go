@@ -9,10 +9,10 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"sync"
+	"sync/atomic"
 
 	"golang.org/x/sys/unix"
-
-	"github.com/regent/regent/policy"
 )
 
 // Self returns this process.
@@ -51,28 +51,70 @@ func find(pid int) (Process, error) {
 	return parseStat(string(content[:n]))
 }
 
-// Members returns the living processes of a group.
+// Table answers questions about many groups from one search of the process table. A search takes
+// milliseconds, so a search for each of a thousand groups would take minutes. The search begins
+// after the first question. The zero value is ready to use.
 //
-// It can overlook a child with a lower pid that is forked during the search. So an empty result
-// proves that the group is gone only if the whole group was killed before: a process with a pending
-// SIGKILL does not fork.
-func Members(pgid int) ([]Process, error) {
+// A search can overlook a child with a lower pid that is forked meanwhile. So an empty result
+// proves that a group is gone only if the whole group was killed before the first question: a
+// process with a pending SIGKILL does not fork.
+type Table struct{ found *search }
+
+// Members returns the living processes of a group. The caller must not change the slice.
+func (t *Table) Members(pgid int) ([]Process, error) {
+	if errors.Is(unix.Kill(-pgid, 0), unix.ESRCH) {
+		return nil, nil
+	}
+	if t.found == nil {
+		t.found = nextSearch()
+	}
+	return t.found.groups[pgid], t.found.err
+}
+
+// Members asks a new [Table] about one group.
+func Members(pgid int) ([]Process, error) { return new(Table).Members(pgid) }
+
+// search is the result of one search of the process table.
+type search struct {
+	groups map[int][]Process // the living processes, by group
+	err    error
+}
+
+var searches struct {
+	mu    sync.Mutex // held during a search
+	begun atomic.Uint64
+	last  *search // under mu
+}
+
+// nextSearch returns a search that began after the call. Callers that wait together share one.
+func nextSearch() *search {
+	before := searches.begun.Load()
+	searches.mu.Lock()
+	defer searches.mu.Unlock()
+	if searches.begun.CompareAndSwap(before, before+1) {
+		groups, err := livingByGroup()
+		searches.last = &search{groups, err}
+	}
+	return searches.last
+}
+
+func livingByGroup() (map[int][]Process, error) {
 	pids, err := list()
 	if err != nil {
 		return nil, fmt.Errorf("list processes: %w", err)
 	}
-	var members []Process
+	groups := map[int][]Process{}
 	for _, pid := range pids {
 		p, err := Find(pid)
 		switch {
 		case errors.Is(err, fs.ErrNotExist):
 		case err != nil:
 			return nil, err
-		case p.PGID == pgid && !p.Gone():
-			members = append(members, p)
+		case !p.Gone():
+			groups[p.PGID] = append(groups[p.PGID], p)
 		}
 	}
-	return members, nil
+	return groups, nil
 }
 
 func list() (pids []int, err error) {
@@ -90,50 +132,53 @@ func list() (pids []int, err error) {
 	return pids, err
 }
 
-// Alive reports whether any process of the group is alive. Once false, the answer stays false.
-func (g Group) Alive() (bool, error) {
-	if !g.Cgroup.Empty() {
-		return true, nil
+// living returns the groups that have a living process. A group that it leaves out stays gone.
+func living(groups []Group) (alive []Group, err error) {
+	// The first search may overlook a child that was just forked. The child keeps its pid, so the
+	// second search finds it.
+	for range 2 {
+		var table Table
+		var seemGone []Group
+		for _, g := range groups {
+			members, err := g.members(&table)
+			switch {
+			case err != nil:
+				return nil, err
+			case len(members) > 0 || !g.Cgroup.Empty():
+				alive = append(alive, g)
+			default:
+				seemGone = append(seemGone, g)
+			}
+		}
+		groups = seemGone
 	}
-	members, err := g.members()
-	if err != nil || len(members) > 0 {
-		return true, err
-	}
-	if errors.Is(unix.Kill(-g.PGID, 0), unix.ESRCH) {
-		return false, nil
-	}
-	// The group seems to have only zombies. The first search may have overlooked a child that was
-	// just forked. The child keeps its pid, so the second search finds it.
-	members, err = g.members()
-	return len(members) > 0 || err != nil, err
+	return alive, nil
 }
 
 // members returns the living processes of the recorded group. If another process has the group's
 // number now, the recorded group is gone and there are none.
-func (g Group) members() ([]Process, error) {
+func (g Group) members(table *Table) ([]Process, error) {
 	if leader, err := Find(g.PGID); err == nil && leader.StartTime != g.StartTime {
 		return nil, nil
 	} else if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return nil, err
 	}
-	return Members(g.PGID)
+	return table.Members(g.PGID)
 }
 
-// Kill sends SIGKILL to the group if it is certainly the recorded one: the leader has the recorded
-// start time, or a member has the session in its environment. If there is a cgroup, Kill also kills
-// everything in it. It returns how many processes of the group were alive.
-func (g Group) Kill(session policy.Session) (killed int, err error) {
-	return g.kill(byEnv("REGENT_SESSION", string(session)))
-}
-
-// kill is like Kill. isMember recognizes a member when the leader is gone.
-func (g Group) kill(isMember func(g Group, pid int) bool) (killed int, err error) {
+// kill sends SIGKILL to the group if it is certainly the recorded one: the leader has the recorded
+// start time, or isMember recognizes a member. If there is a cgroup, kill also kills everything in
+// it. It returns how many processes of the group were alive.
+func (g Group) kill(table *Table, isMember func(g Group, pid int) bool) (killed int, err error) {
 	g.Cgroup.Kill()
-	members, err := g.members()
+	members, err := g.members(table)
 	if err != nil || len(members) == 0 {
 		return 0, err
 	}
 	if !g.recognized(members, isMember) {
+		if !slices.ContainsFunc(members, Process.stillAlive) {
+			return 0, nil // they have ended since the search
+		}
 		return 0, fmt.Errorf("%w: process group %d has %d processes that %w as those of app %q",
 			ErrNoProof, g.PGID, len(members), ErrUnrecognized, g.App)
 	}
@@ -141,6 +186,11 @@ func (g Group) kill(isMember func(g Group, pid int) bool) (killed int, err error
 		return 0, fmt.Errorf("kill process group %d of app %q: %w", g.PGID, g.App, err)
 	}
 	return len(members), nil
+}
+
+func (p Process) stillAlive() bool {
+	now, err := Find(p.PID)
+	return !errors.Is(err, fs.ErrNotExist) && !now.Gone()
 }
 
 func (g Group) recognized(members []Process, isMember func(g Group, pid int) bool) bool {

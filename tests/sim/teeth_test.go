@@ -458,7 +458,7 @@ var packageTeeth = []tooth{
 		{fileWatch, "\t\tkillGroup(t.Group)\n", ""},
 	}},
 	{name: "package warden: certified before the groups are gone", pkg: "manager/run/warden", by: "TestAgentKilled", edits: []edit{
-		{fileWatch, "w.agent.endsWithin(0), groupGone)", "w.agent.endsWithin(0), func(samehost.Group) bool { return true })"},
+		{fileWatch, "return groupGone(g, &table)", "return groupGone(g, &table) || true"},
 		{fileWatch, "\t\tkillGroup(t.Group)\n", ""},
 	}},
 	{name: "package warden: a group is not entered", pkg: "manager/run/warden", by: "TestAgentKilled", edits: []edit{

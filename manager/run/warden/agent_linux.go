@@ -27,6 +27,7 @@ func openAgent(pid int) (*agent, error) {
 	return &agent{fd}, nil
 }
 
+func (a *agent) stop() { _ = unix.PidfdSendSignal(a.fd, unix.SIGSTOP, nil, 0) }
 func (a *agent) kill() { _ = unix.PidfdSendSignal(a.fd, unix.SIGKILL, nil, 0) }
 
 // endsWithin waits until the agent is gone, at most limit, and reports whether it is gone.

@@ -10,8 +10,9 @@
 //     acknowledged the group.
 //   - The warden knows until when the agent's apps may run. It acts when that deadline passes, or
 //     when the socket ends without a goodbye.
-//   - It sends SIGKILL first to the agent, then to every group, and waits until all are confirmed
-//     gone. It checks the agent by a pidfd and a group by its cgroup or the process table. A zombie
+//   - If there are cgroups, it stops the agent and kills all cgroups with one write.
+//   - It sends SIGKILL to the agent, then to every group, and waits until all are confirmed gone.
+//     It checks the agent by a pidfd and a group by its cgroup or the process table. A zombie
 //     counts as gone. Only then does it certify the death through a [Certifier].
 //   - It can kill without the network. It never certifies what it can't confirm.
 //   - A kernel timer kills the agent at the deadline. Another one kills the warden if it still hangs

@@ -24,18 +24,14 @@ func killGroup(g samehost.Group) {
 // can't be checked, they count as alive.
 //
 // A cgroup holds everything that the app has started, so an empty cgroup is enough. Without one,
-// groupGone searches the process table. That takes milliseconds on a host with many processes. One
-// search is enough, because a process with a pending SIGKILL does not fork.
-func groupGone(g samehost.Group) bool {
+// groupGone asks the table, which must be newer than the kill.
+func groupGone(g samehost.Group, table *samehost.Table) bool {
 	if g.Cgroup != "" {
 		return g.Cgroup.Empty()
-	}
-	if errors.Is(unix.Kill(-g.PGID, 0), unix.ESRCH) {
-		return true
 	}
 	if leader, err := samehost.Find(g.PGID); err == nil && leader.StartTime != g.StartTime {
 		return true
 	}
-	members, err := samehost.Members(g.PGID)
+	members, err := table.Members(g.PGID)
 	return err == nil && len(members) == 0
 }

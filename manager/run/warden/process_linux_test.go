@@ -21,6 +21,9 @@ import (
 // The test binary is agent and warden, too.
 const agentRole = "WARDEN_TEST_AGENT"
 
+// agentCgroup names the directory of the agent's cgroups. Empty: none.
+const agentCgroup = "WARDEN_TEST_CGROUP"
+
 func TestMain(m *testing.M) {
 	Main(func(r AgentRun, _ *slog.Logger) (Certifier, error) {
 		return fileCertifier(strings.Trim(string(r.Credentials), `"`)), nil
@@ -54,6 +57,7 @@ func actAgent(dir string) {
 	c, err := Start(Options{
 		Run:    AgentRun{Cluster: "c", Node: "n@h", Agent: "a", TTL: time.Second, Credentials: []byte(`"` + filepath.Join(dir, "certificate") + `"`)},
 		Groups: groups, Renew: 2 * time.Second, Late: 100 * time.Millisecond, Log: slog.New(slog.NewTextHandler(os.Stderr, nil)), Required: true,
+		Cgroup: os.Getenv(agentCgroup),
 	})
 	must(err)
 	app := exec.Command("sh", "-c", "sleep 1000 & wait")
@@ -176,6 +180,40 @@ func TestAgentStandsStill(t *testing.T) {
 		t.Fatal(err)
 	}
 	a.ends()
+}
+
+// One write kills all cgroups, however many there are. The warden is not told of these, so it can't
+// kill them one by one.
+func TestAllCgroupsAreKilledAtOnce(t *testing.T) {
+	name := fmt.Sprint("regent-test-", os.Getpid())
+	all, err := openCgroups(name)
+	if err != nil {
+		t.Skip("SKIPPED: ", err)
+	}
+	all.close() // the agent makes it again
+	t.Cleanup(func() { removeTree(all.dir) })
+	t.Setenv(agentCgroup, name)
+	a := startAgent(t)
+	var apps []*exec.Cmd
+	for range 3 {
+		dir, err := all.open()
+		if err != nil {
+			t.Fatal(err)
+		}
+		app := exec.CommandContext(t.Context(), "sleep", "1000")
+		app.SysProcAttr = &syscall.SysProcAttr{Setsid: true, UseCgroupFD: true, CgroupFD: int(dir.Fd())}
+		if err := errors.Join(app.Start(), dir.Close()); err != nil {
+			t.Fatal(err)
+		}
+		apps = append(apps, app)
+	}
+	a.ends() // at its deadline
+	for _, app := range apps {
+		_ = app.Process.Signal(syscall.SIGTERM) // has no effect after SIGKILL
+		if err := app.Wait(); app.ProcessState.Sys().(syscall.WaitStatus).Signal() != syscall.SIGKILL {
+			t.Errorf("an app ended with %v, want SIGKILL", err)
+		}
+	}
 }
 
 // A goodbye ends the warden, and nothing is certified.

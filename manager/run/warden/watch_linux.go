@@ -192,6 +192,7 @@ func (w *watch) cause() string {
 func (w *watch) killAndCertify() error {
 	why, begin, groups := w.cause(), time.Now(), w.proof.Groups()
 	_ = w.last.Arm(0)
+	w.killCgroups()
 	w.kill(w.proof.Begin(samehost.Boottime()))
 	if !w.proof.Met() {
 		return nil // the agent died before it sent its AgentRun
@@ -219,6 +220,16 @@ func (w *watch) killAndCertify() error {
 	return nil
 }
 
+// killCgroups sends SIGKILL to all apps in cgroups with one write. No other kill may come before it:
+// a thousand dying processes take the CPU from the warden for longer than the lease allows. The
+// agent is stopped first, so that it does not take the end of its apps for crashes.
+func (w *watch) killCgroups() {
+	if w.cgroups != "" {
+		w.agent.stop()
+		samehost.Cgroup(w.cgroups).Kill()
+	}
+}
+
 func (w *watch) kill(targets []proof.Target[samehost.Group]) {
 	for _, t := range targets {
 		if t.Agent {
@@ -241,7 +252,9 @@ func (w *watch) awaitGone() proof.Verdict {
 	w.agent.endsWithin(w.proof.Patience())
 	pause, begin, warned := checkPauseMin, time.Now(), false
 	for {
-		targets, verdict := w.proof.Look(samehost.Boottime(), w.agent.endsWithin(0), groupGone)
+		var table samehost.Table
+		gone := func(g samehost.Group) bool { return groupGone(g, &table) }
+		targets, verdict := w.proof.Look(samehost.Boottime(), w.agent.endsWithin(0), gone)
 		if verdict != proof.Wait {
 			return verdict
 		}

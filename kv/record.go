@@ -178,6 +178,8 @@ func decodeNode(c *policy.Cell, value []byte) (reason string) {
 		return fmt.Sprintf("session record of %q under the key of %q", j.Name, c.Key.Name)
 	case j.State == "":
 		return "a session without a state"
+	case time.Duration(j.TTL) > policy.TTLMax:
+		return fmt.Sprintf("no node has a lease of %v", time.Duration(j.TTL))
 	}
 	c.Node = nodeFromJSON(&j)
 	c.Node.Extra = extra

@@ -68,7 +68,7 @@ var (
 			UID:       rapid.Int().Draw(t, "uid"),
 			Groups:    rapid.String().Draw(t, "groups"),
 			Local:     rapid.String().Draw(t, "local"),
-			TTL:       time.Duration(rapid.Int64().Draw(t, "ttl")),
+			TTL:       time.Duration(rapid.Int64Max(int64(policy.TTLMax)).Draw(t, "ttl")),
 			Seq:       rapid.Uint64().Draw(t, "seq"),
 			Since:     anyTime.Draw(t, "since"),
 		}
@@ -176,6 +176,8 @@ func TestWhatIsNoRecordIsDamagedWithTheReason(t *testing.T) {
 		{session, `{"v":1,"name":"n1@h","state":"live","ttl":"3s"}`, ""},
 		{session, `{"v":1,"name":"n2@h","state":"live","ttl":"3s"}`, `session record of "n2@h" under the key of "n1@h"`},
 		{session, `{"v":1,"name":"n1@h","ttl":"3s"}`, "a session without a state"},
+		{session, `{"v":1,"name":"n1@h","state":"live","ttl":"10m"}`, ""},
+		{session, `{"v":1,"name":"n1@h","state":"live","ttl":"2000h"}`, "no node has a lease of 2000h"},
 		{session, `{"v":1,"name":"n1@h","state":"live","ttl":3}`, "not a session record"},
 		{session, `{"v":1,"name":"n1@h","state":"live","ttl":"soon"}`, "not a session record"},
 	}

@@ -17,6 +17,10 @@ type Lease struct {
 	KVOutage  time.Duration // longest outage of the store during which apps must keep running where they are
 }
 
+// TTLMax is the longest lease. After a loss of records, nodes wait for the longest lease that they
+// have ever read. So a damaged record must not be able to state any lease.
+const TTLMax = 10 * time.Minute
+
 // Defaults of the lease. Embedded servers elect a new leader in 0.3 to 0.6 s. An external NATS
 // cluster accepts no KV writes for 4 to 10 s when a stream leader dies.
 const (
@@ -70,6 +74,9 @@ func (l Lease) FailoverMax() time.Duration { return l.TTL + time.Second }
 // Validate checks that apps survive an outage of the store of up to KVOutage: Fence ≥ Renew +
 // 2·Request + KVOutage.
 func (l Lease) Validate() error {
+	if l.TTL > TTLMax {
+		return fmt.Errorf("lease %v is too long, at most %v", l.TTL, TTLMax)
+	}
 	need := l.Renew + 2*l.Request + l.KVOutage
 	if fence := l.Fence(); fence <= 0 || fence < need {
 		return fmt.Errorf("lease %v is too short: %v are left before the fence, but renewal (%v), two requests (%v each) and kv_outage (%v) need %v; raise lease or lower kv_outage",

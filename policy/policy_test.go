@@ -164,6 +164,9 @@ func TestFence(t *testing.T) {
 			t.Errorf("%v: %v left for an outage, want about %v", tt.ttl, left, tt.left)
 		}
 	}
+	if err := NewLease(TTLMax+1, EmbeddedKVOutage).Validate(); err == nil {
+		t.Error("a lease above TTLMax was accepted")
+	}
 	if err := NewLease(2*time.Second, EmbeddedKVOutage).Validate(); err == nil || !strings.Contains(err.Error(), "kv_outage") {
 		t.Errorf("2 s: %v, want a refusal that names kv_outage", err)
 	}

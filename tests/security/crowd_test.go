@@ -9,7 +9,6 @@ import (
 	"slices"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/google/uuid"
 	"github.com/nats-io/nats.go/jetstream"
@@ -30,7 +29,7 @@ func TestMadeUpNodesDoNotFillTheStatus(t *testing.T) {
 	for i := range made {
 		name := node.Name(fmt.Sprintf("ghost%d@lxw", i))
 		_, outcome, err := store.CAS(t.Context(), policy.Write{ID: uuid.NewString(), Cell: policy.Cell{Key: policy.NodeKey(name), Node: &policy.SessionRecord{
-			Node: name, Session: policy.Session(uuid.NewString()), Agent: policy.Nonce(uuid.NewString()), State: policy.SessionLive, TTL: time.Hour, Since: int64(i + 1),
+			Node: name, Session: policy.Session(uuid.NewString()), Agent: policy.Nonce(uuid.NewString()), State: policy.SessionLive, TTL: policy.TTLMax, Since: int64(i + 1),
 		}}})
 		if outcome != policy.OutcomeOK {
 			t.Fatalf("%s: %v, %v", name, outcome, err)

@@ -190,6 +190,38 @@ func TestABucketThatWasMadeAnewIsPutRight(t *testing.T) {
 	}
 }
 
+// A bucket without an identity has limits that refuse writes, at once or soon.
+func TestABucketWithoutRoomIsPutRight(t *testing.T) {
+	for name, limit := range map[string]func(*jetstream.StreamConfig){
+		"messages": func(c *jetstream.StreamConfig) { c.MaxMsgs = 5 },
+		"bytes":    func(c *jetstream.StreamConfig) { c.MaxBytes = 10 },
+		"history":  func(c *jetstream.StreamConfig) { c.DiscardNewPerSubject = true },
+	} {
+		t.Run(name, func(t *testing.T) {
+			nc := connect(t, []*server.Server{startServer(t)})
+			s, js := open(t, nc, func(o *kv.Options) { o.Recreate = true }), jetStream(t, nc)
+			stream, err := js.Stream(t.Context(), s.Stream())
+			if err != nil {
+				t.Fatal(err)
+			}
+			c := stream.CachedInfo().Config
+			limit(&c)
+			if _, err := js.UpdateStream(t.Context(), c); err != nil {
+				t.Fatal(err)
+			}
+			if err := stream.Purge(t.Context()); err != nil {
+				t.Fatal(err)
+			}
+			kvtest.Observe(t, s).Await(t, "a new bucket", func(o kvtest.Observed) bool { return o.Lost == "" && o.Identity != "" })
+			for range 20 {
+				if _, err := s.Probe(t.Context()); err != nil {
+					t.Fatal(err)
+				}
+			}
+		})
+	}
+}
+
 // A bucket in which somebody else keeps something is left alone, and the nodes say so.
 func TestAWatchSaysWhatIsWrongWithABucket(t *testing.T) {
 	nc := connect(t, []*server.Server{startServer(t)})

@@ -62,6 +62,8 @@ func (m *Machine) mayClaim(a *app) bool {
 	}
 	// Is this node the one to claim it?
 	switch {
+	case m.runsElsewhere(a):
+		return false
 	case m.mayRunLocally(a):
 		return false
 	case !m.candidate(a, m.cfg.Self):

@@ -80,6 +80,16 @@ func (m *Machine) contradicted(a *app) bool {
 	return runs > a.rec.High || !m.passed(a.since.Add(m.quarantine()))
 }
 
+// runsElsewhere reports whether another node last said that it runs the app under the record's
+// epoch, and still has that lease. Then a record that looks free may be damaged.
+func (m *Machine) runsElsewhere(a *app) bool {
+	return slices.ContainsFunc(m.members, func(mb *member) bool {
+		ab, lease := mb.apps[a.App], mb.liveCell()
+		released := a.rec.Owner.Session == "" && a.rec.From == mb.name // its next heartbeat may be late or lost
+		return ab.Run > 0 && ab.Run == a.rec.Owner.Epoch && !released && lease != nil && lease.Session == mb.beat.Session
+	})
+}
+
 // awaitsFirstBeats reports whether this node has just started, and has not heard a node that holds a
 // lease and may run the app. That node may know that the record is outdated. The wait ends after
 // one lease: by then a node that runs the app has written the record again.

@@ -31,6 +31,9 @@ func (m *Machine) learnApp(c policy.Cell) {
 		m.keepUndistributed(c)
 		return
 	}
+	if c.App != nil && max(c.App.Owner.SRev, c.App.Next.SRev) > c.Rev { // nothing could prove that this session has ended
+		c.App, c.Damaged = nil, "it names a session that is newer than the record"
+	}
 	wasNewer := a.newer
 	if !a.update(c, m.now) {
 		return

@@ -288,6 +288,55 @@ func TestCutOffNodeStartsNoLocalCopyAfterItsBarrier(t *testing.T) {
 	})
 }
 
+// rewrite changes the app's record, as somebody with the nats CLI can.
+func (c *cluster) rewrite(change func(*policy.AppRecord)) {
+	rec := *c.cells[appKey].App
+	change(&rec)
+	c.rev++
+	c.put(policy.Cell{Key: appKey, App: &rec})
+	c.settle()
+}
+
+// The record loses its owner and keeps its epoch. The owner does not see that at once.
+func TestRecordWithoutItsOwner(t *testing.T) {
+	for name, change := range map[string]func(*policy.AppRecord){
+		"no owner":        func(rec *policy.AppRecord) { rec.Owner.Node = "" },
+		"another session": func(rec *policy.AppRecord) { rec.Owner.Session = "garbage" },
+	} {
+		t.Run(name, func(t *testing.T) {
+			c := threeNodes(t, often)
+			c.spec.Timeout = 0
+			c.starts("n1", "n2", "n3")
+			c.node("n3").call(machine.Command{Verb: machine.VerbTakeover, App: "myapp"})
+			c.run(5 * time.Second)
+			c.runsOn(t, "n3")
+			c.node("n3").cut = true
+			c.rewrite(change)
+			c.run(time.Minute) // the cluster fails the test if two instances run
+			c.runsOn(t, "n1")
+		})
+	}
+}
+
+// No revision could ever prove that such a session has ended.
+func TestImpossibleSessionRevision(t *testing.T) {
+	for name, change := range map[string]func(*policy.AppRecord){
+		"owner": func(rec *policy.AppRecord) { rec.Owner.Session, rec.Owner.SRev = "garbage", 1<<60 },
+		"next":  func(rec *policy.AppRecord) { rec.Next = policy.Slot{Node: "n2@h", Session: "garbage", SRev: 1 << 60} },
+	} {
+		t.Run(name, func(t *testing.T) {
+			c := threeNodes(t, often)
+			c.starts("n1", "n2", "n3")
+			c.rewrite(change)
+			c.run(time.Second)
+			c.runsOn(t, "n1")
+			c.node("n1").kill()
+			c.run(time.Minute)
+			c.runsOn(t, "n2")
+		})
+	}
+}
+
 // n3 has restarted with the new file, n1 has not.
 func TestStatusOfAnAppThatBecameLocal(t *testing.T) {
 	c := clusterWith(t, distributedApp(baseSpec), distributedApp(specOf("myapp", "n2", "n3")))

@@ -412,6 +412,12 @@ var packageTeeth = []tooth{
 	{name: "package machine: a lost record goes on just above what is remembered", pkg: "policy/machine", by: "TestRule6Claim", edits: []edit{
 		{fileMissing, "max(a.seen, m.heardEpoch(a))+policy.EpochGap)", "max(a.seen, m.heardEpoch(a)))"},
 	}},
+	{name: "package machinetest: a record without its owner is free", pkg: "tests/machinetest", by: "TestRecordWithoutItsOwner", edits: []edit{
+		{fileClaim, "\tcase m.runsElsewhere(a):\n", "\tcase false:\n"},
+	}},
+	{name: "package machinetest: any srev is believed", pkg: "tests/machinetest", by: "TestImpossibleSessionRevision", edits: []edit{
+		{fileAppRecord, "max(c.App.Owner.SRev, c.App.Next.SRev) > c.Rev", "false"},
+	}},
 	{name: "package machine: what is remembered stands against who runs the app", pkg: "policy/machine", by: "TestRule7ImpossibleEpochs", edits: []edit{
 		{fileApp, "\t\tm.reconsider(a)\n", ""},
 	}},

@@ -126,8 +126,8 @@ func TestPoisonedRecordsStopNoApp(t *testing.T) {
 			return err == nil && e.Revision() > written && !strings.Contains(string(e.Value()), largest)
 		})
 	}
-	doc, err := c.nodes[0].Status(t.Context())
-	if err != nil || doc.Apps[0].Node == "" || doc.Apps[0].Epoch != c.app.Epoch {
-		t.Errorf("after the attacks: %+v, %v", doc, err)
-	}
+	eventually(t, "the status shows the same instance", func() bool { // the node may see the repair later than this test
+		doc, err := c.nodes[0].Status(t.Context())
+		return err == nil && doc.Apps[0].Node != "" && doc.Apps[0].Epoch == c.app.Epoch
+	})
 }

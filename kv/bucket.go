@@ -550,7 +550,7 @@ func parseIdentity(msg stored) (identityJSON, bool) {
 	var j identityJSON
 	extra, err := policy.DecodeObject(msg.Data, &j)
 	j.Extra = extra
-	return j, err == nil && removed(header(msg.Header)) == "" && j.ID != ""
+	return j, err == nil && removed(header(msg.Header)) == "" && uuid.Validate(j.ID) == nil
 }
 
 func identityOf(created time.Time, id string) policy.Identity {

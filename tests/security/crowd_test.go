@@ -116,7 +116,7 @@ func TestPoisonedRecordsStopNoApp(t *testing.T) {
 	eventually(t, "the app runs", func() bool { return strings.Contains(value("app.myapp"), `"running"`) })
 	const largest = "18446744073709551615"
 	for key, poison := range map[string]string{
-		"identity":  largest,
+		"identity":  `{"v":1,"id":"` + largest + `"}`,
 		"app.myapp": regexp.MustCompile(`"high":\d+`).ReplaceAllString(value("app.myapp"), `"high":`+largest),
 	} {
 		var written uint64

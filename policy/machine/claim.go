@@ -159,6 +159,9 @@ func (m *Machine) sendClaim(a *app) {
 		kind: kind, from: from, countsAsStart: a.countsAsStart(), spec: a.Spec.Version(),
 		pinned: a.take == takeCommand || m.mine(old.Next) && old.Next.Command || m.mine(old.Owner) && old.Pinned,
 	}
+	if m.mine(old.Next) && a.askedBy != "" {
+		c.spec = a.askedBy // a change since then must not move the app again
+	}
 	r := m.write(a, OpClaim, func(rec *policy.AppRecord) {
 		rec.Owner = m.slot()
 		rec.Owner.Epoch, rec.Owner.Nonce = c.epoch, c.nonce

@@ -56,6 +56,7 @@ func (m *Machine) learnApp(c policy.Cell) {
 	if a.failed != "" && c.App.Phase == policy.PhaseRunning && !c.App.Owner.Empty() && (a.rec == nil || a.rec.Phase != policy.PhaseRunning) {
 		m.startsElsewhere(a)
 	}
+	a.yieldToCommand(c.App)
 	a.rec, a.last, a.missing = c.App, c.App, 0
 	a.see(m, c.App.High)
 	if c.App.First != policy.FirstNone && !a.owns(m) && !m.mine(c.App.Next) && a.failed != "" {

@@ -6,6 +6,7 @@ import "github.com/regent/regent/policy"
 type takeover struct {
 	take         takeIntent
 	asked        bool           // the record has shown this node's takeover command in Next
+	askedBy      string         // version of the specification when this node last asked for the app
 	noTakeoverIn policy.Session // the node's session in which it does not take the app over by priority, since Spec was changed; empty: it may
 }
 
@@ -73,6 +74,19 @@ func (m *Machine) hasReturned(a *app) bool { return a.noTakeoverIn != m.session.
 // noteReturn notes that start or permit was called here.
 func (a *app) noteReturn() { a.take, a.noTakeoverIn = max(a.take, takeOnStart), "" }
 
+// yieldToCommand is called with each new record. If it shows a new takeover command, an earlier
+// start or permit here no longer moves the app.
+func (a *app) yieldToCommand(rec *policy.AppRecord) {
+	if a.take != takeOnStart || a.rec == nil || a.order.starts() { // a start that is not written yet is later
+		return
+	}
+	asks := rec.Next.Command && (!a.rec.Next.Command || rec.Next.Session != a.rec.Next.Session)
+	claims := rec.Pinned && !rec.Owner.Empty() && rec.Owner.Session != a.rec.Owner.Session && rec.Owner.Session != a.rec.Next.Session
+	if asks || claims {
+		a.take = takeNone
+	}
+}
+
 // relist gives the app a new specification. That alone is no reason for this node to take the app
 // over. A takeover that it wanted before goes on.
 func (m *Machine) relist(a *app, s *policy.Spec) {
@@ -94,6 +108,7 @@ func (m *Machine) ask(a *app) {
 	if !free && !command && (next.Command || !a.Spec.Better(m.cfg.Self, next.Node)) {
 		return
 	}
+	a.askedBy = a.Spec.Version()
 	m.write(a, OpAsk, func(rec *policy.AppRecord) {
 		rec.Next = m.slot()
 		rec.Next.Command = command

@@ -212,3 +212,30 @@ func TestWrittenCommandIsAnsweredAfterACut(t *testing.T) {
 		c.wantInTrace("so the result is unknown")
 	}
 }
+
+// A better node was told to start the app, but has not got it yet. A later takeover on n3 wins.
+func TestTakeoverOverrulesAnEarlierStart(t *testing.T) {
+	for name, before := range map[string]func(*cluster){
+		"the owner is awaited": func(c *cluster) {
+			c.node("n1").kill()
+			c.run(10 * time.Second)
+			c.node("n2").reboot()
+		},
+		"the owner still stops": func(c *cluster) {
+			c.node("n2").call(machine.Command{Verb: machine.VerbTakeover, App: "myapp"})
+			c.run(time.Second)
+			c.node("n2").slowStop = 30 * time.Second
+			c.node("n1").reboot()
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			c := clusterWith(t, permanentApp(policy.Infinite))
+			c.bootAll()
+			before(c)
+			c.run(10 * time.Second)
+			c.node("n3").call(machine.Command{Verb: machine.VerbTakeover, App: "myapp"})
+			c.run(time.Minute)
+			c.runsOn(t, "n3")
+		})
+	}
+}

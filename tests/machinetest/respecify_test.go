@@ -296,3 +296,17 @@ func (c *cluster) wantBackWith(want policy.Spec) {
 		c.t.Errorf("the cluster uses %s, want %s", got.Term(), want.Term())
 	}
 }
+
+// n1 has returned and waits until the app has stopped on n2. Meanwhile n3 becomes the best node.
+func TestApplyDuringATakeoverAddsNoMove(t *testing.T) {
+	c := clusterWith(t, permanentApp(0))
+	c.bootAll()
+	c.node("n2").slowStop = 30 * time.Second
+	c.node("n1").reboot()
+	c.runsOn(t, "n2")
+	c.applyAt("n1", specOf("myapp", "n3", "n1", "n2"))
+	c.run(time.Minute)
+	c.runsOn(t, "n1")
+	c.node("n3").reboot()
+	c.runsOn(t, "n3")
+}

@@ -509,6 +509,12 @@ var packageTeeth = []tooth{
 	{name: "commands: a refused takeover clears a failure", pkg: "tests/machinetest", by: "TestRefusedTakeoverKeepsTheFailure", edits: []edit{
 		{fileCall, `a.intent != nil && m.takesOver(a)`, "false"},
 	}},
+	{name: "second move: an earlier start undoes a takeover", pkg: "tests/machinetest", by: "TestTakeoverOverrulesAnEarlierStart", edits: []edit{
+		{fileTakeover, "if asks || claims {", "if asks && claims {"},
+	}},
+	{name: "second move: an apply during a takeover", pkg: "tests/machinetest", by: "TestApplyDuringATakeoverAddsNoMove", edits: []edit{
+		{fileClaim, "c.spec = a.askedBy", "_ = a.askedBy"},
+	}},
 	{name: "commands: no answer after a cut", pkg: "tests/machinetest", by: "TestWrittenCommandIsAnsweredAfterACut", edits: []edit{
 		{fileCall, `m.missesResult(c)`, "false"},
 	}},

@@ -195,7 +195,7 @@ func (d *decoder) regentKeys() []field {
 			entry: "NODE", inner: func() []field { return d.addressKeys(&Address{}) }}},
 		{"lease", func(v value) { d.positive(v, "lease", &d.config.Lease, &d.config.at.lease) }, doc{
 			value: "duration", defaultValue: code(policy.EmbeddedTTL) + "; external NATS: " + code(policy.ExternalTTL),
-			meaning: "if a whole machine is lost, the others wait at least this long, until the old copy is certainly dead. Slow disks and networks need a longer one; a node says which"}},
+			meaning: "if a whole machine is lost, the others wait at least this long, until the old copy is certainly dead. Slow disks and networks need a longer one, up to 10m; a node says which"}},
 		{"kv_outage", func(v value) { d.positive(v, "kv_outage", &d.config.KVOutage, &d.config.at.kvOutage) }, doc{
 			value: "duration", defaultValue: code(policy.EmbeddedKVOutage) + "; external NATS: " + code(policy.ExternalKVOutage),
 			meaning: "apps run on through an outage of the store that is no longer than this. If you shorten the lease, shorten this too"}},

@@ -199,5 +199,5 @@ func checkText(name, text string) error {
 func validTime(text string) bool {
 	t, readErr := time.Parse(time.RFC3339, text)
 	_, writeErr := t.MarshalText()
-	return readErr == nil && writeErr == nil
+	return readErr == nil && writeErr == nil && t.Year() > 0 && t.Year() < 9999 // also in another zone
 }

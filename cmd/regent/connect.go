@@ -386,12 +386,14 @@ func (t *target) refusedError(err error) error {
 			e.Hint += "; the login was made for " + t.credsURL
 		}
 	case cred.ForeignCertificate(err) && (t.byKey || t.who.Role == ""):
-		e.Hint = "name the CA of the server's certificate with --tlsca FILE"
+		e.Hint = "name the CA of the server's certificate with --tlsca FILE, and use a host name that the certificate has"
 	case t.expired():
 		e.Err = fmt.Errorf("the login of %s expired at %s: %w", t.who.Name, t.who.Expires.UTC().Format(time.RFC3339), err)
 		e.Hint = t.newLoginHint(t.who.Role)
 	case t.byKey && errors.Is(err, nats.ErrAuthorization):
 		e.Hint = fmt.Sprintf("the NATS servers don't have the key of %s. Add the line that \"regent cookie creds\" printed, then reload them. If the login was revoked, ask for a new one", t.who.Name)
+	case t.byKey:
+		e.Hint = "this server does not take the key of this login. Check --server"
 	case t.who.Role != "":
 		e.Hint = "the login was revoked or has expired, or it is of another cluster or an older cookie; " + t.newLoginHint(t.who.Role)
 	case t.context != "":

@@ -43,6 +43,7 @@ func TestAppCanNotWriteToARoute(t *testing.T) {
 			{"STREAM.UPDATE.s", `{"name":"s","republish":{"src":"s.>"}}`},
 			{"STREAM.PURGE.s", `{"seq":1000000000000000}`},
 			{"CONSUMER.CREATE.s", `{"stream_name":"s","config":{"opt_start_time":"2020-01-01T00:00:00+24:00"}}`},
+			{"CONSUMER.CREATE.s", `{"stream_name":"s","config":{"pause_until":"9999-12-31T23:59:59-23:00"}}`},
 			{"STREAM.NAMES", `{"offset":-1}`},
 			{"STREAM.LEADER.STEPDOWN.s", ``},
 			{"STREAM.RESTORE.s", `{"config":{"name":"s"},"state":{}}`},

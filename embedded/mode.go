@@ -107,12 +107,15 @@ func (m *marker) write(dir string) error {
 	if err != nil {
 		return err
 	}
-	path := filepath.Join(dir, markerFile)
+	return writeSynced(filepath.Join(dir, markerFile), append(data, '\n'))
+}
+
+func writeSynced(path string, data []byte) error {
 	f, err := os.OpenFile(path+".new", os.O_WRONLY|os.O_CREATE|os.O_TRUNC, 0o600)
 	if err != nil {
 		return err
 	}
-	_, err = f.Write(append(data, '\n'))
+	_, err = f.Write(data)
 	if err = errors.Join(err, f.Sync(), f.Close()); err != nil {
 		return err
 	}

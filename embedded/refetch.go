@@ -31,17 +31,22 @@ func (s *Server) Refetch(ctx context.Context, stream string, safe func() bool) e
 	if node == nil {
 		return fmt.Errorf("this server has no copy of %s", stream)
 	}
+	return s.restartWithout(ctx, node.WaitForStop, safe, func() error { return s.removeCopy(stream, group) })
+}
+
+// restartWithout stops JetStream, calls remove if that is safe, and starts JetStream again.
+func (s *Server) restartWithout(ctx context.Context, waitForRaft func(), safe func() bool, remove func() error) error {
 	ctx, cancel := context.WithTimeout(ctx, handOverMax)
 	defer cancel()
 	s.handOver(ctx)
 	if err := s.nats.ShutdownJetStream(); err != nil {
 		return fmt.Errorf("stop JetStream: %w", err)
 	}
-	node.WaitForStop() // until then it writes files
+	waitForRaft() // until then raft writes files
 	if !safe() {
 		return errors.Join(errors.New("the other voters are not complete any more"), s.startJetStream())
 	}
-	removed := s.removeCopy(stream, group)
+	removed := remove()
 	return errors.Join(s.startJetStream(), removed)
 }
 
@@ -62,6 +67,9 @@ func (s *Server) Reopen() error {
 const raftStop = 200 * time.Millisecond
 
 func (s *Server) startJetStream() error {
+	if err := s.checkLogs(); err != nil {
+		return err
+	}
 	if err := s.nats.EnableJetStream(&server.JetStreamConfig{StoreDir: s.options.DataDir, MaxStore: diskMax}); err != nil {
 		return fmt.Errorf("start JetStream: %w", err)
 	}
@@ -92,32 +100,23 @@ func (s *Server) RestartJetStream() error {
 }
 
 // removeCopy removes the stream's messages and its raft log. The log's snapshot would say that the
-// stream begins after the lost messages. removeCopy keeps the file with this voter's last vote, so
-// that it never votes twice.
+// stream begins after the lost messages.
 func (s *Server) removeCopy(stream, group string) error {
-	raft, messages := s.copyDirs(stream, group)
-	err := errors.Join(
-		os.RemoveAll(filepath.Join(raft, "msgs")),
-		os.RemoveAll(filepath.Join(raft, "snapshots")),
-		os.RemoveAll(messages),
-	)
-	if err != nil {
+	if err := errors.Join(s.removeLogs(group), os.RemoveAll(s.messagesDir(stream))); err != nil {
 		return fmt.Errorf("remove the copy of %s: %w", stream, err)
 	}
 	return nil
 }
 
-func (s *Server) copyDirs(stream, group string) (raft, messages string) {
-	id, dir := s.accounts.startAuthority.Identity(), filepath.Join(s.options.DataDir, streamsDir)
-	return filepath.Join(dir, id.System, "_js_", group), filepath.Join(dir, id.Cluster, "streams", stream, "msgs")
+func (s *Server) messagesDir(stream string) string {
+	return filepath.Join(s.options.DataDir, streamsDir, s.account(), "streams", stream, "msgs")
 }
 
 // LacksFiles reports whether this voter runs a copy of a stream, and one of its directories is gone.
 // That is also so for a moment while the stream is deleted.
 func (s *Server) LacksFiles(stream string) bool {
 	group := s.detail(stream).RaftGroup
-	raft, messages := s.copyDirs(stream, group)
-	return group != "" && slices.ContainsFunc([]string{raft, messages}, func(dir string) bool {
+	return group != "" && slices.ContainsFunc([]string{s.logDir(group), s.messagesDir(stream)}, func(dir string) bool {
 		_, err := os.Stat(dir)
 		return errors.Is(err, fs.ErrNotExist)
 	})

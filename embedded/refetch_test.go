@@ -4,6 +4,7 @@ package embedded_test
 
 import (
 	"bytes"
+	"errors"
 	"os"
 	"path/filepath"
 	"reflect"
@@ -60,6 +61,98 @@ func TestRefetch(t *testing.T) {
 		})
 		embeddedtest.Stop(t, s)
 	}
+}
+
+// A bad disk damages each kind of raft file of one voter. The voter gets a complete copy again.
+// TestDamagedSnapshots damages only the snapshots of streams: nats-server leaks a goroutine then.
+func TestDamagedRaftFiles(t *testing.T) {
+	options := allOptions(t, embeddedtest.Voters(t, 3))
+	servers := startVoters(t, options)
+	healthy, s, o := servers[0], servers[2], options[2]
+	nc := embeddedtest.Connect(t, healthy.Authority(), healthy.ClientURL())
+	bucket(t, nc, 3)
+	complete := func(when string) {
+		putSoon(t, nc, when)
+		embeddedtest.Eventually(t, "the copies are the same "+when, func() bool {
+			return s.Ready() && s.WhyIncomplete() == "" && s.StreamLeader("KV_b") != "" && reflect.DeepEqual(copyOf(t, s), copyOf(t, healthy))
+		})
+	}
+	complete("at first")
+	flip := func(b []byte) []byte {
+		if len(b) > 0 {
+			b[len(b)/2] ^= 1
+		}
+		return b
+	}
+	cut := func(b []byte) []byte { return b[:min(len(b), 3)] }
+	for _, tc := range []struct {
+		files  string
+		change func([]byte) []byte
+	}{
+		{"*/snapshots/*", cut},
+		{"_meta_/snapshots/*", flip},
+		{"*/*.*", flip}, // tav.idx, peers.idx, meta.inf and the like
+		{"*/*.*", cut},
+		{"*/msgs/*", flip},
+	} {
+		var files []string
+		embeddedtest.Eventually(t, "the voter has stopped with "+tc.files, func() bool {
+			embeddedtest.Stop(t, s) // mostly makes snapshots
+			files, _ = filepath.Glob(filepath.Join(o.DataDir, "jetstream/*/_js_", tc.files))
+			found := strings.Contains(strings.Join(files, " "), "_meta_")
+			if !found {
+				s = embeddedtest.StartWith(t, o)
+				complete("after a restart")
+			}
+			return found
+		})
+		for _, file := range files {
+			data, err := os.ReadFile(file)
+			if err := errors.Join(err, os.WriteFile(file, tc.change(data), 0o600)); err != nil {
+				t.Fatal(err)
+			}
+		}
+		s = embeddedtest.StartWith(t, o)
+		if s.HasDamagedLogs() {
+			t.Fatalf("%s: a log counts as damaged", tc.files)
+		}
+		complete("after damage to " + tc.files)
+		if tc.files == "_meta_/snapshots/*" {
+			embeddedtest.Eventually(t, "the voter knows the size of the group again", func() bool {
+				peers, _ := os.ReadFile(filepath.Join(files[0], "../../peers.idx"))
+				return bytes.HasPrefix(peers, []byte{3, 0})
+			})
+		}
+	}
+}
+
+// All voters have lost the list of streams. None may lead, because it would delete the streams.
+func TestNoLeaderWithoutMetaLog(t *testing.T) {
+	options := allOptions(t, embeddedtest.Voters(t, 3))
+	servers := startVoters(t, options)
+	for _, s := range servers {
+		s.Close()
+	}
+	var dir string
+	for _, o := range options {
+		dir = filepath.Join(o.DataDir, "jetstream", o.Authority.Identity().System, "_js_/_meta_")
+		if err := os.WriteFile(filepath.Join(dir, "snapshots/snap.99.99"), nil, 0o600); err != nil {
+			t.Fatal(err)
+		}
+	}
+	for i, o := range options {
+		servers[i] = embeddedtest.StartWith(t, o)
+	}
+	votes := map[string]bool{}
+	embeddedtest.Eventually(t, "several elections have failed", func() bool {
+		if leader := servers[2].Leader(); leader != "" {
+			t.Fatalf("%s leads", leader)
+		}
+		if vote, err := os.ReadFile(filepath.Join(dir, "tav.idx")); err == nil && len(servers[2].Missing()) == 0 {
+			votes[string(vote)] = true
+		}
+		return len(votes) > 6
+	})
 }
 
 func copyOf(t *testing.T, s *embedded.Server) map[string]uint64 {

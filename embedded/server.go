@@ -10,6 +10,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/nats-io/nats-server/v2/server"
@@ -34,6 +35,8 @@ type Server struct {
 	stopped   chan struct{} // closed when the server has stopped completely
 
 	reconfiguring sync.Mutex // held during a change of the accounts or a restart of JetStream
+
+	damagedLogs atomic.Pointer[[]string] // the raft groups that checkLogs has found
 
 	mu    sync.Mutex
 	peers []string // sorted names of the voters that this server has a route to
@@ -89,11 +92,13 @@ func startLocked(ctx context.Context, o Options) (*Server, error) {
 	}
 	chooseTiming(o.raftTiming(), o.Logger)
 	log := newBridge(o.Logger, o.Voters, o.OnRefusal)
-	ns, err := run(so, o.ClientListen, log)
-	if err != nil {
+	s := &Server{authority: authority, accounts: accounts, options: o, log: o.Logger, bridge: log, stopped: make(chan struct{})}
+	if err := s.checkLogs(); err != nil {
 		return nil, err
 	}
-	s := &Server{nats: ns, authority: authority, accounts: accounts, options: o, log: o.Logger, bridge: log, stopped: make(chan struct{})}
+	if s.nats, err = run(so, o.ClientListen, log); err != nil {
+		return nil, err
+	}
 	ctx, s.stopWatch = context.WithCancel(context.WithoutCancel(ctx))
 	if o.clustered() {
 		s.watching.Go(func() { s.watchPeers(ctx) })

@@ -111,6 +111,7 @@ const (
 	retryEvery   = time.Second      // after something was not possible
 	reviveEvery  = 5 * time.Second  // between two attempts to restart JetStream
 	refetchEvery = 10 * time.Minute // copying stops JetStream; a broken disk must not cause that all the time
+	refetchRetry = 30 * time.Second // after a repair has failed
 	answerMax    = time.Second      // for the answer of another voter about its copy
 	removedMax   = 10 * time.Second // how long a voter without files waits for the others to be complete
 	lostMax      = 3                // how many lost records a status names
@@ -129,7 +130,8 @@ type repair struct {
 	leader    string    // this copy is compared with the leader's
 	damage    string    // what is wrong with this copy; empty: nothing known
 	next      time.Time // when the next comparison or repair is due
-	refetched time.Time
+	copyTried refetchAttempt
+	logsTried refetchAttempt
 	revived   time.Time
 	swept     bool
 	removed   bool // somebody has deleted files of this copy
@@ -149,7 +151,9 @@ func (p *parts) repairCopy(ctx context.Context) (wait func()) {
 	return checkPeriodically(ctx, func() {
 		r.revive()
 		r.swept = r.swept || r.store.opened.Load() != nil && r.sweep(ctx) == nil
-		if o := p.store.opened.Load(); o != nil && !alone {
+		if r.server.HasDamagedLogs() {
+			r.refetchLogs(ctx)
+		} else if o := p.store.opened.Load(); o != nil && !alone {
 			r.checkCopy(ctx, o.kv)
 		}
 	})
@@ -201,15 +205,35 @@ func (r *repair) checkCopy(ctx context.Context, records *kv.Store) {
 	}
 	r.next = time.Now().Add(retryEvery)
 	known := r.damage != ""
-	if known {
-		if missing := r.incomplete(ctx); len(missing) > 0 {
-			r.setFault(r.damage + "; this node copies it again when these voters are up and complete: " + strings.Join(missing, ", "))
-			return
-		}
+	if known && r.mustWait(ctx) {
+		return
 	}
 	if (r.removed || r.compare(ctx, records)) && known { // compare again, because the leader may have changed
-		r.refetch(ctx, records)
+		r.refetch(ctx, &r.copyTried, func(safe func() bool) error { return r.server.Refetch(ctx, records.Stream(), safe) })
 	}
+}
+
+// refetchLogs repairs the raft logs. Without its log a copy gets no writes, and can't be compared.
+func (r *repair) refetchLogs(ctx context.Context) {
+	if time.Now().Before(r.next) {
+		return
+	}
+	r.next = time.Now().Add(retryEvery)
+	if r.damage == "" {
+		r.damaged("a raft snapshot can't be read")
+	}
+	if !r.mustWait(ctx) {
+		r.refetch(ctx, &r.logsTried, func(safe func() bool) error { return r.server.RefetchLogs(ctx, safe) })
+	}
+}
+
+// mustWait reports whether another voter is down or incomplete, and names it in the status.
+func (r *repair) mustWait(ctx context.Context) bool {
+	missing := r.incomplete(ctx)
+	if len(missing) > 0 {
+		r.setFault(r.damage + "; this node copies it again when these voters are up and complete: " + strings.Join(missing, ", "))
+	}
+	return len(missing) > 0
 }
 
 // compare compares this copy with the leader's. It returns true if this copy is damaged and the
@@ -282,21 +306,28 @@ func listKeys(records *kv.Store, subjects []string) string {
 	return text
 }
 
-func (r *repair) refetch(ctx context.Context, records *kv.Store) {
-	if !r.refetched.IsZero() && time.Since(r.refetched) < refetchEvery {
-		r.setFault(r.damage + ", soon after it was copied again: check the disk")
+// refetchAttempt is the last repair of one kind.
+type refetchAttempt struct {
+	next   time.Time // the earliest time for another attempt
+	result string    // for the status until then
+}
+
+func (r *repair) refetch(ctx context.Context, last *refetchAttempt, fetch func(safe func() bool) error) {
+	if time.Now().Before(last.next) {
+		r.setFault(r.damage + last.result)
 		return
 	}
-	r.refetched = time.Now()
 	r.node.log.Warn("this node copies the records again from the other voters", "because", r.damage)
 	safe := func() bool {
 		time.Sleep(3 * copyEvery) // until the other voters have checked their copies again
 		return len(r.incomplete(ctx)) == 0
 	}
-	if err := r.server.Refetch(ctx, records.Stream(), safe); err != nil {
+	if err := fetch(safe); err != nil {
+		*last = refetchAttempt{time.Now().Add(refetchRetry), "; the repair failed, and this node tries again: " + err.Error()}
 		r.node.log.Error("the node could not copy the records again", "err", err)
 		return
 	}
+	*last = refetchAttempt{time.Now().Add(refetchEvery), ", soon after it was copied again: check the disk"}
 	r.damage, r.removed = "", false
 	r.setFault(notCompared)
 }

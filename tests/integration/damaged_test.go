@@ -102,6 +102,57 @@ func TestDamagedCopy(t *testing.T) {
 	}
 }
 
+// The disk of node3 damages the raft snapshots of its streams. node3 repairs its logs when all
+// voters are up.
+func TestDamagedSnapshots(t *testing.T) {
+	t.Parallel()
+	m := newHost(t)
+	clients := m.configure("three.yaml", "lease: 10s\n"+threeOnes+sleeper, three...)
+	nodes := map[string]*process{}
+	boot := func(names ...string) {
+		for _, n := range names {
+			nodes[n] = m.begin("node", "--sname", n, "--config", "three.yaml", "--data", "data-"+n)
+		}
+	}
+	boot(three...)
+	m.until("a quorum", clients["node1@lxw"], func(d status.Document) bool { return d.Quorum.OK })
+	c := m.client(clients["node1@lxw"])
+	var snapshots []string
+	c.until("node3 has stopped with snapshots", func() bool {
+		c.complete(three...)
+		nodes["node3@lxw"].terminate()
+		logs, _ := filepath.Glob(m.file("data-node3@lxw/nats/jetstream/*/_js_/S-*"))
+		snapshots, _ = filepath.Glob(m.file("data-node3@lxw/nats/jetstream/*/_js_/S-*/snapshots/*"))
+		if len(snapshots) < len(logs) {
+			boot("node3@lxw")
+		}
+		return len(snapshots) >= len(logs)
+	})
+	for _, file := range snapshots {
+		if err := os.Truncate(file, 30); err != nil {
+			t.Fatal(err)
+		}
+	}
+	kept := filepath.Join(damageRecords(t, m.file("data-node3@lxw")), "kept") // damages no record
+	if err := os.WriteFile(kept, nil, 0o600); err != nil {
+		t.Fatal(err)
+	}
+	nodes["node2@lxw"].terminate()
+	boot("node3@lxw")
+	c.until("node3 waits for node2", func() bool {
+		_, awaited, _ := strings.Cut(c.behind("node3@lxw"), "a raft snapshot can't be read")
+		return strings.Contains(awaited, "node2@lxw")
+	})
+	boot("node2@lxw")
+	c.complete(three...)
+	if _, err := os.Stat(kept); err != nil {
+		t.Errorf("node3 has removed its records: %v", err)
+	}
+	if got, want := c.lead("node3@lxw")["identity"], c.lead("node1@lxw")["identity"]; len(got) == 0 || !slices.Equal(got, want) {
+		t.Errorf("node3 has %v, node1 has %v", got, want)
+	}
+}
+
 // records asks nodes and their store, with the rights of a node.
 type records struct {
 	t   *testing.T

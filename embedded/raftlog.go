@@ -1,0 +1,100 @@
+package embedded
+
+import (
+	"context"
+	"crypto/sha256"
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"io/fs"
+	"math"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"syscall"
+	"time"
+
+	"github.com/minio/highwayhash"
+)
+
+// metaGroup is the raft group that agrees on the list of streams.
+const metaGroup = "_meta_"
+
+// checkLogs finds the raft logs with a damaged snapshot. nats-server neither starts nor repairs
+// such a log. Call checkLogs before each start of JetStream.
+func (s *Server) checkLogs() error {
+	var damaged []string
+	files, _ := fs.Glob(os.DirFS(s.logDir("")), "*/snapshots/snap.*[0-9]") // the pattern is valid
+	for _, file := range files {
+		group, _, _ := strings.Cut(file, "/")
+		path := s.logDir(file)
+		if !snapshotDamaged(path, group) {
+			continue
+		}
+		s.log.Warn("a raft snapshot is damaged: this node needs the log of another voter", "file", path,
+			"hint", "start all voters; if this file is damaged on all of them, restore a backup")
+		damaged = append(damaged, group)
+	}
+	if slices.Contains(damaged, metaGroup) {
+		if err := s.resetLogs(damaged); err != nil {
+			return fmt.Errorf("a raft snapshot is damaged, and the repair needs a writable disk: %w", err)
+		}
+		damaged = nil
+	}
+	s.damagedLogs.Store(&damaged)
+	return nil
+}
+
+// snapshotDamaged verifies the checksum at the end of a snapshot.
+func snapshotDamaged(path, group string) bool {
+	data, err := os.ReadFile(path)
+	if err != nil {
+		return errors.Is(err, syscall.EIO)
+	}
+	key, end := sha256.Sum256([]byte(group)), len(data)-highwayhash.Size64
+	return end < 0 || highwayhash.Sum64(data[:end], key[:]) != binary.LittleEndian.Uint64(data[end:])
+}
+
+// resetLogs empties the damaged logs, if the meta group's is one of them. All messages stay. This
+// can't wait for the other voters: the server does not start with a damaged meta log. And with an
+// empty one it reports a stream with a damaged log as not created. If that stream is only seconds
+// old, the leader then deletes it on all voters.
+//
+// A leader with an empty meta log would make all voters delete all streams. So resetLogs first stores
+// a group size with which this voter wins no election. The leader's log brings the true size back.
+func (s *Server) resetLogs(groups []string) error {
+	peers := binary.LittleEndian.AppendUint32(nil, math.MaxUint16) // the size of the group
+	peers = binary.LittleEndian.AppendUint32(peers, 0)             // the number of names that follow
+	if err := writeSynced(filepath.Join(s.logDir(metaGroup), "peers.idx"), peers); err != nil {
+		return err
+	}
+	return s.removeLogs(groups...)
+}
+
+// HasDamagedLogs reports whether a raft group of this voter is down until RefetchLogs repairs it.
+func (s *Server) HasDamagedLogs() bool { return len(*s.damagedLogs.Load()) > 0 }
+
+// RefetchLogs is like Refetch, but removes only the damaged raft logs. All messages stay.
+func (s *Server) RefetchLogs(ctx context.Context, safe func() bool) error {
+	s.reconfiguring.Lock()
+	defer s.reconfiguring.Unlock()
+	return s.restartWithout(ctx, func() { time.Sleep(raftStop) }, safe, func() error { return s.removeLogs(*s.damagedLogs.Load()...) })
+}
+
+// removeLogs keeps the file with this voter's last vote, so that it never votes twice. It removes the
+// snapshots last, so that checkLogs finds the damage again after a crash.
+func (s *Server) removeLogs(groups ...string) error {
+	for _, group := range groups {
+		for _, dir := range []string{"msgs", "snapshots"} {
+			if err := os.RemoveAll(filepath.Join(s.logDir(group), dir)); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}
+
+func (s *Server) logDir(group string) string {
+	return filepath.Join(s.options.DataDir, streamsDir, s.accounts.startAuthority.Identity().System, "_js_", group)
+}

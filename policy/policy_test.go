@@ -270,3 +270,19 @@ func TestDigestStaysAsItIs(t *testing.T) {
 		}
 	}
 }
+
+// Nodes would repair a record for ever if they took their own write for damage.
+func TestRoundedSpecIsNoDamage(t *testing.T) {
+	own := SpecRecord{Specs: []Spec{{App: "a", Timeout: Timeout(1500 * time.Microsecond), Groups: [][]node.Name{{"n@h"}}}}}
+	specs, err := SpecsFromJSON(SpecsToJSON(own.Specs))
+	if err != nil {
+		t.Fatal(err)
+	}
+	stored := SpecRecord{Digest: Digest("c", nil, own.Specs), Specs: specs}
+	if stored.DamagedCopyOf(&own, "c") {
+		t.Error("the stored form counts as damaged")
+	}
+	if specs[0].Timeout = Infinite; !stored.DamagedCopyOf(&own, "c") {
+		t.Error("another timeout does not count as damage")
+	}
+}

@@ -71,6 +71,18 @@ func (r *SpecRecord) Same(o *SpecRecord) bool {
 	return r.Digest == o.Digest || slices.Equal(r.Voters, o.Voters) && SameSpecs(r.Specs, o.Specs)
 }
 
+// DamagedCopyOf reports whether r has the digest of o's content, but another content. A digest that
+// only fails to match r proves nothing: another version of regent may have computed it.
+func (r *SpecRecord) DamagedCopyOf(o *SpecRecord, cluster string) bool {
+	actual := Digest(cluster, r.Voters, r.Specs)
+	if r.Digest == actual || r.Digest != Digest(cluster, o.Voters, o.Specs) {
+		return false
+	}
+	var stored []Spec // the stored form rounds timeouts and fills in defaults
+	text, err := json.Marshal(o.Specs)
+	return err == nil && json.Unmarshal(text, &stored) == nil && actual != Digest(cluster, o.Voters, stored)
+}
+
 // Supersedes reports whether r is a later specification of the same cluster than o. Files that r
 // never had are those of a cluster that was set up anew.
 func (r *SpecRecord) Supersedes(o *SpecRecord) bool {

@@ -253,7 +253,9 @@ func TestRule8BucketIdentity(t *testing.T) {
 		r.pass(r.lease().TTL + r.lease().Fence() - 20*time.Millisecond)
 		r.noWrite()
 		r.pass(50 * time.Millisecond) // and needs no other snapshot for that
-		r.write(OpRegister)
+		if got := ops(r.writes); !slices.Equal(got, []Op{OpRegister, OpExpire}) {
+			t.Errorf("writes = %v, want a registration and the expiry of the owner that has no record", got)
+		}
 	})
 	t.Run("back, and then on by changes", func(t *testing.T) {
 		r, run, theirs := setBack(t)

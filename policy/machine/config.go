@@ -9,6 +9,8 @@ import (
 
 // Config holds the settings of one machine.
 type Config struct {
+	Cluster string // its name is part of the digest
+
 	Self    node.Name
 	Hidden  bool
 	Agent   policy.Nonce // names this process

@@ -241,6 +241,9 @@ func (m *Machine) learnNode(c policy.Cell) {
 		mb.unchangedSince = m.now
 		return
 	}
+	if mb.readable() && altered(mb.cell.Node, c.Node) {
+		c.Node, c.Damaged = nil, "it was changed, but not by its node"
+	}
 	old, wasNewer := mb.cell, mb.newer
 	mb.set(c, m.now)
 	if mb == m.self || mb.req != nil || wasNewer || !renewed(old.Node, c.Node) {
@@ -271,6 +274,16 @@ func renewed(old, rec *policy.SessionRecord) bool {
 	was := *old
 	was.Seq = rec.Seq
 	return was == *rec
+}
+
+// altered reports whether rec is a damaged copy of old, the value before it. A process raises Seq
+// with each write, and others only end its session.
+func altered(old, rec *policy.SessionRecord) bool {
+	if old == nil || rec == nil || rec.State != policy.SessionLive || rec.Extra != old.Extra {
+		return false
+	}
+	sameProcess := rec.Agent == old.Agent || rec.Session == old.Session
+	return sameProcess && rec.Seq <= old.Seq && !renewed(old, rec)
 }
 
 // rewritten reports whether the known revision now has another value: the store lost writes and

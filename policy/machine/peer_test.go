@@ -1,6 +1,7 @@
 package machine
 
 import (
+	"cmp"
 	"time"
 
 	"github.com/regent/regent/policy"
@@ -131,7 +132,7 @@ func (p *peer) suspected() {
 
 // slot is a right of this node's session.
 func (p *peer) slot(epoch policy.Epoch) policy.Slot {
-	return policy.Slot{Node: p.name, Session: p.session, SRev: p.rev, Nonce: policy.Nonce("claim-" + string(p.name)), Epoch: epoch}
+	return policy.Slot{Node: p.name, Session: cmp.Or(p.session, "unseen"), SRev: p.rev, Nonce: policy.Nonce("claim-" + string(p.name)), Epoch: epoch}
 }
 
 // free is a record that nobody owns.

@@ -34,6 +34,9 @@ func (m *Machine) learnApp(c policy.Cell) {
 	if c.App != nil && max(c.App.Owner.SRev, c.App.Next.SRev) > c.Rev { // nothing could prove that this session has ended
 		c.App, c.Damaged = nil, "it names a session that is newer than the record"
 	}
+	if c.App != nil && !c.App.Owner.Empty() && c.App.Owner.Session == "" {
+		c.App, c.Damaged = nil, "its owner has no session"
+	}
 	wasNewer := a.newer
 	if !a.update(c, m.now) {
 		return

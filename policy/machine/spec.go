@@ -71,6 +71,9 @@ func (s *spec) agrees(m *Machine) bool {
 
 func (m *Machine) learnSpec(c policy.Cell) {
 	s := &m.spec
+	if c.Config != nil && c.Config.DamagedCopyOf(&s.current, m.cfg.Cluster) {
+		c.Config, c.Damaged = nil, "its content does not match its digest"
+	}
 	if !s.update(c, m.now) {
 		return
 	}
@@ -210,7 +213,7 @@ func (m *Machine) writeOwnSpec() {
 // repairSpec replaces a record that is damaged or deleted. Nodes that have used it do so. Another
 // node does so only if no node is up that could.
 func (m *Machine) repairSpec() {
-	others := slices.ContainsFunc(m.members, (*member).able)
+	others := slices.ContainsFunc(m.members, func(mb *member) bool { return mb.able() && (!mb.known || mb.beat.Spec > 0) })
 	if m.session.valid(m.now) && m.life == lifeUp && (m.spec.adopted > 0 || !others) {
 		m.writeOwnSpec()
 	}

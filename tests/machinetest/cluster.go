@@ -138,7 +138,7 @@ func (n *testNode) boot() {
 	n.runs = map[machine.RunID]*testRun{}
 	n.exit, n.cut, n.up, n.frozen = nil, false, false, false
 	cfg := machine.Config{
-		Self: n.name, Agent: n.agent, Host: n.host, PID: 1, Lease: c.lease, Sync: c.sync, Digest: "d",
+		Self: n.name, Agent: n.agent, Host: n.host, PID: 1, Lease: c.lease, Sync: c.sync, Cluster: "c", Digest: "d",
 		Apps: n.apps(), Hidden: n.hidden,
 		Memory: n.memory, NewID: c.newID, Wall: func() int64 { return (time.Duration(c.now) + n.slept).Milliseconds() },
 	}

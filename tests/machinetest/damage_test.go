@@ -308,3 +308,21 @@ func TestOldFilesStartNoLocalCopyAfterALostBucket(t *testing.T) {
 		}
 	}
 }
+
+// No node has used the specification since it booted, and the first repairs are lost.
+func TestDamagedSpecificationAtAColdStart(t *testing.T) {
+	c := clusterWith(t, startedAtBoot(distributedApp(myappSpec)))
+	c.bootAll()
+	c.powerOff()
+	c.damage(policy.ConfigKey())
+	for _, n := range c.nodes {
+		n.lose = 1000
+	}
+	c.bootAll()
+	c.run(time.Minute)
+	for _, n := range c.nodes {
+		n.lose = 0
+	}
+	c.run(time.Minute)
+	c.wantCopies(1)
+}

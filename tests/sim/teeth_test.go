@@ -415,6 +415,18 @@ var packageTeeth = []tooth{
 	{name: "package machinetest: a record without its owner is free", pkg: "tests/machinetest", by: "TestRecordWithoutItsOwner", edits: []edit{
 		{fileClaim, "\tcase m.runsElsewhere(a):\n", "\tcase false:\n"},
 	}},
+	{name: "package machinetest: an altered owner needs no session", pkg: "tests/machinetest", by: "TestOneWrongValue", edits: []edit{
+		{fileAppRecord, `c.App.Owner.Session == ""`, "false"},
+	}},
+	{name: "package machinetest: an altered session record is believed", pkg: "tests/machinetest", by: "TestOneWrongValue", edits: []edit{
+		{fileMember, `altered(mb.cell.Node, c.Node)`, "false"},
+	}},
+	{name: "package machinetest: an altered specification is adopted", pkg: "tests/machinetest", by: "TestOneWrongValue", edits: []edit{
+		{"policy/machine/spec.go", `c.Config.DamagedCopyOf(&s.current, m.cfg.Cluster)`, "false"},
+	}},
+	{name: "package machinetest: all nodes leave an altered specification to the others", pkg: "tests/machinetest", by: "TestDamagedSpecificationAtAColdStart", edits: []edit{
+		{"policy/machine/spec.go", " && (!mb.known || mb.beat.Spec > 0)", ""},
+	}},
 	{name: "package machinetest: any srev is believed", pkg: "tests/machinetest", by: "TestImpossibleSessionRevision", edits: []edit{
 		{fileAppRecord, "max(c.App.Owner.SRev, c.App.Next.SRev) > c.Rev", "false"},
 	}},

@@ -6,7 +6,7 @@
 //
 // # What is modelled
 //
-// There are three models. They share the explorer in this package.
+// There are four models. They share the explorer in this package.
 //
 //   - Package lease has two nodes, a clock and one app. Requests are late or lost,
 //     agents stand still or die, and each node knows only what it read last. The model
@@ -15,6 +15,7 @@
 //     docs/protocol.md: claims, releases and takeovers, starts and stops, certificates of
 //     the warden, nodes that end and come back.
 //   - Package local has two nodes, and a local app that becomes distributed.
+//   - Package evidence has two nodes, and a record that loses its owner.
 //
 // The explorer visits each state and checks two things:
 //

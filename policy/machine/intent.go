@@ -83,6 +83,8 @@ func (m *Machine) decideIntent(a *app) {
 	case a.intent == nil || !m.unwritten(a) && m.takesOver(a):
 	case !m.unwritten(a):
 		a.intent = nil
+	case m.takesOver(a) && !m.pending(a, VerbTakeover): // the record has lost the request
+		m.giveUp(a, callerLeft)
 	case a.newer:
 		m.giveUp(a, "the record was "+policy.ByNewer)
 	case m.life != lifeUp:

@@ -1,6 +1,10 @@
 package machine
 
-import "github.com/regent/regent/policy"
+import (
+	"slices"
+
+	"github.com/regent/regent/policy"
+)
 
 // takeover says whether this node wants to take an app over from its live owner.
 type takeover struct {
@@ -37,9 +41,21 @@ func (m *Machine) decideTakeover(a *app) {
 		}
 		return
 	}
+	if a.take != takeCommand && m.awaitsBetter(a) {
+		return
+	}
 	if m.reserveEpoch(a) {
 		m.ask(a)
 	}
+}
+
+// awaitsBetter reports whether this node has just returned, and has not heard a better node that
+// holds a lease. Then it may only seem to be the best one. The wait ends after one lease.
+func (m *Machine) awaitsBetter(a *app) bool {
+	unheard := func(mb *member) bool {
+		return a.Spec.Better(mb.name, m.cfg.Self) && mb.liveCell() != nil && (!mb.present() || !mb.known)
+	}
+	return slices.ContainsFunc(m.members, unheard) && !m.passed(m.session.began.Add(m.cfg.Lease.TTL))
 }
 
 // wantsTake reports whether this node should take the app from its live owner.

@@ -239,3 +239,22 @@ func TestTakeoverOverrulesAnEarlierStart(t *testing.T) {
 		})
 	}
 }
+
+// n2 has asked for the app, and then loses its lease. It asks again only for a caller who still waits.
+func TestTakeoverIsNotRepeatedWithoutItsCaller(t *testing.T) {
+	withAndWithout(t, "a caller who leaves", func(t *testing.T, leaves bool) {
+		c := threeNodes(t, often, "n1", "n2", "n3")
+		c.node("n1").slowStop = 5 * time.Second
+		n2, want := c.node("n2"), "n2"
+		n2.call(machine.Command{Verb: machine.VerbTakeover, App: "myapp"})
+		c.run(time.Second)
+		if leaves {
+			n2.step(machine.Cancel{ID: machine.CallID(n2.calls)})
+			want = "n1"
+		}
+		n2.disconnect()
+		c.runsOn(t, "n1")
+		n2.reconnect()
+		c.runsOn(t, want)
+	})
+}

@@ -310,3 +310,25 @@ func TestApplyDuringATakeoverAddsNoMove(t *testing.T) {
 	c.node("n3").reboot()
 	c.runsOn(t, "n3")
 }
+
+// n3 is better than the owner, but n2 is the best. n3 has its new session before it hears n2.
+// It waits for n2, but not for ever.
+func TestReturnOfTheSecondBestMovesNothing(t *testing.T) {
+	for unheard, want := range map[time.Duration]bool{time.Second: false, time.Minute: true} {
+		t.Run(unheard.String(), func(t *testing.T) {
+			c := clusterWith(t, permanentApp(0))
+			c.bootAll()
+			c.applyAt("n1", specOf("myapp", "n2", "n3", "n1"))
+			n3, before := c.node("n3"), c.cells[appKey].App.Owner
+			n3.disconnect()
+			n3.cut, n3.deafTo = false, c.node("n2")
+			n3.snapshot()
+			c.run(unheard)
+			n3.deafTo = nil
+			c.run(time.Minute)
+			if moved := c.cells[appKey].App.Owner != before; moved != want {
+				t.Errorf("the app has moved: %t, want %t", moved, want)
+			}
+		})
+	}
+}

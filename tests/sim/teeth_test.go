@@ -527,6 +527,12 @@ var packageTeeth = []tooth{
 	{name: "second move: an apply during a takeover", pkg: "tests/machinetest", by: "TestApplyDuringATakeoverAddsNoMove", edits: []edit{
 		{fileClaim, "c.spec = a.askedBy", "_ = a.askedBy"},
 	}},
+	{name: "after a cut: the second best takes over", pkg: "tests/machinetest", by: "TestReturnOfTheSecondBestMovesNothing", edits: []edit{
+		{fileTakeover, "a.take != takeCommand && m.awaitsBetter(a)", "false"},
+	}},
+	{name: "after a cut: a takeover without its caller", pkg: "tests/machinetest", by: "TestTakeoverIsNotRepeatedWithoutItsCaller", edits: []edit{
+		{"policy/machine/intent.go", "m.takesOver(a) && !m.pending(a, VerbTakeover)", "false"},
+	}},
 	{name: "commands: no answer after a cut", pkg: "tests/machinetest", by: "TestWrittenCommandIsAnsweredAfterACut", edits: []edit{
 		{fileCall, `m.missesResult(c)`, "false"},
 	}},

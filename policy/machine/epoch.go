@@ -81,13 +81,23 @@ func (m *Machine) contradicted(a *app) bool {
 }
 
 // runsElsewhere reports whether another node last said that it runs the app under the record's
-// epoch, and still has that lease. Then a record that looks free may be damaged.
+// epoch, and may still have that lease. Then a record that looks free may be damaged.
 func (m *Machine) runsElsewhere(a *app) bool {
 	return slices.ContainsFunc(m.members, func(mb *member) bool {
-		ab, lease := mb.apps[a.App], mb.liveCell()
+		ab := mb.apps[a.App]
 		released := a.rec.Owner.Session == "" && a.rec.From == mb.name // its next heartbeat may be late or lost
-		return ab.Run > 0 && ab.Run == a.rec.Owner.Epoch && !released && lease != nil && lease.Session == mb.beat.Session
+		return ab.Run > 0 && ab.Run == a.rec.Owner.Epoch && !released && m.mayHoldLease(mb, a.rec.Owner)
 	})
+}
+
+// mayHoldLease reports whether a node may still have the lease of its last heartbeat. If its record
+// holds another session, the record may have been set back. Then only time ends the lease.
+func (m *Machine) mayHoldLease(mb *member, owner policy.Slot) bool {
+	if lease := mb.liveCell(); lease != nil && lease.Session == mb.beat.Session {
+		return true
+	}
+	replaced := owner.Node == mb.name && mb.cell.Node != nil && mb.cell.Node.Session != owner.Session
+	return replaced && !m.passed(mb.lastBeatAt.Add(m.quarantine()))
 }
 
 // awaitsFirstBeats reports whether this node has just started, and has not heard a node that holds a

@@ -318,6 +318,29 @@ func TestRecordWithoutItsOwner(t *testing.T) {
 	}
 }
 
+// The owner's session record is set back to a value of its earlier process. That looks like a proof
+// of death, and the owner does not see it.
+func TestSessionRecordSetBack(t *testing.T) {
+	for _, state := range []policy.SessionState{policy.SessionLive, policy.SessionDead} {
+		t.Run(string(state), func(t *testing.T) {
+			c := threeNodes(t, often)
+			c.spec.Timeout = 0
+			c.starts("n1", "n2", "n3")
+			key, owner := policy.NodeKey("n3@h"), c.node("n3")
+			owner.call(machine.Command{Verb: machine.VerbTakeover, App: "myapp"})
+			c.run(5 * time.Second)
+			c.runsOn(t, "n3")
+			old := *c.cells[key].Node
+			old.Agent, old.Session, old.State = "earlier", "earlier", state
+			owner.cut = true
+			c.rev++
+			c.put(policy.Cell{Key: key, Node: &old})
+			c.run(10 * time.Second) // the cluster fails the test if two instances run
+			c.runsOn(t, "n1")
+		})
+	}
+}
+
 // No revision could ever prove that such a session has ended.
 func TestImpossibleSessionRevision(t *testing.T) {
 	for name, change := range map[string]func(*policy.AppRecord){

@@ -10,7 +10,7 @@ import (
 // TestEvidence: a record that loses its owner starts no second copy, if the owner was heard before.
 func TestEvidence(t *testing.T) {
 	holds(t, &evidence.Model{})
-	for _, m := range []evidence.Model{{Flaw: evidence.TrustsRecord}, {Flaw: evidence.SilenceCounts}, {Unheard: true}} {
+	for _, m := range []evidence.Model{{Flaw: evidence.TrustsRecord}, {Flaw: evidence.TrustsSession}, {Flaw: evidence.SilenceCounts}, {Unheard: true}} {
 		if v := model.Explore(&m); v.Broken == "" {
 			t.Errorf("%+v: expected two copies: %v", m, v)
 		}

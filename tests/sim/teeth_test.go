@@ -427,6 +427,9 @@ var packageTeeth = []tooth{
 	{name: "package machinetest: all nodes leave an altered specification to the others", pkg: "tests/machinetest", by: "TestDamagedSpecificationAtAColdStart", edits: []edit{
 		{"policy/machine/spec.go", " && (!mb.known || mb.beat.Spec > 0)", ""},
 	}},
+	{name: "package machinetest: a session record is never set back", pkg: "tests/machinetest", by: "TestSessionRecordSetBack", edits: []edit{
+		{fileEpoch, "return replaced && ", "return false && replaced && "},
+	}},
 	{name: "package machinetest: any srev is believed", pkg: "tests/machinetest", by: "TestImpossibleSessionRevision", edits: []edit{
 		{fileAppRecord, "max(c.App.Owner.SRev, c.App.Next.SRev) > c.Rev", "false"},
 	}},

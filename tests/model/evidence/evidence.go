@@ -3,6 +3,7 @@
 //
 // Node n1 owns and runs the app. Node n2 wants it. The record may lose its owner once, and n1 may
 // see that late or never. Heartbeats are late or lost, but n2 ignores those that are out of order.
+// Instead, the session record of n1 may be set back, so that its session seems to have ended.
 // There is one epoch. The lease model shows that a session expires only after its app is gone.
 package evidence
 
@@ -14,6 +15,7 @@ type Flaw string
 // The flaws.
 const (
 	TrustsRecord   Flaw = "a record without an owner is always free"
+	TrustsSession  Flaw = "another session in the record ends the lease at once"
 	SilenceCounts  Flaw = "a heartbeat counts only until its node is suspected"
 	OutlivesLease  Flaw = "a heartbeat still counts after the lease"
 	IgnoresRelease Flaw = "a heartbeat still counts after a release"
@@ -30,6 +32,7 @@ type record uint8
 const (
 	owned record = iota
 	damaged
+	setBack // the session record of n1
 	released
 	claimed // n2 runs the app
 )
@@ -49,9 +52,10 @@ func (m *Model) First() State { return State{runs: true, sent: true, heard: !m.U
 func (m *Model) Next(s *State, steps *model.Steps[State]) {
 	if s.record == owned {
 		steps.Add(s, false, "the record loses its owner").record = damaged
+		steps.Add(s, false, "the session record of n1 is set back").record = setBack
 	}
 	if s.dead {
-		steps.Add(s, true, "the session of n1 is expired").expired = true
+		steps.Add(s, true, "the lease of n1 is over").expired = true
 	} else {
 		ownerSteps(s, steps)
 	}
@@ -79,7 +83,7 @@ func ownerSteps(s *State, steps *model.Steps[State]) {
 }
 
 func (m *Model) runsElsewhere(s *State) bool {
-	if m.Flaw == TrustsRecord || m.Flaw == SilenceCounts && s.suspected {
+	if m.Flaw == TrustsRecord || m.Flaw == SilenceCounts && s.suspected || m.Flaw == TrustsSession && s.record == setBack {
 		return false
 	}
 	return s.heard && (!s.expired || m.Flaw == OutlivesLease) && (s.record != released || m.Flaw == IgnoresRelease)

@@ -1,6 +1,7 @@
 package machine
 
 import (
+	"cmp"
 	"slices"
 
 	"github.com/regent/regent/policy"
@@ -12,6 +13,7 @@ type takeover struct {
 	asked        bool           // the record has shown this node's takeover command in Next
 	askedBy      string         // version of the specification when this node last asked for the app
 	noTakeoverIn policy.Session // the node's session in which it does not take the app over by priority, since Spec was changed; empty: it may
+	passedOver   Instant        // since when another node is the best one, although this node has returned; 0: it is not
 }
 
 // takeIntent is this node's reason to take the app over.
@@ -35,7 +37,9 @@ func (m *Machine) decideTakeover(a *app) {
 		m.markDirty()
 		return
 	}
-	if !m.wantsTake(a) {
+	wants := m.wantsTake(a)
+	m.expireReturn(a, wants)
+	if !wants {
 		if a.take == takeOnStart && m.isRunning(a) && m.candidate(a, m.cfg.Self) {
 			a.take = takeNone // the start or permit here moved nothing; from now on a later command elsewhere counts
 		}
@@ -86,6 +90,19 @@ func (a *app) respecified() bool { return a.rec.Spec != "" && a.rec.Spec != a.Sp
 // hasReturned reports whether this node has come back since the specification was changed. It has a
 // new session, or the app was started or permitted here.
 func (m *Machine) hasReturned(a *app) bool { return a.noTakeoverIn != m.session.id }
+
+// expireReturn forgets a return that has moved nothing. Otherwise the app would move much later,
+// when the best node goes down. It waits until equal nodes have shared the apps among them.
+func (m *Machine) expireReturn(a *app, wants bool) {
+	if wants || !a.respecified() || !m.hasReturned(a) || !m.candidate(a, m.cfg.Self) {
+		a.passedOver = 0
+		return
+	}
+	a.passedOver = cmp.Or(a.passedOver, m.now)
+	if m.passed(a.passedOver.Add(equalsWait)) {
+		a.noTakeoverIn, a.passedOver = m.session.id, 0
+	}
+}
 
 // noteReturn notes that start or permit was called here.
 func (a *app) noteReturn() { a.take, a.noTakeoverIn = max(a.take, takeOnStart), "" }

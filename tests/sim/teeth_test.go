@@ -530,6 +530,9 @@ var packageTeeth = []tooth{
 	{name: "second move: an apply during a takeover", pkg: "tests/machinetest", by: "TestApplyDuringATakeoverAddsNoMove", edits: []edit{
 		{fileClaim, "c.spec = a.askedBy", "_ = a.askedBy"},
 	}},
+	{name: "late move: a return counts for ever", pkg: "tests/machinetest", by: "TestReturnCountsOnce", edits: []edit{
+		{fileTakeover, "m.expireReturn(a, wants)", ""},
+	}},
 	{name: "after a cut: the second best takes over", pkg: "tests/machinetest", by: "TestReturnOfTheSecondBestMovesNothing", edits: []edit{
 		{fileTakeover, "a.take != takeCommand && m.awaitsBetter(a)", "false"},
 	}},

@@ -50,6 +50,13 @@ func (c Client) Wait(n node.Name) (leave func(answered bool)) {
 	}
 }
 
+// Stalled reports whether node n is connected, but does not answer before ctx ends. Don't send a
+// command then. It would wait in a buffer, and the node might do it after its caller has gone.
+func (c Client) Stalled(ctx context.Context, n node.Name) bool {
+	_, err := c.Conn.RequestWithContext(ctx, c.Cluster.Ping(n), []byte(signWaits+" "+c.Request))
+	return err != nil && ctx.Err() != nil
+}
+
 // waiter is the caller of a running request.
 type waiter struct {
 	waits chan struct{} // has a value after a sign
@@ -59,6 +66,9 @@ type waiter struct {
 func (s *Service) subscribeSigns() error {
 	sub, err := s.o.Conn.Subscribe(s.o.Cluster.Ping(s.o.Node), func(m *nats.Msg) {
 		word, name, _ := strings.Cut(string(m.Data), " ")
+		if word == signWaits && m.Reply != "" {
+			_ = m.Respond(nil) // see Stalled
+		}
 		found, _ := s.waiters.Load(name)
 		switch w, running := found.(*waiter); {
 		case !running:

@@ -214,6 +214,9 @@ func (c *client) persist(ctx context.Context, n node.Name, verb string, request,
 	leave := svc.Wait(n)
 	defer func() { leave(ctx.Err() == nil) }()
 	for {
+		if err := awaitNode(ctx, svc, n); err != nil {
+			return err
+		}
 		attempt, cancel := context.WithTimeout(ctx, answerMax)
 		err := svc.Call(attempt, n, verb, request, reply)
 		cancel()
@@ -240,6 +243,18 @@ func (c *client) persist(ctx context.Context, n node.Name, verb string, request,
 			return context.Cause(ctx)
 		}
 	}
+}
+
+// awaitNode waits while a node is stalled.
+func awaitNode(ctx context.Context, svc service.Client, n node.Name) error {
+	ctx, cancel := context.WithTimeoutCause(ctx, quorumMax, fmt.Errorf("%w: the node does not answer", errNoQuorum))
+	defer cancel()
+	for stalled := true; stalled && ctx.Err() == nil; {
+		attempt, done := context.WithTimeout(ctx, askMax)
+		stalled = svc.Stalled(attempt, n)
+		done()
+	}
+	return context.Cause(ctx)
 }
 
 // alreadyDone reports whether an error means success: the first request had no answer but was done,

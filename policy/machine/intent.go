@@ -99,7 +99,11 @@ func (m *Machine) decideIntent(a *app) {
 func (m *Machine) giveUp(a *app, why string) {
 	i := a.intent
 	m.undoIntent(a)
-	m.emit(audit.Event{Type: audit.Command, App: a.App, Node: m.cfg.Self, Detail: fmt.Sprintf("%s given up: %s", i.verb, why)})
+	detail := fmt.Sprintf("%s given up: %s", i.verb, why)
+	if a.hasOpenWrite() {
+		detail += "; its write was sent already and may still take effect"
+	}
+	m.emit(audit.Event{Type: audit.Command, App: a.App, Node: m.cfg.Self, Detail: detail})
 	m.refuseCalls(a, i.verb, notWritten(why, a.hasOpenWrite()))
 }
 

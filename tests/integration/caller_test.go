@@ -56,3 +56,22 @@ func TestCommandEndsWithItsProcess(t *testing.T) {
 		return a.State == machine.AppRunning && a.Epoch > 1 && *a.TimeoutMS == 2000
 	})
 }
+
+// TestNoCommandWaitsAtAStalledNode: the node would read the command after its caller has gone.
+func TestNoCommandWaitsAtAStalledNode(t *testing.T) {
+	t.Parallel()
+	m := newHost(t)
+	at := m.configure("two.yaml", "lease: 20s\nservers: [n1@lxw]\ndistributed: [{app: myapp, nodes: [n1@lxw, n2@lxw]}]\n"+sleeper, "n1@lxw", "n2@lxw")["n1@lxw"]
+	m.begin("node", "--sname", "n1@lxw", "--config", "two.yaml", "--start", "myapp")
+	n2 := m.begin("node", "--sname", "n2@lxw", "--config", "two.yaml", "--start", "myapp")
+	m.until("the app runs", at, runsOn("myapp", "n1@lxw"))
+	m.prints("permit", "myapp", "true", "--on", "n2@lxw")
+
+	signal(t, syscall.SIGSTOP, n2.cmd.Process.Pid)
+	m.run("takeover", "myapp", "--to", "n2@lxw", "--timeout", "700ms")
+	signal(t, syscall.SIGCONT, n2.cmd.Process.Pid)
+	within(t, "n2 takes commands again", func() bool { return m.run("permit", "myapp", "false", "--on", "n2@lxw").code == 0 })
+	if n2.says("permit false"); strings.Contains(n2.errOut.String(), "takeover") {
+		t.Error("n2 has got the command")
+	}
+}

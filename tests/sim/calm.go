@@ -376,8 +376,12 @@ func (w *World) triesAgain() bool {
 //
 func (w *World) relist() {
 	runs, began := w.allRuns(), w.now
+	before := w.specOf(w.Knobs.Specs[0]).Nodes()
 	w.command(pick(w.work, w.agents...), machine.Command{Verb: machine.VerbConfig, Apply: w.specification(w.switched())})
 	w.runUntil(w.now + w.Knobs.leaseMax() + 3*time.Second)
+	if len(runs) > 0 && !slices.Equal(before, w.specOf(w.Knobs.Specs[0]).Nodes()) {
+		w.Stats.Relisted++
+	}
 	for _, r := range runs {
 		if r.gone {
 			w.check.Fail("I6", "%s was stopped on %s by the lists applied at %v", r.app, r.agent.name, began)

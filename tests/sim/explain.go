@@ -60,6 +60,9 @@ func (w *World) contradicts(said *machine.AppStatus, st checkers.Standing, i int
 		if appBeat(&a.beat, said.Name).Retry {
 			continue // its last start failed: it may run an app that runs nowhere, but gets no other
 		}
+		if v.Standing == machine.StandingUnstarted && w.Knobs.lacks(v.Node, i) && appBeat(&a.beat, said.Name).Unable != machine.StandingDenied {
+			return fmt.Sprintf("%s has no command, and is %s", v.Node, v.Standing)
+		}
 		could := slices.Contains(st.Candidates, v.Node)
 		switch v.Standing {
 		case machine.StandingAbsent:
@@ -70,6 +73,7 @@ func (w *World) contradicts(said *machine.AppStatus, st checkers.Standing, i int
 			if !w.Knobs.lacks(v.Node, i) {
 				return fmt.Sprintf("%s has a command", v.Node)
 			}
+			w.Stats.NoCommand++
 		case machine.StandingDisk:
 			if w.Knobs.BadDisk != v.Node {
 				return fmt.Sprintf("%s has a good disk", v.Node)

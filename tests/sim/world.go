@@ -108,6 +108,7 @@ type Stats struct {
 	Clans, Forsaken, Leftovers, Sleeps, Rollbacks   int
 	Alarms, Judged, Unjudged, Old, Spoilt           int
 	Local, Switched, Loads, Refiled                 int
+	NoCommand, Relisted                             int
 }
 
 // Add adds the counts of another life.
@@ -130,6 +131,7 @@ func (s *Stats) all() []*int {
 		&s.Clans, &s.Forsaken, &s.Leftovers, &s.Sleeps, &s.Rollbacks,
 		&s.Alarms, &s.Judged, &s.Unjudged, &s.Old, &s.Spoilt,
 		&s.Local, &s.Switched, &s.Loads, &s.Refiled,
+		&s.NoCommand, &s.Relisted,
 	}
 }
 

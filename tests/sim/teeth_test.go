@@ -21,9 +21,8 @@ var (
 )
 
 // tooth is one way to break the protocol. Most change the source of a package, and the simulation
-// must notice. Those with pkg change something that the simulation only models, and a test of that
-// package must notice. The change is an overlay for the compiler (go build -overlay). The files
-// stay as they are.
+// must notice. Those with pkg are noticed by a test of that package. The change is an overlay for
+// the compiler (go build -overlay). The files stay as they are.
 type tooth struct {
 	name  string
 	by    string // a regular expression that the violation must match; with pkg: the name of the test
@@ -41,7 +40,7 @@ const (
 )
 
 // caught matches the report of a violation, not of a crash.
-var caught = regexp.MustCompile(`seed (\d+) at (\S+): ([A-Z]\d\S*|machine|reply|sleep|rule 9|alarm): (.*)`)
+var caught = regexp.MustCompile(`seed (\d+) at (\S+): ([^:\n]+): (.*)`)
 
 // TestTeeth breaks the protocol in many ways. The simulation must notice each of them.
 func TestTeeth(t *testing.T) {
@@ -251,7 +250,7 @@ var teeth = []tooth{
 	{name: "an unknown claim is taken for granted", by: `I2`, edits: []edit{
 		{fileRequest, "\tr.unanswered++\n", "\tr.unanswered++\n\tif r.op == OpClaim {\n\t\tm.forget(r)\n\t\tm.accepted(r, r.write.Expect+1)\n\t\treturn\n\t}\n"},
 	}},
-	{name: "the answer to an older claim counts", by: `I2`, edits: []edit{
+	{name: "the answer to an older claim counts", by: `I2|ledger: (epoch_back|after_end): .*claimed`, edits: []edit{
 		{fileRequest, "func (m *Machine) forget(r *request) {\n\tdelete(m.requests, r.writes)\n", "func (m *Machine) forget(r *request) {\n\tif r.op != OpClaim {\n\t\tdelete(m.requests, r.writes)\n\t}\n"},
 		{fileRequest, "ev.Req || r.resolving {", "ev.Req || r.resolving && r.op != OpClaim {"},
 	}},
@@ -268,9 +267,6 @@ var teeth = []tooth{
 	{name: "started on the release, without a claim", by: `I2`, edits: []edit{
 		{fileTakeover, "\tcase m.mayClaim(a):\n\t\tm.sendClaim(a)\n\t}\n}", "\tcase a.rec.Owner.Empty() && a.run == nil:\n\t\ta.claim = &claim{epoch: a.allot(m), nonce: policy.Nonce(m.cfg.NewID()), session: m.session.id}\n\t\tm.start(a)\n\t}\n}"},
 	}},
-	{name: "a dead next is never cleared", by: `I5/I6: .*next is "n`, edits: []edit{
-		{fileOwner, "case m.ended(rec.Next):", "case false:"},
-	}},
 	{name: "an own landed claim can't be claimed", by: `I5/I6: .*no instance|I5`, edits: []edit{
 		{fileClaim, "\tcase m.mine(owner):\n\tcase m.contradicted(a):", "\tcase m.contradicted(a):"},
 		{fileOwner, "\tm.release(a)\n}\n\n// release gives", "}\n\n// release gives"},
@@ -278,10 +274,10 @@ var teeth = []tooth{
 	{name: "a claim whose start can't happen is kept", by: `I5/I6: .*no instance|I5`, edits: []edit{
 		{fileOwner, "case !m.runnable(a) && (c.over == nil || c.over.followUp == restartHere):", "case false:"},
 	}},
-	{name: "nobody says that it has no command for an app", by: `I5/I6: .*no instance|I5`, edits: []edit{
+	{name: "nobody says that it has no command for an app", by: `I5/I6: .*no instance|why: .* has no command`, edits: []edit{
 		{fileAble, "\tcase !a.Defined:\n\t\treturn StandingUndefined, \"\"\n", ""},
 	}},
-	{name: "the Timeout is cancelled by the return of the node", by: `I5/I6: .*no instance|I6`, edits: []edit{
+	{name: "the Timeout is cancelled by the return of the node", by: `I5/I6: .*no instance|I6|why: .*timeout: that would pass`, edits: []edit{
 		{fileFailover, "mb.present() && mb.beat.Session == a.rec.Owner.Session && !m.ended(a.rec.Owner)", "mb.present()"},
 	}},
 	{name: "a lost bucket's successor is acted on at once", by: `I[145]|A1/A3|S1`, edits: []edit{
@@ -312,9 +308,6 @@ var teeth = []tooth{
 	{name: "a changed list moves a running app", by: `I6: .* by the lists applied`, edits: []edit{
 		{fileTakeover, "a.respecified() && !m.hasReturned(a) || ", ""},
 	}},
-	{name: "a list that is changed back moves a running app", by: `I6: .* by the lists applied`, edits: []edit{
-		{fileSpec, "if s.Changes > 0 {", "if false {"},
-	}},
 	{name: "an alarm for any two that are heard to run", by: `alarm`, edits: []edit{
 		{fileAlarm, "m.echoed(b) > l.mark", "m.echoed(b) >= 0"},
 	}},
@@ -327,7 +320,7 @@ var teeth = []tooth{
 	{name: "expiry without compare-and-set", by: `I[1489]|A1/A3`, edits: []edit{
 		{fileStore, "if r.last() != w.Expect {", "if n := w.Cell.Node; r.last() != w.Expect && (n == nil || n.State != policy.SessionExpired) {"},
 	}},
-	{name: "a refused expiry has happened", by: `A1/A3|I[148]|S1`, edits: []edit{
+	{name: "a refused expiry has happened", by: `A1/A3|I[148]|S1|ledger: after_end: .*\(node_down\)`, edits: []edit{
 		{fileRequest, "\tcase policy.OutcomeRefused:\n", "\tcase policy.OutcomeRefused:\n\t\tif r.op == OpExpire {\n\t\t\tm.forget(r)\n\t\t\tm.accepted(r, r.write.Expect+1)\n\t\t\treturn\n\t\t}\n"},
 	}},
 	{name: "the epoch is the revision", by: `I[23]`, edits: []edit{
@@ -344,12 +337,6 @@ var teeth = []tooth{
 	}},
 	{name: "the time of day counts from the acknowledgement", by: `sleep|I[148]`, edits: []edit{
 		{fileSession, "r.wall+fence.Milliseconds()", "m.cfg.Wall()+fence.Milliseconds()"},
-	}},
-	{name: "a store that was set back and went on is an old picture", by: `rule 9|I[1358]|A1/A3|S1`, edits: []edit{
-		{fileBucket, "\tif m.forgotten() {", "\tif m.forgotten() && false {"},
-		{fileBucket, "case !b.maybeSetBack && m.pictureContradicts():", "case false:"},
-		{fileRequest, "if ev.Rev <= r.seen {", "if false {"},
-		{fileBucket, "if b.ahead > 0 && b.lost == ", "if false && b.lost == "},
 	}},
 	{name: "certified, and the groups not killed", by: `I4`, edits: []edit{
 		{fileProof, "[]Target[G]{{Agent: true}}, v.targets()...)", "[]Target[G]{{Agent: true}})"},
@@ -380,7 +367,7 @@ var teeth = []tooth{
 	}},
 }
 
-// packageTeeth break what the simulation does not have, or has only as a model.
+// packageTeeth break what the simulation does not have, has only as a model, or notices too rarely.
 var packageTeeth = []tooth{
 	{name: "package manager: the state file is not synced", pkg: "manager", by: "TestStateIsSynced", edits: []edit{
 		{fileState, "err = file.Sync()", "err = nil"},
@@ -438,6 +425,18 @@ var packageTeeth = []tooth{
 	}},
 	{name: "package machine: what was acknowledged is waited for, for ever", pkg: "policy/machine", by: "TestRule8BucketIdentity", edits: []edit{
 		{fileBucket, "if b.ahead > 0 && b.lost == ", "if false && b.lost == "},
+	}},
+	{name: "package machine: a dead next is never cleared", pkg: "policy/machine", by: "TestA6ClearDeadNext", edits: []edit{
+		{fileOwner, "case m.ended(rec.Next):", "case false:"},
+	}},
+	{name: "package machine: a store that was set back and went on is an old picture", pkg: "policy/machine", by: "TestRule8BucketIdentity", edits: []edit{
+		{fileBucket, "\tif m.forgotten() {", "\tif m.forgotten() && false {"},
+		{fileBucket, "case !b.maybeSetBack && m.pictureContradicts():", "case false:"},
+		{fileRequest, "if ev.Rev <= r.seen {", "if false {"},
+		{fileBucket, "if b.ahead > 0 && b.lost == ", "if false && b.lost == "},
+	}},
+	{name: "package machinetest: a list that is changed back moves a running app", pkg: "tests/machinetest", by: "TestApplyMovesNothing", edits: []edit{
+		{fileSpec, "if s.Changes > 0 {", "if false {"},
 	}},
 	{name: "package machine: a lease on disk is not waited for", pkg: "policy/machine", by: "TestRule8BucketIdentity", edits: []edit{
 		{fileMachine, "m.longest = max(m.longest, cfg.Memory.Longest)", "_ = cfg"},

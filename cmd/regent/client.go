@@ -91,11 +91,11 @@ func (c *client) status(ctx context.Context) (*status.Document, error) {
 		Code: exitNoCluster, Err: fmt.Errorf("no cluster: no node of cluster %q answers", c.cluster),
 		Hint: "NATS answers, but no node does. Check that nodes run, and that --cluster is right",
 	}
-	for names := c.near(); ; names = append(c.near(), c.others(ctx)...) {
+	for names, wait := c.near(), nearMax; ; names, wait = append(c.near(), c.others(ctx)...), reachMax {
 		if len(names) == 0 {
 			names = c.others(ctx)
 		}
-		attempt, done := context.WithTimeout(ctx, nearMax) // the near nodes may be cut off from the others
+		attempt, done := context.WithTimeout(ctx, wait) // the near nodes may be cut off from the others
 		doc, err := c.firstStatus(attempt, names)
 		done()
 		if err == nil && doc != nil {

@@ -376,10 +376,13 @@ func (w *World) triesAgain() bool {
 //
 func (w *World) relist() {
 	runs, began := w.allRuns(), w.now
-	before := w.specOf(w.Knobs.Specs[0]).Nodes()
+	before := w.specOf(w.Knobs.Specs[0]).Groups
+	sameSet := func(a, b []node.Name) bool {
+		return slices.Equal(slices.Sorted(slices.Values(a)), slices.Sorted(slices.Values(b)))
+	}
 	w.command(pick(w.work, w.agents...), machine.Command{Verb: machine.VerbConfig, Apply: w.specification(w.switched())})
 	w.runUntil(w.now + w.Knobs.leaseMax() + 3*time.Second)
-	if len(runs) > 0 && !slices.Equal(before, w.specOf(w.Knobs.Specs[0]).Nodes()) {
+	if len(runs) > 0 && !slices.EqualFunc(before, w.specOf(w.Knobs.Specs[0]).Groups, sameSet) {
 		w.Stats.Relisted++
 	}
 	for _, r := range runs {

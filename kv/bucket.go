@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"regexp"
 	"slices"
 	"strings"
 	"sync"
@@ -550,8 +551,10 @@ func parseIdentity(msg stored) (identityJSON, bool) {
 	var j identityJSON
 	extra, err := policy.DecodeObject(msg.Data, &j)
 	j.Extra = extra
-	return j, err == nil && removed(header(msg.Header)) == "" && uuid.Validate(j.ID) == nil
+	return j, err == nil && removed(header(msg.Header)) == "" && uuid.Validate(j.ID) == nil && fingerprint.MatchString(j.Cookie)
 }
+
+var fingerprint = regexp.MustCompile(`^([0-9a-f]{16})?$`)
 
 func identityOf(created time.Time, id string) policy.Identity {
 	return policy.Identity(created.UTC().Format(time.RFC3339Nano) + "/" + id)

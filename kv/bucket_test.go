@@ -110,6 +110,10 @@ func TestADamagedIdentityIsPutBack(t *testing.T) {
 	for what, damage := range map[string]func() error{
 		"deleted": func() error { return bucket.Delete(t.Context(), "identity") },
 		"garbage": garbage,
+		"garbage as the cookie": func() error {
+			_, err := bucket.PutString(t.Context(), "identity", `{"v":1,"id":"00000000-0000-4000-8000-000000000000","cookie_fingerprint":"xyz"}`)
+			return err
+		},
 	} {
 		if err := damage(); err != nil {
 			t.Fatal(err)
@@ -195,6 +199,7 @@ func TestABucketWithoutRoomIsPutRight(t *testing.T) {
 	for name, limit := range map[string]func(*jetstream.StreamConfig){
 		"messages": func(c *jetstream.StreamConfig) { c.MaxMsgs = 5 },
 		"bytes":    func(c *jetstream.StreamConfig) { c.MaxBytes = 10 },
+		"value":    func(c *jetstream.StreamConfig) { c.MaxMsgSize = 10 },
 		"history":  func(c *jetstream.StreamConfig) { c.DiscardNewPerSubject = true },
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -305,15 +310,15 @@ func TestSettingsOfAnotherVersionAreTaken(t *testing.T) {
 
 func TestAnotherCookieIsRefused(t *testing.T) {
 	nc := connect(t, []*server.Server{startServer(t)})
-	if _, err := tryOpen(t, nc, patience, kv.Options{Fingerprint: "aa:bb"}); err != nil {
+	if _, err := tryOpen(t, nc, patience, kv.Options{Fingerprint: oldCookie}); err != nil {
 		t.Fatal(err)
 	}
-	for _, same := range []string{"aa:bb", ""} {
+	for _, same := range []string{oldCookie, ""} {
 		if _, err := tryOpen(t, nc, patience, kv.Options{Fingerprint: same}); err != nil {
 			t.Errorf("fingerprint %q: %v", same, err)
 		}
 	}
-	if _, err := tryOpen(t, nc, patience, kv.Options{Fingerprint: "cc:dd"}); !errors.Is(err, kv.ErrOtherCookie) {
+	if _, err := tryOpen(t, nc, patience, kv.Options{Fingerprint: newCookie}); !errors.Is(err, kv.ErrOtherCookie) {
 		t.Errorf("another fingerprint: %v", err)
 	}
 }

@@ -10,25 +10,28 @@ import (
 	"github.com/regent/regent/kv"
 )
 
+// Fingerprints of two cookies.
+const oldCookie, newCookie = "aaaaaaaaaaaaaaaa", "bbbbbbbbbbbbbbbb"
+
 // A bucket changes hands when it is opened with a new cookie that accepts the
 // old one, stays the same bucket, and is closed to the old one from then on.
 func TestCookieOfABucketIsReplaced(t *testing.T) {
 	nc := connect(t, []*server.Server{startServer(t)})
-	first, err := tryOpen(t, nc, patience, kv.Options{Fingerprint: "old"})
+	first, err := tryOpen(t, nc, patience, kv.Options{Fingerprint: oldCookie})
 	if err != nil {
 		t.Fatal(err)
 	}
-	if _, err := tryOpen(t, nc, patience, kv.Options{Fingerprint: "new", Accepted: []string{"another"}}); !errors.Is(err, kv.ErrOtherCookie) {
+	if _, err := tryOpen(t, nc, patience, kv.Options{Fingerprint: newCookie, Accepted: []string{"another"}}); !errors.Is(err, kv.ErrOtherCookie) {
 		t.Errorf("a cookie that does not accept the old one: %v", err)
 	}
-	second, err := tryOpen(t, nc, patience, kv.Options{Fingerprint: "new", Accepted: []string{"new", "old"}})
+	second, err := tryOpen(t, nc, patience, kv.Options{Fingerprint: newCookie, Accepted: []string{newCookie, oldCookie}})
 	if err != nil || second.Identity() != first.Identity() {
 		t.Errorf("identity %s, before %s, %v", second.Identity(), first.Identity(), err)
 	}
-	if _, err := tryOpen(t, nc, patience, kv.Options{Fingerprint: "new"}); err != nil {
+	if _, err := tryOpen(t, nc, patience, kv.Options{Fingerprint: newCookie}); err != nil {
 		t.Errorf("the new cookie alone: %v", err)
 	}
-	if _, err := tryOpen(t, nc, patience, kv.Options{Fingerprint: "old"}); !errors.Is(err, kv.ErrOtherCookie) {
+	if _, err := tryOpen(t, nc, patience, kv.Options{Fingerprint: oldCookie}); !errors.Is(err, kv.ErrOtherCookie) {
 		t.Errorf("the old cookie alone: %v", err)
 	}
 }
@@ -42,7 +45,7 @@ func TestCookieOfABucketTurns(t *testing.T) {
 		_, err := tryOpen(t, nc, patience, kv.Options{Fingerprint: own, Accepted: accepted})
 		return err
 	}
-	first, err := tryOpen(t, nc, patience, kv.Options{Fingerprint: "old"})
+	first, err := tryOpen(t, nc, patience, kv.Options{Fingerprint: oldCookie})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -53,33 +56,33 @@ func TestCookieOfABucketTurns(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	turn("old", "old", "new")
-	if err := open("old"); err != nil {
+	turn(oldCookie, oldCookie, newCookie)
+	if err := open(oldCookie); err != nil {
 		t.Errorf("the old cookie, before the new one is used: %v", err)
 	}
-	if err := open("new"); !errors.Is(err, kv.ErrOtherCookie) {
+	if err := open(newCookie); !errors.Is(err, kv.ErrOtherCookie) {
 		t.Errorf("the new cookie alone, before it is used: %v", err)
 	}
-	turn("new", "new", "old")
+	turn(newCookie, newCookie, oldCookie)
 	for range 2 {
-		if err := open("old", "old", "new"); err != nil {
+		if err := open(oldCookie, oldCookie, newCookie); err != nil {
 			t.Errorf("a node that accepts the new cookie: %v", err)
 		}
-		if err := open("old"); !errors.Is(err, kv.ErrOtherCookie) {
+		if err := open(oldCookie); !errors.Is(err, kv.ErrOtherCookie) {
 			t.Errorf("the old cookie alone: %v", err)
 		}
-		if err := open("new"); err != nil {
+		if err := open(newCookie); err != nil {
 			t.Errorf("the new cookie alone: %v", err)
 		}
-		turn("new", "new")
+		turn(newCookie, newCookie)
 	}
 	if err := first.Ensure(t.Context()); err != nil || first.Identity() != identity {
 		t.Errorf("identity %s, before %s, %v", first.Identity(), identity, err)
 	}
-	turn("new", "new", "old") // and all the way back
-	turn("old", "old", "new")
-	turn("old", "old")
-	if err := open("old"); err != nil {
+	turn(newCookie, newCookie, oldCookie) // and all the way back
+	turn(oldCookie, oldCookie, newCookie)
+	turn(oldCookie, oldCookie)
+	if err := open(oldCookie); err != nil {
 		t.Errorf("the cookie that was taken back: %v", err)
 	}
 }
@@ -87,13 +90,13 @@ func TestCookieOfABucketTurns(t *testing.T) {
 // A turn that can't be written changes nothing.
 func TestCookieOfABucketThatDoesNotTurn(t *testing.T) {
 	s := startServer(t)
-	store, err := tryOpen(t, connect(t, []*server.Server{s}), patience, kv.Options{Fingerprint: "old"})
+	store, err := tryOpen(t, connect(t, []*server.Server{s}), patience, kv.Options{Fingerprint: oldCookie})
 	if err != nil {
 		t.Fatal(err)
 	}
 	ctx, cancel := context.WithCancel(t.Context())
 	cancel()
-	if err := store.Turn(ctx, "new", []string{"new", "old"}); err == nil {
+	if err := store.Turn(ctx, newCookie, []string{newCookie, oldCookie}); err == nil {
 		t.Error("a turn without an answer")
 	}
 	if err := store.Ensure(t.Context()); err != nil {

@@ -197,7 +197,7 @@ func decodeApp(c *policy.Cell, value []byte) (reason string) {
 	case j.Want == "":
 		return "it does not say whether the app is to run"
 	}
-	if e := max(j.High, j.Epoch); e > policy.EpochMax {
+	if e := max(j.High, j.Epoch); e > policy.EpochMax || j.Epoch.Impossible(max(j.High, 1)) {
 		return fmt.Sprintf("no app has had %d epochs", e)
 	}
 	if name := badName(&j); name != "" {

@@ -51,6 +51,7 @@ var (
 			Since:     anyTime.Draw(t, "since"),
 			Error:     rapid.String().Draw(t, "error"),
 		}
+		r.High = max(r.High, r.Owner.Epoch)
 		if rapid.Bool().Draw(t, "has ended") {
 			r.Ended = rapid.SliceOfN(anyEnded, 1, 3).Draw(t, "ended")
 		}
@@ -167,6 +168,7 @@ func TestWhatIsNoRecordIsDamagedWithTheReason(t *testing.T) {
 		{app, `{"v":1,"app":"other","want":"run"}`, `ownership record of "other" under the key of "app"`},
 		{app, `{"v":1,"name":"n1@h","state":"live"}`, `ownership record of "" under the key of "app"`},
 		{app, `{"v":1,"app":"app"}`, "does not say whether the app is to run"},
+		{app, `{"v":1,"app":"app","want":"run","high":7,"epoch":2000000000000000}`, "no app has had 2000000000000000 epochs"},
 		{app, `{"v":1,"app":"app","want":"run","high":18446744073709551615}`, "no app has had 18446744073709551615 epochs"},
 		{app, `{"v":1,"app":"app","want":"run","epoch":-1}`, "not an ownership record"},
 		{app, `{"v":1,"app":"app","want":"run","epoch":1.5}`, "not an ownership record"},

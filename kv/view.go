@@ -135,7 +135,8 @@ func (w *watch) idle(ctx context.Context, d time.Duration) (back bool) {
 
 func (w *watch) tryLoad(ctx context.Context) error {
 	p, cells, err := w.store.snapshot(ctx)
-	if w.store.opts.Recreate && (errors.Is(err, ErrNoBucket) || errors.Is(err, ErrRejected) || err == nil && p.identity == "") {
+	refused := errors.Is(err, ErrRejected) || errors.Is(err, ErrTooLarge) // the bucket may have wrong limits
+	if w.store.opts.Recreate && (errors.Is(err, ErrNoBucket) || refused || err == nil && p.identity == "") {
 		if err := w.recreate(ctx); err != nil {
 			return err
 		}

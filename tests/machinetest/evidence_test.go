@@ -330,6 +330,13 @@ func TestSessionRecordSetBack(t *testing.T) {
 			owner.call(machine.Command{Verb: machine.VerbTakeover, App: "myapp"})
 			c.run(5 * time.Second)
 			c.runsOn(t, "n3")
+			if state == policy.SessionLive { // an earlier damage that nobody has repaired
+				raised := *c.cells[appKey].App
+				raised.Owner.Epoch, raised.High = raised.High+5, raised.High+5
+				c.rev++
+				c.put(policy.Cell{Key: appKey, App: &raised})
+				c.run(5 * time.Second)
+			}
 			old := *c.cells[key].Node
 			old.Agent, old.Session, old.State = "earlier", "earlier", state
 			owner.cut = true

@@ -134,13 +134,14 @@ func troubles(d *status.Document, a *status.App) (texts []string) {
 		return []string{"failed: " + a.Error}
 	case a.State == machine.AppWaiting, a.State == machine.AppFailingOver, a.State == machine.AppFailed:
 		why := d.Explain(a)
-		text := "runs nowhere: " + why.Rule
+		var text strings.Builder
+		text.WriteString("runs nowhere: " + why.Rule)
 		for _, c := range why.Candidates {
 			if c.Standing.Unable() {
-				text += fmt.Sprintf(" (%s: %s)", c.Node, c.Text)
+				fmt.Fprintf(&text, " (%s: %s)", c.Node, c.Text)
 			}
 		}
-		return []string{text}
+		return []string{text.String()}
 	}
 	for _, standby := range a.UnableStandbys() {
 		texts = append(texts, standby.Text)

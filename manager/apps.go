@@ -43,18 +43,20 @@ func (p *parts) runners(ready *osproc.Pool) func(policy.App) (run.Runner, bool) 
 	}
 }
 
-func (p *parts) command(a *config.App, ready *osproc.Pool) run.Runner {
-	n, env := p.node, map[string]string{}
+func commandOf(a *config.App) osproc.Command {
+	env := map[string]string{}
 	for _, v := range a.Env {
 		env[v.Name] = v.Value
 	}
 	stopSignal, _ := osproc.Signal(a.Stop.Signal) // the configuration has checked it; 0 means TERM
+	return osproc.Command{Args: a.Command, Env: env, Dir: a.Dir, User: userOf(a), StopSignal: stopSignal, StopTimeout: a.Stop.Timeout}
+}
+
+func (p *parts) command(a *config.App, ready *osproc.Pool) run.Runner {
+	n := p.node
 	r := &osproc.Runner{
-		Command: osproc.Command{
-			Args: a.Command, Env: env, Dir: a.Dir, User: userOf(a),
-			StopSignal: stopSignal, StopTimeout: a.Stop.Timeout,
-		},
-		Ledger: p.ledger(), Pool: ready, Files: p.appFilesDir,
+		Command: commandOf(a),
+		Ledger:  p.ledger(), Pool: ready, Files: p.appFilesDir,
 		Output: func(l osproc.Line) { n.output(Line{App: a.Name, Stderr: l.Stream == osproc.Stderr, Text: l.Text}) },
 	}
 	if userOf(a) != (osproc.User{}) {

@@ -266,6 +266,11 @@ func (n *Node) appConfig(a *config.App) machine.AppConfig {
 		App: a.Name, Spec: spec, Type: a.Type, Defined: len(a.Command) > 0 || n.opts.Apps[string(a.Name)] != nil,
 		Restart: machine.Restart{Max: a.Restart.Max, Within: a.Restart.Within, Backoff: a.Restart.Backoff},
 	}
+	if n.isCommand(a) {
+		if err := commandOf(a).Check(); err != nil {
+			ac.Broken = err.Error()
+		}
+	}
 	for _, perm := range n.opts.Config.Permissions {
 		if perm.App == a.Name && !perm.Permitted {
 			ac.Denied = true

@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"github.com/regent/regent/policy"
+	"github.com/regent/regent/policy/audit"
 	"github.com/regent/regent/policy/node"
 )
 
@@ -135,6 +136,11 @@ func (m *Machine) recallFailure(a *app) {
 		return
 	}
 	a.recalled = true
+	if a.Broken != "" && m.live(rec.Owner) && rec.Owner.Node != m.cfg.Self && a.intent == nil && a.listed(m.cfg.Self) {
+		m.failedHere(a, a.Broken) // a takeover would stop a healthy instance for nothing
+		m.emit(audit.Event{Type: audit.AppStartFailed, App: a.App, Node: m.cfg.Self, Warning: true, Detail: a.Broken})
+		return
+	}
 	exits, failed := 0, false
 	for _, e := range rec.Ended {
 		if e.Node == m.cfg.Self && recent(e, m.cfg.Wall()) {

@@ -122,10 +122,14 @@ func (m *Machine) awaitsStart(a *app) bool {
 	return false
 }
 
+// unstarted reports whether a node may still be told to start the app. If its last start has failed,
+// that must happen within failurePause.
 func (m *Machine) unstarted(a *app, n node.Name) bool {
 	mb := m.memberOf[n]
-	return m.awaitable(a, mb) && !mb.apps[a.App].Started
+	return m.awaitable(a, mb) && !mb.apps[a.App].Started && (mb.apps[a.App].Unable != StandingFailed || m.awaitsFailed(a))
 }
+
+func (m *Machine) awaitsFailed(a *app) bool { return !m.passed(a.since.Add(failurePause)) }
 
 // comingUp reports whether a node has no session yet, as when all nodes boot at once. This node
 // waits for it at most TRes.

@@ -56,7 +56,8 @@ type AppConfig struct {
 	Type    policy.RestartType
 	Denied  bool // not permitted here when the node boots (OTP: permissions)
 	Restart Restart
-	Start   bool // started as soon as the node is up
+	Start   bool   // started as soon as the node is up
+	Broken  string // why the command could not have started when the node booted; empty: no reason is known
 }
 
 // Restart limits how often a node restarts an app that ended by itself. After Max restarts Within

@@ -31,6 +31,9 @@ type local struct {
 // without a claim.
 func (m *Machine) decideLocal(a *app) {
 	a.admitted = a.admitted && (a.started || a.run != nil)
+	if a.failed != "" && a.started && a.lasting && m.passed(a.tryAgain) {
+		a.failed, m.beats.changed = "", true
+	}
 	unable, _ := m.unableEvenIfTold(a)
 	want := a.started && a.pending == nil && unable == "" && m.life == lifeUp
 	switch {
@@ -50,7 +53,7 @@ func (m *Machine) localOver(a *app, e ended) {
 	switch {
 	case e.stopped:
 	case e.failed:
-		a.failed = e.reason
+		m.failedHere(a, e.reason)
 		m.localEnds(a, e)
 	default:
 		if wait, again := a.crashes.restartIn(m.now, a.Restart); again && (!e.normal || a.kind == policy.Permanent) {

@@ -62,7 +62,7 @@ func (m *Machine) learnApp(c policy.Cell) {
 	a.yieldToCommand(c.App)
 	a.rec, a.last, a.missing = c.App, c.App, 0
 	a.see(m, c.App.High)
-	if c.App.First != policy.FirstNone && !a.owns(m) && !m.mine(c.App.Next) && a.failed != "" {
+	if c.App.First != policy.FirstNone && !a.owns(m) && !m.mine(c.App.Next) && a.failed != "" && a.started {
 		a.failed, m.beats.changed = "", true // the app was started again, so this node may try again
 	}
 	if c.App.First != policy.FirstWait {

@@ -221,7 +221,7 @@ func (m *Machine) awaitedFirst(a *app, next node.Name) bool {
 			return false
 		}
 		if n == m.cfg.Self {
-			return m.life == lifeUp && a.permitted && !a.started && a.failed == ""
+			return m.life == lifeUp && a.permitted && !a.started && (a.failed == "" || m.awaitsFailed(a))
 		}
 		if next != "" && next != m.cfg.Self { // that node decides for whom it waits
 			mb := m.memberOf[n]

@@ -293,7 +293,7 @@ func TestEachCommandIsRecorded(t *testing.T) {
 		time.Sleep(500 * time.Millisecond)
 	}
 	said := w.must("events", "--server", s.url(""))
-	if n := strings.Count(said, " allow, by alice"); n != 2 {
+	if n := strings.Count(said, "@lxw, by alice"); n != 2 {
 		t.Errorf("alice has allowed two nodes, the history has %d commands", n)
 	}
 	if _, after, _ := strings.Cut(said, "app_started"); !strings.Contains(after, "app_stopped") || !strings.Contains(after, "stop everywhere, by alice") {

@@ -538,6 +538,12 @@ var packageTeeth = []tooth{
 	{name: "after a cut: a takeover without its caller", pkg: "tests/machinetest", by: "TestTakeoverIsNotRepeatedWithoutItsCaller", edits: []edit{
 		{"policy/machine/intent.go", "m.takesOver(a) && !m.pending(a, VerbTakeover)", "false"},
 	}},
+	{name: "failed start: the node is waited for, for ever", pkg: "tests/machinetest", by: "TestWaitForANodeWhoseStartFailedEnds", edits: []edit{
+		{fileClaim, "mb.apps[a.App].Unable != StandingFailed ||", "true ||"},
+	}},
+	{name: "failed start: a node without the program takes over", pkg: "tests/machinetest", by: "TestNodeWithoutTheProgramTakesNothingOver", edits: []edit{
+		{fileAble, `a.Broken != ""`, "false"},
+	}},
 	{name: "commands: no answer after a cut", pkg: "tests/machinetest", by: "TestWrittenCommandIsAnsweredAfterACut", edits: []edit{
 		{fileCall, `m.missesResult(c)`, "false"},
 	}},

@@ -19,6 +19,12 @@ type startSpec struct {
 	ids  []int // user and groups to change to, as in identity; empty: no change
 }
 
+// Check returns an error if the program or the working directory is missing now.
+func (c Command) Check() error {
+	_, err := newStartSpec(c, run.Start{}, nil, identity{})
+	return err
+}
+
 // newStartSpec adds what the start needs to the command. It checks what it can before a process
 // exists, so that usual mistakes give clear errors.
 func newStartSpec(c Command, s run.Start, own map[string]string, id identity) (startSpec, error) {

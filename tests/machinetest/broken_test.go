@@ -1,0 +1,59 @@
+package machinetest
+
+import (
+	"testing"
+	"time"
+
+	"github.com/regent/regent/policy/machine"
+)
+
+// The first start fails on n1 and stops the app. Then somebody starts it on n2.
+func TestWaitForANodeWhoseStartFailedEnds(t *testing.T) {
+	c := threeNodes(t, often)
+	c.node("n1").failStart = 1000
+	c.starts("n1")
+	c.run(time.Second)
+	c.starts("n2")
+	c.run(15 * time.Second)
+	c.runsOn(t, "n2")
+}
+
+// B-7: --start still counts after a stop and a start by command.
+func TestNextNodeTriesAfterAStopAndAStart(t *testing.T) {
+	c := threeNodes(t, often)
+	c.apps[0].Start = true
+	c.powerOff()
+	c.bootAll()
+	c.run(10 * time.Second)
+	c.runsOn(t, "n1")
+	c.stopAll()
+	c.node("n1").failStart = 1000
+	c.starts("n3", "n2", "n1")
+	c.run(5 * time.Second)
+	c.runsOn(t, "n2")
+}
+
+func TestNodeWithoutTheProgramTakesNothingOver(t *testing.T) {
+	c := threeNodes(t, often, "n1", "n2")
+	c.node("n1").kill()
+	c.run(10 * time.Second)
+	c.apps[0].Start, c.apps[0].Broken = true, "no such file"
+	c.node("n1").boot()
+	c.run(time.Minute)
+	c.runsOn(t, "n2")
+	c.wantInTrace("no such file")
+	c.node("n2").kill() // the program may be there by now
+	c.run(10 * time.Second)
+	c.runsOn(t, "n1")
+}
+
+func TestLocalStartAtBootIsTriedAgain(t *testing.T) {
+	c := clusterWith(t, distributedApp(baseSpec), localApp)
+	c.bootAll()
+	c.node("n1").failStart = 1
+	c.node("n1").call(machine.Command{Verb: machine.VerbStart, App: "myapp", Lasting: true})
+	c.run(5 * time.Second)
+	c.wantCopies(0)
+	c.run(10 * time.Second)
+	c.runsOn(t, "n1")
+}

@@ -199,6 +199,7 @@ func TestABucketWithoutRoomIsPutRight(t *testing.T) {
 	for name, limit := range map[string]func(*jetstream.StreamConfig){
 		"messages": func(c *jetstream.StreamConfig) { c.MaxMsgs = 5 },
 		"bytes":    func(c *jetstream.StreamConfig) { c.MaxBytes = 10 },
+		"subjects": func(c *jetstream.StreamConfig) { c.Subjects = []string{"$KV.regent_test.other"} },
 		"value":    func(c *jetstream.StreamConfig) { c.MaxMsgSize = 10 },
 		"history":  func(c *jetstream.StreamConfig) { c.DiscardNewPerSubject = true },
 	} {

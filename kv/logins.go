@@ -50,7 +50,7 @@ func decodeLogins(value []byte) (access.Logins, error) {
 	case newer:
 		return nil, fmt.Errorf("list of logins: %w", ErrNewer)
 	case reason != "":
-		return nil, fmt.Errorf("list of logins: %w: %s", ErrRejected, reason)
+		return nil, fmt.Errorf("list of logins: %w: %s. Delete the key %s with the nats CLI; the nodes then write their copy", ErrRejected, reason, LoginsKey)
 	}
 	if err := json.Unmarshal(value, &j); err != nil {
 		return nil, fmt.Errorf("list of logins: %w: %w", ErrRejected, err)

@@ -135,8 +135,7 @@ func (w *watch) idle(ctx context.Context, d time.Duration) (back bool) {
 
 func (w *watch) tryLoad(ctx context.Context) error {
 	p, cells, err := w.store.snapshot(ctx)
-	refused := errors.Is(err, ErrRejected) || errors.Is(err, ErrTooLarge) // the bucket may have wrong limits
-	if w.store.opts.Recreate && (errors.Is(err, ErrNoBucket) || refused || err == nil && p.identity == "") {
+	if w.store.opts.Recreate && (errors.Is(err, ErrNoBucket) || errors.Is(err, ErrForeignBucket) || err == nil && p.identity == "") {
 		if err := w.recreate(ctx); err != nil {
 			return err
 		}
@@ -345,6 +344,9 @@ func (s *Store) load(ctx context.Context) (*loading, time.Time, error) {
 		return nil, time.Time{}, fmt.Errorf("snapshot: %w", infoErr)
 	}
 	if err != nil {
+		if d := differences(info.Config, s.config(), false); len(d) > 0 {
+			err = fmt.Errorf("%w: %s (%w)", ErrForeignBucket, strings.Join(d, "; "), err)
+		}
 		return nil, time.Time{}, fmt.Errorf("snapshot: %w", err)
 	}
 	at := policy.Revision(info.State.LastSeq)

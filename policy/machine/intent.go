@@ -99,12 +99,9 @@ func (m *Machine) decideIntent(a *app) {
 func (m *Machine) giveUp(a *app, why string) {
 	i := a.intent
 	m.undoIntent(a)
-	detail := fmt.Sprintf("%s given up: %s", i.verb, why)
-	if a.hasOpenWrite() {
-		detail += "; its write was sent already and may still take effect"
-	}
-	m.emit(audit.Event{Type: audit.Command, App: a.App, Node: m.cfg.Self, Detail: detail})
-	m.refuseCalls(a, i.verb, notWritten(why, a.hasOpenWrite()))
+	refusal := notWritten(why, a.hasOpenWrite())
+	m.emit(audit.Event{Type: audit.Command, App: a.App, Node: m.cfg.Self, Detail: fmt.Sprintf("%s given up: %s", i.verb, refusal.Reason)})
+	m.refuseCalls(a, i.verb, refusal)
 }
 
 func (m *Machine) undoIntent(a *app) {
@@ -136,7 +133,7 @@ func (m *Machine) callerGone(id CallID) {
 		m.cancel(id)
 		switch a := c.app; {
 		case c.spec != nil:
-			m.dropChange(c.spec, &Refusal{RefuseGivenUp, callerLeft})
+			m.dropChange(c.spec, notWritten(callerLeft, m.spec.hasOpenWrite()))
 		case a != nil && m.unwritten(a) && a.intent.verb == c.verb && !m.pending(a, c.verb):
 			m.giveUp(a, callerLeft)
 		case a != nil && m.unwritten(a) && c.verb == VerbTakeover && !m.pending(a, c.verb):

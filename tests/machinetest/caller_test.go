@@ -258,3 +258,14 @@ func TestTakeoverIsNotRepeatedWithoutItsCaller(t *testing.T) {
 		c.runsOn(t, want)
 	})
 }
+
+// A write that is under way can't be taken back. The history must not say that nothing happened.
+func TestGivenUpApplyMayStillBeDone(t *testing.T) {
+	c := clusterWith(t, distributedApp(myappSpec))
+	c.bootAll()
+	n1 := c.node("n1")
+	n1.cut = true
+	n1.call(machine.Command{Verb: machine.VerbConfig, Apply: c.applied([]policy.Spec{specOf("myapp", "n2")})})
+	n1.step(machine.Cancel{ID: machine.CallID(n1.calls)})
+	c.wantInTrace("it may still be done")
+}

@@ -30,6 +30,7 @@ type commands struct {
 	standby bool               // the latest start found this node a standby: it stays one if that start fails
 	kind    policy.RestartType // from the latest start or takeover
 	intent  *intent
+	atBoot  bool // like lasting, but a stop does not end it (B-7)
 
 	permitted    bool
 	permitCalled bool  // permit was called since this node started: that overrides what is persisted
@@ -151,6 +152,7 @@ func (m *Machine) commandStart(a *app, c Command) *Refusal {
 	m.intend(a, c)
 	a.noteOwnerDown()
 	a.lasting = c.Lasting || a.started && a.lasting
+	a.atBoot = a.atBoot || c.Lasting
 	a.standby = a.started && a.Spec != nil && !a.isStopped()
 	if !c.Lasting || a.Spec == nil {
 		a.failed = "" // only a person overrules a failure
@@ -348,7 +350,7 @@ func (m *Machine) startSettled(c *call) (bool, *Refusal) {
 	case m.life == lifeSyncing:
 		return false, nil
 	case a.failed != "":
-		a.started = a.lasting || a.standby
+		a.started = a.lasting || a.standby || a.atBoot && a.Spec != nil
 		m.beats.changed = true
 		return true, &Refusal{RefuseFailed, a.failed}
 	case a.permitted && m.notAdmittedInTime(c):

@@ -127,7 +127,7 @@ func (m *Machine) endStops(a *app, over ended) bool {
 		return false
 	case over.failed:
 		inLoop := a.claim.ran && a.Spec.OnCrashLoop == policy.CrashStop
-		return a.kind == policy.Temporary && (a.firstAttempt && !a.lasting && !a.Start || inLoop)
+		return a.kind == policy.Temporary && (a.firstAttempt && !a.atBoot || inLoop)
 	}
 	return !a.endsNode(over)
 }

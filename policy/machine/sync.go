@@ -83,7 +83,7 @@ func (m *Machine) startAsToldAtBoot(a *app) {
 		return
 	}
 	m.beginStart(a, a.Type)
-	a.lasting, a.startsIfApplied = true, false
+	a.lasting, a.atBoot, a.startsIfApplied = true, true, false
 	if a.intent != nil {
 		a.intent.before.starts = a.starts // this start stays if an earlier command is given up
 	}

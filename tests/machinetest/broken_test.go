@@ -18,19 +18,31 @@ func TestWaitForANodeWhoseStartFailedEnds(t *testing.T) {
 	c.runsOn(t, "n2")
 }
 
-// B-7: --start still counts after a stop and a start by command.
+// B-7: --start and -eval still count after a stop and a start by command.
 func TestNextNodeTriesAfterAStopAndAStart(t *testing.T) {
-	c := threeNodes(t, often)
-	c.apps[0].Start = true
-	c.powerOff()
-	c.bootAll()
-	c.run(10 * time.Second)
-	c.runsOn(t, "n1")
-	c.stopAll()
-	c.node("n1").failStart = 1000
-	c.starts("n3", "n2", "n1")
-	c.run(5 * time.Second)
-	c.runsOn(t, "n2")
+	for _, flag := range []string{"--start", "-eval"} {
+		t.Run(flag, func(t *testing.T) {
+			c := threeNodes(t, often)
+			c.apps[0].Start = flag == "--start"
+			c.powerOff()
+			c.bootAll()
+			if flag == "-eval" {
+				c.node("n1").call(machine.Command{Verb: machine.VerbStart, App: "myapp", Lasting: true})
+			}
+			c.run(10 * time.Second)
+			c.runsOn(t, "n1")
+			c.stopAll()
+			c.node("n1").failStart = 1
+			c.starts("n2", "n1")
+			c.run(5 * time.Second)
+			c.runsOn(t, "n2")
+			c.run(time.Minute)
+			c.runsOn(t, "n2")
+			c.node("n2").kill()
+			c.run(10 * time.Second)
+			c.runsOn(t, "n1")
+		})
+	}
 }
 
 func TestNodeWithoutTheProgramTakesNothingOver(t *testing.T) {

@@ -292,6 +292,10 @@ var teeth = []tooth{
 	}},
 	{name: "a start by hand ends what the node was told at boot", by: `I5: .* has forgotten`, edits: []edit{
 		{fileCall, "c.Lasting || a.started && a.lasting", "c.Lasting"},
+		{fileCall, "a.atBoot || c.Lasting", "c.Lasting"},
+	}},
+	{name: "a stop ends what the node was told at boot", pkg: "tests/machinetest", by: "TestNextNodeTriesAfterAStopAndAStart", edits: []edit{
+		{fileCall, " || a.atBoot && a.Spec != nil", ""},
 	}},
 	{name: "a node that has just booted claims before it has heard the others", pkg: "tests/machinetest", by: "TestBootWaitsForHeartbeats", edits: []edit{
 		{fileClaim, "case m.awaitsFirstBeats(a):", "case false:"},

@@ -1,6 +1,7 @@
 package manager
 
 import (
+	"cmp"
 	"crypto/sha256"
 	"errors"
 	"fmt"
@@ -9,6 +10,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"time"
 	"weak"
 
 	"github.com/regent/regent/bus"
@@ -17,6 +19,7 @@ import (
 	"github.com/regent/regent/manager/run/osproc"
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/config"
+	"github.com/regent/regent/policy/machine"
 )
 
 // runners returns a function that finds the runner of an app. An app in Go comes before a command.
@@ -40,6 +43,41 @@ func (p *parts) runners(ready *osproc.Pool) func(policy.App) (run.Runner, bool) 
 	return func(name policy.App) (run.Runner, bool) {
 		r, ok := table[name]
 		return r, ok
+	}
+}
+
+// Limits of markBroken.
+const (
+	startRoom = 32 << 10    // bytes that the files of one start need on the disk
+	checkMax  = time.Second // a program may be on a mount that hangs
+)
+
+// markBroken notes which commands could not start now. apps are those of the configuration, in its order.
+func (n *Node) markBroken(apps []machine.AppConfig, dataDir string) {
+	results := make(chan error, len(apps))
+	go func() {
+		room := sync.OnceValue(func() error {
+			file := filepath.Join(dataDir, "room")
+			return cmp.Or(os.WriteFile(file, make([]byte, startRoom), 0o600), os.Remove(file))
+		})
+		for _, a := range n.opts.Config.Apps {
+			if a.Local || !n.isCommand(&a) {
+				results <- nil
+			} else {
+				results <- cmp.Or(commandOf(&a).Check(), room())
+			}
+		}
+	}()
+	late := time.After(checkMax)
+	for i := range apps {
+		select {
+		case err := <-results:
+			if err != nil {
+				apps[i].Broken = err.Error()
+			}
+		case <-late:
+			return
+		}
 	}
 }
 

@@ -225,6 +225,7 @@ func (n *Node) machineConfig(p *parts, memory machine.Memory) machine.Config {
 	for i := range c.Apps {
 		mc.Apps = append(mc.Apps, n.appConfig(&c.Apps[i]))
 	}
+	n.markBroken(mc.Apps, p.dir)
 	for _, name := range n.unconfiguredApps() {
 		mc.Apps = append(mc.Apps, n.appConfig(&config.App{Name: name, Local: true, Type: policy.Temporary}))
 	}
@@ -265,11 +266,6 @@ func (n *Node) appConfig(a *config.App) machine.AppConfig {
 	ac := machine.AppConfig{
 		App: a.Name, Spec: spec, Type: a.Type, Defined: len(a.Command) > 0 || n.opts.Apps[string(a.Name)] != nil,
 		Restart: machine.Restart{Max: a.Restart.Max, Within: a.Restart.Within, Backoff: a.Restart.Backoff},
-	}
-	if n.isCommand(a) {
-		if err := commandOf(a).Check(); err != nil {
-			ac.Broken = err.Error()
-		}
 	}
 	for _, perm := range n.opts.Config.Permissions {
 		if perm.App == a.Name && !perm.Permitted {

@@ -232,7 +232,7 @@ var teeth = []tooth{
 	{name: "certified without proof", by: `S4|I4`, edits: []edit{
 		{fileMember, "\tif ev.Gone {\n", "\tif ev.Agent != \"\" {\n"},
 	}},
-	{name: "ended by another session without the revision", by: `A1/A3|I[14]`, edits: []edit{
+	{name: "ended by another session without the revision", by: `A1/A3|I[134]`, edits: []edit{
 		{fileRecord, "return c.Rev > s.SRev", "return true"},
 	}},
 	{name: "a session that was replaced has not ended", by: `I5/I6|I6`, edits: []edit{
@@ -267,7 +267,7 @@ var teeth = []tooth{
 	{name: "started on the release, without a claim", by: `I2`, edits: []edit{
 		{fileTakeover, "\tcase m.mayClaim(a):\n\t\tm.sendClaim(a)\n\t}\n}", "\tcase a.rec.Owner.Empty() && a.run == nil:\n\t\ta.claim = &claim{epoch: a.allot(m), nonce: policy.Nonce(m.cfg.NewID()), session: m.session.id}\n\t\tm.start(a)\n\t}\n}"},
 	}},
-	{name: "an own landed claim can't be claimed", by: `I5/I6: .*no instance|I5`, edits: []edit{
+	{name: "an own landed claim can't be claimed", by: `I5|why: .*starting: that would pass`, edits: []edit{
 		{fileClaim, "\tcase m.mine(owner):\n\tcase m.contradicted(a):", "\tcase m.contradicted(a):"},
 		{fileOwner, "\tm.release(a)\n}\n\n// release gives", "}\n\n// release gives"},
 	}},

@@ -2,7 +2,9 @@ package osproc
 
 import (
 	"fmt"
+	"io"
 	"os"
+	"regexp"
 	"slices"
 	"strings"
 	"syscall"
@@ -19,11 +21,32 @@ type startSpec struct {
 	ids  []int // user and groups to change to, as in identity; empty: no change
 }
 
-// Check returns an error if the program or the working directory is missing now.
+// Check returns an error if the user, the working directory, the program or its interpreter is
+// missing now.
 func (c Command) Check() error {
-	_, err := newStartSpec(c, run.Start{}, nil, identity{})
-	return err
+	id, err := c.User.lookup()
+	if err != nil {
+		return err
+	}
+	spec, err := newStartSpec(c, run.Start{}, nil, id)
+	if err != nil {
+		return err
+	}
+	f, err := os.Open(spec.path)
+	if err != nil {
+		return nil // a program need not be readable
+	}
+	defer func() { _ = f.Close() }()
+	head, _ := io.ReadAll(io.LimitReader(f, 256))
+	if m := interpreter.FindSubmatch(head); m != nil {
+		if _, err := os.Stat(string(m[1])); err != nil {
+			return fmt.Errorf("the interpreter of %q: %w", spec.path, err)
+		}
+	}
+	return nil
 }
+
+var interpreter = regexp.MustCompile(`^#! *(/[^ \t\n]+)`)
 
 // newStartSpec adds what the start needs to the command. It checks what it can before a process
 // exists, so that usual mistakes give clear errors.

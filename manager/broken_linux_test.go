@@ -1,0 +1,33 @@
+package manager
+
+import (
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/regent/regent/policy/config"
+	"github.com/regent/regent/policy/machine"
+)
+
+func TestBrokenCommandsAreFoundAtBoot(t *testing.T) {
+	dir, full := t.TempDir(), t.TempDir()
+	script := filepath.Join(dir, "script")
+	if os.WriteFile(script, []byte("#!/no/python\n"), 0o700) != nil || os.Symlink("/dev/full", filepath.Join(full, "room")) != nil {
+		t.Fatal("can't prepare the files")
+	}
+	for _, tt := range []struct{ program, user, data, want string }{
+		{"sh", "", dir, ""},
+		{"/no/program", "", dir, "/no/program"},
+		{script, "", dir, "/no/python"},
+		{"sh", "no-such-user", dir, "no-such-user"},
+		{"sh", "", full, "no space left"},
+	} {
+		n := &Node{opts: Options{Config: &config.Config{Apps: []config.App{{Command: []string{tt.program}, User: tt.user}}}}}
+		apps := make([]machine.AppConfig, 1)
+		n.markBroken(apps, tt.data)
+		if got := apps[0].Broken; !strings.Contains(got, tt.want) || tt.want == "" && got != "" {
+			t.Errorf("%+v: %q", tt, got)
+		}
+	}
+}

@@ -68,6 +68,9 @@ type Options struct {
 	// name can be somebody else's data.
 	OwnAccount bool
 
+	// Current, if set, reports whether this node's own server knows the newest list of streams.
+	Current func() bool
+
 	// Check is how often Watch compares its state with the leader's last sequence. 0: 5 s. If the
 	// last change before a quiet time is lost, Watch notices after at most this time.
 	Check time.Duration
@@ -330,9 +333,20 @@ func (s *Store) remove(ctx context.Context) error {
 // bucket appears when somebody deletes the real one and creates it again by hand. removeUnused
 // returns ErrNoBucket after the removal, and foreign if the bucket must stay.
 func (s *Store) removeUnused(ctx context.Context, foreign error) error {
+	// A server that has just started may describe a bucket that was replaced while it was down. The
+	// removal would hit the new one.
+	if s.opts.Current != nil && !s.opts.Current() {
+		return fmt.Errorf("%w: this node's server has not caught up yet", ErrNoQuorum)
+	}
+	if err := pause(ctx, othersFirst); err != nil {
+		return err
+	}
 	info, err := s.api.info(ctx, s.stream, ">")
 	if err != nil {
 		return err
+	}
+	if len(differences(info.Config, s.config(), s.opts.Replicas != 0)) == 0 {
+		return s.check(ctx) // another node has replaced it
 	}
 	for subject := range info.State.Subjects {
 		key, inBucket := strings.CutPrefix(subject, s.prefix)

@@ -194,6 +194,16 @@ func TestABucketThatWasMadeAnewIsPutRight(t *testing.T) {
 	}
 }
 
+func TestAServerThatIsBehindRemovesNoBucket(t *testing.T) {
+	nc := connect(t, []*server.Server{startServer(t)})
+	if _, err := jetStream(t, nc).CreateKeyValue(t.Context(), jetstream.KeyValueConfig{Bucket: "regent_test"}); err != nil {
+		t.Fatal(err)
+	}
+	if _, err := tryOpen(t, nc, 2*time.Second, kv.Options{Current: func() bool { return false }}); err == nil {
+		t.Error("the bucket was replaced")
+	}
+}
+
 // A bucket without an identity has limits that refuse writes, at once or soon.
 func TestABucketWithoutRoomIsPutRight(t *testing.T) {
 	for name, limit := range map[string]func(*jetstream.StreamConfig){

@@ -170,6 +170,9 @@ func (p *parts) storeOptions(remembered policy.Identity) kv.Options {
 		Alternate: p.conn.Alternate, Recreate: true, Replicas: max(len(n.plan.voters), 1), APIPrefix: n.opts.JetStream,
 		Doubt: func(what, hint string) { n.log.Warn(what, "hint", hint) },
 	}
+	if p.server != nil {
+		o.Current = p.server.Ready
+	}
 	if n.plan.external {
 		o.Replicas, o.WaitFor = 0, externalWait
 		// Only for an external NATS: our own servers check the cookie themselves, and their bucket

@@ -81,13 +81,13 @@ func (m *Machine) contradicted(a *app) bool {
 }
 
 // runsElsewhere reports whether another node last said that it runs the app, as the record's owner
-// or under its epoch, and may still have that lease. Then a record
+// or under its epoch or a later one, and may still have that lease. Then a record
 // that looks free may be damaged.
 func (m *Machine) runsElsewhere(a *app) bool {
 	return slices.ContainsFunc(m.members, func(mb *member) bool {
 		ab := mb.apps[a.App]
-		released := a.rec.Owner.Session == "" && a.rec.From == mb.name // its next heartbeat may be late or lost
-		recorded := ab.Run == a.rec.Owner.Epoch || mb.name == a.rec.Owner.Node && mb.beat.Session == a.rec.Owner.Session
+		released := a.rec.Owner.Session == "" && a.rec.From == mb.name && ab.Run == a.rec.Owner.Epoch // its next heartbeat may be late or lost
+		recorded := ab.Run >= a.rec.Owner.Epoch || mb.name == a.rec.Owner.Node && mb.beat.Session == a.rec.Owner.Session
 		return ab.Run > 0 && recorded && !released && m.mayHoldLease(mb, a.rec.Owner)
 	})
 }

@@ -31,11 +31,11 @@ func (m *Machine) learnApp(c policy.Cell) {
 		m.keepUndistributed(c)
 		return
 	}
-	if c.App != nil && max(c.App.Owner.SRev, c.App.Next.SRev) > c.Rev { // nothing could prove that this session has ended
-		c.App, c.Damaged = nil, "it names a session that is newer than the record"
-	}
-	if c.App != nil && !c.App.Owner.Empty() && c.App.Owner.Session == "" {
-		c.App, c.Damaged = nil, "its owner has no session"
+	if why := impossibleOwner(c); why != "" {
+		if a.unusable(c) == "" {
+			a.see(m, c.App.High) // the epoch may be true: a store that was set back has such records
+		}
+		c.App, c.Damaged = nil, why
 	}
 	wasNewer := a.newer
 	if !a.update(c, m.now) {
@@ -74,6 +74,18 @@ func (m *Machine) learnApp(c policy.Cell) {
 	if a.req != nil && a.req.op == OpReassert && a.owns(m) && a.rec.Owner.Nonce == a.req.claim.nonce {
 		m.reasserted(a, a.req) // the picture showed the write before its answer came
 	}
+}
+
+// impossibleOwner says why nothing could ever prove that a session of the record has ended.
+func impossibleOwner(c policy.Cell) string {
+	switch {
+	case c.App == nil:
+	case max(c.App.Owner.SRev, c.App.Next.SRev) > c.Rev:
+		return "it names a session that is newer than the record"
+	case !c.App.Owner.Empty() && c.App.Owner.Session == "":
+		return "its owner has no session"
+	}
+	return ""
 }
 
 // unusable says why a value can't be used as the record of this app: it can't be read, or its epoch

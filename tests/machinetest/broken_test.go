@@ -4,6 +4,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/machine"
 )
 
@@ -68,4 +69,27 @@ func TestLocalStartAtBootIsTriedAgain(t *testing.T) {
 	c.wantCopies(0)
 	c.run(10 * time.Second)
 	c.runsOn(t, "n1")
+}
+
+func TestStartByHandKeepsTheStartAtBoot(t *testing.T) {
+	c := clusterWith(t, distributedApp(baseSpec), localApp)
+	c.bootAll()
+	c.node("n1").failStart = 2
+	c.node("n1").call(machine.Command{Verb: machine.VerbStart, App: "myapp", Lasting: true})
+	c.run(2 * time.Second)
+	c.starts("n1")
+	c.run(time.Minute)
+	c.runsOn(t, "n1")
+}
+
+// After the store was set back, a true record can name a session with a later revision.
+func TestEpochOfARecordWithAnImpossibleOwnerCounts(t *testing.T) {
+	c := threeNodes(t, often, "n1", "n2")
+	c.node("n1").kill()
+	c.rewrite(func(rec *policy.AppRecord) { rec.Owner.SRev, rec.Owner.Epoch, rec.High = 1<<30, 500_000, 500_000 })
+	c.run(time.Minute)
+	c.runsOn(t, "n2")
+	if epoch := c.cells[appKey].App.Owner.Epoch; epoch <= 500_000 {
+		t.Errorf("the epoch went back to %d", epoch)
+	}
 }

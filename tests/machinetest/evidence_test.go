@@ -300,8 +300,9 @@ func (c *cluster) rewrite(change func(*policy.AppRecord)) {
 // The record loses its owner and keeps its epoch. The owner does not see that at once.
 func TestRecordWithoutItsOwner(t *testing.T) {
 	for name, change := range map[string]func(*policy.AppRecord){
-		"no owner":        func(rec *policy.AppRecord) { rec.Owner.Node = "" },
-		"another session": func(rec *policy.AppRecord) { rec.Owner.Session = "garbage" },
+		"no owner":           func(rec *policy.AppRecord) { rec.Owner.Node = "" },
+		"no owner, no epoch": func(rec *policy.AppRecord) { rec.Owner = policy.Slot{} },
+		"another session":    func(rec *policy.AppRecord) { rec.Owner.Session = "garbage" },
 	} {
 		t.Run(name, func(t *testing.T) {
 			c := threeNodes(t, often)

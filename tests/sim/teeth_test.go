@@ -290,7 +290,7 @@ var teeth = []tooth{
 	{name: "a takeover begins before the disk has answered", by: `I6: .* on its disk`, edits: []edit{
 		{fileTakeover, "if m.reserveEpoch(a) {", "if true {"},
 	}},
-	{name: "a start by hand ends what the node was told at boot", by: `I5: .* has forgotten`, edits: []edit{
+	{name: "a start by hand ends what the node was told at boot", pkg: "tests/machinetest", by: "TestStartByHandKeepsTheStartAtBoot", edits: []edit{
 		{fileCall, "c.Lasting || a.started && a.lasting", "c.Lasting"},
 		{fileCall, "a.atBoot || c.Lasting", "c.Lasting"},
 	}},

@@ -147,7 +147,8 @@ func (m *Machine) appBeats() []AppBeat {
 	var out []AppBeat
 	for _, a := range m.apps {
 		ab := AppBeat{App: a.App, Started: a.started, Retry: a.failed != "" && a.retries, Epoch: a.seen}
-		if a.Defined || a.listed(m.cfg.Self) { // elsewhere nobody expects the app to run
+		// Elsewhere nobody expects the app to run. A node without a disk may still have an old list.
+		if a.Defined || a.listed(m.cfg.Self) || m.lacksDisk(a) {
 			ab.Unable, ab.Error = m.unableEvenIfTold(a)
 		}
 		ab.Running = a.Spec == nil && a.run != nil && (a.run.up || !a.started || a.pending != nil)

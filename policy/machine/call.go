@@ -448,6 +448,9 @@ func (m *Machine) takeoverSettled(c *call) (bool, *Refusal) {
 	case a.isStopped():
 		a.take = takeNone // a later start must not continue this takeover
 		return true, &Refusal{RefuseStopped, string(a.App)}
+	case !a.owns(m) && (!a.permitted || !a.listed(m.cfg.Self)): // that has changed since the command
+		a.take = takeNone
+		return true, &Refusal{RefuseOvertaken, fmt.Sprintf("%s may no longer run on %s", a.App, m.cfg.Self)}
 	case a.take == takeNone && !a.owns(m) && m.isRunning(a):
 		return true, &Refusal{RefuseOvertaken, fmt.Sprintf("%s runs on %s", a.App, a.rec.Owner.Node)}
 	}

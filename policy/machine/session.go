@@ -14,6 +14,7 @@ import (
 type session struct {
 	id             policy.Session // empty: none
 	rev            policy.Revision
+	firstRev       policy.Revision // of the registration
 	began          Instant
 	deadline       Instant // when the last acknowledged renewal was sent, plus Lease.Fence; 0: none yet
 	wallEnd        int64   // deadline by the time of day, in Unix milliseconds
@@ -168,7 +169,7 @@ func (m *Machine) sessionAccepted(r *request, cell policy.Cell) {
 	s := &m.session
 	switch r.op {
 	case OpRegister:
-		m.session = session{id: cell.Node.Session, rev: cell.Rev, began: m.now, seq: s.seq, fenced: s.fenced}
+		m.session = session{id: cell.Node.Session, rev: cell.Rev, firstRev: cell.Rev, began: m.now, seq: s.seq, fenced: s.fenced}
 		m.prolong(r)
 		m.beats.changed = true
 	case OpRenew:
@@ -237,7 +238,7 @@ func (m *Machine) adoptSession(r *request) {
 	if rec == nil || rec.Session != want.Session || m.session.id != "" || m.life != lifeUp {
 		return
 	}
-	m.session = session{id: rec.Session, rev: m.self.rev, began: m.now, seq: m.session.seq, fenced: m.session.fenced}
+	m.session = session{id: rec.Session, rev: m.self.rev, firstRev: m.self.rev, began: m.now, seq: m.session.seq, fenced: m.session.fenced}
 	m.beats.changed = true
 }
 

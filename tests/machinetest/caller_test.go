@@ -269,3 +269,14 @@ func TestGivenUpApplyMayStillBeDone(t *testing.T) {
 	n1.step(machine.Cancel{ID: machine.CallID(n1.calls)})
 	c.wantInTrace("it may still be done")
 }
+
+func TestTakeoverAtANodeThatWasForbiddenMeanwhile(t *testing.T) {
+	c := threeNodes(t, often, "n1", "n2")
+	c.node("n1").slowStop = 5 * time.Second
+	c.node("n2").call(machine.Command{Verb: machine.VerbTakeover, App: "myapp"})
+	c.run(time.Second)
+	c.node("n2").call(machine.Command{Verb: machine.VerbPermit, App: "myapp"})
+	c.run(15 * time.Second)
+	c.wantInTrace("may no longer run on n2@h")
+	c.runsOn(t, "n1")
+}

@@ -143,3 +143,22 @@ func TestLocalStartByEvalOutlastsACut(t *testing.T) {
 	n1.reconnect()
 	c.runsOn(t, "n1")
 }
+
+// The app has become local while n2 was away. n2 gets a session before its picture shows that.
+func TestNoClaimByAPictureFromBeforeTheSession(t *testing.T) {
+	my := specOf("myapp", "n3", "n2")
+	my.Timeout = policy.Timeout(5 * time.Second)
+	c := clusterWith(t, distributedApp(baseSpec), startedAtBoot(distributedApp(my)))
+	c.bootAll()
+	c.node("n1").call(machine.Command{Verb: machine.VerbShutdown})
+	c.node("n3").call(machine.Command{Verb: machine.VerbShutdown})
+	c.run(time.Second)
+	n2 := c.node("n2")
+	n2.cut = true
+	c.apps[1] = startedAtBoot(localApp)
+	c.node("n1").boot()
+	c.run(time.Minute)
+	c.runsOn(t, "n1")
+	n2.cut, n2.deaf = false, true
+	c.wantAtMostOneCopyFor(10 * time.Second)
+}

@@ -548,6 +548,9 @@ var packageTeeth = []tooth{
 	{name: "failed start: a node without the program takes over", pkg: "tests/machinetest", by: "TestNodeWithoutTheProgramTakesNothingOver", edits: []edit{
 		{fileAble, `a.Broken != ""`, "false"},
 	}},
+	{name: "a claim by a picture from before the session", pkg: "tests/machinetest", by: "TestNoClaimByAPictureFromBeforeTheSession", edits: []edit{
+		{fileLocal, "m.bucket.seq < m.session.firstRev", "false"},
+	}},
 	{name: "commands: no answer after a cut", pkg: "tests/machinetest", by: "TestWrittenCommandIsAnsweredAfterACut", edits: []edit{
 		{fileCall, `m.missesResult(c)`, "false"},
 	}},

@@ -61,7 +61,7 @@ func (n *Node) markBroken(apps []machine.AppConfig, dataDir string) {
 			return cmp.Or(os.WriteFile(file, make([]byte, startRoom), 0o600), os.Remove(file))
 		})
 		for _, a := range n.opts.Config.Apps {
-			if a.Local || !n.isCommand(&a) {
+			if !n.isCommand(&a) {
 				results <- nil
 			} else {
 				results <- cmp.Or(commandOf(&a).Check(), room())

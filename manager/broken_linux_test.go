@@ -23,7 +23,8 @@ func TestBrokenCommandsAreFoundAtBoot(t *testing.T) {
 		{"sh", "no-such-user", dir, "no-such-user"},
 		{"sh", "", full, "no space left"},
 	} {
-		n := &Node{opts: Options{Config: &config.Config{Apps: []config.App{{Command: []string{tt.program}, User: tt.user}}}}}
+		// The cluster may have made an app distributed that is local in the file.
+		n := &Node{opts: Options{Config: &config.Config{Apps: []config.App{{Local: true, Command: []string{tt.program}, User: tt.user}}}}}
 		apps := make([]machine.AppConfig, 1)
 		n.markBroken(apps, tt.data)
 		if got := apps[0].Broken; !strings.Contains(got, tt.want) || tt.want == "" && got != "" {

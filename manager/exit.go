@@ -45,7 +45,7 @@ func (n *Node) exitFor(err error) Exit {
 	case errors.Is(err, samehost.ErrUnrecognized):
 		e.Code, e.Hint = ExitDuplicate, "do these processes belong to the app? Then run: kill -9 -- -GROUP. Otherwise remove the file that lists them"
 	case errors.Is(err, embedded.ErrModeChanged):
-		e.Hint = "start with the old configuration, or with an empty --data directory"
+		e.Hint = "start with the old configuration, or with an empty --data directory. If only server.json is damaged and the other voters run, remove the directory that holds this file"
 	case errors.Is(err, embedded.ErrPortTaken):
 		e.Hint = "another program uses this port. Stop that program, or choose other ports in the configuration"
 	case errors.Is(err, kv.ErrNoJetStream), errors.Is(err, kv.ErrForeignBucket), errors.Is(err, kv.ErrOldServer), errors.Is(err, kv.ErrOverlap),

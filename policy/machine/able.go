@@ -127,6 +127,19 @@ func (m *Machine) failedHere(a *app, why string) {
 	m.beats.changed = true
 }
 
+// noteBroken counts a command that was broken at boot as a failed start, as soon as another node has
+// the app. A takeover would stop that instance for nothing.
+func (m *Machine) noteBroken(a *app) {
+	switch {
+	case a.intent != nil || a.run != nil: // a real start will tell
+		a.Broken = ""
+	case a.Broken != "" && a.rec != nil && m.live(a.rec.Owner) && a.rec.Owner.Node != m.cfg.Self && a.listed(m.cfg.Self):
+		m.failedHere(a, a.Broken)
+		m.emit(audit.Event{Type: audit.AppStartFailed, App: a.App, Node: m.cfg.Self, Warning: true, Detail: a.Broken})
+		a.Broken = ""
+	}
+}
+
 // recallFailure looks at the record once, before the first claim. If a failed start or
 // repeated crashes have just made this node exit, the failure still counts. Otherwise a supervisor that
 // restarts the node within the Timeout would keep the app from all other nodes.
@@ -136,11 +149,6 @@ func (m *Machine) recallFailure(a *app) {
 		return
 	}
 	a.recalled = true
-	if a.Broken != "" && m.live(rec.Owner) && rec.Owner.Node != m.cfg.Self && a.intent == nil && a.listed(m.cfg.Self) {
-		m.failedHere(a, a.Broken) // a takeover would stop a healthy instance for nothing
-		m.emit(audit.Event{Type: audit.AppStartFailed, App: a.App, Node: m.cfg.Self, Warning: true, Detail: a.Broken})
-		return
-	}
 	exits, failed := 0, false
 	for _, e := range rec.Ended {
 		if e.Node == m.cfg.Self && recent(e, m.cfg.Wall()) {

@@ -45,6 +45,7 @@ func (m *Machine) decideApp(a *app) {
 	a.firstStart.waits, a.firstStart.node = false, "" // mayClaim may set them again
 	m.watchOwner(a)
 	m.endForgotten(a)
+	m.noteBroken(a)
 	m.recallFailure(a)
 	m.sayRetry(a)
 	m.decideIntent(a)

@@ -361,7 +361,7 @@ func (m *Machine) startSettled(c *call) (bool, *Refusal) {
 	case a.order.starts() || a.rec == nil || a.req != nil:
 		return false, nil
 	case a.rec.Want == policy.WantStopped:
-		a.started = a.lasting || a.standby
+		a.started = a.lasting || a.standby || a.atBoot
 		m.beats.changed = true
 		if a.rec.Error != "" {
 			return true, &Refusal{RefuseFailed, a.rec.Error}

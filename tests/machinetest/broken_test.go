@@ -93,3 +93,35 @@ func TestEpochOfARecordWithAnImpossibleOwnerCounts(t *testing.T) {
 		t.Errorf("the epoch went back to %d", epoch)
 	}
 }
+
+func TestNodeWithoutTheProgramBootsWhileTheOwnerIsDown(t *testing.T) {
+	my := specOf("myapp", "n1", "n2")
+	my.Timeout = policy.Timeout(30 * time.Second)
+	c := clusterWith(t, startedAtBoot(distributedApp(my)))
+	c.bootAll()
+	c.node("n1").kill()
+	c.run(time.Minute)
+	c.node("n2").kill()
+	c.run(8 * time.Second)
+	c.apps[0].Broken = "no such file"
+	c.node("n1").boot()
+	c.run(5 * time.Second)
+	c.apps[0].Broken = ""
+	c.node("n2").boot()
+	c.run(time.Minute)
+	c.runsOn(t, "n2")
+}
+
+func TestStandbyByEvalOutlastsTheFailureOfAnother(t *testing.T) {
+	c := threeNodes(t, often)
+	c.node("n2").call(machine.Command{Verb: machine.VerbStart, App: "myapp", Lasting: true})
+	c.starts("n1")
+	c.stopAll()
+	c.starts("n2")
+	c.node("n1").failStart = 1
+	c.starts("n1")
+	c.starts("n1")
+	c.node("n1").kill()
+	c.run(time.Minute)
+	c.runsOn(t, "n2")
+}

@@ -43,6 +43,30 @@ func (s *Server) checkLogs() error {
 		damaged = nil
 	}
 	s.damagedLogs.Store(&damaged)
+	return s.removeImpossibleVotes()
+}
+
+// The file with the last vote has a term and the id of a voter, 8 bytes each, and no checksum.
+const (
+	voteSize = 16
+	termMax  = 1 << 48 // no cluster has that many elections
+)
+
+// removeImpossibleVotes removes files that no longer hold a vote. All voters would adopt the largest
+// term, and could never elect a leader again.
+func (s *Server) removeImpossibleVotes() error {
+	files, _ := fs.Glob(os.DirFS(s.logDir("")), "*/tav.idx") // the pattern is valid
+	for _, file := range files {
+		path := s.logDir(file)
+		vote, _ := os.ReadFile(path) // the server reports an error of the disk
+		if len(vote) < 8 || len(vote) <= voteSize && binary.LittleEndian.Uint64(vote) <= termMax {
+			continue
+		}
+		s.log.Warn("the file with this voter's last vote is damaged: the node removes it", "file", path)
+		if err := os.Remove(path); err != nil {
+			return err
+		}
+	}
 	return nil
 }
 

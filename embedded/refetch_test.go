@@ -93,6 +93,8 @@ func TestDamagedRaftFiles(t *testing.T) {
 		{"_meta_/snapshots/*", flip},
 		{"*/*.*", flip}, // tav.idx, peers.idx, meta.inf and the like
 		{"*/*.*", cut},
+		{"*/tav.idx", func([]byte) []byte { return bytes.Repeat([]byte{0xff}, 16) }}, // as erased flash reads
+		{"*/tav.idx", func(b []byte) []byte { return append(b, make([]byte, 16)...) }},
 		{"*/msgs/*", flip},
 	} {
 		var files []string

@@ -23,10 +23,12 @@ func TestRefetch(t *testing.T) {
 	c := embeddedtest.StartCluster(t, 3)
 	nc := c.Client()
 	kv := bucket(t, nc, 3)
+	putSoon(t, nc, "value") // so that the key "first" is written only once
 	for _, key := range []string{"first", "key", "last"} {
-		if _, err := kv.PutString(t.Context(), key, "value"); err != nil {
-			t.Fatal(err)
-		}
+		embeddedtest.Eventually(t, "the new bucket takes "+key, func() bool {
+			_, err := kv.PutString(t.Context(), key, "value")
+			return err == nil
+		})
 	}
 	c.WaitCurrent("KV_b")
 	const whole, bad = 0, 2

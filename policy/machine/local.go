@@ -178,7 +178,7 @@ func (m *Machine) mayRunDistributed(a *app) bool {
 
 // mayRunLocally reports whether a node may run a local copy of an app that is distributed here.
 func (m *Machine) mayRunLocally(a *app) bool {
-	// The picture may lack an announcement from before the specification, or from before this session.
+	// The picture may lack an announcement from before the specification, or from before the node's registration.
 	if m.bucket.seq < m.spec.adopted || m.spec.kept && m.bucket.seq < m.session.firstRev {
 		m.bucket.watched = true
 		return true

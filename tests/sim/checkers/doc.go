@@ -36,8 +36,6 @@
 //     loses a right by it is shaken from then on.
 //   - Epochs may be used again if the store has lost them (rule 7). A node that has started an
 //     app by an epoch, or has read it, must still not use a lower one.
-//   - follows: a node has run the app by an impossible epoch, and another node has since run it by
-//     a possible one. The first node goes on from there (rule 7).
 //   - bygone: an instance has an epoch from a lost bucket, and the new bucket begins with low
 //     epochs (rule 8). Excused until the instance ends. On the disk of a node the epochs still
 //     grow.

@@ -224,9 +224,7 @@ func (c *Checker) checkEpoch(a *app, in *instance) {
 	if in.restart {
 		return
 	}
-	// Rule 7: another node has refused the impossible epochs and has run the app. This node follows it.
-	follows := a.ranOn[in.node].Impossible(in.epoch) && a.started > 0 && a.started < in.epoch
-	if e := a.ranOn[in.node]; in.epoch <= e && !follows {
+	if e := a.ranOn[in.node]; in.epoch <= e {
 		c.Fail("I3", "%s started, and its node has started it with epoch %d", in.name(), e)
 	}
 	a.ranOn[in.node] = in.epoch

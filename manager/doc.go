@@ -21,7 +21,7 @@
 //
 // A program can also start and move apps itself. It waits for Connected first, then calls StartApp,
 // StopApp, Takeover, Permit, Load and so on. These are the calls of OTP's application module;
-// docs/semantics.md has a table. ApplyConfig and LoadDistributed change the specification of a
+// docs/erlang/semantics.md has a table. ApplyConfig and LoadDistributed change the specification of a
 // running cluster.
 //
 // After a pause of its machine, an old instance of an app may still run for a moment. The database

@@ -92,7 +92,7 @@ func (Reply) action()    {}
 func (Emit) action()     {}
 func (Exit) action()     {}
 
-// Op says what a write is for. Most are rows of the table in docs/protocol.md.
+// Op says what a write is for. Most are rows of the table in docs/dev/protocol.md.
 type Op string
 
 // The purposes of writes.

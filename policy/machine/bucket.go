@@ -307,7 +307,7 @@ func (m *Machine) newBucket(id policy.Identity) {
 	m.markDirty()
 }
 
-// decideTrust decides whether this node may act on the bucket (rule 8 of docs/protocol.md).
+// decideTrust decides whether this node may act on the bucket (rule 8 of docs/dev/protocol.md).
 func (m *Machine) decideTrust() {
 	b := &m.bucket
 	if !b.ready {

@@ -55,6 +55,6 @@
 //   - A cell is one key of the bucket with its value. The record of an app is the cell app.APP.
 //   - The picture is this node's copy of the bucket. It may be behind.
 //   - An agent is one process of a node. A node that restarts has a new agent.
-//   - S1 to S5, A0 to A11 and "rule 6" are explained in docs/protocol.md, A-16 and B-4 in
-//     docs/semantics.md.
+//   - S1 to S5, A0 to A11 and "rule 6" are explained in docs/dev/protocol.md, A-16 and B-4 in
+//     docs/erlang/semantics.md.
 package machine

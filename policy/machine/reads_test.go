@@ -8,7 +8,7 @@ import (
 	"github.com/regent/regent/policy/audit"
 )
 
-// What a node does with what it reads (docs/protocol.md).
+// What a node does with what it reads (docs/dev/protocol.md).
 
 func TestOwnerReads(t *testing.T) {
 	t.Run("another owner: kill, forget", func(t *testing.T) {

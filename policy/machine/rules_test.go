@@ -8,7 +8,7 @@ import (
 	"github.com/regent/regent/policy"
 )
 
-// The nine rules of docs/protocol.md; the eighth is in bucket_test.go, the
+// The nine rules of docs/dev/protocol.md; the eighth is in bucket_test.go, the
 // ninth in confirm_test.go.
 
 func TestRule1Session(t *testing.T) {

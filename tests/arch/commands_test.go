@@ -19,12 +19,12 @@ var ranBy = map[string]string{
 	"docs/deploy.md":              "TestDeploy… in tests/external",
 	"docs/api.md":                 "TestAPI in tests/external",
 	"examples/nodejs/README.md":   "TestNodeJS in tests/external",
-	"docs/ledger.md":              "TestVerify in tests/integration",
+	"docs/dev/ledger.md":          "TestVerify in tests/integration",
 	"docs/fencing.md":             "TestCommandsHaveTheirOwnRights in tests/integration, for its own app",
 	"docs/nats-cli.md":            "TestTypedCommands and TestNATSCLI in tests/integration",
-	"docs/messaging.md":           "TestTalk, TestNet and TestRemsh in tests/integration",
-	"docs/conformance.md":         "make conformance by .ci/run; its go test lines are .ci/run's with other flags",
-	"docs/testing.md":             "its make verbs by .ci/run; its go test lines are .ci/run's with other flags",
+	"docs/embed/messaging.md":     "TestTalk, TestNet and TestRemsh in tests/integration",
+	"docs/erlang/conformance.md":  "make conformance by .ci/run; its go test lines are .ci/run's with other flags",
+	"docs/dev/testing.md":         "its make verbs by .ci/run; its go test lines are .ci/run's with other flags",
 	"examples/embedded/README.md": "the example's own test builds and runs it",
 	"examples/fencing/README.md":  "the example's own test builds it, and runs these lines",
 }
@@ -116,7 +116,7 @@ func missingTest(dir, name string) string {
 func TestUnrunLinesAreNoticed(t *testing.T) {
 	for line, page := range map[string]string{
 		"regent status": "docs/new.md", "make nonsense": "README.md",
-		"go test ./tests/nowhere": "docs/testing.md", "go test ./tests/sim -run TestNothing": "docs/testing.md",
+		"go test ./tests/nowhere": "docs/dev/testing.md", "go test ./tests/sim -run TestNothing": "docs/dev/testing.md",
 	} {
 		if unrun(page, line, "step make build\n") == "" {
 			t.Errorf("%s in %s: nothing is found wrong", line, page)

@@ -16,11 +16,11 @@ import (
 
 // The documents that users and operators read.
 const (
-	protocol      = "docs/protocol.md"
-	semantics     = "docs/semantics.md"
+	protocol      = "docs/dev/protocol.md"
+	semantics     = "docs/erlang/semantics.md"
 	configuration = "docs/configuration.md"
 	operations    = "docs/operations.md"
-	ledgerDoc     = "docs/ledger.md"
+	ledgerDoc     = "docs/dev/ledger.md"
 )
 
 // mentions fails the test if a document does not have each of these words in code style.
@@ -92,7 +92,7 @@ func TestEventsDocumented(t *testing.T) {
 	mentions(t, protocol, "event type", valuesOf(constants(t, "policy/audit", "EventType", "")))
 }
 
-// TestEventFieldsDocumented checks every field of an event. docs/ledger.md must also explain the
+// TestEventFieldsDocumented checks every field of an event. docs/dev/ledger.md must also explain the
 // fields that serve as evidence.
 func TestEventFieldsDocumented(t *testing.T) {
 	var fields []string
@@ -154,7 +154,7 @@ func textOf(lit *ast.CompositeLit, field string) []string {
 	return nil
 }
 
-// TestRowsDocumented checks that every transition of the protocol has a row in docs/protocol.md.
+// TestRowsDocumented checks that every transition of the protocol has a row in docs/dev/protocol.md.
 func TestRowsDocumented(t *testing.T) {
 	ops := constants(t, "policy/machine", "Op", "")
 	text := read(t, protocol)
@@ -270,7 +270,7 @@ func number(s string) int {
 }
 
 // TestSentinelsDocumented checks that every exported error has a comment that says when it is
-// returned. The errors of the Go API must be in docs/semantics.md.
+// returned. The errors of the Go API must be in docs/erlang/semantics.md.
 func TestSentinelsDocumented(t *testing.T) {
 	var api []string
 	for _, f := range loaded(t).files {

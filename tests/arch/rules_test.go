@@ -15,7 +15,7 @@ import (
 )
 
 // rulesPage is the table of rules and the tests that name them.
-const rulesPage = "docs/semantics-tests.md"
+const rulesPage = "docs/dev/semantics-tests.md"
 
 var rewrite = flag.Bool("rewrite", false, "write "+rulesPage+" anew")
 
@@ -25,7 +25,7 @@ var (
 )
 
 // TestRulesTested checks that a test or golden scenario names each implemented rule of
-// docs/semantics.md. The table must not have tests that no longer name their rule. With -rewrite
+// docs/erlang/semantics.md. The table must not have tests that no longer name their rule. With -rewrite
 // the test writes the table.
 func TestRulesTested(t *testing.T) {
 	pins := rulePins(t)
@@ -98,11 +98,11 @@ func rulePins(t *testing.T) map[string][]string {
 				from = fn.Doc.Pos()
 			}
 			text := src[r.fset.Position(from).Offset:r.fset.Position(fn.End()).Offset]
-			add(text, fmt.Sprintf("[%s](../%s)", fn.Name.Name, f.path))
+			add(text, fmt.Sprintf("[%s](../../%s)", fn.Name.Name, f.path))
 		}
 	}
 	scenarios(t, func(name, comment string) {
-		add(comment, fmt.Sprintf("[%s](../%s)", path.Base(name), name))
+		add(comment, fmt.Sprintf("[%s](../../%s)", path.Base(name), name))
 	})
 	return pins
 }

@@ -1,4 +1,4 @@
-// Package model explores every state that the protocol of docs/protocol.md can reach
+// Package model explores every state that the protocol of docs/dev/protocol.md can reach
 // within given bounds. A simulation tries many lives of a cluster; a model misses none.
 //
 //	go test ./tests/model       the small models, a few seconds
@@ -12,7 +12,7 @@
 //     agents stand still or die, and each node knows only what it read last. The model
 //     shows why nobody can expire a session before its node has killed the app.
 //   - Package ownership has up to three nodes and one app. It has the rows of
-//     docs/protocol.md: claims, releases and takeovers, starts and stops, certificates of
+//     docs/dev/protocol.md: claims, releases and takeovers, starts and stops, certificates of
 //     the warden, nodes that end and come back.
 //   - Package local has two nodes, and a local app that becomes distributed.
 //   - Package evidence has two nodes, and a record that loses its owner.

@@ -13,7 +13,7 @@ import (
 
 var (
 	only    = flag.String("scenario", "*", "play the scenarios that match this pattern")
-	rewrite = flag.Bool("rewrite", false, "write the table of docs/conformance.md anew")
+	rewrite = flag.Bool("rewrite", false, "write the table of docs/erlang/conformance.md anew")
 )
 
 // TestMachine runs every scenario on the machine, in virtual time.
@@ -53,10 +53,10 @@ var untold = map[string]string{
 	"B-25": "hidden nodes: policy/machine",
 }
 
-// TestRulesAreCovered checks that each rule of docs/semantics.md has a scenario or an entry in
+// TestRulesAreCovered checks that each rule of docs/erlang/semantics.md has a scenario or an entry in
 // untold. This covers the tables A1 to A12 and B.
 func TestRulesAreCovered(t *testing.T) {
-	text, err := os.ReadFile("../../docs/semantics.md")
+	text, err := os.ReadFile("../../docs/erlang/semantics.md")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -80,7 +80,7 @@ func TestRulesAreCovered(t *testing.T) {
 	}
 	for _, r := range told {
 		if !slices.Contains(rules, r) {
-			t.Errorf("docs/semantics.md has no rule %s", r)
+			t.Errorf("docs/erlang/semantics.md has no rule %s", r)
 		}
 	}
 }
@@ -97,9 +97,9 @@ func TestDifferencesAreRules(t *testing.T) {
 	}
 }
 
-// TestTableIsCurrent checks that docs/conformance.md lists all scenarios.
+// TestTableIsCurrent checks that docs/erlang/conformance.md lists all scenarios.
 func TestTableIsCurrent(t *testing.T) {
-	const page, begin, end = "../../docs/conformance.md", "<!-- generated: scenarios -->\n", "<!-- end: scenarios -->\n"
+	const page, begin, end = "../../docs/erlang/conformance.md", "<!-- generated: scenarios -->\n", "<!-- end: scenarios -->\n"
 	text, err := os.ReadFile(page)
 	if err != nil {
 		t.Fatal(err)

@@ -7,7 +7,7 @@ import (
 	"strings"
 )
 
-// Table returns the tables in docs/conformance.md: the scenarios of each rule, and in which of them
+// Table returns the tables in docs/erlang/conformance.md: the scenarios of each rule, and in which of them
 // Erlang and regent differ.
 func Table(all []*Scenario) string {
 	var b strings.Builder

@@ -1,7 +1,7 @@
 // Package checkers judges the trace of a cluster that went through faults. It uses only what can be
 // seen from outside (package trace): no state of a node and no log.
 //
-// It checks these invariants of docs/testing.md:
+// It checks these invariants of docs/dev/testing.md:
 //
 //	I1  Together: at most one instance of an app has a living process at any time
 //	I2  Claims: an instance begins only if the store has held a record with this

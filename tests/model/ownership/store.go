@@ -8,7 +8,7 @@ type Request struct {
 	Life Life // the session in which it was sent
 }
 
-// Kind is what a request does. The comments name the rows of docs/protocol.md.
+// Kind is what a request does. The comments name the rows of docs/dev/protocol.md.
 type Kind uint8
 
 // Kinds of requests.

@@ -3,7 +3,7 @@
 // does not look into the machines.
 //
 // A Checker is told one fact after the other, in the order of real time. Err keeps the first broken
-// invariant. docs/testing.md explains the invariants:
+// invariant. docs/dev/testing.md explains the invariants:
 //
 //	I1  at most one instance of an app executes at any time
 //	I2  an instance starts only in a valid session, under the latest claim of
@@ -22,7 +22,7 @@
 // A node may raise the alarm of a double owner only in three cases: one epoch was given twice, the
 // epochs of a record went back, or two instances may have run as documented.
 //
-// docs/protocol.md names the cases in which two instances may run. The checkers excuse exactly
+// docs/dev/protocol.md names the cases in which two instances may run. The checkers excuse exactly
 // these. checker_test.go tests each beside a violation that must be caught.
 //
 //   - shaken: the store was set back and has lost the claim of an instance, or the renewals of

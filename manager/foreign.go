@@ -70,12 +70,12 @@ func (n *Node) SetCookie(ctx context.Context, f Foreign) error {
 	if err != nil {
 		return err
 	}
-	route, err := n.foreignRoute(ctx, conn, cluster, p.router)
+	route, err := n.foreignRoute(ctx, conn, cluster, p.procs.router)
 	if err != nil {
 		conn.Close()
 		return err
 	}
-	p.router.add(f.Node, route)
+	p.procs.router.add(f.Node, route)
 	return nil
 }
 

@@ -100,12 +100,12 @@ func (n *Node) run(ctx context.Context) Exit {
 	waitCopyChecks := n.copy.startChecks(watch, parts.server, parts.agent.Post) // before anybody can ask for the status
 	waitRepair := parts.repairCopy(watch)
 	n.mu.Lock()
-	n.parts, n.procs = parts, parts.procs
+	n.parts, n.procs = parts, parts.procs.System
 	if n.verdict != nil { // end was called before parts was set
 		parts.agent.Shutdown(n.verdict.Code)
 	}
 	n.mu.Unlock()
-	stopProcesses := parts.runProcesses()
+	stopProcesses := parts.procs.start()
 	close(n.connected)
 	var watching sync.WaitGroup
 	watching.Go(func() { parts.watchPeers(watch) })
@@ -127,6 +127,14 @@ func (n *Node) run(ctx context.Context) Exit {
 	waitRepair()
 	stopProcesses()
 	return exit
+}
+
+// Processes returns the process system of this node, which talks to those of other nodes. It is nil
+// until Connected is closed. Its calls fail after Run has returned.
+func (n *Node) Processes() *proc.System {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	return n.procs
 }
 
 // end stops the node for a reason that the protocol does not know. If end is called several times,

@@ -88,7 +88,7 @@ func (h *beatFilter) admit(n node.Name) bool {
 }
 
 func (p *parts) heard(b machine.Beat) {
-	p.procs.Heard(proc.Beat{Node: b.Node, RunID: proc.RunID(b.Agent), Hidden: b.Hidden, Leaving: b.Phase == machine.BeatLeft})
+	p.procs.Heard(proc.Heartbeat{Node: b.Node, RunID: proc.RunID(b.Agent), Hidden: b.Hidden, Leaving: b.Phase == machine.BeatLeft})
 }
 
 const (

@@ -3,8 +3,6 @@ package manager
 import (
 	"context"
 	"fmt"
-	"maps"
-	"slices"
 	"sync"
 
 	"github.com/regent/regent/bus"
@@ -19,67 +17,55 @@ import (
 // node sees them.
 const FunctionApps = "apps"
 
-// Processes returns the process system of this node, which talks to those of other nodes. It is nil
-// until Connected is closed. Its calls fail after Run has returned.
-func (n *Node) Processes() *proc.System {
-	n.mu.Lock()
-	defer n.mu.Unlock()
-	return n.procs
-}
-
-func (p *parts) openProcesses(ctx context.Context) error {
-	n := p.node
-	conn, err := p.dialExtra(ctx, "messages")
-	if err != nil {
-		return err
-	}
-	r := &router{runID: proc.RunID(p.id), Messenger: bus.NewMessenger(conn.NATS(), bus.Cluster(n.opts.Cluster), n.plan.self), routes: map[node.Name]*foreignRoute{}}
-	p.procs, err = proc.New(proc.Options{
-		Node: n.plan.self, RunID: proc.RunID(p.id), Hidden: n.opts.Hidden, Transport: r,
-		TickTime: n.opts.Config.NetTicktime, Suspicion: n.plan.lease.Suspicion(), Names: globalNames{p.store}, Logger: n.log,
-	})
-	if err != nil {
-		return fmt.Errorf("%w: %w", ErrOptions, err)
-	}
-	if err := n.registerFunctions(p.procs); err != nil {
-		return fmt.Errorf("%w: %w", ErrOptions, err)
-	}
-	r.deliver = p.procs.Receive
-	stop, err := r.Listen(r.receive)
-	if err != nil {
-		return err
-	}
-	p.router = r
-	p.stops = append(p.stops, stop, r.close)
-	return nil
-}
-
-func (n *Node) registerFunctions(s *proc.System) error {
-	apps := proc.Function(func(ctx context.Context, _ *proc.Self, _ any) ([]status.App, error) {
-		doc, err := n.Status(ctx)
+func appsFunction(read func(context.Context) (status.Document, error)) proc.Func {
+	return func(ctx context.Context, _ *proc.Self, _ proc.Payload) (any, error) {
+		doc, err := read(ctx)
 		return doc.Apps, err
-	})
-	if err := s.Handle(FunctionApps, apps, proc.Mailbox{}); err != nil {
-		return err
 	}
-	if err := s.Handle(FunctionExec, n.execFunc(), proc.Mailbox{}); err != nil {
-		return err
+}
+
+// processes is the process system of a node, connected to NATS.
+type processes struct {
+	*proc.System
+	router        *router
+	stopListening func()
+}
+
+// openProcesses makes a process system that sends and receives over m. It sets o.Transport itself.
+func openProcesses(m *bus.Messenger, o proc.Options, functions ...map[string]proc.Func) (*processes, error) {
+	r := &router{runID: o.RunID, Messenger: m, routes: map[node.Name]*foreignRoute{}}
+	o.Transport = r
+	system, err := proc.New(o)
+	if err != nil {
+		return nil, fmt.Errorf("%w: %w", ErrOptions, err)
 	}
-	for _, name := range slices.Sorted(maps.Keys(n.opts.Functions)) {
-		if err := s.Handle(name, n.opts.Functions[name], proc.Mailbox{}); err != nil {
-			return err
+	for _, byName := range functions {
+		for name, f := range byName {
+			if err := system.Handle(name, f, proc.Mailbox{}); err != nil {
+				return nil, fmt.Errorf("%w: %w", ErrOptions, err)
+			}
 		}
 	}
-	return nil
+	r.deliver = system.Receive
+	stop, err := m.Listen(r.receive)
+	if err != nil {
+		return nil, err
+	}
+	return &processes{system, r, stop}, nil
 }
 
-// runProcesses runs until stop is called. The node stops its apps first, because they may send
-// messages while they stop.
-func (p *parts) runProcesses() (stop func()) {
+// start runs the system until stop is called. Stop the apps first: they may send messages while
+// they stop.
+func (p *processes) start() (stop func()) {
 	ctx, cancel := context.WithCancel(context.Background())
 	var running sync.WaitGroup
-	running.Go(func() { p.procs.Run(ctx) })
+	running.Go(func() { p.Run(ctx) })
 	return func() { cancel(); running.Wait() }
+}
+
+func (p *processes) close() {
+	p.router.close()
+	p.stopListening()
 }
 
 // router carries messages between processes, through the node's own cluster and one connection for
@@ -147,13 +133,8 @@ func (r *router) close() {
 }
 
 // globalNames keeps the names of the whole cluster in the bucket.
-type globalNames struct{ store *store }
-
-func (g globalNames) open() (*kv.Store, error) {
-	if o := g.store.opened.Load(); o != nil {
-		return o.kv, nil
-	}
-	return nil, errNotOpen
+type globalNames struct {
+	open func() (*kv.Store, error) // fails until the bucket is open
 }
 
 func (g globalNames) Read(ctx context.Context, name string) (proc.Holder, error) {

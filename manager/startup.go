@@ -46,8 +46,7 @@ type parts struct {
 	extraConns       []*bus.Conn // separate connections for requests and messages, which may be many
 	logins           appLogins   // of the running apps
 	people           *people     // users with their own logins
-	procs            *proc.System
-	router           *router
+	procs            *processes
 	service          *service.Service
 	view             *httpView     // nil: no HTTP
 	oldEvents        []audit.Event // events of earlier runs of this node that are not in the ledger yet
@@ -105,6 +104,24 @@ func (p *parts) open(ctx context.Context) error {
 		return err
 	}
 	return p.openAgent(ctx, memory, state)
+}
+
+func (p *parts) openProcesses(ctx context.Context) error {
+	n := p.node
+	conn, err := p.dialExtra(ctx, "messages")
+	if err != nil {
+		return err
+	}
+	o := proc.Options{
+		Node: n.plan.self, RunID: proc.RunID(p.id), Hidden: n.opts.Hidden, Logger: n.log,
+		TickTime: n.opts.Config.NetTicktime, Suspicion: n.plan.lease.Suspicion(), Names: globalNames{p.store.bucket},
+	}
+	builtIn := map[string]proc.Func{FunctionApps: appsFunction(n.Status), FunctionExec: n.execFunc()}
+	p.procs, err = openProcesses(bus.NewMessenger(conn.NATS(), bus.Cluster(n.opts.Cluster), n.plan.self), o, builtIn, n.opts.Functions)
+	if err == nil {
+		p.stops = append(p.stops, p.procs.close)
+	}
+	return err
 }
 
 func (p *parts) close() {

@@ -33,6 +33,13 @@ type opened struct {
 // errNotOpen: the bucket is not open yet, so nothing was sent.
 var errNotOpen = errors.New("the bucket is not open yet")
 
+func (s *store) bucket() (*kv.Store, error) {
+	if o := s.opened.Load(); o != nil {
+		return o.kv, nil
+	}
+	return nil, errNotOpen
+}
+
 func (s *store) Watch(ctx context.Context, deliver func(policy.View)) error {
 	if s.opened.Load() == nil {
 		if err := s.open(ctx, deliver); err != nil {

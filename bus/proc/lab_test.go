@@ -231,7 +231,7 @@ func (f *fabric) beats(hidden ...node.Name) (stop func()) {
 			for _, from := range ports {
 				for _, to := range ports {
 					if from != to && !cuts[[2]node.Name{from.name, to.name}] {
-						to.s.Heard(Beat{Node: from.name, RunID: from.s.runID, Hidden: slices.Contains(hidden, from.name)})
+						to.s.Heard(Heartbeat{Node: from.name, RunID: from.s.runID, Hidden: slices.Contains(hidden, from.name)})
 					}
 				}
 			}

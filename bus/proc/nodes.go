@@ -158,8 +158,8 @@ func (s *System) deliverEvents(events []nodeEvent) {
 	}
 }
 
-// Beat contains the parts of a heartbeat that a System needs.
-type Beat struct {
+// Heartbeat contains the parts of a heartbeat that a System needs.
+type Heartbeat struct {
 	Node    node.Name
 	RunID   RunID
 	Hidden  bool
@@ -167,7 +167,7 @@ type Beat struct {
 }
 
 // Heard must be called for every heartbeat of other nodes.
-func (s *System) Heard(b Beat) {
+func (s *System) Heard(b Heartbeat) {
 	if b.Node == s.self {
 		return
 	}

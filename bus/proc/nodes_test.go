@@ -106,7 +106,7 @@ func TestMonitorNodes(t *testing.T) {
 			}
 			b = f.start(n2)
 			next[NodeUp](t, ctx, self)
-			a.Heard(Beat{Node: n2, RunID: b.runID, Leaving: true})
+			a.Heard(Heartbeat{Node: n2, RunID: b.runID, Leaving: true})
 			if m := next[NodeDown](t, ctx, self); m.Reason != ConnectionClosed {
 				t.Errorf("%+v", m)
 			}
@@ -384,7 +384,7 @@ func TestTickTime(t *testing.T) {
 					t.Fatal(err)
 				}
 				time.Sleep(100 * time.Millisecond)     // of the bubble: n1 knows of it too
-				a.Heard(Beat{Node: n2, RunID: "once"}) // and never again
+				a.Heard(Heartbeat{Node: n2, RunID: "once"}) // and never again
 				begin := time.Now()
 				hand(t, a, func(ctx context.Context, self *Self) {
 					self.MonitorNodes(Visible, true)

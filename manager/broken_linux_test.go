@@ -24,9 +24,9 @@ func TestBrokenCommandsAreFoundAtBoot(t *testing.T) {
 		{"sh", "", full, "no space left"},
 	} {
 		// The cluster may have made an app distributed that is local in the file.
-		n := &Node{opts: Options{Config: &config.Config{Apps: []config.App{{Local: true, Command: []string{tt.program}, User: tt.user}}}}}
+		a := &apps{dataDir: tt.data, opts: &Options{Config: &config.Config{Apps: []config.App{{Local: true, Command: []string{tt.program}, User: tt.user}}}}}
 		apps := make([]machine.AppConfig, 1)
-		n.markBroken(apps, tt.data)
+		a.markBroken(apps)
 		if got := apps[0].Broken; !strings.Contains(got, tt.want) || tt.want == "" && got != "" {
 			t.Errorf("%+v: %q", tt, got)
 		}

@@ -311,7 +311,7 @@ func (p *parts) changeCookies(ctx context.Context, t cookieStep) error {
 			return err
 		}
 	}
-	p.warden.Renew(login)
+	p.guard.warden.Renew(login)
 	if err := p.logins.renew(a); err != nil {
 		return err
 	}

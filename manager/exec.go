@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"log/slog"
 	"strings"
 	"time"
 
@@ -47,10 +48,10 @@ var (
 	ErrExecTimeout    = errors.New("the command had not ended in time, and was killed")
 )
 
-func (n *Node) execFunc() proc.Func {
+func execFunc(allowed bool, log *slog.Logger) proc.Func {
 	slots := make(chan struct{}, execAtOnce)
 	return proc.Function(func(ctx context.Context, _ *proc.Self, r ExecRequest) (ExecResult, error) {
-		if !n.opts.Config.AllowExec {
+		if !allowed {
 			return ExecResult{}, ErrExecNotAllowed
 		}
 		select {
@@ -59,11 +60,11 @@ func (n *Node) execFunc() proc.Func {
 		default:
 			return ExecResult{}, ErrExecBusy
 		}
-		return n.exec(ctx, r)
+		return r.run(ctx, log)
 	})
 }
 
-func (n *Node) exec(ctx context.Context, r ExecRequest) (ExecResult, error) {
+func (r ExecRequest) run(ctx context.Context, log *slog.Logger) (ExecResult, error) {
 	timeout, err := r.timeout()
 	if err != nil {
 		return ExecResult{}, err
@@ -71,7 +72,7 @@ func (n *Node) exec(ctx context.Context, r ExecRequest) (ExecResult, error) {
 	ctx, cancel := context.WithTimeoutCause(ctx, timeout, ErrExecTimeout)
 	defer cancel()
 	// Log only the program: its arguments may be secret.
-	n.log.Info("command for another node", "program", r.program())
+	log.Info("command for another node", "program", r.program())
 	f, err := osproc.Once(ctx, r.Command, execOutputMax)
 	switch {
 	case errors.Is(err, fs.ErrNotExist) && len(r.Command) == 1 && strings.ContainsAny(r.Command[0], " \t"):

@@ -103,7 +103,7 @@ func (p *parts) changeCookiesExternal(ctx context.Context, t cookieStep) error {
 		}
 		return err
 	}
-	p.warden.Renew(login)
+	p.guard.warden.Renew(login)
 	return nil
 }
 

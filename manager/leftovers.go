@@ -1,7 +1,6 @@
 package manager
 
 import (
-	"context"
 	"errors"
 	"fmt"
 	"log/slog"
@@ -22,34 +21,31 @@ const groupsDir = "groups"
 // formerMax is how long processes of an earlier run may take to end after SIGKILL.
 const formerMax = 2 * time.Second
 
-// killFormerProcesses kills the processes that earlier runs of this node have left. They exist if
+// killLeftovers kills the processes that earlier runs of this node have left. They exist if
 // the node and its warden were killed together. Other nodes may run these apps by now. If a process
-// may belong to an app but killFormerProcesses is not sure, the node does not start: it could run
+// may belong to an app but killLeftovers is not sure, the node does not start: it could run
 // the app a second time.
-func (n *Node) killFormerProcesses(dir string) error {
+func killLeftovers(dir, name string, log *slog.Logger) error {
 	lists, _ := filepath.Glob(filepath.Join(dir, groupsDir, "*"))
 	for _, list := range lists {
-		killed, err := samehost.KillPreviousRun(list, n.opts.Name, formerMax)
+		killed, err := samehost.KillPreviousRun(list, name, formerMax)
 		if killed > 0 {
-			n.log.Warn("killed processes that were left from before the restart", "processes", killed)
+			log.Warn("killed processes that were left from before the restart", "processes", killed)
 		}
 		switch {
 		case errors.Is(err, samehost.ErrUnrecognized):
 			return fmt.Errorf("processes are left from before the restart of this node; %s lists them: %w", list, err)
 		case err != nil && !errors.Is(err, samehost.ErrNoProof):
-			n.log.Error("processes are left from before the restart of this node, and can't be killed", "err", err)
+			log.Error("processes are left from before the restart of this node, and can't be killed", "err", err)
 		}
 	}
 	return nil
 }
 
-// removeFormerLists removes the process group lists and the cgroups of earlier runs. They prove
+// removeEarlierRuns removes the process group lists and the cgroups of earlier runs. They prove
 // that those runs have ended, and nobody needs this proof once this run has a session.
-func (p *parts) removeFormerLists(ctx context.Context) {
-	if !p.awaitSession(ctx) {
-		return
-	}
-	own := p.groups.Path()
+func (g *guard) removeEarlierRuns() {
+	own := g.groups.Path()
 	old, _ := filepath.Glob(filepath.Join(filepath.Dir(own), "*"))
 	for _, path := range old {
 		if path != own {

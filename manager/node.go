@@ -112,7 +112,11 @@ func (n *Node) run(ctx context.Context) Exit {
 	watching.Go(func() { parts.watchLeader(watch) })
 	watching.Go(func() { parts.watchStatus(watch) })
 	watching.Go(func() { parts.reconnectIfBlind(watch) })
-	watching.Go(func() { parts.removeFormerLists(watch) })
+	watching.Go(func() {
+		if parts.awaitSession(watch) {
+			parts.guard.removeEarlierRuns()
+		}
+	})
 	watching.Go(func() { n.setForeignCookies(watch) })
 	watching.Go(func() { parts.people.follow(watch, parts.conn.NATS(), n.opts.Cluster) })
 	watching.Go(func() { parts.store.writeOldEvents(watch, parts.dir, parts.oldEvents) })

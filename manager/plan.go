@@ -215,7 +215,7 @@ func (n *Node) machineConfig(p *parts, memory machine.Memory) machine.Config {
 	c := n.opts.Config
 	mc := machine.Config{
 		Self: n.plan.self, Hidden: n.opts.Hidden, Agent: p.id, PID: os.Getpid(), UID: os.Getuid(),
-		Groups: p.groups.Path(), Lease: n.plan.lease, Cluster: n.opts.Cluster, Digest: n.plan.digest, Specification: n.specification(),
+		Groups: p.guard.groups.Path(), Lease: n.plan.lease, Cluster: n.opts.Cluster, Digest: n.plan.digest, Specification: n.specification(),
 		Sync: machine.Sync{
 			Mandatory: c.Sync.Mandatory, Optional: c.Sync.Optional, Timeout: c.Sync.Timeout, Defined: c.Sync.Defined,
 		},
@@ -225,7 +225,7 @@ func (n *Node) machineConfig(p *parts, memory machine.Memory) machine.Config {
 	for i := range c.Apps {
 		mc.Apps = append(mc.Apps, n.appConfig(&c.Apps[i]))
 	}
-	n.markBroken(mc.Apps, p.dir)
+	p.apps.markBroken(mc.Apps)
 	for _, name := range n.unconfiguredApps() {
 		mc.Apps = append(mc.Apps, n.appConfig(&config.App{Name: name, Local: true, Type: policy.Temporary}))
 	}

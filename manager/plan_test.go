@@ -198,13 +198,20 @@ func TestAppsOfANode(t *testing.T) {
 	if dist.Spec == nil || !dist.Defined || !dist.Denied || dist.Type != Temporary || !dist.Start || dist.Restart.Max != 2 {
 		t.Errorf("distributed app: %+v", dist)
 	}
-	if args := string(n.args("myapp")); args != `{"a":1}` {
+	g, err := startGuard(&Options{Shared: true}, t.TempDir(), "run", n.plan.lease, nil, n.log)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer g.close()
+	all := &apps{opts: &n.opts}
+	defer all.prepare(g, nil)()
+	if args := string(all.args("myapp")); args != `{"a":1}` {
 		t.Errorf("arguments %s", args)
 	}
-	if n.args("here") != nil || n.args("other") != nil {
+	if all.args("here") != nil || all.args("other") != nil {
 		t.Error("an app without arguments has some")
 	}
-	runner := (&parts{node: n}).runners(nil)
+	runner := all.runner
 	for name, want := range map[policy.App]bool{"myapp": true, "here": true, "other": false} {
 		if _, ok := runner(name); ok != want {
 			t.Errorf("runner of %s: %t", name, ok)

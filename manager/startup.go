@@ -20,8 +20,6 @@ import (
 	"github.com/regent/regent/bus/service"
 	"github.com/regent/regent/embedded"
 	"github.com/regent/regent/manager/agent"
-	"github.com/regent/regent/manager/run/samehost"
-	"github.com/regent/regent/manager/run/warden"
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/audit"
 	"github.com/regent/regent/policy/machine"
@@ -30,27 +28,25 @@ import (
 
 // parts are the parts of a running node.
 type parts struct {
-	node             *Node
-	id               policy.Nonce // new at each start of the node
-	dir              string       // the data directory
-	groups           *samehost.Groups
-	warden           *warden.Client // nil: the node has no warden
-	server           *embedded.Server
-	conn             *bus.Conn
-	cookieKey        bool // an external NATS accepts the key that is derived from the cookie
-	bus              *bus.Bus
-	store            *store
-	agent            *agent.Agent
-	appFilesDir      string      // directory for the files that apps get
-	otherAppFilesDir string      // likewise, for apps that run as another user
-	extraConns       []*bus.Conn // separate connections for requests and messages, which may be many
-	logins           appLogins   // of the running apps
-	people           *people     // users with their own logins
-	procs            *processes
-	service          *service.Service
-	view             *httpView     // nil: no HTTP
-	oldEvents        []audit.Event // events of earlier runs of this node that are not in the ledger yet
-	stops            []func()      // called in reverse order
+	node       *Node
+	id         policy.Nonce // new at each start of the node
+	dir        string       // the data directory
+	guard      *guard
+	server     *embedded.Server
+	conn       *bus.Conn
+	cookieKey  bool // an external NATS accepts the key that is derived from the cookie
+	bus        *bus.Bus
+	store      *store
+	agent      *agent.Agent
+	apps       *apps
+	extraConns []*bus.Conn // separate connections for requests and messages, which may be many
+	logins     *appLogins  // nil with an external NATS
+	people     *people     // users with their own logins
+	procs      *processes
+	service    *service.Service
+	view       *httpView     // nil: no HTTP
+	oldEvents  []audit.Event // events of earlier runs of this node that are not in the ledger yet
+	stops      []func()      // called in reverse order
 }
 
 func (p *parts) open(ctx context.Context) error {
@@ -66,12 +62,13 @@ func (p *parts) open(ctx context.Context) error {
 		return err
 	}
 	p.stops = append(p.stops, func() { _ = lock.Close() })
-	if err := n.killFormerProcesses(dir); err != nil {
+	if err := killLeftovers(dir, n.opts.Name, n.log); err != nil {
 		return err
 	}
-	if err := p.openAppFilesDirs(); err != nil {
+	if p.apps, err = openApps(&n.opts, dir, n.log); err != nil {
 		return err
 	}
+	p.stops = append(p.stops, p.apps.close)
 	if err := n.awaitAddresses(ctx); err != nil {
 		return err
 	}
@@ -90,16 +87,17 @@ func (p *parts) open(ctx context.Context) error {
 	if err := p.openServer(ctx); err != nil {
 		return err
 	}
-	if p.groups, err = samehost.CreateGroups(filepath.Join(dir, groupsDir), p.id); err != nil {
-		return err
-	}
-	p.stops = append(p.stops, func() { _ = p.groups.Close() })
 	if err := p.connect(ctx, memory.Identity); err != nil {
 		return err
 	}
-	if err := p.openWarden(); err != nil {
+	login, err := p.newWardenLogin(n.cookies.own, n.cookies.also)
+	if err != nil {
 		return err
 	}
+	if p.guard, err = startGuard(&n.opts, dir, p.id, n.plan.lease, login, n.log); err != nil {
+		return err
+	}
+	p.stops = append(p.stops, p.guard.close)
 	if err := p.openProcesses(ctx); err != nil {
 		return err
 	}
@@ -116,7 +114,7 @@ func (p *parts) openProcesses(ctx context.Context) error {
 		Node: n.plan.self, RunID: proc.RunID(p.id), Hidden: n.opts.Hidden, Logger: n.log,
 		TickTime: n.opts.Config.NetTicktime, Suspicion: n.plan.lease.Suspicion(), Names: globalNames{p.store.bucket},
 	}
-	builtIn := map[string]proc.Func{FunctionApps: appsFunction(n.Status), FunctionExec: n.execFunc()}
+	builtIn := map[string]proc.Func{FunctionApps: appsFunction(n.Status), FunctionExec: execFunc(n.opts.Config.AllowExec, n.log)}
 	p.procs, err = openProcesses(bus.NewMessenger(conn.NATS(), bus.Cluster(n.opts.Cluster), n.plan.self), o, builtIn, n.opts.Functions)
 	if err == nil {
 		p.stops = append(p.stops, p.procs.close)
@@ -185,8 +183,10 @@ func (p *parts) openAgent(ctx context.Context, memory machine.Memory, state stat
 	if tick := n.opts.Config.NetTicktime; tick > 0 {
 		n.log.Info("net_ticktime counts for messages only. For apps the lease counts", "net_ticktime", tick, "silent_node_keeps_its_apps_for", l.TTL)
 	}
-	ready := p.pool()
-	p.stops = append(p.stops, ready.Close)
+	if !n.plan.external {
+		p.logins = &appLogins{urls: p.appURLs(), authority: n.authority}
+	}
+	p.stops = append(p.stops, p.apps.prepare(p.guard, p.logins))
 	j, left, err := openJournal(p.dir)
 	if err != nil {
 		return err
@@ -198,12 +198,12 @@ func (p *parts) openAgent(ctx context.Context, memory machine.Memory, state stat
 		Cluster: n.opts.Cluster,
 		Store:   p.store, Bus: p.bus, Ledger: p.store,
 		Disk:    state,
-		Prover:  newProver(l.Renew, n.log),
-		Runners: p.runners(ready),
+		Prover:  p.guard,
+		Runners: p.apps.runner,
 		Clock:   clock{p.id},
-		Last:    p.lastResort(),
+		Last:    p.guard,
 		Logger:  n.log,
-		Args:    n.args, Phases: n.opts.Config.Phases,
+		Args:    p.apps.args, Phases: n.opts.Config.Phases,
 		Observer: p.view.observe(), Journal: j,
 	})
 	if err != nil {
@@ -304,4 +304,27 @@ func (p *parts) awaitSession(ctx context.Context) bool {
 		case <-changed:
 		}
 	}
+}
+
+// knownApps returns the apps of the configuration. Once the node is connected, it adds the apps
+// that other nodes have.
+func (n *Node) knownApps() []string {
+	var names []string
+	for _, a := range n.opts.Config.Apps {
+		names = append(names, string(a.Name))
+	}
+	for _, a := range n.View().Apps {
+		names = append(names, string(a.Name))
+	}
+	return names
+}
+
+// appURLs returns the NATS servers for apps, this node's own first. That server ends with the node.
+// If an app is still alive then, another server can tell it that it must stop.
+func (p *parts) appURLs() []string {
+	urls := p.node.plan.clientURLs
+	if p.server != nil {
+		urls = slices.Insert(slices.Clone(urls[1:]), 0, p.server.ClientURL())
+	}
+	return urls
 }

@@ -6,6 +6,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"log/slog"
+	"path/filepath"
 	"slices"
 	"time"
 
@@ -15,7 +16,6 @@ import (
 	"github.com/regent/regent/bus"
 	"github.com/regent/regent/bus/cred"
 	"github.com/regent/regent/kv"
-	"github.com/regent/regent/manager/agent"
 	"github.com/regent/regent/manager/run/lastresort"
 	"github.com/regent/regent/manager/run/osproc"
 	"github.com/regent/regent/manager/run/samehost"
@@ -23,6 +23,7 @@ import (
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/audit"
 	"github.com/regent/regent/policy/machine"
+	"github.com/regent/regent/policy/node"
 	"github.com/regent/regent/policy/proof"
 )
 
@@ -45,68 +46,72 @@ const (
 	WardenRequire WardenMode = "require" // apps don't start without a warden
 )
 
-func (p *parts) openWarden() error {
-	n := p.node
-	if n.opts.Shared || n.opts.Warden == WardenOff {
-		return nil
-	}
-	text, err := p.newWardenLogin(n.cookies.own, n.cookies.also)
+// guard makes sure that the apps end if this node is killed or hangs. It implements
+// agent.LastResort and agent.Prover.
+type guard struct {
+	*prover
+
+	groups *samehost.Groups
+	warden *warden.Client    // nil: no warden
+	timer  *lastresort.Timer // nil: no kernel timer
+}
+
+// startGuard creates the groups file and the kernel timer, and starts the warden. login says how the
+// warden connects to the cluster.
+func startGuard(opts *Options, dataDir string, id policy.Nonce, lease policy.Lease, login json.RawMessage, log *slog.Logger) (*guard, error) {
+	groups, err := samehost.CreateGroups(filepath.Join(dataDir, groupsDir), id)
 	if err != nil {
-		return err
+		return nil, err
 	}
-	p.warden, err = warden.Start(warden.Options{
-		Run:    warden.AgentRun{Cluster: n.opts.Cluster, Node: n.plan.self, Agent: p.id, TTL: n.plan.lease.TTL, Credentials: text},
-		Groups: p.groups, Renew: n.plan.lease.Renew, Late: n.plan.lease.Late, Log: n.log,
-		Required: n.opts.Warden == WardenRequire, Cgroup: samehost.CgroupName(p.id),
+	g := &guard{prover: newProver(lease.Renew, log), groups: groups}
+	if opts.Shared {
+		return g, nil
+	}
+	if g.timer, err = lastresort.New(); g.timer == nil {
+		log.Info("there is no kernel timer on this system: nothing kills a node that hangs", "cause", err)
+	}
+	if opts.Warden == WardenOff {
+		return g, nil
+	}
+	g.warden, err = warden.Start(warden.Options{
+		Run:    warden.AgentRun{Cluster: opts.Cluster, Node: node.Name(opts.Name), Agent: id, TTL: lease.TTL, Credentials: login},
+		Groups: groups, Renew: lease.Renew, Late: lease.Late, Log: log,
+		Required: opts.Warden == WardenRequire, Cgroup: samehost.CgroupName(id),
 	})
 	if err != nil {
-		return fmt.Errorf("%w: %w", ErrOptions, err)
+		g.close()
+		return nil, fmt.Errorf("%w: %w", ErrOptions, err)
 	}
-	p.stops = append(p.stops, p.warden.Close)
+	return g, nil
+}
+
+// Arm tells the kernel and the warden when to kill this process if it hangs.
+func (g *guard) Arm(at machine.Instant) {
+	if err := g.timer.Arm(time.Duration(at)); err != nil {
+		g.log.Warn("the kernel can't kill this process if it hangs", "err", err)
+	}
+	g.warden.Arm(time.Duration(at))
+}
+
+// close ends the warden. All apps must have ended.
+func (g *guard) close() {
+	g.timer.Close()
+	g.warden.Close()
+	_ = g.groups.Close()
+}
+
+func (g *guard) ledger() osproc.Ledger {
+	if g.warden != nil {
+		return g.warden
+	}
+	return g.groups
+}
+
+func (g *guard) cgroups() osproc.Cgroups {
+	if g.warden != nil {
+		return g.warden
+	}
 	return nil
-}
-
-// ledger records each process group before its process executes anything.
-func (p *parts) ledger() osproc.Ledger {
-	if p.warden != nil {
-		return p.warden
-	}
-	return p.groups
-}
-
-func (p *parts) cgroups() osproc.Cgroups {
-	if p.warden != nil {
-		return p.warden
-	}
-	return nil
-}
-
-// killTimer implements agent.LastResort. It tells the warden and the kernel when to kill this
-// process if it hangs.
-type killTimer struct {
-	timer  *lastresort.Timer
-	warden *warden.Client
-	log    *slog.Logger
-}
-
-func (t killTimer) Arm(at machine.Instant) {
-	if err := t.timer.Arm(time.Duration(at)); err != nil {
-		t.log.Warn("the kernel can't kill this process if it hangs", "err", err)
-	}
-	t.warden.Arm(time.Duration(at))
-}
-
-func (p *parts) lastResort() agent.LastResort {
-	if p.node.opts.Shared {
-		return nil
-	}
-	t, err := lastresort.New()
-	if err != nil || t == nil {
-		p.node.log.Info("there is no kernel timer on this system: nothing kills a node that hangs", "cause", err)
-		return nil
-	}
-	p.stops = append(p.stops, t.Close)
-	return killTimer{t, p.warden, p.node.log}
 }
 
 // wardenLogin says how a warden connects to the cluster. It contains secrets.

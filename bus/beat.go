@@ -14,6 +14,7 @@ import (
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/machine"
 	"github.com/regent/regent/policy/node"
+	"github.com/regent/regent/policy/status"
 )
 
 // wireVersion tells newer nodes which version this node understands. Nodes accept heartbeats of
@@ -101,7 +102,7 @@ type appBeat struct {
 // encodeBeat encodes b. It shortens long texts for people, and leaves them out if the heartbeat is
 // still too large: a long error message must not stop a node's heartbeats. It returns errTooLarge
 // if the rest is too large too, and errMalformed if decodeBeat would refuse b.
-func encodeBeat(b machine.Beat) ([]byte, error) {
+func encodeBeat(b machine.Heartbeat) ([]byte, error) {
 	w := toWire(b)
 	if _, err := fromWire(w); err != nil {
 		return nil, err
@@ -138,20 +139,20 @@ func (w beat) withoutTexts() beat {
 
 // decodeBeat reads a heartbeat that arrived on the subject of node from. The error wraps
 // errTooLarge, errMalformed or errForeign.
-func decodeBeat(from node.Name, data []byte) (machine.Beat, error) {
+func decodeBeat(from node.Name, data []byte) (machine.Heartbeat, error) {
 	if len(data) > beatSizeMax {
-		return machine.Beat{}, fmt.Errorf("%w: %d bytes, at most %d", errTooLarge, len(data), beatSizeMax)
+		return machine.Heartbeat{}, fmt.Errorf("%w: %d bytes, at most %d", errTooLarge, len(data), beatSizeMax)
 	}
 	w, err := unmarshal(data)
 	if err != nil {
-		return machine.Beat{}, err
+		return machine.Heartbeat{}, err
 	}
 	b, err := fromWire(w)
 	if err != nil {
-		return machine.Beat{}, err
+		return machine.Heartbeat{}, err
 	}
 	if b.Node != from {
-		return machine.Beat{}, fmt.Errorf("%w: %q on the subject of %q", errForeign, b.Node, from)
+		return machine.Heartbeat{}, fmt.Errorf("%w: %q on the subject of %q", errForeign, b.Node, from)
 	}
 	return b, nil
 }
@@ -168,7 +169,7 @@ func unmarshal(data []byte) (w beat, err error) {
 	return w, nil
 }
 
-func toWire(b machine.Beat) beat {
+func toWire(b machine.Heartbeat) beat {
 	w := beat{
 		sender: sender{V: wireVersion, Node: string(b.Node), Agent: string(b.Agent), Session: string(b.Session), N: b.N},
 		Phase:  string(b.Phase), Hidden: b.Hidden, Full: b.Full,
@@ -196,19 +197,19 @@ func toWire(b machine.Beat) beat {
 	return w
 }
 
-func fromWire(w beat) (machine.Beat, error) {
+func fromWire(w beat) (machine.Heartbeat, error) {
 	name, err := node.Parse(w.Node)
 	switch {
 	case err != nil:
-		return machine.Beat{}, fmt.Errorf("%w: %w", errMalformed, err)
+		return machine.Heartbeat{}, fmt.Errorf("%w: %w", errMalformed, err)
 	case w.V < 1:
-		return machine.Beat{}, fmt.Errorf("%w: no version", errMalformed)
+		return machine.Heartbeat{}, fmt.Errorf("%w: no version", errMalformed)
 	case w.Agent == "" || label(w.Agent, idMax) == "":
-		return machine.Beat{}, fmt.Errorf("%w: agent %q", errMalformed, clip(w.Agent))
+		return machine.Heartbeat{}, fmt.Errorf("%w: agent %q", errMalformed, clip(w.Agent))
 	case w.Session != "" && label(w.Session, idMax) == "":
-		return machine.Beat{}, fmt.Errorf("%w: session %q", errMalformed, clip(w.Session))
+		return machine.Heartbeat{}, fmt.Errorf("%w: session %q", errMalformed, clip(w.Session))
 	}
-	b := machine.Beat{
+	b := machine.Heartbeat{
 		Node: name, Agent: policy.Nonce(w.Agent), Session: policy.Session(w.Session),
 		N: w.N, Phase: phase(w.Phase), Hidden: w.Hidden, Full: w.Full,
 	}
@@ -220,16 +221,16 @@ func fromWire(w beat) (machine.Beat, error) {
 
 // phase treats an unknown phase, from a newer version, as closing: the node is alive but gets no
 // app.
-func phase(s string) machine.BeatPhase {
-	switch p := machine.BeatPhase(s); p {
-	case machine.BeatSyncing, machine.BeatUp, machine.BeatLeft:
+func phase(s string) machine.Phase {
+	switch p := machine.Phase(s); p {
+	case machine.PhaseSyncing, machine.PhaseUp, machine.PhaseLeft:
 		return p
 	}
-	return machine.BeatClosing
+	return machine.PhaseClosing
 }
 
 // fillFull adds the fields that only a full heartbeat has.
-func fillFull(b *machine.Beat, w beat) {
+func fillFull(b *machine.Heartbeat, w beat) {
 	b.Files = label(w.Files, labelMax)
 	b.Digest, b.Version, b.Identity = label(w.Digest, labelMax), label(w.Version, labelMax), policy.Identity(label(w.Bucket, labelMax))
 	b.Spec, b.Since, b.Seq = policy.Revision(w.Spec), parseTime(w.Since), policy.Revision(w.Seq)
@@ -251,14 +252,14 @@ func fillFull(b *machine.Beat, w beat) {
 	}
 }
 
-func readApp(a appBeat) (app machine.AppBeat, ok bool) {
+func readApp(a appBeat) (app machine.AppHeartbeat, ok bool) {
 	name, err := policy.ParseApp(a.App)
 	if err != nil || max(a.Epoch, a.Run, a.Given) > uint64(policy.EpochMax) {
-		return machine.AppBeat{}, false
+		return machine.AppHeartbeat{}, false
 	}
 	typ, _ := policy.ParseRestartType(a.Type)
-	return machine.AppBeat{
-		App: name, Started: a.Started, Type: typ, Unable: machine.Standing(clip(a.Unable)), Retry: a.Retry,
+	return machine.AppHeartbeat{
+		App: name, Started: a.Started, Type: typ, Unable: status.Standing(clip(a.Unable)), Retry: a.Retry,
 		Error: clip(a.Error), Running: a.Running, Epoch: policy.Epoch(a.Epoch),
 		Run: policy.Epoch(a.Run), Given: policy.Epoch(a.Given), Ending: a.Ending,
 	}, true

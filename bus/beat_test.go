@@ -18,20 +18,21 @@ import (
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/machine"
 	"github.com/regent/regent/policy/node"
+	"github.com/regent/regent/policy/status"
 )
 
 var rewrite = flag.Bool("rewrite", false, "write the golden files anew")
 
-func fullBeat() machine.Beat {
-	return machine.Beat{
+func fullBeat() machine.Heartbeat {
+	return machine.Heartbeat{
 		Node: "node1@lxw", Agent: "5f0c1ad2-7f5a-4c5e-9a52-0d8c6c1f5f01", Session: "9d2e77aa-1a3b-4d0f-8d8e-3f2c6a1b2c3d",
-		N: 17, Phase: machine.BeatUp, Hidden: true, Full: true,
+		N: 17, Phase: machine.PhaseUp, Hidden: true, Full: true,
 		Digest: "sha256-3b1f", Files: "sha256-77aa", Spec: 41, Version: "1.0.0", Since: 1767366245123,
-		Apps: []machine.AppBeat{
-			{App: "failed", Started: true, Type: policy.Permanent, Unable: machine.StandingFailed, Retry: true, Error: "exit status 1: \"no\" <disk>", Epoch: 3},
+		Apps: []machine.AppHeartbeat{
+			{App: "failed", Started: true, Type: policy.Permanent, Unable: status.StandingFailed, Retry: true, Error: "exit status 1: \"no\" <disk>", Epoch: 3},
 			{App: "local", Started: true, Type: policy.Temporary, Running: true},
 			{App: "runs", Started: true, Type: policy.Temporary, Epoch: 8, Run: 7, Given: 6, Ending: true},
-			{App: "shut", Unable: machine.StandingDenied, Epoch: 1<<52 - 1},
+			{App: "shut", Unable: status.StandingDenied, Epoch: 1<<52 - 1},
 		},
 		Identity: "2026-01-02T15:04:05.123456789Z/4be1", Memory: true, Vouches: true,
 		Waiting: []string{"node3@lxw to come", "a quorum"},
@@ -39,12 +40,12 @@ func fullBeat() machine.Beat {
 	}
 }
 
-func briefBeat() machine.Beat {
-	return machine.Beat{Node: "node1@lxw", Agent: "5f0c1ad2-7f5a-4c5e-9a52-0d8c6c1f5f01", N: 18, Phase: machine.BeatSyncing}
+func briefBeat() machine.Heartbeat {
+	return machine.Heartbeat{Node: "node1@lxw", Agent: "5f0c1ad2-7f5a-4c5e-9a52-0d8c6c1f5f01", N: 18, Phase: machine.PhaseSyncing}
 }
 
 func TestGolden(t *testing.T) {
-	for name, b := range map[string]machine.Beat{"full": fullBeat(), "brief": briefBeat()} {
+	for name, b := range map[string]machine.Heartbeat{"full": fullBeat(), "brief": briefBeat()} {
 		data, err := encodeBeat(b)
 		if err != nil {
 			t.Fatal(err)
@@ -68,10 +69,10 @@ func TestGolden(t *testing.T) {
 	}
 }
 
-// A field that is added to machine.Beat must not be forgotten here.
+// A field that is added to machine.Heartbeat must not be forgotten here.
 func TestEveryFieldIsCarried(t *testing.T) {
 	checkNoZero(t, "Beat", reflect.ValueOf(fullBeat()))
-	var app machine.AppBeat
+	var app machine.AppHeartbeat
 	for _, a := range fullBeat().Apps {
 		mergeFields(reflect.ValueOf(&app).Elem(), reflect.ValueOf(a))
 	}
@@ -103,7 +104,7 @@ func TestBriefBeatsCarryOnlyLife(t *testing.T) {
 		t.Fatal(err)
 	}
 	got, err := decodeBeat(b.Node, data)
-	want := machine.Beat{Node: b.Node, Agent: b.Agent, Session: b.Session, N: b.N, Phase: b.Phase, Hidden: b.Hidden}
+	want := machine.Heartbeat{Node: b.Node, Agent: b.Agent, Session: b.Session, N: b.N, Phase: b.Phase, Hidden: b.Hidden}
 	if err != nil || !reflect.DeepEqual(got, want) {
 		t.Errorf("got %+v, %v, want %+v", got, err, want)
 	}
@@ -147,41 +148,41 @@ func TestRefused(t *testing.T) {
 // rest counts.
 func TestWhatCannotBeReadIsLeftOut(t *testing.T) {
 	long := strings.Repeat("x", 600)
-	up := machine.Beat{Node: "a@b", Agent: "x", N: 1, Phase: machine.BeatUp, Full: true}
-	with := func(change func(*machine.Beat)) machine.Beat {
+	up := machine.Heartbeat{Node: "a@b", Agent: "x", N: 1, Phase: machine.PhaseUp, Full: true}
+	with := func(change func(*machine.Heartbeat)) machine.Heartbeat {
 		b := up
 		change(&b)
 		return b
 	}
-	app := func(a machine.AppBeat) machine.Beat {
-		return with(func(b *machine.Beat) { b.Apps = []machine.AppBeat{a} })
+	app := func(a machine.AppHeartbeat) machine.Heartbeat {
+		return with(func(b *machine.Heartbeat) { b.Apps = []machine.AppHeartbeat{a} })
 	}
-	closing := with(func(b *machine.Beat) { b.Phase = machine.BeatClosing })
+	closing := with(func(b *machine.Heartbeat) { b.Phase = machine.PhaseClosing })
 	for _, tt := range []struct {
 		name, said string
-		want       machine.Beat
+		want       machine.Heartbeat
 	}{
 		{"a newer version", `"v":2`, up},
 		{"a new field", `"mood":{"good":true}`, up},
 		{"a new phase", `"phase":"draining"`, closing},
 		{"no phase", `"phase":""`, closing},
 		{"another type of phase", `"phase":3`, up},
-		{"another type", `"seq":"many","digest":7,"version":"2"`, with(func(b *machine.Beat) { b.Version = "2" })},
-		{"times to the microsecond", `"since":"2026-01-02T15:04:05.123456Z"`, with(func(b *machine.Beat) { b.Since = 1767366245123 })},
+		{"another type", `"seq":"many","digest":7,"version":"2"`, with(func(b *machine.Heartbeat) { b.Version = "2" })},
+		{"times to the microsecond", `"since":"2026-01-02T15:04:05.123456Z"`, with(func(b *machine.Heartbeat) { b.Since = 1767366245123 })},
 		{"no time", `"since":"yesterday"`, up},
 		{"a time before all clocks", `"since":"0000-01-01T00:00:00.000Z"`, up},
 		{"a time after all clocks", `"since":"9999-12-31T23:59:59-23:00"`, up},
 		{"a long digest", `"digest":"` + long + `"`, up},
 		{"an escape in the version", `"version":"\u001b[2J"`, up},
-		{"a long wait", `"waiting":["` + long + `"]`, with(func(b *machine.Beat) { b.Waiting = []string{long[:textMax-3] + "…"} })},
-		{"many waits", `"waiting":[` + strings.Repeat(`"w",`, 300) + `"w"]`, with(func(b *machine.Beat) { b.Waiting = slices.Repeat([]string{"w"}, waitMax) })},
-		{"echoes of nobody", `"heard":[{"n":1},{"agent":"y","n":2}]`, with(func(b *machine.Beat) { b.Heard = []machine.Echo{{Agent: "y", N: 2}} })},
-		{"a new restart type", `"apps":[{"app":"a","started":true,"type":"eternal"}]`, app(machine.AppBeat{App: "a", Started: true})},
-		{"a new standing", `"apps":[{"app":"a","unable":"tired"}]`, app(machine.AppBeat{App: "a", Unable: "tired"})},
-		{"a long error", `"apps":[{"app":"a","error":"` + long + `"}]`, app(machine.AppBeat{App: "a", Error: long[:textMax-3] + "…"})},
-		{"what is no app", `"apps":[{"app":"a.b"},{"app":"b"}]`, app(machine.AppBeat{App: "b"})},
-		{"an app twice", `"apps":[{"app":"a"},{"app":"a","started":true}]`, app(machine.AppBeat{App: "a"})},
-		{"an epoch without a next one", `"apps":[{"app":"a","epoch":18446744073709551615},{"app":"b"}]`, app(machine.AppBeat{App: "b"})},
+		{"a long wait", `"waiting":["` + long + `"]`, with(func(b *machine.Heartbeat) { b.Waiting = []string{long[:textMax-3] + "…"} })},
+		{"many waits", `"waiting":[` + strings.Repeat(`"w",`, 300) + `"w"]`, with(func(b *machine.Heartbeat) { b.Waiting = slices.Repeat([]string{"w"}, waitMax) })},
+		{"echoes of nobody", `"heard":[{"n":1},{"agent":"y","n":2}]`, with(func(b *machine.Heartbeat) { b.Heard = []machine.Echo{{Agent: "y", N: 2}} })},
+		{"a new restart type", `"apps":[{"app":"a","started":true,"type":"eternal"}]`, app(machine.AppHeartbeat{App: "a", Started: true})},
+		{"a new standing", `"apps":[{"app":"a","unable":"tired"}]`, app(machine.AppHeartbeat{App: "a", Unable: "tired"})},
+		{"a long error", `"apps":[{"app":"a","error":"` + long + `"}]`, app(machine.AppHeartbeat{App: "a", Error: long[:textMax-3] + "…"})},
+		{"what is no app", `"apps":[{"app":"a.b"},{"app":"b"}]`, app(machine.AppHeartbeat{App: "b"})},
+		{"an app twice", `"apps":[{"app":"a"},{"app":"a","started":true}]`, app(machine.AppHeartbeat{App: "a"})},
+		{"an epoch without a next one", `"apps":[{"app":"a","epoch":18446744073709551615},{"app":"b"}]`, app(machine.AppHeartbeat{App: "b"})},
 	} {
 		got, err := decodeBeat("a@b", []byte(`{"v":1,"node":"a@b","agent":"x","n":1,"phase":"up","full":true,`+tt.said+`}`))
 		if err != nil || !reflect.DeepEqual(got, tt.want) {
@@ -207,14 +208,14 @@ func TestTextsNeverSilenceANode(t *testing.T) {
 
 	b.Apps = nil
 	for i := range 3000 {
-		b.Apps = append(b.Apps, machine.AppBeat{App: appNo(i), Unable: machine.StandingFailed, Error: strings.Repeat("e", 500)})
+		b.Apps = append(b.Apps, machine.AppHeartbeat{App: appNo(i), Unable: status.StandingFailed, Error: strings.Repeat("e", 500)})
 	}
 	if got = roundTrip(t, b); len(got.Apps) != 3000 || got.Apps[0].Error != "" || got.Waiting != nil {
 		t.Errorf("%d apps, error %q, waiting %d: want all apps without texts", len(got.Apps), got.Apps[0].Error, len(got.Waiting))
 	}
 }
 
-func roundTrip(t *testing.T, b machine.Beat) machine.Beat {
+func roundTrip(t *testing.T, b machine.Heartbeat) machine.Heartbeat {
 	t.Helper()
 	data, err := encodeBeat(b)
 	if err != nil {
@@ -232,9 +233,9 @@ func appNo(i int) policy.App {
 }
 
 func TestEncodeRefusesWhatNobodyWouldRead(t *testing.T) {
-	for name, change := range map[string]func(*machine.Beat){
-		"no agent": func(b *machine.Beat) { b.Agent = "" },
-		"bad node": func(b *machine.Beat) { b.Node = "x" },
+	for name, change := range map[string]func(*machine.Heartbeat){
+		"no agent": func(b *machine.Heartbeat) { b.Agent = "" },
+		"bad node": func(b *machine.Heartbeat) { b.Node = "x" },
 	} {
 		b := fullBeat()
 		change(&b)
@@ -245,7 +246,7 @@ func TestEncodeRefusesWhatNobodyWouldRead(t *testing.T) {
 	b := fullBeat()
 	b.Apps = nil
 	for i := range 20_000 {
-		b.Apps = append(b.Apps, machine.AppBeat{App: appNo(i), Unable: machine.StandingDenied})
+		b.Apps = append(b.Apps, machine.AppHeartbeat{App: appNo(i), Unable: status.StandingDenied})
 	}
 	if _, err := encodeBeat(b); !errors.Is(err, errTooLarge) {
 		t.Errorf("20000 apps: %v, want errTooLarge", err)
@@ -266,14 +267,14 @@ func TestRoundTrip(t *testing.T) {
 	})
 }
 
-func drawBeat(t *rapid.T) machine.Beat {
+func drawBeat(t *rapid.T) machine.Heartbeat {
 	id := rapid.StringMatching(`[!-~]{1,64}`)
-	b := machine.Beat{
+	b := machine.Heartbeat{
 		Node:    node.Name(rapid.StringMatching(`[A-Za-z0-9_-]{1,9}@[A-Za-z0-9_.:-]{1,9}`).Draw(t, "node")),
 		Agent:   policy.Nonce(id.Draw(t, "agent")),
 		Session: policy.Session(rapid.OneOf(id, rapid.Just("")).Draw(t, "session")),
 		N:       rapid.Uint64().Draw(t, "n"),
-		Phase:   rapid.SampledFrom([]machine.BeatPhase{machine.BeatSyncing, machine.BeatUp, machine.BeatClosing, machine.BeatLeft}).Draw(t, "phase"),
+		Phase:   rapid.SampledFrom([]machine.Phase{machine.PhaseSyncing, machine.PhaseUp, machine.PhaseClosing, machine.PhaseLeft}).Draw(t, "phase"),
 		Hidden:  rapid.Bool().Draw(t, "hidden"),
 		Full:    rapid.Bool().Draw(t, "full"),
 	}
@@ -286,8 +287,8 @@ func drawBeat(t *rapid.T) machine.Beat {
 	b.Memory, b.Vouches = rapid.Bool().Draw(t, "memory"), rapid.Bool().Draw(t, "vouches")
 	names := rapid.SliceOfNDistinct(rapid.StringMatching(`[a-z][A-Za-z0-9_@-]{0,9}`), 0, 4, rapid.ID[string]).Draw(t, "apps")
 	for _, name := range slices.Sorted(slices.Values(names)) {
-		b.Apps = append(b.Apps, machine.AppBeat{
-			App: policy.App(name), Started: rapid.Bool().Draw(t, "started"), Unable: rapid.SampledFrom([]machine.Standing{"", machine.StandingFailed, "a word of a later version"}).Draw(t, "unable"), Retry: rapid.Bool().Draw(t, "retry"),
+		b.Apps = append(b.Apps, machine.AppHeartbeat{
+			App: policy.App(name), Started: rapid.Bool().Draw(t, "started"), Unable: rapid.SampledFrom([]status.Standing{"", status.StandingFailed, "a word of a later version"}).Draw(t, "unable"), Retry: rapid.Bool().Draw(t, "retry"),
 			Type:  rapid.SampledFrom([]policy.RestartType{"", policy.Permanent, policy.Transient, policy.Temporary}).Draw(t, "type"),
 			Error: rapid.StringN(0, -1, textMax).Draw(t, "error"), Epoch: policy.Epoch(rapid.Uint64Max(uint64(policy.EpochMax)).Draw(t, "epoch")),
 			Run: policy.Epoch(rapid.Uint64Max(uint64(policy.EpochMax)).Draw(t, "run")), Ending: rapid.Bool().Draw(t, "ending"),
@@ -301,7 +302,7 @@ func drawBeat(t *rapid.T) machine.Beat {
 }
 
 func FuzzDecode(f *testing.F) {
-	for _, b := range []machine.Beat{fullBeat(), briefBeat()} {
+	for _, b := range []machine.Heartbeat{fullBeat(), briefBeat()} {
 		data, err := encodeBeat(b)
 		if err != nil {
 			f.Fatal(err)

@@ -44,7 +44,7 @@ func New(conn *Conn, cluster Cluster, self node.Name, agent policy.Nonce) *Bus {
 
 // PublishBeat sends a heartbeat to all nodes. It doesn't wait for the network. An error means that
 // the heartbeat was not sent: there is no connection, or it can't be encoded.
-func (b *Bus) PublishBeat(beat machine.Beat) error {
+func (b *Bus) PublishBeat(beat machine.Heartbeat) error {
 	data, err := encodeBeat(beat)
 	if err != nil {
 		return fmt.Errorf("publish heartbeat: %w", err)
@@ -59,7 +59,7 @@ func (b *Bus) PublishBeat(beat machine.Beat) error {
 // the heartbeats of this agent. Heartbeats of another agent with this node's name are included:
 // they show that two nodes use the same name. stop returns after the last call of heard, so heard
 // must not call stop.
-func (b *Bus) SubscribeBeats(heard func(machine.Beat)) (stop func(), err error) {
+func (b *Bus) SubscribeBeats(heard func(machine.Heartbeat)) (stop func(), err error) {
 	return b.subscribe(b.cluster.Beats(), func(msg *nats.Msg) {
 		beat, err := b.readBeat(msg)
 		switch {
@@ -74,13 +74,13 @@ func (b *Bus) SubscribeBeats(heard func(machine.Beat)) (stop func(), err error) 
 	})
 }
 
-func (b *Bus) readBeat(msg *nats.Msg) (machine.Beat, error) {
+func (b *Bus) readBeat(msg *nats.Msg) (machine.Heartbeat, error) {
 	s, err := b.cluster.Parse(msg.Subject)
 	switch {
 	case err != nil:
-		return machine.Beat{}, fmt.Errorf("%w: %w", errForeign, err)
+		return machine.Heartbeat{}, fmt.Errorf("%w: %w", errForeign, err)
 	case ofStream(msg):
-		return machine.Beat{}, errStream
+		return machine.Heartbeat{}, errStream
 	}
 	return decodeBeat(s.Node, msg.Data)
 }

@@ -17,11 +17,11 @@ import (
 	"github.com/regent/regent/policy/node"
 )
 
-func beatOf(n node.Name, agent policy.Nonce) machine.Beat {
-	return machine.Beat{Node: n, Agent: agent, N: 1, Phase: machine.BeatUp}
+func beatOf(n node.Name, agent policy.Nonce) machine.Heartbeat {
+	return machine.Heartbeat{Node: n, Agent: agent, N: 1, Phase: machine.PhaseUp}
 }
 
-func publish(t *testing.T, b *Bus, beat machine.Beat) {
+func publish(t *testing.T, b *Bus, beat machine.Heartbeat) {
 	t.Helper()
 	if err := b.PublishBeat(beat); err != nil {
 		t.Fatal(err)
@@ -29,10 +29,10 @@ func publish(t *testing.T, b *Bus, beat machine.Beat) {
 }
 
 // listen subscribes and returns the channel on which beats arrive.
-func listen(t *testing.T, b *Bus) <-chan machine.Beat {
+func listen(t *testing.T, b *Bus) <-chan machine.Heartbeat {
 	t.Helper()
-	heard := make(chan machine.Beat, 100)
-	stop, err := b.SubscribeBeats(func(beat machine.Beat) { heard <- beat })
+	heard := make(chan machine.Heartbeat, 100)
+	stop, err := b.SubscribeBeats(func(beat machine.Heartbeat) { heard <- beat })
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -43,7 +43,7 @@ func listen(t *testing.T, b *Bus) <-chan machine.Beat {
 	return heard
 }
 
-func next(t *testing.T, heard <-chan machine.Beat) machine.Beat {
+func next(t *testing.T, heard <-chan machine.Heartbeat) machine.Heartbeat {
 	t.Helper()
 	select {
 	case beat := <-heard:
@@ -61,7 +61,7 @@ func TestBeatsReachTheOthers(t *testing.T) {
 	b := New(dial(t, s), testCluster, "b@h", "agent-b")
 	heard := listen(t, b)
 	want := beatOf("a@h", "agent-a")
-	want.Full, want.Session, want.Apps = true, "s1", []machine.AppBeat{{App: "x", Started: true, Type: policy.Permanent}}
+	want.Full, want.Session, want.Apps = true, "s1", []machine.AppHeartbeat{{App: "x", Started: true, Type: policy.Permanent}}
 	publish(t, a, want)
 	if got := next(t, heard); !reflect.DeepEqual(got, want) {
 		t.Errorf("heard %+v, want %+v", got, want)
@@ -140,7 +140,7 @@ func TestSlowReceiverLosesBeatsAndNothingElse(t *testing.T) {
 	b := New(dial(t, s), testCluster, "b@h", "agent-b")
 	held, entered := make(chan struct{}), make(chan struct{}, 1)
 	var heard atomic.Int64
-	stop, err := a.SubscribeBeats(func(machine.Beat) {
+	stop, err := a.SubscribeBeats(func(machine.Heartbeat) {
 		select {
 		case entered <- struct{}{}:
 		default:
@@ -181,7 +181,7 @@ func TestStopWaitsForTheCallback(t *testing.T) {
 	a := New(dial(t, s), testCluster, "a@h", "agent-a")
 	var running atomic.Bool
 	entered := make(chan struct{}, 10)
-	stop, err := a.SubscribeBeats(func(machine.Beat) {
+	stop, err := a.SubscribeBeats(func(machine.Heartbeat) {
 		running.Store(true)
 		entered <- struct{}{}
 		<-time.After(20 * time.Millisecond)
@@ -241,14 +241,14 @@ func TestBeatErrors(t *testing.T) {
 	checkLeaks(t)
 	s := startServer(t)
 	a := New(dial(t, s), testCluster, "a@h", "agent-a")
-	if err := a.PublishBeat(machine.Beat{Node: "a@h"}); err == nil {
+	if err := a.PublishBeat(machine.Heartbeat{Node: "a@h"}); err == nil {
 		t.Error("published a beat without an agent")
 	}
 	a.conn.Close()
 	if err := a.PublishBeat(beatOf("a@h", "agent-a")); err == nil {
 		t.Error("published on a closed connection")
 	}
-	if _, err := a.SubscribeBeats(func(machine.Beat) {}); err == nil {
+	if _, err := a.SubscribeBeats(func(machine.Heartbeat) {}); err == nil {
 		t.Error("subscribed on a closed connection")
 	}
 }

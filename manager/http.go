@@ -139,7 +139,7 @@ func (v *httpView) unready() (why []string) {
 	if st == nil {
 		return []string{"not connected yet"}
 	}
-	if st.Phase != machine.BeatUp {
+	if st.Phase != machine.PhaseUp {
 		why = append(why, string(st.Phase))
 	}
 	if p := v.node.running(); !v.node.opts.Hidden && (p == nil || (clock{}).Now() >= p.agent.Fence()) {

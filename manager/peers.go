@@ -17,6 +17,7 @@ import (
 	"github.com/regent/regent/policy/config"
 	"github.com/regent/regent/policy/machine"
 	"github.com/regent/regent/policy/node"
+	"github.com/regent/regent/policy/status"
 )
 
 // strangersMax limits how many nodes outside the configuration this node listens to, such as hidden
@@ -48,7 +49,7 @@ func newBeatFilter(c *config.Config, status func() *machine.Status, log *slog.Lo
 
 // take returns the heartbeat without unknown apps. It returns false if the heartbeat must be
 // ignored.
-func (h *beatFilter) take(b machine.Beat) (machine.Beat, bool) {
+func (h *beatFilter) take(b machine.Heartbeat) (machine.Heartbeat, bool) {
 	if !h.nodes[b.Node] && !h.admit(b.Node) {
 		return b, false
 	}
@@ -57,8 +58,8 @@ func (h *beatFilter) take(b machine.Beat) (machine.Beat, bool) {
 }
 
 // known copies the known apps to a new list, so that the long one can be freed.
-func (h *beatFilter) known(apps []machine.AppBeat) []machine.AppBeat {
-	var known []machine.AppBeat
+func (h *beatFilter) known(apps []machine.AppHeartbeat) []machine.AppHeartbeat {
+	var known []machine.AppHeartbeat
 	for _, a := range apps {
 		if h.apps[a.App] || h.loadedAtRunTime(a.App) {
 			known = append(known, a)
@@ -69,7 +70,7 @@ func (h *beatFilter) known(apps []machine.AppBeat) []machine.AppBeat {
 
 // loadedAtRunTime reports whether the app was loaded at run time.
 func (h *beatFilter) loadedAtRunTime(app policy.App) bool {
-	_, found := slices.BinarySearchFunc(h.status().Apps, app, func(a machine.AppStatus, name policy.App) int {
+	_, found := slices.BinarySearchFunc(h.status().Apps, app, func(a status.App, name policy.App) int {
 		return strings.Compare(string(a.Name), string(name))
 	})
 	return found
@@ -87,8 +88,8 @@ func (h *beatFilter) admit(n node.Name) bool {
 	return false
 }
 
-func (p *parts) heard(b machine.Beat) {
-	p.procs.Heard(proc.Heartbeat{Node: b.Node, RunID: proc.RunID(b.Agent), Hidden: b.Hidden, Leaving: b.Phase == machine.BeatLeft})
+func (p *parts) heard(b machine.Heartbeat) {
+	p.procs.Heard(proc.Heartbeat{Node: b.Node, RunID: proc.RunID(b.Agent), Hidden: b.Hidden, Leaving: b.Phase == machine.PhaseLeft})
 }
 
 const (

@@ -8,14 +8,15 @@ import (
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/machine"
 	"github.com/regent/regent/policy/node"
+	"github.com/regent/regent/policy/status"
 )
 
 // The core remembers every node it hears of: strangers are counted, and what
 // anybody says of unknown apps is left out.
 func TestHearingIsBounded(t *testing.T) {
-	h := newBeatFilter(configured(t, threeNodes), func() *machine.Status { return &machine.Status{Apps: []machine.AppStatus{{Name: "loaded"}}} }, slog.New(slog.DiscardHandler))
-	beat := func(name string) machine.Beat {
-		return machine.Beat{Node: node.Name(name), Full: true, Apps: []machine.AppBeat{{App: "here"}, {App: "loaded"}, {App: "myapp"}, {App: "unknown"}}}
+	h := newBeatFilter(configured(t, threeNodes), func() *machine.Status { return &machine.Status{Apps: []status.App{{Name: "loaded"}}} }, slog.New(slog.DiscardHandler))
+	beat := func(name string) machine.Heartbeat {
+		return machine.Heartbeat{Node: node.Name(name), Full: true, Apps: []machine.AppHeartbeat{{App: "here"}, {App: "loaded"}, {App: "myapp"}, {App: "unknown"}}}
 	}
 	heard := 0
 	for range 2 {

@@ -7,7 +7,6 @@ import (
 	"github.com/regent/regent/manager/run"
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/config"
-	"github.com/regent/regent/policy/machine"
 	"github.com/regent/regent/policy/node"
 	"github.com/regent/regent/policy/status"
 )
@@ -73,22 +72,22 @@ const (
 
 // States of a NodeStatus.
 const (
-	NodeSyncing = machine.NodeSyncing // waits in its barrier
-	NodeUp      = machine.NodeUp
-	NodeSuspect = machine.NodeSuspect // sends no heartbeats, but may still run apps
-	NodeDown    = machine.NodeDown
-	NodeLeft    = machine.NodeLeft // stopped gracefully
+	NodeSyncing = status.NodeSyncing // waits in its barrier
+	NodeUp      = status.NodeUp
+	NodeSuspect = status.NodeSuspect // sends no heartbeats, but may still run apps
+	NodeDown    = status.NodeDown
+	NodeLeft    = status.NodeLeft // stopped gracefully
 )
 
 // States of an AppStatus.
 const (
-	AppStopped     = machine.AppStopped
-	AppWaiting     = machine.AppWaiting // for a better node, or for a permission
-	AppStarting    = machine.AppStarting
-	AppRunning     = machine.AppRunning
-	AppStopping    = machine.AppStopping
-	AppFailingOver = machine.AppFailingOver
-	AppFailed      = machine.AppFailed
+	AppStopped     = status.AppStopped
+	AppWaiting     = status.AppWaiting // for a better node, or for a permission
+	AppStarting    = status.AppStarting
+	AppRunning     = status.AppRunning
+	AppStopping    = status.AppStopping
+	AppFailingOver = status.AppFailingOver
+	AppFailed      = status.AppFailed
 )
 
 // Causes of the end of an app's context. Ask context.Cause for them.

@@ -12,6 +12,7 @@ import (
 	"github.com/regent/regent/policy/config"
 	"github.com/regent/regent/policy/machine"
 	"github.com/regent/regent/policy/node"
+	"github.com/regent/regent/policy/status"
 )
 
 // specMax leaves room for the other fields of the record that holds the specification.
@@ -76,7 +77,7 @@ func (n *Node) apply(ctx context.Context, voters []node.Name, specs []policy.Spe
 		return Applied{}, err
 	}
 	for _, s := range n.View().Nodes {
-		if s.State == machine.NodeUp {
+		if s.State == status.NodeUp {
 			done.Nodes = append(done.Nodes, s.Name)
 		}
 	}

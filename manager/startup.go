@@ -211,9 +211,9 @@ func (p *parts) openAgent(ctx context.Context, memory machine.Memory, state stat
 	}
 	p.agent = a
 	filter := newBeatFilter(n.opts.Config, a.Status, n.log)
-	stop, err := p.bus.SubscribeBeats(func(b machine.Beat) {
+	stop, err := p.bus.SubscribeBeats(func(b machine.Heartbeat) {
 		if b, ok := filter.take(b); ok {
-			a.Post(machine.Heard{Beat: b})
+			a.Post(machine.Heard{Heartbeat: b})
 			p.heard(b)
 		}
 	})

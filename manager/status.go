@@ -25,13 +25,7 @@ func (n *Node) Status(ctx context.Context) (status.Document, error) {
 	ctx, cancel := context.WithTimeout(ctx, quorumMax)
 	defer cancel()
 	q, err := p.store.quorum(ctx)
-	return status.From(p.agent.Status(), status.Extra{
-		Cluster: n.opts.Cluster,
-		Quorum:  n.quorum(q, err),
-		Absent:  n.absentVoters(q, err),
-		Now:     clock{}.Now(),
-		Wall:    clock{}.Wall(),
-	}), nil
+	return p.agent.Status().Document(n.opts.Cluster, n.quorum(q, err), n.absentVoters(q, err)), nil
 }
 
 // sharedStatus is the newest status for requests over NATS. Requests that wait together share the

@@ -41,7 +41,7 @@ type copyCheck struct {
 	behind string
 }
 
-func (c *ownCopy) startChecks(ctx context.Context, s *embedded.Server, post func(machine.Event)) (wait func()) {
+func (c *ownCopy) startChecks(ctx context.Context, s *embedded.Server, post func(machine.Input)) (wait func()) {
 	if s == nil {
 		return func() {}
 	}

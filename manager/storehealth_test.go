@@ -9,6 +9,7 @@ import (
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/machine"
 	"github.com/regent/regent/policy/node"
+	"github.com/regent/regent/policy/status"
 )
 
 // A look that does not come back is no look: the status says so and waits for
@@ -38,24 +39,24 @@ func TestOwnCopyBehindAStandingDisk(t *testing.T) {
 }
 
 func TestLeadershipIsKeptOffOwners(t *testing.T) {
-	app := func(n node.Name) machine.AppStatus { return machine.AppStatus{Node: n} }
+	app := func(n node.Name) status.App { return status.App{Node: n} }
 	peer := func(n string) kv.Peer { return kv.Peer{Name: n, Current: true} }
 	for _, c := range []struct {
 		what   string
 		leader string
 		peers  []kv.Peer
-		apps   []machine.AppStatus
+		apps   []status.App
 		to     string
 		move   bool
 	}{
 		{"nobody owns", self, []kv.Peer{peer("n2"), peer("n3")}, nil, "n2", false},
-		{"leader and owner", self, []kv.Peer{peer("n2"), peer("n3")}, []machine.AppStatus{app(self)}, "n2", true},
-		{"to whom owns fewest", self, []kv.Peer{peer("n2"), peer("n3")}, []machine.AppStatus{app(self), app(self), app("n2")}, "n3", true},
-		{"all own the same", self, []kv.Peer{peer("n2"), peer("n3")}, []machine.AppStatus{app(self), app("n2"), app("n3")}, "n2", false},
-		{"another leads", "n2", []kv.Peer{peer(self), peer("n3")}, []machine.AppStatus{app("n2")}, "", false},
-		{"not to whom is away", self, []kv.Peer{{Name: "n2", Current: true, Offline: true}, peer("n3")}, []machine.AppStatus{app(self)}, "n3", true},
-		{"not to whom is behind", self, []kv.Peer{{Name: "n2"}, peer("n3")}, []machine.AppStatus{app(self)}, "n3", true},
-		{"alone", self, nil, []machine.AppStatus{app(self)}, "", false},
+		{"leader and owner", self, []kv.Peer{peer("n2"), peer("n3")}, []status.App{app(self)}, "n2", true},
+		{"to whom owns fewest", self, []kv.Peer{peer("n2"), peer("n3")}, []status.App{app(self), app(self), app("n2")}, "n3", true},
+		{"all own the same", self, []kv.Peer{peer("n2"), peer("n3")}, []status.App{app(self), app("n2"), app("n3")}, "n2", false},
+		{"another leads", "n2", []kv.Peer{peer(self), peer("n3")}, []status.App{app("n2")}, "", false},
+		{"not to whom is away", self, []kv.Peer{{Name: "n2", Current: true, Offline: true}, peer("n3")}, []status.App{app(self)}, "n3", true},
+		{"not to whom is behind", self, []kv.Peer{{Name: "n2"}, peer("n3")}, []status.App{app(self)}, "n3", true},
+		{"alone", self, nil, []status.App{app(self)}, "", false},
 	} {
 		q := kv.Quorum{OK: true, Leader: c.leader, Peers: c.peers}
 		if to, move := leaderTarget(q, &machine.Status{Apps: c.apps}, self); to != c.to || move != c.move {

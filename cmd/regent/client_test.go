@@ -99,7 +99,7 @@ func (c control) Do(ctx context.Context, verb string, request json.RawMessage) (
 	if verb == service.VerbStatus {
 		doc := document()
 		doc.Node, doc.Quorum.OK = c.node, c.quorum
-		doc.Nodes[2].State = machine.NodeUp
+		doc.Nodes[2].State = status.NodeUp
 		if c.status != nil {
 			return doc, c.status(doc)
 		}
@@ -184,14 +184,14 @@ func TestStatusOfALargeCluster(t *testing.T) {
 	c.status = func(doc *status.Document) error {
 		doc.Nodes, doc.Apps = nil, nil
 		for i := range 300 {
-			doc.Nodes = append(doc.Nodes, status.Node{Name: node.Name(fmt.Sprintf("node%d@host%d", i, i)), State: machine.NodeUp, Session: policy.Session(uuid.NewString())})
+			doc.Nodes = append(doc.Nodes, status.Node{Name: node.Name(fmt.Sprintf("node%d@host%d", i, i)), State: status.NodeUp, Session: policy.Session(uuid.NewString())})
 		}
 		for i := range 2000 {
-			a := status.App{Name: policy.App(fmt.Sprint("app", i)), State: machine.AppRunning, Epoch: policy.Epoch(i), Permitted: map[node.Name]bool{}}
+			a := status.App{Name: policy.App(fmt.Sprint("app", i)), State: status.AppRunning, Epoch: policy.Epoch(i), Permitted: map[node.Name]bool{}}
 			for j := range 20 {
 				n := doc.Nodes[(i*7+j)%300].Name
 				a.Nodes, a.StartedOn, a.Permitted[n] = append(a.Nodes, []node.Name{n}), append(a.StartedOn, n), true
-				a.Candidates = append(a.Candidates, status.Candidate{Node: n, Standing: machine.StandingPriority, Weight: i % 50})
+				a.Candidates = append(a.Candidates, status.Candidate{Node: n, Standing: status.StandingPriority, Weight: i % 50})
 			}
 			doc.Apps = append(doc.Apps, a)
 		}

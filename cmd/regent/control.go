@@ -178,7 +178,7 @@ func nodesOf(doc *status.Document, a *status.App) []node.Name {
 	var names []node.Name
 	for _, n := range doc.Nodes {
 		listed := slices.ContainsFunc(a.Nodes, func(g []node.Name) bool { return slices.Contains(g, n.Name) })
-		if n.State == machine.NodeUp && (listed || a.Local() && !n.Hidden) {
+		if n.State == status.NodeUp && (listed || a.Local() && !n.Hidden) {
 			names = append(names, n.Name)
 		}
 	}
@@ -240,7 +240,7 @@ func (c *client) stopAll(ctx context.Context, out io.Writer, app policy.App) err
 func splitStop(doc *status.Document, a *status.App) (runners, others []node.Name) {
 	for _, n := range doc.Nodes {
 		switch {
-		case n.State != machine.NodeUp:
+		case n.State != status.NodeUp:
 		case n.Name == a.Node || slices.Contains(a.RunningOn, n.Name):
 			runners = append(runners, n.Name)
 		case slices.Contains(a.StartedOn, n.Name):

@@ -12,7 +12,6 @@ import (
 	"github.com/regent/regent/bus/cred"
 	"github.com/regent/regent/bus/service"
 	"github.com/regent/regent/policy/access"
-	"github.com/regent/regent/policy/machine"
 	"github.com/regent/regent/policy/status"
 )
 
@@ -65,10 +64,10 @@ func (t *target) loginRequest(ctx context.Context, r service.LoginRequest, warn 
 		return reply.Logins, external, nil
 	}
 	for _, n := range doc.Nodes {
-		if n.Name == doc.Node || n.State == machine.NodeLeft {
+		if n.Name == doc.Node || n.State == status.NodeLeft {
 			continue
 		}
-		if n.State == machine.NodeDown {
+		if n.State == status.NodeDown {
 			fmt.Fprintf(warn, "regent: warning: %s is down. It will refuse the revoked logins when it is back\n", n.Name)
 		} else if err := c.ask(ctx, n.Name, service.VerbLogin, service.LoginRequest{}, nil); err != nil {
 			fmt.Fprintf(warn, "regent: warning: could not tell %s: %v. It reads the list within a minute after it can\n", n.Name, err)

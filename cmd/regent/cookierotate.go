@@ -13,7 +13,6 @@ import (
 	"github.com/regent/regent/bus/cred"
 	"github.com/regent/regent/bus/service"
 	"github.com/regent/regent/manager"
-	"github.com/regent/regent/policy/machine"
 	"github.com/regent/regent/policy/node"
 	"github.com/regent/regent/policy/status"
 )
@@ -180,9 +179,9 @@ func (r *rotation) nodes(ctx context.Context) ([]node.Name, error) {
 	var there, missing []node.Name
 	for _, n := range doc.Nodes {
 		switch {
-		case n.State == machine.NodeUp, n.State == machine.NodeSyncing:
+		case n.State == status.NodeUp, n.State == status.NodeSyncing:
 			there = append(there, n.Name)
-		case n.State != machine.NodeLeft, !n.Hidden: // a stopped node will come back, unless it is hidden
+		case n.State != status.NodeLeft, !n.Hidden: // a stopped node will come back, unless it is hidden
 			missing = append(missing, n.Name)
 		}
 	}

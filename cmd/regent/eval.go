@@ -14,6 +14,7 @@ import (
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/machine"
 	"github.com/regent/regent/policy/node"
+	"github.com/regent/regent/policy/status"
 )
 
 const evalList = "application:start/1,2, stop/1, takeover/2, permit/2, load/1, ensure_all_started/1 and net_kernel:connect_node/1, joined by commas"
@@ -163,7 +164,7 @@ func (c EvalCall) evaluate(ctx context.Context, n evalNode) error {
 		return connect(ctx, n, c.Node)
 	}
 	cmd := c.Command
-	cmd.Lasting = true // commands at the start of a node are valid as long as it runs
+	cmd.AtBoot = true // commands at the start of a node are valid as long as it runs
 	err := n.Call(ctx, cmd)
 	if refusal, ok := errors.AsType[*machine.Refusal](err); ok && c.Ensure && refusal.Kind == machine.RefuseAlreadyStarted {
 		return nil
@@ -193,7 +194,7 @@ func connect(ctx context.Context, n evalNode, peer node.Name) error {
 }
 
 func heard(s *machine.Status, peer node.Name) bool {
-	return s.Node == peer || slices.ContainsFunc(s.Nodes, func(n machine.NodeStatus) bool {
-		return n.Name == peer && (n.State == machine.NodeUp || n.State == machine.NodeSyncing)
+	return s.Node == peer || slices.ContainsFunc(s.Nodes, func(n status.Node) bool {
+		return n.Name == peer && (n.State == status.NodeUp || n.State == status.NodeSyncing)
 	})
 }

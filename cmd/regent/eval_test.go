@@ -10,6 +10,7 @@ import (
 
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/machine"
+	"github.com/regent/regent/policy/status"
 )
 
 func TestParseEval(t *testing.T) {
@@ -151,8 +152,8 @@ func TestEvalLoad(t *testing.T) {
 // TestEvalConnectNode: A-69, as far as it goes.
 func TestEvalConnectNode(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		n := &fakeNode{status: machine.Status{Node: "a@h", Nodes: []machine.NodeStatus{
-			{Name: "b@h", State: machine.NodeUp}, {Name: "c@h", State: machine.NodeDown},
+		n := &fakeNode{status: machine.Status{Node: "a@h", Nodes: []status.Node{
+			{Name: "b@h", State: status.NodeUp}, {Name: "c@h", State: status.NodeDown},
 		}}}
 		failures := evaluate(t, n, "net_kernel:connect_node(a@h), net_kernel:connect_node(b@h), net_kernel:connect_node(c@h)")
 		if want := []string{"net_kernel:connect_node(c@h): c@h was not heard within 5s"}; !reflect.DeepEqual(failures, want) {

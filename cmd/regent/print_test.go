@@ -24,19 +24,19 @@ func document() *status.Document {
 		Schema: 1, Cluster: "default", Node: "node1@lxw",
 		Quorum: status.Quorum{OK: true, Servers: 3, Leader: "node3@lxw", Mode: status.Embedded},
 		Nodes: []status.Node{
-			{Name: "admin@lxw", State: machine.NodeUp, Hidden: true, Since: since, Version: "v1"},
-			{Name: "node1@lxw", State: machine.NodeUp, Since: since, Version: "v1", Running: []policy.App{"local", "myapp"}},
-			{Name: "node2@lxw", State: machine.NodeSuspect, Since: since},
+			{Name: "admin@lxw", State: status.NodeUp, Hidden: true, Since: since, Version: "v1"},
+			{Name: "node1@lxw", State: status.NodeUp, Since: since, Version: "v1", Running: []policy.App{"local", "myapp"}},
+			{Name: "node2@lxw", State: status.NodeSuspect, Since: since},
 		},
 		Apps: []status.App{
-			{Name: "local", State: machine.AppRunning, RunningOn: []node.Name{"node1@lxw"}},
+			{Name: "local", State: status.AppRunning, RunningOn: []node.Name{"node1@lxw"}},
 			{
-				Name: "myapp", State: machine.AppRunning, Node: "node1@lxw", Epoch: 12, StartType: policy.StartTakeover, From: "node3@lxw",
+				Name: "myapp", State: status.AppRunning, Node: "node1@lxw", Epoch: 12, StartType: policy.StartTakeover, From: "node3@lxw",
 				Since: since, TimeoutMS: new(int64(5000)), Nodes: [][]node.Name{{"node1@lxw"}, {"node2@lxw", "node3@lxw"}},
 				StartedOn: []node.Name{"node1@lxw", "node2@lxw"}, Permitted: map[node.Name]bool{"node1@lxw": true, "node2@lxw": false, "node3@lxw": true},
 				Error: "node2@lxw: exit status 1\nsecond line \x1b[31m",
 			},
-			{Name: "other", State: machine.AppWaiting, Nodes: [][]node.Name{{"node2@lxw"}}, WaitingFor: "node2@lxw"},
+			{Name: "other", State: status.AppWaiting, Nodes: [][]node.Name{{"node2@lxw"}}, WaitingFor: "node2@lxw"},
 		},
 	}
 }
@@ -97,7 +97,7 @@ func TestStatusSaysThatACopyIsBehind(t *testing.T) {
 
 func TestFailingOverShowsTheTimeLeft(t *testing.T) {
 	now := time.Now()
-	a := &status.App{State: machine.AppFailingOver, FailoverAt: status.Time{Time: now.Add(3400 * time.Millisecond)}}
+	a := &status.App{State: status.AppFailingOver, FailoverAt: status.Time{Time: now.Add(3400 * time.Millisecond)}}
 	if got := stateText(a, now); got != "failing_over in 3.4s" {
 		t.Errorf("state %q", got)
 	}

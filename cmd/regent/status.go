@@ -16,7 +16,6 @@ import (
 
 	"github.com/regent/regent/bus"
 	"github.com/regent/regent/policy"
-	"github.com/regent/regent/policy/machine"
 	"github.com/regent/regent/policy/node"
 	"github.com/regent/regent/policy/status"
 )
@@ -210,7 +209,7 @@ func printApps(w io.Writer, apps []status.App) error {
 		}
 		for _, standby := range a.UnableStandbys() {
 			switch standby.Standing {
-			case machine.StandingAbsent, machine.StandingUnstarted, machine.StandingDenied: // the table marks these
+			case status.StandingAbsent, status.StandingUnstarted, status.StandingDenied: // the table marks these
 			default:
 				fmt.Fprintf(w, "%s: %s\n", a.Name, oneLine(standby.Text))
 			}
@@ -221,7 +220,7 @@ func printApps(w io.Writer, apps []status.App) error {
 
 func stateText(a *status.App, now time.Time) string {
 	switch {
-	case a.State == machine.AppFailingOver && !a.FailoverAt.IsZero():
+	case a.State == status.AppFailingOver && !a.FailoverAt.IsZero():
 		return fmt.Sprintf("%s in %.1fs", a.State, max(a.FailoverAt.Sub(now).Seconds(), 0))
 	case a.WaitingFor != "":
 		return fmt.Sprintf("%s for %s", a.State, a.WaitingFor)
@@ -314,7 +313,7 @@ func knownNodes(d *status.Document) []status.Node {
 	list := slices.Clone(d.Nodes)
 	add := func(n node.Name) {
 		if !slices.ContainsFunc(list, func(l status.Node) bool { return l.Name == n }) {
-			list = append(list, status.Node{Name: n, State: machine.NodeDown, Host: n.Host(), Running: []policy.App{}})
+			list = append(list, status.Node{Name: n, State: status.NodeDown, Host: n.Host(), Running: []policy.App{}})
 		}
 	}
 	for i := range d.Apps {

@@ -173,7 +173,7 @@ func printWhy(w io.Writer, y *status.Why) error {
 	}
 	for _, c := range y.Candidates {
 		mark := " "
-		if c.Standing == machine.StandingRuns {
+		if c.Standing == status.StandingRuns {
 			mark = "*"
 		}
 		fmt.Fprintf(&b, "%s %-*s  %s\n", mark, width, c.Node, oneLine(c.Text))

@@ -8,7 +8,6 @@ import (
 	"time"
 
 	"github.com/regent/regent/policy/audit"
-	"github.com/regent/regent/policy/machine"
 	"github.com/regent/regent/policy/status"
 )
 
@@ -46,9 +45,9 @@ func TestLastMove(t *testing.T) {
 
 func TestPrintWhy(t *testing.T) {
 	d := status.Document{Apps: []status.App{{
-		Name: "a", State: machine.AppRunning, Node: "node2@h", Epoch: 2, StartType: "failover", From: "n1@h",
-		Nodes: nil, Cause: machine.CauseBest,
-		Candidates: []status.Candidate{{Node: "n1@h", Standing: machine.StandingAbsent}, {Node: "node2@h", Standing: machine.StandingRuns}, {Node: "n3@h", Standing: machine.StandingPriority}},
+		Name: "a", State: status.AppRunning, Node: "node2@h", Epoch: 2, StartType: "failover", From: "n1@h",
+		Nodes: nil, Cause: status.CauseBest,
+		Candidates: []status.Candidate{{Node: "n1@h", Standing: status.StandingAbsent}, {Node: "node2@h", Standing: status.StandingRuns}, {Node: "n3@h", Standing: status.StandingPriority}},
 	}}}
 	w := d.Explain(&d.Apps[0])
 	w.History = []status.WhyMoment{

@@ -131,7 +131,7 @@ func New(opts Options) (*Agent, error) {
 func (n *Agent) Name() node.Name { return n.opts.Machine.Self }
 
 // Post gives an event to the node. It never blocks.
-func (n *Agent) Post(ev machine.Event) { n.inbox.post(ev) }
+func (n *Agent) Post(ev machine.Input) { n.inbox.post(ev) }
 
 // Status returns what the node knows. It is at most about 20 ms old, more in a large cluster, and
 // never older than the answer to a call. Don't change it.

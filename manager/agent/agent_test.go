@@ -18,6 +18,7 @@ import (
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/audit"
 	"github.com/regent/regent/policy/machine"
+	"github.com/regent/regent/policy/status"
 	"github.com/regent/regent/tests/kvtest"
 )
 
@@ -74,7 +75,7 @@ func TestLifeOfANode(t *testing.T) {
 		if err != nil || cell.Node.State != policy.SessionClosed {
 			r.t.Errorf("session %+v, %v", cell.Node, err)
 		}
-		if b := r.bus.last(); b.Phase != machine.BeatLeft {
+		if b := r.bus.last(); b.Phase != machine.PhaseLeft {
 			r.t.Errorf("last words %+v", b)
 		}
 		want := []string{"node_up", "claimed", "app_starting", "app_started", "app_stopping", "app_stopped", "node_left"}
@@ -586,7 +587,7 @@ func TestWhatAppsSayIsLimited(t *testing.T) {
 		n := r.boot("n1@h")
 		n.startApp(r.t)
 		n.apps.last().quit <- errors.New(long)
-		n.await(r.t, "ended", func(s *machine.Status) bool { return s.Apps[0].State == machine.AppStopped })
+		n.await(r.t, "ended", func(s *machine.Status) bool { return s.Apps[0].State == status.AppStopped })
 		cell, err := r.store.Read(r.t.Context(), policy.AppKey(myapp))
 		if err != nil || len(cell.App.Error) > 2*reasonMax {
 			r.t.Errorf("error of %d bytes, %v", len(cell.App.Error), err)
@@ -637,7 +638,7 @@ func TestViolationCarriesTheDump(t *testing.T) {
 	}()
 	status := func() machine.Status { return machine.Status{Session: "s-1"} }
 	mustHold(nil, nil, status)
-	mustHold(fmt.Errorf("%w: two of them", machine.ErrInvariant), []machine.Event{machine.Disconnected{Node: "n2@h"}}, status)
+	mustHold(fmt.Errorf("%w: two of them", machine.ErrInvariant), []machine.Input{machine.Disconnected{Node: "n2@h"}}, status)
 }
 
 func TestInboxDropsHeartbeatsOnly(t *testing.T) {

@@ -49,7 +49,7 @@ type cutBus struct {
 	cut *atomic.Bool
 }
 
-func (b cutBus) PublishBeat(beat machine.Beat) error {
+func (b cutBus) PublishBeat(beat machine.Heartbeat) error {
 	if b.cut.Load() {
 		return errDown
 	}

@@ -13,7 +13,7 @@ const beatsMax = 4096
 // inbox holds events until the loop takes them.
 type inbox struct {
 	mu      sync.Mutex
-	events  []machine.Event
+	events  []machine.Input
 	beats   int
 	dropped uint64
 	closed  bool
@@ -23,7 +23,7 @@ type inbox struct {
 
 func newInbox() *inbox { return &inbox{wake: make(chan struct{}, 1)} }
 
-func (b *inbox) post(ev machine.Event) {
+func (b *inbox) post(ev machine.Input) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	if b.closed {
@@ -44,7 +44,7 @@ func (b *inbox) post(ev machine.Event) {
 }
 
 // take removes and returns all waiting events.
-func (b *inbox) take() []machine.Event {
+func (b *inbox) take() []machine.Input {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	evs := b.events

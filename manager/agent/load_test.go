@@ -12,6 +12,7 @@ import (
 	"github.com/regent/regent/manager/run"
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/machine"
+	"github.com/regent/regent/policy/status"
 	"github.com/regent/regent/tests/kvtest"
 )
 
@@ -62,7 +63,7 @@ func (r *rig) manyApps(n int) func(*Options) {
 }
 
 func allRun(s *machine.Status) bool {
-	return len(s.Apps) > 0 && !slices.ContainsFunc(s.Apps, func(a machine.AppStatus) bool { return a.State != machine.AppRunning })
+	return len(s.Apps) > 0 && !slices.ContainsFunc(s.Apps, func(a status.App) bool { return a.State != status.AppRunning })
 }
 
 // The claims of many apps take the store longer than the lease lasts. No renewal waits behind all of them.
@@ -122,7 +123,7 @@ func TestAnswersComeWithTheStatus(t *testing.T) {
 				if err := n.Call(r.t.Context(), machine.Command{Verb: machine.VerbStart, App: app}); err != nil {
 					r.t.Errorf("start %s: %v", app, err)
 				}
-				if s := n.Status(); s.Apps[i].State != machine.AppRunning {
+				if s := n.Status(); s.Apps[i].State != status.AppRunning {
 					r.t.Errorf("%s was started and is %s", app, s.Apps[i].State)
 				}
 			})

@@ -47,7 +47,7 @@ func (n *Agent) turn(ctx context.Context) {
 	n.step(ctx, events)
 }
 
-func (n *Agent) step(ctx context.Context, events []machine.Event) {
+func (n *Agent) step(ctx context.Context, events []machine.Input) {
 	actions := n.machine.Step(n.opts.Clock.Now(), events...)
 	mustHold(n.machine.Check(), events, n.machine.Status)
 	n.arm(n.machine.Doom()) // before the actions: this process may hang as soon as an app runs
@@ -69,7 +69,7 @@ func (n *Agent) arm(at machine.Instant) {
 
 // mustHold panics if an invariant is broken, and prints everything that is known. This is a bug,
 // and to continue could start a second instance.
-func mustHold(err error, events []machine.Event, status func() machine.Status) {
+func mustHold(err error, events []machine.Input, status func() machine.Status) {
 	if err != nil {
 		panic(&violation{err, events, status()})
 	}
@@ -78,7 +78,7 @@ func mustHold(err error, events []machine.Event, status func() machine.Status) {
 // violation is the value of that panic.
 type violation struct {
 	err    error
-	events []machine.Event
+	events []machine.Input
 	status machine.Status
 }
 

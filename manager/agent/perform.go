@@ -27,8 +27,8 @@ func (n *Agent) perform(ctx context.Context, a machine.Action) {
 		n.onRun(a.Run, func(i run.Instance) { i.Stop() })
 	case machine.KillApp:
 		n.onRun(a.Run, func(i run.Instance) { i.Kill(fmt.Errorf("%w: %s", run.ErrFenced, a.Cause)) })
-	case machine.SendBeat:
-		n.sendBeat(a.Beat)
+	case machine.SendHeartbeat:
+		n.sendBeat(a.Heartbeat)
 	case machine.Prove:
 		n.work.Go(func() {
 			n.Post(machine.Proved{Node: a.Record.Node, Agent: a.Record.Agent, Gone: n.opts.Prover.Prove(a.Record)})
@@ -136,7 +136,7 @@ func (n *Agent) onRun(id machine.RunID, f func(run.Instance)) {
 	}
 }
 
-func (n *Agent) forget(ev machine.Event) {
+func (n *Agent) forget(ev machine.Input) {
 	switch ev := ev.(type) {
 	case machine.StartFailed:
 		delete(n.runs, ev.Run)
@@ -191,7 +191,7 @@ const beatsOutMax = 16
 
 // sendBeat never waits: publishing may block on a full socket, and the loop has a deadline. A
 // heartbeat that does not fit is dropped, because the next one says the same.
-func (n *Agent) sendBeat(b machine.Beat) {
+func (n *Agent) sendBeat(b machine.Heartbeat) {
 	select {
 	case n.out <- outgoing{beat: b}:
 	default:
@@ -201,7 +201,7 @@ func (n *Agent) sendBeat(b machine.Beat) {
 
 // outgoing is a heartbeat, or answers that must wait until earlier heartbeats are sent.
 type outgoing struct {
-	beat    machine.Beat
+	beat    machine.Heartbeat
 	answers []answer // nil: this is a heartbeat
 }
 

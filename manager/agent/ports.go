@@ -26,7 +26,7 @@ type Store interface {
 // Bus sends heartbeats (package bus).
 type Bus interface {
 	// PublishBeat sends a heartbeat. If one is lost, the next one replaces it.
-	PublishBeat(b machine.Beat) error
+	PublishBeat(b machine.Heartbeat) error
 }
 
 // Ledger stores the history (package kv).

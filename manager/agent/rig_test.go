@@ -19,6 +19,7 @@ import (
 	"github.com/regent/regent/policy/audit"
 	"github.com/regent/regent/policy/machine"
 	"github.com/regent/regent/policy/node"
+	"github.com/regent/regent/policy/status"
 	"github.com/regent/regent/tests/kvtest"
 )
 
@@ -128,7 +129,7 @@ func (n *rigNode) await(t *testing.T, what string, ok func(*machine.Status) bool
 }
 
 func (n *rigNode) runs(s *machine.Status) bool {
-	return s.Apps[0].State == machine.AppRunning && s.Apps[0].Node == n.Name()
+	return s.Apps[0].State == status.AppRunning && s.Apps[0].Node == n.Name()
 }
 
 func (n *rigNode) startApp(t *testing.T) {
@@ -159,7 +160,7 @@ func (c *clock) Name() string { return "of the bubble" }
 type bus struct {
 	mu    sync.Mutex
 	nodes []*Agent
-	sent  []machine.Beat
+	sent  []machine.Heartbeat
 	down  bool          // publishing fails
 	stuck chan struct{} // publishing waits for its end; nil: it doesn't
 }
@@ -178,7 +179,7 @@ func (b *bus) set(f func(*bus)) {
 
 var errDown = errors.New("not connected")
 
-func (b *bus) PublishBeat(beat machine.Beat) error {
+func (b *bus) PublishBeat(beat machine.Heartbeat) error {
 	b.mu.Lock()
 	stuck, down, nodes := b.stuck, b.down, slices.Clone(b.nodes)
 	b.mu.Unlock()
@@ -191,13 +192,13 @@ func (b *bus) PublishBeat(beat machine.Beat) error {
 	b.set(func(b *bus) { b.sent = append(b.sent, beat) })
 	for _, n := range nodes {
 		if n.Name() != beat.Node {
-			n.Post(machine.Heard{Beat: beat})
+			n.Post(machine.Heard{Heartbeat: beat})
 		}
 	}
 	return nil
 }
 
-func (b *bus) last() machine.Beat {
+func (b *bus) last() machine.Heartbeat {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	return b.sent[len(b.sent)-1]

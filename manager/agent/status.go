@@ -15,7 +15,7 @@ const statusEvery = 20 * time.Millisecond
 
 // picture is the data for the next status, with the answers that are sent after it.
 type picture struct {
-	machine.Picture
+	status  func() machine.Status
 	answers []answer
 }
 
@@ -33,7 +33,7 @@ func (n *Agent) due(now machine.Instant) (time.Duration, <-chan struct{}) {
 }
 
 func (n *Agent) show() {
-	n.pictures <- picture{n.machine.Picture(), n.answers}
+	n.pictures <- picture{n.machine.StatusFunc(), n.answers}
 	n.answers, n.decided, n.shown = nil, n.machine.Decided(), n.opts.Clock.Now()
 }
 
@@ -43,7 +43,7 @@ func (n *Agent) keepStatus() {
 	defer close(n.out) // the loop has ended, and all callers have their answers
 	for p := range n.pictures {
 		begun := time.Now()
-		s := p.Status()
+		s := p.status()
 		n.status.Store(&s)
 		next := make(chan struct{})
 		close(*n.changed.Swap(&next))

@@ -17,16 +17,18 @@ import (
 	"github.com/regent/regent/policy/audit"
 	"github.com/regent/regent/policy/machine"
 	"github.com/regent/regent/policy/node"
+	"github.com/regent/regent/policy/status"
 )
 
-func status() *machine.Status {
+func someStatus() *machine.Status {
+	list := [][]node.Name{{"n1@h", "n2@h", "n3@h"}}
 	return &machine.Status{
-		Node: "n1@h", Session: "s", Fence: machine.Instant(12 * time.Second), CertificatesIgnored: 3,
-		Nodes: []machine.NodeStatus{{Name: "n1@h", State: machine.NodeUp}, {Name: "n2@h", State: machine.NodeUp}, {Name: "n3@h", State: machine.NodeDown}},
-		Apps: []machine.AppStatus{
-			{Name: "here", State: machine.AppRunning, Node: "n1@h", Epoch: 7},
-			{Name: "there", State: machine.AppRunning, Node: "n2@h", Epoch: 9, Verdicts: []machine.Verdict{{Node: "n3@h", Standing: machine.StandingAbsent}}},
-			{Name: "local", State: machine.AppRunning, Local: true, RunningOn: []node.Name{"n1@h"}},
+		Node: "n1@h", Session: "s", Fence: machine.Instant(12 * time.Second), ProofsIgnored: 3,
+		Nodes: []status.Node{{Name: "n1@h", State: status.NodeUp}, {Name: "n2@h", State: status.NodeUp}, {Name: "n3@h", State: status.NodeDown}},
+		Apps: []status.App{
+			{Name: "here", State: status.AppRunning, Node: "n1@h", Epoch: 7, Nodes: list},
+			{Name: "there", State: status.AppRunning, Node: "n2@h", Epoch: 9, Nodes: list, Candidates: []status.Candidate{{Node: "n3@h", Standing: status.StandingAbsent}}},
+			{Name: "local", State: status.AppRunning, RunningOn: []node.Name{"n1@h"}},
 		},
 	}
 }
@@ -41,7 +43,7 @@ func source(st *machine.Status) Source {
 }
 
 func TestWhatIsTrueNow(t *testing.T) {
-	m := NewMetrics(Build{Version: "1", Cluster: "default", Node: "n1@h"}, source(status()))
+	m := NewMetrics(Build{Version: "1", Cluster: "default", Node: "n1@h"}, source(someStatus()))
 	want := `
 # HELP regent_app_epoch The app's epoch, as this node sees it. Must never go down.
 # TYPE regent_app_epoch gauge
@@ -119,7 +121,7 @@ func (m *Metrics) text(t *testing.T) string {
 
 // Every name is used: what stands in names.go is shown.
 func TestEveryNameIsShown(t *testing.T) {
-	m := NewMetrics(Build{}, source(status()))
+	m := NewMetrics(Build{}, source(someStatus()))
 	for _, typ := range []audit.EventType{audit.DoubleOwner, audit.Claimed, audit.AppStarting, audit.AppStartFailed, audit.AppStopped, audit.AppExited, audit.Failover, audit.Takeover} {
 		m.Noted(audit.Event{Type: typ, App: "a"})
 	}

@@ -4,6 +4,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/regent/regent/policy/machine"
+	"github.com/regent/regent/policy/status"
 )
 
 // Source returns current values. Its functions must not block.
@@ -87,13 +88,13 @@ func (s snapshot) Collect(ch chan<- prometheus.Metric) {
 	count(descMessages, d.Unheard, "unheard")
 	count(descMessages, d.Unsent, "unsent")
 	count(descMessages, d.BadCertificates, "bad_certificate")
-	count(descMessages, st.CertificatesIgnored, "unknown_certificate")
+	count(descMessages, st.ProofsIgnored, "unknown_certificate")
 	count(descLost, d.EventsLost)
 	gauge(descWaiting, float64(d.EventsWaiting))
 }
 
 func (snapshot) collectNodes(st *machine.Status, gauge func(*prometheus.Desc, float64, ...string)) {
-	for _, state := range []machine.NodeState{machine.NodeSyncing, machine.NodeUp, machine.NodeSuspect, machine.NodeDown, machine.NodeLeft} {
+	for _, state := range []status.NodeState{status.NodeSyncing, status.NodeUp, status.NodeSuspect, status.NodeDown, status.NodeLeft} {
 		n := 0
 		for _, node := range st.Nodes {
 			if node.State == state {
@@ -106,17 +107,17 @@ func (snapshot) collectNodes(st *machine.Status, gauge func(*prometheus.Desc, fl
 
 func (snapshot) collectApps(st *machine.Status, gauge func(*prometheus.Desc, float64, ...string)) {
 	for _, a := range st.Apps {
-		here := a.Node == st.Node && a.State == machine.AppRunning
+		here := a.Node == st.Node && a.State == status.AppRunning
 		for _, n := range a.RunningOn {
 			here = here || n == st.Node
 		}
-		gauge(descRunning, one(a.State == machine.AppRunning), string(a.Name))
+		gauge(descRunning, one(a.State == status.AppRunning), string(a.Name))
 		gauge(descOwned, one(here), string(a.Name))
-		if !a.Local {
+		if !a.Local() {
 			gauge(descEpoch, float64(a.Epoch), string(a.Name))
 		}
-		for _, v := range a.Verdicts {
-			if a.State == machine.AppRunning && v.Standing.Unable() {
+		for _, v := range a.Candidates {
+			if a.State == status.AppRunning && v.Standing.Unable() {
 				gauge(descUnable, 1, string(a.Name), string(v.Node), string(v.Standing))
 			}
 		}

@@ -6,58 +6,59 @@ import (
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/audit"
 	"github.com/regent/regent/policy/node"
+	"github.com/regent/regent/policy/status"
 )
 
 // This file says whether a node can run an app. Claims, heartbeats, why, status and doctor all ask
 // here.
 
 // inability returns why a node can't run the app now; empty: it can.
-func (m *Machine) inability(a *app, n node.Name) (Standing, string) {
+func (m *Machine) inability(a *app, n node.Name) (status.Standing, string) {
 	if n == m.cfg.Self {
 		return m.ownInability(a)
 	}
 	mb := m.memberOf[n]
 	if mb == nil || !mb.present() {
-		return StandingAbsent, ""
+		return status.StandingAbsent, ""
 	}
 	ab := mb.apps[a.App]
 	switch {
 	case mb.beat.Hidden:
-		return StandingHidden, ""
-	case mb.beat.Phase == BeatSyncing:
-		return StandingSyncing, ""
-	case mb.beat.Phase == BeatClosing:
-		return StandingClosing, ""
-	case !ab.Started && ab.Unable != StandingUndefined:
-		return StandingUnstarted, ""
-	case ab.Unable == StandingFailed && (a.startedAgain() || ab.Retry && m.liveOwner(a) == ""):
+		return status.StandingHidden, ""
+	case mb.beat.Phase == PhaseSyncing:
+		return status.StandingSyncing, ""
+	case mb.beat.Phase == PhaseClosing:
+		return status.StandingClosing, ""
+	case !ab.Started && ab.Unable != status.StandingUndefined:
+		return status.StandingUnstarted, ""
+	case ab.Unable == status.StandingFailed && (a.startedAgain() || ab.Retry && m.liveOwner(a) == ""):
 	case ab.Unable != "":
 		return ab.Unable, ab.Error
 	}
 	if mb.beat.Session == "" {
-		return StandingNoSession, ""
+		return status.StandingNoSession, ""
 	}
 	return "", ""
 }
 
-func (m *Machine) ownInability(a *app) (Standing, string) {
+func (m *Machine) ownInability(a *app) (status.Standing, string) {
 	switch {
 	case m.cfg.Hidden:
-		return StandingHidden, ""
+		return status.StandingHidden, ""
 	case m.life == lifeSyncing:
-		return StandingSyncing, ""
+		return status.StandingSyncing, ""
 	case m.life != lifeUp:
-		return StandingClosing, ""
+		return status.StandingClosing, ""
 	case !a.Defined && a.permitted:
-		return StandingUndefined, ""
+		return status.StandingUndefined, ""
 	case !a.started:
-		return StandingUnstarted, ""
+		return status.StandingUnstarted, ""
 	}
-	if s, why := m.unableEvenIfTold(a); s != "" && !(s == StandingFailed && m.mayTryAgain(a)) {
+	if s, why := m.unableEvenIfTold(a); s != "" && !(s == status.StandingFailed && m.mayTryAgain(a)) {
 		return s, why
 	}
 	if !m.session.valid(m.now) {
-		return StandingNoSession, ""
+		return status.StandingNoSession, ""
 	}
 	return "", ""
 }
@@ -65,25 +66,25 @@ func (m *Machine) ownInability(a *app) (Standing, string) {
 // runnable reports whether this node may run the app, with or without a session.
 func (m *Machine) runnable(a *app) bool {
 	s, _ := m.ownInability(a)
-	return s == "" || s == StandingNoSession
+	return s == "" || s == status.StandingNoSession
 }
 
 // unableEvenIfTold returns why this node could not run the app even if it was told to. The
 // heartbeats say so.
-func (m *Machine) unableEvenIfTold(a *app) (Standing, string) {
+func (m *Machine) unableEvenIfTold(a *app) (status.Standing, string) {
 	switch {
 	case !a.permitted:
-		return StandingDenied, ""
+		return status.StandingDenied, ""
 	case !a.Defined:
-		return StandingUndefined, ""
+		return status.StandingUndefined, ""
 	case a.newer && a.claim == nil || m.spec.newer && !m.spec.settled():
-		return StandingNewer, ""
+		return status.StandingNewer, ""
 	case m.lacksDisk(a):
-		return StandingDisk, ""
+		return status.StandingDisk, ""
 	case a.Spec != nil && a.claim == nil && m.blind():
-		return StandingBlind, ""
+		return status.StandingNoRecords, ""
 	case a.failed != "": // last, because the node may try again in spite of it
-		return StandingFailed, a.failed
+		return status.StandingFailed, a.failed
 	}
 	return "", ""
 }

@@ -56,8 +56,8 @@ type (
 		Cause string
 	}
 
-	// SendBeat publishes a heartbeat. It needs no answer.
-	SendBeat struct{ Beat Beat }
+	// SendHeartbeat publishes a heartbeat. It needs no answer.
+	SendHeartbeat struct{ Heartbeat Heartbeat }
 
 	// Prove asks whether all processes of a node on this host are gone. Proved answers it.
 	Prove struct{ Record policy.SessionRecord }
@@ -80,17 +80,17 @@ type (
 	}
 )
 
-func (Write) action()    {}
-func (Read) action()     {}
-func (Remember) action() {}
-func (StartApp) action() {}
-func (StopApp) action()  {}
-func (KillApp) action()  {}
-func (SendBeat) action() {}
-func (Prove) action()    {}
-func (Reply) action()    {}
-func (Emit) action()     {}
-func (Exit) action()     {}
+func (Write) action()         {}
+func (Read) action()          {}
+func (Remember) action()      {}
+func (StartApp) action()      {}
+func (StopApp) action()       {}
+func (KillApp) action()       {}
+func (SendHeartbeat) action() {}
+func (Prove) action()         {}
+func (Reply) action()         {}
+func (Emit) action()          {}
+func (Exit) action()          {}
 
 // Op says what a write is for. Most are rows of the table in docs/dev/protocol.md.
 type Op string

@@ -144,7 +144,7 @@ func (m *Machine) ownerReplaced(a *app) {
 }
 
 // noteRuns looks in a full heartbeat for instances that must not run beside the owner's.
-func (m *Machine) noteRuns(mb *member, b *Beat) {
+func (m *Machine) noteRuns(mb *member, b *Heartbeat) {
 	for i := range b.Apps {
 		ab := &b.Apps[i]
 		if a := m.appOf[ab.App]; ab.Run != 0 && a != nil && a.Spec != nil && m.intrudes(a, b, ab) {
@@ -159,7 +159,7 @@ func (m *Machine) noteRuns(mb *member, b *Beat) {
 
 // intrudes reports whether a heartbeat proves that its sender still ran an older claim when the
 // owner's instance was up.
-func (m *Machine) intrudes(a *app, b *Beat, ab *AppBeat) bool {
+func (m *Machine) intrudes(a *app, b *Heartbeat, ab *AppHeartbeat) bool {
 	rec, l := a.rec, &a.alarms
 	switch {
 	case rec == nil || rec.Owner.Empty() || !l.up || l.owner != rec.Owner.Nonce || m.ended(rec.Owner):
@@ -181,7 +181,7 @@ func named(rec *policy.AppRecord, n node.Name) bool {
 }
 
 // echoed is the number of our latest heartbeat that the sender had heard.
-func (m *Machine) echoed(b *Beat) uint64 {
+func (m *Machine) echoed(b *Heartbeat) uint64 {
 	for _, e := range b.Heard {
 		if e.Agent == m.cfg.Agent {
 			return e.N
@@ -192,8 +192,8 @@ func (m *Machine) echoed(b *Beat) uint64 {
 
 // echoes lists the latest heartbeats that this node has heard. Only a node that runs a distributed
 // app must send them.
-func (m *Machine) echoes(apps []AppBeat) []Echo {
-	if !slices.ContainsFunc(apps, func(ab AppBeat) bool { return ab.Run != 0 }) {
+func (m *Machine) echoes(apps []AppHeartbeat) []Echo {
+	if !slices.ContainsFunc(apps, func(ab AppHeartbeat) bool { return ab.Run != 0 }) {
 		return nil
 	}
 	var out []Echo

@@ -38,49 +38,49 @@ func rivals(t *testing.T, opts ...rigOption) (r *rig, owner, before *peer) {
 
 // proofs make a beat show that it was sent now: its sender has seen the bucket so
 // far, or has heard this machine so far.
-var proofs = map[string]func(r *rig, b *Beat){
-	"the bucket": func(r *rig, b *Beat) { b.Identity, b.Seq = bucketID, r.rev },
-	"an echo":    func(r *rig, b *Beat) { b.Heard = []Echo{{Agent: "agent-2", N: r.m.beats.n}} },
+var proofs = map[string]func(r *rig, b *Heartbeat){
+	"the bucket": func(r *rig, b *Heartbeat) { b.Identity, b.Seq = bucketID, r.rev },
+	"an echo":    func(r *rig, b *Heartbeat) { b.Heard = []Echo{{Agent: "agent-2", N: r.m.beats.n}} },
 }
 
 // runs is a full beat about an instance.
-func (p *peer) runs(epoch policy.Epoch, change func(*Beat)) {
+func (p *peer) runs(epoch policy.Epoch, change func(*Heartbeat)) {
 	p.n++
 	ab := p.app
 	ab.Run = epoch
-	b := Beat{Node: p.name, Agent: p.agent, Session: p.session, N: p.n, Phase: p.phase, Full: true, Digest: "d", Apps: []AppBeat{ab}}
+	b := Heartbeat{Node: p.name, Agent: p.agent, Session: p.session, N: p.n, Phase: p.phase, Full: true, Digest: "d", Apps: []AppHeartbeat{ab}}
 	if change != nil {
 		change(&b)
 	}
-	p.r.step(Heard{Beat: b})
+	p.r.step(Heard{Heartbeat: b})
 }
 
 func TestAlarmTwoRun(t *testing.T) {
 	for name, proof := range proofs {
 		t.Run("proved by "+name, func(t *testing.T) {
 			r, owner, before := rivals(t)
-			before.runs(4, func(b *Beat) { proof(r, b) })
+			before.runs(4, func(b *Heartbeat) { proof(r, b) })
 			r.wantAlarms(1)
 			if h := r.alarms()[0]; h.Node != before.name || h.From != owner.name || h.Epoch != 4 || h.Session != before.session {
 				t.Errorf("alarm %+v", h)
 			}
 			for range 5 { // once per occurrence
 				r.pass(2 * time.Second)
-				before.runs(4, func(b *Beat) { proof(r, b) })
+				before.runs(4, func(b *Heartbeat) { proof(r, b) })
 			}
 			r.wantAlarms(1)
 		})
-		for what, change := range map[string]func(*Beat){
-			"it was told to end":            func(b *Beat) { b.Apps[0].Ending = true },
-			"it says nothing of it":         func(b *Beat) { b.Apps[0].Run = 0 },
-			"by a later claim":              func(b *Beat) { b.Apps[0].Run = 6 },
-			"of another bucket, no echo":    func(b *Beat) { b.Identity, b.Heard = "another", nil },
-			"an echo of somebody else":      func(b *Beat) { b.Seq = 0; b.Heard = []Echo{{Agent: "agent-x", N: 99}} },
-			"brief: it says nothing at all": func(b *Beat) { b.Full = false },
+		for what, change := range map[string]func(*Heartbeat){
+			"it was told to end":            func(b *Heartbeat) { b.Apps[0].Ending = true },
+			"it says nothing of it":         func(b *Heartbeat) { b.Apps[0].Run = 0 },
+			"by a later claim":              func(b *Heartbeat) { b.Apps[0].Run = 6 },
+			"of another bucket, no echo":    func(b *Heartbeat) { b.Identity, b.Heard = "another", nil },
+			"an echo of somebody else":      func(b *Heartbeat) { b.Seq = 0; b.Heard = []Echo{{Agent: "agent-x", N: 99}} },
+			"brief: it says nothing at all": func(b *Heartbeat) { b.Full = false },
 		} {
 			t.Run("not when "+what+", "+name, func(t *testing.T) {
 				r, _, before := rivals(t)
-				before.runs(4, func(b *Beat) { proof(r, b); change(b) })
+				before.runs(4, func(b *Heartbeat) { proof(r, b); change(b) })
 				r.wantAlarms(0)
 			})
 		}
@@ -96,7 +96,7 @@ func TestNoAlarmForLateBeats(t *testing.T) {
 	rev := r.rev
 	r.put(ownedBy(owner, 5))
 	for range 40 {
-		before.runs(4, func(b *Beat) {
+		before.runs(4, func(b *Heartbeat) {
 			b.Identity, b.Seq, b.Heard = bucketID, rev, []Echo{{Agent: "agent-2", N: sent}}
 		})
 		r.pass(500 * time.Millisecond)
@@ -114,7 +114,7 @@ func TestNoAlarmForALaterClaim(t *testing.T) {
 	r.put(rec)
 	r.pass(time.Second)
 	for _, proof := range proofs {
-		later.runs(6, func(b *Beat) { proof(r, b) })
+		later.runs(6, func(b *Heartbeat) { proof(r, b) })
 	}
 	r.wantAlarms(0)
 }

@@ -5,27 +5,28 @@ import (
 
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/node"
+	"github.com/regent/regent/policy/status"
 )
 
-// BeatPhase is the phase of a node in its heartbeats.
-type BeatPhase string
+// Phase is the phase of a node in its heartbeats.
+type Phase string
 
 // Phases of a node.
 const (
-	BeatSyncing BeatPhase = "syncing" // in its barrier
-	BeatUp      BeatPhase = "up"
-	BeatClosing BeatPhase = "closing" // stopping its apps
-	BeatLeft    BeatPhase = "left"    // its last heartbeat
+	PhaseSyncing Phase = "syncing" // in its barrier
+	PhaseUp      Phase = "up"
+	PhaseClosing Phase = "closing" // stopping its apps
+	PhaseLeft    Phase = "left"    // its last heartbeat
 )
 
-// Beat is one heartbeat. A brief one has only the first group of fields. The other fields stay as
+// Heartbeat is one heartbeat. A brief one has only the first group of fields. The other fields stay as
 // in the last full one of the same agent.
-type Beat struct {
+type Heartbeat struct {
 	Node    node.Name
 	Agent   policy.Nonce
 	Session policy.Session // empty: none
 	N       uint64         // counts the heartbeats of this agent
-	Phase   BeatPhase
+	Phase   Phase
 	Hidden  bool
 	Full    bool
 
@@ -34,7 +35,7 @@ type Beat struct {
 	Spec     policy.Revision // revision of the cell config that the node uses; 0: none yet
 	Version  string
 	Since    int64 // Unix milliseconds when the agent started, for people
-	Apps     []AppBeat
+	Apps     []AppHeartbeat
 	Identity policy.Identity // the bucket that the node sees; empty: none yet
 	Memory   bool            // the node has the identity of a bucket on disk
 	Vouches  bool            // the node acts on this bucket, so others that see the same one may trust it
@@ -52,20 +53,20 @@ type Echo struct {
 // EchoesMax bounds the echoes of one heartbeat.
 const EchoesMax = 256
 
-// AppBeat is what a node says about one app. Apps are left out that are permitted, not started, not
+// AppHeartbeat is what a node says about one app. Apps are left out that are permitted, not started, not
 // failed, and without a known epoch.
-type AppBeat struct {
+type AppHeartbeat struct {
 	App     policy.App
 	Started bool
 	Type    policy.RestartType
-	Unable  Standing     // why the node can't run the app, even if it is told to; empty: it can
-	Retry   bool         // the start failed a while ago: the node may try again if nobody runs the app
-	Error   string       // why it failed
-	Running bool         // local apps only: distributed ones are in the records
-	Epoch   policy.Epoch // highest remembered
-	Run     policy.Epoch // distributed apps: epoch of the latest claim for the instance that is alive here; 0: none
-	Given   policy.Epoch // the epoch that this instance got at its start, if it is not Run
-	Ending  bool         // that instance was told to stop
+	Unable  status.Standing // why the node can't run the app, even if it is told to; empty: it can
+	Retry   bool            // the start failed a while ago: the node may try again if nobody runs the app
+	Error   string          // why it failed
+	Running bool            // local apps only: distributed ones are in the records
+	Epoch   policy.Epoch    // highest remembered
+	Run     policy.Epoch    // distributed apps: epoch of the latest claim for the instance that is alive here; 0: none
+	Given   policy.Epoch    // the epoch that this instance got at its start, if it is not Run
+	Ending  bool            // that instance was told to stop
 }
 
 // beater says when the next heartbeat is due, and whether it is a full one.
@@ -122,7 +123,7 @@ func (m *Machine) decideBeat() {
 
 func (m *Machine) sendBeat(full bool) {
 	m.beats.n++
-	b := Beat{
+	b := Heartbeat{
 		Node: m.cfg.Self, Agent: m.cfg.Agent, Session: m.session.id, N: m.beats.n,
 		Phase: m.phase(), Hidden: m.cfg.Hidden, Full: full,
 	}
@@ -136,17 +137,17 @@ func (m *Machine) sendBeat(full bool) {
 		b.Waiting = m.waitingFor()
 		b.Seq, b.Heard = m.bucket.seq, m.echoes(b.Apps)
 	}
-	m.do(SendBeat{Beat: b})
+	m.do(SendHeartbeat{Heartbeat: b})
 }
 
-func (m *Machine) phase() BeatPhase {
-	return [...]BeatPhase{lifeSyncing: BeatSyncing, lifeUp: BeatUp, lifeClosing: BeatClosing, lifeOver: BeatLeft}[m.life]
+func (m *Machine) phase() Phase {
+	return [...]Phase{lifeSyncing: PhaseSyncing, lifeUp: PhaseUp, lifeClosing: PhaseClosing, lifeOver: PhaseLeft}[m.life]
 }
 
-func (m *Machine) appBeats() []AppBeat {
-	var out []AppBeat
+func (m *Machine) appBeats() []AppHeartbeat {
+	var out []AppHeartbeat
 	for _, a := range m.apps {
-		ab := AppBeat{App: a.App, Started: a.started, Retry: a.failed != "" && a.retries, Epoch: a.seen}
+		ab := AppHeartbeat{App: a.App, Started: a.started, Retry: a.failed != "" && a.retries, Epoch: a.seen}
 		// Elsewhere nobody expects the app to run. A node without a disk may still have an old list.
 		if a.Defined || a.listed(m.cfg.Self) || m.lacksDisk(a) {
 			ab.Unable, ab.Error = m.unableEvenIfTold(a)
@@ -158,7 +159,7 @@ func (m *Machine) appBeats() []AppBeat {
 				ab.Given = a.run.epoch
 			}
 		}
-		if ab == (AppBeat{App: a.App}) {
+		if ab == (AppHeartbeat{App: a.App}) {
 			continue
 		}
 		if a.started {

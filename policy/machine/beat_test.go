@@ -22,8 +22,8 @@ func TestCrowdOfChanges(t *testing.T) {
 		untold++
 		for _, a := range r.m.Step(r.now, Command{ID: id, Verb: VerbPermit, App: "local0000", Permitted: id%2 == 0}) {
 			switch a := a.(type) {
-			case SendBeat:
-				if a.Beat.Full {
+			case SendHeartbeat:
+				if a.Heartbeat.Full {
 					told++
 				}
 			case Reply:

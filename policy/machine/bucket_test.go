@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/regent/regent/policy"
+	"github.com/regent/regent/policy/status"
 )
 
 var noMemory = config(func(c *Config) { c.Memory = Memory{} })
@@ -166,7 +167,7 @@ func TestRule8BucketIdentity(t *testing.T) {
 		if len(st.Waiting) != 1 || st.Waiting[0] != "the store: bucket has other settings" {
 			t.Errorf("waiting = %q", st.Waiting)
 		}
-		if a := st.Apps[0]; a.State != AppFailingOver || a.FailoverAt != 0 || a.Cause != CauseStore {
+		if a := st.Apps[0]; a.State != status.AppFailingOver || !a.FailoverAt.IsZero() || a.Cause != status.CauseStore {
 			t.Errorf("its Timeout is over: %+v", a)
 		}
 	})
@@ -289,7 +290,7 @@ func TestRule8BucketIdentity(t *testing.T) {
 		r.cells[theirs.Key] = theirs
 		r.rev = 500
 		r.snapshot()
-		p.says(func(*AppBeat) {})
+		p.says(func(*AppHeartbeat) {})
 		if r.trusts() {
 			t.Error("acts on it")
 		}

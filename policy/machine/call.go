@@ -8,6 +8,7 @@ import (
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/audit"
 	"github.com/regent/regent/policy/node"
+	"github.com/regent/regent/policy/status"
 )
 
 // call is a command that waits for its result. No goroutine is blocked, so nothing else waits for
@@ -100,7 +101,7 @@ func (m *Machine) command(c Command) {
 		return
 	}
 	m.calls = append(m.calls, &call{
-		id: c.ID, verb: c.Verb, app: a, all: c.All, lasting: c.Lasting,
+		id: c.ID, verb: c.Verb, app: a, all: c.All, lasting: c.AtBoot,
 		owner: a.run != nil || a.owns(m), at: m.now, deferred: m.deferredCommand(a, c),
 	})
 }
@@ -146,15 +147,15 @@ func (m *Machine) commandStart(a *app, c Command) *Refusal {
 		return nil
 	case a.started && a.failed == "" && !a.isStopped() && !m.overHere(a) && m.bucket.lost == "":
 		return &Refusal{RefuseAlreadyStarted, string(a.App)}
-	case a.Spec == nil && m.cutOff() && !c.Lasting:
+	case a.Spec == nil && m.cutOff() && !c.AtBoot:
 		return &Refusal{RefuseGivenUp, fmt.Sprintf("%s can't read the records, and the cluster may have made %s a distributed app", m.cfg.Self, a.App)}
 	}
 	m.intend(a, c)
 	a.noteOwnerDown()
-	a.lasting = c.Lasting || a.started && a.lasting
-	a.atBoot = a.atBoot || c.Lasting
+	a.lasting = c.AtBoot || a.started && a.lasting
+	a.atBoot = a.atBoot || c.AtBoot
 	a.standby = a.started && a.Spec != nil && !a.isStopped()
-	if !c.Lasting || a.Spec == nil {
+	if !c.AtBoot || a.Spec == nil {
 		a.failed = "" // only a person overrules a failure
 	}
 	m.beginStart(a, c.Type)
@@ -387,7 +388,7 @@ func (m *Machine) awaitsDisk(a *app) bool {
 // awaitsReturn reports whether the app waits without limit until its dead owner comes back.
 // This node is not back while it can't run the app.
 func (m *Machine) awaitsReturn(a *app) bool {
-	return m.cause(a, "") == CauseInfinite && (a.rec.Owner.Node != m.cfg.Self || !m.runnable(a))
+	return m.cause(a, "") == status.CauseInfinite && (a.rec.Owner.Node != m.cfg.Self || !m.runnable(a))
 }
 
 func (m *Machine) isRunning(a *app) bool {
@@ -403,7 +404,7 @@ func (m *Machine) nobodyPermitted(a *app) bool {
 			}
 			continue
 		}
-		if mb := m.memberOf[n]; mb != nil && mb.present() && mb.apps[a.App].Unable != StandingDenied {
+		if mb := m.memberOf[n]; mb != nil && mb.present() && mb.apps[a.App].Unable != status.StandingDenied {
 			return false
 		}
 	}

@@ -6,6 +6,7 @@ import (
 
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/audit"
+	"github.com/regent/regent/policy/status"
 )
 
 // refused checks that a command is refused at once with this kind.
@@ -92,7 +93,7 @@ func TestStartCall(t *testing.T) {
 	})
 	t.Run("nobody permitted: at once, and nothing runs (A-46)", func(t *testing.T) {
 		r := newRig(t, config(func(c *Config) { c.Apps[0].Denied = true }))
-		r.join(n1).says(func(a *AppBeat) { a.Unable = StandingDenied })
+		r.join(n1).says(func(a *AppHeartbeat) { a.Unable = status.StandingDenied })
 		r.put(free(4))
 		r.accepted(VerbStart)
 		r.quiet()
@@ -275,7 +276,7 @@ func TestPermitCall(t *testing.T) {
 		if err := r.answer(); err != nil {
 			t.Error(err)
 		}
-		if run == 0 || r.beat.Apps[0].Unable != StandingDenied {
+		if run == 0 || r.beat.Apps[0].Unable != status.StandingDenied {
 			t.Errorf("beat = %+v", r.beat)
 		}
 	})
@@ -350,7 +351,7 @@ func TestLocalApp(t *testing.T) {
 		if err := r.answer(); err != nil {
 			t.Error(err)
 		}
-		if st := r.m.Status().Apps[0]; st.State != AppRunning || !st.Local || len(st.RunningOn) != 1 {
+		if st := r.m.Status().Apps[0]; st.State != status.AppRunning || !st.Local() || len(st.RunningOn) != 1 {
 			t.Errorf("status = %+v", st)
 		}
 		r.refused(RefuseAlreadyStarted, VerbStart)
@@ -384,7 +385,7 @@ func TestLocalApp(t *testing.T) {
 		if err := r.answer(); err == nil || err.Kind != RefuseFailed {
 			t.Error(err)
 		}
-		if st := r.m.Status().Apps[0]; st.State != AppFailed {
+		if st := r.m.Status().Apps[0]; st.State != status.AppFailed {
 			t.Errorf("status = %+v", st)
 		}
 	})

@@ -7,6 +7,7 @@ import (
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/audit"
 	"github.com/regent/regent/policy/node"
+	"github.com/regent/regent/policy/status"
 )
 
 // claim is an acknowledged right to run the app.
@@ -126,7 +127,7 @@ func (m *Machine) awaitsStart(a *app) bool {
 // that must happen within failurePause.
 func (m *Machine) unstarted(a *app, n node.Name) bool {
 	mb := m.memberOf[n]
-	return m.awaitable(a, mb) && !mb.apps[a.App].Started && (mb.apps[a.App].Unable != StandingFailed || m.awaitsFailed(a))
+	return m.awaitable(a, mb) && !mb.apps[a.App].Started && (mb.apps[a.App].Unable != status.StandingFailed || m.awaitsFailed(a))
 }
 
 func (m *Machine) awaitsFailed(a *app) bool { return !m.passed(a.since.Add(failurePause)) }
@@ -145,14 +146,14 @@ func (m *Machine) awaitable(a *app, mb *member) bool {
 // mayRun reports whether a node is up and may run the app, as far as is known. A failure there does
 // not count, since it was before this start.
 func (m *Machine) mayRun(a *app, mb *member) bool {
-	if !mb.present() || mb.beat.Hidden || mb.beat.Phase == BeatClosing {
+	if !mb.present() || mb.beat.Hidden || mb.beat.Phase == PhaseClosing {
 		return false
 	}
-	if mb.beat.Phase == BeatSyncing && m.passed(a.since.Add(m.cfg.Lease.TRes())) {
+	if mb.beat.Phase == PhaseSyncing && m.passed(a.since.Add(m.cfg.Lease.TRes())) {
 		return false // its barrier may never open
 	}
 	unable := mb.apps[a.App].Unable
-	return unable == "" || unable == StandingFailed
+	return unable == "" || unable == status.StandingFailed
 }
 
 func (m *Machine) sendClaim(a *app) {

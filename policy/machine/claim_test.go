@@ -37,7 +37,7 @@ func TestA0Create(t *testing.T) {
 	})
 	t.Run("not when somebody heard remembers an epoch", func(t *testing.T) {
 		r := newRig(t)
-		r.join(n1).says(func(a *AppBeat) { a.Epoch = 3 })
+		r.join(n1).says(func(a *AppHeartbeat) { a.Epoch = 3 })
 		r.call(VerbStart)
 		r.pass(time.Second)
 		r.noWrite()
@@ -244,7 +244,7 @@ func TestA1ClaimNeeds(t *testing.T) {
 			r.put(free(4))
 		}},
 		{"to be the best candidate", nil, func(r *rig, p *peer) {
-			p.says(func(a *AppBeat) { a.Started = true })
+			p.says(func(a *AppHeartbeat) { a.Started = true })
 			r.put(free(4))
 			r.pass(10 * time.Second)
 		}},

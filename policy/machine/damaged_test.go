@@ -160,7 +160,7 @@ func TestRule6Stop(t *testing.T) {
 		r.call(VerbStop)
 		w := r.write(OpStopWant)
 		r.unheard = false
-		q.says(func(a *AppBeat) { a.Epoch = 9 })
+		q.says(func(a *AppHeartbeat) { a.Epoch = 9 })
 		r.ok(w) // decided before it heard
 		r.stopped()
 		r.step(Exited{Run: run, Normal: true})
@@ -172,7 +172,7 @@ func TestRule6Stop(t *testing.T) {
 		r := newRig(t)
 		r.put(free(4))
 		q := r.join(n3)
-		q.says(func(a *AppBeat) { a.Epoch = 9 })
+		q.says(func(a *AppHeartbeat) { a.Epoch = 9 })
 		r.call(VerbStop, everywhere)
 		if w := r.write(OpStopWant); w.Write.Cell.App.High != 9 {
 			t.Errorf("stop = %+v", w.Write.Cell.App)

@@ -53,12 +53,12 @@ func (m *Machine) heardEpoch(a *app) policy.Epoch {
 	if a.rec != nil && a.said <= a.rec.High {
 		return a.said
 	}
-	return m.highest(a, func(ab AppBeat) policy.Epoch { return ab.Epoch })
+	return m.highest(a, func(ab AppHeartbeat) policy.Epoch { return ab.Epoch })
 }
 
 // highest returns the highest epoch of one kind in the heartbeats of live nodes. It ignores
 // impossible epochs: they were damaged on the way, or forged.
-func (m *Machine) highest(a *app, of func(AppBeat) policy.Epoch) (high policy.Epoch) {
+func (m *Machine) highest(a *app, of func(AppHeartbeat) policy.Epoch) (high policy.Epoch) {
 	for _, mb := range m.members {
 		if e := of(mb.apps[a.App]); mb.present() && !e.Impossible(max(a.allotted, 1)) {
 			high = max(high, e)
@@ -76,7 +76,7 @@ func (m *Machine) contradicted(a *app) bool {
 		return false
 	}
 	a.allotted = max(a.allotted, heard) // remember it, also when that node is down
-	runs := m.highest(a, func(ab AppBeat) policy.Epoch { return ab.Run })
+	runs := m.highest(a, func(ab AppHeartbeat) policy.Epoch { return ab.Run })
 	return runs > a.rec.High || !m.passed(a.since.Add(m.quarantine()))
 }
 

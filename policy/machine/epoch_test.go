@@ -36,14 +36,14 @@ func TestRule7ImpossibleEpochs(t *testing.T) {
 		q := r.standby(n3)
 		r.owns()
 		for _, e := range madeUp {
-			q.says(func(a *AppBeat) { a.Epoch, a.Run = e, e })
+			q.says(func(a *AppHeartbeat) { a.Epoch, a.Run = e, e })
 			r.quiet()
 		}
 	})
 	t.Run("in a heartbeat about an app that never ran", func(t *testing.T) {
 		r := newRig(t)
 		q := r.join(n3)
-		q.says(func(a *AppBeat) { a.Epoch = policy.EpochMax })
+		q.says(func(a *AppHeartbeat) { a.Epoch = policy.EpochMax })
 		r.call(VerbStart)
 		r.ok(r.write(OpCreate))
 		if w := r.write(OpClaim); w.Write.Cell.App.High != 1 {
@@ -86,7 +86,7 @@ func TestRule7ImpossibleEpochs(t *testing.T) {
 			r.put(free(map[policy.Epoch]policy.Epoch{1 << 40: 4, 5: 1 << 40}[e])) // the latter without a memory
 			p := r.join(n1)
 			r.put(ownedBy(p, e))
-			p.says(func(a *AppBeat) { a.Epoch, a.Run = e, e })
+			p.says(func(a *AppHeartbeat) { a.Epoch, a.Run = e, e })
 			r.call(VerbStart)
 			if err := r.answer(); err != nil {
 				t.Errorf("start: %v", err)

@@ -26,8 +26,8 @@ type RunID uint64
 // CallID connects a command with its reply. The caller chooses it.
 type CallID uint64
 
-// Event is something that the machine is told.
-type Event interface{ event() }
+// Input is something that the machine is told.
+type Input interface{ event() }
 
 type (
 	// Tick says that time has passed. It is due at Wake.
@@ -38,7 +38,7 @@ type (
 	DiskDoubted struct{}
 
 	// Heard is a heartbeat of another node, or of another process that uses this node's name.
-	Heard struct{ Beat Beat }
+	Heard struct{ Heartbeat Heartbeat }
 
 	// Disconnected says that a node's connection has ended. The machine suspects the node at once.
 	// This proves nothing.
@@ -120,7 +120,7 @@ type (
 		Spec      *policy.Spec       // load: the app's entry in distributed; nil: keep the known one
 		Detail    string             // config: text for the history
 		Code      int                // shutdown: exit code
-		Lasting   bool               // the node told itself: no caller waits, and the command holds as long as the node runs
+		AtBoot    bool               // the node told itself: no caller waits, and the command holds as long as the node runs
 	}
 
 	// Cancel says that the caller of a command has gone away. The machine drops the command. It

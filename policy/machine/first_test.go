@@ -6,6 +6,7 @@ import (
 
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/audit"
+	"github.com/regent/regent/policy/status"
 )
 
 // firstRecord is an app that was started from stopped and not claimed since.
@@ -35,7 +36,7 @@ func TestFirstStartWaits(t *testing.T) {
 	t.Run("for a better node in its barrier", func(t *testing.T) {
 		r := newRig(t)
 		p := r.join(n1)
-		p.phase, p.session = BeatSyncing, ""
+		p.phase, p.session = PhaseSyncing, ""
 		if !waits(r) {
 			t.Error("claimed")
 		}
@@ -46,8 +47,8 @@ func TestFirstStartWaits(t *testing.T) {
 	}{
 		{"nobody", func(*rig) {}},
 		{"a worse one", func(r *rig) { r.join(n3) }},
-		{"one not permitted", func(r *rig) { r.join(n1).says(func(a *AppBeat) { a.Unable = StandingDenied }) }},
-		{"one that closes", func(r *rig) { p := r.join(n1); p.phase = BeatClosing; p.speak() }},
+		{"one not permitted", func(r *rig) { r.join(n1).says(func(a *AppHeartbeat) { a.Unable = status.StandingDenied }) }},
+		{"one that closes", func(r *rig) { p := r.join(n1); p.phase = PhaseClosing; p.speak() }},
 		{"one that is suspected", func(r *rig) { r.join(n1).suspected() }},
 		{"one that was never heard", func(r *rig) { r.pass(r.m.longest); r.frozen(n1, nil) }},
 	} {
@@ -74,7 +75,7 @@ func TestFirstStartWaits(t *testing.T) {
 	})
 	t.Run("for an equal that is told in that moment", func(t *testing.T) {
 		r, p := equals(t)
-		p.says(func(a *AppBeat) { a.Started = true })
+		p.says(func(a *AppHeartbeat) { a.Started = true })
 		r.pass(10 * time.Second)
 		r.quiet()
 	})
@@ -102,14 +103,14 @@ func TestFirstStartWaits(t *testing.T) {
 	})
 	t.Run("for one where an earlier start failed (A-22)", func(t *testing.T) {
 		r := newRig(t)
-		r.join(n1).says(func(a *AppBeat) { a.Unable = StandingFailed })
+		r.join(n1).says(func(a *AppHeartbeat) { a.Unable = status.StandingFailed })
 		if !waits(r) {
 			t.Error("claimed")
 		}
 	})
 	t.Run("for one that was told, whose earlier start failed", func(t *testing.T) {
 		r := newRig(t)
-		r.join(n1).says(func(a *AppBeat) { a.Started, a.Unable = true, StandingFailed })
+		r.join(n1).says(func(a *AppHeartbeat) { a.Started, a.Unable = true, status.StandingFailed })
 		r.put(firstRecord(policy.FirstWait))
 		r.call(VerbStart)
 		r.pass(time.Second)
@@ -119,7 +120,7 @@ func TestFirstStartWaits(t *testing.T) {
 		r := newRig(t)
 		p := r.join(n1)
 		waits(r)
-		p.says(func(a *AppBeat) { a.Started = true })
+		p.says(func(a *AppHeartbeat) { a.Started = true })
 		r.pass(10 * time.Second)
 		r.quiet()
 	})

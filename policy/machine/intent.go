@@ -45,7 +45,7 @@ func (m *Machine) intend(a *app, c Command) {
 		before = a.intent.before
 	}
 	a.intent = nil
-	if a.Spec != nil && !c.Lasting {
+	if a.Spec != nil && !c.AtBoot {
 		a.intent = &intent{verb: c.Verb, since: m.now, before: before}
 	}
 }

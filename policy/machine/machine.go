@@ -52,7 +52,7 @@ type Machine struct {
 	runs       map[RunID]*app
 	runSeq     RunID
 
-	certsIgnored uint64        // see Status.CertificatesIgnored
+	certsIgnored uint64        // see Status.ProofsIgnored
 	loads        weights       // of the current round; nil: not counted yet
 	longest      time.Duration // the longest lease of any node, this one's included
 	lastDeadline Instant       // deadline of the latest session; its apps must be gone by then
@@ -92,7 +92,7 @@ func New(cfg Config, now Instant) *Machine {
 
 // Step handles the events in order and returns the actions that the caller must perform. The caller
 // may keep the slice.
-func (m *Machine) Step(now Instant, events ...Event) []Action {
+func (m *Machine) Step(now Instant, events ...Input) []Action {
 	m.now = max(m.now, now)
 	if m.life == lifeOver {
 		return nil
@@ -125,11 +125,11 @@ func (m *Machine) Wake() Instant {
 // Decided changes whenever the Status may have changed.
 func (m *Machine) Decided() uint64 { return m.decided }
 
-func (m *Machine) absorb(ev Event) {
+func (m *Machine) absorb(ev Input) {
 	switch ev := ev.(type) {
 	case Tick:
 	case Heard:
-		m.heard(ev.Beat)
+		m.heard(ev.Heartbeat)
 	case Disconnected:
 		m.disconnected(ev.Node)
 	case Certified:

@@ -18,14 +18,14 @@ type member struct {
 	// From heartbeats.
 	agent          policy.Nonce   // the process whose heartbeats count now
 	former         []policy.Nonce // earlier processes: their late heartbeats are ignored
-	beat           Beat           // the latest; with the details of the latest full one
+	beat           Heartbeat      // the latest; with the details of the latest full one
 	known          bool           // a full heartbeat of agent has come
 	lastBeatAt     Instant        // when the latest heartbeat came
 	firstBeatAt    Instant        // when the first heartbeat of agent came
 	count          int            // heartbeats of agent
 	suspect        bool
-	apps           map[policy.App]AppBeat // from the latest full heartbeat
-	lastFullBeatAt Instant                // when the latest full heartbeat came
+	apps           map[policy.App]AppHeartbeat // from the latest full heartbeat
+	lastFullBeatAt Instant                     // when the latest full heartbeat came
 	turned         turnedAway
 	refused        bool // it has another cookie and refuses our credentials
 
@@ -47,12 +47,12 @@ func newMember(n node.Name) *member {
 
 // present reports whether the node is up: it sends heartbeats and has not left.
 func (mb *member) present() bool {
-	return mb.agent != "" && !mb.suspect && mb.beat.Phase != BeatLeft
+	return mb.agent != "" && !mb.suspect && mb.beat.Phase != PhaseLeft
 }
 
 // able reports whether the node could own an app now.
 func (mb *member) able() bool {
-	return mb.present() && mb.beat.Phase == BeatUp && mb.beat.Session != "" && !mb.beat.Hidden
+	return mb.present() && mb.beat.Phase == PhaseUp && mb.beat.Session != "" && !mb.beat.Hidden
 }
 
 // liveCell returns the node's session record if that session is live and this node may end it;
@@ -64,7 +64,7 @@ func (mb *member) liveCell() *policy.SessionRecord {
 	return nil
 }
 
-func (m *Machine) heard(b Beat) {
+func (m *Machine) heard(b Heartbeat) {
 	if b.Agent == m.cfg.Agent || b.Node == "" || b.Agent == "" {
 		return
 	}
@@ -91,7 +91,7 @@ func (m *Machine) heard(b Beat) {
 // pretended reports whether a heartbeat comes from the wrong process of a node: from an earlier
 // one, or from a second one while the process with the session is up. The process with the session
 // always counts, even if it was taken for an earlier one.
-func (mb *member) pretended(b Beat) bool {
+func (mb *member) pretended(b Heartbeat) bool {
 	holder := mb.liveCell()
 	if holder != nil && holder.Agent == b.Agent {
 		return false
@@ -106,7 +106,7 @@ const insistMin = 3
 // insists reports whether to believe an ignored process after all: it goes on sending heartbeats
 // while the believed process is silent. Then somebody who knows the cookie has forged a heartbeat
 // of the believed process. Late heartbeats of a dead process soon stop.
-func (m *Machine) insists(mb *member, b Beat) bool {
+func (m *Machine) insists(mb *member, b Heartbeat) bool {
 	r := &mb.turned
 	if r.agent == b.Agent && b.N == r.n {
 		return false // a duplicate
@@ -136,7 +136,7 @@ type turnedAway struct {
 // formerMax limits member.former.
 const formerMax = 8
 
-func (m *Machine) newLife(mb *member, b Beat) {
+func (m *Machine) newLife(mb *member, b Heartbeat) {
 	back := slices.Contains(mb.former, b.Agent)
 	mb.former = slices.DeleteFunc(mb.former, func(a policy.Nonce) bool { return a == b.Agent })
 	if mb.agent != "" && mb.agent != b.Agent && !back { // back: the other process may still become the node's next one, so don't ignore it
@@ -146,13 +146,13 @@ func (m *Machine) newLife(mb *member, b Beat) {
 		}
 	}
 	mb.agent, mb.firstBeatAt, mb.count = b.Agent, m.now, 0
-	mb.known, mb.apps, mb.beat = false, nil, Beat{}
+	mb.known, mb.apps, mb.beat = false, nil, Heartbeat{}
 	m.beats.changed = true // tell the new process about this node soon
 	m.markDirty()
 }
 
 // take stores a heartbeat. A brief one does not change the details of the latest full one.
-func (mb *member) take(b Beat, m *Machine) {
+func (mb *member) take(b Heartbeat, m *Machine) {
 	if !b.Full {
 		brief := b
 		b = mb.beat
@@ -162,7 +162,7 @@ func (mb *member) take(b Beat, m *Machine) {
 	}
 	if !mb.known || !slices.Equal(mb.beat.Apps, b.Apps) || mb.beat.Identity != b.Identity || mb.beat.Vouches != b.Vouches ||
 		mb.beat.Spec != b.Spec || mb.beat.Digest != b.Digest {
-		mb.apps = make(map[policy.App]AppBeat, len(b.Apps))
+		mb.apps = make(map[policy.App]AppHeartbeat, len(b.Apps))
 		for _, ab := range b.Apps {
 			mb.apps[ab.App] = ab
 			if a := m.appOf[ab.App]; a != nil {

@@ -9,6 +9,7 @@ import (
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/audit"
 	"github.com/regent/regent/policy/node"
+	"github.com/regent/regent/policy/status"
 )
 
 func nodes(ns ...node.Name) []node.Name { return ns }
@@ -320,14 +321,14 @@ func TestSuspicion(t *testing.T) {
 	t.Run("late and foreign beats count for nothing", func(t *testing.T) {
 		r := newRig(t)
 		p := r.join(n1)
-		old := Beat{Node: n1, Agent: p.agent, Session: p.session, N: 99, Phase: BeatUp}
+		old := Heartbeat{Node: n1, Agent: p.agent, Session: p.session, N: 99, Phase: PhaseUp}
 		p.returns()
 		p.suspected()
-		r.step(Heard{Beat: old})                                                          // a straggler of the life before
-		r.step(Heard{Beat: Beat{Node: n1, Agent: p.agent, N: p.n, Phase: BeatUp}})        // repeated
-		r.step(Heard{Beat: Beat{Node: n1, Agent: r.m.cfg.Agent, N: 1000, Phase: BeatUp}}) // its own
-		r.step(Heard{Beat: Beat{Agent: "x", N: 1}})                                       // of nobody
-		r.step(Heard{Beat: Beat{Node: n1, N: 1}})                                         // of no process
+		r.step(Heard{Heartbeat: old})                                                                // a straggler of the life before
+		r.step(Heard{Heartbeat: Heartbeat{Node: n1, Agent: p.agent, N: p.n, Phase: PhaseUp}})        // repeated
+		r.step(Heard{Heartbeat: Heartbeat{Node: n1, Agent: r.m.cfg.Agent, N: 1000, Phase: PhaseUp}}) // its own
+		r.step(Heard{Heartbeat: Heartbeat{Agent: "x", N: 1}})                                        // of nobody
+		r.step(Heard{Heartbeat: Heartbeat{Node: n1, N: 1}})                                          // of no process
 		if r.m.memberOf[n1].present() {
 			t.Error("heard")
 		}
@@ -347,12 +348,12 @@ func countHistory(r *rig, typ audit.EventType) int {
 // Somebody who knows the cookie can make a live node look gone, but not for
 // long: it goes on speaking, and what was made up does not.
 func TestForgedBeatsHeal(t *testing.T) {
-	for name, forged := range map[string]func(*peer) Beat{
-		"a count that can't be reached": func(p *peer) Beat {
-			return Beat{Node: n1, Agent: p.agent, Session: p.session, N: 1 << 60, Phase: BeatLeft}
+	for name, forged := range map[string]func(*peer) Heartbeat{
+		"a count that can't be reached": func(p *peer) Heartbeat {
+			return Heartbeat{Node: n1, Agent: p.agent, Session: p.session, N: 1 << 60, Phase: PhaseLeft}
 		},
-		"another life without a session": func(*peer) Beat {
-			return Beat{Node: n1, Agent: "forged", N: 1, Phase: BeatLeft}
+		"another life without a session": func(*peer) Heartbeat {
+			return Heartbeat{Node: n1, Agent: "forged", N: 1, Phase: PhaseLeft}
 		},
 	} {
 		for _, session := range []bool{true, false} {
@@ -365,7 +366,7 @@ func TestForgedBeatsHeal(t *testing.T) {
 					p.silent, p.stuck = false, true
 					p.speak()
 				}
-				r.step(Heard{Beat: forged(p)})
+				r.step(Heard{Heartbeat: forged(p)})
 				r.pass(3 * time.Second)
 				for range 50 {
 					if r.pass(100 * time.Millisecond); !r.m.memberOf[n1].present() {
@@ -401,7 +402,7 @@ func TestRevisionGivenTwice(t *testing.T) {
 // one: whoever waits for it must not take the former life's for it.
 func TestStatusHasNoSessionOfAFormerLife(t *testing.T) {
 	r := newRig(t)
-	seen := func() (s NodeStatus) {
+	seen := func() (s status.Node) {
 		for _, n := range r.m.Status().Nodes {
 			if n.Name == n1 {
 				s = n
@@ -410,18 +411,18 @@ func TestStatusHasNoSessionOfAFormerLife(t *testing.T) {
 		return s
 	}
 	p := r.join(n1)
-	if s := seen(); s.State != NodeUp || s.Session != p.session {
+	if s := seen(); s.State != status.NodeUp || s.Session != p.session {
 		t.Errorf("joined: %+v", s)
 	}
 	p.suspected()
 	former := p.session
 	p.agent, p.n, p.session, p.silent, p.stuck = p.agent+"'", 0, "", false, true
 	p.speak()
-	if s := seen(); s.State != NodeUp || s.Session != "" {
+	if s := seen(); s.State != status.NodeUp || s.Session != "" {
 		t.Errorf("the next life, while the cell is the former's: %+v", s)
 	}
 	p.register(string(former) + "'")
-	if s := seen(); s.State != NodeUp || s.Session != former+"'" {
+	if s := seen(); s.State != status.NodeUp || s.Session != former+"'" {
 		t.Errorf("registered: %+v", s)
 	}
 }

@@ -22,7 +22,7 @@ func (m *Machine) decideMissing(a *app) {
 	}
 	mine := a.refused() != nil && m.mine(a.refused().Owner)
 	switch {
-	case m.highest(a, func(ab AppBeat) policy.Epoch { return ab.Run }) > 0:
+	case m.highest(a, func(ab AppHeartbeat) policy.Epoch { return ab.Run }) > 0:
 		// A live node runs the app and writes the record again.
 	case a.refused() != nil && !mine && m.live(a.refused().Owner):
 		// The owner is alive. It writes the record again when it hears our higher epoch.

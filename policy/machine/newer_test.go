@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/regent/regent/policy"
+	"github.com/regent/regent/policy/status"
 )
 
 // A newer version has written what this one must not act on: it is left alone for as long as
@@ -21,21 +22,21 @@ func saysNewer(t *testing.T, what string, err *Refusal) {
 	}
 }
 
-func (r *rig) appStatus() AppStatus { return r.m.Status().Apps[0] }
+func (r *rig) appStatus() status.App { return r.m.Status().Apps[0] }
 
 func TestNewerRecord(t *testing.T) {
 	t.Run("is left alone, whoever runs the app", func(t *testing.T) {
 		r := newRig(t)
 		p := r.follow()
 		r.store(newerCell)
-		if r.beat.Apps[0].Unable != StandingNewer {
+		if r.beat.Apps[0].Unable != status.StandingNewer {
 			t.Errorf("it says %+v, and the others wait for it", r.beat.Apps[0])
 		}
-		if s := r.appStatus(); s.State != AppWaiting || s.Cause != CauseNewer || !strings.Contains(s.Error, policy.ByNewer) {
+		if s := r.appStatus(); s.State != status.AppWaiting || s.Cause != status.CauseNewer || !strings.Contains(s.Error, policy.ByNewer) {
 			t.Errorf("status: %+v", s)
 		}
-		p.says(func(ab *AppBeat) { ab.Run, ab.Epoch = 9, 9 })
-		if s := r.appStatus(); s.State != AppRunning || s.Node != n1 || s.Epoch != 9 {
+		p.says(func(ab *AppHeartbeat) { ab.Run, ab.Epoch = 9, 9 })
+		if s := r.appStatus(); s.State != status.AppRunning || s.Node != n1 || s.Epoch != 9 {
 			t.Errorf("status while it runs: %+v", s)
 		}
 		r.pass(time.Minute)
@@ -68,7 +69,7 @@ func TestNewerRecord(t *testing.T) {
 		r.store(newerCell)
 		r.pass(time.Minute)
 		r.quiet()
-		if s := r.appStatus(); s.State != AppRunning || s.Node != n2 {
+		if s := r.appStatus(); s.State != status.AppRunning || s.Node != n2 {
 			t.Errorf("status: %+v", s)
 		}
 		r.fenceNow()
@@ -93,7 +94,7 @@ func TestNewerSession(t *testing.T) {
 		p.silent = true
 		r.pass(time.Minute)
 		r.quiet()
-		if s := r.appStatus(); s.Cause != CauseNewer {
+		if s := r.appStatus(); s.Cause != status.CauseNewer {
 			t.Errorf("status: %+v", s)
 		}
 	})
@@ -161,7 +162,7 @@ func TestNewerSpecification(t *testing.T) {
 		if r.exit != nil {
 			t.Errorf("it ends: %+v", r.exit)
 		}
-		if s := r.appStatus(); s.Cause != CauseNewer || r.beat.Apps[0].Unable != StandingNewer {
+		if s := r.appStatus(); s.Cause != status.CauseNewer || r.beat.Apps[0].Unable != status.StandingNewer {
 			t.Errorf("status: %+v, beat %+v", s, r.beat.Apps)
 		}
 	})
@@ -185,7 +186,7 @@ func TestUnknownTakeover(t *testing.T) {
 	r.call(VerbStart)
 	r.pass(time.Minute)
 	r.quiet()
-	if s := r.appStatus(); s.Cause != CauseNewer {
+	if s := r.appStatus(); s.Cause != status.CauseNewer {
 		t.Errorf("status: %+v", s)
 	}
 	p.ends(policy.SessionDead)

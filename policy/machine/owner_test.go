@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/regent/regent/policy"
+	"github.com/regent/regent/policy/status"
 )
 
 func restarts(n int, backoff time.Duration) rigOption {
@@ -269,7 +270,7 @@ func TestA3Release(t *testing.T) {
 		}))
 		r.pass(failurePause - time.Second)
 		r.quiet()
-		if !slices.ContainsFunc(r.beat.Apps, func(a AppBeat) bool { return a.Unable == StandingFailed && a.Error == "boom" }) {
+		if !slices.ContainsFunc(r.beat.Apps, func(a AppHeartbeat) bool { return a.Unable == status.StandingFailed && a.Error == "boom" }) {
 			t.Errorf("beat = %+v", r.beat.Apps)
 		}
 	})
@@ -394,7 +395,7 @@ func TestCrashLoop(t *testing.T) {
 		if !rec.Owner.Empty() || rec.Want != policy.WantRun || rec.StartKind != policy.StartFailover || rec.StartFrom != n2 || rec.Error != "n2@h: crash loop: crash" {
 			t.Errorf("A3 = %+v", rec)
 		}
-		if !slices.ContainsFunc(r.beat.Apps, func(a AppBeat) bool { return a.Unable == StandingFailed }) {
+		if !slices.ContainsFunc(r.beat.Apps, func(a AppHeartbeat) bool { return a.Unable == status.StandingFailed }) {
 			t.Errorf("others are not told: %+v", r.beat.Apps)
 		}
 		r.pass(time.Hour)

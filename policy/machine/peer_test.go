@@ -15,8 +15,8 @@ type peer struct {
 	agent   policy.Nonce
 	session policy.Session
 	n       uint64
-	phase   BeatPhase
-	app     AppBeat
+	phase   Phase
+	app     AppHeartbeat
 	rec     policy.SessionRecord
 	rev     policy.Revision
 	renewed Instant
@@ -49,7 +49,7 @@ func (r *rig) standby(n node.Name) *peer {
 // stranger is a node that has not said anything yet.
 func (r *rig) stranger(n node.Name) *peer {
 	p := &peer{
-		r: r, name: n, agent: policy.Nonce("agent-" + string(n)), phase: BeatUp, app: AppBeat{App: theApp},
+		r: r, name: n, agent: policy.Nonce("agent-" + string(n)), phase: PhaseUp, app: AppHeartbeat{App: theApp},
 		rec: policy.SessionRecord{
 			Node: n, State: policy.SessionLive, Host: policy.Host{MachineID: string(n)}, TTL: 3 * time.Second,
 		},
@@ -62,7 +62,7 @@ func (r *rig) stranger(n node.Name) *peer {
 // register stores a live session and tells of it.
 func (p *peer) register(session string) {
 	p.r.t.Helper()
-	p.session, p.silent, p.phase = policy.Session(session), false, BeatUp
+	p.session, p.silent, p.phase = policy.Session(session), false, PhaseUp
 	p.rec.Session, p.rec.Agent, p.rec.State = p.session, p.agent, policy.SessionLive
 	p.renew()
 	p.speak()
@@ -78,16 +78,16 @@ func (p *peer) renew() {
 func (p *peer) speak() {
 	p.r.t.Helper()
 	p.n++
-	b := Beat{Node: p.name, Agent: p.agent, Session: p.session, N: p.n, Phase: p.phase, Full: true, Digest: "d",
+	b := Heartbeat{Node: p.name, Agent: p.agent, Session: p.session, N: p.n, Phase: p.phase, Full: true, Digest: "d",
 		Identity: p.view, Memory: p.memory, Vouches: p.vouches}
-	if p.app != (AppBeat{App: theApp}) {
-		b.Apps = []AppBeat{p.app}
+	if p.app != (AppHeartbeat{App: theApp}) {
+		b.Apps = []AppHeartbeat{p.app}
 	}
-	p.r.step(Heard{Beat: b})
+	p.r.step(Heard{Heartbeat: b})
 }
 
 // says changes what it says of the app.
-func (p *peer) says(change func(*AppBeat)) {
+func (p *peer) says(change func(*AppHeartbeat)) {
 	p.r.t.Helper()
 	change(&p.app)
 	p.speak()

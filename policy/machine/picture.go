@@ -2,15 +2,11 @@ package machine
 
 import "github.com/regent/regent/policy/node"
 
-// Picture is a copy of a machine's state. Its Status can be made while the machine goes on.
-type Picture struct{ m *Machine }
-
-// Picture takes time in proportion to the number of apps plus nodes. The Status made from it takes
-// time in proportion to apps times nodes.
+// StatusFunc returns a function that makes the Status of this moment, while the machine goes on.
 //
 // It copies what Status reads and the machine changes in place. Records, specifications and
 // heartbeats are shared, because the machine only replaces them.
-func (m *Machine) Picture() Picture {
+func (m *Machine) StatusFunc() func() Status {
 	self := *m.self
 	p := &Machine{
 		cfg: m.cfg, now: m.now, born: m.born, longest: m.longest, certsIgnored: m.certsIgnored,
@@ -34,5 +30,7 @@ func (m *Machine) Picture() Picture {
 		}
 		p.apps = append(p.apps, &apps[i])
 	}
-	return Picture{p}
+	wall := m.cfg.Wall()
+	p.cfg.Wall = func() int64 { return wall }
+	return p.status
 }

@@ -1,6 +1,7 @@
 package machine
 
 import (
+	"encoding/json"
 	"fmt"
 	"math/rand/v2"
 	"testing"
@@ -15,8 +16,11 @@ func TestPictureStandsStill(t *testing.T) {
 			if w.exit {
 				break
 			}
-			p := w.m.Picture()
-			status := func() string { return fmt.Sprintf("%+v", p.Status()) }
+			p := w.m.StatusFunc()
+			status := func() string {
+				text, err := json.Marshal(p())
+				return fmt.Sprint(string(text), err)
+			}
 			want, meanwhile := status(), make(chan string)
 			go func() { meanwhile <- status() }()
 			w.turn()

@@ -7,6 +7,7 @@ import (
 
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/node"
+	"github.com/regent/regent/policy/status"
 )
 
 // candidate reports whether a node could run the app now, as far as its heartbeats say (B-4: alive,
@@ -74,7 +75,7 @@ func (m *Machine) inTurn(a *app, all []policy.Candidate) []policy.Candidate {
 	}
 	last := cmp.Or(a.rec.Owner.Node, a.rec.From)
 	rest := slices.DeleteFunc(slices.Clone(all), func(c policy.Candidate) bool {
-		failed := c.Node == m.cfg.Self && a.failed != "" || m.member(c.Node).apps[a.App].Unable == StandingFailed
+		failed := c.Node == m.cfg.Self && a.failed != "" || m.member(c.Node).apps[a.App].Unable == status.StandingFailed
 		return failed && (a.Spec.Better(c.Node, last) || !a.Spec.Better(last, c.Node) && c.Node <= last)
 	})
 	if len(rest) == 0 {

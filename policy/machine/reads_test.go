@@ -6,6 +6,7 @@ import (
 
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/audit"
+	"github.com/regent/regent/policy/status"
 )
 
 // What a node does with what it reads (docs/dev/protocol.md).
@@ -182,7 +183,7 @@ func TestClaimOrder(t *testing.T) {
 	t.Run("then the best that is heard", func(t *testing.T) {
 		r := newRig(t)
 		p := r.follow()
-		p.says(func(a *AppBeat) { a.Started = true })
+		p.says(func(a *AppHeartbeat) { a.Started = true })
 		r.standby(n3)
 		r.put(free(4))
 		r.pass(time.Second)
@@ -199,7 +200,7 @@ func TestClaimOrder(t *testing.T) {
 		r.pass(time.Second)
 		r.quiet()
 		for _, p := range r.peers {
-			p.says(func(a *AppBeat) { a.Unable = StandingFailed })
+			p.says(func(a *AppHeartbeat) { a.Unable = status.StandingFailed })
 		}
 		r.write(OpClaim)
 	})
@@ -207,12 +208,12 @@ func TestClaimOrder(t *testing.T) {
 		name   string
 		change func(*peer)
 	}{
-		{"not permitted", func(p *peer) { p.app.Unable = StandingDenied }},
-		{"failed there", func(p *peer) { p.app.Unable = StandingFailed }},
+		{"not permitted", func(p *peer) { p.app.Unable = status.StandingDenied }},
+		{"failed there", func(p *peer) { p.app.Unable = status.StandingFailed }},
 		{"not started there (B-4)", func(p *peer) { p.app.Started = false }},
-		{"closing", func(p *peer) { p.phase = BeatClosing }},
-		{"left", func(p *peer) { p.phase = BeatLeft }},
-		{"in its barrier", func(p *peer) { p.phase = BeatSyncing }},
+		{"closing", func(p *peer) { p.phase = PhaseClosing }},
+		{"left", func(p *peer) { p.phase = PhaseLeft }},
+		{"in its barrier", func(p *peer) { p.phase = PhaseSyncing }},
 		{"without a session", func(p *peer) { p.session = "" }},
 	} {
 		t.Run("no candidate: "+tc.name, func(t *testing.T) {
@@ -312,7 +313,7 @@ func TestTimeout(t *testing.T) {
 		r.unheard = false
 		r.snapshot()
 		r.ok(r.write(OpRegister))
-		if st := r.m.Status().Apps[0]; st.State != AppFailingOver || st.FailoverAt != r.now.Add(5*time.Second) {
+		if st := r.m.Status().Apps[0]; st.State != status.AppFailingOver || st.FailoverAt != status.UnixMilli(r.m.cfg.Wall()+5000) {
 			t.Errorf("status = %+v", st)
 		}
 		r.pass(4950 * time.Millisecond)

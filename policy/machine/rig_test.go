@@ -42,7 +42,7 @@ type rig struct {
 	proves   []Prove
 	replies  []Reply
 	history  []audit.Event
-	beat     Beat // the latest full one
+	beat     Heartbeat // the latest full one
 	exit     *Exit
 }
 
@@ -119,7 +119,7 @@ func (r *rig) newID() string {
 func (r *rig) lease() policy.Lease { return r.m.cfg.Lease }
 
 // step tells one event, then ticks as long as the machine wants to go on.
-func (r *rig) step(ev Event) {
+func (r *rig) step(ev Input) {
 	r.t.Helper()
 	r.perform(r.m.Step(r.now, ev))
 	for range 100 {
@@ -149,9 +149,9 @@ func (r *rig) perform(actions []Action) {
 			r.stops = append(r.stops, a.Run)
 		case KillApp:
 			r.kills = append(r.kills, a.Run)
-		case SendBeat:
-			if a.Beat.Full {
-				r.beat = a.Beat
+		case SendHeartbeat:
+			if a.Heartbeat.Full {
+				r.beat = a.Heartbeat
 			}
 		case Prove:
 			r.proves = append(r.proves, a)

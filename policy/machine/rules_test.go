@@ -34,7 +34,7 @@ func TestRule1Session(t *testing.T) {
 		r.unknown(w)
 		r.snapshot()
 		r.edit(func(rec *policy.AppRecord) { rec.Since = 1 })
-		r.step(Heard{Beat: Beat{Node: n2, Agent: "x", N: 1, Phase: BeatUp}})
+		r.step(Heard{Heartbeat: Heartbeat{Node: n2, Agent: "x", N: 1, Phase: PhaseUp}})
 		if r.m.session.deadline != deadline {
 			t.Errorf("deadline moved by %v", r.m.session.deadline.Sub(deadline))
 		}
@@ -153,7 +153,7 @@ func TestRule3Fence(t *testing.T) {
 		r := newRig(t, manualRenew)
 		run, _ := r.owns()
 		r.now = r.m.session.deadline
-		r.step(Heard{Beat: Beat{Node: n1, Agent: "x", N: 1}})
+		r.step(Heard{Heartbeat: Heartbeat{Node: n1, Agent: "x", N: 1}})
 		if r.killed() != run {
 			t.Error("killed another run")
 		}
@@ -162,7 +162,7 @@ func TestRule3Fence(t *testing.T) {
 		r := newRig(t)
 		run, _ := r.owns()
 		r.ahead += r.lease().TTL
-		r.step(Heard{Beat: Beat{Node: n1, Agent: "x", N: 1}})
+		r.step(Heard{Heartbeat: Heartbeat{Node: n1, Agent: "x", N: 1}})
 		if r.killed() != run || r.m.session.id != "" {
 			t.Error("went on")
 		}
@@ -406,7 +406,7 @@ func TestRule6Claim(t *testing.T) {
 	t.Run("behind what others remember: the owner writes itself above it", func(t *testing.T) {
 		r := newRig(t)
 		r.owns()
-		r.standby(n1).says(func(a *AppBeat) { a.Epoch = 9 })
+		r.standby(n1).says(func(a *AppHeartbeat) { a.Epoch = 9 })
 		if w := r.write(OpReassert); w.Write.Cell.App.Owner.Epoch != 10 {
 			t.Errorf("epoch = %d", w.Write.Cell.App.Owner.Epoch)
 		}
@@ -417,7 +417,7 @@ func TestRule6Claim(t *testing.T) {
 	t.Run("no restart in place under what it may have replaced", func(t *testing.T) {
 		r := newRig(t, restarting)
 		run, c := r.owns()
-		r.standby(n1).says(func(a *AppBeat) { a.Epoch = 9 })
+		r.standby(n1).says(func(a *AppHeartbeat) { a.Epoch = 9 })
 		w := r.write(OpReassert)
 		r.step(Exited{Run: run, Reason: "exit 1"})
 		r.noStart()
@@ -437,7 +437,7 @@ func TestRule6Claim(t *testing.T) {
 	t.Run("an app that has ended meanwhile has ended", func(t *testing.T) {
 		r := newRig(t)
 		run, _ := r.owns()
-		r.standby(n1).says(func(a *AppBeat) { a.Epoch = 9 })
+		r.standby(n1).says(func(a *AppHeartbeat) { a.Epoch = 9 })
 		w := r.write(OpReassert)
 		r.step(Exited{Run: run, Normal: true, Reason: "exit 0"})
 		r.ok(w)
@@ -501,7 +501,7 @@ func TestRule7Epoch(t *testing.T) {
 	})
 	t.Run("above what a live node remembers", func(t *testing.T) {
 		r := newRig(t)
-		r.join(n3).says(func(a *AppBeat) { a.Epoch = 20 })
+		r.join(n3).says(func(a *AppHeartbeat) { a.Epoch = 20 })
 		r.put(free(9))
 		r.call(VerbStart)
 		r.quiet() // the record has lost something

@@ -265,7 +265,7 @@ func (m *Machine) decideDuplicate() {
 		return
 	}
 	mb := m.self
-	speaks := mb.agent != "" && mb.beat.Phase != BeatLeft && mb.count >= 3 &&
+	speaks := mb.agent != "" && mb.beat.Phase != PhaseLeft && mb.count >= 3 &&
 		mb.lastBeatAt.Sub(mb.firstBeatAt) > m.cfg.Lease.Suspicion() && m.now.Sub(mb.lastBeatAt) <= m.cfg.Lease.Suspicion()
 	if speaks && (mb.beat.Session != "" || mb.agent < m.cfg.Agent) || mb.changes >= foreignMax && !m.session.fenced {
 		m.exit(exitDuplicate, fmt.Sprintf("another node seems to use the name %s", m.cfg.Self), "stop the other node or choose another name")

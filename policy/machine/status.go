@@ -9,13 +9,14 @@ import (
 
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/node"
+	"github.com/regent/regent/policy/status"
 )
 
 // Status is everything that a node tells people and programs. It is a copy that the caller may
 // keep.
 type Status struct {
 	Node    node.Name
-	Phase   BeatPhase
+	Phase   Phase
 	Detour  bool     // this node's usual server can't reach the records, but another one can
 	Waiting []string // what this node waits for, in words for people
 	Missing []node.Name
@@ -23,84 +24,28 @@ type Status struct {
 	Fence   Instant       // when the apps of Session must be gone; 0 without a session
 	Trusted bool          // this node may write to the bucket
 	Renewal time.Duration // average time of the latest acknowledged renewals
-	Nodes   []NodeStatus
-	Apps    []AppStatus
+	Nodes   []status.Node
+	Apps    []status.App
 
-	// CertificatesIgnored counts messages about the death of a node process that this node does not
+	// ProofsIgnored counts messages about the death of a node process that this node does not
 	// know as live.
-	CertificatesIgnored uint64
-}
-
-// NodeState is the state of a node as seen by the node that reports it.
-type NodeState string
-
-// Node states.
-const (
-	NodeSyncing NodeState = "syncing"
-	NodeUp      NodeState = "up"
-	NodeSuspect NodeState = "suspect"
-	NodeDown    NodeState = "down"
-	NodeLeft    NodeState = "left"
-)
-
-// NodeStatus describes one node.
-type NodeStatus struct {
-	Name    node.Name
-	State   NodeState
-	Hidden  bool
-	Session policy.Session
-	Since   int64 // Unix milliseconds
-	Version string
-	Running []policy.App
-}
-
-// AppState is the state of an app in the cluster.
-type AppState string
-
-// App states.
-const (
-	AppStopped     AppState = "stopped"
-	AppWaiting     AppState = "waiting"
-	AppStarting    AppState = "starting"
-	AppRunning     AppState = "running"
-	AppStopping    AppState = "stopping"
-	AppFailingOver AppState = "failing_over"
-	AppFailed      AppState = "failed"
-)
-
-// AppStatus describes one app.
-type AppStatus struct {
-	Name       policy.App
-	State      AppState
-	Node       node.Name // where it runs
-	Epoch      policy.Epoch
-	StartKind  policy.StartKind
-	From       node.Name
-	Since      int64   // Unix milliseconds of the last change
-	FailoverAt Instant // when the Timeout ends; 0: no failover is due, or the Timeout is infinity
-	Timeout    policy.Timeout
-	Groups     [][]node.Name
-	StartedOn  []node.Name
-	Permitted  map[node.Name]bool // never ranged over in this package: map order is random
-	Local      bool
-	RunningOn  []node.Name // for a local app
-	WaitingFor node.Name
-	Next       node.Name // the node that has asked to take the app over
-	Error      string
-	Cause      Cause
-	Verdicts   []Verdict // one per node of the list, in priority order
+	ProofsIgnored uint64
 }
 
 // Status describes what this node knows now.
-func (m *Machine) Status() Status { return m.Picture().Status() }
+func (m *Machine) Status() Status { return m.StatusFunc()() }
 
-// Status describes what the node knew when the Picture was made.
-func (p Picture) Status() Status {
-	m := p.m
+// Document returns the status as "regent status" shows it. absent are the voters that are down.
+func (s *Status) Document(cluster string, quorum status.Quorum, absent []node.Name) status.Document {
+	d := status.Document{Cluster: cluster, Node: s.Node, Quorum: quorum, WaitingFor: s.Missing, Waiting: s.Waiting, Nodes: s.Nodes, Apps: s.Apps}
+	return d.Complete(absent)
+}
+
+func (m *Machine) status() Status {
 	s := Status{
 		Node: m.cfg.Self, Phase: m.phase(), Detour: m.session.viaOtherServer && m.blind(), Waiting: m.waitingFor(), Missing: m.missing(),
 		Session: m.session.id, Fence: m.session.deadline, Trusted: m.mayWrite(), Renewal: m.queue.took,
-		CertificatesIgnored: m.certsIgnored,
+		ProofsIgnored: m.certsIgnored,
 	}
 	s.Nodes = append(s.Nodes, m.selfStatus())
 	for _, mb := range m.members {
@@ -108,7 +53,7 @@ func (p Picture) Status() Status {
 			s.Nodes = append(s.Nodes, st)
 		}
 	}
-	slices.SortFunc(s.Nodes, func(a, b NodeStatus) int { return strings.Compare(string(a.Name), string(b.Name)) })
+	slices.SortFunc(s.Nodes, func(a, b status.Node) int { return strings.Compare(string(a.Name), string(b.Name)) })
 	load := m.countWeights()
 	for _, a := range m.apps {
 		if a.dropped && !m.inUse(a) {
@@ -119,7 +64,7 @@ func (p Picture) Status() Status {
 			a.Spec = nil
 		}
 		st := m.appStatus(a)
-		st.Cause, st.Verdicts = m.explain(a, load)
+		st.Cause, st.Candidates = m.explain(a, load)
 		s.Apps = append(s.Apps, st)
 	}
 	for i := range s.Nodes {
@@ -128,10 +73,10 @@ func (p Picture) Status() Status {
 	return s
 }
 
-func runningOn(apps []AppStatus, n node.Name) []policy.App {
+func runningOn(apps []status.App, n node.Name) []policy.App {
 	var out []policy.App
 	for _, a := range apps {
-		if a.Node == n && (a.State == AppRunning || a.State == AppStopping) || slices.Contains(a.RunningOn, n) {
+		if a.Node == n && (a.State == status.AppRunning || a.State == status.AppStopping) || slices.Contains(a.RunningOn, n) {
 			out = append(out, a.Name)
 		}
 	}
@@ -178,13 +123,13 @@ func (m *Machine) waitingFor() []string {
 	return out
 }
 
-func (m *Machine) selfStatus() NodeStatus {
-	s := NodeStatus{
-		Name: m.cfg.Self, State: NodeUp, Hidden: m.cfg.Hidden,
-		Session: m.session.id, Since: m.cfg.Since, Version: m.cfg.Version,
+func (m *Machine) selfStatus() status.Node {
+	s := status.Node{
+		Name: m.cfg.Self, State: status.NodeUp, Hidden: m.cfg.Hidden,
+		Session: m.session.id, Since: status.UnixMilli(m.cfg.Since), Version: m.cfg.Version,
 	}
 	if m.life == lifeSyncing {
-		s.State = NodeSyncing
+		s.State = status.NodeSyncing
 	}
 	return s
 }
@@ -192,44 +137,47 @@ func (m *Machine) selfStatus() NodeStatus {
 // nodeStatus combines a node's heartbeats and its session record. It returns false if there is
 // neither. The session is that of the process heard last: if the record still has the session of an
 // earlier process, there is none.
-func (m *Machine) nodeStatus(mb *member) (NodeStatus, bool) {
-	s := NodeStatus{Name: mb.name, State: NodeDown, Hidden: mb.beat.Hidden, Session: mb.beat.Session, Since: mb.beat.Since, Version: mb.beat.Version}
+func (m *Machine) nodeStatus(mb *member) (status.Node, bool) {
+	s := status.Node{Name: mb.name, State: status.NodeDown, Hidden: mb.beat.Hidden, Session: mb.beat.Session, Since: status.UnixMilli(mb.beat.Since), Version: mb.beat.Version}
 	rec := mb.cell.Node
 	if rec != nil && (mb.agent == "" || mb.beat.Session == "" && rec.Agent == mb.agent) {
-		s.Session, s.Since = rec.Session, rec.Since
+		s.Session, s.Since = rec.Session, status.UnixMilli(rec.Since)
 	}
 	switch {
 	case mb.agent == "" && rec == nil:
 		return s, false
-	case mb.present() && mb.beat.Phase == BeatSyncing:
-		s.State = NodeSyncing
+	case mb.present() && mb.beat.Phase == PhaseSyncing:
+		s.State = status.NodeSyncing
 	case mb.present():
-		s.State = NodeUp
-	case mb.agent != "" && mb.beat.Phase == BeatLeft || rec != nil && rec.State == policy.SessionClosed:
-		s.State = NodeLeft
+		s.State = status.NodeUp
+	case mb.agent != "" && mb.beat.Phase == PhaseLeft || rec != nil && rec.State == policy.SessionClosed:
+		s.State = status.NodeLeft
 	case mb.newer || rec != nil && !rec.State.Over():
-		s.State = NodeSuspect
+		s.State = status.NodeSuspect
 	}
 	return s, true
 }
 
-func (m *Machine) appStatus(a *app) AppStatus {
-	s := AppStatus{
-		Name: a.App, State: AppStopped, Epoch: a.seen, StartKind: policy.StartNormal,
-		Permitted: map[node.Name]bool{}, Local: a.Spec == nil, Error: a.failed,
+func (m *Machine) appStatus(a *app) status.App {
+	s := status.App{
+		Name: a.App, State: status.AppStopped, Epoch: a.seen, StartType: policy.StartNormal,
+		Permitted: map[node.Name]bool{}, Error: a.failed,
 	}
 	s.StartedOn = m.startedOn(a)
 	if a.Spec == nil {
 		m.localStatus(a, &s)
 		return s
 	}
-	s.Timeout, s.Groups = a.Spec.Timeout, a.Spec.Groups
+	s.Nodes = a.Spec.Groups
+	if a.Spec.Timeout != policy.Infinite {
+		s.TimeoutMS = new(a.timeout().Milliseconds())
+	}
 	for _, n := range a.Spec.Nodes() {
 		s.Permitted[n] = m.permittedOn(a, n)
 	}
 	if a.rec != nil {
-		s.Epoch, s.Since = a.rec.Owner.Epoch, a.rec.Since
-		s.StartKind, s.From = a.rec.StartKind, a.rec.StartFrom
+		s.Epoch, s.Since = a.rec.Owner.Epoch, status.UnixMilli(a.rec.Since)
+		s.StartType, s.From = a.rec.StartKind, a.rec.StartFrom
 		s.Error = cmp.Or(a.rec.Error, s.Error)
 		if next := a.rec.Next; m.live(next) {
 			s.Next = next.Node
@@ -237,17 +185,17 @@ func (m *Machine) appStatus(a *app) AppStatus {
 	}
 	s.State = m.appState(a, len(s.StartedOn) > 0)
 	s.WaitingFor = a.firstStart.node
-	if s.State != AppRunning && m.localCopy(a) != "" {
+	if s.State != status.AppRunning && m.localCopy(a) != "" {
 		s.Error = "waits until its local copy on " + string(m.localCopy(a)) + " is certainly gone"
 	}
 	switch s.State {
-	case AppRunning, AppStarting, AppStopping:
+	case status.AppRunning, status.AppStarting, status.AppStopping:
 		s.Node = a.rec.Owner.Node
-	case AppFailed:
+	case status.AppFailed:
 		s.Error = m.failures(a)
-	case AppFailingOver:
+	case status.AppFailingOver:
 		if a.Spec.Timeout != policy.Infinite && !m.timeoutOver(a) {
-			s.FailoverAt = a.silence.since.Add(a.timeout())
+			s.FailoverAt = status.UnixMilli(m.cfg.Wall() + a.silence.since.Add(a.timeout()).Sub(m.now).Milliseconds())
 		}
 	}
 	if a.newer {
@@ -271,19 +219,19 @@ func (m *Machine) givenEpoch(a *app, n node.Name) policy.Epoch {
 
 // newerStatus describes an app whose record a newer regent wrote, by what the nodes' heartbeats
 // say.
-func (m *Machine) newerStatus(a *app, s *AppStatus) {
+func (m *Machine) newerStatus(a *app, s *status.App) {
 	s.Error = "its record was " + policy.ByNewer
 	if a.run != nil {
-		s.State, s.Node = AppRunning, m.cfg.Self
+		s.State, s.Node = status.AppRunning, m.cfg.Self
 	}
 	for _, mb := range m.members {
 		if ab := mb.apps[a.App]; mb.present() && ab.Run != 0 {
-			s.State, s.Node, s.Epoch = AppRunning, mb.name, ab.Run
+			s.State, s.Node, s.Epoch = status.AppRunning, mb.name, ab.Run
 		}
 	}
 }
 
-func (m *Machine) localStatus(a *app, s *AppStatus) {
+func (m *Machine) localStatus(a *app, s *status.App) {
 	if a.run != nil && a.run.up {
 		s.RunningOn = append(s.RunningOn, m.cfg.Self)
 	}
@@ -295,9 +243,9 @@ func (m *Machine) localStatus(a *app, s *AppStatus) {
 	slices.Sort(s.RunningOn)
 	switch {
 	case len(s.RunningOn) > 0:
-		s.State = AppRunning
+		s.State = status.AppRunning
 	case a.failed != "":
-		s.State = AppFailed
+		s.State = status.AppFailed
 	}
 }
 
@@ -320,42 +268,42 @@ func (m *Machine) permittedOn(a *app, n node.Name) bool {
 		return a.permitted
 	}
 	mb := m.memberOf[n]
-	return mb == nil || mb.apps[a.App].Unable != StandingDenied
+	return mb == nil || mb.apps[a.App].Unable != status.StandingDenied
 }
 
 // appState derives the state from the record and the heartbeats. It is stored nowhere (B-16).
-func (m *Machine) appState(a *app, startedSomewhere bool) AppState {
+func (m *Machine) appState(a *app, startedSomewhere bool) status.AppState {
 	rec := a.rec
 	switch {
 	case rec == nil && startedSomewhere:
-		return AppWaiting
+		return status.AppWaiting
 	case rec == nil:
-		return AppStopped
+		return status.AppStopped
 	case rec.Want == policy.WantStopped && m.live(rec.Owner):
-		return AppStopping
+		return status.AppStopping
 	case rec.Want == policy.WantStopped:
-		return AppStopped
+		return status.AppStopped
 	case m.live(rec.Owner) && (m.mine(rec.Owner) || m.ownerHeard(a)):
 		return m.ownedState(a)
 	case !startedSomewhere:
-		return AppStopped
+		return status.AppStopped
 	case m.allFailed(a):
-		return AppFailed
+		return status.AppFailed
 	case rec.Owner.Empty() || rec.First != policy.FirstNone || m.ended(rec.Owner) && m.timeoutOver(a) && !m.anyCandidate(a):
-		return AppWaiting
+		return status.AppWaiting
 	}
-	return AppFailingOver
+	return status.AppFailingOver
 }
 
-func (m *Machine) ownedState(a *app) AppState {
+func (m *Machine) ownedState(a *app) status.AppState {
 	rec := a.rec
 	switch {
 	case m.mine(rec.Owner) && a.run != nil && a.run.stopping, rec.First != policy.FirstNone:
-		return AppStopping
+		return status.AppStopping
 	case rec.Phase == policy.PhaseStarting, m.saysNotRunning(a):
-		return AppStarting
+		return status.AppStarting
 	}
-	return AppRunning
+	return status.AppRunning
 }
 
 // saysNotRunning reports whether the owner has no live instance: the app has crashed and will start
@@ -375,7 +323,7 @@ func (m *Machine) failures(a *app) string {
 		out = append(out, fmt.Sprintf("%s: %s", m.cfg.Self, a.failed))
 	}
 	for _, mb := range m.members {
-		if ab := mb.apps[a.App]; mb.present() && ab.Unable == StandingFailed {
+		if ab := mb.apps[a.App]; mb.present() && ab.Unable == status.StandingFailed {
 			out = append(out, fmt.Sprintf("%s: %s", mb.name, ab.Error))
 		}
 	}
@@ -399,7 +347,7 @@ func (m *Machine) allFailed(a *app) bool {
 	for _, mb := range m.members {
 		if ab := mb.apps[a.App]; mb.present() && ab.Started {
 			some = true
-			if ab.Unable != StandingFailed || a.startedAgain() {
+			if ab.Unable != status.StandingFailed || a.startedAgain() {
 				return false
 			}
 		}

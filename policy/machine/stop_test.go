@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/regent/regent/policy"
+	"github.com/regent/regent/policy/status"
 )
 
 func stoppedRecord(rec *policy.AppRecord) {
@@ -169,7 +170,7 @@ func TestA11Start(t *testing.T) {
 		r.ok(r.wants(OpStartWant, c, startedFrom(policy.FirstWait)))
 		r.pass(10 * time.Second)
 		r.quiet() // n1 is there and was not told to start
-		if st := r.m.Status().Apps[0]; st.State != AppWaiting || st.WaitingFor != n1 {
+		if st := r.m.Status().Apps[0]; st.State != status.AppWaiting || st.WaitingFor != n1 {
 			t.Errorf("status = %+v", st)
 		}
 	})

@@ -7,6 +7,7 @@ import (
 
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/node"
+	"github.com/regent/regent/policy/status"
 )
 
 func barrier(mandatory, optional []node.Name, d policy.Timeout) rigOption {
@@ -18,12 +19,12 @@ func barrier(mandatory, optional []node.Name, d policy.Timeout) rigOption {
 
 const fiveSeconds = policy.Timeout(5 * time.Second)
 
-func (r *rig) phase() BeatPhase { return r.m.Status().Phase }
+func (r *rig) phase() Phase { return r.m.Status().Phase }
 
 func TestBarrier(t *testing.T) {
 	t.Run("without a timeout nothing is waited for (A-8)", func(t *testing.T) {
 		r := bareRig(t, config(func(c *Config) { c.Sync.Mandatory = nodes(n1) }))
-		if r.phase() != BeatUp {
+		if r.phase() != PhaseUp {
 			t.Error("waits")
 		}
 	})
@@ -38,7 +39,7 @@ func TestBarrier(t *testing.T) {
 			}
 			r.noWrite()
 			r.join(n3)
-			if r.phase() != BeatUp {
+			if r.phase() != PhaseUp {
 				t.Error("still waits")
 			}
 			r.write(OpRegister)
@@ -47,11 +48,11 @@ func TestBarrier(t *testing.T) {
 	t.Run("the timer fires without optional ones: on it goes (A-9, A-14)", func(t *testing.T) {
 		r := bareRig(t, barrier(nil, nodes(n3), fiveSeconds))
 		r.pass(4950 * time.Millisecond)
-		if r.phase() != BeatSyncing {
+		if r.phase() != PhaseSyncing {
 			t.Error("up early")
 		}
 		r.pass(50 * time.Millisecond)
-		if r.phase() != BeatUp {
+		if r.phase() != PhaseUp {
 			t.Error("still waits")
 		}
 	})
@@ -70,25 +71,25 @@ func TestBarrier(t *testing.T) {
 		r.join(n1).suspected()
 		r.join(n3)
 		r.pass(time.Second)
-		if r.phase() != BeatSyncing {
+		if r.phase() != PhaseSyncing {
 			t.Error("up")
 		}
 	})
 	t.Run("hidden nodes take no part (B-25)", func(t *testing.T) {
 		r := bareRig(t, barrier(nodes(n1), nil, fiveSeconds))
-		r.step(Heard{Beat: Beat{Node: n1, Agent: "a", N: 1, Phase: BeatUp, Hidden: true}})
-		if r.phase() != BeatSyncing {
+		r.step(Heard{Heartbeat: Heartbeat{Node: n1, Agent: "a", N: 1, Phase: PhaseUp, Hidden: true}})
+		if r.phase() != PhaseSyncing {
 			t.Error("a hidden node counted")
 		}
 		r = bareRig(t, barrier(nodes(n1), nil, fiveSeconds), config(func(c *Config) { c.Hidden = true }))
-		if r.phase() != BeatUp {
+		if r.phase() != PhaseUp {
 			t.Error("a hidden node waits")
 		}
 	})
 	t.Run("never ends with infinity", func(t *testing.T) {
 		r := bareRig(t, barrier(nodes(n1), nil, policy.Infinite))
 		r.pass(time.Hour / 60)
-		if r.phase() != BeatSyncing || r.exit != nil {
+		if r.phase() != PhaseSyncing || r.exit != nil {
 			t.Error("ended")
 		}
 	})
@@ -107,7 +108,7 @@ func TestDuplicateName(t *testing.T) {
 	other := func(r *rig, agent policy.Nonce, session policy.Session, n int) {
 		for i := range n {
 			r.now = r.now.Add(250 * time.Millisecond)
-			r.step(Heard{Beat: Beat{Node: n2, Agent: agent, Session: session, N: uint64(i + 1), Phase: BeatUp}})
+			r.step(Heard{Heartbeat: Heartbeat{Node: n2, Agent: agent, Session: session, N: uint64(i + 1), Phase: PhaseUp}})
 		}
 	}
 	exits := func(t *testing.T, r *rig, want bool) {
@@ -159,7 +160,7 @@ func TestDuplicateName(t *testing.T) {
 // B-10: whoever joins with another specification is refused; who runs stays.
 func TestDigest(t *testing.T) {
 	differs := func(r *rig) {
-		r.step(Heard{Beat: Beat{Node: n1, Agent: "a", Session: "s", N: 1, Phase: BeatUp, Full: true, Digest: "another"}})
+		r.step(Heard{Heartbeat: Heartbeat{Node: n1, Agent: "a", Session: "s", N: 1, Phase: PhaseUp, Full: true, Digest: "another"}})
 	}
 	t.Run("the joining node ends with 6", func(t *testing.T) {
 		r := bareRig(t)
@@ -198,9 +199,9 @@ func TestBeats(t *testing.T) {
 		for range 20 { // five seconds
 			r.now = r.now.Add(250 * time.Millisecond)
 			for _, a := range r.m.Step(r.now, Tick{}) {
-				switch b, ok := a.(SendBeat); {
+				switch b, ok := a.(SendHeartbeat); {
 				case !ok:
-				case b.Beat.Full:
+				case b.Heartbeat.Full:
 					full++
 				default:
 					brief++
@@ -216,14 +217,14 @@ func TestBeats(t *testing.T) {
 		r := newRig(t)
 		n := r.beat.N
 		r.call(VerbPermit, permitted(false))
-		if r.beat.N != n+1 || r.beat.Apps[0].Unable != StandingDenied {
+		if r.beat.N != n+1 || r.beat.Apps[0].Unable != status.StandingDenied {
 			t.Errorf("beat = %+v", r.beat)
 		}
 	})
 	t.Run("a brief one leaves what a full one said", func(t *testing.T) {
 		r := newRig(t)
 		p := r.standby(n1)
-		r.step(Heard{Beat: Beat{Node: n1, Agent: p.agent, Session: p.session, N: 99, Phase: BeatUp}})
+		r.step(Heard{Heartbeat: Heartbeat{Node: n1, Agent: p.agent, Session: p.session, N: 99, Phase: PhaseUp}})
 		if !r.m.memberOf[n1].apps[theApp].Started || !r.m.memberOf[n1].known {
 			t.Error("forgotten")
 		}

@@ -10,6 +10,7 @@ import (
 
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/node"
+	"github.com/regent/regent/policy/status"
 )
 
 // world is everything around one machine, as hostile as its contract allows
@@ -29,7 +30,7 @@ type world struct {
 	beats uint64
 	exit  bool
 
-	mail   []Event // heartbeats and views under way
+	mail   []Input // heartbeats and views under way
 	writes []Write
 	reads  []Read
 	disk   []Remember
@@ -71,7 +72,7 @@ func newWorld(t testing.TB, pick func(int) int) *world {
 // idleTicksMax is how often the machine may be due at one instant.
 const idleTicksMax = 100
 
-func (w *world) step(ev Event) {
+func (w *world) step(ev Input) {
 	if w.exit {
 		return
 	}
@@ -367,14 +368,14 @@ func (w *world) edit(rec *policy.AppRecord, slot policy.Slot) {
 func (w *world) turnBeat() {
 	n := w.other()
 	w.beats++
-	b := Beat{
+	b := Heartbeat{
 		Node: n, Agent: policy.Nonce(n), Session: w.session(n), N: w.beats, Full: w.pick(4) > 0, Digest: "d",
-		Phase: []BeatPhase{BeatUp, BeatUp, BeatUp, BeatSyncing, BeatClosing, BeatLeft}[w.pick(6)],
+		Phase: []Phase{PhaseUp, PhaseUp, PhaseUp, PhaseSyncing, PhaseClosing, PhaseLeft}[w.pick(6)],
 	}
 	for _, a := range []policy.App{"ex", "never"} {
-		b.Apps = append(b.Apps, AppBeat{App: a, Started: w.pick(2) == 0, Unable: [...]Standing{"", "", "", StandingDenied, StandingFailed, StandingDisk}[w.pick(6)]})
+		b.Apps = append(b.Apps, AppHeartbeat{App: a, Started: w.pick(2) == 0, Unable: [...]status.Standing{"", "", "", status.StandingDenied, status.StandingFailed, status.StandingDisk}[w.pick(6)]})
 	}
-	w.mail = append(w.mail, Heard{Beat: b})
+	w.mail = append(w.mail, Heard{Heartbeat: b})
 }
 
 func (w *world) turnOdd() {

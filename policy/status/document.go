@@ -1,10 +1,16 @@
+// Package status describes a cluster to people and programs: the JSON of "regent status", and the
+// answer of "regent why". The machine fills these types.
+//
+// Fields may be added, but never renamed or removed. Schema rises if a change breaks readers.
 package status
 
 import (
+	"cmp"
+	"maps"
+	"slices"
 	"time"
 
 	"github.com/regent/regent/policy"
-	"github.com/regent/regent/policy/machine"
 	"github.com/regent/regent/policy/node"
 )
 
@@ -29,6 +35,63 @@ type Document struct {
 	Apps      []App  `json:"apps"`
 }
 
+// Complete returns the document as readers get it. The result shares no memory with d. Its lists are
+// sorted by name, so that two documents can be compared as text. absent are the voters that are down.
+func (d Document) Complete(absent []node.Name) Document {
+	d.Schema, d.Waiting = Schema, slices.Clone(d.Waiting)
+	if !d.Quorum.OK {
+		d.WaitingFor = slices.Concat(d.WaitingFor, absent)
+	}
+	d.WaitingFor = slices.Compact(slices.Sorted(slices.Values(d.WaitingFor)))
+	d.Nodes, d.Apps = append([]Node{}, d.Nodes...), append([]App{}, d.Apps...)
+	for i := range d.Nodes {
+		n := &d.Nodes[i]
+		n.Host, n.Running = n.Name.Host(), sorted(n.Running)
+	}
+	for i, a := range d.Apps {
+		d.Apps[i] = a.clone()
+	}
+	slices.SortFunc(d.Nodes, func(a, b Node) int { return cmp.Compare(a.Name, b.Name) })
+	slices.SortFunc(d.Apps, func(a, b App) int { return cmp.Compare(a.Name, b.Name) })
+	d.dropStrangers(absent)
+	return d
+}
+
+// sorted returns a sorted copy. An empty one is [] in JSON, not null.
+func sorted[T ~string](list []T) []T {
+	return append([]T{}, slices.Sorted(slices.Values(list))...)
+}
+
+// strangersMax is how many nodes a document lists that are down and not configured. Anybody who can
+// write records could add thousands.
+const strangersMax = 100
+
+// dropStrangers removes the oldest nodes that are down and not configured, if there are too many.
+func (d *Document) dropStrangers(servers []node.Name) {
+	configured := map[node.Name]bool{}
+	for _, n := range slices.Concat(servers, d.WaitingFor) {
+		configured[n] = true
+	}
+	for i := range d.Apps {
+		for _, n := range slices.Concat(d.Apps[i].Nodes...) {
+			configured[n] = true
+		}
+	}
+	strangers := slices.DeleteFunc(slices.Clone(d.Nodes), func(n Node) bool {
+		return n.State == NodeUp || n.State == NodeSyncing || configured[n.Name]
+	})
+	if len(strangers) <= strangersMax {
+		return
+	}
+	slices.SortStableFunc(strangers, func(a, b Node) int { return b.Since.Compare(a.Since.Time) })
+	dropped := map[node.Name]bool{}
+	for _, n := range strangers[strangersMax:] {
+		dropped[n.Name] = true
+	}
+	d.Nodes = slices.DeleteFunc(d.Nodes, func(n Node) bool { return dropped[n.Name] })
+	d.MoreNodes = len(dropped)
+}
+
 // Mode says which servers keep the records.
 type Mode string
 
@@ -50,24 +113,50 @@ type Quorum struct {
 	Behind string `json:"behind,omitempty"`
 }
 
+// NodeState is the state of a node as seen by the node that reports it.
+type NodeState string
+
+// Node states.
+const (
+	NodeSyncing NodeState = "syncing"
+	NodeUp      NodeState = "up"
+	NodeSuspect NodeState = "suspect"
+	NodeDown    NodeState = "down"
+	NodeLeft    NodeState = "left"
+)
+
 // Node describes one node.
 type Node struct {
-	Name    node.Name         `json:"name"`
-	State   machine.NodeState `json:"state"`
-	Hidden  bool              `json:"hidden"`
-	Session policy.Session    `json:"session"`
-	Since   Time              `json:"since"`
-	Host    string            `json:"host"`
-	Version string            `json:"version"`
-	Drained bool              `json:"drained"`
-	Running []policy.App      `json:"running"`
+	Name    node.Name      `json:"name"`
+	State   NodeState      `json:"state"`
+	Hidden  bool           `json:"hidden"`
+	Session policy.Session `json:"session"`
+	Since   Time           `json:"since"`
+	Host    string         `json:"host"`
+	Version string         `json:"version"`
+	Drained bool           `json:"drained"`
+	Running []policy.App   `json:"running"`
 }
+
+// AppState is the state of an app in the cluster.
+type AppState string
+
+// App states.
+const (
+	AppStopped     AppState = "stopped"
+	AppWaiting     AppState = "waiting"
+	AppStarting    AppState = "starting"
+	AppRunning     AppState = "running"
+	AppStopping    AppState = "stopping"
+	AppFailingOver AppState = "failing_over"
+	AppFailed      AppState = "failed"
+)
 
 // App describes one app. While it does not run, Node is empty, Epoch is its last epoch, and Since
 // is the time of the last change. StartType and From are what its process was told.
 type App struct {
 	Name       policy.App         `json:"name"`
-	State      machine.AppState   `json:"state"`
+	State      AppState           `json:"state"`
 	Node       node.Name          `json:"node"`
 	Epoch      policy.Epoch       `json:"epoch"`
 	StartType  policy.StartKind   `json:"start_type"`
@@ -82,12 +171,26 @@ type App struct {
 	WaitingFor node.Name          `json:"waiting_for,omitempty"`
 	Next       node.Name          `json:"next,omitempty"` // the node that has asked to take it over
 	Error      string             `json:"error"`
-	Cause      machine.Cause      `json:"cause"`                // why it runs there, or why it does not run
+	Cause      Cause              `json:"cause"`                // why it runs there, or why it does not run
 	Candidates []Candidate        `json:"candidates,omitempty"` // one per node of its list
 }
 
 // Local reports whether a is not distributed: it runs on every node where it is started.
 func (a *App) Local() bool { return len(a.Nodes) == 0 }
+
+func (a *App) clone() App {
+	c := *a
+	c.StartedOn, c.RunningOn = sorted(a.StartedOn), slices.Clone(a.RunningOn)
+	c.Permitted, c.Candidates = maps.Clone(a.Permitted), slices.Clone(a.Candidates)
+	c.Nodes = [][]node.Name{}
+	for _, group := range a.Nodes {
+		c.Nodes = append(c.Nodes, sorted(group))
+	}
+	if a.TimeoutMS != nil {
+		c.TimeoutMS = new(*a.TimeoutMS)
+	}
+	return c
+}
 
 // NodeList is the output of "regent nodes --json".
 type NodeList struct {

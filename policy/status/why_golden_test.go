@@ -11,7 +11,6 @@ import (
 	"testing"
 
 	"github.com/regent/regent/policy"
-	"github.com/regent/regent/policy/machine"
 	"github.com/regent/regent/policy/node"
 	"github.com/regent/regent/policy/status"
 )
@@ -60,15 +59,15 @@ func document(line string) status.Document {
 	_, rest, _ := strings.Cut(line, ": ")
 	head, candidates, _ := strings.Cut(rest, ":")
 	name, cause, _ := strings.Cut(head, " ")
-	a := status.App{Name: policy.App(name), State: machine.AppStopped, Cause: machine.Cause(cause)}
+	a := status.App{Name: policy.App(name), State: status.AppStopped, Cause: status.Cause(cause)}
 	for _, m := range regexp.MustCompile(`(n\d) (\w+)(?: \(([^)]*)\))?`).FindAllStringSubmatch(candidates, -1) {
-		c := status.Candidate{Node: node.Name(m[1] + "@h"), Standing: machine.Standing(m[2]), Error: m[3]}
-		if c.Standing == machine.StandingWeight {
+		c := status.Candidate{Node: node.Name(m[1] + "@h"), Standing: status.Standing(m[2]), Error: m[3]}
+		if c.Standing == status.StandingWeight {
 			c.Weight, _ = strconv.Atoi(c.Error)
 			c.Error = ""
 		}
-		if c.Standing == machine.StandingRuns {
-			a.Node, a.State, a.Epoch, a.StartType = c.Node, machine.AppRunning, 1, policy.StartNormal
+		if c.Standing == status.StandingRuns {
+			a.Node, a.State, a.Epoch, a.StartType = c.Node, status.AppRunning, 1, policy.StartNormal
 		}
 		a.Candidates = append(a.Candidates, c)
 	}

@@ -7,15 +7,14 @@ import (
 	"strconv"
 	"testing"
 
-	"github.com/regent/regent/policy/machine"
 	"github.com/regent/regent/policy/node"
 	"github.com/regent/regent/policy/status"
 )
 
-// constants are the values of all constants of a type in the machine's source.
+// constants are the values of all constants of a type in why.go.
 func constants(t *testing.T, typeName string) []string {
 	t.Helper()
-	f, err := parser.ParseFile(token.NewFileSet(), "../machine/why.go", nil, 0)
+	f, err := parser.ParseFile(token.NewFileSet(), "why.go", nil, 0)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -55,11 +54,11 @@ func TestEveryReasonHasWords(t *testing.T) {
 		said[text] = what
 	}
 	for _, c := range constants(t, "Cause") {
-		d := status.Document{Apps: []status.App{{Name: "a", Node: "n1@h", Next: "n2@h", State: machine.AppRunning, Cause: machine.Cause(c)}}}
+		d := status.Document{Apps: []status.App{{Name: "a", Node: "n1@h", Next: "n2@h", State: status.AppRunning, Cause: status.Cause(c)}}}
 		tell(c, d.Explain(&d.Apps[0]).Rule)
 	}
 	for _, s := range constants(t, "Standing") {
-		d := status.Document{Apps: []status.App{{Name: "a", Candidates: []status.Candidate{{Node: "n1@h", Standing: machine.Standing(s), Error: "boom"}}}}}
+		d := status.Document{Apps: []status.App{{Name: "a", Candidates: []status.Candidate{{Node: "n1@h", Standing: status.Standing(s), Error: "boom"}}}}}
 		tell(s, d.Explain(&d.Apps[0]).Candidates[0].Text)
 	}
 }
@@ -70,10 +69,10 @@ func TestSentence(t *testing.T) {
 		app  status.App
 		want string
 	}{
-		{status.App{Name: "a", State: machine.AppRunning, Node: "n1@h", Epoch: 3, StartType: "normal"}, "a runs on n1@h, epoch 3 (normal)"},
-		{status.App{Name: "a", State: machine.AppStarting, Node: "n1@h", Epoch: 3, StartType: "takeover", From: "n2@h"}, "a is starting on n1@h, epoch 3 (takeover from n2@h)"},
-		{status.App{Name: "a", State: machine.AppFailingOver}, "a does not run: failing over"},
-		{status.App{Name: "a", State: machine.AppRunning, RunningOn: []node.Name{"n1@h", "n2@h"}}, "a runs on n1@h, n2@h"},
+		{status.App{Name: "a", State: status.AppRunning, Node: "n1@h", Epoch: 3, StartType: "normal"}, "a runs on n1@h, epoch 3 (normal)"},
+		{status.App{Name: "a", State: status.AppStarting, Node: "n1@h", Epoch: 3, StartType: "takeover", From: "n2@h"}, "a is starting on n1@h, epoch 3 (takeover from n2@h)"},
+		{status.App{Name: "a", State: status.AppFailingOver}, "a does not run: failing over"},
+		{status.App{Name: "a", State: status.AppRunning, RunningOn: []node.Name{"n1@h", "n2@h"}}, "a runs on n1@h, n2@h"},
 	} {
 		d := status.Document{Apps: []status.App{c.app}}
 		if got := d.Explain(&d.Apps[0]).Now; got != c.want {

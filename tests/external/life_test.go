@@ -13,7 +13,6 @@ import (
 	"github.com/nats-io/nats.go/jetstream"
 
 	"github.com/regent/regent/policy"
-	"github.com/regent/regent/policy/machine"
 	"github.com/regent/regent/policy/status"
 	"github.com/regent/regent/tests/testcookie"
 )
@@ -112,7 +111,7 @@ func (r *run3) begin(replicas int, leaders []string) {
 	if q.Mode != status.External || !q.OK || q.Servers != replicas || !slices.Contains(leaders, q.Leader) {
 		r.t.Errorf("quorum %+v, want %d external servers led by one of %v", q, replicas, leaders)
 	}
-	if a.State != machine.AppRunning || a.Node != "node1@lxw" || uint64(a.Epoch) != first.epoch {
+	if a.State != status.AppRunning || a.Node != "node1@lxw" || uint64(a.Epoch) != first.epoch {
 		r.t.Errorf("app %+v, want it running at node1@lxw with epoch %d", a, first.epoch)
 	}
 	for _, rec := range r.records("node.") {
@@ -208,7 +207,7 @@ func (r *run3) end() {
 	within(r.t, 5*time.Second, "all nodes know that the app is stopped everywhere", func() bool {
 		return !slices.ContainsFunc(three, func(name string) bool {
 			doc, err := r.w.ask(r.nc, name)
-			return err != nil || doc.Apps[0].State != machine.AppStopped || len(doc.Apps[0].StartedOn) != 0
+			return err != nil || doc.Apps[0].State != status.AppStopped || len(doc.Apps[0].StartedOn) != 0
 		})
 	})
 	for _, name := range three {

@@ -19,7 +19,6 @@ import (
 
 	"github.com/regent/regent/bus"
 	"github.com/regent/regent/bus/service"
-	"github.com/regent/regent/policy/machine"
 	"github.com/regent/regent/policy/node"
 	"github.com/regent/regent/policy/status"
 	"github.com/regent/regent/tests/testcookie"
@@ -206,7 +205,7 @@ func (w *world) waitUp(nc *nats.Conn, name string) status.Document {
 		doc, err = w.ask(nc, name)
 		up := 0
 		for _, n := range doc.Nodes {
-			if n.State == machine.NodeUp && n.Session != "" {
+			if n.State == status.NodeUp && n.Session != "" {
 				up++
 			}
 		}

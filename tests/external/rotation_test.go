@@ -22,7 +22,6 @@ import (
 
 	"github.com/regent/regent/bus/cred"
 	"github.com/regent/regent/bus/service"
-	"github.com/regent/regent/policy/machine"
 	"github.com/regent/regent/policy/status"
 	"github.com/regent/regent/tests/testcookie"
 )
@@ -267,7 +266,7 @@ func (w *world) cast(login ...string) map[string]string {
 	}
 	all := map[string]string{}
 	for _, n := range doc.Nodes {
-		if n.State == machine.NodeUp {
+		if n.State == status.NodeUp {
 			all[string(n.Name)] = string(n.Session)
 		}
 	}

@@ -10,7 +10,7 @@ import (
 
 	"github.com/regent/regent/manager"
 	"github.com/regent/regent/policy"
-	"github.com/regent/regent/policy/machine"
+	"github.com/regent/regent/policy/status"
 )
 
 const apiYAML = `distributed:
@@ -91,7 +91,7 @@ func TestGoAPI(t *testing.T) {
 		t.Errorf("ensure_all_started: %v, %v", started, err)
 	}
 	c.eventually("node2 hears that node1 runs it", func() bool {
-		return slices.ContainsFunc(n2.View().Apps, func(a machine.AppStatus) bool { return a.Name == "here" && len(a.StartedOn) > 0 })
+		return slices.ContainsFunc(n2.View().Apps, func(a status.App) bool { return a.Name == "here" && len(a.StartedOn) > 0 })
 	})
 	if err := n2.LoadDistributed(ctx, "here", list("node2@lxw")); !errors.Is(err, manager.ErrInUse) {
 		t.Errorf("load/2 of a local app that runs: %v", err)

@@ -8,7 +8,7 @@ import (
 	"testing"
 
 	"github.com/regent/regent/manager"
-	"github.com/regent/regent/policy/machine"
+	"github.com/regent/regent/policy/status"
 )
 
 // Somebody gives a command while there is no quorum, and ends it. Soon the quorum returns. The
@@ -53,7 +53,7 @@ func TestCommandEndsWithItsProcess(t *testing.T) {
 	m.begin("node", "--sname", "node3@lxw", "--config", "three.yaml", "--data", "data-node3@lxw")
 	m.until("the app runs again, with its old Timeout", at, func(d manager.ClusterStatus) bool {
 		a := d.Apps[0]
-		return a.State == machine.AppRunning && a.Epoch > 1 && *a.TimeoutMS == 2000
+		return a.State == status.AppRunning && a.Epoch > 1 && *a.TimeoutMS == 2000
 	})
 }
 

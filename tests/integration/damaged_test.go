@@ -21,7 +21,6 @@ import (
 	"github.com/regent/regent/bus/cred"
 	"github.com/regent/regent/bus/service"
 	"github.com/regent/regent/kv"
-	"github.com/regent/regent/policy/machine"
 	"github.com/regent/regent/policy/node"
 	"github.com/regent/regent/policy/status"
 	"github.com/regent/regent/tests/embeddedtest"
@@ -332,7 +331,7 @@ func TestTwoDamagedCopies(t *testing.T) {
 	runsOn := func(n node.Name) {
 		begun := time.Now()
 		m.until("the app runs on "+string(n), clients[string(n)], func(d status.Document) bool {
-			return d.Apps[0].State == machine.AppRunning && d.Apps[0].Node == n
+			return d.Apps[0].State == status.AppRunning && d.Apps[0].Node == n
 		})
 		t.Logf("the app runs on %s after %v", n, time.Since(begun))
 	}
@@ -411,6 +410,6 @@ func TestUnwritableDiskIsNoCompleteCopy(t *testing.T) {
 	}
 	c.eventually("node3 says it", func() bool {
 		st, err := n.Status(t.Context())
-		return err == nil && strings.Contains(st.Quorum.Behind, "its disk can't be written") && st.Apps[0].Candidates[2].Standing == machine.StandingDisk
+		return err == nil && strings.Contains(st.Quorum.Behind, "its disk can't be written") && st.Apps[0].Candidates[2].Standing == status.StandingDisk
 	})
 }

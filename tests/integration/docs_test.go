@@ -14,7 +14,7 @@ import (
 	"time"
 
 	"github.com/regent/regent/manager"
-	"github.com/regent/regent/policy/machine"
+	"github.com/regent/regent/policy/status"
 	"github.com/regent/regent/tests/natscli"
 	"github.com/regent/regent/tests/port"
 )
@@ -87,7 +87,7 @@ func (d *documented) boot(args []string) {
 
 func runsWhere(node, kind string) func(manager.ClusterStatus) bool {
 	return func(d manager.ClusterStatus) bool {
-		return len(d.Apps) > 0 && d.Apps[0].State == machine.AppRunning && (node == "" || string(d.Apps[0].Node) == node) && (kind == "" || string(d.Apps[0].StartType) == kind)
+		return len(d.Apps) > 0 && d.Apps[0].State == status.AppRunning && (node == "" || string(d.Apps[0].Node) == node) && (kind == "" || string(d.Apps[0].StartType) == kind)
 	}
 }
 

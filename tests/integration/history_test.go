@@ -9,7 +9,7 @@ import (
 
 	"github.com/nats-io/nats.go/jetstream"
 
-	"github.com/regent/regent/policy/machine"
+	"github.com/regent/regent/policy/status"
 )
 
 // Somebody deletes the history while the nodes run. They create it again.
@@ -84,7 +84,7 @@ func TestAppsRunWithoutTheHistory(t *testing.T) {
 	// The nodes try again and again to write their events. That says nothing about the records.
 	c.eventually("the node can read the records for a second", func() bool {
 		for range 20 {
-			if c.nodes[nodes[0]].n.View().Apps[0].Cause == machine.CauseStore {
+			if c.nodes[nodes[0]].n.View().Apps[0].Cause == status.CauseStore {
 				return false
 			}
 			time.Sleep(50 * time.Millisecond)

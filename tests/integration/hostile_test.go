@@ -25,6 +25,7 @@ import (
 	"github.com/regent/regent/policy/access"
 	"github.com/regent/regent/policy/machine"
 	"github.com/regent/regent/policy/node"
+	"github.com/regent/regent/policy/status"
 )
 
 // mallory has the cluster's credentials and attacks it with messages. Nothing helps against a
@@ -35,9 +36,9 @@ type mallory struct {
 	c     *cluster
 	nc    *nats.Conn
 	ear   *bus.Bus // hears what the nodes hear, and counts dropped heartbeats like them
-	beats chan machine.Beat
-	last  map[node.Name]machine.Beat // the latest real heartbeat of each node
-	raw   []*nats.Msg                // captured heartbeats
+	beats chan machine.Heartbeat
+	last  map[node.Name]machine.Heartbeat // the latest real heartbeat of each node
+	raw   []*nats.Msg                     // captured heartbeats
 }
 
 const (
@@ -52,9 +53,9 @@ func newMallory(t *testing.T, c *cluster) *mallory {
 	conn := c.dial("mallory")
 	m := &mallory{
 		t: t, c: c, nc: conn.NATS(), ear: bus.New(conn, "default", "mallory@lxw", "mallory"),
-		beats: make(chan machine.Beat, 1<<16), last: map[node.Name]machine.Beat{},
+		beats: make(chan machine.Heartbeat, 1<<16), last: map[node.Name]machine.Heartbeat{},
 	}
-	stop, err := m.ear.SubscribeBeats(func(b machine.Beat) { m.beats <- b })
+	stop, err := m.ear.SubscribeBeats(func(b machine.Heartbeat) { m.beats <- b })
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -108,7 +109,7 @@ func (m *mallory) state() state {
 	m.t.Helper()
 	for deadline := time.Now().Add(30 * time.Second); ; time.Sleep(50 * time.Millisecond) {
 		doc, err := m.c.nodes["node1"].n.Status(m.t.Context())
-		if err == nil && len(doc.Apps) == 1 && doc.Apps[0].State == machine.AppRunning {
+		if err == nil && len(doc.Apps) == 1 && doc.Apps[0].State == status.AppRunning {
 			a := doc.Apps[0]
 			m.c.j.mu.Lock()
 			defer m.c.j.mu.Unlock()
@@ -145,7 +146,7 @@ func (m *mallory) settle() {
 }
 
 // note reports whether b is a new heartbeat of a real node. A node's number grows in small steps.
-func (m *mallory) note(b machine.Beat) bool {
+func (m *mallory) note(b machine.Heartbeat) bool {
 	last, known := m.last[b.Node]
 	if known && (b.Agent != last.Agent || b.N <= last.N || b.N > last.N+1000) {
 		return false

@@ -9,7 +9,7 @@ import (
 	"testing"
 
 	"github.com/regent/regent/manager"
-	"github.com/regent/regent/policy/machine"
+	"github.com/regent/regent/policy/status"
 	"github.com/regent/regent/tests/port"
 )
 
@@ -80,7 +80,7 @@ func TestQuickstart(t *testing.T) {
 		t.Helper()
 		h.until("runs on "+node+" as "+kind, at, func(d manager.ClusterStatus) bool {
 			a := d.Apps[0]
-			return a.State == machine.AppRunning && (node == "" && a.Node != "node1@lxw" || string(a.Node) == node) && string(a.StartType) == kind
+			return a.State == status.AppRunning && (node == "" && a.Node != "node1@lxw" || string(a.Node) == node) && string(a.StartType) == kind
 		})
 	}
 	nodes := map[string]*process{}

@@ -10,7 +10,6 @@ import (
 	"time"
 
 	"github.com/regent/regent/manager"
-	"github.com/regent/regent/policy/machine"
 	"github.com/regent/regent/policy/status"
 	"github.com/regent/regent/tests/roletable"
 )
@@ -124,7 +123,7 @@ func TestRevokedLogin(t *testing.T) {
 func runsOn(app, node string) func(manager.ClusterStatus) bool {
 	return func(d manager.ClusterStatus) bool {
 		return slices.ContainsFunc(d.Apps, func(a status.App) bool {
-			return string(a.Name) == app && a.State == machine.AppRunning && string(a.Node) == node
+			return string(a.Name) == app && a.State == status.AppRunning && string(a.Node) == node
 		})
 	}
 }

@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"github.com/regent/regent/manager"
-	"github.com/regent/regent/policy/machine"
+	"github.com/regent/regent/policy/status"
 )
 
 // TestDamagedStore: a voter is stopped, its files are damaged as by a bad disk, and it starts
@@ -34,7 +34,7 @@ func TestDamagedStore(t *testing.T) {
 	rejoined := func(d manager.ClusterStatus) bool {
 		for _, n := range d.Nodes {
 			if n.Name == "node3@lxw" {
-				return n.State == machine.NodeUp && n.Session != ""
+				return n.State == status.NodeUp && n.Session != ""
 			}
 		}
 		return false

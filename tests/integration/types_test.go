@@ -6,7 +6,7 @@ import (
 	"testing"
 
 	"github.com/regent/regent/manager"
-	"github.com/regent/regent/policy/machine"
+	"github.com/regent/regent/policy/status"
 )
 
 // TestTypes: an app ends by itself. Depending on the type of the app, its node
@@ -17,8 +17,8 @@ func TestTypes(t *testing.T) {
 	client := m.configure("one.yaml", oneNode, "node1@lxw")["node1@lxw"]
 	for _, tt := range []struct {
 		kind, command string
-		code          int              // 0: the node continues
-		state         machine.AppState // state of the app if the node continues
+		code          int             // 0: the node continues
+		state         status.AppState // state of the app if the node continues
 	}{
 		{"temporary", "exit 3", 0, manager.AppFailed}, // there is no other node to try
 		{"temporary", "exit 0", 0, manager.AppStopped},

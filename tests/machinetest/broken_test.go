@@ -28,7 +28,7 @@ func TestNextNodeTriesAfterAStopAndAStart(t *testing.T) {
 			c.powerOff()
 			c.bootAll()
 			if flag == "-eval" {
-				c.node("n1").call(machine.Command{Verb: machine.VerbStart, App: "myapp", Lasting: true})
+				c.node("n1").call(machine.Command{Verb: machine.VerbStart, App: "myapp", AtBoot: true})
 			}
 			c.run(10 * time.Second)
 			c.runsOn(t, "n1")
@@ -64,7 +64,7 @@ func TestLocalStartAtBootIsTriedAgain(t *testing.T) {
 	c := clusterWith(t, distributedApp(baseSpec), localApp)
 	c.bootAll()
 	c.node("n1").failStart = 1
-	c.node("n1").call(machine.Command{Verb: machine.VerbStart, App: "myapp", Lasting: true})
+	c.node("n1").call(machine.Command{Verb: machine.VerbStart, App: "myapp", AtBoot: true})
 	c.run(5 * time.Second)
 	c.wantCopies(0)
 	c.run(10 * time.Second)
@@ -75,7 +75,7 @@ func TestStartByHandKeepsTheStartAtBoot(t *testing.T) {
 	c := clusterWith(t, distributedApp(baseSpec), localApp)
 	c.bootAll()
 	c.node("n1").failStart = 2
-	c.node("n1").call(machine.Command{Verb: machine.VerbStart, App: "myapp", Lasting: true})
+	c.node("n1").call(machine.Command{Verb: machine.VerbStart, App: "myapp", AtBoot: true})
 	c.run(2 * time.Second)
 	c.starts("n1")
 	c.run(time.Minute)
@@ -114,7 +114,7 @@ func TestNodeWithoutTheProgramBootsWhileTheOwnerIsDown(t *testing.T) {
 
 func TestStandbyByEvalOutlastsTheFailureOfAnother(t *testing.T) {
 	c := threeNodes(t, often)
-	c.node("n2").call(machine.Command{Verb: machine.VerbStart, App: "myapp", Lasting: true})
+	c.node("n2").call(machine.Command{Verb: machine.VerbStart, App: "myapp", AtBoot: true})
 	c.starts("n1")
 	c.stopAll()
 	c.starts("n2")

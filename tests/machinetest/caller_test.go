@@ -161,7 +161,7 @@ func TestStartWithAFullDiskIsAnswered(t *testing.T) {
 		c.bootAll()
 		n1 := c.node("n1")
 		n1.diskFull = true
-		n1.call(machine.Command{Verb: machine.VerbStart, App: "myapp", Lasting: lasting})
+		n1.call(machine.Command{Verb: machine.VerbStart, App: "myapp", AtBoot: lasting})
 		c.run(time.Minute)
 		c.wantInTrace("its state file can't be written")
 		n1.diskFull = false

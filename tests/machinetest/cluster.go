@@ -220,7 +220,7 @@ func (n *testNode) kill() {
 	}
 }
 
-func (n *testNode) step(ev machine.Event) {
+func (n *testNode) step(ev machine.Input) {
 	if n.m == nil || n.frozen {
 		return
 	}
@@ -245,7 +245,7 @@ func (n *testNode) step(ev machine.Event) {
 }
 
 // later queues an event for the present life of the node.
-func (n *testNode) later(ev machine.Event) {
+func (n *testNode) later(ev machine.Input) {
 	m := n.m
 	n.c.queue = append(n.c.queue, func() {
 		if n.m == m {
@@ -286,7 +286,7 @@ func (n *testNode) perform(a machine.Action) {
 	case machine.KillApp:
 		c.tell("%s kill %s: %s", n.name.Base(), "run", a.Cause)
 		n.stopRun(a.Run, 0, false)
-	case machine.SendBeat:
+	case machine.SendHeartbeat:
 		for _, o := range c.nodes {
 			if o != n && o.m != nil && !o.cut && !o.deaf && !n.cut && n.deafTo != o && o.deafTo != n {
 				o.later(machine.Heard(a))
@@ -399,7 +399,7 @@ func (c *cluster) put(cell policy.Cell) {
 }
 
 // at delivers an event after d, if this life still runs.
-func (n *testNode) at(d time.Duration, ev machine.Event) {
+func (n *testNode) at(d time.Duration, ev machine.Input) {
 	n.after(d, func() { n.step(ev) })
 }
 

@@ -7,6 +7,7 @@ import (
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/machine"
 	"github.com/regent/regent/policy/node"
+	"github.com/regent/regent/policy/status"
 )
 
 var often = machine.Restart{Max: 3, Within: 5 * time.Second, Backoff: 200 * time.Millisecond}
@@ -167,7 +168,7 @@ func TestStartForgetsCrashes(t *testing.T) {
 // Status must not show an app as running while it waits for its restart after a crash.
 func TestStatusBetweenCrashAndRestart(t *testing.T) {
 	c := threeNodes(t, machine.Restart{Max: 3, Within: time.Hour, Backoff: 5 * time.Minute}, "n1", "n2", "n3")
-	for _, want := range []machine.AppState{machine.AppRunning, machine.AppStarting} {
+	for _, want := range []status.AppState{status.AppRunning, status.AppStarting} {
 		for _, n := range c.nodes {
 			if a := n.m.Status().Apps[0]; a.State != want {
 				t.Errorf("%s says %s, want %s", n.name, a.State, want)

@@ -8,6 +8,7 @@ import (
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/machine"
 	"github.com/regent/regent/policy/node"
+	"github.com/regent/regent/policy/status"
 )
 
 // damage writes garbage into a record.
@@ -208,7 +209,7 @@ func TestStatusShowsTheEpochOfTheInstance(t *testing.T) {
 	check := func(after string) {
 		c.run(10 * time.Second)
 		for _, n := range c.nodes {
-			if a := n.m.Status().Apps[0]; a.State != machine.AppRunning || a.Epoch != given {
+			if a := n.m.Status().Apps[0]; a.State != status.AppRunning || a.Epoch != given {
 				t.Errorf("after %s, %s says: %s with epoch %d", after, n.name, a.State, a.Epoch)
 			}
 		}

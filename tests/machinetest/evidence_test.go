@@ -8,6 +8,7 @@ import (
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/machine"
 	"github.com/regent/regent/policy/node"
+	"github.com/regent/regent/policy/status"
 )
 
 // The store has lost the newest value of the app's record. A node boots that was down when this
@@ -113,7 +114,7 @@ func TestPowerFailureWithOldFiles(t *testing.T) {
 	}
 	c.run(time.Minute)
 	c.runsOn(t, "n1")
-	if got := c.node("n2").m.Status().Apps[0].Timeout; got != s.Timeout {
+	if got := *c.node("n2").m.Status().Apps[0].TimeoutMS; got != 6000 {
 		t.Errorf("the Timeout is %v, applied was %v", got, s.Timeout)
 	}
 }
@@ -253,7 +254,7 @@ func TestWhyNamesTheNodeWithTheLocalCopy(t *testing.T) {
 	c.starts("n1", "n2")
 	c.run(10 * time.Second)
 	for _, a := range c.node("n1").m.Status().Apps {
-		if a.Name == "myapp" && (a.Cause != machine.CauseProof || !strings.Contains(a.Error, "local copy on n3")) {
+		if a.Name == "myapp" && (a.Cause != status.CauseProof || !strings.Contains(a.Error, "local copy on n3")) {
 			c.failWithTrace("why does not tell of the local copy: " + whyLine(a))
 		}
 	}
@@ -378,7 +379,7 @@ func TestStatusOfAnAppThatBecameLocal(t *testing.T) {
 	c.starts("n3")
 	c.run(30 * time.Second)
 	apps := c.node("n1").m.Status().Apps
-	if got := apps[len(apps)-1]; got.Name != "myapp" || !got.Local || got.State != machine.AppRunning || got.Error != "" {
+	if got := apps[len(apps)-1]; got.Name != "myapp" || !got.Local() || got.State != status.AppRunning || got.Error != "" {
 		t.Errorf("n1 says %+v", got)
 	}
 }

@@ -137,7 +137,7 @@ func TestLocalStartByEvalOutlastsACut(t *testing.T) {
 	c.bootAll()
 	n1 := c.node("n1")
 	n1.disconnect()
-	n1.call(machine.Command{Verb: machine.VerbStart, App: "myapp", Lasting: true})
+	n1.call(machine.Command{Verb: machine.VerbStart, App: "myapp", AtBoot: true})
 	c.run(time.Minute)
 	c.wantCopies(0)
 	n1.reconnect()

@@ -25,7 +25,7 @@ func TestNewerNodesDoNotWaitForOlderOnes(t *testing.T) {
 	c.run(10 * time.Second)
 	c.runsOn(t, "n2")
 	c.node("n1").boot()
-	c.node("n1").call(machine.Command{Verb: machine.VerbStart, App: c.spec.App, Lasting: true})
+	c.node("n1").call(machine.Command{Verb: machine.VerbStart, App: c.spec.App, AtBoot: true})
 	c.run(10 * time.Second)
 	c.runsOn(t, "n2")
 	c.node("n2").kill()

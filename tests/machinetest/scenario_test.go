@@ -14,6 +14,7 @@ import (
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/machine"
 	"github.com/regent/regent/policy/node"
+	"github.com/regent/regent/policy/status"
 )
 
 // TestScenarios runs the scripts in testdata/scenario. Each script makes a cluster and compares the
@@ -405,14 +406,14 @@ func scenarioWhy(c *cluster) {
 	}
 }
 
-func whyLine(a machine.AppStatus) string {
+func whyLine(a status.App) string {
 	parts := []string{fmt.Sprintf("%s %s:", a.Name, a.Cause)}
-	for _, v := range a.Verdicts {
+	for _, v := range a.Candidates {
 		parts = append(parts, v.Node.Base(), string(v.Standing))
 		switch {
 		case v.Error != "":
 			parts = append(parts, "("+v.Error+")")
-		case v.Standing == machine.StandingWeight:
+		case v.Standing == status.StandingWeight:
 			parts = append(parts, fmt.Sprintf("(%d)", v.Weight))
 		}
 	}
@@ -422,14 +423,14 @@ func whyLine(a machine.AppStatus) string {
 func statusLines(st machine.Status) []string {
 	var out []string
 	for _, a := range st.Apps {
-		line := fmt.Sprintf("%s %s node=%s epoch=%d kind=%s from=%s", a.Name, a.State, a.Node.Base(), a.Epoch, a.StartKind, a.From.Base())
-		if a.Local {
+		line := fmt.Sprintf("%s %s node=%s epoch=%d kind=%s from=%s", a.Name, a.State, a.Node.Base(), a.Epoch, a.StartType, a.From.Base())
+		if a.Local() {
 			line = fmt.Sprintf("%s %s on=%v", a.Name, a.State, a.RunningOn)
 		}
 		if a.WaitingFor != "" {
 			line += " waiting for " + a.WaitingFor.Base()
 		}
-		if a.State == machine.AppFailed {
+		if a.State == status.AppFailed {
 			line += ": " + a.Error
 		}
 		if len(st.Waiting) > 0 {

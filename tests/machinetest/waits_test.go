@@ -94,7 +94,7 @@ func TestStartAtBootIsTriedAgain(t *testing.T) {
 	for _, n := range c.nodes {
 		n.failStart = 1
 		n.boot()
-		n.call(machine.Command{Verb: machine.VerbStart, App: "myapp", Lasting: true})
+		n.call(machine.Command{Verb: machine.VerbStart, App: "myapp", AtBoot: true})
 	}
 	c.run(30 * time.Second)
 	if on := c.alive(); len(on) != 1 {
@@ -194,7 +194,7 @@ func TestAppliedSpecificationAfterALostBucket(t *testing.T) {
 	for _, n := range c.nodes {
 		if n.exit != nil {
 			t.Errorf("%s ended with %d: %s", n.name, n.exit.Code, n.exit.Reason)
-		} else if got := n.m.Status().Apps[0].Timeout; got != s.Timeout {
+		} else if got := *n.m.Status().Apps[0].TimeoutMS; got != 6000 {
 			t.Errorf("%s goes by the Timeout %v", n.name, got)
 		}
 	}

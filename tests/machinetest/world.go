@@ -169,7 +169,7 @@ func (n *testNode) watchUp() {
 	if n.m == nil || n.up || n.c.see == nil {
 		return
 	}
-	if n.up = n.m.Status().Phase == machine.BeatUp; n.up {
+	if n.up = n.m.Status().Phase == machine.PhaseUp; n.up {
 		n.c.saw(Seen{What: SeenUp, Node: n.name})
 	}
 }

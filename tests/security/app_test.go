@@ -14,7 +14,7 @@ import (
 	"github.com/nats-io/nats.go/jetstream"
 	"github.com/nats-io/nkeys"
 
-	"github.com/regent/regent/policy/machine"
+	"github.com/regent/regent/policy/status"
 )
 
 // attacker is an app that uses everything that its login allows.
@@ -205,7 +205,7 @@ func TestAppCanNotReachTheCluster(t *testing.T) {
 		}
 	}
 	doc, err := c.nodes[0].Status(t.Context())
-	if err != nil || len(doc.Apps) != 1 || doc.Apps[0].State != machine.AppRunning || doc.Apps[0].Epoch != c.app.Epoch {
+	if err != nil || len(doc.Apps) != 1 || doc.Apps[0].State != status.AppRunning || doc.Apps[0].Epoch != c.app.Epoch {
 		t.Errorf("after the attacks: %+v, %v", doc, err)
 	}
 

@@ -12,7 +12,7 @@ import (
 	"github.com/regent/regent/bus/cred"
 	"github.com/regent/regent/bus/service"
 	"github.com/regent/regent/policy/access"
-	"github.com/regent/regent/policy/machine"
+	"github.com/regent/regent/policy/status"
 	"github.com/regent/regent/tests/embeddedtest"
 )
 
@@ -123,7 +123,7 @@ func TestRolesAreEnforced(t *testing.T) {
 		}
 	}
 	doc, err := c.nodes[0].Status(t.Context())
-	if err != nil || len(doc.Apps) != 1 || doc.Apps[0].State != machine.AppRunning || doc.Apps[0].Epoch != c.app.Epoch {
+	if err != nil || len(doc.Apps) != 1 || doc.Apps[0].State != status.AppRunning || doc.Apps[0].Epoch != c.app.Epoch {
 		t.Errorf("after the attacks: %+v, %v", doc, err)
 	}
 }

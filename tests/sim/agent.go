@@ -41,7 +41,7 @@ type agent struct {
 	disk    machine.Memory
 	writing *diskWrite
 	view    view
-	beat    machine.Beat       // the latest full heartbeat
+	beat    machine.Heartbeat  // the latest full heartbeat
 	renewal machine.RequestID  // the latest write, if it was a renewal; for traces
 	told    []bool             // by app: start was called here in this calm
 	stops   map[policy.App]int // stop commands in this life that the node has not given up
@@ -50,7 +50,7 @@ type agent struct {
 	paused   bool // only the agent is stopped; its apps still run
 	frozenAt machine.Instant
 	backlog  []event
-	inbox    []machine.Event // for the next turn of its loop
+	inbox    []machine.Input // for the next turn of its loop
 
 	cut              []bool // by node: nothing that this node sends arrives there
 	storeTo, storeBy bool   // requests do not reach the store; answers do not come back
@@ -81,7 +81,7 @@ func (w *World) boot(a *agent) {
 	w.lives = append(w.lives, life{host: a.host, nonce: nonce})
 	a.life = checkers.Life(len(w.lives) - 1)
 	w.lifeOf[nonce] = a.life
-	a.tickAt, a.writing, a.beat, a.view = 0, nil, machine.Beat{}, view{}
+	a.tickAt, a.writing, a.beat, a.view = 0, nil, machine.Heartbeat{}, view{}
 	a.stops, a.adopted = map[policy.App]int{}, nil
 	a.told = make([]bool, len(w.Knobs.Specs))
 	w.check.Booted(a.life, a.name, nonce, a.lease, w.Knobs.Sync, a.disk.Longest)

@@ -159,7 +159,7 @@ func (w *World) runGone(r *run) {
 	w.tell(a, w.apps.upTo(5*time.Millisecond), w.obituary(r))
 }
 
-func (w *World) obituary(r *run) machine.Event {
+func (w *World) obituary(r *run) machine.Input {
 	switch {
 	case r.up && r.end == endExited:
 		return machine.Exited{Run: r.run, Normal: true, Reason: "exit 0"}

@@ -9,6 +9,7 @@ import (
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/machine"
 	"github.com/regent/regent/policy/node"
+	"github.com/regent/regent/policy/status"
 	"github.com/regent/regent/tests/sim/checkers"
 )
 
@@ -173,7 +174,7 @@ func (w *World) checkBootStarts() {
 	for _, a := range w.agents {
 		for i, s := range w.Knobs.Specs {
 			told := w.Knobs.AutoStart[a.index][i] && !w.Knobs.lacks(a.name, i) && a.stops[s.App] == 0
-			if told && a.life != 0 && a.beat.Phase == machine.BeatUp && !appBeat(&a.beat, s.App).Started {
+			if told && a.life != 0 && a.beat.Phase == machine.PhaseUp && !appBeat(&a.beat, s.App).Started {
 				w.check.Fail("I5", "%s has forgotten that it was told to start %s when it booted", a.name, s.App)
 			}
 		}
@@ -239,7 +240,7 @@ func (w *World) instruct(how rest) (told bool) {
 	}
 	for _, a := range w.agents {
 		for i, done := range a.told {
-			if done || a.life == 0 || a.beat.Phase != machine.BeatUp {
+			if done || a.life == 0 || a.beat.Phase != machine.PhaseUp {
 				continue
 			}
 			a.told[i], told = true, true
@@ -288,7 +289,7 @@ func (w *World) unsettledApp(how rest, i int, app policy.App) string {
 
 func (w *World) anyUp() bool {
 	for _, a := range w.agents {
-		if a.life != 0 && a.beat.Phase == machine.BeatUp {
+		if a.life != 0 && a.beat.Phase == machine.PhaseUp {
 			return true
 		}
 	}
@@ -308,12 +309,12 @@ func (w *World) standing(how rest, i int) checkers.Standing {
 	}
 	for _, n := range nodes {
 		a := w.agentOf(n)
-		if a.life == 0 || a.beat.Phase != machine.BeatUp {
+		if a.life == 0 || a.beat.Phase != machine.PhaseUp {
 			continue
 		}
 		b := appBeat(&a.beat, s.App)
 		switch {
-		case w.Knobs.lacks(a.name, i) || b.Unable == machine.StandingDisk || b.Unable == machine.StandingBlind: // it can't run the app
+		case w.Knobs.lacks(a.name, i) || b.Unable == status.StandingDisk || b.Unable == status.StandingNoRecords: // it can't run the app
 		case b.Unable != "":
 			st.Barred = append(st.Barred, n)
 		case b.Started && a.beat.Session != "":
@@ -333,13 +334,13 @@ func (w *World) specOf(s *policy.Spec) *policy.Spec {
 	return s
 }
 
-func appBeat(b *machine.Beat, app policy.App) machine.AppBeat {
+func appBeat(b *machine.Heartbeat, app policy.App) machine.AppHeartbeat {
 	for _, ab := range b.Apps {
 		if ab.App == app {
 			return ab
 		}
 	}
-	return machine.AppBeat{}
+	return machine.AppHeartbeat{}
 }
 
 // quiet checks that a settled cluster stays as it is: nobody starts or moves an app or writes a
@@ -368,7 +369,7 @@ func (w *World) quiet(how rest) {
 // there.
 func (w *World) triesAgain() bool {
 	return slices.ContainsFunc(w.agents, func(a *agent) bool {
-		return a.life != 0 && slices.ContainsFunc(a.beat.Apps, func(b machine.AppBeat) bool { return b.Unable == machine.StandingFailed })
+		return a.life != 0 && slices.ContainsFunc(a.beat.Apps, func(b machine.AppHeartbeat) bool { return b.Unable == status.StandingFailed })
 	})
 }
 

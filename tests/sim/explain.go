@@ -6,6 +6,7 @@ import (
 
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/machine"
+	"github.com/regent/regent/policy/status"
 	"github.com/regent/regent/tests/sim/checkers"
 )
 
@@ -14,15 +15,15 @@ import (
 
 // causesOfRest are the reasons that a settled cluster may give: for an app that runs (true), and
 // for one that does not (false). All other causes pass by themselves.
-var causesOfRest = map[bool][]machine.Cause{
-	true:  {machine.CauseBest, machine.CauseEqual, machine.CausePinned, machine.CauseChanged, machine.CauseNever},
-	false: {machine.CauseStopped, machine.CauseUnstarted, machine.CauseInfinite, machine.CauseAwaited, machine.CauseFailed, machine.CauseNobody},
+var causesOfRest = map[bool][]status.Cause{
+	true:  {status.CauseBest, status.CauseEqual, status.CausePinned, status.CauseChanged, status.CauseNever},
+	false: {status.CauseStopped, status.CauseUnstarted, status.CauseInfinite, status.CauseAwaited, status.CauseFailed, status.CauseNobody},
 }
 
 // untruth returns the first wrong statement of a node about an app; empty: all are true.
 func (w *World) untruth(how rest) string {
 	for _, a := range w.agents {
-		if a.life == 0 || a.beat.Phase != machine.BeatUp || a.beat.Session == "" {
+		if a.life == 0 || a.beat.Phase != machine.PhaseUp || a.beat.Session == "" {
 			continue
 		}
 		for _, said := range a.m.Status().Apps {
@@ -38,11 +39,11 @@ func (w *World) untruth(how rest) string {
 	return ""
 }
 
-func (w *World) contradicts(said *machine.AppStatus, st checkers.Standing, i int) string {
+func (w *World) contradicts(said *status.App, st checkers.Standing, i int) string {
 	runs := w.allRuns()
 	at := slices.IndexFunc(runs, func(r *run) bool { return r.app == said.Name })
 	switch {
-	case at >= 0 != (said.State == machine.AppRunning):
+	case at >= 0 != (said.State == status.AppRunning):
 		return fmt.Sprintf("it is %s", said.State)
 	case at >= 0 && runs[at].agent.name != said.Node:
 		return fmt.Sprintf("it runs at %s, not at %s", runs[at].agent.name, said.Node)
@@ -50,35 +51,35 @@ func (w *World) contradicts(said *machine.AppStatus, st checkers.Standing, i int
 		return fmt.Sprintf("it runs with epoch %d, not %d", runs[at].epoch, said.Epoch)
 	case !slices.Contains(causesOfRest[at >= 0], said.Cause):
 		return "that would pass"
-	case said.Cause == machine.CauseStopped && w.check.Wanted(said.Name):
+	case said.Cause == status.CauseStopped && w.check.Wanted(said.Name):
 		return "it was not stopped"
-	case said.Cause == machine.CauseNobody && len(st.Candidates) > 0:
+	case said.Cause == status.CauseNobody && len(st.Candidates) > 0:
 		return fmt.Sprintf("%v could", st.Candidates)
 	}
-	for _, v := range said.Verdicts {
+	for _, v := range said.Candidates {
 		a := w.agentOf(v.Node)
 		if appBeat(&a.beat, said.Name).Retry {
 			continue // its last start failed: it may run an app that runs nowhere, but gets no other
 		}
-		if v.Standing == machine.StandingUnstarted && w.Knobs.lacks(v.Node, i) && appBeat(&a.beat, said.Name).Unable != machine.StandingDenied {
+		if v.Standing == status.StandingUnstarted && w.Knobs.lacks(v.Node, i) && appBeat(&a.beat, said.Name).Unable != status.StandingDenied {
 			return fmt.Sprintf("%s has no command, and is %s", v.Node, v.Standing)
 		}
 		could := slices.Contains(st.Candidates, v.Node)
 		switch v.Standing {
-		case machine.StandingAbsent:
+		case status.StandingAbsent:
 			if a.life != 0 {
 				return fmt.Sprintf("%s is there", v.Node)
 			}
-		case machine.StandingUndefined:
+		case status.StandingUndefined:
 			if !w.Knobs.lacks(v.Node, i) {
 				return fmt.Sprintf("%s has a command", v.Node)
 			}
 			w.Stats.NoCommand++
-		case machine.StandingDisk:
+		case status.StandingDisk:
 			if w.Knobs.BadDisk != v.Node {
 				return fmt.Sprintf("%s has a good disk", v.Node)
 			}
-		case machine.StandingRuns, machine.StandingChosen, machine.StandingPriority, machine.StandingOwner, machine.StandingWeight, machine.StandingName, machine.StandingBetter:
+		case status.StandingRuns, status.StandingChosen, status.StandingPriority, status.StandingOwner, status.StandingWeight, status.StandingName, status.StandingBetter:
 			if !could {
 				return fmt.Sprintf("%s can't run it, and is %s", v.Node, v.Standing)
 			}

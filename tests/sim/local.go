@@ -7,6 +7,7 @@ import (
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/machine"
 	"github.com/regent/regent/policy/node"
+	"github.com/regent/regent/policy/status"
 )
 
 // switcher is an app that is local at first. Operators make it distributed and local again: by
@@ -49,7 +50,7 @@ func (w *World) switcherCommand() {
 }
 
 func isLocal(m *machine.Machine) bool {
-	return slices.ContainsFunc(m.Status().Apps, func(s machine.AppStatus) bool { return s.Local })
+	return slices.ContainsFunc(m.Status().Apps, func(s status.App) bool { return s.Local() })
 }
 
 // switchBy stops switcher everywhere, and gives a node the command that changes its kind. At about

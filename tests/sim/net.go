@@ -9,7 +9,7 @@ import (
 )
 
 // sendBeat sends a heartbeat to all other nodes. It may be lost, late or doubled.
-func (w *World) sendBeat(a *agent, b machine.Beat) {
+func (w *World) sendBeat(a *agent, b machine.Heartbeat) {
 	b.Heard = asSent(b.Heard)
 	if b.Full {
 		a.beat = b
@@ -24,7 +24,7 @@ func (w *World) sendBeat(a *agent, b machine.Beat) {
 	if w.beatsAre == beatsMerged && !b.Full {
 		b = a.merged(b)
 	}
-	var ev machine.Event = machine.Heard{Beat: b}
+	var ev machine.Input = machine.Heard{Heartbeat: b}
 	for _, to := range w.agents {
 		if to == a || to.life == 0 || a.cut[to.index] || w.net.happens(w.round.beatLoss) {
 			continue
@@ -40,7 +40,7 @@ func (w *World) sendBeat(a *agent, b machine.Beat) {
 }
 
 // spoilt returns the apps of a heartbeat with impossible epochs.
-func spoilt(apps []machine.AppBeat) []machine.AppBeat {
+func spoilt(apps []machine.AppHeartbeat) []machine.AppHeartbeat {
 	apps = slices.Clone(apps)
 	for i := range apps {
 		apps[i].Epoch = policy.EpochMax - 1
@@ -61,7 +61,7 @@ func asSent(heard []machine.Echo) []machine.Echo {
 }
 
 // merged makes a brief heartbeat a full one. The rest is copied from the latest full one.
-func (a *agent) merged(b machine.Beat) machine.Beat {
+func (a *agent) merged(b machine.Heartbeat) machine.Heartbeat {
 	if a.beat.N == 0 {
 		return b
 	}
@@ -71,13 +71,13 @@ func (a *agent) merged(b machine.Beat) machine.Beat {
 }
 
 // split makes a brief heartbeat of a full one.
-func split(b machine.Beat) machine.Beat {
-	return machine.Beat{Node: b.Node, Agent: b.Agent, Session: b.Session, N: b.N - 1, Phase: b.Phase, Hidden: b.Hidden}
+func split(b machine.Heartbeat) machine.Heartbeat {
+	return machine.Heartbeat{Node: b.Node, Agent: b.Agent, Session: b.Session, N: b.N - 1, Phase: b.Phase, Hidden: b.Hidden}
 }
 
-func (w *World) carry(from, to *agent, ev machine.Event) {
-	if b := ev.(machine.Heard).Beat; w.beatsAre == beatsSplit && b.Full {
-		w.schedule(event{at: w.now, kind: kindBeat, node: to.index, life: to.life, a: uint64(from.index), what: machine.Heard{Beat: split(b)}})
+func (w *World) carry(from, to *agent, ev machine.Input) {
+	if b := ev.(machine.Heard).Heartbeat; w.beatsAre == beatsSplit && b.Full {
+		w.schedule(event{at: w.now, kind: kindBeat, node: to.index, life: to.life, a: uint64(from.index), what: machine.Heard{Heartbeat: split(b)}})
 	}
 	d := time.Duration(w.net.Uint64() & (1<<21 - 1)) // about two milliseconds
 	if w.round.beatLate > 0 && w.net.happens(0.2) {

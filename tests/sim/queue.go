@@ -27,7 +27,7 @@ type kind uint8
 // Kinds of events.
 const (
 	kindCall   kind = iota // what: a func()
-	kindEvent              // what: a machine.Event
+	kindEvent              // what: a machine.Input
 	kindTick               // a: generation
 	kindTurn               // the next turn of the agent's loop
 	kindWrite              // what: a *request that reaches the store

@@ -40,7 +40,7 @@ type entry struct {
 	rev    policy.Revision
 	era    uint64
 	cell   policy.Cell
-	viewed machine.Event
+	viewed machine.Input
 }
 
 type idSeen struct {

@@ -275,7 +275,7 @@ var teeth = []tooth{
 		{fileOwner, "case !m.runnable(a) && (c.over == nil || c.over.followUp == restartHere):", "case false:"},
 	}},
 	{name: "nobody says that it has no command for an app", by: `I5/I6: .*no instance|why: .* has no command`, edits: []edit{
-		{fileAble, "\tcase !a.Defined:\n\t\treturn StandingUndefined, \"\"\n", ""},
+		{fileAble, "\tcase !a.Defined:\n\t\treturn status.StandingUndefined, \"\"\n", ""},
 	}},
 	{name: "the Timeout is cancelled by the return of the node", by: `I5/I6: .*no instance|I6|why: .*timeout: that would pass`, edits: []edit{
 		{fileFailover, "mb.present() && mb.beat.Session == a.rec.Owner.Session && !m.ended(a.rec.Owner)", "mb.present()"},
@@ -291,8 +291,8 @@ var teeth = []tooth{
 		{fileTakeover, "if m.reserveEpoch(a) {", "if true {"},
 	}},
 	{name: "a start by hand ends what the node was told at boot", pkg: "tests/machinetest", by: "TestStartByHandKeepsTheStartAtBoot", edits: []edit{
-		{fileCall, "c.Lasting || a.started && a.lasting", "c.Lasting"},
-		{fileCall, "a.atBoot || c.Lasting", "c.Lasting"},
+		{fileCall, "c.AtBoot || a.started && a.lasting", "c.AtBoot"},
+		{fileCall, "a.atBoot || c.AtBoot", "c.AtBoot"},
 	}},
 	{name: "a stop ends what the node was told at boot", pkg: "tests/machinetest", by: "TestNextNodeTriesAfterAStopAndAStart", edits: []edit{
 		{fileCall, " || a.atBoot && a.Spec != nil", ""},
@@ -543,7 +543,7 @@ var packageTeeth = []tooth{
 		{"policy/machine/intent.go", "m.takesOver(a) && !m.pending(a, VerbTakeover)", "false"},
 	}},
 	{name: "failed start: the node is waited for, for ever", pkg: "tests/machinetest", by: "TestWaitForANodeWhoseStartFailedEnds", edits: []edit{
-		{fileClaim, "mb.apps[a.App].Unable != StandingFailed ||", "true ||"},
+		{fileClaim, "mb.apps[a.App].Unable != status.StandingFailed ||", "true ||"},
 	}},
 	{name: "failed start: a node without the program takes over", pkg: "tests/machinetest", by: "TestNodeWithoutTheProgramTakesNothingOver", edits: []edit{
 		{fileAble, `a.Broken != ""`, "false"},

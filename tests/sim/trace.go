@@ -29,7 +29,7 @@ func (t *tracer) line(w *World, n node.Name, what, format string, args ...any) {
 	fmt.Fprintf(t.out, "%12.6f %-3s %-9s %s\n", w.now.Seconds(), strings.TrimSuffix(string(n), "@sim"), what, fmt.Sprintf(format, args...))
 }
 
-func (t *tracer) event(w *World, a *agent, ev machine.Event) {
+func (t *tracer) event(w *World, a *agent, ev machine.Input) {
 	switch ev := ev.(type) {
 	case machine.Tick:
 		if t.all {
@@ -37,7 +37,7 @@ func (t *tracer) event(w *World, a *agent, ev machine.Event) {
 		}
 	case machine.Heard:
 		if t.all {
-			t.line(w, a.name, "heard", "%s %d %s %s full=%t", ev.Beat.Node, ev.Beat.N, ev.Beat.Phase, ev.Beat.Session, ev.Beat.Full)
+			t.line(w, a.name, "heard", "%s %d %s %s full=%t", ev.Heartbeat.Node, ev.Heartbeat.N, ev.Heartbeat.Phase, ev.Heartbeat.Session, ev.Heartbeat.Full)
 		}
 	case machine.Viewed:
 		t.viewed(w, a, ev.View)
@@ -77,8 +77,8 @@ func (t *tracer) action(w *World, a *agent, act machine.Action) {
 			return
 		}
 		t.line(w, a.name, "> WRITE", "req %d %s %s expect %d alt=%t", act.Req, act.Op, cellText(act.Write.Cell), act.Write.Expect, act.Write.Alt)
-	case machine.SendBeat:
-		t.beat(w, a, act.Beat)
+	case machine.SendHeartbeat:
+		t.beat(w, a, act.Heartbeat)
 	case machine.Remember:
 		t.line(w, a.name, "> memory", "req %d %+v", act.Req, act.Memory)
 	case machine.Emit:
@@ -91,7 +91,7 @@ func (t *tracer) action(w *World, a *agent, act machine.Action) {
 }
 
 // beat writes a heartbeat if it says something new.
-func (t *tracer) beat(w *World, a *agent, b machine.Beat) {
+func (t *tracer) beat(w *World, a *agent, b machine.Heartbeat) {
 	if !b.Full && !t.all {
 		return
 	}

@@ -33,7 +33,7 @@ func (a *agent) reads(c policy.Cell) policy.Cell {
 }
 
 // understood returns an event with its cells as the node's version reads them.
-func (a *agent) understood(ev machine.Event) machine.Event {
+func (a *agent) understood(ev machine.Input) machine.Input {
 	switch e := ev.(type) {
 	case machine.ReadDone:
 		e.Cell = a.reads(e.Cell)

@@ -216,7 +216,7 @@ func (w *World) after(d time.Duration, f func()) {
 }
 
 // tell gives an agent an event after d, if the agent still lives.
-func (w *World) tell(a *agent, d time.Duration, ev machine.Event) {
+func (w *World) tell(a *agent, d time.Duration, ev machine.Input) {
 	w.schedule(event{at: w.now + d, kind: kindEvent, node: a.index, life: a.life, what: ev})
 }
 
@@ -253,7 +253,7 @@ func (w *World) happen(a *agent, e *event) {
 	case kindCall:
 		e.what.(func())()
 	case kindEvent:
-		w.step(a, e.what.(machine.Event))
+		w.step(a, e.what.(machine.Input))
 	case kindTick:
 		w.tick(a, e.a)
 	case kindTurn:
@@ -284,13 +284,13 @@ func (w *World) happen(a *agent, e *event) {
 		w.diskDone(a, e.what.(*diskWrite))
 	case kindBeat:
 		w.check.Heard(a.life, w.agents[e.a].name)
-		w.step(a, e.what.(machine.Event))
+		w.step(a, e.what.(machine.Input))
 	}
 }
 
 // step gives an agent's machine an event. If the agent's loop is slow, the event waits for the next
 // turn. A tick starts a turn at once.
-func (w *World) step(a *agent, ev machine.Event) {
+func (w *World) step(a *agent, ev machine.Input) {
 	if a.old {
 		ev = a.understood(ev)
 	}
@@ -338,7 +338,7 @@ func (w *World) turn(a *agent) {
 
 // repeatable reports whether an event may arrive twice. A command that arrives twice is two
 // commands.
-func repeatable(ev machine.Event) bool {
+func repeatable(ev machine.Input) bool {
 	switch ev.(type) {
 	case machine.Command, machine.Cancel, machine.Tick:
 		return false
@@ -366,8 +366,8 @@ func (w *World) perform(a *agent, act machine.Action) {
 		w.stopApp(a, act.Run)
 	case machine.KillApp:
 		w.killApp(a, act.Run)
-	case machine.SendBeat:
-		w.sendBeat(a, act.Beat)
+	case machine.SendHeartbeat:
+		w.sendBeat(a, act.Heartbeat)
 	case machine.Prove:
 		w.prove(a, act.Record)
 	case machine.Reply:

@@ -8,8 +8,8 @@ import (
 	"strings"
 	"time"
 
-	"github.com/regent/regent/policy/machine"
 	"github.com/regent/regent/policy/node"
+	"github.com/regent/regent/policy/status"
 )
 
 // demoRun is the state of the demo between two steps.
@@ -76,7 +76,7 @@ func (d *demoRun) waits(ctx context.Context) (observation, error) {
 	}
 	i := slices.IndexFunc(doc.Nodes, named(node1))
 	return observation{
-		ok:   i >= 0 && doc.Nodes[i].State == machine.NodeSyncing && slices.Equal(doc.WaitingFor, []node.Name{node2, node3}),
+		ok:   i >= 0 && doc.Nodes[i].State == status.NodeSyncing && slices.Equal(doc.WaitingFor, []node.Name{node2, node3}),
 		seen: fmt.Sprintf("waiting for %v", doc.WaitingFor),
 	}, nil
 }
@@ -90,7 +90,7 @@ func (d *demoRun) allUp(ctx context.Context) (observation, error) {
 	up := 0
 	for _, n := range doc.Nodes {
 		states = append(states, fmt.Sprintf("%s %s", n.Name, n.State))
-		if n.State == machine.NodeUp {
+		if n.State == status.NodeUp {
 			up++
 		}
 	}
@@ -312,7 +312,7 @@ func (d *demoRun) isStopped(ctx context.Context) (observation, error) {
 	}
 	a := doc.Apps[0]
 	return observation{
-		ok:   a.State == machine.AppStopped && len(a.StartedOn) == 0,
+		ok:   a.State == status.AppStopped && len(a.StartedOn) == 0,
 		seen: fmt.Sprintf("the app is %s, started on %v", a.State, a.StartedOn),
 	}, nil
 }

@@ -14,7 +14,6 @@ import (
 	"github.com/regent/regent/bus"
 	"github.com/regent/regent/kv"
 	"github.com/regent/regent/policy"
-	"github.com/regent/regent/policy/machine"
 	"github.com/regent/regent/policy/node"
 	"github.com/regent/regent/policy/status"
 )
@@ -105,9 +104,9 @@ func Cluster(d *status.Document) []Check {
 	var down []string
 	for _, n := range d.Nodes {
 		switch n.State {
-		case machine.NodeDown, machine.NodeSuspect, machine.NodeSyncing:
+		case status.NodeDown, status.NodeSuspect, status.NodeSyncing:
 			down = append(down, fmt.Sprintf("%s is %s", n.Name, n.State))
-		case machine.NodeUp:
+		case status.NodeUp:
 			versions[n.Version] = true
 		}
 	}
@@ -130,9 +129,9 @@ func Cluster(d *status.Document) []Check {
 // troubles says why a started app runs nowhere, or which of its standbys are not ready.
 func troubles(d *status.Document, a *status.App) (texts []string) {
 	switch {
-	case a.Local() && a.State == machine.AppFailed:
+	case a.Local() && a.State == status.AppFailed:
 		return []string{"failed: " + a.Error}
-	case a.State == machine.AppWaiting, a.State == machine.AppFailingOver, a.State == machine.AppFailed:
+	case a.State == status.AppWaiting, a.State == status.AppFailingOver, a.State == status.AppFailed:
 		why := d.Explain(a)
 		var text strings.Builder
 		text.WriteString("runs nowhere: " + why.Rule)

@@ -9,7 +9,6 @@ import (
 	"time"
 
 	"github.com/regent/regent/policy/config"
-	"github.com/regent/regent/policy/machine"
 	"github.com/regent/regent/policy/node"
 	"github.com/regent/regent/policy/status"
 	"github.com/regent/regent/tests/port"
@@ -109,10 +108,10 @@ func TestPorts(t *testing.T) {
 }
 
 func TestAppThatRunsNowhere(t *testing.T) {
-	for state, warned := range map[machine.AppState]bool{machine.AppWaiting: true, machine.AppFailingOver: true, machine.AppFailed: true, machine.AppStopped: false} {
+	for state, warned := range map[status.AppState]bool{status.AppWaiting: true, status.AppFailingOver: true, status.AppFailed: true, status.AppStopped: false} {
 		checks := Cluster(&status.Document{Apps: []status.App{{
-			Name: "web", State: state, Cause: machine.CauseNobody, Nodes: [][]node.Name{{"n1@a"}},
-			Candidates: []status.Candidate{{Node: "n1@a", Standing: machine.StandingUndefined}},
+			Name: "web", State: state, Cause: status.CauseNobody, Nodes: [][]node.Name{{"n1@a"}},
+			Candidates: []status.Candidate{{Node: "n1@a", Standing: status.StandingUndefined}},
 		}}})
 		const want = "runs nowhere: no node of its list that is up can run it (n1@a: its configuration has no command for the app)"
 		if last := checks[len(checks)-1]; (last.Result == Warning && last.Detail == want) != warned {
@@ -123,7 +122,7 @@ func TestAppThatRunsNowhere(t *testing.T) {
 
 // A copy counts as complete only if its voter says so, even if the status still shows the voter as up.
 func TestCopies(t *testing.T) {
-	own := &status.Document{Quorum: status.Quorum{OK: true, Mode: status.Embedded}, Nodes: []status.Node{{Name: "dead@a", State: machine.NodeUp}}}
+	own := &status.Document{Quorum: status.Quorum{OK: true, Mode: status.Embedded}, Nodes: []status.Node{{Name: "dead@a", State: status.NodeUp}}}
 	ask := func(n node.Name) (*status.Document, error) {
 		switch n {
 		case "dead@a":

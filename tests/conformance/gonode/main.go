@@ -100,7 +100,7 @@ func (c *control) up(ctx context.Context) {
 		return
 	case <-c.node.Connected():
 	}
-	for c.node.View().Phase != machine.BeatUp {
+	for c.node.View().Phase != machine.PhaseUp {
 		select {
 		case <-ctx.Done():
 			return

@@ -1,0 +1,137 @@
+package status_test
+
+import (
+	"bytes"
+	"encoding/json"
+	"flag"
+	"os"
+	"path/filepath"
+	"reflect"
+	"testing"
+
+	"github.com/regent/regent/policy"
+	"github.com/regent/regent/policy/machine"
+	"github.com/regent/regent/policy/node"
+	"github.com/regent/regent/policy/status"
+)
+
+var rewrite = flag.Bool("rewrite", false, "write the golden files anew")
+
+const wall = 1_767_366_245_000 // 2026-01-02T15:04:05Z
+
+func classic() *machine.Status {
+	return &machine.Status{
+		Node: "node1@lxw", Phase: machine.PhaseUp, Session: "s1", Trusted: true,
+		Nodes: []status.Node{
+			{Name: "node3@lxw", State: status.NodeSuspect, Session: "s3", Since: status.UnixMilli(wall - 5000), Version: "v1"},
+			{Name: "node1@lxw", State: status.NodeUp, Session: "s1", Since: status.UnixMilli(wall - 9000), Version: "v1", Running: []policy.App{"myapp", "local"}},
+			{Name: "admin@lxw", State: status.NodeUp, Hidden: true, Session: "s0", Since: status.UnixMilli(wall)},
+		},
+		Apps: []status.App{
+			{
+				Name: "myapp", State: status.AppRunning, Node: "node1@lxw", Epoch: 12, StartType: policy.StartTakeover, From: "node2@lxw",
+				Since: status.UnixMilli(wall - 1234), TimeoutMS: new(int64(5000)),
+				Nodes:     [][]node.Name{{"node1@lxw"}, {"node3@lxw", "node2@lxw"}},
+				StartedOn: []node.Name{"node3@lxw", "node1@lxw"},
+				Permitted: map[node.Name]bool{"node1@lxw": true, "node2@lxw": false, "node3@lxw": true},
+				Cause:     status.CauseBest,
+				Candidates: []status.Candidate{
+					{Node: "node1@lxw", Standing: status.StandingRuns, Weight: 1},
+					{Node: "node2@lxw", Standing: status.StandingUnstarted},
+					{Node: "node3@lxw", Standing: status.StandingPriority},
+				},
+			},
+			{Name: "local", State: status.AppRunning, StartType: policy.StartNormal, Permitted: map[node.Name]bool{}, StartedOn: []node.Name{"node1@lxw"}, RunningOn: []node.Name{"node1@lxw"}},
+			{
+				Name: "forever", State: status.AppStopped, StartType: policy.StartNormal,
+				Nodes: [][]node.Name{{"node1@lxw"}}, Permitted: map[node.Name]bool{"node1@lxw": true},
+			},
+			{
+				Name: "moving", State: status.AppFailingOver, Epoch: 3, StartType: policy.StartNormal, Since: status.UnixMilli(wall - 2000),
+				FailoverAt: status.UnixMilli(wall + 3000), TimeoutMS: new(int64(5000)),
+				Nodes: [][]node.Name{{"node2@lxw"}, {"node1@lxw"}}, StartedOn: []node.Name{"node1@lxw"},
+				Permitted: map[node.Name]bool{"node1@lxw": true, "node2@lxw": true}, WaitingFor: "node2@lxw", Error: "exit status 1",
+				Cause: status.CauseTimeout, Candidates: []status.Candidate{{Node: "node2@lxw", Standing: status.StandingFailed, Error: "boom"}},
+			},
+		},
+	}
+}
+
+func running(s *machine.Status) status.Document {
+	return s.Document("default", status.Quorum{OK: true, Servers: 3, Leader: "node3@lxw", Mode: status.Embedded}, []node.Name{"node2@lxw"})
+}
+
+func TestGolden(t *testing.T) {
+	barrier := &machine.Status{
+		Node: "node1@lxw", Phase: machine.PhaseSyncing, Missing: []node.Name{"node3@lxw"},
+		Waiting: []string{"node3@lxw (not heard)"},
+		Nodes:   []status.Node{{Name: "node1@lxw", State: status.NodeSyncing, Since: status.UnixMilli(wall)}},
+	}
+	for _, tt := range []struct {
+		name string
+		doc  status.Document
+	}{
+		{"running", running(classic())},
+		{"barrier", barrier.Document("default", status.Quorum{Servers: 3, Mode: status.Embedded}, []node.Name{"node3@lxw", "node2@lxw"})},
+		{"empty", (&machine.Status{Node: "node1@lxw"}).Document("default", status.Quorum{}, nil)},
+	} {
+		t.Run(tt.name, func(t *testing.T) {
+			got, err := json.MarshalIndent(tt.doc, "", " ")
+			if err != nil {
+				t.Fatal(err)
+			}
+			compareGolden(t, filepath.Join("testdata", tt.name+".json"), append(got, '\n'))
+		})
+	}
+}
+
+func compareGolden(t *testing.T, file string, got []byte) {
+	t.Helper()
+	if *rewrite {
+		if err := os.WriteFile(file, got, 0o644); err != nil {
+			t.Fatal(err)
+		}
+	}
+	want, err := os.ReadFile(file)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if !bytes.Equal(got, want) {
+		t.Errorf("got\n%s\nwant %s\n%s", got, file, want)
+	}
+}
+
+func TestDocumentIsReadBack(t *testing.T) {
+	doc := running(classic())
+	text, err := json.Marshal(doc)
+	if err != nil {
+		t.Fatal(err)
+	}
+	var got status.Document
+	if err := json.Unmarshal(text, &got); err != nil {
+		t.Fatal(err)
+	}
+	if !reflect.DeepEqual(got, doc) {
+		t.Errorf("read back\n%+v\nwant\n%+v", got, doc)
+	}
+}
+
+func TestDocumentSharesNothing(t *testing.T) {
+	s := classic()
+	doc := running(s)
+	doc.Apps[2].Nodes[1][0] = "changed"
+	doc.Apps[2].Permitted["node1@lxw"] = false
+	doc.Nodes[1].Running[0] = "changed"
+	if want := classic(); !reflect.DeepEqual(s, want) {
+		t.Errorf("the machine's status changed to\n%+v", s)
+	}
+}
+
+func TestBadTimeIsRefused(t *testing.T) {
+	var at status.Time
+	for _, text := range []string{`"yesterday"`, `12`, `""`} {
+		if err := json.Unmarshal([]byte(text), &at); err == nil {
+			t.Errorf("%s was read as %v", text, at)
+		}
+	}
+}

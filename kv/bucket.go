@@ -502,7 +502,7 @@ func (s *Store) ensureIdentity(ctx context.Context, turn bool) error {
 	own, _ := s.cookies()
 	switch {
 	case errors.Is(err, errNoMessage):
-		found = identityJSON{ID: cmp.Or(found.ID, uuid.NewString()), CreatedBy: s.opts.Node, V: recordVersion}
+		found = identityJSON{ID: cmp.Or(found.ID, uuid.NewString()), CreatedBy: s.opts.Node, V: policy.RecordVersion}
 	case err != nil || found.Cookie == "" || own == "" || found.Cookie == own || found.Before == own && !turn:
 		return err
 	}
@@ -535,7 +535,7 @@ func (s *Store) readIdentity(ctx context.Context) (found identityJSON, rev polic
 	if err != nil && !errors.Is(err, errNoMessage) {
 		return found, 0, err
 	}
-	if newer, _ := checkVersion(msg.Data); newer {
+	if errors.Is(checkVersion(msg.Data), ErrNewer) {
 		return found, msg.Seq, fmt.Errorf("key %s: %w", identityKey, ErrNewer)
 	}
 	j, ok := parseIdentity(msg)

@@ -51,7 +51,7 @@ func (s *Store) Probe(ctx context.Context) (policy.Revision, error) {
 	value, err := policy.EncodeJSON(struct {
 		By string `json:"by"`
 		V  int    `json:"v"`
-	}{s.opts.Node, recordVersion})
+	}{s.opts.Node, policy.RecordVersion})
 	if err != nil {
 		return 0, err
 	}
@@ -196,7 +196,7 @@ func (s *Store) last(ctx context.Context, nc *nats.Conn, key string) (stored, er
 
 func cellOf(key policy.Key, msg stored) policy.Cell {
 	if why := removed(header(msg.Header)); why != "" {
-		return damaged(key, msg.Seq, why)
+		return policy.Cell{Key: key, Rev: msg.Seq, Damaged: why}
 	}
 	return decode(key, msg.Seq, msg.Data)
 }

@@ -47,6 +47,9 @@ var (
 	// ErrRejected: the server refused for another reason. The message gives the reason.
 	ErrRejected = errors.New("refused by JetStream")
 
+	// ErrNoRecord: a write has no record, or the record of another key.
+	ErrNoRecord = errors.New("the write has no record for its key")
+
 	errNoMessage = errors.New("no message found")
 	errInUse     = errors.New("stream name already in use")
 	errConflict  = errors.New("wrong last revision")

@@ -3,6 +3,7 @@ package kv
 import (
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 
 	"github.com/google/uuid"
@@ -44,12 +45,12 @@ func (s *Store) ReadLogins(ctx context.Context) (access.Logins, policy.Revision,
 }
 
 func decodeLogins(value []byte) (access.Logins, error) {
-	newer, reason := checkVersion(value)
+	reason := checkVersion(value)
 	var j loginsJSON
 	switch {
-	case newer:
+	case errors.Is(reason, ErrNewer):
 		return nil, fmt.Errorf("list of logins: %w", ErrNewer)
-	case reason != "":
+	case reason != nil:
 		return nil, fmt.Errorf("list of logins: %w: %s. Delete the key %s with the nats CLI; the nodes then write their copy", ErrRejected, reason, LoginsKey)
 	}
 	if err := json.Unmarshal(value, &j); err != nil {
@@ -64,7 +65,7 @@ func decodeLogins(value []byte) (access.Logins, error) {
 
 // WriteLogins replaces the list if its revision is exactly expect. The outcomes are those of CAS.
 func (s *Store) WriteLogins(ctx context.Context, all access.Logins, expect policy.Revision) (policy.Outcome, error) {
-	j := loginsJSON{Logins: []loginJSON{}, V: recordVersion}
+	j := loginsJSON{Logins: []loginJSON{}, V: policy.RecordVersion}
 	for _, l := range all {
 		j.Logins = append(j.Logins, loginJSON(l))
 	}

@@ -44,12 +44,12 @@ func (s *Store) ReadName(ctx context.Context, name string) (GlobalName, policy.R
 	if err != nil || rev == 0 {
 		return GlobalName{Name: name}, rev, err
 	}
-	newer, damaged := checkVersion(value)
-	if newer {
+	err = checkVersion(value)
+	if errors.Is(err, ErrNewer) {
 		return GlobalName{}, rev, fmt.Errorf("name %s: %w", name, ErrNewer)
 	}
 	var j nameJSON
-	if damaged != "" || json.Unmarshal(value, &j) != nil || j.Name != name {
+	if err != nil || json.Unmarshal(value, &j) != nil || j.Name != name {
 		return GlobalName{Name: name, Epoch: policy.Epoch(rev)}, rev, nil
 	}
 	return GlobalName{Name: name, Node: j.Node, PID: j.PID, SRev: j.SRev, Epoch: j.Epoch}, rev, nil
@@ -73,7 +73,7 @@ func (s *Store) hasRoom(ctx context.Context) error {
 // WriteName makes n the record of its name if the last revision is exactly expect. The outcomes are
 // those of CAS.
 func (s *Store) WriteName(ctx context.Context, n GlobalName, expect policy.Revision) (policy.Outcome, error) {
-	value, err := policy.EncodeJSON(nameJSON{n.Name, n.PID, n.Node, n.Epoch, n.SRev, recordVersion})
+	value, err := policy.EncodeJSON(nameJSON{n.Name, n.PID, n.Node, n.Epoch, n.SRev, policy.RecordVersion})
 	if err != nil {
 		return policy.OutcomeUnknown, err
 	}

@@ -13,7 +13,7 @@ import (
 )
 
 // Times are kept to the millisecond, in the years that RFC 3339 can say.
-var anyTime = rapid.Int64Range(0, 253402300799999)
+var anyTime = rapid.Map(rapid.Int64Range(0, 253402300799999), func(ms int64) policy.Time { return policy.Time(ms) })
 
 var (
 	anyNode = rapid.Custom(func(t *rapid.T) node.Name {
@@ -69,7 +69,7 @@ var (
 			UID:       rapid.Int().Draw(t, "uid"),
 			Groups:    rapid.String().Draw(t, "groups"),
 			Local:     rapid.String().Draw(t, "local"),
-			TTL:       time.Duration(rapid.Int64Max(int64(policy.TTLMax)).Draw(t, "ttl")),
+			TTL:       policy.Duration(rapid.Int64Max(int64(policy.TTLMax)).Draw(t, "ttl")),
 			Seq:       rapid.Uint64().Draw(t, "seq"),
 			Since:     anyTime.Draw(t, "since"),
 		}
@@ -112,7 +112,7 @@ func TestRecordsBeginWithWhatAPersonLooksFor(t *testing.T) {
 	session := &policy.SessionRecord{
 		Node: "node1@lxw", Session: "s-1", Agent: "a-1", State: policy.SessionLive,
 		Host: policy.Host{MachineID: "m", BootID: "b", PIDNamespace: 4026531836},
-		PID:  42, StartTime: 77, UID: 1000, Groups: "/run/groups", TTL: 3 * time.Second, Seq: 9, Since: 1767366245000,
+		PID:  42, StartTime: 77, UID: 1000, Groups: "/run/groups", TTL: policy.Duration(3 * time.Second), Seq: 9, Since: 1767366245000,
 	}
 	released := *app
 	released.Owner.Node, released.Phase, released.Error = "", "", ""

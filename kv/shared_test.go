@@ -16,7 +16,7 @@ var (
 	anyPermit = rapid.Custom(func(t *rapid.T) *policy.PermitRecord {
 		r := &policy.PermitRecord{App: policy.App(anyName.Draw(t, "app"))}
 		for range rapid.IntRange(0, 3).Draw(t, "nodes") {
-			r = r.With(policy.NodePermit{Node: anyNode.Draw(t, "node"), Permitted: rapid.Bool().Draw(t, "permitted")})
+			r = r.With(anyNode.Draw(t, "node"), rapid.Bool().Draw(t, "permitted"))
 		}
 		return r
 	})

@@ -234,7 +234,7 @@ func (w *watch) absorb(m *nats.Msg) (doubt bool, lost string) {
 
 func republishedCell(k policy.Key, seq policy.Revision, m *nats.Msg) policy.Cell {
 	if why := removed(m.Header); why != "" {
-		return damaged(k, seq, why)
+		return policy.Cell{Key: k, Rev: seq, Damaged: why}
 	}
 	return decode(k, seq, m.Data)
 }

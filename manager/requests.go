@@ -113,11 +113,7 @@ func (c control) config(ctx context.Context, raw json.RawMessage) (any, error) {
 	if err := service.Decode(raw, &r); err != nil {
 		return nil, err
 	}
-	specs, err := policy.SpecsFromJSON(r.Apps)
-	if err != nil {
-		return nil, err
-	}
-	applied, err := c.node.apply(ctx, r.Voters, specs)
+	applied, err := c.node.apply(ctx, r.Voters, r.Apps)
 	if err != nil {
 		return nil, err
 	}

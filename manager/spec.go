@@ -20,7 +20,7 @@ const specMax = kv.MaxValue - 16<<10
 
 // CheckSpecs refuses a specification that does not fit into its record. The error wraps ErrConfig.
 func CheckSpecs(specs []policy.Spec) error {
-	raw, err := json.Marshal(policy.SpecsToJSON(specs))
+	raw, err := json.Marshal(specs)
 	if err != nil || len(raw) > specMax {
 		return fmt.Errorf("%w: %d distributed apps are too many: %d bytes of specification, at most %d", ErrConfig, len(specs), len(raw), specMax)
 	}

@@ -216,8 +216,8 @@ func TestPermitRecord(t *testing.T) {
 	if _, said := none.Of("n1@h"); said {
 		t.Error("no record says something")
 	}
-	a := (&PermitRecord{App: "a"}).With(NodePermit{"n2@h", true})
-	b := a.With(NodePermit{"n1@h", false}).With(NodePermit{"n2@h", false})
+	a := (&PermitRecord{App: "a"}).With("n2@h", true)
+	b := a.With("n1@h", false).With("n2@h", false)
 	for n, want := range map[node.Name][2]bool{"n1@h": {false, true}, "n2@h": {false, true}, "n3@h": {false, false}} {
 		if permitted, said := b.Of(n); permitted != want[0] || said != want[1] {
 			t.Errorf("%s: %t, %t", n, permitted, said)
@@ -274,7 +274,7 @@ func TestDigestStaysAsItIs(t *testing.T) {
 // Nodes would repair a record for ever if they took their own write for damage.
 func TestRoundedSpecIsNoDamage(t *testing.T) {
 	own := SpecRecord{Specs: []Spec{{App: "a", Timeout: Timeout(1500 * time.Microsecond), Groups: [][]node.Name{{"n@h"}}}}}
-	specs, err := SpecsFromJSON(SpecsToJSON(own.Specs))
+	specs, err := readBack(own.Specs...)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -1,7 +1,7 @@
 package policy
 
 import (
-	"time"
+	"maps"
 
 	"github.com/regent/regent/policy/node"
 )
@@ -51,7 +51,7 @@ const (
 	SessionLive    SessionState = "live"
 	SessionClosed  SessionState = "closed"  // ended by the node itself, after its apps were gone
 	SessionExpired SessionState = "expired" // ended by another node, after the lease had run out
-	SessionDead    SessionState = "dead"    // ended by a certificate: the processes are gone
+	SessionDead    SessionState = "dead"    // ended by a proof of death: the processes are gone
 )
 
 // Over reports whether a session in this state has ended. A state that only a newer version knows
@@ -59,10 +59,6 @@ const (
 func (s SessionState) Over() bool {
 	return s == SessionClosed || s == SessionExpired || s == SessionDead
 }
-
-// Extra holds, as a JSON object, the members of a record that this version does not know. They are
-// written back with the record. Empty: there are none.
-type Extra string
 
 // ByNewer is the message for a record that this version must not change.
 const ByNewer = "written by a newer regent; upgrade this node"
@@ -77,22 +73,23 @@ type Host struct {
 }
 
 // SessionRecord is the value of the key node.NODE: the node's lease, and what others need to prove
-// that its processes are gone.
+// that its processes are gone. Tools cut long values, so the fields for people come first.
 type SessionRecord struct {
-	Node      node.Name
-	Session   Session
-	Agent     Nonce // random, new for each node process
-	State     SessionState
-	Host      Host
-	PID       int
-	StartTime uint64        // start time of PID, in clock ticks after boot: the system reuses PIDs
-	UID       int           // only a process of the same user can check that PID is gone
-	Groups    string        // file on that host with the process groups of the node's apps
-	TTL       time.Duration // the lease of this node; observers wait for the longer of this one and their own
-	Seq       uint64        // counts renewals
-	Local     string        // the local apps that the node may run, separated by spaces; they outlive its lease
-	Since     int64         // Unix milliseconds, for people only
-	Extra     Extra
+	Node      node.Name    `json:"name"`
+	Session   Session      `json:"session"`
+	State     SessionState `json:"state"`
+	Since     Time         `json:"since"` // for people only
+	V         VersionField `json:"v"`
+	Seq       uint64       `json:"seq"`   // counts renewals
+	TTL       Duration     `json:"ttl"`   // this node's lease; other nodes wait for their own if that is longer
+	Agent     Nonce        `json:"agent"` // random, new for each node process
+	PID       int          `json:"pid"`
+	StartTime uint64       `json:"start_time"` // of PID, in clock ticks after boot: the system reuses PIDs
+	UID       int          `json:"uid"`        // only a process of the same user can check that PID is gone
+	Groups    string       `json:"groups"`     // file on that host with the process groups of the node's apps
+	Host      Host         `json:"host"`
+	Local     string       `json:"local,omitempty"` // the node's local apps, separated by spaces; they outlive its lease
+	Extra     Extra        `json:"-"`
 }
 
 // AppPhase says how far the owner's instance of an app is.
@@ -141,7 +138,7 @@ type Slot struct {
 func (s Slot) Empty() bool { return s.Node == "" }
 
 // Ended reports whether the slot's session has ended. c is the session record of the slot's node.
-// This is the protocol's only proof of death.
+// The protocol has no other way to know that an owner is gone.
 //
 // The session has ended if c holds
 //   - the same session, and it is closed, expired or dead; or
@@ -166,36 +163,62 @@ func (s Slot) Ended(c Cell) bool {
 }
 
 // AppRecord is the value of the key app.APP: which node has the right to run the app.
+//
+// The stored form differs in one way: it has the fields of Owner at its top level (kv/record.go).
 type AppRecord struct {
-	App   App
-	Owner Slot     // empty: free. After a release, Owner.Epoch and Owner.Nonce keep their values
-	Phase AppPhase // of the owner's instance
-	High  Epoch    // the highest epoch that the app ever got
-	Next  Slot     // the node that has asked to take over; it goes first, but has no right yet
-	Want  Want
-	First First
+	Owner  Slot      `json:"-"`     // empty: free. After a release, Epoch and Nonce keep their values
+	Phase  AppPhase  `json:"phase"` // of the owner's instance
+	Want   Want      `json:"want"`
+	Next   Slot      `json:"next"`  // the node that has asked to take over; it goes first, but has no right yet
+	Since  Time      `json:"since"` // the last change of owner, phase or want; for people only
+	App    App       `json:"app"`
+	High   Epoch     `json:"high"` // the highest epoch that the app ever got
+	First  First     `json:"first"`
+	From   node.Name `json:"from"`   // the node that released the app last
+	Pinned bool      `json:"pinned"` // a command moved the app here: it does not move back by priority alone
 
-	From   node.Name // the node that released the app last
-	Pinned bool      // a command moved the app here: it does not move back by priority alone
-	Ended  []EndedNode
+	// Spec is the version of the app's specification by which the owner was chosen. As in OTP, a
+	// change of the specification does not move a running app. Empty: not known.
+	Spec string `json:"spec,omitempty"`
 
-	// Spec is the version of the app's specification by which the owner was chosen. A change of the
-	// specification does not move a running app (OTP rule A-7). Empty: not known.
-	Spec string
-
-	StartKind StartKind // what the owner's instance was told at its start
-	StartFrom node.Name
-	Since     int64  // Unix milliseconds of the last change of owner, phase or want: for people only
-	Error     string // why the last start failed, for people only
-	Extra     Extra
+	Ended     []EndedNode `json:"ended,omitempty"`
+	StartKind StartKind   `json:"start_type"` // what the owner's instance was told at its start
+	StartFrom node.Name   `json:"start_from"`
+	Error     string      `json:"error"` // why the last start failed; for people only
+	Extra     Extra       `json:"-"`
 }
 
 // EndedNode is a node that exited because this app ended on it (see RestartType). If the app does
 // the same to a second node soon after, the app stays stopped.
 type EndedNode struct {
-	Node   node.Name
-	At     int64 // Unix milliseconds
-	Failed bool  // the start of the app failed
+	Node   node.Name `json:"node"`
+	At     Time      `json:"at"`
+	Failed bool      `json:"failed,omitempty"` // the start of the app failed
+}
+
+// PermitRecord is the value of the key permit.APP: the app's permissions that survive a restart of
+// the node. For a node that is not listed, the node's configuration counts.
+type PermitRecord struct {
+	App   App                `json:"app"`
+	V     VersionField       `json:"v"`
+	Nodes map[node.Name]bool `json:"nodes"`
+	Extra Extra              `json:"-"`
+}
+
+// Of returns the permission of node n, if the record lists n. r may be nil.
+func (r *PermitRecord) Of(n node.Name) (permitted, listed bool) {
+	if r != nil {
+		permitted, listed = r.Nodes[n]
+	}
+	return permitted, listed
+}
+
+// With returns a copy of the record with one node's permission set.
+func (r *PermitRecord) With(n node.Name, permitted bool) *PermitRecord {
+	out := &PermitRecord{App: r.App, Nodes: map[node.Name]bool{}, Extra: r.Extra}
+	maps.Copy(out.Nodes, r.Nodes)
+	out.Nodes[n] = permitted
+	return out
 }
 
 // Key is a key of the bucket.
@@ -296,5 +319,5 @@ type View struct {
 	Lost     string // why the copy may be out of date
 	Identity Identity
 	Seq      Revision // the copy is complete up to this revision
-	Cells    []Cell   // with Snapshot: all cells; otherwise the one that changed
+	Cells    []Cell   // with Snapshot: all records; otherwise the one that changed
 }

@@ -78,8 +78,8 @@ type LoadRequest struct {
 // ConfigRequest replaces the specification of the cluster: the distributed apps from the
 // configuration files, and their voters.
 type ConfigRequest struct {
-	Voters []node.Name       `json:"voters"`
-	Apps   []policy.SpecJSON `json:"apps"`
+	Voters []node.Name        `json:"voters"`
+	Apps   policy.StrictSpecs `json:"apps"`
 }
 
 // ConfigReply says which nodes use the specification now, and what has changed.
@@ -201,7 +201,11 @@ func (r *LoadRequest) Validate() error {
 
 // Spec returns the distribution that load/2 asks for.
 func (r *LoadRequest) Spec() (policy.Spec, error) {
-	return policy.SpecJSON{App: r.App, TimeoutMS: cmp.Or(r.TimeoutMS, new(int64)), Nodes: r.Nodes}.Spec()
+	timeout, err := policy.TimeoutOf(*cmp.Or(r.TimeoutMS, new(int64)))
+	if err != nil {
+		return policy.Spec{}, err
+	}
+	return policy.NewSpec(r.App, timeout, r.Nodes)
 }
 
 // Validate checks every specification.
@@ -214,8 +218,7 @@ func (r *ConfigRequest) Validate() error {
 	if len(r.Apps) == 0 {
 		return errors.New(`field "apps": nothing is distributed`)
 	}
-	_, err := policy.SpecsFromJSON(r.Apps)
-	return err
+	return nil
 }
 
 func checkApp(a policy.App) error {

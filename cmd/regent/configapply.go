@@ -12,7 +12,6 @@ import (
 
 	"github.com/regent/regent/bus/service"
 	"github.com/regent/regent/manager"
-	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/config"
 	"github.com/regent/regent/policy/node"
 	"github.com/regent/regent/policy/status"
@@ -72,7 +71,7 @@ func (f *requestFlags) apply(cmd *cobra.Command, cfg *config.Config) (reply serv
 		if err != nil {
 			return err
 		}
-		request := service.ConfigRequest{Apps: policy.SpecsToJSON(cfg.Specs)}
+		request := service.ConfigRequest{Apps: cfg.Specs}
 		if doc.Quorum.Mode == status.Embedded {
 			if request.Voters, err = cfg.Voters(""); err != nil {
 				return failed("config apply", err)

@@ -107,7 +107,7 @@ func New(opts Options) (*Agent, error) {
 	if opts.Machine.Agent == "" {
 		opts.Machine.Agent = policy.Nonce(uuid.NewString())
 	}
-	opts.Machine.Wall = opts.Clock.Wall
+	opts.Machine.Wall = func() policy.Time { return policy.Time(opts.Clock.Wall()) }
 	n := &Agent{
 		opts: opts, log: opts.Logger, inbox: newInbox(),
 		runs:       map[machine.RunID]run.Instance{},

@@ -2,6 +2,7 @@ package machine
 
 import (
 	"fmt"
+	"maps"
 	"slices"
 	"time"
 
@@ -232,7 +233,7 @@ func replacedBy(known, c policy.Cell) bool {
 		o, n := known.Config, c.Config
 		return o.Session != n.Session || o.Digest != n.Digest || o.Serial != n.Serial
 	case known.Permit != nil && c.Permit != nil:
-		return !slices.Equal(known.Permit.Nodes, c.Permit.Nodes)
+		return !maps.Equal(known.Permit.Nodes, c.Permit.Nodes)
 	}
 	return false
 }
@@ -333,7 +334,7 @@ func (m *Machine) decideTrust() {
 		m.disk.trust(b.identity, b.seq)
 		for _, mb := range m.members {
 			if n := mb.cell.Node; n != nil {
-				m.noteLease(n.TTL)
+				m.noteLease(time.Duration(n.TTL))
 			}
 		}
 		m.beats.changed = true

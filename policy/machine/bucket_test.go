@@ -33,7 +33,7 @@ func TestRule8BucketIdentity(t *testing.T) {
 		t.Run(tc.name+": nothing for the longest lease and fence", func(t *testing.T) {
 			r := bareRig(t, config(func(c *Config) { c.Memory = tc.memory }))
 			r.unheard = true
-			r.frozen(n3, func(s *policy.SessionRecord) { s.TTL = 7 * time.Second })
+			r.frozen(n3, func(s *policy.SessionRecord) { s.TTL = policy.Duration(7 * time.Second) })
 			r.snapshot()
 			r.pass(7*time.Second + r.lease().Fence() - 20*time.Millisecond)
 			r.noWrite()
@@ -49,7 +49,7 @@ func TestRule8BucketIdentity(t *testing.T) {
 	t.Run("a lease that is remembered, of the bucket before", func(t *testing.T) {
 		const theirs = 7 * time.Second
 		r := newRig(t)
-		r.frozen(n3, func(s *policy.SessionRecord) { s.TTL = theirs })
+		r.frozen(n3, func(s *policy.SessionRecord) { s.TTL = policy.Duration(theirs) })
 		mem := r.m.disk.durable
 		if mem.Longest != theirs {
 			t.Fatalf("memory = %+v", mem)

@@ -64,7 +64,7 @@ func (m *Machine) put(s *cellState, op Op, value policy.Cell, expect policy.Revi
 	value.Key = s.key
 	s.req = &request{
 		op: op, cell: s, write: policy.Write{Cell: value, Expect: expect, ID: m.cfg.NewID()},
-		sent: m.now, wall: m.cfg.Wall(), seen: m.bucket.most,
+		sent: m.now, wall: int64(m.cfg.Wall()), seen: m.bucket.most,
 	}
 	m.transmit(s.req)
 	return s.req

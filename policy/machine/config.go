@@ -35,8 +35,8 @@ type Config struct {
 	Version    string
 	Since      int64 // Unix milliseconds when this process started, for display only
 
-	NewID func() string // returns a new unique id; the only source of randomness
-	Wall  func() int64  // returns Unix milliseconds; can end a lease sooner, never later
+	NewID func() string      // returns a new unique id; the only source of randomness
+	Wall  func() policy.Time // returns Unix milliseconds; can end a lease sooner, never later
 }
 
 // Sync is the barrier: the nodes that this node waits for when it boots (OTP: sync_nodes_mandatory,

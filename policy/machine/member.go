@@ -256,7 +256,7 @@ func (m *Machine) learnNode(c policy.Cell) {
 		return
 	}
 	mb.unchangedSince = m.now
-	m.noteLease(c.Node.TTL)
+	m.noteLease(time.Duration(c.Node.TTL))
 	mb.local, mb.localBy = localApps(c.Node), c.Node.Agent
 	m.noteEnd(mb, old)
 	m.noteDeath(mb)
@@ -344,11 +344,11 @@ func (m *Machine) decideCell(mb *member) {
 	case lost && !mb.present() && m.passed(mb.since.Add(m.quarantine())):
 		// Its node did not repair the record within the longest lease, so that node has no session
 		// any more.
-		m.endSession(mb, policy.SessionRecord{Node: mb.name, TTL: m.cfg.Lease.TTL}, OpExpire, policy.SessionExpired)
+		m.endSession(mb, policy.SessionRecord{Node: mb.name, TTL: policy.Duration(m.cfg.Lease.TTL)}, OpExpire, policy.SessionExpired)
 	case lost:
 	case mb.proved != "" && mb.proved == rec.Agent:
 		m.endSession(mb, *rec, OpCertify, policy.SessionDead)
-	case m.passed(max(mb.unchangedSince, mb.since).Add(max(m.cfg.Lease.TTL, rec.TTL))): // renewals before the damage may have been missed
+	case m.passed(max(mb.unchangedSince, mb.since).Add(max(m.cfg.Lease.TTL, time.Duration(rec.TTL)))): // renewals before the damage may have been missed
 		m.endSession(mb, *rec, OpExpire, policy.SessionExpired)
 	default:
 		m.askProof(mb, rec)
@@ -365,7 +365,7 @@ func (m *Machine) endForgotten(a *app) {
 	owner, mb := a.rec.Owner, m.member(a.rec.Owner.Node)
 	last := mb.cell.Node
 	if mb.rev == 0 && m.live(owner) {
-		last = &policy.SessionRecord{Node: mb.name, TTL: m.cfg.Lease.TTL, State: policy.SessionExpired}
+		last = &policy.SessionRecord{Node: mb.name, TTL: policy.Duration(m.cfg.Lease.TTL), State: policy.SessionExpired}
 	}
 	if last == nil || !last.State.Over() || last.Session == owner.Session || mb.cell.Rev > owner.SRev || mb.newer || mb.present() || mb.req != nil {
 		return

@@ -48,7 +48,7 @@ func TestS3Expire(t *testing.T) {
 	} {
 		t.Run(tc.name, func(t *testing.T) {
 			r := newRig(t)
-			c := r.frozen(n1, func(s *policy.SessionRecord) { s.TTL = tc.theirs })
+			c := r.frozen(n1, func(s *policy.SessionRecord) { s.TTL = policy.Duration(tc.theirs) })
 			r.pass(tc.after - time.Millisecond)
 			r.noWrite()
 			r.pass(time.Millisecond)
@@ -383,7 +383,7 @@ func TestForgedBeatsHeal(t *testing.T) {
 // one before (S4).
 func TestRevisionGivenTwice(t *testing.T) {
 	r := newRig(t)
-	old := r.putNode(policy.SessionRecord{Node: n1, Session: "u", Agent: "a", State: policy.SessionLive, Host: hostA, UID: 1000, TTL: 3 * time.Second})
+	old := r.putNode(policy.SessionRecord{Node: n1, Session: "u", Agent: "a", State: policy.SessionLive, Host: hostA, UID: 1000, TTL: policy.Duration(3 * time.Second)})
 	rec := *old.Node
 	rec.Session, rec.Agent = "v", "b"
 	again := old

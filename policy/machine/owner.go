@@ -134,10 +134,10 @@ func (m *Machine) endStops(a *app, over ended) bool {
 
 // endedWindow is in milliseconds. If an app makes two nodes exit within that time, it stays stopped
 // (B-6).
-const endedWindow = int64(10 * time.Minute / time.Millisecond)
+const endedWindow = policy.Time(10 * time.Minute / time.Millisecond)
 
 // recent also rejects times far in the future: they come from a wrong clock.
-func recent(e policy.EndedNode, now int64) bool {
+func recent(e policy.EndedNode, now policy.Time) bool {
 	return max(now-e.At, e.At-now) < endedWindow
 }
 

@@ -51,7 +51,7 @@ func (r *rig) stranger(n node.Name) *peer {
 	p := &peer{
 		r: r, name: n, agent: policy.Nonce("agent-" + string(n)), phase: PhaseUp, app: AppHeartbeat{App: theApp},
 		rec: policy.SessionRecord{
-			Node: n, State: policy.SessionLive, Host: policy.Host{MachineID: string(n)}, TTL: 3 * time.Second,
+			Node: n, State: policy.SessionLive, Host: policy.Host{MachineID: string(n)}, TTL: policy.Duration(3 * time.Second),
 		},
 		silent: true,
 	}

@@ -76,6 +76,6 @@ func (m *Machine) persist(a *app, s *cellState) {
 	if rec == nil {
 		rec = &policy.PermitRecord{App: a.App}
 	}
-	rec = rec.With(policy.NodePermit{Node: m.cfg.Self, Permitted: *a.persist})
+	rec = rec.With(m.cfg.Self, *a.persist)
 	m.put(s, OpPermit, policy.Cell{Permit: rec}, s.rev)
 }

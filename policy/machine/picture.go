@@ -1,6 +1,9 @@
 package machine
 
-import "github.com/regent/regent/policy/node"
+import (
+	"github.com/regent/regent/policy"
+	"github.com/regent/regent/policy/node"
+)
 
 // StatusFunc returns a function that makes the Status of this moment, while the machine goes on.
 //
@@ -31,6 +34,6 @@ func (m *Machine) StatusFunc() func() Status {
 		p.apps = append(p.apps, &apps[i])
 	}
 	wall := m.cfg.Wall()
-	p.cfg.Wall = func() int64 { return wall }
+	p.cfg.Wall = func() policy.Time { return policy.Time(wall) }
 	return p.status
 }

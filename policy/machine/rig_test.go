@@ -50,7 +50,7 @@ const (
 	n1, n2, n3 = node.Name("n1@h"), node.Name("n2@h"), node.Name("n3@h")
 	theApp     = policy.App("app")
 	bucketID   = policy.Identity("bucket")
-	rigWall    = int64(4242)
+	rigWall    = 4242
 )
 
 var hostA = policy.Host{MachineID: "m", BootID: "b", PIDNamespace: 7}
@@ -101,7 +101,7 @@ func bareRig(t testing.TB, opts ...rigOption) *rig {
 		FirstBoot: []node.Name{n1, n2, n3},
 		Memory:    Memory{Identity: bucketID, Seq: 1},
 		NewID:     r.newID,
-		Wall:      func() int64 { return rigWall + r.ahead.Milliseconds() },
+		Wall:      func() policy.Time { return policy.Time(rigWall + r.ahead.Milliseconds()) },
 	}
 	for _, o := range opts {
 		o(r, &cfg)

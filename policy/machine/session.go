@@ -37,7 +37,7 @@ func (m *Machine) leaseEnds() Instant {
 	if s.id == "" || s.deadline == 0 {
 		return never
 	}
-	return min(s.deadline, m.now.Add(time.Duration(s.wallEnd-m.cfg.Wall())*time.Millisecond))
+	return min(s.deadline, m.now.Add(time.Duration(s.wallEnd-int64(m.cfg.Wall()))*time.Millisecond))
 }
 
 // Fence returns the deadline of the session, or 0 if it has none.
@@ -156,7 +156,7 @@ func (m *Machine) ownRecord(id policy.Session) *policy.SessionRecord {
 	return &policy.SessionRecord{
 		Node: c.Self, Session: id, Agent: c.Agent, State: policy.SessionLive,
 		Host: c.Host, PID: c.PID, StartTime: c.Started, UID: c.UID, Groups: c.Groups,
-		TTL: c.Lease.TTL, Seq: m.session.seq, Local: m.announce(),
+		TTL: policy.Duration(c.Lease.TTL), Seq: m.session.seq, Local: m.announce(),
 	}
 }
 

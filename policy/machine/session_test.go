@@ -11,7 +11,7 @@ import (
 // former is a cell of n2 that another agent process wrote.
 func former(state policy.SessionState) policy.SessionRecord {
 	return policy.SessionRecord{
-		Node: n2, Session: "old", Agent: "old-agent", State: state, TTL: 3 * time.Second,
+		Node: n2, Session: "old", Agent: "old-agent", State: state, TTL: policy.Duration(3 * time.Second),
 		Host: policy.Host{MachineID: "elsewhere"},
 	}
 }
@@ -24,7 +24,7 @@ func TestS1Register(t *testing.T) {
 		got := *w.Write.Cell.Node
 		want := policy.SessionRecord{
 			Node: n2, Session: got.Session, Agent: "agent-2", State: policy.SessionLive, Host: hostA, PID: 22,
-			StartTime: 222, UID: 1000, Groups: "/run/groups", TTL: 3 * time.Second, Seq: 1, Since: rigWall,
+			StartTime: 222, UID: 1000, Groups: "/run/groups", TTL: policy.Duration(3 * time.Second), Seq: 1, Since: rigWall,
 		}
 		if got.Session == "" || !reflect.DeepEqual(got, want) || w.Write.Expect != 0 {
 			t.Errorf("S1 writes %+v at %d", got, w.Write.Expect)

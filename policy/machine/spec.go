@@ -445,7 +445,7 @@ func (m *Machine) decideChange() {
 	rec := *old
 	rec.Node, rec.Session = m.cfg.Self, m.session.id
 	// The time of day puts this change after those that only a cut-off node remembers of a lost bucket.
-	rec.Serial = max(old.NextSerial(), m.cfg.Wall())
+	rec.Serial = max(old.NextSerial(), int64(m.cfg.Wall()))
 	rec.Loaded = slices.Clone(rec.Loaded)
 	if ch.load != nil {
 		rec.Loaded = policy.PutSpec(rec.Loaded, old.Next(*ch.load))

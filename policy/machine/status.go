@@ -141,7 +141,7 @@ func (m *Machine) nodeStatus(mb *member) (status.Node, bool) {
 	s := status.Node{Name: mb.name, State: status.NodeDown, Hidden: mb.beat.Hidden, Session: mb.beat.Session, Since: status.UnixMilli(mb.beat.Since), Version: mb.beat.Version}
 	rec := mb.cell.Node
 	if rec != nil && (mb.agent == "" || mb.beat.Session == "" && rec.Agent == mb.agent) {
-		s.Session, s.Since = rec.Session, status.UnixMilli(rec.Since)
+		s.Session, s.Since = rec.Session, status.UnixMilli(int64(rec.Since))
 	}
 	switch {
 	case mb.agent == "" && rec == nil:
@@ -176,7 +176,7 @@ func (m *Machine) appStatus(a *app) status.App {
 		s.Permitted[n] = m.permittedOn(a, n)
 	}
 	if a.rec != nil {
-		s.Epoch, s.Since = a.rec.Owner.Epoch, status.UnixMilli(a.rec.Since)
+		s.Epoch, s.Since = a.rec.Owner.Epoch, status.UnixMilli(int64(a.rec.Since))
 		s.StartType, s.From = a.rec.StartKind, a.rec.StartFrom
 		s.Error = cmp.Or(a.rec.Error, s.Error)
 		if next := a.rec.Next; m.live(next) {
@@ -195,7 +195,7 @@ func (m *Machine) appStatus(a *app) status.App {
 		s.Error = m.failures(a)
 	case status.AppFailingOver:
 		if a.Spec.Timeout != policy.Infinite && !m.timeoutOver(a) {
-			s.FailoverAt = status.UnixMilli(m.cfg.Wall() + a.silence.since.Add(a.timeout()).Sub(m.now).Milliseconds())
+			s.FailoverAt = status.UnixMilli(int64(m.cfg.Wall()) + a.silence.since.Add(a.timeout()).Sub(m.now).Milliseconds())
 		}
 	}
 	if a.newer {

@@ -63,7 +63,7 @@ func newWorld(t testing.TB, pick func(int) int) *world {
 		},
 		Memory: Memory{Identity: bucketID}, FirstBoot: []node.Name{n1, n2, n3},
 		NewID: func() string { w.ids++; return fmt.Sprintf("id%d", w.ids) },
-		Wall:  func() int64 { return int64((w.now + w.date) / Instant(time.Millisecond)) },
+		Wall:  func() policy.Time { return policy.Time(int64((w.now + w.date) / Instant(time.Millisecond))) },
 	}, w.now)
 	w.step(w.snapshot())
 	return w
@@ -306,7 +306,7 @@ func (w *world) turnShared() {
 	case 1:
 		w.put(policy.Cell{Key: policy.ConfigKey(), Config: w.specification()})
 	default:
-		rec := (&policy.PermitRecord{App: app}).With(policy.NodePermit{Node: nodes(n1, n2)[w.pick(2)], Permitted: w.pick(2) == 0})
+		rec := (&policy.PermitRecord{App: app}).With(nodes(n1, n2)[w.pick(2)], w.pick(2) == 0)
 		w.put(policy.Cell{Key: policy.PermitKey(app), Permit: rec})
 	}
 }
@@ -323,7 +323,7 @@ func (w *world) turnPeer() {
 	if w.pick(3) == 0 {
 		states := []policy.SessionState{policy.SessionLive, policy.SessionLive, policy.SessionExpired, policy.SessionDead}
 		name := nodes(n, n, n, n2)[w.pick(4)]
-		rec := policy.SessionRecord{Node: name, Session: w.session(name), Agent: policy.Nonce(n), State: states[w.pick(4)], TTL: 3 * time.Second, Seq: uint64(w.rev)}
+		rec := policy.SessionRecord{Node: name, Session: w.session(name), Agent: policy.Nonce(n), State: states[w.pick(4)], TTL: policy.Duration(3 * time.Second), Seq: uint64(w.rev)}
 		if w.pick(2) == 0 {
 			rec.Host = hostA
 		}

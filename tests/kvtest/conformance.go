@@ -93,7 +93,7 @@ func nodeWrite(n node.Name, seq uint64, expect policy.Revision) policy.Write {
 		Cell: policy.Cell{Key: policy.NodeKey(n), Node: &policy.SessionRecord{
 			Node: n, Session: "s1", Agent: "a1", State: policy.SessionLive,
 			Host: policy.Host{MachineID: "m", BootID: "b", PIDNamespace: 4026531836},
-			PID:  42, StartTime: 99, UID: 1000, Groups: "/run/x", TTL: 3 * time.Second, Seq: seq, Since: 1767366245123,
+			PID:  42, StartTime: 99, UID: 1000, Groups: "/run/x", TTL: policy.Duration(3 * time.Second), Seq: seq, Since: 1767366245123,
 		}},
 		Expect: expect,
 		ID:     newID(),

@@ -140,7 +140,7 @@ func (n *testNode) boot() {
 	cfg := machine.Config{
 		Self: n.name, Agent: n.agent, Host: n.host, PID: 1, Lease: c.lease, Sync: c.sync, Cluster: "c", Digest: "d",
 		Apps: n.apps(), Hidden: n.hidden,
-		Memory: n.memory, NewID: c.newID, Wall: func() int64 { return (time.Duration(c.now) + n.slept).Milliseconds() },
+		Memory: n.memory, NewID: c.newID, Wall: func() policy.Time { return policy.Time((time.Duration(c.now) + n.slept).Milliseconds()) },
 	}
 	for _, o := range c.nodes {
 		cfg.FirstBoot = append(cfg.FirstBoot, o.name)

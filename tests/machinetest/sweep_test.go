@@ -79,7 +79,7 @@ func wrongInSession(r, other *policy.SessionRecord) []wrongValue {
 		wrong("start_time", &r.StartTime, math.MaxUint64),
 		wrong("uid", &r.UID, -1),
 		wrong("groups", &r.Groups, "junk"),
-		wrong("ttl", &r.TTL, -1, 0, time.Millisecond, policy.TTLMax),
+		wrong("ttl", &r.TTL, -1, 0, policy.Duration(time.Millisecond), policy.Duration(policy.TTLMax)),
 		wrong("seq", &r.Seq, 0, math.MaxUint64),
 		wrong("local", &r.Local, "junk", "myapp"),
 		wrong("since", &r.Since, 0, 1<<47),

@@ -29,7 +29,7 @@ func TestMadeUpNodesDoNotFillTheStatus(t *testing.T) {
 	for i := range made {
 		name := node.Name(fmt.Sprintf("ghost%d@lxw", i))
 		_, outcome, err := store.CAS(t.Context(), policy.Write{ID: uuid.NewString(), Cell: policy.Cell{Key: policy.NodeKey(name), Node: &policy.SessionRecord{
-			Node: name, Session: policy.Session(uuid.NewString()), Agent: policy.Nonce(uuid.NewString()), State: policy.SessionLive, TTL: policy.TTLMax, Since: int64(i + 1),
+			Node: name, Session: policy.Session(uuid.NewString()), Agent: policy.Nonce(uuid.NewString()), State: policy.SessionLive, TTL: policy.Duration(policy.TTLMax), Since: policy.Time(i + 1),
 		}}})
 		if outcome != policy.OutcomeOK {
 			t.Fatalf("%s: %v, %v", name, outcome, err)
@@ -84,8 +84,8 @@ func TestLoadedAppsAreBounded(t *testing.T) {
 	if said := load("d", 40<<10); !strings.HasPrefix(said, "too many apps: 4 apps loaded ") || !strings.Contains(said, "regent config apply") {
 		t.Errorf("load one too many: %s", said)
 	}
-	config := service.ConfigRequest{Voters: []node.Name{nodeName}, Apps: []policy.SpecJSON{
-		{App: "web", Nodes: [][]node.Name{{nodeName}}}, {App: "huge", Nodes: list("huge", 450<<10)},
+	config := service.ConfigRequest{Voters: []node.Name{nodeName}, Apps: []policy.Spec{
+		{App: "web", Timeout: policy.Infinite, Groups: [][]node.Name{{nodeName}}}, {App: "huge", Timeout: policy.Infinite, Groups: list("huge", 450<<10)},
 	}}
 	if said := call(service.VerbConfig, config); !strings.HasPrefix(said, "too many apps: 5 apps ") {
 		t.Errorf("a configuration that is too large: %s", said)

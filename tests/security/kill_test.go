@@ -40,7 +40,7 @@ func forge(t *testing.T, s *kv.Store, name node.Name, agent samehost.Process, gr
 	must(t, err)
 	_, outcome, err := s.CAS(t.Context(), policy.Write{ID: uuid.NewString(), Cell: policy.Cell{Key: policy.NodeKey(name), Node: &policy.SessionRecord{
 		Node: name, Session: policy.Session(uuid.NewString()), Agent: policy.Nonce(filepath.Base(groups)), State: policy.SessionLive,
-		Host: host, PID: agent.PID, StartTime: agent.StartTime, UID: os.Getuid(), Groups: groups, TTL: time.Minute, Since: time.Now().UnixMilli(),
+		Host: host, PID: agent.PID, StartTime: agent.StartTime, UID: os.Getuid(), Groups: groups, TTL: policy.Duration(time.Minute), Since: policy.Time(time.Now().UnixMilli()),
 	}}})
 	if outcome != policy.OutcomeOK {
 		t.Fatalf("write the record of %s: %v, %v", name, outcome, err)

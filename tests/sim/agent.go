@@ -118,7 +118,7 @@ func (w *World) config(a *agent, nonce policy.Nonce) machine.Config {
 		Lease: a.lease, Apps: w.appConfigs(a, files), Sync: w.Knobs.Sync, Cluster: "sim", Digest: files.Digest, Specification: files,
 		FirstBoot: w.Knobs.Nodes, Memory: a.disk, Version: "sim",
 		NewID: w.id,
-		Wall:  func() int64 { return (w.now + a.host.date).Milliseconds() },
+		Wall:  func() policy.Time { return policy.Time((w.now + a.host.date).Milliseconds()) },
 	}
 }
 

@@ -182,7 +182,7 @@ const (
 	fileSession       = "policy/machine/session.go"
 	fileTakeover      = "policy/machine/takeover.go"
 	fileRecord        = "policy/record.go"
-	fileSpec          = "policy/app.go"
+	fileSpec          = "policy/spec.go"
 	fileApp           = "policy/machine/app.go"
 	fileAppRecord     = "policy/machine/record.go"
 	fileEpoch         = "policy/machine/epoch.go"
@@ -205,13 +205,13 @@ const (
 
 var teeth = []tooth{
 	{name: "fence counted from the acknowledgement", by: `I[1248]`, edits: []edit{
-		{fileSession, "s.rev = cell.Rev\n\t\t\tm.prolong(r)", "s.rev = cell.Rev\n\t\t\tr.sent, r.wall = m.now, m.cfg.Wall()\n\t\t\tm.prolong(r)"},
+		{fileSession, "s.rev = cell.Rev\n\t\t\tm.prolong(r)", "s.rev = cell.Rev\n\t\t\tr.sent, r.wall = m.now, int64(m.cfg.Wall())\n\t\t\tm.prolong(r)"},
 	}},
 	{name: "a repeated renewal counts from the repeat", by: `I[1248]`, edits: []edit{
-		{fileRequest, "\tr.write.Alt = alternate\n", "\tr.write.Alt = alternate\n\tr.sent, r.wall = m.now, m.cfg.Wall()\n"},
+		{fileRequest, "\tr.write.Alt = alternate\n", "\tr.write.Alt = alternate\n\tr.sent, r.wall = m.now, int64(m.cfg.Wall())\n"},
 	}},
 	{name: "a registration that was read prolongs", by: `I[1248]`, edits: []edit{
-		{fileSession, "fenced: m.session.fenced}\n\tm.beats.changed = true\n}", "fenced: m.session.fenced}\n\tm.beats.changed = true\n\tr.sent, r.wall = m.now, m.cfg.Wall()\n\tm.prolong(r)\n}"},
+		{fileSession, "fenced: m.session.fenced}\n\tm.beats.changed = true\n}", "fenced: m.session.fenced}\n\tm.beats.changed = true\n\tr.sent, r.wall = m.now, int64(m.cfg.Wall())\n\tm.prolong(r)\n}"},
 	}},
 	{name: "no self-fence", by: `machine|I4`, edits: []edit{
 		{fileSession, "func (m *Machine) fenceIfDue() {\n", "func (m *Machine) fenceIfDue() {\n\tif m.cfg.Self != \"\" {\n\t\treturn\n\t}\n"},
@@ -224,7 +224,7 @@ var teeth = []tooth{
 		{fileMember, "policy.Cell{Node: &rec}, mb.rev)\n", "policy.Cell{Node: &rec}, mb.rev)\n\tmb.cell.Node = &rec\n"},
 	}},
 	{name: "expiry after the own TTL, whatever the other's", by: `I9`, edits: []edit{
-		{fileMember, "max(m.cfg.Lease.TTL, rec.TTL)", "m.cfg.Lease.TTL"},
+		{fileMember, "max(m.cfg.Lease.TTL, time.Duration(rec.TTL))", "m.cfg.Lease.TTL"},
 	}},
 	{name: "expire only with a session", by: `I5`, edits: []edit{
 		{fileMember, "\tcase m.passed(max(mb.unchangedSince, mb.since).Add(", "\tcase m.session.id != \"\" && m.passed(max(mb.unchangedSince, mb.since).Add("},
@@ -307,7 +307,7 @@ var teeth = []tooth{
 		{fileLocal, "rec.State == policy.SessionClosed || rec.State == policy.SessionDead", "rec.State.Over()"},
 	}},
 	{name: "a node goes back to an earlier specification", by: `L2`, edits: []edit{
-		{"policy/shared.go", "return r.Serial > o.Serial", "return false"},
+		{"policy/specrecord.go", "return r.Serial > o.Serial", "return false"},
 	}},
 	{name: "a changed list moves a running app", by: `I6: .* by the lists applied`, edits: []edit{
 		{fileTakeover, "a.respecified() && !m.hasReturned(a) || ", ""},
@@ -337,10 +337,10 @@ var teeth = []tooth{
 		{fileEpoch, " && !e.Impossible(max(a.allotted, 1))", ""},
 	}},
 	{name: "a host that slept stops nothing", by: `sleep|I[14]`, edits: []edit{
-		{fileSession, "return min(s.deadline, m.now.Add(time.Duration(s.wallEnd-m.cfg.Wall())*time.Millisecond))", "return s.deadline + 0*Instant(time.Second)"},
+		{fileSession, "return min(s.deadline, m.now.Add(time.Duration(s.wallEnd-int64(m.cfg.Wall()))*time.Millisecond))", "return s.deadline + 0*Instant(time.Second)"},
 	}},
 	{name: "the time of day counts from the acknowledgement", by: `sleep|I[148]`, edits: []edit{
-		{fileSession, "r.wall+fence.Milliseconds()", "m.cfg.Wall()+fence.Milliseconds()"},
+		{fileSession, "r.wall+fence.Milliseconds()", "int64(m.cfg.Wall())+fence.Milliseconds()"},
 	}},
 	{name: "certified, and the groups not killed", by: `I4`, edits: []edit{
 		{fileProof, "[]Target[G]{{Agent: true}}, v.targets()...)", "[]Target[G]{{Agent: true}})"},
@@ -383,7 +383,7 @@ var packageTeeth = []tooth{
 		{fileKVView, "case seq <= w.seq && seq > w.keys[key]:", "case false:"},
 	}},
 	{name: "package policy: another text under the digest", pkg: "policy", by: "TestDigestStaysAsItIs", edits: []edit{
-		{fileSpec, "cluster %s\\nvoters", "cluster: %s\\nvoters"},
+		{"policy/specrecord.go", "cluster %s\\nvoters", "cluster: %s\\nvoters"},
 	}},
 	{name: "package machine: a session of a newer version is ended", pkg: "policy/machine", by: "TestNewerSession", edits: []edit{
 		{fileMember, "!n.State.Over() && !mb.newer", "!n.State.Over()"},
@@ -507,7 +507,7 @@ var packageTeeth = []tooth{
 		{filePicture, "p.members = append(p.members, &members[i])", "p.members = append(p.members, mb)"},
 	}},
 	{name: "package machine: short pauses are forgotten", pkg: "policy/machine", by: "TestRule3Fence", edits: []edit{
-		{fileSession, "func (m *Machine) fenceIfDue() {\n", "func (m *Machine) fenceIfDue() {\n\tif left := m.session.wallEnd - m.cfg.Wall(); left > 0 {\n\t\tm.session.wallEnd = m.cfg.Wall() + m.session.deadline.Sub(m.now).Milliseconds()\n\t}\n"},
+		{fileSession, "func (m *Machine) fenceIfDue() {\n", "func (m *Machine) fenceIfDue() {\n\tif left := m.session.wallEnd - int64(m.cfg.Wall()); left > 0 {\n\t\tm.session.wallEnd = int64(m.cfg.Wall()) + m.session.deadline.Sub(m.now).Milliseconds()\n\t}\n"},
 	}},
 	{name: "a lost record is written anew beside a node that may not see it", pkg: "tests/machinetest", by: "TestNobodyTakesTheAppOfABlindNode", edits: []edit{
 		{fileMissing, "\tcase m.livesUnheard(a):\n", "\tcase false:\n"},

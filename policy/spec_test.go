@@ -18,24 +18,35 @@ func TestSpecsAreReadBack(t *testing.T) {
 			StartPhases: []Phase{{Name: "init"}, {Name: "go", Args: `[1]`}, {Name: "go", Args: `2`, Of: "db"}}, OnCrashLoop: CrashNextNode, Rules: RegentRules, Changes: 3},
 		{App: "c", Groups: [][]node.Name{{"n1@h"}}, Takeover: Exclusive, OnCrashLoop: CrashStop, Rules: RegentRules},
 	}
-	raw, err := json.Marshal(SpecsToJSON(specs))
-	if err != nil {
-		t.Fatal(err)
-	}
-	var apps []SpecJSON
-	if err := json.Unmarshal(raw, &apps); err != nil {
-		t.Fatal(err)
-	}
-	if got, err := SpecsFromJSON(apps); err != nil || !reflect.DeepEqual(got, specs) {
-		t.Errorf("%s\nread back as %+v, %v", raw, got, err)
+	if got, err := readBack(specs...); err != nil || !reflect.DeepEqual(got, specs) {
+		t.Errorf("read back as %+v, %v", got, err)
 	}
 }
 
-// A specification that says little, as a request may, has regent's defaults.
+func readBack(specs ...Spec) ([]Spec, error) {
+	raw, _ := json.Marshal(specs)
+	return readSpecs(string(raw))
+}
+
+func readSpecs(text string) ([]Spec, error) {
+	var specs StrictSpecs
+	err := json.Unmarshal([]byte(text), &specs)
+	return specs, err
+}
+
+// Settings that a request leaves out get regent's defaults.
 func TestSpecDefaults(t *testing.T) {
-	s, err := SpecJSON{App: "a", Nodes: [][]node.Name{{"n@h"}}}.Spec()
-	if err != nil || s.Takeover != Exclusive || s.OnCrashLoop != CrashNextNode || s.Rules != RegentRules {
-		t.Errorf("%+v, %v", s, err)
+	want := []Spec{{App: "a", Timeout: Infinite, Groups: [][]node.Name{{"n@h"}}, Takeover: Exclusive, OnCrashLoop: CrashNextNode, Rules: RegentRules}}
+	if got, err := readSpecs(`[{"app":"a","nodes":[["n@h"]]}]`); err != nil || !reflect.DeepEqual(got, want) {
+		t.Errorf("%+v, %v", got, err)
+	}
+}
+
+func TestRequestsMayNotHaveUnknownFields(t *testing.T) {
+	for _, field := range []string{`"typo":1`, `"start_phases":[{"name":"x","typo":1}]`} {
+		if _, err := readSpecs(`[{"app":"a","nodes":[["n@h"]],` + field + `}]`); err == nil || !strings.Contains(err.Error(), "typo") {
+			t.Errorf("%s: %v", field, err)
+		}
 	}
 }
 
@@ -54,15 +65,11 @@ func TestBadSpecs(t *testing.T) {
 		`{"app":"a","nodes":[["n@h"]],"on_crash_loop":"restart"}`:              `on_crash_loop "restart"`,
 		`{"app":"a","nodes":[["n@h"]],"rules":"otp"}`:                          `rules "otp"`,
 	} {
-		var a SpecJSON
-		if err := json.Unmarshal([]byte(text), &a); err != nil {
-			t.Fatal(err)
-		}
-		if _, err := a.Spec(); !errors.Is(err, ErrSpec) || !strings.Contains(err.Error(), want) {
+		if _, err := readSpecs("[" + text + "]"); !errors.Is(err, ErrSpec) || !strings.Contains(err.Error(), want) {
 			t.Errorf("%s: %v, want %q", text, err, want)
 		}
 	}
-	if _, err := SpecsFromJSON([]SpecJSON{{App: "a", Nodes: [][]node.Name{{"n@h"}}}, {App: "a", Nodes: [][]node.Name{{"n@h"}}}}); !errors.Is(err, ErrSpec) {
+	if _, err := readSpecs(`[{"app":"a","nodes":[["n@h"]]},{"app":"a","nodes":[["n@h"]]}]`); !errors.Is(err, ErrSpec) {
 		t.Errorf("an app twice: %v", err)
 	}
 }

@@ -2,6 +2,8 @@ package policy
 
 import (
 	"cmp"
+	"crypto/sha256"
+	"encoding/hex"
 	"encoding/json"
 	"fmt"
 	"slices"
@@ -10,59 +12,31 @@ import (
 	"github.com/regent/regent/policy/node"
 )
 
-// PermitRecord is the value of the key permit.APP: the app's permissions that survive a restart of
-// the node (B-15; OTP forgets them, A-46). For a node that is not listed, the node's configuration
-// counts.
-type PermitRecord struct {
-	App   App
-	Nodes []NodePermit // sorted by node
-	Extra Extra
-}
-
-// NodePermit says whether one node may run the app.
-type NodePermit struct {
-	Node      node.Name
-	Permitted bool
-}
-
-func (r *PermitRecord) find(n node.Name) (int, bool) {
-	return slices.BinarySearchFunc(r.Nodes, n, func(p NodePermit, n node.Name) int {
-		return strings.Compare(string(p.Node), string(n))
-	})
-}
-
-// Of returns the permission of node n. said is false if the record has none for n. r may be nil.
-func (r *PermitRecord) Of(n node.Name) (permitted, said bool) {
-	if r == nil {
-		return false, false
-	}
-	i, found := r.find(n)
-	return found && r.Nodes[i].Permitted, found
-}
-
-// With returns a copy of the record with one node's permission set.
-func (r *PermitRecord) With(p NodePermit) *PermitRecord {
-	out := &PermitRecord{App: r.App, Nodes: slices.Clone(r.Nodes), Extra: r.Extra}
-	if i, found := out.find(p.Node); found {
-		out.Nodes[i] = p
-	} else {
-		out.Nodes = slices.Insert(out.Nodes, i, p)
-	}
-	return out
-}
-
 // SpecRecord is the value of the key config: the specification that all nodes of the cluster use.
 type SpecRecord struct {
-	Node    node.Name   `json:"node"` // the node that wrote it, and its session
-	Session Session     `json:"session"`
-	Digest  string      `json:"digest"`            // of the cluster's name, Voters and Specs; nodes compare their files with it
-	Applied bool        `json:"applied,omitempty"` // set by regent config apply; stays in force until the next one, even if all nodes restart
-	Voters  []node.Name `json:"voters"`            // sorted
-	Specs   []Spec      `json:"apps"`              // from the configuration files, sorted by app
-	Loaded  []Spec      `json:"loaded,omitempty"`  // added at run time (OTP: application:load/2), sorted by app; they override Specs
-	Before  []string    `json:"before,omitempty"`  // earlier digests of the cluster, the latest last
-	Serial  int64       `json:"serial,omitempty"`  // grows with each change; unlike a revision, it still counts in another bucket
-	Extra   Extra       `json:"-"`
+	V       VersionField `json:"v"`
+	Node    node.Name    `json:"node"` // the node that wrote it, and its session
+	Session Session      `json:"session"`
+	Digest  string       `json:"digest"`            // of the cluster's name, Voters and Specs; nodes compare their files with it
+	Applied bool         `json:"applied,omitempty"` // set by regent config apply; stays in force until the next one, even if all nodes restart
+	Voters  []node.Name  `json:"voters"`            // sorted
+	Specs   []Spec       `json:"apps"`              // from the configuration files, sorted by app
+	Loaded  []Spec       `json:"loaded,omitempty"`  // added at run time (OTP: application:load/2), sorted by app; they override Specs
+	Before  []string     `json:"before,omitempty"`  // earlier digests of the cluster, the latest last
+	Serial  int64        `json:"serial,omitempty"`  // grows with each change; unlike a revision, it still counts in another bucket
+	Extra   Extra        `json:"-"`
+}
+
+// Digest returns a hash of everything that nodes must agree on: the cluster's name, its voters and
+// all specs. specs must be sorted by app.
+func Digest(cluster string, voters []node.Name, specs []Spec) string {
+	var b strings.Builder
+	fmt.Fprintf(&b, "cluster %s\nvoters %v\n", cluster, slices.Compact(slices.Sorted(slices.Values(voters))))
+	for i := range specs {
+		b.WriteString(specs[i].Canonical() + "\n")
+	}
+	sum := sha256.Sum256([]byte(b.String()))
+	return hex.EncodeToString(sum[:16])
 }
 
 // Same reports whether r and o agree on everything that must be the same on all nodes. It does not
@@ -83,8 +57,8 @@ func (r *SpecRecord) DamagedCopyOf(o *SpecRecord, cluster string) bool {
 	return err == nil && json.Unmarshal(text, &stored) == nil && actual != Digest(cluster, o.Voters, stored)
 }
 
-// Supersedes reports whether r is a later specification of the same cluster than o. Files that r
-// never had are those of a cluster that was set up anew.
+// Supersedes reports whether r is a later specification of the same cluster than o. If o comes from
+// configuration files that r's cluster never used, somebody has set up a new cluster.
 func (r *SpecRecord) Supersedes(o *SpecRecord) bool {
 	switch {
 	case !slices.Equal(r.Voters, o.Voters), !o.Applied && o.Digest != r.Digest && !slices.Contains(r.Before, o.Digest):
@@ -106,7 +80,7 @@ func SameSpecs(a, b []Spec) bool {
 // beforeMax is the largest length of SpecRecord.Before.
 const beforeMax = 50
 
-// Follow adds digest, that of the record which r replaces, to r.Before.
+// Follow notes in r.Before that r replaces a record with this digest.
 func (r *SpecRecord) Follow(digest string) {
 	r.Before = slices.DeleteFunc(slices.Clone(r.Before), func(d string) bool { return d == digest || d == r.Digest })
 	if digest != r.Digest {
@@ -149,7 +123,7 @@ func (r *SpecRecord) TooLarge(loading bool) string {
 }
 
 func specsSize(specs []Spec) int {
-	text, _ := json.Marshal(SpecsToJSON(specs)) // names and numbers can always be encoded
+	text, _ := json.Marshal(specs) // names and numbers can always be encoded
 	return len(text)
 }
 
@@ -186,7 +160,16 @@ func PutSpec(list []Spec, s Spec) []Spec {
 }
 
 func findSpec(list []Spec, a App) (int, bool) {
-	return slices.BinarySearchFunc(list, a, func(s Spec, a App) int {
-		return strings.Compare(string(s.App), string(a))
-	})
+	return slices.BinarySearchFunc(list, a, func(s Spec, a App) int { return cmp.Compare(s.App, a) })
+}
+
+// SortSpecs returns the specs sorted by app. Two specs of one app are an error.
+func SortSpecs(specs []Spec) ([]Spec, error) {
+	specs = slices.SortedFunc(slices.Values(specs), func(a, b Spec) int { return cmp.Compare(a.App, b.App) })
+	for i := 1; i < len(specs); i++ {
+		if specs[i].App == specs[i-1].App {
+			return nil, fmt.Errorf("%w: %s is there twice", ErrSpec, specs[i].App)
+		}
+	}
+	return specs, nil
 }

@@ -1,0 +1,165 @@
+package policy
+
+import (
+	"bytes"
+	"cmp"
+	"encoding/json"
+	"fmt"
+	"maps"
+	"math"
+	"reflect"
+	"slices"
+	"strings"
+	"time"
+)
+
+// Extra holds, as a JSON object, the members of a record that this version does not know. They are
+// written back with the record. Empty: there are none.
+type Extra string
+
+// DecodeObject reads a JSON object into known, a pointer to a struct. It returns the members for
+// which the struct has no field.
+func DecodeObject(value []byte, known any) (Extra, error) {
+	var extra map[string]json.RawMessage
+	if err := cmp.Or(json.Unmarshal(value, known), json.Unmarshal(value, &extra)); err != nil {
+		return "", err
+	}
+	members := slices.Sorted(maps.Keys(extra))
+	for _, field := range reflect.VisibleFields(reflect.TypeOf(known).Elem()) {
+		name, _, _ := strings.Cut(field.Tag.Get("json"), ",")
+		for _, member := range members {
+			if name != "" && name != "-" && strings.EqualFold(name, member) { // encoding/json ignores case too
+				delete(extra, member)
+			}
+		}
+	}
+	if len(extra) == 0 {
+		return "", nil
+	}
+	text, err := EncodeJSON(extra)
+	return Extra(text), err
+}
+
+// EncodeObject is the inverse of DecodeObject. It writes the fields of the struct first.
+func EncodeObject(known any, extra Extra) ([]byte, error) {
+	value, err := EncodeJSON(known)
+	if err != nil || extra == "" {
+		return value, err
+	}
+	return slices.Concat(value[:len(value)-1], []byte(","), []byte(extra[1:])), nil
+}
+
+// EncodeJSON returns v as JSON. It does not escape <, > and &, because people read this JSON.
+func EncodeJSON(v any) ([]byte, error) {
+	var b bytes.Buffer
+	enc := json.NewEncoder(&b)
+	enc.SetEscapeHTML(false)
+	err := enc.Encode(v)
+	return bytes.TrimSuffix(b.Bytes(), []byte("\n")), err
+}
+
+// RecordVersion is the version of the records that this code writes, and the highest that it may
+// act on. A new field needs a new version only if older nodes must not act without it.
+const RecordVersion = 1
+
+// VersionField is the field v of a record. It holds nothing, and is written as RecordVersion.
+type VersionField struct{}
+
+func (VersionField) MarshalJSON() ([]byte, error) { return json.Marshal(RecordVersion) }
+func (*VersionField) UnmarshalJSON([]byte) error  { return nil }
+
+// Time is a time of day in Unix milliseconds; in JSON it is RFC 3339 in UTC. An unreadable time
+// becomes 0 and does not damage its record.
+type Time int64
+
+func (t Time) MarshalJSON() ([]byte, error) {
+	return json.Marshal(time.UnixMilli(int64(t)).UTC().Format("2006-01-02T15:04:05.000Z"))
+}
+
+func (t *Time) UnmarshalJSON(b []byte) error {
+	var read time.Time
+	err := read.UnmarshalJSON(b)
+	*t = Time(read.UnixMilli())
+	if year := read.UTC().Year(); err != nil || string(b) == "null" || year < 0 || year > 9999 {
+		*t = 0
+	}
+	return nil
+}
+
+// Duration is a time.Duration that is a text in JSON, such as "3s".
+type Duration time.Duration
+
+func (d Duration) MarshalJSON() ([]byte, error) { return json.Marshal(time.Duration(d).String()) }
+
+func (d *Duration) UnmarshalJSON(b []byte) error {
+	var text string
+	notText := json.Unmarshal(b, &text)
+	parsed, err := time.ParseDuration(text)
+	*d = Duration(parsed)
+	return cmp.Or(notText, err)
+}
+
+// MarshalJSON writes milliseconds, or null for Infinite.
+func (t Timeout) MarshalJSON() ([]byte, error) {
+	if t == Infinite {
+		return json.Marshal(nil)
+	}
+	return json.Marshal(time.Duration(t).Milliseconds())
+}
+
+func (t *Timeout) UnmarshalJSON(b []byte) error {
+	var ms *int64
+	err := json.Unmarshal(b, &ms)
+	*t = Infinite
+	if err == nil && ms != nil {
+		*t, err = TimeoutOf(*ms)
+	}
+	return err
+}
+
+// TimeoutOf converts milliseconds to a Timeout.
+func TimeoutOf(ms int64) (Timeout, error) {
+	if ms < 0 || ms > math.MaxInt64/int64(time.Millisecond) {
+		return 0, fmt.Errorf("%w: timeout of %d ms", ErrSpec, ms)
+	}
+	return Timeout(time.Duration(ms) * time.Millisecond), nil
+}
+
+// plainSpec is a Spec without its JSON methods.
+type plainSpec Spec
+
+func (s Spec) MarshalJSON() ([]byte, error) {
+	if s.Takeover == Exclusive {
+		s.Takeover = ""
+	}
+	return EncodeObject(plainSpec(s), s.Extra)
+}
+
+// UnmarshalJSON fills in defaults and checks the spec. It accepts unknown fields, and unknown values
+// of settings such as takeover: a newer version may have written them to the store.
+func (s *Spec) UnmarshalJSON(b []byte) (err error) {
+	*s = Spec{Timeout: Infinite}
+	s.Extra, err = DecodeObject(b, (*plainSpec)(s))
+	s.setDefaults()
+	return cmp.Or(err, s.checkShape())
+}
+
+// StrictSpecs are the specs of a request. Reading them from JSON sorts them, and refuses everything
+// that a configuration file could not say.
+type StrictSpecs []Spec
+
+func (list *StrictSpecs) UnmarshalJSON(b []byte) (err error) {
+	strict := json.NewDecoder(bytes.NewReader(b))
+	strict.DisallowUnknownFields()
+	var specs []Spec
+	if err := cmp.Or(strict.Decode(new([]plainSpec)), json.Unmarshal(b, &specs)); err != nil {
+		return err
+	}
+	for _, s := range specs {
+		if err := s.Check(); err != nil {
+			return err
+		}
+	}
+	*list, err = SortSpecs(specs)
+	return err
+}

@@ -1,0 +1,207 @@
+package policy
+
+import (
+	"cmp"
+	"crypto/sha256"
+	"encoding/hex"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/regent/regent/policy/node"
+)
+
+// Spec is the specification of one distributed app; all nodes must have the same one. It is OTP's
+// {App, Timeout, [Node | {Node, ...}]}, and the settings of the app that influence where it runs.
+type Spec struct {
+	App         App           `json:"app"`
+	Timeout     Timeout       `json:"timeout_ms"`
+	Groups      [][]node.Name `json:"nodes"` // best first; the nodes of one group have the same priority
+	Takeover    TakeoverMode  `json:"takeover,omitempty"`
+	FullStart   bool          `json:"full_start,omitempty"` // tell the app about a failover even if it has no start phases
+	StartPhases []Phase       `json:"start_phases,omitempty"`
+	OnCrashLoop CrashLoop     `json:"on_crash_loop,omitempty"`
+	Rules       Rules         `json:"rules,omitempty"`
+	Changes     int           `json:"changes,omitempty"` // how often the spec was changed while nodes ran
+	Extra       Extra         `json:"-"`
+}
+
+// Timeout is how long the other nodes wait before a failover, from the moment at which they suspect
+// the owner (OTP: the second element of an entry of the kernel parameter distributed).
+type Timeout time.Duration
+
+// Infinite means that there is never a failover (OTP: infinity).
+const Infinite Timeout = -1
+
+func (t Timeout) String() string {
+	if t == Infinite {
+		return "infinity"
+	}
+	return time.Duration(t).String()
+}
+
+// TakeoverMode says how an app moves between two nodes that are both up.
+type TakeoverMode string
+
+// The takeover modes of an app.
+const (
+	Exclusive TakeoverMode = "exclusive" // the old instance stops, then the new one starts (default)
+	Never     TakeoverMode = "never"     // no automatic takeover; a command still moves the app, as with exclusive
+)
+
+// Rules selects the defaults for settings that the configuration leaves out: those of Erlang/OTP or
+// those of regent. All nodes of a cluster use the same Rules.
+type Rules string
+
+// The possible Rules.
+const (
+	ErlangRules Rules = "erlang"
+	RegentRules Rules = "regent"
+)
+
+// CrashLoop says what happens when an app has ended abnormally more often than its node may restart
+// it.
+type CrashLoop string
+
+// The possible values of CrashLoop.
+const (
+	CrashStop     CrashLoop = "stop"      // the app is stopped in the whole cluster
+	CrashNextNode CrashLoop = "next_node" // the next node of the app's list tries
+)
+
+// Nodes lists the nodes of the spec in order of priority. Nodes of the same priority keep the order
+// in which they were written.
+func (s *Spec) Nodes() []node.Name { return slices.Concat(s.Groups...) }
+
+// Priority returns the index of n's group; 0 is the best. ok is false if n is not in the list. Such
+// a node never runs the app: a start there only waits (as in OTP).
+func (s *Spec) Priority(n node.Name) (group int, ok bool) {
+	for i, g := range s.Groups {
+		if slices.Contains(g, n) {
+			return i, true
+		}
+	}
+	return len(s.Groups), false
+}
+
+// Better reports whether a has a higher priority than b. A node in the list is better than one
+// outside it. Nodes of one group are equal, so an app does not move between them (as in OTP).
+func (s *Spec) Better(a, b node.Name) bool {
+	pa, _ := s.Priority(a)
+	pb, _ := s.Priority(b)
+	return pa < pb
+}
+
+// nodesTerm returns the list of nodes as Erlang writes it, with each group sorted.
+func (s *Spec) nodesTerm() string {
+	var groups []string
+	for _, g := range s.Groups {
+		var names []string
+		for _, n := range slices.Sorted(slices.Values(g)) {
+			names = append(names, string(n))
+		}
+		text := strings.Join(names, ",")
+		if len(g) != 1 {
+			text = "{" + text + "}"
+		}
+		groups = append(groups, text)
+	}
+	return "[" + strings.Join(groups, ",") + "]"
+}
+
+// Term returns the spec as an entry of Erlang's parameter distributed (OTP: kernel_app(6)).
+func (s *Spec) Term() string {
+	timeout := "infinity"
+	if s.Timeout != Infinite {
+		timeout = fmt.Sprint(time.Duration(s.Timeout).Milliseconds())
+	}
+	return fmt.Sprintf("{%s,%s,%s}", s.App, timeout, s.nodesTerm())
+}
+
+// Canonical returns a text that is equal for equal specs. Nodes of different versions compare its
+// hash, so the text must never change.
+func (s *Spec) Canonical() string {
+	var phases []string
+	for _, p := range s.StartPhases {
+		text := p.Name + "," + p.Args
+		if p.Of != "" {
+			text += ",of " + string(p.Of)
+		}
+		phases = append(phases, "{"+text+"}")
+	}
+	return fmt.Sprintf("{%s,%s,%s,%s,full=%t,phases=[%s],%s,rules=%s}",
+		s.App, s.Timeout, s.nodesTerm(), s.Takeover, s.FullStart, strings.Join(phases, ","), s.OnCrashLoop, s.Rules)
+}
+
+// Version identifies this specification of the app. After a change and a change back, the version
+// differs from the first one, because Changes counts both.
+func (s *Spec) Version() string {
+	text := s.Canonical()
+	if s.Changes > 0 {
+		text += fmt.Sprint(s.Changes)
+	}
+	sum := sha256.Sum256([]byte(text))
+	return hex.EncodeToString(sum[:8])
+}
+
+// ErrSpec is wrapped by every error about an invalid specification (OTP: bad_distribution_spec).
+var ErrSpec = errors.New("bad distribution spec")
+
+// NewSpec returns a checked spec with regent's defaults (OTP: the argument of application:load/2).
+func NewSpec(app App, timeout Timeout, groups [][]node.Name) (Spec, error) {
+	s := Spec{App: app, Timeout: timeout, Groups: groups}
+	s.setDefaults()
+	return s, s.Check()
+}
+
+func (s *Spec) setDefaults() {
+	s.Takeover = cmp.Or(s.Takeover, Exclusive)
+	s.OnCrashLoop = cmp.Or(s.OnCrashLoop, CrashNextNode)
+	s.Rules = cmp.Or(s.Rules, RegentRules)
+}
+
+// Check returns an error if s is invalid.
+func (s *Spec) Check() error {
+	switch {
+	case s.Takeover != Exclusive && s.Takeover != Never:
+		return fmt.Errorf("%w: %s: takeover %q", ErrSpec, s.App, s.Takeover)
+	case s.OnCrashLoop != CrashStop && s.OnCrashLoop != CrashNextNode:
+		return fmt.Errorf("%w: %s: on_crash_loop %q", ErrSpec, s.App, s.OnCrashLoop)
+	case s.Rules != ErlangRules && s.Rules != RegentRules:
+		return fmt.Errorf("%w: %s: rules %q", ErrSpec, s.App, s.Rules)
+	}
+	return s.checkShape()
+}
+
+// checkShape checks everything except the values of takeover, on_crash_loop and rules.
+func (s *Spec) checkShape() error {
+	if _, err := ParseApp(string(s.App)); err != nil {
+		return fmt.Errorf("%w: %w", ErrSpec, err)
+	}
+	if s.Timeout < 0 && s.Timeout != Infinite {
+		return fmt.Errorf("%w: %s: negative timeout", ErrSpec, s.App)
+	}
+	for _, p := range s.StartPhases {
+		if _, err := ParseApp(string(p.Of)); p.Of != "" && err != nil {
+			return fmt.Errorf("%w: %s: start phase %s: %w", ErrSpec, s.App, p.Name, err)
+		}
+	}
+	names := s.Nodes()
+	if len(names) == 0 || slices.ContainsFunc(s.Groups, func(g []node.Name) bool { return len(g) == 0 }) {
+		return fmt.Errorf("%w: %s: an empty list of nodes", ErrSpec, s.App)
+	}
+	for i, n := range names {
+		if _, err := node.Parse(string(n)); err != nil {
+			return fmt.Errorf("%w: %s: %w", ErrSpec, s.App, err)
+		}
+		switch {
+		case slices.Contains(names[:i], n):
+			return fmt.Errorf("%w: %s: %s is repeated", ErrSpec, s.App, n)
+		case n.Long() != names[0].Long():
+			return fmt.Errorf("%w: %s: short and long node names", ErrSpec, s.App)
+		}
+	}
+	return nil
+}

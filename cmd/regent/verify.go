@@ -69,7 +69,7 @@ func (f *verifyFlags) run(cmd *cobra.Command) error {
 		return err
 	}
 	if n := len(v.report.Findings); n > 0 {
-		return &ExitError{Code: exitFailed, What: "verify", Err: fmt.Errorf("%d %s", n, plural(n, "violation")), Hint: "keep the history: nats stream backup, and see docs/dev/ledger.md for what each means"}
+		return &ExitError{Code: exitFailed, What: "verify", Err: fmt.Errorf("%d %s", n, plural(n, "violation")), Hint: "keep the history: nats stream backup, and see docs/troubleshooting.md for what each means"}
 	}
 	return nil
 }

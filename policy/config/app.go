@@ -140,12 +140,12 @@ func (d *decoder) appKeys(def *definition) []field {
 		{"group", func(v value) { storeIfOK(&def.Group)(d.text(v, "a group")) }, doc{
 			value: "name", defaultValue: "the user's", meaning: "main group of the command"}},
 		{"nats", func(v value) { login, ok := d.bool(v, "nats"); def.NoLogin = ok && !login }, doc{
-			value: "`true` or `false`", defaultValue: code(true), meaning: "the app gets [a login for the cluster's NATS](fencing.md#what-an-app-may-do-in-nats)"}},
+			value: "`true` or `false`", defaultValue: code(true), meaning: "the app gets [a login for the cluster's NATS](state.md#what-an-app-may-do-in-nats)"}},
 		{"args", func(v value) { def.Args = string(v.appendJSON(nil)) }, doc{
 			value: "anything", meaning: "the app gets it as JSON"}},
 		{"type", func(v value) { storeIfOK(&def.Type)(oneOf(d, v, "type", restartTypes...)) }, doc{
 			value: alternatives(restartTypes), defaultValue: code(policy.Temporary),
-			meaning: "whether the node ends when the app ends: [types](semantics.md#what-an-end-does). A start may name another one"}},
+			meaning: "whether the node ends when the app ends: [types](README.md#what-happens-when-an-app-ends). A start may name another one"}},
 		{"takeover", func(v value) { d.takeover(def, v) }, doc{
 			value: alternatives(takeoverModes), defaultValue: code(policy.Exclusive),
 			meaning: "what happens when a better node of the list comes back. `exclusive`: the old instance stops, then the new one starts there; `never`: the app stays until `regent takeover` moves it. See [state for the next instance](state.md)"}},
@@ -159,11 +159,11 @@ func (d *decoder) appKeys(def *definition) []field {
 			}
 		}, doc{
 			value: alternatives(crashLoops), defaultValue: byRules(func(r defaults) any { return r.onCrashLoop }),
-			meaning: "what happens when the app has ended abnormally more than `restart.max` times within `restart.within`. `next_node`: the next node of its list tries; `stop`: the app is stopped in the whole cluster. It has no effect on `permanent` and `transient` apps, which [end their node](semantics.md#what-an-end-does), and on local apps"}},
+			meaning: "what happens when the app has ended abnormally more than `restart.max` times within `restart.within`. `next_node`: the next node of its list tries; `stop`: the app is stopped in the whole cluster. It has no effect on `permanent` and `transient` apps, which [end their node](README.md#what-happens-when-an-app-ends), and on local apps"}},
 		{"start_phases", func(v value) { d.startPhases(def, v) }, doc{
 			value: "list of names, or of `{Name, Args}` (YAML: `{name: args}`)", meaning: "start phases, in order"}},
 		{"included_applications", func(v value) { d.included(def, v) }, doc{
-			value: "list of apps", meaning: "apps that this one starts as [parts of itself](semantics.md#start-types-and-phases)"}},
+			value: "list of apps", meaning: "apps that this one starts as [parts of itself](README.md#start-types-and-phases)"}},
 		{"start_type", func(v value) { d.startType(def, v) }, doc{
 			value: alternatives(startTypes), defaultValue: byRules(func(r defaults) any { return startTypeText(r.fullStart) }),
 			meaning: "`full`: an app is always told that a failover has started it; `otp`: only an app with start phases is told"}},

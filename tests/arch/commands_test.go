@@ -11,19 +11,19 @@ import (
 // ranBy says which test runs the commands in the blocks of a page. A page with commands must have
 // an entry here.
 var ranBy = map[string]string{
-	"README.md":                   "TestTypedCommands in tests/integration; its make verbs by .ci/run",
-	"docs/quickstart.md":          "TestQuickstart and TestThreeMachines in tests/integration; make build by .ci/run; the Erlang part is README.md's",
-	"docs/operations.md":          "TestTypedCommands in tests/integration; changing voters by voters_test.go in tests/external",
+	"README.md":                   ".ci/run",
+	"docs/erlang/README.md":       "TestTypedCommands in tests/integration",
+	"docs/quickstart.md":          "TestQuickstart and TestThreeMachines in tests/integration; make build by .ci/run",
+	"docs/operations.md":          "TestTypedCommands in tests/integration; the rest by tests/external",
 	"docs/upgrading.md":           "TestUpgrade in tests/integration",
 	"docs/access.md":              "TestRolesTable and TestRevokedLogin in tests/integration",
 	"docs/deploy.md":              "TestDeploy… in tests/external",
 	"docs/api.md":                 "TestAPI in tests/external",
 	"examples/nodejs/README.md":   "TestNodeJS in tests/external",
-	"docs/dev/ledger.md":          "TestVerify in tests/integration",
-	"docs/fencing.md":             "TestCommandsHaveTheirOwnRights in tests/integration, for its own app",
+	"docs/state.md":               "TestCommandsHaveTheirOwnRights in tests/integration, for its own app",
 	"docs/nats-cli.md":            "TestTypedCommands and TestNATSCLI in tests/integration",
 	"docs/embed/messaging.md":     "TestTalk, TestNet and TestRemsh in tests/integration",
-	"docs/erlang/conformance.md":  "make conformance by .ci/run; its go test lines are .ci/run's with other flags",
+	"docs/dev/scenarios.md":       "make conformance by .ci/run; its go test lines are .ci/run's with other flags",
 	"docs/dev/testing.md":         "its make verbs by .ci/run; its go test lines are .ci/run's with other flags",
 	"examples/embedded/README.md": "the example's own test builds and runs it",
 	"examples/fencing/README.md":  "the example's own test builds it, and runs these lines",
@@ -41,7 +41,6 @@ var notRun = map[string]string{
 	"scp":        "there is one machine; the cookie and the file are the test's",
 	"pkill":      "the test kills its own process",
 	"export":     "the test gives the variable to what it runs",
-	"kill":       "printed by the demo, not typed",
 }
 
 var (

@@ -55,7 +55,7 @@ func (r *result) columns() []string {
 	return []string{r.row.what, fmt.Sprint(r.overlaps), start, nobody, rest, ops, fmt.Sprint(r.starts)}
 }
 
-var headings = []string{"fault", "overlaps", "new start after, s", "nobody before it, s", "at rest after, s", "compare-and-sets (refused, unknown)", "starts"}
+var headings = []string{"fault", "overlaps", "new start after, s", "gap, s", "at rest after, s", "test writes (refused, unknown)", "starts"}
 
 func (r *result) String() string {
 	c := r.columns()
@@ -65,7 +65,7 @@ func (r *result) String() string {
 	if r.lag > lease.Request/2 {
 		r.notes = append(r.notes, fmt.Sprintf("the machine stood still for %v", r.lag.Round(time.Millisecond)))
 	}
-	return fmt.Sprintf("%-18s overlaps %s, new start after %s, nobody before it %s, at rest %s, ops %s, starts %d %s",
+	return fmt.Sprintf("%-18s overlaps %s, new start after %s, gap %s, at rest %s, ops %s, starts %d %s",
 		r.row.name, c[1], c[2], c[3], c[4], c[5], r.starts, strings.Join(r.notes, "; "))
 }
 

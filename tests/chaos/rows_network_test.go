@@ -36,7 +36,7 @@ func networkRows() []row {
 			r.heal()
 			r.rest()
 		}},
-		{name: "flap", what: "the owner's host is cut off and back, eight times 0.7 s", do: func(r *run) {
+		{name: "flap", what: "the owner's host is cut off eight times, for 0.7 s each", do: func(r *run) {
 			before := len(r.rec.instances("one"))
 			r.strike(func(m *member) {
 				for range 8 {
@@ -50,7 +50,7 @@ func networkRows() []row {
 			r.rest()
 			r.note("the app moved %d times", len(r.rec.instances("one"))-before)
 		}},
-		{name: "loss", short: true, what: "every fifth frame is lost", do: func(r *run) {
+		{name: "loss", short: true, what: "every fifth packet is lost", do: func(r *run) {
 			before := len(r.rec.instances("one"))
 			r.strike(func(m *member) { r.must(r.net.lose(20)) })
 			time.Sleep(15 * time.Second)
@@ -58,7 +58,7 @@ func networkRows() []row {
 			r.rest()
 			r.note("the app moved %d times", len(r.rec.instances("one"))-before)
 		}},
-		{name: "delay", what: "every frame is 40 to 60 ms late, each way", plan: plan{wired: true}, do: func(r *run) {
+		{name: "delay", what: "every packet is 40 to 60 ms late, each way", plan: plan{wired: true}, do: func(r *run) {
 			r.strike(func(m *member) { r.net.delay(20*time.Millisecond, 10*time.Millisecond) })
 			r.stays(15 * time.Second)
 			r.heal()

@@ -76,7 +76,7 @@ func processRows() []row {
 		{name: "stop-all", what: "SIGSTOP: node, warden and app", plan: rankedPlan, do: func(r *run) {
 			r.stops(func(m *member) []int { return append([]int{m.pid(), m.warden()}, pidsOf(r.old)...) })
 		}},
-		{name: "stop-shortly", what: "SIGSTOP: node, for less than FENCE", plan: rankedPlan, do: func(r *run) {
+		{name: "stop-shortly", what: "SIGSTOP: node, for less than its lease", plan: rankedPlan, do: func(r *run) {
 			r.strike(func(m *member) { send(syscall.SIGSTOP, m.pid()) })
 			r.stays(lease.Fence() / 2)
 			send(syscall.SIGCONT, r.nodes[r.victim].pid())

@@ -37,7 +37,7 @@ func storeRows() []row {
 			r.heal()
 			r.rest()
 		}},
-		{name: "past-leader", short: true, what: "a leader of the store is cut off; who knows more writes to it", do: func(r *run) {
+		{name: "past-leader", short: true, what: "the store's leader is cut off, and a client with newer data writes to it", do: func(r *run) {
 			leader := r.meta()
 			r.led(leader, true)
 			r.writesToThePast(leader)
@@ -108,7 +108,7 @@ func storeRows() []row {
 			r.heal()
 			r.rest()
 		}},
-		{name: "rollback", what: "one server's data is put back to what it was", plan: rankedPlan, do: func(r *run) {
+		{name: "rollback", what: "one server's data is replaced by an older copy", plan: rankedPlan, do: func(r *run) {
 			m := r.nodes[3]
 			r.end(3)
 			copied := m.data + ".copy"
@@ -153,7 +153,7 @@ func storeRows() []row {
 			r.heal()
 			r.rest(1)
 		}},
-		{name: "clock", what: "the owner's date jumps an hour on, an hour back", plan: plan{yaml: simply(ranked), before: shiftedProgram}, do: func(r *run) {
+		{name: "clock", what: "the owner's date jumps an hour ahead, then an hour back", plan: plan{yaml: simply(ranked), before: shiftedProgram}, do: func(r *run) {
 			r.strikeAt(1, func(m *member) { r.shift(m, time.Hour) })
 			time.Sleep(2 * lease.TTL)
 			r.shift(r.nodes[1], 0)

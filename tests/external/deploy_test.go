@@ -45,7 +45,7 @@ func TestDeploySingle(t *testing.T) {
 	tr.run("regent events --creds alice | grep alice")
 	tr.run("regent cookie revoke alice")
 	tr.run("regent doctor --server nats://nats.example:4222")
-	tr.check("single")
+	tr.check(deployPage, "single")
 }
 
 // TestDeployOperator makes the transcript with three external servers in operator mode. The nodes
@@ -66,7 +66,7 @@ func TestDeployOperator(t *testing.T) {
 	tr.run("regent takeover myapp --to node2@lxw --context prod")
 	tr.run("regent doctor --config cluster.yaml --context prod")
 	tr.run("regent backup cluster.json --context prod")
-	tr.check("operator")
+	tr.check(deployPage, "operator")
 }
 
 // runsAt waits until the app runs on a node and all nodes are known.
@@ -125,7 +125,7 @@ func TestDeployMachines(t *testing.T) {
 	a.ip(t, "link", "set", "eth0", "down")
 	b.waits(t, "running  node2@b", "node1@a  down", "quorum ok")
 	on(b).run("regent status")
-	tr.check("machines")
+	tr.check(deployPage, "machines")
 }
 
 // rotates makes the transcript of a cookie rotation while the nodes run.
@@ -156,7 +156,7 @@ func rotates(machines []*computer) {
 	}
 	tr.at = machines[1]
 	tr.run("regent apps")
-	tr.check("rotation")
+	tr.check(operationsPage, "rotation")
 }
 
 // newMachines makes network namespaces with the addresses 10.0.0.1, 10.0.0.2 and so on.

@@ -13,9 +13,12 @@ import (
 	"testing"
 )
 
-var rewrite = flag.Bool("rewrite", false, "write the transcripts of docs/deploy.md anew")
+var rewrite = flag.Bool("rewrite", false, "update the transcripts in the docs")
 
-const deployPage = "../../docs/deploy.md"
+const (
+	deployPage     = "../../docs/deploy.md"
+	operationsPage = "../../docs/operations.md"
+)
 
 // pageLock protects the page, since several tests may write it.
 var pageLock sync.Mutex
@@ -122,11 +125,11 @@ func masked(text string) string {
 }
 
 // check compares the transcript with the page, or writes it into the page.
-func (tr *transcript) check(section string) {
+func (tr *transcript) check(path, section string) {
 	tr.t.Helper()
 	pageLock.Lock()
 	defer pageLock.Unlock()
-	page, err := os.ReadFile(deployPage)
+	page, err := os.ReadFile(path)
 	if err != nil {
 		tr.t.Fatal(err)
 	}
@@ -134,14 +137,14 @@ func (tr *transcript) check(section string) {
 	before, rest, ok := strings.Cut(string(page), begin)
 	have, after, ok2 := strings.Cut(rest, end)
 	if !ok || !ok2 {
-		tr.t.Fatalf("%s has no transcript %q", deployPage, section)
+		tr.t.Fatalf("%s has no transcript %q", path, section)
 	}
 	switch got := tr.text.String(); {
 	case *rewrite:
-		if err := os.WriteFile(deployPage, []byte(before+begin+got+end+after), 0o644); err != nil {
+		if err := os.WriteFile(path, []byte(before+begin+got+end+after), 0o644); err != nil {
 			tr.t.Fatal(err)
 		}
 	case masked(got) != masked(have):
-		tr.t.Errorf("%s shows\n%s\nand it is\n%s\n(go test ./tests/external -run %s -rewrite)", deployPage, masked(have), masked(got), tr.t.Name())
+		tr.t.Errorf("%s shows\n%s\nand it is\n%s\n(go test ./tests/external -run %s -rewrite)", path, masked(have), masked(got), tr.t.Name())
 	}
 }

@@ -19,22 +19,23 @@ import (
 	"github.com/regent/regent/tests/port"
 )
 
-// TestTypedCommands does what README.md says under "By hand". In the same cluster it runs all
+// TestTypedCommands runs the example of docs/erlang/README.md. In the same cluster it runs all
 // commands of nats-cli.md and the everyday ones of operations.md, in the order of the pages. If a
 // page shows output, it must be right.
 func TestTypedCommands(t *testing.T) {
 	t.Parallel()
 	d := &documented{cli: &cli{host: newHost(t), nats: natscli.Path(t)}}
 	d.classic()
-	readme := readPage(t, "../../README.md")
-	for _, args := range readme.commands("By hand") {
+	const example = "Run the example of the Erlang manual"
+	readme := readPage(t, "../../docs/erlang/README.md")
+	for _, args := range readme.commands(example) {
 		if args[0] == "erl" {
 			d.boot(args)
 			continue
 		}
 		d.until("myapp runs", d.at, runsWhere("node1@lxw", "normal"))
 		d.until("the cluster is at rest", d.at, atRest)
-		d.looksLike(args, readme.shown("By hand", strings.Join(args, " ")))
+		d.looksLike(args, readme.shown(example, strings.Join(args, " ")))
 	}
 	for _, heading := range []string{"Getting in", "Records", "History", "Heartbeats and changes", "The nodes' service", "The servers"} {
 		d.typed(readPage(t, "../../docs/nats-cli.md"), heading)

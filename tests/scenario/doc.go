@@ -1,6 +1,6 @@
 // Package scenario has the language that describes how distributed applications behave. The same
 // scenarios run on three systems: the machine of regent in virtual time, real regent nodes, and
-// real Erlang nodes. Each scenario is a file in testdata. docs/erlang/conformance.md describes the
+// real Erlang nodes. Each scenario is a file in testdata. docs/dev/scenarios.md describes the
 // language.
 //
 // Parse reads a file. An Engine makes a World for it. Play performs one statement after the other,

@@ -7,13 +7,12 @@ import (
 	"path/filepath"
 	"regexp"
 	"slices"
-	"strings"
+	"strconv"
 	"testing"
 )
 
 var (
-	only    = flag.String("scenario", "*", "play the scenarios that match this pattern")
-	rewrite = flag.Bool("rewrite", false, "write the table of docs/erlang/conformance.md anew")
+	only = flag.String("scenario", "*", "play the scenarios that match this pattern")
 )
 
 // TestMachine runs every scenario on the machine, in virtual time.
@@ -54,7 +53,7 @@ var untold = map[string]string{
 }
 
 // TestRulesAreCovered checks that each rule of docs/erlang/semantics.md has a scenario or an entry in
-// untold. This covers the tables A1 to A12 and B.
+// untold. The rules about messages between nodes have Go tests instead.
 func TestRulesAreCovered(t *testing.T) {
 	text, err := os.ReadFile("../../docs/erlang/semantics.md")
 	if err != nil {
@@ -97,26 +96,31 @@ func TestDifferencesAreRules(t *testing.T) {
 	}
 }
 
-// TestTableIsCurrent checks that docs/erlang/conformance.md lists all scenarios.
-func TestTableIsCurrent(t *testing.T) {
-	const page, begin, end = "../../docs/erlang/conformance.md", "<!-- generated: scenarios -->\n", "<!-- end: scenarios -->\n"
-	text, err := os.ReadFile(page)
-	if err != nil {
-		t.Fatal(err)
+func rulesOf(all []*Scenario) (rules []string) {
+	for _, s := range all {
+		rules = append(rules, s.Rules...)
 	}
-	before, rest, ok := strings.Cut(string(text), begin)
-	_, after, ok2 := strings.Cut(rest, end)
-	if !ok || !ok2 {
-		t.Fatal("the page has no place for the table")
+	slices.SortFunc(rules, byRule)
+	return slices.Compact(rules)
+}
+
+func byRule(a, b string) int {
+	if a[0] != b[0] {
+		return int(a[0]) - int(b[0])
 	}
-	want := before + begin + Table(load(t)) + end + after
-	if *rewrite {
-		if err := os.WriteFile(page, []byte(want), 0o644); err != nil {
-			t.Fatal(err)
+	x, _ := strconv.Atoi(a[2:])
+	y, _ := strconv.Atoi(b[2:])
+	return x - y
+}
+
+// differences returns the rules by which Erlang and regent differ in this scenario.
+func (s *Scenario) differences() (rules []string) {
+	for _, st := range s.Steps {
+		if st.Only == Regent && !slices.Contains(rules, st.Rule) {
+			rules = append(rules, st.Rule)
 		}
-	} else if want != string(text) {
-		t.Errorf("the table of %s is out of date: go test ./tests/scenario -run TestTableIsCurrent -rewrite", page)
 	}
+	return rules
 }
 
 // TestParseErrors checks that each error names its place in the file.

@@ -39,7 +39,7 @@ func Accounts(ctx context.Context, nodes, app *nats.Conn, cluster bus.Cluster) C
 	case err != nil:
 		return failed(name, "check that this machine reaches the server, then run the command again", "not tried: %v", err)
 	case heard || asPerson || ours.ID != "" && ours.ID == theirs.ID:
-		return failed(name, hint+"; and give each app an account, as docs/fencing.md shows", "the app reaches the account of the nodes: it can control the cluster")
+		return failed(name, hint+"; and give each app an account, as docs/state.md shows", "the app reaches the account of the nodes: it can control the cluster")
 	case ours.ID == "" || theirs.ID == "":
 		return warning(name, "allow both users to publish to $SYS.REQ.USER.INFO", "a message of the app does not reach the nodes, but the server does not say which accounts they are in")
 	}

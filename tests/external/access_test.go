@@ -40,9 +40,7 @@ func TestOperatorMode(t *testing.T) {
 	r := newRunWith(t, w, connect(t, urls(servers), nats.UserCredentials(full)), login, login)
 	r.begin(3, []string{"s1", "s2", "s3"})
 	r.killAndReturn(2)
-	if out := r.command("events", "--app", app); !strings.Contains(out, "failover") {
-		t.Errorf("no failover in the history:\n%s", out)
-	}
+	w.waitEvents("failover", append([]string{"--app", app}, login...)...)
 	r.command("verify")
 	r.talks(login...)
 	r.command("takeover", app, "--to", "node3@lxw")
@@ -223,9 +221,7 @@ func TestLeafAndDomain(t *testing.T) {
 	w.waitStart(5*time.Second, 1, []string{"node1"}, "normal")
 	atHub.kill()
 	w.waitStart(15*time.Second, 2, []string{"node2"}, "failover")
-	if out := w.must("events", "--app", app, "--server", leaf.url(""), "--js-domain", "hub"); !strings.Contains(out, "failover") {
-		t.Errorf("no failover in the history:\n%s", out)
-	}
+	w.waitEvents("failover", "--app", app, "--server", leaf.url(""), "--js-domain", "hub")
 	if code := atLeaf.terminate(); code != 0 {
 		t.Errorf("node2 ended with %d after SIGTERM", code)
 	}

@@ -171,9 +171,7 @@ func TestLoginWithRole(t *testing.T) {
 				t.Errorf("a viewer stops an app: exit %d\n%s", code, errOut)
 			}
 			w.must("stop", app, "--all", "--creds", "alice")
-			if out := w.must("events", "--creds", "alice"); !strings.Contains(out, "stop everywhere, by alice (operator) from alone") {
-				t.Errorf("the history does not say who stopped the app:\n%s", out)
-			}
+			w.waitEvents(`stop everywhere, by alice \(operator\) from alone`, "--creds", "alice")
 			s.letIn(w.makeLogin(s, "operator", "bob", append(c.flags, "--expires", "1s")...))
 
 			if out := w.must(append([]string{"cookie", "revoke", "alice"}, c.flags...)...); !strings.HasSuffix(out, "Then run: nats-server --signal reload\n  "+key+"\n") {

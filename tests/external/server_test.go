@@ -8,6 +8,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"regexp"
 	"strings"
 	"syscall"
 	"testing"
@@ -245,6 +246,17 @@ func within(t *testing.T, limit time.Duration, what string, ok func() bool) {
 			t.Fatalf("not within %v: %s", limit, what)
 		}
 	}
+}
+
+// waitEvents waits until the output of "regent events" matches the pattern, and returns it. Nodes
+// write their events in the background, so an event can be missing right after it has happened.
+func (w *world) waitEvents(pattern string, flags ...string) (out string) {
+	w.t.Helper()
+	within(w.t, 20*time.Second, "the history has "+pattern, func() bool {
+		out = w.must(append([]string{"events"}, flags...)...)
+		return regexp.MustCompile(pattern).MatchString(out)
+	})
+	return out
 }
 
 // tail returns the last lines of a log.

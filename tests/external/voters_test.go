@@ -352,6 +352,7 @@ func TestCookieReplaced(t *testing.T) {
 	v.healthy("node1", 3, three...)
 	v.must("start", app, "--all", "--server", v.tls("node1"))
 	before := v.epoch(v.tls("node1"))
+	history := v.waitEvents("app_started", "--app", app, "--server", v.tls("node1"))
 	v.stopAll()
 	old, err := os.ReadFile(v.path("cookie"))
 	if err != nil {
@@ -361,8 +362,8 @@ func TestCookieReplaced(t *testing.T) {
 	v.boot(three, "--start", app)
 	v.healthy("node1", 3, three...)
 	v.restarted(v.tls("node1"), before)
-	if out := v.must("events", "--app", app, "--server", v.tls("node1")); !strings.Contains(out, fmt.Sprintf("epoch %d ", before)) && !strings.Contains(out, fmt.Sprintf("epoch %d\n", before)) {
-		t.Errorf("the history begins with the new cookie:\n%s", out)
+	if out := v.must("events", "--app", app, "--server", v.tls("node1")); !strings.HasPrefix(out, history) {
+		t.Errorf("the history was\n%swith the new cookie it is\n%s", history, out)
 	}
 	v.write("cookie", string(old))
 	if _, errOut, code := v.run("status", "--server", v.tls("node1")); code != 4 {

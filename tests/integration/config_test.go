@@ -76,9 +76,10 @@ func TestConfigApply(t *testing.T) {
 	if r := m.run(append([]string{"why", "myapp"}, at...)...); !strings.Contains(r.out, "its list was changed while it ran") {
 		t.Errorf("why says\n%s%s", r.out, r.errOut)
 	}
-	if r := m.run(append([]string{"events", "--json"}, at...)...); !strings.Contains(r.out, `"type":"config"`) || !strings.Contains(r.out, "timeout from 2s to 500ms") {
-		t.Errorf("no event of it in\n%s", r.out)
-	}
+	within(t, "the history has the change", func() bool {
+		out := m.run(append([]string{"events", "--json"}, at...)...).out
+		return strings.Contains(out, `"type":"config"`) && strings.Contains(out, "timeout from 2s to 500ms")
+	})
 
 	// Refused: other voters, removal of an app that is started, and an empty specification.
 	m.write("voters.yaml", swapped+"servers: [node1@lxw]\n")

@@ -79,9 +79,9 @@ func TestRevokedLogin(t *testing.T) {
 	if r := as("alice", "n3@lxw", "stop", "web", "--all"); r.code != 0 {
 		t.Fatal(r.errOut)
 	}
-	if r := m.run("events", "--app", "web"); !strings.Contains(r.out, "stop everywhere, by alice (operator) from n3@lxw") {
-		t.Errorf("the history does not say who stopped web:\n%s", r.out)
-	}
+	within(t, "the history says who stopped web", func() bool {
+		return strings.Contains(m.run("events", "--app", "web").out, "stop everywhere, by alice (operator) from n3@lxw")
+	})
 	if r := m.run("cookie", "logins"); !regexp.MustCompile(`(?m)^alice +operator +valid `).MatchString(r.out) {
 		t.Errorf("%+v", r)
 	}

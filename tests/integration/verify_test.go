@@ -172,7 +172,7 @@ func (g *ledgered) proved() {
 	var r result
 	g.eventually("the ledger has all of it", func() bool {
 		v, r = g.verify()
-		return v.Instances >= 6
+		return v.Instances >= 6 && v.Running == 1
 	})
 	if r.code != 0 || !v.OK || len(v.Findings) > 0 || v.Claims < 5 || v.Lives != lives || v.Apps != 1 || v.Running != 1 || v.Records < 5 {
 		g.t.Fatalf("exit code %d, want 0, and 1 app, 1 running, %d lives: %s%s", r.code, lives, r.out, r.errOut)

@@ -14,69 +14,34 @@ import (
 	"github.com/regent/regent/policy/node"
 )
 
-// Errors of the calls, named after those of OTP's application module. Test them with errors.Is. The
-// comments show OTP's terms.
+// Errors of the calls. Test them with errors.Is. Most have the name of an error of OTP's application
+// module. Every call can also fail with ErrNotRunning, or with the cause of its context.
 var (
-	ErrNotLoaded             = errors.New("not loaded") // {not_loaded, App}: the node doesn't know the app
-	ErrUndefined             = errors.New("app is neither registered nor has a command")
-	ErrAlreadyStarted        = errors.New("already started")         // {already_started, App}
-	ErrNotStarted            = errors.New("not started")             // {not_started, App}
-	ErrNotRunningDistributed = errors.New("not running distributed") // {not_running_distributed, App}
-	ErrAlreadyRunningLocally = errors.New("already running locally") // {already_running_locally, App}
-	ErrStartFailed           = errors.New("start failed")            // {Node, Reason}
-	ErrStopped               = errors.New("stopped meanwhile")       // a stop came after this call
-	ErrOvertaken             = errors.New("overtaken")               // a later command replaced this one
-	ErrBadType               = errors.New("bad restart type")        // {invalid_restart_type, Type}
-	ErrBadDistribution       = errors.New("bad distribution spec")   // {bad_distribution_spec, Spec}
-	ErrMismatch              = errors.New("distribution mismatch")   // {distribution_mismatch, App, Node}
-	ErrInUse                 = errors.New("running")                 // {running, App}: stop it first
-	ErrTooManyApps           = errors.New("too many apps")           // the specification does not fit into its record
-	ErrVoters                = errors.New("specification differs")   // in the voters, which can't change while nodes run
-	ErrClosing               = errors.New("the node stops")
-	ErrBehind                = errors.New("applied, but not on all nodes")
-	ErrGivenUp               = errors.New("given up") // there was no quorum in time
+	ErrNotLoaded             error = machine.RefuseNotLoaded      // the node does not know the app
+	ErrUndefined             error = machine.RefuseUndefined      // the app has no command and is not registered
+	ErrAlreadyStarted        error = machine.RefuseAlreadyStarted // from StartApp
+	ErrNotStarted            error = machine.RefuseNotStarted     // from StopApp
+	ErrNotRunningDistributed error = machine.RefuseNotRunning     // from Takeover: the app runs nowhere, or can't run here
+	ErrAlreadyRunningLocally error = machine.RefuseRunsHere       // from Takeover
+	ErrStartFailed           error = machine.RefuseFailed         // the message names the node and the reason
+	ErrStopped               error = machine.RefuseStopped        // a stop came after this call
+	ErrOvertaken             error = machine.RefuseOvertaken      // a later command replaced this one
+	ErrBadType               error = machine.RefuseBadType        // there is no such restart type
+	ErrMismatch              error = machine.RefuseMismatch       // the app is started with another distribution
+	ErrInUse                 error = machine.RefuseInUse          // stop the app first
+	ErrTooManyApps           error = machine.RefuseTooMany        // the specification does not fit into its record
+	ErrVoters                error = machine.RefuseVoters         // the voters can't change while nodes run
+	ErrClosing               error = machine.RefuseClosing        // the node is stopping
+	ErrBehind                error = machine.RefuseBehind         // not all nodes have the new specification yet
+	ErrGivenUp               error = machine.RefuseGivenUp        // there was no quorum in time
+
+	ErrBadDistribution = errors.New("bad distribution spec") // from LoadDistributed
 )
-
-var refusals = map[machine.RefusalKind]error{
-	machine.RefuseNotLoaded:      ErrNotLoaded,
-	machine.RefuseUndefined:      ErrUndefined,
-	machine.RefuseAlreadyStarted: ErrAlreadyStarted,
-	machine.RefuseNotStarted:     ErrNotStarted,
-	machine.RefuseNotRunning:     ErrNotRunningDistributed,
-	machine.RefuseRunsHere:       ErrAlreadyRunningLocally,
-	machine.RefuseFailed:         ErrStartFailed,
-	machine.RefuseStopped:        ErrStopped,
-	machine.RefuseOvertaken:      ErrOvertaken,
-	machine.RefuseBadType:        ErrBadType,
-	machine.RefuseClosing:        ErrClosing,
-	machine.RefuseBehind:         ErrBehind,
-	machine.RefuseGivenUp:        ErrGivenUp,
-	machine.RefuseInUse:          ErrInUse,
-	machine.RefuseMismatch:       ErrMismatch,
-	machine.RefuseTooMany:        ErrTooManyApps,
-	machine.RefuseVoters:         ErrVoters,
-	machine.RefuseNoVerb:         ErrOptions,
-}
-
-// refused lets errors.Is find both this package's error and the protocol's refusal.
-type refused struct{ *machine.Refusal }
-
-func (r refused) Error() string {
-	if r.Reason == "" {
-		return refusals[r.Kind].Error()
-	}
-	return refusals[r.Kind].Error() + ": " + r.Reason
-}
-
-func (r refused) Unwrap() []error { return []error{refusals[r.Kind], r.Refusal} }
 
 // StartApp starts an app on this node (OTP: application:start/2). From then on, this node may run
 // the app. StartApp returns when the app runs, here or on another node. If a better node is up but
 // the app was not started there, StartApp waits without limit. If ctx ends after the start is in
 // the records, the start continues. An empty t means the app's configured type.
-//
-// Errors: ErrNotLoaded, ErrUndefined, ErrAlreadyStarted, ErrStartFailed with node and reason,
-// ErrStopped, ErrClosing, ErrNotRunning, the cause of ctx.
 func (n *Node) StartApp(ctx context.Context, a policy.App, t RestartType) error {
 	return n.Call(ctx, machine.Command{Verb: machine.VerbStart, App: a, Type: t})
 }
@@ -84,9 +49,6 @@ func (n *Node) StartApp(ctx context.Context, a policy.App, t RestartType) error 
 // StopApp stops an app on this node (OTP: application:stop/1). If the app runs here, no other node
 // starts it. If it runs on another node, it runs on there, and this node can't take it over until it is started here again. StopApp
 // returns when the app has ended here.
-//
-// Errors: ErrNotLoaded, ErrNotStarted, ErrOvertaken by a start, ErrClosing, ErrNotRunning, the
-// cause of ctx.
 func (n *Node) StopApp(ctx context.Context, a policy.App) error {
 	return n.Call(ctx, machine.Command{Verb: machine.VerbStop, App: a})
 }
@@ -100,9 +62,6 @@ func (n *Node) StopEverywhere(ctx context.Context, a policy.App) error {
 
 // Takeover moves an app to this node, whatever the priority (OTP: application:takeover/2). The app
 // must be started here and run on another node. Takeover returns when the app runs here.
-//
-// Errors: ErrNotLoaded, ErrNotRunningDistributed, ErrAlreadyRunningLocally, ErrStartFailed,
-// ErrStopped, ErrOvertaken, ErrClosing, ErrNotRunning, the cause of ctx.
 func (n *Node) Takeover(ctx context.Context, a policy.App, t RestartType) error {
 	return n.Call(ctx, machine.Command{Verb: machine.VerbTakeover, App: a, Type: t})
 }
@@ -110,8 +69,6 @@ func (n *Node) Takeover(ctx context.Context, a policy.App, t RestartType) error 
 // Permit says whether this node may run an app (OTP: application:permit/2). If you withdraw the
 // permission, the app moves to the next node. If you give it, the app may move here. As in OTP, a
 // restart of the node forgets the permission; PermitPersist keeps it.
-//
-// Errors: ErrNotLoaded, ErrClosing, ErrNotRunning, the cause of ctx.
 func (n *Node) Permit(ctx context.Context, a policy.App, permitted bool) error {
 	return n.Call(ctx, machine.Command{Verb: machine.VerbPermit, App: a, Permitted: permitted})
 }
@@ -148,7 +105,7 @@ func (n *Node) EnsureAllStarted(ctx context.Context, a policy.App, t RestartType
 }
 
 // Load checks that this node knows an app (OTP: application:load/1): the app is configured, written
-// in Go, or loaded at run time (B-26). You don't have to call it before StartApp. The error is
+// in Go, or loaded at run time. You don't have to call it before StartApp. The error is
 // ErrNotLoaded, or one of those of Call.
 func (n *Node) Load(ctx context.Context, a policy.App) error {
 	return n.Call(ctx, machine.Command{Verb: machine.VerbLoad, App: a})
@@ -188,9 +145,6 @@ func (n *Node) Call(ctx context.Context, c machine.Command) error {
 		return ErrNotRunning
 	}
 	err := p.agent.Call(ctx, c)
-	if refusal, ok := errors.AsType[*machine.Refusal](err); ok {
-		return refused{refusal}
-	}
 	if errors.Is(err, agent.ErrEnded) {
 		return ErrNotRunning
 	}
@@ -228,7 +182,7 @@ func (n *Node) WhichApplications() []policy.App {
 }
 
 // LoadedApplications lists the apps that this node knows, sorted by name (OTP:
-// application:loaded_applications/0): configured, written in Go, or loaded at run time (B-26).
+// application:loaded_applications/0): configured, written in Go, or loaded at run time.
 func (n *Node) LoadedApplications() []policy.App {
 	var out []policy.App
 	for _, a := range n.View().Apps {

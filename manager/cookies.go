@@ -14,18 +14,19 @@ import (
 
 	"github.com/regent/regent/bus/cred"
 	"github.com/regent/regent/bus/service"
+	"github.com/regent/regent/policy/machine"
 )
 
-// Errors of ChangeCookies, besides ErrNotRunning.
+// Errors of ChangeCookies, besides ErrNotRunning. Clients recognise a RefusalKind in a reply.
 var (
 	// ErrNoCookie: this machine has no cookie with that fingerprint.
-	ErrNoCookie = errors.New("no such cookie here")
+	ErrNoCookie error = machine.RefusalKind("no such cookie here")
 	// ErrCookieStep: the change is more than one step. It would cut this node off from nodes that
 	// have not made it yet.
-	ErrCookieStep = errors.New("not a step from the cookies of now")
+	ErrCookieStep error = machine.RefusalKind("not a step from the cookies of now")
 	// ErrCookieKey: with the key of the new cookie, a server of an external NATS refuses this node,
 	// or does not let it use the bucket.
-	ErrCookieKey = errors.New("an external NATS server does not serve the new cookie's key")
+	ErrCookieKey error = machine.RefusalKind("an external NATS server does not serve the new cookie's key")
 	// ErrCookieDropped is wrapped if a node starts with a cookie that the cluster has dropped.
 	ErrCookieDropped = errors.New("the cookie was replaced by another one")
 )
@@ -322,19 +323,10 @@ func (p *parts) changeCookies(ctx context.Context, t cookieStep) error {
 }
 
 // cookie handles the verb "cookie". An empty request only asks for the state.
-func (c control) cookie(ctx context.Context, raw json.RawMessage) (any, error) {
-	var r service.CookieRequest
-	if err := service.Decode(raw, &r); err != nil {
-		return nil, err
-	}
+func (c control) cookie(ctx context.Context, r service.Request) (any, error) {
 	state, err := c.node.CookieState()
 	if err == nil && r.Use != "" {
 		state, err = c.node.ChangeCookies(ctx, CookieState{Use: r.Use, Also: r.Also})
-	}
-	for _, refusal := range []error{ErrNoCookie, ErrCookieStep, ErrCookieKey} {
-		if errors.Is(err, refusal) {
-			return nil, &service.Error{Code: service.CodeRefused, Description: err.Error()}
-		}
 	}
 	if errors.Is(err, errNotOpen) {
 		err = &service.Error{Code: service.CodeUnavailable, Description: err.Error()}

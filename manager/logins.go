@@ -219,11 +219,7 @@ func (p *people) follow(ctx context.Context, nc *nats.Conn, cluster string) {
 	}
 }
 
-func (c control) login(ctx context.Context, raw json.RawMessage) (any, error) {
-	var r service.LoginRequest
-	if err := service.Decode(raw, &r); err != nil {
-		return nil, err
-	}
+func (c control) login(ctx context.Context, r service.Request) (any, error) {
 	var all access.Logins
 	var err error
 	switch now := time.Now(); {

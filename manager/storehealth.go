@@ -356,7 +356,7 @@ func (p *parts) complete(ctx context.Context, n node.Name) bool {
 	defer cancel()
 	var said status.Document
 	c := service.Client{Conn: p.conn.NATS(), Cluster: bus.Cluster(p.node.opts.Cluster)}
-	err := c.Call(ctx, n, service.VerbStatus, service.StatusRequest{}, &said)
+	err := c.Call(ctx, n, service.Request{Verb: service.VerbStatus}, &said)
 	return err == nil && said.Quorum.Behind == ""
 }
 

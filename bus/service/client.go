@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"cmp"
 	"context"
+	"crypto/rand"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -14,223 +15,241 @@ import (
 	"github.com/nats-io/nats.go/micro"
 
 	"github.com/regent/regent/bus"
-	"github.com/regent/regent/policy"
+	"github.com/regent/regent/policy/machine"
 	"github.com/regent/regent/policy/node"
+	"github.com/regent/regent/policy/status"
 )
 
 // Errors of a Client, besides *Error.
 var (
-	// ErrNoNode: the node is not connected. Nothing was done.
-	ErrNoNode = errors.New("node is not connected")
+	ErrNoNode     = errors.New("no such node is running") // nothing was done
+	ErrUnanswered = errors.New("no answer, so the result is unknown")
+	ErrNoQuorum   = errors.New("no quorum")
+)
 
-	// ErrUnanswered: the request was sent, but no answer came. ctx was done, the node went away, or
-	// our connection broke. The node may have done the request or not.
-	ErrUnanswered = errors.New("no answer: it may have been done or not")
+// Time limits of clients.
+const (
+	QuorumMax = 30 * time.Second // give up after this time without a quorum
+	AskMax    = 2 * time.Second  // for answers that a node can give at once
+
+	answerMax  = time.Minute // then ask again: a server can lose an answer while the cookie is replaced
+	absentMax  = time.Second // a node may be starting just now
+	retryPause = 200 * time.Millisecond
+	watchEvery = time.Second
 )
 
 // Client sends requests to the nodes of a cluster.
 type Client struct {
 	Conn    *nats.Conn
 	Cluster bus.Cluster
-	Key     string // public key of a login with a role; empty: we are in the cluster's own account
+	Key     string // public key of a login with a role; empty in the cluster's own account
 
-	// Request is a name for the request. A node does a request only once, even if Call sends it
-	// again under the same name.
-	Request string
+	id string // see headerID
 }
 
-// Call asks node n to do a verb and decodes the answer into reply, unless reply is nil. It waits
-// until ctx is done or the node stops answering pings ([bus.Bus.AnswerPings]).
-//
-// Errors: *Error as the node sent it, ErrNoNode, ErrUnanswered.
-func (c Client) Call(ctx context.Context, n node.Name, verb string, request, reply any) error {
-	body, err := json.Marshal(request)
-	if err != nil {
-		return fmt.Errorf("encode request: %w", err)
+// Status returns the cluster as node n sees it.
+func (c Client) Status(ctx context.Context, n node.Name) (*status.Document, error) {
+	var doc status.Document
+	if err := c.Call(ctx, n, Request{Verb: VerbStatus}, &doc); err != nil {
+		return nil, err
 	}
-	if request == nil {
-		body = []byte(`{}`)
+	return &doc, nil
+}
+
+// Call sends a request once, and decodes the answer into reply, which may be nil. It waits until
+// ctx ends or the node stops answering pings. The errors are *Error, ErrNoNode and ErrUnanswered.
+func (c Client) Call(ctx context.Context, n node.Name, r Request, reply any) (err error) {
+	msg := nats.NewMsg(c.Cluster.API(n, r.Verb))
+	if c.Key != "" {
+		msg.Subject = c.Cluster.APIAs(n, r.Verb, c.Key)
 	}
-	msg, err := c.ask(ctx, n, verb, body)
-	if err != nil {
-		return fmt.Errorf("%s on %s: %w", verb, n, err)
-	}
-	if err := replyError(msg); err != nil {
+	if msg.Data, err = json.Marshal(r); err != nil {
 		return err
 	}
-	if reply == nil {
-		return nil
+	msg.Header.Set(headerAccepts, "gzip")
+	if c.id != "" {
+		msg.Header.Set(headerID, c.id)
 	}
-	if body, err = bodyOf(msg); err == nil {
-		err = json.Unmarshal(body, reply)
+	ctx, cancel := context.WithCancelCause(ctx)
+	defer cancel(nil)
+	go func() { cancel(c.watchNode(ctx, n)) }()
+	answer, err := c.Conn.RequestMsgWithContext(ctx, msg)
+	switch {
+	case err == nil:
+		return decodeReply(answer, reply)
+	case errors.Is(err, nats.ErrNoResponders):
+		return ErrNoNode
+	case errors.Is(err, nats.ErrReconnectBufExceeded):
+		return err // the request was not sent
 	}
-	if err != nil {
-		return fmt.Errorf("%s on %s: decode reply: %w", verb, n, err)
+	return fmt.Errorf("%w: %w", ErrUnanswered, cmp.Or(context.Cause(ctx), err))
+}
+
+var (
+	errWentAway  = errors.New("the node went away")
+	errRestarted = errors.New("the node was restarted")
+)
+
+// watchNode pings a node until ctx ends. It returns an error when no answer can come any more.
+func (c Client) watchNode(ctx context.Context, n node.Name) error {
+	reconnects := c.Conn.Stats().Reconnects
+	var lastPong []byte // names one run of the node
+	for misses := 0; Sleep(ctx, watchEvery); {
+		switch pong, err := c.ping(ctx, n, "", watchEvery); {
+		case c.Conn.Stats().Reconnects != reconnects:
+			return errors.New("the connection to NATS was interrupted")
+		case errors.Is(err, nats.ErrNoResponders):
+			if misses++; misses == 2 { // one ping may fail while the node moves to another server
+				return errWentAway
+			}
+		case err == nil && lastPong != nil && !bytes.Equal(lastPong, pong.Data):
+			return errRestarted
+		case err == nil:
+			lastPong, misses = pong.Data, 0
+		}
 	}
 	return nil
 }
 
-// ask sends a request and waits for the reply. Meanwhile it checks that the node is still there.
-func (c Client) ask(ctx context.Context, n node.Name, verb string, body []byte) (*nats.Msg, error) {
+func (c Client) ping(ctx context.Context, n node.Name, text string, timeout time.Duration) (*nats.Msg, error) {
+	ctx, cancel := context.WithTimeout(ctx, timeout)
+	defer cancel()
+	return c.Conn.RequestWithContext(ctx, c.Cluster.Ping(n), []byte(text))
+}
+
+// Do is like Call, but repeats the request after a lost answer or a short outage. The node carries
+// it out only once. When Do gives up, the node drops the request, unless it is in the store already.
+// The errors are *Error, ErrNoNode, ErrNoQuorum and the cause of ctx.
+func (c Client) Do(ctx context.Context, n node.Name, r Request, reply any) error {
+	c.id = rand.Text()
 	ctx, cancel := context.WithCancelCause(ctx)
-	watched := make(chan struct{})
+	defer cancel(nil)
+	hadQuorum := make(chan bool, 1)
+	go func() { hadQuorum <- c.watchQuorum(ctx, n, cancel) }()
+	tell := func(word string) { _ = c.Conn.Publish(c.Cluster.Ping(n), []byte(word+" "+c.id)) }
 	go func() {
-		defer close(watched)
-		if err := c.watch(ctx, n); err != nil {
-			cancel(err)
+		for Sleep(ctx, keepaliveEvery) {
+			tell(callerWaits)
 		}
 	}()
-	subject := c.Cluster.API(n, verb)
-	if c.Key != "" {
-		subject = c.Cluster.APIAs(n, verb, c.Key)
+
+	err := c.repeat(ctx, n, r, reply)
+	if err == nil || ctx.Err() == nil {
+		return err
 	}
-	request := nats.NewMsg(subject)
-	request.Data = body
-	request.Header.Set(headerAccepts, encodingGzip)
-	if c.Request != "" {
-		request.Header.Set(headerRequest, c.Request)
+	tell(callerLeft)
+	_ = c.Conn.FlushTimeout(keepaliveEvery)
+	if errors.Is(ctx.Err(), context.DeadlineExceeded) && !<-hadQuorum {
+		return fmt.Errorf("%w: %w", ErrNoQuorum, context.Cause(ctx))
 	}
-	msg, err := c.Conn.RequestMsgWithContext(ctx, request)
-	cause := context.Cause(ctx)
-	cancel(nil)
-	<-watched
-	switch {
-	case err == nil:
-		return msg, nil
-	case errors.Is(err, nats.ErrNoResponders):
-		return nil, ErrNoNode
-	case cause != nil:
-		return nil, fmt.Errorf("%w: %w", ErrUnanswered, cause)
-	case errors.Is(err, nats.ErrReconnectBufExceeded):
-		return nil, err // no connection: the request was not sent
-	}
-	return nil, fmt.Errorf("%w: %w", ErrUnanswered, err)
+	return context.Cause(ctx)
 }
 
-// watchEvery is the time between two pings to the node, and the timeout of each ping. A call that
-// is shorter sends no ping.
-const watchEvery = time.Second
-
-// missesMax is how many pings in a row must find no subscriber before the node counts as gone. One
-// ping may fail while the node reconnects to another server.
-const missesMax = 2
-
-// Reasons why watch gives up.
-var (
-	errWentAway  = errors.New("the node went away")
-	errRestarted = errors.New("the node was restarted")
-	errCut       = errors.New("our connection to NATS broke meanwhile")
-)
-
-// watch returns an error when no answer can come any more. It returns nil when ctx is done.
-func (c Client) watch(ctx context.Context, n node.Name) error {
-	ticker := time.NewTicker(watchEvery)
-	defer ticker.Stop()
-	reconnects := c.Conn.Stats().Reconnects
-	var first []byte
-	for misses := 0; misses < missesMax; {
-		select {
-		case <-ctx.Done():
-			return nil
-		case <-ticker.C:
+func (c Client) repeat(ctx context.Context, n node.Name, r Request, reply any) error {
+	var absentSince time.Time
+	maybeDone := false
+	for begun := time.Now(); ; Sleep(ctx, retryPause) {
+		if err := c.awaitNode(ctx, n); err != nil {
+			return err
 		}
-		pong, err := c.ping(ctx, n)
+		attempt, cancel := context.WithTimeout(ctx, answerMax)
+		err := c.Call(attempt, n, r, reply)
+		cancel()
 		switch {
-		case c.Conn.Stats().Reconnects != reconnects:
-			return errCut // the answer may have come while we were disconnected
-		case errors.Is(err, nats.ErrNoResponders):
-			misses++
-		case err == nil && first != nil && !bytes.Equal(first, pong):
-			return errRestarted // the pong names another agent
-		case err == nil:
-			first, misses = pong, 0
+		case err == nil, maybeDone && r.AlreadyDone(err):
+			return nil
+		case errors.Is(err, ErrNoNode):
+			if absentSince = cmp.Or(absentSince, time.Now()); time.Since(absentSince) > absentMax {
+				return err
+			}
+		case errors.Is(err, ErrUnanswered):
+			maybeDone, absentSince = true, time.Time{}
+		case Code(err) != CodeUnavailable:
+			return err
+		case time.Since(begun) > QuorumMax:
+			return fmt.Errorf("%w (%w)", ErrNoQuorum, err)
+		default:
+			maybeDone = true // the node may have written the command before it gave up
 		}
 	}
-	return errWentAway
 }
 
-func (c Client) ping(ctx context.Context, n node.Name) ([]byte, error) {
-	ctx, cancel := context.WithTimeout(ctx, watchEvery)
+// AlreadyDone reports whether the node has refused r only because nothing was left to do.
+func (r Request) AlreadyDone(err error) bool {
+	return r.Verb == VerbStart && errors.Is(err, machine.RefuseAlreadyStarted) ||
+		r.Verb == VerbStop && errors.Is(err, machine.RefuseNotStarted) ||
+		r.Verb == VerbTakeover && errors.Is(err, machine.RefuseRunsHere)
+}
+
+// awaitNode waits while a node is connected but does not answer. A command for such a node would
+// wait in a buffer, and the node might carry it out after its caller has gone.
+func (c Client) awaitNode(ctx context.Context, n node.Name) error {
+	ctx, cancel := context.WithTimeoutCause(ctx, QuorumMax, fmt.Errorf("%w: the node does not answer", ErrNoQuorum))
 	defer cancel()
-	msg, err := c.Conn.RequestWithContext(ctx, c.Cluster.Ping(n), nil)
+	for ctx.Err() == nil {
+		if _, err := c.ping(ctx, n, callerWaits+" "+c.id, AskMax); !errors.Is(err, context.DeadlineExceeded) {
+			break
+		}
+	}
+	return context.Cause(ctx)
+}
+
+// watchQuorum calls giveUp when node n has had no quorum for QuorumMax. When ctx ends, it returns
+// whether the node had a quorum at the last check.
+func (c Client) watchQuorum(ctx context.Context, n node.Name, giveUp context.CancelCauseFunc) bool {
+	ok, lastOK := true, time.Now()
+	for ; ; Sleep(ctx, watchEvery) {
+		attempt, cancel := context.WithTimeout(ctx, AskMax)
+		doc, err := c.Status(attempt, n)
+		cancel()
+		if ctx.Err() != nil {
+			return ok
+		}
+		if ok = err != nil || doc.Quorum.OK; ok { // repeat deals with a node that does not answer
+			lastOK = time.Now()
+		} else if time.Since(lastOK) > QuorumMax {
+			giveUp(ErrNoQuorum)
+		}
+	}
+}
+
+// Discover returns the sorted names of the cluster's nodes that answer. It returns when no more
+// answers come, or when ctx ends.
+func (c Client) Discover(ctx context.Context) (names []node.Name, _ error) {
+	const quiet, answersMax = 300 * time.Millisecond, 10_000
+	sub, err := c.Conn.SubscribeSync(c.Conn.NewInbox())
 	if err != nil {
 		return nil, err
 	}
-	return msg.Data, nil
-}
-
-// Instance is the service of one node.
-type Instance struct {
-	ID      string // of the instance, as "nats micro" shows it
-	Node    node.Name
-	Session policy.Session
-	Version string
-}
-
-// Limits of Discover.
-const (
-	discoverQuiet = 300 * time.Millisecond // stop after this time without a further answer
-	discoverMax   = 10_000                 // answers
-)
-
-// Discover returns the nodes of the cluster that answer, sorted by name. It ends when no more
-// answers come. If ctx ends first, Discover returns the nodes that it has found so far, without an
-// error.
-func (c Client) Discover(ctx context.Context) ([]Instance, error) {
-	subject, err := micro.ControlSubject(micro.InfoVerb, Name, "")
-	if err != nil {
-		return nil, fmt.Errorf("discover: %w", err)
+	defer func() { _ = sub.Unsubscribe() }()
+	if err := c.Conn.PublishRequest(micro.APIPrefix+".INFO."+serviceName, sub.Subject, nil); err != nil {
+		return nil, err
 	}
-	inbox := c.Conn.NewInbox()
-	sub, err := c.Conn.SubscribeSync(inbox)
-	if err != nil {
-		return nil, fmt.Errorf("discover: %w", err)
-	}
-	defer func() { _ = sub.Unsubscribe() }() // fails only if the connection is gone
-	if err := c.Conn.PublishRequest(subject, inbox, nil); err != nil {
-		return nil, fmt.Errorf("discover: %w", err)
-	}
-	return c.collect(ctx, sub)
-}
-
-func (c Client) collect(ctx context.Context, sub *nats.Subscription) ([]Instance, error) {
-	var found []Instance
-	for range discoverMax {
-		msg, err := nextWithin(ctx, sub, discoverQuiet)
-		if errors.Is(err, context.DeadlineExceeded) || errors.Is(err, context.Canceled) || errors.Is(err, nats.ErrNoResponders) {
+	for range answersMax {
+		msg, err := sub.NextMsg(quiet)
+		if errors.Is(err, nats.ErrTimeout) || errors.Is(err, nats.ErrNoResponders) || ctx.Err() != nil {
 			break
+		} else if err != nil {
+			return nil, err
 		}
-		if err != nil {
-			return nil, fmt.Errorf("discover: %w", err)
+		var info micro.Info
+		if json.Unmarshal(msg.Data, &info) != nil || info.Name != serviceName {
+			continue
 		}
-		if i, ok := c.instance(msg.Data); ok {
-			found = append(found, i)
+		if n, err := node.Parse(info.Metadata["node"]); err == nil && info.Metadata["cluster"] == string(c.Cluster) {
+			names = append(names, n)
 		}
 	}
-	slices.SortFunc(found, func(a, b Instance) int {
-		return cmp.Or(cmp.Compare(a.Node, b.Node), cmp.Compare(a.ID, b.ID))
-	})
-	return slices.Compact(found), nil
+	slices.Sort(names)
+	return slices.Compact(names), nil
 }
 
-func nextWithin(ctx context.Context, sub *nats.Subscription, d time.Duration) (*nats.Msg, error) {
-	ctx, cancel := context.WithTimeout(ctx, d)
-	defer cancel()
-	return sub.NextMsgWithContext(ctx)
-}
-
-// instance reads an answer. It ignores services of other clusters, which have the same name, and
-// unreadable answers.
-func (c Client) instance(data []byte) (Instance, bool) {
-	var info micro.Info
-	if json.Unmarshal(data, &info) != nil || info.Name != Name || info.Metadata[MetaCluster] != string(c.Cluster) {
-		return Instance{}, false
+// Sleep waits between two requests. It returns false if ctx ends first.
+func Sleep(ctx context.Context, d time.Duration) bool {
+	select {
+	case <-time.After(d):
+		return true
+	case <-ctx.Done():
+		return false
 	}
-	n, err := node.Parse(info.Metadata[MetaNode])
-	if err != nil {
-		return Instance{}, false
-	}
-	return Instance{
-		ID: info.ID, Node: n, Session: policy.Session(info.Metadata[MetaSession]), Version: info.Metadata[MetaVersion],
-	}, true
 }

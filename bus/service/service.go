@@ -1,15 +1,18 @@
+// Package service carries requests from a [Client] to a node, and the replies back. Each node is an
+// instance of the NATS micro service "regent", so any NATS client can control it: see docs/api.md.
+//
+// A request that blocks does not delay other requests. While the node is connected, it answers
+// every request that it has accepted, at the latest when the service stops.
 package service
 
 import (
+	"cmp"
 	"context"
-	"crypto/sha256"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"log/slog"
-	"strconv"
+	"strings"
 	"sync"
-	"sync/atomic"
 	"time"
 
 	"github.com/nats-io/nats.go"
@@ -17,380 +20,292 @@ import (
 
 	"github.com/regent/regent/bus"
 	"github.com/regent/regent/policy"
+	"github.com/regent/regent/policy/access"
 	"github.com/regent/regent/policy/node"
 )
 
-// Name is the name of the micro service.
-const Name = "regent"
+const serviceName = "regent"
 
-// Keys of an instance's metadata.
+// Limits for each verb. They stop one login from blocking others, and from filling the history.
+// A request above a limit gets an error, because the NATS server remembers unanswered requests.
 const (
-	MetaNode    = "node"
-	MetaCluster = "cluster"
-	MetaSession = "session"
-	MetaVersion = "version" // the program's own version; the service's version must be a semantic one
+	parallelMax       = 256    // running requests
+	loginParallelMax  = 64     // running requests of one login
+	commandsPerSecond = 10     // of one login
+	statusPerSecond   = 100    // of one login
+	pendingMax        = 10_000 // unread requests of logins; further ones are lost
 )
 
-// Limits of a service.
-const (
-	requestMax  = 512 << 10 // bytes of one request; enough for a specification of thousands of apps, which must fit into a record
-	parallelMax = 256       // requests of one verb at a time; further ones get CodeUnavailable
-	loginMax    = 64        // the part of parallelMax that one login may use
-)
-
-// flushMax limits the wait for a slow or lost server.
-const flushMax = time.Second
-
-// Control does the work of a request.
-type Control interface {
-	// Do answers a valid request. reply is encoded as a JSON object; nil is an empty object. Do may
-	// block for long, but must return soon after ctx is done. Return an *Error or a
-	// *machine.Refusal to choose the code. Any other error becomes CodeInternal.
-	Do(ctx context.Context, verb string, request json.RawMessage) (reply any, err error)
-}
-
-// Options of a service.
+// Options configure a Service. All fields are required.
 type Options struct {
 	Conn    *nats.Conn
 	Cluster bus.Cluster
 	Node    node.Name
-	Session policy.Session // empty: no session yet
 	Version string
-	Verbs   []Verb // nil: Verbs()
-	Control Control
-	Logger  *slog.Logger // nil: no log
+	Logger  *slog.Logger
 
-	// CanWrite reports whether the node can write the records now. nil: it always can.
-	CanWrite func() bool
+	// Handle carries out a valid request. It may block, but must return soon after ctx ends. An
+	// *Error or a machine.RefusalKind in err chooses the code; other errors get CodeInternal.
+	Handle func(ctx context.Context, c Call) (reply any, err error)
 
-	// OnBusy, if set, is called for each request that is refused because there are too many.
-	OnBusy func()
+	CanWrite func() bool // reports whether the node can write to the store now
+	OnBusy   func()      // called for each request above a limit
 }
 
-// Service is the service of one node.
-type Service struct {
-	o         Options
-	endpoints []*endpoint
-	asked     counter
-	attempts  attempts
-	waiters   sync.Map // *waiter by headerRequest
+// Call is a request that a node has received.
+type Call struct {
+	Request
+	Asker Asker
+	job   *job
+}
 
-	ctx  context.Context // context of all requests; ends with Stop
-	end  context.CancelCauseFunc
-	work sync.WaitGroup // running requests
+// Service answers the requests to one node.
+type Service struct {
+	opts    Options
+	ctx     context.Context // ends with Stop
+	cancel  context.CancelFunc
+	work    sync.WaitGroup
+	subs    []*nats.Subscription
+	callers sync.Map // *caller of each running request, by the ID of the request
+
+	instanceMu sync.Mutex
+	instance   micro.Service
+
+	statusMu sync.Mutex // held to encode a status: that of a large cluster needs much CPU time
 
 	mu      sync.Mutex
-	stopped bool
-	running micro.Service
-	subs    []*nats.Subscription
+	running map[quota]int
+	second  int64         // Unix time
+	recent  map[quota]int // requests in that second
+	jobs    map[jobKey]*job
+	swept   time.Time // when old jobs were last removed
 }
 
-// endpoint is one verb of the service.
-type endpoint struct {
-	verb Verb
+// quota names the requests that count for one limit. An empty login stands for all senders together.
+type quota struct{ verb, login string }
 
-	mu      sync.Mutex     // guards running and byLogin
-	running int            // running requests
-	byLogin map[string]int // running requests of each login
-
-	writing sync.Mutex // encodes one reply at a time: the status of a large cluster needs much CPU time
-
-	failed atomic.Uint64
-	busy   atomic.Uint64
-}
-
-// acquire counts a new request, or refuses it if too many are running.
-func (e *endpoint) acquire(login string) error {
-	e.mu.Lock()
-	defer e.mu.Unlock()
-	if e.running == parallelMax || login != "" && e.byLogin[login] == loginMax {
-		e.busy.Add(1)
-		return &Error{CodeUnavailable, fmt.Sprintf("busy: %d requests of this kind are being done", e.running)}
-	}
-	e.running++
-	e.byLogin[login]++
-	return nil
-}
-
-func (e *endpoint) release(login string) {
-	e.mu.Lock()
-	defer e.mu.Unlock()
-	e.running--
-	if e.byLogin[login]--; e.byLogin[login] == 0 {
-		delete(e.byLogin, login)
-	}
-}
-
-func (e *endpoint) active() int {
-	e.mu.Lock()
-	defer e.mu.Unlock()
-	return e.running
-}
-
-// errStopping is the cause when Stop cancels requests.
-var errStopping = errors.New("the node is stopping")
+var errStopping = Errorf(CodeUnavailable, "the node is stopping")
 
 // Start starts the service.
-func Start(o Options) (*Service, error) {
-	if o.Logger == nil {
-		o.Logger = slog.New(slog.DiscardHandler)
-	}
-	if o.Verbs == nil {
-		o.Verbs = Verbs()
-	}
-	if o.OnBusy == nil {
-		o.OnBusy = func() {}
-	}
-	s := &Service{o: o}
-	s.ctx, s.end = context.WithCancelCause(context.Background())
-	for _, v := range o.Verbs {
-		s.endpoints = append(s.endpoints, &endpoint{verb: v, byLogin: map[string]int{}})
-	}
-	running, err := s.announce(o.Session)
-	if err != nil {
-		s.end(err)
+func Start(opts Options) (_ *Service, err error) {
+	s := &Service{opts: opts, running: map[quota]int{}, jobs: map[jobKey]*job{}}
+	s.ctx, s.cancel = context.WithCancel(context.Background())
+	if s.instance, err = s.addInstance(""); err != nil {
 		return nil, err
 	}
-	s.running = running
-	if err := errors.Join(s.subscribeLogins(), s.subscribeSigns()); err != nil {
+	err = s.subscribe(opts.Cluster.Ping(opts.Node), s.receiveKeepalive)
+	for _, verb := range access.Holder.Verbs() {
+		receive := func(m *nats.Msg) { s.receiveFromLogin(verb, m) }
+		err = cmp.Or(err, s.subscribe(opts.Cluster.APIAs(opts.Node, verb, "*"), receive))
+	}
+	if err != nil {
 		return nil, errors.Join(err, s.Stop())
 	}
 	return s, nil
 }
 
-// announce starts a micro service whose metadata contain session.
-func (s *Service) announce(session policy.Session) (micro.Service, error) {
-	running, err := micro.AddService(s.o.Conn, s.config(session))
+func (s *Service) subscribe(subject string, receive nats.MsgHandler) error {
+	sub, err := s.opts.Conn.Subscribe(subject, receive)
 	if err != nil {
-		return nil, fmt.Errorf("start service %q: %w", Name, err)
+		return fmt.Errorf("subscribe to %s: %w", subject, err)
 	}
-	for _, e := range s.endpoints {
-		subject := s.o.Cluster.API(s.o.Node, e.verb.Name)
-		handler := micro.HandlerFunc(func(r micro.Request) { s.handle(e, r) })
-		if err := running.AddEndpoint(e.verb.Name, handler, micro.WithEndpointSubject(subject)); err != nil {
-			return nil, errors.Join(fmt.Errorf("endpoint %q: %w", e.verb.Name, err), running.Stop())
-		}
-	}
-	return running, nil
+	s.subs = append(s.subs, sub)
+	return sub.SetPendingLimits(pendingMax, pendingMax*1024)
 }
 
-func (s *Service) config(session policy.Session) micro.Config {
-	return micro.Config{
-		Name: Name, Version: semantic(s.o.Version), Description: "distributed applications: node " + string(s.o.Node),
+func (s *Service) addInstance(session policy.Session) (micro.Service, error) {
+	o := s.opts
+	config := micro.Config{
+		Name:        serviceName,
+		Version:     strings.TrimPrefix(o.Version, "v"),
+		Description: "distributed applications: node " + string(o.Node),
 		Metadata: map[string]string{
-			MetaNode: string(s.o.Node), MetaCluster: string(s.o.Cluster),
-			MetaSession: string(session), MetaVersion: s.o.Version,
+			"node": string(o.Node), "cluster": string(o.Cluster), "session": string(session), "version": o.Version,
 		},
-		StatsHandler: s.stats,
 	}
+	instance, err := micro.AddService(o.Conn, config)
+	if errors.Is(err, micro.ErrConfigValidation) { // the library accepts only semantic versions
+		config.Version = "0.0.0"
+		instance, err = micro.AddService(o.Conn, config)
+	}
+	if err != nil {
+		return nil, fmt.Errorf("start the NATS service: %w", err)
+	}
+	for _, verb := range Verbs() {
+		receive := micro.HandlerFunc(func(r micro.Request) { s.receive(verb, r) })
+		if err := instance.AddEndpoint(verb, receive, micro.WithEndpointSubject(o.Cluster.API(o.Node, verb))); err != nil {
+			return nil, errors.Join(fmt.Errorf("add endpoint %q: %w", verb, err), instance.Stop())
+		}
+	}
+	return instance, nil
 }
 
 // SetSession changes the session in the metadata. The library can't change metadata, so SetSession
-// starts a second instance and then stops the first. No request is lost, and running requests
-// continue.
+// starts a second instance and then stops the first. Running requests continue.
 func (s *Service) SetSession(session policy.Session) error {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	if s.stopped {
+	s.instanceMu.Lock()
+	defer s.instanceMu.Unlock()
+	if s.ctx.Err() != nil {
 		return errStopping
 	}
-	running, err := s.announce(session)
+	next, err := s.addInstance(session)
 	if err != nil {
 		return err
 	}
-	// The server must know the new instance before the old one stops. Otherwise a request between
-	// the two would reach nobody.
-	if err := s.o.Conn.FlushTimeout(flushMax); err != nil {
-		s.o.Logger.Debug("service", "cause", err)
-	}
-	old := s.running
-	s.running = running
+	_ = s.opts.Conn.FlushTimeout(time.Second) // so that the server always knows one of the two
+	old := s.instance
+	s.instance = next
 	return old.Stop()
 }
 
 // Stop refuses new requests, cancels the running ones, and returns when all are answered.
 func (s *Service) Stop() error {
-	s.mu.Lock()
-	s.stopped = true
-	err := s.running.Stop()
+	s.instanceMu.Lock()
+	defer s.instanceMu.Unlock()
+	err := s.instance.Stop()
 	for _, sub := range s.subs {
-		_ = sub.Unsubscribe() // fails only if the connection is gone
+		_ = sub.Unsubscribe() // fails only if the connection is closed
 	}
+	s.mu.Lock()
+	s.cancel()
 	s.mu.Unlock()
-	s.end(errStopping)
 	s.work.Wait()
 	return err
 }
 
-// handle runs on the goroutine of the subscription and must not block: the next request waits for
-// it.
-//
-// The answer to accepted work doesn't use r, because the library reads r's fields when handle
-// returns.
-func (s *Service) handle(e *endpoint, r micro.Request) {
-	err := s.accept(e, r.Data(), r.Reply(), nats.Header(r.Headers()), Asker{})
+// receive takes a request from the cluster's own account.
+func (s *Service) receive(verb string, r micro.Request) {
+	m := &nats.Msg{Reply: r.Reply(), Header: nats.Header(r.Headers()), Data: r.Data()}
+	if err := s.accept(verb, m, Asker{}); err != nil {
+		reply := encodeError(err) // r.Error also counts the error for "nats micro stats"
+		_ = r.Error(reply.Header.Get(micro.ErrorCodeHeader), reply.Header.Get(micro.ErrorHeader), reply.Data)
+	}
+}
+
+// receiveFromLogin takes a request from a login with a role. It can't use the micro library, which
+// hides the length of a message from askerOf.
+func (s *Service) receiveFromLogin(verb string, m *nats.Msg) {
+	key := m.Subject[strings.LastIndexByte(m.Subject, '.')+1:]
+	err := s.limitRate(quota{verb, key})
 	if err == nil {
-		return
+		err = s.accept(verb, m, askerOf(m, key))
 	}
-	failure := errorOf(err)
-	e.failed.Add(1)
-	if err := r.Error(strconv.Itoa(failure.Code), oneLine(failure.Description), errorReply("", failure).Data); err != nil {
-		s.unanswered(e, err)
+	if err != nil && m.Reply != "" {
+		s.answer(verb, address{subject: m.Reply}, nil, err)
 	}
 }
 
-// accept checks a request and starts it.
-func (s *Service) accept(e *endpoint, data []byte, replyTo string, header nats.Header, who Asker) error {
-	if len(data) > requestMax {
-		return badRequest(fmt.Sprintf("the request has more than %d bytes", requestMax))
+func (s *Service) limitRate(q quota) error {
+	limit := commandsPerSecond
+	switch q.verb {
+	case VerbRecord: // only the cookie may use it, and the command would run without its record
+		return nil
+	case VerbStatus:
+		limit = statusPerSecond
 	}
-	if !bus.Awaited(replyTo) {
-		return badRequest("nobody waits for the answer")
-	}
-	if err := e.verb.check(data); err != nil {
-		return err
-	}
-	r := request{e: e, data: data, who: who, to: address{replyTo, header.Get(headerAccepts) == encodingGzip}}
-	if name := header.Get(headerRequest); name != "" && e.verb.Name != VerbStatus {
-		if len(name) > nameMax {
-			return badRequest(fmt.Sprintf("%s has more than %d bytes", headerRequest, nameMax))
-		}
-		r.name = fmt.Sprintf("%s %s %s %x", who.Key, e.verb.Name, name, sha256.Sum256(data)) // other data is another command
-		r.given = name
-		a, do := s.attempts.begin(r.name, r.to, time.Now())
-		if a.done {
-			s.begin(func() { s.answer(e, r.to, a.reply, a.err) })
-		}
-		if !do {
-			return nil
-		}
-	}
-	err := e.acquire(who.Key)
-	if err != nil {
-		s.o.OnBusy()
-	} else if !s.begin(func() { s.do(r) }) {
-		e.release(who.Key)
-		err = &Error{CodeUnavailable, errStopping.Error()}
-	}
-	if err != nil && r.name != "" {
-		s.attempts.end(r.name, nil, err)
-	}
-	return err
-}
-
-// request is a request that is running.
-type request struct {
-	e     *endpoint
-	data  []byte
-	who   Asker
-	to    address
-	given string // headerRequest; may be empty
-	name  string // given, with the sender and the content
-}
-
-// begin runs work on a goroutine that Stop waits for. It returns false if the service has stopped.
-func (s *Service) begin(work func()) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if !s.stopped {
-		s.work.Go(work)
+	if now := time.Now().Unix(); now != s.second {
+		s.second, s.recent = now, map[quota]int{}
 	}
-	return !s.stopped
-}
-
-func (s *Service) do(r request) {
-	defer r.e.release(r.who.Key)
-	ctx := context.WithValue(s.ctx, askerKey{}, r.who)
-	if r.name != "" {
-		ctx = context.WithValue(ctx, firstKey{}, func() bool { return s.attempts.note(r.name) })
-		var done func()
-		ctx, done = s.whileCallerWaits(ctx, r.given)
-		defer done()
-	}
-	reply, err := s.o.Control.Do(ctx, r.e.verb.Name, normal(r.data))
-	if err != nil && s.ctx.Err() != nil {
-		err = &Error{CodeUnavailable, errStopping.Error()}
-	}
-	if r.name != "" {
-		r.to = s.attempts.end(r.name, reply, err)
-	}
-	s.answer(r.e, r.to, reply, err)
-}
-
-// message encodes the reply, and compresses it if it is large.
-func (e *endpoint) message(to address, reply any) (*nats.Msg, error) {
-	e.writing.Lock()
-	defer e.writing.Unlock()
-	data, err := encodeReply(reply)
-	if err != nil {
-		return nil, err
-	}
-	msg := nats.NewMsg(to.subject)
-	if msg.Data = data; to.zip && len(data) >= gzipFrom {
-		err = compress(msg)
-	}
-	return msg, err
-}
-
-func (s *Service) answer(e *endpoint, to address, reply any, err error) {
-	var msg *nats.Msg
-	if err == nil && to.subject != "" {
-		msg, err = e.message(to, reply)
-	}
-	if err != nil {
-		e.failed.Add(1)
-		msg = errorReply(to.subject, errorOf(err))
-	}
-	if to.subject == "" {
-		return // nobody waits for the answer
-	}
-	err = s.o.Conn.PublishMsg(msg)
-	if errors.Is(err, nats.ErrMaxPayload) {
-		e.failed.Add(1)
-		err = s.o.Conn.PublishMsg(errorReply(to.subject, tooLarge(len(msg.Data), s.o.Conn.MaxPayload(), to.zip)))
-	}
-	if err != nil {
-		s.unanswered(e, err)
-	}
-}
-
-func (s *Service) unanswered(e *endpoint, err error) {
-	s.o.Logger.Warn("request not answered", "verb", e.verb.Name, "cause", err)
-}
-
-// encodeReply encodes a reply and adds "schema", unless the reply has one.
-func encodeReply(reply any) ([]byte, error) {
-	if reply == nil {
-		reply = struct{}{}
-	}
-	data, err := json.Marshal(reply)
-	if err != nil {
-		return nil, fmt.Errorf("encode reply: %w", err)
-	}
-	var has struct{ Schema *int }
-	if err := json.Unmarshal(data, &has); err != nil || !isObject(data) {
-		return nil, fmt.Errorf("encode reply: %T is not a JSON object", reply)
-	}
-	if has.Schema != nil {
-		return data, nil
-	}
-	head := fmt.Appendf(nil, `{"schema":%d`, Schema)
-	if len(data) > len(`{}`) {
-		head = append(head, ',')
-	}
-	return append(head, data[1:]...), nil
-}
-
-// stats returns the extra numbers for "nats micro stats regent". The NATS library measures a request only until handle returns, and the work usually goes on after that.
-func (s *Service) stats(shown *micro.Endpoint) any {
-	for _, e := range s.endpoints {
-		if e.verb.Name == shown.Name {
-			return struct {
-				Active int    `json:"active"`
-				Failed uint64 `json:"failed"`
-				Busy   uint64 `json:"busy"`
-			}{e.active(), e.failed.Load(), e.busy.Load()}
-		}
+	if s.recent[q]++; s.recent[q] > limit {
+		s.opts.OnBusy()
+		return Errorf(CodeUnavailable, "busy: this login has sent more than %d requests in a second", limit)
 	}
 	return nil
+}
+
+// accept checks a request and starts it. It must not block, because the next request waits for it.
+func (s *Service) accept(verb string, m *nats.Msg, asker Asker) error {
+	request, err := parseRequest(verb, m.Data)
+	key := keyOf(quota{verb, asker.Key}, m)
+	switch {
+	case !bus.Awaited(m.Reply):
+		return Errorf(CodeBadRequest, "nobody waits for the answer")
+	case err != nil:
+		return Errorf(CodeBadRequest, "%v", err)
+	case len(key.id) > idMax:
+		return Errorf(CodeBadRequest, "%s has more than %d bytes", headerID, idMax)
+	}
+	to := address{m.Reply, m.Header.Get(headerAccepts) == "gzip"}
+
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	j := s.jobFor(key)
+	j.replyTo = to
+	switch all := s.running[quota{verb: verb}]; {
+	case s.ctx.Err() != nil:
+		return errStopping
+	case j.state == jobRunning: // the answer will go to the new address
+	case j.state == jobDone:
+		s.work.Go(func() { s.answer(verb, to, j.reply, j.err) })
+	case all == parallelMax, asker.Key != "" && s.running[key.quota] == loginParallelMax:
+		s.opts.OnBusy()
+		return Errorf(CodeUnavailable, "busy: the node works on %d other %s requests", all, verb)
+	default:
+		j.state = jobRunning
+		s.addRunning(key.quota, 1)
+		s.work.Go(func() { s.run(Call{request, asker, j}, key) })
+	}
+	return nil
+}
+
+// addRunning counts running requests, for their login and for all senders. The caller holds s.mu.
+func (s *Service) addRunning(q quota, n int) {
+	if s.running[q] += n; s.running[q] == 0 {
+		delete(s.running, q)
+	}
+	if q.login != "" {
+		s.running[quota{verb: q.verb}] += n
+	}
+}
+
+func (s *Service) run(c Call, key jobKey) {
+	ctx, cancel := context.WithCancelCause(s.ctx)
+	defer cancel(nil)
+	if key.id != "" {
+		s.watchCaller(ctx, key.id, cancel)
+	}
+	reply, err := s.opts.Handle(ctx, c)
+	if err != nil && s.ctx.Err() != nil {
+		err = errStopping
+	}
+	to := s.finish(c.job, reply, err)
+	s.answer(c.Verb, to, reply, err)
+
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.addRunning(key.quota, -1)
+}
+
+// address says where a reply goes, and whether it may be compressed.
+type address struct {
+	subject string
+	mayZip  bool
+}
+
+func (s *Service) answer(verb string, to address, reply any, failure error) {
+	var msg *nats.Msg
+	switch {
+	case failure != nil:
+		msg = encodeError(failure)
+	case verb == VerbStatus:
+		s.statusMu.Lock()
+		msg = encodeReply(reply, to.mayZip)
+		s.statusMu.Unlock()
+	default:
+		msg = encodeReply(reply, to.mayZip)
+	}
+	msg.Subject = to.subject
+	err := s.opts.Conn.PublishMsg(msg)
+	if errors.Is(err, nats.ErrMaxPayload) && Code(failure) != CodeTooLarge {
+		help := "Send the header " + headerAccepts + ": gzip"
+		if to.mayZip {
+			help = "The reply is compressed already. On an external NATS, raise max_payload"
+		}
+		const tooLarge = "the reply has %d bytes, but the NATS server carries at most %d. %s"
+		s.answer(verb, to, nil, Errorf(CodeTooLarge, tooLarge, len(msg.Data), s.opts.Conn.MaxPayload(), help))
+	} else if err != nil {
+		s.opts.Logger.Warn("request not answered", "verb", verb, "cause", err)
+	}
 }

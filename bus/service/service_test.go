@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"log/slog"
 	"maps"
 	"slices"
 	"strings"
@@ -26,12 +27,7 @@ import (
 
 const testCluster bus.Cluster = "default"
 
-// control is a Control made of a function.
-type control func(ctx context.Context, verb string, request json.RawMessage) (any, error)
-
-func (c control) Do(ctx context.Context, verb string, request json.RawMessage) (any, error) {
-	return c(ctx, verb, request)
-}
+type handler func(context.Context, Call) (any, error)
 
 // startServer runs a real server until the test ends, and checks afterwards
 // that nothing is left.
@@ -61,10 +57,11 @@ func dial(t *testing.T, s *server.Server) *bus.Conn {
 }
 
 // serve runs a node's service with a connection of its own.
-func serve(t *testing.T, s *server.Server, n node.Name, c Control, change ...func(*Options)) (*Service, *bus.Conn) {
+func serve(t *testing.T, s *server.Server, n node.Name, h handler, change ...func(*Options)) (*Service, *bus.Conn) {
 	t.Helper()
 	conn := dial(t, s)
-	o := Options{Conn: conn.NATS(), Cluster: testCluster, Node: n, Session: "s1", Version: "1.2.3", Control: c}
+	o := Options{Conn: conn.NATS(), Cluster: testCluster, Node: n, Version: "1.2.3", Handle: h}
+	o.Logger, o.CanWrite, o.OnBusy = slog.New(slog.DiscardHandler), func() bool { return true }, func() {}
 	for _, f := range change {
 		f(&o)
 	}
@@ -101,35 +98,33 @@ func patient(t *testing.T) context.Context {
 	return ctx
 }
 
-func echo(_ context.Context, verb string, request json.RawMessage) (any, error) {
-	return map[string]any{"verb": verb, "request": request}, nil
+func echo(_ context.Context, c Call) (any, error) {
+	return map[string]any{"verb": c.Verb, "request": c.Request}, nil
 }
 
-func TestEveryVerbReachesControl(t *testing.T) {
+func TestEveryVerbReachesTheHandler(t *testing.T) {
 	s := startServer(t)
-	serve(t, s, "a@h", control(echo))
+	serve(t, s, "a@h", handler(echo))
 	c := client(t, s)
 	for _, tt := range []struct {
-		verb    string
-		request any
+		request Request
 		want    string
 	}{
-		{VerbStatus, nil, `{}`},
-		{VerbStatus, StatusRequest{}, `{}`},
-		{VerbStart, StartRequest{App: "x"}, `{"app":"x"}`},
-		{VerbStart, StartRequest{App: "x", Type: "permanent"}, `{"app":"x","type":"permanent"}`},
-		{VerbStop, StopRequest{App: "x", All: true}, `{"app":"x","all":true}`},
-		{VerbTakeover, TakeoverRequest{App: "x"}, `{"app":"x"}`},
-		{VerbPermit, PermitRequest{App: "x", Permitted: new(false)}, `{"app":"x","permitted":false}`},
+		{Request{Verb: VerbStatus}, `{}`},
+		{Request{Verb: VerbStart, App: "x"}, `{"app":"x"}`},
+		{Request{Verb: VerbStart, App: "x", Type: "permanent"}, `{"app":"x","type":"permanent"}`},
+		{Request{Verb: VerbStop, App: "x", All: true}, `{"app":"x","all":true}`},
+		{Request{Verb: VerbTakeover, App: "x"}, `{"app":"x"}`},
+		{Request{Verb: VerbPermit, App: "x", Permitted: new(false)}, `{"app":"x","permitted":false}`},
 	} {
 		var got struct {
 			Schema  int
 			Verb    string
 			Request json.RawMessage
 		}
-		err := c.Call(patient(t), "a@h", tt.verb, tt.request, &got)
-		if err != nil || got.Schema != Schema || got.Verb != tt.verb || string(got.Request) != tt.want {
-			t.Errorf("%s %v: %+v (%s), %v", tt.verb, tt.request, got, got.Request, err)
+		err := c.Call(patient(t), "a@h", tt.request, &got)
+		if err != nil || got.Schema != 1 || got.Verb != tt.request.Verb || string(got.Request) != tt.want {
+			t.Errorf("%v: %+v (%s), %v", tt.request, got, got.Request, err)
 		}
 	}
 }
@@ -138,7 +133,7 @@ func TestErrorsKeepTheirCode(t *testing.T) {
 	s := startServer(t)
 	var mu sync.Mutex
 	var fail error
-	serve(t, s, "a@h", control(func(context.Context, string, json.RawMessage) (any, error) {
+	serve(t, s, "a@h", handler(func(context.Context, Call) (any, error) {
 		mu.Lock()
 		defer mu.Unlock()
 		return nil, fail
@@ -149,8 +144,8 @@ func TestErrorsKeepTheirCode(t *testing.T) {
 		code        int
 		description string
 	}{
-		{&Error{CodeUnavailable, "no quorum"}, 503, "no quorum"},
-		{fmt.Errorf("start: %w", &Error{CodeUnknown, "no such node"}), 404, "no such node"},
+		{Errorf(CodeUnavailable, "no quorum"), 503, "no quorum"},
+		{fmt.Errorf("start: %w", Errorf(CodeUnknown, "no such node")), 404, "no such node"},
 		{&machine.Refusal{Kind: machine.RefuseAlreadyStarted, Reason: "x"}, 409, "already started: x"},
 		{&machine.Refusal{Kind: machine.RefuseNotRunning}, 409, "not running distributed"},
 		{&machine.Refusal{Kind: machine.RefuseNotLoaded}, 404, "not loaded"},
@@ -163,10 +158,13 @@ func TestErrorsKeepTheirCode(t *testing.T) {
 		mu.Lock()
 		fail = tt.err
 		mu.Unlock()
-		err := c.Call(patient(t), "a@h", VerbStatus, nil, nil)
+		err := c.Call(patient(t), "a@h", Request{Verb: VerbStatus}, nil)
 		got, ok := errors.AsType[*Error](err)
 		if !ok || got.Code != tt.code || got.Description != tt.description {
 			t.Errorf("%v came as %#v", tt.err, err)
+		}
+		if r, ok := tt.err.(*machine.Refusal); ok && !errors.Is(err, r.Kind) {
+			t.Errorf("%v has lost its reason: %#v", r, err)
 		}
 	}
 }
@@ -174,8 +172,8 @@ func TestErrorsKeepTheirCode(t *testing.T) {
 // The nats command line shows headers and body.
 func TestErrorOnTheWire(t *testing.T) {
 	s := startServer(t)
-	serve(t, s, "a@h", control(func(context.Context, string, json.RawMessage) (any, error) {
-		return nil, &Error{CodeRefused, "already started: x"}
+	serve(t, s, "a@h", handler(func(context.Context, Call) (any, error) {
+		return nil, Errorf(CodeRefused, "already started: x")
 	}))
 	nc := dial(t, s).NATS()
 	for subject, want := range map[string][3]string{
@@ -193,10 +191,10 @@ func TestErrorOnTheWire(t *testing.T) {
 	}
 }
 
-func TestBadRequestsNeverReachControl(t *testing.T) {
+func TestBadRequestsNeverReachTheHandler(t *testing.T) {
 	s := startServer(t)
-	serve(t, s, "a@h", control(func(_ context.Context, verb string, request json.RawMessage) (any, error) {
-		t.Errorf("%s %s reached control", verb, request)
+	serve(t, s, "a@h", handler(func(_ context.Context, c Call) (any, error) {
+		t.Errorf("%+v reached the handler", c.Request)
 		return nil, nil
 	}))
 	nc := dial(t, s).NATS()
@@ -225,18 +223,18 @@ func TestBadRequestsNeverReachControl(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		e, ok := errors.AsType[*Error](replyError(msg))
+		e, ok := errors.AsType[*Error](decodeReply(msg, nil))
 		if !ok || e.Code != CodeBadRequest || !strings.Contains(e.Description, tt.want) {
-			t.Errorf("%s %.40s: %v", tt.verb, tt.body, replyError(msg))
+			t.Errorf("%s %.40s: %v", tt.verb, tt.body, decodeReply(msg, nil))
 		}
 	}
 }
 
-// blocking is a Control whose starts last until its context ends.
+// blocking is a handler whose starts last until its context ends.
 type blocking struct{ entered chan struct{} }
 
-func (b blocking) Do(ctx context.Context, verb string, _ json.RawMessage) (any, error) {
-	if verb != VerbStart {
+func (b blocking) Do(ctx context.Context, c Call) (any, error) {
+	if c.Verb != VerbStart {
 		return nil, nil
 	}
 	b.entered <- struct{}{}
@@ -247,25 +245,22 @@ func (b blocking) Do(ctx context.Context, verb string, _ json.RawMessage) (any, 
 func TestBlockedStartsHoldNothingUp(t *testing.T) {
 	s := startServer(t)
 	b := blocking{make(chan struct{}, parallelMax)}
-	svc, _ := serve(t, s, "a@h", b)
+	svc, _ := serve(t, s, "a@h", b.Do)
 	c := client(t, s)
 	ctx := patient(t)
 	replies := make(chan error, parallelMax)
 	for range parallelMax {
-		go func() { replies <- c.Call(ctx, "a@h", VerbStart, StartRequest{App: "x"}, nil) }()
+		go func() { replies <- c.Call(ctx, "a@h", Request{Verb: VerbStart, App: "x"}, nil) }()
 	}
 	for range parallelMax {
 		<-b.entered
 	}
-	if err := c.Call(ctx, "a@h", VerbStatus, nil, nil); err != nil {
+	if err := c.Call(ctx, "a@h", Request{Verb: VerbStatus}, nil); err != nil {
 		t.Errorf("status: %v", err)
 	}
-	err := c.Call(ctx, "a@h", VerbStart, StartRequest{App: "x"}, nil)
+	err := c.Call(ctx, "a@h", Request{Verb: VerbStart, App: "x"}, nil)
 	if e, ok := errors.AsType[*Error](err); !ok || e.Code != CodeUnavailable || !strings.Contains(e.Description, "busy") {
 		t.Errorf("one too many: %v", err)
-	}
-	if stats := string(startStats(t, svc)); stats != `{"active":256,"failed":1,"busy":1}` {
-		t.Errorf("stats %s", stats)
 	}
 
 	if err := svc.Stop(); err != nil {
@@ -278,26 +273,15 @@ func TestBlockedStartsHoldNothingUp(t *testing.T) {
 	}
 }
 
-func startStats(t *testing.T, svc *Service) json.RawMessage {
-	t.Helper()
-	for _, e := range svc.running.Stats().Endpoints {
-		if e.Name == VerbStart {
-			return e.Data
-		}
-	}
-	t.Fatal("no stats of start")
-	return nil
-}
-
 func TestStoppedServiceIsGone(t *testing.T) {
 	s := startServer(t)
-	svc, _ := serve(t, s, "a@h", control(echo))
+	svc, _ := serve(t, s, "a@h", handler(echo))
 	c := client(t, s)
 	if err := svc.Stop(); err != nil {
 		t.Fatal(err)
 	}
 	for {
-		err := c.Call(patient(t), "a@h", VerbStatus, nil, nil)
+		err := c.Call(patient(t), "a@h", Request{Verb: VerbStatus}, nil)
 		if errors.Is(err, ErrNoNode) {
 			break
 		}
@@ -313,16 +297,16 @@ func TestStoppedServiceIsGone(t *testing.T) {
 
 func TestNoNode(t *testing.T) {
 	s := startServer(t)
-	serve(t, s, "a@h", control(echo))
+	serve(t, s, "a@h", handler(echo))
 	c := client(t, s)
-	if err := c.Call(patient(t), "b@h", VerbStatus, nil, nil); !errors.Is(err, ErrNoNode) {
+	if err := c.Call(patient(t), "b@h", Request{Verb: VerbStatus}, nil); !errors.Is(err, ErrNoNode) {
 		t.Errorf("other node: %v", err)
 	}
-	if err := c.Call(patient(t), "a@h", "dance", nil, nil); !errors.Is(err, ErrNoNode) {
+	if err := c.Call(patient(t), "a@h", Request{Verb: "dance"}, nil); !errors.Is(err, ErrNoNode) {
 		t.Errorf("unknown verb: %v", err)
 	}
 	c.Cluster = "other"
-	if err := c.Call(patient(t), "a@h", VerbStatus, nil, nil); !errors.Is(err, ErrNoNode) {
+	if err := c.Call(patient(t), "a@h", Request{Verb: VerbStatus}, nil); !errors.Is(err, ErrNoNode) {
 		t.Errorf("other cluster: %v", err)
 	}
 }
@@ -330,11 +314,11 @@ func TestNoNode(t *testing.T) {
 func TestUnansweredIsAnErrorOfItsOwn(t *testing.T) {
 	s := startServer(t)
 	b := blocking{make(chan struct{}, 10)}
-	_, conn := serve(t, s, "a@h", b)
+	_, conn := serve(t, s, "a@h", b.Do)
 	c := client(t, s)
 	ctx, cancel := context.WithTimeout(t.Context(), 50*time.Millisecond)
 	defer cancel()
-	err := c.Call(ctx, "a@h", VerbStart, StartRequest{App: "x"}, nil)
+	err := c.Call(ctx, "a@h", Request{Verb: VerbStart, App: "x"}, nil)
 	if !errors.Is(err, ErrUnanswered) || !errors.Is(err, context.DeadlineExceeded) {
 		t.Errorf("deadline: %v", err)
 	}
@@ -342,7 +326,7 @@ func TestUnansweredIsAnErrorOfItsOwn(t *testing.T) {
 	// Without a deadline: the node's end is noticed.
 	lost := make(chan error, 1)
 	patience := patient(t)
-	go func() { lost <- c.Call(patience, "a@h", VerbStart, StartRequest{App: "x"}, nil) }()
+	go func() { lost <- c.Call(patience, "a@h", Request{Verb: VerbStart, App: "x"}, nil) }()
 	<-b.entered
 	<-b.entered
 	conn.Close()
@@ -354,7 +338,7 @@ func TestUnansweredIsAnErrorOfItsOwn(t *testing.T) {
 func TestRestartedNodeIsNoticed(t *testing.T) {
 	s := startServer(t)
 	b := blocking{make(chan struct{}, 10)}
-	_, conn := serve(t, s, "a@h", b)
+	_, conn := serve(t, s, "a@h", b.Do)
 	c := client(t, s)
 	lost := make(chan error, 1)
 	patience := patient(t)
@@ -363,7 +347,7 @@ func TestRestartedNodeIsNoticed(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer pinged.Unsubscribe()
-	go func() { lost <- c.Call(patience, "a@h", VerbStart, StartRequest{App: "x"}, nil) }()
+	go func() { lost <- c.Call(patience, "a@h", Request{Verb: VerbStart, App: "x"}, nil) }()
 	<-b.entered
 	// The second ping shows that the first life has answered the first one; the
 	// second life answers the others.
@@ -385,9 +369,9 @@ func TestRestartedNodeIsNoticed(t *testing.T) {
 
 func TestDiscover(t *testing.T) {
 	s := startServer(t)
-	serve(t, s, "b@h", control(echo), func(o *Options) { o.Version = "development" })
-	svc, _ := serve(t, s, "a@h", control(echo))
-	serve(t, s, "x@h", control(echo), func(o *Options) { o.Cluster = "other" })
+	serve(t, s, "b@h", handler(echo), func(o *Options) { o.Version = "development" })
+	svc, _ := serve(t, s, "a@h", handler(echo))
+	serve(t, s, "x@h", handler(echo), func(o *Options) { o.Cluster = "other" })
 	c := client(t, s)
 	liar, err := c.Conn.Subscribe("$SRV.INFO.regent", func(m *nats.Msg) {
 		for _, lie := range []string{``, `[]`, `{"name":"regent","metadata":{"cluster":"default","node":"nonsense"}}`, `{"name":"other","metadata":{"cluster":"default","node":"z@h"}}`} {
@@ -400,18 +384,18 @@ func TestDiscover(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer liar.Unsubscribe()
-	if got := discovered(t, c); got != "a@h s1 1.2.3, b@h s1 development" {
+	if got := discovered(t, c); got != "a@h, b@h" {
 		t.Errorf("found %s", got)
 	}
 
 	if err := svc.SetSession("s2"); err != nil {
 		t.Fatal(err)
 	}
-	if err := c.Call(patient(t), "a@h", VerbStatus, nil, nil); err != nil {
+	if err := c.Call(patient(t), "a@h", Request{Verb: VerbStatus}, nil); err != nil {
 		t.Errorf("after the change of session: %v", err)
 	}
 	patience := patient(t) // the old instance takes a moment to go
-	for discovered(t, c) != "a@h s2 1.2.3, b@h s1 development" {
+	for discovered(t, c) != "a@h, b@h" || svc.instance.Info().Metadata["session"] != "s2" {
 		if patience.Err() != nil {
 			t.Fatal("the new session is not shown")
 		}
@@ -426,7 +410,7 @@ func discovered(t *testing.T, c Client) string {
 	}
 	var lines []string
 	for _, i := range found {
-		lines = append(lines, fmt.Sprintf("%s %s %s", i.Node, i.Session, i.Version))
+		lines = append(lines, string(i))
 	}
 	return strings.Join(lines, ", ")
 }
@@ -443,7 +427,7 @@ func TestRequestsSurviveAChangeOfSession(t *testing.T) {
 	s := startServer(t)
 	var mu sync.Mutex
 	done := 0
-	svc, _ := serve(t, s, "a@h", control(func(context.Context, string, json.RawMessage) (any, error) {
+	svc, _ := serve(t, s, "a@h", handler(func(context.Context, Call) (any, error) {
 		mu.Lock()
 		defer mu.Unlock()
 		done++
@@ -455,7 +439,7 @@ func TestRequestsSurviveAChangeOfSession(t *testing.T) {
 	ctx := patient(t)
 	go func() {
 		for range calls {
-			if err := c.Call(ctx, "a@h", VerbStatus, nil, nil); err != nil {
+			if err := c.Call(ctx, "a@h", Request{Verb: VerbStatus}, nil); err != nil {
 				result <- err
 				return
 			}
@@ -488,13 +472,13 @@ func TestReplies(t *testing.T) {
 		{map[string]int{"schema": 2}, `{"schema":2}`},
 		{json.RawMessage(`{"b":{}}`), `{"schema":1,"b":{}}`},
 	} {
-		if got, err := encodeReply(tt.reply); err != nil || string(got) != tt.want {
-			t.Errorf("%v: %s, %v, want %s", tt.reply, got, err, tt.want)
+		if got := encodeReply(tt.reply, false).Data; string(got) != tt.want {
+			t.Errorf("%v: %s, want %s", tt.reply, got, tt.want)
 		}
 	}
-	for _, reply := range []any{[]int{1}, "text", make(chan int), (*StartRequest)(nil)} {
-		if got, err := encodeReply(reply); err == nil {
-			t.Errorf("%v: %s, want an error", reply, got)
+	for _, reply := range []any{[]int{1}, "text", make(chan int), (*Request)(nil)} {
+		if got := encodeReply(reply, false); Code(decodeReply(got, nil)) != CodeInternal {
+			t.Errorf("%v: %s, want an error", reply, got.Data)
 		}
 	}
 }
@@ -504,65 +488,72 @@ func TestReplies(t *testing.T) {
 func TestLargeReplies(t *testing.T) {
 	s := startServer(t)
 	text := strings.Repeat("x", 2<<20)
-	serve(t, s, "a@h", control(func(context.Context, string, json.RawMessage) (any, error) {
+	serve(t, s, "a@h", handler(func(context.Context, Call) (any, error) {
 		return map[string]string{"x": text}, nil
 	}))
 	c := client(t, s)
 	var got struct{ X string }
-	if err := c.Call(patient(t), "a@h", VerbStatus, nil, &got); err != nil || got.X != text {
+	if err := c.Call(patient(t), "a@h", Request{Verb: VerbStatus}, &got); err != nil || got.X != text {
 		t.Errorf("%d bytes, %v", len(got.X), err)
 	}
 	msg, err := c.Conn.RequestWithContext(patient(t), testCluster.API("a@h", VerbStatus), nil)
 	if err != nil {
 		t.Fatal(err)
 	}
-	if e, ok := errors.AsType[*Error](replyError(msg)); !ok || e.Code != CodeTooLarge || !strings.Contains(e.Description, "Accept-Encoding: gzip") {
-		t.Errorf("%v", replyError(msg))
+	if e, ok := errors.AsType[*Error](decodeReply(msg, nil)); !ok || e.Code != CodeTooLarge || !strings.Contains(e.Description, "Accept-Encoding: gzip") {
+		t.Errorf("%v", decodeReply(msg, nil))
 	}
 }
 
-func TestAddedVerb(t *testing.T) {
-	s := startServer(t)
-	type drain struct {
-		Reason string `json:"reason"`
-	}
-	serve(t, s, "a@h", control(echo), func(o *Options) { o.Verbs = append(Verbs(), NewVerb[drain]("drain")) })
-	c := client(t, s)
-	if err := c.Call(patient(t), "a@h", "drain", drain{"repair"}, nil); err != nil {
-		t.Error(err)
-	}
-	if err := c.Call(patient(t), "a@h", "drain", map[string]int{"why": 1}, nil); err == nil {
-		t.Error("an unknown field was accepted")
+// An older node sends no reason. The client still recognises its refusals.
+func TestRefusalOfAnOlderNode(t *testing.T) {
+	for body, want := range map[string]error{
+		`{"schema":1,"code":409,"error":"already started: x"}`:        machine.RefuseAlreadyStarted,
+		`{"schema":1,"code":404,"error":"not loaded: unknown app x"}`: machine.RefuseNotLoaded,
+		`{"code":409,"error":"not started: x","reason":"stopped"}`:    machine.RefuseStopped,
+	} {
+		err := decodeReply(&nats.Msg{Header: nats.Header{micro.ErrorCodeHeader: {"409"}}, Data: []byte(body)}, nil)
+		if !errors.Is(err, want) || errors.Is(err, machine.RefuseNotStarted) {
+			t.Errorf("%s: %#v", body, err)
+		}
 	}
 }
 
 func TestSemanticVersion(t *testing.T) {
+	s := startServer(t)
 	for in, want := range map[string]string{
 		"1.2.3": "1.2.3", "v1.2.3": "1.2.3", "v1.2.3-rc.1+abc": "1.2.3-rc.1+abc", "1.2.3-0": "1.2.3-0",
 		"": "0.0.0", "development": "0.0.0", "1.2": "0.0.0", "01.2.3": "0.0.0", "1.2.3-01": "0.0.0", "1.2.3 x": "0.0.0",
 	} {
-		if got := semantic(in); got != want {
-			t.Errorf("semantic(%q) = %q, want %q", in, got, want)
+		svc, _ := serve(t, s, "a@h", echo, func(o *Options) { o.Version = in })
+		if got := svc.instance.Info(); got.Version != want || got.Metadata["version"] != in {
+			t.Errorf("version %q: %+v, want %q", in, got, want)
 		}
 	}
 }
 
-func TestNobodyTakesAllPlaces(t *testing.T) {
-	e := &endpoint{byLogin: map[string]int{}}
-	for range loginMax {
-		if err := e.acquire("bob"); err != nil {
+func TestOneLoginCannotBlockOthers(t *testing.T) {
+	release := make(chan struct{})
+	defer close(release)
+	svc, _ := serve(t, startServer(t), "a@h", func(context.Context, Call) (any, error) { <-release; return nil, nil })
+	ask := func(login string) error { return svc.accept(VerbStatus, &nats.Msg{Reply: "inbox"}, Asker{Key: login}) }
+	for range loginParallelMax {
+		if err := ask("bob"); err != nil {
 			t.Fatal(err)
 		}
 	}
-	if err := e.acquire("bob"); err == nil {
-		t.Error("bob takes one more")
+	if err := ask("bob"); err == nil {
+		t.Error("bob may send one request too many")
 	}
-	if err := e.acquire("alice"); err != nil {
+	if err := ask("alice"); err != nil {
 		t.Errorf("alice: %v", err)
 	}
-	e.release("bob")
-	if err := e.acquire("bob"); err != nil {
-		t.Errorf("bob has given one back: %v", err)
+	release <- struct{}{}
+	release <- struct{}{} // at least one of the two is bob's
+	for ctx := patient(t); ask("bob") != nil; {
+		if !Sleep(ctx, time.Millisecond) {
+			t.Fatal("a finished request of bob still counts")
+		}
 	}
 }
 
@@ -571,20 +562,20 @@ func TestRepeatedRequest(t *testing.T) {
 	s := startServer(t)
 	entered, ready, first := make(chan int, 9), make(chan struct{}), make(chan bool, 9)
 	var times atomic.Int64
-	svc, _ := serve(t, s, "a@h", control(func(ctx context.Context, _ string, _ json.RawMessage) (any, error) {
-		first <- First(ctx)
+	svc, _ := serve(t, s, "a@h", handler(func(ctx context.Context, c Call) (any, error) {
+		first <- c.First()
 		if times.Add(1) == 1 {
-			return nil, &Error{CodeUnavailable, "no quorum"}
+			return nil, Errorf(CodeUnavailable, "no quorum")
 		}
 		entered <- 1
 		<-ready
 		return map[string]int{"n": int(times.Load())}, nil
 	}))
 	c := client(t, s)
-	c.Request = "one"
+	c.id = "one"
 	stop := func(ctx context.Context) (n int, err error) {
 		var reply struct{ N int }
-		err = c.Call(ctx, "a@h", VerbStop, StopRequest{App: "x"}, &reply)
+		err = c.Call(ctx, "a@h", Request{Verb: VerbStop, App: "x"}, &reply)
 		return reply.N, err
 	}
 	if _, err := stop(patient(t)); err == nil {
@@ -596,9 +587,9 @@ func TestRepeatedRequest(t *testing.T) {
 		t.Fatal(err)
 	}
 	waiting := func() string {
-		svc.attempts.mu.Lock()
-		defer svc.attempts.mu.Unlock()
-		return slices.Collect(maps.Values(svc.attempts.now))[0].to.subject
+		svc.mu.Lock()
+		defer svc.mu.Unlock()
+		return slices.Collect(maps.Values(svc.jobs))[0].replyTo.subject
 	}
 	before := waiting()
 	go func() {
@@ -615,7 +606,7 @@ func TestRepeatedRequest(t *testing.T) {
 	if one, two := <-first, <-first; !one || two || len(first) > 0 {
 		t.Errorf("it was done %d times, and told %v, %v", times.Load(), one, two)
 	}
-	if err := c.Call(patient(t), "a@h", VerbStop, StopRequest{App: "y"}, &struct{}{}); err != nil || len(first) != 1 || !<-first {
+	if err := c.Call(patient(t), "a@h", Request{Verb: VerbStop, App: "y"}, &struct{}{}); err != nil || len(first) != 1 || !<-first {
 		t.Errorf("another command under the same name was taken for a repeat: %v", err)
 	}
 }
@@ -624,22 +615,22 @@ func TestRepeatedRequest(t *testing.T) {
 func TestRefusedRequestIsNotNoted(t *testing.T) {
 	s := startServer(t)
 	first, release := make(chan bool, 2*parallelMax), make(chan struct{})
-	serve(t, s, "a@h", control(func(ctx context.Context, _ string, _ json.RawMessage) (any, error) {
-		first <- First(ctx)
+	serve(t, s, "a@h", handler(func(ctx context.Context, c Call) (any, error) {
+		first <- c.First()
 		<-release
 		return nil, nil
 	}))
 	c := client(t, s)
 	for range parallelMax {
-		go func() { _ = c.Call(t.Context(), "a@h", VerbStart, StartRequest{App: "slow"}, nil) }()
+		go func() { _ = c.Call(t.Context(), "a@h", Request{Verb: VerbStart, App: "slow"}, nil) }()
 		<-first
 	}
-	c.Request = "one"
-	if err := c.Call(patient(t), "a@h", VerbStart, StartRequest{App: "x"}, nil); errorCode(err) != CodeUnavailable {
+	c.id = "one"
+	if err := c.Call(patient(t), "a@h", Request{Verb: VerbStart, App: "x"}, nil); Code(err) != CodeUnavailable {
 		t.Fatalf("with all places taken: %v", err)
 	}
 	close(release)
-	for c.Call(patient(t), "a@h", VerbStart, StartRequest{App: "x"}, nil) != nil {
+	for c.Call(patient(t), "a@h", Request{Verb: VerbStart, App: "x"}, nil) != nil {
 		time.Sleep(time.Millisecond)
 	}
 	if !<-first {
@@ -650,18 +641,18 @@ func TestRefusedRequestIsNotNoted(t *testing.T) {
 // Nobody fills the memory of a node with names of requests.
 func TestNamesOfRequestsAreBounded(t *testing.T) {
 	s := startServer(t)
-	svc, _ := serve(t, s, "a@h", control(func(context.Context, string, json.RawMessage) (any, error) { return nil, nil }))
+	svc, _ := serve(t, s, "a@h", handler(func(context.Context, Call) (any, error) { return nil, nil }))
 	c := client(t, s)
-	for name, refused := range map[string]bool{strings.Repeat("n", nameMax): false, strings.Repeat("n", nameMax+1): true} {
-		c.Request = name
-		if err := c.Call(patient(t), "a@h", VerbStop, StopRequest{App: "x"}, nil); (err != nil) != refused {
+	for name, refused := range map[string]bool{strings.Repeat("n", idMax): false, strings.Repeat("n", idMax+1): true} {
+		c.id = name
+		if err := c.Call(patient(t), "a@h", Request{Verb: VerbStop, App: "x"}, nil); (err != nil) != refused {
 			t.Errorf("%d bytes: %v", len(name), err)
 		}
-		if err := c.Call(patient(t), "a@h", VerbStatus, StatusRequest{}, nil); err != nil {
+		if err := c.Call(patient(t), "a@h", Request{Verb: VerbStatus}, nil); err != nil {
 			t.Error(err)
 		}
 	}
-	if n := len(svc.attempts.now); n != 1 {
+	if n := len(svc.jobs); n != 1 {
 		t.Errorf("it remembers %d requests", n)
 	}
 }

@@ -12,6 +12,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/regent/regent/bus/service"
 	"github.com/regent/regent/kv"
 	"github.com/regent/regent/policy"
 )
@@ -61,7 +62,7 @@ func (t *target) backup(cmd *cobra.Command, file string) error {
 		return err
 	}
 	defer done()
-	ctx, cancel := context.WithTimeoutCause(cmd.Context(), quorumMax, errNoQuorum)
+	ctx, cancel := context.WithTimeoutCause(cmd.Context(), service.QuorumMax, service.ErrNoQuorum)
 	defer cancel()
 	t.record(ctx, "", "backup", cmd.ErrOrStderr())
 	var entries []kv.Entry
@@ -156,7 +157,7 @@ func (t *target) restore(cmd *cobra.Command, file string, dry bool) error {
 		return err
 	}
 	defer done()
-	ctx, cancel := context.WithTimeoutCause(cmd.Context(), quorumMax, errNoQuorum)
+	ctx, cancel := context.WithTimeoutCause(cmd.Context(), service.QuorumMax, service.ErrNoQuorum)
 	defer cancel()
 	if !dry {
 		t.record(ctx, "", "restore", cmd.ErrOrStderr())

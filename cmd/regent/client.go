@@ -6,35 +6,19 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"strings"
-	"sync"
+	"slices"
 	"time"
-
-	"github.com/google/uuid"
 
 	"github.com/regent/regent/bus"
 	"github.com/regent/regent/bus/cred"
 	"github.com/regent/regent/bus/service"
+	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/machine"
 	"github.com/regent/regent/policy/node"
 	"github.com/regent/regent/policy/status"
 )
 
-// Time limits of client commands.
-const (
-	quorumMax   = 30 * time.Second       // give up after this time without a quorum
-	askMax      = 2 * time.Second        // for answers that a node can give at once
-	answerMax   = time.Minute            // then the request is sent again: while the cookie is replaced, a server can lose an answer
-	absentMax   = time.Second            // a named node may be starting just now
-	againPause  = 200 * time.Millisecond // pause between attempts
-	watchPeriod = time.Second            // time between checks of the quorum
-)
-
-// Reasons for giving up.
-var (
-	errNoQuorum = errors.New("no quorum")
-	errTimeout  = errors.New("not done in time")
-)
+const retryPause = 200 * time.Millisecond
 
 // client sends requests to the nodes of a cluster.
 type client struct {
@@ -62,112 +46,103 @@ func (t *target) openAs(ctx context.Context, user cred.User, warn io.Writer) (*c
 	return &client{l, &service.Client{Conn: l.nc, Cluster: l.cluster, Key: key}, t}, nil
 }
 
-// record writes a command into the history, at node n, or at any node if n is empty. It is for
-// commands that no node records by itself. They go on without the record, because they also help
-// to repair a cluster.
+// ask sends a request to a node, and decodes the answer into reply, which may be nil.
+func (c *client) ask(ctx context.Context, n node.Name, r service.Request, reply any) error {
+	return requestError(n, r.Verb, c.svc.Do(ctx, n, r, reply))
+}
+
+// record asks node n, or any node if n is empty, to write a command into the history. It is for
+// commands that send no other request. A failure is only a warning, because these commands also
+// help to repair a cluster.
 func (t *target) record(ctx context.Context, n node.Name, command string, warn io.Writer) {
-	ctx, cancel := context.WithTimeout(ctx, askMax)
+	ctx, cancel := context.WithTimeout(ctx, service.AskMax)
 	defer cancel()
 	c, err := t.open(ctx, io.Discard)
 	if err == nil {
 		defer c.close()
-		if n = cmp.Or(n, cmp.Or(c.near()...)); n == "" {
-			n = cmp.Or(c.others(ctx)...)
+		if n = cmp.Or(n, cmp.Or(c.nearNodes()...)); n == "" {
+			n = cmp.Or(c.allNodes(ctx)...)
 		}
-		err = c.svc.Call(ctx, n, service.VerbRecord, service.RecordRequest{Command: command}, nil)
+		err = c.svc.Call(ctx, n, service.Request{Verb: service.VerbRecord, Command: command}, nil)
 	}
 	if err != nil && !errors.Is(err, service.ErrNoNode) {
 		fmt.Fprintln(warn, "regent: warning: this command may be missing in the history:", oneLine(err.Error()))
 	}
 }
 
-// status returns the status of the cluster as one node sees it. It asks nodes on this machine
-// first, then the node whose server we use, then all others. If all answers are errors, it returns
-// the last one.
+// status returns the status of the cluster from the first node that answers.
 func (c *client) status(ctx context.Context) (*status.Document, error) {
 	ctx, cancel := context.WithTimeout(ctx, reachMax)
 	defer cancel()
 	var failure error = &ExitError{
-		Code: exitNoCluster, Err: fmt.Errorf("no cluster: no node of cluster %q answers", c.cluster),
+		Code: exitNoCluster, Err: fmt.Errorf("no cluster: no node of cluster %q answers", c.svc.Cluster),
 		Hint: "NATS answers, but no node does. Check that nodes run, and that --cluster is right",
 	}
-	for names, wait := c.near(), nearMax; ; names, wait = append(c.near(), c.others(ctx)...), reachMax {
-		if len(names) == 0 {
-			names = c.others(ctx)
-		}
-		attempt, done := context.WithTimeout(ctx, wait) // the near nodes may be cut off from the others
-		doc, err := c.firstStatus(attempt, names)
-		done()
-		if err == nil && doc != nil {
+	nodes, timeout := c.nearNodes(), 4*time.Second // the near nodes may hang: leave time for the others
+	if len(nodes) == 0 {
+		nodes = c.allNodes(ctx)
+	}
+	for {
+		doc, err := c.firstStatus(ctx, nodes, timeout)
+		failure = cmp.Or(err, failure)
+		switch {
+		case doc != nil:
 			return doc, nil
-		}
-		if err != nil {
-			failure = err
-		}
-		if !c.nc.IsConnected() && c.target.expired() {
+		case !c.nc.IsConnected() && c.target.expired():
 			return nil, c.target.refusedError(bus.ErrRefused)
-		}
-		if code := codeOf(err); code != 0 && code != service.CodeUnavailable || !pause(ctx, againPause) {
+		case err != nil && service.Code(err) != service.CodeUnavailable, !service.Sleep(ctx, retryPause):
 			return nil, failure
 		}
+		nodes, timeout = append(c.nearNodes(), c.allNodes(ctx)...), reachMax
 	}
 }
 
-// firstStatus asks one node after the other and returns the first answer. A slow node may still
-// answer while others are asked, because the status of a large cluster takes long. If some nodes
-// answer with errors, it returns one of them. If no node answers, it returns nil and nil.
-func (c *client) firstStatus(ctx context.Context, nodes []node.Name) (doc *status.Document, failure error) {
-	ctx, cancel := context.WithCancel(ctx)
+// firstStatus asks one node after the other, and returns the first status or else the last error
+// reply. Both are nil if no node answers. A slow node may still answer while the next ones are
+// asked, because the status of a large cluster takes long.
+func (c *client) firstStatus(ctx context.Context, nodes []node.Name, timeout time.Duration) (_ *status.Document, failure error) {
+	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
-	type answer struct {
-		from node.Name
-		doc  *status.Document
-		err  error
-	}
-	answers := make(chan answer, len(nodes))
-	for asked, answered := 0, 0; answered < len(nodes); {
-		if asked < len(nodes) {
-			n := nodes[asked]
-			asked++
-			go func() {
-				doc, err := c.statusOf(ctx, n, reachMax)
-				answers <- answer{n, doc, err}
-			}()
+	docs, errs := make(chan *status.Document, len(nodes)), make(chan error, len(nodes))
+	ask := func(n node.Name) {
+		if doc, err := c.svc.Status(ctx, n); err != nil {
+			errs <- requestError(n, service.VerbStatus, err)
+		} else {
+			docs <- doc
 		}
-		var next <-chan time.Time
-		if asked < len(nodes) {
-			next = time.After(askMax)
+	}
+	for next, open := 0, len(nodes); open > 0; next++ {
+		if next < len(nodes) {
+			go ask(nodes[next])
 		}
 		select {
-		case a := <-answers:
-			if a.err == nil {
-				return a.doc, nil
+		case doc := <-docs:
+			return doc, nil
+		case err := <-errs:
+			if open--; service.Code(err) != 0 {
+				failure = err
 			}
-			if codeOf(a.err) != 0 {
-				failure = commandError(a.from, service.VerbStatus, a.err)
-			}
-			answered++
-		case <-next:
+		case <-time.After(service.AskMax):
 		}
 	}
 	return nil, failure
 }
 
-func (c *client) statusOf(ctx context.Context, n node.Name, wait time.Duration) (*status.Document, error) {
-	ctx, cancel := context.WithTimeout(ctx, wait)
-	defer cancel()
-	var doc status.Document
-	if err := c.svc.Call(ctx, n, service.VerbStatus, service.StatusRequest{}, &doc); err != nil {
-		return nil, err
+// appStatus returns the status of the cluster, and the entry of one app in it.
+func (c *client) appStatus(ctx context.Context, app policy.App) (*status.Document, *status.App, error) {
+	doc, err := c.status(ctx)
+	if err != nil {
+		return nil, nil, err
 	}
-	return &doc, nil
+	i := slices.IndexFunc(doc.Apps, func(a status.App) bool { return a.Name == app })
+	if i < 0 {
+		return nil, nil, &ExitError{Code: exitFailed, Err: machine.UnknownApp(app), Hint: hintNotLoaded}
+	}
+	return doc, &doc.Apps[i], nil
 }
 
-// nearMax is how long near nodes may take before others are asked too.
-const nearMax = 4 * time.Second
-
-// near returns the nodes on this machine, and the node whose server we are connected to.
-func (c *client) near() (names []node.Name) {
+// nearNodes returns the nodes on this machine, and the node whose server the client uses.
+func (c *client) nearNodes() (names []node.Name) {
 	for _, f := range c.local {
 		names = append(names, f.Node)
 	}
@@ -177,174 +152,9 @@ func (c *client) near() (names []node.Name) {
 	return names
 }
 
-// others returns all nodes that answer.
-func (c *client) others(ctx context.Context) (names []node.Name) {
-	ctx, cancel := context.WithTimeout(ctx, askMax)
+func (c *client) allNodes(ctx context.Context) []node.Name {
+	ctx, cancel := context.WithTimeout(ctx, service.AskMax)
 	defer cancel()
-	found, _ := c.svc.Discover(ctx)
-	for _, i := range found {
-		names = append(names, i.Node)
-	}
+	names, _ := c.svc.Discover(ctx) // after an error there is no node to ask
 	return names
-}
-
-// ask sends a request to a node, waits for the answer and decodes it into reply, which may be nil. It
-// gives up only if ctx ends, or if the node or the quorum is lost for long. The errors contain the
-// exit code.
-func (c *client) ask(ctx context.Context, n node.Name, verb string, request, reply any) error {
-	ctx, cancel := context.WithCancelCause(ctx)
-	var watch sync.WaitGroup
-	var healthy bool
-	watch.Go(func() { healthy = c.watch(ctx, n, cancel) })
-	err := c.persist(ctx, n, verb, request, reply)
-	cancel(nil)
-	watch.Wait()
-	if errors.Is(err, errTimeout) && !healthy {
-		err = fmt.Errorf("%w: %w", errNoQuorum, err)
-	}
-	return commandError(n, verb, err)
-}
-
-// persist repeats a request if there was no answer, no quorum, or the node is not there yet.
-func (c *client) persist(ctx context.Context, n node.Name, verb string, request, reply any) error {
-	begun, absent := time.Now(), time.Time{}
-	unanswered := false
-	svc := *c.svc
-	svc.Request = uuid.NewString()
-	leave := svc.Wait(n)
-	defer func() { leave(ctx.Err() == nil) }()
-	for {
-		if err := awaitNode(ctx, svc, n); err != nil {
-			return err
-		}
-		attempt, cancel := context.WithTimeout(ctx, answerMax)
-		err := svc.Call(attempt, n, verb, request, reply)
-		cancel()
-		switch missing := errors.Is(err, service.ErrNoNode); {
-		case err == nil, unanswered && alreadyDone(verb, err):
-			return nil
-		case ctx.Err() != nil:
-			return context.Cause(ctx)
-		case missing && absent.IsZero():
-			absent = time.Now()
-		case missing && time.Since(absent) > absentMax:
-			return err
-		case missing:
-		case errors.Is(err, service.ErrUnanswered):
-			unanswered, absent = true, time.Time{}
-		case codeOf(err) != service.CodeUnavailable:
-			return err
-		case time.Since(begun) > quorumMax:
-			return fmt.Errorf("%w (%w)", errNoQuorum, err)
-		default:
-			unanswered = true // the node may have written the command before it gave up
-		}
-		if !pause(ctx, againPause) {
-			return context.Cause(ctx)
-		}
-	}
-}
-
-// awaitNode waits while a node is stalled.
-func awaitNode(ctx context.Context, svc service.Client, n node.Name) error {
-	ctx, cancel := context.WithTimeoutCause(ctx, quorumMax, fmt.Errorf("%w: the node does not answer", errNoQuorum))
-	defer cancel()
-	for stalled := true; stalled && ctx.Err() == nil; {
-		attempt, done := context.WithTimeout(ctx, askMax)
-		stalled = svc.Stalled(attempt, n)
-		done()
-	}
-	return context.Cause(ctx)
-}
-
-// alreadyDone reports whether an error means success: the first request had no answer but was done,
-// and so its repeat was refused.
-func alreadyDone(verb string, err error) bool {
-	done := map[string]machine.RefusalKind{
-		service.VerbStart:    machine.RefuseAlreadyStarted,
-		service.VerbStop:     machine.RefuseNotStarted,
-		service.VerbTakeover: machine.RefuseRunsHere,
-	}
-	return refusedAs(err, done[verb])
-}
-
-// refusedAs reports whether a node refused a command for this reason.
-func refusedAs(err error, kind machine.RefusalKind) bool {
-	e, ok := errors.AsType[*service.Error](err)
-	return ok && kind != "" && e.Code == service.CodeRefused && strings.HasPrefix(e.Description, string(kind))
-}
-
-func codeOf(err error) int {
-	if e, ok := errors.AsType[*service.Error](err); ok {
-		return e.Code
-	}
-	return 0
-}
-
-// watch checks the quorum of the node that works on our request. It calls giveUp after quorumMax
-// without a quorum. It reports whether there was a quorum at the end.
-func (c *client) watch(ctx context.Context, n node.Name, giveUp context.CancelCauseFunc) bool {
-	healthy, since := true, time.Now()
-	for {
-		doc, err := c.statusOf(ctx, n, askMax)
-		switch {
-		case ctx.Err() != nil:
-			return healthy
-		case err != nil || doc.Quorum.OK: // persist handles nodes that don't answer
-			healthy, since = true, time.Now()
-		default:
-			healthy = false
-		}
-		if time.Since(since) > quorumMax {
-			giveUp(errNoQuorum)
-		}
-		if !pause(ctx, watchPeriod) {
-			return healthy
-		}
-	}
-}
-
-// commandError adds exit code and hint to the error of a command.
-func commandError(n node.Name, verb string, err error) error {
-	if err == nil {
-		return nil
-	}
-	e := &ExitError{Code: exitFailed, What: fmt.Sprintf("%s on %s", verb, n), Err: err}
-	switch {
-	case errors.Is(err, errNoQuorum):
-		e.Code = exitNoCluster
-		e.Hint = "most voters must run and reach one another. To see which are down, run: regent status"
-	case errors.Is(err, service.ErrNoNode):
-		e.Err = errors.New("no such node is running")
-		e.Hint = "run: regent nodes"
-	case codeOf(err) == service.CodeBadRequest:
-		e.Code = exitUsage
-	case codeOf(err) == service.CodeForbidden:
-		e.Code = exitRefused
-		e.Hint = "ask somebody who has the cookie to run: regent cookie creds --role ROLE --name NAME --dir DIR"
-	case codeOf(err) == service.CodeUnavailable:
-		e.Code = exitNoCluster
-	case refusedAs(err, machine.RefuseVoters):
-		e.Code = exitSpec
-	case codeOf(err) == service.CodeUnknown && strings.HasPrefix(err.Error(), string(machine.RefuseNotLoaded)):
-		e.Hint = hintNotLoaded
-	case errors.Is(err, errTimeout), errors.Is(err, context.Canceled):
-		e.Hint = "if the cluster has begun with it, it goes on. Run: regent status"
-	}
-	return e
-}
-
-// hintNotLoaded is the hint for an app that no configuration has (B-26).
-const hintNotLoaded = "the cluster's configuration does not have this app. A node reads its local apps only when it starts. To list the apps, run: regent apps"
-
-// pause returns false if ctx ends first.
-func pause(ctx context.Context, d time.Duration) bool {
-	t := time.NewTimer(d)
-	defer t.Stop()
-	select {
-	case <-t.C:
-		return true
-	case <-ctx.Done():
-		return false
-	}
 }

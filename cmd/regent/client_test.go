@@ -7,6 +7,7 @@ import (
 	"encoding/hex"
 	"encoding/json"
 	"fmt"
+	"log/slog"
 	"reflect"
 	"slices"
 	"strings"
@@ -75,7 +76,8 @@ func (c *cluster) serve(t *testing.T, n node.Name) {
 	}
 	t.Cleanup(stop)
 	svc, err := service.Start(service.Options{
-		Conn: conn.NATS(), Cluster: defaultCluster, Node: n, Version: "1.0.0", Control: control{c, n},
+		Conn: conn.NATS(), Cluster: defaultCluster, Node: n, Version: "1.0.0", Handle: control{c, n}.handle,
+		Logger: slog.New(slog.DiscardHandler), CanWrite: func() bool { return true }, OnBusy: func() {},
 	})
 	if err != nil {
 		t.Fatal(err)
@@ -93,7 +95,9 @@ type control struct {
 	node node.Name
 }
 
-func (c control) Do(ctx context.Context, verb string, request json.RawMessage) (any, error) {
+func (c control) handle(ctx context.Context, call service.Call) (any, error) {
+	verb := call.Verb
+	request, _ := json.Marshal(call.Request)
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if verb == service.VerbStatus {
@@ -106,16 +110,10 @@ func (c control) Do(ctx context.Context, verb string, request json.RawMessage) (
 		return doc, nil
 	}
 	c.told = append(c.told, fmt.Sprintf("%s %s %s", c.node, verb, request))
-	var named struct {
-		App policy.App `json:"app"`
-	}
-	if err := json.Unmarshal(request, &named); err != nil {
-		return nil, err
-	}
 	if c.answer == nil {
 		return nil, nil
 	}
-	err := c.answer(c.node, verb, named.App)
+	err := c.answer(c.node, verb, call.App)
 	if err == errBlocks {
 		c.mu.Unlock()
 		<-ctx.Done()
@@ -195,7 +193,7 @@ func TestStatusOfALargeCluster(t *testing.T) {
 			}
 			doc.Apps = append(doc.Apps, a)
 		}
-		time.Sleep(askMax)
+		time.Sleep(service.AskMax)
 		return nil
 	}
 	code, out, errOut := c.regent(t, "status", "--json")
@@ -362,7 +360,7 @@ func TestTimeoutSaysWhetherThereWasAQuorum(t *testing.T) {
 	c := startCluster(t, "node1@lxw")
 	c.answer = func(node.Name, string, policy.App) error { return errBlocks }
 	code, _, errOut := c.regent(t, "start", "myapp", "--on", "node1@lxw", "--timeout", "300ms")
-	if code != 1 || !strings.HasPrefix(errOut, "regent: start on node1@lxw: not done in time (300ms)\nhint: if the cluster has begun with it, it goes on") {
+	if code != 1 || !strings.HasPrefix(errOut, "regent: start on node1@lxw: not done in time (300ms)\nhint: the cluster may keep working on this command") {
 		t.Errorf("with a quorum: exit %d, %q", code, errOut)
 	}
 	c.quorum = false

@@ -71,13 +71,13 @@ func (f *requestFlags) apply(cmd *cobra.Command, cfg *config.Config) (reply serv
 		if err != nil {
 			return err
 		}
-		request := service.ConfigRequest{Apps: cfg.Specs}
+		request := service.Request{Verb: service.VerbConfig, Apps: cfg.Specs}
 		if doc.Quorum.Mode == status.Embedded {
 			if request.Voters, err = cfg.Voters(""); err != nil {
 				return failed("config apply", err)
 			}
 		}
-		return c.ask(ctx, cmp.Or(f.node, doc.Node), service.VerbConfig, request, &reply)
+		return c.ask(ctx, cmp.Or(f.node, doc.Node), request, &reply)
 	})
 	return reply, err
 }

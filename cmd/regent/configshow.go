@@ -9,6 +9,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/regent/regent/bus/service"
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/config"
 )
@@ -58,7 +59,7 @@ func (t *target) specification(cmd *cobra.Command) (string, error) {
 		return "", err
 	}
 	defer done()
-	ctx, cancel := context.WithTimeoutCause(cmd.Context(), quorumMax, errNoQuorum)
+	ctx, cancel := context.WithTimeoutCause(cmd.Context(), service.QuorumMax, service.ErrNoQuorum)
 	defer cancel()
 	var cell policy.Cell
 	err = retry(ctx, func() (err error) { cell, err = store.Read(ctx, policy.ConfigKey()); return err })

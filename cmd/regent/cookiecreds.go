@@ -240,7 +240,7 @@ func (f *credsFlags) login(ctx context.Context, a *cred.Authority, servers strin
 	}
 	t := target{server: servers, cluster: f.cluster, cookie: f.cookie, loginFlags: loginFlags{ca: f.ca, domain: f.domain}}
 	add := access.Login{Name: g.Name, Role: g.Role, Key: l.Key(), Issued: now.UTC().Truncate(time.Second), Expires: g.Expires, Cookie: a.Fingerprint()}
-	_, _, err = t.loginRequest(ctx, service.LoginRequest{Add: &add}, warn) // only logins that the cluster knows can be revoked
+	_, _, err = t.loginRequest(ctx, service.Request{Verb: service.VerbLogin, Add: &add}, warn) // only logins that the cluster knows can be revoked
 	return l, err
 }
 

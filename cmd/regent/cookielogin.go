@@ -45,7 +45,7 @@ func (f *loginFor) grant(now time.Time) (cred.Grant, error) {
 
 // loginRequest changes the list of logins on one node and then makes all other nodes read it. It
 // prints a warning for each node that could not do so. external: the NATS servers are external.
-func (t *target) loginRequest(ctx context.Context, r service.LoginRequest, warn io.Writer) (all access.Logins, external bool, err error) {
+func (t *target) loginRequest(ctx context.Context, r service.Request, warn io.Writer) (all access.Logins, external bool, err error) {
 	c, err := t.open(ctx, warn)
 	if err != nil {
 		return nil, false, err
@@ -57,7 +57,7 @@ func (t *target) loginRequest(ctx context.Context, r service.LoginRequest, warn 
 	}
 	external = doc.Quorum.Mode == status.External
 	var reply service.LoginReply
-	if err := c.ask(ctx, doc.Node, service.VerbLogin, r, &reply); err != nil {
+	if err := c.ask(ctx, doc.Node, r, &reply); err != nil {
 		return nil, external, err
 	}
 	if r.Revoke == "" {
@@ -69,7 +69,7 @@ func (t *target) loginRequest(ctx context.Context, r service.LoginRequest, warn 
 		}
 		if n.State == status.NodeDown {
 			fmt.Fprintf(warn, "regent: warning: %s is down. It will refuse the revoked logins when it is back\n", n.Name)
-		} else if err := c.ask(ctx, n.Name, service.VerbLogin, service.LoginRequest{}, nil); err != nil {
+		} else if err := c.ask(ctx, n.Name, service.Request{Verb: service.VerbLogin}, nil); err != nil {
 			fmt.Fprintf(warn, "regent: warning: could not tell %s: %v. It reads the list within a minute after it can\n", n.Name, err)
 		}
 	}
@@ -90,7 +90,7 @@ read the cluster's history, and those of admins also the records.`,
 		Example: `  regent cookie revoke alice`,
 		Args:    arguments(false, "NAME"),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			all, external, err := t.loginRequest(cmd.Context(), service.LoginRequest{Revoke: args[0]}, cmd.ErrOrStderr())
+			all, external, err := t.loginRequest(cmd.Context(), service.Request{Verb: service.VerbLogin, Revoke: args[0]}, cmd.ErrOrStderr())
 			if err != nil {
 				return failed("cookie revoke", err)
 			}
@@ -121,7 +121,7 @@ func newCookieLogins() *cobra.Command {
 		Example: `  regent cookie logins`,
 		Args:    arguments(false),
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			all, external, err := t.loginRequest(cmd.Context(), service.LoginRequest{}, cmd.ErrOrStderr())
+			all, external, err := t.loginRequest(cmd.Context(), service.Request{Verb: service.VerbLogin}, cmd.ErrOrStderr())
 			if err != nil {
 				return failed("cookie logins", err)
 			}

@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"io"
 	"slices"
-	"strings"
 
 	"github.com/spf13/cobra"
 
@@ -189,9 +188,9 @@ func (r *rotation) nodes(ctx context.Context) ([]node.Name, error) {
 	if err != nil {
 		return nil, failed("cookie rotate", err)
 	}
-	for _, i := range found {
-		if !slices.Contains(there, i.Node) {
-			there = append(there, i.Node)
+	for _, n := range found {
+		if !slices.Contains(there, n) {
+			there = append(there, n)
 		}
 	}
 	missing = slices.DeleteFunc(missing, func(n node.Name) bool { return slices.Contains(r.without, n) || slices.Contains(there, n) })
@@ -220,7 +219,7 @@ func (r *rotation) all(ctx context.Context, nodes []node.Name, s step) error {
 	if e, ok := errors.AsType[*ExitError](err); ok && e.Hint == "" {
 		told := *e
 		told.Hint = "repair it and run the command again: it goes on from here, and until then both cookies are accepted"
-		if strings.Contains(err.Error(), manager.ErrCookieKey.Error()) {
+		if errors.Is(err, manager.ErrCookieKey) {
 			told.Hint = "put the new cookie's key beside the old one into the configuration of all its servers: regent cookie creds --stanza --cookie-file " +
 				r.next + "; reload them, and give this command again: it goes on from here"
 		}
@@ -231,14 +230,14 @@ func (r *rotation) all(ctx context.Context, nodes []node.Name, s step) error {
 
 func (r *rotation) one(ctx context.Context, n node.Name, s step) error {
 	var now service.CookieReply
-	if err := r.c.ask(ctx, n, service.VerbCookie, service.CookieRequest{}, &now); err != nil {
+	if err := r.c.ask(ctx, n, service.Request{Verb: service.VerbCookie}, &now); err != nil {
 		return err
 	}
 	switch {
 	case slices.Contains(s.after, now):
 		return nil
 	case s.name == "accept" && now.Use == s.from.Use: // the node accepts a third cookie; make it drop that one first
-		if err := r.c.ask(ctx, n, service.VerbCookie, service.CookieRequest{Use: now.Use}, &now); err != nil {
+		if err := r.c.ask(ctx, n, service.Request{Verb: service.VerbCookie, Use: now.Use}, &now); err != nil {
 			return err
 		}
 	case now != s.from:
@@ -247,7 +246,7 @@ func (r *rotation) one(ctx context.Context, n node.Name, s step) error {
 			Hint: fmt.Sprintf("this command goes from %s to %s: the cookie file on this machine is not the cluster's", r.old.Fingerprint(), r.new.Fingerprint()),
 		}
 	}
-	return r.c.ask(ctx, n, service.VerbCookie, service.CookieRequest(s.to), &now)
+	return r.c.ask(ctx, n, service.Request{Verb: service.VerbCookie, Use: s.to.Use, Also: s.to.Also}, &now)
 }
 
 func alsoText(fingerprint string) string {

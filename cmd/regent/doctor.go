@@ -14,6 +14,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/regent/regent/bus/cred"
+	"github.com/regent/regent/bus/service"
 	"github.com/regent/regent/cmd/regent/doctor"
 	"github.com/regent/regent/cmd/regent/nodefile"
 	"github.com/regent/regent/kv"
@@ -236,7 +237,11 @@ func (f *doctorFlags) lookAtCluster(ctx context.Context) seen {
 	case err == nil:
 		got.external = doc.Quorum.Mode == status.External
 		got.checks = append(got.checks, doctor.Cluster(doc)...)
-		ask := func(n node.Name) (*status.Document, error) { return c.statusOf(ctx, n, askMax) }
+		ask := func(n node.Name) (*status.Document, error) {
+			ctx, cancel := context.WithTimeout(ctx, service.AskMax)
+			defer cancel()
+			return c.svc.Status(ctx, n)
+		}
 		got.checks = append(got.checks, doctor.Copies(doc, voters, ask)...)
 	default:
 		got.external = named

@@ -1,12 +1,16 @@
 package main
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"io"
 	"strings"
 
+	"github.com/regent/regent/bus/service"
 	"github.com/regent/regent/policy/config"
+	"github.com/regent/regent/policy/machine"
+	"github.com/regent/regent/policy/node"
 )
 
 // Exit codes of every command.
@@ -60,15 +64,43 @@ func failed(what string, err error) error {
 	return &ExitError{Code: exitFailed, What: what, Err: err}
 }
 
+const hintNotLoaded = "to list the apps, run: regent apps. If you have just added a local app, restart its node"
+
+// requestError adds an exit code and a hint to the error of a request to node n.
+func requestError(n node.Name, verb string, err error) error {
+	e := &ExitError{Code: exitFailed, What: fmt.Sprintf("%s on %s", verb, n), Err: err}
+	switch code := service.Code(err); {
+	case err == nil:
+		return nil
+	case errors.Is(err, service.ErrNoQuorum):
+		e.Code = exitNoCluster
+		e.Hint = "most voters must run and reach one another. To see which are down, run: regent status"
+	case code == service.CodeUnavailable:
+		e.Code = exitNoCluster
+	case code == service.CodeBadRequest:
+		e.Code = exitUsage
+	case code == service.CodeForbidden:
+		e.Code = exitRefused
+		e.Hint = "ask somebody who has the cookie to run: regent cookie creds --role ROLE --name NAME --dir DIR"
+	case errors.Is(err, machine.RefuseVoters):
+		e.Code = exitSpec
+	case errors.Is(err, machine.RefuseNotLoaded):
+		e.Hint = hintNotLoaded
+	case errors.Is(err, service.ErrNoNode):
+		e.Hint = "to list the nodes, run: regent nodes"
+	case errors.Is(err, errTimeout), errors.Is(err, context.Canceled):
+		e.Hint = "the cluster may keep working on this command. To check, run: regent status"
+	}
+	return e
+}
+
 // joinExits joins errors. The exit code and the hint are those of the first one.
 func joinExits(errs []error) error {
-	first, ok := errors.AsType[*ExitError](errs[0])
-	if !ok || len(errs) == 1 {
-		return errs[0]
+	err := errors.Join(errs...)
+	if first, ok := errors.AsType[*ExitError](err); ok {
+		return &ExitError{Code: first.Code, Err: err, Hint: first.Hint}
 	}
-	e := *first
-	e.What, e.Err = "", errors.Join(errs...)
-	return &e
+	return err
 }
 
 // report prints err and returns the exit code. No other function prints errors. Errors of the

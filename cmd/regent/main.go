@@ -11,6 +11,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/regent/regent/manager"
+	"github.com/regent/regent/policy"
 )
 
 func main() {
@@ -134,4 +135,20 @@ func arguments(more bool, names ...string) cobra.PositionalArgs {
 		}
 		return nil
 	}
+}
+
+func parseAppArg(cmd *cobra.Command, value string) (policy.App, error) {
+	app, err := policy.ParseApp(value)
+	if err != nil {
+		return "", usage(cmd.Name(), "%w", err)
+	}
+	return app, nil
+}
+
+// checkFlag returns a usage error if a flag is set and parse refuses its value.
+func checkFlag[T ~string](flag string, value T, parse func(string) (T, error)) error {
+	if _, err := parse(string(value)); err != nil && value != "" {
+		return usage(flag, "%w", err)
+	}
+	return nil
 }

@@ -46,7 +46,7 @@ func netVerb(verb, done, short, long string) *cobra.Command {
 			if err != nil {
 				return withHelp(cmd, usage(title(cmd), "%w", err))
 			}
-			return f.one(cmd, fmt.Sprintf("%s %s", n, done), verb, service.NodeRequest{Node: n})
+			return f.one(cmd, fmt.Sprintf("%s %s", n, done), service.Request{Verb: verb, Node: n})
 		},
 	}
 	f.bind(cmd, "")

@@ -124,13 +124,13 @@ func TestVisibleNodes(t *testing.T) {
 
 func TestNodesOfAnApp(t *testing.T) {
 	d := document()
-	if got := fmt.Sprint(nodesOf(d, &d.Apps[0])); got != "[node1@lxw]" {
+	if got := fmt.Sprint(nodesToStart(d, &d.Apps[0])); got != "[node1@lxw]" {
 		t.Errorf("nodes for a local app: %s, want the visible ones that are up", got)
 	}
-	if got := fmt.Sprint(nodesOf(d, &d.Apps[1])); got != "[node1@lxw]" {
+	if got := fmt.Sprint(nodesToStart(d, &d.Apps[1])); got != "[node1@lxw]" {
 		t.Errorf("nodes for myapp: %s, want those of its list that are up", got)
 	}
-	runners, others := splitStop(d, &d.Apps[1])
+	runners, others := nodesToStop(d, &d.Apps[1])
 	if fmt.Sprint(runners, others) != "[node1@lxw] []" {
 		t.Errorf("stop at %v, then %v", runners, others)
 	}
@@ -168,12 +168,12 @@ func TestExitCodesOfCommands(t *testing.T) {
 		{&service.Error{Code: service.CodeRefused, Description: "already started: myapp"}, exitFailed, "regent: start on a@h: already started: myapp"},
 		{&service.Error{Code: service.CodeUnknown, Description: "unknown app: x"}, exitFailed, "regent: start on a@h: unknown app: x"},
 		{&service.Error{Code: service.CodeBadRequest, Description: "bad type"}, exitUsage, "regent: start on a@h: bad type"},
-		{fmt.Errorf("call: %w", service.ErrNoNode), exitFailed, "regent: start on a@h: no such node is running"},
-		{fmt.Errorf("%w (busy)", errNoQuorum), exitNoCluster, "regent: start on a@h: no quorum (busy)"},
+		{service.ErrNoNode, exitFailed, "regent: start on a@h: no such node is running"},
+		{fmt.Errorf("%w (busy)", service.ErrNoQuorum), exitNoCluster, "regent: start on a@h: no quorum (busy)"},
 		{fmt.Errorf("%w (%v)", errTimeout, time.Second), exitFailed, "regent: start on a@h: not done in time (1s)"},
 	} {
 		var out bytes.Buffer
-		code := report(&out, commandError("a@h", "start", tt.err))
+		code := report(&out, requestError("a@h", "start", tt.err))
 		first, _, _ := strings.Cut(out.String(), "\n")
 		if code != tt.code || first != tt.text {
 			t.Errorf("%v: exit %d, %q; want %d, %q", tt.err, code, first, tt.code, tt.text)
@@ -185,7 +185,7 @@ func TestExitCodesOfCommands(t *testing.T) {
 // refused because the first one was carried out.
 func TestRepeatedRequestIsDone(t *testing.T) {
 	refusal := func(kind machine.RefusalKind) error {
-		return &service.Error{Code: service.CodeRefused, Description: (&machine.Refusal{Kind: kind, Reason: "myapp"}).Error()}
+		return &service.Error{Code: service.CodeRefused, Reason: kind}
 	}
 	for _, tt := range []struct {
 		verb string
@@ -199,7 +199,7 @@ func TestRepeatedRequestIsDone(t *testing.T) {
 		{service.VerbPermit, refusal(machine.RefuseNotStarted), false},
 		{service.VerbStart, errors.New("already started"), false},
 	} {
-		if got := alreadyDone(tt.verb, tt.err); got != tt.want {
+		if got := (service.Request{Verb: tt.verb}).AlreadyDone(tt.err); got != tt.want {
 			t.Errorf("%s, %v: %t, want %t", tt.verb, tt.err, got, tt.want)
 		}
 	}

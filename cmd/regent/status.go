@@ -15,6 +15,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/regent/regent/bus"
+	"github.com/regent/regent/bus/service"
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/node"
 	"github.com/regent/regent/policy/status"
@@ -104,7 +105,7 @@ func (f *watchFlags) repeat(ctx context.Context, c *client, out io.Writer, print
 		if err := draw(out, picture.Bytes(), redraw); err != nil {
 			return failed("status", err)
 		}
-		pause(ctx, f.every)
+		service.Sleep(ctx, f.every)
 		if !redraw && !f.json {
 			fmt.Fprintln(out)
 		}

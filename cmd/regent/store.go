@@ -8,6 +8,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/regent/regent/bus/cred"
+	"github.com/regent/regent/bus/service"
 	"github.com/regent/regent/kv"
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/audit"
@@ -19,7 +20,7 @@ func (t *target) bucket(cmd *cobra.Command) (*kv.Store, func(), error) {
 	if err != nil {
 		return nil, nil, err
 	}
-	ctx, cancel := context.WithTimeoutCause(cmd.Context(), quorumMax, errNoQuorum)
+	ctx, cancel := context.WithTimeoutCause(cmd.Context(), service.QuorumMax, service.ErrNoQuorum)
 	defer cancel()
 	s, err := kv.Bind(ctx, l.nc, kv.Options{Cluster: string(l.cluster), APIPrefix: l.apiPrefix, Node: clientName, WaitFor: reachMax})
 	if err != nil {
@@ -32,7 +33,7 @@ func (t *target) bucket(cmd *cobra.Command) (*kv.Store, func(), error) {
 // revisions reads the revisions of records that the bucket still has. After an outage it starts
 // again.
 func (l *link) revisions(ctx context.Context) (cells []policy.Cell, err error) {
-	ctx, cancel := context.WithTimeoutCause(ctx, quorumMax, errNoQuorum)
+	ctx, cancel := context.WithTimeoutCause(ctx, service.QuorumMax, service.ErrNoQuorum)
 	defer cancel()
 	s, err := kv.Bind(ctx, l.nc, kv.Options{Cluster: string(l.cluster), APIPrefix: l.apiPrefix})
 	if err != nil {
@@ -46,7 +47,7 @@ func (l *link) revisions(ctx context.Context) (cells []policy.Cell, err error) {
 }
 
 func (l *link) ledger(ctx context.Context) (*kv.Ledger, error) {
-	ctx, cancel := context.WithTimeoutCause(ctx, quorumMax, errNoQuorum)
+	ctx, cancel := context.WithTimeoutCause(ctx, service.QuorumMax, service.ErrNoQuorum)
 	defer cancel()
 	return kv.FindLedger(ctx, l.nc, kv.Options{Cluster: string(l.cluster), APIPrefix: l.apiPrefix})
 }
@@ -54,7 +55,7 @@ func (l *link) ledger(ctx context.Context) (*kv.Ledger, error) {
 // history reads the stored events, in the order in which they were written. After an outage it
 // continues where it stopped.
 func (l *link) history(ctx context.Context, f kv.EventFilter) (events []audit.Event, err error) {
-	ctx, cancel := context.WithTimeoutCause(ctx, quorumMax, errNoQuorum)
+	ctx, cancel := context.WithTimeoutCause(ctx, service.QuorumMax, service.ErrNoQuorum)
 	defer cancel()
 	ledger, err := l.ledger(ctx)
 	if err != nil {
@@ -97,7 +98,7 @@ func (l *link) follow(ctx context.Context, f kv.EventFilter, each func(audit.Eve
 // retry repeats try while the servers are temporarily unavailable.
 func retry(ctx context.Context, try func() error) error {
 	for {
-		if err := try(); !transient(err) || !pause(ctx, againPause) {
+		if err := try(); !transient(err) || !service.Sleep(ctx, retryPause) {
 			return err
 		}
 	}

@@ -52,16 +52,12 @@ func (f *whyFlags) run(cmd *cobra.Command, name policy.App) error {
 		return err
 	}
 	defer c.close()
-	d, err := c.status(ctx)
+	d, a, err := c.appStatus(ctx, name)
 	if err != nil {
 		return err
 	}
-	i := slices.IndexFunc(d.Apps, func(a status.App) bool { return a.Name == name })
-	if i < 0 {
-		return &ExitError{Code: exitFailed, What: "why", Err: fmt.Errorf("there is no app %q (not loaded)", name), Hint: "to list the apps, run: regent apps"}
-	}
-	w := d.Explain(&d.Apps[i])
-	w.History = c.lastMove(ctx, &d.Apps[i])
+	w := d.Explain(a)
+	w.History = c.lastMove(ctx, a)
 	if f.json {
 		return printJSON(cmd.OutOrStdout(), w)
 	}

@@ -174,6 +174,15 @@ const (
 	RefuseGivenUp        RefusalKind = "given up" // not written in time, or the caller has gone
 )
 
+// Error makes each RefusalKind an error for errors.Is. The text is also its value on the wire, so it
+// must not change.
+func (k RefusalKind) Error() string { return string(k) }
+
+// UnknownApp is the refusal for an app that no configuration describes.
+func UnknownApp(a policy.App) *Refusal { return &Refusal{RefuseNotLoaded, "unknown app " + string(a)} }
+
+func (r *Refusal) Unwrap() error { return r.Kind }
+
 func (r *Refusal) Error() string {
 	if r.Reason == "" {
 		return string(r.Kind)

@@ -89,7 +89,7 @@ func (m *Machine) command(c Command) {
 		m.reply(c.ID, &Refusal{RefuseNotLoaded, fmt.Sprintf("%s was taken out of distributed. To run it as a local app, restart this node with the new file", c.App)})
 		return
 	case a == nil:
-		m.reply(c.ID, &Refusal{RefuseNotLoaded, fmt.Sprintf("unknown app %s", c.App)})
+		m.reply(c.ID, UnknownApp(c.App))
 		return
 	}
 	if m.cfg.Hidden && a.Spec != nil {

@@ -13,6 +13,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/regent/regent/bus/service"
 	nodename "github.com/regent/regent/policy/node"
 )
 
@@ -69,7 +70,7 @@ func (c *cluster) takeovers(n int) row {
 		to := c.nodes[(slices.Index(c.nodes, owner)+1+i%2)%len(c.nodes)]
 		ctx, cancel := context.WithTimeout(c.t.Context(), patience)
 		begin := time.Now()
-		err := c.service().Call(ctx, nodename.Name(to.name), "takeover", map[string]string{"app": "bench"}, nil)
+		err := c.service().Call(ctx, nodename.Name(to.name), service.Request{Verb: service.VerbTakeover, App: "bench"}, nil)
 		cancel()
 		if err != nil {
 			c.t.Fatal(err)

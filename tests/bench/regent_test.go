@@ -172,7 +172,7 @@ func (c *cluster) writes(n int) (times []time.Duration) {
 func (c *cluster) statusOf(n *node) (d status.Document, err error) {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(c.t.Context()), time.Second)
 	defer cancel()
-	return d, c.service().Call(ctx, nodename.Name(n.name), "status", nil, &d)
+	return d, c.service().Call(ctx, nodename.Name(n.name), service.Request{Verb: service.VerbStatus}, &d)
 }
 
 func (c *cluster) service() service.Client {

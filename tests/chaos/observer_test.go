@@ -231,7 +231,7 @@ func (o *observer) status(ctx context.Context, n string) (d status.Document, err
 	ctx, cancel := context.WithTimeout(ctx, time.Second)
 	defer cancel()
 	c := service.Client{Conn: o.nc, Cluster: bus.Cluster(clusterName)}
-	if err := c.Call(ctx, node.Name(n), service.VerbStatus, service.StatusRequest{}, &d); err != nil {
+	if err := c.Call(ctx, node.Name(n), service.Request{Verb: service.VerbStatus}, &d); err != nil {
 		return d, fmt.Errorf("status of %s: %w", n, err)
 	}
 	return d, nil

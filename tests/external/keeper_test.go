@@ -54,8 +54,8 @@ func TestKeeperMistakes(t *testing.T) {
 // Every verb has a schema for its requests.
 func TestVerbsHaveSchemas(t *testing.T) {
 	for _, v := range service.Verbs() {
-		if _, err := os.Stat("../../docs/schema/" + v.Name + ".request.json"); err != nil {
-			t.Errorf("verb %s: %v", v.Name, err)
+		if _, err := os.Stat("../../docs/schema/" + v + ".request.json"); err != nil {
+			t.Errorf("verb %s: %v", v, err)
 		}
 	}
 }

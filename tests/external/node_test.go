@@ -192,7 +192,7 @@ func (w *world) ask(nc *nats.Conn, name string) (status.Document, error) {
 	defer cancel()
 	var doc status.Document
 	c := service.Client{Conn: nc, Cluster: bus.Cluster(w.cluster)}
-	err := c.Call(ctx, node.Name(name+"@lxw"), service.VerbStatus, service.StatusRequest{}, &doc)
+	err := c.Call(ctx, node.Name(name+"@lxw"), service.Request{Verb: service.VerbStatus}, &doc)
 	return doc, err
 }
 

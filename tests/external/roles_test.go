@@ -94,12 +94,12 @@ func TestRolesAreEnforced(t *testing.T) {
 		key := nc.Opts.Nkey
 		api := "regent.default.api.node1=40lxw."
 		for _, v := range service.Verbs() {
-			_, err := nc.Request(api+v.Name+"."+key, []byte(`{"nonsense":1}`), 10*time.Second)
+			_, err := nc.Request(api+v+"."+key, []byte(`{"nonsense":1}`), 10*time.Second)
 			if err != nil && !errors.Is(err, nats.ErrNoResponders) {
-				t.Fatalf("%s: %v", v.Name, err)
+				t.Fatalf("%s: %v", v, err)
 			}
-			if may, want := err == nil, slices.Contains(r.Verbs(), v.Name); may != want {
-				t.Errorf("%s may %s: %t, want %t", r, v.Name, may, want)
+			if may, want := err == nil, slices.Contains(r.Verbs(), v); may != want {
+				t.Errorf("%s may %s: %t, want %t", r, v, may, want)
 			}
 		}
 		for _, request := range []string{

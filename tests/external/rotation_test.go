@@ -608,8 +608,9 @@ func TestCredsAmidRotation(t *testing.T) {
 	}
 	a, b := print("cookie"), print("cookie.next")
 	ask := service.Client{Conn: v.holder(oldCookie, "node1"), Cluster: "default"}
-	for _, step := range []service.CookieRequest{{Use: a, Also: b}, {Use: b, Also: a}} {
-		_ = ask.Call(t.Context(), "node1@lxw", service.VerbCookie, step, nil)
+	for _, step := range []service.Request{{Use: a, Also: b}, {Use: b, Also: a}} {
+		step.Verb = service.VerbCookie
+		_ = ask.Call(t.Context(), "node1@lxw", step, nil)
 	}
 	v.must("status", "--server", v.tls("node1"))
 	v.must("cookie", "logins", "--server", v.tls("node1"))

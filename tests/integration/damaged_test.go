@@ -192,7 +192,7 @@ func (r *records) behind(n string) string {
 	ctx, cancel := context.WithTimeout(r.t.Context(), time.Second)
 	defer cancel()
 	var said status.Document
-	if err := r.svc.Call(ctx, node.Name(n), service.VerbStatus, nil, &said); err != nil {
+	if err := r.svc.Call(ctx, node.Name(n), service.Request{Verb: service.VerbStatus}, &said); err != nil {
 		return err.Error()
 	}
 	return said.Quorum.Behind

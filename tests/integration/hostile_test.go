@@ -347,7 +347,7 @@ func (m *mallory) ask(n node.Name) error {
 	defer cancel()
 	var doc manager.ClusterStatus
 	cl := service.Client{Conn: m.nc, Cluster: "default"}
-	return cl.Call(ctx, n, service.VerbStatus, service.StatusRequest{}, &doc)
+	return cl.Call(ctx, n, service.Request{Verb: service.VerbStatus}, &doc)
 }
 
 func (m *mallory) nonsenseBeats() {

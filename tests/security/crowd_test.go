@@ -39,7 +39,7 @@ func TestMadeUpNodesDoNotFillTheStatus(t *testing.T) {
 	var doc status.Document
 	eventually(t, "the node knows of all", func() bool {
 		doc = status.Document{}
-		return ask.Call(t.Context(), nodeName, service.VerbStatus, nil, &doc) == nil && len(doc.Nodes)+doc.MoreNodes == made+1
+		return ask.Call(t.Context(), nodeName, service.Request{Verb: service.VerbStatus}, &doc) == nil && len(doc.Nodes)+doc.MoreNodes == made+1
 	})
 	has := func(name node.Name) bool {
 		return slices.ContainsFunc(doc.Nodes, func(n status.Node) bool { return n.Name == name })
@@ -58,10 +58,10 @@ func TestLoadedAppsAreBounded(t *testing.T) {
 	n.start()
 	n.records()
 	ask := service.Client{Conn: n.conn, Cluster: "default"}
-	call := func(verb string, request any) string {
+	call := func(request service.Request) string {
 		ctx, cancel := context.WithTimeout(t.Context(), patience)
 		defer cancel()
-		if err := ask.Call(ctx, nodeName, verb, request, nil); err != nil {
+		if err := ask.Call(ctx, nodeName, request, nil); err != nil {
 			return err.Error()
 		}
 		return "done"
@@ -74,7 +74,7 @@ func TestLoadedAppsAreBounded(t *testing.T) {
 		return names
 	}
 	load := func(app string, bytes int) string {
-		return call(service.VerbLoad, service.LoadRequest{App: policy.App(app), Nodes: list(app, bytes)})
+		return call(service.Request{Verb: service.VerbLoad, App: policy.App(app), Nodes: list(app, bytes)})
 	}
 	for _, app := range []string{"a", "b", "c"} {
 		if said := load(app, 40<<10); said != "done" {
@@ -84,10 +84,10 @@ func TestLoadedAppsAreBounded(t *testing.T) {
 	if said := load("d", 40<<10); !strings.HasPrefix(said, "too many apps: 4 apps loaded ") || !strings.Contains(said, "regent config apply") {
 		t.Errorf("load one too many: %s", said)
 	}
-	config := service.ConfigRequest{Voters: []node.Name{nodeName}, Apps: []policy.Spec{
+	config := service.Request{Verb: service.VerbConfig, Voters: []node.Name{nodeName}, Apps: []policy.Spec{
 		{App: "web", Timeout: policy.Infinite, Groups: [][]node.Name{{nodeName}}}, {App: "huge", Timeout: policy.Infinite, Groups: list("huge", 450<<10)},
 	}}
-	if said := call(service.VerbConfig, config); !strings.HasPrefix(said, "too many apps: 5 apps ") {
+	if said := call(config); !strings.HasPrefix(said, "too many apps: 5 apps ") {
 		t.Errorf("a configuration that is too large: %s", said)
 	}
 	if said := load("e", 250); said != "done" {

@@ -92,8 +92,9 @@ func TestRefusalsAreCounted(t *testing.T) {
 		t.Fatal(err)
 	}
 	ask := service.Client{Conn: c.asNode(t, c.nodes[0].URL()), Cluster: "default"}
-	for _, r := range []service.LoginRequest{{Add: &access.Login{Name: "mallory", Role: access.Operator, Key: l.Key()}}, {Revoke: "mallory"}} {
-		if err := ask.Call(t.Context(), c.nodes[0].Name(), service.VerbLogin, r, nil); err != nil {
+	for _, r := range []service.Request{{Add: &access.Login{Name: "mallory", Role: access.Operator, Key: l.Key()}}, {Revoke: "mallory"}} {
+		r.Verb = service.VerbLogin
+		if err := ask.Call(t.Context(), c.nodes[0].Name(), r, nil); err != nil {
 			t.Fatal(err)
 		}
 	}

@@ -69,8 +69,8 @@ func TestRolesAreEnforced(t *testing.T) {
 	for _, r := range access.Roles {
 		p := c.asPerson(t, r)
 		for _, v := range service.Verbs() {
-			if got, want := p.may(t, v.Name), slices.Contains(r.Verbs(), v.Name); got != want {
-				t.Errorf("%s may %s: %t, want %t", r, v.Name, got, want)
+			if got, want := p.may(t, v), slices.Contains(r.Verbs(), v); got != want {
+				t.Errorf("%s may %s: %t, want %t", r, v, got, want)
 			}
 		}
 		other := c.asPerson(t, r)
@@ -151,7 +151,7 @@ func TestCookieHasNoLimits(t *testing.T) {
 		login, err := c.authority.ConnOptions(cred.Holder, "test")
 		if err == nil {
 			ask := service.Client{Conn: connect(t, c.nodes[0].URL(), login...), Cluster: "default", Key: c.authority.PublicKey(cred.Holder)}
-			err = ask.Call(t.Context(), c.nodes[0].Name(), service.VerbRecord, service.RecordRequest{Command: "rpc echo"}, nil)
+			err = ask.Call(t.Context(), c.nodes[0].Name(), service.Request{Verb: service.VerbRecord, Command: "rpc echo"}, nil)
 		}
 		if err != nil {
 			t.Fatal(err)

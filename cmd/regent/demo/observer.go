@@ -120,7 +120,7 @@ func (o *observer) status(ctx context.Context, n node.Name) (*status.Document, e
 	defer cancel()
 	c := service.Client{Conn: o.nc, Cluster: bus.Cluster(clusterName)}
 	var doc status.Document
-	if err := c.Call(ctx, n, service.VerbStatus, service.StatusRequest{}, &doc); err != nil {
+	if err := c.Call(ctx, n, service.Request{Verb: service.VerbStatus}, &doc); err != nil {
 		return nil, err
 	}
 	return &doc, nil

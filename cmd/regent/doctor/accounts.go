@@ -74,7 +74,7 @@ func probes(cluster bus.Cluster) []string {
 	nobody := node.Name(rand.Text() + "@doctor")
 	subjects := []string{cluster.Messages(nobody)}
 	for _, verb := range service.Verbs() {
-		subjects = append(subjects, cluster.API(nobody, verb.Name), cluster.APIAs(nobody, verb.Name, "doctor"))
+		subjects = append(subjects, cluster.API(nobody, verb), cluster.APIAs(nobody, verb, "doctor"))
 	}
 	return subjects
 }

@@ -9,8 +9,8 @@ func FuzzDecode(f *testing.F) {
 	f.Add([]byte(`{"app":{},"type":[]}`))
 	f.Fuzz(func(t *testing.T, data []byte) {
 		for _, v := range Verbs() {
-			if err := v.check(data); err != nil && errorOf(err).Code != CodeBadRequest {
-				t.Errorf("%s %q: %v", v.Name, data, err)
+			if r, err := parseRequest(v, data); err == nil && v == VerbPermit && r.Permitted == nil {
+				t.Errorf("%s %q was accepted", v, data)
 			}
 		}
 	})

@@ -1,0 +1,69 @@
+package service
+
+import (
+	"encoding/json"
+	"net"
+	"strings"
+
+	"github.com/nats-io/nats.go"
+
+	"github.com/regent/regent/policy/node"
+)
+
+// Asker is the sender of a request. The zero Asker is in the cluster's own account, so it has the
+// cookie.
+type Asker struct {
+	Key    string // public key of the login; the NATS servers let only this login use the subject
+	Name   string // name of the login, if its token has one
+	From   string // the client's address, or the name of its server if both are on one machine
+	Hidden bool   // the client's headers make Name and From unreliable, so both are empty
+}
+
+const (
+	// In this header a NATS server describes the sender of a request from another account.
+	headerSender = "Nats-Request-Info"
+
+	// This header asks an external NATS for a trace. The server then rewrites the headers in a way
+	// that lets a client replace headerSender.
+	headerTrace = "Nats-Trace-Dest"
+)
+
+// askerOf reads who has sent a request of a login. token is the last part of the subject.
+func askerOf(m *nats.Msg, token string) Asker {
+	key, err := node.Untoken(token)
+	if err != nil {
+		return Asker{Key: m.Subject} // no login has this key
+	}
+	var info struct {
+		Name   string `json:"name_tag"`
+		Host   string `json:"host"`
+		Server string `json:"server"`
+	}
+	sender := m.Header.Values(headerSender)
+	if len(sender) != 1 || mayBeForged(m) || json.Unmarshal([]byte(sender[0]), &info) != nil {
+		return Asker{Key: key, Hidden: true}
+	}
+	if net.ParseIP(info.Host).IsLoopback() && info.Server != "" {
+		info.Host = info.Server
+	}
+	return Asker{Key: key, Name: info.Name, From: info.Host}
+}
+
+// mayBeForged reports whether the client may have hidden the server's header and added a false one.
+// This is possible because the server and the client library read malformed headers differently.
+// Such a message is longer than the part that the library could read.
+func mayBeForged(m *nats.Msg) bool {
+	const shortestServerHeader = len(headerTrace + ": trace disabled\r\n")
+	parsed := nats.Msg{Subject: m.Subject, Reply: m.Reply, Header: m.Header, Data: m.Data}
+	bytesRead := parsed.Size() - 4 // Size can count 4 bytes too many for the first and the last header line
+	for name, values := range m.Header {
+		// After a line without an end, the server's header becomes a part of that line.
+		line := strings.ToLower(name + strings.Join(values, ""))
+		swallowed := name != headerSender && strings.Contains(line, strings.ToLower(headerSender))
+		if swallowed || name == headerTrace || name == "Status" {
+			return true
+		}
+		bytesRead -= 2 * len(values) // Size counts a space and a CR for each value; the message may lack both
+	}
+	return m.Size() >= bytesRead+shortestServerHeader
+}

@@ -1,0 +1,144 @@
+package service
+
+import (
+	"context"
+	"crypto/sha256"
+	"errors"
+	"maps"
+	"strings"
+	"time"
+
+	"github.com/nats-io/nats.go"
+)
+
+// A node carries out a command only once, and only while its caller waits. For both, the client
+// gives its request an ID in this header.
+const headerID = "Regent-Request"
+
+const (
+	idMax       = 64              // bytes
+	rememberFor = 3 * time.Minute // clients repeat a request sooner than this
+)
+
+// job is the work for one request and all its repeats.
+type job struct {
+	state    jobState
+	lastUsed time.Time
+	replyTo  address // of the newest repeat
+	recorded bool    // see Call.First
+	reply    any
+	err      error
+}
+
+type jobState int
+
+const (
+	jobOpen jobState = iota // new, or the last try has ended with CodeUnavailable
+	jobRunning
+	jobDone
+)
+
+// jobKey is the same for a request and its repeats. Another body is another command.
+type jobKey struct {
+	quota
+	id   string
+	body [sha256.Size]byte
+}
+
+func keyOf(q quota, m *nats.Msg) jobKey {
+	if q.verb == VerbStatus {
+		return jobKey{quota: q}
+	}
+	return jobKey{q, m.Header.Get(headerID), sha256.Sum256(m.Data)}
+}
+
+// jobFor returns the job of a repeated request, or else a new job. The caller holds s.mu.
+func (s *Service) jobFor(key jobKey) *job {
+	if key.id == "" {
+		return &job{}
+	}
+	if time.Since(s.swept) > rememberFor {
+		s.swept = time.Now()
+		maps.DeleteFunc(s.jobs, func(_ jobKey, j *job) bool {
+			return j.state != jobRunning && time.Since(j.lastUsed) > rememberFor
+		})
+	}
+	if s.jobs[key] == nil {
+		s.jobs[key] = &job{}
+	}
+	s.jobs[key].lastUsed = time.Now()
+	return s.jobs[key]
+}
+
+// finish remembers the result of a job, and returns where to send it.
+func (s *Service) finish(j *job, reply any, err error) address {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	j.state, j.reply, j.err, j.lastUsed = jobDone, reply, err, time.Now()
+	if err != nil && errorOf(err).Code == CodeUnavailable {
+		j.state = jobOpen
+	}
+	if errors.Is(err, errCallerGone) {
+		j.recorded = false // a repeat counts as a new command
+	}
+	return j.replyTo
+}
+
+// First returns true only once for a request and all its repeats. The node uses it to write each
+// command to the history once.
+func (c Call) First() bool {
+	first := !c.job.recorded
+	c.job.recorded = true
+	return first
+}
+
+// NATS does not tell a node when a client ends. So a client sends "waits ID" to the node's ping
+// subject again and again, and "left ID" when it gives up.
+const (
+	callerWaits    = "waits"
+	callerLeft     = "left"
+	keepaliveEvery = 200 * time.Millisecond
+	silenceMax     = 4 * keepaliveEvery
+)
+
+var errCallerGone = Errorf(CodeUnavailable, "given up: the caller has gone")
+
+// caller is the client that waits for a running request.
+type caller struct {
+	silence *time.Timer
+	cancel  context.CancelCauseFunc
+}
+
+func (s *Service) receiveKeepalive(m *nats.Msg) {
+	word, id, _ := strings.Cut(string(m.Data), " ")
+	if word == callerWaits && m.Reply != "" {
+		_ = m.Respond(nil) // see Client.awaitNode
+	}
+	if c, ok := s.callers.Load(id); ok && word == callerLeft {
+		c.(*caller).cancel(errCallerGone)
+	} else if ok {
+		c.(*caller).silence.Reset(silenceMax)
+	}
+}
+
+// watchCaller cancels a request when its caller has gone. Silence counts only while the node can't
+// write. At other times the command is in the store already, and a slow network must not end the
+// wait for its result.
+func (s *Service) watchCaller(ctx context.Context, id string, cancel context.CancelCauseFunc) {
+	c := &caller{time.NewTimer(silenceMax), cancel}
+	s.callers.Store(id, c)
+	go func() {
+		defer s.callers.CompareAndDelete(id, c)
+		for {
+			select {
+			case <-ctx.Done():
+				return
+			case <-c.silence.C:
+				c.silence.Reset(keepaliveEvery)
+				if !s.opts.CanWrite() {
+					cancel(errCallerGone)
+				}
+			}
+		}
+	}()
+}

@@ -1,0 +1,227 @@
+package service
+
+import (
+	"bytes"
+	"cmp"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/regent/regent/policy"
+	"github.com/regent/regent/policy/access"
+	"github.com/regent/regent/policy/node"
+)
+
+// The verbs of requests. docs/api.md says what each one does.
+const (
+	VerbStatus     = "status" // the reply is a status.Document
+	VerbStart      = "start"
+	VerbStop       = "stop"
+	VerbTakeover   = "takeover"
+	VerbPermit     = "permit"
+	VerbLoad       = "load"
+	VerbConfig     = "config" // the reply is a ConfigReply
+	VerbCookie     = "cookie" // the reply is a CookieReply
+	VerbLogin      = "login"  // the reply is a LoginReply
+	VerbRecord     = "record"
+	VerbAllow      = "allow"
+	VerbConnect    = "connect"
+	VerbDisconnect = "disconnect"
+)
+
+// verbs says which fields a request may have, and which function checks their values.
+var verbs = map[string]struct {
+	fields []string
+	check  func(Request) error
+}{
+	VerbStatus:     {nil, func(Request) error { return nil }},
+	VerbStart:      {[]string{"app", "type"}, checkApp},
+	VerbStop:       {[]string{"app", "all"}, checkApp},
+	VerbTakeover:   {[]string{"app", "type"}, checkApp},
+	VerbPermit:     {[]string{"app", "permitted", "persist"}, checkPermit},
+	VerbLoad:       {[]string{"app", "timeout_ms", "nodes"}, checkLoad},
+	VerbConfig:     {[]string{"voters", "apps"}, checkConfig},
+	VerbCookie:     {[]string{"use", "also"}, checkCookie},
+	VerbLogin:      {[]string{"add", "revoke"}, checkLogin},
+	VerbRecord:     {[]string{"command"}, checkRecord},
+	VerbAllow:      {[]string{"node"}, checkNode},
+	VerbConnect:    {[]string{"node"}, checkNode},
+	VerbDisconnect: {[]string{"node"}, checkNode},
+}
+
+// Verbs returns all verbs, sorted.
+func Verbs() []string { return slices.Sorted(maps.Keys(verbs)) }
+
+// Request is what a client asks of one node. The verb travels in the subject.
+type Request struct {
+	Verb string `json:"-"`
+
+	App       policy.App         `json:"app,omitempty"`
+	Type      policy.RestartType `json:"type,omitempty"` // empty: the app's own type
+	All       bool               `json:"all,omitempty"`  // stop the app wherever it runs
+	Permitted *bool              `json:"permitted,omitempty"`
+	Persist   bool               `json:"persist,omitempty"`    // keep the permission when the node restarts
+	TimeoutMS *int64             `json:"timeout_ms,omitempty"` // the failover timeout; nil: 0
+	Nodes     [][]node.Name      `json:"nodes,omitempty"`      // best first; equal nodes share a list
+
+	Voters []node.Name        `json:"voters,omitempty"`
+	Apps   policy.StrictSpecs `json:"apps,omitempty"`
+
+	Use  string `json:"use,omitempty"`  // fingerprint of the cookie that the node must present
+	Also string `json:"also,omitempty"` // fingerprint of a second cookie that the node must accept
+
+	Add    *access.Login `json:"add,omitempty"`
+	Revoke string        `json:"revoke,omitempty"` // end all logins with this name
+
+	Command string    `json:"command,omitempty"` // for the history: a command that sends no other request
+	Node    node.Name `json:"node,omitempty"`    // the node to allow, connect or disconnect
+}
+
+// Summary describes the request for the history. It is empty if the request changes nothing.
+func (r Request) Summary() string {
+	switch {
+	case r.All:
+		return r.Verb + " everywhere"
+	case r.Permitted != nil:
+		return fmt.Sprintf("%s %t", r.Verb, *r.Permitted)
+	case r.Node != "":
+		return r.Verb + " " + string(r.Node)
+	case r.Add != nil:
+		return fmt.Sprintf("make a login for %s (%s)", r.Add.Name, r.Add.Role)
+	case r.Revoke != "":
+		return "revoke the logins of " + r.Revoke
+	case r.Verb == VerbStatus, r.Verb == VerbLogin, r.Verb == VerbCookie && r.Use == "":
+		return ""
+	}
+	return cmp.Or(r.Command, r.Verb)
+}
+
+// Spec returns the specification of the app in a load request.
+func (r Request) Spec() (policy.Spec, error) {
+	timeout, err := policy.TimeoutOf(*cmp.Or(r.TimeoutMS, new(int64)))
+	if err != nil {
+		return policy.Spec{}, err
+	}
+	return policy.NewSpec(r.App, timeout, r.Nodes)
+}
+
+// requestMax is enough bytes for a specification of thousands of apps.
+const requestMax = 512 << 10
+
+// parseRequest reads and checks the body of a request. An empty body counts as an empty object.
+func parseRequest(verb string, body []byte) (Request, error) {
+	r := Request{Verb: verb}
+	if len(body) > requestMax {
+		return r, fmt.Errorf("the request has more than %d bytes", requestMax)
+	}
+	if body = bytes.TrimSpace(body); len(body) == 0 {
+		body = []byte("{}")
+	}
+	decoder := json.NewDecoder(bytes.NewReader(body))
+	decoder.DisallowUnknownFields()
+	err := decoder.Decode(&r)
+	var fields map[string]json.RawMessage
+	switch wrongType, _ := errors.AsType[*json.UnmarshalTypeError](err); {
+	case body[0] != '{':
+		return r, errors.New("the request is not a JSON object")
+	case wrongType != nil:
+		return r, fmt.Errorf("field %q can't be a %s", wrongType.Field, wrongType.Value)
+	case errors.Is(err, io.ErrUnexpectedEOF):
+		return r, errors.New("the request is cut off")
+	case err != nil:
+		return r, errors.New(strings.TrimPrefix(err.Error(), "json: "))
+	case json.Unmarshal(body, &fields) != nil:
+		return r, errors.New("something follows the JSON object")
+	}
+	for name := range fields {
+		if !slices.Contains(verbs[verb].fields, strings.ToLower(name)) {
+			return r, fmt.Errorf("unknown field %q", name)
+		}
+	}
+	return r, verbs[verb].check(r)
+}
+
+func missing(field string) error { return fmt.Errorf("field %q is missing", field) }
+
+func checkApp(r Request) error {
+	if r.App == "" {
+		return missing("app")
+	}
+	_, err := policy.ParseApp(string(r.App))
+	if err == nil && r.Type != "" {
+		_, err = policy.ParseRestartType(string(r.Type))
+	}
+	return err
+}
+
+func checkPermit(r Request) error {
+	if err := checkApp(r); err != nil || r.Permitted != nil {
+		return err
+	}
+	return missing("permitted")
+}
+
+func checkLoad(r Request) error {
+	err := checkApp(r)
+	if err == nil && (len(r.Nodes) > 0 || r.TimeoutMS != nil) {
+		_, err = r.Spec()
+	}
+	return err
+}
+
+func checkConfig(r Request) error {
+	for _, n := range r.Voters {
+		if _, err := node.Parse(string(n)); err != nil {
+			return err
+		}
+	}
+	if len(r.Apps) == 0 {
+		return errors.New(`field "apps": nothing is distributed`)
+	}
+	return nil
+}
+
+func checkCookie(r Request) error {
+	if r.Use == "" && r.Also != "" {
+		return missing("use")
+	}
+	if r.Use != "" && r.Use == r.Also {
+		return errors.New(`fields "use" and "also" are the same`)
+	}
+	for _, text := range []string{r.Use, r.Also} {
+		if text != "" && (len(text) != 16 || strings.Trim(text, "0123456789abcdef") != "") {
+			return fmt.Errorf("%q is not a fingerprint: expected 16 hexadecimal digits in lower case", text)
+		}
+	}
+	return nil
+}
+
+func checkLogin(r Request) error {
+	if r.Add == nil {
+		return nil
+	}
+	if r.Add.Key == "" {
+		return missing("add.key")
+	}
+	_, err := access.ParseRole(string(r.Add.Role))
+	return cmp.Or(err, access.CheckName(r.Add.Name))
+}
+
+func checkRecord(r Request) error {
+	if r.Command == "" || len(r.Command) > 1000 {
+		return errors.New(`field "command" must have 1 to 1000 bytes`)
+	}
+	return nil
+}
+
+func checkNode(r Request) error {
+	if r.Node == "" {
+		return missing("node")
+	}
+	_, err := node.Parse(string(r.Node))
+	return err
+}

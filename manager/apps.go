@@ -136,12 +136,6 @@ func (a *apps) runner(name policy.App) (run.Runner, bool) {
 	return r, ok
 }
 
-func (a *apps) args(name policy.App) []byte {
-	if app, ok := a.opts.Config.App(name); ok && app.Args != "" {
-		return []byte(app.Args)
-	}
-	return nil
-}
 
 // output returns the receiver of the lines that a command prints.
 func (a *apps) output(name policy.App) func(osproc.Line) {

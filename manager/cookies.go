@@ -307,8 +307,8 @@ func (p *parts) changeCookies(ctx context.Context, t cookieStep) error {
 		}
 	}
 	p.node.authority.Set(a)
-	if t.also.IsZero() { // sweep only after the server refuses the old cookie
-		if err := p.sweep(ctx); err != nil {
+	if p.server != nil && t.also.IsZero() { // sweep only after the server refuses the old cookie
+		if err := p.store.sweep(ctx); err != nil {
 			return err
 		}
 	}

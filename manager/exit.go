@@ -6,12 +6,12 @@ import (
 	"github.com/regent/regent/bus"
 	"github.com/regent/regent/embedded"
 	"github.com/regent/regent/kv"
-	"github.com/regent/regent/manager/agent"
 	"github.com/regent/regent/manager/run/samehost"
+	"github.com/regent/regent/policy/machine"
 )
 
 // Exit says how a node ended: its exit code and the reason.
-type Exit = agent.Exit
+type Exit = machine.Exit
 
 // Exit codes of a node. cmd/regent exits with them.
 const (

@@ -133,7 +133,7 @@ func (p *people) change(ctx context.Context, next func(access.Logins) (access.Lo
 	p.changing.Lock()
 	defer p.changing.Unlock()
 	for {
-		read, rev, err := s.kv.ReadLogins(ctx)
+		read, rev, err := s.ReadLogins(ctx)
 		if err != nil {
 			return nil, err
 		}
@@ -152,7 +152,7 @@ func (p *people) change(ctx context.Context, next func(access.Logins) (access.Lo
 		if slices.Equal(read, changed) {
 			return changed, nil
 		}
-		switch outcome, err := s.kv.WriteLogins(ctx, changed, rev); outcome {
+		switch outcome, err := s.WriteLogins(ctx, changed, rev); outcome {
 		case policy.OutcomeOK:
 			return changed, p.adopt(changed)
 		case policy.OutcomeUnknown:

@@ -50,7 +50,7 @@ func openBucket(t *testing.T, url string, opts ...nats.Option) (*store, *nats.Co
 		t.Fatal(err)
 	}
 	s := &store{}
-	s.opened.Store(&opened{kv: b})
+	s.opened.Store(b)
 	return s, nc
 }
 

@@ -5,15 +5,22 @@ import (
 	"context"
 	"errors"
 	"log/slog"
+	"slices"
 	"sync"
 	"time"
 
+	"github.com/google/uuid"
+
 	"github.com/regent/regent/bus/cred"
 	"github.com/regent/regent/bus/proc"
+	"github.com/regent/regent/embedded"
+	"github.com/regent/regent/manager/agent"
 	"github.com/regent/regent/manager/run/samehost"
+	"github.com/regent/regent/manager/web"
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/machine"
 	"github.com/regent/regent/policy/node"
+	"github.com/regent/regent/policy/status"
 )
 
 // Node is one node of a cluster. Its methods may be called from any goroutine. Before Connected is
@@ -22,6 +29,11 @@ type Node struct {
 	opts Options
 	plan plan
 	log  *slog.Logger
+
+	id       policy.Nonce
+	agent    *agent.Agent
+	metrics  *web.Metrics
+	reporter *reporter
 
 	mu      sync.Mutex
 	parts   *parts // nil before the node is connected, and after it has ended
@@ -33,7 +45,6 @@ type Node struct {
 
 	connected chan struct{} // closed when parts is set
 	url       string
-	copy      ownCopy
 }
 
 // ErrNotRunning is returned by calls to a node that is not connected yet or has ended.
@@ -56,10 +67,15 @@ func New(opts Options) (*Node, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &Node{
+	n := &Node{
 		opts: opts, plan: p, log: opts.Logger.With("self", opts.Name),
 		connected: make(chan struct{}),
-	}, nil
+	}
+	n.id = policy.Nonce(uuid.NewString())
+	n.metrics = web.NewMetrics(opts.Config.Apps, append(slices.Clone(embedded.Refusals), refusedCommand))
+	n.agent = agent.New(agent.Options{Self: p.self, ID: n.id, Config: opts.Config, Clock: clock{n.id}, Metrics: n.metrics, Logger: n.log})
+	n.reporter = &reporter{opts: &n.opts, plan: &n.plan, agent: n.agent, log: n.log}
+	return n, nil
 }
 
 // Name returns the node's name.
@@ -97,8 +113,18 @@ func (n *Node) run(ctx context.Context) Exit {
 	}
 	watch, stop := context.WithCancel(ctx)
 	defer stop()
-	waitCopyChecks := n.copy.startChecks(watch, parts.server, parts.agent.Post) // before anybody can ask for the status
-	waitRepair := parts.repairCopy(watch)
+	var watching sync.WaitGroup
+	sources := &statusSources{bus: parts.bus, store: parts.store, server: parts.server}
+	if parts.server != nil {
+		sources.replica = newReplica(n.plan.self, n.plan.voters, parts.server, parts.store, n.log)
+		watching.Go(func() { sources.replica.run(watch, func() { n.agent.Post(machine.DiskDoubted{}) }) })
+	} else {
+		watching.Go(func() { leaveCutOffServer(watch, parts.conn, n.agent, n.log) })
+	}
+	if !n.plan.external {
+		watching.Go(func() { parts.store.watchLeader(watch, n.agent, n.plan.lease) })
+	}
+	n.reporter.sources.Store(sources)
 	n.mu.Lock()
 	n.parts, n.procs = parts, parts.procs.System
 	if n.verdict != nil { // end was called before parts was set
@@ -107,11 +133,9 @@ func (n *Node) run(ctx context.Context) Exit {
 	n.mu.Unlock()
 	stopProcesses := parts.procs.start()
 	close(n.connected)
-	var watching sync.WaitGroup
 	watching.Go(func() { parts.watchPeers(watch) })
-	watching.Go(func() { parts.watchLeader(watch) })
+	watching.Go(func() { n.reporter.watchRenewals(watch) })
 	watching.Go(func() { parts.watchStatus(watch) })
-	watching.Go(func() { parts.reconnectIfBlind(watch) })
 	watching.Go(func() {
 		if parts.awaitSession(watch) {
 			parts.guard.removeEarlierRuns()
@@ -119,16 +143,16 @@ func (n *Node) run(ctx context.Context) Exit {
 	})
 	watching.Go(func() { n.setForeignCookies(watch) })
 	watching.Go(func() { parts.people.follow(watch, parts.conn.NATS(), n.opts.Cluster) })
-	watching.Go(func() { parts.store.writeOldEvents(watch, parts.dir, parts.oldEvents) })
 	watching.Go(func() { parts.startUnknown(watch) })
-	exit := parts.agent.Run(ctx)
+	exit := n.agent.Run(ctx, parts.machine, agent.Ports{
+		Store: parts.store, Append: parts.store.appendEvent, Publish: parts.bus.PublishBeat, Journal: parts.journal, Save: parts.state.Save,
+		Runners: parts.apps.runner, Prove: parts.guard.Prove, KillAt: parts.guard.Arm,
+	})
 	if exit.Theirs != nil {
 		exit.Reason += n.difference(exit.Theirs)
 	}
 	stop()
 	watching.Wait()
-	waitCopyChecks()
-	waitRepair()
 	stopProcesses()
 	return exit
 }
@@ -171,3 +195,21 @@ func (clock) Wall() int64 { return time.Now().UnixMilli() }
 // Name identifies the clock of this host. If the system does not say which processes share a clock,
 // each run of the node gets its own name.
 func (c clock) Name() string { return cmp.Or(samehost.ClockID(), string(c.run)) }
+
+// Status returns the cluster as this node sees it, with the state of the store. The error is
+// ErrNotRunning.
+func (n *Node) Status(ctx context.Context) (status.Document, error) {
+	if n.running() == nil {
+		return status.Document{}, ErrNotRunning
+	}
+	return n.reporter.status(ctx), nil
+}
+
+func (n *Node) sharedStatus() (status.Document, error) {
+	if n.running() == nil {
+		return status.Document{}, ErrNotRunning
+	}
+	return n.reporter.sharedStatus(0), nil
+}
+
+func (n *Node) refused(r embedded.Refusal) { n.metrics.CountRefusal(string(r)) }

@@ -3,9 +3,6 @@ package manager
 import (
 	"context"
 	"fmt"
-	"log/slog"
-	"slices"
-	"strings"
 	"sync"
 	"time"
 
@@ -13,80 +10,9 @@ import (
 	"github.com/regent/regent/bus/cred"
 	"github.com/regent/regent/bus/proc"
 	"github.com/regent/regent/embedded"
-	"github.com/regent/regent/policy"
-	"github.com/regent/regent/policy/config"
 	"github.com/regent/regent/policy/machine"
 	"github.com/regent/regent/policy/node"
-	"github.com/regent/regent/policy/status"
 )
-
-// strangersMax limits how many nodes outside the configuration this node listens to, such as hidden
-// ones. The protocol remembers every node that it has heard, and anybody can invent node names.
-const strangersMax = 256
-
-// beatFilter filters heartbeats for the protocol. It lets through all nodes of the configuration
-// and a limited number of others, and removes apps that this node does not know. Use it from one
-// goroutine.
-type beatFilter struct {
-	nodes     map[node.Name]bool
-	apps      map[policy.App]bool
-	strangers map[node.Name]bool
-	status    func() *machine.Status // has the apps that were loaded at run time
-	warned    bool                   // the warning about too many strangers was logged
-	log       *slog.Logger
-}
-
-func newBeatFilter(c *config.Config, status func() *machine.Status, log *slog.Logger) *beatFilter {
-	h := &beatFilter{nodes: map[node.Name]bool{}, apps: map[policy.App]bool{}, strangers: map[node.Name]bool{}, status: status, log: log}
-	for _, n := range c.Nodes() {
-		h.nodes[n] = true
-	}
-	for i := range c.Apps {
-		h.apps[c.Apps[i].Name] = true
-	}
-	return h
-}
-
-// take returns the heartbeat without unknown apps. It returns false if the heartbeat must be
-// ignored.
-func (h *beatFilter) take(b machine.Heartbeat) (machine.Heartbeat, bool) {
-	if !h.nodes[b.Node] && !h.admit(b.Node) {
-		return b, false
-	}
-	b.Apps = h.known(b.Apps)
-	return b, true
-}
-
-// known copies the known apps to a new list, so that the long one can be freed.
-func (h *beatFilter) known(apps []machine.AppHeartbeat) []machine.AppHeartbeat {
-	var known []machine.AppHeartbeat
-	for _, a := range apps {
-		if h.apps[a.App] || h.loadedAtRunTime(a.App) {
-			known = append(known, a)
-		}
-	}
-	return known
-}
-
-// loadedAtRunTime reports whether the app was loaded at run time.
-func (h *beatFilter) loadedAtRunTime(app policy.App) bool {
-	_, found := slices.BinarySearchFunc(h.status().Apps, app, func(a status.App, name policy.App) int {
-		return strings.Compare(string(a.Name), string(name))
-	})
-	return found
-}
-
-func (h *beatFilter) admit(n node.Name) bool {
-	if h.strangers[n] || len(h.strangers) < strangersMax {
-		h.strangers[n] = true
-		return true
-	}
-	if !h.warned {
-		h.warned = true
-		h.log.Warn("too many nodes that are not in the configuration: further ones are not listened to", "node", n)
-	}
-	return false
-}
 
 func (p *parts) heard(b machine.Heartbeat) {
 	p.procs.Heard(proc.Heartbeat{Node: b.Node, RunID: proc.RunID(b.Agent), Hidden: b.Hidden, Leaving: b.Phase == machine.PhaseLeft})

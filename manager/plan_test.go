@@ -205,12 +205,6 @@ func TestAppsOfANode(t *testing.T) {
 	defer g.close()
 	all := &apps{opts: &n.opts}
 	defer all.prepare(g, nil)()
-	if args := string(all.args("myapp")); args != `{"a":1}` {
-		t.Errorf("arguments %s", args)
-	}
-	if all.args("here") != nil || all.args("other") != nil {
-		t.Error("an app without arguments has some")
-	}
 	runner := all.runner
 	for name, want := range map[policy.App]bool{"myapp": true, "here": true, "other": false} {
 		if _, ok := runner(name); ok != want {

@@ -17,7 +17,6 @@ import (
 type control struct {
 	node        *Node
 	people      *people
-	status      *sharedStatus
 	isHolder    func(key string) bool // reports whether this login is derived from the cookie
 	hasLease    func() bool
 	onForbidden func()
@@ -68,7 +67,7 @@ func (c control) authorize(ctx context.Context, asker service.Asker, verb string
 func (c control) do(ctx context.Context, r service.Request) (reply any, _ error) {
 	switch r.Verb {
 	case service.VerbStatus:
-		return c.status.get(ctx, c.node)
+		return c.node.sharedStatus()
 	case service.VerbCookie:
 		return c.cookie(ctx, r)
 	case service.VerbLogin:

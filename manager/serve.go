@@ -20,15 +20,15 @@ func (p *parts) serve(ctx context.Context) error {
 		return err
 	}
 	c := control{
-		node: n, people: p.people, status: &sharedStatus{},
+		node: n, people: p.people,
 		isHolder:    func(key string) bool { return n.authority.Get().IsHolder(key) },
 		hasLease:    func() bool { return n.running() != nil && p.agent.Fence() > clock{}.Now() },
-		onForbidden: func() { p.view.refused(refusedCommand) },
+		onForbidden: func() { n.refused(refusedCommand) },
 	}
 	s, err := service.Start(service.Options{
 		Conn: conn.NATS(), Cluster: bus.Cluster(n.opts.Cluster), Node: n.plan.self,
 		Version: n.opts.Version, Handle: c.handle, Logger: n.log,
-		CanWrite: p.canWrite, OnBusy: func() { p.view.refused(embedded.RefusedFull) },
+		CanWrite: p.canWrite, OnBusy: func() { n.refused(embedded.RefusedFull) },
 	})
 	if err != nil {
 		return err

@@ -87,9 +87,9 @@ func (n *Node) apply(ctx context.Context, voters []node.Name, specs []policy.Spe
 func (n *Node) changes(ctx context.Context, specs []policy.Spec) []string {
 	now := n.opts.Config.Specs
 	if p := n.running(); p != nil {
-		ctx, cancel := context.WithTimeout(ctx, quorumMax)
+		ctx, cancel := context.WithTimeout(ctx, askStoreMax)
 		defer cancel()
-		if c, err := p.store.Read(ctx, policy.ConfigKey()); err == nil && c.Config != nil {
+		if c, err := p.store.ReadThrough(ctx, policy.ConfigKey(), false); err == nil && c.Config != nil {
 			now = c.Config.Specs
 		}
 	}

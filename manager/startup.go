@@ -12,14 +12,13 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/google/uuid"
-
 	"github.com/regent/regent/bus"
 	"github.com/regent/regent/bus/cred"
 	"github.com/regent/regent/bus/proc"
 	"github.com/regent/regent/bus/service"
 	"github.com/regent/regent/embedded"
 	"github.com/regent/regent/manager/agent"
+	"github.com/regent/regent/manager/web"
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/audit"
 	"github.com/regent/regent/policy/machine"
@@ -44,14 +43,15 @@ type parts struct {
 	people     *people     // users with their own logins
 	procs      *processes
 	service    *service.Service
-	view       *httpView     // nil: no HTTP
-	oldEvents  []audit.Event // events of earlier runs of this node that are not in the ledger yet
-	stops      []func()      // called in reverse order
+	journal    *agent.Journal
+	state      stateFile
+	machine    machine.Config
+	stops      []func() // called in reverse order
 }
 
 func (p *parts) open(ctx context.Context) error {
 	n := p.node
-	p.id = policy.Nonce(uuid.NewString())
+	p.id, p.agent = n.id, n.agent
 	dir, err := n.opts.openDataDir()
 	if err != nil {
 		return err
@@ -80,7 +80,9 @@ func (p *parts) open(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	n.timeDisk(state)
+	if n.plan.voter {
+		n.reporter.measureDisk(dir)
+	}
 	if p.people, err = openPeople(dir, n.log, n.servers); err != nil {
 		return err
 	}
@@ -142,7 +144,7 @@ func (p *parts) openServer(ctx context.Context) error {
 	}
 	opts := n.plan.server
 	opts.Authority, opts.DataDir, opts.Logger = authority, filepath.Join(p.dir, "nats"), n.log
-	opts.OnPeer, opts.OnRefusal = p.peerChanged, p.view.refused
+	opts.OnPeer, opts.OnRefusal = p.peerChanged, n.refused
 	opts.Apps, opts.Revoked = n.knownApps, p.people.logins.RevokedKeys()
 	p.server, err = embedded.Start(ctx, opts)
 	p.people.server = p.server
@@ -187,41 +189,18 @@ func (p *parts) openAgent(ctx context.Context, memory machine.Memory, state stat
 		p.logins = &appLogins{urls: p.appURLs(), authority: n.authority}
 	}
 	p.stops = append(p.stops, p.apps.prepare(p.guard, p.logins))
-	j, left, err := openJournal(p.dir)
+	j, err := agent.OpenJournal(p.dir)
 	if err != nil {
 		return err
 	}
 	p.stops = append(p.stops, j.Close)
-	p.oldEvents = left
-	a, err := agent.New(agent.Options{
-		Machine: n.machineConfig(p, memory),
-		Cluster: n.opts.Cluster,
-		Store:   p.store, Bus: p.bus, Ledger: p.store,
-		Disk:    state,
-		Prover:  p.guard,
-		Runners: p.apps.runner,
-		Clock:   clock{p.id},
-		Last:    p.guard,
-		Logger:  n.log,
-		Args:    p.apps.args, Phases: n.opts.Config.Phases,
-		Observer: p.view.observe(), Journal: j,
-	})
-	if err != nil {
-		return err
-	}
-	p.agent = a
-	filter := newBeatFilter(n.opts.Config, a.Status, n.log)
-	stop, err := p.bus.SubscribeBeats(func(b machine.Heartbeat) {
-		if b, ok := filter.take(b); ok {
-			a.Post(machine.Heard{Heartbeat: b})
-			p.heard(b)
-		}
-	})
+	p.journal, p.state, p.machine = j, state, n.machineConfig(p, memory)
+	stop, err := p.bus.SubscribeBeats(n.agent.Listener(p.heard))
 	if err != nil {
 		return err
 	}
 	p.stops = append(p.stops, stop)
-	if stop, err = p.bus.SubscribeCertificates(func(c machine.Certified) { p.view.heard(c); a.Post(c); p.procs.Lost(c.Node) }); err != nil {
+	if stop, err = p.bus.SubscribeCertificates(func(c machine.Certified) { n.metrics.CountWardenProof(); n.agent.Post(c); p.procs.Lost(c.Node) }); err != nil {
 		return err
 	}
 	p.stops = append(p.stops, stop)
@@ -327,4 +306,18 @@ func (p *parts) appURLs() []string {
 		urls = slices.Insert(slices.Clone(urls[1:]), 0, p.server.ClientURL())
 	}
 	return urls
+}
+
+func (p *parts) openHTTP() error {
+	n := p.node
+	if n.opts.HTTP == "" {
+		return nil
+	}
+	l, err := net.Listen("tcp", n.opts.HTTP)
+	if err != nil {
+		return fmt.Errorf("%w: %w", errHTTP, err)
+	}
+	n.log.Info("http", "address", l.Addr().String())
+	p.stops = append(p.stops, web.Serve(l, n.metrics, n.reporter, n.log))
+	return nil
 }

@@ -1,83 +1,175 @@
 package manager
 
 import (
+	"cmp"
 	"context"
+	"errors"
+	"fmt"
+	"log/slog"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
-	"github.com/regent/regent/kv"
+	"github.com/regent/regent/bus"
+	"github.com/regent/regent/embedded"
+	"github.com/regent/regent/manager/agent"
+	"github.com/regent/regent/manager/web"
+	"github.com/regent/regent/policy"
+	"github.com/regent/regent/policy/machine"
 	"github.com/regent/regent/policy/node"
 	"github.com/regent/regent/policy/status"
 )
 
-// quorumMax limits how long a status waits for the store. After that, the status shows what the
-// node knows itself.
-const quorumMax = 400 * time.Millisecond
+const (
+	httpStatusAge = time.Second     // so that requests over HTTP can't overload the store
+	hangMax       = 5 * time.Second // a node that does nothing for longer is unhealthy
+	slowChecks    = 4               // in a row, before a warning about slow renewals: an election makes one slow
+)
 
-// Status returns the cluster as this node sees it, with the state of the store. The error is
-// ErrNotRunning.
-func (n *Node) Status(ctx context.Context) (status.Document, error) {
-	p := n.running()
-	if p == nil {
-		return status.Document{}, ErrNotRunning
-	}
-	ctx, cancel := context.WithTimeout(ctx, quorumMax)
-	defer cancel()
-	q, err := p.store.quorum(ctx)
-	return p.agent.Status().Document(n.opts.Cluster, n.quorum(q, err), n.absentVoters(q, err)), nil
+// refusedCommand counts commands with an invalid login. The node refuses them itself; its NATS
+// server counts the other refusals.
+const refusedCommand embedded.Refusal = "command"
+
+// errHTTP is wrapped if the node can't listen on its HTTP address.
+var errHTTP = errors.New("http")
+
+// reporter tells people and monitoring how the node is: in the status, over HTTP and in the log.
+type reporter struct {
+	opts    *Options
+	plan    *plan
+	agent   *agent.Agent
+	log     *slog.Logger
+	sources atomic.Pointer[statusSources] // nil until the node is connected
+
+	mu       sync.Mutex // held while recent is made
+	recent   status.Document
+	recentAt time.Time
 }
 
-// sharedStatus is the newest status for requests over NATS. Requests that wait together share the
-// next one, so a thousand cost little more than one.
-type sharedStatus struct {
-	mu    sync.Mutex // held while a status is made
-	begun time.Time
-	doc   status.Document
+type statusSources struct {
+	bus     *bus.Bus
+	store   *store
+	server  *embedded.Server // nil: not a voter
+	replica *replica         // likewise
 }
 
-func (p *sharedStatus) get(ctx context.Context, n *Node) (status.Document, error) {
-	asked := time.Now()
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	if p.begun.After(asked) {
-		return p.doc, nil
+// status asks the store. Without an answer, it shows what the node knows itself.
+func (r *reporter) status(ctx context.Context) status.Document {
+	quorum := status.Quorum{Servers: len(r.plan.voters), Mode: status.Embedded}
+	if r.plan.external {
+		quorum.Mode = status.External
 	}
-	begun := time.Now()
-	doc, err := n.Status(ctx)
-	if err == nil {
-		p.begun, p.doc = begun, doc
+	s := r.sources.Load()
+	if s == nil {
+		return status.Document{Quorum: quorum}
 	}
-	return doc, err
-}
-
-func (n *Node) quorum(q kv.Quorum, err error) status.Quorum {
-	s := status.Quorum{OK: q.OK && err == nil, Servers: q.Servers, Leader: q.Leader, Mode: status.Embedded}
-	if n.plan.external {
-		s.Mode = status.External
-	}
-	if s.Servers == 0 {
-		s.Servers = len(n.plan.voters)
-	}
-	s.Behind = n.copy.behind(clock{}.Now())
-	return s
-}
-
-// absentVoters returns the voters that are down, as far as the store or this node's server knows.
-func (n *Node) absentVoters(q kv.Quorum, err error) []node.Name {
-	var absent []node.Name
+	q, err := s.store.quorum(ctx)
+	quorum.OK, quorum.Servers, quorum.Leader = q.OK, cmp.Or(q.Servers, quorum.Servers), q.Leader
+	quorum.Behind = s.replica.behind(clock{}.Now())
+	var down []node.Name
 	for _, p := range q.Peers {
 		if p.Offline {
-			absent = append(absent, node.Name(p.Name))
+			down = append(down, node.Name(p.Name))
 		}
 	}
-	if err == nil {
-		return absent
-	}
-	if p := n.running(); p != nil && p.server != nil {
-		for _, name := range p.server.Missing() {
-			absent = append(absent, node.Name(name))
+	if err != nil && s.server != nil {
+		for _, name := range s.server.Missing() {
+			down = append(down, node.Name(name))
 		}
 	}
-	return slices.Compact(slices.Sorted(slices.Values(absent)))
+	slices.Sort(down)
+	return r.agent.Status().Document(r.opts.Cluster, quorum, down)
+}
+
+// sharedStatus returns a status that was begun at most maxAge before the call. Callers that wait
+// together share the next one, so a thousand cost little more than one. Don't change the result.
+func (r *reporter) sharedStatus(maxAge time.Duration) status.Document {
+	oldest := time.Now().Add(-maxAge)
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if !r.recentAt.After(oldest) {
+		r.recentAt = time.Now()
+		r.recent = r.status(context.Background())
+	}
+	return r.recent
+}
+
+// Values implements web.Node.
+func (r *reporter) Values() web.Values {
+	var b bus.Stats
+	var badProofs uint64
+	if s := r.sources.Load(); s != nil {
+		b, badProofs = s.bus.Stats(), s.bus.BadCertificates()
+	}
+	quorum, st, a := r.sharedStatus(httpStatusAge).Quorum, r.agent.Status(), r.agent.Stats()
+	return web.Values{
+		Version: r.opts.Version, Cluster: r.opts.Cluster, Status: st, Now: clock{}.Now(), Quorum: quorum,
+		EventsLost: a.EventsLost, EventsWaiting: a.EventsWaiting,
+		Dropped: map[string]uint64{
+			"malformed": b.Malformed, "foreign": b.Foreign, "too_large": b.TooLarge, "overflow": b.Overflow,
+			"unheard": a.Unheard, "unsent": a.Unsent, "bad_certificate": badProofs, "unknown_certificate": st.ProofsIgnored,
+		},
+	}
+}
+
+// Unhealthy implements web.Node. A node that waits for others, or has no quorum, is healthy.
+func (r *reporter) Unhealthy() []string {
+	last := r.agent.LastStep()
+	if idle := (clock{}).Now().Sub(last); last != 0 && idle > hangMax {
+		return []string{fmt.Sprintf("the node has done nothing for %v", idle.Round(time.Millisecond))}
+	}
+	return nil
+}
+
+// Unready implements web.Node.
+func (r *reporter) Unready() (why []string) {
+	s, st, now := r.sources.Load(), r.agent.Status(), clock{}.Now()
+	if s == nil {
+		return []string{"not connected yet"}
+	}
+	if st.Phase != machine.PhaseUp {
+		why = append(why, string(st.Phase))
+	}
+	if !r.opts.Hidden && now >= r.agent.Fence() {
+		why = append(why, "this node has no lease")
+	}
+	if !r.sharedStatus(httpStatusAge).Quorum.OK {
+		why = append(why, "no quorum")
+	}
+	if behind := s.replica.behind(now); behind != "" {
+		why = append(why, "its copy of the records is incomplete: "+behind)
+	}
+	return append(why, st.Waiting...)
+}
+
+// measureDisk warns about a slow disk of a voter. Each renewal of each node is synced twice. An
+// election needs as long a lease as the renewals of ten nodes.
+func (r *reporter) measureDisk(dir string) {
+	nodes := time.Duration(max(len(r.opts.Config.Nodes()), 10))
+	took := embedded.SlowSync(dir, r.plan.lease.Request/nodes)
+	if hint := r.leaseHint(took * nodes / 2); hint != "" {
+		r.log.Warn(fmt.Sprintf("a synced write to the data directory takes %v", took.Round(time.Millisecond)), "hint", hint)
+	}
+}
+
+// watchRenewals warns about slow renewals until ctx ends.
+func (r *reporter) watchRenewals(ctx context.Context) {
+	for slow := 0; agent.Sleep(ctx, 2*time.Second); {
+		took := r.agent.Status().Renewal
+		if hint := r.leaseHint(took); hint == "" {
+			slow = 0
+		} else if slow++; slow == slowChecks {
+			r.log.Warn(fmt.Sprintf("a renewal of the lease takes %v", took.Round(time.Millisecond)), "hint", hint)
+		}
+	}
+}
+
+// leaseHint names the lease that such slow renewals need. Up to twice the current lease it returns
+// "": the nodes just renew less often.
+func (r *reporter) leaseHint(renewal time.Duration) string {
+	if need := policy.LeaseFor(renewal); need > 2*r.plan.lease.TTL {
+		return fmt.Sprintf("use faster disks for the voters, or set lease: %v on all nodes", need)
+	}
+	return ""
 }

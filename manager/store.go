@@ -9,33 +9,42 @@ import (
 
 	"github.com/nats-io/nats.go"
 
+	"github.com/regent/regent/bus"
+	"github.com/regent/regent/bus/service"
 	"github.com/regent/regent/kv"
+	"github.com/regent/regent/manager/agent"
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/audit"
+	"github.com/regent/regent/policy/machine"
+	"github.com/regent/regent/policy/node"
+	"github.com/regent/regent/policy/status"
 )
 
-// store implements agent.Store and agent.Ledger. Watch opens the bucket in the background. So a
-// node can hear heartbeats and pass its barrier before JetStream has a quorum.
+// This file opens the store's bucket and looks after its leader. What a node does when the store is
+// down or lost is decided in policy/machine.
+
+const (
+	historyOpenMax = 5 * time.Second        // for one attempt to open or create the history
+	externalWait   = 10 * time.Second       // how long an external NATS may look unusable: it may be starting
+	askStoreMax    = 400 * time.Millisecond // for a question that the node can do without
+)
+
+// store is a kv.Store that Watch opens in the background. So a node can hear heartbeats and pass
+// its barrier before JetStream has a quorum.
 type store struct {
 	nc     *nats.Conn
 	opts   kv.Options
 	log    *slog.Logger
 	fatal  func(error) // called if the bucket can never be opened
 	loaded func()      // called when the whole bucket was read; changes before that may have been missed
-	opened atomic.Pointer[opened]
+	opened atomic.Pointer[kv.Store]
 }
 
-type opened struct {
-	kv     *kv.Store
-	ledger *kv.Ledger
-}
-
-// errNotOpen: the bucket is not open yet, so nothing was sent.
 var errNotOpen = errors.New("the bucket is not open yet")
 
 func (s *store) bucket() (*kv.Store, error) {
-	if o := s.opened.Load(); o != nil {
-		return o.kv, nil
+	if b := s.opened.Load(); b != nil {
+		return b, nil
 	}
 	return nil, errNotOpen
 }
@@ -43,10 +52,13 @@ func (s *store) bucket() (*kv.Store, error) {
 func (s *store) Watch(ctx context.Context, deliver func(policy.View)) error {
 	if s.opened.Load() == nil {
 		if err := s.open(ctx, deliver); err != nil {
+			if ctx.Err() == nil {
+				s.fatal(err)
+			}
 			return err
 		}
 	}
-	return s.opened.Load().kv.Watch(ctx, func(v policy.View) {
+	return s.opened.Load().Watch(ctx, func(v policy.View) {
 		if v.Snapshot {
 			s.loaded()
 		}
@@ -57,45 +69,171 @@ func (s *store) Watch(ctx context.Context, deliver func(policy.View)) error {
 func (s *store) open(ctx context.Context, deliver func(policy.View)) error {
 	opts := s.opts
 	opts.Waiting = func(err error) {
-		s.log.Debug("store", "waits", err)
-		// Later only Watch may say that the picture is lost, because only Watch loads it again.
+		s.log.Debug("waiting for the store", "err", err)
+		// Later only Watch may say that the records are lost, because only Watch loads them again.
 		if s.opened.Load() == nil {
 			deliver(policy.View{Lost: err.Error()})
 		}
 	}
 	b, err := kv.Open(ctx, s.nc, opts)
 	if err != nil {
-		if ctx.Err() == nil && s.fatal != nil {
-			s.fatal(err)
-		}
 		return err
 	}
-	ledger, err := s.openLedger(ctx, b)
-	if err != nil {
-		if ctx.Err() == nil && s.fatal != nil {
-			if left := b.Abandon(ctx); left != nil {
-				s.log.Warn("the bucket that was just made is left behind", "bucket", b.Bucket(), "err", left)
-			}
-			s.fatal(err)
+	limited, cancel := context.WithTimeout(ctx, historyOpenMax)
+	defer cancel()
+	switch _, err := kv.OpenLedger(limited, b); {
+	case err == nil:
+	case ctx.Err() != nil:
+		return err
+	case limited.Err() != nil:
+		s.log.Warn("the history does not answer: the node goes on, and writes its events later", "err", err)
+	default:
+		if err := b.Abandon(ctx); err != nil {
+			s.log.Warn("could not remove the bucket that this node has just made", "bucket", b.Bucket(), "err", err)
 		}
 		return err
 	}
 	b.AwaitCopies(ctx)
-	s.opened.Store(&opened{b, ledger})
+	s.opened.Store(b)
 	return nil
 }
 
-// openLedger waits only ledgerMax for the history: apps can run without it. Events wait in the node
-// until the history answers.
-func (s *store) openLedger(ctx context.Context, b *kv.Store) (*kv.Ledger, error) {
-	limited, cancel := context.WithTimeout(ctx, ledgerMax)
-	defer cancel()
-	ledger, err := kv.OpenLedger(limited, b)
-	if err != nil && limited.Err() != nil && ctx.Err() == nil {
-		s.log.Warn("the history does not answer: the node goes on, and writes its events later", "err", err)
-		return kv.BindLedger(b), nil
+func (s *store) CAS(ctx context.Context, w policy.Write) (policy.Revision, policy.Outcome, error) {
+	b, err := s.bucket()
+	if err != nil {
+		return 0, policy.OutcomeUnknown, err
 	}
-	return ledger, err
+	return b.CAS(ctx, w)
+}
+
+func (s *store) ReadThrough(ctx context.Context, key policy.Key, alt bool) (policy.Cell, error) {
+	b, err := s.bucket()
+	if err != nil {
+		return policy.Cell{}, err
+	}
+	return b.ReadThrough(ctx, key, alt)
+}
+
+func (s *store) appendEvent(ctx context.Context, e audit.Event) error {
+	b, err := s.bucket()
+	if err != nil {
+		return err
+	}
+	_, err = kv.BindLedger(b).Append(ctx, e)
+	if errors.Is(err, kv.ErrNoQuorum) { // perhaps somebody has deleted the history: create it for the next attempt
+		_, _ = kv.OpenLedger(ctx, b)
+	}
+	return err
+}
+
+func (s *store) quorum(ctx context.Context) (kv.Quorum, error) {
+	b, err := s.bucket()
+	if err != nil {
+		return kv.Quorum{}, err
+	}
+	ctx, cancel := context.WithTimeout(ctx, askStoreMax)
+	defer cancel()
+	return b.Quorum(ctx)
+}
+
+// sweep removes all foreign streams and all consumers from the cluster's own NATS account. Only
+// somebody with a cookie can have made them. Never call it for an external NATS: other programs may
+// share the account there.
+func (s *store) sweep(ctx context.Context) error {
+	b := s.opened.Load()
+	if b == nil {
+		return nil
+	}
+	removed, err := b.Sweep(ctx)
+	if len(removed) > 0 {
+		s.log.Warn("removed from the cluster's NATS account: only regent's own streams belong there", "removed", removed)
+	}
+	return err
+}
+
+// hasCompleteCopy asks a voter about its copy of the records. Only the voter itself knows.
+func (s *store) hasCompleteCopy(ctx context.Context, voter node.Name) bool {
+	ctx, cancel := context.WithTimeout(ctx, time.Second)
+	defer cancel()
+	var doc status.Document
+	c := service.Client{Conn: s.nc, Cluster: bus.Cluster(s.opts.Cluster)}
+	err := c.Call(ctx, voter, service.Request{Verb: service.VerbStatus}, &doc)
+	return err == nil && doc.Quorum.Behind == ""
+}
+
+const (
+	leaderEvery = 2 * time.Second // between two checks of the leader
+	leaderPause = 8 * time.Second // more after a change, so that two nodes don't pass the leadership back and forth
+)
+
+// watchLeader runs until ctx ends. An external NATS manages its own leaders, and does not need it.
+func (s *store) watchLeader(ctx context.Context, a *agent.Agent, lease policy.Lease) {
+	for agent.Sleep(ctx, leaderEvery) {
+		if s.checkLeader(ctx, a, lease) {
+			agent.Sleep(ctx, leaderPause)
+		}
+	}
+}
+
+// checkLeader gives new voters a copy of the records, and replaces a leader that owns apps or does
+// not answer. It returns true if it has changed something.
+func (s *store) checkLeader(ctx context.Context, a *agent.Agent, lease policy.Lease) bool {
+	ctx, cancel := context.WithTimeout(ctx, askStoreMax)
+	defer cancel()
+	q, err := s.quorum(ctx)
+	if err != nil || !q.OK {
+		return false
+	}
+	b := s.opened.Load()
+	to, better := betterLeader(q, a.Status())
+	switch {
+	case q.Leader == s.opts.Node && q.Servers < s.opts.Replicas:
+		s.log.Info("more voters get a copy of the records", "from", q.Servers, "to", s.opts.Replicas, "err", b.Grow(ctx))
+		return true
+	case better && s.hasCompleteCopy(ctx, to):
+	case !better && leaderStuck(q, lease, a.Fence()):
+		s.log.Warn("the leader of the records does not answer: another voter takes its place", "leader", q.Leader)
+	default:
+		return false
+	}
+	err = b.StepDown(ctx, string(to))
+	s.log.Debug("another voter leads the records", "from", q.Leader, "to", to, "err", err)
+	return err == nil
+}
+
+func leaderStuck(q kv.Quorum, lease policy.Lease, fence machine.Instant) bool {
+	return fence > 0 && lease.LeaderStuck(fence.Sub(clock{}.Now()), q.Led)
+}
+
+// betterLeader is policy.BetterLeader if this node leads.
+func betterLeader(q kv.Quorum, st *machine.Status) (node.Name, bool) {
+	owned := map[node.Name]int{}
+	for _, a := range st.Apps {
+		owned[a.Node]++
+	}
+	var followers []node.Name
+	for _, p := range q.Peers {
+		if q.Leader == string(st.Node) && p.Current && !p.Offline {
+			followers = append(followers, node.Name(p.Name))
+		}
+	}
+	return policy.BetterLeader(st.Node, followers, owned)
+}
+
+// leaveCutOffServer connects the node to another server whenever its current server does not reach
+// the records. Renewals use another server by themselves, so the node stays alive, but it would see
+// no changes. Voters don't call it: they stay on their own server.
+func leaveCutOffServer(ctx context.Context, conn *bus.Conn, a *agent.Agent, log *slog.Logger) {
+	for agent.Sleep(ctx, time.Second) {
+		if !a.Status().Detour {
+			continue
+		}
+		log.Warn("the NATS server of this node does not reach the records: the node connects to another server", "server", conn.NATS().ConnectedServerName())
+		if err := conn.Redial(ctx); err != nil && ctx.Err() == nil {
+			log.Warn("could not connect to another server", "err", err)
+		}
+		agent.Sleep(ctx, 9*time.Second)
+	}
 }
 
 // changeCookies changes the cookies of the bucket. See [kv.Store.Turn].
@@ -104,71 +242,15 @@ func (s *store) changeCookies(ctx context.Context, own string, accepted []string
 	if o == nil {
 		return errNotOpen
 	}
-	return o.kv.Turn(ctx, own, accepted)
-}
-
-func (s *store) CAS(ctx context.Context, w policy.Write) (policy.Revision, policy.Outcome, error) {
-	o := s.opened.Load()
-	if o == nil {
-		return 0, policy.OutcomeUnknown, errNotOpen
-	}
-	return o.kv.CAS(ctx, w)
-}
-
-func (s *store) Read(ctx context.Context, key policy.Key) (policy.Cell, error) {
-	o := s.opened.Load()
-	if o == nil {
-		return policy.Cell{}, errNotOpen
-	}
-	return o.kv.Read(ctx, key)
-}
-
-func (s *store) ReadThrough(ctx context.Context, key policy.Key, alt bool) (policy.Cell, error) {
-	o := s.opened.Load()
-	if o == nil {
-		return policy.Cell{}, errNotOpen
-	}
-	return o.kv.ReadThrough(ctx, key, alt)
-}
-
-// Append adds an event to the history.
-func (s *store) Append(ctx context.Context, e audit.Event) error {
-	o := s.opened.Load()
-	if o == nil {
-		return errNotOpen
-	}
-	_, err := o.ledger.Append(ctx, e)
-	if errors.Is(err, kv.ErrNoQuorum) { // perhaps somebody has deleted the history: create it again
-		again, cancel := context.WithTimeout(ctx, ledgerMax)
-		defer cancel()
-		if _, made := kv.OpenLedger(again, o.kv); made == nil {
-			_, err = o.ledger.Append(ctx, e)
-		}
-	}
-	return err
-}
-
-// ledgerMax limits one attempt to open or create the history.
-const ledgerMax = 5 * time.Second
-
-// quorum asks the store for its state.
-func (s *store) quorum(ctx context.Context) (kv.Quorum, error) {
-	o := s.opened.Load()
-	if o == nil {
-		return kv.Quorum{}, errNotOpen
-	}
-	return o.kv.Quorum(ctx)
+	return o.Turn(ctx, own, accepted)
 }
 
 func (s *store) identity() policy.Identity {
 	if o := s.opened.Load(); o != nil {
-		return o.kv.Identity()
+		return o.Identity()
 	}
 	return ""
 }
-
-// externalWait is how long an external NATS may look unusable: its servers may be starting.
-const externalWait = 10 * time.Second
 
 func (p *parts) storeOptions(remembered policy.Identity) kv.Options {
 	n := p.node

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"log/slog"
+	"reflect"
 	"slices"
 	"strings"
 	"sync"
@@ -17,35 +18,22 @@ import (
 	"github.com/regent/regent/manager/run"
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/audit"
+	"github.com/regent/regent/policy/config"
 	"github.com/regent/regent/policy/machine"
 	"github.com/regent/regent/policy/status"
 	"github.com/regent/regent/tests/kvtest"
 )
 
-func TestNewNeedsAllPorts(t *testing.T) {
-	inBubble(t, func(r *rig) {
-		good := Options{
-			Machine: machine.Config{Self: "n1@h", Lease: lease},
-			Store:   r.store, Bus: r.bus, Ledger: &ledger{}, Disk: &disk{}, Prover: noProof{}, Clock: r.clock,
-			Runners: func(policy.App) (run.Runner, bool) { return nil, false },
-		}
-		if n, err := New(good); err != nil || n.Name() != "n1@h" {
-			t.Fatalf("%v, %v", n, err)
-		}
-		for what, breakIt := range map[string]func(*Options){
-			"store": func(o *Options) { o.Store = nil }, "bus": func(o *Options) { o.Bus = nil },
-			"ledger": func(o *Options) { o.Ledger = nil }, "disk": func(o *Options) { o.Disk = nil },
-			"prover": func(o *Options) { o.Prover = nil }, "runners": func(o *Options) { o.Runners = nil },
-			"clock": func(o *Options) { o.Clock = nil }, "name": func(o *Options) { o.Machine.Self = "" },
-			"lease": func(o *Options) { o.Machine.Lease = policy.Lease{} },
-		} {
-			o := good
-			breakIt(&o)
-			if _, err := New(o); !errors.Is(err, ErrOptions) {
-				t.Errorf("without %s: %v", what, err)
+func TestAppGetsItsArguments(t *testing.T) {
+	for args, want := range map[string][]byte{`{"a":1}`: []byte(`{"a":1}`), "": nil} {
+		inBubble(t, func(r *rig) {
+			n := r.boot("n1@h", func(o *setup) { o.Config.Apps = []config.App{{Name: myapp, Args: args}} })
+			n.startApp(r.t)
+			if got := []byte(n.apps.last().told.Args); !reflect.DeepEqual(got, want) {
+				r.t.Errorf("arguments %q, want %q", got, want)
 			}
-		}
-	})
+		})
+	}
 }
 
 // A life from the first start to the shutdown: what is called is answered, what
@@ -79,7 +67,7 @@ func TestLifeOfANode(t *testing.T) {
 			r.t.Errorf("last words %+v", b)
 		}
 		want := []string{"node_up", "claimed", "app_starting", "app_started", "app_stopping", "app_stopped", "node_left"}
-		got := slices.DeleteFunc(n.ledger.types(), func(s string) bool { return !slices.Contains(want, s) })
+		got := slices.DeleteFunc(n.events.types(), func(s string) bool { return !slices.Contains(want, s) })
 		if !slices.Equal(got, want) {
 			r.t.Errorf("history %v, want %v", got, want)
 		}
@@ -89,7 +77,7 @@ func TestLifeOfANode(t *testing.T) {
 		if err := n.Call(r.t.Context(), machine.Command{Verb: machine.VerbStart, App: myapp}); !errors.Is(err, ErrEnded) {
 			r.t.Errorf("a call to a node that has ended: %v", err)
 		}
-		<-n.Done()
+		<-n.done
 	})
 }
 
@@ -113,19 +101,19 @@ func TestStopWithoutStore(t *testing.T) {
 		n := r.boot("n1@h")
 		n.startApp(r.t)
 		r.store.Down(true)
-		n.ledger.mu.Lock()
-		n.ledger.down = true
-		n.ledger.mu.Unlock()
+		n.events.mu.Lock()
+		n.events.down = true
+		n.events.mu.Unlock()
 		n.stop()
 		begin := time.Now()
 		if e := r.ends(n, time.Minute); e.Code != 0 {
 			r.t.Errorf("exit %+v", e)
 		}
-		if d := time.Since(begin); d > 2*lease.Request+lastWords+lookEvery {
+		if d := time.Since(begin); d > 2*lease.Request+flushMax+sleepMax {
 			r.t.Errorf("took %v", d)
 		}
-		if st := n.Stats(); st.LinesLost == 0 {
-			r.t.Error("lines that are not in the ledger were not counted")
+		if st := n.Stats(); st.EventsLost == 0 {
+			r.t.Error("lines that are not in the history were not counted")
 		}
 	})
 }
@@ -133,23 +121,23 @@ func TestStopWithoutStore(t *testing.T) {
 func TestHistoryWaitsForTheStoreInOrder(t *testing.T) {
 	inBubble(t, func(r *rig) {
 		n := r.boot("n1@h")
-		n.ledger.mu.Lock()
-		n.ledger.refuse = 5
-		n.ledger.mu.Unlock()
+		n.events.mu.Lock()
+		n.events.refuse = 5
+		n.events.mu.Unlock()
 		for i := range 3 {
 			n.Note(audit.Event{Type: audit.Config, Detail: fmt.Sprint(i)})
 		}
-		time.Sleep(6 * historyAgain)
+		time.Sleep(6 * appendRetry)
 		n.stop()
 		r.ends(n, time.Second)
 		var details strings.Builder
-		for _, h := range n.ledger.lines {
+		for _, h := range n.events.lines {
 			if h.Type == audit.Config {
 				details.WriteString(h.Detail)
 			}
 		}
-		if details.String() != "012" || n.Stats().LinesLost != 0 {
-			r.t.Errorf("config lines %q, lost %d", details.String(), n.Stats().LinesLost)
+		if details.String() != "012" || n.Stats().EventsLost != 0 {
+			r.t.Errorf("config lines %q, lost %d", details.String(), n.Stats().EventsLost)
 		}
 		n.Note(audit.Event{Type: audit.Config}) // after the end: to nobody, and no panic
 	})
@@ -157,28 +145,28 @@ func TestHistoryWaitsForTheStoreInOrder(t *testing.T) {
 
 func TestHistoryIsBounded(t *testing.T) {
 	inBubble(t, func(r *rig) {
-		n := r.boot("n1@h", func(o *Options) { o.Logger = nil })
-		n.ledger.mu.Lock()
-		n.ledger.down = true
-		n.ledger.mu.Unlock()
+		n := r.boot("n1@h", func(o *setup) { o.Logger = slog.New(slog.DiscardHandler) })
+		n.events.mu.Lock()
+		n.events.down = true
+		n.events.mu.Unlock()
 		for range 3 {
 			for range historyMax {
 				n.Note(audit.Event{Type: audit.Config})
 			}
 			synctest.Wait()
 		}
-		if st := n.Stats(); st.LinesLost < 2*historyMax || st.LinesLost > 2*historyMax+2 || st.LinesWaiting != historyMax {
+		if st := n.Stats(); st.EventsLost < 2*historyMax || st.EventsLost > 2*historyMax+2 || st.EventsWaiting != historyMax {
 			r.t.Errorf("%+v", st)
 		}
-		n.ledger.mu.Lock()
-		n.ledger.down = false
-		n.ledger.mu.Unlock()
-		time.Sleep(2 * (historyTry + historyAgain))
+		n.events.mu.Lock()
+		n.events.down = false
+		n.events.mu.Unlock()
+		time.Sleep(2 * (appendMax + appendRetry))
 		n.Note(audit.Event{Type: audit.Config, Detail: "after"})
 		synctest.Wait()
-		lines := n.ledger.lines
+		lines := n.events.lines
 		last := lines[len(lines)-1]
-		if st := n.Stats(); last.Detail != "after" || last.Lost != st.LinesLost || st.LinesWaiting != 0 {
+		if st := n.Stats(); last.Detail != "after" || last.Lost != st.EventsLost || st.EventsWaiting != 0 {
 			r.t.Errorf("after the outage %+v, %+v", last, st)
 		}
 		for i, l := range lines[:len(lines)-1] {
@@ -192,16 +180,16 @@ func TestHistoryIsBounded(t *testing.T) {
 	})
 }
 
-// A log that nobody reads does not keep lines out of the ledger.
+// A log that nobody reads does not keep lines out of the history.
 func TestHistoryPassesAStuckLog(t *testing.T) {
 	inBubble(t, func(r *rig) {
 		stuck := make(chan struct{})
-		n := r.boot("n1@h", func(o *Options) { o.Logger = slog.New(slog.NewTextHandler(blocked(stuck), nil)) })
+		n := r.boot("n1@h", func(o *setup) { o.Logger = slog.New(slog.NewTextHandler(blocked(stuck), nil)) })
 		for range 2 * logMax {
 			n.Note(audit.Event{Type: audit.Config})
 		}
 		time.Sleep(time.Second)
-		if st := n.Stats(); st.LinesWaiting != 0 || st.LinesLost != 0 || st.LinesUnsaid == 0 {
+		if st := n.Stats(); st.EventsWaiting != 0 || st.EventsLost != 0 || len(n.history.toLog) < logMax-1 {
 			r.t.Errorf("%+v", st)
 		}
 		close(stuck)
@@ -243,7 +231,7 @@ func TestAnswersToNobody(t *testing.T) {
 	inBubble(t, func(r *rig) {
 		n := r.boot("n1@h")
 		n.await(r.t, "up", func(s *machine.Status) bool { return s.Session != "" })
-		answer := make(chan *machine.Refusal, 1)
+		answer := make(chan error, 1)
 		n.calls.Store(machine.CallID(77), answer)
 		for range 3 {
 			n.Post(machine.Command{ID: 77, Verb: machine.VerbLoad, App: myapp})
@@ -275,11 +263,10 @@ func TestCallsAreRefusedInWords(t *testing.T) {
 func TestAnswerBeforeTheEndCounts(t *testing.T) {
 	for range 100 { // both channels are ready; which one select takes is chance
 		n := &Agent{inbox: newInbox(), done: make(chan struct{})}
-		n.callSeq.Store(0)
 		go func() {
 			for {
 				if answer, ok := n.calls.Load(machine.CallID(1)); ok {
-					answer.(chan *machine.Refusal) <- nil
+					answer.(chan error) <- nil
 					close(n.done)
 					return
 				}
@@ -295,7 +282,7 @@ func TestAnswerBeforeTheEndCounts(t *testing.T) {
 // that is full is asked again.
 func TestDiskFailureIsTriedAgain(t *testing.T) {
 	inBubble(t, func(r *rig) {
-		n := r.boot("n1@h", func(o *Options) { o.Disk.(*disk).full = true })
+		n := r.boot("n1@h", func(o *setup) { o.disk.full = true })
 		n.await(r.t, "says so", func(s *machine.Status) bool {
 			return len(s.Waiting) == 1 && strings.Contains(s.Waiting[0], "data directory")
 		})
@@ -319,11 +306,11 @@ func TestDiskFailureIsTriedAgain(t *testing.T) {
 }
 
 func TestOvertakenMemoryIsNotWaitedFor(t *testing.T) {
-	n := &Agent{disk: make(chan machine.Remember, 1)}
+	n := &loop{toDisk: make(chan machine.Remember, 1)}
 	for i := range machine.RequestID(100) {
-		n.remember(machine.Remember{Req: i})
+		n.perform(t.Context(), machine.Remember{Req: i})
 	}
-	if r := <-n.disk; r.Req != 99 {
+	if r := <-n.toDisk; r.Req != 99 {
 		t.Errorf("kept request %d", r.Req)
 	}
 }
@@ -338,7 +325,7 @@ func TestStuckBusDoesNotDelayTheFence(t *testing.T) {
 		r.bus.set(func(b *bus) { b.stuck = stuck })
 		time.Sleep(10 * time.Second)
 		i := n.apps.last()
-		if n.Stats().BeatsUnsent == 0 || !n.runs(n.Status()) {
+		if n.Stats().Unsent == 0 || !n.runs(n.Status()) {
 			r.t.Errorf("stats %+v, status %+v", n.Stats(), n.Status())
 		}
 		begin := time.Now()
@@ -366,7 +353,7 @@ func (l blockedLog) Handle(context.Context, slog.Record) error { <-l.stuck; retu
 func TestBlockedLogDoesNotDelayTheFence(t *testing.T) {
 	inBubble(t, func(r *rig) {
 		log := blockedLog{slog.NewTextHandler(io.Discard, nil), make(chan struct{})}
-		n := r.boot("n1@h", func(o *Options) { o.Logger = slog.New(log) })
+		n := r.boot("n1@h", func(o *setup) { o.Logger = slog.New(log) })
 		n.startApp(r.t)
 		begin := time.Now()
 		r.store.Down(true)
@@ -468,7 +455,7 @@ func TestWallClockJumpFences(t *testing.T) {
 func TestShortPausesAddUp(t *testing.T) {
 	inBubble(t, func(r *rig) {
 		var cut atomic.Bool
-		n := r.boot("n1@h", func(o *Options) { o.Store = cutStore{r.store, &cut} })
+		n := r.boot("n1@h", func(o *setup) { o.Store = cutStore{r.store, &cut} })
 		n.startApp(r.t)
 		cut.Store(true)
 		off := r.clock.Wall()
@@ -512,7 +499,7 @@ func TestLastResortIsArmedBeforeAnythingRuns(t *testing.T) {
 				r.t.Errorf("an app starts at %v with the last resort armed for %v", r.clock.Now(), at)
 			}
 		}
-		n := r.boot("n1@h", func(o *Options) { o.Last = last })
+		n := r.boot("n1@h", func(o *setup) { o.KillAt = last.Arm })
 		n.await(r.t, "up", func(s *machine.Status) bool { return s.Session != "" })
 		if at := last.armed(); at != 0 {
 			r.t.Errorf("armed for %v with nothing to end", at)
@@ -541,7 +528,7 @@ func TestCrashLoopLeavesNothingBehind(t *testing.T) {
 				m.quit <- errors.New("crash")
 			}
 		}
-		n := r.boot("n1@h", func(o *Options) {
+		n := r.boot("n1@h", func(o *setup) {
 			o.Machine.Apps[0].Restart = machine.Restart{Max: 1000, Within: time.Hour, Backoff: time.Millisecond}
 		})
 		n.startApp(r.t)
@@ -551,8 +538,8 @@ func TestCrashLoopLeavesNothingBehind(t *testing.T) {
 		n.await(r.t, "runs", n.runs)
 		n.stop()
 		r.ends(n, 5*time.Second)
-		if len(n.Agent.runs) != 0 {
-			r.t.Errorf("%d runs are left", len(n.Agent.runs))
+		if len(n.loop.instances) != 0 {
+			r.t.Errorf("%d runs are left", len(n.loop.instances))
 		}
 	})
 }
@@ -570,7 +557,7 @@ func TestFailedStartSaysWhy(t *testing.T) {
 
 func TestAppWithoutRunner(t *testing.T) {
 	inBubble(t, func(r *rig) {
-		n := r.boot("n1@h", func(o *Options) {
+		n := r.boot("n1@h", func(o *setup) {
 			o.Runners = func(policy.App) (run.Runner, bool) { return nil, false }
 		})
 		err := n.Call(r.t.Context(), machine.Command{Verb: machine.VerbStart, App: myapp})
@@ -589,13 +576,13 @@ func TestWhatAppsSayIsLimited(t *testing.T) {
 		n.apps.last().quit <- errors.New(long)
 		n.await(r.t, "ended", func(s *machine.Status) bool { return s.Apps[0].State == status.AppStopped })
 		cell, err := r.store.Read(r.t.Context(), policy.AppKey(myapp))
-		if err != nil || len(cell.App.Error) > 2*reasonMax {
+		if err != nil || len(cell.App.Error) > 2*textMax {
 			r.t.Errorf("error of %d bytes, %v", len(cell.App.Error), err)
 		}
 		n.stop()
 		r.ends(n, time.Second)
-		for _, h := range n.ledger.lines {
-			if len(h.Detail) > reasonMax+len("…") {
+		for _, h := range n.events.lines {
+			if len(h.Detail) > textMax+len("…") {
 				r.t.Errorf("%s: detail of %d bytes", h.Type, len(h.Detail))
 			}
 		}
@@ -625,34 +612,26 @@ func TestTakeoverWaitsForTheOldInstance(t *testing.T) {
 }
 
 func TestViolationCarriesTheDump(t *testing.T) {
-	defer func() {
-		v, ok := recover().(error)
-		if !ok || !errors.Is(v, machine.ErrInvariant) {
-			t.Fatalf("panic: %v", v)
+	err := withDump(fmt.Errorf("%w: two of them", machine.ErrInvariant), []machine.Input{machine.Disconnected{Node: "n2@h"}}, machine.Status{Session: "s-1"})
+	for _, want := range []string{"two of them", "machine.Disconnected", "n2@h", "Session:s-1"} {
+		if !errors.Is(err, machine.ErrInvariant) || !strings.Contains(err.Error(), want) {
+			t.Errorf("no %q in %s", want, err)
 		}
-		for _, want := range []string{"two of them", "machine.Disconnected", "n2@h", "Session:s-1"} {
-			if !strings.Contains(v.Error(), want) {
-				t.Errorf("no %q in %s", want, v)
-			}
-		}
-	}()
-	status := func() machine.Status { return machine.Status{Session: "s-1"} }
-	mustHold(nil, nil, status)
-	mustHold(fmt.Errorf("%w: two of them", machine.ErrInvariant), []machine.Input{machine.Disconnected{Node: "n2@h"}}, status)
+	}
 }
 
 func TestInboxDropsHeartbeatsOnly(t *testing.T) {
 	b := newInbox()
-	for range beatsMax + 10 {
+	for range heartbeatsMax + 10 {
 		b.post(machine.Heard{})
 	}
 	b.post(machine.Tick{})
-	if evs := b.take(); len(evs) != beatsMax+1 || b.lost() != 10 {
-		t.Errorf("%d events, %d lost", len(evs), b.lost())
+	if evs := b.take(); len(evs) != heartbeatsMax+1 || b.dropped.Load() != 10 {
+		t.Errorf("%d events, %d lost", len(evs), b.dropped.Load())
 	}
 	b.post(machine.Heard{})
-	if evs := b.take(); len(evs) != 1 || b.lost() != 10 {
-		t.Errorf("after take: %d events, %d lost", len(evs), b.lost())
+	if evs := b.take(); len(evs) != 1 || b.dropped.Load() != 10 {
+		t.Errorf("after take: %d events, %d lost", len(evs), b.dropped.Load())
 	}
 	b.close()
 	b.post(machine.Tick{})

@@ -45,7 +45,7 @@ func (s cutStore) ReadThrough(ctx context.Context, key policy.Key, _ bool) (poli
 }
 
 type cutBus struct {
-	Bus
+	*bus
 	cut *atomic.Bool
 }
 
@@ -53,7 +53,7 @@ func (b cutBus) PublishBeat(beat machine.Heartbeat) error {
 	if b.cut.Load() {
 		return errDown
 	}
-	return b.Bus.PublishBeat(beat)
+	return b.bus.PublishBeat(beat)
 }
 
 // No clock is trusted for what time it is: nodes whose dates are decades apart
@@ -68,11 +68,11 @@ func TestDatesDecadesApart(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			inBubble(t, func(r *rig) {
 				var cut atomic.Bool
-				n1 := r.boot("n1@h", func(o *Options) {
+				n1 := r.boot("n1@h", func(o *setup) {
 					o.Clock = offClock{r.clock, 9 * year, dates[0]}
-					o.Store, o.Bus = cutStore{r.store, &cut}, cutBus{r.bus, &cut}
+					o.Store, o.Publish = cutStore{r.store, &cut}, cutBus{r.bus, &cut}.PublishBeat
 				})
-				n2 := r.boot("n2@h", func(o *Options) { o.Clock = offClock{r.clock, 0, dates[1]} })
+				n2 := r.boot("n2@h", func(o *setup) { o.Clock = offClock{r.clock, 0, dates[1]} })
 				n1.startApp(r.t)
 				n1.await(r.t, "n1 runs the app", n1.runs)
 				n2.startApp(r.t)

@@ -1,10 +1,17 @@
 package agent
 
 import (
+	"bytes"
+	"cmp"
 	"context"
+	"encoding/json"
+	"fmt"
+	"io"
 	"log/slog"
+	"os"
+	"path/filepath"
+	"strings"
 	"sync"
-	"sync/atomic"
 	"time"
 
 	"github.com/regent/regent/policy"
@@ -13,42 +20,54 @@ import (
 )
 
 const (
-	historyMax   = 4096                   // events that wait for the ledger: hours of an outage, a few hundred kilobytes
-	logMax       = 1024                   // events that wait for the log
-	historyTry   = time.Second            // for one attempt
-	historyAgain = 200 * time.Millisecond // between two attempts
+	historyMax  = 4096                   // events that wait for the store: enough for hours of an outage
+	logMax      = 1024                   // events that wait for the log
+	appendMax   = time.Second            // for one attempt
+	appendRetry = 200 * time.Millisecond // between two attempts
+	textMax     = 4 << 10                // bytes of a text from an app or a client: it must fit into a NATS message
 )
 
-// history brings events to the log and to the ledger. The loop waits for neither, and they don't
-// wait for each other: the store may be down for hours, and the log may be a pipe that nobody
-// reads.
-//
-// Events wait here in order until the store takes them. If the queue is full, new events are
-// dropped. The next event that fits says how many.
-type history struct {
-	own audit.Event // fields that all events of this agent share
-
-	mu     sync.Mutex // guards the following
-	closed bool
-	n      uint64
-	queue  []audit.Event // at most historyMax
-	missed uint64        // events dropped since the last one that fitted
-
-	more     chan struct{} // has a value if the queue or closed may have changed
-	toLog    chan audit.Event
-	toDisk   chan onDisk
-	written  chan struct{} // closed when no event waits for the ledger any more
-	lost     atomic.Uint64 // events missing in the ledger
-	unlogged atomic.Uint64 // events missing in the log
+// Note writes an event to the log, and to the history as soon as the store accepts it. It never
+// blocks: the agent drops and counts events that it has no room for.
+func (a *Agent) Note(e audit.Event) {
+	e.Detail, e.App = truncate(e.Detail), policy.App(truncate(string(e.App)))
+	if e.Who != nil {
+		e.Who = &access.Caller{Name: truncate(e.Who.Name), Role: e.Who.Role, From: truncate(e.Who.From)}
+	}
+	e.By, e.Life, e.Clock = a.opts.Self, a.opts.ID, a.clockName
+	e.Mono = cmp.Or(e.Mono, time.Duration(a.opts.Clock.Now()))
+	e.Time = time.UnixMilli(a.opts.Clock.Wall()).UTC()
+	a.history.add(e)
+	a.opts.Metrics.CountEvent(e)
 }
 
-func newHistory(own audit.Event) history {
-	return history{
-		own:     own,
-		more:    make(chan struct{}, 1),
-		toLog:   make(chan audit.Event, logMax),
-		toDisk:  make(chan onDisk, historyMax),
-		written: make(chan struct{}),
+func truncate(text string) string {
+	if len(text) <= textMax {
+		return text
+	}
+	return strings.ToValidUTF8(text[:textMax], "") + "…"
+}
+
+// history brings events to the log, the journal and the store. None of the three waits for another:
+// the store may be down for hours, the disk may hang, and the log may be a pipe that nobody reads.
+type history struct {
+	log       *slog.Logger
+	toLog     chan *audit.Event
+	toStore   chan *audit.Event
+	toJournal chan *audit.Event // nil: the store has all earlier events
+
+	mu      sync.Mutex
+	closed  bool
+	count   uint64
+	waiting uint64 // events that the store does not have yet
+	lost    uint64 // events that the store will not get
+	gap     uint64 // events lost in a row; the next event tells the store
+}
+
+func newHistory(log *slog.Logger) *history {
+	return &history{
+		log: log, toLog: make(chan *audit.Event, logMax),
+		toStore: make(chan *audit.Event, historyMax), toJournal: make(chan *audit.Event, historyMax),
 	}
 }
 
@@ -58,173 +77,161 @@ func (h *history) add(e audit.Event) {
 	if h.closed {
 		return
 	}
-	h.n++
-	e.By, e.Life, e.Clock, e.N = h.own.By, h.own.Life, h.own.Clock, h.n
-	if len(h.queue) < historyMax {
-		e.Lost, h.missed = h.missed, 0
-		h.queue = append(h.queue, e)
-		h.journal(onDisk{event: &e})
-		h.hint()
+	h.count++
+	e.N = h.count
+	if h.waiting < historyMax {
+		e.Lost, h.gap = h.gap, 0
+		h.waiting++
+		h.toStore <- &e
+		trySend(h.toJournal, &e)
 	} else {
-		h.missed++
-		h.lost.Add(1)
+		h.gap++
+		h.lost++
 	}
-	select {
-	case h.toLog <- e:
-	default:
-		h.unlogged.Add(1)
-	}
+	trySend(h.toLog, &e)
 }
 
-// onDisk is either an event for the journal, or the news that the ledger has all events up to
-// number taken.
-type onDisk struct {
-	event *audit.Event
-	taken uint64
-}
-
-// journal gives d to keepJournal. If the disk hangs, d is dropped: the ledger's queue still has the
-// event.
-func (h *history) journal(d onDisk) {
-	select {
-	case h.toDisk <- d:
-	default:
-	}
-}
-
-func (h *history) hint() {
-	select {
-	case h.more <- struct{}{}:
-	default:
-	}
-}
-
-// close accepts no new events. Those that wait are still written.
-func (h *history) close() {
-	h.mu.Lock()
-	defer h.mu.Unlock()
-	h.closed = true
-	close(h.toLog)
-	h.hint()
-}
-
-// first returns the next event for the ledger. over: there will be no more.
-func (h *history) first() (e audit.Event, some, over bool) {
-	h.mu.Lock()
-	defer h.mu.Unlock()
-	if len(h.queue) == 0 {
-		return audit.Event{}, false, h.closed
-	}
-	return h.queue[0], true, false
-}
-
-// wrote removes the event that first returned.
-func (h *history) wrote() {
-	h.mu.Lock()
-	defer h.mu.Unlock()
-	taken := h.queue[0].N
-	h.queue = h.queue[1:]
-	if len(h.queue) == 0 {
-		h.queue = nil // frees its memory
-		h.journal(onDisk{taken: taken})
-	}
-}
-
-func (h *history) waiting() int {
-	h.mu.Lock()
-	defer h.mu.Unlock()
-	return len(h.queue)
-}
-
-// Note writes an event to the log, and to the ledger as soon as the store accepts it. It never
-// blocks: the agent drops and counts events that it has no room for.
-func (n *Agent) Note(e audit.Event) {
-	e.Detail, e.App = limited(e.Detail), policy.App(limited(string(e.App)))
-	if e.Who != nil { // a client chooses most of this text
-		e.Who = &access.Caller{Name: limited(e.Who.Name), Role: e.Who.Role, From: limited(e.Who.From)}
-	}
-	if e.Mono == 0 {
-		e.Mono = time.Duration(n.opts.Clock.Now())
-	}
-	e.Time = time.UnixMilli(n.opts.Clock.Wall()).UTC()
-	n.history.add(e)
-	if n.opts.Observer.Event != nil {
-		n.opts.Observer.Event(e)
-	}
-}
-
-// keepJournal keeps events on disk until the ledger has all of them.
-func (n *Agent) keepJournal() {
-	h, broken := &n.history, false
-	var last uint64
-	for {
-		var d onDisk
-		select {
-		case d = <-h.toDisk:
-		case <-h.written:
-			select {
-			case d = <-h.toDisk: // was sent before written was closed
-			default:
-				return
+// start starts the writers. flush gives the store flushMax for the waiting events, and ends them.
+func (h *history) start(appendEvent func(context.Context, audit.Event) error, j *Journal) (flush func()) {
+	ctx, cancel := context.WithCancel(context.Background())
+	store := func(e audit.Event) bool { // retries until ctx ends
+		for ; ctx.Err() == nil; Sleep(ctx, appendRetry) {
+			attempt, cancel := context.WithTimeout(ctx, appendMax)
+			err := appendEvent(attempt, e)
+			cancel()
+			if err == nil {
+				return true
 			}
 		}
-		var err error
-		switch {
-		case n.opts.Journal == nil:
-		case d.event != nil:
-			last = d.event.N
-			err = n.opts.Journal.Add(*d.event)
-		case d.taken == last:
-			err = n.opts.Journal.Clear()
+		return false
+	}
+	var writers sync.WaitGroup
+	writers.Go(h.writeLog)
+	writers.Go(func() { h.writeStore(store) })
+	writers.Go(func() { h.writeJournal(j) })
+	writers.Go(func() { j.replay(store) })
+	return func() {
+		h.mu.Lock()
+		h.closed = true
+		h.mu.Unlock()
+		close(h.toLog)
+		close(h.toStore)
+		defer time.AfterFunc(flushMax, cancel).Stop()
+		writers.Wait()
+	}
+}
+
+func (h *history) writeLog() {
+	for e := range h.toLog {
+		level := slog.LevelInfo
+		if e.Type == audit.DoubleOwner { // this must never happen
+			level = slog.LevelError
+		} else if e.Warning {
+			level = slog.LevelWarn
 		}
+		h.log.Log(context.Background(), level, string(e.Type), "app", string(e.App), "node", string(e.Node), "from", string(e.From), "epoch", uint64(e.Epoch), "detail", e.Text())
+	}
+}
+
+func (h *history) writeStore(store func(audit.Event) bool) {
+	defer close(h.toJournal)
+	for e := range h.toStore {
+		stored := store(*e)
+		h.mu.Lock()
+		if !stored {
+			h.lost++
+		} else if h.waiting--; h.waiting == 0 {
+			trySend(h.toJournal, nil)
+		}
+		h.mu.Unlock()
+	}
+	if h.waiting > 0 {
+		h.log.Warn("the last events are not in the history yet: the node adds them after its next start", "events", h.waiting)
+	}
+}
+
+func (h *history) writeJournal(j *Journal) {
+	broken := false
+	for e := range h.toJournal {
+		err := j.write(e)
 		if err != nil && !broken {
-			n.log.Warn("history on disk", "err", err)
+			h.log.Warn("can't keep the history on disk", "err", err)
 		}
 		broken = err != nil
 	}
 }
 
-func (n *Agent) keepLog() {
-	for r := range n.history.toLog {
-		level := slog.LevelInfo
-		if r.Warning {
-			level = slog.LevelWarn
-		}
-		if r.Type == audit.DoubleOwner { // this must never happen
-			level = slog.LevelError
-		}
-		n.log.Log(context.Background(), level, string(r.Type), "app", string(r.App), "node", string(r.Node), "from", string(r.From), "epoch", uint64(r.Epoch), "detail", r.Text())
-	}
+const (
+	journalNow = "history.jsonl"      // events of this run of the node
+	journalOld = "history-left.jsonl" // events of earlier runs
+	journalMax = 8 << 20              // bytes
+)
+
+// Journal keeps events on disk until the store has them. So the next run of a node can add them to
+// the history if this run is killed, or stops without a quorum. The files are not synced.
+type Journal struct {
+	file    *os.File
+	size    int
+	old     []audit.Event
+	oldPath string
 }
 
-// keepLedger adds the events to the ledger in order, and retries each one until ctx ends.
-func (n *Agent) keepLedger(ctx context.Context) {
-	h := &n.history
-	defer close(h.written)
-	for ctx.Err() == nil {
-		l, some, over := h.first()
-		switch {
-		case over:
+// OpenJournal opens the journal in a data directory.
+func OpenJournal(dir string) (j *Journal, err error) {
+	j = &Journal{oldPath: filepath.Join(dir, journalOld)}
+	path := filepath.Join(dir, journalNow)
+	if lines := append(j.load(j.oldPath), j.load(path)...); len(lines) > 0 {
+		if err := os.WriteFile(j.oldPath, lines, 0o600); err != nil {
+			return nil, fmt.Errorf("save the events of this node's earlier runs: %w", err)
+		}
+	}
+	j.file, err = os.OpenFile(path, os.O_CREATE|os.O_TRUNC|os.O_WRONLY|os.O_APPEND, 0o600)
+	return j, err
+}
+
+// load adds the events of a file to j.old, and returns their lines. It skips lines that it can't
+// read: a crash may have cut off the last one.
+func (j *Journal) load(path string) (lines []byte) {
+	f, err := os.Open(path)
+	if err != nil {
+		return nil
+	}
+	defer f.Close()
+	text, _ := io.ReadAll(io.LimitReader(f, 2*journalMax))
+	for line := range bytes.SplitSeq(text, []byte("\n")) {
+		var e audit.Event
+		if json.Unmarshal(line, &e) == nil && e.Life != "" && e.N != 0 {
+			j.old = append(j.old, e)
+			lines = fmt.Appendf(lines, "%s\n", line)
+		}
+	}
+	return lines
+}
+
+// replay stores the events of earlier runs, and then deletes their file.
+func (j *Journal) replay(store func(audit.Event) bool) {
+	for _, e := range j.old {
+		if !store(e) {
 			return
-		case !some:
-			select {
-			case <-h.more:
-			case <-ctx.Done():
-			}
-		case n.tryAppend(ctx, l) == nil:
-			h.wrote()
-		default:
-			pause(ctx, historyAgain)
 		}
 	}
-	if left := h.waiting(); left > 0 {
-		h.lost.Add(uint64(left))
-		n.log.Warn("the end of the history is not in the ledger yet", "lines", left)
-	}
+	_ = os.Remove(j.oldPath) // if the file stays, the next run repeats events, which does no harm
 }
 
-func (n *Agent) tryAppend(ctx context.Context, e audit.Event) error {
-	ctx, cancel := context.WithTimeout(ctx, historyTry)
-	defer cancel()
-	return n.opts.Ledger.Append(ctx, e)
+// write adds an event. nil removes all events of this run.
+func (j *Journal) write(e *audit.Event) error {
+	if e == nil {
+		j.size = 0
+		return j.file.Truncate(0)
+	}
+	line, err := json.Marshal(e)
+	if err != nil || j.size > journalMax {
+		return err
+	}
+	n, err := j.file.Write(append(line, '\n'))
+	j.size += n
+	return err
 }
+
+// Close closes the file.
+func (j *Journal) Close() { _ = j.file.Close() }

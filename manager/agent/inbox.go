@@ -1,24 +1,30 @@
 package agent
 
 import (
+	"cmp"
+	"slices"
 	"sync"
+	"sync/atomic"
 
+	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/machine"
+	"github.com/regent/regent/policy/node"
+	"github.com/regent/regent/policy/status"
 )
 
-// beatsMax limits how many heartbeats wait. Further ones are dropped and counted, because the next
+// heartbeatsMax limits how many heartbeats wait. Further ones are dropped, because the next
 // heartbeat says the same. Other events are never dropped.
-const beatsMax = 4096
+const heartbeatsMax = 4096
 
 // inbox holds events until the loop takes them.
 type inbox struct {
-	mu      sync.Mutex
-	events  []machine.Input
-	beats   int
-	dropped uint64
-	closed  bool
+	wake    chan struct{} // has a value while events wait
+	dropped atomic.Uint64
 
-	wake chan struct{} // has a value while events wait
+	mu         sync.Mutex
+	events     []machine.Input
+	heartbeats int
+	closed     bool
 }
 
 func newInbox() *inbox { return &inbox{wake: make(chan struct{}, 1)} }
@@ -29,38 +35,68 @@ func (b *inbox) post(ev machine.Input) {
 	if b.closed {
 		return
 	}
-	if _, beat := ev.(machine.Heard); beat {
-		if b.beats >= beatsMax {
-			b.dropped++
+	if _, ok := ev.(machine.Heard); ok {
+		if b.heartbeats++; b.heartbeats > heartbeatsMax {
+			b.dropped.Add(1)
 			return
 		}
-		b.beats++
 	}
 	b.events = append(b.events, ev)
-	select {
-	case b.wake <- struct{}{}:
-	default:
-	}
+	trySend(b.wake, struct{}{})
 }
 
-// take removes and returns all waiting events.
 func (b *inbox) take() []machine.Input {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	evs := b.events
-	b.events, b.beats = nil, 0
-	return evs
-}
-
-// lost returns how many heartbeats were dropped.
-func (b *inbox) lost() uint64 {
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	return b.dropped
+	events := b.events
+	b.events, b.heartbeats = nil, 0
+	return events
 }
 
 func (b *inbox) close() {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	b.closed, b.events = true, nil
+}
+
+// strangersMax limits how many nodes outside the configuration this node listens to, such as hidden
+// ones. The protocol remembers every node that it has heard, and anybody can invent node names.
+const strangersMax = 256
+
+// Listener returns the function that receives heartbeats. Call that function from one goroutine. It
+// removes unknown apps from each heartbeat, and gives the rest to the protocol and to forward.
+func (a *Agent) Listener(forward func(machine.Heartbeat)) func(machine.Heartbeat) {
+	admitted := map[node.Name]bool{}
+	for _, n := range a.opts.Config.Nodes() {
+		admitted[n] = true
+	}
+	limit := len(admitted) + strangersMax
+	var warn sync.Once
+	return func(b machine.Heartbeat) {
+		if !admitted[b.Node] && len(admitted) >= limit {
+			warn.Do(func() {
+				a.opts.Logger.Warn("too many nodes that are not in the configuration: this node ignores further ones", "node", b.Node)
+			})
+			return
+		}
+		admitted[b.Node] = true
+		all := b.Apps
+		b.Apps = nil // a new list, so that the long one can be freed
+		for _, app := range all {
+			if a.knows(app.App) {
+				b.Apps = append(b.Apps, app)
+			}
+		}
+		a.Post(machine.Heard{Heartbeat: b})
+		forward(b)
+	}
+}
+
+// knows reports whether the app is in the configuration or was loaded at run time.
+func (a *Agent) knows(app policy.App) bool {
+	if _, ok := a.opts.Config.App(app); ok {
+		return true
+	}
+	_, ok := slices.BinarySearchFunc(a.Status().Apps, app, func(s status.App, name policy.App) int { return cmp.Compare(s.Name, name) })
+	return ok
 }

@@ -51,8 +51,8 @@ func (s *slowStore) CAS(ctx context.Context, w policy.Write) (policy.Revision, p
 }
 
 // manyApps gives a node so many, all started by itself.
-func (r *rig) manyApps(n int) func(*Options) {
-	return func(o *Options) {
+func (r *rig) manyApps(n int) func(*setup) {
+	return func(o *setup) {
 		o.Machine.Apps = nil
 		for i := range n {
 			s := r.spec
@@ -71,12 +71,12 @@ func TestManyClaimsDoNotCostTheLease(t *testing.T) {
 	inBubble(t, func(r *rig) {
 		slow := &slowStore{Memory: r.store, write: 10 * time.Millisecond}
 		begin := time.Now()
-		n := r.boot("n1@h", r.manyApps(300), func(o *Options) { o.Store = slow })
+		n := r.boot("n1@h", r.manyApps(300), func(o *setup) { o.Store = slow })
 		n.await(r.t, "all apps run", allRun)
 		if took := time.Since(begin); took < 2*lease.TTL {
 			r.t.Fatalf("took %v: no load", took)
 		}
-		if slices.Contains(n.ledger.types(), "fenced") {
+		if slices.Contains(n.events.types(), "fenced") {
 			r.t.Error("the node lost its lease")
 		}
 	})
@@ -111,7 +111,7 @@ func TestSlowStatusDoesNotDelayTheFence(t *testing.T) {
 // Whoever is answered finds in the status what he asked for, however many ask at once.
 func TestAnswersComeWithTheStatus(t *testing.T) {
 	inBubble(t, func(r *rig) {
-		n := r.boot("n1@h", r.manyApps(100), func(o *Options) {
+		n := r.boot("n1@h", r.manyApps(100), func(o *setup) {
 			for i := range o.Machine.Apps {
 				o.Machine.Apps[i].Start = false
 			}

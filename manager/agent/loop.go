@@ -4,97 +4,316 @@ import (
 	"context"
 	"fmt"
 	"strings"
+	"sync"
 	"time"
 
+	"github.com/google/uuid"
+
+	"github.com/regent/regent/manager/run"
+	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/machine"
 )
 
-// lookEvery is how often the loop checks the clocks when nothing happens. A short lease needs more
-// frequent checks. Go's timers stop while the host is suspended. So the loop must notice soon after
-// the resume that a deadline has passed.
-const lookEvery = 100 * time.Millisecond
+const (
+	// Go's timers stop while the host is suspended. So the loop never sleeps longer than sleepMax,
+	// and notices soon after the resume that a deadline has passed.
+	sleepMax = 100 * time.Millisecond
+	// Without a connection, a write fails at once and the machine repeats it at once. unknownPause
+	// keeps that from using a whole processor.
+	unknownPause = 50 * time.Millisecond
 
-// loop is the only function that uses the machine. All decisions are made in Step.
-func (n *Agent) loop(ctx context.Context) {
-	n.machine = machine.New(n.opts.Machine, n.opts.Clock.Now())
-	timer := time.NewTimer(0)
-	defer timer.Stop()
-	var due <-chan struct{} // nil: there is nothing new to show, or it is too early
-	for n.exit == nil {
-		select {
-		case <-n.inbox.wake:
-		case <-timer.C:
-		case <-due:
-			n.show()
+	statusEvery = 20 * time.Millisecond  // at least, between two statuses that no caller waits for
+	watchRetry  = 500 * time.Millisecond // before a failed watch starts again
+	flushMax    = time.Second            // how long a node that ends waits for its last heartbeat and events
+	outboxMax   = 16                     // the heartbeats of four seconds
+)
+
+// loop is the state of the goroutine that owns the machine.
+type loop struct {
+	*Agent
+	Ports
+	config  machine.Config
+	machine *machine.Machine
+	exit    *machine.Exit
+
+	instances map[machine.RunID]run.Instance // until the machine knows of their end
+	answers   map[chan error]error           // to send with the next status
+
+	workers  sync.WaitGroup
+	toDisk   chan machine.Remember // the newest memory that is not being written yet
+	toStatus chan picture
+	outbox   chan func() // sends heartbeats and answers, in order
+}
+
+// Run runs the node until everything that it started has ended; only a last heartbeat may still
+// wait for the bus. When ctx ends, the node stops gracefully with exit code 0. Run sets Self, Agent,
+// NewID and Wall in c.
+func (a *Agent) Run(ctx context.Context, c machine.Config, p Ports) machine.Exit {
+	return a.newLoop(c, p).run(ctx)
+}
+
+func (a *Agent) newLoop(c machine.Config, p Ports) *loop {
+	c.Self, c.Agent, c.NewID = a.opts.Self, a.opts.ID, uuid.NewString
+	c.Wall = func() policy.Time { return policy.Time(a.opts.Clock.Wall()) }
+	return &loop{
+		Agent: a, Ports: p, config: c, machine: machine.New(c, a.opts.Clock.Now()),
+		instances: map[machine.RunID]run.Instance{}, answers: map[chan error]error{},
+		toDisk: make(chan machine.Remember, 1), toStatus: make(chan picture, 1), outbox: make(chan func(), outboxMax),
+	}
+}
+
+func (l *loop) run(ctx context.Context) machine.Exit {
+	defer close(l.done)
+	defer context.AfterFunc(ctx, func() { l.Shutdown(0) })()
+	ctx, cancel := context.WithCancel(context.WithoutCancel(ctx))
+
+	l.workers.Go(func() { l.watchStore(ctx) })
+	l.workers.Go(func() { l.saveMemories(ctx) })
+	l.workers.Go(l.makeStatuses)
+	flushHistory := l.history.start(l.Append, l.Journal)
+	outboxEmpty, emptied := context.WithCancel(context.Background())
+	go func() {
+		defer emptied()
+		for send := range l.outbox {
+			send()
 		}
-		now := n.opts.Clock.Now()
-		n.turned.Store(int64(now))
-		n.turn(ctx)
-		var wait time.Duration
-		wait, due = n.due(now)
-		timer.Reset(min(wait, n.untilWake()))
+	}()
+
+	l.stepUntilExit(ctx)
+
+	l.inbox.close()
+	for _, i := range l.instances { // no app may run longer than its node
+		i.Kill(run.ErrFenced)
 	}
-	n.show()
-	close(n.pictures)
+	for _, i := range l.instances {
+		<-i.Done()
+	}
+	l.KillAt(0)
+	flushHistory()
+	cancel()
+	l.workers.Wait()
+	Sleep(outboxEmpty, flushMax)
+	return *l.exit
 }
 
-// turn gives the waiting events and the time to the machine.
-func (n *Agent) turn(ctx context.Context) {
-	events := n.inbox.take()
+func (l *loop) stepUntilExit(ctx context.Context) {
+	var shownAt machine.Instant // when the last picture was taken
+	var shown uint64            // the machine's Decided at that time
+	show := func() {
+		l.toStatus <- picture{l.machine.StatusFunc(), l.answers}
+		l.answers, shown, shownAt = map[chan error]error{}, l.machine.Decided(), l.opts.Clock.Now()
+	}
+	for l.step(ctx); l.exit == nil; l.step(ctx) {
+		now := l.opts.Clock.Now()
+		sleep := min(l.machine.Wake().Sub(now), sleepMax, l.config.Lease.Late)
+		var mayShow <-chan struct{} // nil: there is nothing new, or it is too early
+		news, tooEarly := l.machine.Decided() != shown, statusEvery-now.Sub(shownAt)
+		if len(l.answers) > 0 || news && tooEarly <= 0 {
+			mayShow = l.idle
+		} else if news {
+			sleep = min(sleep, tooEarly)
+		}
+		select {
+		case <-l.inbox.wake:
+		case <-time.After(sleep):
+		case <-mayShow:
+			show()
+		}
+	}
+	show()
+	close(l.toStatus)
+}
+
+// step gives the waiting events and the time to the machine, and performs its actions.
+func (l *loop) step(ctx context.Context) {
+	events := l.inbox.take()
 	for _, ev := range events {
-		n.forget(ev)
+		switch ev := ev.(type) {
+		case machine.StartFailed:
+			delete(l.instances, ev.Run)
+		case machine.Exited:
+			delete(l.instances, ev.Run)
+		}
 	}
-	n.step(ctx, events)
-}
-
-func (n *Agent) step(ctx context.Context, events []machine.Input) {
-	actions := n.machine.Step(n.opts.Clock.Now(), events...)
-	mustHold(n.machine.Check(), events, n.machine.Status)
-	n.arm(n.machine.Doom()) // before the actions: this process may hang as soon as an app runs
-	n.fence.Store(int64(n.machine.Fence()))
+	now := l.opts.Clock.Now()
+	l.lastStep.Store(int64(now))
+	actions := l.machine.Step(now, events...)
+	if err := l.machine.Check(); err != nil { // a bug: to continue could start a second instance
+		panic(withDump(err, events, l.machine.Status()))
+	}
+	l.KillAt(l.machine.Doom()) // before the actions: this process may hang as soon as an app runs
+	l.fence.Store(int64(l.machine.Fence()))
 	for _, a := range actions {
-		n.perform(ctx, a)
+		l.perform(ctx, a)
 	}
 }
 
-// Fence returns when the node must kill its apps unless it renews its lease, or 0 without a lease.
-// The Status has this time too, but with many apps the Status can be seconds old.
-func (n *Agent) Fence() machine.Instant { return machine.Instant(n.fence.Load()) }
+func withDump(err error, events []machine.Input, s machine.Status) error {
+	var dump strings.Builder
+	for _, ev := range events {
+		fmt.Fprintf(&dump, " %T %+v", ev, ev)
+	}
+	return fmt.Errorf("%w\nafter%s\nstatus %+v", err, &dump, s)
+}
 
-func (n *Agent) arm(at machine.Instant) {
-	if n.opts.Last != nil {
-		n.opts.Last.Arm(at)
+// perform decides nothing: each result goes back to the machine as an event.
+func (l *loop) perform(ctx context.Context, a machine.Action) {
+	switch a := a.(type) {
+	case machine.Write:
+		l.workers.Go(func() { l.write(ctx, a) })
+	case machine.Read:
+		l.workers.Go(func() { l.read(ctx, a) })
+	case machine.Prove:
+		l.workers.Go(func() { l.Post(machine.Proved{Node: a.Record.Node, Agent: a.Record.Agent, Gone: l.Prove(a.Record)}) })
+	case machine.Remember:
+		select {
+		case <-l.toDisk: // the new memory has everything that the waiting one has
+		default:
+		}
+		l.toDisk <- a
+	case machine.StartApp:
+		l.startApp(a)
+	case machine.StopApp:
+		if i := l.instances[a.Run]; i != nil {
+			i.Stop()
+		}
+	case machine.KillApp:
+		if i := l.instances[a.Run]; i != nil {
+			i.Kill(fmt.Errorf("%w: %s", run.ErrFenced, a.Cause))
+		}
+	case machine.SendHeartbeat:
+		if !trySend(l.outbox, func() { l.publish(a.Heartbeat) }) { // the next heartbeat says the same
+			l.unsent.Add(1)
+		}
+	case machine.Reply:
+		var err error // a nil *Refusal would not be a nil error
+		if a.Err != nil {
+			err = a.Err
+		}
+		if caller, waits := l.calls.LoadAndDelete(a.ID); waits {
+			l.answers[caller.(chan error)] = err
+		}
+	case machine.Emit:
+		l.Note(a.Event)
+	case machine.Exit:
+		l.exit = &a
 	}
 }
 
-// mustHold panics if an invariant is broken, and prints everything that is known. This is a bug,
-// and to continue could start a second instance.
-func mustHold(err error, events []machine.Input, status func() machine.Status) {
+func (l *loop) write(ctx context.Context, a machine.Write) {
+	ctx, cancel := context.WithTimeout(ctx, l.config.Lease.Request)
+	defer cancel()
+	begun := l.opts.Clock.Now()
+	rev, outcome, err := l.Store.CAS(ctx, a.Write)
+	l.opts.Metrics.CountWrite(a.Op, outcome, l.opts.Clock.Now().Sub(begun))
+	if outcome == policy.OutcomeUnknown {
+		Sleep(ctx, unknownPause)
+	}
+	ev := machine.Wrote{Req: a.Req, Outcome: outcome, Rev: rev}
 	if err != nil {
-		panic(&violation{err, events, status()})
+		ev.Hint = err.Error()
+	}
+	l.Post(ev)
+	if outcome != policy.OutcomeOK {
+		l.opts.Logger.Debug("write", "op", string(a.Op), "key", a.Write.Cell.Key.String(), "expect", a.Write.Expect, "outcome", outcome.String(), "cause", ev.Hint)
 	}
 }
 
-// violation is the value of that panic.
-type violation struct {
-	err    error
-	events []machine.Input
-	status machine.Status
+func (l *loop) read(ctx context.Context, a machine.Read) {
+	ctx, cancel := context.WithTimeout(ctx, l.config.Lease.Request)
+	defer cancel()
+	record, err := l.Store.ReadThrough(ctx, a.Key, a.Alt)
+	l.Post(machine.ReadDone{Req: a.Req, OK: err == nil, Cell: record})
 }
 
-func (v *violation) Error() string {
-	var b strings.Builder
-	fmt.Fprintf(&b, "%v\nafter", v.err)
-	for _, ev := range v.events {
-		fmt.Fprintf(&b, " %T %+v", ev, ev)
+func (l *loop) publish(b machine.Heartbeat) {
+	if err := l.Publish(b); err != nil {
+		l.opts.Logger.Debug("could not send a heartbeat", "err", err)
 	}
-	fmt.Fprintf(&b, "\nstatus %+v", v.status)
-	return b.String()
 }
 
-func (v *violation) Unwrap() error { return v.err }
+func (l *loop) startApp(a machine.StartApp) {
+	runner, ok := l.Runners(a.App)
+	if !ok {
+		l.Post(machine.StartFailed{Run: a.Run, Reason: "neither a command nor a registered app"})
+		return
+	}
+	s := run.Start{
+		App: a.App, Node: l.config.Self, Cluster: l.config.Cluster, Session: a.Session, Epoch: a.Epoch,
+		Kind: a.Kind, From: a.From, Phases: a.Phases,
+	}
+	if app, ok := l.opts.Config.App(a.App); ok && app.Args != "" {
+		s.Args = []byte(app.Args)
+	}
+	if a.Session == "" { // a local app has no specification
+		s.Phases = l.opts.Config.Phases(a.App)
+	}
+	i := runner.Start(s)
+	l.instances[a.Run] = i
+	l.workers.Go(func() {
+		select {
+		case <-i.Started():
+			l.Post(machine.Started{Run: a.Run})
+		case <-i.Done():
+		}
+		if e := i.Exit(); e.Started {
+			l.Post(machine.Exited{Run: a.Run, Normal: e.Normal, Reason: truncate(e.Reason)})
+		} else {
+			l.Post(machine.StartFailed{Run: a.Run, Reason: truncate(fmt.Sprint(e.Err))})
+		}
+	})
+}
 
-// untilWake returns how long the loop may sleep.
-func (n *Agent) untilWake() time.Duration {
-	return min(max(n.machine.Wake().Sub(n.opts.Clock.Now()), 0), n.checkpoint)
+func (l *loop) watchStore(ctx context.Context) {
+	for ctx.Err() == nil {
+		err := l.Store.Watch(ctx, func(v policy.View) { l.Post(machine.Viewed{View: v}) })
+		l.Post(machine.Viewed{View: policy.View{Lost: fmt.Sprint(err)}})
+		Sleep(ctx, watchRetry)
+	}
+}
+
+func (l *loop) saveMemories(ctx context.Context) {
+	for broken := false; ; {
+		select {
+		case <-ctx.Done():
+			return
+		case r := <-l.toDisk:
+			err := l.Save(r.Memory)
+			l.Post(machine.Remembered{Req: r.Req, OK: err == nil})
+			if err != nil && !broken {
+				l.opts.Logger.Error("can't write the state file", "err", err)
+			} else if err == nil && broken {
+				l.opts.Logger.Info("the state file can be written again")
+			}
+			broken = err != nil
+		}
+	}
+}
+
+// picture is the data for one status. In a large cluster, making a status can take longer than the
+// lease lasts. So the loop only copies the data, and makeStatuses does the work.
+type picture struct {
+	status  func() machine.Status
+	answers map[chan error]error
+}
+
+func (p picture) answer() {
+	for caller, err := range p.answers {
+		caller <- err
+	}
+}
+
+// makeStatuses answers callers only when the status shows the effect of their call, and earlier
+// heartbeats are sent. A caller may ask another node next, which should know the news by then.
+func (l *loop) makeStatuses() {
+	defer close(l.outbox)
+	for p := range l.toStatus {
+		begun := time.Now()
+		l.status.Store(new(p.status()))
+		close(*l.changed.Swap(new(make(chan struct{}))))
+		if len(p.answers) > 0 && !trySend(l.outbox, p.answer) {
+			p.answer() // the bus is too slow to wait for
+		}
+		time.AfterFunc(4*time.Since(begun), func() { l.idle <- struct{}{} }) // use at most a fifth of a core
+	}
 }

@@ -12,11 +12,13 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/google/uuid"
 	"go.uber.org/goleak"
 
 	"github.com/regent/regent/manager/run"
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/audit"
+	"github.com/regent/regent/policy/config"
 	"github.com/regent/regent/policy/machine"
 	"github.com/regent/regent/policy/node"
 	"github.com/regent/regent/policy/status"
@@ -43,11 +45,12 @@ type rig struct {
 
 type rigNode struct {
 	*Agent
-	ledger *ledger
+	loop   *loop
+	events *fakeHistory
 	disk   *disk
 	apps   *apps
 	stop   context.CancelFunc
-	exit   chan Exit
+	exit   chan machine.Exit
 }
 
 // inBubble runs f with a rig whose nodes have ended when it returns.
@@ -70,44 +73,58 @@ func inBubble(t *testing.T, f func(r *rig)) {
 	})
 }
 
-// boot starts a node; change may alter its options.
-func (r *rig) boot(name node.Name, change ...func(*Options)) *rigNode {
+// setup is all that an agent is started with.
+type setup struct {
+	Options
+	Ports
+	Machine machine.Config
+	disk    *disk
+}
+
+// boot starts a node; change may alter its setup.
+func (r *rig) boot(name node.Name, change ...func(*setup)) *rigNode {
 	r.t.Helper()
-	n := &rigNode{ledger: &ledger{}, disk: &disk{}, apps: &apps{rig: r}, exit: make(chan Exit, 1)}
-	opts := Options{
+	n := &rigNode{events: &fakeHistory{}, disk: &disk{}, apps: &apps{rig: r}, exit: make(chan machine.Exit, 1)}
+	s := setup{
+		Options: Options{
+			Self: name, ID: policy.Nonce(uuid.NewString()), Config: &config.Config{}, Clock: r.clock, Metrics: noMetrics{},
+			Logger: slog.New(slog.NewTextHandler(r.t.Output(), nil)),
+		},
+		Ports: Ports{
+			Store: r.store, Journal: journalIn(r.t, r.t.TempDir()), Publish: r.bus.PublishBeat, Append: n.events.Append, Save: n.disk.Save,
+			Runners: func(policy.App) (run.Runner, bool) { return n.apps, true },
+			Prove:   func(policy.SessionRecord) bool { return false },
+			KillAt:  func(machine.Instant) {},
+		},
 		Machine: machine.Config{
-			Self: name, Lease: lease, Digest: "d", NewCluster: true,
+			Lease: lease, Digest: "d", NewCluster: true,
 			Apps: []machine.AppConfig{{App: myapp, Spec: &r.spec, Defined: true, Type: policy.Temporary}},
 		},
-		Store: r.store, Bus: r.bus, Ledger: n.ledger, Disk: n.disk, Prover: noProof{}, Clock: r.clock,
-		Runners: func(policy.App) (run.Runner, bool) { return n.apps, true },
-		Logger:  slog.New(slog.NewTextHandler(r.t.Output(), nil)),
+		disk: n.disk,
 	}
 	for _, f := range change {
-		f(&opts)
+		f(&s)
 	}
-	var err error
-	if n.Agent, err = New(opts); err != nil {
-		r.t.Fatal(err)
-	}
+	n.Agent = New(s.Options)
+	n.loop = n.newLoop(s.Machine, s.Ports)
 	var ctx context.Context
 	ctx, n.stop = context.WithCancel(context.Background())
 	r.bus.join(n.Agent)
 	r.nodes[name] = n
-	go func() { n.exit <- n.Run(ctx) }()
+	go func() { n.exit <- n.loop.run(ctx) }()
 	return n
 }
 
 // ends waits for the end of a node that was told to, or has to.
-func (r *rig) ends(n *rigNode, within time.Duration) Exit {
+func (r *rig) ends(n *rigNode, within time.Duration) machine.Exit {
 	r.t.Helper()
 	select {
 	case e := <-n.exit:
 		n.exit <- e
 		return e
 	case <-time.After(within):
-		r.t.Fatalf("%s has not ended within %v", n.Name(), within)
-		return Exit{}
+		r.t.Fatalf("%s has not ended within %v", n.opts.Self, within)
+		return machine.Exit{}
 	}
 }
 
@@ -129,13 +146,13 @@ func (n *rigNode) await(t *testing.T, what string, ok func(*machine.Status) bool
 }
 
 func (n *rigNode) runs(s *machine.Status) bool {
-	return s.Apps[0].State == status.AppRunning && s.Apps[0].Node == n.Name()
+	return s.Apps[0].State == status.AppRunning && s.Apps[0].Node == n.opts.Self
 }
 
 func (n *rigNode) startApp(t *testing.T) {
 	t.Helper()
 	if err := n.Call(t.Context(), machine.Command{Verb: machine.VerbStart, App: myapp}); err != nil {
-		t.Fatalf("start on %s: %v", n.Name(), err)
+		t.Fatalf("start on %s: %v", n.opts.Self, err)
 	}
 }
 
@@ -191,7 +208,7 @@ func (b *bus) PublishBeat(beat machine.Heartbeat) error {
 	}
 	b.set(func(b *bus) { b.sent = append(b.sent, beat) })
 	for _, n := range nodes {
-		if n.Name() != beat.Node {
+		if n.opts.Self != beat.Node {
 			n.Post(machine.Heard{Heartbeat: beat})
 		}
 	}
@@ -204,8 +221,8 @@ func (b *bus) last() machine.Heartbeat {
 	return b.sent[len(b.sent)-1]
 }
 
-// ledger remembers lines.
-type ledger struct {
+// fakeHistory remembers lines.
+type fakeHistory struct {
 	mu     sync.Mutex
 	lines  []audit.Event
 	ids    map[string]bool
@@ -213,7 +230,7 @@ type ledger struct {
 	refuse int  // so many attempts fail at once
 }
 
-func (l *ledger) Append(ctx context.Context, h audit.Event) error {
+func (l *fakeHistory) Append(ctx context.Context, h audit.Event) error {
 	id := h.ID()
 	l.mu.Lock()
 	down := l.down
@@ -239,7 +256,7 @@ func (l *ledger) Append(ctx context.Context, h audit.Event) error {
 	return nil
 }
 
-func (l *ledger) types() []string {
+func (l *fakeHistory) types() []string {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	var types []string
@@ -276,9 +293,10 @@ func (d *disk) set(f func(*disk)) {
 	f(d)
 }
 
-type noProof struct{}
+type noMetrics struct{}
 
-func (noProof) Prove(policy.SessionRecord) bool { return false }
+func (noMetrics) CountEvent(audit.Event)                               {}
+func (noMetrics) CountWrite(machine.Op, policy.Outcome, time.Duration) {}
 
 // apps is the runner of a node: it starts apps in Go and remembers them.
 type apps struct {

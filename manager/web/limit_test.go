@@ -10,19 +10,19 @@ import (
 )
 
 func TestIdleConnectionsAreLimited(t *testing.T) {
-	s, err := Listen("127.0.0.1:0", NewMetrics(Build{}, source(nil)), Health{}, slog.New(slog.DiscardHandler))
+	s, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)
 	}
-	defer s.Close()
+	defer Serve(s, newMetrics(), struct{ Node }{}, slog.New(slog.DiscardHandler))()
 	idle := make([]net.Conn, connsMax)
 	for i := range idle {
-		if idle[i], err = net.Dial("tcp", s.Addr()); err != nil {
+		if idle[i], err = net.Dial("tcp", s.Addr().String()); err != nil {
 			t.Fatal(err)
 		}
 		defer idle[i].Close()
 	}
-	r, err := (&http.Client{Timeout: requestMax / 2}).Get("http://" + s.Addr())
+	r, err := (&http.Client{Timeout: requestMax / 2}).Get("http://" + s.Addr().String())
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -1,152 +1,181 @@
 package web
 
 import (
-	"net/http"
+	"slices"
+	"strings"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
-	"github.com/prometheus/client_golang/prometheus/collectors"
-	"github.com/prometheus/client_golang/prometheus/promhttp"
+	"github.com/prometheus/client_golang/prometheus/promauto"
 
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/audit"
+	"github.com/regent/regent/policy/config"
 	"github.com/regent/regent/policy/machine"
-	"github.com/regent/regent/policy/node"
+	"github.com/regent/regent/policy/status"
 )
 
-// Build says which node the metrics belong to.
-type Build struct {
-	Version string
-	Cluster string
-	Node    node.Name
-}
-
-// Metrics are the metrics of one node. The methods may be called from any goroutine and never
-// block.
+// Metrics counts what one node has done and seen since it started. The methods may be called from
+// any goroutine and never block. docs/operations.md explains the metrics.
 type Metrics struct {
 	registry *prometheus.Registry
 
-	doubles, claims, starts, failures, stops, exits *prometheus.CounterVec
-	failovers, takeovers, certificates, renewals    *prometheus.CounterVec
-	refused                                         *prometheus.CounterVec
-	fences, suspicions                              prometheus.Counter
-	renewal                                         prometheus.Histogram
+	byApp                                     map[audit.EventType]*prometheus.CounterVec
+	claims, starts, deaths, renewals, refused *prometheus.CounterVec
+	fences, suspicions                        prometheus.Counter
+	renewalTime                               prometheus.Histogram
 }
 
-// NewMetrics makes the metrics of a node. It reads source at each request.
-func NewMetrics(b Build, source Source) *Metrics {
-	m := &Metrics{registry: prometheus.NewRegistry()}
-	vec := func(name, help string, labels ...string) *prometheus.CounterVec {
-		v := prometheus.NewCounterVec(prometheus.CounterOpts{Name: name, Help: help}, labels)
-		m.registry.MustRegister(v)
-		return v
+// NewMetrics makes the counters of a node. Those for apps and for the reasons of refusals start at
+// 0, because monitoring can't watch a metric that does not exist.
+func NewMetrics[Reason ~string](apps []config.App, refusals []Reason) *Metrics {
+	registry := prometheus.NewRegistry()
+	counter := func(name, help string, labels ...string) *prometheus.CounterVec {
+		return promauto.With(registry).NewCounterVec(prometheus.CounterOpts{Name: name, Help: help}, labels)
 	}
-	one := func(name, help string) prometheus.Counter {
-		c := prometheus.NewCounter(prometheus.CounterOpts{Name: name, Help: help})
-		m.registry.MustRegister(c)
-		return c
+	m := &Metrics{
+		registry: registry,
+		byApp: map[audit.EventType]*prometheus.CounterVec{
+			audit.DoubleOwner:    counter("regent_double_owner_total", "Alarms: this node saw two owners of one app, or an epoch that went down. Must stay 0.", "app"),
+			audit.AppStartFailed: counter("regent_start_failures_total", "Starts on this node that failed.", "app"),
+			audit.AppStopped:     counter("regent_stops_total", "Instances that this node stopped.", "app"),
+			audit.AppExited:      counter("regent_exits_total", "Instances on this node that ended by themselves.", "app"),
+			audit.Failover:       counter("regent_failovers_total", "Apps that this node took from an owner that had ended.", "app"),
+			audit.Takeover:       counter("regent_takeovers_total", "Apps that this node took from a running owner.", "app"),
+		},
+		claims:     counter("regent_claims_total", "Claims of this node that the store acknowledged.", "app", "kind"),
+		starts:     counter("regent_starts_total", "Instances that this node began to start.", "app", "kind"),
+		deaths:     counter("regent_certificates_total", "Proofs of death: by a warden, by the end of a lease, or by a look at this host's processes.", "by"),
+		renewals:   counter("regent_renewals_total", "Attempts to renew the lease.", "outcome"),
+		refused:    counter("regent_refused_total", "Connections, subjects and commands that this node refused.", "reason"),
+		fences:     counter("regent_fences_total", "Times that this node lost its session and killed its apps.").WithLabelValues(),
+		suspicions: counter("regent_suspicions_total", "Times that this node reported another node as suspect.").WithLabelValues(),
+		renewalTime: promauto.With(registry).NewHistogram(prometheus.HistogramOpts{
+			Name: "regent_renewal_duration_seconds", Help: "How long successful renewals took.",
+			Buckets: []float64{.001, .0025, .005, .01, .025, .05, .1, .2, .4, 1, 2.5},
+		}),
 	}
-	m.doubles = vec(nameDoubleOwner, "Alarms: this node saw two owners of one app, or an epoch that was lower than an earlier one. Must stay 0.", labelApp)
-	m.claims = vec(nameClaims, "Claims that were acknowledged to this node.", labelApp, labelKind)
-	m.starts = vec(nameStarts, "Instances that this node began to start.", labelApp, labelKind)
-	m.failures = vec(nameStartFailures, "Starts on this node that failed.", labelApp)
-	m.stops = vec(nameStops, "Instances on this node that ended as they were told to.", labelApp)
-	m.exits = vec(nameExits, "Instances on this node that ended by themselves.", labelApp)
-	m.failovers = vec(nameFailovers, "Apps that this node took from an owner that had ended.", labelApp)
-	m.takeovers = vec(nameTakeovers, "Apps that this node took from a live owner, who gave way.", labelApp)
-	m.fences = one(nameFences, "Sessions that this node gave up, killing its apps.")
-	m.certificates = vec(nameCertificates, "Deaths of nodes that were proved: by a warden (heard), by this node after the lease, or by this node looking at processes of its host.", labelBy)
-	m.suspicions = one(nameSuspicions, "Nodes that this node reported as suspected.")
-	m.refused = vec(nameRefused, "Connections, subjects and commands that this node refused, by reason.", labelReason)
-	m.renewals = vec(nameRenewals, "Attempts to renew the lease.", labelOutcome)
-	m.renewal = prometheus.NewHistogram(prometheus.HistogramOpts{
-		Name: nameRenewalSeconds, Help: "How long renewals took that were acknowledged.",
-		Buckets: []float64{.001, .0025, .005, .01, .025, .05, .1, .2, .4, 1, 2.5},
-	})
-	info := prometheus.NewGauge(prometheus.GaugeOpts{
-		Name: nameBuildInfo, Help: "1, labelled with what runs here.",
-		ConstLabels: prometheus.Labels{labelVersion: b.Version, labelCluster: b.Cluster, labelNode: string(b.Node)},
-	})
-	info.Set(1)
-	m.registry.MustRegister(m.renewal, info, snapshot{source},
-		collectors.NewGoCollector(), collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}))
-	for _, by := range []string{byWarden, byLease, bySameHost} {
-		m.certificates.WithLabelValues(by)
+	for _, by := range []string{"warden", "lease", "same_host"} {
+		m.deaths.WithLabelValues(by)
+	}
+	for _, a := range apps {
+		m.byApp[audit.DoubleOwner].WithLabelValues(string(a.Name))
+	}
+	for _, r := range refusals {
+		m.refused.WithLabelValues(string(r))
 	}
 	return m
 }
 
-// How the death of a node was proved.
-const (
-	byWarden   = "warden"
-	byLease    = "lease"
-	bySameHost = "same_host"
-)
-
-// Know sets the alarm of an app to 0: monitoring can't watch a metric that does not exist.
-func (m *Metrics) Know(app policy.App) { m.doubles.WithLabelValues(string(app)) }
-
-// KnowRefusal sets the counter of a reason to 0.
-func (m *Metrics) KnowRefusal(reason string) { m.refused.WithLabelValues(reason) }
-
-// Refused counts a refusal by its reason.
-func (m *Metrics) Refused(reason string) { m.refused.WithLabelValues(reason).Inc() }
-
-// Handler serves the metrics.
-func (m *Metrics) Handler() http.Handler {
-	return promhttp.HandlerFor(m.registry, promhttp.HandlerOpts{Registry: m.registry, MaxRequestsInFlight: 4})
-}
-
-// Noted counts an event.
-func (m *Metrics) Noted(e audit.Event) {
-	app := string(e.App)
-	switch e.Type {
-	case audit.DoubleOwner:
-		m.doubles.WithLabelValues(app).Inc()
-	case audit.Claimed:
-		m.claims.WithLabelValues(app, claimKind(machine.Op(e.Op))).Inc()
-	case audit.AppStarting:
+// CountEvent counts an event of the history.
+func (m *Metrics) CountEvent(e audit.Event) {
+	switch app, op := string(e.App), machine.Op(e.Op); {
+	case m.byApp[e.Type] != nil:
+		m.byApp[e.Type].WithLabelValues(app).Inc()
+	case e.Type == audit.Claimed && op == machine.OpReassert:
+		m.claims.WithLabelValues(app, "reassert").Inc()
+	case e.Type == audit.Claimed:
+		m.claims.WithLabelValues(app, "claim").Inc()
+	case e.Type == audit.AppStarting:
 		m.starts.WithLabelValues(app, e.Detail).Inc()
-	case audit.AppStartFailed:
-		m.failures.WithLabelValues(app).Inc()
-	case audit.AppStopped:
-		m.stops.WithLabelValues(app).Inc()
-	case audit.AppExited:
-		m.exits.WithLabelValues(app).Inc()
-	case audit.Failover:
-		m.failovers.WithLabelValues(app).Inc()
-	case audit.Takeover:
-		m.takeovers.WithLabelValues(app).Inc()
-	case audit.Fenced:
+	case e.Type == audit.Fenced:
 		m.fences.Inc()
-	case audit.NodeSuspect:
+	case e.Type == audit.NodeSuspect:
 		m.suspicions.Inc()
-	case audit.Certified:
-		m.certificates.WithLabelValues(bySameHost).Inc()
-	case audit.NodeDown:
-		if machine.Op(e.Op) == machine.OpExpire {
-			m.certificates.WithLabelValues(byLease).Inc()
-		}
+	case e.Type == audit.Certified:
+		m.deaths.WithLabelValues("same_host").Inc()
+	case e.Type == audit.NodeDown && op == machine.OpExpire:
+		m.deaths.WithLabelValues("lease").Inc()
 	}
 }
 
-func claimKind(op machine.Op) string {
-	if op == machine.OpReassert {
-		return "reassert"
-	}
-	return "claim"
-}
-
-// Wrote counts the outcome of a write.
-func (m *Metrics) Wrote(op machine.Op, outcome policy.Outcome, took time.Duration) {
+// CountWrite counts a write if it is a renewal.
+func (m *Metrics) CountWrite(op machine.Op, outcome policy.Outcome, took time.Duration) {
 	if op != machine.OpRenew {
 		return
 	}
 	m.renewals.WithLabelValues(outcome.String()).Inc()
 	if outcome == policy.OutcomeOK {
-		m.renewal.Observe(took.Seconds())
+		m.renewalTime.Observe(took.Seconds())
 	}
 }
 
-// Heard counts a warden's certificate.
-func (m *Metrics) Heard(machine.Certified) { m.certificates.WithLabelValues(byWarden).Inc() }
+// CountWardenProof counts a proof of death that a warden has announced.
+func (m *Metrics) CountWardenProof() { m.deaths.WithLabelValues("warden").Inc() }
+
+// CountRefusal counts a connection, subject or command that the node has refused.
+func (m *Metrics) CountRefusal(reason string) { m.refused.WithLabelValues(reason).Inc() }
+
+// Values are what the node knows now.
+type Values struct {
+	Version, Cluster string
+	Status           *machine.Status
+	Now              machine.Instant
+	Quorum           status.Quorum
+	Dropped          map[string]uint64 // messages, by reason
+
+	EventsLost, EventsWaiting uint64
+}
+
+// valuesCollector reads the Values at each request.
+type valuesCollector func() Values
+
+// Describe sends nothing, so that Collect may send any metric.
+func (valuesCollector) Describe(chan<- *prometheus.Desc) {}
+
+func (read valuesCollector) Collect(ch chan<- prometheus.Metric) {
+	type labels = prometheus.Labels
+	send := func(name string, l labels, value float64, help string) {
+		valueType := prometheus.GaugeValue
+		if strings.HasSuffix(name, "_total") {
+			valueType = prometheus.CounterValue
+		}
+		ch <- prometheus.MustNewConstMetric(prometheus.NewDesc(name, help, nil, l), valueType, value)
+	}
+	v := read()
+	st, left := v.Status, 0.0
+	if st.Session != "" && st.Fence != 0 {
+		left = max(st.Fence.Sub(v.Now).Seconds(), 0)
+	}
+	send("regent_build_info", labels{"version": v.Version, "cluster": v.Cluster, "node": string(st.Node)}, 1, "Always 1. The labels describe this node.")
+	send("regent_session", nil, oneIf(left > 0), "1 while this node has a valid session.")
+	send("regent_deadline_seconds", nil, left, "Seconds until this node must kill its apps, unless it renews its lease; 0 without a session.")
+	send("regent_quorum", nil, oneIf(v.Quorum.OK), "1 while the store has a quorum, as far as this node knows.")
+	send("regent_servers", nil, float64(v.Quorum.Servers), "NATS servers that keep the store.")
+	send("regent_events_lost_total", nil, float64(v.EventsLost), "Events of this node that are missing in the history.")
+	send("regent_events_waiting", nil, float64(v.EventsWaiting), "Events of this node that are not in the history yet.")
+	for reason, n := range v.Dropped {
+		send("regent_messages_dropped_total", labels{"reason": reason}, float64(n), "Messages that were dropped, by reason.")
+	}
+
+	nodes := map[status.NodeState]float64{status.NodeSyncing: 0, status.NodeUp: 0, status.NodeSuspect: 0, status.NodeDown: 0, status.NodeLeft: 0}
+	for _, n := range st.Nodes {
+		nodes[n.State]++
+	}
+	for state, n := range nodes {
+		send("regent_nodes", labels{"state": string(state)}, n, "Nodes that this one knows, by state.")
+	}
+
+	for _, a := range st.Apps {
+		app, running := labels{"app": string(a.Name)}, a.State == status.AppRunning
+		here := running && a.Node == st.Node || slices.Contains(a.RunningOn, st.Node)
+		send("regent_app_running", app, oneIf(running), "1 if the app runs somewhere, as this node sees it.")
+		send("regent_app_owned", app, oneIf(here), "1 if the app runs on this node.")
+		if !a.Local() {
+			send("regent_app_epoch", app, float64(a.Epoch), "The app's epoch, as this node sees it. Must never go down.")
+		}
+		for _, v := range a.Candidates {
+			if running && v.Standing.Unable() {
+				standby := labels{"app": string(a.Name), "node": string(v.Node), "reason": string(v.Standing)}
+				send("regent_standby_unable", standby, 1, "1 for each standby of a running app that could not take it over now.")
+			}
+		}
+	}
+}
+
+func oneIf(yes bool) float64 {
+	if yes {
+		return 1
+	}
+	return 0
+}

@@ -1,12 +1,9 @@
 package web
 
 import (
-	"go/ast"
-	"go/parser"
-	"go/token"
 	"net/http/httptest"
 	"os"
-	"strconv"
+	"regexp"
 	"strings"
 	"testing"
 	"time"
@@ -15,12 +12,13 @@ import (
 
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/audit"
+	"github.com/regent/regent/policy/config"
 	"github.com/regent/regent/policy/machine"
 	"github.com/regent/regent/policy/node"
 	"github.com/regent/regent/policy/status"
 )
 
-func someStatus() *machine.Status {
+func threeNodes() *machine.Status {
 	list := [][]node.Name{{"n1@h", "n2@h", "n3@h"}}
 	return &machine.Status{
 		Node: "n1@h", Session: "s", Fence: machine.Instant(12 * time.Second), ProofsIgnored: 3,
@@ -33,17 +31,15 @@ func someStatus() *machine.Status {
 	}
 }
 
-func source(st *machine.Status) Source {
-	return Source{
-		Status:  func() *machine.Status { return st },
-		Now:     func() machine.Instant { return machine.Instant(10 * time.Second) },
-		Quorum:  func() (int, bool) { return 3, st != nil },
-		Dropped: func() Dropped { return Dropped{Malformed: 1, Unsent: 2, EventsLost: 4, EventsWaiting: 5} },
+func source(st *machine.Status) valuesCollector {
+	return func() Values {
+		return Values{Status: st, Now: machine.Instant(10 * time.Second), Dropped: map[string]uint64{"malformed": 1}, EventsLost: 4, EventsWaiting: 5}
 	}
 }
 
-func TestWhatIsTrueNow(t *testing.T) {
-	m := NewMetrics(Build{Version: "1", Cluster: "default", Node: "n1@h"}, source(someStatus()))
+func newMetrics() *Metrics { return NewMetrics([]config.App{{Name: "a"}}, []string{"login"}) }
+
+func TestCurrentValues(t *testing.T) {
 	want := `
 # HELP regent_app_epoch The app's epoch, as this node sees it. Must never go down.
 # TYPE regent_app_epoch gauge
@@ -54,7 +50,7 @@ regent_app_epoch{app="there"} 9
 regent_app_owned{app="here"} 1
 regent_app_owned{app="local"} 1
 regent_app_owned{app="there"} 0
-# HELP regent_deadline_seconds Seconds until this node must end its apps, unless a renewal is acknowledged before; 0 without a session.
+# HELP regent_deadline_seconds Seconds until this node must kill its apps, unless it renews its lease; 0 without a session.
 # TYPE regent_deadline_seconds gauge
 regent_deadline_seconds 2
 # HELP regent_nodes Nodes that this one knows, by state.
@@ -68,14 +64,13 @@ regent_nodes{state="up"} 2
 # TYPE regent_session gauge
 regent_session 1
 `
-	if err := testutil.GatherAndCompare(m.registry, strings.NewReader(want), nameAppEpoch, nameAppOwned, nameDeadline, nameNodes, nameSession); err != nil {
+	if err := testutil.CollectAndCompare(source(threeNodes()), strings.NewReader(want), "regent_app_epoch", "regent_app_owned", "regent_deadline_seconds", "regent_nodes", "regent_session"); err != nil {
 		t.Error(err)
 	}
 }
 
-func TestWhatHappened(t *testing.T) {
-	m := NewMetrics(Build{}, source(nil))
-	m.Know("a")
+func TestCounters(t *testing.T) {
+	m := newMetrics()
 	for _, h := range []audit.Event{
 		{Type: audit.DoubleOwner, App: "a"},
 		{Type: audit.Claimed, App: "a", Op: string(machine.OpClaim)},
@@ -88,13 +83,13 @@ func TestWhatHappened(t *testing.T) {
 		{Type: audit.NodeDown, Op: string(machine.OpExpire)},
 		{Type: audit.Config},
 	} {
-		m.Noted(h)
+		m.CountEvent(h)
 	}
-	m.Heard(machine.Certified{})
-	m.Wrote(machine.OpRenew, policy.OutcomeOK, 3*time.Millisecond)
-	m.Wrote(machine.OpRenew, policy.OutcomeUnknown, time.Second)
-	m.Wrote(machine.OpClaim, policy.OutcomeOK, time.Second)
-	text := m.text(t)
+	m.CountWardenProof()
+	m.CountWrite(machine.OpRenew, policy.OutcomeOK, 3*time.Millisecond)
+	m.CountWrite(machine.OpRenew, policy.OutcomeUnknown, time.Second)
+	m.CountWrite(machine.OpClaim, policy.OutcomeOK, time.Second)
+	text := m.text(t, &machine.Status{})
 	for _, line := range []string{
 		`regent_double_owner_total{app="a"} 1`, `regent_claims_total{app="a",kind="claim"} 1`, `regent_claims_total{app="a",kind="reassert"} 1`,
 		`regent_starts_total{app="a",kind="failover"} 1`, `regent_failovers_total{app="a"} 1`, `regent_fences_total 1`,
@@ -109,51 +104,37 @@ func TestWhatHappened(t *testing.T) {
 	}
 }
 
-func (m *Metrics) text(t *testing.T) string {
+func (m *Metrics) text(t *testing.T, st *machine.Status) string {
 	t.Helper()
 	w := httptest.NewRecorder()
-	m.Handler().ServeHTTP(w, httptest.NewRequest("GET", "/metrics", nil))
+	m.handler(source(st)).ServeHTTP(w, httptest.NewRequest("GET", "/metrics", nil))
 	if w.Code != 200 {
 		t.Fatalf("%d %s", w.Code, w.Body)
 	}
 	return w.Body.String()
 }
 
-// Every name is used: what stands in names.go is shown.
 func TestEveryNameIsShown(t *testing.T) {
-	m := NewMetrics(Build{}, source(someStatus()))
+	m := newMetrics()
 	for _, typ := range []audit.EventType{audit.DoubleOwner, audit.Claimed, audit.AppStarting, audit.AppStartFailed, audit.AppStopped, audit.AppExited, audit.Failover, audit.Takeover} {
-		m.Noted(audit.Event{Type: typ, App: "a"})
+		m.CountEvent(audit.Event{Type: typ, App: "a"})
 	}
-	m.Wrote(machine.OpRenew, policy.OutcomeOK, time.Millisecond)
-	m.KnowRefusal("login")
-	text := m.text(t)
-	src, err := os.ReadFile("names.go")
+	m.CountWrite(machine.OpRenew, policy.OutcomeOK, time.Millisecond)
+	text := m.text(t, threeNodes())
+	src, err := os.ReadFile("metrics.go")
 	if err != nil {
 		t.Fatal(err)
 	}
-	f, err := parser.ParseFile(token.NewFileSet(), "names.go", src, 0)
-	if err != nil {
-		t.Fatal(err)
-	}
-	n := 0
-	ast.Inspect(f, func(x ast.Node) bool {
-		lit, ok := x.(*ast.BasicLit)
-		if !ok {
-			return true
+	names := regexp.MustCompile(`regent_\w+`).FindAllString(string(src), -1)
+	for _, name := range names {
+		if !strings.Contains(text, "# TYPE "+name+" ") {
+			t.Errorf("%s is not shown", name)
 		}
-		name, err := strconv.Unquote(lit.Value)
-		if err == nil && strings.HasPrefix(name, "regent_") {
-			n++
-			if !strings.Contains(text, "# TYPE "+name+" ") {
-				t.Errorf("%s is not shown", name)
-			}
-		}
-		return true
-	})
-	if n < 20 {
-		t.Errorf("found only %d names", n)
 	}
+	if len(names) < 20 {
+		t.Errorf("found only %d names", len(names))
+	}
+	m.registry.MustRegister(source(threeNodes()))
 	if problems, err := testutil.GatherAndLint(m.registry); err != nil || len(problems) > 0 {
 		t.Errorf("%v, %v", problems, err)
 	}

@@ -1,9 +1,10 @@
+// Package web shows a node over HTTP: /metrics for Prometheus, /healthz and /readyz for the system
+// that supervises the node. It changes nothing and shows no secret.
 package web
 
 import (
 	"context"
 	"errors"
-	"fmt"
 	"io"
 	"log/slog"
 	"net"
@@ -12,6 +13,10 @@ import (
 	"strings"
 	"sync"
 	"time"
+
+	"github.com/prometheus/client_golang/prometheus"
+	"github.com/prometheus/client_golang/prometheus/collectors"
+	"github.com/prometheus/client_golang/prometheus/promhttp"
 )
 
 // Monitoring sends small requests and reads the answers quickly.
@@ -22,41 +27,43 @@ const (
 	closeMax   = time.Second
 )
 
-// Health has functions that return what is wrong with a node, one problem per string. nil: no
-// problem.
-type Health struct {
-	Unhealthy func() []string // why the process should be restarted
-	Unready   func() []string // why the node can't run apps now
+// Node answers the requests.
+type Node interface {
+	Unhealthy() []string // why the process should be restarted
+	Unready() []string   // why the node can't run apps now
+	Values() Values
 }
 
-// Server serves a node's metrics and health over HTTP.
-type Server struct {
-	listener net.Listener
-	http     *http.Server
-	served   chan struct{}
-}
-
-// Listen binds addr and serves until Close.
-func Listen(addr string, m *Metrics, h Health, log *slog.Logger) (*Server, error) {
-	l, err := net.Listen("tcp", addr)
-	if err != nil {
-		return nil, err
-	}
+// Serve serves on l until stop is called. stop waits up to closeMax for open requests.
+func Serve(l net.Listener, m *Metrics, n Node, log *slog.Logger) (stop func()) {
 	mux := http.NewServeMux()
-	mux.Handle("GET /metrics", m.Handler())
-	mux.HandleFunc("GET /healthz", func(rw http.ResponseWriter, _ *http.Request) { answer(rw, h.Unhealthy()) })
-	mux.HandleFunc("GET /readyz", func(rw http.ResponseWriter, _ *http.Request) { answer(rw, h.Unready()) })
-	s := &Server{listener: l, served: make(chan struct{}), http: &http.Server{
-		Handler: mux, ReadTimeout: requestMax, WriteTimeout: requestMax, IdleTimeout: time.Minute, MaxHeaderBytes: headersMax,
-	}}
-	s.http.ConnState = closeOldest()
-	go func() {
-		defer close(s.served)
-		if err := s.http.Serve(l); !errors.Is(err, http.ErrServerClosed) {
-			log.Warn("http", "err", err)
+	mux.Handle("GET /metrics", m.handler(n.Values))
+	mux.HandleFunc("GET /healthz", func(w http.ResponseWriter, _ *http.Request) { answer(w, n.Unhealthy()) })
+	mux.HandleFunc("GET /readyz", func(w http.ResponseWriter, _ *http.Request) { answer(w, n.Unready()) })
+	server := &http.Server{
+		Handler: mux, ConnState: closeOldest(),
+		ReadTimeout: requestMax, WriteTimeout: requestMax, IdleTimeout: time.Minute, MaxHeaderBytes: headersMax,
+	}
+	var serving sync.WaitGroup
+	serving.Go(func() {
+		if err := server.Serve(l); !errors.Is(err, http.ErrServerClosed) {
+			log.Warn("the HTTP server has stopped", "err", err)
 		}
-	}()
-	return s, nil
+	})
+	return func() {
+		ctx, cancel := context.WithTimeout(context.Background(), closeMax)
+		defer cancel()
+		if server.Shutdown(ctx) != nil {
+			_ = server.Close()
+		}
+		serving.Wait()
+	}
+}
+
+func (m *Metrics) handler(values valuesCollector) http.Handler {
+	r := prometheus.NewRegistry()
+	r.MustRegister(values, collectors.NewGoCollector(), collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}))
+	return promhttp.HandlerFor(prometheus.Gatherers{m.registry, r}, promhttp.HandlerOpts{Registry: r, MaxRequestsInFlight: 4})
 }
 
 // closeOldest limits the connections. The newest one always gets in, so that idle connections of a
@@ -79,26 +86,11 @@ func closeOldest() func(net.Conn, http.ConnState) {
 	}
 }
 
-// Addr returns the address on which the server listens.
-func (s *Server) Addr() string { return s.listener.Addr().String() }
-
-// Close stops the server. It waits up to closeMax for open requests.
-func (s *Server) Close() {
-	ctx, cancel := context.WithTimeout(context.Background(), closeMax)
-	defer cancel()
-	if s.http.Shutdown(ctx) != nil {
-		_ = s.http.Close()
-	}
-	<-s.served
-}
-
-func answer(rw http.ResponseWriter, wrong []string) {
-	rw.Header().Set("Content-Type", "text/plain; charset=utf-8")
-	rw.Header().Set("Cache-Control", "no-store")
-	if len(wrong) == 0 {
-		_, _ = io.WriteString(rw, "ok\n")
+func answer(w http.ResponseWriter, problems []string) {
+	w.Header().Set("Cache-Control", "no-store")
+	if len(problems) > 0 {
+		http.Error(w, strings.Join(problems, "\n"), http.StatusServiceUnavailable)
 		return
 	}
-	rw.WriteHeader(http.StatusServiceUnavailable)
-	_, _ = fmt.Fprintln(rw, strings.Join(wrong, "\n"))
+	_, _ = io.WriteString(w, "ok\n")
 }

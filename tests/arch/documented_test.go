@@ -123,7 +123,7 @@ func TestFindingsDocumented(t *testing.T) {
 
 // TestMetricsDocumented checks that the documents have all metrics, and no others.
 func TestMetricsDocumented(t *testing.T) {
-	names := valuesOf(constants(t, "manager/web", "", "name"))
+	names := regexp.MustCompile(`regent_\w+`).FindAllString(read(t, "manager/web/metrics.go"), -1)
 	mentions(t, operations, "metric", names)
 	for _, name := range regexp.MustCompile(`\bregent_[a-z_]+\b`).FindAllString(codeOf(read(t, operations)), -1) {
 		if !slices.Contains(names, name) {

@@ -1,7 +1,6 @@
 package arch
 
 import (
-	"github.com/regent/regent/bus"
 	"github.com/regent/regent/kv"
 	"github.com/regent/regent/manager/agent"
 	"github.com/regent/regent/manager/run"
@@ -14,7 +13,6 @@ import (
 // interfaces, so the compiler checks them only here.
 var (
 	_ agent.Store = (*kv.Store)(nil)
-	_ agent.Bus   = (*bus.Bus)(nil)
 
 	_ run.Runner = (*osproc.Runner)(nil)
 	_ run.Runner = run.Go{}

@@ -12,27 +12,26 @@ import (
 	"github.com/regent/regent/policy/status"
 )
 
-// A look that does not come back is no look: the status says so and waits for
-// nothing.
-func TestOwnCopyBehindAStandingDisk(t *testing.T) {
-	var c ownCopy
+// If a check of the copy hangs, the status says so and does not wait for it.
+func TestCopyOnAHangingDiskIsIncomplete(t *testing.T) {
+	var c *replica
 	now := clock{}.Now()
 	if why := c.behind(now); why != "" {
 		t.Errorf("a node without a server: %s", why)
 	}
-	c.last.Store(&copyCheck{at: now})
-	if why := c.behind(now.Add(copyMax)); why != "" {
+	c = &replica{}
+	c.lastCheck.Store(&copyCheck{at: now})
+	if why := c.behind(now.Add(checkAgeMax)); why != "" {
 		t.Errorf("complete a moment ago: %s", why)
 	}
-	if why := c.behind(now.Add(copyMax + time.Second)); !strings.Contains(why, "for 3s") {
+	if why := c.behind(now.Add(checkAgeMax + time.Second)); !strings.Contains(why, "for 3s") {
 		t.Errorf("an old look says %q", why)
 	}
-	c.last.Store(&copyCheck{at: now, behind: "stream catching up"})
+	c.lastCheck.Store(&copyCheck{at: now, behind: "stream catching up"})
 	if why := c.behind(now); why != "stream catching up" {
 		t.Errorf("it says %q", why)
 	}
-	fault := "damaged"
-	c.fault.Store(&fault)
+	c.fault.Store("damaged")
 	if why := c.behind(now); why != "stream catching up; damaged" {
 		t.Errorf("it says %q", why)
 	}
@@ -59,40 +58,14 @@ func TestLeadershipIsKeptOffOwners(t *testing.T) {
 		{"alone", self, nil, []status.App{app(self)}, "", false},
 	} {
 		q := kv.Quorum{OK: true, Leader: c.leader, Peers: c.peers}
-		if to, move := leaderTarget(q, &machine.Status{Apps: c.apps}, self); to != c.to || move != c.move {
+		if to, move := betterLeader(q, &machine.Status{Node: self, Apps: c.apps}); string(to) != c.to || move != c.move {
 			t.Errorf("%s: %q %t, want %q %t", c.what, to, move, c.to, c.move)
 		}
 	}
 }
 
-// A store that acknowledges nothing is noticed while there is time to act.
-func TestWedgedStore(t *testing.T) {
-	n := nodeWith(t, manyApps)
-	now := clock{}.Now()
-	for _, c := range []struct {
-		left float64 // of the fence
-		want bool
-	}{{0.9, false}, {0.5, false}, {0.2, true}, {-0.1, true}} {
-		fence := now.Add(timesFence(n, c.left))
-		if got := leaderStuck(kv.Quorum{Led: time.Hour}, n.plan.lease, fence, now); got != c.want {
-			t.Errorf("%v of the fence left: wedged %t", c.left, got)
-		}
-	}
-	if leaderStuck(kv.Quorum{Led: time.Hour}, n.plan.lease, 0, now) {
-		t.Error("wedged without a session")
-	}
-}
-
-func timesFence(n *Node, x float64) time.Duration {
-	return time.Duration(x * float64(n.plan.lease.Fence()))
-}
-
-func TestNewLeaderIsNotStuck(t *testing.T) {
-	lease := policy.NewLease(policy.EmbeddedTTL, policy.EmbeddedKVOutage)
-	now := machine.Instant(0).Add(time.Hour)
-	for led, want := range map[time.Duration]bool{lease.Request: false, lease.TTL: true} {
-		if got := leaderStuck(kv.Quorum{Led: led}, lease, now.Add(lease.Renew), now); got != want {
-			t.Errorf("a leader since %v: stuck is %v", led, got)
-		}
+func TestLeaderIsNotStuckWithoutASession(t *testing.T) {
+	if leaderStuck(kv.Quorum{Led: time.Hour}, policy.NewLease(policy.EmbeddedTTL, policy.EmbeddedKVOutage), 0) {
+		t.Error("the leader counts as stuck")
 	}
 }

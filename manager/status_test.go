@@ -1,6 +1,8 @@
 package manager
 
 import (
+	"bytes"
+	"encoding/json"
 	"errors"
 	"io"
 	"log/slog"
@@ -8,25 +10,30 @@ import (
 	"strings"
 	"testing"
 	"time"
-
-	"github.com/regent/regent/policy/config"
 )
 
-func httpParts(addr string) *parts {
-	return &parts{node: &Node{
-		opts: Options{HTTP: addr, Cluster: "default", Version: "1.2.3", Config: &config.Config{}},
-		plan: plan{self: "n1@h"}, log: slog.New(slog.DiscardHandler),
-	}}
+func httpParts(t *testing.T, addr string, log io.Writer) *parts {
+	t.Helper()
+	n, err := New(Options{Name: self, HTTP: addr, Version: "1.2.3", Config: configured(t, threeNodes), Logger: slog.New(slog.NewJSONHandler(log, nil))})
+	if err != nil {
+		t.Fatal(err)
+	}
+	return &parts{node: n}
 }
 
 // Before the node is connected it is healthy and not ready, and says why; its
 // metrics can be looked at.
 func TestHTTPBeforeTheNodeIsConnected(t *testing.T) {
-	p := httpParts("127.0.0.1:0")
+	var log bytes.Buffer
+	p := httpParts(t, "127.0.0.1:0", &log)
 	if err := p.openHTTP(); err != nil {
 		t.Fatal(err)
 	}
 	defer p.close()
+	var logged struct{ Address string }
+	if err := json.Unmarshal(log.Bytes(), &logged); err != nil {
+		t.Fatal(err)
+	}
 	client := http.Client{Timeout: 10 * time.Second, Transport: &http.Transport{DisableKeepAlives: true}}
 	for path, want := range map[string]struct {
 		code int
@@ -34,10 +41,10 @@ func TestHTTPBeforeTheNodeIsConnected(t *testing.T) {
 	}{
 		"/healthz": {200, "ok\n"},
 		"/readyz":  {503, "not connected yet\n"},
-		"/metrics": {200, `regent_build_info{cluster="default",node="n1@h",version="1.2.3"} 1`},
+		"/metrics": {200, `regent_build_info{cluster="default",node="node1@lxw",version="1.2.3"} 1`},
 		"/":        {404, ""},
 	} {
-		resp, err := client.Get("http://" + p.view.server.Addr() + path)
+		resp, err := client.Get("http://" + logged.Address + path)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -50,7 +57,7 @@ func TestHTTPBeforeTheNodeIsConnected(t *testing.T) {
 			t.Errorf("%s: %d %s", path, resp.StatusCode, text)
 		}
 	}
-	taken := httpParts(p.view.server.Addr())
+	taken := httpParts(t, logged.Address, io.Discard)
 	err := taken.openHTTP()
 	if e := taken.node.exitFor(err); !errors.Is(err, errHTTP) || e.Code != ExitFailed || !strings.HasPrefix(e.Reason, "http: ") || !strings.Contains(e.Hint, "--http") {
 		t.Errorf("a taken address: %+v", e)
@@ -58,11 +65,8 @@ func TestHTTPBeforeTheNodeIsConnected(t *testing.T) {
 }
 
 func TestNoHTTPUnlessAskedFor(t *testing.T) {
-	p := httpParts("")
-	if err := p.openHTTP(); err != nil || p.view != nil || len(p.stops) != 0 {
-		t.Errorf("%v, %+v", err, p.view)
-	}
-	if o := p.view.observe(); o.Event != nil || o.Wrote != nil {
-		t.Error("somebody counts")
+	p := httpParts(t, "", io.Discard)
+	if err := p.openHTTP(); err != nil || len(p.stops) != 0 {
+		t.Errorf("%v, %d servers", err, len(p.stops))
 	}
 }

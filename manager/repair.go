@@ -1,0 +1,303 @@
+package manager
+
+import (
+	"context"
+	"fmt"
+	"log/slog"
+	"maps"
+	"slices"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/regent/regent/embedded"
+	"github.com/regent/regent/kv"
+	"github.com/regent/regent/manager/agent"
+	"github.com/regent/regent/policy"
+	"github.com/regent/regent/policy/machine"
+	"github.com/regent/regent/policy/node"
+)
+
+const (
+	checkEvery   = 200 * time.Millisecond // between two checks of the copy
+	checkAgeMax  = 2 * time.Second        // after this time without a check, the copy counts as incomplete
+	diskEvery    = 2 * time.Second        // between two test writes
+	reviveEvery  = 5 * time.Second        // between two attempts to restart JetStream
+	compareEvery = time.Minute            // between two comparisons with the leader's copy
+	compareRetry = time.Second
+	refetchEvery = 10 * time.Minute // copying stops JetStream; a broken disk must not cause that all the time
+	refetchRetry = 30 * time.Second
+	removedMax   = 10 * time.Second // how long a voter without files waits for the others to be complete
+	lostMax      = 3                // how many lost records a status names
+)
+
+// notCompared is the fault of a copy before its first comparison. It may have lost records while
+// its server was down.
+const notCompared = "not compared with the leader's copy yet"
+
+// replica checks and repairs a voter's copy of the records. What the leader's copy has lost is lost
+// for all nodes, so a voter with a damaged copy must not lead. It deletes its copy and copies the
+// records again, but only while all other voters are up and complete. So the last good copy is
+// never deleted.
+type replica struct {
+	self   node.Name
+	others []node.Name // the other voters
+	server *embedded.Server
+	store  *store
+	log    *slog.Logger
+
+	// The disk can hang. So the work is done in the background, and a status shows the last results.
+	lastCheck atomic.Pointer[copyCheck]
+	fault     atomic.Value // a string: what repair has found
+
+	// Only repair uses these fields.
+	leader    string    // at the last comparison
+	damage    string    // empty: none is known
+	next      time.Time // when the next comparison or repair is due
+	removedAt time.Time // when somebody deleted files of this copy; zero: nobody did
+	lacked    bool      // a directory of this copy was missing at the last check
+
+	lastCopyRefetch, lastLogRefetch refetchResult
+}
+
+type copyCheck struct {
+	at     machine.Instant
+	behind string
+}
+
+type refetchResult struct {
+	next time.Time // the earliest time for another attempt
+	text string    // for the status until then
+}
+
+func newReplica(self node.Name, voters []node.Name, server *embedded.Server, s *store, log *slog.Logger) *replica {
+	r := &replica{self: self, server: server, store: s, log: log}
+	r.others = slices.DeleteFunc(slices.Clone(voters), func(n node.Name) bool { return n == self })
+	r.lastCheck.Store(&copyCheck{clock{}.Now(), "not checked yet"})
+	if len(r.others) > 0 {
+		r.fault.Store(notCompared)
+	}
+	return r
+}
+
+// behind says why the copy is incomplete. It returns "" if the copy is complete or r is nil.
+func (r *replica) behind(now machine.Instant) string {
+	if r == nil {
+		return ""
+	}
+	last := r.lastCheck.Load()
+	if age := now.Sub(last.at); age > checkAgeMax {
+		return fmt.Sprintf("the server has not answered for %v: does its disk stand still?", age.Round(time.Second))
+	}
+	fault, _ := r.fault.Load().(string)
+	return strings.Trim(last.behind+"; "+fault, "; ")
+}
+
+// run works until ctx ends. It returns a second later at most, even if the disk hangs.
+func (r *replica) run(ctx context.Context, onDiskError func()) {
+	ended, end := context.WithCancel(context.Background())
+	go func() {
+		defer end()
+		var checking sync.WaitGroup
+		checking.Go(func() { r.check(ctx, onDiskError) })
+		r.repair(ctx)
+		checking.Wait()
+	}()
+	<-ctx.Done()
+	agent.Sleep(ended, time.Second)
+}
+
+func (r *replica) check(ctx context.Context, onDiskError func()) {
+	var diskErr error
+	var written time.Time
+	for ; ctx.Err() == nil; agent.Sleep(ctx, checkEvery) {
+		if time.Since(written) > diskEvery {
+			if diskErr, written = r.server.CheckDisk(), time.Now(); diskErr != nil {
+				onDiskError()
+			}
+		}
+		behind := r.server.WhyIncomplete()
+		if behind == "" && diskErr != nil {
+			behind = "its disk can't be written: " + diskErr.Error()
+		}
+		r.lastCheck.Store(&copyCheck{clock{}.Now(), behind})
+	}
+}
+
+func (r *replica) repair(ctx context.Context) {
+	var revived time.Time
+	for swept := false; ctx.Err() == nil; agent.Sleep(ctx, checkEvery) {
+		records, _ := r.store.bucket() // nil until it is open
+		if time.Since(revived) >= reviveEvery {
+			revived = time.Now()
+			r.revive(records)
+		}
+		if records != nil && !swept {
+			swept = r.store.sweep(ctx) == nil
+		}
+		if r.server.HasDamagedLogs() {
+			r.repairLogs(ctx)
+		} else if records != nil && len(r.others) > 0 {
+			r.repairCopy(ctx, records)
+		}
+	}
+}
+
+// revive looks for removed files, and restarts JetStream: nats-server turns it off when the disk is
+// full.
+func (r *replica) revive(records *kv.Store) {
+	lackedBefore := r.lacked
+	r.lacked = records != nil && r.removedAt.IsZero() && r.server.LacksFiles(records.Stream())
+	if removed, err := r.server.RestoreMarker(); removed || lackedBefore && r.lacked {
+		r.removedAt, r.next = time.Now(), time.Time{}
+		r.log.Error("somebody has removed files of this node's data directory", "err", err)
+	}
+	if err := r.server.RestartJetStream(); err != nil {
+		r.log.Error("this node keeps no records: JetStream is off", "err", err, "hint", "the disk of the data directory needs free space, and must be writable")
+	}
+}
+
+// repairLogs repairs the raft logs. Without its log a copy gets no writes, and can't be compared.
+func (r *replica) repairLogs(ctx context.Context) {
+	if time.Now().Before(r.next) {
+		return
+	}
+	r.next = time.Now().Add(compareRetry)
+	if r.damage == "" {
+		r.setDamage("a raft snapshot can't be read")
+	}
+	if r.othersComplete(ctx) {
+		r.refetch(ctx, &r.lastLogRefetch, func(safe func() bool) error { return r.server.RefetchLogs(ctx, safe) })
+	}
+}
+
+func (r *replica) repairCopy(ctx context.Context, records *kv.Store) {
+	if leader := r.server.StreamLeader(records.Stream()); leader != r.leader {
+		r.leader, r.next = leader, time.Time{}
+	}
+	removed := !r.removedAt.IsZero()
+	if removed && time.Since(r.removedAt) > removedMax && len(r.server.Missing()) == 0 {
+		// Two voters without files would wait for each other for ever. A restart loses no copy.
+		r.log.Warn("this node restarts JetStream without its removed files", "err", r.server.Reopen())
+		r.startOver()
+		return
+	}
+	if removed {
+		r.setDamage("somebody has removed its files")
+	}
+	// A leader with a damaged copy is better than no leader.
+	r.server.AvoidLeading(records.Stream(), r.damage != "" && r.leader != "")
+	if r.leader == string(r.self) { // the other voters compare their copies with this one
+		r.fault.Store(r.damage)
+		if removed {
+			r.stepDown(ctx, records)
+		}
+		return
+	}
+	if time.Now().Before(r.next) {
+		return
+	}
+	r.next = time.Now().Add(compareRetry)
+	if r.damage == "" {
+		r.compare(ctx, records)
+	} else if r.othersComplete(ctx) && (removed || r.compare(ctx, records)) { // again, because the leader may have changed
+		r.refetch(ctx, &r.lastCopyRefetch, func(safe func() bool) error { return r.server.Refetch(ctx, records.Stream(), safe) })
+	}
+}
+
+// compare compares this copy with the leader's. It returns true if this copy is damaged and the
+// leader's has everything that this one has.
+func (r *replica) compare(ctx context.Context, records *kv.Store) (replaceable bool) {
+	last, newest, err := r.server.ReadCopy(records.Stream())
+	if err != nil {
+		r.setDamage(err.Error())
+		return true
+	}
+	if r.server.WhyIncomplete() != "" { // this copy still fetches records from the leader
+		return false
+	}
+	leader, err := records.Copy(ctx)
+	if err != nil {
+		return false
+	}
+	maps.DeleteFunc(newest, func(subject string, _ uint64) bool { return !records.Has(subject) })
+	own := policy.Copy{Last: last, Newest: newest}
+	switch lost, leaderLost := own.Lost(leader), leader.Lost(own); {
+	case len(lost) > 0:
+		r.setDamage("it has lost " + listKeys(records, lost))
+		return len(leaderLost) == 0
+	case len(leaderLost) > 0:
+		ctx, cancel := context.WithTimeout(ctx, askStoreMax)
+		defer cancel()
+		err := records.StepDown(ctx, string(r.self))
+		r.log.Warn("the leader's copy of the records is damaged: this node leads now", "leader", r.leader, "lost", listKeys(records, leaderLost), "err", err)
+	default:
+		r.damage, r.next = "", time.Now().Add(compareEvery)
+		r.fault.Store("")
+	}
+	return false
+}
+
+func listKeys(records *kv.Store, subjects []string) string {
+	var keys []string
+	for i, subject := range subjects {
+		if i == lostMax {
+			return fmt.Sprintf("%s and %d more", strings.Join(keys, ", "), len(subjects)-i)
+		}
+		keys = append(keys, records.Key(subject))
+	}
+	return strings.Join(keys, ", ")
+}
+
+func (r *replica) refetch(ctx context.Context, last *refetchResult, fetch func(safe func() bool) error) {
+	if time.Now().Before(last.next) {
+		r.fault.Store(r.damage + last.text)
+		return
+	}
+	r.log.Warn("this node copies the records again from the other voters", "because", r.damage)
+	err := fetch(func() bool {
+		time.Sleep(3 * checkEvery) // until the other voters have checked their copies again
+		return r.othersComplete(ctx)
+	})
+	if err != nil {
+		*last = refetchResult{time.Now().Add(refetchRetry), "; the repair failed, and this node tries again: " + err.Error()}
+		r.log.Error("the node could not copy the records again", "err", err)
+		return
+	}
+	*last = refetchResult{time.Now().Add(refetchEvery), ", soon after it was copied again: check the disk"}
+	r.startOver()
+}
+
+// othersComplete reports whether all other voters are up and complete. If not, the status names them.
+func (r *replica) othersComplete(ctx context.Context) bool {
+	var missing []string
+	for _, n := range r.others {
+		if !r.store.hasCompleteCopy(ctx, n) {
+			missing = append(missing, string(n))
+		}
+	}
+	if len(missing) > 0 {
+		r.fault.Store(r.damage + "; this node copies it again when these voters are up and complete: " + strings.Join(missing, ", "))
+	}
+	return len(missing) == 0
+}
+
+func (r *replica) stepDown(ctx context.Context, records *kv.Store) {
+	if i := slices.IndexFunc(r.others, func(n node.Name) bool { return r.store.hasCompleteCopy(ctx, n) }); i >= 0 {
+		_ = records.StepDown(ctx, string(r.others[i])) // the next check tries again
+	}
+}
+
+func (r *replica) setDamage(how string) {
+	if r.damage == "" {
+		r.log.Warn("this node's copy of the records is damaged", "because", how)
+	}
+	r.damage = "damaged, " + how
+	r.fault.Store(r.damage)
+}
+
+func (r *replica) startOver() {
+	r.damage, r.removedAt = "", time.Time{}
+	r.fault.Store(notCompared)
+}

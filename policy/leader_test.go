@@ -1,0 +1,21 @@
+package policy
+
+import (
+	"testing"
+	"time"
+)
+
+// A store that acknowledges nothing is noticed while there is time to act.
+func TestLeaderStuck(t *testing.T) {
+	lease := NewLease(EmbeddedTTL, EmbeddedKVOutage)
+	for tenthsLeft, want := range map[time.Duration]bool{9: false, 5: false, 2: true, -1: true} {
+		if got := lease.LeaderStuck(lease.Fence()*tenthsLeft/10, time.Hour); got != want {
+			t.Errorf("%d tenths of the time left: stuck is %t", tenthsLeft, got)
+		}
+	}
+	for led, want := range map[time.Duration]bool{lease.Request: false, lease.TTL: true} {
+		if got := lease.LeaderStuck(lease.Renew, led); got != want {
+			t.Errorf("a leader since %v: stuck is %t", led, got)
+		}
+	}
+}

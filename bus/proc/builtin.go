@@ -23,34 +23,28 @@ type InboxEntry struct {
 	Value json.RawMessage `json:"value"`
 }
 
-const inboxMessages = 1000
+// Limits of the inbox. All its messages must fit into one answer.
+const (
+	inboxMessages = 1000
+	inboxBytes    = 256 << 10
+)
 
-// builtIn registers the functions and the process that every system has.
-func (s *System) builtIn() {
-	echo := func(_ context.Context, _ *Self, args Payload) (any, error) { return args, nil }
-	name := func(context.Context, *Self, Payload) (any, error) { return s.self, nil }
-	inbox := func(ctx context.Context, self *Self, _ Payload) (any, error) {
-		return CallPayload(ctx, self, Name{Name: InboxName}, "read")
+// addBuiltIns runs without mu, because nobody else knows the system yet.
+func (s *System) addBuiltIns() {
+	s.functions = map[string]function{
+		FunctionEcho: {run: func(_ context.Context, _ *Self, args Payload) (any, error) { return args, nil }},
+		FunctionNode: {run: func(context.Context, *Self, Payload) (any, error) { return s.Node(), nil }},
+		FunctionNames: {run: func(context.Context, *Self, Payload) (any, error) {
+			s.mu.Lock()
+			defer s.mu.Unlock()
+			return slices.Sorted(maps.Keys(s.functions)), nil
+		}},
+		FunctionInbox: {run: func(ctx context.Context, self *Self, _ Payload) (any, error) {
+			return Call[Payload](ctx, self, Name{Name: InboxName}, "read")
+		}},
 	}
-	s.functions[FunctionEcho] = function{echo, s.mailbox}
-	s.functions[FunctionNode] = function{name, s.mailbox}
-	names := func(context.Context, *Self, Payload) (any, error) { return s.functionNames(), nil }
-	s.functions[FunctionNames] = function{names, s.mailbox}
-	s.functions[FunctionInbox] = function{inbox, s.mailbox}
-	p, err := s.newProcess(Mailbox{Messages: inboxMessages, Bytes: 1 << 20, Full: FullDropOld})
-	if err == nil {
-		err = s.register(InboxName, p)
-	}
-	if err != nil {
-		panic(err) // can't happen in a new system
-	}
-	s.start(p, Server(runInbox), Payload{}, nil)
-}
-
-func (s *System) functionNames() []string {
-	s.mu.RLock()
-	defer s.mu.RUnlock()
-	return slices.Sorted(maps.Keys(s.functions))
+	inbox := function{Server(runInbox), Mailbox{Messages: inboxMessages, Bytes: 1 << 20, Full: FullDropOld}}
+	_ = s.start(inbox, Payload{}, returnAddress{}).Register(InboxName) // the name is still free
 }
 
 // runInbox stores the latest messages until the node ends.
@@ -60,7 +54,7 @@ func runInbox(ctx context.Context, self *Self) error {
 	for {
 		m, err := self.Receive(ctx)
 		if err != nil {
-			return nil //nolint:nilerr // the node ends
+			return err
 		}
 		switch m := m.(type) {
 		case *Request:
@@ -76,15 +70,11 @@ func runInbox(ctx context.Context, self *Self) error {
 	}
 }
 
-// inboxBytes is small enough that all stored messages fit into one answer.
-const inboxBytes = 256 << 10
-
 // entryOf converts a message to JSON. Payloads that are not JSON become a JSON string.
 func entryOf(m Msg) InboxEntry {
 	e := InboxEntry{Value: m.Data}
 	if !m.From.IsZero() {
-		from := m.From
-		e.From = &from
+		e.From = new(m.From)
 	}
 	if m.Codec != CodecJSON || !json.Valid(m.Data) {
 		e.Value, _ = json.Marshal(string(m.Data)) // text can always be encoded

@@ -3,279 +3,251 @@ package proc
 import (
 	"encoding/binary"
 	"errors"
-	"fmt"
 
 	"github.com/regent/regent/policy/node"
 )
 
-// version is the first byte of every frame. In a hello the first fields (version, kind, connection,
-// node) must stay the same in all versions, so that an older node can refuse it with a reason.
+// version is the first byte of every frame. The first fields of a hello (version, op, conn, node)
+// must stay the same in all versions, so that an older node can refuse it with a reason.
 const version = 1
 
-// kind is the second byte of every frame. It says what the frame is for.
-type kind byte
+// op is the second byte of every frame. It says what the frame is for.
+type op byte
 
 const (
-	// Frames about the connection. They have no number.
-	kindHello   kind = iota + 1 // asks for a connection; has the RunID of the sender
-	kindWelcome                 // accepts a hello
-	kindRefuse                  // refuses a hello; text says why
-	kindReset                   // the connection has ended; text says why
-	kindProbe                   // asks whether all frames up to number have arrived
-	kindAck                     // acknowledges the frames that have arrived
+	// Control frames are about the connection. They may get lost.
+	opHello   op = iota + 1 // asks for a connection
+	opWelcome               // accepts a hello; number is the id of the connection
+	opRefuse                // refuses a hello; text says why
+	opReset                 // the connection has ended; text says why
+	opProbe                 // asks whether all frames up to number have arrived
+	opAck                   // only carries ack
 
-	// Frames between processes. They are numbered.
-	kindSend
-	kindCall     // like kindSend, but answered with kindReply or kindFail
-	kindApply    // runs a function; answered with its result
-	kindReply    // answer to a call; has a payload
-	kindFail     // failed call; has fail and text
-	kindForget   // the caller no longer waits for the answer
-	kindSpawn    // starts a process; answered with kindSpawned or kindFail
-	kindSpawned  // answer to kindSpawn; to is the serial of the new process
-	kindMonitor  // asks for a kindDown when the process ends
-	kindUnwatch  // cancels kindMonitor
-	kindDown     // a monitored process has ended; text is the reason
-	kindLink     // links from and to
-	kindUnlink   // removes the link
-	kindExit     // from has ended, or somebody called Exit; text is the reason
-	kindGroup    // members of a group, see group.go
-	kindBatch    // several numbered frames of one connection, see outbound.go
-	kindLastKind // end of the list
+	// Frames between processes are numbered from 1.
+	opSend
+	opCall      // answered with opReply or opFail
+	opApply     // runs a function; answered with opReply or opFail
+	opReply     // has a payload
+	opFail      // has failure and text
+	opForget    // the caller no longer waits for the answer
+	opSpawn     // answered with opSpawned or opFail
+	opSpawned   // to is the serial of the new process
+	opMonitor   // asks for an opDown when the process ends
+	opDemonitor // cancels opMonitor
+	opDown      // text is the reason
+	opLink      // links from and to
+	opUnlink    // removes the link
+	opExit      // an exit signal; text is the reason
+	opGroup     // members join or leave a group
+
+	opBatch // the payload is several numbered frames, each after its length
 )
 
-func (k kind) numbered() bool { return k >= kindSend && k != kindBatch }
+func (o op) isControl() bool { return o < opSend }
 
-// flags of a frame.
 type flags byte
 
 const (
-	flagLink    flags = 1 << iota // kindSpawn: also link the new process with from
-	flagMonitor                   // kindSpawn: also monitor the new process under ref
-	flagDirect                    // kindExit: somebody called Exit; no linked process has ended
-	flagHidden                    // kindHello, kindWelcome: the sender is a hidden node
-	flagTicks                     // kindHello, kindWelcome: the nodes don't hear each other's heartbeats, so both must send probes
-	flagLeave                     // kindGroup: the members leave
-	flagWhole                     // kindGroup: all memberships of this node follow
-	flagBatches                   // kindHello, kindWelcome: the sender can read batches
+	flagLink      flags = 1 << iota // opSpawn: also link the new process with from
+	flagMonitor                     // opSpawn: also monitor the new process under ref
+	flagDirect                      // opExit: sent by Exit, not by the end of a linked process
+	flagHidden                      // opHello, opWelcome: the sender is a hidden node
+	flagKeepAlive                   // opHello, opWelcome: see stream.keepAlive
+	flagLeave                       // opGroup: the members leave
+	flagAllGroups                   // opGroup: all members on the sending node follow
+	flagBatches                     // opHello, opWelcome: the sender can read batches
 )
 
-// frame is a message between two systems. All kinds use the same struct. Fields that a kind doesn't
-// use are zero.
+// frame is a message between two systems. Fields that its op doesn't use are zero.
 type frame struct {
-	kind  kind
-	conn  uint64 // number of the connection
-	flags flags
+	op     op
+	conn   uint64 // id of the connection; in opHello, opWelcome and opRefuse: id of the hello
+	flags  flags
+	number uint64
+	ack    position // how much has arrived at the sender
+	text   string
 
-	number   uint64 // number of this frame; in a probe: of the last frame sent
-	ack      uint64 // all frames up to this number have arrived
-	ackBytes uint64 // size of all numbered frames up to ack
+	// Only in control frames:
+	node      node.Name // the sender
+	runID     RunID     // of the sender
+	peerRunID RunID     // of the receiver, copied from its hello
 
-	node  node.Name // hello, welcome, refuse, reset, probe, ack: the sender
-	runID RunID     // hello, welcome: RunID of the sender
-	want  RunID     // welcome: RunID of the receiver, copied from its hello
-
-	ref  uint64 // number of a call, a spawn or a monitor
-	from uint64 // process of the sender; 0: none
-	to   uint64 // process of the receiver; 0: use name
-	name string // name of a process, a function or a group
-	fail failure
-	text string   // a reason
-	list []uint64 // kindGroup: members
-
+	// Only between processes:
+	ref     Ref
+	from    uint64 // serial of the sender; 0: no process
+	to      uint64 // serial of the receiver; 0: use name
+	name    string // of a process, a function or a group
+	failure failure
+	members []uint64
 	payload Payload
 }
 
-// ErrFrame is wrapped by every error about a frame that can't be read.
-var ErrFrame = errors.New("unreadable frame")
+// Sizes in bytes.
+const (
+	headSize   = 2 + 8 // version, op and conn
+	lengthSize = 4     // before each frame in a batch
+	overhead   = 128   // upper limit for a frame in a batch, without its texts, members and payload
+)
 
-// errNewerFrame: the frame has a higher version than ours.
-var errNewerFrame = fmt.Errorf("%w: newer version", ErrFrame)
+// maxSize returns an upper limit for the encoded size of f.
+func (f *frame) maxSize() int {
+	return overhead + len(f.name) + len(f.text) + len(f.payload.Codec) + len(f.payload.Data) + binary.MaxVarintLen64*len(f.members)
+}
 
-// listMax is the largest number of group members in one frame.
-const listMax = 4096
+func appendHead(b []byte, op op, conn uint64) []byte {
+	return binary.BigEndian.AppendUint64(append(b, version, byte(op)), conn)
+}
 
-// appendFrame appends the encoded f to b.
 func appendFrame(b []byte, f *frame) []byte {
-	b = append(b, version, byte(f.kind))
-	b = binary.BigEndian.AppendUint64(b, f.conn)
-	if !f.kind.numbered() {
+	b = appendHead(b, f.op, f.conn)
+	if f.op.isControl() {
 		b = appendText(b, string(f.node))
 		b = append(b, byte(f.flags))
 		b = appendText(b, string(f.runID))
-		b = appendText(b, string(f.want))
-		b = binary.AppendUvarint(b, f.number)
-		b = binary.AppendUvarint(b, f.ack)
-		b = binary.AppendUvarint(b, f.ackBytes)
+		b = appendText(b, string(f.peerRunID))
+		b = appendVarints(b, f.number, f.ack.frames, f.ack.bytes)
 		return appendText(b, f.text)
 	}
-	b = append(b, byte(f.flags), byte(f.fail))
-	for _, n := range [...]uint64{f.number, f.ack, f.ackBytes, f.ref, f.from, f.to} {
-		b = binary.AppendUvarint(b, n)
-	}
+	b = append(b, byte(f.flags), byte(f.failure))
+	b = appendVarints(b, f.number, f.ack.frames, f.ack.bytes, uint64(f.ref), f.from, f.to)
 	b = appendText(b, f.name)
 	b = appendText(b, f.text)
-	b = binary.AppendUvarint(b, uint64(len(f.list)))
-	for _, n := range f.list {
-		b = binary.AppendUvarint(b, n)
-	}
+	b = appendVarints(b, uint64(len(f.members)))
+	b = appendVarints(b, f.members...)
 	b = appendText(b, f.payload.Codec)
 	return append(b, f.payload.Data...)
 }
 
-// overhead is an upper limit for the size of a frame without name, text, list and payload.
-const overhead = 128
+// appendToBatch appends the length of f, and f. It also returns that length.
+func appendToBatch(b []byte, f *frame) ([]byte, int) {
+	at := len(b)
+	b = appendFrame(append(b, make([]byte, lengthSize)...), f)
+	size := len(b) - at - lengthSize
+	binary.BigEndian.PutUint32(b[at:], uint32(size))
+	return b, size
+}
+
+func appendVarints(b []byte, numbers ...uint64) []byte {
+	for _, n := range numbers {
+		b = binary.AppendUvarint(b, n)
+	}
+	return b
+}
 
 func appendText(b []byte, s string) []byte {
 	return append(binary.AppendUvarint(b, uint64(len(s))), s...)
 }
 
-// parseFrame decodes b into f. The payload points into b; it is not a copy. From a frame of a newer
-// version parseFrame reads only kind, conn and node.
+var (
+	errBadFrame   = errors.New("unreadable frame")
+	errNewerFrame = errors.New("frame of a newer version")
+)
+
+// parseFrame decodes b into f. The payload points into b. After an error, f has the fields that
+// could be read.
 func parseFrame(b []byte, f *frame) error {
-	*f = frame{}
-	r := reader{b: b}
-	v := r.byte()
-	f.kind = kind(r.byte())
-	f.conn = r.uint64()
+	r := reader{rest: b}
+	v := r.fixed(1)
+	*f = frame{op: op(r.fixed(1)), conn: r.fixed(8)}
 	switch {
-	case r.bad || v == 0 || f.kind == 0:
-		return ErrFrame
+	case r.bad || v == 0 || f.op == 0:
+		return errBadFrame
 	case v > version:
-		if f.kind == kindHello {
-			f.node, _ = node.Parse(r.text(node.MaxLen))
-		}
+		f.node = r.node()
 		return errNewerFrame
-	case f.kind >= kindBatch: // a batch can't be inside a batch
-		return fmt.Errorf("%w: unknown kind %d", ErrFrame, f.kind)
-	case f.kind.numbered():
+	case f.op.isControl():
+		r.control(f)
+	case f.op < opBatch:
 		r.numbered(f)
 	default:
-		r.unnumbered(f)
+		r.require(f.op == opBatch)
+		f.payload.Data = r.rest
 	}
 	if r.bad {
-		return ErrFrame
-	}
-	return f.check()
-}
-
-// check refuses frames that no system sends.
-func (f *frame) check() error {
-	if f.kind.numbered() {
-		if f.number == 0 {
-			return fmt.Errorf("%w: no number", ErrFrame)
-		}
-		return nil
-	}
-	if _, err := node.Parse(string(f.node)); err != nil {
-		return fmt.Errorf("%w: %w", ErrFrame, err)
-	}
-	if f.kind == kindHello || f.kind == kindWelcome {
-		if _, err := ParseRunID(string(f.runID)); err != nil {
-			return fmt.Errorf("%w: %w", ErrFrame, err)
-		}
+		return errBadFrame
 	}
 	return nil
 }
 
-func (r *reader) unnumbered(f *frame) {
-	f.node = node.Name(r.text(node.MaxLen))
-	f.flags = flags(r.byte())
+func (r *reader) control(f *frame) {
+	f.node = r.node()
+	f.flags = flags(r.fixed(1))
 	f.runID = RunID(r.text(runIDMax))
-	f.want = RunID(r.text(runIDMax))
-	f.number, f.ack, f.ackBytes = r.uvarint(), r.uvarint(), r.uvarint()
-	f.text = r.text(reasonMax)
-	if len(r.b) > 0 {
-		r.bad = true
+	f.peerRunID = RunID(r.text(runIDMax))
+	f.number, f.ack = r.varint(), position{r.varint(), r.varint()}
+	f.text = string(r.text(reasonMax))
+	r.require(len(r.rest) == 0)
+	if f.op == opHello || f.op == opWelcome {
+		r.require(f.runID.check() == nil)
 	}
 }
 
 func (r *reader) numbered(f *frame) {
-	f.flags, f.fail = flags(r.byte()), failure(r.byte())
-	for _, n := range [...]*uint64{&f.number, &f.ack, &f.ackBytes, &f.ref, &f.from, &f.to} {
-		*n = r.uvarint()
+	f.flags, f.failure = flags(r.fixed(1)), failure(r.fixed(1))
+	f.number, f.ack = r.varint(), position{r.varint(), r.varint()}
+	r.require(f.number > 0)
+	f.ref, f.from, f.to = Ref(r.varint()), r.varint(), r.varint()
+	f.name = string(r.text(nameMax))
+	f.text = string(r.text(reasonMax))
+	for n := r.varint(); n > 0 && r.require(n <= membersMax); n-- {
+		f.members = append(f.members, r.varint())
 	}
-	f.name = r.text(nameMax)
-	f.text = r.text(reasonMax)
-	if n := r.uvarint(); n > listMax || n > uint64(len(r.b)) {
-		r.bad = true
-	} else if n > 0 {
-		f.list = make([]uint64, n)
-		for i := range f.list {
-			f.list[i] = r.uvarint()
-		}
+	switch codec := r.text(codecNameMax); string(codec) { // the usual names need no allocation
+	case CodecJSON:
+		f.payload.Codec = CodecJSON
+	case CodecRaw:
+		f.payload.Codec = CodecRaw
+	default:
+		f.payload.Codec = string(codec)
 	}
-	f.payload.Codec = r.codec()
-	f.payload.Data = r.b
+	f.payload.Data = r.rest
 }
 
 // reader decodes a frame. After the first error bad is true, and all methods return zero values.
 type reader struct {
-	b   []byte
-	bad bool
+	rest []byte
+	bad  bool
 }
 
-func (r *reader) take(n uint64) []byte {
-	if r.bad || n > uint64(len(r.b)) {
-		r.bad, r.b = true, nil
-		return nil
+// require makes it an error if ok is false. It reports whether there was no error so far.
+func (r *reader) require(ok bool) bool {
+	if !ok {
+		r.bad, r.rest = true, nil
 	}
-	part := r.b[:n]
-	r.b = r.b[n:]
-	return part
+	return !r.bad
 }
 
-func (r *reader) byte() byte {
-	if b := r.take(1); b != nil {
-		return b[0]
+func (r *reader) take(size uint64) (b []byte) {
+	if r.require(size <= uint64(len(r.rest))) {
+		b, r.rest = r.rest[:size:size], r.rest[size:]
 	}
-	return 0
+	return b
 }
 
-func (r *reader) uint32() uint32 {
-	if b := r.take(4); b != nil {
-		return binary.BigEndian.Uint32(b)
+// fixed reads a big-endian number.
+func (r *reader) fixed(size uint64) (n uint64) {
+	for _, b := range r.take(size) {
+		n = n<<8 | uint64(b)
 	}
-	return 0
+	return n
 }
 
-func (r *reader) uint64() uint64 {
-	if b := r.take(8); b != nil {
-		return binary.BigEndian.Uint64(b)
+func (r *reader) varint() uint64 {
+	n, size := binary.Uvarint(r.rest)
+	if r.require(size > 0) {
+		r.rest = r.rest[size:]
 	}
-	return 0
+	return n
 }
 
-func (r *reader) uvarint() uint64 {
-	v, n := binary.Uvarint(r.b)
-	if n <= 0 {
-		r.bad, r.b = true, nil
-		return 0
-	}
-	r.b = r.b[n:]
-	return v
+func (r *reader) text(maxSize uint64) []byte {
+	size := r.varint()
+	r.require(size <= maxSize)
+	return r.take(size)
 }
 
-func (r *reader) text(most int) string {
-	n := r.uvarint()
-	if n > uint64(most) {
-		r.bad = true
-	}
-	return string(r.take(n))
-}
-
-// codec avoids an allocation for the usual names.
-func (r *reader) codec() string {
-	n := r.uvarint()
-	if n > codecNameMax {
-		r.bad = true
-	}
-	switch b := r.take(n); string(b) {
-	case CodecJSON:
-		return CodecJSON
-	case CodecRaw:
-		return CodecRaw
-	default:
-		return string(b)
-	}
+func (r *reader) node() node.Name {
+	n, err := node.Parse(string(r.text(node.MaxLen)))
+	r.require(err == nil)
+	return n
 }

@@ -120,7 +120,7 @@ func TestGlobalNames(t *testing.T) {
 			}
 			// Its run is proved to have ended.
 			names.mu.Lock()
-			names.ended[b.runID] = true
+			names.ended[b.RunID()] = true
 			names.mu.Unlock()
 			if e, err := self.RegisterGlobal(ctx, "leader"); err != nil || e != 2 {
 				t.Errorf("%v %v", e, err)
@@ -149,7 +149,7 @@ func TestGlobalNameOfDeadProcess(t *testing.T) {
 	inBubble(t, func(t *testing.T, f *fabric) {
 		names := newMemoryNames()
 		a, b := f.start(n1, withNames(names)), f.start(n2, withNames(names))
-		names.records["x"] = Holder{PID: PID{n2, b.runID, 777}, Epoch: 5, Revision: 9}
+		names.records["x"] = Holder{PID: PID{n2, b.RunID(), 777}, Epoch: 5, Revision: 9}
 		names.records["y"] = Holder{PID: PID{n2, "earlier-run", 1}, Epoch: 5, Revision: 9}
 		hand(t, a, func(ctx context.Context, self *Self) {
 			for _, name := range []string{"x", "y"} {

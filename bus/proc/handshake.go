@@ -1,7 +1,11 @@
 package proc
 
 import (
+	"context"
+	"errors"
 	"fmt"
+	"math"
+	"math/rand/v2"
 	"time"
 
 	"github.com/regent/regent/policy/node"
@@ -9,263 +13,236 @@ import (
 
 // How two systems connect:
 //
-//  1. A sends a hello with a number that A chooses.
-//  2. B answers with a welcome and the number of the connection, which B chooses.
+//  1. A sends a hello with an id that A chooses.
+//  2. B answers with a welcome. It has the id of the connection, which B chooses.
 //  3. A confirms with an acknowledgement.
 //
-// An old hello may arrive again, with the frames that followed it. B's new number makes this
-// harmless, because nobody confirms it. If both send a hello at once, the hello of the smaller name
-// counts.
+// An old hello may arrive again, with the frames that followed it. That is harmless: B chooses a
+// new id, and nobody confirms it. If both send a hello at once, the smaller name wins.
 
-// onHello answers a hello.
-func (s *System) onHello(f *frame) {
-	if f.node == s.self {
-		return
+const (
+	handshakeTimeout = 3 * time.Second
+	helloEvery       = 250 * time.Millisecond
+)
+
+// Connect connects to n if there is no connection (OTP: net_kernel:connect_node/1). Sending a
+// message does the same. Errors: ErrNoConnection, ErrNotAllowed, ErrNewer, ErrClosed.
+func (s *System) Connect(ctx context.Context, n node.Name) error {
+	_, err := s.connect(ctx, n)
+	return err
+}
+
+func (s *System) connect(ctx context.Context, n node.Name) (*conn, error) {
+	if n == s.Node() || n == "" {
+		return s.loopback, nil
 	}
 	s.mu.Lock()
-	if s.closed {
-		s.mu.Unlock()
-		return
+	c, err := s.findOrDial(n)
+	dialing := err == nil && c.state == connDialing
+	s.mu.Unlock()
+	if !dialing {
+		return c, err
 	}
+	select {
+	case <-c.dialed:
+		s.locked(func() { err = c.err })
+		return c, err
+	case <-ctx.Done():
+		return nil, fmt.Errorf("%w: %s: %w", ErrNoConnection, n, context.Cause(ctx))
+	}
+}
+
+func (s *System) findOrDial(n node.Name) (*conn, error) {
+	if p := s.peers[n]; p != nil && p.conn != nil {
+		return p.conn, nil
+	}
+	switch _, err := node.Parse(string(n)); {
+	case err != nil:
+		return nil, err
+	case s.closed:
+		return nil, ErrClosed
+	case !s.isAllowed(n):
+		s.warnDisallowed("with", n)
+		return nil, fmt.Errorf("%w: %s", ErrNotAllowed, n)
+	}
+	return s.dial(s.peer(n)), nil
+}
+
+// newID never returns 0.
+func newID() uint64 { return 1 + rand.Uint64N(math.MaxUint64) }
+
+// dial begins a handshake in the background.
+func (s *System) dial(p *peer) *conn {
+	c := s.newConn(p)
+	p.conn, c.hello = c, newID()
+	hello := s.greeting(opHello, c.hello, !p.heard)
+	s.work.Go(func() {
+		err := c.repeatHello(s.ctx, hello)
+		s.mu.Lock()
+		defer s.mu.Unlock()
+		if c.state == connDialing { // otherwise the node has answered, and an error is out of date
+			c.fail(ConnectionClosed, err)
+		}
+	})
+	return c
+}
+
+func (c *conn) repeatHello(ctx context.Context, hello frame) error {
+	ctx, cancel := context.WithTimeout(ctx, handshakeTimeout)
+	defer cancel()
+	transport, n := c.s.opts.Transport, c.peer.name
+	for {
+		if err := transport.Send(n, appendFrame(nil, &hello)); err != nil {
+			return err
+		}
+		if transport.Absent(ctx, n) {
+			return fmt.Errorf("%s is not there: it is down, or the name is wrong", n)
+		}
+		select {
+		case <-c.dialed:
+			return nil
+		case <-ctx.Done():
+			return fmt.Errorf("%s does not answer", n)
+		case <-time.After(helloEvery):
+		}
+	}
+}
+
+// greeting returns a hello or a welcome.
+func (s *System) greeting(op op, hello uint64, keepAlive bool) frame {
+	f := frame{op: op, conn: hello, node: s.Node(), runID: s.RunID()}
+	if s.opts.pace.batchSize > 0 {
+		f.flags |= flagBatches
+	}
+	if s.opts.Hidden {
+		f.flags |= flagHidden
+	}
+	if keepAlive {
+		f.flags |= flagKeepAlive
+	}
+	return f
+}
+
+func (s *System) onHello(f *frame) {
 	if !s.isAllowed(f.node) {
-		s.mu.Unlock()
-		s.logDisallowed("from", f.node)
+		s.warnDisallowed("from", f.node)
 		s.refuse(f, ErrNotAllowed)
 		return
 	}
 	p := s.peer(f.node)
-	old := p.conn
-	switch {
-	case old != nil && old.hello == 0 && old.peerHello == f.conn:
-		s.mu.Unlock()
-		s.welcome(old, f) // our first answer was lost
-		return
-	case p.unconfirmed != nil && p.unconfirmed.peerHello == f.conn:
-		unconfirmed := p.unconfirmed
-		s.mu.Unlock()
-		s.welcome(unconfirmed, f)
-		return
-	case old != nil && old.dialing() && s.self < f.node:
-		s.mu.Unlock()
-		return // our own hello counts; dial sends it again
-	}
-	var c *conn
-	adopted := old != nil && old.dialing()
-	if adopted {
-		c = old
-		delete(s.conns, c.id)
-	} else {
-		c = newConn(s, f.node, 0)
-	}
-	c.hello, c.peerHello, c.id = 0, f.conn, newID()
-	c.negotiate(f, p)
-	s.conns[c.id] = c
-	if p.unconfirmed != nil {
-		delete(s.conns, p.unconfirmed.id)
-	}
-	p.unconfirmed = nil
-	if old == nil || adopted {
-		p.conn = c
-	} else {
-		p.unconfirmed = c
-	}
-	s.mu.Unlock()
-	s.welcome(c, f)
-	c.open(connUnconfirmed)
-}
-
-// negotiate reads the other node's hello or welcome. The caller must hold System.mu.
-func (c *conn) negotiate(f *frame, p *peer) {
-	c.runID = f.runID
-	c.hidden = c.s.hidden || f.flags&flagHidden != 0
-	c.ticks = f.flags&flagTicks != 0 || !p.beating
-	c.canBatch = c.s.pace.batchSize > 0 && f.flags&flagBatches != 0
-}
-
-// dialing reports whether we have sent a hello and wait for the answer. The caller must hold
-// System.mu.
-func (c *conn) dialing() bool {
-	return c.is(connDialing) && c.hello != 0
-}
-
-func (c *conn) is(state connState) bool {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	return c.state == state
-}
-
-// open sets the state and lets waiting senders continue.
-func (c *conn) open(state connState) {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	if c.state == connBroken || c.state == connUp {
-		return
-	}
-	if c.state == connDialing {
-		close(c.ready)
-	}
-	c.state, c.heardAt, c.begun = state, time.Now(), time.Now()
-}
-
-func (s *System) welcome(c *conn, f *frame) {
-	answer := frame{kind: kindWelcome, conn: f.conn, number: c.id, node: s.self, runID: s.runID, want: f.runID, flags: s.flags(c.ticks)}
-	_ = s.t.Send(f.node, appendFrame(nil, &answer)) // if this is lost, the other node repeats its hello
-}
-
-func (s *System) refuse(f *frame, why error) {
-	answer := frame{kind: kindRefuse, conn: f.conn, node: s.self, text: why.Error()}
-	_ = s.t.Send(f.node, appendFrame(nil, &answer)) // if this is lost, the other node repeats its hello
-}
-
-// onWelcome completes a connection that this system has asked for.
-func (s *System) onWelcome(f *frame) {
-	s.mu.Lock()
-	c := s.conns[f.conn]
-	p := s.peers[f.node]
-	if c == nil || c.node != f.node || f.want != s.runID || f.number == 0 || !c.dialing() || p == nil {
-		s.mu.Unlock()
-		if f.want == s.runID || f.number != 0 {
-			s.reset(f.node, f.number, "no hello was sent")
+	for _, c := range p.conns() {
+		if c.state != connDialing && c.hello == f.conn {
+			c.welcome() // the first welcome was lost
+			return
 		}
+	}
+	dialing := p.conn != nil && p.conn.state == connDialing
+	if dialing && s.Node() < f.node {
 		return
 	}
-	delete(s.conns, c.id)
-	c.id = f.number
-	c.negotiate(f, p)
-	s.conns[c.id] = c
-	c.open(connUp)
-	p.disconnected = false
-	events := s.updatePeer(p, ConnectionClosed)
-	s.mu.Unlock()
-	c.sendControl(kindAck, "")
-	s.deliverEvents(events)
-	s.sendGroups(c)
+	if p.nextConn != nil {
+		p.nextConn.close(ConnectionClosed)
+	}
+	c := s.newConn(p)
+	switch {
+	case dialing:
+		c = p.conn // senders wait for this one
+	case p.conn == nil:
+		p.conn = c
+	default:
+		p.nextConn = c
+	}
+	c.open(newID(), f)
+	c.welcome()
 }
 
-// confirm handles the first frame on a connection that this system has answered. The other node
-// knows the new number, so its hello was not an old one.
-func (s *System) confirm(c *conn) {
-	c.open(connUp)
-	s.mu.Lock()
-	p := s.peers[c.node]
-	if p == nil || c.is(connBroken) {
-		s.mu.Unlock()
+// open gives the connection its stream. greeting is the hello or welcome of the other node.
+func (c *conn) open(id uint64, greeting *frame) {
+	s := c.s
+	c.hello, c.runID, c.openedAt = greeting.conn, greeting.runID, time.Now()
+	c.hidden = s.opts.Hidden || greeting.flags&flagHidden != 0
+	c.stream = &stream{
+		transport: s.opts.Transport, self: s.Node(), peer: c.peer.name, id: id,
+		pace:      *s.opts.pace,
+		keepAlive: greeting.flags&flagKeepAlive != 0 || !c.peer.heard,
+		onError:   func() { s.locked(func() { c.close(ConnectionClosed) }) },
+		heardAt:   c.openedAt,
+	}
+	if greeting.flags&flagBatches == 0 {
+		c.stream.pace = unbatched
+	}
+	s.conns[id] = c
+	c.setState(connUnconfirmed)
+}
+
+func (c *conn) welcome() {
+	f := c.s.greeting(opWelcome, c.hello, c.stream.keepAlive)
+	f.number, f.peerRunID = c.stream.id, c.runID
+	c.s.sendControl(c.peer.name, f)
+}
+
+func (s *System) onWelcome(f *frame) {
+	switch c := s.dialing(f); {
+	case f.number == 0 || s.conns[f.number] != nil: // invalid, or the answer to a repeated hello
+	case c == nil || f.peerRunID != s.RunID():
+		s.sendReset(f.node, f.number, "no hello was sent")
+	default:
+		c.open(f.number, f)
+		c.stream.acknowledge()
+		c.confirm()
+	}
+}
+
+// dialing returns the connection that waits for this welcome or refusal, or nil.
+func (s *System) dialing(f *frame) *conn {
+	if p := s.peers[f.node]; p != nil && p.conn != nil && p.conn.state == connDialing && p.conn.hello == f.conn {
+		return p.conn
+	}
+	return nil
+}
+
+// confirm completes the handshake: the other node has shown that it knows the id.
+func (c *conn) confirm() {
+	if c.state != connUnconfirmed {
 		return
 	}
-	old := p.conn
-	if p.unconfirmed == c {
-		p.unconfirmed, p.conn = nil, c
+	p := c.peer
+	if old := p.conn; old != c {
+		p.conn, p.nextConn = c, nil
+		if old != nil {
+			old.close(ConnectionClosed)
+		}
 	}
+	c.setState(connUp)
 	p.disconnected = false
-	events := s.updatePeer(p, ConnectionClosed)
-	s.mu.Unlock()
-	if old != nil && old != c {
-		s.breakConn(old, ConnectionClosed, false)
+	c.s.updatePeer(p, ConnectionClosed)
+	if !c.hidden {
+		c.announceAll()
 	}
-	s.deliverEvents(events)
-	s.sendGroups(c)
 }
 
-// onRefuse ends an attempt to connect.
+func (s *System) refuse(hello *frame, why error) {
+	s.sendControl(hello.node, frame{op: opRefuse, conn: hello.conn, text: why.Error()})
+}
+
 func (s *System) onRefuse(f *frame) {
-	s.mu.RLock()
-	c := s.conns[f.conn]
-	ours := c != nil && c.node == f.node && c.hello == f.conn
-	s.mu.RUnlock()
-	if !ours {
-		return
-	}
-	why := fmt.Errorf("%w: %s refuses: %s", ErrNoConnection, f.node, clip(f.text))
+	why := errors.New(clip(f.text))
 	for _, known := range []error{ErrNotAllowed, ErrNewer} {
 		if f.text == known.Error() {
-			why = fmt.Errorf("%w: %s refuses: %w", ErrNoConnection, f.node, known)
+			why = known
 		}
 	}
-	s.breakConnFor(c, ConnectionClosed, false, why)
-}
-
-// reset tells a node that a connection has ended.
-func (s *System) reset(n node.Name, id uint64, why string) {
-	f := frame{kind: kindReset, conn: id, node: s.self, text: why}
-	_ = s.t.Send(n, appendFrame(nil, &f)) // if this is lost, the next probe of the other node gets the same answer
-}
-
-// onReset ends a connection that the other node has ended.
-func (s *System) onReset(f *frame) {
-	if c := s.conn(f.conn); c != nil && c.node == f.node {
-		s.breakConn(c, ConnectionClosed, false)
+	if c := s.dialing(f); c != nil {
+		c.fail(ConnectionClosed, fmt.Errorf("%s refuses: %w", f.node, why))
 	}
 }
 
-// breakConn ends a connection. All links, monitors and calls over it end with NoConnection. tell:
-// also inform the other node.
-func (s *System) breakConn(c *conn, reason NodeDownReason, tell bool) {
-	s.breakConnFor(c, reason, tell, fmt.Errorf("%w: %s: %s", ErrNoConnection, c.node, reason))
+func (s *System) sendReset(n node.Name, id uint64, why string) {
+	s.sendControl(n, frame{op: opReset, conn: id, text: why})
 }
 
-func (s *System) breakConnFor(c *conn, reason NodeDownReason, tell bool, err error) {
-	if c == s.local {
-		return
-	}
-	if tell {
-		c.flush() // frames from before the end must arrive before the reset
-	}
-	if !c.fail(err) {
-		return
-	}
-	s.mu.Lock()
-	id := c.id
-	delete(s.conns, id)
-	p := s.peers[c.node]
-	var events []nodeEvent
-	if p != nil {
-		if p.unconfirmed == c {
-			p.unconfirmed = nil
-		}
-		if p.conn == c {
-			p.conn = nil
-			events = s.updatePeer(p, reason)
-		}
-	}
-	exits, downs := s.unbind(c)
-	s.mu.Unlock()
-	if tell {
-		s.reset(c.node, id, string(reason))
-	}
-	for _, e := range exits {
-		s.exitSignal(e.to, e.from, NoConnection, false)
-	}
-	for _, m := range downs {
-		m.fire(NoConnection)
-	}
-	s.groups.nodeGone(s, c.node, c)
-	s.deliverEvents(events)
-}
-
-type exitSignal struct {
-	to   *process
-	from PID
-}
-
-// unbind removes all links and monitors of a connection. The caller must hold mu.
-func (s *System) unbind(c *conn) (exits []exitSignal, downs []*monitor) {
-	for l := range c.links {
-		if p := s.procs[l.here]; p != nil {
-			from := PID{c.node, c.runID, l.there}
-			delete(p.links, from)
-			exits = append(exits, exitSignal{p, from})
-		}
-	}
-	for ref, p := range c.monitored {
-		delete(p.monitoredBy, callKey{c, ref})
-	}
-	for ref := range c.monitors {
-		if m := s.monitors[ref]; m != nil {
-			delete(s.monitors, ref)
-			delete(m.by.monitors, ref)
-			downs = append(downs, m)
-		}
-	}
-	c.links, c.monitored, c.monitors = nil, nil, nil
-	return exits, downs
+// sendControl ignores errors: if f is lost, the other node repeats its hello or its probe.
+func (s *System) sendControl(n node.Name, f frame) {
+	f.node = s.Node()
+	_ = s.opts.Transport.Send(n, appendFrame(nil, &f))
 }

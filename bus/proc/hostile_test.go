@@ -53,14 +53,14 @@ func FuzzParsePID(f *testing.F) {
 
 func sampleFrames() []frame {
 	return []frame{
-		{kind: kindHello, conn: 1, node: n1, runID: "run1", flags: flagHidden | flagTicks},
-		{kind: kindWelcome, conn: 1, number: 1 << 60, node: n2, runID: "run1", want: "other"},
-		{kind: kindRefuse, conn: 1, node: n2, text: "no"},
-		{kind: kindProbe, conn: 1<<64 - 1, node: n1, number: 7, ack: 3, ackBytes: 9},
-		{kind: kindSend, conn: 5, number: 1, from: 2, to: 3, payload: Payload{Codec: CodecJSON, Data: []byte("1")}},
-		{kind: kindCall, conn: 5, number: 1, ref: 9, name: "server", payload: Payload{Codec: "own", Data: []byte{}}},
-		{kind: kindFail, conn: 5, number: 3, ref: 9, fail: failExit, text: "noproc", payload: Payload{Data: []byte{}}},
-		{kind: kindGroup, conn: 5, number: 4, name: "g", list: []uint64{1, 2, 1 << 63}, payload: Payload{Data: []byte{}}},
+		{op: opHello, conn: 1, node: n1, runID: "run1", flags: flagHidden | flagKeepAlive},
+		{op: opWelcome, conn: 1, number: 1 << 60, node: n2, runID: "run1", peerRunID: "other"},
+		{op: opRefuse, conn: 1, node: n2, text: "no"},
+		{op: opProbe, conn: 1<<64 - 1, node: n1, number: 7, ack: position{3, 9}},
+		{op: opSend, conn: 5, number: 1, from: 2, to: 3, payload: Payload{Codec: CodecJSON, Data: []byte("1")}},
+		{op: opCall, conn: 5, number: 1, ref: 9, name: "server", payload: Payload{Codec: "own", Data: []byte{}}},
+		{op: opFail, conn: 5, number: 3, ref: 9, failure: failExit, text: "noproc", payload: Payload{Data: []byte{}}},
+		{op: opGroup, conn: 5, number: 4, name: "g", members: []uint64{1, 2, 1 << 63}, payload: Payload{Data: []byte{}}},
 	}
 }
 
@@ -72,7 +72,7 @@ func TestFrames(t *testing.T) {
 			t.Errorf("%+v came back as %+v: %v", f, back, err)
 		}
 		for n := range b {
-			if err := parseFrame(b[:n], &back); err == nil && !f.kind.numbered() {
+			if err := parseFrame(b[:n], &back); err == nil && f.op.isControl() {
 				t.Errorf("%+v: the first %d of %d bytes are a frame", f, n, len(b))
 			}
 		}
@@ -90,7 +90,7 @@ func FuzzFrame(f *testing.F) {
 	}
 	f.Fuzz(func(t *testing.T, b []byte) {
 		var first, second frame
-		if parseFrame(b, &first) != nil {
+		if parseFrame(b, &first) != nil || first.op == opBatch { // FuzzBatch covers batches
 			return
 		}
 		if err := parseFrame(appendFrame(nil, &first), &second); err != nil || !reflect.DeepEqual(first, second) {
@@ -116,10 +116,10 @@ func TestGarbage(t *testing.T) {
 			b.Receive(appendFrame(nil, &fr))
 		}
 		// Of connections that never were.
-		for k := kindHello; k < kindLastKind; k++ {
+		for k := opHello; k <= opBatch; k++ {
 			for _, conn := range []uint64{0, 1, 1 << 63} {
-				give(frame{kind: k, conn: conn, number: 1, node: n3, runID: "forged", want: b.runID, from: 1, to: victim.Serial, text: string(Kill), flags: 255, ref: 1, name: "victim"})
-				give(frame{kind: k, conn: conn, number: 1, node: n2, runID: "forged"})
+				give(frame{op: k, conn: conn, number: 1, node: n3, runID: "forged", peerRunID: b.RunID(), from: 1, to: victim.Serial, text: string(Kill), flags: 255, ref: 1, name: "victim"})
+				give(frame{op: k, conn: conn, number: 1, node: n2, runID: "forged"})
 			}
 		}
 		for _, raw := range [][]byte{nil, {}, {0}, {1}, {1, 7}, {255, 255}, []byte(strings.Repeat("x", 5000)), slices.Repeat([]byte{1}, 64)} {
@@ -153,7 +153,7 @@ func TestUndecodableFrameEndsConnection(t *testing.T) {
 		hand(t, a, func(ctx context.Context, self *Self) {
 			self.Monitor(ctx, pid)
 			time.Sleep(time.Second)
-			raw := appendFrame(nil, &frame{kind: kindLastKind, conn: a.connTo(n2).id, number: 2})
+			raw := appendFrame(nil, &frame{op: opBatch + 1, conn: a.streamTo(n2).id, number: 2})
 			port := f.ports[n2]
 			port.in.Lock()
 			b.Receive(raw)
@@ -179,7 +179,7 @@ func TestVersionSkew(t *testing.T) {
 		f.mu.Lock()
 		skewed := &skew{port}
 		f.mu.Unlock()
-		a.t = skewed
+		a.opts.Transport = skewed
 		err := a.Connect(t.Context(), n2)
 		if !errors.Is(err, ErrNewer) || !errors.Is(err, ErrNoConnection) {
 			t.Errorf("%v", err)
@@ -202,7 +202,7 @@ func TestOldHelloIsHarmless(t *testing.T) {
 	inBubble(t, func(t *testing.T, f *fabric) {
 		var tape [][]byte
 		a, b := f.start(n1), f.start(n2)
-		a.t = &recorder{f.ports[n1], &tape}
+		a.opts.Transport = &recorder{f.ports[n1], &tape}
 		spawned(t, b, "adder", adder)
 		sum := func() int {
 			v, err := Call[int](t.Context(), b, Name{Name: "adder"}, nil)

@@ -222,7 +222,7 @@ func (f *fabric) beats(hidden ...node.Name) (stop func()) {
 	done := make(chan struct{})
 	go func() {
 		defer close(done)
-		for pauseFor(ctx, 250*time.Millisecond) {
+		for sleep(ctx, 250*time.Millisecond) {
 			f.mu.Lock()
 			ports := slices.Collect(maps.Values(f.ports))
 			cuts := map[[2]node.Name]bool{}
@@ -231,22 +231,13 @@ func (f *fabric) beats(hidden ...node.Name) (stop func()) {
 			for _, from := range ports {
 				for _, to := range ports {
 					if from != to && !cuts[[2]node.Name{from.name, to.name}] {
-						to.s.Heard(Heartbeat{Node: from.name, RunID: from.s.runID, Hidden: slices.Contains(hidden, from.name)})
+						to.s.Heard(Heartbeat{Node: from.name, RunID: from.s.RunID(), Hidden: slices.Contains(hidden, from.name)})
 					}
 				}
 			}
 		}
 	}()
 	return func() { cancel(); <-done }
-}
-
-func pauseFor(ctx context.Context, d time.Duration) bool {
-	select {
-	case <-time.After(d):
-		return true
-	case <-ctx.Done():
-		return false
-	}
 }
 
 // inBubble runs a test on a clock of its own, with a fabric.

@@ -3,37 +3,25 @@ package proc
 import (
 	"cmp"
 	"context"
-	"maps"
 	"slices"
 	"sync"
-	"sync/atomic"
 	"time"
 )
 
-// Message is a message in a mailbox: a Msg, *Request, Down, ExitSignal, NodeUp, NodeDown, Joined or
-// Left.
+// Message is a Msg, *Request, Down, ExitSignal, NodeUp, NodeDown, Joined or Left.
 type Message interface{ isMessage() }
 
-// Msg is a message that was sent with Send. From is zero if the sender is not a process.
-type Msg struct {
-	From PID
-	Payload
-}
+func (Msg) isMessage()        {}
+func (*Request) isMessage()   {}
+func (Down) isMessage()       {}
+func (ExitSignal) isMessage() {}
+func (NodeUp) isMessage()     {}
+func (NodeDown) isMessage()   {}
+func (Joined) isMessage()     {}
+func (Left) isMessage()       {}
 
-func (Msg) isMessage() {}
-
-// Full says what a full mailbox does with a new message. Messages of the system itself (Down,
-// ExitSignal and so on) always fit: a process gets only those that it has asked for.
-type Full byte
-
-// Policies of a full mailbox. A call that is dropped fails with ErrMailboxFull.
-const (
-	FullDropNew Full = iota // drop and count the new message
-	FullDropOld             // drop and count the oldest message
-	FullExit                // end the process with the reason MailboxFull
-)
-
-// Mailbox sets the limits of a mailbox. Zero means the default.
+// Mailbox sets the limits of a mailbox. They count only Msg and *Request: a process has asked for
+// all other messages, so those always fit.
 type Mailbox struct {
 	Messages int // default 10 000
 	Bytes    int // total size of the payloads; default 64 MiB
@@ -45,276 +33,157 @@ const (
 	mailboxBytes    = 64 << 20
 )
 
-func (m Mailbox) orDefault() Mailbox {
-	if m.Messages <= 0 {
-		m.Messages = mailboxMessages
-	}
-	if m.Bytes <= 0 {
-		m.Bytes = mailboxBytes
-	}
-	return m
-}
+// Full says what a full mailbox does with a new message.
+type Full byte
+
+// Policies of a full mailbox. A call that is dropped fails with ErrMailboxFull.
+const (
+	FullDropNew Full = iota // drop and count the new message
+	FullDropOld             // drop and count the oldest message
+	FullExit                // end the process with the reason MailboxFull
+)
 
 // mailbox is a queue with one reader.
 type mailbox struct {
 	limit Mailbox
 	wake  chan struct{} // has a value when a new message may be there
 
-	mu      sync.Mutex
-	closed  bool
-	queue   []letter // waiting messages, from index head on
-	head    int
-	last    uint64               // id of the last letter
-	count   int                  // messages that count towards the limit
-	bytes   int                  // size of these messages
-	owed    map[callKey]struct{} // requests without an answer
-	dropped *atomic.Uint64       // dropped messages of all mailboxes in the system
-
-	read    uint64      // number of messages that the reader has taken
-	stuck   bool        // the reader has taken nothing for readerMax
-	crowded atomic.Bool // more than half full, and the reader is not stuck; see conn.hold
+	mu           sync.Mutex
+	queue        []letter // the waiting letters begin at head
+	head         int
+	lastID       uint64
+	count, bytes int       // of the messages that count towards the limit
+	idleSince    time.Time // senders wait, and the reader has taken nothing since then
+	stuck        bool      // the reader was idle for idleMax
 }
 
-// letter is a message in a mailbox.
 type letter struct {
 	Message
-	id     uint64
-	size   int
-	counts bool // counts towards the limit; see Full
+	id uint64
 }
 
-func newMailbox(limit Mailbox, dropped *atomic.Uint64) *mailbox {
-	return &mailbox{limit: limit.orDefault(), wake: make(chan struct{}, 1), owed: map[callKey]struct{}{}, dropped: dropped}
+func newMailbox(limit Mailbox) *mailbox {
+	limit.Messages = cmp.Or(max(limit.Messages, 0), mailboxMessages)
+	limit.Bytes = cmp.Or(max(limit.Bytes, 0), mailboxBytes)
+	return &mailbox{limit: limit, wake: make(chan struct{}, 1)}
 }
 
-func (b *mailbox) letter(m Message) letter {
-	b.last++
-	l := letter{Message: m, id: b.last}
+// weigh returns how much m counts towards the limits.
+func weigh(m Message) (count, bytes int) {
 	switch m := m.(type) {
 	case Msg:
-		l.size, l.counts = len(m.Data), true
+		return 1, len(m.Data)
 	case *Request:
-		l.size, l.counts = len(m.Data), true
+		return 1, len(m.Data)
 	}
-	return l
+	return 0, 0
 }
 
-// putResult is the result of adding a message.
-type putResult byte
-
-const (
-	putOK     putResult = iota
-	putFull             // dropped
-	putExit             // dropped, and the process must end
-	putClosed           // the process has ended
-)
-
-// put adds m. It returns the requests that were dropped to make room; the caller must answer them
-// with an error.
-func (b *mailbox) put(m Message) (putResult, []callKey) {
+// put adds m. If the mailbox is full, it drops m or older messages.
+func (b *mailbox) put(m Message) (dropped []Message, crowded bool) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	if b.closed {
-		return putClosed, nil
-	}
-	l := b.letter(m)
-	var evicted []callKey
-	for b.full(l) {
-		if b.limit.Full == FullDropOld && b.dropOldest(&evicted) {
-			continue
+	count, bytes := weigh(m)
+	for count > 0 && b.count > 0 && (b.count >= b.limit.Messages || b.bytes+bytes > b.limit.Bytes) {
+		if b.limit.Full != FullDropOld {
+			return []Message{m}, b.crowded()
 		}
-		b.dropped.Add(1)
-		if b.limit.Full == FullExit {
-			return putExit, evicted
-		}
-		return putFull, evicted
+		oldest := slices.IndexFunc(b.queue[b.head:], func(l letter) bool { n, _ := weigh(l.Message); return n > 0 })
+		dropped = append(dropped, b.remove(b.head+oldest))
 	}
-	b.add(l)
+	if b.head*2 > len(b.queue) {
+		b.queue, b.head = slices.Delete(b.queue, 0, b.head), 0
+	}
+	b.lastID++
+	b.queue = append(b.queue, letter{m, b.lastID})
+	b.count, b.bytes = b.count+count, b.bytes+bytes
 	select {
 	case b.wake <- struct{}{}:
 	default:
 	}
-	return putOK, evicted
+	return dropped, b.crowded()
 }
 
-// owe stores a call that the result of the process will answer.
-func (b *mailbox) owe(key callKey) {
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	b.owed[key] = struct{}{}
-}
-
-func (b *mailbox) full(l letter) bool {
-	return l.counts && (b.count >= b.limit.Messages || b.bytes+l.size > b.limit.Bytes && b.count > 0)
-}
-
-func (b *mailbox) add(l letter) {
-	if l.counts {
-		b.count++
-		b.bytes += l.size
-	}
-	if r, ok := l.Message.(*Request); ok {
-		b.owed[r.key] = struct{}{}
-	}
-	if b.head > 32 && b.head*2 > len(b.queue) {
-		n := copy(b.queue, b.queue[b.head:])
-		clear(b.queue[n:])
-		b.queue, b.head = b.queue[:n], 0
-	}
-	b.queue = append(b.queue, l)
-	b.updateCrowded()
-}
-
-func (b *mailbox) updateCrowded() {
-	b.crowded.Store(!b.closed && !b.stuck && (2*b.count > b.limit.Messages || 2*b.bytes > b.limit.Bytes))
-}
-
-// readerMax is how long a reader may take nothing. After that, senders no longer wait for it.
-const readerMax = 50 * time.Millisecond
-
-// waitUncrowded waits until the mailbox is not crowded, the reader is stuck, or most has passed.
-func (b *mailbox) waitUncrowded(ctx context.Context, most time.Duration) {
-	begun := time.Now()
-	last, lastAt := uint64(0), begun
-	for b.crowded.Load() && time.Since(begun) < most && ctx.Err() == nil {
-		time.Sleep(time.Millisecond)
-		b.mu.Lock()
-		switch {
-		case b.read != last:
-			last, lastAt = b.read, time.Now()
-		case time.Since(lastAt) > readerMax:
-			b.stuck = true
-			b.updateCrowded()
-		}
-		b.mu.Unlock()
-	}
-}
-
-// dropOldest removes the oldest message that counts towards the limit.
-func (b *mailbox) dropOldest(evicted *[]callKey) bool {
-	for i := b.head; i < len(b.queue); i++ {
-		if !b.queue[i].counts {
-			continue
-		}
-		b.dropped.Add(1)
-		if r, ok := b.take(i).(*Request); ok {
-			if _, owed := b.owed[r.key]; owed {
-				delete(b.owed, r.key)
-				*evicted = append(*evicted, r.key)
-			}
-		}
-		return true
-	}
-	return false
-}
-
-// hand gives the letter at index i to the reader.
-func (b *mailbox) hand(i int) Message {
-	m := b.take(i)
-	b.read++
-	b.stuck = false
-	b.updateCrowded()
-	return m
-}
-
-// take removes the letter at index i.
-func (b *mailbox) take(i int) Message {
-	l := b.queue[i]
-	if l.counts {
-		b.count--
-		b.bytes -= l.size
-	}
+func (b *mailbox) remove(i int) Message {
+	m := b.queue[i].Message
+	count, bytes := weigh(m)
+	b.count, b.bytes = b.count-count, b.bytes-bytes
 	if i == b.head {
 		b.queue[i] = letter{}
 		b.head++
 	} else {
-		copy(b.queue[i:], b.queue[i+1:])
-		b.queue[len(b.queue)-1] = letter{}
-		b.queue = b.queue[:len(b.queue)-1]
+		b.queue = slices.Delete(b.queue, i, i+1)
 	}
-	if b.head == len(b.queue) {
-		b.queue, b.head = b.queue[:0], 0
-	}
-	return l.Message
+	return m
 }
 
-// pick removes and returns the first message that matches. It waits for one if necessary. A nil
-// match matches every message.
-func (b *mailbox) pick(ctx context.Context, match func(Message) bool) (Message, error) {
-	var after uint64 // letters up to this id were checked and don't match
-	for {
-		m := b.tryPick(match, &after)
-		if m != nil {
-			return m, nil
-		}
-		select {
-		case <-b.wake:
-		case <-ctx.Done():
-			return nil, context.Cause(ctx)
-		}
-	}
-}
-
-func (b *mailbox) tryPick(match func(Message) bool, after *uint64) Message {
+// take removes the oldest message that matches, or returns nil. A nil match matches every message.
+// It begins at the id *next and advances it, so that a second search skips the same letters.
+func (b *mailbox) take(match func(Message) bool, next *uint64) Message {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	if match == nil {
-		if b.head == len(b.queue) {
-			return nil
-		}
-		return b.hand(b.head)
-	}
-	for i := b.head; i < len(b.queue); i++ {
+	for i := b.index(*next); i < len(b.queue); i = b.index(*next) {
 		l := b.queue[i]
-		if l.id <= *after {
+		*next = l.id + 1
+		if match != nil && !b.matches(match, l.Message) {
 			continue
 		}
-		*after = l.id
-		if b.matches(match, l) {
-			// The queue may have changed while match ran without the lock. So look for the letter
-			// again.
-			for j := b.head; j < len(b.queue); j++ {
-				if b.queue[j].id == l.id {
-					return b.hand(j)
-				}
-			}
+		if i = b.index(l.id); i < len(b.queue) && b.queue[i].id == l.id { // match ran without the lock
+			b.idleSince, b.stuck = time.Time{}, false
+			return b.remove(i)
 		}
-		i = b.before(*after)
 	}
 	return nil
 }
 
-// matches calls match without the lock, because match may use the mailbox.
-func (b *mailbox) matches(match func(Message) bool, l letter) bool {
+// matches releases the lock, because match may send messages.
+func (b *mailbox) matches(match func(Message) bool, m Message) bool {
 	b.mu.Unlock()
 	defer b.mu.Lock()
-	return match(l.Message)
+	return match(m)
 }
 
-// before returns the index of the last letter whose id is at most id.
-func (b *mailbox) before(id uint64) int {
-	n, _ := slices.BinarySearchFunc(b.queue[b.head:], id+1, func(l letter, id uint64) int { return cmp.Compare(l.id, id) })
-	return b.head + n - 1
+// index returns the index of the first letter with at least this id.
+func (b *mailbox) index(id uint64) int {
+	waiting := b.queue[b.head:]
+	if len(waiting) == 0 || waiting[0].id >= id {
+		return b.head
+	}
+	i, _ := slices.BinarySearchFunc(waiting, id, func(l letter, id uint64) int { return cmp.Compare(l.id, id) })
+	return b.head + i
 }
 
-// close refuses new messages and returns the requests that will never be answered.
-func (b *mailbox) close() []callKey {
+func (b *mailbox) clear() {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	b.closed = true
-	owed := slices.Collect(maps.Keys(b.owed))
-	clear(b.owed)
 	b.queue, b.head, b.count, b.bytes = nil, 0, 0, 0
-	b.updateCrowded()
-	return owed
 }
 
-// claimAnswer reports whether the call key still needs an answer. Only the first call for a key
-// returns true.
-func (b *mailbox) claimAnswer(key callKey) bool {
+// idleMax is how long senders wait for a process that reads nothing. They can't wait longer,
+// because their connection also carries the messages for all other processes.
+const idleMax = 50 * time.Millisecond
+
+// crowded reports whether senders should wait: the mailbox is half full, and its process reads.
+func (b *mailbox) crowded() bool {
+	return !b.stuck && (2*b.count > b.limit.Messages || 2*b.bytes > b.limit.Bytes)
+}
+
+func (b *mailbox) isCrowded() bool {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	_, owed := b.owed[key]
-	delete(b.owed, key)
-	return owed
+	return b.crowded()
+}
+
+// waitForReader waits until the mailbox is no longer crowded, or until timeout has passed.
+func (b *mailbox) waitForReader(ctx context.Context, timeout time.Duration) {
+	ctx, cancel := context.WithTimeout(ctx, timeout)
+	defer cancel()
+	for b.isCrowded() && sleep(ctx, time.Millisecond) {
+		b.mu.Lock()
+		if b.idleSince.IsZero() {
+			b.idleSince = time.Now()
+		}
+		b.stuck = time.Since(b.idleSince) > idleMax
+		b.mu.Unlock()
+	}
 }

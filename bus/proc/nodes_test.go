@@ -18,7 +18,7 @@ func expectNodes(t *testing.T, s *System, typ NodeType, want ...node.Name) {
 	t.Helper()
 	synctest.Wait()
 	if got := s.Nodes(typ); !slices.Equal(got, want) {
-		t.Errorf("nodes(%s) on %s: %v, expected %v", typ, s.self, got, want)
+		t.Errorf("nodes(%s) on %s: %v, expected %v", typ, s.Node(), got, want)
 	}
 }
 
@@ -85,7 +85,7 @@ func TestMonitorNodes(t *testing.T) {
 			self.MonitorNodes(Visible, true)
 			b := f.start(n2)
 			for range 2 {
-				if m := next[NodeUp](t, ctx, self); m != (NodeUp{n2, b.runID, Visible}) {
+				if m := next[NodeUp](t, ctx, self); m != (NodeUp{n2, b.RunID(), Visible}) {
 					t.Errorf("%+v", m)
 				}
 			}
@@ -97,16 +97,16 @@ func TestMonitorNodes(t *testing.T) {
 			self.MonitorNodes(Visible, false)
 			self.MonitorNodes(Hidden, true)
 			f.kill(n2)
-			if m := next[NodeDown](t, ctx, self); m != (NodeDown{n2, b.runID, Visible, TickTimeout}) {
+			if m := next[NodeDown](t, ctx, self); m != (NodeDown{n2, b.RunID(), Visible, TickTimeout}) {
 				t.Errorf("%+v", m)
 			}
 			f.cut(n1, n3, true)
-			if m := next[NodeDown](t, ctx, self); m != (NodeDown{n3, c.runID, Hidden, TickTimeout}) {
+			if m := next[NodeDown](t, ctx, self); m != (NodeDown{n3, c.RunID(), Hidden, TickTimeout}) {
 				t.Errorf("%+v", m)
 			}
 			b = f.start(n2)
 			next[NodeUp](t, ctx, self)
-			a.Heard(Heartbeat{Node: n2, RunID: b.runID, Leaving: true})
+			a.Heard(Heartbeat{Node: n2, RunID: b.RunID(), Leaving: true})
 			if m := next[NodeDown](t, ctx, self); m.Reason != ConnectionClosed {
 				t.Errorf("%+v", m)
 			}
@@ -121,10 +121,10 @@ func TestMonitorNodes(t *testing.T) {
 			next[NodeUp](t, ctx, self)
 			f.kill(n2)
 			second := f.start(n2)
-			if m := next[NodeDown](t, ctx, self); m.RunID != first.runID {
+			if m := next[NodeDown](t, ctx, self); m.RunID != first.RunID() {
 				t.Errorf("%+v", m)
 			}
-			if m := next[NodeUp](t, ctx, self); m.RunID != second.runID {
+			if m := next[NodeUp](t, ctx, self); m.RunID != second.RunID() {
 				t.Errorf("%+v", m)
 			}
 		})
@@ -288,7 +288,7 @@ func TestGroups(t *testing.T) {
 			time.Sleep(time.Second)
 			for _, s := range []*System{a, b} {
 				if m := s.Members("g"); !slices.Equal(m, []PID{self.PID(), self.PID(), far}) {
-					t.Errorf("members on %s: %v", s.self, m)
+					t.Errorf("members on %s: %v", s.Node(), m)
 				}
 			}
 			if m := hidden.Members("g"); len(m) != 0 {
@@ -365,7 +365,7 @@ func TestGroupsConvergeAfterPartition(t *testing.T) {
 		time.Sleep(10 * time.Second)
 		for _, s := range systems {
 			if m, early := s.Members("late"), s.Members("early"); len(m) != 3 || len(early) != 0 {
-				t.Errorf("%s: late %v, early %v", s.self, m, early)
+				t.Errorf("%s: late %v, early %v", s.Node(), m, early)
 			}
 		}
 	})
@@ -383,7 +383,7 @@ func TestTickTime(t *testing.T) {
 				if err := c.Connect(t.Context(), n1); err != nil {
 					t.Fatal(err)
 				}
-				time.Sleep(100 * time.Millisecond)     // of the bubble: n1 knows of it too
+				time.Sleep(100 * time.Millisecond)          // of the bubble: n1 knows of it too
 				a.Heard(Heartbeat{Node: n2, RunID: "once"}) // and never again
 				begin := time.Now()
 				hand(t, a, func(ctx context.Context, self *Self) {
@@ -395,7 +395,7 @@ func TestTickTime(t *testing.T) {
 					f.cut(n1, n3, true)
 					begin = time.Now()
 					m := next[NodeDown](t, ctx, self)
-					if took := time.Since(begin); m != (NodeDown{n3, c.runID, Hidden, TickTimeout}) || took < tick*3/4 || took > tick*5/4 {
+					if took := time.Since(begin); m != (NodeDown{n3, c.RunID(), Hidden, TickTimeout}) || took < tick*3/4 || took > tick*5/4 {
 						t.Errorf("%+v after %v", m, took)
 					}
 				})

@@ -1,9 +1,9 @@
 package proc
 
 import (
+	"context"
 	"encoding/json"
 	"fmt"
-	"slices"
 )
 
 // Codec encodes and decodes values.
@@ -20,7 +20,7 @@ type Payload struct {
 	Codec string
 	Data  []byte
 
-	codecs *codecs // codecs of the receiving system
+	codecs map[string]Codec // of the receiving system
 }
 
 // Raw is sent without encoding. It can be decoded into *Raw or *[]byte.
@@ -34,51 +34,24 @@ const (
 
 // Decode decodes the payload into v, which must be a pointer. Errors wrap ErrPayload.
 func (p Payload) Decode(v any) error {
-	c := p.codecs.find(p.Codec)
-	if c == nil {
-		return fmt.Errorf("%w: no codec %q here", ErrPayload, p.Codec)
+	var err error
+	switch {
+	case p.Codec == CodecJSON:
+		err = json.Unmarshal(p.Data, v)
+	case p.Codec == CodecRaw:
+		err = decodeRaw(p.Data, v)
+	case p.codecs[p.Codec] != nil:
+		err = p.codecs[p.Codec].Decode(p.Data, v)
+	default:
+		return fmt.Errorf("%w: this node has no codec %q", ErrPayload, p.Codec)
 	}
-	if err := c.Decode(p.Data, v); err != nil {
+	if err != nil {
 		return fmt.Errorf("%w: %s: %w", ErrPayload, p.Codec, err)
 	}
 	return nil
 }
 
-// clone copies the data, because the sender may change its own copy after a local send.
-func (p Payload) clone() Payload {
-	p.Data = slices.Clone(p.Data)
-	return p
-}
-
-// As decodes a payload into a new value of type T.
-func As[T any](p Payload) (T, error) {
-	var v T
-	err := p.Decode(&v)
-	return v, err
-}
-
-// jsonCodec is the default codec.
-type jsonCodec struct{}
-
-func (jsonCodec) Name() string                    { return CodecJSON }
-func (jsonCodec) Encode(v any) ([]byte, error)    { return json.Marshal(v) }
-func (jsonCodec) Decode(data []byte, v any) error { return json.Unmarshal(data, v) }
-
-type rawCodec struct{}
-
-func (rawCodec) Name() string { return CodecRaw }
-
-func (rawCodec) Encode(v any) ([]byte, error) {
-	switch v := v.(type) {
-	case Raw:
-		return v, nil
-	case []byte:
-		return v, nil
-	}
-	return nil, fmt.Errorf("%T is not bytes", v)
-}
-
-func (rawCodec) Decode(data []byte, v any) error {
+func decodeRaw(data []byte, v any) error {
 	switch v := v.(type) {
 	case *Raw:
 		*v = data
@@ -87,66 +60,49 @@ func (rawCodec) Decode(data []byte, v any) error {
 	case *any:
 		*v = Raw(data)
 	default:
-		return fmt.Errorf("bytes don't fit into %T", v)
+		return fmt.Errorf("can't decode bytes into %T", v)
 	}
 	return nil
+}
+
+// As decodes a payload into a new value of type T. If T is Payload, As returns p as it is. So
+// Call[Payload] and Apply[Payload] don't decode their answers.
+func As[T any](p Payload) (T, error) {
+	if same, ok := any(&p).(*T); ok {
+		return *same, nil
+	}
+	var v T
+	err := p.Decode(&v)
+	return v, err
+}
+
+// encode fails if the process has ended, because such a process may send nothing. It runs without mu.
+func (p *Self) encode(v any) (Payload, error) {
+	if p.ctx.Err() != nil {
+		return Payload{}, context.Cause(p.ctx)
+	}
+	switch v := v.(type) {
+	case Payload:
+		return v, checkCodecName(v.Codec)
+	case Raw:
+		return Payload{Codec: CodecRaw, Data: v}, nil
+	}
+	name, encode := CodecJSON, json.Marshal
+	if c := p.s.opts.Codec; c != nil {
+		name, encode = c.Name(), c.Encode
+	}
+	data, err := encode(v)
+	if err != nil {
+		return Payload{}, fmt.Errorf("%w: %s: %w", ErrPayload, name, err)
+	}
+	return Payload{Codec: name, Data: data}, nil
 }
 
 const codecNameMax = 32 // bytes
 
-// codecs are the codecs of a system. They don't change after New. The zero value and nil know only
-// the two built-in ones.
-type codecs struct {
-	byName map[string]Codec
-	first  Codec // default codec for encoding; nil: JSON
-}
-
-func (c *codecs) add(more ...Codec) error {
-	for _, codec := range more {
-		if n := codec.Name(); n == "" || len(n) > codecNameMax {
-			return fmt.Errorf("%w: the name of codec %T has 1 to %d bytes", ErrPayload, codec, codecNameMax)
-		}
-		if c.byName == nil {
-			c.byName = map[string]Codec{}
-		}
-		c.byName[codec.Name()] = codec
+func checkCodecName(name string) error {
+	if name == "" || len(name) > codecNameMax {
+		return fmt.Errorf("%w: the name of a codec must have 1 to %d bytes", ErrPayload, codecNameMax)
 	}
 	return nil
-}
-
-func (c *codecs) find(name string) Codec {
-	switch name {
-	case CodecJSON:
-		return jsonCodec{}
-	case CodecRaw:
-		return rawCodec{}
-	}
-	if c == nil {
-		return nil
-	}
-	return c.byName[name]
-}
-
-// encode encodes v. A Payload and a Raw stay as they are. Other values use the default codec.
-func (c *codecs) encode(v any) (Payload, error) {
-	var codec Codec = jsonCodec{}
-	switch v := v.(type) {
-	case Payload:
-		if v.Codec == "" || len(v.Codec) > codecNameMax {
-			return Payload{}, fmt.Errorf("%w: the name of its codec has 1 to %d bytes", ErrPayload, codecNameMax)
-		}
-		v.codecs = c
-		return v, nil
-	case Raw:
-		codec = rawCodec{}
-	default:
-		if c.first != nil {
-			codec = c.first
-		}
-	}
-	data, err := codec.Encode(v)
-	if err != nil {
-		return Payload{}, fmt.Errorf("%w: %s: %w", ErrPayload, codec.Name(), err)
-	}
-	return Payload{codec.Name(), data, c}, nil
 }

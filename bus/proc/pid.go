@@ -13,17 +13,13 @@ import (
 // process: 1 to 64 characters of A-Za-z0-9_-.
 type RunID string
 
-// ErrRunID is wrapped by every error of ParseRunID.
-var ErrRunID = errors.New("invalid life of a node")
-
 const runIDMax = 64 // bytes; the same limit as for an agent in heartbeats
 
-// ParseRunID checks the characters and the length of s.
-func ParseRunID(s string) (RunID, error) {
-	if s == "" || len(s) > runIDMax || node.Token(s) != s {
-		return "", fmt.Errorf("%w %q: expected 1 to %d letters, digits, _ and -", ErrRunID, clip(s), runIDMax)
+func (id RunID) check() error {
+	if s := string(id); s == "" || len(s) > runIDMax || node.Token(s) != s {
+		return fmt.Errorf("invalid run ID %q: expected 1 to %d letters, digits, _ and -", clip(s), runIDMax)
 	}
-	return RunID(s), nil
+	return nil
 }
 
 // PID identifies a process. It consists of the node, the run of the node and a serial number within
@@ -54,25 +50,15 @@ func ParsePID(s string) (PID, error) {
 	if s == "<>" {
 		return PID{}, nil
 	}
-	inner, opened := strings.CutPrefix(s, "<")
-	inner, closed := strings.CutSuffix(inner, ">")
-	parts := strings.Split(inner, "/")
-	if !opened || !closed || len(parts) != 3 {
-		return PID{}, fmt.Errorf("%w %q: expected <NODE/LIFE/SERIAL>", ErrPID, clip(s))
+	if fields := strings.Split(strings.Trim(s, "<>"), "/"); len(fields) == 3 {
+		n, err := node.Parse(fields[0])
+		serial, _ := strconv.ParseUint(fields[2], 10, 64) // the comparison with s finds a bad number
+		p := PID{n, RunID(fields[1]), serial}
+		if err == nil && p.RunID.check() == nil && serial > 0 && p.String() == s {
+			return p, nil
+		}
 	}
-	n, err := node.Parse(parts[0])
-	if err != nil {
-		return PID{}, fmt.Errorf("%w: %w", ErrPID, err)
-	}
-	runID, err := ParseRunID(parts[1])
-	if err != nil {
-		return PID{}, fmt.Errorf("%w: %w", ErrPID, err)
-	}
-	serial, err := strconv.ParseUint(parts[2], 10, 64)
-	if err != nil || serial == 0 || strconv.FormatUint(serial, 10) != parts[2] {
-		return PID{}, fmt.Errorf("%w %q: the serial is a number above 0", ErrPID, clip(s))
-	}
-	return PID{n, runID, serial}, nil
+	return PID{}, fmt.Errorf("%w %q: expected <NODE/RUNID/SERIAL>", ErrPID, clip(s))
 }
 
 // MarshalText encodes a PID, for example in JSON.
@@ -121,8 +107,7 @@ func (n Name) String() string {
 
 func (g Global) String() string { return "global " + string(g) }
 
-// ErrName is wrapped by errors about the names of processes, functions and
-// groups.
+// ErrName is wrapped by errors about the names of processes, functions and groups.
 var ErrName = errors.New("invalid name")
 
 // CheckName checks the name of a process, a function or a group. A name has 1 to 128 characters:
@@ -134,7 +119,7 @@ func CheckName(s string) error {
 	case len(s) > nameMax:
 		return fmt.Errorf("%w %q: longer than %d bytes", ErrName, clip(s), nameMax)
 	case node.Token(strings.ReplaceAll(s, ".", "")) != strings.ReplaceAll(s, ".", "") || strings.ContainsRune("-.", rune(s[0])):
-		return fmt.Errorf("%w %q: only letters, digits, _, - and . are allowed, and a letter, digit or _ begins it", ErrName, clip(s))
+		return fmt.Errorf("%w %q: only letters, digits, _, - and . are allowed, and it must not begin with - or a dot", ErrName, clip(s))
 	}
 	return nil
 }

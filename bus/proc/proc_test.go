@@ -183,14 +183,14 @@ func TestMonitorReasons(t *testing.T) {
 			normal, failing, killed := ends(nil), ends(errors.New("broken")), spawned(t, b, "", sleeper)
 			hand(t, systems[n1], func(ctx context.Context, self *Self) {
 				want := map[Ref]Reason{
-					self.Monitor(ctx, normal):                      Normal,
-					self.Monitor(ctx, failing):                     "broken",
-					self.Monitor(ctx, killed):                      Killed,
-					self.Monitor(ctx, Name{"nobody", where}):       NoProc,
-					self.Monitor(ctx, PID{where, "former", 1}):     NoProc,
-					self.Monitor(ctx, Name{"x", "nowhere@h"}):      NoConnection,
-					self.Monitor(ctx, Name{"bad name", where}):     NoConnection,
-					self.Monitor(ctx, PID{where, b.runID, 999999}): NoProc,
+					self.Monitor(ctx, normal):                        Normal,
+					self.Monitor(ctx, failing):                       "broken",
+					self.Monitor(ctx, killed):                        Killed,
+					self.Monitor(ctx, Name{"nobody", where}):         NoProc,
+					self.Monitor(ctx, PID{where, "former", 1}):       NoProc,
+					self.Monitor(ctx, Name{"x", "nowhere@h"}):        NoConnection,
+					self.Monitor(ctx, Name{"bad name", where}):       NoConnection,
+					self.Monitor(ctx, PID{where, b.RunID(), 999999}): NoProc,
 				}
 				not := self.Monitor(ctx, normal)
 				self.Demonitor(not)
@@ -392,7 +392,7 @@ func TestSpawn(t *testing.T) {
 					}
 					nothing(t, ctx, self)
 					pid, err := a.Spawn(ctx, where, "sleeper", nil)
-					if err != nil || pid.Node != where || pid.RunID != b.runID {
+					if err != nil || pid.Node != where || pid.RunID != b.RunID() {
 						t.Errorf("%v, %v", pid, err)
 					}
 				})
@@ -643,12 +643,12 @@ func TestWindow(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			const n = 3 * windowFrames
+			n := 3 * int(window.frames)
 			for range n {
 				if err := self.Send(ctx, pid, 1); err != nil {
 					t.Fatal(err)
 				}
-				if owed := a.connTo(n2).owes(); owed > windowFrames {
+				if owed := a.streamTo(n2).unacked(); owed > window.frames {
 					t.Fatalf("%d on their way", owed)
 				}
 			}
@@ -669,14 +669,14 @@ func TestWindow(t *testing.T) {
 	})
 }
 
-func (s *System) connTo(n node.Name) *conn {
-	s.mu.RLock()
-	defer s.mu.RUnlock()
-	return s.peers[n].conn
+func (s *System) streamTo(n node.Name) *stream {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.peers[n].conn.stream
 }
 
-func (c *conn) owes() uint64 {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	return c.number - c.acked
+func (s *stream) unacked() uint64 {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.queued.frames - s.acked.frames
 }

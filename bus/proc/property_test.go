@@ -60,9 +60,9 @@ type ordeal struct {
 // frames, and wait for every acknowledgement.
 var paces = []pace{
 	defaultPace,
-	{atOnce: 0, batchSize: 32 << 10, network: 512 << 10, frames: 4096, gather: time.Millisecond, ackAt: 1, ackSize: 1},
-	{atOnce: 2, batchSize: 300, network: 1000, frames: 50, gather: 50 * time.Millisecond, ackAt: 4, ackSize: 500},
-	{atOnce: 1, batchSize: 1, network: 0, gather: time.Second, ackAt: 2, ackSize: 100_000},
+	{atOnce: 0, batchSize: 32 << 10, inFlight: position{4096, 512 << 10}, gather: time.Millisecond, ackAfter: position{1, 1}},
+	{atOnce: 2, batchSize: 300, inFlight: position{50, 1000}, gather: 50 * time.Millisecond, ackAfter: position{4, 500}},
+	{atOnce: 1, batchSize: 1, inFlight: position{1, 1}, gather: time.Second, ackAfter: position{2, 100_000}},
 }
 
 // item is what a sender says: where it comes from and goes to, and its number.
@@ -198,7 +198,7 @@ func (x ordeal) run(t *testing.T) []string {
 
 func (x ordeal) paceOf(i int) pace {
 	if i == x.old {
-		return pace{}
+		return unbatched
 	}
 	return paces[x.pace]
 }
@@ -208,7 +208,7 @@ func (x ordeal) judge(f *fabric, c *court) {
 	defer f.mu.Unlock()
 	for pair, n := range c.sent {
 		from, to := f.ports[pair[0].Node], f.ports[pair[1].Node]
-		if from == nil || from.s.runID != pair[0].RunID || to == nil || to.s.runID != pair[1].RunID {
+		if from == nil || from.s.RunID() != pair[0].RunID || to == nil || to.s.RunID() != pair[1].RunID {
 			continue // the sender is gone, or the receiver is and was
 		}
 		if got := len(c.got[pair]); !c.down[pair] && got != n {
@@ -237,7 +237,7 @@ func (x ordeal) populate(s *System, nodes []node.Name, c *court, rng *rand.Rand)
 		}
 	})
 	for _, n := range nodes {
-		if n == s.self {
+		if n == s.Node() {
 			continue
 		}
 		seed := rng.Uint64()
@@ -245,7 +245,7 @@ func (x ordeal) populate(s *System, nodes []node.Name, c *court, rng *rand.Rand)
 			rng := rand.New(rand.NewPCG(seed, 4))
 			for ctx.Err() == nil && time.Since(bubbleStart) < talking {
 				x.talk(ctx, self, n, c, rng)
-				pauseFor(ctx, 200*time.Millisecond)
+				sleep(ctx, 200*time.Millisecond)
 			}
 			return sleeper(ctx, self)
 		})
@@ -305,7 +305,7 @@ func (x ordeal) talk(ctx context.Context, self *Self, n node.Name, c *court, rng
 		if number%x.burst == 0 {
 			// Not beyond the end of the process: the last pause may begin late, behind
 			// a send and a call that waited.
-			pauseFor(ctx, time.Duration(x.burst*rng.IntN(150))*time.Millisecond)
+			sleep(ctx, time.Duration(x.burst*rng.IntN(150))*time.Millisecond)
 		}
 	}
 	self.Demonitor(ref)

@@ -1,254 +1,172 @@
 package proc
 
-import "errors"
+import (
+	"errors"
+	"slices"
+	"time"
+)
 
-// Receive handles one frame for this node. Call it for one frame after the other. Don't change b
-// afterwards: the payload of a message points into it.
+// Receive handles one frame for this node. Call it for one frame after the other, in the order of
+// the transport. Don't change b afterwards: the payload of a message points into it.
 func (s *System) Receive(b []byte) {
-	if isBatch(b) {
-		s.receiveBatch(b)
-		return
-	}
 	var f frame
-	if err := parseFrame(b, &f); err != nil {
-		s.unreadable(&f, err)
+	err := parseFrame(b, &f)
+	s.mu.Lock()
+	c := s.receive(&f, len(b), err)
+	s.mu.Unlock()
+	if c == nil {
 		return
 	}
-	switch f.kind {
-	case kindHello:
-		s.onHello(&f)
-	case kindWelcome:
-		s.onWelcome(&f)
-	case kindRefuse:
-		s.onRefuse(&f)
-	case kindReset:
-		if f.text == string(Disconnect) {
-			s.onDisconnect(&f)
-		}
-		s.onReset(&f)
-	case kindProbe, kindAck:
-		s.onAck(&f)
-	default:
-		s.receiveSingle(&f, len(b))
+	// The stream may wait for the transport, so call it without mu. Only Receive writes c.received.
+	due := c.stream.update(c.received, f.ack)
+	if f.op == opProbe {
+		c.stream.acknowledge()
+	} else if due {
+		c.acknowledge()
 	}
 }
 
-// unreadable counts a malformed frame. If the frame belongs to a connection, the connection ends,
-// because now a frame is missing.
-func (s *System) unreadable(f *frame, err error) {
-	if errors.Is(err, errNewerFrame) {
-		s.counts.newer.Add(1)
-		if f.kind == kindHello && f.node != "" && f.node != s.self {
+// receive returns the connection of f if the stream of that connection must be updated.
+func (s *System) receive(f *frame, size int, parseErr error) *conn {
+	c := s.conns[f.conn]
+	if c != nil && f.op.isControl() && f.node != c.peer.name {
+		c = nil
+	}
+	switch {
+	case s.closed || f.node == s.Node():
+	case errors.Is(parseErr, errNewerFrame):
+		s.stats.Newer++
+		if f.op == opHello && f.node != "" {
 			s.refuse(f, ErrNewer)
 		}
-		return
-	}
-	s.counts.unreadable.Add(1)
-	if c := s.conn(f.conn); c != nil && f.kind.numbered() {
-		s.breakConn(c, ConnectionClosed, true)
-	}
-}
-
-// onAck handles an acknowledgement (kindAck) or a request for one (kindProbe).
-func (s *System) onAck(f *frame) {
-	c := s.conn(f.conn)
-	if c == nil || c.node != f.node {
-		s.counts.stale.Add(1)
-		if f.kind == kindProbe && f.node != s.self && s.ctx.Err() == nil {
-			s.reset(f.node, f.conn, "no such connection")
+	case parseErr != nil:
+		s.stats.Unreadable++
+		if c != nil && !f.op.isControl() { // now a frame is missing
+			c.reset(ConnectionClosed)
 		}
-		return
-	}
-	s.noteAlive(c)
-	c.acknowledged(f.ack, f.ackBytes)
-	switch {
-	case f.kind == kindAck:
-	case f.number > c.in.Load():
-		s.onGap(c)
+	case f.op == opHello:
+		s.onHello(f)
+	case f.op == opWelcome:
+		s.onWelcome(f)
+	case f.op == opRefuse:
+		s.onRefuse(f)
+	case f.op == opReset:
+		if f.text == string(Disconnect) {
+			s.markDisconnected(f.node, ConnectionClosed)
+		}
+		if c != nil {
+			c.close(ConnectionClosed)
+		}
+	case c == nil:
+		s.stats.Stale++
+		if f.op == opProbe {
+			s.sendReset(f.node, f.conn, "no such connection")
+		}
 	default:
-		c.sendControl(kindAck, "")
+		c.confirm()
+		c.receive(f, size)
+		if c.state == connUp {
+			return c
+		}
+	}
+	return nil
+}
+
+// receive lets the numbered frames through in order, each one once.
+func (c *conn) receive(f *frame, size int) {
+	switch next := c.received.frames + 1; {
+	case f.op == opBatch:
+		f.ack = c.receiveBatch(f.payload.Data)
+	case f.op == opAck, f.op == opProbe && f.number < next:
+	case f.op == opProbe, f.number > next: // the other node has sent more than has arrived
+		c.s.stats.Lost++
+		c.reset(ConnectionClosed)
+	case f.number < next:
+		c.s.stats.Repeated++
+	default:
+		c.received = position{next, c.received.bytes + uint64(size)}
+		c.dispatch(f)
 	}
 }
 
-// noteAlive notes that the other node is alive.
-func (s *System) noteAlive(c *conn) {
-	if !c.heard.Load() {
-		c.heard.Store(true)
+// receiveBatch returns the acknowledgement in the last frame.
+func (c *conn) receiveBatch(batch []byte) position {
+	var f frame
+	for r := (reader{rest: batch}); len(r.rest) > 0 && c.state == connUp; {
+		b := r.take(r.fixed(lengthSize))
+		if parseFrame(b, &f) != nil || f.op.isControl() || f.op == opBatch || f.conn != c.stream.id {
+			c.s.stats.Unreadable++
+			c.reset(ConnectionClosed)
+			break
+		}
+		if len(f.payload.Data)*4 < len(batch) { // a small payload must not keep the whole batch in memory
+			f.payload.Data = slices.Clone(f.payload.Data)
+		}
+		c.receive(&f, len(b))
+		c.s.yield()
 	}
-	if c.unconfirmed() {
-		s.confirm(c)
+	return f.ack
+}
+
+// yield lets others have mu, so that a long batch doesn't delay the heartbeats.
+func (s *System) yield() {
+	s.mu.Unlock()
+	s.mu.Lock()
+}
+
+// dispatch handles a frame between processes, from another node or from this one.
+func (c *conn) dispatch(f *frame) {
+	f.payload.codecs = c.s.codecs
+	switch f.op {
+	case opSend:
+		c.onSend(f)
+	case opCall:
+		c.onCall(f)
+	case opApply, opSpawn:
+		c.onSpawn(f)
+	case opSpawned:
+		c.onSpawned(f)
+	case opReply:
+		c.finish(f.ref, answer{payload: f.payload})
+	case opFail:
+		c.finish(f.ref, answer{err: f.failure.error(cleanReason(f.text))})
+	case opForget:
+		if p := c.s.receiver(f); p != nil {
+			delete(p.callers, returnAddress{c, f.ref})
+		}
+	case opMonitor:
+		c.addMonitored(f.ref, c.s.receiver(f))
+	case opDemonitor:
+		c.removeMonitored(f.ref)
+	case opDown:
+		c.deliverDown(f.ref, cleanReason(f.text))
+	case opLink:
+		c.onLink(f)
+	case opUnlink:
+		if p := c.s.procs[f.to]; p != nil {
+			p.removeLink(c.pid(f.from))
+		}
+	case opExit:
+		c.onExit(f)
+	case opGroup:
+		c.onGroup(f)
 	}
 }
 
-func (c *conn) unconfirmed() bool {
-	if c.confirmed.Load() {
-		return false
-	}
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	c.confirmed.Store(c.state != connDialing)
-	return c.state == connUnconfirmed
-}
-
-// onGap ends a connection on which a frame was lost: later frames can't be delivered in order.
-func (s *System) onGap(c *conn) {
-	s.counts.lost.Add(1)
-	s.breakConn(c, ConnectionClosed, true)
-}
-
-// receiveSingle handles a frame that is not in a batch.
-func (s *System) receiveSingle(f *frame, size int) {
-	c := s.conn(f.conn)
-	if c == nil {
-		s.counts.stale.Add(1)
+// acknowledge delays the acknowledgement while a mailbox is crowded. So the sender slows down to
+// the speed of the reader, and no message is dropped. It runs without mu: only Receive uses
+// c.crowded.
+func (c *conn) acknowledge() {
+	box := c.crowded
+	if box == nil || c.stream.pace == unbatched || !box.isCrowded() {
+		c.crowded = nil
+		c.stream.acknowledge()
 		return
 	}
-	if s.receiveNext(c, f, size) {
-		s.acknowledge(c)
-	}
-}
-
-// receiveNext handles the frames of a connection in order, each one once. It returns false if a
-// frame is missing.
-func (s *System) receiveNext(c *conn, f *frame, size int) bool {
-	s.noteAlive(c)
-	in := c.in.Load()
-	switch {
-	case f.number <= in:
-		s.counts.repeated.Add(1)
-		return true
-	case f.number > in+1:
-		s.onGap(c)
-		return false
-	}
-	c.in.Store(f.number)
-	c.inBytes.Add(uint64(size))
-	c.acknowledged(f.ack, f.ackBytes)
-	f.payload.codecs = &s.codecs
-	s.dispatch(c, f)
-	return true
-}
-
-// acknowledge acknowledges the frames that have arrived, if there are enough. Nodes that send
-// batches wait for acknowledgements, so they get them sooner. Other nodes use the larger window.
-func (s *System) acknowledge(c *conn) {
-	frames, size := uint64(ackFrames), uint64(ackBytes)
-	if c.canBatch {
-		frames, size = s.pace.ackAt, s.pace.ackSize
-	}
-	if c.holding.Load() || c.in.Load()-c.ackSent.Load() < frames && c.inBytes.Load()-c.ackBytes.Load() < size {
-		return
-	}
-	if box := c.crowdedBox; c.canBatch && box != nil && box.crowded.Load() {
-		c.hold(box)
-		return
-	}
-	c.crowdedBox = nil
-	c.sendControl(kindAck, "")
-}
-
-func (s *System) dispatch(c *conn, f *frame) {
-	switch f.kind {
-	case kindSend:
-		s.onSend(c, f)
-	case kindCall:
-		s.onCall(c, f)
-	case kindApply, kindSpawn:
-		s.onSpawn(c, f)
-	case kindReply:
-		c.answer(f.ref, answer{payload: f.payload})
-	case kindSpawned:
-		c.answer(f.ref, answer{pid: f.to})
-	case kindFail:
-		c.answer(f.ref, answer{err: f.fail.error(string(cleanReason(Reason(f.text))))})
-	case kindForget:
-		s.onForget(c, f)
-	case kindMonitor:
-		s.onMonitor(c, f)
-	case kindUnwatch:
-		s.onUnwatch(c, f)
-	case kindDown:
-		s.onDown(c, f)
-	case kindLink:
-		s.onLink(c, f)
-	case kindUnlink:
-		s.onUnlink(c, f)
-	case kindExit:
-		s.onExit(c, f)
-	case kindGroup:
-		s.groups.onFrame(s, c, f)
-	}
-}
-
-// sender returns the PID of the process that has sent f.
-func (c *conn) sender(f *frame) PID {
-	if f.from == 0 {
-		return PID{}
-	}
-	return PID{c.node, c.runID, f.from}
-}
-
-func (s *System) onSend(c *conn, f *frame) {
-	p := s.processOf(f.to, f.name)
-	if p == nil {
-		s.counts.noProcess.Add(1)
-		return
-	}
-	s.deliver(p, Msg{c.sender(f), f.payload})
-	if p.box.crowded.Load() {
-		c.crowdedBox = p.box
-	}
-}
-
-func (s *System) onCall(c *conn, f *frame) {
-	s.request(callKey{c, f.ref}, s.processOf(f.to, f.name), c.sender(f), f.payload)
-}
-
-func (s *System) onForget(c *conn, f *frame) {
-	if p := s.processOf(f.to, f.name); p != nil {
-		p.box.claimAnswer(callKey{c, f.ref})
-	}
-}
-
-// deliver puts a message into a mailbox. If the mailbox is full, it applies the policy of the
-// mailbox.
-func (s *System) deliver(p *process, m Message) putResult {
-	result, evicted := p.box.put(m)
-	for _, key := range evicted {
-		s.failCall(key, failMailbox, "")
-	}
-	switch result {
-	case putClosed:
-		s.counts.noProcess.Add(1)
-	case putExit:
-		s.terminate(p, MailboxFull)
-	case putOK, putFull:
-	}
-	return result
-}
-
-// request delivers a call. If it can't, it sends the caller an error.
-func (s *System) request(key callKey, p *process, from PID, payload Payload) {
-	if p == nil {
-		s.failCall(key, failExit, string(NoProc))
-		return
-	}
-	switch s.deliver(p, &Request{From: from, Payload: payload, key: key, proc: p}) {
-	case putClosed:
-		s.failCall(key, failExit, string(NoProc))
-	case putFull:
-		s.failCall(key, failMailbox, "")
-	case putExit:
-		s.failCall(key, failExit, string(MailboxFull))
-	case putOK:
-	}
-}
-
-// failCall sends an error to a caller.
-func (s *System) failCall(key callKey, f failure, text string) {
-	if key.conn == s.local {
-		s.local.answer(key.ref, answer{err: f.error(text)})
-		return
-	}
-	key.conn.push(&frame{kind: kindFail, ref: key.ref, fail: f, text: text})
+	c.stream.hold(true)
+	go func() {
+		box.waitForReader(c.s.ctx, min(500*time.Millisecond, c.s.TickTime()/4))
+		c.stream.hold(false)
+		c.stream.acknowledge()
+	}()
 }

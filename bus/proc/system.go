@@ -1,12 +1,20 @@
+// Package proc provides Erlang's processes and messages between the nodes of a cluster: spawn,
+// send, call, link, monitor, exit, names and groups.
+//
+// A [System] is one run of one node. A process is a function on its own goroutine, with a mailbox
+// and a [PID]. Systems exchange frames over a [Transport], such as core NATS.
+//
+// Messages from one process to another arrive in order and at most once. If a frame is lost, the
+// connection ends, and all links, monitors and calls over it end with [NoConnection]. The next
+// message makes a new connection. docs/embed/messaging.md has all guarantees and limits.
 package proc
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"log/slog"
-	"maps"
-	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -14,15 +22,13 @@ import (
 	"github.com/regent/regent/policy/node"
 )
 
-// Transport carries frames between systems. It may lose, delay, repeat and reorder frames: the
-// systems detect all of these.
+// Transport carries frames between systems. It may lose, delay, repeat and reorder them.
 type Transport interface {
-	// Send sends a frame to a node. It doesn't wait until the frame has arrived, and it doesn't
-	// keep frame. An error means that the node will not get it.
+	// Send must not keep frame. It should not wait for the network, because the whole system may
+	// wait for Send. An error means that the node will not get the frame.
 	Send(n node.Name, frame []byte) error
 
-	// Absent reports whether n is known to be disconnected. It waits for the answer until ctx ends
-	// at the latest.
+	// Absent reports whether n is known to be disconnected. It may wait until ctx ends.
 	Absent(ctx context.Context, n node.Name) bool
 
 	// MaxFrame returns the size of the largest frame in bytes.
@@ -32,175 +38,112 @@ type Transport interface {
 // Options for New. Node, RunID and Transport are required.
 type Options struct {
 	Node      node.Name
-	RunID     RunID // nonce of this process; must never have been used before
+	RunID     RunID // must never have been used before
 	Hidden    bool  // OTP: -hidden
 	Transport Transport
 
-	// Codec encodes sent values; nil: JSON. Codecs are further codecs for received values.
-	Codec  Codec
-	Codecs []Codec
+	Codec  Codec   // encodes the values that are sent; nil: JSON
+	Codecs []Codec // further codecs for received values
 
-	// TickTime: the other node counts as gone if it owes an answer for this long (OTP:
-	// net_ticktime). Default 2 s.
-	TickTime time.Duration
+	TickTime  time.Duration // a connection ends if an answer takes this long (OTP: net_ticktime); default 2 s
+	Suspicion time.Duration // a node is down if its heartbeats are missing this long; default 750 ms
 
-	// Suspicion: a node counts as gone if its heartbeats are missing for this long. Default 750 ms,
-	// three heartbeats.
-	Suspicion time.Duration
-
-	// Mailbox is the default limit of mailboxes.
-	Mailbox Mailbox
-
-	Names  Names        // stores the global names; nil: no global names
-	Logger *slog.Logger // nil: no log
+	Mailbox Mailbox      // default limits of mailboxes
+	Names   Names        // stores the global names; nil: no global names
+	Logger  *slog.Logger // nil: no log
 
 	pace *pace // nil: defaultPace
 }
 
-// Default and limit values for times.
-const (
-	tickTimeDefault  = 2 * time.Second
-	tickTimeMin      = 100 * time.Millisecond
-	suspicionDefault = 750 * time.Millisecond
-	ticksPerTime     = 8 // least number of probes within a tick time; some may be lost
-
-	// Missing heartbeats are checked this often within Suspicion, however long the tick time is.
-	looksPerSuspicion = 3
-
-	dialMax   = 3 * time.Second // a node that doesn't answer for this long counts as unreachable
-	dialEvery = 250 * time.Millisecond
-	closeMax  = 2 * time.Second // how long Run waits for the functions of processes to return
-)
-
-// ErrOptions is wrapped by every error of New.
-var ErrOptions = errors.New("invalid options of a system")
-
 // System is one run of a node: its processes, names and connections. All methods may be called from
 // any goroutine.
 type System struct {
-	self    node.Name
-	runID   RunID
-	hidden  bool
-	t       Transport
-	log     *slog.Logger
-	codecs  codecs
-	mailbox Mailbox
-	store   Names
-	pace    pace
-
-	tickTime  atomic.Int64 // a time.Duration
-	suspicion time.Duration
-	refs      atomic.Uint64
-	counts    counts
-
-	disallowedAt atomic.Int64 // second of the last log line about a disallowed node
+	opts     Options
+	codecs   map[string]Codec
+	tickTime atomic.Int64  // a time.Duration
+	lastRef  atomic.Uint64 // numbers the calls and monitors
 
 	ctx    context.Context // ends with Run
-	end    context.CancelCauseFunc
-	work   sync.WaitGroup // processes, attempts to connect and other background work
-	local  *conn          // holds the calls between processes of this system
-	groups groups
+	cancel context.CancelCauseFunc
+	work   sync.WaitGroup // processes and background work
 
-	mu        sync.RWMutex
-	closed    bool
-	serial    uint64
-	procs     map[uint64]*process
-	names     map[string]*process
-	functions map[string]function
-	peers     map[node.Name]*peer
-	conns     map[uint64]*conn
-	monitors  map[uint64]*monitor
-	allowed   map[node.Name]bool // nil: all nodes are allowed
-	observers map[*process]map[NodeType]int
+	// loopback connects the system with itself. So the same code serves local and remote processes.
+	loopback *conn
+	// anonymous is the sender when the caller is not a process.
+	anonymous *Self
+
+	// mu guards the fields below, and all processes, peers and connections. Unexported methods
+	// expect the caller to hold mu, unless they take a context or say otherwise. Streams and
+	// mailboxes have their own locks, and never take mu.
+	mu          sync.Mutex
+	closed      bool
+	lastSerial  uint64
+	procs       map[uint64]*Self // by serial
+	names       map[string]*Self
+	functions   map[string]function
+	subscribers map[topic]map[*Self]int // how many copies of each message the process gets
+	peers       map[node.Name]*peer
+	conns       map[uint64]*conn   // by id; only connections that have a stream
+	allowed     map[node.Name]bool // nil: all nodes are allowed
+	warnedAt    time.Time          // of the last warning about a disallowed node
+	stats       Stats
 }
 
-// New returns a System. It works with other nodes only while Run runs.
+// New returns a System. The caller must keep Run running, pass all frames to Receive, and pass news
+// about other nodes to Heard and Lost.
 func New(o Options) (*System, error) {
-	if _, err := node.Parse(string(o.Node)); err != nil {
-		return nil, fmt.Errorf("%w: %w", ErrOptions, err)
+	o.Suspicion = cmp.Or(o.Suspicion, 750*time.Millisecond)
+	o.Logger = cmp.Or(o.Logger, slog.New(slog.DiscardHandler))
+	o.pace = cmp.Or(o.pace, &defaultPace)
+
+	_, err := node.Parse(string(o.Node))
+	codecs := map[string]Codec{}
+	for _, c := range append([]Codec{o.Codec}, o.Codecs...) {
+		if c != nil {
+			codecs[c.Name()] = c
+			err = errors.Join(err, checkCodecName(c.Name()))
+		}
 	}
-	if _, err := ParseRunID(string(o.RunID)); err != nil {
+	if err = errors.Join(err, o.RunID.check()); err != nil {
 		return nil, fmt.Errorf("%w: %w", ErrOptions, err)
 	}
 	if o.Transport == nil {
 		return nil, fmt.Errorf("%w: no transport", ErrOptions)
 	}
 	s := &System{
-		self: o.Node, runID: o.RunID, hidden: o.Hidden, t: o.Transport, log: o.Logger, mailbox: o.Mailbox,
-		store: o.Names, suspicion: o.Suspicion, pace: defaultPace,
-		procs: map[uint64]*process{}, names: map[string]*process{}, functions: map[string]function{},
-		peers: map[node.Name]*peer{}, conns: map[uint64]*conn{}, monitors: map[uint64]*monitor{},
-		observers: map[*process]map[NodeType]int{},
+		opts: o, codecs: codecs,
+		procs: map[uint64]*Self{}, names: map[string]*Self{}, subscribers: map[topic]map[*Self]int{},
+		peers: map[node.Name]*peer{}, conns: map[uint64]*conn{},
 	}
-	if s.log == nil {
-		s.log = slog.New(slog.DiscardHandler)
-	}
-	if s.suspicion <= 0 {
-		s.suspicion = suspicionDefault
-	}
-	if o.pace != nil {
-		s.pace = *o.pace
-	}
-	s.tickTime.Store(int64(tickTimeDefault))
-	if o.TickTime > 0 {
-		s.tickTime.Store(int64(max(o.TickTime, tickTimeMin)))
-	}
-	s.codecs.first = o.Codec
-	if o.Codec != nil {
-		o.Codecs = append(o.Codecs, o.Codec)
-	}
-	if err := s.codecs.add(o.Codecs...); err != nil {
-		return nil, fmt.Errorf("%w: %w", ErrOptions, err)
-	}
-	s.local = newConn(s, o.Node, 0)
-	s.local.runID, s.local.state = o.RunID, connUp
-	s.ctx, s.end = context.WithCancelCause(context.Background())
-	s.groups.init()
-	s.builtIn()
+	s.SetTickTime(cmp.Or(o.TickTime, 2*time.Second))
+	s.ctx, s.cancel = context.WithCancelCause(context.Background())
+	s.anonymous = &Self{s: s, ctx: s.ctx}
+	s.loopback = s.newConn(&peer{name: o.Node})
+	s.loopback.runID, s.loopback.state = o.RunID, connUp
+	s.addBuiltIns()
 	return s, nil
 }
 
 // Node returns the name of this node (OTP: node/0).
-func (s *System) Node() node.Name { return s.self }
+func (s *System) Node() node.Name { return s.opts.Node }
 
 // RunID returns the identifier of this run of the node.
-func (s *System) RunID() RunID { return s.runID }
+func (s *System) RunID() RunID { return s.opts.RunID }
 
 // SetTickTime changes Options.TickTime (OTP: net_kernel:set_net_ticktime/1). The minimum is 100 ms.
-func (s *System) SetTickTime(d time.Duration) { s.tickTime.Store(int64(max(d, tickTimeMin))) }
+func (s *System) SetTickTime(d time.Duration) { s.tickTime.Store(int64(max(d, 100*time.Millisecond))) }
 
 // TickTime returns the current tick time.
 func (s *System) TickTime() time.Duration { return time.Duration(s.tickTime.Load()) }
 
-// Run checks the connections until ctx ends. Then it ends all processes with the reason Shutdown,
-// closes the connections and returns. If the function of a process doesn't return within two
-// seconds, Run logs that and returns anyway.
+// Run watches the other nodes until ctx ends. Then it ends all processes with the reason Shutdown,
+// closes the connections, and waits up to two seconds for the functions of the processes.
 func (s *System) Run(ctx context.Context) {
-	for {
-		select {
-		case <-ctx.Done():
-			s.close()
-			return
-		case <-time.After(min(s.TickTime()/ticksPerTime, s.suspicion/looksPerSuspicion)):
-			s.tick(time.Now())
-		}
+	// Several probes must fit into the tick time, because some may be lost.
+	for sleep(ctx, min(s.TickTime()/8, s.opts.Suspicion/3)) {
+		s.tick(time.Now())
 	}
-}
-
-func (s *System) close() {
-	s.mu.Lock()
-	s.closed = true
-	procs := slices.Collect(maps.Values(s.procs))
-	conns := slices.Collect(maps.Values(s.conns))
-	s.mu.Unlock()
-	for _, p := range procs {
-		s.terminate(p, Shutdown)
-	}
-	for _, c := range conns {
-		s.breakConn(c, ConnectionClosed, true)
-	}
-	s.end(ErrClosed)
-	s.local.fail(ErrClosed)
+	s.locked(s.close)
 	done := make(chan struct{})
 	go func() {
 		s.work.Wait()
@@ -208,12 +151,42 @@ func (s *System) close() {
 	}()
 	select {
 	case <-done:
-	case <-time.After(closeMax):
-		s.log.Warn("functions of processes have not returned although their contexts have ended")
+	case <-time.After(2 * time.Second):
+		s.opts.Logger.Warn("some processes were told to end, but their functions have not returned")
 	}
 }
 
-// Stats count processes, connections and problems with frames and messages.
+func (s *System) close() {
+	s.closed = true
+	for _, p := range s.procs {
+		p.terminate(Shutdown)
+	}
+	for _, p := range s.peers {
+		for _, c := range p.conns() {
+			c.reset(ConnectionClosed)
+		}
+	}
+	s.cancel(ErrClosed)
+}
+
+// locked takes mu and calls f.
+func (s *System) locked(f func()) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	f()
+}
+
+// sleep returns false if ctx ends before d has passed.
+func sleep(ctx context.Context, d time.Duration) bool {
+	select {
+	case <-time.After(d):
+		return true
+	case <-ctx.Done():
+		return false
+	}
+}
+
+// Stats counts processes, connections and problems.
 type Stats struct {
 	Processes   int
 	Connections int
@@ -226,33 +199,10 @@ type Stats struct {
 	Dropped     uint64 // messages dropped because a mailbox was full
 }
 
-type counts struct{ unreadable, newer, stale, repeated, lost, noProcess, dropped atomic.Uint64 }
-
 // Stats returns the counts so far.
 func (s *System) Stats() Stats {
-	s.mu.RLock()
-	processes, connections := len(s.procs), len(s.conns)
-	s.mu.RUnlock()
-	c := &s.counts
-	return Stats{
-		Processes: processes, Connections: connections, Unreadable: c.unreadable.Load(), Newer: c.newer.Load(), Stale: c.stale.Load(),
-		Repeated: c.repeated.Load(), Lost: c.lost.Load(), NoProcess: c.noProcess.Load(), Dropped: c.dropped.Load(),
-	}
-}
-
-// conn returns the connection with this number.
-func (s *System) conn(id uint64) *conn {
-	s.mu.RLock()
-	defer s.mu.RUnlock()
-	return s.conns[id]
-}
-
-// processOf returns the running process with this serial or, if serial is 0, with this name.
-func (s *System) processOf(serial uint64, name string) *process {
-	s.mu.RLock()
-	defer s.mu.RUnlock()
-	if serial != 0 {
-		return s.procs[serial]
-	}
-	return s.names[name]
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.stats.Processes, s.stats.Connections = len(s.procs), len(s.conns)
+	return s.stats
 }

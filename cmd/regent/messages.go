@@ -194,7 +194,7 @@ Every node has these functions:
 		Args: arguments(true, "NODE", "NAME"),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			return t.with(cmd, args[0], func(ctx context.Context, s *talker, n node.Name) error {
-				result, err := proc.ApplyPayload(ctx, s, n, args[1], argumentOf(args[2:]))
+				result, err := proc.Apply[proc.Payload](ctx, s, n, args[1], argumentOf(args[2:]))
 				if err != nil {
 					return err
 				}

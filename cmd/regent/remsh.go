@@ -143,7 +143,7 @@ func (sh *shell) do(ctx context.Context, words []string) error {
 	case verb == "send":
 		return errors.New("expected send NAME MSG")
 	default:
-		result, err := proc.ApplyPayload(ctx, sh.s, sh.node, verb, argumentOf(rest))
+		result, err := proc.Apply[proc.Payload](ctx, sh.s, sh.node, verb, argumentOf(rest))
 		if err != nil {
 			return err
 		}

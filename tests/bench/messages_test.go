@@ -271,9 +271,9 @@ func regentSeries(t *testing.T, servers []*embedded.Server) (out []measured) {
 	_, err = a.Go(func(ctx context.Context, self *proc.Self) error {
 		defer close(done)
 		out = append(out,
-			round(t, "regent", "call", func() error { _, err := proc.CallPayload(ctx, self, pid, payload); return err }),
+			round(t, "regent", "call", func() error { _, err := proc.Call[proc.Payload](ctx, self, pid, payload); return err }),
 			round(t, "regent", "apply", func() error {
-				_, err := proc.ApplyPayload(ctx, self, pid.Node, proc.FunctionEcho, payload)
+				_, err := proc.Apply[proc.Payload](ctx, self, pid.Node, proc.FunctionEcho, payload)
 				return err
 			}),
 			round(t, "regent", "spawn", func() error { _, err := self.Spawn(ctx, pid.Node, proc.FunctionEcho, payload); return err }))

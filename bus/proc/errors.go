@@ -1,6 +1,7 @@
 package proc
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"strings"
@@ -28,26 +29,23 @@ func reasonOf(err error) Reason {
 		return Normal
 	}
 	if exit, ok := errors.AsType[*ExitError](err); ok {
-		return exit.Reason
+		return cleanReason(string(exit.Reason))
 	}
-	return cleanReason(Reason(err.Error()))
+	return cleanReason(err.Error())
 }
 
 // cleanReason turns any text into one line of at most reasonMax bytes.
-func cleanReason(r Reason) Reason {
+func cleanReason(text string) Reason {
 	s := strings.Map(func(c rune) rune {
 		if c < ' ' || c == 0x7f {
 			return ' '
 		}
 		return c
-	}, strings.ToValidUTF8(string(r), "\uFFFD"))
+	}, strings.ToValidUTF8(text, "\uFFFD"))
 	if len(s) > reasonMax {
 		s = strings.ToValidUTF8(s[:reasonMax], "")
 	}
-	if s = strings.TrimSpace(s); s == "" {
-		return "unknown"
-	}
-	return Reason(s)
+	return Reason(cmp.Or(strings.TrimSpace(s), "unknown"))
 }
 
 // ExitError says that a process has ended. It has three uses:
@@ -60,17 +58,15 @@ func (e *ExitError) Error() string { return "exit: " + string(e.Reason) }
 
 // Is makes errors.Is work with ErrNoProc and ErrNoConnection.
 func (e *ExitError) Is(target error) bool {
-	switch target {
-	case ErrNoProc:
-		return e.Reason == NoProc
-	case ErrNoConnection:
-		return e.Reason == NoConnection
-	}
-	return false
+	return target == ErrNoProc && e.Reason == NoProc || target == ErrNoConnection && e.Reason == NoConnection
 }
 
-// Errors of a System, besides *ExitError.
+// Errors of a System, besides *ExitError. Don't change the texts of ErrNotAllowed and ErrNewer: a
+// refusal carries them over the wire.
 var (
+	// ErrOptions is wrapped by every error of New.
+	ErrOptions = errors.New("invalid options of a system")
+
 	// ErrNoProc: there is no such process. Nothing was done.
 	ErrNoProc = errors.New("no such process")
 
@@ -84,7 +80,7 @@ var (
 	// ErrNotAllowed: one of the two nodes has called Allow, and the other node is not in its list.
 	ErrNotAllowed = errors.New("disallowed node")
 
-	// ErrNewer: the other node uses a newer version of the protocol and refuses ours.
+	// ErrNewer: the other node refuses this node's version of the protocol as too new.
 	ErrNewer = errors.New("the nodes speak different versions")
 
 	// ErrTooLarge: the payload is too large for one message. Nothing was sent.
@@ -111,27 +107,24 @@ type RemoteError struct{ Text string }
 
 func (e *RemoteError) Error() string { return e.Text }
 
-// failure is the kind of an error in a frame.
+// failure says in a frame why a call has failed.
 type failure byte
 
 const (
-	failNone failure = iota
-	failExit         // the process has ended; text is the reason
+	failExit failure = iota + 1 // the process has ended; text is the reason
 	failNoFunction
 	failMailbox
 	failError // error of the function itself
 )
 
-func (f failure) error(text string) error {
+func (f failure) error(text Reason) error {
 	switch f {
-	case failNone:
-		return nil
 	case failExit:
-		return &ExitError{Reason(text)}
+		return &ExitError{text}
 	case failNoFunction:
 		return fmt.Errorf("%w: %s", ErrNoFunction, text)
 	case failMailbox:
 		return ErrMailboxFull
 	}
-	return &RemoteError{text}
+	return &RemoteError{string(text)}
 }

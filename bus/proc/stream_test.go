@@ -19,7 +19,7 @@ type tapped struct {
 }
 
 func (t *tapped) Send(to node.Name, data []byte) error {
-	if isBatch(data) {
+	if op(data[1]) == opBatch {
 		t.batches.Add(1)
 	} else {
 		t.frames.Add(1)
@@ -113,7 +113,7 @@ func TestOldNodesGetNoBatches(t *testing.T) {
 	for _, first := range []node.Name{n1, n2} {
 		inBubble(t, func(t *testing.T, f *fabric) {
 			var out *tapped
-			systems := map[node.Name]*System{n1: f.start(n1, func(o *Options) { out = tap(o) }), n2: f.start(n2, f.paced(pace{}))}
+			systems := map[node.Name]*System{n1: f.start(n1, func(o *Options) { out = tap(o) }), n2: f.start(n2, f.paced(unbatched))}
 			pid := spawned(t, systems[n2], "", sum(t))
 			ctx := t.Context()
 			if err := systems[first].Connect(ctx, map[node.Name]node.Name{n1: n2, n2: n1}[first]); err != nil {
@@ -152,10 +152,10 @@ func TestNetworkStaysFree(t *testing.T) {
 		sent := 0
 		for ; a.Send(ctx, pid, Raw(make([]byte, 1000))) == nil; sent++ {
 		}
-		if at := windowBytes / 1100; sent < at || sent > windowFrames {
-			t.Errorf("the sender waits after %d messages, expected %d to %d", sent, at, windowFrames)
+		if at := int(window.bytes) / 1100; sent < at || sent > int(window.frames) {
+			t.Errorf("the sender waits after %d messages, expected %d to %d", sent, at, int(window.frames))
 		}
-		if got := int(out.batches.Load()) * defaultPace.batchSize; got > int(defaultPace.network)+2*defaultPace.batchSize {
+		if got := int(out.batches.Load()) * defaultPace.batchSize; got > int(defaultPace.inFlight.bytes)+2*defaultPace.batchSize {
 			t.Errorf("%d batches are on their way, %d bytes", out.batches.Load(), got)
 		}
 	})
@@ -205,7 +205,7 @@ func TestReaderIsWaitedFor(t *testing.T) {
 // had gatherTimeout.
 func TestLastWords(t *testing.T) {
 	inBubble(t, func(t *testing.T, f *fabric) {
-		slow := pace{batchSize: 32 << 10, network: 512 << 10, frames: 4096, gather: time.Hour, ackAt: 1000, ackSize: 1 << 20}
+		slow := pace{batchSize: 32 << 10, inFlight: position{4096, 512 << 10}, gather: time.Hour, ackAfter: position{1000, 1 << 20}}
 		a, b := f.start(n1, f.paced(slow)), f.start(n2, f.paced(slow))
 		pid := spawned(t, b, "", sum(t))
 		for i := range 500 {
@@ -222,7 +222,7 @@ func TestLastWords(t *testing.T) {
 }
 
 func sampleBatch(conn uint64, frames ...frame) []byte {
-	b := binary.BigEndian.AppendUint64([]byte{version, byte(kindBatch)}, conn)
+	b := binary.BigEndian.AppendUint64([]byte{version, byte(opBatch)}, conn)
 	for _, f := range frames {
 		one := appendFrame(nil, &f)
 		b = append(binary.BigEndian.AppendUint32(b, uint32(len(one))), one...)
@@ -233,10 +233,10 @@ func sampleBatch(conn uint64, frames ...frame) []byte {
 // FuzzBatch: no bytes are a panic, on a connection that is there, and nothing
 // arrives that was not in them.
 func FuzzBatch(f *testing.F) {
-	ok := frame{kind: kindSend, conn: 1, number: 1, to: 1, payload: Payload{Codec: CodecRaw, Data: []byte("x")}}
+	ok := frame{op: opSend, conn: 1, number: 1, to: 1, payload: Payload{Codec: CodecRaw, Data: []byte("x")}}
 	for _, b := range [][]byte{
-		sampleBatch(1), sampleBatch(1, ok, ok), sampleBatch(1, frame{kind: kindProbe, conn: 1, node: n1}),
-		sampleBatch(1, frame{kind: kindBatch, conn: 1, number: 1}), append(sampleBatch(1, ok), 0, 0, 0, 9, 1),
+		sampleBatch(1), sampleBatch(1, ok, ok), sampleBatch(1, frame{op: opProbe, conn: 1, node: n1}),
+		sampleBatch(1, frame{op: opBatch, conn: 1, number: 1}), append(sampleBatch(1, ok), 0, 0, 0, 9, 1),
 	} {
 		f.Add(b)
 	}
@@ -245,17 +245,25 @@ func FuzzBatch(f *testing.F) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		c := newConn(s, n2, 0)
-		c.id, c.runID, c.canBatch = 1, "other", true
-		s.conns[c.id], s.peer(n2).conn = c, c
-		c.open(connUp)
+		c := openConn(s)
 		s.Receive(slices.Concat(sampleBatch(1), b))
 		s.Receive(b)
-		if in := c.in.Load(); in > uint64(2*len(b)) {
+		if in := c.received.frames; in > uint64(2*len(b)) {
 			t.Errorf("%d frames have arrived in %d bytes", in, len(b))
 		}
-		s.close()
+		s.locked(s.close)
 	})
+}
+
+// openConn gives s a connection with the id 1, without a handshake.
+func openConn(s *System) *conn {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	c := s.newConn(s.peer(n2))
+	c.peer.conn = c
+	c.open(1, &frame{runID: "other", flags: flagBatches})
+	c.confirm()
+	return c
 }
 
 type nowhere struct{}
@@ -267,27 +275,24 @@ func (nowhere) MaxFrame() int                          { return 1 << 20 }
 // TestBrokenBatch: a batch that can't be read ends its connection, and so do
 // frames in it that belong to no or another connection.
 func TestBrokenBatch(t *testing.T) {
-	ok := frame{kind: kindSend, conn: 1, number: 1, to: 1}
+	ok := frame{op: opSend, conn: 1, number: 1, to: 1}
 	for name, b := range map[string][]byte{
-		"another connection": sampleBatch(1, ok, frame{kind: kindSend, conn: 2, number: 2}),
-		"not numbered":       sampleBatch(1, ok, frame{kind: kindProbe, conn: 1, node: n2}),
-		"batch in batch":     sampleBatch(1, ok, frame{kind: kindBatch, conn: 1, number: 2}),
+		"another connection": sampleBatch(1, ok, frame{op: opSend, conn: 2, number: 2}),
+		"not numbered":       sampleBatch(1, ok, frame{op: opProbe, conn: 1, node: n2}),
+		"batch in batch":     sampleBatch(1, ok, frame{op: opBatch, conn: 1, number: 2}),
 		"cut off":            append(sampleBatch(1, ok), 0, 0, 0, 200, 1),
-		"a number missing":   sampleBatch(1, ok, frame{kind: kindSend, conn: 1, number: 3}),
+		"a number missing":   sampleBatch(1, ok, frame{op: opSend, conn: 1, number: 3}),
 	} {
 		s, err := New(Options{Node: n1, RunID: "run1", Transport: nowhere{}})
 		if err != nil {
 			t.Fatal(err)
 		}
-		c := newConn(s, n2, 0)
-		c.id, c.runID, c.canBatch = 1, "other", true
-		s.conns[c.id], s.peer(n2).conn = c, c
-		c.open(connUp)
+		c := openConn(s)
 		s.Receive(b)
-		if !c.is(connBroken) || c.in.Load() != 1 {
-			t.Errorf("%s: broken: %t, arrived: %d", name, c.is(connBroken), c.in.Load())
+		if c.state != connClosed || c.received.frames != 1 {
+			t.Errorf("%s: broken: %t, arrived: %d", name, c.state == connClosed, c.received.frames)
 		}
-		s.close()
+		s.locked(s.close)
 	}
 }
 
@@ -308,7 +313,7 @@ func (*pipe) MaxFrame() int                          { return 1 << 20 }
 func BenchmarkSend(b *testing.B) { benchmarkSend(b, defaultPace) }
 
 // BenchmarkSendAlone is the same to a node that reads no batches.
-func BenchmarkSendAlone(b *testing.B) { benchmarkSend(b, pace{}) }
+func BenchmarkSendAlone(b *testing.B) { benchmarkSend(b, unbatched) }
 
 func benchmarkSend(b *testing.B, p pace) {
 	ctx, cancel := context.WithCancel(b.Context())
@@ -355,7 +360,7 @@ func benchmarkSend(b *testing.B, p pace) {
 			b.Fatal(err)
 		}
 	}
-	if _, err := CallPayload(ctx, from, pid, nil); err != nil { // all have arrived
+	if _, err := Call[Payload](ctx, from, pid, nil); err != nil { // all have arrived
 		b.Fatal(err)
 	}
 	cancel()

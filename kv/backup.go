@@ -1,13 +1,13 @@
 package kv
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
-
-	"github.com/google/uuid"
 
 	"github.com/regent/regent/policy"
 )
@@ -19,22 +19,17 @@ type Entry struct {
 	Value    []byte
 }
 
-// Entries returns all keys that a backup needs, sorted, as they were at one moment. It reads them
-// through the leader, like the snapshot of Watch. It leaves out deleted keys, identity and probe.
-func (s *Store) Entries(ctx context.Context) ([]Entry, error) {
-	l, _, err := s.load(ctx)
+// Entries returns all keys that a backup needs, sorted, as they were at one moment.
+func (s *Store) Entries(ctx context.Context) (all []Entry, err error) {
+	snap, err := s.snapshot(ctx)
 	if err != nil {
 		return nil, err
 	}
-	var all []Entry
-	for subject, m := range l.messages {
-		key := strings.TrimPrefix(subject, s.prefix)
-		if key == identityKey || key == probeKey || removed(header(m.Header)) != "" {
-			continue
+	for _, key := range slices.Sorted(maps.Keys(snap.newest)) {
+		if m := snap.newest[key]; key != identityKey && key != probeKey && m.deleted() == "" {
+			all = append(all, Entry{key, m.Seq, m.Data})
 		}
-		all = append(all, Entry{key, m.Seq, m.Data})
 	}
-	slices.SortFunc(all, func(a, b Entry) int { return strings.Compare(a.Key, b.Key) })
 	return all, nil
 }
 
@@ -49,66 +44,70 @@ type Restored struct {
 // restoreTries limits the attempts at one key, because others may write it at the same time.
 const restoreTries = 100
 
-// Restore adds the entries that the bucket lacks. It never takes anything back: an existing app
-// record keeps its owner, and its epochs never go down. Restore skips
-// sessions, because each belongs to one run of a node. With plan, Restore changes nothing and only
-// reports what it would do.
-func (s *Store) Restore(ctx context.Context, entries []Entry, plan bool) ([]Restored, error) {
-	var all []Restored
+// Restore adds the entries that the bucket lacks. It never takes anything back: an app keeps its
+// owner, and its epochs never go down. With plan, Restore only reports what it would do.
+func (s *Store) Restore(ctx context.Context, entries []Entry, plan bool) (all []Restored, err error) {
 	for _, e := range entries {
 		r, err := s.restore(ctx, e, plan)
 		if err != nil {
-			return all, fmt.Errorf("restore %s: %w", e.Key, err)
+			return all, wrap(err, "restore %s", e.Key)
 		}
+		r.Key = e.Key
 		all = append(all, r)
 	}
 	return all, nil
 }
 
 func (s *Store) restore(ctx context.Context, e Entry, plan bool) (Restored, error) {
-	key, cell := keyOf(e.Key)
-	switch {
+	for range restoreTries {
+		now, err := s.records.last(ctx, s.prefix+e.Key)
+		if err != nil {
+			return Restored{}, err
+		}
+		value, r, err := merge(now, e)
+		if err != nil || !r.Changed || plan {
+			return r, err
+		}
+		if _, outcome, err := s.CASKey(ctx, e.Key, value, now.Seq, ""); outcome != policy.OutcomeRefused {
+			return r, err
+		}
+	}
+	return Restored{}, errors.New("the record changes faster than it can be written")
+}
+
+// merge returns the value that a key must have after the restore, if r.Changed is set.
+func merge(now message, e Entry) (value []byte, r Restored, err error) {
+	switch key, isRecord := keyOf(e.Key); {
 	case e.Key == identityKey || e.Key == probeKey:
-		return Restored{Key: e.Key, What: "skipped: it belongs to the old bucket"}, nil
-	case cell && key.Kind == policy.KeyNode:
-		return Restored{Key: e.Key, What: "skipped: it belongs to one run of a node"}, nil
-	case cell && key.Kind == policy.KeyApp:
-		return s.restoreApp(ctx, key, e, plan)
+		r.What = "skipped: it belongs to the old bucket"
 	case e.Key == LoginsKey:
-		return s.restoreLogins(ctx, e, plan)
+		return mergeLogins(now.value(), e.Value)
+	case isRecord && key.Kind == policy.KeyNode:
+		r.What = "skipped: it belongs to one run of a node"
+	case isRecord && key.Kind == policy.KeyApp:
+		old := decode(key, e.Revision, e.Value)
+		if old.App == nil {
+			r.What, r.Warning = "skipped: unusable in the backup", "the backup's record of "+key.Name+" can't be used: "+old.Unusable()
+			break
+		}
+		var next policy.Cell
+		if next, r = mergeApp(now.record(key), old.App); r.Changed {
+			value, err = encode(next)
+		}
+	case now.value() == nil:
+		value, r = e.Value, Restored{Changed: true, What: "written"}
+	default:
+		r.What = "skipped: the cluster has one"
+		if key == policy.ConfigKey() {
+			r.Warning = otherSpecs(now.record(key).Config, decode(key, e.Revision, e.Value).Config)
+		}
 	}
-	return s.restoreValue(ctx, e, plan)
+	return value, r, err
 }
 
-// restoreValue writes a key if the bucket lacks it.
-func (s *Store) restoreValue(ctx context.Context, e Entry, plan bool) (Restored, error) {
-	value, rev, err := s.ReadKey(ctx, e.Key)
-	switch {
-	case err != nil:
-		return Restored{}, err
-	case value != nil:
-		return Restored{Key: e.Key, What: "skipped: the cluster has one", Warning: otherSpecs(e, value)}, nil
-	case plan:
-		return Restored{Key: e.Key, Changed: true, What: "written"}, nil
-	}
-	_, outcome, err := s.CASKey(ctx, e.Key, e.Value, rev, uuid.NewString())
-	switch outcome {
-	case policy.OutcomeOK:
-		return Restored{Key: e.Key, Changed: true, What: "written"}, nil
-	case policy.OutcomeRefused:
-		return Restored{Key: e.Key, What: "skipped: the cluster has one"}, nil
-	}
-	return Restored{}, err
-}
-
-// otherSpecs returns a warning if the entry is a specification, and the cluster's differs from it.
-// Restore can't know which of the two is wanted.
-func otherSpecs(e Entry, current []byte) string {
-	key := policy.ConfigKey()
-	if e.Key != key.String() {
-		return ""
-	}
-	old, now := decode(key, e.Revision, e.Value).Config, decode(key, e.Revision, current).Config
+// otherSpecs returns a warning if the cluster's specification differs from the backup's. Restore
+// can't know which of the two is wanted.
+func otherSpecs(now, old *policy.SpecRecord) string {
 	if old == nil || now == nil {
 		return ""
 	}
@@ -125,84 +124,40 @@ func otherSpecs(e Entry, current []byte) string {
 		". To use them, write them into the configuration. Then run: regent config apply FILE"
 }
 
-// restoreLogins adds the logins of the backup. A login that was revoked in the backup becomes
-// revoked.
-func (s *Store) restoreLogins(ctx context.Context, e Entry, plan bool) (Restored, error) {
-	old, err := decodeLogins(e.Value)
+// mergeLogins adds the logins and the revocations of the backup.
+func mergeLogins(current, backup []byte) ([]byte, Restored, error) {
+	old, err := decodeLogins(backup)
 	if err != nil {
-		return Restored{Key: e.Key, What: "skipped: damaged in the backup", Warning: "revoked logins may work again, because the backup's list is damaged: " + err.Error()}, nil
+		return nil, Restored{What: "skipped: damaged in the backup",
+			Warning: "revoked logins may work again, because the backup's list is damaged: " + err.Error()}, nil
 	}
-	for range restoreTries {
-		now, rev, err := s.ReadLogins(ctx)
-		if err != nil {
-			return Restored{}, err
-		}
-		next := now.Merge(old)
-		if slices.Equal(now, next) {
-			return Restored{Key: e.Key, What: "skipped: the cluster has all logins of the backup"}, nil
-		}
-		r := Restored{Key: e.Key, Changed: true, What: "written: the cluster has the logins and revocations of the backup too",
-			Warning: "a login that was revoked after the backup may work again. To check, run: regent cookie logins. To end all logins, run: regent cookie rotate"}
-		if plan {
-			return r, nil
-		}
-		switch outcome, err := s.WriteLogins(ctx, next, rev); outcome {
-		case policy.OutcomeOK:
-			return r, nil
-		case policy.OutcomeUnknown:
-			return Restored{}, err
-		}
+	now, err := decodeLogins(current)
+	if err != nil && current != nil {
+		return nil, Restored{}, err
 	}
-	return Restored{}, errors.New("the list of logins changes faster than it can be written")
-}
-
-// restoreApp makes sure that the app's next epoch is above all epochs of the backup. If the cluster
-// has lost them, it has also lost those given after the backup. So restoreApp skips policy.EpochGap.
-func (s *Store) restoreApp(ctx context.Context, key policy.Key, e Entry, plan bool) (Restored, error) {
-	old := decode(key, e.Revision, e.Value)
-	if old.App == nil {
-		return Restored{Key: e.Key, What: "skipped: unusable in the backup", Warning: "the backup's record of " + key.Name + " can't be used: " + old.Unusable()}, nil
+	next := now.Merge(old)
+	if slices.Equal(now, next) {
+		return nil, Restored{What: "skipped: the cluster has all logins of the backup"}, nil
 	}
-	high := highest(old.App)
-	for range restoreTries {
-		now, err := s.Read(ctx, key)
-		if err != nil {
-			return Restored{}, err
-		}
-		next, r := restoredApp(now, old.App, high)
-		if !r.Changed || plan {
-			return r, nil
-		}
-		_, outcome, err := s.CAS(ctx, policy.Write{Cell: next, Expect: now.Rev, ID: uuid.NewString()})
-		switch outcome {
-		case policy.OutcomeOK:
-			return r, nil
-		case policy.OutcomeUnknown:
-			return Restored{}, err
-		}
-	}
-	return Restored{}, errors.New("its record changes faster than it can be written")
+	value, err := policy.EncodeJSON(loginsRecordOf(next))
+	return value, Restored{Changed: true, What: "written: the cluster has the logins and revocations of the backup too",
+		Warning: "a login that was revoked after the backup may work again. " +
+			"To check, run: regent cookie logins. To end all logins, run: regent cookie rotate"}, err
 }
 
 // highest returns the highest epoch that the app has ever had.
-func highest(r *policy.AppRecord) policy.Epoch {
-	return max(r.High, r.Owner.Epoch)
-}
+func highest(r *policy.AppRecord) policy.Epoch { return max(r.High, r.Owner.Epoch) }
 
-// restoredApp returns the new record of an app. The caller writes it only if Changed is set.
-func restoredApp(now policy.Cell, old *policy.AppRecord, high policy.Epoch) (policy.Cell, Restored) {
-	r := Restored{Key: now.Key.String()}
-	var known policy.Epoch
-	if now.App != nil {
-		known = highest(now.App)
-	}
+// mergeApp makes sure that the app's next epoch is above all epochs of the backup. A cluster that has
+// lost them has also lost the epochs after the backup. So mergeApp skips policy.EpochGap.
+func mergeApp(now policy.Cell, old *policy.AppRecord) (next policy.Cell, r Restored) {
+	next.Key = now.Key
+	high, known := highest(old), highest(cmp.Or(now.App, &policy.AppRecord{}))
 	switch {
 	case high.Impossible(known):
-		r.What, r.Warning = "skipped: damaged in the backup", fmt.Sprintf("the backup says that %s has had %d epochs, which can't be", old.App, high)
-		return now, r
+		r.What, r.Warning = "skipped: damaged in the backup", fmt.Sprintf("the backup says that %s has had %d epochs, which is impossible", old.App, high)
 	case now.App != nil && known >= high:
 		r.What = fmt.Sprintf("skipped: the backup is not newer (epoch %d in the cluster, %d in the backup)", known, high)
-		return now, r
 	case now.App != nil:
 		rec := *now.App
 		rec.High = high + policy.EpochGap
@@ -210,17 +165,14 @@ func restoredApp(now policy.Cell, old *policy.AppRecord, high policy.Epoch) (pol
 		if rec.Owner.Node != "" && rec.Owner.Epoch < high {
 			r.Warning = fmt.Sprintf("%s runs at %s with epoch %d, below the %d of the backup: stop it and start it again", old.App, rec.Owner.Node, rec.Owner.Epoch, high)
 		}
-		return policy.Cell{Key: now.Key, App: &rec}, r
+		next.App = &rec
 	case now.Newer:
 		r.What, r.Warning = "left alone", fmt.Sprintf("the record of %s was %s", old.App, policy.ByNewer)
-		return now, r
 	case !now.Absent():
 		r.What, r.Warning = "skipped: damaged", fmt.Sprintf("the record of %s is damaged (%s). The nodes repair it. Then run this command again", old.App, now.Damaged)
-		return now, r
+	default:
+		next.App = &policy.AppRecord{App: old.App, High: high + policy.EpochGap, Want: old.Want, Pinned: old.Pinned, Since: old.Since, From: old.From}
+		r.Changed, r.What = true, fmt.Sprintf("written: no node runs it, and its next epoch is above %d", next.App.High)
 	}
-	high += policy.EpochGap
-	r.Changed, r.What = true, fmt.Sprintf("written: no node runs it, and its next epoch is above %d", high)
-	return policy.Cell{Key: now.Key, App: &policy.AppRecord{
-		App: old.App, High: high, Want: old.Want, Pinned: old.Pinned, Since: old.Since, From: old.From,
-	}}, r
+	return next, r
 }

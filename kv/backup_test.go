@@ -22,7 +22,7 @@ func TestRestoreNeverLowers(t *testing.T) {
 		default:
 			now.App = drawApp(t, "record")
 		}
-		next, r := restoredApp(now, old, highest(old))
+		next, r := mergeApp(now, old)
 		switch {
 		case now.Damaged != "" && r.Changed:
 			t.Fatalf("a damaged record was replaced: %+v", r)
@@ -70,7 +70,7 @@ func drawApp(t *rapid.T, name string) *policy.AppRecord {
 // An epoch that no app can have had is damage in a backup, too.
 func TestRestoreOfAnImpossibleEpoch(t *testing.T) {
 	for _, now := range []policy.Cell{{}, {Rev: 7, App: &policy.AppRecord{App: "a", High: 3}}} {
-		_, r := restoredApp(now, &policy.AppRecord{App: "a", High: policy.EpochMax}, policy.EpochMax)
+		_, r := mergeApp(now, &policy.AppRecord{App: "a", High: policy.EpochMax})
 		if r.Changed || r.Warning == "" {
 			t.Errorf("over %+v: %+v", now.App, r)
 		}
@@ -80,7 +80,7 @@ func TestRestoreOfAnImpossibleEpoch(t *testing.T) {
 // An instance that runs with an epoch below the backup's is told of.
 func TestRestoreUnderARunningApp(t *testing.T) {
 	now := policy.Cell{Key: policy.AppKey("a"), Rev: 7, App: &policy.AppRecord{App: "a", High: 1, Owner: policy.Slot{Node: "n1@h", Epoch: 1}}}
-	_, r := restoredApp(now, &policy.AppRecord{App: "a", High: 12}, 12)
+	_, r := mergeApp(now, &policy.AppRecord{App: "a", High: 12})
 	if !r.Changed || !strings.Contains(r.Warning, "runs at n1@h with epoch 1, below the 12 of the backup") {
 		t.Errorf("%+v", r)
 	}

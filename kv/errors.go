@@ -1,61 +1,55 @@
 package kv
 
 import (
-	"context"
 	"errors"
 	"fmt"
-	"strings"
+	"slices"
 
-	"github.com/nats-io/nats.go"
 	"github.com/nats-io/nats.go/jetstream"
 
 	"github.com/regent/regent/policy"
 )
 
-// Callers use these errors to tell failures apart. Hint says what a person can do about most of
-// them.
+// Callers use these errors to tell failures apart.
 var (
-	// ErrNoAnswer: no answer came in time. The request may have been applied, or may still be.
-	ErrNoAnswer = errors.New("no answer from JetStream")
-	// ErrDisconnected: the connection to NATS is down or was lost.
-	ErrDisconnected = errors.New("not connected to NATS")
-	// ErrNoQuorum: the servers answer, but the stream has no leader.
-	ErrNoQuorum = errors.New("JetStream has no leader")
-	// ErrNoJetStream: the servers, or this account, have no JetStream.
-	ErrNoJetStream = errors.New("JetStream is not available")
-	// ErrNoRights: the server does not allow this user to do this.
-	ErrNoRights = errors.New("permission denied by the NATS server")
-	// ErrNoBucket: the bucket or stream does not exist, or was deleted.
-	ErrNoBucket = errors.New("bucket does not exist")
-	// ErrForeignBucket: a bucket or stream of that name exists with other settings. The message
-	// lists the differences.
-	ErrForeignBucket = errors.New("bucket has other settings")
-	// ErrOtherCookie: the bucket belongs to a cluster with another cookie.
-	ErrOtherCookie = errors.New("bucket belongs to a cluster with another cookie")
-	// ErrTooFewServers: there are fewer servers than the requested replicas.
-	ErrTooFewServers = errors.New("not enough JetStream servers for the replicas")
-	// ErrOldServer: the NATS server is older than regent needs.
-	ErrOldServer = errors.New("NATS server is too old")
-	// ErrNoSpace: the servers or the account have no room left.
-	ErrNoSpace = errors.New("JetStream has no room left")
-	// ErrTooLarge: the value is larger than MaxValue. It was not sent.
-	ErrTooLarge = errors.New("value is too large")
-	// ErrOverlap: another stream has subjects that this one needs.
-	ErrOverlap = errors.New("another stream of this account has these subjects")
-	// ErrNewer: only a newer version of this program may act on the record.
-	ErrNewer = errors.New(policy.ByNewer)
-	// ErrRejected: the server refused for another reason. The message gives the reason.
-	ErrRejected = errors.New("refused by JetStream")
+	// ErrNoAnswer means that the request may have been applied, or may still be.
+	ErrNoAnswer = withHint("no answer from JetStream",
+		"check that most of the JetStream servers run, and that this login may use $JS.API.>")
+	ErrNoRights = withHint("permission denied by the NATS server",
+		"give this NATS user all rights in an account that only this cluster uses (regent cookie creds --stanza prints one), or at least the rights that docs/deploy.md lists")
+	ErrOldServer = withHint("NATS server is too old",
+		fmt.Sprintf("upgrade the NATS servers to 2.%d.0 or later", serverMinor))
+	ErrNoJetStream = withHint("JetStream is not available",
+		"start the NATS servers with JetStream (jetstream {} in the configuration, or -js), and enable it for this account")
+	ErrForeignBucket = withHint("bucket has other settings",
+		"does the bucket belong to this cluster? Then correct its settings with nats stream edit. Otherwise choose another --cluster name")
+	ErrOverlap = withHint("another stream of this account has these subjects",
+		"find it with nats stream ls --subject, and take regent.> and $KV.> out of its subjects, or use an account of its own")
+	ErrOtherCookie = withHint("bucket belongs to a cluster with another cookie",
+		"use this cluster's cookie, or choose another --cluster name")
+	ErrTooFewServers = withHint("not enough JetStream servers for the replicas",
+		"start the JetStream servers that are down. There must be as many servers as replicas")
+	ErrNoSpace = withHint("JetStream has no room left",
+		"free disk space on the servers, or raise the limits of JetStream or of this account")
+	ErrNoQuorum = withHint("JetStream has no leader",
+		"start the voters that are down: most of them must run and reach one another")
+	ErrDisconnected = withHint("not connected to NATS",
+		"check that the NATS servers run and can be reached from here")
+	ErrNoBucket = withHint("bucket does not exist",
+		"start a node of this cluster: the first one makes the bucket")
+	ErrTooLarge = withHint("value is too large",
+		"the value must be smaller")
 
-	// ErrNoRecord: a write has no record, or the record of another key.
+	ErrNewer    = errors.New(policy.ByNewer)
+	ErrRejected = errors.New("refused by JetStream")
 	ErrNoRecord = errors.New("the write has no record for its key")
 
-	errNoMessage = errors.New("no message found")
-	errInUse     = errors.New("stream name already in use")
-	errConflict  = errors.New("wrong last revision")
-	errBusy      = fmt.Errorf("%w: another write of the key is in process", ErrNoAnswer)
-	errStale     = fmt.Errorf("%w: refused by a leader that has not seen the revision", ErrNoAnswer)
-	errUnclear   = fmt.Errorf("%w: reply not understood", ErrNoAnswer)
+	errNotFound = errors.New("not found")
+	errInUse    = errors.New("stream name already in use")
+	errConflict = errors.New("wrong last revision")
+	errBusy     = fmt.Errorf("%w: another write of the key is in process", ErrNoAnswer)
+	errStale    = fmt.Errorf("%w: refused by a leader that has not seen the revision", ErrNoAnswer)
+	errUnclear  = fmt.Errorf("%w: reply not understood", ErrNoAnswer)
 )
 
 // Error codes of the JetStream API (errors.json of nats-server 2.15).
@@ -66,15 +60,15 @@ var apiErrors = map[jetstream.ErrorCode]error{
 	10023: ErrNoSpace,       // insufficient resources
 	10028: ErrNoSpace,       // insufficient memory
 	10035: ErrNoJetStream,   // account not found
-	10014: errNoMessage,     // consumer not found
-	10037: errNoMessage,
-	10039: ErrNoJetStream, // not enabled for account
-	10047: ErrNoSpace,     // insufficient storage
-	10054: ErrTooLarge,    // message size exceeds maximum allowed
-	10058: errInUse,       // stream name in use with a different configuration
-	10059: ErrNoBucket,    // stream not found
-	10065: ErrOverlap,     // subjects overlap with an existing stream
-	10071: errConflict,    // wrong last sequence: N
+	10014: errNotFound,      // consumer not found
+	10037: errNotFound,      // no message found
+	10039: ErrNoJetStream,   // not enabled for account
+	10047: ErrNoSpace,       // insufficient storage
+	10054: ErrTooLarge,      // message size exceeds maximum allowed
+	10058: errInUse,         // stream name in use with a different configuration
+	10059: ErrNoBucket,      // stream not found
+	10065: ErrOverlap,       // subjects overlap with an existing stream
+	10071: errConflict,      // wrong last sequence: N
 	10074: ErrTooFewServers,
 	10076: ErrNoJetStream, // not enabled
 	10118: ErrNoQuorum,    // stream is offline
@@ -82,72 +76,40 @@ var apiErrors = map[jetstream.ErrorCode]error{
 	10164: errBusy,        // wrong last sequence, without a number: in process
 }
 
-// codeNotClustered: a server without a cluster refuses several replicas.
-const codeNotClustered jetstream.ErrorCode = 10074
+// Error codes that need special treatment.
+const (
+	codeNoPlacement  = 10005 // after a step down: the preferred server leads already, or has no replica
+	codeStoreFailed  = 10049 // the server could not create the stream's directory
+	codeNotClustered = 10074 // a server without a cluster refuses several replicas
+)
 
-// codeStoreFailed: error creating store for stream.
-const codeStoreFailed jetstream.ErrorCode = 10049
+func hasCode(err error, code jetstream.ErrorCode) bool {
+	return errors.Is(err, &jetstream.APIError{ErrorCode: code})
+}
 
-// fromAPI turns an error of the JetStream API into one of this package.
-func fromAPI(e *jetstream.APIError) error {
-	kind, ok := apiErrors[e.ErrorCode]
-	if !ok {
-		kind = ErrRejected
+func isAny(err error, targets ...error) bool {
+	return slices.ContainsFunc(targets, func(target error) bool { return errors.Is(err, target) })
+}
+
+// wrap puts what was tried before err. It returns nil if err is nil.
+func wrap(err error, format string, args ...any) error {
+	if err == nil {
+		return nil
 	}
-	return fmt.Errorf("%w (%w)", kind, e)
+	return fmt.Errorf("%s: %w", fmt.Sprintf(format, args...), err)
 }
 
-// fromConn turns the error of a failed request into one of this package. nobody is the error for a
-// subject without subscribers.
-func fromConn(nc *nats.Conn, subject string, nobody, err error) error {
-	switch {
-	case errors.Is(err, nats.ErrNoResponders):
-		return fmt.Errorf("%w (%w)", nobody, err)
-	case errors.Is(err, context.DeadlineExceeded), errors.Is(err, context.Canceled), errors.Is(err, nats.ErrTimeout):
-		if last := nc.LastError(); forbids(last, subject) {
-			return fmt.Errorf("%w (%w)", ErrNoRights, last)
-		}
-		if !nc.IsConnected() {
-			return fmt.Errorf("%w (%w)", ErrDisconnected, err)
-		}
-		return fmt.Errorf("%w (%w)", ErrNoAnswer, err)
-	case errors.Is(err, nats.ErrMaxPayload):
-		return fmt.Errorf("%w (%w)", ErrTooLarge, err)
-	}
-	return fmt.Errorf("%w (%w)", ErrDisconnected, err)
-}
-
-// forbids reports whether the server's last error was about publishing to subject. The server does
-// not answer a forbidden request, so the request only times out.
-func forbids(last error, subject string) bool {
-	return errors.Is(last, nats.ErrPermissionViolation) && strings.Contains(last.Error(), `"`+subject+`"`)
-}
-
-var hints = []struct {
-	err  error
+type hintedError struct {
+	error
 	hint string
-}{
-	{ErrNoRights, "give this NATS user all rights in an account that only this cluster uses (regent cookie creds --stanza prints one), or at least the rights that docs/deploy.md lists"},
-	{ErrOldServer, "upgrade the NATS servers to " + serverMin + " or later"},
-	{ErrNoJetStream, "start the NATS servers with JetStream (jetstream {} in the configuration, or -js), and enable it for this account"},
-	{ErrForeignBucket, "does the bucket belong to this cluster? Then correct its settings with nats stream edit. Otherwise choose another --cluster name"},
-	{ErrOverlap, "find it with nats stream ls --subject, and take regent.> and $KV.> out of its subjects, or use an account of its own"},
-	{ErrOtherCookie, "use this cluster's cookie, or choose another --cluster name"},
-	{ErrTooFewServers, "start the JetStream servers that are down. There must be as many servers as replicas"},
-	{ErrNoSpace, "free disk space on the servers, or raise the limits of JetStream or of this account"},
-	{ErrNoQuorum, "start the voters that are down: most of them must run and reach one another"},
-	{ErrDisconnected, "check that the NATS servers run and can be reached from here"},
-	{ErrNoAnswer, "check that most of the JetStream servers run, and that this login may use $JS.API.>"},
-	{ErrNoBucket, "start a node of this cluster: the first one makes the bucket"},
-	{ErrTooLarge, "the value must be smaller"},
 }
+
+func withHint(text, hint string) error { return &hintedError{errors.New(text), hint} }
 
 // Hint returns a line that says what to do about err, or "".
 func Hint(err error) string {
-	for _, h := range hints {
-		if errors.Is(err, h.err) {
-			return h.hint
-		}
+	if e, ok := errors.AsType[*hintedError](err); ok {
+		return e.hint
 	}
 	return ""
 }

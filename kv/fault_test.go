@@ -174,7 +174,7 @@ func TestTheStateOfACutOffLeaderIsNoSnapshot(t *testing.T) {
 	mu.Unlock()
 	rev := put(t, s, appWrite("app", 1, 0, "1"))
 	w.Await(t, "doubt", func(o kvtest.Observed) bool {
-		return strings.Contains(o.Lost, "what answers is at")
+		return strings.Contains(o.Lost, "that answers is at revision")
 	})
 	mu.Lock()
 	cut = false

@@ -8,7 +8,6 @@ import (
 	"github.com/nats-io/nats.go/jetstream"
 
 	"github.com/regent/regent/policy"
-	"github.com/regent/regent/policy/audit"
 )
 
 // FuzzEvent: what stands in the history is an event or is passed over; it is
@@ -21,17 +20,10 @@ func FuzzEvent(f *testing.F) {
 		f.Add(uint64(12), text)
 	}
 	f.Fuzz(func(t *testing.T, seq uint64, text string) {
-		msg := stored{Seq: policy.Revision(seq), Data: []byte(text)}
+		msg := message{Seq: policy.Revision(seq), Data: []byte(text)}
 		for _, filter := range []EventFilter{{}, {App: "a"}, {Node: "n@h"}} {
-			r := eventReader{filter: filter}
-			err := r.take(msg, func(e audit.Event) error {
-				if e.Schema < 1 || e.Type == "" || e.Seq != seq || !filter.match(e) {
-					t.Errorf("%q: %+v", text, e)
-				}
-				return nil
-			})
-			if err != nil {
-				t.Error(err)
+			if e, ok := filter.event(msg); ok && (e.Schema < 1 || e.Type == "" || e.Seq != seq || !filter.match(e)) {
+				t.Errorf("%q: %+v", text, e)
 			}
 		}
 	})
@@ -50,15 +42,16 @@ func FuzzRepublished(f *testing.F) {
 		m.Header[jetstream.SequenceHeader] = []string{"1", seq}
 		m.Header[jetstream.StreamHeader] = []string{stream}
 		m.Header.Set("KV-Operation", op)
-		key, rev, ok := s.parseRepublished(m)
-		if ok && (rev == 0 || stream != s.stream || !strings.HasPrefix(subject, s.prefix)) {
+		got, ok := s.parseRepublished(m)
+		key, rev := s.Key(got.Subject), got.Seq
+		if ok && (rev == 0 || stream != s.Stream() || !strings.HasPrefix(subject, s.prefix)) {
 			t.Errorf("%q %q %q: %q at %d", subject, seq, stream, key, rev)
 		}
 		k, isCell := keyOf(key)
 		if !isCell {
 			return
 		}
-		if c := republishedCell(k, rev, m); c.Key != k || c.Rev != rev || c.Damaged == "" {
+		if c := got.record(k); c.Key != k || c.Rev != rev || c.Damaged == "" && rev > 0 {
 			t.Errorf("nothing was read as %+v", c)
 		}
 		if k.String() != key {

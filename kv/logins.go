@@ -1,12 +1,11 @@
 package kv
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
-
-	"github.com/google/uuid"
 
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/access"
@@ -15,22 +14,29 @@ import (
 // LoginsKey is the key of the list of people's logins.
 const LoginsKey = "logins"
 
-// loginsJSON is the stored form of the list of logins.
-type loginsJSON struct {
-	Logins []loginJSON `json:"logins"`
-	V      int         `json:"v"`
+type loginsRecord struct {
+	Logins []storedLogin       `json:"logins"`
+	V      policy.VersionField `json:"v"`
 }
 
-// loginJSON is a login that keeps the fields of newer versions.
-type loginJSON access.Login
+// storedLogin is a login that keeps the fields of newer versions.
+type storedLogin access.Login
 
-func (l loginJSON) MarshalJSON() ([]byte, error) {
+func (l storedLogin) MarshalJSON() ([]byte, error) {
 	return policy.EncodeObject(access.Login(l), l.Extra)
 }
 
-func (l *loginJSON) UnmarshalJSON(b []byte) (err error) {
+func (l *storedLogin) UnmarshalJSON(b []byte) (err error) {
 	l.Extra, err = policy.DecodeObject(b, (*access.Login)(l))
 	return err
+}
+
+func loginsRecordOf(all access.Logins) loginsRecord {
+	r := loginsRecord{Logins: []storedLogin{}}
+	for _, l := range all {
+		r.Logins = append(r.Logins, storedLogin(l))
+	}
+	return r
 }
 
 // ReadLogins returns the list of people's logins and its revision. Revision 0: there never was a
@@ -44,20 +50,15 @@ func (s *Store) ReadLogins(ctx context.Context) (access.Logins, policy.Revision,
 	return all, rev, err
 }
 
-func decodeLogins(value []byte) (access.Logins, error) {
-	reason := checkVersion(value)
-	var j loginsJSON
-	switch {
-	case errors.Is(reason, ErrNewer):
-		return nil, fmt.Errorf("list of logins: %w", ErrNewer)
-	case reason != nil:
-		return nil, fmt.Errorf("list of logins: %w: %s. Delete the key %s with the nats CLI; the nodes then write their copy", ErrRejected, reason, LoginsKey)
+func decodeLogins(value []byte) (all access.Logins, err error) {
+	var r loginsRecord
+	switch err := cmp.Or(checkVersion(value), json.Unmarshal(value, &r)); {
+	case errors.Is(err, ErrNewer):
+		return nil, wrap(err, "list of logins")
+	case err != nil:
+		return nil, fmt.Errorf("list of logins: %w: %w. Delete the key %s with the nats CLI; the nodes then write their copy", ErrRejected, err, LoginsKey)
 	}
-	if err := json.Unmarshal(value, &j); err != nil {
-		return nil, fmt.Errorf("list of logins: %w: %w", ErrRejected, err)
-	}
-	var all access.Logins
-	for _, l := range j.Logins {
+	for _, l := range r.Logins {
 		all = append(all, access.Login(l))
 	}
 	return all, nil
@@ -65,14 +66,5 @@ func decodeLogins(value []byte) (access.Logins, error) {
 
 // WriteLogins replaces the list if its revision is exactly expect. The outcomes are those of CAS.
 func (s *Store) WriteLogins(ctx context.Context, all access.Logins, expect policy.Revision) (policy.Outcome, error) {
-	j := loginsJSON{Logins: []loginJSON{}, V: policy.RecordVersion}
-	for _, l := range all {
-		j.Logins = append(j.Logins, loginJSON(l))
-	}
-	value, err := policy.EncodeJSON(j)
-	if err != nil {
-		return policy.OutcomeUnknown, err
-	}
-	_, outcome, err := s.CASKey(ctx, LoginsKey, value, expect, uuid.NewString())
-	return outcome, err
+	return s.writeJSON(ctx, LoginsKey, loginsRecordOf(all), "", expect)
 }

@@ -3,7 +3,6 @@ package kv
 import (
 	"context"
 	"errors"
-	"fmt"
 	"slices"
 )
 
@@ -11,79 +10,47 @@ import (
 // with a replaced cookie could have made them, to keep writing records. Clients that only watch,
 // such as "nats kv watch", create their consumers again. Sweep returns what it has removed.
 func (s *Store) Sweep(ctx context.Context) (removed []string, err error) {
-	own := []string{s.stream, ledgerOf(s).stream}
-	for more := true; more; { // our two streams never fill a page
-		var page struct {
-			Streams []string `json:"streams"`
-		}
-		if err := s.api.call(ctx, "STREAM.NAMES", struct{}{}, &page); err != nil {
-			return removed, fmt.Errorf("sweep: %w", err)
-		}
-		page.Streams = slices.DeleteFunc(page.Streams, func(name string) bool { return slices.Contains(own, name) })
-		for _, name := range page.Streams {
-			if err := s.drop(ctx, "STREAM.DELETE."+name); err != nil {
-				return removed, err
-			}
-			removed = append(removed, "stream "+name)
-		}
-		more = len(page.Streams) > 0
+	own := []string{s.records.name, s.events.name}
+	removed, err = s.removeAll(ctx, "stream ", "STREAM.NAMES", "STREAM.DELETE.", own...)
+	if err != nil {
+		return removed, wrap(err, "sweep")
 	}
 	for _, stream := range own {
-		more, err := s.sweepConsumers(ctx, stream)
-		if removed = append(removed, more...); err != nil {
+		more, err := s.removeAll(ctx, "consumer "+stream+"/", "CONSUMER.NAMES."+stream, "CONSUMER.DELETE."+stream+".")
+		removed = append(removed, more...)
+		if err != nil && !errors.Is(err, ErrNoBucket) {
+			return removed, wrap(err, "sweep")
+		}
+	}
+
+	// The history could write records too, by republishing. Open checks the bucket's own settings.
+	info, err := s.events.info(ctx, "")
+	if errors.Is(err, ErrNoBucket) {
+		return removed, nil
+	}
+	if err == nil && info.Config.RePublish != nil {
+		info.Config.RePublish = nil
+		err = s.events.update(ctx, info.Config)
+	}
+	return removed, wrap(err, "sweep")
+}
+
+// removeAll removes the streams or consumers that listVerb names, page by page. It returns their
+// names, each after label.
+func (s *Store) removeAll(ctx context.Context, label, listVerb, deleteVerb string, keep ...string) (removed []string, err error) {
+	for {
+		var page struct{ Streams, Consumers []string }
+		err := s.records.call(ctx, listVerb, object{}, &page)
+		names := slices.DeleteFunc(append(page.Streams, page.Consumers...), func(name string) bool { return slices.Contains(keep, name) })
+		if err != nil || len(names) == 0 {
 			return removed, err
 		}
-	}
-	return removed, s.republishesNothing(ctx, own[1])
-}
-
-func (s *Store) sweepConsumers(ctx context.Context, stream string) (removed []string, err error) {
-	for more := true; more; {
-		var page struct {
-			Consumers []string `json:"consumers"`
-		}
-		err := s.api.call(ctx, "CONSUMER.NAMES."+stream, struct{}{}, &page)
-		if errors.Is(err, ErrNoBucket) {
-			return removed, nil
-		}
-		if err != nil {
-			return removed, fmt.Errorf("sweep: %w", err)
-		}
-		for _, name := range page.Consumers {
-			if err := s.drop(ctx, "CONSUMER.DELETE."+stream+"."+name); err != nil {
+		for _, name := range names {
+			err := s.records.call(ctx, deleteVerb+name, object{}, nil)
+			if err != nil && !isAny(err, ErrNoBucket, errNotFound) { // another node may have removed it
 				return removed, err
 			}
-			removed = append(removed, "consumer "+stream+"/"+name)
+			removed = append(removed, label+name)
 		}
-		more = len(page.Consumers) > 0
 	}
-	return removed, nil
-}
-
-// drop removes a stream or a consumer. Another node may have removed it already.
-func (s *Store) drop(ctx context.Context, verb string) error {
-	var resp struct{}
-	if err := s.api.call(ctx, verb, struct{}{}, &resp); err != nil && !errors.Is(err, ErrNoBucket) && !errors.Is(err, errNoMessage) {
-		return fmt.Errorf("sweep: %w", err)
-	}
-	return nil
-}
-
-// republishesNothing turns off republishing in the event stream, which could write records. The
-// bucket's own settings are checked when it is opened.
-func (s *Store) republishesNothing(ctx context.Context, stream string) error {
-	info, err := s.api.info(ctx, stream, "")
-	if errors.Is(err, ErrNoBucket) || err == nil && info.Config.RePublish == nil {
-		return nil
-	}
-	if err == nil {
-		next := info.Config
-		next.RePublish = nil
-		var resp struct{}
-		err = s.api.call(ctx, "STREAM.UPDATE."+stream, next, &resp)
-	}
-	if err != nil {
-		return fmt.Errorf("sweep: %w", err)
-	}
-	return nil
 }

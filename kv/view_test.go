@@ -80,7 +80,8 @@ func TestAWatchSurvivesChangesOfTheLeader(t *testing.T) {
 		// The election of the wanted one may fail; it happens once, and is asked for again.
 		await(t, "leader "+name, func() bool {
 			_ = s.StepDown(t.Context(), name)
-			leader, err := s.Leader(t.Context())
+			quorum, err := s.Quorum(t.Context())
+			leader := quorum.Leader
 			return err == nil && leader == name
 		})
 		rev = put(t, s, appWrite("app", policy.Epoch(i+1), rev, name+fmt.Sprint(i)))

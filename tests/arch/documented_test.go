@@ -181,7 +181,7 @@ func TestFieldsDocumented(t *testing.T) {
 		for _, f := range loaded(t).in(pkg) {
 			ast.Inspect(f, func(n ast.Node) bool {
 				s, ok := n.(*ast.TypeSpec)
-				if ok && slices.Contains([]string{"SessionRecord", "Host", "AppRecord", "storedApp", "Slot", "EndedNode", "identityJSON", "nameJSON", "beat", "appBeat"}, s.Name.Name) {
+				if ok && slices.Contains([]string{"SessionRecord", "Host", "AppRecord", "storedApp", "Slot", "EndedNode", "identityRecord", "GlobalName", "beat", "appBeat"}, s.Name.Name) {
 					fields = append(fields, jsonNames(s.Type.(*ast.StructType))...)
 				}
 				return true

@@ -385,7 +385,8 @@ func (c *cluster) led(by int, want bool) {
 	until(c.t, "who leads the store", func() bool {
 		ctx, cancel := context.WithTimeout(context.Background(), time.Second)
 		defer cancel()
-		leader, err := c.obs.store.Leader(ctx)
+		quorum, err := c.obs.store.Quorum(ctx)
+		leader := quorum.Leader
 		switch {
 		case err != nil || leader == "":
 			return false

@@ -73,7 +73,8 @@ func TestDamagedCopy(t *testing.T) {
 		t.Error(err)
 	}
 	c.until("there is a leader again", func() bool {
-		leader, err := store.Leader(t.Context())
+		quorum, err := store.Quorum(t.Context())
+		leader := quorum.Leader
 		if leader == "node3@lxw" {
 			t.Fatal("node3 leads with a damaged copy")
 		}
@@ -227,7 +228,8 @@ func (r *records) lead(n string) map[string][]string {
 	r.t.Helper()
 	store := r.store()
 	r.until(n+" leads", func() bool {
-		leader, err := store.Leader(r.t.Context())
+		quorum, err := store.Quorum(r.t.Context())
+		leader := quorum.Leader
 		if err == nil && leader != n {
 			_ = store.StepDown(r.t.Context(), n) // repeated until it leads
 		}

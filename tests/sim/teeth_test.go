@@ -195,7 +195,7 @@ const (
 	fileProve         = "manager/run/samehost/prove_linux.go"
 	fileCAS           = "kv/cas.go"
 	fileKVBucket      = "kv/bucket.go"
-	fileKVView        = "kv/view.go"
+	fileKVView        = "kv/watch.go"
 	fileState         = "manager/statefile.go"
 	fileServerOptions = "embedded/options.go"
 	fileStore         = "tests/sim/store.go"
@@ -555,7 +555,7 @@ var packageTeeth = []tooth{
 		{fileCall, `m.missesResult(c)`, "false"},
 	}},
 	{name: "package kv: garbage in the identity makes another bucket", pkg: "kv", by: "TestADamagedIdentityIsPutBack", edits: []edit{
-		{fileKVBucket, "ID: cmp.Or(found.ID, uuid.NewString())", "ID: uuid.NewString()"},
+		{"kv/identity.go", "ID: cmp.Or(found.ID, uuid.NewString())", "ID: uuid.NewString()"},
 	}},
 	{name: "package kv: somebody's bucket is replaced", pkg: "kv", by: "TestAForeignBucketIsRefusedWithTheDifferences", edits: []edit{
 		{fileKVBucket, "|| !ours && !s.opts.OwnAccount {", "|| !ours && false {"},

@@ -1,6 +1,7 @@
 package kv
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -22,42 +23,28 @@ type Quorum struct {
 }
 
 // Peer is one follower.
-type Peer struct {
-	Name    string
-	Current bool   // has all messages
-	Offline bool   // the leader does not hear it
-	Lag     uint64 // operations that it lacks
-}
+type Peer = jetstream.PeerInfo
 
 // Quorum asks the leader. After an error only Servers is set, to the last known value.
 func (s *Store) Quorum(ctx context.Context) (Quorum, error) {
-	info, err := s.api.info(ctx, s.stream, "")
+	info, err := s.records.info(ctx, "")
 	if err != nil {
-		s.mu.Lock()
-		defer s.mu.Unlock()
-		return Quorum{Servers: s.replicas}, fmt.Errorf("quorum of bucket %q: %w", s.bucket, err)
+		return Quorum{Servers: int(s.replicas.Load())}, wrap(err, "quorum of bucket %q", s.Bucket())
 	}
-	if info.Cluster == nil || info.Cluster.Leader == "" {
-		return Quorum{OK: true, Servers: 1, Leader: s.api.nc.ConnectedServerName()}, nil
-	}
-	q := quorumOf(info.Cluster)
-	if since := info.Cluster.LeaderSince; since != nil {
-		q.Led = info.TimeStamp.Sub(*since)
-	}
-	return q, nil
-}
-
-func quorumOf(c *jetstream.ClusterInfo) Quorum {
+	c := cmp.Or(info.Cluster, &jetstream.ClusterInfo{Leader: s.records.nc.ConnectedServerName()})
 	q := Quorum{Servers: 1 + len(c.Replicas), Leader: c.Leader}
+	if c.LeaderSince != nil {
+		q.Led = info.TimeStamp.Sub(*c.LeaderSince)
+	}
 	heard := 1
 	for _, p := range c.Replicas {
-		q.Peers = append(q.Peers, Peer{Name: p.Name, Current: p.Current, Offline: p.Offline, Lag: p.Lag})
+		q.Peers = append(q.Peers, *p)
 		if !p.Offline {
 			heard++
 		}
 	}
 	q.OK = heard > q.Servers/2
-	return q
+	return q, nil
 }
 
 // firstCopyMax is how long after the creation of a stream AwaitCopies waits for its copies.
@@ -70,9 +57,9 @@ func (s *Store) AwaitCopies(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, firstCopyMax)
 	defer cancel()
 	lacksCopy := func(p *jetstream.PeerInfo) bool { return !p.Current || p.Active == 0 }
-	for _, stream := range []string{s.stream, ledgerOf(s).stream} {
+	for _, stream := range []stream{s.records, s.events} {
 		for {
-			info, err := s.api.info(ctx, stream, "")
+			info, err := stream.info(ctx, "")
 			if err == nil && (info.Cluster == nil || info.TimeStamp.Sub(info.Created) > firstCopyMax || !slices.ContainsFunc(info.Cluster.Replicas, lacksCopy)) {
 				break
 			}
@@ -86,45 +73,43 @@ func (s *Store) AwaitCopies(ctx context.Context) {
 // ServerTime returns the wall clock of the server that leads the bucket's stream. It is for people;
 // no decision uses it.
 func (s *Store) ServerTime(ctx context.Context) (time.Time, error) {
-	info, err := s.api.info(ctx, s.stream, "")
+	info, err := s.records.info(ctx, "")
 	if err != nil {
 		return time.Time{}, err
 	}
 	return info.TimeStamp, nil
 }
 
-// Leader returns the name of the server that leads the bucket's stream.
-func (s *Store) Leader(ctx context.Context) (string, error) {
-	q, err := s.Quorum(ctx)
-	return q.Leader, err
-}
-
-// codeStepDown: the preferred server leads already, or has no replica. In answers to other requests,
-// the same code means ErrTooFewServers.
-const codeStepDown jetstream.ErrorCode = 10005
-
 // StepDown makes the leader of the bucket's stream hand over its role: to the server preferred, or
 // to any server if preferred is empty. Later elections may choose another leader. If preferred
 // leads already, nothing happens.
 func (s *Store) StepDown(ctx context.Context, preferred string) error {
-	type placement struct {
-		Preferred string `json:"preferred"`
-	}
-	var req struct {
-		Placement *placement `json:"placement,omitempty"`
-	}
+	req := object{}
 	if preferred != "" {
-		req.Placement = &placement{preferred}
+		req["placement"] = object{"preferred": preferred}
 	}
-	var resp struct {
-		Success bool `json:"success"`
-	}
-	err := s.api.call(ctx, "STREAM.LEADER.STEPDOWN."+s.stream, req, &resp)
-	if e, ok := errors.AsType[*jetstream.APIError](err); ok && e.ErrorCode == codeStepDown {
+	err := s.records.call(ctx, "STREAM.LEADER.STEPDOWN."+s.records.name, req, nil)
+	if e, ok := errors.AsType[*jetstream.APIError](err); ok && e.ErrorCode == codeNoPlacement {
 		if strings.Contains(e.Description, "already leader") {
 			return nil
 		}
 		return fmt.Errorf("%w (%w)", ErrRejected, e)
 	}
 	return err
+}
+
+// Grow raises the replicas of the bucket and of the event stream to Options.Replicas, after voters
+// were added. It fails with ErrTooFewServers until the new voters are up. It may be repeated.
+func (s *Store) Grow(ctx context.Context) error {
+	for _, stream := range []stream{s.records, s.events} {
+		info, err := stream.info(ctx, "")
+		if err == nil && info.Config.Replicas < s.opts.Replicas {
+			info.Config.Replicas = s.opts.Replicas
+			err = stream.update(ctx, info.Config)
+		}
+		if err != nil {
+			return wrap(err, "grow %s", stream.name)
+		}
+	}
+	return nil
 }

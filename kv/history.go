@@ -1,0 +1,175 @@
+package kv
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/nats-io/nats.go"
+	"github.com/nats-io/nats.go/jetstream"
+
+	"github.com/regent/regent/policy"
+	"github.com/regent/regent/policy/audit"
+	"github.com/regent/regent/policy/node"
+)
+
+const (
+	eventReaders = 64              // requests for events at the same time
+	eventPoll    = 2 * time.Second // time between reads when no message announces an event
+)
+
+// Ledger is the history of one cluster: a stream of events for people. No decision uses it. Its
+// methods are safe for concurrent use.
+type Ledger struct {
+	stream
+	prefix string // of the subjects of events
+}
+
+// BindLedger returns the history without a request. If there is none, Read fails with ErrNoBucket.
+func BindLedger(s *Store) *Ledger { return &Ledger{s.events, "regent." + s.opts.Cluster + ".event."} }
+
+// FindLedger is like BindLedger, for people who may read the history but not the records.
+func FindLedger(ctx context.Context, nc *nats.Conn, opts Options) (*Ledger, error) {
+	s := newStore(nc, opts)
+	if err := s.retry(ctx, func(bool) error { return s.checkBucket(ctx) }, ErrNoBucket); err != nil {
+		return nil, wrap(err, "open bucket %q", s.Bucket())
+	}
+	return BindLedger(s), nil
+}
+
+// OpenLedger creates the history, or checks the existing one. It retries as Open does.
+func OpenLedger(ctx context.Context, s *Store) (*Ledger, error) {
+	l := BindLedger(s)
+	config := jetstream.StreamConfig{
+		Name:              l.name,
+		Description:       "regent cluster " + s.opts.Cluster + ": history of transitions",
+		Subjects:          []string{l.prefix + ">"},
+		Discard:           jetstream.DiscardOld,
+		MaxMsgs:           -1,
+		MaxBytes:          64 << 20,
+		MaxAge:            30 * 24 * time.Hour,
+		MaxConsumers:      -1,
+		MaxMsgsPerSubject: -1,
+		MaxMsgSize:        64 << 10,
+		Storage:           jetstream.FileStorage,
+		Replicas:          max(int(s.replicas.Load()), 1),
+		Duplicates:        dedupe,
+		AllowDirect:       true,
+	}
+	if err := s.retry(ctx, func(bool) error { return l.ensure(ctx, config) }); err != nil {
+		return nil, wrap(err, "open event stream %q", l.name)
+	}
+	return l, nil
+}
+
+// ensure accepts a stream with other limits: operators may change them.
+func (l *Ledger) ensure(ctx context.Context, want jetstream.StreamConfig) error {
+	info, err := l.info(ctx, "")
+	if errors.Is(err, ErrNoBucket) {
+		if err = l.create(ctx, want); err == nil || errors.Is(err, errInUse) {
+			info, err = l.info(ctx, "")
+		}
+	}
+	switch {
+	case err != nil:
+		return err
+	case !slices.Equal(info.Config.Subjects, want.Subjects):
+		return fmt.Errorf("%w: subjects is %s, expected %s", ErrForeignBucket, info.Config.Subjects, want.Subjects)
+	case !info.Config.AllowDirect:
+		return fmt.Errorf("%w: allow_direct is false, expected true", ErrForeignBucket)
+	}
+	return nil
+}
+
+// Append adds an event and returns its sequence. If the event has a Life, repeated calls within two
+// minutes add it only once. After an error the event may have been added.
+func (l *Ledger) Append(ctx context.Context, e audit.Event) (uint64, error) {
+	e.Seq, e.Time = 0, e.Time.UTC()
+	body, err := policy.EncodeJSON(e)
+	if err != nil {
+		return 0, fmt.Errorf("append event: %w", err)
+	}
+	msg := nats.NewMsg(l.prefix + string(e.Type) + "." + node.Token(cmp.Or(string(e.App), string(e.Node), "_")))
+	msg.Data = body
+	if e.Life != "" {
+		msg.Header.Set(jetstream.MsgIDHeader, e.ID())
+	}
+	ctx, cancel := context.WithTimeout(ctx, writeMax)
+	defer cancel()
+	seq, err := l.publish(ctx, msg)
+	return seq, wrap(err, "append event")
+}
+
+// EventFilter selects events. A zero field selects all.
+type EventFilter struct {
+	Since time.Time // by the clock of the server that stored the event
+	App   policy.App
+	Node  node.Name // the event's Node or From
+}
+
+func (f EventFilter) match(e audit.Event) bool {
+	return (f.App == "" || e.App == f.App) && (f.Node == "" || e.Node == f.Node || e.From == f.Node)
+}
+
+// event decodes m. ok is false if m is no event, or if the filter does not select it.
+func (f EventFilter) event(m message) (e audit.Event, ok bool) {
+	err := json.Unmarshal(m.Data, &e)
+	e.Seq = uint64(m.Seq)
+	return e, err == nil && e.Schema >= 1 && e.Type != "" && f.match(e)
+}
+
+// Read calls each with the selected events, oldest first, until each returns an error.
+func (l *Ledger) Read(ctx context.Context, f EventFilter, each func(audit.Event) error) error {
+	return wrap(l.readAfter(ctx, new(policy.Revision), f, each), "read events")
+}
+
+// readAfter reads the events after the sequence *last, and advances *last.
+func (l *Ledger) readAfter(ctx context.Context, last *policy.Revision, f EventFilter, each func(audit.Event) error) error {
+	subject := l.prefix + ">"
+	if f.App != "" {
+		subject = l.prefix + "*." + node.Token(string(f.App))
+	}
+	if *last == 0 && !f.Since.IsZero() {
+		first, err := l.get(ctx, object{"next_by_subj": subject, "start_time": f.Since})
+		if first.Seq == 0 {
+			return err
+		}
+		*last = first.Seq - 1
+	}
+	return l.scan(ctx, subject, *last, eventReaders, func(m message) error {
+		*last = m.Seq
+		if e, ok := f.event(m); ok {
+			return each(e)
+		}
+		return nil
+	})
+}
+
+// Follow is like Read, but then waits for new events. It continues through outages until the
+// context ends or each returns an error, and returns the cause.
+func (l *Ledger) Follow(ctx context.Context, f EventFilter, each func(audit.Event) error) error {
+	news := make(chan *nats.Msg, 1) // only the arrival matters, not the message
+	sub, err := l.nc.ChanSubscribe(l.prefix+">", news)
+	if err != nil {
+		return fmt.Errorf("follow events: %w (%w)", ErrDisconnected, err)
+	}
+	defer func() { _ = sub.Unsubscribe() }()
+	var last policy.Revision
+	for ctx.Err() == nil {
+		err := l.readAfter(ctx, &last, f, each)
+		if err != nil && ctx.Err() == nil && !isAny(err, ErrNoAnswer, ErrDisconnected, ErrNoQuorum) {
+			return wrap(err, "follow events")
+		}
+		select {
+		case <-news:
+			_ = pause(ctx, retryPause) // the message arrives before the stream has stored it
+		case <-time.After(eventPoll):
+		case <-ctx.Done():
+		}
+	}
+	return wrap(context.Cause(ctx), "follow events")
+}

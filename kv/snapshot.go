@@ -1,0 +1,99 @@
+package kv
+
+import (
+	"context"
+	"fmt"
+	"sync"
+	"time"
+
+	"golang.org/x/sync/errgroup"
+
+	"github.com/regent/regent/policy"
+)
+
+const (
+	snapshotReaders = 32    // requests at the same time; 1000 keys take 50 ms
+	catchUpMax      = 10000 // changes that may happen while a snapshot is loaded
+)
+
+// snapshot is the whole bucket as it was at one revision.
+type snapshot struct {
+	created time.Time // of the bucket
+	seq     policy.Revision
+	newest  map[string]message // by key
+}
+
+// snapshot loads the bucket. The result holds every write that was acknowledged before the call.
+func (s *Store) snapshot(ctx context.Context) (*snapshot, error) {
+	// A leader that was cut off still answers reads, but its state is older than this write.
+	probe, probeErr := s.Probe(ctx)
+	info, err := s.records.info(ctx, s.prefix+">")
+	if err != nil {
+		return nil, wrap(err, "snapshot")
+	}
+	if probeErr != nil {
+		info.Config.Replicas = 0 // their number is never the cause
+		if err := s.checkSettings(info.Config); err != nil {
+			return nil, fmt.Errorf("snapshot: %w (%w)", err, probeErr)
+		}
+		return nil, wrap(probeErr, "snapshot")
+	}
+	snap := &snapshot{info.Created, policy.Revision(info.State.LastSeq), map[string]message{}}
+	if snap.seq < probe {
+		return nil, fmt.Errorf("snapshot: %w: the server that answers is at revision %d, the leader at %d", ErrNoQuorum, snap.seq, probe)
+	}
+	return snap, wrap(s.fill(ctx, snap, info.State.Subjects), "snapshot")
+}
+
+// fill reads the newest message of each subject, and then all changes that have happened meanwhile.
+func (s *Store) fill(ctx context.Context, snap *snapshot, subjects map[string]uint64) error {
+	var mu sync.Mutex
+	var highest policy.Revision
+	add := func(m message) {
+		mu.Lock()
+		defer mu.Unlock()
+		if key := s.Key(m.Subject); m.Seq > snap.newest[key].Seq {
+			snap.newest[key], highest = m, max(highest, m.Seq)
+		}
+	}
+
+	readers, reading := errgroup.WithContext(ctx)
+	readers.SetLimit(snapshotReaders)
+	for subject := range subjects {
+		readers.Go(func() error {
+			m, err := s.records.last(reading, subject)
+			add(m)
+			return err
+		})
+	}
+	if err := readers.Wait(); err != nil {
+		return err
+	}
+
+	changes := 0
+	err := s.records.scan(ctx, s.prefix+">", snap.seq, snapshotReaders, func(m message) error {
+		if changes++; changes > catchUpMax {
+			return fmt.Errorf("%w: the bucket changes faster than it can be read", ErrNoAnswer)
+		}
+		add(m)
+		snap.seq = m.Seq
+		return nil
+	})
+	if err == nil && highest > snap.seq {
+		return fmt.Errorf("%w: two leaders have answered, at revisions %d and %d", ErrNoQuorum, highest, snap.seq)
+	}
+	return err
+}
+
+// Copy describes the leader's copy of the records.
+func (s *Store) Copy(ctx context.Context) (policy.Copy, error) {
+	snap, err := s.snapshot(ctx)
+	if err != nil {
+		return policy.Copy{}, err
+	}
+	c := policy.Copy{Last: uint64(snap.seq), Newest: map[string]uint64{}}
+	for _, m := range snap.newest {
+		c.Newest[m.Subject] = uint64(m.Seq)
+	}
+	return c, nil
+}

@@ -1,0 +1,186 @@
+// Package kv keeps the cluster's records in the JetStream KV bucket regent_CLUSTER, and its history
+// in the stream regent_CLUSTER_events. docs/dev/protocol.md lists the keys and their JSON.
+//
+// Nodes change records with [Store.CAS] and learn of changes from [Store.Watch]. This package never
+// deletes a record. A record that somebody has deleted by hand is read as damaged.
+//
+// While the connection is down, calls fail at once with [ErrDisconnected]. So a caller that retries
+// must pause between calls.
+package kv
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"strings"
+	"sync/atomic"
+	"time"
+
+	"github.com/nats-io/nats.go"
+
+	"github.com/regent/regent/policy"
+)
+
+// Options select the bucket and say how to reach it. Only Cluster is required.
+type Options struct {
+	Cluster   string
+	Node      string // written to the keys identity and probe, for people
+	APIPrefix string // of JetStream; empty: "$JS.API". A domain has "$JS.NAME.API"
+
+	// Replicas of the bucket. An existing bucket with fewer is accepted (see Grow), one with more is
+	// refused. 0 accepts any bucket, and creates one with 3 replicas if there are enough servers.
+	Replicas int
+
+	Fingerprint string          // of the cookie; the bucket stores it, and refuses nodes with another one
+	Accepted    []string        // other fingerprints that the bucket may have while the cookie changes
+	Remembered  policy.Identity // of the bucket that this node used last; repairs a damaged identity
+
+	Recreate   bool // Watch creates the bucket or its identity again if they are gone
+	OwnAccount bool // only this cluster uses the NATS account, so no key can be somebody else's data
+
+	// WaitFor is how long Open retries after "no JetStream" and "too few servers". Servers that are
+	// starting give these answers too. 0: until the context ends.
+	WaitFor time.Duration
+
+	// Check is how often Watch asks the leader whether it has missed a change. 0: 5 s.
+	Check time.Duration
+
+	// Attempt limits one request to the JetStream API. 0: 400 ms. During an election servers do not
+	// answer at all, so many short attempts succeed sooner than a long one.
+	Attempt time.Duration
+
+	Waiting   func(error)             // gets each new reason why Open waits
+	Doubt     func(what, hint string) // gets warnings about things that work, but should be changed
+	Alternate func() *nats.Conn       // returns a connection to another server, or nil; see policy.Write.Alt
+	Current   func() bool             // reports whether this node's own server knows the newest list of streams
+}
+
+// Store is the bucket of one cluster. Its methods are safe for concurrent use.
+type Store struct {
+	opts    Options
+	records stream
+	events  stream
+	prefix  string // of the subjects of keys
+
+	cookies  atomic.Pointer[cookies]
+	identity atomic.Pointer[policy.Identity]
+	replicas atomic.Int64 // at the last check
+	created  atomic.Bool  // this store has created the bucket; see Abandon
+}
+
+func newStore(nc *nats.Conn, opts Options) *Store {
+	s := &Store{opts: opts}
+	client := stream{nc: nc, api: cmp.Or(opts.APIPrefix, "$JS.API"), attempt: cmp.Or(opts.Attempt, 400*time.Millisecond)}
+	s.records, s.events = client, client
+	s.records.name, s.events.name = "KV_"+s.Bucket(), s.Bucket()+"_events"
+	s.prefix = "$KV." + s.Bucket() + "."
+	s.cookies.Store(&cookies{opts.Fingerprint, opts.Accepted})
+	s.identity.Store(&opts.Remembered)
+	return s
+}
+
+// Open creates the bucket, or checks that the existing one belongs to this cluster. It retries
+// until the context ends or retrying can't help.
+func Open(ctx context.Context, nc *nats.Conn, opts Options) (*Store, error) {
+	s := newStore(nc, opts)
+	if err := CheckServer(nc.ConnectedServerVersion()); err != nil {
+		return nil, wrap(err, "open bucket %q", s.Bucket())
+	}
+	if err := s.Ensure(ctx); err != nil {
+		return nil, err
+	}
+	return s, nil
+}
+
+// Ensure does the same as Open again, for a bucket that has disappeared.
+func (s *Store) Ensure(ctx context.Context) error {
+	err := s.retry(ctx, func(settled bool) error {
+		if err := s.ensureBucket(ctx, settled); err != nil {
+			return err
+		}
+		return s.ensureIdentity(ctx, false)
+	})
+	return wrap(err, "open bucket %q", s.Bucket())
+}
+
+// Bind is like Open but creates nothing. It fails with ErrNoBucket if there is no bucket.
+func Bind(ctx context.Context, nc *nats.Conn, opts Options) (*Store, error) {
+	opts.Recreate = false
+	s := newStore(nc, opts)
+	err := s.retry(ctx, func(bool) error {
+		err := s.checkBucket(ctx)
+		if err == nil {
+			_, err = s.readIdentity(ctx)
+		}
+		return err
+	}, ErrNoBucket)
+	if err != nil {
+		return nil, wrap(err, "open bucket %q", s.Bucket())
+	}
+	return s, nil
+}
+
+// serverMinor names the oldest NATS server that regent is tested with, 2.12. Older ones differ in
+// compare-and-set, republishing or stream settings.
+const serverMinor = 12
+
+// CheckServer returns ErrOldServer if the server is too old. It accepts a version that it can't
+// read, because that is a custom build.
+func CheckServer(version string) error {
+	var major, minor int
+	if _, err := fmt.Sscanf(version, "%d.%d", &major, &minor); err == nil && (major < 2 || major == 2 && minor < serverMinor) {
+		return fmt.Errorf("%w: it is %s", ErrOldServer, version)
+	}
+	return nil
+}
+
+// Bucket is the name that "nats kv ls" shows.
+func (s *Store) Bucket() string { return "regent_" + s.opts.Cluster }
+
+// Stream is the name of the bucket's stream.
+func (s *Store) Stream() string { return s.records.name }
+
+// Has reports whether subject is the subject of a key. If somebody has made a consumer, the server
+// may store messages with other subjects in the stream.
+func (s *Store) Has(subject string) bool { return strings.HasPrefix(subject, s.prefix) }
+
+// Key returns the key that belongs to a subject.
+func (s *Store) Key(subject string) string { return strings.TrimPrefix(subject, s.prefix) }
+
+const (
+	retryPause   = 50 * time.Millisecond
+	diskPatience = 3 * time.Second // a server may fail to create a directory while it cleans up after its start
+)
+
+// retry repeats try until it succeeds, the context ends, or retrying can't help. final adds errors
+// that end it. settled tells try that WaitFor is over, so the servers are no longer starting.
+func (s *Store) retry(ctx context.Context, try func(settled bool) error, final ...error) error {
+	final = append(final, ErrForeignBucket, ErrOtherCookie, ErrNoRights, ErrNoSpace, ErrOverlap, ErrNewer, ErrRejected, nats.ErrConnectionClosed)
+	begin, told := time.Now(), ""
+	for {
+		settled := s.opts.WaitFor > 0 && time.Since(begin) >= s.opts.WaitFor
+		err := try(settled)
+		switch {
+		case hasCode(err, codeStoreFailed) && time.Since(begin) < diskPatience:
+		case err == nil, isAny(err, final...), settled && isAny(err, ErrNoJetStream, ErrTooFewServers):
+			return err
+		}
+		if why := err.Error(); why != told && s.opts.Waiting != nil {
+			told = why
+			s.opts.Waiting(err)
+		}
+		if pause(ctx, retryPause) != nil {
+			return err
+		}
+	}
+}
+
+// pause waits for d, or returns the cause when ctx ends first.
+func pause(ctx context.Context, d time.Duration) error {
+	select {
+	case <-time.After(d):
+		return nil
+	case <-ctx.Done():
+		return context.Cause(ctx)
+	}
+}

@@ -1,0 +1,184 @@
+package kv
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/nats-io/nats.go"
+	"github.com/nats-io/nats.go/jetstream"
+
+	"github.com/regent/regent/policy"
+)
+
+// stream is a client of one JetStream stream. Every request is one message and one answer, from the
+// stream's leader. The client library is not used, because it retries and may ask any replica.
+type stream struct {
+	nc      *nats.Conn
+	name    string
+	api     string        // "$JS.API", or the prefix of a domain
+	attempt time.Duration // see Options.Attempt
+}
+
+// request sends msg and decodes the answer into resp, which may be nil. nobody is the error for a
+// subject without subscribers.
+func (s stream) request(ctx context.Context, msg *nats.Msg, resp any, nobody error) error {
+	if !s.nc.IsConnected() && !s.nc.IsClosed() {
+		return ErrDisconnected // the connection would buffer msg and send it much later
+	}
+	reply, err := s.nc.RequestMsgWithContext(ctx, msg)
+	if err == nil {
+		return decodeReply(reply.Data, resp)
+	}
+	class := ErrDisconnected
+	switch last := s.nc.LastError(); {
+	case errors.Is(err, nats.ErrNoResponders):
+		class = nobody
+	case errors.Is(err, nats.ErrMaxPayload):
+		class = ErrTooLarge
+	case !isAny(err, context.DeadlineExceeded, context.Canceled, nats.ErrTimeout):
+	case errors.Is(last, nats.ErrPermissionViolation) && strings.Contains(last.Error(), `"`+msg.Subject+`"`):
+		class, err = ErrNoRights, last // a forbidden request gets no answer
+	case s.nc.IsConnected():
+		class = ErrNoAnswer
+	}
+	return fmt.Errorf("%w (%w)", class, err)
+}
+
+func decodeReply(data []byte, resp any) error {
+	var head struct{ Error *jetstream.APIError }
+	err := json.Unmarshal(data, &head)
+	if err == nil && head.Error != nil {
+		return fmt.Errorf("%w (%w)", cmp.Or(apiErrors[head.Error.ErrorCode], ErrRejected), head.Error)
+	}
+	if err := cmp.Or(err, json.Unmarshal(data, &resp)); err != nil {
+		return fmt.Errorf("%w: %w", errUnclear, err)
+	}
+	return nil
+}
+
+// call sends req as JSON to a verb of the JetStream API.
+func (s stream) call(ctx context.Context, verb string, req, resp any) error {
+	body, err := json.Marshal(req)
+	if err != nil {
+		return err
+	}
+	ctx, cancel := context.WithTimeout(ctx, s.attempt)
+	defer cancel()
+	return wrap(s.request(ctx, &nats.Msg{Subject: s.api + "." + verb, Data: body}, resp, ErrNoJetStream), "%s", verb)
+}
+
+// object is a request to the JetStream API.
+type object map[string]any
+
+// publish sends msg once and returns its sequence.
+func (s stream) publish(ctx context.Context, msg *nats.Msg) (uint64, error) {
+	var ack jetstream.PubAck
+	if err := s.request(ctx, msg, &ack, ErrNoQuorum); err != nil {
+		return 0, err
+	}
+	if ack.Stream != s.name || ack.Sequence == 0 {
+		return 0, fmt.Errorf("%w: acknowledged by stream %q", errUnclear, ack.Stream)
+	}
+	return ack.Sequence, nil
+}
+
+// info returns the stream's settings and state, with the subjects that match filter, if it is set.
+func (s stream) info(ctx context.Context, filter string) (*jetstream.StreamInfo, error) {
+	var resp struct {
+		jetstream.StreamInfo
+		Total int // number of subjects; one answer may hold fewer
+	}
+	verb := "STREAM.INFO." + s.name
+	switch err := s.call(ctx, verb, object{"subjects_filter": filter}, &resp); {
+	case err != nil:
+		return nil, err
+	case resp.Cluster != nil && resp.Cluster.Leader == "": // any replica has answered, with an old state
+		return nil, fmt.Errorf("%s: %w", verb, ErrNoQuorum)
+	case resp.Total > len(resp.State.Subjects):
+		return nil, fmt.Errorf("%s: %w: %d keys, more than the %d of one answer", verb, ErrRejected, resp.Total, len(resp.State.Subjects))
+	}
+	return &resp.StreamInfo, nil
+}
+
+func (s stream) create(ctx context.Context, config jetstream.StreamConfig) error {
+	return s.call(ctx, "STREAM.CREATE."+s.name, config, nil)
+}
+
+func (s stream) update(ctx context.Context, config jetstream.StreamConfig) error {
+	return s.call(ctx, "STREAM.UPDATE."+s.name, config, nil)
+}
+
+func (s stream) remove(ctx context.Context) error {
+	return s.call(ctx, "STREAM.DELETE."+s.name, object{}, nil)
+}
+
+// message is one message of a stream. Seq 0 means that there is no such message.
+type message struct {
+	Subject string
+	Seq     policy.Revision
+	Data    []byte
+	header  nats.Header
+}
+
+// get reads the one message that req selects.
+func (s stream) get(ctx context.Context, req object) (message, error) {
+	var resp struct {
+		Message struct {
+			message
+			Hdrs []byte
+		}
+	}
+	m := &resp.Message
+	switch err := s.call(ctx, "STREAM.MSG.GET."+s.name, req, &resp); {
+	case errors.Is(err, errNotFound):
+		return message{}, nil
+	case err != nil:
+		return message{}, err
+	case m.Seq == 0:
+		return message{}, fmt.Errorf("read %s: %w: it has no message", s.name, errUnclear)
+	}
+	m.header, _ = nats.DecodeHeadersMsg(m.Hdrs) // unreadable headers count as none
+	return m.message, nil
+}
+
+// last reads the newest message of a subject.
+func (s stream) last(ctx context.Context, subject string) (message, error) {
+	return s.get(ctx, object{"last_by_subj": subject})
+}
+
+// after reads the first message of a subject after a sequence. The subject may have wildcards.
+func (s stream) after(ctx context.Context, subject string, seq policy.Revision) (message, error) {
+	return s.get(ctx, object{"next_by_subj": subject, "seq": seq + 1})
+}
+
+// scan calls each with all messages of a subject after a sequence. It sends more and more requests
+// at once, up to readers, so that a distant client can catch up. The server could send many
+// messages for one request, but it would keep all of them in memory.
+func (s stream) scan(ctx context.Context, subject string, seq policy.Revision, readers int, each func(message) error) error {
+	for n := 1; ; n = min(2*n, readers) {
+		found, errs := make([]message, n), make([]error, n)
+		var wg sync.WaitGroup
+		for i := range found {
+			wg.Go(func() { found[i], errs[i] = s.after(ctx, subject, seq+policy.Revision(i)) })
+		}
+		wg.Wait()
+		for i, m := range found {
+			if m.Seq == 0 {
+				return errs[i] // nil at the end of the stream
+			}
+			if m.Seq <= seq {
+				continue // several requests have found this message
+			}
+			seq = m.Seq
+			if err := each(m); err != nil {
+				return err
+			}
+		}
+	}
+}

@@ -1,0 +1,234 @@
+package kv
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"strconv"
+	"sync"
+	"time"
+
+	"github.com/nats-io/nats.go"
+	"github.com/nats-io/nats.go/jetstream"
+
+	"github.com/regent/regent/policy"
+)
+
+const (
+	watchBuffer   = 8192                   // changes that may wait; if more come, Watch notices the gap
+	watchGrace    = 250 * time.Millisecond // how much later than the leader's answer a change may arrive
+	watchPauseMax = 500 * time.Millisecond // between failed snapshots; short, because failovers wait
+)
+
+// Watch delivers a Snapshot of the bucket, and then every change in order, each with a Seq one
+// higher. If it may have missed a change, it delivers Lost, and later a new Snapshot. If the bucket
+// was replaced or set back, that Snapshot's Identity or Seq shows it. Watch returns when ctx ends
+// or the connection is closed for good.
+//
+// The changes come from a core NATS subject, to which the stream republishes each write. Watch does
+// not use KeyValue.Watch: its JetStream consumer is silent for 10 to 18 s when its server dies.
+func (s *Store) Watch(ctx context.Context, deliver func(policy.View)) error {
+	nc := s.records.nc
+	w := &watch{
+		store:   s,
+		deliver: deliver,
+		changes: make(chan *nats.Msg, watchBuffer),
+		status:  nc.StatusChanged(nats.CONNECTED, nats.RECONNECTING, nats.DISCONNECTED, nats.CLOSED),
+	}
+	defer nc.RemoveStatusListener(w.status)
+	sub, err := nc.ChanSubscribe(s.republished()+">", w.changes) // before the snapshot, so that no change is missed
+	if err != nil {
+		return fmt.Errorf("watch %q: %w (%w)", s.Bucket(), ErrDisconnected, err)
+	}
+	defer func() { _ = sub.Unsubscribe() }()
+	return wrap(w.run(ctx), "watch %q", s.Bucket())
+}
+
+type watch struct {
+	store   *Store
+	deliver func(policy.View)
+	changes chan *nats.Msg
+	status  chan nats.Status
+
+	// What was delivered so far.
+	created  time.Time
+	identity policy.Identity // empty while the bucket has no valid one
+	seq      policy.Revision
+	keys     map[string]policy.Revision // the last revision of every key
+}
+
+func (w *watch) run(ctx context.Context) error {
+	var wait time.Duration
+	var told string
+	for {
+		wait = min(max(2*wait, retryPause), watchPauseMax)
+		err := w.load(ctx)
+		if errors.Is(err, nats.ErrConnectionClosed) && ctx.Err() == nil {
+			return err
+		}
+		if err == nil {
+			wait, told = 0, ""
+			err = w.follow(ctx)
+		}
+		if ctx.Err() != nil {
+			return context.Cause(ctx)
+		}
+		why := err.Error()
+		if errors.Is(err, ErrForeignBucket) { // only people can fix this
+			why += " (" + Hint(err) + ")"
+		}
+		if why != told {
+			told = why
+			w.deliver(policy.View{Lost: why, Identity: w.identity, Seq: w.seq})
+		}
+		select {
+		case <-w.status:
+			wait = 0
+		case <-time.After(wait):
+		case <-ctx.Done():
+		}
+	}
+}
+
+// load delivers a snapshot.
+func (w *watch) load(ctx context.Context) error {
+	snap, err := w.store.snapshot(ctx)
+	gone := isAny(err, ErrNoBucket, ErrForeignBucket) || err == nil && !parseIdentity(snap.newest[identityKey]).valid
+	if gone && w.store.opts.Recreate {
+		limited, cancel := context.WithTimeout(ctx, writeMax)
+		defer cancel()
+		if err = w.store.Ensure(limited); err == nil {
+			snap, err = w.store.snapshot(ctx)
+		}
+	}
+	if err != nil {
+		return err
+	}
+	w.created, w.identity, w.seq, w.keys = snap.created, "", snap.seq, map[string]policy.Revision{}
+	if r := parseIdentity(snap.newest[identityKey]); r.valid {
+		w.identity = identityOf(snap.created, r.ID)
+	}
+	v := policy.View{Snapshot: true, Identity: w.identity, Seq: w.seq}
+	for _, key := range slices.Sorted(maps.Keys(snap.newest)) {
+		w.add(&v, key, snap.newest[key])
+	}
+	w.deliver(v)
+	return nil
+}
+
+func (w *watch) add(v *policy.View, key string, m message) {
+	w.keys[key] = m.Seq
+	if k, ok := keyOf(key); ok {
+		v.Cells = append(v.Cells, m.record(k))
+	}
+}
+
+// follow delivers changes until one is missing or may be missing, and returns the reason.
+func (w *watch) follow(ctx context.Context) (lost error) {
+	var asking sync.WaitGroup // in the background: during an election the leader answers late or never
+	defer asking.Wait()
+	ctx, cancel := context.WithCancelCause(ctx)
+	defer cancel(nil)
+	tick := time.Tick(cmp.Or(w.store.opts.Check, 5*time.Second))
+	var answer chan policy.Revision // nil: no question to the leader is open
+	var grace <-chan time.Time      // nil: no change is overdue
+	var due policy.Revision
+	for lost == nil && ctx.Err() == nil {
+		doubt := false
+		select {
+		case <-ctx.Done():
+		case status := <-w.status:
+			if lost = ErrDisconnected; status == nats.CONNECTED {
+				lost = errors.New("reconnected to NATS")
+			}
+		case m := <-w.changes:
+			doubt, lost = w.receive(m)
+		case <-tick: // no gap shows that the last change before a quiet time was lost
+			doubt = true
+		case leader := <-answer:
+			answer = nil
+			if grace == nil && leader > w.seq {
+				grace, due = time.After(watchGrace), leader
+			}
+		case <-grace:
+			grace = nil
+			if due > w.seq {
+				lost = fmt.Errorf("missed changes: this node is at revision %d, the leader at %d or later", w.seq, due)
+			}
+		}
+		if doubt && answer == nil {
+			answer = make(chan policy.Revision, 1)
+			seq, keys := w.seq, len(w.keys)
+			asking.Go(func() {
+				leader, err := w.askLeader(ctx, seq, keys)
+				if err != nil {
+					cancel(err)
+				}
+				answer <- leader
+			})
+		}
+	}
+	return cmp.Or(lost, context.Cause(ctx))
+}
+
+// receive delivers one change. doubt asks the caller to check with the leader.
+func (w *watch) receive(republished *nats.Msg) (doubt bool, lost error) {
+	m, ok := w.store.parseRepublished(republished)
+	key, seq := w.store.Key(m.Subject), m.Seq
+	switch {
+	case !ok:
+		return true, nil // the server did not send this message
+	case seq > w.seq+1:
+		return false, fmt.Errorf("missed changes: revision %d came after %d", seq, w.seq)
+	case seq <= w.seq && seq > w.keys[key]:
+		return false, fmt.Errorf("the history of the bucket has changed: %s has revision %d, which was another write before", key, seq)
+	case seq <= w.seq:
+		// The message is a repetition: it was buffered while the snapshot was loaded, or two
+		// leaders sent it. Or the bucket went back to an older state.
+		return seq != w.keys[key], nil
+	case key == identityKey:
+		return false, errors.New("the identity of the bucket was written")
+	}
+	w.seq = seq
+	v := policy.View{Identity: w.identity, Seq: seq}
+	w.add(&v, key, m)
+	w.deliver(v)
+	return false, nil
+}
+
+// parseRepublished reads the headers that the stream adds when it republishes a message. They come
+// after the message's own headers, which may have the same names.
+func (s *Store) parseRepublished(msg *nats.Msg) (m message, ok bool) {
+	last := func(name string) string {
+		if values := msg.Header.Values(name); len(values) > 0 {
+			return values[len(values)-1]
+		}
+		return ""
+	}
+	seq, err := strconv.ParseUint(last(jetstream.SequenceHeader), 10, 64)
+	m = message{last(jetstream.SubjectHeader), policy.Revision(seq), msg.Data, msg.Header}
+	return m, err == nil && seq > 0 && s.Has(m.Subject) && last(jetstream.StreamHeader) == s.records.name
+}
+
+// askLeader returns the leader's last revision. It fails if the leader has less than the revision
+// and the number of keys that were delivered before.
+func (w *watch) askLeader(ctx context.Context, seq policy.Revision, keys int) (policy.Revision, error) {
+	info, err := w.store.records.info(ctx, "")
+	if err != nil && !errors.Is(err, ErrNoBucket) {
+		info, err = w.store.records.info(ctx, "") // an election causes one failure
+	}
+	switch {
+	case err != nil:
+		return 0, err
+	case !info.Created.Equal(w.created):
+		return 0, errors.New("the bucket was replaced by another one")
+	case policy.Revision(info.State.LastSeq) < seq:
+		return 0, fmt.Errorf("the leader is at revision %d, this node at %d", info.State.LastSeq, seq)
+	case int(info.State.NumSubjects) < keys:
+		return 0, errors.New("keys were removed from the bucket") // a removal is not republished
+	}
+	return policy.Revision(info.State.LastSeq), nil
+}

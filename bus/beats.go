@@ -5,7 +5,6 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"log/slog"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -30,16 +29,15 @@ type Bus struct {
 	cluster Cluster
 	self    node.Name
 	agent   policy.Nonce
-	log     *slog.Logger
+	log     *limitedLog
 
-	logged   rateLimit
 	counts   counts
 	badCerts atomic.Uint64
 }
 
 // New returns the Bus of node self. agent identifies this run of the node's agent.
 func New(conn *Conn, cluster Cluster, self node.Name, agent policy.Nonce) *Bus {
-	return &Bus{conn: conn, cluster: cluster, self: self, agent: agent, log: conn.log, logged: rateLimit{every: logEvery}}
+	return &Bus{conn: conn, cluster: cluster, self: self, agent: agent, log: newLimitedLog(conn.log.Logger)}
 }
 
 // PublishBeat sends a heartbeat to all nodes. It doesn't wait for the network. An error means that
@@ -95,9 +93,7 @@ func (b *Bus) dropped(msg *nats.Msg, err error) {
 		kind, count = "too large", &b.counts.tooLarge
 	}
 	count.Add(1)
-	if n, ok := b.logged.allow(kind); ok {
-		b.log.Warn("heartbeat dropped", "subject", msg.Subject, "cause", err, "suppressed", n)
-	}
+	b.log.warn(kind, "heartbeat dropped", "subject", msg.Subject, "cause", err)
 }
 
 // subscribe calls handle on its own goroutine. The queue is limited: the client library drops and

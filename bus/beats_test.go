@@ -3,6 +3,7 @@ package bus
 import (
 	"context"
 	"fmt"
+	"log/slog"
 	"reflect"
 	"strings"
 	"sync/atomic"
@@ -253,26 +254,26 @@ func TestBeatErrors(t *testing.T) {
 	}
 }
 
-func TestRateLimit(t *testing.T) {
-	s := rateLimit{every: time.Hour}
-	if n, ok := s.allow("x"); n != 0 || !ok {
-		t.Errorf("first: %d, %t", n, ok)
+func TestLimitedLog(t *testing.T) {
+	var d diary
+	l := newLimitedLog(slog.New(slog.NewTextHandler(&d, nil)))
+	if !l.warn("x", "first") || !d.has("first suppressed=0") {
+		t.Errorf("the first warning is missing: %q", d.lines)
 	}
-	if _, ok := s.allow("x"); ok {
-		t.Error("twice in an hour")
+	if l.warn("x", "second") {
+		t.Error("two warnings about one topic")
 	}
-	if _, ok := s.allow("y"); !ok {
-		t.Error("another kind was kept back")
+	if !l.warn("y", "other") {
+		t.Error("another topic was suppressed")
 	}
-	s.every = 0
-	s.keys["x"].next = time.Time{}
-	if n, ok := s.allow("x"); n != 1 || !ok {
-		t.Errorf("later: %d, %t", n, ok)
+	l.topics["x"].last = time.Time{}
+	if !l.warn("x", "later") || !d.has("later suppressed=1") {
+		t.Errorf("the later warning is missing: %q", d.lines)
 	}
-	for i := range 10 * keysMax {
-		s.allow(fmt.Sprint("key", i))
+	for i := range 10 * topicsMax {
+		l.warn(fmt.Sprint("topic", i), "many")
 	}
-	if len(s.keys) > keysMax {
-		t.Errorf("remembers %d kinds", len(s.keys))
+	if len(l.topics) > topicsMax {
+		t.Errorf("remembers %d topics", len(l.topics))
 	}
 }

@@ -45,9 +45,7 @@ func (b *Bus) SubscribeCertificates(heard func(machine.Certified)) (stop func(),
 			return
 		}
 		b.badCerts.Add(1)
-		if n, ok := b.logged.allow("certificate"); ok {
-			b.log.Warn("certificate dropped", "subject", msg.Subject, "cause", err, "suppressed", n)
-		}
+		b.log.warn("certificate", "certificate dropped", "subject", msg.Subject, "cause", err)
 	})
 }
 

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"log/slog"
 	"strings"
 	"sync"
 	"testing"
@@ -12,6 +13,7 @@ import (
 	"github.com/nats-io/nats-server/v2/server"
 	"github.com/nats-io/nats.go"
 
+	"github.com/regent/regent/bus/cred"
 	"github.com/regent/regent/tests/port"
 )
 
@@ -19,8 +21,8 @@ func withUser(user, password string) func(*server.Options) {
 	return func(o *server.Options) { o.Username, o.Password = user, password }
 }
 
-func login(user, password string) func(*Options) {
-	return func(o *Options) { o.Login = []nats.Option{nats.UserInfo(user, password)} }
+func login(user, password string) func(*client) {
+	return func(o *client) { o.User, o.Password = user, password }
 }
 
 // diary collects events, which come from another goroutine.
@@ -39,22 +41,21 @@ func (d *diary) has(line string) bool {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	for _, l := range d.lines {
-		if strings.HasPrefix(l, line) {
+		if strings.Contains(l, line) {
 			return true
 		}
 	}
 	return false
 }
 
-func (d *diary) events(o *Options) {
-	o.Events = Events{
-		Attempt: func(url string, err error) {
-			d.write("attempt %s refused=%t unreachable=%t", url, errors.Is(err, ErrRefused), errors.Is(err, ErrUnreachable))
-		},
-		Connected:    func(_, name string) { d.write("connected %s", name) },
-		Disconnected: func(error) { d.write("disconnected") },
-		Refused:      func(err error) { d.write("refused %t", errors.Is(err, ErrRefused)) },
-	}
+func (d *diary) Write(line []byte) (int, error) {
+	d.write("%s", line)
+	return len(line), nil
+}
+
+func (d *diary) events(o *client) {
+	o.Logger, o.RefusedFor = slog.New(slog.NewTextHandler(d, nil)), time.Second
+	o.OnRefused = func(err error, _ time.Time) { d.write("refused %t", errors.Is(err, ErrRefused)) }
 }
 
 func TestDialSaysWhyNot(t *testing.T) {
@@ -63,30 +64,30 @@ func TestDialSaysWhyNot(t *testing.T) {
 	locked := startServer(t, withUser("u", "p"))
 	secure := startServer(t, withTLS(ours.config(t)))
 	nobody := fmt.Sprintf("nats://127.0.0.1:%d", port.Free(t, 1)[0])
-	stranger := theirs.config(t)
-	stranger.RootCAs = ours.pool // trusts the server, isn't trusted by it
+	stranger := theirs.files(t)
+	stranger.CA = ours.files(t).CA // trusts the server, isn't trusted by it
 	for _, tt := range []struct {
 		name string
-		o    Options
+		o    cred.Access
 		want error
 	}{
-		{"wrong password", Options{URLs: []string{locked.ClientURL()}, Login: []nats.Option{nats.UserInfo("u", "x")}}, ErrRefused},
-		{"no credentials", Options{URLs: []string{locked.ClientURL()}}, ErrRefused},
-		{"server of another authority", Options{URLs: []string{secure.ClientURL()}, TLS: theirs.config(t)}, ErrRefused},
-		{"client of another authority", Options{URLs: []string{secure.ClientURL()}, TLS: stranger}, ErrRefused},
-		{"server wants TLS", Options{URLs: []string{strings.Replace(secure.ClientURL(), "tls:", "nats:", 1)}}, ErrRefused},
-		{"server has no TLS", Options{URLs: []string{locked.ClientURL()}, TLS: ours.config(t)}, ErrRefused},
-		{"one refuses, one is away", Options{URLs: []string{locked.ClientURL(), nobody}}, ErrRefused},
-		{"nobody there", Options{URLs: []string{nobody}}, ErrUnreachable},
-		{"no address", Options{}, ErrUnreachable},
-		{"bad address", Options{URLs: []string{"nats://user:secret@ho st:1"}}, ErrURL},
-		{"no host", Options{URLs: []string{"nats://:4222"}}, ErrURL},
+		{"wrong password", cred.Access{Server: locked.ClientURL(), User: "u", Password: "x"}, ErrRefused},
+		{"no credentials", cred.Access{Server: locked.ClientURL()}, ErrRefused},
+		{"server of another authority", theirs.files(t).At(secure.ClientURL()), ErrRefused},
+		{"client of another authority", stranger.At(secure.ClientURL()), ErrRefused},
+		{"server wants TLS", cred.Access{Server: strings.Replace(secure.ClientURL(), "tls:", "nats:", 1)}, ErrRefused},
+		{"server has no TLS", ours.files(t).At(locked.ClientURL()), ErrRefused},
+		{"one refuses, one is away", cred.Access{Server: locked.ClientURL() + "," + nobody}, ErrRefused},
+		{"nobody there", cred.Access{Server: nobody}, ErrUnreachable},
+		{"no address", cred.Access{}, ErrUnreachable},
+		{"bad address", cred.Access{Server: "nats://user:secret@ho st:1"}, cred.ErrURL},
+		{"no host", cred.Access{Server: "nats://:4222"}, cred.ErrURL},
 	} {
 		ctx, cancel := context.WithTimeout(t.Context(), 2*time.Second)
 		if tt.want == ErrUnreachable {
 			ctx, cancel = context.WithTimeout(t.Context(), 150*time.Millisecond)
 		}
-		c, err := Dial(ctx, tt.o)
+		c, err := Dial(ctx, tt.o, Options{})
 		cancel()
 		if c != nil {
 			c.Close()
@@ -104,7 +105,7 @@ func TestDialWithMutualTLS(t *testing.T) {
 	checkLeaks(t)
 	ours := newAuthority(t)
 	s := startServer(t, withTLS(ours.config(t)))
-	c := dial(t, s, func(o *Options) { o.TLS = ours.config(t) })
+	c := dial(t, s, func(o *client) { o.Access = ours.files(t).At(o.Server) })
 	if !c.NATS().TLSRequired() {
 		t.Error("not over TLS")
 	}
@@ -116,21 +117,21 @@ func TestDialWaitsForAServer(t *testing.T) {
 	free := port.Free(t, 1)[0]
 	dialled := make(chan error, 1)
 	var c *Conn
-	o := Options{URLs: []string{fmt.Sprintf("nats://127.0.0.1:%d", free)}}
+	o := client{Access: cred.Access{Server: fmt.Sprintf("nats://127.0.0.1:%d", free)}}
 	d.events(&o)
 	ctx := t.Context()
 	go func() {
 		var err error
-		c, err = Dial(ctx, o)
+		c, err = Dial(ctx, o.Access, o.Options)
 		dialled <- err
 	}()
-	eventually(t, "a failed attempt", func() bool { return d.has("attempt nats://127.0.0.1") })
+	eventually(t, "a failed attempt", func() bool { return d.has("no NATS server reachable: nats://127.0.0.1") })
 	startServer(t, func(o *server.Options) { o.Port, o.ServerName = free, "late" })
 	if err := <-dialled; err != nil {
 		t.Fatal(err)
 	}
 	t.Cleanup(c.Close)
-	eventually(t, "connected", func() bool { return d.has("connected late") })
+	eventually(t, "connected", func() bool { return d.has("server=late\n") })
 }
 
 // A node gives up only when everybody who answers has refused it for a while.
@@ -138,18 +139,18 @@ func TestRefusedForAWhile(t *testing.T) {
 	checkLeaks(t)
 	locked := startServer(t, withUser("u", "p"))
 	start := time.Now()
-	_, err := Dial(t.Context(), Options{URLs: []string{locked.ClientURL()}, RefusedFor: 300 * time.Millisecond})
+	_, err := Dial(t.Context(), cred.Access{Server: locked.ClientURL()}, Options{RefusedFor: 300 * time.Millisecond})
 	if took := time.Since(start); !errors.Is(err, ErrRefused) || took < 300*time.Millisecond {
 		t.Errorf("%v after %v", err, took)
 	}
 
 	var d diary
 	open := startServer(t)
-	c := dial(t, locked, d.events, func(o *Options) { o.URLs = append(o.URLs, open.ClientURL()) })
+	c := dial(t, locked, d.events, func(o *client) { o.Server += "," + open.ClientURL() })
 	if got := c.NATS().ConnectedServerId(); got != open.ID() {
 		t.Errorf("connected to %s", got)
 	}
-	if !d.has("attempt " + locked.ClientURL() + " refused=true unreachable=false") {
+	if !d.has("refused by the NATS server: " + locked.ClientURL()) {
 		t.Errorf("no word of the server that refused: %q", d.lines)
 	}
 }
@@ -159,7 +160,7 @@ func TestDialEndsWithItsContext(t *testing.T) {
 	ctx, cancel := context.WithCancelCause(t.Context())
 	cause := errors.New("enough")
 	cancel(cause)
-	if _, err := Dial(ctx, Options{URLs: []string{fmt.Sprintf("127.0.0.1:%d", port.Free(t, 1)[0])}}); !errors.Is(err, cause) || !errors.Is(err, ErrUnreachable) {
+	if _, err := Dial(ctx, cred.Access{Server: fmt.Sprintf("127.0.0.1:%d", port.Free(t, 1)[0])}, Options{}); !errors.Is(err, cause) || !errors.Is(err, ErrUnreachable) {
 		t.Errorf("%v", err)
 	}
 }
@@ -168,7 +169,7 @@ func TestConnectionOutlivesDialsContext(t *testing.T) {
 	checkLeaks(t)
 	s := startServer(t)
 	ctx, cancel := context.WithCancel(t.Context())
-	c, err := Dial(ctx, Options{URLs: []string{s.ClientURL()}})
+	c, err := Dial(ctx, cred.Access{Server: s.ClientURL()}, Options{})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -184,10 +185,10 @@ func TestReconnects(t *testing.T) {
 	var d diary
 	a := startServer(t, func(o *server.Options) { o.ServerName = "a" })
 	b := startServer(t, func(o *server.Options) { o.ServerName = "b" })
-	c := dial(t, a, d.events, func(o *Options) { o.URLs = append(o.URLs, b.ClientURL()) })
-	eventually(t, "first connection", func() bool { return d.has("connected a") })
+	c := dial(t, a, d.events, func(o *client) { o.Server += "," + b.ClientURL() })
+	eventually(t, "first connection", func() bool { return d.has("server=a\n") })
 	stopServer(a)
-	eventually(t, "the loss and the other server", func() bool { return d.has("disconnected") && d.has("connected b") })
+	eventually(t, "the loss and the other server", func() bool { return d.has("disconnected") && d.has("server=b\n") })
 	stopServer(b)
 	eventually(t, "no connection", func() bool { return !c.NATS().IsConnected() })
 
@@ -196,7 +197,7 @@ func TestReconnects(t *testing.T) {
 		t.Error("published without a connection")
 	}
 	startServer(t, onPort(b), func(o *server.Options) { o.ServerName = "again" })
-	eventually(t, "the server is back", func() bool { return d.has("connected again") })
+	eventually(t, "the server is back", func() bool { return d.has("server=again\n") })
 }
 
 func TestRefusalAfterwardsIsToldAndHeals(t *testing.T) {
@@ -208,11 +209,11 @@ func TestRefusalAfterwardsIsToldAndHeals(t *testing.T) {
 	})
 	t.Run("TLS", func(t *testing.T) {
 		s := startServer(t, withTLS(ours.config(t)))
-		testRefusalHeals(t, s, func(o *Options) { o.TLS = ours.config(t) }, withTLS(theirs.config(t)), withTLS(ours.config(t)))
+		testRefusalHeals(t, s, func(o *client) { o.Access = ours.files(t).At(o.Server) }, withTLS(theirs.config(t)), withTLS(ours.config(t)))
 	})
 }
 
-func testRefusalHeals(t *testing.T, s *server.Server, us func(*Options), refusing, accepting func(*server.Options)) {
+func testRefusalHeals(t *testing.T, s *server.Server, us func(*client), refusing, accepting func(*server.Options)) {
 	var d diary
 	c := dial(t, s, us, d.events)
 	stopServer(s)
@@ -226,34 +227,24 @@ func testRefusalHeals(t *testing.T, s *server.Server, us func(*Options), refusin
 func TestServerInThisProcess(t *testing.T) {
 	checkLeaks(t)
 	s := startServer(t, func(o *server.Options) { o.DontListen = true })
-	c := dial(t, s, func(o *Options) { o.URLs, o.Login = nil, []nats.Option{nats.InProcessServer(s)} })
+	c := dial(t, s, func(o *client) { o.Server, o.InProcess = "", s })
 	if got := c.NATS().ConnectedServerId(); got != s.ID() {
 		t.Errorf("connected to %q", got)
 	}
 }
 
 func TestBadLoginOption(t *testing.T) {
-	_, err := Dial(t.Context(), Options{URLs: []string{"127.0.0.1:1"}, Login: []nats.Option{nats.RootCAs("/nonexistent")}})
+	_, err := Dial(t.Context(), cred.Access{Server: "127.0.0.1:1", CA: "/nonexistent"}, Options{})
 	if err == nil || errors.Is(err, ErrUnreachable) {
 		t.Errorf("%v", err)
 	}
 }
 
-func TestDrain(t *testing.T) {
-	checkLeaks(t)
-	c := dial(t, startServer(t))
-	if err := c.Drain(t.Context()); err != nil || !c.NATS().IsClosed() {
-		t.Errorf("%v, closed %t", err, c.NATS().IsClosed())
-	}
-	c.Close() // again, harmless
-}
-
 func TestAlternateIsAnotherServer(t *testing.T) {
 	checkLeaks(t)
 	a, b := startServer(t), startServer(t)
-	c := dial(t, a, func(o *Options) {
-		o.URLs = append(o.URLs, b.ClientURL())
-		o.Alternates = []string{a.ClientURL(), fmt.Sprintf("nats://127.0.0.1:%d", port.Free(t, 1)[0]), b.ClientURL()}
+	c := dial(t, a, func(o *client) {
+		o.Access = o.At(a.ClientURL(), fmt.Sprintf("nats://127.0.0.1:%d", port.Free(t, 1)[0]), b.ClientURL())
 	})
 	alternate := func(s *server.Server) func() bool {
 		return func() bool {
@@ -276,18 +267,4 @@ func TestAlternateIsAnotherServer(t *testing.T) {
 	eventually(t, "alternate on a", alternate(again))
 	stopServer(again)
 	eventually(t, "no alternate", func() bool { return c.Alternate() == nil })
-}
-
-func TestAlternateOfACluster(t *testing.T) {
-	checkLeaks(t)
-	a := startServer(t, func(o *server.Options) { o.Cluster = server.ClusterOpts{Name: "c", Host: "127.0.0.1", Port: -1} })
-	b := startServer(t, func(o *server.Options) {
-		o.Cluster = server.ClusterOpts{Name: "c", Host: "127.0.0.1", Port: -1}
-		o.Routes = server.RoutesFromStr("nats://" + a.ClusterAddr().String())
-	})
-	c := dial(t, a)
-	eventually(t, "an alternate among discovered servers", func() bool {
-		nc := c.Alternate()
-		return nc != nil && nc.ConnectedServerId() == b.ID()
-	})
 }

@@ -2,41 +2,33 @@ package bus
 
 import (
 	"context"
+	"path/filepath"
 	"sync"
-	"sync/atomic"
 	"testing"
 	"time"
 
 	"github.com/nats-io/nats-server/v2/server"
 	"github.com/nats-io/nats.go"
-	"github.com/nats-io/nkeys"
+
+	"github.com/regent/regent/bus/cred"
 )
 
-// replaceableKey is a key that can be replaced.
-type replaceableKey struct{ now atomic.Pointer[nkeys.KeyPair] }
-
-func (r *replaceableKey) set(kp nkeys.KeyPair) { r.now.Store(&kp) }
-
-func (r *replaceableKey) key() (string, nats.SignatureHandler) {
-	kp := *r.now.Load()
-	public, err := kp.PublicKey()
+// newKey returns a new cookie and its public key.
+func newKey(t *testing.T) (*cred.Authority, string) {
+	t.Helper()
+	cookie, err := cred.LoadCookie(filepath.Join(t.TempDir(), "cookie"), false)
 	if err != nil {
-		panic(err)
+		t.Fatal(err)
 	}
-	return public, kp.Sign
+	a, err := cred.Derive(cookie, "default")
+	if err != nil {
+		t.Fatal(err)
+	}
+	return a, a.PublicKey(cred.Cluster)
 }
 
-func newKey(t *testing.T) (nkeys.KeyPair, string) {
-	t.Helper()
-	kp, err := nkeys.CreateUser()
-	if err != nil {
-		t.Fatal(err)
-	}
-	public, err := kp.PublicKey()
-	if err != nil {
-		t.Fatal(err)
-	}
-	return kp, public
+func byKey(c *cred.CurrentAuthority, urls ...string) cred.Access {
+	return cred.Access{}.At(urls...).WithCookie(c, cred.Cluster)
 }
 
 func withKeys(public ...string) func(*server.Options) {
@@ -70,9 +62,11 @@ func TestKeyOfTheMoment(t *testing.T) {
 	second, secondKey := newKey(t)
 	s := startServer(t, withKeys(firstKey, secondKey))
 	other := startServer(t, withKeys(firstKey, secondKey))
-	var r replaceableKey
-	r.set(first)
-	c := dial(t, s, func(o *Options) { o.Key, o.Alternates = r.key, []string{other.ClientURL()} })
+	r := cred.NewCurrentAuthority(first)
+	c := dial(t, s, func(o *client) { o.Access = byKey(r, o.Server, other.ClientURL()) })
+	if err := c.NATS().SetServerPool([]string{s.ClientURL()}); err != nil { // only the alternate uses the other server
+		t.Fatal(err)
+	}
 	is := func(s *server.Server, want string) func() bool {
 		return func() bool { all := users(t, s); return len(all) == 1 && all[0] == want }
 	}
@@ -104,14 +98,14 @@ func TestKeyOfTheMoment(t *testing.T) {
 		}
 	}
 	for range 5 {
-		r.set(second)
+		r.Set(second)
 		redial()
 		eventually(t, "the second key is shown", is(s, secondKey))
-		r.set(first)
+		r.Set(first)
 		redial()
 		eventually(t, "the first key is shown again", is(s, firstKey))
 	}
-	r.set(second)
+	r.Set(second)
 	eventually(t, "there is an alternate", func() bool { return c.Alternate() != nil })
 	eventually(t, "it shows the second key", is(other, secondKey))
 	stop()
@@ -133,16 +127,15 @@ func TestDialOnceAsksNobodyElse(t *testing.T) {
 		o.Routes = server.RoutesFromStr("nats://" + a.ClusterAddr().String())
 	})
 	eventually(t, "both are a cluster", func() bool { return a.NumRoutes() > 0 && b.NumRoutes() > 0 })
-	var r replaceableKey
-	r.set(first)
+	r := cred.NewCurrentAuthority(first)
 	eventually(t, "the other server is told of", func() bool { // what the library makes of it
-		nc, err := nats.Connect(b.ClientURL(), nats.Nkey(firstKey, first.Sign))
+		nc, err := nats.Connect(b.ClientURL(), nats.Nkey(byKey(r).CookieKey()))
 		if err == nil {
 			defer nc.Close()
 		}
 		return err == nil && nc.ConnectedServerId() == a.ID()
 	})
-	if c, err := Dial(t.Context(), Options{URLs: []string{b.ClientURL()}, Key: r.key, Once: true}); !Refuses(err) {
+	if c, err := Dial(t.Context(), byKey(r, b.ClientURL()), Options{Once: true}); !Refuses(err) {
 		t.Errorf("%v", err)
 		if err == nil {
 			c.Close()
@@ -155,11 +148,10 @@ func TestDialOnce(t *testing.T) {
 	checkLeaks(t)
 	kp, public := newKey(t)
 	_, another := newKey(t)
-	var r replaceableKey
-	r.set(kp)
+	r := cred.NewCurrentAuthority(kp)
 	ask := func(s *server.Server) error {
 		t.Helper()
-		c, err := Dial(t.Context(), Options{URLs: []string{s.ClientURL()}, Key: r.key, Once: true})
+		c, err := Dial(t.Context(), byKey(r, s.ClientURL()), Options{Once: true})
 		if err == nil {
 			c.Close()
 		}
@@ -183,9 +175,8 @@ func TestKeyIsShownWhenItIsWanted(t *testing.T) {
 	checkLeaks(t)
 	kp, public := newKey(t)
 	open := startServer(t)
-	var r replaceableKey
-	r.set(kp)
-	dial(t, open, func(o *Options) { o.Key, o.Keyless = r.key, true })
+	r := cred.NewCurrentAuthority(kp)
+	dial(t, open, func(o *client) { o.Access, o.Keyless = byKey(r, o.Server), true })
 	stopServer(open)
 	closed := startServer(t, withKeys(public), onPort(open))
 	eventually(t, "the key is shown", func() bool { all := users(t, closed); return len(all) == 1 && all[0] == public })

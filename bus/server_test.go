@@ -7,15 +7,20 @@ import (
 	"crypto/tls"
 	"crypto/x509"
 	"crypto/x509/pkix"
+	"encoding/pem"
 	"math/big"
 	"net"
 	"net/url"
+	"os"
+	"path/filepath"
 	"strconv"
 	"testing"
 	"time"
 
 	"github.com/nats-io/nats-server/v2/server"
 	"go.uber.org/goleak"
+
+	"github.com/regent/regent/bus/cred"
 )
 
 // checkLeaks must be called before anything is started, so that it looks last.
@@ -73,13 +78,19 @@ func eventually(t *testing.T, what string, ok func() bool) {
 	}
 }
 
-func dial(t *testing.T, s *server.Server, change ...func(*Options)) *Conn {
+// client has the arguments of Dial.
+type client struct {
+	cred.Access
+	Options
+}
+
+func dial(t *testing.T, s *server.Server, change ...func(*client)) *Conn {
 	t.Helper()
-	o := Options{URLs: []string{s.ClientURL()}, Name: t.Name()}
+	o := client{cred.Access{Server: s.ClientURL()}, Options{Name: t.Name()}}
 	for _, f := range change {
 		f(&o)
 	}
-	c, err := Dial(t.Context(), o)
+	c, err := Dial(t.Context(), o.Access, o.Options)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -141,4 +152,22 @@ func (a authority) config(t *testing.T) *tls.Config {
 
 func withTLS(cfg *tls.Config) func(*server.Options) {
 	return func(o *server.Options) { o.TLS, o.TLSVerify, o.TLSConfig, o.TLSTimeout = true, true, cfg, 2 }
+}
+
+// files returns the files of a client with a certificate of a.
+func (a authority) files(t *testing.T) cred.Access {
+	t.Helper()
+	write := func(blockType string, der []byte) string {
+		path := filepath.Join(t.TempDir(), "pem")
+		if err := os.WriteFile(path, pem.EncodeToMemory(&pem.Block{Type: blockType, Bytes: der}), 0o600); err != nil {
+			t.Fatal(err)
+		}
+		return path
+	}
+	own := a.config(t).Certificates[0]
+	key, err := x509.MarshalPKCS8PrivateKey(own.PrivateKey)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return cred.Access{CA: write("CERTIFICATE", a.cert.Raw), Cert: write("CERTIFICATE", own.Certificate[0]), Key: write("PRIVATE KEY", key)}
 }

@@ -16,7 +16,7 @@ func TestChangeCookie(t *testing.T) {
 	s := embeddedtest.Start(t)
 	old, other := embeddedtest.Authority(t), embeddedtest.OtherAuthority(t)
 	dial := func(a *cred.Authority, u cred.User) (*nats.Conn, error) {
-		opts, err := a.ConnOptions(u, "client")
+		opts, err := a.Access(u).Options("client")
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -14,7 +14,6 @@ import (
 	"time"
 
 	"github.com/nats-io/nats-server/v2/server"
-	"github.com/nats-io/nats.go"
 
 	"github.com/regent/regent/bus/cred"
 )
@@ -181,15 +180,10 @@ func (s *Server) ClientURL() string {
 	return "tls://" + net.JoinHostPort(host, port)
 }
 
-// ConnOptions returns the options for a client inside this process, with user u. name is the
-// client's name. This client can't move to another server. For a client that can, use the options
-// of Authority with ClientURL.
-func (s *Server) ConnOptions(u cred.User, name string) ([]nats.Option, error) {
-	opts, err := s.authority.ConnOptions(u, name)
-	if err != nil {
-		return nil, err
-	}
-	return append(opts, nats.InProcessServer(s.nats)), nil
+// Access returns the login of u for a client inside this process. Such a client can't move to
+// another server.
+func (s *Server) Access(u cred.User) cred.Access {
+	return cred.Access{Embedded: true, InProcess: s.nats}.WithCookie(s.authority, u)
 }
 
 // Shutdown hands the streams that this server leads to other voters, stops the server and unlocks

@@ -74,7 +74,7 @@ func TestSingle(t *testing.T) {
 	s.Close() // a second end is none
 
 	again := embeddedtest.StartWith(t, o)
-	inside, err := again.ConnOptions(cred.Cluster, "inside")
+	inside, err := again.Access(cred.Cluster).Options("inside")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -103,7 +103,7 @@ func TestShutdownThatMayNotTakeTime(t *testing.T) {
 
 func system(t *testing.T, s *embedded.Server) *nats.Conn {
 	t.Helper()
-	opts, err := s.ConnOptions(cred.System, "system")
+	opts, err := s.Access(cred.System).Options("system")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -167,7 +167,7 @@ func TestClientsWithoutTheCookieAreRefused(t *testing.T) {
 	ours, theirs := embeddedtest.Authority(t), embeddedtest.OtherAuthority(t)
 
 	options := func(a *cred.Authority) []nats.Option {
-		opts, err := a.ConnOptions(cred.Cluster, "client")
+		opts, err := a.Access(cred.Cluster).Options("client")
 		if err != nil {
 			t.Fatal(err)
 		}

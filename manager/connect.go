@@ -3,124 +3,111 @@ package manager
 import (
 	"context"
 	"errors"
-	"slices"
+	"log/slog"
+	"regexp"
 	"time"
 
 	"github.com/nats-io/nats.go"
 
 	"github.com/regent/regent/bus"
 	"github.com/regent/regent/bus/cred"
-	"github.com/regent/regent/policy"
 )
 
 // refusedFor is how long every server that answers must refuse this node before the node gives up.
 // Another node may be about to restart with our cookie.
 const refusedFor = 3 * time.Second
 
-func (p *parts) connect(ctx context.Context, remembered policy.Identity) error {
-	n := p.node
+const hintRights = "give this NATS user all rights in an account that only this cluster uses (regent cookie creds --stanza prints one), or at least the rights that docs/deploy.md lists"
+
+// connections are the connections of a node to NATS.
+type connections struct {
+	*bus.Conn // the main connection, for heartbeats and the store
+
+	access cred.Access
+	opts   bus.Options // for extra connections
+	extra  []*bus.Conn
+}
+
+// connect makes the main connection. It calls forbidden if an external NATS forbids a subject
+// without which the node can't work.
+func connect(ctx context.Context, a cred.Access, name string, log *slog.Logger, forbidden func(Exit)) (*connections, error) {
+	c := &connections{access: a, opts: bus.Options{Name: name, Logger: log, RefusedFor: refusedFor}}
+	o := c.opts
+	if !a.Embedded {
+		o.OnForbidden = func(text string) {
+			const reason = "the NATS server forbids what a node needs"
+			log.Error(reason, "server_says", text)
+			if vitalPermission.MatchString(text) {
+				forbidden(Exit{Code: ExitRefused, Reason: reason + ": " + text, Hint: hintRights})
+			}
+		}
+	}
 	var err error
-	if p.conn, err = p.dial(ctx); err != nil {
-		return err
+	c.Conn, err = bus.Dial(ctx, a, o)
+	if errors.Is(err, bus.ErrRefused) && a.UsesCookieKey() { // the servers may want no login at all
+		o.Keyless, c.opts.Keyless = true, true
+		if !errors.Is(err, nats.ErrNkeysNotSupported) {
+			o.RefusedFor = 0 // the first Dial has waited long enough
+		}
+		c.Conn, err = bus.Dial(ctx, a, o)
 	}
-	p.stops = append(p.stops, p.conn.Close)
-	if addr := bus.ClearText(p.conn.NATS()); addr != "" {
-		n.log.Warn("the NATS server has no TLS: "+bus.ClearTextRisk, "server", addr, "hint", bus.ClearTextHint)
-	}
-	n.url = p.conn.NATS().ConnectedUrl()
-	if p.server != nil {
-		n.url = p.server.ClientURL()
-	}
-	p.bus = bus.New(p.conn, bus.Cluster(n.opts.Cluster), n.plan.self, p.id)
-	p.store = &store{
-		nc: p.conn.NATS(), log: n.log, opts: p.storeOptions(remembered),
-		fatal: func(err error) { n.end(n.exitFor(err)) }, loaded: p.people.wake,
-	}
-	p.people.store = p.store
-	return nil
-}
-
-func (p *parts) dial(ctx context.Context) (*bus.Conn, error) {
-	login, err := p.login()
 	if err != nil {
 		return nil, err
 	}
-	if p.usesKey() {
-		return p.dialWithKey(ctx, login)
+	if o.Keyless {
+		log.Warn("no credentials are sent to the external NATS: whoever reaches it can act as a node",
+			"hint", "give the cluster accounts of its own, and take the records along: docs/deploy.md, One external server")
 	}
-	return bus.Dial(ctx, p.busOptions(login))
+	if addr := bus.ClearText(c.NATS()); addr != "" {
+		log.Warn("the NATS server has no TLS: "+bus.ClearTextRisk, "server", addr, "hint", bus.ClearTextHint)
+	}
+	return c, nil
 }
 
-// login uses the cookie for our own servers, and Options for an external NATS.
-func (p *parts) login() ([]nats.Option, error) {
-	name := string(p.node.plan.self)
-	switch {
-	case p.node.plan.external:
-		return p.node.plan.login.Options()
-	case p.server != nil:
-		return p.server.ConnOptions(cred.Cluster, name)
-	}
-	return p.node.authority.ConnOptions(cred.Cluster, name)
-}
+// vitalPermission matches a server's text about a denied permission, unless the node only tried to
+// answer a client.
+var vitalPermission = regexp.MustCompile(`Subscription|"(regent|\$KV|\$JS)\.`)
 
-// usesKey reports whether the node logs in to an external NATS with the key that is derived from
-// the cookie, because Options has no login.
-func (p *parts) usesKey() bool { return p.node.plan.external && !p.node.plan.login.Shows() }
-
-func (p *parts) busOptions(login []nats.Option) bus.Options {
-	n := p.node
-	return bus.Options{
-		URLs: n.plan.clientURLs, Name: string(n.plan.self), RefusedFor: refusedFor,
-		Alternates: n.plan.clientURLs, Logger: n.log, Login: login, InboxPrefix: n.opts.InboxPrefix,
-		Events: bus.Events{Attempt: n.attemptFailed(), Forbidden: p.forbidden},
-	}
-}
-
-// dialExtra makes another connection for heavy traffic, so that it can't delay heartbeats and
-// renewals.
-func (p *parts) dialExtra(ctx context.Context, what string) (*bus.Conn, error) {
-	n := p.node
-	login, err := p.login()
-	if err != nil {
-		return nil, err
-	}
-	o := bus.Options{
-		URLs: n.plan.clientURLs, Name: string(n.plan.self) + " (" + what + ")", RefusedFor: refusedFor, Logger: n.log,
-		InboxPrefix: n.opts.InboxPrefix, Login: login,
-	}
-	if p.usesKey() {
-		o.Key, o.Keyless = p.key, !p.cookieKey
-	}
-	conn, err := bus.Dial(ctx, o)
+// dialExtra makes a separate connection for heavy traffic, so that this traffic can't delay
+// heartbeats and renewals. Call it only while the node starts.
+func (c *connections) dialExtra(ctx context.Context, purpose string) (*bus.Conn, error) {
+	o := c.opts
+	o.Name += " (" + purpose + ")"
+	conn, err := bus.Dial(ctx, c.access, o)
 	if err == nil {
-		p.stops, p.extraConns = append(p.stops, conn.Close), append(p.extraConns, conn)
+		c.extra = append(c.extra, conn)
 	}
 	return conn, err
 }
 
-const redialMax = 10 * time.Second
-
-// redial reconnects all connections. The one that renews the lease comes last.
-func (p *parts) redial(ctx context.Context, limit time.Duration) error {
+// redialAll reconnects with the current cookie. The connection that renews the lease comes last.
+func (c *connections) redialAll(ctx context.Context, limit time.Duration) error {
 	ctx, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()
-	for _, conn := range append(slices.Clone(p.extraConns), p.conn) {
+	for _, conn := range c.extra {
 		if err := conn.Redial(ctx); err != nil {
 			return err
 		}
 	}
-	return nil
+	return c.Redial(ctx)
 }
 
-const waitingEvery = 10 * time.Second
-
-// attemptFailed logs why there is no connection: at once, then every waitingEvery.
-func (n *Node) attemptFailed() func(string, error) {
-	var next time.Time
-	return func(_ string, err error) {
-		if now := time.Now(); !now.Before(next) && !errors.Is(err, nats.ErrNkeysNotSupported) {
-			next = now.Add(waitingEvery)
-			n.log.Warn("waiting for a NATS server", "cause", err)
-		}
+// Close closes all connections.
+func (c *connections) Close() {
+	for _, conn := range c.extra {
+		conn.Close()
 	}
+	c.Conn.Close()
+}
+
+// wardenLogin returns the current login for the warden, which reads it with cred.Import.
+func (c *connections) wardenLogin() []byte {
+	a := c.access
+	if c.opts.Keyless {
+		a = a.WithCookie(nil, cred.Cluster)
+	}
+	if urls := a.URLs(); a.InProcess != nil {
+		a = a.At(append(urls[1:], urls[0])...) // this node's own server comes last: it dies with the node
+	}
+	return a.Export()
 }

@@ -1,325 +1,324 @@
 package manager
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
 	"io/fs"
+	"log/slog"
 	"os"
 	"path/filepath"
 	"runtime/debug"
 	"slices"
 	"sync"
+	"time"
 
+	"github.com/regent/regent/bus"
 	"github.com/regent/regent/bus/cred"
 	"github.com/regent/regent/bus/service"
+	"github.com/regent/regent/embedded"
+	"github.com/regent/regent/kv"
+	"github.com/regent/regent/policy/access"
 	"github.com/regent/regent/policy/machine"
 )
 
-// Errors of ChangeCookies, besides ErrNotRunning. Clients recognise a RefusalKind in a reply.
+// Errors about replacing the cookie. Clients recognise a RefusalKind in a reply.
 var (
-	// ErrNoCookie: this machine has no cookie with that fingerprint.
-	ErrNoCookie error = machine.RefusalKind("no such cookie here")
-	// ErrCookieStep: the change is more than one step. It would cut this node off from nodes that
-	// have not made it yet.
-	ErrCookieStep error = machine.RefusalKind("not a step from the cookies of now")
-	// ErrCookieKey: with the key of the new cookie, a server of an external NATS refuses this node,
-	// or does not let it use the bucket.
-	ErrCookieKey error = machine.RefusalKind("an external NATS server does not serve the new cookie's key")
-	// ErrCookieDropped is wrapped if a node starts with a cookie that the cluster has dropped.
-	ErrCookieDropped = errors.New("the cookie was replaced by another one")
+	ErrNoCookie      error = machine.RefusalKind("no such cookie here")
+	ErrCookieStep    error = machine.RefusalKind("this change of cookies is more than one step")
+	ErrCookieKey     error = machine.RefusalKind("an external NATS server does not serve the new cookie's key")
+	ErrCookieDropped       = errors.New("the cookie was replaced by another one")
 )
 
 // CookieState has the fingerprints of the cookies that a node uses and accepts.
-type CookieState struct {
-	Use  string // the node shows this one to others
-	Also string // the node accepts this one too; empty: none
-}
-
-func (c CookieState) accepts() []string {
-	if c.Also == "" {
-		return []string{c.Use}
-	}
-	return []string{c.Use, c.Also}
-}
-
-// isStepTo reports whether a node in state c can still talk to a node in state next. It can if next
-// accepts one cookie more or one less, or uses the other one of the same two.
-func (c CookieState) isStepTo(next CookieState) bool {
-	switch {
-	case c.Use == next.Use:
-		return c.Also == "" || next.Also == "" || c.Also == next.Also
-	case c.Also == next.Use:
-		return next.Also == c.Use
-	}
-	return false
-}
-
-type cookies struct {
-	changing sync.Mutex // one change at a time; guards the fields below
-	cluster  string
-	own      Cookie
-	also     Cookie // zero: none
-	file     cookieFile
-}
-
-func (c *cookies) state() CookieState {
-	s := CookieState{Use: c.own.Fingerprint(c.cluster)}
-	if !c.also.IsZero() {
-		s.Also = c.also.Fingerprint(c.cluster)
-	}
-	return s
-}
-
-// cookieFile is what a node remembers about its cookies over restarts: which of two it used last,
-// and which were dropped. It has fingerprints, no secrets.
-type cookieFile struct {
-	Version int      `json:"v"`
-	Use     string   `json:"use"`
-	Also    string   `json:"also,omitempty"`
-	Dropped []string `json:"dropped,omitempty"`
-}
-
-const (
-	cookieFileName    = "cookie.json"
-	cookieFileVersion = 1
-	droppedMax        = 16 // the file keeps only the newest
-)
-
-func loadCookieFile(dir string) (cookieFile, error) {
-	path := filepath.Join(dir, cookieFileName)
-	raw, err := os.ReadFile(path)
-	if errors.Is(err, fs.ErrNotExist) {
-		return cookieFile{}, nil
-	}
-	var f cookieFile
-	if err == nil {
-		err = json.Unmarshal(raw, &f)
-	}
-	if err == nil && f.Version != cookieFileVersion {
-		err = fmt.Errorf("version %d, expected %d", f.Version, cookieFileVersion)
-	}
-	if err != nil {
-		return cookieFile{}, fmt.Errorf("%s can't be used: %w; without it the node goes by its cookie files alone", path, err)
-	}
-	return f, nil
-}
-
-func (f cookieFile) save(dir string) error {
-	f.Version = cookieFileVersion
-	raw, err := json.Marshal(f)
-	if err != nil {
-		return err
-	}
-	if err := replaceFile(filepath.Join(dir, cookieFileName), append(raw, '\n')); err != nil {
-		return fmt.Errorf("write cookies: %w", err)
-	}
-	return nil
-}
-
-func (f cookieFile) after(before, now CookieState) cookieFile {
-	next := cookieFile{Use: now.Use, Also: now.Also, Dropped: slices.Clone(f.Dropped)}
-	for _, fp := range before.accepts() {
-		if !slices.Contains(now.accepts(), fp) {
-			next.Dropped = append(next.Dropped, fp)
-		}
-	}
-	next.Dropped = slices.DeleteFunc(next.Dropped, func(fp string) bool { return slices.Contains(now.accepts(), fp) })
-	next.Dropped = next.Dropped[max(0, len(next.Dropped)-droppedMax):]
-	return next
-}
-
-// firstCookies returns the keys of the cookies in Options, after the last change that the node
-// remembers.
-func (n *Node) firstCookies(dir string) (*cred.Authority, error) {
-	c := &n.cookies
-	c.changing.Lock()
-	defer c.changing.Unlock()
-	c.cluster, c.own, c.also = n.opts.Cluster, n.opts.Cookie, n.opts.Also
-	if c.own.IsZero() {
-		return nil, fmt.Errorf("%w: %w", ErrOptions, cred.ErrCookieEmpty)
-	}
-	if c.also.Equal(c.own) {
-		c.also = Cookie{}
-	}
-	if err := c.applyFile(dir); err != nil {
-		return nil, err
-	}
-	a, err := n.authorityOf(c.own, c.also)
-	if err != nil {
-		return nil, fmt.Errorf("%w: %w", ErrOptions, err)
-	}
-	if !c.also.IsZero() {
-		n.log.Info("two cookies are accepted", "own", a.Fingerprint(), "also", c.also.Fingerprint(c.cluster))
-	}
-	return a, nil
-}
-
-// applyFile reads the cookie file, and removes cookies that were dropped. If Options has the two
-// cookies of the last run in the other order, it swaps them.
-func (c *cookies) applyFile(dir string) (err error) {
-	if c.file, err = loadCookieFile(dir); err != nil || c.file.Use == "" {
-		return err
-	}
-	dropped := func(k Cookie) bool { return !k.IsZero() && slices.Contains(c.file.Dropped, k.Fingerprint(c.cluster)) }
-	if dropped(c.also) {
-		c.also = Cookie{}
-	}
-	if !c.also.IsZero() && (dropped(c.own) || c.state() == CookieState{Use: c.file.Also, Also: c.file.Use}) {
-		c.own, c.also = c.also, c.own
-	}
-	if dropped(c.also) {
-		c.also = Cookie{}
-	}
-	if dropped(c.own) {
-		return fmt.Errorf("%w: this node was given %s, and goes by %s since", ErrCookieDropped, c.own.Fingerprint(c.cluster), c.file.Use)
-	}
-	return nil
-}
-
-func (n *Node) authorityOf(own, also Cookie) (*cred.Authority, error) {
-	a, err := cred.Derive(own, n.opts.Cluster)
-	if err != nil || also.IsZero() {
-		return a, err
-	}
-	other, err := cred.Derive(also, n.opts.Cluster)
-	if err != nil {
-		return nil, err
-	}
-	return a.Accepting(other), nil
-}
+type CookieState = access.Cookies
 
 // CookieState returns which cookies the node uses and accepts.
 func (n *Node) CookieState() (CookieState, error) {
-	if n.running() == nil {
+	p := n.running()
+	if p == nil {
 		return CookieState{}, ErrNotRunning
 	}
-	n.cookies.changing.Lock()
-	defer n.cookies.changing.Unlock()
-	return n.cookies.state(), nil
+	p.cookies.mu.Lock()
+	defer p.cookies.mu.Unlock()
+	return p.cookies.state, nil
 }
 
 // ChangeCookies changes the cookies of the running node, without stopping anything. It makes one
 // step: accept a new cookie, use it, or drop the old one. To replace the cookie of a cluster, make
 // each step on all nodes before the next step. "regent cookie rotate" does this.
 //
-// ChangeCookies finds cookies by their fingerprints in Options.Cookies. The node remembers the step
-// over restarts.
-//
-// If an external NATS accepts the key that is derived from the cookie, ChangeCookies first tries
-// the new key with separate connections. If a server refuses it, nothing changes.
-//
-// Errors: ErrNoCookie, ErrCookieStep, ErrCookieKey, ErrNotRunning, and those of the disk and of an
-// external NATS.
+// The node looks for a new cookie in Options.Cookies, and remembers the step over restarts. After
+// ErrNoCookie, ErrCookieStep or ErrCookieKey nothing has changed.
 func (n *Node) ChangeCookies(ctx context.Context, want CookieState) (CookieState, error) {
 	p := n.running()
 	if p == nil {
 		return CookieState{}, ErrNotRunning
 	}
-	c := &n.cookies
-	c.changing.Lock()
-	defer c.changing.Unlock()
-	now := c.state()
-	if !now.isStepTo(want) {
-		return now, fmt.Errorf("%w: it uses %s and accepts %v; accept, use and drop are three steps", ErrCookieStep, now.Use, now.accepts())
-	}
-	own, err := n.findCookie(want.Use)
-	if err != nil {
-		return now, err
-	}
-	also := Cookie{}
-	if want.Also != "" {
-		if also, err = n.findCookie(want.Also); err != nil {
-			return now, err
-		}
-	}
-	change := p.changeCookies
-	if n.plan.external {
-		change = p.changeCookiesExternal
-	}
-	if err := change(ctx, cookieStep{own: own, also: also, reconnect: now.Use != want.Use, file: c.file.after(now, want)}); err != nil {
-		return now, err
-	}
-	c.own, c.also = own, also
-	n.log.Info("cookies", "uses", want.Use, "accepts", want.accepts())
-	return want, nil
+	return p.cookies.change(ctx, want, cookieUsers{
+		conn: p.conn, server: p.server, store: p.store, apps: p.logins,
+		renewWarden: p.guard.warden.Renew, outageMax: n.plan.lease.KVOutage,
+	})
 }
 
-// findCookie finds the cookie with a fingerprint, among those in use or in the cookie files.
-func (n *Node) findCookie(fingerprint string) (Cookie, error) {
-	known := []Cookie{n.cookies.own, n.cookies.also}
-	for _, c := range known {
-		if !c.IsZero() && c.Fingerprint(n.opts.Cluster) == fingerprint {
-			return c, nil
-		}
-	}
-	if n.opts.Cookies == nil {
-		return Cookie{}, fmt.Errorf("%w: %s", ErrNoCookie, fingerprint)
-	}
-	files, err := n.opts.Cookies()
-	if err != nil {
-		return Cookie{}, fmt.Errorf("%w: %s: %w", ErrNoCookie, fingerprint, err)
-	}
-	defer debug.FreeOSMemory() // a fingerprint of a cookie that is not random needs 64 MiB
-	var have []string
-	for _, c := range files {
-		if c.Fingerprint(n.opts.Cluster) == fingerprint {
-			return c, nil
-		}
-		have = append(have, c.Fingerprint(n.opts.Cluster))
-	}
-	return Cookie{}, fmt.Errorf("%w: %s; its files have %v", ErrNoCookie, fingerprint, have)
+// cookies are the cookies of a node.
+type cookies struct {
+	cluster   string
+	path      string                   // of the cookieFile
+	readFiles func() ([]Cookie, error) // may be nil
+	log       *slog.Logger
+	authority *cred.CurrentAuthority
+
+	mu     sync.Mutex // one change at a time
+	state  CookieState
+	known  map[string]*cred.Authority // by fingerprint; between changes only those of state
+	memory access.CookieMemory
 }
 
-// cookieStep is one step of ChangeCookies.
-type cookieStep struct {
-	own, also Cookie
-	reconnect bool       // the node uses another cookie than before
-	file      cookieFile // what the node remembers after the step
+// cookieFile is the format of the memory on disk. It has no secrets.
+type cookieFile struct {
+	Version int `json:"v"`
+	access.CookieMemory
 }
 
-func (p *parts) saveCookies(f cookieFile) error {
-	if err := f.save(p.dir); err != nil {
+const (
+	cookieFileName    = "cookie.json"
+	cookieFileVersion = 1
+)
+
+// openCookies derives the keys from the cookies in o, and resumes after the node's last step.
+func openCookies(o *Options, dataDir string, log *slog.Logger) (*cookies, error) {
+	if o.Cookie.IsZero() {
+		return nil, fmt.Errorf("%w: %w", ErrOptions, cred.ErrCookieEmpty)
+	}
+	c := &cookies{
+		cluster: o.Cluster, path: filepath.Join(dataDir, cookieFileName), readFiles: o.Cookies, log: log,
+		known: map[string]*cred.Authority{},
+	}
+	if err := c.load(); err != nil {
+		return nil, fmt.Errorf("%s can't be used: %w. If you remove it, the node goes by its cookie files alone", c.path, err)
+	}
+	defer c.forgetUnused()
+	given := CookieState{Use: c.learn(o.Cookie), Also: c.learn(o.Also)}
+	var ok bool
+	if c.state, ok = c.memory.Resume(given); !ok {
+		return nil, fmt.Errorf("%w: this node was started with %s, but the new cookie is %s", ErrCookieDropped, given.Use, c.memory.Use)
+	}
+	if c.state.Also != "" {
+		log.Info("two cookies are accepted", "own", c.state.Use, "also", c.state.Also)
+	}
+	c.authority = cred.NewCurrentAuthority(c.authorityFor(c.state))
+	return c, nil
+}
+
+func (c *cookies) load() error {
+	f := cookieFile{}
+	text, err := os.ReadFile(c.path)
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil
+	}
+	if err := cmp.Or(err, json.Unmarshal(text, &f)); err != nil {
 		return err
 	}
-	p.node.cookies.file = f
+	if f.Version != cookieFileVersion {
+		return fmt.Errorf("version %d, expected %d", f.Version, cookieFileVersion)
+	}
+	c.memory = f.CookieMemory
 	return nil
 }
 
-// changeCookies gives the new cookies to the server, the warden, the apps and the connections. If
-// the node uses another cookie than before, its connections reconnect one after the other.
-func (p *parts) changeCookies(ctx context.Context, t cookieStep) error {
-	a, err := p.node.authorityOf(t.own, t.also)
+func (c *cookies) save(m access.CookieMemory) error {
+	text, _ := json.Marshal(cookieFile{cookieFileVersion, m}) // strings always encode
+	if err := replaceFile(c.path, append(text, '\n')); err != nil {
+		return fmt.Errorf("write cookies: %w", err)
+	}
+	c.memory = m
+	return nil
+}
+
+// learn derives the keys of a cookie and returns its fingerprint, or "" for the zero Cookie.
+func (c *cookies) learn(cookie Cookie) string {
+	a, err := cred.Derive(cookie, c.cluster)
 	if err != nil {
+		return ""
+	}
+	debug.FreeOSMemory() // deriving from a cookie that is not random needs 64 MiB
+	c.known[a.Fingerprint()] = a
+	return a.Fingerprint()
+}
+
+// forgetUnused makes sure that a dropped cookie can come back only through a file.
+func (c *cookies) forgetUnused() {
+	for fingerprint := range c.known {
+		if !slices.Contains(c.state.Accepted(), fingerprint) {
+			delete(c.known, fingerprint)
+		}
+	}
+}
+
+// find reads the cookie files if the node does not know this cookie yet.
+func (c *cookies) find(fingerprint string) error {
+	var inFiles []string
+	if c.known[fingerprint] == nil && c.readFiles != nil {
+		all, err := c.readFiles()
+		if err != nil {
+			return fmt.Errorf("%w: %s: %w", ErrNoCookie, fingerprint, err)
+		}
+		for _, cookie := range all {
+			inFiles = append(inFiles, c.learn(cookie))
+		}
+	}
+	if c.known[fingerprint] == nil {
+		return fmt.Errorf("%w: %s; its files have %v", ErrNoCookie, fingerprint, inFiles)
+	}
+	return nil
+}
+
+func (c *cookies) authorityFor(s CookieState) *cred.Authority {
+	if s.Also == "" {
+		return c.known[s.Use]
+	}
+	return c.known[s.Use].Accepting(c.known[s.Also])
+}
+
+// cookieUsers are the parts of a node that must learn of new cookies.
+type cookieUsers struct {
+	conn        *connections
+	server      *embedded.Server // nil: the node is no voter
+	store       *store
+	apps        *appLogins
+	renewWarden func(login json.RawMessage)
+	outageMax   time.Duration // how long the lease survives without the store
+}
+
+func (c *cookies) change(ctx context.Context, want CookieState, u cookieUsers) (CookieState, error) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	defer c.forgetUnused()
+	if !c.state.IsStepTo(want) {
+		return c.state, fmt.Errorf("%w: the node uses %s and accepts %v; accept, use and drop are three steps", ErrCookieStep, c.state.Use, c.state.Accepted())
+	}
+	for _, fingerprint := range want.Accepted() {
+		if err := c.find(fingerprint); err != nil {
+			return c.state, err
+		}
+	}
+	step := c.stepExternal
+	if u.conn.access.Embedded {
+		step = c.stepEmbedded
+	}
+	if err := step(ctx, want, u); err != nil {
+		return c.state, err
+	}
+	c.state = want
+	c.log.Info("cookies", "uses", want.Use, "accepts", want.Accepted())
+	return want, nil
+}
+
+const (
+	redialMax     = 10 * time.Second
+	cookieStepMax = 5 * time.Second // for trying a new key, and for writing a new fingerprint to the store
+)
+
+// stepEmbedded gives the new cookies to the server, the warden, the apps and the connections.
+func (c *cookies) stepEmbedded(ctx context.Context, want CookieState, u cookieUsers) error {
+	a := c.authorityFor(want)
+	if err := c.save(c.memory.After(c.state, want)); err != nil {
 		return err
 	}
-	login, err := p.newWardenLogin(t.own, t.also)
-	if err != nil {
-		return err
-	}
-	if err := p.saveCookies(t.file); err != nil {
-		return err
-	}
-	if p.server != nil {
-		if err := p.server.ChangeCookie(a); err != nil {
+	if u.server != nil {
+		if err := u.server.ChangeCookie(a); err != nil {
 			return err
 		}
 	}
-	p.node.authority.Set(a)
-	if p.server != nil && t.also.IsZero() { // sweep only after the server refuses the old cookie
-		if err := p.store.sweep(ctx); err != nil {
+	c.authority.Set(a)
+	if u.server != nil && want.Also == "" { // sweep only after the server refuses the old cookie
+		if err := u.store.sweep(ctx); err != nil {
 			return err
 		}
 	}
-	p.guard.warden.Renew(login)
-	if err := p.logins.renew(a); err != nil {
+	u.renewWarden(u.conn.wardenLogin())
+	if err := u.apps.renew(a); err != nil || want.Use == c.state.Use {
 		return err
 	}
-	if !t.reconnect {
+	return u.conn.redialAll(ctx, redialMax)
+}
+
+// stepExternal changes the cookies on an external NATS. The store comes first. It accepts both
+// cookies while any node uses the old one, so a later failure does no harm.
+func (c *cookies) stepExternal(ctx context.Context, want CookieState, u cookieUsers) error {
+	a := c.authorityFor(want)
+	newKey := want.Use != c.state.Use && u.conn.access.UsesCookieKey() && !u.conn.opts.Keyless
+	if newKey {
+		if err := u.tryKey(ctx, a); err != nil {
+			return fmt.Errorf("%w: %w", ErrCookieKey, err)
+		}
+	}
+	write, cancel := context.WithTimeout(ctx, cookieStepMax)
+	defer cancel()
+	if err := u.store.changeCookies(write, want.Use, want.Accepted()); err != nil {
+		return err
+	}
+	before := c.memory
+	if err := c.save(before.After(c.state, want)); err != nil {
+		return err
+	}
+	c.authority.Set(a)
+	if !newKey {
 		return nil
 	}
-	return p.redial(ctx, redialMax)
+	limit := u.outageMax / 2 // leave time to reconnect with the old key
+	if err := u.conn.redialAll(ctx, limit); err != nil {
+		c.authority.Set(c.authorityFor(c.state))
+		if err := errors.Join(c.save(before), u.conn.redialAll(context.WithoutCancel(ctx), limit)); err != nil {
+			c.log.Error("the node could not return to the old cookie", "err", err)
+		}
+		return err
+	}
+	u.renewWarden(u.conn.wardenLogin())
+	return nil
+}
+
+// tryKey writes to the store with the key of a, through every server. A server may refuse the key,
+// or put it into another account, or give it no rights. The node would then lose its session.
+func (u cookieUsers) tryKey(ctx context.Context, a *cred.Authority) error {
+	ctx, cancel := context.WithTimeout(ctx, cookieStepMax)
+	defer cancel()
+	servers := u.conn.NATS().Servers()
+	errs := make([]error, len(servers))
+	var trying sync.WaitGroup
+	for i, addr := range servers {
+		trying.Go(func() { errs[i] = u.tryKeyAt(ctx, a, addr) })
+	}
+	trying.Wait()
+	// A server may be down, or its address may be only for other clients.
+	answers := slices.DeleteFunc(slices.Clone(errs), func(err error) bool { return errors.Is(err, bus.ErrUnreachable) })
+	if len(answers) == 0 {
+		return cmp.Or(errs...)
+	}
+	return cmp.Or(answers...)
+}
+
+func (u cookieUsers) tryKeyAt(ctx context.Context, a *cred.Authority, addr string) error {
+	login, self := u.conn.access.At(addr).WithCookie(cred.NewCurrentAuthority(a), cred.Cluster), u.conn.opts.Name
+	conn, err := bus.Dial(ctx, login, bus.Options{Name: self + " (another cookie)", Once: true})
+	if err != nil {
+		return err
+	}
+	defer conn.Close()
+	bucket, err := kv.Bind(ctx, conn.NATS(), kv.Options{Cluster: a.Cluster(), Node: self, APIPrefix: login.JetStream})
+	if err != nil {
+		return fmt.Errorf("%s: %w", addr, err)
+	}
+	if ours := u.store.identity(); bucket.Identity() != ours {
+		return fmt.Errorf("%s: the key leads to another bucket, %s, not %s", addr, bucket.Identity(), ours)
+	}
+	if _, err := bucket.Probe(ctx); err != nil {
+		return fmt.Errorf("%s: nothing can be written with the key: %w", addr, err)
+	}
+	return nil
 }
 
 // cookie handles the verb "cookie". An empty request only asks for the state.

@@ -2,6 +2,7 @@ package manager
 
 import (
 	"errors"
+	"log/slog"
 	"os"
 	"path/filepath"
 	"slices"
@@ -12,25 +13,6 @@ import (
 	"github.com/regent/regent/tests/testcookie"
 )
 
-// A node goes from one cookie to another by steps that others can be one behind.
-func TestCookieSteps(t *testing.T) {
-	old, both, turned, done := CookieState{"a", ""}, CookieState{"a", "b"}, CookieState{"b", "a"}, CookieState{"b", ""}
-	order := []CookieState{old, both, turned, done}
-	for i, from := range order {
-		for j, to := range order {
-			if want := i-j <= 1 && j-i <= 1; from.isStepTo(to) != want {
-				t.Errorf("%v to %v: a step is %v, want %v", from, to, from.isStepTo(to), want)
-			}
-		}
-		if from.isStepTo(CookieState{"c", ""}) || from.isStepTo(CookieState{"c", from.Use}) {
-			t.Errorf("%v to a cookie that it does not accept", from)
-		}
-	}
-	if both.isStepTo(CookieState{"a", "c"}) {
-		t.Error("one is accepted in place of another in one step")
-	}
-}
-
 func testCookie(t *testing.T, value string) Cookie {
 	t.Helper()
 	c, err := cred.NewCookie(value, false)
@@ -40,52 +22,47 @@ func testCookie(t *testing.T, value string) Cookie {
 	return c
 }
 
-// What a former life used and dropped counts more than the order of the files,
-// which are the operator's to change when he likes.
+// After a restart, what the node has used and dropped counts more than the order of its cookie files.
 func TestCookiesAreRemembered(t *testing.T) {
 	a, b := testCookie(t, testcookie.Of("first")), testCookie(t, testcookie.Of("other"))
 	dir := t.TempDir()
-	life := func(own, also Cookie) (CookieState, error) {
-		c := cookies{own: own, also: also}
-		if err := c.applyFile(dir); err != nil {
-			return CookieState{}, err
-		}
-		return c.state(), nil
+	open := func(own, also Cookie) (*cookies, error) {
+		return openCookies(&Options{Cluster: "c", Cookie: own, Also: also}, dir, slog.New(slog.DiscardHandler))
 	}
 	expect := func(own, also Cookie, want CookieState) {
 		t.Helper()
-		if got, err := life(own, also); err != nil || got != want {
+		if got, err := open(own, also); err != nil || got.state != want {
 			t.Errorf("it goes by %v (%v), want %v", got, err, want)
 		}
 	}
 	save := func(before, now CookieState) {
 		t.Helper()
-		f, err := loadCookieFile(dir)
+		c, err := open(b, a)
 		if err == nil {
-			err = f.after(before, now).save(dir)
+			err = c.save(c.memory.After(before, now))
 		}
 		if err != nil {
 			t.Fatal(err)
 		}
 	}
-	x, y, none := a.Fingerprint(""), b.Fingerprint(""), Cookie{}
-	expect(a, b, CookieState{x, y}) // nothing is remembered
-	save(CookieState{x, y}, CookieState{y, x})
-	expect(a, b, CookieState{y, x})
-	expect(b, a, CookieState{y, x})
-	save(CookieState{y, x}, CookieState{y, ""})
-	expect(a, b, CookieState{y, ""})
-	expect(b, a, CookieState{y, ""})
-	expect(b, none, CookieState{y, ""})
-	if _, err := life(a, none); !errors.Is(err, ErrCookieDropped) {
+	x, y, none := a.Fingerprint("c"), b.Fingerprint("c"), Cookie{}
+	expect(a, b, CookieState{Use: x, Also: y}) // nothing is remembered
+	save(CookieState{Use: x, Also: y}, CookieState{Use: y, Also: x})
+	expect(a, b, CookieState{Use: y, Also: x})
+	expect(b, a, CookieState{Use: y, Also: x})
+	save(CookieState{Use: y, Also: x}, CookieState{Use: y, Also: ""})
+	expect(a, b, CookieState{Use: y, Also: ""})
+	expect(b, a, CookieState{Use: y, Also: ""})
+	expect(b, none, CookieState{Use: y, Also: ""})
+	if _, err := open(a, none); !errors.Is(err, ErrCookieDropped) {
 		t.Errorf("a cookie that was dropped: %v", err)
 	}
 	z := testCookie(t, testcookie.Of("third"))
-	expect(z, b, CookieState{z.Fingerprint(""), y}) // by hand, and nothing of that rotation
-	expect(b, z, CookieState{y, z.Fingerprint("")})
-	save(CookieState{y, ""}, CookieState{y, x}) // it is taken back
-	expect(b, a, CookieState{y, x})
-	if f, err := loadCookieFile(dir); err != nil || slices.Contains(f.Dropped, x) {
+	expect(z, b, CookieState{Use: z.Fingerprint("c"), Also: y}) // by hand, and nothing of that rotation
+	expect(b, z, CookieState{Use: y, Also: z.Fingerprint("c")})
+	save(CookieState{Use: y, Also: ""}, CookieState{Use: y, Also: x}) // it is taken back
+	expect(b, a, CookieState{Use: y, Also: x})
+	if f, err := open(b, a); err != nil || slices.Contains(f.memory.Dropped, x) {
 		t.Errorf("it stays dropped: %+v, %v", f, err)
 	}
 }
@@ -97,7 +74,7 @@ func TestDamagedCookieFile(t *testing.T) {
 		if err := os.WriteFile(filepath.Join(dir, cookieFileName), []byte(text), 0o600); err != nil {
 			t.Fatal(err)
 		}
-		if f, err := loadCookieFile(dir); err == nil || !strings.Contains(err.Error(), cookieFileName) {
+		if f, err := openCookies(&Options{Cluster: "c", Cookie: testCookie(t, testcookie.Of("first"))}, dir, nil); err == nil || !strings.Contains(err.Error(), cookieFileName) {
 			t.Errorf("%q: %+v, %v", text, f, err)
 		}
 	}

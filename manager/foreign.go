@@ -1,9 +1,11 @@
 package manager
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
+	"log/slog"
 	"sync"
 	"time"
 
@@ -39,116 +41,99 @@ func (n *Node) SetCookie(ctx context.Context, f Foreign) error {
 	if p == nil {
 		return ErrNotRunning
 	}
-	if f.Cluster == "" {
-		f.Cluster = n.opts.Cluster
-	}
-	cluster, err := bus.ParseCluster(f.Cluster)
+	f.Cluster = cmp.Or(f.Cluster, n.opts.Cluster)
+	login, err := f.access(n.Name())
 	if err != nil {
 		return fmt.Errorf("%w: %w", ErrForeign, err)
 	}
-	if _, err := node.Parse(string(f.Node)); err != nil {
-		return fmt.Errorf("%w: %w", ErrForeign, err)
-	}
-	if f.Node == n.plan.self {
-		return fmt.Errorf("%w: %w", ErrForeign, ErrForeignName)
-	}
-	urls, _, err := parseServers(f.Server)
-	if err != nil {
-		return fmt.Errorf("%w: %w", ErrForeign, err)
-	}
-	authority, err := cred.Derive(f.Cookie, f.Cluster)
-	if err != nil {
-		return fmt.Errorf("%w: %w", ErrForeign, err)
-	}
-	login, err := authority.ConnOptions(cred.Cluster, string(n.plan.self))
-	if err != nil {
-		return fmt.Errorf("%w: %w", ErrForeign, err)
-	}
-	conn, err := bus.Dial(ctx, bus.Options{
-		URLs: urls, Name: string(n.plan.self) + " (foreign)", Logger: n.log, Login: login,
-	})
+	conn, err := bus.Dial(ctx, login, bus.Options{Name: n.opts.Name + " (foreign)", Logger: n.log})
 	if err != nil {
 		return err
 	}
-	route, err := n.foreignRoute(ctx, conn, cluster, p.procs.router)
-	if err != nil {
+	if err = f.addRoute(ctx, p.procs.router, conn, n.Name()); err != nil {
 		conn.Close()
-		return err
 	}
-	p.procs.router.add(f.Node, route)
-	return nil
+	return err
 }
 
-// foreignRoute receives messages in the other cluster. It also answers pings there, so that the
-// other node can send first.
-func (n *Node) foreignRoute(ctx context.Context, conn *bus.Conn, cluster bus.Cluster, r *router) (*foreignRoute, error) {
-	m := bus.NewMessenger(conn.NATS(), cluster, n.plan.self)
+// access checks f and returns the login for the other cluster.
+func (f Foreign) access(self node.Name) (cred.Access, error) {
+	_, badCluster := bus.ParseCluster(f.Cluster)
+	_, badNode := node.Parse(string(f.Node))
+	authority, badCookie := cred.Derive(f.Cookie, f.Cluster)
+	switch err := cmp.Or(badCluster, badNode, badCookie); {
+	case f.Node == self:
+		return cred.Access{}, ErrForeignName
+	case err != nil:
+		return cred.Access{}, err
+	case f.Server == "":
+		return cred.Access{}, errors.New("no server URL")
+	}
+	return authority.Access(cred.Cluster).At(f.Server).Checked()
+}
+
+// addRoute makes r send and receive messages in the other cluster. It also answers pings there, so
+// that the other node can send first. Closing conn ends both.
+func (f Foreign) addRoute(ctx context.Context, r *router, conn *bus.Conn, self node.Name) error {
+	cluster, run := bus.Cluster(f.Cluster), policy.Nonce(r.runID)
+	m := bus.NewMessenger(conn.NATS(), cluster, self)
 	// This node itself may answer, if both connections lead to the same cluster.
-	if who := m.Agent(ctx, n.plan.self); who != "" && who != policy.Nonce(r.runID) {
-		return nil, fmt.Errorf("%w: %s", ErrForeignName, n.plan.self)
+	if who := m.Agent(ctx, self); who != "" && who != run {
+		return fmt.Errorf("%w: %s", ErrForeignName, self)
 	}
 	// Pings first: when Listen returns, the server knows both subscriptions.
-	stopPings, err := bus.New(conn, cluster, n.plan.self, policy.Nonce(r.runID)).AnswerPings()
-	if err != nil {
-		return nil, err
+	if _, err := bus.New(conn, cluster, self, run).AnswerPings(); err != nil {
+		return err
 	}
-	stopMessages, err := m.Listen(r.receive)
-	if err != nil {
-		stopPings()
-		return nil, err
+	stop, err := m.Listen(r.receive)
+	if err == nil {
+		r.add(f.Node, &foreignRoute{m, func() { stop(); conn.Close() }})
 	}
-	return &foreignRoute{m, func() { stopPings(); stopMessages(); conn.Close() }}, nil
+	return err
 }
 
-// Pauses between attempts to reach another cluster. It may be down for a long time.
+// The other cluster may be down for a long time.
 const (
-	foreignEvery    = time.Second
-	foreignEveryMax = 30 * time.Second
-	foreignAttempt  = 10 * time.Second
+	foreignPauseMax = 30 * time.Second
+	foreignDialMax  = 10 * time.Second
 )
 
-// setForeignCookies calls SetCookie for each entry of cookies in the configuration. It retries
-// until that succeeds.
-func (n *Node) setForeignCookies(ctx context.Context) {
+// connectForeign calls setCookie for each foreign node of the configuration, until that succeeds.
+func connectForeign(ctx context.Context, all []config.Foreign, setCookie func(context.Context, Foreign) error, log *slog.Logger) {
 	var trying sync.WaitGroup
-	for _, f := range n.opts.Config.Cookies {
-		trying.Go(func() { n.setForeignCookie(ctx, f) })
+	for _, f := range all {
+		try := func() error {
+			cookie, err := cred.ReadCookie(f.File, true)
+			if err != nil {
+				return err
+			}
+			ctx, cancel := context.WithTimeout(ctx, foreignDialMax)
+			defer cancel()
+			return setCookie(ctx, Foreign{Node: f.Node, Cookie: cookie, Cluster: f.Cluster, Server: f.Server})
+		}
+		trying.Go(func() { retryForeign(ctx, try, log.With("node", f.Node)) })
 	}
 	trying.Wait()
 }
 
-func (n *Node) setForeignCookie(ctx context.Context, f config.Foreign) {
-	said := ""
-	for pause := foreignEvery; ; pause = min(2*pause, foreignEveryMax) {
-		err := n.trySetCookie(ctx, f)
+func retryForeign(ctx context.Context, try func() error, log *slog.Logger) {
+	logged := ""
+	for pause := time.Second; ctx.Err() == nil; pause = min(2*pause, foreignPauseMax) {
+		err := try()
 		if err == nil {
-			n.log.Info("messages to a node of another cluster", "node", f.Node)
+			log.Info("this node can send messages to a node of another cluster")
 			return
 		}
-		if ctx.Err() != nil {
-			return
-		}
-		if text := err.Error(); text != said {
-			said = text
-			n.log.Warn("no way yet to a node of another cluster", "node", f.Node, "cause", err)
+		if ctx.Err() == nil && err.Error() != logged {
+			logged = err.Error()
+			log.Warn("there is no way yet to a node of another cluster", "cause", err)
 		}
 		if errors.Is(err, ErrForeign) {
-			return // the configuration is wrong: don't retry
+			return // the configuration is wrong
 		}
 		select {
 		case <-ctx.Done():
-			return
 		case <-time.After(pause):
 		}
 	}
-}
-
-func (n *Node) trySetCookie(ctx context.Context, f config.Foreign) error {
-	cookie, err := cred.ReadCookie(f.File)
-	if err != nil {
-		return err
-	}
-	ctx, cancel := context.WithTimeout(ctx, foreignAttempt)
-	defer cancel()
-	return n.SetCookie(ctx, Foreign{Node: f.Node, Cookie: cookie, Cluster: f.Cluster, Server: f.Server})
 }

@@ -1,15 +1,10 @@
 package manager
 
 import (
-	"encoding/json"
 	"errors"
 	"os"
 	"reflect"
 	"testing"
-	"time"
-
-	"github.com/regent/regent/bus"
-	"github.com/regent/regent/manager/run/warden"
 )
 
 // FuzzState: what a node remembers is read whole or refused, and survives being
@@ -42,27 +37,6 @@ func FuzzState(f *testing.F) {
 		}
 		if again, err := state.Load(); err != nil || !reflect.DeepEqual(again, mem) {
 			t.Errorf("%s\nread as   %+v\nand again %+v, %v", text, mem, again, err)
-		}
-	})
-}
-
-// FuzzWardenLogin: what an agent says of the cluster gives a warden options to connect
-// with, or an error.
-func FuzzWardenLogin(f *testing.F) {
-	for _, text := range []string{
-		`{"urls":["nats://h:4222"],"derived":"AAAA"}`, `{"urls":null,"access":{"creds":"/no/such/file"}}`, `{"access":{"user":"a","password":"b"}}`, `{"nkey":"%zz"}`, `{"derived":"AAAA","also":"BBBB"}`, `{}`,
-	} {
-		f.Add([]byte(text))
-	}
-	f.Fuzz(func(t *testing.T, text []byte) {
-		var r wardenLogin
-		if json.Unmarshal(text, &r) != nil {
-			return
-		}
-		var o bus.Options
-		err := (&certifier{run: warden.AgentRun{Cluster: "c", Node: "n@h", Agent: "a", TTL: time.Second}}).login(&r, &o)
-		if secret := r.Derived + r.NKey; (secret != "" || r.Access.Shows()) && err == nil && len(o.Login) == 0 && o.Key == nil {
-			t.Errorf("%s: no way to log in, and no error", text)
 		}
 	})
 }

@@ -28,8 +28,8 @@ import (
 type people struct {
 	path    string
 	log     *slog.Logger
-	store   *store
-	server  *embedded.Server // nil: this node has no server
+	bucket  func() (*kv.Store, error) // fails until the store is open
+	server  *embedded.Server          // nil: this node has no server
 	servers func() access.Servers
 	news    chan struct{} // has a value if the list may have changed
 
@@ -126,9 +126,9 @@ func (p *people) refresh(ctx context.Context) (access.Logins, error) {
 // change replaces the list by what next returns. If the bucket has lost the list or has an old one,
 // the node adds what it knows. So a revoked login stays revoked.
 func (p *people) change(ctx context.Context, next func(access.Logins) (access.Logins, error)) (access.Logins, error) {
-	s := p.store.opened.Load()
-	if s == nil {
-		return nil, errNotOpen
+	s, err := p.bucket()
+	if err != nil {
+		return nil, err
 	}
 	p.changing.Lock()
 	defer p.changing.Unlock()
@@ -234,8 +234,4 @@ func (c control) login(ctx context.Context, r service.Request) (any, error) {
 		err = &service.Error{Code: service.CodeUnavailable, Description: err.Error()}
 	}
 	return service.LoginReply{Logins: all}, err
-}
-
-func (n *Node) servers() access.Servers {
-	return access.Servers{External: n.plan.external, Cookies: n.authority.Get().Fingerprints()}
 }

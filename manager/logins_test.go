@@ -60,7 +60,7 @@ func peopleIn(t *testing.T, dir string, s *store) *people {
 	if err != nil {
 		t.Fatal(err)
 	}
-	p.store = s
+	p.bucket = s.bucket
 	return p
 }
 

@@ -41,7 +41,6 @@ type Node struct {
 	verdict *Exit // set by end: why the node must stop
 
 	authority *cred.CurrentAuthority // set in Run, not in New: deriving the keys is slow
-	cookies   cookies
 
 	connected chan struct{} // closed when parts is set
 	url       string
@@ -119,7 +118,7 @@ func (n *Node) run(ctx context.Context) Exit {
 		sources.replica = newReplica(n.plan.self, n.plan.voters, parts.server, parts.store, n.log)
 		watching.Go(func() { sources.replica.run(watch, func() { n.agent.Post(machine.DiskDoubted{}) }) })
 	} else {
-		watching.Go(func() { leaveCutOffServer(watch, parts.conn, n.agent, n.log) })
+		watching.Go(func() { leaveCutOffServer(watch, parts.conn.Conn, n.agent, n.log) })
 	}
 	if !n.plan.external {
 		watching.Go(func() { parts.store.watchLeader(watch, n.agent, n.plan.lease) })
@@ -141,7 +140,7 @@ func (n *Node) run(ctx context.Context) Exit {
 			parts.guard.removeEarlierRuns()
 		}
 	})
-	watching.Go(func() { n.setForeignCookies(watch) })
+	watching.Go(func() { connectForeign(watch, n.opts.Config.Cookies, n.SetCookie, n.log) })
 	watching.Go(func() { parts.people.follow(watch, parts.conn.NATS(), n.opts.Cluster) })
 	watching.Go(func() { parts.startUnknown(watch) })
 	exit := n.agent.Run(ctx, parts.machine, agent.Ports{

@@ -54,22 +54,9 @@ type Options struct {
 	// name. See package proc.
 	Functions map[string]proc.Func
 
-	// Server is the URL of an external NATS. Several URLs are separated by commas. A URL may have
-	// user:password or a token before the @. Creds is a credentials file. If Server is empty, the
-	// voters of the configuration run NATS servers inside.
-	Server string
-	Creds  string
-
-	// Access has the other credentials for an external NATS. If Access, Creds and the URL have
-	// none, the node uses a key that is derived from the cookie. The server may know the public
-	// half of this key.
-	Access Access
-
-	// JetStream is the prefix of the JetStream API on an external NATS, if it is not the usual one.
-	// For the domain D it is "$JS.D.API". InboxPrefix is the prefix of reply subjects, if it is not
-	// _INBOX.
-	JetStream   string
-	InboxPrefix string
+	// NATS names an external NATS and the login for it. Without a login, the node uses a key that is
+	// derived from the cookie. If NATS.Server is empty, the voters run NATS servers inside.
+	NATS Access
 
 	DataDir       string // default: $XDG_STATE_HOME/regent/NAME
 	Listen        string // address for clients; default: the node's client address in the port map

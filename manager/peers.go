@@ -53,13 +53,9 @@ func (p *parts) watchPeers(ctx context.Context) {
 // nameTaken reports whether the program on this node's port is a node with the same name and the
 // same cookie.
 func (n *Node) nameTaken(ctx context.Context) bool {
-	login, err := n.authority.Get().ConnOptions(cred.Cluster, string(n.plan.self))
-	if err != nil {
-		return false
-	}
 	ctx, cancel := context.WithTimeout(ctx, nameTakenMax)
 	defer cancel()
-	c, err := bus.Dial(ctx, bus.Options{URLs: n.plan.clientURLs[:1], Login: login})
+	c, err := bus.Dial(ctx, n.authority.Get().Access(cred.Cluster).At(n.plan.clientURLs[0]), bus.Options{Name: n.opts.Name})
 	if err != nil {
 		return false
 	}

@@ -2,10 +2,8 @@ package manager
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"net"
-	"net/url"
 	"os"
 	"slices"
 	"strings"
@@ -29,7 +27,7 @@ type plan struct {
 	server     embedded.Options // only for a voter; authority and directory come later
 	clientURLs []string         // of all voters, this node's own first
 	external   bool
-	login      Access      // for an external NATS, user and password from the URL included
+	login      Access      // without the cookie
 	firstBoot  []node.Name // if all of these are up and none remembers a bucket, the cluster starts for the first time
 	digest     string
 }
@@ -51,7 +49,8 @@ func (o *Options) plan() (plan, error) {
 			return p, fmt.Errorf("%w: %w", ErrOptions, err)
 		}
 	}
-	p.external = o.Server != ""
+	p.external = o.NATS.Server != ""
+	p.login.Embedded = !p.external
 	if err := o.Config.CheckNode(p.self, o.Hidden); err != nil {
 		return p, fmt.Errorf("%w: %w", ErrConfig, err)
 	}
@@ -72,43 +71,10 @@ func (o *Options) plan() (plan, error) {
 // planExternal plans a node on an external NATS. No node is a voter there, so any node may remember
 // the bucket.
 func (p *plan) planExternal(o *Options) error {
-	urls, user, err := parseServers(o.Server)
-	if err != nil {
-		return err
-	}
-	p.clientURLs, p.firstBoot = urls, o.Config.Nodes()
-	if p.login = o.Access.WithUserinfo(user); o.Creds != "" {
-		p.login.Creds = o.Creds
-	}
-	return p.login.Check()
-}
-
-// parseServers reads the URLs of an external NATS. It returns user and password separately, because
-// the URLs are logged, and written to files that other programs read.
-func parseServers(list string) (urls []string, user *url.Userinfo, err error) {
-	for addr := range strings.SplitSeq(list, ",") {
-		if addr = strings.TrimSpace(addr); addr == "" {
-			continue
-		}
-		if !strings.Contains(addr, "://") {
-			addr = "nats://" + addr
-		}
-		u, err := url.Parse(addr)
-		if err != nil || u.Hostname() == "" {
-			return nil, nil, errors.New("server URL: expected nats://HOST:PORT") // the parser's error would show a password
-		}
-		if u.User != nil && user != nil && u.User.String() != user.String() {
-			return nil, nil, errors.New("server URLs: two of them have different users, passwords or tokens")
-		}
-		if u.User != nil {
-			user, u.User = u.User, nil
-		}
-		urls = append(urls, u.String())
-	}
-	if len(urls) == 0 {
-		return nil, nil, errors.New("no server URL")
-	}
-	return urls, user, nil
+	var err error
+	p.login, err = o.NATS.Checked()
+	p.clientURLs, p.firstBoot = p.login.URLs(), o.Config.Nodes()
+	return err
 }
 
 // planVoters plans a node of a cluster whose voters run the NATS servers.

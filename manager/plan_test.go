@@ -79,7 +79,7 @@ func TestPlanWithoutDistribution(t *testing.T) {
 }
 
 func TestPlanOnExternalServers(t *testing.T) {
-	p := planned(t, Options{Name: "node1@lxw", Server: "nats://a:4222, nats://b:4222"}, threeNodes)
+	p := planned(t, Options{Name: "node1@lxw", NATS: Access{Server: "nats://a:4222, nats://b:4222"}}, threeNodes)
 	if p.voter || !p.external || !slices.Equal(p.clientURLs, []string{"nats://a:4222", "nats://b:4222"}) || len(p.firstBoot) != 3 {
 		t.Errorf("voter %t, external %t, servers %v, first boot %v", p.voter, p.external, p.clientURLs, p.firstBoot)
 	}
@@ -166,8 +166,8 @@ func TestPlansThatAreRefused(t *testing.T) {
 		{"two voters", Options{Name: self}, "distributed:\n  - {app: a, timeout: 0s, nodes: [node1@lxw, node2@lxw]}\nhosts: {lxw: 127.0.0.1}", ErrConfig, "cluster.yaml:"},
 		{"lease", Options{Name: self}, threeNodes + "lease: 1s\n", ErrConfig, "cluster.yaml:8:8"},
 		{"unknown host", Options{Name: "n@no-such-host-at-all"}, "distributed: [{app: a, timeout: 0s, nodes: [n@no-such-host-at-all]}]", ErrConfig, "--host no-such-host-at-all=ADDRESS"},
-		{"external without URL", Options{Name: self, Server: " , "}, threeNodes, ErrOptions, "no server URL"},
-		{"credentials", Options{Name: self, Server: "nats://a", Creds: filepath.Join(t.TempDir(), "none")}, threeNodes, ErrOptions, "credentials file"},
+		{"external without URL", Options{Name: self, NATS: Access{Server: " , "}}, threeNodes, ErrOptions, "no server URL"},
+		{"credentials", Options{Name: self, NATS: Access{Server: "nats://a", Creds: filepath.Join(t.TempDir(), "none")}}, threeNodes, ErrOptions, "credentials file"},
 	} {
 		if c.yaml != "" {
 			c.opts.Config = configured(t, c.yaml)

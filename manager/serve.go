@@ -15,7 +15,7 @@ import (
 // it needs only core NATS.
 func (p *parts) serve(ctx context.Context) error {
 	n := p.node
-	conn, err := p.dialExtra(ctx, "requests")
+	conn, err := p.conn.dialExtra(ctx, "requests")
 	if err != nil {
 		return err
 	}

@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"net"
 	"path/filepath"
-	"runtime/debug"
 	"slices"
 	"sync"
 	"syscall"
@@ -20,6 +19,7 @@ import (
 	"github.com/regent/regent/manager/agent"
 	"github.com/regent/regent/manager/web"
 	"github.com/regent/regent/policy"
+	"github.com/regent/regent/policy/access"
 	"github.com/regent/regent/policy/audit"
 	"github.com/regent/regent/policy/machine"
 	"github.com/regent/regent/policy/node"
@@ -27,26 +27,25 @@ import (
 
 // parts are the parts of a running node.
 type parts struct {
-	node       *Node
-	id         policy.Nonce // new at each start of the node
-	dir        string       // the data directory
-	guard      *guard
-	server     *embedded.Server
-	conn       *bus.Conn
-	cookieKey  bool // an external NATS accepts the key that is derived from the cookie
-	bus        *bus.Bus
-	store      *store
-	agent      *agent.Agent
-	apps       *apps
-	extraConns []*bus.Conn // separate connections for requests and messages, which may be many
-	logins     *appLogins  // nil with an external NATS
-	people     *people     // users with their own logins
-	procs      *processes
-	service    *service.Service
-	journal    *agent.Journal
-	state      stateFile
-	machine    machine.Config
-	stops      []func() // called in reverse order
+	node    *Node
+	id      policy.Nonce // new at each start of the node
+	dir     string       // the data directory
+	guard   *guard
+	server  *embedded.Server
+	conn    *connections
+	cookies *cookies
+	bus     *bus.Bus
+	store   *store
+	agent   *agent.Agent
+	apps    *apps
+	logins  *appLogins // nil with an external NATS
+	people  *people    // users with their own logins
+	procs   *processes
+	service *service.Service
+	journal *agent.Journal
+	state   stateFile
+	machine machine.Config
+	stops   []func() // called in reverse order
 }
 
 func (p *parts) open(ctx context.Context) error {
@@ -92,11 +91,7 @@ func (p *parts) open(ctx context.Context) error {
 	if err := p.connect(ctx, memory.Identity); err != nil {
 		return err
 	}
-	login, err := p.newWardenLogin(n.cookies.own, n.cookies.also)
-	if err != nil {
-		return err
-	}
-	if p.guard, err = startGuard(&n.opts, dir, p.id, n.plan.lease, login, n.log); err != nil {
+	if p.guard, err = startGuard(&n.opts, dir, p.id, n.plan.lease, p.conn.wardenLogin(), n.log); err != nil {
 		return err
 	}
 	p.stops = append(p.stops, p.guard.close)
@@ -108,7 +103,7 @@ func (p *parts) open(ctx context.Context) error {
 
 func (p *parts) openProcesses(ctx context.Context) error {
 	n := p.node
-	conn, err := p.dialExtra(ctx, "messages")
+	conn, err := p.conn.dialExtra(ctx, "messages")
 	if err != nil {
 		return err
 	}
@@ -133,17 +128,16 @@ func (p *parts) close() {
 // openServer starts the NATS server if this node is a voter.
 func (p *parts) openServer(ctx context.Context) error {
 	n := p.node
-	authority, err := n.firstCookies(p.dir)
-	if err != nil {
+	var err error
+	if p.cookies, err = openCookies(&n.opts, p.dir, n.log); err != nil {
 		return err
 	}
-	n.authority = cred.NewCurrentAuthority(authority)
-	debug.FreeOSMemory() // deriving keys from a cookie that is not random needed 64 MiB
+	n.authority = p.cookies.authority
 	if !n.plan.voter {
 		return nil
 	}
 	opts := n.plan.server
-	opts.Authority, opts.DataDir, opts.Logger = authority, filepath.Join(p.dir, "nats"), n.log
+	opts.Authority, opts.DataDir, opts.Logger = n.authority.Get(), filepath.Join(p.dir, "nats"), n.log
 	opts.OnPeer, opts.OnRefusal = p.peerChanged, n.refused
 	opts.Apps, opts.Revoked = n.knownApps, p.people.logins.RevokedKeys()
 	p.server, err = embedded.Start(ctx, opts)
@@ -320,4 +314,40 @@ func (p *parts) openHTTP() error {
 	n.log.Info("http", "address", l.Addr().String())
 	p.stops = append(p.stops, web.Serve(l, n.metrics, n.reporter, n.log))
 	return nil
+}
+
+func (p *parts) connect(ctx context.Context, remembered policy.Identity) error {
+	n := p.node
+	login := n.plan.login.At(n.plan.clientURLs...).WithCookie(n.authority, cred.Cluster)
+	if p.server != nil {
+		login.InProcess = p.server.Access(cred.Cluster).InProcess
+	}
+	var err error
+	if p.conn, err = connect(ctx, login, n.opts.Name, n.log, p.endIfNoSession); err != nil {
+		return err
+	}
+	p.stops = append(p.stops, p.conn.Close)
+	n.url = p.conn.NATS().ConnectedUrl()
+	if p.server != nil {
+		n.url = p.server.ClientURL()
+	}
+	p.bus = bus.New(p.conn.Conn, bus.Cluster(n.opts.Cluster), n.plan.self, p.id)
+	p.store = &store{
+		nc: p.conn.NATS(), log: n.log, opts: p.storeOptions(remembered),
+		fatal: func(err error) { n.end(n.exitFor(err)) }, loaded: p.people.wake,
+	}
+	p.people.bucket = p.store.bucket
+	return nil
+}
+
+// endIfNoSession ends a node that can never get a session. A node with a session continues as long
+// as its lease.
+func (p *parts) endIfNoSession(e Exit) {
+	if p.node.View().Session == "" {
+		p.node.end(e)
+	}
+}
+
+func (n *Node) servers() access.Servers {
+	return access.Servers{External: n.plan.external, Cookies: n.authority.Get().Fingerprints()}
 }

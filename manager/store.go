@@ -256,7 +256,7 @@ func (p *parts) storeOptions(remembered policy.Identity) kv.Options {
 	n := p.node
 	o := kv.Options{
 		Cluster: n.opts.Cluster, Node: n.opts.Name, Remembered: remembered, OwnAccount: !n.plan.external,
-		Alternate: p.conn.Alternate, Recreate: true, Replicas: max(len(n.plan.voters), 1), APIPrefix: n.opts.JetStream,
+		Alternate: p.conn.Alternate, Recreate: true, Replicas: max(len(n.plan.voters), 1), APIPrefix: n.opts.NATS.JetStream,
 		Doubt: func(what, hint string) { n.log.Warn(what, "hint", hint) },
 	}
 	if p.server != nil {

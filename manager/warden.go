@@ -7,11 +7,9 @@ import (
 	"fmt"
 	"log/slog"
 	"path/filepath"
-	"slices"
 	"time"
 
 	"github.com/google/uuid"
-	"github.com/nats-io/nats.go"
 
 	"github.com/regent/regent/bus"
 	"github.com/regent/regent/bus/cred"
@@ -114,50 +112,15 @@ func (g *guard) cgroups() osproc.Cgroups {
 	return nil
 }
 
-// wardenLogin says how a warden connects to the cluster. It contains secrets.
-type wardenLogin struct {
-	URLs    []string `json:"urls"`              // this node's own server is last: it dies with the node
-	Derived string   `json:"derived,omitempty"` // from the cookie; only with our own servers
-	Also    string   `json:"also,omitempty"`    // likewise, from the second cookie that is accepted
-	NKey    string   `json:"nkey,omitempty"`    // from the cookie; only if an external NATS accepts such keys
-	Access  Access   `json:"access"`            // for an external NATS
-
-	JetStream   string `json:"jetstream,omitempty"`
-	InboxPrefix string `json:"inbox,omitempty"`
-}
-
-func (p *parts) newWardenLogin(own, also Cookie) (json.RawMessage, error) {
-	n := p.node
-	r := wardenLogin{URLs: slices.Clone(n.plan.clientURLs), Access: n.plan.login, JetStream: n.opts.JetStream, InboxPrefix: n.opts.InboxPrefix}
-	switch {
-	case !n.plan.external:
-		r.Derived = own.Derived(n.opts.Cluster)
-		if !also.IsZero() {
-			r.Also = also.Derived(n.opts.Cluster)
-		}
-		if n.plan.voter {
-			r.URLs = append(r.URLs[1:], r.URLs[0])
-		}
-	case p.cookieKey:
-		r.NKey = own.Derived(n.opts.Cluster)
-	}
-	text, err := json.Marshal(r)
-	if err != nil {
-		return nil, fmt.Errorf("warden: %w", err)
-	}
-	return text, nil
-}
-
 // certifier runs in the warden. It writes to the records that this node's processes have ended.
 type certifier struct {
-	run       warden.AgentRun
-	jetStream string // prefix of the JetStream API; empty: the usual one
-	log       *slog.Logger
-	authority *cred.CurrentAuthority // keys from the cookie; nil: the login does not use the cookie
-	stop      context.CancelFunc
-	open      chan *recordsConn // holds the connection as soon as there is one
-	sent      time.Duration     // when the first certificate was sent that the store has not refused; 0: none yet
-	cert      *audit.Event      // the certificate that this process wrote; nil: none
+	run   warden.AgentRun
+	login cred.Access
+	log   *slog.Logger
+	stop  context.CancelFunc
+	open  chan *recordsConn // holds the connection as soon as there is one
+	sent  time.Duration     // when the first certificate was sent that the store has not refused; 0: none yet
+	cert  *audit.Event      // the certificate that this process wrote; nil: none
 }
 
 type recordsConn struct {
@@ -167,63 +130,22 @@ type recordsConn struct {
 }
 
 func newCertifier(l warden.AgentRun, log *slog.Logger) (*certifier, error) {
-	var r wardenLogin
-	if err := json.Unmarshal(l.Credentials, &r); err != nil {
+	login, err := cred.Import(l.Credentials, l.Cluster)
+	if err != nil {
 		return nil, fmt.Errorf("what the agent says of the cluster: %w", err)
 	}
 	ctx, stop := context.WithCancel(context.Background())
-	c := &certifier{run: l, jetStream: r.JetStream, log: log, stop: stop, open: make(chan *recordsConn, 1)}
-	o := bus.Options{URLs: r.URLs, Name: string(l.Node) + " warden", InboxPrefix: r.InboxPrefix}
-	if err := c.login(&r, &o); err != nil {
-		stop()
-		return nil, err
-	}
-	go c.connect(ctx, o)
+	c := &certifier{run: l, login: login, log: log, stop: stop, open: make(chan *recordsConn, 1)}
+	go c.connect(ctx)
 	return c, nil
-}
-
-func (c *certifier) login(r *wardenLogin, o *bus.Options) error {
-	a, err := r.authority(c.run.Cluster)
-	if err != nil {
-		return err
-	}
-	if a != nil {
-		c.authority = cred.NewCurrentAuthority(a)
-	}
-	if r.Derived != "" {
-		o.Login, err = c.authority.ConnOptions(cred.Cluster, string(c.run.Node))
-		return err
-	}
-	if c.authority != nil {
-		o.Key = func() (string, nats.SignatureHandler) { return c.authority.NKey(cred.Cluster) }
-	}
-	o.Login, err = r.Access.Options()
-	return err
-}
-
-// authority returns nil if the login does not use the cookie.
-func (r *wardenLogin) authority(cluster string) (*cred.Authority, error) {
-	own := cmp.Or(r.Derived, r.NKey)
-	if own == "" {
-		return nil, nil
-	}
-	a, err := cred.FromDerived(own, cluster)
-	if err != nil || r.Also == "" {
-		return a, err
-	}
-	other, err := cred.FromDerived(r.Also, cluster)
-	if err != nil {
-		return nil, err
-	}
-	return a.Accepting(other), nil
 }
 
 // connectAgain is the pause after a failed attempt: this node may be the first of its cluster.
 const connectAgain = 500 * time.Millisecond
 
-func (c *certifier) connect(ctx context.Context, o bus.Options) {
+func (c *certifier) connect(ctx context.Context) {
 	for ctx.Err() == nil {
-		if r, err := c.tryConnect(ctx, o); err == nil {
+		if r, err := c.tryConnect(ctx); err == nil {
 			c.open <- r
 			return
 		}
@@ -234,12 +156,12 @@ func (c *certifier) connect(ctx context.Context, o bus.Options) {
 	}
 }
 
-func (c *certifier) tryConnect(ctx context.Context, o bus.Options) (*recordsConn, error) {
-	conn, err := bus.Dial(ctx, o)
+func (c *certifier) tryConnect(ctx context.Context) (*recordsConn, error) {
+	conn, err := bus.Dial(ctx, c.login, bus.Options{Name: string(c.run.Node) + " warden"})
 	if err != nil {
 		return nil, err
 	}
-	store, err := kv.Bind(ctx, conn.NATS(), kv.Options{Cluster: c.run.Cluster, Node: string(c.run.Node), APIPrefix: c.jetStream})
+	store, err := kv.Bind(ctx, conn.NATS(), kv.Options{Cluster: c.run.Cluster, Node: string(c.run.Node), APIPrefix: c.login.JetStream})
 	if err != nil {
 		conn.Close()
 		return nil, err
@@ -249,15 +171,11 @@ func (c *certifier) tryConnect(ctx context.Context, o bus.Options) (*recordsConn
 
 // Renew implements warden.Certifier.
 func (c *certifier) Renew(text json.RawMessage) error {
-	var r wardenLogin
-	if err := json.Unmarshal(text, &r); err != nil {
-		return fmt.Errorf("what the agent says of the cluster: %w", err)
-	}
-	a, err := r.authority(c.run.Cluster)
-	if err != nil || a == nil || c.authority == nil {
+	login, err := cred.Import(text, c.run.Cluster)
+	if err != nil || login.Cookie() == nil || c.login.Cookie() == nil {
 		return err
 	}
-	c.authority.Set(a)
+	c.login.Cookie().Set(login.Cookie().Get())
 	select {
 	case now := <-c.open:
 		c.open <- now

@@ -1,192 +1,220 @@
 package cred
 
 import (
+	"cmp"
 	"crypto/tls"
 	"crypto/x509"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"net/url"
 	"os"
+	"slices"
+	"strings"
+	"unicode"
 
-	"github.com/nats-io/jwt/v2"
 	"github.com/nats-io/nats.go"
 	"github.com/nats-io/nkeys"
 )
 
-// Access is a login for an external NATS, with its certificates. The zero value has no login. It is
-// secret.
+// Access says how to reach NATS and how to log in. Nodes, wardens and commands all connect with it.
+// It contains secrets.
 type Access struct {
-	Creds    string `json:"creds,omitempty"` // file with token and key of a user
-	NKey     string `json:"nkey,omitempty"`  // file with the seed of a user's key
-	User     string `json:"user,omitempty"`
-	Password string `json:"password,omitempty"`
-	Token    string `json:"token,omitempty"`
+	Server      string // URLs, separated by commas; a URL may have USER:PASSWORD@ or TOKEN@
+	JetStream   string // prefix of the JetStream API, "$JS.D.API" for the domain D; empty: "$JS.API"
+	InboxPrefix string // prefix of the subjects for replies; empty: "_INBOX"
 
-	CA       string `json:"ca,omitempty"`   // file with the CA of the server's certificate; empty: the CAs of the system
-	Cert     string `json:"cert,omitempty"` // file with our own certificate
-	Key      string `json:"key,omitempty"`  // file with its key
-	TLSFirst bool   `json:"tls_first,omitempty"`
+	// At most one of these logins.
+	Creds          string // file with the token and the key of a user
+	NKey           string // file with the seed of a user's key
+	User, Password string
+	Token          string
 
-	Nodes bool `json:"nodes,omitempty"` // the servers are those of the nodes; their certificates are valid at any address
+	CA        string // file with the CA of the servers' certificates; empty: the CAs of the system
+	Cert, Key string // files with the client's certificate and its key
+	TLSFirst  bool   // the servers expect the TLS handshake before their greeting
+
+	Embedded  bool                       // the servers run inside the voters; regent sets this
+	InProcess nats.InProcessConnProvider `json:"-"` // such a server in this process; regent sets this
+
+	cookie *CurrentAuthority // nil: the cookie is not the login
+	as     User
 }
 
-// ErrAccess is wrapped by every error of Check.
-var ErrAccess = errors.New("invalid credentials")
+// Errors of Checked.
+var (
+	ErrAccess = errors.New("invalid credentials")
+	ErrURL    = errors.New("invalid NATS address")
+)
 
-// Shows reports whether l has a login other than a certificate.
-func (l Access) Shows() bool {
-	return l.Creds != "" || l.NKey != "" || l.User != "" || l.Token != ""
+// URLs returns the servers, in the order in which a client tries them.
+func (a Access) URLs() []string {
+	return strings.FieldsFunc(a.Server, func(r rune) bool { return r == ',' || unicode.IsSpace(r) })
 }
 
-// WithUserinfo returns l with the login in a URL: USER:PASSWORD@ or TOKEN@.
-func (l Access) WithUserinfo(u *url.Userinfo) Access {
-	if u == nil {
-		return l
+// At returns a with other servers.
+func (a Access) At(urls ...string) Access {
+	a.Server = strings.Join(urls, ",")
+	return a
+}
+
+// HasLogin reports whether a names a login. Neither a certificate nor the cookie counts.
+func (a Access) HasLogin() bool { return cmp.Or(a.Creds, a.NKey, a.User, a.Token) != "" }
+
+// WithCookie returns an Access that logs in as u, with the cookie that c holds at each handshake.
+// If a names a login, that login wins.
+func (a Access) WithCookie(c *CurrentAuthority, u User) Access {
+	if !a.HasLogin() {
+		a.cookie, a.as = c, u
 	}
-	if password, ok := u.Password(); ok {
-		l.User, l.Password = u.Username(), password
-	} else {
-		l.Token = u.Username()
-	}
-	return l
+	return a
 }
 
-// Check finds invalid credentials before a connection is tried. The error contains no secret.
-func (l Access) Check() error {
-	shown := 0
-	for _, s := range []string{l.Creds, l.NKey, l.User, l.Token} {
-		if s != "" {
-			shown++
+// Cookie returns the cookie with which a logs in, or nil.
+func (a Access) Cookie() *CurrentAuthority { return a.cookie }
+
+// Access returns the login of u for the voters' servers.
+func (a *Authority) Access(u User) Access {
+	return Access{Embedded: true}.WithCookie(NewCurrentAuthority(a), u)
+}
+
+// UsesCookieKey reports whether a logs in to an external NATS with the cookie's key.
+func (a Access) UsesCookieKey() bool { return a.cookie != nil && !a.Embedded }
+
+// Checked finds mistakes before a connection is tried. It moves a login from the URLs into its own
+// fields, because URLs are logged and written to files. Errors contain no secret.
+func (a Access) Checked() (Access, error) {
+	var login *url.Userinfo
+	urls := a.URLs()
+	for i, addr := range urls {
+		if !strings.Contains(addr, "://") {
+			addr = "nats://" + addr
 		}
-	}
-	if shown > 1 {
-		return fmt.Errorf("%w: give one of a credentials file, an nkey, user and password, or a token", ErrAccess)
-	}
-	for _, check := range []func() error{l.checkCreds, l.checkNKey, l.checkTLS} {
-		if err := check(); err != nil {
-			return fmt.Errorf("%w: %w", ErrAccess, err)
+		u, err := url.Parse(addr)
+		if err != nil || u.Hostname() == "" {
+			return a, fmt.Errorf("%w in a server URL: expected nats://HOST:PORT", ErrURL)
 		}
-	}
-	return nil
-}
-
-func (l Access) checkCreds() error {
-	if l.Creds == "" {
-		return nil
-	}
-	raw, err := os.ReadFile(l.Creds)
-	if err != nil {
-		return fmt.Errorf("credentials file %s: %w", l.Creds, bare(err))
-	}
-	if _, err := jwt.ParseDecoratedJWT(raw); err != nil {
-		return fmt.Errorf("credentials file %s: no user token in it: %w", l.Creds, err)
-	}
-	if _, err := jwt.ParseDecoratedUserNKey(raw); err != nil {
-		return fmt.Errorf("credentials file %s: no user key in it: %w", l.Creds, err)
-	}
-	return nil
-}
-
-func (l Access) checkNKey() error {
-	if l.NKey == "" {
-		return nil
-	}
-	raw, err := os.ReadFile(l.NKey)
-	if err != nil {
-		return fmt.Errorf("nkey file %s: %w", l.NKey, bare(err))
-	}
-	kp, err := nkeys.ParseDecoratedNKey(raw)
-	if err != nil {
-		return fmt.Errorf("nkey file %s: no seed in it", l.NKey) // the parser's error may contain part of the seed
-	}
-	defer kp.Wipe()
-	if key, err := kp.PublicKey(); err != nil || !nkeys.IsValidPublicUserKey(key) {
-		return fmt.Errorf("nkey file %s: not the seed of a user", l.NKey)
-	}
-	return nil
-}
-
-func (l Access) checkTLS() error {
-	if (l.Cert == "") != (l.Key == "") {
-		return errors.New("a certificate needs its key, and a key its certificate")
-	}
-	if l.Cert != "" {
-		if _, err := tls.LoadX509KeyPair(l.Cert, l.Key); err != nil {
-			return fmt.Errorf("certificate %s with key %s: %w", l.Cert, l.Key, err)
+		if u.User != nil && login != nil && u.User.String() != login.String() {
+			return a, fmt.Errorf("%w: two server URLs have different users, passwords or tokens", ErrAccess)
 		}
+		login, u.User = cmp.Or(u.User, login), nil
+		urls[i] = u.String()
 	}
-	if l.CA == "" {
-		return nil
+	if a.Server != "" && len(urls) == 0 {
+		return a, fmt.Errorf("%w: no server URL", ErrURL)
 	}
-	raw, err := os.ReadFile(l.CA)
-	if err != nil {
-		return fmt.Errorf("CA file %s: %w", l.CA, bare(err))
+	if password, ok := login.Password(); ok {
+		a.User, a.Password = login.Username(), password
+	} else if login != nil {
+		a.Token = login.Username()
 	}
-	if !x509.NewCertPool().AppendCertsFromPEM(raw) {
-		return fmt.Errorf("CA file %s: no certificate in it", l.CA)
+	if err := a.checkLogin(); err != nil {
+		return a, fmt.Errorf("%w: %w", ErrAccess, err)
 	}
-	return nil
+	return a.At(urls...), nil
 }
 
-// Options returns the options for a connection. Each connection reads the files again, so renewed
-// files work without a restart.
-func (l Access) Options() ([]nats.Option, error) {
-	var opts []nats.Option
+func (a Access) checkLogin() error {
+	logins := slices.DeleteFunc([]string{a.Creds, a.NKey, a.User, a.Token}, func(s string) bool { return s == "" })
 	switch {
-	case l.Creds != "":
-		opts = append(opts, nats.UserCredentials(l.Creds))
-	case l.NKey != "":
-		o, err := nats.NkeyOptionFromSeed(l.NKey)
+	case len(logins) > 1:
+		return errors.New("give one of a credentials file, an nkey, user and password, or a token")
+	case (a.Cert == "") != (a.Key == ""):
+		return errors.New("a certificate needs its key, and a key its certificate")
+	case a.Cert != "":
+		if _, err := tls.LoadX509KeyPair(a.Cert, a.Key); err != nil {
+			return fmt.Errorf("certificate %s with key %s: %w", a.Cert, a.Key, err)
+		}
+	}
+	hasUserKey := func(text []byte) bool {
+		_, err := nkeys.ParseDecoratedUserNKey(text) // this error may show a part of the key
+		return err == nil
+	}
+	return cmp.Or(
+		checkFile("credentials", a.Creds, "user key", hasUserKey),
+		checkFile("nkey", a.NKey, "seed of a user", hasUserKey),
+		checkFile("CA", a.CA, "certificate", x509.NewCertPool().AppendCertsFromPEM),
+	)
+}
+
+func checkFile(name, path, content string, hasContent func([]byte) bool) error {
+	if path == "" {
+		return nil
+	}
+	text, err := os.ReadFile(path)
+	if err != nil {
+		return fmt.Errorf("%s file %s: %w", name, path, bare(err))
+	}
+	if !hasContent(text) {
+		return fmt.Errorf("%s file %s: no %s in it", name, path, content)
+	}
+	return nil
+}
+
+// Options returns the options of one nats.go connection with this name. Each handshake reads the
+// files again, so renewed files work without a restart.
+func (a Access) Options(name string) ([]nats.Option, error) {
+	opts := []nats.Option{nats.Name(name), nats.InProcessServer(a.InProcess)}
+	if a.Embedded && a.cookie != nil {
+		return append(opts, a.cookie.login(a.as, name)...), nil
+	}
+	switch {
+	case a.cookie != nil:
+		opts = append(opts, nats.Nkey(a.CookieKey()))
+	case a.Creds != "":
+		opts = append(opts, nats.UserCredentials(a.Creds))
+	case a.NKey != "":
+		o, err := nats.NkeyOptionFromSeed(a.NKey)
 		if err != nil {
-			return nil, fmt.Errorf("%w: nkey file %s: %w", ErrAccess, l.NKey, err)
+			return nil, fmt.Errorf("%w: nkey file %s: %w", ErrAccess, a.NKey, err)
 		}
 		opts = append(opts, o)
-	case l.User != "":
-		opts = append(opts, nats.UserInfo(l.User, l.Password))
-	case l.Token != "":
-		opts = append(opts, nats.Token(l.Token))
+	case a.User != "":
+		opts = append(opts, nats.UserInfo(a.User, a.Password))
+	case a.Token != "":
+		opts = append(opts, nats.Token(a.Token))
 	}
-	if l.Cert != "" {
-		opts = append(opts, nats.ClientCert(l.Cert, l.Key))
+	if a.Embedded { // before the other TLS options, which add to it
+		opts = append(opts, nats.Secure(&tls.Config{MinVersion: tls.VersionTLS13, ServerName: clusterName}))
 	}
-	if l.CA != "" {
-		opts = append(opts, nats.RootCAs(l.CA))
+	if a.Cert != "" {
+		opts = append(opts, nats.ClientCert(a.Cert, a.Key))
 	}
-	if l.Nodes { // must be first, because the other options add to it
-		opts = append([]nats.Option{nats.Secure(&tls.Config{MinVersion: tls.VersionTLS13, ServerName: clusterName})}, opts...)
+	if a.CA != "" {
+		opts = append(opts, nats.RootCAs(a.CA))
 	}
-	if l.TLSFirst {
+	if a.TLSFirst {
 		opts = append(opts, nats.TLSHandshakeFirst())
 	}
 	return opts, nil
 }
 
-// NKeyOption logs in to an external server with the key of u. The server knows only the public key,
-// see Stanza.
-func (a *Authority) NKeyOption(u User) nats.Option {
-	return nats.Nkey(a.PublicKey(u), func(nonce []byte) ([]byte, error) { return a.Sign(u, nonce) })
+// exported is an Access on its way to another process.
+type exported struct {
+	Access
+	Roots [][]byte // of all accepted cookies; the one in use is first
 }
 
-// WriteNKey writes the files that any NATS client needs to connect as u to an external server: url
-// and nkey, and ca if it is not empty. The server must know the key of u.
-func (a *Authority) WriteNKey(dir string, u User, url string, ca []byte) error {
-	return writeNKey(dir, url, ca, a.keys().users[u])
-}
-
-// WriteNKey is like Authority.WriteNKey, for this login. The extra file login has the token, from
-// which commands read the name and the role.
-func (l *Login) WriteNKey(dir, url string, ca []byte) error {
-	now := l.open()
-	return writeNKey(dir, url, ca, now.key, file{FileLogin, []byte(now.token + "\n")})
-}
-
-func writeNKey(dir, url string, ca []byte, key nkeys.KeyPair, more ...file) error {
-	seed, err := key.Seed()
-	if err != nil {
-		return fmt.Errorf("write credentials to %s: %w", dir, err)
+// Export encodes a for the node's warden. The result is as secret as the cookie.
+func (a Access) Export() []byte {
+	e := exported{Access: a}
+	if a.cookie != nil {
+		for _, accepted := range a.cookie.Get().all() {
+			e.Roots = append(e.Roots, accepted.keys().root)
+		}
 	}
-	if len(ca) > 0 {
-		more = append(more, file{FileCA, ca})
+	return must(json.Marshal(e))
+}
+
+// Import decodes a result of Export. With the cookie, it logs in as the user Cluster.
+func Import(text []byte, cluster string) (Access, error) {
+	var e exported
+	if err := json.Unmarshal(text, &e); err != nil || len(e.Roots) == 0 {
+		return e.Access, err
 	}
-	return writeDir(dir, append(more, file{FileURL, []byte(url + "\n")}, file{FileNKey, append(seed, '\n')}))
+	a := newAuthority(e.Roots[0], cluster)
+	for _, root := range e.Roots[1:] {
+		a = a.Accepting(newAuthority(root, cluster))
+	}
+	return e.WithCookie(NewCurrentAuthority(a), Cluster), nil
 }

@@ -2,7 +2,6 @@ package cred_test
 
 import (
 	"errors"
-	"net/url"
 	"os"
 	"path/filepath"
 	"strings"
@@ -50,7 +49,7 @@ func TestAccessCheck(t *testing.T) {
 		"CA without cert": {CA: file("ca", "nothing")},
 		"no such CA":      {CA: filepath.Join(dir, "none")},
 	} {
-		err := l.Check()
+		_, err := l.Checked()
 		if !errors.Is(err, cred.ErrAccess) {
 			t.Errorf("%s: %v", name, err)
 			continue
@@ -62,13 +61,13 @@ func TestAccessCheck(t *testing.T) {
 		}
 	}
 	good := cred.Access{NKey: file("user.nk", seed(nkeys.CreateUser))}
-	if err := good.Check(); err != nil || !good.Shows() {
+	if _, err := good.Checked(); err != nil || !good.HasLogin() {
 		t.Errorf("a user's seed: %v", err)
 	}
-	if _, err := good.Options(); err != nil {
+	if _, err := good.Options("test"); err != nil {
 		t.Error(err)
 	}
-	if (cred.Access{CA: "ca"}).Shows() {
+	if (cred.Access{CA: "ca"}).HasLogin() {
 		t.Error("a CA says who we are")
 	}
 }
@@ -78,11 +77,7 @@ func TestAccessFromURL(t *testing.T) {
 	for text, want := range map[string]cred.Access{
 		"nats://u:p@h": {User: "u", Password: "p"}, "nats://tok@h": {Token: "tok"}, "nats://h": {}, "nats://u:@h": {User: "u"},
 	} {
-		u, err := url.Parse(text)
-		if err != nil {
-			t.Fatal(err)
-		}
-		if got := (cred.Access{}).WithUserinfo(u.User); got != want {
+		if got, err := (cred.Access{Server: text}).Checked(); err != nil || got != want.At("nats://h") {
 			t.Errorf("%s: %+v", text, got)
 		}
 	}

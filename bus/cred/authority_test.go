@@ -211,14 +211,14 @@ func TestWriteCreds(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if err := l.WriteNKey(dir, "nats://127.0.0.1:4222", []byte("ca")); err != nil {
+	if err := l.Save(dir, Access{Server: "nats://127.0.0.1:4222", CA: "authority_test.go"}); err != nil {
 		t.Fatal(err)
 	}
 	if g, _, ok := ReadRole(Access{NKey: filepath.Join(dir, FileNKey)}); !ok || g.Name != "alice" || g.Role != access.Viewer {
 		t.Errorf("the login is that of %+v", g)
 	}
 	for range 2 { // each replaces the one before
-		if err := a.WriteCreds(dir, System, "tls://127.0.0.1:4222"); err != nil {
+		if err := must(a.LoginOf(System)).Save(dir, Access{Server: "tls://127.0.0.1:4222", Embedded: true}); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -263,7 +263,7 @@ func TestSign(t *testing.T) {
 	if err := kp.Verify([]byte("nonce"), sig); err != nil {
 		t.Error(err)
 	}
-	opts, err := a.ConnOptions(Cluster, "x")
+	opts, err := a.Access(Cluster).Options("x")
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -1,13 +1,18 @@
 package cred
 
 import (
+	"crypto/rand"
+	"encoding/base64"
 	"errors"
 	"fmt"
 	"io"
+	"io/fs"
 	"log/slog"
+	"os"
 	"regexp"
+	"runtime"
+	"slices"
 	"strings"
-	"sync"
 )
 
 // Errors about cookies. They are wrapped with details.
@@ -29,75 +34,95 @@ const randomPrefix = "regent-"
 // randomForm matches 256 bits: in base64 as regent writes them, or in hexadecimal.
 var randomForm = regexp.MustCompile(`^(?:` + randomPrefix + `[A-Za-z0-9_-]{43}|[0-9a-fA-F]{64})$`)
 
-const redacted = "[redacted]"
-
-// Cookie is the secret that all nodes of a cluster share (Erlang: the magic cookie). Copies share
-// the derived roots. The zero value is no cookie.
-//
-// The secret is inside a function, so that fmt can't print it. For a value in an unexported field
-// fmt doesn't call String or Format, and it may print what a pointer points to.
-type Cookie struct{ open func() *secret }
-
-type secret struct {
-	value string
-
-	mu    sync.Mutex
-	roots map[string][]byte // by cluster; filled when needed
+// Cookie is the secret that all nodes of a cluster share. The zero value is no cookie.
+type Cookie struct {
+	secret
+	value func() string
 }
 
-// NewCookie checks value and removes line ends from its end. Unless insecure is set, the cookie
-// must look like 256 random bits; otherwise the error is ErrCookieWeak. This also affects random
-// cookies from earlier versions, which look different. An empty value is ErrCookieEmpty.
+// NewCookie checks value and removes line ends from its end. Unless insecure is set, a cookie that
+// does not look like 256 random bits is ErrCookieWeak.
 func NewCookie(value string, insecure bool) (Cookie, error) {
-	value = strings.TrimRight(value, "\r\n")
-	if value == "" {
+	switch value = strings.TrimRight(value, "\r\n"); {
+	case value == "":
 		return Cookie{}, ErrCookieEmpty
-	}
-	if len(value) > cookieBytesMax {
+	case len(value) > cookieBytesMax:
 		return Cookie{}, fmt.Errorf("cookie longer than %d bytes", cookieBytesMax)
-	}
-	if !insecure && !random(value) {
+	case !insecure && !looksRandom(value):
 		return Cookie{}, fmt.Errorf("%w: it does not have the form that \"regent cookie init\" writes now", ErrCookieWeak)
 	}
-	s := &secret{value: value}
-	return Cookie{func() *secret { return s }}, nil
+	return Cookie{value: func() string { return value }}, nil
 }
 
-// random reports whether value looks like 256 random bits. A value with few different characters
-// was typed by a person.
-func random(value string) bool {
-	different := map[rune]bool{}
-	for _, r := range strings.TrimPrefix(value, randomPrefix) {
-		different[r] = true
-	}
-	return randomForm.MatchString(value) && len(different) >= cookieDistinctMin
+// looksRandom also counts the different characters, to find values that a person has typed.
+func looksRandom(value string) bool {
+	letters := []byte(strings.TrimPrefix(value, randomPrefix))
+	slices.Sort(letters)
+	return randomForm.MatchString(value) && len(slices.Compact(letters)) >= cookieDistinctMin
 }
 
-// IsZero reports whether c is the zero value.
-func (c Cookie) IsZero() bool { return c.open == nil }
+// IsZero reports whether c is no cookie.
+func (c Cookie) IsZero() bool { return c.value == nil }
 
-// Equal reports whether both are the same secret.
-func (c Cookie) Equal(o Cookie) bool {
-	if c.IsZero() || o.IsZero() {
-		return c.IsZero() == o.IsZero()
-	}
-	return c.open().value == o.open().value
-}
-
-// Fingerprint returns a short public name of the cookie in a cluster.
+// Fingerprint returns the public name of the cookie in a cluster.
 func (c Cookie) Fingerprint(cluster string) string { return fingerprint(c.root(cluster)) }
 
-// String returns [redacted].
-func (c Cookie) String() string { return redacted }
+// ReadCookie reads a cookie file. If other users can access it, the error is ErrCookieReadable.
+func ReadCookie(path string, insecure bool) (c Cookie, err error) {
+	value, err := readSecret(path)
+	if err == nil {
+		c, err = NewCookie(string(value), insecure)
+	}
+	if err != nil {
+		return c, fmt.Errorf("cookie file %s: %w", path, bare(err))
+	}
+	return c, nil
+}
 
-// GoString returns [redacted].
-func (c Cookie) GoString() string { return redacted }
+// LoadCookie is like ReadCookie, but makes a missing file, with 256 random bits and mode 0400. If
+// several processes do this at once, all get the same cookie: only the first link succeeds.
+func LoadCookie(path string, insecure bool) (Cookie, error) {
+	if c, err := ReadCookie(path, insecure); !errors.Is(err, fs.ErrNotExist) {
+		return c, err
+	}
+	var random [32]byte
+	_, _ = rand.Read(random[:]) // never fails
+	text := randomPrefix + base64.RawURLEncoding.EncodeToString(random[:]) + "\n"
+	if err := writeAtomically(path, []byte(text), 0o400, os.Link); err != nil && !errors.Is(err, fs.ErrExist) {
+		return Cookie{}, fmt.Errorf("cookie file %s: create: %w", path, err)
+	}
+	return ReadCookie(path, insecure)
+}
 
-// Format prints [redacted], whatever the verb.
-func (c Cookie) Format(f fmt.State, _ rune) { _, _ = io.WriteString(f, redacted) }
+// readSecret checks the open file, not the path. So nobody can replace the file between check and
+// read.
+func readSecret(path string) ([]byte, error) {
+	f, err := os.Open(path)
+	if err != nil {
+		return nil, err
+	}
+	defer func() { _ = f.Close() }()
+	info, err := f.Stat()
+	switch {
+	case err != nil:
+		return nil, err
+	case !info.Mode().IsRegular():
+		return nil, errors.New("not a regular file")
+	case ofSomebodyElse(info):
+		return nil, fmt.Errorf("%w: it belongs to another user. If it is yours, run: chown %d %s", ErrCookieReadable, os.Geteuid(), path)
+	case runtime.GOOS != "windows" && info.Mode().Perm()&0o077 != 0:
+		return nil, fmt.Errorf("%w: mode is %04o, expected 0400 or 0600", ErrCookieReadable, info.Mode().Perm())
+	}
+	return io.ReadAll(io.LimitReader(f, cookieBytesMax+2))
+}
 
-// LogValue returns [redacted].
-func (c Cookie) LogValue() slog.Value { return slog.StringValue(redacted) }
+// secret makes the type that embeds it print as [redacted]. Such a type also keeps its secrets inside
+// functions, because fmt calls no methods for a value in an unexported field.
+type secret struct{}
 
-// MarshalText returns [redacted], also for JSON and YAML.
-func (c Cookie) MarshalText() ([]byte, error) { return []byte(redacted), nil }
+const redacted = "[redacted]"
+
+func (secret) String() string               { return redacted }
+func (secret) Format(f fmt.State, _ rune)   { _, _ = io.WriteString(f, redacted) }
+func (secret) LogValue() slog.Value         { return slog.StringValue(redacted) }
+func (secret) MarshalText() ([]byte, error) { return []byte(redacted), nil }

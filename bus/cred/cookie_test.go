@@ -113,7 +113,7 @@ func TestLoadCookieCreates(t *testing.T) {
 		t.FailNow()
 	}
 	for _, c := range got {
-		if c.open().value != got[0].open().value {
+		if c.value() != got[0].value() {
 			t.Fatal("processes that start at once got different cookies")
 		}
 	}
@@ -121,7 +121,7 @@ func TestLoadCookieCreates(t *testing.T) {
 	if err != nil || info.Mode() != 0o400 {
 		t.Errorf("mode is %v, %v", info.Mode(), err)
 	}
-	if v := got[0].open().value; !random(v) {
+	if v := got[0].value(); !looksRandom(v) {
 		t.Errorf("the cookie has %d characters", len(v))
 	}
 	left, err := os.ReadDir(filepath.Dir(path))
@@ -162,7 +162,7 @@ func TestLoadCookieRefuses(t *testing.T) {
 		t.Error("a directory was read as a cookie")
 	}
 	c, err := LoadCookie(write("good", good+"\n", 0o600), false)
-	if err != nil || c.open().value != good {
+	if err != nil || c.value() != good {
 		t.Errorf("got %v", err)
 	}
 }

@@ -1,105 +1,201 @@
 package cred
 
 import (
+	"cmp"
+	"crypto/x509"
 	"errors"
 	"fmt"
 	"io/fs"
 	"os"
 	"path/filepath"
 	"slices"
+	"strings"
+	"time"
+
+	"github.com/nats-io/jwt/v2"
+
+	"github.com/regent/regent/policy/access"
 )
 
-// Names of the files that WriteCreds and WriteNKey write.
+// The files in the directory of a login.
 const (
-	FileURL   = "url"
+	FileURL   = "url" // also marks the directory as made by regent
 	FileCreds = "creds"
 	FileCA    = "ca"
 	FileCert  = "cert"
 	FileKey   = "key"
 	FileNKey  = "nkey"
-	FileLogin = "login" // token of a login with a role, if there is no file creds
+	FileLogin = "login" // beside nkey: the token, from which commands read name and role
 )
 
-// credsFiles lists all these files. writeDir writes url first: it marks the directory as made by
-// regent.
-var credsFiles = []string{FileURL, FileCreds, FileCA, FileCert, FileKey, FileNKey, FileLogin}
+var loginFiles = []string{FileURL, FileCreds, FileCA, FileCert, FileKey, FileNKey, FileLogin}
 
-// file is a file to write.
-type file struct {
-	name string
-	data []byte
+// files returns the files for the voters' servers, by name.
+func (l *login) files() map[string][]byte {
+	return map[string][]byte{
+		FileCreds: must(jwt.FormatUserConfig(l.token, must(l.key.Seed()))),
+		FileCA:    l.issuer.CA(),
+		FileCert:  pemBlock("CERTIFICATE", l.leaf.Certificate[0]),
+		FileKey:   pemBlock("PRIVATE KEY", must(x509.MarshalPKCS8PrivateKey(l.leaf.PrivateKey))),
+	}
 }
 
-// WriteCreds writes the files that any NATS client needs to connect to url as u: url, creds, ca,
-// cert and key.
-func (a *Authority) WriteCreds(dir string, u User, url string) error {
-	token, err := a.UserJWT(u)
-	if err != nil {
-		return fmt.Errorf("user token: %w", err)
-	}
-	leaf, err := a.newClientLeaf(AllRights)
-	if err != nil {
-		return err
-	}
-	return (&login{token: token, key: a.keys().users[u], leaf: leaf, a: a}).writeAll(dir, url)
-}
+// Write writes an app's files creds, ca, cert and key into dir. The files must not exist. There is
+// no fsync, because the app needs them only while it runs.
+func (l *Login) Write(dir string) error { return writeFiles(dir, l.get().files(), createSecret) }
 
-// WriteAll is like Authority.WriteCreds, for this login.
-func (l *Login) WriteAll(dir, url string) error { return l.open().writeAll(dir, url) }
+// Rewrite replaces the files of Write, one after the other.
+func (l *Login) Rewrite(dir string) error { return writeFiles(dir, l.get().files(), WriteSecret) }
 
-func (l *login) writeAll(dir, url string) error {
-	files, err := l.files()
-	if err != nil {
+// Save writes the files with which any NATS client connects to these servers. It makes dir if
+// necessary, and removes the files of an earlier login. Call CheckDir first.
+func (l *Login) Save(dir string, servers Access) (err error) {
+	now := l.get()
+	files := now.files()
+	if !servers.Embedded {
+		files = map[string][]byte{FileNKey: append(slices.Clone(must(now.key.Seed())), '\n')}
+		if now.grant.Role != "" {
+			files[FileLogin] = []byte(now.token + "\n")
+		}
+		if servers.CA != "" {
+			files[FileCA], err = os.ReadFile(servers.CA)
+		}
+	}
+	files[FileURL] = []byte(servers.Server + "\n")
+	if err := cmp.Or(err, os.MkdirAll(dir, 0o700)); err != nil {
 		return fmt.Errorf("write credentials to %s: %w", dir, err)
 	}
-	return writeDir(dir, append(files, file{FileURL, []byte(url + "\n")}))
+	for _, name := range loginFiles {
+		if files[name] != nil {
+			continue
+		}
+		if err := os.Remove(filepath.Join(dir, name)); err != nil && !errors.Is(err, fs.ErrNotExist) {
+			return err
+		}
+	}
+	return writeFiles(dir, files, WriteSecret)
 }
 
-// CheckDir returns an error if dir has files that regent did not make and that new credentials
-// would replace or remove. Regent's own directories have a file url.
-func CheckDir(dir string) error {
-	if _, err := os.Stat(filepath.Join(dir, FileURL)); err == nil {
-		return nil
+func writeFiles(dir string, files map[string][]byte, write func(path string, data []byte) error) error {
+	for _, name := range loginFiles {
+		if files[name] == nil {
+			continue
+		}
+		if err := write(filepath.Join(dir, name), files[name]); err != nil {
+			return fmt.Errorf("write credentials to %s: %s: %w", dir, name, bare(err))
+		}
 	}
-	for _, name := range credsFiles {
-		if _, err := os.Lstat(filepath.Join(dir, name)); err == nil {
+	return nil
+}
+
+// CheckDir returns an error if saving a login for this person would destroy the login of another
+// person, or files that regent did not make.
+func CheckDir(dir, person string) error {
+	_, noURL := os.Stat(filepath.Join(dir, FileURL))
+	for _, name := range loginFiles {
+		if _, err := os.Lstat(filepath.Join(dir, name)); err == nil && noURL != nil {
 			return fmt.Errorf("%s has a file %s that regent did not make. Choose another directory with --dir", dir, name)
 		}
+		if who, _, ok := ReadRole(Access{Creds: filepath.Join(dir, name)}); ok && who.Name != person {
+			return fmt.Errorf("%s has the login of %s. Choose another --dir or --context, or remove that directory", dir, who.Name)
+		}
 	}
 	return nil
 }
 
-// OwnerOf returns the name in the login with a role that dir has, or "".
-func OwnerOf(dir string) string {
-	for _, name := range []string{FileCreds, FileLogin} {
-		if who, _, ok := ReadRole(Access{Creds: filepath.Join(dir, name)}); ok {
-			return who.Name
-		}
+// WithDir expands a.Creds if it names a directory of "regent cookie creds", or the file creds in one.
+// The directory then gives the servers, and each file that a does not name itself.
+func (a Access) WithDir() (Access, error) {
+	dir := a.Creds
+	info, err := os.Stat(dir)
+	isDir := err == nil && info.IsDir()
+	if !isDir {
+		dir = filepath.Dir(dir)
 	}
-	return ""
+	servers, noURL := os.ReadFile(filepath.Join(dir, FileURL))
+	switch {
+	case isDir && noURL != nil:
+		return a, fmt.Errorf("%s has no credentials of \"regent cookie creds --dir\": %w", dir, noURL)
+	case !isDir && (err != nil || noURL != nil || info.Name() != FileCreds):
+		return a, nil
+	}
+	var missing []string
+	find := func(given, name string) string {
+		path := filepath.Join(dir, name)
+		if _, err := os.Stat(path); given == "" && err != nil {
+			missing = append(missing, name)
+			return ""
+		}
+		return cmp.Or(given, path)
+	}
+	otherCA := a.CA != ""
+	a.Server = strings.TrimSpace(string(servers))
+	a.Creds, a.CA = find("", FileCreds), find(a.CA, FileCA)
+	a.Cert, a.Key = find(a.Cert, FileCert), find(a.Key, FileKey)
+	a.Embedded = !otherCA && a.Creds != "" && a.CA != ""
+	incomplete := a.Creds == "" || len(missing) > 0 && strings.Contains(a.Server, "tls://")
+	if a.NKey = find(a.NKey, FileNKey); isDir && a.NKey == "" && incomplete {
+		return a, fmt.Errorf("%s has no file %s. Copy the whole directory", dir, missing[0])
+	}
+	return a, nil
 }
 
-// writeDir writes files with mode 0600 into dir. It makes dir with mode 0700 if necessary, and
-// removes files of an earlier login from it.
-func writeDir(dir string, files []file) error {
-	if err := CheckDir(dir); err != nil {
+// ReadRole reads a login with a role, and its public key. ok is false for all other logins.
+func ReadRole(a Access) (who Grant, key string, ok bool) {
+	path := a.Creds
+	if path == "" && a.NKey != "" {
+		path = filepath.Join(filepath.Dir(a.NKey), FileLogin)
+	}
+	text, _ := os.ReadFile(path) // after an error here or in the next line, decoding fails
+	token, _ := jwt.ParseDecoratedJWT(text)
+	claims, err := jwt.DecodeUserClaims(token)
+	if err != nil {
+		return Grant{}, "", false
+	}
+	g := Grant{Name: claims.Name, Cluster: claims.Audience}
+	if claims.Expires != 0 {
+		g.Expires = time.Unix(claims.Expires, 0)
+	}
+	for _, tag := range claims.Tags {
+		if role, ok := strings.CutPrefix(tag, roleTag); ok {
+			g.Role = access.Role(role)
+		}
+	}
+	return g, claims.Subject, g.Role != ""
+}
+
+// WriteSecret atomically replaces a file. The new file has mode 0600.
+func WriteSecret(path string, data []byte) error {
+	return writeAtomically(path, data, 0o600, os.Rename)
+}
+
+// writeAtomically writes a temporary file and then gives it the name path, so that nobody sees half a file.
+func writeAtomically(path string, data []byte, mode fs.FileMode, name func(temporary, path string) error) error {
+	f, err := os.CreateTemp(filepath.Dir(path), "."+filepath.Base(path)+".*")
+	if err != nil {
+		return bare(err)
+	}
+	defer func() { _ = os.Remove(f.Name()) }()
+	_, err = f.Write(data)
+	if err := errors.Join(err, f.Chmod(mode), f.Sync(), f.Close()); err != nil {
 		return err
 	}
-	err := bare(os.MkdirAll(dir, 0o700))
-	for _, name := range credsFiles {
-		path, i := filepath.Join(dir, name), slices.IndexFunc(files, func(f file) bool { return f.name == name })
-		switch {
-		case err != nil:
-		case i >= 0:
-			err = writeSecret(path, files[i].data)
-		default:
-			if err = bare(os.Remove(path)); errors.Is(err, fs.ErrNotExist) {
-				err = nil
-			}
-		}
-	}
+	return name(f.Name(), path)
+}
+
+func createSecret(path string, data []byte) error {
+	f, err := os.OpenFile(path, os.O_CREATE|os.O_EXCL|os.O_WRONLY, 0o600)
 	if err != nil {
-		return fmt.Errorf("write credentials to %s: %w", dir, err)
+		return err
 	}
-	return nil
+	_, err = f.Write(data)
+	return cmp.Or(err, f.Close())
+}
+
+// bare removes operation and path from an error, because the caller adds them.
+func bare(err error) error {
+	if e, ok := errors.AsType[*fs.PathError](err); ok {
+		return e.Err
+	}
+	return err
 }

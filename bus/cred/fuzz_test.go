@@ -21,7 +21,7 @@ func FuzzCookieFile(f *testing.F) {
 		for _, insecure := range []bool{false, true} {
 			c, err := LoadCookie(path, insecure)
 			if err == nil {
-				if _, err := NewCookie(c.open().value, insecure); err != nil {
+				if _, err := NewCookie(c.value(), insecure); err != nil {
 					t.Errorf("%q is a cookie of the file, and none by itself: %v", text, err)
 				}
 				continue
@@ -33,14 +33,21 @@ func FuzzCookieFile(f *testing.F) {
 	})
 }
 
-// FuzzDerived: what a warden is given is a cluster's root, or refused.
-func FuzzDerived(f *testing.F) {
-	f.Add("AAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAA", "c")
-	f.Add("====", "c")
-	f.Add("", "")
-	f.Fuzz(func(t *testing.T, derived, cluster string) {
-		if a, err := FromDerived(derived, cluster); err == nil && a.Cluster() != cluster {
-			t.Errorf("cluster %q for %q", a.Cluster(), cluster)
+// FuzzImport checks that a warden gets a login or an error, whatever its node sends.
+func FuzzImport(f *testing.F) {
+	for _, text := range []string{
+		`{"Server":"nats://h:4222","Embedded":true,"Roots":["AAAA"]}`, `{"Creds":"/no/such/file"}`, `{"User":"a","Password":"b"}`, `{"Roots":["%zz"]}`, `{"Roots":["AAAA","BBBB"]}`, `{}`,
+	} {
+		f.Add([]byte(text))
+	}
+	f.Fuzz(func(t *testing.T, text []byte) {
+		a, err := Import(text, "c")
+		if err != nil {
+			return
+		}
+		none, _ := Access{}.Options("warden")
+		if opts, err := a.Options("warden"); (a.Cookie() != nil || a.HasLogin()) && err == nil && len(opts) == len(none) {
+			t.Errorf("%s: no way to log in, and no error", text)
 		}
 	})
 }

@@ -108,7 +108,7 @@ func TestLoginIsNoServer(t *testing.T) {
 	}
 	cert := shown.Leaf
 	as := func(usage x509.ExtKeyUsage) error {
-		_, err := cert.Verify(x509.VerifyOptions{Roots: a.pool, CurrentTime: judgedAt, KeyUsages: []x509.ExtKeyUsage{usage}})
+		_, err := cert.Verify(x509.VerifyOptions{Roots: a.pool(), CurrentTime: judgedAt, KeyUsages: []x509.ExtKeyUsage{usage}})
 		return err
 	}
 	if err := as(x509.ExtKeyUsageClientAuth); err != nil {
@@ -169,7 +169,7 @@ func TestLoginFiles(t *testing.T) {
 
 func TestLoginNeverPrints(t *testing.T) {
 	l := mustLogin(t, mustDerive(t, good, "default"))
-	seed, err := l.open().key.Seed()
+	seed, err := l.get().key.Seed()
 	if err != nil {
 		t.Fatal(err)
 	}

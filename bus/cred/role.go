@@ -2,11 +2,6 @@ package cred
 
 import (
 	"cmp"
-	"crypto/sha256"
-	"fmt"
-	"os"
-	"path/filepath"
-	"slices"
 	"strings"
 	"time"
 
@@ -24,24 +19,12 @@ import (
 // their own account would answer, which has no JetStream.
 const RoleDomain = "regent"
 
-// RoleAccount returns the name of the account of a role. As for [Identity.AppAccount], nobody has
-// its private key, and it does not depend on the cookie.
-func (id Identity) RoleAccount(r access.Role) string {
-	h := sha256.Sum256([]byte("regent role account\x00" + id.Cluster + "\x00" + string(r)))
-	return accountName(h[:])
-}
-
-// IsRoleAccount reports whether name is the account of a role.
-func (id Identity) IsRoleAccount(name string) bool {
-	return slices.ContainsFunc(access.Roles, func(r access.Role) bool { return id.RoleAccount(r) == name })
-}
-
 // opening gives a role's account access to some subjects of the cluster's account.
 type opening struct {
 	subject string           // in the cluster's account
 	local   string           // in the role's account; empty: same as subject
 	stream  bool             // true: people subscribe to it; false: they send requests
-	answers jwt.ResponseType // kind of answers to one request
+	answers jwt.ResponseType // number of answers to one request
 }
 
 // everyKey ends the subjects of requests to nodes. Each user may only use subjects with their own
@@ -75,16 +58,16 @@ func openings(r access.Role, cluster, jsAPI string) []opening {
 	return all
 }
 
-func (o opening) kind() jwt.ExportType {
+func (o opening) exportType() jwt.ExportType {
 	if o.stream {
 		return jwt.Stream
 	}
 	return jwt.Service
 }
 
-// patience is how long a server remembers where to send further answers to a request. The default
+// answerWindow is how long a server remembers where to send further answers to a request. The default
 // is two minutes. With thousands of requests a second that would fill the memory.
-func (o opening) patience() time.Duration {
+func (o opening) answerWindow() time.Duration {
 	if o.answers == jwt.ResponseTypeStream {
 		return 3 * time.Second
 	}
@@ -96,7 +79,7 @@ func (o opening) patience() time.Duration {
 func exports(cluster string) jwt.Exports {
 	var all jwt.Exports
 	for _, o := range openings(access.Holder, cluster, usualAPI) {
-		all.Add(&jwt.Export{Name: o.subject, Subject: jwt.Subject(o.subject), Type: o.kind(), ResponseType: o.answers, ResponseThreshold: o.patience()})
+		all.Add(&jwt.Export{Name: o.subject, Subject: jwt.Subject(o.subject), Type: o.exportType(), ResponseType: o.answers, ResponseThreshold: o.answerWindow()})
 	}
 	return all
 }
@@ -121,7 +104,7 @@ func (a *Authority) roleAccountJWT(r access.Role, operator *Authority, revoked [
 	for _, o := range openings(r, a.cluster, usualAPI) {
 		claims.Imports.Add(&jwt.Import{
 			Name: o.subject, Subject: jwt.Subject(o.subject), LocalSubject: jwt.RenamingSubject(o.local),
-			Account: a.identity.Cluster, Type: o.kind(), Share: !o.stream, // Share: the server tells the nodes who sends a request
+			Account: a.identity.Cluster, Type: o.exportType(), Share: !o.stream, // Share: the server tells the nodes who sends a request
 		})
 	}
 	for _, key := range revoked {
@@ -152,43 +135,3 @@ func (a *Authority) roleClaims(claims *jwt.UserClaims, r access.Role) {
 }
 
 const roleTag = "regent-role:"
-
-// ExternalUser returns the configuration line that adds a key to a role's account on an external
-// NATS. The line is the same for all roles, because the account limits what the role may do.
-func ExternalUser(cluster, key string) string {
-	subjects := "regent." + cluster
-	return fmt.Sprintf("{ nkey: %s, permissions: { publish: [%q, %q, %q, %q, %q], subscribe: [%q, %q] } }", key,
-		subjects+".api.*.*."+key, subjects+".node.*.ping", "$SRV.INFO.regent", "$JS."+RoleDomain+".API.>", "$SYS.REQ.USER.INFO",
-		"_INBOX.>", subjects+".event.>")
-}
-
-// ReadRole returns the name, role and public key in a login. ok is false if the login has no role
-// or can't be read.
-func ReadRole(l Access) (who Grant, key string, ok bool) {
-	path := l.Creds
-	if path == "" && l.NKey != "" {
-		path = filepath.Join(filepath.Dir(l.NKey), FileLogin)
-	}
-	raw, err := os.ReadFile(path)
-	if err != nil {
-		return Grant{}, "", false
-	}
-	token, err := jwt.ParseDecoratedJWT(raw)
-	if err != nil {
-		return Grant{}, "", false
-	}
-	claims, err := jwt.DecodeUserClaims(token)
-	if err != nil {
-		return Grant{}, "", false
-	}
-	g := Grant{Name: claims.Name, Cluster: claims.Audience}
-	if claims.Expires != 0 {
-		g.Expires = time.Unix(claims.Expires, 0)
-	}
-	for _, tag := range claims.Tags {
-		if role, ok := strings.CutPrefix(tag, roleTag); ok {
-			g.Role = access.Role(role)
-		}
-	}
-	return g, claims.Subject, g.Role != ""
-}

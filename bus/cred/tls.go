@@ -13,6 +13,7 @@ import (
 	"math/big"
 	"net"
 	"slices"
+	"sync"
 	"time"
 )
 
@@ -30,6 +31,7 @@ func ForeignCertificate(err error) bool {
 	return ok && len(e.UnverifiedCertificates) > 0 && e.UnverifiedCertificates[0].Issuer.CommonName != caName
 }
 
+// Certificates are checked as of a fixed day, so wrong clocks don't matter.
 var (
 	validFrom  = time.Date(2000, 1, 1, 0, 0, 0, 0, time.UTC)
 	validUntil = time.Date(2099, 12, 31, 23, 59, 59, 0, time.UTC)
@@ -38,7 +40,7 @@ var (
 
 // newCA makes the CA certificate for key. The result must always be the same bytes. So the key id
 // is set here: versions of crypto/x509 compute it differently.
-func newCA(key ed25519.PrivateKey) (*x509.Certificate, error) {
+func newCA(key ed25519.PrivateKey) *x509.Certificate {
 	pub := key.Public().(ed25519.PublicKey)
 	id := sha256.Sum256(pub)
 	template := &x509.Certificate{
@@ -52,53 +54,44 @@ func newCA(key ed25519.PrivateKey) (*x509.Certificate, error) {
 		MaxPathLenZero:        true,
 		SubjectKeyId:          id[:20],
 	}
-	der, err := x509.CreateCertificate(rand.Reader, template, template, pub, key)
-	if err != nil {
-		return nil, fmt.Errorf("make CA certificate: %w", err)
-	}
-	return x509.ParseCertificate(der)
+	der := must(x509.CreateCertificate(rand.Reader, template, template, pub, key))
+	return must(x509.ParseCertificate(der))
 }
 
 // NewLeaf makes a certificate with a new key, for servers and clients. name is the name of a node
 // or a client. The certificate is valid for hosts (names or addresses), localhost and the loopback
 // addresses.
 func (a *Authority) NewLeaf(name string, hosts ...string) (tls.Certificate, error) {
-	template := leafTemplate(name, x509.ExtKeyUsageServerAuth, x509.ExtKeyUsageClientAuth)
-	template.DNSNames, template.IPAddresses = subjectNames(hosts)
-	return a.sign(template)
+	c := &x509.Certificate{ExtKeyUsage: []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth, x509.ExtKeyUsageClientAuth}}
+	for _, host := range append([]string{clusterName, "localhost", "127.0.0.1", "::1"}, hosts...) {
+		switch ip := net.ParseIP(host); {
+		case ip == nil && host != "" && !slices.Contains(c.DNSNames, host):
+			c.DNSNames = append(c.DNSNames, host)
+		case ip != nil && !slices.ContainsFunc(c.IPAddresses, ip.Equal):
+			c.IPAddresses = append(c.IPAddresses, ip)
+		}
+	}
+	return a.issue(name, c)
 }
 
 // newClientLeaf makes a certificate that is only valid for a client.
 func (a *Authority) newClientLeaf(name string) (tls.Certificate, error) {
-	return a.sign(leafTemplate(name, x509.ExtKeyUsageClientAuth))
+	return a.issue(name, &x509.Certificate{ExtKeyUsage: []x509.ExtKeyUsage{x509.ExtKeyUsageClientAuth}})
 }
 
-func leafTemplate(name string, usage ...x509.ExtKeyUsage) *x509.Certificate {
-	return &x509.Certificate{
-		Subject:     pkix.Name{CommonName: name},
-		NotBefore:   validFrom,
-		NotAfter:    validUntil,
-		KeyUsage:    x509.KeyUsageDigitalSignature,
-		ExtKeyUsage: usage,
+// issue completes the template c and signs it, for a new key.
+func (a *Authority) issue(name string, c *x509.Certificate) (tls.Certificate, error) {
+	c.Subject.CommonName, c.KeyUsage = name, x509.KeyUsageDigitalSignature
+	c.NotBefore, c.NotAfter = validFrom, validUntil
+	pub, key, _ := ed25519.GenerateKey(nil) // never fails
+	der, err := x509.CreateCertificate(rand.Reader, c, a.ca, pub, a.keys().ca)
+	if err == nil {
+		c, err = x509.ParseCertificate(der)
 	}
-}
-
-// sign makes a new key and a certificate for it.
-func (a *Authority) sign(template *x509.Certificate) (tls.Certificate, error) {
-	name := template.Subject.CommonName
-	pub, key, err := ed25519.GenerateKey(rand.Reader)
-	if err != nil {
-		return tls.Certificate{}, fmt.Errorf("make key of %s: %w", name, err)
-	}
-	der, err := x509.CreateCertificate(rand.Reader, template, a.ca, pub, a.keys().ca)
 	if err != nil {
 		return tls.Certificate{}, fmt.Errorf("make certificate of %s: %w", name, err)
 	}
-	leaf, err := x509.ParseCertificate(der)
-	if err != nil {
-		return tls.Certificate{}, fmt.Errorf("make certificate of %s: %w", name, err)
-	}
-	return tls.Certificate{Certificate: [][]byte{der}, PrivateKey: key, Leaf: leaf}, nil
+	return tls.Certificate{Certificate: [][]byte{der}, PrivateKey: key, Leaf: c}, nil
 }
 
 // IsServer reports whether a verified certificate is valid for servers. All certificates of NewLeaf
@@ -112,21 +105,6 @@ func HasAllRights(cert *x509.Certificate) bool {
 	return IsServer(cert) || cert.Subject.CommonName == AllRights
 }
 
-func subjectNames(hosts []string) (names []string, ips []net.IP) {
-	names = []string{clusterName, "localhost"}
-	ips = []net.IP{net.IPv4(127, 0, 0, 1), net.IPv6loopback}
-	for _, h := range hosts {
-		ip := net.ParseIP(h)
-		switch {
-		case ip == nil && h != "" && !slices.Contains(names, h):
-			names = append(names, h)
-		case ip != nil && !slices.ContainsFunc(ips, ip.Equal):
-			ips = append(ips, ip)
-		}
-	}
-	return names, ips
-}
-
 // TLSConfig returns the configuration for both ends of a connection: TLS 1.3, and each end must
 // have a certificate of this CA. Session tickets are off, because a resumed session would not check
 // certificates again.
@@ -134,8 +112,8 @@ func (a *Authority) TLSConfig(leaf tls.Certificate) *tls.Config {
 	return &tls.Config{
 		MinVersion:             tls.VersionTLS13,
 		Certificates:           []tls.Certificate{leaf},
-		RootCAs:                a.pool,
-		ClientCAs:              a.pool,
+		RootCAs:                a.pool(),
+		ClientCAs:              a.pool(),
 		ClientAuth:             tls.RequireAndVerifyClientCert,
 		ServerName:             clusterName,
 		SessionTicketsDisabled: true,
@@ -153,6 +131,85 @@ func (a *Authority) CA() []byte {
 	return text
 }
 
-func pemBlock(kind string, der []byte) []byte {
-	return pem.EncodeToMemory(&pem.Block{Type: kind, Bytes: der})
+func pemBlock(blockType string, der []byte) []byte {
+	return pem.EncodeToMemory(&pem.Block{Type: blockType, Bytes: der})
+}
+
+func (a *Authority) pool() *x509.CertPool {
+	pool := x509.NewCertPool()
+	for _, accepted := range a.all() {
+		pool.AddCert(accepted.ca)
+	}
+	return pool
+}
+
+// TLSConfig is like [Authority.TLSConfig], but uses the current authority at each handshake. leaf
+// makes the certificate of this end. admit, if not nil, can refuse a verified certificate of the
+// other end.
+func (c *CurrentAuthority) TLSConfig(leaf func(*Authority) (tls.Certificate, error), admit func(tls.ConnectionState) error) *tls.Config {
+	var mu sync.Mutex
+	var issuer *Authority
+	var cached *tls.Certificate // made by issuer
+	current := func() (*Authority, *tls.Certificate, error) {
+		mu.Lock()
+		defer mu.Unlock()
+		if a := c.Get(); a != issuer {
+			own, err := leaf(a)
+			if err != nil {
+				return nil, nil, err
+			}
+			issuer, cached = a, &own
+		}
+		return issuer, cached, nil
+	}
+	config := clientConfig(current, admit)
+	config.ClientAuth = tls.RequireAndVerifyClientCert
+	config.GetConfigForClient = func(*tls.ClientHelloInfo) (*tls.Config, error) {
+		a, own, err := current()
+		if err != nil {
+			return nil, err
+		}
+		served := a.TLSConfig(*own)
+		served.VerifyConnection = admit
+		return served, nil
+	}
+	return config
+}
+
+// clientConfig returns a client's configuration that calls now at every handshake. RootCAs of a
+// tls.Config can't be changed later. So VerifyConnection does the check that crypto/tls would do
+// with them.
+func clientConfig(now func() (*Authority, *tls.Certificate, error), admit func(tls.ConnectionState) error) *tls.Config {
+	return &tls.Config{
+		MinVersion:             tls.VersionTLS13,
+		ServerName:             clusterName,
+		SessionTicketsDisabled: true,
+		GetClientCertificate: func(*tls.CertificateRequestInfo) (*tls.Certificate, error) {
+			_, own, err := now()
+			return own, err
+		},
+		InsecureSkipVerify: true,
+		VerifyConnection: func(cs tls.ConnectionState) error {
+			a, _, err := now()
+			if err != nil {
+				return err
+			}
+			if err := a.verifyServer(cs); err != nil || admit == nil {
+				return err
+			}
+			return admit(cs)
+		},
+	}
+}
+
+// verifyServer checks like crypto/tls. There are no intermediate certificates: the CA forbids them.
+func (a *Authority) verifyServer(cs tls.ConnectionState) error {
+	if len(cs.PeerCertificates) == 0 {
+		return errors.New("the server shows no certificate")
+	}
+	o := x509.VerifyOptions{Roots: a.pool(), CurrentTime: judgedAt, DNSName: clusterName}
+	if _, err := cs.PeerCertificates[0].Verify(o); err != nil {
+		return &tls.CertificateVerificationError{UnverifiedCertificates: cs.PeerCertificates, Err: err}
+	}
+	return nil
 }

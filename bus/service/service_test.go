@@ -20,6 +20,7 @@ import (
 	"go.uber.org/goleak"
 
 	"github.com/regent/regent/bus"
+	"github.com/regent/regent/bus/cred"
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/machine"
 	"github.com/regent/regent/policy/node"
@@ -48,7 +49,7 @@ func startServer(t *testing.T) *server.Server {
 
 func dial(t *testing.T, s *server.Server) *bus.Conn {
 	t.Helper()
-	c, err := bus.Dial(t.Context(), bus.Options{URLs: []string{s.ClientURL()}})
+	c, err := bus.Dial(t.Context(), cred.Access{Server: s.ClientURL()}, bus.Options{})
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -20,6 +20,7 @@ import (
 	"go.uber.org/goleak"
 
 	"github.com/regent/regent/bus"
+	"github.com/regent/regent/bus/cred"
 	"github.com/regent/regent/bus/service"
 	"github.com/regent/regent/cmd/regent/nodefile"
 	"github.com/regent/regent/policy"
@@ -65,7 +66,7 @@ func startCluster(t *testing.T, nodes ...node.Name) *cluster {
 
 func (c *cluster) serve(t *testing.T, n node.Name) {
 	t.Helper()
-	conn, err := bus.Dial(t.Context(), bus.Options{URLs: []string{c.url}})
+	conn, err := bus.Dial(t.Context(), cred.Access{Server: c.url}, bus.Options{})
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -8,67 +8,55 @@ import (
 	"io"
 	"net"
 	"net/url"
-	"os"
 	"slices"
 	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
+	"github.com/synadia-io/orbit.go/natscontext"
 
 	"github.com/regent/regent/bus"
 	"github.com/regent/regent/bus/cred"
 	"github.com/regent/regent/bus/service"
-	"github.com/regent/regent/cmd/regent/nodefile"
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/access"
 )
 
-// credsFlags are the flags of "cookie creds".
-type credsFlags struct {
-	dir, context    string
+// credsCommand is "cookie creds".
+type credsCommand struct {
+	target // how this command reaches the cluster
+
+	dir, newContext string
 	stanza          bool
 	system, backup  bool
 	app             string
-	person          loginFor
-	server, ca      string
-	domain, cluster string
-	cookie          CookieSource
+	role, name      string
+	expires         days
 }
 
 func newCookieCreds() *cobra.Command {
-	var f credsFlags
+	f := credsCommand{expires: days(90 * 24 * time.Hour)}
 	cmd := &cobra.Command{
 		Use:   "creds (--dir DIR | --context NAME | --stanza)",
 		Short: "Make a login for somebody without the cookie, or for other NATS clients",
-		Long: `Writes credentials made from the cookie: the files url, creds, ca, cert and key, mode
-0600, into a directory, or a context of the nats CLI that names them.
+		Long: `Makes a login from the cookie. It writes the files url, creds, ca, cert and key (mode 0600)
+into a directory, or as a context of the nats CLI. The file url names the servers of --server or
+NATS_URL, else all voters that are up.
 
-With --role and --name they are for a person or a program without the cookie:
+With --role and --name, the login is for a person or a program. The cluster must be running.
   viewer    sees status and history
   operator  also starts, stops and moves apps
   admin     also changes what the cluster consists of
-Give the directory to them; they use it with --creds DIR. "regent cookie revoke NAME" ends
-their login, "regent cookie logins" lists all.
+They use the directory with --creds DIR. "regent cookie revoke NAME" ends their login.
 
-Without --role and --app, the files give full control of the cluster, like the cookie, and
-"cookie revoke" can't end them. To let somebody look, use --role viewer. With --system they are
-for the system account: servers, connections, the meta leader.
+With --app, the login reaches only the NATS account of that app: its streams and buckets.
 
-The files name the servers of --server or NATS_URL, else all voters that are up. A login with
---role can only be made while the cluster runs. Other files are written anyway if no server
-answers, with a warning. If a server refuses the cookie, the command fails.
+Without --role and --app, the login gives full control of the cluster, like the cookie, and
+"cookie revoke" can't end it.
 
-Each app has a NATS account of its own. Nobody sees its streams, buckets and
-messages from the cluster's account. With --app the files are for the account of
-that app, and of no use anywhere else.
-
-On an external NATS, --stanza prints the accounts that its servers need: one for the nodes, with
-the public half of the cookie's key, and one for each role. They are no secret. With --system
-there is a system account too. Does the configuration have a block "accounts" already? Then copy
-the new accounts into that block, since a second block replaces the first.
-
-On an external NATS, the command writes the files url and nkey, with --tlsca the file ca, and with
---role the file login. For a login with a role it prints the line that the servers need.`,
+An external NATS must know regent's accounts. --stanza prints them for the servers' configuration.
+They are no secret. There, a login consists of the files url and nkey, with --tlsca also ca, and
+with --role also login. For a role, the command prints a line that you must add to the servers.`,
 		Example: `  regent cookie creds --role operator --name alice --dir alice && regent status --creds alice
   regent cookie creds --context regent && nats --context regent kv ls regent_default
   regent cookie creds --context regent-sys --system && nats --context regent-sys server ls
@@ -76,298 +64,215 @@ On an external NATS, the command writes the files url and nkey, with --tlsca the
   regent cookie creds --dir ./creds --server tls://node1.example:4222
   regent cookie creds --stanza --cluster prod`,
 		Args: arguments(false),
-		RunE: func(cmd *cobra.Command, _ []string) error {
-			if !f.person.given() && cmd.Flags().Changed("expires") {
-				return usage("--expires", "only a login with --role and --name can expire")
-			}
-			if f.backup && f.app == "" {
-				return usage("--backup", "name the app with --app")
-			}
-			if f.stanza {
-				return f.printStanza(cmd.OutOrStdout())
-			}
-			path, user, err := f.write(cmd.Context(), cmd.ErrOrStderr())
-			if err != nil {
-				return failed("cookie creds", err)
-			}
-			_, err = fmt.Fprintf(cmd.OutOrStdout(), "wrote %s\n%s", path, user)
-			return failed("cookie creds", err)
-		},
+		RunE: func(cmd *cobra.Command, _ []string) error { return failed("cookie creds", f.run(cmd)) },
 	}
-	f.bind(cmd)
-	return cmd
-}
-
-func (f *credsFlags) bind(cmd *cobra.Command) {
 	fs := cmd.Flags()
 	fs.SortFlags = false
-	fs.StringVar(&f.dir, "dir", "", "write the files into `DIR` (with --role by default: the name)")
-	fs.StringVar(&f.context, "context", "", "write a nats CLI context `NAME`, below $XDG_CONFIG_HOME/nats")
+	fs.StringVar(&f.dir, "dir", "", "write the files into `DIR` (default with --role: the name)")
+	fs.StringVar(&f.newContext, "context", "", "write a nats CLI context `NAME`, below $XDG_CONFIG_HOME/nats")
 	fs.BoolVar(&f.stanza, "stanza", false, "print what an external server's configuration needs")
-	cmd.MarkFlagsMutuallyExclusive("dir", "context", "stanza")
-	fs.BoolVar(&f.system, "system", false, "for the system account")
+	fs.BoolVar(&f.system, "system", false, "for the system account, which sees servers and connections")
 	fs.StringVar(&f.app, "app", "", "for the account of `APP`")
 	fs.BoolVar(&f.backup, "backup", false, "with --app: may also back up and restore streams; keep these files as secret as the cookie")
-	fs.StringVar(&f.person.role, "role", "", "for somebody who may do what `ROLE` may: viewer, operator or admin")
-	fs.StringVar(&f.person.name, "name", "", "with --role: `NAME` of who gets the login")
-	f.person.expires = expiresDefault
-	fs.Var(&f.person.expires, "expires", "with --role: the login ends after `DUR`; 0: never")
-	cmd.MarkFlagsMutuallyExclusive("system", "app", "role")
-	cmd.MarkFlagsOneRequired("dir", "context", "stanza", "role")
-	cmd.MarkFlagsMutuallyExclusive("stanza", "app", "role")
-	cmd.MarkFlagsMutuallyExclusive("stanza", "name")
+	fs.StringVar(&f.role, "role", "", "for somebody with this `ROLE`: viewer, operator or admin")
+	fs.StringVar(&f.name, "name", "", "with --role: `NAME` of the person or program")
+	fs.Var(&f.expires, "expires", "with --role: the login ends after `DUR`; 0: never")
 	fs.StringVar(&f.server, "server", "", "NATS `URL` (default $NATS_URL, else the nodes on this machine)")
-	fs.StringVar(&f.ca, "tlsca", "", "`FILE` with the CA of an external server's certificate")
+	fs.StringVar(&f.files.CA, "tlsca", "", "`FILE` with the CA of an external server's certificate")
 	fs.StringVar(&f.domain, "js-domain", "", "with --stanza: JetStream `DOMAIN` of the bucket")
 	fs.StringVar(&f.cluster, "cluster", defaultCluster, "`NAME` of the cluster")
 	cookieFileFlag(fs, &f.cookie.File)
+	cmd.MarkFlagsOneRequired("dir", "context", "stanza", "role")
+	cmd.MarkFlagsMutuallyExclusive("dir", "context", "stanza")
+	cmd.MarkFlagsMutuallyExclusive("system", "app", "role")
+	cmd.MarkFlagsMutuallyExclusive("stanza", "app", "role")
+	cmd.MarkFlagsMutuallyExclusive("stanza", "name")
+	return cmd
 }
 
-func (f *credsFlags) printStanza(w io.Writer) error {
-	if _, err := bus.ParseCluster(f.cluster); err != nil {
-		return usage("--cluster", "%w", err)
+func (f *credsCommand) checkFlags(cmd *cobra.Command) error {
+	_, badCluster := bus.ParseCluster(f.cluster)
+	_, badApp := policy.ParseApp(f.app)
+	_, badRole := access.ParseRole(f.role)
+	switch badName := access.CheckName(f.name); {
+	case (f.role == "") != (f.name == ""):
+		return usage("cookie creds", "--role and --name go together: say who gets the login, for example --role viewer --name alice")
+	case f.role == "" && cmd.Flags().Changed("expires"):
+		return usage("--expires", "only a login with --role and --name can expire")
+	case f.backup && f.app == "":
+		return usage("--backup", "name the app with --app")
+	case !f.stanza && cmp.Or(f.dir, f.newContext, f.name) == "":
+		return usage("--dir", "name a directory")
+	case badCluster != nil:
+		return usage("--cluster", "%w", badCluster)
+	case f.app != "" && badApp != nil:
+		return usage("--app", "%w", badApp)
+	case f.role != "" && badRole != nil:
+		return usage("--role", "%w", badRole)
+	case f.name != "" && badName != nil:
+		return usage("--name", "%q: %w", f.name, badName)
 	}
-	a, err := f.cookie.authority(f.cluster)
-	if err != nil {
-		return failed("cookie creds", err)
-	}
-	_, err = io.WriteString(w, a.Stanza(domainPrefix(f.domain), f.system))
-	return failed("cookie creds", err)
+	return nil
 }
 
-// write writes the credentials. It returns the path, and text for the user about the configuration
-// of an external NATS.
-func (f *credsFlags) write(ctx context.Context, warn io.Writer) (path, user string, err error) {
-	if _, err := bus.ParseCluster(f.cluster); err != nil {
-		return "", "", usage("--cluster", "%w", err)
+func (f *credsCommand) run(cmd *cobra.Command) error {
+	if err := f.checkFlags(cmd); err != nil {
+		return err
 	}
-	if f.app != "" {
-		if _, err := policy.ParseApp(f.app); err != nil {
-			return "", "", usage("--app", "%w", err)
-		}
+	if !f.stanza {
+		return f.write(cmd.Context(), cmd.OutOrStdout(), cmd.ErrOrStderr())
 	}
-	if f.context == "" {
-		f.dir = cmp.Or(f.dir, f.person.name)
+	a, _, err := f.cookie.authorities(f.cluster)
+	if a != nil { // a broken next cookie does not matter here
+		_, err = io.WriteString(cmd.OutOrStdout(), a.Stanza(domainPrefix(f.domain), f.system))
 	}
-	if f.dir == "" && f.context == "" {
-		return "", "", usage("--name", "say who gets the login, for example --name alice")
-	}
-	var file natsContext
-	dir := f.dir
-	if f.context != "" {
-		if file, err = newNATSContext(f.context); err != nil {
-			return "", "", err
-		}
-		dir = file.secrets
-	}
-	if err := cred.CheckDir(dir); err != nil { // check first: afterwards the cluster already has the new login
-		return "", "", err
-	}
-	if owner := cred.OwnerOf(dir); owner != "" && owner != f.person.name {
-		return "", "", fmt.Errorf("%s has the login of %s. Choose another --dir or --context, or remove that directory", dir, owner)
-	}
-	urls, err := f.urls()
-	if err != nil {
-		return "", "", err
-	}
-	authority, answered, withKey, err := f.authority(ctx, urls, warn)
-	if err != nil {
-		return "", "", err
-	}
-	if f.server == "" {
-		if len(answered) > 0 { // this machine may also have nodes of another cluster with the same name
-			urls = answered
-		}
-		urls = fromElsewhere(urls)
-	}
-	servers := strings.Join(urls, ",")
-	if withKey && f.app != "" {
-		return "", "", usage("--app", "the accounts of %s are not made by regent: use the credentials that you made for the app", servers)
-	}
-	login, err := f.login(ctx, authority, servers, warn)
-	if err != nil {
-		return "", "", err
-	}
-	var ca []byte
-	if f.ca != "" {
-		if ca, err = os.ReadFile(f.ca); err != nil {
-			return "", "", err
-		}
-	}
-	if withKey && login != nil {
-		user = fmt.Sprintf("Put this line into the users of the account %s, in the configuration of each NATS server, and of no other account:\n  %s # %s\nThen run: nats-server --signal reload\n",
-			cred.ExternalAccount(f.cluster, access.Role(f.person.role)), cred.ExternalUser(f.cluster, login.Key()), f.person.name)
-	}
-	write := func() error {
-		switch {
-		case withKey && login != nil:
-			return login.WriteNKey(dir, servers, ca)
-		case withKey:
-			return authority.WriteNKey(dir, f.user(), servers, ca)
-		case login != nil:
-			return login.WriteAll(dir, servers)
-		}
-		return authority.WriteCreds(dir, f.user(), servers)
-	}
-	if f.context == "" {
-		return f.dir, user, write()
-	}
-	if err := write(); err != nil {
-		return "", "", err
-	}
-	return file.path, user, file.write(f.describe(), servers, withKey, f.person.given(), f.ca)
+	return err
 }
 
-// login makes a login for an app or a role. It returns nil if the flags name neither.
-func (f *credsFlags) login(ctx context.Context, a *cred.Authority, servers string, warn io.Writer) (*cred.Login, error) {
-	if f.backup {
-		return a.NewLogin(cred.Grant{Name: cred.AllRights, App: f.app})
+func (f *credsCommand) write(ctx context.Context, out, warn io.Writer) (err error) {
+	contextFile, dir := "", cmp.Or(f.dir, f.name)
+	if f.newContext != "" {
+		if contextFile, dir, err = newContext(f.newContext); err != nil {
+			return err
+		}
 	}
-	if f.app != "" {
-		return a.NewLogin(cred.Grant{Name: "regent", App: f.app})
+	if err := cred.CheckDir(dir, f.name); err != nil { // check first: later the cluster already has the new login
+		return err
 	}
-	if !f.person.given() {
-		return nil, nil
-	}
-	now := time.Now()
-	g, err := f.person.grant(now)
+	servers, err := f.findServers(ctx, warn)
 	if err != nil {
-		return nil, err
+		return err
 	}
-	l, err := a.NewLogin(g)
+	if !servers.Embedded && f.app != "" {
+		return usage("--app", "the accounts of %s are not made by regent: use the credentials that you made for the app", servers.Server)
+	}
+	f.server = servers.Server
+	login, err := f.newLogin(ctx, servers.Cookie().Get(), warn)
 	if err != nil {
-		return nil, err
+		return err
 	}
-	t := target{server: servers, cluster: f.cluster, cookie: f.cookie, loginFlags: loginFlags{ca: f.ca, domain: f.domain}}
-	add := access.Login{Name: g.Name, Role: g.Role, Key: l.Key(), Issued: now.UTC().Truncate(time.Second), Expires: g.Expires, Cookie: a.Fingerprint()}
-	_, _, err = t.loginRequest(ctx, service.Request{Verb: service.VerbLogin, Add: &add}, warn) // only logins that the cluster knows can be revoked
-	return l, err
+	if err := login.Save(dir, servers); err != nil {
+		return err
+	}
+	if contextFile != "" {
+		if err := f.saveContext(contextFile, dir); err != nil {
+			return err
+		}
+	}
+	_, err = fmt.Fprintln(out, "wrote", cmp.Or(contextFile, dir))
+	if !servers.Embedded && f.role != "" {
+		_, err = fmt.Fprintf(out, "Put this line into the users of the account %s, in the configuration of each NATS server, and of no other account:\n  %s # %s\nThen run: nats-server --signal reload\n",
+			cred.ExternalAccount(f.cluster, access.Role(f.role)), cred.ExternalUser(f.cluster, login.Key()), f.name)
+	}
+	return err
 }
 
-func (f *credsFlags) user() cred.User {
+func (f *credsCommand) user() cred.User {
 	if f.system {
 		return cred.System
 	}
 	return cred.Cluster
 }
 
-func (f *credsFlags) describe() string {
+func (f *credsCommand) newLogin(ctx context.Context, a *cred.Authority, warn io.Writer) (*cred.Login, error) {
 	switch {
-	case f.system:
-		return madeBy + f.cluster + ", system account"
+	case f.backup:
+		return a.NewLogin(cred.Grant{Name: cred.AllRights, App: f.app})
 	case f.app != "":
-		return madeBy + f.cluster + ", app " + f.app
-	case f.person.given():
-		return madeBy + f.cluster + ", " + f.person.role + " " + f.person.name
+		return a.NewLogin(cred.Grant{Name: "regent", App: f.app})
+	case f.role == "":
+		return a.LoginOf(f.user())
 	}
-	return madeBy + f.cluster
-}
-
-func (f *credsFlags) urls() ([]string, error) {
-	f.server = cmp.Or(f.server, os.Getenv("NATS_URL"))
-	if urls := splitURLs(f.server); len(urls) > 0 {
-		return urls, nil
+	now := time.Now().UTC()
+	entry := access.Login{Name: f.name, Role: access.Role(f.role), Issued: now.Truncate(time.Second), Cookie: a.Fingerprint()}
+	if f.expires > 0 {
+		entry.Expires = now.Add(time.Duration(f.expires)).Truncate(time.Second)
 	}
-	files, err := nodefile.List()
-	var urls []string
-	for _, n := range files {
-		if n.Cluster == f.cluster {
-			urls = append(urls, splitURLs(n.URL)...)
-		}
-	}
-	if len(urls) == 0 {
-		return nil, nobodyHere(f.cluster, files, err)
-	}
-	return urls, nil
-}
-
-// checkMax limits the test of the credentials.
-const checkMax = 3 * time.Second
-
-// authority returns the authority that the servers accept. During a rotation this may be the next
-// cookie's. servers are the server that answered and the others that it knows. withKey: the server
-// is external and uses the cookie's key.
-func (f *credsFlags) authority(ctx context.Context, urls []string, warn io.Writer) (a *cred.Authority, servers []string, withKey bool, err error) {
-	a, next, err := f.cookie.authorities(f.cluster)
-	if err != nil {
-		return nil, nil, false, err
-	}
-	if f.ca != "" {
-		return a, nil, true, f.tryKey(ctx, urls, a, warn)
-	}
-	dial, cancel := context.WithTimeout(ctx, checkMax)
-	defer cancel()
-	c, err := f.try(dial, urls, a)
-	if next != nil && errors.Is(err, bus.ErrRefused) && !externalServer(err) { // the nodes use the next cookie already
-		a = next
-		c, err = f.try(dial, urls, a)
-	}
-	switch {
-	case externalServer(err):
-		return a, nil, true, f.tryKey(ctx, urls, a, warn)
-	case errors.Is(err, bus.ErrUnreachable):
-		untried(warn, urls)
-		return a, nil, false, nil
-	case err != nil:
-		return nil, nil, false, dialError(err)
-	}
-	defer c.Close()
-	if len(urls) > 1 { // ask one server for the others: urls may name those of another cluster
-		return f.authority(ctx, []string{c.NATS().ConnectedUrl()}, warn)
-	}
-	return a, c.NATS().Servers(), false, nil
-}
-
-// try logs in to the servers of nodes.
-func (f *credsFlags) try(ctx context.Context, urls []string, a *cred.Authority) (*bus.Conn, error) {
-	login, err := a.ConnOptions(f.user(), clientName)
+	login, err := a.NewLogin(cred.Grant{Name: entry.Name, Role: entry.Role, Expires: entry.Expires})
 	if err != nil {
 		return nil, err
 	}
-	return bus.Dial(ctx, bus.Options{URLs: urls, Name: clientName, Login: login})
+	entry.Key = login.Key()
+	_, _, err = f.loginRequest(ctx, service.Request{Verb: service.VerbLogin, Add: &entry}, warn) // only logins that the cluster knows can be revoked
+	return login, err
 }
 
-// fromElsewhere removes addresses on the loopback of this machine, because other machines can't use
-// them. If there are no others, they stay.
-func fromElsewhere(known []string) []string {
-	all := slices.Clone(known)
-	slices.Sort(all)
-	all = slices.Compact(all)
-	local := func(s string) bool {
-		u, err := url.Parse(s)
-		return err == nil && (u.Hostname() == "localhost" || net.ParseIP(u.Hostname()).IsLoopback())
-	}
-	if remote := slices.DeleteFunc(slices.Clone(all), local); len(remote) > 0 {
-		return remote
-	}
-	return all
-}
-
-func untried(warn io.Writer, urls []string) {
-	fmt.Fprintf(warn, "regent: warning: no server answers at %s: could not test the credentials\n", strings.Join(urls, ", "))
-}
-
-// tryKey logs in to an external server with the cookie's key.
-func (f *credsFlags) tryKey(ctx context.Context, urls []string, a *cred.Authority, warn io.Writer) error {
-	ctx, cancel := context.WithTimeout(ctx, checkMax)
-	defer cancel()
-	opts, err := cred.Access{CA: f.ca}.Options()
+// saveContext writes a context of the nats CLI that names the files in dir.
+func (f *credsCommand) saveContext(path, dir string) error {
+	a, err := cred.Access{Creds: dir}.WithDir()
 	if err != nil {
 		return err
 	}
-	c, err := bus.Dial(ctx, bus.Options{URLs: urls, Name: clientName, Login: append(opts, a.NKeyOption(f.user()))})
+	s := natscontext.Settings{Description: madeByRegent + f.cluster, URL: a.Server}
+	s.Creds, s.NKey, s.CA, s.Cert, s.Key = a.Creds, a.NKey, cmp.Or(f.files.CA, a.CA), a.Cert, a.Key
 	switch {
-	case err == nil:
-		c.Close()
-	case errors.Is(err, bus.ErrUnreachable):
-		untried(warn, urls)
-	case cred.ForeignCertificate(err):
-		return dialError(err)
-	default:
-		return &ExitError{
-			Code: exitRefused, What: "connect", Err: err,
-			Hint: "tell the server the cookie's key: regent cookie creds --stanza" + map[bool]string{true: " --system"}[f.system],
-		}
+	case f.system:
+		s.Description += ", system account"
+	case f.app != "":
+		s.Description += ", app " + f.app
+	case f.role != "":
+		s.Description += ", " + f.role + " " + f.name
+		s.JSDomain = cred.RoleDomain
 	}
-	return nil
+	return writeContext(path, s)
+}
+
+// findServers returns the servers for the new login, with the cookie that they accept.
+func (f *credsCommand) findServers(ctx context.Context, warn io.Writer) (cred.Access, error) {
+	if named := f.files.At(f.namedServer()).URLs(); len(named) > 0 {
+		a, _, err := f.tryCookie(ctx, named, warn)
+		return a, err
+	}
+	_, urls, err := localNodes(f.cluster)
+	if err != nil {
+		return cred.Access{}, err
+	}
+	a, voters, err := f.tryCookie(ctx, urls, warn)
+	if len(voters) > 0 {
+		urls = voters
+	}
+	slices.Sort(urls)
+	urls = slices.Compact(urls)
+	if remote := slices.DeleteFunc(slices.Clone(urls), isLoopback); len(remote) > 0 {
+		urls = remote // the login may be for another machine
+	}
+	return a.At(urls...), err
+}
+
+func isLoopback(addr string) bool {
+	u, err := url.Parse(addr)
+	return err == nil && (u.Hostname() == "localhost" || net.ParseIP(u.Hostname()).IsLoopback())
+}
+
+const tryCookieMax = 3 * time.Second
+
+// tryCookie logs in with the cookie. If a voter answers, it also returns the URLs of all voters.
+func (f *credsCommand) tryCookie(ctx context.Context, urls []string, warn io.Writer) (a cred.Access, voters []string, err error) {
+	cookie, next, err := f.cookie.authorities(f.cluster)
+	if err != nil {
+		return a, nil, err
+	}
+	dial, cancel := context.WithTimeout(ctx, tryCookieMax)
+	defer cancel()
+	conn, a, err := dialWithCookie(dial, f.files.At(urls...), f.user(), cookie, next, bus.Options{Name: clientName})
+	switch {
+	case errors.Is(err, bus.ErrUnreachable):
+		fmt.Fprintf(warn, "regent: warning: no server answers at %s: could not test the credentials\n", strings.Join(urls, ", "))
+		return a, nil, nil
+	case errors.Is(err, bus.ErrRefused) && !a.Embedded && !cred.ForeignCertificate(err):
+		hint := "tell the server the cookie's key: regent cookie creds --stanza"
+		if f.system {
+			hint += " --system"
+		}
+		return a, nil, &ExitError{Code: exitRefused, What: "connect", Err: err, Hint: hint}
+	case err != nil:
+		return a, nil, f.dialError(err)
+	}
+	defer conn.Close()
+	if a.Embedded && len(urls) > 1 { // ask one server only: urls may include another cluster with the same name
+		_, voters, err = f.tryCookie(ctx, []string{conn.NATS().ConnectedUrl()}, warn)
+	} else if a.Embedded {
+		voters = conn.NATS().Servers()
+	}
+	return a, voters, err
 }

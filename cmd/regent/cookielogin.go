@@ -9,39 +9,10 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/regent/regent/bus/cred"
 	"github.com/regent/regent/bus/service"
 	"github.com/regent/regent/policy/access"
 	"github.com/regent/regent/policy/status"
 )
-
-// loginFor holds the flags of "cookie creds" for a login with a role.
-type loginFor struct {
-	role, name string
-	expires    days
-}
-
-const expiresDefault = days(90 * 24 * time.Hour)
-
-func (f *loginFor) given() bool { return f.role != "" || f.name != "" }
-
-func (f *loginFor) grant(now time.Time) (cred.Grant, error) {
-	if f.role == "" || f.name == "" {
-		return cred.Grant{}, usage("cookie creds", "--role and --name go together: say who gets the login, and what he may do")
-	}
-	role, err := access.ParseRole(f.role)
-	if err != nil {
-		return cred.Grant{}, usage("--role", "%w", err)
-	}
-	if err := access.CheckName(f.name); err != nil {
-		return cred.Grant{}, usage("--name", "%q: %w", f.name, err)
-	}
-	g := cred.Grant{Name: f.name, Role: role}
-	if f.expires > 0 {
-		g.Expires = now.Add(time.Duration(f.expires)).UTC().Truncate(time.Second)
-	}
-	return g, nil
-}
 
 // loginRequest changes the list of logins on one node and then makes all other nodes read it. It
 // prints a warning for each node that could not do so. external: the NATS servers are external.

@@ -128,7 +128,7 @@ func (f *doctorFlags) checkCookie() []doctor.Check {
 	const name = "cookie"
 	c, err := f.cookie.LoadExisting()
 	switch {
-	case errors.Is(err, fs.ErrNotExist) && f.login().Shows():
+	case errors.Is(err, fs.ErrNotExist) && f.files.HasLogin():
 		return []doctor.Check{{Name: name, Result: doctor.Skipped, Detail: "there is none; credentials were given"}}
 	case err != nil:
 		check := doctor.Check{Name: name, Result: doctor.Failed, Detail: err.Error()}
@@ -272,7 +272,7 @@ func (f *doctorFlags) accounts(ctx context.Context) doctor.Check {
 	defer c.close()
 	var app link
 	if f.appContext != "" {
-		if err := (&target{context: f.appContext}).dialContext(&app); err != nil {
+		if err := (&target{loginFlags: loginFlags{context: f.appContext}}).dialContext(&app); err != nil {
 			return doctor.Check{Name: "accounts", Result: doctor.Failed, Detail: "the login of the app: " + err.Error()}
 		}
 		defer app.close()

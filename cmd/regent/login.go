@@ -4,260 +4,88 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
-	"io/fs"
-	"net/url"
 	"os"
 	"path/filepath"
-	"strings"
+	"slices"
 
 	"github.com/spf13/pflag"
 	"github.com/synadia-io/orbit.go/natscontext"
 
 	"github.com/regent/regent/bus/cred"
-	"github.com/regent/regent/policy/access"
+	"github.com/regent/regent/manager"
 )
 
-// loginFlags are the login for an external NATS. User, password and token come from the URL or from
-// a context of the nats CLI.
+// loginFlags say how to reach NATS and how to log in. Nodes and commands have the same flags.
 type loginFlags struct {
-	creds, nkey   string
-	ca, cert, key string
-	domain        string
-
-	credsURL string // URL of the cluster, if --creds is a directory
-	nodes    bool   // that directory is for the nodes' own servers
+	server, context string
+	domain          string
+	files           cred.Access
 }
 
-func (f *loginFlags) bind(fs *pflag.FlagSet, unless string) {
-	fs.StringVar(&f.creds, "creds", "", "credentials `FILE`, or the directory that \"regent cookie creds --dir\" made "+unless)
-	fs.StringVar(&f.nkey, "nkey", "", "`FILE` with the seed of a user's nkey")
-	fs.StringVar(&f.ca, "tlsca", "", "`FILE` with the CA of the NATS servers' certificates")
-	fs.StringVar(&f.cert, "tlscert", "", "`FILE` with the certificate to show them")
-	fs.StringVar(&f.key, "tlskey", "", "`FILE` with its key")
+// bind adds all flags but --server and --context, which have other help texts for a node.
+func (f *loginFlags) bind(fs *pflag.FlagSet, defaultLogin string) {
+	fs.StringVar(&f.files.Creds, "creds", "", "credentials `FILE`, or the directory that \"regent cookie creds --dir\" made "+defaultLogin)
+	fs.StringVar(&f.files.NKey, "nkey", "", "`FILE` with the seed of a user's nkey")
+	fs.StringVar(&f.files.CA, "tlsca", "", "`FILE` with the CA of the NATS servers' certificates")
+	fs.StringVar(&f.files.Cert, "tlscert", "", "`FILE` with the client certificate for the NATS servers")
+	fs.StringVar(&f.files.Key, "tlskey", "", "`FILE` with the key of the client certificate")
 	fs.StringVar(&f.domain, "js-domain", "", "JetStream `DOMAIN` on the NATS servers")
 }
 
-// readCredsDir replaces the directory in --creds by its files. If --creds names the file creds in
-// such a directory, the whole directory is used. Other flags override its files.
-func (f *loginFlags) readCredsDir() error {
-	dir := f.creds
-	info, err := os.Stat(dir)
+// fromFlags reads and checks the files that the flags name. The result has servers only if --creds
+// is a directory.
+func (f *loginFlags) fromFlags() (cred.Access, error) {
+	a, err := f.files.WithDir()
 	if err != nil {
-		return nil // no --creds, or Check reports the error
+		return a, fmt.Errorf("--creds: %w", err)
 	}
-	if !info.IsDir() {
-		if filepath.Base(dir) != cred.FileCreds {
-			return nil
-		}
-		dir = filepath.Dir(dir)
-	}
-	servers, err := os.ReadFile(filepath.Join(dir, cred.FileURL))
-	if err != nil && !info.IsDir() {
-		return nil // not a directory of regent
-	}
-	if err != nil {
-		return fmt.Errorf("%s has no credentials of \"regent cookie creds --dir\": %w", dir, err)
-	}
-	f.credsURL, f.creds = strings.TrimSpace(string(servers)), ""
-	ownCA := f.ca == ""
-	files := []struct {
-		name string
-		flag *string
-	}{{cred.FileCreds, &f.creds}, {cred.FileCA, &f.ca}, {cred.FileCert, &f.cert}, {cred.FileKey, &f.key}, {cred.FileNKey, &f.nkey}}
-	for _, file := range files {
-		path := filepath.Join(dir, file.name)
-		if _, err := os.Stat(path); err == nil && *file.flag == "" {
-			*file.flag = path
-		}
-	}
-	f.nodes = ownCA && f.creds != "" && f.ca != ""
-	if !info.IsDir() || f.nkey != "" {
-		return nil
-	}
-	needed := files[:1]
-	if strings.Contains(f.credsURL, "tls://") {
-		needed = files[:4]
-	}
-	for _, file := range needed {
-		if *file.flag == "" {
-			return fmt.Errorf("%s has no file %s. Copy the whole directory", dir, file.name)
-		}
-	}
-	return nil
+	a.JetStream = domainPrefix(f.domain)
+	return a.Checked()
 }
 
-func (f *loginFlags) login() cred.Access {
-	return cred.Access{Creds: f.creds, NKey: f.nkey, CA: f.ca, Cert: f.cert, Key: f.key, Nodes: f.nodes}
+// withContext fills in what the flags have left open, from a context of the nats CLI.
+func withContext(a cred.Access, s natscontext.Settings) cred.Access {
+	a.Server, a.InboxPrefix, a.TLSFirst = s.URL, s.InboxPrefix, s.TLSFirst
+	a.JetStream = cmp.Or(a.JetStream, domainPrefix(s.JSDomain), s.JSAPIPrefix)
+	a.CA = cmp.Or(a.CA, s.CA)
+	if a.Cert == "" {
+		a.Cert, a.Key = s.Cert, s.Key
+	}
+	if !a.HasLogin() {
+		a.Creds, a.NKey, a.User, a.Password, a.Token = s.Creds, s.NKey, s.User, s.Password, s.Token
+	}
+	return a
 }
 
-func (f *loginFlags) apiPrefix() string { return domainPrefix(f.domain) }
+// forNode returns the external NATS of a node. The result is zero if the flags name none.
+func (f *loginFlags) forNode() (cred.Access, error) {
+	a, err := f.fromFlags()
+	a.Embedded = false // a node treats all servers that the flags name as external
+	switch {
+	case f.server != "" && f.context != "":
+		return a, errors.New("--server and --context exclude each other")
+	case f.server == "" && f.context == "" && *f != loginFlags{}:
+		return a, errors.New("--creds, --nkey, --tlsca, --tlscert, --tlskey and --js-domain are for an external NATS: say where with --server or --context")
+	case err != nil || f.context == "":
+		return a.At(f.server), err
+	}
+	s, _, err := loadContext(f.context)
+	switch {
+	case err != nil:
+		return a, fmt.Errorf("--context %s: %w", f.context, err)
+	case s.URL == "":
+		return a, fmt.Errorf("--context %s: it has no URL", f.context)
+	case cmp.Or(s.SocksProxy, s.NSCLookup, s.UserJwt, s.WinCertStoreType) != "":
+		return a, fmt.Errorf("--context %s: socks_proxy, nsc, user_jwt and windows_cert_store in a context can't be used by a node. Use --server and --creds", f.context)
+	}
+	return withContext(a, s).Checked()
+}
 
 func domainPrefix(domain string) string {
 	if domain == "" {
 		return ""
 	}
 	return "$JS." + domain + ".API"
-}
-
-// readLogin reads and checks the login in the flags of a client command. Without one, the command
-// logs in with the cookie.
-func (t *target) readLogin() error {
-	if err := t.readCredsDir(); err != nil {
-		return usage("--creds", "%w", err)
-	}
-	if err := t.login().Check(); err != nil {
-		return usage("", "%w", err)
-	}
-	return t.checkRole()
-}
-
-// loginFor returns the login from the flags and from the URLs of the servers.
-func (t *target) loginFor(urls []string) (cred.Access, error) {
-	l := t.login()
-	for _, addr := range urls {
-		if u, err := url.Parse(addr); err == nil {
-			l = l.WithUserinfo(u.User)
-		}
-	}
-	if err := l.Check(); err != nil {
-		return l, usage("", "%w", err)
-	}
-	return l, nil
-}
-
-// leastRole is the lowest role that may use a command. Commands that are not in this list need the
-// cookie, or don't need a running cluster. The servers enforce the roles. This list only gives
-// better errors.
-var leastRole = map[string]access.Role{
-	"status": access.Viewer,
-	"nodes":  access.Viewer,
-	"apps":   access.Viewer,
-	"why":    access.Viewer,
-	"events": access.Viewer,
-	"doctor": access.Viewer, // says what it could not check
-
-	"start":    access.Operator,
-	"stop":     access.Operator,
-	"takeover": access.Operator,
-	"permit":   access.Operator,
-
-	"verify":         access.Admin,
-	"config show":    access.Admin,
-	"config apply":   access.Admin,
-	"net allow":      access.Admin,
-	"net connect":    access.Admin,
-	"net disconnect": access.Admin,
-}
-
-// checkRole returns an error if the role of the login doesn't allow the command. It doesn't check
-// whether the login has expired, because the clock of this machine may be wrong. The servers check
-// that.
-func (t *target) checkRole() error {
-	login := t.login()
-	if !login.Shows() && t.context != "" {
-		if s, err := loadContext(t.context); err == nil {
-			login = accessOf(s)
-		}
-	}
-	who, key, ok := cred.ReadRole(login)
-	if !ok {
-		return nil
-	}
-	t.who, t.key, t.byKey = who, key, login.NKey != ""
-	if t.domain == "" {
-		t.domain = cred.RoleDomain
-	}
-	e := &ExitError{Code: exitRefused, What: title(t.command)}
-	least, enough := leastRole[title(t.command)]
-	if !t.command.Flags().Changed("cluster") {
-		t.cluster = cmp.Or(who.Cluster, t.cluster)
-	}
-	switch {
-	case who.Cluster != "" && who.Cluster != t.cluster:
-		e.Err = fmt.Errorf("the login of %s is for another cluster: %s", who.Name, who.Cluster)
-		e.Hint = "leave out --cluster, or " + t.newLoginHint(who.Role)
-	case !enough:
-		e.Err = errors.New("this command needs the cookie; no role may use it")
-		e.Hint = "run it on a machine that has the cookie, without --creds and --context"
-	case !who.Role.Includes(least):
-		e.Err = fmt.Errorf("%s has the role %s; this command needs the role %s", who.Name, who.Role, least)
-		e.Hint = t.newLoginHint(least)
-	default:
-		return nil
-	}
-	return e
-}
-
-func (t *target) newLoginHint(r access.Role) string {
-	hint := fmt.Sprintf("ask somebody who has the cookie to run: regent cookie creds --role %s --name %s --dir %[2]s", r, t.who.Name)
-	if t.cluster != defaultCluster {
-		hint += " --cluster " + t.cluster
-	}
-	return hint
-}
-
-// setServer sets the external NATS of a node and the login for it. Flags override the context.
-func (f *nodeFlags) setServer(o *NodeOptions) error {
-	switch {
-	case f.server != "" && f.context != "":
-		return errors.New("--server and --context exclude each other")
-	case f.context != "":
-		if err := o.setContext(f.context); err != nil {
-			return fmt.Errorf("--context %s: %w", f.context, err)
-		}
-	case f.server != "":
-		o.Server = f.server
-	case f.login != (loginFlags{}):
-		return errors.New("--creds, --nkey, --tlsca, --tlscert, --tlskey and --js-domain are for an external NATS: say where with --server or --context")
-	}
-	l := f.login.login()
-	if l.Shows() {
-		o.Access.Creds, o.Access.NKey, o.Access.User, o.Access.Password, o.Access.Token = l.Creds, l.NKey, "", "", ""
-	}
-	if l.CA != "" {
-		o.Access.CA = l.CA
-	}
-	if l.Cert != "" || l.Key != "" {
-		o.Access.Cert, o.Access.Key = l.Cert, l.Key
-	}
-	o.JetStream = cmp.Or(f.login.apiPrefix(), o.JetStream)
-	return o.Access.Check()
-}
-
-// setContext takes server and login from a context of the nats CLI. It refuses settings that a
-// long-running node can't use.
-func (o *NodeOptions) setContext(name string) error {
-	s, err := loadContext(name)
-	if err != nil {
-		return err
-	}
-	if s.URL == "" {
-		return errors.New("it has no URL")
-	}
-	for what, used := range map[string]bool{
-		"socks_proxy": s.SocksProxy != "", "nsc": s.NSCLookup != "", "user_jwt": s.UserJwt != "", "windows_cert_store": s.WinCertStoreType != "",
-	} {
-		if used {
-			return fmt.Errorf("%s in a context can't be used by a node: name the URL with --server and the file with --creds", what)
-		}
-	}
-	o.Server, o.Access, o.JetStream, o.InboxPrefix = s.URL, accessOf(s), apiPrefixOf(s), s.InboxPrefix
-	return nil
-}
-
-// accessOf returns the login of a context.
-func accessOf(s natscontext.Settings) cred.Access {
-	return cred.Access{
-		Creds: s.Creds, NKey: s.NKey, User: s.User, Password: s.Password, Token: s.Token,
-		CA: s.CA, Cert: s.Cert, Key: s.Key, TLSFirst: s.TLSFirst,
-	}
-}
-
-func apiPrefixOf(s natscontext.Settings) string {
-	if p := domainPrefix(s.JSDomain); p != "" {
-		return p
-	}
-	return s.JSAPIPrefix
 }
 
 // CookieSource says where the cookie comes from. The first of these counts: Value, File,
@@ -291,127 +119,89 @@ func (s CookieSource) path() (string, error) {
 	return filepath.Join(home, ".regent.cookie"), nil
 }
 
-// Load reads the cookie. If the file is missing, Load makes it. All errors are usage errors.
+// Load reads the cookie. If the file is missing, Load makes it.
 func (s CookieSource) Load() (cred.Cookie, error) {
-	path, err := s.path()
-	if err != nil {
-		return cred.Cookie{}, cookieError(err)
-	}
-	if path != "" {
-		c, err := cred.LoadCookie(path, s.Insecure)
-		return c, cookieError(err)
-	}
-	value := s.Value
-	if value == "" {
-		value = os.Getenv("REGENT_COOKIE")
-	}
-	c, err := cred.NewCookie(value, s.Insecure)
-	if err != nil {
-		return c, cookieError(fmt.Errorf("cookie: %w", err))
-	}
-	return c, nil
+	c, err := s.read(cred.LoadCookie)
+	return c, cookieError(err)
 }
 
-// LoadExisting is like Load but doesn't make a file: a client can't use a cookie that the cluster
-// doesn't have. If the file is missing, the error wraps fs.ErrNotExist.
+// LoadExisting reads the cookie. If the file is missing, the error wraps os.ErrNotExist.
 func (s CookieSource) LoadExisting() (cred.Cookie, error) {
-	path, err := s.path()
-	if err != nil {
-		return cred.Cookie{}, cookieError(err)
-	}
-	if path != "" {
-		if _, err := os.Stat(path); errors.Is(err, fs.ErrNotExist) {
-			return cred.Cookie{}, &ExitError{
-				Code: exitUsage, What: "cookie file " + path, Err: fs.ErrNotExist,
-				Hint: "copy the cluster's cookie file there, or name it with --cookie-file",
-			}
+	c, err := s.read(cred.ReadCookie)
+	if errors.Is(err, os.ErrNotExist) {
+		path, _ := s.path()
+		return c, &ExitError{
+			Code: exitUsage, What: "cookie file " + path, Err: os.ErrNotExist,
+			Hint: "copy the cluster's cookie file there, or name it with --cookie-file",
 		}
 	}
-	return s.Load()
+	return c, cookieError(err)
 }
 
-// nextSuffix is added to the name of the cookie file. That file has the cookie that will replace
-// the current one.
+func (s CookieSource) read(readFile func(path string, insecure bool) (cred.Cookie, error)) (cred.Cookie, error) {
+	switch path, err := s.path(); {
+	case err != nil:
+		return cred.Cookie{}, err
+	case path != "":
+		return readFile(path, s.Insecure)
+	}
+	c, err := cred.NewCookie(cmp.Or(s.Value, os.Getenv("REGENT_COOKIE")), s.Insecure)
+	if err != nil {
+		err = fmt.Errorf("cookie: %w", err)
+	}
+	return c, err
+}
+
+// nextSuffix ends the name of the file with the cookie that will replace the current one.
 const nextSuffix = ".next"
 
-// nextFile returns the path of the next cookie, or "" if the current cookie is not in a file.
-func (s CookieSource) nextFile() (string, error) {
-	path, err := s.path()
-	if err != nil || path == "" {
-		return "", err
+// cookieIfPresent returns the zero Cookie if the file is missing or path is "".
+func cookieIfPresent(path string, insecure bool) (cred.Cookie, error) {
+	c, err := cred.ReadCookie(path, insecure)
+	if errors.Is(err, os.ErrNotExist) {
+		return c, nil
 	}
-	return path + nextSuffix, nil
+	return c, cookieError(err)
 }
 
-// authority returns the authority of the cookie of a running cluster.
-func (s CookieSource) authority(cluster string) (*cred.Authority, error) {
+// authorities derives the keys of the cookie and of the next cookie, for a command. next is nil if
+// there is no such cookie.
+func (s CookieSource) authorities(cluster string) (a, next *cred.Authority, err error) {
 	s.Insecure = true // the nodes decide whether a cookie is too weak
 	cookie, err := s.LoadExisting()
 	if err != nil {
-		return nil, err
-	}
-	a, err := cred.Derive(cookie, cluster)
-	return a, cookieError(err)
-}
-
-// authorities returns the authority of the cookie and that of the next cookie. next is nil if there
-// is no such cookie.
-func (s CookieSource) authorities(cluster string) (a, next *cred.Authority, err error) {
-	if a, err = s.authority(cluster); err != nil {
 		return nil, nil, err
 	}
-	path, err := s.nextFile()
-	if _, missing := os.Stat(path); err != nil || path == "" || missing != nil {
-		return a, nil, err
+	a, err = cred.Derive(cookie, cluster)
+	path, _ := s.path()
+	if err != nil || path == "" {
+		return a, nil, cookieError(err)
 	}
-	next, err = CookieSource{File: path}.authority(cluster)
+	if cookie, err = cookieIfPresent(path+nextSuffix, true); !cookie.IsZero() {
+		next, err = cred.Derive(cookie, cluster)
+	}
 	return a, next, err
 }
 
-// readCookies reads the cookie of a node and, if there is one, the second cookie that it accepts. It
-// hides them from child processes.
-func (o *NodeOptions) readCookies() (err error) {
-	if o.Cookie, err = o.cookieSource.Load(); err != nil {
+// forNode sets the cookies of a node, and hides them from child processes. alsoFile has a second
+// cookie; "" means the next cookie, if there is one.
+func (s CookieSource) forNode(o *manager.Options, alsoFile string) (err error) {
+	if o.Cookie, err = s.Load(); err != nil {
 		return err
 	}
-	own, also := o.cookieSource, CookieSource{File: o.alsoCookieFile, Insecure: o.cookieSource.Insecure}
-	if own.File, err = own.path(); err != nil { // keep the path: the environment variables go away below
-		return cookieError(err)
+	path, _ := s.path() // Load has reported the error
+	if alsoFile != "" {
+		o.Also, err = CookieSource{File: alsoFile, Insecure: s.Insecure}.LoadExisting()
+	} else if path != "" {
+		alsoFile = path + nextSuffix
+		o.Also, err = cookieIfPresent(alsoFile, s.Insecure)
 	}
-	if also.File == "" {
-		if also.File, err = o.cookieSource.nextFile(); err != nil {
-			return cookieError(err)
-		}
+	o.Cookies = func() ([]cred.Cookie, error) {
+		own, ownErr := cookieIfPresent(path, s.Insecure)
+		also, alsoErr := cookieIfPresent(alsoFile, s.Insecure)
+		return slices.DeleteFunc([]cred.Cookie{own, also}, cred.Cookie.IsZero), cmp.Or(ownErr, alsoErr)
 	}
-	if also.File != "" {
-		o.Also, err = also.LoadExisting()
-		if missing := errors.Is(err, fs.ErrNotExist); err != nil && (!missing || o.alsoCookieFile != "") {
-			return err
-		}
-	}
-	o.Cookies = func() ([]cred.Cookie, error) { return cookiesIn(own, also) }
-	for _, name := range []string{"REGENT_COOKIE", "REGENT_COOKIE_FILE"} {
-		_ = os.Unsetenv(name) // fails only for invalid names
-	}
-	return nil
-}
-
-// cookiesIn returns the cookies that are in files now.
-func cookiesIn(sources ...CookieSource) (all []cred.Cookie, err error) {
-	for _, s := range sources {
-		if s.File == "" {
-			continue
-		}
-		c, err := s.LoadExisting()
-		if errors.Is(err, fs.ErrNotExist) {
-			continue
-		}
-		if err != nil {
-			return nil, err
-		}
-		all = append(all, c)
-	}
-	return all, nil
+	return cmp.Or(err, os.Unsetenv("REGENT_COOKIE"), os.Unsetenv("REGENT_COOKIE_FILE"))
 }
 
 // cookieError adds exit code and hint to an error about a cookie.

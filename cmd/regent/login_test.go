@@ -25,14 +25,14 @@ func TestServersDecideWhetherALoginHasExpired(t *testing.T) {
 		t.Fatal(err)
 	}
 	dir := t.TempDir()
-	if err := l.WriteAll(dir, "tls://127.0.0.1:1"); err != nil {
+	if err := l.Save(dir, cred.Access{Server: "tls://127.0.0.1:1", Embedded: true}); err != nil {
 		t.Fatal(err)
 	}
 	status, _, err := newRoot().Find([]string{"status"})
 	if err != nil {
 		t.Fatal(err)
 	}
-	login := target{command: status, loginFlags: loginFlags{creds: dir}}
+	login := target{command: status, loginFlags: loginFlags{files: cred.Access{Creds: dir}}}
 	if err := login.readLogin(); err != nil || login.who.Name != "alice" {
 		t.Errorf("%s is refused before a server is asked: %v", login.who.Name, err)
 	}

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -14,129 +15,71 @@ import (
 	"github.com/regent/regent/bus/cred"
 )
 
-// natsContext holds the paths of a context of the nats CLI: its file, and the directory with its
-// credentials.
-type natsContext struct{ path, secrets string }
-
-// newNATSContext checks the name with the rules of the nats CLI. It returns an error if somebody
-// else made a context with this name.
-func newNATSContext(name string) (natsContext, error) {
-	if strings.Contains(name, "..") || strings.HasPrefix(name, ".") || strings.ContainsAny(name, `/\`) {
-		return natsContext{}, usage("--context", "invalid name %q", name)
-	}
-	config, err := configHome()
-	if err != nil {
-		return natsContext{}, err
-	}
-	c := natsContext{
-		path:    filepath.Join(config, "nats", "context", name+".json"),
-		secrets: filepath.Join(config, "nats", "regent", name),
-	}
-	return c, mayReplace(c.path)
-}
-
-// configHome returns $XDG_CONFIG_HOME, or the default of the nats CLI.
-func configHome() (string, error) {
-	if dir := os.Getenv("XDG_CONFIG_HOME"); dir != "" {
-		return filepath.Abs(dir)
-	}
-	home, err := os.UserHomeDir()
-	if err != nil {
-		return "", fmt.Errorf("directory of nats contexts: %w", err)
-	}
-	return filepath.Join(home, ".config"), nil
-}
-
-// contextPath returns the file of a context. name may be an absolute path.
+// contextPath returns the file in which the nats CLI keeps the context with this name.
 func contextPath(name string) (string, error) {
-	if filepath.IsAbs(name) {
-		return name, nil
-	}
 	if strings.Contains(name, "..") || strings.ContainsAny(name, `/\`) {
-		return "", errors.New("not the name of a context")
+		return "", fmt.Errorf("invalid name %q", name)
 	}
-	config, err := configHome()
-	return filepath.Join(config, "nats", "context", name+".json"), err
+	config := os.Getenv("XDG_CONFIG_HOME")
+	if config == "" {
+		home, err := os.UserHomeDir()
+		if err != nil {
+			return "", fmt.Errorf("directory of nats contexts: %w", err)
+		}
+		config = filepath.Join(home, ".config")
+	}
+	return filepath.Abs(filepath.Join(config, "nats", "context", name+".json"))
 }
 
-// loadContext reads a context like the nats CLI. It expands ~ in all paths, and variables in the
-// path of the credentials.
-func loadContext(name string) (natscontext.Settings, error) {
-	path, err := contextPath(name)
-	if err != nil {
-		return natscontext.Settings{}, err
-	}
-	s, err := readContext(path)
-	switch {
-	case errors.Is(err, fs.ErrNotExist):
-		return s, fmt.Errorf("no such context: there is no %s", path)
-	case err != nil:
-		return s, fmt.Errorf("%s: %w", path, err)
-	}
-	s.Creds = os.ExpandEnv(s.Creds)
-	for _, file := range []*string{&s.Creds, &s.NKey, &s.CA, &s.Cert, &s.Key} {
-		if rest, ok := strings.CutPrefix(*file, "~/"); ok {
-			home, err := os.UserHomeDir()
-			if err != nil {
-				return s, err
-			}
-			*file = filepath.Join(home, rest)
+// loadContext reads a context like the nats CLI. name may be an absolute path.
+func loadContext(name string) (s natscontext.Settings, path string, err error) {
+	if path = name; !filepath.IsAbs(name) {
+		if path, err = contextPath(name); err != nil {
+			return s, "", err
 		}
 	}
-	return s, nil
-}
-
-func readContext(path string) (natscontext.Settings, error) {
-	var s natscontext.Settings
 	text, err := os.ReadFile(path)
-	if err != nil {
-		return s, err
+	if errors.Is(err, fs.ErrNotExist) {
+		return s, "", fmt.Errorf("%w: there is no %s", errNoContext, path)
 	}
-	return s, json.Unmarshal(text, &s)
+	if err := cmp.Or(err, json.Unmarshal(text, &s)); err != nil {
+		return s, "", fmt.Errorf("%s: %w", path, err)
+	}
+	s.Creds = os.ExpandEnv(s.Creds)
+	home, noHome := os.UserHomeDir()
+	for _, file := range []*string{&s.Creds, &s.NKey, &s.CA, &s.Cert, &s.Key} {
+		if rest, ok := strings.CutPrefix(*file, "~/"); ok {
+			*file, err = filepath.Join(home, rest), noHome
+		}
+	}
+	return s, path, err
 }
 
-// write writes the context file atomically. withKey: the login is an nkey for an external server.
-func (c natsContext) write(description, url string, withKey, role bool, ca string) error {
-	s := natscontext.Settings{Description: description, URL: url}
-	if role {
-		s.JSDomain = cred.RoleDomain
-	}
-	if withKey {
-		s.NKey, s.CA = filepath.Join(c.secrets, cred.FileNKey), ca
-	} else {
-		s.Creds = filepath.Join(c.secrets, cred.FileCreds)
-		s.CA = filepath.Join(c.secrets, cred.FileCA)
-		s.Cert = filepath.Join(c.secrets, cred.FileCert)
-		s.Key = filepath.Join(c.secrets, cred.FileKey)
-	}
-	text, err := json.MarshalIndent(s, "", "  ")
-	if err != nil {
-		return fmt.Errorf("encode context: %w", err)
-	}
-	if err := os.MkdirAll(filepath.Dir(c.path), 0o700); err != nil {
-		return fmt.Errorf("write context: %w", err)
-	}
-	next := c.path + ".new"
-	if err := os.WriteFile(next, append(text, '\n'), 0o600); err != nil {
-		return fmt.Errorf("write context: %w", err)
-	}
-	return os.Rename(next, c.path)
-}
+var errNoContext = errors.New("no such context")
 
-// madeBy begins the description of contexts that regent made. Other contexts are never replaced.
-const madeBy = "regent cluster "
+// madeByRegent begins the description of contexts that regent made. Other contexts are never replaced.
+const madeByRegent = "regent cluster "
 
-// mayReplace returns an error if somebody else made the context.
-func mayReplace(path string) error {
-	old, err := readContext(path)
-	switch {
-	case errors.Is(err, fs.ErrNotExist):
-		return nil
-	case err != nil || !strings.HasPrefix(old.Description, madeBy):
-		return &ExitError{
-			Code: exitFailed, What: "cookie creds", Err: fmt.Errorf("%s exists and is not of this command", path),
+// newContext returns the file for a context, and the directory for its credentials.
+func newContext(name string) (path, dir string, err error) {
+	path, err = contextPath(name)
+	if err != nil || strings.HasPrefix(name, ".") {
+		return "", "", usage("--context", "%w", cmp.Or(err, fmt.Errorf("invalid name %q", name)))
+	}
+	if old, _, err := loadContext(path); !errors.Is(err, errNoContext) && !strings.HasPrefix(old.Description, madeByRegent) {
+		return "", "", &ExitError{
+			Code: exitFailed, What: "cookie creds", Err: fmt.Errorf("%s exists, and regent did not make it", path),
 			Hint: "choose another name, or remove it first with: nats context rm NAME",
 		}
 	}
-	return nil
+	return path, filepath.Join(filepath.Dir(path), "..", "regent", name), nil
+}
+
+// writeContext atomically writes a context.
+func writeContext(path string, s natscontext.Settings) error {
+	text, err := json.MarshalIndent(s, "", "  ")
+	if err := cmp.Or(err, os.MkdirAll(filepath.Dir(path), 0o700)); err != nil {
+		return err
+	}
+	return cred.WriteSecret(path, append(text, '\n'))
 }

@@ -59,7 +59,6 @@ type nodeFlags struct {
 	listen, clusterListen string
 	newCluster            bool
 	hosts                 []string
-	server, context       string
 	login                 loginFlags
 	warden                string
 	http                  string
@@ -83,8 +82,8 @@ func (f *nodeFlags) bind(fs *pflag.FlagSet) {
 	fs.StringVar(&f.clusterListen, "cluster-listen", "", "listen for the other nodes at `HOST:PORT`")
 	fs.StringArrayVar(&f.hosts, "host", nil, "`NAME=ADDR`: the address of the host NAME; repeatable")
 	fs.BoolVar(&f.newCluster, "new-cluster", false, "start at once with an empty data directory. Only safe while no other node of the cluster runs")
-	fs.StringVar(&f.server, "server", "", "use the external NATS at `URL`, and run no server")
-	fs.StringVar(&f.context, "context", "", "nats CLI context `NAME` of an external NATS")
+	fs.StringVar(&f.login.server, "server", "", "use the external NATS at `URL`, and run no server")
+	fs.StringVar(&f.login.context, "context", "", "nats CLI context `NAME` of an external NATS")
 	f.login.bind(fs, "(default: the cookie's key)")
 	fs.StringVar(&f.warden, "warden", string(manager.WardenAuto), "`MODE` of the process that ends the apps of a killed node: auto, off or require")
 	fs.StringVar(&f.http, "http", "", "serve /metrics, /healthz and /readyz at `HOST:PORT`")
@@ -325,4 +324,9 @@ func hostList(env string, flags []string) ([]config.Host, error) {
 		hosts = append(hosts, h)
 	}
 	return hosts, nil
+}
+
+func (f *nodeFlags) setServer(o *NodeOptions) (err error) {
+	o.NATS, err = f.login.forNode()
+	return err
 }

@@ -29,7 +29,7 @@ func runNode(ctx context.Context, o NodeOptions) error {
 	if err != nil {
 		return err
 	}
-	if err := o.readCookies(); err != nil {
+	if err := o.cookieSource.forNode(&o.Options, o.alsoCookieFile); err != nil {
 		return err
 	}
 	for _, w := range cfg.Warnings {

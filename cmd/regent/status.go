@@ -83,7 +83,7 @@ func (f *watchFlags) show(cmd *cobra.Command, text func(io.Writer, *status.Docum
 // doesn't end it: it prints the error and tries again.
 func (f *watchFlags) repeat(ctx context.Context, c *client, out io.Writer, print func(io.Writer, *status.Document) error) error {
 	redraw := screen(out) && !f.json
-	ctx, end := c.refusal.ending(ctx)
+	ctx, end := c.untilRefused(ctx)
 	defer end()
 	for {
 		var picture bytes.Buffer

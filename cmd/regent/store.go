@@ -90,7 +90,7 @@ func (l *link) follow(ctx context.Context, f kv.EventFilter, each func(audit.Eve
 	if err != nil {
 		return err
 	}
-	ctx, end := l.refusal.ending(ctx)
+	ctx, end := l.untilRefused(ctx)
 	defer end()
 	return ledger.Follow(ctx, f, each)
 }

@@ -28,7 +28,7 @@ func writer(epoch uint64) environment {
 
 func connectTo(t *testing.T, s *embedded.Server) jetstream.JetStream {
 	t.Helper()
-	opts, err := s.Authority().ConnOptions(cred.Cluster, "test")
+	opts, err := s.Authority().Access(cred.Cluster).Options("test")
 	if err != nil {
 		t.Fatal(err)
 	}

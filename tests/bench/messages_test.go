@@ -72,11 +72,8 @@ func threeServers(t *testing.T) []*embedded.Server {
 // connect connects as a node with its own server does.
 func connect(t *testing.T, s *embedded.Server, name string) *nats.Conn {
 	t.Helper()
-	login, err := s.ConnOptions(cred.Cluster, name)
-	if err != nil {
-		t.Fatal(err)
-	}
-	c, err := bus.Dial(t.Context(), bus.Options{URLs: []string{s.ClientURL()}, Login: login, Name: name})
+	login := s.Access(cred.Cluster)
+	c, err := bus.Dial(t.Context(), login.At(s.ClientURL()), bus.Options{Name: name})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -298,11 +295,8 @@ func regentSeries(t *testing.T, servers []*embedded.Server) (out []measured) {
 
 func asConn(t *testing.T, s *embedded.Server) *bus.Conn {
 	t.Helper()
-	login, err := s.ConnOptions(cred.Cluster, "pings")
-	if err != nil {
-		t.Fatal(err)
-	}
-	c, err := bus.Dial(t.Context(), bus.Options{URLs: []string{s.ClientURL()}, Login: login, Name: "pings"})
+	login := s.Access(cred.Cluster)
+	c, err := bus.Dial(t.Context(), login.At(s.ClientURL()), bus.Options{Name: "pings"})
 	if err != nil {
 		t.Fatal(err)
 	}

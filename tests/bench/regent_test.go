@@ -138,17 +138,14 @@ func (c *cluster) connect() {
 	if err != nil {
 		c.t.Fatal(err)
 	}
-	login, err := authority.ConnOptions(cred.Cluster, "bench")
-	if err != nil {
-		c.t.Fatal(err)
-	}
+	login := authority.Access(cred.Cluster)
 	var urls []string
 	for i := range 3 {
 		urls = append(urls, fmt.Sprintf("tls://127.0.0.1:%d", c.ports[2*i]))
 	}
 	ctx, cancel := context.WithTimeout(c.t.Context(), patience)
 	defer cancel()
-	if c.conn, err = bus.Dial(ctx, bus.Options{URLs: urls, Name: "bench", Login: login}); err != nil {
+	if c.conn, err = bus.Dial(ctx, login.At(urls...), bus.Options{Name: "bench"}); err != nil {
 		c.t.Fatal(err)
 	}
 	if c.store, err = kv.Bind(ctx, c.conn.NATS(), kv.Options{Cluster: "default", Node: "bench"}); err != nil {

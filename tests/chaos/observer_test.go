@@ -78,7 +78,7 @@ func connect(t testing.TB, from *thread, user cred.User, urls []string, name str
 	if err != nil {
 		t.Fatal(err)
 	}
-	opts, err := authority.ConnOptions(user, name)
+	opts, err := authority.Access(user).Options(name)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -132,7 +132,7 @@ func Connect(t testing.TB, a *cred.Authority, url string, more ...nats.Option) *
 
 func connect(t testing.TB, a *cred.Authority, u cred.User, url string, more ...nats.Option) *nats.Conn {
 	t.Helper()
-	opts, err := a.ConnOptions(u, t.Name())
+	opts, err := a.Access(u).Options(t.Name())
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -186,7 +186,7 @@ func (v *voters) holder(cookie, at string) *nats.Conn {
 	if err != nil {
 		v.t.Fatal(err)
 	}
-	opts, err := a.ConnOptions(cred.Cluster, "holder")
+	opts, err := a.Access(cred.Cluster).Options("holder")
 	if err != nil {
 		v.t.Fatal(err)
 	}
@@ -584,7 +584,7 @@ func TestRotationToAnotherCookie(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	opts, err := who[0].Accepting(who[1]).ConnOptions(cred.Cluster, "thief") // this client accepts any server
+	opts, err := who[0].Accepting(who[1]).Access(cred.Cluster).Options("thief") // this client accepts any server
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -68,7 +68,7 @@ func TestKeyRefusedAfterItsTrial(t *testing.T) {
 		t.Fatal("server not ready")
 	}
 	n := c.boot("node1", func(o *manager.Options) {
-		o.Server, o.NewCluster = s.ClientURL(), true
+		o.NATS.Server, o.NewCluster = s.ClientURL(), true
 		o.Cookies = func() ([]manager.Cookie, error) { return []manager.Cookie{second}, nil }
 	})
 	t.Cleanup(func() { c.halt("node1") }) // must end before the server

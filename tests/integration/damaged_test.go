@@ -166,7 +166,7 @@ func (m *host) client(addr string) *records {
 	if err != nil {
 		m.t.Fatal(err)
 	}
-	login, err := authority.ConnOptions(cred.Cluster, "test")
+	login, err := authority.Access(cred.Cluster).Options("test")
 	if err != nil {
 		m.t.Fatal(err)
 	}

@@ -287,13 +287,10 @@ func (c *cluster) dial(name string) *bus.Conn {
 	if err != nil {
 		c.t.Fatal(err)
 	}
-	login, err := a.ConnOptions(cred.Cluster, name)
-	if err != nil {
-		c.t.Fatal(err)
-	}
+	login := a.Access(cred.Cluster)
 	ctx, cancel := context.WithTimeout(c.t.Context(), 20*time.Second)
 	defer cancel()
-	conn, err := bus.Dial(ctx, bus.Options{URLs: []string{c.nodes["node2"].n.URL()}, Name: name, Login: login})
+	conn, err := bus.Dial(ctx, login.At(c.nodes["node2"].n.URL()), bus.Options{Name: name})
 	if err != nil {
 		c.t.Fatal(err)
 	}

@@ -248,7 +248,7 @@ func (g *ledgered) dial() *nats.Conn {
 	if err != nil {
 		g.t.Fatal(err)
 	}
-	login, err := authority.ConnOptions(cred.Cluster, "node3@lxw")
+	login, err := authority.Access(cred.Cluster).Options("node3@lxw")
 	if err != nil {
 		g.t.Fatal(err)
 	}

@@ -51,20 +51,17 @@ func fromFiles(t *testing.T, dir string) *tls.Config {
 func TestClientCanNotPoseAsServer(t *testing.T) {
 	s, route := startVoter(t, nil)
 	a, dir := s.Authority(), t.TempDir()
-	given := func(g cred.Grant) func(dir string) error {
-		return func(dir string) error {
-			l, err := a.NewLogin(g)
-			if err != nil {
-				return err
-			}
-			return l.WriteAll(dir, "x")
+	given := func(l *cred.Login, err error) func(dir string) error {
+		if err != nil {
+			t.Fatal(err)
 		}
+		return func(dir string) error { return l.Save(dir, cred.Access{Server: "x", Embedded: true}) }
 	}
 	for name, write := range map[string]func(dir string) error{
-		"client": func(dir string) error { return a.WriteCreds(dir, cred.Cluster, "x") },
-		"system": func(dir string) error { return a.WriteCreds(dir, cred.System, "x") },
-		"app":    given(cred.Grant{Name: "regent", App: "myapp"}),
-		"admin":  given(cred.Grant{Name: "carol", Role: access.Admin}),
+		"client": given(a.LoginOf(cred.Cluster)),
+		"system": given(a.LoginOf(cred.System)),
+		"app":    given(a.NewLogin(cred.Grant{Name: "regent", App: "myapp"})),
+		"admin":  given(a.NewLogin(cred.Grant{Name: "carol", Role: access.Admin})),
 	} {
 		if err := write(filepath.Join(dir, name)); err != nil {
 			t.Fatal(err)

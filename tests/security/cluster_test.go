@@ -116,7 +116,7 @@ func connect(t *testing.T, url string, opts ...nats.Option) *nats.Conn {
 // asNode connects with all rights in the cluster's account.
 func (c *cluster) asNode(t *testing.T, url string) *nats.Conn {
 	t.Helper()
-	opts, err := c.authority.ConnOptions(cred.Cluster, "node")
+	opts, err := c.authority.Access(cred.Cluster).Options("node")
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -131,13 +131,12 @@ func (n *target) records() *kv.Store {
 	must(n.t, err)
 	a, err := cred.Derive(cookie, "default")
 	must(n.t, err)
-	login, err := a.ConnOptions(cred.Cluster, "mallory")
-	must(n.t, err)
+	login := a.Access(cred.Cluster)
 	var store *kv.Store
 	eventually(n.t, "connected to the records", func() bool {
 		ctx, cancel := context.WithTimeout(n.t.Context(), time.Second)
 		defer cancel()
-		conn, err := bus.Dial(ctx, bus.Options{URLs: []string{n.url}, Name: "mallory", Login: login})
+		conn, err := bus.Dial(ctx, login.At(n.url), bus.Options{Name: "mallory"})
 		if err != nil {
 			return false
 		}

@@ -80,7 +80,7 @@ func TestRefusalsAreCounted(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	opts, err := other.ConnOptions(cred.Cluster, "node")
+	opts, err := other.Access(cred.Cluster).Options("node")
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -148,7 +148,7 @@ func TestSenderCanNotHide(t *testing.T) {
 func TestCookieHasNoLimits(t *testing.T) {
 	c := startCluster(t)
 	for range 40 {
-		login, err := c.authority.ConnOptions(cred.Holder, "test")
+		login, err := c.authority.Access(cred.Holder).Options("test")
 		if err == nil {
 			ask := service.Client{Conn: connect(t, c.nodes[0].URL(), login...), Cluster: "default", Key: c.authority.PublicKey(cred.Holder)}
 			err = ask.Call(t.Context(), c.nodes[0].Name(), service.Request{Verb: service.VerbRecord, Command: "rpc echo"}, nil)

@@ -92,7 +92,7 @@ func (o *observer) connect(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	opts, err := a.ConnOptions(cred.Cluster, "regent demo")
+	opts, err := a.Access(cred.Cluster).Options("regent demo")
 	if err != nil {
 		return err
 	}

@@ -47,7 +47,7 @@ func run(args []string) manager.Exit {
 	}
 	c := &control{settings: map[string]*setting{}}
 	o := manager.Options{
-		Name: args[0], Cluster: args[1], Config: cfg, DataDir: args[3], Server: args[4], NewCluster: len(args) > 5, Cookie: cookie,
+		Name: args[0], Cluster: args[1], Config: cfg, DataDir: args[3], NATS: manager.Access{Server: args[4]}, NewCluster: len(args) > 5, Cookie: cookie,
 		Logger: slog.New(slog.NewTextHandler(os.Stderr, nil)), Apps: map[string]func() manager.Application{},
 	}
 	for _, e := range cfg.Apps {

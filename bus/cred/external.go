@@ -38,9 +38,9 @@ func (a *Authority) Stanza(apiPrefix string, system bool) string {
 	for _, o := range openings(access.Admin, a.cluster, jsAPI) {
 		answers := ""
 		if o.answers != "" {
-			answers = fmt.Sprintf(", response_type: %s, threshold: %q", strings.ToLower(string(o.answers)), o.patience())
+			answers = fmt.Sprintf(", response_type: %s, threshold: %q", strings.ToLower(string(o.answers)), o.answerWindow())
 		}
-		line("      { %s: %q%s }", o.kind(), o.subject, answers)
+		line("      { %s: %q%s }", o.exportType(), o.subject, answers)
 	}
 	line("    ]\n  }")
 	for _, r := range access.Roles {
@@ -55,7 +55,7 @@ func (a *Authority) Stanza(apiPrefix string, system bool) string {
 			if o.local != "" {
 				more += fmt.Sprintf(", to: %q", o.local)
 			}
-			fmt.Fprintf(&imports, "      { %s: { account: %s, subject: %q }%s }\n", o.kind(), nodes, o.subject, more)
+			fmt.Fprintf(&imports, "      { %s: { account: %s, subject: %q }%s }\n", o.exportType(), nodes, o.subject, more)
 		}
 		line("    default_permissions: { publish: { deny: \">\" }, subscribe: { deny: \">\" } }") // the line of each user sets the permissions
 		line("    limits: { max_connections: %d, max_subscriptions: %d }", roleConnsMax, roleSubsMax)
@@ -69,4 +69,45 @@ func (a *Authority) Stanza(apiPrefix string, system bool) string {
 		line("system_account: SYS")
 	}
 	return b.String()
+}
+
+// ExternalUser returns the configuration line that adds a key to a role's account on an external
+// NATS. The line is the same for all roles, because the account limits what the role may do.
+func ExternalUser(cluster, key string) string {
+	subjects := "regent." + cluster
+	return fmt.Sprintf("{ nkey: %s, permissions: { publish: [%q, %q, %q, %q, %q], subscribe: [%q, %q] } }", key,
+		subjects+".api.*.*."+key, subjects+".node.*.ping", "$SRV.INFO.regent", "$JS."+RoleDomain+".API.>", "$SYS.REQ.USER.INFO",
+		"_INBOX.>", subjects+".event.>")
+}
+
+// Permissions are the subjects that a user may publish and subscribe to.
+type Permissions struct {
+	Publish, PublishDeny, Subscribe []string
+}
+
+// Least returns the smallest permissions on an external NATS with which nodes, wardens and all
+// commands work. A user with these permissions can do everything in the cluster. apiPrefix is the
+// JetStream prefix, inbox the prefix of the user's inboxes; "" means the usual one.
+func Least(cluster, apiPrefix, inbox string) Permissions {
+	api, inbox := cmp.Or(apiPrefix, usualAPI), cmp.Or(inbox, "_INBOX")
+	bucket, subjects := "regent_"+cluster, "regent."+cluster
+	events, stream := bucket+"_events", "KV_"+bucket
+	put := "$KV." + bucket + ".>"
+	if apiPrefix != "" {
+		put = api + "." + put
+	}
+	p := Permissions{
+		Publish: []string{
+			subjects + ".>", put, "_INBOX.>",
+			api + ".STREAM.CREATE." + stream, api + ".STREAM.INFO." + stream, api + ".STREAM.MSG.GET." + stream,
+			api + ".STREAM.CREATE." + events, api + ".STREAM.INFO." + events, api + ".STREAM.MSG.GET." + events,
+			"$SRV.INFO.regent", "$SYS.REQ.USER.INFO",
+		},
+		PublishDeny: []string{republishedIn(cluster)},
+		Subscribe:   []string{subjects + ".>", inbox + ".>"},
+	}
+	for _, verb := range []string{"PING", "INFO", "STATS"} {
+		p.Subscribe = append(p.Subscribe, "$SRV."+verb, "$SRV."+verb+".regent", "$SRV."+verb+".regent.*")
+	}
+	return p
 }

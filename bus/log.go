@@ -1,0 +1,47 @@
+package bus
+
+import (
+	"cmp"
+	"log/slog"
+	"sync"
+	"time"
+)
+
+const (
+	warnEvery = 10 * time.Second
+	topicsMax = 64 // limits the memory: topics can be error texts from other machines
+)
+
+// limitedLog keeps other machines from filling the log.
+type limitedLog struct {
+	*slog.Logger
+	mu     sync.Mutex
+	topics map[string]*topic
+}
+
+type topic struct {
+	last       time.Time // of the last line in the log
+	suppressed int       // lines since then
+}
+
+func newLimitedLog(log *slog.Logger) *limitedLog {
+	return &limitedLog{Logger: cmp.Or(log, slog.New(slog.DiscardHandler)), topics: map[string]*topic{}}
+}
+
+// warn logs at most one warning about a topic every warnEvery.
+func (l *limitedLog) warn(about, msg string, args ...any) (logged bool) {
+	l.mu.Lock()
+	old := cmp.Or(l.topics[about], &topic{})
+	if time.Since(old.last) < warnEvery {
+		old.suppressed++
+		l.mu.Unlock()
+		return false
+	}
+	if len(l.topics) >= topicsMax {
+		clear(l.topics)
+	}
+	l.topics[about] = &topic{last: time.Now()}
+	l.mu.Unlock()
+	l.Warn(msg, append(args, "suppressed", old.suppressed)...)
+	return true
+}

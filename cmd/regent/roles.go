@@ -1,0 +1,127 @@
+package main
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"time"
+
+	"github.com/nats-io/nats.go"
+
+	"github.com/regent/regent/bus/cred"
+	"github.com/regent/regent/policy/access"
+	"github.com/regent/regent/policy/node"
+)
+
+// readLogin reads the login in the flags, and checks that its role allows the command. The servers
+// decide whether the login has expired, because the clock of this machine may be wrong.
+func (t *target) readLogin() (err error) {
+	if t.login, err = t.fromFlags(); err != nil {
+		return usage("", "%w", err)
+	}
+	login := t.login
+	if t.context != "" {
+		s, _, _ := loadContext(t.context) // dialContext reports the error
+		login = withContext(login, s)
+	}
+	who, key, ok := cred.ReadRole(login)
+	if !ok {
+		return nil
+	}
+	t.who, t.key, t.byKey = who, key, login.NKey != ""
+	t.login.JetStream = domainPrefix(cmp.Or(t.domain, cred.RoleDomain))
+	if !t.command.Flags().Changed("cluster") {
+		t.cluster = cmp.Or(who.Cluster, t.cluster)
+	}
+	e := &ExitError{Code: exitRefused, What: title(t.command)}
+	switch least := leastRole[title(t.command)]; {
+	case who.Cluster != "" && who.Cluster != t.cluster:
+		e.Err = fmt.Errorf("the login of %s is for another cluster: %s", who.Name, who.Cluster)
+		e.Hint = "leave out --cluster, or " + t.newLoginHint(who.Role)
+	case least == "":
+		e.Err = errors.New("this command needs the cookie; no role may use it")
+		e.Hint = "run it on a machine that has the cookie, without --creds and --context"
+	case !who.Role.Includes(least):
+		e.Err = fmt.Errorf("%s has the role %s; this command needs the role %s", who.Name, who.Role, least)
+		e.Hint = t.newLoginHint(least)
+	default:
+		return nil
+	}
+	return e
+}
+
+// reportRefusal lets the servers log and count a command that the role does not allow. It publishes
+// to a subject that no role may use.
+func (t *target) reportRefusal(ctx context.Context) {
+	ctx, cancel := context.WithTimeout(ctx, time.Second)
+	defer cancel()
+	if l, err := t.connect(ctx, cred.Cluster, io.Discard); err == nil {
+		defer l.close()
+		_ = l.nc.Publish("refused."+node.Token(title(t.command)), nil)
+		_ = l.nc.FlushWithContext(ctx)
+	}
+}
+
+// leastRole is the lowest role that may use a command. Commands that are not in this list need the
+// cookie, or don't need a running cluster. The servers enforce the roles. This list only gives
+// better errors.
+var leastRole = map[string]access.Role{
+	"status": access.Viewer,
+	"nodes":  access.Viewer,
+	"apps":   access.Viewer,
+	"why":    access.Viewer,
+	"events": access.Viewer,
+	"doctor": access.Viewer, // says what it could not check
+
+	"start":    access.Operator,
+	"stop":     access.Operator,
+	"takeover": access.Operator,
+	"permit":   access.Operator,
+
+	"verify":         access.Admin,
+	"config show":    access.Admin,
+	"config apply":   access.Admin,
+	"net allow":      access.Admin,
+	"net connect":    access.Admin,
+	"net disconnect": access.Admin,
+}
+
+func (t *target) newLoginHint(r access.Role) string {
+	hint := fmt.Sprintf("ask somebody who has the cookie to run: regent cookie creds --role %s --name %s --dir %[2]s", r, t.who.Name)
+	if t.cluster != defaultCluster {
+		hint += " --cluster " + t.cluster
+	}
+	return hint
+}
+
+func (t *target) expired() bool { return !t.who.Expires.IsZero() && time.Now().After(t.who.Expires) }
+
+// refusedError returns the error for a login that the servers refuse.
+func (t *target) refusedError(err error) error {
+	e := &ExitError{Code: exitRefused, What: "connect", Err: err}
+	switch {
+	case errors.Is(err, nats.ErrSecureConnWanted):
+		e.Hint = "this server does not use TLS. Your login was not sent. Name a server with TLS: --server tls://HOST:4222"
+		if t.login.Server != "" {
+			e.Hint += "; the login was made for " + t.login.Server
+		}
+	case cred.ForeignCertificate(err) && (t.byKey || t.who.Role == ""):
+		e.Hint = "name the CA of the server's certificate with --tlsca FILE, and use a host name that the certificate has"
+	case t.expired():
+		e.Err = fmt.Errorf("the login of %s expired at %s: %w", t.who.Name, t.who.Expires.UTC().Format(time.RFC3339), err)
+		e.Hint = t.newLoginHint(t.who.Role)
+	case t.byKey && errors.Is(err, nats.ErrAuthorization):
+		e.Hint = fmt.Sprintf("the NATS servers don't have the key of %s. Add the line that \"regent cookie creds\" printed, then reload them. If the login was revoked, ask for a new one", t.who.Name)
+	case t.byKey:
+		e.Hint = "this server does not take the key of this login. Check --server"
+	case t.who.Role != "":
+		e.Hint = "the login was revoked or has expired, or it is of another cluster or an older cookie; " + t.newLoginHint(t.who.Role)
+	case t.context != "":
+		e.Hint = "check the credentials of nats context " + t.context
+	default:
+		e.Hint = "use this cluster's cookie (--cookie-file, REGENT_COOKIE_FILE) or credentials (--creds, --nkey, --context); compare with: regent cookie show"
+	}
+	return e
+}

@@ -1,0 +1,61 @@
+package access
+
+import (
+	"slices"
+)
+
+// Cookies has the fingerprints of a node's cookies. A node has two while one replaces the other.
+type Cookies struct {
+	Use  string `json:"use"`  // the node logs in with this cookie
+	Also string `json:"also"` // the node accepts this cookie too; empty: none
+}
+
+// Accepted returns both fingerprints, or the only one.
+func (c Cookies) Accepted() []string {
+	if c.Also == "" {
+		return []string{c.Use}
+	}
+	return []string{c.Use, c.Also}
+}
+
+func (c Cookies) swapped() Cookies { return Cookies{Use: c.Also, Also: c.Use} }
+
+// IsStepTo reports whether a node with c can still talk to a node with next. It can if next accepts
+// one cookie more or one less, or uses the other one of the same two.
+func (c Cookies) IsStepTo(next Cookies) bool {
+	if c.Use == next.Use {
+		return c.Also == "" || next.Also == "" || c.Also == next.Also
+	}
+	return next == c.swapped()
+}
+
+// CookieMemory is what a node remembers about its cookies over restarts.
+type CookieMemory struct {
+	Cookies
+	Dropped []string `json:"dropped,omitempty"` // the newest is last
+}
+
+const droppedMax = 16
+
+// After returns the memory after a step.
+func (m CookieMemory) After(from, to Cookies) CookieMemory {
+	dropped := slices.DeleteFunc(slices.Concat(m.Dropped, from.Accepted()), func(cookie string) bool {
+		return slices.Contains(to.Accepted(), cookie)
+	})
+	return CookieMemory{to, dropped[max(0, len(dropped)-droppedMax):]}
+}
+
+// Resume returns the cookies with which a node starts. The memory counts more than the given cookie
+// files, because the operator renames those only later. ok is false if all given cookies were dropped.
+func (m CookieMemory) Resume(given Cookies) (_ Cookies, ok bool) {
+	if given.Also == given.Use || slices.Contains(m.Dropped, given.Also) {
+		given.Also = ""
+	}
+	switch {
+	case slices.Contains(m.Dropped, given.Use):
+		return Cookies{Use: given.Also}, given.Also != ""
+	case given.Also != "" && given == m.swapped():
+		return m.Cookies, true
+	}
+	return given, true
+}

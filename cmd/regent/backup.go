@@ -12,7 +12,6 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/regent/regent/bus/service"
 	"github.com/regent/regent/kv"
 	"github.com/regent/regent/policy"
 )
@@ -29,7 +28,7 @@ type backup struct {
 // backupKey is a record. If the value is not JSON, it is in Raw, as base64.
 type backupKey struct {
 	Key      string          `json:"key"`
-	Revision uint64          `json:"revision"`
+	Revision policy.Revision `json:"revision"`
 	Value    json.RawMessage `json:"value,omitempty"`
 	Raw      []byte          `json:"raw,omitempty"`
 }
@@ -38,54 +37,47 @@ func newBackup() *cobra.Command {
 	var t target
 	cmd := &cobra.Command{
 		Use:   "backup FILE",
-		Short: "Write the cluster's records into a file",
-		Long: `Writes the cluster's records into a file: which node runs which app, the highest epoch of
-each app, permissions that last, the list of logins, and the specification. The cluster needs a
-quorum for this, and its apps run on meanwhile. The file holds no secret. If the command fails,
-an older FILE stays as it was. With - the command writes to standard output.
+		Short: "Save the cluster's records in a file",
+		Long: `Saves the cluster's records in FILE, or prints them if FILE is -. The apps keep running. The
+cluster needs a quorum. If the command fails, an older FILE stays as it was.
 
-The file has neither the history nor the streams and buckets of apps.`,
+The backup has the owner and the highest epoch of each app, permissions given with --persist,
+the list of logins, and the specification. It has no secrets, no history, and no data of apps.`,
 		Example: `  regent backup cluster.json
   regent backup - --server nats://nats.example:4222 --creds keeper.creds > cluster.json`,
 		Args: arguments(false, "FILE"),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			return storeError("backup", t.backup(cmd, args[0]))
+			return t.withLink(cmd, func(ctx context.Context, l *link) error {
+				t.record(ctx, "", "backup", cmd.ErrOrStderr())
+				b := backup{Schema: 1, Cluster: t.cluster}
+				if err := l.withStore(ctx, b.readStore); err != nil {
+					return err
+				}
+				if args[0] == "-" {
+					return writeBackup(cmd.OutOrStdout(), b)
+				}
+				if err := saveBackup(args[0], b); err != nil {
+					return err
+				}
+				_, err := fmt.Fprintf(cmd.OutOrStdout(), "wrote %s: %d keys of cluster %s\n", args[0], len(b.Keys), b.Cluster)
+				return err
+			})
 		},
 	}
 	t.bind(cmd)
 	return cmd
 }
 
-func (t *target) backup(cmd *cobra.Command, file string) error {
-	store, done, err := t.bucket(cmd)
-	if err != nil {
-		return err
-	}
-	defer done()
-	ctx, cancel := context.WithTimeoutCause(cmd.Context(), service.QuorumMax, service.ErrNoQuorum)
-	defer cancel()
-	t.record(ctx, "", "backup", cmd.ErrOrStderr())
-	var entries []kv.Entry
-	if err := retry(ctx, func() (err error) { entries, err = store.Entries(ctx); return err }); err != nil {
-		return err
-	}
-	b := backup{Schema: 1, Cluster: t.cluster, Taken: time.Now().UTC().Truncate(time.Millisecond), Identity: string(store.Identity())}
+func (b *backup) readStore(ctx context.Context, s *kv.Store) error {
+	entries, err := s.Entries(ctx)
+	b.Taken, b.Identity, b.Keys = time.Now().UTC().Truncate(time.Millisecond), string(s.Identity()), nil
 	for _, e := range entries {
-		k := backupKey{Key: e.Key, Revision: uint64(e.Revision)}
-		if json.Valid(e.Value) {
-			k.Value = e.Value
-		} else {
-			k.Raw = e.Value
+		k := backupKey{Key: e.Key, Revision: e.Revision, Value: e.Value}
+		if !json.Valid(e.Value) {
+			k.Value, k.Raw = nil, e.Value
 		}
 		b.Keys = append(b.Keys, k)
 	}
-	if file == "-" {
-		return writeBackup(cmd.OutOrStdout(), b)
-	}
-	if err := saveBackup(file, b); err != nil {
-		return err
-	}
-	_, err = fmt.Fprintf(cmd.OutOrStdout(), "wrote %s: %d keys of cluster %s\n", file, len(b.Keys), b.Cluster)
 	return err
 }
 
@@ -112,70 +104,60 @@ func saveBackup(file string, b backup) error {
 	if err != nil {
 		return err
 	}
-	err = errors.Join(writeBackup(f, b), f.Sync(), f.Close())
-	if err == nil {
-		err = os.Rename(f.Name(), file)
+	defer func() { _ = os.Remove(f.Name()) }() // does nothing after the rename
+	if err := errors.Join(writeBackup(f, b), f.Sync(), f.Close()); err != nil {
+		return err
 	}
-	if err != nil {
-		return errors.Join(err, os.Remove(f.Name()))
-	}
-	return nil
+	return os.Rename(f.Name(), file)
 }
 
 func newRestore() *cobra.Command {
 	var t target
-	var dry bool
+	var dryRun bool
 	cmd := &cobra.Command{
 		Use:   "restore FILE",
-		Short: "Bring back records from a backup, without ever lowering an epoch",
-		Long: `Writes the records that the backup has and the cluster has lost: the epochs of apps, and
-permissions given with --persist. It also adds logins and revocations. The cluster keeps its own
-lists of nodes; the command warns if the backup has others. The nodes must run. Restore before you
-start the apps.
+		Short: "Bring back lost records from a backup",
+		Long: `Brings back what the cluster has lost: the epochs of apps, permissions given with --persist,
+logins and revocations. First start the nodes, then restore, then start the apps.
 
-The command never undoes anything newer. An app that has a record stays where it is. Lost epochs
-go on 100,000 above those of the backup. Sessions are not restored: each belongs to one run of a node.`,
+The command never undoes a newer change:
+  - An app that has a record stays where it is.
+  - Epochs never go down. A lost epoch continues 100,000 above its value in the backup.
+  - The cluster keeps its lists of nodes. The command warns if the backup has other lists.
+  - Sessions are not restored: each belongs to one run of a node.`,
 		Example: `  regent restore cluster.json --dry-run
   regent restore cluster.json`,
 		Args: arguments(false, "FILE"),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			return storeError("restore", t.restore(cmd, args[0], dry))
+			entries, err := t.readBackup(args[0], cmd.InOrStdin())
+			if err != nil {
+				return err
+			}
+			var restored []kv.Restored
+			err = t.withLink(cmd, func(ctx context.Context, l *link) error {
+				if !dryRun {
+					t.record(ctx, "", "restore", cmd.ErrOrStderr())
+				}
+				return l.withStore(ctx, func(ctx context.Context, s *kv.Store) (err error) {
+					restored, err = s.Restore(ctx, entries, dryRun) // a second try keeps what the first has restored
+					return err
+				})
+			})
+			if err != nil {
+				return err
+			}
+			for _, r := range restored {
+				_, err = fmt.Fprintf(cmd.OutOrStdout(), "%-24s  %s\n", r.Key, r.What)
+				if r.Warning != "" {
+					fmt.Fprintln(cmd.ErrOrStderr(), "regent: warning:", oneLine(r.Warning))
+				}
+			}
+			return failed("restore", err)
 		},
 	}
+	cmd.Flags().BoolVar(&dryRun, "dry-run", false, "only print what the command would do")
 	t.bind(cmd)
-	cmd.Flags().BoolVar(&dry, "dry-run", false, "say what the command would do, and do nothing")
 	return cmd
-}
-
-func (t *target) restore(cmd *cobra.Command, file string, dry bool) error {
-	entries, err := t.readBackup(file, cmd.InOrStdin())
-	if err != nil {
-		return err
-	}
-	store, done, err := t.bucket(cmd)
-	if err != nil {
-		return err
-	}
-	defer done()
-	ctx, cancel := context.WithTimeoutCause(cmd.Context(), service.QuorumMax, service.ErrNoQuorum)
-	defer cancel()
-	if !dry {
-		t.record(ctx, "", "restore", cmd.ErrOrStderr())
-	}
-	// A retry is safe: it finds the records that are already restored, and keeps them.
-	var restored []kv.Restored
-	if err := retry(ctx, func() (err error) { restored, err = store.Restore(ctx, entries, dry); return err }); err != nil {
-		return err
-	}
-	for _, r := range restored {
-		if _, err := fmt.Fprintf(cmd.OutOrStdout(), "%-24s  %s\n", r.Key, r.What); err != nil {
-			return err
-		}
-		if r.Warning != "" {
-			fmt.Fprintln(cmd.ErrOrStderr(), "regent: warning:", oneLine(r.Warning))
-		}
-	}
-	return nil
 }
 
 // readBackup reads and checks the whole file before anything is written to the cluster.
@@ -189,11 +171,9 @@ func (t *target) readBackup(file string, in io.Reader) ([]kv.Entry, error) {
 		in = f
 	}
 	var b backup
-	d := json.NewDecoder(in)
-	if err := d.Decode(&b); err != nil {
+	switch err := json.NewDecoder(in).Decode(&b); {
+	case err != nil:
 		return nil, usage("restore", "%s is not a backup: %w", file, err)
-	}
-	switch {
 	case b.Schema != 1:
 		return nil, usage("restore", "this version of regent can't read the backup %s: it has schema %d, expected 1", file, b.Schema)
 	case b.Cluster != t.cluster:
@@ -206,19 +186,10 @@ func (t *target) readBackup(file string, in io.Reader) ([]kv.Entry, error) {
 		if k.Key == "" || len(k.Value) == 0 && len(k.Raw) == 0 {
 			return nil, usage("restore", "%s is damaged: a key has no name or no value", file)
 		}
-		entries = append(entries, kv.Entry{Key: k.Key, Revision: policy.Revision(k.Revision), Value: compact(k)})
+		if len(k.Raw) == 0 {
+			k.Raw, _ = json.Marshal(k.Value) // removes the indentation; the decoder has checked the value
+		}
+		entries = append(entries, kv.Entry{Key: k.Key, Revision: k.Revision, Value: k.Raw})
 	}
 	return entries, nil
-}
-
-// compact returns a value as it was stored, without the indentation of the file.
-func compact(k backupKey) []byte {
-	if len(k.Raw) > 0 {
-		return k.Raw
-	}
-	text, err := json.Marshal(k.Value)
-	if err != nil {
-		return k.Value
-	}
-	return text
 }

@@ -9,7 +9,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/regent/regent/bus/service"
+	"github.com/regent/regent/kv"
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/config"
 )
@@ -54,15 +54,13 @@ of each node.`,
 
 // specification returns the specification of the running cluster as YAML.
 func (t *target) specification(cmd *cobra.Command) (string, error) {
-	store, done, err := t.bucket(cmd)
-	if err != nil {
-		return "", err
-	}
-	defer done()
-	ctx, cancel := context.WithTimeoutCause(cmd.Context(), service.QuorumMax, service.ErrNoQuorum)
-	defer cancel()
 	var cell policy.Cell
-	err = retry(ctx, func() (err error) { cell, err = store.Read(ctx, policy.ConfigKey()); return err })
+	err := t.withLink(cmd, func(ctx context.Context, l *link) error {
+		return l.withStore(ctx, func(ctx context.Context, s *kv.Store) (err error) {
+			cell, err = s.Read(ctx, policy.ConfigKey())
+			return err
+		})
+	})
 	switch {
 	case err != nil:
 		return "", err

@@ -141,5 +141,6 @@ func printLogins(w io.Writer, all access.Logins, s access.Servers, now time.Time
 		}
 		rows = append(rows, []string{l.Name, string(l.Role), state, l.Issued.UTC().Format("2006-01-02 15:04"), expires})
 	}
-	return table(w, "NAME ROLE STATE ISSUED EXPIRES", rows)
+	_, err := io.WriteString(w, table("NAME ROLE STATE ISSUED EXPIRES", rows))
+	return failed("print", err)
 }

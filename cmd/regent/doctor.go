@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -9,15 +10,13 @@ import (
 	"net"
 	"os"
 	"slices"
-	"time"
+	"strings"
 
 	"github.com/spf13/cobra"
 
 	"github.com/regent/regent/bus/cred"
-	"github.com/regent/regent/bus/service"
 	"github.com/regent/regent/cmd/regent/doctor"
 	"github.com/regent/regent/cmd/regent/nodefile"
-	"github.com/regent/regent/kv"
 	"github.com/regent/regent/policy/config"
 	"github.com/regent/regent/policy/node"
 	"github.com/regent/regent/policy/status"
@@ -39,13 +38,16 @@ func newDoctor() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "doctor [--config FILE --sname NAME]",
 		Short: "Check this machine and the cluster, and say what to do",
-		Long: `Checks the cookie, the clock, the data directory, and whether apps are killed when their node
-dies. With --config, it checks the configuration, the lease and the ports. If a cluster runs, it
-checks the quorum, the settings of the bucket and a write. On an external NATS, it asks for each
-right that a node needs, without using it. With --app-context NAME, it checks that the app of
-this context can't reach the nodes.
+		Long: `Checks this machine and the cluster. For each problem it says what to do.
 
-It ends with 0 if nothing failed, else with 1. Warnings are not failures.`,
+  always               the cookie, the clock, and whether apps are killed when their node dies
+  with a node name     the data directory
+  with --config        the configuration, the lease and the ports
+  if a cluster runs    the quorum, the nodes, the apps and the store
+  on an external NATS  each right that a node needs
+  with --app-context   that the app with this login can't control the nodes
+
+The exit code is 1 if a check has failed, else 0. A warning is not a failure.`,
 		Example: `  regent doctor
   regent doctor --config cluster.yaml --sname node1
   regent doctor --server nats://nats.example:4222 --creds node.creds --json`,
@@ -55,9 +57,9 @@ It ends with 0 if nothing failed, else with 1. Warnings are not failures.`,
 	f.bind(cmd)
 	fs := cmd.Flags()
 	fs.StringArrayVar(&f.config, "config", nil, "configuration `FILE` of the node; repeatable, later ones win")
-	fs.StringVar(&f.sname, "sname", "", "short node `NAME`[@host] of the node")
-	fs.StringVar(&f.name, "name", "", "long node `NAME`[@host.domain] of the node")
-	fs.StringArrayVar(&f.hosts, "host", nil, "`NAME=ADDR`: where a node's host part is found; repeatable")
+	fs.StringVar(&f.sname, "sname", "", "short `NAME`[@host] of the node")
+	fs.StringVar(&f.name, "name", "", "long `NAME`[@host.domain] of the node")
+	fs.StringArrayVar(&f.hosts, "host", nil, "the address of a host, as `NAME=ADDR`; repeatable")
 	fs.StringVar(&f.data, "data", "", "data `DIR` of the node (default $XDG_STATE_HOME/regent/NODE)")
 	fs.StringVar(&f.appContext, "app-context", "", "nats CLI context `NAME` with the login of an app on an external NATS")
 	fs.BoolVar(&f.json, "json", false, "print JSON")
@@ -74,28 +76,23 @@ func (f *doctorFlags) run(cmd *cobra.Command) error {
 		return usage("doctor", "%w", err)
 	}
 	ctx := cmd.Context()
-	checks := f.checkCookie()
-	seen := f.lookAtCluster(ctx)
-	checks = append(checks, doctor.Clock(seen.ahead, seen.clock)...)
-	checks = append(checks, doctor.Warden())
+	checks := []doctor.Check{f.checkCookie(), doctor.ClockRate(), doctor.Warden()}
 	if self != "" || f.data != "" {
-		checks = append(checks, f.dataDir(self))
+		checks = append(checks, f.checkDataDir(self))
 	}
-	checks = append(checks, f.configuration(ctx, self, hosts, seen.external)...)
-	checks = append(checks, seen.checks...)
-	if seen.external && seen.reached && f.who.Role == "" {
-		checks = append(checks, f.permissions(ctx, self), f.accounts(ctx))
+	cluster, external := f.checkCluster(ctx, self)
+	report := doctor.NewReport(slices.Concat(checks, f.checkConfig(ctx, self, hosts, external), cluster))
+	var text strings.Builder
+	for _, c := range report.Checks {
+		fmt.Fprintf(&text, "%-8s %s: %s\n", c.Result, c.Name, oneLine(c.Detail))
+		if c.Hint != "" {
+			fmt.Fprintf(&text, "%-8s hint: %s\n", "", oneLine(c.Hint))
+		}
 	}
-	report := doctor.NewReport(checks)
-	if f.json {
-		err = printJSON(cmd.OutOrStdout(), report)
-	} else {
-		err = printChecks(cmd.OutOrStdout(), report)
+	if err := printAs(cmd.OutOrStdout(), f.json, report, text.String()); err != nil || report.OK {
+		return err
 	}
-	if err == nil && !report.OK {
-		err = &ExitError{Code: exitFailed, What: "doctor", Err: errors.New("something failed: see above")}
-	}
-	return err
+	return failed("doctor", errors.New("a check has failed: see above"))
 }
 
 func (f *doctorFlags) self() (node.Name, error) {
@@ -109,53 +106,42 @@ func (f *doctorFlags) self() (node.Name, error) {
 	return n, nil
 }
 
-func printChecks(w io.Writer, r doctor.Report) error {
-	for _, c := range r.Checks {
-		if _, err := fmt.Fprintf(w, "%-8s %s: %s\n", c.Result, c.Name, oneLine(c.Detail)); err != nil {
-			return err
-		}
-		if c.Hint != "" {
-			if _, err := fmt.Fprintf(w, "%-8s hint: %s\n", "", oneLine(c.Hint)); err != nil {
-				return err
-			}
-		}
+// failedCheck turns an error into a check. The hint of an *ExitError wins over hint.
+func failedCheck(name string, err error, hint string) doctor.Check {
+	if e, ok := errors.AsType[*ExitError](err); ok {
+		hint = cmp.Or(e.Hint, hint)
 	}
-	return nil
+	return doctor.Check{Name: name, Result: doctor.Failed, Detail: err.Error(), Hint: hint}
 }
 
-// checkCookie checks the cookie file. It doesn't make one.
-func (f *doctorFlags) checkCookie() []doctor.Check {
+func (f *doctorFlags) checkCookie() doctor.Check {
 	const name = "cookie"
 	c, err := f.cookie.LoadExisting()
 	switch {
 	case errors.Is(err, fs.ErrNotExist) && f.files.HasLogin():
-		return []doctor.Check{{Name: name, Result: doctor.Skipped, Detail: "there is none; credentials were given"}}
+		return doctor.Check{Name: name, Result: doctor.Skipped, Detail: "there is none; the command uses the given credentials"}
 	case err != nil:
-		check := doctor.Check{Name: name, Result: doctor.Failed, Detail: err.Error()}
-		if e, ok := errors.AsType[*ExitError](err); ok {
-			check.Hint = e.Hint
-		}
-		return []doctor.Check{check}
+		return failedCheck(name, err, "")
 	}
 	path, err := f.cookie.path()
 	if err != nil || path == "" {
 		path = "the environment"
 	}
-	return []doctor.Check{{Name: name, Result: doctor.OK, Detail: "fingerprint " + c.Fingerprint(f.cluster) + ", from " + path}}
+	return doctor.Check{Name: name, Result: doctor.OK, Detail: "fingerprint " + c.Fingerprint(f.cluster) + ", from " + path}
 }
 
-func (f *doctorFlags) dataDir(self node.Name) doctor.Check {
+func (f *doctorFlags) checkDataDir(self node.Name) doctor.Check {
 	dir := f.data
 	if dir == "" {
 		var err error
 		if dir, err = defaultDataDir(self); err != nil {
-			return doctor.Check{Name: "data directory", Result: doctor.Failed, Detail: err.Error(), Hint: "name one with --data"}
+			return failedCheck("data directory", err, "name one with --data")
 		}
 	}
 	return doctor.DataDir(dir)
 }
 
-func (f *doctorFlags) configuration(ctx context.Context, self node.Name, hosts []config.Host, external bool) []doctor.Check {
+func (f *doctorFlags) checkConfig(ctx context.Context, self node.Name, hosts []config.Host, external bool) []doctor.Check {
 	const name = "configuration"
 	if len(f.config) == 0 {
 		return []doctor.Check{{Name: name, Result: doctor.Skipped, Detail: "no --config was given"}}
@@ -165,20 +151,17 @@ func (f *doctorFlags) configuration(ctx context.Context, self node.Name, hosts [
 		err = c.CheckNode(self, false)
 	}
 	if err != nil {
-		return []doctor.Check{{Name: name, Result: doctor.Failed, Detail: err.Error(), Hint: "see: regent config check FILE"}}
+		return []doctor.Check{failedCheck(name, err, "see: regent config check FILE")}
 	}
 	c.OverrideHosts(hosts...)
 	checks := doctor.Config(c, self, external)
-	if external {
-		return checks
-	}
 	voters, err := c.Voters(self)
-	if err != nil {
+	if external || err != nil {
 		return checks
 	}
 	addresses, err := c.PortMap(self, resolved)
 	if err != nil {
-		return append(checks, doctor.Check{Name: "ports", Result: doctor.Failed, Detail: err.Error(), Hint: "say where hosts are with hosts, --host or REGENT_HOSTS"})
+		return append(checks, failedCheck("ports", err, "give the addresses of the hosts with --host, REGENT_HOSTS, or the key hosts"))
 	}
 	local, _ := nodefile.List() // without this list, the ports are checked as if self did not run
 	here := slices.ContainsFunc(local, func(file nodefile.File) bool { return file.Node == self })
@@ -198,97 +181,45 @@ func resolved(host string) (string, error) {
 	return slices.Min(addrs), nil
 }
 
-// seen is the result of lookAtCluster.
-type seen struct {
-	checks   []doctor.Check
-	reached  bool
-	external bool          // the NATS servers are external, as far as we know
-	ahead    time.Duration // how far the server's wall clock is ahead; only valid if clock is set
-	clock    bool
-}
-
-// lookAtCluster checks the nodes and the bucket.
-func (f *doctorFlags) lookAtCluster(ctx context.Context) seen {
-	named := f.server != "" || f.context != ""
+// checkCluster checks the running cluster, and reports whether it seems to use an external NATS.
+func (f *doctorFlags) checkCluster(ctx context.Context, self node.Name) (checks []doctor.Check, external bool) {
+	external = f.server != "" || f.context != ""
 	c, err := f.openAs(ctx, cred.Cluster, io.Discard)
 	if err != nil {
-		return seen{checks: []doctor.Check{f.unreachable(named, err)}, external: named}
+		check := failedCheck("cluster", err, "")
+		if e, ok := errors.AsType[*ExitError](err); ok && e.Code == exitNoCluster && !external {
+			check.Result = doctor.Skipped // no node runs here yet
+		}
+		return []doctor.Check{check}, external
 	}
 	defer c.close()
-	got := seen{reached: true, checks: []doctor.Check{doctor.Server(c.nc)}}
+	checks = []doctor.Check{doctor.Server(c.nc)}
 	var voters []node.Name
-	records := []doctor.Check{{Name: "JetStream", Result: doctor.Skipped, Detail: "this check needs the cookie"}}
+	store := []doctor.Check{{Name: "JetStream", Result: doctor.Skipped, Detail: "this check needs the cookie"}}
 	if f.who.Role == "" {
-		ctx, cancel := context.WithTimeout(ctx, reachMax)
-		defer cancel()
-		s, err := kv.Bind(ctx, c.nc, kv.Options{Cluster: string(c.link.cluster), APIPrefix: c.apiPrefix, Node: clientName, WaitFor: reachMax})
-		if err == nil {
-			if now, err := s.ServerTime(ctx); err == nil {
-				got.ahead, got.clock = time.Since(now), true
-			}
-		}
-		records = doctor.Bucket(ctx, s, err)
-		if err == nil {
-			voters = doctor.Voters(ctx, s)
-		}
+		store, voters = doctor.Store(ctx, c.nc, c.storeOptions())
 	}
-	doc, err := c.status(ctx)
-	switch {
-	case err == nil:
-		got.external = doc.Quorum.Mode == status.External
-		got.checks = append(got.checks, doctor.Cluster(doc)...)
-		ask := func(n node.Name) (*status.Document, error) {
-			ctx, cancel := context.WithTimeout(ctx, service.AskMax)
-			defer cancel()
-			return c.svc.Status(ctx, n)
-		}
-		got.checks = append(got.checks, doctor.Copies(doc, voters, ask)...)
-	default:
-		got.external = named
-		got.checks = append(got.checks, doctor.Check{Name: "nodes", Result: doctor.Warning, Detail: "none answers", Hint: "NATS is there: start nodes"})
+	if doc, err := c.status(ctx); err == nil {
+		external = doc.Quorum.Mode == status.External
+		checks = slices.Concat(checks, doctor.Cluster(doc), doctor.Copies(ctx, doc, voters, c.svc.Status))
+	} else {
+		checks = append(checks, doctor.Check{Name: "nodes", Result: doctor.Warning, Detail: "none answers", Hint: "NATS runs. Now start the nodes"})
 	}
-	got.checks = append(got.checks, records...)
-	return got
+	checks = append(checks, store...)
+	if external && f.who.Role == "" {
+		need := cred.Least(f.cluster, c.apiPrefix, c.nc.Opts.InboxPrefix)
+		checks = append(checks, doctor.Permissions(ctx, c.nc, self, c.cluster, need), f.checkAccounts(ctx, c.link))
+	}
+	return checks, external
 }
 
-// permissions checks whether an external NATS gives us the rights that a node needs.
-func (f *doctorFlags) permissions(ctx context.Context, self node.Name) doctor.Check {
-	c, err := f.openAs(ctx, cred.Cluster, io.Discard)
-	if err != nil {
-		return doctor.Check{Name: "permissions", Result: doctor.Failed, Detail: err.Error()}
-	}
-	need := cred.Least(string(c.link.cluster), c.apiPrefix, c.nc.Opts.InboxPrefix)
-	ctx, cancel := context.WithTimeout(ctx, reachMax)
-	defer cancel()
-	return doctor.Permissions(ctx, c.nc, self, c.link.cluster, need, c.close)
-}
-
-// accounts checks who else is in the account of the nodes.
-func (f *doctorFlags) accounts(ctx context.Context) doctor.Check {
-	c, err := f.openAs(ctx, cred.Cluster, io.Discard)
-	if err != nil {
-		return doctor.Check{Name: "accounts", Result: doctor.Failed, Detail: err.Error()}
-	}
-	defer c.close()
+func (f *doctorFlags) checkAccounts(ctx context.Context, nodes *link) doctor.Check {
 	var app link
 	if f.appContext != "" {
 		if err := (&target{loginFlags: loginFlags{context: f.appContext}}).dialContext(&app); err != nil {
-			return doctor.Check{Name: "accounts", Result: doctor.Failed, Detail: "the login of the app: " + err.Error()}
+			return failedCheck("accounts", fmt.Errorf("the login of the app: %w", err), "")
 		}
 		defer app.close()
 	}
-	return doctor.Accounts(ctx, c.nc, app.nc, c.link.cluster)
-}
-
-// unreachable returns the check for a failed connection. If the user named no server, it is
-// skipped, not failed.
-func (f *doctorFlags) unreachable(named bool, err error) doctor.Check {
-	check := doctor.Check{Name: "cluster", Result: doctor.Failed, Detail: err.Error()}
-	if e, ok := errors.AsType[*ExitError](err); ok {
-		check.Hint = e.Hint
-		if !named && e.Code == exitNoCluster {
-			check.Result = doctor.Skipped
-		}
-	}
-	return check
+	return doctor.Accounts(ctx, nodes.nc, app.nc, nodes.cluster)
 }

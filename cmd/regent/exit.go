@@ -5,9 +5,9 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"strings"
 
 	"github.com/regent/regent/bus/service"
+	"github.com/regent/regent/kv"
 	"github.com/regent/regent/policy/config"
 	"github.com/regent/regent/policy/machine"
 	"github.com/regent/regent/policy/node"
@@ -42,7 +42,6 @@ func (e *ExitError) Error() string {
 	return e.What + ": " + e.Err.Error()
 }
 
-// Unwrap returns Err.
 func (e *ExitError) Unwrap() error { return e.Err }
 
 // usage returns an error about the command line.
@@ -50,12 +49,10 @@ func usage(what, format string, args ...any) *ExitError {
 	return &ExitError{Code: exitUsage, What: what, Err: fmt.Errorf(format, args...)}
 }
 
-// failed returns any other error. It doesn't change an *ExitError.
+// failed adds an exit code to an error that has none: exitUsage for an error in a configuration
+// file, else exitFailed.
 func failed(what string, err error) error {
-	if err == nil {
-		return nil
-	}
-	if _, ok := errors.AsType[*ExitError](err); ok {
+	if _, ok := errors.AsType[*ExitError](err); ok || err == nil {
 		return err
 	}
 	if diagnosed(err) != nil {
@@ -90,6 +87,21 @@ func requestError(n node.Name, verb string, err error) error {
 		e.Hint = "to list the nodes, run: regent nodes"
 	case errors.Is(err, errTimeout), errors.Is(err, context.Canceled):
 		e.Hint = "the cluster may keep working on this command. To check, run: regent status"
+	}
+	return e
+}
+
+// storeError adds an exit code and a hint to an error of the store.
+func storeError(what string, err error) error {
+	if _, ok := errors.AsType[*ExitError](err); ok || err == nil {
+		return err
+	}
+	e := &ExitError{Code: exitFailed, What: what, Err: err, Hint: kv.Hint(err)}
+	switch {
+	case errors.Is(err, kv.ErrNoRights), errors.Is(err, kv.ErrOtherCookie):
+		e.Code = exitRefused
+	case unavailable(err), errors.Is(err, kv.ErrNoBucket), errors.Is(err, context.DeadlineExceeded):
+		e.Code = exitNoCluster
 	}
 	return e
 }
@@ -139,15 +151,4 @@ func diagnosed(err error) config.Diagnostics {
 		return config.Diagnostics{d}
 	}
 	return nil
-}
-
-// oneLine puts foreign text on one line and removes escape codes.
-func oneLine(s string) string {
-	s = strings.ReplaceAll(strings.TrimSpace(s), "\n", "; ")
-	return strings.Map(func(r rune) rune {
-		if r < ' ' || r == 0x7f {
-			return ' '
-		}
-		return r
-	}, s)
 }

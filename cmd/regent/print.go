@@ -9,7 +9,7 @@ import (
 	"text/tabwriter"
 	"time"
 
-	"github.com/regent/regent/policy/node"
+	"golang.org/x/term"
 )
 
 // printJSON prints a document on one line.
@@ -19,19 +19,28 @@ func printJSON(w io.Writer, v any) error {
 	return failed("print", enc.Encode(v))
 }
 
-// table prints a heading and rows in columns.
-func table(w io.Writer, heading string, rows [][]string) error {
-	t := tabwriter.NewWriter(w, 0, 0, 2, ' ', 0)
+// printAs prints the result of a command: doc with --json, else text.
+func printAs(w io.Writer, asJSON bool, doc any, text string) error {
+	if asJSON {
+		return printJSON(w, doc)
+	}
+	_, err := io.WriteString(w, text)
+	return failed("print", err)
+}
+
+// table returns a heading and rows in columns.
+func table(heading string, rows [][]string) string {
+	var text strings.Builder
+	t := tabwriter.NewWriter(&text, 0, 0, 2, ' ', 0)
 	fmt.Fprintln(t, strings.Join(strings.Fields(heading), "\t"))
 	for _, r := range rows {
 		for i := range r {
-			if r[i] = oneLine(r[i]); r[i] == "" {
-				r[i] = "-"
-			}
+			r[i] = orDash(oneLine(r[i]))
 		}
 		fmt.Fprintln(t, strings.Join(r, "\t"))
 	}
-	return failed("print", t.Flush())
+	_ = t.Flush() // a write to a Builder can't fail
+	return text.String()
 }
 
 // ago returns how long ago t was, in one or two units.
@@ -51,20 +60,6 @@ func ago(now, t time.Time) string {
 	return fmt.Sprintf("%dd%02dh", int(d.Hours())/24, int(d.Hours())%24)
 }
 
-// priority returns a list of nodes in the order of priority. Nodes of the same priority are in
-// braces, as in Erlang.
-func priority(groups [][]node.Name) string {
-	var parts []string
-	for _, g := range groups {
-		text := joined(g, ",")
-		if len(g) > 1 {
-			text = "{" + text + "}"
-		}
-		parts = append(parts, text)
-	}
-	return strings.Join(parts, " > ")
-}
-
 func joined[T ~string](list []T, sep string) string {
 	parts := make([]string, len(list))
 	for i, s := range list {
@@ -73,12 +68,34 @@ func joined[T ~string](list []T, sep string) string {
 	return strings.Join(parts, sep)
 }
 
-// screen reports whether w is a terminal that accepts escape codes.
-func screen(w io.Writer) bool {
+// acceptsEscapes reports whether w is a terminal that accepts escape codes.
+func acceptsEscapes(w io.Writer) bool {
 	f, ok := w.(*os.File)
-	if !ok || os.Getenv("NO_COLOR") != "" || os.Getenv("TERM") == "dumb" {
-		return false
+	return ok && term.IsTerminal(int(f.Fd())) && os.Getenv("NO_COLOR") == "" && os.Getenv("TERM") != "dumb"
+}
+
+// oneLine makes text from elsewhere safe to print: it removes line breaks and escape codes.
+func oneLine(s string) string {
+	s = strings.ReplaceAll(strings.TrimSpace(s), "\n", "; ")
+	return strings.Map(func(r rune) rune {
+		if r < ' ' || r == 0x7f {
+			return ' '
+		}
+		return r
+	}, s)
+}
+
+func orDash[T ~string](s T) T {
+	if s == "" {
+		return "-"
 	}
-	info, err := f.Stat()
-	return err == nil && info.Mode()&os.ModeCharDevice != 0
+	return s
+}
+
+// counted returns "1 server" or "3 servers".
+func counted(n int, noun string) string {
+	if n == 1 {
+		return "1 " + noun
+	}
+	return fmt.Sprintf("%d %ss", n, noun)
 }

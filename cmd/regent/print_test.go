@@ -43,9 +43,7 @@ func document() *status.Document {
 
 func TestStatusIsOneScreen(t *testing.T) {
 	var out bytes.Buffer
-	if err := printStatus(&out, document()); err != nil {
-		t.Fatal(err)
-	}
+	out.WriteString(statusText(document()))
 	want := `cluster default, as seen by node1@lxw, quorum ok (3 servers, embedded, leader node3@lxw)
 
 NODE       STATE      SINCE  VERSION  RUNNING
@@ -70,9 +68,7 @@ func TestStatusSaysWhatIsMissing(t *testing.T) {
 		Cluster: "default", Node: "node1@lxw", Paused: true, Quorum: status.Quorum{Servers: 3, Mode: status.Embedded},
 		WaitingFor: []node.Name{"node2@lxw", "node3@lxw"}, Waiting: []string{"node3@lxw (refused: other cookie)"},
 	}
-	if err := printStatus(&out, d); err != nil {
-		t.Fatal(err)
-	}
+	out.WriteString(statusText(d))
 	want := `cluster default, as seen by node1@lxw, NO QUORUM (3 servers, embedded)
 PAUSED: no automatic failover or takeover
 waits for node3@lxw (refused: other cookie)
@@ -87,9 +83,7 @@ func TestStatusSaysThatACopyIsBehind(t *testing.T) {
 	d := document()
 	d.Quorum = status.Quorum{OK: true, Servers: 3, Mode: status.Embedded, Behind: "KV_regent_default: stream catching up"}
 	var out bytes.Buffer
-	if err := printStatus(&out, d); err != nil {
-		t.Fatal(err)
-	}
+	out.WriteString(statusText(d))
 	if !strings.Contains(out.String(), "\nits copy of the records is incomplete: KV_regent_default: stream catching up\n") {
 		t.Errorf("it says\n%s", &out)
 	}
@@ -153,7 +147,7 @@ func TestNoEscapesOutsideATerminal(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer func() { _ = f.Close() }()
-	if screen(f) || screen(&bytes.Buffer{}) {
+	if acceptsEscapes(f) || acceptsEscapes(&bytes.Buffer{}) {
 		t.Error("a file or a buffer counts as a terminal")
 	}
 }

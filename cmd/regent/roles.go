@@ -64,30 +64,6 @@ func (t *target) reportRefusal(ctx context.Context) {
 	}
 }
 
-// leastRole is the lowest role that may use a command. Commands that are not in this list need the
-// cookie, or don't need a running cluster. The servers enforce the roles. This list only gives
-// better errors.
-var leastRole = map[string]access.Role{
-	"status": access.Viewer,
-	"nodes":  access.Viewer,
-	"apps":   access.Viewer,
-	"why":    access.Viewer,
-	"events": access.Viewer,
-	"doctor": access.Viewer, // says what it could not check
-
-	"start":    access.Operator,
-	"stop":     access.Operator,
-	"takeover": access.Operator,
-	"permit":   access.Operator,
-
-	"verify":         access.Admin,
-	"config show":    access.Admin,
-	"config apply":   access.Admin,
-	"net allow":      access.Admin,
-	"net connect":    access.Admin,
-	"net disconnect": access.Admin,
-}
-
 func (t *target) newLoginHint(r access.Role) string {
 	hint := fmt.Sprintf("ask somebody who has the cookie to run: regent cookie creds --role %s --name %s --dir %[2]s", r, t.who.Name)
 	if t.cluster != defaultCluster {

@@ -1,14 +1,12 @@
 package main
 
 import (
-	"bytes"
 	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"io"
 	"slices"
-	"strconv"
 	"strings"
 	"time"
 
@@ -21,146 +19,179 @@ import (
 	"github.com/regent/regent/policy/status"
 )
 
-// watchFlags are the flags of commands that print the status.
-type watchFlags struct {
+// statusFlags are the flags of the commands that print the status or a part of it.
+type statusFlags struct {
 	target
 	json, watch bool
-	every       time.Duration
+	interval    time.Duration
 }
 
-func (f *watchFlags) bind(cmd *cobra.Command) {
-	f.target.bind(cmd)
+func (f *statusFlags) bind(cmd *cobra.Command) {
 	cmd.Flags().BoolVar(&f.json, "json", false, "print JSON")
+	f.target.bind(cmd)
 }
+
+const nodesColumnHelp = `The column NODES shows where an app may run:
+  a > b   node a has a higher priority than node b
+  {a,b}   both nodes have the same priority
+  (a)     the node is down, or the app was not started there
+  a!      the node is not permitted to run the app`
 
 func newStatus() *cobra.Command {
-	var f watchFlags
+	var f statusFlags
 	cmd := &cobra.Command{
 		Use:   "status",
 		Short: "Show nodes and apps on one screen",
+		Long:  "Shows which nodes are up, and which node runs each app.\n\n" + nodesColumnHelp,
 		Example: `  regent status
   regent status --watch
   regent status --json | jq '.apps[] | select(.state != "running")'`,
 		Args: arguments(false),
-		RunE: func(cmd *cobra.Command, _ []string) error {
-			return f.show(cmd, printStatus, func(d *status.Document) any { return d })
-		},
+		RunE: f.show(func(d *status.Document) (any, string) { return d, statusText(d) }),
 	}
+	cmd.Flags().BoolVarP(&f.watch, "watch", "w", false, "keep refreshing until Ctrl-C")
+	cmd.Flags().DurationVar(&f.interval, "interval", time.Second, "with --watch: refresh every `DUR`")
 	f.bind(cmd)
-	cmd.Flags().BoolVarP(&f.watch, "watch", "w", false, "run until Ctrl-C")
-	cmd.Flags().DurationVar(&f.every, "interval", time.Second, "with --watch: refresh every `DUR`")
 	return cmd
 }
 
-// show prints the status once or, with --watch, repeatedly.
-func (f *watchFlags) show(cmd *cobra.Command, text func(io.Writer, *status.Document) error, doc func(*status.Document) any) error {
-	if f.watch && f.every <= 0 {
-		return usage("--interval", "must be longer than 0")
+func newApps() *cobra.Command {
+	var f statusFlags
+	cmd := &cobra.Command{
+		Use:   "apps",
+		Short: "List the apps of the cluster",
+		Long:  "Lists the apps, and the node that runs each one.\n\n" + nodesColumnHelp,
+		Example: `  regent apps
+  regent apps --json`,
+		Args: arguments(false),
+		RunE: f.show(func(d *status.Document) (any, string) {
+			return status.AppList{Schema: status.Schema, Apps: d.Apps}, appTable(d.Apps)
+		}),
 	}
-	c, err := f.open(cmd.Context(), cmd.ErrOrStderr())
-	if err != nil {
-		return err
-	}
-	defer c.close()
-	out := cmd.OutOrStdout()
-	print := func(w io.Writer, d *status.Document) error {
-		if f.json {
-			return printJSON(w, doc(d))
-		}
-		return text(w, d)
-	}
-	if f.watch {
-		return f.repeat(cmd.Context(), c, out, print)
-	}
-	d, err := c.status(cmd.Context())
-	if err != nil {
-		return err
-	}
-	return print(out, d)
+	f.bind(cmd)
+	return cmd
 }
 
-// repeat prints the status until the user stops it. On a terminal it redraws the screen. An outage
-// doesn't end it: it prints the error and tries again.
-func (f *watchFlags) repeat(ctx context.Context, c *client, out io.Writer, print func(io.Writer, *status.Document) error) error {
-	redraw := screen(out) && !f.json
-	ctx, end := c.untilRefused(ctx)
-	defer end()
-	for {
-		var picture bytes.Buffer
-		d, err := c.status(ctx)
-		switch {
-		case errors.Is(context.Cause(ctx), bus.ErrRefused):
-			return f.refusedError(context.Cause(ctx))
-		case ctx.Err() != nil:
-			return nil
-		case err != nil && f.json:
+func newNodes() *cobra.Command {
+	var f statusFlags
+	var hidden, all, known bool
+	cmd := &cobra.Command{
+		Use:   "nodes",
+		Short: "List the nodes of the cluster",
+		Long:  `Lists the nodes of the cluster. A node that is down stays in the list for a day.`,
+		Example: `  regent nodes
+  regent nodes --all --json
+  regent nodes --known`,
+		Args: arguments(false),
+		RunE: f.show(func(d *status.Document) (any, string) {
+			nodes := visible(d.Nodes, hidden, all)
+			if known {
+				nodes = knownNodes(d)
+			}
+			return status.NodeList{Schema: status.Schema, Nodes: nodes}, nodeTable(nodes, d.MoreNodes)
+		}),
+	}
+	cmd.Flags().BoolVar(&hidden, "hidden", false, "list only hidden nodes")
+	cmd.Flags().BoolVar(&all, "all", false, "list hidden nodes too")
+	cmd.Flags().BoolVar(&known, "known", false, "list hidden nodes too, and configured nodes that never ran")
+	cmd.MarkFlagsMutuallyExclusive("hidden", "all", "known")
+	f.bind(cmd)
+	return cmd
+}
+
+// visible selects nodes like nodes(visible), nodes(hidden) and nodes(connected) in Erlang.
+func visible(nodes []status.Node, hidden, all bool) []status.Node {
+	return slices.DeleteFunc(append([]status.Node{}, nodes...), func(n status.Node) bool { return !all && n.Hidden != hidden })
+}
+
+// knownNodes returns all nodes, and adds those that the status only mentions by name.
+func knownNodes(d *status.Document) []status.Node {
+	nodes, mentioned := slices.Clone(d.Nodes), slices.Clone(d.WaitingFor)
+	for _, a := range d.Apps {
+		mentioned = append(mentioned, slices.Concat(a.Nodes...)...)
+	}
+	for _, name := range mentioned {
+		if !slices.ContainsFunc(nodes, func(n status.Node) bool { return n.Name == name }) {
+			nodes = append(nodes, status.Node{Name: name, State: status.NodeDown, Host: name.Host(), Running: []policy.App{}})
+		}
+	}
+	slices.SortFunc(nodes, func(a, b status.Node) int { return cmp.Compare(a.Name, b.Name) })
+	return nodes
+}
+
+// show returns a RunE that prints the status in a format. With --watch it goes on until the user
+// stops it. The text form then shows an outage instead of ending.
+func (f *statusFlags) show(format func(*status.Document) (doc any, text string)) func(*cobra.Command, []string) error {
+	return func(cmd *cobra.Command, _ []string) error {
+		if f.watch && f.interval <= 0 {
+			return usage("--interval", "must be longer than 0")
+		}
+		c, err := f.open(cmd.Context(), cmd.ErrOrStderr())
+		if err != nil {
 			return err
-		case err != nil:
-			fmt.Fprintln(&picture, oneLine(err.Error()))
-		default:
-			if err := print(&picture, d); err != nil {
+		}
+		defer c.close()
+		ctx, cancel := c.untilRefused(cmd.Context())
+		defer cancel()
+		for out := cmd.OutOrStdout(); ; service.Sleep(ctx, f.interval) {
+			var doc any
+			var text string
+			switch d, err := c.status(ctx); {
+			case errors.Is(context.Cause(ctx), bus.ErrRefused):
+				return f.refusedError(context.Cause(ctx))
+			case f.watch && ctx.Err() != nil:
+				return nil
+			case err == nil:
+				doc, text = format(d)
+			case f.watch && !f.json:
+				text = oneLine(err.Error()) + "\n"
+			default:
+				return err
+			}
+			if f.watch {
+				text = frame(out, text)
+			}
+			if err := printAs(out, f.json, doc, text); err != nil || !f.watch {
 				return err
 			}
 		}
-		if err := draw(out, picture.Bytes(), redraw); err != nil {
-			return failed("status", err)
-		}
-		service.Sleep(ctx, f.every)
-		if !redraw && !f.json {
-			fmt.Fprintln(out)
-		}
 	}
 }
 
-// draw overwrites the screen from the top left corner and clears the rest. This flickers less than
-// clearing the screen first.
-func draw(w io.Writer, picture []byte, redraw bool) error {
-	if redraw {
-		text := strings.ReplaceAll(string(picture), "\n", "\x1b[K\n")
-		picture = []byte("\x1b[H" + text + "\x1b[J")
+// frame returns one picture of --watch. On a terminal it overwrites the screen from the top left
+// and clears the rest. This flickers less than clearing the screen first.
+func frame(w io.Writer, text string) string {
+	if !acceptsEscapes(w) {
+		return text + "\n"
 	}
-	_, err := w.Write(picture)
-	return err
+	return "\x1b[H" + strings.ReplaceAll(text, "\n", "\x1b[K\n") + "\x1b[J"
 }
 
-func printStatus(w io.Writer, d *status.Document) error {
-	fmt.Fprintf(w, "cluster %s, as seen by %s, %s\n", d.Cluster, d.Node, quorumText(&d.Quorum))
+func statusText(d *status.Document) string {
+	text := fmt.Sprintf("cluster %s, as seen by %s, %s\n", d.Cluster, d.Node, quorumText(&d.Quorum))
 	if d.Paused {
-		fmt.Fprintln(w, "PAUSED: no automatic failover or takeover")
+		text += "PAUSED: no automatic failover or takeover\n"
 	}
-	for _, text := range waitingTexts(d) {
-		fmt.Fprintln(w, "waits for", oneLine(text))
+	for _, what := range d.Waiting {
+		text += "waits for " + oneLine(what) + "\n"
+	}
+	for _, n := range d.WaitingFor {
+		if !strings.Contains(strings.Join(d.Waiting, " "), string(n)) {
+			text += "waits for " + oneLine(string(n)) + "\n"
+		}
 	}
 	if d.Quorum.OK && d.Quorum.Behind != "" {
-		fmt.Fprintln(w, "its copy of the records is incomplete:", oneLine(d.Quorum.Behind))
+		text += "its copy of the records is incomplete: " + oneLine(d.Quorum.Behind) + "\n"
 	}
-	fmt.Fprintln(w)
-	if err := printNodes(w, d.Nodes, d.MoreNodes); err != nil {
-		return err
-	}
-	fmt.Fprintln(w)
+	text += "\n" + nodeTable(d.Nodes, d.MoreNodes) + "\n"
 	if len(d.Apps) == 0 {
-		fmt.Fprintln(w, "no apps")
-		return nil
+		return text + "no apps\n"
 	}
-	return printApps(w, d.Apps)
-}
-
-func waitingTexts(d *status.Document) []string {
-	texts := slices.Clone(d.Waiting)
-	for _, n := range d.WaitingFor {
-		if !slices.ContainsFunc(texts, func(s string) bool { return strings.Contains(s, string(n)) }) {
-			texts = append(texts, string(n))
-		}
-	}
-	return texts
+	return text + appTable(d.Apps)
 }
 
 func quorumText(q *status.Quorum) string {
-	servers := "1 server"
-	if q.Servers != 1 {
-		servers = strconv.Itoa(q.Servers) + " servers"
-	}
+	servers := counted(q.Servers, "server")
 	switch {
 	case !q.OK:
 		return fmt.Sprintf("NO QUORUM (%s, %s)", servers, q.Mode)
@@ -170,10 +201,8 @@ func quorumText(q *status.Quorum) string {
 	return fmt.Sprintf("quorum ok (%s, %s, leader %s)", servers, q.Mode, q.Leader)
 }
 
-// printNodes prints a table of nodes. more is the number of nodes that the document leaves out.
-func printNodes(w io.Writer, nodes []status.Node, more int) error {
+func nodeTable(nodes []status.Node, leftOut int) string {
 	var rows [][]string
-	now := time.Now()
 	for _, n := range nodes {
 		state := string(n.State)
 		if n.Hidden {
@@ -182,41 +211,48 @@ func printNodes(w io.Writer, nodes []status.Node, more int) error {
 		if n.Drained {
 			state += ",drained"
 		}
-		rows = append(rows, []string{string(n.Name), state, ago(now, n.Since.Time), n.Version, joined(n.Running, " ")})
+		rows = append(rows, []string{string(n.Name), state, ago(time.Now(), n.Since.Time), n.Version, joined(n.Running, " ")})
 	}
-	if err := table(w, "NODE STATE SINCE VERSION RUNNING", rows); err != nil || more == 0 {
-		return err
+	text := table("NODE STATE SINCE VERSION RUNNING", rows)
+	if leftOut > 0 {
+		text += fmt.Sprintf("and %d more that are down and in no list\n", leftOut)
 	}
-	_, err := fmt.Fprintf(w, "and %d more that are down and in no list\n", more)
-	return err
+	return text
 }
 
-func printApps(w io.Writer, apps []status.App) error {
+func appTable(apps []status.App) string {
 	var rows [][]string
-	now := time.Now()
-	for i := range apps {
-		a := &apps[i]
-		rows = append(rows, []string{
-			string(a.Name), stateText(a, now), placeText(a), strconv.FormatUint(uint64(a.Epoch), 10),
-			startText(a), ago(now, a.Since.Time), timeoutText(a), nodesText(a),
-		})
-	}
-	if err := table(w, "APP STATE NODE EPOCH START SINCE TIMEOUT NODES", rows); err != nil {
-		return err
-	}
+	var problems strings.Builder
 	for _, a := range apps {
+		rows = append(rows, appRow(&a))
 		if a.Error != "" {
-			fmt.Fprintf(w, "%s: %s\n", a.Name, oneLine(a.Error))
+			fmt.Fprintf(&problems, "%s: %s\n", a.Name, oneLine(a.Error))
 		}
 		for _, standby := range a.UnableStandbys() {
 			switch standby.Standing {
-			case status.StandingAbsent, status.StandingUnstarted, status.StandingDenied: // the table marks these
+			case status.StandingAbsent, status.StandingUnstarted, status.StandingDenied: // the column NODES shows these
 			default:
-				fmt.Fprintf(w, "%s: %s\n", a.Name, oneLine(standby.Text))
+				fmt.Fprintf(&problems, "%s: %s\n", a.Name, oneLine(standby.Text))
 			}
 		}
 	}
-	return nil
+	return table("APP STATE NODE EPOCH START SINCE TIMEOUT NODES", rows) + problems.String()
+}
+
+func appRow(a *status.App) []string {
+	owner, timeout, nodes := string(a.Node), "infinity", nodesColumn(a)
+	if a.Local() {
+		owner, timeout, nodes = joined(a.RunningOn, " "), "", "local"
+	} else if a.TimeoutMS != nil {
+		timeout = (time.Duration(*a.TimeoutMS) * time.Millisecond).String()
+	}
+	start := string(a.StartType)
+	if a.Epoch == 0 {
+		start = ""
+	} else if a.From != "" {
+		start += " from " + string(a.From)
+	}
+	return []string{string(a.Name), stateText(a, time.Now()), owner, fmt.Sprint(a.Epoch), start, ago(time.Now(), a.Since.Time), timeout, nodes}
 }
 
 func stateText(a *status.App, now time.Time) string {
@@ -229,134 +265,24 @@ func stateText(a *status.App, now time.Time) string {
 	return string(a.State)
 }
 
-func placeText(a *status.App) string {
-	if a.Local() {
-		return joined(a.RunningOn, " ")
-	}
-	return string(a.Node)
-}
-
-func startText(a *status.App) string {
-	switch {
-	case a.Epoch == 0:
-		return ""
-	case a.From != "":
-		return fmt.Sprintf("%s from %s", a.StartType, a.From)
-	}
-	return string(a.StartType)
-}
-
-func timeoutText(a *status.App) string {
-	switch {
-	case a.Local():
-		return ""
-	case a.TimeoutMS == nil:
-		return "infinity"
-	}
-	return (time.Duration(*a.TimeoutMS) * time.Millisecond).String()
-}
-
-// nodesText returns the app's list of nodes. "!" marks a node that may not run the app. A node is
-// in parentheses if the app is not started there.
-func nodesText(a *status.App) string {
-	if a.Local() {
-		return "local"
-	}
-	marked := make([][]node.Name, len(a.Nodes))
-	for i, g := range a.Nodes {
-		for _, n := range g {
-			text := string(n)
+// nodesColumn returns an app's list of nodes, as nodesColumnHelp explains it.
+func nodesColumn(a *status.App) string {
+	groups := make([]string, len(a.Nodes))
+	for i, equals := range a.Nodes {
+		var marked []node.Name
+		for _, n := range equals {
+			text := n
 			if !slices.Contains(a.StartedOn, n) {
-				text = "(" + text + ")"
+				text = "(" + n + ")"
 			}
-			if permitted, said := a.Permitted[n]; said && !permitted {
+			if permitted, known := a.Permitted[n]; known && !permitted {
 				text += "!"
 			}
-			marked[i] = append(marked[i], node.Name(text))
+			marked = append(marked, text)
+		}
+		if groups[i] = joined(marked, ","); len(marked) > 1 {
+			groups[i] = "{" + groups[i] + "}"
 		}
 	}
-	return priority(marked)
-}
-
-func newNodes() *cobra.Command {
-	var f watchFlags
-	var hidden, all, known bool
-	cmd := &cobra.Command{
-		Use:   "nodes",
-		Short: "List the nodes of the cluster",
-		Long:  `Lists the nodes of the cluster. A node that is down stays in the list for a day.`,
-		Example: `  regent nodes
-  regent nodes --all --json
-  regent nodes --known`,
-		Args: arguments(false),
-		RunE: func(cmd *cobra.Command, _ []string) error {
-			chosen := func(d *status.Document) []status.Node {
-				if known {
-					return knownNodes(d)
-				}
-				return visible(d.Nodes, hidden, all)
-			}
-			return f.show(cmd,
-				func(w io.Writer, d *status.Document) error { return printNodes(w, chosen(d), d.MoreNodes) },
-				func(d *status.Document) any { return status.NodeList{Schema: status.Schema, Nodes: chosen(d)} })
-		},
-	}
-	f.bind(cmd)
-	cmd.Flags().BoolVar(&hidden, "hidden", false, "list only hidden nodes")
-	cmd.Flags().BoolVar(&all, "all", false, "list hidden nodes too")
-	cmd.Flags().BoolVar(&known, "known", false, "list hidden nodes too, and nodes of the configuration that never ran")
-	cmd.MarkFlagsMutuallyExclusive("hidden", "all", "known")
-	return cmd
-}
-
-// knownNodes also returns nodes of which only the name is known.
-func knownNodes(d *status.Document) []status.Node {
-	list := slices.Clone(d.Nodes)
-	add := func(n node.Name) {
-		if !slices.ContainsFunc(list, func(l status.Node) bool { return l.Name == n }) {
-			list = append(list, status.Node{Name: n, State: status.NodeDown, Host: n.Host(), Running: []policy.App{}})
-		}
-	}
-	for i := range d.Apps {
-		for _, n := range slices.Concat(d.Apps[i].Nodes...) {
-			add(n)
-		}
-	}
-	for _, n := range d.WaitingFor {
-		add(n)
-	}
-	slices.SortFunc(list, func(a, b status.Node) int { return cmp.Compare(a.Name, b.Name) })
-	return list
-}
-
-// visible selects nodes like nodes(visible), nodes(hidden) and nodes(connected) in Erlang.
-func visible(nodes []status.Node, hidden, all bool) []status.Node {
-	chosen := []status.Node{}
-	for _, n := range nodes {
-		if all || n.Hidden == hidden {
-			chosen = append(chosen, n)
-		}
-	}
-	return chosen
-}
-
-func newApps() *cobra.Command {
-	var f watchFlags
-	cmd := &cobra.Command{
-		Use:   "apps",
-		Short: "List the apps of the cluster",
-		Long: `Lists the apps, with the node that runs each one and its list of nodes, the first choice
-first. Nodes of the same priority are in braces. (node) means that the node is down, or that
-the app was not started there. node! means that the node is not permitted to run the app.`,
-		Example: `  regent apps
-  regent apps --json`,
-		Args: arguments(false),
-		RunE: func(cmd *cobra.Command, _ []string) error {
-			return f.show(cmd,
-				func(w io.Writer, d *status.Document) error { return printApps(w, d.Apps) },
-				func(d *status.Document) any { return status.AppList{Schema: status.Schema, Apps: d.Apps} })
-		},
-	}
-	f.bind(cmd)
-	return cmd
+	return strings.Join(groups, " > ")
 }

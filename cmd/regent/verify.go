@@ -2,14 +2,13 @@ package main
 
 import (
 	"context"
+	"errors"
 	"fmt"
-	"io"
 	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
 
-	"github.com/regent/regent/bus/cred"
 	"github.com/regent/regent/kv"
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/audit"
@@ -17,102 +16,73 @@ import (
 	"github.com/regent/regent/policy/status"
 )
 
-func newVerify() *cobra.Command {
-	var f verifyFlags
-	cmd := &cobra.Command{
-		Use:   "verify",
-		Short: "Prove from the history that no app ever ran twice at once",
-		Long: `Reads the cluster's history and proves from it that no app ever ran twice at once. Exit code 0:
-it found nothing wrong. Exit code 1: it prints what went wrong, with the events that show it. The
-summary also says for which part the history is incomplete.
-
-To compare events of two machines, the command uses their time of day. If their clocks may differ
-by more than half a second, say by how much with --skew.`,
-		Example: `  regent verify
-  regent verify --since 24h --json`,
-		Args: arguments(false),
-		RunE: func(cmd *cobra.Command, _ []string) error { return f.run(cmd) },
-	}
-	f.target.bind(cmd)
-	fs := cmd.Flags()
-	fs.Var(&f.since, "since", "only events of the last `DUR`")
-	fs.DurationVar(&f.skew, "skew", skewDefault, "the clocks of two hosts differ by at most `DUR`")
-	fs.BoolVar(&f.json, "json", false, "print JSON")
-	return cmd
-}
-
 // skewDefault is larger than the difference between synchronised clocks.
 const skewDefault = 500 * time.Millisecond
 
-type verifyFlags struct {
-	target
-	since days
-	skew  time.Duration
-	json  bool
+func newVerify() *cobra.Command {
+	var t target
+	var v verified
+	var since days
+	var asJSON bool
+	cmd := &cobra.Command{
+		Use:   "verify",
+		Short: "Check in the history that no app ever ran twice at once",
+		Long: `Checks in the cluster's history that no app ever ran twice at once. If the command finds a
+violation, it prints the events that show it, and exits with code 1. The summary also says
+which parts of the history are incomplete.
+
+To compare events of two machines, the command uses their clocks. If these may differ by more
+than half a second, raise --skew.`,
+		Example: `  regent verify
+  regent verify --since 24h --json`,
+		Args: arguments(false),
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			if v.skew < 0 {
+				return withHelp(cmd, usage("verify", "--skew can't be negative"))
+			}
+			if err := t.withLink(cmd, func(ctx context.Context, l *link) error { return v.check(ctx, l, since) }); err != nil {
+				return err
+			}
+			if err := printAs(cmd.OutOrStdout(), asJSON, v.document(), v.text()); err != nil || len(v.report.Findings) == 0 {
+				return err
+			}
+			return &ExitError{
+				Code: exitFailed, What: "verify", Err: errors.New(counted(len(v.report.Findings), "violation")),
+				Hint: "docs/troubleshooting.md explains each violation. To keep the evidence, use: nats stream backup",
+			}
+		},
+	}
+	fs := cmd.Flags()
+	fs.Var(&since, "since", "only events of the last `DUR`, for example 2h or 7d")
+	fs.DurationVar(&v.skew, "skew", skewDefault, "the clocks of two machines differ by at most `DUR`")
+	fs.BoolVar(&asJSON, "json", false, "print JSON")
+	t.bind(cmd)
+	return cmd
 }
 
-func (f *verifyFlags) run(cmd *cobra.Command) error {
-	if f.skew < 0 {
-		return withHelp(cmd, usage(title(cmd), "--skew can't be negative"))
-	}
-	ctx := cmd.Context()
-	l, err := f.dial(ctx, cred.Cluster, cmd.ErrOrStderr())
-	if err != nil {
-		return err
-	}
-	defer l.close()
-	v := verified{cluster: string(l.cluster), skew: f.skew}
-	if err := v.read(ctx, l, f.since); err != nil {
-		return storeError("verify", err)
-	}
-	if err := v.print(cmd.OutOrStdout(), f.json); err != nil {
-		return err
-	}
-	if n := len(v.report.Findings); n > 0 {
-		return &ExitError{Code: exitFailed, What: "verify", Err: fmt.Errorf("%d %s", n, plural(n, "violation")), Hint: "keep the history: nats stream backup, and see docs/troubleshooting.md for what each means"}
-	}
-	return nil
-}
-
-func plural(n int, what string) string {
-	if n == 1 {
-		return what
-	}
-	return what + "s"
-}
-
-// verified is the result of the check of a history.
+// verified is the result of "regent verify".
 type verified struct {
 	cluster string
 	skew    time.Duration
 	report  audit.Report
 }
 
-// read reads the history and the old revisions of the records, and checks them.
-func (v *verified) read(ctx context.Context, l *link, since days) error {
-	var filter kv.EventFilter
-	if since > 0 {
-		filter.Since = time.Now().Add(-time.Duration(since))
-	}
-	events, err := l.history(ctx, filter)
+// check reads the history and the old revisions of the records, and checks them.
+func (v *verified) check(ctx context.Context, l *link, since days) error {
+	events, err := l.history(ctx, kv.EventFilter{Since: since.ago()})
 	if err != nil {
 		return err
 	}
-	records, err := l.revisions(ctx)
-	if err != nil {
+	startIsMissing := since > 0 || len(events) > 0 && events[0].Seq > 1
+	return l.withStore(ctx, func(ctx context.Context, s *kv.Store) error {
+		var records []policy.Cell
+		err := s.Past(ctx, func(r policy.Cell) error {
+			records = append(records, r)
+			return nil
+		})
+		v.cluster, v.report = string(l.cluster), audit.Check(events, records, audit.Options{Skew: v.skew, Middle: startIsMissing})
 		return err
-	}
-	middle := since > 0 || len(events) > 0 && events[0].Seq > 1
-	v.report = audit.Check(events, records, audit.Options{Skew: v.skew, Middle: middle})
-	return nil
-}
-
-func (v *verified) print(w io.Writer, asJSON bool) error {
-	if asJSON {
-		return printJSON(w, v.document())
-	}
-	_, err := io.WriteString(w, v.text())
-	return failed("print", err)
+	})
 }
 
 // findingsMax is how many violations the text shows. JSON has all of them.
@@ -124,7 +94,7 @@ func (v *verified) text() string {
 	var b strings.Builder
 	fmt.Fprintf(&b, "cluster %s: ", v.cluster)
 	if n := len(r.Findings); n > 0 {
-		fmt.Fprintf(&b, "%d %s\n", n, strings.ToUpper(plural(n, "violation")))
+		fmt.Fprintln(&b, strings.ToUpper(counted(n, "violation")))
 	} else {
 		b.WriteString("no violation\n")
 	}

@@ -68,7 +68,7 @@ func TestVerifyPrints(t *testing.T) {
 	} {
 		for form, asJSON := range map[string]bool{"txt": false, "json": true} {
 			var out bytes.Buffer
-			if err := v.print(&out, asJSON); err != nil {
+			if err := printAs(&out, asJSON, v.document(), v.text()); err != nil {
 				t.Fatal(err)
 			}
 			golden(t, filepath.Join("testdata", "verify", name+"."+form), out.Bytes())

@@ -45,17 +45,14 @@ func newVersion() *cobra.Command {
 	var asJSON bool
 	cmd := &cobra.Command{
 		Use:   "version",
-		Short: "Print version, commit and the version of nats-server inside",
+		Short: "Print the versions of regent and of its built-in NATS server",
 		Example: `  regent version
   regent version --json`,
 		Args: arguments(false),
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			v := thisVersion()
-			if asJSON {
-				return printJSON(cmd.OutOrStdout(), v)
-			}
-			_, err := fmt.Fprintf(cmd.OutOrStdout(), "regent %s\ncommit %s\nnats-server %s\n", v.Version, v.Commit, v.NATS)
-			return failed("version", err)
+			text := fmt.Sprintf("regent %s\ncommit %s\nnats-server %s\n", v.Version, v.Commit, v.NATS)
+			return printAs(cmd.OutOrStdout(), asJSON, v, text)
 		},
 	}
 	cmd.Flags().BoolVar(&asJSON, "json", false, "print JSON")

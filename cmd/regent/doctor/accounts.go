@@ -22,11 +22,11 @@ const sharedAccount = "$G"
 // Accounts checks that an app can't reach the account of the nodes. If app is nil, it checks only
 // the account of the nodes.
 func Accounts(ctx context.Context, nodes, app *nats.Conn, cluster bus.Cluster) Check {
-	const name, hint = "accounts", "give the cluster accounts of its own, and take its records along: docs/deploy.md, One external server"
+	const name, hint = "accounts", "give the cluster its own accounts, and move its records there. See docs/deploy.md, One external server"
 	ours := AccountOf(ctx, nodes)
 	switch {
 	case ours.ID == sharedAccount:
-		return warning(name, hint, "the nodes are in the account %s, like everybody who has no other: they all can control the cluster", ours)
+		return warning(name, hint, "the nodes are in the account %s, which all users without an account share: they can all control the cluster", ours)
 	case app == nil && ours.ID == "":
 		return skipped(name, "this login may not ask for its account")
 	case app == nil:
@@ -37,7 +37,7 @@ func Accounts(ctx context.Context, nodes, app *nats.Conn, cluster bus.Cluster) C
 	asPerson := strings.HasPrefix(theirs.Name, cred.ExternalAccount(string(cluster), "")+"/")
 	switch {
 	case err != nil:
-		return failed(name, "check that this machine reaches the server, then run the command again", "not tried: %v", err)
+		return failed(name, hintUnreachable, "not tried: %v", err)
 	case heard || asPerson || ours.ID != "" && ours.ID == theirs.ID:
 		return failed(name, hint+"; and give each app an account, as docs/state.md shows", "the app reaches the account of the nodes: it can control the cluster")
 	case ours.ID == "" || theirs.ID == "":

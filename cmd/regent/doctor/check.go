@@ -1,6 +1,11 @@
+// Package doctor checks a machine and a cluster, and says what is wrong and what to do. It changes
+// nothing, except the key that tests whether writes work.
 package doctor
 
-import "fmt"
+import (
+	"fmt"
+	"slices"
+)
 
 // Result is the result of a check.
 type Result string
@@ -8,9 +13,9 @@ type Result string
 // Results of a check.
 const (
 	OK      Result = "ok"
-	Warning Result = "warning"
-	Failed  Result = "failed"
-	Skipped Result = "skipped"
+	Warning Result = "warning" // it works, but should be fixed
+	Failed  Result = "failed"  // a node would not work
+	Skipped Result = "skipped" // there was nothing to check
 )
 
 // Check is one check with its result.
@@ -30,11 +35,8 @@ type Report struct {
 
 // NewReport returns a report of these checks.
 func NewReport(checks []Check) Report {
-	r := Report{Schema: 1, OK: true, Checks: checks}
-	for _, c := range checks {
-		r.OK = r.OK && c.Result != Failed
-	}
-	return r
+	anyFailed := slices.ContainsFunc(checks, func(c Check) bool { return c.Result == Failed })
+	return Report{Schema: 1, OK: !anyFailed, Checks: checks}
 }
 
 func ok(name, format string, args ...any) Check {

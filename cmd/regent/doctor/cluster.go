@@ -12,14 +12,12 @@ import (
 	"github.com/nats-io/nats.go"
 
 	"github.com/regent/regent/bus"
+	"github.com/regent/regent/bus/service"
 	"github.com/regent/regent/kv"
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/node"
 	"github.com/regent/regent/policy/status"
 )
-
-// slowWrite: writes slower than this use up too much of the time for renewing an embedded lease.
-const slowWrite = 200 * time.Millisecond
 
 // Server checks the version of a NATS server, and whether the connection uses TLS.
 func Server(nc *nats.Conn) Check {
@@ -34,31 +32,45 @@ func Server(nc *nats.Conn) Check {
 	return ok(check, "%s, version %s", name, version)
 }
 
-// Bucket checks the settings of the bucket, its replicas, and a write. The write is necessary: a
-// store can look healthy but accept nothing.
-func Bucket(ctx context.Context, s *kv.Store, err error) []Check {
-	const name = "JetStream"
-	if err != nil {
-		return []Check{failed(name, kv.Hint(err), "%v", err)}
+// Store checks the settings of the bucket, its replicas, a write, and the clock of its server. It
+// also returns the voters, or nil if the store does not name them.
+func Store(ctx context.Context, nc *nats.Conn, opts kv.Options) (checks []Check, voters []node.Name) {
+	ctx, cancel := context.WithTimeout(ctx, opts.WaitFor)
+	defer cancel()
+	var q kv.Quorum
+	s, err := kv.Bind(ctx, nc, opts)
+	if err == nil {
+		q, err = s.Quorum(ctx)
 	}
-	q, err := s.Quorum(ctx)
 	if err != nil {
-		return []Check{failed(name, kv.Hint(err), "%v", err)}
+		return []Check{failed("JetStream", kv.Hint(err), "%v", err)}, nil
 	}
-	checks := []Check{replicas(s.Bucket(), q)}
+	if now, err := s.ServerTime(ctx); err == nil {
+		checks = append(checks, wallClock(time.Since(now)))
+	}
+	voters = []node.Name{node.Name(q.Leader)}
+	for _, p := range q.Peers {
+		voters = append(voters, node.Name(p.Name))
+	}
+	return append(checks, replicas(s.Bucket(), q), write(ctx, s)), voters
+}
+
+// write tries a write, because a store can look healthy but accept nothing.
+func write(ctx context.Context, s *kv.Store) Check {
+	const slow = 200 * time.Millisecond // too much of the time that a node has to renew its lease
 	begin := time.Now()
-	_, err = s.Probe(ctx)
+	_, err := s.Probe(ctx)
+	took := time.Since(begin).Round(100 * time.Microsecond)
 	switch {
 	case errors.Is(err, kv.ErrNoRights):
-		return append(checks, skipped("write", "this user may not write to the bucket"))
+		return skipped("write", "this user may not write to the bucket")
 	case err != nil:
-		return append(checks, failed("write", kv.Hint(err), "not acknowledged: %v", err))
+		return failed("write", kv.Hint(err), "not acknowledged: %v", err)
+	case took > slow:
+		hint := fmt.Sprintf("check the servers' disks and the network between them, or set a lease of at least %v", policy.LeaseFor(took))
+		return warning("write", hint, "acknowledged after %v", took)
 	}
-	took := time.Since(begin)
-	if took > slowWrite {
-		return append(checks, warning("write", fmt.Sprintf("check the servers' disks and the network between them, or set a lease of at least %v", policy.LeaseFor(took)), "acknowledged after %v", took.Round(time.Millisecond)))
-	}
-	return append(checks, ok("write", "acknowledged after %v", took.Round(100*time.Microsecond)))
+	return ok("write", "acknowledged after %v", took)
 }
 
 func replicas(bucket string, q kv.Quorum) Check {
@@ -76,25 +88,12 @@ func replicas(bucket string, q kv.Quorum) Check {
 	case !q.OK:
 		return failed(name, "start these servers: most of them must run and reach one another", "bucket %s: %s", bucket, strings.Join(behind, ", "))
 	case len(behind) > 0:
-		return warning(name, "start those that are down, and check the disks of the others. If one more goes down, all apps may stop", "bucket %s: %s", bucket, strings.Join(behind, ", "))
+		return warning(name, "start the servers that are down, and check the disks of the others. If one more goes down, all apps may stop", "bucket %s: %s", bucket, strings.Join(behind, ", "))
 	case q.Servers < 3:
-		return warning(name, "with three voters, or three NATS servers and replicas, one of them may go down",
+		return warning(name, "use three voters, or three NATS servers with three replicas. Then one of them may go down",
 			"bucket %s has %d replicas, and %s leads it: if a server goes down, all apps stop", bucket, q.Servers, q.Leader)
 	}
 	return ok(name, "bucket %s has its settings and %d replicas, led by %s", bucket, q.Servers, q.Leader)
-}
-
-// Voters returns the nodes that should have a copy of the records, or nil if the store does not say.
-func Voters(ctx context.Context, s *kv.Store) []node.Name {
-	q, err := s.Quorum(ctx)
-	if err != nil {
-		return nil // Bucket reports this error
-	}
-	names := []node.Name{node.Name(q.Leader)}
-	for _, p := range q.Peers {
-		names = append(names, node.Name(p.Name))
-	}
-	return names
 }
 
 // Cluster checks the status of the cluster.
@@ -116,7 +115,7 @@ func Cluster(d *status.Document) []Check {
 		checks = append(checks, ok("nodes", "%d known, all up or left", len(d.Nodes)))
 	}
 	if len(versions) > 1 {
-		checks = append(checks, warning("versions", "bring all nodes to the same", "%d different ones run", len(versions)))
+		checks = append(checks, warning("versions", "upgrade all nodes to the same version", "the nodes run %d different versions", len(versions)))
 	}
 	for _, a := range d.Apps {
 		for _, text := range troubles(d, &a) {
@@ -151,7 +150,7 @@ func troubles(d *status.Document, a *status.App) (texts []string) {
 // Copies asks each voter whether its copy of the records is complete. The JetStream leader can't
 // tell: it counts a replica as current while that replica still loads data, or has just died. If the
 // voters are not known, all nodes must answer. External servers are not checked.
-func Copies(d *status.Document, voters []node.Name, ask func(node.Name) (*status.Document, error)) []Check {
+func Copies(ctx context.Context, d *status.Document, voters []node.Name, ask func(context.Context, node.Name) (*status.Document, error)) []Check {
 	if d.Quorum.Mode != status.Embedded {
 		return nil
 	}
@@ -160,11 +159,13 @@ func Copies(d *status.Document, voters []node.Name, ask func(node.Name) (*status
 			voters = append(voters, n.Name)
 		}
 	}
+	ctx, cancel := context.WithTimeout(ctx, service.AskMax)
+	defer cancel()
 	incomplete := make([]string, len(voters))
 	var asked sync.WaitGroup
 	for i, n := range slices.Sorted(slices.Values(voters)) {
 		asked.Go(func() {
-			if own, err := ask(n); err != nil {
+			if own, err := ask(ctx, n); err != nil {
 				incomplete[i] = fmt.Sprintf("%s does not answer", n)
 			} else if own.Quorum.Behind != "" {
 				incomplete[i] = fmt.Sprintf("%s: %s", n, own.Quorum.Behind)
@@ -174,7 +175,7 @@ func Copies(d *status.Document, voters []node.Name, ask func(node.Name) (*status
 	asked.Wait()
 	incomplete = slices.DeleteFunc(incomplete, func(why string) bool { return why == "" })
 	if len(incomplete) > 0 {
-		return []Check{warning("copies", "stop no other voter until they are complete", "incomplete: %s", strings.Join(incomplete, "; "))}
+		return []Check{warning("copies", "stop no other voter until these copies are complete", "incomplete: %s", strings.Join(incomplete, "; "))}
 	}
 	if !d.Quorum.OK {
 		return []Check{skipped("copies", "without a quorum, the voters can't compare their copies")}
@@ -186,5 +187,5 @@ func quorum(d *status.Document) Check {
 	if d.Quorum.OK {
 		return ok("quorum", "%s sees %d servers, %s", d.Node, d.Quorum.Servers, d.Quorum.Mode)
 	}
-	return failed("quorum", "start the voters that are down: most of them must run and reach one another", "%s sees none", d.Node)
+	return failed("quorum", "start the voters that are down: most of them must run and reach one another", "%s sees no quorum", d.Node)
 }

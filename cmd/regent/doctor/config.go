@@ -24,17 +24,17 @@ func Config(c *config.Config, self node.Name, external bool) []Check {
 	if err != nil {
 		checks = append(checks, failed("lease", "raise lease or lower kv_outage", "%v", err))
 	} else {
-		checks = append(checks, ok("lease", "%v: if a machine is lost, its apps start elsewhere after at most %v, or after their Timeout if that is longer", l.TTL, l.FailoverMax()))
+		checks = append(checks, ok("lease", "%v: if a machine is lost, its apps start elsewhere after at most %v, or after their failover timeout if that is longer", l.TTL, l.FailoverMax()))
 	}
 	if self != "" && !slices.Contains(c.Nodes(), self) {
-		checks = append(checks, warning("name", "to run apps there, start it with a name from the configuration", "%s is in no list of the configuration", self))
+		checks = append(checks, warning("name", "to run apps on this node, start it with a name from the configuration", "%s is in no list of the configuration", self))
 	}
 	if external {
 		return checks
 	}
 	voters, err := c.Voters(self)
 	if err != nil {
-		return append(checks, failed("voters", "see the hint of: regent config check", "%v", err))
+		return append(checks, failed("voters", "for details, run: regent config check FILE", "%v", err))
 	}
 	return append(checks, ok("voters", "%s", names(voters)))
 }

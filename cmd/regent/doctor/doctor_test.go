@@ -16,13 +16,9 @@ import (
 
 func TestClock(t *testing.T) {
 	for ahead, want := range map[time.Duration]Result{time.Second: OK, -time.Second: OK, time.Hour: Warning, -2 * time.Minute: Warning} {
-		checks := Clock(ahead, true)
-		if last := checks[len(checks)-1]; last.Result != want || want == Warning && last.Hint == "" {
+		if last := wallClock(ahead); last.Result != want || want == Warning && last.Hint == "" {
 			t.Errorf("%v: %+v", ahead, last)
 		}
-	}
-	if checks := Clock(time.Hour, false); len(checks) != 1 {
-		t.Errorf("a wall clock that nobody knows: %+v", checks)
 	}
 }
 
@@ -123,7 +119,7 @@ func TestAppThatRunsNowhere(t *testing.T) {
 // A copy counts as complete only if its voter says so, even if the status still shows the voter as up.
 func TestCopies(t *testing.T) {
 	own := &status.Document{Quorum: status.Quorum{OK: true, Mode: status.Embedded}, Nodes: []status.Node{{Name: "dead@a", State: status.NodeUp}}}
-	ask := func(n node.Name) (*status.Document, error) {
+	ask := func(_ context.Context, n node.Name) (*status.Document, error) {
 		switch n {
 		case "dead@a":
 			return nil, context.DeadlineExceeded
@@ -137,11 +133,11 @@ func TestCopies(t *testing.T) {
 		"warning incomplete: dead@a does not answer; late@a: catching up": {"late@a", "good@a", "dead@a"},
 		"warning incomplete: dead@a does not answer":                      nil,
 	} {
-		if got := Copies(own, voters, ask); len(got) != 1 || string(got[0].Result)+" "+got[0].Detail != want {
+		if got := Copies(t.Context(), own, voters, ask); len(got) != 1 || string(got[0].Result)+" "+got[0].Detail != want {
 			t.Errorf("%v: %+v, want %s", voters, got, want)
 		}
 	}
-	if got := Copies(&status.Document{Quorum: status.Quorum{Mode: status.External}}, nil, nil); len(got) != 0 {
+	if got := Copies(t.Context(), &status.Document{Quorum: status.Quorum{Mode: status.External}}, nil, nil); len(got) != 0 {
 		t.Errorf("an external NATS: %+v", got)
 	}
 }

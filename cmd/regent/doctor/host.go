@@ -1,7 +1,6 @@
 package doctor
 
 import (
-	"fmt"
 	"os"
 	"path/filepath"
 	"runtime"
@@ -15,31 +14,26 @@ import (
 // half of it.
 const driftMax = 1e-3
 
-// Clock checks the speed of this machine's clock and its difference from a server's clock. Only the
-// speed matters for failover, because leases are durations.
-func Clock(ahead time.Duration, known bool) []Check {
-	checks := []Check{clockRate()}
-	switch {
-	case !known:
-	case ahead.Abs() > time.Minute:
-		checks = append(checks, warning("wall clock", "start a time service, so that the times in logs are right. Failover works without it",
-			"it differs by %v from that of the NATS server", ahead.Round(time.Second)))
-	default:
-		checks = append(checks, ok("wall clock", "it agrees with that of the NATS server within a minute"))
+func wallClock(difference time.Duration) Check {
+	if difference.Abs() > time.Minute {
+		return warning("wall clock", "start a time service, so that the times in logs are right. Failover works without one",
+			"differs by %v from the clock of the NATS server", difference.Round(time.Second))
 	}
-	return checks
+	return ok("wall clock", "agrees with the clock of the NATS server within a minute")
 }
 
-func clockRate() Check {
+// ClockRate checks the speed of this machine's clock. Only the speed matters for failover, because
+// leases are durations.
+func ClockRate() Check {
 	rate, err := drift()
 	switch {
 	case err != nil:
 		return skipped("clock rate", "can't be read here: %v", err)
 	case rate > driftMax/2 || rate < -driftMax/2:
-		return failed("clock rate", "make the time service correct the clock more slowly: leases allow for one in a thousand between two machines",
-			"the time service changes its rate by %+.0f parts in a million", rate*1e6)
+		return failed("clock rate", "make the time service correct the clock more slowly: the speeds of two clocks may differ by at most 0.1 %",
+			"the time service changes the speed of the clock by %+.0f parts per million", rate*1e6)
 	}
-	return ok("clock rate", "the time service changes its rate by %+.0f parts in a million", rate*1e6)
+	return ok("clock rate", "the time service changes the speed of the clock by %+.0f parts per million", rate*1e6)
 }
 
 // Warden checks whether a warden can kill the apps of a dead node.
@@ -49,9 +43,9 @@ func Warden() Check {
 	}
 	if err := warden.Cgroups(); err != nil {
 		return warning("warden", "let the node write to a cgroup of its own (systemd: Delegate=yes)",
-			"it can't kill processes that leave their process group (%v)", err)
+			"can't kill processes that leave their process group (%v)", err)
 	}
-	return ok("warden", "cgroups of version 2 are writable: it kills everything that an app has started")
+	return ok("warden", "cgroups of version 2 are writable, so the warden can kill everything that an app has started")
 }
 
 // spaceMin is enough for a voter's store and some other files.
@@ -60,25 +54,19 @@ const spaceMin = 256 << 20
 // DataDir checks the data directory of a node.
 func DataDir(dir string) Check {
 	const name = "data directory"
-	at := dir
-	for {
-		info, err := os.Stat(at)
-		if err == nil && !info.IsDir() {
-			return failed(name, "choose another --data", "%s is not a directory", at)
-		}
-		if err == nil {
-			break
-		}
-		parent := filepath.Dir(at)
-		if parent == at {
-			return failed(name, "choose another --data", "%v", err)
-		}
-		at = parent
+	at := dir // the directory, or its nearest parent that exists
+	info, err := os.Stat(at)
+	for err != nil && filepath.Dir(at) != at {
+		at = filepath.Dir(at)
+		info, err = os.Stat(at)
+	}
+	if err != nil || !info.IsDir() {
+		return failed(name, "choose another --data", "%s is not a directory", at)
 	}
 	var exposed error
 	if at == dir {
 		if _, err := private.Tree(dir); err != nil {
-			return failed(name, "a node does not start with this directory", "%v", err)
+			return failed(name, "a node does not start with this directory. Fix it, or choose another --data", "%v", err)
 		}
 		exposed = private.Parents(dir)
 	}
@@ -94,9 +82,7 @@ func DataDir(dir string) Check {
 	case err != nil:
 		return ok(name, "%s can be written", dir)
 	case free < spaceMin:
-		return warning(name, "make room: a voter needs to write to this disk", "%s has %s free", dir, megabytes(free))
+		return warning(name, "make room: a voter needs to write to this disk", "%s has %d MiB free", dir, free>>20)
 	}
-	return ok(name, "%s can be written, %s free", dir, megabytes(free))
+	return ok(name, "%s can be written, %d MiB free", dir, free>>20)
 }
-
-func megabytes(n uint64) string { return fmt.Sprintf("%d MiB", n>>20) }

@@ -1,10 +1,12 @@
 package doctor
 
 import (
+	"cmp"
 	"context"
-	"slices"
+	"errors"
+	"fmt"
 	"strings"
-	"sync"
+	"time"
 
 	"github.com/nats-io/nats.go"
 
@@ -13,143 +15,73 @@ import (
 	"github.com/regent/regent/policy/node"
 )
 
-// Permissions checks whether the server grants every right that a node needs. The tests have no
-// effect: messages that nobody receives, empty requests, and a write to the bucket that the server
-// must reject. nc must not be used for anything else; end must close it. self is the node; empty:
-// any node.
-func Permissions(ctx context.Context, nc *nats.Conn, self node.Name, cluster bus.Cluster, need cred.Permissions, end func()) Check {
+const hintUnreachable = "check that this machine reaches the server, then run the command again"
+
+// Permissions checks that an external NATS grants every right that the node self needs. self may be
+// empty. The checks have no effect on the cluster. Nobody else may use nc meanwhile.
+func Permissions(ctx context.Context, nc *nats.Conn, self node.Name, cluster bus.Cluster, need cred.Permissions) Check {
 	const name = "permissions"
-	var refused refusals
-	closed := make(chan struct{})
-	before := nc.ClosedHandler()
-	nc.SetErrorHandler(func(_ *nats.Conn, _ *nats.Subscription, err error) { refused.add(err) })
-	nc.SetClosedHandler(func(nc *nats.Conn) {
-		close(closed)
-		if before != nil {
-			before(nc)
+	var missing []string
+	rights := map[string][]string{"publish": need.Publish, "subscribe": need.Subscribe}
+	for _, action := range []string{"publish", "subscribe"} {
+		for _, right := range rights[action] {
+			var refused []string
+			subjects := testSubjects(action, right, self, cluster)
+			for _, subject := range subjects {
+				if err := try(ctx, nc, action, subject); errors.Is(err, nats.ErrPermissionViolation) {
+					refused = append(refused, subject)
+				} else if err != nil {
+					return failed(name, hintUnreachable, "not tried: %v", err)
+				}
+			}
+			if len(refused) == len(subjects) {
+				missing = append(missing, action+" "+right)
+			} else if len(refused) > 0 {
+				missing = append(missing, fmt.Sprintf("%s %s (of it: %s)", action, right, strings.Join(refused, ", ")))
+			}
 		}
-	})
-	rights := rightsOf(need, self, cluster)
-	err := try(ctx, nc, rights)
-	end()
-	<-closed // the closed handler runs after all error handlers
-	if err != nil {
-		return failed(name, "check that this machine reaches the server, then run the command again", "not tried: %v", err)
 	}
-	missing := refused.of(rights)
 	if len(missing) == 0 {
 		return ok(name, "this login has all rights that a node needs: %d to publish, %d to subscribe", len(need.Publish), len(need.Subscribe))
 	}
-	return failed(name, "grant them to this user, in the server's configuration (permissions) or with nsc (edit user --allow-pub, --allow-sub); docs/deploy.md lists all",
-		"a node lacks: %s", strings.Join(missing, ", "))
+	const hint = "grant them to this user in the server's configuration, or with: nsc edit user --allow-pub, --allow-sub. docs/deploy.md lists all rights"
+	return failed(name, hint, "a node lacks: %s", strings.Join(missing, ", "))
 }
 
-// right is a permission and the subjects that test it.
-type right struct {
-	publish bool
-	subject string
-	tries   []string
-}
-
-func (r *right) String() string {
-	if r.publish {
-		return "publish " + r.subject
-	}
-	return "subscribe " + r.subject
-}
-
-func rightsOf(need cred.Permissions, self node.Name, cluster bus.Cluster) (all []right) {
-	who := "doctor"
-	if self != "" {
-		who = node.Token(string(self))
-	}
-	own := "regent." + string(cluster) + "."
-	for _, s := range need.Publish {
-		r := right{true, s, []string{example(s)}}
-		if s == own+">" {
-			r.tries = nil
-			for _, kind := range []bus.Kind{bus.KindBeat, bus.KindCert, bus.KindAPI, bus.KindNode, bus.KindEvent} {
-				r.tries = append(r.tries, own+string(kind)+"."+who+".doctor.doctor") // longer than any subject that a node listens to
-			}
+// testSubjects returns harmless subjects that a right must cover.
+func testSubjects(action, right string, self node.Name, cluster bus.Cluster) []string {
+	subjects := []string{right}
+	if prefix := "regent." + string(cluster) + "."; right == prefix+">" {
+		// An administrator may have granted this right in parts.
+		who := node.Token(string(cmp.Or(self, "doctor")))
+		subjects = []string{"hb.*", "cert.*", "api." + who + ".*", "node." + who + ".>", "kv.>"}
+		if action == "publish" {
+			unused := "." + who + ".doctor.doctor" // longer than any subject that a node listens to
+			subjects = []string{"hb" + unused, "cert" + unused, "api" + unused, "node" + unused, "event" + unused}
 		}
-		all = append(all, r)
-	}
-	for _, s := range need.Subscribe {
-		r := right{false, s, []string{s}}
-		if s == own+">" {
-			r.tries = []string{own + string(bus.KindBeat) + ".*", own + string(bus.KindCert) + ".*",
-				own + string(bus.KindAPI) + "." + who + ".*", own + string(bus.KindNode) + "." + who + ".>", own + string(bus.KindRecord) + ".>"}
+		for i := range subjects {
+			subjects[i] = prefix + subjects[i]
 		}
-		all = append(all, r)
+	} else if action == "publish" {
+		subjects[0] = strings.NewReplacer("*", "doctor", ">", "doctor").Replace(right)
 	}
-	return all
+	return subjects
 }
 
-// example returns a subject that the permission covers and that has no meaning.
-func example(subject string) string {
-	if prefix, all := strings.CutSuffix(subject, ">"); all {
-		subject = prefix + "doctor"
+// try publishes or subscribes once, and returns the error with which the server answers.
+func try(ctx context.Context, nc *nats.Conn, action, subject string) (err error) {
+	ctx, cancel := context.WithTimeout(ctx, 10*time.Second)
+	defer cancel()
+	before := nc.LastError()
+	if action == "subscribe" {
+		_, err = nc.Subscribe(subject, func(*nats.Msg) {})
+	} else {
+		// As a request, this message is incomplete. As a write, it names the wrong stream.
+		err = nc.PublishMsg(&nats.Msg{Subject: subject, Data: []byte("{}"), Header: nats.Header{nats.ExpectedStreamHdr: {"doctor"}}})
 	}
-	return strings.ReplaceAll(subject, "*", "doctor")
-}
-
-// try uses every right once. When the flush returns, all refusals have arrived.
-func try(ctx context.Context, nc *nats.Conn, rights []right) error {
-	for _, r := range rights {
-		for _, subject := range r.tries {
-			if !r.publish {
-				if _, err := nc.SubscribeSync(subject); err != nil {
-					return err
-				}
-				continue
-			}
-			msg := nats.NewMsg(subject)
-			msg.Data = []byte("{}") // the request is incomplete, so nothing happens
-			msg.Header.Set(nats.ExpectedStreamHdr, "doctor")
-			if err := nc.PublishMsg(msg); err != nil {
-				return err
-			}
-		}
+	// A refusal arrives before the answer to the flush.
+	if err = cmp.Or(err, nc.FlushWithContext(ctx)); err == nil && nc.LastError() != before {
+		return nc.LastError()
 	}
-	return nc.FlushWithContext(ctx)
-}
-
-// refusals are the error messages of the server.
-type refusals struct {
-	mu  sync.Mutex
-	all []string
-}
-
-func (r *refusals) add(err error) {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	r.all = append(r.all, strings.ToLower(err.Error()))
-}
-
-// of returns the rights that were refused. If only some subjects of a right were refused, it names
-// them.
-func (r *refusals) of(rights []right) (missing []string) {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	for _, right := range rights {
-		var tried []string
-		for _, subject := range right.tries {
-			if r.refuses(right.publish, subject) {
-				tried = append(tried, subject)
-			}
-		}
-		switch {
-		case len(tried) == 0:
-		case len(tried) == len(right.tries):
-			missing = append(missing, right.String())
-		default:
-			missing = append(missing, right.String()+" (of it: "+strings.Join(tried, ", ")+")")
-		}
-	}
-	return missing
-}
-
-func (r *refusals) refuses(publish bool, subject string) bool {
-	said := map[bool]string{true: "publish", false: "subscription"}[publish] + ` to "` + strings.ToLower(subject) + `"`
-	return slices.ContainsFunc(r.all, func(text string) bool { return strings.Contains(text, said) })
+	return err
 }

@@ -1,6 +1,9 @@
+// Package nodefile lets commands find the nodes that run on this machine as the same user. Each
+// running node has one small file with its name and URL. The file contains no secret.
 package nodefile
 
 import (
+	"cmp"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -27,11 +30,12 @@ type File struct {
 }
 
 // ErrUnsafe is wrapped if other users can access the directory.
-var ErrUnsafe = errors.New("the directory is not this user's alone")
+var ErrUnsafe = errors.New("other users can access the directory")
 
 const suffix = ".json"
 
-// dirs returns the directories that can contain node files. Write uses the first one.
+// dirs returns the directories that can contain node files. Write uses the first one. List reads
+// all, because a service and a login shell often have different environments.
 func dirs() []string {
 	temp := filepath.Join(os.TempDir(), "regent-"+strconv.Itoa(os.Getuid()))
 	if run := os.Getenv("XDG_RUNTIME_DIR"); run != "" {
@@ -44,42 +48,25 @@ func dirs() []string {
 // Readers never see half a file.
 func Write(f File) (remove func(), err error) {
 	f.PID, f.StartTime = os.Getpid(), startTime(os.Getpid())
-	path, err := write(f)
+	dir := dirs()[0]
+	path := filepath.Join(dir, node.Token(f.Cluster)+"."+node.Token(string(f.Node))+suffix)
+	temp := path + "." + strconv.Itoa(f.PID)
+	body, _ := json.Marshal(f) // text and numbers can always be encoded
+	if err = cmp.Or(os.MkdirAll(dir, 0o700), check(dir)); err == nil {
+		defer func() { _ = os.Remove(temp) }() // does nothing after the rename
+		err = os.WriteFile(temp, append(body, '\n'), 0o600)
+	}
+	if err == nil {
+		err = os.Rename(temp, path)
+	}
 	if err != nil {
 		return nil, fmt.Errorf("write node file: %w", err)
 	}
 	return func() {
-		if now, err := read(path); err == nil && now.PID == f.PID && now.StartTime == f.StartTime {
+		if now, _ := read(path); now == f {
 			_ = os.Remove(path) // if this fails, the next List removes the file
 		}
 	}, nil
-}
-
-func write(f File) (path string, err error) {
-	dir := dirs()[0]
-	if err := os.MkdirAll(dir, 0o700); err != nil {
-		return "", err
-	}
-	if err := check(dir); err != nil {
-		return "", err
-	}
-	body, err := json.Marshal(f)
-	if err != nil {
-		return "", err
-	}
-	temp, err := os.CreateTemp(dir, ".new-*")
-	if err != nil {
-		return "", err
-	}
-	path = filepath.Join(dir, node.Token(f.Cluster)+"."+node.Token(string(f.Node))+suffix)
-	_, err = temp.Write(append(body, '\n'))
-	if err = errors.Join(err, temp.Close()); err == nil {
-		err = os.Rename(temp.Name(), path)
-	}
-	if err != nil {
-		return "", errors.Join(err, os.Remove(temp.Name()))
-	}
-	return path, nil
 }
 
 // check returns an error if another user could have written into the directory.
@@ -89,7 +76,7 @@ func check(dir string) error {
 	case err != nil:
 		return err
 	case !info.IsDir():
-		return fmt.Errorf("%w: %s is no directory", ErrUnsafe, dir)
+		return fmt.Errorf("%w: %s is not a directory", ErrUnsafe, dir)
 	case !private(info):
 		return fmt.Errorf("%w: %s (mode %04o)", ErrUnsafe, dir, info.Mode().Perm())
 	}
@@ -148,11 +135,8 @@ func read(path string) (File, error) {
 		return File{}, err
 	}
 	var f File
-	if err := json.Unmarshal(body, &f); err != nil {
-		return File{}, fmt.Errorf("read %s: %w", path, err)
-	}
-	if f.Node == "" || f.URL == "" || f.PID <= 0 {
-		return File{}, fmt.Errorf("read %s: no node file", path)
+	if json.Unmarshal(body, &f) != nil || f.Node == "" || f.URL == "" || f.PID <= 0 {
+		return File{}, fmt.Errorf("%s is not a node file", path)
 	}
 	return f, nil
 }

@@ -1,0 +1,80 @@
+package main
+
+import (
+	"github.com/spf13/cobra"
+
+	"github.com/regent/regent/policy/access"
+)
+
+// newRoot lists all commands. To add a command:
+//
+//  1. Write a function with its help, its flags and its output. Copy the one that is most like it:
+//     newTakeover (control.go) sends a request to a node, newApps (status.go) prints a part of the
+//     status, and newBackup (backup.go) reads the store. Return errors; exit.go prints them.
+//  2. Add the function to a section below.
+//  3. If people without the cookie may use the command, add it to leastRole below.
+//  4. Show the command on a page in docs/. A test checks this.
+//
+// If the nodes must do something new, also add a verb. One service.Request then travels from the
+// flags to the node:
+//
+//   - bus/service/request.go lists the verbs and their fields. docs/api.md and docs/schema describe them.
+//   - The table "verbs" in policy/access says which role may use a verb.
+//   - manager/requests.go carries the request out, or hands it to policy/machine.
+//   - A refusal comes back as an error for errors.Is. requestError in exit.go chooses the exit code.
+func newRoot() *cobra.Command {
+	root := group(&cobra.Command{
+		Use:   "regent",
+		Short: "Run exactly one copy of a program on one of several machines",
+		Long: `regent runs exactly one copy of your program on one of several machines. If that machine
+dies, another one takes over in seconds. There are never two copies.
+
+Do you know Erlang? regent offers its distributed applications for any program.`,
+		Example: `  regent demo
+  regent node --sname node1@lxw --config node1.config --start myapp
+  regent status --watch`,
+		SilenceErrors: true,
+		SilenceUsage:  true,
+	})
+	root.SetFlagErrorFunc(func(cmd *cobra.Command, err error) error {
+		return withHelp(cmd, usage(title(cmd), "%w", err))
+	})
+	section := func(heading string, cmds ...*cobra.Command) {
+		root.AddGroup(&cobra.Group{ID: heading, Title: heading})
+		for _, c := range cmds {
+			c.GroupID = heading
+			root.AddCommand(c)
+		}
+	}
+	section("Run a node:", newNode(), newErl(), newDemo())
+	section("Control apps:", newStart(), newStop(), newTakeover(), newPermit())
+	section("See what happens:", newStatus(), newNodes(), newApps(), newWhy(), newEvents(), newVerify())
+	section("Send messages:", newPing(), newRPC(), newSpawn(), newSend(), newRemsh(), newNet())
+	section("Set up and maintain:", newDoctor(), newConfig(), newCookie(), newBackup(), newRestore(), newVersion())
+	root.AddCommand(newDemoApp())
+	return root
+}
+
+// leastRole is the lowest role that may use a command. Commands that are not in this list need the
+// cookie, or don't need a running cluster. The servers enforce the roles. This list only gives
+// better errors.
+var leastRole = map[string]access.Role{
+	"status": access.Viewer,
+	"nodes":  access.Viewer,
+	"apps":   access.Viewer,
+	"why":    access.Viewer,
+	"events": access.Viewer,
+	"doctor": access.Viewer, // says what it could not check
+
+	"start":    access.Operator,
+	"stop":     access.Operator,
+	"takeover": access.Operator,
+	"permit":   access.Operator,
+
+	"verify":         access.Admin,
+	"config show":    access.Admin,
+	"config apply":   access.Admin,
+	"net allow":      access.Admin,
+	"net connect":    access.Admin,
+	"net disconnect": access.Admin,
+}

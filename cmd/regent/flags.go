@@ -1,0 +1,115 @@
+package main
+
+import (
+	"fmt"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/regent/regent/policy"
+)
+
+// group returns a command that only has subcommands. Without a subcommand it prints its help.
+func group(cmd *cobra.Command) *cobra.Command {
+	cmd.Args = cobra.ArbitraryArgs
+	cmd.SuggestionsMinimumDistance = 2
+	cmd.RunE = func(cmd *cobra.Command, args []string) error {
+		if len(args) == 0 {
+			return cmd.Help()
+		}
+		err := usage(title(cmd), "unknown command %q", args[0])
+		if near := cmd.SuggestionsFor(args[0]); len(near) > 0 {
+			err.Hint = "did you mean " + near[0] + "?"
+			return err
+		}
+		return withHelp(cmd, err)
+	}
+	return cmd
+}
+
+// title returns the name of a command for errors, without "regent".
+func title(cmd *cobra.Command) string {
+	if !cmd.HasParent() {
+		return ""
+	}
+	return strings.TrimPrefix(cmd.CommandPath(), cmd.Root().Name()+" ")
+}
+
+func withHelp(cmd *cobra.Command, err *ExitError) *ExitError {
+	if err.Hint == "" {
+		err.Hint = "see " + cmd.CommandPath() + " --help"
+	}
+	return err
+}
+
+// arguments checks the number of arguments. names are their names in errors. more: the last
+// argument may be repeated.
+func arguments(more bool, names ...string) cobra.PositionalArgs {
+	return func(cmd *cobra.Command, args []string) error {
+		switch {
+		case len(args) < len(names):
+			return withHelp(cmd, usage(title(cmd), "%s is missing", names[len(args)]))
+		case len(args) > len(names) && !more:
+			return withHelp(cmd, usage(title(cmd), "unexpected argument %q", args[len(names)]))
+		}
+		return nil
+	}
+}
+
+func parseAppArg(cmd *cobra.Command, value string) (policy.App, error) {
+	app, err := policy.ParseApp(value)
+	if err != nil {
+		return "", usage(cmd.Name(), "%w", err)
+	}
+	return app, nil
+}
+
+// checkFlag returns a usage error if a flag is set and parse refuses its value.
+func checkFlag[T ~string](flag string, value T, parse func(string) (T, error)) error {
+	if _, err := parse(string(value)); err != nil && value != "" {
+		return usage(flag, "%w", err)
+	}
+	return nil
+}
+
+// days is a duration flag. It accepts Go durations such as 12h, and days such as 90d.
+type days time.Duration
+
+const day = 24 * time.Hour
+
+func (d *days) Set(s string) error {
+	value, err := time.ParseDuration(s)
+	if number, ok := strings.CutSuffix(s, "d"); ok {
+		var n int
+		n, err = strconv.Atoi(number)
+		value = time.Duration(min(n, 36500)) * day
+	}
+	if err != nil || value < 0 {
+		return fmt.Errorf("%q is not a duration such as 12h or 90d", s)
+	}
+	*d = days(value)
+	return nil
+}
+
+func (d *days) String() string {
+	switch value := time.Duration(*d); {
+	case value == 0:
+		return "" // the help then shows no default
+	case value%day == 0:
+		return fmt.Sprintf("%dd", value/day)
+	default:
+		return value.String()
+	}
+}
+
+func (*days) Type() string { return "duration" }
+
+// ago returns the time that long ago, or the zero time if the flag is not set.
+func (d days) ago() time.Time {
+	if d == 0 {
+		return time.Time{}
+	}
+	return time.Now().Add(-time.Duration(d))
+}

@@ -1,79 +1,107 @@
 package demo
 
 import (
+	"bytes"
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"os"
+	"slices"
 	"strconv"
 	"time"
+
+	"github.com/regent/regent/policy/node"
 )
 
 // entry is a line of the app's log.
 type entry struct {
 	Time      time.Time `json:"time"`
-	Event     event     `json:"event"`
-	Node      string    `json:"node"`
+	Event     string    `json:"event"` // start, tick or stop
+	Node      node.Name `json:"node"`
 	Epoch     uint64    `json:"epoch"`
 	StartType string    `json:"start_type"`
-	From      string    `json:"from"`
+	From      node.Name `json:"from"`
 	PID       int       `json:"pid"`
 }
 
-type event string
-
-const (
-	started event = "start"
-	ticked  event = "tick"
-	stopped event = "stop"
-)
-
-// tickEvery is the time between two lines of a running app. So the log shows the end of the app
-// with this precision.
-const tickEvery = 50 * time.Millisecond
-
 // App is the app that the nodes of the demo run. It writes to the log when it starts, every 50 ms,
-// and when ctx ends. The log must exist. If the log is deleted, App returns an error.
+// and when ctx ends. It returns an error if the log is missing, so it never outlives the demo.
 func App(ctx context.Context, log string) error {
 	epoch, err := strconv.ParseUint(os.Getenv("REGENT_EPOCH"), 10, 64)
 	if err != nil {
 		return fmt.Errorf("REGENT_EPOCH: %w", err)
 	}
 	e := entry{
-		Node: os.Getenv("REGENT_NODE"), Epoch: epoch, PID: os.Getpid(),
-		StartType: os.Getenv("REGENT_START_TYPE"), From: os.Getenv("REGENT_START_FROM"),
+		Node: node.Name(os.Getenv("REGENT_NODE")), Epoch: epoch, PID: os.Getpid(),
+		StartType: os.Getenv("REGENT_START_TYPE"), From: node.Name(os.Getenv("REGENT_START_FROM")),
 	}
-	if err := e.append(log, started); err != nil {
-		return err
-	}
-	tick := time.NewTicker(tickEvery)
-	defer tick.Stop()
-	for {
+	err = e.append(log, "start")
+	for err == nil {
 		select {
 		case <-ctx.Done():
-			return e.append(log, stopped)
-		case <-tick.C:
-			if err := e.append(log, ticked); err != nil {
-				return err
-			}
+			return e.append(log, "stop")
+		case <-time.After(50 * time.Millisecond):
+			err = e.append(log, "tick")
 		}
 	}
+	return err
 }
 
-// append writes a line with a single write, so that lines of two processes never mix.
-func (e entry) append(log string, what event) error {
-	e.Time, e.Event = time.Now().UTC(), what
-	line, err := json.Marshal(e)
-	if err != nil {
-		return fmt.Errorf("append to log: %w", err)
-	}
+// append uses a single write, so that the lines of two processes never mix.
+func (e entry) append(log, event string) error {
+	e.Time, e.Event = time.Now().UTC(), event
 	f, err := os.OpenFile(log, os.O_WRONLY|os.O_APPEND, 0)
 	if err != nil {
-		return fmt.Errorf("append to log: %w", err)
+		return err
 	}
-	_, err = f.Write(append(line, '\n'))
-	if closeErr := f.Close(); err == nil {
-		err = closeErr
+	return errors.Join(json.NewEncoder(f).Encode(e), f.Close())
+}
+
+// instance is one run of the app.
+type instance struct {
+	entry    // its first line
+	lastSeen time.Time
+	stopped  bool // it was asked to stop, and has logged that
+}
+
+func (in instance) String() string {
+	how := in.StartType
+	if in.From != "" {
+		how += " from " + string(in.From)
 	}
-	return err
+	return fmt.Sprintf("%s (%s, epoch %d, pid %d)", in.Node, how, in.Epoch, in.PID)
+}
+
+// readLog returns the instances in the order of their starts.
+func readLog(path string) (all []instance, err error) {
+	text, err := os.ReadFile(path)
+	text = text[:bytes.LastIndexByte(text, '\n')+1] // the app may be writing the last line
+	for line := range bytes.Lines(text) {
+		var e entry
+		if err := json.Unmarshal(line, &e); err != nil {
+			return nil, fmt.Errorf("read the app's log: %q: %w", line, err)
+		}
+		i := slices.IndexFunc(all, func(in instance) bool { return in.PID == e.PID && in.Epoch == e.Epoch })
+		if i < 0 {
+			i, all = len(all), append(all, instance{entry: e})
+		}
+		all[i].lastSeen, all[i].stopped = e.Time, e.Event == "stop"
+	}
+	return all, err
+}
+
+// checkOrder checks that each instance started after the end of the one before, with a higher epoch.
+func checkOrder(all []instance) error {
+	var before instance
+	for _, in := range all {
+		if in.Time.Before(before.lastSeen) {
+			return fmt.Errorf("two instances ran at once: %s and %s", before, in)
+		}
+		if in.Epoch <= before.Epoch {
+			return fmt.Errorf("the epoch did not grow: %s came after %s", in, before)
+		}
+		before = in
+	}
+	return nil
 }

@@ -1,132 +1,136 @@
 package demo
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
-	"io"
-	"strings"
+	"runtime"
+	"slices"
 	"time"
 
 	"github.com/nats-io/nats.go"
 	"github.com/nats-io/nats.go/jetstream"
 
-	"github.com/regent/regent/bus"
 	"github.com/regent/regent/bus/cred"
 	"github.com/regent/regent/bus/service"
 	"github.com/regent/regent/policy/node"
 	"github.com/regent/regent/policy/status"
 )
 
-// observer checks the cluster from outside and prints what it sees.
-type observer struct {
-	out     io.Writer
-	begun   time.Time
-	cluster *cluster
-	nc      *nats.Conn
-}
-
-const (
-	lookEvery  = 20 * time.Millisecond
-	requestMax = 400 * time.Millisecond // timeout of a request to NATS
-)
+func (d *demo) heading(text string) { fmt.Fprintf(d.out, "\n%s\n", text) }
 
 // say prints a line with the time since the start of the demo.
-func (o *observer) say(format string, args ...any) {
-	fmt.Fprintf(o.out, "T+%6.2fs  %s\n", time.Since(o.begun).Seconds(), fmt.Sprintf(format, args...))
+func (d *demo) say(format string, args ...any) {
+	fmt.Fprintf(d.out, "T+%6.2fs  %s\n", time.Since(d.begun).Seconds(), fmt.Sprintf(format, args...))
 }
 
-// observation is the result of one check. ok: the expected state was seen.
-type observation struct {
-	ok   bool
-	seen string
-}
-
-// await repeats a check until the expected state is seen. The error names both the expected and the
-// actual state.
-func (o *observer) await(ctx context.Context, most time.Duration, expected string, look func(context.Context) (observation, error)) error {
-	deadline := time.Now().Add(most)
-	for {
-		s, err := look(ctx)
-		switch {
-		case ctx.Err() != nil:
-			return context.Cause(ctx)
-		case err != nil:
-			return fmt.Errorf("expected that %s: %w", expected, err)
-		case s.ok:
-			return nil
-		case time.Now().After(deadline):
-			return fmt.Errorf("not seen within %v: %s; seen: %s", most, expected, s.seen)
-		}
-		if err := o.anyDead(); err != nil {
-			return fmt.Errorf("expected that %s: %w", expected, err)
-		}
-		pause(ctx, lookEvery)
-	}
-}
-
-func pause(ctx context.Context, d time.Duration) {
-	t := time.NewTimer(d)
-	defer t.Stop()
-	select {
-	case <-t.C:
-	case <-ctx.Done():
-	}
-}
-
-// anyDead returns an error if a node has ended unexpectedly.
-func (o *observer) anyDead() error {
-	for _, n := range allNodes {
-		if p := o.cluster.nodes[n]; p != nil && p.ended() && !p.expected {
-			return fmt.Errorf("%s has ended: %s", n, p.cmd.ProcessState)
-		}
-	}
-	return nil
-}
-
-// connect connects like any NATS client with credentials from the cookie. It tries node1 first,
-// because only node1 runs at this time.
-func (o *observer) connect(ctx context.Context) error {
-	a, err := o.cluster.authority()
+// check ends the demo if err is not nil, as Fatal ends a test.
+func (d *demo) check(err error) {
 	if err != nil {
-		return err
+		d.err = err
+		runtime.Goexit()
 	}
+}
+
+// require ends the demo unless ok is true.
+func (d *demo) require(ok bool, format string, args ...any) { d.check(expect(ok, format, args...)) }
+
+// expect returns an error unless ok is true.
+func expect(ok bool, format string, args ...any) error {
+	if ok {
+		return nil
+	}
+	return fmt.Errorf(format, args...)
+}
+
+// await repeats look until it returns nil. It ends the demo after the timeout.
+func (d *demo) await(timeout time.Duration, expected string, look func() error) {
+	deadline := time.Now().Add(timeout)
+	for err := look(); err != nil; err = look() {
+		d.require(time.Now().Before(deadline), "not seen within %v: %s; seen: %w", timeout, expected, err)
+		d.pause()
+	}
+}
+
+// pause waits a moment. It ends the demo after Ctrl-C, or if a node has ended by itself.
+func (d *demo) pause() {
+	time.Sleep(20 * time.Millisecond)
+	d.check(d.ctx.Err())
+	for n, p := range d.nodes {
+		if p.ended() {
+			d.require(p.signaled, "%s has ended: %s", n, p.ProcessState)
+		}
+	}
+}
+
+// instances reads the app's log. It ends the demo if the log shows a broken guarantee.
+func (d *demo) instances() []instance {
+	all, err := readLog(d.path(appLog))
+	d.check(cmp.Or(err, checkOrder(all)))
+	return all
+}
+
+// awaitStart waits until exactly one new instance runs on one of the nodes, and the record agrees.
+func (d *demo) awaitStart(timeout time.Duration, startType string, nodes ...node.Name) {
+	expected := fmt.Sprintf("a %s start on %v", startType, nodes)
+	d.await(timeout, expected, func() error {
+		started := d.instances()[d.starts:]
+		if len(started) == 0 {
+			return errors.New("the app's log has no new start")
+		}
+		in := started[0]
+		d.require(len(started) == 1 && in.StartType == startType && slices.Contains(nodes, in.Node),
+			"expected %s, but the app's log has %v", expected, started)
+		r, err := d.record()
+		d.current, d.claim = in, r
+		agrees := r.Owner == in.Node && r.Epoch == in.Epoch && r.Phase == "running"
+		return cmp.Or(err, expect(agrees, "the app's log has %s, but %s", in, r))
+	})
+	d.starts++
+}
+
+// connect connects like any NATS client, with credentials from the cookie.
+func (d *demo) connect() {
+	cookie, err := cred.LoadCookie(d.path("cookie"), false)
+	d.check(err)
+	a, err := cred.Derive(cookie, "default")
+	d.check(err)
 	opts, err := a.Access(cred.Cluster).Options("regent demo")
-	if err != nil {
-		return err
-	}
-	var urls []string
-	for _, n := range allNodes {
-		urls = append(urls, o.cluster.url(n))
-	}
+	d.check(err)
 	opts = append(opts, nats.DontRandomize(), nats.Timeout(time.Second),
 		nats.MaxReconnects(-1), nats.ReconnectWait(50*time.Millisecond), nats.ReconnectJitter(0, 0),
 		nats.PingInterval(time.Second), nats.MaxPingsOutstanding(2),
 		nats.ErrorHandler(func(*nats.Conn, *nats.Subscription, error) {})) // errors are normal here; the default handler prints them
-	return o.await(ctx, 10*time.Second, "node1@lxw has a NATS server", func(context.Context) (observation, error) {
-		nc, err := nats.Connect(strings.Join(urls, ","), opts...)
-		if err != nil {
-			return observation{seen: err.Error()}, nil
-		}
-		o.nc = nc
-		return observation{ok: true}, nil
+	urls := fmt.Sprintf("127.0.0.1:%d,127.0.0.1:%d,127.0.0.1:%d", d.firstPort, d.firstPort+1, d.firstPort+2)
+	d.await(10*time.Second, "node1@lxw has a NATS server", func() error {
+		d.nc, err = nats.Connect(urls, opts...)
+		return err
 	})
 }
 
-// status asks a node for its status.
-func (o *observer) status(ctx context.Context, n node.Name) (*status.Document, error) {
-	ctx, cancel := context.WithTimeout(ctx, 2*requestMax)
+const requestTimeout = 400 * time.Millisecond
+
+// status asks node1 for the status.
+func (d *demo) status() (doc status.Document, err error) {
+	ctx, cancel := context.WithTimeout(d.ctx, 2*requestTimeout)
 	defer cancel()
-	c := service.Client{Conn: o.nc, Cluster: bus.Cluster(clusterName)}
-	var doc status.Document
-	if err := c.Call(ctx, n, service.Request{Verb: service.VerbStatus}, &doc); err != nil {
-		return nil, err
-	}
-	return &doc, nil
+	client := service.Client{Conn: d.nc, Cluster: "default"}
+	err = client.Call(ctx, node1, service.Request{Verb: service.VerbStatus}, &doc)
+	return doc, err
 }
 
-// record has the fields of the ownership record that the demo needs.
+func nodesIn(doc status.Document, state status.NodeState) (names []node.Name) {
+	for _, n := range doc.Nodes {
+		if n.State == state {
+			names = append(names, n.Name)
+		}
+	}
+	return names
+}
+
+// record has the fields of the app's record that the demo needs.
 type record struct {
 	Owner   node.Name `json:"owner"`
 	Epoch   uint64    `json:"epoch"`
@@ -142,58 +146,19 @@ func (r record) String() string {
 	return fmt.Sprintf("the record names %s (epoch %d, %s)", r.Owner, r.Epoch, r.Phase)
 }
 
-var errNoRecord = errors.New("no ownership record")
-
-// record reads the ownership record, like "nats kv get".
-func (o *observer) record(ctx context.Context) (record, error) {
-	ctx, cancel := context.WithTimeout(ctx, requestMax)
+// record reads the app's record, like "nats kv get".
+func (d *demo) record() (r record, err error) {
+	ctx, cancel := context.WithTimeout(d.ctx, requestTimeout)
 	defer cancel()
-	js, err := jetstream.New(o.nc)
+	js, err := jetstream.New(d.nc)
+	d.check(err)
+	bucket, err := js.KeyValue(ctx, "regent_default")
 	if err != nil {
-		return record{}, err
+		return r, err
 	}
-	kv, err := js.KeyValue(ctx, "regent_"+clusterName)
-	if err != nil {
-		return record{}, err
+	entry, err := bucket.Get(ctx, "app.myapp")
+	if err == nil {
+		err = json.Unmarshal(entry.Value(), &r)
 	}
-	value, err := kv.Get(ctx, "app."+app)
-	if errors.Is(err, jetstream.ErrKeyNotFound) {
-		return record{}, errNoRecord
-	}
-	if err != nil {
-		return record{}, err
-	}
-	var r record
-	if err := json.Unmarshal(value.Value(), &r); err != nil {
-		return record{}, fmt.Errorf("ownership record %s: %w", value.Value(), err)
-	}
-	return r, nil
-}
-
-func (o *observer) log() (history, error) { return readLog(o.cluster.appLog()) }
-
-// running returns the only instance that started after t, if accept returns nil. observation.ok: the
-// ownership record names this instance.
-func (o *observer) running(ctx context.Context, t time.Time, accept func(instance) error) (instance, record, observation, error) {
-	h, err := o.log()
-	if err != nil {
-		return instance{}, record{}, observation{}, err
-	}
-	starts := h.startsAfter(t)
-	if len(starts) == 0 {
-		return instance{}, record{}, observation{seen: "the app's log has no new start"}, nil
-	}
-	r := starts[0]
-	if err := accept(r); err != nil {
-		return instance{}, record{}, observation{}, err
-	}
-	if len(starts) > 1 {
-		return instance{}, record{}, observation{}, fmt.Errorf("the app's log has another start, %s, after %s", starts[1], r)
-	}
-	rec, err := o.record(ctx)
-	if err != nil {
-		return instance{}, record{}, observation{seen: err.Error()}, nil
-	}
-	agree := string(rec.Owner) == r.first.Node && rec.Epoch == r.first.Epoch && rec.Phase == "running"
-	return r, rec, observation{agree, fmt.Sprintf("the app's log has %s, %s", r, rec)}, nil
+	return r, err
 }

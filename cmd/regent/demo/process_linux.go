@@ -15,14 +15,6 @@ func bind(cmd *exec.Cmd) {
 	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true, Pdeathsig: syscall.SIGKILL}
 }
 
-// kill kills one process, like kill -9.
-func kill(pid int) error { return syscall.Kill(pid, syscall.SIGKILL) }
-
-// killGroup kills a process and its whole group.
-func killGroup(pid int) { _ = syscall.Kill(-pid, syscall.SIGKILL) } // it may have ended already
-
-func terminate(pid int) error { return syscall.Kill(pid, syscall.SIGTERM) }
-
 // gone reports whether a process has ended. Zombies count as ended.
 func gone(pid int) bool {
 	p, err := samehost.Find(pid)

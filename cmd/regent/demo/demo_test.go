@@ -1,7 +1,9 @@
 package demo
 
 import (
+	"bytes"
 	"context"
+	"encoding/json"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -15,35 +17,50 @@ import (
 var zero = time.Date(2026, 1, 2, 15, 4, 5, 0, time.UTC)
 
 // at is a line of the app's log, ms milliseconds after zero.
-func at(ms int, what event, pid int, epoch uint64) entry {
-	return entry{Time: zero.Add(time.Duration(ms) * time.Millisecond), Event: what, Node: fmt.Sprintf("node%d@lxw", pid), Epoch: epoch, StartType: "normal", PID: pid}
+func at(ms int, event string, pid int, epoch uint64) entry {
+	return entry{Time: zero.Add(time.Duration(ms) * time.Millisecond), Event: event, Epoch: epoch, PID: pid}
 }
 
-func TestRunsOfALog(t *testing.T) {
-	h := history{at(0, started, 1, 1), at(50, ticked, 1, 1), at(5000, started, 2, 2), at(5050, ticked, 2, 2), at(5060, stopped, 2, 2)}
-	runs := h.instances()
-	if len(runs) != 2 || runs[0].stopped || !runs[1].stopped || runs[1].last.Time != zero.Add(5060*time.Millisecond) {
-		t.Fatalf("runs %v", runs)
+// instancesOf writes a log and reads it again.
+func instancesOf(t *testing.T, entries ...entry) []instance {
+	t.Helper()
+	var text bytes.Buffer
+	for _, e := range entries {
+		if err := json.NewEncoder(&text).Encode(e); err != nil {
+			t.Fatal(err)
+		}
 	}
-	if after := h.startsAfter(zero.Add(time.Second)); len(after) != 1 || after[0].first.PID != 2 {
-		t.Errorf("starts after a second: %v", after)
+	path := filepath.Join(t.TempDir(), "log")
+	if err := os.WriteFile(path, text.Bytes(), 0o600); err != nil {
+		t.Fatal(err)
 	}
-	if _, _, found := h.overlap(); found || !h.epochsGrow() {
-		t.Errorf("an overlap, or epochs that don't grow, in a clean log")
+	all, err := readLog(path)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return all
+}
+
+func TestInstancesOfALog(t *testing.T) {
+	all := instancesOf(t, at(0, "start", 1, 1), at(50, "tick", 1, 1), at(5000, "start", 2, 2), at(5050, "tick", 2, 2), at(5060, "stop", 2, 2))
+	if len(all) != 2 || all[0].stopped || !all[1].stopped || all[1].PID != 2 || all[1].lastSeen != zero.Add(5060*time.Millisecond) {
+		t.Fatalf("instances %v", all)
+	}
+	if err := checkOrder(all); err != nil {
+		t.Error(err)
 	}
 }
 
 func TestOverlapIsFound(t *testing.T) {
-	h := history{at(0, started, 1, 1), at(60, started, 2, 2), at(70, ticked, 1, 1)}
-	a, b, found := h.overlap()
-	if !found || a.first.PID != 1 || b.first.PID != 2 {
-		t.Errorf("overlap %v, %v, %t", a, b, found)
+	all := instancesOf(t, at(0, "start", 1, 1), at(60, "start", 2, 2), at(70, "tick", 1, 1))
+	if err := checkOrder(all); err == nil || !strings.Contains(err.Error(), fmt.Sprintf("at once: %s and %s", all[0], all[1])) {
+		t.Errorf("got %v", err)
 	}
 }
 
 func TestEpochThatDoesNotGrowIsFound(t *testing.T) {
 	for _, second := range []uint64{1, 2} {
-		if h := (history{at(0, started, 1, 2), at(60, started, 2, second)}); h.epochsGrow() {
+		if checkOrder(instancesOf(t, at(0, "start", 1, 2), at(60, "start", 2, second))) == nil {
 			t.Errorf("epoch 2, then %d", second)
 		}
 	}
@@ -65,7 +82,7 @@ func TestIncompleteLineIsLeftOut(t *testing.T) {
 	}
 }
 
-func TestAppWritesItsLife(t *testing.T) {
+func TestAppLogsStartTickAndStop(t *testing.T) {
 	log := filepath.Join(t.TempDir(), "log")
 	if err := os.WriteFile(log, nil, 0o600); err != nil {
 		t.Fatal(err)
@@ -82,24 +99,23 @@ func TestAppWritesItsLife(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if len(h) >= 2 {
+		if len(h) > 0 && h[0].lastSeen.After(h[0].Time) {
 			break
 		}
 		if time.Now().After(deadline) {
 			t.Fatal("no tick")
 		}
-		pause(t.Context(), 5*time.Millisecond)
+		time.Sleep(5 * time.Millisecond)
 	}
 	stop()
 	if err := <-done; err != nil {
 		t.Fatal(err)
 	}
-	h, err := readLog(log)
+	runs, err := readLog(log)
 	if err != nil {
 		t.Fatal(err)
 	}
-	runs := h.instances()
-	if len(runs) != 1 || !runs[0].stopped || runs[0].first.PID != os.Getpid() {
+	if len(runs) != 1 || !runs[0].stopped || runs[0].PID != os.Getpid() {
 		t.Fatalf("runs %v", runs)
 	}
 	if got, want := runs[0].String(), fmt.Sprintf("node1@lxw (takeover from node2@lxw, epoch 7, pid %d)", os.Getpid()); got != want {
@@ -107,8 +123,7 @@ func TestAppWritesItsLife(t *testing.T) {
 	}
 }
 
-// TestAppEndsWithoutItsLog: an instance that nothing else ended is no orphan
-// for ever.
+// TestAppEndsWithoutItsLog: an orphaned instance ends when the demo deletes the log.
 func TestAppEndsWithoutItsLog(t *testing.T) {
 	t.Setenv("REGENT_EPOCH", "1")
 	if err := App(t.Context(), filepath.Join(t.TempDir(), "gone")); err == nil {
@@ -130,7 +145,7 @@ func TestFilesOfTheCluster(t *testing.T) {
 			t.Errorf("%s is not the example's (%v, %v)", name, err, wantErr)
 		}
 	}
-	for _, kv := range c.environ() {
+	for _, kv := range c.command(t.Context()).Env {
 		if strings.Contains(kv, "elsewhere") {
 			t.Errorf("the nodes see %s", kv)
 		}

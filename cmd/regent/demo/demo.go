@@ -1,0 +1,210 @@
+// Package demo runs "regent demo": three real nodes on this machine, with the files of
+// examples/classic. It kills one node and starts it again.
+//
+// The demo checks each step from outside: in the log that the app writes, and in the app's record,
+// which it reads like any NATS client.
+package demo
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"runtime"
+	"slices"
+	"strings"
+	"syscall"
+	"time"
+
+	"github.com/nats-io/nats.go"
+
+	"github.com/regent/regent/policy/node"
+	"github.com/regent/regent/policy/status"
+)
+
+// Options of a demo.
+type Options struct {
+	Executable string // path of this program
+	Fast       bool   // use a shorter failover timeout
+	Out        io.Writer
+}
+
+type demo struct {
+	*cluster
+	ctx   context.Context
+	out   io.Writer
+	begun time.Time
+	nc    *nats.Conn
+	err   error // why the demo has failed
+
+	starts  int      // how many instances have started
+	current instance // the latest of them
+	claim   record   // the app's record when current had started
+}
+
+// Run returns nil only if every step was seen. It leaves no process and no file.
+func Run(ctx context.Context, o Options) error {
+	c, err := newCluster(o.Executable, o.Fast)
+	if err != nil {
+		return fmt.Errorf("prepare the demo: %w", err)
+	}
+	defer c.close()
+	d := &demo{cluster: c, ctx: ctx, out: o.Out, begun: time.Now()}
+	done := make(chan struct{})
+	go func() { // a failed check ends this goroutine
+		defer close(done)
+		runtime.LockOSThread() // Linux kills the nodes when the thread that started them ends
+		d.play()
+	}()
+	<-done
+	d.nc.Close()
+	if d.err != nil && ctx.Err() != nil {
+		return errors.New("interrupted")
+	}
+	if d.err != nil {
+		c.printLogs(o.Out)
+	}
+	return d.err
+}
+
+func (d *demo) play() {
+	fmt.Fprintf(d.out, `Three nodes on this machine, in %s, with the files of examples/classic:
+  {distributed, [{myapp, %d, [node1@lxw, {node2@lxw, node3@lxw}]}]}
+myapp writes into a log when it starts, while it runs, and when it stops.
+The demo reads each line below in that log, or in the records of the cluster in NATS.
+`, d.dir, d.timeout.Milliseconds())
+	if d.timeout != classicTimeout {
+		fmt.Fprintf(d.out, "--fast: the failover timeout is %v here; in examples/classic it is %v.\n", d.timeout, classicTimeout)
+	}
+	d.barrier()
+	d.firstStart()
+	d.failover()
+	d.takeover()
+	d.shortAbsence()
+	d.stopApp()
+	d.stopNodes()
+	fmt.Fprintf(d.out, "\nEverything was seen, in %.1f s.\n", time.Since(d.begun).Seconds())
+}
+
+func (d *demo) barrier() {
+	d.heading("1. The barrier: a node waits for its mandatory nodes")
+	d.startNode(node1)
+	d.connect()
+	d.await(4*time.Second, "node1@lxw waits for node2@lxw and node3@lxw", func() error {
+		doc, err := d.status()
+		waits := slices.Contains(nodesIn(doc, status.NodeSyncing), node1) && slices.Equal(doc.WaitingFor, standbys)
+		return cmp.Or(err, expect(waits, "it waits for %v", doc.WaitingFor))
+	})
+	d.say("node1@lxw waits for node2@lxw and node3@lxw, as sync_nodes_mandatory says")
+	d.startNode(node2)
+	d.startNode(node3)
+	d.await(15*time.Second, "all three nodes are up", func() error {
+		doc, err := d.status()
+		up := nodesIn(doc, status.NodeUp)
+		return cmp.Or(err, expect(len(up) == len(allNodes), "only %v are up", up))
+	})
+	d.say("all three have met and are up")
+}
+
+func (d *demo) firstStart() {
+	d.heading("2. Start: the app runs on the first node of its list")
+	d.awaitStart(15*time.Second, "normal", node1)
+	d.say("it runs: %s", d.current)
+	d.say("%s", d.claim)
+}
+
+func (d *demo) failover() {
+	d.heading("3. kill -9: another node takes over after the failover timeout, not before")
+	killed, reads := d.killOwner(), 0
+	for time.Since(killed) < d.timeout {
+		if r, err := d.record(); err == nil && time.Since(killed) < d.timeout {
+			d.require(r.Owner == node1 && r.Epoch == d.claim.Epoch, "too early: %v after the kill %s", time.Since(killed), r)
+			reads++
+		}
+		d.pause()
+	}
+	d.say("for %v nobody ran it: nothing in its log, and the record was read %d times", d.timeout, reads)
+	d.awaitStart(10*time.Second, "normal", standbys...) // OTP says "failover" only to apps with start phases
+	after := d.current.Time.Sub(killed)
+	d.require(after >= d.timeout, "too early: %s started %v after the kill", d.current, after)
+	d.say("%.3f s after the kill it was started: %s", after.Seconds(), d.current)
+	d.say("%s", d.claim)
+}
+
+func (d *demo) takeover() {
+	d.heading("4. Return: the first node of the list gets its app back")
+	d.startNode(node1)
+	d.awaitStart(20*time.Second, "takeover", node1)
+	old := d.instances()[d.starts-2]
+	d.require(d.current.From == old.Node, "%s started, expected a takeover from %s", d.current, old.Node)
+	d.require(old.stopped, "the app's log has no stop of %s", old)
+	d.say("%s was asked to stop, and stopped", old.Node)
+	d.say("%d ms later node1@lxw started it: %s", d.current.Time.Sub(old.lastSeen).Milliseconds(), d.current)
+	d.say("%s", d.claim)
+}
+
+func (d *demo) shortAbsence() {
+	d.heading("5. A short absence: back within the timeout, no failover")
+	oldSession := d.claim.Session
+	killed := d.killOwner()
+	d.startNode(node1)
+	d.awaitStart(d.timeout+10*time.Second, "normal", node1)
+	after := d.current.Time.Sub(killed)
+	d.require(after < d.timeout, "node1@lxw ran the app again only after %v: this machine is too slow for the demo", after)
+	d.require(d.claim.Session != oldSession, "the record names the session of the dead node")
+	d.say("%.3f s after the kill node1@lxw runs it again: %s; new session, higher epoch, no failover", after.Seconds(), d.current)
+	d.say("%s", d.claim)
+}
+
+func (d *demo) stopApp() {
+	d.heading("6. Stop")
+	d.say("$ regent stop myapp --all")
+	out, err := d.command(d.ctx, "stop", "myapp", "--all").CombinedOutput()
+	d.require(err == nil, "regent stop: %w: %s", err, out)
+	d.await(5*time.Second, "the app is stopped everywhere", func() error {
+		all := d.instances()
+		last := all[len(all)-1]
+		r, recordErr := d.record()
+		doc, statusErr := d.status()
+		stopped := len(doc.Apps) == 1 && doc.Apps[0].State == status.AppStopped && len(doc.Apps[0].StartedOn) == 0
+		return cmp.Or(recordErr, statusErr,
+			expect(last.stopped && gone(last.PID), "%s has not stopped", last),
+			expect(r.Owner == "" && r.Want == "stopped", "%s", r),
+			expect(stopped, "the status has %+v", doc.Apps))
+	})
+	d.say("stopped: its process said so and is gone, it is started at no node, and the record names no owner")
+}
+
+func (d *demo) stopNodes() {
+	d.heading("7. End")
+	d.say("$ kill %d %d %d", d.nodes[node1].Process.Pid, d.nodes[node2].Process.Pid, d.nodes[node3].Process.Pid)
+	for _, p := range d.nodes {
+		d.check(p.signal(syscall.SIGTERM))
+	}
+	for n, p := range d.nodes {
+		d.await(15*time.Second, "all nodes end", func() error { return expect(p.ended(), "%s still runs", n) })
+		d.require(p.ProcessState.Success(), "%s has ended: %s", n, p.ProcessState)
+	}
+	d.say("all nodes have ended with exit code 0")
+	d.say("in %d starts no two instances ever ran at once, and each had a higher epoch", len(d.instances()))
+}
+
+func (d *demo) startNode(n node.Name) {
+	const eval = "application:start(myapp)"
+	args := []string{"erl", "-sname", string(n), "-config", n.Base(), "-config", "apps", "-eval"}
+	d.say("$ regent %s %q", strings.Join(args, " "), eval)
+	d.check(d.start(n, d.command(d.ctx, append(args, eval)...)))
+}
+
+// killOwner kills the node that runs the app, and waits until the app has died too. It returns the
+// time of the kill.
+func (d *demo) killOwner() time.Time {
+	owner, killed := d.nodes[d.current.Node], time.Now()
+	d.say("$ kill -9 %d    # %s", owner.Process.Pid, d.current.Node)
+	d.check(owner.signal(syscall.SIGKILL))
+	<-owner.done
+	d.await(2*time.Second, "the app dies with its node", func() error { return expect(gone(d.current.PID), "%s still runs", d.current) })
+	d.say("its app (pid %d) died with it", d.current.PID)
+	return killed
+}

@@ -46,16 +46,14 @@ func (n *Node) StartApp(ctx context.Context, a policy.App, t RestartType) error 
 	return n.Call(ctx, machine.Command{Verb: machine.VerbStart, App: a, Type: t})
 }
 
-// StopApp stops an app on this node (OTP: application:stop/1). If the app runs here, no other node
-// starts it. If it runs on another node, it runs on there, and this node can't take it over until it is started here again. StopApp
-// returns when the app has ended here.
+// StopApp stops an app on this node (OTP: application:stop/1). If the app runs here, StopApp waits
+// until it has ended, and no other node takes over. If the app runs elsewhere, it keeps running,
+// and this node is no longer a standby.
 func (n *Node) StopApp(ctx context.Context, a policy.App) error {
 	return n.Call(ctx, machine.Command{Verb: machine.VerbStop, App: a})
 }
 
-// StopEverywhere stops an app for the whole cluster, wherever it runs. The other nodes keep taking
-// part: a later start on one of them runs the app again. The errors are those of StopApp without
-// ErrNotStarted.
+// StopEverywhere stops an app, wherever it runs. A later start on any of its nodes runs it again.
 func (n *Node) StopEverywhere(ctx context.Context, a policy.App) error {
 	return n.Call(ctx, machine.Command{Verb: machine.VerbStop, App: a, All: true})
 }
@@ -73,10 +71,8 @@ func (n *Node) Permit(ctx context.Context, a policy.App, permitted bool) error {
 	return n.Call(ctx, machine.Command{Verb: machine.VerbPermit, App: a, Permitted: permitted})
 }
 
-// PermitPersist is like Permit, but survives restarts of this node: the permission is kept in the
-// bucket (permit.APP) and in the data directory, and replaces the one in the configuration.
-// PermitPersist returns when the permission is stored and in effect. This needs a quorum. The
-// errors are those of Permit.
+// PermitPersist is like Permit, but the setting survives restarts of this node and wins over the
+// configuration. It needs a quorum.
 func (n *Node) PermitPersist(ctx context.Context, a policy.App, permitted bool) error {
 	return n.Call(ctx, machine.Command{Verb: machine.VerbPermit, App: a, Permitted: permitted, Persist: true})
 }
@@ -90,9 +86,8 @@ func (n *Node) EnsureStarted(ctx context.Context, a policy.App, t RestartType) e
 	return nil
 }
 
-// EnsureAllStarted starts an app unless it is started already, and returns the apps that it
-// started: this one, or none (OTP: application:ensure_all_started/2). Apps have no dependencies
-// here. The errors are those of StartApp without ErrAlreadyStarted.
+// EnsureAllStarted is like EnsureStarted, and returns the apps that it has started: this one or none,
+// because apps have no dependencies (OTP: application:ensure_all_started/2).
 func (n *Node) EnsureAllStarted(ctx context.Context, a policy.App, t RestartType) ([]policy.App, error) {
 	switch err := n.StartApp(ctx, a, t); {
 	case err == nil:
@@ -104,9 +99,8 @@ func (n *Node) EnsureAllStarted(ctx context.Context, a policy.App, t RestartType
 	}
 }
 
-// Load checks that this node knows an app (OTP: application:load/1): the app is configured, written
-// in Go, or loaded at run time. You don't have to call it before StartApp. The error is
-// ErrNotLoaded, or one of those of Call.
+// Load returns ErrNotLoaded if this node does not know an app (OTP: application:load/1). You don't
+// have to call it before StartApp.
 func (n *Node) Load(ctx context.Context, a policy.App) error {
 	return n.Call(ctx, machine.Command{Verb: machine.VerbLoad, App: a})
 }
@@ -118,14 +112,9 @@ type Distribution struct {
 	Nodes   [][]node.Name // in order of priority; the nodes of one group are equals (a tuple)
 }
 
-// LoadDistributed sets at run time where an app may run (OTP: application:load/2). This replaces
-// what the configuration says. Unlike in OTP, it holds for the whole cluster until the next change.
-// LoadDistributed returns when all nodes that are up use it; other nodes use it when they return.
-// No running app moves because of it.
-//
-// Errors: ErrBadDistribution; ErrMismatch if the app is started with another distribution; ErrInUse
-// if the app runs as a local app; ErrTooManyApps if all loaded apps together need more than 128
-// KiB; and those of Call.
+// LoadDistributed sets where an app may run, and wins over the configuration (OTP:
+// application:load/2). Unlike in OTP, the setting holds for the whole cluster. The call returns when
+// all nodes that are up have it. No running app moves. All apps loaded this way may take 128 KiB.
 func (n *Node) LoadDistributed(ctx context.Context, a policy.App, d Distribution) error {
 	if d.Timeout < 0 {
 		return fmt.Errorf("%w: %s: negative timeout", ErrBadDistribution, a)
@@ -137,8 +126,7 @@ func (n *Node) LoadDistributed(ctx context.Context, a policy.App, d Distribution
 	return n.Call(ctx, machine.Command{Verb: machine.VerbLoad, App: a, Spec: &s, Detail: "loaded: " + s.Term()})
 }
 
-// Call gives a command to the node and waits for its answer. It is for programs that receive
-// commands from elsewhere, as cmd/regent does. The errors are those of the other calls.
+// Call gives any command to the node and waits for the answer. The methods above are shorthands for it.
 func (n *Node) Call(ctx context.Context, c machine.Command) error {
 	p := n.running()
 	if p == nil {
@@ -169,9 +157,7 @@ func (n *Node) Note(e audit.Event) {
 }
 
 // WhichApplications lists the apps that run on this node, sorted by name (OTP:
-// application:which_applications/0). A distributed app is listed only on the node where it runs
-// . The list is empty before the node is connected. It includes the effect of this node's own
-// calls at once, and other changes after about 20 ms.
+// application:which_applications/0). The list is at most about 20 ms old.
 func (n *Node) WhichApplications() []policy.App {
 	for _, s := range n.View().Nodes {
 		if s.Name == n.plan.self {

@@ -87,7 +87,7 @@ func (f Foreign) addRoute(ctx context.Context, r *router, conn *bus.Conn, self n
 	}
 	stop, err := m.Listen(r.receive)
 	if err == nil {
-		r.add(f.Node, &foreignRoute{m, func() { stop(); conn.Close() }})
+		r.add(f.Node, m, func() { stop(); conn.Close() })
 	}
 	return err
 }

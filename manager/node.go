@@ -130,7 +130,7 @@ func (n *Node) run(ctx context.Context) Exit {
 		parts.agent.Shutdown(n.verdict.Code)
 	}
 	n.mu.Unlock()
-	stopProcesses := parts.procs.start()
+	stopProcesses := parts.procs.Start()
 	close(n.connected)
 	watching.Go(func() { parts.watchPeers(watch) })
 	watching.Go(func() { n.reporter.watchRenewals(watch) })

@@ -3,6 +3,7 @@ package manager
 import (
 	"context"
 	"fmt"
+	"slices"
 	"sync"
 
 	"github.com/regent/regent/bus"
@@ -54,15 +55,6 @@ func openProcesses(m *bus.Messenger, o proc.Options, functions ...map[string]pro
 	return &processes{system, r, stop}, nil
 }
 
-// start runs the system until stop is called. Stop the apps first: they may send messages while
-// they stop.
-func (p *processes) start() (stop func()) {
-	ctx, cancel := context.WithCancel(context.Background())
-	var running sync.WaitGroup
-	running.Go(func() { p.Run(ctx) })
-	return func() { cancel(); running.Wait() }
-}
-
 func (p *processes) close() {
 	p.router.close()
 	p.stopListening()
@@ -77,15 +69,19 @@ type router struct {
 	receiving sync.Mutex // deliver gets one message at a time
 	deliver   func(frame []byte)
 
-	mu     sync.RWMutex
-	routes map[node.Name]*foreignRoute
-	closed bool
+	mu      sync.RWMutex
+	routes  map[node.Name]*foreignRoute // nil after close
+	sending sync.WaitGroup
 }
 
+// foreignRoute is the connection to another cluster. Its frames wait in a queue, so that a stalled
+// link to that cluster doesn't stall all processes of this node.
 type foreignRoute struct {
 	*bus.Messenger
-	close func()
+	queue chan []byte // closing it ends the route
 }
+
+const foreignQueueMax = 1 << 15 // frames; senders slow down long before
 
 func (r *router) receive(frame []byte) {
 	r.receiving.Lock()
@@ -93,43 +89,61 @@ func (r *router) receive(frame []byte) {
 	r.deliver(frame)
 }
 
-func (r *router) to(n node.Name) *bus.Messenger {
+func (r *router) Send(n node.Name, frame []byte) error {
 	r.mu.RLock()
 	defer r.mu.RUnlock()
-	if route := r.routes[n]; route != nil {
-		return route.Messenger
+	route := r.routes[n]
+	if route == nil {
+		return r.Messenger.Send(n, frame)
 	}
-	return r.Messenger
+	select {
+	case route.queue <- slices.Clone(frame):
+		return nil
+	default:
+		return fmt.Errorf("send to %s: the connection to its cluster is stalled", n)
+	}
 }
 
-// Send sends on the connection that leads to n.
-func (r *router) Send(n node.Name, frame []byte) error { return r.to(n).Send(n, frame) }
+func (r *router) Absent(ctx context.Context, n node.Name) bool {
+	m := r.Messenger
+	r.mu.RLock()
+	if route := r.routes[n]; route != nil {
+		m = route.Messenger
+	}
+	r.mu.RUnlock()
+	return m.Absent(ctx, n)
+}
 
-// Absent asks on the connection that leads to n.
-func (r *router) Absent(ctx context.Context, n node.Name) bool { return r.to(n).Absent(ctx, n) }
-
-func (r *router) add(n node.Name, route *foreignRoute) {
+// add sends the frames for n over m from now on. The router calls disconnect when it no longer
+// needs m.
+func (r *router) add(n node.Name, m *bus.Messenger, disconnect func()) {
 	r.mu.Lock()
-	old := r.routes[n]
-	if r.closed {
-		old = route
-	} else {
-		r.routes[n] = route
+	defer r.mu.Unlock()
+	if r.routes == nil {
+		go disconnect() // it waits for receive, which may need mu
+		return
 	}
-	r.mu.Unlock()
-	if old != nil {
-		old.close()
+	if old := r.routes[n]; old != nil {
+		close(old.queue)
 	}
+	queue := make(chan []byte, foreignQueueMax)
+	r.routes[n] = &foreignRoute{m, queue}
+	r.sending.Go(func() {
+		defer disconnect()
+		for frame := range queue {
+			_ = m.Send(n, frame) // the process system notices a lost frame
+		}
+	})
 }
 
 func (r *router) close() {
 	r.mu.Lock()
-	routes := r.routes
-	r.routes, r.closed = nil, true
-	r.mu.Unlock()
-	for _, route := range routes {
-		route.close()
+	for _, route := range r.routes {
+		close(route.queue)
 	}
+	r.routes = nil
+	r.mu.Unlock()
+	r.sending.Wait()
 }
 
 // globalNames keeps the names of the whole cluster in the bucket.

@@ -156,6 +156,14 @@ func (s *System) Run(ctx context.Context) {
 	}
 }
 
+// Start calls Run in the background. stop ends Run and waits until it has returned.
+func (s *System) Start() (stop func()) {
+	ctx, cancel := context.WithCancel(context.Background())
+	var running sync.WaitGroup
+	running.Go(func() { s.Run(ctx) })
+	return func() { cancel(); running.Wait() }
+}
+
 func (s *System) close() {
 	s.closed = true
 	for _, p := range s.procs {

@@ -1,16 +1,17 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
 	"strings"
-	"sync"
 	"time"
 
 	"github.com/google/uuid"
+	"github.com/nats-io/nats.go"
 	"github.com/spf13/cobra"
 
 	"github.com/regent/regent/bus"
@@ -19,97 +20,229 @@ import (
 	"github.com/regent/regent/policy/node"
 )
 
-// talk is shared by the commands that exchange messages. While such a command runs, it is a hidden
-// node of the cluster.
-type talk struct {
-	target
-	timeout time.Duration
+func newPing() *cobra.Command {
+	return messageCommand((*remote).ping, &cobra.Command{
+		Use:   "ping NODE",
+		Short: "Ask a node whether it is up (Erlang: net_adm:ping)",
+		Long: `Sends a message to a node and waits for the answer. Prints pong and the time that it took. Exit
+code 1: the node is down, or does not answer.`,
+		Example: `  regent ping node2@lxw`,
+		Args:    arguments(false, "NODE"),
+	})
 }
 
-func (t *talk) bind(cmd *cobra.Command) {
-	t.target.bind(cmd)
-	cmd.Flags().DurationVar(&t.timeout, "timeout", 0, "give up after `DUR` (default: when the node is gone)")
+func newRPC() *cobra.Command {
+	return messageCommand((*remote).rpc, &cobra.Command{
+		Use:   "rpc NODE NAME [ARG...]",
+		Short: "Run a function on a node and print the result (Erlang: erpc:call)",
+		Long: `Runs a function on a node and prints its result as JSON. The command sends an ARG that is JSON
+as it is, and any other ARG as text. Several ARGs become a list.
+
+Every node has these functions:
+  echo       returns its argument
+  node       the name of the node
+  apps       the apps as the node sees them
+  functions  the names of all functions
+  inbox      the last messages to the process inbox
+  exec       runs a command of the operating system; only with allow_exec in the node's file`,
+		Example: `  regent rpc node2@lxw apps
+  regent rpc node2@lxw echo '{"a": 1}'
+  regent rpc node2@lxw inbox
+  regent rpc node2@lxw exec -- df -h /`,
+		Args: arguments(true, "NODE", "NAME"),
+	})
 }
 
-// talker is this program as a node.
-type talker struct {
-	*proc.System
-	close func()
+func newSpawn() *cobra.Command {
+	return messageCommand((*remote).spawn, &cobra.Command{
+		Use:   "spawn NODE NAME [ARG...]",
+		Short: "Start a function on a node as a process and print its PID",
+		Long: `Starts a function on a node as a process and prints its PID. The command does not wait until the
+function ends. The arguments are those of "regent rpc".`,
+		Example: `  regent spawn node2@lxw echo hello`,
+		Args:    arguments(true, "NODE", "NAME"),
+	})
 }
 
-// open joins the cluster as a hidden node. Its host part is that of n.
-func (t *talk) open(ctx context.Context, warn io.Writer, n node.Name) (*talker, error) {
-	l, err := t.dial(ctx, cred.Cluster, warn)
+func newSend() *cobra.Command {
+	return messageCommand((*remote).send, &cobra.Command{
+		Use:   "send NODE/NAME MSG",
+		Short: "Send a message to a process by its name",
+		Long: `Sends a message to the process NAME on NODE. The command sends a MSG that is JSON as it is, and
+any other MSG as text. Every node has the process inbox, which keeps the last thousand
+messages. To see them, run: regent rpc NODE inbox`,
+		Example: `  regent send node2@lxw/inbox hello`,
+		Args:    arguments(false, "NODE/NAME", "MSG"),
+	})
+}
+
+// remote is the node with which a command exchanges messages.
+type remote struct {
+	node        node.Name
+	system      *proc.System // this program, as a hidden node of the cluster
+	in          io.Reader
+	out, errOut io.Writer
+}
+
+// messageCommand makes cmd join the cluster and call do with the arguments after NODE.
+func messageCommand(do func(*remote, context.Context, []string) error, cmd *cobra.Command) *cobra.Command {
+	var t target
+	t.bind(cmd)
+	timeout := cmd.Flags().Duration("timeout", 0, "give up after `DUR` (default: when the node is down)")
+	cmd.RunE = func(cmd *cobra.Command, args []string) error {
+		n, args, err := cutNode(cmd.Name(), args)
+		if err != nil {
+			return withHelp(cmd, usage(cmd.Name(), "%w", err))
+		}
+		ctx := cmd.Context()
+		if *timeout > 0 {
+			var cancel context.CancelFunc
+			ctx, cancel = context.WithTimeoutCause(ctx, *timeout, errTimeout)
+			defer cancel()
+		}
+		r := &remote{node: n, in: cmd.InOrStdin(), out: cmd.OutOrStdout(), errOut: cmd.ErrOrStderr()}
+		l, err := t.dial(ctx, cred.Cluster, r.errOut)
+		if err != nil {
+			return err
+		}
+		defer l.close()
+		leave, err := r.join(l.nc, l.cluster)
+		if err != nil {
+			return failed("messages", err)
+		}
+		defer leave()
+		switch cmd.Name() {
+		case "rpc", "spawn": // only the function: its arguments may be secret
+			t.record(ctx, n, fmt.Sprintf("%s %.100s", cmd.Name(), args[0]), r.errOut)
+		case "send", "remsh":
+			t.record(ctx, n, cmd.Name(), r.errOut)
+		}
+		return messageError(cmd.Name(), n, do(r, ctx, args))
+	}
+	return cmd
+}
+
+// cutNode returns the node and the other arguments. The first argument of send is NODE/NAME.
+func cutNode(command string, args []string) (node.Name, []string, error) {
+	if command != "send" {
+		n, err := node.Parse(args[0])
+		return n, args[1:], err
+	}
+	at, name, ok := strings.Cut(args[0], "/")
+	if !ok {
+		return "", nil, fmt.Errorf("%q: expected NODE/NAME", args[0])
+	}
+	n, err := node.Parse(at)
+	return n, []string{name, args[1]}, cmp.Or(proc.CheckName(name), err)
+}
+
+// join makes this program a hidden node of the cluster.
+func (r *remote) join(nc *nats.Conn, cluster bus.Cluster) (leave func(), err error) {
+	runID := uuid.NewString()
+	self := node.Name("cli-" + runID[:8] + "@" + r.node.Host())
+	m := bus.NewMessenger(nc, cluster, self)
+	if r.system, err = proc.New(proc.Options{Node: self, RunID: proc.RunID(runID), Hidden: true, Transport: m}); err != nil {
+		return nil, err
+	}
+	stopListening, err := m.Listen(r.system.Receive)
 	if err != nil {
 		return nil, err
 	}
-	life := uuid.NewString()
-	self := node.Name("cli-" + life[:8] + "@" + n.Host())
-	m := bus.NewMessenger(l.nc, l.cluster, self)
-	s, err := proc.New(proc.Options{Node: self, RunID: proc.RunID(life), Hidden: true, Transport: m})
-	if err != nil {
-		l.close()
-		return nil, failed("messages", err)
-	}
-	stop, err := m.Listen(s.Receive)
-	if err != nil {
-		l.close()
-		return nil, failed("messages", err)
-	}
-	running, end := context.WithCancel(context.WithoutCancel(ctx))
-	var wg sync.WaitGroup
-	wg.Go(func() { s.Run(running) })
-	return &talker{s, func() { end(); wg.Wait(); stop(); l.close() }}, nil
+	stop := r.system.Start()
+	return func() { stop(); stopListening() }, nil
 }
 
-// with joins the cluster and calls do for the node called name. Errors get their exit code.
-func (t *talk) with(cmd *cobra.Command, name string, do func(ctx context.Context, s *talker, n node.Name) error) error {
-	n, err := node.Parse(name)
-	if err != nil {
-		return withHelp(cmd, usage(cmd.Name(), "%w", err))
-	}
-	ctx := cmd.Context()
-	if t.timeout > 0 {
-		var cancel context.CancelFunc
-		ctx, cancel = context.WithTimeoutCause(ctx, t.timeout, errTimeout)
-		defer cancel()
-	}
-	s, err := t.open(ctx, cmd.ErrOrStderr(), n)
-	if err != nil {
+// messageError adds the exit code and a hint to an error.
+func messageError(command string, n node.Name, err error) error {
+	if _, ok := errors.AsType[*ExitError](err); ok || err == nil {
 		return err
 	}
-	defer s.close()
-	switch words := cmd.Flags().Args(); cmd.Name() {
-	case "rpc", "spawn": // only the function: its arguments may be secret
-		t.record(ctx, n, fmt.Sprintf("%s %.100s", cmd.Name(), words[1]), cmd.ErrOrStderr())
-	case "send", "remsh":
-		t.record(ctx, n, cmd.Name(), cmd.ErrOrStderr())
-	}
-	return talkError(cmd.Name()+" "+name, do(ctx, s, n))
-}
-
-// talkError adds exit code and hint to an error.
-func talkError(what string, err error) error {
-	if err == nil {
-		return nil
-	}
-	if _, ok := errors.AsType[*ExitError](err); ok {
-		return err
-	}
-	e := &ExitError{Code: exitFailed, What: what, Err: err}
+	e := &ExitError{Code: exitFailed, What: command + " " + string(n), Err: err}
 	switch {
 	case errors.Is(err, proc.ErrName):
 		e.Code = exitUsage
 	case errors.Is(err, proc.ErrNotAllowed):
-		e.Hint = "that node talks to the nodes of its list only (net_kernel:allow)"
+		e.Hint = "that node talks only to the nodes that regent net allow has named (net_kernel:allow)"
 	case errors.Is(err, proc.ErrNoConnection):
 		e.Hint = "see regent nodes"
 	case errors.Is(err, proc.ErrNoFunction):
-		e.Hint = "its functions are shown by: regent rpc NODE functions"
+		e.Hint = "to list the functions, run: regent rpc NODE functions"
 	case errors.Is(err, errTimeout):
 		e.Hint = "the function may have run or not"
 	}
 	return e
+}
+
+func (r *remote) ping(ctx context.Context, _ []string) error {
+	if err := r.system.Connect(ctx, r.node); err != nil {
+		return err
+	}
+	begun := time.Now()
+	_, err := proc.Apply[node.Name](ctx, r.system, r.node, proc.FunctionNode, nil)
+	if err == nil {
+		_, err = fmt.Fprintln(r.out, "pong", r.node, time.Since(begun).Round(10*time.Microsecond))
+	}
+	return err
+}
+
+// rpc prints JSON on one line, and other results unchanged.
+func (r *remote) rpc(ctx context.Context, args []string) error {
+	result, err := proc.Apply[proc.Payload](ctx, r.system, r.node, args[0], argumentOf(args[1:]))
+	if err != nil {
+		return err
+	}
+	if result.Codec == proc.CodecJSON {
+		return printJSON(r.out, json.RawMessage(result.Data))
+	}
+	_, err = r.out.Write(result.Data)
+	return err
+}
+
+func (r *remote) spawn(ctx context.Context, args []string) error {
+	pid, err := r.system.Spawn(ctx, r.node, args[0], argumentOf(args[1:]))
+	if err == nil {
+		_, err = fmt.Fprintln(r.out, pid)
+	}
+	return err
+}
+
+func (r *remote) send(ctx context.Context, args []string) error {
+	// Connect first: its error says more than the reason of a Down.
+	if err := r.system.Connect(ctx, r.node); err != nil {
+		return err
+	}
+	done := make(chan error, 1)
+	_, err := r.system.Go(func(_ context.Context, self *proc.Self) error {
+		done <- sendChecked(ctx, self, proc.Name{Name: args[0], Node: r.node}, argumentOf(args[1:]))
+		return nil
+	})
+	if err != nil {
+		return err
+	}
+	return <-done
+}
+
+// sendChecked sends a message and checks that the process exists. It monitors the process and calls
+// a function on the same node. If there is no such process, the Down arrives before the result.
+func sendChecked(ctx context.Context, self *proc.Self, to proc.Name, v any) error {
+	self.Monitor(ctx, to)
+	if err := self.Send(ctx, to, v); err != nil {
+		return err
+	}
+	if _, err := proc.Apply[node.Name](ctx, self, to.Node, proc.FunctionNode, nil); err != nil {
+		return err
+	}
+	noWait, cancel := context.WithCancel(ctx)
+	cancel()
+	m, _ := self.Receive(noWait)
+	switch down, ok := m.(proc.Down); {
+	case !ok:
+		return nil
+	case down.Reason == proc.NoProc:
+		return fmt.Errorf("%w: %s", proc.ErrNoProc, to.Name)
+	default:
+		return fmt.Errorf("%s: %w", to.Name, &proc.ExitError{Reason: down.Reason})
+	}
 }
 
 // argumentOf turns the arguments of a command line into one value. An argument that is valid JSON
@@ -130,167 +263,4 @@ func argumentOf(words []string) any {
 		return values[0]
 	}
 	return values
-}
-
-// printPayload prints a result: JSON on one line, other data unchanged.
-func printPayload(w io.Writer, p proc.Payload) error {
-	if p.Codec != proc.CodecJSON {
-		_, err := w.Write(p.Data)
-		return failed("print", err)
-	}
-	return printJSON(w, json.RawMessage(p.Data))
-}
-
-func printLine(w io.Writer, format string, args ...any) error {
-	_, err := fmt.Fprintf(w, format+"\n", args...)
-	return failed("print", err)
-}
-
-func newPing() *cobra.Command {
-	var t talk
-	cmd := &cobra.Command{
-		Use:   "ping NODE",
-		Short: "Ask a node whether it is up, as net_adm:ping does",
-		Long: `Sends a message to a node and waits for the answer. Prints pong and the time that it took. Exit
-code 1: the node is down, or does not answer.`,
-		Example: `  regent ping node2@lxw`,
-		Args:    arguments(false, "NODE"),
-		RunE: func(cmd *cobra.Command, args []string) error {
-			return t.with(cmd, args[0], func(ctx context.Context, s *talker, n node.Name) error {
-				if err := s.Connect(ctx, n); err != nil {
-					return err
-				}
-				begun := time.Now()
-				if _, err := proc.Apply[node.Name](ctx, s, n, proc.FunctionNode, nil); err != nil {
-					return err
-				}
-				return printLine(cmd.OutOrStdout(), "pong %s %v", n, time.Since(begun).Round(10*time.Microsecond))
-			})
-		},
-	}
-	t.bind(cmd)
-	return cmd
-}
-
-func newRPC() *cobra.Command {
-	var t talk
-	cmd := &cobra.Command{
-		Use:   "rpc NODE NAME [ARG...]",
-		Short: "Run a function on a node and print what it returns, as erpc:call does",
-		Long: `Runs a function on a node and prints its result as JSON. The command sends an ARG that is JSON
-as it is, and any other ARG as text. Several ARGs become a list.
-
-Every node has these functions:
-  echo       returns its argument
-  node       the name of the node
-  apps       the apps that run there
-  functions  the names of all functions
-  inbox      the last messages to the process inbox
-  exec       runs a command of the operating system; only with allow_exec in the node's file`,
-		Example: `  regent rpc node2@lxw apps
-  regent rpc node2@lxw echo '{"a": 1}'
-  regent rpc node2@lxw inbox
-  regent rpc node2@lxw exec -- df -h /`,
-		Args: arguments(true, "NODE", "NAME"),
-		RunE: func(cmd *cobra.Command, args []string) error {
-			return t.with(cmd, args[0], func(ctx context.Context, s *talker, n node.Name) error {
-				result, err := proc.Apply[proc.Payload](ctx, s, n, args[1], argumentOf(args[2:]))
-				if err != nil {
-					return err
-				}
-				return printPayload(cmd.OutOrStdout(), result)
-			})
-		},
-	}
-	t.bind(cmd)
-	return cmd
-}
-
-func newSpawn() *cobra.Command {
-	var t talk
-	cmd := &cobra.Command{
-		Use:   "spawn NODE NAME [ARG...]",
-		Short: "Start a function on a node as a process and print its PID",
-		Long: `Starts a function on a node as a process and prints its PID. The command does not wait until the
-function ends. The arguments are those of "regent rpc".`,
-		Example: `  regent spawn node2@lxw echo hello`,
-		Args:    arguments(true, "NODE", "NAME"),
-		RunE: func(cmd *cobra.Command, args []string) error {
-			return t.with(cmd, args[0], func(ctx context.Context, s *talker, n node.Name) error {
-				pid, err := s.Spawn(ctx, n, args[1], argumentOf(args[2:]))
-				if err != nil {
-					return err
-				}
-				return printLine(cmd.OutOrStdout(), "%s", pid)
-			})
-		},
-	}
-	t.bind(cmd)
-	return cmd
-}
-
-func newSend() *cobra.Command {
-	var t talk
-	cmd := &cobra.Command{
-		Use:   "send NODE/NAME MSG",
-		Short: "Send a message to a process by its name",
-		Long: `Sends a message to the process NAME on NODE. The command sends a MSG that is JSON as it is, and
-any other MSG as text. Every node has the process inbox, which keeps the last thousand
-messages. To see them, run: regent rpc NODE inbox`,
-		Example: `  regent send node2@lxw/inbox hello`,
-		Args:    arguments(false, "NODE/NAME", "MSG"),
-		RunE: func(cmd *cobra.Command, args []string) error {
-			at, name, named := strings.Cut(args[0], "/")
-			if !named {
-				return withHelp(cmd, usage("send", "%q: expected NODE/NAME", args[0]))
-			}
-			if err := proc.CheckName(name); err != nil {
-				return withHelp(cmd, usage("send", "%w", err))
-			}
-			return t.with(cmd, at, func(ctx context.Context, s *talker, n node.Name) error {
-				return s.sendTo(ctx, proc.Name{Name: name, Node: n}, argumentOf(args[1:]))
-			})
-		},
-	}
-	t.bind(cmd)
-	return cmd
-}
-
-// sendTo sends a message and checks that the process exists. It monitors the process and then calls
-// a function on the same node. If there is no such process, the Down arrives before the answer of
-// that function.
-func (s *talker) sendTo(ctx context.Context, to proc.Name, v any) error {
-	done := make(chan error, 1)
-	if _, err := s.Go(func(_ context.Context, self *proc.Self) error {
-		done <- deliver(ctx, self, to, v)
-		return nil
-	}); err != nil {
-		return err
-	}
-	return <-done
-}
-
-func deliver(ctx context.Context, self *proc.Self, to proc.Name, v any) error {
-	// Connect first: its error says more than the reason of a Down.
-	if err := self.System().Connect(ctx, to.Node); err != nil {
-		return err
-	}
-	self.Monitor(ctx, to)
-	if err := self.Send(ctx, to, v); err != nil {
-		return err
-	}
-	if _, err := proc.Apply[node.Name](ctx, self, to.Node, proc.FunctionNode, nil); err != nil {
-		return err
-	}
-	now, cancel := context.WithCancel(ctx)
-	cancel()
-	if m, err := self.Receive(now); err == nil {
-		if down, ok := m.(proc.Down); ok {
-			if down.Reason == proc.NoProc {
-				return fmt.Errorf("%w: %s", proc.ErrNoProc, to.Name)
-			}
-			return fmt.Errorf("%s: %w", to.Name, &proc.ExitError{Reason: down.Reason})
-		}
-	}
-	return nil
 }

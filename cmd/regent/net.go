@@ -12,15 +12,15 @@ import (
 func newNet() *cobra.Command {
 	cmd := group(&cobra.Command{
 		Use:   "net",
-		Short: "Say with which nodes a node exchanges messages, as net_kernel does",
+		Short: "Choose which nodes exchange messages (Erlang: net_kernel)",
 		Long: `Connects a node with another node, so that their processes exchange messages, or disconnects
-it. This does not change where apps run, and failover goes on.`,
+it. This does not change where apps run, and failover still works.`,
 		Example: `  regent net connect node3@lxw --on node1@lxw
   regent net disconnect node3@lxw --on node1@lxw
   regent net allow node2@lxw --on node1@lxw`,
 	})
 	cmd.AddCommand(
-		netVerb(service.VerbAllow, "allowed on", "Let a node talk to NODE, and from then on only to those allowed",
+		netVerb(service.VerbAllow, "allowed on", "Allow NODE, and refuse all nodes that are not allowed",
 			`Adds NODE to the list of nodes with which a node exchanges messages. As soon as the list has
 one entry, the node makes no new connections to other nodes. Open connections stay. The only
 way to undo this is to restart the node.`),

@@ -5,6 +5,9 @@ import (
 	"fmt"
 	"strings"
 
+	"github.com/nats-io/nats.go"
+
+	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/node"
 )
 
@@ -30,175 +33,71 @@ func ParseCluster(s string) (Cluster, error) {
 	return Cluster(s), nil
 }
 
-// root is the first token of every subject.
-const root = "regent"
-
-// Kind is the third token of a subject. It says what the subject is for.
-type Kind string
-
-// All kinds of subjects.
-const (
-	KindBeat   Kind = "hb"    // regent.CLUSTER.hb.NODE
-	KindAPI    Kind = "api"   // regent.CLUSTER.api.NODE.VERB; a login with a role adds .KEY
-	KindNode   Kind = "node"  // regent.CLUSTER.node.NODE.PART…
-	KindRecord Kind = "kv"    // regent.CLUSTER.kv.PART…
-	KindEvent  Kind = "event" // regent.CLUSTER.event.TYPE.NAME
-	KindCert   Kind = "cert"  // regent.CLUSTER.cert.NODE
-	KindApp    Kind = "app"   // regent.CLUSTER.app.APP.PART…
-)
-
-// ofNode reports whether the name of a node follows the kind.
-func (k Kind) ofNode() bool {
-	return k == KindBeat || k == KindAPI || k == KindNode || k == KindCert
+// subject returns regent.CLUSTER.TOKEN.TOKEN….
+func (c Cluster) subject(tokens ...string) string {
+	return "regent." + string(c) + "." + strings.Join(tokens, ".")
 }
 
-// parts returns how many tokens may follow the kind (and the node).
-func (k Kind) parts() (least, most int) {
-	switch k {
-	case KindBeat, KindCert:
-		return 0, 0
-	case KindAPI:
-		return 1, 2
-	case KindEvent:
-		return 2, 2
-	case KindApp:
-		return 2, partsMax
-	case KindNode, KindRecord:
-		return 1, partsMax
-	}
-	return 0, -1
-}
-
-// partsMax is the largest number of parts in any subject.
-const partsMax = 8
-
-// Subject is a parsed subject. Parts are plain text. In the subject each part is one token, escaped
-// by node.Token.
-type Subject struct {
-	Kind  Kind
-	Node  node.Name // only for KindBeat, KindAPI, KindNode and KindCert
-	Parts []string  // by kind: the verb; the path below the node; the parts of the key; type and name of the event; the app and the path below it
-}
-
-// Subject returns the text of s. Parse reads it back.
-func (c Cluster) Subject(s Subject) string {
-	tokens := []string{root, string(c), string(s.Kind)}
-	if s.Kind.ofNode() {
-		tokens = append(tokens, node.Token(string(s.Node)))
-	}
-	for _, p := range s.Parts {
-		tokens = append(tokens, node.Token(p))
-	}
-	return strings.Join(tokens, ".")
-}
+func token(n node.Name) string { return node.Token(string(n)) }
 
 // Beat is the subject of the heartbeats of n.
-func (c Cluster) Beat(n node.Name) string { return c.Subject(Subject{Kind: KindBeat, Node: n}) }
+func (c Cluster) Beat(n node.Name) string { return c.subject("hb", token(n)) }
 
-// Beats matches the heartbeats of all nodes.
-func (c Cluster) Beats() string { return c.all(KindBeat) + ".*" }
+// Death is the subject on which the warden of n announces a proof of death.
+func (c Cluster) Death(n node.Name) string { return c.subject("cert", token(n)) }
 
-// Cert is the subject on which a warden reports that the agent of n is dead.
-func (c Cluster) Cert(n node.Name) string { return c.Subject(Subject{Kind: KindCert, Node: n}) }
+// Ping is the subject on which n answers pings.
+func (c Cluster) Ping(n node.Name) string { return c.subject("node", token(n), "ping") }
 
-// Certs matches the certificates about all nodes.
-func (c Cluster) Certs() string { return c.all(KindCert) + ".*" }
+// Messages is the subject of messages to the processes of n.
+func (c Cluster) Messages(n node.Name) string { return c.subject("node", token(n), "msg") }
 
 // API is the subject of one verb of the service of n.
 func (c Cluster) API(n node.Name, verb string) string {
-	return c.Subject(Subject{Kind: KindAPI, Node: n, Parts: []string{verb}})
+	return c.subject("api", token(n), node.Token(verb))
 }
 
 // APIAs is like API, for a login with a role. The NATS servers let only the owner of key publish
 // there. So the node knows who asks.
 func (c Cluster) APIAs(n node.Name, verb, key string) string { return c.API(n, verb) + "." + key }
 
-// Node is a subject for messages to n.
-func (c Cluster) Node(n node.Name, parts ...string) string {
-	return c.Subject(Subject{Kind: KindNode, Node: n, Parts: parts})
-}
-
-const pingPart = "ping"
-
-// Ping is the subject on which n answers pings.
-func (c Cluster) Ping(n node.Name) string { return c.Node(n, pingPart) }
-
-const messagePart = "msg"
-
-// Messages is the subject of messages from processes of other nodes to processes of n.
-func (c Cluster) Messages(n node.Name) string { return c.Node(n, messagePart) }
-
-// Record is the subject on which each change of a record is published again. The parts are those of
-// the record's key: kind and name ("app", "myapp"), or one word ("config").
-func (c Cluster) Record(parts ...string) string {
-	return c.Subject(Subject{Kind: KindRecord, Parts: parts})
-}
-
-// Records matches the subjects of all records.
-func (c Cluster) Records() string { return c.all(KindRecord) + ".>" }
-
-// Event is the subject of one entry in the history of an app or a node.
-func (c Cluster) Event(typ, name string) string {
-	return c.Subject(Subject{Kind: KindEvent, Parts: []string{typ, name}})
-}
-
-// Events matches the whole history.
-func (c Cluster) Events() string { return c.all(KindEvent) + ".>" }
-
-func (c Cluster) all(k Kind) string { return root + "." + string(c) + "." + string(k) }
-
-// ErrSubject is wrapped by every error of Parse.
-var ErrSubject = errors.New("not a subject of this cluster")
-
-// Parse reads a subject of this cluster. It refuses wildcards and everything that Subject can't
-// build.
-func (c Cluster) Parse(subject string) (Subject, error) {
-	tokens := strings.Split(subject, ".")
-	if len(tokens) < 4 || tokens[0] != root || tokens[1] != string(c) {
-		return Subject{}, fmt.Errorf("%w: %q", ErrSubject, subject)
-	}
-	s := Subject{Kind: Kind(tokens[2])}
-	tokens = tokens[3:]
-	if s.Kind.ofNode() {
-		n, err := parseNode(tokens[0])
-		if err != nil {
-			return Subject{}, fmt.Errorf("%w: %q: %w", ErrSubject, subject, err)
-		}
-		s.Node, tokens = n, tokens[1:]
-	}
-	if least, most := s.Kind.parts(); len(tokens) < least || len(tokens) > most {
-		return Subject{}, fmt.Errorf("%w: %q: not the form of any of them", ErrSubject, subject)
-	}
-	parts, err := parseParts(tokens)
-	if err != nil {
-		return Subject{}, fmt.Errorf("%w: %q: %w", ErrSubject, subject, err)
-	}
-	s.Parts = parts
-	return s, nil
-}
-
-func parseNode(token string) (node.Name, error) {
-	text, err := node.Untoken(token)
+// lastNode returns the node in the last token of a subject.
+func lastNode(subject string) (node.Name, error) {
+	name, err := node.Untoken(subject[strings.LastIndexByte(subject, '.')+1:])
 	if err != nil {
 		return "", err
 	}
-	return node.Parse(text)
+	return node.Parse(name)
 }
 
-// errEmptyToken: the subject has two dots in a row, or ends with a dot.
-var errEmptyToken = errors.New("empty token")
+// AppRights are the rights of an app in its own NATS account. The app may do everything there
+// except publish to the subjects in Deny.
+type AppRights struct {
+	Deny  []string // subjects that the app's instances may not publish to
+	Inbox string   // prefix of the subjects for replies
+	Store string   // name of the stream, and of the bucket, that Deny protects
+}
 
-func parseParts(tokens []string) ([]string, error) {
-	var parts []string
-	for _, t := range tokens {
-		text, err := node.Untoken(t)
-		if err != nil {
-			return nil, err
-		}
-		if text == "" {
-			return nil, errEmptyToken
-		}
-		parts = append(parts, text)
+// AppRights returns the rights of app's instances. No instance may change, empty or delete the
+// app's store: an old instance could otherwise remove the protection that stops it from writing.
+func (c Cluster) AppRights(app policy.App) AppRights {
+	r := AppRights{
+		Inbox: "_INBOX." + c.subject("app", node.Token(string(app))),
+		Store: "regent_" + string(c) + "_app_" + strings.ReplaceAll(string(app), "@", "-"), // bucket names can't contain @
 	}
-	return parts, nil
+	for _, stream := range []string{r.Store, "KV_" + r.Store} {
+		for _, call := range []string{"UPDATE", "PURGE", "DELETE", "MSG.DELETE", "RESTORE", "PEER.REMOVE"} {
+			r.Deny = append(r.Deny, "$JS.API.STREAM."+call+"."+stream)
+		}
+	}
+	return r
 }
+
+// ofStream reports whether a JetStream stream sent m. Nodes ignore such messages: a stream can
+// publish anything at any time, even after the cookie of its creator was replaced. Messages between
+// nodes have no header and no reply subject. Messages of a stream always have one of them.
+func ofStream(m *nats.Msg) bool { return m.Reply != "" || m.Size() != len(m.Subject)+len(m.Data) }
+
+// Awaited reports whether a person or a program waits for an answer on the subject reply. A stream
+// doesn't.
+func Awaited(reply string) bool { return reply != "" && !strings.HasPrefix(reply, "$JS.") }

@@ -194,7 +194,7 @@ func (p *parts) openAgent(ctx context.Context, memory machine.Memory, state stat
 		return err
 	}
 	p.stops = append(p.stops, stop)
-	if stop, err = p.bus.SubscribeCertificates(func(c machine.Certified) { n.metrics.CountWardenProof(); n.agent.Post(c); p.procs.Lost(c.Node) }); err != nil {
+	if stop, err = p.bus.SubscribeDeaths(func(c machine.Certified) { n.metrics.CountWardenProof(); n.agent.Post(c); p.procs.Lost(c.Node) }); err != nil {
 		return err
 	}
 	p.stops = append(p.stops, stop)

@@ -98,9 +98,8 @@ func (r *reporter) sharedStatus(maxAge time.Duration) status.Document {
 // Values implements web.Node.
 func (r *reporter) Values() web.Values {
 	var b bus.Stats
-	var badProofs uint64
 	if s := r.sources.Load(); s != nil {
-		b, badProofs = s.bus.Stats(), s.bus.BadCertificates()
+		b = s.bus.Stats()
 	}
 	quorum, st, a := r.sharedStatus(httpStatusAge).Quorum, r.agent.Status(), r.agent.Stats()
 	return web.Values{
@@ -108,7 +107,7 @@ func (r *reporter) Values() web.Values {
 		EventsLost: a.EventsLost, EventsWaiting: a.EventsWaiting,
 		Dropped: map[string]uint64{
 			"malformed": b.Malformed, "foreign": b.Foreign, "too_large": b.TooLarge, "overflow": b.Overflow,
-			"unheard": a.Unheard, "unsent": a.Unsent, "bad_certificate": badProofs, "unknown_certificate": st.ProofsIgnored,
+			"unheard": a.Unheard, "unsent": a.Unsent, "bad_certificate": b.BadProofs, "unknown_certificate": st.ProofsIgnored,
 		},
 	}
 }

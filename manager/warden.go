@@ -266,7 +266,7 @@ func (c *certifier) attempt(ctx context.Context, r *recordsConn) (done bool, err
 // announce tells all nodes at once. Only the record counts as proof.
 func (c *certifier) announce(r *recordsConn, dead policy.SessionRecord, rev policy.Revision) {
 	cert := machine.Certified{Node: dead.Node, Session: dead.Session, Agent: dead.Agent, Rev: rev}
-	if err := bus.PublishCertificate(r.conn.NATS(), bus.Cluster(c.run.Cluster), cert); err != nil {
+	if err := bus.PublishDeath(r.conn.NATS(), bus.Cluster(c.run.Cluster), cert); err != nil {
 		c.log.Warn("certificate", "err", err)
 	}
 }

@@ -11,7 +11,6 @@ import (
 	"os"
 	"slices"
 	"strings"
-	"unicode"
 
 	"github.com/nats-io/nats.go"
 	"github.com/nats-io/nkeys"
@@ -48,8 +47,13 @@ var (
 )
 
 // URLs returns the servers, in the order in which a client tries them.
-func (a Access) URLs() []string {
-	return strings.FieldsFunc(a.Server, func(r rune) bool { return r == ',' || unicode.IsSpace(r) })
+func (a Access) URLs() (urls []string) {
+	for addr := range strings.SplitSeq(a.Server, ",") {
+		if addr = strings.TrimSpace(addr); addr != "" {
+			urls = append(urls, addr)
+		}
+	}
+	return urls
 }
 
 // At returns a with other servers.

@@ -127,7 +127,10 @@ func (t *target) connect(ctx context.Context, user cred.User, warn io.Writer) (*
 	return l, nil
 }
 
-func (t *target) namedServer() string { return cmp.Or(t.server, os.Getenv("NATS_URL"), t.login.Server) }
+// namedServer returns the URLs that the user has named. Spaces may separate them too.
+func (t *target) namedServer() string {
+	return strings.ReplaceAll(cmp.Or(t.server, os.Getenv("NATS_URL"), t.login.Server), " ", ",")
+}
 
 // localNodes returns the nodes of a cluster that run on this machine, or an error if there are none.
 func localNodes(cluster string) (local []nodefile.File, urls []string, err error) {

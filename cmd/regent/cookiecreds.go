@@ -95,14 +95,14 @@ func (f *credsCommand) checkFlags(cmd *cobra.Command) error {
 	_, badApp := policy.ParseApp(f.app)
 	_, badRole := access.ParseRole(f.role)
 	switch badName := access.CheckName(f.name); {
+	case !f.stanza && cmp.Or(f.dir, f.newContext, f.name) == "":
+		return usage("--name", "say who gets the login, for example --name alice")
 	case (f.role == "") != (f.name == ""):
-		return usage("cookie creds", "--role and --name go together: say who gets the login, for example --role viewer --name alice")
+		return usage("cookie creds", "--role and --name go together: say who gets the login, and with which role")
 	case f.role == "" && cmd.Flags().Changed("expires"):
 		return usage("--expires", "only a login with --role and --name can expire")
 	case f.backup && f.app == "":
 		return usage("--backup", "name the app with --app")
-	case !f.stanza && cmp.Or(f.dir, f.newContext, f.name) == "":
-		return usage("--dir", "name a directory")
 	case badCluster != nil:
 		return usage("--cluster", "%w", badCluster)
 	case f.app != "" && badApp != nil:

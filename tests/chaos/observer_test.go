@@ -117,7 +117,7 @@ func newObserver(t testing.TB, from *host, urls []string) *observer {
 		o.others = append(o.others, newClient(t, from, []string{url}, "observer"))
 	}
 	for _, c := range o.others {
-		if _, err := c.nc.Subscribe(bus.Cluster(clusterName).Records(), o.republished); err != nil {
+		if _, err := c.nc.Subscribe("regent."+clusterName+".kv.>", o.republished); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -145,7 +145,7 @@ func (o *observer) republished(m *nats.Msg) {
 	if err != nil {
 		at = time.Now()
 	}
-	key := strings.TrimPrefix(m.Subject, strings.TrimSuffix(bus.Cluster(clusterName).Records(), ">"))
+	key := strings.TrimPrefix(m.Subject, "regent."+clusterName+".kv.")
 	o.add(key, rev, at, m.Data)
 }
 

@@ -165,7 +165,7 @@ func TestSlowReceiverLosesBeatsAndNothingElse(t *testing.T) {
 	const more = 100
 	publish(t, b, beat)
 	<-entered
-	for range beatsMax + more {
+	for range queueMax + more {
 		publish(t, b, beat)
 	}
 	if alive, _ := b.Probe(t.Context(), "a@h"); !alive {
@@ -173,7 +173,7 @@ func TestSlowReceiverLosesBeatsAndNothingElse(t *testing.T) {
 	}
 	eventually(t, "dropped ones are counted", func() bool { return a.Stats().Overflow >= more })
 	close(held)
-	eventually(t, "the rest is delivered", func() bool { return heard.Load() >= beatsMax })
+	eventually(t, "the rest is delivered", func() bool { return heard.Load() >= queueMax })
 }
 
 func TestStopWaitsForTheCallback(t *testing.T) {

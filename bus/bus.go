@@ -1,0 +1,169 @@
+// Package bus connects to NATS, names the subjects, and carries heartbeats and pings.
+//
+// Core NATS may lose any message. So a heartbeat, a missing heartbeat and an answer to a ping are only
+// hints. They never decide who owns an app: package kv does that. No message can stop its receiver.
+package bus
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"sync"
+	"time"
+
+	"github.com/nats-io/nats.go"
+
+	"github.com/regent/regent/policy"
+	"github.com/regent/regent/policy/machine"
+	"github.com/regent/regent/policy/node"
+)
+
+// Limits of the queue of a subscription; further messages are dropped and counted. A hundred nodes
+// send 400 heartbeats a second, so the queue holds about ten seconds. Older heartbeats are useless.
+const (
+	queueMax      = 4096
+	queueBytesMax = 16 << 20
+)
+
+// Bus sends and receives the heartbeats, pings and proofs of death of one node.
+type Bus struct {
+	conn    *Conn
+	cluster Cluster
+	self    node.Name
+	agent   policy.Nonce
+	log     *limitedLog
+
+	mu    sync.Mutex
+	stats Stats
+	subs  []*nats.Subscription
+}
+
+// Stats counts received messages.
+type Stats struct {
+	Heard     uint64 // heartbeats of other agents
+	Own       uint64 // heartbeats of this agent
+	Malformed uint64
+	Foreign   uint64 // sent by a stream, or under the name of another node
+	TooLarge  uint64
+	Overflow  uint64 // dropped because the receiver was too slow
+	BadProofs uint64 // unreadable proofs of death
+}
+
+// New returns the Bus of node self. agent identifies this run of the node's agent.
+func New(conn *Conn, cluster Cluster, self node.Name, agent policy.Nonce) *Bus {
+	return &Bus{conn: conn, cluster: cluster, self: self, agent: agent, log: newLimitedLog(conn.log.Logger)}
+}
+
+// Stats returns the counts since New.
+func (b *Bus) Stats() Stats {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	s := b.stats
+	for _, sub := range b.subs {
+		if n, err := sub.Dropped(); err == nil {
+			s.Overflow += uint64(n)
+		}
+	}
+	return s
+}
+
+func (b *Bus) count(field *uint64) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	*field++
+}
+
+// PublishBeat sends a heartbeat to all nodes. It doesn't wait for the network.
+func (b *Bus) PublishBeat(h machine.Heartbeat) error {
+	data, err := encodeBeat(h)
+	if err != nil {
+		return err
+	}
+	return b.conn.NATS().Publish(b.cluster.Beat(h.Node), data)
+}
+
+// SubscribeBeats calls heard for each heartbeat of another agent. That agent may have this node's
+// name, if two nodes use the same name.
+func (b *Bus) SubscribeBeats(heard func(machine.Heartbeat)) (stop func(), err error) {
+	return b.subscribe(b.cluster.subject("hb", "*"), func(msg *nats.Msg) {
+		h, err := read(msg, decodeBeat)
+		drop := func(topic string, counter *uint64) {
+			b.count(counter)
+			b.log.warn(topic, "heartbeat dropped", "subject", msg.Subject, "cause", err)
+		}
+		switch {
+		case errors.Is(err, errForeign), errors.Is(err, errStream):
+			drop("foreign", &b.stats.Foreign)
+		case errors.Is(err, errTooLarge):
+			drop("too large", &b.stats.TooLarge)
+		case err != nil:
+			drop("malformed", &b.stats.Malformed)
+		case h.Agent == b.agent:
+			b.count(&b.stats.Own)
+		default:
+			b.count(&b.stats.Heard)
+			heard(h)
+		}
+	})
+}
+
+// read decodes a message about the node in its subject.
+func read[T any](msg *nats.Msg, decode func(node.Name, []byte) (T, error)) (none T, _ error) {
+	n, err := lastNode(msg.Subject)
+	switch {
+	case err != nil:
+		return none, fmt.Errorf("%w: %w", errForeign, err)
+	case ofStream(msg):
+		return none, errStream
+	}
+	return decode(n, msg.Data)
+}
+
+// subscribe calls handle for one message after the other. stop waits for the last call, so handle
+// must not call stop.
+func (b *Bus) subscribe(subject string, handle nats.MsgHandler) (stop func(), err error) {
+	done := make(chan struct{})
+	sub, err := b.conn.NATS().Subscribe(subject, handle)
+	if err == nil {
+		sub.SetClosedHandler(func(string) { close(done) })
+		err = sub.SetPendingLimits(queueMax, queueBytesMax)
+	}
+	if err != nil {
+		return nil, fmt.Errorf("subscribe to %q: %w", subject, err)
+	}
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	b.subs = append(b.subs, sub)
+	return func() {
+		_ = sub.Unsubscribe() // fails only if the subscription has ended already
+		<-done
+	}, nil
+}
+
+// pong is the answer to a ping. If two answers name different agents, the node was restarted
+// between them.
+type pong struct {
+	V     int    `json:"v"`
+	Node  string `json:"node"`
+	Agent string `json:"agent"`
+}
+
+// AnswerPings answers the pings of other nodes until stop is called.
+func (b *Bus) AnswerPings() (stop func(), err error) {
+	answer, _ := json.Marshal(pong{V: wireVersion, Node: string(b.self), Agent: string(b.agent)}) // always encodes
+	return b.subscribe(b.cluster.Ping(b.self), func(msg *nats.Msg) { _ = msg.Respond(answer) })
+}
+
+const probeMax = time.Second
+
+// Probe asks whether node n is connected. It waits until ctx is done, at most one second.
+// noResponders means that the NATS servers know no subscriber for n: its connection has ended, so
+// the caller should suspect n at once. If both results are false, nothing is known: a ping can get
+// lost while a connection breaks, so ask again. No result proves that n is dead.
+func (b *Bus) Probe(ctx context.Context, n node.Name) (alive, noResponders bool) {
+	ctx, cancel := context.WithTimeout(ctx, probeMax)
+	defer cancel()
+	_, err := b.conn.NATS().RequestWithContext(ctx, b.cluster.Ping(n), nil)
+	return err == nil, errors.Is(err, nats.ErrNoResponders)
+}

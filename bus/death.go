@@ -1,0 +1,72 @@
+package bus
+
+import (
+	"encoding/json"
+	"errors"
+	"fmt"
+
+	"github.com/nats-io/nats.go"
+
+	"github.com/regent/regent/policy"
+	"github.com/regent/regent/policy/machine"
+	"github.com/regent/regent/policy/node"
+)
+
+// death announces that a node's record has a proof of death. Anybody with the cluster's credentials
+// can send this message, so it is only a reason to read that record.
+type death struct {
+	V        int             `json:"v"`
+	Node     node.Name       `json:"node"`
+	Session  policy.Session  `json:"session"`
+	Agent    policy.Nonce    `json:"agent"`
+	Revision policy.Revision `json:"revision"`
+}
+
+const deathBytesMax = 1 << 10
+
+var errDeath = errors.New("malformed proof of death")
+
+// PublishDeath announces a proof of death to all nodes. It returns when the server has the message.
+func PublishDeath(nc *nats.Conn, cluster Cluster, c machine.Certified) error {
+	data, err := encodeDeath(c)
+	if err != nil {
+		return err
+	}
+	if err := nc.Publish(cluster.Death(c.Node), data); err != nil {
+		return err
+	}
+	return nc.Flush()
+}
+
+// SubscribeDeaths calls heard for each announced proof of death.
+func (b *Bus) SubscribeDeaths(heard func(machine.Certified)) (stop func(), err error) {
+	return b.subscribe(b.cluster.subject("cert", "*"), func(msg *nats.Msg) {
+		c, err := read(msg, decodeDeath)
+		if err != nil {
+			b.count(&b.stats.BadProofs)
+			b.log.warn("death", "proof of death dropped", "subject", msg.Subject, "cause", err)
+			return
+		}
+		heard(c)
+	})
+}
+
+func encodeDeath(c machine.Certified) ([]byte, error) {
+	return json.Marshal(death{wireVersion, c.Node, c.Session, c.Agent, c.Rev})
+}
+
+func decodeDeath(about node.Name, data []byte) (none machine.Certified, _ error) {
+	if len(data) > deathBytesMax {
+		return none, fmt.Errorf("%w: %d bytes, at most %d", errDeath, len(data), deathBytesMax)
+	}
+	var d death
+	switch err := json.Unmarshal(data, &d); {
+	case err != nil:
+		return none, fmt.Errorf("%w: %w", errDeath, err)
+	case d.Node != about:
+		return none, fmt.Errorf("%w: %q on the subject of %q", errDeath, d.Node, about)
+	case d.V < 1, d.Revision == 0, d.Session == "", d.Agent == "", len(d.Session) > idMax, len(d.Agent) > idMax:
+		return none, fmt.Errorf("%w: a field is missing or too long", errDeath)
+	}
+	return machine.Certified{Node: about, Session: d.Session, Agent: d.Agent, Rev: d.Revision}, nil
+}

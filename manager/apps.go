@@ -136,7 +136,6 @@ func (a *apps) runner(name policy.App) (run.Runner, bool) {
 	return r, ok
 }
 
-
 // output returns the receiver of the lines that a command prints.
 func (a *apps) output(name policy.App) func(osproc.Line) {
 	return func(l osproc.Line) {

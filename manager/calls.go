@@ -1,17 +1,25 @@
 package manager
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
+	"slices"
+	"strings"
 	"time"
 
+	"github.com/regent/regent/bus/proc"
+	"github.com/regent/regent/bus/service"
+	"github.com/regent/regent/kv"
 	"github.com/regent/regent/manager/agent"
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/audit"
+	"github.com/regent/regent/policy/config"
 	"github.com/regent/regent/policy/machine"
 	"github.com/regent/regent/policy/node"
+	"github.com/regent/regent/policy/status"
 )
 
 // Errors of the calls. Test them with errors.Is. Most have the name of an error of OTP's application
@@ -128,11 +136,10 @@ func (n *Node) LoadDistributed(ctx context.Context, a policy.App, d Distribution
 
 // Call gives any command to the node and waits for the answer. The methods above are shorthands for it.
 func (n *Node) Call(ctx context.Context, c machine.Command) error {
-	p := n.running()
-	if p == nil {
+	if !n.running.Load() {
 		return ErrNotRunning
 	}
-	err := p.agent.Call(ctx, c)
+	err := n.agent.Call(ctx, c)
 	if errors.Is(err, agent.ErrEnded) {
 		return ErrNotRunning
 	}
@@ -143,16 +150,16 @@ func (n *Node) Call(ctx context.Context, c machine.Command) error {
 // in a form for people and other programs. A View is at most about 20 ms old, and never older than
 // the answer to a call. Don't change it.
 func (n *Node) View() *machine.Status {
-	if p := n.running(); p != nil {
-		return p.agent.Status()
+	if n.running.Load() {
+		return n.agent.Status()
 	}
-	return &machine.Status{Node: n.plan.self}
+	return &machine.Status{Node: n.Name()}
 }
 
 // Note adds an event to the history of the cluster.
 func (n *Node) Note(e audit.Event) {
-	if p := n.running(); p != nil {
-		p.agent.Note(e)
+	if n.running.Load() {
+		n.agent.Note(e)
 	}
 }
 
@@ -160,7 +167,7 @@ func (n *Node) Note(e audit.Event) {
 // application:which_applications/0). The list is at most about 20 ms old.
 func (n *Node) WhichApplications() []policy.App {
 	for _, s := range n.View().Nodes {
-		if s.Name == n.plan.self {
+		if s.Name == n.Name() {
 			return s.Running
 		}
 	}
@@ -187,4 +194,110 @@ func (n *Node) GetEnv(a policy.App, key string) (value json.RawMessage, ok bool)
 		}
 	}
 	return nil, false
+}
+
+// Status returns the cluster as this node sees it, with the state of the store. The error is
+// ErrNotRunning.
+func (n *Node) Status(ctx context.Context) (status.Document, error) {
+	if !n.running.Load() {
+		return status.Document{}, ErrNotRunning
+	}
+	return n.reporter.status(ctx), nil
+}
+
+func (n *Node) sharedStatus() (status.Document, error) {
+	if !n.running.Load() {
+		return status.Document{}, ErrNotRunning
+	}
+	return n.reporter.sharedStatus(0), nil
+}
+
+// Processes returns the process system of this node, which talks to those of other nodes. It is nil
+// until Connected is closed. Its calls fail after Run has returned.
+func (n *Node) Processes() *proc.System {
+	select {
+	case <-n.connected:
+		return n.procs.System
+	default:
+		return nil
+	}
+}
+
+// specMax leaves room for the other fields of the record that holds the specification.
+const specMax = kv.MaxValue - 16<<10
+
+// CheckSpecs refuses a specification that does not fit into its record. The error wraps ErrConfig.
+func CheckSpecs(specs []policy.Spec) error {
+	raw, err := json.Marshal(specs)
+	if err != nil || len(raw) > specMax {
+		return fmt.Errorf("%w: %d distributed apps are too many: %d bytes of specification, at most %d", ErrConfig, len(specs), len(raw), specMax)
+	}
+	return nil
+}
+
+// Applied is the result of ApplyConfig: the nodes that are up, and a text for each change.
+type Applied = service.ConfigReply
+
+// ApplyConfig makes the distributed apps of c the specification of the whole cluster (OTP: a
+// changed kernel parameter distributed). It returns when every node that is up uses the
+// new specification. No running app moves because of that. The new lists of nodes count for the
+// next start, failover or command, and when a better node returns. From then on, a node with other
+// configuration files is refused (exit code 6), until the next ApplyConfig.
+//
+// Errors: ErrVoters if c has other voters, ErrInUse if an app that is started would no longer be
+// distributed, ErrOvertaken, ErrConfig, and those of Call.
+func (n *Node) ApplyConfig(ctx context.Context, c *Config) (Applied, error) {
+	var voters []node.Name // stays empty on an external NATS: no node is a voter there
+	if !n.plan.external {
+		var err error
+		if voters, err = c.Voters(n.Name()); err != nil {
+			return Applied{}, fmt.Errorf("%w: %w", ErrConfig, err)
+		}
+	}
+	return n.apply(ctx, voters, c.Specs)
+}
+
+func (n *Node) apply(ctx context.Context, voters []node.Name, specs []policy.Spec) (Applied, error) {
+	if len(specs) == 0 {
+		return Applied{}, fmt.Errorf("%w: nothing is distributed", ErrConfig)
+	}
+	if err := CheckSpecs(specs); err != nil {
+		return Applied{}, err
+	}
+	if n.plan.external {
+		voters = nil
+	}
+	rec := &policy.SpecRecord{Digest: policy.Digest(n.opts.Cluster, voters, specs), Voters: voters, Specs: specs}
+	if !n.running.Load() {
+		return Applied{}, ErrNotRunning
+	}
+	done := Applied{Changed: []string{}}
+	for _, d := range config.CompareSpecs(cmp.Or(n.store.specification(ctx), n.plan.spec).Specs, specs) {
+		done.Changed = append(done.Changed, d.Change())
+	}
+	detail := "applied: " + cmp.Or(strings.Join(done.Changed, "; "), "no change")
+	if err := n.Call(ctx, machine.Command{Verb: machine.VerbConfig, Apply: rec, Detail: detail}); err != nil {
+		return Applied{}, err
+	}
+	for _, s := range n.View().Nodes {
+		if s.State == status.NodeUp {
+			done.Nodes = append(done.Nodes, s.Name)
+		}
+	}
+	return done, nil
+}
+
+// difference says how the cluster's specification differs from this node's.
+func difference(theirs, ours *policy.SpecRecord) string {
+	var texts []string
+	for _, d := range config.CompareSpecs(theirs.Specs, ours.Specs) {
+		texts = append(texts, fmt.Sprintf("%s (theirs and ours)", d))
+	}
+	if !slices.Equal(theirs.Voters, ours.Voters) {
+		texts = append(texts, fmt.Sprintf("voters differ: %v and %v (theirs and ours)", theirs.Voters, ours.Voters))
+	}
+	if len(texts) == 0 {
+		return ""
+	}
+	return ": " + strings.Join(texts, "; ")
 }

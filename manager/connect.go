@@ -3,14 +3,23 @@ package manager
 import (
 	"context"
 	"errors"
+	"fmt"
 	"log/slog"
+	"net"
 	"regexp"
+	"sync"
+	"sync/atomic"
+	"syscall"
 	"time"
 
 	"github.com/nats-io/nats.go"
 
 	"github.com/regent/regent/bus"
 	"github.com/regent/regent/bus/cred"
+	"github.com/regent/regent/embedded"
+	"github.com/regent/regent/manager/agent"
+	"github.com/regent/regent/policy/machine"
+	"github.com/regent/regent/policy/node"
 )
 
 // refusedFor is how long every server that answers must refuse this node before the node gives up.
@@ -110,4 +119,90 @@ func (c *connections) wardenLogin() []byte {
 		a = a.At(append(urls[1:], urls[0])...) // this node's own server comes last: it dies with the node
 	}
 	return a.Export()
+}
+
+// awaitAddresses waits until this machine has the addresses that the node listens on. After a
+// reboot, the network may come up later than the node.
+func awaitAddresses(ctx context.Context, log *slog.Logger, addrs ...string) error {
+	for _, addr := range addrs {
+		for warned := false; lacksAddress(hostOf(addr)); warned = true {
+			if !warned {
+				log.Warn("this machine does not have its address yet: the node waits", "address", hostOf(addr), "hint", "does the address belong to another machine? Then correct the configuration")
+			}
+			if !agent.Sleep(ctx, 500*time.Millisecond) {
+				return context.Cause(ctx)
+			}
+		}
+	}
+	return nil
+}
+
+func lacksAddress(host string) bool {
+	l, err := net.Listen("tcp", net.JoinHostPort(host, "0"))
+	if err == nil {
+		_ = l.Close()
+	}
+	return errors.Is(err, syscall.EADDRNOTAVAIL)
+}
+
+// probeVoters finds out why the node gets no session. It returns an Exit if the other voters refuse
+// this node's cookie, or if another node listens at a voter's address. Otherwise it returns nil when
+// the node has a session.
+func probeVoters(ctx context.Context, voters []embedded.Peer, keys *cred.CurrentAuthority, a *agent.Agent) *Exit {
+	var refusedSince time.Time
+	for agent.Sleep(ctx, time.Second) && a.Status().Session == "" {
+		var accepted, refused atomic.Bool
+		var wrongName atomic.Pointer[Exit]
+		var probes sync.WaitGroup
+		round, cancel := context.WithTimeout(ctx, 3*time.Second)
+		for _, v := range voters {
+			if v.Name == string(a.Status().Node) {
+				continue
+			}
+			probes.Go(func() {
+				switch p := embedded.ProbePeer(round, keys.Get(), v.ClusterAddr, v.Name); p.Answer {
+				case embedded.Accepts:
+					accepted.Store(true)
+				case embedded.OtherCookie:
+					refused.Store(true)
+					a.Post(machine.RefusedBy{Node: node.Name(v.Name)})
+				case embedded.WrongName:
+					wrongName.Store(&Exit{
+						Code: ExitConfig, Reason: fmt.Sprintf("the node at %s is %s, but the port map says %s", v.ClusterAddr, p.Name, v.Name),
+						Hint: "all nodes need the same configuration of nodes, hosts, ports and addresses. Run: regent config check FILE...",
+					})
+					cancel()
+				}
+			})
+		}
+		probes.Wait()
+		cancel()
+		switch {
+		case wrongName.Load() != nil:
+			return wrongName.Load()
+		case accepted.Load() || !refused.Load():
+			refusedSince = time.Time{}
+		case refusedSince.IsZero():
+			refusedSince = time.Now()
+		case time.Since(refusedSince) >= refusedFor:
+			return &Exit{Code: ExitRefused, Reason: "refused: every node that answers has another cookie", Hint: hintCookie}
+		}
+	}
+	return nil
+}
+
+// leaveCutOffServer connects the node to another server whenever its current server does not reach
+// the records. Renewals use another server by themselves, so the node stays alive, but it would see
+// no changes. Voters don't call it: they stay on their own server.
+func leaveCutOffServer(ctx context.Context, conn *bus.Conn, a *agent.Agent, log *slog.Logger) {
+	for agent.Sleep(ctx, time.Second) {
+		if !a.Status().Detour {
+			continue
+		}
+		log.Warn("the NATS server of this node does not reach the records: the node connects to another server", "server", conn.NATS().ConnectedServerName())
+		if err := conn.Redial(ctx); err != nil && ctx.Err() == nil {
+			log.Warn("could not connect to another server", "err", err)
+		}
+		agent.Sleep(ctx, 9*time.Second)
+	}
 }

@@ -37,13 +37,12 @@ type CookieState = access.Cookies
 
 // CookieState returns which cookies the node uses and accepts.
 func (n *Node) CookieState() (CookieState, error) {
-	p := n.running()
-	if p == nil {
+	if !n.running.Load() {
 		return CookieState{}, ErrNotRunning
 	}
-	p.cookies.mu.Lock()
-	defer p.cookies.mu.Unlock()
-	return p.cookies.state, nil
+	n.cookies.mu.Lock()
+	defer n.cookies.mu.Unlock()
+	return n.cookies.state, nil
 }
 
 // ChangeCookies changes the cookies of the running node, without stopping anything. It makes one
@@ -53,13 +52,12 @@ func (n *Node) CookieState() (CookieState, error) {
 // The node looks for a new cookie in Options.Cookies, and remembers the step over restarts. After
 // ErrNoCookie, ErrCookieStep or ErrCookieKey nothing has changed.
 func (n *Node) ChangeCookies(ctx context.Context, want CookieState) (CookieState, error) {
-	p := n.running()
-	if p == nil {
+	if !n.running.Load() {
 		return CookieState{}, ErrNotRunning
 	}
-	return p.cookies.change(ctx, want, cookieUsers{
-		conn: p.conn, server: p.server, store: p.store, apps: p.logins,
-		renewWarden: p.guard.warden.Renew, outageMax: n.plan.lease.KVOutage,
+	return n.cookies.change(ctx, want, cookieUsers{
+		conn: n.conn, server: n.server, store: n.store, apps: n.appLogins,
+		renewWarden: n.guard.warden.Renew, outageMax: n.plan.lease.KVOutage,
 	})
 }
 

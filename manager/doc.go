@@ -39,3 +39,119 @@
 // Below cmd, only this package imports all the others: the protocol (policy/machine) in its loop
 // (manager/agent), bus, kv, embedded and manager/run.
 package manager
+
+import (
+	"context"
+
+	"github.com/regent/regent/bus/cred"
+	"github.com/regent/regent/manager/run"
+	"github.com/regent/regent/policy"
+	"github.com/regent/regent/policy/config"
+	"github.com/regent/regent/policy/node"
+	"github.com/regent/regent/policy/status"
+)
+
+// Types of other packages under names of this package, so that most programs import only this one.
+type (
+	Application = run.Application
+	// Start describes one start of an app (OTP: Module:start/2).
+	Start = run.Start
+	// NATS says how an instance connects to the cluster's NATS, with the rights of its app.
+	NATS = run.NATS
+	// RestartType says what the node does when the app ends.
+	RestartType = policy.RestartType
+	// Config is a loaded configuration.
+	Config = config.Config
+	// Cookie is the secret that all nodes of a cluster share.
+	Cookie = cred.Cookie
+	// Access has the credentials for an external NATS.
+	Access = cred.Access
+	// NodeName is name@host (OTP: node()).
+	NodeName = node.Name
+	// App is the name of an app (OTP: the application's atom).
+	App = policy.App
+	// Epoch is a number that grows each time a node gets the right to run the app, also after stops
+	// and restarts. A database or service that the app writes to can refuse an instance if it has
+	// seen a higher epoch.
+	Epoch     = policy.Epoch
+	StartKind = policy.StartKind
+	// Phase is a start phase (OTP: the key start_phases).
+	Phase = policy.Phase
+
+	// PhaseStarter is an Application with start phases (OTP: start_phase/3).
+	PhaseStarter = run.PhaseStarter
+	// Includer is an Application that contains other applications (OTP: included_applications).
+	Includer = run.Includer
+	// PrepStopper is an Application with a function that is called before it is stopped (OTP:
+	// prep_stop/1).
+	PrepStopper = run.PrepStopper
+	// Stopper is an Application with a function that is called after it has ended (OTP: stop/1).
+	Stopper = run.Stopper
+
+	// ClusterStatus is the result of Node.Status. "regent status --json" prints the same.
+	ClusterStatus = status.Document
+	// NodeStatus is one node of a ClusterStatus.
+	NodeStatus = status.Node
+	// AppStatus is one app of a ClusterStatus.
+	AppStatus = status.App
+)
+
+// The restart types of OTP.
+const (
+	Temporary = policy.Temporary
+	Transient = policy.Transient
+	Permanent = policy.Permanent
+)
+
+// The start kinds of OTP.
+const (
+	StartNormal   = policy.StartNormal
+	StartFailover = policy.StartFailover // {failover, Node}
+	StartTakeover = policy.StartTakeover // {takeover, Node}
+)
+
+// States of a NodeStatus.
+const (
+	NodeSyncing = status.NodeSyncing // waits in its barrier
+	NodeUp      = status.NodeUp
+	NodeSuspect = status.NodeSuspect // sends no heartbeats, but may still run apps
+	NodeDown    = status.NodeDown
+	NodeLeft    = status.NodeLeft // stopped gracefully
+)
+
+// States of an AppStatus.
+const (
+	AppStopped     = status.AppStopped
+	AppWaiting     = status.AppWaiting // for a better node, or for a permission
+	AppStarting    = status.AppStarting
+	AppRunning     = status.AppRunning
+	AppStopping    = status.AppStopping
+	AppFailingOver = status.AppFailingOver
+	AppFailed      = status.AppFailed
+)
+
+// Causes of the end of an app's context. Ask context.Cause for them.
+var (
+	// ErrFenced: the node has lost the right to run the app. If the app does not return at once,
+	// the node ends the whole process.
+	ErrFenced = run.ErrFenced
+	// ErrAppStopped: the app must stop, within its stop timeout.
+	ErrAppStopped = run.ErrStopped
+)
+
+// Errors about cookies.
+var (
+	// ErrCookieWeak: the cookie is not 64 random hexadecimal digits, so it may be easy to guess.
+	ErrCookieWeak = cred.ErrCookieWeak
+	// ErrCookieReadable: other users can read the cookie file.
+	ErrCookieReadable = cred.ErrCookieReadable
+)
+
+// NewCookie makes a cookie from a value that the program has from elsewhere, for example a secret
+// store. The value has 64 random hexadecimal digits, or was made by regent. The error wraps
+// ErrCookieWeak.
+func NewCookie(value string) (Cookie, error) { return cred.NewCookie(value, false) }
+
+// Func makes an Application from one function. The app counts as started as soon as the function is
+// called, and ends when the function returns. The function must return when its context ends.
+func Func(f func(ctx context.Context, s Start) error) Application { return run.Func(f) }

@@ -33,8 +33,7 @@ func TestExitCodes(t *testing.T) {
 		{bus.ErrUnreachable, false, ExitFailed, ""},
 		{errors.New("anything"), false, ExitFailed, ""},
 	} {
-		n := &Node{plan: plan{external: c.external}}
-		e := n.exitFor(wrap(c.err))
+		e := exitFor(wrap(c.err), c.external)
 		if e.Code != c.code || !strings.Contains(e.Hint, c.hint) || !strings.Contains(e.Reason, c.err.Error()) {
 			t.Errorf("%v (external %t): %+v, want code %d, a hint with %q", c.err, c.external, e, c.code, c.hint)
 		}

@@ -37,8 +37,7 @@ var (
 // node needs no setting. Only messages cross, not apps. In groups and node lists, the other cluster
 // sees only this node. A second call for the same node replaces the first.
 func (n *Node) SetCookie(ctx context.Context, f Foreign) error {
-	p := n.running()
-	if p == nil {
+	if !n.running.Load() {
 		return ErrNotRunning
 	}
 	f.Cluster = cmp.Or(f.Cluster, n.opts.Cluster)
@@ -50,7 +49,7 @@ func (n *Node) SetCookie(ctx context.Context, f Foreign) error {
 	if err != nil {
 		return err
 	}
-	if err = f.addRoute(ctx, p.procs.router, conn, n.Name()); err != nil {
+	if err = f.addRoute(ctx, n.procs.router, conn, n.Name()); err != nil {
 		conn.Close()
 	}
 	return err

@@ -4,81 +4,90 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"fmt"
 	"log/slog"
+	"net"
+	"os"
+	"path/filepath"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/google/uuid"
 
+	"github.com/regent/regent/bus"
 	"github.com/regent/regent/bus/cred"
 	"github.com/regent/regent/bus/proc"
+	"github.com/regent/regent/bus/service"
 	"github.com/regent/regent/embedded"
+	"github.com/regent/regent/kv"
 	"github.com/regent/regent/manager/agent"
 	"github.com/regent/regent/manager/run/samehost"
 	"github.com/regent/regent/manager/web"
 	"github.com/regent/regent/policy"
+	"github.com/regent/regent/policy/access"
+	"github.com/regent/regent/policy/audit"
 	"github.com/regent/regent/policy/machine"
 	"github.com/regent/regent/policy/node"
-	"github.com/regent/regent/policy/status"
 )
 
 // Node is one node of a cluster. Its methods may be called from any goroutine. Before Connected is
 // closed and after Run has returned, calls fail with ErrNotRunning.
 type Node struct {
-	opts Options
-	plan plan
-	log  *slog.Logger
-
-	id       policy.Nonce
+	opts     Options
+	plan     plan
+	id       policy.Nonce // new at each start of a node
+	log      *slog.Logger
 	agent    *agent.Agent
 	metrics  *web.Metrics
 	reporter *reporter
 
-	mu      sync.Mutex
-	parts   *parts // nil before the node is connected, and after it has ended
-	procs   *proc.System
-	verdict *Exit // set by end: why the node must stop
+	connected chan struct{}
+	running   atomic.Bool          // from Connected until Run returns
+	exit      atomic.Pointer[Exit] // set by end
 
-	authority *cred.CurrentAuthority // set in Run, not in New: deriving the keys is slow
-
-	connected chan struct{} // closed when parts is set
+	// Run sets the rest. Other goroutines may read it once the node is connected.
+	dir       *dataDir
+	apps      *apps
+	appLogins *appLogins // nil with an external NATS
+	cookies   *cookies
+	people    *people
+	server    *embedded.Server // nil: the node is not a voter
+	conn      *connections
 	url       string
+	bus       *bus.Bus
+	store     *store
+	guard     *guard
+	procs     *processes
+	service   *service.Service
+	cleanups  []func() // called in reverse order
 }
 
 // ErrNotRunning is returned by calls to a node that is not connected yet or has ended.
 var ErrNotRunning = errors.New("the node is not running")
 
-// ErrNameTaken is wrapped if a running node with the same name uses this node's port.
-var ErrNameTaken = errors.New("a live node has this name")
-
-// New checks the options and plans the node: its addresses, its lease and its apps. It resolves
-// host names, but uses neither the network nor the disk for anything else. Errors wrap ErrOptions
-// or ErrConfig.
-func New(opts Options) (*Node, error) {
-	if opts.Cluster == "" {
-		opts.Cluster = "default"
+// New checks the options and makes a node. It resolves host names, but uses neither the network nor
+// the disk for anything else. Errors wrap ErrOptions or ErrConfig.
+func New(opts Options) (n *Node, err error) {
+	if err := opts.complete(); err != nil {
+		return nil, fmt.Errorf("%w: %w", ErrOptions, err)
 	}
-	if opts.Logger == nil {
-		opts.Logger = slog.New(slog.DiscardHandler)
+	n = &Node{opts: opts, id: policy.Nonce(uuid.NewString()), log: opts.Logger.With("self", opts.Name), connected: make(chan struct{})}
+	if n.plan, err = newPlan(&opts); err != nil {
+		return nil, fmt.Errorf("%w: %w", ErrConfig, err)
 	}
-	p, err := opts.plan()
-	if err != nil {
+	if err := CheckSpecs(opts.Config.Specs); err != nil {
 		return nil, err
 	}
-	n := &Node{
-		opts: opts, plan: p, log: opts.Logger.With("self", opts.Name),
-		connected: make(chan struct{}),
-	}
-	n.id = policy.Nonce(uuid.NewString())
 	n.metrics = web.NewMetrics(opts.Config.Apps, append(slices.Clone(embedded.Refusals), refusedCommand))
-	n.agent = agent.New(agent.Options{Self: p.self, ID: n.id, Config: opts.Config, Clock: clock{n.id}, Metrics: n.metrics, Logger: n.log})
+	n.agent = agent.New(agent.Options{Self: n.Name(), ID: n.id, Config: opts.Config, Clock: clock{n.id}, Metrics: n.metrics, Logger: n.log})
 	n.reporter = &reporter{opts: &n.opts, plan: &n.plan, agent: n.agent, log: n.log}
 	return n, nil
 }
 
 // Name returns the node's name.
-func (n *Node) Name() node.Name { return n.plan.self }
+func (n *Node) Name() node.Name { return node.Name(n.opts.Name) }
 
 // Connected is closed when the node is connected to NATS and answers calls. Its barrier begins
 // then. The channel stays open if Run returns earlier, so wait for both.
@@ -89,99 +98,365 @@ func (n *Node) URL() string { return n.url }
 
 // Run runs the node. It returns when the node and everything that it started have ended. When ctx
 // ends, the node stops its apps and closes its session. Other nodes then start the apps after their
-// Timeout (OTP: init:stop/0).
+// failover timeout (OTP: init:stop/0).
 func (n *Node) Run(ctx context.Context) Exit {
 	exit := n.run(ctx)
-	n.mu.Lock()
-	defer n.mu.Unlock()
-	n.parts = nil
-	if n.verdict != nil {
-		return *n.verdict
-	}
-	return exit
+	return *cmp.Or(n.exit.Load(), &exit)
 }
 
 func (n *Node) run(ctx context.Context) Exit {
-	parts := &parts{node: n}
-	defer parts.close()
-	if err := parts.open(ctx); err != nil {
-		if ctx.Err() != nil {
+	defer n.close()
+	for _, step := range []func(context.Context) error{
+		n.openDisk, n.openHTTP, n.openCredentials, n.openServer, n.openConnection, n.openGuard, n.openProcesses, n.openBus, n.openService,
+	} {
+		if err := step(ctx); err != nil && ctx.Err() != nil {
 			return Exit{Code: ExitOK, Reason: "told to stop"}
+		} else if err != nil {
+			return exitFor(err, n.plan.external)
 		}
-		return n.exitFor(err)
 	}
-	watch, stop := context.WithCancel(ctx)
-	defer stop()
-	var watching sync.WaitGroup
-	sources := &statusSources{bus: parts.bus, store: parts.store, server: parts.server}
-	if parts.server != nil {
-		sources.replica = newReplica(n.plan.self, n.plan.voters, parts.server, parts.store, n.log)
-		watching.Go(func() { sources.replica.run(watch, func() { n.agent.Post(machine.DiskDoubted{}) }) })
-	} else {
-		watching.Go(func() { leaveCutOffServer(watch, parts.conn.Conn, n.agent, n.log) })
-	}
-	if !n.plan.external {
-		watching.Go(func() { parts.store.watchLeader(watch, n.agent, n.plan.lease) })
-	}
-	n.reporter.sources.Store(sources)
-	n.mu.Lock()
-	n.parts, n.procs = parts, parts.procs.System
-	if n.verdict != nil { // end was called before parts was set
-		parts.agent.Shutdown(n.verdict.Code)
-	}
-	n.mu.Unlock()
-	stopProcesses := parts.procs.Start()
-	close(n.connected)
-	watching.Go(func() { parts.watchPeers(watch) })
-	watching.Go(func() { n.reporter.watchRenewals(watch) })
-	watching.Go(func() { parts.watchStatus(watch) })
-	watching.Go(func() {
-		if parts.awaitSession(watch) {
-			parts.guard.removeEarlierRuns()
-		}
-	})
-	watching.Go(func() { connectForeign(watch, n.opts.Config.Cookies, n.SetCookie, n.log) })
-	watching.Go(func() { parts.people.follow(watch, parts.conn.NATS(), n.opts.Cluster) })
-	watching.Go(func() { parts.startUnknown(watch) })
-	exit := n.agent.Run(ctx, parts.machine, agent.Ports{
-		Store: parts.store, Append: parts.store.appendEvent, Publish: parts.bus.PublishBeat, Journal: parts.journal, Save: parts.state.Save,
-		Runners: parts.apps.runner, Prove: parts.guard.Prove, KillAt: parts.guard.Arm,
+	c := n.machineConfig()
+	n.onClose(n.procs.Start())
+	n.startTasks(ctx)
+	exit := n.agent.Run(ctx, c, agent.Ports{
+		Store: n.store, Append: n.store.appendEvent, Publish: n.bus.PublishBeat,
+		Journal: n.dir.journal, Save: n.dir.state.Save,
+		Runners: n.apps.runner, Prove: n.guard.Prove, KillAt: n.guard.Arm,
 	})
 	if exit.Theirs != nil {
-		exit.Reason += n.difference(exit.Theirs)
+		exit.Reason += difference(exit.Theirs, n.plan.spec)
 	}
-	stop()
-	watching.Wait()
-	stopProcesses()
 	return exit
 }
 
-// Processes returns the process system of this node, which talks to those of other nodes. It is nil
-// until Connected is closed. Its calls fail after Run has returned.
-func (n *Node) Processes() *proc.System {
-	n.mu.Lock()
-	defer n.mu.Unlock()
-	return n.procs
-}
-
-// end stops the node for a reason that the protocol does not know. If end is called several times,
-// the first reason counts.
+// end stops the node for a reason that the protocol does not know. The first reason counts.
 func (n *Node) end(e Exit) {
-	n.mu.Lock()
-	defer n.mu.Unlock()
-	if n.verdict == nil {
-		n.verdict = &e
+	n.exit.CompareAndSwap(nil, &e)
+	n.agent.Shutdown(e.Code)
+}
+
+func (n *Node) onClose(cleanup func()) { n.cleanups = append(n.cleanups, cleanup) }
+
+func (n *Node) close() {
+	for _, cleanup := range slices.Backward(n.cleanups) {
+		cleanup()
 	}
-	if n.parts != nil {
-		n.parts.agent.Shutdown(e.Code)
+	n.cleanups = nil
+	n.running.Store(false)
+}
+
+func (n *Node) openDisk(context.Context) (err error) {
+	if n.dir, err = openDataDir(n.opts.DataDir, n.opts.Name, n.log); err != nil {
+		return err
+	}
+	n.onClose(n.dir.close)
+	// Before anything else can fail: other nodes may run these apps by now.
+	if err := killLeftovers(n.dir.path, n.opts.Name, n.log); err != nil {
+		return err
+	}
+	if n.apps, err = openApps(&n.opts, n.dir.path, n.log); err != nil {
+		return err
+	}
+	n.onClose(n.apps.close)
+	return n.dir.load()
+}
+
+// openHTTP runs early, so that the operator learns at once if the address is in use.
+func (n *Node) openHTTP(ctx context.Context) error {
+	if n.opts.HTTP == "" {
+		return nil
+	}
+	if err := awaitAddresses(ctx, n.log, n.opts.HTTP); err != nil {
+		return err
+	}
+	l, err := net.Listen("tcp", n.opts.HTTP)
+	if err != nil {
+		return fmt.Errorf("%w: %w", errHTTP, err)
+	}
+	n.log.Info("http", "address", l.Addr().String())
+	n.onClose(web.Serve(l, n.metrics, n.reporter, n.log))
+	return nil
+}
+
+func (n *Node) openCredentials(context.Context) (err error) {
+	if n.cookies, err = openCookies(&n.opts, n.dir.path, n.log); err != nil {
+		return err
+	}
+	n.people, err = openPeople(n.dir.path, n.log, func() access.Servers {
+		return access.Servers{External: n.plan.external, Cookies: n.cookies.authority.Get().Fingerprints()}
+	})
+	return err
+}
+
+func (n *Node) openServer(ctx context.Context) (err error) {
+	if !n.plan.voter {
+		return nil
+	}
+	n.reporter.measureDisk(n.dir.path)
+	o := n.plan.server
+	o.Authority, o.DataDir, o.Logger = n.cookies.authority.Get(), filepath.Join(n.dir.path, "nats"), n.log
+	o.Apps, o.Revoked, o.OnRefusal = n.knownApps, n.people.logins.RevokedKeys(), n.countRefusal
+	o.OnPeer = func(name string, up bool) {
+		if !up && n.running.Load() { // that voter has ended or is cut off
+			n.agent.Post(machine.Disconnected{Node: node.Name(name)})
+			n.procs.Lost(node.Name(name))
+		}
+	}
+	if n.server, err = startServer(ctx, o); err != nil {
+		return err
+	}
+	n.onClose(func() { stopServer(n.server, n.log) })
+	n.people.server, n.url = n.server, n.server.ClientURL()
+	return nil
+}
+
+// knownApps returns the apps of the configuration. Once the node is connected, it adds the apps
+// that other nodes have.
+func (n *Node) knownApps() []string {
+	var names []string
+	for _, a := range n.opts.Config.Apps {
+		names = append(names, string(a.Name))
+	}
+	for _, a := range n.View().Apps {
+		names = append(names, string(a.Name))
+	}
+	return names
+}
+
+func (n *Node) countRefusal(r embedded.Refusal) { n.metrics.CountRefusal(string(r)) }
+
+func (n *Node) openConnection(ctx context.Context) (err error) {
+	login := n.plan.login.WithCookie(n.cookies.authority, cred.Cluster)
+	o := kv.Options{
+		Cluster: n.opts.Cluster, Node: n.opts.Name, Remembered: n.dir.memory.Identity, Recreate: true,
+		OwnAccount: !n.plan.external, Replicas: len(n.plan.voters), APIPrefix: login.JetStream,
+		Doubt: func(what, hint string) { n.log.Warn(what, "hint", hint) },
+	}
+	if n.server != nil {
+		login.InProcess, o.Current = n.server.Access(cred.Cluster).InProcess, n.server.Ready
+	}
+	if a := n.cookies.authority.Get(); n.plan.external { // our own servers check the cookie themselves
+		o.Fingerprint, o.Accepted, o.WaitFor = a.Fingerprint(), a.Fingerprints(), externalWait
+	}
+	n.conn, err = connect(ctx, login, n.opts.Name, n.log, func(forbidden Exit) {
+		if n.agent.Status().Session == "" { // a node with a session continues as long as its lease
+			n.end(forbidden)
+		}
+	})
+	if err != nil {
+		return err
+	}
+	n.onClose(n.conn.Close)
+	n.url = cmp.Or(n.url, n.conn.NATS().ConnectedUrl())
+	o.Alternate = n.conn.Alternate
+	n.store = &store{
+		nc: n.conn.NATS(), opts: o, log: n.log, loaded: n.people.wake,
+		fatal: func(err error) { n.end(exitFor(err, n.plan.external)) },
+	}
+	n.people.bucket = n.store.bucket
+	return nil
+}
+
+func (n *Node) openGuard(context.Context) (err error) {
+	if n.guard, err = startGuard(&n.opts, n.dir.path, n.id, n.plan.lease, n.conn.wardenLogin(), n.log); err != nil {
+		return err
+	}
+	n.onClose(n.guard.close)
+	if !n.plan.external {
+		urls := n.plan.login.URLs() // apps get all servers, because this node's own ends with the node
+		if n.server != nil {
+			urls[0] = n.url
+		}
+		n.appLogins = &appLogins{urls: urls, authority: n.cookies.authority}
+	}
+	n.onClose(n.apps.prepare(n.guard, n.appLogins))
+	return nil
+}
+
+func (n *Node) openProcesses(ctx context.Context) error {
+	conn, err := n.conn.dialExtra(ctx, "messages")
+	if err != nil {
+		return err
+	}
+	o := proc.Options{
+		Node: n.Name(), RunID: proc.RunID(n.id), Hidden: n.opts.Hidden, Logger: n.log,
+		TickTime: n.opts.Config.NetTicktime, Suspicion: n.plan.lease.Suspicion(), Names: globalNames{n.store.bucket},
+	}
+	builtIn := map[string]proc.Func{FunctionApps: appsFunction(n.Status), FunctionExec: execFunc(n.opts.Config.AllowExec, n.log)}
+	n.procs, err = openProcesses(bus.NewMessenger(conn.NATS(), bus.Cluster(n.opts.Cluster), n.Name()), o, builtIn, n.opts.Functions)
+	if err == nil {
+		n.onClose(n.procs.close)
+	}
+	return err
+}
+
+// openBus listens to heartbeats, to the proofs of death that wardens announce, and to pings.
+func (n *Node) openBus(context.Context) error {
+	onHeartbeat := n.agent.Listener(func(b machine.Heartbeat) {
+		n.procs.Heard(proc.Heartbeat{Node: b.Node, RunID: proc.RunID(b.Agent), Hidden: b.Hidden, Leaving: b.Phase == machine.PhaseLeft})
+	})
+	onProof := func(c machine.Certified) {
+		n.metrics.CountWardenProof()
+		n.agent.Post(c)
+		n.procs.Lost(c.Node)
+	}
+	keep := func(stop func(), err error) error {
+		if err == nil {
+			n.onClose(stop)
+		}
+		return err
+	}
+	n.bus = bus.New(n.conn.Conn, bus.Cluster(n.opts.Cluster), n.Name(), n.id)
+	return cmp.Or(keep(n.bus.SubscribeBeats(onHeartbeat)), keep(n.bus.SubscribeDeaths(onProof)), keep(n.bus.AnswerPings()))
+}
+
+// openService starts to answer requests. This works during the barrier and without a quorum too,
+// because it needs only core NATS.
+func (n *Node) openService(ctx context.Context) error {
+	conn, err := n.conn.dialExtra(ctx, "requests")
+	if err != nil {
+		return err
+	}
+	c := control{
+		node: n, people: n.people,
+		isHolder:    func(key string) bool { return n.cookies.authority.Get().IsHolder(key) },
+		hasLease:    func() bool { return n.agent.Fence() > clock{}.Now() },
+		onForbidden: func() { n.countRefusal(refusedCommand) },
+	}
+	n.service, err = service.Start(service.Options{
+		Conn: conn.NATS(), Cluster: bus.Cluster(n.opts.Cluster), Node: n.Name(),
+		Version: n.opts.Version, Handle: c.handle, Logger: n.log,
+		CanWrite: n.reporter.canWrite, OnBusy: func() { n.countRefusal(embedded.RefusedFull) },
+	})
+	if err == nil {
+		n.onClose(func() { _ = n.service.Stop() })
+	}
+	return err
+}
+
+func (n *Node) machineConfig() machine.Config {
+	c := machine.Config{
+		Cluster: n.opts.Cluster, Hidden: n.opts.Hidden, NewCluster: n.opts.NewCluster, Version: n.opts.Version,
+		Lease: n.plan.lease, Digest: n.plan.spec.Digest, Specification: n.plan.spec, FirstBoot: n.plan.firstBoot,
+		Sync: machine.Sync(n.opts.Config.Sync), Apps: n.opts.appConfigs(), Memory: n.dir.memory,
+		PID: os.Getpid(), UID: os.Getuid(), Groups: n.guard.groups.Path(), Since: time.Now().UnixMilli(),
+	}
+	n.apps.markBroken(c.Apps)
+	// Other processes on this host need these two to prove that this one has ended.
+	host, hostErr := samehost.Host()
+	self, selfErr := samehost.Self()
+	if err := cmp.Or(hostErr, selfErr); err != nil {
+		n.log.Info("this system does not show which processes have ended: failover waits for the end of the lease", "cause", err)
+	} else {
+		c.Host, c.Started = host, self.StartTime
+	}
+	return c
+}
+
+// startTasks lets calls in, and starts everything that runs beside the agent.
+func (n *Node) startTasks(ctx context.Context) {
+	var tasks sync.WaitGroup
+	ctx, cancel := context.WithCancel(ctx)
+	n.onClose(tasks.Wait)
+	n.onClose(cancel)
+
+	var own *replica
+	if n.server != nil {
+		own = newReplica(n.Name(), n.plan.voters, n.server, n.store, n.log)
+		tasks.Go(func() { own.run(ctx, func() { n.agent.Post(machine.DiskDoubted{}) }) })
+	} else {
+		tasks.Go(func() { leaveCutOffServer(ctx, n.conn.Conn, n.agent, n.log) })
+	}
+	n.reporter.connected(n.bus, n.store, own)
+	n.running.Store(true)
+	close(n.connected)
+
+	if !n.plan.external {
+		tasks.Go(func() { n.store.watchLeader(ctx, n.agent, n.plan.lease) })
+		tasks.Go(func() {
+			if exit := probeVoters(ctx, n.plan.server.Voters, n.cookies.authority, n.agent); exit != nil {
+				n.end(*exit)
+			}
+		})
+	}
+	tasks.Go(func() { n.reporter.watchRenewals(ctx) })
+	tasks.Go(func() { n.reporter.watchStatus(ctx, n.service) })
+	tasks.Go(func() { connectForeign(ctx, n.opts.Config.Cookies, n.SetCookie, n.log) })
+	tasks.Go(func() { n.people.follow(ctx, n.conn.NATS(), n.opts.Cluster) })
+	tasks.Go(func() {
+		for st := range n.agent.Statuses(ctx) {
+			if st.Session != "" {
+				for _, s := range n.opts.Start {
+					tasks.Go(func() { n.startLoadedApp(ctx, s) })
+				}
+				n.guard.removeEarlierRuns()
+				return
+			}
+		}
+	})
+}
+
+// startLoadedApp starts an app of Options.Start that was loaded at run time. The machine starts the
+// apps that are configured or written in Go by itself.
+func (n *Node) startLoadedApp(ctx context.Context, s StartRequest) {
+	if _, configured := n.opts.Config.App(s.App); configured || n.opts.Apps[string(s.App)] != nil {
+		return
+	}
+	if err := n.StartApp(ctx, s.App, s.Type); err != nil && ctx.Err() == nil {
+		n.Note(audit.Event{Type: audit.AppStartFailed, App: s.App, Node: n.Name(), Detail: err.Error()})
 	}
 }
 
-// running returns nil before the node is connected, and after it has ended.
-func (n *Node) running() *parts {
-	n.mu.Lock()
-	defer n.mu.Unlock()
-	return n.parts
+// Exit says how a node ended: its exit code and the reason.
+type Exit = machine.Exit
+
+// Exit codes of a node. cmd/regent exits with them.
+const (
+	ExitOK        = 0
+	ExitFailed    = 1
+	ExitConfig    = 2 // the configuration or the options are wrong
+	ExitMandatory = 3 // a mandatory node was not up in time
+	ExitRefused   = 4 // the cookie or the login of this node is refused
+	ExitDigest    = 6 // the running nodes have another specification of the apps
+	ExitDuplicate = 7 // a node with this name runs already
+	ExitApp       = 8 // a permanent app ended
+)
+
+const hintCookie = "all nodes of a cluster need the same cookie file. If the cookie was replaced while this node was down, copy the new file to this machine"
+
+// exits has the exit code and the hint for each error. The first match counts.
+var exits = []struct {
+	err  error
+	code int
+	hint string // empty: the hint of package kv, if it has one
+}{
+	{ErrOptions, ExitConfig, ""},
+	{ErrConfig, ExitConfig, ""},
+	{embedded.ErrOptions, ExitConfig, ""},
+	{ErrCookieDropped, ExitRefused, "copy the cluster's cookie file to this machine. To compare two machines, run on both: regent cookie show"},
+	{kv.ErrOtherCookie, ExitRefused, ""},
+	{kv.ErrNoRights, ExitRefused, ""},
+	{bus.ErrRefused, ExitRefused, hintCookie},
+	{embedded.ErrDataDirInUse, ExitDuplicate, "a node with this name runs on this machine already"},
+	{ErrNameTaken, ExitDuplicate, "a node with this name runs on this machine already"},
+	{samehost.ErrUnrecognized, ExitDuplicate, "do these processes belong to the app? Then run: kill -9 -- -GROUP. Otherwise remove the file that lists them"},
+	{embedded.ErrModeChanged, ExitFailed, "start with the old configuration, or with an empty --data directory. If only server.json is damaged and the other voters run, remove the directory that holds this file"},
+	{embedded.ErrPortTaken, ExitFailed, "another program uses this port. Stop that program, or choose other ports in the configuration"},
+	{errHTTP, ExitFailed, "another program uses this address. Stop that program, or choose another address with --http"},
+	{ErrState, ExitFailed, "restore this file, or remove it. Without it, the node waits a few seconds longer at its next start"},
+}
+
+func exitFor(err error, external bool) Exit {
+	if external && errors.Is(err, bus.ErrRefused) {
+		const hint = "check the credentials: --creds, --nkey, --context, or the password or token in the URL. To log in with the cookie, give the server its key: regent cookie creds --stanza"
+		return Exit{Code: ExitRefused, Reason: err.Error(), Hint: hint}
+	}
+	for _, e := range exits {
+		if errors.Is(err, e.err) {
+			return Exit{Code: e.code, Reason: err.Error(), Hint: cmp.Or(e.hint, kv.Hint(err))}
+		}
+	}
+	return Exit{Code: ExitFailed, Reason: err.Error(), Hint: kv.Hint(err)}
 }
 
 // clock is the time of this host: CLOCK_BOOTTIME where the system has it.
@@ -194,21 +469,3 @@ func (clock) Wall() int64 { return time.Now().UnixMilli() }
 // Name identifies the clock of this host. If the system does not say which processes share a clock,
 // each run of the node gets its own name.
 func (c clock) Name() string { return cmp.Or(samehost.ClockID(), string(c.run)) }
-
-// Status returns the cluster as this node sees it, with the state of the store. The error is
-// ErrNotRunning.
-func (n *Node) Status(ctx context.Context) (status.Document, error) {
-	if n.running() == nil {
-		return status.Document{}, ErrNotRunning
-	}
-	return n.reporter.status(ctx), nil
-}
-
-func (n *Node) sharedStatus() (status.Document, error) {
-	if n.running() == nil {
-		return status.Document{}, ErrNotRunning
-	}
-	return n.reporter.sharedStatus(0), nil
-}
-
-func (n *Node) refused(r embedded.Refusal) { n.metrics.CountRefusal(string(r)) }

@@ -1,18 +1,27 @@
 package manager
 
 import (
+	"cmp"
+	"context"
 	"errors"
 	"fmt"
 	"io"
 	"log/slog"
+	"net"
 	"os"
 	"path/filepath"
+	"slices"
+	"strings"
+	"time"
 
+	"github.com/regent/regent/bus"
 	"github.com/regent/regent/bus/cred"
 	"github.com/regent/regent/bus/proc"
-	"github.com/regent/regent/manager/run/private"
+	"github.com/regent/regent/embedded"
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/config"
+	"github.com/regent/regent/policy/machine"
+	"github.com/regent/regent/policy/node"
 )
 
 // LoadConfig reads configuration files, as Erlang terms or YAML. If several files set the same key,
@@ -37,7 +46,7 @@ func LoadCookie(path string) (Cookie, error) { return cred.LoadCookie(path, fals
 // field is its default.
 type Options struct {
 	Name    string // name@host
-	Cluster string // default: "default"
+	Cluster string // default: DefaultCluster
 	Config  *Config
 	Cookie  Cookie
 	Also    Cookie // while a cookie is replaced: the node accepts nodes and clients with this one too
@@ -58,7 +67,7 @@ type Options struct {
 	// derived from the cookie. If NATS.Server is empty, the voters run NATS servers inside.
 	NATS Access
 
-	DataDir       string // default: $XDG_STATE_HOME/regent/NAME
+	DataDir       string // default: DefaultDataDir
 	Listen        string // address for clients; default: the node's client address in the port map
 	ClusterListen string // address for routes between voters; default: likewise
 	NewCluster    bool   // no other node of this cluster runs, so a new bucket needs no wait
@@ -107,41 +116,200 @@ var (
 	ErrConfig  = errors.New("invalid configuration")
 )
 
-func (o *Options) dataDir() (string, error) {
-	if o.DataDir != "" {
-		return o.DataDir, nil
-	}
-	state := os.Getenv("XDG_STATE_HOME")
-	if state == "" {
+// DefaultCluster is the name of a cluster that was given none.
+const DefaultCluster = "default"
+
+// DefaultDataDir returns $XDG_STATE_HOME/regent/NODE.
+func DefaultDataDir(n node.Name) (string, error) {
+	base := os.Getenv("XDG_STATE_HOME")
+	if !filepath.IsAbs(base) { // the XDG specification says: ignore relative paths
 		home, err := os.UserHomeDir()
 		if err != nil {
-			return "", fmt.Errorf("%w: no data directory: %w", ErrOptions, err)
+			return "", fmt.Errorf("no data directory: %w", err)
 		}
-		state = filepath.Join(home, ".local", "state")
+		base = filepath.Join(home, ".local", "state")
 	}
-	return filepath.Join(state, "regent", o.Name), nil
+	return filepath.Join(base, "regent", string(n)), nil
 }
 
-// openDataDir creates the data directory if it is missing, and returns its path without symbolic
-// links. It refuses a directory that other users could have written to, because the node kills the
-// processes that files there name. Call it before opening any file there, the lock included.
-func (o *Options) openDataDir() (string, error) {
-	dir, err := o.dataDir()
+// complete sets all defaults and checks the options.
+func (o *Options) complete() (err error) {
+	o.Cluster = cmp.Or(o.Cluster, DefaultCluster)
+	o.Warden = cmp.Or(o.Warden, WardenAuto)
+	o.Logger = cmp.Or(o.Logger, slog.New(slog.DiscardHandler))
+	if o.Config == nil {
+		return errors.New("no configuration")
+	}
+	if o.DataDir == "" {
+		o.DataDir, err = DefaultDataDir(node.Name(o.Name))
+	}
+	if o.NATS.Server != "" && err == nil {
+		o.NATS, err = o.NATS.Checked()
+	}
+	return cmp.Or(o.Check(), err)
+}
+
+// Check checks the names, the addresses and the warden's mode. New calls it after it has set the
+// defaults. The errors name the flags of "regent node".
+func (o *Options) Check() error {
+	for _, a := range []struct{ flag, addr string }{{"--listen", o.Listen}, {"--cluster-listen", o.ClusterListen}, {"--http", o.HTTP}} {
+		if _, _, err := net.SplitHostPort(a.addr); a.addr != "" && err != nil {
+			return fmt.Errorf("%s %q: expected HOST:PORT", a.flag, a.addr)
+		}
+	}
+	if !slices.Contains([]WardenMode{WardenAuto, WardenOff, WardenRequire}, o.Warden) {
+		return fmt.Errorf("--warden: unknown mode %q: expected auto, off or require", o.Warden)
+	}
+	for name := range o.Apps {
+		if _, err := policy.ParseApp(name); err != nil {
+			return err
+		}
+	}
+	_, badName := node.Parse(o.Name)
+	_, badCluster := bus.ParseCluster(o.Cluster)
+	return cmp.Or(badName, badCluster)
+}
+
+// plan is what a node derives from its options and its configuration. It never changes.
+type plan struct {
+	external  bool // the node uses an external NATS, and there are no voters
+	voter     bool
+	voters    []node.Name
+	firstBoot []node.Name // the nodes that may remember an earlier bucket
+	lease     policy.Lease
+	spec      *policy.SpecRecord
+	login     Access           // without the cookie; a voter's own server comes first
+	server    embedded.Options // if this node is not a voter, only Voters is set
+}
+
+func newPlan(o *Options) (p plan, err error) {
+	self, c := node.Name(o.Name), o.Config
+	if err := c.CheckNode(self, o.Hidden); err != nil {
+		return p, err
+	}
+	p.external = o.NATS.Server != ""
+	if p.lease, err = c.Timing(p.external); err != nil {
+		return p, err
+	}
+	if p.external {
+		p.login, p.firstBoot = o.NATS, c.Nodes()
+	} else {
+		err = p.findVoters(o, self)
+	}
+	p.spec = &policy.SpecRecord{Node: self, Digest: policy.Digest(o.Cluster, p.voters, c.Specs), Voters: p.voters, Specs: c.Specs}
+	return p, err
+}
+
+func (p *plan) findVoters(o *Options, self node.Name) (err error) {
+	if p.voters, err = o.Config.Voters(self); err != nil {
+		return err
+	}
+	addresses, err := o.Config.PortMap(self, resolveHost)
 	if err != nil {
-		return "", err
+		return err
 	}
-	if err := os.MkdirAll(dir, 0o700); err != nil {
-		return "", fmt.Errorf("make data directory: %w", err)
+	var urls []string
+	for _, a := range addresses {
+		if !slices.Contains(p.voters, a.Node) {
+			continue
+		}
+		p.server.Voters = append(p.server.Voters, embedded.Peer{Name: string(a.Node), ClusterAddr: a.Cluster})
+		if a.Node == self {
+			urls = slices.Insert(urls, 0, "tls://"+a.Client)
+			p.planServer(o, a)
+		} else {
+			urls = append(urls, "tls://"+a.Client)
+		}
 	}
-	if err := private.Parents(dir); err != nil {
-		o.Logger.Warn(err.Error(), "hint", private.ParentsHint)
+	if len(urls) == 0 {
+		return errors.New("no node of the configuration runs a server: name nodes in distributed, or voters in servers")
 	}
-	dir, err = private.Tree(dir)
-	switch {
-	case errors.Is(err, private.ErrUnsafe):
-		return "", fmt.Errorf("%w: data directory: %w", ErrOptions, err)
-	case err != nil:
-		return "", fmt.Errorf("data directory: %w", err)
+	p.voter, p.firstBoot, p.login = slices.Contains(p.voters, self), p.voters, Access{Embedded: true}.At(urls...)
+	return nil
+}
+
+// planServer chooses where this node's server listens: where the options say, else on the address
+// that the configuration has for the node, else on all interfaces.
+func (p *plan) planServer(o *Options, a config.Address) {
+	var configured config.Address
+	if slices.ContainsFunc(o.Config.Hosts, func(h config.Host) bool { return h.Name == a.Node.Host() }) {
+		configured = a
+	} else if i := slices.IndexFunc(o.Config.Addresses, func(c config.Address) bool { return c.Node == a.Node }); i >= 0 {
+		configured = o.Config.Addresses[i]
 	}
-	return dir, nil
+	s := &p.server
+	s.Name, s.Lease, s.Hosts = o.Name, p.lease.TTL, []string{a.Node.Host(), hostOf(a.Client), hostOf(a.Cluster)}
+	s.ClientAdvertise, s.ClusterAdvertise = a.Client, a.Cluster
+	if s.ClientListen = cmp.Or(o.Listen, configured.Client); s.ClientListen == "" {
+		s.ClientListen = anyHost(a.Client)
+	}
+	if s.ClusterListen = cmp.Or(o.ClusterListen, configured.Cluster); s.ClusterListen == "" {
+		s.ClusterListen = anyHost(a.Cluster)
+	}
+}
+
+func hostOf(checkedAddr string) string {
+	host, _, _ := net.SplitHostPort(checkedAddr)
+	return host
+}
+
+// anyHost returns addr on all interfaces. It uses IPv6 only if other nodes reach this host by IPv6,
+// because systems without IPv6 can't listen on "::".
+func anyHost(addr string) string {
+	host, port, err := net.SplitHostPort(addr)
+	if err != nil {
+		return addr
+	}
+	if ip, err := resolveHost(host); err == nil && strings.Contains(ip, ":") {
+		return net.JoinHostPort("::", port)
+	}
+	return net.JoinHostPort("0.0.0.0", port)
+}
+
+// resolveHost returns the address of a host, so that two names of one machine count as one machine.
+func resolveHost(host string) (string, error) {
+	if net.ParseIP(host) != nil {
+		return host, nil
+	}
+	ctx, cancel := context.WithTimeout(context.Background(), 5*time.Second)
+	defer cancel()
+	addrs, err := net.DefaultResolver.LookupHost(ctx, host)
+	if err != nil {
+		return "", fmt.Errorf("%w (name its address with hosts, --host %s=ADDRESS or REGENT_HOSTS)", err, host)
+	}
+	return slices.Min(addrs), nil
+}
+
+// appConfigs describes all apps for the machine. An app in Go that the configuration does not
+// mention is a local app.
+func (o *Options) appConfigs() (all []machine.AppConfig) {
+	for _, a := range o.Config.Apps {
+		all = append(all, o.appConfig(&a))
+	}
+	for name := range o.Apps {
+		if _, mentioned := o.Config.App(App(name)); !mentioned {
+			all = append(all, o.appConfig(&config.App{Name: App(name), Type: Temporary}))
+		}
+	}
+	slices.SortFunc(all, func(a, b machine.AppConfig) int { return cmp.Compare(a.App, b.App) })
+	return all
+}
+
+func (o *Options) appConfig(a *config.App) machine.AppConfig {
+	spec, _ := o.Config.Spec(a.Name)
+	ac := machine.AppConfig{
+		App: a.Name, Spec: spec, Type: a.Type, Defined: len(a.Command) > 0 || o.Apps[string(a.Name)] != nil,
+		Restart: machine.Restart{Max: a.Restart.Max, Within: a.Restart.Within, Backoff: a.Restart.Backoff},
+	}
+	for _, perm := range o.Config.Permissions {
+		if perm.App == a.Name && !perm.Permitted {
+			ac.Denied = true
+		}
+	}
+	for _, s := range o.Start {
+		if s.App == a.Name {
+			ac.Start, ac.Type = true, cmp.Or(s.Type, ac.Type)
+		}
+	}
+	return ac
 }

@@ -77,8 +77,7 @@ func (c control) do(ctx context.Context, r service.Request) (reply any, _ error)
 	case service.VerbAllow, service.VerbConnect, service.VerbDisconnect:
 		return nil, c.net(ctx, r)
 	case service.VerbConfig:
-		applied, err := c.node.apply(ctx, r.Voters, r.Apps)
-		return service.ConfigReply(applied), err
+		return c.node.apply(ctx, r.Voters, r.Apps)
 	case service.VerbLoad:
 		if len(r.Nodes) > 0 {
 			s, _ := r.Spec() // the service has checked the request

@@ -26,8 +26,8 @@ func nodeWith(t *testing.T, yaml string) *Node {
 }
 
 func TestDifferencesInWords(t *testing.T) {
-	theirs := nodeWith(t, manyApps).specification()
-	if text := nodeWith(t, manyApps).difference(theirs); text != "" {
+	theirs := nodeWith(t, manyApps).plan.spec
+	if text := difference(theirs, nodeWith(t, manyApps).plan.spec); text != "" {
 		t.Errorf("it differs from itself%s", text)
 	}
 	for _, c := range []struct{ what, old, new, want string }{
@@ -47,10 +47,10 @@ func TestDifferencesInWords(t *testing.T) {
 			yaml = strings.Replace(yaml, "  c: {takeover: never}\n", "", 1)
 		}
 		n := nodeWith(t, yaml)
-		if text := n.difference(theirs); !strings.HasPrefix(text, ": ") || !strings.Contains(text, c.want) || !strings.Contains(text, "theirs and ours") {
+		if text := difference(theirs, n.plan.spec); !strings.HasPrefix(text, ": ") || !strings.Contains(text, c.want) || !strings.Contains(text, "theirs and ours") {
 			t.Errorf("%s: %q", c.what, text)
 		}
-		if n.plan.digest == theirs.Digest {
+		if n.plan.spec.Digest == theirs.Digest {
 			t.Errorf("%s: the digest is the same", c.what)
 		}
 	}

@@ -7,11 +7,13 @@ import (
 	"fmt"
 	"log/slog"
 	"slices"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
 
 	"github.com/regent/regent/bus"
+	"github.com/regent/regent/bus/service"
 	"github.com/regent/regent/embedded"
 	"github.com/regent/regent/manager/agent"
 	"github.com/regent/regent/manager/web"
@@ -50,8 +52,16 @@ type reporter struct {
 type statusSources struct {
 	bus     *bus.Bus
 	store   *store
-	server  *embedded.Server // nil: not a voter
-	replica *replica         // likewise
+	replica *replica // nil: the node is not a voter
+}
+
+func (r *reporter) connected(b *bus.Bus, s *store, own *replica) {
+	r.sources.Store(&statusSources{b, s, own})
+	l := r.plan.lease
+	r.log.Info("lease", "ttl", l.TTL, "renewal", l.Renew, "fence", l.Fence(), "kv_outage", l.KVOutage, "failover_at_most", l.FailoverMax())
+	if tick := r.opts.Config.NetTicktime; tick > 0 {
+		r.log.Info("net_ticktime counts for messages only. For apps the lease counts", "net_ticktime", tick, "silent_node_keeps_its_apps_for", l.TTL)
+	}
 }
 
 // status asks the store. Without an answer, it shows what the node knows itself.
@@ -73,8 +83,8 @@ func (r *reporter) status(ctx context.Context) status.Document {
 			down = append(down, node.Name(p.Name))
 		}
 	}
-	if err != nil && s.server != nil {
-		for _, name := range s.server.Missing() {
+	if err != nil && s.replica != nil {
+		for _, name := range s.replica.server.Missing() {
 			down = append(down, node.Name(name))
 		}
 	}
@@ -140,6 +150,28 @@ func (r *reporter) Unready() (why []string) {
 		why = append(why, "its copy of the records is incomplete: "+behind)
 	}
 	return append(why, st.Waiting...)
+}
+
+// canWrite reports whether the store has acknowledged one of the last two renewals of the lease.
+func (r *reporter) canWrite() bool {
+	fence, lease := r.agent.Fence(), r.plan.lease
+	return fence > 0 && fence.Sub(clock{}.Now()) > lease.Fence()-2*lease.Renew
+}
+
+// watchStatus logs what the node waits for, and shows its session in the metadata of the service.
+func (r *reporter) watchStatus(ctx context.Context, s *service.Service) {
+	last := &machine.Status{}
+	for st := range r.agent.Statuses(ctx) {
+		if st.Session != last.Session {
+			if err := s.SetSession(st.Session); err != nil {
+				r.log.Debug("could not announce the session", "err", err)
+			}
+		}
+		if len(st.Waiting) > 0 && !slices.Equal(st.Waiting, last.Waiting) {
+			r.log.Info("waits for " + strings.Join(st.Waiting, ", "))
+		}
+		last = st
+	}
 }
 
 // measureDisk warns about a slow disk of a voter. Each renewal of each node is synced twice. An

@@ -12,21 +12,21 @@ import (
 	"time"
 )
 
-func httpParts(t *testing.T, addr string, log io.Writer) *parts {
+func httpNode(t *testing.T, addr string, log io.Writer) *Node {
 	t.Helper()
 	n, err := New(Options{Name: self, HTTP: addr, Version: "1.2.3", Config: configured(t, threeNodes), Logger: slog.New(slog.NewJSONHandler(log, nil))})
 	if err != nil {
 		t.Fatal(err)
 	}
-	return &parts{node: n}
+	return n
 }
 
 // Before the node is connected it is healthy and not ready, and says why; its
 // metrics can be looked at.
 func TestHTTPBeforeTheNodeIsConnected(t *testing.T) {
 	var log bytes.Buffer
-	p := httpParts(t, "127.0.0.1:0", &log)
-	if err := p.openHTTP(); err != nil {
+	p := httpNode(t, "127.0.0.1:0", &log)
+	if err := p.openHTTP(t.Context()); err != nil {
 		t.Fatal(err)
 	}
 	defer p.close()
@@ -57,16 +57,16 @@ func TestHTTPBeforeTheNodeIsConnected(t *testing.T) {
 			t.Errorf("%s: %d %s", path, resp.StatusCode, text)
 		}
 	}
-	taken := httpParts(t, logged.Address, io.Discard)
-	err := taken.openHTTP()
-	if e := taken.node.exitFor(err); !errors.Is(err, errHTTP) || e.Code != ExitFailed || !strings.HasPrefix(e.Reason, "http: ") || !strings.Contains(e.Hint, "--http") {
+	taken := httpNode(t, logged.Address, io.Discard)
+	err := taken.openHTTP(t.Context())
+	if e := exitFor(err, false); !errors.Is(err, errHTTP) || e.Code != ExitFailed || !strings.HasPrefix(e.Reason, "http: ") || !strings.Contains(e.Hint, "--http") {
 		t.Errorf("a taken address: %+v", e)
 	}
 }
 
 func TestNoHTTPUnlessAskedFor(t *testing.T) {
-	p := httpParts(t, "", io.Discard)
-	if err := p.openHTTP(); err != nil || len(p.stops) != 0 {
-		t.Errorf("%v, %d servers", err, len(p.stops))
+	p := httpNode(t, "", io.Discard)
+	if err := p.openHTTP(t.Context()); err != nil || len(p.cleanups) != 0 {
+		t.Errorf("%v, %d servers", err, len(p.cleanups))
 	}
 }

@@ -136,6 +136,14 @@ func (s *store) quorum(ctx context.Context) (kv.Quorum, error) {
 	return b.Quorum(ctx)
 }
 
+// specification returns the cluster's specification, or nil if it can't be read now.
+func (s *store) specification(ctx context.Context) *policy.SpecRecord {
+	ctx, cancel := context.WithTimeout(ctx, askStoreMax)
+	defer cancel()
+	record, _ := s.ReadThrough(ctx, policy.ConfigKey(), false)
+	return record.Config
+}
+
 // sweep removes all foreign streams and all consumers from the cluster's own NATS account. Only
 // somebody with a cookie can have made them. Never call it for an external NATS: other programs may
 // share the account there.
@@ -220,22 +228,6 @@ func betterLeader(q kv.Quorum, st *machine.Status) (node.Name, bool) {
 	return policy.BetterLeader(st.Node, followers, owned)
 }
 
-// leaveCutOffServer connects the node to another server whenever its current server does not reach
-// the records. Renewals use another server by themselves, so the node stays alive, but it would see
-// no changes. Voters don't call it: they stay on their own server.
-func leaveCutOffServer(ctx context.Context, conn *bus.Conn, a *agent.Agent, log *slog.Logger) {
-	for agent.Sleep(ctx, time.Second) {
-		if !a.Status().Detour {
-			continue
-		}
-		log.Warn("the NATS server of this node does not reach the records: the node connects to another server", "server", conn.NATS().ConnectedServerName())
-		if err := conn.Redial(ctx); err != nil && ctx.Err() == nil {
-			log.Warn("could not connect to another server", "err", err)
-		}
-		agent.Sleep(ctx, 9*time.Second)
-	}
-}
-
 // changeCookies changes the cookies of the bucket. See [kv.Store.Turn].
 func (s *store) changeCookies(ctx context.Context, own string, accepted []string) error {
 	o := s.opened.Load()
@@ -250,23 +242,4 @@ func (s *store) identity() policy.Identity {
 		return o.Identity()
 	}
 	return ""
-}
-
-func (p *parts) storeOptions(remembered policy.Identity) kv.Options {
-	n := p.node
-	o := kv.Options{
-		Cluster: n.opts.Cluster, Node: n.opts.Name, Remembered: remembered, OwnAccount: !n.plan.external,
-		Alternate: p.conn.Alternate, Recreate: true, Replicas: max(len(n.plan.voters), 1), APIPrefix: n.opts.NATS.JetStream,
-		Doubt: func(what, hint string) { n.log.Warn(what, "hint", hint) },
-	}
-	if p.server != nil {
-		o.Current = p.server.Ready
-	}
-	if n.plan.external {
-		o.Replicas, o.WaitFor = 0, externalWait
-		// Only for an external NATS: our own servers check the cookie themselves, and their bucket
-		// stays when the cookie is replaced.
-		o.Fingerprint, o.Accepted = n.authority.Get().Fingerprint(), n.authority.Get().Fingerprints()
-	}
-	return o
 }

@@ -14,6 +14,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"iter"
 	"log/slog"
 	"sync"
 	"sync/atomic"
@@ -139,9 +140,22 @@ func (a *Agent) Call(ctx context.Context, c machine.Command) error {
 // never older than the answer to a call. Don't change it.
 func (a *Agent) Status() *machine.Status { return a.status.Load() }
 
-// Changed is closed when Status has been replaced. To wait for something in Status, first get this
-// channel, then look at Status. In the other order you can miss a change.
-func (a *Agent) Changed() <-chan struct{} { return *a.changed.Load() }
+// Statuses yields the current status and then newer ones, until ctx ends. It skips statuses if the
+// caller is slow.
+func (a *Agent) Statuses(ctx context.Context) iter.Seq[*machine.Status] {
+	return func(yield func(*machine.Status) bool) {
+		for ctx.Err() == nil {
+			changed := *a.changed.Load() // before the status, so that no change is missed
+			if !yield(a.Status()) {
+				return
+			}
+			select {
+			case <-ctx.Done():
+			case <-changed:
+			}
+		}
+	}
+}
 
 // Fence returns when the node must kill its apps unless it renews its lease, or 0 without a lease.
 // The Status has this time too, but with many apps the Status can be seconds old.

@@ -99,7 +99,7 @@ func TestSlowStatusDoesNotDelayTheFence(t *testing.T) {
 		if n.Status() != before {
 			r.t.Error("another status was made meanwhile")
 		}
-		changed := n.Changed()
+		changed := *n.changed.Load()
 		n.idle <- struct{}{}
 		<-changed
 		if s := n.Status(); s.Session != "" || n.runs(s) {

@@ -128,21 +128,18 @@ func (r *rig) ends(n *rigNode, within time.Duration) machine.Exit {
 	}
 }
 
-// await waits for a status, woken by Changed alone.
+// await waits for a status without polling.
 func (n *rigNode) await(t *testing.T, what string, ok func(*machine.Status) bool) *machine.Status {
 	t.Helper()
-	limit := time.After(time.Minute)
-	for {
-		changed := n.Changed()
-		if s := n.Status(); ok(s) {
+	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+	defer cancel()
+	for s := range n.Statuses(ctx) {
+		if ok(s) {
 			return s
 		}
-		select {
-		case <-changed:
-		case <-limit:
-			t.Fatalf("not within a minute: %s; status %+v", what, n.Status())
-		}
 	}
+	t.Fatalf("not within a minute: %s; status %+v", what, n.Status())
+	return nil
 }
 
 func (n *rigNode) runs(s *machine.Status) bool {

@@ -196,7 +196,7 @@ const (
 	fileCAS           = "kv/cas.go"
 	fileKVBucket      = "kv/bucket.go"
 	fileKVView        = "kv/watch.go"
-	fileState         = "manager/statefile.go"
+	fileState         = "manager/datadir.go"
 	fileServerOptions = "embedded/options.go"
 	fileStore         = "tests/sim/store.go"
 	fileWarden        = "tests/sim/warden.go"

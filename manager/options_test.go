@@ -47,8 +47,8 @@ func TestPlanOfAVoter(t *testing.T) {
 	if !p.voter || len(p.voters) != 3 || !slices.Equal(p.firstBoot, p.voters) || p.external {
 		t.Errorf("voter %t of %v, first boot %v", p.voter, p.voters, p.firstBoot)
 	}
-	if want := []string{"tls://127.0.0.1:4223", "tls://127.0.0.1:4222", "tls://127.0.0.1:4224"}; !slices.Equal(p.clientURLs, want) {
-		t.Errorf("servers %v, want its own first: %v", p.clientURLs, want)
+	if want := []string{"tls://127.0.0.1:4223", "tls://127.0.0.1:4222", "tls://127.0.0.1:4224"}; !slices.Equal(p.login.URLs(), want) {
+		t.Errorf("servers %v, want its own first: %v", p.login.URLs(), want)
 	}
 	if v := p.server.Voters; len(v) != 3 || v[2] != (embedded.Peer{Name: "node3@lxw", ClusterAddr: "127.0.0.1:6224"}) {
 		t.Errorf("voters of the server: %v", v)
@@ -60,28 +60,28 @@ func TestPlanOfAVoter(t *testing.T) {
 
 func TestPlanOfAClient(t *testing.T) {
 	p := planned(t, Options{Name: "extra@lxw"}, threeNodes)
-	if p.voter || p.server.Name != "" || len(p.clientURLs) != 3 {
-		t.Errorf("voter %t, server %q, servers %v", p.voter, p.server.Name, p.clientURLs)
+	if p.voter || p.server.Name != "" || len(p.login.URLs()) != 3 {
+		t.Errorf("voter %t, server %q, servers %v", p.voter, p.server.Name, p.login.URLs())
 	}
-	if voter := planned(t, Options{Name: "node1@lxw"}, threeNodes); voter.digest != p.digest {
+	if voter := planned(t, Options{Name: "node1@lxw"}, threeNodes); voter.spec.Digest != p.spec.Digest {
 		t.Error("nodes with one configuration have different digests")
 	}
-	if other := planned(t, Options{Name: "node1@lxw", Cluster: "other"}, threeNodes); other.digest == p.digest {
+	if other := planned(t, Options{Name: "node1@lxw", Cluster: "other"}, threeNodes); other.spec.Digest == p.spec.Digest {
 		t.Error("clusters of different names have one digest")
 	}
 }
 
 func TestPlanWithoutDistribution(t *testing.T) {
 	p := planned(t, Options{Name: "solo@localhost"}, `apps: {here: {command: [cat]}}`)
-	if !p.voter || len(p.voters) != 1 || len(p.clientURLs) != 1 {
-		t.Errorf("voter %t of %v at %v", p.voter, p.voters, p.clientURLs)
+	if !p.voter || len(p.voters) != 1 || len(p.login.URLs()) != 1 {
+		t.Errorf("voter %t of %v at %v", p.voter, p.voters, p.login.URLs())
 	}
 }
 
 func TestPlanOnExternalServers(t *testing.T) {
 	p := planned(t, Options{Name: "node1@lxw", NATS: Access{Server: "nats://a:4222, nats://b:4222"}}, threeNodes)
-	if p.voter || !p.external || !slices.Equal(p.clientURLs, []string{"nats://a:4222", "nats://b:4222"}) || len(p.firstBoot) != 3 {
-		t.Errorf("voter %t, external %t, servers %v, first boot %v", p.voter, p.external, p.clientURLs, p.firstBoot)
+	if p.voter || !p.external || !slices.Equal(p.login.URLs(), []string{"nats://a:4222", "nats://b:4222"}) || len(p.firstBoot) != 3 {
+		t.Errorf("voter %t, external %t, servers %v, first boot %v", p.voter, p.external, p.login.URLs(), p.firstBoot)
 	}
 	if p.lease.TTL != policy.ExternalTTL {
 		t.Errorf("lease %v", p.lease.TTL)
@@ -189,12 +189,12 @@ func TestAppsOfANode(t *testing.T) {
 		t.Fatal(err)
 	}
 	i := slices.IndexFunc(o.Config.Apps, func(a config.App) bool { return a.Name == "here" })
-	here := n.appConfig(&o.Config.Apps[i])
+	here := n.opts.appConfig(&o.Config.Apps[i])
 	if here.Spec != nil || !here.Defined || here.Denied || here.Type != Permanent || !here.Start {
 		t.Errorf("local app: %+v", here)
 	}
 	i = slices.IndexFunc(o.Config.Apps, func(a config.App) bool { return a.Name == "myapp" })
-	dist := n.appConfig(&o.Config.Apps[i])
+	dist := n.opts.appConfig(&o.Config.Apps[i])
 	if dist.Spec == nil || !dist.Defined || !dist.Denied || dist.Type != Temporary || !dist.Start || dist.Restart.Max != 2 {
 		t.Errorf("distributed app: %+v", dist)
 	}
@@ -209,6 +209,16 @@ func TestAppsOfANode(t *testing.T) {
 	for name, want := range map[policy.App]bool{"myapp": true, "here": true, "other": false} {
 		if _, ok := runner(name); ok != want {
 			t.Errorf("runner of %s: %t", name, ok)
+		}
+	}
+}
+
+func TestDefaultDataDir(t *testing.T) {
+	t.Setenv("HOME", "/home/u")
+	for state, want := range map[string]string{"/state": "/state/regent/", "relative": "/home/u/.local/state/regent/"} {
+		t.Setenv("XDG_STATE_HOME", state)
+		if got := nodeWith(t, threeNodes).opts.DataDir; got != want+self {
+			t.Errorf("with XDG_STATE_HOME=%s: %s", state, got)
 		}
 	}
 }

@@ -4,17 +4,65 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"io"
 	"io/fs"
+	"log/slog"
 	"os"
 	"path/filepath"
 	"time"
 
+	"github.com/regent/regent/embedded"
+	"github.com/regent/regent/manager/agent"
+	"github.com/regent/regent/manager/run/private"
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/machine"
 )
 
-// stateFile is a JSON file with what a node must remember over restarts. It is always replaced as a
-// whole. After a crash, either the old or the new file is there.
+// dataDir is the data directory. Its lock keeps a second node out.
+type dataDir struct {
+	path  string // without symbolic links
+	lock  io.Closer
+	state stateFile
+
+	memory  machine.Memory // the content of state when the node started
+	journal *agent.Journal
+}
+
+// openDataDir creates the directory if it is missing. It refuses a directory that other users could
+// have written to, because the node kills the processes that files there name.
+func openDataDir(path, node string, log *slog.Logger) (*dataDir, error) {
+	if err := os.MkdirAll(path, 0o700); err != nil {
+		return nil, fmt.Errorf("make data directory: %w", err)
+	}
+	if err := private.Parents(path); err != nil {
+		log.Warn(err.Error(), "hint", private.ParentsHint)
+	}
+	path, err := private.Tree(path)
+	if errors.Is(err, private.ErrUnsafe) {
+		return nil, fmt.Errorf("%w: data directory: %w", ErrOptions, err)
+	} else if err != nil {
+		return nil, fmt.Errorf("data directory: %w", err)
+	}
+	lock, err := embedded.LockDir(path)
+	return &dataDir{path: path, lock: lock, state: openState(path, node)}, err
+}
+
+// load reads what earlier runs of the node have left.
+func (d *dataDir) load() (err error) {
+	if d.memory, err = d.state.Load(); err == nil {
+		d.journal, err = agent.OpenJournal(d.path)
+	}
+	return err
+}
+
+func (d *dataDir) close() {
+	if d.journal != nil {
+		d.journal.Close()
+	}
+	_ = d.lock.Close()
+}
+
+// stateFile is a JSON file with what a node must remember over restarts.
 type stateFile struct {
 	path string
 	node string // whose file it is
@@ -107,7 +155,7 @@ func encodeState(name string, mem machine.Memory) ([]byte, error) {
 	return append(raw, '\n'), nil
 }
 
-// Save implements agent.Disk. It writes mem and syncs the disk.
+// Save writes mem and syncs the disk.
 func (f stateFile) Save(mem machine.Memory) error {
 	raw, err := encodeState(f.node, mem)
 	if err != nil {

@@ -2,6 +2,7 @@ package manager
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"log/slog"
 	"maps"
@@ -11,6 +12,8 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/regent/regent/bus"
+	"github.com/regent/regent/bus/cred"
 	"github.com/regent/regent/embedded"
 	"github.com/regent/regent/kv"
 	"github.com/regent/regent/manager/agent"
@@ -18,6 +21,44 @@ import (
 	"github.com/regent/regent/policy/machine"
 	"github.com/regent/regent/policy/node"
 )
+
+// A voter runs a NATS server, and keeps a copy of the records on its disk.
+
+// ErrNameTaken is wrapped if a running node with the same name uses this node's port.
+var ErrNameTaken = errors.New("a live node has this name")
+
+func startServer(ctx context.Context, o embedded.Options) (*embedded.Server, error) {
+	if err := awaitAddresses(ctx, o.Logger, o.ClientListen, o.ClusterListen); err != nil {
+		return nil, err
+	}
+	s, err := embedded.Start(ctx, o)
+	if errors.Is(err, embedded.ErrPortTaken) && nameTaken(ctx, o) {
+		return nil, fmt.Errorf("%w: %s (%w)", ErrNameTaken, o.Name, err)
+	}
+	return s, err
+}
+
+// stopServer gives the server some time to hand over its leadership.
+func stopServer(s *embedded.Server, log *slog.Logger) {
+	ctx, cancel := context.WithTimeout(context.Background(), 3*time.Second)
+	defer cancel()
+	if err := s.Shutdown(ctx); err != nil {
+		log.Warn("the NATS server did not stop gracefully", "err", err)
+	}
+}
+
+// nameTaken reports whether the program on this node's port is a node with the same name and the
+// same cookie.
+func nameTaken(ctx context.Context, o embedded.Options) bool {
+	ctx, cancel := context.WithTimeout(ctx, 2*time.Second) // that node may just be starting on a busy host
+	defer cancel()
+	c, err := bus.Dial(ctx, o.Authority.Access(cred.Cluster).At("tls://"+o.ClientAdvertise), bus.Options{Name: o.Name})
+	if err != nil {
+		return false
+	}
+	defer c.Close()
+	return c.NATS().ConnectedServerName() == o.Name
+}
 
 const (
 	checkEvery   = 200 * time.Millisecond // between two checks of the copy

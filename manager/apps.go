@@ -2,17 +2,16 @@ package manager
 
 import (
 	"cmp"
+	"context"
 	"crypto/sha256"
 	"errors"
 	"fmt"
 	"log/slog"
 	"os"
 	"path/filepath"
-	"slices"
 	"strings"
 	"sync"
 	"time"
-	"weak"
 
 	"github.com/regent/regent/bus"
 	"github.com/regent/regent/bus/cred"
@@ -84,10 +83,9 @@ func (a *apps) commands() map[policy.App]osproc.Command {
 		for _, v := range app.Env {
 			env[v.Name] = v.Value
 		}
-		stopSignal, _ := osproc.Signal(app.Stop.Signal)
 		commands[app.Name] = osproc.Command{
 			Args: app.Command, Env: env, Dir: app.Dir, User: osproc.User{Name: app.User, Group: app.Group},
-			StopSignal: stopSignal, StopTimeout: app.Stop.Timeout,
+			StopSignal: osproc.Signal(app.Stop.Signal), StopTimeout: app.Stop.Timeout,
 		}
 	}
 	return commands
@@ -101,7 +99,7 @@ const poolSize = 2
 // before the guard is closed. logins is nil with an external NATS: apps get no login there.
 func (a *apps) prepare(g *guard, logins *appLogins) (stop func()) {
 	commands := a.commands()
-	pool := osproc.NewPool(min(len(commands), poolSize), g.cgroups(), g.groups.Path())
+	pool := osproc.NewPool(min(len(commands), poolSize), g.groups.Path(), g.warden.NewCgroup)
 	a.runners = map[policy.App]run.Runner{}
 	for name, newApp := range a.opts.Apps { // the configuration need not mention an app in Go
 		if newApp == nil {
@@ -112,12 +110,14 @@ func (a *apps) prepare(g *guard, logins *appLogins) (stop func()) {
 	for _, app := range a.opts.Config.Apps {
 		withLogin := logins != nil && !app.NoLogin
 		if c, ok := commands[app.Name]; ok {
-			r := &osproc.Runner{Command: c, Ledger: g.ledger(), Pool: pool, Files: a.files, Output: a.output(app.Name)}
+			r := &osproc.Runner{Command: c, Groups: g.recorder(), Pool: pool, Files: a.files, Output: a.output(app.Name)}
 			if c.User != (osproc.User{}) {
 				r.Files = a.otherFiles
 			}
 			if withLogin {
-				r.NATS = func(s run.Start, dir string) (osproc.NATS, error) { return logins.forCommand(c.User, s, dir) }
+				r.NATS = func(ctx context.Context, s run.Start, dir string) (osproc.NATS, error) {
+					return logins.forCommand(ctx, s, dir, c.User)
+				}
 			}
 			a.runners[app.Name] = r
 		} else if r, ok := a.runners[app.Name].(run.Go); ok {
@@ -137,12 +137,12 @@ func (a *apps) runner(name policy.App) (run.Runner, bool) {
 }
 
 // output returns the receiver of the lines that a command prints.
-func (a *apps) output(name policy.App) func(osproc.Line) {
-	return func(l osproc.Line) {
+func (a *apps) output(name policy.App) func(line string, stderr bool) {
+	return func(line string, stderr bool) {
 		if a.opts.Output != nil {
-			a.opts.Output(Line{App: name, Stderr: l.Stream == osproc.Stderr, Text: l.Text})
+			a.opts.Output(Line{App: name, Stderr: stderr, Text: line})
 		} else {
-			a.log.Info("output", "app", string(name), "stderr", l.Stream == osproc.Stderr, "line", l.Text)
+			a.log.Info("output", "app", string(name), "stderr", stderr, "line", line)
 		}
 	}
 }
@@ -179,96 +179,76 @@ type appLogins struct {
 	urls      []string // this node's own server is first
 	authority *cred.CurrentAuthority
 
-	mu   sync.Mutex // also held while a login is made, so that renew misses none
-	all  []granted
-	kept int // length of all after the last removal of ended apps
+	mu      sync.Mutex                   // also held while a login is made, so that renew misses none
+	running map[*cred.Login]func() error // the function gives the renewed login to its instance
 }
 
-// newAppLogin makes a NATS user for one start of an app, in that app's account.
-func (p *appLogins) newAppLogin(s run.Start) (*cred.Login, bus.AppRights, error) {
-	r := bus.Cluster(s.Cluster).AppRights(s.App)
-	l, err := p.authority.Get().NewLogin(cred.Grant{
-		Name: fmt.Sprintf("app %s at %s", s.App, s.Node), App: string(s.App), Deny: r.Deny,
+// createLocked makes a NATS user in the app's account. The user is renewed until ctx ends.
+func (l *appLogins) createLocked(ctx context.Context, s run.Start) (*cred.Login, bus.AppRights, error) {
+	rights := bus.Cluster(s.Cluster).AppRights(s.App)
+	login, err := l.authority.Get().NewLogin(cred.Grant{
+		Name: fmt.Sprintf("app %s at %s", s.App, s.Node), App: string(s.App), Deny: rights.Deny,
 	})
 	if err != nil {
-		return nil, r, fmt.Errorf("NATS login of the app: %w", err)
+		return nil, rights, fmt.Errorf("NATS login of the app: %w", err)
 	}
-	return l, r, nil
+	if l.running == nil {
+		l.running = map[*cred.Login]func() error{}
+	}
+	l.running[login] = func() error { return nil } // an app in Go shares the login's memory
+	context.AfterFunc(ctx, func() {
+		l.mu.Lock()
+		defer l.mu.Unlock()
+		delete(l.running, login)
+	})
+	return login, rights, nil
 }
 
-// granted is the login of one app: in files for a command, in memory for an app in Go.
-type granted struct {
-	login *cred.Login // nil: an app in Go, see held
-	dir   string
-	user  osproc.User // owner of the files
-	held  weak.Pointer[cred.Login]
+func (l *appLogins) forGo(ctx context.Context, s *run.Start) error {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	login, rights, err := l.createLocked(ctx, *s)
+	if err != nil {
+		return err
+	}
+	s.NATS = &run.NATS{
+		URL: strings.Join(l.urls, ","), Inbox: rights.Inbox, Store: rights.Store,
+		Token: login.Token, Sign: login.Sign, TLS: login.TLS,
+	}
+	return nil
 }
 
-// current returns nil if the app has ended.
-func (g *granted) current() *cred.Login {
-	if g.login == nil {
-		return g.held.Value()
+// forCommand writes a login into dir. A command reads the files again when it reconnects.
+func (l *appLogins) forCommand(ctx context.Context, s run.Start, dir string, owner osproc.User) (osproc.NATS, error) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	login, rights, err := l.createLocked(ctx, s)
+	if err != nil {
+		return osproc.NATS{}, err
 	}
-	if _, err := os.Stat(g.dir); err != nil {
-		return nil
+	l.running[login] = func() error {
+		if _, err := os.Stat(dir); err != nil {
+			return nil
+		}
+		if err := errors.Join(login.Rewrite(dir), owner.Own(dir)); ctx.Err() == nil {
+			return err
+		}
+		return nil // the instance has just ended, so an error does not matter
 	}
-	return g.login
+	in := func(name string) string { return filepath.Join(dir, name) }
+	return osproc.NATS{
+		URL: strings.Join(l.urls, ","), Inbox: rights.Inbox,
+		Creds: in(cred.FileCreds), CA: in(cred.FileCA), Cert: in(cred.FileCert), Key: in(cred.FileKey),
+	}, login.Write(dir)
 }
 
-// addLocked removes the logins of ended apps only when the list has doubled: each check of a command
-// is a system call.
-func (l *appLogins) addLocked(g granted) {
-	if len(l.all) >= 2*l.kept {
-		l.all = slices.DeleteFunc(l.all, func(g granted) bool { return g.current() == nil })
-		l.kept = len(l.all)
-	}
-	l.all = append(l.all, g)
-}
-
-// renew renews all logins. An app reads its files again when it reconnects.
+// renew renews the logins of all running instances.
 func (l *appLogins) renew(a *cred.Authority) error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	var errs []error
-	for _, g := range l.all {
-		login := g.current()
-		if login == nil {
-			continue
-		}
-		err := login.Renew(a)
-		if err == nil && g.dir != "" {
-			err = errors.Join(login.Rewrite(g.dir), g.user.Own(g.dir))
-		}
-		if err != nil && g.current() != nil { // if the app has just ended, the error does not matter
-			errs = append(errs, err)
-		}
+	for login, deliver := range l.running {
+		errs = append(errs, login.Renew(a), deliver())
 	}
 	return errors.Join(errs...)
-}
-
-func (p *appLogins) forCommand(u osproc.User, s run.Start, dir string) (osproc.NATS, error) {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	l, r, err := p.newAppLogin(s)
-	if err != nil {
-		return osproc.NATS{}, err
-	}
-	p.addLocked(granted{login: l, dir: dir, user: u})
-	in := func(name string) string { return filepath.Join(dir, name) }
-	return osproc.NATS{
-		URL: strings.Join(p.urls, ","), Inbox: r.Inbox,
-		Creds: in(cred.FileCreds), CA: in(cred.FileCA), Cert: in(cred.FileCert), Key: in(cred.FileKey),
-	}, l.Write(dir)
-}
-
-func (p *appLogins) forGo(s *run.Start) error {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	l, r, err := p.newAppLogin(*s)
-	if err != nil {
-		return err
-	}
-	p.addLocked(granted{held: weak.Make(l)})
-	s.NATS = &run.NATS{URL: strings.Join(p.urls, ","), Inbox: r.Inbox, Store: r.Store, Token: l.Token, Sign: l.Sign, TLS: l.TLS}
-	return nil
 }

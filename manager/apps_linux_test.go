@@ -1,12 +1,16 @@
 package manager
 
 import (
+	"context"
+	"errors"
 	"os"
 	"path/filepath"
 	"syscall"
 	"testing"
+	"testing/synctest"
 
 	"github.com/regent/regent/bus/cred"
+	"github.com/regent/regent/manager/run"
 	"github.com/regent/regent/manager/run/osproc"
 	"github.com/regent/regent/tests/testcookie"
 )
@@ -25,15 +29,11 @@ func TestRenewedLoginIsStillReadable(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	login, err := first.NewLogin(cred.Grant{Name: "app"})
-	if err != nil {
-		t.Fatal(err)
-	}
 	dir := t.TempDir()
-	if err := login.Write(dir); err != nil {
+	logins := appLogins{authority: cred.NewCurrentAuthority(first)}
+	if _, err := logins.forCommand(t.Context(), run.Start{App: "web", Cluster: "default"}, dir, osproc.User{Name: "nobody"}); err != nil {
 		t.Fatal(err)
 	}
-	logins := appLogins{all: []granted{{login: login, dir: dir, user: osproc.User{Name: "nobody"}}}}
 	if err := logins.renew(second); err != nil {
 		t.Fatal(err)
 	}
@@ -52,22 +52,20 @@ func TestRenewedLoginIsStillReadable(t *testing.T) {
 	}
 }
 
-// A start must not check the logins of all other apps, but those of ended apps must go at some time.
-func TestEndedLoginsAreRemovedNowAndThen(t *testing.T) {
-	var l appLogins
-	dir := t.TempDir()
-	for range 100 {
-		l.addLocked(granted{login: new(cred.Login), dir: dir})
+func TestLoginsOfEndedInstancesAreForgotten(t *testing.T) {
+	authority, err := cred.Derive(testCookie(t, testcookie.Of("first")), "default")
+	if err != nil {
+		t.Fatal(err)
 	}
-	removals := 0
-	for range 1000 {
-		before := len(l.all)
-		l.addLocked(granted{login: new(cred.Login), dir: filepath.Join(dir, "ended")})
-		if len(l.all) <= before {
-			removals++
+	synctest.Test(t, func(t *testing.T) {
+		logins := appLogins{authority: cred.NewCurrentAuthority(authority)}
+		ctx, end := context.WithCancel(t.Context())
+		s := &run.Start{App: "web", Cluster: "default"}
+		err := errors.Join(logins.forGo(ctx, s), logins.forGo(t.Context(), s))
+		end()
+		synctest.Wait()
+		if len(logins.running) != 1 || err != nil {
+			t.Errorf("%d logins for one running instance: %v", len(logins.running), err)
 		}
-	}
-	if removals > 20 || len(l.all) < 100 || len(l.all) > 200 {
-		t.Errorf("%d logins after %d removals, with 100 running apps", len(l.all), removals)
-	}
+	})
 }

@@ -1,6 +1,7 @@
 package manager
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -26,11 +27,7 @@ type ExecRequest struct {
 }
 
 // ExecResult is the result of FunctionExec.
-type ExecResult struct {
-	Status    int    `json:"status"`    // exit status; if a signal ended the command, 128 plus the signal's number
-	Output    string `json:"output"`    // standard output and standard error together
-	Truncated bool   `json:"truncated"` // there was more output than fits
-}
+type ExecResult = osproc.Finished
 
 // Limits of commands.
 const (
@@ -65,48 +62,32 @@ func execFunc(allowed bool, log *slog.Logger) proc.Func {
 }
 
 func (r ExecRequest) run(ctx context.Context, log *slog.Logger) (ExecResult, error) {
-	timeout, err := r.timeout()
-	if err != nil {
+	if err := r.check(); err != nil {
 		return ExecResult{}, err
 	}
+	timeout := cmp.Or(time.Duration(r.TimeoutMS)*time.Millisecond, execTimeout)
 	ctx, cancel := context.WithTimeoutCause(ctx, timeout, ErrExecTimeout)
 	defer cancel()
-	// Log only the program: its arguments may be secret.
-	log.Info("command for another node", "program", r.program())
-	f, err := osproc.Once(ctx, r.Command, execOutputMax)
-	switch {
-	case errors.Is(err, fs.ErrNotExist) && len(r.Command) == 1 && strings.ContainsAny(r.Command[0], " \t"):
-		return ExecResult{}, fmt.Errorf("%w; no shell reads it: give words of their own, or sh -c and a line", err)
-	case err != nil:
-		return ExecResult{}, err
+	log.Info("command for another node", "program", r.Command[0]) // its arguments may be secret
+	result, err := osproc.Once(ctx, r.Command, execOutputMax)
+	if errors.Is(err, fs.ErrNotExist) && len(r.Command) == 1 && strings.ContainsAny(r.Command[0], " \t") {
+		err = fmt.Errorf("%w; no shell reads it: give each argument as a separate word, or use sh -c", err)
 	}
-	return ExecResult{Status: f.Status, Output: strings.ToValidUTF8(string(f.Output), "\uFFFD"), Truncated: f.Truncated}, nil
+	return result, err
 }
 
-func (r ExecRequest) program() string {
-	if len(r.Command) == 0 {
-		return ""
-	}
-	return r.Command[0]
-}
-
-func (r ExecRequest) timeout() (time.Duration, error) {
-	size := 0
-	for _, w := range r.Command {
-		size += len(w)
-		if strings.ContainsRune(w, 0) {
-			return 0, errors.New("a word of the command has a NUL in it")
-		}
-	}
-	switch most := execTimeoutMax.Milliseconds(); {
-	case size > execWordsMax:
-		return 0, fmt.Errorf("the command has %d bytes, at most %d are allowed", size, execWordsMax)
+func (r ExecRequest) check() error {
+	switch text, most := strings.Join(r.Command, ""), execTimeoutMax.Milliseconds(); {
+	case strings.ContainsRune(text, 0):
+		return errors.New("a word of the command has a NUL in it")
+	case len(text) > execWordsMax:
+		return fmt.Errorf("the command has %d bytes, at most %d are allowed", len(text), execWordsMax)
 	case r.TimeoutMS < 0 || r.TimeoutMS > most:
-		return 0, fmt.Errorf("timeout_ms is %d, expected 1 to %d, or 0 for %d", r.TimeoutMS, most, execTimeout.Milliseconds())
-	case r.TimeoutMS > 0:
-		return time.Duration(r.TimeoutMS) * time.Millisecond, nil
+		return fmt.Errorf("timeout_ms is %d, expected 1 to %d, or 0 for %d", r.TimeoutMS, most, execTimeout.Milliseconds())
+	case text == "":
+		return osproc.ErrNoCommand
 	}
-	return execTimeout, nil
+	return nil
 }
 
 // UnmarshalJSON also accepts a list of words or one word, as "regent rpc" sends them. A word such

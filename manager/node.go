@@ -389,7 +389,7 @@ func (n *Node) startTasks(ctx context.Context) {
 				for _, s := range n.opts.Start {
 					tasks.Go(func() { n.startLoadedApp(ctx, s) })
 				}
-				n.guard.removeEarlierRuns()
+				n.guard.groups.RemoveEarlierRuns()
 				return
 			}
 		}

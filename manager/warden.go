@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"log/slog"
 	"path/filepath"
@@ -14,7 +15,6 @@ import (
 	"github.com/regent/regent/bus"
 	"github.com/regent/regent/bus/cred"
 	"github.com/regent/regent/kv"
-	"github.com/regent/regent/manager/run/lastresort"
 	"github.com/regent/regent/manager/run/osproc"
 	"github.com/regent/regent/manager/run/samehost"
 	"github.com/regent/regent/manager/run/warden"
@@ -31,7 +31,7 @@ import (
 // Without Main, a program can only run apps in Go, and has no warden.
 func Main() {
 	osproc.Main()
-	warden.Main(func(l warden.AgentRun, log *slog.Logger) (warden.Certifier, error) { return newCertifier(l, log) })
+	warden.Main(newCertifier)
 }
 
 // WardenMode says whether a node needs its warden.
@@ -44,14 +44,23 @@ const (
 	WardenRequire WardenMode = "require" // apps don't start without a warden
 )
 
-// guard makes sure that the apps end if this node is killed or hangs. It implements
-// agent.LastResort and agent.Prover.
+// groupsDir, below the data directory, has one file for each run of the node. It lists the process
+// groups of that run.
+const groupsDir = "groups"
+
+// killLeftovers kills the apps that earlier runs of this node have left.
+func killLeftovers(dataDir, name string, log *slog.Logger) error {
+	return samehost.KillEarlierRuns(filepath.Join(dataDir, groupsDir), name, log)
+}
+
+// guard makes sure that the apps end if this node is killed or hangs.
+// run/samehost/node_killed_linux.go says how.
 type guard struct {
-	*prover
+	samehost.Prover
 
 	groups *samehost.Groups
-	warden *warden.Client    // nil: no warden
-	timer  *lastresort.Timer // nil: no kernel timer
+	warden *warden.Client      // nil: no warden
+	timer  *samehost.KillTimer // nil: no kernel timer
 }
 
 // startGuard creates the groups file and the kernel timer, and starts the warden. login says how the
@@ -61,20 +70,20 @@ func startGuard(opts *Options, dataDir string, id policy.Nonce, lease policy.Lea
 	if err != nil {
 		return nil, err
 	}
-	g := &guard{prover: newProver(lease.Renew, log), groups: groups}
+	g := &guard{Prover: samehost.Prover{Patience: lease.Renew, Log: log}, groups: groups}
 	if opts.Shared {
 		return g, nil
 	}
-	if g.timer, err = lastresort.New(); g.timer == nil {
+	if g.timer, err = samehost.NewKillTimer(); err != nil {
 		log.Info("there is no kernel timer on this system: nothing kills a node that hangs", "cause", err)
 	}
 	if opts.Warden == WardenOff {
 		return g, nil
 	}
 	g.warden, err = warden.Start(warden.Options{
-		Run:    warden.AgentRun{Cluster: opts.Cluster, Node: node.Name(opts.Name), Agent: id, TTL: lease.TTL, Credentials: login},
+		Node:   warden.Node{Life: proof.Life{Node: node.Name(opts.Name), Agent: id, TTL: lease.TTL}, Cluster: opts.Cluster, Credentials: login},
 		Groups: groups, Renew: lease.Renew, Late: lease.Late, Log: log,
-		Required: opts.Warden == WardenRequire, Cgroup: samehost.CgroupName(id),
+		Required: opts.Warden == WardenRequire,
 	})
 	if err != nil {
 		g.close()
@@ -86,7 +95,7 @@ func startGuard(opts *Options, dataDir string, id policy.Nonce, lease policy.Lea
 // Arm tells the kernel and the warden when to kill this process if it hangs.
 func (g *guard) Arm(at machine.Instant) {
 	if err := g.timer.Arm(time.Duration(at)); err != nil {
-		g.log.Warn("the kernel can't kill this process if it hangs", "err", err)
+		g.Log.Warn("the kernel can't kill this process if it hangs", "err", err)
 	}
 	g.warden.Arm(time.Duration(at))
 }
@@ -98,201 +107,147 @@ func (g *guard) close() {
 	_ = g.groups.Close()
 }
 
-func (g *guard) ledger() osproc.Ledger {
+// recorder returns where commands must record their process groups.
+func (g *guard) recorder() osproc.Groups {
 	if g.warden != nil {
 		return g.warden
 	}
 	return g.groups
 }
 
-func (g *guard) cgroups() osproc.Cgroups {
-	if g.warden != nil {
-		return g.warden
-	}
-	return nil
-}
-
-// certifier runs in the warden. It writes to the records that this node's processes have ended.
+// certifier runs in the warden. It writes the node's proof of death to the store.
 type certifier struct {
-	run   warden.AgentRun
-	login cred.Access
-	log   *slog.Logger
-	stop  context.CancelFunc
-	open  chan *recordsConn // holds the connection as soon as there is one
-	sent  time.Duration     // when the first certificate was sent that the store has not refused; 0: none yet
-	cert  *audit.Event      // the certificate that this process wrote; nil: none
+	watched warden.Node
+	access  cred.Access
+	log     *slog.Logger
+
+	connected chan struct{} // closed when conn and store are set
+	conn      *bus.Conn
+	store     *kv.Store
+
+	sent    time.Duration         // when the first write was sent that the store has not refused; 0: none yet
+	written *policy.SessionRecord // the proof, if this warden has written it
 }
 
-type recordsConn struct {
-	conn   *bus.Conn
-	store  *kv.Store
-	ledger *kv.Ledger
-}
+const (
+	wardenRetry  = 500 * time.Millisecond // pause between attempts that nobody waits for
+	certifyRetry = 10 * time.Millisecond
+	certifyMax   = 400 * time.Millisecond // for one attempt; the store has a new leader within half a second
+)
 
-func newCertifier(l warden.AgentRun, log *slog.Logger) (*certifier, error) {
-	login, err := cred.Import(l.Credentials, l.Cluster)
+func newCertifier(watched warden.Node, log *slog.Logger) (warden.Certifier, error) {
+	access, err := cred.Import(watched.Credentials, watched.Cluster)
 	if err != nil {
-		return nil, fmt.Errorf("what the agent says of the cluster: %w", err)
+		return nil, fmt.Errorf("read the node's credentials: %w", err)
 	}
-	ctx, stop := context.WithCancel(context.Background())
-	c := &certifier{run: l, login: login, log: log, stop: stop, open: make(chan *recordsConn, 1)}
-	go c.connect(ctx)
+	c := &certifier{watched: watched, access: access, log: log, connected: make(chan struct{})}
+	go func() {
+		for c.connect(context.Background()) != nil { // in a new cluster the store does not exist yet
+			time.Sleep(wardenRetry)
+		}
+		close(c.connected)
+	}()
 	return c, nil
 }
 
-// connectAgain is the pause after a failed attempt: this node may be the first of its cluster.
-const connectAgain = 500 * time.Millisecond
-
-func (c *certifier) connect(ctx context.Context) {
-	for ctx.Err() == nil {
-		if r, err := c.tryConnect(ctx); err == nil {
-			c.open <- r
-			return
-		}
-		select {
-		case <-ctx.Done():
-		case <-time.After(connectAgain):
-		}
+func (c *certifier) connect(ctx context.Context) (err error) {
+	name := string(c.watched.Node)
+	if c.conn, err = bus.Dial(ctx, c.access, bus.Options{Name: name + " warden"}); err != nil {
+		return err
 	}
-}
-
-func (c *certifier) tryConnect(ctx context.Context) (*recordsConn, error) {
-	conn, err := bus.Dial(ctx, c.login, bus.Options{Name: string(c.run.Node) + " warden"})
+	c.store, err = kv.Bind(ctx, c.conn.NATS(), kv.Options{Cluster: c.watched.Cluster, Node: name, APIPrefix: c.access.JetStream})
 	if err != nil {
-		return nil, err
+		c.conn.Close()
 	}
-	store, err := kv.Bind(ctx, conn.NATS(), kv.Options{Cluster: c.run.Cluster, Node: string(c.run.Node), APIPrefix: c.login.JetStream})
-	if err != nil {
-		conn.Close()
-		return nil, err
-	}
-	return &recordsConn{conn, store, kv.BindLedger(store)}, nil
+	return err
 }
 
 // Renew implements warden.Certifier.
-func (c *certifier) Renew(text json.RawMessage) error {
-	login, err := cred.Import(text, c.run.Cluster)
-	if err != nil || login.Cookie() == nil || c.login.Cookie() == nil {
+func (c *certifier) Renew(credentials json.RawMessage) error {
+	access, err := cred.Import(credentials, c.watched.Cluster)
+	if err != nil || access.Cookie() == nil || c.access.Cookie() == nil {
 		return err
 	}
-	c.login.Cookie().Set(login.Cookie().Get())
+	c.access.Cookie().Set(access.Cookie().Get())
 	select {
-	case now := <-c.open:
-		c.open <- now
-		return now.conn.NATS().ForceReconnect()
+	case <-c.connected:
+		return c.conn.NATS().ForceReconnect()
 	default: // the connection is being made, and will use the new keys
 		return nil
 	}
 }
 
-// Close implements warden.Certifier.
-func (c *certifier) Close() {
-	c.stop()
-	select {
-	case r := <-c.open:
-		r.conn.Close()
-	default:
-	}
-}
-
-// Certify implements warden.Certifier (transition S4). The processes are gone when it is called. It
-// replaces exactly the revision of the node's record that it has read. So it can't declare a newer
-// run of the node dead.
+// Certify implements warden.Certifier.
 func (c *certifier) Certify(ctx context.Context) error {
-	var r *recordsConn
 	select {
-	case r = <-c.open:
+	case <-c.connected:
 	case <-ctx.Done():
 		return fmt.Errorf("no connection: %w", context.Cause(ctx))
 	}
-	defer r.conn.Close()
-	for said := ""; ; {
-		done, err := c.attempt(ctx, r)
-		if done {
-			if c.cert != nil {
-				c.write(ctx, r)
-			}
-			return nil
-		}
-		if err != nil && err.Error() != said { // log each error once, not a hundred times a second
-			said = err.Error()
-			c.log.Warn("certificate", "err", err)
-		}
-		select {
-		case <-ctx.Done():
-			return context.Cause(ctx)
-		case <-time.After(certifyAgain):
-		}
+	defer c.conn.Close()
+	err := c.retry(ctx, certifyRetry, "the proof of death is not in the store yet", func() error { return c.markDead(ctx) })
+	if err != nil || c.written == nil {
+		return err
 	}
+	writer := c.watched.Agent + "/warden"
+	event := audit.Event{
+		Time: time.Now().UTC().Truncate(time.Millisecond), Type: audit.Certified, Node: c.written.Node, Detail: "its warden killed its processes",
+		Session: c.written.Session, Op: string(machine.OpCertify), By: c.watched.Node, Life: writer, N: 1,
+		Clock: cmp.Or(samehost.ClockID(), string(writer)), Mono: samehost.Boottime(), Sent: c.sent,
+	}
+	_ = c.retry(ctx, wardenRetry, "the proof of death is not in the history yet", func() error {
+		_, err := kv.BindLedger(c.store).Append(ctx, event)
+		return err
+	})
+	return nil
 }
 
-// A new leader of the store is there within half a second, so attempts are short.
-const (
-	certifyMax   = 400 * time.Millisecond
-	certifyAgain = 10 * time.Millisecond
-)
+// retry calls attempt until it succeeds or ctx ends. It does not log the same error twice in a row.
+func (c *certifier) retry(ctx context.Context, pause time.Duration, warning string, attempt func() error) error {
+	for logged := ""; ctx.Err() == nil; time.Sleep(pause) {
+		err := attempt()
+		if err == nil {
+			return nil
+		}
+		if err.Error() != logged {
+			logged = err.Error()
+			c.log.Warn(warning, "err", err)
+		}
+	}
+	return context.Cause(ctx)
+}
 
-// attempt reads and writes the record once. It is done if the record says that this run of the node
-// is over, or belongs to another run. After any other result, Certify tries again: the next read
-// shows whether a write without an answer has arrived, and the next write makes a late one fail.
-func (c *certifier) attempt(ctx context.Context, r *recordsConn) (done bool, err error) {
+// markDead reads the node's record, and replaces exactly that revision. It returns nil once the
+// record no longer shows this run as alive. It is safe to repeat: the next read shows whether a write
+// without an answer has arrived, and the next write makes a late one fail.
+func (c *certifier) markDead(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, certifyMax)
 	defer cancel()
-	cell, err := r.store.Read(ctx, policy.NodeKey(c.run.Node))
+	record, err := c.store.Read(ctx, policy.NodeKey(c.watched.Node))
 	if err != nil {
-		return false, err
+		return err
 	}
-	w, over := proof.Life{Node: c.run.Node, Agent: c.run.Agent, TTL: c.run.TTL}.Certificate(cell)
+	w, over := c.watched.Certificate(record)
 	if over {
-		if c.sent != 0 && cell.Node != nil && cell.Node.Agent == c.run.Agent && cell.Node.State == policy.SessionDead {
-			c.cert = c.event(*cell.Node, c.sent) // our write arrived, but its answer was lost
+		if r := record.Node; c.sent != 0 && r != nil && r.Agent == c.watched.Agent && r.State == policy.SessionDead {
+			c.written = r // our write arrived, but its answer was lost
 		}
-		return true, nil
+		return nil
 	}
 	w.ID = uuid.NewString()
 	sent := cmp.Or(c.sent, samehost.Boottime())
-	rev, outcome, err := r.store.CAS(ctx, w)
+	rev, outcome, err := c.store.CAS(ctx, w)
 	if outcome != policy.OutcomeRefused {
 		c.sent = sent
 	}
 	if outcome != policy.OutcomeOK {
-		return false, err
+		return cmp.Or(err, errors.New("the record has changed"))
 	}
-	c.announce(r, *w.Cell.Node, rev)
-	c.cert = c.event(*w.Cell.Node, c.sent)
-	return true, nil
-}
-
-// announce tells all nodes at once. Only the record counts as proof.
-func (c *certifier) announce(r *recordsConn, dead policy.SessionRecord, rev policy.Revision) {
-	cert := machine.Certified{Node: dead.Node, Session: dead.Session, Agent: dead.Agent, Rev: rev}
-	if err := bus.PublishDeath(r.conn.NATS(), bus.Cluster(c.run.Cluster), cert); err != nil {
-		c.log.Warn("certificate", "err", err)
+	c.written = w.Cell.Node
+	// This message only saves time. The record is the proof.
+	news := machine.Certified{Node: c.written.Node, Session: c.written.Session, Agent: c.written.Agent, Rev: rev}
+	if err := bus.PublishDeath(c.conn.NATS(), bus.Cluster(c.watched.Cluster), news); err != nil {
+		c.log.Warn("can't announce the proof of death", "err", err)
 	}
-}
-
-func (c *certifier) event(dead policy.SessionRecord, sent time.Duration) *audit.Event {
-	life := c.run.Agent + "/warden"
-	return &audit.Event{
-		Time: time.Now().UTC().Truncate(time.Millisecond), Type: audit.Certified, Node: dead.Node, Detail: "its warden killed its processes",
-		Session: dead.Session, Op: string(machine.OpCertify), By: c.run.Node, Life: life, N: 1,
-		Clock: clock{life}.Name(), Mono: samehost.Boottime(), Sent: sent,
-	}
-}
-
-// write adds the certificate to the history. It retries until ctx ends: nobody waits for this
-// process any more.
-func (c *certifier) write(ctx context.Context, r *recordsConn) {
-	for {
-		_, err := r.ledger.Append(ctx, *c.cert)
-		if err == nil {
-			return
-		}
-		select {
-		case <-ctx.Done():
-			c.log.Warn("the certificate is not in the history", "err", err)
-			return
-		case <-time.After(connectAgain):
-		}
-	}
+	return nil
 }

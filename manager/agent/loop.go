@@ -36,8 +36,8 @@ type loop struct {
 	machine *machine.Machine
 	exit    *machine.Exit
 
-	instances map[machine.RunID]run.Instance // until the machine knows of their end
-	answers   map[chan error]error           // to send with the next status
+	instances map[machine.RunID]*run.Instance // until the machine knows of their end
+	answers   map[chan error]error            // to send with the next status
 
 	workers  sync.WaitGroup
 	toDisk   chan machine.Remember // the newest memory that is not being written yet
@@ -57,7 +57,7 @@ func (a *Agent) newLoop(c machine.Config, p Ports) *loop {
 	c.Wall = func() policy.Time { return policy.Time(a.opts.Clock.Wall()) }
 	return &loop{
 		Agent: a, Ports: p, config: c, machine: machine.New(c, a.opts.Clock.Now()),
-		instances: map[machine.RunID]run.Instance{}, answers: map[chan error]error{},
+		instances: map[machine.RunID]*run.Instance{}, answers: map[chan error]error{},
 		toDisk: make(chan machine.Remember, 1), toStatus: make(chan picture, 1), outbox: make(chan func(), outboxMax),
 	}
 }

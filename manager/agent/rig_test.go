@@ -302,7 +302,7 @@ type apps struct {
 	all []*manual
 }
 
-func (a *apps) Start(s run.Start) run.Instance {
+func (a *apps) Start(s run.Start) *run.Instance {
 	m := &manual{begin: time.Now(), told: s, quit: make(chan error, 1), ended: make(chan struct{})}
 	if a.rig.start != nil {
 		a.rig.start(m)

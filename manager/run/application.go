@@ -2,8 +2,11 @@ package run
 
 import (
 	"context"
+	"crypto/tls"
+	"encoding/json"
 
 	"github.com/regent/regent/policy"
+	"github.com/regent/regent/policy/node"
 )
 
 // Application is an app written in Go (OTP: behaviour application). One value is one instance: each
@@ -69,3 +72,34 @@ type function struct {
 
 func (f *function) Start(_ context.Context, s Start) error { f.start = s; return nil }
 func (f *function) Run(ctx context.Context) error          { return f.run(ctx, f.start) }
+
+// Start has the data that an instance gets when it starts (OTP: the arguments of Module:start/2).
+type Start struct {
+	App     policy.App
+	Node    node.Name // the node that runs the instance
+	Cluster string
+	Session policy.Session // of the node
+	Epoch   policy.Epoch   // fencing token of this start
+	Kind    policy.StartKind
+	From    node.Name // the previous node in a failover or takeover; empty for a normal start
+	Args    json.RawMessage
+	Phases  []policy.Phase
+	// NATS has the connection data for the cluster's NATS, with the rights of the app. It is nil if
+	// the cluster uses an external NATS.
+	NATS *NATS
+}
+
+// NATS has the connection data for the app's own account in the cluster's NATS. The account is
+// separate from all others. The app may use all subjects, and create streams and key-value buckets.
+// With the client library for Go:
+//
+//	nats.Connect(s.NATS.URL, nats.UserJWT(s.NATS.Token, s.NATS.Sign),
+//		nats.Secure(s.NATS.TLS()), nats.CustomInboxPrefix(s.NATS.Inbox))
+type NATS struct {
+	URL   string // servers, separated by commas
+	Inbox string // prefix of the subjects for replies
+	Store string // name of the one stream, and of the one bucket, that no instance of the app can delete
+	Token func() (string, error)
+	Sign  func(nonce []byte) ([]byte, error)
+	TLS   func() *tls.Config
+}

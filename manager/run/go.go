@@ -1,12 +1,15 @@
 package run
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"os"
-	"sync"
+	"runtime/debug"
 	"time"
+
+	"github.com/regent/regent/policy"
 )
 
 // KillGrace is how long a killed app in Go may take to return. The time limit of a kill (200 ms by
@@ -20,8 +23,8 @@ type Go struct {
 	// StopTimeout limits the time from Stop to Done. 0 makes every stop a kill.
 	StopTimeout time.Duration
 	// Prepare completes the Start data before New is called. It may take time. An error fails the
-	// start. nil: nothing to do.
-	Prepare func(*Start) error
+	// start. ctx ends when the instance is killed or has ended. nil: nothing to do.
+	Prepare func(ctx context.Context, s *Start) error
 	// Abort must end this process at once and not return. It is called when a killed app has not
 	// returned within KillGrace. nil means os.Exit(1) without a message, because writing one could
 	// block.
@@ -29,104 +32,161 @@ type Go struct {
 }
 
 // Start implements Runner.
-func (g Go) Start(s Start) Instance {
-	i := &instance{
-		make:    g.New,
-		prepare: g.Prepare,
-		start:   s,
-		timeout: g.StopTimeout,
-		abort:   g.Abort,
-		started: make(chan struct{}),
-		stop:    make(chan struct{}),
-		done:    make(chan struct{}),
-	}
-	if i.abort == nil {
-		i.abort = func(string) { os.Exit(1) }
-	}
-	i.killed, i.kill = context.WithCancelCause(context.Background())
-	i.ctx, i.cancel = context.WithCancelCause(i.killed)
-	context.AfterFunc(i.killed, i.abortIfStuck)
-	go i.runToEnd()
-	return i
+func (g Go) Start(s Start) *Instance {
+	return Launch(g.StopTimeout, func(i *Instance) (Exit, error) {
+		untilKill, kill := context.WithCancelCause(context.Background())
+		defer kill(ErrFenced)
+		i.OnKill(func(cause error) {
+			kill(fenced(cause))
+			go g.abortIfStuck(i, s.App)
+		})
+		a := &goApp{instance: i, start: s, untilKill: untilKill}
+		a.ctx, a.cancel = context.WithCancelCause(untilKill)
+		if err := a.startWith(g); err != nil {
+			return Exit{}, err
+		}
+		return a.awaitEnd(), nil
+	})
 }
 
-// errEnded is the cause of the context of an instance whose Run has returned.
+// abortIfStuck ends the process if a killed app does not return. Nothing else can end a goroutine.
+func (g Go) abortIfStuck(i *Instance, app policy.App) {
+	select {
+	case <-i.Done():
+	case <-time.After(KillGrace):
+		if g.Abort == nil {
+			os.Exit(1)
+		}
+		g.Abort(fmt.Sprintf("app %q is still running %v after it was killed: %v", app, KillGrace, i.Killed()))
+	}
+}
+
+// goApp calls the callbacks of one Application in order.
+type goApp struct {
+	instance *Instance
+	start    Start
+	app      Application
+	result   <-chan error // of Run
+
+	untilKill context.Context // for PrepStop and Stop
+	ctx       context.Context // for the other callbacks; also ends with a stop, and when Run returns
+	cancel    context.CancelCauseFunc
+}
+
+// errEnded is the cause of an app's context after Run has returned.
 var errEnded = errors.New("app has ended")
 
-// instance is one Application and the goroutine that calls it.
-type instance struct {
-	make    func() Application
-	prepare func(*Start) error
-	app     Application // set by runToEnd before started is closed
-	start   Start
-	timeout time.Duration
-	abort   func(string)
-
-	// killed is cancelled only by a kill. ctx is its child and the app's context. A stop or the end
-	// of Run cancels ctx too.
-	killed context.Context
-	kill   context.CancelCauseFunc
-	ctx    context.Context
-	cancel context.CancelCauseFunc
-
-	started chan struct{}
-	stop    chan struct{}
-	done    chan struct{}
-	exit    Exit // written by runToEnd before done is closed
-
-	mu       sync.Mutex
-	up       bool // under mu: started is closed
-	stopping bool // under mu: stop is closed
-	limit    *time.Timer
+// startWith makes the app, and calls Start, Run and the start phases. After an error nothing of the
+// app is running.
+func (a *goApp) startWith(g Go) error {
+	// During the start, a stop cancels the context at once. Later, PrepStop comes first.
+	detach := context.AfterFunc(a.instance.Ending(), func() { a.cancel(ErrStopped) })
+	err := <-call("Start", func() error {
+		if g.Prepare != nil {
+			if err := g.Prepare(a.untilKill, &a.start); err != nil {
+				return err
+			}
+		}
+		a.app = g.New()
+		return a.app.Start(a.ctx, a.start)
+	})
+	if err != nil {
+		return err
+	}
+	a.result = call("Run", func() error {
+		defer a.cancel(errEnded)
+		return a.app.Run(a.ctx)
+	})
+	if err = a.runPhases(); err == nil {
+		detach()
+		err = a.instance.MarkStarted()
+	}
+	if err != nil {
+		a.cancel(err)
+		if runErr := <-a.result; runErr != nil && errors.Is(err, errEnded) {
+			return fmt.Errorf("%w: %w", err, runErr)
+		}
+	}
+	return err
 }
 
-func (i *instance) Started() <-chan struct{} { return i.started }
-func (i *instance) Done() <-chan struct{}    { return i.done }
-func (i *instance) Exit() Exit               { <-i.done; return i.exit }
-
-// Stop implements Instance. During the start it cancels the app's context. Later, endApp calls the
-// callbacks for the end.
-func (i *instance) Stop() {
-	i.mu.Lock()
-	defer i.mu.Unlock()
-	if i.stopping {
-		return
+func (a *goApp) runPhases() error {
+	for _, phase := range a.start.Phases {
+		if err := <-call("StartPhase", func() error { return a.runPhase(phase) }); err != nil {
+			return fmt.Errorf("start phase %q: %w", phase, err)
+		}
 	}
-	i.stopping = true
-	close(i.stop)
-	i.limitLocked()
-	if !i.up {
-		i.cancel(ErrStopped)
-	}
+	return nil
 }
 
-// limitLocked starts the stop timeout, once. When it has passed, the instance is killed.
-func (i *instance) limitLocked() {
-	if i.limit == nil {
-		i.limit = time.AfterFunc(i.timeout, func() { i.Kill(fmt.Errorf("%w (%v)", ErrStopTimeout, i.timeout)) })
+// runPhase calls a start phase on the app, or on the included app that the phase belongs to.
+func (a *goApp) runPhase(phase policy.Phase) error {
+	var starter PhaseStarter
+	if phase.Of == "" {
+		starter, _ = a.app.(PhaseStarter)
+	} else if includer, ok := a.app.(Includer); ok {
+		starter = includer.Included(phase.Of)
 	}
-}
-
-// Kill implements Instance.
-func (i *instance) Kill(cause error) { i.kill(fenced(cause)) }
-
-func fenced(cause error) error {
 	switch {
-	case cause == nil:
-		return ErrFenced
-	case errors.Is(cause, ErrFenced):
-		return cause
+	case starter == nil && phase.Of == "":
+		return nil
+	case starter == nil:
+		return fmt.Errorf("%s has no part %s: Included must return it", a.start.App, phase.Of)
+	case a.ctx.Err() != nil:
+		return context.Cause(a.ctx)
 	}
-	return fmt.Errorf("%w: %w", ErrFenced, cause)
+	return cmp.Or(starter.StartPhase(a.ctx, phase, a.start), context.Cause(a.ctx))
 }
 
-// abortIfStuck waits KillGrace for a killed instance, then ends the process.
-func (i *instance) abortIfStuck() {
-	t := time.NewTimer(KillGrace)
-	defer t.Stop()
+// awaitEnd waits until a started app ends by itself, is stopped or is killed. Then it calls PrepStop,
+// waits for Run, and calls Stop.
+func (a *goApp) awaitEnd() Exit {
+	exit := Exit{Started: true, Normal: true, Reason: "stopped"}
 	select {
-	case <-i.done:
-	case <-t.C:
-		i.abort(fmt.Sprintf("app %q is still running %v after it was killed: %v", i.start.App, KillGrace, context.Cause(i.killed)))
+	case <-a.instance.Ending().Done():
+	case err := <-a.result:
+		exit.Reason = "normal"
+		if err != nil {
+			exit.Normal, exit.Reason = false, err.Error()
+		}
+		a.instance.Stop() // the stop timeout also limits the last two callbacks
 	}
+	unlessKilled := func(name string, callback func() error) {
+		if a.instance.Killed() != nil {
+			return
+		}
+		if err := <-call(name, callback); err != nil {
+			exit.Reason += "; " + name + ": " + err.Error()
+		}
+	}
+	if app, ok := a.app.(PrepStopper); ok {
+		unlessKilled("PrepStop", func() error { app.PrepStop(a.untilKill); return nil })
+	}
+	a.cancel(ErrStopped)
+	<-a.result
+	if app, ok := a.app.(Stopper); ok {
+		unlessKilled("Stop", func() error { return app.Stop(a.untilKill) })
+	}
+	if a.instance.Killed() != nil {
+		return Exit{Started: true, Reason: "killed: " + context.Cause(a.untilKill).Error()}
+	}
+	return exit
+}
+
+// call runs a callback in a new goroutine, and turns a panic or a Goexit into an error. The channel
+// gets one result and is then closed.
+func call(name string, callback func() error) <-chan error {
+	result := make(chan error, 1)
+	go func() {
+		err := errors.New("callback ended its goroutine (runtime.Goexit)")
+		defer func() {
+			if r := recover(); r != nil {
+				err = fmt.Errorf("%s: panic: %v\n%s", name, r, debug.Stack())
+			}
+			result <- err
+			close(result)
+		}()
+		err = callback()
+	}()
+	return result
 }

@@ -96,7 +96,7 @@ func (b *abort) count() int { b.mu.Lock(); defer b.mu.Unlock(); return len(b.rea
 
 var twoPhases = Start{App: "a", Epoch: 7, Kind: policy.StartTakeover, From: "n2@h", Phases: []policy.Phase{{Name: "init"}, {Name: "go", Args: "[1]"}}}
 
-func begun(a Application, s Start) (Instance, *abort) {
+func begun(a Application, s Start) (*Instance, *abort) {
 	b := new(abort)
 	return Go{New: func() Application { return a }, StopTimeout: time.Second, Abort: b.call}.Start(s), b
 }
@@ -104,7 +104,7 @@ func begun(a Application, s Start) (Instance, *abort) {
 // in runs f in a bubble of virtual time.
 func in(t *testing.T, f func(t *testing.T)) { t.Helper(); synctest.Test(t, f) }
 
-// start, its phases in order; prep_stop, the end of the tree, stop.
+// start, its phases in order; prep_stop, the end of Run, stop.
 func TestCallbacksComeInTheOrderOfOTP(t *testing.T) {
 	in(t, func(t *testing.T) {
 		var told Start
@@ -124,7 +124,7 @@ func TestCallbacksComeInTheOrderOfOTP(t *testing.T) {
 		}
 		a.expect(t, "start", "phase init ", "phase go [1]", "prep_stop", "run ended: "+ErrStopped.Error(), "stop")
 		if b.count() != 0 {
-			t.Error("a polite stop must not abort")
+			t.Error("a normal stop must not abort")
 		}
 	})
 }
@@ -377,13 +377,12 @@ func TestStopTimeoutKills(t *testing.T) {
 	}
 }
 
-// TestPrepareCompletesTheStart: before anything of the app exists, and not on the
-// goroutine of whoever starts it.
+// Prepare runs before New, and does not block the caller of Start.
 func TestPrepareCompletesTheStart(t *testing.T) {
 	var told Start
 	release := make(chan struct{})
 	g := Go{
-		Prepare: func(s *Start) error { <-release; s.NATS = &NATS{Inbox: "in"}; return nil },
+		Prepare: func(_ context.Context, s *Start) error { <-release; s.NATS = &NATS{Inbox: "in"}; return nil },
 		New: func() Application {
 			return &script{start: func(_ context.Context, s Start) error { told = s; return nil }}
 		},
@@ -399,7 +398,7 @@ func TestPrepareCompletesTheStart(t *testing.T) {
 	}
 
 	no := errors.New("no login")
-	g = Go{Prepare: func(*Start) error { return no }, New: func() Application { t.Error("it was made"); return &script{} }}
+	g = Go{Prepare: func(context.Context, *Start) error { return no }, New: func() Application { t.Error("it was made"); return &script{} }}
 	if e := g.Start(Start{App: "a"}).Exit(); e.Started || !errors.Is(e.Err, no) {
 		t.Errorf("exit %+v", e)
 	}
@@ -421,7 +420,7 @@ func TestFunc(t *testing.T) {
 
 // await waits until i is started. When it fails, or ctx ends first (i is then
 // killed), await returns the reason after everything of i is gone.
-func await(ctx context.Context, i Instance) error {
+func await(ctx context.Context, i *Instance) error {
 	select {
 	case <-i.Started():
 		return nil

@@ -43,7 +43,7 @@ func TestPhasesOfParts(t *testing.T) {
 		return Start{App: "a", Kind: policy.StartFailover, From: "n2@h", Phases: phases}
 	}
 	all := phased(policy.Phase{Name: "init"}, policy.Phase{Name: "init", Of: "in", Args: "1"}, policy.Phase{Name: "go"}, policy.Phase{Name: "go", Of: "other"})
-	started := func(t *testing.T, a Application, s Start) (Instance, error) {
+	started := func(t *testing.T, a Application, s Start) (*Instance, error) {
 		t.Helper()
 		i, _ := begun(a, s)
 		t.Cleanup(func() { i.Stop(); <-i.Done() })

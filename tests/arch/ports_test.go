@@ -17,7 +17,7 @@ var (
 	_ run.Runner = (*osproc.Runner)(nil)
 	_ run.Runner = run.Go{}
 
-	_ osproc.Ledger = (*samehost.Groups)(nil)
+	_ osproc.Groups = (*samehost.Groups)(nil)
 )
 
 // The conformance suite and the node must need the same methods of a store.

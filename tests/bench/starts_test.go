@@ -30,9 +30,9 @@ func commandStarts(t *testing.T, n int, ready bool) (times []time.Duration) {
 		t.Fatal(err)
 	}
 	defer func() { _ = groups.Close() }()
-	r := osproc.Runner{Command: osproc.Command{Args: []string{"/bin/true"}}, Ledger: groups}
+	r := osproc.Runner{Command: osproc.Command{Args: []string{"/bin/true"}}, Groups: groups}
 	if ready {
-		r.Pool = osproc.NewPool(1, nil, groups.Path())
+		r.Pool = osproc.NewPool(1, groups.Path(), func() samehost.Cgroup { return "" })
 		defer r.Pool.Close()
 	}
 	for range n {

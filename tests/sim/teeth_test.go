@@ -191,8 +191,8 @@ const (
 	filePlace         = "policy/machine/place.go"
 	fileRun           = "policy/machine/run.go"
 	fileProof         = "policy/proof/warden.go"
-	fileWatch         = "manager/run/warden/watch_linux.go"
-	fileProve         = "manager/run/samehost/prove_linux.go"
+	fileWatch         = "manager/run/warden/warden_linux.go"
+	fileProve         = "manager/run/samehost/node_killed_linux.go"
 	fileCAS           = "kv/cas.go"
 	fileKVBucket      = "kv/bucket.go"
 	fileKVView        = "kv/watch.go"
@@ -469,27 +469,27 @@ var packageTeeth = []tooth{
 	{name: "package sim: released before the app is gone, by orders", pkg: "tests/sim", by: "TestAllOrders", edits: []edit{
 		{fileOwner, "\tcase a.run != nil:\n\tcase why", "\tcase a.run != nil && !a.run.stopping:\n\tcase why"},
 	}},
-	{name: "package samehost: proved by the agent's pid alone", pkg: "manager/run/samehost", by: "TestProofNeedsAgentAndGroupsGone", edits: []edit{
-		{fileProve, "living(slices.DeleteFunc(groups, Group.isWarden))", "living(groups[:0])"},
+	{name: "package samehost: proved by the agent's pid alone", pkg: "manager/run/samehost", by: "TestUnrecognizedMembersAreNeitherKilledNorGone", edits: []edit{
+		{fileProve, "return allGone(f.apps())", "return true"},
 	}},
 	{name: "package samehost: another PID namespace is the same host", pkg: "manager/run/samehost", by: "TestNoProof", edits: []edit{
 		{fileProve, "case rec.Host != here:", "case rec.Host.BootID != here.BootID:"},
 	}},
 	{name: "package warden: the agent is left alive", pkg: "manager/run/warden", by: "TestAgentStandsStill", edits: []edit{
-		{fileWatch, "\t\t\tw.agent.kill()\n", ""},
+		{fileProve, "\t\t\t\t_ = unix.PidfdSendSignal(pidfd, unix.SIGKILL, nil, 0)\n", ""},
 	}},
 	{name: "package warden: the groups are not killed", pkg: "manager/run/warden", by: "TestAgentKilled", edits: []edit{
-		{fileWatch, "\t\tkillGroup(t.Group)\n", ""},
+		{fileProve, "\t\t\t\tt.Group.kill()\n", ""},
 	}},
 	{name: "package warden: certified before the groups are gone", pkg: "manager/run/warden", by: "TestAgentKilled", edits: []edit{
-		{fileWatch, "return groupGone(g, &table)", "return groupGone(g, &table) || true"},
-		{fileWatch, "\t\tkillGroup(t.Group)\n", ""},
+		{fileProve, "\treturn g.gone(&t)\n", "\treturn g.gone(&t) || true\n"},
+		{fileProve, "\t\t\t\tt.Group.kill()\n", ""},
 	}},
 	{name: "package warden: a group is not entered", pkg: "manager/run/warden", by: "TestAgentKilled", edits: []edit{
-		{fileWatch, "\t\tw.proof.Add(*f.Add)\n", ""},
+		{fileWatch, "w.known.Add(g)", "_ = g"},
 	}},
 	{name: "package warden: the deadline is not watched", pkg: "manager/run/warden", by: "TestAgentStandsStill", edits: []edit{
-		{fileWatch, "\tw.proof.Arm(a.At)\n", ""},
+		{fileWatch, "\tw.known.Arm(u.KillNodeAt)\n", ""},
 	}},
 	{name: "package proof: a successor certifies what it was not told", pkg: "policy/proof", by: "TestVerdicts", edits: []edit{
 		{fileProof, "\t\tif !v.all {\n", "\t\tif v.life.Agent == \"\" {\n"},

@@ -1,13 +1,15 @@
 package doctor
 
 import (
+	"fmt"
 	"os"
 	"path/filepath"
 	"runtime"
 	"time"
 
 	"github.com/regent/regent/manager/run/private"
-	"github.com/regent/regent/manager/run/warden"
+	"github.com/regent/regent/manager/run/samehost"
+	"github.com/regent/regent/policy"
 )
 
 // driftMax is the difference in speed between two clocks that leases allow. Each clock may have
@@ -41,7 +43,9 @@ func Warden() Check {
 	if runtime.GOOS != "linux" {
 		return warning("warden", "if only the node's process dies, other nodes take its apps over when its lease has ended", "there is no warden on %s", runtime.GOOS)
 	}
-	if err := warden.Cgroups(); err != nil {
+	cgroup, err := samehost.CreateCgroup(policy.Nonce(fmt.Sprint("doctor-", os.Getpid())))
+	cgroup.Remove()
+	if err != nil {
 		return warning("warden", "let the node write to a cgroup of its own (systemd: Delegate=yes)",
 			"can't kill processes that leave their process group (%v)", err)
 	}

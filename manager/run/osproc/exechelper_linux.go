@@ -1,14 +1,14 @@
 package osproc
 
 import (
-	"encoding/binary"
+	"bufio"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
 	"math"
 	"os"
 	"runtime"
-	"strconv"
 	"strings"
 	"sync/atomic"
 	"syscall"
@@ -16,94 +16,87 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/regent/regent/manager/run/lastresort"
 	"github.com/regent/regent/manager/run/samehost"
 )
 
-// mainCalled is set by Main in a program that is not an exec helper.
-var mainCalled atomic.Bool
-
-// An exec helper is this program, started with helperName as the only argument and two variables.
-// It gets the command to execute through a pipe.
+// An exec helper is this program, started again. It waits on a socket until the node has recorded
+// its process group and sends a command. Then it becomes that command. If the node dies first, the
+// helper kills the node's apps and ends.
 const (
-	helperName   = "regent-exec"
-	helperParent = "REGENT_EXEC_PARENT" // the pid of its parent
-	helperGroups = "REGENT_EXEC_GROUPS" // path of its parent's groups file; empty: none
-)
+	helperName     = "regent-exec"
+	groupsVariable = "REGENT_EXEC_GROUPS" // path of the node's groups file
 
-// The descriptors of an exec helper beside the standard ones.
-const (
-	fdSpec   = 3
-	fdReport = 4
-)
+	// The node sends path, directory, arguments, environment and IDs. Unlike JSON, %q keeps bytes that
+	// are not UTF-8. A zero byte separates the items of a list.
+	callFormat = "%q %q %q %q %q"
+	separator  = "\x00"
 
-// The steps that an exec helper reports. It writes the step that it is about to take, then the
-// error number if the step has failed.
-const (
+	// The helper answers with its last step, and with the error number if that step has failed.
 	stepUser = 'u'
 	stepDir  = 'd'
 	stepExec = 'x'
 )
 
-// Main must be the first call in main, or in TestMain, of every program that uses a Runner. In a
-// child that is to become an app's command, Main executes the command and never returns. Otherwise
-// it does nothing but remember the call.
+// ErrNoMain means that this program has not called Main. Its child would run the whole program again
+// instead of the command.
+var ErrNoMain = errors.New("osproc.Main was not called at the start of this program")
+
+var mainCalled atomic.Bool
+
+// Main must be the first call in main, or in TestMain, of every program that uses a Runner. In an
+// exec helper it never returns.
 func Main() {
-	parent, ok := os.LookupEnv(helperParent)
+	parent, ok := samehost.StartedAs(helperName)
 	if !ok {
 		mainCalled.Store(true)
 		return
 	}
-	becomeCommand(parent)
+	runtime.LockOSThread() // DieWithParent and exec must run on the same thread
+	unix.CloseOnExec(samehost.SocketFD)
+	socket := os.NewFile(samehost.SocketFD, "node")
+	if call, err := readCall(socket); err == nil {
+		becomeCommand(call, parent, socket)
+	} else {
+		const limit = 5 * time.Second // it normally takes milliseconds
+		timer, _ := samehost.NewKillTimer()
+		_ = timer.Arm(samehost.Boottime() + 2*limit)                        // in case something hangs
+		_ = samehost.KillAppsOfDeadParent(os.Getenv(groupsVariable), limit) // nobody is left to read an error
+	}
 	os.Exit(1)
 }
 
-// becomeCommand executes the command. It returns only if that fails.
-func becomeCommand(parent string) {
-	// The death signal belongs to one thread, and exec ends all other threads. So the thread that
-	// asks for the signal must also call exec.
-	runtime.LockOSThread()
-	unix.CloseOnExec(fdSpec)
-	unix.CloseOnExec(fdReport)
-	spec, ok := readSpec()
-	if !ok {
-		killAppsOfDeadParent(os.Getenv(helperGroups))
+func readCall(socket io.Reader) (call execCall, err error) {
+	var args, env string
+	var ids []byte
+	if _, err := fmt.Fscanf(bufio.NewReader(socket), callFormat, &call.path, &call.dir, &args, &env, &ids); err != nil {
+		return call, err
+	}
+	call.args, call.env = strings.Split(args, separator), strings.Split(env, separator)
+	err = json.Unmarshal(ids, &call.ids)
+	return call, err
+}
+
+// becomeCommand returns only after a failure.
+func becomeCommand(call execCall, parent int, socket io.Writer) {
+	if err := changeUser(call.ids); err != nil {
+		_, _ = fmt.Fprintf(socket, "%c%d", stepUser, err)
 		return
 	}
-	// The kernel forgets the death signal when a process changes its user.
-	if err := changeUser(spec.ids); err != nil {
-		report(stepUser, err)
+	if !samehost.DieWithParent(parent) { // not earlier: a change of user clears this setting
 		return
 	}
-	if !bindToParent(parent) {
-		return
-	}
-	if spec.dir != "" {
-		if err := os.Chdir(spec.dir); err != nil {
-			report(stepDir, err)
+	if call.dir != "" {
+		if err := unix.Chdir(call.dir); err != nil {
+			_, _ = fmt.Fprintf(socket, "%c%d", stepDir, err)
 			return
 		}
 	}
 	// Apps must not inherit files that the node got from its own parent. Kernels before 5.11 can't
 	// set this flag.
-	_ = unix.CloseRange(fdReport+1, math.MaxUint32, unix.CLOSE_RANGE_CLOEXEC)
-	report(stepExec, nil)
-	report(0, syscall.Exec(spec.path, spec.args, spec.env))
-}
-
-// killAppsMax limits how long an exec helper runs after its parent has died. Normally it takes
-// milliseconds.
-const killAppsMax = 5 * time.Second
-
-// killAppsOfDeadParent kills the apps that the dead parent has left. The warden does the same,
-// unless it was killed too.
-func killAppsOfDeadParent(groups string) {
-	if last, err := lastresort.New(); err == nil {
-		_ = last.Arm(samehost.Boottime() + 2*killAppsMax) // in case something hangs
-	}
-	if groups != "" {
-		_ = samehost.KillAppsOfDeadParent(groups, killAppsMax) // nobody can read an error any more
-	}
+	_ = unix.CloseRange(samehost.SocketFD, math.MaxUint32, unix.CLOSE_RANGE_CLOEXEC)
+	_, _ = fmt.Fprintf(socket, "%c", stepExec)
+	err := syscall.Exec(call.path, call.args, call.env)
+	_, _ = fmt.Fprintf(socket, "%d", err)
 }
 
 // changeUser changes the user of this process. It also gives the user the output pipes, because
@@ -127,102 +120,72 @@ func changeUser(ids []int) error {
 	return syscall.Setuid(uid)
 }
 
-// readSpec waits for the start spec. The start spec comes only after the ledger has this group. If
-// the pipe ends before the start spec is complete, the parent has died.
-func readSpec() (startSpec, bool) {
-	pipe := os.NewFile(fdSpec, "start spec")
-	size := make([]byte, sizeBytes)
-	if _, err := io.ReadFull(pipe, size); err != nil {
-		return startSpec{}, false
-	}
-	text := make([]byte, binary.BigEndian.Uint32(size))
-	if _, err := io.ReadFull(pipe, text); err != nil {
-		return startSpec{}, false
-	}
-	return unpack(string(text))
-}
+// The rest of this file runs in the node.
 
-// Format of a start spec in the pipe: its size, then its strings, separated by zero bytes. No
-// string can contain a zero byte.
-const (
-	sizeBytes = 4
-	zero      = "\x00"
-)
-
-func (spec startSpec) pack() []byte {
-	ids := strings.Trim(fmt.Sprint(spec.ids), "[]")
-	fields := append([]string{ids, spec.dir, spec.path, strconv.Itoa(len(spec.args))}, spec.args...)
-	text := strings.Join(append(fields, spec.env...), zero)
-	return append(binary.BigEndian.AppendUint32(nil, uint32(len(text))), text...)
-}
-
-func unpack(text string) (startSpec, bool) {
-	f := strings.Split(text, zero)
-	if len(f) < 4 {
-		return startSpec{}, false
+// startHelper starts an exec helper inside a cgroup. Moving it there later would take milliseconds.
+func startHelper(groupsFile string, cgroup samehost.Cgroup) (*child, error) {
+	if !mainCalled.Load() {
+		return nil, ErrNoMain
 	}
-	spec := startSpec{dir: f[1], path: f[2]}
-	for id := range strings.FieldsSeq(f[0]) {
-		n, err := strconv.Atoi(id)
+	sys := &syscall.SysProcAttr{Pdeathsig: syscall.SIGCONT} // a stopped helper must wake up to kill the apps
+	if cgroup != "" {
+		dir, err := os.Open(string(cgroup))
 		if err != nil {
-			return startSpec{}, false
+			return nil, err
 		}
-		spec.ids = append(spec.ids, n)
+		defer closeAll(dir)
+		sys.UseCgroupFD, sys.CgroupFD = true, int(dir.Fd())
 	}
-	n, err := strconv.Atoi(f[3])
-	rest := f[4:]
-	if err != nil || n < 0 || n > len(rest) {
-		return startSpec{}, false
-	}
-	spec.args, spec.env = rest[:n], rest[n:]
-	return spec, true
+	return startChild(func(c *child, stdio []*os.File) (err error) {
+		attr := os.ProcAttr{Env: []string{groupsVariable + "=" + groupsFile}, Files: stdio, Sys: sys}
+		c.process, c.group, c.socket, err = samehost.Reexec(helperName, attr)
+		c.group.Cgroup = cgroup
+		return err
+	})
 }
 
-// bindToParent makes the kernel kill this process when the thread that started it ends. It returns
-// false if the parent has ended already; then this process has another parent.
-func bindToParent(parent string) bool {
-	err := unix.Prctl(unix.PR_SET_PDEATHSIG, uintptr(unix.SIGKILL), 0, 0, 0)
-	return err == nil && strconv.Itoa(os.Getppid()) == parent
+// execute makes an exec helper become the command.
+func (c *child) execute(call execCall) error {
+	defer closeAll(c.socket)
+	args, env := strings.Join(call.args, separator), strings.Join(call.env, separator)
+	ids, _ := json.Marshal(call.ids)
+	// If the helper is dead, both calls fail and the answer is empty.
+	_, _ = fmt.Fprintf(c.socket, callFormat, call.path, call.dir, args, env, ids)
+	answer, _ := io.ReadAll(c.socket)
+	return parseAnswer(string(answer), call)
 }
 
-// report writes a step (0: none) and the error number of a system call.
-func report(step byte, err error) {
-	var text []byte
-	if step != 0 {
-		text = append(text, step)
-	}
-	if err != nil {
-		errno, _ := errors.AsType[syscall.Errno](err)
-		text = strconv.AppendInt(text, int64(errno), 10)
-	}
-	_, _ = unix.Write(fdReport, text)
-}
-
-// parseReport reads an exec helper's report after its end of the pipe has closed. The pipe closes
-// both after a successful exec and when the exec helper dies. So exec has succeeded only if the
-// exec helper announced that step and reported no error.
-func parseReport(text string, spec startSpec) error {
-	if text == string(stepExec) {
+// parseAnswer returns nil if the command is executed. The socket closes after a successful exec, but
+// also when the helper dies. So the helper announces the exec first.
+func parseAnswer(answer string, call execCall) error {
+	var step rune
+	var errno syscall.Errno
+	switch _, err := fmt.Sscanf(answer, "%c%d", &step, &errno); {
+	case answer == string(stepExec):
 		return nil
-	}
-	if text == "" {
+	case err != nil:
 		return errNoCommandYet
+	case step == stepUser:
+		return fmt.Errorf("change to user %d: %w", call.ids[0], errno)
+	case step == stepDir:
+		return fmt.Errorf("change to directory %q: %w", call.dir, errno)
+	case errno == syscall.ENOENT: // resolve has checked that the file itself exists
+		return fmt.Errorf("execute %q: its interpreter is missing: %w", call.path, errno)
 	}
-	n, err := strconv.Atoi(text[1:])
-	if err != nil {
-		return fmt.Errorf("%w: it reported %q", errNoCommandYet, text)
-	}
-	return stepError(text[0], syscall.Errno(n), spec)
+	return fmt.Errorf("execute %q: %w", call.path, errno)
 }
 
-func stepError(step byte, errno syscall.Errno, spec startSpec) error {
-	switch {
-	case step == stepUser:
-		return fmt.Errorf("change to user %d: %w", spec.ids[0], errno)
-	case step == stepDir:
-		return fmt.Errorf("change to directory %q: %w", spec.dir, errno)
-	case errno == syscall.ENOENT: // newStartSpec has checked that the file itself exists
-		return fmt.Errorf("execute %q: its interpreter is missing: %w", spec.path, errno)
+// awaitLeader waits until the leader has ended, and leaves it a zombie.
+func (c *child) awaitLeader() {
+	for unix.Waitid(unix.P_PID, c.group.PGID, nil, unix.WEXITED|unix.WNOWAIT, nil) == unix.EINTR {
 	}
-	return fmt.Errorf("execute %q: %w", spec.path, errno)
 }
+
+// groupAlive reports whether a process of the group is alive. If that can't be checked, the answer
+// is true.
+func (c *child) groupAlive() bool {
+	members, err := samehost.Members(c.group.PGID)
+	return err != nil || len(members) > 0
+}
+
+func setDeathSignal(attr *syscall.SysProcAttr) { attr.Pdeathsig = syscall.SIGKILL }

@@ -74,7 +74,7 @@ const (
 func agent(script string) {
 	r := &Runner{
 		Command: Command{Args: []string{"/bin/sh", "-c", script}},
-		Output:  func(l Line) { fmt.Println(l.Text) },
+		Output:  func(text string, _ bool) { fmt.Println(text) },
 	}
 	if dir := os.Getenv(agentLists); dir != "" {
 		list, err := samehost.CreateGroups(dir, agentNonce)
@@ -82,20 +82,20 @@ func agent(script string) {
 			fmt.Println(err)
 			os.Exit(1)
 		}
-		r.Ledger = announcer{list}
+		r.Groups = announcer{list}
 	} else {
-		r.Ledger = announcer{&ledger{}}
+		r.Groups = announcer{&fakeGroups{}}
 	}
 	e := r.Start(run.Start{App: "a", Session: agentSession}).Exit()
 	fmt.Println("exit", e.Reason)
 	os.Exit(1)
 }
 
-// announcer is a Ledger that also prints the group.
-type announcer struct{ Ledger }
+// announcer is a Groups that also prints the group.
+type announcer struct{ Groups }
 
 func (a announcer) Add(g samehost.Group) error {
-	if err := a.Ledger.Add(g); err != nil {
+	if err := a.Groups.Add(g); err != nil {
 		return err
 	}
 	fmt.Println(g.PGID, g.StartTime)
@@ -105,8 +105,8 @@ func (a announcer) Add(g samehost.Group) error {
 	return nil
 }
 
-// ledger is a Ledger that keeps what it is told.
-type ledger struct {
+// fakeGroups records the groups in memory.
+type fakeGroups struct {
 	onAdd func(samehost.Group) error
 
 	mu   sync.Mutex
@@ -114,7 +114,7 @@ type ledger struct {
 	all  []samehost.Group
 }
 
-func (l *ledger) Add(g samehost.Group) error {
+func (l *fakeGroups) Add(g samehost.Group) error {
 	if l.onAdd != nil {
 		if err := l.onAdd(g); err != nil {
 			return err
@@ -130,29 +130,40 @@ func (l *ledger) Add(g samehost.Group) error {
 	return nil
 }
 
-func (l *ledger) Remove(g samehost.Group) { l.mu.Lock(); delete(l.live, g); l.mu.Unlock() }
+func (l *fakeGroups) Remove(g samehost.Group) { l.mu.Lock(); delete(l.live, g); l.mu.Unlock() }
 
-func (l *ledger) empty() bool { l.mu.Lock(); defer l.mu.Unlock(); return len(l.live) == 0 }
+func (l *fakeGroups) empty() bool { l.mu.Lock(); defer l.mu.Unlock(); return len(l.live) == 0 }
 
-// rig is a Runner of a shell script, with its ledger and output.
+// rig is a Runner of a shell script, with its groups and output.
 type rig struct {
 	Runner
-	ledger ledger
+	groups fakeGroups
 	output printed
 }
 
 // printed is what the script has printed so far.
 type printed struct {
 	mu    sync.Mutex
-	lines []Line
+	lines []line
 }
 
-func (p *printed) add(l Line) { p.mu.Lock(); p.lines = append(p.lines, l); p.mu.Unlock() }
+type line struct {
+	text   string
+	stderr bool
+}
 
-func (p *printed) all() []Line { p.mu.Lock(); defer p.mu.Unlock(); return slices.Clone(p.lines) }
+func (p *printed) add(text string, stderr bool) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.lines = append(p.lines, line{text, stderr})
+}
+
+func noCgroup() samehost.Cgroup { return "" }
+
+func (p *printed) all() []line { p.mu.Lock(); defer p.mu.Unlock(); return slices.Clone(p.lines) }
 
 // started waits until i is started, or returns why it was not.
-func started(i run.Instance) error {
+func started(i *run.Instance) error {
 	select {
 	case <-i.Started():
 		return nil
@@ -164,7 +175,7 @@ func started(i run.Instance) error {
 func newRig(args ...string) *rig {
 	r := &rig{}
 	r.Command.Args, r.Command.StopTimeout = args, time.Minute
-	r.Ledger, r.Output = &r.ledger, r.output.add
+	r.Groups, r.Output = &r.groups, r.output.add
 	return r
 }
 
@@ -173,13 +184,13 @@ func shell(script string) *rig { return newRig("/bin/sh", "-c", script) }
 func (r *rig) text() string {
 	var b strings.Builder
 	for _, l := range r.output.all() {
-		fmt.Fprintf(&b, "%s\n", l.Text)
+		fmt.Fprintf(&b, "%s\n", l.text)
 	}
 	return b.String()
 }
 
 // run starts an instance that the end of the test kills.
-func (r *rig) run(t *testing.T) run.Instance {
+func (r *rig) run(t *testing.T) *run.Instance {
 	t.Helper()
 	i := r.Start(run.Start{App: "a", Session: "s"})
 	t.Cleanup(func() { i.Kill(errors.New("end of the test")); <-i.Done() })
@@ -187,7 +198,7 @@ func (r *rig) run(t *testing.T) run.Instance {
 }
 
 // up is run, until the script has printed "up".
-func (r *rig) up(t *testing.T) run.Instance {
+func (r *rig) up(t *testing.T) *run.Instance {
 	t.Helper()
 	i := r.run(t)
 	if err := started(i); err != nil {

@@ -4,98 +4,58 @@ import (
 	"context"
 	"io"
 	"os"
-	"runtime"
+	"strings"
 	"syscall"
 	"time"
 )
 
 // Finished is the result of [Once].
 type Finished struct {
-	Status    int    // exit status; 128 plus the signal's number if a signal ended the command, as in a shell
-	Output    []byte // standard output and error, in the order of arrival
-	Truncated bool   // there was more output
+	Status    int    `json:"status"`    // exit status; if a signal ended the command, 128 plus the signal's number
+	Output    string `json:"output"`    // standard output and standard error together, as valid UTF-8
+	Truncated bool   `json:"truncated"` // there was more output than fits
 }
 
-// Once runs a command to its end and returns the first outputMax bytes of its output. words are the
-// program and its arguments, without a shell. The command runs in a new process group with the same
-// inherited variables as apps, and its standard input is empty.
+// Once runs a program with its arguments, and returns the first outputMax bytes of its output. It
+// inherits the same variables as an app. When the program or ctx ends, Once kills the rest of its
+// process group. If ctx ended first, the error is its cause.
 //
-// When the command or ctx ends, Once kills everything that is left of the group. If ctx ended
-// first, the error is its cause.
+// The group is not recorded. If the node is killed, the kernel kills only the first process.
 func Once(ctx context.Context, words []string, outputMax int) (Finished, error) {
 	if len(words) == 0 || words[0] == "" {
 		return Finished{}, ErrNoCommand
 	}
-	env := inheritedOf(os.Environ())
-	path, err := lookPath(words[0], "", variable(env, "PATH"))
+	path, err := lookPath(words[0], "", os.Getenv("PATH"))
 	if err != nil {
 		return Finished{}, err
 	}
-	// The kernel kills the command when the thread that started it ends.
-	runtime.LockOSThread()
-	defer runtime.UnlockOSThread()
-	null, err := os.Open(os.DevNull)
+	call := execCall{path: path, args: words, env: inherited(os.Environ()).list()}
+	c, err := startChild(func(c *child, stdio []*os.File) error {
+		return c.startDirectly(call, []*os.File{stdio[0], stdio[1], stdio[1]}) // one pipe keeps the order of the output
+	})
 	if err != nil {
 		return Finished{}, err
 	}
-	defer closeAll(null)
-	r, w, err := os.Pipe()
-	if err != nil {
-		return Finished{}, err
-	}
-	c, err := startOnce(path, words, env, []*os.File{null, w, w})
-	closeAll(w)
-	if err != nil {
-		closeAll(r)
-		return Finished{}, err
-	}
+	defer closeAll(c.stdout, c.stderr)
 	read := make(chan Finished, 1)
-	go func() { read <- readMost(r, outputMax) }()
-	cut := c.untilEnd(ctx)
-	state := c.reap()
-	// Only a process that has left the group can still write output. Don't wait for it.
-	_ = r.SetReadDeadline(time.Now().Add(drainGrace))
-	f := <-read
-	closeAll(r)
-	if cut {
-		return Finished{}, context.Cause(ctx)
-	}
-	f.Status = statusOf(state)
-	return f, nil
-}
-
-// untilEnd waits until the command has ended, and reports whether ctx ended it. It kills the rest
-// of the group while the command is a zombie, so that the group's number can't belong to anybody
-// else.
-func (c *child) untilEnd(ctx context.Context) (cut bool) {
-	ended := make(chan struct{})
-	go func() { c.awaitLeader(); close(ended) }()
+	go func() {
+		output, _ := io.ReadAll(io.LimitReader(c.stdout, int64(outputMax))) // after an error, keep what was read
+		more, _ := io.Copy(io.Discard, c.stdout)                            // a full pipe would block the program
+		read <- Finished{Output: strings.ToValidUTF8(string(output), "\uFFFD"), Truncated: more > 0}
+	}()
 	select {
-	case <-ended:
+	case <-c.exited:
 	case <-ctx.Done():
-		cut = true
-		c.kill()
-		<-ended
+		err = context.Cause(ctx)
 	}
-	if c.othersAlive() {
-		c.kill()
+	c.kill()
+	<-c.exited
+	state := c.release()
+	_ = c.stdout.SetReadDeadline(time.Now().Add(drainGrace))
+	f := <-read
+	f.Status = state.ExitCode()
+	if status, ok := state.Sys().(syscall.WaitStatus); ok && status.Signaled() {
+		f.Status = 128 + int(status.Signal())
 	}
-	return cut
-}
-
-// readMost reads r to the end and keeps the first most bytes.
-func readMost(r io.Reader, most int) (f Finished) {
-	f.Output, _ = io.ReadAll(io.LimitReader(r, int64(most))) // on an error, keep what was read
-	if len(f.Output) == most {
-		more, _ := io.Copy(io.Discard, r) // a full pipe would block the command
-		f.Truncated = more > 0
-	}
-	return f
-}
-
-func statusOf(state *os.ProcessState) int {
-	if ws, ok := state.Sys().(syscall.WaitStatus); ok && ws.Signaled() {
-		return 128 + int(ws.Signal())
-	}
-	return state.ExitCode()
+	return f, err
 }

@@ -28,7 +28,7 @@ func TestOnce(t *testing.T) {
 		{[]string{"sh", "-c", "sleep 1000 & echo left"}, 0, "left\n", false}, // TestMain looks for what is left
 	} {
 		f, err := Once(t.Context(), tc.words, 1000)
-		if err != nil || f.Status != tc.status || string(f.Output) != tc.output || f.Truncated != tc.cut {
+		if err != nil || f.Status != tc.status || f.Output != tc.output || f.Truncated != tc.cut {
 			t.Errorf("%q: status %d, truncated %t, %.100q: %v", tc.words, f.Status, f.Truncated, f.Output, err)
 		}
 	}

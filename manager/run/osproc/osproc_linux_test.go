@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"log/slog"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -37,7 +38,7 @@ func TestCommandSeesItsEnvironmentAndNothingElse(t *testing.T) {
 		t.Fatalf("exit %+v", e)
 	}
 	got := slices.Sorted(strings.Lines(r.text()))
-	want := environment(os.Environ(), r.Command, s, nil)
+	want := r.Command.environment(os.Environ(), s, NATS{}).list()
 	if text := strings.Join(got, ""); text != strings.Join(want, "\n")+"\n" {
 		t.Errorf("got\n%s\nwant\n%s", text, strings.Join(want, "\n"))
 	}
@@ -58,8 +59,8 @@ func TestExitOfTheCommand(t *testing.T) {
 		if e.Started != want.Started || e.Normal != want.Normal || e.Reason != want.Reason || e.Err != nil {
 			t.Errorf("%s: exit %+v", script, e)
 		}
-		if len(r.ledger.all) != 1 || !r.ledger.empty() {
-			t.Errorf("%s: ledger %+v", script, r.ledger.all)
+		if len(r.groups.all) != 1 || !r.groups.empty() {
+			t.Errorf("%s: groups %+v", script, r.groups.all)
 		}
 	}
 }
@@ -67,12 +68,12 @@ func TestExitOfTheCommand(t *testing.T) {
 func TestOutputOfBothStreams(t *testing.T) {
 	r := shell("echo out; echo err >&2; printf last")
 	r.run(t).Exit()
-	got := map[Stream][]string{}
+	got := map[bool][]string{}
 	for _, l := range r.output.all() {
-		got[l.Stream] = append(got[l.Stream], l.Text)
+		got[l.stderr] = append(got[l.stderr], l.text)
 	}
-	if !slices.Equal(got[Stdout], []string{"out", "last"}) || !slices.Equal(got[Stderr], []string{"err"}) {
-		t.Errorf("got %q", got)
+	if !slices.Equal(got[false], []string{"out", "last"}) || !slices.Equal(got[true], []string{"err"}) {
+		t.Errorf("got %v", got)
 	}
 }
 
@@ -114,7 +115,7 @@ func TestFailedStartIsReportedInWords(t *testing.T) {
 		if !errors.Is(err, c.is) || !strings.Contains(fmt.Sprint(err), c.says) {
 			t.Errorf("%s: got %v", c.name, err)
 		}
-		if e := i.Exit(); e.Started || e.Normal || e.Reason != err.Error() || !r.ledger.empty() {
+		if e := i.Exit(); e.Started || e.Normal || e.Reason != err.Error() || !r.groups.empty() {
 			t.Errorf("%s: exit %+v", c.name, e)
 		}
 	}
@@ -150,7 +151,7 @@ func TestGroupIsKnownBeforeTheCommandIsExecuted(t *testing.T) {
 	}
 	r := shell("touch executed; exec sleep 1000")
 	r.Command.Dir = t.TempDir()
-	r.ledger.onAdd = func(g samehost.Group) error {
+	r.groups.onAdd = func(g samehost.Group) error {
 		p, err := samehost.Find(g.PGID)
 		if err != nil || p.PGID != p.PID || p.StartTime != g.StartTime || g.App != "a" {
 			t.Errorf("recorded %+v, found %+v, %v", g, p, err)
@@ -164,19 +165,19 @@ func TestGroupIsKnownBeforeTheCommandIsExecuted(t *testing.T) {
 	if err := started(i); err != nil {
 		t.Fatal(err)
 	}
-	g := r.ledger.all[0]
+	g := r.groups.all[0]
 	if p, err := samehost.Find(g.PGID); err != nil || p.StartTime != g.StartTime {
 		t.Errorf("the exec has changed the start time: %+v, %v; recorded %+v", p, err, g)
 	}
 	eventually(t, "executed", func() bool { _, err := os.Stat(filepath.Join(r.Command.Dir, "executed")); return err == nil })
 }
 
-func TestWhatTheLedgerRefusesIsNotExecuted(t *testing.T) {
+func TestUnrecordedGroupIsNotExecuted(t *testing.T) {
 	full := errors.New("disk full")
 	r := shell("touch executed")
 	r.Command.Dir = t.TempDir()
 	var pid int
-	r.ledger.onAdd = func(g samehost.Group) error { pid = g.PGID; return full }
+	r.groups.onAdd = func(g samehost.Group) error { pid = g.PGID; return full }
 	if err := started(r.run(t)); !errors.Is(err, full) {
 		t.Errorf("got %v", err)
 	}
@@ -187,18 +188,18 @@ func TestWhatTheLedgerRefusesIsNotExecuted(t *testing.T) {
 
 func TestEndDuringStart(t *testing.T) {
 	for name, c := range map[string]struct {
-		end func(run.Instance, samehost.Group)
+		end func(*run.Instance, samehost.Group)
 		is  error
 	}{
-		"kill":            {func(i run.Instance, _ samehost.Group) { i.Kill(nil); i.Kill(errors.New("second")) }, run.ErrFenced},
-		"stop":            {func(i run.Instance, _ samehost.Group) { i.Stop(); i.Stop() }, run.ErrStopped},
-		"killed by other": {func(_ run.Instance, g samehost.Group) { _ = unix.Kill(g.PGID, unix.SIGKILL) }, errNoCommandYet},
+		"kill":            {func(i *run.Instance, _ samehost.Group) { i.Kill(nil); i.Kill(errors.New("second")) }, run.ErrFenced},
+		"stop":            {func(i *run.Instance, _ samehost.Group) { i.Stop(); i.Stop() }, run.ErrStopped},
+		"killed by other": {func(_ *run.Instance, g samehost.Group) { _ = unix.Kill(g.PGID, unix.SIGKILL) }, errNoCommandYet},
 	} {
 		t.Run(name, func(t *testing.T) {
 			r := shell("touch executed")
 			r.Command.Dir = t.TempDir()
 			recorded, resume := make(chan samehost.Group), make(chan struct{})
-			r.ledger.onAdd = func(g samehost.Group) error { recorded <- g; <-resume; return nil }
+			r.groups.onAdd = func(g samehost.Group) error { recorded <- g; <-resume; return nil }
 			i := r.run(t)
 			g := <-recorded
 			c.end(i, g)
@@ -232,7 +233,7 @@ func TestStopSendsTheSignalToTheGroup(t *testing.T) {
 func TestStopReachesAStoppedGroup(t *testing.T) {
 	r := shell("echo up; exec sleep 1000")
 	i := r.up(t)
-	if err := unix.Kill(r.ledger.all[0].PGID, unix.SIGSTOP); err != nil {
+	if err := unix.Kill(r.groups.all[0].PGID, unix.SIGSTOP); err != nil {
 		t.Fatal(err)
 	}
 	i.Stop()
@@ -241,7 +242,7 @@ func TestStopReachesAStoppedGroup(t *testing.T) {
 	}
 }
 
-func TestWhatIgnoresTheStopIsKilledAfterTheTimeout(t *testing.T) {
+func TestCommandThatIgnoresTheStopIsKilledAfterTheTimeout(t *testing.T) {
 	r := shell(`trap "" TERM; echo up; sleep 1000`)
 	r.Command.StopTimeout = 50 * time.Millisecond
 	i := r.up(t)
@@ -336,7 +337,7 @@ func TestRunnerStartsAgain(t *testing.T) {
 			t.Fatalf("exit %+v", e)
 		}
 	}
-	if n := len(strings.Fields(r.text())); n != 3 || len(r.ledger.all) != 3 {
+	if n := len(strings.Fields(r.text())); n != 3 || len(r.groups.all) != 3 {
 		t.Errorf("output %q", r.text())
 	}
 }
@@ -346,7 +347,7 @@ func TestAppSurvivesTheThreadThatAskedForIt(t *testing.T) {
 	tid := onDyingThread(t, func() { <-r.run(t).Started() })
 	thread := fmt.Sprintf("/proc/self/task/%d", tid)
 	eventually(t, "thread gone", func() bool { _, err := os.Stat(thread); return err != nil })
-	if gone(r.ledger.all[0].PGID) {
+	if gone(r.groups.all[0].PGID) {
 		t.Error("the app ended with the thread")
 	}
 }
@@ -397,7 +398,7 @@ func agentUp(t *testing.T, script string, env ...string) (agent *exec.Cmd, pid i
 	return agent, pid, output
 }
 
-func TestKilledAgentTakesItsAppAlong(t *testing.T) {
+func TestCommandDiesWithItsNode(t *testing.T) {
 	agent, pid, output := agentUp(t, `trap "" HUP TERM; echo up; while :; do sleep 0.01; done`)
 	if line, err := output.ReadString('\n'); line != "up\n" {
 		t.Fatal(line, err)
@@ -435,13 +436,22 @@ func TestLeftoversOfAKilledAgentAreFoundByTheList(t *testing.T) {
 	}
 	eventually(t, "app gone", func() bool { return gone(pid) })
 	eventually(t, "agent gone", func() bool { return gone(rec.PID) })
-	if proved, err := samehost.Prove(rec); proved || err != nil {
-		t.Errorf("proof beside a living grandchild: %t, %v", proved, err)
+	if members, err := samehost.Members(pid); len(members) != 1 || err != nil {
+		t.Errorf("want one grandchild, got %v, %v", members, err)
 	}
-	if n, err := samehost.KillLeftovers(rec, samehost.AppsAndStoppedWarden); n != 1 || err != nil {
-		t.Errorf("KillLeftovers: %d, %v", n, err)
+	prover := samehost.Prover{Log: slog.New(slog.DiscardHandler)}
+	eventually(t, "proof", func() bool { return prover.Prove(rec) })
+	if members, err := samehost.Members(pid); len(members) != 0 || err != nil {
+		t.Errorf("proof beside a living grandchild: %v, %v", members, err)
 	}
-	eventually(t, "proof", func() bool { proved, err := samehost.Prove(rec); return proved && err == nil })
+}
+
+func TestArgumentsArriveByteForByte(t *testing.T) {
+	const odd = "\xff \"quoted\" \\ %q\nä"
+	r := newRig("printf", "%s|", "", odd, "")
+	if r.run(t).Exit(); r.text() != "|"+odd+"||\n" {
+		t.Errorf("got %q", r.text())
+	}
 }
 
 func TestAgentKilledBeforeTheExecExecutesNothing(t *testing.T) {
@@ -459,13 +469,13 @@ func TestAgentKilledBeforeTheExecExecutesNothing(t *testing.T) {
 	}
 }
 
-func TestReportOfTheChild(t *testing.T) {
-	p := startSpec{path: "/p", dir: "/d"}
+func TestAnswerOfTheHelper(t *testing.T) {
+	p := execCall{path: "/p", dir: "/d"}
 	for text, want := range map[string]error{
 		"x": nil, "": errNoCommandYet, "d": errNoCommandYet, "xy": errNoCommandYet,
 		"d2": syscall.ENOENT, "x13": syscall.EACCES,
 	} {
-		if err := parseReport(text, p); !errors.Is(err, want) {
+		if err := parseAnswer(text, p); !errors.Is(err, want) {
 			t.Errorf("%q: got %v", text, err)
 		}
 	}
@@ -484,8 +494,8 @@ func BenchmarkStart(b *testing.B) {
 
 func TestSignalNames(t *testing.T) {
 	for name, want := range map[string]syscall.Signal{"TERM": syscall.SIGTERM, "WINCH": syscall.SIGWINCH, "KILL": syscall.SIGKILL, "": 0, "SIGTERM": 0, "9": 0} {
-		if got, err := Signal(name); got != want || (err == nil) != (want != 0) {
-			t.Errorf("%q: %v, %v", name, got, err)
+		if got := Signal(name); got != want {
+			t.Errorf("%q: %v", name, got)
 		}
 	}
 }
@@ -503,7 +513,7 @@ func TestStopWithoutATimeoutKills(t *testing.T) {
 // With a pool an app's process is there before it is asked for, and is used
 // once; those that wait end with the pool.
 func TestPool(t *testing.T) {
-	n := NewPool(2, nil, "")
+	n := NewPool(2, "", noCgroup)
 	waiting := func(want int) []int {
 		t.Helper()
 		var pids []int
@@ -533,10 +543,10 @@ func TestPool(t *testing.T) {
 	}
 	for _, pid := range first {
 		if !seen[strconv.Itoa(pid)] {
-			t.Errorf("child %d, which was ready, became nothing", pid)
+			t.Errorf("child %d, which was ready, was never used", pid)
 		}
 	}
-	one := waiting(2)[0] // what dies while it waits is passed over
+	one := waiting(2)[0] // a start skips a helper that has died in the pool
 	if err := syscall.Kill(one, syscall.SIGKILL); err != nil {
 		t.Fatal(err)
 	}
@@ -551,8 +561,8 @@ func TestPool(t *testing.T) {
 
 // Whenever an app runs, a process waits that would end it if this one died: also
 // when a start has just taken the only one.
-func TestSomebodyWaitsWhileAnAppRuns(t *testing.T) {
-	n := NewPool(1, nil, "")
+func TestAHelperWaitsWhileAnAppRuns(t *testing.T) {
+	n := NewPool(1, "", noCgroup)
 	defer n.Close()
 	for range 5 {
 		eventually(t, "a child waits", func() bool { return n.waiting.Load() == 1 })
@@ -570,7 +580,7 @@ func TestSomebodyWaitsWhileAnAppRuns(t *testing.T) {
 // When no other process can be started, the app starts all the same, and a process
 // waits again as soon as that is possible.
 func TestStartWithoutAReplacement(t *testing.T) {
-	n := NewPool(1, nil, "")
+	n := NewPool(1, "", noCgroup)
 	defer n.Close()
 	waits := func() bool { return n.waiting.Load() == 1 }
 	eventually(t, "a child waits", waits)
@@ -588,25 +598,24 @@ func TestStartWithoutAReplacement(t *testing.T) {
 	eventually(t, "a child waits again", waits)
 }
 
-// stallingCgroups gives no place to the child that replaces one of pool: the call hangs until
-// resume is closed, as on a disk that hangs.
+// stallingCgroups hangs until resume is closed when the pool replaces its last helper.
 type stallingCgroups struct {
 	pool   atomic.Pointer[Pool]
 	resume chan struct{}
 }
 
-func (c *stallingCgroups) Open() *os.File {
+func (c *stallingCgroups) create() samehost.Cgroup {
 	if n := c.pool.Load(); n != nil && n.waiting.Load() == 0 {
 		<-c.resume
 	}
-	return nil
+	return ""
 }
 
 // newStalledPool has one child ready, and no other can be made before the end of the test.
 func newStalledPool(t *testing.T) *Pool {
 	t.Helper()
 	c := &stallingCgroups{resume: make(chan struct{})}
-	n := NewPool(1, c, "")
+	n := NewPool(1, "", c.create)
 	t.Cleanup(func() { close(c.resume); n.Close() })
 	eventually(t, "a child waits", func() bool { return n.waiting.Load() == 1 })
 	c.pool.Store(n)
@@ -627,10 +636,10 @@ func TestStartDoesNotWaitLongForTheReplacement(t *testing.T) {
 func TestKillEndsTheWaitForTheReplacement(t *testing.T) {
 	r := shell("exec sleep 1000")
 	r.Pool = newStalledPool(t)
-	i := newInstance(&r.Runner, run.Start{App: "a", Session: "s"})
-	i.Kill(errors.New("fenced"))
 	begin := time.Now()
-	go i.run()
+	i := r.run(t)
+	eventually(t, "the start has taken the helper", func() bool { return r.Pool.waiting.Load() == 0 })
+	i.Kill(errors.New("fenced"))
 	select {
 	case <-i.Done():
 		if took := time.Since(begin); took >= replacementMax {

@@ -18,12 +18,13 @@ func TestOutputIsCutIntoLines(t *testing.T) {
 		long[1:] + "\n" + "a\n": {long[1:], "a"},
 	} {
 		var got []string
-		copyLines(iotest.HalfReader(strings.NewReader(in)), Stderr, func(l Line) {
-			if l.Stream != Stderr {
-				t.Errorf("line %+v", l)
+		r := Runner{Output: func(line string, stderr bool) {
+			if !stderr {
+				t.Errorf("line %q is from the wrong stream", line)
 			}
-			got = append(got, l.Text)
-		})
+			got = append(got, line)
+		}}
+		r.copyLines(iotest.HalfReader(strings.NewReader(in)), true)
 		if !slices.Equal(got, want) {
 			t.Errorf("%d bytes: got %d lines, want %d", len(in), len(got), len(want))
 		}

@@ -1,83 +1,238 @@
+// Package osproc runs apps that are commands of the operating system. A program that uses a [Runner]
+// must call [Main] first.
+//
+// Each instance is a new process group. It is done when every process of the group is gone, not only
+// the first. A process that leaves the group (setsid, as daemons do) ends with the app only if the
+// app has a cgroup.
+//
+// On Linux the group is recorded before the command is executed, so it never survives the node: see
+// samehost/node_killed_linux.go. On other systems nothing kills the command when the node dies. On
+// Windows only the first process is known, and every stop is a kill.
 package osproc
 
 import (
+	"bufio"
+	"cmp"
+	"context"
 	"errors"
+	"fmt"
+	"io"
 	"os"
+	"runtime"
+	"strings"
 	"syscall"
 	"time"
 
 	"github.com/regent/regent/manager/run"
 	"github.com/regent/regent/manager/run/samehost"
+	"github.com/regent/regent/policy"
 )
-
-// ErrNoMain means that this program has not called Main. A Runner needs Main on Linux: otherwise
-// the child would run this program again instead of the command.
-var ErrNoMain = errors.New("osproc.Main was not called at the start of this program")
-
-// ErrNoCommand means that a Command is empty.
-var ErrNoCommand = errors.New("no command")
-
-// Command says what to run for an app, and how to stop it.
-type Command struct {
-	// Args is the program and its arguments. A program without a slash is searched in the PATH of
-	// the command's environment. A relative path with a slash is relative to Dir.
-	Args []string
-	// Env is added to the environment of this process.
-	Env map[string]string
-	// Dir is the working directory. Empty: that of this process.
-	Dir string
-	// User is the user that the command runs as.
-	User User
-	// StopSignal is sent to the group to stop it (see Signal). 0 means SIGTERM.
-	StopSignal syscall.Signal
-	// StopTimeout is the time from the stop signal to SIGKILL. 0 means no time.
-	StopTimeout time.Duration
-}
-
-// Ledger records every process group, so that another process can kill the group if this one dies.
-// It is the list of package samehost, or the warden. Its methods must be safe for concurrent use.
-type Ledger interface {
-	// Add returns nil when the group is recorded everywhere. After an error the command is not
-	// executed.
-	Add(group samehost.Group) error
-	// Remove records that the group is confirmed gone, or never ran a command.
-	Remove(group samehost.Group)
-}
-
-// Cgroups makes a cgroup for each child. Everything that the child starts stays in its cgroup. The
-// child starts there, since moving a process later takes milliseconds.
-type Cgroups interface {
-	// Open makes a cgroup and opens its directory. It returns nil if there are no cgroups. The
-	// ledger removes the cgroup when the group is gone.
-	Open() *os.File
-}
-
-var _ Ledger = (*samehost.Groups)(nil)
 
 // Runner starts instances of one command. It implements run.Runner.
 type Runner struct {
 	Command Command
-	// Ledger is required.
-	Ledger Ledger
+	// Groups is required.
+	Groups Groups
 	// Pool has processes ready for starts. nil: each start makes a new process.
 	Pool *Pool
-	// Files is an existing directory in which each start gets its own directory for files. Empty:
-	// the system's directory for temporary files.
+	// Files is the absolute path of a directory. Each instance gets a directory for its login there.
 	Files string
-	// NATS writes the NATS credentials for a start into dir, with mode 0600. nil: commands get no
-	// credentials.
-	NATS func(s run.Start, dir string) (NATS, error)
+	// NATS writes the login of an instance into dir, with mode 0600. ctx ends before dir is removed.
+	// nil: the command gets no login.
+	NATS func(ctx context.Context, s run.Start, dir string) (NATS, error)
 	// Output is called for each line that the command prints, one call at a time per stream. It
 	// must not block, because the command would then block too. nil drops the output.
-	Output func(Line)
+	Output func(line string, stderr bool)
 }
 
-var _ run.Runner = (*Runner)(nil)
+// Groups records every process group, so that another process can kill the group if the node dies.
+// It is the groups file or the warden. Its methods must be safe for concurrent use.
+type Groups interface {
+	// Add records a group. After an error the command is not executed.
+	Add(group samehost.Group) error
+	// Remove records that the group is gone, and removes its cgroup.
+	Remove(group samehost.Group)
+}
+
+// NATS has a command's connection data for the cluster's NATS. Creds, CA, Cert and Key are paths of
+// files.
+type NATS struct {
+	URL                  string // servers, separated by commas
+	Inbox                string // prefix of the subjects for replies
+	Creds, CA, Cert, Key string
+}
+
+// errNoCommandYet means that somebody killed the process, or that it ran out of memory.
+var errNoCommandYet = errors.New("the process ended before it could execute the command")
 
 // Start implements run.Runner. If the program or the directory is missing or can't be used, the
 // error of the failed start names it and wraps fs.ErrNotExist or fs.ErrPermission.
-func (r *Runner) Start(s run.Start) run.Instance {
-	i := newInstance(r, s)
-	go i.run()
-	return i
+func (r *Runner) Start(s run.Start) *run.Instance {
+	return run.Launch(r.Command.StopTimeout, func(i *run.Instance) (run.Exit, error) { return r.runToEnd(i, s) })
+}
+
+func (r *Runner) runToEnd(i *run.Instance, s run.Start) (run.Exit, error) {
+	if err := awaitTurn(i); err != nil {
+		return run.Exit{}, err
+	}
+	id, err := r.Command.User.lookup()
+	if err != nil {
+		return run.Exit{}, fmt.Errorf("app %q can't start on this node: %w", s.App, err)
+	}
+	var login loginFiles
+	if r.NATS != nil {
+		if login, err = r.writeLogin(i.Ending(), s, id); err != nil {
+			return run.Exit{}, err
+		}
+		defer login.remove()
+	}
+	call, err := r.Command.resolve(s, login.NATS, id)
+	if err != nil {
+		return run.Exit{}, err
+	}
+	if c := r.Pool.take(i.Ending()); c != nil {
+		// If the process has died while it waited in the pool, try again with a new one.
+		if exit, err := r.supervise(i, s.App, c, call); !errors.Is(err, errNoCommandYet) || i.Ending().Err() != nil {
+			return exit, err
+		}
+	}
+	c, err := r.Pool.newChild(call)
+	if err != nil {
+		return run.Exit{}, err
+	}
+	return r.supervise(i, s.App, c, call)
+}
+
+// supervise runs the command in a child, and returns when all processes of its group have ended.
+func (r *Runner) supervise(i *run.Instance, app policy.App, c *child, call execCall) (run.Exit, error) {
+	c.group.App = app
+	i.OnKill(func(error) { c.kill() })
+	drain := c.readOutput(r.copyLines)
+	defer drain()
+	defer r.Groups.Remove(c.group)
+	if err := r.startCommand(i, c, call); err != nil {
+		c.killAndReap()
+		return run.Exit{}, err
+	}
+	select {
+	case <-c.exited:
+	case <-i.Ending().Done():
+	}
+	stopped := i.Ending().Err() != nil
+	if stopped {
+		c.signal(cmp.Or(r.Command.StopSignal, syscall.SIGTERM))
+		<-c.exited
+	}
+	killed := i.Killed()
+	// The whole group got the stop signal, so all of it has time until the stop timeout.
+	waitWhile(func() bool { return stopped && i.Killed() == nil && c.groupAlive() })
+	switch state := c.killAndReap(); {
+	case killed != nil:
+		return run.Exit{Started: true, Reason: "killed: " + killed.Error()}, nil
+	case stopped:
+		return run.Exit{Started: true, Normal: true, Reason: "stopped: " + state.String()}, nil
+	default:
+		return run.Exit{Started: true, Normal: state.Success(), Reason: state.String()}, nil
+	}
+}
+
+// startCommand records the child's group, and only then lets the child execute the command.
+func (r *Runner) startCommand(i *run.Instance, c *child, call execCall) error {
+	detach := context.AfterFunc(i.Ending(), c.kill) // there is no command yet that could handle a stop signal
+	if err := cmp.Or(r.Groups.Add(c.group), i.Ending().Err()); err != nil {
+		return err
+	}
+	if err := c.execute(call); err != nil {
+		return err
+	}
+	detach()
+	return i.MarkStarted()
+}
+
+// turns limits how many commands start at the same time. Hundreds of starts would take the CPU from
+// the renewals of the lease, and from each other until they time out.
+var turns = make(chan struct{}, 2*runtime.GOMAXPROCS(0))
+
+func awaitTurn(i *run.Instance) error {
+	select {
+	case turns <- struct{}{}:
+	case <-i.Ending().Done():
+		return i.Ending().Err()
+	}
+	go func() {
+		select {
+		case <-i.Started():
+		case <-i.Done():
+		case <-time.After(time.Second): // a start that hangs must not hold up the others
+		}
+		<-turns
+	}()
+	return nil
+}
+
+// loginFiles is the NATS login of one instance on the disk.
+type loginFiles struct {
+	NATS
+
+	remove func()
+}
+
+// filesMax limits the time to write a login. If the disk hangs, the start fails, and another node
+// can start the app.
+const filesMax = 5 * time.Second
+
+// writeLogin gives up after filesMax, or when ctx ends.
+func (r *Runner) writeLogin(ctx context.Context, s run.Start, id identity) (loginFiles, error) {
+	ctx, cancel := context.WithTimeout(ctx, filesMax)
+	defer cancel()
+	var dir string
+	inUse, release := context.WithCancel(context.Background())
+	login := loginFiles{remove: func() {
+		release()
+		_ = os.RemoveAll(dir) // the node removes the rest when it starts again
+	}}
+	write := func() (err error) {
+		if dir, err = os.MkdirTemp(r.Files, "start-"); err != nil { // mode 0700
+			return fmt.Errorf("files of the start: %w", err)
+		}
+		if login.NATS, err = r.NATS(inUse, s, dir); err != nil {
+			return err
+		}
+		return id.own(dir)
+	}
+	written := make(chan error, 1)
+	go func() {
+		err := write()
+		if err != nil {
+			login.remove()
+		}
+		written <- err
+	}()
+	select {
+	case err := <-written:
+		return login, err
+	case <-ctx.Done():
+		go func() { <-written; login.remove() }()
+		return loginFiles{}, fmt.Errorf("its files were not written within %v: the disk of the data directory does not answer", filesMax)
+	}
+}
+
+// lineMax is the length in bytes at which a line is cut into several. Otherwise output without
+// newlines would never appear and could fill the memory.
+const lineMax = 16 << 10
+
+// copyLines gives each line of a stream to Output. The last line need not end with a newline.
+func (r *Runner) copyLines(stream io.Reader, stderr bool) {
+	b := bufio.NewReaderSize(stream, lineMax)
+	for cut := false; ; {
+		part, err := b.ReadSlice('\n')
+		text := strings.TrimSuffix(strings.TrimSuffix(string(part), "\n"), "\r")
+		if r.Output != nil && (text != "" || err == nil && !cut) {
+			r.Output(text, stderr)
+		}
+		cut = errors.Is(err, bufio.ErrBufferFull)
+		if err != nil && !cut {
+			return
+		}
+	}
 }

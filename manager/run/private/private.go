@@ -1,3 +1,9 @@
+// Package private checks that only this user can have written a file or a directory.
+//
+// A node may run as root, and it kills the processes that its files name. So it must not trust a
+// file that another user can have written or put there.
+//
+// On Windows only the type of a file is checked, because its mode means nothing there.
 package private
 
 import (
@@ -116,7 +122,7 @@ func checkParents(dir string) error {
 			return err
 		}
 		open := info.Mode()&writable != 0 && info.Mode()&(fs.ModeSticky|fs.ModeSymlink) == 0
-		if open || checkOwner(parent, info) != nil && !ownedByRoot(info) {
+		if open || checkOwner(parent, info) != nil && owner(info) != 0 {
 			return fmt.Errorf("other users can write to %s, so they can replace %s", parent, dir)
 		}
 	}
@@ -135,6 +141,14 @@ func check(path string, info fs.FileInfo, rights fs.FileMode) error {
 	if mode := info.Mode().Perm(); hasOwner && mode&rights != 0 {
 		return fmt.Errorf("%w: other users have access to %s (mode %04o). If you trust its content, run: chmod -R go-w %[2]s",
 			ErrUnsafe, path, mode)
+	}
+	return nil
+}
+
+func checkOwner(path string, info fs.FileInfo) error {
+	if hasOwner && owner(info) != os.Geteuid() {
+		return fmt.Errorf("%w: %s belongs to another user than this process, which runs as user %d. If you trust its content, run: chown -R %[3]d %[2]s",
+			ErrUnsafe, path, os.Geteuid())
 	}
 	return nil
 }

@@ -1,10 +1,12 @@
 package samehost
 
 import (
+	"fmt"
 	"os"
 	"strings"
 	"sync"
 	"time"
+	"unsafe"
 
 	"golang.org/x/sys/unix"
 )
@@ -23,14 +25,58 @@ func Boottime() time.Duration {
 // processes are comparable if both have the same ClockID. A time namespace shifts the clock, so it
 // is part of the ID.
 var ClockID = sync.OnceValue(func() string {
-	boot, err := os.ReadFile("/proc/sys/kernel/random/boot_id")
-	id := strings.TrimSpace(string(boot))
-	if err != nil || id == "" {
-		return ""
+	id := readText(bootIDFile)
+	if namespace, err := os.Readlink("/proc/self/ns/time"); err == nil && id != "" {
+		id += "/" + strings.Trim(strings.TrimPrefix(namespace, "time:"), "[]")
 	}
-	space, err := os.Readlink("/proc/self/ns/time")
-	if err != nil {
-		return id // a kernel without time namespaces
-	}
-	return id + "/" + strings.Trim(strings.TrimPrefix(space, "time:"), "[]")
+	return id
 })
+
+// KillTimer makes the kernel send SIGKILL to this process at a deadline. That works even if the
+// process is stopped, swapped out or gets no CPU time. Only one goroutine may use a KillTimer. A nil
+// KillTimer does nothing.
+type KillTimer struct {
+	id    int32
+	armed time.Duration // 0: disarmed
+}
+
+// sigevent is struct sigevent of <signal.h>, which x/sys/unix lacks. The kernel expects 64 bytes.
+type sigevent struct {
+	value  uintptr
+	signo  int32
+	notify int32 // 0 is SIGEV_SIGNAL: send the signal to the process
+	_      [64 - unsafe.Sizeof(uintptr(0)) - 8]byte
+}
+
+// NewKillTimer makes a timer that is not armed.
+func NewKillTimer() (*KillTimer, error) {
+	t := &KillTimer{}
+	ev := sigevent{signo: int32(unix.SIGKILL)}
+	_, _, errno := unix.Syscall(unix.SYS_TIMER_CREATE, unix.CLOCK_BOOTTIME, uintptr(unsafe.Pointer(&ev)), uintptr(unsafe.Pointer(&t.id)))
+	if errno != 0 {
+		return nil, fmt.Errorf("create timer: %w", errno)
+	}
+	return t, nil
+}
+
+// Arm makes the kernel kill this process when Boottime reaches at. It replaces the previous
+// deadline. 0 disarms the timer.
+func (t *KillTimer) Arm(at time.Duration) error {
+	if t == nil || at == t.armed {
+		return nil
+	}
+	spec := unix.ItimerSpec{Value: unix.NsecToTimespec(int64(at))}
+	_, _, errno := unix.Syscall6(unix.SYS_TIMER_SETTIME, uintptr(t.id), unix.TIMER_ABSTIME, uintptr(unsafe.Pointer(&spec)), 0, 0, 0)
+	if errno != 0 {
+		return fmt.Errorf("set timer: %w", errno)
+	}
+	t.armed = at
+	return nil
+}
+
+// Close removes the timer.
+func (t *KillTimer) Close() {
+	if t != nil {
+		_, _, _ = unix.Syscall(unix.SYS_TIMER_DELETE, uintptr(t.id), 0, 0) // fails only if the timer is gone already
+	}
+}

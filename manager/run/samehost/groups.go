@@ -1,12 +1,19 @@
+// Package samehost knows the processes of this host. It records the process groups that a node
+// starts, kills them when the node is killed (node_killed_linux.go), and proves that they are gone.
+// With such a proof, other nodes need not wait for the end of the node's lease.
+//
+// Only Linux has this proof. On other systems the lease alone decides.
 package samehost
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"io"
 	"os"
 	"path/filepath"
 	"slices"
+	"strconv"
 	"strings"
 	"sync"
 
@@ -14,37 +21,74 @@ import (
 	"github.com/regent/regent/policy"
 )
 
-// The groups file: the first line names the agent, then comes one line per event.
-const (
-	headerFormat      = "regent groups 2 %d %d\n" // pid and start time of the agent
-	lineAdd      byte = '+'
-	lineGone     byte = '-'
+// ErrNoProof is wrapped by every error that means: this process can't find out.
+var ErrNoProof = errors.New("no same-host proof")
 
-	// compactAbove limits the file's size if apps restart again and again. About a thousand
-	// restarts reach it. sizeMax is far larger and limits what a reader accepts.
-	compactAbove = 64 << 10
-	sizeMax      = 16 << 20
-)
+// ErrUnrecognized is wrapped when a group is alive, but its processes may belong to somebody else
+// who got the same number later.
+var ErrUnrecognized = errors.New("can't be recognized")
 
-// Groups is the list of process groups of one run of an agent, in a file that other regent
-// processes of this host can read. Its methods are safe for concurrent use.
-type Groups struct {
-	path   string
-	header string // the first line
-
-	mu        sync.Mutex
-	file      *os.File // under mu
-	size      int64    // under mu: of the complete lines
-	next      int64    // under mu: compact the file when size is above next
-	live      []Group  // under mu: groups that were added and are not gone
-	unwritten string   // under mu: lines about dead groups that could not be written yet
+// Group is one process group that a node has started. Its number is the pid of its first process,
+// the leader. Pids are reused, so only number and start time together identify a group.
+type Group struct {
+	App       policy.App // empty: the warden's group
+	PGID      int
+	StartTime uint64 // of the leader, in clock ticks after boot
+	Cgroup    Cgroup // holds everything that the group has started; empty: no cgroup
 }
 
-// CreateGroups creates the groups file for a new run of this process. The file's name is the
-// agent's nonce, because the files of earlier runs must stay readable until their groups are gone.
-// CreateGroups also creates dir. Use dir for nothing else: readers trust only a directory that is
-// closed to other users.
-func CreateGroups(dir string, agent policy.Nonce) (*Groups, error) {
+// The first line of a groups file names the node's process. Each further line says that a group
+// has started or is gone: + 4711 98765 web "/sys/fs/cgroup/regent-…/3".
+const (
+	headerFormat      = "regent groups 2 %d %d\n" // pid and start time
+	lineAdd      byte = '+'
+	lineGone     byte = '-'
+	noApp             = "-" // stands for the warden
+
+	compactAbove = 64 << 10 // bytes; about a thousand restarts of an app write this much
+	sizeMax      = 16 << 20 // bytes that a reader accepts
+)
+
+func (g Group) line(verb byte) string {
+	line := fmt.Sprintf("%c %d %d %s", verb, g.PGID, g.StartTime, cmp.Or(g.App, noApp))
+	if g.Cgroup != "" {
+		line += " " + strconv.Quote(string(g.Cgroup))
+	}
+	return line + "\n"
+}
+
+// parseLine accepts only what Group.line writes, byte for byte.
+func parseLine(line string) (verb byte, g Group, err error) {
+	var app string
+	_, _ = fmt.Sscanf(line, "%c %d %d %s %q", &verb, &g.PGID, &g.StartTime, &app, &g.Cgroup) // the cgroup may be missing
+	if app != noApp {
+		g.App, err = policy.ParseApp(app)
+	}
+	// To kill group 0 or 1 means to kill the caller's own group, or every process.
+	if err != nil || verb != lineAdd && verb != lineGone || g.PGID <= 1 || g.line(verb) != line {
+		return 0, Group{}, fmt.Errorf("invalid line %q", line)
+	}
+	return verb, g, nil
+}
+
+// Groups writes the groups file of this run of a node. Other processes of this host read the file
+// when the node is dead. The methods are safe for concurrent use.
+type Groups struct {
+	path   string
+	header string
+
+	mu        sync.Mutex
+	file      *os.File
+	size      int64   // of the complete lines
+	compactAt int64   // size at which the file is written anew
+	live      []Group // added, and not gone
+	unwritten string  // lines about dead groups that could not be written yet
+}
+
+// CreateGroups creates dir and a groups file in it. The file is named after this run, because the
+// files of earlier runs must stay until their groups are gone. Use dir for nothing else: readers
+// trust only a directory that is closed to other users.
+func CreateGroups(dir string, id policy.Nonce) (*Groups, error) {
 	self, err := Self()
 	if err == nil {
 		dir, err = filepath.Abs(dir) // readers may have another working directory
@@ -55,7 +99,7 @@ func CreateGroups(dir string, agent policy.Nonce) (*Groups, error) {
 	if err != nil {
 		return nil, fmt.Errorf("create groups file: %w", err)
 	}
-	g := &Groups{path: filepath.Join(dir, string(agent)), header: fmt.Sprintf(headerFormat, self.PID, self.StartTime), next: compactAbove}
+	g := &Groups{path: filepath.Join(dir, string(id)), header: fmt.Sprintf(headerFormat, self.PID, self.StartTime), compactAt: compactAbove}
 	file, err := os.OpenFile(g.path, os.O_CREATE|os.O_EXCL|os.O_WRONLY|os.O_APPEND, 0o600)
 	if err != nil {
 		return nil, fmt.Errorf("create groups file: %w", err)
@@ -71,7 +115,7 @@ func CreateGroups(dir string, agent policy.Nonce) (*Groups, error) {
 func (g *Groups) Path() string { return g.path }
 
 // Add records a group. Its command may be executed only after Add has returned nil. Add does not
-// call fsync, because the list matters only until the next boot.
+// call fsync, because the file matters only until the next boot.
 func (g *Groups) Add(group Group) error {
 	g.mu.Lock()
 	defer g.mu.Unlock()
@@ -87,16 +131,20 @@ func (g *Groups) Add(group Group) error {
 func (g *Groups) Remove(group Group) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	g.live = slices.DeleteFunc(g.live, func(o Group) bool { return o == group })
+	i := slices.Index(g.live, group)
+	if i < 0 {
+		return // Add has failed
+	}
+	g.live = slices.Delete(g.live, i, i+1)
 	line := group.line(lineGone)
 	if g.appendLocked(line) != nil {
 		g.unwritten += line
-	} else if g.size > g.next {
+	} else if g.size > g.compactAt {
 		g.compactLocked()
 	}
 }
 
-// Close closes the file. The list stays readable.
+// Close closes the file. It stays readable.
 func (g *Groups) Close() error {
 	g.mu.Lock()
 	defer g.mu.Unlock()
@@ -117,100 +165,89 @@ func (g *Groups) appendLocked(lines string) error {
 }
 
 // compactLocked replaces the file by one with only the live groups. Readers see either the old or
-// the new file. If it fails, the old file stays in use.
+// the new file. After a failure the old file stays in use.
 func (g *Groups) compactLocked() {
-	g.next *= 2
-	var b strings.Builder
-	b.WriteString(g.header)
+	g.compactAt *= 2
+	content := []byte(g.header)
 	for _, group := range g.live {
-		b.WriteString(group.line(lineAdd))
+		content = append(content, group.line(lineAdd)...)
 	}
-	file, err := replace(g.path, b.String())
+	file, err := os.OpenFile(g.path+".next", os.O_CREATE|os.O_TRUNC|os.O_WRONLY|os.O_APPEND, 0o600)
 	if err != nil {
 		return
 	}
+	if _, err := file.Write(content); err != nil || os.Rename(file.Name(), g.path) != nil {
+		_ = file.Close()
+		_ = os.Remove(file.Name())
+		return
+	}
 	_ = g.file.Close()
-	g.file, g.size = file, int64(b.Len())
-	g.next = max(compactAbove, 2*g.size)
+	g.file, g.size = file, int64(len(content))
+	g.compactAt = max(compactAbove, 2*g.size)
 }
 
-// replace replaces the file at path by one with this content, and returns it open for appending.
-func replace(path, content string) (*os.File, error) {
-	next := path + ".next"
-	file, err := os.OpenFile(next, os.O_CREATE|os.O_TRUNC|os.O_WRONLY|os.O_APPEND, 0o600)
-	if err != nil {
-		return nil, err
+// RemoveEarlierRuns removes the groups files and the empty cgroups of the node's earlier runs. They
+// prove that those runs have ended. Nobody needs that proof once this run has a session.
+func (g *Groups) RemoveEarlierRuns() {
+	paths, _ := filepath.Glob(filepath.Join(filepath.Dir(g.path), "*"))
+	for _, path := range paths {
+		if path != g.path {
+			cgroup, _ := nodeCgroup(policy.Nonce(filepath.Base(path)))
+			cgroup.Remove()
+			_ = os.Remove(path)
+		}
 	}
-	_, err = io.WriteString(file, content)
-	if err == nil {
-		err = os.Rename(next, path)
-	}
-	if err != nil {
-		return nil, errors.Join(err, file.Close(), os.Remove(next))
-	}
-	return file, nil
 }
 
 // groupsFile is the content of a groups file.
 type groupsFile struct {
-	pid    int    // of the agent
-	start  uint64 // start time of the agent
-	groups []Group
+	pid    int     // of the node
+	start  uint64  // start time of the node
+	groups []Group // not known to be gone
 }
 
-// readGroupsFile reads a groups file and returns the groups that are not known to be gone. Any
-// problem with the file gives an error that wraps ErrNoProof.
+// readGroupsFile reads a file that names processes to kill. So it refuses a file that another user
+// can have written, that is damaged, or that names somebody else's cgroup. Errors wrap ErrNoProof.
 func readGroupsFile(path string) (groupsFile, error) {
-	l, err := tryReadGroupsFile(path)
-	if err != nil {
+	fail := func(err error) (groupsFile, error) {
 		return groupsFile{}, fmt.Errorf("%w: groups file %q: %w", ErrNoProof, path, err)
 	}
-	return l, nil
-}
-
-func tryReadGroupsFile(path string) (groupsFile, error) {
-	f, err := private.Open(path)
+	file, err := private.Open(path)
 	if err != nil {
-		return groupsFile{}, err
+		return fail(err)
 	}
-	defer func() { _ = f.Close() }()
-	content, err := io.ReadAll(io.LimitReader(f, sizeMax+1))
-	if err == nil && len(content) > sizeMax {
-		err = fmt.Errorf("larger than %d bytes", sizeMax)
-	}
+	defer func() { _ = file.Close() }()
+	content, err := io.ReadAll(io.LimitReader(file, sizeMax+1))
 	if err != nil {
-		return groupsFile{}, err
+		return fail(err)
 	}
-	l, err := parseGroupsFile(string(content))
+	f, err := parseGroupsFile(string(content))
 	if err != nil {
-		return groupsFile{}, err
+		return fail(err)
 	}
-	for _, g := range l.groups {
-		if err := g.Cgroup.check(policy.Nonce(filepath.Base(path))); err != nil {
-			return groupsFile{}, err
+	for _, g := range f.groups {
+		if !g.Cgroup.belongsTo(policy.Nonce(filepath.Base(path))) {
+			return fail(fmt.Errorf("%q is not a cgroup of this node", g.Cgroup))
 		}
 	}
-	return l, nil
+	return f, nil
 }
 
-func parseGroupsFile(content string) (l groupsFile, err error) {
-	first, body, _ := strings.Cut(content, "\n")
-	if _, err := fmt.Sscanf(first+"\n", headerFormat, &l.pid, &l.start); err != nil || fmt.Sprintf(headerFormat, l.pid, l.start) != first+"\n" {
-		return groupsFile{}, fmt.Errorf("the first line is %q", first)
-	}
-	if len(first) == len(content) || body != "" && !strings.HasSuffix(body, "\n") {
-		return groupsFile{}, errors.New("the last line is cut")
+func parseGroupsFile(content string) (f groupsFile, err error) {
+	_, _ = fmt.Sscanf(content, headerFormat, &f.pid, &f.start) // the next line checks the result
+	body, ok := strings.CutPrefix(content, fmt.Sprintf(headerFormat, f.pid, f.start))
+	if !ok || len(content) > sizeMax {
+		return groupsFile{}, errors.New("the first line is invalid, or the file is too large")
 	}
 	for line := range strings.Lines(body) {
-		verb, group, err := parseLine(strings.TrimSuffix(line, "\n"))
-		if err != nil {
+		switch verb, group, err := parseLine(line); {
+		case err != nil:
 			return groupsFile{}, err
+		case verb == lineAdd:
+			f.groups = append(f.groups, group)
+		default:
+			f.groups = slices.DeleteFunc(f.groups, func(o Group) bool { return o == group })
 		}
-		if verb == lineAdd {
-			l.groups = append(l.groups, group)
-			continue
-		}
-		l.groups = slices.DeleteFunc(l.groups, func(o Group) bool { return o == group })
 	}
-	return l, nil
+	return f, nil
 }

@@ -2,7 +2,6 @@ package samehost
 
 import (
 	"errors"
-	"fmt"
 	"os"
 	"path/filepath"
 	"slices"
@@ -43,7 +42,7 @@ func newGroups(t *testing.T) *Groups {
 	return g
 }
 
-func TestGroupsFileOfAnEarlierLifeIsKept(t *testing.T) {
+func TestGroupsFileOfAnEarlierRunIsKept(t *testing.T) {
 	g := newGroups(t)
 	if _, err := CreateGroups(filepath.Dir(g.Path()), "life"); !errors.Is(err, os.ErrExist) {
 		t.Errorf("got %v", err)
@@ -130,11 +129,11 @@ func written(t *testing.T, content string) string {
 
 func FuzzParseLine(f *testing.F) {
 	for _, s := range []string{"+ 100 7 a", `+ 100 7 a "/sys/fs/cgroup/x 1"`, "+ 100 7 a /x", "- 2 18446744073709551615 -", "+ 1 1 a", "+  2 3", ""} {
-		f.Add(s)
+		f.Add(s + "\n")
 	}
 	f.Fuzz(func(t *testing.T, s string) {
 		verb, g, err := parseLine(s)
-		if err == nil && g.line(verb) != s+"\n" {
+		if err == nil && g.line(verb) != s {
 			t.Errorf("%q read as %+v is written as %q", s, g, g.line(verb))
 		}
 		if err == nil && g.PGID <= 1 {
@@ -143,31 +142,34 @@ func FuzzParseLine(f *testing.F) {
 	})
 }
 
-func TestParseStat(t *testing.T) {
-	rest := func(state string, pgid, threads int, start uint64) string {
-		return fmt.Sprintf(" %s 1 %d 3 4 5 6 7 8 9 10 11 12 13 14 15 16 %d 18 %d 20\n", state, pgid, threads, start)
-	}
-	for _, c := range []struct {
-		in   string
-		want Process
-		gone bool
-	}{
-		{"12 (sleep)" + rest("S", 11, 1, 99), Process{12, 11, 99, 'S', 1}, false},
-		{"12 (a) Z 1 (b) c)" + rest("R", 12, 2, 5), Process{12, 12, 5, 'R', 2}, false},
-		{"12 ()" + rest("Z", 12, 1, 5), Process{12, 12, 5, 'Z', 1}, true},
-		{"12 (x)" + rest("X", 0, 0, 5), Process{12, 0, 5, 'X', 0}, true},
-		{"12 (first thread ended)" + rest("Z", 12, 3, 5), Process{12, 12, 5, 'Z', 3}, false},
+// A groups file names groups to kill, so it must never yield a number below 2.
+func FuzzParseGroupsFile(f *testing.F) {
+	const header = "regent groups 2 77 5\n"
+	for _, text := range []string{
+		header, header + "+ 77 5 app\n+ 78 6 -\n- 77 5 app\n", header + "+ 77 5 app", header + "+ 1 5 app\n", "regent groups 1\n", "",
 	} {
-		got, err := parseStat(c.in)
-		if err != nil || got != c.want || got.Gone() != c.gone {
-			t.Errorf("%q: got %+v, gone %t, %v", c.in, got, got.Gone(), err)
-		}
+		f.Add(text)
 	}
-	for _, in := range []string{"", "12", "12 (x", "12 )x(", "x (y)" + rest("S", 1, 1, 1), strings.Repeat("(", 10) + ")", "12 (x) S 1"} {
-		if got, err := parseStat(in); !errors.Is(err, errStat) {
-			t.Errorf("%q: got %+v, %v", in, got, err)
+	f.Fuzz(func(t *testing.T, text string) {
+		l, err := parseGroupsFile(text)
+		if err != nil {
+			if len(l.groups) > 0 {
+				t.Errorf("%q: %v, and groups", text, err)
+			}
+			return
 		}
-	}
+		var again strings.Builder
+		again.WriteString(header)
+		for _, g := range l.groups {
+			if g.PGID <= 1 {
+				t.Errorf("%q: %+v", text, g)
+			}
+			again.WriteString(g.line(lineAdd))
+		}
+		if got, err := parseGroupsFile(again.String()); err != nil || len(got.groups) != len(l.groups) {
+			t.Errorf("%q: %v, %v, want %v", again.String(), got, err, l.groups)
+		}
+	})
 }
 
 func TestBoottimeGrows(t *testing.T) {

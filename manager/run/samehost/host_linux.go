@@ -1,8 +1,11 @@
 package samehost
 
 import (
+	"errors"
 	"fmt"
+	"io/fs"
 	"os"
+	"strconv"
 	"strings"
 
 	"golang.org/x/sys/unix"
@@ -10,36 +13,59 @@ import (
 	"github.com/regent/regent/policy"
 )
 
-// Host identifies this host for [Prove]. If it fails, the error wraps ErrNoProof, and the session
-// record of this process must not have a host. A missing machine-id is no failure, because the
-// boot-id alone is random enough.
+const bootIDFile = "/proc/sys/kernel/random/boot_id"
+
+// Host identifies this host: processes with the same Host see the same process table. Containers
+// may share machine-id and boot-id, so the PID namespace counts too. Host fails with ErrNoProof if a
+// living process could look absent from here.
 func Host() (policy.Host, error) {
+	h := policy.Host{
+		MachineID: readText("/etc/machine-id"), // may be missing: the boot-id is random enough
+		BootID:    readText(bootIDFile),
+	}
+	if unix.Access("/etc/machine-id", unix.R_OK) != nil {
+		h.MachineID = readText("/var/lib/dbus/machine-id")
+	}
+	var namespace unix.Stat_t
+	if unix.Stat("/proc/self/ns/pid", &namespace) != nil || namespace.Ino == 0 || h.BootID == "" {
+		return policy.Host{}, fmt.Errorf("%w: the boot-id or the PID namespace is unknown", ErrNoProof)
+	}
+	h.PIDNamespace = namespace.Ino
 	if err := checkTable(); err != nil {
-		return policy.Host{}, err
-	}
-	if err := checkTime(); err != nil {
-		return policy.Host{}, err
-	}
-	boot, err := os.ReadFile("/proc/sys/kernel/random/boot_id")
-	if err != nil {
-		return policy.Host{}, fmt.Errorf("%w: boot-id: %w", ErrNoProof, err)
-	}
-	var ns unix.Stat_t
-	if err := unix.Stat("/proc/self/ns/pid", &ns); err != nil {
-		return policy.Host{}, fmt.Errorf("%w: PID namespace: %w", ErrNoProof, err)
-	}
-	h := policy.Host{MachineID: machineID(), BootID: strings.TrimSpace(string(boot)), PIDNamespace: ns.Ino}
-	if h.BootID == "" || h.PIDNamespace == 0 {
-		return policy.Host{}, fmt.Errorf("%w: the boot-id or the PID namespace has no value", ErrNoProof)
+		return policy.Host{}, fmt.Errorf("%w: %w", ErrNoProof, err)
 	}
 	return h, nil
 }
 
-func machineID() string {
-	for _, path := range []string{"/etc/machine-id", "/var/lib/dbus/machine-id"} {
-		if id, err := os.ReadFile(path); err == nil {
-			return strings.TrimSpace(string(id))
+// checkTable returns an error unless /proc shows all processes of this PID namespace, with their true
+// start times.
+func checkTable() error {
+	if self, _ := os.Readlink("/proc/self"); self != strconv.Itoa(os.Getpid()) {
+		return errors.New("/proc belongs to another PID namespace")
+	}
+	if _, err := Find(1); err != nil {
+		return fmt.Errorf("/proc hides processes: %w", err)
+	}
+	offsets, err := os.ReadFile("/proc/self/timens_offsets")
+	if err != nil && !errors.Is(err, fs.ErrNotExist) { // old kernels have no time namespaces
+		return err
+	}
+	for line := range strings.Lines(string(offsets)) {
+		if f := strings.Fields(line); len(f) == 3 && f[0] == "boottime" && (f[1] != "0" || f[2] != "0") {
+			return errors.New("this process is in a time namespace")
 		}
 	}
-	return ""
+	return nil
+}
+
+// isOwnCgroup reports whether dir is a cgroup (version 2) of this user. A missing directory passes,
+// because nothing runs in it.
+func isOwnCgroup(dir string) bool {
+	var file unix.Stat_t
+	var system unix.Statfs_t
+	if err := unix.Lstat(dir, &file); err != nil {
+		return errors.Is(err, fs.ErrNotExist)
+	}
+	return file.Mode&unix.S_IFMT == unix.S_IFDIR && int(file.Uid) == os.Geteuid() &&
+		unix.Statfs(dir, &system) == nil && system.Type == unix.CGROUP2_SUPER_MAGIC
 }

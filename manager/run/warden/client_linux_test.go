@@ -3,31 +3,32 @@ package warden
 import (
 	"context"
 	"log/slog"
+	"os"
 	"path/filepath"
 	"syscall"
 	"testing"
 	"time"
 
 	"github.com/regent/regent/manager/run/samehost"
+	"github.com/regent/regent/policy/proof"
 )
 
-// TestLateWardenIsLeftToItsWork: the alarm rings before the agent's own end, and
-// the kernel ends the warden long after: one that comes late still has to end
-// what the kernel does not reach.
-func TestLateWardenIsLeftToItsWork(t *testing.T) {
+// The warden acts before the kernel kills the node. The kernel kills the warden much later, because a
+// late warden must still kill the apps.
+func TestOrderOfDeadlines(t *testing.T) {
 	const ttl, late, deadline = 3 * time.Second, 100 * time.Millisecond, time.Minute
-	c := &Client{opts: Options{Run: AgentRun{TTL: ttl}, Late: late}, deadline: deadline}
-	a := c.armFrame().Arm
-	if a.At >= deadline || a.At < deadline-late || a.Last < deadline+ttl {
-		t.Errorf("alarm %v before and last resort %v after the agent's end", deadline-a.At, a.Last-deadline)
+	c := &Client{opts: Options{Node: Node{Life: proof.Life{TTL: ttl}}, Late: late}, deadline: deadline}
+	a := c.nextUpdate()
+	if a.KillNodeAt >= deadline || a.KillNodeAt < deadline-late || a.KillWardenAt < deadline+ttl {
+		t.Errorf("alarm %v before and last resort %v after the agent's end", deadline-a.KillNodeAt, a.KillWardenAt-deadline)
 	}
 	c.deadline = 0
-	if a := c.armFrame().Arm; a.At != 0 || a.Last != 0 {
+	if a := c.nextUpdate(); a.KillNodeAt != 0 || a.KillWardenAt != 0 {
 		t.Errorf("without a deadline: %+v", a)
 	}
 }
 
-// A warden that dies is replaced, also if it has to be told of more groups than the sockets have room for answers.
+// A warden that dies or hangs is replaced, also if the list of groups does not fit into the socket.
 func TestWardenOfManyApps(t *testing.T) {
 	dir := t.TempDir()
 	groups, err := samehost.CreateGroups(filepath.Join(dir, "groups"), "a")
@@ -36,27 +37,34 @@ func TestWardenOfManyApps(t *testing.T) {
 	}
 	pids := make(chan int, 9)
 	c, err := Start(Options{
-		Run:    AgentRun{Cluster: "c", Node: "n@h", Agent: "a", TTL: 3 * time.Second, Credentials: []byte(`"` + filepath.Join(dir, "certificate") + `"`)},
+		Node:   Node{Cluster: "c", Life: proof.Life{Node: "n@h", Agent: testID(os.Getpid()), TTL: 3 * time.Second}, Credentials: []byte(`"` + filepath.Join(dir, "proof") + `"`)},
 		Groups: groups, Renew: 500 * time.Millisecond, Late: 100 * time.Millisecond, Log: slog.New(wardens(pids)),
 	})
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer c.Close()
-	first := <-pids
-	for i := range 1000 {
+	pid := <-pids
+	for i := range 5000 {
 		// Above pid_max, so there is no such process.
 		if err := c.Add(samehost.Group{App: "web", PGID: 5_000_000 + i, StartTime: 7}); err != nil {
 			t.Fatal(err)
 		}
 	}
-	if err := syscall.Kill(first, syscall.SIGKILL); err != nil {
-		t.Fatal(err)
-	}
-	select {
-	case <-pids:
-	case <-time.After(20 * time.Second):
-		t.Error("there is no other warden")
+	for _, sig := range []syscall.Signal{syscall.SIGKILL, syscall.SIGSTOP} {
+		if err := syscall.Kill(pid, sig); err != nil {
+			t.Fatal(err)
+		}
+		for old, begin := pid, time.Now(); pid == old; {
+			select {
+			case pid = <-pids:
+			case <-time.After(100 * time.Millisecond):
+				c.Arm(samehost.Boottime() + time.Hour) // as after a renewal of the lease
+			}
+			if time.Since(begin) > 20*time.Second {
+				t.Fatalf("there is no other warden after the signal %q", sig)
+			}
+		}
 	}
 }
 

@@ -1,0 +1,153 @@
+// Package run starts, stops and kills apps. Every app has the same life cycle: see [Instance]. [Go]
+// runs apps inside this process, and package osproc runs commands.
+//
+// What ends the apps when the node itself is killed? See samehost/node_killed_linux.go.
+package run
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"sync"
+	"time"
+)
+
+// Reasons why an instance ends. An app in Go gets them as the cause of its context.
+var (
+	// ErrFenced means that the instance was killed. Another wrapped error may say why.
+	ErrFenced = errors.New("fenced: the right to run the app has ended")
+	// ErrStopped means that the instance was asked to stop.
+	ErrStopped = errors.New("app is being stopped")
+	// ErrStopTimeout means that the instance was killed because its stop took too long.
+	ErrStopTimeout = errors.New("not stopped within the stop timeout")
+)
+
+// Runner starts instances of one app. The caller must wait until the previous instance has ended.
+type Runner interface {
+	// Start starts an instance and returns at once. Errors are in the instance's Exit.
+	Start(s Start) *Instance
+}
+
+// Exit says how an instance ended.
+type Exit struct {
+	// Started is false when the start failed; Err says why.
+	Started bool
+	Err     error
+	// Normal means that the app ended by itself without an error, or by Stop within the timeout. If
+	// a transient app ends and Normal is false, its node ends too.
+	Normal bool
+	// Reason is for people: one line, and after a panic also the stack.
+	Reason string
+}
+
+// Instance is one run of an app, from the beginning of its start until nothing of it is left. Any
+// goroutine may call Stop and Kill at any time, also more than once. They never block.
+type Instance struct {
+	started chan struct{}
+	done    chan struct{}
+	exit    Exit // valid when done is closed
+
+	ending context.Context // ends with the first Stop or Kill
+	end    context.CancelCauseFunc
+
+	mu     sync.Mutex
+	killed error // the cause of the first kill
+	onKill func(cause error)
+}
+
+// Started is closed when a command is executed, or when an app in Go has passed its start phases.
+// If the start fails, it is never closed.
+func (i *Instance) Started() <-chan struct{} { return i.started }
+
+// Done is closed when everything of the instance is confirmed gone, also after a failed start.
+func (i *Instance) Done() <-chan struct{} { return i.done }
+
+// Exit waits for Done and returns how the instance ended.
+func (i *Instance) Exit() Exit { <-i.done; return i.exit }
+
+// Stop asks the instance to end, and kills it after the stop timeout.
+func (i *Instance) Stop() { i.end(ErrStopped) }
+
+// Kill ends the instance at once. cause may be nil.
+func (i *Instance) Kill(cause error) { i.kill(fenced(cause)) }
+
+func (i *Instance) kill(cause error) {
+	i.mu.Lock()
+	defer i.mu.Unlock()
+	if i.killed != nil {
+		return
+	}
+	i.killed = cause
+	if i.onKill != nil {
+		i.onKill(cause)
+	}
+	i.end(cause)
+}
+
+func fenced(cause error) error {
+	switch {
+	case cause == nil:
+		return ErrFenced
+	case errors.Is(cause, ErrFenced):
+		return cause
+	}
+	return fmt.Errorf("%w: %w", ErrFenced, cause)
+}
+
+// The rest of this file is for runners.
+
+// Launch makes an instance and calls runApp in a new goroutine. runApp returns when everything of
+// the app is gone: with an error if the start has failed, otherwise with the app's Exit.
+func Launch(stopTimeout time.Duration, runApp func(*Instance) (Exit, error)) *Instance {
+	i := &Instance{started: make(chan struct{}), done: make(chan struct{})}
+	i.ending, i.end = context.WithCancelCause(context.Background())
+	context.AfterFunc(i.ending, func() {
+		select {
+		case <-i.done:
+		case <-time.After(stopTimeout):
+			i.kill(fmt.Errorf("%w (%v)", ErrStopTimeout, stopTimeout))
+		}
+	})
+	go func() {
+		defer close(i.done)
+		var err error
+		if i.exit, err = runApp(i); err != nil {
+			err = cmp.Or(i.Killed(), context.Cause(i.ending), err) // after a kill or a stop, err is only a consequence
+			i.exit = Exit{Err: err, Reason: err.Error()}
+		}
+	}()
+	return i
+}
+
+// MarkStarted closes Started. It fails if a stop or a kill came first.
+func (i *Instance) MarkStarted() error {
+	i.mu.Lock()
+	defer i.mu.Unlock()
+	err := context.Cause(i.ending)
+	if err == nil {
+		close(i.started)
+	}
+	return err
+}
+
+// Ending returns a context that ends with the first Stop or Kill.
+func (i *Instance) Ending() context.Context { return i.ending }
+
+// Killed returns the cause of the kill, or nil if there was none.
+func (i *Instance) Killed() error {
+	i.mu.Lock()
+	defer i.mu.Unlock()
+	return i.killed
+}
+
+// OnKill sets the function that kills the app. Kill calls it directly, so that a kill never waits
+// for another goroutine. If the instance was killed already, OnKill calls it. It must not block.
+func (i *Instance) OnKill(kill func(cause error)) {
+	i.mu.Lock()
+	defer i.mu.Unlock()
+	i.onKill = kill
+	if i.killed != nil {
+		kill(i.killed)
+	}
+}

@@ -1,0 +1,147 @@
+package osproc
+
+import (
+	"cmp"
+	"fmt"
+	"io"
+	"os"
+	"runtime"
+	"sync"
+	"syscall"
+	"time"
+
+	"github.com/regent/regent/manager/run/samehost"
+)
+
+// child is a process group and its first process, the leader. On Linux a dead leader stays a zombie
+// until killAndReap. So the group's number stays in use, and no signal can hit another group.
+type child struct {
+	process        *os.Process
+	group          samehost.Group
+	socket         *os.File // to an exec helper; nil if the command was started directly
+	stdout, stderr *os.File
+	exited         chan struct{}           // closed when the leader has ended
+	reap           func() *os.ProcessState // waits for the leader and removes its zombie, once
+
+	mu   sync.Mutex
+	gone bool // the group's number may belong to somebody else
+}
+
+// startChild makes the standard streams of a child. start must start the process with them.
+func startChild(start func(c *child, stdio []*os.File) error) (*child, error) {
+	c := &child{exited: make(chan struct{})}
+	c.reap = sync.OnceValue(func() *os.ProcessState {
+		state, err := c.process.Wait()
+		if err != nil {
+			panic(fmt.Sprintf("reap child %d: %v", c.group.PGID, err)) // another part of this program has reaped it
+		}
+		return state
+	})
+	stdio, errs := make([]*os.File, 3), make([]error, 3)
+	stdio[0], errs[0] = os.Open(os.DevNull)
+	c.stdout, stdio[1], errs[1] = os.Pipe()
+	c.stderr, stdio[2], errs[2] = os.Pipe()
+	defer closeAll(stdio...) // the child has its own copies
+	result := make(chan error)
+	go func() {
+		// The kernel kills a command when the thread that started it ends. While this goroutine holds
+		// the thread, no other goroutine can end it.
+		runtime.LockOSThread()
+		defer runtime.UnlockOSThread()
+		err := cmp.Or(errs...)
+		if err == nil {
+			err = start(c, stdio)
+		}
+		result <- err
+		if err == nil {
+			c.awaitLeader()
+			close(c.exited)
+		}
+	}()
+	if err := <-result; err != nil {
+		closeAll(c.stdout, c.stderr)
+		return nil, err
+	}
+	return c, nil
+}
+
+// startDirectly executes a command at once, without an exec helper.
+func (c *child) startDirectly(call execCall, stdio []*os.File) (err error) {
+	attr := &os.ProcAttr{Dir: call.dir, Env: call.env, Files: stdio, Sys: groupAttr(call.ids)}
+	setDeathSignal(attr.Sys)
+	if c.process, err = os.StartProcess(call.path, call.args, attr); err == nil {
+		c.group.PGID = c.process.Pid
+	}
+	return err
+}
+
+func (c *child) signal(sig syscall.Signal) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if !c.gone {
+		c.signalGroup(sig)
+	}
+}
+
+func (c *child) kill() { c.signal(syscall.SIGKILL) }
+
+// killAndReap kills the group, waits until all of it is gone, and returns how the leader ended.
+func (c *child) killAndReap() *os.ProcessState {
+	c.kill()
+	<-c.exited
+	waitWhile(func() bool {
+		c.kill() // only a check after a kill is a proof: a killed process can't fork
+		return c.groupAlive()
+	})
+	return c.release()
+}
+
+// release gives up the group's number. The leader must have ended.
+func (c *child) release() *os.ProcessState {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.gone = true
+	closeAll(c.socket)
+	return c.reap()
+}
+
+// waitWhile polls. The pauses begin short, since most groups end at once, and stay short enough not
+// to delay a takeover.
+func waitWhile(condition func() bool) {
+	for pause := time.Millisecond; condition(); pause = min(2*pause, 20*time.Millisecond) {
+		time.Sleep(pause)
+	}
+}
+
+// drainGrace is how long the output is still read after the group is gone. Reading the rest takes
+// no time. Only a process that has left the group can keep the pipes open longer.
+const drainGrace = 50 * time.Millisecond
+
+// readOutput calls read for both output streams. Call drain when the group is gone. It waits for the
+// rest of the output, but only a short time, also if read blocks.
+func (c *child) readOutput(read func(stream io.Reader, stderr bool)) (drain func()) {
+	done := make(chan struct{})
+	go func() {
+		var readers sync.WaitGroup
+		readers.Go(func() { read(c.stderr, true) })
+		read(c.stdout, false)
+		readers.Wait()
+		closeAll(c.stdout, c.stderr)
+		close(done)
+	}()
+	return func() {
+		_ = c.stdout.SetReadDeadline(time.Now().Add(drainGrace))
+		_ = c.stderr.SetReadDeadline(time.Now().Add(drainGrace))
+		select {
+		case <-done:
+		case <-time.After(2 * drainGrace):
+		}
+	}
+}
+
+// closeAll closes the files. Some may be nil, because Close accepts that.
+func closeAll(files ...*os.File) {
+	for _, f := range files {
+		_ = f.Close()
+	}
+}

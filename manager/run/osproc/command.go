@@ -1,0 +1,149 @@
+package osproc
+
+import (
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"regexp"
+	"runtime"
+	"slices"
+	"strings"
+	"syscall"
+	"time"
+
+	"github.com/regent/regent/manager/run"
+)
+
+// ErrNoCommand means that a Command is empty.
+var ErrNoCommand = errors.New("no command")
+
+// Command says what to run for an app, and how to stop it.
+type Command struct {
+	// Args is the program and its arguments. A program without a slash is searched in the PATH of
+	// the command's environment. A relative path with a slash is relative to Dir.
+	Args []string
+	// Env is added to the environment of this process.
+	Env map[string]string
+	// Dir is the working directory. Empty: that of this process.
+	Dir string
+	// User is the user that the command runs as.
+	User User
+	// StopSignal is sent to the group to stop it (see Signal). 0 means SIGTERM.
+	StopSignal syscall.Signal
+	// StopTimeout is the time from the stop signal to SIGKILL. 0 means no time.
+	StopTimeout time.Duration
+}
+
+// Check returns an error if the user, the working directory, the program or its interpreter is
+// missing now.
+func (c Command) Check() error {
+	id, err := c.User.lookup()
+	if err != nil {
+		return err
+	}
+	call, err := c.resolve(run.Start{}, NATS{}, id)
+	if err != nil {
+		return err
+	}
+	f, err := os.Open(call.path)
+	if err != nil {
+		return nil // a program need not be readable
+	}
+	defer func() { _ = f.Close() }()
+	head, _ := io.ReadAll(io.LimitReader(f, 256))
+	if m := interpreter.FindSubmatch(head); m != nil {
+		if _, err := os.Stat(string(m[1])); err != nil {
+			return fmt.Errorf("the interpreter of %q: %w", call.path, err)
+		}
+	}
+	return nil
+}
+
+var interpreter = regexp.MustCompile(`^#! *(/[^ \t\n]+)`)
+
+// execCall is a command with everything that one start needs.
+type execCall struct {
+	path string // of the program, absolute
+	args []string
+	env  []string
+	dir  string
+	ids  []int // user and groups to change to, as in identity; empty: no change
+}
+
+// resolve finds the program and builds the environment. It checks what it can before a process
+// exists, so that usual mistakes give clear errors.
+func (c Command) resolve(s run.Start, login NATS, id identity) (execCall, error) {
+	if len(c.Args) == 0 || c.Args[0] == "" {
+		return execCall{}, ErrNoCommand
+	}
+	if c.Dir != "" {
+		if _, err := os.Stat(c.Dir + "/"); err != nil { // with the slash, a file is an error too
+			return execCall{}, fmt.Errorf("working directory: %w", err)
+		}
+	}
+	env := c.environment(append(os.Environ(), id.env...), s, login)
+	call := execCall{args: c.Args, dir: c.Dir, env: env.list()}
+	if os.Geteuid() == 0 {
+		call.ids = id.ids
+	}
+	for _, text := range slices.Concat(call.args, call.env) {
+		if strings.Contains(text, "\x00") { // system calls can't pass a zero byte
+			return execCall{}, fmt.Errorf("command: %q has a zero byte: %w", text, syscall.EINVAL)
+		}
+	}
+	var err error
+	if call.path, err = lookPath(c.Args[0], c.Dir, env["PATH"]); err != nil {
+		return execCall{}, fmt.Errorf("command: %w", err)
+	}
+	return call, nil
+}
+
+// lookPath returns the path of the program name, relative to dir, or searched in path. It skips
+// relative parts of path, because their meaning depends on the working directory.
+func lookPath(name, dir, path string) (string, error) {
+	if filepath.Base(name) != name && !filepath.IsAbs(name) {
+		var err error
+		if name, err = filepath.Abs(filepath.Join(dir, name)); err != nil {
+			return "", err
+		}
+	}
+	if runtime.GOOS == "windows" { // it has its own rules, and uses the PATH of this process
+		return exec.LookPath(name)
+	}
+	if filepath.IsAbs(name) {
+		return name, executable(name)
+	}
+	notFound := fs.ErrNotExist
+	for _, d := range filepath.SplitList(path) {
+		if !filepath.IsAbs(d) {
+			continue
+		}
+		file := filepath.Join(d, name)
+		err := executable(file)
+		if err == nil {
+			return file, nil
+		}
+		if errors.Is(err, fs.ErrPermission) {
+			notFound = err
+		}
+	}
+	return "", fmt.Errorf("%q is not in PATH: %w", name, notFound)
+}
+
+// executable returns why file can't be executed, or nil. It checks only the file's mode.
+func executable(file string) error {
+	info, err := os.Stat(file)
+	switch {
+	case err != nil:
+		return err
+	case info.IsDir():
+		return &os.PathError{Op: "execute", Path: file, Err: syscall.EISDIR}
+	case info.Mode()&0o111 == 0:
+		return &os.PathError{Op: "execute", Path: file, Err: syscall.EACCES}
+	}
+	return nil
+}

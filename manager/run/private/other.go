@@ -1,0 +1,9 @@
+//go:build !unix
+
+package private
+
+import "io/fs"
+
+const hasOwner = false
+
+func owner(fs.FileInfo) int { return -1 }

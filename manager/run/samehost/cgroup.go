@@ -1,0 +1,131 @@
+package samehost
+
+import (
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"regexp"
+	"strconv"
+	"strings"
+	"sync/atomic"
+	"time"
+
+	"github.com/regent/regent/policy"
+)
+
+// Cgroup is the directory of a cgroup (version 2). Each run of a node has one, with a numbered child
+// for each instance. A process can leave its process group (setsid), but not its cgroup. The empty
+// Cgroup means that there is none, and its methods do nothing.
+type Cgroup string
+
+const cgroupPrefix = "regent-"
+
+// CreateCgroup creates the cgroup for a run of a node, and checks that it can be killed.
+func CreateCgroup(id policy.Nonce) (Cgroup, error) {
+	c, err := nodeCgroup(id)
+	if err == nil {
+		err = os.Mkdir(string(c), 0o700)
+	}
+	if err == nil {
+		if err = c.writeKillFile(""); err != nil {
+			c.Remove()
+		}
+	}
+	if err != nil {
+		return "", fmt.Errorf("no cgroups to put apps in: %w", err)
+	}
+	return c, nil
+}
+
+// nodeCgroup returns the cgroup for a run of a node. It lies below the cgroup of this process.
+func nodeCgroup(id policy.Nonce) (Cgroup, error) {
+	// A line of mountinfo: 36 35 98:0 /root /mount/point options - type source options
+	mount := regexp.MustCompile(`(?m)^(?:\S+ ){4}(\S+) .* - cgroup2 `).FindStringSubmatch(readText("/proc/self/mountinfo"))
+	own := regexp.MustCompile(`(?m)^0::(.*)$`).FindStringSubmatch(readText("/proc/self/cgroup"))
+	if mount == nil || own == nil {
+		return "", errors.New("cgroups of version 2 are not mounted")
+	}
+	return Cgroup(filepath.Join(mount[1], own[1], cgroupPrefix+string(id))), nil
+}
+
+// readText returns the content of a file without the space around it, or "" after an error.
+func readText(path string) string {
+	content, _ := os.ReadFile(path)
+	return strings.TrimSpace(string(content))
+}
+
+var cgroupCount atomic.Uint64
+
+// NewChild creates the cgroup for one instance.
+func (c Cgroup) NewChild() (Cgroup, error) {
+	if c == "" {
+		return "", nil
+	}
+	dir := filepath.Join(string(c), fmt.Sprint(cgroupCount.Add(1)))
+	if err := os.Mkdir(dir, 0o700); err != nil {
+		return "", err
+	}
+	return Cgroup(dir), nil
+}
+
+// belongsTo reports whether c is empty or was made by NewChild for this run of a node.
+func (c Cgroup) belongsTo(id policy.Nonce) bool {
+	if c == "" {
+		return true
+	}
+	parent, name := filepath.Dir(string(c)), filepath.Base(string(c))
+	_, err := strconv.ParseUint(name, 10, 64)
+	return err == nil && filepath.IsAbs(parent) && filepath.Join(parent, name) == string(c) &&
+		filepath.Base(parent) == cgroupPrefix+string(id) && isOwnCgroup(parent)
+}
+
+// Kill sends SIGKILL to everything in the cgroup and in its children.
+func (c Cgroup) Kill() {
+	if c != "" {
+		_ = c.writeKillFile("1")
+	}
+}
+
+// writeKillFile never creates the file: in another mount namespace the path may be something else.
+func (c Cgroup) writeKillFile(text string) error {
+	f, err := os.OpenFile(filepath.Join(string(c), "cgroup.kill"), os.O_WRONLY, 0)
+	if err != nil {
+		return err
+	}
+	_, _ = f.WriteString(text) // Empty shows whether it has worked
+	return f.Close()
+}
+
+// Empty reports whether the cgroup has no living process. Zombies don't count. A missing cgroup is
+// empty.
+func (c Cgroup) Empty() bool {
+	if c == "" {
+		return true
+	}
+	text, err := os.ReadFile(filepath.Join(string(c), "cgroup.events"))
+	if errors.Is(err, fs.ErrNotExist) {
+		return true
+	}
+	return err == nil && strings.Contains(string(text), "populated 0")
+}
+
+// Remove removes the cgroup and its children, if they are empty.
+func (c Cgroup) Remove() {
+	if c == "" || os.Remove(string(c)) == nil {
+		return
+	}
+	entries, _ := os.ReadDir(string(c))
+	for _, e := range entries {
+		if e.IsDir() {
+			Cgroup(filepath.Join(string(c), e.Name())).Remove()
+		}
+	}
+	for range 20 { // the kernel may need a moment to notice that the last process has ended
+		if err := os.Remove(string(c)); err == nil || errors.Is(err, fs.ErrNotExist) {
+			return
+		}
+		time.Sleep(time.Millisecond)
+	}
+}

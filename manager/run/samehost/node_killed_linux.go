@@ -1,0 +1,313 @@
+package samehost
+
+import (
+	"errors"
+	"fmt"
+	"io/fs"
+	"log/slog"
+	"os"
+	"path/filepath"
+	"slices"
+	"sync"
+	"time"
+
+	"golang.org/x/sys/unix"
+
+	"github.com/regent/regent/policy"
+	"github.com/regent/regent/policy/proof"
+)
+
+// What ends an app's processes when the node is killed? An app in Go ends with the node's process.
+// A command has five defences, in this order. Each also works if those before it have failed.
+//
+//  1. The kernel kills the command's first process: DieWithParent.
+//  2. The warden, a second process of the node, kills all other processes: KillNodeAndApps.
+//  3. If the warden was killed too, the process that waits to become the node's next command
+//     (regent-exec) kills them: KillAppsOfDeadParent.
+//  4. Another node on the same host kills them: Prover.Prove.
+//  5. The node kills them when it starts again: KillEarlierRuns.
+//
+// A node that hangs is killed before its lease ends: by the warden, or else by the kernel's
+// KillTimer. Then the same five defences apply.
+//
+// No command is executed before its process group is in the groups file, which 3 to 5 read. The
+// warden is told through a socket. 2 and 4 also prove the node's death, so that other nodes can take
+// over at once. Without a proof they wait for the end of the lease.
+//
+// Two cases are not covered: a process that has left its group (setsid) on a host without cgroups,
+// and two copies of a virtual machine that were resumed from the same memory image.
+
+// DieWithParent makes the kernel kill this process when the thread that started it ends. It returns
+// false if the parent has ended already. The setting belongs to the calling thread and survives its
+// exec. It does not survive a change of user, and children don't inherit it.
+func DieWithParent(parent int) bool {
+	err := unix.Prctl(unix.PR_SET_PDEATHSIG, uintptr(unix.SIGKILL), 0, 0, 0)
+	return err == nil && os.Getppid() == parent
+}
+
+// KillNodeAndApps runs in the warden, when the node's socket has closed or its deadline has passed.
+// It kills the node and all known groups, and waits until they are gone. It needs no network. pidfd
+// refers to the node, and apps is the cgroup that holds all its apps.
+func KillNodeAndApps(pidfd int, apps Cgroup, known *proof.Warden[Group], log *slog.Logger) proof.Verdict {
+	// One write kills all cgroups. No other kill may come before it: a thousand dying processes take
+	// the CPU from the warden for longer than the lease allows.
+	if apps != "" {
+		_ = unix.PidfdSendSignal(pidfd, unix.SIGSTOP, nil, 0) // or the node takes the kills for crashes
+		apps.Kill()
+	}
+	kill := func(targets []proof.Target[Group]) {
+		for _, t := range targets {
+			if t.Agent {
+				_ = unix.PidfdSendSignal(pidfd, unix.SIGKILL, nil, 0)
+			} else {
+				t.Group.kill()
+			}
+		}
+	}
+	kill(known.Begin(Boottime()))
+	defer time.AfterFunc(time.Second, func() { log.Error("a process survives SIGKILL") }).Stop()
+	endsWithin(pidfd, known.Patience())
+	for pause := 500 * time.Microsecond; ; pause = min(2*pause, 20*time.Millisecond) {
+		var t table
+		left, verdict := known.Look(Boottime(), endsWithin(pidfd, 0), func(g Group) bool {
+			if g.Cgroup != "" { // it holds the whole group, so the slow search of the table is not needed
+				return g.Cgroup.Empty()
+			}
+			return g.gone(&t)
+		})
+		if verdict != proof.Wait {
+			return verdict
+		}
+		time.Sleep(pause)
+		kill(left)
+	}
+}
+
+// endsWithin waits until a process is gone, at most limit, and reports whether it is gone.
+func endsWithin(pidfd int, limit time.Duration) bool {
+	for until := time.Now().Add(limit); ; {
+		fds := []unix.PollFd{{Fd: int32(pidfd), Events: unix.POLLIN}}
+		n, err := unix.Poll(fds, int(max(time.Until(until), 0).Milliseconds()))
+		if !errors.Is(err, unix.EINTR) {
+			return err == nil && n == 1 && fds[0].Revents&unix.POLLIN != 0
+		}
+	}
+}
+
+// KillAppsOfDeadParent runs in a child of the node. It waits until the node of this groups file is
+// gone, and kills its apps. If the node is still alive after limit, it kills nothing.
+func KillAppsOfDeadParent(path string, limit time.Duration) error {
+	f, err := readGroupsFile(path)
+	if err != nil {
+		return err
+	}
+	for deadline := time.Now().Add(limit); mayBeAlive(f.pid, f.start) && time.Now().Before(deadline); {
+		time.Sleep(time.Millisecond)
+	}
+	if f, err = readFileOfDeadNode(path, f.pid, f.start); err != nil {
+		return err
+	}
+	_, err = killAndWait(f.apps(), bySession, limit)
+	return err
+}
+
+// Prover proves the death of other nodes on this host.
+type Prover struct {
+	Patience time.Duration // how long a living warden may take to write the proof itself
+	Log      *slog.Logger
+
+	mu        sync.Mutex
+	deadSince map[policy.Nonce]time.Time // when Prove first found the node dead
+}
+
+// Prove kills the apps of a dead node, and reports whether the node and all its apps are gone. It
+// does not wait: the caller asks again 50 ms later.
+func (p *Prover) Prove(rec policy.SessionRecord) bool {
+	f, err := readFileOfRecord(rec)
+	if err != nil {
+		p.Log.Debug("no proof of death", "node", string(rec.Node), "err", err)
+		return false
+	}
+	since, askedBefore := p.noteDeath(rec.Agent)
+	warden, wardenAlive := f.warden()
+	if wardenAlive && !askedBefore {
+		return false // a warden needs ten milliseconds, unless it hangs
+	}
+	_, _, err = killRecognized(f.apps(), byEnv("REGENT_SESSION", string(rec.Session)))
+	if err != nil && !errors.Is(err, ErrNoProof) {
+		p.Log.Warn("can't kill the apps of a dead node", "node", string(rec.Node), "err", err)
+	}
+	if wardenAlive && time.Since(since) <= p.Patience {
+		return false
+	}
+	// Kill the warden only if a signal has stopped it. One that runs may be writing to the history.
+	if warden.State == 'T' || warden.State == 't' {
+		Group{PGID: warden.PID, StartTime: warden.StartTime}.kill()
+	}
+	return allGone(f.apps())
+}
+
+func (p *Prover) noteDeath(id policy.Nonce) (since time.Time, known bool) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if _, known = p.deadSince[id]; !known {
+		if p.deadSince == nil || len(p.deadSince) >= 1000 { // only the last few matter
+			p.deadSince = map[policy.Nonce]time.Time{}
+		}
+		p.deadSince[id] = time.Now()
+	}
+	return p.deadSince[id], known
+}
+
+// KillEarlierRuns kills the apps that the groups files in dir name. The caller must have locked the
+// node's data directory. If processes may or may not belong to an app, the error wraps
+// ErrUnrecognized. Then the node must not start: it could run the app a second time.
+func KillEarlierRuns(dir, node string, log *slog.Logger) error {
+	paths, _ := filepath.Glob(filepath.Join(dir, "*"))
+	for _, path := range paths {
+		f, err := readGroupsFile(path)
+		if err != nil || mayBeAlive(f.pid, f.start) { // the data directory may be a copy of a running node's
+			continue
+		}
+		killed, err := killAndWait(f.apps(), byEnv("REGENT_NODE", node), 2*time.Second)
+		if killed > 0 {
+			log.Warn("killed processes that were left from before the restart", "processes", killed)
+		}
+		switch {
+		case errors.Is(err, ErrUnrecognized) && !writtenBeforeBoot(path):
+			return fmt.Errorf("processes are left from before the restart of this node; %s lists them: %w", path, err)
+		case err != nil && !errors.Is(err, ErrNoProof):
+			log.Error("processes are left from before the restart of this node, and can't be killed", "err", err)
+		}
+	}
+	return nil
+}
+
+func writtenBeforeBoot(path string) bool {
+	info, err := os.Stat(path)
+	return err == nil && info.ModTime().Before(time.Now().Add(-Boottime()))
+}
+
+// readFileOfRecord reads the groups file of a node that has died on this host.
+func readFileOfRecord(rec policy.SessionRecord) (groupsFile, error) {
+	here, err := Host()
+	switch {
+	case err != nil:
+	case rec.Host != here:
+		err = fmt.Errorf("%w: the node ran on another host or in another PID namespace", ErrNoProof)
+	case rec.UID != os.Getuid():
+		err = fmt.Errorf("%w: the node ran as user %d", ErrNoProof, rec.UID)
+	case rec.PID <= 0 || rec.StartTime == 0 || filepath.Base(rec.Groups) != string(rec.Agent):
+		err = fmt.Errorf("%w: the record does not name the node's process and groups file", ErrNoProof)
+	default:
+		return readFileOfDeadNode(rec.Groups, rec.PID, rec.StartTime)
+	}
+	return groupsFile{}, err
+}
+
+// readFileOfDeadNode checks the death first, because only then the file can't grow any more.
+func readFileOfDeadNode(path string, pid int, start uint64) (groupsFile, error) {
+	if mayBeAlive(pid, start) {
+		return groupsFile{}, fmt.Errorf("%w: process %d is alive", ErrNoProof, pid)
+	}
+	f, err := readGroupsFile(path)
+	if err == nil && (f.pid != pid || f.start != start) { // a forged record could name the file of a living node
+		return groupsFile{}, fmt.Errorf("%w: the groups file belongs to process %d, not %d", ErrNoProof, f.pid, pid)
+	}
+	return f, err
+}
+
+// apps leaves out the warden, and the caller if it was about to become a command. Both end by
+// themselves.
+func (f groupsFile) apps() []Group {
+	self, _ := Self()
+	return slices.DeleteFunc(slices.Clone(f.groups), func(g Group) bool {
+		return g.App == "" || g.PGID == self.PID && g.StartTime == self.StartTime
+	})
+}
+
+func (f groupsFile) warden() (warden Process, alive bool) {
+	for _, g := range f.groups {
+		if g.App != "" {
+			continue
+		}
+		if p, err := Find(g.PGID); err == nil && p.StartTime == g.StartTime && !p.Gone() {
+			return p, true
+		}
+	}
+	return Process{}, false
+}
+
+// recognizer reports whether a process belongs to a recorded group whose leader is gone. A groups
+// file may be old, and somebody else's group may have the number by now.
+type recognizer func(g Group, pid int) bool
+
+func byEnv(name, value string) recognizer {
+	return func(_ Group, pid int) bool { return hasEnv(pid, name, value) }
+}
+
+// bySession also works if the app has changed its environment. But every daemon has its own process
+// session, so this sign is safe only right after the node's death.
+func bySession(g Group, pid int) bool {
+	session, err := unix.Getsid(pid)
+	return err == nil && session == g.PGID
+}
+
+// killAndWait kills the groups that it recognizes, and waits until they are gone.
+func killAndWait(groups []Group, recognize recognizer, limit time.Duration) (processes int, err error) {
+	groups, processes, err = killRecognized(groups, recognize)
+	for deadline := time.Now().Add(limit); !allGone(groups); time.Sleep(time.Millisecond) {
+		if time.Now().After(deadline) {
+			var t table
+			left := slices.DeleteFunc(groups, func(g Group) bool { return g.gone(&t) })
+			return processes, errors.Join(err, fmt.Errorf("process groups are alive %v after SIGKILL: %+v", limit, left))
+		}
+		_, _, _ = killRecognized(groups, recognize) // a kill may miss a process that was just forked
+	}
+	return processes, err
+}
+
+// killRecognized kills the groups that are certainly the recorded ones. It returns those groups, the
+// number of their processes, and an error for each of the other groups.
+func killRecognized(groups []Group, recognize recognizer) (killed []Group, processes int, _ error) {
+	var t table
+	var errs []error
+	for _, g := range groups {
+		g.Cgroup.Kill() // the name of a cgroup is never reused
+		members, err := g.members(&t)
+		if len(members) > 0 {
+			err = g.killMembers(members, recognize)
+		}
+		if err != nil {
+			errs = append(errs, err)
+			continue
+		}
+		killed = append(killed, g)
+		processes += len(members)
+	}
+	return killed, processes, errors.Join(errs...)
+}
+
+func (g Group) killMembers(members []Process, recognize recognizer) error {
+	leader, err := Find(g.PGID)
+	switch {
+	case err == nil && leader.StartTime == g.StartTime,
+		err != nil && slices.ContainsFunc(members, func(p Process) bool { return recognize(g, p.PID) }):
+		if err := unix.Kill(-g.PGID, unix.SIGKILL); err != nil && !errors.Is(err, unix.ESRCH) {
+			return fmt.Errorf("kill process group %d of app %q: %w", g.PGID, g.App, err)
+		}
+	case slices.ContainsFunc(members, func(p Process) bool { return mayBeAlive(p.PID, p.StartTime) }):
+		return fmt.Errorf("%w: process group %d has %d processes that %w as those of app %q",
+			ErrNoProof, g.PGID, len(members), ErrUnrecognized, g.App)
+	}
+	return nil
+}
+
+// kill sends SIGKILL to a group that was alive a moment ago, and to its cgroup.
+func (g Group) kill() {
+	leader, err := Find(g.PGID)
+	if err == nil && leader.StartTime == g.StartTime || errors.Is(err, fs.ErrNotExist) {
+		_ = unix.Kill(-g.PGID, unix.SIGKILL)
+	}
+	g.Cgroup.Kill()
+}

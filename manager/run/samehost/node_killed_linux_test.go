@@ -1,0 +1,487 @@
+package samehost
+
+import (
+	"bufio"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io/fs"
+	"log/slog"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"slices"
+	"strconv"
+	"strings"
+	"syscall"
+	"testing"
+	"time"
+
+	"golang.org/x/sys/unix"
+
+	"github.com/regent/regent/policy"
+)
+
+// Every process that a test starts has this variable, so that TestMain can see
+// whether one is left.
+const mark = "SAMEHOST_TEST_RUN"
+
+func TestMain(m *testing.M) {
+	if d := os.Getenv(timerChildEnv); d != "" {
+		timerChild(d)
+	}
+	if script := os.Getenv("SAMEHOST_TEST_AGENT"); script != "" {
+		agent(script)
+	}
+	value := strconv.Itoa(os.Getpid())
+	_ = os.Setenv(mark, value)
+	code := m.Run()
+	if left := marked(value); len(left) > 0 {
+		fmt.Fprintln(os.Stderr, "processes left behind:", left)
+		code = 1
+	}
+	os.Exit(code)
+}
+
+// marked lists living processes of this test run other than this one.
+func marked(value string) (left []Process) {
+	entries, _ := os.ReadDir("/proc")
+	for _, e := range entries {
+		pid, err := strconv.Atoi(e.Name())
+		if err != nil || pid == os.Getpid() {
+			continue
+		}
+		if p, err := Find(pid); err == nil && !p.Gone() && hasEnv(pid, mark, value) {
+			left = append(left, p)
+		}
+	}
+	return left
+}
+
+// asWarden makes the group that of the warden.
+const asWarden = "SAMEHOST_TEST_WARDEN"
+
+// noSession leaves the group in the process session of its agent. No node starts an app so.
+const noSession = "SAMEHOST_TEST_SETSID"
+
+const (
+	session = "11111111-2222-3333-4444-555555555555"
+	nonce   = "life"
+)
+
+// agent is the process that the tests kill: it starts script in a process group
+// that is on its list, prints its record and waits for the end of its input.
+func agent(script string) {
+	rec, err := startGroup(script)
+	if err == nil {
+		err = json.NewEncoder(os.Stdout).Encode(rec)
+	}
+	if err != nil {
+		fmt.Fprintln(os.Stderr, err)
+		os.Exit(1)
+	}
+	_, _ = os.Stdin.Read(make([]byte, 1))
+	os.Exit(0)
+}
+
+func startGroup(script string) (rec policy.SessionRecord, err error) {
+	rec = policy.SessionRecord{Node: "n1@h", Agent: nonce, Session: session, State: policy.SessionLive, UID: os.Getuid()}
+	self, err := Self()
+	if err != nil {
+		return rec, err
+	}
+	rec.PID, rec.StartTime = self.PID, self.StartTime
+	if rec.Host, err = Host(); err != nil {
+		return rec, err
+	}
+	list, err := CreateGroups(os.Getenv("SAMEHOST_TEST_LISTS"), nonce)
+	if err != nil {
+		return rec, err
+	}
+	rec.Groups = list.Path()
+	cmd := exec.Command("/bin/sh", "-c", script)
+	cmd.SysProcAttr = &syscall.SysProcAttr{Setsid: true}
+	if os.Getenv(noSession) != "" {
+		cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
+	}
+	if err := cmd.Start(); err != nil {
+		return rec, err
+	}
+	leader, err := Find(cmd.Process.Pid)
+	if err != nil {
+		return rec, err
+	}
+	if strings.HasSuffix(script, "&") {
+		err = cmd.Wait() // the leader is gone, not even a zombie
+	}
+	app := policy.App("a")
+	if os.Getenv(asWarden) != "" {
+		app = ""
+	}
+	return rec, errors.Join(err, list.Add(Group{App: app, PGID: leader.PID, StartTime: leader.StartTime}))
+}
+
+// testNode is the process of a node, with its record and its only group.
+type testNode struct {
+	policy.SessionRecord
+	cmd   *exec.Cmd
+	group Group
+}
+
+func startNode(t *testing.T, script string, env ...string) *testNode {
+	t.Helper()
+	l := &testNode{cmd: exec.Command(os.Args[0])}
+	l.cmd.Env = append(os.Environ(), "SAMEHOST_TEST_AGENT="+script, "SAMEHOST_TEST_LISTS="+filepath.Join(t.TempDir(), "groups"))
+	l.cmd.Env = append(l.cmd.Env, env...)
+	l.cmd.Stderr = os.Stderr
+	stdin, err := l.cmd.StdinPipe()
+	if err != nil {
+		t.Fatal(err)
+	}
+	stdout, err := l.cmd.StdoutPipe()
+	if err != nil {
+		t.Fatal(err)
+	}
+	if err := l.cmd.Start(); err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { _ = stdin.Close(); l.end(t) })
+	line, err := bufio.NewReader(stdout).ReadBytes('\n')
+	if err != nil {
+		t.Fatal(err)
+	}
+	if err := json.Unmarshal(line, &l.SessionRecord); err != nil {
+		t.Fatal(err)
+	}
+	list, err := readGroupsFile(l.Groups)
+	if err != nil || len(list.groups) != 1 {
+		t.Fatal(list, err)
+	}
+	l.group = list.groups[0]
+	return l
+}
+
+// kill ends the agent and leaves a zombie.
+func (l *testNode) kill(t *testing.T) {
+	t.Helper()
+	if err := l.cmd.Process.Kill(); err != nil {
+		t.Fatal(err)
+	}
+	eventually(t, "agent a zombie", func() bool { p, err := Find(l.PID); return err == nil && p.Gone() })
+}
+
+// end kills the node and its group.
+func (l *testNode) end(t *testing.T) {
+	_ = l.cmd.Process.Kill()
+	_ = l.cmd.Wait()
+	_ = unix.Kill(-l.group.PGID, unix.SIGKILL)
+	eventually(t, "group gone", func() bool { return !l.group.alive() })
+}
+
+func eventually(t *testing.T, what string, ok func() bool) {
+	t.Helper()
+	for deadline := time.Now().Add(10 * time.Second); !ok(); time.Sleep(time.Millisecond) {
+		if time.Now().After(deadline) {
+			t.Fatal("not within 10 s: " + what)
+		}
+	}
+}
+
+var quiet = slog.New(slog.DiscardHandler)
+
+func prove(rec policy.SessionRecord) bool { return (&Prover{Log: quiet}).Prove(rec) }
+
+func expectProof(t *testing.T, rec policy.SessionRecord, want bool) {
+	t.Helper()
+	if got := prove(rec); got != want {
+		t.Errorf("proof of death: %t, want %t", got, want)
+	}
+}
+
+func (l *testNode) expectGroupAlive(t *testing.T, want bool) {
+	t.Helper()
+	if want {
+		time.Sleep(20 * time.Millisecond) // a wrong kill needs time to take effect
+	}
+	if got := l.group.alive(); got != want {
+		t.Errorf("the group is alive: %t, want %t", got, want)
+	}
+}
+
+func TestProofNeedsNodeAndGroupsGone(t *testing.T) {
+	l := startNode(t, "exec sleep 1000")
+	expectProof(t, l.SessionRecord, false)
+	l.expectGroupAlive(t, true)
+	l.kill(t)
+	l.expectGroupAlive(t, true)
+	eventually(t, "proof while the node is a zombie", func() bool { return prove(l.SessionRecord) })
+	l.expectGroupAlive(t, false)
+	_ = l.cmd.Wait()
+	expectProof(t, l.SessionRecord, true)
+}
+
+// A warden that runs may have written its proof of death, but not the event for the history yet.
+func TestOnlyAStoppedWardenIsKilled(t *testing.T) {
+	l := startNode(t, "exec sleep 1000", asWarden+"=1")
+	l.kill(t)
+	p := &Prover{Patience: time.Hour, Log: quiet}
+	for range 2 {
+		if p.Prove(l.SessionRecord) {
+			t.Error("the warden got no time to write the proof")
+		}
+	}
+	p.Patience = 0
+	if !p.Prove(l.SessionRecord) {
+		t.Error("no proof after the warden's time")
+	}
+	l.expectGroupAlive(t, true)
+	if err := unix.Kill(l.group.PGID, unix.SIGSTOP); err != nil {
+		t.Fatal(err)
+	}
+	eventually(t, "the stopped warden is killed", func() bool { return p.Prove(l.SessionRecord) && !l.group.alive() })
+}
+
+func TestOrphansOfADeadLeaderAreKnownByTheirSession(t *testing.T) {
+	l := startNode(t, "sleep 1000 &", "REGENT_SESSION="+session)
+	l.kill(t)
+	l.expectGroupAlive(t, true)
+	eventually(t, "proof", func() bool { return prove(l.SessionRecord) })
+	l.expectGroupAlive(t, false)
+}
+
+func TestUnrecognizedMembersAreNeitherKilledNorGone(t *testing.T) {
+	l := startNode(t, "sleep 1000 &", "REGENT_SESSION=another")
+	l.kill(t)
+	expectProof(t, l.SessionRecord, false)
+	l.expectGroupAlive(t, true)
+}
+
+// A node that starts again kills the apps of its earlier run, and nothing else.
+func TestEarlierRunIsKilled(t *testing.T) {
+	l := startNode(t, "sleep 1000 &", "REGENT_NODE=n1@h")
+	var log strings.Builder
+	restart := func(path, name string, want error) {
+		t.Helper()
+		if err := KillEarlierRuns(filepath.Dir(path), name, slog.New(slog.NewTextHandler(&log, nil))); !errors.Is(err, want) {
+			t.Errorf("got %v, want %v", err, want)
+		}
+	}
+	restart(l.Groups, "n1@h", nil) // the node is still alive
+	l.kill(t)
+	restart(l.Groups, "n2@h", ErrUnrecognized)
+	beforeBoot := time.Now().Add(-Boottime() - time.Hour)
+	if err := os.Chtimes(l.Groups, beforeBoot, beforeBoot); err != nil {
+		t.Fatal(err)
+	}
+	restart(l.Groups, "n2@h", nil)
+	l.expectGroupAlive(t, true)
+	restart(l.Groups, "n1@h", nil)
+	l.expectGroupAlive(t, false)
+	restart(l.Groups, "n1@h", nil)
+	restart(garbage(t), "n1@h", nil)
+	if got := log.String(); strings.Count(got, "\n") != 1 || !strings.Contains(got, "processes=1") {
+		t.Errorf("want one killed process, but the log is: %s", got)
+	}
+}
+
+// TestOrphansAreEnded: a process of the dead agent ends the others by their process
+// session. Nothing else shows whose they are: the leader is gone, and the environment
+// says nothing.
+func TestOrphansAreEnded(t *testing.T) {
+	l := startNode(t, "sleep 1000 &")
+	if err := KillAppsOfDeadParent(l.Groups, 100*time.Millisecond); !errors.Is(err, ErrNoProof) {
+		t.Errorf("KillAppsOfDeadParent beside a living agent: %v", err)
+	}
+	l.expectGroupAlive(t, true)
+	l.kill(t)
+	if err := KillAppsOfDeadParent(l.Groups, 10*time.Second); err != nil {
+		t.Error(err)
+	}
+	l.expectGroupAlive(t, false)
+
+	other := startNode(t, "sleep 1000 &", noSession+"=1")
+	other.kill(t)
+	if err := KillAppsOfDeadParent(other.Groups, time.Second); !errors.Is(err, ErrNoProof) {
+		t.Errorf("KillAppsOfDeadParent by a group of another session: %v", err)
+	}
+	other.expectGroupAlive(t, true)
+}
+
+// TestGroupThatEndedWhileTheDiskWasFull: the list drops it as soon as there is space again.
+// Otherwise KillAppsOfDeadParent could kill others that have got its number since.
+func TestGroupThatEndedWhileTheDiskWasFull(t *testing.T) {
+	g := newGroups(t)
+	ended, next := Group{App: "web", PGID: 100, StartTime: 7}, Group{App: "db", PGID: 101, StartTime: 8}
+	if err := g.Add(ended); err != nil {
+		t.Fatal(err)
+	}
+	file := g.file
+	full, err := os.OpenFile("/dev/full", os.O_WRONLY, 0)
+	if err != nil {
+		t.Fatal(err)
+	}
+	g.file = full
+	g.Remove(ended)
+	if err := g.Add(next); !errors.Is(err, unix.ENOSPC) {
+		t.Errorf("Add on a full disk: %v", err)
+	}
+	g.file = file
+	if err := errors.Join(full.Close(), g.Add(next)); err != nil {
+		t.Fatal(err)
+	}
+	if l, err := readGroupsFile(g.Path()); err != nil || !slices.Equal(l.groups, []Group{next}) {
+		t.Errorf("the list has %+v, %v", l.groups, err)
+	}
+}
+
+func TestReusedGroupNumberIsNotTheRecordedGroup(t *testing.T) {
+	l := startNode(t, "exec sleep 1000")
+	old := l.group
+	old.StartTime--
+	if old.alive() {
+		t.Error("the old group is alive")
+	}
+	if _, n, err := killRecognized([]Group{old}, byEnv("REGENT_SESSION", session)); n != 0 || err != nil {
+		t.Errorf("Kill: %d, %v", n, err)
+	}
+	l.expectGroupAlive(t, true)
+}
+
+func TestReusedAgentPidIsNotTheAgent(t *testing.T) {
+	l := startNode(t, "exec sleep 1000")
+	l.group.StartTime-- // as if the group had been another too
+	l.StartTime--
+	if err := os.WriteFile(l.Groups, []byte(fmt.Sprintf(headerFormat, l.PID, l.StartTime)+l.group.line(lineAdd)), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	expectProof(t, l.SessionRecord, true)
+	l.group.StartTime++
+}
+
+func TestNoProof(t *testing.T) {
+	l := startNode(t, "exec sleep 1000")
+	l.end(t)
+	expectProof(t, l.SessionRecord, true)
+	for name, change := range map[string]func(*policy.SessionRecord){
+		"other machine":       func(r *policy.SessionRecord) { r.Host.MachineID = "x" },
+		"other boot":          func(r *policy.SessionRecord) { r.Host.BootID = "x" },
+		"other PID namespace": func(r *policy.SessionRecord) { r.Host.PIDNamespace++ },
+		"no host":             func(r *policy.SessionRecord) { r.Host = policy.Host{} },
+		"other user":          func(r *policy.SessionRecord) { r.UID++ },
+		"no pid":              func(r *policy.SessionRecord) { r.PID = 0 },
+		"no start time":       func(r *policy.SessionRecord) { r.StartTime = 0 },
+		"no list":             func(r *policy.SessionRecord) { r.Groups = "" },
+		"list missing":        func(r *policy.SessionRecord) { r.Groups = filepath.Join(t.TempDir(), nonce) },
+		"list is garbage":     func(r *policy.SessionRecord) { r.Groups = garbage(t) },
+		"list is a FIFO":      func(r *policy.SessionRecord) { r.Groups = fifo(t) },
+	} {
+		rec := l.SessionRecord
+		change(&rec)
+		if _, err := readFileOfRecord(rec); prove(rec) || !errors.Is(err, ErrNoProof) {
+			t.Errorf("%s: %v", name, err)
+		}
+	}
+}
+
+// TestOnlyCgroupsAreKilled: a groups file is refused if it names an ordinary directory as a cgroup.
+func TestOnlyCgroupsAreKilled(t *testing.T) {
+	dir := filepath.Join(t.TempDir(), cgroupPrefix+nonce)
+	line := Group{App: "a", PGID: 100, StartTime: 7, Cgroup: Cgroup(filepath.Join(dir, "3"))}.line(lineAdd)
+	path := written(t, fmt.Sprintf(headerFormat, 77, 5)+line)
+	if _, err := readGroupsFile(path); err != nil {
+		t.Errorf("a cgroup that is gone: %v", err)
+	}
+	if err := os.Mkdir(dir, 0o700); err != nil {
+		t.Fatal(err)
+	}
+	if l, err := readGroupsFile(path); !errors.Is(err, ErrNoProof) {
+		t.Errorf("no cgroup: %+v, %v", l, err)
+	}
+}
+
+func garbage(t *testing.T) string { return written(t, "regent groups 2 77 5\n+ 1") }
+
+func fifo(t *testing.T) string {
+	path := newGroups(t).Path()
+	if err := errors.Join(os.Remove(path), unix.Mkfifo(path, 0o600)); err != nil {
+		t.Fatal(err)
+	}
+	return path
+}
+
+func TestZombieIsGone(t *testing.T) {
+	cmd := exec.Command("/bin/sh", "-c", "exit 0")
+	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
+	if err := cmd.Start(); err != nil {
+		t.Fatal(err)
+	}
+	var p Process
+	eventually(t, "zombie", func() (ok bool) { p, _ = Find(cmd.Process.Pid); return p.Gone() })
+	if err := unix.Kill(-p.PGID, 0); err != nil {
+		t.Errorf("a signal reaches a group of zombies: %v", err)
+	}
+	if alive := (Group{App: "a", PGID: p.PGID, StartTime: p.StartTime}).alive(); !p.Gone() || alive {
+		t.Errorf("gone %t, group alive %t", p.Gone(), alive)
+	}
+	if err := cmd.Wait(); err != nil {
+		t.Fatal(err)
+	}
+	if _, err := Find(p.PID); !errors.Is(err, fs.ErrNotExist) {
+		t.Errorf("Find of no process: %v", err)
+	}
+}
+
+func TestHostAndSelf(t *testing.T) {
+	h, err := Host()
+	if err != nil || h.BootID == "" || h.PIDNamespace == 0 || strings.ContainsAny(h.MachineID+h.BootID, "\n ") {
+		t.Errorf("%+v, %v", h, err)
+	}
+	p, err := Self()
+	if err != nil || p.PID != os.Getpid() || p.StartTime == 0 || p.Gone() {
+		t.Errorf("%+v, %v", p, err)
+	}
+}
+
+func (g Group) alive() bool { return !allGone([]Group{g}) }
+
+// manyGroups starts groups that stay zombies after their end, as with a slow parent.
+func manyGroups(t *testing.T, n int) (groups []Group) {
+	t.Helper()
+	for range n {
+		cmd := exec.Command("sleep", "1000")
+		cmd.SysProcAttr = &syscall.SysProcAttr{Setsid: true}
+		if err := cmd.Start(); err != nil {
+			t.Fatal(err)
+		}
+		t.Cleanup(func() { _ = cmd.Process.Kill(); _ = cmd.Wait() })
+		p, err := Find(cmd.Process.Pid)
+		if err != nil {
+			t.Fatal(err)
+		}
+		groups = append(groups, Group{App: "a", PGID: p.PID, StartTime: p.StartTime})
+	}
+	return groups
+}
+
+func TestManyGroupsNeedFewSearches(t *testing.T) {
+	const n = 200
+	groups, before := manyGroups(t, n), searches.begun.Load()
+	if killed, err := killAndWait(groups, bySession, 10*time.Second); killed != n || err != nil {
+		t.Errorf("killed %d, %v", killed, err)
+	}
+	if count := searches.begun.Load() - before; count >= n {
+		t.Errorf("%d searches for %d groups", count, n)
+	}
+}
+
+// A search from before the question could overlook a living process.
+func TestSharedSearchIsNewerThanTheQuestion(t *testing.T) {
+	for range 20 {
+		t.Run("", func(t *testing.T) {
+			t.Parallel()
+			if members, err := Members(manyGroups(t, 1)[0].PGID); len(members) != 1 || err != nil {
+				t.Errorf("members %v, %v", members, err)
+			}
+		})
+	}
+}

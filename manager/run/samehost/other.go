@@ -1,0 +1,63 @@
+//go:build !linux
+
+package samehost
+
+import (
+	"errors"
+	"fmt"
+	"log/slog"
+	"os"
+	"runtime"
+	"time"
+
+	"github.com/regent/regent/policy"
+)
+
+var processStart = time.Now()
+
+// Boottime returns the time since this process started, by Go's monotonic clock, which may stop
+// while the machine sleeps.
+func Boottime() time.Duration { return time.Since(processStart) }
+
+// ClockID returns "": each process has its own clock.
+func ClockID() string { return "" }
+
+// Process has no start time on this system.
+type Process struct {
+	PID       int
+	StartTime uint64
+}
+
+// Self returns this process.
+func Self() (Process, error) { return Process{PID: os.Getpid()}, nil }
+
+// Host always fails.
+func Host() (policy.Host, error) {
+	return policy.Host{}, fmt.Errorf("%w on %s", ErrNoProof, runtime.GOOS)
+}
+
+// Prover proves nothing on this system.
+type Prover struct {
+	Patience time.Duration
+	Log      *slog.Logger
+}
+
+// Prove returns false.
+func (*Prover) Prove(policy.SessionRecord) bool { return false }
+
+// KillEarlierRuns kills nothing.
+func KillEarlierRuns(string, string, *slog.Logger) error { return nil }
+
+// KillTimer does not exist on this system.
+type KillTimer struct{}
+
+// NewKillTimer always fails.
+func NewKillTimer() (*KillTimer, error) { return nil, errors.ErrUnsupported }
+
+// Arm does nothing.
+func (*KillTimer) Arm(time.Duration) error { return nil }
+
+// Close does nothing.
+func (*KillTimer) Close() {}
+
+func isOwnCgroup(string) bool { return true }

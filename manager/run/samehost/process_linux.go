@@ -1,0 +1,192 @@
+package samehost
+
+import (
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"slices"
+	"strconv"
+	"strings"
+	"sync"
+	"sync/atomic"
+
+	"golang.org/x/sys/unix"
+)
+
+// Process is one entry of the process table at one moment.
+type Process struct {
+	PID       int
+	PGID      int
+	StartTime uint64 // in clock ticks after boot
+	State     byte   // a letter of proc(5), Z for a zombie
+	Threads   int
+}
+
+// Gone reports whether the process no longer executes anything. A zombie with more than one thread
+// is still running: only its first thread has ended.
+func (p Process) Gone() bool {
+	return (p.State == 'Z' || p.State == 'X') && p.Threads <= 1
+}
+
+// Self returns this process.
+func Self() (Process, error) { return Find(os.Getpid()) }
+
+// Find returns the process with this pid. If there is none, not even a zombie, the error wraps
+// fs.ErrNotExist. It uses plain system calls for speed: a takeover waits until Find has run for every
+// process of the host.
+func Find(pid int) (Process, error) {
+	var stat [1024]byte // enough for the command and the first 21 numbers
+	var n int
+	fd, err := unix.Open("/proc/"+strconv.Itoa(pid)+"/stat", unix.O_RDONLY|unix.O_CLOEXEC, 0)
+	if err == nil {
+		n, err = unix.Read(fd, stat[:])
+		_ = unix.Close(fd)
+	}
+	if errors.Is(err, unix.ESRCH) { // the process ended between open and read
+		err = fs.ErrNotExist
+	}
+	if err != nil {
+		return Process{}, fmt.Errorf("find process %d: %w", pid, err)
+	}
+	return parseStat(string(stat[:n]))
+}
+
+var errStat = errors.New("not the content of /proc/PID/stat")
+
+// parseStat parses /proc/PID/stat. The command stands in parentheses and may itself contain
+// parentheses and blanks, so the last closing parenthesis ends it.
+func parseStat(s string) (Process, error) {
+	const state, pgid, threads, startTime = 0, 2, 17, 19 // fields after the command; proc(5) counts from 3
+	open, end := strings.IndexByte(s, '('), strings.LastIndexByte(s, ')')
+	if open < 0 || end < open {
+		return Process{}, fmt.Errorf("%w: %q", errStat, s)
+	}
+	f := strings.Fields(s[end+1:])
+	if len(f) <= startTime || len(f[state]) != 1 || f[state] < "A" || f[state] > "z" {
+		return Process{}, fmt.Errorf("%w: %q", errStat, s)
+	}
+	p := Process{State: f[state][0]}
+	var errs [4]error
+	p.PID, errs[0] = strconv.Atoi(strings.TrimSpace(s[:open]))
+	p.PGID, errs[1] = strconv.Atoi(f[pgid])
+	p.Threads, errs[2] = strconv.Atoi(f[threads])
+	p.StartTime, errs[3] = strconv.ParseUint(f[startTime], 10, 64)
+	if err := errors.Join(errs[:]...); err != nil {
+		return Process{}, fmt.Errorf("%w: %q: %w", errStat, s, err)
+	}
+	return p, nil
+}
+
+// mayBeAlive reports whether the process with this pid and start time is alive, or can't be checked.
+func mayBeAlive(pid int, startTime uint64) bool {
+	p, err := Find(pid)
+	if err != nil {
+		return !errors.Is(err, fs.ErrNotExist)
+	}
+	return p.StartTime == startTime && !p.Gone()
+}
+
+// table answers questions about many groups from one search of the process table. A search takes
+// milliseconds, so a search for each of a thousand groups would take minutes. The search begins
+// after the first question. The zero value is ready to use.
+//
+// A search can overlook a child with a lower pid that is forked meanwhile. So an empty result
+// proves that a group is gone only if the whole group was killed before the first question: a
+// process with a pending SIGKILL does not fork.
+type table struct{ found *search }
+
+// members returns the living processes of a group. The caller must not change the slice.
+func (t *table) members(pgid int) ([]Process, error) {
+	if errors.Is(unix.Kill(-pgid, 0), unix.ESRCH) {
+		return nil, nil
+	}
+	if t.found == nil {
+		t.found = nextSearch()
+	}
+	return t.found.groups[pgid], t.found.err
+}
+
+// Members returns the living processes of a group. An empty result is a proof only after a kill.
+func Members(pgid int) ([]Process, error) { return new(table).members(pgid) }
+
+// search is the result of one search of the process table.
+type search struct {
+	groups map[int][]Process // the living processes, by group
+	err    error
+}
+
+var searches struct {
+	mu    sync.Mutex // held during a search
+	begun atomic.Uint64
+	last  *search // under mu
+}
+
+// nextSearch returns a search that began after the call. Callers that wait together share one.
+func nextSearch() *search {
+	before := searches.begun.Load()
+	searches.mu.Lock()
+	defer searches.mu.Unlock()
+	if searches.begun.CompareAndSwap(before, before+1) {
+		groups, err := livingByGroup()
+		searches.last = &search{groups, err}
+	}
+	return searches.last
+}
+
+func livingByGroup() (map[int][]Process, error) {
+	dir, err := os.Open("/proc")
+	if err != nil {
+		return nil, err
+	}
+	defer func() { _ = dir.Close() }()
+	names, err := dir.Readdirnames(-1)
+	groups := map[int][]Process{}
+	for _, name := range names {
+		pid, err := strconv.Atoi(name)
+		if err != nil {
+			continue
+		}
+		switch p, err := Find(pid); {
+		case errors.Is(err, fs.ErrNotExist):
+		case err != nil:
+			return nil, err
+		case !p.Gone():
+			groups[p.PGID] = append(groups[p.PGID], p)
+		}
+	}
+	return groups, err
+}
+
+// members returns the living processes of the recorded group. Linux does not reuse a number while a
+// group of that number has members. So if another process has the number now, the group is gone.
+func (g Group) members(t *table) ([]Process, error) {
+	if leader, err := Find(g.PGID); err == nil && leader.StartTime != g.StartTime {
+		return nil, nil
+	}
+	return t.members(g.PGID)
+}
+
+// gone reports whether the group has no living process. If that can't be checked, the answer is no.
+func (g Group) gone(t *table) bool {
+	members, err := g.members(t)
+	return err == nil && len(members) == 0 && g.Cgroup.Empty()
+}
+
+// allGone reports whether none of the groups has a living process. The first search may overlook a
+// child that was just forked. The child keeps its pid, so the second search finds it.
+func allGone(groups []Group) bool {
+	for range 2 {
+		var t table
+		if slices.ContainsFunc(groups, func(g Group) bool { return !g.gone(&t) }) {
+			return false
+		}
+	}
+	return true
+}
+
+// hasEnv reports whether a process was started with this variable. An empty value never matches.
+func hasEnv(pid int, name, value string) bool {
+	env := strings.Split(readText("/proc/"+strconv.Itoa(pid)+"/environ"), "\x00")
+	return value != "" && slices.Contains(env, name+"="+value)
+}

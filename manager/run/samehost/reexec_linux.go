@@ -1,0 +1,52 @@
+package samehost
+
+import (
+	"fmt"
+	"os"
+	"slices"
+	"strconv"
+
+	"golang.org/x/sys/unix"
+)
+
+const (
+	// SocketFD is the descriptor on which a child of Reexec has the socket to its parent.
+	SocketFD = 3
+
+	parentVariable = "REGENT_CHILD_OF"
+)
+
+// Reexec starts this program again in a new process session, with name as its only argument. It
+// returns the child, its process group and a socket to it. attr must have Sys and three Files. The
+// child inherits no variable, so secrets reach it only through the socket.
+func Reexec(name string, attr os.ProcAttr) (*os.Process, Group, *os.File, error) {
+	fds, err := unix.Socketpair(unix.AF_UNIX, unix.SOCK_STREAM|unix.SOCK_CLOEXEC, 0)
+	if err != nil {
+		return nil, Group{}, nil, fmt.Errorf("create a socket for %s: %w", name, err)
+	}
+	_ = unix.SetNonblock(fds[0], true) // deadlines need this
+	ours, theirs := os.NewFile(uintptr(fds[0]), name), os.NewFile(uintptr(fds[1]), name)
+	defer func() { _ = theirs.Close() }()
+	attr.Env = append(attr.Env, parentVariable+"="+strconv.Itoa(os.Getpid()))
+	attr.Files = append(attr.Files, theirs)
+	attr.Sys.Setsid = true
+	// Not the program's path: its file may have been replaced by another version.
+	child, err := os.StartProcess("/proc/self/exe", []string{name}, &attr)
+	if err == nil {
+		var leader Process
+		if leader, err = Find(child.Pid); err == nil {
+			return child, Group{PGID: leader.PID, StartTime: leader.StartTime}, ours, nil
+		}
+		_ = child.Kill()
+		_, _ = child.Wait()
+	}
+	_ = ours.Close()
+	return nil, Group{}, nil, fmt.Errorf("start a process: %w", err)
+}
+
+// StartedAs reports whether Reexec has started this process with this name, and returns the pid of
+// the process that did.
+func StartedAs(name string) (parent int, ok bool) {
+	parent, err := strconv.Atoi(os.Getenv(parentVariable))
+	return parent, err == nil && slices.Equal(os.Args, []string{name})
+}

@@ -1,6 +1,0 @@
-//go:build !linux
-
-package warden
-
-// Main does nothing on this system.
-func Main(Connect) {}

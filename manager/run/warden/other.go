@@ -1,0 +1,16 @@
+//go:build !linux
+
+package warden
+
+import (
+	"os"
+
+	"github.com/regent/regent/manager/run/samehost"
+)
+
+// Main does nothing on this system.
+func Main(Connect) {}
+
+func startProcess() (*os.Process, samehost.Group, *os.File, error) {
+	return nil, samehost.Group{}, nil, ErrNone
+}

@@ -1,0 +1,216 @@
+package warden
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"log/slog"
+	"os"
+	"os/signal"
+	"runtime"
+	"runtime/debug"
+	"slices"
+	"strings"
+	"syscall"
+	"time"
+
+	"golang.org/x/sys/unix"
+
+	"github.com/regent/regent/manager/run/samehost"
+	"github.com/regent/regent/policy/proof"
+)
+
+const processName = "regent-warden"
+
+func startProcess() (*os.Process, samehost.Group, *os.File, error) {
+	null, err := os.OpenFile(os.DevNull, os.O_RDWR, 0)
+	if err != nil {
+		return nil, samehost.Group{}, nil, err
+	}
+	defer func() { _ = null.Close() }()
+	return samehost.Reexec(processName, os.ProcAttr{Dir: "/", Files: []*os.File{null, null, os.Stderr}, Sys: &syscall.SysProcAttr{}})
+}
+
+// Main must be the first call in main of every program that has a Client. In a warden it never
+// returns.
+func Main(connect Connect) {
+	parent, ok := samehost.StartedAs(processName)
+	if !ok {
+		mainCalled.Store(true)
+		return
+	}
+	// The node handles these signals, and tells the warden when to end.
+	signal.Ignore(syscall.SIGINT, syscall.SIGTERM, syscall.SIGHUP, syscall.SIGQUIT, syscall.SIGPIPE, syscall.SIGTSTP)
+	// A warden mostly waits and keeps very little data.
+	runtime.GOMAXPROCS(2)
+	debug.SetMemoryLimit(10 << 20)
+	debug.SetGCPercent(30)
+	time.AfterFunc(3*time.Second, releaseStartupCode) // by then the warden has usually connected
+
+	w := &warden{log: slog.New(slog.NewTextHandler(os.Stderr, nil)).With("warden of", parent)}
+	err := w.open(parent)
+	if err == nil && w.awaitFailure(connect) {
+		err = w.killAndCertify()
+	}
+	if err != nil {
+		w.log.Error("warden", "err", err)
+		os.Exit(1)
+	}
+	os.Exit(0)
+}
+
+type warden struct {
+	log       *slog.Logger
+	pidfd     int // of the node; unlike a pid, it never means another process
+	alarmFD   int // a timerfd; unlike Go's timers, it also counts while the machine is suspended
+	socket    *os.File
+	killTimer *samehost.KillTimer
+
+	watched   Node
+	known     proof.Warden[samehost.Group]
+	certifier Certifier // nil: the credentials are unusable
+}
+
+func (w *warden) open(parent int) (err error) {
+	if w.pidfd, err = unix.PidfdOpen(parent, 0); err != nil {
+		return fmt.Errorf("open the node's process: %w", err)
+	}
+	if os.Getppid() != parent { // another process may have the pid by now
+		return errors.New("the node has ended before its warden was ready")
+	}
+	if w.alarmFD, err = unix.TimerfdCreate(unix.CLOCK_BOOTTIME, unix.TFD_CLOEXEC|unix.TFD_NONBLOCK); err != nil {
+		return fmt.Errorf("create alarm: %w", err)
+	}
+	_ = unix.SetNonblock(samehost.SocketFD, true) // deadlines need this
+	w.socket = os.NewFile(samehost.SocketFD, "node")
+	w.killTimer, err = samehost.NewKillTimer()
+	return err
+}
+
+// awaitFailure follows the node's updates. It returns true when the socket has closed or the deadline
+// has passed, and false when the node has said goodbye.
+func (w *warden) awaitFailure(connect Connect) bool {
+	in := json.NewDecoder(w.socket)
+	if in.Decode(&w.watched) != nil {
+		return true
+	}
+	w.known.Meet(w.watched.Life)
+	w.log = w.log.With("node", string(w.watched.Node))
+	if certifier, err := connect(w.watched, w.log); err != nil {
+		w.log.Error("no connection to the cluster: if the node dies, other nodes wait for the end of its lease", "err", err)
+	} else {
+		w.certifier = certifier
+	}
+	updates, alarms := make(chan update), make(chan struct{})
+	go readUpdates(in, updates)
+	go readAlarms(os.NewFile(uintptr(w.alarmFD), "alarm"), alarms)
+	var due <-chan time.Time
+	for {
+		select {
+		case u, open := <-updates:
+			if !open || u.Bye {
+				return !open
+			}
+			w.apply(u)
+		case <-alarms:
+			if due == nil {
+				due = time.After(5 * time.Millisecond) // on a busy host, a later deadline may wait in the socket
+			}
+		case <-due:
+			if w.known.Passed(samehost.Boottime()) {
+				return true
+			}
+			due = nil
+		}
+	}
+}
+
+// readUpdates treats an invalid update like a closed socket: a warden must not guess what to kill.
+func readUpdates(in *json.Decoder, updates chan<- update) {
+	defer close(updates)
+	in.DisallowUnknownFields()
+	invalid := func(g samehost.Group) bool { return g.PGID <= 1 } // kill takes 0 for the own group, and 1 for all
+	for {
+		var u update
+		if in.Decode(&u) != nil || slices.ContainsFunc(u.Added, invalid) || min(u.KillNodeAt, u.KillWardenAt) < 0 {
+			return
+		}
+		updates <- u
+	}
+}
+
+func readAlarms(timer *os.File, alarms chan<- struct{}) {
+	for {
+		if _, err := timer.Read(make([]byte, 8)); err != nil {
+			return
+		}
+		alarms <- struct{}{}
+	}
+}
+
+func (w *warden) apply(u update) {
+	for _, g := range u.Added {
+		w.known.Add(g)
+	}
+	for _, g := range u.Gone {
+		w.known.Gone(g)
+	}
+	w.known.All()
+	w.known.Arm(u.KillNodeAt)
+	alarm := unix.ItimerSpec{Value: unix.NsecToTimespec(int64(u.KillNodeAt))}
+	if err := errors.Join(unix.TimerfdSettime(w.alarmFD, unix.TFD_TIMER_ABSTIME, &alarm, nil), w.killTimer.Arm(u.KillWardenAt)); err != nil {
+		w.log.Error("can't set the deadline", "err", err)
+	}
+	if u.Credentials != nil && w.certifier != nil {
+		if err := w.certifier.Renew(u.Credentials); err != nil {
+			w.log.Error("the new credentials are unusable: the warden keeps the old ones", "err", err)
+		}
+	}
+	_ = w.socket.SetWriteDeadline(time.Now().Add(100 * time.Millisecond)) // a node that hangs does not read
+	_, _ = w.socket.WriteString("\n")
+}
+
+// killAndCertify kills the node and its apps. It writes the proof of death only when all of them are
+// confirmed gone.
+func (w *warden) killAndCertify() error {
+	cause, begin, groups := "the node has died", time.Now(), w.known.Groups()
+	if w.known.Passed(samehost.Boottime()) { // on a busy host the kernel may have killed the node first
+		cause = "the lease of the node has ended"
+	}
+	_ = w.killTimer.Arm(0)
+	switch verdict := samehost.KillNodeAndApps(w.pidfd, w.watched.Cgroup, &w.known, w.log); {
+	case verdict == proof.Unknown, w.watched.Agent == "": // the node died before its first update
+		return errors.New("some processes of the node may be unknown: other nodes wait for the end of the lease")
+	case verdict == proof.GiveUp:
+		return errors.New("some processes survive SIGKILL: other nodes wait for the end of the lease")
+	}
+	killTime := time.Since(begin)
+	w.log.Warn("node and apps are gone", "cause", cause, "groups", groups, "took", killTime)
+	if w.certifier == nil {
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(context.Background(), w.known.Patience())
+	defer cancel()
+	if err := w.certifier.Certify(ctx); err != nil {
+		return fmt.Errorf("write the proof of death: %w", err)
+	}
+	w.log.Info("certified", "took", time.Since(begin)-killTime)
+	w.watched.Cgroup.Remove()
+	return nil
+}
+
+// releaseStartupCode gives back the memory of program code, most of which only the start has needed.
+// The kernel can map the pages again without the disk, because the node has them in memory. Other
+// read-only pages must stay: the loader may have changed them. A failure only costs memory.
+func releaseStartupCode() {
+	exe, _ := os.Readlink("/proc/self/exe")
+	mappings, _ := os.ReadFile("/proc/self/maps")
+	for line := range strings.Lines(string(mappings)) {
+		// 00401000-00cb5000 r-xp 00001000 fe:00 1234   /usr/bin/regent
+		var begin, end uintptr
+		if _, err := fmt.Sscanf(line, "%x-%x r-xp", &begin, &end); err == nil && slices.Contains(strings.Fields(line), exe) {
+			_, _, _ = unix.Syscall(unix.SYS_MADVISE, begin, end-begin, unix.MADV_DONTNEED)
+		}
+	}
+}

@@ -1,0 +1,298 @@
+package warden
+
+import (
+	"bufio"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"log/slog"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"reflect"
+	"strconv"
+	"strings"
+	"syscall"
+	"testing"
+	"time"
+
+	"github.com/regent/regent/manager/run/samehost"
+	"github.com/regent/regent/policy"
+	"github.com/regent/regent/policy/proof"
+)
+
+// The test binary is agent and warden, too.
+const agentRole = "WARDEN_TEST_AGENT"
+
+// testID differs between processes, because it names a cgroup.
+func testID(pid int) policy.Nonce { return policy.Nonce(fmt.Sprint("test-", pid)) }
+
+func TestMain(m *testing.M) {
+	Main(func(r Node, _ *slog.Logger) (Certifier, error) {
+		return fileCertifier(strings.Trim(string(r.Credentials), `"`)), nil
+	})
+	if dir := os.Getenv(agentRole); dir != "" {
+		actAgent(dir)
+	}
+	os.Exit(m.Run())
+}
+
+// fileCertifier certifies into a file.
+type fileCertifier string
+
+func (f fileCertifier) Certify(context.Context) error {
+	return os.WriteFile(string(f), []byte("dead"), 0o600)
+}
+func (f fileCertifier) Renew(json.RawMessage) error { return nil }
+
+// actAgent is an agent with one group, a shell with a child. Commands come on
+// its input, a line each.
+func actAgent(dir string) {
+	must := func(err error) {
+		if err != nil {
+			fmt.Println("error", err)
+			os.Exit(1)
+		}
+	}
+	groups, err := samehost.CreateGroups(filepath.Join(dir, "groups"), "a")
+	must(err)
+	c, err := Start(Options{
+		Node:   Node{Cluster: "c", Life: proof.Life{Node: "n@h", Agent: testID(os.Getpid()), TTL: time.Second}, Credentials: []byte(`"` + filepath.Join(dir, "proof") + `"`)},
+		Groups: groups, Renew: 2 * time.Second, Late: 100 * time.Millisecond, Log: slog.New(slog.NewTextHandler(os.Stderr, nil)), Required: true,
+	})
+	must(err)
+	app := exec.Command("sh", "-c", "sleep 1000 & wait")
+	app.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
+	must(app.Start())
+	p, err := samehost.Find(app.Process.Pid)
+	must(err)
+	g := samehost.Group{App: "app", PGID: p.PID, StartTime: p.StartTime}
+	c.Arm(samehost.Boottime() + armed) // known when the group is
+	must(c.Add(g))
+	fmt.Printf("group %d %q\n", p.PID, c.opts.Node.Cgroup)
+	for lines := bufio.NewScanner(os.Stdin); lines.Scan(); {
+		if lines.Text() == "close" {
+			_ = syscall.Kill(-p.PID, syscall.SIGKILL)
+			_ = app.Wait()
+			c.Remove(g)
+			c.Close()
+			os.Exit(0)
+		}
+	}
+	os.Exit(0)
+}
+
+// armed is how long the agent may stand still.
+const armed = 2 * time.Second
+
+// testAgent is such an agent, from outside.
+type testAgent struct {
+	t      *testing.T
+	dir    string
+	cmd    *exec.Cmd
+	in     *os.File
+	out    *bufio.Reader
+	group  int
+	cgroup samehost.Cgroup
+}
+
+func startAgent(t *testing.T) *testAgent {
+	t.Helper()
+	a := &testAgent{t: t, dir: t.TempDir()}
+	a.cmd = exec.Command(os.Args[0])
+	a.cmd.Env = append(os.Environ(), agentRole+"="+a.dir)
+	a.cmd.Stderr = os.Stderr
+	r, w, err := os.Pipe()
+	if err != nil {
+		t.Fatal(err)
+	}
+	a.cmd.Stdin, a.in = r, w
+	out, err := a.cmd.StdoutPipe()
+	if err != nil {
+		t.Fatal(err)
+	}
+	a.out = bufio.NewReader(out)
+	if err := a.cmd.Start(); err != nil {
+		t.Fatal(err)
+	}
+	_ = r.Close()
+	t.Cleanup(func() {
+		_ = w.Close()
+		_ = a.cmd.Process.Kill()
+		_ = a.cmd.Wait()
+		_ = syscall.Kill(-a.group, syscall.SIGKILL)
+		a.cgroup.Remove()
+	})
+	if line, err := a.out.ReadString('\n'); err != nil || !strings.HasPrefix(line, "group ") {
+		t.Fatalf("agent: %q, %v", line, err)
+	} else if _, err := fmt.Sscanf(line, "group %d %q", &a.group, &a.cgroup); err != nil {
+		t.Fatal(err)
+	}
+	return a
+}
+
+func (a *testAgent) say(command string) {
+	a.t.Helper()
+	if _, err := fmt.Fprintln(a.in, command); err != nil {
+		a.t.Fatal(err)
+	}
+}
+
+func (a *testAgent) certified() bool {
+	_, err := os.Stat(filepath.Join(a.dir, "proof"))
+	return err == nil
+}
+
+// groupGone reports whether nothing of the agent's group is alive.
+func (a *testAgent) groupGone() bool {
+	members, err := samehost.Members(a.group)
+	return err == nil && len(members) == 0
+}
+
+// ends waits for the proof of death; whenever it is there, the group must be gone.
+func (a *testAgent) ends() {
+	a.t.Helper()
+	for deadline := time.Now().Add(20 * time.Second); ; time.Sleep(time.Millisecond) {
+		if a.certified() {
+			break
+		}
+		if time.Now().After(deadline) {
+			a.t.Fatalf("no proof of death; the group is gone: %t", a.groupGone())
+		}
+	}
+	if !a.groupGone() {
+		a.t.Error("certified before the group was gone")
+	}
+	err := a.cmd.Wait()
+	if status, ok := a.cmd.ProcessState.Sys().(syscall.WaitStatus); !ok || status.Signal() != syscall.SIGKILL {
+		a.t.Errorf("the agent ended with %v, want SIGKILL", err)
+	}
+}
+
+func TestAgentKilled(t *testing.T) {
+	a := startAgent(t)
+	if err := a.cmd.Process.Kill(); err != nil {
+		t.Fatal(err)
+	}
+	a.ends()
+}
+
+func TestAgentStandsStill(t *testing.T) {
+	a := startAgent(t)
+	if err := a.cmd.Process.Signal(syscall.SIGSTOP); err != nil {
+		t.Fatal(err)
+	}
+	a.ends()
+}
+
+// One write kills all cgroups, however many there are. The warden is not told of these, so it can't
+// kill them one by one.
+func TestAllCgroupsAreKilledAtOnce(t *testing.T) {
+	a := startAgent(t)
+	if a.cgroup == "" {
+		t.Skip("SKIPPED: no cgroups to put apps in")
+	}
+	var apps []*exec.Cmd
+	for range 3 {
+		cgroup, err := a.cgroup.NewChild()
+		if err != nil {
+			t.Fatal(err)
+		}
+		dir, err := os.Open(string(cgroup))
+		if err != nil {
+			t.Fatal(err)
+		}
+		app := exec.CommandContext(t.Context(), "sleep", "1000")
+		app.SysProcAttr = &syscall.SysProcAttr{Setsid: true, UseCgroupFD: true, CgroupFD: int(dir.Fd())}
+		if err := errors.Join(app.Start(), dir.Close()); err != nil {
+			t.Fatal(err)
+		}
+		apps = append(apps, app)
+	}
+	a.ends() // at its deadline
+	for _, app := range apps {
+		_ = app.Process.Signal(syscall.SIGTERM) // has no effect after SIGKILL
+		if err := app.Wait(); app.ProcessState.Sys().(syscall.WaitStatus).Signal() != syscall.SIGKILL {
+			t.Errorf("an app ended with %v, want SIGKILL", err)
+		}
+	}
+}
+
+// A goodbye ends the warden, and nothing is certified.
+func TestGoodbye(t *testing.T) {
+	a := startAgent(t)
+	a.say("close")
+	if err := a.cmd.Wait(); err != nil {
+		t.Fatal(err)
+	}
+	if a.certified() {
+		t.Error("an agent that said goodbye was certified dead")
+	}
+}
+
+// A program that did not call Main would start another node, not a warden.
+func TestMainNotCalled(t *testing.T) {
+	mainCalled.Store(false)
+	defer mainCalled.Store(true)
+	o := Options{Log: slog.New(slog.DiscardHandler)}
+	if c, err := Start(o); c != nil || err != nil {
+		t.Errorf("%v, %v", c, err)
+	}
+	o.Required = true
+	if _, err := Start(o); !errors.Is(err, ErrNone) {
+		t.Errorf("%v, want ErrNone", err)
+	}
+	var none *Client
+	none.Arm(time.Hour)
+	none.Close()
+}
+
+func TestStartupCodeIsReleased(t *testing.T) {
+	resident := func() int {
+		text, err := os.ReadFile("/proc/self/status")
+		if err != nil {
+			t.Fatal(err)
+		}
+		_, after, _ := strings.Cut(string(text), "RssFile:")
+		n, err := strconv.Atoi(strings.Fields(after)[0])
+		if err != nil {
+			t.Fatal(err)
+		}
+		return n
+	}
+	before := resident()
+	releaseStartupCode()
+	if after := resident(); after >= before {
+		t.Errorf("%d kB of files in memory, before %d", after, before)
+	}
+}
+
+func firstUpdate(text string) (update, bool) {
+	updates := make(chan update, len(text))
+	readUpdates(json.NewDecoder(strings.NewReader(text)), updates)
+	u, ok := <-updates
+	return u, ok
+}
+
+func TestUpdatesArriveUnchanged(t *testing.T) {
+	groups := []samehost.Group{{App: "myapp", PGID: 77, StartTime: 12345, Cgroup: "/sys/fs/cgroup/x"}}
+	for _, want := range []update{{}, {Bye: true}, {Added: groups, Gone: groups, Credentials: []byte(`{"a":1}`), KillNodeAt: 5, KillWardenAt: 6}} {
+		text, err := json.Marshal(want)
+		if got, ok := firstUpdate(string(text)); err != nil || !ok || !reflect.DeepEqual(got, want) {
+			t.Errorf("%s: %+v, %v", text, got, err)
+		}
+	}
+}
+
+// A warden must not guess what to kill.
+func TestInvalidUpdatesAreRefused(t *testing.T) {
+	for _, text := range []string{
+		"", "\x00", "[]", `{"Bye":true`, `{"Bye":true,"more":1}`, `{"KillNodeAt":-1}`, `{"KillWardenAt":-1}`,
+		`{"Added":[{"PGID":1}]}`, `{"Added":[{"PGID":0}]}`, `{"Added":[{"PGID":9},{"PGID":-7}]}`,
+	} {
+		if u, ok := firstUpdate(text); ok {
+			t.Errorf("%q: %+v", text, u)
+		}
+	}
+}

@@ -228,7 +228,7 @@ func (l *appLogins) forCommand(ctx context.Context, s run.Start, dir string, own
 	}
 	l.running[login] = func() error {
 		if _, err := os.Stat(dir); err != nil {
-			return nil
+			return nil // somebody has removed the files
 		}
 		if err := errors.Join(login.Rewrite(dir), owner.Own(dir)); ctx.Err() == nil {
 			return err

@@ -81,7 +81,7 @@ func startGuard(opts *Options, dataDir string, id policy.Nonce, lease policy.Lea
 		return g, nil
 	}
 	g.warden, err = warden.Start(warden.Options{
-		Node:   warden.Node{Life: proof.Life{Node: node.Name(opts.Name), Agent: id, TTL: lease.TTL}, Cluster: opts.Cluster, Credentials: login},
+		Node:   warden.Node{NodeRun: proof.NodeRun{Node: node.Name(opts.Name), Agent: id, TTL: lease.TTL}, Cluster: opts.Cluster, Credentials: login},
 		Groups: groups, Renew: lease.Renew, Late: lease.Late, Log: log,
 		Required: opts.Warden == WardenRequire,
 	})
@@ -227,7 +227,7 @@ func (c *certifier) markDead(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	w, over := c.watched.Certificate(record)
+	w, over := c.watched.MarkDead(record)
 	if over {
 		if r := record.Node; c.sent != 0 && r != nil && r.Agent == c.watched.Agent && r.State == policy.SessionDead {
 			c.written = r // our write arrived, but its answer was lost

@@ -1,3 +1,5 @@
+// Package proof decides what a warden kills, and when it may write a proof of death. The real warden
+// (manager/run/warden) and the simulation both use it.
 package proof
 
 import (
@@ -8,62 +10,58 @@ import (
 	"github.com/regent/regent/policy/node"
 )
 
-// Warden is one warden's knowledge of its agent. Its zero value knows nothing.
-// Moments are on the clock since boot.
+// Warden is what a warden knows about its node. G identifies a process group. All times count from
+// the boot of the host. The zero value knows nothing.
 type Warden[G comparable] struct {
-	life   Life
+	run    NodeRun
 	groups []G
-	all    bool          // every group that the agent has is among them
+	all    bool          // groups is complete
 	armed  time.Duration // 0: never
 	until  time.Duration // after Begin: when the warden gives up waiting
 }
 
-// Life is one run of a node's process (the agent), whose end is to be proved.
-type Life struct {
+// NodeRun is one run of a node's process.
+type NodeRun struct {
 	Node  node.Name
 	Agent policy.Nonce
 	TTL   time.Duration
 }
 
-// Meet says whose warden this is.
-func (v *Warden[G]) Meet(l Life) { v.life = l }
+// Watch sets the node that the warden watches.
+func (v *Warden[G]) Watch(l NodeRun) { v.run = l }
 
-// Met reports whether it is known whose warden this is.
-func (v *Warden[G]) Met() bool { return v.life.Agent != "" }
-
-// Add says that a group is about to execute something.
+// Add records a group that is about to execute a command.
 func (v *Warden[G]) Add(g G) { v.groups = append(v.groups, g) }
 
-// Gone says that nothing of a group is alive any more.
+// Gone records that all processes of a group have ended.
 func (v *Warden[G]) Gone(g G) {
 	v.groups = slices.DeleteFunc(v.groups, func(o G) bool { return o == g })
 }
 
-// Arm says when the agent's apps have to be gone; 0 is never.
+// Arm sets the deadline by which the node's apps must be gone; 0 means never.
 func (v *Warden[G]) Arm(at time.Duration) { v.armed = at }
 
-// All says that the agent has named every group that it started before this warden began.
+// All records that the node has also named every group that is older than this warden.
 func (v *Warden[G]) All() { v.all = true }
 
-// Groups is how many are known.
+// Groups returns the number of groups that may be alive.
 func (v *Warden[G]) Groups() int { return len(v.groups) }
 
-// Passed reports whether the agent's right to run apps has run out.
+// Passed reports whether the deadline has passed.
 func (v *Warden[G]) Passed(now time.Duration) bool { return v.armed > 0 && now >= v.armed }
 
-// Target is what SIGKILL is sent to.
+// Target is the node's process (Agent) or a process group.
 type Target[G comparable] struct {
 	Agent bool
-	Group G // if it is not the agent
+	Group G // if Agent is false
 }
 
-// Patience is how long what was killed is waited for, and a certificate tried.
-func (v *Warden[G]) Patience() time.Duration { return 2 * v.life.TTL }
+// Patience limits the wait for killed processes, and the attempts to write the proof of death.
+func (v *Warden[G]) Patience() time.Duration { return 2 * v.run.TTL }
 
-// Begin is the end of the agent: its right has passed or its socket has ended.
-// It lists what to kill, in order. The agent is the first: else its renewals
-// would outrun the certificate, and it could start apps again. That its socket
-// has ended does not prove its death.
+// Begin returns what to kill, in order, after the deadline has passed or the node's socket has closed.
+// A closed socket does not prove that the node is dead. So the node is killed too, and first:
+// otherwise it could renew its lease or start apps again.
 func (v *Warden[G]) Begin(now time.Duration) []Target[G] {
 	v.until = now + v.Patience()
 	return append([]Target[G]{{Agent: true}}, v.targets()...)
@@ -76,19 +74,19 @@ func (v *Warden[G]) targets() (ts []Target[G]) {
 	return ts
 }
 
-// Verdict is what comes next.
+// Verdict says what the warden does next.
 type Verdict int
 
 // Verdicts.
 const (
-	Wait    Verdict = iota // something is still there: kill that, look again
-	Certify                // all is confirmed gone
-	Unknown                // all that is known is gone, and there may be more: nothing is certified
-	GiveUp                 // SIGKILL does not end it: nothing is certified
+	Wait    Verdict = iota // a process is alive: kill it and look again
+	Certify                // all processes are gone: write the proof of death
+	Unknown                // the known processes are gone, but there may be others: no proof
+	GiveUp                 // a process survives SIGKILL: no proof
 )
 
-// Look takes what is seen after the kills. Confirmed gone is what was looked at
-// and not found alive; a kill that was sent confirms nothing.
+// Look checks the result of the kills, and returns what to kill again. A signal that was sent proves
+// nothing: each process must be seen to be gone.
 func (v *Warden[G]) Look(now time.Duration, agentGone bool, gone func(G) bool) ([]Target[G], Verdict) {
 	v.groups = slices.DeleteFunc(v.groups, gone)
 	switch {
@@ -103,10 +101,10 @@ func (v *Warden[G]) Look(now time.Duration, agentGone bool, gone func(G) bool) (
 	return v.targets(), Wait // kill again: a process may have forked after the last kill
 }
 
-// Certificate returns the write that marks the node as dead (S4), from its record as it
-// was read after all its processes were confirmed gone. over is true if there is nothing
-// to write: the record already shows the end, or a new life of the node.
-func (l Life) Certificate(c policy.Cell) (w policy.Write, over bool) {
+// MarkDead returns the write that is the proof of death. Read the node's record only after all its
+// processes are gone. The write replaces exactly that revision, so it can never end a later run of the
+// node. over is true if there is nothing to write: the record shows the end already, or another run.
+func (l NodeRun) MarkDead(c policy.Cell) (w policy.Write, over bool) {
 	rec := c.Node
 	if rec == nil || rec.Agent != l.Agent || rec.State.Over() {
 		return policy.Write{}, true
@@ -116,7 +114,7 @@ func (l Life) Certificate(c policy.Cell) (w policy.Write, over bool) {
 	return policy.Write{Cell: policy.Cell{Key: policy.NodeKey(l.Node), Node: &dead}, Expect: c.Rev}, false
 }
 
-// Certificate is that of the life that the warden watches.
-func (v *Warden[G]) Certificate(c policy.Cell) (w policy.Write, over bool) {
-	return v.life.Certificate(c)
+// MarkDead calls [NodeRun.MarkDead] for the watched node.
+func (v *Warden[G]) MarkDead(c policy.Cell) (w policy.Write, over bool) {
+	return v.run.MarkDead(c)
 }

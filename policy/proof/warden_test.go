@@ -9,11 +9,11 @@ import (
 	"github.com/regent/regent/policy"
 )
 
-var lifeA = Life{Node: "n@h", Agent: "a", TTL: time.Second}
+var runA = NodeRun{Node: "n@h", Agent: "a", TTL: time.Second}
 
 func watching(groups ...int) *Warden[int] {
 	v := &Warden[int]{}
-	v.Meet(lifeA)
+	v.Watch(runA)
 	for _, g := range groups {
 		v.Add(g)
 	}
@@ -45,7 +45,7 @@ func TestDeadline(t *testing.T) {
 	}
 }
 
-// Certified is what was confirmed gone, all of it.
+// A proof of death needs every process to be confirmed gone.
 func TestVerdicts(t *testing.T) {
 	for _, tt := range []struct {
 		name      string
@@ -59,7 +59,7 @@ func TestVerdicts(t *testing.T) {
 		{name: "the agent lives", gone: []int{7, 8}, want: Wait},
 		{name: "a group lives", agentGone: true, gone: []int{7}, want: Wait, targets: 1},
 		{name: "all are gone", agentGone: true, gone: []int{7, 8}, want: Certify},
-		{name: "a successor that was not told all", agentGone: true, gone: []int{7, 8}, untold: true, want: Unknown},
+		{name: "a new warden does not know all groups yet", agentGone: true, gone: []int{7, 8}, untold: true, want: Unknown},
 		{name: "SIGKILL does not end it", agentGone: true, gone: []int{8}, at: 2*time.Second + 1, want: GiveUp, targets: 1},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
@@ -76,24 +76,24 @@ func TestVerdicts(t *testing.T) {
 	}
 }
 
-// Row S4: exactly the agent's nonce, exactly the revision that was read.
-func TestCertificate(t *testing.T) {
+// Row S4: the write ends only the watched run, and only at the revision that was read.
+func TestMarkDead(t *testing.T) {
 	cell := func(agent policy.Nonce, s policy.SessionState) policy.Cell {
 		return policy.Cell{Key: policy.NodeKey("n@h"), Rev: 9, Node: &policy.SessionRecord{Node: "n@h", Session: "s", Agent: agent, State: s, Seq: 4}}
 	}
 	live := cell("a", policy.SessionLive)
-	w, over := lifeA.Certificate(live)
+	w, over := runA.MarkDead(live)
 	if over || w.Expect != 9 || w.Cell.Key != live.Key || w.Cell.Node.State != policy.SessionDead || w.Cell.Node.Session != "s" || w.Cell.Node.Seq != 4 {
-		t.Errorf("certificate = %+v, over %t", w, over)
+		t.Errorf("write = %+v, over %t", w, over)
 	}
 	if live.Node.State != policy.SessionLive {
 		t.Error("the cell that was read was changed")
 	}
 	for name, c := range map[string]policy.Cell{
-		"absent": {}, "damaged": {Rev: 3, Damaged: "garbage"}, "the next life": cell("b", policy.SessionLive),
+		"absent": {}, "damaged": {Rev: 3, Damaged: "garbage"}, "the next run": cell("b", policy.SessionLive),
 		"dead": cell("a", policy.SessionDead), "expired": cell("a", policy.SessionExpired), "closed": cell("a", policy.SessionClosed),
 	} {
-		if w, over := lifeA.Certificate(c); !over {
+		if w, over := runA.MarkDead(c); !over {
 			t.Errorf("%s: %+v", name, w)
 		}
 	}

@@ -492,12 +492,12 @@ var packageTeeth = []tooth{
 		{fileWatch, "\tw.known.Arm(u.KillNodeAt)\n", ""},
 	}},
 	{name: "package proof: a successor certifies what it was not told", pkg: "policy/proof", by: "TestVerdicts", edits: []edit{
-		{fileProof, "\t\tif !v.all {\n", "\t\tif v.life.Agent == \"\" {\n"},
+		{fileProof, "\t\tif !v.all {\n", "\t\tif v.run.Agent == \"\" {\n"},
 	}},
-	{name: "package proof: certified by name", pkg: "policy/proof", by: "TestCertificate", edits: []edit{
+	{name: "package proof: certified by name", pkg: "policy/proof", by: "TestMarkDead", edits: []edit{
 		{fileProof, "rec == nil || rec.Agent != l.Agent ||", "rec == nil ||"},
 	}},
-	{name: "package proof: certified by a plain put", pkg: "policy/proof", by: "TestCertificate", edits: []edit{
+	{name: "package proof: certified by a plain put", pkg: "policy/proof", by: "TestMarkDead", edits: []edit{
 		{fileProof, ", Expect: c.Rev}", "}"},
 	}},
 	{name: "package agent: all claims are sent at once", pkg: "manager/agent", by: "TestManyClaimsDoNotCostTheLease", edits: []edit{

@@ -62,7 +62,7 @@ func (w *World) hire(a *agent, d time.Duration) {
 		default:
 			w.Stats.Wardens++
 			wd := &warden{agent: a, life: life}
-			wd.proof.Meet(proof.Life{Node: a.name, Agent: w.lives[life].nonce, TTL: a.lease.TTL})
+			wd.proof.Watch(proof.NodeRun{Node: a.name, Agent: w.lives[life].nonce, TTL: a.lease.TTL})
 			a.warden, a.wardenUp = wd, false
 			w.wardens = append(w.wardens, wd)
 			w.after(w.faulty.upTo(5*time.Millisecond), func() { w.greet(a, wd) })
@@ -268,7 +268,7 @@ func (w *World) certify(wd *warden) {
 			at -= w.stores.upTo(staleMax)
 		}
 		read := w.store.register(policy.NodeKey(wd.agent.name)).asOf(at)
-		write, over := wd.proof.Certificate(read)
+		write, over := wd.proof.MarkDead(read)
 		if over {
 			w.after(w.hop(), func() { w.dismiss(wd) })
 			return

@@ -12,7 +12,7 @@ import (
 	"github.com/regent/regent/manager/run"
 )
 
-// withNATS gives every start one file, which says for which epoch it is.
+// withNATS gives every start one file, which contains the app's name.
 func withNATS(t *testing.T, r *rig) {
 	r.Files = t.TempDir()
 	r.NATS = func(_ context.Context, s run.Start, dir string) (NATS, error) {
@@ -30,8 +30,7 @@ func empty(t *testing.T, dir string) bool {
 	return len(entries) == 0
 }
 
-// TestCredentialsLastAsLongAsTheGroup: they are there before the command is, and
-// gone when everything of it is.
+// The files exist before the command starts, and are removed when its group is gone.
 func TestCredentialsLastAsLongAsTheGroup(t *testing.T) {
 	r := shell(`cat "$REGENT_NATS_CREDS"; echo " $REGENT_NATS_URL $REGENT_NATS_INBOX $REGENT_NATS_CA $REGENT_NATS_CERT $REGENT_NATS_KEY"; echo up; exec sleep 1000`)
 	withNATS(t, r)

@@ -57,7 +57,7 @@ func marked(variable string) (left []samehost.Process) {
 	return left
 }
 
-// Where a process of these tests keeps the script that makes it an agent.
+// Where a process of these tests keeps the script that makes it a node.
 const (
 	agentScript = "OSPROC_TEST_AGENT"
 	agentHang   = "OSPROC_TEST_HANG"  // hang when the group is recorded, before the exec

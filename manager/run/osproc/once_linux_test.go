@@ -9,8 +9,7 @@ import (
 	"time"
 )
 
-// TestOnce: what a command prints and how it ends, a bounded part of it; and no
-// secrets in its environment.
+// Once returns the exit status and the beginning of the output. The command inherits no secrets.
 func TestOnce(t *testing.T) {
 	t.Setenv("REGENT_COOKIE", "secret")
 	for _, tc := range []struct {

@@ -375,7 +375,7 @@ func onDyingThread(t *testing.T, f func()) (tid int) {
 	}
 }
 
-// agentUp starts an agent process and returns it with the app's pid and the
+// agentUp starts a node process and returns it with the app's pid and the
 // rest of its output.
 func agentUp(t *testing.T, script string, env ...string) (agent *exec.Cmd, pid int, output *bufio.Reader) {
 	t.Helper()
@@ -412,7 +412,7 @@ func TestCommandDiesWithItsNode(t *testing.T) {
 	eventually(t, "app gone", func() bool { return gone(pid) })
 }
 
-// The kernel ends the command with the agent, but not what the command has
+// The kernel ends the command with the node, but not what the command has
 // started: that is left to whoever reads the list.
 func TestLeftoversOfAKilledAgentAreFoundByTheList(t *testing.T) {
 	lists := filepath.Join(t.TempDir(), "groups")
@@ -510,8 +510,7 @@ func TestStopWithoutATimeoutKills(t *testing.T) {
 	}
 }
 
-// With a pool an app's process is there before it is asked for, and is used
-// once; those that wait end with the pool.
+// Each start uses a helper that was waiting in the pool. Close ends the waiting helpers.
 func TestPool(t *testing.T) {
 	n := NewPool(2, "", noCgroup)
 	waiting := func(want int) []int {

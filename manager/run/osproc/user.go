@@ -21,7 +21,7 @@ var ErrNotRoot = errors.New("only a node that runs as root can start a command a
 // identity is a user of this machine.
 type identity struct {
 	ids []int    // of the user, the main group and the supplementary groups
-	env []string // the variables that a login sets
+	env []string // HOME, USER and LOGNAME
 }
 
 // lookup finds the user on this machine. The zero value has no identity.

@@ -61,7 +61,7 @@ func marked(value string) (left []Process) {
 // asWarden makes the group that of the warden.
 const asWarden = "SAMEHOST_TEST_WARDEN"
 
-// noSession leaves the group in the process session of its agent. No node starts an app so.
+// noSession leaves the group in the process session of its node. No node starts an app so.
 const noSession = "SAMEHOST_TEST_SETSID"
 
 const (
@@ -161,7 +161,7 @@ func startNode(t *testing.T, script string, env ...string) *testNode {
 	return l
 }
 
-// kill ends the agent and leaves a zombie.
+// kill ends the node and leaves a zombie.
 func (l *testNode) kill(t *testing.T) {
 	t.Helper()
 	if err := l.cmd.Process.Kill(); err != nil {
@@ -284,7 +284,7 @@ func TestEarlierRunIsKilled(t *testing.T) {
 	}
 }
 
-// TestOrphansAreEnded: a process of the dead agent ends the others by their process
+// TestOrphansAreEnded: a process of the dead node ends the others by their process
 // session. Nothing else shows whose they are: the leader is gone, and the environment
 // says nothing.
 func TestOrphansAreEnded(t *testing.T) {

@@ -17,7 +17,7 @@ import (
 // late warden must still kill the apps.
 func TestOrderOfDeadlines(t *testing.T) {
 	const ttl, late, deadline = 3 * time.Second, 100 * time.Millisecond, time.Minute
-	c := &Client{opts: Options{Node: Node{Life: proof.Life{TTL: ttl}}, Late: late}, deadline: deadline}
+	c := &Client{opts: Options{Node: Node{NodeRun: proof.NodeRun{TTL: ttl}}, Late: late}, deadline: deadline}
 	a := c.nextUpdate()
 	if a.KillNodeAt >= deadline || a.KillNodeAt < deadline-late || a.KillWardenAt < deadline+ttl {
 		t.Errorf("alarm %v before and last resort %v after the agent's end", deadline-a.KillNodeAt, a.KillWardenAt-deadline)
@@ -37,7 +37,7 @@ func TestWardenOfManyApps(t *testing.T) {
 	}
 	pids := make(chan int, 9)
 	c, err := Start(Options{
-		Node:   Node{Cluster: "c", Life: proof.Life{Node: "n@h", Agent: testID(os.Getpid()), TTL: 3 * time.Second}, Credentials: []byte(`"` + filepath.Join(dir, "proof") + `"`)},
+		Node:   Node{Cluster: "c", NodeRun: proof.NodeRun{Node: "n@h", Agent: testID(os.Getpid()), TTL: 3 * time.Second}, Credentials: []byte(`"` + filepath.Join(dir, "proof") + `"`)},
 		Groups: groups, Renew: 500 * time.Millisecond, Late: 100 * time.Millisecond, Log: slog.New(wardens(pids)),
 	})
 	if err != nil {

@@ -21,7 +21,7 @@ import (
 
 // Node tells a warden which run of which node it watches.
 type Node struct {
-	proof.Life
+	proof.NodeRun
 
 	Cluster     string
 	Credentials json.RawMessage // how to connect to the cluster, in the Certifier's format; secret

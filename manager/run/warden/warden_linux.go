@@ -95,7 +95,7 @@ func (w *warden) awaitFailure(connect Connect) bool {
 	if in.Decode(&w.watched) != nil {
 		return true
 	}
-	w.known.Meet(w.watched.Life)
+	w.known.Watch(w.watched.NodeRun)
 	w.log = w.log.With("node", string(w.watched.Node))
 	if certifier, err := connect(w.watched, w.log); err != nil {
 		w.log.Error("no connection to the cluster: if the node dies, other nodes wait for the end of its lease", "err", err)

@@ -22,7 +22,7 @@ import (
 	"github.com/regent/regent/policy/proof"
 )
 
-// The test binary is agent and warden, too.
+// The test binary is node and warden, too.
 const agentRole = "WARDEN_TEST_AGENT"
 
 // testID differs between processes, because it names a cgroup.
@@ -46,7 +46,7 @@ func (f fileCertifier) Certify(context.Context) error {
 }
 func (f fileCertifier) Renew(json.RawMessage) error { return nil }
 
-// actAgent is an agent with one group, a shell with a child. Commands come on
+// actAgent is a node with one group, a shell with a child. Commands come on
 // its input, a line each.
 func actAgent(dir string) {
 	must := func(err error) {
@@ -58,7 +58,7 @@ func actAgent(dir string) {
 	groups, err := samehost.CreateGroups(filepath.Join(dir, "groups"), "a")
 	must(err)
 	c, err := Start(Options{
-		Node:   Node{Cluster: "c", Life: proof.Life{Node: "n@h", Agent: testID(os.Getpid()), TTL: time.Second}, Credentials: []byte(`"` + filepath.Join(dir, "proof") + `"`)},
+		Node:   Node{Cluster: "c", NodeRun: proof.NodeRun{Node: "n@h", Agent: testID(os.Getpid()), TTL: time.Second}, Credentials: []byte(`"` + filepath.Join(dir, "proof") + `"`)},
 		Groups: groups, Renew: 2 * time.Second, Late: 100 * time.Millisecond, Log: slog.New(slog.NewTextHandler(os.Stderr, nil)), Required: true,
 	})
 	must(err)
@@ -83,10 +83,10 @@ func actAgent(dir string) {
 	os.Exit(0)
 }
 
-// armed is how long the agent may stand still.
+// armed is how long the node may stand still.
 const armed = 2 * time.Second
 
-// testAgent is such an agent, from outside.
+// testAgent is such a node, from outside.
 type testAgent struct {
 	t      *testing.T
 	dir    string
@@ -144,7 +144,7 @@ func (a *testAgent) certified() bool {
 	return err == nil
 }
 
-// groupGone reports whether nothing of the agent's group is alive.
+// groupGone reports whether nothing of the node's group is alive.
 func (a *testAgent) groupGone() bool {
 	members, err := samehost.Members(a.group)
 	return err == nil && len(members) == 0

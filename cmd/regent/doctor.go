@@ -17,6 +17,7 @@ import (
 	"github.com/regent/regent/bus/cred"
 	"github.com/regent/regent/cmd/regent/doctor"
 	"github.com/regent/regent/cmd/regent/nodefile"
+	"github.com/regent/regent/manager"
 	"github.com/regent/regent/policy/config"
 	"github.com/regent/regent/policy/node"
 	"github.com/regent/regent/policy/status"
@@ -134,7 +135,7 @@ func (f *doctorFlags) checkDataDir(self node.Name) doctor.Check {
 	dir := f.data
 	if dir == "" {
 		var err error
-		if dir, err = defaultDataDir(self); err != nil {
+		if dir, err = manager.DefaultDataDir(self); err != nil {
 			return failedCheck("data directory", err, "name one with --data")
 		}
 	}

@@ -45,18 +45,15 @@ and the emulator's flags, which begin with a plus. These are ignored with a warn
 			if line.help {
 				return cmd.Help()
 			}
-			o, optErr := line.flags.options(cmd.OutOrStdout(), cmd.ErrOrStderr())
-			if optErr != nil {
-				return optErr
-			}
+			o := &line.flags
 			o.eval, o.params = line.eval, line.params
 			if line.cookie != "" {
-				o.cookieSource.Value, o.cookieSource.Insecure = line.cookie, true
+				o.cookie.Value, o.cookie.Insecure = line.cookie, true
 			}
 			for _, w := range line.warnings {
 				fmt.Fprintln(cmd.ErrOrStderr(), "regent: warning:", w)
 			}
-			return failed("node "+o.Name, runNode(cmd.Context(), *o))
+			return o.run(cmd)
 		},
 	}
 }
@@ -151,7 +148,7 @@ func (l *erlLine) flag(name string, values []string) *ExitError {
 	case "-eval":
 		return l.addEval(values)
 	case "-hidden":
-		l.flags.hidden = true
+		l.flags.Hidden = true
 		return none(name, values)
 	case "-h", "-help":
 		l.help = true

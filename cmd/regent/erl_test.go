@@ -16,28 +16,27 @@ import (
 )
 
 // erlOptions makes the options of a command line of erl.
-func erlOptions(t *testing.T, args ...string) (*NodeOptions, *erlLine) {
+func erlOptions(t *testing.T, args ...string) (*nodeFlags, *erlLine) {
 	t.Helper()
 	line, exit := parseErl(args)
 	if exit != nil {
 		t.Fatalf("parseErl(%q): %v", args, exit)
 	}
-	o, err := line.flags.options(io.Discard, io.Discard)
-	if err != nil {
+	o := &line.flags
+	if err := o.parse(io.Discard, io.Discard); err != nil {
 		t.Fatalf("options of %q: %v", args, err)
 	}
 	return o, line
 }
 
 func TestErlTakesTheFlagsOfTheStartScript(t *testing.T) {
-	t.Setenv("XDG_STATE_HOME", "/state")
 	o, line := erlOptions(t, "-noshell", "-noinput", "-sname", "node1@lxw", "-config", "node1", "more", "-config", "apps.config",
 		"-setcookie", "abc", "-hidden", "-eval", "application:start(a),application:start(b)", "-eval", "application:load(c).", "-pa", "ebin", "x/ebin")
-	if o.Name != "node1@lxw" || !o.Hidden || o.DataDir != "/state/regent/node1@lxw" {
+	if o.Name != "node1@lxw" || !o.Hidden || o.DataDir != "" {
 		t.Errorf("options %+v", o)
 	}
-	if want := []string{"node1", "more", "apps.config"}; !reflect.DeepEqual(o.configFiles, want) {
-		t.Errorf("config %q, want %q", o.configFiles, want)
+	if want := []string{"node1", "more", "apps.config"}; !reflect.DeepEqual(o.config, want) {
+		t.Errorf("config %q, want %q", o.config, want)
 	}
 	if line.cookie != "abc" || len(line.warnings) != 1 {
 		t.Errorf("cookie %q, warnings %q", line.cookie, line.warnings)
@@ -53,14 +52,14 @@ func TestErlTakesTheFlagsOfNode(t *testing.T) {
 	t.Setenv("REGENT_HOSTS", "lxw=10.0.0.1, b=10.0.0.2")
 	o, _ := erlOptions(t, "-name", "n@h.d", "--data", "dir", "--cluster=blue", "-config", "a", "--config", "b", "--host", "lxw=127.0.0.1",
 		"--new-cluster", "--start", "x:permanent", "--start", "y", "--listen", "127.0.0.1:1", "--insecure-cookie", "--log-format", "json")
-	if o.Name != "n@h.d" || o.DataDir != "dir" || o.Cluster != "blue" || !o.NewCluster || o.Listen != "127.0.0.1:1" || !o.cookieSource.Insecure {
+	if o.Name != "n@h.d" || o.DataDir != "dir" || o.Cluster != "blue" || !o.NewCluster || o.Listen != "127.0.0.1:1" || !o.cookie.Insecure {
 		t.Errorf("options %+v", o)
 	}
-	if want := []string{"a", "b"}; !reflect.DeepEqual(o.configFiles, want) {
-		t.Errorf("config %q, want %q", o.configFiles, want)
+	if want := []string{"a", "b"}; !reflect.DeepEqual(o.config, want) {
+		t.Errorf("config %q, want %q", o.config, want)
 	}
 	wantHosts := []config.Host{{Name: "lxw", Addr: "10.0.0.1"}, {Name: "b", Addr: "10.0.0.2"}, {Name: "lxw", Addr: "127.0.0.1"}}
-	if !reflect.DeepEqual(o.hosts, wantHosts) {
+	if hosts, _ := hostList(os.Getenv("REGENT_HOSTS"), o.hosts); !reflect.DeepEqual(hosts, wantHosts) {
 		t.Errorf("hosts %v, want %v", o.hosts, wantHosts)
 	}
 	if want := []manager.StartRequest{{App: "x", Type: policy.Permanent}, {App: "y"}}; !reflect.DeepEqual(o.Start, want) {
@@ -76,16 +75,16 @@ func TestDetachedIsSaidToHaveNoEffect(t *testing.T) {
 
 func TestNamesAreCompletedByTheHost(t *testing.T) {
 	host := func(name string) func() (string, error) { return func() (string, error) { return name, nil } }
-	if n, err := shortName("node1", host("box.example.org")); err != nil || n != "node1@box" {
+	if n, err := completeName("node1", false, host("box.example.org")); err != nil || n != "node1@box" {
 		t.Errorf("short name %q, %v; want node1@box", n, err)
 	}
-	if n, err := longName("node1", host("box.example.org")); err != nil || n != "node1@box.example.org" {
+	if n, err := completeName("node1", true, host("box.example.org")); err != nil || n != "node1@box.example.org" {
 		t.Errorf("long name %q, %v; want node1@box.example.org", n, err)
 	}
-	if n, err := longName("node1@10.0.0.1", host("")); err != nil || n != "node1@10.0.0.1" {
+	if n, err := completeName("node1@10.0.0.1", true, host("")); err != nil || n != "node1@10.0.0.1" {
 		t.Errorf("long name %q, %v; want node1@10.0.0.1", n, err)
 	}
-	if n, err := longName("node1", host("box")); err == nil {
+	if n, err := completeName("node1", true, host("box")); err == nil {
 		t.Errorf("long name %q of a host without a domain", n)
 	}
 }
@@ -164,7 +163,7 @@ func TestErlParameters(t *testing.T) {
 	}
 	load := func(args ...string) (*config.Config, error) {
 		o, line := erlOptions(t, append([]string{"-sname", "a@h", "-config", file}, args...)...)
-		return loadConfig(o.configFiles, line.params)
+		return loadConfig(o.config, line.params)
 	}
 	c, err := load("-kernel", "net_ticktime", "30", "sync_nodes_optional", "['b@h']", "-regent", "lease", "5000")
 	if err != nil {

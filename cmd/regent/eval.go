@@ -142,8 +142,8 @@ func (r *evalReader) call() (c EvalCall, err error) {
 type evalNode interface {
 	// Call sends a command to the node and waits for the answer.
 	Call(ctx context.Context, c machine.Command) error
-	// Status returns the status of the cluster as the node sees it.
-	Status() *machine.Status
+	// View returns the status of the cluster as the node sees it.
+	View() *machine.Status
 }
 
 // connectMax is how long connect_node waits for a node.
@@ -180,7 +180,7 @@ func connect(ctx context.Context, n evalNode, peer node.Name) error {
 	look := time.NewTicker(50 * time.Millisecond)
 	defer look.Stop()
 	for {
-		if heard(n.Status(), peer) {
+		if heard(n.View(), peer) {
 			return nil
 		}
 		select {

@@ -111,7 +111,7 @@ func (f *fakeNode) Call(_ context.Context, c machine.Command) error {
 	return nil
 }
 
-func (f *fakeNode) Status() *machine.Status { return &f.status }
+func (f *fakeNode) View() *machine.Status { return &f.status }
 
 func evaluate(t *testing.T, n *fakeNode, expr string) (failures []string) {
 	t.Helper()

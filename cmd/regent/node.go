@@ -1,21 +1,27 @@
 package main
 
 import (
+	"cmp"
+	"context"
+	"errors"
 	"fmt"
 	"io"
 	"log/slog"
 	"net"
 	"os"
-	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
+	"sync"
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
+	"golang.org/x/term"
 
-	"github.com/regent/regent/bus"
+	"github.com/regent/regent/cmd/regent/nodefile"
 	"github.com/regent/regent/manager"
 	"github.com/regent/regent/policy"
+	"github.com/regent/regent/policy/audit"
 	"github.com/regent/regent/policy/config"
 	"github.com/regent/regent/policy/node"
 )
@@ -26,44 +32,40 @@ func newNode() *cobra.Command {
 		Use:   "node (--sname | --name) NAME --config FILE",
 		Short: "Run a node in the foreground until SIGTERM",
 		Long: `Runs a node in the foreground. On SIGTERM or Ctrl-C, it stops its apps and ends. Other nodes
-then start these apps after their Timeout.
+then start these apps after their failover timeout.
 
-Exit codes: 0 it was told to stop; 1 it failed; 2 wrong flags or configuration; 3 a node of
-sync_nodes_mandatory did not come in time; 4 the other nodes have another cookie; 6 the other
-nodes have other apps, lists or voters; 7 a running node has this name; 8 an app of the type
-permanent ended, and the node with it.`,
+Exit codes:
+  0  the node was told to stop
+  1  the node failed
+  2  a flag or the configuration is wrong
+  3  a node of sync_nodes_mandatory was not up in time
+  4  the other nodes have another cookie
+  6  the other nodes have other apps, lists of nodes or voters
+  7  a running node has this name
+  8  a permanent app ended`,
 		Example: `  regent node --sname node1@lxw --config node1.config --config apps.config --start myapp
   regent node --name db1@10.0.0.1 --config cluster.yaml --data /var/lib/regent --log-format json`,
 		Args: arguments(false),
-		RunE: func(cmd *cobra.Command, _ []string) error {
-			o, err := f.options(cmd.OutOrStdout(), cmd.ErrOrStderr())
-			if err != nil {
-				return err
-			}
-			return failed("node "+o.Name, runNode(cmd.Context(), *o))
-		},
+		RunE: func(cmd *cobra.Command, _ []string) error { return f.run(cmd) },
 	}
 	f.bind(cmd.Flags())
 	return cmd
 }
 
-// nodeFlags are the flags of "regent node", before they are checked.
+// nodeFlags are the flags of "regent node" and "regent erl". Most flags set a field of Options.
+// The other fields hold what must be parsed or read from files first.
 type nodeFlags struct {
-	sname, name           string
-	config                []string
-	cluster               string
-	cookieFile, alsoFile  string
-	insecureCookie        bool
-	hidden                bool
-	data                  string
-	listen, clusterListen string
-	newCluster            bool
-	hosts                 []string
-	login                 loginFlags
-	warden                string
-	http                  string
-	start                 []string
-	logFormat, logLevel   string
+	manager.Options
+	sname, name          string
+	config, hosts, start []string
+	logFormat, logLevel  string
+	login                loginFlags
+	cookie               CookieSource
+	alsoFile             string
+
+	// Only "regent erl" sets these.
+	params []Param // they override the configuration files
+	eval   []EvalCall
 }
 
 func (f *nodeFlags) bind(fs *pflag.FlagSet) {
@@ -72,60 +74,110 @@ func (f *nodeFlags) bind(fs *pflag.FlagSet) {
 	fs.StringVar(&f.name, "name", "", "long node `NAME`[@host.domain]")
 	fs.StringArrayVar(&f.config, "config", nil, "configuration `FILE`, Erlang or YAML; repeatable, later ones win")
 	fs.StringArrayVar(&f.start, "start", nil, "start `APP[:TYPE]` as soon as the node is up; repeatable")
-	fs.StringVar(&f.cluster, "cluster", defaultCluster, "`NAME` of the cluster")
-	cookieFileFlag(fs, &f.cookieFile)
+	fs.StringVar(&f.Cluster, "cluster", defaultCluster, "`NAME` of the cluster")
+	cookieFileFlag(fs, &f.cookie.File)
 	fs.StringVar(&f.alsoFile, "also-cookie-file", "", "`FILE` with a second cookie to accept while the cookie is replaced (default: the cookie file with .next added, if it exists)")
-	fs.BoolVar(&f.insecureCookie, "insecure-cookie", false, "accept a cookie that is easy to guess")
-	fs.BoolVar(&f.hidden, "hidden", false, "run no distributed app, and stay out of the list of nodes")
-	fs.StringVar(&f.data, "data", "", "data `DIR` (default $XDG_STATE_HOME/regent/NODE)")
-	fs.StringVar(&f.listen, "listen", "", "listen for clients at `HOST:PORT`")
-	fs.StringVar(&f.clusterListen, "cluster-listen", "", "listen for the other nodes at `HOST:PORT`")
+	fs.BoolVar(&f.cookie.Insecure, "insecure-cookie", false, "accept a cookie that is easy to guess")
+	fs.BoolVar(&f.Hidden, "hidden", false, "run no distributed app, and stay out of the list of nodes")
+	fs.StringVar(&f.DataDir, "data", "", "data `DIR` (default $XDG_STATE_HOME/regent/NODE)")
+	fs.StringVar(&f.Listen, "listen", "", "listen for clients at `HOST:PORT`")
+	fs.StringVar(&f.ClusterListen, "cluster-listen", "", "listen for the other nodes at `HOST:PORT`")
 	fs.StringArrayVar(&f.hosts, "host", nil, "`NAME=ADDR`: the address of the host NAME; repeatable")
-	fs.BoolVar(&f.newCluster, "new-cluster", false, "start at once with an empty data directory. Only safe while no other node of the cluster runs")
+	fs.BoolVar(&f.NewCluster, "new-cluster", false, "start at once with an empty data directory. Only safe while no other node of the cluster runs")
 	fs.StringVar(&f.login.server, "server", "", "use the external NATS at `URL`, and run no server")
 	fs.StringVar(&f.login.context, "context", "", "nats CLI context `NAME` of an external NATS")
 	f.login.bind(fs, "(default: the cookie's key)")
-	fs.StringVar(&f.warden, "warden", string(manager.WardenAuto), "`MODE` of the process that ends the apps of a killed node: auto, off or require")
-	fs.StringVar(&f.http, "http", "", "serve /metrics, /healthz and /readyz at `HOST:PORT`")
+	fs.StringVar((*string)(&f.Warden), "warden", string(manager.WardenAuto), "`MODE` of the process that ends the apps of a killed node: auto, off or require")
+	fs.StringVar(&f.HTTP, "http", "", "serve /metrics, /healthz and /readyz at `HOST:PORT`")
 	fs.StringVar(&f.logFormat, "log-format", "text", "`FORMAT` of the log: text or json")
 	fs.StringVar(&f.logLevel, "log-level", "info", "log this `LEVEL` and above: debug, info, warn or error")
 }
 
-const defaultCluster = "default"
+const defaultCluster = manager.DefaultCluster
 
-// options checks the flags. All errors are usage errors.
-func (f *nodeFlags) options(out, errOut io.Writer) (*NodeOptions, error) {
-	o := &NodeOptions{
-		Options: manager.Options{
-			Cluster: f.cluster, Hidden: f.hidden, DataDir: f.data, Listen: f.listen, ClusterListen: f.clusterListen,
-			HTTP: f.http, NewCluster: f.newCluster, Version: thisVersion().Version, Output: outputTo(out),
-		},
-		configFiles: f.config, cookieSource: CookieSource{File: f.cookieFile, Insecure: f.insecureCookie}, alsoCookieFile: f.alsoFile,
-	}
-	setLog := func(o *NodeOptions) (err error) {
-		o.Logger, err = f.logger(errOut)
+// parse checks the flags and completes the Options, except for the configuration and the cookies.
+func (f *nodeFlags) parse(stdout, stderr io.Writer) error {
+	name, err := f.nodeName()
+	if err != nil {
 		return err
 	}
-	for _, step := range []func(*NodeOptions) error{f.setName, f.checkCluster, f.setDataDir, f.checkAddresses, f.setHosts, f.setStart, f.setWarden, setLog, f.setServer} {
-		if err := step(o); err != nil {
-			return nil, usage("node", "%w", err)
+	f.Name, f.Version, f.Output = string(name), thisVersion().Version, outputTo(stdout)
+	for _, s := range f.start {
+		var r manager.StartRequest
+		app, restartType, hasType := strings.Cut(s, ":")
+		if r.App, err = policy.ParseApp(app); err == nil && hasType {
+			r.Type, err = policy.ParseRestartType(restartType)
 		}
+		if err != nil {
+			return fmt.Errorf("--start: %w", err)
+		}
+		f.Start = append(f.Start, r)
 	}
-	return o, nil
+	if f.Logger, err = f.logger(stderr); err != nil {
+		return err
+	}
+	f.NATS, err = f.login.forNode()
+	return cmp.Or(f.Check(), err)
 }
 
-func (f *nodeFlags) setWarden(o *NodeOptions) error {
-	modes := []manager.WardenMode{manager.WardenAuto, manager.WardenOff, manager.WardenRequire}
-	if o.Warden = manager.WardenMode(f.warden); !slices.Contains(modes, o.Warden) {
-		return fmt.Errorf("--warden: unknown mode %q: auto, off or require", f.warden)
+// run runs a node in the foreground. It returns nil if the node was told to stop.
+func (f *nodeFlags) run(cmd *cobra.Command) error {
+	ctx := cmd.Context()
+	hosts, err := hostList(os.Getenv("REGENT_HOSTS"), f.hosts)
+	if err := cmp.Or(f.parse(cmd.OutOrStdout(), cmd.ErrOrStderr()), err); err != nil {
+		return usage("node", "%w", err)
+	}
+	f.Config, err = untilDone(ctx, func() (*config.Config, error) { return loadConfig(f.config, f.params) })
+	if errors.Is(err, errInterrupted) {
+		return nil
+	}
+	if err == nil {
+		f.Config.OverrideHosts(hosts...)
+		err = f.Config.CheckNode(node.Name(f.Name), f.Hidden)
+	}
+	if err != nil {
+		return &ExitError{Code: exitUsage, What: "configuration", Err: err}
+	}
+	if err := f.cookie.forNode(&f.Options, f.alsoFile); err != nil {
+		return failed("node "+f.Name, err)
+	}
+	for _, w := range f.Config.Warnings {
+		f.Logger.Warn("configuration", "at", w.Position.String(), "warning", w.Message)
+	}
+	n, err := manager.New(f.Options)
+	if err != nil {
+		return &ExitError{Code: exitUsage, What: "node " + f.Name, Err: err}
+	}
+	var announcing sync.WaitGroup
+	defer announcing.Wait()
+	ctx, stop := context.WithCancel(ctx)
+	defer stop()
+	announcing.Go(func() { f.announce(ctx, n) })
+	if exit := n.Run(ctx); exit.Code != exitOK {
+		return &ExitError{Code: exit.Code, What: "node " + f.Name, Err: errors.New(exit.Reason), Hint: exit.Hint}
 	}
 	return nil
 }
 
-func (f *nodeFlags) setName(o *NodeOptions) error {
-	n, err := f.nodeName()
-	o.Name = string(n)
-	return err
+// announce writes the node file, so that client commands on this machine find the node. Then it
+// runs the calls of -eval. It removes the file when ctx ends.
+func (f *nodeFlags) announce(ctx context.Context, n *manager.Node) {
+	select {
+	case <-n.Connected():
+	case <-ctx.Done():
+		return
+	}
+	remove, err := nodefile.Write(nodefile.File{Node: n.Name(), Cluster: f.Cluster, URL: n.URL()})
+	if err != nil {
+		f.Logger.Warn("can't write the node file: commands on this machine need --server", "err", err)
+	} else {
+		defer remove()
+	}
+	runEval(ctx, n, f.eval, func(c EvalCall, err error) {
+		f.Logger.Error("eval", "expression", c.Text, "err", err)
+		n.Note(audit.Event{Type: audit.AppStartFailed, App: c.App, Node: n.Name(), Detail: c.Text + ": " + err.Error()})
+	})
+	<-ctx.Done()
 }
 
 func (f *nodeFlags) nodeName() (node.Name, error) {
@@ -135,42 +187,32 @@ func (f *nodeFlags) nodeName() (node.Name, error) {
 	case f.sname != "" && f.name != "":
 		return "", fmt.Errorf("--sname and --name exclude each other: a cluster is all short names or all long ones")
 	case f.sname != "":
-		return shortName(f.sname, os.Hostname)
+		return completeName(f.sname, false, os.Hostname)
 	}
-	return longName(f.name, fullHostname)
+	return completeName(f.name, true, fullHostname)
 }
 
-// shortName adds the machine's host name up to the first dot, if s has no host.
-func shortName(s string, hostname func() (string, error)) (node.Name, error) {
+// completeName adds the machine's host name if s has no host, and checks that the name is long or
+// short as wanted.
+func completeName(s string, long bool, hostname func() (string, error)) (node.Name, error) {
 	if !strings.Contains(s, "@") {
 		host, err := hostname()
 		if err != nil {
-			return "", fmt.Errorf("host of --sname %s: %w", s, err)
+			return "", fmt.Errorf("find the host of node %s: %w", s, err)
 		}
-		short, _, _ := strings.Cut(host, ".")
-		s += "@" + short
-	}
-	n, err := node.Parse(s)
-	if err == nil && n.Long() {
-		return "", fmt.Errorf("%s is a long name: give it with --name, or a host without a dot with --sname", n)
-	}
-	return n, err
-}
-
-// longName adds the machine's full host name, if s has no host.
-func longName(s string, hostname func() (string, error)) (node.Name, error) {
-	if !strings.Contains(s, "@") {
-		host, err := hostname()
-		if err != nil {
-			return "", fmt.Errorf("host of --name %s: %w", s, err)
+		if !long {
+			host, _, _ = strings.Cut(host, ".")
 		}
 		s += "@" + host
 	}
-	n, err := node.Parse(s)
-	if err == nil && !n.Long() {
+	switch n, err := node.Parse(s); {
+	case err != nil || n.Long() == long:
+		return n, err
+	case long:
 		return "", fmt.Errorf("%s is a short name: give it with --sname, or a host with a dot with --name", n)
+	default:
+		return "", fmt.Errorf("%s is a long name: give it with --name, or a host without a dot with --sname", n)
 	}
-	return n, err
 }
 
 // fullHostname asks DNS if the kernel knows only the short name.
@@ -184,58 +226,6 @@ func fullHostname() (string, error) {
 		return full, nil
 	}
 	return "", fmt.Errorf("this machine has no full name (its name is %q): give NAME@HOST", host)
-}
-
-func (f *nodeFlags) checkCluster(*NodeOptions) error {
-	_, err := bus.ParseCluster(f.cluster)
-	return err
-}
-
-func (f *nodeFlags) setDataDir(o *NodeOptions) (err error) {
-	if f.data == "" {
-		o.DataDir, err = defaultDataDir(node.Name(o.Name))
-	}
-	return err
-}
-
-func (f *nodeFlags) checkAddresses(*NodeOptions) error {
-	for _, a := range []struct{ flag, value string }{{"--listen", f.listen}, {"--cluster-listen", f.clusterListen}, {"--http", f.http}} {
-		if a.value == "" {
-			continue
-		}
-		if _, _, err := net.SplitHostPort(a.value); err != nil {
-			return fmt.Errorf("%s %q: expected HOST:PORT", a.flag, a.value)
-		}
-	}
-	return nil
-}
-
-func (f *nodeFlags) setHosts(o *NodeOptions) (err error) {
-	o.hosts, err = hostList(os.Getenv("REGENT_HOSTS"), f.hosts)
-	return err
-}
-
-func (f *nodeFlags) setStart(o *NodeOptions) error {
-	for _, s := range f.start {
-		req, err := parseStart(s)
-		if err != nil {
-			return fmt.Errorf("--start: %w", err)
-		}
-		o.Start = append(o.Start, req)
-	}
-	return nil
-}
-
-// parseStart reads APP[:TYPE].
-func parseStart(s string) (req manager.StartRequest, err error) {
-	name, kind, typed := strings.Cut(s, ":")
-	if req.App, err = policy.ParseApp(name); err != nil {
-		return req, err
-	}
-	if typed {
-		req.Type, err = policy.ParseRestartType(kind)
-	}
-	return req, err
 }
 
 func (f *nodeFlags) logger(w io.Writer) (*slog.Logger, error) {
@@ -253,80 +243,52 @@ func (f *nodeFlags) logger(w io.Writer) (*slog.Logger, error) {
 	return slog.New(slog.NewTextHandler(w, options)), nil
 }
 
-// NodeOptions are the options of a node from the command line. runNode adds what is in files: the
-// configuration and the cookies.
-type NodeOptions struct {
-	manager.Options
-	configFiles []string // later ones win
-	params      []Param  // parameters from the command line of erl; they override the files
-	hosts       []config.Host
-	eval        []EvalCall
-
-	cookieSource   CookieSource
-	alsoCookieFile string // file with a second cookie; "": default file
-}
-
-// loadConfig reads the configuration and checks that this node can use it. All errors are usage errors,
-// with positions in the files.
-func (o *NodeOptions) loadConfig() (*config.Config, error) {
-	c, err := loadConfig(o.configFiles, o.params)
-	if err != nil {
-		return nil, &ExitError{Code: exitUsage, What: "configuration", Err: err}
-	}
-	c.OverrideHosts(o.hosts...)
-	if err := c.CheckNode(node.Name(o.Name), o.Hidden); err != nil {
-		return nil, &ExitError{Code: exitUsage, What: "configuration", Err: err}
-	}
-	return c, nil
-}
-
-// defaultDataDir is $XDG_STATE_HOME/regent/NODE.
-func defaultDataDir(n node.Name) (string, error) {
-	base := os.Getenv("XDG_STATE_HOME")
-	if !filepath.IsAbs(base) { // the XDG specification says: ignore relative paths
-		home, err := os.UserHomeDir()
-		if err != nil {
-			return "", fmt.Errorf("data directory: %w", err)
+// hostList reads NAME=ADDR from REGENT_HOSTS and --host. The flags come last, so they win.
+func hostList(env string, flags []string) (hosts []config.Host, _ error) {
+	fromEnv := slices.DeleteFunc(strings.Split(env, ","), func(s string) bool { return strings.TrimSpace(s) == "" })
+	for i, s := range append(fromEnv, flags...) {
+		name, addr, _ := strings.Cut(strings.TrimSpace(s), "=")
+		switch {
+		case name != "" && addr != "":
+			hosts = append(hosts, config.Host{Name: name, Addr: addr})
+		case i < len(fromEnv):
+			return nil, fmt.Errorf("REGENT_HOSTS: invalid host %q: expected NAME=ADDR", s)
+		default:
+			return nil, fmt.Errorf("invalid host %q: expected NAME=ADDR", s)
 		}
-		base = filepath.Join(home, ".local", "state")
-	}
-	return filepath.Join(base, "regent", string(n)), nil
-}
-
-// parseHost reads NAME=ADDR, from --host or REGENT_HOSTS.
-func parseHost(s string) (config.Host, error) {
-	name, addr, ok := strings.Cut(strings.TrimSpace(s), "=")
-	if !ok || name == "" || addr == "" {
-		return config.Host{}, fmt.Errorf("invalid host %q: expected NAME=ADDR", s)
-	}
-	return config.Host{Name: name, Addr: addr}, nil
-}
-
-// hostList joins the hosts from REGENT_HOSTS (NAME=ADDR,…) and --host. The flags come last, so they
-// win.
-func hostList(env string, flags []string) ([]config.Host, error) {
-	var hosts []config.Host
-	for part := range strings.SplitSeq(env, ",") {
-		if strings.TrimSpace(part) == "" {
-			continue
-		}
-		h, err := parseHost(part)
-		if err != nil {
-			return nil, fmt.Errorf("REGENT_HOSTS: %w", err)
-		}
-		hosts = append(hosts, h)
-	}
-	for _, f := range flags {
-		h, err := parseHost(f)
-		if err != nil {
-			return nil, err
-		}
-		hosts = append(hosts, h)
 	}
 	return hosts, nil
 }
 
-func (f *nodeFlags) setServer(o *NodeOptions) (err error) {
-	o.NATS, err = f.login.forNode()
-	return err
+// outputTo returns a function that prints lines of apps, each with the name of the app. On a
+// terminal it removes escape codes, except colours.
+func outputTo(w io.Writer) func(manager.Line) {
+	var mu sync.Mutex
+	f, isFile := w.(*os.File)
+	terminal := isFile && term.IsTerminal(int(f.Fd()))
+	return func(l manager.Line) {
+		mu.Lock()
+		defer mu.Unlock()
+		if terminal {
+			l.Text = cleaned(l.Text)
+		}
+		fmt.Fprintf(w, "%s: %s\n", l.App, l.Text)
+	}
+}
+
+var colourOrControl = regexp.MustCompile(`\x1b\[[0-9;]*m|\p{Cc}`)
+
+// cleaned replaces control characters, except tabs and colours. After a coloured line it resets the
+// colour.
+func cleaned(text string) string {
+	text = colourOrControl.ReplaceAllStringFunc(strings.ToValidUTF8(text, "\uFFFD"), func(code string) string {
+		if code == "\t" || strings.HasSuffix(code, "m") {
+			return code
+		}
+		return "\uFFFD"
+	})
+	if strings.Contains(text, "\x1b") {
+		text += "\x1b[0m"
+	}
+	return text
 }

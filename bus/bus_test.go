@@ -69,8 +69,7 @@ func TestBeatsReachTheOthers(t *testing.T) {
 	}
 }
 
-// Another agent with this node's name must be heard: that is how a name taken
-// twice is noticed.
+// A node must hear another agent with its own name, to notice that the name is used twice.
 func TestOwnBeatsAreIgnoredButNotThoseOfANamesake(t *testing.T) {
 	checkLeaks(t)
 	s := startServer(t)
@@ -225,7 +224,7 @@ func TestProbe(t *testing.T) {
 	conn.Close()
 	eventually(t, "b's end is seen", func() bool { _, nobody := a.Probe(ctx, "b@h"); return nobody })
 
-	// Somebody is there and says nothing: nothing was learned.
+	// A subscriber that does not answer gives no result.
 	silent, err := a.conn.NATS().Subscribe(testCluster.Ping("c@h"), func(*nats.Msg) {})
 	if err != nil {
 		t.Fatal(err)
@@ -255,7 +254,7 @@ func TestBeatErrors(t *testing.T) {
 }
 
 func TestLimitedLog(t *testing.T) {
-	var d diary
+	var d eventLog
 	l := newLimitedLog(slog.New(slog.NewTextHandler(&d, nil)))
 	if !l.warn("x", "first") || !d.has("first suppressed=0") {
 		t.Errorf("the first warning is missing: %q", d.lines)

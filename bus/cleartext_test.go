@@ -27,7 +27,7 @@ func (e elsewhere) Dial(network, addr string) (net.Conn, error) {
 	return e, err
 }
 
-// Only what crosses the network without TLS is worth a warning.
+// Only a connection to another machine needs a warning about missing TLS.
 func TestClearText(t *testing.T) {
 	ours := newAuthority(t)
 	plain, secure := startServer(t), startServer(t, withTLS(ours.config(t)))

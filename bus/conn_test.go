@@ -25,19 +25,19 @@ func login(user, password string) func(*client) {
 	return func(o *client) { o.User, o.Password = user, password }
 }
 
-// diary collects events, which come from another goroutine.
-type diary struct {
+// eventLog collects events, which come from another goroutine.
+type eventLog struct {
 	mu    sync.Mutex
 	lines []string
 }
 
-func (d *diary) write(format string, args ...any) {
+func (d *eventLog) write(format string, args ...any) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	d.lines = append(d.lines, fmt.Sprintf(format, args...))
 }
 
-func (d *diary) has(line string) bool {
+func (d *eventLog) has(line string) bool {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	for _, l := range d.lines {
@@ -48,12 +48,12 @@ func (d *diary) has(line string) bool {
 	return false
 }
 
-func (d *diary) Write(line []byte) (int, error) {
+func (d *eventLog) Write(line []byte) (int, error) {
 	d.write("%s", line)
 	return len(line), nil
 }
 
-func (d *diary) events(o *client) {
+func (d *eventLog) events(o *client) {
 	o.Logger, o.RefusedFor = slog.New(slog.NewTextHandler(d, nil)), time.Second
 	o.OnRefused = func(err error, _ time.Time) { d.write("refused %t", errors.Is(err, ErrRefused)) }
 }
@@ -113,7 +113,7 @@ func TestDialWithMutualTLS(t *testing.T) {
 
 func TestDialWaitsForAServer(t *testing.T) {
 	checkLeaks(t)
-	var d diary
+	var d eventLog
 	free := port.Free(t, 1)[0]
 	dialled := make(chan error, 1)
 	var c *Conn
@@ -144,7 +144,7 @@ func TestRefusedForAWhile(t *testing.T) {
 		t.Errorf("%v after %v", err, took)
 	}
 
-	var d diary
+	var d eventLog
 	open := startServer(t)
 	c := dial(t, locked, d.events, func(o *client) { o.Server += "," + open.ClientURL() })
 	if got := c.NATS().ConnectedServerId(); got != open.ID() {
@@ -182,7 +182,7 @@ func TestConnectionOutlivesDialsContext(t *testing.T) {
 
 func TestReconnects(t *testing.T) {
 	checkLeaks(t)
-	var d diary
+	var d eventLog
 	a := startServer(t, func(o *server.Options) { o.ServerName = "a" })
 	b := startServer(t, func(o *server.Options) { o.ServerName = "b" })
 	c := dial(t, a, d.events, func(o *client) { o.Server += "," + b.ClientURL() })
@@ -200,7 +200,7 @@ func TestReconnects(t *testing.T) {
 	eventually(t, "the server is back", func() bool { return d.has("server=again\n") })
 }
 
-func TestRefusalAfterwardsIsToldAndHeals(t *testing.T) {
+func TestRefusedReconnectIsReportedAndRetried(t *testing.T) {
 	checkLeaks(t)
 	ours, theirs := newAuthority(t), newAuthority(t)
 	t.Run("credentials", func(t *testing.T) {
@@ -214,7 +214,7 @@ func TestRefusalAfterwardsIsToldAndHeals(t *testing.T) {
 }
 
 func testRefusalHeals(t *testing.T, s *server.Server, us func(*client), refusing, accepting func(*server.Options)) {
-	var d diary
+	var d eventLog
 	c := dial(t, s, us, d.events)
 	stopServer(s)
 	other := startServer(t, onPort(s), refusing)

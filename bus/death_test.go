@@ -8,7 +8,7 @@ import (
 	"github.com/regent/regent/policy/machine"
 )
 
-func TestDeathBothWays(t *testing.T) {
+func TestProofOfDeathRoundTrip(t *testing.T) {
 	want := machine.Certified{Node: "node1@lxw", Session: "s", Agent: "a", Rev: 7}
 	data, err := encodeDeath(want)
 	if err != nil {
@@ -26,7 +26,7 @@ func TestDeathBothWays(t *testing.T) {
 	}
 }
 
-func TestBadDeaths(t *testing.T) {
+func TestMalformedProofsOfDeath(t *testing.T) {
 	for name, text := range map[string]string{
 		"empty": "", "not JSON": "\x00", "list": "[]", "cut": `{"v":1,"node":"n@h"`, "two": `{"v":1,"node":"n@h","session":"s","agent":"a","revision":7} {}`,
 		"no version": `{"node":"n@h","session":"s","agent":"a","revision":7}`, "other node": `{"v":1,"node":"o@h","session":"s","agent":"a","revision":7}`,
@@ -40,7 +40,7 @@ func TestBadDeaths(t *testing.T) {
 	}
 }
 
-// FuzzDecodeDeath: whatever comes is refused or reads the same again.
+// Every message is refused, or means the same after encoding it again.
 func FuzzDecodeDeath(f *testing.F) {
 	f.Add([]byte(`{"v":1,"node":"n@h","session":"s","agent":"a","revision":7}`))
 	f.Add([]byte(`{"v":1}`))

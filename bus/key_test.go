@@ -39,7 +39,7 @@ func withKeys(public ...string) func(*server.Options) {
 	}
 }
 
-// users are those that s has let in.
+// users returns the users that are connected to s.
 func users(t *testing.T, s *server.Server) []string {
 	t.Helper()
 	z, err := s.Connz(&server.ConnzOptions{Username: true})
@@ -53,10 +53,9 @@ func users(t *testing.T, s *server.Server) []string {
 	return all
 }
 
-// A connection shows the key of the moment whenever it is made anew: when it is
-// asked to, and when it was lost. What it is used for meanwhile is not disturbed:
-// under the race detector, that nobody reads the key while it is exchanged.
-func TestKeyOfTheMoment(t *testing.T) {
+// Each reconnect uses the current key. Under the race detector, this test also checks that
+// nobody reads the key while it is replaced.
+func TestReconnectUsesCurrentKey(t *testing.T) {
 	checkLeaks(t)
 	first, firstKey := newKey(t)
 	second, secondKey := newKey(t)
@@ -116,7 +115,7 @@ func TestKeyOfTheMoment(t *testing.T) {
 	eventually(t, "back by itself, with the second key", is(again, secondKey))
 }
 
-// A server that refuses is not stood in for by one that it tells of.
+// With Once, Dial does not try the other servers that a refusing server reports.
 func TestDialOnceAsksNobodyElse(t *testing.T) {
 	checkLeaks(t)
 	first, firstKey := newKey(t)
@@ -143,7 +142,7 @@ func TestDialOnceAsksNobodyElse(t *testing.T) {
 	}
 }
 
-// Once is a question: who refuses, and who is not there, is told at once.
+// With Once, Dial reports at once that a server refuses or is down.
 func TestDialOnce(t *testing.T) {
 	checkLeaks(t)
 	kp, public := newKey(t)

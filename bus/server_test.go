@@ -23,7 +23,7 @@ import (
 	"github.com/regent/regent/bus/cred"
 )
 
-// checkLeaks must be called before anything is started, so that it looks last.
+// checkLeaks must be called first, so that its cleanup runs last.
 func checkLeaks(t *testing.T) {
 	t.Helper()
 	t.Cleanup(func() { goleak.VerifyNone(t) })

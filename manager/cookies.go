@@ -328,5 +328,5 @@ func (c control) cookie(ctx context.Context, r service.Request) (any, error) {
 	if errors.Is(err, errNotOpen) {
 		err = &service.Error{Code: service.CodeUnavailable, Description: err.Error()}
 	}
-	return service.CookieReply(state), err
+	return state, err
 }

@@ -67,7 +67,7 @@ func TestCookiesAreRemembered(t *testing.T) {
 	}
 }
 
-// A damaged file is never guessed at.
+// A node refuses to start with a damaged cookie.json.
 func TestDamagedCookieFile(t *testing.T) {
 	for _, text := range []string{"", "{", `{"v":2,"use":"0123456789abcdef"}`, `{"v":1,"use":7}`} {
 		dir := t.TempDir()

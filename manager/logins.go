@@ -23,7 +23,7 @@ import (
 	"github.com/regent/regent/policy/access"
 )
 
-// people manages the logins of people. The list of logins is in the bucket. Each node keeps a copy
+// people knows who has a login with a role. The list of logins is in the store. Each node keeps a copy
 // on its disk, because its server must refuse revoked logins before there is a quorum.
 type people struct {
 	path    string
@@ -33,9 +33,9 @@ type people struct {
 	servers func() access.Servers
 	news    chan struct{} // has a value if the list may have changed
 
-	changing sync.Mutex    // one reader at a time, so that the last one has the newest list
-	kept     access.Logins // the list on the disk
-	refused  []string      // public keys that the server refuses
+	changing sync.Mutex // one reader at a time, so that the last one has the newest list
+	onDisk   access.Logins
+	refused  []string // public keys that the server refuses
 
 	mu     sync.Mutex
 	logins access.Logins // written only while changing is locked too
@@ -56,16 +56,17 @@ func openPeople(dir string, log *slog.Logger, servers func() access.Servers) (*p
 	if err != nil {
 		return nil, fmt.Errorf("%s can't be read, and without it the node might let in somebody whose login was revoked: %w. Copy this file from another node", p.path, err)
 	}
-	p.kept, p.refused = p.logins, p.logins.RevokedKeys()
+	p.onDisk, p.refused = p.logins, p.logins.RevokedKeys()
 	return p, nil
 }
 
-// errLoginsUnread refuses commands until this node has read the list of logins.
-var errLoginsUnread = &service.Error{Code: service.CodeUnavailable, Description: "this node can't read the list of logins now"}
+var (
+	errLoginsUnread = service.Errorf(service.CodeUnavailable, "this node can't read the list of logins now")
+	errUnlisted     = service.Errorf(service.CodeForbidden, "%v", access.ErrUnlisted)
+	errHidden       = service.Errorf(service.CodeForbidden, "the headers of the request hide its sender; send it without headers of your own")
+)
 
 var userKey = regexp.MustCompile(`^U[A-Z2-7]{55}$`)
-
-var errUnlisted = &service.Error{Code: service.CodeForbidden, Description: access.ErrUnlisted.Error()}
 
 // authorize finds out who sends a request, and refuses an invalid login. Our own servers refuse it
 // too, but an external NATS does not know the list. There, a key without a name comes from "regent
@@ -95,8 +96,6 @@ func (p *people) authorize(a service.Asker, now time.Time) (access.Caller, error
 	return c, nil
 }
 
-var errHidden = &service.Error{Code: service.CodeForbidden, Description: "the headers of the request hide its sender; send it without headers of your own"}
-
 // identify reads the list of logins again before each command of a login. This node may have been
 // paused or cut off while the login was revoked.
 func (p *people) identify(ctx context.Context, asker service.Asker, command, leased bool) (access.Caller, error) {
@@ -114,7 +113,7 @@ func (p *people) identify(ctx context.Context, asker service.Asker, command, lea
 		return who, errLoginsUnread
 	}
 	if _, err := p.refresh(ctx); err != nil {
-		return who, &service.Error{Code: service.CodeUnavailable, Description: errLoginsUnread.Description + ": " + err.Error()}
+		return who, service.Errorf(service.CodeUnavailable, "%v: %v", errLoginsUnread, err)
 	}
 	return p.authorize(asker, time.Now())
 }
@@ -173,7 +172,7 @@ func (p *people) adopt(all access.Logins) error {
 		}
 		p.refused = revoked
 	}
-	if slices.Equal(p.kept, all) {
+	if slices.Equal(p.onDisk, all) {
 		return nil
 	}
 	text, err := json.Marshal(all)
@@ -184,7 +183,7 @@ func (p *people) adopt(all access.Logins) error {
 		p.log.Warn("can't write the list of logins: after a restart, this node lets in revoked logins until it has read the list from the cluster", "err", err)
 		return nil
 	}
-	p.kept = all
+	p.onDisk = all
 	return nil
 }
 
@@ -219,17 +218,17 @@ func (p *people) follow(ctx context.Context, nc *nats.Conn, cluster string) {
 	}
 }
 
-func (c control) login(ctx context.Context, r service.Request) (any, error) {
-	var all access.Logins
-	var err error
-	switch now := time.Now(); {
-	case r.Add != nil:
-		all, err = c.people.change(ctx, func(l access.Logins) (access.Logins, error) { return l.Add(*r.Add, c.people.servers(), now) })
-	case r.Revoke != "":
-		all, err = c.people.change(ctx, func(l access.Logins) (access.Logins, error) { return l.Revoke(r.Revoke) })
-	default:
-		all, err = c.people.refresh(ctx)
-	}
+// handle carries out the verb "login".
+func (p *people) handle(ctx context.Context, r service.Request) (any, error) {
+	all, err := p.change(ctx, func(all access.Logins) (access.Logins, error) {
+		switch {
+		case r.Add != nil:
+			return all.Add(*r.Add, p.servers(), time.Now())
+		case r.Revoke != "":
+			return all.Revoke(r.Revoke)
+		}
+		return all, nil
+	})
 	if errors.Is(err, errNotOpen) || errors.Is(err, kv.ErrNoAnswer) || errors.Is(err, kv.ErrNoQuorum) {
 		err = &service.Error{Code: service.CodeUnavailable, Description: err.Error()}
 	}

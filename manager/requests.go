@@ -71,7 +71,7 @@ func (c control) do(ctx context.Context, r service.Request) (reply any, _ error)
 	case service.VerbCookie:
 		return c.cookie(ctx, r)
 	case service.VerbLogin:
-		return c.login(ctx, r)
+		return c.people.handle(ctx, r)
 	case service.VerbRecord:
 		return nil, nil // handle has written the event
 	case service.VerbAllow, service.VerbConnect, service.VerbDisconnect:

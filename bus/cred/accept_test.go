@@ -25,7 +25,7 @@ func authorityOf(t *testing.T, cookie string) *cred.Authority {
 	return a
 }
 
-// handshake is one between two holders of cookies.
+// handshake makes a TLS handshake between two authorities.
 func handshake(t *testing.T, server, client *cred.Authority) error {
 	t.Helper()
 	conns := [2]net.Conn{}
@@ -61,8 +61,8 @@ func handshake(t *testing.T, server, client *cred.Authority) error {
 	return err
 }
 
-// While one cookie is replaced by the other, those who accept both meet those
-// who have either; those who have one alone don't meet.
+// A process that accepts both cookies connects to processes with either. Processes with one
+// different cookie each refuse one another.
 func TestTwoCookiesAreAccepted(t *testing.T) {
 	a, b := authorityOf(t, testcookie.Of("first")), authorityOf(t, testcookie.Of("other"))
 	ab, ba := a.Accepting(b), b.Accepting(a)

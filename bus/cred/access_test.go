@@ -12,8 +12,7 @@ import (
 	"github.com/regent/regent/bus/cred"
 )
 
-// What can't be used is refused before anybody is asked, without a secret in
-// the error.
+// Invalid credentials are refused before a connection is tried. The error shows no secret.
 func TestAccessCheck(t *testing.T) {
 	dir := t.TempDir()
 	file := func(name, text string) string {
@@ -72,7 +71,7 @@ func TestAccessCheck(t *testing.T) {
 	}
 }
 
-// What stands before the @ of a URL is user and password, or a token.
+// A URL may have user and password, or a token, before the @.
 func TestAccessFromURL(t *testing.T) {
 	for text, want := range map[string]cred.Access{
 		"nats://u:p@h": {User: "u", Password: "p"}, "nats://tok@h": {Token: "tok"}, "nats://h": {}, "nats://u:@h": {User: "u"},

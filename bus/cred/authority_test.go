@@ -29,7 +29,7 @@ func mustDerive(t *testing.T, cookie, cluster string) *Authority {
 	return a
 }
 
-// What follows from the cookie of these tests for the cluster "default".
+// These values are derived from the test cookie for the cluster "default".
 const (
 	pinnedRoot        = "6105a3c91c6d632c03f6acbcac14b1457619ef9fce9a9949d8d68a88d8f4e9ce"
 	pinnedStretched   = "dad7696982882416e32aeacb4c339cdc37772d7a4ddab8326d4c92910a6b736c"

@@ -167,8 +167,7 @@ func TestLoadCookieRefuses(t *testing.T) {
 	}
 }
 
-// TestClustersShareNothing: what is seen of a cookie in one cluster, or guessed by it,
-// is of no use in another one.
+// The same cookie gives unrelated keys in two clusters.
 func TestClustersShareNothing(t *testing.T) {
 	for _, value := range []string{good, human} {
 		c, err := NewCookie(value, true)

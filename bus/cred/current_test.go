@@ -2,6 +2,7 @@ package cred
 
 import (
 	"crypto/tls"
+	"slices"
 	"testing"
 
 	"github.com/nats-io/jwt/v2"
@@ -14,8 +15,7 @@ func endConfig(r *CurrentAuthority) *tls.Config {
 	return r.TLSConfig(func(a *Authority) (tls.Certificate, error) { return a.NewLeaf("n1@h") }, nil)
 }
 
-// After Set an end shows and demands another cookie at the next handshake,
-// at both ends, without a new configuration.
+// After Set, client and server use the new cookie at the next handshake.
 func TestCurrentAuthority(t *testing.T) {
 	old, other := mustDerive(t, good, "default"), mustDerive(t, testcookie.Of("other"), "default")
 	server, client := NewCurrentAuthority(old), NewCurrentAuthority(old)
@@ -45,8 +45,7 @@ func TestCurrentAuthority(t *testing.T) {
 	meet(true, "both back")
 }
 
-// A login that was renewed has the key it had, and is let in by the other cookie
-// with the configuration it has given out before.
+// A renewed login keeps its key. Its old tls.Config works with the new cookie.
 func TestLoginIsRenewed(t *testing.T) {
 	old := mustDerive(t, good, "default")
 	other := mustDerive(t, testcookie.Of("other"), "default")
@@ -81,5 +80,20 @@ func TestLoginIsRenewed(t *testing.T) {
 	}
 	if _, cerr, serr := handshake(t, config, other.TLSConfig(leaf)); cerr != nil || serr != nil {
 		t.Errorf("as a client of the new cookie: %v, %v", cerr, serr)
+	}
+}
+
+// The warden gets the same servers and the same cookies as its node.
+func TestExportAndImport(t *testing.T) {
+	derive := func(name string) *Authority { return must(Derive(must(NewCookie(testcookie.Of(name), false)), "c")) }
+	both := derive("first").Accepting(derive("second"))
+	for _, want := range []Access{both.Access(Cluster).At("tls://a", "tls://b"), {Server: "nats://h", User: "u", Password: "p"}} {
+		got, err := Import(want.Export(), "c")
+		if want.cookie != nil && slices.Equal(got.cookie.Get().Fingerprints(), both.Fingerprints()) {
+			got.cookie = want.cookie
+		}
+		if err != nil || got != want {
+			t.Errorf("%+v, %v; want %+v", got, err, want)
+		}
 	}
 }

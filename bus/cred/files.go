@@ -108,7 +108,10 @@ func CheckDir(dir, person string) error {
 func (a Access) WithDir() (Access, error) {
 	dir := a.Creds
 	info, err := os.Stat(dir)
-	isDir := err == nil && info.IsDir()
+	if err != nil || !info.IsDir() && info.Name() != FileCreds {
+		return a, nil // Checked reports a missing file
+	}
+	isDir := info.IsDir()
 	if !isDir {
 		dir = filepath.Dir(dir)
 	}
@@ -116,7 +119,7 @@ func (a Access) WithDir() (Access, error) {
 	switch {
 	case isDir && noURL != nil:
 		return a, fmt.Errorf("%s has no credentials of \"regent cookie creds --dir\": %w", dir, noURL)
-	case !isDir && (err != nil || noURL != nil || info.Name() != FileCreds):
+	case noURL != nil:
 		return a, nil
 	}
 	var missing []string

@@ -90,8 +90,7 @@ func TestLoginsHaveKeysOfTheirOwn(t *testing.T) {
 	}
 }
 
-// TestLoginIsNoServer: its certificate opens a connection, and stands for
-// nothing else.
+// The certificate of a login is valid only for a client.
 func TestLoginIsNoServer(t *testing.T) {
 	a := mustDerive(t, good, "default")
 	leaf, err := a.NewLeaf("n1@h")

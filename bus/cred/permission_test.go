@@ -49,7 +49,7 @@ func listed(p cred.Permissions) string {
 	return b.String()
 }
 
-// In a domain, or with inboxes of one's own, other subjects are needed.
+// A JetStream domain or an inbox prefix needs other subjects.
 func TestPermissionsElsewhere(t *testing.T) {
 	p := strings.Join(cred.Least("c", "$JS.hub.API", "_INBOX_me").Publish, " ")
 	for _, want := range []string{"$JS.hub.API.$KV.regent_c.>", "$JS.hub.API.STREAM.CREATE.KV_regent_c"} {
@@ -65,7 +65,7 @@ func TestPermissionsElsewhere(t *testing.T) {
 	}
 }
 
-// The stanza holds public keys alone.
+// The stanza has no secret keys.
 func TestStanza(t *testing.T) {
 	c, err := cred.NewCookie(testcookie.Of("stanza"), false)
 	if err != nil {

@@ -27,12 +27,6 @@ type ConfigReply struct {
 	Changed []string    `json:"changed"`
 }
 
-// CookieReply has the fingerprints of the cookies that the node presents and also accepts.
-type CookieReply struct {
-	Use  string `json:"use"`
-	Also string `json:"also"` // empty: no second cookie
-}
-
 // LoginReply is the list of logins.
 type LoginReply struct {
 	Logins access.Logins `json:"logins"`

@@ -25,7 +25,7 @@ const (
 	VerbPermit     = "permit"
 	VerbLoad       = "load"
 	VerbConfig     = "config" // the reply is a ConfigReply
-	VerbCookie     = "cookie" // the reply is a CookieReply
+	VerbCookie     = "cookie" // the reply is an access.Cookies
 	VerbLogin      = "login"  // the reply is a LoginReply
 	VerbRecord     = "record"
 	VerbAllow      = "allow"

@@ -1,8 +1,10 @@
 package main
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
+	"io"
 	"io/fs"
 	"os"
 
@@ -33,42 +35,32 @@ func newCookieInit() *cobra.Command {
   regent cookie init --cookie-file /etc/regent/cookie`,
 		Args: arguments(false),
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			path, err := s.path()
-			if err != nil {
-				return failed("cookie init", err)
-			}
-			if path == "" {
-				return usage("cookie init", "REGENT_COOKIE holds the cookie, so no file is used; unset it or name one with --cookie-file")
-			}
-			if _, err := os.Lstat(path); !errors.Is(err, fs.ErrNotExist) {
-				return failed("cookie init", cookieExists(path, err))
-			}
-			if _, err := s.Load(); err != nil {
-				return err
-			}
-			_, err = fmt.Fprintf(cmd.OutOrStdout(), "made %s; copy it to the other machines of the cluster, mode 0400\n", path)
-			return failed("cookie init", err)
+			return failed("cookie init", initCookie(cmd.OutOrStdout(), s))
 		},
 	}
 	cookieFileFlag(cmd.Flags(), &s.File)
 	return cmd
 }
 
-func cookieExists(path string, err error) error {
-	if err != nil {
+func initCookie(out io.Writer, s CookieSource) error {
+	path, err := s.path()
+	switch _, missing := os.Lstat(path); {
+	case err != nil:
 		return err
+	case path == "":
+		return usage("cookie init", "REGENT_COOKIE holds the cookie, so no file is used; unset it or name one with --cookie-file")
+	case missing == nil:
+		return &ExitError{
+			Code: exitFailed, What: "cookie init", Err: fmt.Errorf("%s exists already", path),
+			Hint: "does a cluster use it? Then keep it. To replace it, first run: regent cookie init --cookie-file " + path + ".next; then run: regent cookie rotate",
+		}
+	case !errors.Is(missing, fs.ErrNotExist):
+		return missing
 	}
-	return &ExitError{
-		Code: exitFailed, What: "cookie init", Err: fmt.Errorf("%s exists already", path),
-		Hint: "does a cluster use it? Then keep it. To replace it, first run: regent cookie init --cookie-file " + path + ".next; then run: regent cookie rotate",
+	if _, err = s.Load(); err == nil {
+		_, err = fmt.Fprintf(out, "made %s; copy it to the other machines of the cluster, mode 0400\n", path)
 	}
-}
-
-// shownCookie is the document of "cookie show --json".
-type shownCookie struct {
-	Schema      int    `json:"schema"`
-	Fingerprint string `json:"fingerprint"`
-	File        string `json:"file"` // "" if the cookie is in $REGENT_COOKIE
+	return err
 }
 
 func newCookieShow() *cobra.Command {
@@ -84,20 +76,18 @@ same cookie. With another --cluster, the same cookie has another fingerprint.`,
   regent cookie show --json`,
 		Args: arguments(false),
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			path, err := s.path()
-			if err != nil {
-				return failed("cookie show", err)
-			}
 			s.Insecure = true // a weak cookie may be shown too
+			path, noPath := s.path()
 			c, err := s.LoadExisting()
 			if err != nil {
-				return failed("cookie show", err)
+				return failed("cookie show", cmp.Or(noPath, err))
 			}
-			if asJSON {
-				return printJSON(cmd.OutOrStdout(), shownCookie{Schema: 1, Fingerprint: c.Fingerprint(cluster), File: path})
-			}
-			_, err = fmt.Fprintln(cmd.OutOrStdout(), c.Fingerprint(cluster))
-			return failed("cookie show", err)
+			doc := struct {
+				Schema      int    `json:"schema"`
+				Fingerprint string `json:"fingerprint"`
+				File        string `json:"file"` // "" if the cookie is in $REGENT_COOKIE
+			}{1, c.Fingerprint(cluster), path}
+			return printAs(cmd.OutOrStdout(), asJSON, doc, doc.Fingerprint+"\n")
 		},
 	}
 	cookieFileFlag(cmd.Flags(), &s.File)

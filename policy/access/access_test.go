@@ -88,7 +88,7 @@ func TestRevokedStaysRevoked(t *testing.T) {
 	}
 }
 
-// A full list forgets only logins that nothing lets in any more.
+// A full list forgets only logins that no longer work.
 func TestFullList(t *testing.T) {
 	never := func(l Login) Login { l.Expires = time.Time{}; return l }
 	revoked := func(l Login) Login { l.Revoked = true; return l }

@@ -14,8 +14,8 @@ import (
 	"github.com/regent/regent/policy/status"
 )
 
-// loginRequest changes the list of logins on one node and then makes all other nodes read it. It
-// prints a warning for each node that could not do so. external: the NATS servers are external.
+// loginRequest reads or changes the list of logins at one node. After a revocation it makes all other
+// nodes read the list.
 func (t *target) loginRequest(ctx context.Context, r service.Request, warn io.Writer) (all access.Logins, external bool, err error) {
 	c, err := t.open(ctx, warn)
 	if err != nil {
@@ -41,7 +41,7 @@ func (t *target) loginRequest(ctx context.Context, r service.Request, warn io.Wr
 		if n.State == status.NodeDown {
 			fmt.Fprintf(warn, "regent: warning: %s is down. It will refuse the revoked logins when it is back\n", n.Name)
 		} else if err := c.ask(ctx, n.Name, service.Request{Verb: service.VerbLogin}, nil); err != nil {
-			fmt.Fprintf(warn, "regent: warning: could not tell %s: %v. It reads the list within a minute after it can\n", n.Name, err)
+			fmt.Fprintf(warn, "regent: warning: could not tell %s: %v. It tries to read the list of logins at least once a minute\n", n.Name, err)
 		}
 	}
 	return reply.Logins, external, nil
@@ -124,22 +124,14 @@ func newCookieLogins() *cobra.Command {
 }
 
 func printLogins(w io.Writer, all access.Logins, s access.Servers, now time.Time) error {
+	states := map[error]string{nil: "valid", access.ErrRevoked: "revoked", access.ErrExpired: "expired", access.ErrEnded: "ended"}
 	var rows [][]string
 	for _, l := range all {
-		state := "valid"
-		switch s.Check(l, now) {
-		case access.ErrRevoked:
-			state = "revoked"
-		case access.ErrExpired:
-			state = "expired"
-		case access.ErrEnded:
-			state = "ended"
-		}
 		expires := "never"
 		if !l.Expires.IsZero() {
 			expires = l.Expires.UTC().Format("2006-01-02 15:04")
 		}
-		rows = append(rows, []string{l.Name, string(l.Role), state, l.Issued.UTC().Format("2006-01-02 15:04"), expires})
+		rows = append(rows, []string{l.Name, string(l.Role), states[s.Check(l, now)], l.Issued.UTC().Format("2006-01-02 15:04"), expires})
 	}
 	_, err := io.WriteString(w, table("NAME ROLE STATE ISSUED EXPIRES", rows))
 	return failed("print", err)

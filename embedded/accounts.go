@@ -1,8 +1,13 @@
 package embedded
 
 import (
+	"cmp"
+	"fmt"
+	"maps"
+	"slices"
 	"sync"
 
+	"github.com/nats-io/jwt/v2"
 	"github.com/nats-io/nats-server/v2/server"
 
 	"github.com/regent/regent/bus/cred"
@@ -17,32 +22,30 @@ const accountsMax = 500
 // creates an app's account at the server's first request. So each server knows every app at once,
 // without a list and without asking other servers.
 type accounts struct {
-	server.MemAccResolver // holds the tokens made so far
-	authority             *cred.CurrentAuthority
-	startAuthority        *cred.Authority // the server trusts the operator of this authority
-	known                 func() []string // Options.Apps
+	server.MemAccResolver                        // holds the tokens made so far
+	current               *cred.CurrentAuthority // ChangeCookie replaces it
+	first                 *cred.Authority        // the server trusts the operator of this authority
+	known                 func() []string        // Options.Apps
 
 	mu      sync.Mutex
 	asked   map[string]bool // accounts of apps that the server has asked for
 	revoked []string        // public keys of revoked logins
 }
 
-// newAccounts returns a resolver that has the cluster's own accounts.
-func newAccounts(authority *cred.CurrentAuthority, known func() []string, revoked []string) (*accounts, error) {
+func newAccounts(a *cred.Authority, known func() []string, revoked []string) *accounts {
 	if known == nil {
 		known = func() []string { return nil }
 	}
-	r := &accounts{authority: authority, startAuthority: authority.Get(), known: known, asked: map[string]bool{}, revoked: revoked}
+	return &accounts{current: cred.NewCurrentAuthority(a), first: a, known: known, asked: map[string]bool{}, revoked: revoked}
+}
+
+// storeAll makes the cluster's own accounts known, before the server starts.
+func (r *accounts) storeAll() error {
 	tokens, err := r.tokens()
-	if err != nil {
-		return nil, err
-	}
 	for name, token := range tokens {
-		if err := r.Store(name, token); err != nil {
-			return nil, err
-		}
+		err = cmp.Or(err, r.Store(name, token))
 	}
-	return r, nil
+	return err
 }
 
 // Fetch is called by the server for each account that it does not have yet.
@@ -50,10 +53,10 @@ func (r *accounts) Fetch(name string) (string, error) {
 	if token, err := r.MemAccResolver.Fetch(name); err == nil {
 		return token, nil
 	}
-	if !r.startAuthority.Identity().IsAppAccount(name) || !r.admit(name) {
+	if !r.first.Identity().IsAppAccount(name) || !r.admit(name) {
 		return "", server.ErrMissingAccount
 	}
-	token, err := r.authority.Get().AppAccountJWT(name, r.startAuthority)
+	token, err := r.current.Get().AppAccountJWT(name, r.first)
 	if err != nil {
 		return "", err
 	}
@@ -65,44 +68,100 @@ func (r *accounts) Fetch(name string) (string, error) {
 func (r *accounts) admit(name string) bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if len(r.asked) >= accountsMax && !r.asked[name] {
-		known := map[string]bool{}
+	before := r.asked[name]
+	r.asked[name] = true
+	if len(r.asked) > accountsMax {
+		unknown := maps.Clone(r.asked)
 		for _, app := range r.known() {
-			known[r.startAuthority.Identity().AppAccount(app)] = true
+			delete(unknown, r.first.Identity().AppAccount(app))
 		}
-		unknown := 0
-		for asked := range r.asked {
-			if !known[asked] {
-				unknown++
-			}
-		}
-		if unknown >= accountsMax && !known[name] {
-			return false
+		if len(unknown) > accountsMax && unknown[name] && !before {
+			delete(r.asked, name)
 		}
 	}
-	r.asked[name] = true
-	return true
-}
-
-func (r *accounts) revoke(keys []string) {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	r.revoked = keys
+	return r.asked[name]
 }
 
 // tokens returns the tokens of all accounts, made with the current cookies.
 func (r *accounts) tokens() (map[string]string, error) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	now := r.authority.Get()
-	tokens, err := now.AccountJWTs(r.startAuthority, r.revoked)
+	now := r.current.Get()
+	tokens, err := now.AccountJWTs(r.first, r.revoked)
 	if err != nil {
 		return nil, err
 	}
 	for name := range r.asked {
-		if tokens[name], err = now.AppAccountJWT(name, r.startAuthority); err != nil {
+		if tokens[name], err = now.AppAccountJWT(name, r.first); err != nil {
 			return nil, err
 		}
 	}
 	return tokens, nil
+}
+
+// ChangeCookie changes the cookies of the running server to those of a. New connections use and
+// require them. ChangeCookie disconnects clients whose login was signed by a cookie that a does not
+// accept. Routes between voters stay.
+//
+// The server still trusts the operator that it was started with. This is safe: only this process
+// supplies account tokens, and they name the signers that a accepts.
+func (s *Server) ChangeCookie(a *cred.Authority) error {
+	s.reconfiguring.Lock()
+	defer s.reconfiguring.Unlock()
+	before := s.accounts.current.Get()
+	s.accounts.current.Set(a)
+	if err := s.updateAccounts(func(string) bool { return true }); err != nil {
+		return fmt.Errorf("change to the other cookie: %w", err)
+	}
+	dropped := slices.DeleteFunc(before.Signers(), func(key string) bool { return slices.Contains(a.Signers(), key) })
+	conns, err := s.nats.Connz(&server.ConnzOptions{Username: true, Limit: s.nats.NumClients() + 1<<10})
+	if err != nil {
+		return fmt.Errorf("change to the other cookie: %w", err)
+	}
+	for _, c := range conns.Conns {
+		if slices.Contains(dropped, c.IssuerKey) {
+			s.log.Info("disconnected: its cookie is not accepted any more", "name", c.Name, "addr", c.IP)
+			_ = s.nats.DisconnectClientByID(c.Cid) // the client may have left already
+		}
+	}
+	return nil
+}
+
+// Revoke refuses people's logins with these public keys from now on and closes their connections.
+// keys replaces the list of the previous call.
+//
+// Revoke updates only the accounts of people's logins. When an account is updated, the server loses
+// the return path of answers to its open requests.
+func (s *Server) Revoke(keys []string) error {
+	s.reconfiguring.Lock()
+	defer s.reconfiguring.Unlock()
+	s.accounts.mu.Lock()
+	s.accounts.revoked = keys
+	s.accounts.mu.Unlock()
+	if err := s.updateAccounts(s.accounts.first.Identity().IsRoleAccount); err != nil {
+		return fmt.Errorf("revoke logins: %w", err)
+	}
+	return nil
+}
+
+func (s *Server) updateAccounts(which func(name string) bool) error {
+	tokens, err := s.accounts.tokens()
+	if err != nil {
+		return err
+	}
+	for name, token := range tokens {
+		if !which(name) {
+			continue
+		}
+		claims, err := jwt.DecodeAccountClaims(token)
+		if err := cmp.Or(err, s.accounts.Store(name, token)); err != nil {
+			return err
+		}
+		account, err := s.nats.LookupAccount(name)
+		if err != nil {
+			return err
+		}
+		s.nats.UpdateAccountClaims(account, claims)
+	}
+	return nil
 }

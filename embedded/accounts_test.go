@@ -12,7 +12,7 @@ import (
 	"github.com/regent/regent/tests/testcookie"
 )
 
-func testAuthority(t *testing.T) *cred.CurrentAuthority {
+func testAuthority(t *testing.T) *cred.Authority {
 	t.Helper()
 	c, err := cred.NewCookie(testcookie.Of("accounts"), false)
 	if err != nil {
@@ -22,7 +22,7 @@ func testAuthority(t *testing.T) *cred.CurrentAuthority {
 	if err != nil {
 		t.Fatal(err)
 	}
-	return cred.NewCurrentAuthority(a)
+	return a
 }
 
 // TestAccountsOfUnknownAppsAreFew: the server looks accounts up for anybody who has
@@ -30,13 +30,13 @@ func testAuthority(t *testing.T) *cred.CurrentAuthority {
 // the cluster.
 func TestAccountsOfUnknownAppsAreFew(t *testing.T) {
 	authority := testAuthority(t)
-	id := authority.Get().Identity()
+	id := authority.Identity()
 	var apps []string
 	for i := range accountsMax {
 		apps = append(apps, fmt.Sprintf("app%d", i))
 	}
-	r, err := newAccounts(authority, func() []string { return apps }, nil)
-	if err != nil {
+	r := newAccounts(authority, func() []string { return apps }, nil)
+	if err := r.storeAll(); err != nil {
 		t.Fatal(err)
 	}
 	fetch := func(app string) error {

@@ -285,7 +285,7 @@ func TestProbePeer(t *testing.T) {
 		{"another cookie", voters[0].ClusterAddr, "n1@test", embeddedtest.OtherAuthority(t), embedded.OtherCookie},
 		{"nobody", voters[1].ClusterAddr, "n2@test", a, embedded.NotAnswering},
 		{"silence", silent.Addr().String(), "n2@test", a, embedded.NotAnswering},
-		{"a client port", clientPort, "n1@test", a, embedded.NotAVoter},
+		{"a client port", clientPort, "n1@test", a, embedded.NotAnswering},
 	} {
 		p := embedded.ProbePeer(t.Context(), tc.a, tc.addr, tc.want)
 		t.Logf("%s: %v, %v", tc.name, p.Answer, p.Err)

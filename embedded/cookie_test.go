@@ -10,8 +10,8 @@ import (
 	"github.com/regent/regent/tests/embeddedtest"
 )
 
-// TestChangeCookie: a running server goes from one cookie to another. Streams stay, whoever
-// is accepted stays connected, and whoever is not is disconnected and refused.
+// TestChangeCookie: a running server changes its cookie. Streams stay. Clients with an accepted
+// cookie stay connected; the others are disconnected and refused.
 func TestChangeCookie(t *testing.T) {
 	s := embeddedtest.Start(t)
 	old, other := embeddedtest.Authority(t), embeddedtest.OtherAuthority(t)

@@ -8,9 +8,39 @@ import (
 	"github.com/nats-io/nats-server/v2/server"
 )
 
-// ErrCorrupt: the server's copy has an unreadable part. The server stores no more messages of the
-// stream until JetStream restarts.
-var ErrCorrupt = errors.New("it can't be read")
+// WhyIncomplete says why this voter's own copies of the cluster's streams are incomplete. It
+// returns "" if they are complete, and for a standalone server. It ignores streams of apps, because
+// an app must not be able to stop a voter from repairing the records.
+//
+// A voter that comes back fetches the missed data from the leader. Until it has finished, its vote
+// counts but its copy does not. If the other voters are lost now, there is no leader until one of
+// them returns. So ask each voter before you stop another one.
+//
+// The leader can't answer this question. It calls a replica current as soon as the replica has the
+// log, even if the data that the log refers to is missing. If the leader is lost while a voter
+// fetches, the voter tries again only after 5 s.
+func (s *Server) WhyIncomplete() string {
+	if !s.options.clustered() {
+		return ""
+	}
+	if !s.nats.JetStreamEnabled() {
+		return "JetStream is off: is the disk full, or can it not be written?"
+	}
+	health := s.nats.Healthz(&server.HealthzOptions{Details: true})
+	for _, e := range health.Errors {
+		switch e.Type {
+		case server.HealthzErrorStream:
+			if e.Account != s.account() {
+				continue
+			}
+			_, why, _ := strings.Cut(e.Error, "is not current: ")
+			return e.Stream + ": " + why
+		case server.HealthzErrorJetStream, server.HealthzErrorConn, server.HealthzErrorAccount:
+			return e.Error
+		}
+	}
+	return ""
+}
 
 // ReadCopy reads this voter's own copy of a stream in the cluster's account. last is the sequence
 // of the last message. newest has the sequence of each subject's newest message, if that message is
@@ -27,7 +57,7 @@ func (s *Server) ReadCopy(stream string) (last uint64, newest map[string]uint64,
 	health := s.nats.Healthz(&server.HealthzOptions{Account: s.account(), Stream: stream, Details: true})
 	for _, e := range health.Errors {
 		if strings.Contains(e.Error, "corrupt") {
-			return 0, nil, ErrCorrupt
+			return 0, nil, errors.New("it can't be read") // and it stores nothing until JetStream restarts
 		}
 	}
 	store := storeOf(found)
@@ -80,7 +110,7 @@ func (s *Server) details() []server.StreamDetail {
 }
 
 // account is the account with the cluster's own streams.
-func (s *Server) account() string { return s.accounts.startAuthority.Identity().Cluster }
+func (s *Server) account() string { return s.options.Authority.Identity().Cluster }
 
 // nats-server exports no access to the copy of a follower. Its list of damaged messages,
 // StreamState.Lost, is not enough: followers do not report it, a restart clears it, and it lacks

@@ -9,7 +9,7 @@ import (
 	"github.com/regent/regent/tests/embeddedtest"
 )
 
-// A voter says of its own copy whether it is complete, in words.
+// A voter explains why its own copy is incomplete.
 func TestWhyIncomplete(t *testing.T) {
 	options := allOptions(t, embeddedtest.Voters(t, 3))
 	servers := startVoters(t, options)

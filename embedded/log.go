@@ -1,74 +1,20 @@
 package embedded
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"log/slog"
 	"maps"
-	"net"
 	"regexp"
+	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/nats-io/nats-server/v2/server"
 )
-
-// bridge writes nats-server's log to slog. Notices become Debug, because the node's own log reports
-// the same events better.
-type bridge struct {
-	log       *slog.Logger
-	voters    []Peer
-	onRefusal func(Refusal)
-
-	perHost   limit // per remote host: anybody on the network can cause such lines
-	perFormat limit // per format string: all other lines
-
-	mu    sync.Mutex
-	fatal error // the first fatal error; it makes Start fail
-}
-
-func newBridge(log *slog.Logger, voters []Peer, onRefusal func(Refusal)) *bridge {
-	if onRefusal == nil {
-		onRefusal = func(Refusal) {}
-	}
-	return &bridge{log: log, voters: voters, onRefusal: onRefusal, perHost: limit{most: 1, keys: 30}, perFormat: limit{most: 10, keys: 1000}}
-}
-
-// Noticef is called by the server.
-func (b *bridge) Noticef(format string, v ...any) { b.line(slog.LevelDebug, format, v) }
-
-// Warnf is called by the server.
-func (b *bridge) Warnf(format string, v ...any) { b.trouble(slog.LevelWarn, format, v) }
-
-// Debugf is called by the server.
-func (b *bridge) Debugf(format string, v ...any) { b.line(slog.LevelDebug, format, v) }
-
-// Tracef is called by the server.
-func (b *bridge) Tracef(format string, v ...any) { b.line(slog.LevelDebug, format, v) }
-
-// Errorf is called by the server.
-func (b *bridge) Errorf(format string, v ...any) { b.trouble(slog.LevelError, format, v) }
-
-// aboutConn matches log lines about one connection, to the cluster port (rid) or the client port
-// (cid).
-var aboutConn = regexp.MustCompile(`(?s)^(\S+) - ([rc])id:\d+ - (.*)$`)
-
-// trouble logs a warning or an error, unless it has logged many similar ones.
-func (b *bridge) trouble(level slog.Level, format string, v []any) {
-	text := fmt.Sprintf(format, v...)
-	if level = levelOf(text, level); level == slog.LevelDebug {
-		b.log.Debug(text)
-		return
-	}
-	if m := aboutConn.FindStringSubmatch(text); m != nil {
-		b.conn(level, m[1], m[2] == "r", m[3])
-		return
-	}
-	if more, due := b.perFormat.due(format); due {
-		b.log.Log(context.Background(), level, text, suppressed(more)...)
-	}
-}
 
 // Refusal says why the server refused a connection or a request.
 type Refusal string
@@ -84,6 +30,110 @@ const (
 
 // Refusals lists all refusals.
 var Refusals = []Refusal{RefusedCertificate, RefusedLogin, RefusedSubject, RefusedMessage, RefusedFull}
+
+// serverLog writes nats-server's log to slog, and finds the refusals in it.
+type serverLog struct {
+	*slog.Logger
+	voters    []Peer
+	onRefusal func(Refusal) // may be nil
+	perHost   limit         // anybody on the network can cause lines about a connection
+	perFormat limit         // all other lines
+	fatal     atomic.Pointer[error]
+}
+
+func newServerLog(log *slog.Logger, voters []Peer, onRefusal func(Refusal)) *serverLog {
+	return &serverLog{
+		Logger: log, voters: voters, onRefusal: onRefusal,
+		perHost:   limit{most: 1, keys: 30, counts: map[string]*lineCount{}},
+		perFormat: limit{most: 10, keys: 1000, counts: map[string]*lineCount{}},
+	}
+}
+
+// The methods of server.Logger. Notices become Debug: the node's own log says the same better.
+
+func (l *serverLog) Tracef(format string, v ...any)  { l.line(slog.LevelDebug, format, v) }
+func (l *serverLog) Debugf(format string, v ...any)  { l.line(slog.LevelDebug, format, v) }
+func (l *serverLog) Noticef(format string, v ...any) { l.line(slog.LevelDebug, format, v) }
+func (l *serverLog) Warnf(format string, v ...any)   { l.line(slog.LevelWarn, format, v) }
+func (l *serverLog) Errorf(format string, v ...any)  { l.line(slog.LevelError, format, v) }
+
+// Fatalf is called when the server cannot start. The process need not exit.
+func (l *serverLog) Fatalf(format string, v ...any) {
+	l.fatal.CompareAndSwap(nil, new(fmt.Errorf(format, v...)))
+}
+
+// failure returns the first fatal error.
+func (l *serverLog) failure() error {
+	if err := l.fatal.Load(); err != nil {
+		return *err
+	}
+	return nil
+}
+
+// ordinary are the beginnings of warnings and errors that nats-server logs in normal operation.
+var ordinary = []string{
+	"Error trying to connect to route",
+	"Temporary Route Accept Error", // see takeClusterPort
+	"Waiting for routing to be established",
+	"JetStream has not established contact with a meta leader",
+	"Metalayer blocking snapshot",
+	"Catchup for stream",
+	"TLS certificate chain and hostname of solicited routes", // package cred verifies them with the current cookies
+}
+
+var (
+	aboutConn      = regexp.MustCompile(`(?s)^(\S+) - ([rc])id:\d+ - (.*)$`) // rid: a route; cid: a client
+	handshakeError = regexp.MustCompile(`(?s)^TLS .*?handshake error: (.*)$`)
+	violation      = regexp.MustCompile(`^.* - (Publish|Subscription) Violation - (.*)$`)
+)
+
+const (
+	fromClient, fromServer = "client", "server"
+	textMax                = 1 << 10 // how much one client's error can write into the log
+)
+
+func (l *serverLog) line(level slog.Level, format string, v []any) {
+	text := fmt.Sprintf(format, v...)
+	isOrdinary := slices.ContainsFunc(ordinary, func(prefix string) bool { return strings.HasPrefix(text, prefix) })
+	switch conn := aboutConn.FindStringSubmatch(text); {
+	case level == slog.LevelDebug || isOrdinary:
+		l.Debug(text)
+	case conn == nil:
+		l.limited(&l.perFormat, format, level, text)
+	case conn[2] == "r":
+		l.conn(level, conn[1], fromServer, conn[3])
+	default:
+		l.conn(level, conn[1], fromClient, conn[3])
+	}
+}
+
+// conn logs a problem with one connection. An operator must be able to see here that a node has
+// another cookie.
+func (l *serverLog) conn(level slog.Level, addr, from, text string) {
+	if r := refusalOf(text); r != "" && l.onRefusal != nil {
+		l.onRefusal(r) // also if the line is not logged
+	}
+	// A voter's address appears only if this server has dialed it. Other ports are random.
+	host, _ := splitAddr(addr)
+	peer := ""
+	if i := slices.IndexFunc(l.voters, func(p Peer) bool { return p.ClusterAddr == addr }); i >= 0 {
+		peer = l.voters[i].Name
+	}
+	log := func(topic string, level slog.Level, msg string, args ...any) {
+		l.limited(&l.perHost, topic+" "+from+" "+cmp.Or(peer, host, addr), level, msg, args...)
+	}
+	text = text[:min(len(text), textMax)]
+	switch handshake, forbidden := handshakeError.FindStringSubmatch(text), violation.FindStringSubmatch(text); {
+	case handshake != nil && strings.Contains(handshake[1], "certificate"):
+		log("cookie", slog.LevelWarn, "connection refused: other cookie or other cluster", "from", from, "peer", peer, "addr", addr, "cause", handshake[1])
+	case handshake != nil: // the other side closed, timed out or spoke no TLS
+		log("handshake", slog.LevelInfo, "TLS handshake failed", "from", from, "addr", addr, "cause", handshake[1])
+	case forbidden != nil:
+		log("violation", slog.LevelWarn, "a NATS client may not do that", "addr", addr, "what", strings.ToLower(forbidden[1]), "detail", forbidden[2])
+	default:
+		log("other", level, text, "from", from, "addr", addr)
+	}
+}
 
 // refusalOf finds the refusal in a log line about a connection. Empty: the server refused nobody.
 func refusalOf(text string) Refusal {
@@ -105,119 +155,15 @@ func refusalOf(text string) Refusal {
 	return ""
 }
 
-// suppressed returns the log attribute for n similar lines that were not logged.
-func suppressed(n int) []any {
-	if n == 0 {
-		return nil
+// limited logs a line, unless there were too many with this key.
+func (l *serverLog) limited(limit *limit, key string, level slog.Level, msg string, args ...any) {
+	suppressed, ok := limit.allow(key)
+	if suppressed > 0 {
+		args = append(args, "suppressed", suppressed)
 	}
-	return []any{"suppressed", n}
-}
-
-// ordinary are the beginnings of warnings and errors that nats-server logs in normal operation, or
-// that Peers and WaitReady report better.
-var ordinary = []string{
-	"Error trying to connect to route",
-	"Temporary Route Accept Error", // see takeClusterPort
-	"Waiting for routing to be established",
-	"JetStream has not established contact with a meta leader",
-	"Metalayer blocking snapshot",
-	"Catchup for stream",
-	"TLS certificate chain and hostname of solicited routes", // package cred verifies them with the current cookies
-}
-
-func levelOf(text string, level slog.Level) slog.Level {
-	for _, prefix := range ordinary {
-		if strings.HasPrefix(text, prefix) {
-			return slog.LevelDebug
-		}
+	if ok {
+		l.Log(context.Background(), level, msg, args...)
 	}
-	return level
-}
-
-// Fatalf is called by the server when it cannot start. The server then stops starting; the process
-// need not exit.
-func (b *bridge) Fatalf(format string, v ...any) {
-	err := fmt.Errorf(format, v...)
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	if b.fatal == nil {
-		b.fatal = err
-	}
-}
-
-func (b *bridge) failure() error {
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	return b.fatal
-}
-
-func (b *bridge) line(level slog.Level, format string, v []any) {
-	if b.log.Enabled(context.Background(), level) {
-		b.log.Log(context.Background(), level, fmt.Sprintf(format, v...))
-	}
-}
-
-var (
-	handshakeError = regexp.MustCompile(`(?s)^TLS .*?handshake error: (.*)$`)
-	// violation matches the log line about a client that lacks a permission.
-	violation = regexp.MustCompile(`^.* - (Publish|Subscription) Violation - (.*)$`)
-)
-
-// textMax limits how much one client error can write into the log.
-const textMax = 1 << 10
-
-// conn logs a problem with one connection. An operator must be able to see here that a node has
-// another cookie.
-func (b *bridge) conn(level slog.Level, addr string, server bool, text string) {
-	if r := refusalOf(text); r != "" {
-		b.onRefusal(r) // for each refusal, also if it is not logged
-	}
-	text = text[:min(len(text), textMax)]
-	from, key := "client", hostOf(addr)
-	if server {
-		from = "server"
-	}
-	peer := b.peerAt(addr)
-	if peer != "" {
-		key = addr
-	}
-	what, more := text, []any{"from", from, "addr", addr}
-	handshake, forbidden := handshakeError.FindStringSubmatch(text), violation.FindStringSubmatch(text)
-	switch {
-	case handshake != nil && strings.Contains(handshake[1], "certificate"):
-		level, what = slog.LevelWarn, "connection refused: other cookie or other cluster"
-		more = []any{"from", from, "peer", peer, "addr", addr, "cause", handshake[1]}
-	case handshake != nil: // the other side closed, timed out or spoke no TLS
-		level, what = slog.LevelInfo, "TLS handshake failed"
-		more, key = append(more, "cause", handshake[1]), key+" handshake"
-	case forbidden != nil:
-		level, what = slog.LevelWarn, "a NATS client may not do that"
-		more, key = []any{"addr", addr, "what", strings.ToLower(forbidden[1]), "detail", forbidden[2]}, key+" violation"
-	default:
-		key += " other"
-	}
-	if n, due := b.perHost.due(from + " " + key); due {
-		b.log.Log(context.Background(), level, what, append(more, suppressed(n)...)...)
-	}
-}
-
-// peerAt returns the voter that this server has dialed at addr, or "". Incoming connections have a
-// random port and can't be matched.
-func (b *bridge) peerAt(addr string) string {
-	for _, p := range b.voters {
-		if p.ClusterAddr == addr {
-			return p.Name
-		}
-	}
-	return ""
-}
-
-func hostOf(addr string) string {
-	host, _, err := net.SplitHostPort(addr)
-	if err != nil {
-		return addr
-	}
-	return host
 }
 
 // limitEvery is the period for which a limit counts lines.
@@ -235,35 +181,24 @@ type limit struct {
 type lineCount struct {
 	since time.Time
 	lines int
-	more  int // lines that were not logged
 }
 
-// due reports whether a line may be logged. more is how many lines with this key were not logged
-// since the last one.
-func (l *limit) due(key string) (more int, due bool) {
-	now := time.Now()
+// allow counts a line. The first line of a period learns how many were suppressed in the last one.
+func (l *limit) allow(key string) (suppressed int, ok bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	s := l.counts[key]
-	if s != nil && now.Sub(s.since) < limitEvery {
-		if s.lines < l.most {
-			s.lines++
-			return 0, true
-		}
-		s.more++
-		return 0, false
-	}
-	if s != nil {
-		more = s.more
-	} else if len(l.counts) >= l.keys {
-		maps.DeleteFunc(l.counts, func(_ string, s *lineCount) bool { return now.Sub(s.since) >= limitEvery })
+	switch c := l.counts[key]; {
+	case c != nil && time.Since(c.since) < limitEvery:
+		c.lines++
+		return 0, c.lines <= l.most
+	case c != nil:
+		suppressed = max(c.lines-l.most, 0)
+	case len(l.counts) >= l.keys:
+		maps.DeleteFunc(l.counts, func(_ string, c *lineCount) bool { return time.Since(c.since) >= limitEvery })
 		if len(l.counts) >= l.keys {
 			return 0, false
 		}
 	}
-	if l.counts == nil {
-		l.counts = map[string]*lineCount{}
-	}
-	l.counts[key] = &lineCount{since: now, lines: 1}
-	return more, true
+	l.counts[key] = &lineCount{since: time.Now(), lines: 1}
+	return suppressed, true
 }

@@ -12,16 +12,16 @@ import (
 	"github.com/nats-io/nats-server/v2/server"
 )
 
-var _ server.Logger = (*bridge)(nil)
+var _ server.Logger = (*serverLog)(nil)
 
-func newTestBridge() (*bridge, *bytes.Buffer) {
+func newTestLog() (*serverLog, *bytes.Buffer) {
 	var out bytes.Buffer
 	log := slog.New(slog.NewTextHandler(&out, &slog.HandlerOptions{Level: slog.LevelInfo}))
-	return newBridge(log, []Peer{{"n2@b", "10.0.0.2:6222"}}, nil), &out
+	return newServerLog(log, []Peer{{"n2@b", "10.0.0.2:6222"}}, nil), &out
 }
 
 func TestServerLogLevels(t *testing.T) {
-	b, out := newTestBridge()
+	b, out := newTestLog()
 	b.Noticef("Listening on %d", 4222)
 	b.Debugf("x")
 	b.Tracef("x")
@@ -38,7 +38,7 @@ func TestServerLogLevels(t *testing.T) {
 }
 
 func TestRefusedHandshakesAreLoggedOncePerEnd(t *testing.T) {
-	b, out := newTestBridge()
+	b, out := newTestLog()
 	for i := range 5 {
 		b.Errorf("10.0.0.2:6222 - rid:%d - TLS route handshake error: x509: certificate signed by unknown authority (CN=n2)", i)
 		b.Errorf("10.0.0.3:%d - rid:%d - TLS route handshake error: remote error: tls: unknown certificate authority", 40000+i, i)
@@ -62,10 +62,9 @@ func TestRefusedHandshakesAreLoggedOncePerEnd(t *testing.T) {
 	}
 }
 
-// TestViolationsAreLoggedOncePerHost: an app that does all the time what it
-// may not do leaves the log readable.
+// The log stays readable while an app repeats a forbidden request.
 func TestViolationsAreLoggedOncePerHost(t *testing.T) {
-	b, out := newTestBridge()
+	b, out := newTestLog()
 	for i := range 5 {
 		b.Errorf(`127.0.0.1:51152 - cid:16 - "v1.55.0:go" - "AD4E/regent/jwt:UAER" - Publish Violation - Subject "$KV.x.%d"`, i)
 		b.Errorf(`127.0.0.2:51153 - cid:17 - "v1.55.0:go" - "AD4E/regent/jwt:UAEQ" - Subscription Violation - Subject ">", SID %d`, i)
@@ -76,10 +75,10 @@ func TestViolationsAreLoggedOncePerHost(t *testing.T) {
 	}
 }
 
-// TestEveryRefusalIsTold: of these lines few are logged.
+// OnRefusal gets every refusal, although few of them are logged.
 func TestEveryRefusalIsTold(t *testing.T) {
 	told := map[Refusal]int{}
-	b := newBridge(slog.New(slog.DiscardHandler), nil, func(r Refusal) { told[r]++ })
+	b := newServerLog(slog.New(slog.DiscardHandler), nil, func(r Refusal) { told[r]++ })
 	for _, line := range []string{
 		"cid:1 - TLS handshake error: tls: client didn't provide a certificate",
 		"rid:1 - TLS route handshake error: remote error: tls: unknown certificate authority",
@@ -103,13 +102,13 @@ func TestEveryRefusalIsTold(t *testing.T) {
 // TestFewLines: whatever happens often is logged seldom, also if it comes from many
 // hosts at once.
 func TestFewLines(t *testing.T) {
-	for name, say := range map[string]func(*bridge, int){
-		"one host":     func(b *bridge, i int) { b.Errorf("10.0.0.4:%d - cid:%d - TLS handshake error: EOF", i, i) },
-		"many hosts":   func(b *bridge, i int) { b.Errorf("10.0.%d.%d:1 - cid:1 - authentication error", i/250, i%250) },
-		"no host":      func(b *bridge, i int) { b.Warnf("Account fetch failed: %d", i) },
-		"out of files": func(b *bridge, i int) { b.Errorf("Temporary %s Accept Error(%v), sleeping %dms", "Client", "x", i) },
+	for name, say := range map[string]func(*serverLog, int){
+		"one host":     func(b *serverLog, i int) { b.Errorf("10.0.0.4:%d - cid:%d - TLS handshake error: EOF", i, i) },
+		"many hosts":   func(b *serverLog, i int) { b.Errorf("10.0.%d.%d:1 - cid:1 - authentication error", i/250, i%250) },
+		"no host":      func(b *serverLog, i int) { b.Warnf("Account fetch failed: %d", i) },
+		"out of files": func(b *serverLog, i int) { b.Errorf("Temporary %s Accept Error(%v), sleeping %dms", "Client", "x", i) },
 	} {
-		b, out := newTestBridge()
+		b, out := newTestLog()
 		for i := range 3000 {
 			say(b, i)
 		}
@@ -122,7 +121,7 @@ func TestFewLines(t *testing.T) {
 // TestLeftOutLinesAreCounted: the next line says how many there were.
 func TestLeftOutLinesAreCounted(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		b, out := newTestBridge()
+		b, out := newTestLog()
 		for range 5 {
 			b.Errorf("10.0.0.4:1 - cid:1 - authentication error")
 		}
@@ -135,7 +134,7 @@ func TestLeftOutLinesAreCounted(t *testing.T) {
 }
 
 func TestFatalIsAnErrorOfStart(t *testing.T) {
-	b, _ := newTestBridge()
+	b, _ := newTestLog()
 	b.Fatalf("first %d", 1)
 	b.Fatalf("second")
 	if err := b.failure(); err == nil || err.Error() != "first 1" {

@@ -1,6 +1,7 @@
 package embedded
 
 import (
+	"cmp"
 	"crypto/tls"
 	"errors"
 	"fmt"
@@ -26,7 +27,7 @@ type Peer struct {
 // Options describe one voter. Name, DataDir, ClientListen and Authority are required. ClusterListen
 // is required if there are several voters.
 type Options struct {
-	Name      string          // the node's name; it must be unique and must never change
+	Name      string          // the node's name; it must never change, because raft identifies the voter by it
 	Authority *cred.Authority // also has the cluster's name
 	DataDir   string          // created if missing; for this server only
 	Hosts     []string        // names and addresses by which others dial this server, for its certificate
@@ -40,216 +41,136 @@ type Options struct {
 	// With one voter or none, the server runs standalone.
 	Voters []Peer
 
-	// OnPeer, if set, is called when the route to another voter opens (up) or closes. The calls
-	// come in order from one goroutine. OnPeer must return soon.
-	OnPeer func(name string, up bool)
-
-	// OnRefusal, if set, is called for each refused connection or request. Several goroutines may
-	// call it at once. It must return soon.
-	OnRefusal func(Refusal)
-
-	// Apps returns the names of the cluster's apps. The server creates an account for each of these
-	// apps, but only a limited number for other names. nil: no app is known.
-	Apps func() []string
-
-	// Revoked are the public keys of people's revoked logins; see Revoke.
-	Revoked []string
-
-	Logger *slog.Logger  // nil discards
-	Lease  time.Duration // lease of the nodes; a longer lease makes elections slower, up to 4 to 9 s
+	OnPeer    func(name string, up bool) // the route to another voter has opened or closed; must return soon
+	OnRefusal func(Refusal)              // called for each refusal, by several goroutines; must return soon
+	Apps      func() []string            // the cluster's apps; other names get only a limited number of accounts
+	Revoked   []string                   // see Revoke
+	Logger    *slog.Logger               // nil discards
+	Lease     time.Duration              // lease of the nodes; a longer lease makes elections slower, up to 4 to 9 s
 }
 
 // ErrOptions is wrapped by errors about Options.
 var ErrOptions = errors.New("invalid server options")
 
-// Pings find connections whose other end is paused or cut off. A route closes after two unanswered
-// pings: 1.0 to 1.5 s, which is before the lease of a node on the other end can expire. A client's
-// connection closes after 2 s.
-const (
-	clientPingEvery = time.Second
-	routePingEvery  = 500 * time.Millisecond
-	pingsOutMax     = 2
-)
+func (o *Options) clustered() bool { return len(o.Voters) > 1 }
+
+func (o *Options) validate() error {
+	_, clientPort := splitAddr(o.ClientListen)
+	_, clusterPort := splitAddr(o.ClusterListen)
+	switch n := len(o.Voters); {
+	case o.Name == "" || o.Authority == nil || o.DataDir == "":
+		return errors.New("name, authority and data directory are required")
+	case clientPort < 0:
+		return fmt.Errorf("client listen address %q: expected host:port", o.ClientListen)
+	case n > 0 && n%2 == 0:
+		return fmt.Errorf("%d voters are no safer than %d; expected an odd number", n, n-1)
+	case n > 0 && !slices.ContainsFunc(o.Voters, func(p Peer) bool { return p.Name == o.Name }):
+		return fmt.Errorf("%s is not among the voters", o.Name)
+	case !o.clustered():
+		return nil
+	case clusterPort <= 0:
+		return fmt.Errorf("cluster listen address %q: expected host:port", o.ClusterListen)
+	}
+	for i, p := range o.Voters {
+		if _, port := splitAddr(p.ClusterAddr); port <= 0 {
+			return fmt.Errorf("cluster address %q of %s: expected host:port", p.ClusterAddr, p.Name)
+		}
+		if slices.ContainsFunc(o.Voters[:i], func(q Peer) bool { return q.Name == p.Name || q.ClusterAddr == p.ClusterAddr }) {
+			return fmt.Errorf("voter %s (%s) is named twice", p.Name, p.ClusterAddr)
+		}
+	}
+	return nil
+}
+
+// splitAddr returns the port -1 if addr is not host:port.
+func splitAddr(addr string) (host string, port int) {
+	host, text, _ := net.SplitHostPort(addr) // after an error, text is empty
+	n, err := strconv.ParseUint(text, 10, 16)
+	if err != nil {
+		return "", -1
+	}
+	return host, int(n)
+}
 
 // writeDeadline closes a connection that accepts no data for this long. Pings would close it after
 // about the same time.
 const writeDeadline = 2 * time.Second
 
-// tlsTimeout is long, because hosts may be busy.
-const tlsTimeout = 5 * time.Second
+// diskMax is so large that it never limits anything. By default JetStream takes three quarters of
+// the disk space that is free at its start. Beyond that it refuses all writes, lease renewals too,
+// even if more space becomes free later.
+const diskMax = 1 << 60 // bytes
 
-func (o *Options) clustered() bool { return len(o.Voters) > 1 }
-
-func (o *Options) validate() error {
-	switch {
-	case o.Name == "":
-		return fmt.Errorf("%w: no name", ErrOptions)
-	case o.Authority == nil:
-		return fmt.Errorf("%w: no authority", ErrOptions)
-	case o.DataDir == "":
-		return fmt.Errorf("%w: no data directory", ErrOptions)
-	}
-	if _, _, err := splitAddr(o.ClientListen); err != nil {
-		return fmt.Errorf("%w: client listen address: %w", ErrOptions, err)
-	}
-	return o.validateVoters()
-}
-
-func (o *Options) validateVoters() error {
-	if len(o.Voters) > 0 && len(o.Voters)%2 == 0 {
-		return fmt.Errorf("%w: %d voters are no safer than %d; expected an odd number", ErrOptions, len(o.Voters), len(o.Voters)-1)
-	}
-	if len(o.Voters) > 0 && !slices.ContainsFunc(o.Voters, func(p Peer) bool { return p.Name == o.Name }) {
-		return fmt.Errorf("%w: %s is not among the voters", ErrOptions, o.Name)
-	}
-	if !o.clustered() {
-		return nil
-	}
-	if _, port, err := splitAddr(o.ClusterListen); err != nil || port == 0 {
-		return fmt.Errorf("%w: cluster listen address %q: expected host:port", ErrOptions, o.ClusterListen)
-	}
-	for i, p := range o.Voters {
-		if _, port, err := splitAddr(p.ClusterAddr); err != nil || port == 0 {
-			return fmt.Errorf("%w: cluster address %q of %s: expected host:port", ErrOptions, p.ClusterAddr, p.Name)
-		}
-		if slices.ContainsFunc(o.Voters[:i], func(q Peer) bool { return q.Name == p.Name || q.ClusterAddr == p.ClusterAddr }) {
-			return fmt.Errorf("%w: voter %s (%s) is named twice", ErrOptions, p.Name, p.ClusterAddr)
-		}
-	}
-	return nil
-}
-
-func splitAddr(addr string) (host string, port int, err error) {
-	host, text, err := net.SplitHostPort(addr)
-	if err != nil {
-		return "", 0, err
-	}
-	n, err := strconv.ParseUint(text, 10, 16)
-	if err != nil {
-		return "", 0, fmt.Errorf("address %s: invalid port", addr)
-	}
-	return host, int(n), nil
-}
-
-// serverOptions translates o for nats-server.
-func (o *Options) serverOptions(authority *cred.CurrentAuthority, accounts *accounts) (*server.Options, error) {
-	host, port, err := splitAddr(o.ClientListen)
-	if err != nil {
-		return nil, err
-	}
+// serverOptions translates valid options for nats-server.
+func (o *Options) serverOptions(accounts *accounts) (*server.Options, error) {
 	leaf := func(a *cred.Authority) (tls.Certificate, error) { return a.NewLeaf(o.Name, o.Hosts...) }
-	if _, err := leaf(authority.Get()); err != nil {
+	_, badLeaf := leaf(o.Authority)
+	token, noToken := o.Authority.OperatorJWT()
+	operator, badToken := jwt.DecodeOperatorClaims(token)
+	if err := cmp.Or(badLeaf, noToken, badToken, accounts.storeAll()); err != nil {
 		return nil, err
 	}
+	host, port := splitAddr(o.ClientListen)
 	so := &server.Options{
 		ServerName:      o.Name,
 		Host:            host,
-		Port:            randomIfZero(port),
+		Port:            cmp.Or(port, server.RANDOM_PORT),
 		ClientAdvertise: o.ClientAdvertise,
 		NoSigs:          true,
-		MaxControlLine:  controlLineMax,
 
-		TLS:         true,
-		TLSVerify:   true,
-		TLSConfig:   authority.TLSConfig(leaf, nil),
-		TLSTimeout:  tlsTimeout.Seconds(),
-		AllowNonTLS: true, // clientPort has done the TLS already
+		TrustedOperators: []*jwt.OperatorClaims{operator},
+		AccountResolver:  accounts,
+		SystemAccount:    o.Authority.Identity().System,
+		TLS:              true,
+		TLSVerify:        true,
+		TLSConfig:        accounts.current.TLSConfig(leaf, nil),
+		TLSTimeout:       5,    // seconds; hosts may be busy
+		AllowNonTLS:      true, // clientPort has done the TLS already
 
-		PingInterval:  clientPingEvery,
-		MaxPingsOut:   pingsOutMax,
+		PingInterval:  time.Second,
+		MaxPingsOut:   2,
 		WriteDeadline: writeDeadline,
+		MaxPending:    32 << 20, // several clients that don't read must not fill the memory
+		// A server closes a route that carries a line of 16 times this size, and a line names all queue
+		// groups of a message. For clients, the filter has a lower limit.
+		MaxControlLine: 1 << 20,
 
 		JetStream:              true,
-		StoreDir:               o.DataDir, // JetStream adds its own directory
+		StoreDir:               o.DataDir,
 		JetStreamMaxStore:      diskMax,
-		MaxPending:             pendingMax,
-		JetStreamLimits:        server.JSLimitOpts{Duplicates: duplicatesMax},
+		JetStreamLimits:        server.JSLimitOpts{Duplicates: 10 * time.Minute}, // message ids are kept in memory
 		SyncAlways:             true,
 		DisableJetStreamBanner: true,
 	}
-	if err := trust(so, authority.Get(), accounts); err != nil {
-		return nil, err
+	if !o.clustered() {
+		return so, nil
 	}
-	if o.clustered() {
-		return so, o.addCluster(so, authority.TLSConfig(leaf, serversOnly))
-	}
-	return so, nil
-}
-
-// randomIfZero: for nats-server 0 means its default port, and -1 means a free port.
-func randomIfZero(port int) int {
-	if port == 0 {
-		return server.RANDOM_PORT
-	}
-	return port
-}
-
-// trust makes the server accept only the operator of a.
-func trust(so *server.Options, a *cred.Authority, accounts *accounts) error {
-	token, err := a.OperatorJWT()
-	if err != nil {
-		return fmt.Errorf("operator token: %w", err)
-	}
-	operator, err := jwt.DecodeOperatorClaims(token)
-	if err != nil {
-		return fmt.Errorf("operator token: %w", err)
-	}
-	so.TrustedOperators = []*jwt.OperatorClaims{operator}
-	so.AccountResolver = accounts
-	so.SystemAccount = a.Identity().System
-	return nil
-}
-
-// addCluster adds a route to each voter, including this one. The first election waits for as many
-// votes as there are routes. The server itself drops the route to its own address.
-func (o *Options) addCluster(so *server.Options, config *tls.Config) error {
-	host, port, err := splitAddr(o.ClusterListen)
-	if err != nil {
-		return err
-	}
+	host, port = splitAddr(o.ClusterListen)
 	so.Cluster = server.ClusterOpts{
 		Name:          o.Authority.Cluster(),
 		Host:          host,
 		Port:          port,
 		Advertise:     o.ClusterAdvertise,
-		TLSConfig:     config,
-		TLSTimeout:    tlsTimeout.Seconds(),
-		PingInterval:  routePingEvery,
-		MaxPingsOut:   pingsOutMax,
+		TLSConfig:     accounts.current.TLSConfig(leaf, serversOnly),
+		TLSTimeout:    so.TLSTimeout,
+		PingInterval:  500 * time.Millisecond, // a silent route closes within 1.5 s, before a lease can expire
+		MaxPingsOut:   2,
 		WriteDeadline: writeDeadline,
 		PoolSize:      1, // for apps and people; the system account has its own connection
 		// So has the cluster's account. An app can make the server close the connection that it uses.
 		PinnedAccounts: []string{o.Authority.Identity().Cluster},
 	}
+	// The first election waits for as many votes as there are routes. So this voter is listed too.
 	for _, p := range o.Voters {
 		so.Routes = append(so.Routes, &url.URL{Scheme: "nats-route", Host: p.ClusterAddr})
 	}
-	return nil
+	return so, nil
 }
 
-// errNotAServer refuses a client's certificate at the cluster port. A server trusts everything that
-// other servers send there.
-var errNotAServer = errors.New("the certificate is a client's")
-
+// serversOnly guards the cluster port. A server trusts everything that other servers send there.
 func serversOnly(cs tls.ConnectionState) error {
 	if !cred.IsServer(cs.PeerCertificates[0]) {
-		return errNotAServer
+		return errors.New("the certificate is a client's")
 	}
 	return nil
 }
-
-// controlLineMax is large, because a server closes a route that carries a line of 16 times this
-// size. A line names all queue groups of a message. For clients, the filter has a lower limit.
-const controlLineMax = 1 << 20 // bytes
-
-// pendingMax limits the data that the server keeps for a client that does not read. Several such
-// clients must not fill the memory.
-const pendingMax = 32 << 20 // bytes
-
-// duplicatesMax limits how long a stream may remember message ids, because they are kept in memory.
-const duplicatesMax = 10 * time.Minute
-
-// diskMax is so large that it never limits anything. By default JetStream takes three quarters of
-// the disk space that is free at its start. Beyond that it refuses all writes, lease renewals too,
-// even if more space becomes free later.
-const diskMax = 1 << 60 // bytes

@@ -2,20 +2,25 @@ package embedded
 
 import (
 	"context"
+	"math"
 	"slices"
 	"time"
+
+	"github.com/nats-io/nats-server/v2/server"
 )
 
-// peersEvery is how often routes are counted, because nats-server reports no event. When a voter is
-// killed, its routes close within milliseconds. But the dead server can't send the system event.
-const peersEvery = 20 * time.Millisecond
+const (
+	// peersEvery is how often routes are counted: nats-server reports no event when one closes.
+	peersEvery = 20 * time.Millisecond
+	// namesEvery is how often their names are read anyway: one route may have replaced another.
+	namesEvery = time.Second
+	// handOverMax limits the wait for new leaders. With the default lease, an election takes 0.6 s.
+	handOverMax = time.Second
+)
 
-// Peers returns the sorted names of the other voters that this server has a route to.
-func (s *Server) Peers() []string {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	return slices.Clone(s.peers)
-}
+// Peers returns the sorted names of the other voters that this server has a route to. A killed voter
+// disappears at once, a silent one within 2 s. Neither proves that it is dead.
+func (s *Server) Peers() []string { return slices.Clone(*s.peers.Load()) }
 
 // Missing returns the names of the voters that this server has no route to.
 func (s *Server) Missing() []string {
@@ -29,25 +34,20 @@ func (s *Server) Missing() []string {
 	return missing
 }
 
-// peersFull is how often the names of the routes are read even if their number is the same. One
-// route may have replaced another between two counts.
-const peersFull = time.Second
-
-func (s *Server) watchPeers(ctx context.Context) {
-	tick := time.NewTicker(peersEvery)
-	defer tick.Stop()
-	counted, named := -1, time.Time{}
-	t, campaigned := chosenTiming(), time.Time{}
+func (s *Server) watchPeers(ctx context.Context, t raftTiming) {
+	tick := time.Tick(peersEvery)
+	var counted int
+	var named, campaigned time.Time
 	for {
 		select {
 		case <-ctx.Done():
 			return
-		case now := <-tick.C:
-			if n := s.nats.NumRoutes(); n != counted || now.Sub(named) >= peersFull {
+		case now := <-tick:
+			if n := s.nats.NumRoutes(); n != counted || now.Sub(named) >= namesEvery {
 				counted, named = n, now
 				s.updatePeers()
 			}
-			if t.InTurn && now.Sub(campaigned) > t.CampaignMax && s.replaceLostLeaders() {
+			if t.takesTurns && now.Sub(campaigned) > t.campaignMax && s.replaceLostLeaders() {
 				campaigned = time.Now()
 			}
 		}
@@ -73,18 +73,10 @@ func (s *Server) replaceLostLeaders() bool {
 // updatePeers updates peers and reports the changes: first the closed routes, then the new ones.
 func (s *Server) updatePeers() {
 	now := s.connectedVoters()
-	s.mu.Lock()
-	before := s.peers
-	s.peers = now
-	s.mu.Unlock()
-	s.report(before, now, false)
-	s.report(now, before, true)
-}
-
-// report reports each name that is in a but not in b.
-func (s *Server) report(a, b []string, up bool) {
-	for _, name := range a {
-		if slices.Contains(b, name) {
+	before := *s.peers.Swap(&now)
+	for _, name := range slices.Concat(before, now) {
+		up := slices.Contains(now, name)
+		if up == slices.Contains(before, name) {
 			continue
 		}
 		s.log.Debug("route", "peer", name, "up", up)
@@ -107,4 +99,58 @@ func (s *Server) connectedVoters() []string {
 	}
 	slices.Sort(names)
 	return slices.Compact(names)
+}
+
+// Leader returns the voter that leads JetStream's meta group, as far as this server knows. A
+// standalone server returns its own name. "" means that there is no leader. A server that was cut
+// off notices after 1.2 to 2.4 s.
+func (s *Server) Leader() string {
+	if !s.nats.JetStreamEnabled() {
+		return ""
+	}
+	if !s.options.clustered() {
+		return s.options.Name
+	}
+	info, err := s.nats.Jsz(nil)
+	if err != nil || info.Meta == nil {
+		return ""
+	}
+	return info.Meta.Leader
+}
+
+// Ready reports whether JetStream has a leader and this server is up to date.
+func (s *Server) Ready() bool { return s.Leader() != "" && s.nats.JetStreamIsCurrent() }
+
+// handOver gives the streams that this server leads to other voters and waits for the new leaders,
+// so that Shutdown does not interrupt writes. If the remaining voters are no majority, it does
+// nothing, because nobody can take over.
+func (s *Server) handOver(ctx context.Context) {
+	ctx, cancel := context.WithTimeout(ctx, handOverMax)
+	defer cancel()
+	for s.nats.Running() && len(s.connectedVoters()) > len(s.options.Voters)/2 && !s.resign() && ctx.Err() == nil {
+		time.Sleep(10 * time.Millisecond)
+	}
+}
+
+// resign steps down from the streams of the cluster and of all apps. done means that other voters
+// lead all of them.
+func (s *Server) resign() (done bool) {
+	info, err := s.nats.Jsz(&server.JSzOptions{Streams: true, Limit: math.MaxInt32})
+	if err != nil {
+		return true // JetStream is off
+	}
+	done = true
+	for _, account := range info.AccountDetails {
+		for _, stream := range account.Streams {
+			switch c := stream.Cluster; {
+			case c == nil || len(c.Replicas) == 0: // nobody can take over
+			case c.Leader == s.options.Name:
+				_ = s.nats.JetStreamStepdownStream(account.Id, stream.Name) // fails if it no longer leads
+				done = false
+			case c.Leader == "":
+				done = false
+			}
+		}
+	}
+	return done
 }

@@ -1,8 +1,19 @@
+// Package embedded runs a voter inside the regent binary: a nats-server with all settings that a
+// cluster of nodes needs.
+//
+//   - Both ports use mutual TLS and accept only credentials that come from the cookie.
+//   - Each app has its own account. A filter closes the ways out of it that nats-server leaves open.
+//   - An acknowledged write is on the disks of a majority.
+//   - If the voter that leads a stream is killed, writes work again within about half a second.
+//   - The server never exits the process, installs a signal handler or writes to the terminal.
+//
+// At the first start all voters must be up at the same time: nats-server counts the vote of an empty
+// log only if every voter votes. Afterwards a majority is enough. The same holds for each new stream.
 package embedded
 
 import (
+	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"log/slog"
 	"net"
@@ -20,42 +31,31 @@ import (
 
 // Server is one running voter.
 type Server struct {
-	nats      *server.Server
-	authority *cred.CurrentAuthority // ChangeCookie replaces it
-	accounts  *accounts
-	options   Options
-	log       *slog.Logger
-	bridge    *bridge
-	lock      *os.File
+	nats     *server.Server
+	options  Options
+	accounts *accounts
+	log      *serverLog
+	lock     *os.File // of the data directory
 
-	stopWatch context.CancelFunc
-	watching  sync.WaitGroup
-	stopOnce  sync.Once
-	stopped   chan struct{} // closed when the server has stopped completely
-
+	cancel        context.CancelFunc // ends the goroutines of background
+	background    sync.WaitGroup
+	closeOnce     sync.Once
 	reconfiguring sync.Mutex // held during a change of the accounts or a restart of JetStream
 
 	damagedLogs atomic.Pointer[[]string] // the raft groups that checkLogs has found
-
-	mu    sync.Mutex
-	peers []string // sorted names of the voters that this server has a route to
+	peers       atomic.Pointer[[]string] // see Peers
 }
 
 // startMax limits the time from the end of recovery until both ports are open.
 const startMax = 10 * time.Second
 
-// Start starts a voter and returns when its ports are open. WaitReady waits until JetStream works
-// too. ctx limits only Start.
-//
-// The errors are ErrOptions, ErrDataDirInUse, ErrModeChanged, ErrPortTaken (with the address), or
-// the server's own.
+// Start starts a voter and returns when its ports are open. Ready says when JetStream works too.
+// The errors are ErrOptions, ErrDataDirInUse, ErrModeChanged, ErrPortTaken, or the server's own.
 func Start(ctx context.Context, o Options) (*Server, error) {
-	if o.Logger == nil {
-		o.Logger = slog.New(slog.DiscardHandler)
-	}
+	o.Logger = cmp.Or(o.Logger, slog.New(slog.DiscardHandler))
 	o.Voters = slices.Clone(o.Voters)
 	if err := o.validate(); err != nil {
-		return nil, err
+		return nil, fmt.Errorf("%w: %w", ErrOptions, err)
 	}
 	if err := os.MkdirAll(o.DataDir, 0o700); err != nil {
 		return nil, fmt.Errorf("make data directory: %w", err)
@@ -64,100 +64,56 @@ func Start(ctx context.Context, o Options) (*Server, error) {
 	if err != nil {
 		return nil, err
 	}
-	s, err := startLocked(ctx, o)
-	if err != nil {
-		return nil, errors.Join(err, lock.Close())
-	}
-	s.lock = lock
-	return s, nil
-}
-
-// startLocked makes all checks before the server touches the data.
-func startLocked(ctx context.Context, o Options) (*Server, error) {
-	if err := o.checkPorts(); err != nil {
-		return nil, err
-	}
-	if err := o.claimData(); err != nil {
-		return nil, err
-	}
-	authority := cred.NewCurrentAuthority(o.Authority)
-	accounts, err := newAccounts(authority, o.Apps, o.Revoked)
-	if err != nil {
-		return nil, fmt.Errorf("configure server: %w", err)
-	}
-	so, err := o.serverOptions(authority, accounts)
-	if err != nil {
-		return nil, fmt.Errorf("configure server: %w", err)
-	}
-	chooseTiming(o.raftTiming(), o.Logger)
-	log := newBridge(o.Logger, o.Voters, o.OnRefusal)
-	s := &Server{authority: authority, accounts: accounts, options: o, log: o.Logger, bridge: log, stopped: make(chan struct{})}
-	if err := s.checkLogs(); err != nil {
-		return nil, err
-	}
-	if s.nats, err = run(so, o.ClientListen, log); err != nil {
-		return nil, err
-	}
-	ctx, s.stopWatch = context.WithCancel(context.WithoutCancel(ctx))
-	if o.clustered() {
-		s.watching.Go(func() { s.watchPeers(ctx) })
-		err = s.takeClusterPort(ctx)
-	}
-	if err != nil {
+	s := &Server{options: o, log: newServerLog(o.Logger, o.Voters, o.OnRefusal), lock: lock}
+	s.peers.Store(new([]string))
+	ctx, s.cancel = context.WithCancel(context.WithoutCancel(ctx))
+	if err := s.start(ctx); err != nil {
 		s.Close()
 		return nil, err
 	}
 	return s, nil
 }
 
-// claimData marks the data directory for this server. If it is marked already, claimData checks
-// that the mark is this server's.
-func (o *Options) claimData() error {
-	have, err := readMarker(o.DataDir)
-	if err != nil {
-		return fmt.Errorf("read data directory: %w", err)
+func (s *Server) start(ctx context.Context) error {
+	// All checks come before the server touches the data.
+	o := &s.options
+	if err := o.checkPorts(); err != nil {
+		return err
 	}
-	want := o.marker()
-	if have != nil {
-		return have.fits(want, o.DataDir)
+	if err := o.marker().ensure(o.DataDir); err != nil {
+		return err
 	}
-	if err := want.write(o.DataDir); err != nil {
-		return fmt.Errorf("mark data directory: %w", err)
+	if err := s.checkLogs(); err != nil {
+		return err
 	}
-	return nil
-}
 
-// run starts nats-server. It returns an error where nats-server would exit the process.
-func run(so *server.Options, clientListen string, log *bridge) (*server.Server, error) {
-	ns, err := server.NewServer(so)
+	timing := chooseTiming(o.raftTiming(), o.Logger)
+	s.accounts = newAccounts(o.Authority, o.Apps, o.Revoked)
+	so, err := o.serverOptions(s.accounts)
+	if err == nil {
+		s.nats, err = server.NewServer(so)
+	}
 	if err != nil {
-		return nil, fmt.Errorf("configure server: %w", err)
+		return fmt.Errorf("configure server: %w", err)
 	}
-	ns.SetLoggerV2(log, false, false, false)
-	l, err := listen(clientListen)
-	if err != nil {
-		return nil, err
+	s.nats.SetLoggerV2(s.log, false, false, false)
+	if err := s.startOnClientPort(so.TLSConfig); err != nil {
+		return err
 	}
-	if err := startOn(ns, &clientPort{Listener: l, tls: so.TLSConfig, log: log, open: make(slots, connsMax(filesMax()))}); err != nil {
-		return nil, errors.Join(err, l.Close())
-	}
-	ready := log.failure() == nil && ns.ReadyForConnections(startMax)
-	if err := log.failure(); err != nil || !ready {
-		ns.Shutdown()
-		ns.WaitForShutdown()
-		return nil, startError(err)
-	}
-	return ns, nil
-}
 
-func startError(fatal error) error {
-	switch {
-	case fatal == nil:
-		return fmt.Errorf("start server: ports are not open after %v", startMax)
-	case strings.Contains(fatal.Error(), "address already in use"):
+	ready := s.log.failure() == nil && s.nats.ReadyForConnections(startMax)
+	switch fatal := s.log.failure(); {
+	case fatal != nil && strings.Contains(fatal.Error(), "address already in use"):
 		return fmt.Errorf("%w: %w", ErrPortTaken, fatal)
+	case fatal != nil:
+		return fmt.Errorf("start server: %w", fatal)
+	case !ready:
+		return fmt.Errorf("start server: ports are not open after %v", startMax)
+	case !o.clustered():
+		return nil
 	}
-	return fmt.Errorf("start server: %w", fatal)
+	s.background.Go(func() { s.watchPeers(ctx, timing) })
+	return s.takeClusterPort(ctx)
 }
 
 // Name is the server's name.
@@ -165,12 +121,12 @@ func (s *Server) Name() string { return s.options.Name }
 
 // Authority returns the authority of the options, or of the last ChangeCookie. Use it to make
 // credentials for this server.
-func (s *Server) Authority() *cred.Authority { return s.authority.Get() }
+func (s *Server) Authority() *cred.Authority { return s.accounts.current.Get() }
 
 // ClientURL returns the URL for clients on this host.
 func (s *Server) ClientURL() string {
-	host, _, err := splitAddr(s.options.ClientListen)
-	if ip := net.ParseIP(host); err != nil || host == "" || ip != nil && ip.IsUnspecified() {
+	host, _ := splitAddr(s.options.ClientListen)
+	if ip := net.ParseIP(host); host == "" || ip != nil && ip.IsUnspecified() {
 		host = "127.0.0.1"
 	}
 	port := "0"
@@ -183,19 +139,21 @@ func (s *Server) ClientURL() string {
 // Access returns the login of u for a client inside this process. Such a client can't move to
 // another server.
 func (s *Server) Access(u cred.User) cred.Access {
-	return cred.Access{Embedded: true, InProcess: s.nats}.WithCookie(s.authority, u)
+	return cred.Access{Embedded: true, InProcess: s.nats}.WithCookie(s.accounts.current, u)
 }
 
 // Shutdown hands the streams that this server leads to other voters, stops the server and unlocks
 // the data directory. If ctx ends first, Shutdown returns the cause and the server stops in the
 // background.
 func (s *Server) Shutdown(ctx context.Context) error {
-	handOver, cancel := context.WithTimeout(ctx, handOverMax)
-	defer cancel()
-	s.handOver(handOver)
-	go s.stop()
+	s.handOver(ctx)
+	closed := make(chan struct{})
+	go func() {
+		s.Close()
+		close(closed)
+	}()
 	select {
-	case <-s.stopped:
+	case <-closed:
 		return nil
 	case <-ctx.Done():
 		return fmt.Errorf("stop server %s: %w", s.options.Name, context.Cause(ctx))
@@ -205,19 +163,15 @@ func (s *Server) Shutdown(ctx context.Context) error {
 // Close is like Shutdown, but does not wait for other voters to take over. The server still resigns
 // and closes its connections properly.
 func (s *Server) Close() {
-	go s.stop()
-	<-s.stopped
-}
-
-func (s *Server) stop() {
-	s.stopOnce.Do(func() {
-		s.stopWatch()
-		s.watching.Wait()
+	s.closeOnce.Do(func() {
+		s.cancel()
+		s.background.Wait()
 		s.reconfiguring.Lock()
 		defer s.reconfiguring.Unlock()
-		s.nats.Shutdown()
-		s.nats.WaitForShutdown()
+		if s.nats != nil {
+			s.nats.Shutdown()
+			s.nats.WaitForShutdown()
+		}
 		_ = s.lock.Close() // the kernel frees a lock even if this fails
-		close(s.stopped)
 	})
 }

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"log/slog"
 	"os"
+	"slices"
 	"strings"
 	"sync"
 	"testing"
@@ -21,7 +22,7 @@ import (
 	"github.com/regent/regent/tests/port"
 )
 
-// bucket makes the bucket b with so many replicas; JetStream answers already.
+// bucket creates the bucket b with these replicas. JetStream must be ready.
 func bucket(t *testing.T, nc *nats.Conn, replicas int) jetstream.KeyValue {
 	t.Helper()
 	js, err := jetstream.New(nc, jetstream.WithDefaultTimeout(500*time.Millisecond))
@@ -115,7 +116,7 @@ func system(t *testing.T, s *embedded.Server) *nats.Conn {
 	return nc
 }
 
-// What is acknowledged must be on the disk: all that is promised rests on it.
+// An acknowledged write must be on the disk. All guarantees depend on that.
 func TestEachWriteIsSynced(t *testing.T) {
 	answer, err := system(t, embeddedtest.Start(t)).Request("$SYS.REQ.SERVER.PING.JSZ", []byte(`{"config":true}`), 5*time.Second)
 	if err != nil {
@@ -276,7 +277,7 @@ func TestModeChangeIsRefused(t *testing.T) {
 	}
 }
 
-// TestDataSurvivesANewCookie: the names of the accounts do not depend on it.
+// The data survives, because the names of the accounts do not depend on the cookie.
 func TestDataSurvivesANewCookie(t *testing.T) {
 	o := embeddedtest.Options(t, "n1@test")
 	s := embeddedtest.StartWith(t, o)
@@ -293,8 +294,8 @@ func TestDataSurvivesANewCookie(t *testing.T) {
 	}
 }
 
-// TestReplacedCookieLetsNobodyIn: whoever had the old cookie, and has a certificate of the new one
-// from a login with a role, gets no further than that login.
+// Somebody has the old cookie, and the certificate of a login of the new cookie. Together they give
+// no more rights than that login has.
 func TestReplacedCookieLetsNobodyIn(t *testing.T) {
 	o := embeddedtest.Options(t, "n1@test")
 	old := o.Authority
@@ -362,11 +363,9 @@ func TestNoQuorumNamesWhoIsMissing(t *testing.T) {
 	o.Voters = embeddedtest.Voters(t, 3)
 	o.ClusterListen = o.Voters[0].ClusterAddr
 	s := embeddedtest.StartWith(t, o)
-	ctx, cancel := context.WithTimeout(t.Context(), 100*time.Millisecond)
-	defer cancel()
-	err := s.WaitReady(ctx)
-	if !errors.Is(err, embedded.ErrNoQuorum) || !errors.Is(err, context.DeadlineExceeded) || !strings.Contains(err.Error(), "n2@test, n3@test") {
-		t.Errorf("got %v", err)
+	time.Sleep(100 * time.Millisecond)
+	if missing := s.Missing(); !slices.Equal(missing, []string{"n2@test", "n3@test"}) {
+		t.Errorf("missing %v", missing)
 	}
 	if s.Ready() || s.Leader() != "" {
 		t.Errorf("ready %v, leader %q", s.Ready(), s.Leader())

@@ -2,6 +2,7 @@ package embedded
 
 import (
 	"log/slog"
+	"sync"
 	"testing"
 	"time"
 
@@ -10,6 +11,13 @@ import (
 
 // linkedAtStart was read before any server of this process could be started.
 var linkedAtStart = currentTiming()
+
+var fastTiming = raftTiming{
+	electionMin: 300 * time.Millisecond, electionMax: 600 * time.Millisecond,
+	campaignMin: 30 * time.Millisecond, campaignMax: 150 * time.Millisecond,
+	heartbeat:  100 * time.Millisecond,
+	lostQuorum: 1200 * time.Millisecond, lostQuorumCheck: 1200 * time.Millisecond,
+}
 
 // If this fails, a new nats-server has renamed or changed its timers: look at
 // server/raft.go, measure again, and adapt stockTiming and the names.
@@ -22,11 +30,11 @@ func TestRaftTimingIsWhatWeKnow(t *testing.T) {
 func TestTimingRelations(t *testing.T) {
 	for _, lease := range []time.Duration{0, time.Second, 3 * time.Second, 10 * time.Second, 30 * time.Second, time.Hour} {
 		switch v := timingFor(lease); {
-		case v.ElectionMin < 3*v.Heartbeat:
+		case v.electionMin < 3*v.heartbeat:
 			t.Errorf("%v: two lost heartbeats cause an election", lease)
-		case v.ElectionMax <= v.ElectionMin || v.CampaignMax <= v.CampaignMin:
+		case v.electionMax <= v.electionMin || v.campaignMax <= v.campaignMin:
 			t.Errorf("%v: no room for chance, elections would collide", lease)
-		case v.LostQuorum < v.ElectionMax:
+		case v.lostQuorum < v.electionMax:
 			t.Errorf("%v: a leader resigns before others could want it to", lease)
 		case lease <= 3*time.Second && v != fastTiming, lease == time.Hour && v != stockTiming:
 			t.Errorf("%v: %+v", lease, v)
@@ -37,7 +45,7 @@ func TestTimingRelations(t *testing.T) {
 func TestTurnsLeaveTimeForSlowDisks(t *testing.T) {
 	for rank, fsync := range []time.Duration{200 * time.Millisecond, 50 * time.Millisecond, 20 * time.Millisecond} {
 		own, next := fastTiming.inTurn(rank, fsync), fastTiming.inTurn(rank+1, fsync)
-		if own.ElectionMin <= 8*fsync || own.ElectionMax <= own.ElectionMin || next.ElectionMin-own.ElectionMax <= 4*fsync {
+		if own.electionMin <= 8*fsync || own.electionMax <= own.electionMin || next.electionMin-own.electionMax <= 4*fsync {
 			t.Errorf("rank %d has %+v, the next %+v", rank, own, next)
 		}
 	}
@@ -45,14 +53,16 @@ func TestTurnsLeaveTimeForSlowDisks(t *testing.T) {
 
 func TestTimingIsChosenOnce(t *testing.T) {
 	log := slog.New(slog.DiscardHandler)
-	linked, chosen := currentTiming(), timing.chosen
+	linked, before := currentTiming(), chosen
 	t.Cleanup(func() {
 		linked.apply()
-		timing.chosen = chosen
+		if chosen = before; before == (raftTiming{}) {
+			chooseOnce = sync.Once{}
+		}
 	})
 	for _, lease := range []time.Duration{time.Hour, 3 * time.Second} {
 		stockTiming.apply()
-		timing.chosen = raftTiming{}
+		chooseOnce = sync.Once{}
 		chooseTiming(timingFor(lease), log)
 		chooseTiming(timingFor(10*time.Second), log)
 		if got := currentTiming(); got != timingFor(lease) {
@@ -60,7 +70,7 @@ func TestTimingIsChosenOnce(t *testing.T) {
 		}
 	}
 
-	timing.chosen = raftTiming{}
+	chooseOnce = sync.Once{}
 	stockTiming.apply()
 	lostQuorumCheck++ // as if nats-server had other values
 	moved := currentTiming()

@@ -1,0 +1,145 @@
+package embedded
+
+import (
+	"cmp"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"slices"
+	"time"
+)
+
+// ErrDataDirInUse is wrapped when another server or node uses the data directory.
+var ErrDataDirInUse = errors.New("data directory is in use")
+
+// LockDir locks dir, which must exist, until the returned file is closed or the process ends.
+func LockDir(dir string) (*os.File, error) {
+	f, err := openLocked(filepath.Join(dir, "lock"))
+	switch {
+	case errors.Is(err, errLocked):
+		return nil, fmt.Errorf("%w: %s", ErrDataDirInUse, dir)
+	case err != nil:
+		return nil, fmt.Errorf("lock %s: %w", dir, err)
+	}
+	return f, nil
+}
+
+// ErrModeChanged is wrapped when a data directory belongs to a server of another mode, name or
+// cluster. JetStream would delete the streams of a standalone server that joins a cluster.
+var ErrModeChanged = errors.New("data directory belongs to another server")
+
+const (
+	markerFile   = "server.json"
+	markerFormat = 1
+	streamsDir   = "jetstream" // JetStream creates it in the data directory
+)
+
+// marker says which server a data directory belongs to. It is written before the server first
+// writes, and it never changes.
+type marker struct {
+	Format  int    `json:"format"`
+	Mode    string `json:"mode"`
+	Name    string `json:"name"`
+	Cluster string `json:"cluster"`
+}
+
+func (o *Options) marker() marker {
+	m := marker{Format: markerFormat, Mode: "standalone", Name: o.Name, Cluster: o.Authority.Cluster()}
+	if o.clustered() {
+		m.Mode = "clustered"
+	}
+	return m
+}
+
+func (m marker) String() string { return fmt.Sprintf("%s (%s, cluster %s)", m.Name, m.Mode, m.Cluster) }
+
+// ensure writes m into a new data directory, or checks that an old one has m.
+func (m marker) ensure(dir string) error {
+	path := filepath.Join(dir, markerFile)
+	data, err := os.ReadFile(path)
+	switch {
+	case errors.Is(err, fs.ErrNotExist) && isMissing(filepath.Join(dir, streamsDir)):
+		return m.write(dir)
+	case errors.Is(err, fs.ErrNotExist):
+		return fmt.Errorf("%w: %s holds JetStream data, but no %s that names its server", ErrModeChanged, dir, markerFile)
+	case err != nil:
+		return fmt.Errorf("read data directory: %w", err)
+	}
+	var found marker
+	switch err := json.Unmarshal(data, &found); {
+	case err != nil:
+		return fmt.Errorf("%w: %s is damaged: %w", ErrModeChanged, path, err)
+	case found.Format != m.Format:
+		return fmt.Errorf("%w: %s has format %d, this version writes %d; run backup with the old version and restore with this one",
+			ErrModeChanged, dir, found.Format, m.Format)
+	case found != m:
+		return fmt.Errorf("%w: %s holds the data of %s; it would be lost as %s: run backup with the old configuration, then restore into an empty directory",
+			ErrModeChanged, dir, found, m)
+	}
+	return nil
+}
+
+func (m marker) write(dir string) error {
+	data, _ := json.Marshal(m) // can't fail
+	if err := writeSynced(filepath.Join(dir, markerFile), append(data, '\n')); err != nil {
+		return fmt.Errorf("mark data directory: %w", err)
+	}
+	return nil
+}
+
+// RestoreMarker writes the marker file again if somebody has removed it, maybe with the whole
+// directory. The running server stores new data there, and its next start needs the marker.
+func (s *Server) RestoreMarker() (removed bool, err error) {
+	dir := s.options.DataDir
+	if _, err := os.Stat(filepath.Join(dir, markerFile)); !errors.Is(err, fs.ErrNotExist) {
+		return false, err
+	}
+	return true, cmp.Or(os.MkdirAll(dir, 0o700), s.options.marker().write(dir))
+}
+
+// CheckDisk creates a file in the data directory, and removes it. A voter needs a new file for each
+// vote, so an election would be the first to notice that the directory can't be written.
+func (s *Server) CheckDisk() error { return s.tryWrite("probe", 1) }
+
+func (s *Server) tryWrite(name string, size int) error {
+	path := filepath.Join(s.options.DataDir, name)
+	return cmp.Or(os.WriteFile(path, make([]byte, size), 0o600), os.Remove(path))
+}
+
+// SlowSync returns the time of the quickest of five synced writes, or 0 if one is within limit.
+func SlowSync(dir string, limit time.Duration) time.Duration {
+	f, err := os.Create(filepath.Join(dir, "probe"))
+	if err != nil {
+		return 0 // CheckDisk reports this error
+	}
+	defer func() { _, _ = f.Close(), os.Remove(f.Name()) }()
+	var times []time.Duration
+	for range 5 {
+		begin := time.Now()
+		if _, err := f.WriteString("\n"); err != nil || f.Sync() != nil || time.Since(begin) <= limit {
+			return 0
+		}
+		times = append(times, time.Since(begin))
+	}
+	return slices.Min(times)
+}
+
+func writeSynced(path string, data []byte) error {
+	f, err := os.OpenFile(path+".new", os.O_WRONLY|os.O_CREATE|os.O_TRUNC, 0o600)
+	if err != nil {
+		return err
+	}
+	_, err = f.Write(data)
+	if err = errors.Join(err, f.Sync(), f.Close()); err != nil {
+		return err
+	}
+	return os.Rename(path+".new", path)
+}
+
+func isMissing(path string) bool {
+	_, err := os.Stat(path)
+	return errors.Is(err, fs.ErrNotExist)
+}

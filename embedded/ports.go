@@ -1,0 +1,247 @@
+package embedded
+
+import (
+	"bytes"
+	"context"
+	"crypto/tls"
+	"errors"
+	"fmt"
+	"io"
+	"log/slog"
+	"net"
+	"net/url"
+	"reflect"
+	"sync"
+	"sync/atomic"
+	"syscall"
+	"time"
+	"unsafe"
+
+	"github.com/nats-io/nats-server/v2/server"
+
+	"github.com/regent/regent/bus/cred"
+)
+
+// regent accepts the connections to both ports in place of nats-server. Otherwise strangers could use
+// up the open files of the process, and JetStream could not write.
+
+// ErrPortTaken is wrapped when another process listens on an address of the server.
+var ErrPortTaken = errors.New("port is taken")
+
+// checkPorts binds each address once and releases it, before the server touches any data.
+// nats-server itself does not report a taken cluster port.
+func (o *Options) checkPorts() error {
+	addrs := []string{o.ClientListen}
+	if o.clustered() {
+		addrs = append(addrs, o.ClusterListen)
+	}
+	for _, addr := range addrs {
+		l, err := listen(addr)
+		if err != nil {
+			return err
+		}
+		_ = l.Close()
+	}
+	return nil
+}
+
+func listen(addr string) (net.Listener, error) {
+	l, err := (&net.ListenConfig{KeepAlive: -1}).Listen(context.Background(), "tcp", addr) // NATS has its own pings
+	if errors.Is(err, syscall.EADDRINUSE) {
+		return nil, fmt.Errorf("%w: %s", ErrPortTaken, addr)
+	}
+	if err != nil {
+		return nil, fmt.Errorf("listen on %s: %w", addr, err)
+	}
+	return l, nil
+}
+
+// listenerOf returns an unexported field of the server, which has no option for a listener.
+func listenerOf(ns *server.Server, field string) (*net.Listener, error) {
+	f := reflect.ValueOf(ns).Elem().FieldByName(field)
+	if !f.IsValid() || f.Type() != reflect.TypeFor[net.Listener]() {
+		return nil, fmt.Errorf("regent can't protect the ports of nats-server %s. Build with the version in regent's go.mod", server.VERSION)
+	}
+	return (*net.Listener)(f.Addr().UnsafePointer()), nil
+}
+
+// connsMax limits clients to half of the files that the process may open.
+func connsMax() int { return int(min(filesMax()/2, server.DEFAULT_MAX_CONNECTIONS)) }
+
+// limitedPort closes new connections while all its slots are taken.
+type limitedPort struct {
+	net.Listener
+	slots chan struct{}
+	from  string // who connects, for the log
+	log   *serverLog
+}
+
+// accept returns a connection, and the function that frees its slot.
+func (p *limitedPort) accept() (conn net.Conn, release func(), err error) {
+	for {
+		if conn, err = p.Accept(); err != nil {
+			return nil, nil, err
+		}
+		select {
+		case p.slots <- struct{}{}:
+			return conn, sync.OnceFunc(func() { <-p.slots }), nil
+		default:
+			p.log.conn(slog.LevelWarn, conn.RemoteAddr().String(), p.from, server.ErrTooManyConnections.Error())
+			_ = conn.Close()
+		}
+	}
+}
+
+// clientPort does the TLS in place of nats-server, because the filter needs the plain text.
+type clientPort struct {
+	limitedPort
+	tls   *tls.Config
+	taken atomic.Bool // by the server
+}
+
+// startOnClientPort starts nats-server with regent's listener. The server closes it at its shutdown.
+func (s *Server) startOnClientPort(config *tls.Config) error {
+	listener, err := listenerOf(s.nats, "listener")
+	if err != nil {
+		return err
+	}
+	l, err := listen(s.options.ClientListen)
+	if err != nil {
+		return err
+	}
+	port := &clientPort{limitedPort: limitedPort{l, make(chan struct{}, connsMax()), fromClient, s.log}, tls: config}
+	*listener = port
+	s.nats.Start()
+	if !port.taken.Load() { // the start has failed; Shutdown would wait for ever for the loop that accepts
+		*listener = nil
+		return port.Close()
+	}
+	return nil
+}
+
+// Addr is called by the server just before it begins to accept.
+func (p *clientPort) Addr() net.Addr {
+	p.taken.Store(true)
+	return p.Listener.Addr()
+}
+
+func (p *clientPort) Accept() (net.Conn, error) {
+	conn, release, err := p.accept()
+	if err != nil {
+		return nil, err
+	}
+	return &clientConn{Conn: tls.Server(conn, p.tls), log: p.log, release: release}, nil
+}
+
+// clientConn is a connection to the client port, as nats-server sees it. The server writes its
+// greeting, and then reads with the deadline for handshakes.
+type clientConn struct {
+	*tls.Conn
+	log     *serverLog
+	release func()
+
+	greeted atomic.Bool // the server has begun to read; from now on everything is encrypted
+	in      io.Reader
+	err     error // the first error of Read; the server ignores that one and reads again
+}
+
+func (c *clientConn) Write(p []byte) (int, error) {
+	if c.greeted.Load() {
+		return c.Conn.Write(p)
+	}
+	if _, err := c.NetConn().Write(bytes.Replace(p, []byte(`"tls_available"`), []byte(`"tls_required"`), 1)); err != nil {
+		return 0, err
+	}
+	return len(p), nil
+}
+
+func (c *clientConn) Read(p []byte) (n int, _ error) {
+	if !c.greeted.Swap(true) {
+		c.in, c.err = c.handshake()
+	}
+	if c.err != nil {
+		return 0, c.err
+	}
+	if n, c.err = c.in.Read(p); errors.Is(c.err, errFiltered) {
+		c.report(c.err)
+		_ = c.SetWriteDeadline(time.Now().Add(writeDeadline))
+		_, _ = fmt.Fprintf(c.Conn, "-ERR 'regent: %v'\r\n", c.err) // the server closes the connection next
+	}
+	return n, c.err
+}
+
+// handshake returns the reader for the client's commands.
+func (c *clientConn) handshake() (io.Reader, error) {
+	if err := c.Handshake(); err != nil {
+		c.report(fmt.Errorf("TLS handshake error: %w", err))
+		return nil, err
+	}
+	if cred.HasAllRights(c.ConnectionState().PeerCertificates[0]) {
+		return c.Conn, nil
+	}
+	return newFilter(c.Conn, c.report), nil
+}
+
+func (c *clientConn) report(err error) {
+	c.log.conn(slog.LevelWarn, c.RemoteAddr().String(), fromClient, err.Error())
+}
+
+// Close does not wait for the last message of TLS, which can take 5 s. The server holds a lock here.
+func (c *clientConn) Close() error {
+	go func() {
+		_ = c.Conn.Close()
+		c.release()
+	}()
+	return nil
+}
+
+// createRoute returns when the TLS handshake is over.
+//
+//go:linkname createRoute github.com/nats-io/nats-server/v2/server.(*Server).createRoute
+func createRoute(s *server.Server, conn net.Conn, dialed *url.URL, _ server.RouteType, gossip byte, account string) unsafe.Pointer
+
+// takeClusterPort accepts the connections to the cluster port until ctx ends.
+func (s *Server) takeClusterPort(ctx context.Context) error {
+	listener, err := listenerOf(s.nats, "routeListener")
+	if err != nil {
+		return err
+	}
+	theirs := (*listener).(*net.TCPListener)
+	// Stop the server's loop first: the socket blocks for a moment while it is copied. If it were
+	// closed instead, the server would retry without a pause.
+	if err := theirs.SetDeadline(time.Unix(1, 0)); err != nil {
+		return err
+	}
+	file, err := theirs.File()
+	if err != nil {
+		return err
+	}
+	defer func() { _ = file.Close() }()
+	ours, err := net.FileListener(file)
+	if err != nil {
+		return err
+	}
+	s.background.Go(func() { <-ctx.Done(); _ = ours.Close() })
+	s.background.Go(func() { s.acceptRoutes(ctx, ours) })
+	return nil
+}
+
+func (s *Server) acceptRoutes(ctx context.Context, l net.Listener) {
+	port := limitedPort{l, make(chan struct{}, connsMax()/4), fromServer, s.log} // limits the handshakes
+	for ctx.Err() == nil {
+		conn, release, err := port.accept()
+		if err != nil {
+			select {
+			case <-ctx.Done():
+			case <-time.After(50 * time.Millisecond):
+				s.log.Warnf("the cluster port accepts no connection: %v", err)
+			}
+			continue
+		}
+		s.background.Go(func() {
+			defer context.AfterFunc(ctx, func() { _ = conn.Close() })()
+			createRoute(s.nats, conn, nil, server.Implicit, 0, "")
+			release()
+		})
+	}
+}

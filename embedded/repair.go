@@ -1,0 +1,218 @@
+package embedded
+
+import (
+	"context"
+	"crypto/sha256"
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"io/fs"
+	"math"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"syscall"
+	"time"
+
+	"github.com/minio/highwayhash"
+	"github.com/nats-io/nats-server/v2/server"
+)
+
+// Refetch removes this voter's copy of a stream and restarts JetStream, which fetches the stream
+// from the other voters. Clients and routes stay connected. After an error JetStream may be down;
+// WhyIncomplete says so.
+//
+// Call Refetch only while all other voters are up and have complete copies. Refetch calls safe when
+// this server no longer takes part in writes, and removes nothing if safe returns false. Otherwise
+// a write could be lost that only this voter and one that was just cut off have.
+//
+// Until the new copy is complete, the loss of another voter may leave the stream without a leader:
+// nats-server counts the vote of an empty raft log only if all voters have voted.
+func (s *Server) Refetch(ctx context.Context, stream string, safe func() bool) error {
+	s.reconfiguring.Lock()
+	defer s.reconfiguring.Unlock()
+	group := s.detail(stream).RaftGroup
+	node := lookupRaftNode(s.nats, group)
+	if node == nil {
+		return fmt.Errorf("this server has no copy of %s", stream)
+	}
+	return s.restartWithout(ctx, node.WaitForStop, safe, func() error {
+		// The log's snapshot would say that the stream begins after the lost messages.
+		return errors.Join(s.removeLogs(group), os.RemoveAll(s.messagesDir(stream)))
+	})
+}
+
+// HasDamagedLogs reports whether a raft group of this voter is down until RefetchLogs repairs it.
+func (s *Server) HasDamagedLogs() bool { return len(*s.damagedLogs.Load()) > 0 }
+
+// RefetchLogs is like Refetch, but removes only the damaged raft logs. All messages stay.
+func (s *Server) RefetchLogs(ctx context.Context, safe func() bool) error {
+	s.reconfiguring.Lock()
+	defer s.reconfiguring.Unlock()
+	return s.restartWithout(ctx, func() { time.Sleep(raftStop) }, safe, func() error { return s.removeLogs(*s.damagedLogs.Load()...) })
+}
+
+// restartWithout stops JetStream, calls remove if that is safe, and starts JetStream again.
+func (s *Server) restartWithout(ctx context.Context, waitForRaft func(), safe func() bool, remove func() error) error {
+	s.handOver(ctx)
+	if err := s.nats.ShutdownJetStream(); err != nil {
+		return fmt.Errorf("stop JetStream: %w", err)
+	}
+	waitForRaft() // until then raft writes files
+	if !safe() {
+		return errors.Join(errors.New("the other voters are not complete any more"), s.startJetStream())
+	}
+	removed := remove()
+	return errors.Join(s.startJetStream(), removed)
+}
+
+// Reopen restarts JetStream with the files that are on the disk, and removes none. A server whose
+// files were deleted can't vote any more until it does this.
+func (s *Server) Reopen() error {
+	s.reconfiguring.Lock()
+	defer s.reconfiguring.Unlock()
+	if err := s.nats.ShutdownJetStream(); err != nil {
+		return fmt.Errorf("stop JetStream: %w", err)
+	}
+	time.Sleep(raftStop)
+	return s.startJetStream()
+}
+
+// raftStop is time for the raft groups to close their files. ShutdownJetStream does not wait for
+// all of them.
+const raftStop = 200 * time.Millisecond
+
+func (s *Server) startJetStream() error {
+	if err := s.checkLogs(); err != nil {
+		return err
+	}
+	if err := s.nats.EnableJetStream(&server.JetStreamConfig{StoreDir: s.options.DataDir, MaxStore: diskMax}); err != nil {
+		return fmt.Errorf("start JetStream: %w", err)
+	}
+	return nil
+}
+
+// RestartJetStream starts JetStream again if it is down. nats-server turns JetStream off when the
+// disk is full, and does not turn it on again. RestartJetStream returns an error while the disk is
+// still full.
+func (s *Server) RestartJetStream() error {
+	s.reconfiguring.Lock()
+	defer s.reconfiguring.Unlock()
+	if s.nats.JetStreamEnabled() || !s.nats.Running() {
+		return nil
+	}
+	if s.nats.JetStreamConfig() != nil { // a second JetStream would conflict with the one that is still stopping
+		return errors.New("JetStream has not stopped yet")
+	}
+	if err := s.tryWrite("room", 4<<20); err != nil { // JetStream needs this much space to start
+		return err
+	}
+	return s.startJetStream()
+}
+
+// LacksFiles reports whether this voter runs a copy of a stream, and one of its directories is gone.
+// That is also so for a moment while the stream is deleted.
+func (s *Server) LacksFiles(stream string) bool {
+	group := s.detail(stream).RaftGroup
+	return group != "" && (isMissing(s.logDir(group)) || isMissing(s.messagesDir(stream)))
+}
+
+// metaGroup is the raft group that agrees on the list of streams.
+const metaGroup = "_meta_"
+
+// checkLogs finds the raft logs with a damaged snapshot. nats-server neither starts nor repairs
+// such a log. Call checkLogs before each start of JetStream.
+func (s *Server) checkLogs() error {
+	var damaged []string
+	files, _ := fs.Glob(os.DirFS(s.logDir("")), "*/snapshots/snap.*[0-9]") // the pattern is valid
+	for _, file := range files {
+		group, _, _ := strings.Cut(file, "/")
+		path := s.logDir(file)
+		if !snapshotDamaged(path, group) {
+			continue
+		}
+		s.log.Warn("a raft snapshot is damaged: this node needs the log of another voter", "file", path,
+			"hint", "start all voters; if this file is damaged on all of them, restore a backup")
+		damaged = append(damaged, group)
+	}
+	if slices.Contains(damaged, metaGroup) {
+		if err := s.resetLogs(damaged); err != nil {
+			return fmt.Errorf("a raft snapshot is damaged, and the repair needs a writable disk: %w", err)
+		}
+		damaged = nil
+	}
+	s.damagedLogs.Store(&damaged)
+	return s.removeImpossibleVotes()
+}
+
+// The file with the last vote has a term and the id of a voter, 8 bytes each, and no checksum.
+const (
+	voteSize = 16
+	termMax  = 1 << 48 // no cluster has that many elections
+)
+
+// removeImpossibleVotes removes files that no longer hold a vote. All voters would adopt the largest
+// term, and could never elect a leader again.
+func (s *Server) removeImpossibleVotes() error {
+	files, _ := fs.Glob(os.DirFS(s.logDir("")), "*/tav.idx") // the pattern is valid
+	for _, file := range files {
+		path := s.logDir(file)
+		vote, _ := os.ReadFile(path) // the server reports an error of the disk
+		if len(vote) < 8 || len(vote) <= voteSize && binary.LittleEndian.Uint64(vote) <= termMax {
+			continue
+		}
+		s.log.Warn("the file with this voter's last vote is damaged: the node removes it", "file", path)
+		if err := os.Remove(path); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// snapshotDamaged verifies the checksum at the end of a snapshot.
+func snapshotDamaged(path, group string) bool {
+	data, err := os.ReadFile(path)
+	if err != nil {
+		return errors.Is(err, syscall.EIO)
+	}
+	key, end := sha256.Sum256([]byte(group)), len(data)-highwayhash.Size64
+	return end < 0 || highwayhash.Sum64(data[:end], key[:]) != binary.LittleEndian.Uint64(data[end:])
+}
+
+// resetLogs empties the damaged logs, if the meta group's is one of them. All messages stay. This
+// can't wait for the other voters: the server does not start with a damaged meta log. And with an
+// empty one it reports a stream with a damaged log as not created. If that stream is only seconds
+// old, the leader then deletes it on all voters.
+//
+// A leader with an empty meta log would make all voters delete all streams. So resetLogs first stores
+// a group size with which this voter wins no election. The leader's log brings the true size back.
+func (s *Server) resetLogs(groups []string) error {
+	peers := binary.LittleEndian.AppendUint32(nil, math.MaxUint16) // the size of the group
+	peers = binary.LittleEndian.AppendUint32(peers, 0)             // the number of names that follow
+	if err := writeSynced(filepath.Join(s.logDir(metaGroup), "peers.idx"), peers); err != nil {
+		return err
+	}
+	return s.removeLogs(groups...)
+}
+
+// removeLogs keeps the file with this voter's last vote, so that it never votes twice. It removes the
+// snapshots last, so that checkLogs finds the damage again after a crash.
+func (s *Server) removeLogs(groups ...string) error {
+	for _, group := range groups {
+		for _, dir := range []string{"msgs", "snapshots"} {
+			if err := os.RemoveAll(filepath.Join(s.logDir(group), dir)); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}
+
+func (s *Server) logDir(group string) string {
+	return filepath.Join(s.options.DataDir, streamsDir, s.options.Authority.Identity().System, "_js_", group)
+}
+
+func (s *Server) messagesDir(stream string) string {
+	return filepath.Join(s.options.DataDir, streamsDir, s.account(), "streams", stream, "msgs")
+}

@@ -1,6 +1,14 @@
+// Package audit defines the events of a cluster's history. It searches them for things that must
+// never happen, such as two instances of one app at once.
+//
+// Each node process numbers its events. So Check knows which events are missing, and concludes
+// nothing from silence.  says what a report proves.
 package audit
 
 import (
+	"cmp"
+	"fmt"
+	"slices"
 	"time"
 
 	"github.com/regent/regent/policy"
@@ -71,10 +79,31 @@ type Report struct {
 func Check(events []Event, records []policy.Cell, opts Options) Report {
 	h := newHistory(events, opts)
 	h.checkRecords(records)
-	h.checkClaims()
-	h.checkInstances()
-	h.checkTogether()
-	h.checkAlarms()
-	h.summarize()
+	for _, a := range h.apps {
+		h.checkClaims(a)
+		h.checkStarts(a)
+		h.checkOverlaps(a)
+	}
+	for _, e := range h.alarms {
+		h.find(Alarm, e.App, byClock, []*Event{e}, "%s raised the alarm: %s", cmp.Or(e.By, e.Node, "somebody"), cmp.Or(e.Detail, string(e.App)))
+	}
 	return h.report
+}
+
+// find reports a violation.
+func (h *history) find(kind Kind, app policy.App, o order, evidence []*Event, format string, args ...any) {
+	f := Finding{Kind: kind, App: app, Exact: o != byDay, Text: fmt.Sprintf(format, args...)}
+	for _, e := range evidence {
+		f.Evidence = append(f.Evidence, *e)
+	}
+	h.report.Findings = append(h.report.Findings, f)
+}
+
+// gap counts something that can't be judged.
+func (h *history) gap(n int, text string) {
+	if i := slices.IndexFunc(h.report.Gaps, func(g Gap) bool { return g.Text == text }); i >= 0 {
+		h.report.Gaps[i].Count += n
+	} else if n != 0 {
+		h.report.Gaps = append(h.report.Gaps, Gap{Text: text, Count: n})
+	}
 }

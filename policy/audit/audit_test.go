@@ -16,8 +16,7 @@ import (
 
 var opts = Options{Skew: testSkew}
 
-// A history that keeps the rules has no finding, and every succession in it is
-// judged or said not to be.
+// A correct history has no finding. Each succession is judged, or is reported as not judged.
 func TestCorrectHistoriesHaveNoFinding(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		w := drawWorld(t)
@@ -70,7 +69,7 @@ func TestMissingEventsAreNoFinding(t *testing.T) {
 	})
 }
 
-// The order of what is given, and repetitions, make no difference.
+// The order of the events, and repeated events, make no difference.
 func TestOrderMakesNoDifference(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		w := drawWorld(t)
@@ -82,8 +81,7 @@ func TestOrderMakesNoDifference(t *testing.T) {
 	})
 }
 
-// plants are violations: what is written into the history of a cluster that
-// otherwise keeps the rules, and what it is found as.
+// plants are violations to add to a correct history, each with the expected finding.
 var plants = map[string]struct {
 	kind  Kind
 	plant func(w *world, a *testApp, n, other *testNode)
@@ -170,7 +168,7 @@ var plants = map[string]struct {
 	}},
 }
 
-// Each planted violation is found, amid everything else, as what it is.
+// Check finds each planted violation among correct events, and names it correctly.
 func TestPlantedViolationsAreFound(t *testing.T) {
 	for name, tt := range plants {
 		t.Run(name, func(t *testing.T) {
@@ -182,7 +180,7 @@ func TestPlantedViolationsAreFound(t *testing.T) {
 					}
 				}
 				w.pass(time.Second)
-				// On a host of its own each, and an app that nobody runs.
+				// Each node has its own host, and no node runs the app.
 				n, other := w.nodes[0], w.nodes[1]
 				w.crash(other)
 				other.host = &testHost{clock: "another boot", boot: time.Hour}
@@ -259,7 +257,7 @@ func TestRecords(t *testing.T) {
 	}
 }
 
-func TestWhatCannotBeJudgedIsSaid(t *testing.T) {
+func TestGapsAreReported(t *testing.T) {
 	begin := func() (*world, *testApp) {
 		w := newWorld(numbers(1), 2, 2, 1)
 		return w, &testApp{name: "a"}
@@ -299,13 +297,13 @@ func TestWhatCannotBeJudgedIsSaid(t *testing.T) {
 		w.claim(&testApp{name: "a"}, w.nodes[0], "A1 claim", "")
 		rest := slices.DeleteFunc(w.events(), func(e Event) bool { return e.Type == "node_up" })
 		r := Check(rest, nil, Options{Skew: testSkew, Middle: true})
-		if !strings.Contains(gaps(r), "everything before the beginning") || !strings.Contains(gaps(r), "lives whose first events") {
+		if !strings.Contains(gaps(r), "everything before the beginning") || !strings.Contains(gaps(r), "node processes whose first events") {
 			t.Errorf("%+v", r)
 		}
 	})
 }
 
-// Whatever stands in a stream, there is an answer.
+// Check returns a report for any events.
 func FuzzCheck(f *testing.F) {
 	for seed := range uint64(5) {
 		w := newWorld(numbers(seed), 1+int(seed%3), 3, 2)

@@ -2,43 +2,84 @@ package audit
 
 import (
 	"cmp"
+	"fmt"
 	"slices"
 	"time"
 
 	"github.com/regent/regent/policy"
+	"github.com/regent/regent/policy/node"
 )
 
 // checkClaims checks that each epoch is given once, that later claims have higher epochs, and that
 // no node claims after the end of its session.
-func (h *history) checkClaims() {
-	for _, a := range h.apps {
-		byEpoch := slices.Clone(a.claims)
-		slices.SortStableFunc(byEpoch, func(x, y *Event) int { return cmp.Compare(x.Epoch, y.Epoch) })
-		for i := 1; i < len(byEpoch); i++ {
-			x, y := byEpoch[i-1], byEpoch[i]
-			if x.Epoch == y.Epoch && (x.Session != y.Session || x.Claim != y.Claim) {
+func (h *history) checkClaims(a *app) {
+	for _, same := range groupBy(a.claims, epochOf) {
+		for i, y := range same[1:] {
+			if x := same[i]; x.Session != y.Session || x.Claim != y.Claim {
 				h.find(TwoClaims, a.name, byClock, []*Event{x, y}, "epoch %d of %s was claimed by %s and by %s", x.Epoch, a.name, x.Node, y.Node)
 			}
 		}
-		h.checkGrowth(a.name, "claimed", byEpoch)
-		for _, c := range a.claims {
-			h.checkAlive(c, "claimed "+string(a.name))
-		}
+	}
+	h.checkGrowth(a.name, "claimed", a.claims)
+	for _, c := range a.claims {
+		h.checkAlive(c, "claimed")
 	}
 }
 
-// checkGrowth looks for a lower epoch after a higher one. list is sorted by epoch. Each event is
-// compared only with the earliest one of all higher epochs, both on its own clock and by the time
-// of day.
+func epochOf(e *Event) policy.Epoch { return e.Epoch }
+
+// checkStarts checks that each instance has a claim of its own, made before it and in a session that
+// had not ended. Instances of later claims must have higher epochs.
+func (h *history) checkStarts(a *app) {
+	claims := map[policy.Epoch][]*Event{}
+	for _, c := range a.claims {
+		claims[c.Epoch] = append(claims[c.Epoch], c)
+	}
+	var first []*Event // the starts that are certainly not restarts under an old claim
+	started := map[[2]policy.Nonce]bool{}
+	for _, in := range a.instances {
+		s := in.start
+		c, under := h.claimOf(s, claims[s.Epoch]), [2]policy.Nonce{s.Life, s.Claim}
+		if c != nil && c.Life == s.Life && !started[under] && h.writers[s.Life].missing(c.N, s.N) == 0 {
+			first = append(first, s)
+		}
+		started[under] = true
+		h.checkAlive(s, "started")
+	}
+	h.checkGrowth(a.name, "started", first)
+}
+
+// claimOf finds the claim of the start s among the claims of its epoch. If there is none, that is a
+// violation only if no earlier event of the process is missing.
+func (h *history) claimOf(s *Event, claims []*Event) (own *Event) {
+	var other *Event
+	for _, c := range claims {
+		switch {
+		case c.Session != s.Session || c.Claim != s.Claim:
+			other = c
+		case c.Life != s.Life || c.N < s.N:
+			own = c
+		}
+	}
+	switch {
+	case own != nil:
+	case other != nil:
+		h.find(TwoClaims, s.App, byClock, []*Event{other, s}, "%s started %s by epoch %d, which belongs to %s", s.Node, s.App, s.Epoch, other.Node)
+	case h.writers[s.Life].missing(0, s.N) > 0:
+		h.gap(1, "instances whose claim would be among events that are missing")
+	default:
+		h.find(WithoutClaim, s.App, byClock, []*Event{s}, "%s started %s by epoch %d and had not claimed it", s.Node, s.App, s.Epoch)
+	}
+	return own
+}
+
+// checkGrowth looks for a lower epoch after a higher one. It is enough to compare each event with the
+// earliest one of all higher epochs, both on its own clock and by the time of day.
 func (h *history) checkGrowth(name policy.App, what string, list []*Event) {
 	onClock := map[string]*Event{}
 	var ever *Event
-	for end := len(list); end > 0; {
-		begin := end - 1
-		for begin > 0 && list[begin-1].Epoch == list[end-1].Epoch {
-			begin--
-		}
-		for _, low := range list[begin:end] {
+	for _, same := range slices.Backward(groupBy(list, epochOf)) {
+		for _, low := range same {
 			for _, high := range [...]*Event{onClock[low.Clock], ever} {
 				if high == nil {
 					continue
@@ -49,7 +90,7 @@ func (h *history) checkGrowth(name policy.App, what string, list []*Event) {
 				}
 			}
 		}
-		for _, e := range list[begin:end] {
+		for _, e := range same {
 			if was := onClock[e.Clock]; was == nil || e.Mono < was.Mono {
 				onClock[e.Clock] = e
 			}
@@ -57,7 +98,6 @@ func (h *history) checkGrowth(name policy.App, what string, list []*Event) {
 				ever = e
 			}
 		}
-		end = begin
 	}
 }
 
@@ -65,8 +105,65 @@ func (h *history) checkGrowth(name policy.App, what string, list []*Event) {
 func (h *history) checkAlive(e *Event, what string) {
 	for _, end := range h.ends[e.Session] {
 		if o := h.before(sent(end), learned(e)); o != unknown {
-			h.find(AfterEnd, e.App, o, []*Event{end, e}, "%s %s by epoch %d %v after the end of its session (%s)", e.Node, what, e.Epoch, learned(e).day().Sub(sent(end).day()).Round(time.Microsecond), end.Type)
+			h.find(AfterEnd, e.App, o, []*Event{end, e}, "%s %s %s by epoch %d %v after the end of its session (%s)",
+				e.Node, what, e.App, e.Epoch, learned(e).day().Sub(sent(end).day()).Round(time.Microsecond), end.Type)
 			return
 		}
 	}
+}
+
+// checkRecords checks the revisions of app records that the store still has. Their order is certain.
+func (h *history) checkRecords(all []policy.Cell) {
+	all = slices.DeleteFunc(slices.Clone(all), func(c policy.Cell) bool { return c.Key.Kind != policy.KeyApp })
+	slices.SortStableFunc(all, func(a, b policy.Cell) int { return cmp.Compare(a.Rev, b.Rev) })
+	h.report.Records = len(all)
+	for _, revisions := range groupBy(all, func(c policy.Cell) string { return c.Key.Name }) {
+		h.checkRecord(revisions)
+	}
+}
+
+// given is an epoch that a record has given to a claim.
+type given struct {
+	slot   policy.Slot
+	record policy.Cell
+}
+
+// checkRecord checks the revisions of one record, oldest first.
+func (h *history) checkRecord(revisions []policy.Cell) {
+	var last policy.Cell
+	claims := map[policy.Epoch]given{}
+	for _, c := range revisions {
+		if c.Newer {
+			h.gap(1, gapNewer)
+			continue
+		}
+		if c.App == nil {
+			h.gap(1, "revisions of records that can't be read")
+			continue
+		}
+		if last.App != nil && c.App.High < last.App.High {
+			h.findRecord(WentBack, last, c, fmt.Sprintf("the highest epoch of %s went back from %d to %d", c.App.App, last.App.High, c.App.High))
+		}
+		last = c
+		for _, s := range [...]policy.Slot{c.App.Owner, c.App.Next} {
+			if s.Epoch == 0 || s.Nonce == "" {
+				continue
+			}
+			was, known := claims[s.Epoch]
+			if known && was.slot.Nonce != s.Nonce {
+				h.findRecord(TwoClaims, was.record, c, fmt.Sprintf("epoch %d of %s was given to %s and to %s", s.Epoch, c.App.App, claimant(was.slot), claimant(s)))
+			}
+			if !known || was.slot.Empty() {
+				claims[s.Epoch] = given{s, c}
+			}
+		}
+	}
+}
+
+func claimant(s policy.Slot) node.Name { return cmp.Or(s.Node, "a claim that was released") }
+
+func (h *history) findRecord(kind Kind, a, b policy.Cell, text string) {
+	h.report.Findings = append(h.report.Findings, Finding{
+		Kind: kind, App: policy.App(b.Key.Name), Text: text, Exact: true, Records: []policy.Cell{a, b},
+	})
 }

@@ -33,7 +33,7 @@ type Event struct {
 	Session policy.Session `json:"session,omitempty"` // the session that the event is about
 	Claim   policy.Nonce   `json:"claim,omitempty"`   // nonce of the claim
 	Run     uint64         `json:"run,omitempty"`     // the instance; numbered within Life
-	Op      string         `json:"op,omitempty"`      // the acknowledged row of the protocol
+	Op      string         `json:"op,omitempty"`      // the write that was acknowledged
 	By      node.Name      `json:"by,omitempty"`      // the node that wrote the event
 	Life    policy.Nonce   `json:"life,omitempty"`    // the process of that node
 	N       uint64         `json:"n,omitempty"`       // counts the events of Life from 1

@@ -2,34 +2,26 @@ package audit
 
 import (
 	"cmp"
-	"fmt"
+	"maps"
 	"slices"
 	"time"
 
 	"github.com/regent/regent/policy"
-	"github.com/regent/regent/policy/node"
 )
 
-// history is everything that Check judges. Its order depends only on its contents.
+// history is the events, sorted for the checks. Its order depends only on its contents.
 type history struct {
-	opts   Options
-	events []Event // sorted by sequence
-	lives  []*life // sorted by their first event
-	lifeOf map[policy.Nonce]*life
-	ends   map[policy.Session][]*Event // events that say that a session has ended
-	apps   []*app                      // sorted by their first event
-	appOf  map[policy.App]*app
-	report Report
-	mute   int // events without the fields that are needed as evidence
-	newer  int // events and records that only a newer version can judge
+	opts    Options
+	writers map[policy.Nonce]writer
+	ends    map[policy.Session][]*Event // events that say that a session has ended
+	apps    []*app                      // in the order of their first events
+	appOf   map[policy.App]*app
+	alarms  []*Event
+	report  Report
 }
 
-// life is one node process that wrote events.
-type life struct {
-	node  node.Name
-	lines []*Event // sorted by number
-	at    map[uint64]int
-}
+// writer is the events of one node process, sorted by number.
+type writer []*Event
 
 // app is what happened to one app of the cluster.
 type app struct {
@@ -43,76 +35,67 @@ type app struct {
 type instance struct {
 	start *Event
 	end   *Event // nil: none is recorded
-	sign  *Event // the latest event that shows it alive, or its end
-	claim *Event // nil: none is recorded
-	again bool   // a restart under the same claim
+	alive *Event // the latest event that shows it alive, or its end
 }
 
-// runOf identifies an instance.
-type runOf struct {
-	life policy.Nonce
-	run  uint64
-}
+const gapNewer = "events and records that were written by a newer regent: run its verify"
 
 func newHistory(events []Event, opts Options) *history {
-	h := &history{
-		opts: opts, lifeOf: map[policy.Nonce]*life{},
-		ends: map[policy.Session][]*Event{}, appOf: map[policy.App]*app{},
-	}
-	h.events = slices.Clone(events)
-	slices.SortStableFunc(h.events, func(a, b Event) int { return cmp.Compare(a.Seq, b.Seq) })
-	h.dropRepetitions()
-	for i := range h.events {
-		h.sort(&h.events[i])
-	}
-	for _, l := range h.lives {
-		slices.SortFunc(l.lines, func(a, b *Event) int { return cmp.Compare(a.N, b.N) })
-		l.at = make(map[uint64]int, len(l.lines))
-		for i, e := range l.lines {
-			l.at[e.N] = i
+	h := &history{opts: opts, writers: map[policy.Nonce]writer{}, ends: map[policy.Session][]*Event{}, appOf: map[policy.App]*app{}}
+	seen := map[string]bool{}
+	for _, e := range slices.SortedStableFunc(slices.Values(events), func(a, b Event) int { return cmp.Compare(a.Seq, b.Seq) }) {
+		if id := e.ID(); !seen[id] { // a node writes an event again if the answer was lost
+			seen[id] = e.Life != "" && e.N != 0
+			h.report.countEvent(&e)
+			h.add(&e)
 		}
 	}
-	h.findRuns()
+	for _, id := range slices.Sorted(maps.Keys(h.writers)) {
+		w := h.writers[id]
+		slices.SortFunc(w, func(a, b *Event) int { return cmp.Compare(a.N, b.N) })
+		h.addInstances(w)
+		var begin uint64
+		if opts.Middle && w[0].N > 1 {
+			begin = w[0].N
+			h.gap(1, "node processes whose first events are before the beginning")
+		}
+		h.gap(int(w.missing(begin, w[len(w)-1].N)), "events that are missing: they were lost, or are still waiting for the store")
+	}
+	if opts.Middle {
+		h.gap(1, "everything before the beginning: the stream was trimmed, or only a part was asked for")
+	}
+	h.report.Lives, h.report.Apps = len(h.writers), len(h.apps)
 	return h
 }
 
-// dropRepetitions drops events that were written twice because the first answer was lost. Both have
-// the same number.
-func (h *history) dropRepetitions() {
-	type line struct {
-		life policy.Nonce
-		n    uint64
+func (r *Report) countEvent(e *Event) {
+	if r.Events++; r.Events == 1 {
+		r.Seq[0], r.From, r.To = e.Seq, e.Time, e.Time
 	}
-	seen := map[line]bool{}
-	h.events = slices.DeleteFunc(h.events, func(e Event) bool {
-		if e.Life == "" || e.N == 0 {
-			return false
-		}
-		was := seen[line{e.Life, e.N}]
-		seen[line{e.Life, e.N}] = true
-		return was
-	})
+	r.Seq[1] = e.Seq
+	if e.Time.Before(r.From) {
+		r.From = e.Time
+	}
+	if e.Time.After(r.To) {
+		r.To = e.Time
+	}
 }
 
-// sort adds an event to its process, its app and the ends of sessions.
-func (h *history) sort(e *Event) {
+func (h *history) add(e *Event) {
+	if e.Type == DoubleOwner {
+		h.alarms = append(h.alarms, e)
+	}
 	if e.Newer() {
-		h.newer++
+		h.gap(1, gapNewer)
 		return
 	}
 	if e.Life == "" || e.N == 0 || e.Clock == "" {
-		if e.evidence() {
-			h.mute++
+		if slices.Contains([]EventType{Claimed, AppStarting, AppStopped, AppExited, AppStartFailed, Fenced, Certified}, e.Type) {
+			h.gap(1, "events of an older version, which say too little")
 		}
 		return
 	}
-	l := h.lifeOf[e.Life]
-	if l == nil {
-		l = &life{node: e.By}
-		h.lifeOf[e.Life] = l
-		h.lives = append(h.lives, l)
-	}
-	l.lines = append(l.lines, e)
+	h.writers[e.Life] = append(h.writers[e.Life], e)
 	switch e.Type {
 	case Fenced, Certified, NodeDown, NodeLeft:
 		if e.Session != "" {
@@ -121,16 +104,8 @@ func (h *history) sort(e *Event) {
 	case Claimed:
 		a := h.app(e.App)
 		a.claims = append(a.claims, e)
+		h.report.Claims++
 	}
-}
-
-// evidence reports whether events of this type are judged.
-func (e *Event) evidence() bool {
-	switch e.Type {
-	case Claimed, AppStarting, AppStopped, AppExited, AppStartFailed, Fenced, Certified:
-		return true
-	}
-	return false
 }
 
 func (h *history) app(name policy.App) *app {
@@ -143,49 +118,50 @@ func (h *history) app(name policy.App) *app {
 	return a
 }
 
-// findRuns collects the events of each instance.
-func (h *history) findRuns() {
-	runs := map[runOf]*instance{}
-	for _, l := range h.lives {
-		for _, e := range l.lines {
-			if e.Session == "" || e.Run == 0 {
-				continue // a local app, or no instance at all
-			}
-			id := runOf{e.Life, e.Run}
-			in := runs[id]
-			switch e.Type {
-			case AppStarting:
-				if in == nil {
-					in = &instance{start: e, sign: e}
-					runs[id] = in
-					a := h.app(e.App)
-					a.instances = append(a.instances, in)
-				}
-			case AppStarted, AppStopping:
-				if in != nil {
-					in.sign = e
-				}
-			case AppStopped, AppExited, AppStartFailed:
-				if in != nil {
-					in.end, in.sign = e, e
-				}
-			}
+func (h *history) addInstances(w writer) {
+	byRun := map[uint64]*instance{}
+	for _, e := range w {
+		switch in := byRun[e.Run]; {
+		case e.Session == "" || e.Run == 0: // a local app, or no instance at all
+		case in == nil && e.Type == AppStarting:
+			byRun[e.Run] = &instance{start: e, alive: e}
+			a := h.app(e.App)
+			a.instances = append(a.instances, byRun[e.Run])
+			h.report.Instances++
+		case in == nil: // its start is not recorded
+		case e.Type == AppStarted, e.Type == AppStopping:
+			in.alive = e
+		case e.Type == AppStopped, e.Type == AppExited, e.Type == AppStartFailed:
+			in.alive, in.end = e, e
 		}
 	}
 }
 
-// missing counts the missing events of a process between two numbers, without those two.
-func (l *life) missing(after, before uint64) uint64 {
+// from returns the events with number n or higher.
+func (w writer) from(n uint64) writer {
+	i, _ := slices.BinarySearchFunc(w, n, func(e *Event, n uint64) int { return cmp.Compare(e.N, n) })
+	return w[i:]
+}
+
+// missing counts the missing events between two numbers, without those two.
+func (w writer) missing(after, before uint64) uint64 {
 	if before <= after+1 {
 		return 0
 	}
-	i, _ := slices.BinarySearchFunc(l.lines, after+1, func(e *Event, n uint64) int { return cmp.Compare(e.N, n) })
-	j, _ := slices.BinarySearchFunc(l.lines, before, func(e *Event, n uint64) int { return cmp.Compare(e.N, n) })
-	return before - after - 1 - uint64(j-i)
+	return before - after - 1 - uint64(len(w.from(after+1))-len(w.from(before)))
 }
 
-// last returns the highest number of a process.
-func (l *life) last() uint64 { return l.lines[len(l.lines)-1].N }
+// groupBy returns the elements with equal keys together, the lowest key first.
+func groupBy[T any, K cmp.Ordered](list []T, key func(T) K) (groups [][]T) {
+	byKey := map[K][]T{}
+	for _, x := range list {
+		byKey[key(x)] = append(byKey[key(x)], x)
+	}
+	for _, k := range slices.Sorted(maps.Keys(byKey)) {
+		groups = append(groups, byKey[k])
+	}
+	return groups
+}
 
 // order says whether one moment was before another.
 type order int
@@ -205,13 +181,7 @@ type moment struct {
 // learned is when the node learned of the event. sent is when it sent the request that the event
 // reports: the earliest time at which the event can have been true.
 func learned(e *Event) moment { return moment{e, e.Mono} }
-
-func sent(e *Event) moment {
-	if e.Sent == 0 {
-		return moment{e, e.Mono}
-	}
-	return moment{e, e.Sent}
-}
+func sent(e *Event) moment    { return moment{e, cmp.Or(e.Sent, e.Mono)} }
 
 // day converts a moment to the time of day.
 func (m moment) day() time.Time { return m.e.Time.Add(m.mono - m.e.Mono) }
@@ -235,24 +205,3 @@ func (h *history) before(a, b moment) order {
 
 // oneClock reports whether two events have the same clock.
 func oneClock(a, b *Event) bool { return a.Life == b.Life || a.Clock == b.Clock }
-
-func (h *history) find(kind Kind, app policy.App, o order, evidence []*Event, format string, args ...any) {
-	f := Finding{Kind: kind, App: app, Exact: o != byDay, Text: fmt.Sprintf(format, args...)}
-	for _, e := range evidence {
-		f.Evidence = append(f.Evidence, *e)
-	}
-	h.report.Findings = append(h.report.Findings, f)
-}
-
-// gap counts something that can't be judged.
-func (h *history) gap(n int, text string) {
-	if n == 0 {
-		return
-	}
-	i := slices.IndexFunc(h.report.Gaps, func(g Gap) bool { return g.Text == text })
-	if i < 0 {
-		h.report.Gaps = append(h.report.Gaps, Gap{Text: text, Count: n})
-		return
-	}
-	h.report.Gaps[i].Count += n
-}

@@ -50,7 +50,7 @@ type testApp struct {
 	owner *testRun
 }
 
-// testRun is an instance that is there.
+// testRun is a running instance.
 type testRun struct {
 	node    *testNode
 	session policy.Session
@@ -95,10 +95,10 @@ func (w *world) boot(n *testNode) {
 	n.session = policy.Session(w.id("session"))
 }
 
-// pass lets real time go by; nothing happens at one moment twice.
+// pass advances the time, so that no two events have the same time.
 func (w *world) pass(most time.Duration) { w.now += 1 + time.Duration(w.rng(int(most))) }
 
-// write is an event of a node, now.
+// write records an event of a node at the current time.
 func (w *world) write(n *testNode, e Event) *Event {
 	n.n++
 	e.By, e.Life, e.N, e.Clock = n.name, n.life, n.n, n.host.clock
@@ -162,7 +162,7 @@ func (w *world) up() (up []*testNode) {
 	return up
 }
 
-// move is one thing that happens.
+// move makes one random step.
 func (w *world) move() {
 	w.pass(10 * time.Second)
 	up := w.up()
@@ -224,7 +224,7 @@ func (w *world) fence(n *testNode) {
 	n.session = policy.Session(w.id("session"))
 }
 
-// crash ends a node. Its warden, or another node, or nobody says so.
+// crash kills a node. Its warden or another node may record that.
 func (w *world) crash(n *testNode) {
 	n.down = true
 	w.pass(time.Second)
@@ -250,7 +250,7 @@ func (w *world) crash(n *testNode) {
 	}
 }
 
-// drawWorld lives a cluster for a while.
+// drawWorld runs a random cluster for a while.
 func drawWorld(t *rapid.T) *world {
 	seed := rapid.Uint64().Draw(t, "seed")
 	w := newWorld(numbers(seed), 1+int(seed%3), 3, 1+int(seed%2))
@@ -260,7 +260,7 @@ func drawWorld(t *rapid.T) *world {
 	return w
 }
 
-// numbers is a small generator: a life is a function of its seed.
+// numbers is a small random generator. The same seed gives the same history.
 func numbers(seed uint64) func(n int) int {
 	return func(n int) int {
 		seed += 0x9e3779b97f4a7c15

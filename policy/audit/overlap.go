@@ -1,0 +1,119 @@
+package audit
+
+import (
+	"cmp"
+	"slices"
+	"time"
+
+	"github.com/regent/regent/policy"
+)
+
+// checkOverlaps looks for two instances of one app at the same time.
+func (h *history) checkOverlaps(a *app) {
+	byEpoch := groupBy(a.instances, func(in *instance) policy.Epoch { return in.start.Epoch })
+
+	// It is enough to compare with the instances of lower epochs that were alive last, both on the
+	// same clock and by the time of day.
+	onClock := map[string][]*instance{}
+	var ever []*instance
+	for _, same := range byEpoch {
+		for _, y := range same {
+			h.checkOutlived(y, slices.Concat(onClock[y.start.Clock], ever))
+		}
+		for _, x := range same {
+			onClock[x.start.Clock] = latest(onClock[x.start.Clock], x, func(e *Event) int64 { return int64(e.Mono) })
+			ever = latest(ever, x, func(e *Event) int64 { return e.Time.UnixNano() })
+		}
+	}
+
+	list := slices.Concat(byEpoch...)
+	for i, x := range list {
+		if i+1 < len(list) {
+			h.checkSuccession(x, list[i+1])
+		} else if x.end == nil && h.ends[x.start.Session] == nil {
+			h.report.Running++
+		}
+	}
+}
+
+// latest adds x to the three instances that were alive last. One is enough to find a violation;
+// more show which others took part.
+func latest(list []*instance, x *instance, at func(*Event) int64) []*instance {
+	list = append(list, x)
+	slices.SortStableFunc(list, func(a, b *instance) int { return cmp.Compare(at(b.alive), at(a.alive)) })
+	return list[:min(len(list), 3)]
+}
+
+// checkOutlived reports each instance of a lower epoch that was still alive after y had begun.
+func (h *history) checkOutlived(y *instance, lower []*instance) {
+	name := y.start.App
+	for i, x := range lower {
+		o := h.before(learned(y.start), learned(x.alive))
+		if o == unknown || slices.Contains(lower[:i], x) {
+			continue
+		}
+		both := x.alive.Time.Sub(y.start.Time)
+		if oneClock(x.alive, y.start) {
+			both = x.alive.Mono - y.start.Mono
+		}
+		h.find(Overlap, name, o, []*Event{x.start, y.start, x.alive}, "%s ran on %s (epoch %d) for at least %v after it had begun on %s (epoch %d)",
+			name, x.start.Node, x.start.Epoch, both.Round(time.Microsecond), y.start.Node, y.start.Epoch)
+	}
+}
+
+// checkSuccession checks that x had ended before the next instance y began. Without a recorded end,
+// x has ended with its session.
+func (h *history) checkSuccession(x, y *instance) {
+	a, b, name := x.start, y.start, x.start.App
+	sameWriter := a.Life == b.Life
+	end, late := x.end, (*Event)(nil)
+	if end == nil && !sameWriter {
+		if end = h.sessionEndBy(a.Session, b); end == nil {
+			late = h.wentOnAfter(a, b)
+		}
+	}
+	switch {
+	case sameWriter && end != nil && b.N < end.N && a.Epoch == b.Epoch:
+		h.find(Overlap, name, byClock, []*Event{a, b, end}, "%s started %s twice (epoch %d): the first had not ended", a.Node, name, a.Epoch)
+	case end != nil && oneClock(end, b): // checkOutlived has reported an end that came too late
+		h.report.Exact++
+	case end != nil:
+		h.report.TimeOfDay++
+	case sameWriter && a.N < b.N && h.writers[a.Life].missing(a.N, b.N) == 0:
+		h.find(Overlap, name, byClock, []*Event{a, b}, "%s started %s twice (epochs %d and %d) and nothing ended between", a.Node, name, a.Epoch, b.Epoch)
+	case late != nil:
+		h.find(Overlap, name, h.before(learned(b), learned(late)), []*Event{a, b, late},
+			"%s ran on %s (epoch %d) when %s began on %s (epoch %d): its node's session went on and it had not ended",
+			name, a.Node, a.Epoch, name, b.Node, b.Epoch)
+	default:
+		h.report.Unjudged++
+		h.gap(1, "instances whose end is not recorded, and neither is that of their session")
+	}
+}
+
+// sessionEndBy returns an end of the session that was before e, or else one that may have been.
+func (h *history) sessionEndBy(session policy.Session, e *Event) (maybe *Event) {
+	for _, end := range h.ends[session] {
+		if h.before(sent(end), learned(e)) != unknown {
+			return end
+		}
+		if h.before(learned(e), sent(end)) == unknown {
+			maybe = end
+		}
+	}
+	return maybe
+}
+
+// wentOnAfter returns an event which shows that the session of the start a went on after the start
+// b. It stops at a missing event, because that one may have been the end of a's instance.
+func (h *history) wentOnAfter(a, b *Event) *Event {
+	for i, e := range h.writers[a.Life].from(a.N) {
+		if e.N != a.N+uint64(i) {
+			break
+		}
+		if e.Session == a.Session && e.Type != AppStarting && h.before(learned(b), learned(e)) != unknown {
+			return e
+		}
+	}
+	return nil
+}

@@ -77,7 +77,7 @@ func TestRestoreOfAnImpossibleEpoch(t *testing.T) {
 	}
 }
 
-// An instance that runs with an epoch below the backup's is told of.
+// Restore warns about an instance that runs with a lower epoch than the backup's.
 func TestRestoreUnderARunningApp(t *testing.T) {
 	now := policy.Cell{Key: policy.AppKey("a"), Rev: 7, App: &policy.AppRecord{App: "a", High: 1, Owner: policy.Slot{Node: "n1@h", Epoch: 1}}}
 	_, r := mergeApp(now, &policy.AppRecord{App: "a", High: 12})

@@ -141,8 +141,8 @@ func TestADamagedIdentityIsPutBack(t *testing.T) {
 	}
 }
 
-// A node without a memory leaves an identity that can't be read to those who know it.
-func TestADamagedIdentityIsLeftToThoseWhoKnowIt(t *testing.T) {
+// A node that remembers no identity lets other nodes repair a damaged one first.
+func TestNodeWithoutMemoryWaitsForTheIdentity(t *testing.T) {
 	nc := connect(t, []*server.Server{startServer(t)})
 	s := open(t, nc, func(o *kv.Options) { o.Recreate = true })
 	bucket, err := jetStream(t, nc).KeyValue(t.Context(), "regent_test")
@@ -162,8 +162,8 @@ func TestADamagedIdentityIsLeftToThoseWhoKnowIt(t *testing.T) {
 	}
 }
 
-// Somebody has deleted the bucket and made it anew with the nats CLI. Nothing of value stands in it.
-func TestABucketThatWasMadeAnewIsPutRight(t *testing.T) {
+// Somebody has deleted the bucket and created an empty one with the nats CLI.
+func TestHandMadeBucketIsReplaced(t *testing.T) {
 	for _, storage := range []jetstream.StorageType{jetstream.FileStorage, jetstream.MemoryStorage} {
 		t.Run(storage.String(), func(t *testing.T) {
 			srv := startServer(t)
@@ -205,7 +205,7 @@ func TestAServerThatIsBehindRemovesNoBucket(t *testing.T) {
 }
 
 // A bucket without an identity has limits that refuse writes, at once or soon.
-func TestABucketWithoutRoomIsPutRight(t *testing.T) {
+func TestBucketWithTightLimitsIsReplaced(t *testing.T) {
 	for name, limit := range map[string]func(*jetstream.StreamConfig){
 		"messages": func(c *jetstream.StreamConfig) { c.MaxMsgs = 5 },
 		"bytes":    func(c *jetstream.StreamConfig) { c.MaxBytes = 10 },
@@ -238,7 +238,7 @@ func TestABucketWithoutRoomIsPutRight(t *testing.T) {
 	}
 }
 
-// A bucket in which somebody else keeps something is left alone, and the nodes say so.
+// The nodes do not replace a bucket with somebody else's keys, and they report it.
 func TestAWatchSaysWhatIsWrongWithABucket(t *testing.T) {
 	nc := connect(t, []*server.Server{startServer(t)})
 	s := open(t, nc, func(o *kv.Options) { o.Recreate = true })
@@ -292,7 +292,7 @@ func TestAForeignBucketIsRefusedWithTheDifferences(t *testing.T) {
 	}
 }
 
-// What another version has made larger, or has settled in another way, is still the bucket.
+// Another version may choose larger limits or other harmless settings for the bucket.
 func TestSettingsOfAnotherVersionAreTaken(t *testing.T) {
 	nc := connect(t, []*server.Server{startServer(t)})
 	s := open(t, nc)

@@ -53,7 +53,7 @@ func TestTheOutcomeIsUnknownWhenNothingAnswers(t *testing.T) {
 	}
 }
 
-func TestWhatCanNotBeStoredIsNotSent(t *testing.T) {
+func TestInvalidWriteIsNotSent(t *testing.T) {
 	s := open(t, connect(t, []*server.Server{startServer(t)}))
 	large := appWrite("app", 1, 0, "1")
 	large.Cell.App.Error = strings.Repeat("x", kv.MaxValue)
@@ -129,7 +129,7 @@ func TestABusyKeyIsNoRefusal(t *testing.T) {
 	wg.Wait()
 }
 
-// What timed out here lands later: the repetition is told where.
+// A write times out and is applied later. Its repetition gets the revision.
 func TestARequestThatTimedOutMayHaveLanded(t *testing.T) {
 	for name, servers := range map[string][]*server.Server{"one server": {startServer(t)}, "three servers": startCluster(t, 3)} {
 		t.Run(name, func(t *testing.T) {
@@ -166,7 +166,7 @@ func TestProbeIsLaterThanWhatWasAcknowledged(t *testing.T) {
 	}
 }
 
-func TestRemovedCellsAreDamagedNotAbsent(t *testing.T) {
+func TestDeletedRecordsAreDamagedNotAbsent(t *testing.T) {
 	nc := connect(t, []*server.Server{startServer(t)})
 	s := open(t, nc)
 	bucket, err := jetStream(t, nc).KeyValue(t.Context(), "regent_test")

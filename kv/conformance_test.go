@@ -50,7 +50,7 @@ func letters(r rune) rune {
 	return -1
 }
 
-// withoutRepublish runs f while the stream doesn't tell of what it stores.
+// withoutRepublish runs f while the stream does not republish its writes.
 func withoutRepublish(t *testing.T, js jetstream.JetStream, s *kv.Store, f func()) {
 	t.Helper()
 	stream, err := js.Stream(t.Context(), "KV_"+s.Bucket())

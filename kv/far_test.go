@@ -14,7 +14,7 @@ import (
 	"github.com/regent/regent/policy"
 )
 
-// far accepts one connection and passes everything on later.
+// far accepts one connection and forwards its data with a delay.
 func far(t *testing.T, to string, delay time.Duration) (url string) {
 	t.Helper()
 	l, err := net.Listen("tcp", "127.0.0.1:0")
@@ -59,7 +59,7 @@ func far(t *testing.T, to string, delay time.Duration) (url string) {
 }
 
 // A node far away reads the records although the others renew their leases more often than it can ask.
-func TestPictureFromFarAway(t *testing.T) {
+func TestSnapshotFromFarAway(t *testing.T) {
 	t.Parallel()
 	srv := startServer(t)
 	near := open(t, connect(t, []*server.Server{srv}))

@@ -17,8 +17,8 @@ import (
 	"github.com/regent/regent/tests/kvtest"
 )
 
-// scripted answers on subject with answers, one after the other, the last one
-// for ever, and records what was asked.
+// scripted replies on subject with each answer in turn, and then repeats the last one. It records
+// the requests.
 type scripted struct {
 	mu       sync.Mutex
 	answers  []string
@@ -107,7 +107,7 @@ func TestOutcomesOfAnswers(t *testing.T) {
 	}
 }
 
-// checkRequests demands n requests, all alike; several, if n is negative.
+// checkRequests expects n identical requests. A negative n means several.
 func checkRequests(t *testing.T, s *scripted, n int) {
 	t.Helper()
 	s.mu.Lock()
@@ -148,8 +148,8 @@ func proxy(t *testing.T, servers []*server.Server, change func(verb string, answ
 	}
 }
 
-// A leader that was cut off goes on answering reads, from its own past. What
-// it says must not look like a bucket that went back.
+// A leader that was cut off still answers reads with old data. Watch must not conclude that the
+// bucket was set back.
 func TestTheStateOfACutOffLeaderIsNoSnapshot(t *testing.T) {
 	servers := []*server.Server{startServer(t)}
 	var mu sync.Mutex

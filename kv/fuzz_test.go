@@ -10,8 +10,8 @@ import (
 	"github.com/regent/regent/policy"
 )
 
-// FuzzEvent: what stands in the history is an event or is passed over; it is
-// numbered by the stream and never by itself.
+// FuzzEvent: a message in the history is a valid event, or it is skipped. An event's sequence
+// always comes from the stream.
 func FuzzEvent(f *testing.F) {
 	for _, text := range []string{
 		`{"schema":1,"time":"2026-01-02T03:04:05Z","seq":7,"type":"claimed","app":"a","node":"n@h","from":"m@h","epoch":3}`,
@@ -29,8 +29,7 @@ func FuzzEvent(f *testing.F) {
 	})
 }
 
-// FuzzRepublished: whatever a client publishes below the republished subjects,
-// only what the stream has added names a key.
+// FuzzRepublished: only the headers that the stream has added name a key.
 func FuzzRepublished(f *testing.F) {
 	f.Add("$KV.regent_c.app.a", "5", "KV_regent_c", "")
 	f.Add("$KV.regent_c.", "0", "KV_regent_c", "PURGE")
@@ -47,8 +46,8 @@ func FuzzRepublished(f *testing.F) {
 		if ok && (rev == 0 || stream != s.Stream() || !strings.HasPrefix(subject, s.prefix)) {
 			t.Errorf("%q %q %q: %q at %d", subject, seq, stream, key, rev)
 		}
-		k, isCell := keyOf(key)
-		if !isCell {
+		k, isRecord := keyOf(key)
+		if !isRecord {
 			return
 		}
 		if c := got.record(k); c.Key != k || c.Rev != rev || c.Damaged == "" && rev > 0 {
@@ -60,8 +59,7 @@ func FuzzRepublished(f *testing.F) {
 	})
 }
 
-// FuzzReply: an answer of JetStream is understood, is an error of its own, or is
-// unclear.
+// FuzzReply: each answer of JetStream is decoded, or gives an error with a text.
 func FuzzReply(f *testing.F) {
 	for _, text := range []string{`{"error":{"code":400,"err_code":10071,"description":"x"}}`, `{"stream":"s","seq":4}`, `{"error":{}}`, `{"error":7}`, ``} {
 		f.Add(text)

@@ -29,7 +29,7 @@ func TestNames(t *testing.T) {
 	if n, rev, err = s.ReadName(ctx, "my.name"); err != nil || n != want || rev == 0 {
 		t.Errorf("%+v %d %v", n, rev, err)
 	}
-	// A record that is no record has no holder, and its epochs don't begin anew.
+	// A damaged record has no holder, and its epochs don't start again at 1.
 	if _, outcome, err := s.CASKey(ctx, "name.my=2Ename", []byte("junk"), rev, ""); outcome != policy.OutcomeOK || err != nil {
 		t.Fatalf("%v %v", outcome, err)
 	}

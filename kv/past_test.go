@@ -9,8 +9,7 @@ import (
 	"github.com/regent/regent/policy"
 )
 
-// The revisions of the apps' records that the bucket keeps are read in order,
-// with those that can't be read, and nothing else.
+// Past returns only the revisions of app records, in order, including damaged ones.
 func TestPastOfRecords(t *testing.T) {
 	nc := connect(t, []*server.Server{startServer(t)})
 	s := open(t, nc)

@@ -145,7 +145,7 @@ func TestRecordsBeginWithWhatAPersonLooksFor(t *testing.T) {
 	}
 }
 
-func TestWhatIsNoRecordIsDamagedWithTheReason(t *testing.T) {
+func TestInvalidValuesAreDamagedRecords(t *testing.T) {
 	app, session := policy.AppKey("app"), policy.NodeKey("n1@h")
 	tests := []struct {
 		key    policy.Key
@@ -197,8 +197,8 @@ func TestWhatIsNoRecordIsDamagedWithTheReason(t *testing.T) {
 	}
 }
 
-// What only a newer version may act on is neither damaged nor a record.
-func TestWhatIsNewerIsNotDamaged(t *testing.T) {
+// A record of a newer version is not decoded, and does not count as damaged.
+func TestNewerRecordsAreNotDamaged(t *testing.T) {
 	for value, key := range map[string]policy.Key{
 		`{"v":2,"app":{},"owner":[1]}`:                   policy.AppKey("app"),
 		`{"v":1,"app":"app","want":"paused"}`:            policy.AppKey("app"),
@@ -252,7 +252,7 @@ func TestOnlyTheRecordOfItsKeyIsEncoded(t *testing.T) {
 	}
 }
 
-func TestKeysOfCells(t *testing.T) {
+func TestKeysOfRecords(t *testing.T) {
 	for _, key := range []policy.Key{policy.AppKey("a"), policy.AppKey("my@app-1"), policy.NodeKey("n1@host.example"), policy.NodeKey("n@[::1]"), policy.PermitKey("my@app"), policy.ConfigKey()} {
 		if got, ok := keyOf(key.String()); !ok || got != key {
 			t.Errorf("keyOf(%q) = %v, %v", key.String(), got, ok)

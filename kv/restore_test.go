@@ -87,8 +87,8 @@ func TestRestoreKeepsRevocations(t *testing.T) {
 	}
 }
 
-// The replicas of a bucket that was made by fewer voters grow to those of the
-// options; a bucket with more is another matter.
+// Grow raises the replicas of a bucket that fewer voters have created. A bucket with too many
+// replicas is refused.
 func TestGrow(t *testing.T) {
 	servers := startCluster(t, 3)
 	nc := connect(t, servers)

@@ -89,7 +89,7 @@ func connect(t *testing.T, servers []*server.Server, opts ...nats.Option) *nats.
 	return nc
 }
 
-// open opens the bucket of cluster "test", with little patience between checks.
+// open opens the bucket of cluster "test". Its Watch checks with the leader often.
 func open(t *testing.T, nc *nats.Conn, change ...func(*kv.Options)) *kv.Store {
 	t.Helper()
 	opts := kv.Options{Cluster: "test", Node: "n1@h", WaitFor: patience, Check: 200 * time.Millisecond}

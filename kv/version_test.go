@@ -5,8 +5,7 @@ import (
 	"testing"
 )
 
-// Servers before the oldest that is known to work are refused; what can't be
-// read is not.
+// A server that is too old is refused. An unreadable version is accepted.
 func TestServerVersion(t *testing.T) {
 	for version, old := range map[string]bool{
 		"1.4.1": true, "2.9.25": true, "2.11.10": true,

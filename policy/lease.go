@@ -5,8 +5,34 @@ import (
 	"time"
 )
 
-// Lease holds the durations that belong to one node's lease. They depend on each other: see
-// Validate.
+// A lease is 3 s by default, or 20 s on an external NATS. The key lease of the configuration
+// changes it, and kv_outage changes the outage that it must bridge.
+//
+// A node may run apps only while it renews its lease in the store. So the length is a trade:
+//   - It should be short. When a machine is lost, the other nodes must wait for the whole lease.
+//   - It must outlast an outage of the store, or all nodes kill their apps at each election.
+//
+// Embedded servers elect a leader in 0.3 to 0.6 s, or twice that under load. An external NATS needs
+// 4 to 10 s. This is how the default leases are spent (Validate checks the sum):
+//
+//	                                embedded  external
+//	until the next renewal           0.5 s     3.3 s
+//	outage of the store              1.3 s    10.0 s
+//	one lost request, one good one   0.8 s     5.3 s
+//	a late timer, killing the apps   0.3 s     0.3 s
+//	clock drift and reserve          0.1 s     1.1 s
+const (
+	EmbeddedTTL      = 3 * time.Second
+	EmbeddedKVOutage = 1300 * time.Millisecond
+	ExternalTTL      = 20 * time.Second
+	ExternalKVOutage = 10 * time.Second
+)
+
+// TTLMax is the longest lease. After a loss of records, nodes wait for the longest lease that they
+// have ever read. So a damaged record must not be able to state any lease.
+const TTLMax = 10 * time.Minute
+
+// Lease holds the durations that belong to one node's lease.
 type Lease struct {
 	TTL       time.Duration // other nodes may end a session that was not renewed for this long
 	Renew     time.Duration // between two renewals
@@ -16,19 +42,6 @@ type Lease struct {
 	Heartbeat time.Duration // between two heartbeats
 	KVOutage  time.Duration // longest outage of the store during which apps must keep running where they are
 }
-
-// TTLMax is the longest lease. After a loss of records, nodes wait for the longest lease that they
-// have ever read. So a damaged record must not be able to state any lease.
-const TTLMax = 10 * time.Minute
-
-// Defaults of the lease. Embedded servers elect a new leader in 0.3 to 0.6 s. An external NATS
-// cluster accepts no KV writes for 4 to 10 s when a stream leader dies.
-const (
-	EmbeddedTTL      = 3 * time.Second
-	EmbeddedKVOutage = 1300 * time.Millisecond
-	ExternalTTL      = 20 * time.Second
-	ExternalKVOutage = 10 * time.Second
-)
 
 // NewLease derives all other durations from ttl.
 func NewLease(ttl, kvOutage time.Duration) Lease {
@@ -44,6 +57,7 @@ func NewLease(ttl, kvOutage time.Duration) Lease {
 }
 
 // LeaseFor returns the shortest lease, in whole seconds, that works if one renewal takes this long.
+// With it, a renewal takes half of Request. Slow disks need such a lease.
 func LeaseFor(renewal time.Duration) time.Duration {
 	return (15*renewal + time.Second - 1).Truncate(time.Second)
 }
@@ -68,7 +82,7 @@ func (l Lease) Suspicion() time.Duration { return 3 * l.Heartbeat }
 func (l Lease) TRes() time.Duration { return l.TTL }
 
 // FailoverMax is the longest time from the loss of a machine until another node claims its apps. It
-// assumes a Timeout of 0 and no proof of death other than the end of the lease.
+// assumes a failover timeout of 0 and no proof of death other than the end of the lease.
 func (l Lease) FailoverMax() time.Duration { return l.TTL + time.Second }
 
 // Validate checks that apps survive an outage of the store of up to KVOutage: Fence ≥ Renew +

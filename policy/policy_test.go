@@ -112,8 +112,8 @@ func TestCanonicalShowsEveryDifference(t *testing.T) {
 	}
 }
 
-// The only proof of death: the session itself not live, or another session in
-// its place at a higher revision. Never the name, never an absent cell.
+// A session has ended only if its record says so, or holds another session at a higher revision. An
+// absent record proves nothing.
 func TestEnded(t *testing.T) {
 	s := Slot{Node: "n1@h", Session: "u", SRev: 10}
 	cell := func(rev Revision, session Session, state SessionState) Cell {
@@ -228,7 +228,7 @@ func TestPermitRecord(t *testing.T) {
 	}
 }
 
-// what was loaded stands over what the files say.
+// a loaded spec overrides the spec from the files.
 func TestEffectiveSpecs(t *testing.T) {
 	s := func(a App, t time.Duration) Spec { return Spec{App: a, Timeout: Timeout(t)} }
 	r := SpecRecord{Specs: []Spec{s("a", 1), s("c", 1)}, Loaded: []Spec{s("b", 2), s("c", 2)}}

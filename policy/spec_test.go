@@ -50,7 +50,7 @@ func TestRequestsMayNotHaveUnknownFields(t *testing.T) {
 	}
 }
 
-// A-5: what load/2 and other specifications from outside may not say.
+// A-5: invalid specifications in requests, such as load/2, are refused.
 func TestBadSpecs(t *testing.T) {
 	for text, want := range map[string]string{
 		`{"app":"a","timeout_ms":-1,"nodes":[["n@h"]]}`:                        "timeout of -1 ms",

@@ -51,8 +51,8 @@ var (
 	})
 )
 
-// A specification from the bucket is acted on: whatever could not stand in a
-// configuration file is damage.
+// Nodes act on the specification in the bucket. So it counts as damaged if a configuration file
+// could not say the same.
 func TestSpecificationsFromTheBucketAreChecked(t *testing.T) {
 	good := `{"v":1,"node":"n1@h","session":"s","digest":"d","voters":["n1@h"],"apps":[{"app":"a","timeout_ms":5,"nodes":[["n1@h"],["n2@h","n3@h"]],"takeover":"exclusive"}]}`
 	if c := decode(policy.ConfigKey(), 1, []byte(good)); c.Damaged != "" {

@@ -77,7 +77,7 @@ func TestAWatchSurvivesChangesOfTheLeader(t *testing.T) {
 	w := watched(t, s)
 	var rev policy.Revision
 	for i, name := range []string{"s1", "s2", "s3", "s1"} {
-		// The election of the wanted one may fail; it happens once, and is asked for again.
+		// The preferred server may lose the election. Then the test asks again.
 		await(t, "leader "+name, func() bool {
 			_ = s.StepDown(t.Context(), name)
 			quorum, err := s.Quorum(t.Context())
@@ -202,7 +202,7 @@ func TestABucketThatIsGoneIsLostUntilEnsured(t *testing.T) {
 	w.Await(t, "another bucket", func(o kvtest.Observed) bool { return o.Lost == "" && o.Identity != before })
 }
 
-// Whoever may publish in this account can send what looks republished.
+// Any client of this account can send a message that looks republished.
 func TestAWatchIsNotMisledByMessagesOfOthers(t *testing.T) {
 	nc := connect(t, []*server.Server{startServer(t)})
 	s := open(t, nc)
@@ -230,7 +230,7 @@ func TestAWatchIsNotMisledByMessagesOfOthers(t *testing.T) {
 	}
 }
 
-// The store went back, and has given a revision that the picture has to another key.
+// The store was set back, and has given a delivered revision to another key.
 func TestAWatchNoticesAHistoryThatChanged(t *testing.T) {
 	nc := connect(t, []*server.Server{startServer(t)})
 	s := open(t, nc)
@@ -287,8 +287,7 @@ func TestALargeBucketIsLoaded(t *testing.T) {
 	}
 }
 
-// A picture that isn't taken up makes no queue without bounds: what doesn't fit
-// is a hole.
+// The queue of a slow watcher is limited. Changes that don't fit cause a new snapshot.
 func TestASlowWatcherLosesAndLoadsAgain(t *testing.T) {
 	srv := []*server.Server{startServer(t)}
 	s := open(t, connect(t, srv, nats.ErrorHandler(func(*nats.Conn, *nats.Subscription, error) {})))

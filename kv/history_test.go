@@ -103,7 +103,7 @@ func TestEventsReadWellForOtherClients(t *testing.T) {
 	}
 }
 
-// A node that was upgraded says more than others know.
+// An upgraded node writes fields that the other nodes don't know.
 func TestEventsOfANewerVersionAreRead(t *testing.T) {
 	nc := connect(t, []*server.Server{startServer(t)})
 	l := openLedger(t, open(t, nc))
@@ -178,7 +178,7 @@ func TestReadGoesOnAfterAFullBatchAndStopsWhenTold(t *testing.T) {
 	}
 }
 
-func TestFollowSeesWhatWasAndWhatComes(t *testing.T) {
+func TestFollowDeliversOldAndNewEvents(t *testing.T) {
 	servers := startCluster(t, 3)
 	s := open(t, connect(t, servers[1:]))
 	l := openLedger(t, s)

@@ -13,8 +13,8 @@ import (
 // Fingerprints of two cookies.
 const oldCookie, newCookie = "aaaaaaaaaaaaaaaa", "bbbbbbbbbbbbbbbb"
 
-// A bucket changes hands when it is opened with a new cookie that accepts the
-// old one, stays the same bucket, and is closed to the old one from then on.
+// A node with a new cookie that accepts the old one replaces the bucket's cookie. The identity
+// stays, and the old cookie is refused from then on.
 func TestCookieOfABucketIsReplaced(t *testing.T) {
 	nc := connect(t, []*server.Server{startServer(t)})
 	first, err := tryOpen(t, nc, patience, kv.Options{Fingerprint: oldCookie})
@@ -36,10 +36,9 @@ func TestCookieOfABucketIsReplaced(t *testing.T) {
 	}
 }
 
-// A store goes from one cookie to another by the steps of its node, and the bucket
-// goes with the first that uses the new one. A node that still has them in the old
-// order does not lead it back.
-func TestCookieOfABucketTurns(t *testing.T) {
+// The first node that uses the new cookie writes it to the bucket. A node that still uses the old
+// cookie does not change it back.
+func TestCookieChangesWhileNodesRun(t *testing.T) {
 	nc := connect(t, []*server.Server{startServer(t)})
 	open := func(own string, accepted ...string) error {
 		_, err := tryOpen(t, nc, patience, kv.Options{Fingerprint: own, Accepted: accepted})
@@ -87,8 +86,8 @@ func TestCookieOfABucketTurns(t *testing.T) {
 	}
 }
 
-// A turn that can't be written changes nothing.
-func TestCookieOfABucketThatDoesNotTurn(t *testing.T) {
+// If the new cookie can't be written, the store keeps its old cookies.
+func TestFailedCookieChangeKeepsTheOldCookie(t *testing.T) {
 	s := startServer(t)
 	store, err := tryOpen(t, connect(t, []*server.Server{s}), patience, kv.Options{Fingerprint: oldCookie})
 	if err != nil {

@@ -2,7 +2,7 @@
 // never happen, such as two instances of one app at once.
 //
 // Each node process numbers its events. So Check knows which events are missing, and concludes
-// nothing from silence.  says what a report proves.
+// nothing from silence. It does not see a process that nobody has recorded.
 package audit
 
 import (

@@ -10,8 +10,7 @@ import (
 	"github.com/nats-io/nats.go"
 )
 
-// TestMessenger: frames arrive in order at the node they are for, and a frame
-// is not kept by who sends it.
+// TestMessenger checks that frames arrive in order, and that Send doesn't keep its argument.
 func TestMessenger(t *testing.T) {
 	checkLeaks(t)
 	s := startServer(t)
@@ -48,8 +47,7 @@ func TestMessenger(t *testing.T) {
 	}
 }
 
-// TestMessengerAbsence: nobody answers for a node that is not there; one that
-// answers pings is there.
+// TestMessengerAbsence checks that a node is absent until it answers pings.
 func TestMessengerAbsence(t *testing.T) {
 	checkLeaks(t)
 	s := startServer(t)

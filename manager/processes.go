@@ -198,7 +198,7 @@ func sessionOf(ctx context.Context, s *kv.Store, pid proc.PID) (policy.Revision,
 }
 
 // Ended reports whether the run of the node that held the name has ended. It has if the node's
-// record says so, or if a later revision belongs to another run. See policy.Slot.Ended. An expired
+// record says so, or if a later revision belongs to another run. An expired
 // session is no proof here: when the lease ends, the node kills its apps, but not its other
 // processes.
 func (g globalNames) Ended(ctx context.Context, h proc.Holder) (bool, error) {

@@ -32,6 +32,7 @@ type conn struct {
 	hidden   bool    // one of the two nodes is hidden
 	openedAt time.Time
 
+	signals  []frame // only in the loopback: wait to be dispatched
 	received position
 	crowded  *mailbox // a crowded mailbox that a recent message went to
 
@@ -78,10 +79,17 @@ func (c *conn) send(ctx context.Context, f *frame) error {
 // signal sends a small frame for the system itself, without waiting for room. It needs no error: a
 // failure ends the connection, which tells everybody concerned.
 func (c *conn) signal(f frame) {
-	if c == c.s.loopback {
-		c.dispatch(&f)
-	} else {
+	if c != c.s.loopback {
 		c.stream.sendNow(&f)
+		return
+	}
+	// One signal can cause the next. Recursion would overflow the stack in a long chain of links.
+	c.signals = append(c.signals, f)
+	if len(c.signals) > 1 {
+		return // the loop below is running already
+	}
+	for ; len(c.signals) > 0; c.signals = c.signals[1:] {
+		c.dispatch(&c.signals[0])
 	}
 }
 

@@ -61,7 +61,7 @@ func withNames(m *memoryNames) func(*Options) { return func(o *Options) { o.Name
 func TestUnregisterGlobal(t *testing.T) {
 	inBubble(t, func(t *testing.T, f *fabric) {
 		a := f.start(n1, withNames(newMemoryNames()))
-		hand(t, a, func(ctx context.Context, self *Self) {
+		inProcess(t, a, func(ctx context.Context, self *Self) {
 			for epoch := uint64(1); epoch < 3; epoch++ {
 				if e, err := self.RegisterGlobal(ctx, "leader"); err != nil || e != epoch {
 					t.Errorf("%v %v, want epoch %d", e, err, epoch)
@@ -90,11 +90,11 @@ func TestGlobalNames(t *testing.T) {
 			registered <- epoch
 			return adder(ctx, self)
 		}
-		first := spawned(t, b, "", register)
+		first := startProcess(t, b, "", register)
 		if e := <-registered; e != 1 {
 			t.Errorf("epoch %d", e)
 		}
-		hand(t, a, func(ctx context.Context, self *Self) {
+		inProcess(t, a, func(ctx context.Context, self *Self) {
 			if pid, err := a.WhereisGlobal(ctx, "leader"); err != nil || pid != first {
 				t.Errorf("%v %v", pid, err)
 			}
@@ -135,7 +135,7 @@ func TestGlobalNames(t *testing.T) {
 		if _, err := a.WhereisGlobal(t.Context(), "leader"); !errors.Is(err, ErrNotRegistered) {
 			t.Errorf("%v", err)
 		}
-		second := spawned(t, a, "", register)
+		second := startProcess(t, a, "", register)
 		if e := <-registered; e != 3 {
 			t.Errorf("epoch %d", e)
 		}
@@ -143,15 +143,15 @@ func TestGlobalNames(t *testing.T) {
 	})
 }
 
-// TestGlobalNameOfDeadProcess: its node is up and could not give the name back;
-// who wants it asks that node.
+// TestGlobalNameOfDeadProcess checks that a name is free if the holder's node says that the process
+// has ended.
 func TestGlobalNameOfDeadProcess(t *testing.T) {
 	inBubble(t, func(t *testing.T, f *fabric) {
 		names := newMemoryNames()
 		a, b := f.start(n1, withNames(names)), f.start(n2, withNames(names))
 		names.records["x"] = Holder{PID: PID{n2, b.RunID(), 777}, Epoch: 5, Revision: 9}
 		names.records["y"] = Holder{PID: PID{n2, "earlier-run", 1}, Epoch: 5, Revision: 9}
-		hand(t, a, func(ctx context.Context, self *Self) {
+		inProcess(t, a, func(ctx context.Context, self *Self) {
 			for _, name := range []string{"x", "y"} {
 				if e, err := self.RegisterGlobal(ctx, name); err != nil || e != 6 {
 					t.Errorf("%s: %v %v", name, e, err)
@@ -161,15 +161,14 @@ func TestGlobalNameOfDeadProcess(t *testing.T) {
 	})
 }
 
-// TestGlobalNamesUnknownOutcome: a write without an answer is settled, whether
-// it was applied or not; and of many that want one name one gets it.
+// TestGlobalNamesUnknownOutcome loses the answers to writes. Exactly one process must get the name.
 func TestGlobalNamesUnknownOutcome(t *testing.T) {
 	for applied := range 2 {
 		inBubble(t, func(t *testing.T, f *fabric) {
 			names := newMemoryNames()
 			names.unknown = func(n int) (bool, bool) { return n > 1 || applied == 1, n == 1 }
 			a := f.start(n1, withNames(names))
-			hand(t, a, func(ctx context.Context, self *Self) {
+			inProcess(t, a, func(ctx context.Context, self *Self) {
 				if e, err := self.RegisterGlobal(ctx, "x"); err != nil || e != 1 {
 					t.Errorf("%v %v", e, err)
 				}
@@ -183,7 +182,7 @@ func TestGlobalNamesUnknownOutcome(t *testing.T) {
 		for _, n := range []node.Name{n1, n2} {
 			s := f.start(n, withNames(names))
 			for range 10 {
-				spawned(t, s, "", func(ctx context.Context, self *Self) error {
+				startProcess(t, s, "", func(ctx context.Context, self *Self) error {
 					_, err := self.RegisterGlobal(ctx, "x")
 					results <- err
 					return sleeper(ctx, self)
@@ -208,7 +207,7 @@ func TestGlobalNamesUnknownOutcome(t *testing.T) {
 func TestNoGlobalNames(t *testing.T) {
 	inBubble(t, func(t *testing.T, f *fabric) {
 		a := f.start(n1)
-		hand(t, a, func(ctx context.Context, self *Self) {
+		inProcess(t, a, func(ctx context.Context, self *Self) {
 			if _, err := self.RegisterGlobal(ctx, "x"); !errors.Is(err, ErrNoNames) {
 				t.Errorf("%v", err)
 			}

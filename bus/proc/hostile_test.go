@@ -13,7 +13,7 @@ import (
 	"github.com/regent/regent/policy/node"
 )
 
-// TestPIDs: what is printed is parsed, in text and in JSON; nothing else is.
+// TestPIDs checks that ParsePID and JSON accept only what PID.String prints.
 func TestPIDs(t *testing.T) {
 	for _, p := range []PID{{}, {n1, "run-1", 1}, {"a@[::1]", "8d5f0e0c-6a3c-4e9e-9a53-9f9cb7f9f2f1", 1<<64 - 1}} {
 		back, err := ParsePID(p.String())
@@ -83,7 +83,7 @@ func TestFrames(t *testing.T) {
 	}
 }
 
-// FuzzFrame: no bytes are a panic, and what is read is written alike.
+// FuzzFrame checks that no input causes a panic, and that a parsed frame survives encoding.
 func FuzzFrame(f *testing.F) {
 	for _, s := range sampleFrames() {
 		f.Add(appendFrame(nil, &s))
@@ -99,12 +99,12 @@ func FuzzFrame(f *testing.F) {
 	})
 }
 
-// TestGarbage: frames that nobody sent in earnest change nothing.
+// TestGarbage checks that forged and malformed frames change nothing.
 func TestGarbage(t *testing.T) {
 	inBubble(t, func(t *testing.T, f *fabric) {
 		a, b := f.start(n1), f.start(n2)
 		ctx := t.Context()
-		victim := spawned(t, b, "victim", sleeper)
+		victim := startProcess(t, b, "victim", sleeper)
 		if err := a.Connect(ctx, n2); err != nil {
 			t.Fatal(err)
 		}
@@ -115,7 +115,7 @@ func TestGarbage(t *testing.T) {
 			defer port.in.Unlock()
 			b.Receive(appendFrame(nil, &fr))
 		}
-		// Of connections that never were.
+		// Frames of connections that don't exist.
 		for k := opHello; k <= opBatch; k++ {
 			for _, conn := range []uint64{0, 1, 1 << 63} {
 				give(frame{op: k, conn: conn, number: 1, node: n3, runID: "forged", peerRunID: b.RunID(), from: 1, to: victim.Serial, text: string(Kill), flags: 255, ref: 1, name: "victim"})
@@ -144,13 +144,13 @@ func TestGarbage(t *testing.T) {
 	})
 }
 
-// TestUndecodableFrameEndsConnection: what can't be read on a live connection
-// is missing there, so nobody is left waiting for it.
+// TestUndecodableFrameEndsConnection checks that nobody keeps waiting for a frame that was
+// unreadable.
 func TestUndecodableFrameEndsConnection(t *testing.T) {
 	inBubble(t, func(t *testing.T, f *fabric) {
 		a, b := f.start(n1), f.start(n2)
-		pid := spawned(t, b, "", sleeper)
-		hand(t, a, func(ctx context.Context, self *Self) {
+		pid := startProcess(t, b, "", sleeper)
+		inProcess(t, a, func(ctx context.Context, self *Self) {
 			self.Monitor(ctx, pid)
 			time.Sleep(time.Second)
 			raw := appendFrame(nil, &frame{op: opBatch + 1, conn: a.streamTo(n2).id, number: 2})
@@ -196,14 +196,13 @@ func (s *skew) Send(to node.Name, data []byte) error {
 	return s.port.Send(to, data)
 }
 
-// TestOldHelloIsHarmless: a hello that comes again long after, with everything
-// that was sent after it, is answered and delivers nothing.
+// TestOldHelloIsHarmless replays an old hello and all frames after it. No message may arrive again.
 func TestOldHelloIsHarmless(t *testing.T) {
 	inBubble(t, func(t *testing.T, f *fabric) {
 		var tape [][]byte
 		a, b := f.start(n1), f.start(n2)
 		a.opts.Transport = &recorder{f.ports[n1], &tape}
-		spawned(t, b, "adder", adder)
+		startProcess(t, b, "adder", adder)
 		sum := func() int {
 			v, err := Call[int](t.Context(), b, Name{Name: "adder"}, nil)
 			if err != nil {
@@ -257,13 +256,13 @@ func (r *recorder) Send(to node.Name, data []byte) error {
 	return r.port.Send(to, data)
 }
 
-// TestPanicIsLogged: with its stack, and the process has a reason.
+// TestPanicIsLogged checks that the log has the stack, and that the panic becomes the exit reason.
 func TestPanicIsLogged(t *testing.T) {
 	inBubble(t, func(t *testing.T, f *fabric) {
 		var log strings.Builder
 		a := f.start(n1, func(o *Options) { o.Logger = slogTo(&log) })
-		hand(t, a, func(ctx context.Context, self *Self) {
-			self.Monitor(ctx, spawned(t, a, "", func(context.Context, *Self) error { panic("ouch\nline 2") }))
+		inProcess(t, a, func(ctx context.Context, self *Self) {
+			self.Monitor(ctx, startProcess(t, a, "", func(context.Context, *Self) error { panic("ouch\nline 2") }))
 			if d := next[Down](t, ctx, self); d.Reason != "panic: ouch line 2" && d.Reason != NoProc {
 				t.Errorf("%+v", d)
 			}

@@ -16,8 +16,7 @@ import (
 	"github.com/regent/regent/policy/node"
 )
 
-// fabric is a transport between systems in one process, with the faults that
-// core NATS has: it loses, repeats, delays and, around reconnects, reorders.
+// fabric is a transport in memory. Like core NATS it can lose, repeat, delay and reorder frames.
 type fabric struct {
 	t *testing.T
 
@@ -30,7 +29,7 @@ type fabric struct {
 	runs   int
 }
 
-// faults are probabilities in a thousand.
+// faults says how many of a thousand frames get each fault.
 type faults struct {
 	lose, repeat, reorder int
 	delay                 time.Duration // at most
@@ -50,11 +49,11 @@ type port struct {
 // line is one direction between two nodes; it outlives the systems at its ends.
 type line struct {
 	mu    sync.Mutex
-	queue []parcel
+	queue []packet
 	wake  chan struct{}
 }
 
-type parcel struct {
+type packet struct {
 	at   time.Time
 	data []byte
 }
@@ -66,7 +65,7 @@ func newFabric(t *testing.T) *fabric {
 	}
 }
 
-// start runs a system. Systems in a bubble end before the bubble does.
+// start runs a system until kill or close.
 func (f *fabric) start(name node.Name, change ...func(*Options)) *System {
 	f.t.Helper()
 	p := &port{f: f, name: name, done: make(chan struct{}), max: 1 << 20}
@@ -94,10 +93,10 @@ func (f *fabric) start(name node.Name, change ...func(*Options)) *System {
 	return s
 }
 
-// paced lets a system gather in its own way; the zero pace reads no batches.
+// paced sets the pace of a system. With unbatched it acts like an older node.
 func (f *fabric) paced(p pace) func(*Options) { return func(o *Options) { o.pace = &p } }
 
-// kill ends a system without a word to anybody.
+// kill ends a system without telling the others.
 func (f *fabric) kill(name node.Name) {
 	f.mu.Lock()
 	p := f.ports[name]
@@ -146,7 +145,7 @@ func (p *port) Send(to node.Name, data []byte) error {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	if f.ports[p.name] != p {
-		return nil // dead: what it says is heard by nobody
+		return nil // the system was killed
 	}
 	chance := func(perMille int) bool { return f.rng.IntN(1000) < perMille }
 	if chance(f.faults.lose) || f.cuts[[2]node.Name{p.name, to}] {
@@ -162,7 +161,7 @@ func (p *port) Send(to node.Name, data []byte) error {
 		if f.faults.delay > 0 {
 			at = at.Add(time.Duration(f.rng.Int64N(int64(f.faults.delay))))
 		}
-		l.add(parcel{at, slices.Clone(data)}, chance(f.faults.reorder), f.rng)
+		l.add(packet{at, slices.Clone(data)}, chance(f.faults.reorder), f.rng)
 	}
 	return nil
 }
@@ -178,7 +177,7 @@ func (f *fabric) line(from, to node.Name) *line {
 	return l
 }
 
-func (l *line) add(p parcel, early bool, rng *rand.Rand) {
+func (l *line) add(p packet, early bool, rng *rand.Rand) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	at := len(l.queue)
@@ -216,8 +215,8 @@ func (l *line) run(f *fabric, to node.Name) {
 	}
 }
 
-// beats lets every system hear the heartbeats of all others, until stop.
-func (f *fabric) beats(hidden ...node.Name) (stop func()) {
+// heartbeats lets every system hear the heartbeats of all others, until stop.
+func (f *fabric) heartbeats(hidden ...node.Name) (stop func()) {
 	ctx, cancel := context.WithCancel(context.Background())
 	done := make(chan struct{})
 	go func() {
@@ -250,8 +249,8 @@ func inBubble(t *testing.T, test func(t *testing.T, f *fabric)) {
 	})
 }
 
-// hand runs f as a process and waits for it: a test's own hands.
-func hand(t *testing.T, s *System, f func(ctx context.Context, self *Self)) {
+// inProcess runs f as a process and waits until it returns.
+func inProcess(t *testing.T, s *System, f func(ctx context.Context, self *Self)) {
 	t.Helper()
 	done := make(chan struct{})
 	if _, err := s.Go(func(ctx context.Context, self *Self) error {
@@ -265,8 +264,8 @@ func hand(t *testing.T, s *System, f func(ctx context.Context, self *Self)) {
 	<-done
 }
 
-// spawned runs f as a process, with a name.
-func spawned(t *testing.T, s *System, name string, f func(ctx context.Context, self *Self) error) PID {
+// startProcess starts f as a process. It registers the name, unless that is empty.
+func startProcess(t *testing.T, s *System, name string, f func(ctx context.Context, self *Self) error) PID {
 	t.Helper()
 	ready := make(chan error, 1)
 	pid, err := s.Go(func(ctx context.Context, self *Self) error {
@@ -293,7 +292,7 @@ func sleeper(ctx context.Context, _ *Self) error {
 	return context.Cause(ctx)
 }
 
-// next is the next message, which has to be of type M.
+// next returns the next message, which must have the type M.
 func next[M Message](t *testing.T, ctx context.Context, self *Self) M {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(ctx, time.Minute)
@@ -311,8 +310,8 @@ func next[M Message](t *testing.T, ctx context.Context, self *Self) M {
 	return typed
 }
 
-// nothing demands that no message comes for a while.
-func nothing(t *testing.T, ctx context.Context, self *Self) {
+// expectNoMessage checks that no message arrives for a while.
+func expectNoMessage(t *testing.T, ctx context.Context, self *Self) {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(ctx, 10*time.Second)
 	defer cancel()

@@ -22,13 +22,13 @@ func expectNodes(t *testing.T, s *System, typ NodeType, want ...node.Name) {
 	}
 }
 
-// TestVisibility pins A-70: visible nodes see one another, hidden ones are seen
-// by those they talk to, at both ends as hidden, and are passed on to nobody.
+// TestVisibility pins A-70: visible nodes see each other. Only the nodes that talk to a hidden node
+// see it, and both ends call the connection hidden.
 func TestVisibility(t *testing.T) {
 	inBubble(t, func(t *testing.T, f *fabric) {
 		a, b := f.start(n1), f.start(n2)
 		c := f.start(n3, func(o *Options) { o.Hidden = true })
-		defer f.beats(n3)()
+		defer f.heartbeats(n3)()
 		time.Sleep(time.Second)
 		expectNodes(t, a, Visible, n2)
 		expectNodes(t, b, Visible, n1)
@@ -79,8 +79,8 @@ func TestLateNewsBreaksNoConnection(t *testing.T) {
 func TestMonitorNodes(t *testing.T) {
 	inBubble(t, func(t *testing.T, f *fabric) {
 		a := f.start(n1)
-		defer f.beats(n3)()
-		hand(t, a, func(ctx context.Context, self *Self) {
+		defer f.heartbeats(n3)()
+		inProcess(t, a, func(ctx context.Context, self *Self) {
 			self.MonitorNodes(Visible, true)
 			self.MonitorNodes(Visible, true)
 			b := f.start(n2)
@@ -93,7 +93,7 @@ func TestMonitorNodes(t *testing.T) {
 			if err := c.Connect(ctx, n1); err != nil {
 				t.Error(err)
 			}
-			nothing(t, ctx, self)
+			expectNoMessage(t, ctx, self)
 			self.MonitorNodes(Visible, false)
 			self.MonitorNodes(Hidden, true)
 			f.kill(n2)
@@ -138,7 +138,7 @@ func TestDisconnect(t *testing.T) {
 		t.Run(fmt.Sprintf("talked=%v", talked), func(t *testing.T) {
 			inBubble(t, func(t *testing.T, f *fabric) {
 				a, b := f.start(n1), f.start(n2)
-				defer f.beats()()
+				defer f.heartbeats()()
 				time.Sleep(time.Second)
 				if a.Disconnect("n9@h") || a.Disconnect(n1) {
 					t.Error("disconnected from a node that is not there")
@@ -151,7 +151,7 @@ func TestDisconnect(t *testing.T) {
 				seen := make(chan NodeDown, 2)
 				for _, s := range []*System{a, b} {
 					ready := make(chan struct{})
-					go hand(t, s, func(ctx context.Context, self *Self) {
+					go inProcess(t, s, func(ctx context.Context, self *Self) {
 						self.MonitorNodes(Visible, true)
 						close(ready)
 						seen <- next[NodeDown](t, ctx, self)
@@ -181,8 +181,8 @@ func TestDisconnect(t *testing.T) {
 	}
 }
 
-// TestAllow pins A-73: only those listed, in both directions; it adds up;
-// existing connections stay.
+// TestAllow pins A-73: a node connects only with allowed nodes, in both directions. Calls add up,
+// and open connections stay.
 func TestAllow(t *testing.T) {
 	inBubble(t, func(t *testing.T, f *fabric) {
 		a, b, c := f.start(n1), f.start(n2), f.start(n3)
@@ -220,8 +220,7 @@ func TestAllow(t *testing.T) {
 	})
 }
 
-// TestBothConnectAtOnce: one connection comes of it, and messages of both sides
-// arrive.
+// TestBothConnectAtOnce checks that two hellos at once make one working connection.
 func TestBothConnectAtOnce(t *testing.T) {
 	for seed := range 20 {
 		inBubble(t, func(t *testing.T, f *fabric) {
@@ -254,7 +253,7 @@ func TestGroups(t *testing.T) {
 	inBubble(t, func(t *testing.T, f *fabric) {
 		a, b := f.start(n1), f.start(n2)
 		hidden := f.start(n3, func(o *Options) { o.Hidden = true })
-		defer f.beats(n3)()
+		defer f.heartbeats(n3)()
 		time.Sleep(time.Second)
 		if err := hidden.Connect(t.Context(), n1); err != nil {
 			t.Fatal(err)
@@ -271,11 +270,11 @@ func TestGroups(t *testing.T) {
 				return context.Cause(ctx)
 			}
 		}
-		hand(t, a, func(ctx context.Context, self *Self) {
+		inProcess(t, a, func(ctx context.Context, self *Self) {
 			if m := self.MonitorGroup("g"); len(m) != 0 {
 				t.Errorf("%v", m)
 			}
-			far := spawned(t, b, "", member)
+			far := startProcess(t, b, "", member)
 			if m := next[Joined](t, ctx, self); m.Group != "g" || !slices.Equal(m.Members, []PID{far}) {
 				t.Errorf("%+v", m)
 			}
@@ -308,7 +307,7 @@ func TestGroups(t *testing.T) {
 				t.Errorf("%+v", m)
 			}
 			release = make(chan struct{})
-			far = spawned(t, b, "", member)
+			far = startProcess(t, b, "", member)
 			next[Joined](t, ctx, self)
 			f.kill(n2)
 			if m := next[Left](t, ctx, self); !slices.Equal(m.Members, []PID{far}) {
@@ -324,16 +323,16 @@ func TestGroups(t *testing.T) {
 	})
 }
 
-// TestGroupsConvergeAfterPartition: what was joined and left on both sides of
-// a cut is the same everywhere some time after it.
+// TestGroupsConvergeAfterPartition changes groups on both sides of a cut. Afterwards all nodes must
+// agree.
 func TestGroupsConvergeAfterPartition(t *testing.T) {
 	inBubble(t, func(t *testing.T, f *fabric) {
 		systems := []*System{f.start(n1), f.start(n2), f.start(n3)}
-		defer f.beats()()
+		defer f.heartbeats()()
 		time.Sleep(time.Second)
 		leave := make(chan struct{})
 		for _, s := range systems {
-			spawned(t, s, "", func(ctx context.Context, self *Self) error {
+			startProcess(t, s, "", func(ctx context.Context, self *Self) error {
 				if err := self.Join("early"); err != nil {
 					return err
 				}
@@ -371,9 +370,8 @@ func TestGroupsConvergeAfterPartition(t *testing.T) {
 	})
 }
 
-// TestTickTime pins A-74: a silent connection is over after 0.75 to 1.25 of the
-// tick time; a node whose heartbeats end is gone after the suspicion, however long
-// that is.
+// TestTickTime pins A-74: a silent connection ends after 0.75 to 1.25 tick times. Missing
+// heartbeats are noticed after Options.Suspicion, however long the tick time is.
 func TestTickTime(t *testing.T) {
 	for _, tick := range []time.Duration{2 * time.Second, 8 * time.Second, 45 * time.Second} {
 		t.Run(tick.String(), func(t *testing.T) {
@@ -383,10 +381,10 @@ func TestTickTime(t *testing.T) {
 				if err := c.Connect(t.Context(), n1); err != nil {
 					t.Fatal(err)
 				}
-				time.Sleep(100 * time.Millisecond)          // of the bubble: n1 knows of it too
+				time.Sleep(100 * time.Millisecond)          // until n1 has the confirmation
 				a.Heard(Heartbeat{Node: n2, RunID: "once"}) // and never again
 				begin := time.Now()
-				hand(t, a, func(ctx context.Context, self *Self) {
+				inProcess(t, a, func(ctx context.Context, self *Self) {
 					self.MonitorNodes(Visible, true)
 					self.MonitorNodes(Hidden, true)
 					if m := next[NodeDown](t, ctx, self); m != (NodeDown{n2, "once", Visible, TickTimeout}) || time.Since(begin) > 1100*time.Millisecond {
@@ -402,4 +400,17 @@ func TestTickTime(t *testing.T) {
 			})
 		})
 	}
+}
+
+// On a slow network a node repeats its hello, and gets two welcomes.
+func TestRepeatedWelcomeKeepsConnection(t *testing.T) {
+	inBubble(t, func(t *testing.T, f *fabric) {
+		a, b := f.start(n1), f.start(n2)
+		f.setFaults(faults{repeat: 1000})
+		pid := startProcess(t, b, "", sleeper)
+		inProcess(t, a, func(ctx context.Context, self *Self) {
+			self.Monitor(ctx, pid)
+			expectNoMessage(t, ctx, self)
+		})
+	})
 }

@@ -3,6 +3,7 @@ package proc
 import (
 	"context"
 	"errors"
+	"runtime/debug"
 	"slices"
 	"strings"
 	"testing"
@@ -43,7 +44,7 @@ func adder(ctx context.Context, self *Self) error {
 func TestRequestFails(t *testing.T) {
 	inBubble(t, func(t *testing.T, f *fabric) {
 		a := f.start(n1)
-		pid := spawned(t, f.start(n2), "", func(ctx context.Context, self *Self) error {
+		pid := startProcess(t, f.start(n2), "", func(ctx context.Context, self *Self) error {
 			for {
 				m, err := self.Receive(ctx)
 				if err != nil {
@@ -69,8 +70,8 @@ func TestSendAndCall(t *testing.T) {
 			inBubble(t, func(t *testing.T, f *fabric) {
 				a := f.start(n1)
 				b := map[node.Name]*System{n1: a, n2: f.start(n2)}[where]
-				pid := spawned(t, b, "adder", adder)
-				hand(t, a, func(ctx context.Context, self *Self) {
+				pid := startProcess(t, b, "adder", adder)
+				inProcess(t, a, func(ctx context.Context, self *Self) {
 					for i := range 100 {
 						to := []Dest{pid, Name{"adder", where}}[i%2]
 						if err := self.Send(ctx, to, i); err != nil {
@@ -90,10 +91,10 @@ func TestCallErrors(t *testing.T) {
 	inBubble(t, func(t *testing.T, f *fabric) {
 		a, b := f.start(n1), f.start(n2)
 		ctx := t.Context()
-		dead := spawned(t, b, "", func(context.Context, *Self) error { return nil })
+		dead := startProcess(t, b, "", func(context.Context, *Self) error { return nil })
 		time.Sleep(time.Second)
-		mute := spawned(t, b, "mute", sleeper)
-		failing := spawned(t, b, "", func(ctx context.Context, self *Self) error {
+		mute := startProcess(t, b, "mute", sleeper)
+		failing := startProcess(t, b, "", func(ctx context.Context, self *Self) error {
 			m, err := self.Receive(ctx)
 			if err != nil {
 				return err
@@ -178,10 +179,10 @@ func TestMonitorReasons(t *testing.T) {
 			b := systems[where]
 			release := make(chan struct{})
 			ends := func(err error) PID {
-				return spawned(t, b, "", func(context.Context, *Self) error { <-release; return err })
+				return startProcess(t, b, "", func(context.Context, *Self) error { <-release; return err })
 			}
-			normal, failing, killed := ends(nil), ends(errors.New("broken")), spawned(t, b, "", sleeper)
-			hand(t, systems[n1], func(ctx context.Context, self *Self) {
+			normal, failing, killed := ends(nil), ends(errors.New("broken")), startProcess(t, b, "", sleeper)
+			inProcess(t, systems[n1], func(ctx context.Context, self *Self) {
 				want := map[Ref]Reason{
 					self.Monitor(ctx, normal):                        Normal,
 					self.Monitor(ctx, failing):                       "broken",
@@ -203,13 +204,13 @@ func TestMonitorReasons(t *testing.T) {
 						delete(want, d.Ref)
 					}
 				}
-				downs(5) // what is not there; the monitors of the three that live came before the last of these
+				downs(5) // of the processes that don't exist; now the other three monitors are in place
 				close(release)
 				if err := self.Exit(ctx, killed, Kill); err != nil {
 					t.Error(err)
 				}
 				downs(3)
-				nothing(t, ctx, self)
+				expectNoMessage(t, ctx, self)
 			})
 		}
 	})
@@ -222,9 +223,9 @@ func TestDownWhenNodeDies(t *testing.T) {
 		t.Run(how, func(t *testing.T) {
 			inBubble(t, func(t *testing.T, f *fabric) {
 				a, b := f.start(n1), f.start(n2)
-				defer f.beats()()
-				pid := spawned(t, b, "", sleeper)
-				hand(t, a, func(ctx context.Context, self *Self) {
+				defer f.heartbeats()()
+				pid := startProcess(t, b, "", sleeper)
+				inProcess(t, a, func(ctx context.Context, self *Self) {
 					self.TrapExit(true)
 					self.Monitor(ctx, pid)
 					self.Link(ctx, pid)
@@ -273,13 +274,13 @@ func TestLinks(t *testing.T) {
 				a := f.start(n1)
 				b := map[node.Name]*System{n1: a, n2: f.start(n2)}[where]
 				linked := func(self *Self, ctx context.Context, then func(ctx context.Context, self *Self) error) PID {
-					return spawned(t, b, "", func(ctx context.Context, other *Self) error {
+					return startProcess(t, b, "", func(ctx context.Context, other *Self) error {
 						other.Link(ctx, self.PID())
 						return then(ctx, other)
 					})
 				}
 				fails := func(context.Context, *Self) error { return errors.New("broken") }
-				hand(t, a, func(ctx context.Context, self *Self) {
+				inProcess(t, a, func(ctx context.Context, self *Self) {
 					self.TrapExit(true)
 					pid := linked(self, ctx, fails)
 					if m := next[ExitSignal](t, ctx, self); m.From != pid || m.Reason != "broken" {
@@ -293,19 +294,19 @@ func TestLinks(t *testing.T) {
 					if m := next[ExitSignal](t, ctx, self); m.Reason != NoProc {
 						t.Errorf("%+v", m)
 					}
-					unlinked := spawned(t, b, "", sleeper)
+					unlinked := startProcess(t, b, "", sleeper)
 					self.Link(ctx, unlinked)
 					self.Unlink(unlinked)
 					_ = self.Exit(ctx, unlinked, "enough")
-					nothing(t, ctx, self)
+					expectNoMessage(t, ctx, self)
 				})
-				// Who doesn't trap ends with the reason; a chain of them too.
-				last := spawned(t, a, "", sleeper)
-				middle := spawned(t, b, "", func(ctx context.Context, self *Self) error {
+				// A process that doesn't trap exits ends with the same reason, and passes it on.
+				last := startProcess(t, a, "", sleeper)
+				middle := startProcess(t, b, "", func(ctx context.Context, self *Self) error {
 					self.Link(ctx, last)
 					return sleeper(ctx, self)
 				})
-				hand(t, a, func(ctx context.Context, self *Self) {
+				inProcess(t, a, func(ctx context.Context, self *Self) {
 					ref := self.Monitor(ctx, last)
 					time.Sleep(time.Second)
 					if err := self.Exit(ctx, middle, "domino"); err != nil {
@@ -324,7 +325,7 @@ func TestExitSignals(t *testing.T) {
 	inBubble(t, func(t *testing.T, f *fabric) {
 		a, b := f.start(n1), f.start(n2)
 		trapped := make(chan Message, 8)
-		trapper := spawned(t, b, "", func(ctx context.Context, self *Self) error {
+		trapper := startProcess(t, b, "", func(ctx context.Context, self *Self) error {
 			self.TrapExit(true)
 			for {
 				m, err := self.Receive(ctx)
@@ -335,7 +336,7 @@ func TestExitSignals(t *testing.T) {
 			}
 		})
 		time.Sleep(time.Second)
-		hand(t, a, func(ctx context.Context, self *Self) {
+		inProcess(t, a, func(ctx context.Context, self *Self) {
 			self.Monitor(ctx, trapper)
 			for _, r := range []Reason{"please", Normal} {
 				if err := self.Exit(ctx, trapper, r); err != nil {
@@ -369,12 +370,12 @@ func TestSpawn(t *testing.T) {
 				if err := b.Handle("sleeper", Server(sleeper), Mailbox{}); !errors.Is(err, ErrNameTaken) {
 					t.Errorf("second time: %v", err)
 				}
-				// Whoever ends at once has told its links and monitors all the same.
+				// Links and monitors work even if the process ends at once.
 				fails := func(context.Context, *Self, Payload) (any, error) { return nil, &ExitError{"at once"} }
 				if err := b.Handle("fails", fails, Mailbox{}); err != nil {
 					t.Fatal(err)
 				}
-				hand(t, a, func(ctx context.Context, self *Self) {
+				inProcess(t, a, func(ctx context.Context, self *Self) {
 					self.TrapExit(true)
 					for range 20 {
 						var ref Ref
@@ -390,7 +391,7 @@ func TestSpawn(t *testing.T) {
 					if _, err := self.Spawn(ctx, where, "nothing", nil, Linked(), Monitored(new(Ref))); !errors.Is(err, ErrNoFunction) {
 						t.Errorf("%v", err)
 					}
-					nothing(t, ctx, self)
+					expectNoMessage(t, ctx, self)
 					pid, err := a.Spawn(ctx, where, "sleeper", nil)
 					if err != nil || pid.Node != where || pid.RunID != b.RunID() {
 						t.Errorf("%v, %v", pid, err)
@@ -401,8 +402,7 @@ func TestSpawn(t *testing.T) {
 	}
 }
 
-// TestLinkedSpawnEndsWithParent: the process that spawns is watched from the
-// first moment too.
+// TestLinkedSpawnEndsWithParent checks that the link of a spawn works in both directions at once.
 func TestLinkedSpawnEndsWithParent(t *testing.T) {
 	inBubble(t, func(t *testing.T, f *fabric) {
 		a, b := f.start(n1), f.start(n2)
@@ -414,7 +414,7 @@ func TestLinkedSpawnEndsWithParent(t *testing.T) {
 		}), Mailbox{}); err != nil {
 			t.Fatal(err)
 		}
-		spawned(t, a, "", func(ctx context.Context, self *Self) error {
+		startProcess(t, a, "", func(ctx context.Context, self *Self) error {
 			if _, err := self.Spawn(ctx, n2, "child", nil, Linked()); err != nil {
 				return err
 			}
@@ -429,7 +429,7 @@ func TestLinkedSpawnEndsWithParent(t *testing.T) {
 func TestSelectiveReceive(t *testing.T) {
 	inBubble(t, func(t *testing.T, f *fabric) {
 		a := f.start(n1)
-		hand(t, a, func(ctx context.Context, self *Self) {
+		inProcess(t, a, func(ctx context.Context, self *Self) {
 			for i := range 10 {
 				_ = self.Send(ctx, self.PID(), i)
 			}
@@ -494,7 +494,7 @@ func TestMailboxPolicies(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			hand(t, a, func(ctx context.Context, self *Self) {
+			inProcess(t, a, func(ctx context.Context, self *Self) {
 				var ref Ref
 				pid, err := self.Spawn(ctx, n2, "slow", nil, Monitored(&ref))
 				if err != nil {
@@ -535,8 +535,8 @@ func TestMailboxPolicies(t *testing.T) {
 func TestLocalNames(t *testing.T) {
 	inBubble(t, func(t *testing.T, f *fabric) {
 		a := f.start(n1)
-		pid := spawned(t, a, "server", sleeper)
-		hand(t, a, func(ctx context.Context, self *Self) {
+		pid := startProcess(t, a, "server", sleeper)
+		inProcess(t, a, func(ctx context.Context, self *Self) {
 			if got, ok := a.Whereis("server"); !ok || got != pid {
 				t.Errorf("whereis: %v %v", got, ok)
 			}
@@ -568,11 +568,11 @@ func TestLocalNames(t *testing.T) {
 func TestNameOfTheNextProcess(t *testing.T) {
 	inBubble(t, func(t *testing.T, f *fabric) {
 		a := f.start(n1)
-		hand(t, a, func(_ context.Context, self *Self) {
+		inProcess(t, a, func(_ context.Context, self *Self) {
 			if err := self.Register("server"); err != nil || !self.Unregister("server") {
 				t.Errorf("register and unregister: %v", err)
 			}
-			spawned(t, a, "server", sleeper)
+			startProcess(t, a, "server", sleeper)
 		})
 		synctest.Wait()
 		if _, ok := a.Whereis("server"); !ok {
@@ -581,8 +581,7 @@ func TestNameOfTheNextProcess(t *testing.T) {
 	})
 }
 
-// TestCodecs: bytes as they are, another codec by name, and one that the
-// receiver doesn't know.
+// TestCodecs checks raw bytes, an added codec, and a codec that the receiver doesn't know.
 func TestCodecs(t *testing.T) {
 	inBubble(t, func(t *testing.T, f *fabric) {
 		a := f.start(n1, func(o *Options) { o.Codec = upper{} })
@@ -595,7 +594,7 @@ func TestCodecs(t *testing.T) {
 		if v, err := Apply[string](ctx, a, n2, FunctionEcho, "abc"); err != nil || v != "ABC" {
 			t.Errorf("own codec: %v %v", v, err)
 		}
-		hand(t, f.ports[n3].s, func(ctx context.Context, self *Self) {
+		inProcess(t, f.ports[n3].s, func(ctx context.Context, self *Self) {
 			if err := a.Send(ctx, self.PID(), "abc"); err != nil {
 				t.Error(err)
 			}
@@ -615,11 +614,11 @@ func (upper) Decode(data []byte, v any) error {
 	return nil
 }
 
-// TestSenderKeepsItsBytes: what a sender changes afterwards was sent before.
+// TestSenderKeepsItsBytes checks that a sender may change its buffer after Send.
 func TestSenderKeepsItsBytes(t *testing.T) {
 	inBubble(t, func(t *testing.T, f *fabric) {
 		a := f.start(n1)
-		hand(t, a, func(ctx context.Context, self *Self) {
+		inProcess(t, a, func(ctx context.Context, self *Self) {
 			b := Raw("before")
 			_ = self.Send(ctx, self.PID(), b)
 			copy(b, "after!")
@@ -630,7 +629,7 @@ func TestSenderKeepsItsBytes(t *testing.T) {
 	})
 }
 
-// TestWindow: whoever sends faster than is read waits, and nothing is lost.
+// TestWindow checks that a fast sender waits, and that no message is lost.
 func TestWindow(t *testing.T) {
 	inBubble(t, func(t *testing.T, f *fabric) {
 		a, b := f.start(n1), f.start(n2)
@@ -638,7 +637,7 @@ func TestWindow(t *testing.T) {
 		if err := b.Handle("count", Server(adder), Mailbox{Messages: 1 << 20}); err != nil {
 			t.Fatal(err)
 		}
-		hand(t, a, func(ctx context.Context, self *Self) {
+		inProcess(t, a, func(ctx context.Context, self *Self) {
 			pid, err := self.Spawn(ctx, n2, "count", nil)
 			if err != nil {
 				t.Fatal(err)
@@ -679,4 +678,24 @@ func (s *stream) unacked() uint64 {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return s.queued.frames - s.acked.frames
+}
+
+// TestLongChainOfLinks checks that an exit passes through many links without a deep stack.
+func TestLongChainOfLinks(t *testing.T) {
+	defer debug.SetMaxStack(debug.SetMaxStack(1 << 20))
+	inBubble(t, func(t *testing.T, f *fabric) {
+		a := f.start(n1)
+		last := startProcess(t, a, "", sleeper)
+		for range 3000 {
+			previous := last
+			last = startProcess(t, a, "", func(ctx context.Context, self *Self) error {
+				self.Link(ctx, previous)
+				return sleeper(ctx, self)
+			})
+		}
+		synctest.Wait()
+		if err := a.Exit(t.Context(), last, Kill); err != nil || a.Stats().Processes != 1 {
+			t.Errorf("%+v, %v; expected that only the inbox is left", a.Stats(), err)
+		}
+	})
 }

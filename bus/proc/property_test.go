@@ -16,18 +16,16 @@ import (
 	"github.com/regent/regent/policy/node"
 )
 
-// TestGuarantees throws faults at three nodes that talk, and checks what the
-// package promises: order and at most once for every pair of processes, nothing
-// for or from an earlier run, and no silence: whatever was sent without an error
-// to a process that was never reported gone has arrived, and every call has
-// ended.
+// TestGuarantees injects faults while three nodes talk. Messages must arrive in order, at most
+// once, and never for or from an earlier run. Every call must end. A message may be lost only if
+// its sender gets an error or a Down.
 func TestGuarantees(t *testing.T) {
 	runs := 0
 	rapid.Check(t, func(rt *rapid.T) {
 		if runs++; testing.Short() && runs > 15 {
 			return // each run is thousands of messages
 		}
-		x := ordeal{
+		x := trial{
 			seed:   rapid.Uint64().Draw(rt, "seed"),
 			lose:   rapid.SampledFrom([]int{0, 0, 5, 50}).Draw(rt, "lose"),
 			repeat: rapid.SampledFrom([]int{0, 0, 20, 200}).Draw(rt, "repeat"),
@@ -46,8 +44,8 @@ func TestGuarantees(t *testing.T) {
 	})
 }
 
-// ordeal is one run.
-type ordeal struct {
+// trial has the parameters of one run.
+type trial struct {
 	seed               uint64
 	lose, repeat, swap int
 	delay              time.Duration
@@ -56,8 +54,7 @@ type ordeal struct {
 	events             []int
 }
 
-// paces are the usual one and those that make batches of everything, of a few
-// frames, and wait for every acknowledgement.
+// paces has the default pace, and extreme ones: always a batch, tiny batches, one frame at a time.
 var paces = []pace{
 	defaultPace,
 	{atOnce: 0, batchSize: 32 << 10, inFlight: position{4096, 512 << 10}, gather: time.Millisecond, ackAfter: position{1, 1}},
@@ -65,48 +62,48 @@ var paces = []pace{
 	{atOnce: 1, batchSize: 1, inFlight: position{1, 1}, gather: time.Second, ackAfter: position{2, 100_000}},
 }
 
-// item is what a sender says: where it comes from and goes to, and its number.
+// item is the content of a message.
 type item struct {
 	From, To PID
 	N        int
 }
 
-// court collects what happened and judges it.
-type court struct {
+// checker records what happened and checks it.
+type checker struct {
 	mu       sync.Mutex
 	sent     map[[2]PID]int // sent without an error
 	got      map[[2]PID][]int
 	down     map[[2]PID]bool
-	runs     map[PID]map[node.Name]RunID // of whom a process heard last
+	runs     map[PID]map[node.Name]RunID // the latest run of each node that a process has heard
 	former   map[PID]map[RunID]bool
 	calls    int // that have not ended
 	failures []string
 }
 
-func (c *court) calling() int {
+func (c *checker) calling() int {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return c.calls
 }
 
-func (c *court) count(n int) {
+func (c *checker) count(n int) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.calls += n
 }
 
 // call asks a sink who it is.
-func (c *court) call(ctx context.Context, self *Self, to Dest) (PID, error) {
+func (c *checker) call(ctx context.Context, self *Self, to Dest) (PID, error) {
 	c.count(1)
 	defer c.count(-1)
 	return Call[PID](ctx, self, to, nil)
 }
 
-func (c *court) failf(format string, args ...any) {
+func (c *checker) failf(format string, args ...any) {
 	c.failures = append(c.failures, fmt.Sprintf(format, args...))
 }
 
-func (c *court) received(self *Self, m Msg) {
+func (c *checker) received(self *Self, m Msg) {
 	it, err := As[item](m.Payload)
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -127,8 +124,8 @@ func (c *court) received(self *Self, m Msg) {
 	}
 }
 
-// heardRun: once a new run of a node was heard, the one before is silent.
-func (c *court) heardRun(me, from PID) {
+// heardRun checks that no message of an earlier run follows a message of a later run.
+func (c *checker) heardRun(me, from PID) {
 	if c.runs[me] == nil {
 		c.runs[me], c.former[me] = map[node.Name]RunID{}, map[RunID]bool{}
 	}
@@ -141,16 +138,16 @@ func (c *court) heardRun(me, from PID) {
 	c.runs[me][from.Node] = from.RunID
 }
 
-func (x ordeal) run(t *testing.T) []string {
+func (x trial) run(t *testing.T) []string {
 	f := newFabric(t)
 	defer f.close()
 	f.rng = rand.New(rand.NewPCG(x.seed, 1))
-	c := &court{
+	c := &checker{
 		sent: map[[2]PID]int{}, got: map[[2]PID][]int{}, down: map[[2]PID]bool{},
 		runs: map[PID]map[node.Name]RunID{}, former: map[PID]map[RunID]bool{},
 	}
-	stopBeats := f.beats()
-	defer stopBeats()
+	stopHeartbeats := f.heartbeats()
+	defer stopHeartbeats()
 	rng := rand.New(rand.NewPCG(x.seed, 2))
 	nodes := []node.Name{n1, n2, n3}
 	boot := func(n node.Name) {
@@ -192,24 +189,24 @@ func (x ordeal) run(t *testing.T) []string {
 	if c.calls > 0 {
 		c.failf("%d calls have not ended", c.calls)
 	}
-	x.judge(f, c)
+	x.checkLosses(f, c)
 	return c.failures
 }
 
-func (x ordeal) paceOf(i int) pace {
+func (x trial) paceOf(i int) pace {
 	if i == x.old {
 		return unbatched
 	}
 	return paces[x.pace]
 }
 
-func (x ordeal) judge(f *fabric, c *court) {
+func (x trial) checkLosses(f *fabric, c *checker) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	for pair, n := range c.sent {
 		from, to := f.ports[pair[0].Node], f.ports[pair[1].Node]
 		if from == nil || from.s.RunID() != pair[0].RunID || to == nil || to.s.RunID() != pair[1].RunID {
-			continue // the sender is gone, or the receiver is and was
+			continue // the sender or the receiver was killed
 		}
 		if got := len(c.got[pair]); !c.down[pair] && got != n {
 			c.failf("%v sent %d to %v, %d arrived, and no Down came", pair[0], n, pair[1], got)
@@ -218,7 +215,7 @@ func (x ordeal) judge(f *fabric, c *court) {
 }
 
 // populate gives a node a receiver, and senders for all nodes.
-func (x ordeal) populate(s *System, nodes []node.Name, c *court, rng *rand.Rand) {
+func (x trial) populate(s *System, nodes []node.Name, c *checker, rng *rand.Rand) {
 	_, _ = s.Go(func(ctx context.Context, self *Self) error {
 		if err := self.Register("sink"); err != nil {
 			return err
@@ -252,15 +249,14 @@ func (x ordeal) populate(s *System, nodes []node.Name, c *court, rng *rand.Rand)
 	}
 }
 
-// talking is how long all talk: shorter than the shortest run.
+// talking is how long the senders send. Every run is longer.
 const talking = 25 * time.Second
 
 // bubbleStart is when every bubble's clock begins.
 var bubbleStart = time.Date(2000, 1, 1, 0, 0, 0, 0, time.UTC)
 
-// talk finds the sink of a node, monitors it and sends until it is reported
-// gone, or enough was said.
-func (x ordeal) talk(ctx context.Context, self *Self, n node.Name, c *court, rng *rand.Rand) {
+// talk monitors the sink of a node, and sends until a Down arrives or the time is up.
+func (x trial) talk(ctx context.Context, self *Self, n node.Name, c *checker, rng *rand.Rand) {
 	sink, err := c.call(ctx, self, Name{"sink", n})
 	if err != nil {
 		return

@@ -35,8 +35,7 @@ func tap(o *Options) *tapped {
 	return t
 }
 
-// sum takes numbers, which have to come in order, and answers calls with how
-// many.
+// sum checks that numbers arrive in order, and answers calls with their count.
 func sum(t *testing.T) func(ctx context.Context, self *Self) error {
 	return func(ctx context.Context, self *Self) error {
 		got := 0
@@ -62,9 +61,8 @@ func numbered(n, size int) Raw {
 	return binary.BigEndian.AppendUint32(make([]byte, 0, size), uint32(n))[:size]
 }
 
-// TestBatches: what is said faster than it is acknowledged goes in few large
-// messages, in order, and none is larger than the server takes; a single message
-// goes by itself at once.
+// TestBatches checks that a fast sender uses few large messages that the server accepts, and keeps
+// the order. A single message must be sent at once.
 func TestBatches(t *testing.T) {
 	for _, size := range []int{4, 100, 5000, 60_000} {
 		inBubble(t, func(t *testing.T, f *fabric) {
@@ -74,13 +72,13 @@ func TestBatches(t *testing.T) {
 				out = tap(o)
 			})
 			b := f.start(n2)
-			pid := spawned(t, b, "", sum(t))
+			pid := startProcess(t, b, "", sum(t))
 			f.setFaults(faults{delay: time.Microsecond})
 			ctx := t.Context()
 			if err := a.Connect(ctx, n2); err != nil {
 				t.Fatal(err)
 			}
-			time.Sleep(1100 * time.Millisecond) // what new connections have to say is said
+			time.Sleep(1100 * time.Millisecond) // the handshake is over
 			alone := out.frames.Load()
 			if err := a.Send(ctx, pid, numbered(0, size)); err != nil {
 				t.Fatal(err)
@@ -107,14 +105,14 @@ func TestBatches(t *testing.T) {
 	}
 }
 
-// TestOldNodesGetNoBatches: a node that does not read batches is sent none, and
-// sends none, whoever connects.
+// TestOldNodesGetNoBatches checks that a node that can't read batches gets none, whichever node
+// connects.
 func TestOldNodesGetNoBatches(t *testing.T) {
 	for _, first := range []node.Name{n1, n2} {
 		inBubble(t, func(t *testing.T, f *fabric) {
 			var out *tapped
 			systems := map[node.Name]*System{n1: f.start(n1, func(o *Options) { out = tap(o) }), n2: f.start(n2, f.paced(unbatched))}
-			pid := spawned(t, systems[n2], "", sum(t))
+			pid := startProcess(t, systems[n2], "", sum(t))
 			ctx := t.Context()
 			if err := systems[first].Connect(ctx, map[node.Name]node.Name{n1: n2, n2: n1}[first]); err != nil {
 				t.Fatal(err)
@@ -135,13 +133,13 @@ func TestOldNodesGetNoBatches(t *testing.T) {
 	}
 }
 
-// TestNetworkStaysFree: however much is said to a node that acknowledges
-// nothing, the servers hold a bounded part of it, and the sender waits.
+// TestNetworkStaysFree sends to a node that acknowledges nothing. The servers must get only a
+// limited amount, and the sender must wait.
 func TestNetworkStaysFree(t *testing.T) {
 	inBubble(t, func(t *testing.T, f *fabric) {
 		var out *tapped
 		a := f.start(n1, func(o *Options) { out = tap(o); o.TickTime = time.Hour })
-		pid := spawned(t, f.start(n2, func(o *Options) { o.TickTime = time.Hour }), "", sleeper)
+		pid := startProcess(t, f.start(n2, func(o *Options) { o.TickTime = time.Hour }), "", sleeper)
 		if err := a.Connect(t.Context(), n2); err != nil {
 			t.Fatal(err)
 		}
@@ -161,18 +159,17 @@ func TestNetworkStaysFree(t *testing.T) {
 	})
 }
 
-// TestReaderIsWaitedFor: messages that come faster than they are read are not
-// dropped as long as they are read; a process that does not read holds up
-// nobody.
+// TestReaderIsWaitedFor checks that a slow reader loses no message, and that a process that never
+// reads delays nobody.
 func TestReaderIsWaitedFor(t *testing.T) {
 	inBubble(t, func(t *testing.T, f *fabric) {
 		a, b := f.start(n1), f.start(n2)
 		slow := sum(t)
-		pid := spawned(t, b, "", func(ctx context.Context, self *Self) error {
+		pid := startProcess(t, b, "", func(ctx context.Context, self *Self) error {
 			time.Sleep(20 * time.Millisecond) // busy with something else
 			return slow(ctx, self)
 		})
-		deaf := spawned(t, b, "", sleeper)
+		deaf := startProcess(t, b, "", sleeper)
 		ctx := t.Context()
 		const n = 60_000
 		begun := time.Now()
@@ -201,13 +198,13 @@ func TestReaderIsWaitedFor(t *testing.T) {
 	})
 }
 
-// TestLastWords: what was sent before a connection is ended arrives, also what
-// had gatherTimeout.
-func TestLastWords(t *testing.T) {
+// TestDisconnectSendsWaitingBatch checks that messages still arrive if they wait in a batch when Disconnect is
+// called.
+func TestDisconnectSendsWaitingBatch(t *testing.T) {
 	inBubble(t, func(t *testing.T, f *fabric) {
 		slow := pace{batchSize: 32 << 10, inFlight: position{4096, 512 << 10}, gather: time.Hour, ackAfter: position{1000, 1 << 20}}
 		a, b := f.start(n1, f.paced(slow)), f.start(n2, f.paced(slow))
-		pid := spawned(t, b, "", sum(t))
+		pid := startProcess(t, b, "", sum(t))
 		for i := range 500 {
 			if err := a.Send(t.Context(), pid, numbered(i, 100)); err != nil {
 				t.Fatal(err)
@@ -230,8 +227,7 @@ func sampleBatch(conn uint64, frames ...frame) []byte {
 	return b
 }
 
-// FuzzBatch: no bytes are a panic, on a connection that is there, and nothing
-// arrives that was not in them.
+// FuzzBatch checks that no input on an open connection causes a panic or invents frames.
 func FuzzBatch(f *testing.F) {
 	ok := frame{op: opSend, conn: 1, number: 1, to: 1, payload: Payload{Codec: CodecRaw, Data: []byte("x")}}
 	for _, b := range [][]byte{
@@ -308,8 +304,7 @@ func (p *pipe) Send(_ node.Name, b []byte) error {
 func (*pipe) Absent(context.Context, node.Name) bool { return false }
 func (*pipe) MaxFrame() int                          { return 1 << 20 }
 
-// BenchmarkSend is a one-way message from one process to another, both ends
-// together: what it costs beside NATS.
+// BenchmarkSend measures the sender and the receiver of a one-way message, without NATS.
 func BenchmarkSend(b *testing.B) { benchmarkSend(b, defaultPace) }
 
 // BenchmarkSendAlone is the same to a node that reads no batches.

@@ -74,7 +74,7 @@ type System struct {
 
 	// mu guards the fields below, and all processes, peers and connections. Unexported methods
 	// expect the caller to hold mu, unless they take a context or say otherwise. Streams and
-	// mailboxes have their own locks, and never take mu.
+	// mailboxes don't need mu: they have their own locks.
 	mu          sync.Mutex
 	closed      bool
 	lastSerial  uint64

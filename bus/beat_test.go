@@ -283,7 +283,7 @@ func drawBeat(t *rapid.T) machine.Heartbeat {
 	}
 	b.Digest = rapid.StringMatching(`[ -~]{0,256}`).Draw(t, "digest")
 	b.Spec = policy.Revision(rapid.Uint64().Draw(t, "spec"))
-	b.Since = rapid.Int64Range(0, timeEnd-1).Draw(t, "since")
+	b.Since = policy.Time(rapid.Int64Range(0, timeEnd-1).Draw(t, "since"))
 	b.Memory, b.Vouches = rapid.Bool().Draw(t, "memory"), rapid.Bool().Draw(t, "vouches")
 	names := rapid.SliceOfNDistinct(rapid.StringMatching(`[a-z][A-Za-z0-9_@-]{0,9}`), 0, 4, rapid.ID[string]).Draw(t, "apps")
 	for _, name := range slices.Sorted(slices.Values(names)) {

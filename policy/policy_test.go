@@ -2,7 +2,6 @@ package policy
 
 import (
 	"errors"
-	"math/rand/v2"
 	"slices"
 	"strings"
 	"testing"
@@ -41,53 +40,6 @@ func TestPriority(t *testing.T) {
 
 // the first group with a candidate, in it the least weight, then the
 // least name; A-38: who runs it stays among its equals.
-func TestPlace(t *testing.T) {
-	c := func(n node.Name, w int) Candidate { return Candidate{n, w} }
-	for _, tt := range []struct {
-		name    string
-		in      []Candidate
-		current node.Name
-		want    node.Name
-	}{
-		{"nobody", nil, "", ""},
-		{"nobody of the list", []Candidate{c("x@h", 0)}, "x@h", ""},
-		{"the first of the list, whatever its weight", []Candidate{c("n4@h", 0), c("n1@h", 9), c("n2@h", 0)}, "", "n1@h"},
-		{"least weight among equals", []Candidate{c("n2@h", 2), c("n3@h", 1)}, "", "n3@h"},
-		{"least name at equal weight", []Candidate{c("n3@h", 1), c("n2@h", 1)}, "", "n2@h"},
-		{"stays among equals", []Candidate{c("n2@h", 0), c("n3@h", 5)}, "n3@h", "n3@h"},
-		{"does not stay below a better group", []Candidate{c("n1@h", 5), c("n3@h", 0)}, "n3@h", "n1@h"},
-		{"the last resort", []Candidate{c("n4@h", 7)}, "", "n4@h"},
-	} {
-		if got := Place(&spec, tt.in, tt.current); got != tt.want {
-			t.Errorf("%s: %q, want %q", tt.name, got, tt.want)
-		}
-	}
-}
-
-// The order in which a tuple is written, or candidates are heard, changes
-// nothing.
-func TestPlaceIgnoresOrder(t *testing.T) {
-	rapid.Check(t, func(t *rapid.T) {
-		var cs []Candidate
-		for _, n := range spec.Nodes() {
-			if rapid.Bool().Draw(t, "candidate") {
-				cs = append(cs, Candidate{n, rapid.IntRange(0, 3).Draw(t, "weight")})
-			}
-		}
-		want := Place(&spec, cs, "")
-		r := rand.New(rand.NewPCG(rapid.Uint64().Draw(t, "shuffle"), 1))
-		r.Shuffle(len(cs), func(i, j int) { cs[i], cs[j] = cs[j], cs[i] })
-		other := spec
-		other.Groups = [][]node.Name{{"n1@h"}, {"n3@h", "n2@h"}, {"n4@h"}}
-		if got := Place(&other, cs, ""); got != want {
-			t.Fatalf("%v: %q and %q", cs, got, want)
-		}
-		if other.Canonical() != spec.Canonical() {
-			t.Fatal("the order inside a tuple is no difference (A-6)")
-		}
-	})
-}
-
 func TestCanonicalShowsEveryDifference(t *testing.T) {
 	seen := map[string]string{spec.Canonical(): "the spec itself"}
 	for what, change := range map[string]func(*Spec){

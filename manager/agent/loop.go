@@ -209,13 +209,9 @@ func (l *loop) write(ctx context.Context, a machine.Write) {
 	if outcome == policy.OutcomeUnknown {
 		Sleep(ctx, unknownPause)
 	}
-	ev := machine.Wrote{Req: a.Req, Outcome: outcome, Rev: rev}
-	if err != nil {
-		ev.Hint = err.Error()
-	}
-	l.Post(ev)
+	l.Post(machine.Wrote{Req: a.Req, Outcome: outcome, Rev: rev})
 	if outcome != policy.OutcomeOK {
-		l.opts.Logger.Debug("write", "op", string(a.Op), "key", a.Write.Cell.Key.String(), "expect", a.Write.Expect, "outcome", outcome.String(), "cause", ev.Hint)
+		l.opts.Logger.Debug("write", "op", string(a.Op), "key", a.Write.Cell.Key.String(), "expect", a.Write.Expect, "outcome", outcome.String(), "cause", err)
 	}
 }
 

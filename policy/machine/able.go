@@ -1,6 +1,7 @@
 package machine
 
 import (
+	"slices"
 	"time"
 
 	"github.com/regent/regent/policy"
@@ -9,69 +10,52 @@ import (
 	"github.com/regent/regent/policy/status"
 )
 
-// This file says whether a node can run an app. Claims, heartbeats, why, status and doctor all ask
-// here.
-
-// inability returns why a node can't run the app now; empty: it can.
-func (m *Machine) inability(a *app, n node.Name) (status.Standing, string) {
-	if n == m.cfg.Self {
-		return m.ownInability(a)
-	}
-	mb := m.memberOf[n]
-	if mb == nil || !mb.present() {
+// whyUnable says whether and why node n can't run the app now; empty: it can. The second result is
+// the error of a failed start. Claims, takeovers, status, why and doctor all ask here. This node is
+// judged by the same rules as the others: by what its heartbeat would say now.
+func (m *Machine) whyUnable(a *app, n node.Name) (status.Standing, string) {
+	switch r := m.reportOf(a, n); {
+	case r.phase == "":
 		return status.StandingAbsent, ""
-	}
-	ab := mb.apps[a.App]
-	switch {
-	case mb.beat.Hidden:
+	case r.hidden:
 		return status.StandingHidden, ""
-	case mb.beat.Phase == PhaseSyncing:
+	case r.phase == PhaseSyncing:
 		return status.StandingSyncing, ""
-	case mb.beat.Phase == PhaseClosing:
+	case r.phase != PhaseUp:
 		return status.StandingClosing, ""
-	case !ab.Started && ab.Unable != status.StandingUndefined:
+	case !r.Started && r.Unable != status.StandingUndefined:
 		return status.StandingUnstarted, ""
-	case ab.Unable == status.StandingFailed && (a.startedAgain() || ab.Retry && m.liveOwner(a) == ""):
-	case ab.Unable != "":
-		return ab.Unable, ab.Error
-	}
-	if mb.beat.Session == "" {
+	case r.Unable != "" && !(r.Unable == status.StandingFailed && m.mayTryAgain(a, n)):
+		return r.Unable, r.Error
+	case !r.hasSession:
 		return status.StandingNoSession, ""
 	}
 	return "", ""
 }
 
-func (m *Machine) ownInability(a *app) (status.Standing, string) {
-	switch {
-	case m.cfg.Hidden:
-		return status.StandingHidden, ""
-	case m.life == lifeSyncing:
-		return status.StandingSyncing, ""
-	case m.life != lifeUp:
-		return status.StandingClosing, ""
-	case !a.Defined && a.permitted:
-		return status.StandingUndefined, ""
-	case !a.started:
-		return status.StandingUnstarted, ""
-	}
-	if s, why := m.unableEvenIfTold(a); s != "" && !(s == status.StandingFailed && m.mayTryAgain(a)) {
-		return s, why
-	}
-	if !m.session.valid(m.now) {
-		return status.StandingNoSession, ""
-	}
-	return "", ""
+// report is what a node says about itself and one app. It is empty if the node is down.
+type report struct {
+	AppHeartbeat
+	phase      Phase
+	hidden     bool
+	hasSession bool
 }
 
-// runnable reports whether this node may run the app, with or without a session.
-func (m *Machine) runnable(a *app) bool {
-	s, _ := m.ownInability(a)
-	return s == "" || s == status.StandingNoSession
+func (m *Machine) reportOf(a *app, n node.Name) (r report) {
+	if n == m.cfg.Self {
+		r = report{AppHeartbeat{Started: a.started}, m.phase, m.cfg.Hidden, m.session.valid(m.now)}
+		if m.phase == PhaseUp && !m.cfg.Hidden && (a.started || !a.Defined) { // otherwise no obstacle matters
+			r.Unable, r.Error = m.obstacle(a)
+		}
+	} else if mb := m.memberOf[n]; mb.isUp() {
+		r = report{mb.apps[a.App], mb.heartbeat.Phase, mb.heartbeat.Hidden, mb.heartbeat.Session != ""}
+	}
+	return r
 }
 
-// unableEvenIfTold returns why this node could not run the app even if it was told to. The
-// heartbeats say so.
-func (m *Machine) unableEvenIfTold(a *app) (status.Standing, string) {
+// obstacle returns why this node could not run the app even if it was told to. Only this node can
+// know that, so its heartbeats carry the result.
+func (m *Machine) obstacle(a *app) (status.Standing, string) {
 	switch {
 	case !a.permitted:
 		return status.StandingDenied, ""
@@ -81,12 +65,36 @@ func (m *Machine) unableEvenIfTold(a *app) (status.Standing, string) {
 		return status.StandingNewer, ""
 	case m.lacksDisk(a):
 		return status.StandingDisk, ""
-	case a.Spec != nil && a.claim == nil && m.blind():
+	case a.Spec != nil && a.claim == nil && m.cannotReadStore():
 		return status.StandingNoRecords, ""
 	case a.failed != "": // last, because the node may try again in spite of it
 		return status.StandingFailed, a.failed
 	}
 	return "", ""
+}
+
+// candidate reports whether a node is in the app's list and could run the app now.
+func (m *Machine) candidate(a *app, n node.Name) bool {
+	why, _ := m.whyUnable(a, n)
+	return why == "" && a.listed(n)
+}
+
+func (m *Machine) anyCandidate(a *app) bool {
+	return slices.ContainsFunc(a.Spec.Nodes(), func(n node.Name) bool { return m.candidate(a, n) })
+}
+
+// runnable reports whether this node may run the app, with or without a session.
+func (m *Machine) runnable(a *app) bool {
+	s, _ := m.whyUnable(a, m.cfg.Self)
+	return s == "" || s == status.StandingNoSession
+}
+
+func (a *app) listed(n node.Name) bool {
+	if a.Spec == nil {
+		return false
+	}
+	_, listed := a.Spec.Priority(n)
+	return listed
 }
 
 const noStateFile = "the data directory: its state file can't be written"
@@ -100,7 +108,7 @@ func (m *Machine) lacksDisk(a *app) bool {
 	if a.Spec == nil || a.run != nil || a.claim != nil && a.durable >= a.claim.epoch {
 		return false
 	}
-	return m.stuck() || m.disk.broken && m.passed(m.disk.since.Add(diskPatience))
+	return m.diskStuck() || m.disk.broken && m.passed(m.disk.since.Add(diskPatience))
 }
 
 // failure is the last failed start of an app on this node. The node is not chosen for a while.
@@ -125,7 +133,26 @@ func (m *Machine) failedHere(a *app, why string) {
 	}
 	a.pause = min(max(2*a.pause, failurePause), failurePauseMax)
 	a.failed, a.take, a.tryAgain, a.retries = why, takeNone, m.now.Add(a.pause), false
-	m.beats.changed = true
+	m.heartbeat.changed = true
+}
+
+// mayTryAgain reports whether a node may run an app that has failed there: its pause is over, and
+// nobody else runs the app. A running app is never moved to a node where it failed.
+func (m *Machine) mayTryAgain(a *app, n node.Name) bool {
+	owner := m.liveOwner(a)
+	if n == m.cfg.Self {
+		return m.passed(a.tryAgain) && (owner == "" || owner == n)
+	}
+	return a.startedAgain() || m.memberOf[n].apps[a.App].Retry && owner == ""
+}
+
+// decideFailure notes failures from before this node was up, and tells the others when a pause is over.
+func (m *Machine) decideFailure(a *app) {
+	m.noteBroken(a)
+	m.recallFailure(a)
+	if a.failed != "" && !a.retries && m.passed(a.tryAgain) {
+		a.retries, m.heartbeat.changed = true, true
+	}
 }
 
 // noteBroken counts a command that was broken at boot as a failed start, as soon as another node has
@@ -141,9 +168,9 @@ func (m *Machine) noteBroken(a *app) {
 	}
 }
 
-// recallFailure looks at the record once, before the first claim. If a failed start or
-// repeated crashes have just made this node exit, the failure still counts. Otherwise a supervisor that
-// restarts the node within the Timeout would keep the app from all other nodes.
+// recallFailure looks at the record once, before the first claim. If a failed start or repeated
+// crashes have just made this node exit, the failure still counts. Otherwise a supervisor that
+// restarts the node within the failover timeout would keep the app from all other nodes.
 func (m *Machine) recallFailure(a *app) {
 	rec := a.rec
 	if a.recalled || rec == nil || !m.spec.settled() {
@@ -161,38 +188,7 @@ func (m *Machine) recallFailure(a *app) {
 		return
 	}
 	m.failedHere(a, "it has made this node exit")
-	if a.Spec.Timeout != policy.Infinite && rec.Owner.Node == m.cfg.Self { // the others wait for the Timeout first
+	if a.Spec.Timeout != policy.Infinite && rec.Owner.Node == m.cfg.Self { // the others wait for the failover timeout first
 		a.tryAgain = a.tryAgain.Add(a.timeout())
 	}
-}
-
-// startsElsewhere shortens the pause when the app runs on another node. The reason for the failure
-// here may be gone, and this node may be needed for a failover.
-func (m *Machine) startsElsewhere(a *app) {
-	a.pause, a.tryAgain = 0, min(a.tryAgain, m.now.Add(failurePause))
-}
-
-// mayTryAgain reports whether the pause after a failed start is over and nobody else runs the app.
-// A running app is never moved to a node where it failed.
-func (m *Machine) mayTryAgain(a *app) bool {
-	if a.Spec == nil || !m.passed(a.tryAgain) {
-		return false
-	}
-	owner := m.liveOwner(a)
-	return owner == "" || owner == m.cfg.Self
-}
-
-// sayRetry tells the others when the pause after a failed start is over.
-func (m *Machine) sayRetry(a *app) {
-	if a.failed != "" && !a.retries && a.Spec != nil && m.passed(a.tryAgain) {
-		a.retries, m.beats.changed = true, true
-	}
-}
-
-func (a *app) listed(n node.Name) bool {
-	if a.Spec == nil {
-		return false
-	}
-	_, listed := a.Spec.Priority(n)
-	return listed
 }

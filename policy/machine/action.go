@@ -1,8 +1,6 @@
 package machine
 
 import (
-	"time"
-
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/audit"
 	"github.com/regent/regent/policy/node"
@@ -20,7 +18,7 @@ type (
 		Write policy.Write
 	}
 
-	// Read reads a cell through the stream leader. ReadDone answers it within the lease's Request
+	// Read reads a record through the stream leader. ReadDone answers it within the lease's Request
 	// time.
 	Read struct {
 		Req RequestID
@@ -117,31 +115,6 @@ const (
 	OpPermit    Op = "B-15 persist permission"
 	OpSpec      Op = "B-10 write specification"
 )
-
-// Memory is what a node keeps on disk: the bucket it trusts, and the highest epochs. So no epoch is
-// given twice, even if the bucket is lost or the node restarts. Longest is the longest lease seen
-// in that bucket: if the bucket is lost, an old instance may run that long.
-type Memory struct {
-	Longest  time.Duration // 0: none was longer than this node's own
-	Identity policy.Identity
-	Seq      policy.Revision // highest revision seen in that bucket
-	Apps     []AppMemory     // sorted by app
-	Permits  []PermitMemory  // sorted by app: permissions that survive a restart
-}
-
-// PermitMemory is this node's persisted permission for one app.
-type PermitMemory struct {
-	App       policy.App
-	Permitted bool
-}
-
-// AppMemory holds the epochs of one app. Seen is the highest epoch that was read in a record or
-// acknowledged. Allotted is the highest epoch that may have been given, acknowledged or not.
-type AppMemory struct {
-	App      policy.App
-	Seen     policy.Epoch
-	Allotted policy.Epoch
-}
 
 // Refusal says why a command was refused. The command line and the micro service translate it.
 type Refusal struct {

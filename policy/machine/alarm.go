@@ -7,45 +7,43 @@ import (
 
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/audit"
-	"github.com/regent/regent/policy/node"
 )
 
 // This file raises an alarm if an app has two owners: one epoch was given to two claims, epochs
 // went back, or an instance runs although another one has replaced it. The protocol makes that
 // impossible, so it would be a bug or an attack. The alarm prevents nothing. It tells people at
-// once, and stays in the ledger.
+// once, and stays in the history.
 //
 // Each alarm is proved. Heartbeats may be late, doubled or lost, and those of a dead process still
-// arrive. So two heartbeats that contradict each other prove nothing. A heartbeat counts only if it
-// was certainly sent after the other instance was up: its sender had seen the bucket up to there,
-// or had heard a later heartbeat of ours. No clocks are compared.
+// arrive. So a heartbeat counts only if it was certainly sent after the other instance was up.
 
 // alarms is what this node remembers of one app's claims and alarms.
 type alarms struct {
-	high   policy.Epoch    // highest epoch that the picture has shown
+	high   policy.Epoch    // highest epoch that the mirror has shown
 	highIn policy.Identity // in this bucket
 	highAt policy.Revision // at this revision
-	claims []given         // the latest claims in records, oldest first
-	owner  policy.Nonce    // claim of the owner in the picture
-	up     bool            // the picture has shown that this owner runs the app
+	claims []policy.Slot   // the latest claims in records, oldest first
+	owner  policy.Nonce    // claim of the owner in the mirror
+	up     bool            // the mirror has shown that this owner runs the app
 	upRev  policy.Revision // at this revision
 	mark   uint64          // number of our last heartbeat at that moment
 	said   []string        // keys of the latest alarms
 	at     Instant         // when the last alarm was raised; 0: never
 }
 
-type given struct {
-	epoch policy.Epoch
-	slot  policy.Slot
-}
-
 const (
 	claimsMax = 16 // claims of one app that are remembered
 	saidMax   = 32 // alarms of one app that are remembered
 	// alarmEvery is the least time between two alarms about one app, so that forged records can't
-	// fill the ledger. If the fault lasts, its alarm comes later.
+	// fill the history. If the fault lasts, its alarm comes later.
 	alarmEvery = Instant(time.Second)
 )
+
+// appendLimited appends v, and drops the oldest element if the list gets longer than limit.
+func appendLimited[T any](list []T, v T, limit int) []T {
+	list = append(list, v)
+	return list[max(0, len(list)-limit):]
+}
 
 // alarm raises an alarm about an app, once for each key.
 func (m *Machine) alarm(a *app, key string, h audit.Event) {
@@ -54,24 +52,14 @@ func (m *Machine) alarm(a *app, key string, h audit.Event) {
 		return
 	}
 	l.at = m.now
-	l.said = append(l.said, key)
-	if len(l.said) > saidMax {
-		l.said = l.said[1:]
-	}
+	l.said = appendLimited(l.said, key, saidMax)
 	h.Type, h.App = audit.DoubleOwner, a.App
 	m.emit(h)
 }
 
-// noteRecord checks a record from any source: was its epoch given to another claim before?
-func (m *Machine) noteRecord(a *app, rec *policy.AppRecord) {
-	if s := rec.Owner; s.Epoch != 0 && s.Nonce != "" {
-		m.noteClaim(a, s)
-	}
-}
-
-// noteViewed checks a record in the picture. Revisions are compared only here, since an answer may
-// come from another bucket than the picture.
-func (m *Machine) noteViewed(c policy.Cell) {
+// checkEpochOrder checks a record in the mirror. Revisions are compared only here, since an answer
+// may come from another bucket than the mirror.
+func (m *Machine) checkEpochOrder(c policy.Cell) {
 	a := m.appOf[policy.App(c.Key.Name)]
 	if c.App == nil || a == nil || a.Spec == nil {
 		return
@@ -82,9 +70,12 @@ func (m *Machine) noteViewed(c policy.Cell) {
 	case rec.High.Impossible(a.allotted):
 		return // it is damaged
 	case same && c.Rev <= l.highAt:
-		return // an old picture, from a replica or a leader that was cut off
+		return // an old mirror, from a replica or a leader that was cut off
 	case l.highIn != "" && rec.High < l.high:
-		m.epochsWentBack(a, rec)
+		m.alarm(a, fmt.Sprintf("back from %d", l.high), audit.Event{
+			Node: rec.Owner.Node, Epoch: rec.High, Session: rec.Owner.Session, Claim: rec.Owner.Nonce,
+			Detail: fmt.Sprintf("its epoch went back from %d to %d", l.high, rec.High),
+		})
 	}
 	if rec.High >= l.high {
 		l.high, l.highIn, l.highAt = rec.High, m.bucket.identity, c.Rev
@@ -93,48 +84,32 @@ func (m *Machine) noteViewed(c policy.Cell) {
 		l.owner, l.up = rec.Owner.Nonce, false
 	}
 	if !rec.Owner.Empty() && rec.Phase == policy.PhaseRunning && !l.up {
-		l.up, l.upRev, l.mark = true, c.Rev, m.beats.n
+		l.up, l.upRev, l.mark = true, c.Rev, m.heartbeat.n
 	}
 }
 
-// noteClaim remembers which claim got an epoch, and raises an alarm if another claim gets it too.
-func (m *Machine) noteClaim(a *app, s policy.Slot) {
+// checkClaim remembers which claim got an epoch, and raises an alarm if another claim gets it too.
+func (m *Machine) checkClaim(a *app, s policy.Slot) {
 	l := &a.alarms
-	i := slices.IndexFunc(l.claims, func(g given) bool { return g.epoch == s.Epoch })
-	switch {
+	switch i := slices.IndexFunc(l.claims, func(c policy.Slot) bool { return c.Epoch == s.Epoch }); {
+	case s.Epoch == 0 || s.Nonce == "":
 	case i < 0:
-		l.claims = append(l.claims, given{s.Epoch, s})
-		if len(l.claims) > claimsMax {
-			l.claims = l.claims[1:]
-		}
-		return
-	case l.claims[i].slot.Nonce == s.Nonce:
-		if l.claims[i].slot.Empty() {
-			l.claims[i].slot = s // a released record does not name the node
-		}
-		return
+		l.claims = appendLimited(l.claims, s, claimsMax)
+	case l.claims[i].Nonce != s.Nonce:
+		m.alarm(a, fmt.Sprintf("epoch %d %s %s", s.Epoch, l.claims[i].Nonce, s.Nonce), audit.Event{
+			Node: s.Node, From: l.claims[i].Node, Epoch: s.Epoch, Session: s.Session, Claim: s.Nonce,
+			Detail: fmt.Sprintf("epoch %d was given to two claims", s.Epoch),
+		})
+	case l.claims[i].Empty():
+		l.claims[i] = s // a released record does not name the node
 	}
-	was := l.claims[i].slot
-	m.alarm(a, fmt.Sprintf("epoch %d %s %s", s.Epoch, was.Nonce, s.Nonce), audit.Event{
-		Node: s.Node, From: was.Node, Epoch: s.Epoch, Session: s.Session, Claim: s.Nonce,
-		Detail: fmt.Sprintf("epoch %d was given to two claims", s.Epoch),
-	})
 }
 
-// epochsWentBack raises an alarm: the picture shows a lower epoch than before, in the same bucket
-// or in one that replaced it.
-func (m *Machine) epochsWentBack(a *app, rec *policy.AppRecord) {
-	m.alarm(a, fmt.Sprintf("back from %d", a.alarms.high), audit.Event{
-		Node: rec.Owner.Node, Epoch: rec.High, Session: rec.Owner.Session, Claim: rec.Owner.Nonce,
-		Detail: fmt.Sprintf("its epoch went back from %d to %d", a.alarms.high, rec.High),
-	})
-}
-
-// ownerReplaced raises an alarm if the record names another owner, although this node has a valid
+// checkNewOwner raises an alarm if the record names another owner, although this node has a valid
 // session, runs the app under an acknowledged claim, and gave it to nobody.
-func (m *Machine) ownerReplaced(a *app) {
+func (m *Machine) checkNewOwner(a *app) {
 	owner := a.rec.Owner
-	if a.run.stopping || owner.Empty() || m.mine(owner) || !m.session.valid(m.now) {
+	if a.run.stopping() || owner.Empty() || m.mine(owner) || !m.session.valid(m.now) {
 		return
 	}
 	m.alarm(a, "usurped "+string(owner.Nonce), audit.Event{
@@ -143,11 +118,11 @@ func (m *Machine) ownerReplaced(a *app) {
 	})
 }
 
-// noteRuns looks in a full heartbeat for instances that must not run beside the owner's.
-func (m *Machine) noteRuns(mb *member, b *Heartbeat) {
+// checkInstances looks in a full heartbeat for instances that must not run beside the owner's.
+func (m *Machine) checkInstances(mb *member, b *Heartbeat) {
 	for i := range b.Apps {
 		ab := &b.Apps[i]
-		if a := m.appOf[ab.App]; ab.Run != 0 && a != nil && a.Spec != nil && m.intrudes(a, b, ab) {
+		if a := m.appOf[ab.App]; ab.Run != 0 && a != nil && a.Spec != nil && m.provesSecondInstance(a, b, ab) {
 			owner := a.rec.Owner
 			m.alarm(a, fmt.Sprintf("runs %s %d %s", b.Agent, ab.Run, owner.Nonce), audit.Event{
 				Node: mb.name, From: owner.Node, Epoch: ab.Run, Session: b.Session,
@@ -157,50 +132,22 @@ func (m *Machine) noteRuns(mb *member, b *Heartbeat) {
 	}
 }
 
-// intrudes reports whether a heartbeat proves that its sender still ran an older claim when the
-// owner's instance was up.
-func (m *Machine) intrudes(a *app, b *Heartbeat, ab *AppHeartbeat) bool {
+// provesSecondInstance reports whether a heartbeat proves that its sender still ran an older claim
+// when the owner's instance was up.
+func (m *Machine) provesSecondInstance(a *app, b *Heartbeat, ab *AppHeartbeat) bool {
 	rec, l := a.rec, &a.alarms
 	switch {
 	case rec == nil || rec.Owner.Empty() || !l.up || l.owner != rec.Owner.Nonce || m.ended(rec.Owner):
 		return false
-	case named(rec, b.Node):
-		return false // the owner, or the node that takes over
+	case b.Node == rec.Owner.Node || b.Node == rec.Next.Node:
+		return false
 	case ab.Run >= rec.Owner.Epoch:
 		return false // a later claim
 	case ab.Ending:
 		return false // it may be gone already: a node that was suspended notices that late
 	}
-	// Either of these proves that the heartbeat was sent after the owner's instance was up.
+	// The sender had seen the bucket up to the owner's start, or had heard a later heartbeat of ours.
 	seen := b.Identity != "" && b.Identity == m.bucket.identity && b.Seq >= l.upRev
-	return seen || m.echoed(b) > l.mark
-}
-
-func named(rec *policy.AppRecord, n node.Name) bool {
-	return rec.Owner.Node == n || rec.Next.Node == n
-}
-
-// echoed is the number of our latest heartbeat that the sender had heard.
-func (m *Machine) echoed(b *Heartbeat) uint64 {
-	for _, e := range b.Heard {
-		if e.Agent == m.cfg.Agent {
-			return e.N
-		}
-	}
-	return 0
-}
-
-// echoes lists the latest heartbeats that this node has heard. Only a node that runs a distributed
-// app must send them.
-func (m *Machine) echoes(apps []AppHeartbeat) []Echo {
-	if !slices.ContainsFunc(apps, func(ab AppHeartbeat) bool { return ab.Run != 0 }) {
-		return nil
-	}
-	var out []Echo
-	for _, mb := range m.members {
-		if mb.present() && len(out) < EchoesMax {
-			out = append(out, Echo{Agent: mb.agent, N: mb.beat.N})
-		}
-	}
-	return out
+	echo := slices.IndexFunc(b.Heard, func(e Echo) bool { return e.Agent == m.cfg.Agent })
+	return seen || echo >= 0 && b.Heard[echo].N > l.mark
 }

@@ -40,7 +40,7 @@ func rivals(t *testing.T, opts ...rigOption) (r *rig, owner, before *peer) {
 // far, or has heard this machine so far.
 var proofs = map[string]func(r *rig, b *Heartbeat){
 	"the bucket": func(r *rig, b *Heartbeat) { b.Identity, b.Seq = bucketID, r.rev },
-	"an echo":    func(r *rig, b *Heartbeat) { b.Heard = []Echo{{Agent: "agent-2", N: r.m.beats.n}} },
+	"an echo":    func(r *rig, b *Heartbeat) { b.Heard = []Echo{{Agent: "agent-2", N: r.m.heartbeat.n}} },
 }
 
 // runs is a full beat about an instance.
@@ -92,7 +92,7 @@ func TestNoAlarmForLateBeats(t *testing.T) {
 	r := newRig(t)
 	before, owner := r.standby(n1), r.standby(n3)
 	r.put(ownedBy(before, 4))
-	sent := r.m.beats.n
+	sent := r.m.heartbeat.n
 	rev := r.rev
 	r.put(ownedBy(owner, 5))
 	for range 40 {
@@ -143,7 +143,7 @@ func TestAlarmEpochWentBack(t *testing.T) {
 	}
 }
 
-// A replica, or a leader that was cut off, shows old pictures; an old one of the
+// A replica, or a leader that was cut off, shows old mirrors; an old one of the
 // same bucket proves nothing, whatever this node was acknowledged meanwhile.
 func TestNoAlarmForAnOldPicture(t *testing.T) {
 	r, owner, before := rivals(t)

@@ -1,27 +1,50 @@
 package machine
 
-// app is everything that this node knows about one app, and what it still has to do.
+import (
+	"slices"
+
+	"github.com/regent/regent/policy"
+	"github.com/regent/regent/policy/audit"
+)
+
+// app is everything that this node knows about one app. Each part is declared in the file that
+// works with it.
 type app struct {
 	AppConfig
-	dropped         bool // no longer in the specification: counts as not loaded
-	startsIfApplied bool // dropped although the node was told to start it at boot
+	dropped bool // no longer in the specification: counts as not loaded
+
+	appRecord // what the store says
+	epochs
+
+	told   // what commands have asked of this node
+	intent *intent
+	permission
+	takeover
+
+	claim        *claim // the right to run the app; nil: none
+	firstAttempt bool   // this node makes the first start after a start command, and has not completed it
+	run          *run   // the processes; nil: none
+	crashes      crashes
+	failure
 	local
 
-	recordState // what the app's record says
-	epochs
-	commands // what this node was told
-	takeover
-	failure
-
-	claim        *claim
-	run          *run
-	firstAttempt bool // this node makes the first start since the app was started again, and that start is not complete
-	crashes      crashes
-
-	silence    silence    // of the owner
-	firstStart firstStart // for whom this node waits
+	silence    silence // of the owner
+	firstStart firstStart
 	yielding   yielding
 	alarms     alarms
+}
+
+// addApp adds an app, with the epochs and the permission that the disk has of it.
+func (m *Machine) addApp(ac AppConfig) *app {
+	a := &app{AppConfig: ac}
+	a.key, a.restartType, a.permitted = policy.AppKey(ac.App), ac.Type, !ac.Denied
+	putSorted(&m.apps, a, func(a *app) policy.App { return a.App })
+	m.appOf[ac.App] = a
+	for _, mb := range m.members {
+		a.said = max(a.said, mb.apps[ac.App].Epoch)
+	}
+	m.disk.recallApp(a)
+	return a
 }
 
 // decideApps goes through the apps in name order. Where it places one app counts when it places the
@@ -29,45 +52,43 @@ type app struct {
 func (m *Machine) decideApps() {
 	for _, a := range m.apps {
 		if a.Spec == nil {
-			m.decideLocal(a)
-			if a.Spec == nil {
-				continue
-			}
+			m.decideLocal(a) // may make the app distributed
 		}
-		m.reconsider(a)
-		m.supervise(a)
-		m.decideApp(a)
+		if a.Spec != nil {
+			m.decideApp(a)
+		}
 	}
 }
 
-// decideApp sends at most one write. Which one depends on the record.
 func (m *Machine) decideApp(a *app) {
 	a.firstStart.waits, a.firstStart.node = false, "" // mayClaim may set them again
+	m.reconsider(a)
+	m.supervise(a)
 	m.watchOwner(a)
-	m.endForgotten(a)
-	m.noteBroken(a)
-	m.recallFailure(a)
-	m.sayRetry(a)
+	m.endLostSession(a)
+	m.decideFailure(a)
 	m.decideIntent(a)
-	m.drive(&a.cellState)
-	m.forgetClaim(a)
+	m.continueRequest(&a.record)
+	if a.run == nil && a.req == nil && a.rec != nil && !m.ownsByClaim(a) {
+		a.claim = nil // the answer to the write that ended the claim may have been lost
+	}
 	m.startOwned(a)
-	if a.req != nil || !m.passed(a.hold) {
-		return
+	if a.req == nil && m.passed(a.notBefore) {
+		m.decideWrite(a)
 	}
-	if m.unrecorded(a) {
-		m.reassert(a)
-		return
-	}
-	if !m.mayWriteApps() || m.queue.full() {
-		return
-	}
+}
+
+// decideWrite sends at most one write of the app's record.
+func (m *Machine) decideWrite(a *app) {
 	switch rec := a.rec; {
+	case m.unrecorded(a):
+		m.reassert(a)
+	case !m.mayWriteApps() || m.throttle.full():
 	case rec == nil:
 		m.decideMissing(a)
 	case a.order == orderStop:
 		m.requestStop(a)
-	case a.order.starts() && !m.overHere(a):
+	case a.order.starts() && !m.endedHere(a):
 		m.requestStart(a)
 	case m.outdated(a):
 		m.reassert(a)
@@ -77,34 +98,144 @@ func (m *Machine) decideApp(a *app) {
 		m.decideAsked(a)
 	case m.mayClaim(a):
 		m.sendClaim(a)
-	default:
+	case m.live(rec.Owner):
 		m.decideTakeover(a)
 	}
 }
 
 // mayWriteApps reports whether this node may change the records of apps.
 func (m *Machine) mayWriteApps() bool {
-	return m.session.valid(m.now) && !m.session.bucketGone && m.mayWrite() && m.life == lifeUp && m.spec.settled()
+	return m.active() && !m.session.bucketGone && m.mayWrite() && m.spec.settled()
 }
 
-// forgetClaim drops a claim that the record no longer names, once no instance needs it. The answer
-// to the write that ended the claim may have been lost.
-func (m *Machine) forgetClaim(a *app) {
-	if a.run == nil && a.req == nil && a.rec != nil && !a.ownsByClaim(m) {
-		a.claim = nil
+// write sends a new value of the app's record. change edits a copy of the current one.
+func (m *Machine) write(a *app, op Op, change func(*policy.AppRecord)) *request {
+	rec := policy.AppRecord{App: a.App, Want: policy.WantRun}
+	if a.rec != nil {
+		rec = *a.rec
+		rec.Ended = slices.Clone(rec.Ended)
 	}
+	old := rec
+	change(&rec)
+	r := m.put(&a.record, op, policy.Cell{App: &rec}, a.rev)
+	r.old = old
+	return r
 }
 
-func (m *Machine) dropClaim(a *app, why string) {
-	a.claim, a.firstAttempt = nil, false
-	if a.req != nil {
-		m.forget(a.req)
+func (m *Machine) slot() policy.Slot {
+	return policy.Slot{Node: m.cfg.Self, Session: m.session.id, SRev: m.session.rev}
+}
+
+// appWriteAccepted handles an acknowledged write to an app's record.
+func (m *Machine) appWriteAccepted(r *request, value policy.Cell) {
+	a, old := m.appOf[policy.App(value.Key.Name)], r.old
+	switch r.op {
+	case OpClaim:
+		a.claim = r.claim
+		a.take, a.asked = takeNone, false
+		if a.failed != "" {
+			a.failed, m.heartbeat.changed = "", true // this node tries again
+		}
+		if old.First != policy.FirstNone {
+			a.crashes.ends = nil // a new start resets the restart limit
+		}
+		a.firstAttempt = old.First != policy.FirstNone || a.firstAttempt && m.mine(old.Owner)
+		m.emitClaim(a, r)
+	case OpRelease, OpClearNext:
+		if a.run == nil {
+			a.claim = nil
+		}
+		a.firstAttempt = false
+	case OpCreate, OpStartWant, OpStopWant, OpRecreate:
+		if stopped := value.App.Want == policy.WantStopped; stopped == (a.order == orderStop) { // otherwise a later command has changed the order
+			a.order = orderNone
+		}
+	case OpReassert:
+		m.reasserted(a, r)
+	case OpMarkEnded:
+		m.appEndsNode(a)
 	}
-	m.kill(a, why)
+	m.learnApp(value)
 }
 
-func (m *Machine) killAll(why string) {
-	for _, a := range m.apps {
-		m.kill(a, why)
+// appRecord is what this node knows of an app's record.
+type appRecord struct {
+	record
+	rec     *policy.AppRecord // the newest value; nil: absent or unusable
+	damaged string            // why the newest value can't be used
+	missing Instant           // since when the record is absent or damaged
+	last    *policy.AppRecord // the last usable record
+}
+
+func (r *appRecord) isStopped() bool { return r.rec != nil && r.rec.Want == policy.WantStopped }
+
+// startedAgain reports whether the app was started again and not claimed since. Earlier failures
+// then don't count.
+func (r *appRecord) startedAgain() bool { return r.rec != nil && r.rec.First != policy.FirstNone }
+
+// owns reports whether the record names this node's current session as the owner.
+func (m *Machine) owns(a *app) bool { return a.rec != nil && m.mine(a.rec.Owner) }
+
+// ownsByClaim reports whether the record names this node's acknowledged claim, and not only its
+// session.
+func (m *Machine) ownsByClaim(a *app) bool {
+	return m.owns(a) && a.claim != nil && a.claim.nonce == a.rec.Owner.Nonce
+}
+
+// isRunning reports whether the record says that the app runs, in a session that has not ended.
+func (m *Machine) isRunning(a *app) bool {
+	return a.rec != nil && a.rec.Phase == policy.PhaseRunning && m.live(a.rec.Owner)
+}
+
+// learnApp takes a value of an app's record.
+func (m *Machine) learnApp(c policy.Cell) {
+	a := m.appOf[policy.App(c.Key.Name)]
+	if a == nil || a.Spec == nil {
+		m.keepUndistributed(c)
+		return
+	}
+	if why := impossibleOwner(c); why != "" {
+		if a.unusable(c) == "" {
+			m.noteEpoch(a, c.App.High) // the epoch may be true: a store that was set back has such records
+		}
+		c.App, c.Damaged = nil, why
+	}
+	wasNewer := a.newer
+	if !a.update(c, m.now) {
+		return
+	}
+	m.markDirty()
+	if c.App != nil {
+		m.checkClaim(a, c.App.Owner)
+	}
+	if c.Newer && !wasNewer {
+		m.emit(audit.Event{Type: audit.Config, App: a.App, Node: m.cfg.Self, Detail: "its record was " + policy.ByNewer})
+	}
+	m.heartbeat.changed = m.heartbeat.changed || wasNewer != c.Newer
+	a.damaged = a.unusable(c)
+	if a.damaged != "" {
+		// Each unusable value restarts the wait. Between two of them there may have been a usable
+		// record by which the app runs.
+		a.rec, a.missing = nil, m.now
+		return
+	}
+	if a.failed != "" && c.App.Phase == policy.PhaseRunning && !c.App.Owner.Empty() && (a.rec == nil || a.rec.Phase != policy.PhaseRunning) {
+		// The app starts elsewhere, so the reason for the failure may be gone. A failover may need this node.
+		a.pause, a.tryAgain = 0, min(a.tryAgain, m.now.Add(failurePause))
+	}
+	a.yieldToCommand(c.App)
+	a.rec, a.last, a.missing = c.App, c.App, 0
+	m.noteEpoch(a, c.App.High)
+	if c.App.First != policy.FirstNone && !m.owns(a) && !m.mine(c.App.Next) && a.failed != "" && a.started {
+		a.failed, m.heartbeat.changed = "", true // the app was started again, so this node may try again
+	}
+	if c.App.First != policy.FirstWait {
+		a.firstStart.ended = nil
+	}
+	if m.owns(a) && c.App.Phase == policy.PhaseRunning {
+		a.firstAttempt = false // also if the answer to the write of PhaseRunning was lost
+	}
+	if a.req != nil && a.req.op == OpReassert && m.owns(a) && a.rec.Owner.Nonce == a.req.claim.nonce {
+		m.reasserted(a, a.req) // the mirror showed the write before its answer came
 	}
 }

@@ -261,10 +261,10 @@ func TestRule8BucketIdentity(t *testing.T) {
 	t.Run("back, and then on by changes", func(t *testing.T) {
 		r, run, theirs := setBack(t)
 		r.step(Viewed{View: policy.View{Snapshot: true, Identity: bucketID, Seq: theirs.Rev, Cells: []policy.Cell{theirs}}})
-		r.quiet() // it may be an old picture
+		r.quiet() // it may be an old mirror
 		r.step(Viewed{View: policy.View{Identity: bucketID, Seq: 500}})
 		if r.trusts() || r.killed() != run {
-			t.Error("took it for an old picture")
+			t.Error("took it for an old mirror")
 		}
 	})
 	t.Run("a renewal gets a revision that was given before", func(t *testing.T) {
@@ -296,7 +296,7 @@ func TestRule8BucketIdentity(t *testing.T) {
 		}
 	})
 	// forgets is a store that loses a record whose claim was acknowledged, and was
-	// not yet in the picture.
+	// not yet in the mirror.
 	forgets := func(t *testing.T) (r *rig, run RunID, lost policy.Cell) {
 		r = newRig(t)
 		s, c := r.starting()
@@ -307,7 +307,7 @@ func TestRule8BucketIdentity(t *testing.T) {
 		r.cells[c.Key] = c
 		return r, s.Run, lost
 	}
-	t.Run("what was acknowledged is not in a picture that has come as far", func(t *testing.T) {
+	t.Run("what was acknowledged is not in a mirror that has come as far", func(t *testing.T) {
 		r, run, lost := forgets(t)
 		if !r.trusts() {
 			t.Fatal("the echo is late, no more")
@@ -341,7 +341,7 @@ func TestRule8BucketIdentity(t *testing.T) {
 			t.Error("waits for ever")
 		}
 	})
-	t.Run("where the picture is lost it is not expected to", func(t *testing.T) {
+	t.Run("where the mirror is lost it is not expected to", func(t *testing.T) {
 		r, _, _ := forgets(t)
 		r.ownRenew = true
 		r.step(Viewed{View: policy.View{Lost: "no connection"}})
@@ -387,7 +387,7 @@ func TestRule8BucketIdentity(t *testing.T) {
 			r.step(Viewed{View: policy.View{Identity: bucketID, Seq: 500}})
 		},
 	} {
-		t.Run("an old picture, caught up by a "+name, func(t *testing.T) {
+		t.Run("an old mirror, caught up by a "+name, func(t *testing.T) {
 			r := newRig(t)
 			r.owns()
 			r.step(Viewed{View: policy.View{Snapshot: true, Identity: bucketID, Seq: 2}})

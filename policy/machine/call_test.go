@@ -161,7 +161,7 @@ func TestTakeoverCall(t *testing.T) {
 		return r
 	}
 	second := func(c *Command) { c.ID = 2 }
-	t.Run("a picture that is behind: the record is read first", func(t *testing.T) {
+	t.Run("a mirror that is behind: the record is read first", func(t *testing.T) {
 		r := behind(t)
 		r.unheard = true
 		r.put(ownedBy(r.peers[0], 5))
@@ -220,7 +220,7 @@ func TestTakeoverCall(t *testing.T) {
 		if err := r.answer(); err != nil {
 			t.Error(err)
 		}
-		if k := r.m.appOf[theApp].kind; k != policy.Permanent {
+		if k := r.m.appOf[theApp].restartType; k != policy.Permanent {
 			t.Errorf("type = %s", k)
 		}
 	})

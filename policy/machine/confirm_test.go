@@ -8,7 +8,7 @@ import (
 )
 
 func TestRule9Confirm(t *testing.T) {
-	// renewed acknowledges a renewal that the picture does not show.
+	// renewed acknowledges a renewal that the mirror does not show.
 	renewed := func(r *rig) {
 		r.t.Helper()
 		r.jump(r.lease().Renew)
@@ -16,7 +16,7 @@ func TestRule9Confirm(t *testing.T) {
 		c := r.commit(w)
 		r.step(Wrote{Req: w.Req, Outcome: policy.OutcomeOK, Rev: c.Rev})
 	}
-	t.Run("a current picture is enough", func(t *testing.T) {
+	t.Run("a current mirror is enough", func(t *testing.T) {
 		r := newRig(t)
 		r.owns()
 		r.pass(10 * time.Second)
@@ -24,7 +24,7 @@ func TestRule9Confirm(t *testing.T) {
 			t.Errorf("reads = %v", r.reads)
 		}
 	})
-	t.Run("a picture that stands still: the owned records are read", func(t *testing.T) {
+	t.Run("a mirror that stands still: the owned records are read", func(t *testing.T) {
 		r := newRig(t, manualRenew)
 		run, _ := r.owns()
 		r.unheard = true
@@ -39,7 +39,7 @@ func TestRule9Confirm(t *testing.T) {
 			t.Error("killed another run")
 		}
 	})
-	t.Run("a picture that is lost", func(t *testing.T) {
+	t.Run("a mirror that is lost", func(t *testing.T) {
 		r := newRig(t, manualRenew)
 		r.owns()
 		r.step(Viewed{View: policy.View{Lost: "cut"}})

@@ -2,11 +2,40 @@ package machine
 
 import (
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/regent/regent/policy"
 )
+
+// Memory is what a node keeps on disk: the bucket it trusts, and the highest epochs. So no epoch is
+// given twice, even if the bucket is lost or the node restarts. Longest is the longest lease seen
+// in that bucket: if the bucket is lost, an old instance may run that long.
+type Memory struct {
+	Longest  time.Duration // 0: none was longer than this node's own
+	Identity policy.Identity
+	Seq      policy.Revision // highest revision seen in that bucket
+	Apps     []AppMemory     // sorted by app
+	Permits  []PermitMemory  // sorted by app: permissions that survive a restart
+}
+
+// PermitMemory is this node's persisted permission for one app.
+type PermitMemory struct {
+	App       policy.App
+	Permitted bool
+}
+
+// AppMemory holds the epochs of one app. Seen is the highest epoch that was read in a record or
+// acknowledged. Allotted is the highest epoch that may have been given, acknowledged or not.
+type AppMemory struct {
+	App      policy.App
+	Seen     policy.Epoch
+	Allotted policy.Epoch
+}
+
+func (mem Memory) clone() Memory {
+	mem.Apps, mem.Permits = slices.Clone(mem.Apps), slices.Clone(mem.Permits)
+	return mem
+}
 
 // disk is what this node remembers over restarts, and how much of that is on disk.
 type disk struct {
@@ -22,9 +51,9 @@ type disk struct {
 	slow    bool    // the last write took longer than a lease
 }
 
-// stuck reports whether a write of the memory has taken longer than a lease: the open one, or the
+// diskStuck reports whether a write of the memory has taken longer than a lease: the open one, or the
 // last one.
-func (m *Machine) stuck() bool {
+func (m *Machine) diskStuck() bool {
 	return m.disk.slow || m.disk.open != 0 && m.passed(m.disk.asked.Add(m.cfg.Lease.TTL))
 }
 
@@ -34,12 +63,6 @@ const (
 	diskAgain = 500 * time.Millisecond
 	slowAgain = 10 * time.Second
 )
-
-func (d *disk) recall(mem Memory) {
-	d.wanted, d.durable = mem, mem
-	d.wanted.Apps = slices.Clone(mem.Apps)
-	d.wanted.Permits = slices.Clone(mem.Permits)
-}
 
 func (d *disk) recallApp(a *app) {
 	for _, am := range d.durable.Apps {
@@ -57,26 +80,22 @@ func (d *disk) recallApp(a *app) {
 // remembers reports whether the identity of a bucket is on disk.
 func (d *disk) remembers() bool { return d.durable.Identity != "" }
 
-func (d *disk) trust(id policy.Identity, seq policy.Revision) {
+func (d *disk) trust(id policy.Identity) {
 	if d.wanted.Identity != id {
-		d.changed = true
+		d.wanted.Identity, d.changed = id, true
 		d.wanted.Longest = 0 // nothing runs under a lease of the old bucket any more
 	}
-	d.wanted.Identity, d.wanted.Seq = id, seq
 }
 
 func (d *disk) note(a *app) {
-	i, found := slices.BinarySearchFunc(d.wanted.Apps, a.App, func(am AppMemory, app policy.App) int {
-		return strings.Compare(string(am.App), string(app))
-	})
 	am := AppMemory{App: a.App, Seen: a.seen, Allotted: max(a.allotted, a.reserved)}
-	if !found {
-		d.wanted.Apps = slices.Insert(d.wanted.Apps, i, am)
+	if putSorted(&d.wanted.Apps, am, func(am AppMemory) policy.App { return am.App }) {
 		d.changed = true
-		return
 	}
-	if d.wanted.Apps[i] != am {
-		d.wanted.Apps[i] = am
+}
+
+func (d *disk) notePermit(p PermitMemory) {
+	if putSorted(&d.wanted.Permits, p, func(p PermitMemory) policy.App { return p.App }) {
 		d.changed = true
 	}
 }
@@ -91,19 +110,9 @@ func (m *Machine) noteLease(ttl time.Duration) {
 	}
 }
 
-func (d *disk) notePermit(p PermitMemory) {
-	i, found := slices.BinarySearchFunc(d.wanted.Permits, p.App, func(pm PermitMemory, app policy.App) int {
-		return strings.Compare(string(pm.App), string(app))
-	})
-	switch {
-	case !found:
-		d.wanted.Permits = slices.Insert(d.wanted.Permits, i, p)
-	case d.wanted.Permits[i] == p:
-		return
-	default:
-		d.wanted.Permits[i] = p
-	}
-	d.changed = true
+func (DiskDoubted) apply(m *Machine) {
+	m.disk.changed = m.disk.changed || m.mayWrite()
+	m.markDirty()
 }
 
 // decideMemory writes changes to disk. Only one write is open at a time, and each has the whole
@@ -114,32 +123,30 @@ func (m *Machine) decideMemory() {
 		return
 	}
 	d.changed = false
-	d.sent = d.wanted
+	d.sent = d.wanted.clone()
 	d.sent.Seq = m.bucket.seq
-	d.sent.Apps = slices.Clone(d.wanted.Apps)
-	d.sent.Permits = slices.Clone(d.wanted.Permits)
 	m.requestSeq++
 	d.open, d.asked = m.requestSeq, m.now
 	m.do(Remember{Req: d.open, Memory: d.sent})
 }
 
-func (m *Machine) remembered(ev Remembered) {
+func (in Remembered) apply(m *Machine) {
 	d := &m.disk
-	if ev.Req != d.open {
+	if in.Req != d.open {
 		return
 	}
 	d.open = 0
-	if slow := ev.OK && m.now.Sub(d.asked) > m.cfg.Lease.TTL; slow != d.slow {
-		d.slow, m.beats.changed = slow, true
+	if slow := in.OK && m.now.Sub(d.asked) > m.cfg.Lease.TTL; slow != d.slow {
+		d.slow, m.heartbeat.changed = slow, true
 	}
 	if !d.broken {
 		d.since = m.now
 	}
-	if d.broken == ev.OK {
-		d.broken, m.beats.changed = !ev.OK, true
+	if d.broken == in.OK {
+		d.broken, m.heartbeat.changed = !in.OK, true
 	}
 	m.markDirty()
-	if !ev.OK {
+	if !in.OK {
 		d.changed = true
 		d.again = m.now.Add(diskAgain)
 		return

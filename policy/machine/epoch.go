@@ -1,10 +1,6 @@
 package machine
 
-import (
-	"slices"
-
-	"github.com/regent/regent/policy"
-)
+import "github.com/regent/regent/policy"
 
 // epochs are the highest epochs of an app that this node knows.
 type epochs struct {
@@ -15,18 +11,18 @@ type epochs struct {
 	said     policy.Epoch // highest in any heartbeat so far
 }
 
-func (a *app) see(m *Machine, e policy.Epoch) {
+func (m *Machine) noteEpoch(a *app, e policy.Epoch) {
 	if e > a.seen {
 		a.seen = e
 		a.allotted = max(a.allotted, e)
 		m.disk.note(a)
-		m.beats.changed = true
+		m.heartbeat.changed = true
 	}
 }
 
-// allot returns the next epoch. It is above every epoch that was ever given, as far as anybody
+// allotEpoch returns the next epoch. It is above every epoch that was ever given, as far as anybody
 // knows.
-func (a *app) allot(m *Machine) policy.Epoch {
+func (m *Machine) allotEpoch(a *app) policy.Epoch {
 	if a.rec != nil {
 		a.allotted = max(a.allotted, a.rec.High)
 	}
@@ -60,7 +56,7 @@ func (m *Machine) heardEpoch(a *app) policy.Epoch {
 // impossible epochs: they were damaged on the way, or forged.
 func (m *Machine) highest(a *app, of func(AppHeartbeat) policy.Epoch) (high policy.Epoch) {
 	for _, mb := range m.members {
-		if e := of(mb.apps[a.App]); mb.present() && !e.Impossible(max(a.allotted, 1)) {
+		if e := of(mb.apps[a.App]); mb.isUp() && !e.Impossible(max(a.allotted, 1)) {
 			high = max(high, e)
 		}
 	}
@@ -84,10 +80,10 @@ func (m *Machine) contradicted(a *app) bool {
 // or under its epoch or a later one, and may still have that lease. Then a record
 // that looks free may be damaged.
 func (m *Machine) runsElsewhere(a *app) bool {
-	return slices.ContainsFunc(m.members, func(mb *member) bool {
+	return m.anyMember(func(mb *member) bool {
 		ab := mb.apps[a.App]
 		released := a.rec.Owner.Session == "" && a.rec.From == mb.name && ab.Run == a.rec.Owner.Epoch // its next heartbeat may be late or lost
-		recorded := ab.Run >= a.rec.Owner.Epoch || mb.name == a.rec.Owner.Node && mb.beat.Session == a.rec.Owner.Session
+		recorded := ab.Run >= a.rec.Owner.Epoch || mb.name == a.rec.Owner.Node && mb.heartbeat.Session == a.rec.Owner.Session
 		return ab.Run > 0 && recorded && !released && m.mayHoldLease(mb, a.rec.Owner)
 	})
 }
@@ -95,30 +91,23 @@ func (m *Machine) runsElsewhere(a *app) bool {
 // mayHoldLease reports whether a node may still have the lease of its last heartbeat. If its record
 // holds another session, the record may have been set back. Then only time ends the lease.
 func (m *Machine) mayHoldLease(mb *member, owner policy.Slot) bool {
-	if lease := mb.liveCell(); lease != nil && lease.Session == mb.beat.Session {
+	if lease := mb.liveSession(); lease != nil && lease.Session == mb.heartbeat.Session {
 		return true
 	}
-	replaced := owner.Node == mb.name && mb.cell.Node != nil && mb.cell.Node.Session != owner.Session
-	return replaced && !m.passed(mb.lastBeatAt.Add(m.quarantine()))
+	replaced := owner.Node == mb.name && mb.value.Node != nil && mb.value.Node.Session != owner.Session
+	return replaced && !m.passed(mb.lastHeardAt.Add(m.quarantine()))
 }
 
-// awaitsFirstBeats reports whether this node has just started, and has not heard a node that holds a
-// lease and may run the app. That node may know that the record is outdated. The wait ends after
-// one lease: by then a node that runs the app has written the record again.
-func (m *Machine) awaitsFirstBeats(a *app) bool {
-	unheard := func(mb *member) bool { return !mb.known && mb.liveCell() != nil && a.listed(mb.name) }
-	return !m.passed(m.bucket.since.Add(m.longest)) && slices.ContainsFunc(m.members, unheard)
+// awaitsHeartbeats reports whether this node has just started, and has not heard a node that holds a
+// lease and may run the app. That node may know that the record is outdated. The wait ends after one
+// lease: by then a node that runs the app has written the record again.
+func (m *Machine) awaitsHeartbeats(a *app) bool {
+	unheard := func(mb *member) bool { return !mb.known && mb.liveSession() != nil && a.listed(mb.name) }
+	return !m.passed(m.bucket.since.Add(m.longest)) && m.anyMember(unheard)
 }
 
 // outdated reports whether this node owns and runs the app, but the record has lost epochs that
 // others remember.
 func (m *Machine) outdated(a *app) bool {
-	return a.ownsByClaim(m) && a.run != nil && !a.run.stopping && m.heardEpoch(a) > a.rec.High
-}
-
-// raiseHigh repairs a record that has lost epochs: it raises High to the highest epoch that others
-// remember, so that they can use the record. An instance that still runs needs no new epoch,
-// because it is about to end.
-func (m *Machine) raiseHigh(a *app, rec *policy.AppRecord) {
-	rec.High = max(rec.High, m.heardEpoch(a))
+	return m.ownsByClaim(a) && a.run != nil && !a.run.stopping() && m.heardEpoch(a) > a.rec.High
 }

@@ -1,21 +1,54 @@
 package machine
 
 import (
+	"fmt"
 	"time"
 
 	"github.com/regent/regent/policy"
+	"github.com/regent/regent/policy/audit"
+	"github.com/regent/regent/policy/node"
 )
 
-// silence is the clock of an app's Timeout: how long the owner has been silent.
+// How long does a failover wait? Two waits run at the same time, and both must be over (failoverDue):
+//
+//  1. The app's failover timeout. It starts when this node suspects the owner: at once if the
+//     owner's connection ends, or else after three missed heartbeats (750 ms by default).
+//  2. The end of the owner's session. With a proof of death, from the owner's warden or a node on
+//     the same host, that takes milliseconds. Without one, the owner's lease must run out (by
+//     default 3 s, or 20 s on an external NATS).
+
+// failoverDue reports whether this node may replace the owner that the record names.
+func (m *Machine) failoverDue(a *app) bool {
+	owner := a.rec.Owner
+	noTimeout := owner.Node == m.cfg.Self || a.startedAgain() || a.countsAsStart()
+	return m.ended(owner) && (noTimeout || m.timeoutOver(a) || a.take == takeCommand)
+}
+
+// timeoutOver reports whether the failover timeout of a silent owner is over. An infinite one is over
+// only if the owner is no longer in the app's list.
+func (m *Machine) timeoutOver(a *app) bool {
+	switch {
+	case a.silence.session == "":
+		return false
+	case a.Spec.Timeout == policy.Infinite:
+		return !a.listed(a.rec.Owner.Node)
+	}
+	return m.passed(a.silence.since.Add(a.timeout()))
+}
+
+// timeout must not be called if the failover timeout is infinite.
+func (a *app) timeout() time.Duration { return time.Duration(a.Spec.Timeout) }
+
+// silence is the clock of an app's failover timeout: how long the owner has been silent.
 type silence struct {
 	session policy.Session // of the silent owner; empty: the owner is heard, or there is none
 	since   Instant
 	atStart policy.Session // of an owner that was silent already when the app was started or permitted here
 }
 
-// watchOwner keeps the clock of the Timeout. The clock starts when the owner's session is first
-// suspected, or when this node first sees a record with an owner that it does not hear. It stops
-// only if the same session is heard again, or if the owner changes.
+// watchOwner keeps the clock of the failover timeout. The clock starts when the owner's session is
+// first suspected, or when this node first sees a record with an owner that it does not hear. It
+// stops only if the same session is heard again, or if the owner changes.
 func (m *Machine) watchOwner(a *app) {
 	if a.rec == nil || a.rec.Owner.Empty() || m.mine(a.rec.Owner) || m.ownerHeard(a) {
 		a.silence.session, a.silence.atStart = "", ""
@@ -26,8 +59,21 @@ func (m *Machine) watchOwner(a *app) {
 	}
 }
 
+func (m *Machine) ownerHeard(a *app) bool {
+	mb := m.memberOf[a.rec.Owner.Node]
+	return mb.isUp() && mb.heartbeat.Session == a.rec.Owner.Session && !m.ended(a.rec.Owner)
+}
+
+// liveOwner returns the owner in the app's record, if that node is up and its session has not ended.
+func (m *Machine) liveOwner(a *app) node.Name {
+	if a.rec == nil || !m.live(a.rec.Owner) || !m.mine(a.rec.Owner) && !m.ownerHeard(a) {
+		return ""
+	}
+	return a.rec.Owner.Node
+}
+
 // noteOwnerDown notes that start or permit was called here while the owner was down. The app then
-// starts as if it had never run: no Timeout applies, and it is no failover.
+// starts as if it had never run: no failover timeout applies, and it is no failover.
 func (a *app) noteOwnerDown() {
 	if a.silence.session != "" && a.rec != nil && a.silence.session == a.rec.Owner.Session {
 		a.silence.atStart = a.silence.session
@@ -39,22 +85,133 @@ func (a *app) countsAsStart() bool {
 	return a.silence.atStart != "" && a.rec.Owner.Session == a.silence.atStart
 }
 
-func (m *Machine) ownerHeard(a *app) bool {
-	mb := m.memberOf[a.rec.Owner.Node]
-	return mb != nil && mb.present() && mb.beat.Session == a.rec.Owner.Session && !m.ended(a.rec.Owner)
-}
-
-// timeoutOver reports whether the Timeout of a silent owner is over. An infinite one is over only
-// if the owner is no longer in the app's list.
-func (m *Machine) timeoutOver(a *app) bool {
-	switch {
-	case a.silence.session == "":
-		return false
-	case a.Spec.Timeout == policy.Infinite:
-		return !a.listed(a.rec.Owner.Node)
+// decideMembers suspects silent nodes, and ends the sessions of nodes whose lease has run out or
+// whose processes are gone.
+func (m *Machine) decideMembers() {
+	for _, mb := range m.members {
+		if mb.isUp() && m.passed(mb.lastHeardAt.Add(m.cfg.Lease.Suspicion())) {
+			m.suspect(mb, fmt.Sprintf("silent for %v", m.now.Sub(mb.lastHeardAt)))
+		}
+		m.decideSessionEnd(mb)
 	}
-	return m.passed(a.silence.since.Add(a.timeout()))
+	m.decideSessionEnd(m.self)
 }
 
-// timeout must not be called if the Timeout is infinite.
-func (a *app) timeout() time.Duration { return time.Duration(a.Spec.Timeout) }
+func (in Disconnected) apply(m *Machine) {
+	if mb := m.memberOf[in.Node]; mb.isUp() {
+		m.suspect(mb, "its connection ended")
+	}
+}
+
+// suspect stops counting on a node. Of all nodes that see this, the first by name writes the event.
+func (m *Machine) suspect(mb *member, why string) {
+	mb.suspected = true
+	m.markDirty()
+	earlier := func(other *member) bool { return other.canOwn() && other.name < m.cfg.Self }
+	if m.phase == PhaseUp && !m.anyMember(earlier) {
+		m.emit(audit.Event{Type: audit.NodeSuspect, Node: mb.name, Detail: why})
+	}
+}
+
+// decideSessionEnd ends the session of another process as soon as that is safe.
+func (m *Machine) decideSessionEnd(mb *member) {
+	if m.continueRequest(&mb.record); mb.req != nil {
+		return
+	}
+	rec := mb.liveSession()
+	lost := rec == nil && !mb.readable() && !mb.newer && mb != m.self
+	if rec == nil && !lost || rec != nil && rec.Agent == m.cfg.Agent || m.phase == PhaseSyncing || !m.mayWrite() || !m.passed(mb.notBefore) {
+		return
+	}
+	switch {
+	case lost && !mb.isUp() && m.passed(mb.since.Add(m.quarantine())):
+		// Its node did not repair the record within the longest lease, so that node has no session
+		// any more.
+		m.endSession(mb, policy.SessionRecord{Node: mb.name, TTL: policy.Duration(m.cfg.Lease.TTL)}, OpExpire, policy.SessionExpired)
+	case lost:
+	case mb.proved != "" && mb.proved == rec.Agent:
+		m.endSession(mb, *rec, OpCertify, policy.SessionDead)
+	case m.passed(max(mb.unchangedSince, mb.since).Add(max(m.cfg.Lease.TTL, time.Duration(rec.TTL)))): // renewals before the damage may have been missed
+		m.endSession(mb, *rec, OpExpire, policy.SessionExpired)
+	default:
+		m.askProof(mb, rec)
+	}
+}
+
+// endLostSession ends the session of an owner whose registration the store has lost. The store has no
+// session of that node, or an earlier one that has ended. That proves nothing about the owner's
+// session. But an owner that is alive would have registered again by now.
+func (m *Machine) endLostSession(a *app) {
+	if a.rec == nil || a.rec.Owner.Empty() || a.rec.Owner.Node == m.cfg.Self || !m.mayWrite() {
+		return
+	}
+	owner, mb := a.rec.Owner, m.member(a.rec.Owner.Node)
+	last := mb.value.Node
+	if mb.rev == 0 && m.live(owner) {
+		last = &policy.SessionRecord{Node: mb.name, TTL: policy.Duration(m.cfg.Lease.TTL), State: policy.SessionExpired}
+	}
+	if last == nil || !last.State.Over() || last.Session == owner.Session || mb.value.Rev > owner.SRev || mb.newer || mb.isUp() || mb.req != nil {
+		return
+	}
+	if m.passed(max(mb.unchangedSince, a.since).Add(m.quarantine())) && m.passed(mb.notBefore) {
+		m.endSession(mb, *last, OpExpire, policy.SessionExpired) // the same value: its higher revision is the proof
+	}
+}
+
+// endSession marks a node's session as ended. It replaces exactly the revision that this node has
+// checked. If the node has renewed its session since, the store refuses the write.
+func (m *Machine) endSession(mb *member, rec policy.SessionRecord, op Op, state policy.SessionState) {
+	rec.State = state
+	m.put(&mb.record, op, policy.Cell{Node: &rec}, mb.rev)
+}
+
+// A warden's message is only a hint: this node reads the session record from the leader. A message
+// about a process that is not in that record is forged or late, and is only counted.
+func (in Certified) apply(m *Machine) {
+	mb := m.memberOf[in.Node]
+	if mb == nil || mb.rev >= in.Rev {
+		m.proofsIgnored++
+		return
+	}
+	if rec := mb.liveSession(); rec == nil || rec.Session != in.Session || rec.Agent != in.Agent {
+		m.proofsIgnored++
+		return
+	}
+	if mb.isUp() && mb.agent == in.Agent {
+		m.suspect(mb, "its warden says that it is gone")
+	}
+	if mb.req == nil {
+		m.reread(&mb.record)
+	}
+}
+
+// proveAgain is the pause between two checks of the processes of a node on this machine.
+const proveAgain = 50 * time.Millisecond
+
+// askProof checks whether the processes of a silent node on this machine are gone.
+func (m *Machine) askProof(mb *member, rec *policy.SessionRecord) {
+	if mb != m.self && mb.isUp() && mb.agent == rec.Agent {
+		return
+	}
+	if m.cfg.Host == (policy.Host{}) || rec.Host != m.cfg.Host || rec.UID != m.cfg.UID || mb.proving == rec.Agent {
+		return
+	}
+	if !m.passed(mb.proveAt) {
+		return
+	}
+	mb.proving = rec.Agent
+	m.do(Prove{Record: *rec})
+}
+
+func (in Proved) apply(m *Machine) {
+	mb := m.member(in.Node)
+	if mb.proving != in.Agent {
+		return
+	}
+	mb.proving = ""
+	mb.proveAt = m.now.Add(proveAgain)
+	if in.Gone {
+		mb.proved = in.Agent
+	}
+	m.markDirty()
+}

@@ -7,15 +7,14 @@ import (
 	"strings"
 
 	"github.com/regent/regent/policy"
-	"github.com/regent/regent/policy/audit"
 	"github.com/regent/regent/policy/node"
 )
 
 // A local app has no lease, so a silent node may still run it. Two rules keep it apart from a
 // distributed app of the same name. By both, a node reads the bucket up to a write before it acts:
-//   - A node announces a local app in its session record. It starts the app when its picture has
+//   - A node announces a local app in its session record. It starts the app when its mirror has
 //     that record, and the app is still local.
-//   - A node claims an app when its picture has the specification, and no node announces the app.
+//   - A node claims an app when its mirror has the specification, and no node announces the app.
 //
 // The store orders the announcement and the specification, so one of the two nodes sees both.
 
@@ -31,17 +30,15 @@ type local struct {
 // without a claim.
 func (m *Machine) decideLocal(a *app) {
 	a.admitted = a.admitted && (a.started || a.run != nil)
-	if a.failed != "" && a.started && a.lasting && m.passed(a.tryAgain) {
-		a.failed, m.beats.changed = "", true
+	if a.failed != "" && a.started && a.boot == bootHolds && m.passed(a.tryAgain) {
+		a.failed, m.heartbeat.changed = "", true
 	}
-	unable, _ := m.unableEvenIfTold(a)
-	want := a.started && a.pending == nil && unable == "" && m.life == lifeUp
+	unable, _ := m.obstacle(a)
+	want := a.started && a.pending == nil && unable == "" && m.phase == PhaseUp
 	switch {
 	case a.run == nil && want && (a.admitted || m.admits(a)) && m.passed(a.restartAt):
 		a.admitted = true
-		r := m.newRun(a)
-		m.recordRun(a, r, audit.AppStarting, string(policy.StartNormal))
-		m.do(StartApp{Run: r.id, App: a.App, Kind: policy.StartNormal})
+		m.start(a, &claim{startKind: policy.StartNormal}, nil)
 	case a.run != nil && !want:
 		m.stop(a, "stopped")
 	case a.run == nil && a.pending != nil:
@@ -49,25 +46,20 @@ func (m *Machine) decideLocal(a *app) {
 	}
 }
 
-func (m *Machine) localOver(a *app, e ended) {
+func (m *Machine) localEnded(a *app, e runEnd) {
 	switch {
 	case e.stopped:
 	case e.failed:
 		m.failedHere(a, e.reason)
-		m.localEnds(a, e)
 	default:
-		if wait, again := a.crashes.restartIn(m.now, a.Restart); again && (!e.normal || a.kind == policy.Permanent) {
+		if wait, again := a.crashes.restartIn(m.now, a.Restart); again && (!e.normal || a.restartType == policy.Permanent) {
 			a.restartAt = m.now.Add(wait)
 			return
 		}
 		a.started = false
-		m.localEnds(a, e)
 	}
-}
-
-func (m *Machine) localEnds(a *app, e ended) {
 	if a.endsNode(e) {
-		m.beginClose(exitApp, fmt.Sprintf("%s app %s terminated: %s", a.kind, a.App, e.reason))
+		m.beginClose(exitApp, fmt.Sprintf("%s app %s terminated: %s", a.restartType, a.App, e.reason))
 	}
 }
 
@@ -80,13 +72,11 @@ func (m *Machine) distribute(a *app) {
 	if a.started && !m.cfg.Hidden {
 		a.order = orderStart
 	}
-	a.looked = m.bucket.ready
 	if c, found := m.undistributedRecords[a.App]; found {
 		delete(m.undistributedRecords, a.App)
 		m.learnApp(c)
 	}
-	m.beats.changed = true
-	m.markDirty()
+	m.markChanged()
 }
 
 // keepUndistributed keeps the newest record of an app that is not distributed here: a later
@@ -97,25 +87,25 @@ func (m *Machine) keepUndistributed(c policy.Cell) {
 		m.undistributedRecords[name] = c
 	}
 	if a := m.appOf[name]; a != nil && a.unusable(c) == "" && c.App.High > a.seen {
-		a.see(m, c.App.High) // the bucket may be lost before the app is distributed again
+		m.noteEpoch(a, c.App.High) // the bucket may be lost before the app is distributed again
 		m.markDirty()
 	}
 }
 
-// undistributed reports whether an app still runs here as a local one and will become distributed.
-func (m *Machine) undistributed() bool {
+// anyBecomesDistributed reports whether an app still runs here as a local one and will become distributed.
+func (m *Machine) anyBecomesDistributed() bool {
 	return slices.ContainsFunc(m.apps, func(a *app) bool { return a.pending != nil })
 }
 
 // cutOff reports whether this node may have missed a change of the specification. Such a node
-// refuses to start a local app, unless it was told at its own start: then the start waits.
+// refuses to start a local app, unless it was told at boot: then the start waits.
 func (m *Machine) cutOff() bool {
-	return m.spec.adopted > 0 && (m.spec.newer || m.blind() || m.session.fenced && m.session.id == "")
+	return m.spec.adopted > 0 && (m.spec.newer || m.cannotReadStore() || m.past.fenced && m.session.id == "")
 }
 
 // notAdmittedInTime reports whether a caller has waited long enough for the first copy of a local app.
 func (m *Machine) notAdmittedInTime(c *call) bool {
-	return c.app.Spec == nil && !c.app.admitted && !c.lasting && m.passed(c.at.Add(intentMax))
+	return c.app.Spec == nil && !c.app.admitted && !c.AtBoot && m.passed(c.at.Add(commandTimeout))
 }
 
 // announces reports whether this node's next session record names the app as a local one.
@@ -139,7 +129,7 @@ func (m *Machine) announce() string {
 			a.announced, a.admitted = 0, false
 			continue
 		}
-		a.announced = cmp.Or(a.announced, m.session.seq)
+		a.announced = cmp.Or(a.announced, m.past.writes)
 		names = append(names, string(a.App))
 	}
 	return strings.Join(names, " ")
@@ -154,7 +144,7 @@ func (m *Machine) admits(a *app) bool {
 	if !m.spec.kept || m.cfg.Hidden { // a hidden node has no session record
 		return m.spec.settled() && !m.cutOff()
 	}
-	own := m.bucket.picture[m.self.key].Node
+	own := m.bucket.mirror[m.self.key].Node
 	if a.announced == 0 || own == nil || own.Session != m.session.id || own.Seq < a.announced {
 		m.bucket.watched = true
 		return false
@@ -163,22 +153,22 @@ func (m *Machine) admits(a *app) bool {
 }
 
 // mayRunDistributed reports whether another node may still treat a local app as distributed. A node
-// that stays behind for long is blind or has lost its lease, and claims nothing.
+// that stays behind for long can't read the store or has lost its lease, and claims nothing.
 func (m *Machine) mayRunDistributed(a *app) bool {
 	if rec := m.undistributedRecords[a.App].App; rec != nil && m.live(rec.Owner) {
 		m.bucket.watched = true
 		return true
 	}
 	behind := func(mb *member) bool {
-		acts := mb.liveCell() != nil || mb.present() && !mb.beat.Hidden && mb.beat.Spec > 0
-		return acts && (mb.beat.Identity != m.bucket.identity || mb.beat.Spec < m.spec.adopted)
+		acts := mb.liveSession() != nil || mb.isUp() && !mb.heartbeat.Hidden && mb.heartbeat.Spec > 0
+		return acts && (mb.heartbeat.Identity != m.bucket.identity || mb.heartbeat.Spec < m.spec.adopted)
 	}
-	return slices.ContainsFunc(m.members, behind) && !m.passed(m.spec.since.Add(2*m.quarantine()))
+	return m.anyMember(behind) && !m.passed(m.spec.since.Add(2*m.quarantine()))
 }
 
 // mayRunLocally reports whether a node may run a local copy of an app that is distributed here.
 func (m *Machine) mayRunLocally(a *app) bool {
-	// The picture may lack an announcement from before the specification, or from before the node's registration.
+	// The mirror may lack an announcement from before the specification, or from before the node's registration.
 	if m.bucket.seq < m.spec.adopted || m.spec.kept && m.bucket.seq < m.session.firstRev {
 		m.bucket.watched = true
 		return true
@@ -201,11 +191,11 @@ func (m *Machine) localCopy(a *app) node.Name {
 func (m *Machine) hasLocal(mb *member, name policy.App) bool {
 	said := mb.apps[name]
 	if !slices.Contains(mb.local, string(name)) {
-		return said.Running && (mb.present() || mb.beat.Hidden)
+		return said.Running && (mb.isUp() || mb.heartbeat.Hidden)
 	}
 	// A node with a broken disk may be unable to write its record again. If it has seen that it has
 	// no session, it admits no app, and its heartbeat counts.
-	if mb.liveCell() == nil && mb.readable() && mb.beat.Identity == m.bucket.identity && mb.beat.Seq >= mb.rev {
+	if mb.liveSession() == nil && mb.readable() && mb.heartbeat.Identity == m.bucket.identity && mb.heartbeat.Seq >= mb.rev {
 		return said.Running || said.Started && mb.agent == mb.localBy
 	}
 	return true
@@ -218,8 +208,8 @@ func (m *Machine) refuseLocal(name policy.App) *Refusal {
 		return nil
 	}
 	for _, mb := range m.members {
-		if !mb.present() && m.hasLocal(mb, name) {
-			return &Refusal{RefuseInUse, fmt.Sprintf("%s does not answer and may still run %s as a local app. Bring that node back first", mb.name, name)}
+		if !mb.isUp() && m.hasLocal(mb, name) {
+			return refuse(RefuseInUse, "%s does not answer and may still run %s as a local app. Bring that node back first", mb.name, name)
 		}
 	}
 	return nil

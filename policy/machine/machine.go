@@ -1,8 +1,45 @@
+// Package machine decides what one node does. It is a pure state machine: Step takes inputs and
+// returns actions.
+//
+//	m := machine.New(cfg, now)
+//	for in := range inputs {
+//		perform(m.Step(now(), in))
+//		wakeAt(m.Wake())
+//	}
+//
+// What the machine guarantees:
+//
+//   - Step accepts every input in every state, and never fails. An unexpected input changes
+//     nothing.
+//   - The machine has no clock, goroutine, I/O or randomness of its own. The same inputs at the
+//     same instants give the same actions.
+//   - It starts a distributed app only after the store has acknowledged this node's latest claim.
+//   - It orders every instance to stop before any other node may treat the lease of its session as
+//     over.
+//
+// What the caller must do:
+//
+//   - Take instants from a clock that never goes back and also counts while the host is suspended.
+//   - Perform each action after Step has returned it. The order of the actions does not matter.
+//   - Answer every action that has a request number or a run number with its input (see each
+//     action). The answer may be late. After OutcomeUnknown, a second answer to the same request
+//     may follow.
+//   - Send exactly one Exited or StartFailed for each run, when all its processes are confirmed
+//     gone.
+//   - Send a Tick at Wake() or soon after.
+//
+// An input only updates what the machine knows. Then decide looks at everything known, and orders
+// what is missing. So a lost, late or repeated input costs time, but never correctness.
+//
+// The mirror is this node's copy of the records; it may be behind. An agent is one process of a
+// node: a node that restarts has a new agent.
 package machine
 
 import (
+	"cmp"
+	"errors"
+	"fmt"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/regent/regent/policy"
@@ -10,18 +47,62 @@ import (
 	"github.com/regent/regent/policy/node"
 )
 
+// Config holds the settings of one machine.
+type Config struct {
+	Cluster string // its name is part of the digest
+
+	Self    node.Name
+	Hidden  bool
+	Agent   policy.Nonce // names this process
+	Host    policy.Host  // zero: no proofs of death by looking at processes on this host
+	PID     int
+	Started uint64 // start time of PID, in clock ticks after boot
+	UID     int
+	Groups  string // file on this host that lists the process groups of the apps
+
+	Lease  policy.Lease
+	Apps   []AppConfig // sorted by name
+	Sync   Sync
+	Digest string // hash of what all nodes must agree on
+
+	// Specification is what this node's files say, for the record config. nil: there is no such
+	// record, and nodes compare only Digest.
+	Specification *policy.SpecRecord
+
+	FirstBoot  []node.Name // if all of these are up and none remembers a bucket, the cluster boots for the first time
+	NewCluster bool        // the operator says that no other node runs
+	Memory     Memory      // read from disk
+	Version    string
+	Since      int64 // Unix milliseconds when this process started, for display only
+
+	NewID func() string      // returns a new unique id; the only source of randomness
+	Wall  func() policy.Time // returns Unix milliseconds; can end a lease sooner, never later
+}
+
+// AppConfig is one app in this node's configuration.
+type AppConfig struct {
+	App     policy.App
+	Spec    *policy.Spec // nil: a local app
+	Defined bool         // it can run here: it has a command or is registered
+	Type    policy.RestartType
+	Denied  bool // not permitted here when the node boots (OTP: permissions)
+	Restart Restart
+	Start   bool   // started as soon as the node is up
+	Broken  string // why the command could not have started when the node booted; empty: no reason is known
+}
+
+// Instant is a time on this host's clock since boot. The clock also counts while the host is
+// suspended (CLOCK_BOOTTIME). Never compare instants of two hosts.
+type Instant time.Duration
+
+// Add returns the instant d after i.
+func (i Instant) Add(d time.Duration) Instant { return i + Instant(d) }
+
+// Sub returns the duration from j to i.
+func (i Instant) Sub(j Instant) time.Duration { return time.Duration(i - j) }
+
 // never is later than every real Instant.
 const never = Instant(1<<63 - 1)
-
-// life is the phase of this node process.
-type life int
-
-const (
-	lifeSyncing life = iota
-	lifeUp
-	lifeClosing
-	lifeOver
-)
 
 // Machine runs the protocol for one node. It is not safe for concurrent use.
 type Machine struct {
@@ -29,60 +110,60 @@ type Machine struct {
 	now  Instant
 	born Instant
 
-	life    life
-	closing closing
-	session session
-	bucket  bucket
-	disk    disk
-	beats   beater
+	phase     Phase
+	closing   closing
+	session   session
+	past      pastSessions
+	bucket    bucket
+	longest   time.Duration // the longest lease of any node, this one's included
+	disk      disk
+	heartbeat heartbeatTimer
 
 	self                 *member   // this node's session record, and other processes with this node's name
 	members              []*member // all other nodes, sorted by name
 	memberOf             map[node.Name]*member
 	apps                 []*app // sorted by name
 	appOf                map[policy.App]*app
-	undistributedRecords map[policy.App]policy.Cell // ownership records of apps that are not distributed here
-	permits              map[policy.App]*cellState  // stored permissions
+	undistributedRecords map[policy.App]policy.Cell // records of apps that are not distributed here
+	permits              map[policy.App]*record     // stored permissions
 	spec                 spec
-	calls                []*call
 
 	requests   map[RequestID]*request
 	requestSeq RequestID
-	queue      queue
+	throttle   throttle
 	runs       map[RunID]*app
 	runSeq     RunID
+	callSeq    uint64
 
-	certsIgnored uint64        // see Status.ProofsIgnored
-	loads        weights       // of the current round; nil: not counted yet
-	longest      time.Duration // the longest lease of any node, this one's included
-	lastDeadline Instant       // deadline of the latest session; its apps must be gone by then
-	dirty        bool          // something that decisions depend on has changed
-	decided      uint64        // how often decide was called
-	wakeAt       Instant       // when a decision may change without any event
-	answers      []Action      // replies to commands; they wait until the other nodes are told of the change
-	actions      []Action
+	proofsIgnored uint64   // see Status.ProofsIgnored
+	loads         weights  // of the current round; nil: not counted yet
+	dirty         bool     // something that decisions depend on has changed
+	decided       uint64   // how often decide was called
+	wakeAt        Instant  // when a decision may change without any input
+	answers       []Action // replies to commands; they wait until the other nodes are told of the change
+	actions       []Action
 }
 
 // New returns the machine of a new node process. The time of its barrier (see Sync) starts at now.
 func New(cfg Config, now Instant) *Machine {
 	m := &Machine{
-		cfg: cfg, now: now, born: now, dirty: true, longest: cfg.Lease.TTL,
+		cfg: cfg, now: now, born: now, dirty: true, phase: PhaseSyncing,
+		longest:              max(cfg.Lease.TTL, cfg.Memory.Longest),
+		self:                 newMember(cfg.Self),
+		disk:                 disk{wanted: cfg.Memory.clone(), durable: cfg.Memory},
 		memberOf:             map[node.Name]*member{},
 		appOf:                map[policy.App]*app{},
 		undistributedRecords: map[policy.App]policy.Cell{},
-		permits:              map[policy.App]*cellState{},
+		permits:              map[policy.App]*record{},
 		spec:                 newSpec(cfg.Specification),
 		requests:             map[RequestID]*request{},
-		queue:                queue{open: map[RequestID]Instant{}, room: roomMin},
+		throttle:             throttle{open: map[RequestID]Instant{}, room: roomMin},
 		runs:                 map[RunID]*app{},
 	}
-	m.self = newMember(cfg.Self)
-	m.disk.recall(cfg.Memory)
-	m.longest = max(m.longest, cfg.Memory.Longest)
 	for _, ac := range cfg.Apps {
 		m.addApp(ac)
 	}
-	if !m.hasBarrier() {
+	if !cfg.Sync.Defined || cfg.Hidden {
 		m.goUp()
 	} else {
 		m.emit(audit.Event{Type: audit.NodeSyncing, Node: cfg.Self})
@@ -90,23 +171,23 @@ func New(cfg Config, now Instant) *Machine {
 	return m
 }
 
-// Step handles the events in order and returns the actions that the caller must perform. The caller
+// Step handles the inputs in order and returns the actions that the caller must perform. The caller
 // may keep the slice.
-func (m *Machine) Step(now Instant, events ...Input) []Action {
+func (m *Machine) Step(now Instant, inputs ...Input) []Action {
 	m.now = max(m.now, now)
-	if m.life == lifeOver {
+	if m.phase == PhaseLeft {
 		return nil
 	}
 	// Check the deadline first: an acknowledgement that comes after it must not extend the session.
 	m.fenceIfDue()
-	for _, ev := range events {
-		m.absorb(ev)
+	for _, in := range inputs {
+		in.apply(m)
 	}
 	if m.dirty || m.now >= m.wakeAt {
 		m.decide()
 	}
-	m.decideBeat()
-	if !m.beats.changed {
+	m.decideHeartbeat()
+	if !m.heartbeat.changed {
 		m.answer()
 	}
 	out := m.actions
@@ -119,55 +200,21 @@ func (m *Machine) Wake() Instant {
 	if m.dirty {
 		return m.now
 	}
-	return min(m.wakeAt, m.beats.wake(), m.leaseEnds())
+	return min(m.wakeAt, m.heartbeat.wake(), m.leaseEnds())
 }
 
 // Decided changes whenever the Status may have changed.
 func (m *Machine) Decided() uint64 { return m.decided }
 
-func (m *Machine) absorb(ev Input) {
-	switch ev := ev.(type) {
-	case Tick:
-	case Heard:
-		m.heard(ev.Heartbeat)
-	case Disconnected:
-		m.disconnected(ev.Node)
-	case Certified:
-		m.certified(ev)
-	case RefusedBy:
-		m.refusedBy(ev.Node)
-	case Viewed:
-		m.viewed(ev.View)
-	case Wrote:
-		m.wrote(ev)
-	case ReadDone:
-		m.readDone(ev)
-	case DiskDoubted:
-		m.disk.changed = m.disk.changed || m.mayWrite()
-		m.markDirty()
-	case Remembered:
-		m.remembered(ev)
-	case Started:
-		m.runStarted(ev)
-	case StartFailed:
-		m.runFailed(ev)
-	case Exited:
-		m.runExited(ev)
-	case Proved:
-		m.proved(ev)
-	case Command:
-		m.command(ev)
-	case Cancel:
-		m.callerGone(ev.ID)
-	}
-}
+// decideRoundsMax limits the rounds of one Step. The next Step is due at once and continues.
+const decideRoundsMax = 8
 
-// decide makes all decisions again, from everything that is known. So the order of events does not
+// decide makes all decisions again, from everything that is known. So the order of inputs does not
 // matter. If a decision changes something on which others depend, decide starts another round.
 func (m *Machine) decide() {
 	steps := [...]func(){
-		m.decideSync, m.decideTrust, m.decideMemory, m.decideMembers, m.decideSpec,
-		m.decideSession, m.decidePermits, m.decideApps, m.decideBeat, m.decideCalls, m.decideClose,
+		m.decideBarrier, m.decideTrust, m.decideMemory, m.decideMembers, m.decideSpec,
+		m.decideSession, m.decidePermits, m.decideApps, m.decideHeartbeat, m.decideCalls, m.decideClose,
 	}
 	m.decided++
 	for range decideRoundsMax {
@@ -175,7 +222,7 @@ func (m *Machine) decide() {
 		m.wakeAt = never
 		m.loads = nil
 		for _, step := range steps {
-			if step(); m.life == lifeOver {
+			if step(); m.phase == PhaseLeft {
 				return
 			}
 		}
@@ -185,88 +232,72 @@ func (m *Machine) decide() {
 	}
 }
 
-// decideRoundsMax limits the rounds of one Step. The next Step is due at once and continues.
-const decideRoundsMax = 8
-
 func (m *Machine) do(a Action) { m.actions = append(m.actions, a) }
+
 func (m *Machine) emit(e audit.Event) {
 	e.Mono = time.Duration(m.now)
 	m.do(Emit{Event: e})
 }
 
-func (m *Machine) markDirty()        { m.dirty = true }
-func (m *Machine) wakeBy(at Instant) { m.wakeAt = min(m.wakeAt, at) }
+// markDirty makes the machine decide again.
+func (m *Machine) markDirty() { m.dirty = true }
+
+// markChanged makes the machine decide again, and tell the other nodes in a full heartbeat.
+func (m *Machine) markChanged() { m.dirty, m.heartbeat.changed = true, true }
 
 // passed reports whether the time has come. If not, the machine wakes up at that time.
 func (m *Machine) passed(at Instant) bool {
 	if m.now >= at {
 		return true
 	}
-	m.wakeBy(at)
+	m.wakeAt = min(m.wakeAt, at)
 	return false
 }
 
-func (m *Machine) exit(code int, reason, hint string) {
-	if m.life == lifeOver {
-		return
+// putSorted adds or replaces v in a list that is sorted by name. It reports whether the list changed.
+func putSorted[T comparable, N cmp.Ordered](list *[]T, v T, name func(T) N) bool {
+	i, found := slices.BinarySearchFunc(*list, v, func(a, b T) int { return cmp.Compare(name(a), name(b)) })
+	if !found {
+		*list = slices.Insert(*list, i, v)
+		return true
 	}
-	m.life = lifeOver
-	for _, c := range m.calls {
-		m.reply(c.id, &Refusal{RefuseClosing, string(m.cfg.Self)})
-	}
-	m.calls = nil
-	m.killAll(reason)
-	m.sendBeat(true)
-	m.answer()
-	x := Exit{Code: code, Reason: reason, Hint: hint}
-	if code == exitDigest {
-		x.Theirs = m.spec.record()
-	}
-	m.do(x)
+	changed := (*list)[i] != v
+	(*list)[i] = v
+	return changed
 }
 
-// addApp adds an app, with the epochs and the permission that the disk has of it.
-func (m *Machine) addApp(ac AppConfig) *app {
-	a := &app{AppConfig: ac, commands: commands{kind: ac.Type, permitted: !ac.Denied}}
-	a.key = policy.AppKey(ac.App)
-	i, _ := slices.BinarySearchFunc(m.apps, ac.App, func(a *app, name policy.App) int {
-		return strings.Compare(string(a.App), string(name))
-	})
-	m.apps = slices.Insert(m.apps, i, a)
-	m.appOf[ac.App] = a
-	for _, mb := range m.members {
-		a.said = max(a.said, mb.apps[ac.App].Epoch)
+// ErrInvariant is wrapped by every error of Check. It means a bug in this package.
+var ErrInvariant = errors.New("invariant violated")
+
+// Check tests what must hold after every Step.
+func (m *Machine) Check() error {
+	for _, a := range m.apps {
+		if err := m.checkApp(a); err != nil {
+			return fmt.Errorf("%w: app %s: %w", ErrInvariant, a.App, err)
+		}
 	}
-	m.disk.recallApp(a)
-	return a
+	return nil
 }
 
-func (m *Machine) member(n node.Name) *member {
-	if n == m.cfg.Self {
-		return m.self
+func (m *Machine) checkApp(a *app) error {
+	r, c := a.run, a.claim
+	switch {
+	case a.Spec == nil || r == nil:
+		return nil
+	case m.runs[r.id] != a:
+		return errors.New("its run is not registered")
+	case r.state >= runKilled:
+		return nil
+	case m.session.id == "" && m.phase != PhaseLeft:
+		return errors.New("it runs without a session")
+	case m.phase != PhaseLeft && m.now >= m.session.deadline:
+		return errors.New("it runs past the deadline of its session")
+	case c == nil || c.nonce != r.nonce:
+		return errors.New("it runs without its claim")
+	case c.session != m.session.id:
+		return errors.New("its claim is of another session")
+	case a.durable < c.epoch && c.progress >= startBegun && r.epoch == c.epoch:
+		return errors.New("its epoch was not made durable before its start")
 	}
-	if mb := m.memberOf[n]; mb != nil {
-		return mb
-	}
-	mb := newMember(n)
-	m.memberOf[n] = mb
-	i, _ := slices.BinarySearchFunc(m.members, n, func(mb *member, n node.Name) int {
-		return strings.Compare(string(mb.name), string(n))
-	})
-	m.members = slices.Insert(m.members, i, mb)
-	return mb
-}
-
-// ended reports whether the slot's session has ended, by the newest readable session record of its
-// node.
-func (m *Machine) ended(s policy.Slot) bool {
-	return !s.Empty() && s.Ended(m.member(s.Node).cell)
-}
-
-// live reports whether the slot names a session that has not ended, as far as this node knows.
-func (m *Machine) live(s policy.Slot) bool { return !s.Empty() && !m.ended(s) }
-
-// mine reports whether a slot names this node's current session.
-func (m *Machine) mine(s policy.Slot) bool {
-	return s.Node == m.cfg.Self && m.session.id != "" && s.Session == m.session.id
+	return nil
 }

@@ -265,11 +265,11 @@ func TestSuspicion(t *testing.T) {
 		p := r.join(n1)
 		p.silent = true
 		r.pass(r.lease().Suspicion() - time.Millisecond)
-		if !r.m.memberOf[n1].present() {
+		if !r.m.memberOf[n1].isUp() {
 			t.Error("suspected early")
 		}
 		r.pass(time.Millisecond)
-		if r.m.memberOf[n1].present() || countHistory(r, audit.NodeSuspect) != 1 {
+		if r.m.memberOf[n1].isUp() || countHistory(r, audit.NodeSuspect) != 1 {
 			t.Error("not suspected")
 		}
 	})
@@ -277,11 +277,11 @@ func TestSuspicion(t *testing.T) {
 		r := newRig(t)
 		p := r.join(n1)
 		r.step(Disconnected{Node: n1})
-		if r.m.memberOf[n1].present() {
+		if r.m.memberOf[n1].isUp() {
 			t.Error("not suspected")
 		}
 		p.speak()
-		if !r.m.memberOf[n1].present() {
+		if !r.m.memberOf[n1].isUp() {
 			t.Error("still suspected though heard")
 		}
 	})
@@ -291,7 +291,7 @@ func TestSuspicion(t *testing.T) {
 		r.put(ownedBy(p, 4))
 		r.call(VerbStart)
 		p.ends(policy.SessionDead) // nobody has said so beside, and its connection is still thought to be there
-		if r.m.memberOf[n1].present() || countHistory(r, audit.NodeSuspect) != 1 {
+		if r.m.memberOf[n1].isUp() || countHistory(r, audit.NodeSuspect) != 1 {
 			t.Error("not suspected")
 		}
 		r.write(OpClaim)
@@ -305,7 +305,7 @@ func TestSuspicion(t *testing.T) {
 		p.suspected() // the life before
 		p.speak()
 		p.ends(policy.SessionDead)
-		if !r.m.memberOf[n1].present() {
+		if !r.m.memberOf[n1].isUp() {
 			t.Error("the next life is suspected")
 		}
 	})
@@ -329,7 +329,7 @@ func TestSuspicion(t *testing.T) {
 		r.step(Heard{Heartbeat: Heartbeat{Node: n1, Agent: r.m.cfg.Agent, N: 1000, Phase: PhaseUp}}) // its own
 		r.step(Heard{Heartbeat: Heartbeat{Agent: "x", N: 1}})                                        // of nobody
 		r.step(Heard{Heartbeat: Heartbeat{Node: n1, N: 1}})                                          // of no process
-		if r.m.memberOf[n1].present() {
+		if r.m.memberOf[n1].isUp() {
 			t.Error("heard")
 		}
 	})
@@ -369,7 +369,7 @@ func TestForgedBeatsHeal(t *testing.T) {
 				r.step(Heard{Heartbeat: forged(p)})
 				r.pass(3 * time.Second)
 				for range 50 {
-					if r.pass(100 * time.Millisecond); !r.m.memberOf[n1].present() {
+					if r.pass(100 * time.Millisecond); !r.m.memberOf[n1].isUp() {
 						t.Fatal("not heard any more")
 					}
 				}
@@ -389,7 +389,7 @@ func TestRevisionGivenTwice(t *testing.T) {
 	again := old
 	again.Node = &rec
 	r.step(r.change(again))
-	if got := r.m.member(n1).cell.Node.Session; got != "v" {
+	if got := r.m.member(n1).value.Node.Session; got != "v" {
 		t.Errorf("it is taken for session %s", got)
 	}
 	for _, p := range r.proves {

@@ -1,6 +1,7 @@
 package machine
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"time"
@@ -10,15 +11,14 @@ import (
 
 // decideOwned decides what this node, the owner, writes to the app's record next.
 func (m *Machine) decideOwned(a *app) {
-	if !a.ownsByClaim(m) {
-		m.decideLanded(a)
+	if !m.ownsByClaim(a) {
+		m.claimAgainOrRelease(a)
 		return
 	}
 	a.take = takeNone
 	rec, c := a.rec, a.claim
-	why := m.stopReason(a)
 	switch {
-	case a.run != nil && a.run.up && !a.run.stopping && rec.Phase == policy.PhaseStarting:
+	case a.run != nil && a.run.up && !a.run.stopping() && rec.Phase == policy.PhaseStarting:
 		m.write(a, OpRunning, func(rec *policy.AppRecord) {
 			rec.Phase, rec.Since = policy.PhaseRunning, m.cfg.Wall()
 			for i, e := range rec.Ended {
@@ -28,28 +28,25 @@ func (m *Machine) decideOwned(a *app) {
 	case m.ended(rec.Next):
 		m.write(a, OpClearDead, func(rec *policy.AppRecord) { rec.Next = policy.Slot{} })
 	case a.run != nil:
-	case why != "" || c.givenUp:
+	case m.stopReason(a) != "" || c.state == claimReleased:
 		m.release(a)
-	case !m.runnable(a) && (c.over == nil || c.over.followUp == restartHere):
+	case !m.runnable(a) && c.allowsStart():
 		m.release(a)
-	case c.over == nil:
-		// The start waits until the epoch is on disk.
-	case c.over.followUp == restartHere && a.reasserting():
-		if m.passed(c.restart) {
-			m.decideLanded(a)
-		}
-	case c.over.followUp == restartHere:
-		// startOwned starts it again after a pause.
-	case a.endsNode(*c.over):
+	case c.state == claimRestarting && a.reasserting() && m.passed(c.restart):
+		m.claimAgainOrRelease(a)
+	case c.allowsStart():
+		// startOwned waits for the disk, or for the end of the pause.
+	case a.endsNode(*c.end):
 		m.markEnded(a)
 	default:
 		m.release(a)
 	}
 }
 
-// decideLanded handles a record that names the node's session, but not by the latest acknowledged claim.
-// Such a record gives no right to start the app. This node claims the app again or releases it.
-func (m *Machine) decideLanded(a *app) {
+// claimAgainOrRelease handles a record that names the node's session, but not by the latest
+// acknowledged claim. Such a record gives no right to start the app. This node claims the app again
+// or releases it.
+func (m *Machine) claimAgainOrRelease(a *app) {
 	if a.run != nil {
 		return
 	}
@@ -61,51 +58,47 @@ func (m *Machine) decideLanded(a *app) {
 	m.release(a)
 }
 
-// release gives the app back (A3). All its processes are gone. Even if this write fails, the node
-// starts nothing under this claim again.
+// release gives the app back. All its processes are gone.
 func (m *Machine) release(a *app) {
-	if a.claim != nil {
-		a.claim.givenUp = true
-	}
 	m.write(a, OpRelease, func(rec *policy.AppRecord) { m.releaseInto(a, rec) })
 }
 
+// releaseInto frees the app in rec, and notes what the next instance is told about its start.
 func (m *Machine) releaseInto(a *app, rec *policy.AppRecord) {
-	over := ended{stopped: true}
-	if a.claim != nil && a.claim.over != nil {
-		over = *a.claim.over
-	}
+	c := cmp.Or(a.claim, &claim{})
+	c.state = claimReleased
+	end := *cmp.Or(c.end, &runEnd{stopped: true})
 	rec.Owner = policy.Slot{Epoch: rec.Owner.Epoch, Nonce: rec.Owner.Nonce}
 	rec.From, rec.Since = m.cfg.Self, m.cfg.Wall()
-	m.raiseHigh(a, rec)
+	rec.High = max(rec.High, m.heardEpoch(a)) // others can't use a record that has lost epochs
 	switch {
-	case !over.stopped && (over.failed || over.followUp == tryNextNode):
-		rec.Error = fmt.Sprintf("%s: %s", m.cfg.Self, over.reason)
-		if !a.claim.ran {
+	case !end.stopped && (end.failed || end.followUp == tryNextNode):
+		rec.Error = fmt.Sprintf("%s: %s", m.cfg.Self, end.reason)
+		if c.progress != startCompleted {
 			break // the next node is told the same StartKind as this one
 		}
 		rec.StartKind, rec.StartFrom = policy.StartNormal, ""
 		if a.tellsFailover() {
 			rec.StartKind, rec.StartFrom = policy.StartFailover, m.cfg.Self
 		}
-	case a.claim == nil || !a.claim.begun || over.failed:
+	case c.progress == startNotBegun || end.failed:
 		// It never ran here: the next node is told the same StartKind as this one.
-	case m.life == lifeClosing && a.tellsFailover():
+	case m.phase == PhaseClosing && a.tellsFailover():
 		rec.StartKind, rec.StartFrom = policy.StartFailover, m.cfg.Self
-	case over.stopped && rec.Want == policy.WantRun && rec.First == policy.FirstNone && m.passedOn(a) && m.life == lifeUp:
+	case end.stopped && rec.Want == policy.WantRun && rec.First == policy.FirstNone && m.passedOn(a) && m.phase == PhaseUp:
 		rec.StartKind, rec.StartFrom = policy.StartTakeover, m.cfg.Self
 	default:
 		rec.StartKind, rec.StartFrom = policy.StartNormal, ""
 	}
-	if m.endStops(a, over) && rec.Want == policy.WantRun && rec.First == policy.FirstNone {
+	if m.endStops(a, end) && rec.Want == policy.WantRun && rec.First == policy.FirstNone {
 		rec.Want, rec.Next = policy.WantStopped, policy.Slot{}
 	}
 }
 
-// passedOn reports whether another node will run the app next. Otherwise the app is only stopped,
-// and its next start is a normal one.
+// passedOn reports whether another node will run the app next. Otherwise the app is only stopped, and
+// its next start is a normal one.
 func (m *Machine) passedOn(a *app) bool {
-	if next := a.rec.Next; m.live(next) {
+	if m.live(a.rec.Next) {
 		return true
 	}
 	n := m.placeAndCount(a)
@@ -113,27 +106,26 @@ func (m *Machine) passedOn(a *app) bool {
 }
 
 // endStops reports whether the end of an app stops it in the whole cluster. It does if
-//   - the app ended by itself and does not make its node exit,
-//   - its very first start failed, or
+//   - the app ended by itself and does not make its node exit,
+//   - its very first start failed, or
 //   - all restarts failed and on_crash_loop is stop.
 //
 // In these cases the next node tries instead:
-//   - A failover fails to start, or a node was told at its own start to run the app (B-7).
+//   - A failover fails to start, or a node was told at boot to run the app.
 //   - The app crashes again and again, and on_crash_loop is next_node.
-//   - The app makes its node exit: that is a failover (B-6).
-func (m *Machine) endStops(a *app, over ended) bool {
+//   - The app makes its node exit: that is a failover.
+func (m *Machine) endStops(a *app, end runEnd) bool {
 	switch {
-	case over.stopped, over.followUp != noRestart:
+	case end.stopped, end.followUp != noRestart:
 		return false
-	case over.failed:
-		inLoop := a.claim.ran && a.Spec.OnCrashLoop == policy.CrashStop
-		return a.kind == policy.Temporary && (a.firstAttempt && !a.atBoot || inLoop)
+	case end.failed:
+		inLoop := a.claim.progress == startCompleted && a.Spec.OnCrashLoop == policy.CrashStop
+		return a.restartType == policy.Temporary && (a.firstAttempt && a.boot == bootNone || inLoop)
 	}
-	return !a.endsNode(over)
+	return !a.endsNode(end)
 }
 
-// endedWindow is in milliseconds. If an app makes two nodes exit within that time, it stays stopped
-// (B-6).
+// endedWindow is in milliseconds. If an app makes two nodes exit within that time, it stays stopped.
 const endedWindow = policy.Time(10 * time.Minute / time.Millisecond)
 
 // recent also rejects times far in the future: they come from a wrong clock.
@@ -141,25 +133,22 @@ func recent(e policy.EndedNode, now policy.Time) bool {
 	return max(now-e.At, e.At-now) < endedWindow
 }
 
-// markEnded notes in the record that this app makes this node exit (B-6). If it did so to another
-// node within endedWindow, the app stays stopped.
+// markEnded notes in the record that this app makes this node exit. If it did so to another node
+// within endedWindow, the app stays stopped.
 func (m *Machine) markEnded(a *app) {
 	now := m.cfg.Wall()
 	again := slices.ContainsFunc(a.rec.Ended, func(e policy.EndedNode) bool {
 		return e.Node != m.cfg.Self && recent(e, now)
 	})
-	over := a.claim.over
-	if again {
-		a.claim.givenUp = true
-	}
+	end := a.claim.end
 	m.write(a, OpMarkEnded, func(rec *policy.AppRecord) {
 		rec.Ended = slices.DeleteFunc(rec.Ended, func(e policy.EndedNode) bool { return !recent(e, now) })
-		rec.Ended = append(rec.Ended, policy.EndedNode{Node: m.cfg.Self, At: now, Failed: over.failed})
-		rec.Error = fmt.Sprintf("%s: %s", m.cfg.Self, over.reason)
+		rec.Ended = append(rec.Ended, policy.EndedNode{Node: m.cfg.Self, At: now, Failed: end.failed})
+		rec.Error = fmt.Sprintf("%s: %s", m.cfg.Self, end.reason)
 		if again {
 			m.releaseInto(a, rec)
 			rec.Want, rec.First, rec.Next = policy.WantStopped, policy.FirstNone, policy.Slot{}
-			rec.Error = fmt.Sprintf("ended two nodes within ten minutes, last %s: %s", m.cfg.Self, over.reason)
+			rec.Error = fmt.Sprintf("ended two nodes within ten minutes, last %s: %s", m.cfg.Self, end.reason)
 		}
 	})
 }
@@ -167,8 +156,8 @@ func (m *Machine) markEnded(a *app) {
 // appEndsNode stops this node, because an app with such a restart type has ended.
 func (m *Machine) appEndsNode(a *app) {
 	reason := ""
-	if a.claim != nil && a.claim.over != nil {
-		reason = a.claim.over.reason
+	if a.claim != nil && a.claim.end != nil {
+		reason = a.claim.end.reason
 	}
-	m.beginClose(exitApp, fmt.Sprintf("%s app %s terminated: %s", a.kind, a.App, reason))
+	m.beginClose(exitApp, fmt.Sprintf("%s app %s terminated: %s", a.restartType, a.App, reason))
 }

@@ -1,23 +1,93 @@
 package machine
 
-import "github.com/regent/regent/policy"
+import (
+	"cmp"
+	"fmt"
+	"slices"
 
-func (m *Machine) forgetSharedRecords() {
-	for _, a := range m.apps {
-		if s := m.permits[a.App]; s != nil {
-			m.forgetCell(s)
-		}
-	}
-	clear(m.permits)
-	clear(m.undistributedRecords)
-	m.spec.forget(m)
+	"github.com/regent/regent/policy"
+	"github.com/regent/regent/policy/audit"
+	"github.com/regent/regent/policy/node"
+	"github.com/regent/regent/policy/status"
+)
+
+// permission says whether this node may run an app.
+type permission struct {
+	permitted    bool
+	permitCalled bool  // permit was called since this node started: that overrides what is stored
+	persist      *bool // a permission that is not in the store yet
 }
 
-// permitCell returns the cell with an app's stored permissions.
-func (m *Machine) permitCell(name policy.App) *cellState {
+func (m *Machine) permittedOn(a *app, n node.Name) bool {
+	if n == m.cfg.Self {
+		return a.permitted
+	}
+	mb := m.memberOf[n]
+	return mb == nil || mb.apps[a.App].Unable != status.StandingDenied
+}
+
+// nobodyPermitted reports whether no node that is up may run the app. Then a start returns at once.
+func (m *Machine) nobodyPermitted(a *app) bool {
+	return !slices.ContainsFunc(a.Spec.Nodes(), func(n node.Name) bool {
+		return (n == m.cfg.Self || m.memberOf[n].isUp()) && m.permittedOn(a, n)
+	})
+}
+
+// commandPermit is application:permit/2.
+func (m *Machine) commandPermit(a *app, c *call) {
+	detail := fmt.Sprint(c.Permitted)
+	if c.Persist {
+		detail += ", over restarts"
+		a.persist = new(c.Permitted)
+	}
+	if a.permitted != c.Permitted || c.Persist {
+		m.emit(audit.Event{Type: audit.Permit, App: a.App, Node: m.cfg.Self, Detail: detail})
+	}
+	if c.Permitted && !a.permitted {
+		a.noteOwnerDown()
+	}
+	a.permitted, a.permitCalled = c.Permitted, true
+	c.wasOwner = a.run != nil || m.owns(a)
+	if c.Permitted {
+		a.noteReturn()
+	}
+	m.heartbeat.changed = true
+}
+
+// permitResult reports whether a permit command is done. After "permit false" the app must be gone
+// from here. If it was here, it must run on another node if one can run it. After "permit true"
+// everything that this starts here must be done.
+func (m *Machine) permitResult(a *app, c *call) (bool, *Refusal) {
+	switch {
+	case a.persist != nil && m.phase == PhaseUp && m.passed(c.at.Add(commandTimeout)):
+		a.persist = nil
+		return true, &Refusal{RefuseGivenUp, noQuorum + ". The permission lasts until this node restarts"}
+	case a.persist != nil && m.permits[a.App] != nil && m.permits[a.App].newer:
+		a.persist = nil
+		return true, &Refusal{RefuseGivenUp, "its permissions were " + policy.ByNewer + ". The permission lasts until this node restarts"}
+	case a.persist != nil:
+		return false, nil
+	case !a.started:
+		return true, nil
+	case a.Spec == nil:
+		return (a.run != nil) == a.permitted || a.failed != "" || m.notAdmittedInTime(c), nil
+	case a.rec == nil || a.rec.Want == policy.WantStopped:
+		return a.run == nil, nil
+	case a.permitted && m.owns(a):
+		return m.isRunning(a), nil
+	case a.permitted:
+		return !m.candidate(a, m.cfg.Self) || m.isRunning(a) && !m.wantsTakeover(a) || m.awaitsReturn(a), nil
+	case a.run != nil || m.owns(a):
+		return false, nil
+	}
+	return !c.wasOwner || m.isRunning(a) || m.placeAndCount(a) == "" || m.awaitsReturn(a), nil
+}
+
+// permitRecord returns the record with an app's stored permissions.
+func (m *Machine) permitRecord(name policy.App) *record {
 	s := m.permits[name]
 	if s == nil {
-		s = &cellState{key: policy.PermitKey(name)}
+		s = &record{key: policy.PermitKey(name)}
 		m.permits[name] = s
 	}
 	return s
@@ -27,27 +97,19 @@ func (m *Machine) permitCell(name policy.App) *cellState {
 // until permit is called here.
 func (m *Machine) learnPermit(c policy.Cell) {
 	name := policy.App(c.Key.Name)
-	s := m.permitCell(name)
+	s := m.permitRecord(name)
 	if !s.update(c, m.now) {
 		return
 	}
 	m.markDirty()
-	permitted, said := s.cell.Permit.Of(m.cfg.Self)
+	permitted, said := s.value.Permit.Of(m.cfg.Self)
 	if !said {
 		return
 	}
 	m.disk.notePermit(PermitMemory{App: name, Permitted: permitted})
-	if a := m.appOf[name]; a != nil && !a.permitCalled {
-		m.setPermitted(a, permitted)
+	if a := m.appOf[name]; a != nil && !a.permitCalled && a.permitted != permitted {
+		a.permitted, m.heartbeat.changed = permitted, true
 	}
-}
-
-func (m *Machine) setPermitted(a *app, permitted bool) {
-	if a.permitted == permitted {
-		return
-	}
-	a.permitted = permitted
-	m.beats.changed = true
 }
 
 // decidePermits stores permissions that must survive a restart of this node.
@@ -57,7 +119,7 @@ func (m *Machine) decidePermits() {
 		if a.persist == nil && (s == nil || s.req == nil) {
 			continue
 		}
-		if s = m.permitCell(a.App); m.readyShared(s) && a.persist != nil {
+		if s = m.permitRecord(a.App); m.mayWriteShared(s) && a.persist != nil {
 			m.persist(a, s)
 		}
 	}
@@ -65,17 +127,14 @@ func (m *Machine) decidePermits() {
 
 // persist stores a permission. It is done when the record has it and no earlier write of this node
 // can still change the record.
-func (m *Machine) persist(a *app, s *cellState) {
-	permitted, said := s.cell.Permit.Of(m.cfg.Self)
+func (m *Machine) persist(a *app, s *record) {
+	permitted, said := s.value.Permit.Of(m.cfg.Self)
 	if said && permitted == *a.persist && len(s.open) == 0 {
 		a.persist = nil
 		m.markDirty()
 		return
 	}
-	rec := s.cell.Permit
-	if rec == nil {
-		rec = &policy.PermitRecord{App: a.App}
-	}
+	rec := cmp.Or(s.value.Permit, &policy.PermitRecord{App: a.App})
 	rec = rec.With(m.cfg.Self, *a.persist)
 	m.put(s, OpPermit, policy.Cell{Permit: rec}, s.rev)
 }

@@ -1,165 +1,351 @@
 package machine
 
 import (
-	"fmt"
-	"slices"
+	"cmp"
+	"time"
 
 	"github.com/regent/regent/policy"
-	"github.com/regent/regent/policy/audit"
+	"github.com/regent/regent/policy/node"
 )
 
-// recordState is what this node knows of an app's record.
-type recordState struct {
-	cellState
-	rec     *policy.AppRecord // the newest value; nil: absent or unusable
-	damaged string            // why the newest value can't be used
-	looked  bool              // a full picture was seen: a record that was not in it does not exist
-	missing Instant           // since when the record is absent or damaged
-	last    *policy.AppRecord // the last usable record
+// record is one value of the store while this node reads and writes it. Apps, sessions, permissions
+// and the specification all use this type.
+type record struct {
+	key   policy.Key
+	value policy.Cell     // the newest readable value
+	rev   policy.Revision // of the newest value, readable or not
+	since Instant         // when rev was first seen
+	newer bool            // a newer regent wrote the newest value: leave it alone
+
+	req       *request
+	open      []Op    // unanswered writes of this node that may still replace the current revision
+	notBefore Instant // no new write before this time
+
+	callers []*call // commands that wait for a result, oldest first
 }
 
-func (a *app) forgetRecord(m *Machine) {
-	m.forgetCell(&a.cellState)
-	a.rec, a.damaged, a.looked = nil, "", false
-	a.alarms.owner, a.alarms.up = "", false // upRev is of the old bucket
+// update stores a value if it is newer than the known one, and reports whether it is.
+func (s *record) update(c policy.Cell, now Instant) bool {
+	if c.Rev <= s.rev {
+		return false
+	}
+	s.set(c, now)
+	return true
 }
 
-// learnApp takes a value of an app's record.
-func (m *Machine) learnApp(c policy.Cell) {
-	a := m.appOf[policy.App(c.Key.Name)]
-	if a == nil || a.Spec == nil {
-		m.keepUndistributed(c)
+func (s *record) set(c policy.Cell, now Instant) {
+	s.rev, s.since, s.newer, s.open = c.Rev, now, c.Newer, nil
+	if c.Unusable() == "" {
+		s.value = c
+	}
+}
+
+// readable reports whether the newest value can be read.
+func (s *record) readable() bool { return s.value.Rev == s.rev }
+
+// hasOpenWrite reports whether a write of this node has no answer and may still be applied.
+func (s *record) hasOpenWrite() bool { return s.req != nil || len(s.open) > 0 }
+
+// keys lists the keys of the records that this node uses.
+func (m *Machine) keys() []policy.Key {
+	keys := []policy.Key{m.spec.key}
+	for _, a := range m.apps {
+		keys = append(keys, a.key, policy.PermitKey(a.App))
+	}
+	for _, mb := range m.members {
+		keys = append(keys, mb.key)
+	}
+	return append(keys, m.self.key)
+}
+
+// recordOf returns the record of a key; nil: this node does not follow it.
+func (m *Machine) recordOf(k policy.Key) *record {
+	switch a := m.appOf[policy.App(k.Name)]; {
+	case k.Kind == policy.KeyApp && a != nil:
+		return &a.record
+	case k.Kind == policy.KeyNode:
+		return &m.member(node.Name(k.Name)).record
+	case k.Kind == policy.KeyPermit:
+		return m.permits[policy.App(k.Name)]
+	case k.Kind == policy.KeyConfig:
+		return &m.spec.record
+	}
+	return nil
+}
+
+// learn takes the value of a record, from an update, a read or an own write. Values older than the
+// known one are ignored. But an older session record restarts the time until that session may be
+// expired.
+func (m *Machine) learn(c policy.Cell) {
+	m.bucket.noteRevision(c.Key, c.Rev, m.now)
+	switch c.Key.Kind {
+	case policy.KeyNode:
+		m.learnNode(c)
+	case policy.KeyApp:
+		m.learnApp(c)
+	case policy.KeyPermit:
+		m.learnPermit(c)
+	case policy.KeyConfig:
+		m.learnSpec(c)
+	}
+}
+
+// request is one write, from its sending until its outcome is known or no longer matters.
+type request struct {
+	op     Op
+	target *record
+	write  policy.Write
+	sent   Instant // when it was first sent: a lease counts from here, also after repeats
+	wall   int64   // the same by the time of day, in Unix milliseconds
+	writes RequestID
+	reads  RequestID // 0: no read under way
+	again  Instant   // after a read without answer: when to read again
+
+	seen policy.Revision // the highest known revision when it was first sent
+
+	// For an app's record.
+	claim *claim           // this node's claim once the write is acknowledged
+	old   policy.AppRecord // the record that it replaces; the new one may be seen before the answer comes
+
+	unanswered int  // how often there was no answer: the write may still be applied
+	resolving  bool // the node reads the record to find out the outcome
+}
+
+// ofSession reports whether the request is about a session record.
+func (r *request) ofSession() bool { return r.target.key.Kind == policy.KeyNode }
+
+// put sends a new value of a record. The store refuses it if the record no longer has the revision
+// expect.
+func (m *Machine) put(s *record, op Op, value policy.Cell, expect policy.Revision) *request {
+	value.Key = s.key
+	s.req = &request{
+		op: op, target: s, write: policy.Write{Cell: value, Expect: expect, ID: m.cfg.NewID()},
+		sent: m.now, wall: int64(m.cfg.Wall()), seen: m.bucket.most,
+	}
+	m.transmit(s.req)
+	return s.req
+}
+
+// usualServerEvery: while requests go through another server, every tenth renewal tries the usual one.
+const usualServerEvery = 10
+
+func (m *Machine) transmit(r *request) {
+	r.write.Alt = r.write.Alt || m.session.viaOtherServer && (r.op != OpRenew || m.past.writes%usualServerEvery != 0)
+	r.writes = m.nextRequest(r)
+	m.do(Write{Req: r.writes, Op: r.op, Write: r.write})
+}
+
+// repeat sends the same request again, with the same ID. The store applies it only once.
+func (m *Machine) repeat(r *request, alternate bool) {
+	delete(m.requests, r.writes)
+	r.write.Alt = alternate
+	m.transmit(r)
+}
+
+// forget drops a request. Later answers to it are ignored.
+func (m *Machine) forget(r *request) {
+	delete(m.requests, r.writes)
+	delete(m.requests, r.reads)
+	if r.target.req == r {
+		r.target.req = nil
+	}
+	m.markDirty()
+}
+
+func (m *Machine) forgetRequest(s *record) {
+	if s.req != nil {
+		m.forget(s.req)
+	}
+}
+
+// Only an answer to the latest request for a record counts. Others are late and give no right.
+func (in Wrote) apply(m *Machine) {
+	m.requestDone(in.Req)
+	r := m.requests[in.Req]
+	if r == nil || r.writes != in.Req || r.resolving {
 		return
 	}
-	if why := impossibleOwner(c); why != "" {
-		if a.unusable(c) == "" {
-			a.see(m, c.App.High) // the epoch may be true: a store that was set back has such records
+	switch in.Outcome {
+	case policy.OutcomeOK:
+		m.forget(r)
+		m.bucket.noteRevision(r.write.Cell.Key, in.Rev, m.now)
+		m.accepted(r, in.Rev)
+	case policy.OutcomeRefused:
+		m.resolveByReading(r)
+	default:
+		m.unanswered(r)
+	}
+}
+
+// accepted handles an acknowledged write.
+func (m *Machine) accepted(r *request, rev policy.Revision) {
+	value := r.write.Cell
+	value.Rev = rev
+	switch value.Key.Kind {
+	case policy.KeyNode:
+		m.sessionAccepted(r, value)
+	case policy.KeyApp:
+		m.appWriteAccepted(r, value)
+	default:
+		m.learn(value)
+	}
+	if rev <= r.seen {
+		m.revisionReused(value)
+	}
+}
+
+// repeatMax is how often a write without an answer is sent again. A store that is only slow has
+// applied it by then. Otherwise the node reads the record to find out the outcome.
+const repeatMax = 3
+
+// unanswered handles a write without an answer. It may have been applied, or may still be applied.
+func (m *Machine) unanswered(r *request) {
+	r.unanswered++
+	switch {
+	case r.op == OpRenew && m.session.valid(m.now):
+		m.repeat(r, m.session.viaOtherServer || m.now.Sub(m.session.acked) >= m.cfg.Lease.Fence()/3)
+	case r.unanswered <= repeatMax:
+		m.repeat(r, false)
+	default:
+		m.resolveByReading(r)
+	}
+}
+
+// resolveByReading starts to find out the outcome of a write. If a higher revision of the record is
+// known, the outcome no longer matters. Otherwise continueRequest reads the record.
+func (m *Machine) resolveByReading(r *request) {
+	r.resolving = true
+	m.markDirty()
+}
+
+// opReread marks a request that only reads.
+const opReread Op = "read"
+
+// reread reads a record from the stream leader.
+func (m *Machine) reread(s *record) {
+	s.req = &request{op: opReread, target: s, resolving: true}
+	s.req.write.Expect = ^policy.Revision(0) // only an answer ends the request, not a newer value
+	m.markDirty()
+}
+
+// readAgain is the pause after a read that gave no answer or no new value.
+const readAgain = 50 * time.Millisecond
+
+// continueRequest continues the open request of a record, if resolveByReading has started to find out
+// its outcome.
+func (m *Machine) continueRequest(s *record) {
+	r := s.req
+	switch {
+	case r == nil || !r.resolving:
+	case s.rev > r.write.Expect:
+		m.resolved(r)
+	case r.reads != 0 || !r.ofSession() && m.throttle.full():
+	case m.passed(r.again):
+		r.reads = m.nextRequest(r)
+		m.do(Read{Req: r.reads, Key: s.key, Alt: m.session.viaOtherServer})
+	}
+}
+
+// If the record still has the expected revision, an unanswered write may be applied later, so the
+// node notes it as open. The next write expects the same revision: only one of the two can succeed.
+func (in ReadDone) apply(m *Machine) {
+	m.requestDone(in.Req)
+	r := m.requests[in.Req]
+	if r == nil || r.reads != in.Req {
+		return
+	}
+	delete(m.requests, in.Req)
+	r.reads = 0
+	if !in.OK || in.Cell.Key != r.target.key {
+		r.again = m.now.Add(readAgain)
+		m.markDirty()
+		return
+	}
+	m.learn(in.Cell)
+	m.resolved(r)
+	if r.op == opReread {
+		if a := m.appOf[policy.App(r.target.key.Name)]; r.target.key.Kind == policy.KeyApp && a.claim != nil {
+			a.claim.unsure = false
 		}
-		c.App, c.Damaged = nil, why
-	}
-	wasNewer := a.newer
-	if !a.update(c, m.now) {
 		return
 	}
-	m.markDirty()
-	if c.App != nil {
-		m.noteRecord(a, c.App)
-	}
-	if c.Newer && !wasNewer {
-		m.emit(audit.Event{Type: audit.Config, App: a.App, Node: m.cfg.Self, Detail: "its record was " + policy.ByNewer})
-	}
-	m.beats.changed = m.beats.changed || wasNewer != c.Newer
-	a.damaged = a.unusable(c)
-	if a.damaged != "" {
-		// Each unusable value restarts the wait. Between two of them there may have been a usable
-		// record by which the app runs.
-		a.rec, a.missing = nil, m.now
+	if r.target.rev > r.write.Expect {
 		return
 	}
-	if a.failed != "" && c.App.Phase == policy.PhaseRunning && !c.App.Owner.Empty() && (a.rec == nil || a.rec.Phase != policy.PhaseRunning) {
-		m.startsElsewhere(a)
+	if r.unanswered > 0 {
+		r.target.open = append(r.target.open, r.op)
 	}
-	a.yieldToCommand(c.App)
-	a.rec, a.last, a.missing = c.App, c.App, 0
-	a.see(m, c.App.High)
-	if c.App.First != policy.FirstNone && !a.owns(m) && !m.mine(c.App.Next) && a.failed != "" && a.started {
-		a.failed, m.beats.changed = "", true // the app was started again, so this node may try again
-	}
-	if c.App.First != policy.FirstWait {
-		a.firstStart.ended = nil
-	}
-	if a.owns(m) && c.App.Phase == policy.PhaseRunning {
-		a.firstAttempt = false // also if the answer to the write of PhaseRunning was lost
-	}
-	if a.req != nil && a.req.op == OpReassert && a.owns(m) && a.rec.Owner.Nonce == a.req.claim.nonce {
-		m.reasserted(a, a.req) // the picture showed the write before its answer came
+	r.target.notBefore = m.now.Add(readAgain)
+}
+
+// resolved ends a request whose record has been read. From now on only the record counts.
+func (m *Machine) resolved(r *request) {
+	m.forget(r)
+	m.adoptSession(r)
+}
+
+// mayWriteShared continues the open request of a record that any node may write: the specification,
+// or permissions. It reports whether this node may write the record now.
+func (m *Machine) mayWriteShared(s *record) bool {
+	m.continueRequest(s)
+	return s.req == nil && !s.newer && !m.throttle.full() && m.mayWrite() && m.phase != PhaseLeft && m.passed(s.notBefore)
+}
+
+// throttle limits the open requests of this node, except those about sessions. The store answers one
+// request after the other. Without a limit, lease renewals would wait behind the claims of all nodes.
+type throttle struct {
+	open map[RequestID]Instant // when they were sent
+	room int                   // how many may be open
+	took time.Duration         // average time of the latest lease renewals
+	slow bool                  // the last renewal was slow
+	skip int                   // how many slow renewals must come before the next request
+}
+
+const (
+	roomMin, roomMax = 2, 32
+	skipMax          = 6
+)
+
+// full reports whether the next request has to wait.
+func (q *throttle) full() bool { return len(q.open) >= q.room || q.skip > 0 }
+
+// renewed notes how long a renewal took. It was slow if it took longer than limit.
+func (q *throttle) renewed(took, limit time.Duration) {
+	q.took = (3*cmp.Or(q.took, took) + took) / 4
+	if q.slow = took > limit; q.slow {
+		q.skip = max(q.skip-1, 0)
+	} else {
+		q.skip = 0
 	}
 }
 
-// impossibleOwner says why nothing could ever prove that a session of the record has ended.
-func impossibleOwner(c policy.Cell) string {
-	switch {
-	case c.App == nil:
-	case max(c.App.Owner.SRev, c.App.Next.SRev) > c.Rev:
-		return "it names a session that is newer than the record"
-	case !c.App.Owner.Empty() && c.App.Owner.Session == "":
-		return "its owner has no session"
+func (m *Machine) nextRequest(r *request) RequestID {
+	m.requestSeq++
+	m.requests[m.requestSeq] = r
+	if !r.ofSession() {
+		m.throttle.open[m.requestSeq] = m.now
+		if m.throttle.slow {
+			m.throttle.skip = skipMax
+		}
 	}
-	return ""
+	return m.requestSeq
 }
 
-// unusable says why a value can't be used as the record of this app: it can't be read, or its epoch
-// can't be true.
-func (a *app) unusable(c policy.Cell) string {
-	switch {
-	case c.Unusable() != "":
-		return c.Unusable()
-	case c.App == nil:
-		return "no record"
-	case c.App.High < a.seen:
-		return fmt.Sprintf("its epoch went back from %d to %d", a.seen, c.App.High)
-	case c.App.High.Impossible(a.allotted):
-		return fmt.Sprintf("its epoch can't be %d: the last one was %d", c.App.High, a.allotted)
-	}
-	return ""
-}
-
-// refused returns the newest value if it can be read, but its epoch can't be true.
-func (r *recordState) refused() *policy.AppRecord {
-	if r.damaged == "" || !r.readable() {
-		return nil
-	}
-	return r.cell.App
-}
-
-// reconsider accepts a refused record after all if a live node runs the app under its epoch. Then
-// this node remembers an epoch from a damaged record, or it has missed that the others went on from
-// one.
-func (m *Machine) reconsider(a *app) {
-	rec := a.refused()
-	if rec == nil || !rec.High.Impossible(a.allotted) && !a.allotted.Impossible(rec.High) {
+// requestDone allows one more open request after a quick answer. After a slow one, it halves the
+// limit.
+func (m *Machine) requestDone(id RequestID) {
+	q := &m.throttle
+	sent, open := q.open[id]
+	if !open {
 		return
 	}
-	mb := m.memberOf[rec.Owner.Node]
-	if mb == nil || !mb.present() || mb.beat.Session != rec.Owner.Session || mb.apps[a.App].Run != rec.High {
-		return
+	if q.full() {
+		m.markDirty()
 	}
-	a.rec, a.last, a.damaged, a.missing = rec, rec, "", 0
-	a.seen, a.allotted, a.reserved, a.durable = rec.High, rec.High, 0, 0
-	m.disk.note(a)
-	m.beats.changed = true
-	m.markDirty()
-}
-
-func (r *recordState) isStopped() bool { return r.rec != nil && r.rec.Want == policy.WantStopped }
-
-// startedAgain reports whether the app was started again and not claimed since. Earlier failures
-// then don't count.
-func (r *recordState) startedAgain() bool { return r.rec != nil && r.rec.First != policy.FirstNone }
-
-// owns reports whether the record names this node's current session as the owner.
-func (a *app) owns(m *Machine) bool { return a.rec != nil && m.mine(a.rec.Owner) }
-
-// ownsByClaim reports whether the record names this node's acknowledged claim, and not only its
-// session.
-func (a *app) ownsByClaim(m *Machine) bool {
-	return a.owns(m) && a.claim != nil && a.claim.nonce == a.rec.Owner.Nonce
-}
-
-// write sends a new value of the app's record. change edits a copy of the current one.
-func (m *Machine) write(a *app, op Op, change func(*policy.AppRecord)) *request {
-	rec := policy.AppRecord{App: a.App, Want: policy.WantRun}
-	if a.rec != nil {
-		rec = *a.rec
-		rec.Ended = slices.Clone(rec.Ended)
+	if m.now.Sub(sent) > m.cfg.Lease.Renew/2 {
+		q.room = max(q.room/2, 1)
+	} else {
+		q.room = min(q.room+1, roomMax)
 	}
-	old := rec
-	change(&rec)
-	r := m.put(&a.cellState, op, policy.Cell{App: &rec}, a.rev)
-	r.old = old
-	return r
-}
-
-func (m *Machine) slot() policy.Slot {
-	return policy.Slot{Node: m.cfg.Self, Session: m.session.id, SRev: m.session.rev}
+	delete(q.open, id)
 }

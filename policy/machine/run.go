@@ -12,19 +12,30 @@ import (
 // run is one instance of the app on this node. It exists until all its processes are confirmed
 // gone.
 type run struct {
-	id       RunID
-	began    Instant
-	nonce    policy.Nonce // of the claim under which it was started
-	epoch    policy.Epoch
-	claimed  policy.Epoch // of its latest claim: higher than epoch if a lost record was written again
-	session  policy.Session
-	up       bool
-	late     bool // its start took too long
-	stopping bool // told to stop
-	killed   bool
+	id      RunID
+	began   Instant
+	nonce   policy.Nonce // of the claim under which it was started
+	epoch   policy.Epoch
+	claimed policy.Epoch // of its latest claim: higher than epoch if a lost record was written again
+	session policy.Session
+	state   runState
+	up      bool // its start is complete; that may happen in any state
 }
 
-type ended struct {
+// runState says what this node has last ordered for an instance. It only goes forward.
+type runState int
+
+const (
+	runActive   runState = iota // it starts or runs
+	runStopping                 // it was told to stop
+	runKilled
+	runTimedOut // it was killed because its start took too long
+)
+
+func (r *run) stopping() bool { return r.state != runActive }
+
+// runEnd says how an instance has ended.
+type runEnd struct {
 	stopped  bool // it was told to stop
 	failed   bool // its start failed
 	normal   bool
@@ -41,76 +52,55 @@ const (
 	tryNextNode                 // the app crashes again and again, or its start took too long
 )
 
+// anyRun reports whether any app process of this node may be alive.
+func (m *Machine) anyRun() bool { return len(m.runs) > 0 }
+
+func (m *Machine) anyDistributed() bool {
+	return slices.ContainsFunc(m.apps, func(a *app) bool { return a.Spec != nil && a.run != nil })
+}
+
 // startOwned starts an app if this node has the right to run it. The latest claim must be
 // acknowledged and belong to the current, valid session. Its epoch must be on disk.
 func (m *Machine) startOwned(a *app) {
-	c := a.claim
-	if c == nil || a.run != nil || c.givenUp || !m.session.valid(m.now) || c.session != m.session.id {
-		return
-	}
-	if !a.ownsByClaim(m) || !m.runnable(a) || m.stopReason(a) != "" || a.durable < c.epoch {
-		return
-	}
-	if c.over != nil && a.reasserting() {
-		return
-	}
-	if c.unsure && m.bucket.lost != "" {
+	switch c := a.claim; {
+	case c == nil || a.run != nil || c.state == claimReleased || !m.session.valid(m.now) || c.session != m.session.id:
+	case !m.ownsByClaim(a) || !m.runnable(a) || m.stopReason(a) != "" || a.durable < c.epoch:
+	case c.state != claimActive && a.reasserting():
+	case c.unsure && m.bucket.lost != "":
 		if a.req == nil {
-			m.confirm(&a.cellState) // others may have claimed the app since it ended here
+			m.reread(&a.record) // others may have claimed the app since it ended here
 		}
-		return
+	case c.state == claimActive, c.state == claimRestarting && m.passed(c.restart):
+		c.state, c.end, c.progress = claimActive, nil, max(c.progress, startBegun)
+		m.start(a, c, a.Spec.StartPhases)
 	}
-	if c.over != nil && (c.over.followUp != restartHere || !m.passed(c.restart)) {
-		return
-	}
-	m.start(a)
 }
 
-// reasserting reports whether this node has sent a claim that replaces the current one, and does
-// not know the outcome. Meanwhile a running instance goes on, but none is started: the record may
-// already have the new epoch.
-func (a *app) reasserting() bool {
-	return a.req != nil && a.req.op == OpReassert || slices.Contains(a.open, OpReassert)
-}
-
-func (m *Machine) start(a *app) {
-	c := a.claim
-	c.over, c.begun = nil, true
-	r := m.newRun(a)
-	r.nonce, r.epoch, r.claimed, r.session = c.nonce, c.epoch, c.epoch, c.session
-	m.recordRun(a, r, audit.AppStarting, string(c.kind))
-	m.do(StartApp{
-		Run: r.id, App: a.App, Session: c.session, Epoch: c.epoch, Kind: c.kind, From: c.from,
-		Phases: a.Spec.StartPhases,
-	})
-}
-
-func (m *Machine) newRun(a *app) *run {
+// start starts an instance. For a local app, c has no epoch and no session.
+func (m *Machine) start(a *app, c *claim, phases []policy.Phase) {
 	m.runSeq++
-	a.run = &run{id: m.runSeq, began: m.now}
-	m.runs[m.runSeq] = a
-	m.beats.changed = true
-	return a.run
+	a.run = &run{id: m.runSeq, began: m.now, nonce: c.nonce, epoch: c.epoch, claimed: c.epoch, session: c.session}
+	m.runs[a.run.id] = a
+	m.heartbeat.changed = true
+	m.emitRun(a, a.run, audit.AppStarting, string(c.startKind))
+	m.do(StartApp{Run: a.run.id, App: a.App, Session: c.session, Epoch: c.epoch, Kind: c.startKind, From: c.from, Phases: phases})
 }
 
 // supervise stops an instance that has lost its right or its reason to run.
 func (m *Machine) supervise(a *app) {
-	if a.run == nil {
-		return
-	}
-	c := a.claim
-	switch {
+	switch c := a.claim; {
+	case a.run == nil:
 	case c == nil || c.nonce != a.run.nonce:
 		m.kill(a, "its claim is gone")
-	case !a.run.up && !a.run.stopping && m.passed(a.run.began.Add(startMax)):
-		a.run.late = true
+	case !a.run.up && !a.run.stopping() && m.passed(a.run.began.Add(startMax)):
 		m.kill(a, startTooLong)
-	case a.rec == nil || a.ownsByClaim(m):
+		a.run.state = runTimedOut
+	case a.rec == nil || m.ownsByClaim(a):
 		if why := m.stopReason(a); why != "" {
 			m.stop(a, why)
 		}
 	default:
-		m.ownerReplaced(a)
+		m.checkNewOwner(a)
 		m.kill(a, "the record names another owner")
 		a.claim = nil
 	}
@@ -125,9 +115,9 @@ var startTooLong = fmt.Sprintf("its start was not complete after %v", startMax)
 func (m *Machine) stopReason(a *app) string {
 	rec := a.rec
 	switch {
-	case m.life != lifeUp:
+	case m.phase != PhaseUp:
 		return "the node stops"
-	case rec != nil && rec.Want == policy.WantStopped:
+	case a.isStopped():
 		return "stopped"
 	case !a.permitted:
 		return "not permitted here"
@@ -137,58 +127,58 @@ func (m *Machine) stopReason(a *app) string {
 		return ""
 	case rec.First != policy.FirstNone:
 		return "stopped, and started again since"
-	case !rec.Next.Empty() && !m.mine(rec.Next) && !m.ended(rec.Next):
+	case m.live(rec.Next) && !m.mine(rec.Next):
 		return fmt.Sprintf("%s takes over", rec.Next.Node)
 	}
 	return ""
 }
 
 func (m *Machine) stop(a *app, why string) {
-	if a.run.stopping {
+	if a.run.stopping() {
 		return
 	}
-	a.run.stopping = true
-	m.beats.changed = true
-	m.recordRun(a, a.run, audit.AppStopping, why)
+	a.run.state = runStopping
+	m.heartbeat.changed = true
+	m.emitRun(a, a.run, audit.AppStopping, why)
 	m.do(StopApp{Run: a.run.id})
 }
 
 func (m *Machine) kill(a *app, why string) {
-	if a.run == nil || a.run.killed {
+	if a.run == nil || a.run.state >= runKilled {
 		return
 	}
-	if !a.run.stopping {
-		m.recordRun(a, a.run, audit.AppStopping, why)
+	if !a.run.stopping() {
+		m.emitRun(a, a.run, audit.AppStopping, why)
 	}
-	a.run.stopping, a.run.killed = true, true
-	m.beats.changed = true
+	a.run.state = runKilled
+	m.heartbeat.changed = true
 	m.do(KillApp{Run: a.run.id, Cause: why})
 }
 
-func (m *Machine) runStarted(ev Started) {
-	a := m.runs[ev.Run]
-	if a == nil || a.run.id != ev.Run || a.run.up {
+func (in Started) apply(m *Machine) {
+	a := m.runs[in.Run]
+	if a == nil || a.run.id != in.Run || a.run.up {
 		return
 	}
 	a.run.up = true
-	m.beats.changed = m.beats.changed || a.Spec == nil // only heartbeats tell of local apps
+	m.heartbeat.changed = m.heartbeat.changed || a.Spec == nil // only heartbeats tell of local apps
 	if a.claim != nil && a.claim.nonce == a.run.nonce {
-		a.claim.ran = true
+		a.claim.progress = startCompleted
 	}
-	m.recordRun(a, a.run, audit.AppStarted, "")
+	m.emitRun(a, a.run, audit.AppStarted, "")
 	m.markDirty()
 }
 
-func (m *Machine) runFailed(ev StartFailed) {
-	m.runOver(ev.Run, ended{failed: true, reason: ev.Reason})
+func (in StartFailed) apply(m *Machine) {
+	m.runEnded(in.Run, runEnd{failed: true, reason: in.Reason})
 }
 
-func (m *Machine) runExited(ev Exited) {
-	m.runOver(ev.Run, ended{normal: ev.Normal, reason: ev.Reason})
+func (in Exited) apply(m *Machine) {
+	m.runEnded(in.Run, runEnd{normal: in.Normal, reason: in.Reason})
 }
 
-// runOver handles the end of a run. All its processes are gone.
-func (m *Machine) runOver(id RunID, e ended) {
+// runEnded handles the end of a run. All its processes are gone.
+func (m *Machine) runEnded(id RunID, e runEnd) {
 	a := m.runs[id]
 	if a == nil {
 		return
@@ -196,39 +186,32 @@ func (m *Machine) runOver(id RunID, e ended) {
 	delete(m.runs, id)
 	r := a.run
 	a.run = nil
-	m.beats.changed = true
-	m.markDirty()
-	e.stopped = r.stopping
+	m.markChanged()
+	e.stopped = r.stopping()
 	if e.failed {
 		a.crashes.paused += m.now.Sub(r.began) // otherwise starts that fail slowly would never reach the restart limit
 	}
-	if r.late {
-		e = ended{failed: true, followUp: tryNextNode, reason: startTooLong}
+	if r.state == runTimedOut {
+		e = runEnd{failed: true, followUp: tryNextNode, reason: startTooLong}
 	}
-	m.recordEnd(a, r, e)
-	if a.Spec == nil {
-		m.localOver(a, e)
-		return
-	}
-	if c := a.claim; c != nil && c.nonce == r.nonce {
-		c.ended, c.unsure = m.now, m.bucket.lost != ""
-		m.judgeEnd(a, c, e)
-	}
-}
-
-func (m *Machine) recordEnd(a *app, r *run, e ended) {
-	what := audit.AppExited
 	switch {
 	case e.stopped:
-		what = audit.AppStopped
+		m.emitRun(a, r, audit.AppStopped, e.reason)
 	case e.failed:
-		what = audit.AppStartFailed
+		m.emitRun(a, r, audit.AppStartFailed, e.reason)
+	default:
+		m.emitRun(a, r, audit.AppExited, e.reason)
 	}
-	m.recordRun(a, r, what, e.reason)
+	if a.Spec == nil {
+		m.localEnded(a, e)
+	} else if c := a.claim; c != nil && c.nonce == r.nonce {
+		c.ended, c.unsure = m.now, m.bucket.lost != ""
+		m.decideRestart(a, c, e)
+	}
 }
 
-// recordRun emits an event about an instance.
-func (m *Machine) recordRun(a *app, r *run, what audit.EventType, why string) {
+// emitRun emits an event about an instance.
+func (m *Machine) emitRun(a *app, r *run, what audit.EventType, why string) {
 	h := audit.Event{
 		Type: what, App: a.App, Node: m.cfg.Self, Epoch: r.epoch, Detail: why,
 		Session: r.session, Claim: r.nonce, Run: uint64(r.id),
@@ -239,19 +222,20 @@ func (m *Machine) recordRun(a *app, r *run, what audit.EventType, why string) {
 	m.emit(h)
 }
 
-// judgeEnd decides what follows the end of a run: a restart here, or no further start under this
+// decideRestart decides what follows the end of a run: a restart here, or no further start under this
 // claim.
-func (m *Machine) judgeEnd(a *app, c *claim, e ended) {
+func (m *Machine) decideRestart(a *app, c *claim, e runEnd) {
+	c.state, c.end = claimFinished, &e
 	switch {
-	case e.stopped, !e.failed && e.normal && a.kind != policy.Permanent:
-	case e.failed && (e.followUp == tryNextNode || !c.ran):
+	case e.stopped, !e.failed && e.normal && a.restartType != policy.Permanent:
+	case e.failed && (e.followUp == tryNextNode || c.progress != startCompleted):
 		m.failedHere(a, e.reason)
 	default: // a crash, or a restart that failed
 		wait, again := a.crashes.restartIn(m.now, a.Restart)
 		switch {
 		case again:
 			e.followUp = restartHere
-			c.restart = m.now.Add(wait)
+			c.state, c.restart = claimRestarting, m.now.Add(wait)
 		case e.failed:
 			m.failedHere(a, e.reason)
 		case !a.endsNode(e) && a.Spec.OnCrashLoop != policy.CrashStop:
@@ -259,7 +243,15 @@ func (m *Machine) judgeEnd(a *app, c *claim, e ended) {
 			m.failedHere(a, e.reason)
 		}
 	}
-	c.over = &e
+}
+
+// Restart limits how often a node restarts an app that ended by itself. After Max restarts Within
+// that time, the app counts as terminated. Backoff is the first pause before a restart. It doubles
+// each time.
+type Restart struct {
+	Max     int
+	Within  time.Duration
+	Backoff time.Duration
 }
 
 // crashes counts how often an app ended by itself, for the restart limit.
@@ -287,7 +279,7 @@ func (c *crashes) restartIn(now Instant, limit Restart) (time.Duration, bool) {
 	return wait, true
 }
 
-// endsNode reports whether this end of the app makes its node exit (OTP rules ).
-func (a *app) endsNode(e ended) bool {
-	return !e.stopped && (a.kind == policy.Permanent || a.kind == policy.Transient && !e.normal)
+// endsNode reports whether this end of the app makes its node exit.
+func (a *app) endsNode(e runEnd) bool {
+	return !e.stopped && (a.restartType == policy.Permanent || a.restartType == policy.Transient && !e.normal)
 }

@@ -1,8 +1,6 @@
 package machine
 
 import (
-	"cmp"
-	"fmt"
 	"slices"
 
 	"github.com/regent/regent/policy"
@@ -12,27 +10,18 @@ import (
 // spec is the specification that this node uses, and the record config with the cluster's
 // specification.
 type spec struct {
-	cellState
+	record
 
 	current policy.SpecRecord // from this node's files, later from the record
 	files   string            // digest of this node's files
 	kept    bool              // the cluster stores its specification
 	joined  bool              // this process had a session or adopted a specification: now it adopts every applied one
 	adopted policy.Revision   // revision of the record that current is from; 0: none yet
-	changes []*specChange     // what commands have asked for, the oldest first
-}
-
-// specChange is a change of the specification that a command asks for.
-type specChange struct {
-	apply      *policy.SpecRecord // set by the command config
-	load       *policy.Spec       // set by load/2
-	detail     string             // for the history
-	since      Instant            // when it was asked for
-	writtenRev policy.Revision    // revision of the record that has the change; 0: not written yet
+	changes []*call           // commands whose change is not written yet, the oldest first
 }
 
 func newSpec(own *policy.SpecRecord) spec {
-	s := spec{cellState: cellState{key: policy.ConfigKey()}}
+	s := spec{record: record{key: policy.ConfigKey()}}
 	if own != nil {
 		s.current, s.files, s.kept = *own, own.Digest, true
 	}
@@ -45,29 +34,11 @@ func (s *spec) settled() bool { return !s.kept || s.adopted > 0 }
 
 // inForce reports whether this node uses the newest specification that it can read in this bucket.
 func (s *spec) inForce() bool {
-	return !s.kept || s.newer || s.record() != nil && s.adopted == s.cell.Rev
+	return !s.kept || s.newer || s.stored() != nil && s.adopted == s.value.Rev
 }
 
-func (s *spec) forget(m *Machine) {
-	m.forgetCell(&s.cellState)
-	if s.adopted > 0 {
-		s.adopted = 1 // stay settled; if the record is lost, this node writes it again
-	}
-	for _, c := range m.calls {
-		if c.spec != nil && c.spec.writtenRev > 0 {
-			c.spec.writtenRev = 1 // revisions start again at 1
-		}
-	}
-}
-
-// record returns the newest readable specification in the bucket; nil: there is none.
-func (s *spec) record() *policy.SpecRecord { return s.cell.Config }
-
-// agrees reports whether the record has the specification that this node uses.
-func (s *spec) agrees(m *Machine) bool {
-	rec := s.record()
-	return rec != nil && rec.Digest == m.cfg.Digest
-}
+// stored returns the newest readable specification in the bucket; nil: there is none.
+func (s *spec) stored() *policy.SpecRecord { return s.value.Config }
 
 func (m *Machine) learnSpec(c policy.Cell) {
 	s := &m.spec
@@ -78,58 +49,30 @@ func (m *Machine) learnSpec(c policy.Cell) {
 		return
 	}
 	m.markDirty()
-	if s.record() == nil {
+	rec := s.stored()
+	if rec == nil {
 		return
 	}
-	if rec := s.record(); rec.Digest != m.cfg.Digest && rec.Same(&s.current) {
-		m.cfg.Digest, s.current.Digest, m.beats.changed = rec.Digest, rec.Digest, true // same content, another digest: use that of the record
+	if rec.Digest != m.cfg.Digest && rec.Same(&s.current) {
+		m.cfg.Digest, s.current.Digest, m.heartbeat.changed = rec.Digest, rec.Digest, true // same content, another digest: use that of the record
 	}
-	s.noteChange(m)
+	m.noteChange(rec)
 }
 
-// noteChange checks whether the newest record has the oldest change that a command asked for.
-func (s *spec) noteChange(m *Machine) {
-	rec := s.record()
-	if len(s.changes) == 0 || !s.readable() || !s.changes[0].holds(rec) {
-		return
-	}
-	detail := s.changes[0].detail
-	s.written()
-	if rec.Session == m.session.id && rec.Node == m.cfg.Self { // otherwise another node has made the same change
-		m.emit(audit.Event{Type: audit.Config, Node: m.cfg.Self, Detail: detail})
-	}
-}
-
-// written notes that the record has the oldest change.
-func (s *spec) written() {
-	s.changes[0].writtenRev = s.cell.Rev
-	s.changes = s.changes[1:]
-}
-
-// holds reports whether a record has the change.
-func (c *specChange) holds(rec *policy.SpecRecord) bool {
-	if c.load != nil {
-		have := rec.Spec(c.load.App)
-		return have != nil && have.Term() == c.load.Term() // load/2 sets nothing else
-	}
-	overrides := func(s policy.Spec) bool { return policy.FindSpec(c.apply.Specs, s.App) != nil }
-	return rec.Applied && rec.Same(c.apply) && !slices.ContainsFunc(rec.Loaded, overrides)
-}
-
-// decideSpec makes all nodes use one specification (B-10, A-7):
+// decideSpec makes all nodes use one specification:
 //   - The first node writes that of its files.
 //   - A node that joins with another one exits, unless joinApplied lets it in.
 //   - A node that has joined adopts whatever is applied.
 func (m *Machine) decideSpec() {
-	if m.decideDigest(); m.life == lifeOver || !m.spec.kept {
+	if m.decideDigest(); m.phase == PhaseLeft || !m.spec.kept {
 		return
 	}
 	s := &m.spec
 	s.joined = s.joined || m.session.id != ""
-	if !m.readyShared(&s.cellState) {
+	if !m.mayWriteShared(&s.record) {
 		return
 	}
-	rec := s.record()
+	rec := s.stored()
 	switch {
 	case !s.readable(): // damaged or deleted
 		m.repairSpec()
@@ -138,7 +81,7 @@ func (m *Machine) decideSpec() {
 	case s.disagrees(m):
 		m.joinApplied(rec)
 	case s.ownIsNewer(m, rec):
-		if m.session.valid(m.now) && m.life == lifeUp {
+		if m.active() {
 			m.writeOwnSpec()
 		}
 	case rec != nil && (rec.Digest == m.cfg.Digest || rec.Applied):
@@ -146,6 +89,34 @@ func (m *Machine) decideSpec() {
 		m.decideChange()
 	default:
 		m.decideOwnSpec(rec)
+	}
+}
+
+const digestHint = "to compare files, run: regent config check FILE...; to change the cluster while its nodes run: regent config apply FILE..."
+
+// decideDigest ends a node that has no session yet, if other nodes use another specification.
+func (m *Machine) decideDigest() {
+	s, rec := &m.spec, m.spec.stored()
+	switch {
+	case m.session.id != "" || m.cfg.Hidden || m.phase == PhaseClosing:
+		return
+	case rec == nil && s.kept:
+		return // the cluster's specification is not read yet
+	case rec == nil:
+	case rec.Digest == m.cfg.Digest || s.knownFiles(m) || s.ownIsNewer(m, rec):
+		return
+	case rec.Applied && s.adopted > 0 && slices.Equal(rec.Voters, s.current.Voters):
+		return // this node will adopt it
+	case !rec.Applied && m.mustWithdraw():
+		return // decideOwnSpec ends this node when it has a session
+	}
+	for _, mb := range m.members {
+		// Ignore nodes whose digest is not the stored one: another version may compute another
+		// digest for the same specification.
+		if d := mb.heartbeat.Digest; mb.canOwn() && d != "" && d != m.cfg.Digest && (!s.kept || d == rec.Digest) {
+			m.exit(exitDigest, "the specification differs from that of "+string(mb.name), digestHint)
+			return
+		}
 	}
 }
 
@@ -163,12 +134,10 @@ func (s *spec) movesVoters(m *Machine, rec *policy.SpecRecord) bool {
 		!slices.Equal(rec.Voters, s.current.Voters) && policy.SameSpecs(rec.Specs, s.current.Specs)
 }
 
-const digestHint = "to compare files, run: regent config check FILE...; to change the cluster while its nodes run: regent config apply FILE..."
-
 // decideOwnSpec writes this node's specification if there is no other, or if no live node uses the
 // other one. If a live node uses it, this node exits.
 func (m *Machine) decideOwnSpec(rec *policy.SpecRecord) {
-	if !m.session.valid(m.now) || m.life != lifeUp {
+	if !m.active() {
 		return
 	}
 	if rec != nil {
@@ -192,13 +161,13 @@ func (m *Machine) decideOwnSpec(rec *policy.SpecRecord) {
 // othersRememberSpec reports whether this node leaves it to others to write a lost specification
 // again. They know what was applied or loaded, and this node has only its files.
 func (m *Machine) othersRememberSpec() bool {
-	remembers := func(mb *member) bool { return mb.present() && !mb.beat.Hidden && mb.beat.Spec > 0 }
-	return m.spec.adopted == 0 && slices.ContainsFunc(m.members, remembers) && !m.passed(m.bucket.since.Add(2*m.quarantine()))
+	remembers := func(mb *member) bool { return mb.isUp() && !mb.heartbeat.Hidden && mb.heartbeat.Spec > 0 }
+	return m.spec.adopted == 0 && m.anyMember(remembers) && !m.passed(m.bucket.since.Add(2*m.quarantine()))
 }
 
 func (m *Machine) writeOwnSpec() {
 	own := m.spec.current
-	rec := m.spec.record()
+	rec := m.spec.stored()
 	if rec != nil && m.spec.movesVoters(m, rec) {
 		own.Applied, own.Loaded = true, rec.Loaded
 	}
@@ -207,14 +176,14 @@ func (m *Machine) writeOwnSpec() {
 		own.Follow(rec.Digest)
 	}
 	own.Node, own.Session = m.cfg.Self, m.session.id
-	m.put(&m.spec.cellState, OpSpec, policy.Cell{Config: &own}, m.spec.rev)
+	m.put(&m.spec.record, OpSpec, policy.Cell{Config: &own}, m.spec.rev)
 }
 
 // repairSpec replaces a record that is damaged or deleted. Nodes that have used it do so. Another
 // node does so only if no node is up that could.
 func (m *Machine) repairSpec() {
-	others := slices.ContainsFunc(m.members, func(mb *member) bool { return mb.able() && (!mb.known || mb.beat.Spec > 0) })
-	if m.session.valid(m.now) && m.life == lifeUp && (m.spec.adopted > 0 || !others) {
+	others := m.anyMember(func(mb *member) bool { return mb.canOwn() && (!mb.known || mb.heartbeat.Spec > 0) })
+	if m.active() && (m.spec.adopted > 0 || !others) {
 		m.writeOwnSpec()
 	}
 }
@@ -224,31 +193,28 @@ func (m *Machine) repairSpec() {
 func (m *Machine) liveNodeUses(rec *policy.SpecRecord) (used, unheard bool) {
 	for _, mb := range m.members {
 		switch {
-		case mb.liveCell() == nil && !mb.newer:
-		case !mb.able() || !mb.known:
+		case mb.liveSession() == nil && !mb.newer:
+		case !mb.canOwn() || !mb.known:
 			unheard = true
-		case mb.beat.Digest == rec.Digest:
+		case mb.heartbeat.Digest == rec.Digest:
 			used = true
 		}
 	}
 	return used, unheard
 }
 
-// unread reports whether this node has not read the cluster's specification yet.
-func (s *spec) unread() bool { return s.kept && s.rev == 0 }
-
 // knownFiles reports whether the cluster knows this node's files: they have an earlier specification
 // of the cluster, or a node that is up has joined with the same ones.
 func (s *spec) knownFiles(m *Machine) bool {
-	rec := s.record()
-	same := func(mb *member) bool { return mb.present() && mb.beat.Files == s.files }
-	return rec != nil && rec.Applied && (slices.Contains(rec.Before, m.cfg.Digest) || slices.ContainsFunc(m.members, same))
+	rec := s.stored()
+	same := func(mb *member) bool { return mb.isUp() && mb.heartbeat.Files == s.files }
+	return rec != nil && rec.Applied && (slices.Contains(rec.Before, m.cfg.Digest) || m.anyMember(same))
 }
 
 // disagrees reports whether this node has not joined yet, and its files differ from the applied
 // specification.
 func (s *spec) disagrees(m *Machine) bool {
-	rec := s.record()
+	rec := s.stored()
 	return rec != nil && rec.Applied && rec.Digest != m.cfg.Digest && !s.joined && !m.cfg.Hidden && !s.movesVoters(m, rec)
 }
 
@@ -269,24 +235,18 @@ func (m *Machine) joinApplied(rec *policy.SpecRecord) {
 	}
 }
 
-// adopt makes this node use the specification in the record.
+// adopt makes this node use the specification in the record. No running app moves.
 func (m *Machine) adopt(rec *policy.SpecRecord) {
 	s := &m.spec
-	if s.adopted == s.cell.Rev {
+	if s.adopted == s.value.Rev {
 		return
 	}
-	s.adopted, s.joined = s.cell.Rev, true
+	s.adopted, s.joined = s.value.Rev, true
 	s.current = *rec
 	m.cfg.Digest = rec.Digest
-	m.respecify(rec.Effective())
-	m.beats.changed = true
-	m.markDirty()
-}
-
-// respecify gives every app its new specification. No running app moves.
-func (m *Machine) respecify(specs []policy.Spec) {
+	specs := rec.Effective()
 	for _, a := range m.apps {
-		if (a.Spec != nil || a.pending != nil) && policy.FindSpec(specs, a.App) == nil {
+		if (a.Spec != nil || a.pending != nil) && !a.dropped && policy.FindSpec(specs, a.App) == nil {
 			m.drop(a)
 		}
 	}
@@ -294,14 +254,16 @@ func (m *Machine) respecify(specs []policy.Spec) {
 		m.specify(&specs[i])
 	}
 	m.loads = nil // relist has counted planned placements in it
+	m.markChanged()
 }
 
+// specify gives an app its entry in a new specification.
 func (m *Machine) specify(s *policy.Spec) {
 	a := m.appOf[s.App]
 	if a == nil {
 		a = m.addApp(AppConfig{App: s.App, Type: policy.Temporary})
 		if p := m.permits[s.App]; p != nil {
-			if permitted, said := p.cell.Permit.Of(m.cfg.Self); said {
+			if permitted, said := p.value.Permit.Of(m.cfg.Self); said {
 				a.permitted = permitted
 			}
 		}
@@ -309,13 +271,13 @@ func (m *Machine) specify(s *policy.Spec) {
 	a.dropped = false
 	switch {
 	case a.Spec == nil:
-		a.started = a.started && (a.lasting || m.pending(a, VerbStart))
+		a.started = a.started && (a.boot == bootHolds || a.caller(VerbStart) != nil)
 		a.pending = s
 		m.distribute(a)
 	case a.Spec.Version() != s.Version():
 		m.relist(a, s)
 	}
-	if a.startsIfApplied && m.life == lifeUp {
+	if a.boot == bootDeferred && m.phase == PhaseUp {
 		m.startAsToldAtBoot(a)
 	}
 }
@@ -323,11 +285,11 @@ func (m *Machine) specify(s *policy.Spec) {
 // drop removes an app from the specification. Only stopped apps can be removed. If the app was
 // started in the meantime, this node stops it.
 func (m *Machine) drop(a *app) {
-	if a.dropped {
-		return
-	}
-	if a.Start && (a.started || m.life == lifeSyncing) {
-		a.startsIfApplied = true
+	if a.Start && (a.started || m.phase == PhaseSyncing) {
+		a.boot = bootDeferred
+		if a.intent != nil {
+			a.intent.before.boot = bootDeferred // also if an earlier command is given up
+		}
 		m.emit(audit.Event{Type: audit.AppStartFailed, App: a.App, Node: m.cfg.Self, Warning: true, Detail: "the applied configuration does not have this app"})
 	}
 	a.dropped, a.started, a.take = true, false, takeNone
@@ -335,178 +297,6 @@ func (m *Machine) drop(a *app) {
 		a.order = orderNone
 	}
 	for _, v := range []Verb{VerbStart, VerbStop, VerbTakeover, VerbPermit} {
-		m.refuseCalls(a, v, &Refusal{RefuseNotLoaded, fmt.Sprintf("%s was taken out of distributed", a.App)})
+		m.refuseCalls(a, v, refuse(RefuseNotLoaded, "%s was taken out of distributed", a.App))
 	}
-	m.beats.changed = true
-}
-
-// commandSpec handles the commands config and load/2.
-func (m *Machine) commandSpec(c Command) {
-	ch := &specChange{apply: c.Apply, load: c.Spec, detail: c.Detail, since: m.now}
-	if refusal := m.refuseChange(ch); refusal != nil {
-		m.reply(c.ID, refusal)
-		return
-	}
-	m.spec.changes = append(m.spec.changes, ch)
-	m.calls = append(m.calls, &call{id: c.ID, verb: c.Verb, spec: ch})
-	m.markDirty()
-}
-
-// refuseChange says why a change is refused; nil: it is not. While an app is in use, it can't
-// change between local and distributed, and load/2 can't change its specification.
-func (m *Machine) refuseChange(ch *specChange) *Refusal {
-	if !m.spec.kept {
-		return &Refusal{RefuseNoVerb, "this node keeps no specification"}
-	}
-	if ch.load != nil {
-		return cmp.Or(m.refuseLocal(ch.load.App), m.refuseLoad(ch.load))
-	}
-	if now := m.spec.current.Voters; !slices.Equal(now, ch.apply.Voters) {
-		return &Refusal{RefuseVoters, fmt.Sprintf("voters: %v of the running nodes, %v asked for; name them with servers, or stop all nodes first", now, ch.apply.Voters)}
-	}
-	for _, s := range ch.apply.Specs {
-		if refusal := m.refuseLocal(s.App); refusal != nil {
-			return refusal
-		}
-	}
-	for _, a := range m.apps {
-		s := policy.FindSpec(ch.apply.Specs, a.App)
-		what := ""
-		switch {
-		case a.dropped || !m.inUse(a):
-		case s == nil && policy.FindSpec(m.spec.current.Loaded, a.App) != nil:
-			// Apps that were loaded at run time stay.
-		case s == nil && a.Spec != nil:
-			what = "can't be taken out of distributed"
-		case s == nil:
-		case a.Spec == nil:
-			what = "runs as a local app and can't become distributed"
-		}
-		if what != "" {
-			return &Refusal{RefuseInUse, fmt.Sprintf("%s %s and %s; stop it first: regent stop %[1]s --all", a.App, m.use(a), what)}
-		}
-	}
-	return nil
-}
-
-func (m *Machine) refuseLoad(s *policy.Spec) *Refusal {
-	a := m.appOf[s.App]
-	if a == nil || a.dropped || !m.inUse(a) || a.Spec != nil && a.Spec.Term() == s.Term() {
-		return nil
-	}
-	if a.Spec == nil {
-		return &Refusal{RefuseInUse, fmt.Sprintf("%s runs as a local app; stop it first", s.App)}
-	}
-	return &Refusal{RefuseMismatch, fmt.Sprintf("%s is started by %s, asked for is %s", s.App, a.Spec.Term(), s.Term())}
-}
-
-// inUse reports whether any node has the app started or runs it, as far as this node can tell.
-func (m *Machine) inUse(a *app) bool {
-	owned := func(rec *policy.AppRecord) bool { return rec != nil && m.live(rec.Owner) }
-	return len(m.startedOn(a)) > 0 || a.run != nil || owned(a.rec) || owned(a.refused()) || m.mayRunUnseen(a)
-}
-
-func (m *Machine) use(a *app) string {
-	if m.mayRunUnseen(a) && len(m.startedOn(a)) == 0 && a.run == nil {
-		return "may run still, since its record is lost or damaged,"
-	}
-	return "is started"
-}
-
-// mayRunUnseen reports whether the app may still run although its record is lost or damaged.
-func (m *Machine) mayRunUnseen(a *app) bool {
-	if a.Spec == nil || a.rec != nil || a.rev == 0 && a.seen == 0 && m.heardEpoch(a) == 0 {
-		return false
-	}
-	return a.missing == 0 || m.now < a.missing.Add(m.quarantine())
-}
-
-// decideChange writes the oldest change that a command asked for.
-func (m *Machine) decideChange() {
-	s := &m.spec
-	if len(s.changes) == 0 || m.life != lifeUp {
-		return
-	}
-	ch := s.changes[0]
-	connected := m.session.valid(m.now) || m.cfg.Hidden
-	if ch.holds(s.record()) && len(s.open) == 0 && connected && m.bucket.lost == "" { // an old picture proves nothing
-		s.written()
-		m.markDirty()
-		return
-	}
-	if refusal := m.refuseChange(ch); refusal != nil && len(s.open) == 0 { // apps may have been started since the command
-		m.dropChange(ch, refusal)
-		return
-	}
-	if !connected {
-		return // a store without a quorum may apply a write much later
-	}
-	old := s.record()
-	rec := *old
-	rec.Node, rec.Session = m.cfg.Self, m.session.id
-	// The time of day puts this change after those that only a cut-off node remembers of a lost bucket.
-	rec.Serial = max(old.NextSerial(), int64(m.cfg.Wall()))
-	rec.Loaded = slices.Clone(rec.Loaded)
-	if ch.load != nil {
-		rec.Loaded = policy.PutSpec(rec.Loaded, old.Next(*ch.load))
-	} else {
-		was := rec.Digest
-		rec.Applied, rec.Digest, rec.Voters, rec.Specs = true, ch.apply.Digest, ch.apply.Voters, nil
-		for _, spec := range ch.apply.Specs {
-			rec.Specs = append(rec.Specs, old.Next(spec))
-		}
-		rec.Follow(was)
-		rec.Loaded = slices.DeleteFunc(rec.Loaded, func(s policy.Spec) bool { return policy.FindSpec(rec.Specs, s.App) != nil })
-	}
-	if why := rec.TooLarge(ch.load != nil); why != "" {
-		m.dropChange(ch, &Refusal{RefuseTooMany, why})
-		return
-	}
-	m.put(&s.cellState, OpSpec, policy.Cell{Config: &rec}, s.rev)
-}
-
-// dropChange gives up a change that is not written yet, so that later ones don't wait for ever.
-func (m *Machine) dropChange(ch *specChange, why *Refusal) {
-	if ch.writtenRev != 0 {
-		return
-	}
-	m.spec.changes = slices.DeleteFunc(m.spec.changes, func(c *specChange) bool { return c == ch })
-	m.emit(audit.Event{Type: audit.Config, Node: m.cfg.Self, Detail: "given up: " + why.Reason})
-	m.calls = slices.DeleteFunc(m.calls, func(c *call) bool {
-		if c.spec == ch {
-			m.reply(c.id, why)
-		}
-		return c.spec == ch
-	})
-	m.markDirty()
-}
-
-// specSettled reports whether all nodes that are up use the change that a command asked for.
-func (m *Machine) specSettled(c *call) (bool, *Refusal) {
-	ch := c.spec
-	switch {
-	case ch == nil: // load/1
-		return true, nil
-	case ch.writtenRev == 0 && m.spec.newer:
-		m.dropChange(ch, &Refusal{RefuseGivenUp, "the specification was " + policy.ByNewer})
-		return false, nil // dropChange has answered the call
-	case ch.writtenRev == 0 && m.life == lifeUp && m.passed(ch.since.Add(intentMax)):
-		m.dropChange(ch, notWritten(noQuorum, m.spec.hasOpenWrite()))
-		return false, nil // dropChange has answered the call
-	case ch.writtenRev == 0 || m.spec.record() == nil || m.session.id != "" && m.spec.adopted < ch.writtenRev || m.undistributed():
-		return false, nil
-	case !ch.holds(m.spec.record()):
-		return true, &Refusal{RefuseOvertaken, "another specification was applied"}
-	}
-	for _, mb := range m.members {
-		if mb.behind(ch.writtenRev) {
-			return m.passed(ch.since.Add(intentMax)), &Refusal{RefuseBehind, string(mb.name) + " can't read the records now, and follows when it can"}
-		}
-	}
-	return true, nil
-}
-
-// behind reports whether the node is up, and does not use this revision of the specification yet.
-func (mb *member) behind(rev policy.Revision) bool {
-	return mb.able() && (!mb.known || mb.beat.Spec < rev)
 }

@@ -32,20 +32,49 @@ type Status struct {
 	ProofsIgnored uint64
 }
 
-// Status describes what this node knows now.
-func (m *Machine) Status() Status { return m.StatusFunc()() }
-
 // Document returns the status as "regent status" shows it. absent are the voters that are down.
 func (s *Status) Document(cluster string, quorum status.Quorum, absent []node.Name) status.Document {
 	d := status.Document{Cluster: cluster, Node: s.Node, Quorum: quorum, WaitingFor: s.Missing, Waiting: s.Waiting, Nodes: s.Nodes, Apps: s.Apps}
 	return d.Complete(absent)
 }
 
+// Status describes what this node knows now.
+func (m *Machine) Status() Status { return m.StatusFunc()() }
+
+// StatusFunc returns a function that makes the Status of this moment while the machine goes on.
+// StatusFunc takes time in proportion to apps plus nodes, the function to apps times nodes.
+//
+// It copies what the status reads and the machine changes in place. Records, specifications and
+// heartbeats are shared, because the machine only replaces them.
+func (m *Machine) StatusFunc() func() Status {
+	p, wall := *m, m.cfg.Wall()
+	p.cfg.Wall = func() policy.Time { return wall }
+	p.self, p.members, p.apps = new(*m.self), cloneEach(m.members), cloneEach(m.apps)
+	p.memberOf = make(map[node.Name]*member, len(p.members))
+	for _, mb := range p.members {
+		p.memberOf[mb.name] = mb
+	}
+	for _, a := range p.apps {
+		if a.run != nil {
+			a.run = new(*a.run)
+		}
+	}
+	return p.status
+}
+
+func cloneEach[T any](list []*T) []*T {
+	values, clones := make([]T, len(list)), make([]*T, len(list))
+	for i := range list {
+		values[i], clones[i] = *list[i], &values[i]
+	}
+	return clones
+}
+
 func (m *Machine) status() Status {
 	s := Status{
-		Node: m.cfg.Self, Phase: m.phase(), Detour: m.session.viaOtherServer && m.blind(), Waiting: m.waitingFor(), Missing: m.missing(),
-		Session: m.session.id, Fence: m.session.deadline, Trusted: m.mayWrite(), Renewal: m.queue.took,
-		ProofsIgnored: m.certsIgnored,
+		Node: m.cfg.Self, Phase: m.phase, Detour: m.session.viaOtherServer && m.cannotReadStore(), Waiting: m.waitingFor(), Missing: m.missing(),
+		Session: m.session.id, Fence: m.session.deadline, Trusted: m.mayWrite(), Renewal: m.throttle.took,
+		ProofsIgnored: m.proofsIgnored,
 	}
 	s.Nodes = append(s.Nodes, m.selfStatus())
 	for _, mb := range m.members {
@@ -83,23 +112,12 @@ func runningOn(apps []status.App, n node.Name) []policy.App {
 	return out
 }
 
-// missing lists the nodes for which the barrier still waits.
-func (m *Machine) missing() []node.Name {
-	if m.life != lifeSyncing {
-		return nil
-	}
-	return append(m.absent(m.cfg.Sync.Mandatory), m.absent(m.cfg.Sync.Optional)...)
-}
-
-// waitingFor says what this node waits for.
+// waitingFor says what this node waits for. Each text continues the words "waits for".
 func (m *Machine) waitingFor() []string {
-	var out []string
-	for _, n := range m.missing() {
-		out = append(out, m.describeAbsent([]node.Name{n}))
-	}
+	out := m.describeAbsent(m.missing())
 	switch b := &m.bucket; {
-	case m.life != lifeUp:
-	case b.lost != "" && (!b.ready || m.session.id == "" || m.blind()): // a node with a session can go on for a while
+	case m.phase != PhaseUp:
+	case b.lost != "" && (!b.ready || m.session.id == "" || m.cannotReadStore()): // a node with a session can go on for a while
 		out = append(out, "the store: "+b.lost)
 	case !b.ready:
 		out = append(out, "the store to answer")
@@ -109,18 +127,29 @@ func (m *Machine) waitingFor() []string {
 		out = append(out, "the specification: "+policy.ByNewer)
 	case m.self.newer && m.session.id == "":
 		out = append(out, "its own lease: "+policy.ByNewer)
-	case !m.spec.settled() && m.session.id != "" && m.spec.record() != nil:
-		out = append(out, "the nodes that may still use the specification of "+string(m.spec.record().Node))
+	case !m.spec.settled() && m.session.id != "" && m.spec.stored() != nil:
+		out = append(out, "the nodes that may still use the specification of "+string(m.spec.stored().Node))
 	case !m.spec.settled() && m.session.id != "":
 		out = append(out, "the specification to be stored")
 	case !b.trusted:
-		out = append(out, "a few seconds, in case an old copy of an app still runs, since these records are new to this node; or for "+strings.Join(m.unheardFirst(), ", ")+" (or --new-cluster)")
-	case m.disk.broken || m.stuck():
+		out = append(out, m.describeDistrust())
+	case m.disk.broken || m.diskStuck():
 		out = append(out, noStateFile)
-	case m.session.id == "" && m.self.liveCell() != nil && m.self.liveCell().Agent != m.cfg.Agent:
+	case m.session.id == "" && m.self.liveSession() != nil && m.self.liveSession().Agent != m.cfg.Agent:
 		out = append(out, "the end of the lease that this node had before its restart")
 	}
 	return out
+}
+
+func (m *Machine) describeDistrust() string {
+	text := "a few seconds, in case an old copy of an app still runs: these records are new to this node"
+	if doubts := m.firstBootDoubts(); len(doubts) > 0 {
+		text += " (" + strings.Join(doubts, ", ") + ")"
+	}
+	if !m.bucket.notFirst {
+		text += ". If no other node runs, --new-cluster skips this wait"
+	}
+	return text
 }
 
 func (m *Machine) selfStatus() status.Node {
@@ -128,7 +157,7 @@ func (m *Machine) selfStatus() status.Node {
 		Name: m.cfg.Self, State: status.NodeUp, Hidden: m.cfg.Hidden,
 		Session: m.session.id, Since: status.UnixMilli(m.cfg.Since), Version: m.cfg.Version,
 	}
-	if m.life == lifeSyncing {
+	if m.phase == PhaseSyncing {
 		s.State = status.NodeSyncing
 	}
 	return s
@@ -138,19 +167,22 @@ func (m *Machine) selfStatus() status.Node {
 // neither. The session is that of the process heard last: if the record still has the session of an
 // earlier process, there is none.
 func (m *Machine) nodeStatus(mb *member) (status.Node, bool) {
-	s := status.Node{Name: mb.name, State: status.NodeDown, Hidden: mb.beat.Hidden, Session: mb.beat.Session, Since: status.UnixMilli(mb.beat.Since), Version: mb.beat.Version}
-	rec := mb.cell.Node
-	if rec != nil && (mb.agent == "" || mb.beat.Session == "" && rec.Agent == mb.agent) {
+	s := status.Node{
+		Name: mb.name, State: status.NodeDown, Hidden: mb.heartbeat.Hidden,
+		Session: mb.heartbeat.Session, Since: status.UnixMilli(int64(mb.heartbeat.Since)), Version: mb.heartbeat.Version,
+	}
+	rec := mb.value.Node
+	if rec != nil && (mb.agent == "" || mb.heartbeat.Session == "" && rec.Agent == mb.agent) {
 		s.Session, s.Since = rec.Session, status.UnixMilli(int64(rec.Since))
 	}
 	switch {
 	case mb.agent == "" && rec == nil:
 		return s, false
-	case mb.present() && mb.beat.Phase == PhaseSyncing:
+	case mb.isUp() && mb.heartbeat.Phase == PhaseSyncing:
 		s.State = status.NodeSyncing
-	case mb.present():
+	case mb.isUp():
 		s.State = status.NodeUp
-	case mb.agent != "" && mb.beat.Phase == PhaseLeft || rec != nil && rec.State == policy.SessionClosed:
+	case mb.agent != "" && mb.heartbeat.Phase == PhaseLeft || rec != nil && rec.State == policy.SessionClosed:
 		s.State = status.NodeLeft
 	case mb.newer || rec != nil && !rec.State.Over():
 		s.State = status.NodeSuspect
@@ -165,7 +197,12 @@ func (m *Machine) appStatus(a *app) status.App {
 	}
 	s.StartedOn = m.startedOn(a)
 	if a.Spec == nil {
-		m.localStatus(a, &s)
+		s.RunningOn = m.nodesWhere(a, a.run != nil && a.run.up, func(ab AppHeartbeat) bool { return ab.Running })
+		if len(s.RunningOn) > 0 {
+			s.State = status.AppRunning
+		} else if a.failed != "" {
+			s.State = status.AppFailed
+		}
 		return s
 	}
 	s.Nodes = a.Spec.Groups
@@ -211,7 +248,7 @@ func (m *Machine) givenEpoch(a *app, n node.Name) policy.Epoch {
 	if n == m.cfg.Self && a.run != nil {
 		return a.run.epoch
 	}
-	if mb := m.memberOf[n]; mb != nil && mb.present() && !mb.apps[a.App].Ending {
+	if mb := m.memberOf[n]; mb.isUp() && !mb.apps[a.App].Ending {
 		return cmp.Or(mb.apps[a.App].Given, mb.apps[a.App].Run)
 	}
 	return 0
@@ -225,53 +262,56 @@ func (m *Machine) newerStatus(a *app, s *status.App) {
 		s.State, s.Node = status.AppRunning, m.cfg.Self
 	}
 	for _, mb := range m.members {
-		if ab := mb.apps[a.App]; mb.present() && ab.Run != 0 {
+		if ab := mb.apps[a.App]; mb.isUp() && ab.Run != 0 {
 			s.State, s.Node, s.Epoch = status.AppRunning, mb.name, ab.Run
 		}
 	}
 }
 
-func (m *Machine) localStatus(a *app, s *status.App) {
-	if a.run != nil && a.run.up {
-		s.RunningOn = append(s.RunningOn, m.cfg.Self)
+// nodesWhere lists by name the nodes that are up and say something of the app. here counts for this node.
+func (m *Machine) nodesWhere(a *app, here bool, says func(AppHeartbeat) bool) (nodes []node.Name) {
+	if here {
+		nodes = append(nodes, m.cfg.Self)
 	}
 	for _, mb := range m.members {
-		if mb.present() && mb.apps[a.App].Running {
-			s.RunningOn = append(s.RunningOn, mb.name)
+		if mb.isUp() && says(mb.apps[a.App]) {
+			nodes = append(nodes, mb.name)
 		}
 	}
-	slices.Sort(s.RunningOn)
-	switch {
-	case len(s.RunningOn) > 0:
-		s.State = status.AppRunning
-	case a.failed != "":
-		s.State = status.AppFailed
-	}
+	slices.Sort(nodes)
+	return nodes
 }
 
 func (m *Machine) startedOn(a *app) []node.Name {
-	var out []node.Name
-	if a.started {
-		out = append(out, m.cfg.Self)
+	return m.nodesWhere(a, a.started, func(ab AppHeartbeat) bool { return ab.Started })
+}
+
+// allFailed reports whether the app has failed on every node where it is started.
+func (m *Machine) allFailed(a *app) bool {
+	return !slices.ContainsFunc(m.startedOn(a), func(n node.Name) bool {
+		if n == m.cfg.Self {
+			return a.failed == ""
+		}
+		return m.memberOf[n].apps[a.App].Unable != status.StandingFailed || a.startedAgain()
+	})
+}
+
+// failures lists every node on which the app failed, with the reason.
+func (m *Machine) failures(a *app) string {
+	var out []string
+	if a.failed != "" {
+		out = append(out, fmt.Sprintf("%s: %s", m.cfg.Self, a.failed))
 	}
 	for _, mb := range m.members {
-		if mb.present() && mb.apps[a.App].Started {
-			out = append(out, mb.name)
+		if ab := mb.apps[a.App]; mb.isUp() && ab.Unable == status.StandingFailed {
+			out = append(out, fmt.Sprintf("%s: %s", mb.name, ab.Error))
 		}
 	}
 	slices.Sort(out)
-	return out
+	return strings.Join(out, "; ")
 }
 
-func (m *Machine) permittedOn(a *app, n node.Name) bool {
-	if n == m.cfg.Self {
-		return a.permitted
-	}
-	mb := m.memberOf[n]
-	return mb == nil || mb.apps[a.App].Unable != status.StandingDenied
-}
-
-// appState derives the state from the record and the heartbeats. It is stored nowhere (B-16).
+// appState derives the state from the record and the heartbeats. It is stored nowhere.
 func (m *Machine) appState(a *app, startedSomewhere bool) status.AppState {
 	rec := a.rec
 	switch {
@@ -283,7 +323,7 @@ func (m *Machine) appState(a *app, startedSomewhere bool) status.AppState {
 		return status.AppStopping
 	case rec.Want == policy.WantStopped:
 		return status.AppStopped
-	case m.live(rec.Owner) && (m.mine(rec.Owner) || m.ownerHeard(a)):
+	case m.liveOwner(a) != "":
 		return m.ownedState(a)
 	case !startedSomewhere:
 		return status.AppStopped
@@ -296,61 +336,13 @@ func (m *Machine) appState(a *app, startedSomewhere bool) status.AppState {
 }
 
 func (m *Machine) ownedState(a *app) status.AppState {
-	rec := a.rec
+	mine, owner := m.owns(a), m.member(a.rec.Owner.Node)
+	crashed := mine && a.run == nil || !mine && owner.known && owner.apps[a.App].Run == 0 // it will start again
 	switch {
-	case m.mine(rec.Owner) && a.run != nil && a.run.stopping, rec.First != policy.FirstNone:
+	case mine && a.run != nil && a.run.stopping(), a.startedAgain():
 		return status.AppStopping
-	case rec.Phase == policy.PhaseStarting, m.saysNotRunning(a):
+	case a.rec.Phase == policy.PhaseStarting, crashed:
 		return status.AppStarting
 	}
 	return status.AppRunning
-}
-
-// saysNotRunning reports whether the owner has no live instance: the app has crashed and will start
-// again.
-func (m *Machine) saysNotRunning(a *app) bool {
-	if m.mine(a.rec.Owner) {
-		return a.run == nil
-	}
-	mb := m.memberOf[a.rec.Owner.Node]
-	return mb != nil && mb.known && mb.apps[a.App].Run == 0
-}
-
-// failures lists every node on which the app failed, with the reason (B-7).
-func (m *Machine) failures(a *app) string {
-	var out []string
-	if a.failed != "" {
-		out = append(out, fmt.Sprintf("%s: %s", m.cfg.Self, a.failed))
-	}
-	for _, mb := range m.members {
-		if ab := mb.apps[a.App]; mb.present() && ab.Unable == status.StandingFailed {
-			out = append(out, fmt.Sprintf("%s: %s", mb.name, ab.Error))
-		}
-	}
-	slices.Sort(out)
-	return strings.Join(out, "; ")
-}
-
-func (m *Machine) anyCandidate(a *app) bool {
-	return slices.ContainsFunc(a.Spec.Nodes(), func(n node.Name) bool { return m.candidate(a, n) })
-}
-
-// allFailed reports whether the app has failed on every node where it is started.
-func (m *Machine) allFailed(a *app) bool {
-	some := false
-	if a.started {
-		some = true
-		if a.failed == "" {
-			return false
-		}
-	}
-	for _, mb := range m.members {
-		if ab := mb.apps[a.App]; mb.present() && ab.Started {
-			some = true
-			if ab.Unable != status.StandingFailed || a.startedAgain() {
-				return false
-			}
-		}
-	}
-	return some
 }

@@ -2,7 +2,6 @@ package machine
 
 import (
 	"cmp"
-	"slices"
 
 	"github.com/regent/regent/policy"
 )
@@ -11,8 +10,8 @@ import (
 type takeover struct {
 	take         takeIntent
 	asked        bool           // the record has shown this node's takeover command in Next
-	askedBy      string         // version of the specification when this node last asked for the app
-	noTakeoverIn policy.Session // the node's session in which it does not take the app over by priority, since Spec was changed; empty: it may
+	askedInSpec  string         // version of the specification when this node last asked for the app
+	noTakeoverIn policy.Session // Spec was changed during this session, so priority alone moves nothing
 	passedOver   Instant        // since when another node is the best one, although this node has returned; 0: it is not
 }
 
@@ -25,30 +24,95 @@ const (
 	takeCommand            // takeover was called here: regardless of priority
 )
 
+// commandTakeover is application:takeover/2. The caller may have learned from another node that the
+// app runs, before this node knows it. So if the app seems to run nowhere, this node reads the record
+// from the leader once before it answers.
+func (m *Machine) commandTakeover(a *app, c *call) *Refusal {
+	if a.Spec == nil || !a.started || m.unwritten(a) && !a.intent.before.started {
+		return refuse(RefuseNotRunning, "%s is not started on %s. Run first: regent start %[1]s --on %[2]s", a.App, m.cfg.Self)
+	}
+	if !a.listed(m.cfg.Self) {
+		return refuse(RefuseNotRunning, "%s is not in the list of %s", m.cfg.Self, a.App)
+	}
+	if !runsSomewhere(a) && a.damaged == "" && m.bucket.lost == "" {
+		c.deferred = true
+		if a.req == nil {
+			m.reread(&a.record)
+		}
+		return nil
+	}
+	return m.beginTakeover(a, c)
+}
+
+func runsSomewhere(a *app) bool {
+	return a.rec != nil && !a.rec.Owner.Empty() && a.rec.Want == policy.WantRun
+}
+
+func (m *Machine) beginTakeover(a *app, c *call) *Refusal {
+	switch {
+	case !runsSomewhere(a):
+		return refuse(RefuseNotRunning, "%s runs nowhere", a.App)
+	case m.owns(a):
+		return &Refusal{RefuseRunsHere, string(a.App)}
+	case !a.permitted:
+		return refuse(RefuseNotRunning, "%s may not run on %s. Run first: regent permit %[1]s true --on %[2]s", a.App, m.cfg.Self)
+	case m.lacksDisk(a):
+		return &Refusal{RefuseFailed, noStateFile}
+	}
+	m.intend(a, c)
+	a.restartType = cmp.Or(c.Type, a.restartType)
+	a.take, a.asked, a.failed = takeCommand, false, ""
+	m.heartbeat.changed = true
+	return nil
+}
+
+func (m *Machine) takeoverResult(a *app, c *call) (bool, *Refusal) {
+	if c.deferred {
+		if a.req != nil && m.bucket.lost == "" {
+			return false, nil
+		}
+		c.deferred = false
+		if refusal := m.beginTakeover(a, c); refusal != nil {
+			return true, refusal
+		}
+		m.markDirty()
+	}
+	switch {
+	case a.failed != "":
+		return true, &Refusal{RefuseFailed, a.failed}
+	case m.lacksDisk(a):
+		if a.intent != nil && m.takesOver(a) {
+			m.undoIntent(a)
+		}
+		a.take = takeNone
+		return true, &Refusal{RefuseFailed, noStateFile}
+	case a.isStopped():
+		a.take = takeNone // a later start must not continue this takeover
+		return true, &Refusal{RefuseStopped, string(a.App)}
+	case !m.owns(a) && (!a.permitted || !a.listed(m.cfg.Self)): // that has changed since the command
+		a.take = takeNone
+		return true, refuse(RefuseOvertaken, "%s may no longer run on %s", a.App, m.cfg.Self)
+	case a.take == takeNone && !m.owns(a) && m.isRunning(a):
+		return true, refuse(RefuseOvertaken, "%s runs on %s", a.App, a.rec.Owner.Node)
+	}
+	return m.owns(a) && m.isRunning(a), nil
+}
+
 // decideTakeover asks the live owner of an app to hand it over to this node: because this node is
 // the best one, or by command.
 func (m *Machine) decideTakeover(a *app) {
-	rec := a.rec
-	if !m.live(rec.Owner) {
-		return
-	}
-	if a.asked && rec.Next.Command && !m.ended(rec.Next) {
+	if a.asked && a.rec.Next.Command && !m.ended(a.rec.Next) {
 		a.take, a.asked = takeNone, false // a later command has replaced this one
 		m.markDirty()
 		return
 	}
-	wants := m.wantsTake(a)
+	wants := m.wantsTakeover(a)
 	m.expireReturn(a, wants)
-	if !wants {
-		if a.take == takeOnStart && m.isRunning(a) && m.candidate(a, m.cfg.Self) {
-			a.take = takeNone // the start or permit here moved nothing; from now on a later command elsewhere counts
-		}
-		return
-	}
-	if a.take != takeCommand && m.awaitsBetter(a) {
-		return
-	}
-	if m.reserveEpoch(a) {
+	switch {
+	case !wants && a.take == takeOnStart && m.isRunning(a) && m.candidate(a, m.cfg.Self):
+		a.take = takeNone // the start or permit here moved nothing; from now on a later command elsewhere counts
+	case !wants, a.take != takeCommand && m.awaitsBetter(a):
+	case m.reserveEpoch(a):
 		m.ask(a)
 	}
 }
@@ -57,17 +121,17 @@ func (m *Machine) decideTakeover(a *app) {
 // holds a lease. Then it may only seem to be the best one. The wait ends after one lease.
 func (m *Machine) awaitsBetter(a *app) bool {
 	unheard := func(mb *member) bool {
-		return a.Spec.Better(mb.name, m.cfg.Self) && mb.liveCell() != nil && (!mb.present() || !mb.known)
+		return a.Spec.Better(mb.name, m.cfg.Self) && mb.liveSession() != nil && (!mb.isUp() || !mb.known)
 	}
-	return slices.ContainsFunc(m.members, unheard) && !m.passed(m.session.began.Add(m.cfg.Lease.TTL))
+	return m.anyMember(unheard) && !m.passed(m.session.began.Add(m.cfg.Lease.TTL))
 }
 
-// wantsTake reports whether this node should take the app from its live owner.
-//   - By command, it takes the app whatever the priority.
-//   - By priority, it takes the app only from a worse node, never from an equal one.
+// wantsTakeover reports whether this node should take the app from its live owner.
+//   - By command, it takes the app whatever the priority.
+//   - By priority, it takes the app only from a worse node, never from an equal one.
 //     An app that a command has placed stays there, unless it was started or permitted here since.
-//   - After a change of the specification, priority counts only when this node returns.
-func (m *Machine) wantsTake(a *app) bool {
+//   - After a change of the specification, priority counts only when this node returns.
+func (m *Machine) wantsTakeover(a *app) bool {
 	rec := a.rec
 	switch {
 	case rec.Want != policy.WantRun || rec.First != policy.FirstNone || !m.candidate(a, m.cfg.Self):
@@ -123,7 +187,7 @@ func (a *app) yieldToCommand(rec *policy.AppRecord) {
 // relist gives the app a new specification. That alone is no reason for this node to take the app
 // over. A takeover that it wanted before goes on.
 func (m *Machine) relist(a *app, s *policy.Spec) {
-	takes := a.rec != nil && !a.rec.Owner.Empty() && m.wantsTake(a)
+	takes := a.rec != nil && !a.rec.Owner.Empty() && m.wantsTakeover(a)
 	a.Spec, a.noTakeoverIn = s, m.session.id
 	switch {
 	case !a.listed(m.cfg.Self):
@@ -133,15 +197,14 @@ func (m *Machine) relist(a *app, s *policy.Spec) {
 	}
 }
 
-// ask enters this node as next in the record (A4). Then this node may claim first when the app is
-// free. It has no right to the app yet.
+// ask enters this node as next in the record. Then this node may claim first when the app is free. It
+// has no right to the app yet.
 func (m *Machine) ask(a *app) {
 	next, command := a.rec.Next, a.take == takeCommand
-	free := !m.live(next)
-	if !free && !command && (next.Command || !a.Spec.Better(m.cfg.Self, next.Node)) {
+	if m.live(next) && !command && (next.Command || !a.Spec.Better(m.cfg.Self, next.Node)) {
 		return
 	}
-	a.askedBy = a.Spec.Version()
+	a.askedInSpec = a.Spec.Version()
 	m.write(a, OpAsk, func(rec *policy.AppRecord) {
 		rec.Next = m.slot()
 		rec.Next.Command = command
@@ -153,15 +216,10 @@ func (m *Machine) decideAsked(a *app) {
 	a.asked = a.asked || a.take == takeCommand && a.rec.Next.Command
 	switch {
 	case a.rec.Want != policy.WantRun || a.rec.First != policy.FirstNone || !m.candidate(a, m.cfg.Self):
-		m.clearNext(a)
+		m.write(a, OpClearNext, func(rec *policy.AppRecord) { rec.Next = policy.Slot{} })
 	case a.take == takeCommand && !a.rec.Next.Command: // first asked by priority, then told by command
 		m.ask(a)
 	case m.mayClaim(a):
 		m.sendClaim(a)
 	}
-}
-
-// clearNext withdraws this node's request for the app (A5).
-func (m *Machine) clearNext(a *app) {
-	m.write(a, OpClearNext, func(rec *policy.AppRecord) { rec.Next = policy.Slot{} })
 }

@@ -120,7 +120,7 @@ type NodeState string
 const (
 	NodeSyncing NodeState = "syncing"
 	NodeUp      NodeState = "up"
-	NodeSuspect NodeState = "suspect"
+	NodeSuspect NodeState = "suspect" // not heard, but its session has not ended: it may still run apps
 	NodeDown    NodeState = "down"
 	NodeLeft    NodeState = "left"
 )
@@ -162,7 +162,7 @@ type App struct {
 	StartType  policy.StartKind   `json:"start_type"`
 	From       node.Name          `json:"from"`
 	Since      Time               `json:"since"`
-	FailoverAt Time               `json:"failover_at"` // during a failover with a finite Timeout
+	FailoverAt Time               `json:"failover_at"` // during a failover with a finite failover timeout
 	TimeoutMS  *int64             `json:"timeout_ms"`  // nil: infinity, or a local app
 	Nodes      [][]node.Name      `json:"nodes"`       // in order of priority; empty: a local app
 	StartedOn  []node.Name        `json:"started_on"`

@@ -1,87 +1,21 @@
 package status
 
 import (
+	"cmp"
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
 	"github.com/regent/regent/policy"
+	"github.com/regent/regent/policy/audit"
 	"github.com/regent/regent/policy/node"
 )
 
-// Cause says why an app runs where it does, or why it does not run.
-type Cause string
-
-// The possible causes. Those of an app that runs come first.
-const (
-	CauseBest      Cause = "best"           // it runs on the best node that can run it
-	CauseEqual     Cause = "equal"          // other nodes have the same priority as its owner; apps don't move between equals (A-38)
-	CausePinned    Cause = "pinned"         // a better node can run it, but a command moved it to its owner (A-41)
-	CauseChanged   Cause = "respecified"    // its list was changed while it ran; that moves no app (A-7)
-	CauseNever     Cause = "takeover_never" // a better node can run it, but takeover is never
-	CauseHandOver  Cause = "handing_over"   // it moves to another node (A-39)
-	CauseLeaving   Cause = "leaving"        // its owner can't or may not run it any more
-	CauseRestarted Cause = "restarted"      // it was stopped and started again; the old instance stops first
-	CauseStarting  Cause = "starting"       // its owner is starting it
-	CauseLocal     Cause = "local"          // it is not distributed: it runs wherever it is started
-	CauseStopping  Cause = "stopping"       // it was told to stop and still runs
-	CauseStopped   Cause = "stopped"        // it was told to stop, or has ended
-	CauseUnstarted Cause = "not_started"    // it is not started on any node that is up (A-32)
-	CauseStore     Cause = "store"          // this node can't read or use the records
-	CauseDamaged   Cause = "damaged"        // its record is lost or damaged; nodes wait until no old instance can run
-	CauseNewer     Cause = "newer"          // a newer regent wrote a record that this depends on
-	CauseProof     Cause = "proof"          // its owner is silent, but not proved dead
-	CauseTimeout   Cause = "timeout"        // its owner is dead, and its Timeout still runs (A-25)
-	CauseInfinite  Cause = "infinity"       // its owner is dead, and its Timeout is infinity (A-4)
-	CauseAwaited   Cause = "first_start"    // a better node is up, but the app is not started there (A-16)
-	CauseReserved  Cause = "reserved"       // another node has asked for it and goes first
-	CauseFailed    Cause = "failed"         // it failed on every node where it is started (B-7)
-	CauseNobody    Cause = "nobody"         // no node that is up can run it
-	CauseClaiming  Cause = "claiming"       // the best node is about to claim it
-)
-
-// Standing says why one node of an app's list runs the app, or why it does not.
-type Standing string
-
-// The possible standings. The last five are those of nodes that could run the app (B-4).
-const (
-	StandingRuns      Standing = "runs"
-	StandingChosen    Standing = "chosen"  // the best node that could run it now
-	StandingAbsent    Standing = "absent"  // down
-	StandingSyncing   Standing = "syncing" // waits in its barrier
-	StandingClosing   Standing = "closing" // stopping
-	StandingHidden    Standing = "hidden"
-	StandingNoSession Standing = "no_session" // up, but without a lease
-	StandingUnstarted Standing = "not_started"
-	StandingDenied    Standing = "not_permitted"
-	StandingFailed    Standing = "failed"      // its last start there failed
-	StandingUndefined Standing = "no_command"  // its configuration has no command for the app
-	StandingDisk      Standing = "no_disk"     // it can't write its state file
-	StandingNoRecords Standing = "no_records"  // it can't read the records
-	StandingNewer     Standing = "newer"       // a newer regent wrote the record
-	StandingPriority  Standing = "priority"    // a node of higher priority can run it
-	StandingOwner     Standing = "owner_stays" // same priority as the owner; apps don't move between equals
-	StandingWeight    Standing = "weight"      // an equal node has fewer apps
-	StandingName      Standing = "name"        // an equal node with as many apps comes first by name (A-36)
-	StandingBetter    Standing = "better"      // better than the owner; the Cause says why the app is not there
-)
-
-// Unable reports whether a node with this standing can't run the app now.
-func (s Standing) Unable() bool {
-	switch s {
-	case StandingRuns, StandingChosen, StandingPriority, StandingOwner, StandingWeight, StandingName, StandingBetter:
-		return false
-	}
-	return true
-}
-
-// Candidate says why one node of an app's list runs the app, or why it does not.
-type Candidate struct {
-	Node     node.Name `json:"node"`
-	Standing Standing  `json:"standing"`
-	Weight   int       `json:"weight"` // distributed apps it owns
-	Error    string    `json:"error,omitempty"`
-}
+// This file has all that "regent why" prints. The node that is asked puts a Cause for each app into
+// its status, and a Standing for each node of the app's list. It finds them with the functions that
+// make its decisions (policy/machine/cause.go). Explain puts them into words, AddLastMove adds events
+// from the history, and Text is the output.
 
 // Why explains in words where an app runs, why, and what each node of its list could do.
 type Why struct {
@@ -111,16 +45,47 @@ type WhyMoment struct {
 func (d *Document) Explain(a *App) Why {
 	w := Why{Schema: Schema, App: a.Name, Now: a.sentence(), Rule: a.rule(d), Candidates: []WhyNode{}, History: []WhyMoment{}}
 	for _, c := range a.Candidates {
-		w.Candidates = append(w.Candidates, WhyNode{c, a.about(c)})
+		w.Candidates = append(w.Candidates, WhyNode{c, c.words()})
 	}
 	return w
+}
+
+// Text returns the answer for a terminal.
+func (w *Why) Text() string {
+	var b strings.Builder
+	fmt.Fprintf(&b, "%s\n  %s\n", w.Now, w.Rule)
+	width := 0
+	for _, c := range w.Candidates {
+		width = max(width, len(c.Node))
+	}
+	if len(w.Candidates) > 0 {
+		b.WriteString("\nits list, best first:\n")
+	}
+	for _, c := range w.Candidates {
+		mark := " "
+		if c.Standing == StandingRuns {
+			mark = "*"
+		}
+		fmt.Fprintf(&b, "%s %-*s  %s\n", mark, width, c.Node, oneLine(c.Text))
+	}
+	if len(w.History) > 0 {
+		b.WriteString("\nthe last move:\n")
+	}
+	for i, m := range w.History {
+		after := ""
+		if i > 0 {
+			after = "+" + m.After.Round(time.Millisecond).String()
+		}
+		fmt.Fprintf(&b, "  %s %9s  %s\n", m.Time.UTC().Format("15:04:05.000"), after, m.Text)
+	}
+	return b.String()
 }
 
 // UnableStandbys returns the nodes of a running app that are not ready to take it over.
 func (a *App) UnableStandbys() (unable []WhyNode) {
 	for _, c := range a.Candidates {
 		if a.State == AppRunning && c.Standing.Unable() {
-			unable = append(unable, WhyNode{c, fmt.Sprintf("%s is not ready to take over: %s", c.Node, a.about(c))})
+			unable = append(unable, WhyNode{c, fmt.Sprintf("%s is not ready to take over: %s", c.Node, c.words())})
 		}
 	}
 	return unable
@@ -130,7 +95,7 @@ func (a *App) UnableStandbys() (unable []WhyNode) {
 func (a *App) sentence() string {
 	switch {
 	case a.Local() && len(a.RunningOn) > 0:
-		return fmt.Sprintf("%s runs on %s", a.Name, join(a.RunningOn))
+		return fmt.Sprintf("%s runs on %s", a.Name, join(a.RunningOn, ", "))
 	case a.Node == "":
 		return fmt.Sprintf("%s does not run: %s", a.Name, strings.ReplaceAll(string(a.State), "_", " "))
 	}
@@ -144,146 +109,251 @@ func (a *App) sentence() string {
 	return fmt.Sprintf("%s (%s)", text, a.StartType)
 }
 
+// Cause says why an app runs where it does, or why it does not run.
+type Cause string
+
+// The possible causes. Those of an app that runs come first.
+const (
+	CauseBest      Cause = "best"
+	CauseEqual     Cause = "equal"
+	CausePinned    Cause = "pinned"
+	CauseChanged   Cause = "respecified"
+	CauseNever     Cause = "takeover_never"
+	CauseHandOver  Cause = "handing_over"
+	CauseLeaving   Cause = "leaving"
+	CauseRestarted Cause = "restarted"
+	CauseStarting  Cause = "starting"
+	CauseLocal     Cause = "local"
+	CauseStopping  Cause = "stopping"
+	CauseStopped   Cause = "stopped"
+	CauseUnstarted Cause = "not_started"
+	CauseStore     Cause = "store"
+	CauseDamaged   Cause = "damaged"
+	CauseNewer     Cause = "newer"
+	CauseProof     Cause = "proof"
+	CauseTimeout   Cause = "timeout"
+	CauseInfinite  Cause = "infinity"
+	CauseAwaited   Cause = "first_start"
+	CauseReserved  Cause = "reserved"
+	CauseFailed    Cause = "failed"
+	CauseNobody    Cause = "nobody"
+	CauseClaiming  Cause = "claiming"
+)
+
+const (
+	toStart = "To start it, run: regent start {app} --all"
+	toMove  = "To move it, run: regent takeover {app} --to NODE"
+)
+
+var causeWords = map[Cause]string{
+	CauseBest:   "{owner} is the first node of its list that can run it",
+	CauseEqual:  "other nodes have the same priority, and apps don't move between them",
+	CausePinned: "a command moved it there, so it does not move back by itself. " + toMove,
+	CauseChanged: "its list was changed while it ran, and that moves no app. " +
+		"The new list counts for the next failover, and when a better node returns",
+	CauseNever:     "a better node could run it, but its takeover is never. " + toMove,
+	CauseHandOver:  "{next} comes earlier in its list: it moves there now",
+	CauseLeaving:   "{owner} can't run it any longer, so it stops there",
+	CauseRestarted: "it was stopped and started again: the old copy stops first",
+	CauseStarting:  "its program is starting",
+	CauseLocal:     "it is not in distributed, so it runs on every node where it was started",
+	CauseStopping:  "it was told to stop",
+	CauseStopped:   "it was stopped, or it ended by itself. " + toStart,
+	CauseUnstarted: "it was not started on any node that is up. " + toStart,
+	CauseStore:     "the records were not read yet, or there is no quorum",
+	CauseDamaged:   "its record is missing or damaged. The nodes wait until no old copy can be running, then they write it again",
+	CauseNewer:     "a record that this depends on was " + policy.ByNewer,
+	CauseProof:     "its node is silent. The others wait until the old copy is certainly dead",
+	CauseTimeout:   "its node is dead. Another node starts it when its failover timeout is over",
+	CauseInfinite:  "its failover timeout is infinity, so it waits until its last node can run it again. " + toMove,
+	CauseAwaited:   "{awaited} comes earlier in its list and is up, but {app} was not started there. Run: regent start {app} --all",
+	CauseReserved:  "{next} has asked for it, and starts it first",
+	CauseFailed: "it failed on every node where it was started. The nodes try again after a pause. " +
+		"To try at once, run: regent start {app} --all",
+	CauseNobody:   "no node of its list that is up can run it",
+	CauseClaiming: "the best node that can run it is about to start it",
+}
+
 // rule says why the app runs there, and which command changes that.
 func (a *App) rule(d *Document) string {
-	switch a.Cause {
-	case CauseBest:
-		return fmt.Sprintf("%s is the first node of its list that can run it", a.Node)
-	case CauseEqual:
-		return "other nodes have the same priority, and apps don't move between them"
-	case CausePinned:
-		return "a command moved it there, so it does not move back by itself. " + a.toMove()
-	case CauseChanged:
-		return "its list was changed while it ran, and that moves no app. The new list counts for the next failover, and when a better node returns"
-	case CauseNever:
-		return "a better node could run it, but its takeover is never. " + a.toMove()
-	case CauseHandOver:
-		return fmt.Sprintf("%s comes earlier in its list: it moves there now", orElse(string(a.Next), "another node"))
-	case CauseLeaving:
-		return fmt.Sprintf("%s can't run it any longer, so it stops there", a.Node)
-	case CauseRestarted:
-		return "it was stopped and started again: the old copy stops first"
-	case CauseStarting:
-		return "its program is starting"
-	case CauseLocal:
-		return "it is not in distributed, so it runs on every node where it was started"
-	case CauseStopping:
-		return "it was told to stop"
-	case CauseStopped:
-		return "it was stopped, or it ended by itself. " + a.toStart()
-	case CauseUnstarted:
-		return "it was not started on any node that is up. " + a.toStart()
-	case CauseStore:
-		return d.noRecords()
-	case CauseDamaged:
-		return "its record is missing or damaged. The nodes wait until no old copy can be running, then they write it again"
-	case CauseNewer:
-		return "a record that this depends on was " + policy.ByNewer
-	}
-	return a.ruleFree()
-}
-
-// ruleFree is rule for an app that runs nowhere.
-func (a *App) ruleFree() string {
-	switch a.Cause {
-	case CauseProof:
-		return "its node is silent. The others wait until the old copy is certainly dead"
-	case CauseTimeout:
-		if !a.FailoverAt.IsZero() {
-			return fmt.Sprintf("its node is dead. Another node starts it when its Timeout is over, at %s", a.FailoverAt.UTC().Format(clockFormat))
-		}
-		return "its node is dead. Another node starts it when its Timeout is over"
-	case CauseInfinite:
-		return "its Timeout is infinity, so it waits until its last node can run it again. " + a.toMove()
-	case CauseAwaited:
-		return fmt.Sprintf("%s comes earlier in its list and is up, but %s was not started there. Run: regent start %s --all", orElse(string(a.WaitingFor), "another node"), a.Name, a.Name)
-	case CauseReserved:
-		return fmt.Sprintf("%s has asked for it, and starts it first", orElse(string(a.Next), "another node"))
-	case CauseFailed:
-		return fmt.Sprintf("it failed on every node where it was started. The nodes try again after a pause. To try at once, run: regent start %s --all", a.Name)
-	case CauseNobody:
-		return "no node of its list that is up can run it"
-	case CauseClaiming:
-		return "the best node that can run it is about to start it"
-	}
-	return "unknown"
-}
-
-func (a *App) toStart() string { return fmt.Sprintf("To start it, run: regent start %s --all", a.Name) }
-
-func (a *App) toMove() string {
-	return fmt.Sprintf("To move it, run: regent takeover %s --to NODE", a.Name)
-}
-
-// noRecords says why the node that made the document can't use the records.
-func (d *Document) noRecords() string {
+	words := cmp.Or(causeWords[a.Cause], "unknown")
 	switch {
-	case !d.Quorum.OK && len(d.WaitingFor) > 0:
-		return fmt.Sprintf("no quorum: too few voters are up. Start %s", strings.ReplaceAll(join(d.WaitingFor), ", ", " or "))
-	case len(d.Waiting) > 0:
+	case a.Cause == CauseStore && !d.Quorum.OK && len(d.WaitingFor) > 0:
+		return "no quorum: too few voters are up. Start " + join(d.WaitingFor, " or ")
+	case a.Cause == CauseStore && len(d.Waiting) > 0:
 		return fmt.Sprintf("%s can't use the records: %s", d.Node, strings.Join(d.Waiting, "; "))
+	case a.Cause == CauseTimeout && !a.FailoverAt.IsZero():
+		return words + ", at " + a.FailoverAt.UTC().Format("15:04:05.000Z")
 	}
-	return "the records were not read yet, or there is no quorum"
+	return strings.NewReplacer(
+		"{app}", string(a.Name),
+		"{owner}", string(a.Node),
+		"{next}", cmp.Or(string(a.Next), "another node"),
+		"{awaited}", cmp.Or(string(a.WaitingFor), "another node"),
+	).Replace(words)
 }
 
-// about says why one node runs the app, or why it does not.
-func (a *App) about(c Candidate) string {
-	switch c.Standing {
-	case StandingRuns:
-		return "runs it"
-	case StandingChosen:
-		return "the best node that can run it now"
-	case StandingAbsent:
-		return "down"
-	case StandingSyncing:
-		return "starting: it waits for other nodes"
-	case StandingClosing:
-		return "stopping"
-	case StandingHidden:
-		return "a hidden node: it runs no distributed app"
-	case StandingNoSession:
-		return "up, but it has no lease"
-	case StandingUnstarted:
-		return "up, but the app was not started there"
-	case StandingDenied:
-		return "forbidden by a command or its configuration (see: regent permit --help)"
-	case StandingUndefined:
-		return "its configuration has no command for the app"
-	case StandingNoRecords:
-		return "it can't read the records"
-	case StandingDisk:
-		return "it can't write its state file, which a start needs"
-	case StandingNewer:
-		return "a newer regent has written the record. Upgrade this node"
-	case StandingFailed:
-		return "it failed there: " + c.Error
-	case StandingPriority:
-		return "could run it, but comes later in the list"
-	case StandingOwner:
-		return "could run it too, but apps don't move between nodes of the same priority"
-	case StandingWeight:
-		return fmt.Sprintf("could run it, but runs more apps (%d) than another node of the same priority", c.Weight)
-	case StandingName:
-		return "could run it, but another node of the same priority comes first by name"
-	case StandingBetter:
-		return "could run it, and comes earlier in the list"
-	}
-	return string(c.Standing)
+// Standing says why one node of an app's list runs the app, or why it does not.
+type Standing string
+
+// The possible standings. The last five are those of nodes that could run the app.
+const (
+	StandingRuns      Standing = "runs"
+	StandingChosen    Standing = "chosen"
+	StandingAbsent    Standing = "absent"
+	StandingSyncing   Standing = "syncing"
+	StandingClosing   Standing = "closing"
+	StandingHidden    Standing = "hidden"
+	StandingNoSession Standing = "no_session"
+	StandingUnstarted Standing = "not_started"
+	StandingDenied    Standing = "not_permitted"
+	StandingFailed    Standing = "failed"
+	StandingUndefined Standing = "no_command"
+	StandingDisk      Standing = "no_disk"
+	StandingNoRecords Standing = "no_records"
+	StandingNewer     Standing = "newer"
+	StandingPriority  Standing = "priority"
+	StandingOwner     Standing = "owner_stays"
+	StandingWeight    Standing = "weight"
+	StandingName      Standing = "name"
+	StandingBetter    Standing = "better"
+)
+
+var standingWords = map[Standing]string{
+	StandingRuns:      "runs it",
+	StandingChosen:    "the best node that can run it now",
+	StandingAbsent:    "down",
+	StandingSyncing:   "starting: it waits for other nodes",
+	StandingClosing:   "stopping",
+	StandingHidden:    "a hidden node: it runs no distributed app",
+	StandingNoSession: "up, but it has no lease",
+	StandingUnstarted: "up, but the app was not started there",
+	StandingDenied:    "forbidden by a command or its configuration (see: regent permit --help)",
+	StandingUndefined: "its configuration has no command for the app",
+	StandingNoRecords: "it can't read the records",
+	StandingDisk:      "it can't write its state file, which a start needs",
+	StandingNewer:     "a newer regent has written the record. Upgrade this node",
+	StandingFailed:    "it failed there: {error}",
+	StandingPriority:  "could run it, but comes later in the list",
+	StandingOwner:     "could run it too, but apps don't move between nodes of the same priority",
+	StandingWeight:    "could run it, but runs more apps ({weight}) than another node of the same priority",
+	StandingName:      "could run it, but another node of the same priority comes first by name",
+	StandingBetter:    "could run it, and comes earlier in the list",
 }
 
-const clockFormat = "15:04:05.000Z"
-
-func orElse(text, otherwise string) string {
-	if text == "" {
-		return otherwise
+// Unable reports whether a node with this standing can't run the app now.
+func (s Standing) Unable() bool {
+	switch s {
+	case StandingRuns, StandingChosen, StandingPriority, StandingOwner, StandingWeight, StandingName, StandingBetter:
+		return false
 	}
-	return text
+	return true
 }
 
-func join(names []node.Name) string {
+// Candidate says why one node of an app's list runs the app, or why it does not.
+type Candidate struct {
+	Node     node.Name `json:"node"`
+	Standing Standing  `json:"standing"`
+	Weight   int       `json:"weight"` // distributed apps it owns
+	Error    string    `json:"error,omitempty"`
+}
+
+func (c Candidate) words() string {
+	words := cmp.Or(standingWords[c.Standing], string(c.Standing))
+	words = strings.Replace(words, "{weight}", fmt.Sprint(c.Weight), 1)
+	return strings.Replace(words, "{error}", c.Error, 1)
+}
+
+// AddLastMove adds the steps of the app's last move. events must be sorted by time.
+func (w *Why) AddLastMove(events []audit.Event) {
+	move := moveOf(events, w.App)
+	for i, e := range move {
+		w.History = append(w.History, WhyMoment{Time{e.Time}, e.Time.Sub(move[max(i-1, 0)].Time), momentText(e)})
+	}
+}
+
+// Reasserted is the detail of a claim that moves nothing: the owner has written a lost record again.
+const Reasserted = "asserted again"
+
+// moveMax is how long before a claim its reasons can lie.
+const moveMax = 2 * time.Minute
+
+// moveOf returns the events of the last claim of an app: what happened to the owner before, the
+// claim, and what the app did after it. events must be sorted.
+func moveOf(events []audit.Event, app policy.App) []audit.Event {
+	i := lastClaim(events, app)
+	if i < 0 {
+		return nil
+	}
+	claim := events[i]
+	var out []audit.Event
+	for _, e := range events[:i] {
+		if claim.Time.Sub(e.Time) <= moveMax && leadsTo(e, claim) {
+			out = append(out, e)
+		}
+	}
+	if begun := slices.IndexFunc(out, func(e audit.Event) bool { return e.Epoch == claim.Epoch-1 && e.Type == audit.AppStarted }); begun >= 0 {
+		out = out[begun+1:] // drop everything up to the start of the previous instance
+	}
+	out = append(out, claim)
+	for _, e := range events[i+1:] {
+		if e.App == app && e.Epoch == claim.Epoch {
+			out = append(out, e)
+		}
+	}
+	return out
+}
+
+// lastClaim returns the index of the last claim that moved the app, or -1.
+func lastClaim(events []audit.Event, app policy.App) int {
+	for i := len(events) - 1; i >= 0; i-- {
+		if e := events[i]; e.App == app && e.Type == audit.Claimed && e.Detail != Reasserted {
+			return i
+		}
+	}
+	return -1
+}
+
+// leadsTo reports whether e is about the owner that the claim replaced, or about the previous
+// instance.
+func leadsTo(e, claim audit.Event) bool {
+	if e.App == claim.App {
+		return e.Epoch == claim.Epoch-1
+	}
+	if e.App != "" || claim.From == "" || e.Node != claim.From {
+		return false
+	}
+	return slices.Contains([]audit.EventType{audit.NodeSuspect, audit.NodeDown, audit.NodeLeft, audit.Fenced, audit.Certified}, e.Type)
+}
+
+// momentText returns an event as a sentence.
+func momentText(e audit.Event) string {
+	text := strings.ReplaceAll(string(e.Type), "_", " ")
+	if e.Node != "" {
+		text += " " + string(e.Node)
+	}
+	if e.Type == audit.Claimed && e.From != "" {
+		text += ", from " + string(e.From)
+	}
+	if e.Epoch > 0 {
+		text += fmt.Sprintf(", epoch %d", e.Epoch)
+	}
+	if e.Detail != "" {
+		text += " (" + e.Detail + ")"
+	}
+	return oneLine(text)
+}
+
+// oneLine removes line breaks and control characters: the text may come from any program.
+func oneLine(s string) string {
+	s = strings.ReplaceAll(strings.TrimSpace(s), "\n", "; ")
+	return strings.Join(strings.FieldsFunc(s, func(r rune) bool { return r < ' ' || r == 0x7f }), " ")
+}
+
+func join(names []node.Name, separator string) string {
 	var out []string
 	for _, n := range names {
 		out = append(out, string(n))
 	}
-	return strings.Join(out, ", ")
+	return strings.Join(out, separator)
 }

@@ -165,31 +165,11 @@ func (tt *tooth) overlay(t *testing.T) string {
 }
 
 const (
-	fileAlarm         = "policy/machine/alarm.go"
-	fileBucket        = "policy/machine/bucket.go"
+	inMachine         = "policy/machine/"
 	fileChecker       = "tests/sim/checkers/checker.go"
 	fileInstances     = "tests/sim/checkers/instances.go"
-	fileClaim         = "policy/machine/claim.go"
-	fileAble          = "policy/machine/able.go"
-	fileClose         = "policy/machine/close.go"
-	fileLocal         = "policy/machine/local.go"
-	fileCall          = "policy/machine/call.go"
-	fileMachine       = "policy/machine/machine.go"
-	fileMember        = "policy/machine/member.go"
-	fileOwner         = "policy/machine/owner.go"
-	filePicture       = "policy/machine/picture.go"
-	fileRequest       = "policy/machine/request.go"
-	fileSession       = "policy/machine/session.go"
-	fileTakeover      = "policy/machine/takeover.go"
 	fileRecord        = "policy/record.go"
 	fileSpec          = "policy/spec.go"
-	fileApp           = "policy/machine/app.go"
-	fileAppRecord     = "policy/machine/record.go"
-	fileEpoch         = "policy/machine/epoch.go"
-	fileFailover      = "policy/machine/failover.go"
-	fileMissing       = "policy/machine/missing.go"
-	filePlace         = "policy/machine/place.go"
-	fileRun           = "policy/machine/run.go"
 	fileProof         = "policy/proof/warden.go"
 	fileWatch         = "manager/run/warden/warden_linux.go"
 	fileProve         = "manager/run/samehost/node_killed_linux.go"
@@ -205,32 +185,32 @@ const (
 
 var teeth = []tooth{
 	{name: "fence counted from the acknowledgement", by: `I[1248]`, edits: []edit{
-		{fileSession, "s.rev = cell.Rev\n\t\t\tm.prolong(r)", "s.rev = cell.Rev\n\t\t\tr.sent, r.wall = m.now, int64(m.cfg.Wall())\n\t\t\tm.prolong(r)"},
+		{inMachine + "session.go", "s.rev = value.Rev\n\t\t\tm.extendLease(r)", "s.rev = value.Rev\n\t\t\tr.sent, r.wall = m.now, int64(m.cfg.Wall())\n\t\t\tm.extendLease(r)"},
 	}},
 	{name: "a repeated renewal counts from the repeat", by: `I[1248]`, edits: []edit{
-		{fileRequest, "\tr.write.Alt = alternate\n", "\tr.write.Alt = alternate\n\tr.sent, r.wall = m.now, int64(m.cfg.Wall())\n"},
+		{inMachine + "record.go", "\tr.write.Alt = alternate\n", "\tr.write.Alt = alternate\n\tr.sent, r.wall = m.now, int64(m.cfg.Wall())\n"},
 	}},
 	{name: "a registration that was read prolongs", by: `I[1248]`, edits: []edit{
-		{fileSession, "fenced: m.session.fenced}\n\tm.beats.changed = true\n}", "fenced: m.session.fenced}\n\tm.beats.changed = true\n\tr.sent, r.wall = m.now, int64(m.cfg.Wall())\n\tm.prolong(r)\n}"},
+		{inMachine + "session.go", "m.beginSession(rec.Session, m.self.rev)\n", "m.beginSession(rec.Session, m.self.rev)\nr.sent, r.wall = m.now, int64(m.cfg.Wall())\nm.extendLease(r)\n"},
 	}},
 	{name: "no self-fence", by: `machine|I4`, edits: []edit{
-		{fileSession, "func (m *Machine) fenceIfDue() {\n", "func (m *Machine) fenceIfDue() {\n\tif m.cfg.Self != \"\" {\n\t\treturn\n\t}\n"},
+		{inMachine + "storeloss.go", "func (m *Machine) fenceIfDue() {\n", "func (m *Machine) fenceIfDue() {\n\tif m.cfg.Self != \"\" {\n\t\treturn\n\t}\n"},
 	}},
 	{name: "expiry counts from the first sight of the session", by: `I8`, edits: []edit{
-		{fileMember, "\tmb.unchangedSince = m.now\n\tm.noteLease", "\tif old.Node == nil || c.Node.Session != old.Node.Session {\n\t\tmb.unchangedSince = m.now\n\t}\n\tm.noteLease"},
-		{fileMember, "max(mb.unchangedSince, mb.since)", "mb.unchangedSince"},
+		{inMachine + "member.go", "\tmb.unchangedSince = m.now\n\tm.noteLease", "\tif old.Node == nil || c.Node.Session != old.Node.Session {\n\t\tmb.unchangedSince = m.now\n\t}\n\tm.noteLease"},
+		{inMachine + "failover.go", "max(mb.unchangedSince, mb.since)", "mb.unchangedSince"},
 	}},
 	{name: "an expiry that was only sent counts", by: `A1/A3|I[18]|S1`, edits: []edit{
-		{fileMember, "policy.Cell{Node: &rec}, mb.rev)\n", "policy.Cell{Node: &rec}, mb.rev)\n\tmb.cell.Node = &rec\n"},
+		{inMachine + "failover.go", "policy.Cell{Node: &rec}, mb.rev)\n", "policy.Cell{Node: &rec}, mb.rev)\n\tmb.value.Node = &rec\n"},
 	}},
 	{name: "expiry after the own TTL, whatever the other's", by: `I9`, edits: []edit{
-		{fileMember, "max(m.cfg.Lease.TTL, time.Duration(rec.TTL))", "m.cfg.Lease.TTL"},
+		{inMachine + "failover.go", "max(m.cfg.Lease.TTL, time.Duration(rec.TTL))", "m.cfg.Lease.TTL"},
 	}},
 	{name: "expire only with a session", by: `I5`, edits: []edit{
-		{fileMember, "\tcase m.passed(max(mb.unchangedSince, mb.since).Add(", "\tcase m.session.id != \"\" && m.passed(max(mb.unchangedSince, mb.since).Add("},
+		{inMachine + "failover.go", "\tcase m.passed(max(mb.unchangedSince, mb.since).Add(", "\tcase m.session.id != \"\" && m.passed(max(mb.unchangedSince, mb.since).Add("},
 	}},
 	{name: "certified without proof", by: `S4|I4`, edits: []edit{
-		{fileMember, "\tif ev.Gone {\n", "\tif ev.Agent != \"\" {\n"},
+		{inMachine + "failover.go", "\tif in.Gone {\n", "\tif in.Agent != \"\" {\n"},
 	}},
 	{name: "ended by another session without the revision", by: `A1/A3|I[134]`, edits: []edit{
 		{fileRecord, "return c.Rev > s.SRev", "return true"},
@@ -239,108 +219,108 @@ var teeth = []tooth{
 		{fileRecord, "return c.Rev > s.SRev", "return false"},
 	}},
 	{name: "a live cell is overwritten by a restart", by: `S1`, edits: []edit{
-		{fileSession, "return rec == nil || rec.Agent == m.cfg.Agent", "return rec == nil || rec.Agent != \"\""},
+		{inMachine + "session.go", "return rec == nil || rec.Agent == m.cfg.Agent", "return rec == nil || rec.Agent != \"\""},
 	}},
 	{name: "registered while processes are alive", by: `S1`, edits: []edit{
-		{fileSession, "|| m.anyDistributed() ", ""},
+		{inMachine + "session.go", "|| m.anyDistributed() ", ""},
 	}},
 	{name: "closed before the processes are gone", by: `I4`, edits: []edit{
-		{fileClose, "\tif m.anyRun() {\n\t\tm.passOnEnded()", "\tif false {\n\t\tm.passOnEnded()"},
+		{inMachine + "exit.go", "\tif m.anyRun() {\n\t\tm.passOnEnded()", "\tif false {\n\t\tm.passOnEnded()"},
 	}},
 	{name: "an unknown claim is taken for granted", by: `I2`, edits: []edit{
-		{fileRequest, "\tr.unanswered++\n", "\tr.unanswered++\n\tif r.op == OpClaim {\n\t\tm.forget(r)\n\t\tm.accepted(r, r.write.Expect+1)\n\t\treturn\n\t}\n"},
+		{inMachine + "record.go", "\tr.unanswered++\n", "\tr.unanswered++\n\tif r.op == OpClaim {\n\t\tm.forget(r)\n\t\tm.accepted(r, r.write.Expect+1)\n\t\treturn\n\t}\n"},
 	}},
 	{name: "the answer to an older claim counts", by: `I2|ledger: (epoch_back|after_end): .*claimed`, edits: []edit{
-		{fileRequest, "func (m *Machine) forget(r *request) {\n\tdelete(m.requests, r.writes)\n", "func (m *Machine) forget(r *request) {\n\tif r.op != OpClaim {\n\t\tdelete(m.requests, r.writes)\n\t}\n"},
-		{fileRequest, "ev.Req || r.resolving {", "ev.Req || r.resolving && r.op != OpClaim {"},
+		{inMachine + "record.go", "func (m *Machine) forget(r *request) {\n\tdelete(m.requests, r.writes)\n", "func (m *Machine) forget(r *request) {\n\tif r.op != OpClaim {\n\t\tdelete(m.requests, r.writes)\n\t}\n"},
+		{inMachine + "record.go", "in.Req || r.resolving {", "in.Req || r.resolving && r.op != OpClaim {"},
 	}},
 	{name: "resumed without a new claim", by: `I2`, edits: []edit{
-		{fileMachine, "s.Node == m.cfg.Self && m.session.id != \"\" && s.Session == m.session.id", "s.Node == m.cfg.Self && m.session.id != \"\""},
-		{fileOwner, "\ta.claim = nil\n\tif m.mayClaim(a)", "\tif a.rec.Owner.Session != m.session.id {\n\t\ta.claim = &claim{epoch: a.rec.Owner.Epoch, nonce: a.rec.Owner.Nonce, session: m.session.id}\n\t\tm.markDirty()\n\t\treturn\n\t}\n\ta.claim = nil\n\tif m.mayClaim(a)"},
+		{inMachine + "member.go", "s.Node == m.cfg.Self && m.session.id != \"\" && s.Session == m.session.id", "s.Node == m.cfg.Self && m.session.id != \"\""},
+		{inMachine + "owner.go", "\ta.claim = nil\n\tif m.mayClaim(a)", "\tif a.rec.Owner.Session != m.session.id {\n\t\ta.claim = &claim{epoch: a.rec.Owner.Epoch, nonce: a.rec.Owner.Nonce, session: m.session.id}\n\t\tm.markDirty()\n\t\treturn\n\t}\n\ta.claim = nil\n\tif m.mayClaim(a)"},
 	}},
 	{name: "released before the app is gone", by: `A1/A3`, edits: []edit{
-		{fileOwner, "\tcase a.run != nil:\n\tcase why", "\tcase a.run != nil && !a.run.stopping:\n\tcase why"},
+		{inMachine + "owner.go", "\tcase a.run != nil:\n", "\tcase a.run != nil && !a.run.stopping():\n"},
 	}},
 	{name: "restarted after a release of unknown outcome", by: `I2`, edits: []edit{
-		{fileOwner, "func (m *Machine) release(a *app) {\n\tif a.claim != nil {\n\t\ta.claim.givenUp = true\n", "func (m *Machine) release(a *app) {\n\tif a.claim != nil {\n\t\ta.claim.over = nil\n"},
+		{inMachine + "owner.go", "c.state = claimReleased", "c.state, c.end = claimActive, nil"},
 	}},
 	{name: "started on the release, without a claim", by: `I2`, edits: []edit{
-		{fileTakeover, "\tcase m.mayClaim(a):\n\t\tm.sendClaim(a)\n\t}\n}", "\tcase a.rec.Owner.Empty() && a.run == nil:\n\t\ta.claim = &claim{epoch: a.allot(m), nonce: policy.Nonce(m.cfg.NewID()), session: m.session.id}\n\t\tm.start(a)\n\t}\n}"},
+		{inMachine + "takeover.go", "\tcase m.mayClaim(a):\n\t\tm.sendClaim(a)\n\t}\n}", "\tcase a.rec.Owner.Empty() && a.run == nil:\n\t\ta.claim = &claim{epoch: m.allotEpoch(a), nonce: policy.Nonce(m.cfg.NewID()), session: m.session.id}\n\t\tm.start(a, a.claim, nil)\n\t}\n}"},
 	}},
 	{name: "an own landed claim can't be claimed", by: `I5|why: .*starting: that would pass`, edits: []edit{
-		{fileClaim, "\tcase m.mine(owner):\n\tcase m.contradicted(a):", "\tcase m.contradicted(a):"},
-		{fileOwner, "\tm.release(a)\n}\n\n// release gives", "}\n\n// release gives"},
+		{inMachine + "claim.go", "\tcase m.owns(a):\n\t\treturn true\n", ""},
+		{inMachine + "owner.go", "\tm.release(a)\n}\n\n// release gives", "}\n\n// release gives"},
 	}},
 	{name: "a claim whose start can't happen is kept", by: `I5/I6: .*no instance|I5`, edits: []edit{
-		{fileOwner, "case !m.runnable(a) && (c.over == nil || c.over.followUp == restartHere):", "case false:"},
+		{inMachine + "owner.go", "case !m.runnable(a) && c.allowsStart():", "case false:"},
 	}},
 	{name: "nobody says that it has no command for an app", by: `I5/I6: .*no instance|why: .* has no command`, edits: []edit{
-		{fileAble, "\tcase !a.Defined:\n\t\treturn status.StandingUndefined, \"\"\n", ""},
+		{inMachine + "able.go", "\tcase !a.Defined:\n\t\treturn status.StandingUndefined, \"\"\n", ""},
 	}},
 	{name: "the Timeout is cancelled by the return of the node", by: `I5/I6: .*no instance|I6|why: .*timeout: that would pass`, edits: []edit{
-		{fileFailover, "mb.present() && mb.beat.Session == a.rec.Owner.Session && !m.ended(a.rec.Owner)", "mb.present()"},
+		{inMachine + "failover.go", "mb.isUp() && mb.heartbeat.Session == a.rec.Owner.Session && !m.ended(a.rec.Owner)", "mb.isUp()"},
 	}},
 	{name: "a lost bucket's successor is acted on at once", by: `I[145]|A1/A3|S1`, edits: []edit{
-		{fileBucket, "if m.knowsBucket() || ", "if b.ready || m.knowsBucket() || "},
-		{fileMissing, "(a.started || a.order == orderStop || mine) && m.passed(a.missing.Add(m.quarantine())):", "a.started:"},
+		{inMachine + "storeloss.go", "case m.knowsBucket() || ", "case b.ready || m.knowsBucket() || "},
+		{inMachine + "damage.go", "(a.started || a.order == orderStop || mine) && m.passed(a.missing.Add(m.quarantine())):", "a.started:"},
 	}},
 	{name: "an older node writes anew what only a newer one may", by: `I[1358]|A1/A3|rule 9`, edits: []edit{
-		{fileMissing, "if !a.looked || a.newer {", "if !a.looked {"},
+		{inMachine + "damage.go", "if a.newer {", "if false {"},
 	}},
 	{name: "a takeover begins before the disk has answered", by: `I6: .* on its disk`, edits: []edit{
-		{fileTakeover, "if m.reserveEpoch(a) {", "if true {"},
+		{inMachine + "takeover.go", "case m.reserveEpoch(a):", "default:"},
 	}},
 	{name: "a start by hand ends what the node was told at boot", pkg: "tests/machinetest", by: "TestStartByHandKeepsTheStartAtBoot", edits: []edit{
-		{fileCall, "c.AtBoot || a.started && a.lasting", "c.AtBoot"},
-		{fileCall, "a.atBoot || c.AtBoot", "c.AtBoot"},
+		{inMachine + "startstop.go", "a.boot == bootHolds && !a.started", "a.boot == bootHolds"},
+		{inMachine + "startstop.go", "a.boot = bootSuperseded", "a.boot = bootNone"},
 	}},
 	{name: "a stop ends what the node was told at boot", pkg: "tests/machinetest", by: "TestNextNodeTriesAfterAStopAndAStart", edits: []edit{
-		{fileCall, " || a.atBoot && a.Spec != nil", ""},
+		{inMachine + "startstop.go", " || a.boot == bootSuperseded && a.Spec != nil", ""},
 	}},
 	{name: "a node that has just booted claims before it has heard the others", pkg: "tests/machinetest", by: "TestBootWaitsForHeartbeats", edits: []edit{
-		{fileClaim, "case m.awaitsFirstBeats(a):", "case false:"},
+		{inMachine + "claim.go", " || m.awaitsHeartbeats(a)", ""},
 	}},
 	{name: "a local app starts without an announcement", by: `L1`, edits: []edit{
-		{fileLocal, "if !m.spec.kept || m.cfg.Hidden {", "if true {"},
+		{inMachine + "local.go", "if !m.spec.kept || m.cfg.Hidden {", "if true {"},
 	}},
 	{name: "a local app is taken to end with the lease", by: `L1`, edits: []edit{
-		{fileLocal, "rec.State == policy.SessionClosed || rec.State == policy.SessionDead", "rec.State.Over()"},
+		{inMachine + "local.go", "rec.State == policy.SessionClosed || rec.State == policy.SessionDead", "rec.State.Over()"},
 	}},
 	{name: "a node goes back to an earlier specification", by: `L2`, edits: []edit{
 		{"policy/specrecord.go", "return r.Serial > o.Serial", "return false"},
 	}},
 	{name: "a changed list moves a running app", by: `I6: .* by the lists applied`, edits: []edit{
-		{fileTakeover, "a.respecified() && !m.hasReturned(a) || ", ""},
+		{inMachine + "takeover.go", "a.respecified() && !m.hasReturned(a) || ", ""},
 	}},
 	{name: "an alarm for any two that are heard to run", by: `alarm`, edits: []edit{
-		{fileAlarm, "m.echoed(b) > l.mark", "m.echoed(b) >= 0"},
+		{inMachine + "alarm.go", "return seen || ", "return true || seen || "},
 	}},
-	{name: "an alarm for an old picture of the bucket", by: `alarm`, edits: []edit{
-		{fileAlarm, "case same && c.Rev <= l.highAt:", "case same && c.Rev == l.highAt:"},
+	{name: "an alarm for an old mirror of the bucket", by: `alarm`, edits: []edit{
+		{inMachine + "alarm.go", "case same && c.Rev <= l.highAt:", "case same && c.Rev == l.highAt:"},
 	}},
 	{name: "the barrier is not waited for", by: `I7`, edits: []edit{
-		{fileMachine, "if !m.hasBarrier() {", "if m.cfg.Self != \"\" {"},
+		{inMachine + "machine.go", "!cfg.Sync.Defined || cfg.Hidden", "true"},
 	}},
 	{name: "expiry without compare-and-set", by: `I[1489]|A1/A3`, edits: []edit{
 		{fileStore, "if r.last() != w.Expect {", "if n := w.Cell.Node; r.last() != w.Expect && (n == nil || n.State != policy.SessionExpired) {"},
 	}},
 	{name: "a refused expiry has happened", by: `A1/A3|I[148]|S1|ledger: after_end: .*\(node_down\)`, edits: []edit{
-		{fileRequest, "\tcase policy.OutcomeRefused:\n", "\tcase policy.OutcomeRefused:\n\t\tif r.op == OpExpire {\n\t\t\tm.forget(r)\n\t\t\tm.accepted(r, r.write.Expect+1)\n\t\t\treturn\n\t\t}\n"},
+		{inMachine + "record.go", "\tcase policy.OutcomeRefused:\n", "\tcase policy.OutcomeRefused:\n\t\tif r.op == OpExpire {\n\t\t\tm.forget(r)\n\t\t\tm.accepted(r, r.write.Expect+1)\n\t\t\treturn\n\t\t}\n"},
 	}},
 	{name: "the epoch is the revision", by: `I[23]`, edits: []edit{
-		{fileEpoch, "\ta.allotted = max(a.allotted, m.heardEpoch(a)) + 1\n", "\ta.allotted = policy.Epoch(m.bucket.most) + 1\n"},
+		{inMachine + "epoch.go", "\ta.allotted = max(a.allotted, m.heardEpoch(a)) + 1\n", "\ta.allotted = policy.Epoch(m.bucket.most) + 1\n"},
 	}},
 	{name: "an impossible epoch in a record is news", by: `I3`, edits: []edit{
-		{fileAppRecord, "\tcase c.App.High.Impossible(a.allotted):\n", "\tcase false:\n"},
+		{inMachine + "damage.go", "\tcase c.App.High.Impossible(a.allotted):\n", "\tcase false:\n"},
 	}},
 	{name: "an impossible epoch in a heartbeat is news", by: `I3`, edits: []edit{
-		{fileEpoch, " && !e.Impossible(max(a.allotted, 1))", ""},
+		{inMachine + "epoch.go", " && !e.Impossible(max(a.allotted, 1))", ""},
 	}},
 	{name: "a host that slept stops nothing", by: `sleep|I[14]`, edits: []edit{
-		{fileSession, "return min(s.deadline, m.now.Add(time.Duration(s.wallEnd-int64(m.cfg.Wall()))*time.Millisecond))", "return s.deadline + 0*Instant(time.Second)"},
+		{inMachine + "storeloss.go", "return min(s.deadline, m.now.Add(time.Duration(s.wallEnd-int64(m.cfg.Wall()))*time.Millisecond))", "return s.deadline + 0*Instant(time.Second)"},
 	}},
 	{name: "the time of day counts from the acknowledgement", by: `sleep|I[148]`, edits: []edit{
-		{fileSession, "r.wall+fence.Milliseconds()", "int64(m.cfg.Wall())+fence.Milliseconds()"},
+		{inMachine + "session.go", "r.wall+fence.Milliseconds()", "int64(m.cfg.Wall())+fence.Milliseconds()"},
 	}},
 	{name: "certified, and the groups not killed", by: `I4`, edits: []edit{
 		{fileProof, "[]Target[G]{{Agent: true}}, v.targets()...)", "[]Target[G]{{Agent: true}})"},
@@ -360,8 +340,8 @@ var teeth = []tooth{
 		{fileProof, "rec == nil || rec.Agent != l.Agent ||", "rec == nil ||"},
 	}},
 	{name: "a certificate is accepted by the node's name", by: `A1/A3|I[148]|S[14]`, edits: []edit{
-		{fileMember, "rec == nil || rec.Session != ev.Session || rec.Agent != ev.Agent {", "rec == nil {"},
-		{fileMember, "\tif mb.present() && mb.agent == ev.Agent {\n", "\tdead := *mb.cell.Node\n\tdead.State = policy.SessionDead\n\tm.learnNode(policy.Cell{Key: policy.NodeKey(mb.name), Rev: ev.Rev, Node: &dead})\n\tif mb.present() && mb.agent == ev.Agent {\n"},
+		{inMachine + "failover.go", "rec == nil || rec.Session != in.Session || rec.Agent != in.Agent {", "rec == nil {"},
+		{inMachine + "failover.go", "\tif mb.isUp() && mb.agent == in.Agent {\n", "\tdead := *mb.value.Node\n\tdead.State = policy.SessionDead\n\tm.learnNode(policy.Cell{Key: policy.NodeKey(mb.name), Rev: in.Rev, Node: &dead})\n\tif mb.isUp() && mb.agent == in.Agent {\n"},
 	}},
 	{name: "a group that its warden does not know", by: `I4`, edits: []edit{
 		{fileProof, "func (v *Warden[G]) Add(g G) { v.groups", "func (v *Warden[G]) Add(g G) {\n\tif v.all {\n\t\treturn\n\t}\n\tv.groups"},
@@ -386,64 +366,64 @@ var packageTeeth = []tooth{
 		{"policy/specrecord.go", "cluster %s\\nvoters", "cluster: %s\\nvoters"},
 	}},
 	{name: "package machine: a session of a newer version is ended", pkg: "policy/machine", by: "TestNewerSession", edits: []edit{
-		{fileMember, "!n.State.Over() && !mb.newer", "!n.State.Over()"},
+		{inMachine + "member.go", "!n.State.Over() && !mb.newer", "!n.State.Over()"},
 	}},
 	{name: "package machine: a newer node waits for an older one that can't run the app", pkg: "tests/machinetest", by: "TestNewerNodesDoNotWaitForOlderOnes", edits: []edit{
-		{fileAble, "case a.newer && a.claim == nil || m.spec.newer", "case m.spec.newer"},
+		{inMachine + "able.go", "case a.newer && a.claim == nil || m.spec.newer", "case m.spec.newer"},
 	}},
 	{name: "package machine: an alarm for a later claim", pkg: "policy/machine", by: "TestNoAlarmForALaterClaim", edits: []edit{
-		{fileAlarm, "case ab.Run >= rec.Owner.Epoch:", "case ab.Run > rec.High:"},
+		{inMachine + "alarm.go", "case ab.Run >= rec.Owner.Epoch:", "case ab.Run > rec.High:"},
 	}},
 	{name: "package machine: restarted while a re-assertion is open", pkg: "policy/machine", by: "TestRule6Claim", edits: []edit{
-		{fileRun, "if c.over != nil && a.reasserting() {", "if false {"},
+		{inMachine + "run.go", "case c.state != claimActive && a.reasserting():", "case false:"},
 	}},
 	{name: "package machine: a stop is not written into a record that was lost", pkg: "policy/machine", by: "TestRule6Stop", edits: []edit{
-		{fileMissing, "(a.started || a.order == orderStop || mine) && m.passed", "a.started && m.passed"},
+		{inMachine + "damage.go", "(a.started || a.order == orderStop || mine) && m.passed", "a.started && m.passed"},
 	}},
 	{name: "package machine: a lost record goes on just above what is remembered", pkg: "policy/machine", by: "TestRule6Claim", edits: []edit{
-		{fileMissing, "max(a.seen, m.heardEpoch(a))+policy.EpochGap)", "max(a.seen, m.heardEpoch(a)))"},
+		{inMachine + "damage.go", "max(a.seen, m.heardEpoch(a))+policy.EpochGap)", "max(a.seen, m.heardEpoch(a)))"},
 	}},
 	{name: "package machinetest: a record without its owner is free", pkg: "tests/machinetest", by: "TestRecordWithoutItsOwner", edits: []edit{
-		{fileClaim, "\tcase m.runsElsewhere(a):\n", "\tcase false:\n"},
+		{inMachine + "claim.go", " || m.runsElsewhere(a)", ""},
 	}},
 	{name: "package machinetest: an altered owner needs no session", pkg: "tests/machinetest", by: "TestOneWrongValue", edits: []edit{
-		{fileAppRecord, `c.App.Owner.Session == ""`, "false"},
+		{inMachine + "damage.go", "c.App.Owner.Session == \"\"", "false"},
 	}},
 	{name: "package machinetest: an altered session record is believed", pkg: "tests/machinetest", by: "TestOneWrongValue", edits: []edit{
-		{fileMember, `altered(mb.cell.Node, c.Node)`, "false"},
+		{inMachine + "member.go", "altered(mb.value.Node, c.Node)", "false"},
 	}},
 	{name: "package machinetest: an altered specification is adopted", pkg: "tests/machinetest", by: "TestOneWrongValue", edits: []edit{
-		{"policy/machine/spec.go", `c.Config.DamagedCopyOf(&s.current, m.cfg.Cluster)`, "false"},
+		{inMachine + "spec.go", "c.Config.DamagedCopyOf(&s.current, m.cfg.Cluster)", "false"},
 	}},
 	{name: "package machinetest: all nodes leave an altered specification to the others", pkg: "tests/machinetest", by: "TestDamagedSpecificationAtAColdStart", edits: []edit{
-		{"policy/machine/spec.go", " && (!mb.known || mb.beat.Spec > 0)", ""},
+		{inMachine + "spec.go", " && (!mb.known || mb.heartbeat.Spec > 0)", ""},
 	}},
 	{name: "package machinetest: a session record is never set back", pkg: "tests/machinetest", by: "TestSessionRecordSetBack", edits: []edit{
-		{fileEpoch, "return replaced && ", "return false && replaced && "},
+		{inMachine + "epoch.go", "return replaced && ", "return false && replaced && "},
 	}},
 	{name: "package machinetest: any srev is believed", pkg: "tests/machinetest", by: "TestImpossibleSessionRevision", edits: []edit{
-		{fileAppRecord, "max(c.App.Owner.SRev, c.App.Next.SRev) > c.Rev", "false"},
+		{inMachine + "damage.go", "max(c.App.Owner.SRev, c.App.Next.SRev) > c.Rev", "false"},
 	}},
 	{name: "package machine: what is remembered stands against who runs the app", pkg: "policy/machine", by: "TestRule7ImpossibleEpochs", edits: []edit{
-		{fileApp, "\t\tm.reconsider(a)\n", ""},
+		{inMachine + "app.go", "\tm.reconsider(a)\n", ""},
 	}},
 	{name: "package machine: what was acknowledged is waited for, for ever", pkg: "policy/machine", by: "TestRule8BucketIdentity", edits: []edit{
-		{fileBucket, "if b.ahead > 0 && b.lost == ", "if false && b.lost == "},
+		{inMachine + "storeloss.go", "if b.ahead > 0 && b.lost == ", "if false && b.lost == "},
 	}},
 	{name: "package machine: a dead next is never cleared", pkg: "policy/machine", by: "TestA6ClearDeadNext", edits: []edit{
-		{fileOwner, "case m.ended(rec.Next):", "case false:"},
+		{inMachine + "owner.go", "case m.ended(rec.Next):", "case false:"},
 	}},
-	{name: "package machine: a store that was set back and went on is an old picture", pkg: "policy/machine", by: "TestRule8BucketIdentity", edits: []edit{
-		{fileBucket, "\tif m.forgotten() {", "\tif m.forgotten() && false {"},
-		{fileBucket, "case !b.maybeSetBack && m.pictureContradicts():", "case false:"},
-		{fileRequest, "if ev.Rev <= r.seen {", "if false {"},
-		{fileBucket, "if b.ahead > 0 && b.lost == ", "if false && b.lost == "},
+	{name: "package machine: a store that was set back and went on is an old mirror", pkg: "policy/machine", by: "TestRule8BucketIdentity", edits: []edit{
+		{inMachine + "mirror.go", "slices.ContainsFunc(m.keys(), m.wasLost)", "false"},
+		{inMachine + "mirror.go", "case !b.maybeSetBack && m.mirrorContradicts():", "case false:"},
+		{inMachine + "record.go", "if rev <= r.seen {", "if false {"},
+		{inMachine + "storeloss.go", "if b.ahead > 0 && b.lost == ", "if false && b.lost == "},
 	}},
 	{name: "package machinetest: a list that is changed back moves a running app", pkg: "tests/machinetest", by: "TestApplyMovesNothing", edits: []edit{
 		{fileSpec, "if s.Changes > 0 {", "if false {"},
 	}},
 	{name: "package machine: a lease on disk is not waited for", pkg: "policy/machine", by: "TestRule8BucketIdentity", edits: []edit{
-		{fileMachine, "m.longest = max(m.longest, cfg.Memory.Longest)", "_ = cfg"},
+		{inMachine + "machine.go", "max(cfg.Lease.TTL, cfg.Memory.Longest)", "cfg.Lease.TTL"},
 	}},
 	{name: "package checkers: every write after a set back is excused", pkg: "tests/sim/checkers", by: "TestStray", edits: []edit{
 		{fileChecker, "h != knew && ", "(h != knew || known) && "},
@@ -455,19 +435,19 @@ var packageTeeth = []tooth{
 		{fileInstances, "o.bucket < by.bucket && ", ""},
 	}},
 	{name: "package machine: a start over an owner that is heard again is still one", pkg: "policy/machine", by: "TestStartOverADeadOwner", edits: []edit{
-		{fileFailover, `a.silence.session, a.silence.atStart = "", ""`, `a.silence.session = ""`},
+		{inMachine + "failover.go", "a.silence.session, a.silence.atStart = \"\", \"\"", "a.silence.session = \"\""},
 	}},
 	{name: "package machine: a crash loop stops the app although the next node should try", pkg: "policy/machine", by: "TestCrashLoop", edits: []edit{
-		{fileOwner, "case over.stopped, over.followUp != noRestart:", "case over.stopped:"},
+		{inMachine + "owner.go", "case end.stopped, end.followUp != noRestart:", "case end.stopped:"},
 	}},
 	{name: "package machine: of equals the one that is told first runs the app", pkg: "policy/machine", by: "TestFirstStartWaits", edits: []edit{
-		{filePlace, " || m.expected(a, n)", ""},
+		{inMachine + "placement.go", " && !m.expected(a, n)", ""},
 	}},
 	{name: "package machine: failed for ever", pkg: "policy/machine", by: "TestFirstStartGo", edits: []edit{
-		{fileAppRecord, `a.failed, m.beats.changed = "", true`, "m.beats.changed = true"},
+		{inMachine + "local.go", "a.failed, m.heartbeat.changed = \"\", true", "m.heartbeat.changed = true"},
 	}},
 	{name: "package sim: released before the app is gone, by orders", pkg: "tests/sim", by: "TestAllOrders", edits: []edit{
-		{fileOwner, "\tcase a.run != nil:\n\tcase why", "\tcase a.run != nil && !a.run.stopping:\n\tcase why"},
+		{inMachine + "owner.go", "\tcase a.run != nil:\n", "\tcase a.run != nil && !a.run.stopping():\n"},
 	}},
 	{name: "package samehost: proved by the agent's pid alone", pkg: "manager/run/samehost", by: "TestUnrecognizedMembersAreNeitherKilledNorGone", edits: []edit{
 		{fileProve, "return allGone(f.apps())", "return true"},
@@ -501,58 +481,58 @@ var packageTeeth = []tooth{
 		{fileProof, ", Expect: c.Rev}", "}"},
 	}},
 	{name: "package agent: all claims are sent at once", pkg: "manager/agent", by: "TestManyClaimsDoNotCostTheLease", edits: []edit{
-		{fileRequest, "roomMin, roomMax = 2, 32", "roomMin, roomMax = 1 << 20, 1 << 20"},
+		{inMachine + "record.go", "roomMin, roomMax = 2, 32", "roomMin, roomMax = 1 << 20, 1 << 20"},
 	}},
-	{name: "package machine: a picture shares what changes", pkg: "policy/machine", by: "TestPictureStandsStill", edits: []edit{
-		{filePicture, "p.members = append(p.members, &members[i])", "p.members = append(p.members, mb)"},
+	{name: "package machine: a status shares what changes", pkg: "policy/machine", by: "TestStatusFuncStandsStill", edits: []edit{
+		{inMachine + "status.go", "cloneEach(m.members)", "m.members"},
 	}},
 	{name: "package machine: short pauses are forgotten", pkg: "policy/machine", by: "TestRule3Fence", edits: []edit{
-		{fileSession, "func (m *Machine) fenceIfDue() {\n", "func (m *Machine) fenceIfDue() {\n\tif left := m.session.wallEnd - int64(m.cfg.Wall()); left > 0 {\n\t\tm.session.wallEnd = int64(m.cfg.Wall()) + m.session.deadline.Sub(m.now).Milliseconds()\n\t}\n"},
+		{inMachine + "storeloss.go", "func (m *Machine) fenceIfDue() {\n", "func (m *Machine) fenceIfDue() {\n\tif left := m.session.wallEnd - int64(m.cfg.Wall()); left > 0 {\n\t\tm.session.wallEnd = int64(m.cfg.Wall()) + m.session.deadline.Sub(m.now).Milliseconds()\n\t}\n"},
 	}},
 	{name: "a lost record is written anew beside a node that may not see it", pkg: "tests/machinetest", by: "TestNobodyTakesTheAppOfABlindNode", edits: []edit{
-		{fileMissing, "\tcase m.livesUnheard(a):\n", "\tcase false:\n"},
+		{inMachine + "damage.go", "\tcase m.unheardLeaseHolder(a):\n", "\tcase false:\n"},
 	}},
 	{name: "after a cut: the announcement stays after exit code 6", pkg: "tests/machinetest", by: "TestNewFilesWaitForALocalCopy", edits: []edit{
-		{fileLocal, `len(m.self.local) > 0 && m.mayWrite()`, "false"},
+		{inMachine + "local.go", "len(m.self.local) > 0 && m.mayWrite()", "false"},
 	}},
 	{name: "after a cut: a node without a session exits before it withdraws", pkg: "tests/machinetest", by: "TestNewFilesWaitForALocalCopy", edits: []edit{
-		{fileMember, `!rec.Applied && m.mustWithdraw()`, "false"},
+		{inMachine + "spec.go", "!rec.Applied && m.mustWithdraw()", "false"},
 	}},
-	{name: "after a cut: an old picture answers an apply", pkg: "tests/machinetest", by: "TestRollbackAtACutOffNodeIsGivenUp", edits: []edit{
-		{"policy/machine/spec.go", ` && connected && m.bucket.lost == ""`, ""},
+	{name: "after a cut: an old mirror answers an apply", pkg: "tests/machinetest", by: "TestRollbackAtACutOffNodeIsGivenUp", edits: []edit{
+		{inMachine + "specchange.go", " && connected && m.bucket.lost == \"\"", ""},
 	}},
 	{name: "commands: permit false waits at a standby", pkg: "tests/machinetest", by: "TestPermitFalseAtAStandbyIsAnsweredAtOnce", edits: []edit{
-		{fileCall, `!c.owner`, "false"},
+		{inMachine + "permit.go", "!c.wasOwner", "false"},
 	}},
 	{name: "commands: a refused takeover clears a failure", pkg: "tests/machinetest", by: "TestRefusedTakeoverKeepsTheFailure", edits: []edit{
-		{fileCall, `a.intent != nil && m.takesOver(a)`, "false"},
+		{inMachine + "takeover.go", "a.intent != nil && m.takesOver(a)", "false"},
 	}},
 	{name: "second move: an earlier start undoes a takeover", pkg: "tests/machinetest", by: "TestTakeoverOverrulesAnEarlierStart", edits: []edit{
-		{fileTakeover, "if asks || claims {", "if asks && claims {"},
+		{inMachine + "takeover.go", "if asks || claims {", "if asks && claims {"},
 	}},
 	{name: "second move: an apply during a takeover", pkg: "tests/machinetest", by: "TestApplyDuringATakeoverAddsNoMove", edits: []edit{
-		{fileClaim, "c.spec = a.askedBy", "_ = a.askedBy"},
+		{inMachine + "claim.go", "c.spec = a.askedInSpec", "_ = a.askedInSpec"},
 	}},
 	{name: "late move: a return counts for ever", pkg: "tests/machinetest", by: "TestReturnCountsOnce", edits: []edit{
-		{fileTakeover, "m.expireReturn(a, wants)", ""},
+		{inMachine + "takeover.go", "m.expireReturn(a, wants)", ""},
 	}},
 	{name: "after a cut: the second best takes over", pkg: "tests/machinetest", by: "TestReturnOfTheSecondBestMovesNothing", edits: []edit{
-		{fileTakeover, "a.take != takeCommand && m.awaitsBetter(a)", "false"},
+		{inMachine + "takeover.go", "a.take != takeCommand && m.awaitsBetter(a)", "false"},
 	}},
 	{name: "after a cut: a takeover without its caller", pkg: "tests/machinetest", by: "TestTakeoverIsNotRepeatedWithoutItsCaller", edits: []edit{
-		{"policy/machine/intent.go", "m.takesOver(a) && !m.pending(a, VerbTakeover)", "false"},
+		{inMachine + "giveup.go", "m.takesOver(a) && a.caller(VerbTakeover) == nil", "false"},
 	}},
 	{name: "failed start: the node is waited for, for ever", pkg: "tests/machinetest", by: "TestWaitForANodeWhoseStartFailedEnds", edits: []edit{
-		{fileClaim, "mb.apps[a.App].Unable != status.StandingFailed ||", "true ||"},
+		{inMachine + "placement.go", "mb.apps[a.App].Unable != status.StandingFailed ||", "true ||"},
 	}},
 	{name: "failed start: a node without the program takes over", pkg: "tests/machinetest", by: "TestNodeWithoutTheProgramTakesNothingOver", edits: []edit{
-		{fileAble, `a.Broken != ""`, "false"},
+		{inMachine + "able.go", "a.Broken != \"\"", "false"},
 	}},
-	{name: "a claim by a picture from before the session", pkg: "tests/machinetest", by: "TestNoClaimByAPictureFromBeforeTheSession", edits: []edit{
-		{fileLocal, "m.bucket.seq < m.session.firstRev", "false"},
+	{name: "a claim by a mirror from before the session", pkg: "tests/machinetest", by: "TestNoClaimByAPictureFromBeforeTheSession", edits: []edit{
+		{inMachine + "local.go", "m.bucket.seq < m.session.firstRev", "false"},
 	}},
 	{name: "commands: no answer after a cut", pkg: "tests/machinetest", by: "TestWrittenCommandIsAnsweredAfterACut", edits: []edit{
-		{fileCall, `m.missesResult(c)`, "false"},
+		{inMachine + "call.go", "m.missesResult(c)", "false"},
 	}},
 	{name: "package kv: garbage in the identity makes another bucket", pkg: "kv", by: "TestADamagedIdentityIsPutBack", edits: []edit{
 		{"kv/identity.go", "ID: cmp.Or(found.ID, uuid.NewString())", "ID: uuid.NewString()"},

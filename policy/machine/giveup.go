@@ -3,6 +3,7 @@ package machine
 import (
 	"cmp"
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/regent/regent/policy"
@@ -21,16 +22,15 @@ type intent struct {
 
 // undo is what a command changes on its node. It holds again if the command is given up.
 type undo struct {
-	starts
-	kind         policy.RestartType
+	told
 	failed       string
 	noTakeoverIn policy.Session
 	ownerDown    policy.Session // silence.atStart
 }
 
-// intentMax is how long a command waits to be written. Without a quorum, callers wait a little
+// commandTimeout is how long a command waits to be written. Without a quorum, callers wait a little
 // longer than that: they must hear that the command was given up.
-const intentMax = 25 * time.Second
+const commandTimeout = 25 * time.Second
 
 const (
 	noQuorum   = "the records could not be written in time"
@@ -39,8 +39,8 @@ const (
 
 // intend notes what a command asks of a distributed app, before the command changes anything. The
 // latest command replaces one that is not written yet.
-func (m *Machine) intend(a *app, c Command) {
-	before := undo{a.starts, a.kind, a.failed, a.noTakeoverIn, a.silence.atStart}
+func (m *Machine) intend(a *app, c *call) {
+	before := undo{a.told, a.failed, a.noTakeoverIn, a.silence.atStart}
 	if m.unwritten(a) {
 		before = a.intent.before
 	}
@@ -55,24 +55,13 @@ func (m *Machine) unwritten(a *app) bool {
 	if a.intent == nil {
 		return false
 	}
-	return a.order != orderNone || m.takesOver(a) && !a.owns(m) && (a.rec == nil || !m.mine(a.rec.Next))
+	return a.order != orderNone || m.takesOver(a) && !m.owns(a) && (a.rec == nil || !m.mine(a.rec.Next))
 }
 
 // takesOver reports whether a takeover command is not finished. If this node loses its session
 // meanwhile, it must ask again.
 func (m *Machine) takesOver(a *app) bool {
 	return a.intent.verb == VerbTakeover && a.take == takeCommand
-}
-
-// looksAgain is called if the record already says what a command asks for. If the picture may be
-// old, it reads the record once more and returns true.
-func (m *Machine) looksAgain(a *app) bool {
-	if a.intent == nil || a.intent.sure || m.bucket.lost == "" {
-		return false
-	}
-	a.intent.sure = true
-	m.confirm(&a.cellState)
-	return true
 }
 
 func (m *Machine) decideIntent(a *app) {
@@ -83,13 +72,13 @@ func (m *Machine) decideIntent(a *app) {
 	case a.intent == nil || !m.unwritten(a) && m.takesOver(a):
 	case !m.unwritten(a):
 		a.intent = nil
-	case m.takesOver(a) && !m.pending(a, VerbTakeover): // the record has lost the request
+	case m.takesOver(a) && a.caller(VerbTakeover) == nil: // the record has lost the request
 		m.giveUp(a, callerLeft)
 	case a.newer:
 		m.giveUp(a, "the record was "+policy.ByNewer)
-	case m.life != lifeUp:
+	case m.phase != PhaseUp:
 		a.intent.since = m.now // the time counts from when the node is up
-	case m.passed(a.intent.since.Add(intentMax)):
+	case m.passed(a.intent.since.Add(commandTimeout)):
 		m.giveUp(a, noQuorum)
 	}
 }
@@ -106,12 +95,11 @@ func (m *Machine) giveUp(a *app, why string) {
 
 func (m *Machine) undoIntent(a *app) {
 	i := a.intent
-	a.intent, a.starts, a.take = nil, i.before.starts, takeNone
-	a.kind, a.failed = i.before.kind, cmp.Or(a.failed, i.before.failed)
+	a.intent, a.told, a.take = nil, i.before.told, takeNone
+	a.failed = cmp.Or(a.failed, i.before.failed)
 	a.silence.atStart = i.before.ownerDown
 	a.noTakeoverIn = cmp.Or(a.noTakeoverIn, i.before.noTakeoverIn)
-	m.beats.changed = true
-	m.markDirty()
+	m.markChanged()
 }
 
 // notWritten tells callers that their command was given up. If a write had no answer, it may still
@@ -123,29 +111,29 @@ func notWritten(why string, unanswered bool) *Refusal {
 	return &Refusal{RefuseGivenUp, why}
 }
 
-// callerGone drops a command whose caller has gone away. What the command asked for is given up,
-// unless it is written or another caller waits for the same.
-func (m *Machine) callerGone(id CallID) {
-	for _, c := range m.calls {
-		if c.id != id {
-			continue
-		}
-		m.cancel(id)
-		switch a := c.app; {
-		case c.spec != nil:
-			m.dropChange(c.spec, notWritten(callerLeft, m.spec.hasOpenWrite()))
-		case a != nil && m.unwritten(a) && a.intent.verb == c.verb && !m.pending(a, c.verb):
-			m.giveUp(a, callerLeft)
-		case a != nil && m.unwritten(a) && c.verb == VerbTakeover && !m.pending(a, c.verb):
-			a.take = min(a.take, takeOnStart) // a start has replaced its intent
-		case a != nil && a.Spec == nil && c.verb == VerbStart && a.run == nil && !a.lasting && !m.pending(a, c.verb):
-			a.started, m.beats.changed = false, true
-			m.markDirty()
-			m.emit(audit.Event{Type: audit.Command, App: a.App, Node: m.cfg.Self, Detail: "start given up: " + callerLeft})
-		case a != nil && a.persist != nil && c.verb == VerbPermit && !m.pending(a, c.verb):
-			a.persist = nil
-			m.emit(audit.Event{Type: audit.Command, App: a.App, Node: m.cfg.Self, Detail: "the permission lasts only until this node restarts: " + callerLeft})
-		}
+// What the command asked for is given up, unless it is written or another caller waits for the same.
+func (in Cancel) apply(m *Machine) {
+	calls := m.calls()
+	i := slices.IndexFunc(calls, func(c *call) bool { return c.ID == in.ID })
+	if i < 0 {
 		return
+	}
+	c := calls[i]
+	c.remove()
+	switch a := c.app; {
+	case a == nil:
+		m.dropChange(c, notWritten(callerLeft, m.spec.hasOpenWrite()))
+	case a.caller(c.Verb) != nil:
+	case m.unwritten(a) && a.intent.verb == c.Verb:
+		m.giveUp(a, callerLeft)
+	case c.Verb == VerbTakeover && m.unwritten(a):
+		a.take = min(a.take, takeOnStart) // a start has replaced its intent
+	case c.Verb == VerbStart && a.Spec == nil && a.run == nil && a.boot != bootHolds:
+		a.started = false
+		m.markChanged()
+		m.emit(audit.Event{Type: audit.Command, App: a.App, Node: m.cfg.Self, Detail: "start given up: " + callerLeft})
+	case c.Verb == VerbPermit && a.persist != nil:
+		a.persist = nil
+		m.emit(audit.Event{Type: audit.Command, App: a.App, Node: m.cfg.Self, Detail: "the permission lasts only until this node restarts: " + callerLeft})
 	}
 }

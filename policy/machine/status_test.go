@@ -7,9 +7,9 @@ import (
 	"testing"
 )
 
-// The Status of a picture is the same at any time, whatever the machine does meanwhile. With the race detector the
+// The result of StatusFunc is the same at any time, whatever the machine does meanwhile. With the race detector the
 // test also fails if the two touch the same memory.
-func TestPictureStandsStill(t *testing.T) {
+func TestStatusFuncStandsStill(t *testing.T) {
 	for seed := range uint64(25) {
 		w := newWorld(t, rand.New(rand.NewPCG(seed, 0)).IntN)
 		for range turnsMax {
@@ -26,7 +26,7 @@ func TestPictureStandsStill(t *testing.T) {
 			w.turn()
 			for _, got := range []string{<-meanwhile, status()} {
 				if got != want {
-					t.Fatalf("seed %d: the status of a picture was\n%s\nand is now\n%s", seed, want, got)
+					t.Fatalf("seed %d: the status was\n%s\nand is now\n%s", seed, want, got)
 				}
 			}
 		}

@@ -1,14 +1,12 @@
-package main
+package status
 
 import (
-	"bytes"
 	"slices"
 	"strings"
 	"testing"
 	"time"
 
 	"github.com/regent/regent/policy/audit"
-	"github.com/regent/regent/policy/status"
 )
 
 // The last move is what was noticed about the owner before, the claim, and what
@@ -44,19 +42,15 @@ func TestLastMove(t *testing.T) {
 }
 
 func TestPrintWhy(t *testing.T) {
-	d := status.Document{Apps: []status.App{{
-		Name: "a", State: status.AppRunning, Node: "node2@h", Epoch: 2, StartType: "failover", From: "n1@h",
-		Nodes: nil, Cause: status.CauseBest,
-		Candidates: []status.Candidate{{Node: "n1@h", Standing: status.StandingAbsent}, {Node: "node2@h", Standing: status.StandingRuns}, {Node: "n3@h", Standing: status.StandingPriority}},
+	d := Document{Apps: []App{{
+		Name: "a", State: AppRunning, Node: "node2@h", Epoch: 2, StartType: "failover", From: "n1@h",
+		Nodes: nil, Cause: CauseBest,
+		Candidates: []Candidate{{Node: "n1@h", Standing: StandingAbsent}, {Node: "node2@h", Standing: StandingRuns}, {Node: "n3@h", Standing: StandingPriority}},
 	}}}
 	w := d.Explain(&d.Apps[0])
-	w.History = []status.WhyMoment{
-		{Time: status.UnixMilli(1_767_366_245_000), Text: "node suspect n1@h"},
-		{Time: status.UnixMilli(1_767_366_245_013), After: 13 * time.Millisecond, Text: "claimed node2@h, from n1@h, epoch 2"},
-	}
-	var b bytes.Buffer
-	if err := printWhy(&b, &w); err != nil {
-		t.Fatal(err)
+	w.History = []WhyMoment{
+		{Time: UnixMilli(1_767_366_245_000), Text: "node suspect n1@h"},
+		{Time: UnixMilli(1_767_366_245_013), After: 13 * time.Millisecond, Text: "claimed node2@h, from n1@h, epoch 2"},
 	}
 	const want = `a runs on node2@h, epoch 2 (failover from n1@h)
   node2@h is the first node of its list that can run it
@@ -70,7 +64,7 @@ the last move:
   15:04:05.000            node suspect n1@h
   15:04:05.013     +13ms  claimed node2@h, from n1@h, epoch 2
 `
-	if b.String() != want {
-		t.Errorf("got\n%s\nwant\n%s", b.String(), want)
+	if w.Text() != want {
+		t.Errorf("got\n%s\nwant\n%s", w.Text(), want)
 	}
 }

@@ -1,21 +1,12 @@
 package machine
 
 import (
-	"time"
-
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/node"
 )
 
-// Instant is a time on this host's clock since boot. The clock also counts while the host is
-// suspended (CLOCK_BOOTTIME). Never compare instants of two hosts.
-type Instant time.Duration
-
-// Add returns the instant d after i.
-func (i Instant) Add(d time.Duration) Instant { return i + Instant(d) }
-
-// Sub returns the duration from j to i.
-func (i Instant) Sub(j Instant) time.Duration { return time.Duration(i - j) }
+// Input is something that the machine is told. Applying it updates what the machine knows.
+type Input interface{ apply(m *Machine) }
 
 // RequestID numbers the requests of one machine, from 1.
 type RequestID uint64
@@ -25,9 +16,6 @@ type RunID uint64
 
 // CallID connects a command with its reply. The caller chooses it.
 type CallID uint64
-
-// Input is something that the machine is told.
-type Input interface{ event() }
 
 type (
 	// Tick says that time has passed. It is due at Wake.
@@ -57,16 +45,14 @@ type (
 	// machine uses this only to explain why it waits.
 	RefusedBy struct{ Node node.Name }
 
-	// Viewed is an update of the picture of the bucket.
+	// Viewed is an update of the mirror of the bucket.
 	Viewed struct{ View policy.View }
 
-	// Wrote answers a Write. Rev is set with OutcomeOK. Hint may explain an unknown outcome to
-	// people.
+	// Wrote answers a Write. Rev is set with OutcomeOK.
 	Wrote struct {
 		Req     RequestID
 		Outcome policy.Outcome
 		Rev     policy.Revision
-		Hint    string
 	}
 
 	// ReadDone answers a Read. Without OK the read has failed.
@@ -120,13 +106,15 @@ type (
 		Spec      *policy.Spec       // load: the app's entry in distributed; nil: keep the known one
 		Detail    string             // config: text for the history
 		Code      int                // shutdown: exit code
-		AtBoot    bool               // the node told itself: no caller waits, and the command holds as long as the node runs
+		AtBoot    bool               // from the node's own command line: it waits without limit, and is never given up
 	}
 
 	// Cancel says that the caller of a command has gone away. The machine drops the command. It
 	// also gives up what the command asked for, unless that is already written.
 	Cancel struct{ ID CallID }
 )
+
+func (Tick) apply(*Machine) {}
 
 // Verb names a command, as in OTP's application module.
 type Verb string
@@ -141,20 +129,3 @@ const (
 	VerbConfig   Verb = "config"   // make a specification the one of the whole cluster
 	VerbShutdown Verb = "shutdown" // stop all apps, close the session, exit
 )
-
-func (Tick) event()         {}
-func (DiskDoubted) event()  {}
-func (Heard) event()        {}
-func (Disconnected) event() {}
-func (Certified) event()    {}
-func (RefusedBy) event()    {}
-func (Viewed) event()       {}
-func (Wrote) event()        {}
-func (ReadDone) event()     {}
-func (Remembered) event()   {}
-func (Started) event()      {}
-func (StartFailed) event()  {}
-func (Exited) event()       {}
-func (Proved) event()       {}
-func (Command) event()      {}
-func (Cancel) event()       {}

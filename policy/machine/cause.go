@@ -8,13 +8,14 @@ import (
 	"github.com/regent/regent/policy/status"
 )
 
-// explain says why an app runs where it does. It is for people: no decision depends on it. It calls
-// the same functions as the decisions.
+// explain says why an app runs where it does, and why each other node of its list does not run it.
+// It calls the same functions as the decisions. policy/status/why.go puts the result into words.
 func (m *Machine) explain(a *app, load weights) (status.Cause, []status.Candidate) {
 	if a.Spec == nil {
 		return status.CauseLocal, nil
 	}
-	next := m.preferred(a, load)
+	candidates := slices.DeleteFunc(a.Spec.Nodes(), func(n node.Name) bool { return !m.candidate(a, n) })
+	next := choose(a.Spec, m.skipFailed(a, candidates), load, m.liveOwner(a))
 	cause := m.cause(a, next)
 	var vs []status.Candidate
 	for _, n := range a.Spec.Nodes() {
@@ -25,29 +26,11 @@ func (m *Machine) explain(a *app, load weights) (status.Cause, []status.Candidat
 	return cause, vs
 }
 
-// preferred returns the node that should run the app now. Among equals, the owner stays.
-func (m *Machine) preferred(a *app, load weights) node.Name {
-	var cs []policy.Candidate
-	for _, n := range a.Spec.Nodes() {
-		if m.candidate(a, n) {
-			cs = append(cs, policy.Candidate{Node: n, Weight: load[n]})
-		}
-	}
-	return policy.Place(a.Spec, m.inTurn(a, cs), m.liveOwner(a))
-}
-
-// liveOwner returns the node that runs the app by its record, if that node is up.
-func (m *Machine) liveOwner(a *app) node.Name {
-	if a.rec == nil || !m.live(a.rec.Owner) || !m.mine(a.rec.Owner) && !m.ownerHeard(a) {
-		return ""
-	}
-	return a.rec.Owner.Node
-}
-
+// cause returns the first reason that applies. next is the node that should run the app now.
 func (m *Machine) cause(a *app, next node.Name) status.Cause {
 	rec := a.rec
 	switch owner := m.liveOwner(a); {
-	case !a.looked || m.bucket.lost != "":
+	case !m.bucket.ready || m.bucket.lost != "":
 		return status.CauseStore
 	case a.newer || m.spec.newer && !m.spec.settled():
 		return status.CauseNewer
@@ -81,7 +64,7 @@ func (m *Machine) cause(a *app, next node.Name) status.Cause {
 func (m *Machine) causeOwned(a *app, owner, next node.Name) status.Cause {
 	rec := a.rec
 	better := next != "" && a.Spec.Better(next, owner)
-	_, listed := a.Spec.Priority(owner)
+	listed := a.listed(owner)
 	switch {
 	case rec.First != policy.FirstNone:
 		return status.CauseRestarted
@@ -148,11 +131,11 @@ func (m *Machine) awaitedFirst(a *app, next node.Name) bool {
 			return false
 		}
 		if n == m.cfg.Self {
-			return m.life == lifeUp && a.permitted && !a.started && (a.failed == "" || m.awaitsFailed(a))
+			return m.phase == PhaseUp && a.permitted && !a.started && (a.failed == "" || m.awaitsFailed(a))
 		}
 		if next != "" && next != m.cfg.Self { // that node decides for whom it waits
 			mb := m.memberOf[n]
-			return mb != nil && m.mayRun(a, mb) && !mb.apps[a.App].Started
+			return m.mayRun(a, mb) && !mb.apps[a.App].Started
 		}
 		return m.unstarted(a, n)
 	})
@@ -165,7 +148,7 @@ func (m *Machine) standing(a *app, n, next node.Name, cause status.Cause, load w
 	if n == owner {
 		return status.StandingRuns, ""
 	}
-	if s, why := m.inability(a, n); s != "" {
+	if s, why := m.whyUnable(a, n); s != "" {
 		return s, why
 	}
 	if cause == status.CauseLeaving {

@@ -1,0 +1,89 @@
+package machine
+
+import (
+	"strings"
+	"time"
+
+	"github.com/regent/regent/policy"
+	"github.com/regent/regent/policy/audit"
+	"github.com/regent/regent/policy/node"
+)
+
+// Sync is the barrier: the nodes that this node waits for when it boots (OTP: sync_nodes_mandatory,
+// _optional, _timeout).
+type Sync struct {
+	Mandatory []node.Name
+	Optional  []node.Name
+	Timeout   policy.Timeout
+	Defined   bool // false: no timeout is configured, and the node waits for nobody
+}
+
+// decideBarrier ends the barrier. It does so at once when all nodes of both lists are up at the same
+// time, and at the timeout when all mandatory ones are. If one of those is missing then, this node
+// exits.
+func (m *Machine) decideBarrier() {
+	if m.phase != PhaseSyncing {
+		return
+	}
+	sync := m.cfg.Sync
+	switch mandatory := m.absent(sync.Mandatory); {
+	case len(m.missing()) == 0:
+		m.goUp()
+	case sync.Timeout == policy.Infinite || !m.passed(m.born.Add(time.Duration(sync.Timeout))):
+	case len(mandatory) == 0:
+		m.goUp()
+	default:
+		m.exit(exitMandatory, "mandatory nodes down: "+strings.Join(m.describeAbsent(mandatory), ", "), "start them, or raise sync_nodes_timeout")
+	}
+}
+
+// missing lists the nodes for which the barrier still waits.
+func (m *Machine) missing() []node.Name {
+	if m.phase != PhaseSyncing {
+		return nil
+	}
+	return append(m.absent(m.cfg.Sync.Mandatory), m.absent(m.cfg.Sync.Optional)...)
+}
+
+// absent lists the nodes of a sync list that are down. This node counts as up, a hidden one as down.
+func (m *Machine) absent(list []node.Name) []node.Name {
+	var out []node.Name
+	for _, n := range list {
+		mb := m.memberOf[n]
+		if n != m.cfg.Self && (!mb.isUp() || mb.heartbeat.Hidden) {
+			out = append(out, n)
+		}
+	}
+	return out
+}
+
+func (in RefusedBy) apply(m *Machine) {
+	if in.Node != m.cfg.Self {
+		m.member(in.Node).refused = true
+		m.markDirty()
+	}
+}
+
+func (m *Machine) describeAbsent(nodes []node.Name) (texts []string) {
+	for _, n := range nodes {
+		if mb := m.memberOf[n]; mb != nil && mb.refused {
+			n += " (refused: other cookie)"
+		}
+		texts = append(texts, string(n))
+	}
+	return texts
+}
+
+func (m *Machine) goUp() {
+	m.phase = PhaseUp
+	m.emit(audit.Event{Type: audit.NodeUp, Node: m.cfg.Self})
+	for _, a := range m.apps {
+		for _, c := range a.callers {
+			c.at = m.now
+		}
+		if a.Start && !a.dropped {
+			m.startAsToldAtBoot(a)
+		}
+	}
+	m.markChanged()
+}

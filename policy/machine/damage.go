@@ -1,0 +1,194 @@
+package machine
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+
+	"github.com/regent/regent/policy"
+	"github.com/regent/regent/policy/status"
+)
+
+// unusable says why a value can't be used as the record of this app: it can't be read, or its epoch
+// can't be true.
+func (a *app) unusable(c policy.Cell) string {
+	switch {
+	case c.Unusable() != "":
+		return c.Unusable()
+	case c.App == nil:
+		return "no record"
+	case c.App.High < a.seen:
+		return fmt.Sprintf("its epoch went back from %d to %d", a.seen, c.App.High)
+	case c.App.High.Impossible(a.allotted):
+		return fmt.Sprintf("its epoch can't be %d: the last one was %d", c.App.High, a.allotted)
+	}
+	return ""
+}
+
+// impossibleOwner says why nothing could ever prove that a session of the record has ended.
+func impossibleOwner(c policy.Cell) string {
+	switch {
+	case c.App == nil:
+	case max(c.App.Owner.SRev, c.App.Next.SRev) > c.Rev:
+		return "it names a session that is newer than the record"
+	case !c.App.Owner.Empty() && c.App.Owner.Session == "":
+		return "its owner has no session"
+	}
+	return ""
+}
+
+// refused returns the newest value if it can be read, but its epoch can't be true.
+func (r *appRecord) refused() *policy.AppRecord {
+	if r.damaged == "" || !r.readable() {
+		return nil
+	}
+	return r.value.App
+}
+
+// reconsider accepts a refused record after all if a live node runs the app under its epoch. Then
+// this node remembers an epoch from a damaged record, or it has missed that the others went on from
+// one.
+func (m *Machine) reconsider(a *app) {
+	rec := a.refused()
+	if rec == nil || !rec.High.Impossible(a.allotted) && !a.allotted.Impossible(rec.High) {
+		return
+	}
+	mb := m.memberOf[rec.Owner.Node]
+	if !mb.isUp() || mb.heartbeat.Session != rec.Owner.Session || mb.apps[a.App].Run != rec.High {
+		return
+	}
+	a.rec, a.last, a.damaged, a.missing = rec, rec, "", 0
+	a.seen, a.allotted, a.reserved, a.durable = rec.High, rec.High, 0, 0
+	m.disk.note(a)
+	m.markChanged()
+}
+
+// neverRecorded reports whether the app never had a record, as far as anybody remembers.
+func (m *Machine) neverRecorded(a *app) bool {
+	return a.rev == 0 && a.seen == 0 && m.heardEpoch(a) == 0
+}
+
+// mayRunUnseen reports whether the app may still run although its record is lost or damaged.
+func (m *Machine) mayRunUnseen(a *app) bool {
+	if a.Spec == nil || a.rec != nil || m.neverRecorded(a) {
+		return false
+	}
+	return a.missing == 0 || m.now < a.missing.Add(m.quarantine())
+}
+
+// decideMissing handles an app without a usable record. If there never was one, a start creates it.
+// If it was lost, only the node that runs the app writes it again at once. All others wait until no
+// instance from before can be alive.
+func (m *Machine) decideMissing(a *app) {
+	if a.newer {
+		return
+	}
+	if m.neverRecorded(a) {
+		m.decideCreate(a)
+		return
+	}
+	a.missing = cmp.Or(a.missing, m.now)
+	mine := a.refused() != nil && m.mine(a.refused().Owner)
+	switch {
+	case m.highest(a, func(ab AppHeartbeat) policy.Epoch { return ab.Run }) > 0:
+		// A live node runs the app and writes the record again.
+	case a.refused() != nil && !mine && m.live(a.refused().Owner):
+		// The owner is alive. It writes the record again when it hears our higher epoch.
+	case m.unheardLeaseHolder(a):
+		// A node that is not heard may run the app, and not see that the record is damaged.
+	case a.run == nil && (a.started || a.order == orderStop || mine) && m.passed(a.missing.Add(m.quarantine())):
+		m.recreate(a)
+	}
+}
+
+// unheardLeaseHolder reports whether a node renews its lease but has not said what it runs since the
+// app's record was lost.
+func (m *Machine) unheardLeaseHolder(a *app) bool {
+	return m.anyMember(func(mb *member) bool {
+		return mb.liveSession() != nil && (!mb.isUp() || mb.lastFullAt <= a.missing)
+	})
+}
+
+// decideCreate creates the first record of an app.
+func (m *Machine) decideCreate(a *app) {
+	switch {
+	case a.order.starts(), a.started && a.last != nil && a.last.Want == policy.WantRun: // or lost before its first claim
+		m.write(a, OpCreate, func(rec *policy.AppRecord) {
+			rec.First, rec.Since = policy.FirstWait, m.cfg.Wall()
+		})
+	case a.order == orderStop && len(a.open) > 0: // an unanswered creation may still be applied: this write prevents that
+		m.write(a, OpStopWant, func(rec *policy.AppRecord) {
+			rec.Want, rec.Since = policy.WantStopped, m.cfg.Wall()
+		})
+	case a.order == orderStop:
+		a.order = orderNone
+		m.markDirty()
+	}
+}
+
+// recreate writes a lost record again, with an epoch far above every one that anybody remembers. The
+// new record gives nobody the right to run the app. The app is to be run, unless this node was last
+// told to stop it, or the old record said stopped. With an infinite failover timeout, the nodes still
+// wait for the dead owner.
+func (m *Machine) recreate(a *app) {
+	m.write(a, OpRecreate, func(rec *policy.AppRecord) {
+		a.allotted = max(a.allotted, max(a.seen, m.heardEpoch(a))+policy.EpochGap)
+		rec.High, rec.First, rec.Since = m.allotEpoch(a), policy.FirstGo, m.cfg.Wall()
+		last := a.last
+		switch {
+		case a.order == orderStop || !a.order.starts() && last != nil && last.Want == policy.WantStopped:
+			rec.Want, rec.First = policy.WantStopped, policy.FirstNone
+		case last != nil && a.Spec.Timeout == policy.Infinite && !a.order.starts() && a.listed(last.Owner.Node):
+			rec.First = policy.FirstNone
+			rec.Owner = policy.Slot{Node: last.Owner.Node, Session: last.Owner.Session} // a slot without SRev and Nonce gives no right
+		case !a.order.starts():
+			rec.First = policy.FirstNone // no first start: if it fails, the next node tries
+		}
+	})
+}
+
+// unrecorded reports whether an instance runs here and its record is lost or damaged. This node
+// then writes the record again at once, even while it stops the app or itself. The others wait only
+// for a limited time (see quarantine).
+func (m *Machine) unrecorded(a *app) bool {
+	return a.rec == nil && !a.newer && a.claim != nil && a.run != nil &&
+		m.session.valid(m.now) && !m.session.bucketGone && m.mayWrite()
+}
+
+// reassert writes the claim of a running instance again, with a new epoch.
+func (m *Machine) reassert(a *app) {
+	m.writeClaim(a, OpReassert, new(*a.claim), func(rec *policy.AppRecord) {
+		if a.last != nil {
+			rec.Want, rec.Next = a.last.Want, a.last.Next
+		}
+		if a.run.up {
+			rec.Phase = policy.PhaseRunning
+		}
+	})
+}
+
+// reasserting reports whether this node has sent a claim that replaces the current one, and does
+// not know the outcome. Meanwhile a running instance goes on, but none is started: the record may
+// already have the new epoch.
+func (a *app) reasserting() bool {
+	return a.req != nil && a.req.op == OpReassert || slices.Contains(a.open, OpReassert)
+}
+
+// reasserted makes r's claim, which is now in the record, the current one. It keeps what has
+// happened to the instance since r was sent.
+func (m *Machine) reasserted(a *app, r *request) {
+	c := r.claim
+	if a.claim == c {
+		return // the mirror has shown it already
+	}
+	m.emit(m.claimed(a, r, status.Reasserted))
+	if a.claim != nil {
+		c.state, c.end, c.restart = a.claim.state, a.claim.end, a.claim.restart
+		c.progress = max(c.progress, min(a.claim.progress, startBegun))
+	}
+	if a.run != nil && a.claim != nil && a.run.nonce == a.claim.nonce {
+		a.run.nonce, a.run.claimed = c.nonce, c.epoch
+		m.heartbeat.changed = true
+	}
+	a.claim = c
+}

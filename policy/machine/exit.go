@@ -1,0 +1,102 @@
+package machine
+
+import (
+	"github.com/regent/regent/policy"
+	"github.com/regent/regent/policy/audit"
+)
+
+// Exit codes of a node that the machine ends.
+const (
+	exitMandatory = 3
+	exitDigest    = 6
+	exitDuplicate = 7
+	exitApp       = 8
+)
+
+// closing is the graceful end of a node. The node stops its apps, then closes its session in one
+// write. The records of its apps stay as they are, so the others wait for the failover timeout, as in
+// OTP.
+type closing struct {
+	code   int
+	reason string
+	hint   string
+	closed policy.Session // set when the store has acknowledged the close
+	began  Instant
+	gone   Instant // when the last app was gone; 0 before
+}
+
+func (m *Machine) beginClose(code int, reason string) {
+	if m.phase == PhaseClosing || m.phase == PhaseLeft {
+		return
+	}
+	m.phase = PhaseClosing
+	m.closing = closing{code: code, reason: reason, began: m.now}
+	m.markChanged()
+}
+
+// decideClose closes the session when all processes are gone and no start can follow. If the store
+// does not answer, the node leaves without that.
+func (m *Machine) decideClose() {
+	if m.phase != PhaseClosing {
+		return
+	}
+	if m.anyRun() {
+		m.passOnEnded()
+		return
+	}
+	c := &m.closing
+	if c.gone == 0 {
+		c.gone = m.now
+		m.dropClaims(c.reason)
+	}
+	switch {
+	case m.session.id == "" || m.passed(c.gone.Add(2*m.cfg.Lease.Request)):
+		m.leave()
+	case m.self.req == nil && m.passed(m.self.notBefore) && !m.session.bucketGone:
+		m.writeOwn(OpClose, m.session.id, m.session.rev)
+	}
+}
+
+// passOnEnded releases an app when its failover timeout has passed since it ended here, while other
+// apps still stop. So the next node need not wait until the last app has ended.
+func (m *Machine) passOnEnded() {
+	for _, a := range m.apps {
+		if a.Spec == nil || a.run != nil || a.req != nil || !m.ownsByClaim(a) || a.Spec.Timeout == policy.Infinite {
+			continue
+		}
+		if m.session.valid(m.now) && m.passed(max(a.claim.ended, m.closing.began).Add(a.timeout())) && m.passed(a.notBefore) {
+			m.release(a)
+		}
+	}
+}
+
+func (m *Machine) leave() {
+	h := audit.Event{Type: audit.NodeLeft, Node: m.cfg.Self, Detail: m.closing.reason}
+	if m.closing.closed != "" {
+		h.Session, h.Op = m.closing.closed, string(OpClose)
+	}
+	m.session = session{}
+	m.emit(h)
+	m.exit(m.closing.code, m.closing.reason, m.closing.hint)
+}
+
+// exit ends this node at once, and kills its apps.
+func (m *Machine) exit(code int, reason, hint string) {
+	if m.phase == PhaseLeft {
+		return
+	}
+	m.phase = PhaseLeft
+	for _, c := range m.calls() {
+		m.finish(c, &Refusal{RefuseClosing, string(m.cfg.Self)})
+	}
+	for _, a := range m.apps {
+		m.kill(a, reason)
+	}
+	m.sendHeartbeat(true)
+	m.answer()
+	x := Exit{Code: code, Reason: reason, Hint: hint}
+	if code == exitDigest {
+		x.Theirs = m.spec.stored()
+	}
+	m.do(x)
+}

@@ -1,0 +1,306 @@
+package machine
+
+import (
+	"slices"
+	"time"
+
+	"github.com/regent/regent/policy"
+	"github.com/regent/regent/policy/node"
+	"github.com/regent/regent/policy/status"
+)
+
+// Each node publishes a Heartbeat on the subject regent.CLUSTER.hb.NODE, every Lease.Heartbeat and at
+// once after a change (decideHeartbeat). Every other node reads it (Heard.apply), to learn which
+// nodes are up and can run an app. A heartbeat gives no right to run an app: only the records do.
+
+// Heartbeat is what a node says about itself. It travels as JSON, with the version "v" in front:
+//
+//	{"v":1,"node":"node1@lxw","agent":"5f0c…","session":"9d2e…","n":17,"phase":"up","full":true,
+//	 "apps":[{"app":"myapp","started":true,"type":"permanent","epoch":12}],"bucket":"…","vouches":true}
+//
+// New versions may add fields, but never change the meaning of one.
+type Heartbeat struct {
+	Node    node.Name      `json:"node"`
+	Agent   policy.Nonce   `json:"agent"`
+	Session policy.Session `json:"session,omitempty"`
+	N       uint64         `json:"n"` // counts the heartbeats of this agent
+	Phase   Phase          `json:"phase"`
+	Hidden  bool           `json:"hidden,omitempty"`
+	Full    bool           `json:"full,omitempty"` // false: the fields below are left out, and have not changed
+
+	Digest   string          `json:"digest,omitempty"` // hash of what all nodes must agree on
+	Files    string          `json:"files,omitempty"`  // the same hash of the node's files, if it differs
+	Spec     policy.Revision `json:"spec,omitempty"`   // of the specification that the node uses
+	Version  string          `json:"version,omitempty"`
+	Since    policy.Time     `json:"since,omitempty"`   // when the agent started, for people
+	Apps     []AppHeartbeat  `json:"apps,omitempty"`    // sorted by name
+	Identity policy.Identity `json:"bucket,omitempty"`  // the bucket that the node sees
+	Memory   bool            `json:"memory,omitempty"`  // the node has the identity of a bucket on disk
+	Vouches  bool            `json:"vouches,omitempty"` // the node trusts this bucket, so others may too
+	Waiting  []string        `json:"waiting,omitempty"` // what the node waits for, for people
+	Seq      policy.Revision `json:"seq,omitempty"`     // the node's mirror is complete up to here
+	Heard    []Echo          `json:"heard,omitempty"`   // only while the node runs a distributed app
+}
+
+// AppHeartbeat is what a node says about one app. An app is left out if there is nothing to say.
+type AppHeartbeat struct {
+	App     policy.App         `json:"app"`
+	Started bool               `json:"started,omitempty"`
+	Type    policy.RestartType `json:"type,omitempty"`
+	Unable  status.Standing    `json:"unable,omitempty"`  // why the node can't run the app, even if it is told to
+	Retry   bool               `json:"retry,omitempty"`   // the pause after a failed start is over
+	Error   string             `json:"error,omitempty"`   // why the start failed
+	Running bool               `json:"running,omitempty"` // only for a local app
+	Epoch   policy.Epoch       `json:"epoch,omitempty"`   // the highest that the node remembers
+	Run     policy.Epoch       `json:"run,omitempty"`     // of the latest claim, while an instance is alive there
+	Given   policy.Epoch       `json:"given,omitempty"`   // what that instance got at its start, if it is not Run
+	Ending  bool               `json:"ending,omitempty"`  // that instance was told to stop
+}
+
+// Echo is the latest heartbeat of one agent that a node has heard.
+type Echo struct {
+	Agent policy.Nonce `json:"agent"`
+	N     uint64       `json:"n"`
+}
+
+// EchoesMax bounds the echoes of one heartbeat.
+const EchoesMax = 256
+
+// Phase says how far a node process is between its start and its exit.
+type Phase string
+
+// Phases of a node.
+const (
+	PhaseSyncing Phase = "syncing" // in its barrier
+	PhaseUp      Phase = "up"
+	PhaseClosing Phase = "closing" // stopping its apps
+	PhaseLeft    Phase = "left"    // its last heartbeat
+)
+
+// heartbeatTimer says when the next heartbeat is due, and whether it is a full one.
+type heartbeatTimer struct {
+	changed         bool    // something in the full heartbeat has changed
+	cannotReadStore bool    // what cannotReadStore returned last
+	paid            Instant // when the price of the full heartbeats so far is paid off
+	due             Instant
+	fullDue         Instant
+	n               uint64
+}
+
+// fullEvery is how often a node sends a full heartbeat if nothing changes.
+const fullEvery = 2 * time.Second
+
+// A change is sent at once, in a full heartbeat. Its price is a pause that grows with the number of
+// apps. If the unpaid pauses add up to more than debtMax, the next changes wait and are sent
+// together.
+const (
+	pricePerApp = 100 * time.Microsecond
+	priceMax    = 100 * time.Millisecond
+	debtMax     = time.Second
+)
+
+func (b *heartbeatTimer) wake() Instant {
+	if b.changed {
+		return min(b.due, b.paid.Add(-debtMax))
+	}
+	return b.due
+}
+
+func (m *Machine) decideHeartbeat() {
+	if m.phase == PhaseLeft {
+		return
+	}
+	b := &m.heartbeat
+	if cannotReadStore := m.cannotReadStore(); cannotReadStore != b.cannotReadStore {
+		b.cannotReadStore, b.changed = cannotReadStore, true
+	}
+	if m.now < b.wake() {
+		return
+	}
+	full := b.changed || m.now >= b.fullDue
+	if b.changed {
+		b.paid = max(b.paid, m.now).Add(min(time.Duration(len(m.apps))*pricePerApp, priceMax))
+	}
+	m.sendHeartbeat(full)
+	b.changed = false
+	b.due = m.now.Add(m.cfg.Lease.Heartbeat)
+	if full {
+		b.fullDue = m.now.Add(fullEvery)
+	}
+}
+
+func (m *Machine) sendHeartbeat(full bool) {
+	m.heartbeat.n++
+	b := Heartbeat{
+		Node: m.cfg.Self, Agent: m.cfg.Agent, Session: m.session.id, N: m.heartbeat.n,
+		Phase: m.phase, Hidden: m.cfg.Hidden, Full: full,
+	}
+	if full {
+		b.Digest, b.Spec, b.Version, b.Since = m.cfg.Digest, m.spec.adopted, m.cfg.Version, policy.Time(m.cfg.Since)
+		b.Identity, b.Memory, b.Vouches = m.bucket.identity, m.disk.remembers(), m.mayWrite()
+		if m.spec.files != m.cfg.Digest {
+			b.Files = m.spec.files
+		}
+		b.Apps = m.appHeartbeats()
+		b.Waiting = m.waitingFor()
+		b.Seq, b.Heard = m.bucket.seq, m.echoes(b.Apps)
+	}
+	m.do(SendHeartbeat{Heartbeat: b})
+}
+
+func (m *Machine) appHeartbeats() []AppHeartbeat {
+	var out []AppHeartbeat
+	for _, a := range m.apps {
+		ab := AppHeartbeat{App: a.App, Started: a.started, Retry: a.failed != "" && a.retries, Epoch: a.seen}
+		// Nobody expects the app on a node outside its list. A node without a disk may still have an old list.
+		if a.Defined || a.listed(m.cfg.Self) || m.lacksDisk(a) {
+			ab.Unable, ab.Error = m.obstacle(a)
+		}
+		ab.Running = a.Spec == nil && a.run != nil && (a.run.up || !a.started || a.pending != nil)
+		if a.Spec != nil && a.run != nil {
+			ab.Run, ab.Ending = a.run.claimed, a.run.stopping()
+			if a.run.epoch != ab.Run {
+				ab.Given = a.run.epoch
+			}
+		}
+		if ab == (AppHeartbeat{App: a.App}) {
+			continue
+		}
+		if a.started {
+			ab.Type = a.restartType
+		}
+		out = append(out, ab)
+	}
+	return out
+}
+
+// echoes lists the latest heartbeats that this node has heard. Only a node that runs a distributed
+// app must send them.
+func (m *Machine) echoes(apps []AppHeartbeat) []Echo {
+	if !slices.ContainsFunc(apps, func(ab AppHeartbeat) bool { return ab.Run != 0 }) {
+		return nil
+	}
+	var out []Echo
+	for _, mb := range m.members {
+		if mb.isUp() && len(out) < EchoesMax {
+			out = append(out, Echo{Agent: mb.agent, N: mb.heartbeat.N})
+		}
+	}
+	return out
+}
+
+// heard is what this node knows from the heartbeats of another node.
+type heard struct {
+	agent        policy.Nonce   // the process whose heartbeats count now
+	former       []policy.Nonce // earlier processes: their late heartbeats are ignored
+	ignored      ignoredAgent
+	heartbeat    Heartbeat // the latest; with the details of the latest full one
+	apps         map[policy.App]AppHeartbeat
+	known        bool // a full heartbeat of agent has come
+	count        int  // heartbeats of agent
+	firstHeardAt Instant
+	lastHeardAt  Instant
+	lastFullAt   Instant
+}
+
+func (in Heard) apply(m *Machine) {
+	b := in.Heartbeat
+	if b.Agent == m.cfg.Agent || b.Node == "" || b.Agent == "" {
+		return
+	}
+	mb := m.member(b.Node)
+	old := b.Agent == mb.agent && b.N <= mb.heartbeat.N
+	if (old || mb.fromWrongAgent(b)) && !m.provesAlive(mb, b) {
+		return
+	}
+	if b.Agent != mb.agent || old {
+		m.switchAgent(mb, b)
+	}
+	if mb.suspected || mb.heartbeat.Session != b.Session || mb.heartbeat.Phase != b.Phase || mb == m.self {
+		m.markDirty()
+	}
+	mb.suspected, mb.refused = false, false
+	mb.lastHeardAt = m.now
+	mb.count++
+	mb.heartbeat.Session, mb.heartbeat.N, mb.heartbeat.Phase, mb.heartbeat.Hidden = b.Session, b.N, b.Phase, b.Hidden
+	if b.Full {
+		m.learnDetails(mb, b)
+		m.checkInstances(mb, &b)
+	}
+}
+
+// learnDetails stores a full heartbeat. The machine decides again only if the heartbeat has news.
+func (m *Machine) learnDetails(mb *member, b Heartbeat) {
+	old := &mb.heartbeat
+	if !mb.known || !slices.Equal(old.Apps, b.Apps) || old.Identity != b.Identity || old.Vouches != b.Vouches ||
+		old.Spec != b.Spec || old.Digest != b.Digest {
+		mb.apps = make(map[policy.App]AppHeartbeat, len(b.Apps))
+		for _, ab := range b.Apps {
+			mb.apps[ab.App] = ab
+			if a := m.appOf[ab.App]; a != nil {
+				a.said = max(a.said, ab.Epoch)
+			}
+		}
+		m.markDirty()
+	}
+	mb.heartbeat, mb.known, mb.lastFullAt = b, true, m.now
+}
+
+// switchAgent begins to listen to another process of a node.
+func (m *Machine) switchAgent(mb *member, b Heartbeat) {
+	const formerMax = 8
+	if i := slices.Index(mb.former, b.Agent); i >= 0 {
+		// An ignored process is back. The other one may still become the node's next, so don't ignore it.
+		mb.former = slices.Delete(mb.former, i, i+1)
+	} else if mb.agent != "" && mb.agent != b.Agent {
+		mb.former = appendLimited(mb.former, mb.agent, formerMax)
+	}
+	mb.agent, mb.firstHeardAt, mb.count = b.Agent, m.now, 0
+	mb.known, mb.apps, mb.heartbeat = false, nil, Heartbeat{}
+	m.markChanged() // tell the new process about this node soon
+}
+
+// fromWrongAgent reports whether a heartbeat comes from the wrong process of a node: from an earlier
+// one, or from a second one while the process with the session is up. The process with the session
+// always counts, even if it was taken for an earlier one.
+func (mb *member) fromWrongAgent(b Heartbeat) bool {
+	holder := mb.liveSession()
+	if holder != nil && holder.Agent == b.Agent {
+		return false
+	}
+	return slices.Contains(mb.former, b.Agent) ||
+		holder != nil && b.Agent != mb.agent && holder.Agent == mb.agent && mb.isUp()
+}
+
+// ignoredAgent counts the ignored heartbeats of one process.
+type ignoredAgent struct {
+	agent policy.Nonce
+	n     uint64
+	first Instant
+	count int
+}
+
+// aliveMin is how many new heartbeats an ignored process must send before it is believed.
+const aliveMin = 3
+
+// provesAlive reports whether to believe an ignored process after all: it goes on sending heartbeats
+// while the believed process is silent. Then somebody who knows the cookie has forged a heartbeat of
+// the believed process. Late heartbeats of a dead process soon stop.
+func (m *Machine) provesAlive(mb *member, b Heartbeat) bool {
+	r := &mb.ignored
+	if r.agent == b.Agent && b.N == r.n {
+		return false // a duplicate
+	}
+	if r.agent != b.Agent || b.N < r.n {
+		*r = ignoredAgent{agent: b.Agent, n: b.N, first: m.now, count: 1}
+		return false
+	}
+	r.n = b.N
+	r.count++
+	long := m.now.Sub(r.first) > m.cfg.Lease.Suspicion()
+	if r.count < aliveMin || !long || mb.isUp() {
+		return false
+	}
+	*r = ignoredAgent{}
+	return true
+}

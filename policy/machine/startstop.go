@@ -1,0 +1,245 @@
+package machine
+
+import (
+	"cmp"
+
+	"github.com/regent/regent/policy"
+	"github.com/regent/regent/policy/audit"
+	"github.com/regent/regent/policy/status"
+)
+
+// told is what the starts and stops on this node add up to.
+type told struct {
+	started     bool // this node takes part: it runs the app, or is a standby (OTP: started)
+	boot        bootState
+	order       order
+	restartType policy.RestartType // from the latest start or takeover
+}
+
+// bootState says what has become of a start on the node's own command line. No person watches such a
+// start, so a failure must not end it.
+type bootState int
+
+const (
+	bootNone       bootState = iota // there was none: only commands start the app here
+	bootDeferred                    // the specification lacks the app; it starts when one has it again
+	bootHolds                       // the app stays started here, even if a start fails or is given up
+	bootSuperseded                  // the app was stopped and started by hand since; the next node still tries after a failure
+)
+
+// order is a start or stop that is not in the app's record yet.
+type order int
+
+const (
+	orderNone       order = iota
+	orderStart            // the first start here: better nodes go first (FirstWait)
+	orderStartAgain       // the app was started here before (FirstGo)
+	orderStop
+)
+
+func (o order) starts() bool { return o == orderStart || o == orderStartAgain }
+
+// startAsToldAtBoot carries out --start.
+func (m *Machine) startAsToldAtBoot(a *app) {
+	if refusal := m.undefined(a); refusal != nil {
+		m.emit(audit.Event{Type: audit.AppStartFailed, App: a.App, Node: m.cfg.Self, Detail: refusal.Error()})
+		return
+	}
+	m.beginStart(a, a.Type)
+	a.boot = bootHolds
+	if a.intent != nil {
+		before := &a.intent.before // this start stays if an earlier command is given up
+		before.started, before.boot, before.order = true, a.boot, a.order
+	}
+}
+
+// commandStart is application:start/2. A second call waits together with the first. Later calls are
+// refused, unless the app was stopped or has failed here since.
+func (m *Machine) commandStart(a *app, c *call) *Refusal {
+	if refusal := m.undefined(a); refusal != nil {
+		return refusal
+	}
+	switch {
+	case a.caller(VerbStart) != nil:
+		c.wasStandby = a.caller(VerbStart).wasStandby
+		return nil
+	case a.started && a.failed == "" && !a.isStopped() && !m.endedHere(a) && m.bucket.lost == "":
+		return &Refusal{RefuseAlreadyStarted, string(a.App)}
+	case a.Spec == nil && m.cutOff() && !c.AtBoot:
+		return refuse(RefuseGivenUp, "%s can't read the records, and the cluster may have made %s a distributed app", m.cfg.Self, a.App)
+	}
+	m.intend(a, c)
+	a.noteOwnerDown()
+	if c.AtBoot {
+		a.boot = bootHolds
+	} else if a.boot == bootHolds && !a.started {
+		a.boot = bootSuperseded
+	}
+	c.wasStandby = a.started && a.Spec != nil && !a.isStopped()
+	if !c.AtBoot || a.Spec == nil {
+		a.failed = "" // only a person overrules a failure
+	}
+	m.beginStart(a, c.Type)
+	return nil
+}
+
+// undefined refuses a start if the app would have to run here but has no command. A node outside the
+// app's list only waits.
+func (m *Machine) undefined(a *app) *Refusal {
+	if a.Defined || a.Spec != nil && !a.listed(m.cfg.Self) {
+		return nil
+	}
+	return refuse(RefuseUndefined, "%s has no command on this node. Write it under apps into the configuration of this node, then restart the node", a.App)
+}
+
+// endedHere reports whether the app has ended on this node, and the record still names this node as
+// the owner.
+func (m *Machine) endedHere(a *app) bool {
+	return a.run == nil && m.ownsByClaim(a) && a.claim.end != nil && a.claim.end.followUp != restartHere
+}
+
+func (m *Machine) beginStart(a *app, t policy.RestartType) {
+	if a.order == orderStop || a.Spec == nil {
+		m.refuseCalls(a, VerbStop, &Refusal{RefuseOvertaken, "started again"})
+	}
+	switch {
+	case a.Spec == nil || m.cfg.Hidden: // a hidden node writes nothing, it only waits
+		a.order = orderNone
+	case a.started:
+		a.order = orderStartAgain
+	default:
+		a.order = orderStart
+	}
+	a.restartType, a.started = cmp.Or(t, a.Type), true
+	a.noteReturn()
+	m.markChanged()
+}
+
+// requestStart writes that the app is to be run.
+func (m *Machine) requestStart(a *app) {
+	if a.rec.Want == policy.WantRun && m.skipWrite(a) {
+		return
+	}
+	// If the app has made nodes exit, only a person wipes that out. After --start, the other nodes try
+	// first.
+	afresh := a.isStopped() && (a.intent != nil || len(a.rec.Ended) < 2 || a.rec.Error == "")
+	m.write(a, OpStartWant, func(rec *policy.AppRecord) {
+		rec.Want, rec.Since = policy.WantRun, m.cfg.Wall()
+		if afresh {
+			rec.First, rec.Error, rec.Ended = policy.FirstWait, "", nil
+			if a.order == orderStartAgain {
+				rec.First = policy.FirstGo
+			}
+			rec.StartKind, rec.StartFrom, rec.Pinned = policy.StartNormal, "", false
+		}
+	})
+}
+
+// skipWrite is called if the record already says what a start or stop asks for. The write is still
+// needed if an earlier one had no answer, since that could be applied later. If the mirror may be
+// old, this node reads the record once more first.
+func (m *Machine) skipWrite(a *app) bool {
+	switch {
+	case len(a.open) > 0:
+		return false
+	case a.intent != nil && !a.intent.sure && m.bucket.lost != "":
+		a.intent.sure = true
+		m.reread(&a.record)
+	default:
+		a.order = orderNone
+		m.markDirty()
+	}
+	return true
+}
+
+// startResult reports whether the app runs, or can't be expected to. A start that fails is taken
+// back, unless this node has another reason to stay a standby.
+func (m *Machine) startResult(a *app, c *call) (bool, *Refusal) {
+	fail := func(staysStandby bool, why *Refusal) (bool, *Refusal) {
+		a.started, m.heartbeat.changed = staysStandby || a.boot == bootHolds, true
+		return true, why
+	}
+	standby := c.wasStandby || a.boot == bootSuperseded && a.Spec != nil
+	switch {
+	case m.phase == PhaseSyncing:
+		return false, nil
+	case a.failed != "":
+		return fail(standby, &Refusal{RefuseFailed, a.failed})
+	case a.permitted && m.notAdmittedInTime(c):
+		return fail(false, notWritten(noQuorum, false))
+	case a.Spec == nil:
+		return a.run != nil && a.run.up || !a.permitted, nil
+	case a.order.starts() || a.rec == nil || a.req != nil:
+		return false, nil
+	case a.isStopped() && a.rec.Error != "":
+		return fail(standby, &Refusal{RefuseFailed, a.rec.Error})
+	case a.isStopped():
+		return fail(standby, &Refusal{RefuseStopped, string(a.App)})
+	case m.isRunning(a):
+		return m.owns(a) || !m.wantsTakeover(a), nil
+	case m.nobodyPermitted(a) || m.awaitsReturn(a):
+		return true, nil
+	case m.awaitsDisk(a) && m.passed(c.at.Add(commandTimeout)):
+		return fail(c.wasStandby, &Refusal{RefuseFailed, noStateFile})
+	}
+	return false, nil
+}
+
+// awaitsDisk reports whether this node can't start the app because of its disk, and no other node can.
+func (m *Machine) awaitsDisk(a *app) bool {
+	return m.lacksDisk(a) && a.listed(m.cfg.Self) && !m.live(a.rec.Owner) && !m.anyCandidate(a)
+}
+
+// awaitsReturn reports whether the app waits without limit until its dead owner comes back. This node
+// is not back while it can't run the app.
+func (m *Machine) awaitsReturn(a *app) bool {
+	return m.cause(a, "") == status.CauseInfinite && (a.rec.Owner.Node != m.cfg.Self || !m.runnable(a))
+}
+
+// commandStop is application:stop/1. On the owner it stops the app everywhere. On another node, only
+// that node no longer takes part.
+func (m *Machine) commandStop(a *app, c *call) *Refusal {
+	if m.cfg.Hidden && a.Spec != nil {
+		c.All = false // a hidden node writes no records, so it can't stop the app on other nodes
+	}
+	// If the record names another node, an instance here is about to end and does not count.
+	elsewhere := a.rec != nil && !a.rec.Owner.Empty() && a.rec.Owner.Node != m.cfg.Self
+	owner := m.owns(a) || a.run != nil && !elsewhere
+	if !owner && !c.All && (!a.started || a.caller(VerbStart) != nil) {
+		return &Refusal{RefuseNotStarted, string(a.App)}
+	}
+	m.refuseCalls(a, VerbStart, &Refusal{RefuseStopped, string(a.App)})
+	m.refuseCalls(a, VerbTakeover, &Refusal{RefuseStopped, string(a.App)})
+	m.intend(a, c)
+	a.started, a.order, a.take = false, orderNone, takeNone
+	if a.Spec != nil && (owner || c.All) {
+		a.order = orderStop
+	}
+	m.heartbeat.changed = true
+	return nil
+}
+
+// requestStop writes that the app is to be stopped. The owner does this when told to stop, and any
+// node for a stop everywhere.
+func (m *Machine) requestStop(a *app) {
+	if a.rec.Want == policy.WantStopped && a.rec.First == policy.FirstNone && m.skipWrite(a) {
+		return
+	}
+	m.write(a, OpStopWant, func(rec *policy.AppRecord) {
+		rec.Want, rec.First, rec.Since = policy.WantStopped, policy.FirstNone, m.cfg.Wall()
+		rec.Next = policy.Slot{}
+		rec.High = max(rec.High, m.heardEpoch(a)) // others can't use a record that has lost epochs
+	})
+}
+
+func (m *Machine) stopResult(a *app, c *call) (bool, *Refusal) {
+	if a.Spec == nil {
+		return a.run == nil, nil
+	}
+	here := a.run == nil && a.order != orderStop && !m.owns(a)
+	if !c.All {
+		return here, nil
+	}
+	// With WantRun, the app was stopped and has been started again since.
+	return here && (a.rec == nil || !m.live(a.rec.Owner) || a.rec.Want == policy.WantRun), nil
+}

@@ -1,0 +1,193 @@
+package machine
+
+import (
+	"time"
+
+	"github.com/regent/regent/policy"
+	"github.com/regent/regent/policy/audit"
+)
+
+// What does a node do when its store is gone?
+//
+//   - The store does not answer: the apps run on, and the node repeats its renewal. At the deadline
+//     of its session the node kills its distributed apps (fenceIfDue), before any other node may
+//     take them. Local apps go on. When the store is back, the node registers and claims again.
+//   - The node can renew but not read: it keeps its apps, but takes no others (cannotReadStore).
+//   - The store has lost its data, or was set back: the node forgets all revisions (newBucket), and
+//     its session ends at the deadline. It writes nothing until no old instance can run
+//     (decideTrust). Then the nodes write the records again, with higher epochs.
+
+// leaseEnds returns when the lease runs out, by the clock that says sooner. While a virtual machine
+// is paused, the clock since boot stands still. Afterwards only the time of day is corrected.
+func (m *Machine) leaseEnds() Instant {
+	s := &m.session
+	if s.id == "" || s.deadline == 0 {
+		return never
+	}
+	return min(s.deadline, m.now.Add(time.Duration(s.wallEnd-int64(m.cfg.Wall()))*time.Millisecond))
+}
+
+// Fence returns the deadline of the session, or 0 if it has none.
+func (m *Machine) Fence() Instant { return m.session.deadline }
+
+// fenceIfDue gives up the session at its deadline, without asking anybody.
+func (m *Machine) fenceIfDue() {
+	if m.now < m.leaseEnds() {
+		return
+	}
+	why := "the lease ran out"
+	if m.now.Add(m.cfg.Lease.Late) < m.session.deadline {
+		why += ": the machine was suspended, or its clock was set ahead"
+	}
+	m.past.deadline = min(m.past.deadline, m.now)
+	m.fence(why)
+}
+
+// fence gives up the session: it kills the distributed apps and forgets all claims. Records may
+// still name this node as the owner, but a new session must claim the apps again.
+func (m *Machine) fence(why string) {
+	if m.session.id == "" {
+		return
+	}
+	m.emit(audit.Event{Type: audit.Fenced, Node: m.cfg.Self, Session: m.session.id, Detail: why})
+	m.session, m.past.fenced = session{}, true
+	if m.self.req != nil && m.self.req.op != OpRegister {
+		m.forget(m.self.req)
+	}
+	m.dropClaims(why)
+	m.markChanged()
+}
+
+// dropClaims kills the distributed apps, and makes sure that a late acknowledgement starts nothing.
+func (m *Machine) dropClaims(why string) {
+	for _, a := range m.apps {
+		if a.Spec != nil {
+			a.claim, a.firstAttempt = nil, false
+			m.forgetRequest(&a.record)
+			m.kill(a, why)
+		}
+	}
+}
+
+// Doom returns when this process must be killed from outside if its distributed apps still run.
+// That is Late after the deadline, or Late + Kill if the node is already killing them. 0: no
+// distributed app runs.
+func (m *Machine) Doom() Instant {
+	switch {
+	case m.past.deadline == 0 || !m.anyDistributed():
+		return 0
+	case m.session.id == "":
+		return m.past.deadline.Add(m.cfg.Lease.Late + m.cfg.Lease.Kill)
+	}
+	return m.past.deadline.Add(m.cfg.Lease.Late)
+}
+
+// cannotReadStore reports whether the mirror has been lost for so long that the others must not count
+// on this node. The node may still renew its lease, through another server.
+func (m *Machine) cannotReadStore() bool {
+	return m.bucket.lost != "" && m.passed(m.bucket.lostAt.Add(m.cfg.Lease.TTL))
+}
+
+// newBucket forgets every revision, since revisions mean nothing in another bucket. Apps run on
+// until the deadline.
+func (m *Machine) newBucket(id policy.Identity) {
+	m.bucket = bucket{identity: id, since: m.now, notFirst: m.bucket.identity != "", lostAt: m.now}
+	if m.session.id != "" && m.session.deadline == 0 {
+		m.session = session{} // it was never renewed: nothing runs in it, and it would never end
+	}
+	m.session.bucketGone = m.session.id != ""
+	for _, k := range m.keys() {
+		if r := m.recordOf(k); r != nil {
+			r.value, r.rev, r.newer, r.open = policy.Cell{}, 0, false, nil
+			m.forgetRequest(r)
+		}
+	}
+	for _, a := range m.apps {
+		a.rec, a.damaged = nil, ""
+		a.alarms.owner, a.alarms.up = "", false // upRev is of the old bucket
+	}
+	for _, mb := range m.members {
+		mb.unchangedSince = m.now
+	}
+	m.self.unchangedSince = m.now
+	clear(m.permits)
+	clear(m.undistributedRecords)
+	// Revisions start again at 1. A specification stays adopted, and a change stays written.
+	m.spec.adopted = min(m.spec.adopted, 1)
+	for _, c := range m.spec.callers {
+		c.writtenRev = min(c.writtenRev, 1)
+	}
+	m.markChanged()
+}
+
+// decideTrust decides whether this node may act on the bucket. A store that has lost data would give
+// epochs and apps twice.
+func (m *Machine) decideTrust() {
+	switch b := &m.bucket; {
+	case !b.ready:
+	case b.maybeSetBack:
+		if m.quarantineOver() {
+			m.storeWasSetBack()
+		}
+	case b.trusted:
+		if b.ahead > 0 && b.lost == "" && m.passed(b.aheadAt.Add(m.quarantine())) {
+			m.storeWasSetBack() // after so long the missing write will not come
+		}
+	case b.wasSetBack && (b.lost != "" || !m.quarantineOver()):
+		// The others may not have noticed the loss, so their word does not count.
+	case m.knowsBucket() || m.vouched() || m.firstBoot() || m.quarantineOver():
+		b.trusted = true
+		m.disk.trust(b.identity)
+		for _, mb := range m.members {
+			if n := mb.value.Node; n != nil {
+				m.noteLease(time.Duration(n.TTL))
+			}
+		}
+		m.markChanged()
+	}
+}
+
+func (m *Machine) knowsBucket() bool {
+	b, mem := &m.bucket, m.cfg.Memory
+	return !b.notFirst && b.identity == mem.Identity && b.seq >= mem.Seq
+}
+
+// vouched reports whether a live node already acts on this bucket.
+func (m *Machine) vouched() bool {
+	return m.anyMember(func(mb *member) bool {
+		return mb.isUp() && mb.heartbeat.Vouches && mb.heartbeat.Identity == m.bucket.identity
+	})
+}
+
+// firstBoot reports whether all nodes that could remember a bucket are heard and none does, or the
+// operator said so.
+func (m *Machine) firstBoot() bool {
+	return !m.bucket.notFirst && (m.cfg.NewCluster || len(m.firstBootDoubts()) == 0)
+}
+
+// firstBootDoubts says, for people, which nodes remember a bucket or may do so.
+func (m *Machine) firstBootDoubts() (doubts []string) {
+	for _, n := range m.cfg.FirstBoot {
+		switch mb, self := m.member(n), n == m.cfg.Self; {
+		case !self && (!mb.isUp() || !mb.known):
+			doubts = append(doubts, string(n)+" has not answered yet")
+		case self && m.disk.remembers(), !self && mb.heartbeat.Memory:
+			doubts = append(doubts, string(n)+" remembers another bucket")
+		}
+	}
+	return doubts
+}
+
+// quarantine is the longest lease ever seen plus the fence. If a bucket or record is lost, every
+// instance that it allowed has ended after that time.
+func (m *Machine) quarantine() time.Duration { return m.longest + m.cfg.Lease.Fence() }
+
+// quarantineOver reports whether everything that could run by the old bucket has ended.
+func (m *Machine) quarantineOver() bool {
+	return m.passed(m.bucket.since.Add(m.quarantine()))
+}
+
+// mayWrite reports whether the bucket is trusted, and its identity is on disk.
+func (m *Machine) mayWrite() bool {
+	return m.bucket.trusted && !m.bucket.maybeSetBack && m.disk.durable.Identity == m.bucket.identity
+}

@@ -90,7 +90,7 @@ func merge(now message, e Entry) (value []byte, r Restored, err error) {
 			r.What, r.Warning = "skipped: unusable in the backup", "the backup's record of "+key.Name+" can't be used: "+old.Unusable()
 			break
 		}
-		var next policy.Cell
+		var next policy.Record
 		if next, r = mergeApp(now.record(key), old.App); r.Changed {
 			value, err = encode(next)
 		}
@@ -150,7 +150,7 @@ func highest(r *policy.AppRecord) policy.Epoch { return max(r.High, r.Owner.Epoc
 
 // mergeApp makes sure that the app's next epoch is above all epochs of the backup. A cluster that has
 // lost them has also lost the epochs after the backup. So mergeApp skips policy.EpochGap.
-func mergeApp(now policy.Cell, old *policy.AppRecord) (next policy.Cell, r Restored) {
+func mergeApp(now policy.Record, old *policy.AppRecord) (next policy.Record, r Restored) {
 	next.Key = now.Key
 	high, known := highest(old), highest(cmp.Or(now.App, &policy.AppRecord{}))
 	switch {

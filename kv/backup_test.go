@@ -13,7 +13,7 @@ import (
 // whatever the record is and whatever the backup says.
 func TestRestoreNeverLowers(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
-		old, now := drawApp(t, "backup"), policy.Cell{Key: policy.AppKey("a"), Rev: 7}
+		old, now := drawApp(t, "backup"), policy.Record{Key: policy.AppKey("a"), Rev: 7}
 		switch rapid.IntRange(0, 3).Draw(t, "record") {
 		case 0:
 			now.Rev = 0
@@ -46,7 +46,7 @@ func TestRestoreNeverLowers(t *testing.T) {
 				t.Fatalf("more than the epoch was changed: %+v, before %+v", next.App, now.App)
 			}
 		}
-		if value, err := encode(policy.Cell{Key: now.Key, App: next.App}); err != nil || decode(now.Key, 8, value).App == nil {
+		if value, err := encode(policy.Record{Key: now.Key, App: next.App}); err != nil || decode(now.Key, 8, value).App == nil {
 			t.Fatalf("what is restored can't be stored: %v", err)
 		}
 	})
@@ -69,7 +69,7 @@ func drawApp(t *rapid.T, name string) *policy.AppRecord {
 
 // An epoch that no app can have had is damage in a backup, too.
 func TestRestoreOfAnImpossibleEpoch(t *testing.T) {
-	for _, now := range []policy.Cell{{}, {Rev: 7, App: &policy.AppRecord{App: "a", High: 3}}} {
+	for _, now := range []policy.Record{{}, {Rev: 7, App: &policy.AppRecord{App: "a", High: 3}}} {
 		_, r := mergeApp(now, &policy.AppRecord{App: "a", High: policy.EpochMax})
 		if r.Changed || r.Warning == "" {
 			t.Errorf("over %+v: %+v", now.App, r)
@@ -79,7 +79,7 @@ func TestRestoreOfAnImpossibleEpoch(t *testing.T) {
 
 // Restore warns about an instance that runs with a lower epoch than the backup's.
 func TestRestoreUnderARunningApp(t *testing.T) {
-	now := policy.Cell{Key: policy.AppKey("a"), Rev: 7, App: &policy.AppRecord{App: "a", High: 1, Owner: policy.Slot{Node: "n1@h", Epoch: 1}}}
+	now := policy.Record{Key: policy.AppKey("a"), Rev: 7, App: &policy.AppRecord{App: "a", High: 1, Owner: policy.Slot{Node: "n1@h", Epoch: 1}}}
 	_, r := mergeApp(now, &policy.AppRecord{App: "a", High: 12})
 	if !r.Changed || !strings.Contains(r.Warning, "runs at n1@h with epoch 1, below the 12 of the backup") {
 		t.Errorf("%+v", r)

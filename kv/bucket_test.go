@@ -185,8 +185,8 @@ func TestHandMadeBucketIsReplaced(t *testing.T) {
 				t.Fatal(err)
 			}
 			w := watched(t, s)
-			if o := w.Now(); o.Identity == "" || o.Identity == before || len(o.Cells) > 0 {
-				t.Errorf("identity %q after %q, cells %v", o.Identity, before, o.Cells)
+			if o := w.Now(); o.Identity == "" || o.Identity == before || len(o.Records) > 0 {
+				t.Errorf("identity %q after %q, cells %v", o.Identity, before, o.Records)
 			}
 			rev := put(t, s, appWrite("app", 1, 0, "1"))
 			w.Await(t, "a change", sees("app", rev))

@@ -30,11 +30,11 @@ const (
 // After Unknown the caller may repeat the identical write within two minutes. If the first write
 // was applied, the caller gets its revision. Never use one ID for two different writes.
 func (s *Store) CAS(ctx context.Context, w policy.Write) (policy.Revision, policy.Outcome, error) {
-	value, err := encode(w.Cell)
+	value, err := encode(w.Record)
 	if err != nil {
 		return 0, policy.OutcomeUnknown, err
 	}
-	return s.write(ctx, s.through(w.Alt), w.Cell.Key.String(), value, &w.Expect, w.ID)
+	return s.write(ctx, s.through(w.Alt), w.Record.Key.String(), value, &w.Expect, w.ID)
 }
 
 // CASKey is like CAS, for any key and any value.
@@ -113,15 +113,15 @@ func (s *Store) write(ctx context.Context, via stream, key string, value []byte,
 
 // Read asks the leader for a record. An absent record has revision 0. The answer may be old: a
 // leader that was cut off needs up to 10 s to notice. Only an acknowledged CAS proves the present.
-func (s *Store) Read(ctx context.Context, key policy.Key) (policy.Cell, error) {
+func (s *Store) Read(ctx context.Context, key policy.Key) (policy.Record, error) {
 	return s.ReadThrough(ctx, key, false)
 }
 
 // ReadThrough is like Read. With alt it asks through another server than usual.
-func (s *Store) ReadThrough(ctx context.Context, key policy.Key, alt bool) (policy.Cell, error) {
+func (s *Store) ReadThrough(ctx context.Context, key policy.Key, alt bool) (policy.Record, error) {
 	m, err := s.through(alt).last(ctx, s.prefix+key.String())
 	if err != nil {
-		return policy.Cell{}, wrap(err, "read %s", key)
+		return policy.Record{}, wrap(err, "read %s", key)
 	}
 	return m.record(key), nil
 }
@@ -133,7 +133,7 @@ func (s *Store) ReadKey(ctx context.Context, key string) ([]byte, policy.Revisio
 }
 
 // Past calls each with the revisions of app records that the bucket still keeps, oldest first.
-func (s *Store) Past(ctx context.Context, each func(policy.Cell) error) error {
+func (s *Store) Past(ctx context.Context, each func(policy.Record) error) error {
 	err := s.records.scan(ctx, s.prefix+string(policy.KeyApp)+".>", 0, 1, func(m message) error {
 		if key, ok := keyOf(s.Key(m.Subject)); ok {
 			return each(m.record(key))
@@ -143,9 +143,9 @@ func (s *Store) Past(ctx context.Context, each func(policy.Cell) error) error {
 	return wrap(err, "read past records")
 }
 
-func (m message) record(key policy.Key) policy.Cell {
+func (m message) record(key policy.Key) policy.Record {
 	if why := m.deleted(); why != "" || m.Seq == 0 {
-		return policy.Cell{Key: key, Rev: m.Seq, Damaged: why}
+		return policy.Record{Key: key, Rev: m.Seq, Damaged: why}
 	}
 	return decode(key, m.Seq, m.Data)
 }

@@ -18,7 +18,7 @@ import (
 
 func appWrite(app policy.App, epoch policy.Epoch, expect policy.Revision, id string) policy.Write {
 	return policy.Write{
-		Cell: policy.Cell{Key: policy.AppKey(app), App: &policy.AppRecord{
+		Record: policy.Record{Key: policy.AppKey(app), App: &policy.AppRecord{
 			App: app, Owner: policy.Slot{Node: "n1@h", Session: "s", Nonce: "n", Epoch: epoch}, High: epoch, Want: policy.WantRun,
 		}},
 		Expect: expect, ID: id,
@@ -56,12 +56,12 @@ func TestTheOutcomeIsUnknownWhenNothingAnswers(t *testing.T) {
 func TestInvalidWriteIsNotSent(t *testing.T) {
 	s := open(t, connect(t, []*server.Server{startServer(t)}))
 	large := appWrite("app", 1, 0, "1")
-	large.Cell.App.Error = strings.Repeat("x", kv.MaxValue)
+	large.Record.App.Error = strings.Repeat("x", kv.MaxValue)
 	if _, outcome, err := s.CAS(t.Context(), large); outcome != policy.OutcomeUnknown || !errors.Is(err, kv.ErrTooLarge) {
 		t.Errorf("too large: %v, %v", outcome, err)
 	}
 	other := appWrite("app", 1, 0, "1")
-	other.Cell.Key = policy.AppKey("other")
+	other.Record.Key = policy.AppKey("other")
 	if _, outcome, err := s.CAS(t.Context(), other); outcome != policy.OutcomeUnknown || !errors.Is(err, kv.ErrNoRecord) {
 		t.Errorf("record of another key: %v, %v", outcome, err)
 	}
@@ -148,7 +148,7 @@ func TestARequestThatTimedOutMayHaveLanded(t *testing.T) {
 			if outcome != policy.OutcomeOK {
 				t.Fatal(outcome, err)
 			}
-			if c, err := s.Read(t.Context(), w.Cell.Key); err != nil || c.Rev != rev || c.App == nil {
+			if c, err := s.Read(t.Context(), w.Record.Key); err != nil || c.Rev != rev || c.App == nil {
 				t.Errorf("acknowledged at %d, read at %d, %v", rev, c.Rev, err)
 			}
 		})

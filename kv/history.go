@@ -22,32 +22,34 @@ const (
 	eventPoll    = 2 * time.Second // time between reads when no message announces an event
 )
 
-// Ledger is the history of one cluster: a stream of events for people. No decision uses it. Its
+// History is the history of one cluster: a stream of events for people. No decision uses it. Its
 // methods are safe for concurrent use.
-type Ledger struct {
+type History struct {
 	stream
 	prefix string // of the subjects of events
 }
 
-// BindLedger returns the history without a request. If there is none, Read fails with ErrNoBucket.
-func BindLedger(s *Store) *Ledger { return &Ledger{s.events, "regent." + s.opts.Cluster + ".event."} }
+// BindHistory returns the history without a request. If there is none, Read fails with ErrNoBucket.
+func BindHistory(s *Store) *History {
+	return &History{s.events, "regent." + s.opts.Cluster + ".event."}
+}
 
-// FindLedger is like BindLedger, for people who may read the history but not the records.
-func FindLedger(ctx context.Context, nc *nats.Conn, opts Options) (*Ledger, error) {
+// FindHistory is like BindHistory, for people who may read the history but not the records.
+func FindHistory(ctx context.Context, nc *nats.Conn, opts Options) (*History, error) {
 	s := newStore(nc, opts)
 	if err := s.retry(ctx, func(bool) error { return s.checkBucket(ctx) }, ErrNoBucket); err != nil {
 		return nil, wrap(err, "open bucket %q", s.Bucket())
 	}
-	return BindLedger(s), nil
+	return BindHistory(s), nil
 }
 
-// OpenLedger creates the history, or checks the existing one. It retries as Open does.
-func OpenLedger(ctx context.Context, s *Store) (*Ledger, error) {
-	l := BindLedger(s)
+// OpenHistory creates the history, or checks the existing one. It retries as Open does.
+func OpenHistory(ctx context.Context, s *Store) (*History, error) {
+	h := BindHistory(s)
 	config := jetstream.StreamConfig{
-		Name:              l.name,
+		Name:              h.name,
 		Description:       "regent cluster " + s.opts.Cluster + ": history of transitions",
-		Subjects:          []string{l.prefix + ">"},
+		Subjects:          []string{h.prefix + ">"},
 		Discard:           jetstream.DiscardOld,
 		MaxMsgs:           -1,
 		MaxBytes:          64 << 20,
@@ -60,18 +62,18 @@ func OpenLedger(ctx context.Context, s *Store) (*Ledger, error) {
 		Duplicates:        dedupe,
 		AllowDirect:       true,
 	}
-	if err := s.retry(ctx, func(bool) error { return l.ensure(ctx, config) }); err != nil {
-		return nil, wrap(err, "open event stream %q", l.name)
+	if err := s.retry(ctx, func(bool) error { return h.ensure(ctx, config) }); err != nil {
+		return nil, wrap(err, "open event stream %q", h.name)
 	}
-	return l, nil
+	return h, nil
 }
 
 // ensure accepts a stream with other limits: operators may change them.
-func (l *Ledger) ensure(ctx context.Context, want jetstream.StreamConfig) error {
-	info, err := l.info(ctx, "")
+func (h *History) ensure(ctx context.Context, want jetstream.StreamConfig) error {
+	info, err := h.info(ctx, "")
 	if errors.Is(err, ErrNoBucket) {
-		if err = l.create(ctx, want); err == nil || errors.Is(err, errInUse) {
-			info, err = l.info(ctx, "")
+		if err = h.create(ctx, want); err == nil || errors.Is(err, errInUse) {
+			info, err = h.info(ctx, "")
 		}
 	}
 	switch {
@@ -87,20 +89,20 @@ func (l *Ledger) ensure(ctx context.Context, want jetstream.StreamConfig) error 
 
 // Append adds an event and returns its sequence. If the event has a Life, repeated calls within two
 // minutes add it only once. After an error the event may have been added.
-func (l *Ledger) Append(ctx context.Context, e audit.Event) (uint64, error) {
+func (h *History) Append(ctx context.Context, e audit.Event) (uint64, error) {
 	e.Seq, e.Time = 0, e.Time.UTC()
 	body, err := policy.EncodeJSON(e)
 	if err != nil {
 		return 0, fmt.Errorf("append event: %w", err)
 	}
-	msg := nats.NewMsg(l.prefix + string(e.Type) + "." + node.Token(cmp.Or(string(e.App), string(e.Node), "_")))
+	msg := nats.NewMsg(h.prefix + string(e.Type) + "." + node.Token(cmp.Or(string(e.App), string(e.Node), "_")))
 	msg.Data = body
 	if e.Life != "" {
 		msg.Header.Set(jetstream.MsgIDHeader, e.ID())
 	}
 	ctx, cancel := context.WithTimeout(ctx, writeMax)
 	defer cancel()
-	seq, err := l.publish(ctx, msg)
+	seq, err := h.publish(ctx, msg)
 	return seq, wrap(err, "append event")
 }
 
@@ -123,24 +125,24 @@ func (f EventFilter) event(m message) (e audit.Event, ok bool) {
 }
 
 // Read calls each with the selected events, oldest first, until each returns an error.
-func (l *Ledger) Read(ctx context.Context, f EventFilter, each func(audit.Event) error) error {
-	return wrap(l.readAfter(ctx, new(policy.Revision), f, each), "read events")
+func (h *History) Read(ctx context.Context, f EventFilter, each func(audit.Event) error) error {
+	return wrap(h.readAfter(ctx, new(policy.Revision), f, each), "read events")
 }
 
 // readAfter reads the events after the sequence *last, and advances *last.
-func (l *Ledger) readAfter(ctx context.Context, last *policy.Revision, f EventFilter, each func(audit.Event) error) error {
-	subject := l.prefix + ">"
+func (h *History) readAfter(ctx context.Context, last *policy.Revision, f EventFilter, each func(audit.Event) error) error {
+	subject := h.prefix + ">"
 	if f.App != "" {
-		subject = l.prefix + "*." + node.Token(string(f.App))
+		subject = h.prefix + "*." + node.Token(string(f.App))
 	}
 	if *last == 0 && !f.Since.IsZero() {
-		first, err := l.get(ctx, object{"next_by_subj": subject, "start_time": f.Since})
+		first, err := h.get(ctx, object{"next_by_subj": subject, "start_time": f.Since})
 		if first.Seq == 0 {
 			return err
 		}
 		*last = first.Seq - 1
 	}
-	return l.scan(ctx, subject, *last, eventReaders, func(m message) error {
+	return h.scan(ctx, subject, *last, eventReaders, func(m message) error {
 		*last = m.Seq
 		if e, ok := f.event(m); ok {
 			return each(e)
@@ -151,16 +153,16 @@ func (l *Ledger) readAfter(ctx context.Context, last *policy.Revision, f EventFi
 
 // Follow is like Read, but then waits for new events. It continues through outages until the
 // context ends or each returns an error, and returns the cause.
-func (l *Ledger) Follow(ctx context.Context, f EventFilter, each func(audit.Event) error) error {
+func (h *History) Follow(ctx context.Context, f EventFilter, each func(audit.Event) error) error {
 	news := make(chan *nats.Msg, 1) // only the arrival matters, not the message
-	sub, err := l.nc.ChanSubscribe(l.prefix+">", news)
+	sub, err := h.nc.ChanSubscribe(h.prefix+">", news)
 	if err != nil {
 		return fmt.Errorf("follow events: %w (%w)", ErrDisconnected, err)
 	}
 	defer func() { _ = sub.Unsubscribe() }()
 	var last policy.Revision
 	for ctx.Err() == nil {
-		err := l.readAfter(ctx, &last, f, each)
+		err := h.readAfter(ctx, &last, f, each)
 		if err != nil && ctx.Err() == nil && !isAny(err, ErrNoAnswer, ErrDisconnected, ErrNoQuorum) {
 			return wrap(err, "follow events")
 		}

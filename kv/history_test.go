@@ -18,9 +18,9 @@ import (
 	"github.com/regent/regent/policy/node"
 )
 
-func openLedger(t *testing.T, s *kv.Store) *kv.Ledger {
+func openLedger(t *testing.T, s *kv.Store) *kv.History {
 	t.Helper()
-	l, err := kv.OpenLedger(t.Context(), s)
+	l, err := kv.OpenHistory(t.Context(), s)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -31,7 +31,7 @@ func event(typ audit.EventType, app policy.App, n, from node.Name) audit.Event {
 	return audit.Event{Time: time.UnixMilli(1767366245123), Type: typ, App: app, Node: n, From: from, Epoch: 12, Detail: "why"}
 }
 
-func add(t *testing.T, l *kv.Ledger, e audit.Event) uint64 {
+func add(t *testing.T, l *kv.History, e audit.Event) uint64 {
 	t.Helper()
 	seq, err := l.Append(t.Context(), e)
 	if err != nil {
@@ -40,7 +40,7 @@ func add(t *testing.T, l *kv.Ledger, e audit.Event) uint64 {
 	return seq
 }
 
-func read(t *testing.T, l *kv.Ledger, f kv.EventFilter) []audit.Event {
+func read(t *testing.T, l *kv.History, f kv.EventFilter) []audit.Event {
 	t.Helper()
 	var events []audit.Event
 	if err := l.Read(t.Context(), f, func(e audit.Event) error { events = append(events, e); return nil }); err != nil {
@@ -183,7 +183,7 @@ func TestFollowDeliversOldAndNewEvents(t *testing.T) {
 	s := open(t, connect(t, servers[1:]))
 	l := openLedger(t, s)
 	add(t, l, event(audit.Claimed, "a", "n1@h", ""))
-	follower := kv.BindLedger(open(t, connect(t, servers)))
+	follower := kv.BindHistory(open(t, connect(t, servers)))
 	ctx, cancel := context.WithCancelCause(t.Context())
 	enough := errors.New("enough")
 	got := make(chan audit.Event, 100)
@@ -223,7 +223,7 @@ func TestFollowDeliversOldAndNewEvents(t *testing.T) {
 }
 
 func TestReadWithoutAStream(t *testing.T) {
-	l := kv.BindLedger(open(t, connect(t, []*server.Server{startServer(t)})))
+	l := kv.BindHistory(open(t, connect(t, []*server.Server{startServer(t)})))
 	if err := l.Read(t.Context(), kv.EventFilter{}, func(audit.Event) error { return nil }); !errors.Is(err, kv.ErrNoBucket) {
 		t.Errorf("no stream: %v", err)
 	}
@@ -235,7 +235,7 @@ func TestAForeignEventStreamIsRefused(t *testing.T) {
 	if _, err := jetStream(t, nc).CreateStream(t.Context(), jetstream.StreamConfig{Name: "regent_test_events", Subjects: []string{"x"}}); err != nil {
 		t.Fatal(err)
 	}
-	if _, err := kv.OpenLedger(t.Context(), s); !errors.Is(err, kv.ErrForeignBucket) {
+	if _, err := kv.OpenHistory(t.Context(), s); !errors.Is(err, kv.ErrForeignBucket) {
 		t.Errorf("foreign stream: %v", err)
 	}
 }

@@ -119,9 +119,9 @@ func (c *cookies) refuse(fingerprint string) bool {
 	return fingerprint != c.own && !slices.Contains(c.accepted, fingerprint)
 }
 
-// Turn changes Options.Fingerprint and Options.Accepted. If own is new, or an accepted fingerprint
+// ChangeCookies changes Options.Fingerprint and Options.Accepted. If own is new, or an accepted fingerprint
 // is dropped, own also replaces the bucket's fingerprint. After an error the old cookies stay.
-func (s *Store) Turn(ctx context.Context, own string, accepted []string) error {
+func (s *Store) ChangeCookies(ctx context.Context, own string, accepted []string) error {
 	old, next := s.cookies.Load(), &cookies{own, accepted}
 	if own != old.own || slices.ContainsFunc(old.accepted, next.refuse) {
 		s.cookies.Store(&cookies{own, slices.Concat(accepted, old.accepted, []string{old.own})}) // the bucket may have any of them

@@ -51,7 +51,7 @@ func TestCookieChangesWhileNodesRun(t *testing.T) {
 	identity := first.Identity()
 	turn := func(own string, accepted ...string) {
 		t.Helper()
-		if err := first.Turn(t.Context(), own, accepted); err != nil {
+		if err := first.ChangeCookies(t.Context(), own, accepted); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -95,7 +95,7 @@ func TestFailedCookieChangeKeepsTheOldCookie(t *testing.T) {
 	}
 	ctx, cancel := context.WithCancel(t.Context())
 	cancel()
-	if err := store.Turn(ctx, newCookie, []string{newCookie, oldCookie}); err == nil {
+	if err := store.ChangeCookies(ctx, newCookie, []string{newCookie, oldCookie}); err == nil {
 		t.Error("a turn without an answer")
 	}
 	if err := store.Ensure(t.Context()); err != nil {

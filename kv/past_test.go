@@ -18,7 +18,7 @@ func TestPastOfRecords(t *testing.T) {
 		rec := policy.AppRecord{App: "a", High: i + 1, Want: policy.WantRun}
 		var outcome policy.Outcome
 		var err error
-		if rev, outcome, err = s.CAS(t.Context(), policy.Write{Cell: policy.Cell{Key: policy.AppKey("a"), App: &rec}, Expect: rev}); outcome != policy.OutcomeOK {
+		if rev, outcome, err = s.CAS(t.Context(), policy.Write{Record: policy.Record{Key: policy.AppKey("a"), App: &rec}, Expect: rev}); outcome != policy.OutcomeOK {
 			t.Fatal(outcome, err)
 		}
 	}
@@ -28,7 +28,7 @@ func TestPastOfRecords(t *testing.T) {
 	var highs []policy.Epoch
 	damaged := 0
 	var last policy.Revision
-	if err := s.Past(t.Context(), func(c policy.Cell) error {
+	if err := s.Past(t.Context(), func(c policy.Record) error {
 		if c.Rev <= last {
 			t.Errorf("revision %d after %d", c.Rev, last)
 		}
@@ -45,7 +45,7 @@ func TestPastOfRecords(t *testing.T) {
 		t.Errorf("read %v, %d damaged", highs, damaged)
 	}
 	enough := errors.New("enough")
-	if err := s.Past(t.Context(), func(policy.Cell) error { return enough }); !errors.Is(err, enough) {
+	if err := s.Past(t.Context(), func(policy.Record) error { return enough }); !errors.Is(err, enough) {
 		t.Errorf("%v", err)
 	}
 }

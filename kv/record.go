@@ -41,7 +41,7 @@ func flatten(r *policy.AppRecord) *storedApp {
 }
 
 // encode returns the stored form of a record.
-func encode(c policy.Cell) ([]byte, error) {
+func encode(c policy.Record) ([]byte, error) {
 	switch {
 	case c.Node != nil && c.App == nil && c.Key == policy.NodeKey(c.Node.Node):
 		return policy.EncodeObject(c.Node, c.Node.Extra)
@@ -67,8 +67,8 @@ func encode(c policy.Cell) ([]byte, error) {
 }
 
 // decode reads the stored value of key. It never fails: an unreadable value is a damaged record.
-func decode(key policy.Key, rev policy.Revision, value []byte) policy.Cell {
-	c := policy.Cell{Key: key, Rev: rev}
+func decode(key policy.Key, rev policy.Revision, value []byte) policy.Record {
+	c := policy.Record{Key: key, Rev: rev}
 	err := checkVersion(value)
 	switch {
 	case err != nil:
@@ -83,9 +83,9 @@ func decode(key policy.Key, rev policy.Revision, value []byte) policy.Cell {
 	}
 	switch {
 	case errors.Is(err, ErrNewer):
-		return policy.Cell{Key: key, Rev: rev, Newer: true}
+		return policy.Record{Key: key, Rev: rev, Newer: true}
 	case err != nil:
-		return policy.Cell{Key: key, Rev: rev, Damaged: err.Error()}
+		return policy.Record{Key: key, Rev: rev, Damaged: err.Error()}
 	}
 	return c
 }

@@ -78,19 +78,19 @@ var (
 
 func TestRecordsAreDecodedAsTheyWereEncoded(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
-		var c policy.Cell
+		var c policy.Record
 		switch rapid.SampledFrom([]policy.KeyKind{policy.KeyApp, policy.KeyNode, policy.KeyPermit, policy.KeyConfig}).Draw(t, "kind") {
 		case policy.KeyApp:
 			r := anyApp.Draw(t, "record")
-			c = policy.Cell{Key: policy.AppKey(r.App), Rev: 7, App: r}
+			c = policy.Record{Key: policy.AppKey(r.App), Rev: 7, App: r}
 		case policy.KeyNode:
 			r := anySession.Draw(t, "record")
-			c = policy.Cell{Key: policy.NodeKey(r.Node), Rev: 7, Node: r}
+			c = policy.Record{Key: policy.NodeKey(r.Node), Rev: 7, Node: r}
 		case policy.KeyPermit:
 			r := anyPermit.Draw(t, "record")
-			c = policy.Cell{Key: policy.PermitKey(r.App), Rev: 7, Permit: r}
+			c = policy.Record{Key: policy.PermitKey(r.App), Rev: 7, Permit: r}
 		case policy.KeyConfig:
-			c = policy.Cell{Key: policy.ConfigKey(), Rev: 7, Config: anySpec.Draw(t, "record")}
+			c = policy.Record{Key: policy.ConfigKey(), Rev: 7, Config: anySpec.Draw(t, "record")}
 		}
 		value, err := encode(c)
 		if err != nil {
@@ -118,21 +118,21 @@ func TestRecordsBeginWithWhatAPersonLooksFor(t *testing.T) {
 	released.Owner.Node, released.Phase, released.Error = "", "", ""
 	released.Next = policy.Slot{Node: "node2@lxw", Session: "s-2", SRev: 5, Command: true}
 	tests := []struct {
-		cell policy.Cell
+		cell policy.Record
 		want string
 	}{
 		{
-			policy.Cell{Key: policy.AppKey("myapp"), App: app},
+			policy.Record{Key: policy.AppKey("myapp"), App: app},
 			`{"owner":"node1@lxw","epoch":12,"session":"s-1","phase":"running","want":"run","next":null,"since":"2026-01-02T15:04:05.000Z","app":"myapp","v":1,` +
 				`"nonce":"n-1","srev":4,"high":12,"first":"","from":"","pinned":false,"start_type":"normal","start_from":"","error":"a <b>"}`,
 		},
 		{
-			policy.Cell{Key: policy.AppKey("myapp"), App: &released},
+			policy.Record{Key: policy.AppKey("myapp"), App: &released},
 			`{"owner":"","epoch":12,"session":"s-1","phase":"","want":"run","next":{"node":"node2@lxw","session":"s-2","srev":5,"command":true},"since":"2026-01-02T15:04:05.000Z","app":"myapp","v":1,` +
 				`"nonce":"n-1","srev":4,"high":12,"first":"","from":"","pinned":false,"start_type":"normal","start_from":"","error":""}`,
 		},
 		{
-			policy.Cell{Key: policy.NodeKey("node1@lxw"), Node: session},
+			policy.Record{Key: policy.NodeKey("node1@lxw"), Node: session},
 			`{"name":"node1@lxw","session":"s-1","state":"live","since":"2026-01-02T15:04:05.000Z","v":1,"seq":9,"ttl":"3s","agent":"a-1","pid":42,"start_time":77,"uid":1000,"groups":"/run/groups",` +
 				`"host":{"machine_id":"m","boot_id":"b","pid_namespace":4026531836}}`,
 		},
@@ -207,7 +207,7 @@ func TestNewerRecordsAreNotDamaged(t *testing.T) {
 		`{"v":2,"nodes":1}`: policy.PermitKey("app"),
 		`{"v":2,"apps":{}}`: policy.ConfigKey(),
 	} {
-		if got, want := decode(key, 5, []byte(value)), (policy.Cell{Key: key, Rev: 5, Newer: true}); !reflect.DeepEqual(got, want) {
+		if got, want := decode(key, 5, []byte(value)), (policy.Record{Key: key, Rev: 5, Newer: true}); !reflect.DeepEqual(got, want) {
 			t.Errorf("%s: %+v", value, got)
 		}
 	}
@@ -238,7 +238,7 @@ func TestWhatANewerVersionAddedSurvives(t *testing.T) {
 
 func TestOnlyTheRecordOfItsKeyIsEncoded(t *testing.T) {
 	app, session := &policy.AppRecord{App: "app"}, &policy.SessionRecord{Node: "n1@h"}
-	for _, c := range []policy.Cell{
+	for _, c := range []policy.Record{
 		{Key: policy.AppKey("app")},
 		{Key: policy.AppKey("other"), App: app},
 		{Key: policy.NodeKey("n1@h"), App: app},

@@ -20,11 +20,11 @@ import (
 // nothing to do, and a plan does nothing.
 func TestBackupAndRestore(t *testing.T) {
 	from := open(t, connect(t, []*server.Server{startServer(t)}))
-	for _, c := range []policy.Cell{
+	for _, c := range []policy.Record{
 		{Key: policy.AppKey("a"), App: &policy.AppRecord{App: "a", High: 5, Want: policy.WantRun, Owner: policy.Slot{Node: "n1@h", Session: "s", Epoch: 5}, Phase: policy.PhaseRunning}},
 		{Key: policy.NodeKey("n1@h"), Node: &policy.SessionRecord{Node: "n1@h", Session: "s", State: policy.SessionLive}},
 	} {
-		if _, outcome, err := from.CAS(t.Context(), policy.Write{Cell: c, ID: uuid.NewString()}); outcome != policy.OutcomeOK {
+		if _, outcome, err := from.CAS(t.Context(), policy.Write{Record: c, ID: uuid.NewString()}); outcome != policy.OutcomeOK {
 			t.Fatal(outcome, err)
 		}
 	}
@@ -96,7 +96,7 @@ func TestGrow(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if _, err := kv.OpenLedger(t.Context(), one); err != nil {
+	if _, err := kv.OpenHistory(t.Context(), one); err != nil {
 		t.Fatal(err)
 	}
 	three, err := tryOpen(t, nc, patience, kv.Options{Replicas: 3})
@@ -129,7 +129,7 @@ func TestRestoreNamesOtherLists(t *testing.T) {
 	with := func(n node.Name) *kv.Store {
 		s := open(t, connect(t, []*server.Server{startServer(t)}))
 		spec := policy.Spec{App: "db", Takeover: policy.Exclusive, OnCrashLoop: policy.CrashStop, Groups: [][]node.Name{{n}}}
-		put(t, s, policy.Write{ID: "1", Cell: policy.Cell{Key: policy.ConfigKey(), Config: &policy.SpecRecord{Node: n, Digest: string(n), Specs: []policy.Spec{spec}}}})
+		put(t, s, policy.Write{ID: "1", Record: policy.Record{Key: policy.ConfigKey(), Config: &policy.SpecRecord{Node: n, Digest: string(n), Specs: []policy.Spec{spec}}}})
 		return s
 	}
 	entries, err := with("n3@h").Entries(t.Context())

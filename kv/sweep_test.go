@@ -14,7 +14,7 @@ import (
 func TestSweep(t *testing.T) {
 	nc := connect(t, []*server.Server{startServer(t)})
 	s := open(t, nc)
-	if _, err := kv.OpenLedger(t.Context(), s); err != nil {
+	if _, err := kv.OpenHistory(t.Context(), s); err != nil {
 		t.Fatal(err)
 	}
 	js, err := jetstream.New(nc)

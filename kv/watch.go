@@ -122,7 +122,7 @@ func (w *watch) load(ctx context.Context) error {
 func (w *watch) add(v *policy.View, key string, m message) {
 	w.keys[key] = m.Seq
 	if k, ok := keyOf(key); ok {
-		v.Cells = append(v.Cells, m.record(k))
+		v.Records = append(v.Records, m.record(k))
 	}
 }
 

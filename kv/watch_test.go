@@ -44,7 +44,7 @@ func watched(t *testing.T, s *kv.Store) *kvtest.Observer {
 
 func sees(app policy.App, rev policy.Revision) func(kvtest.Observed) bool {
 	return func(o kvtest.Observed) bool {
-		return o.Cells[policy.AppKey(app).String()].Rev == rev && o.Lost == ""
+		return o.Records[policy.AppKey(app).String()].Rev == rev && o.Lost == ""
 	}
 }
 
@@ -142,13 +142,13 @@ func TestAWatchSeesDamage(t *testing.T) {
 	if _, err := bucket.PutString(t.Context(), "node.n1=40h", "x"); err != nil {
 		t.Fatal(err)
 	}
-	w.Await(t, "the damage", func(o kvtest.Observed) bool { return o.Cells["node.n1=40h"].Damaged != "" })
+	w.Await(t, "the damage", func(o kvtest.Observed) bool { return o.Records["node.n1=40h"].Damaged != "" })
 	o := w.Now()
-	if c := o.Cells["app.app"]; c.Damaged != "deleted" || c.Rev == 0 {
+	if c := o.Records["app.app"]; c.Damaged != "deleted" || c.Rev == 0 {
 		t.Errorf("deleted cell: %+v", c)
 	}
-	if len(o.Cells) != 4 || o.Cells["config"].Damaged == "" || o.Cells["permit.app"].Damaged == "" || o.Losses != 0 {
-		t.Errorf("%d cells, %d times lost", len(o.Cells), o.Losses)
+	if len(o.Records) != 4 || o.Records["config"].Damaged == "" || o.Records["permit.app"].Damaged == "" || o.Losses != 0 {
+		t.Errorf("%d cells, %d times lost", len(o.Records), o.Losses)
 	}
 }
 
@@ -166,7 +166,7 @@ func TestAWatchNoticesKeysThatWereRemovedWithoutATrace(t *testing.T) {
 	if err := stream.Purge(t.Context(), jetstream.WithPurgeSubject("$KV.regent_test.app.app")); err != nil {
 		t.Fatal(err)
 	}
-	w.Await(t, "a snapshot without the cell", func(o kvtest.Observed) bool { return o.Lost == "" && len(o.Cells) == 0 })
+	w.Await(t, "a snapshot without the cell", func(o kvtest.Observed) bool { return o.Lost == "" && len(o.Records) == 0 })
 }
 
 func TestAnIdentityThatIsMissingIsSeen(t *testing.T) {
@@ -225,7 +225,7 @@ func TestAWatchIsNotMisledByMessagesOfOthers(t *testing.T) {
 	}
 	next := put(t, s, appWrite("app", 2, rev, "2"))
 	w.Await(t, "the next change", sees("app", next))
-	if c := w.Now().Cells["app.app"]; c.App == nil || c.App.Owner.Epoch != 2 {
+	if c := w.Now().Records["app.app"]; c.App == nil || c.App.Owner.Epoch != 2 {
 		t.Errorf("cell after forged messages: %+v", c)
 	}
 }
@@ -257,7 +257,7 @@ func TestHeadersOfTheMessageItselfDoNotCount(t *testing.T) {
 	if _, err := nc.RequestMsg(m, patience); err != nil {
 		t.Fatal(err)
 	}
-	w.Await(t, "the change", func(o kvtest.Observed) bool { return o.Cells["app.app"].Damaged != "" })
+	w.Await(t, "the change", func(o kvtest.Observed) bool { return o.Records["app.app"].Damaged != "" })
 	if o := w.Now(); o.Losses != 0 {
 		t.Errorf("lost %d times", o.Losses)
 	}
@@ -282,8 +282,8 @@ func TestALargeBucketIsLoaded(t *testing.T) {
 	for i := range apps {
 		put(t, s, appWrite(policy.App(fmt.Sprintf("app%d", i)), 1, 0, fmt.Sprint(i)))
 	}
-	if o := watched(t, s).Now(); len(o.Cells) != apps {
-		t.Errorf("%d cells of %d", len(o.Cells), apps)
+	if o := watched(t, s).Now(); len(o.Records) != apps {
+		t.Errorf("%d cells of %d", len(o.Records), apps)
 	}
 }
 
@@ -374,7 +374,7 @@ func TestAWatchSeesABucketThatWentBack(t *testing.T) {
 	}
 	start()
 	w.Await(t, "the old state", func(o kvtest.Observed) bool { return o.Lost == "" && o.Seq < before.Seq })
-	if o := w.Now(); o.Identity != before.Identity || o.Cells["app.app"].Rev != early {
-		t.Errorf("identity %q, before %q; cell at %d, it was at %d", o.Identity, before.Identity, o.Cells["app.app"].Rev, early)
+	if o := w.Now(); o.Identity != before.Identity || o.Records["app.app"].Rev != early {
+		t.Errorf("identity %q, before %q; cell at %d, it was at %d", o.Identity, before.Identity, o.Records["app.app"].Rev, early)
 	}
 }

@@ -81,7 +81,7 @@ func (s *store) open(ctx context.Context, deliver func(policy.View)) error {
 	}
 	limited, cancel := context.WithTimeout(ctx, historyOpenMax)
 	defer cancel()
-	switch _, err := kv.OpenLedger(limited, b); {
+	switch _, err := kv.OpenHistory(limited, b); {
 	case err == nil:
 	case ctx.Err() != nil:
 		return err
@@ -106,10 +106,10 @@ func (s *store) CAS(ctx context.Context, w policy.Write) (policy.Revision, polic
 	return b.CAS(ctx, w)
 }
 
-func (s *store) ReadThrough(ctx context.Context, key policy.Key, alt bool) (policy.Cell, error) {
+func (s *store) ReadThrough(ctx context.Context, key policy.Key, alt bool) (policy.Record, error) {
 	b, err := s.bucket()
 	if err != nil {
-		return policy.Cell{}, err
+		return policy.Record{}, err
 	}
 	return b.ReadThrough(ctx, key, alt)
 }
@@ -119,9 +119,9 @@ func (s *store) appendEvent(ctx context.Context, e audit.Event) error {
 	if err != nil {
 		return err
 	}
-	_, err = kv.BindLedger(b).Append(ctx, e)
+	_, err = kv.BindHistory(b).Append(ctx, e)
 	if errors.Is(err, kv.ErrNoQuorum) { // perhaps somebody has deleted the history: create it for the next attempt
-		_, _ = kv.OpenLedger(ctx, b)
+		_, _ = kv.OpenHistory(ctx, b)
 	}
 	return err
 }
@@ -228,13 +228,13 @@ func betterLeader(q kv.Quorum, st *machine.Status) (node.Name, bool) {
 	return policy.BetterLeader(st.Node, followers, owned)
 }
 
-// changeCookies changes the cookies of the bucket. See [kv.Store.Turn].
+// changeCookies changes the cookies of the bucket. See [kv.Store.ChangeCookies].
 func (s *store) changeCookies(ctx context.Context, own string, accepted []string) error {
 	o := s.opened.Load()
 	if o == nil {
 		return errNotOpen
 	}
-	return o.Turn(ctx, own, accepted)
+	return o.ChangeCookies(ctx, own, accepted)
 }
 
 func (s *store) identity() policy.Identity {

@@ -196,7 +196,7 @@ func (c *certifier) Certify(ctx context.Context) error {
 		Clock: cmp.Or(samehost.ClockID(), string(writer)), Mono: samehost.Boottime(), Sent: c.sent,
 	}
 	_ = c.retry(ctx, wardenRetry, "the proof of death is not in the history yet", func() error {
-		_, err := kv.BindLedger(c.store).Append(ctx, event)
+		_, err := kv.BindHistory(c.store).Append(ctx, event)
 		return err
 	})
 	return nil
@@ -243,7 +243,7 @@ func (c *certifier) markDead(ctx context.Context) error {
 	if outcome != policy.OutcomeOK {
 		return cmp.Or(err, errors.New("the record has changed"))
 	}
-	c.written = w.Cell.Node
+	c.written = w.Record.Node
 	// This message only saves time. The record is the proof.
 	news := machine.Certified{Node: c.written.Node, Session: c.written.Session, Agent: c.written.Agent, Rev: rev}
 	if err := bus.PublishDeath(c.conn.NATS(), bus.Cluster(c.watched.Cluster), news); err != nil {

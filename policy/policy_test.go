@@ -68,26 +68,26 @@ func TestCanonicalShowsEveryDifference(t *testing.T) {
 // absent record proves nothing.
 func TestEnded(t *testing.T) {
 	s := Slot{Node: "n1@h", Session: "u", SRev: 10}
-	cell := func(rev Revision, session Session, state SessionState) Cell {
-		return Cell{Rev: rev, Node: &SessionRecord{Node: "n1@h", Session: session, State: state}}
+	cell := func(rev Revision, session Session, state SessionState) Record {
+		return Record{Rev: rev, Node: &SessionRecord{Node: "n1@h", Session: session, State: state}}
 	}
 	for _, tt := range []struct {
 		name string
 		slot Slot
-		cell Cell
+		cell Record
 		want bool
 	}{
 		{"live", s, cell(12, "u", SessionLive), false},
 		{"a state of a newer version", s, cell(12, "u", "resting"), false},
-		{"only a newer version may read it", s, Cell{Rev: 99, Newer: true}, false},
+		{"only a newer version may read it", s, Record{Rev: 99, Newer: true}, false},
 		{"expired", s, cell(12, "u", SessionExpired), true},
 		{"closed", s, cell(12, "u", SessionClosed), true},
 		{"dead", s, cell(12, "u", SessionDead), true},
 		{"another session, later", s, cell(11, "v", SessionLive), true},
 		{"another session, at that revision", s, cell(10, "v", SessionLive), false},
 		{"an older session, not live, seen late", s, cell(9, "v", SessionExpired), false},
-		{"absent", s, Cell{}, false},
-		{"damaged", s, Cell{Rev: 99, Damaged: "garbage"}, false},
+		{"absent", s, Record{}, false},
+		{"damaged", s, Record{Rev: 99, Damaged: "garbage"}, false},
 		{"another node's cell", Slot{Node: "n2@h", Session: "u", SRev: 1}, cell(12, "u", SessionDead), false},
 		{"nobody", Slot{}, cell(12, "u", SessionDead), false},
 	} {

@@ -149,7 +149,7 @@ func (s Slot) Empty() bool { return s.Node == "" }
 //
 // A slot with neither SRev nor Nonce gives no right and counts as ended. It is used when a lost
 // record is written again, to name the dead owner that the app still waits for.
-func (s Slot) Ended(c Cell) bool {
+func (s Slot) Ended(c Record) bool {
 	if !s.Empty() && s.SRev == 0 && s.Nonce == "" {
 		return true
 	}
@@ -258,14 +258,14 @@ func (k Key) String() string {
 	return string(k.Kind) + "." + node.Token(k.Name)
 }
 
-// Cell is the value of one key at one revision. At most one of Node, App, Permit and Config is set.
+// Record is the value of one key at one revision. At most one of Node, App, Permit and Config is set.
 // All four are nil if
 //   - the key does not exist (Rev is 0),
 //   - the value can't be read (Damaged says why), or
 //   - only a newer version of regent may change it (Newer). This node must not replace it.
 //
-// Callers must not change what the pointers in a Cell point to.
-type Cell struct {
+// Callers must not change what the pointers in a Record point to.
+type Record struct {
 	Key     Key
 	Rev     Revision
 	Node    *SessionRecord
@@ -277,20 +277,20 @@ type Cell struct {
 }
 
 // Absent reports whether the key does not exist.
-func (c Cell) Absent() bool { return c.Rev == 0 }
+func (c Record) Absent() bool { return c.Rev == 0 }
 
 // Unusable says why the value can't be used; empty: it can, or there is none.
-func (c Cell) Unusable() string {
+func (c Record) Unusable() string {
 	if c.Newer {
 		return ByNewer
 	}
 	return c.Damaged
 }
 
-// Write is one compare-and-set. The record in Cell becomes the value of Cell.Key if the key's last
+// Write is one compare-and-set. Record becomes the value of its key if the key's last
 // revision is exactly Expect. Expect 0 means that the key must not exist.
 type Write struct {
-	Cell   Cell // Rev is ignored
+	Record Record // Rev is ignored
 	Expect Revision
 	ID     string // message id: the store applies a repeated request only once, and answers it again
 	Alt    bool   // send it through another server than usual
@@ -319,5 +319,5 @@ type View struct {
 	Lost     string // why the copy may be out of date
 	Identity Identity
 	Seq      Revision // the copy is complete up to this revision
-	Cells    []Cell   // with Snapshot: all records; otherwise the one that changed
+	Records  []Record // with Snapshot: all records; otherwise the one that changed
 }

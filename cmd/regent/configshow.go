@@ -54,7 +54,7 @@ of each node.`,
 
 // specification returns the specification of the running cluster as YAML.
 func (t *target) specification(cmd *cobra.Command) (string, error) {
-	var cell policy.Cell
+	var cell policy.Record
 	err := t.withLink(cmd, func(ctx context.Context, l *link) error {
 		return l.withStore(ctx, func(ctx context.Context, s *kv.Store) (err error) {
 			cell, err = s.Read(ctx, policy.ConfigKey())

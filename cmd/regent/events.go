@@ -59,9 +59,9 @@ func newEvents() *cobra.Command {
 
 // followEvents shows the stored events and then the new ones, until the user stops the command.
 func (t *target) followEvents(ctx context.Context, l *link, filter kv.EventFilter, show func(audit.Event) error) error {
-	var history *kv.Ledger
+	var history *kv.History
 	err := retry(ctx, func(ctx context.Context) (err error) {
-		history, err = kv.FindLedger(ctx, l.nc, l.storeOptions())
+		history, err = kv.FindHistory(ctx, l.nc, l.storeOptions())
 		return err
 	})
 	if err == nil {

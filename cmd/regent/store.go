@@ -42,7 +42,7 @@ func (l *link) withStore(ctx context.Context, use func(context.Context, *kv.Stor
 // history reads the stored events, in the order in which they were written.
 func (l *link) history(ctx context.Context, f kv.EventFilter) (events []audit.Event, err error) {
 	err = retry(ctx, func(ctx context.Context) error {
-		history, err := kv.FindLedger(ctx, l.nc, l.storeOptions())
+		history, err := kv.FindHistory(ctx, l.nc, l.storeOptions())
 		if err != nil {
 			return err
 		}

@@ -75,8 +75,8 @@ func (v *verified) check(ctx context.Context, l *link, since days) error {
 	}
 	startIsMissing := since > 0 || len(events) > 0 && events[0].Seq > 1
 	return l.withStore(ctx, func(ctx context.Context, s *kv.Store) error {
-		var records []policy.Cell
-		err := s.Past(ctx, func(r policy.Cell) error {
+		var records []policy.Record
+		err := s.Past(ctx, func(r policy.Record) error {
 			records = append(records, r)
 			return nil
 		})

@@ -41,7 +41,7 @@ func (s *told) life(n node.Name, epoch policy.Epoch, from, to time.Duration) {
 	s.by(n, to, e)
 }
 
-func judged(events []audit.Event, records []policy.Cell) *verified {
+func judged(events []audit.Event, records []policy.Record) *verified {
 	v := &verified{cluster: "default", skew: skewDefault}
 	v.report = audit.Check(events, records, audit.Options{Skew: v.skew})
 	return v
@@ -55,14 +55,14 @@ func TestVerifyPrints(t *testing.T) {
 	broken.life("node1@lxw", 1, 0, 5*time.Second)
 	broken.life("node2@lxw", 2, 2*time.Second, 9*time.Second)
 	broken.events = slices.DeleteFunc(broken.events, func(e audit.Event) bool { return e.Seq == 4 })
-	record := func(rev policy.Revision, high policy.Epoch) policy.Cell {
-		return policy.Cell{Key: policy.AppKey("myapp"), Rev: rev, App: &policy.AppRecord{
+	record := func(rev policy.Revision, high policy.Epoch) policy.Record {
+		return policy.Record{Key: policy.AppKey("myapp"), Rev: rev, App: &policy.AppRecord{
 			App: "myapp", High: high, Owner: policy.Slot{Node: "node1@lxw", Session: "s", Nonce: policy.Nonce(rune('a' + rev)), Epoch: high},
 		}}
 	}
 	for name, v := range map[string]*verified{
-		"clean":   judged(clean.events, []policy.Cell{record(1, 1), record(2, 2)}),
-		"broken":  judged(append(clean.events, audit.Event{Seq: 7, Time: clean.events[5].Time, Type: audit.DoubleOwner, App: "myapp", Detail: "seen"}), []policy.Cell{record(1, 2), record(2, 1)}),
+		"clean":   judged(clean.events, []policy.Record{record(1, 1), record(2, 2)}),
+		"broken":  judged(append(clean.events, audit.Event{Seq: 7, Time: clean.events[5].Time, Type: audit.DoubleOwner, App: "myapp", Detail: "seen"}), []policy.Record{record(1, 2), record(2, 1)}),
 		"missing": judged(broken.events, nil),
 		"empty":   judged(nil, nil),
 	} {

@@ -37,9 +37,9 @@ func (s cutStore) CAS(ctx context.Context, w policy.Write) (policy.Revision, pol
 	return s.Memory.CAS(ctx, w)
 }
 
-func (s cutStore) ReadThrough(ctx context.Context, key policy.Key, _ bool) (policy.Cell, error) {
+func (s cutStore) ReadThrough(ctx context.Context, key policy.Key, _ bool) (policy.Record, error) {
 	if s.cut.Load() {
-		return policy.Cell{}, errDown
+		return policy.Record{}, errDown
 	}
 	return s.Memory.Read(ctx, key)
 }

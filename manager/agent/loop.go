@@ -211,7 +211,7 @@ func (l *loop) write(ctx context.Context, a machine.Write) {
 	}
 	l.Post(machine.Wrote{Req: a.Req, Outcome: outcome, Rev: rev})
 	if outcome != policy.OutcomeOK {
-		l.opts.Logger.Debug("write", "op", string(a.Op), "key", a.Write.Cell.Key.String(), "expect", a.Write.Expect, "outcome", outcome.String(), "cause", err)
+		l.opts.Logger.Debug("write", "op", string(a.Op), "key", a.Write.Record.Key.String(), "expect", a.Write.Expect, "outcome", outcome.String(), "cause", err)
 	}
 }
 
@@ -219,7 +219,7 @@ func (l *loop) read(ctx context.Context, a machine.Read) {
 	ctx, cancel := context.WithTimeout(ctx, l.config.Lease.Request)
 	defer cancel()
 	record, err := l.Store.ReadThrough(ctx, a.Key, a.Alt)
-	l.Post(machine.ReadDone{Req: a.Req, OK: err == nil, Cell: record})
+	l.Post(machine.ReadDone{Req: a.Req, OK: err == nil, Record: record})
 }
 
 func (l *loop) publish(b machine.Heartbeat) {

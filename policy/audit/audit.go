@@ -34,7 +34,7 @@ type Finding struct {
 	Text     string
 	Exact    bool // false: by the time of day only
 	Evidence []Event
-	Records  []policy.Cell // records from the bucket that are evidence
+	Records  []policy.Record // records from the bucket that are evidence
 }
 
 // Gap is something that Check could not judge.
@@ -76,7 +76,7 @@ type Report struct {
 }
 
 // Check judges a history. Events and records may be in any order and may be repeated.
-func Check(events []Event, records []policy.Cell, opts Options) Report {
+func Check(events []Event, records []policy.Record, opts Options) Report {
 	h := newHistory(events, opts)
 	h.checkRecords(records)
 	for _, a := range h.apps {

@@ -211,9 +211,9 @@ func lines(events []Event) string {
 	return b.String()
 }
 
-func record(rev policy.Revision, rec policy.AppRecord) policy.Cell {
+func record(rev policy.Revision, rec policy.AppRecord) policy.Record {
 	rec.App = "a"
-	return policy.Cell{Key: policy.AppKey("a"), Rev: rev, App: &rec}
+	return policy.Record{Key: policy.AppKey("a"), Rev: rev, App: &rec}
 }
 
 func slot(n node.Name, epoch policy.Epoch, nonce policy.Nonce) policy.Slot {
@@ -221,25 +221,25 @@ func slot(n node.Name, epoch policy.Epoch, nonce policy.Nonce) policy.Slot {
 }
 
 func TestRecords(t *testing.T) {
-	owned := func(rev policy.Revision, n node.Name, epoch policy.Epoch, nonce policy.Nonce) policy.Cell {
+	owned := func(rev policy.Revision, n node.Name, epoch policy.Epoch, nonce policy.Nonce) policy.Record {
 		return record(rev, policy.AppRecord{Owner: slot(n, epoch, nonce), High: epoch})
 	}
 	free := record(3, policy.AppRecord{Owner: policy.Slot{Epoch: 2, Nonce: "b"}, High: 2})
 	for name, tt := range map[string]struct {
-		cells []policy.Cell
+		cells []policy.Record
 		want  []Kind
 	}{
-		"owners one after the other": {[]policy.Cell{owned(1, "n1@h", 1, "a"), owned(2, "n2@h", 2, "b"), free, owned(4, "n1@h", 3, "c")}, nil},
-		"reserved, then taken": {[]policy.Cell{
+		"owners one after the other": {[]policy.Record{owned(1, "n1@h", 1, "a"), owned(2, "n2@h", 2, "b"), free, owned(4, "n1@h", 3, "c")}, nil},
+		"reserved, then taken": {[]policy.Record{
 			owned(1, "n1@h", 1, "a"), record(2, policy.AppRecord{Owner: slot("n1@h", 1, "a"), Next: slot("n2@h", 2, "b"), High: 2}), owned(3, "n2@h", 2, "b"),
 		}, nil},
-		"given twice":                 {[]policy.Cell{owned(1, "n1@h", 1, "a"), owned(2, "n2@h", 1, "b")}, []Kind{TwoClaims}},
-		"given again after a release": {[]policy.Cell{free, owned(4, "n1@h", 2, "c")}, []Kind{TwoClaims}},
-		"went back":                   {[]policy.Cell{owned(1, "n1@h", 4, "a"), owned(2, "n2@h", 3, "b")}, []Kind{WentBack}},
-		"the revisions are the order": {[]policy.Cell{owned(9, "n2@h", 3, "b"), owned(2, "n1@h", 2, "a")}, nil},
-		"of a newer version":          {[]policy.Cell{owned(1, "n1@h", 4, "a"), {Key: policy.AppKey("a"), Rev: 2, Newer: true}}, nil},
-		"unreadable":                  {[]policy.Cell{{Key: policy.AppKey("a"), Rev: 1, Damaged: "no JSON"}}, nil},
-		"sessions are passed over":    {[]policy.Cell{{Key: policy.NodeKey("n1@h"), Rev: 1}}, nil},
+		"given twice":                 {[]policy.Record{owned(1, "n1@h", 1, "a"), owned(2, "n2@h", 1, "b")}, []Kind{TwoClaims}},
+		"given again after a release": {[]policy.Record{free, owned(4, "n1@h", 2, "c")}, []Kind{TwoClaims}},
+		"went back":                   {[]policy.Record{owned(1, "n1@h", 4, "a"), owned(2, "n2@h", 3, "b")}, []Kind{WentBack}},
+		"the revisions are the order": {[]policy.Record{owned(9, "n2@h", 3, "b"), owned(2, "n1@h", 2, "a")}, nil},
+		"of a newer version":          {[]policy.Record{owned(1, "n1@h", 4, "a"), {Key: policy.AppKey("a"), Rev: 2, Newer: true}}, nil},
+		"unreadable":                  {[]policy.Record{{Key: policy.AppKey("a"), Rev: 1, Damaged: "no JSON"}}, nil},
+		"sessions are passed over":    {[]policy.Record{{Key: policy.NodeKey("n1@h"), Rev: 1}}, nil},
 	} {
 		t.Run(name, func(t *testing.T) {
 			r := Check(nil, tt.cells, opts)

@@ -113,11 +113,11 @@ func (h *history) checkAlive(e *Event, what string) {
 }
 
 // checkRecords checks the revisions of app records that the store still has. Their order is certain.
-func (h *history) checkRecords(all []policy.Cell) {
-	all = slices.DeleteFunc(slices.Clone(all), func(c policy.Cell) bool { return c.Key.Kind != policy.KeyApp })
-	slices.SortStableFunc(all, func(a, b policy.Cell) int { return cmp.Compare(a.Rev, b.Rev) })
+func (h *history) checkRecords(all []policy.Record) {
+	all = slices.DeleteFunc(slices.Clone(all), func(c policy.Record) bool { return c.Key.Kind != policy.KeyApp })
+	slices.SortStableFunc(all, func(a, b policy.Record) int { return cmp.Compare(a.Rev, b.Rev) })
 	h.report.Records = len(all)
-	for _, revisions := range groupBy(all, func(c policy.Cell) string { return c.Key.Name }) {
+	for _, revisions := range groupBy(all, func(c policy.Record) string { return c.Key.Name }) {
 		h.checkRecord(revisions)
 	}
 }
@@ -125,12 +125,12 @@ func (h *history) checkRecords(all []policy.Cell) {
 // given is an epoch that a record has given to a claim.
 type given struct {
 	slot   policy.Slot
-	record policy.Cell
+	record policy.Record
 }
 
 // checkRecord checks the revisions of one record, oldest first.
-func (h *history) checkRecord(revisions []policy.Cell) {
-	var last policy.Cell
+func (h *history) checkRecord(revisions []policy.Record) {
+	var last policy.Record
 	claims := map[policy.Epoch]given{}
 	for _, c := range revisions {
 		if c.Newer {
@@ -162,8 +162,8 @@ func (h *history) checkRecord(revisions []policy.Cell) {
 
 func claimant(s policy.Slot) node.Name { return cmp.Or(s.Node, "a claim that was released") }
 
-func (h *history) findRecord(kind Kind, a, b policy.Cell, text string) {
+func (h *history) findRecord(kind Kind, a, b policy.Record, text string) {
 	h.report.Findings = append(h.report.Findings, Finding{
-		Kind: kind, App: policy.App(b.Key.Name), Text: text, Exact: true, Records: []policy.Cell{a, b},
+		Kind: kind, App: policy.App(b.Key.Name), Text: text, Exact: true, Records: []policy.Record{a, b},
 	})
 }

@@ -59,7 +59,7 @@ func (m *Machine) alarm(a *app, key string, h audit.Event) {
 
 // checkEpochOrder checks a record in the mirror. Revisions are compared only here, since an answer
 // may come from another bucket than the mirror.
-func (m *Machine) checkEpochOrder(c policy.Cell) {
+func (m *Machine) checkEpochOrder(c policy.Record) {
 	a := m.appOf[policy.App(c.Key.Name)]
 	if c.App == nil || a == nil || a.Spec == nil {
 		return

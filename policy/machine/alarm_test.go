@@ -147,9 +147,9 @@ func TestAlarmEpochWentBack(t *testing.T) {
 // same bucket proves nothing, whatever this node was acknowledged meanwhile.
 func TestNoAlarmForAnOldPicture(t *testing.T) {
 	r, owner, before := rivals(t)
-	old := policy.View{Snapshot: true, Identity: bucketID, Seq: r.rev - 1, Cells: []policy.Cell{r.cells[policy.AppKey(theApp)]}}
+	old := policy.View{Snapshot: true, Identity: bucketID, Seq: r.rev - 1, Records: []policy.Record{r.cells[policy.AppKey(theApp)]}}
 	rec := ownedBy(before, 4)
-	old.Cells[0].App, old.Cells[0].Rev = &rec, 3
+	old.Records[0].App, old.Records[0].Rev = &rec, 3
 	r.put(ownedBy(owner, 6))
 	r.step(Viewed{View: old})
 	r.wantAlarms(0)
@@ -161,7 +161,7 @@ func TestNoAlarmForAnOldPicture(t *testing.T) {
 func TestAlarmBucketWithLowerEpochs(t *testing.T) {
 	r, _, before := rivals(t)
 	rec := ownedBy(before, 2)
-	r.step(Viewed{View: policy.View{Snapshot: true, Identity: "another", Seq: 2, Cells: []policy.Cell{{Key: policy.AppKey(theApp), Rev: 2, App: &rec}}}})
+	r.step(Viewed{View: policy.View{Snapshot: true, Identity: "another", Seq: 2, Records: []policy.Record{{Key: policy.AppKey(theApp), Rev: 2, App: &rec}}}})
 	r.wantAlarms(1)
 }
 
@@ -201,7 +201,7 @@ func TestAdoptedSessionEndsWithItsBucket(t *testing.T) {
 	r.unknown(w)
 	r.reread()
 	r.write(OpRenew)
-	r.cells = map[policy.Key]policy.Cell{}
+	r.cells = map[policy.Key]policy.Record{}
 	r.step(Viewed{View: policy.View{Snapshot: true, Identity: "another", Seq: 2}})
 	r.pass(r.m.quarantine() + 100*time.Millisecond)
 	r.write(OpRegister)

@@ -117,7 +117,7 @@ func (m *Machine) write(a *app, op Op, change func(*policy.AppRecord)) *request 
 	}
 	old := rec
 	change(&rec)
-	r := m.put(&a.record, op, policy.Cell{App: &rec}, a.rev)
+	r := m.put(&a.record, op, policy.Record{App: &rec}, a.rev)
 	r.old = old
 	return r
 }
@@ -127,7 +127,7 @@ func (m *Machine) slot() policy.Slot {
 }
 
 // appWriteAccepted handles an acknowledged write to an app's record.
-func (m *Machine) appWriteAccepted(r *request, value policy.Cell) {
+func (m *Machine) appWriteAccepted(r *request, value policy.Record) {
 	a, old := m.appOf[policy.App(value.Key.Name)], r.old
 	switch r.op {
 	case OpClaim:
@@ -188,7 +188,7 @@ func (m *Machine) isRunning(a *app) bool {
 }
 
 // learnApp takes a value of an app's record.
-func (m *Machine) learnApp(c policy.Cell) {
+func (m *Machine) learnApp(c policy.Record) {
 	a := m.appOf[policy.App(c.Key.Name)]
 	if a == nil || a.Spec == nil {
 		m.keepUndistributed(c)

@@ -179,7 +179,7 @@ func TestRule8BucketIdentity(t *testing.T) {
 		deadline := r.m.session.deadline
 		seen := r.now
 		another(r)
-		r.cells = map[policy.Key]policy.Cell{}
+		r.cells = map[policy.Key]policy.Record{}
 		r.pass(deadline.Sub(r.now) - time.Millisecond)
 		r.quiet()
 		r.pass(time.Millisecond)
@@ -231,12 +231,12 @@ func TestRule8BucketIdentity(t *testing.T) {
 	})
 	// setBack is an owner whose store loses all from its claim on, and in which
 	// somebody else has claimed since.
-	setBack := func(t *testing.T, opts ...rigOption) (r *rig, run RunID, theirs policy.Cell) {
+	setBack := func(t *testing.T, opts ...rigOption) (r *rig, run RunID, theirs policy.Record) {
 		r = newRig(t, opts...)
 		p := r.stranger(n1)
 		run, c := r.owns()
 		rec := ownedBy(p, 5)
-		theirs = policy.Cell{Key: c.Key, Rev: c.Rev - 1, App: &rec}
+		theirs = policy.Record{Key: c.Key, Rev: c.Rev - 1, App: &rec}
 		r.cells[c.Key] = theirs
 		return r, run, theirs
 	}
@@ -260,7 +260,7 @@ func TestRule8BucketIdentity(t *testing.T) {
 	})
 	t.Run("back, and then on by changes", func(t *testing.T) {
 		r, run, theirs := setBack(t)
-		r.step(Viewed{View: policy.View{Snapshot: true, Identity: bucketID, Seq: theirs.Rev, Cells: []policy.Cell{theirs}}})
+		r.step(Viewed{View: policy.View{Snapshot: true, Identity: bucketID, Seq: theirs.Rev, Records: []policy.Record{theirs}}})
 		r.quiet() // it may be an old mirror
 		r.step(Viewed{View: policy.View{Identity: bucketID, Seq: 500}})
 		if r.trusts() || r.killed() != run {
@@ -297,7 +297,7 @@ func TestRule8BucketIdentity(t *testing.T) {
 	})
 	// forgets is a store that loses a record whose claim was acknowledged, and was
 	// not yet in the mirror.
-	forgets := func(t *testing.T) (r *rig, run RunID, lost policy.Cell) {
+	forgets := func(t *testing.T) (r *rig, run RunID, lost policy.Record) {
 		r = newRig(t)
 		s, c := r.starting()
 		r.step(Started{Run: s.Run})

@@ -11,7 +11,7 @@ func TestA0Create(t *testing.T) {
 	t.Run("absent and told to start", func(t *testing.T) {
 		r := newRig(t)
 		r.call(VerbStart)
-		w := r.wants(OpCreate, policy.Cell{}, func(rec *policy.AppRecord) {
+		w := r.wants(OpCreate, policy.Record{}, func(rec *policy.AppRecord) {
 			rec.Want, rec.First, rec.Since = policy.WantRun, policy.FirstWait, rigWall
 		})
 		r.ok(w)
@@ -260,7 +260,7 @@ func TestA1ClaimNeeds(t *testing.T) {
 			r.pass(failurePause - time.Second)
 		}},
 		{"a record of this app", nil, func(r *rig, _ *peer) {
-			r.store(policy.Cell{Key: policy.AppKey("other"), App: &policy.AppRecord{App: "other", Want: policy.WantRun}})
+			r.store(policy.Record{Key: policy.AppKey("other"), App: &policy.AppRecord{App: "other", Want: policy.WantRun}})
 		}},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
@@ -305,8 +305,8 @@ func TestA1ClaimOutcome(t *testing.T) {
 		r.reread()
 		r.noStart()
 		again := r.wants(OpClaim, c, r.claimWrite(policy.StartNormal, nil))
-		if again.Write.Cell.App.Owner.Epoch != 6 {
-			t.Errorf("epoch %d, want 6", again.Write.Cell.App.Owner.Epoch)
+		if again.Write.Record.App.Owner.Epoch != 6 {
+			t.Errorf("epoch %d, want 6", again.Write.Record.App.Owner.Epoch)
 		}
 		r.step(Wrote{Req: w.Req, Outcome: policy.OutcomeOK, Rev: c.Rev})
 		r.noStart() // the OK of claim 1 is none for claim 2
@@ -323,7 +323,7 @@ func TestA1ClaimOutcome(t *testing.T) {
 		r.noWrite()
 		r.pass(100 * time.Millisecond)
 		again := r.write(OpClaim)
-		if again.Write.Expect != w.Write.Expect || again.Write.Cell.App.Owner.Epoch != 6 || again.Write.ID == w.Write.ID {
+		if again.Write.Expect != w.Write.Expect || again.Write.Record.App.Owner.Epoch != 6 || again.Write.ID == w.Write.ID {
 			t.Errorf("claim 2 = %+v", again.Write)
 		}
 		r.store(r.commit(w)) // claim 1 lands, is read, while claim 2 is open
@@ -366,7 +366,7 @@ func TestA1ClaimOutcome(t *testing.T) {
 func TestReassertEchoFirst(t *testing.T) {
 	r := newRig(t)
 	_, cell := r.owns()
-	r.store(policy.Cell{Key: cell.Key, Damaged: "garbage"})
+	r.store(policy.Record{Key: cell.Key, Damaged: "garbage"})
 	w := r.write(OpReassert)
 	echo := r.commit(w)
 	r.step(r.change(echo))

@@ -25,7 +25,7 @@ func TestS5Close(t *testing.T) {
 		w := r.write(OpClose)
 		want := *old.Node
 		want.State, want.Seq = policy.SessionClosed, want.Seq+1
-		if got := *w.Write.Cell.Node; got != want || w.Write.Expect != old.Rev {
+		if got := *w.Write.Record.Node; got != want || w.Write.Expect != old.Rev {
 			t.Errorf("S5 writes %+v at %d, want %+v at %d", got, w.Write.Expect, want, old.Rev)
 		}
 		r.ok(w)
@@ -65,7 +65,7 @@ func TestS5Close(t *testing.T) {
 		r.call(VerbShutdown)
 		w := r.write(OpClose)
 		r.unheard = true
-		mine := *w.Write.Cell.Node
+		mine := *w.Write.Record.Node
 		mine.State, mine.Seq = policy.SessionLive, 99 // a renewal of unknown outcome landed
 		c := r.putNode(mine)
 		r.refuse(w)
@@ -79,7 +79,7 @@ func TestS5Close(t *testing.T) {
 		r.call(VerbShutdown)
 		w := r.write(OpClose)
 		r.unheard = true
-		gone := *w.Write.Cell.Node
+		gone := *w.Write.Record.Node
 		gone.State = policy.SessionExpired
 		r.putNode(gone)
 		r.refuse(w)

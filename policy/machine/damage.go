@@ -11,7 +11,7 @@ import (
 
 // unusable says why a value can't be used as the record of this app: it can't be read, or its epoch
 // can't be true.
-func (a *app) unusable(c policy.Cell) string {
+func (a *app) unusable(c policy.Record) string {
 	switch {
 	case c.Unusable() != "":
 		return c.Unusable()
@@ -26,7 +26,7 @@ func (a *app) unusable(c policy.Cell) string {
 }
 
 // impossibleOwner says why nothing could ever prove that a session of the record has ended.
-func impossibleOwner(c policy.Cell) string {
+func impossibleOwner(c policy.Record) string {
 	switch {
 	case c.App == nil:
 	case max(c.App.Owner.SRev, c.App.Next.SRev) > c.Rev:

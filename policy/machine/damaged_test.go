@@ -11,11 +11,11 @@ import (
 // Rule 6: while the record of an app is lost or damaged nobody claims it, but
 // whatever is asked of it is answered.
 
-var damagedCell = policy.Cell{Key: policy.AppKey(theApp), Damaged: "garbage"}
+var damagedCell = policy.Record{Key: policy.AppKey(theApp), Damaged: "garbage"}
 
 // unusableCells are the ways in which a record can't be used; all of epoch 4 and below
 // is gone.
-var unusableCells = map[string]policy.Cell{
+var unusableCells = map[string]policy.Record{
 	"garbage":     damagedCell,
 	"no record":   {Key: damagedCell.Key},
 	"lower epoch": {Key: damagedCell.Key, App: &policy.AppRecord{App: theApp, High: 1, Want: policy.WantRun}},
@@ -73,7 +73,7 @@ func TestRule6Stop(t *testing.T) {
 			r.quiet()
 			r.pending()
 			r.pass(50 * time.Millisecond)
-			r.ok(r.wants(OpRecreate, policy.Cell{Rev: c.Rev}, stoppedAnew(5+policy.EpochGap)))
+			r.ok(r.wants(OpRecreate, policy.Record{Rev: c.Rev}, stoppedAnew(5+policy.EpochGap)))
 			if err := r.answer(); err != nil {
 				t.Errorf("stop: %v", err)
 			}
@@ -83,8 +83,8 @@ func TestRule6Stop(t *testing.T) {
 			r.ok(r.write(OpStartWant))
 			r.pass(r.lease().TRes()) // n1 is better, and is not started
 			r.peers[0].ends(policy.SessionDead)
-			if w := r.write(OpClaim); w.Write.Cell.App.Owner.Epoch != 6+policy.EpochGap {
-				t.Errorf("claim = %+v", w.Write.Cell.App)
+			if w := r.write(OpClaim); w.Write.Record.App.Owner.Epoch != 6+policy.EpochGap {
+				t.Errorf("claim = %+v", w.Write.Record.App)
 			}
 		})
 		t.Run("at the node that runs it: written back, then stopped: "+name, func(t *testing.T) {
@@ -116,7 +116,7 @@ func TestRule6Stop(t *testing.T) {
 			r.pass(r.m.quarantine() + 100*time.Millisecond)
 			r.noStart()
 			w := r.write(OpRecreate)
-			if w.Write.Expect != c.Rev || w.Write.Cell.App.Want != policy.WantStopped {
+			if w.Write.Expect != c.Rev || w.Write.Record.App.Want != policy.WantStopped {
 				t.Errorf("re-created = %+v", w.Write)
 			}
 			r.ok(w)
@@ -164,8 +164,8 @@ func TestRule6Stop(t *testing.T) {
 		r.ok(w) // decided before it heard
 		r.stopped()
 		r.step(Exited{Run: run, Normal: true})
-		if rel := r.write(OpRelease); rel.Write.Cell.App.High != 9 || rel.Write.Cell.App.Want != policy.WantStopped {
-			t.Errorf("release = %+v", rel.Write.Cell.App)
+		if rel := r.write(OpRelease); rel.Write.Record.App.High != 9 || rel.Write.Record.App.Want != policy.WantStopped {
+			t.Errorf("release = %+v", rel.Write.Record.App)
 		}
 	})
 	t.Run("by one that has heard so before", func(t *testing.T) {
@@ -174,8 +174,8 @@ func TestRule6Stop(t *testing.T) {
 		q := r.join(n3)
 		q.says(func(a *AppHeartbeat) { a.Epoch = 9 })
 		r.call(VerbStop, everywhere)
-		if w := r.write(OpStopWant); w.Write.Cell.App.High != 9 {
-			t.Errorf("stop = %+v", w.Write.Cell.App)
+		if w := r.write(OpStopWant); w.Write.Record.App.High != 9 {
+			t.Errorf("stop = %+v", w.Write.Record.App)
 		}
 	})
 	t.Run("started again meanwhile: written anew to run", func(t *testing.T) {
@@ -200,8 +200,8 @@ func TestRule6Stop(t *testing.T) {
 		w := r.write(OpRecreate)
 		r.step(Command{ID: 2, Verb: VerbStart, App: theApp})
 		r.ok(w)
-		if start := r.write(OpStartWant); start.Write.Cell.App.Want != policy.WantRun {
-			t.Errorf("start = %+v", start.Write.Cell.App)
+		if start := r.write(OpStartWant); start.Write.Record.App.Want != policy.WantRun {
+			t.Errorf("start = %+v", start.Write.Record.App)
 		}
 	})
 	t.Run("what never had a record is stopped", func(t *testing.T) {
@@ -221,7 +221,7 @@ func TestRule6Stop(t *testing.T) {
 		r.step(Command{ID: 2, Verb: VerbStop, App: theApp, All: true})
 		r.replies = nil // of the start, which was stopped
 		r.pass(100 * time.Millisecond)
-		r.ok(r.wants(OpStopWant, policy.Cell{}, stoppedAnew(0)))
+		r.ok(r.wants(OpStopWant, policy.Record{}, stoppedAnew(0)))
 		if err := r.answer(); err != nil {
 			t.Errorf("stop: %v", err)
 		}

@@ -46,8 +46,8 @@ func TestRule7ImpossibleEpochs(t *testing.T) {
 		q.says(func(a *AppHeartbeat) { a.Epoch = policy.EpochMax })
 		r.call(VerbStart)
 		r.ok(r.write(OpCreate))
-		if w := r.write(OpClaim); w.Write.Cell.App.High != 1 {
-			t.Errorf("claim = %+v", w.Write.Cell.App)
+		if w := r.write(OpClaim); w.Write.Record.App.High != 1 {
+			t.Errorf("claim = %+v", w.Write.Record.App)
 		}
 	})
 	t.Run("in a free record: above what may have been given meanwhile", func(t *testing.T) {
@@ -61,16 +61,16 @@ func TestRule7ImpossibleEpochs(t *testing.T) {
 		if anew < 1000 || anew.Impossible(4) {
 			t.Errorf("written anew at %d", anew)
 		}
-		if w := r.write(OpClaim); w.Write.Cell.App.Owner.Epoch != anew+1 {
-			t.Errorf("claim = %+v", w.Write.Cell.App)
+		if w := r.write(OpClaim); w.Write.Record.App.Owner.Epoch != anew+1 {
+			t.Errorf("claim = %+v", w.Write.Record.App)
 		}
 	})
 	t.Run("a node that remembers none believes the record", func(t *testing.T) {
 		r := newRig(t)
 		r.put(free(1 << 40))
 		r.call(VerbStart)
-		if w := r.write(OpClaim); w.Write.Cell.App.Owner.Epoch != 1<<40+1 {
-			t.Errorf("claim = %+v", w.Write.Cell.App)
+		if w := r.write(OpClaim); w.Write.Record.App.Owner.Epoch != 1<<40+1 {
+			t.Errorf("claim = %+v", w.Write.Record.App)
 		}
 	})
 	t.Run("but not if no epoch is left above it", func(t *testing.T) {
@@ -93,8 +93,8 @@ func TestRule7ImpossibleEpochs(t *testing.T) {
 			}
 			p.ends(policy.SessionDead)
 			r.pass(5 * time.Second)
-			if w := r.write(OpClaim); w.Write.Cell.App.Owner.Epoch != e+1 {
-				t.Errorf("claim = %+v", w.Write.Cell.App)
+			if w := r.write(OpClaim); w.Write.Record.App.Owner.Epoch != e+1 {
+				t.Errorf("claim = %+v", w.Write.Record.App)
 			}
 		})
 	}

@@ -162,7 +162,7 @@ func (m *Machine) endLostSession(a *app) {
 // checked. If the node has renewed its session since, the store refuses the write.
 func (m *Machine) endSession(mb *member, rec policy.SessionRecord, op Op, state policy.SessionState) {
 	rec.State = state
-	m.put(&mb.record, op, policy.Cell{Node: &rec}, mb.rev)
+	m.put(&mb.record, op, policy.Record{Node: &rec}, mb.rev)
 }
 
 // A warden's message is only a hint: this node reads the session record from the leader. A message

@@ -224,8 +224,8 @@ func TestEndedNodes(t *testing.T) {
 			run, _ := r.owns()
 			r.edit(func(rec *policy.AppRecord) { rec.Ended = []policy.EndedNode{e} })
 			r.step(Exited{Run: run})
-			if w := r.write(OpMarkEnded); w.Write.Cell.App.Want != policy.WantRun {
-				t.Errorf("want = %s", w.Write.Cell.App.Want)
+			if w := r.write(OpMarkEnded); w.Write.Record.App.Want != policy.WantRun {
+				t.Errorf("want = %s", w.Write.Record.App.Want)
 			}
 		}
 	})
@@ -240,8 +240,8 @@ func TestEndedNodes(t *testing.T) {
 		r := newRig(t, kind(policy.Transient))
 		run, _ := r.owns()
 		r.step(Exited{Run: run, Normal: true})
-		if w := r.write(OpRelease); w.Write.Cell.App.Want != policy.WantStopped {
-			t.Errorf("want = %s", w.Write.Cell.App.Want)
+		if w := r.write(OpRelease); w.Write.Record.App.Want != policy.WantStopped {
+			t.Errorf("want = %s", w.Write.Record.App.Want)
 		}
 	})
 	t.Run("a first start of a permanent app that fails ends the node (A-22)", func(t *testing.T) {

@@ -57,9 +57,9 @@ type (
 
 	// ReadDone answers a Read. Without OK the read has failed.
 	ReadDone struct {
-		Req  RequestID
-		OK   bool
-		Cell policy.Cell
+		Req    RequestID
+		OK     bool
+		Record policy.Record
 	}
 
 	// Remembered answers a Remember. Without OK the disk still has the Memory from before.

@@ -81,7 +81,7 @@ func (m *Machine) distribute(a *app) {
 
 // keepUndistributed keeps the newest record of an app that is not distributed here: a later
 // specification may add the app.
-func (m *Machine) keepUndistributed(c policy.Cell) {
+func (m *Machine) keepUndistributed(c policy.Record) {
 	name := policy.App(c.Key.Name)
 	if old, known := m.undistributedRecords[name]; !known || c.Rev > old.Rev {
 		m.undistributedRecords[name] = c

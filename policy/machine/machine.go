@@ -124,8 +124,8 @@ type Machine struct {
 	memberOf             map[node.Name]*member
 	apps                 []*app // sorted by name
 	appOf                map[policy.App]*app
-	undistributedRecords map[policy.App]policy.Cell // records of apps that are not distributed here
-	permits              map[policy.App]*record     // stored permissions
+	undistributedRecords map[policy.App]policy.Record // records of apps that are not distributed here
+	permits              map[policy.App]*record       // stored permissions
 	spec                 spec
 
 	requests   map[RequestID]*request
@@ -153,7 +153,7 @@ func New(cfg Config, now Instant) *Machine {
 		disk:                 disk{wanted: cfg.Memory.clone(), durable: cfg.Memory},
 		memberOf:             map[node.Name]*member{},
 		appOf:                map[policy.App]*app{},
-		undistributedRecords: map[policy.App]policy.Cell{},
+		undistributedRecords: map[policy.App]policy.Record{},
 		permits:              map[policy.App]*record{},
 		spec:                 newSpec(cfg.Specification),
 		requests:             map[RequestID]*request{},

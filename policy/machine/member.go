@@ -84,7 +84,7 @@ func (m *Machine) mine(s policy.Slot) bool {
 // learnNode takes a new value of a node's session record. Each change, also one to a lower
 // revision, restarts the time after which others may expire the session. If the value can't be
 // read, the last readable one is kept.
-func (m *Machine) learnNode(c policy.Cell) {
+func (m *Machine) learnNode(c policy.Record) {
 	mb := m.member(node.Name(c.Key.Name))
 	switch {
 	case c.Absent() || c.Rev == mb.rev && !mb.rewritten(c):
@@ -146,7 +146,7 @@ func altered(old, rec *policy.SessionRecord) bool {
 // rewritten reports whether the known revision now has another value: the store lost writes and
 // used the revision again. With the old value, this node could end the session of a process that
 // has registered since.
-func (mb *member) rewritten(c policy.Cell) bool {
+func (mb *member) rewritten(c policy.Record) bool {
 	old := mb.value
 	return old.Rev == c.Rev && old.Node != nil && c.Node != nil && *old.Node != *c.Node
 }

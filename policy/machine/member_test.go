@@ -15,19 +15,19 @@ import (
 func nodes(ns ...node.Name) []node.Name { return ns }
 
 // wantsState checks a write that only ends the session in a node's cell.
-func (r *rig) wantsState(op Op, old policy.Cell, state policy.SessionState) Write {
+func (r *rig) wantsState(op Op, old policy.Record, state policy.SessionState) Write {
 	r.t.Helper()
 	w := r.write(op)
 	want := *old.Node
 	want.State = state
-	if got := *w.Write.Cell.Node; !reflect.DeepEqual(got, want) || w.Write.Expect != old.Rev {
+	if got := *w.Write.Record.Node; !reflect.DeepEqual(got, want) || w.Write.Expect != old.Rev {
 		r.t.Errorf("%s writes %+v at %d, want %+v at %d", op, got, w.Write.Expect, want, old.Rev)
 	}
 	return w
 }
 
 // frozen is a node that neither beats nor renews any more; its cell is old.
-func (r *rig) frozen(n node.Name, change func(*policy.SessionRecord)) policy.Cell {
+func (r *rig) frozen(n node.Name, change func(*policy.SessionRecord)) policy.Record {
 	r.t.Helper()
 	p := r.stranger(n)
 	p.rec.Session, p.rec.Agent = "s-old", p.agent

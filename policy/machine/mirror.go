@@ -20,18 +20,18 @@ type bucket struct {
 	maybeSetBack bool    // the mirror went back; why is not certain yet
 	wasSetBack   bool    // the store was certainly set back: acknowledged writes are lost
 
-	mirror  map[policy.Key]policy.Cell // nil: the store has sent nothing yet
-	at      policy.Revision            // revision of the mirror
-	seq     policy.Revision            // highest revision that the mirror had
-	ready   bool                       // the mirror was complete once: a record that was not in it does not exist
-	lost    string                     // why the mirror is not current; empty: it is
+	mirror  map[policy.Key]policy.Record // nil: the store has sent nothing yet
+	at      policy.Revision              // revision of the mirror
+	seq     policy.Revision              // highest revision that the mirror had
+	ready   bool                         // the mirror was complete once: a record that was not in it does not exist
+	lost    string                       // why the mirror is not current; empty: it is
 	lostAt  Instant
 	watched bool // a decision waits for the next change, even if that is only a renewal
 
 	most    policy.Revision // highest revision seen anywhere
 	ahead   policy.Revision // revision that is known from answers and not in the mirror yet; 0: none
 	aheadAt Instant         // since when this node waits for it
-	awaited []policy.Cell   // keys and revisions from answers that are not in the mirror yet, oldest first
+	awaited []policy.Record // keys and revisions from answers that are not in the mirror yet, oldest first
 }
 
 func (in Viewed) apply(m *Machine) {
@@ -58,14 +58,14 @@ func (in Viewed) apply(m *Machine) {
 	}
 	b.seq = max(b.seq, v.Seq)
 	b.saw(v.Seq, m.now)
-	for _, c := range v.Cells {
+	for _, c := range v.Records {
 		m.learn(c)
 		m.checkEpochOrder(c)
 	}
 }
 
 func (b *bucket) copyIn(v policy.View) {
-	for _, c := range v.Cells {
+	for _, c := range v.Records {
 		b.mirror[c.Key] = c
 	}
 	b.at = v.Seq
@@ -86,7 +86,7 @@ func (b *bucket) saw(rev policy.Revision, now Instant) {
 func (b *bucket) noteRevision(k policy.Key, rev policy.Revision, now Instant) {
 	b.saw(rev, now)
 	if rev > b.seq {
-		b.awaited = append(b.awaited, policy.Cell{Key: k, Rev: rev})
+		b.awaited = append(b.awaited, policy.Record{Key: k, Rev: rev})
 	}
 }
 
@@ -94,7 +94,7 @@ func (m *Machine) replaceMirror(v policy.View) {
 	b := &m.bucket
 	b.lost = ""
 	m.markDirty()
-	b.mirror = map[policy.Key]policy.Cell{}
+	b.mirror = map[policy.Key]policy.Record{}
 	b.copyIn(v)
 	switch {
 	case v.Seq < b.seq && !b.maybeSetBack:
@@ -106,7 +106,7 @@ func (m *Machine) replaceMirror(v policy.View) {
 	case v.Seq >= b.seq:
 		m.mirrorCaughtUp()
 	}
-	b.awaited = slices.DeleteFunc(b.awaited, func(c policy.Cell) bool { return c.Rev <= v.Seq })
+	b.awaited = slices.DeleteFunc(b.awaited, func(c policy.Record) bool { return c.Rev <= v.Seq })
 	b.ready = true
 	for _, a := range m.apps {
 		if a.rec == nil && a.missing == 0 {
@@ -162,7 +162,7 @@ func (m *Machine) wasLost(k policy.Key) bool {
 	if r == nil || r.rev == 0 || r.rev > m.bucket.at {
 		return false
 	}
-	known := policy.Cell{Rev: r.rev}
+	known := policy.Record{Rev: r.rev}
 	if k.Kind == policy.KeyApp {
 		known.App = m.appOf[policy.App(k.Name)].rec
 	} else if r.readable() {
@@ -173,7 +173,7 @@ func (m *Machine) wasLost(k policy.Key) bool {
 
 // replacedBy reports whether the store, which has c, must have lost the known value: c is older, or
 // is another value at the same revision.
-func replacedBy(known, c policy.Cell) bool {
+func replacedBy(known, c policy.Record) bool {
 	switch {
 	case c.Rev != known.Rev:
 		return c.Rev < known.Rev
@@ -218,7 +218,7 @@ func (m *Machine) storeWasSetBack() {
 // revisionReused handles an acknowledged write at a revision that had been seen before the write was
 // sent: the store was set back. A mirror that has reached that revision without this write is from
 // before.
-func (m *Machine) revisionReused(c policy.Cell) {
+func (m *Machine) revisionReused(c policy.Record) {
 	if b := &m.bucket; b.at >= c.Rev && replacedBy(c, b.mirror[c.Key]) {
 		b.mirror = nil
 	}

@@ -12,7 +12,7 @@ import (
 // A newer version has written what this one must not act on: it is left alone for as long as
 // it takes, and whoever asks is told why.
 
-var newerCell = policy.Cell{Key: policy.AppKey(theApp), Newer: true}
+var newerCell = policy.Record{Key: policy.AppKey(theApp), Newer: true}
 
 // saysNewer checks an answer.
 func saysNewer(t *testing.T, what string, err *Refusal) {
@@ -84,8 +84,8 @@ func TestNewerRecord(t *testing.T) {
 }
 
 func TestNewerSession(t *testing.T) {
-	cell := func(n string) policy.Cell {
-		return policy.Cell{Key: policy.Key{Kind: policy.KeyNode, Name: n}, Newer: true}
+	cell := func(n string) policy.Record {
+		return policy.Record{Key: policy.Key{Kind: policy.KeyNode, Name: n}, Newer: true}
 	}
 	t.Run("is not ended, though nobody hears the node", func(t *testing.T) {
 		r := newRig(t)
@@ -108,7 +108,7 @@ func TestNewerSession(t *testing.T) {
 	})
 	t.Run("of this very node: it has none", func(t *testing.T) {
 		r := bareRig(t)
-		r.cells[policy.NodeKey(n2)] = func() policy.Cell { c := cell(string(n2)); c.Rev = 5; return c }()
+		r.cells[policy.NodeKey(n2)] = func() policy.Record { c := cell(string(n2)); c.Rev = 5; return c }()
 		r.snapshot()
 		r.pass(time.Minute)
 		r.quiet()
@@ -137,7 +137,7 @@ func keepsSpec(c *Config) {
 }
 
 func TestNewerSpecification(t *testing.T) {
-	newer := policy.Cell{Key: policy.ConfigKey(), Newer: true}
+	newer := policy.Record{Key: policy.ConfigKey(), Newer: true}
 	t.Run("is not replaced, and the one before it holds", func(t *testing.T) {
 		r := newRig(t, config(keepsSpec))
 		r.ok(r.write(OpSpec))
@@ -170,7 +170,7 @@ func TestNewerSpecification(t *testing.T) {
 
 func TestNewerPermissions(t *testing.T) {
 	r := newRig(t)
-	r.store(policy.Cell{Key: policy.PermitKey(theApp), Newer: true})
+	r.store(policy.Record{Key: policy.PermitKey(theApp), Newer: true})
 	r.call(VerbPermit, func(c *Command) { c.Persist = true })
 	saysNewer(t, "permit", r.answer())
 	r.pass(time.Minute)

@@ -254,8 +254,8 @@ func TestA3Release(t *testing.T) {
 		r.step(StartFailed{Run: s.Run, Reason: "killed"})
 		r.ok(r.write(OpClaim))
 		r.step(StartFailed{Run: r.start().Run, Reason: "boom"})
-		if w := r.write(OpRelease); w.Write.Cell.App.Want != policy.WantStopped {
-			t.Errorf("want = %s", w.Write.Cell.App.Want)
+		if w := r.write(OpRelease); w.Write.Record.App.Want != policy.WantStopped {
+			t.Errorf("want = %s", w.Write.Record.App.Want)
 		}
 	})
 	t.Run("failover's start fails: tried elsewhere (B-7)", func(t *testing.T) {
@@ -354,7 +354,7 @@ func TestA10Restart(t *testing.T) {
 			r.step(Started{Run: run})
 		}
 		r.step(Exited{Run: run, Reason: "crash"})
-		if w := r.write(OpRelease); w.Write.Cell.App.Want != policy.WantStopped {
+		if w := r.write(OpRelease); w.Write.Record.App.Want != policy.WantStopped {
 			t.Error("the fourth end in a minute is the last")
 		}
 	})
@@ -418,7 +418,7 @@ func TestCrashLoop(t *testing.T) {
 		r := newRig(t, nextNode)
 		run, _ := r.owns()
 		r.step(Exited{Run: run, Normal: true})
-		if rec := r.write(OpRelease).Write.Cell.App; rec.Want != policy.WantStopped {
+		if rec := r.write(OpRelease).Write.Record.App; rec.Want != policy.WantStopped {
 			t.Errorf("A3 = %+v", rec)
 		}
 	})

@@ -171,14 +171,14 @@ func (r *rig) claims() Write {
 }
 
 // starting makes the machine the owner whose app is starting.
-func (r *rig) starting() (StartApp, policy.Cell) {
+func (r *rig) starting() (StartApp, policy.Record) {
 	r.t.Helper()
 	c := r.ok(r.claims())
 	return r.start(), c
 }
 
 // owns makes the machine the owner of a running app.
-func (r *rig) owns() (RunID, policy.Cell) {
+func (r *rig) owns() (RunID, policy.Record) {
 	r.t.Helper()
 	s, _ := r.starting()
 	r.step(Started{Run: s.Run})
@@ -188,7 +188,7 @@ func (r *rig) owns() (RunID, policy.Cell) {
 }
 
 // edit stores the app's record with a change, as another node would write it.
-func (r *rig) edit(change func(*policy.AppRecord)) policy.Cell {
+func (r *rig) edit(change func(*policy.AppRecord)) policy.Record {
 	r.t.Helper()
 	rec := *r.cells[policy.AppKey(theApp)].App
 	change(&rec)

@@ -95,7 +95,7 @@ func (m *Machine) permitRecord(name policy.App) *record {
 
 // learnPermit takes an app's stored permissions. On this node they override the configuration,
 // until permit is called here.
-func (m *Machine) learnPermit(c policy.Cell) {
+func (m *Machine) learnPermit(c policy.Record) {
 	name := policy.App(c.Key.Name)
 	s := m.permitRecord(name)
 	if !s.update(c, m.now) {
@@ -136,5 +136,5 @@ func (m *Machine) persist(a *app, s *record) {
 	}
 	rec := cmp.Or(s.value.Permit, &policy.PermitRecord{App: a.App})
 	rec = rec.With(m.cfg.Self, *a.persist)
-	m.put(s, OpPermit, policy.Cell{Permit: rec}, s.rev)
+	m.put(s, OpPermit, policy.Record{Permit: rec}, s.rev)
 }

@@ -33,7 +33,7 @@ func TestOwnerReads(t *testing.T) {
 		r.pass(time.Second)
 		r.noWrite() // it is alive still
 		r.step(Exited{Run: run})
-		if w := r.write(OpClaim); w.Write.Cell.App.Owner.Epoch != 7 {
+		if w := r.write(OpClaim); w.Write.Record.App.Owner.Epoch != 7 {
 			t.Errorf("A1 = %+v", w.Write)
 		}
 	})
@@ -132,7 +132,7 @@ func TestReserverReads(t *testing.T) {
 		r.edit(func(rec *policy.AppRecord) { rec.Owner, rec.From = policy.Slot{}, n3 })
 		r.ok(r.write(OpClaim))
 		r.step(StartFailed{Run: r.start().Run, Reason: "boom"})
-		if w := r.write(OpRelease); w.Write.Cell.App.Want != policy.WantRun {
+		if w := r.write(OpRelease); w.Write.Record.App.Want != policy.WantRun {
 			t.Error("stopped") // the old owner gets it back (B-8)
 		}
 		if r.m.appOf[theApp].failed != "boom" {

@@ -12,7 +12,7 @@ import (
 // and the specification all use this type.
 type record struct {
 	key   policy.Key
-	value policy.Cell     // the newest readable value
+	value policy.Record   // the newest readable value
 	rev   policy.Revision // of the newest value, readable or not
 	since Instant         // when rev was first seen
 	newer bool            // a newer regent wrote the newest value: leave it alone
@@ -25,7 +25,7 @@ type record struct {
 }
 
 // update stores a value if it is newer than the known one, and reports whether it is.
-func (s *record) update(c policy.Cell, now Instant) bool {
+func (s *record) update(c policy.Record, now Instant) bool {
 	if c.Rev <= s.rev {
 		return false
 	}
@@ -33,7 +33,7 @@ func (s *record) update(c policy.Cell, now Instant) bool {
 	return true
 }
 
-func (s *record) set(c policy.Cell, now Instant) {
+func (s *record) set(c policy.Record, now Instant) {
 	s.rev, s.since, s.newer, s.open = c.Rev, now, c.Newer, nil
 	if c.Unusable() == "" {
 		s.value = c
@@ -76,7 +76,7 @@ func (m *Machine) recordOf(k policy.Key) *record {
 // learn takes the value of a record, from an update, a read or an own write. Values older than the
 // known one are ignored. But an older session record restarts the time until that session may be
 // expired.
-func (m *Machine) learn(c policy.Cell) {
+func (m *Machine) learn(c policy.Record) {
 	m.bucket.noteRevision(c.Key, c.Rev, m.now)
 	switch c.Key.Kind {
 	case policy.KeyNode:
@@ -116,10 +116,10 @@ func (r *request) ofSession() bool { return r.target.key.Kind == policy.KeyNode 
 
 // put sends a new value of a record. The store refuses it if the record no longer has the revision
 // expect.
-func (m *Machine) put(s *record, op Op, value policy.Cell, expect policy.Revision) *request {
+func (m *Machine) put(s *record, op Op, value policy.Record, expect policy.Revision) *request {
 	value.Key = s.key
 	s.req = &request{
-		op: op, target: s, write: policy.Write{Cell: value, Expect: expect, ID: m.cfg.NewID()},
+		op: op, target: s, write: policy.Write{Record: value, Expect: expect, ID: m.cfg.NewID()},
 		sent: m.now, wall: int64(m.cfg.Wall()), seen: m.bucket.most,
 	}
 	m.transmit(s.req)
@@ -168,7 +168,7 @@ func (in Wrote) apply(m *Machine) {
 	switch in.Outcome {
 	case policy.OutcomeOK:
 		m.forget(r)
-		m.bucket.noteRevision(r.write.Cell.Key, in.Rev, m.now)
+		m.bucket.noteRevision(r.write.Record.Key, in.Rev, m.now)
 		m.accepted(r, in.Rev)
 	case policy.OutcomeRefused:
 		m.resolveByReading(r)
@@ -179,7 +179,7 @@ func (in Wrote) apply(m *Machine) {
 
 // accepted handles an acknowledged write.
 func (m *Machine) accepted(r *request, rev policy.Revision) {
-	value := r.write.Cell
+	value := r.write.Record
 	value.Rev = rev
 	switch value.Key.Kind {
 	case policy.KeyNode:
@@ -256,12 +256,12 @@ func (in ReadDone) apply(m *Machine) {
 	}
 	delete(m.requests, in.Req)
 	r.reads = 0
-	if !in.OK || in.Cell.Key != r.target.key {
+	if !in.OK || in.Record.Key != r.target.key {
 		r.again = m.now.Add(readAgain)
 		m.markDirty()
 		return
 	}
-	m.learn(in.Cell)
+	m.learn(in.Record)
 	m.resolved(r)
 	if r.op == opReread {
 		if a := m.appOf[policy.App(r.target.key.Name)]; r.target.key.Kind == policy.KeyApp && a.claim != nil {

@@ -25,7 +25,7 @@ type rig struct {
 	now   Instant
 	ahead time.Duration // how far the time of day has gone since the rig was made
 	rev   policy.Revision
-	cells map[policy.Key]policy.Cell
+	cells map[policy.Key]policy.Record
 	peers []*peer
 	ids   int
 	own   []policy.Revision // those of the machine's session
@@ -89,7 +89,7 @@ func newRig(t testing.TB, opts ...rigOption) *rig {
 // bareRig makes a machine that has seen nothing yet.
 func bareRig(t testing.TB, opts ...rigOption) *rig {
 	t.Helper()
-	r := &rig{t: t, now: Instant(time.Hour), rev: 10, cells: map[policy.Key]policy.Cell{}}
+	r := &rig{t: t, now: Instant(time.Hour), rev: 10, cells: map[policy.Key]policy.Record{}}
 	r.spec = &policy.Spec{
 		App: theApp, Timeout: policy.Timeout(5 * time.Second), Takeover: policy.Exclusive, FullStart: true, OnCrashLoop: policy.CrashStop,
 		Groups: [][]node.Name{{n1}, {n2}, {n3}},
@@ -211,18 +211,18 @@ func (r *rig) snapshot() {
 	r.t.Helper()
 	v := policy.View{Snapshot: true, Identity: bucketID, Seq: r.rev}
 	for _, c := range r.cells {
-		v.Cells = append(v.Cells, c)
+		v.Records = append(v.Records, c)
 	}
-	slices.SortFunc(v.Cells, func(a, b policy.Cell) int { return int(a.Rev) - int(b.Rev) })
+	slices.SortFunc(v.Records, func(a, b policy.Record) int { return int(a.Rev) - int(b.Rev) })
 	r.step(Viewed{View: v})
 }
 
-func (r *rig) change(c policy.Cell) Viewed {
-	return Viewed{View: policy.View{Identity: bucketID, Seq: c.Rev, Cells: []policy.Cell{c}}}
+func (r *rig) change(c policy.Record) Viewed {
+	return Viewed{View: policy.View{Identity: bucketID, Seq: c.Rev, Records: []policy.Record{c}}}
 }
 
 // store puts a cell at the next revision and shows it, unless unheard.
-func (r *rig) store(c policy.Cell) policy.Cell {
+func (r *rig) store(c policy.Record) policy.Record {
 	r.t.Helper()
 	r.rev++
 	c.Rev = r.rev
@@ -234,24 +234,24 @@ func (r *rig) store(c policy.Cell) policy.Cell {
 }
 
 // put stores a record of the app as another node would.
-func (r *rig) put(rec policy.AppRecord) policy.Cell {
+func (r *rig) put(rec policy.AppRecord) policy.Record {
 	r.t.Helper()
-	return r.store(policy.Cell{Key: policy.AppKey(theApp), App: &rec})
+	return r.store(policy.Record{Key: policy.AppKey(theApp), App: &rec})
 }
 
-func (r *rig) putNode(rec policy.SessionRecord) policy.Cell {
+func (r *rig) putNode(rec policy.SessionRecord) policy.Record {
 	r.t.Helper()
-	return r.store(policy.Cell{Key: policy.NodeKey(rec.Node), Node: &rec})
+	return r.store(policy.Record{Key: policy.NodeKey(rec.Node), Node: &rec})
 }
 
 // commit applies a write of the machine to the store.
-func (r *rig) commit(w Write) policy.Cell {
+func (r *rig) commit(w Write) policy.Record {
 	r.t.Helper()
-	if have := r.cells[w.Write.Cell.Key].Rev; have != w.Write.Expect {
+	if have := r.cells[w.Write.Record.Key].Rev; have != w.Write.Expect {
 		r.t.Fatalf("%s expects revision %d, the store has %d", w.Op, w.Write.Expect, have)
 	}
 	r.rev++
-	c := w.Write.Cell
+	c := w.Write.Record
 	c.Rev = r.rev
 	r.cells[c.Key] = c
 	if c.Node != nil && c.Node.Node == n2 {
@@ -261,7 +261,7 @@ func (r *rig) commit(w Write) policy.Cell {
 }
 
 // ok applies a write and acknowledges it; then the machine sees its echo.
-func (r *rig) ok(w Write) policy.Cell {
+func (r *rig) ok(w Write) policy.Record {
 	r.t.Helper()
 	c := r.commit(w)
 	r.step(Wrote{Req: w.Req, Outcome: policy.OutcomeOK, Rev: c.Rev})
@@ -296,7 +296,7 @@ func (r *rig) reread() {
 	r.reads = nil
 	c := r.cells[rd.Key]
 	c.Key = rd.Key
-	r.step(ReadDone{Req: rd.Req, OK: true, Cell: c})
+	r.step(ReadDone{Req: rd.Req, OK: true, Record: c})
 }
 
 // What the machine ordered.
@@ -385,7 +385,7 @@ func (r *rig) answer() *Refusal {
 // wants checks one write of the app's record: the old value with exactly this
 // change, at exactly its revision. A nonce or session that the machine makes
 // up is written as "new" in the change.
-func (r *rig) wants(op Op, old policy.Cell, change func(*policy.AppRecord)) Write {
+func (r *rig) wants(op Op, old policy.Record, change func(*policy.AppRecord)) Write {
 	r.t.Helper()
 	w := r.write(op)
 	if w.Write.Expect != old.Rev {
@@ -396,7 +396,7 @@ func (r *rig) wants(op Op, old policy.Cell, change func(*policy.AppRecord)) Writ
 		want = *old.App
 	}
 	change(&want)
-	got := *w.Write.Cell.App
+	got := *w.Write.Record.App
 	for _, s := range [][2]*policy.Slot{{&want.Owner, &got.Owner}, {&want.Next, &got.Next}} {
 		if s[0].Nonce == "new" && s[1].Nonce != "" {
 			s[0].Nonce = s[1].Nonce

@@ -115,7 +115,7 @@ func TestRule2Unknown(t *testing.T) {
 		r := newRig(t)
 		r.follow()
 		r.step(Wrote{Req: 999, Outcome: policy.OutcomeOK, Rev: 999})
-		r.step(ReadDone{Req: 999, OK: true, Cell: policy.Cell{Key: policy.AppKey(theApp), Rev: 999}})
+		r.step(ReadDone{Req: 999, OK: true, Record: policy.Record{Key: policy.AppKey(theApp), Rev: 999}})
 		r.step(Remembered{Req: 999, OK: true})
 		r.step(Started{Run: 9})
 		r.step(Exited{Run: 9})
@@ -309,13 +309,13 @@ func TestRule4Observation(t *testing.T) {
 		p := r.follow()
 		p.silent = true
 		r.pass(2 * time.Second)
-		r.store(policy.Cell{Key: policy.NodeKey(n1), Damaged: "garbage"})
+		r.store(policy.Record{Key: policy.NodeKey(n1), Damaged: "garbage"})
 		r.quiet()
 		r.pass(2900 * time.Millisecond)
 		r.noWrite() // there may have been renewals before that were not seen
 		r.pass(100 * time.Millisecond)
 		w := r.write(OpExpire) // by what was read before, at the revision that is there
-		if w.Write.Expect != r.cells[policy.NodeKey(n1)].Rev || w.Write.Cell.Node.Session != p.session {
+		if w.Write.Expect != r.cells[policy.NodeKey(n1)].Rev || w.Write.Record.Node.Session != p.session {
 			t.Errorf("S3 = %+v", w.Write)
 		}
 		r.noStart()
@@ -366,7 +366,7 @@ func TestRule6Claim(t *testing.T) {
 			r.pass(r.lease().TTL + r.lease().Fence() - 20*time.Millisecond)
 			r.quiet()
 			r.pass(50 * time.Millisecond)
-			w := r.wants(OpRecreate, policy.Cell{Rev: c.Rev}, func(rec *policy.AppRecord) {
+			w := r.wants(OpRecreate, policy.Record{Rev: c.Rev}, func(rec *policy.AppRecord) {
 				rec.Want, rec.High, rec.Since = policy.WantRun, 5+policy.EpochGap, rigWall
 			})
 			r.ok(w)
@@ -379,7 +379,7 @@ func TestRule6Claim(t *testing.T) {
 			r := newRig(t)
 			run, _ := r.owns()
 			c := r.store(bad)
-			w := r.wants(OpReassert, policy.Cell{Rev: c.Rev}, func(rec *policy.AppRecord) {
+			w := r.wants(OpReassert, policy.Record{Rev: c.Rev}, func(rec *policy.AppRecord) {
 				rec.Want, rec.High, rec.Owner = policy.WantRun, 6, r.mySlot(6, "new")
 				rec.Phase, rec.StartKind, rec.Since = policy.PhaseRunning, policy.StartNormal, rigWall
 				rec.Spec = r.spec.Version()
@@ -399,16 +399,16 @@ func TestRule6Claim(t *testing.T) {
 		r := newRig(t)
 		r.starting()
 		r.store(damagedCell)
-		if w := r.write(OpReassert); w.Write.Cell.App.Phase != policy.PhaseStarting {
-			t.Errorf("phase = %s", w.Write.Cell.App.Phase)
+		if w := r.write(OpReassert); w.Write.Record.App.Phase != policy.PhaseStarting {
+			t.Errorf("phase = %s", w.Write.Record.App.Phase)
 		}
 	})
 	t.Run("behind what others remember: the owner writes itself above it", func(t *testing.T) {
 		r := newRig(t)
 		r.owns()
 		r.standby(n1).says(func(a *AppHeartbeat) { a.Epoch = 9 })
-		if w := r.write(OpReassert); w.Write.Cell.App.Owner.Epoch != 10 {
-			t.Errorf("epoch = %d", w.Write.Cell.App.Owner.Epoch)
+		if w := r.write(OpReassert); w.Write.Record.App.Owner.Epoch != 10 {
+			t.Errorf("epoch = %d", w.Write.Record.App.Owner.Epoch)
 		}
 	})
 	restarting := config(func(c *Config) {
@@ -426,7 +426,7 @@ func TestRule6Claim(t *testing.T) {
 		r.noStart()
 		r.pass(100 * time.Millisecond)
 		again := r.write(OpClaim)
-		if again.Write.Expect != c.Rev || again.Write.Cell.App.Owner.Epoch != 11 {
+		if again.Write.Expect != c.Rev || again.Write.Record.App.Owner.Epoch != 11 {
 			t.Errorf("claim = %+v", again.Write)
 		}
 		r.ok(again)
@@ -442,8 +442,8 @@ func TestRule6Claim(t *testing.T) {
 		r.step(Exited{Run: run, Normal: true, Reason: "exit 0"})
 		r.ok(w)
 		r.noStart()
-		if rel := r.write(OpRelease); rel.Write.Cell.App.Want != policy.WantStopped {
-			t.Errorf("release = %+v", rel.Write.Cell.App)
+		if rel := r.write(OpRelease); rel.Write.Record.App.Want != policy.WantStopped {
+			t.Errorf("release = %+v", rel.Write.Record.App)
 		}
 	})
 	t.Run("behind, but its owner lives: left alone", func(t *testing.T) {
@@ -456,7 +456,7 @@ func TestRule6Claim(t *testing.T) {
 	t.Run("an own session cell that can't be read", func(t *testing.T) {
 		r := bareRig(t)
 		r.unheard = true
-		c := r.store(policy.Cell{Key: policy.NodeKey(n2), Damaged: "garbage"})
+		c := r.store(policy.Record{Key: policy.NodeKey(n2), Damaged: "garbage"})
 		r.snapshot()
 		r.pass(r.lease().TTL + r.lease().Fence() - 20*time.Millisecond)
 		r.noWrite()
@@ -481,7 +481,7 @@ func TestRule6Claim(t *testing.T) {
 func TestRule7Epoch(t *testing.T) {
 	epoch := func(r *rig) policy.Epoch {
 		r.call(VerbStart)
-		return r.write(OpClaim).Write.Cell.App.Owner.Epoch
+		return r.write(OpClaim).Write.Record.App.Owner.Epoch
 	}
 	t.Run("above the record's high, which counts reservations", func(t *testing.T) {
 		r := newRig(t)
@@ -506,7 +506,7 @@ func TestRule7Epoch(t *testing.T) {
 		r.call(VerbStart)
 		r.quiet() // the record has lost something
 		r.pass(r.m.quarantine())
-		if e := r.write(OpClaim).Write.Cell.App.Owner.Epoch; e != 21 {
+		if e := r.write(OpClaim).Write.Record.App.Owner.Epoch; e != 21 {
 			t.Errorf("epoch %d", e)
 		}
 	})
@@ -545,7 +545,7 @@ func TestRule7Epoch(t *testing.T) {
 		r.ok(r.write(OpRelease))
 		r.call(VerbStart)
 		r.ok(r.write(OpStartWant))
-		if e := r.write(OpClaim).Write.Cell.App.Owner.Epoch; e != 6 {
+		if e := r.write(OpClaim).Write.Record.App.Owner.Epoch; e != 6 {
 			t.Errorf("epoch %d", e)
 		}
 	})

@@ -80,11 +80,11 @@ func (m *Machine) writeOwn(op Op, id policy.Session, expect policy.Revision) {
 	case m.self.value.Node != nil:
 		rec.Since = m.self.value.Node.Since
 	}
-	m.put(&m.self.record, op, policy.Cell{Node: rec}, expect)
+	m.put(&m.self.record, op, policy.Record{Node: rec}, expect)
 }
 
 // sessionAccepted handles the acknowledgement of a write to a session record.
-func (m *Machine) sessionAccepted(r *request, value policy.Cell) {
+func (m *Machine) sessionAccepted(r *request, value policy.Record) {
 	s := &m.session
 	switch r.op {
 	case OpRegister:
@@ -118,7 +118,7 @@ func (m *Machine) beginSession(id policy.Session, rev policy.Revision) {
 // emitSessionEnd emits an event: this node has ended the session of another process.
 func (m *Machine) emitSessionEnd(r *request, what audit.EventType, why string) {
 	m.emit(audit.Event{
-		Type: what, Node: node.Name(r.target.key.Name), Session: r.write.Cell.Node.Session,
+		Type: what, Node: node.Name(r.target.key.Name), Session: r.write.Record.Node.Session,
 		Op: string(r.op), Sent: time.Duration(r.sent), Detail: why,
 	})
 }
@@ -142,7 +142,7 @@ func (m *Machine) extendLease(r *request) {
 // becomes valid only with its first acknowledged renewal.
 func (m *Machine) adoptSession(r *request) {
 	rec := m.self.liveSession()
-	if r.op == OpRegister && rec != nil && rec.Session == r.write.Cell.Node.Session && m.session.id == "" && m.phase == PhaseUp {
+	if r.op == OpRegister && rec != nil && rec.Session == r.write.Record.Node.Session && m.session.id == "" && m.phase == PhaseUp {
 		m.beginSession(rec.Session, m.self.rev)
 	}
 }
@@ -165,7 +165,7 @@ func (m *Machine) rereadOwned(rev policy.Revision) {
 
 // learnOwnSession handles a new value of this node's own session record. If another node has ended
 // the session, this node gives it up.
-func (m *Machine) learnOwnSession(old policy.Cell) {
+func (m *Machine) learnOwnSession(old policy.Record) {
 	s, rec := &m.session, m.self.value.Node
 	if m.self.liveSession() == nil || rec.Agent == m.cfg.Agent {
 		m.self.changes = 0

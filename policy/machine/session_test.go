@@ -21,7 +21,7 @@ func TestS1Register(t *testing.T) {
 		r := bareRig(t)
 		r.snapshot()
 		w := r.write(OpRegister)
-		got := *w.Write.Cell.Node
+		got := *w.Write.Record.Node
 		want := policy.SessionRecord{
 			Node: n2, Session: got.Session, Agent: "agent-2", State: policy.SessionLive, Host: hostA, PID: 22,
 			StartTime: 222, UID: 1000, Groups: "/run/groups", TTL: policy.Duration(3 * time.Second), Seq: 1, Since: rigWall,
@@ -40,7 +40,7 @@ func TestS1Register(t *testing.T) {
 			r.unheard = true
 			c := r.putNode(former(state))
 			r.snapshot()
-			if w := r.write(OpRegister); w.Write.Expect != c.Rev || w.Write.Cell.Node.Session == "old" {
+			if w := r.write(OpRegister); w.Write.Expect != c.Rev || w.Write.Record.Node.Session == "old" {
 				t.Errorf("S1 = %+v, want a new session at %d", w.Write, c.Rev)
 			}
 		})
@@ -74,7 +74,7 @@ func TestS1Register(t *testing.T) {
 		r.noWrite() // a process of its own may be alive
 		r.step(Exited{Run: s.Run})
 		w := r.write(OpRegister)
-		if got := w.Write.Cell.Node; got.Session == before || w.Write.Expect != r.cells[policy.NodeKey(n2)].Rev {
+		if got := w.Write.Record.Node; got.Session == before || w.Write.Expect != r.cells[policy.NodeKey(n2)].Rev {
 			t.Errorf("S1 = %+v at %d", got, w.Write.Expect)
 		}
 	})
@@ -148,7 +148,7 @@ func TestS1Register(t *testing.T) {
 		r.noWrite() // it may still land: not at once
 		r.pass(100 * time.Millisecond)
 		again := r.write(OpRegister)
-		if again.Write.Expect != 0 || again.Write.Cell.Node.Session == w.Write.Cell.Node.Session {
+		if again.Write.Expect != 0 || again.Write.Record.Node.Session == w.Write.Record.Node.Session {
 			t.Errorf("S1 = %+v", again.Write)
 		}
 		r.commit(w) // the first lands after all, its answer is for nobody
@@ -169,7 +169,7 @@ func TestS2Renew(t *testing.T) {
 		w := r.write(OpRenew)
 		want := *c.Node
 		want.Seq++
-		if got := *w.Write.Cell.Node; !reflect.DeepEqual(got, want) || w.Write.Expect != c.Rev {
+		if got := *w.Write.Record.Node; !reflect.DeepEqual(got, want) || w.Write.Expect != c.Rev {
 			t.Errorf("S2 writes %+v at %d, want %+v at %d", got, w.Write.Expect, want, c.Rev)
 		}
 	})
@@ -197,7 +197,7 @@ func TestS2Renew(t *testing.T) {
 		r.jump(r.lease().Renew)
 		w := r.write(OpRenew)
 		r.unheard = true
-		mine := *w.Write.Cell.Node
+		mine := *w.Write.Record.Node
 		mine.Seq += 7
 		c := r.putNode(mine)
 		r.refuse(w)
@@ -216,7 +216,7 @@ func TestS2Renew(t *testing.T) {
 		r.jump(r.lease().Request)
 		r.unknown(w)
 		again := r.write(OpRenew)
-		if again.Write.ID != w.Write.ID || again.Write.Expect != w.Write.Expect || again.Write.Cell != w.Write.Cell {
+		if again.Write.ID != w.Write.ID || again.Write.Expect != w.Write.Expect || again.Write.Record != w.Write.Record {
 			t.Errorf("%+v, want the identical request %+v", again.Write, w.Write)
 		}
 	})

@@ -40,7 +40,7 @@ func (s *spec) inForce() bool {
 // stored returns the newest readable specification in the bucket; nil: there is none.
 func (s *spec) stored() *policy.SpecRecord { return s.value.Config }
 
-func (m *Machine) learnSpec(c policy.Cell) {
+func (m *Machine) learnSpec(c policy.Record) {
 	s := &m.spec
 	if c.Config != nil && c.Config.DamagedCopyOf(&s.current, m.cfg.Cluster) {
 		c.Config, c.Damaged = nil, "its content does not match its digest"
@@ -176,7 +176,7 @@ func (m *Machine) writeOwnSpec() {
 		own.Follow(rec.Digest)
 	}
 	own.Node, own.Session = m.cfg.Self, m.session.id
-	m.put(&m.spec.record, OpSpec, policy.Cell{Config: &own}, m.spec.rev)
+	m.put(&m.spec.record, OpSpec, policy.Record{Config: &own}, m.spec.rev)
 }
 
 // repairSpec replaces a record that is damaged or deleted. Nodes that have used it do so. Another

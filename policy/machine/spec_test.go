@@ -23,7 +23,7 @@ func TestAppliedVoters(t *testing.T) {
 		}))
 		applied := *r.spec
 		applied.Timeout = policy.Timeout(timeout)
-		r.store(policy.Cell{Key: policy.ConfigKey(), Config: &policy.SpecRecord{
+		r.store(policy.Record{Key: policy.ConfigKey(), Config: &policy.SpecRecord{
 			Node: n1, Session: "gone", Applied: true, Digest: "theirs", Voters: []node.Name{n1, n2, n3},
 			Specs: []policy.Spec{applied}, Loaded: []policy.Spec{loaded},
 		}})
@@ -33,7 +33,7 @@ func TestAppliedVoters(t *testing.T) {
 	t.Run("other voters", func(t *testing.T) {
 		r := boot(t, 5*time.Second)
 		r.ok(r.write(OpRegister))
-		rec := r.write(OpSpec).Write.Cell.Config
+		rec := r.write(OpSpec).Write.Record.Config
 		if !rec.Applied || rec.Digest != "ours" || !slices.Equal(rec.Voters, others) || len(rec.Loaded) != 1 || rec.Node != n2 {
 			t.Errorf("it writes %+v", rec)
 		}

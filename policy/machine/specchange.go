@@ -117,7 +117,7 @@ func (m *Machine) decideChange() {
 		m.dropChange(c, &Refusal{RefuseTooMany, why})
 		return
 	}
-	m.put(&s.record, OpSpec, policy.Cell{Config: &rec}, s.rev)
+	m.put(&s.record, OpSpec, policy.Record{Config: &rec}, s.rev)
 }
 
 // noteChange checks whether a new value of the record has the oldest change that a command asked for.

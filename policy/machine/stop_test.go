@@ -155,7 +155,7 @@ func startedFrom(first policy.First) func(*policy.AppRecord) {
 }
 
 func TestA11Start(t *testing.T) {
-	stoppedAt := func(r *rig, owner policy.Slot) policy.Cell {
+	stoppedAt := func(r *rig, owner policy.Slot) policy.Record {
 		rec := free(max(4, r.m.appOf[theApp].seen))
 		rec.Want, rec.Owner, rec.Error, rec.Pinned = policy.WantStopped, owner, "boom", true
 		rec.Ended = []policy.EndedNode{{Node: n3, At: 1}}

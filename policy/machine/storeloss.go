@@ -98,7 +98,7 @@ func (m *Machine) newBucket(id policy.Identity) {
 	m.session.bucketGone = m.session.id != ""
 	for _, k := range m.keys() {
 		if r := m.recordOf(k); r != nil {
-			r.value, r.rev, r.newer, r.open = policy.Cell{}, 0, false, nil
+			r.value, r.rev, r.newer, r.open = policy.Record{}, 0, false, nil
 			m.forgetRequest(r)
 		}
 	}

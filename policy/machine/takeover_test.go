@@ -19,7 +19,7 @@ func never4(r *rig, _ *Config) { r.spec.Takeover = policy.Never }
 var fourNodes = list(nodes(n1), nodes(n2), nodes(n3), nodes(n4))
 
 // worseOwner makes n3 run the app, and then starts it on n2, which is better.
-func (r *rig) worseOwner() (*peer, policy.Cell) {
+func (r *rig) worseOwner() (*peer, policy.Record) {
 	r.t.Helper()
 	p := r.standby(n3)
 	c := r.put(ownedBy(p, 4))
@@ -28,7 +28,7 @@ func (r *rig) worseOwner() (*peer, policy.Cell) {
 }
 
 // told makes the machine ask by command: n1 runs the app.
-func (r *rig) told() (*peer, policy.Cell) {
+func (r *rig) told() (*peer, policy.Record) {
 	r.t.Helper()
 	p := r.follow()
 	r.call(VerbTakeover)
@@ -91,8 +91,8 @@ func TestA4AskHolds(t *testing.T) {
 		r.call(VerbTakeover)
 		r.ok(r.wants(OpAsk, c, r.asks(true)))
 		c = r.edit(func(rec *policy.AppRecord) { rec.Owner = policy.Slot{} })
-		if w := r.write(OpClaim); !w.Write.Cell.App.Pinned {
-			t.Errorf("claimed without the pin: %+v after %+v", w.Write.Cell.App, c.App)
+		if w := r.write(OpClaim); !w.Write.Record.App.Pinned {
+			t.Errorf("claimed without the pin: %+v after %+v", w.Write.Record.App, c.App)
 		}
 	})
 }

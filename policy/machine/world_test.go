@@ -25,7 +25,7 @@ type world struct {
 	now   Instant
 	date  Instant // how far the time of day is ahead
 	rev   policy.Revision
-	cells map[policy.Key]policy.Cell
+	cells map[policy.Key]policy.Record
 	ids   int
 	beats uint64
 	exit  bool
@@ -42,7 +42,7 @@ type world struct {
 var worldApps = []policy.App{"ex", "local", "never"}
 
 func newWorld(t testing.TB, pick func(int) int) *world {
-	w := &world{t: t, pick: pick, now: Instant(time.Hour), rev: 5, cells: map[policy.Key]policy.Cell{}, acked: map[policy.App]map[policy.Epoch]bool{}}
+	w := &world{t: t, pick: pick, now: Instant(time.Hour), rev: 5, cells: map[policy.Key]policy.Record{}, acked: map[policy.App]map[policy.Epoch]bool{}}
 	groups := [][]node.Name{{n1}, {n2, n3}}
 	spec := func(a policy.App, mode policy.TakeoverMode) *policy.Spec {
 		return &policy.Spec{App: a, Timeout: policy.Timeout(time.Second), Takeover: mode, Groups: groups}
@@ -125,18 +125,18 @@ func (w *world) started(s StartApp) {
 func (w *world) snapshot() Viewed {
 	v := policy.View{Snapshot: true, Identity: bucketID, Seq: w.rev}
 	for _, c := range w.cells {
-		v.Cells = append(v.Cells, c)
+		v.Records = append(v.Records, c)
 	}
-	slices.SortFunc(v.Cells, func(a, b policy.Cell) int { return int(a.Rev) - int(b.Rev) })
+	slices.SortFunc(v.Records, func(a, b policy.Record) int { return int(a.Rev) - int(b.Rev) })
 	return Viewed{View: v}
 }
 
 // put stores a value; its view is under way.
-func (w *world) put(c policy.Cell) policy.Cell {
+func (w *world) put(c policy.Record) policy.Record {
 	w.rev++
 	c.Rev = w.rev
 	w.cells[c.Key] = c
-	w.mail = append(w.mail, Viewed{View: policy.View{Identity: bucketID, Seq: w.rev, Cells: []policy.Cell{c}}})
+	w.mail = append(w.mail, Viewed{View: policy.View{Identity: bucketID, Seq: w.rev, Records: []policy.Record{c}}})
 	return c
 }
 
@@ -179,7 +179,7 @@ func (w *world) turnWrite() {
 		w.step(Wrote{Req: a.Req})
 		return
 	}
-	if w.cells[a.Write.Cell.Key].Rev != a.Write.Expect {
+	if w.cells[a.Write.Record.Key].Rev != a.Write.Expect {
 		w.step(Wrote{Req: a.Req, Outcome: policy.OutcomeRefused})
 		return
 	}
@@ -188,7 +188,7 @@ func (w *world) turnWrite() {
 		w.step(Wrote{Req: a.Req})
 		return
 	}
-	c := w.put(a.Write.Cell)
+	c := w.put(a.Write.Record)
 	if a.Op == OpReassert { // by an owner: to read it there is as good as the answer
 		w.ack(c.App)
 	}
@@ -228,7 +228,7 @@ func (w *world) turnRead() {
 	if a, ok := take(w, &w.reads); ok {
 		c := w.cells[a.Key]
 		c.Key = a.Key
-		w.step(ReadDone{Req: a.Req, OK: w.pick(4) > 0, Cell: c})
+		w.step(ReadDone{Req: a.Req, OK: w.pick(4) > 0, Record: c})
 	}
 }
 
@@ -302,12 +302,12 @@ func (w *world) turnShared() {
 	app := worldApps[w.pick(len(worldApps))]
 	switch w.pick(4) {
 	case 0:
-		w.put(policy.Cell{Key: policy.ConfigKey(), Damaged: "garbage"})
+		w.put(policy.Record{Key: policy.ConfigKey(), Damaged: "garbage"})
 	case 1:
-		w.put(policy.Cell{Key: policy.ConfigKey(), Config: w.specification()})
+		w.put(policy.Record{Key: policy.ConfigKey(), Config: w.specification()})
 	default:
 		rec := (&policy.PermitRecord{App: app}).With(nodes(n1, n2)[w.pick(2)], w.pick(2) == 0)
-		w.put(policy.Cell{Key: policy.PermitKey(app), Permit: rec})
+		w.put(policy.Record{Key: policy.PermitKey(app), Permit: rec})
 	}
 }
 
@@ -327,13 +327,13 @@ func (w *world) turnPeer() {
 		if w.pick(2) == 0 {
 			rec.Host = hostA
 		}
-		w.put(policy.Cell{Key: policy.NodeKey(name), Node: &rec})
+		w.put(policy.Record{Key: policy.NodeKey(name), Node: &rec})
 		return
 	}
 	app := []policy.App{"ex", "never"}[w.pick(2)]
 	key := policy.AppKey(app)
 	if w.pick(12) == 0 {
-		w.put(policy.Cell{Key: key, Damaged: "garbage"})
+		w.put(policy.Record{Key: key, Damaged: "garbage"})
 		return
 	}
 	rec := policy.AppRecord{App: app, Want: policy.WantRun}
@@ -341,7 +341,7 @@ func (w *world) turnPeer() {
 		rec = *old
 	}
 	w.edit(&rec, policy.Slot{Node: n, Session: w.session(n), SRev: w.rev, Nonce: "peer", Epoch: rec.High})
-	w.put(policy.Cell{Key: key, App: &rec})
+	w.put(policy.Record{Key: key, App: &rec})
 }
 
 func (w *world) edit(rec *policy.AppRecord, slot policy.Slot) {

@@ -104,17 +104,17 @@ func (v *Warden[G]) Look(now time.Duration, agentGone bool, gone func(G) bool) (
 // MarkDead returns the write that is the proof of death. Read the node's record only after all its
 // processes are gone. The write replaces exactly that revision, so it can never end a later run of the
 // node. over is true if there is nothing to write: the record shows the end already, or another run.
-func (l NodeRun) MarkDead(c policy.Cell) (w policy.Write, over bool) {
+func (l NodeRun) MarkDead(c policy.Record) (w policy.Write, over bool) {
 	rec := c.Node
 	if rec == nil || rec.Agent != l.Agent || rec.State.Over() {
 		return policy.Write{}, true
 	}
 	dead := *rec
 	dead.State = policy.SessionDead
-	return policy.Write{Cell: policy.Cell{Key: policy.NodeKey(l.Node), Node: &dead}, Expect: c.Rev}, false
+	return policy.Write{Record: policy.Record{Key: policy.NodeKey(l.Node), Node: &dead}, Expect: c.Rev}, false
 }
 
 // MarkDead calls [NodeRun.MarkDead] for the watched node.
-func (v *Warden[G]) MarkDead(c policy.Cell) (w policy.Write, over bool) {
+func (v *Warden[G]) MarkDead(c policy.Record) (w policy.Write, over bool) {
 	return v.run.MarkDead(c)
 }

@@ -78,18 +78,18 @@ func TestVerdicts(t *testing.T) {
 
 // Row S4: the write ends only the watched run, and only at the revision that was read.
 func TestMarkDead(t *testing.T) {
-	cell := func(agent policy.Nonce, s policy.SessionState) policy.Cell {
-		return policy.Cell{Key: policy.NodeKey("n@h"), Rev: 9, Node: &policy.SessionRecord{Node: "n@h", Session: "s", Agent: agent, State: s, Seq: 4}}
+	cell := func(agent policy.Nonce, s policy.SessionState) policy.Record {
+		return policy.Record{Key: policy.NodeKey("n@h"), Rev: 9, Node: &policy.SessionRecord{Node: "n@h", Session: "s", Agent: agent, State: s, Seq: 4}}
 	}
 	live := cell("a", policy.SessionLive)
 	w, over := runA.MarkDead(live)
-	if over || w.Expect != 9 || w.Cell.Key != live.Key || w.Cell.Node.State != policy.SessionDead || w.Cell.Node.Session != "s" || w.Cell.Node.Seq != 4 {
+	if over || w.Expect != 9 || w.Record.Key != live.Key || w.Record.Node.State != policy.SessionDead || w.Record.Node.Session != "s" || w.Record.Node.Seq != 4 {
 		t.Errorf("write = %+v, over %t", w, over)
 	}
 	if live.Node.State != policy.SessionLive {
 		t.Error("the cell that was read was changed")
 	}
-	for name, c := range map[string]policy.Cell{
+	for name, c := range map[string]policy.Record{
 		"absent": {}, "damaged": {Rev: 3, Damaged: "garbage"}, "the next run": cell("b", policy.SessionLive),
 		"dead": cell("a", policy.SessionDead), "expired": cell("a", policy.SessionExpired), "closed": cell("a", policy.SessionClosed),
 	} {

@@ -19,7 +19,7 @@ import (
 // Store has the methods of the store that a node needs.
 type Store interface {
 	CAS(ctx context.Context, w policy.Write) (policy.Revision, policy.Outcome, error)
-	ReadThrough(ctx context.Context, key policy.Key, alt bool) (policy.Cell, error)
+	ReadThrough(ctx context.Context, key policy.Key, alt bool) (policy.Record, error)
 	Watch(ctx context.Context, deliver func(policy.View)) error
 }
 
@@ -75,7 +75,7 @@ func newID() string {
 
 func appWrite(app policy.App, owner node.Name, epoch policy.Epoch, expect policy.Revision) policy.Write {
 	return policy.Write{
-		Cell: policy.Cell{Key: policy.AppKey(app), App: &policy.AppRecord{
+		Record: policy.Record{Key: policy.AppKey(app), App: &policy.AppRecord{
 			App:   app,
 			Owner: policy.Slot{Node: owner, Session: "s-" + policy.Session(owner), SRev: 7, Nonce: "n1", Epoch: epoch},
 			Phase: policy.PhaseStarting, High: epoch, Want: policy.WantRun,
@@ -90,7 +90,7 @@ func appWrite(app policy.App, owner node.Name, epoch policy.Epoch, expect policy
 
 func nodeWrite(n node.Name, seq uint64, expect policy.Revision) policy.Write {
 	return policy.Write{
-		Cell: policy.Cell{Key: policy.NodeKey(n), Node: &policy.SessionRecord{
+		Record: policy.Record{Key: policy.NodeKey(n), Node: &policy.SessionRecord{
 			Node: n, Session: "s1", Agent: "a1", State: policy.SessionLive,
 			Host: policy.Host{MachineID: "m", BootID: "b", PIDNamespace: 4026531836},
 			PID:  42, StartTime: 99, UID: 1000, Groups: "/run/x", TTL: policy.Duration(3 * time.Second), Seq: seq, Since: 1767366245123,
@@ -108,7 +108,7 @@ func mustCAS(t *testing.T, s Store, w policy.Write) policy.Revision {
 	t.Helper()
 	rev, outcome := settle(t, s, w)
 	if outcome != policy.OutcomeOK {
-		t.Errorf("CAS of %s at %d: %v, expected ok", w.Cell.Key, w.Expect, outcome)
+		t.Errorf("CAS of %s at %d: %v, expected ok", w.Record.Key, w.Expect, outcome)
 	}
 	return rev
 }
@@ -119,20 +119,20 @@ func settle(t *testing.T, s Store, w policy.Write) (policy.Revision, policy.Outc
 	for end := time.Now().Add(patience); ; {
 		rev, outcome, err := s.CAS(t.Context(), w)
 		if (outcome == policy.OutcomeUnknown) != (err != nil) {
-			t.Errorf("CAS of %s: outcome %v with error %v", w.Cell.Key, outcome, err)
+			t.Errorf("CAS of %s: outcome %v with error %v", w.Record.Key, outcome, err)
 		}
 		if outcome != policy.OutcomeUnknown {
 			return rev, outcome
 		}
 		if time.Now().After(end) {
-			t.Errorf("CAS of %s stays unknown: %v", w.Cell.Key, err)
+			t.Errorf("CAS of %s stays unknown: %v", w.Record.Key, err)
 			return 0, policy.OutcomeUnknown
 		}
 		<-time.After(pace)
 	}
 }
 
-func mustRead(t *testing.T, s Store, key policy.Key) policy.Cell {
+func mustRead(t *testing.T, s Store, key policy.Key) policy.Record {
 	t.Helper()
 	for end := time.Now().Add(patience); ; {
 		c, err := s.ReadThrough(t.Context(), key, false)
@@ -146,7 +146,7 @@ func mustRead(t *testing.T, s Store, key policy.Key) policy.Cell {
 	}
 }
 
-func expectCell(t *testing.T, got policy.Cell, want policy.Cell, rev policy.Revision) {
+func expectCell(t *testing.T, got policy.Record, want policy.Record, rev policy.Revision) {
 	t.Helper()
 	want.Rev = rev
 	if !reflect.DeepEqual(got, want) {
@@ -154,13 +154,13 @@ func expectCell(t *testing.T, got policy.Cell, want policy.Cell, rev policy.Revi
 	}
 }
 
-func describe(c policy.Cell) string {
+func describe(c policy.Record) string {
 	return fmt.Sprintf("rev %d node %+v app %+v damaged %q", c.Rev, c.Node, c.App, c.Damaged)
 }
 
 func testAbsent(t *testing.T, a Adapter) {
 	key := policy.AppKey("nothere")
-	expectCell(t, mustRead(t, a, key), policy.Cell{Key: key}, 0)
+	expectCell(t, mustRead(t, a, key), policy.Record{Key: key}, 0)
 }
 
 func testRoundTrip(t *testing.T, a Adapter) {
@@ -169,8 +169,8 @@ func testRoundTrip(t *testing.T, a Adapter) {
 	if nodeRev <= appRev {
 		t.Errorf("revisions %d and then %d: they must grow", appRev, nodeRev)
 	}
-	expectCell(t, mustRead(t, a, app.Cell.Key), app.Cell, appRev)
-	expectCell(t, mustRead(t, a, session.Cell.Key), session.Cell, nodeRev)
+	expectCell(t, mustRead(t, a, app.Record.Key), app.Record, appRev)
+	expectCell(t, mustRead(t, a, session.Record.Key), session.Record, nodeRev)
 }
 
 func testRefused(t *testing.T, a Adapter) {
@@ -191,10 +191,10 @@ func testRefused(t *testing.T, a Adapter) {
 		_, outcome, _ := a.CAS(ctx, w)
 		cancel()
 		if outcome == policy.OutcomeOK {
-			t.Errorf("CAS of %s at %d, which it does not have: %v", w.Cell.Key, w.Expect, outcome)
+			t.Errorf("CAS of %s at %d, which it does not have: %v", w.Record.Key, w.Expect, outcome)
 		}
 	}
-	expectCell(t, mustRead(t, a, second.Cell.Key), second.Cell, next)
+	expectCell(t, mustRead(t, a, second.Record.Key), second.Record, next)
 }
 
 func testOneWinner(t *testing.T, a Adapter) {
@@ -215,7 +215,7 @@ func testOneWinner(t *testing.T, a Adapter) {
 			t.Fatalf("round %d: outcomes %v, expected ok once", round, outcomes)
 		}
 		expect = revs[winner]
-		expectCell(t, mustRead(t, a, policy.AppKey("app")), writes[winner].Cell, expect)
+		expectCell(t, mustRead(t, a, policy.AppKey("app")), writes[winner].Record, expect)
 	}
 }
 
@@ -230,7 +230,7 @@ func testRepeated(t *testing.T, a Adapter) {
 	if again := mustCAS(t, a, first); again != rev {
 		t.Errorf("repeated after another write: revision %d, the first had %d", again, rev)
 	}
-	expectCell(t, mustRead(t, a, next.Cell.Key), next.Cell, nextRev)
+	expectCell(t, mustRead(t, a, next.Record.Key), next.Record, nextRev)
 }
 
 func testWatch(t *testing.T, a Adapter) {
@@ -238,13 +238,13 @@ func testWatch(t *testing.T, a Adapter) {
 	rev := mustCAS(t, a, before)
 	w := Observe(t, a)
 	w.Await(t, "a snapshot", func(o Observed) bool { return o.Snapshots == 1 })
-	expectCell(t, w.Now().Cells[before.Cell.Key.String()], before.Cell, rev)
+	expectCell(t, w.Now().Records[before.Record.Key.String()], before.Record, rev)
 	for i := range 20 {
-		rev = mustCAS(t, a, nodeWrite("n1@h", uint64(i), w.Now().Cells[policy.NodeKey("n1@h").String()].Rev))
+		rev = mustCAS(t, a, nodeWrite("n1@h", uint64(i), w.Now().Records[policy.NodeKey("n1@h").String()].Rev))
 		w.Await(t, "the change", func(o Observed) bool { return o.Seq >= rev })
 	}
 	last := w.Now()
-	expectCell(t, last.Cells[policy.NodeKey("n1@h").String()], mustRead(t, a, policy.NodeKey("n1@h")), rev)
+	expectCell(t, last.Records[policy.NodeKey("n1@h").String()], mustRead(t, a, policy.NodeKey("n1@h")), rev)
 	if last.Identity == "" {
 		t.Error("the views have no identity")
 	}
@@ -269,7 +269,7 @@ func testWatchBusy(t *testing.T, a Adapter) {
 		c := mustRead(t, a, policy.NodeKey(node.Name(fmt.Sprintf("n%d@h", n))))
 		for _, w := range []*Observer{early, late} {
 			w.Await(t, "the last renewal", func(o Observed) bool { return o.Seq >= c.Rev && o.Lost == "" })
-			expectCell(t, w.Now().Cells[c.Key.String()], c, c.Rev)
+			expectCell(t, w.Now().Records[c.Key.String()], c, c.Rev)
 		}
 	}
 }
@@ -284,7 +284,7 @@ func testHole(t *testing.T, a Adapter) {
 		rev = mustCAS(t, a, missed)
 	})
 	w.Await(t, "the missed change", func(o Observed) bool { return o.Snapshots >= 2 && o.Losses >= 1 && o.Seq >= rev })
-	expectCell(t, w.Now().Cells[missed.Cell.Key.String()], missed.Cell, rev)
+	expectCell(t, w.Now().Records[missed.Record.Key.String()], missed.Record, rev)
 }
 
 func testRecreated(t *testing.T, a Adapter) {
@@ -296,12 +296,12 @@ func testRecreated(t *testing.T, a Adapter) {
 	w.Await(t, "another identity", func(o Observed) bool {
 		return o.Lost == "" && o.Identity != "" && o.Identity != old.Identity
 	})
-	if o := w.Now(); len(o.Cells) != 0 || o.Losses == 0 {
-		t.Errorf("after the bucket was replaced: %d cells, %d times lost", len(o.Cells), o.Losses)
+	if o := w.Now(); len(o.Records) != 0 || o.Losses == 0 {
+		t.Errorf("after the bucket was replaced: %d cells, %d times lost", len(o.Records), o.Losses)
 	}
-	expectCell(t, mustRead(t, a, policy.AppKey("app")), policy.Cell{Key: policy.AppKey("app")}, 0)
+	expectCell(t, mustRead(t, a, policy.AppKey("app")), policy.Record{Key: policy.AppKey("app")}, 0)
 	rev = mustCAS(t, a, appWrite("app", "n1@h", 1, 0))
-	w.Await(t, "a change of the new bucket", func(o Observed) bool { return o.Cells["app.app"].Rev == rev })
+	w.Await(t, "a change of the new bucket", func(o Observed) bool { return o.Records["app.app"].Rev == rev })
 }
 
 func testWatchEnds(t *testing.T, a Adapter) {
@@ -331,8 +331,8 @@ type Observer struct {
 type Observed struct {
 	Identity  policy.Identity
 	Seq       policy.Revision
-	Cells     map[string]policy.Cell // by key
-	Lost      string                 // why the view is out of date; empty: it is not
+	Records   map[string]policy.Record // by key
+	Lost      string                   // why the view is out of date; empty: it is not
 	Losses    int
 	Snapshots int
 }
@@ -340,7 +340,7 @@ type Observed struct {
 // Observe watches s until the end of the test.
 func Observe(t *testing.T, s Store) *Observer {
 	t.Helper()
-	o := &Observer{changed: make(chan struct{}), now: Observed{Lost: "begin", Cells: map[string]policy.Cell{}}}
+	o := &Observer{changed: make(chan struct{}), now: Observed{Lost: "begin", Records: map[string]policy.Record{}}}
 	ctx, cancel := context.WithCancel(t.Context())
 	done := make(chan struct{})
 	go func() {
@@ -369,12 +369,12 @@ func (o *Observer) see(v policy.View) {
 		n.Losses++
 	case v.Snapshot:
 		n.Snapshots++
-		n.Cells = map[string]policy.Cell{}
+		n.Records = map[string]policy.Record{}
 	default: // callers of Now may still use the old map
-		n.Cells = maps.Clone(n.Cells)
+		n.Records = maps.Clone(n.Records)
 	}
-	for _, c := range v.Cells {
-		n.Cells[c.Key.String()] = c
+	for _, c := range v.Records {
+		n.Records[c.Key.String()] = c
 	}
 	n.Lost, n.Identity, n.Seq = v.Lost, v.Identity, v.Seq
 	close(o.changed)
@@ -384,7 +384,7 @@ func (o *Observer) see(v policy.View) {
 // misplaced checks that v may follow the views before it.
 func (o *Observer) misplaced(v policy.View) string {
 	switch {
-	case v.Lost != "" && (v.Snapshot || len(v.Cells) > 0):
+	case v.Lost != "" && (v.Snapshot || len(v.Records) > 0):
 		return fmt.Sprintf("lost (%s) with cells", v.Lost)
 	case v.Lost != "":
 		return ""
@@ -394,10 +394,10 @@ func (o *Observer) misplaced(v policy.View) string {
 		return fmt.Sprintf("a change at %d after Lost (%s)", v.Seq, o.now.Lost)
 	case !v.Snapshot && v.Seq != o.now.Seq+1:
 		return fmt.Sprintf("a change at %d after %d", v.Seq, o.now.Seq)
-	case !v.Snapshot && len(v.Cells) == 1 && v.Cells[0].Rev != v.Seq, len(v.Cells) > 1 && !v.Snapshot:
-		return fmt.Sprintf("a change at %d with cells %v", v.Seq, v.Cells)
+	case !v.Snapshot && len(v.Records) == 1 && v.Records[0].Rev != v.Seq, len(v.Records) > 1 && !v.Snapshot:
+		return fmt.Sprintf("a change at %d with cells %v", v.Seq, v.Records)
 	}
-	for _, c := range v.Cells {
+	for _, c := range v.Records {
 		if c.Rev == 0 || c.Rev > v.Seq {
 			return fmt.Sprintf("a view at %d has %s at %d", v.Seq, c.Key, c.Rev)
 		}

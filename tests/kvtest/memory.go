@@ -45,7 +45,7 @@ type Memory struct {
 }
 
 type entry struct {
-	cell  policy.Cell
+	cell  policy.Record
 	heard bool
 }
 
@@ -108,7 +108,7 @@ func (m *Memory) Rollback(rev policy.Revision) {
 // Damage writes a value that is no record, as a person might do.
 func (m *Memory) Damage(key policy.Key, why string) policy.Revision {
 	var rev policy.Revision
-	m.change(func() { rev = m.append(policy.Cell{Key: key, Damaged: why}) })
+	m.change(func() { rev = m.append(policy.Record{Key: key, Damaged: why}) })
 	return rev
 }
 
@@ -168,14 +168,14 @@ func (m *Memory) fault(w policy.Write) Fault {
 }
 
 func (m *Memory) apply(w policy.Write) (policy.Revision, policy.Outcome) {
-	key := w.Cell.Key.String()
+	key := w.Record.Key.String()
 	if rev, repeated := m.ids[w.ID]; repeated && w.ID != "" {
 		return rev, policy.OutcomeOK
 	}
 	if m.revision(key) != w.Expect {
 		return 0, policy.OutcomeRefused
 	}
-	rev := m.append(w.Cell)
+	rev := m.append(w.Record)
 	m.ids[w.ID] = rev
 	return rev, policy.OutcomeOK
 }
@@ -188,7 +188,7 @@ func (m *Memory) revision(key string) policy.Revision {
 	return policy.Revision(i + 1)
 }
 
-func (m *Memory) append(c policy.Cell) policy.Revision {
+func (m *Memory) append(c policy.Record) policy.Revision {
 	m.last[c.Key.String()] = len(m.log)
 	c.Rev = policy.Revision(len(m.log) + 1)
 	m.log = append(m.log, entry{c, !m.deaf})
@@ -196,26 +196,26 @@ func (m *Memory) append(c policy.Cell) policy.Revision {
 }
 
 // ReadThrough is the same as Read, since there is only one way to the store.
-func (m *Memory) ReadThrough(ctx context.Context, key policy.Key, _ bool) (policy.Cell, error) {
+func (m *Memory) ReadThrough(ctx context.Context, key policy.Key, _ bool) (policy.Record, error) {
 	return m.Read(ctx, key)
 }
 
 // Read returns the cell of key, or an older value if reads are stale.
-func (m *Memory) Read(ctx context.Context, key policy.Key) (policy.Cell, error) {
+func (m *Memory) Read(ctx context.Context, key policy.Key) (policy.Record, error) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	switch {
 	case ctx.Err() != nil:
-		return policy.Cell{}, context.Cause(ctx)
+		return policy.Record{}, context.Cause(ctx)
 	case m.down:
-		return policy.Cell{}, ErrNoAnswer
+		return policy.Record{}, ErrNoAnswer
 	}
 	for _, e := range slices.Backward(m.log[:max(0, len(m.log)-m.lag)]) {
 		if e.cell.Key == key {
 			return e.cell, nil
 		}
 	}
-	return policy.Cell{Key: key}, nil
+	return policy.Record{Key: key}, nil
 }
 
 // Watch does what kv.Store.Watch does.
@@ -278,7 +278,7 @@ func (w *watch) view() (policy.View, bool) {
 		return w.snapshot(), true
 	case w.seq < len(m.log) && m.log[w.seq].heard:
 		w.seq++
-		return policy.View{Cells: []policy.Cell{m.log[w.seq-1].cell}}, true
+		return policy.View{Records: []policy.Record{m.log[w.seq-1].cell}}, true
 	}
 	return policy.View{}, false
 }
@@ -302,9 +302,9 @@ func (w *watch) doubt() string {
 func (w *watch) snapshot() policy.View {
 	m := w.m
 	w.seq, w.history, w.stale, w.lost = len(m.log), m.history, false, false
-	var cells []policy.Cell
+	var cells []policy.Record
 	for _, key := range slices.Sorted(maps.Keys(m.last)) {
 		cells = append(cells, m.log[m.last[key]].cell)
 	}
-	return policy.View{Snapshot: true, Cells: cells}
+	return policy.View{Snapshot: true, Records: cells}
 }

@@ -29,7 +29,7 @@ func TestMemoryConforms(t *testing.T) {
 
 func session(n string, id string, expect policy.Revision) policy.Write {
 	rec := &policy.SessionRecord{Node: "n1@h", Session: policy.Session(n), State: policy.SessionLive}
-	return policy.Write{Cell: policy.Cell{Key: policy.NodeKey("n1@h"), Node: rec}, Expect: expect, ID: id}
+	return policy.Write{Record: policy.Record{Key: policy.NodeKey("n1@h"), Node: rec}, Expect: expect, ID: id}
 }
 
 func TestUnknownOutcomesLandNotAtAllAtOnceOrLate(t *testing.T) {
@@ -122,8 +122,8 @@ func TestDamageIsSeen(t *testing.T) {
 	m := kvtest.New()
 	w := kvtest.Observe(t, m)
 	rev := m.Damage(policy.AppKey("app"), "deleted")
-	w.Await(t, "the damaged cell", func(o kvtest.Observed) bool { return o.Cells["app.app"].Rev == rev })
-	if c := w.Now().Cells["app.app"]; c.Damaged != "deleted" || c.App != nil {
+	w.Await(t, "the damaged cell", func(o kvtest.Observed) bool { return o.Records["app.app"].Rev == rev })
+	if c := w.Now().Records["app.app"]; c.Damaged != "deleted" || c.App != nil {
 		t.Errorf("damaged cell: %+v", c)
 	}
 }

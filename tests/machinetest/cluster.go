@@ -27,11 +27,11 @@ type cluster struct {
 	apps  []machine.AppConfig // replaces the app of spec
 	keeps bool                // the bucket has the specification
 
-	cells    map[policy.Key]policy.Cell
+	cells    map[policy.Key]policy.Record
 	rev      policy.Revision
 	seen     map[string]policy.Revision // by message ID
 	identity policy.Identity
-	kept     map[policy.Key]policy.Cell // the store can be set back to this
+	kept     map[policy.Key]policy.Record // the store can be set back to this
 	keptRev  policy.Revision
 
 	queue []func()
@@ -91,7 +91,7 @@ type testRun struct {
 func newCluster(t testing.TB, names ...node.Name) *cluster {
 	c := &cluster{
 		t: t, now: machine.Instant(time.Hour), lease: policy.NewLease(3*time.Second, time.Second), kind: policy.Temporary,
-		cells: map[policy.Key]policy.Cell{}, seen: map[string]policy.Revision{}, identity: "bucket-1",
+		cells: map[policy.Key]policy.Record{}, seen: map[string]policy.Revision{}, identity: "bucket-1",
 	}
 	c.spec = policy.Spec{App: "myapp", Timeout: policy.Timeout(5 * time.Second), Takeover: policy.Exclusive, FullStart: true, OnCrashLoop: policy.CrashStop}
 	c.spec.Groups = [][]node.Name{{names[0]}}
@@ -198,7 +198,7 @@ func (n *testNode) snapshot() {
 	}
 	v := policy.View{Snapshot: true, Identity: n.c.identity, Seq: n.c.rev}
 	for _, k := range n.c.keys() {
-		v.Cells = append(v.Cells, n.reads(n.c.cells[k]))
+		v.Records = append(v.Records, n.reads(n.c.cells[k]))
 	}
 	n.step(machine.Viewed{View: v})
 }
@@ -266,7 +266,7 @@ func (n *testNode) perform(a machine.Action) {
 		}
 		cell := c.cells[a.Key]
 		cell.Key = a.Key
-		n.later(machine.ReadDone{Req: a.Req, OK: true, Cell: n.reads(cell)})
+		n.later(machine.ReadDone{Req: a.Req, OK: true, Record: n.reads(cell)})
 	case machine.Remember:
 		if !n.diskFull {
 			n.memory = a.Memory
@@ -342,7 +342,7 @@ func eventText(h audit.Event) string {
 
 func (n *testNode) write(a machine.Write) {
 	c := n.c
-	lost := n.lose > 0 && a.Write.Cell.Node == nil
+	lost := n.lose > 0 && a.Write.Record.Node == nil
 	if lost {
 		n.lose--
 	}
@@ -353,18 +353,18 @@ func (n *testNode) write(a machine.Write) {
 	ev := machine.Wrote{Req: a.Req, Outcome: policy.OutcomeRefused}
 	if rev, repeated := c.seen[a.Write.ID]; repeated {
 		ev = machine.Wrote{Req: a.Req, Outcome: policy.OutcomeOK, Rev: rev}
-	} else if c.cells[a.Write.Cell.Key].Rev == a.Write.Expect {
+	} else if c.cells[a.Write.Record.Key].Rev == a.Write.Expect {
 		c.rev++
 		c.seen[a.Write.ID] = c.rev
-		if rec := a.Write.Cell.App; rec != nil && !n.old {
+		if rec := a.Write.Record.App; rec != nil && !n.old {
 			newer := *rec
 			newer.Extra = byNewer
-			a.Write.Cell.App = &newer
+			a.Write.Record.App = &newer
 		}
 		ev = machine.Wrote{Req: a.Req, Outcome: policy.OutcomeOK, Rev: c.rev}
-		c.put(a.Write.Cell)
+		c.put(a.Write.Record)
 	}
-	if n.unknown > 0 && ev.Outcome == policy.OutcomeOK && a.Write.Cell.App != nil {
+	if n.unknown > 0 && ev.Outcome == policy.OutcomeOK && a.Write.Record.App != nil {
 		n.unknown--
 		n.at(c.lease.Request+timeoutLate, machine.Wrote{Req: a.Req})
 		return
@@ -381,19 +381,19 @@ func (n *testNode) write(a machine.Write) {
 const byNewer policy.Extra = `{"v":2}`
 
 // reads returns a cell as the node's version reads it.
-func (n *testNode) reads(cell policy.Cell) policy.Cell {
+func (n *testNode) reads(cell policy.Record) policy.Record {
 	if n.old && cell.App != nil && cell.App.Extra == byNewer {
-		return policy.Cell{Key: cell.Key, Rev: cell.Rev, Newer: true}
+		return policy.Record{Key: cell.Key, Rev: cell.Rev, Newer: true}
 	}
 	return cell
 }
 
-func (c *cluster) put(cell policy.Cell) {
+func (c *cluster) put(cell policy.Record) {
 	cell.Rev = c.rev
 	c.cells[cell.Key] = cell
 	for _, o := range c.nodes {
 		if o.m != nil && !o.cut && !o.deaf && !o.blind {
-			o.later(machine.Viewed{View: policy.View{Identity: c.identity, Seq: c.rev, Cells: []policy.Cell{o.reads(cell)}}})
+			o.later(machine.Viewed{View: policy.View{Identity: c.identity, Seq: c.rev, Records: []policy.Record{o.reads(cell)}}})
 		}
 	}
 }

@@ -15,7 +15,7 @@ import (
 
 func (c *cluster) damage(key policy.Key) {
 	c.rev++
-	c.put(policy.Cell{Key: key, Damaged: "garbage"})
+	c.put(policy.Record{Key: key, Damaged: "garbage"})
 	c.settle()
 }
 
@@ -82,7 +82,7 @@ func TestOldOwnerDoesNotRestartBesideNewer(t *testing.T) {
 // lost.
 func TestDamagedRecordIsRemembered(t *testing.T) {
 	lose := func(c *cluster) {
-		c.cells, c.rev, c.identity = map[policy.Key]policy.Cell{}, 0, "bucket-2"
+		c.cells, c.rev, c.identity = map[policy.Key]policy.Record{}, 0, "bucket-2"
 		for _, n := range c.nodes {
 			if n.m != nil {
 				n.snapshot()
@@ -218,7 +218,7 @@ func TestStatusShowsTheEpochOfTheInstance(t *testing.T) {
 		rec := *c.cells[appKey].App
 		rec.High, rec.Owner.Epoch = epoch, epoch
 		c.rev++
-		c.put(policy.Cell{Key: appKey, App: &rec})
+		c.put(policy.Record{Key: appKey, App: &rec})
 		check(fmt.Sprint("epoch ", epoch))
 	}
 	c.damage(appKey)

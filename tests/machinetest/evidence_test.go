@@ -294,7 +294,7 @@ func (c *cluster) rewrite(change func(*policy.AppRecord)) {
 	rec := *c.cells[appKey].App
 	change(&rec)
 	c.rev++
-	c.put(policy.Cell{Key: appKey, App: &rec})
+	c.put(policy.Record{Key: appKey, App: &rec})
 	c.settle()
 }
 
@@ -336,14 +336,14 @@ func TestSessionRecordSetBack(t *testing.T) {
 				raised := *c.cells[appKey].App
 				raised.Owner.Epoch, raised.High = raised.High+5, raised.High+5
 				c.rev++
-				c.put(policy.Cell{Key: appKey, App: &raised})
+				c.put(policy.Record{Key: appKey, App: &raised})
 				c.run(5 * time.Second)
 			}
 			old := *c.cells[key].Node
 			old.Agent, old.Session, old.State = "earlier", "earlier", state
 			owner.cut = true
 			c.rev++
-			c.put(policy.Cell{Key: key, Node: &old})
+			c.put(policy.Record{Key: key, Node: &old})
 			c.run(10 * time.Second) // the cluster fails the test if two instances run
 			c.runsOn(t, "n1")
 		})

@@ -87,7 +87,7 @@ func TestApplyKeepsNewerFields(t *testing.T) {
 	rec.Specs[0].Extra = `{"health":"x"}`
 	rec.Applied, rec.Digest = true, "newer"
 	c.rev++
-	c.put(policy.Cell{Key: policy.ConfigKey(), Config: &rec})
+	c.put(policy.Record{Key: policy.ConfigKey(), Config: &rec})
 	c.run(time.Second)
 	c.applyAt("n1", baseSpec, specOf("myapp", "n2", "n1"))
 	if c.cells[policy.ConfigKey()].Config.Specs[0].Extra == "" {

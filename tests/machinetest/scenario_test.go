@@ -307,7 +307,7 @@ func scenarioSpec(t *testing.T, c *cluster, d *datadriven.TestData) {
 	}
 	if d.Cmd == "damage" {
 		c.rev++
-		c.put(policy.Cell{Key: policy.ConfigKey(), Damaged: "garbage"})
+		c.put(policy.Record{Key: policy.ConfigKey(), Damaged: "garbage"})
 	}
 	for _, n := range on {
 		switch d.Cmd {
@@ -330,12 +330,12 @@ func scenarioStore(c *cluster, cmd string) {
 		return
 	case "damage-record":
 		c.rev++
-		c.put(policy.Cell{Key: policy.AppKey(c.spec.App), Damaged: "garbage"})
+		c.put(policy.Record{Key: policy.AppKey(c.spec.App), Damaged: "garbage"})
 		return
 	case "set-back":
 		c.cells, c.rev = maps.Clone(c.kept), c.keptRev
 	case "lose-store":
-		c.cells, c.rev, c.identity = map[policy.Key]policy.Cell{}, 0, c.identity+"'"
+		c.cells, c.rev, c.identity = map[policy.Key]policy.Record{}, 0, c.identity+"'"
 	}
 	for _, n := range c.nodes {
 		n.step(machine.Viewed{View: policy.View{Lost: "the connection ended"}})

@@ -27,7 +27,7 @@ func wrong[T any](name string, field *T, values ...T) (list []wrongValue) {
 
 // wrongValues returns a copy of a cell, and the ways to damage that copy. It leaves out values that
 // package kv refuses or takes for a newer version, well-formed orders, and forged proofs of death.
-func (c *cluster) wrongValues(key policy.Key) (policy.Cell, []wrongValue) {
+func (c *cluster) wrongValues(key policy.Key) (policy.Record, []wrongValue) {
 	cell, other := c.cells[key], c.cells[policy.NodeKey("n3@h")].Node
 	switch key.Kind {
 	case policy.KeyApp:
@@ -163,7 +163,7 @@ func TestOneWrongValue(t *testing.T) {
 
 // survives writes a damaged cell. Some damage does harm only later, so a failover and a power
 // failure follow.
-func (c *cluster) survives(cell policy.Cell, fate string) {
+func (c *cluster) survives(cell policy.Record, fate string) {
 	owner := c.node("n2")
 	c.rev++
 	c.put(cell)

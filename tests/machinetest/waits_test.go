@@ -110,7 +110,7 @@ func TestInfinityAfterALostBucket(t *testing.T) {
 		c.spec.Timeout = policy.Infinite
 		c.node("n1").kill()
 		c.run(time.Minute)
-		c.cells, c.rev, c.identity = map[policy.Key]policy.Cell{}, 0, "bucket-2"
+		c.cells, c.rev, c.identity = map[policy.Key]policy.Record{}, 0, "bucket-2"
 		for _, n := range c.nodes {
 			if n.m != nil {
 				n.snapshot()
@@ -185,7 +185,7 @@ func TestAppliedSpecificationAfterALostBucket(t *testing.T) {
 	s.Timeout = policy.Timeout(6 * time.Second)
 	c.applySpec(s)
 	n3.cut = false
-	c.cells, c.rev, c.identity = map[policy.Key]policy.Cell{}, 0, "bucket-2"
+	c.cells, c.rev, c.identity = map[policy.Key]policy.Record{}, 0, "bucket-2"
 	n3.snapshot()
 	c.run(time.Second)
 	c.node("n1").snapshot()
@@ -243,7 +243,7 @@ func TestOldNodeMeetsANewCluster(t *testing.T) {
 	other := s
 	other.App = "new"
 	c.apps = append(c.apps, machine.AppConfig{App: "new", Spec: &other, Defined: true, Type: policy.Temporary, Start: true})
-	c.cells, c.rev, c.identity, c.lost = map[policy.Key]policy.Cell{}, 0, "bucket-2", false
+	c.cells, c.rev, c.identity, c.lost = map[policy.Key]policy.Record{}, 0, "bucket-2", false
 	n1.memory, n2.memory = machine.Memory{}, machine.Memory{}
 	n3.cut = true
 	n1.boot()
@@ -271,9 +271,9 @@ func TestEqualsThatCountDifferently(t *testing.T) {
 	for _, n := range c.nodes {
 		seen := cell
 		if n.name == "n2@h" {
-			seen = policy.Cell{Key: key, Rev: c.rev, Newer: true}
+			seen = policy.Record{Key: key, Rev: c.rev, Newer: true}
 		}
-		n.later(machine.Viewed{View: policy.View{Identity: c.identity, Seq: c.rev, Cells: []policy.Cell{seen}}})
+		n.later(machine.Viewed{View: policy.View{Identity: c.identity, Seq: c.rev, Records: []policy.Record{seen}}})
 	}
 	c.run(time.Second)
 	c.node("n3").kill()

@@ -28,7 +28,7 @@ func TestMadeUpNodesDoNotFillTheStatus(t *testing.T) {
 	const made, listed = 130, 100
 	for i := range made {
 		name := node.Name(fmt.Sprintf("ghost%d@lxw", i))
-		_, outcome, err := store.CAS(t.Context(), policy.Write{ID: uuid.NewString(), Cell: policy.Cell{Key: policy.NodeKey(name), Node: &policy.SessionRecord{
+		_, outcome, err := store.CAS(t.Context(), policy.Write{ID: uuid.NewString(), Record: policy.Record{Key: policy.NodeKey(name), Node: &policy.SessionRecord{
 			Node: name, Session: policy.Session(uuid.NewString()), Agent: policy.Nonce(uuid.NewString()), State: policy.SessionLive, TTL: policy.Duration(policy.TTLMax), Since: policy.Time(i + 1),
 		}}})
 		if outcome != policy.OutcomeOK {

@@ -38,7 +38,7 @@ func forge(t *testing.T, s *kv.Store, name node.Name, agent samehost.Process, gr
 	t.Helper()
 	host, err := samehost.Host()
 	must(t, err)
-	_, outcome, err := s.CAS(t.Context(), policy.Write{ID: uuid.NewString(), Cell: policy.Cell{Key: policy.NodeKey(name), Node: &policy.SessionRecord{
+	_, outcome, err := s.CAS(t.Context(), policy.Write{ID: uuid.NewString(), Record: policy.Record{Key: policy.NodeKey(name), Node: &policy.SessionRecord{
 		Node: name, Session: policy.Session(uuid.NewString()), Agent: policy.Nonce(filepath.Base(groups)), State: policy.SessionLive,
 		Host: host, PID: agent.PID, StartTime: agent.StartTime, UID: os.Getuid(), Groups: groups, TTL: policy.Duration(time.Minute), Since: policy.Time(time.Now().UnixMilli()),
 	}}})

@@ -418,10 +418,10 @@ func (w *World) diskDone(a *agent, d *diskWrite) {
 
 // checkTakeover checks that no owner is asked to stop its app for a node whose disk may be broken.
 func (w *World) checkTakeover(a *agent, act machine.Write) {
-	if act.Op != machine.OpAsk || act.Write.Cell.App.Next.Command {
+	if act.Op != machine.OpAsk || act.Write.Record.App.Next.Command {
 		return
 	}
-	rec := act.Write.Cell.App
+	rec := act.Write.Record.App
 	if !slices.ContainsFunc(a.disk.Apps, func(m machine.AppMemory) bool { return m.App == rec.App && m.Allotted > rec.High }) {
 		w.check.Fail("I6", "%s asks for %s without the next epoch on its disk", a.name, rec.App)
 	}

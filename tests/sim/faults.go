@@ -292,7 +292,7 @@ func (w *World) strikeBucket() {
 func (w *World) strikeRollback() {
 	w.Stats.Rollbacks++
 	w.store.setBack(w.now - w.faulty.upTo(staleMax))
-	var cells []policy.Cell
+	var cells []policy.Record
 	for _, r := range w.store.keys {
 		cells = append(cells, r.asOf(w.now))
 	}
@@ -312,7 +312,7 @@ func (w *World) strikeRecord() {
 	back := false
 	switch rec := *cell.App; w.faulty.IntN(4) {
 	case 0:
-		cell = policy.Cell{Key: r.key, Damaged: "garbage"}
+		cell = policy.Record{Key: r.key, Damaged: "garbage"}
 	case 1:
 		cell = r.values[w.faulty.IntN(len(r.values))].cell
 		if cell.App == nil {
@@ -330,7 +330,7 @@ func (w *World) strikeRecord() {
 	if w.faulty.happens(0.4) {
 		w.blind(r.asOf(w.now).App.Owner.Node)
 	}
-	cell.Rev, _ = w.store.cas(&policy.Write{Cell: cell, Expect: r.last(), ID: w.id()}, w.now)
+	cell.Rev, _ = w.store.cas(&policy.Write{Record: cell, Expect: r.last(), ID: w.id()}, w.now)
 	w.round.written = w.now
 	w.check.Spoilt(cell, back)
 	w.publish(cell.Rev)

@@ -31,7 +31,7 @@ type register struct {
 }
 
 type value struct {
-	cell policy.Cell
+	cell policy.Record
 	at   Time
 }
 
@@ -39,7 +39,7 @@ type value struct {
 type entry struct {
 	rev    policy.Revision
 	era    uint64
-	cell   policy.Cell
+	cell   policy.Record
 	viewed machine.Input
 }
 
@@ -70,13 +70,13 @@ func (s *store) register(k policy.Key) *register {
 }
 
 // asOf returns the value at a time, which must be recent.
-func (r *register) asOf(t Time) policy.Cell {
+func (r *register) asOf(t Time) policy.Record {
 	for i := len(r.values) - 1; i >= 0; i-- {
 		if r.values[i].at <= t {
 			return r.values[i].cell
 		}
 	}
-	return policy.Cell{Key: r.key}
+	return policy.Record{Key: r.key}
 }
 
 func (r *register) last() policy.Revision {
@@ -92,16 +92,16 @@ func (s *store) cas(w *policy.Write, now Time) (policy.Revision, policy.Outcome)
 	if rev, ok := s.ids[w.ID]; ok {
 		return rev, policy.OutcomeOK
 	}
-	r := s.register(w.Cell.Key)
+	r := s.register(w.Record.Key)
 	if r.last() != w.Expect {
 		return 0, policy.OutcomeRefused
 	}
 	s.seq++
-	cell := w.Cell
+	cell := w.Record
 	cell.Rev = s.seq
 	r.push(value{cell, now})
 	s.remember(w.ID, now)
-	view := policy.View{Identity: s.identity, Seq: s.seq, Cells: []policy.Cell{cell}}
+	view := policy.View{Identity: s.identity, Seq: s.seq, Records: []policy.Record{cell}}
 	s.log[s.seq%logLen] = entry{s.seq, s.era, cell, machine.Viewed{View: view}}
 	return s.seq, policy.OutcomeOK
 }
@@ -148,7 +148,7 @@ func (s *store) snapshot(t Time) policy.View {
 	v := policy.View{Snapshot: true, Identity: s.identity}
 	for _, r := range s.keys {
 		if c := r.asOf(t); !c.Absent() {
-			v.Cells = append(v.Cells, c)
+			v.Records = append(v.Records, c)
 			v.Seq = max(v.Seq, c.Rev)
 		}
 	}
@@ -170,7 +170,7 @@ type request struct {
 	syncs   bool // the disk needs time for it
 	rev     policy.Revision
 	outcome policy.Outcome
-	cell    policy.Cell
+	cell    policy.Record
 }
 
 func (w *World) request(a *agent, req machine.RequestID) *request {
@@ -252,7 +252,7 @@ func (w *World) standsStill(r *request, k kind) bool {
 // store refuses, or has applied already, takes no time. A write of a key that is still being synced
 // is answered when the sync ends.
 func (w *World) sync(r *request) {
-	s, key := &w.store, r.write.Cell.Key
+	s, key := &w.store, r.write.Record.Key
 	at, syncing := s.syncing[key]
 	switch {
 	case syncing:
@@ -271,7 +271,7 @@ func (w *World) sync(r *request) {
 
 func (w *World) writeArrives(r *request) {
 	if r.syncs {
-		delete(w.store.syncing, r.write.Cell.Key)
+		delete(w.store.syncing, r.write.Record.Key)
 	}
 	if w.standsStill(r, kindWrite) {
 		return
@@ -291,7 +291,7 @@ func (w *World) applied(r *request) { w.change(r.life, &r.write, r.rev, r.op) }
 
 // change informs the checker and all watchers about a write.
 func (w *World) change(by checkers.Life, write *policy.Write, rev policy.Revision, op machine.Op) {
-	cell := &write.Cell
+	cell := &write.Record
 	w.mix(uint64(rev))
 	switch op {
 	case machine.OpExpire:
@@ -369,7 +369,7 @@ func (w *World) answered(a *agent, r *request) {
 	}
 	if r.op == "" {
 		w.check.Saw(a.life, a.reads(r.cell))
-		w.step(a, machine.ReadDone{Req: r.req, OK: true, Cell: r.cell})
+		w.step(a, machine.ReadDone{Req: r.req, OK: true, Record: r.cell})
 		return
 	}
 	switch r.outcome {

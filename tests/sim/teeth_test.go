@@ -201,7 +201,7 @@ var teeth = []tooth{
 		{inMachine + "failover.go", "max(mb.unchangedSince, mb.since)", "mb.unchangedSince"},
 	}},
 	{name: "an expiry that was only sent counts", by: `A1/A3|I[18]|S1`, edits: []edit{
-		{inMachine + "failover.go", "policy.Cell{Node: &rec}, mb.rev)\n", "policy.Cell{Node: &rec}, mb.rev)\n\tmb.value.Node = &rec\n"},
+		{inMachine + "failover.go", "policy.Record{Node: &rec}, mb.rev)\n", "policy.Record{Node: &rec}, mb.rev)\n\tmb.value.Node = &rec\n"},
 	}},
 	{name: "expiry after the own TTL, whatever the other's", by: `I9`, edits: []edit{
 		{inMachine + "failover.go", "max(m.cfg.Lease.TTL, time.Duration(rec.TTL))", "m.cfg.Lease.TTL"},
@@ -302,7 +302,7 @@ var teeth = []tooth{
 		{inMachine + "machine.go", "!cfg.Sync.Defined || cfg.Hidden", "true"},
 	}},
 	{name: "expiry without compare-and-set", by: `I[1489]|A1/A3`, edits: []edit{
-		{fileStore, "if r.last() != w.Expect {", "if n := w.Cell.Node; r.last() != w.Expect && (n == nil || n.State != policy.SessionExpired) {"},
+		{fileStore, "if r.last() != w.Expect {", "if n := w.Record.Node; r.last() != w.Expect && (n == nil || n.State != policy.SessionExpired) {"},
 	}},
 	{name: "a refused expiry has happened", by: `A1/A3|I[148]|S1|ledger: after_end: .*\(node_down\)`, edits: []edit{
 		{inMachine + "record.go", "\tcase policy.OutcomeRefused:\n", "\tcase policy.OutcomeRefused:\n\t\tif r.op == OpExpire {\n\t\t\tm.forget(r)\n\t\t\tm.accepted(r, r.write.Expect+1)\n\t\t\treturn\n\t\t}\n"},
@@ -334,14 +334,14 @@ var teeth = []tooth{
 		{fileProof, "case agentGone && len(v.groups) == 0:", "case len(v.groups) == 0:"},
 	}},
 	{name: "certified by a plain put", by: `S[14]|I[148]`, edits: []edit{
-		{fileWarden, "\trev, outcome := w.store.cas(&write, w.now)\n", "\twrite.Expect = w.store.register(write.Cell.Key).last()\n\trev, outcome := w.store.cas(&write, w.now)\n"},
+		{fileWarden, "\trev, outcome := w.store.cas(&write, w.now)\n", "\twrite.Expect = w.store.register(write.Record.Key).last()\n\trev, outcome := w.store.cas(&write, w.now)\n"},
 	}},
 	{name: "certified, whatever session is there", by: `S4|I4`, edits: []edit{
 		{fileProof, "rec == nil || rec.Agent != l.Agent ||", "rec == nil ||"},
 	}},
 	{name: "a certificate is accepted by the node's name", by: `A1/A3|I[148]|S[14]`, edits: []edit{
 		{inMachine + "failover.go", "rec == nil || rec.Session != in.Session || rec.Agent != in.Agent {", "rec == nil {"},
-		{inMachine + "failover.go", "\tif mb.isUp() && mb.agent == in.Agent {\n", "\tdead := *mb.value.Node\n\tdead.State = policy.SessionDead\n\tm.learnNode(policy.Cell{Key: policy.NodeKey(mb.name), Rev: in.Rev, Node: &dead})\n\tif mb.isUp() && mb.agent == in.Agent {\n"},
+		{inMachine + "failover.go", "\tif mb.isUp() && mb.agent == in.Agent {\n", "\tdead := *mb.value.Node\n\tdead.State = policy.SessionDead\n\tm.learnNode(policy.Record{Key: policy.NodeKey(mb.name), Rev: in.Rev, Node: &dead})\n\tif mb.isUp() && mb.agent == in.Agent {\n"},
 	}},
 	{name: "a group that its warden does not know", by: `I4`, edits: []edit{
 		{fileProof, "func (v *Warden[G]) Add(g G) { v.groups", "func (v *Warden[G]) Add(g G) {\n\tif v.all {\n\t\treturn\n\t}\n\tv.groups"},

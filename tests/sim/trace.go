@@ -47,7 +47,7 @@ func (t *tracer) event(w *World, a *agent, ev machine.Input) {
 		}
 		t.line(w, a.name, "wrote", "req %d %s rev %d", ev.Req, ev.Outcome, ev.Rev)
 	case machine.ReadDone:
-		t.line(w, a.name, "read", "req %d ok=%t %s", ev.Req, ev.OK, cellText(ev.Cell))
+		t.line(w, a.name, "read", "req %d ok=%t %s", ev.Req, ev.OK, cellText(ev.Record))
 	default:
 		t.line(w, a.name, strings.ToLower(strings.TrimPrefix(fmt.Sprintf("%T", ev), "machine.")), "%+v", ev)
 	}
@@ -59,11 +59,11 @@ func (t *tracer) viewed(w *World, a *agent, v policy.View) {
 		t.line(w, a.name, "view", "lost: %s", v.Lost)
 	case v.Snapshot:
 		t.line(w, a.name, "view", "snapshot %d", v.Seq)
-		for _, c := range v.Cells {
+		for _, c := range v.Records {
 			t.line(w, a.name, "", "  %s", cellText(c))
 		}
-	case t.all || v.Cells[0].Node == nil || v.Cells[0].Node.State != policy.SessionLive:
-		t.line(w, a.name, "view", "%s", cellText(v.Cells[0]))
+	case t.all || v.Records[0].Node == nil || v.Records[0].Node.State != policy.SessionLive:
+		t.line(w, a.name, "view", "%s", cellText(v.Records[0]))
 	}
 }
 
@@ -76,7 +76,7 @@ func (t *tracer) action(w *World, a *agent, act machine.Action) {
 		if a.renewal != 0 && !t.all {
 			return
 		}
-		t.line(w, a.name, "> WRITE", "req %d %s %s expect %d alt=%t", act.Req, act.Op, cellText(act.Write.Cell), act.Write.Expect, act.Write.Alt)
+		t.line(w, a.name, "> WRITE", "req %d %s %s expect %d alt=%t", act.Req, act.Op, cellText(act.Write.Record), act.Write.Expect, act.Write.Alt)
 	case machine.SendHeartbeat:
 		t.beat(w, a, act.Heartbeat)
 	case machine.Remember:
@@ -112,7 +112,7 @@ func (t *tracer) applied(w *World, r *request, changed bool) {
 	}
 }
 
-func cellText(c policy.Cell) string {
+func cellText(c policy.Record) string {
 	switch {
 	case c.Node != nil:
 		n := c.Node

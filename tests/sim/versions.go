@@ -16,18 +16,18 @@ const newer policy.Extra = `{"v":2}`
 
 // written returns a write as the node's version sends it.
 func (w *World) written(a *agent, write policy.Write) policy.Write {
-	if w.Knobs.Mixed && !a.old && write.Cell.App != nil {
-		rec := *write.Cell.App
+	if w.Knobs.Mixed && !a.old && write.Record.App != nil {
+		rec := *write.Record.App
 		rec.Extra = newer
-		write.Cell.App = &rec
+		write.Record.App = &rec
 	}
 	return write
 }
 
 // reads returns a cell as the node's version reads it.
-func (a *agent) reads(c policy.Cell) policy.Cell {
+func (a *agent) reads(c policy.Record) policy.Record {
 	if a.old && c.App != nil && c.App.Extra == newer {
-		return policy.Cell{Key: c.Key, Rev: c.Rev, Newer: true}
+		return policy.Record{Key: c.Key, Rev: c.Rev, Newer: true}
 	}
 	return c
 }
@@ -36,12 +36,12 @@ func (a *agent) reads(c policy.Cell) policy.Cell {
 func (a *agent) understood(ev machine.Input) machine.Input {
 	switch e := ev.(type) {
 	case machine.ReadDone:
-		e.Cell = a.reads(e.Cell)
+		e.Record = a.reads(e.Record)
 		return e
 	case machine.Viewed:
-		e.View.Cells = slices.Clone(e.View.Cells)
-		for i, c := range e.View.Cells {
-			e.View.Cells[i] = a.reads(c)
+		e.View.Records = slices.Clone(e.View.Records)
+		for i, c := range e.View.Records {
+			e.View.Records[i] = a.reads(c)
 		}
 		return e
 	}

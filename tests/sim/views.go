@@ -99,7 +99,7 @@ func (w *World) snapshotArrives(a *agent, gen uint64) {
 	snap := w.store.snapshot(at)
 	v.current, v.seq, v.gen, v.era = true, snap.Seq, v.gen+1, w.store.era
 	v.old, v.most = snap.Seq < v.most && w.stores.happens(0.5), max(v.most, snap.Seq)
-	for _, c := range snap.Cells {
+	for _, c := range snap.Records {
 		w.check.Saw(a.life, a.reads(c))
 	}
 	for rev := snap.Seq + 1; rev <= w.store.seq; rev++ {

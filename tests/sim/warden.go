@@ -304,7 +304,7 @@ func (w *World) certificateArrives(wd *warden, write policy.Write, took time.Dur
 		w.after(w.stores.between(10*time.Millisecond, 410*time.Millisecond), func() { w.tellWarden(wd, func() { w.certify(wd) }) })
 		return
 	}
-	n := write.Cell.Node
+	n := write.Record.Node
 	w.announce(machine.Certified{Node: n.Node, Session: n.Session, Agent: n.Agent, Rev: rev})
 	w.dismiss(wd)
 }

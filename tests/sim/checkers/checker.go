@@ -43,7 +43,7 @@ type Checker struct {
 
 // held is the value that the store has for one key.
 type held struct {
-	cell   policy.Cell
+	cell   policy.Record
 	told   map[Life]bool // which lives were told this value
 	common bool          // the key had this value before as well, so any life may know it
 	odd    bool          // it was written by somebody who is no node
@@ -137,12 +137,12 @@ func (c *Checker) Heard(l Life, from node.Name) {
 // Sent says that an agent has given a write to its client.
 func (c *Checker) Sent(l Life, op machine.Op, req machine.RequestID, w *policy.Write) {
 	a := &c.lives[l]
-	h := c.cells[w.Cell.Key]
+	h := c.cells[w.Record.Key]
 	if h != nil && !h.told[l] {
 		h = nil
 	}
 	c.base(w, h)
-	if w.Cell.Node != nil {
+	if w.Record.Node != nil {
 		if (op == machine.OpRegister || op == machine.OpRenew) && w.ID != a.renewID {
 			a.renewID, a.sentAt = w.ID, c.clock(l)
 		}
@@ -154,11 +154,11 @@ func (c *Checker) Sent(l Life, op machine.Op, req machine.RequestID, w *policy.W
 // Acknowledged says that an agent was told that its write was applied. late: the agent had already
 // been told that the outcome is unknown.
 func (c *Checker) Acknowledged(l Life, op machine.Op, req machine.RequestID, w *policy.Write, late bool) {
-	c.tell(l, w.Cell)
-	if w.Cell.App != nil {
-		c.learnRight(l, w.Cell.App)
+	c.tell(l, w.Record)
+	if w.Record.App != nil {
+		c.learnRight(l, w.Record.App)
 		if !late {
-			c.confirmRight(l, op, req, w.Cell.App)
+			c.confirmRight(l, op, req, w.Record.App)
 		}
 		return
 	}
@@ -169,13 +169,13 @@ func (c *Checker) Acknowledged(l Life, op machine.Op, req machine.RequestID, w *
 	if w.ID != a.renewID {
 		return
 	}
-	s := c.session(w.Cell.Node.Session, l)
+	s := c.session(w.Record.Node.Session, l)
 	s.acked = max(s.acked, a.sentAt)
 	s.valid = true
 }
 
 // Saw says that an agent got a cell, by a read or by its watch of the bucket.
-func (c *Checker) Saw(l Life, cell policy.Cell) {
+func (c *Checker) Saw(l Life, cell policy.Record) {
 	c.tell(l, cell)
 	if cell.App != nil {
 		c.learnRight(l, cell.App)
@@ -206,7 +206,7 @@ func (c *Checker) Deadline(id policy.Session) (at machine.Instant, ok bool) {
 }
 
 // tell notes that a life was told the present value of a key.
-func (c *Checker) tell(l Life, cell policy.Cell) {
+func (c *Checker) tell(l Life, cell policy.Record) {
 	if h := c.cells[cell.Key]; h != nil && h.cell.App == cell.App && h.cell.Node == cell.Node {
 		h.told[l] = true
 		if !h.spoilt {
@@ -216,7 +216,7 @@ func (c *Checker) tell(l Life, cell policy.Cell) {
 }
 
 // reads keeps the highest epoch that an agent has read. Only newer records count.
-func (a *agent) reads(cell policy.Cell) {
+func (a *agent) reads(cell policy.Record) {
 	if cell.App == nil || cell.Rev <= a.read[cell.App.App].rev {
 		return
 	}
@@ -227,8 +227,8 @@ func (a *agent) reads(cell policy.Cell) {
 }
 
 // Certifies says that a warden writes a certificate, based on a value that it has read.
-func (c *Checker) Certifies(read policy.Cell, w *policy.Write) {
-	h := c.cells[w.Cell.Key]
+func (c *Checker) Certifies(read policy.Record, w *policy.Write) {
+	h := c.cells[w.Record.Key]
 	if h != nil && h.cell.Node != read.Node {
 		h = nil
 	}
@@ -256,10 +256,10 @@ func (c *Checker) base(w *policy.Write, h *held) {
 // Applied says that the store has accepted a write, at revision rev.
 func (c *Checker) Applied(by Life, w *policy.Write, rev policy.Revision) {
 	stray := c.stray(w)
-	if h := c.cells[w.Cell.Key]; h != nil && h.odd {
-		c.forget(c.apps[policy.App(w.Cell.Key.Name)])
+	if h := c.cells[w.Record.Key]; h != nil && h.odd {
+		c.forget(c.apps[policy.App(w.Record.Key.Name)])
 	}
-	cell := w.Cell
+	cell := w.Record
 	cell.Rev = rev
 	c.seq = rev
 	c.cells[cell.Key] = &held{cell: cell, told: map[Life]bool{}}
@@ -277,7 +277,7 @@ func (c *Checker) Applied(by Life, w *policy.Write, rev policy.Revision) {
 // store was set back: the same revision then belongs to another value, so compare-and-set can't
 // tell the two apart.
 func (c *Checker) stray(w *policy.Write) bool {
-	h := c.cells[w.Cell.Key]
+	h := c.cells[w.Record.Key]
 	knew, known := c.based[w.ID]
 	return known && h != nil && h != knew && !h.common && h.cell.Rev == w.Expect && w.Expect > c.kept && w.Expect <= c.top
 }
@@ -328,7 +328,7 @@ func (c *Checker) nodeApplied(by Life, now *policy.SessionRecord) {
 
 // Spoilt says that somebody who is no node has written an app's record. back: it is a value that
 // the record had before. Any other value counts for nothing, and nobody loses a right by it.
-func (c *Checker) Spoilt(cell policy.Cell, back bool) {
+func (c *Checker) Spoilt(cell policy.Record, back bool) {
 	a := c.apps[policy.App(cell.Key.Name)]
 	c.seq = cell.Rev
 	c.cells[cell.Key] = &held{cell: cell, told: map[Life]bool{}, odd: true, spoilt: !back}

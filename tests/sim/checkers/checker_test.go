@@ -28,11 +28,11 @@ type world struct {
 	rev   policy.Revision
 	ids   int
 	runs  map[Life]machine.RunID
-	cells map[policy.Key]policy.Cell
+	cells map[policy.Key]policy.Record
 }
 
 func newWorld(t *testing.T) *world {
-	w := &world{t: t, now: machine.Instant(time.Hour), runs: map[Life]machine.RunID{}, cells: map[policy.Key]policy.Cell{}}
+	w := &world{t: t, now: machine.Instant(time.Hour), runs: map[Life]machine.RunID{}, cells: map[policy.Key]policy.Record{}}
 	spec := &policy.Spec{App: red, Takeover: policy.Exclusive, OnCrashLoop: policy.CrashStop, Groups: [][]node.Name{{n1}, {n2}}}
 	w.c = New([]*policy.Spec{spec}, func(Life) machine.Instant { return w.now })
 	return w
@@ -61,12 +61,12 @@ func (w *world) agent(l Life) policy.Nonce {
 func (w *world) pass(d time.Duration) { w.now = w.now.Add(d) }
 
 // write makes a write to the present revision of the key.
-func (w *world) write(cell policy.Cell) *policy.Write {
+func (w *world) write(cell policy.Record) *policy.Write {
 	w.ids++
-	return &policy.Write{ID: fmt.Sprint("id", w.ids), Cell: cell, Expect: w.cells[cell.Key].Rev}
+	return &policy.Write{ID: fmt.Sprint("id", w.ids), Record: cell, Expect: w.cells[cell.Key].Rev}
 }
 
-func (w *world) sent(l Life, op machine.Op, cell policy.Cell) *policy.Write {
+func (w *world) sent(l Life, op machine.Op, cell policy.Record) *policy.Write {
 	wr := w.write(cell)
 	w.c.Sent(l, op, machine.RequestID(w.ids), wr)
 	return wr
@@ -74,12 +74,12 @@ func (w *world) sent(l Life, op machine.Op, cell policy.Cell) *policy.Write {
 
 func (w *world) lands(l Life, wr *policy.Write) {
 	w.rev++
-	wr.Cell.Rev = w.rev
-	w.cells[wr.Cell.Key] = wr.Cell
+	wr.Record.Rev = w.rev
+	w.cells[wr.Record.Key] = wr.Record
 	w.c.Applied(l, wr, w.rev)
 }
 
-func (w *world) ok(l Life, op machine.Op, cell policy.Cell) *policy.Write {
+func (w *world) ok(l Life, op machine.Op, cell policy.Record) *policy.Write {
 	wr := w.sent(l, op, cell)
 	req := machine.RequestID(w.ids)
 	w.lands(l, wr)
@@ -94,10 +94,10 @@ func (w *world) told(l Life) {
 	}
 }
 
-func (w *world) node(l Life, s policy.Session, state policy.SessionState) policy.Cell {
+func (w *world) node(l Life, s policy.Session, state policy.SessionState) policy.Record {
 	n := w.c.lives[l].node
 	w.ids++
-	return policy.Cell{Key: policy.NodeKey(n), Node: &policy.SessionRecord{Node: n, Session: s, Agent: w.agent(l), State: state, Seq: uint64(w.ids)}}
+	return policy.Record{Key: policy.NodeKey(n), Node: &policy.SessionRecord{Node: n, Session: s, Agent: w.agent(l), State: state, Seq: uint64(w.ids)}}
 }
 
 func (w *world) register(l Life, s policy.Session) {
@@ -114,8 +114,8 @@ func (w *world) slot(l Life, s policy.Session, e policy.Epoch) policy.Slot {
 	return policy.Slot{Node: w.c.lives[l].node, Session: s, Epoch: e, Nonce: policy.Nonce(fmt.Sprint("claim of ", s, " ", e))}
 }
 
-func (w *world) record(l Life, s policy.Session, e policy.Epoch) policy.Cell {
-	return policy.Cell{Key: policy.AppKey(red), App: &policy.AppRecord{App: red, Owner: w.slot(l, s, e), High: e, Want: policy.WantRun, Phase: policy.PhaseRunning}}
+func (w *world) record(l Life, s policy.Session, e policy.Epoch) policy.Record {
+	return policy.Record{Key: policy.AppKey(red), App: &policy.AppRecord{App: red, Owner: w.slot(l, s, e), High: e, Want: policy.WantRun, Phase: policy.PhaseRunning}}
 }
 
 func (w *world) claim(l Life, s policy.Session, e policy.Epoch) {
@@ -140,18 +140,18 @@ func (w *world) run(l Life, s policy.Session, e policy.Epoch) machine.RunID {
 // checkpoint is a state of the store that setBack can restore.
 type checkpoint struct {
 	rev   policy.Revision
-	cells map[policy.Key]policy.Cell
+	cells map[policy.Key]policy.Record
 }
 
 func (w *world) checkpoint() checkpoint {
-	cp := checkpoint{w.rev, map[policy.Key]policy.Cell{}}
+	cp := checkpoint{w.rev, map[policy.Key]policy.Record{}}
 	maps.Copy(cp.cells, w.cells)
 	return cp
 }
 
 func (w *world) setBack(cp checkpoint) {
-	w.rev, w.cells = cp.rev, map[policy.Key]policy.Cell{}
-	var cells []policy.Cell
+	w.rev, w.cells = cp.rev, map[policy.Key]policy.Record{}
+	var cells []policy.Record
 	for k, c := range cp.cells {
 		w.cells[k] = c
 		cells = append(cells, c)
@@ -160,7 +160,7 @@ func (w *world) setBack(cp checkpoint) {
 }
 
 func (w *world) loseBucket() {
-	w.rev, w.cells = 0, map[policy.Key]policy.Cell{}
+	w.rev, w.cells = 0, map[policy.Key]policy.Record{}
 	w.c.Recreated()
 }
 

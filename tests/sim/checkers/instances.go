@@ -77,7 +77,7 @@ func (in *instance) name() string {
 
 // claimSent updates the rights of an agent when it sends a write.
 func (c *Checker) claimSent(l Life, op machine.Op, req machine.RequestID, w *policy.Write) {
-	a, rec := &c.lives[l], w.Cell.App
+	a, rec := &c.lives[l], w.Record.App
 	switch op {
 	case machine.OpClaim, machine.OpRecreate:
 		c.claims(a, rec.App, req, rec.Owner)
@@ -310,7 +310,7 @@ func (c *Checker) tolerated(in *instance) bool {
 }
 
 // SetBack says that the store was set back, and which cells it holds now.
-func (c *Checker) SetBack(cells []policy.Cell) {
+func (c *Checker) SetBack(cells []policy.Record) {
 	c.wasSetBack = true
 	was := c.nodes
 	c.nodes = map[node.Name]policy.SessionRecord{}
@@ -361,7 +361,7 @@ func (c *Checker) SetBack(cells []policy.Cell) {
 
 // restore makes the cells of a store that was set back the present values. Any life may know a
 // value that was there before.
-func (c *Checker) restore(cells []policy.Cell) {
+func (c *Checker) restore(cells []policy.Record) {
 	var seq policy.Revision
 	now := map[policy.Key]*held{}
 	for _, cell := range cells {

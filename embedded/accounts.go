@@ -83,14 +83,11 @@ func (r *accounts) admit(name string) bool {
 }
 
 // tokens returns the tokens of all accounts, made with the current cookies.
-func (r *accounts) tokens() (map[string]string, error) {
+func (r *accounts) tokens() (_ map[string]string, err error) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	now := r.current.Get()
-	tokens, err := now.AccountJWTs(r.first, r.revoked)
-	if err != nil {
-		return nil, err
-	}
+	tokens := now.AccountJWTs(r.first, r.revoked)
 	for name := range r.asked {
 		if tokens[name], err = now.AppAccountJWT(name, r.first); err != nil {
 			return nil, err

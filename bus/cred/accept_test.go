@@ -80,10 +80,7 @@ func TestTwoCookiesAreAccepted(t *testing.T) {
 		t.Errorf("fingerprints %v", ab.Fingerprints())
 	}
 	// Both may sign for the accounts.
-	tokens, err := ba.AccountJWTs(ba, nil)
-	if err != nil {
-		t.Fatal(err)
-	}
+	tokens := ba.AccountJWTs(ba, nil)
 	claims, err := jwt.DecodeAccountClaims(tokens[a.Identity().Cluster])
 	if err != nil {
 		t.Fatal(err)

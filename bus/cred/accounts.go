@@ -82,7 +82,7 @@ func (a *Authority) OperatorJWT() (string, error) {
 
 // AccountJWTs returns the tokens of all accounts but those of apps, by name. operator is the
 // authority with which the server was started. The accounts refuse users with a revoked key.
-func (a *Authority) AccountJWTs(operator *Authority, revoked []string) (map[string]string, error) {
+func (a *Authority) AccountJWTs(operator *Authority, revoked []string) map[string]string {
 	system := jwt.NewAccountClaims(a.identity.System)
 	system.Name = "system"
 	nodes := jwt.NewAccountClaims(a.identity.Cluster)
@@ -96,7 +96,7 @@ func (a *Authority) AccountJWTs(operator *Authority, revoked []string) (map[stri
 	for _, r := range append(slices.Clone(access.Roles), access.Holder) {
 		tokens[a.identity.RoleAccount(r)] = must(a.roleAccountJWT(r, operator, revoked))
 	}
-	return tokens, nil
+	return tokens
 }
 
 // anyStreamsOnDisk has no limit on disk space: a standalone server would reserve that space for each app.

@@ -106,10 +106,7 @@ func TestTokensNeverExpire(t *testing.T) {
 	if operator.Expires != 0 || operator.NotBefore != 0 || operator.SystemAccount != a.Identity().System {
 		t.Errorf("operator %+v", operator)
 	}
-	accounts, err := a.AccountJWTs(a, nil)
-	if err != nil {
-		t.Fatal(err)
-	}
+	accounts := a.AccountJWTs(a, nil)
 	for _, u := range []User{Cluster, System} {
 		account, err := jwt.DecodeAccountClaims(accounts[a.Identity().account(u)])
 		if err != nil {

@@ -114,7 +114,7 @@ func TestCookieRotation(t *testing.T) {
 	// This node was away and has only the old cookie.
 	late := v.node("node4", "--cookie-file", v.path("old"))
 	late.exits(refusal, 4)
-	if said := late.said(); !strings.Contains(said, "put the new one into its file") {
+	if said := late.said(); !strings.Contains(said, "copy the new file to this machine") {
 		t.Errorf("a node that was away for it said:\n%s", said)
 	}
 	// This node took part and remembers that, although its operator has given it the old file.
@@ -427,7 +427,7 @@ func TestKeyOfAnotherAccount(t *testing.T) {
 	}
 	refused(`open bucket "regent_default": `)
 	s.reload(elsewhere, poor)
-	refused("by it nothing can be written: ")
+	refused("nothing can be written with the key: ")
 	s.reload(poor, good)
 	w.must(append([]string{"cookie", "rotate"}, login...)...)
 	w.stays(sessions, starts, login...)

@@ -88,7 +88,7 @@ func TestAlarmTwoRun(t *testing.T) {
 }
 
 // What a dead or a slow node said earlier goes on arriving, however long.
-func TestNoAlarmForLateBeats(t *testing.T) {
+func TestNoAlarmForLateHeartbeats(t *testing.T) {
 	r := newRig(t)
 	before, owner := r.standby(n1), r.standby(n3)
 	r.put(ownedBy(before, 4))
@@ -145,7 +145,7 @@ func TestAlarmEpochWentBack(t *testing.T) {
 
 // A replica, or a leader that was cut off, shows old mirrors; an old one of the
 // same bucket proves nothing, whatever this node was acknowledged meanwhile.
-func TestNoAlarmForAnOldPicture(t *testing.T) {
+func TestNoAlarmForAnOldMirror(t *testing.T) {
 	r, owner, before := rivals(t)
 	old := policy.View{Snapshot: true, Identity: bucketID, Seq: r.rev - 1, Records: []policy.Record{r.cells[policy.AppKey(theApp)]}}
 	rec := ownedBy(before, 4)

@@ -193,7 +193,7 @@ func TestDigest(t *testing.T) {
 	})
 }
 
-func TestBeats(t *testing.T) {
+func TestHeartbeats(t *testing.T) {
 	r := newRig(t)
 	count := func() (full, brief int) {
 		for range 20 { // five seconds

@@ -14,7 +14,7 @@ var noMemory = config(func(c *Config) { c.Memory = Memory{} })
 
 func (r *rig) trusts() bool { return r.m.Status().Trusted }
 
-func TestRule8BucketIdentity(t *testing.T) {
+func TestTrustInABucket(t *testing.T) {
 	t.Run("known from disk: at once", func(t *testing.T) {
 		r := bareRig(t)
 		r.snapshot()
@@ -407,7 +407,7 @@ func TestRule8BucketIdentity(t *testing.T) {
 }
 
 // A vouching beat is one that acts on its bucket.
-func TestRule8Vouching(t *testing.T) {
+func TestVouchingForABucket(t *testing.T) {
 	r := bareRig(t, noMemory)
 	r.snapshot()
 	r.pass(2 * time.Second)

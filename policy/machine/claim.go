@@ -79,8 +79,8 @@ func (m *Machine) freeByRecord(a *app) bool {
 	return m.failoverDue(a)
 }
 
-// nextGoesFirst reports whether a live node in Next may still claim before this one. It has TRes to
-// do so.
+// nextGoesFirst reports whether a live node in Next may still claim before this one. It has one lease
+// to do so.
 func (m *Machine) nextGoesFirst(a *app) bool {
 	n := a.rec.Next
 	return m.live(n) && !m.mine(n) && !m.passed(a.since.Add(m.cfg.Lease.TRes()))

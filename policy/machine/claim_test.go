@@ -7,7 +7,7 @@ import (
 	"github.com/regent/regent/policy"
 )
 
-func TestA0Create(t *testing.T) {
+func TestCreateRecord(t *testing.T) {
 	t.Run("absent and told to start", func(t *testing.T) {
 		r := newRig(t)
 		r.call(VerbStart)
@@ -90,7 +90,7 @@ func (r *rig) claimWrite(k policy.StartKind, from *peer) func(*policy.AppRecord)
 	}
 }
 
-func TestA1ClaimHolds(t *testing.T) {
+func TestClaimHolds(t *testing.T) {
 	t.Run("owner free", func(t *testing.T) {
 		r := newRig(t)
 		r.follow()
@@ -205,7 +205,7 @@ func TestA1ClaimHolds(t *testing.T) {
 	})
 }
 
-func TestA1ClaimNeeds(t *testing.T) {
+func TestClaimNeeds(t *testing.T) {
 	for _, tc := range []struct {
 		name string
 		opts []rigOption
@@ -276,7 +276,7 @@ func TestA1ClaimNeeds(t *testing.T) {
 	}
 }
 
-func TestA1ClaimOutcome(t *testing.T) {
+func TestClaimOutcome(t *testing.T) {
 	t.Run("refused, owned by another now: no start", func(t *testing.T) {
 		r := newRig(t)
 		p := r.join(n1)

@@ -7,7 +7,7 @@ import (
 	"github.com/regent/regent/policy"
 )
 
-func TestS5Close(t *testing.T) {
+func TestCloseSession(t *testing.T) {
 	t.Run("after everything is confirmed gone", func(t *testing.T) {
 		r := newRig(t)
 		run, _ := r.owns()

@@ -7,7 +7,7 @@ import (
 	"github.com/regent/regent/policy"
 )
 
-func TestRule9Confirm(t *testing.T) {
+func TestOwnerRereadsItsRecords(t *testing.T) {
 	// renewed acknowledges a renewal that the mirror does not show.
 	renewed := func(r *rig) {
 		r.t.Helper()

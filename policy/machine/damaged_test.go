@@ -29,7 +29,7 @@ func (r *rig) nearQuarantine() {
 }
 
 // Somebody has damaged the record twice. Between may have been one by which another node runs the app.
-func TestRule6DamagedAgain(t *testing.T) {
+func TestRecordDamagedAgain(t *testing.T) {
 	r := newRig(t)
 	r.follow()
 	r.store(damagedCell)
@@ -42,7 +42,7 @@ func TestRule6DamagedAgain(t *testing.T) {
 }
 
 // An app that a command has moved here stays, also after its record was damaged.
-func TestRule6StaysWhereACommandPutIt(t *testing.T) {
+func TestLostRecordStaysWhereACommandPutIt(t *testing.T) {
 	r := newRig(t)
 	r.told()
 	r.ok(r.write(OpAsk))
@@ -62,7 +62,7 @@ func stoppedAnew(high policy.Epoch) func(*policy.AppRecord) {
 	}
 }
 
-func TestRule6Stop(t *testing.T) {
+func TestLostRecordStop(t *testing.T) {
 	for name, bad := range unusableCells {
 		t.Run("everywhere: written anew as stopped, above all epochs: "+name, func(t *testing.T) {
 			r := newRig(t)
@@ -229,7 +229,7 @@ func TestRule6Stop(t *testing.T) {
 }
 
 // What other commands come to while the record can't be used.
-func TestRule6Calls(t *testing.T) {
+func TestLostRecordCalls(t *testing.T) {
 	t.Run("takeover: there is nothing to take over", func(t *testing.T) {
 		r := newRig(t)
 		r.follow()
@@ -309,7 +309,7 @@ func TestRule6Calls(t *testing.T) {
 
 // Somebody puts back a value that names this node, which has given the app up since. The others
 // wait for it.
-func TestRule6SetBackToThisNode(t *testing.T) {
+func TestRecordSetBackToThisNode(t *testing.T) {
 	r := newRig(t)
 	run, old := r.owns()
 	r.call(VerbStop)
@@ -327,7 +327,7 @@ func TestRule6SetBackToThisNode(t *testing.T) {
 
 // What may run by a record that can't be used keeps its specification until that
 // is over.
-func TestRule6Config(t *testing.T) {
+func TestLostRecordConfig(t *testing.T) {
 	r := newRig(t, config(func(c *Config) {
 		c.Specification = &policy.SpecRecord{Digest: "d", Specs: []policy.Spec{*c.Apps[0].Spec}}
 	}))

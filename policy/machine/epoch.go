@@ -52,7 +52,7 @@ func (m *Machine) heardEpoch(a *app) policy.Epoch {
 	return m.highest(a, func(ab AppHeartbeat) policy.Epoch { return ab.Epoch })
 }
 
-// highest returns the highest epoch of one kind in the heartbeats of live nodes. It ignores
+// highest returns the highest value of one field in heartbeats of live nodes. It ignores
 // impossible epochs: they were damaged on the way, or forged.
 func (m *Machine) highest(a *app, of func(AppHeartbeat) policy.Epoch) (high policy.Epoch) {
 	for _, mb := range m.members {

@@ -13,7 +13,7 @@ import (
 // madeUp are epochs that somebody may write into a record.
 var madeUp = []policy.Epoch{1 << 30, policy.EpochMax / 2, policy.EpochMax}
 
-func TestRule7ImpossibleEpochs(t *testing.T) {
+func TestImpossibleEpochs(t *testing.T) {
 	t.Run("in the record of what runs here: it goes on, by the next epoch", func(t *testing.T) {
 		r := newRig(t)
 		_, c := r.owns()

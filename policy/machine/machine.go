@@ -65,8 +65,8 @@ type Config struct {
 	Sync   Sync
 	Digest string // hash of what all nodes must agree on
 
-	// Specification is what this node's files say, for the record config. nil: there is no such
-	// record, and nodes compare only Digest.
+	// Specification is what this node's files say. nil, in tests: the store keeps no specification,
+	// and nodes compare only Digest.
 	Specification *policy.SpecRecord
 
 	FirstBoot  []node.Name // if all of these are up and none remembers a bucket, the cluster boots for the first time

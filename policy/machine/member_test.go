@@ -37,7 +37,7 @@ func (r *rig) frozen(n node.Name, change func(*policy.SessionRecord)) policy.Rec
 	return r.putNode(p.rec)
 }
 
-func TestS3Expire(t *testing.T) {
+func TestExpireSession(t *testing.T) {
 	for _, tc := range []struct {
 		name   string
 		theirs time.Duration
@@ -125,7 +125,7 @@ func TestS3Expire(t *testing.T) {
 	})
 }
 
-func TestS4Certify(t *testing.T) {
+func TestProofOfDeathEndsSession(t *testing.T) {
 	sameHost := func(s *policy.SessionRecord) { s.Host, s.UID = hostA, 1000 }
 	t.Run("proved gone", func(t *testing.T) {
 		r := newRig(t)
@@ -347,7 +347,7 @@ func countHistory(r *rig, typ audit.EventType) int {
 
 // Somebody who knows the cookie can make a live node look gone, but not for
 // long: it goes on speaking, and what was made up does not.
-func TestForgedBeatsHeal(t *testing.T) {
+func TestForgedHeartbeatsHeal(t *testing.T) {
 	for name, forged := range map[string]func(*peer) Heartbeat{
 		"a count that can't be reached": func(p *peer) Heartbeat {
 			return Heartbeat{Node: n1, Agent: p.agent, Session: p.session, N: 1 << 60, Phase: PhaseLeft}

@@ -13,7 +13,7 @@ func restarts(n int, backoff time.Duration) rigOption {
 	return config(func(c *Config) { c.Apps[0].Restart = Restart{Max: n, Within: time.Minute, Backoff: backoff} })
 }
 
-func TestA2Running(t *testing.T) {
+func TestWriteRunning(t *testing.T) {
 	t.Run("start complete", func(t *testing.T) {
 		r := newRig(t)
 		r.put(free(4))
@@ -86,7 +86,7 @@ func exited(rec *policy.AppRecord) {
 	rec.StartKind, rec.StartFrom = policy.StartNormal, ""
 }
 
-func TestA3Release(t *testing.T) {
+func TestReleaseApp(t *testing.T) {
 	t.Run("yield: stop, confirm, release", func(t *testing.T) {
 		r := newRig(t)
 		run, _ := r.owns()
@@ -288,7 +288,7 @@ func TestA3Release(t *testing.T) {
 	})
 }
 
-func TestA6ClearDeadNext(t *testing.T) {
+func TestClearDeadNext(t *testing.T) {
 	t.Run("next ended: cleared, run on", func(t *testing.T) {
 		r := newRig(t)
 		run, _ := r.owns()
@@ -335,7 +335,7 @@ func TestA6ClearDeadNext(t *testing.T) {
 	})
 }
 
-func TestA10Restart(t *testing.T) {
+func TestRestartUnderOneClaim(t *testing.T) {
 	t.Run("exclusive: no write, pauses double", func(t *testing.T) {
 		r := newRig(t, restarts(3, 100*time.Millisecond))
 		run, _ := r.owns()

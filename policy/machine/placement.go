@@ -147,7 +147,7 @@ func (m *Machine) unstarted(a *app, n node.Name) bool {
 func (m *Machine) awaitsFailed(a *app) bool { return !m.passed(a.since.Add(failurePause)) }
 
 // comingUp reports whether a node has no session yet, as when all nodes boot at once. This node
-// waits for it at most TRes.
+// waits for it at most one lease.
 func (m *Machine) comingUp(a *app, n node.Name) bool {
 	mb := m.memberOf[n]
 	return m.awaitable(a, mb) && mb.heartbeat.Session == "" && !m.passed(a.since.Add(m.cfg.Lease.TRes()))

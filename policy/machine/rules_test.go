@@ -11,7 +11,7 @@ import (
 // The nine rules of docs/dev/protocol.md; the eighth is in bucket_test.go, the
 // ninth in confirm_test.go.
 
-func TestRule1Session(t *testing.T) {
+func TestSessionRule(t *testing.T) {
 	t.Run("the deadline counts from the sending", func(t *testing.T) {
 		r := newRig(t, manualRenew)
 		r.jump(r.lease().Renew)
@@ -77,7 +77,7 @@ func TestRule1Session(t *testing.T) {
 	})
 }
 
-func TestRule2Unknown(t *testing.T) {
+func TestUnknownOutcomeRule(t *testing.T) {
 	t.Run("an answer that follows an unknown one is no licence", func(t *testing.T) {
 		r := newRig(t)
 		w := r.claims()
@@ -126,7 +126,7 @@ func TestRule2Unknown(t *testing.T) {
 	})
 }
 
-func TestRule3Fence(t *testing.T) {
+func TestFenceRule(t *testing.T) {
 	local := config(func(c *Config) {
 		c.Apps = append(c.Apps, AppConfig{App: "local", Defined: true, Type: policy.Temporary, Start: true})
 	})
@@ -261,7 +261,7 @@ func TestRule3Fence(t *testing.T) {
 	})
 }
 
-func TestRule4Observation(t *testing.T) {
+func TestObservationRule(t *testing.T) {
 	t.Run("any change counts anew", func(t *testing.T) {
 		r := newRig(t)
 		p := r.stranger(n1)
@@ -322,7 +322,7 @@ func TestRule4Observation(t *testing.T) {
 	})
 }
 
-func TestRule5Expire(t *testing.T) {
+func TestExpiryRule(t *testing.T) {
 	// The row S3 is in member_test.go. An expiry that is not acknowledged has
 	// not happened, and nothing is decided on it.
 	r := newRig(t, timeout(0))
@@ -340,7 +340,7 @@ func TestRule5Expire(t *testing.T) {
 	r.quiet()
 }
 
-func TestRule6Claim(t *testing.T) {
+func TestClaimRule(t *testing.T) {
 	t.Run("another session proves the end only above the recorded revision", func(t *testing.T) {
 		for _, above := range []bool{false, true} {
 			r := newRig(t, timeout(0))
@@ -478,7 +478,7 @@ func TestRule6Claim(t *testing.T) {
 	})
 }
 
-func TestRule7Epoch(t *testing.T) {
+func TestEpochRule(t *testing.T) {
 	epoch := func(r *rig) policy.Epoch {
 		r.call(VerbStart)
 		return r.write(OpClaim).Write.Record.App.Owner.Epoch

@@ -16,7 +16,7 @@ func former(state policy.SessionState) policy.SessionRecord {
 	}
 }
 
-func TestS1Register(t *testing.T) {
+func TestRegisterSession(t *testing.T) {
 	t.Run("absent cell", func(t *testing.T) {
 		r := bareRig(t)
 		r.snapshot()
@@ -159,7 +159,7 @@ func TestS1Register(t *testing.T) {
 	})
 }
 
-func TestS2Renew(t *testing.T) {
+func TestRenewSession(t *testing.T) {
 	t.Run("after R, on its own revision", func(t *testing.T) {
 		r := newRig(t, manualRenew)
 		c := r.cells[policy.NodeKey(n2)]

@@ -7,7 +7,7 @@ import (
 	"github.com/regent/regent/policy/audit"
 )
 
-// spec is the specification that this node uses, and the record config with the cluster's
+// spec is the specification that this node uses, and the record with the cluster's
 // specification.
 type spec struct {
 	record
@@ -226,8 +226,9 @@ func (m *Machine) joinApplied(rec *policy.SpecRecord) {
 	voters := slices.Equal(rec.Voters, m.spec.current.Voters)
 	switch {
 	case voters && (m.spec.knownFiles(m) || !used && !unheard):
-		m.emit(audit.Event{Type: audit.Config, Node: m.cfg.Self, Warning: true, Detail: "the files of this node differ from the configuration applied by " + string(rec.Node) +
-			". It uses the applied one. If its files are old, replace them. If they are new, run: regent config apply FILE"})
+		detail := "the files of this node differ from the configuration applied by " + string(rec.Node) +
+			". It uses the applied one. If its files are old, replace them. If they are new, run: regent config apply FILE"
+		m.emit(audit.Event{Type: audit.Config, Node: m.cfg.Self, Warning: true, Detail: detail})
 		m.adopt(rec)
 	case voters && !used: // wait: a node that is not heard yet may use it
 	default:

@@ -12,7 +12,7 @@ func stoppedRecord(rec *policy.AppRecord) {
 	rec.Want, rec.First, rec.Next, rec.Since = policy.WantStopped, policy.FirstNone, policy.Slot{}, rigWall
 }
 
-func TestA11Stop(t *testing.T) {
+func TestWriteStop(t *testing.T) {
 	t.Run("at a hidden node, also for all: it steps back and writes nothing", func(t *testing.T) {
 		r := bareRig(t, config(func(c *Config) { c.Hidden = true }))
 		r.snapshot()
@@ -154,7 +154,7 @@ func startedFrom(first policy.First) func(*policy.AppRecord) {
 	}
 }
 
-func TestA11Start(t *testing.T) {
+func TestWriteStart(t *testing.T) {
 	stoppedAt := func(r *rig, owner policy.Slot) policy.Record {
 		rec := free(max(4, r.m.appOf[theApp].seen))
 		rec.Want, rec.Owner, rec.Error, rec.Pinned = policy.WantStopped, owner, "boom", true

@@ -42,7 +42,7 @@ func (r *rig) asks(command bool) func(*policy.AppRecord) {
 	}
 }
 
-func TestA4AskHolds(t *testing.T) {
+func TestAskHolds(t *testing.T) {
 	t.Run("better than the owner", func(t *testing.T) {
 		r := newRig(t)
 		_, c := r.worseOwner()
@@ -97,7 +97,7 @@ func TestA4AskHolds(t *testing.T) {
 	})
 }
 
-func TestA4AskNeeds(t *testing.T) {
+func TestAskNeeds(t *testing.T) {
 	for _, tc := range []struct {
 		name string
 		opts []rigOption
@@ -151,7 +151,7 @@ func TestA4AskNeeds(t *testing.T) {
 	})
 }
 
-func TestA4AskOutcome(t *testing.T) {
+func TestAskOutcome(t *testing.T) {
 	t.Run("refused: decide again", func(t *testing.T) {
 		r := newRig(t)
 		p, _ := r.worseOwner()
@@ -176,7 +176,7 @@ func TestA4AskOutcome(t *testing.T) {
 	})
 }
 
-func TestA5ClearNext(t *testing.T) {
+func TestClearOwnNext(t *testing.T) {
 	cleared := func(rec *policy.AppRecord) { rec.Next = policy.Slot{} }
 	for _, tc := range []struct {
 		name string

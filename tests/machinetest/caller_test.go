@@ -46,7 +46,7 @@ func TestCallerLeavesACutOffNode(t *testing.T) {
 
 // A node that has lost its view of the records reads the record first. Only then may it answer that
 // there is nothing to do.
-func TestCommandAtANodeWithAnOldPicture(t *testing.T) {
+func TestCommandAtANodeWithAnOldMirror(t *testing.T) {
 	behind := func(n *testNode) {
 		n.deaf = true
 		n.step(machine.Viewed{View: policy.View{Lost: "reconnecting"}})
@@ -143,7 +143,7 @@ func TestTakeoverBeforeAStartEndsWithItsCaller(t *testing.T) {
 	})
 }
 
-// n3 has missed a change, so its picture already has what the rollback asks for.
+// n3 has missed a change, so its mirror already has what the rollback asks for.
 func TestRollbackAtACutOffNodeIsGivenUp(t *testing.T) {
 	c := clusterWith(t, distributedApp(myappSpec))
 	c.bootAll()

@@ -61,23 +61,23 @@ type testNode struct {
 	files  []policy.Spec // the specifications in its files, from its next boot; nil: as on the other nodes
 	old    bool          // an older version: it must not touch app records of newer nodes
 
-	cut          bool          // cut off from everything, the store included
-	deaf         bool          // gets no heartbeats and no changes of the bucket
-	unknown      int           // this many writes are applied, but not answered
-	lose         int           // this many writes are lost; writes of sessions are not
-	late         time.Duration // delay of the answer to its next write
-	failStart    int           // this many starts fail
-	failing      []policy.App  // apps whose starts fail
-	diskFull     bool          // its state file can't be written
-	frozen       bool          // it executes nothing
-	slept        time.Duration // how long its host stood still; only the time of day shows that
-	up           bool          // the node has passed its barrier since its last boot
-	blind        bool          // its server does not reach the store, but another server does
-	readsNothing bool          // if blind: it can't read through the other server either
-	deafTo       *testNode     // these two nodes don't hear each other
-	diskSlow     time.Duration // how long it needs to write the state file
-	slowStop     time.Duration
-	slowStart    time.Duration
+	cut            bool          // cut off from everything, the store included
+	deaf           bool          // gets no heartbeats and no changes of the bucket
+	unknown        int           // this many writes are applied, but not answered
+	lose           int           // this many writes are lost; writes of sessions are not
+	late           time.Duration // delay of the answer to its next write
+	failStart      int           // this many starts fail
+	failing        []policy.App  // apps whose starts fail
+	diskFull       bool          // its state file can't be written
+	frozen         bool          // it executes nothing
+	slept          time.Duration // how long its host stood still; only the time of day shows that
+	up             bool          // the node has passed its barrier since its last boot
+	serverIsolated bool          // its server does not reach the store, but another server does
+	readsNothing   bool          // if serverIsolated: it can't read through the other server either
+	deafTo         *testNode     // these two nodes don't hear each other
+	diskSlow       time.Duration // how long it needs to write the state file
+	slowStop       time.Duration
+	slowStart      time.Duration
 
 	slowStarts, slowStops map[policy.App]time.Duration // for single apps, in addition to the two above
 }
@@ -193,7 +193,7 @@ func (c *cluster) applied(specs []policy.Spec) *policy.SpecRecord {
 }
 
 func (n *testNode) snapshot() {
-	if n.cut || n.c.lost || n.blind {
+	if n.cut || n.c.lost || n.serverIsolated {
 		return
 	}
 	v := policy.View{Snapshot: true, Identity: n.c.identity, Seq: n.c.rev}
@@ -260,7 +260,7 @@ func (n *testNode) perform(a machine.Action) {
 	case machine.Write:
 		n.write(a)
 	case machine.Read:
-		if n.cut || c.lost || n.blind && (!a.Alt || n.readsNothing) {
+		if n.cut || c.lost || n.serverIsolated && (!a.Alt || n.readsNothing) {
 			n.at(c.lease.Request+timeoutLate, machine.ReadDone{Req: a.Req})
 			return
 		}
@@ -346,7 +346,7 @@ func (n *testNode) write(a machine.Write) {
 	if lost {
 		n.lose--
 	}
-	if n.cut || c.lost || lost || n.blind && !a.Write.Alt {
+	if n.cut || c.lost || lost || n.serverIsolated && !a.Write.Alt {
 		n.at(c.lease.Request+timeoutLate, machine.Wrote{Req: a.Req})
 		return
 	}
@@ -392,7 +392,7 @@ func (c *cluster) put(cell policy.Record) {
 	cell.Rev = c.rev
 	c.cells[cell.Key] = cell
 	for _, o := range c.nodes {
-		if o.m != nil && !o.cut && !o.deaf && !o.blind {
+		if o.m != nil && !o.cut && !o.deaf && !o.serverIsolated {
 			o.later(machine.Viewed{View: policy.View{Identity: c.identity, Seq: c.rev, Records: []policy.Record{o.reads(cell)}}})
 		}
 	}

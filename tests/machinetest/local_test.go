@@ -36,9 +36,9 @@ func TestNewFilesWaitForALocalCopy(t *testing.T) {
 	t.Run("until its node is back, and hears the others before it has a session", func(t *testing.T) {
 		c := refiledWithoutN3(t)
 		n3 := c.node("n3")
-		n3.cut, n3.blind, n3.readsNothing = false, true, true
+		n3.cut, n3.serverIsolated, n3.readsNothing = false, true, true
 		c.run(5 * time.Second)
-		n3.blind = false
+		n3.serverIsolated = false
 		n3.reconnect()
 		c.wantInTrace("n3 exit 6")
 		c.node("n1").reboot()
@@ -144,8 +144,8 @@ func TestLocalStartByEvalOutlastsACut(t *testing.T) {
 	c.runsOn(t, "n1")
 }
 
-// The app has become local while n2 was away. n2 gets a session before its picture shows that.
-func TestNoClaimByAPictureFromBeforeTheSession(t *testing.T) {
+// The app has become local while n2 was away. n2 gets a session before its mirror shows that.
+func TestNoClaimByAMirrorFromBeforeTheSession(t *testing.T) {
 	my := specOf("myapp", "n3", "n2")
 	my.Timeout = policy.Timeout(5 * time.Second)
 	c := clusterWith(t, distributedApp(baseSpec), startedAtBoot(distributedApp(my)))

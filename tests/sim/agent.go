@@ -377,7 +377,7 @@ func (w *World) ended(a *agent) {
 	runs := slices.Clone(a.runs)
 	w.killAgent(a, a.life)
 	for _, r := range runs {
-		if !r.gone && (r.killed || !r.clan) {
+		if !r.gone && (r.killed || !r.hasChildren) {
 			w.runGone(r)
 		}
 	}

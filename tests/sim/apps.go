@@ -12,25 +12,25 @@ import (
 // run is one instance of an app: all its processes, from the order to start them until they are
 // gone.
 type run struct {
-	id      uint64
-	agent   *agent
-	life    checkers.Life
-	run     machine.RunID
-	app     policy.App
-	session policy.Session
-	epoch   policy.Epoch
-	knobs   *AppKnobs
-	up      bool
-	killed  bool
-	gone    bool
-	waiting bool // it has not executed its command yet, because no warden knows it
-	clan    bool // it has child processes that survive when the agent dies
-	orphan  bool // its agent is gone, so nobody is told about it
+	id          uint64
+	agent       *agent
+	life        checkers.Life
+	run         machine.RunID
+	app         policy.App
+	session     policy.Session
+	epoch       policy.Epoch
+	knobs       *AppKnobs
+	up          bool
+	killed      bool
+	gone        bool
+	waiting     bool // it has not executed its command yet, because no warden knows it
+	hasChildren bool // it has child processes that survive when the agent dies
+	orphan      bool // its agent is gone, so nobody is told about it
 	// nobody is left who would kill it in time
-	forsaken bool
-	gen      uint64 // number of the current plan; older plans are void
-	end      end    // how the plan ends
-	goneAt   Time   // when the plan ends
+	abandoned bool
+	gen       uint64 // number of the current plan; older plans are void
+	end       end    // how the plan ends
+	goneAt    Time   // when the plan ends
 }
 
 type end uint8
@@ -72,7 +72,7 @@ func (w *World) exec(r *run) {
 		return
 	}
 	r.waiting = false
-	r.clan = w.apps.happens(r.knobs.Clan)
+	r.hasChildren = w.apps.happens(r.knobs.Children)
 	d := w.apps.upTo(min(r.knobs.StartMax, w.round.startMax))
 	if w.round.faults && w.apps.happens(r.knobs.FailStart) {
 		w.plan(r, d, endFailed)
@@ -225,15 +225,15 @@ func (w *World) killTime(r *run) time.Duration {
 func (w *World) orphaned(r *run) {
 	r.orphan = true
 	switch {
-	case r.killed || !r.clan:
+	case r.killed || !r.hasChildren:
 		r.killed = true
 		w.plan(r, min(w.killTime(r), r.left(w.now)), endKilled)
 	default:
-		w.Stats.Clans++
+		w.Stats.SurvivingChildren++
 		r.gen++
 		r.end = endUp
 		if wd := r.agent.warden; wd == nil || wd.stopped || !r.agent.wardenUp {
-			w.forsake(r)
+			w.abandon(r)
 		}
 	}
 }

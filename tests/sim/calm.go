@@ -119,7 +119,7 @@ func (w *World) isNext(a *agent) bool {
 // seconds, the Timeout, and the longest stop and start of the app.
 func (w *World) bound(app int) time.Duration {
 	d := lastCrash + 3*w.Knobs.leaseMax() + 5*time.Second
-	if w.Knobs.BucketLoss || w.Knobs.Rollback || w.Knobs.Spoils {
+	if w.Knobs.BucketLoss || w.Knobs.Rollback || w.Knobs.Corruption {
 		d += 4 * w.Knobs.leaseMax() // nobody acts on a new bucket or a lost record before that
 	}
 	if t := w.Knobs.Specs[app].Timeout; t != policy.Infinite {

@@ -17,7 +17,7 @@ type round struct {
 
 	beatLoss, beatTwice float64
 	beatLate            time.Duration
-	beatSpoilt          float64 // heartbeats with impossible epochs
+	corruptHeartbeats   float64 // heartbeats with impossible epochs
 
 	lose, loseReply, straggle float64
 	slow                      time.Duration // a slow way to or from the store
@@ -101,8 +101,8 @@ func (w *World) storm() round {
 	if c.happens(0.4) {
 		r.slow = c.scale(10*time.Millisecond, ttl/7)
 	}
-	if w.Knobs.Spoils {
-		r.beatSpoilt = sometimes(0.5, 0.2)
+	if w.Knobs.Corruption {
+		r.corruptHeartbeats = sometimes(0.5, 0.2)
 	}
 	for k := range r.every {
 		if c.happens(0.4) && w.allowed(faultKind(k)) {
@@ -122,7 +122,7 @@ func (w *World) storm() round {
 
 func (w *World) allowed(k faultKind) bool {
 	if k == faultBucket && !w.Knobs.BucketLoss || k == faultPause && !w.Knobs.Pauses ||
-		k == faultRecord && !w.Knobs.Spoils || k == faultWipe && w.Knobs.Spoils || k == faultRollback && !w.Knobs.Rollback || (k == faultSleep || k == faultShortSleeps) && !w.Knobs.Sleeps {
+		k == faultRecord && !w.Knobs.Corruption || k == faultWipe && w.Knobs.Corruption || k == faultRollback && !w.Knobs.Rollback || (k == faultSleep || k == faultShortSleeps) && !w.Knobs.Sleeps {
 		return false
 	}
 	return w.Knobs.Only == nil || slices.Contains(w.Knobs.Only, k)
@@ -228,7 +228,7 @@ func (w *World) strikeBoth(a *agent) {
 	w.dismiss(wd)
 }
 
-var faultNames = [...]string{"crash", "freeze", "split", "pair", "cut off from the store", "outage of the store", "false hint", "disk wiped", "reboot", "wall clock", "pause", "bucket lost", "command", "warden killed", "warden stopped", "socket closed", "warden cut off", "agent and warden", "forged certificate", "store set back", "host paused", "host paused for moments", "record spoilt"}
+var faultNames = [...]string{"crash", "freeze", "split", "pair", "cut off from the store", "outage of the store", "false hint", "disk wiped", "reboot", "wall clock", "pause", "bucket lost", "command", "warden killed", "warden stopped", "socket closed", "warden cut off", "agent and warden", "forged certificate", "store set back", "host paused", "host paused for moments", "record corrupted"}
 
 // healLater ends a cut of the network after a while. It may end other cuts too.
 func (w *World) healLater(heal func()) {
@@ -318,7 +318,7 @@ func (w *World) strikeRecord() {
 		if cell.App == nil {
 			return
 		}
-		back = !cell.App.High.Impossible(1) // the old value may have been spoilt, too
+		back = !cell.App.High.Impossible(1) // the old value may have been corrupted, too
 	default:
 		rec.High = pick(w.faulty, 1<<40, policy.EpochMax/2, policy.EpochMax)
 		if w.faulty.happens(0.5) {
@@ -326,19 +326,19 @@ func (w *World) strikeRecord() {
 		}
 		cell.App = &rec
 	}
-	w.Stats.Spoilt++
+	w.Stats.Corrupted++
 	if w.faulty.happens(0.4) {
-		w.blind(r.asOf(w.now).App.Owner.Node)
+		w.isolateServer(r.asOf(w.now).App.Owner.Node)
 	}
 	cell.Rev, _ = w.store.cas(&policy.Write{Record: cell, Expect: r.last(), ID: w.id()}, w.now)
 	w.round.written = w.now
-	w.check.Spoilt(cell, back)
+	w.check.Corrupted(cell, back)
 	w.publish(cell.Rev)
 }
 
-// blind cuts a node off from its usual server of the store, but not from the second one. The node
+// isolateServer cuts a node off from its usual server of the store, but not from the second one. The node
 // can renew its lease but sees no changes. Some of the other nodes don't hear it.
-func (w *World) blind(n node.Name) {
+func (w *World) isolateServer(n node.Name) {
 	a := w.agentOf(n)
 	if a == nil {
 		return
@@ -430,7 +430,7 @@ func (w *World) heal(number int) {
 		wd.cut = false
 		w.resume(wd)
 	}
-	w.endForsaken()
+	w.endAbandoned()
 	for _, r := range w.allRuns() {
 		switch {
 		case r.up && (r.end == endCrashed || r.end == endExited):

@@ -31,7 +31,7 @@ type Knobs struct {
 	Only       []faultKind   // only these faults happen; nil: all kinds
 	BucketLoss bool          // the bucket is sometimes deleted and made again
 	Rollback   bool          // the store is sometimes set back
-	Spoils     bool          // somebody writes into the records of apps, and heartbeats are damaged
+	Corruption bool          // somebody writes into the records of apps, and heartbeats are damaged
 	Sleeps     bool          // hosts are sometimes paused from outside, with their clocks
 	Pauses     bool          // agents may be stopped alone; the kernel's timer kills them at their deadline
 	Warden     wardenMode
@@ -56,7 +56,7 @@ type AppKnobs struct {
 	StopMax   time.Duration // the stop timeout: then the app is killed
 	FailStart float64
 	CrashMean time.Duration // 0: it never ends by itself
-	Clan      float64       // probability of child processes that survive the death of the agent
+	Children  float64       // probability of child processes that survive the death of the agent
 	Stubborn  float64       // probability that it ignores a stop until the timeout
 }
 
@@ -151,13 +151,13 @@ func NewKnobs(seed uint64) *Knobs {
 	k.Warden = pick(c, wardenAuto, wardenAuto, wardenAuto, wardenAuto, wardenOff, wardenRequire)
 	for i := range k.Apps {
 		if c.happens(0.5) {
-			k.Apps[i].Clan = c.Float64()
+			k.Apps[i].Children = c.Float64()
 		}
 	}
 	k.drawDefects(c)
 	k.Mixed = c.happens(0.2)
-	if k.Spoils = !k.Rollback && c.happens(0.3); k.Spoils {
-		k.BadDisk = "" // a node that remembers nothing would believe a spoilt record
+	if k.Corruption = !k.Rollback && c.happens(0.3); k.Corruption {
+		k.BadDisk = "" // a node that remembers nothing would believe a corrupted record
 	}
 	if c.happens(0.3) {
 		k.Turn = c.scale(time.Millisecond, 50*time.Millisecond)

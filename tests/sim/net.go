@@ -17,8 +17,8 @@ func (w *World) sendBeat(a *agent, b machine.Heartbeat) {
 	} else {
 		a.beat.Phase, a.beat.Session = b.Phase, b.Session
 	}
-	if w.net.happens(w.round.beatSpoilt) {
-		b.Apps = spoilt(b.Apps)
+	if w.net.happens(w.round.corruptHeartbeats) {
+		b.Apps = corrupted(b.Apps)
 	}
 	b.N *= 2 // leaves a free number for beatsSplit
 	if w.beatsAre == beatsMerged && !b.Full {
@@ -39,8 +39,8 @@ func (w *World) sendBeat(a *agent, b machine.Heartbeat) {
 	}
 }
 
-// spoilt returns the apps of a heartbeat with impossible epochs.
-func spoilt(apps []machine.AppHeartbeat) []machine.AppHeartbeat {
+// corrupted returns the apps of a heartbeat with impossible epochs.
+func corrupted(apps []machine.AppHeartbeat) []machine.AppHeartbeat {
 	apps = slices.Clone(apps)
 	for i := range apps {
 		apps[i].Epoch = policy.EpochMax - 1

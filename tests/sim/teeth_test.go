@@ -374,13 +374,13 @@ var packageTeeth = []tooth{
 	{name: "package machine: an alarm for a later claim", pkg: "policy/machine", by: "TestNoAlarmForALaterClaim", edits: []edit{
 		{inMachine + "alarm.go", "case ab.Run >= rec.Owner.Epoch:", "case ab.Run > rec.High:"},
 	}},
-	{name: "package machine: restarted while a re-assertion is open", pkg: "policy/machine", by: "TestRule6Claim", edits: []edit{
+	{name: "package machine: restarted while a re-assertion is open", pkg: "policy/machine", by: "TestClaimRule", edits: []edit{
 		{inMachine + "run.go", "case c.state != claimActive && a.reasserting():", "case false:"},
 	}},
-	{name: "package machine: a stop is not written into a record that was lost", pkg: "policy/machine", by: "TestRule6Stop", edits: []edit{
+	{name: "package machine: a stop is not written into a record that was lost", pkg: "policy/machine", by: "TestLostRecordStop", edits: []edit{
 		{inMachine + "damage.go", "(a.started || a.order == orderStop || mine) && m.passed", "a.started && m.passed"},
 	}},
-	{name: "package machine: a lost record goes on just above what is remembered", pkg: "policy/machine", by: "TestRule6Claim", edits: []edit{
+	{name: "package machine: a lost record goes on just above what is remembered", pkg: "policy/machine", by: "TestClaimRule", edits: []edit{
 		{inMachine + "damage.go", "max(a.seen, m.heardEpoch(a))+policy.EpochGap)", "max(a.seen, m.heardEpoch(a)))"},
 	}},
 	{name: "package machinetest: a record without its owner is free", pkg: "tests/machinetest", by: "TestRecordWithoutItsOwner", edits: []edit{
@@ -404,16 +404,16 @@ var packageTeeth = []tooth{
 	{name: "package machinetest: any srev is believed", pkg: "tests/machinetest", by: "TestImpossibleSessionRevision", edits: []edit{
 		{inMachine + "damage.go", "max(c.App.Owner.SRev, c.App.Next.SRev) > c.Rev", "false"},
 	}},
-	{name: "package machine: what is remembered stands against who runs the app", pkg: "policy/machine", by: "TestRule7ImpossibleEpochs", edits: []edit{
+	{name: "package machine: what is remembered stands against who runs the app", pkg: "policy/machine", by: "TestImpossibleEpochs", edits: []edit{
 		{inMachine + "app.go", "\tm.reconsider(a)\n", ""},
 	}},
-	{name: "package machine: what was acknowledged is waited for, for ever", pkg: "policy/machine", by: "TestRule8BucketIdentity", edits: []edit{
+	{name: "package machine: what was acknowledged is waited for, for ever", pkg: "policy/machine", by: "TestTrustInABucket", edits: []edit{
 		{inMachine + "storeloss.go", "if b.ahead > 0 && b.lost == ", "if false && b.lost == "},
 	}},
-	{name: "package machine: a dead next is never cleared", pkg: "policy/machine", by: "TestA6ClearDeadNext", edits: []edit{
+	{name: "package machine: a dead next is never cleared", pkg: "policy/machine", by: "TestClearDeadNext", edits: []edit{
 		{inMachine + "owner.go", "case m.ended(rec.Next):", "case false:"},
 	}},
-	{name: "package machine: a store that was set back and went on is an old mirror", pkg: "policy/machine", by: "TestRule8BucketIdentity", edits: []edit{
+	{name: "package machine: a store that was set back and went on is an old mirror", pkg: "policy/machine", by: "TestTrustInABucket", edits: []edit{
 		{inMachine + "mirror.go", "slices.ContainsFunc(m.keys(), m.wasLost)", "false"},
 		{inMachine + "mirror.go", "case !b.maybeSetBack && m.mirrorContradicts():", "case false:"},
 		{inMachine + "record.go", "if rev <= r.seen {", "if false {"},
@@ -422,7 +422,7 @@ var packageTeeth = []tooth{
 	{name: "package machinetest: a list that is changed back moves a running app", pkg: "tests/machinetest", by: "TestApplyMovesNothing", edits: []edit{
 		{fileSpec, "if s.Changes > 0 {", "if false {"},
 	}},
-	{name: "package machine: a lease on disk is not waited for", pkg: "policy/machine", by: "TestRule8BucketIdentity", edits: []edit{
+	{name: "package machine: a lease on disk is not waited for", pkg: "policy/machine", by: "TestTrustInABucket", edits: []edit{
 		{inMachine + "machine.go", "max(cfg.Lease.TTL, cfg.Memory.Longest)", "cfg.Lease.TTL"},
 	}},
 	{name: "package checkers: every write after a set back is excused", pkg: "tests/sim/checkers", by: "TestStray", edits: []edit{
@@ -486,10 +486,10 @@ var packageTeeth = []tooth{
 	{name: "package machine: a status shares what changes", pkg: "policy/machine", by: "TestStatusFuncStandsStill", edits: []edit{
 		{inMachine + "status.go", "cloneEach(m.members)", "m.members"},
 	}},
-	{name: "package machine: short pauses are forgotten", pkg: "policy/machine", by: "TestRule3Fence", edits: []edit{
+	{name: "package machine: short pauses are forgotten", pkg: "policy/machine", by: "TestFenceRule", edits: []edit{
 		{inMachine + "storeloss.go", "func (m *Machine) fenceIfDue() {\n", "func (m *Machine) fenceIfDue() {\n\tif left := m.session.wallEnd - int64(m.cfg.Wall()); left > 0 {\n\t\tm.session.wallEnd = int64(m.cfg.Wall()) + m.session.deadline.Sub(m.now).Milliseconds()\n\t}\n"},
 	}},
-	{name: "a lost record is written anew beside a node that may not see it", pkg: "tests/machinetest", by: "TestNobodyTakesTheAppOfABlindNode", edits: []edit{
+	{name: "a lost record is written anew beside a node that may not see it", pkg: "tests/machinetest", by: "TestNobodyTakesTheAppOfANodeThatCannotRead", edits: []edit{
 		{inMachine + "damage.go", "\tcase m.unheardLeaseHolder(a):\n", "\tcase false:\n"},
 	}},
 	{name: "after a cut: the announcement stays after exit code 6", pkg: "tests/machinetest", by: "TestNewFilesWaitForALocalCopy", edits: []edit{
@@ -528,7 +528,7 @@ var packageTeeth = []tooth{
 	{name: "failed start: a node without the program takes over", pkg: "tests/machinetest", by: "TestNodeWithoutTheProgramTakesNothingOver", edits: []edit{
 		{inMachine + "able.go", "a.Broken != \"\"", "false"},
 	}},
-	{name: "a claim by a mirror from before the session", pkg: "tests/machinetest", by: "TestNoClaimByAPictureFromBeforeTheSession", edits: []edit{
+	{name: "a claim by a mirror from before the session", pkg: "tests/machinetest", by: "TestNoClaimByAMirrorFromBeforeTheSession", edits: []edit{
 		{inMachine + "local.go", "m.bucket.seq < m.session.firstRev", "false"},
 	}},
 	{name: "commands: no answer after a cut", pkg: "tests/machinetest", by: "TestWrittenCommandIsAnsweredAfterACut", edits: []edit{

@@ -156,7 +156,7 @@ func (w *World) setAlarm(wd *warden, at machine.Instant) {
 			now := wd.agent.host.clock.read(w.now)
 			switch {
 			case wd.proof.Passed(time.Duration(now)):
-				w.avenge(wd)
+				w.killAndCertify(wd)
 			case wd.last != 0:
 				w.setAlarm(wd, wd.last.Add(-wd.agent.lease.TTL-wd.agent.lease.Late/2))
 			}
@@ -164,15 +164,15 @@ func (w *World) setAlarm(wd *warden, at machine.Instant) {
 	})
 }
 
-// avenge kills an agent and everything that it has started.
-func (w *World) avenge(wd *warden) {
+// killAndCertify kills an agent and everything that it has started.
+func (w *World) killAndCertify(wd *warden) {
 	if wd.over || wd.acting {
 		return
 	}
-	w.Stats.Avenged++
+	w.Stats.WardenKills++
 	wd.acting, wd.last = true, 0
 	if w.trace.on {
-		w.trace.line(w, wd.agent.name, "AVENGE", "life %d, %d groups", wd.life, wd.proof.Groups())
+		w.trace.line(w, wd.agent.name, "KILL ALL", "life %d, %d groups", wd.life, wd.proof.Groups())
 	}
 	w.killFor(wd, wd.proof.Begin(time.Duration(wd.agent.host.clock.read(w.now))))
 	w.lookAgain(wd, w.apps.between(500*time.Microsecond, 5*time.Millisecond))
@@ -237,7 +237,7 @@ func (w *World) dismiss(wd *warden) {
 	w.wardens = slices.DeleteFunc(w.wardens, func(o *warden) bool { return o == wd })
 	for _, r := range w.allRuns() {
 		if r.life == wd.life && r.orphan {
-			w.forsake(r)
+			w.abandon(r)
 		}
 	}
 	a := wd.agent
@@ -294,7 +294,7 @@ func (w *World) certificateArrives(wd *warden, write policy.Write, took time.Dur
 	before := w.store.seq
 	rev, outcome := w.store.cas(&write, w.now)
 	if w.store.seq != before {
-		w.Stats.Avengers++
+		w.Stats.WardenProofs++
 		w.change(wd.life, &write, rev, machine.OpCertify)
 	}
 	if took > 400*time.Millisecond {
@@ -374,7 +374,7 @@ func (w *World) strikeWarden(a *agent, k faultKind) {
 	case faultWardenPause:
 		w.stopWarden(wd, w.faulty.scale(10*time.Millisecond, 3*w.Knobs.leaseMax()))
 	case faultSocket:
-		w.tellWarden(wd, func() { w.avenge(wd) })
+		w.tellWarden(wd, func() { w.killAndCertify(wd) })
 	case faultWardenCut:
 		wd.cut = true
 		w.healLater(func() { wd.cut = false })
@@ -445,31 +445,31 @@ func (w *World) inherit(a *agent) {
 	if wd == nil {
 		return
 	}
-	w.after(w.apps.upTo(2*time.Millisecond), func() { w.tellWarden(wd, func() { w.avenge(wd) }) })
+	w.after(w.apps.upTo(2*time.Millisecond), func() { w.tellWarden(wd, func() { w.killAndCertify(wd) }) })
 }
 
-// forsake marks an instance that nobody will kill: neither the kernel nor a warden. It may run
+// abandon marks an instance that nobody will kill: neither the kernel nor a warden. It may run
 // beside another instance, as documented. A certificate still needs its end.
-func (w *World) forsake(r *run) {
-	if r.forsaken || !r.clan {
+func (w *World) abandon(r *run) {
+	if r.abandoned || !r.hasChildren {
 		return
 	}
-	r.forsaken = true
-	w.Stats.Forsaken++
+	r.abandoned = true
+	w.Stats.Abandoned++
 	w.check.Excuse(r.life, r.run)
 	if w.trace.on {
-		w.trace.line(w, r.agent.name, "FORSAKEN", "life %d run %d", r.life, r.run)
+		w.trace.line(w, r.agent.name, "ABANDONED", "life %d run %d", r.life, r.run)
 	}
 	if !w.round.faults {
-		w.after(w.apps.upTo(time.Second), w.endForsaken)
+		w.after(w.apps.upTo(time.Second), w.endAbandoned)
 	}
 }
 
-// endForsaken kills such instances before a calm. In production an operator does that, or the
+// endAbandoned kills such instances before a calm. In production an operator does that, or the
 // supervisor's cgroup.
-func (w *World) endForsaken() {
+func (w *World) endAbandoned() {
 	for _, r := range w.allRuns() {
-		if r.forsaken || r.orphan && w.wardenOf(r.life) == nil {
+		if r.abandoned || r.orphan && w.wardenOf(r.life) == nil {
 			w.killGroup(r)
 		}
 	}

@@ -98,17 +98,17 @@ type life struct {
 
 // Stats counts what happened. Tests use it to notice a run in which nothing happened.
 type Stats struct {
-	Events, Steps, Faults, Commands, Replies        int
-	Boots, Crashes, Freezes, Pauses, Exits, Buckets int
-	Starts, Failovers, Takeovers, Restarts          int
-	Writes, Unknown, Late, Refused                  int
-	Expired, Certified, Closed, Fenced              int
-	Rounds, Calm, StartFails, Crashed               int
-	Wardens, Avenged, Avengers, Certificates        int
-	Clans, Forsaken, Leftovers, Sleeps, Rollbacks   int
-	Alarms, Judged, Unjudged, Old, Spoilt           int
-	Local, Switched, Loads, Refiled                 int
-	NoCommand, Relisted                             int
+	Events, Steps, Faults, Commands, Replies                   int
+	Boots, Crashes, Freezes, Pauses, Exits, Buckets            int
+	Starts, Failovers, Takeovers, Restarts                     int
+	Writes, Unknown, Late, Refused                             int
+	Expired, Certified, Closed, Fenced                         int
+	Rounds, Calm, StartFails, Crashed                          int
+	Wardens, WardenKills, WardenProofs, Certificates           int
+	SurvivingChildren, Abandoned, Leftovers, Sleeps, Rollbacks int
+	Alarms, Judged, Unjudged, Old, Corrupted                   int
+	Local, Switched, Loads, Refiled                            int
+	NoCommand, Relisted                                        int
 }
 
 // Add adds the counts of another life.
@@ -127,9 +127,9 @@ func (s *Stats) all() []*int {
 		&s.Writes, &s.Unknown, &s.Late, &s.Refused,
 		&s.Expired, &s.Certified, &s.Closed, &s.Fenced,
 		&s.Rounds, &s.Calm, &s.StartFails, &s.Crashed,
-		&s.Wardens, &s.Avenged, &s.Avengers, &s.Certificates,
-		&s.Clans, &s.Forsaken, &s.Leftovers, &s.Sleeps, &s.Rollbacks,
-		&s.Alarms, &s.Judged, &s.Unjudged, &s.Old, &s.Spoilt,
+		&s.Wardens, &s.WardenKills, &s.WardenProofs, &s.Certificates,
+		&s.SurvivingChildren, &s.Abandoned, &s.Leftovers, &s.Sleeps, &s.Rollbacks,
+		&s.Alarms, &s.Judged, &s.Unjudged, &s.Old, &s.Corrupted,
 		&s.Local, &s.Switched, &s.Loads, &s.Refiled,
 		&s.NoCommand, &s.Relisted,
 	}

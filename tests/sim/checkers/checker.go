@@ -43,11 +43,11 @@ type Checker struct {
 
 // held is the value that the store has for one key.
 type held struct {
-	cell   policy.Record
-	told   map[Life]bool // which lives were told this value
-	common bool          // the key had this value before as well, so any life may know it
-	odd    bool          // it was written by somebody who is no node
-	spoilt bool          // written by somebody who is no node, and its epochs count for nothing
+	cell      policy.Record
+	told      map[Life]bool // which lives were told this value
+	common    bool          // the key had this value before as well, so any life may know it
+	odd       bool          // it was written by somebody who is no node
+	corrupted bool          // written by somebody who is no node, and its epochs count for nothing
 }
 
 // agent is one agent process.
@@ -209,7 +209,7 @@ func (c *Checker) Deadline(id policy.Session) (at machine.Instant, ok bool) {
 func (c *Checker) tell(l Life, cell policy.Record) {
 	if h := c.cells[cell.Key]; h != nil && h.cell.App == cell.App && h.cell.Node == cell.Node {
 		h.told[l] = true
-		if !h.spoilt {
+		if !h.corrupted {
 			c.lives[l].reads(cell)
 		}
 	}
@@ -326,12 +326,12 @@ func (c *Checker) nodeApplied(by Life, now *policy.SessionRecord) {
 	}
 }
 
-// Spoilt says that somebody who is no node has written an app's record. back: it is a value that
+// Corrupted says that somebody who is no node has written an app's record. back: it is a value that
 // the record had before. Any other value counts for nothing, and nobody loses a right by it.
-func (c *Checker) Spoilt(cell policy.Record, back bool) {
+func (c *Checker) Corrupted(cell policy.Record, back bool) {
 	a := c.apps[policy.App(cell.Key.Name)]
 	c.seq = cell.Rev
-	c.cells[cell.Key] = &held{cell: cell, told: map[Life]bool{}, odd: true, spoilt: !back}
+	c.cells[cell.Key] = &held{cell: cell, told: map[Life]bool{}, odd: true, corrupted: !back}
 	a.breaks("somebody has written into its record")
 	if back {
 		was := a.record

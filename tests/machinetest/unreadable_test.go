@@ -8,19 +8,19 @@ import (
 	"github.com/regent/regent/policy/machine"
 )
 
-// blinded cuts the node's own server off from the records. Another server still reaches them, and
+// isolateServer cuts the node's own server off from the records. Another server still reaches them, and
 // the node renews its lease through that one.
-func (n *testNode) blinded() {
-	n.blind = true
+func (n *testNode) isolateServer() {
+	n.serverIsolated = true
 	n.step(machine.Viewed{View: policy.View{Lost: "no answer"}})
 }
 
 // A node that reads the records only through another server keeps its app running, and does what
 // the records say.
-func TestBlindOwner(t *testing.T) {
+func TestOwnerThatCannotRead(t *testing.T) {
 	start := func(t *testing.T) *cluster {
 		c := threeNodes(t, often, "n1", "n2", "n3")
-		c.node("n1").blinded()
+		c.node("n1").isolateServer()
 		c.run(5 * time.Second)
 		c.runsOn(t, "n1")
 		return c
@@ -51,11 +51,11 @@ func TestBlindOwner(t *testing.T) {
 
 // The record is damaged, and its owner can read it through no server. Nobody takes the app, since
 // the owner renews its lease.
-func TestNobodyTakesTheAppOfABlindNode(t *testing.T) {
+func TestNobodyTakesTheAppOfANodeThatCannotRead(t *testing.T) {
 	c := threeNodes(t, often, "n1", "n2", "n3")
 	n1 := c.node("n1")
 	n1.deafTo, n1.readsNothing = c.node("n2"), true
-	n1.blinded()
+	n1.isolateServer()
 	c.damage(appKey)
 	c.run(time.Minute)
 	c.runsOn(t, "n1")
@@ -89,11 +89,11 @@ func (c *cluster) hosts(app policy.App) (on []string) {
 	return on
 }
 
-// A blind node reads the records of all its apps, not only that of the first.
-func TestBlindOwnerOfManyApps(t *testing.T) {
+// A node with an isolated server reads the records of all its apps, not only that of the first.
+func TestOwnerOfManyAppsThatCannotRead(t *testing.T) {
 	for _, app := range []policy.App{"a", "b", "c", "d"} {
 		c := manyApps(t, "a", "b", "c", "d")
-		c.node("n1").blinded()
+		c.node("n1").isolateServer()
 		c.run(5 * time.Second)
 		c.node("n3").call(machine.Command{Verb: machine.VerbStop, App: app, All: true})
 		c.run(30 * time.Second)
@@ -104,11 +104,11 @@ func TestBlindOwnerOfManyApps(t *testing.T) {
 }
 
 // Nobody waits for a better node that can't see that the app is free.
-func TestBlindNodeIsNotWaitedFor(t *testing.T) {
+func TestNodeThatCannotReadIsNotWaitedFor(t *testing.T) {
 	c := threeNodes(t, often, "n1", "n2", "n3")
 	c.node("n3").call(machine.Command{Verb: machine.VerbStop, App: "myapp", All: true})
 	c.run(10 * time.Second)
-	c.node("n1").blinded()
+	c.node("n1").isolateServer()
 	c.run(5 * time.Second)
 	c.starts("n2", "n3")
 	c.run(10 * time.Second)
@@ -125,7 +125,7 @@ func TestShortHeartbeatAfterASilence(t *testing.T) {
 		c.starts("n1")
 		c.run(5 * time.Second)
 		n1.readsNothing = true
-		n1.blinded()
+		n1.isolateServer()
 		c.damage(appKey)
 		c.run(time.Minute + off)
 		n1.deafTo = nil
@@ -142,11 +142,11 @@ func TestDamagedSessionAfterMissedRenewals(t *testing.T) {
 			c := threeNodes(t, often, "n1", "n2", "n3")
 			n1, n2 := c.node("n1"), c.node("n2")
 			n1.deafTo = n2
-			if n1.blinded(); cut {
+			if n1.isolateServer(); cut {
 				n2.cut = true
 				n2.step(machine.Viewed{View: policy.View{Lost: "cut"}})
 			} else {
-				n2.blinded()
+				n2.isolateServer()
 			}
 			c.run(10*time.Second + off)
 			c.runsOn(t, "n1")
@@ -161,9 +161,9 @@ func TestDamagedSessionAfterMissedRenewals(t *testing.T) {
 	}
 }
 
-// The app of a blind node crashes, and its record is damaged. While the app waits for its restart,
+// The app of a node without a mirror crashes, and its record is damaged. While the app waits for its restart,
 // another node takes it.
-func TestCrashAtABlindOwner(t *testing.T) {
+func TestCrashAtAnOwnerThatCannotRead(t *testing.T) {
 	t.Run("it reads nothing", func(t *testing.T) {
 		c := threeNodes(t, often, "n1", "n2", "n3")
 		n3 := c.node("n3")
@@ -171,7 +171,7 @@ func TestCrashAtABlindOwner(t *testing.T) {
 		c.run(5 * time.Second)
 		c.runsOn(t, "n3")
 		n3.readsNothing = true
-		n3.blinded()
+		n3.isolateServer()
 		c.damage(appKey)
 		c.run(time.Minute)
 		c.runsOn(t, "n3")
@@ -186,7 +186,7 @@ func TestCrashAtABlindOwner(t *testing.T) {
 			n3.call(machine.Command{Verb: machine.VerbTakeover, App: app})
 			c.run(time.Second)
 		}
-		n3.blinded()
+		n3.isolateServer()
 		c.run(10 * time.Second)
 		c.damage(policy.AppKey("b"))
 		c.run(time.Minute)
@@ -199,10 +199,10 @@ func TestCrashAtABlindOwner(t *testing.T) {
 }
 
 // An app becomes distributed while a node can't read the records.
-func TestBlindNodeHoldsNoNewAppUp(t *testing.T) {
+func TestNodeThatCannotReadDelaysNoNewApp(t *testing.T) {
 	c := clusterWith(t, distributedApp(baseSpec), localApp)
 	c.bootAll()
-	c.node("n3").blinded()
+	c.node("n3").isolateServer()
 	c.run(10 * time.Second)
 	c.applyAt("n1", baseSpec, specOf("myapp", "n1", "n2"))
 	c.starts("n1", "n2")
@@ -210,8 +210,8 @@ func TestBlindNodeHoldsNoNewAppUp(t *testing.T) {
 	c.wantCopies(1)
 }
 
-// A start failed once on the best node. Later that node is blind, and the owner dies.
-func TestOldFailureDoesNotHideBlindness(t *testing.T) {
+// A start failed once on the best node. Later that node can't read, and the owner dies.
+func TestOldFailureDoesNotHideAnUnreadableStore(t *testing.T) {
 	withAndWithout(t, "a failed start", func(t *testing.T, failed bool) {
 		c := clusterWith(t, startedAtBoot(distributedApp(myappSpec)))
 		if failed {
@@ -221,7 +221,7 @@ func TestOldFailureDoesNotHideBlindness(t *testing.T) {
 		c.node("n2").call(machine.Command{Verb: machine.VerbTakeover, App: "myapp"})
 		c.run(time.Minute)
 		c.runsOn(t, "n2")
-		c.node("n1").blinded()
+		c.node("n1").isolateServer()
 		c.node("n1").readsNothing = true
 		c.run(10 * time.Second)
 		c.node("n2").kill()

@@ -17,7 +17,7 @@ import (
 // that it takes.
 func TestTypedCommandsParse(t *testing.T) {
 	lines := typedInHelp(newRoot())
-	for _, pattern := range []string{"README.md", "docs/*.md", "docs/dev/adr/*.md", "examples/*/README.md"} {
+	for _, pattern := range []string{"README.md", "docs/*.md", "docs/*/*.md", "examples/*/README.md"} {
 		files, err := filepath.Glob(filepath.Join("../..", pattern))
 		if err != nil || len(files) == 0 {
 			t.Fatalf("no documents %s (%v)", pattern, err)

@@ -1,10 +1,12 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"io"
+	"strings"
 
 	"github.com/spf13/cobra"
 
@@ -29,7 +31,7 @@ func newConfigCheck() *cobra.Command {
 	var asJSON bool
 	cmd := &cobra.Command{
 		Use:   "check FILE…",
-		Short: "Validate configuration files, and whether they agree",
+		Short: "Find errors in configuration files, and differences between them",
 		Long: `Checks each file and prints errors and warnings as FILE:LINE:COL: message. It also compares
 the files with one another: all nodes of a cluster must have the same distributed apps,
 rules, servers and ports. Of a file without "distributed", it compares only "rules".
@@ -42,19 +44,14 @@ Exit code 0: no errors. Exit code 2: errors, or files that differ.`,
   regent config check cluster.yaml --json`,
 		Args: arguments(true, "FILE"),
 		RunE: func(cmd *cobra.Command, files []string) error {
-			c, err := untilDone(cmd.Context(), func() (*configCheck, error) { return checkConfigs(manager.ReadConfigFile, files), nil })
-			if err != nil {
-				return failed("config check", err)
+			c, err := untilDone(cmd.Context(), func() (*configCheck, error) { return checkConfigs(files), nil })
+			if err == nil {
+				err = printTextOrJSON(cmd, asJSON, c.String(), c)
 			}
-			if asJSON {
-				err = printJSON(cmd.OutOrStdout(), c)
-			} else {
-				err = c.print(cmd.OutOrStdout())
+			if err == nil && !c.OK {
+				err = usage("config check", "errors found: %d", c.errors)
 			}
-			if err != nil {
-				return failed("config check", err)
-			}
-			return c.failure()
+			return failed("config check", err)
 		},
 	}
 	cmd.Flags().BoolVar(&asJSON, "json", false, "print JSON")
@@ -67,26 +64,31 @@ var errInterrupted = errors.New("interrupted")
 // untilDone returns the result of f, or errInterrupted when ctx ends. f may read from a FIFO, which
 // nothing can interrupt.
 func untilDone[T any](ctx context.Context, f func() (T, error)) (T, error) {
-	type result struct {
-		value T
-		err   error
-	}
-	done := make(chan result, 1)
+	var value T
+	done := make(chan error, 1)
 	go func() {
-		v, err := f()
-		done <- result{v, err}
+		var err error
+		value, err = f()
+		done <- err
 	}()
 	select {
-	case r := <-done:
-		return r.value, r.err
+	case err := <-done:
+		return value, err
 	case <-ctx.Done():
 		return *new(T), errInterrupted
 	}
 }
 
-// loadFiles reads configuration files.
-func loadFiles(ctx context.Context, files []string) (*config.Config, error) {
-	return untilDone(ctx, func() (*config.Config, error) { return manager.LoadConfig(files...) })
+func loadFiles(ctx context.Context, files []string, params ...config.Param) (*config.Config, error) {
+	return untilDone(ctx, func() (*config.Config, error) { return config.LoadWithParams(manager.ReadConfigFile, files, params) })
+}
+
+func printTextOrJSON(cmd *cobra.Command, asJSON bool, text string, doc any) error {
+	if asJSON {
+		return printJSON(cmd.OutOrStdout(), doc)
+	}
+	_, err := io.WriteString(cmd.OutOrStdout(), text)
+	return err
 }
 
 // finding is an error or a warning about a file.
@@ -105,16 +107,17 @@ type configCheck struct {
 	OK       bool         `json:"ok"`
 	Rules    policy.Rules `json:"rules"` // empty if there are errors
 	Findings []finding    `json:"findings"`
+	errors   int
 }
 
 // checkConfigs checks each file. It compares the files that have distributed apps with the first of
 // them.
-func checkConfigs(read config.Reader, files []string) *configCheck {
-	c := &configCheck{Schema: 1, OK: true, Findings: []finding{}}
-	var first, ruled *config.Config
-	var firstFile, ruledFile string
+func checkConfigs(files []string) *configCheck {
+	c := &configCheck{Schema: 1, Findings: []finding{}}
+	var first, withRules *config.Config
+	var firstFile, rulesFile string
 	for _, file := range files {
-		cfg, err := config.Load(read, file)
+		cfg, err := manager.LoadConfig(file)
 		if err != nil {
 			c.add(file, false, err)
 			continue
@@ -125,10 +128,10 @@ func checkConfigs(read config.Reader, files []string) *configCheck {
 		c.checkAlone(file, cfg)
 		c.Rules = cfg.Rules
 		if cfg.RulesGiven {
-			if ruled != nil && ruled.Rules != cfg.Rules && min(len(ruled.Specs), len(cfg.Specs)) == 0 { // otherwise Compare finds it
-				c.differ(ruledFile, file, config.Difference{What: "rules", A: string(ruled.Rules), B: string(cfg.Rules)})
+			if withRules != nil && withRules.Rules != cfg.Rules && min(len(withRules.Specs), len(cfg.Specs)) == 0 { // otherwise Compare finds it
+				c.differ(rulesFile, file, config.Difference{What: "rules", A: string(withRules.Rules), B: string(cfg.Rules)})
 			}
-			ruled, ruledFile = cfg, file
+			withRules, rulesFile = cfg, file
 		}
 		switch {
 		case len(cfg.Specs) == 0:
@@ -139,11 +142,11 @@ func checkConfigs(read config.Reader, files []string) *configCheck {
 		}
 	}
 	if len(files) > 1 {
-		if all, err := config.Load(read, files...); err == nil {
+		if all, err := manager.LoadConfig(files...); err == nil {
 			c.Rules = all.Rules // one file may set the rules for the others
 		}
 	}
-	if !c.OK {
+	if c.OK = c.errors == 0; !c.OK {
 		c.Rules = ""
 	}
 	return c
@@ -167,70 +170,36 @@ func (c *configCheck) checkAlone(file string, cfg *config.Config) {
 
 func (c *configCheck) differ(fileA, fileB string, differences ...config.Difference) {
 	for _, d := range differences {
-		c.OK = false
-		c.Findings = append(c.Findings, finding{
-			File: fileB, Message: fmt.Sprintf("%s: %s has %s, %s has %s", subject(d), fileA, d.A, fileB, d.B),
-		})
+		c.add(fileB, false, fmt.Errorf("%s differs: %s has %s, %s has %s", d.Subject(), fileA, d.A, fileB, d.B))
 	}
-}
-
-func subject(d config.Difference) string {
-	if d.App == "" {
-		return d.What + " differs"
-	}
-	return fmt.Sprintf("%s: %s differs", d.App, d.What)
 }
 
 func (c *configCheck) add(file string, warning bool, err error) {
-	c.OK = c.OK && warning
 	found := diagnosed(err)
 	if found == nil {
-		c.Findings = append(c.Findings, finding{File: file, Warning: warning, Message: err.Error()})
+		found = config.Diagnostics{{Message: err.Error()}}
+	}
+	if !warning {
+		c.errors += len(found)
 	}
 	for _, d := range found {
-		if d.File == "" {
-			d.File = file
-		}
-		c.Findings = append(c.Findings, finding{
-			File: d.File, Line: d.Line, Column: d.Column, Warning: warning, Message: d.Message, Hint: d.Hint,
-		})
+		c.Findings = append(c.Findings, finding{cmp.Or(d.File, file), d.Line, d.Column, warning, d.Message, d.Hint})
 	}
 }
 
-func (c *configCheck) print(w io.Writer) error {
-	var errs []error
+func (c *configCheck) String() string {
+	var b strings.Builder
 	for _, f := range c.Findings {
-		_, err := fmt.Fprintln(w, f)
+		if f.Warning {
+			f.Message = "warning: " + f.Message
+		}
+		fmt.Fprintf(&b, "%v: %s\n", config.Position{File: f.File, Line: f.Line, Column: f.Column}, f.Message)
 		if f.Hint != "" {
-			_, err = fmt.Fprintln(w, "  hint:", f.Hint)
-		}
-		errs = append(errs, err)
-	}
-	if c.OK {
-		_, err := fmt.Fprintln(w, "ok, rules:", c.Rules)
-		errs = append(errs, err)
-	}
-	return errors.Join(errs...)
-}
-
-// String returns FILE:LINE:COL: message.
-func (f finding) String() string {
-	at, kind := config.Position{File: f.File, Line: f.Line, Column: f.Column}, ""
-	if f.Warning {
-		kind = "warning: "
-	}
-	return at.String() + ": " + kind + f.Message
-}
-
-func (c *configCheck) failure() error {
-	if c.OK {
-		return nil
-	}
-	n := 0
-	for _, f := range c.Findings {
-		if !f.Warning {
-			n++
+			fmt.Fprintln(&b, "  hint:", f.Hint)
 		}
 	}
-	return usage("config check", "%d found wrong", n)
+	if c.OK {
+		fmt.Fprintln(&b, "ok, rules:", c.Rules)
+	}
+	return b.String()
 }

@@ -3,9 +3,6 @@ package main
 import (
 	"cmp"
 	"context"
-	"errors"
-	"fmt"
-	"io"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -22,7 +19,7 @@ func newConfigApply() *cobra.Command {
 	var asJSON bool
 	cmd := &cobra.Command{
 		Use:   "apply FILE…",
-		Short: "Give the whole cluster new lists of nodes, Timeouts and rules",
+		Short: "Give the whole cluster new lists of nodes, failover timeouts and rules",
 		Long: `Gives all nodes the part of FILE on which they must agree: distributed, rules, and for each
 distributed app takeover, on_crash_loop, start_phases and start_type. The command returns
 when every node that is up has the change. Several files count as one, as with --config.
@@ -40,14 +37,11 @@ FILE names other voters, it ends with exit code 6.`,
 		Args: arguments(true, "FILE"),
 		RunE: func(cmd *cobra.Command, files []string) error {
 			cfg, err := loadFiles(cmd.Context(), files)
-			if err == nil {
-				err = manager.CheckSpecs(cfg.Specs)
-			}
-			if errors.Is(err, errInterrupted) {
+			if err != nil {
 				return failed("config apply", err)
 			}
-			if err != nil {
-				return &ExitError{Code: exitUsage, What: "config apply", Err: err}
+			if err := manager.CheckSpecs(cfg.Specs); err != nil {
+				return usage("config apply", "%w", err)
 			}
 			if len(cfg.Specs) == 0 {
 				return usage("config apply", "%s has no distributed apps", strings.Join(files, " and "))
@@ -56,7 +50,8 @@ FILE names other voters, it ends with exit code 6.`,
 			if err != nil {
 				return err
 			}
-			return failed("config apply", printApplied(cmd.OutOrStdout(), reply, asJSON))
+			text := cmp.Or(strings.Join(reply.Changed, "\n"), "no change") + "\napplied at " + joined(reply.Nodes, ", ") + "\n"
+			return failed("config apply", printTextOrJSON(cmd, asJSON, text, appliedDoc{status.Schema, reply.Nodes, reply.Changed}))
 		},
 	}
 	f.bind(cmd, "")
@@ -87,22 +82,4 @@ type appliedDoc struct {
 	Schema  int         `json:"schema"`
 	Nodes   []node.Name `json:"nodes"`
 	Changed []string    `json:"changed"`
-}
-
-func printApplied(w io.Writer, r service.ConfigReply, asJSON bool) error {
-	if asJSON {
-		return printJSON(w, appliedDoc{status.Schema, r.Nodes, r.Changed})
-	}
-	for _, change := range r.Changed {
-		if _, err := fmt.Fprintln(w, change); err != nil {
-			return err
-		}
-	}
-	if len(r.Changed) == 0 {
-		if _, err := fmt.Fprintln(w, "no change"); err != nil {
-			return err
-		}
-	}
-	_, err := fmt.Fprintf(w, "applied at %s\n", joined(r.Nodes, ", "))
-	return err
 }

@@ -3,15 +3,13 @@ package main
 import (
 	"errors"
 	"fmt"
-	"io/fs"
+	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
-	"github.com/regent/regent/manager"
 	"github.com/regent/regent/policy/config"
-	"github.com/regent/regent/policy/config/erlterm"
 )
 
 func newErl() *cobra.Command {
@@ -28,7 +26,7 @@ makes these calls one after the other once it is up. If a call fails,
 the node logs the error and makes the next one.
 
 -kernel KEY TERM sets a parameter of kernel, and -regent KEY TERM sets a parameter of
-regent. Both count more than the files.
+regent. Both override the files.
 
 These flags of erl are ignored: -noshell, -noinput, -noinit, -pa, -pz, -mode, -smp
 and the emulator's flags, which begin with a plus. These are ignored with a warning:
@@ -45,15 +43,10 @@ and the emulator's flags, which begin with a plus. These are ignored with a warn
 			if line.help {
 				return cmd.Help()
 			}
-			o := &line.flags
-			o.eval, o.params = line.eval, line.params
-			if line.cookie != "" {
-				o.cookie.Value, o.cookie.Insecure = line.cookie, true
-			}
 			for _, w := range line.warnings {
 				fmt.Fprintln(cmd.ErrOrStderr(), "regent: warning:", w)
 			}
-			return o.run(cmd)
+			return line.flags.run(cmd)
 		},
 	}
 }
@@ -61,9 +54,6 @@ and the emulator's flags, which begin with a plus. These are ignored with a warn
 // erlLine is a parsed command line of erl.
 type erlLine struct {
 	flags    nodeFlags
-	cookie   string
-	eval     []EvalCall
-	params   []Param
 	warnings []string
 	help     bool
 }
@@ -77,18 +67,13 @@ func parseErl(args []string) (*erlLine, *ExitError) {
 	l.flags.bind(fs)
 	var long []string
 	for len(args) > 0 {
-		arg := args[0]
-		if isLong(arg) {
-			n := longArgs(fs, args)
+		n := flagLength(fs, args)
+		if strings.HasPrefix(args[0], "--") && args[0] != "--" {
 			long = append(long, args[:n]...)
-			args = args[n:]
-			continue
-		}
-		values := upToFlag(args[1:])
-		if err := l.flag(arg, values); err != nil {
+		} else if err := l.flag(args[0], args[1:n]); err != nil {
 			return nil, err
 		}
-		args = args[1+len(values):]
+		args = args[n:]
 	}
 	// Parse the flags of "regent node" last: they override flags with one dash.
 	dashed := l.flags.config
@@ -98,33 +83,28 @@ func parseErl(args []string) (*erlLine, *ExitError) {
 		}
 		return nil, usage("erl", "%w", err)
 	}
+	if l.flags.cookie.Value != "" {
+		l.flags.cookie.Insecure = true // -setcookie warns instead
+	}
 	if fs.Changed("config") {
 		l.flags.config = append(dashed, l.flags.config...)
 	}
 	return l, nil
 }
 
-func isLong(arg string) bool { return strings.HasPrefix(arg, "--") && len(arg) > 2 }
-
-// longArgs returns how many arguments a flag of "regent node" takes: 2 if its value is a separate
-// argument.
-func longArgs(fs *pflag.FlagSet, args []string) int {
-	name, _, hasValue := strings.Cut(strings.TrimPrefix(args[0], "--"), "=")
-	f := fs.Lookup(name)
-	if hasValue || f == nil || f.NoOptDefVal != "" || len(args) < 2 {
+// flagLength returns how many arguments belong to the first flag, including the flag itself.
+func flagLength(fs *pflag.FlagSet, args []string) int {
+	if name, long := strings.CutPrefix(args[0], "--"); long {
+		if f := fs.Lookup(name); f != nil && f.NoOptDefVal == "" {
+			return min(2, len(args))
+		}
 		return 1
 	}
-	return 2
-}
-
-// upToFlag returns the arguments before the next flag.
-func upToFlag(args []string) []string {
-	for i, a := range args {
-		if len(a) > 1 && (a[0] == '-' || a[0] == '+') {
-			return args[:i]
-		}
+	isFlag := func(arg string) bool { return len(arg) > 1 && (arg[0] == '-' || arg[0] == '+') }
+	if i := slices.IndexFunc(args[1:], isFlag); i >= 0 {
+		return 1 + i
 	}
-	return args
+	return len(args)
 }
 
 func (l *erlLine) flag(name string, values []string) *ExitError {
@@ -135,122 +115,86 @@ func (l *erlLine) flag(name string, values []string) *ExitError {
 		return single(name, values, &l.flags.name)
 	case "-setcookie":
 		if len(values) == 2 {
-			return withErlHint(usage("erl", "-setcookie NODE COOKIE is not understood"), "a cluster has one cookie: -setcookie COOKIE")
+			return notUnderstood("-setcookie NODE COOKIE", "a cluster has one cookie: -setcookie COOKIE")
 		}
-		l.warnings = append(l.warnings, "-setcookie is for trying things: other users of this machine can see the cookie, and strangers can guess a short one; otherwise use: regent cookie init")
-		return single(name, values, &l.cookie)
+		l.warnings = append(l.warnings, "-setcookie is for trying things: other users of this machine can see the cookie, "+
+			"and strangers can guess a short one. For real use, run: regent cookie init")
+		return single(name, values, &l.flags.cookie.Value)
 	case "-config":
 		if len(values) == 0 {
 			return usage("erl", "-config needs a file")
 		}
 		l.flags.config = append(l.flags.config, values...)
-		return nil
 	case "-eval":
 		return l.addEval(values)
-	case "-hidden":
-		l.flags.Hidden = true
-		return none(name, values)
-	case "-h", "-help":
-		l.help = true
-		return nil
 	case "-kernel", "-regent":
 		return l.addParams(name, values)
+	case "-hidden":
+		l.flags.Hidden = true
+		return atMost(0, name, values)
+	case "-h", "-help":
+		l.help = true
+	default:
+		return l.otherFlag(name, values)
 	}
-	return l.foreign(name, values)
+	return nil
 }
 
-// foreign handles flags of erl that regent doesn't have.
-func (l *erlLine) foreign(name string, values []string) *ExitError {
-	if n, ok := harmless[name]; ok {
-		if n >= 0 && len(values) > n {
-			return usage("erl", "unexpected argument %q after %s", values[n], name)
-		}
+// otherFlag ignores or refuses a flag of erl that regent doesn't have.
+func (l *erlLine) otherFlag(name string, values []string) *ExitError {
+	if why, ok := ignoredWithWarning[name]; ok {
+		l.warnings = append(l.warnings, name+" has no effect: "+why)
+	}
+	switch name {
+	case "-noshell", "-noinput", "-noinit", "-nostick", "-init_debug", "-emu_args", "-detached", "-heart":
+		return atMost(0, name, values)
+	case "-mode", "-smp", "-root", "-progname", "-home", "-shutdown_time", "-start_epmd", "-epmd_module", "-connect_all":
+		return atMost(1, name, values)
+	case "-pa", "-pz", "-path", "-boot_var", "-boot", "-proto_dist", "-dist_listen":
 		return nil
+	case "-s", "-run", "-m":
+		return notUnderstood(name, `a node runs no Erlang code: start an app with -eval "application:start(APP)" or --start APP`)
+	case "-remsh":
+		return notUnderstood(name, "run: regent remsh NODE, or regent status")
+	case "-env":
+		return notUnderstood(name, "set the variable before regent: NAME=VALUE regent erl …")
+	case "-args_file":
+		return notUnderstood(name, "put the flags on the command line, and the parameters into a configuration file")
+	case "-extra":
+		return notUnderstood(name, "put the arguments of an app under its key args in a configuration file")
 	}
 	if strings.HasPrefix(name, "+") {
-		return nil // flag of the emulator
+		return nil // a flag of the emulator
 	}
-	if why, ok := withoutEffect[name]; ok {
-		l.warnings = append(l.warnings, name+" has no effect: "+why)
-		if name == "-detached" || name == "-heart" {
-			return none(name, values)
-		}
-		return nil
-	}
-	if hint, ok := refusedFlags[name]; ok {
-		return withErlHint(usage("erl", "%s is not understood", name), hint)
-	}
-	hint := "of erl's flags these are: -sname -name -config -setcookie -hidden -kernel -eval; node's flags take two dashes"
+	hint := "regent knows -sname -name -config -setcookie -hidden -kernel -eval; the flags of regent node take two dashes"
 	if len(values) > 1 && len(values)%2 == 0 {
-		hint = "parameters of an application stand in its section of a configuration file; " + hint
+		hint = "put the parameters of an application into its section of a configuration file; " + hint
 	}
-	return withErlHint(usage("erl", "%s is not understood", name), hint)
+	return notUnderstood(name, hint)
 }
 
-// harmless flags are ignored silently. The number is the largest number of values; -1: any number.
-var harmless = map[string]int{
-	"-noshell": 0, "-noinput": 0, "-noinit": 0, "-nostick": 0, "-init_debug": 0, "-emu_args": 0,
-	"-pa": -1, "-pz": -1, "-path": -1, "-mode": 1, "-smp": 1, "-root": 1, "-progname": 1, "-home": 1,
-	"-boot_var": -1, "-shutdown_time": 1, "-start_epmd": 1, "-epmd_module": 1, "-connect_all": 1,
-}
-
-// withoutEffect are ignored with a warning, because a user may rely on them.
-var withoutEffect = map[string]string{
+// ignoredWithWarning are the ignored flags on which a user may rely.
+var ignoredWithWarning = map[string]string{
 	"-detached":    "the node stays in the foreground; let a supervisor such as systemd run it",
 	"-heart":       "a supervisor such as systemd restarts a node that ends",
-	"-boot":        "a node has no boot script; --start APP starts an app as soon as it is up",
-	"-proto_dist":  "nodes speak NATS with TLS among one another",
+	"-boot":        "a node has no boot script; --start APP starts an app as soon as the node is up",
+	"-proto_dist":  "nodes always use NATS with TLS",
 	"-dist_listen": "ports come from the configuration; see --listen",
 }
 
-// refusedFlags are errors. The text says what to do instead.
-var refusedFlags = map[string]string{
-	"-s":         "a node runs no Erlang code: start an app with -eval \"application:start(APP)\" or --start APP",
-	"-run":       "a node runs no Erlang code: start an app with -eval \"application:start(APP)\" or --start APP",
-	"-m":         "a node runs no Erlang code",
-	"-remsh":     "there is no shell: see regent status, start, stop, takeover, permit and events",
-	"-env":       "set the variable before regent: NAME=VALUE regent erl …",
-	"-args_file": "write the flags on the command line; the parameters belong into a configuration file",
-	"-extra":     "arguments of an app stand in its definition: apps, args",
-}
-
-// addParams reads pairs KEY TERM, as erl does for every application.
+// addParams reads pairs KEY TERM.
 func (l *erlLine) addParams(name string, values []string) *ExitError {
 	if len(values) == 0 || len(values)%2 != 0 {
-		return withErlHint(usage("erl", "%s needs pairs of a key and a term", name), "for example -kernel sync_nodes_timeout 5000")
+		e := usage("erl", "%s needs pairs of a key and a term", name)
+		e.Hint = "for example -kernel sync_nodes_timeout 5000"
+		return e
 	}
-	for i := 0; i < len(values); i += 2 {
-		p := Param{Section: name[1:], Key: values[i], Term: values[i+1]}
-		if err := p.check(); err != nil {
-			return usage("erl", "%s %s: %w", name, p.Key, err)
+	for pair := range slices.Chunk(values, 2) {
+		p, err := config.ParseParam(name[1:], pair[0], pair[1])
+		if err != nil {
+			return usage("erl", "%s %s: %w", name, pair[0], err)
 		}
-		l.params = append(l.params, p)
-	}
-	return nil
-}
-
-func withErlHint(e *ExitError, hint string) *ExitError {
-	e.Hint = hint
-	return e
-}
-
-// single stores the only value of a flag.
-func single(name string, values []string, into *string) *ExitError {
-	switch {
-	case len(values) == 0:
-		return usage("erl", "%s needs a value", name)
-	case len(values) > 1:
-		return usage("erl", "unexpected argument %q after %s %s", values[1], name, values[0])
-	case *into != "":
-		return usage("erl", "%s is given twice", name)
-	}
-	*into = values[0]
-	return nil
-}
-
-func none(name string, values []string) *ExitError {
-	if len(values) > 0 {
-		return usage("erl", "unexpected argument %q after %s", values[0], name)
+		l.flags.params = append(l.flags.params, p)
 	}
 	return nil
 }
@@ -262,87 +206,31 @@ func (l *erlLine) addEval(values []string) *ExitError {
 	}
 	calls, err := parseEval(expr)
 	if err != nil {
-		return withErlHint(usage("-eval", "%w", err), "it understands "+evalList)
+		return &ExitError{Code: exitUsage, What: "-eval", Err: err, Hint: "it understands " + evalList}
 	}
-	l.eval = append(l.eval, calls...)
+	l.flags.eval = append(l.flags.eval, calls...)
 	return nil
 }
 
-// Param is an Erlang parameter on the command line: -kernel KEY TERM. It overrides the files.
-type Param struct{ Section, Key, Term string }
-
-// name is used in errors, where a file name would be.
-func (p Param) name() string { return "-" + p.Section + " " + p.Key }
-
-// check makes sure that Key is one atom and Term is one term, because text inserts both into a
-// configuration.
-func (p Param) check() error {
-	if key, err := oneTerm(p.Key); err != nil || key.Kind != erlterm.Atom {
-		return fmt.Errorf("%q is no atom", p.Key)
-	}
-	_, err := oneTerm(p.Term)
-	return err
+func notUnderstood(flag, hint string) *ExitError {
+	return &ExitError{Code: exitUsage, What: "erl", Err: errors.New(flag + " is not understood"), Hint: hint}
 }
 
-func oneTerm(text string) (erlterm.Term, error) {
-	f, err := erlterm.Parse([]byte(text + " ."))
-	if e, ok := errors.AsType[*erlterm.Error](err); ok {
-		return erlterm.Term{}, fmt.Errorf("column %d of %q: %s", e.Column, text, e.Message)
+// single stores the only value of a flag.
+func single(name string, values []string, dst *string) *ExitError {
+	switch {
+	case len(values) == 0:
+		return usage("erl", "%s needs a value", name)
+	case *dst != "":
+		return usage("erl", "%s is given twice", name)
 	}
-	if err != nil {
-		return erlterm.Term{}, err
-	}
-	if len(f.Terms) != 1 {
-		return erlterm.Term{}, fmt.Errorf("expected one term, found %q", text)
-	}
-	return f.Terms[0], nil
+	*dst = values[0]
+	return atMost(1, name+" "+values[0], values)
 }
 
-// text returns a configuration with this parameter. The term begins on line 2, see fromParams.
-func (p Param) text() string {
-	return fmt.Sprintf("[{%s,[{%s,\n%s\n}]}].", p.Section, p.Key, p.Term)
-}
-
-// loadConfig reads the files, and then the parameters from the command line.
-func loadConfig(files []string, params []Param) (*config.Config, error) {
-	texts := map[string]string{}
-	names := append([]string(nil), files...)
-	for i, p := range params {
-		name := fmt.Sprintf("%s\x00%d", p.name(), i) // a file name can't contain a zero byte
-		texts[name] = p.text()
-		names = append(names, name)
+func atMost(n int, flag string, values []string) *ExitError {
+	if len(values) > n {
+		return usage("erl", "unexpected argument %q after %s", values[n], flag)
 	}
-	c, err := config.Load(func(path string) ([]byte, error) {
-		if text, ok := texts[path]; ok {
-			return []byte(text), nil
-		}
-		if strings.ContainsRune(path, 0) {
-			return nil, fs.ErrNotExist
-		}
-		return manager.ReadConfigFile(path)
-	}, names...)
-	if c != nil {
-		c.Warnings = fromParams(c.Warnings)
-	}
-	if ds, ok := errors.AsType[config.Diagnostics](err); ok {
-		return nil, config.Diagnostics(fromParams(ds))
-	}
-	return c, err
-}
-
-// fromParams changes positions in the text of a parameter to positions on the command line.
-func fromParams(ds []config.Diagnostic) []config.Diagnostic {
-	for i := range ds {
-		name, _, ours := strings.Cut(ds[i].File, "\x00")
-		if !ours {
-			continue
-		}
-		ds[i].File = name
-		if ds[i].Line > 1 {
-			ds[i].Line--
-		} else {
-			ds[i].Line, ds[i].Column = 0, 0 // the position is in the key
-		}
-	}
-	return ds
+	return nil
 }

@@ -38,11 +38,11 @@ func TestErlTakesTheFlagsOfTheStartScript(t *testing.T) {
 	if want := []string{"node1", "more", "apps.config"}; !reflect.DeepEqual(o.config, want) {
 		t.Errorf("config %q, want %q", o.config, want)
 	}
-	if line.cookie != "abc" || len(line.warnings) != 1 {
-		t.Errorf("cookie %q, warnings %q", line.cookie, line.warnings)
+	if line.flags.cookie.Value != "abc" || len(line.warnings) != 1 {
+		t.Errorf("cookie %q, warnings %q", line.flags.cookie.Value, line.warnings)
 	}
-	if len(line.eval) != 3 || line.eval[2].Verb != machine.VerbLoad {
-		t.Errorf("eval %+v", line.eval)
+	if len(line.flags.eval) != 3 || line.flags.eval[2].Verb != machine.VerbLoad {
+		t.Errorf("eval %+v", line.flags.eval)
 	}
 }
 
@@ -163,7 +163,7 @@ func TestErlParameters(t *testing.T) {
 	}
 	load := func(args ...string) (*config.Config, error) {
 		o, line := erlOptions(t, append([]string{"-sname", "a@h", "-config", file}, args...)...)
-		return loadConfig(o.config, line.params)
+		return loadFiles(t.Context(), o.config, line.flags.params...)
 	}
 	c, err := load("-kernel", "net_ticktime", "30", "sync_nodes_optional", "['b@h']", "-regent", "lease", "5000")
 	if err != nil {

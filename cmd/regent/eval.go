@@ -19,51 +19,46 @@ import (
 
 const evalList = "application:start/1,2, stop/1, takeover/2, permit/2, load/1, ensure_all_started/1 and net_kernel:connect_node/1, joined by commas"
 
-// EvalCall is one function call in an -eval expression.
-type EvalCall struct {
+// evalCall is one function call in an -eval expression.
+type evalCall struct {
 	machine.Command
 	Ensure bool      // ensure_all_started: an app that is already started is no error
 	Node   node.Name // for connect_node/1, which has no Command
 	Text   string    // source text
 }
 
-// evalArgs has the arguments of each function. All of them are atoms.
-var evalArgs = map[string][]func(c *EvalCall, atom string) error{
-	"application:start":              {evalApp, evalType}, // the second argument is optional
-	"application:stop":               {evalApp},
-	"application:takeover":           {evalApp, evalType},
-	"application:permit":             {evalApp, evalPermitted},
-	"application:load":               {evalApp},
-	"application:ensure_all_started": {evalApp},
-	"net_kernel:connect_node":        {evalNodeName},
+// evalArity has the number of arguments of each function.
+var evalArity = map[string]int{
+	"application:start":              2, // the second one is optional
+	"application:stop":               1,
+	"application:takeover":           2,
+	"application:permit":             2,
+	"application:load":               1,
+	"application:ensure_all_started": 1,
+	"net_kernel:connect_node":        1,
 }
 
-func evalApp(c *EvalCall, atom string) (err error) {
-	c.App, err = policy.ParseApp(atom)
-	return err
-}
-
-func evalType(c *EvalCall, atom string) (err error) {
-	c.Type, err = policy.ParseRestartType(atom)
-	return err
-}
-
-func evalPermitted(c *EvalCall, atom string) error {
-	if c.Permitted = atom == "true"; !c.Permitted && atom != "false" {
-		return fmt.Errorf("expected true or false but found %s", atom)
+// setArgument stores argument i, counted from 0.
+func (c *evalCall) setArgument(i int, atom string) (err error) {
+	switch {
+	case c.Verb == "connect_node":
+		c.Node, err = node.Parse(atom)
+	case i == 0:
+		c.App, err = policy.ParseApp(atom)
+	case c.Verb != machine.VerbPermit:
+		c.Type, err = policy.ParseRestartType(atom)
+	case atom == "true" || atom == "false":
+		c.Permitted = atom == "true"
+	default:
+		err = fmt.Errorf("expected true or false but found %s", atom)
 	}
-	return nil
-}
-
-func evalNodeName(c *EvalCall, atom string) (err error) {
-	c.Node, err = node.Parse(atom)
 	return err
 }
 
 // parseEval reads function calls, separated by commas. A dot at the end is allowed.
-func parseEval(expr string) ([]EvalCall, error) {
+func parseEval(expr string) ([]evalCall, error) {
 	r := evalReader{expr: expr}
-	var calls []EvalCall
+	var calls []evalCall
 	for {
 		c, err := r.call()
 		calls = append(calls, c)
@@ -108,28 +103,28 @@ func (r *evalReader) take(token string) error {
 }
 
 // call reads one call: module:function(atom, …).
-func (r *evalReader) call() (c EvalCall, err error) {
+func (r *evalReader) call() (c evalCall, err error) {
 	f := r.next()
-	start, args := r.at, evalArgs[f]
-	if args == nil {
+	start := r.at
+	if evalArity[f] == 0 {
 		return c, fmt.Errorf("%q is no call that -eval understands", f)
 	}
 	_, name, _ := strings.Cut(f, ":")
 	if c.Verb = machine.Verb(name); name == "ensure_all_started" {
 		c.Verb, c.Ensure = machine.VerbStart, true
 	}
-	for i, take := range args {
+	for i, before := range []string{"(", ","}[:evalArity[f]] {
 		if ahead := *r; i == 1 && c.Verb == machine.VerbStart && ahead.next() == ")" {
 			break // start/1
 		}
-		if err := r.take([]string{"(", ","}[i]); err != nil {
+		if err := r.take(before); err != nil {
 			return c, err
 		}
 		atom := r.next()
 		if plain := atom >= "a" && atom < "{"; !plain && (atom == "'" || !strings.HasPrefix(atom, "'")) {
 			return c, r.expected("an atom")
 		}
-		if err := take(&c, strings.Trim(atom, "'")); err != nil {
+		if err := c.setArgument(i, strings.Trim(atom, "'")); err != nil {
 			return c, err
 		}
 	}
@@ -151,7 +146,7 @@ const connectMax = 5 * time.Second
 
 // runEval runs the calls one after the other, as erl does, until ctx ends. A start that blocks
 // delays the calls after it. If a call fails, runEval reports the error and continues.
-func runEval(ctx context.Context, n evalNode, calls []EvalCall, failed func(EvalCall, error)) {
+func runEval(ctx context.Context, n evalNode, calls []evalCall, failed func(evalCall, error)) {
 	for _, c := range calls {
 		if err := c.evaluate(ctx, n); err != nil && ctx.Err() == nil {
 			failed(c, err)
@@ -159,9 +154,9 @@ func runEval(ctx context.Context, n evalNode, calls []EvalCall, failed func(Eval
 	}
 }
 
-func (c EvalCall) evaluate(ctx context.Context, n evalNode) error {
+func (c evalCall) evaluate(ctx context.Context, n evalNode) error {
 	if c.Node != "" {
-		return connect(ctx, n, c.Node)
+		return awaitPeer(ctx, n, c.Node)
 	}
 	cmd := c.Command
 	cmd.AtBoot = true // commands at the start of a node are valid as long as it runs
@@ -172,28 +167,23 @@ func (c EvalCall) evaluate(ctx context.Context, n evalNode) error {
 	return err
 }
 
-// connect waits until the node sees peer. It has nothing else to do, because all nodes of a cluster
+// awaitPeer waits until the node sees peer. It has nothing else to do, because all nodes of a cluster
 // are connected.
-func connect(ctx context.Context, n evalNode, peer node.Name) error {
-	deadline := time.NewTimer(connectMax)
-	defer deadline.Stop()
-	look := time.NewTicker(50 * time.Millisecond)
-	defer look.Stop()
-	for {
-		if heard(n.View(), peer) {
-			return nil
-		}
+func awaitPeer(ctx context.Context, n evalNode, peer node.Name) error {
+	deadline := time.After(connectMax)
+	for !seesNode(n.View(), peer) {
 		select {
-		case <-look.C:
+		case <-time.After(50 * time.Millisecond):
 		case <-ctx.Done():
 			return context.Cause(ctx)
-		case <-deadline.C:
+		case <-deadline:
 			return fmt.Errorf("%s was not heard within %v", peer, connectMax)
 		}
 	}
+	return nil
 }
 
-func heard(s *machine.Status, peer node.Name) bool {
+func seesNode(s *machine.Status, peer node.Name) bool {
 	return s.Node == peer || slices.ContainsFunc(s.Nodes, func(n status.Node) bool {
 		return n.Name == peer && (n.State == status.NodeUp || n.State == status.NodeSyncing)
 	})

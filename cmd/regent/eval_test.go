@@ -19,23 +19,23 @@ func TestParseEval(t *testing.T) {
 	}
 	for _, tt := range []struct {
 		expr string
-		want []EvalCall
+		want []evalCall
 	}{
-		{"application:start(myapp)", []EvalCall{{Command: command("start", "myapp", "", false), Text: "application:start(myapp)"}}},
-		{"application:start(myapp, permanent).", []EvalCall{{Command: command("start", "myapp", "permanent", false), Text: "application:start(myapp, permanent)"}}},
-		{" application:stop( 'my-app' ) . ", []EvalCall{{Command: command("stop", "my-app", "", false), Text: "application:stop( 'my-app' )"}}},
-		{"application:takeover(a,temporary)", []EvalCall{{Command: command("takeover", "a", "temporary", false), Text: "application:takeover(a,temporary)"}}},
-		{"application:permit(a,false)", []EvalCall{{Command: command("permit", "a", "", false), Text: "application:permit(a,false)"}}},
-		{"application:permit(a,true)", []EvalCall{{Command: command("permit", "a", "", true), Text: "application:permit(a,true)"}}},
+		{"application:start(myapp)", []evalCall{{Command: command("start", "myapp", "", false), Text: "application:start(myapp)"}}},
+		{"application:start(myapp, permanent).", []evalCall{{Command: command("start", "myapp", "permanent", false), Text: "application:start(myapp, permanent)"}}},
+		{" application:stop( 'my-app' ) . ", []evalCall{{Command: command("stop", "my-app", "", false), Text: "application:stop( 'my-app' )"}}},
+		{"application:takeover(a,temporary)", []evalCall{{Command: command("takeover", "a", "temporary", false), Text: "application:takeover(a,temporary)"}}},
+		{"application:permit(a,false)", []evalCall{{Command: command("permit", "a", "", false), Text: "application:permit(a,false)"}}},
+		{"application:permit(a,true)", []evalCall{{Command: command("permit", "a", "", true), Text: "application:permit(a,true)"}}},
 		{
 			"application:load(a),\n application:ensure_all_started (a), net_kernel:connect_node('n@h.d').",
-			[]EvalCall{
+			[]evalCall{
 				{Command: command("load", "a", "", false), Text: "application:load(a)"},
 				{Command: command("start", "a", "", false), Ensure: true, Text: "application:ensure_all_started (a)"},
 				{Command: command("connect_node", "", "", false), Node: "n@h.d", Text: "net_kernel:connect_node('n@h.d')"},
 			},
 		},
-		{"net_kernel:connect_node(node2@lxw)", []EvalCall{{Command: command("connect_node", "", "", false), Node: "node2@lxw", Text: "net_kernel:connect_node(node2@lxw)"}}},
+		{"net_kernel:connect_node(node2@lxw)", []evalCall{{Command: command("connect_node", "", "", false), Node: "node2@lxw", Text: "net_kernel:connect_node(node2@lxw)"}}},
 	} {
 		got, err := parseEval(tt.expr)
 		if err != nil || !reflect.DeepEqual(got, tt.want) {
@@ -119,7 +119,7 @@ func evaluate(t *testing.T, n *fakeNode, expr string) (failures []string) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	runEval(t.Context(), n, calls, func(c EvalCall, err error) {
+	runEval(t.Context(), n, calls, func(c evalCall, err error) {
 		failures = append(failures, c.Text+": "+err.Error())
 	})
 	return failures
@@ -137,7 +137,7 @@ func TestEvalGoesOnAfterAFailure(t *testing.T) {
 	}
 }
 
-// TestEvalLoad: load/1 asks whether the app is described (B-26).
+// load/1 only checks that the app is defined (B-26).
 func TestEvalLoad(t *testing.T) {
 	n := &fakeNode{refuse: map[policy.App]*machine.Refusal{"b": {Kind: machine.RefuseNotLoaded, Reason: "unknown app b"}}}
 	failures := evaluate(t, n, "application:load(a), application:load(b)")
@@ -149,7 +149,7 @@ func TestEvalLoad(t *testing.T) {
 	}
 }
 
-// TestEvalConnectNode: A-69, as far as it goes.
+// connect_node/1 waits until the other node is up.
 func TestEvalConnectNode(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		n := &fakeNode{status: machine.Status{Node: "a@h", Nodes: []status.Node{

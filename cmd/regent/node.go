@@ -64,8 +64,8 @@ type nodeFlags struct {
 	alsoFile             string
 
 	// Only "regent erl" sets these.
-	params []Param // they override the configuration files
-	eval   []EvalCall
+	params []config.Param // they override the configuration files
+	eval   []evalCall
 }
 
 func (f *nodeFlags) bind(fs *pflag.FlagSet) {
@@ -127,7 +127,7 @@ func (f *nodeFlags) run(cmd *cobra.Command) error {
 	if err := cmp.Or(f.parse(cmd.OutOrStdout(), cmd.ErrOrStderr()), err); err != nil {
 		return usage("node", "%w", err)
 	}
-	f.Config, err = untilDone(ctx, func() (*config.Config, error) { return loadConfig(f.config, f.params) })
+	f.Config, err = loadFiles(ctx, f.config, f.params...)
 	if errors.Is(err, errInterrupted) {
 		return nil
 	}
@@ -173,7 +173,7 @@ func (f *nodeFlags) announce(ctx context.Context, n *manager.Node) {
 	} else {
 		defer remove()
 	}
-	runEval(ctx, n, f.eval, func(c EvalCall, err error) {
+	runEval(ctx, n, f.eval, func(c evalCall, err error) {
 		f.Logger.Error("eval", "expression", c.Text, "err", err)
 		n.Note(audit.Event{Type: audit.AppStartFailed, App: c.App, Node: n.Name(), Detail: c.Text + ": " + err.Error()})
 	})

@@ -17,8 +17,7 @@ func yamlConfig(t *testing.T, src string) *Config {
 	return mustLoad(t, files{"c.yaml": src}, "c.yaml")
 }
 
-// TestVoters: servers, else the first 1, 3 or 5 of distributed, else of the
-// sync lists and self; an arbiter besides; never two.
+// The voters come from servers, distributed or the sync lists, plus the arbiter. Two are an error.
 func TestVoters(t *testing.T) {
 	dist := func(names string) string { return "distributed: [{app: a, nodes: [" + names + "]}]\n" }
 	for _, tt := range []struct{ src, self, want string }{
@@ -41,7 +40,7 @@ func TestVoters(t *testing.T) {
 	} {
 		c := yamlConfig(t, tt.src)
 		voters, err := c.Voters(node.Name(tt.self))
-		got := nodeText(voters)
+		got := quoteList(voters)
 		if errors.Is(err, ErrTwoVoters) {
 			got = "two"
 		} else if err != nil {
@@ -56,7 +55,7 @@ func TestVoters(t *testing.T) {
 func TestTwoVotersPointsAtDistributed(t *testing.T) {
 	_, err := yamlConfig(t, "lease: 3s\ndistributed:\n  - {app: a, nodes: [a@h, b@h]}").Voters("a@h")
 	d, ok := errors.AsType[Diagnostic](err)
-	if !ok || d.Position != (Position{"c.yaml", 3, 3}) || !strings.Contains(d.Hint, "arbiter") {
+	if !ok || d.Position != (Position{File: "c.yaml", Line: 3, Column: 3}) || !strings.Contains(d.Hint, "arbiter") {
 		t.Errorf("error %#v", err)
 	}
 }
@@ -99,8 +98,7 @@ addresses: {b@h1: {client: "pub:99"}}
 	}
 }
 
-// TestPortMapOfSelf: with nothing distributed a node isn't in its own lists,
-// yet all nodes must count alike.
+// A node is not in its own sync lists, but all nodes must get the same port map.
 func TestPortMapOfSelf(t *testing.T) {
 	a := yamlConfig(t, "sync: {mandatory: [b@h, c@h], timeout: 1s}")
 	b := yamlConfig(t, "sync: {mandatory: [a@h, c@h], timeout: 1s}")
@@ -123,8 +121,7 @@ func TestPortMapRefusesCollisions(t *testing.T) {
 	}
 }
 
-// TestTiming: the defaults of both modes fit; a lease that is too short is an
-// error where it is said.
+// The default leases are valid. The error about a short lease points at the key.
 func TestTiming(t *testing.T) {
 	c := yamlConfig(t, "")
 	embedded, err := c.Timing(false)
@@ -136,11 +133,11 @@ func TestTiming(t *testing.T) {
 		t.Errorf("external %+v, %v", external, err)
 	}
 	_, err = yamlConfig(t, "\nlease: 2s").Timing(false)
-	if d, ok := errors.AsType[Diagnostic](err); !ok || d.Position != (Position{"c.yaml", 2, 8}) {
+	if d, ok := errors.AsType[Diagnostic](err); !ok || d.Position != (Position{File: "c.yaml", Line: 2, Column: 8}) {
 		t.Errorf("short lease: %v", err)
 	}
 	_, err = yamlConfig(t, "kv_outage: 9s").Timing(false)
-	if d, ok := errors.AsType[Diagnostic](err); !ok || d.Position != (Position{"c.yaml", 1, 12}) {
+	if d, ok := errors.AsType[Diagnostic](err); !ok || d.Position != (Position{File: "c.yaml", Line: 1, Column: 12}) {
 		t.Errorf("long outage: %v", err)
 	}
 	l, err := yamlConfig(t, "lease: 2s\nkv_outage: 500ms").Timing(false)
@@ -149,7 +146,7 @@ func TestTiming(t *testing.T) {
 	}
 }
 
-// TestDigest: what nodes must agree on changes it, nothing else does.
+// Only the settings on which nodes must agree change the digest.
 func TestDigest(t *testing.T) {
 	const base = "distributed: [{app: a, timeout: 1s, nodes: [a@h, [b@h, c@h]]}, {app: b, nodes: [a@h]}]\n"
 	voters := []node.Name{"a@h", "b@h", "c@h"}
@@ -217,8 +214,7 @@ func TestCompare(t *testing.T) {
 	}
 }
 
-// TestCheckNode: a node is of the configuration's kind of names, and one in
-// distributed isn't hidden (B-18).
+// A node's name must be short or long like the others. A node in distributed can't be hidden (B-18).
 func TestCheckNode(t *testing.T) {
 	c := yamlConfig(t, "sync: {mandatory: [m@h], timeout: 1s}\ndistributed: [{app: a, nodes: [n@h]}]")
 	for _, tt := range []struct {

@@ -3,28 +3,16 @@ package config
 import (
 	"cmp"
 	"fmt"
+	"slices"
 	"strconv"
 	"strings"
 	"unicode"
+
+	"github.com/regent/regent/policy/config/tree"
 )
 
-// Position is a position in a file. Line and Column count from 1, Column in characters. Line 0
-// means the whole file.
-type Position struct {
-	File         string // name as the caller gave it, or as an include found it
-	Line, Column int
-}
-
-func (p Position) String() string {
-	if p.Line == 0 {
-		return p.File
-	}
-	return fmt.Sprintf("%s:%d:%d", p.File, p.Line, p.Column)
-}
-
-func (p Position) compare(q Position) int {
-	return cmp.Or(strings.Compare(p.File, q.File), cmp.Compare(p.Line, q.Line), cmp.Compare(p.Column, q.Column))
-}
+// Position is a place in a file.
+type Position = tree.Position
 
 // Diagnostic is an error or a warning, with its position.
 type Diagnostic struct {
@@ -62,11 +50,32 @@ func (ds Diagnostics) Error() string {
 
 // Unwrap makes errors.Is and errors.As work with each error.
 func (ds Diagnostics) Unwrap() []error {
-	errs := make([]error, len(ds))
-	for i, d := range ds {
-		errs[i] = d
+	return convert(ds, func(d Diagnostic) error { return d })
+}
+
+// maxReports limits the errors that Load returns, and the warnings.
+const maxReports = 100
+
+// add appends a message and returns its entry. After the limit, one last entry says that there are
+// more.
+func (ds *Diagnostics) add(at Position, message string) *Diagnostic {
+	if len(*ds) < maxReports {
+		*ds = append(*ds, Diagnostic{Position: at, Message: oneLine(message)})
+		return &(*ds)[len(*ds)-1]
 	}
-	return errs
+	if len(*ds) == maxReports {
+		message = fmt.Sprintf("there are more: only %d are shown", maxReports)
+		*ds = append(*ds, Diagnostic{Position: Position{File: at.File}, Message: message})
+	}
+	return &Diagnostic{}
+}
+
+// sorted sorts by the order of files, then by position.
+func (ds Diagnostics) sorted(files []string) Diagnostics {
+	slices.SortStableFunc(ds[:min(len(ds), maxReports)], func(a, b Diagnostic) int {
+		return cmp.Or(slices.Index(files, a.File)-slices.Index(files, b.File), a.Line-b.Line, a.Column-b.Column)
+	})
+	return ds
 }
 
 // oneLine escapes line breaks and control characters, because messages quote text from files.
@@ -80,4 +89,57 @@ func oneLine(s string) string {
 		b.WriteString(strings.Trim(strconv.QuoteRune(r), "'"))
 	}
 	return b.String()
+}
+
+func unknownKeyHint(name string, keys []key) string {
+	known := join(keys, func(k key) string { return k.name })
+	return cmp.Or(placeHint(name), spellingHint(name, keys), "known keys: "+known)
+}
+
+// placeHint helps with keys that people often put into the wrong place.
+func placeHint(name string) string {
+	switch name {
+	case "sync_nodes_mandatory", "sync_nodes_optional", "sync_nodes_timeout":
+		return "in Erlang it belongs to the kernel section, in YAML it is sync: {" + name[len(syncPrefix):] + ": ...}"
+	case "distributed", "permissions", "net_ticktime":
+		return "in Erlang it belongs to the kernel section, in YAML to the top"
+	case "kernel", "regent":
+		return "in YAML, put the keys of this section at the top of the file"
+	}
+	return ""
+}
+
+// spellingHint names the most similar key, if one is similar enough.
+func spellingHint(name string, keys []key) (hint string) {
+	best := max(2, len(name)/4) + 1
+	for _, k := range keys {
+		if n := editDistance(name, k.name); n < best {
+			best, hint = n, "did you mean "+k.name+"?"
+		}
+	}
+	return hint
+}
+
+// editDistance returns the Levenshtein distance of a and b.
+func editDistance(a, b string) int {
+	if len(a) > 100 || len(b) > 100 {
+		return max(len(a), len(b))
+	}
+	row := make([]int, len(b)+1)
+	for j := range row {
+		row[j] = j
+	}
+	for i := range len(a) {
+		diagonal := row[0]
+		row[0] = i + 1
+		for j := range len(b) {
+			cost := diagonal
+			if a[i] != b[j] {
+				cost++
+			}
+			diagonal = row[j+1]
+			row[j+1] = min(cost, row[j]+1, row[j+1]+1)
+		}
+	}
+	return row[len(b)]
 }

@@ -9,198 +9,256 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/regent/regent/policy/config/erlterm"
+	"github.com/regent/regent/policy"
+	"github.com/regent/regent/policy/config/tree"
 )
 
-// Reader returns the content of a file. After an error that is fs.ErrNotExist, the search for an
-// included file continues at the next place.
+// Reader returns the content of a file. For a missing file, the error must wrap fs.ErrNotExist.
 type Reader func(path string) ([]byte, error)
 
-// Limits of a configuration. They limit the time and memory for any input. docs/configuration.md
-// lists them. Some code needs time that grows with the square of such a value, so measure before
-// you raise one.
+// These limits bound the time and memory for any input. Measure before you raise one.
 const (
-	SizeMax     = erlterm.MaxSize // bytes of all files together
-	includesMax = 200
-	entriesMax  = 10_000 // entries of one list or mapping: apps, nodes, hosts
-	phasesMax   = 100    // start phases of an app
-	partsMax    = 10     // levels of apps that include other apps
-	reportsMax  = 100    // errors that are reported; the same for warnings
+	SizeMax     = 4 << 20 // bytes of all files together
+	maxIncludes = 200
+	maxEntries  = 10_000 // of one list or mapping
 )
 
 // Load reads files in this order, with the files that they include. File names may omit ".config".
-// The error is a [Diagnostics] with all errors found.
-func Load(read Reader, files ...string) (*Config, error) {
-	l := loader{decoder: newDecoder(), read: read}
+// The error is a [Diagnostics].
+func Load(read Reader, files ...string) (*Config, error) { return LoadWithParams(read, files, nil) }
+
+// LoadWithParams is Load with parameters that override the files.
+func LoadWithParams(read Reader, files []string, params []Param) (*Config, error) {
+	l := loader{read: read, decoder: decoder{
+		config:     newConfig(),
+		env:        map[string]map[string]string{},
+		entryAt:    map[entryID]Position{},
+		includedAt: map[policy.App][]Position{},
+		lastRules:  policy.RegentRules,
+	}}
 	for _, name := range files {
-		l.load(name)
+		l.files = append(l.files, name)
+		if found, src, err := l.find(name); err != nil {
+			l.errorf(Position{File: name}, "%v", err).cause = err
+		} else {
+			l.file(found, src, nil)
+		}
 	}
-	c := l.finish()
+	for _, p := range params {
+		l.files = append(l.files, p.pair.Key.At.File)
+		l.section(p.section, tree.Value{Erlang: true, Kind: tree.Map, Pairs: []tree.Pair{p.pair}})
+	}
+	l.finish()
 	if len(l.errors) > 0 {
-		return nil, Diagnostics(sorted(l.errors))
+		return nil, l.errors.sorted(l.files)
 	}
-	return c, nil
+	l.config.Warnings = l.warnings.sorted(l.files)
+	return l.config, nil
+}
+
+// Param is a key on the command line of erl: -kernel KEY TERM.
+type Param struct {
+	section string
+	pair    tree.Pair
+}
+
+// ParseParam checks the syntax of a parameter.
+func ParseParam(section, key, term string) (Param, error) {
+	name := "-" + section + " " + key // errors show it instead of a file name
+	keys, _, err := tree.ParseErlang(name, []byte(key+" ."))
+	if err != nil || len(keys) != 1 || keys[0].Kind != tree.Atom {
+		return Param{}, fmt.Errorf("%q is no atom", key)
+	}
+	keys[0].At = Position{File: name}
+	terms, _, err := tree.ParseErlang(name, []byte(term+" ."))
+	if err != nil {
+		return Param{}, fmt.Errorf("column %d of %q: %s", err.Column, term, err.Message)
+	}
+	if len(terms) != 1 {
+		return Param{}, fmt.Errorf("expected one term, found %q", term)
+	}
+	return Param{section, tree.Pair{Key: keys[0], Value: terms[0]}}, nil
 }
 
 type loader struct {
-	*decoder
-	read  Reader
-	files int // included files
-	size  int // bytes of all files
+	decoder
+	read     Reader
+	files    []string // in the order of reading
+	includes int
+	size     int // bytes of all files
 }
 
-// load reads a file that the caller has named.
-func (l *loader) load(name string) {
-	found, src, err := l.find([]string{name})
-	if err != nil {
-		l.add(Diagnostic{Position: Position{File: name}, Message: err.Error(), cause: err})
-		return
+// find reads the first file that exists. It tries each name also with ".config".
+func (l *loader) find(names ...string) (string, []byte, error) {
+	var tried notFound
+	for _, name := range names {
+		tried = append(tried, name, strings.TrimSuffix(name, ".config")+".config")
 	}
-	l.decodeFile(found, src, nil)
-}
-
-// find reads the first candidate that exists. It tries each name also with ".config".
-func (l *loader) find(candidates []string) (string, []byte, error) {
-	var tried []string
-	for _, name := range candidates {
-		tried = append(tried, name)
-		if !strings.HasSuffix(name, ".config") {
-			tried = append(tried, name+".config")
-		}
-	}
+	tried = slices.Compact(tried)
 	for _, name := range tried {
-		src, err := l.read(name)
-		if err == nil || !errors.Is(err, fs.ErrNotExist) {
+		if src, err := l.read(name); !errors.Is(err, fs.ErrNotExist) {
 			return name, src, err
 		}
 	}
-	return "", nil, notFound(tried)
+	return "", nil, tried
 }
 
-// notFound is the list of names that were tried. It wraps fs.ErrNotExist.
+// notFound has the file names that were tried.
 type notFound []string
 
 func (n notFound) Error() string { return "no such file, looked for " + strings.Join(n, ", ") }
 func (n notFound) Unwrap() error { return fs.ErrNotExist }
 
-// decodeFile reads one file. within are the files that include it, outermost first.
-func (l *loader) decodeFile(name string, src []byte, within []string) {
-	if l.size += len(src); l.size > SizeMax {
-		l.errorf(Position{name, 1, 1}, "", "the configuration is larger than %d MiB", SizeMax>>20)
-		return
+// file decodes one file. parents are the files that include it, outermost first.
+func (l *loader) file(name string, src []byte, parents []string) {
+	l.files = append(l.files, name)
+	switch l.size += len(src); {
+	case l.size > SizeMax:
+		l.errorf(Position{File: name, Line: 1, Column: 1}, "the configuration is larger than %d MiB", SizeMax>>20)
+	case isErlang(name, src):
+		l.erlangFile(name, src, parents)
+	default:
+		l.yamlFile(name, src)
 	}
-	within = append(slices.Clip(within), name)
-	if isErlang(name, src) {
-		l.erlang(name, src, within)
-		return
-	}
-	v, err := parseYAML(name, bytes.TrimPrefix(src, []byte("\ufeff")))
-	if err != nil {
-		l.add(err.(Diagnostic))
-		return
-	}
-	l.yamlFile(v)
 }
 
-// isErlang decides by the content. A file that begins with [ or with a comment of Erlang (%) is
-// Erlang. A file that begins with { is Erlang if its last character is a dot or its name ends with
-// .config. An empty file is Erlang if its name ends with .config.
+// isErlang decides by the first character. The file name counts only if both syntaxes are possible.
 func isErlang(name string, src []byte) bool {
-	rest, comment := src, false
-	for {
-		rest = bytes.TrimLeft(rest, " \t\r\n\f\v\ufeff")
-		if !bytes.HasPrefix(rest, []byte("%")) || bytes.HasPrefix(rest, []byte("%YAML")) || bytes.HasPrefix(rest, []byte("%TAG")) {
-			break
-		}
-		_, rest, _ = bytes.Cut(rest, []byte("\n"))
-		comment = true
-	}
+	src = bytes.Trim(src, " \t\r\n\f\v\ufeff")
 	switch {
-	case len(rest) == 0:
-		return comment || strings.HasSuffix(name, ".config")
-	case rest[0] == '[':
-		return true
-	case rest[0] == '{':
-		return comment || strings.HasSuffix(name, ".config") || bytes.HasSuffix(bytes.TrimRight(rest, " \t\r\n"), []byte("."))
+	case len(src) == 0, src[0] == '{':
+		return strings.HasSuffix(name, ".config") || bytes.HasSuffix(src, []byte("."))
+	case src[0] == '%':
+		return !bytes.HasPrefix(src, []byte("%YAML")) && !bytes.HasPrefix(src, []byte("%TAG"))
 	}
-	return comment
+	return src[0] == '['
 }
 
-// erlang reads the sections and includes of a file, in their order.
-func (l *loader) erlang(name string, src []byte, within []string) {
-	items, err := erlangItems(name, src)
-	if err != nil {
-		l.add(err.(Diagnostic))
-		return
+func (l *loader) yamlFile(name string, src []byte) {
+	switch v, err := tree.ParseYAML(name, src); {
+	case err != nil:
+		l.errorf(err.Position, "%s", err.Message)
+	case v.Kind != tree.Map:
+		l.expected(v, "a mapping with keys like distributed and apps")
+	default:
+		l.lastRules = policy.RegentRules
+		l.object(v, "the configuration", "", l.config.keys())
 	}
+}
+
+func (l *loader) erlangFile(name string, src []byte, parents []string) {
+	const form = "a list of {Application, [{Key, Value}]}"
+	switch terms, end, err := tree.ParseErlang(name, src); {
+	case err != nil:
+		l.errorf(err.Position, "%s", err.Message)
+	case len(terms) == 0:
+		l.errorf(end, "unexpected end of file, expected "+form)
+	case len(terms) > 1:
+		l.errorf(terms[1].At, "second term, expected one list")
+	case terms[0].Kind != tree.List:
+		l.expected(terms[0], form)
+	default:
+		l.sections(terms[0].Items, append(slices.Clip(parents), name))
+	}
+}
+
+// sections reads the sections and includes of an Erlang file, in their order.
+func (l *loader) sections(items []tree.Value, parents []string) {
 	seen := map[string]Position{}
 	for _, item := range items {
 		switch {
-		case item.kind == kindText:
-			l.include(item, within)
-		case item.kind == kindTuple && len(item.items) == 2 && item.items[0].kind == kindAtom:
-			section := item.items[0]
-			if first, again := seen[section.text]; again {
-				l.errorf(section.at, "", "duplicate application %s, first at %v", section.text, first)
+		case item.Kind == tree.String:
+			l.include(item, parents)
+		case item.IsPair() && item.Items[0].Kind == tree.Atom:
+			app := item.Items[0]
+			if first, again := seen[app.Text]; again {
+				l.errorf(app.At, "duplicate application %s, first at %v", app.Text, first)
 				continue
 			}
-			seen[section.text] = section.at
-			l.section(section.text, item.items[1])
+			seen[app.Text] = app.At
+			l.section(app.Text, item.Items[1])
 		default:
-			l.errorf(item.at, "", "expected {Application, [{Key, Value}]} or \"FILE\", found %v", item)
+			l.expected(item, `{Application, [{Key, Value}]} or "FILE"`)
 		}
 	}
 }
 
-// erlangItems returns the elements of the list in an Erlang configuration. The error is a
-// Diagnostic.
-func erlangItems(name string, src []byte) ([]value, error) {
-	f, err := erlterm.Parse(src)
-	if e, ok := errors.AsType[*erlterm.Error](err); ok {
-		return nil, Diagnostic{Position: Position{name, e.Line, e.Column}, Message: e.Message}
-	}
-	if len(f.Terms) == 0 {
-		p := f.Position(len(src))
-		return nil, Diagnostic{Position: Position{name, p.Line, p.Column}, Message: "unexpected end of file, expected a list of {Application, [{Key, Value}]}"}
-	}
-	if len(f.Terms) > 1 {
-		return nil, Diagnostic{Position: fromTerm(f, name, f.Terms[1]).at, Message: "second term, expected one list"}
-	}
-	v := fromTerm(f, name, f.Terms[0])
-	if v.kind != kindList || f.Terms[0].Tail != nil {
-		return nil, Diagnostic{Position: v.at, Message: fmt.Sprintf("expected a list of {Application, [{Key, Value}]}, found %v", v)}
-	}
-	if keysWithin(v, 0) > keysMax {
-		return nil, deepKey(v.at)
-	}
-	return v.items, nil
-}
-
-// include reads an included file. It looks beside the including file first, then in the working
-// directory.
-func (l *loader) include(v value, within []string) {
-	if l.files++; l.files > includesMax {
-		if l.files == includesMax+1 {
-			l.errorf(v.at, "", "more than %d includes", includesMax)
+// include looks for a file beside the including file first, then in the working directory.
+func (l *loader) include(v tree.Value, parents []string) {
+	if l.includes++; l.includes > maxIncludes {
+		if l.includes == maxIncludes+1 {
+			l.errorf(v.At, "more than %d includes", maxIncludes)
 		}
 		return
 	}
-	candidates := []string{v.text}
-	if including := within[len(within)-1]; !path.IsAbs(v.text) {
-		if beside := path.Join(path.Dir(including), v.text); beside != v.text {
-			candidates = []string{beside, v.text}
-		}
+	names := []string{v.Text}
+	if beside := path.Join(path.Dir(v.At.File), v.Text); !path.IsAbs(v.Text) && beside != v.Text {
+		names = []string{beside, v.Text}
 	}
-	name, src, err := l.find(candidates)
+	name, src, err := l.find(names...)
 	if err != nil {
-		l.add(Diagnostic{Position: v.at, Message: fmt.Sprintf("include %s: %v", quote(v.text), err), cause: err})
+		l.errorf(v.At, "include %q: %v", tree.Clip(v.Text), err).cause = err
 		return
 	}
-	for i, outer := range within {
-		if path.Clean(outer) == path.Clean(name) {
-			l.errorf(v.at, "", "include cycle: %s", strings.Join(append(slices.Clone(within[i:]), name), " includes "))
-			return
+	if i := slices.IndexFunc(parents, func(p string) bool { return path.Clean(p) == path.Clean(name) }); i >= 0 {
+		l.errorf(v.At, "include cycle: %s includes %s", strings.Join(parents[i:], " includes "), name)
+		return
+	}
+	l.file(name, src, parents)
+}
+
+func (d *decoder) section(app string, v tree.Value) {
+	d.lastRules = policy.ErlangRules
+	if app == "regent" {
+		_, keys := d.config.erlangKeys()
+		d.object(v, app, "", keys)
+	} else {
+		d.environment(app, v)
+	}
+}
+
+// environment reads the section of an application other than regent. Real files have many
+// parameters of kernel that regent doesn't use, so these are only warnings.
+func (d *decoder) environment(app string, v tree.Value) {
+	var keys []key
+	if app == "kernel" {
+		keys, _ = d.config.erlangKeys()
+	}
+	for _, p := range d.namedPairs(v, app) {
+		name := p.Key.Text
+		switch k := findKey(keys, name); {
+		case k != nil && v.Erlang:
+			k.read(d, p.Value, name)
+			continue
+		case k != nil:
+			d.errorf(p.Key.At, "%s has another place in YAML", name).Hint = placeHint(name)
+		case app == "kernel" && v.Erlang:
+			d.warnf(p.Key.At, "kernel parameter %s has no effect here", tree.Clip(name)).Hint = spellingHint(name, keys)
+		}
+		if d.env[app] == nil {
+			d.env[app] = map[string]string{}
+		}
+		d.env[app][name] = p.Value.JSON()
+	}
+}
+
+// syncPrefix turns the keys of YAML's sync into those of kernel.
+const syncPrefix = "sync_nodes_"
+
+// erlangKeys divides the keys between the two sections of an Erlang file.
+func (c *Config) erlangKeys() (kernel, regent []key) {
+	for _, k := range c.keys() {
+		switch {
+		case k.name == "sync":
+			for _, inner := range k.keys {
+				inner.name = syncPrefix + inner.name
+				kernel = append(kernel, inner)
+			}
+		case slices.Contains(inKernel, k.name):
+			kernel = append(kernel, k)
+		case k.name != "application_env":
+			regent = append(regent, k)
 		}
 	}
-	l.decodeFile(name, src, within)
+	return kernel, regent
 }

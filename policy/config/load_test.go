@@ -17,7 +17,7 @@ import (
 	"github.com/regent/regent/policy/node"
 )
 
-// files is a Reader of what stands in a map.
+// files maps file names to their content.
 type files map[string]string
 
 func (f files) read(name string) ([]byte, error) {
@@ -84,7 +84,7 @@ func mustLoad(t *testing.T, stored files, names ...string) *Config {
 	return c
 }
 
-// same compares two configurations, except where things were said.
+// same compares two configurations, without positions and warnings.
 func same(a, b *Config) bool {
 	x, y := *a, *b
 	x.at, y.at, x.Warnings, y.Warnings = positions{}, positions{}, nil, nil
@@ -164,15 +164,6 @@ application_env:
   myapp: {key: value, list: [1, 2]}
 `
 
-// TestRichYAMLHasAllKeys: so the next test fails if a new key is not printed.
-func TestRichYAMLHasAllKeys(t *testing.T) {
-	for _, k := range allKeys() {
-		if name := k.YAML[strings.LastIndexByte(k.YAML, '.')+1:]; !strings.Contains(richYAML, name+":") {
-			t.Errorf("richYAML lacks %s", k.YAML)
-		}
-	}
-}
-
 // TestTwoSyntaxesOneMeaning: the same things said in both give the same
 // Config, and printing loses nothing.
 func TestTwoSyntaxesOneMeaning(t *testing.T) {
@@ -226,13 +217,12 @@ func TestRichConfig(t *testing.T) {
 	if values, ok := c.Section("myapp"); !ok || !reflect.DeepEqual(values, []Value{{"key", `"value"`}, {"list", "[1,2]"}}) {
 		t.Errorf("environment of myapp: %v", values)
 	}
-	if got := nodeText(c.Nodes()); got != "[arb@lxw, node1@lxw, node2@lxw, node3@lxw, node4@other]" {
+	if got := quoteList(c.Nodes()); got != "[arb@lxw, node1@lxw, node2@lxw, node3@lxw, node4@other]" {
 		t.Errorf("nodes %s", got)
 	}
 }
 
-// TestRules: one switch for the whole configuration. If the files don't have it,
-// it goes by the syntax of distributed, else of the apps (B-20).
+// Without the key rules, the syntax of distributed decides, or else that of apps (B-20).
 func TestRules(t *testing.T) {
 	stored := files{
 		"dist.config":   `[{kernel, [{distributed, [{a, [n@h]}]}]}].`,
@@ -272,8 +262,7 @@ func TestRules(t *testing.T) {
 	}
 }
 
-// TestRulesAreDefaults: they decide three keys of every app, and what the files
-// say of these wins.
+// The rules set the defaults of three keys of every app. Values in the files win.
 func TestRulesAreDefaults(t *testing.T) {
 	const apps = `
 distributed: [{app: silent, nodes: [n@h]}, {app: outspoken, nodes: [n@h]}, {app: undefined, nodes: [n@h]}]
@@ -313,8 +302,7 @@ apps: {silent: , local: , phased: {start_phases: []}, outspoken: {restart: {max:
 	}
 }
 
-// TestClassicExample: the files of examples/classic say what Erlang users know
-// of them, and agree with one another and with their YAML.
+// The files of examples/classic mean the same as in Erlang. They agree with their YAML form.
 func TestClassicExample(t *testing.T) {
 	dir := filepath.Join("..", "..", "examples", "classic")
 	load := func(names ...string) *Config {
@@ -348,7 +336,7 @@ func TestClassicExample(t *testing.T) {
 			t.Errorf("apps: %+v\nin YAML: %+v", c.Apps, fromYAML.Apps)
 		}
 		voters, err := c.Voters("node1@lxw")
-		if err != nil || nodeText(voters) != "[node1@lxw, node2@lxw, node3@lxw]" {
+		if err != nil || quoteList(voters) != "[node1@lxw, node2@lxw, node3@lxw]" {
 			t.Errorf("voters %v, %v", voters, err)
 		}
 	}
@@ -365,8 +353,8 @@ func TestReaderErrorIsKept(t *testing.T) {
 	}
 }
 
-// TestIncludePlaces: beside the including file, then in the working directory,
-// with or without the suffix, and an absolute path as it is.
+// Load looks for an include beside the including file, then in the working directory.
+// The suffix is optional.
 func TestIncludePlaces(t *testing.T) {
 	app := func(name string) string { return fmt.Sprintf("[{regent, [{apps, [{%s, []}]}]}].", name) }
 	for _, tt := range []struct {

@@ -1,6 +1,7 @@
 package config
 
 import (
+	"reflect"
 	"testing"
 	"time"
 
@@ -23,14 +24,13 @@ func TestA1Distributed(t *testing.T) {
 		"d": {0, [][]node.Name{{"n1@h"}}},
 	} {
 		s, ok := c.Spec(app)
-		if !ok || s.Timeout != want.timeout || groupText(s.Groups) != groupText(want.groups) {
+		if !ok || s.Timeout != want.timeout || !reflect.DeepEqual(s.Groups, want.groups) {
 			t.Errorf("%s: %+v, want %v", app, s, want)
 		}
 	}
 }
 
-// Every bad value gets the error that its rule gives, at its place: what OTP
-// dies of, and what it drops without a word.
+// Every bad value is an error with a position, also where OTP silently ignores it.
 func TestBadValuesOfRules(t *testing.T) {
 	for _, tt := range []struct{ rule, kernel, want string }{
 		// A-2: distributed is a list of {App, Nodes} or {App, Timeout, Nodes}.
@@ -85,8 +85,7 @@ func TestB13ListsWithoutTimeout(t *testing.T) {
 	}
 }
 
-// A-3: a node without the entry is told apart from one with it, so that it does
-// not take the app for a local one; B-10 says what differs.
+// A-3, B-10: a missing entry is a difference. Otherwise the node would run the app as a local one.
 func TestA3EntryMissing(t *testing.T) {
 	with := mustLoad(t, files{"a.config": "[{kernel, [{distributed, [{myapp, [n@h]}]}]}]."}, "a.config")
 	without := mustLoad(t, files{"a.config": "[{kernel, [{distributed, []}]}]."}, "a.config")
@@ -98,8 +97,8 @@ func TestA3EntryMissing(t *testing.T) {
 	}
 }
 
-// A-6: the order of the list counts and the sets do, the order within a tuple does
-// not. Unlike in OTP the Timeout does (B-10).
+// A-6: the order of the list and its groups must agree, but not the order within a group.
+// Unlike in OTP, the failover timeout must agree too (B-10).
 func TestA6WhatDiffers(t *testing.T) {
 	load := func(entry string) *Config {
 		return mustLoad(t, files{"a.config": "[{kernel, [{distributed, [" + entry + "]}]}]."}, "a.config")
@@ -124,8 +123,7 @@ func TestA6WhatDiffers(t *testing.T) {
 	}
 }
 
-// A-50: a permission counts for local apps too. One for an app that nothing here
-// describes is told.
+// A-50: local apps have permissions too. A permission for an unknown app gives a warning.
 func TestA50PermissionsOfLocalApps(t *testing.T) {
 	c := mustLoad(t, files{"a.yaml": "permissions: {tool: false, nobodys: false}\napps: {tool: {command: [x]}}"}, "a.yaml")
 	if len(c.Permissions) != 2 || len(c.Warnings) != 1 || c.Warnings[0].Error() != "a.yaml:1:28: the permission has no effect unless a program registers or loads nobodys" {
@@ -133,8 +131,7 @@ func TestA50PermissionsOfLocalApps(t *testing.T) {
 	}
 }
 
-// A-5, B-20: an app that becomes distributed at run time has of the rest what its
-// definition says, else the defaults.
+// A-5, B-20: an app that becomes distributed at run time keeps its definition, or gets the defaults.
 func TestA5Distribute(t *testing.T) {
 	c := mustLoad(t, files{
 		"a.config": `[{regent, [{apps, [{erl, []}, {phased, [{start_phases, [init]}, {on_crash_loop, stop}]}]}]}].`,

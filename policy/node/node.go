@@ -1,9 +1,4 @@
-// Package node names nodes, and turns names into tokens that are safe in NATS
-// subjects and KV keys.
-//
-// A name is name@host. It is short when the host part has no dot, long when it
-// has one (or is an IP address), as with erl's -sname and -name. A cluster is
-// all short or all long.
+// Package node has the names of nodes, and their encoding for NATS subjects and keys of the store.
 package node
 
 import (
@@ -18,8 +13,7 @@ type Name string
 // ErrName is wrapped by every error of Parse.
 var ErrName = errors.New("invalid node name")
 
-// Parse checks s against the grammar name@host, where name is [A-Za-z0-9_-]+
-// and host is a non-empty host name or IP address.
+// Parse checks that s is name@host. The name is [A-Za-z0-9_-]+, the host a host name or IP address.
 func Parse(s string) (Name, error) {
 	base, host, found := strings.Cut(s, "@")
 	switch {
@@ -42,7 +36,7 @@ func Parse(s string) (Name, error) {
 	return Name(s), nil
 }
 
-// first is the first character of s that is in a set, or "".
+// first returns the first character of s that is in a set, or "".
 func first(s string, in func(rune) bool) string {
 	for _, r := range s {
 		if in(r) {
@@ -55,14 +49,11 @@ func first(s string, in func(rune) bool) string {
 // MaxLen is the longest accepted name in bytes: the atom limit of Erlang.
 const MaxLen = 255
 
-func alnum(r rune) bool {
-	return r >= 'a' && r <= 'z' || r >= 'A' && r <= 'Z' || r >= '0' && r <= '9'
+func notBase(r rune) bool {
+	return !(r >= 'a' && r <= 'z' || r >= 'A' && r <= 'Z' || r >= '0' && r <= '9' || r == '_' || r == '-')
 }
 
-func notBase(r rune) bool { return !alnum(r) && r != '_' && r != '-' }
-func notHost(r rune) bool {
-	return !alnum(r) && r != '_' && r != '-' && r != '.' && r != ':' && r != '[' && r != ']'
-}
+func notHost(r rune) bool { return notBase(r) && !strings.ContainsRune(".:[]", r) }
 
 // Base is the part before the @.
 func (n Name) Base() string { base, _, _ := strings.Cut(string(n), "@"); return base }
@@ -98,32 +89,21 @@ func Token(s string) string {
 // ErrToken is wrapped by every error of Untoken.
 var ErrToken = errors.New("invalid token")
 
-// Untoken decodes what Token encoded. Anything Token could not have produced
-// is refused, so that one name has exactly one token.
+// Untoken decodes what Token encoded. It refuses other spellings, so that a name has only one token.
 func Untoken(t string) (string, error) {
 	b := make([]byte, 0, len(t))
 	for i := 0; i < len(t); i++ {
-		c := t[i]
-		if c != '=' {
-			if notBase(rune(c)) {
-				return "", fmt.Errorf("%w %q: byte %q", ErrToken, t, c)
+		c, escaped := t[i], false
+		if c == '=' && i+2 < len(t) {
+			hi, lo := strings.IndexByte(hexUpper, t[i+1]), strings.IndexByte(hexUpper, t[i+2])
+			if escaped = hi >= 0 && lo >= 0; escaped {
+				c, i = byte(hi<<4|lo), i+2
 			}
-			b = append(b, c)
-			continue
 		}
-		if i+2 >= len(t) {
-			return "", fmt.Errorf("%w %q: cut escape", ErrToken, t)
+		if escaped != notBase(rune(c)) {
+			return "", fmt.Errorf("%w %q: %q is not encoded correctly", ErrToken, t, c)
 		}
-		hi, lo := strings.IndexByte(hexUpper, t[i+1]), strings.IndexByte(hexUpper, t[i+2])
-		if hi < 0 || lo < 0 {
-			return "", fmt.Errorf("%w %q: bad escape", ErrToken, t)
-		}
-		d := byte(hi<<4 | lo)
-		if !notBase(rune(d)) {
-			return "", fmt.Errorf("%w %q: %q needs no escape", ErrToken, t, d)
-		}
-		b = append(b, d)
-		i += 2
+		b = append(b, c)
 	}
 	return string(b), nil
 }

@@ -214,10 +214,10 @@ func TestKeysDocumented(t *testing.T) {
 			if !ok {
 				return true
 			}
-			if typeName(lit.Type) == "field" {
+			if typeName(lit.Type) == "key" {
 				keys = append(keys, textOf(lit, "name")...)
 			}
-			if array, ok := lit.Type.(*ast.ArrayType); ok && typeName(array.Elt) == "field" {
+			if array, ok := lit.Type.(*ast.ArrayType); ok && typeName(array.Elt) == "key" {
 				for _, e := range lit.Elts {
 					if inner, ok := e.(*ast.CompositeLit); ok {
 						keys = append(keys, textOf(inner, "name")...)

@@ -31,7 +31,7 @@ var folders = []folder{
 
 // libraries lists where each library may be used. Other libraries may be used only in tests.
 var libraries = map[string][]string{
-	"github.com/goccy/go-yaml/...":             {"policy/config"},
+	"github.com/goccy/go-yaml/...":             {"policy/config/tree"},
 	"github.com/google/uuid":                   {"kv", "manager/...", "cmd/regent"},
 	"golang.org/x/sync/errgroup":               {"kv"},
 	"github.com/minio/highwayhash":             {"embedded"},

@@ -38,8 +38,8 @@ func purePackages(t *testing.T) (found []string) {
 var pureMay = []string{
 	"bytes", "cmp", "crypto/sha256", "encoding/binary", "encoding/hex", "encoding/json", "errors", "fmt",
 	"io/fs", // only for its errors; a function reads the files
-	"maps", "math", "math/big", "path", "reflect", "slices", "strconv", "strings", "time", "unicode", "unicode/utf8",
-	"github.com/goccy/go-yaml", "github.com/goccy/go-yaml/ast", "github.com/goccy/go-yaml/lexer", "github.com/goccy/go-yaml/parser", "github.com/goccy/go-yaml/token",
+	"maps", "math", "math/big", "path", "reflect", "regexp", "slices", "strconv", "strings", "time", "unicode", "unicode/utf8",
+	"github.com/goccy/go-yaml/lexer", "github.com/goccy/go-yaml/token",
 }
 
 // forbidden are functions in those packages that are not pure.

@@ -1,4 +1,4 @@
-package erlterm
+package tree
 
 import (
 	"bytes"
@@ -51,8 +51,8 @@ func TestConsult(t *testing.T) {
 	got := consult(t, sources)
 	for i, src := range sources {
 		want := "error"
-		if f, err := Parse([]byte(src)); err == nil {
-			want = dumpAll(f.Terms)
+		if terms, err := parse(src); err == nil {
+			want = dumpAll(terms)
 		}
 		if got[i] != want {
 			t.Errorf("source:\n%s\nfile:consult: %s\nParse:        %s", src, got[i], want)
@@ -92,7 +92,7 @@ func consult(t *testing.T, sources []string) []string {
 	return lines
 }
 
-func dumpAll(terms []Term) string {
+func dumpAll(terms []Value) string {
 	var b strings.Builder
 	for _, t := range terms {
 		b.WriteString(dumpTerm(t) + ".")
@@ -100,23 +100,25 @@ func dumpAll(terms []Term) string {
 	return b.String()
 }
 
-func dumpTerm(t Term) string {
+func dumpTerm(t Value) string {
 	switch t.Kind {
 	case Atom:
 		return "a(" + numbers([]rune(t.Text)) + ")"
-	case Integer:
+	case Int:
 		return "i" + t.Text
 	case Float:
 		return dumpFloat(t)
-	case Binary:
-		return "b(" + numbers([]byte(t.Text)) + ")"
+	case String:
+		if t.binary {
+			return "b(" + numbers([]byte(t.Raw)) + ")"
+		}
 	case Fun:
-		return "F(" + numbers([]rune(t.Text)) + ")"
+		return "F(" + numbers([]rune(strings.TrimPrefix(t.Text, "fun "))) + ")"
 	case Map:
 		return dumpMap(t)
 	case Tuple:
 		return "{" + dumpElems(t) + "}"
-	case List:
+	case List, ImproperList:
 		return "[" + dumpElems(t) + "]"
 	}
 	var b strings.Builder
@@ -126,21 +128,21 @@ func dumpTerm(t Term) string {
 	return "[" + b.String() + "]"
 }
 
-func dumpElems(t Term) string {
+func dumpElems(t Value) string {
 	var b strings.Builder
-	for _, e := range t.Elems {
+	for i, e := range t.Items {
+		if t.Kind == ImproperList && i == len(t.Items)-1 {
+			return b.String() + "|" + dumpTerm(e)
+		}
 		b.WriteString(dumpTerm(e) + ",")
-	}
-	if t.Tail != nil {
-		b.WriteString("|" + dumpTerm(*t.Tail))
 	}
 	return b.String()
 }
 
-func dumpMap(t Term) string {
+func dumpMap(t Value) string {
 	last := map[string]string{}
-	for i := 0; i < len(t.Elems); i += 2 {
-		last[dumpTerm(t.Elems[i])] = dumpTerm(t.Elems[i+1])
+	for _, p := range t.Pairs {
+		last[dumpTerm(p.Key)] = dumpTerm(p.Value)
 	}
 	var pairs []string
 	for _, k := range slices.Sorted(maps.Keys(last)) {
@@ -150,7 +152,7 @@ func dumpMap(t Term) string {
 	return "#{" + strings.Join(pairs, "") + "}"
 }
 
-func dumpFloat(t Term) string {
+func dumpFloat(t Value) string {
 	var f float64
 	if _, err := fmt.Sscan(t.Text, &f); err != nil {
 		return err.Error()

@@ -8,9 +8,8 @@ import (
 	"github.com/regent/regent/policy"
 )
 
-// A-27, as OTP's application_starter has it: phase by phase, first the app, then
-// its parts in order, each followed by its own; with the arguments of each; what
-// only a part has is left out, and so are all where the app has none.
+// A-27: each phase runs for the app first, then for its included apps, depth first.
+// A phase that only an included app has does not run.
 func TestPhasesOfIncludedApps(t *testing.T) {
 	const parts = `
   in1: {start_phases: [{init: 1}, own, {go: a}], included_applications: [deep]}
@@ -62,7 +61,7 @@ func TestBadIncludedApps(t *testing.T) {
 	}
 }
 
-// B-10: nodes that include other apps, or whose parts have other phases, are told.
+// B-10: included apps and their phases are a part of the specification.
 func TestIncludedAppsDiffer(t *testing.T) {
 	load := func(a, part string) *Config {
 		return mustLoad(t, files{"a.yaml": "distributed: [{app: a, timeout: 1s, nodes: [n@h]}]\napps: {a: {start_phases: [init]" + a + "}, part: {start_phases: [" + part + "]}}"}, "a.yaml")

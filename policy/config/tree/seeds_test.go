@@ -1,4 +1,4 @@
-package erlterm
+package tree
 
 // seeds are sources that file:consult accepts. TestConsult compares each with
 // the real one, FuzzParse starts from them.

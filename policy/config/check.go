@@ -1,0 +1,168 @@
+package config
+
+import (
+	"cmp"
+	"fmt"
+	"maps"
+	"slices"
+
+	"github.com/regent/regent/policy"
+	"github.com/regent/regent/policy/node"
+)
+
+// positions says where the files have some values, for errors that involve several keys.
+type positions struct {
+	distributed, arbiter, lease, kvOutage, clientPort, clusterPort Position
+
+	mandatory, optional, servers listPositions
+	nodes                        []mention // those in distributed come first
+}
+
+// listPositions says where a list and each of its nodes are.
+type listPositions struct {
+	list  Position
+	nodes map[node.Name]Position
+}
+
+type mention struct {
+	node node.Name
+	at   Position
+}
+
+func (p *positions) mention(names []node.Name, at map[node.Name]Position) {
+	for _, n := range names {
+		p.nodes = append(p.nodes, mention{n, at[n]})
+	}
+}
+
+// finish completes the configuration after the last file, and checks the keys against each other.
+func (d *decoder) finish() {
+	c := d.config
+	c.RulesGiven = c.Rules != ""
+	c.Rules = cmp.Or(c.Rules, d.distributedRules, d.appRules, d.lastRules)
+	c.Sync.Defined = c.Sync.Timeout != 0
+	for _, app := range slices.Sorted(maps.Keys(d.env)) {
+		keys := slices.Sorted(maps.Keys(d.env[app]))
+		c.Env = append(c.Env, Section{app, convert(keys, func(k string) Value { return Value{k, d.env[app][k]} })})
+	}
+	d.finishApps(c)
+	d.checkNames(c)
+	d.checkCluster(c)
+	d.warnAboutNoEffect(c)
+}
+
+func (d *decoder) finishApps(c *Config) {
+	for _, v := range d.apps {
+		appEntries(&c.Apps).read(d, v, "apps")
+	}
+	var undefined []App
+	for _, s := range c.Specs {
+		if _, ok := c.App(s.App); !ok {
+			undefined = append(undefined, newApp(s.App, c.Rules))
+		}
+	}
+	c.Apps = put(c.Apps, undefined...)
+	slices.SortFunc(c.Specs, func(a, b policy.Spec) int { return cmp.Compare(a.App, b.App) })
+	includedBy := d.checkIncluded(c)
+	if len(d.errors) > 0 {
+		return // included apps may be undefined or form a cycle
+	}
+	for i := range c.Apps {
+		a := &c.Apps[i]
+		a.FullStart = a.FullStart || a.StartPhases != nil // as in OTP, even if the list is empty
+		s, isDistributed := c.Spec(a.Name)
+		a.Local = !isDistributed
+		if isDistributed {
+			*s = c.Distribute(s.App, s.Timeout, s.Groups)
+		} else if len(c.Specs) > 0 && len(a.Command) > 0 && includedBy[a.Name] == "" {
+			w := d.warnf(c.at.distributed, "%s is not in distributed: every node that starts it runs a copy", a.Name)
+			w.Hint = "if only one copy may run, give it a list there"
+		}
+	}
+}
+
+var longOrShort = words("long", "short")
+
+// checkNames refuses a mix of short and long names. In Erlang such nodes never connect.
+func (d *decoder) checkNames(c *Config) {
+	c.at.mention(c.Sync.Mandatory, c.at.mandatory.nodes)
+	c.at.mention(c.Sync.Optional, c.at.optional.nodes)
+	c.at.mention(c.Servers, c.at.servers.nodes)
+	if c.Arbiter != "" {
+		c.at.nodes = append(c.at.nodes, mention{c.Arbiter, c.at.arbiter})
+	}
+	for _, a := range c.Addresses {
+		c.at.nodes = append(c.at.nodes, mention{a.Node, d.entryAt[entryID{"addresses", a.name()}]})
+	}
+	for _, m := range c.at.nodes {
+		if first, long := c.at.nodes[0], m.node.Long(); long != first.node.Long() {
+			e := d.errorf(m.at, "%s is a %s name, but %s at %v is a %s one",
+				m.node, longOrShort(long), first.node, first.at, longOrShort(!long))
+			e.Hint = "a cluster is all short names (-sname) or all long ones (-name)"
+			return
+		}
+	}
+}
+
+func (d *decoder) checkCluster(c *Config) {
+	switch {
+	case c.Arbiter == "" && len(c.Servers) == 2:
+		e := twoVoters(c.at.servers.list, c.Servers)
+		*d.errors.add(e.Position, e.Message) = e
+	case slices.Contains(c.Servers, c.Arbiter):
+		d.errorf(c.at.arbiter, "arbiter %s is also in servers", c.Arbiter)
+	case slices.Contains(c.DistributedNodes(), c.Arbiter):
+		d.errorf(c.at.arbiter, "arbiter %s is also in distributed", c.Arbiter).Hint = "an arbiter is only a voter and runs no app"
+	}
+	if c.Ports.Client == c.Ports.Cluster {
+		d.errorf(cmp.Or(c.at.clusterPort, c.at.clientPort), "ports.client and ports.cluster are both %d", c.Ports.Client)
+	}
+	for _, f := range c.Cookies {
+		if f.File == "" || f.Server == "" {
+			e := d.errorf(d.entryAt[entryID{"cookies", f.name()}], "the cookie of %s needs a file and a server", f.Node)
+			e.Hint = "write {file: FILE, server: URL}"
+		}
+	}
+}
+
+func (d *decoder) warnAboutNoEffect(c *Config) {
+	for _, at := range []listPositions{c.at.mandatory, c.at.optional} {
+		if !c.Sync.Defined && len(at.nodes) > 0 {
+			w := d.warnf(at.list, "the list has no effect: without sync_nodes_timeout nothing is waited for")
+			w.Hint = "give a timeout, or infinity"
+		}
+	}
+	for _, n := range c.Sync.Optional {
+		if _, also := c.at.mandatory.nodes[n]; also {
+			d.warnf(c.at.optional.nodes[n], "%s is mandatory already", n)
+		}
+	}
+	for _, p := range c.Permissions {
+		if _, ok := c.App(p.App); !ok {
+			at := d.entryAt[entryID{"permissions", p.name()}]
+			d.warnf(at, "the permission has no effect unless a program registers or loads %s", p.App)
+		}
+	}
+}
+
+// CheckNode checks whether a node can use this configuration. Its name must be short or long like
+// the others, and a hidden node must not be in distributed. The error is a Diagnostic.
+func (c *Config) CheckNode(self node.Name, hidden bool) error {
+	for _, m := range c.at.nodes {
+		if long := m.node.Long(); long != self.Long() {
+			return Diagnostic{
+				Position: m.at,
+				Message:  fmt.Sprintf("%s is a %s name, but this node's, %s, is a %s one", m.node, longOrShort(long), self, longOrShort(!long)),
+				Hint:     "a cluster is all short names (--sname) or all long ones (--name)",
+			}
+		}
+		if hidden && m.node == self && slices.Contains(c.DistributedNodes(), self) {
+			return Diagnostic{
+				Position: m.at,
+				Message:  fmt.Sprintf("%s is hidden and can't be in distributed", self),
+				Hint:     "start it without --hidden, or take it out of the list",
+			}
+		}
+	}
+	return nil
+}

@@ -1,0 +1,211 @@
+package config
+
+import (
+	"fmt"
+	"strconv"
+	"time"
+
+	"github.com/regent/regent/policy"
+	"github.com/regent/regent/policy/config/tree"
+	"github.com/regent/regent/policy/node"
+)
+
+// key is a row of the tables in keys.go.
+type key struct {
+	name string
+	field
+	meaning string // Markdown for the reference; may be empty if the value has keys itself
+}
+
+// field reads and prints one Go variable. This file has the fields for common types of values.
+// special.go has those that only one key uses.
+type field struct {
+	// read stores v in the variable. what names the key in errors.
+	read func(d *decoder, v tree.Value, what string)
+	// print returns the variable as YAML, or "" to leave the key out. A block begins with a line
+	// break. A text that begins with "# " turns the whole line into a comment.
+	print func() string
+
+	// These are for the reference.
+	allowed string // the possible values, in Markdown
+	entry   string // stands for the names of a mapping, as in addresses.NODE
+	keys    []key  // of the value, or of each entry
+}
+
+// before makes f call prepare before it reads a value.
+func (f field) before(prepare func(*decoder, *tree.Value)) field {
+	read := f.read
+	f.read = func(d *decoder, v tree.Value, what string) {
+		prepare(d, &v)
+		read(d, v, what)
+	}
+	return f
+}
+
+// at makes f store the position of its value, for errors that are found later.
+func (f field) at(dst *Position) field {
+	return f.before(func(_ *decoder, v *tree.Value) { *dst = v.At })
+}
+
+// printIfUnset makes f print another text while its variable is not set.
+func (f field) printIfUnset(unset func() bool, instead string) field {
+	print := f.print
+	f.print = func() string {
+		if unset() {
+			return instead
+		}
+		return print()
+	}
+	return f
+}
+
+// bind returns the field for a variable that each file replaces as a whole.
+func bind[T any](dst *T, allowed string, format func(T) string, read func(*decoder, tree.Value, string) T) field {
+	return field{
+		allowed: allowed,
+		read:    func(d *decoder, v tree.Value, what string) { *dst = read(d, v, what) },
+		print:   func() string { return format(*dst) },
+	}
+}
+
+// text is a string that is not empty. expected describes it in errors.
+func text(dst *string, expected string) field {
+	return bind(dst, "string", quoteIfSet, func(d *decoder, v tree.Value, _ string) string { return d.text(v, expected) })
+}
+
+func nodeName(dst *node.Name) field {
+	return bind(dst, "node", quoteIfSet, func(d *decoder, v tree.Value, _ string) node.Name { return d.node(v) })
+}
+
+func appName(dst *policy.App) field {
+	return bind(dst, "app", quoteIfSet, func(d *decoder, v tree.Value, _ string) policy.App { return d.app(v) })
+}
+
+// anything is any value. The variable holds it as JSON.
+func anything(dst *string) field {
+	return field{
+		allowed: "anything",
+		read:    func(_ *decoder, v tree.Value, _ string) { *dst = v.JSON() },
+		print:   func() string { return *dst },
+	}
+}
+
+func boolean(dst *bool) field {
+	return bind(dst, "`true`, `false`", strconv.FormatBool, (*decoder).bool)
+}
+
+// negated is a boolean that is true by default. The variable holds its opposite.
+func negated(off *bool) field {
+	return bind(off, "`true`, `false`", words("false", ""), func(d *decoder, v tree.Value, what string) bool {
+		return !d.bool(v, what)
+	})
+}
+
+// either is one of two words.
+func either(dst *bool, yes, no string) field {
+	return bind(dst, code(yes)+", "+code(no), words(yes, no), func(d *decoder, v tree.Value, what string) bool {
+		return readWord(d, v, what, yes, no) == yes
+	})
+}
+
+func oneOf[T ~string](dst *T, choices ...T) field {
+	return bind(dst, join(choices, code), quoteIfSet, func(d *decoder, v tree.Value, what string) T {
+		return readWord(d, v, what, choices...)
+	})
+}
+
+func integer(dst *int, low, high int) field {
+	return bind(dst, "integer", strconv.Itoa, func(d *decoder, v tree.Value, what string) int {
+		n, err := strconv.Atoi(v.Text)
+		switch {
+		case v.Kind != tree.Int:
+			d.expected(v, "an integer for "+what)
+		case err != nil || n < low || n > high:
+			d.errorf(v.At, "%s must be between %d and %d, found %s", what, low, high, tree.Clip(v.Text))
+		default:
+			return n
+		}
+		return *dst
+	})
+}
+
+// duration is a duration that Erlang files have in milliseconds.
+func duration(dst *time.Duration, least time.Duration) field {
+	return bind(dst, "duration", time.Duration.String, func(d *decoder, v tree.Value, what string) time.Duration {
+		return d.duration(v, what, time.Millisecond, least)
+	}).printIfUnset(func() bool { return *dst < least }, "")
+}
+
+// seconds is a duration that Erlang files have in seconds.
+func seconds(dst *time.Duration) field {
+	f := duration(dst, time.Second)
+	f.read = func(d *decoder, v tree.Value, what string) { *dst = d.duration(v, what, time.Second, time.Second) }
+	return f
+}
+
+// durationByStore is a duration with one default for the embedded NATS and one for an external NATS.
+func durationByStore(dst *time.Duration, embedded, external time.Duration) field {
+	comment := fmt.Sprintf("# %v, or %v with an external NATS", embedded, external)
+	return duration(dst, time.Millisecond).printIfUnset(func() bool { return *dst == 0 }, comment)
+}
+
+// timeout is a duration or infinity.
+func timeout(dst *policy.Timeout, least time.Duration) field {
+	return bind(dst, "duration, `infinity`", policy.Timeout.String, func(d *decoder, v tree.Value, what string) policy.Timeout {
+		return d.timeout(v, what, least)
+	}).printIfUnset(func() bool { return *dst == 0 && least > 0 }, "")
+}
+
+// nodeList is a list of different nodes.
+func nodeList(dst *[]node.Name, at *listPositions) field {
+	return bind(dst, "list of nodes", quoteList, func(d *decoder, v tree.Value, what string) []node.Name {
+		*at = listPositions{v.At, map[node.Name]Position{}}
+		return d.nodes(d.list(v, "a list of nodes for "+what), what, at.nodes)
+	})
+}
+
+// block is a mapping with known keys. Each file changes only the keys that it has.
+func block(keys []key) field {
+	return field{
+		keys:  keys,
+		read:  func(d *decoder, v tree.Value, what string) { d.object(v, what, what+".", keys) },
+		print: func() string { return printKeys(keys) },
+	}
+}
+
+// inline is a block that is printed on one line.
+func inline(keys []key) field {
+	f := block(keys)
+	f.print = func() string { return "{" + join(keys, func(k key) string { return k.name + ": " + k.print() }) + "}" }
+	return f
+}
+
+// entries is a mapping whose keys are names that the user chooses. Each file changes only the entries
+// that it has. create reads a name and returns a new entry. value returns the field of an entry.
+func entries[T named](dst *[]T, placeholder string, create func(*decoder, tree.Value) T, value func(*T) field) field {
+	var entry T // one field serves all entries, because the field of an app is costly to make
+	inner := value(&entry)
+	f := field{entry: placeholder, allowed: inner.allowed, keys: inner.keys}
+	f.read = func(d *decoder, v tree.Value, what string) {
+		var changed []T
+		for _, p := range d.pairs(v, what) {
+			entry = create(d, p.Key)
+			if earlier, ok := find(*dst, entry.name()); ok {
+				entry = *earlier
+			}
+			inner.read(d, p.Value, what)
+			if entry.name() != "" {
+				d.entryAt[entryID{what, entry.name()}] = p.Key.At
+				changed = append(changed, entry)
+			}
+		}
+		*dst = put(*dst, changed...)
+	}
+	f.print = func() string {
+		return lines(*dst, func(e T) string {
+			entry = e
+			return line(e.name(), inner.print())
+		})
+	}
+	return f
+}

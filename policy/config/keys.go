@@ -1,0 +1,271 @@
+package config
+
+// This file has every configuration key. To add a key:
+//
+//  1. Add a field to Config or App. Set its default in newConfig or newApp, unless it is zero.
+//  2. Add a row to Config.keys or App.keys. The row reads the key in both syntaxes, prints it for
+//     "regent config show", and documents it. Copy a row with the same type of value.
+//  3. Use the field.
+//  4. Generate docs/configuration.md: go test ./policy/config -rewrite
+//
+// If all nodes must agree on a key of an app, it is a part of the specification: see specKeys.
+
+import (
+	"time"
+
+	"github.com/regent/regent/policy"
+	"github.com/regent/regent/policy/node"
+)
+
+// Config is what all files say together. Its lists are sorted by name, except Servers and the lists
+// of Sync.
+type Config struct {
+	Rules       policy.Rules
+	RulesGiven  bool // a file has the key rules
+	Sync        Sync
+	Specs       []policy.Spec // the distributed apps
+	Permissions []Permission
+	NetTicktime time.Duration // 0: not set
+	Hosts       []Host
+	Ports       Ports
+	Addresses   []Address
+	Lease       time.Duration // 0: the default, see Timing
+	KVOutage    time.Duration // 0: the default, see Timing
+	Servers     []node.Name   // empty: the default, see Voters
+	Arbiter     node.Name
+	AllowExec   bool
+	Cookies     []Foreign
+	Apps        []App     // all apps that are defined or distributed
+	Env         []Section // other applications, and the parameters of kernel that regent doesn't use
+	Warnings    []Diagnostic
+
+	at positions
+}
+
+func newConfig() *Config { return &Config{Ports: Ports{Client: 4222, Cluster: 6222}} }
+
+// keys returns the keys at the top of a YAML file. In Erlang they are in the section regent, except
+// inKernel and application_env.
+func (c *Config) keys() []key {
+	return []key{
+		{"rules", oneOf(&c.Rules, policy.ErlangRules, policy.RegentRules),
+			"Chooses some [defaults of apps](#rules)."},
+		{"sync", block(c.syncKeys()), ""},
+		{"distributed", distributed(&c.Specs).at(&c.at.distributed),
+			"The apps that run on one node at a time."},
+		{"permissions", permissions(&c.Permissions),
+			"`false`: this node must not run the app."},
+		{"net_ticktime", seconds(&c.NetTicktime),
+			"A node that is silent for so long is cut off from messages. Apps are not affected."},
+		{"hosts", hosts(&c.Hosts),
+			"The address for the part of a node name after the `@`."},
+		{"ports", inline(c.portKeys()), ""},
+		{"addresses", addresses(&c.Addresses), ""},
+		{"lease", durationByStore(&c.Lease, policy.EmbeddedTTL, policy.ExternalTTL).at(&c.at.lease),
+			"If a machine is lost, failover takes at least this long. Slow disks and networks need more, up to `10m`."},
+		{"kv_outage", durationByStore(&c.KVOutage, policy.EmbeddedKVOutage, policy.ExternalKVOutage).at(&c.at.kvOutage),
+			"Apps survive an outage of the store of this length. If you shorten `lease`, shorten this too."},
+		{"servers", servers(c),
+			"The [voters](#voters)."},
+		{"arbiter", nodeName(&c.Arbiter).at(&c.at.arbiter),
+			"One more voter, which runs no app."},
+		{"allow_exec", boolean(&c.AllowExec),
+			"Whoever may send [messages](embed/messaging.md) to this node may also run programs on it."},
+		{"cookies", cookies(&c.Cookies), ""},
+		{"apps", apps(&c.Apps), ""},
+		{"application_env", environments(&c.Env),
+			"Settings that apps written in Go can read."},
+	}
+}
+
+// inKernel are the keys that Erlang has in OTP's section kernel.
+var inKernel = []string{"sync", "distributed", "permissions", "net_ticktime"}
+
+// Sync says for which nodes a node waits when it starts.
+type Sync struct {
+	Mandatory, Optional []node.Name
+	Timeout             policy.Timeout
+	Defined             bool // Timeout is set; without it the node waits for nobody
+}
+
+func (c *Config) syncKeys() []key {
+	return []key{
+		{"mandatory", nodeList(&c.Sync.Mandatory, &c.at.mandatory),
+			"A starting node waits for these nodes, and exits if one is missing."},
+		{"optional", nodeList(&c.Sync.Optional, &c.at.optional),
+			"It waits for these nodes too, but goes on without them."},
+		{"timeout", timeout(&c.Sync.Timeout, time.Millisecond),
+			"How long it waits. Without this key it does not wait."},
+	}
+}
+
+// distributedKeys returns the keys of an entry of distributed.
+func distributedKeys(s *policy.Spec) []key {
+	return []key{
+		{"app", appName(&s.App), "The name of the app."},
+		{"timeout", timeout(&s.Timeout, 0),
+			"The failover timeout: how long a dead node may take to return before its app moves."},
+		{"nodes", nodeGroups(&s.Groups),
+			"Where the app may run, best node first. Equal nodes form a nested list (Erlang: a tuple)."},
+	}
+}
+
+// Permission says whether this node may run an app.
+type Permission struct {
+	App       policy.App
+	Permitted bool
+}
+
+// Host maps the host part of node names to an address.
+type Host struct{ Name, Addr string }
+
+// Ports are the first ports on each host. See PortMap.
+type Ports struct{ Client, Cluster int }
+
+func (c *Config) portKeys() []key {
+	return []key{
+		{"client", integer(&c.Ports.Client, 1, maxPort).at(&c.at.clientPort), "The first [port](#ports) for clients."},
+		{"cluster", integer(&c.Ports.Cluster, 1, maxPort).at(&c.at.clusterPort), "The first port for other voters."},
+	}
+}
+
+// Address says where others reach a node.
+type Address struct {
+	Node            node.Name
+	Client, Cluster string // HOST:PORT; "" in Config.Addresses: the default of PortMap
+}
+
+func (a *Address) keys() []key {
+	return []key{
+		{"client", hostPort(&a.Client), "Where clients reach this node."},
+		{"cluster", hostPort(&a.Cluster), "Where other voters reach this node."},
+	}
+}
+
+// Foreign is a node of another cluster (OTP: erlang:set_cookie/2).
+type Foreign struct {
+	Node                  node.Name
+	File, Server, Cluster string
+}
+
+func (f *Foreign) keys() []key {
+	return []key{
+		{"file", text(&f.File, "a cookie file"), "The cookie file for [messages](embed/messaging.md) to a node of another cluster."},
+		{"server", text(&f.Server, "the URL of a NATS server"), "The NATS URLs of that cluster, separated by commas."},
+		{"cluster", text(&f.Cluster, "the name of a cluster"), "The name of that cluster, if it differs."},
+	}
+}
+
+// Section is the environment of an application (OTP: application:get_env/2).
+type Section struct {
+	App    string
+	Values []Value
+}
+
+// Value is a key of a Section, with its value as JSON.
+type Value struct{ Key, JSON string }
+
+// App is the definition of an app, including defaults.
+type App struct {
+	Name        policy.App
+	Local       bool     // not in distributed: every node that starts it runs its own copy
+	Command     []string // empty: a Go program must register the app
+	Env         []Variable
+	Dir         string
+	User, Group string
+	NoLogin     bool   // nats: false
+	Args        string // JSON; "": not set
+	Type        policy.RestartType
+	Stop        Stop
+	Restart     Restart
+	Included    []policy.App
+	Takeover    policy.TakeoverMode
+	OnCrashLoop policy.CrashLoop
+	FullStart   bool           // start_type: full
+	StartPhases []policy.Phase // without those of included apps, see Config.Phases
+}
+
+// DefaultStopTimeout is how long an app may take to stop.
+const DefaultStopTimeout = 10 * time.Second
+
+// newApp returns an app with all defaults.
+func newApp(name policy.App, rules policy.Rules) App {
+	a := App{
+		Name:        name,
+		Type:        policy.Temporary,
+		Stop:        Stop{Signal: "TERM", Timeout: DefaultStopTimeout},
+		Restart:     Restart{Max: 3, Within: 5 * time.Second, Backoff: 200 * time.Millisecond},
+		Takeover:    policy.Exclusive,
+		OnCrashLoop: policy.CrashNextNode,
+		FullStart:   true,
+	}
+	if rules == policy.ErlangRules {
+		a.Restart.Max, a.OnCrashLoop, a.FullStart = 0, policy.CrashStop, false
+	}
+	return a
+}
+
+func (a *App) keys() []key {
+	return append([]key{
+		{"command", command(&a.Command), "The program and its arguments. There is no shell."},
+		{"env", variables(&a.Env), "Environment variables."},
+		{"dir", text(&a.Dir, "a directory"), "The working directory, if not the node's."},
+		{"user", text(&a.User, "a user"), "Runs the command as [another user](#another-user)."},
+		{"group", text(&a.Group, "a group"), "The main group, if not the user's."},
+		{"nats", negated(&a.NoLogin), "`false`: the app gets no [NATS login](state.md#what-an-app-may-do-in-nats)."},
+		{"args", anything(&a.Args), "The app gets this value as JSON."},
+		{"type", oneOf(&a.Type, policy.Permanent, policy.Transient, policy.Temporary),
+			"The node exits when a `permanent` app ends or a `transient` app crashes. `regent start --type` overrides it."},
+		{"stop", inline(a.Stop.keys()), ""},
+		{"restart", inline(a.Restart.keys()), ""},
+		{"included_applications", includedApps(a),
+			"Apps whose [start phases](erlang/README.md#start-types-and-phases) run with those of this app."},
+	}, a.specKeys()...)
+}
+
+// specKeys returns the keys of an app on which all nodes must agree. Each also has a field in
+// policy.Spec, which spec.go fills, prints and compares.
+func (a *App) specKeys() []key {
+	return []key{
+		{"takeover", takeoverMode(&a.Takeover),
+			"`exclusive`: when a better node returns, the app stops and then starts there. `never`: the app stays."},
+		{"on_crash_loop", oneOf(&a.OnCrashLoop, policy.CrashNextNode, policy.CrashStop),
+			"After `restart.max` restarts, a `temporary` app moves to its next node, or stops in the whole cluster."},
+		{"start_type", either(&a.FullStart, "full", "otp"),
+			"`full`: the app is told that a failover started it. `otp`: only an app with start phases is told."},
+		{"start_phases", startPhases(&a.StartPhases), "The start phases, in order."},
+	}
+}
+
+// unsupportedAppKeys are reserved for later versions.
+var unsupportedAppKeys = []string{"health", "ready", "start_timeout", "after", "failback"}
+
+// Variable is an environment variable of an app.
+type Variable struct{ Name, Value string }
+
+// Stop says how to stop an app.
+type Stop struct {
+	Signal  string // without "SIG"
+	Timeout time.Duration
+}
+
+func (s *Stop) keys() []key {
+	return []key{
+		{"signal", signal(&s.Signal), "Asks the app to stop."},
+		{"timeout", duration(&s.Timeout, 0), "After this time the node kills the app."},
+	}
+}
+
+// Restart limits the restarts of an app on the same node.
+type Restart struct {
+	Max             int
+	Within, Backoff time.Duration
+}
+
+func (r *Restart) keys() []key {
+	return []key{
+		{"max", integer(&r.Max, 0, 1_000_000), "How often a node restarts a crashed app. Failed restarts count too."},
+		{"within", duration(&r.Within, time.Millisecond), "The time in which restarts are counted, without the pauses."},
+		{"backoff", duration(&r.Backoff, 0), "The pause before the first restart. It doubles with each restart."},
+	}
+}

@@ -1,0 +1,197 @@
+package config
+
+// This file makes, prints and compares the specification: what all nodes must agree on.
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+
+	"github.com/regent/regent/policy"
+	"github.com/regent/regent/policy/node"
+)
+
+// Spec returns the specification of a distributed app.
+func (c *Config) Spec(app policy.App) (*policy.Spec, bool) {
+	i, ok := slices.BinarySearchFunc(c.Specs, app, func(s policy.Spec, a policy.App) int { return cmp.Compare(s.App, a) })
+	if !ok {
+		return nil, false
+	}
+	return &c.Specs[i], true
+}
+
+// Distribute makes the specification of an app from its definition and these nodes.
+func (c *Config) Distribute(app policy.App, timeout policy.Timeout, groups [][]node.Name) policy.Spec {
+	a, ok := c.App(app)
+	if !ok {
+		a = new(newApp(app, c.Rules))
+	}
+	return policy.Spec{
+		App: app, Timeout: timeout, Groups: groups, Rules: c.Rules,
+		Takeover: a.Takeover, OnCrashLoop: a.OnCrashLoop, FullStart: a.FullStart, StartPhases: c.Phases(app),
+	}
+}
+
+// Digest returns the policy.Digest of this configuration.
+func (c *Config) Digest(cluster string, voters []node.Name) string {
+	return policy.Digest(cluster, voters, c.Specs)
+}
+
+// SpecsYAML returns the specification of a cluster as a configuration file.
+func SpecsYAML(voters []node.Name, specs []policy.Spec) string {
+	text := ""
+	if len(voters) > 0 {
+		text = line("servers", quoteList(voters))
+	}
+	if len(specs) > 0 {
+		text = line("rules", string(specs[0].Rules)) + text
+		text += line("distributed", distributed(&specs).print()) + line("apps", lines(specs, printSpecKeys))
+	}
+	return document(text)
+}
+
+func printSpecKeys(s policy.Spec) string {
+	own := slices.DeleteFunc(slices.Clone(s.StartPhases), func(p policy.Phase) bool { return p.Of != "" })
+	a := App{Takeover: s.Takeover, OnCrashLoop: s.OnCrashLoop, FullStart: s.FullStart, StartPhases: own}
+	text := printKeys(a.specKeys())
+	if len(own) < len(s.StartPhases) {
+		text += "\n# and start phases of its included applications"
+	}
+	return line(string(s.App), text)
+}
+
+// Difference is a difference between two configurations that must agree.
+type Difference struct {
+	App  policy.App // "": not about a single app
+	What string     // a key, "list", "order", "equals", "voters" or "address of NODE"
+	A, B string     // the two values
+}
+
+// Subject says what differs.
+func (d Difference) Subject() string {
+	if d.App == "" {
+		return d.What
+	}
+	return string(d.App) + ": " + d.What
+}
+
+func (d Difference) String() string {
+	return fmt.Sprintf("%s differs: %s and %s", d.Subject(), d.A, d.B)
+}
+
+// Change describes the difference as a change from A to B.
+func (d Difference) Change() string { return fmt.Sprintf("%s from %s to %s", d.Subject(), d.A, d.B) }
+
+type differences []Difference
+
+func (ds *differences) compare(app policy.App, what, a, b string) {
+	if a != b {
+		*ds = append(*ds, Difference{app, what, a, b})
+	}
+}
+
+// Compare returns how the specifications, voters and addresses of two nodes differ.
+func Compare(a, b *Config) []Difference {
+	ds := differences(CompareSpecs(a.Specs, b.Specs))
+	selfA, selfB := guessSelf(a, b), guessSelf(b, a)
+	ds.compare("", "voters", a.voterText(selfA), b.voterText(selfB))
+	mapA, _ := a.PortMap(selfA, nil) // the check of each single file reports these errors
+	mapB, _ := b.PortMap(selfB, nil)
+	for _, x := range mapA {
+		if y, ok := find(mapB, x.name()); ok {
+			ds.compare("", "address of "+x.name(), x.Client+" "+x.Cluster, y.Client+" "+y.Cluster)
+		}
+	}
+	return ds
+}
+
+// guessSelf guesses the name of the node that uses a. A node is not in its own sync lists, so it is
+// the only node that b has and a has not.
+func guessSelf(a, b *Config) node.Name {
+	known := a.Nodes()
+	only := slices.DeleteFunc(b.Nodes(), func(n node.Name) bool {
+		_, found := slices.BinarySearch(known, n)
+		return found
+	})
+	if len(only) != 1 {
+		return ""
+	}
+	return only[0]
+}
+
+func (c *Config) voterText(self node.Name) string {
+	voters, err := c.Voters(self)
+	if err != nil {
+		return "two"
+	}
+	return "[" + join(voters, plain) + "]"
+}
+
+// CompareSpecs returns the differences between two lists that are sorted by app.
+func CompareSpecs(a, b []policy.Spec) []Difference {
+	var ds differences
+	if len(a) > 0 && len(b) > 0 { // all apps of a configuration have the same rules
+		ds.compare("", "rules", string(a[0].Rules), string(b[0].Rules))
+	}
+	for len(a) > 0 || len(b) > 0 {
+		switch {
+		case len(b) == 0 || len(a) > 0 && a[0].App < b[0].App:
+			ds.compare(a[0].App, "list", groupText(a[0].Groups), "not distributed")
+			a = a[1:]
+		case len(a) == 0 || b[0].App < a[0].App:
+			ds.compare(b[0].App, "list", "not distributed", groupText(b[0].Groups))
+			b = b[1:]
+		default:
+			ds.compareSpec(a[0], b[0])
+			a, b = a[1:], b[1:]
+		}
+	}
+	return ds
+}
+
+var startTypeText = words("full", "otp")
+
+func (ds *differences) compareSpec(a, b policy.Spec) {
+	ds.compare(a.App, listDifference(a.Groups, b.Groups), groupText(a.Groups), groupText(b.Groups))
+	ds.compare(a.App, "timeout", a.Timeout.String(), b.Timeout.String())
+	ds.compare(a.App, "takeover", string(a.Takeover), string(b.Takeover))
+	// If both values are the defaults of their rules, only the rules differ.
+	defaultA, defaultB := newApp("", a.Rules), newApp("", b.Rules)
+	if a.OnCrashLoop != defaultA.OnCrashLoop || b.OnCrashLoop != defaultB.OnCrashLoop {
+		ds.compare(a.App, "on_crash_loop", string(a.OnCrashLoop), string(b.OnCrashLoop))
+	}
+	if a.FullStart != defaultA.FullStart || b.FullStart != defaultB.FullStart {
+		ds.compare(a.App, "start_type", startTypeText(a.FullStart), startTypeText(b.FullStart))
+	}
+	ds.compare(a.App, "start_phases", phaseText(a.StartPhases), phaseText(b.StartPhases))
+}
+
+// listDifference says how two lists differ: in their nodes, their groups of equals, or their order.
+func listDifference(a, b [][]node.Name) string {
+	switch {
+	case !slices.Equal(nodeSet(a...), nodeSet(b...)):
+		return "list"
+	case !slices.EqualFunc(a, b, func(x, y []node.Name) bool { return len(x) == len(y) }):
+		return "equals"
+	}
+	return "order"
+}
+
+// groupText returns a list of nodes in Erlang syntax, with each group sorted.
+func groupText(groups [][]node.Name) string {
+	return "[" + join(groups, func(g []node.Name) string {
+		if len(g) == 1 {
+			return string(g[0])
+		}
+		return "{" + join(nodeSet(g), plain) + "}"
+	}) + "]"
+}
+
+func phaseText(phases []policy.Phase) string {
+	return "[" + join(phases, func(p policy.Phase) string {
+		if p.Args == "" {
+			return p.String()
+		}
+		return p.String() + " " + p.Args
+	}) + "]"
+}

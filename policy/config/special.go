@@ -1,0 +1,282 @@
+package config
+
+// This file has the fields for keys whose values have a form of their own.
+
+import (
+	"cmp"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+	"unicode/utf8"
+
+	"github.com/regent/regent/policy"
+	"github.com/regent/regent/policy/config/tree"
+	"github.com/regent/regent/policy/node"
+)
+
+// distributed reads only the app, the failover timeout and the nodes of each specification.
+// decoder.finish adds the rest.
+func distributed(dst *[]policy.Spec) field {
+	var s policy.Spec
+	keys := distributedKeys(&s)
+	f := field{allowed: "list of entries", keys: keys}
+	f.read = func(d *decoder, v tree.Value, _ string) {
+		*dst, d.config.at.nodes, d.distributedRules = nil, nil, ""
+		seen := map[policy.App]Position{}
+		for _, item := range d.list(v, "a list of apps for distributed") {
+			s = policy.Spec{}
+			at := d.distributedEntry(item, &s, keys)
+			if s.App == "" || s.Groups == nil {
+				continue
+			}
+			if first, again := seen[s.App]; again {
+				d.errorf(at, "duplicate app %s in distributed, first at %v", s.App, first)
+				continue
+			}
+			seen[s.App] = at
+			*dst, d.distributedRules = append(*dst, s), rulesOfSyntax(v)
+		}
+	}
+	f.print = func() string {
+		return lines(*dst, func(s policy.Spec) string { return "\n- " + inline(distributedKeys(&s)).print() })
+	}
+	return f
+}
+
+// distributedEntry reads an entry into s, and returns the position of the app's name.
+func (d *decoder) distributedEntry(v tree.Value, s *policy.Spec, keys []key) Position {
+	if n := len(v.Items); v.Erlang {
+		if v.Kind != tree.Tuple || n < 2 || n > 3 {
+			d.expected(v, "{App, Nodes} or {App, Timeout, Nodes}")
+			return v.At
+		}
+		s.App, s.Groups = d.app(v.Items[0]), d.nodeGroups(v.Items[n-1], "")
+		if n == 3 {
+			s.Timeout = d.timeout(v.Items[1], "Timeout", 0)
+		}
+		return v.Items[0].At
+	}
+	before := len(d.errors)
+	d.object(v, "an entry of distributed", "", keys)
+	if len(d.errors) == before && s.App == "" {
+		d.errorf(v.At, "an entry of distributed does not name its app")
+	}
+	if len(d.errors) == before && s.Groups == nil {
+		d.errorf(v.At, "an entry of distributed does not name its nodes")
+	}
+	if i := slices.IndexFunc(v.Pairs, func(p tree.Pair) bool { return p.Key.Text == "app" }); i >= 0 {
+		return v.Pairs[i].Value.At
+	}
+	return v.At
+}
+
+func nodeGroups(dst *[][]node.Name) field {
+	group := func(g []node.Name) string {
+		if len(g) == 1 {
+			return quote(g[0])
+		}
+		return quoteList(g)
+	}
+	format := func(groups [][]node.Name) string { return "[" + join(groups, group) + "]" }
+	return bind(dst, "list of nodes", format, (*decoder).nodeGroups)
+}
+
+// nodeGroups reads nodes in the order of priority. Equal nodes are a tuple in Erlang and a nested
+// list in YAML.
+func (d *decoder) nodeGroups(v tree.Value, _ string) (groups [][]node.Name) {
+	before := len(d.errors)
+	if v.IsList() && len(v.Items) == 0 {
+		d.errorf(v.At, "the list of nodes is empty: the app could run nowhere")
+	}
+	seen := map[node.Name]Position{}
+	for _, item := range d.list(v, "a list of nodes") {
+		group := []tree.Value{item}
+		if item.Kind == tree.Tuple || item.Kind == tree.List && !item.Erlang {
+			group = item.Items
+		}
+		if len(group) == 0 {
+			d.errorf(item.At, "expected a node name, found an empty group")
+		}
+		groups = append(groups, d.nodes(group, "the list", seen))
+	}
+	if len(d.errors) > before {
+		return nil
+	}
+	d.config.at.mention(slices.Concat(groups...), seen)
+	return groups
+}
+
+func servers(c *Config) field {
+	f := nodeList(&c.Servers, &c.at.servers)
+	f.print = func() string {
+		if len(c.Servers) == 0 && len(c.Specs) > 0 {
+			return "# " + quoteList(c.defaultVoters("")) + ", or none with an external NATS"
+		}
+		return quoteListIfSet(c.Servers)
+	}
+	return f
+}
+
+func permissions(dst *[]Permission) field {
+	create := func(d *decoder, name tree.Value) Permission { return Permission{App: d.app(name)} }
+	value := func(p *Permission) field {
+		f := boolean(&p.Permitted)
+		f.read = func(d *decoder, v tree.Value, _ string) { p.Permitted = d.bool(v, "the permission") }
+		return f
+	}
+	// As in OTP, a file replaces the whole list.
+	return entries(dst, "APP", create, value).before(func(*decoder, *tree.Value) { *dst = nil })
+}
+
+func hosts(dst *[]Host) field {
+	create := func(d *decoder, name tree.Value) Host {
+		return Host{Name: d.host(name.At, d.text(name, "a host name"))}
+	}
+	return entries(dst, "HOST", create, func(h *Host) field {
+		return bind(&h.Addr, "address", quoteIfSet, func(d *decoder, v tree.Value, _ string) string {
+			return d.host(v.At, d.text(v, "an address"))
+		})
+	})
+}
+
+// host checks that s can be a host name or an IP address.
+func (d *decoder) host(at Position, s string) string {
+	if _, err := node.Parse("x@" + s); err != nil && s != "" {
+		d.errorf(at, "invalid host %q", tree.Clip(s))
+	}
+	return s
+}
+
+func addresses(dst *[]Address) field {
+	create := func(d *decoder, name tree.Value) Address { return Address{Node: d.node(name)} }
+	return entries(dst, "NODE", create, func(a *Address) field { return block(a.keys()) })
+}
+
+// hostAndPort matches [IPv6]:PORT and HOST:PORT.
+var hostAndPort = regexp.MustCompile(`^(?:\[(.+)\]|([^:\[][^:]*)):([1-9]\d*)$`)
+
+func hostPort(dst *string) field {
+	return bind(dst, "`HOST:PORT`", quoteIfSet, func(d *decoder, v tree.Value, _ string) string {
+		s := d.text(v, "HOST:PORT")
+		if m := hostAndPort.FindStringSubmatch(s); m != nil {
+			if port, _ := strconv.Atoi(m[3]); port <= maxPort {
+				d.host(v.At, cmp.Or(m[1], m[2]))
+				return s
+			}
+		}
+		if s != "" {
+			d.errorf(v.At, "expected HOST:PORT, found %q", tree.Clip(s))
+		}
+		return ""
+	})
+}
+
+func cookies(dst *[]Foreign) field {
+	create := func(d *decoder, name tree.Value) Foreign { return Foreign{Node: d.node(name)} }
+	return entries(dst, "NODE", create, func(f *Foreign) field {
+		// A file replaces the whole entry.
+		return block(f.keys()).before(func(*decoder, *tree.Value) { *f = Foreign{Node: f.Node} })
+	})
+}
+
+// environments is YAML's form of the Erlang sections of other applications.
+func environments(dst *[]Section) field {
+	f := field{entry: "APP.KEY", allowed: "anything"}
+	f.read = func(d *decoder, v tree.Value, what string) {
+		for _, p := range d.pairs(v, what) {
+			switch app := d.text(p.Key, "an application"); {
+			case app == "regent":
+				d.errorf(p.Key.At, "regent has no environment").Hint = "put its keys at the top of the file"
+			case utf8.RuneCountInString(app) > tree.MaxAtom:
+				d.errorf(p.Key.At, "name of an application of more than %d characters", tree.MaxAtom)
+			case app != "":
+				d.environment(app, p.Value)
+			}
+		}
+	}
+	f.print = func() string {
+		return lines(*dst, func(s Section) string {
+			return line(s.App, lines(s.Values, func(v Value) string { return line(v.Key, v.JSON) }))
+		})
+	}
+	return f
+}
+
+// anApp names the mapping of an app in errors.
+const anApp = "the app"
+
+// apps leaves the reading to decoder.finish, because the defaults of an app depend on the rules, and
+// a later file can set these.
+func apps(dst *[]App) field {
+	f := appEntries(dst)
+	f.read = func(d *decoder, v tree.Value, _ string) {
+		d.apps = append(d.apps, v)
+		if len(v.Pairs)+len(v.Items) > 0 {
+			d.appRules = rulesOfSyntax(v)
+		}
+	}
+	return f
+}
+
+func appEntries(dst *[]App) field {
+	create := func(d *decoder, name tree.Value) App { return newApp(d.app(name), d.config.Rules) }
+	return entries(dst, "APP", create, func(a *App) field {
+		f := block(a.keys())
+		f.read = func(d *decoder, v tree.Value, _ string) { d.object(v, anApp, "", f.keys) }
+		return f
+	})
+}
+
+func command(dst *[]string) field {
+	return bind(dst, "list of strings", quoteListIfSet, func(d *decoder, v tree.Value, _ string) (args []string) {
+		switch {
+		case !v.IsList():
+			if e := d.expected(v, "a list of strings for command"); v.Kind == tree.String {
+				e.Hint = `there is no shell: write each argument by itself, or ["/bin/sh", "-c", "..."]`
+			}
+		case len(v.Items) == 0:
+			d.errorf(v.At, "command is empty")
+		default:
+			args = append(args, d.text(v.Items[0], "a string of the command"))
+			for _, item := range v.Items[1:] {
+				args = append(args, d.textOrEmpty(item, "a string of the command"))
+			}
+		}
+		return args
+	})
+}
+
+func variables(dst *[]Variable) field {
+	create := func(d *decoder, v tree.Value) Variable {
+		name := d.text(v, "the name of a variable")
+		if strings.Contains(name, "=") {
+			d.errorf(v.At, "invalid name of a variable: %q", tree.Clip(name))
+		}
+		if strings.HasPrefix(name, "REGENT_") {
+			d.warnf(v.At, "%s may be replaced: names with REGENT_ are set for every app", tree.Clip(name))
+		}
+		return Variable{Name: name}
+	}
+	return entries(dst, "NAME", create, func(variable *Variable) field {
+		return bind(&variable.Value, "string", quote, func(d *decoder, v tree.Value, _ string) string {
+			return d.textOrEmpty(v, "a string for the variable")
+		})
+	})
+}
+
+func signal(dst *string) field {
+	f := oneOf(dst, "TERM", "INT", "QUIT", "HUP", "USR1", "USR2", "ABRT", "ALRM", "PIPE", "WINCH", "KILL")
+	return f.before(func(_ *decoder, v *tree.Value) { v.Text = strings.TrimPrefix(v.Text, "SIG") })
+}
+
+func takeoverMode(dst *policy.TakeoverMode) field {
+	return oneOf(dst, policy.Exclusive, policy.Never).before(func(d *decoder, v *tree.Value) {
+		if v.Text == "overlap" { // OTP does this, so users may expect it
+			e := d.errorf(v.At, "takeover overlap does not exist: regent never runs two copies of an app")
+			e.Hint = "remove the key, or write takeover: exclusive (the old copy stops, then the new one starts); " +
+				"docs/state.md says how the new one gets its state"
+			v.Text = string(policy.Exclusive) // avoids a second error
+		}
+	})
+}

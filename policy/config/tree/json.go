@@ -1,0 +1,90 @@
+package tree
+
+import (
+	"encoding/json"
+	"strconv"
+	"strings"
+)
+
+// JSON returns v as an app gets it. Atoms, binaries and printable lists become strings, but the
+// atoms true, false and null keep their meaning. Tuples become arrays. Keys are sorted, so equal
+// values give equal text.
+func (v Value) JSON() string {
+	var b strings.Builder
+	enc := json.NewEncoder(&b)
+	enc.SetEscapeHTML(false)
+	_ = enc.Encode(v.native()) // native returns only what JSON can encode
+	return strings.TrimSuffix(b.String(), "\n")
+}
+
+// AsKey returns v as the key of a JSON object.
+func (v Value) AsKey() string {
+	if v.IsText() {
+		return v.Text
+	}
+	return v.JSON()
+}
+
+func (v Value) native() any {
+	switch v.Kind {
+	case Null:
+		return nil
+	case Int, Float:
+		return json.Number(v.Text)
+	case Bool, Atom:
+		if v.Text == "true" || v.Text == "false" || v.Text == "null" {
+			return json.RawMessage(v.Text)
+		}
+	case Map:
+		object := map[string]any{}
+		for _, p := range v.Pairs {
+			object[p.Key.AsKey()] = p.Value.native()
+		}
+		return object
+	case List, ImproperList, Tuple:
+		if s := v.printable(); s != "" {
+			return s
+		}
+		array := make([]any, len(v.Items))
+		for i, item := range v.Items {
+			array[i] = item.native()
+		}
+		return array
+	}
+	return v.Text
+}
+
+// printable returns the text of an Erlang list of Latin-1 character codes, or "" for any other
+// value (OTP: io_lib:printable_latin1_list/1).
+func (v Value) printable() string {
+	if !v.Erlang || v.Kind != List {
+		return ""
+	}
+	var text []rune
+	for _, item := range v.Items {
+		n, _ := strconv.Atoi(item.Text)
+		printable := n >= ' ' && n < 0x7F || n >= 0xA0 && n <= 0xFF || n == '\x1b' || n >= '\b' && n <= '\r'
+		if item.Kind != Int || !printable {
+			return ""
+		}
+		text = append(text, rune(n))
+	}
+	return string(text)
+}
+
+// maxKeyDepth limits maps within keys of maps. JSON needs strings as keys, and each level doubles
+// the backslashes.
+const maxKeyDepth = 3
+
+func checkKeyDepth(at Position, v Value, depth int) {
+	if depth > maxKeyDepth && v.Kind >= List {
+		fail(at, "mappings are nested in keys more than %d deep", maxKeyDepth)
+	}
+	for _, item := range v.Items {
+		checkKeyDepth(at, item, depth)
+	}
+	for _, p := range v.Pairs {
+		checkKeyDepth(at, p.Key, depth+1)
+		checkKeyDepth(at, p.Value, depth)
+	}
+}

@@ -1,0 +1,138 @@
+// Package tree parses Erlang terms and YAML into one tree of values with their positions.
+//
+// The parsers accept any input: they never panic, and limits bound their time and memory.
+package tree
+
+import (
+	"fmt"
+	"strconv"
+	"strings"
+)
+
+// maxValues limits the values of one file. Each takes about 200 bytes of memory.
+const maxValues = 500_000
+
+// Position is a place in a file. Line and Column count from 1, Column in characters. Line 0 means
+// the whole file.
+type Position struct {
+	File         string
+	Line, Column int
+}
+
+func (p Position) String() string {
+	if p.Line == 0 {
+		return p.File
+	}
+	return p.File + ":" + p.lineColumn()
+}
+
+func (p Position) lineColumn() string { return fmt.Sprintf("%d:%d", p.Line, p.Column) }
+
+// after returns the position behind a text that begins at p.
+func (p Position) after(text string) Position {
+	for _, r := range text {
+		p.Column++
+		if r == '\n' {
+			p.Line, p.Column = p.Line+1, 1
+		}
+	}
+	return p
+}
+
+// Error is a syntax error.
+type Error struct {
+	Position
+	Message string
+}
+
+func (e *Error) Error() string { return e.Position.String() + ": " + e.Message }
+
+// fail ends the parse with a panic, which catch turns into the result.
+func fail(at Position, format string, args ...any) {
+	panic(&Error{at, fmt.Sprintf(format, args...)})
+}
+
+func catch(file string, err **Error) {
+	switch r := recover().(type) {
+	case nil:
+	case *Error:
+		*err = r
+	default: // the YAML library has panicked on broken input before
+		*err = &Error{Position{File: file}, fmt.Sprintf("the file is not readable: %v", r)}
+	}
+}
+
+// Kind is the type of a Value.
+type Kind uint8
+
+// The kinds of values. Only YAML has Null and Bool. Only Erlang has Atom, Fun, ImproperList and
+// Tuple.
+const (
+	Null Kind = iota
+	Bool
+	Int
+	Float
+	String // also an Erlang binary
+	Atom
+	Fun
+	List
+	ImproperList // [a|b]; the last item is the tail
+	Tuple
+	Map
+)
+
+// Value is a value in a file.
+type Value struct {
+	At     Position
+	Kind   Kind
+	Erlang bool    // false: YAML
+	binary bool    // the String was written as <<…>>
+	Text   string  // of a scalar; numbers are decimal
+	Raw    string  // a number as YAML has it, an Erlang integer, or the bytes of a binary
+	Items  []Value // of a list or tuple
+	Pairs  []Pair  // of a map, as written: a key may occur twice
+}
+
+// Pair is an entry of a map.
+type Pair struct{ Key, Value Value }
+
+// IsText reports whether v is a string, a binary or an atom.
+func (v Value) IsText() bool { return v.Kind == String || v.Kind == Atom }
+
+// IsList reports whether v is a list. In Erlang, "" is an empty list too.
+func (v Value) IsList() bool { return v.Kind == List || v.Erlang && v.Kind == String && v.Text == "" }
+
+// IsPair reports whether v is a tuple of two.
+func (v Value) IsPair() bool { return v.Kind == Tuple && len(v.Items) == 2 }
+
+// String describes v for an error message.
+func (v Value) String() string {
+	switch v.Kind {
+	case Bool, Atom:
+		return Clip(v.Text)
+	case Int, Float:
+		return "the number " + Clip(v.Text)
+	case String:
+		return "the string " + strconv.Quote(Clip(v.Text))
+	}
+	return [...]string{
+		Null: "nothing", Fun: "a fun", List: "a list", ImproperList: "an improper list", Tuple: "a tuple", Map: "a mapping",
+	}[v.Kind]
+}
+
+// Clip shortens text from a file for a message.
+func Clip(s string) string {
+	if short := fmt.Sprintf("%.60s", s); short != s {
+		return short + "…"
+	}
+	return s
+}
+
+// formatFloat always writes a point, also before an exponent. Otherwise YAML would not read a float.
+func formatFloat(f float64) string {
+	s := strconv.FormatFloat(f, 'g', -1, 64)
+	if mantissa, _, _ := strings.Cut(s, "e"); !strings.Contains(mantissa, ".") {
+		return mantissa + ".0" + s[len(mantissa):]
+	}
+	return s
+}

@@ -10,6 +10,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/regent/regent/bus"
 	"github.com/regent/regent/bus/proc"
 	"github.com/regent/regent/bus/service"
 	"github.com/regent/regent/kv"
@@ -300,4 +301,51 @@ func difference(theirs, ours *policy.SpecRecord) string {
 		return ""
 	}
 	return ": " + strings.Join(texts, "; ")
+}
+
+// CookieState returns which cookies the node uses and accepts.
+func (n *Node) CookieState() (CookieState, error) {
+	if !n.running.Load() {
+		return CookieState{}, ErrNotRunning
+	}
+	return n.cookies.current(), nil
+}
+
+// ChangeCookies changes the cookies of the running node, without stopping anything. It makes one
+// step: accept a new cookie, use it, or drop the old one. To replace the cookie of a cluster, make
+// each step on all nodes before the next step. "regent cookie rotate" does this.
+//
+// The node looks for a new cookie in Options.Cookies, and remembers the step over restarts. After
+// ErrNoCookie, ErrCookieStep or ErrCookieKey nothing has changed.
+func (n *Node) ChangeCookies(ctx context.Context, want CookieState) (CookieState, error) {
+	if !n.running.Load() {
+		return CookieState{}, ErrNotRunning
+	}
+	return n.cookies.change(ctx, want, cookieUsers{
+		conn: n.conn, server: n.server, store: n.store, apps: n.appLogins,
+		renewWarden: n.guard.warden.Renew, outageMax: n.plan.lease.KVOutage,
+	})
+}
+
+// SetCookie lets this node exchange messages with a node of another cluster (OTP:
+// erlang:set_cookie/2). It makes a separate connection with the cookie of that cluster. The other
+// node needs no setting. Only messages cross, not apps. In groups and node lists, the other cluster
+// sees only this node. A second call for the same node replaces the first.
+func (n *Node) SetCookie(ctx context.Context, f Foreign) error {
+	if !n.running.Load() {
+		return ErrNotRunning
+	}
+	f.Cluster = cmp.Or(f.Cluster, n.opts.Cluster)
+	login, err := f.access(n.Name())
+	if err != nil {
+		return fmt.Errorf("%w: %w", ErrForeign, err)
+	}
+	conn, err := bus.Dial(ctx, login, bus.Options{Name: n.opts.Name + " (foreign)", Logger: n.log})
+	if err != nil {
+		return err
+	}
+	if err = f.addRoute(ctx, n.procs.router, conn, n.Name()); err != nil {
+		conn.Close()
+	}
+	return err
 }

@@ -17,9 +17,9 @@ import (
 
 	"github.com/regent/regent/bus"
 	"github.com/regent/regent/bus/cred"
-	"github.com/regent/regent/bus/service"
 	"github.com/regent/regent/embedded"
 	"github.com/regent/regent/kv"
+	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/access"
 	"github.com/regent/regent/policy/machine"
 )
@@ -34,32 +34,6 @@ var (
 
 // CookieState has the fingerprints of the cookies that a node uses and accepts.
 type CookieState = access.Cookies
-
-// CookieState returns which cookies the node uses and accepts.
-func (n *Node) CookieState() (CookieState, error) {
-	if !n.running.Load() {
-		return CookieState{}, ErrNotRunning
-	}
-	n.cookies.mu.Lock()
-	defer n.cookies.mu.Unlock()
-	return n.cookies.state, nil
-}
-
-// ChangeCookies changes the cookies of the running node, without stopping anything. It makes one
-// step: accept a new cookie, use it, or drop the old one. To replace the cookie of a cluster, make
-// each step on all nodes before the next step. "regent cookie rotate" does this.
-//
-// The node looks for a new cookie in Options.Cookies, and remembers the step over restarts. After
-// ErrNoCookie, ErrCookieStep or ErrCookieKey nothing has changed.
-func (n *Node) ChangeCookies(ctx context.Context, want CookieState) (CookieState, error) {
-	if !n.running.Load() {
-		return CookieState{}, ErrNotRunning
-	}
-	return n.cookies.change(ctx, want, cookieUsers{
-		conn: n.conn, server: n.server, store: n.store, apps: n.appLogins,
-		renewWarden: n.guard.warden.Renew, outageMax: n.plan.lease.KVOutage,
-	})
-}
 
 // cookies are the cookies of a node.
 type cookies struct {
@@ -109,6 +83,12 @@ func openCookies(o *Options, dataDir string, log *slog.Logger) (*cookies, error)
 	}
 	c.authority = cred.NewCurrentAuthority(c.authorityFor(c.state))
 	return c, nil
+}
+
+func (c *cookies) current() CookieState {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return c.state
 }
 
 func (c *cookies) load() error {
@@ -248,15 +228,19 @@ func (c *cookies) stepEmbedded(ctx context.Context, want CookieState, u cookieUs
 // cookies while any node uses the old one, so a later failure does no harm.
 func (c *cookies) stepExternal(ctx context.Context, want CookieState, u cookieUsers) error {
 	a := c.authorityFor(want)
+	bucket, err := u.store.bucket()
+	if err != nil {
+		return err
+	}
 	newKey := want.Use != c.state.Use && u.conn.access.UsesCookieKey() && !u.conn.opts.Keyless
 	if newKey {
-		if err := u.tryKey(ctx, a); err != nil {
+		if err := u.tryKey(ctx, a, bucket.Identity()); err != nil {
 			return fmt.Errorf("%w: %w", ErrCookieKey, err)
 		}
 	}
 	write, cancel := context.WithTimeout(ctx, cookieStepMax)
 	defer cancel()
-	if err := u.store.changeCookies(write, want.Use, want.Accepted()); err != nil {
+	if err := bucket.ChangeCookies(write, want.Use, want.Accepted()); err != nil {
 		return err
 	}
 	before := c.memory
@@ -281,14 +265,14 @@ func (c *cookies) stepExternal(ctx context.Context, want CookieState, u cookieUs
 
 // tryKey writes to the store with the key of a, through every server. A server may refuse the key,
 // or put it into another account, or give it no rights. The node would then lose its session.
-func (u cookieUsers) tryKey(ctx context.Context, a *cred.Authority) error {
+func (u cookieUsers) tryKey(ctx context.Context, a *cred.Authority, ours policy.Identity) error {
 	ctx, cancel := context.WithTimeout(ctx, cookieStepMax)
 	defer cancel()
 	servers := u.conn.NATS().Servers()
 	errs := make([]error, len(servers))
 	var trying sync.WaitGroup
 	for i, addr := range servers {
-		trying.Go(func() { errs[i] = u.tryKeyAt(ctx, a, addr) })
+		trying.Go(func() { errs[i] = u.tryKeyAt(ctx, a, ours, addr) })
 	}
 	trying.Wait()
 	// A server may be down, or its address may be only for other clients.
@@ -299,7 +283,7 @@ func (u cookieUsers) tryKey(ctx context.Context, a *cred.Authority) error {
 	return cmp.Or(answers...)
 }
 
-func (u cookieUsers) tryKeyAt(ctx context.Context, a *cred.Authority, addr string) error {
+func (u cookieUsers) tryKeyAt(ctx context.Context, a *cred.Authority, ours policy.Identity, addr string) error {
 	login, self := u.conn.access.At(addr).WithCookie(cred.NewCurrentAuthority(a), cred.Cluster), u.conn.opts.Name
 	conn, err := bus.Dial(ctx, login, bus.Options{Name: self + " (another cookie)", Once: true})
 	if err != nil {
@@ -310,23 +294,11 @@ func (u cookieUsers) tryKeyAt(ctx context.Context, a *cred.Authority, addr strin
 	if err != nil {
 		return fmt.Errorf("%s: %w", addr, err)
 	}
-	if ours := u.store.identity(); bucket.Identity() != ours {
+	if bucket.Identity() != ours {
 		return fmt.Errorf("%s: the key leads to another bucket, %s, not %s", addr, bucket.Identity(), ours)
 	}
 	if _, err := bucket.Probe(ctx); err != nil {
 		return fmt.Errorf("%s: nothing can be written with the key: %w", addr, err)
 	}
 	return nil
-}
-
-// cookie handles the verb "cookie". An empty request only asks for the state.
-func (c control) cookie(ctx context.Context, r service.Request) (any, error) {
-	state, err := c.node.CookieState()
-	if err == nil && r.Use != "" {
-		state, err = c.node.ChangeCookies(ctx, CookieState{Use: r.Use, Also: r.Also})
-	}
-	if errors.Is(err, errNotOpen) {
-		err = &service.Error{Code: service.CodeUnavailable, Description: err.Error()}
-	}
-	return state, err
 }

@@ -1,6 +1,7 @@
 package manager
 
 import (
+	"cmp"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -65,7 +66,7 @@ func (d *dataDir) close() {
 // stateFile is a JSON file with what a node must remember over restarts.
 type stateFile struct {
 	path string
-	node string // whose file it is
+	node string // the node that it belongs to
 }
 
 // ErrState is wrapped by errors about a state file that can't be used. The node never overwrites
@@ -79,24 +80,13 @@ const stateVersion = 1
 const longestMax = 24 * time.Hour
 
 type stateDoc struct {
-	Version  int           `json:"v"`
-	Node     string        `json:"node"`
-	Identity string        `json:"identity"`
-	Seq      uint64        `json:"seq"`
-	Apps     []stateDocApp `json:"apps"`
-	Permits  []permitDoc   `json:"permits,omitempty"`
-	Longest  int64         `json:"longest_lease_ms,omitempty"` // rounded up
-}
-
-type permitDoc struct {
-	App       policy.App `json:"app"`
-	Permitted bool       `json:"permitted"`
-}
-
-type stateDocApp struct {
-	App      policy.App   `json:"app"`
-	Seen     policy.Epoch `json:"seen"`
-	Allotted policy.Epoch `json:"allotted"`
+	Version  int                    `json:"v"`
+	Node     string                 `json:"node"`
+	Identity policy.Identity        `json:"identity"`
+	Seq      policy.Revision        `json:"seq"`
+	Apps     []machine.AppMemory    `json:"apps"`
+	Permits  []machine.PermitMemory `json:"permits,omitempty"`
+	Longest  int64                  `json:"longest_lease_ms,omitempty"` // rounded up
 }
 
 func openState(dir, node string) stateFile { return stateFile{filepath.Join(dir, "state.json"), node} }
@@ -107,64 +97,47 @@ func (f stateFile) Load() (machine.Memory, error) {
 	if errors.Is(err, fs.ErrNotExist) {
 		return machine.Memory{}, nil
 	}
-	if err != nil {
-		return machine.Memory{}, fmt.Errorf("%w: %w", ErrState, err)
-	}
 	var doc stateDoc
-	if err := json.Unmarshal(raw, &doc); err != nil {
+	err = cmp.Or(err, json.Unmarshal(raw, &doc))
+	if err == nil && doc.Version > stateVersion {
+		return machine.Memory{}, fmt.Errorf("%w: %s was %s", ErrState, f.path, policy.ByNewer)
+	}
+	if err := cmp.Or(err, doc.check(f.node)); err != nil {
 		return machine.Memory{}, fmt.Errorf("%w: %s: %w", ErrState, f.path, err)
 	}
-	switch {
-	case doc.Version > stateVersion:
-		return machine.Memory{}, fmt.Errorf("%w: %s was %s", ErrState, f.path, policy.ByNewer)
-	case doc.Version != stateVersion:
-		return machine.Memory{}, fmt.Errorf("%w: %s: version %d, expected %d", ErrState, f.path, doc.Version, stateVersion)
-	case doc.Node != f.node:
-		return machine.Memory{}, fmt.Errorf("%w: %s: it belongs to node %q", ErrState, f.path, doc.Node)
-	}
-	mem := machine.Memory{Identity: policy.Identity(doc.Identity), Seq: policy.Revision(doc.Seq)}
-	if doc.Longest < 0 || doc.Longest > int64(longestMax/time.Millisecond) {
-		return machine.Memory{}, fmt.Errorf("%w: %s: longest_lease_ms is %d", ErrState, f.path, doc.Longest)
-	}
-	mem.Longest = time.Duration(doc.Longest) * time.Millisecond
-	for i, a := range doc.Apps {
-		if i > 0 && doc.Apps[i-1].App >= a.App {
-			return machine.Memory{}, fmt.Errorf("%w: %s: apps are not in order", ErrState, f.path)
-		}
-		mem.Apps = append(mem.Apps, machine.AppMemory(a))
-	}
-	for _, p := range doc.Permits {
-		mem.Permits = append(mem.Permits, machine.PermitMemory(p))
-	}
+	mem := machine.Memory{Identity: doc.Identity, Seq: doc.Seq, Longest: time.Duration(doc.Longest) * time.Millisecond}
+	mem.Apps, mem.Permits = append(mem.Apps, doc.Apps...), append(mem.Permits, doc.Permits...)
 	return mem, nil
 }
 
-func encodeState(name string, mem machine.Memory) ([]byte, error) {
-	doc := stateDoc{Version: stateVersion, Node: name, Identity: string(mem.Identity), Seq: uint64(mem.Seq), Apps: []stateDocApp{}}
-	doc.Longest = int64((min(mem.Longest, longestMax) + time.Millisecond - 1) / time.Millisecond)
-	for _, a := range mem.Apps {
-		doc.Apps = append(doc.Apps, stateDocApp(a))
+func (d stateDoc) check(node string) error {
+	switch {
+	case d.Version != stateVersion:
+		return fmt.Errorf("version %d, expected %d", d.Version, stateVersion)
+	case d.Node != node:
+		return fmt.Errorf("it belongs to node %q", d.Node)
+	case d.Longest < 0 || d.Longest > longestMax.Milliseconds():
+		return fmt.Errorf("longest_lease_ms is %d", d.Longest)
 	}
-	for _, p := range mem.Permits {
-		doc.Permits = append(doc.Permits, permitDoc(p))
+	for i := 1; i < len(d.Apps); i++ {
+		if d.Apps[i-1].App >= d.Apps[i].App {
+			return errors.New("apps are not in order")
+		}
 	}
-	raw, err := json.MarshalIndent(doc, "", " ")
-	if err != nil {
-		return nil, fmt.Errorf("encode state: %w", err)
-	}
-	return append(raw, '\n'), nil
+	return nil
 }
 
 // Save writes mem and syncs the disk.
-func (f stateFile) Save(mem machine.Memory) error {
-	raw, err := encodeState(f.node, mem)
-	if err != nil {
-		return err
+func (f stateFile) Save(mem machine.Memory) error { return replaceFile(f.path, f.encode(mem)) }
+
+func (f stateFile) encode(mem machine.Memory) []byte {
+	doc := stateDoc{
+		Version: stateVersion, Node: f.node, Identity: mem.Identity, Seq: mem.Seq, Permits: mem.Permits,
+		Apps:    append([]machine.AppMemory{}, mem.Apps...), // never null
+		Longest: (min(mem.Longest, longestMax) + time.Millisecond - 1).Milliseconds(),
 	}
-	if err := replaceFile(f.path, raw); err != nil {
-		return fmt.Errorf("write state: %w", err)
-	}
-	return nil
+	raw, _ := json.MarshalIndent(doc, "", " ") // numbers and strings always encode
+	return append(raw, '\n')
 }
 
 // replaceFile replaces a file. After a crash, either the old or the new file is there.

@@ -32,6 +32,9 @@ import (
 	"github.com/regent/regent/policy/node"
 )
 
+// This file starts the other types of this package, and gives each one what it needs. Only the methods of
+// Node, here and in calls.go, use its fields.
+
 // Node is one node of a cluster. Its methods may be called from any goroutine. Before Connected is
 // closed and after Run has returned, calls fail with ErrNotRunning.
 type Node struct {

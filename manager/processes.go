@@ -1,15 +1,26 @@
 package manager
 
 import (
+	"cmp"
 	"context"
+	"encoding/json"
+	"errors"
 	"fmt"
+	"io/fs"
+	"log/slog"
 	"slices"
+	"strings"
 	"sync"
+	"time"
 
 	"github.com/regent/regent/bus"
+	"github.com/regent/regent/bus/cred"
 	"github.com/regent/regent/bus/proc"
 	"github.com/regent/regent/kv"
+	"github.com/regent/regent/manager/agent"
+	"github.com/regent/regent/manager/run/osproc"
 	"github.com/regent/regent/policy"
+	"github.com/regent/regent/policy/config"
 	"github.com/regent/regent/policy/node"
 	"github.com/regent/regent/policy/status"
 )
@@ -214,4 +225,196 @@ func (g globalNames) Ended(ctx context.Context, h proc.Holder) (bool, error) {
 		return c.Node.State == policy.SessionDead || c.Node.State == policy.SessionClosed, nil
 	}
 	return uint64(c.Rev) > h.Since, nil
+}
+
+// Foreign is a node of another cluster that has another cookie.
+type Foreign struct {
+	Node    NodeName
+	Cookie  Cookie // the cookie of the other cluster
+	Cluster string // default: the name of this node's cluster
+	Server  string // NATS URLs of the other cluster, separated by commas
+}
+
+// Errors of SetCookie, besides those of the connection (bus.ErrRefused, bus.ErrUnreachable).
+var (
+	// ErrForeign is wrapped by errors about the values in Foreign.
+	ErrForeign = errors.New("invalid foreign node")
+	// ErrForeignName: a node of the other cluster has the same name as this node.
+	ErrForeignName = errors.New("the other cluster has a node of this name")
+)
+
+// access checks f and returns the login for the other cluster.
+func (f Foreign) access(self node.Name) (cred.Access, error) {
+	_, badCluster := bus.ParseCluster(f.Cluster)
+	_, badNode := node.Parse(string(f.Node))
+	authority, badCookie := cred.Derive(f.Cookie, f.Cluster)
+	switch err := cmp.Or(badCluster, badNode, badCookie); {
+	case f.Node == self:
+		return cred.Access{}, ErrForeignName
+	case err != nil:
+		return cred.Access{}, err
+	case f.Server == "":
+		return cred.Access{}, errors.New("no server URL")
+	}
+	return authority.Access(cred.Cluster).At(f.Server).Checked()
+}
+
+// addRoute makes r send and receive messages in the other cluster. It also answers pings there, so
+// that the other node can send first. Closing conn ends both.
+func (f Foreign) addRoute(ctx context.Context, r *router, conn *bus.Conn, self node.Name) error {
+	cluster, run := bus.Cluster(f.Cluster), policy.Nonce(r.runID)
+	m := bus.NewMessenger(conn.NATS(), cluster, self)
+	// This node itself may answer, if both connections lead to the same cluster.
+	if who := m.Agent(ctx, self); who != "" && who != run {
+		return fmt.Errorf("%w: %s", ErrForeignName, self)
+	}
+	// Pings first: when Listen returns, the server knows both subscriptions.
+	if _, err := bus.New(conn, cluster, self, run).AnswerPings(); err != nil {
+		return err
+	}
+	stop, err := m.Listen(r.receive)
+	if err == nil {
+		r.add(f.Node, m, func() { stop(); conn.Close() })
+	}
+	return err
+}
+
+// The other cluster may be down for a long time.
+const (
+	foreignPauseMax = 30 * time.Second
+	foreignDialMax  = 10 * time.Second
+)
+
+// connectForeign calls setCookie for each foreign node of the configuration, until that succeeds.
+func connectForeign(ctx context.Context, all []config.Foreign, setCookie func(context.Context, Foreign) error, log *slog.Logger) {
+	var trying sync.WaitGroup
+	for _, f := range all {
+		try := func() error {
+			cookie, err := cred.ReadCookie(f.File, true)
+			if err != nil {
+				return err
+			}
+			ctx, cancel := context.WithTimeout(ctx, foreignDialMax)
+			defer cancel()
+			return setCookie(ctx, Foreign{Node: f.Node, Cookie: cookie, Cluster: f.Cluster, Server: f.Server})
+		}
+		trying.Go(func() { retryForeign(ctx, try, log.With("node", f.Node)) })
+	}
+	trying.Wait()
+}
+
+func retryForeign(ctx context.Context, try func() error, log *slog.Logger) {
+	logged := ""
+	for pause := time.Second; ctx.Err() == nil; pause = min(2*pause, foreignPauseMax) {
+		err := try()
+		if err == nil {
+			log.Info("this node can send messages to a node of another cluster")
+			return
+		}
+		if ctx.Err() == nil && err.Error() != logged {
+			logged = err.Error()
+			log.Warn("there is no way yet to a node of another cluster", "cause", err)
+		}
+		if errors.Is(err, ErrForeign) {
+			return // the configuration is wrong
+		}
+		agent.Sleep(ctx, pause)
+	}
+}
+
+// FunctionExec is a function that every node has. It runs a command of the operating system (OTP:
+// os:cmd/1). The node's configuration must say allow_exec: true.
+const FunctionExec = "exec"
+
+// ExecRequest is the argument of FunctionExec. A list of words, or one word, also works: it becomes
+// the Command.
+type ExecRequest struct {
+	Command   []string `json:"command"`    // program and arguments; no shell is used
+	TimeoutMS int64    `json:"timeout_ms"` // 0: one minute; at most one hour
+}
+
+// ExecResult is the result of FunctionExec.
+type ExecResult = osproc.Finished
+
+// Limits of commands.
+const (
+	execTimeout    = time.Minute
+	execTimeoutMax = time.Hour
+	execOutputMax  = 128 << 10 // bytes; JSON may need six times as many, which still fit into one NATS message
+	execAtOnce     = 8         // commands that may run on one node at the same time
+	execWordsMax   = 128 << 10 // bytes; the longest argument that Linux accepts
+)
+
+// Errors of FunctionExec. The caller gets them as text.
+var (
+	ErrExecNotAllowed = errors.New("commands are not allowed on this node: its configuration does not say allow_exec: true")
+	ErrExecBusy       = fmt.Errorf("%d commands run already", execAtOnce)
+	ErrExecTimeout    = errors.New("the command had not ended in time, and was killed")
+)
+
+func execFunc(allowed bool, log *slog.Logger) proc.Func {
+	slots := make(chan struct{}, execAtOnce)
+	return proc.Function(func(ctx context.Context, _ *proc.Self, r ExecRequest) (ExecResult, error) {
+		if !allowed {
+			return ExecResult{}, ErrExecNotAllowed
+		}
+		select {
+		case slots <- struct{}{}:
+			defer func() { <-slots }()
+		default:
+			return ExecResult{}, ErrExecBusy
+		}
+		return r.run(ctx, log)
+	})
+}
+
+func (r ExecRequest) run(ctx context.Context, log *slog.Logger) (ExecResult, error) {
+	if err := r.check(); err != nil {
+		return ExecResult{}, err
+	}
+	timeout := cmp.Or(time.Duration(r.TimeoutMS)*time.Millisecond, execTimeout)
+	ctx, cancel := context.WithTimeoutCause(ctx, timeout, ErrExecTimeout)
+	defer cancel()
+	log.Info("command for another node", "program", r.Command[0]) // its arguments may be secret
+	result, err := osproc.Once(ctx, r.Command, execOutputMax)
+	if errors.Is(err, fs.ErrNotExist) && len(r.Command) == 1 && strings.ContainsAny(r.Command[0], " \t") {
+		err = fmt.Errorf("%w; no shell reads it: give each argument as a separate word, or use sh -c", err)
+	}
+	return result, err
+}
+
+func (r ExecRequest) check() error {
+	switch text, most := strings.Join(r.Command, ""), execTimeoutMax.Milliseconds(); {
+	case strings.ContainsRune(text, 0):
+		return errors.New("a word of the command has a NUL in it")
+	case len(text) > execWordsMax:
+		return fmt.Errorf("the command has %d bytes, at most %d are allowed", len(text), execWordsMax)
+	case r.TimeoutMS < 0 || r.TimeoutMS > most:
+		return fmt.Errorf("timeout_ms is %d, expected 1 to %d, or 0 for %d", r.TimeoutMS, most, execTimeout.Milliseconds())
+	case text == "":
+		return osproc.ErrNoCommand
+	}
+	return nil
+}
+
+// UnmarshalJSON also accepts a list of words or one word, as "regent rpc" sends them. A word such
+// as 5 arrives as a JSON number, and becomes text again.
+func (r *ExecRequest) UnmarshalJSON(b []byte) error {
+	var words []json.RawMessage
+	switch {
+	case json.Unmarshal(b, &words) == nil:
+	case len(b) > 0 && b[0] == '{':
+		type plain ExecRequest
+		return json.Unmarshal(b, (*plain)(r))
+	default:
+		words = []json.RawMessage{b}
+	}
+	for _, w := range words {
+		var s string
+		if json.Unmarshal(w, &s) != nil {
+			s = string(w)
+		}
+		r.Command = append(r.Command, s)
+	}
+	return nil
 }

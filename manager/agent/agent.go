@@ -2,9 +2,9 @@
 //
 // One goroutine, the loop, owns the state machine. All decisions are made in Step:
 //
-//	inbox ─▶ Step(now, event) ─▶ perform ─▶ store, bus, runners, disk
+//	inbox ─▶ Step(now, input) ─▶ perform ─▶ store, bus, runners, disk
 //	  ▲                                        │
-//	  └──────────── results as events ─────────┘
+//	  └──────────── results as inputs ─────────┘
 //
 // The loop must kill the apps in time when the lease ends. So it never waits for the network, the
 // disk, the log or a reader of the status.
@@ -105,8 +105,8 @@ func New(opts Options) *Agent {
 	return a
 }
 
-// Post gives an event to the node. It never blocks.
-func (a *Agent) Post(ev machine.Input) { a.inbox.post(ev) }
+// Post gives an input to the machine. It never blocks.
+func (a *Agent) Post(in machine.Input) { a.inbox.post(in) }
 
 // Shutdown asks the node to stop its apps, close its session and end with an exit code.
 func (a *Agent) Shutdown(code int) { a.Post(machine.Command{Verb: machine.VerbShutdown, Code: code}) }
@@ -161,7 +161,7 @@ func (a *Agent) Statuses(ctx context.Context) iter.Seq[*machine.Status] {
 // The Status has this time too, but with many apps the Status can be seconds old.
 func (a *Agent) Fence() machine.Instant { return machine.Instant(a.fence.Load()) }
 
-// LastStep returns when the loop last handled its events, or 0 before Run. If that is much longer
+// LastStep returns when the loop last handled its inputs, or 0 before Run. If that is much longer
 // ago than 0.1 s, the loop hangs.
 func (a *Agent) LastStep() machine.Instant { return machine.Instant(a.lastStep.Load()) }
 

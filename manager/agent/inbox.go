@@ -13,50 +13,50 @@ import (
 )
 
 // heartbeatsMax limits how many heartbeats wait. Further ones are dropped, because the next
-// heartbeat says the same. Other events are never dropped.
+// heartbeat says the same. Other inputs are never dropped.
 const heartbeatsMax = 4096
 
-// inbox holds events until the loop takes them.
+// inbox holds inputs until the loop takes them.
 type inbox struct {
-	wake    chan struct{} // has a value while events wait
+	wake    chan struct{} // has a value while inputs wait
 	dropped atomic.Uint64
 
 	mu         sync.Mutex
-	events     []machine.Input
+	inputs     []machine.Input
 	heartbeats int
 	closed     bool
 }
 
 func newInbox() *inbox { return &inbox{wake: make(chan struct{}, 1)} }
 
-func (b *inbox) post(ev machine.Input) {
+func (b *inbox) post(in machine.Input) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	if b.closed {
 		return
 	}
-	if _, ok := ev.(machine.Heard); ok {
+	if _, ok := in.(machine.Heard); ok {
 		if b.heartbeats++; b.heartbeats > heartbeatsMax {
 			b.dropped.Add(1)
 			return
 		}
 	}
-	b.events = append(b.events, ev)
+	b.inputs = append(b.inputs, in)
 	trySend(b.wake, struct{}{})
 }
 
 func (b *inbox) take() []machine.Input {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	events := b.events
-	b.events, b.heartbeats = nil, 0
-	return events
+	inputs := b.inputs
+	b.inputs, b.heartbeats = nil, 0
+	return inputs
 }
 
 func (b *inbox) close() {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	b.closed, b.events = true, nil
+	b.closed, b.inputs = true, nil
 }
 
 // strangersMax limits how many nodes outside the configuration this node listens to, such as hidden

@@ -41,7 +41,7 @@ type loop struct {
 
 	workers  sync.WaitGroup
 	toDisk   chan machine.Remember // the newest memory that is not being written yet
-	toStatus chan picture
+	toStatus chan snapshot
 	outbox   chan func() // sends heartbeats and answers, in order
 }
 
@@ -58,7 +58,7 @@ func (a *Agent) newLoop(c machine.Config, p Ports) *loop {
 	return &loop{
 		Agent: a, Ports: p, config: c, machine: machine.New(c, a.opts.Clock.Now()),
 		instances: map[machine.RunID]*run.Instance{}, answers: map[chan error]error{},
-		toDisk: make(chan machine.Remember, 1), toStatus: make(chan picture, 1), outbox: make(chan func(), outboxMax),
+		toDisk: make(chan machine.Remember, 1), toStatus: make(chan snapshot, 1), outbox: make(chan func(), outboxMax),
 	}
 }
 
@@ -97,10 +97,10 @@ func (l *loop) run(ctx context.Context) machine.Exit {
 }
 
 func (l *loop) stepUntilExit(ctx context.Context) {
-	var shownAt machine.Instant // when the last picture was taken
+	var shownAt machine.Instant // when the last snapshot was taken
 	var shown uint64            // the machine's Decided at that time
 	show := func() {
-		l.toStatus <- picture{l.machine.StatusFunc(), l.answers}
+		l.toStatus <- snapshot{l.machine.StatusFunc(), l.answers}
 		l.answers, shown, shownAt = map[chan error]error{}, l.machine.Decided(), l.opts.Clock.Now()
 	}
 	for l.step(ctx); l.exit == nil; l.step(ctx) {
@@ -124,22 +124,22 @@ func (l *loop) stepUntilExit(ctx context.Context) {
 	close(l.toStatus)
 }
 
-// step gives the waiting events and the time to the machine, and performs its actions.
+// step gives the waiting inputs and the time to the machine, and performs its actions.
 func (l *loop) step(ctx context.Context) {
-	events := l.inbox.take()
-	for _, ev := range events {
-		switch ev := ev.(type) {
+	inputs := l.inbox.take()
+	for _, in := range inputs {
+		switch in := in.(type) {
 		case machine.StartFailed:
-			delete(l.instances, ev.Run)
+			delete(l.instances, in.Run)
 		case machine.Exited:
-			delete(l.instances, ev.Run)
+			delete(l.instances, in.Run)
 		}
 	}
 	now := l.opts.Clock.Now()
 	l.lastStep.Store(int64(now))
-	actions := l.machine.Step(now, events...)
+	actions := l.machine.Step(now, inputs...)
 	if err := l.machine.Check(); err != nil { // a bug: to continue could start a second instance
-		panic(withDump(err, events, l.machine.Status()))
+		panic(withDump(err, inputs, l.machine.Status()))
 	}
 	l.KillAt(l.machine.Doom()) // before the actions: this process may hang as soon as an app runs
 	l.fence.Store(int64(l.machine.Fence()))
@@ -148,15 +148,15 @@ func (l *loop) step(ctx context.Context) {
 	}
 }
 
-func withDump(err error, events []machine.Input, s machine.Status) error {
+func withDump(err error, inputs []machine.Input, s machine.Status) error {
 	var dump strings.Builder
-	for _, ev := range events {
-		fmt.Fprintf(&dump, " %T %+v", ev, ev)
+	for _, in := range inputs {
+		fmt.Fprintf(&dump, " %T %+v", in, in)
 	}
 	return fmt.Errorf("%w\nafter%s\nstatus %+v", err, &dump, s)
 }
 
-// perform decides nothing: each result goes back to the machine as an event.
+// perform decides nothing: each result goes back to the machine as an input.
 func (l *loop) perform(ctx context.Context, a machine.Action) {
 	switch a := a.(type) {
 	case machine.Write:
@@ -286,14 +286,14 @@ func (l *loop) saveMemories(ctx context.Context) {
 	}
 }
 
-// picture is the data for one status. In a large cluster, making a status can take longer than the
+// snapshot is the data for one status. In a large cluster, making a status can take longer than the
 // lease lasts. So the loop only copies the data, and makeStatuses does the work.
-type picture struct {
+type snapshot struct {
 	status  func() machine.Status
 	answers map[chan error]error
 }
 
-func (p picture) answer() {
+func (p snapshot) answer() {
 	for caller, err := range p.answers {
 		caller <- err
 	}

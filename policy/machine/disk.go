@@ -20,16 +20,16 @@ type Memory struct {
 
 // PermitMemory is this node's persisted permission for one app.
 type PermitMemory struct {
-	App       policy.App
-	Permitted bool
+	App       policy.App `json:"app"`
+	Permitted bool       `json:"permitted"`
 }
 
 // AppMemory holds the epochs of one app. Seen is the highest epoch that was read in a record or
 // acknowledged. Allotted is the highest epoch that may have been given, acknowledged or not.
 type AppMemory struct {
-	App      policy.App
-	Seen     policy.Epoch
-	Allotted policy.Epoch
+	App      policy.App   `json:"app"`
+	Seen     policy.Epoch `json:"seen"`
+	Allotted policy.Epoch `json:"allotted"`
 }
 
 func (mem Memory) clone() Memory {

@@ -227,19 +227,3 @@ func betterLeader(q kv.Quorum, st *machine.Status) (node.Name, bool) {
 	}
 	return policy.BetterLeader(st.Node, followers, owned)
 }
-
-// changeCookies changes the cookies of the bucket. See [kv.Store.ChangeCookies].
-func (s *store) changeCookies(ctx context.Context, own string, accepted []string) error {
-	o := s.opened.Load()
-	if o == nil {
-		return errNotOpen
-	}
-	return o.ChangeCookies(ctx, own, accepted)
-}
-
-func (s *store) identity() policy.Identity {
-	if o := s.opened.Load(); o != nil {
-		return o.Identity()
-	}
-	return ""
-}

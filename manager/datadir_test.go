@@ -59,8 +59,8 @@ func TestStateFileKeepsEverything(t *testing.T) {
 	}
 }
 
-// Every field of a memory is in the file: one that is added to the type and
-// forgotten here would be lost at a restart.
+// The tests must set every field of a Memory. Then they notice a new field that the file does not
+// keep.
 func TestStateFileKnowsEveryFieldOfAMemory(t *testing.T) {
 	for _, v := range []reflect.Value{reflect.ValueOf(memory), reflect.ValueOf(memory.Apps[0])} {
 		for field, value := range v.Fields() {
@@ -75,7 +75,7 @@ func TestNoStateFileIsNoMemory(t *testing.T) {
 	expectMemory(t, openState(t.TempDir(), self), machine.Memory{})
 }
 
-func TestStateFileIsNeverGuessedAt(t *testing.T) {
+func TestDamagedStateFileIsRefused(t *testing.T) {
 	good, dir := saved(t)
 	raw, err := os.ReadFile(good.path)
 	if err != nil {
@@ -123,8 +123,7 @@ func TestStateFileThatCannotBeRead(t *testing.T) {
 	}
 }
 
-// A crash between the writing of the next file and its renaming leaves the old
-// one in force, and nothing in the way.
+// After a crash before the rename, the old file counts, and the next Save works.
 func TestStateFileAfterACrashInSave(t *testing.T) {
 	f, _ := saved(t)
 	for _, left := range []string{"", `{"v": 1, "no`, `{"v": 1, "node": "node1@lxw", "identity": "never said to be durable"}`} {
@@ -140,7 +139,7 @@ func TestStateFileAfterACrashInSave(t *testing.T) {
 	expectMemory(t, f, want)
 }
 
-// What can't be made durable is an error, and the old file stays.
+// If Save fails, it returns an error and the old file stays.
 func TestStateFileThatCannotBeWritten(t *testing.T) {
 	if err := (openState(filepath.Join(t.TempDir(), "missing"), self)).Save(memory); !errors.Is(err, fs.ErrNotExist) {
 		t.Errorf("no directory: %v", err)
@@ -190,8 +189,8 @@ func TestDirectoryIsSynced(t *testing.T) {
 	}
 }
 
-// FuzzState: what a node remembers is read whole or refused, and survives being
-// written.
+// FuzzState checks that a state file is either refused, or is read, written and read again without a
+// change.
 func FuzzState(f *testing.F) {
 	for _, text := range []string{
 		`{"v":1,"node":"n@h","identity":"x","seq":9,"apps":[{"app":"a","seen":1,"allotted":2},{"app":"b","seen":1,"allotted":2}],"denied":["a"]}`,

@@ -11,7 +11,7 @@ import (
 	"testing"
 )
 
-// What can't be synced is an error: a pipe takes the data, and has no disk.
+// A pipe takes data but can't be synced. So the error shows that writeSynced tries to sync.
 func TestStateIsSynced(t *testing.T) {
 	pipe := filepath.Join(t.TempDir(), "pipe")
 	if err := syscall.Mkfifo(pipe, 0o600); err != nil {

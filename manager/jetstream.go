@@ -21,7 +21,7 @@ import (
 )
 
 // This file opens the store's bucket and looks after its leader. What a node does when the store is
-// down or lost is decided in policy/machine.
+// down or lost is decided in policy/machine/storeloss.go.
 
 const (
 	historyOpenMax = 5 * time.Second        // for one attempt to open or create the history

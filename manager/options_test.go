@@ -88,9 +88,8 @@ func TestPlanOnExternalServers(t *testing.T) {
 	}
 }
 
-// What a node binds: its own address where the configuration tells it, else all
-// interfaces, and what the flags say before that. What others dial comes from
-// the configuration alone.
+// A node listens where its flags say, else on its configured address, else on all interfaces. Other
+// nodes always dial the configured address.
 func TestWhatANodeBinds(t *testing.T) {
 	one := func(host, more string) string {
 		return fmt.Sprintf("distributed: [{app: a, timeout: 0s, nodes: [n@%s]}]\n%s", host, more)
@@ -147,8 +146,7 @@ func TestAllInterfaces(t *testing.T) {
 	}
 }
 
-// What is wrong is said before anything is touched, with the place in the file
-// where there is one.
+// New reports a mistake before the node starts. For a configuration file it gives the position.
 func TestPlansThatAreRefused(t *testing.T) {
 	for _, c := range []struct {
 		what string

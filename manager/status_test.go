@@ -21,8 +21,7 @@ func httpNode(t *testing.T, addr string, log io.Writer) *Node {
 	return n
 }
 
-// Before the node is connected it is healthy and not ready, and says why; its
-// metrics can be looked at.
+// Before the node is connected, it is healthy but not ready, and it serves its metrics.
 func TestHTTPBeforeTheNodeIsConnected(t *testing.T) {
 	var log bytes.Buffer
 	p := httpNode(t, "127.0.0.1:0", &log)

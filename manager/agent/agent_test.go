@@ -36,9 +36,8 @@ func TestAppGetsItsArguments(t *testing.T) {
 	}
 }
 
-// A life from the first start to the shutdown: what is called is answered, what
-// is known is published, what runs is stopped before the session is closed.
-func TestLifeOfANode(t *testing.T) {
+// The node answers calls, publishes its status, and stops its apps before it closes its session.
+func TestFromStartToShutdown(t *testing.T) {
 	inBubble(t, func(r *rig) {
 		n := r.boot("n1@h")
 		n.startApp(r.t)
@@ -95,7 +94,7 @@ func TestEndOfContextIsAGracefulStop(t *testing.T) {
 	})
 }
 
-// A store that is gone does not keep a node that was told to stop.
+// A node that was told to stop ends even if the store is down.
 func TestStopWithoutStore(t *testing.T) {
 	inBubble(t, func(r *rig) {
 		n := r.boot("n1@h")
@@ -180,7 +179,7 @@ func TestHistoryIsBounded(t *testing.T) {
 	})
 }
 
-// A log that nobody reads does not keep lines out of the history.
+// Events reach the history even if nobody reads the log.
 func TestHistoryPassesAStuckLog(t *testing.T) {
 	inBubble(t, func(r *rig) {
 		stuck := make(chan struct{})
@@ -196,7 +195,7 @@ func TestHistoryPassesAStuckLog(t *testing.T) {
 	})
 }
 
-// blocked is a writer that waits for the end of its channel.
+// blocked is a writer that waits until its channel is closed.
 type blocked chan struct{}
 
 func (b blocked) Write(p []byte) (int, error) {
@@ -217,7 +216,7 @@ func TestCallEndsWithItsContext(t *testing.T) {
 			r.t.Errorf("call: %v", err)
 		}
 		n.calls.Range(func(id, _ any) bool { r.t.Errorf("call %v is still kept", id); return true })
-		// What was asked for goes on: the other node is started, and both take part.
+		// The start continues. After a start on the other node, the app is started on both.
 		r.nodes["n1@h"].startApp(r.t)
 		s := n.await(r.t, "runs on n1", r.nodes["n1@h"].runs)
 		if len(s.Apps[0].StartedOn) != 2 {
@@ -226,7 +225,7 @@ func TestCallEndsWithItsContext(t *testing.T) {
 	})
 }
 
-// Callers who left are not waited for, whatever is answered and how often.
+// The loop does not wait for a caller that has left, even if there are several answers.
 func TestAnswersToNobody(t *testing.T) {
 	inBubble(t, func(r *rig) {
 		n := r.boot("n1@h")
@@ -244,7 +243,7 @@ func TestAnswersToNobody(t *testing.T) {
 	})
 }
 
-func TestCallsAreRefusedInWords(t *testing.T) {
+func TestRefusedCallsSayWhy(t *testing.T) {
 	inBubble(t, func(r *rig) {
 		n := r.boot("n1@h")
 		err := n.Call(r.t.Context(), machine.Command{Verb: machine.VerbStop, App: "other"})
@@ -278,8 +277,7 @@ func TestAnswerBeforeTheEndCounts(t *testing.T) {
 	}
 }
 
-// Nothing is registered before the disk has the bucket's identity, and a disk
-// that is full is asked again.
+// The node gets no session until the bucket's identity is on its disk. It retries if the disk is full.
 func TestDiskFailureIsTriedAgain(t *testing.T) {
 	inBubble(t, func(r *rig) {
 		n := r.boot("n1@h", func(o *setup) { o.disk.full = true })
@@ -305,7 +303,7 @@ func TestDiskFailureIsTriedAgain(t *testing.T) {
 	})
 }
 
-func TestOvertakenMemoryIsNotWaitedFor(t *testing.T) {
+func TestNewerMemoryReplacesAWaitingOne(t *testing.T) {
 	n := &loop{toDisk: make(chan machine.Remember, 1)}
 	for i := range machine.RequestID(100) {
 		n.perform(t.Context(), machine.Remember{Req: i})
@@ -388,8 +386,8 @@ func TestBusWithoutConnection(t *testing.T) {
 	})
 }
 
-// Fenced while the store was away, the node comes back with another session
-// and another epoch by itself.
+// The node loses its lease while the store is down. Then it returns with a new session and a new
+// epoch.
 func TestRejoinsAfterAFence(t *testing.T) {
 	inBubble(t, func(r *rig) {
 		n := r.boot("n1@h")
@@ -406,8 +404,7 @@ func TestRejoinsAfterAFence(t *testing.T) {
 	})
 }
 
-// A host that is resumed after a suspend longer than the lease has Go timers
-// that know nothing of it: the loop must look at the clock soon.
+// Go's timers don't count the time of a suspend. The loop must read the clock soon after the resume.
 func TestSuspendIsSeenWithinTheLatenessOfTimers(t *testing.T) {
 	// At some of these moments a heartbeat is due soon, which wakes the loop.
 	for offset := time.Duration(0); offset < lease.Heartbeat; offset += lease.Heartbeat / 8 {
@@ -427,7 +424,7 @@ func TestSuspendIsSeenWithinTheLatenessOfTimers(t *testing.T) {
 	}
 }
 
-// A paused VM advances neither clock and is then set right.
+// Both clocks stop while a virtual machine is paused. Then the wall clock jumps forward.
 func TestWallClockJumpFences(t *testing.T) {
 	inBubble(t, func(r *rig) {
 		n := r.boot("n1@h")
@@ -489,8 +486,8 @@ func TestTimeStepStopsNothing(t *testing.T) {
 	})
 }
 
-// The kernel has its orders before an app runs, moves its deadline with every
-// renewal, and is told when nothing runs any more.
+// The kernel's timer is set before an app runs. Each renewal moves it, and the end of the node clears
+// it.
 func TestLastResortIsArmedBeforeAnythingRuns(t *testing.T) {
 	inBubble(t, func(r *rig) {
 		last := &lastResort{}
@@ -519,7 +516,7 @@ func TestLastResortIsArmedBeforeAnythingRuns(t *testing.T) {
 	})
 }
 
-// Runs are forgotten one by one, also those that nobody was told to stop.
+// The loop forgets each instance that has ended, also after a crash.
 func TestCrashLoopLeavesNothingBehind(t *testing.T) {
 	inBubble(t, func(r *rig) {
 		crashes := 0
@@ -567,8 +564,8 @@ func TestAppWithoutRunner(t *testing.T) {
 	})
 }
 
-// What an app says must fit into a record.
-func TestWhatAppsSayIsLimited(t *testing.T) {
+// An app's error text must fit into a record.
+func TestErrorsOfAppsAreTruncated(t *testing.T) {
 	inBubble(t, func(r *rig) {
 		long := strings.Repeat("ä", 1<<20)
 		n := r.boot("n1@h")
@@ -640,8 +637,7 @@ func TestInboxDropsHeartbeatsOnly(t *testing.T) {
 	}
 }
 
-// A wake-up is never lost: whoever takes after it was woken finds what was
-// posted, and whatever is posted later wakes again.
+// The inbox wakes its reader after every post.
 func TestInboxWakes(t *testing.T) {
 	const posts = 1000
 	b := newInbox()

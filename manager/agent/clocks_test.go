@@ -11,8 +11,7 @@ import (
 	"github.com/regent/regent/tests/kvtest"
 )
 
-// offClock is that of a host which was started at another time and whose date
-// is wrong by years.
+// offClock is the clock of a host with another uptime and a date that is wrong by years.
 type offClock struct {
 	Clock
 	up   time.Duration
@@ -24,7 +23,7 @@ func (c offClock) Wall() int64          { return c.Clock.Wall() + c.date.Millise
 
 const year = 365 * 24 * time.Hour
 
-// cutStore and cutBus are those of a host that can be cut off.
+// cutStore and cutBus fail while the host is cut off.
 type cutStore struct {
 	*kvtest.Memory
 	cut *atomic.Bool
@@ -56,9 +55,8 @@ func (b cutBus) PublishBeat(beat machine.Heartbeat) error {
 	return b.bus.PublishBeat(beat)
 }
 
-// No clock is trusted for what time it is: nodes whose dates are decades apart
-// share a lease as others do, and the one that is cut off has ended its app
-// before the other starts it.
+// Leases work between nodes whose dates are decades apart. The node that is cut off kills its app
+// before the other node starts it.
 func TestDatesDecadesApart(t *testing.T) {
 	for name, dates := range map[string][2]time.Duration{
 		"owner ahead":     {30 * year, -40 * year},

@@ -60,7 +60,7 @@ func TestJournalForgetsWhatTheStoreHas(t *testing.T) {
 	}
 }
 
-// A file that was cut, or holds anything else, gives what can be read.
+// The journal skips lines that are cut off or are not events.
 func TestJournalReadsWhatItCan(t *testing.T) {
 	dir := t.TempDir()
 	whole := `{"schema":1,"type":"fenced","life":"l","n":1}`

@@ -16,7 +16,7 @@ import (
 	"github.com/regent/regent/tests/kvtest"
 )
 
-// slowStore writes one value after the other. Whoever gives up waiting shortens nobody's wait.
+// slowStore writes one value after the other, even if the caller has stopped waiting.
 type slowStore struct {
 	*kvtest.Memory
 	write time.Duration
@@ -50,7 +50,7 @@ func (s *slowStore) CAS(ctx context.Context, w policy.Write) (policy.Revision, p
 	}
 }
 
-// manyApps gives a node so many, all started by itself.
+// manyApps gives a node n apps, which it starts by itself.
 func (r *rig) manyApps(n int) func(*setup) {
 	return func(o *setup) {
 		o.Machine.Apps = nil
@@ -108,7 +108,7 @@ func TestSlowStatusDoesNotDelayTheFence(t *testing.T) {
 	})
 }
 
-// Whoever is answered finds in the status what he asked for, however many ask at once.
+// When a call returns, the status shows its effect, even with many calls at once.
 func TestAnswersComeWithTheStatus(t *testing.T) {
 	inBubble(t, func(r *rig) {
 		n := r.boot("n1@h", r.manyApps(100), func(o *setup) {

@@ -115,7 +115,7 @@ func (r *rig) boot(name node.Name, change ...func(*setup)) *rigNode {
 	return n
 }
 
-// ends waits for the end of a node that was told to, or has to.
+// ends waits until the node has ended.
 func (r *rig) ends(n *rigNode, within time.Duration) machine.Exit {
 	r.t.Helper()
 	select {
@@ -153,7 +153,7 @@ func (n *rigNode) startApp(t *testing.T) {
 	}
 }
 
-// clock is the bubble's time, which a test may bend.
+// clock is the bubble's time. A test can make it jump.
 type clock struct {
 	begin time.Time
 	boot  atomic.Int64 // ahead of the bubble: the host was suspended, Go's timers stood still
@@ -218,7 +218,7 @@ func (b *bus) last() machine.Heartbeat {
 	return b.sent[len(b.sent)-1]
 }
 
-// fakeHistory remembers lines.
+// fakeHistory keeps events in memory.
 type fakeHistory struct {
 	mu     sync.Mutex
 	lines  []audit.Event

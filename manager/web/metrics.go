@@ -69,7 +69,8 @@ func NewMetrics[Reason ~string](apps []config.App, refusals []Reason) *Metrics {
 
 // CountEvent counts an event of the history.
 func (m *Metrics) CountEvent(e audit.Event) {
-	switch app, op := string(e.App), machine.Op(e.Op); {
+	app := strings.ToValidUTF8(string(e.App), "?") // an invalid label would panic
+	switch op := machine.Op(e.Op); {
 	case m.byApp[e.Type] != nil:
 		m.byApp[e.Type].WithLabelValues(app).Inc()
 	case e.Type == audit.Claimed && op == machine.OpReassert:

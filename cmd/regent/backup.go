@@ -47,10 +47,10 @@ the list of logins, and the specification. It has no secrets, no history, and no
   regent backup - --server nats://nats.example:4222 --creds keeper.creds > cluster.json`,
 		Args: arguments(false, "FILE"),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			return t.withLink(cmd, func(ctx context.Context, l *link) error {
+			return t.withClient(cmd, func(ctx context.Context, c *client) error {
 				t.record(ctx, "", "backup", cmd.ErrOrStderr())
 				b := backup{Schema: 1, Cluster: t.cluster}
-				if err := l.withStore(ctx, b.readStore); err != nil {
+				if err := c.withStore(ctx, b.readStore); err != nil {
 					return err
 				}
 				if args[0] == "-" {
@@ -134,11 +134,11 @@ The command never undoes a newer change:
 				return err
 			}
 			var restored []kv.Restored
-			err = t.withLink(cmd, func(ctx context.Context, l *link) error {
+			err = t.withClient(cmd, func(ctx context.Context, c *client) error {
 				if !dryRun {
 					t.record(ctx, "", "restore", cmd.ErrOrStderr())
 				}
-				return l.withStore(ctx, func(ctx context.Context, s *kv.Store) (err error) {
+				return c.withStore(ctx, func(ctx context.Context, s *kv.Store) (err error) {
 					restored, err = s.Restore(ctx, entries, dryRun) // a second try keeps what the first has restored
 					return err
 				})

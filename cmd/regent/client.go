@@ -20,30 +20,10 @@ import (
 
 const retryPause = 200 * time.Millisecond
 
-// client sends requests to the nodes of a cluster.
-type client struct {
-	*link
-	svc    *service.Client
-	target *target
-}
-
 // open connects for requests to nodes. It uses the login cred.Holder, so that the NATS servers tell
 // the nodes where a request comes from.
 func (t *target) open(ctx context.Context, warn io.Writer) (*client, error) {
-	return t.openAs(ctx, cred.Holder, warn)
-}
-
-// openAs is like open, with another user. Some commands need more rights than an admin.
-func (t *target) openAs(ctx context.Context, user cred.User, warn io.Writer) (*client, error) {
-	l, err := t.dial(ctx, user, warn)
-	if err != nil {
-		return nil, err
-	}
-	key := t.key
-	if l.authority != nil && user == cred.Holder {
-		key, l.apiPrefix = l.authority.Get().PublicKey(user), domainPrefix(cred.RoleDomain)
-	}
-	return &client{l, &service.Client{Conn: l.nc, Cluster: l.cluster, Key: key}, t}, nil
+	return t.dial(ctx, cred.Holder, warn)
 }
 
 // ask sends a request to a node, and decodes the answer into reply, which may be nil.

@@ -29,7 +29,7 @@ func newRoot() *cobra.Command {
 		Long: `regent runs exactly one copy of your program on one of several machines. If that machine
 dies, another one takes over in seconds. There are never two copies.
 
-Do you know Erlang? regent offers its distributed applications for any program.`,
+Do you know Erlang? regent brings Erlang's distributed applications to any program.`,
 		Example: `  regent demo
   regent node --sname node1@lxw --config node1.config --start myapp
   regent status --watch`,

@@ -55,8 +55,8 @@ of each node.`,
 // specification returns the specification of the running cluster as YAML.
 func (t *target) specification(cmd *cobra.Command) (string, error) {
 	var cell policy.Record
-	err := t.withLink(cmd, func(ctx context.Context, l *link) error {
-		return l.withStore(ctx, func(ctx context.Context, s *kv.Store) (err error) {
+	err := t.withClient(cmd, func(ctx context.Context, c *client) error {
+		return c.withStore(ctx, func(ctx context.Context, s *kv.Store) (err error) {
 			cell, err = s.Read(ctx, policy.ConfigKey())
 			return err
 		})

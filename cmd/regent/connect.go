@@ -18,6 +18,7 @@ import (
 
 	"github.com/regent/regent/bus"
 	"github.com/regent/regent/bus/cred"
+	"github.com/regent/regent/bus/service"
 	"github.com/regent/regent/cmd/regent/doctor"
 	"github.com/regent/regent/cmd/regent/nodefile"
 	"github.com/regent/regent/policy/node"
@@ -54,8 +55,10 @@ func (t *target) bind(cmd *cobra.Command) {
 	t.loginFlags.bind(fs, "(default: made from the cookie)")
 }
 
-// link is a command's connection to the NATS servers of a cluster.
-type link struct {
+// client is a command's connection to the NATS servers of a cluster.
+type client struct {
+	target    *target
+	svc       service.Client
 	nc        *nats.Conn
 	close     func()
 	conn      *bus.Conn              // nil: connected by a context of the nats CLI
@@ -69,20 +72,20 @@ type link struct {
 }
 
 // untilRefused returns a context that ends when the servers no longer accept the login.
-func (l *link) untilRefused(ctx context.Context) (context.Context, context.CancelFunc) {
+func (c *client) untilRefused(ctx context.Context) (context.Context, context.CancelFunc) {
 	ctx, cancel := context.WithCancelCause(ctx)
-	l.onRefused.Store(&cancel)
+	c.onRefused.Store(&cancel)
 	return ctx, func() { cancel(nil) }
 }
 
-func (l *link) refused(err error, since time.Time) {
-	if cancel := l.onRefused.Load(); cancel != nil && time.Since(since) >= refusedFor {
+func (c *client) refused(err error, since time.Time) {
+	if cancel := c.onRefused.Load(); cancel != nil && time.Since(since) >= refusedFor {
 		(*cancel)(err)
 	}
 }
 
 // dial connects to the cluster. user matters only if the cookie is the login.
-func (t *target) dial(ctx context.Context, user cred.User, warn io.Writer) (*link, error) {
+func (t *target) dial(ctx context.Context, user cred.User, warn io.Writer) (*client, error) {
 	refusal := t.readLogin() // first, because the login may name the cluster
 	if _, err := bus.ParseCluster(t.cluster); err != nil {
 		return nil, usage("--cluster", "%w", err)
@@ -98,33 +101,37 @@ func (t *target) dial(ctx context.Context, user cred.User, warn io.Writer) (*lin
 
 // connect takes the first of these: --server, --context, $NATS_URL, the URL in the directory of
 // --creds, the nodes on this machine.
-func (t *target) connect(ctx context.Context, user cred.User, warn io.Writer) (*link, error) {
+func (t *target) connect(ctx context.Context, user cred.User, warn io.Writer) (*client, error) {
 	ctx, cancel := context.WithTimeout(ctx, reachMax)
 	defer cancel()
 	local, localURLs, err := localNodes(t.cluster)
-	l := &link{cluster: bus.Cluster(t.cluster), apiPrefix: t.login.JetStream, local: local}
+	c := &client{target: t, cluster: bus.Cluster(t.cluster), apiPrefix: t.login.JetStream, local: local}
 	switch {
 	case t.server == "" && t.context != "":
-		err = t.dialContext(l)
+		err = t.dialContext(c)
 	case t.namedServer() != "":
-		err = t.dialServers(ctx, l, t.login.At(t.namedServer()), user, warn)
+		err = t.dialServers(ctx, c, t.login.At(t.namedServer()), user, warn)
 	case err == nil:
-		err = t.dialServers(ctx, l, t.login.At(localURLs...), user, warn)
+		err = t.dialServers(ctx, c, t.login.At(localURLs...), user, warn)
 	}
 	if err != nil {
 		return nil, err
 	}
-	if t.byKey && doctor.AccountOf(ctx, l.nc).Name == cred.ExternalAccount(t.cluster, "") {
-		l.close()
+	if t.byKey && doctor.AccountOf(ctx, c.nc).Name == cred.ExternalAccount(t.cluster, "") {
+		c.close()
 		return nil, &ExitError{
 			Code: exitRefused, What: "connect", Err: fmt.Errorf("the key of %s is in the account of the nodes, where it has all rights", t.who.Name),
 			Hint: "in the configuration of each NATS server, move its line into the users of " + cred.ExternalAccount(t.cluster, t.who.Role),
 		}
 	}
-	if addr := bus.ClearText(l.nc); addr != "" {
+	if addr := bus.ClearText(c.nc); addr != "" {
 		fmt.Fprintf(warn, "regent: warning: %s has no TLS: %s\nhint: %s\n", addr, bus.ClearTextRisk, bus.ClearTextHint)
 	}
-	return l, nil
+	c.svc = service.Client{Conn: c.nc, Cluster: c.cluster, Key: t.key}
+	if c.authority != nil && user == cred.Holder {
+		c.svc.Key, c.apiPrefix = c.authority.Get().PublicKey(user), domainPrefix(cred.RoleDomain)
+	}
+	return c, nil
 }
 
 // namedServer returns the URLs that the user has named. Spaces may separate them too.
@@ -152,20 +159,20 @@ func localNodes(cluster string) (local []nodefile.File, urls []string, err error
 }
 
 // dialServers connects with the login in a. Without one it tries the cookie, and then no login.
-func (t *target) dialServers(ctx context.Context, l *link, a cred.Access, user cred.User, warn io.Writer) error {
+func (t *target) dialServers(ctx context.Context, c *client, a cred.Access, user cred.User, warn io.Writer) error {
 	a, err := a.Checked()
 	if err != nil {
 		return t.dialError(err)
 	}
-	o := bus.Options{Name: clientName, OnRefused: l.refused}
+	o := bus.Options{Name: clientName, OnRefused: c.refused}
 	if a.HasLogin() {
-		return t.dialError(l.use(bus.Dial(ctx, a, o)))
+		return t.dialError(c.use(bus.Dial(ctx, a, o)))
 	}
 	cookie, next, err := t.cookie.authorities(t.cluster)
 	switch {
 	case errors.Is(err, os.ErrNotExist) && t.namedServer() != "":
 		fmt.Fprintln(warn, "regent: warning: no cookie and no --creds: connecting without credentials")
-		return t.dialError(l.use(bus.Dial(ctx, a, o)))
+		return t.dialError(c.use(bus.Dial(ctx, a, o)))
 	case err != nil:
 		return err
 	case next != nil: // during a rotation the servers may have either cookie
@@ -174,20 +181,20 @@ func (t *target) dialServers(ctx context.Context, l *link, a cred.Access, user c
 	conn, tried, err := dialWithCookie(ctx, a, user, cookie, next, o)
 	switch {
 	case tried.Embedded:
-		l.authority = tried.Cookie()
+		c.authority = tried.Cookie()
 	case errors.Is(err, bus.ErrRefused):
 		if conn, err = bus.Dial(ctx, a, o); err == nil {
 			fmt.Fprintln(warn, "regent: warning: the server gets no credentials: it does not ask for the cookie's key")
 		}
 	default:
-		l.keyed = true
+		c.keyed = true
 	}
-	return t.dialError(l.use(conn, err))
+	return t.dialError(c.use(conn, err))
 }
 
-func (l *link) use(conn *bus.Conn, err error) error {
+func (c *client) use(conn *bus.Conn, err error) error {
 	if err == nil {
-		l.conn, l.nc, l.close = conn, conn.NATS(), conn.Close
+		c.conn, c.nc, c.close = conn, conn.NATS(), conn.Close
 	}
 	return err
 }
@@ -228,13 +235,13 @@ func (t *target) dialError(err error) error {
 
 // dialContext connects with the library of the nats CLI, which also knows proxies. Flags override
 // the context.
-func (t *target) dialContext(l *link) error {
+func (t *target) dialContext(c *client) error {
 	settings, path, badContext := loadContext(t.context)
 	opts, badFlags := t.login.Options(clientName)
 	if err := cmp.Or(badContext, badFlags); err != nil {
 		return usage("--context "+t.context, "%w", err)
 	}
-	gaveUp := func(nc *nats.Conn) { l.refused(fmt.Errorf("%w: %w", bus.ErrRefused, nc.LastError()), time.Time{}) }
+	gaveUp := func(nc *nats.Conn) { c.refused(fmt.Errorf("%w: %w", bus.ErrRefused, nc.LastError()), time.Time{}) }
 	quiet := func(*nats.Conn, *nats.Subscription, error) {}
 	nc, _, err := natscontext.Connect(path, append(opts, nats.Timeout(reachMax), nats.ClosedHandler(gaveUp), nats.ErrorHandler(quiet))...)
 	switch _, network := errors.AsType[net.Error](err); {
@@ -245,22 +252,22 @@ func (t *target) dialContext(l *link) error {
 	case err != nil:
 		return usage("--context "+t.context, "%w", err)
 	}
-	l.nc, l.close, l.apiPrefix = nc, nc.Close, withContext(t.login, settings).JetStream
+	c.nc, c.close, c.apiPrefix = nc, nc.Close, withContext(t.login, settings).JetStream
 	return nil
 }
 
 // localNode returns the node on this machine. It is the default for commands without --on.
-func (l *link) localNode(what string) (node.Name, error) {
-	switch len(l.local) {
+func (c *client) localNode(what string) (node.Name, error) {
+	switch len(c.local) {
 	case 1:
-		return l.local[0].Node, nil
+		return c.local[0].Node, nil
 	case 0:
-		e := usage(what, "no node of cluster %q runs on this machine as this user", l.cluster)
+		e := usage(what, "no node of cluster %q runs on this machine as this user", c.cluster)
 		e.Hint = "say which one is meant with --on NODE"
 		return "", e
 	}
 	var names []string
-	for _, f := range l.local {
+	for _, f := range c.local {
 		names = append(names, string(f.Node))
 	}
 	e := usage(what, "several nodes run on this machine: %s", strings.Join(names, ", "))

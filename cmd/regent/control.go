@@ -23,7 +23,7 @@ func readApp(r *service.Request) func(*cobra.Command, []string) error {
 	}
 }
 
-const typeHelp = "`TYPE` is permanent, transient or temporary: the node stops when the app ends, when it fails, or never (default: as configured)"
+const typeHelp = "restart `TYPE`: permanent, transient or temporary (default: as configured)"
 
 func newStart() *cobra.Command {
 	var f requestFlags
@@ -35,7 +35,12 @@ func newStart() *cobra.Command {
 runs the app, and the other nodes become standbys.
 
 Without --all, the command starts the app on one node only, like application:start in Erlang.
-If an earlier node in the list is up, the command waits until you start the app there too.`,
+If an earlier node in the list is up, the command waits until you start the app there too.
+
+--type says what the node does when the app ends and is not restarted:
+  permanent  the node exits, and a standby takes over
+  transient  the same, but only if the app has failed
+  temporary  the node keeps running`,
 		Example: `  regent start myapp --all
   regent start myapp --on node2@lxw --type permanent --timeout 1m`,
 		Args:    arguments(false, "APP"),

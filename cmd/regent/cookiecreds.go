@@ -83,10 +83,10 @@ with --role also login. For a role, the command prints a line that you must add 
 	fs.StringVar(&f.cluster, "cluster", defaultCluster, "`NAME` of the cluster")
 	cookieFileFlag(fs, &f.cookie.File)
 	cmd.MarkFlagsOneRequired("dir", "context", "stanza", "role")
-	cmd.MarkFlagsMutuallyExclusive("dir", "context", "stanza")
-	cmd.MarkFlagsMutuallyExclusive("system", "app", "role")
-	cmd.MarkFlagsMutuallyExclusive("stanza", "app", "role")
-	cmd.MarkFlagsMutuallyExclusive("stanza", "name")
+	atMostOne(cmd, "dir", "context", "stanza")
+	atMostOne(cmd, "system", "app", "role")
+	atMostOne(cmd, "stanza", "app", "role")
+	atMostOne(cmd, "stanza", "name")
 	return cmd
 }
 

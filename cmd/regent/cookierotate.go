@@ -90,7 +90,7 @@ func (r *rotation) run(ctx context.Context, out, warn io.Writer) (err error) {
 	if err := r.prepare(); err != nil {
 		return err
 	}
-	if r.c, err = r.openAs(ctx, cred.Cluster, warn); err != nil {
+	if r.c, err = r.dial(ctx, cred.Cluster, warn); err != nil {
 		return err
 	}
 	defer r.c.close()

@@ -12,14 +12,14 @@ func newDemo() *cobra.Command {
 	var fast bool
 	cmd := &cobra.Command{
 		Use:   "demo",
-		Short: "Watch three nodes of this machine start, die, fail over and come back",
+		Short: "Watch a failover between three nodes on this machine",
 		Long: `Runs three real nodes on this machine, kills one, and shows what happens: the nodes wait for
 one another, the app starts, its node dies, another node takes over, the first node returns
 and gets the app back. The demo checks each step in the app's own log and in the records of
 the cluster.
 
 It uses free ports and a temporary directory, and does not touch your configuration. At the end
-it leaves no process and no file. Exit code 0: every step was seen. Exit code 1: one was not.`,
+it leaves no process and no file. The exit code is 1 if a step has failed.`,
 		Example: `  regent demo
   regent demo --fast`,
 		Args: arguments(false),
@@ -31,7 +31,7 @@ it leaves no process and no file. Exit code 0: every step was seen. Exit code 1:
 			return failed("demo", demo.Run(cmd.Context(), demo.Options{Executable: self, Fast: fast, Out: cmd.OutOrStdout()}))
 		},
 	}
-	cmd.Flags().BoolVar(&fast, "fast", false, "shorten the timeout of the app")
+	cmd.Flags().BoolVar(&fast, "fast", false, "use a shorter failover timeout")
 	return cmd
 }
 

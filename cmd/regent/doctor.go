@@ -185,7 +185,7 @@ func resolved(host string) (string, error) {
 // checkCluster checks the running cluster, and reports whether it seems to use an external NATS.
 func (f *doctorFlags) checkCluster(ctx context.Context, self node.Name) (checks []doctor.Check, external bool) {
 	external = f.server != "" || f.context != ""
-	c, err := f.openAs(ctx, cred.Cluster, io.Discard)
+	c, err := f.dial(ctx, cred.Cluster, io.Discard)
 	if err != nil {
 		check := failedCheck("cluster", err, "")
 		if e, ok := errors.AsType[*ExitError](err); ok && e.Code == exitNoCluster && !external {
@@ -209,13 +209,13 @@ func (f *doctorFlags) checkCluster(ctx context.Context, self node.Name) (checks 
 	checks = append(checks, store...)
 	if external && f.who.Role == "" {
 		need := cred.Least(f.cluster, c.apiPrefix, c.nc.Opts.InboxPrefix)
-		checks = append(checks, doctor.Permissions(ctx, c.nc, self, c.cluster, need), f.checkAccounts(ctx, c.link))
+		checks = append(checks, doctor.Permissions(ctx, c.nc, self, c.cluster, need), f.checkAccounts(ctx, c))
 	}
 	return checks, external
 }
 
-func (f *doctorFlags) checkAccounts(ctx context.Context, nodes *link) doctor.Check {
-	var app link
+func (f *doctorFlags) checkAccounts(ctx context.Context, nodes *client) doctor.Check {
+	var app client
 	if f.appContext != "" {
 		if err := (&target{loginFlags: loginFlags{context: f.appContext}}).dialContext(&app); err != nil {
 			return failedCheck("accounts", fmt.Errorf("the login of the app: %w", err), "")

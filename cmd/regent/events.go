@@ -32,11 +32,11 @@ func newEvents() *cobra.Command {
 		},
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			show := func(e audit.Event) error { return printAs(cmd.OutOrStdout(), asJSON, e, eventLine(e)+"\n") }
-			return t.withLink(cmd, func(ctx context.Context, l *link) error {
+			return t.withClient(cmd, func(ctx context.Context, c *client) error {
 				if follow {
-					return t.followEvents(ctx, l, filter, show)
+					return c.followEvents(ctx, filter, show)
 				}
-				events, err := l.historyByTime(ctx, filter)
+				events, err := c.historyByTime(ctx, filter)
 				if err == nil && len(events) == 0 {
 					fmt.Fprintln(cmd.ErrOrStderr(), "regent: no event matches")
 				}
@@ -58,20 +58,20 @@ func newEvents() *cobra.Command {
 }
 
 // followEvents shows the stored events and then the new ones, until the user stops the command.
-func (t *target) followEvents(ctx context.Context, l *link, filter kv.EventFilter, show func(audit.Event) error) error {
+func (c *client) followEvents(ctx context.Context, filter kv.EventFilter, show func(audit.Event) error) error {
 	var history *kv.History
 	err := retry(ctx, func(ctx context.Context) (err error) {
-		history, err = kv.FindHistory(ctx, l.nc, l.storeOptions())
+		history, err = kv.FindHistory(ctx, c.nc, c.storeOptions())
 		return err
 	})
 	if err == nil {
-		ctx, cancel := l.untilRefused(ctx)
+		ctx, cancel := c.untilRefused(ctx)
 		defer cancel()
 		err = history.Follow(ctx, filter, show)
 	}
 	switch {
 	case errors.Is(err, bus.ErrRefused):
-		return t.refusedError(err)
+		return c.target.refusedError(err)
 	case ctx.Err() != nil:
 		return nil
 	}

@@ -2,6 +2,7 @@ package main
 
 import (
 	"fmt"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -56,6 +57,17 @@ func arguments(more bool, names ...string) cobra.PositionalArgs {
 		}
 		return nil
 	}
+}
+
+// atMostOne makes it a usage error to combine these flags. Cobra's message for that is hard to read.
+func atMostOne(cmd *cobra.Command, flags ...string) {
+	cmd.Args = cobra.MatchAll(cmd.Args, func(cmd *cobra.Command, _ []string) error {
+		given := slices.DeleteFunc(slices.Clone(flags), func(name string) bool { return !cmd.Flags().Changed(name) })
+		if len(given) > 1 {
+			return withHelp(cmd, usage(title(cmd), "use either --%s or --%s, not both", given[0], given[1]))
+		}
+		return nil
+	})
 }
 
 func parseAppArg(cmd *cobra.Command, value string) (policy.App, error) {

@@ -28,7 +28,7 @@ func (f *requestFlags) bind(cmd *cobra.Command, allHelp string) {
 	cmd.Flags().StringVar((*string)(&f.node), "on", "", "send the command to `NODE` (default: the node on this machine)")
 	if allHelp != "" {
 		cmd.Flags().BoolVar(&f.all, "all", false, allHelp)
-		cmd.MarkFlagsMutuallyExclusive("on", "all")
+		atMostOne(cmd, "on", "all")
 	}
 	f.bindTimeout(cmd)
 	f.target.bind(cmd)

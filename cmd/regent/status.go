@@ -94,7 +94,7 @@ func newNodes() *cobra.Command {
 	cmd.Flags().BoolVar(&hidden, "hidden", false, "list only hidden nodes")
 	cmd.Flags().BoolVar(&all, "all", false, "list hidden nodes too")
 	cmd.Flags().BoolVar(&known, "known", false, "list hidden nodes too, and configured nodes that never ran")
-	cmd.MarkFlagsMutuallyExclusive("hidden", "all", "known")
+	atMostOne(cmd, "hidden", "all", "known")
 	f.bind(cmd)
 	return cmd
 }

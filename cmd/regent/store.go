@@ -13,9 +13,9 @@ import (
 	"github.com/regent/regent/policy/audit"
 )
 
-// withLink connects to the cluster for a command that uses the store, and calls use. It adds the
+// withClient connects to the cluster for a command that uses the store, and calls use. It adds the
 // exit code to an error of the store.
-func (t *target) withLink(cmd *cobra.Command, use func(context.Context, *link) error) error {
+func (t *target) withClient(cmd *cobra.Command, use func(context.Context, *client) error) error {
 	l, err := t.dial(cmd.Context(), cred.Cluster, cmd.ErrOrStderr())
 	if err != nil {
 		return err
@@ -24,14 +24,14 @@ func (t *target) withLink(cmd *cobra.Command, use func(context.Context, *link) e
 	return storeError(title(cmd), use(cmd.Context(), l))
 }
 
-func (l *link) storeOptions() kv.Options {
-	return kv.Options{Cluster: string(l.cluster), APIPrefix: l.apiPrefix, Node: clientName, WaitFor: reachMax}
+func (c *client) storeOptions() kv.Options {
+	return kv.Options{Cluster: string(c.cluster), APIPrefix: c.apiPrefix, Node: clientName, WaitFor: reachMax}
 }
 
 // withStore opens the store and calls use. After a short outage it calls use again.
-func (l *link) withStore(ctx context.Context, use func(context.Context, *kv.Store) error) error {
+func (c *client) withStore(ctx context.Context, use func(context.Context, *kv.Store) error) error {
 	return retry(ctx, func(ctx context.Context) error {
-		s, err := kv.Bind(ctx, l.nc, l.storeOptions())
+		s, err := kv.Bind(ctx, c.nc, c.storeOptions())
 		if err != nil {
 			return err
 		}
@@ -40,9 +40,9 @@ func (l *link) withStore(ctx context.Context, use func(context.Context, *kv.Stor
 }
 
 // history reads the stored events, in the order in which they were written.
-func (l *link) history(ctx context.Context, f kv.EventFilter) (events []audit.Event, err error) {
+func (c *client) history(ctx context.Context, f kv.EventFilter) (events []audit.Event, err error) {
 	err = retry(ctx, func(ctx context.Context) error {
-		history, err := kv.FindHistory(ctx, l.nc, l.storeOptions())
+		history, err := kv.FindHistory(ctx, c.nc, c.storeOptions())
 		if err != nil {
 			return err
 		}
@@ -56,8 +56,8 @@ func (l *link) history(ctx context.Context, f kv.EventFilter) (events []audit.Ev
 }
 
 // historyByTime is like history, but sorted by time. Nodes write the events of an outage late.
-func (l *link) historyByTime(ctx context.Context, f kv.EventFilter) ([]audit.Event, error) {
-	events, err := l.history(ctx, f)
+func (c *client) historyByTime(ctx context.Context, f kv.EventFilter) ([]audit.Event, error) {
+	events, err := c.history(ctx, f)
 	if err != nil {
 		return nil, err
 	}

@@ -41,10 +41,8 @@ func (s *told) life(n node.Name, epoch policy.Epoch, from, to time.Duration) {
 	s.by(n, to, e)
 }
 
-func judged(events []audit.Event, records []policy.Record) *verified {
-	v := &verified{cluster: "default", skew: skewDefault}
-	v.report = audit.Check(events, records, audit.Options{Skew: v.skew})
-	return v
+func judged(events []audit.Event, records []policy.Record) audit.Report {
+	return audit.Check(events, records, audit.Options{Skew: skewDefault})
 }
 
 func TestVerifyPrints(t *testing.T) {
@@ -60,7 +58,7 @@ func TestVerifyPrints(t *testing.T) {
 			App: "myapp", High: high, Owner: policy.Slot{Node: "node1@lxw", Session: "s", Nonce: policy.Nonce(rune('a' + rev)), Epoch: high},
 		}}
 	}
-	for name, v := range map[string]*verified{
+	for name, v := range map[string]audit.Report{
 		"clean":   judged(clean.events, []policy.Record{record(1, 1), record(2, 2)}),
 		"broken":  judged(append(clean.events, audit.Event{Seq: 7, Time: clean.events[5].Time, Type: audit.DoubleOwner, App: "myapp", Detail: "seen"}), []policy.Record{record(1, 2), record(2, 1)}),
 		"missing": judged(broken.events, nil),
@@ -68,7 +66,7 @@ func TestVerifyPrints(t *testing.T) {
 	} {
 		for form, asJSON := range map[string]bool{"txt": false, "json": true} {
 			var out bytes.Buffer
-			if err := printAs(&out, asJSON, v.document(), v.text()); err != nil {
+			if err := printVerified(&out, asJSON, "default", skewDefault, v); err != nil {
 				t.Fatal(err)
 			}
 			golden(t, filepath.Join("testdata", "verify", name+"."+form), out.Bytes())

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/regent/regent/policy"
+	"github.com/regent/regent/policy/node"
 )
 
 // Kind is the kind of a Finding.
@@ -29,18 +30,34 @@ const (
 
 // Finding is one violation, with its evidence.
 type Finding struct {
-	Kind     Kind
-	App      policy.App
-	Text     string
-	Exact    bool // false: by the time of day only
-	Evidence []Event
-	Records  []policy.Record // records from the bucket that are evidence
+	Kind     Kind       `json:"kind"`
+	App      policy.App `json:"app"`
+	Text     string     `json:"text"`
+	Exact    bool       `json:"exact"` // false: by the time of day only
+	Evidence []Event    `json:"events"`
+	Records  []Revision `json:"records"`
+}
+
+// Revision is the part of an app's record that a Finding shows as evidence.
+type Revision struct {
+	Key     string          `json:"key"`
+	Rev     policy.Revision `json:"revision"`
+	Owner   node.Name       `json:"owner"`
+	Session policy.Session  `json:"session"`
+	Epoch   policy.Epoch    `json:"epoch"`
+	Nonce   policy.Nonce    `json:"nonce"`
+	High    policy.Epoch    `json:"high"`
+}
+
+func revisionOf(r policy.Record) Revision {
+	owner := r.App.Owner
+	return Revision{r.Key.String(), r.Rev, owner.Node, owner.Session, owner.Epoch, owner.Nonce, r.App.High}
 }
 
 // Gap is something that Check could not judge.
 type Gap struct {
-	Text  string
-	Count int
+	Count int    `json:"count"`
+	Text  string `json:"text"`
 }
 
 // Options are the options of Check.
@@ -55,24 +72,27 @@ type Options struct {
 
 // Report is the result of Check.
 type Report struct {
-	Events    int // without repeated ones
-	Seq       [2]uint64
-	From, To  time.Time // by the clocks of the nodes that wrote them
-	Lives     int       // node processes that wrote events
-	Apps      int
-	Claims    int
-	Instances int
-	Running   int // latest instances of their apps, without a recorded end
-	Records   int // revisions of ownership records
+	Events      int       `json:"events"` // without repeated ones
+	First       uint64    `json:"first"`  // sequence number of the first event
+	Last        uint64    `json:"last"`
+	From, To    time.Time `json:"-"`     // by the clocks of the nodes that wrote the events
+	Lives       int       `json:"lives"` // node processes that wrote events
+	Apps        int       `json:"apps"`
+	Claims      int       `json:"claims"`
+	Instances   int       `json:"instances"`
+	Running     int       `json:"running"` // latest instances of their apps, without a recorded end
+	Records     int       `json:"records"` // revisions of app records
+	Successions `json:"successions"`
+	Findings    []Finding `json:"findings"`
+	Gaps        []Gap     `json:"not_judged"`
+}
 
-	// The next three count pairs of instances of one app that followed each other, by how Check
-	// knows that the first had ended.
-	Exact     int // by one process or one clock
-	TimeOfDay int // by the time of day: an overlap shorter than Skew is not found
-	Unjudged  int // neither the end of the first instance nor that of its session is recorded
-
-	Findings []Finding
-	Gaps     []Gap
+// Successions counts pairs of instances of one app that followed each other, by how Check knows
+// that the first had ended.
+type Successions struct {
+	Exact     int `json:"exact"`       // by one process or one clock
+	TimeOfDay int `json:"time_of_day"` // an overlap shorter than Skew is not found
+	Unjudged  int `json:"unjudged"`    // neither the end of the first instance nor that of its session is recorded
 }
 
 // Check judges a history. Events and records may be in any order and may be repeated.
@@ -92,7 +112,7 @@ func Check(events []Event, records []policy.Record, opts Options) Report {
 
 // find reports a violation.
 func (h *history) find(kind Kind, app policy.App, o order, evidence []*Event, format string, args ...any) {
-	f := Finding{Kind: kind, App: app, Exact: o != byDay, Text: fmt.Sprintf(format, args...)}
+	f := Finding{Kind: kind, App: app, Exact: o != byDay, Text: fmt.Sprintf(format, args...), Records: []Revision{}}
 	for _, e := range evidence {
 		f.Evidence = append(f.Evidence, *e)
 	}

@@ -164,6 +164,7 @@ func claimant(s policy.Slot) node.Name { return cmp.Or(s.Node, "a claim that was
 
 func (h *history) findRecord(kind Kind, a, b policy.Record, text string) {
 	h.report.Findings = append(h.report.Findings, Finding{
-		Kind: kind, App: policy.App(b.Key.Name), Text: text, Exact: true, Records: []policy.Record{a, b},
+		Kind: kind, App: policy.App(b.Key.Name), Text: text, Exact: true,
+		Evidence: []Event{}, Records: []Revision{revisionOf(a), revisionOf(b)},
 	})
 }

@@ -70,9 +70,9 @@ func newHistory(events []Event, opts Options) *history {
 
 func (r *Report) countEvent(e *Event) {
 	if r.Events++; r.Events == 1 {
-		r.Seq[0], r.From, r.To = e.Seq, e.Time, e.Time
+		r.First, r.From, r.To = e.Seq, e.Time, e.Time
 	}
-	r.Seq[1] = e.Seq
+	r.Last = e.Seq
 	if e.Time.Before(r.From) {
 		r.From = e.Time
 	}

@@ -6,7 +6,7 @@ package config
 //  2. Add a row to Config.keys or App.keys. The row reads the key in both syntaxes, prints it for
 //     "regent config show", and documents it. Copy a row with the same type of value.
 //  3. Use the field.
-//  4. Generate docs/configuration.md: go test ./policy/config -rewrite
+//  4. Generate docs/configuration.md and the golden files: go test ./policy/config -rewrite
 //
 // If all nodes must agree on a key of an app, it is a part of the specification: see specKeys.
 
@@ -54,7 +54,7 @@ func (c *Config) keys() []key {
 		{"distributed", distributed(&c.Specs).at(&c.at.distributed),
 			"The apps that run on one node at a time."},
 		{"permissions", permissions(&c.Permissions),
-			"`false`: this node must not run the app."},
+			"Whether this node may run the app. By default it may."},
 		{"net_ticktime", seconds(&c.NetTicktime),
 			"A node that is silent for so long is cut off from messages. Apps are not affected."},
 		{"hosts", hosts(&c.Hosts),
@@ -212,7 +212,7 @@ func (a *App) keys() []key {
 		{"dir", text(&a.Dir, "a directory"), "The working directory, if not the node's."},
 		{"user", text(&a.User, "a user"), "Runs the command as [another user](#another-user)."},
 		{"group", text(&a.Group, "a group"), "The main group, if not the user's."},
-		{"nats", negated(&a.NoLogin), "`false`: the app gets no [NATS login](state.md#what-an-app-may-do-in-nats)."},
+		{"nats", negated(&a.NoLogin), "Whether the app gets a [NATS login](state.md#what-an-app-may-do-in-nats). By default it does."},
 		{"args", anything(&a.Args), "The app gets this value as JSON."},
 		{"type", oneOf(&a.Type, policy.Permanent, policy.Transient, policy.Temporary),
 			"The node exits when a `permanent` app ends or a `transient` app crashes. `regent start --type` overrides it."},

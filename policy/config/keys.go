@@ -215,7 +215,7 @@ func (a *App) keys() []key {
 		{"nats", negated(&a.NoLogin), "Whether the app gets a [NATS login](state.md#what-an-app-may-do-in-nats). By default it does."},
 		{"args", anything(&a.Args), "The app gets this value as JSON."},
 		{"type", oneOf(&a.Type, policy.Permanent, policy.Transient, policy.Temporary),
-			"The node exits when a `permanent` app ends or a `transient` app crashes. `regent start --type` overrides it."},
+			"The node exits when a `permanent` app ends or a `transient` app crashes. `--type` of `regent start` overrides it."},
 		{"stop", inline(a.Stop.keys()), ""},
 		{"restart", inline(a.Restart.keys()), ""},
 		{"included_applications", includedApps(a),

@@ -251,7 +251,7 @@ var teeth = []tooth{
 		{inMachine + "claim.go", "\tcase m.owns(a):\n\t\treturn true\n", ""},
 		{inMachine + "owner.go", "\tm.release(a)\n}\n\n// release gives", "}\n\n// release gives"},
 	}},
-	{name: "a claim whose start can't happen is kept", by: `I5/I6: .*no instance|I5`, edits: []edit{
+	{name: "a claim whose start can't happen is kept", by: `I5/I6: .*no instance|I5|why: .*leaving: that would pass`, edits: []edit{
 		{inMachine + "owner.go", "case !m.runnable(a) && c.allowsStart():", "case false:"},
 	}},
 	{name: "nobody says that it has no command for an app", by: `I5/I6: .*no instance|why: .* has no command`, edits: []edit{

@@ -112,7 +112,7 @@ func findingsText(findings []audit.Finding, skew time.Duration) string {
 		text += fmt.Sprintf("\n%s: %s\n", f.Kind, oneLine(f.Text))
 		for _, e := range f.Evidence {
 			text += fmt.Sprintf("  event %-6d %s\n", e.Seq, eventLine(e))
-			text += fmt.Sprintf("               by %s, at %v of clock %s, number %d of process %s\n",
+			text += fmt.Sprintf("               by %s, at %v of clock %s, number %d of life %s\n",
 				orDash(e.By), e.Mono, orDash(e.Clock), e.N, orDash(e.Life))
 		}
 		for _, r := range f.Records {

@@ -340,7 +340,7 @@ func (n *Node) openService(ctx context.Context) error {
 func (n *Node) machineConfig() machine.Config {
 	c := machine.Config{
 		Cluster: n.opts.Cluster, Hidden: n.opts.Hidden, NewCluster: n.opts.NewCluster, Version: n.opts.Version,
-		Lease: n.plan.lease, Digest: n.plan.spec.Digest, Specification: n.plan.spec, FirstBoot: n.plan.firstBoot,
+		Lease: n.plan.lease, Specification: n.plan.spec, FirstBoot: n.plan.firstBoot,
 		Sync: machine.Sync(n.opts.Config.Sync), Apps: n.opts.appConfigs(), Memory: n.dir.memory,
 		PID: os.Getpid(), UID: os.Getuid(), Groups: n.guard.groups.Path(), Since: time.Now().UnixMilli(),
 	}

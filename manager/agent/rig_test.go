@@ -97,13 +97,18 @@ func (r *rig) boot(name node.Name, change ...func(*setup)) *rigNode {
 			KillAt:  func(machine.Instant) {},
 		},
 		Machine: machine.Config{
-			Lease: lease, Digest: "d", NewCluster: true,
+			Lease: lease, Specification: &policy.SpecRecord{Digest: "d"}, NewCluster: true,
 			Apps: []machine.AppConfig{{App: myapp, Spec: &r.spec, Defined: true, Type: policy.Temporary}},
 		},
 		disk: n.disk,
 	}
 	for _, f := range change {
 		f(&s)
+	}
+	for _, a := range s.Machine.Apps {
+		if files := s.Machine.Specification; a.Spec != nil {
+			files.Specs = policy.PutSpec(files.Specs, *a.Spec)
+		}
 	}
 	n.Agent = New(s.Options)
 	n.loop = n.newLoop(s.Machine, s.Ports)

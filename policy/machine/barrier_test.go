@@ -160,6 +160,7 @@ func TestDuplicateName(t *testing.T) {
 // B-10: whoever joins with another specification is refused; who runs stays.
 func TestDigest(t *testing.T) {
 	differs := func(r *rig) {
+		r.store(policy.Record{Key: policy.ConfigKey(), Config: &policy.SpecRecord{Node: n1, Digest: "another"}})
 		r.step(Heard{Heartbeat: Heartbeat{Node: n1, Agent: "a", Session: "s", N: 1, Phase: PhaseUp, Full: true, Digest: "another"}})
 	}
 	t.Run("the joining node ends with 6", func(t *testing.T) {

@@ -343,7 +343,7 @@ func TestLocalApp(t *testing.T) {
 		})
 	}
 	t.Run("start, stop", func(t *testing.T) {
-		r := bareRig(t, local(policy.Temporary, Restart{})) // without any store
+		r := newRig(t, local(policy.Temporary, Restart{}))
 		r.call(VerbStart)
 		s := r.start()
 		r.pending()
@@ -414,6 +414,7 @@ func TestLocalApp(t *testing.T) {
 	t.Run("goes on when the lease ends", func(t *testing.T) {
 		r := newRig(t, local(policy.Temporary, Restart{}), manualRenew)
 		r.call(VerbStart)
+		r.ok(r.write(OpRenew)) // announces the local app
 		r.step(Started{Run: r.start().Run})
 		r.fenceNow()
 		r.writes = nil

@@ -136,9 +136,9 @@ func (m *Machine) sendHeartbeat(full bool) {
 		Phase: m.phase, Hidden: m.cfg.Hidden, Full: full,
 	}
 	if full {
-		b.Digest, b.Spec, b.Version, b.Since = m.cfg.Digest, m.spec.adopted, m.cfg.Version, policy.Time(m.cfg.Since)
+		b.Digest, b.Spec, b.Version, b.Since = m.spec.current.Digest, m.spec.adopted, m.cfg.Version, policy.Time(m.cfg.Since)
 		b.Identity, b.Memory, b.Vouches = m.bucket.identity, m.disk.remembers(), m.mayWrite()
-		if m.spec.files != m.cfg.Digest {
+		if m.spec.files != m.spec.current.Digest {
 			b.Files = m.spec.files
 		}
 		b.Apps = m.appHeartbeats()

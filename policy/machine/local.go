@@ -110,7 +110,7 @@ func (m *Machine) notAdmittedInTime(c *call) bool {
 
 // announces reports whether this node's next session record names the app as a local one.
 func (m *Machine) announces(a *app) bool {
-	if a.Spec != nil || !m.spec.kept {
+	if a.Spec != nil {
 		return false
 	}
 	return a.run != nil || a.started && (a.announced > 0 || a.permitted && m.spec.inForce() && !m.spec.newer && m.bucket.lost == "")
@@ -141,7 +141,7 @@ func (m *Machine) mustWithdraw() bool { return len(m.self.local) > 0 && m.mayWri
 
 // admits reports whether this node may start its first local copy of the app.
 func (m *Machine) admits(a *app) bool {
-	if !m.spec.kept || m.cfg.Hidden { // a hidden node has no session record
+	if m.cfg.Hidden { // a hidden node has no session record
 		return m.spec.settled() && !m.cutOff()
 	}
 	own := m.bucket.mirror[m.self.key].Node
@@ -169,7 +169,7 @@ func (m *Machine) mayRunDistributed(a *app) bool {
 // mayRunLocally reports whether a node may run a local copy of an app that is distributed here.
 func (m *Machine) mayRunLocally(a *app) bool {
 	// The mirror may lack an announcement from before the specification, or from before the node's registration.
-	if m.bucket.seq < m.spec.adopted || m.spec.kept && m.bucket.seq < m.session.firstRev {
+	if m.bucket.seq < m.spec.adopted || m.bucket.seq < m.session.firstRev {
 		m.bucket.watched = true
 		return true
 	}

@@ -60,14 +60,10 @@ type Config struct {
 	UID     int
 	Groups  string // file on this host that lists the process groups of the apps
 
-	Lease  policy.Lease
-	Apps   []AppConfig // sorted by name
-	Sync   Sync
-	Digest string // hash of what all nodes must agree on
-
-	// Specification is what this node's files say. nil, in tests: the store keeps no specification,
-	// and nodes compare only Digest.
-	Specification *policy.SpecRecord
+	Lease         policy.Lease
+	Apps          []AppConfig // sorted by name
+	Sync          Sync
+	Specification *policy.SpecRecord // what this node's files say; required
 
 	FirstBoot  []node.Name // if all of these are up and none remembers a bucket, the cluster boots for the first time
 	NewCluster bool        // the operator says that no other node runs
@@ -155,7 +151,7 @@ func New(cfg Config, now Instant) *Machine {
 		appOf:                map[policy.App]*app{},
 		undistributedRecords: map[policy.App]policy.Record{},
 		permits:              map[policy.App]*record{},
-		spec:                 newSpec(cfg.Specification),
+		spec:                 spec{record: record{key: policy.ConfigKey()}, current: *cfg.Specification, files: cfg.Specification.Digest},
 		requests:             map[RequestID]*request{},
 		throttle:             throttle{open: map[RequestID]Instant{}, room: roomMin},
 		runs:                 map[RunID]*app{},

@@ -96,7 +96,7 @@ func bareRig(t testing.TB, opts ...rigOption) *rig {
 	}
 	cfg := Config{
 		Self: n2, Agent: "agent-2", Host: hostA, PID: 22, Started: 222, UID: 1000, Groups: "/run/groups",
-		Lease: policy.NewLease(3*time.Second, time.Second), Digest: "d",
+		Lease:     policy.NewLease(3*time.Second, time.Second),
 		Apps:      []AppConfig{{App: theApp, Spec: r.spec, Defined: true, Type: policy.Temporary}},
 		FirstBoot: []node.Name{n1, n2, n3},
 		Memory:    Memory{Identity: bucketID, Seq: 1},
@@ -105,6 +105,15 @@ func bareRig(t testing.TB, opts ...rigOption) *rig {
 	}
 	for _, o := range opts {
 		o(r, &cfg)
+	}
+	if cfg.Specification == nil { // the store has the same specification as the node's files
+		cfg.Specification = &policy.SpecRecord{Digest: "d"}
+		for _, a := range cfg.Apps {
+			if a.Spec != nil {
+				cfg.Specification.Specs = policy.PutSpec(cfg.Specification.Specs, *a.Spec)
+			}
+		}
+		r.cells[policy.ConfigKey()] = policy.Record{Key: policy.ConfigKey(), Rev: r.rev, Config: cfg.Specification}
 	}
 	r.m = New(cfg, r.now)
 	r.step(Tick{})

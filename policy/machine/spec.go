@@ -14,27 +14,18 @@ type spec struct {
 
 	current policy.SpecRecord // from this node's files, later from the record
 	files   string            // digest of this node's files
-	kept    bool              // the cluster stores its specification
 	joined  bool              // this process had a session or adopted a specification: now it adopts every applied one
 	adopted policy.Revision   // revision of the record that current is from; 0: none yet
 	changes []*call           // commands whose change is not written yet, the oldest first
 }
 
-func newSpec(own *policy.SpecRecord) spec {
-	s := spec{record: record{key: policy.ConfigKey()}}
-	if own != nil {
-		s.current, s.files, s.kept = *own, own.Digest, true
-	}
-	return s
-}
-
 // settled reports whether this node knows and uses the cluster's specification. Before that, it
 // claims no app.
-func (s *spec) settled() bool { return !s.kept || s.adopted > 0 }
+func (s *spec) settled() bool { return s.adopted > 0 }
 
 // inForce reports whether this node uses the newest specification that it can read in this bucket.
 func (s *spec) inForce() bool {
-	return !s.kept || s.newer || s.stored() != nil && s.adopted == s.value.Rev
+	return s.newer || s.stored() != nil && s.adopted == s.value.Rev
 }
 
 // stored returns the newest readable specification in the bucket; nil: there is none.
@@ -53,8 +44,8 @@ func (m *Machine) learnSpec(c policy.Record) {
 	if rec == nil {
 		return
 	}
-	if rec.Digest != m.cfg.Digest && rec.Same(&s.current) {
-		m.cfg.Digest, s.current.Digest, m.heartbeat.changed = rec.Digest, rec.Digest, true // same content, another digest: use that of the record
+	if rec.Digest != s.current.Digest && rec.Same(&s.current) {
+		s.current.Digest, m.heartbeat.changed = rec.Digest, true // same content, another digest: use that of the record
 	}
 	m.noteChange(rec)
 }
@@ -64,7 +55,7 @@ func (m *Machine) learnSpec(c policy.Record) {
 //   - A node that joins with another one exits, unless joinApplied lets it in.
 //   - A node that has joined adopts whatever is applied.
 func (m *Machine) decideSpec() {
-	if m.decideDigest(); m.phase == PhaseLeft || !m.spec.kept {
+	if m.decideDigest(); m.phase == PhaseLeft {
 		return
 	}
 	s := &m.spec
@@ -84,7 +75,7 @@ func (m *Machine) decideSpec() {
 		if m.active() {
 			m.writeOwnSpec()
 		}
-	case rec != nil && (rec.Digest == m.cfg.Digest || rec.Applied):
+	case rec != nil && (rec.Digest == s.current.Digest || rec.Applied):
 		m.adopt(rec)
 		m.decideChange()
 	default:
@@ -100,10 +91,9 @@ func (m *Machine) decideDigest() {
 	switch {
 	case m.session.id != "" || m.cfg.Hidden || m.phase == PhaseClosing:
 		return
-	case rec == nil && s.kept:
-		return // the cluster's specification is not read yet
 	case rec == nil:
-	case rec.Digest == m.cfg.Digest || s.knownFiles(m) || s.ownIsNewer(m, rec):
+		return // the cluster's specification is not read yet
+	case rec.Digest == s.current.Digest || s.knownFiles(m) || s.ownIsNewer(m, rec):
 		return
 	case rec.Applied && s.adopted > 0 && slices.Equal(rec.Voters, s.current.Voters):
 		return // this node will adopt it
@@ -113,7 +103,7 @@ func (m *Machine) decideDigest() {
 	for _, mb := range m.members {
 		// Ignore nodes whose digest is not the stored one: another version may compute another
 		// digest for the same specification.
-		if d := mb.heartbeat.Digest; mb.canOwn() && d != "" && d != m.cfg.Digest && (!s.kept || d == rec.Digest) {
+		if d := mb.heartbeat.Digest; mb.canOwn() && d != "" && d != s.current.Digest && d == rec.Digest {
 			m.exit(exitDigest, "the specification differs from that of "+string(mb.name), digestHint)
 			return
 		}
@@ -130,7 +120,7 @@ func (s *spec) ownIsNewer(m *Machine, rec *policy.SpecRecord) bool {
 // voters. Such a node may replace the record if no live node uses it: to change voters, all nodes
 // are restarted.
 func (s *spec) movesVoters(m *Machine, rec *policy.SpecRecord) bool {
-	return rec.Applied && rec.Digest != m.cfg.Digest && s.adopted == 0 && !m.cfg.Hidden &&
+	return rec.Applied && rec.Digest != s.current.Digest && s.adopted == 0 && !m.cfg.Hidden &&
 		!slices.Equal(rec.Voters, s.current.Voters) && policy.SameSpecs(rec.Specs, s.current.Specs)
 }
 
@@ -208,14 +198,14 @@ func (m *Machine) liveNodeUses(rec *policy.SpecRecord) (used, unheard bool) {
 func (s *spec) knownFiles(m *Machine) bool {
 	rec := s.stored()
 	same := func(mb *member) bool { return mb.isUp() && mb.heartbeat.Files == s.files }
-	return rec != nil && rec.Applied && (slices.Contains(rec.Before, m.cfg.Digest) || m.anyMember(same))
+	return rec != nil && rec.Applied && (slices.Contains(rec.Before, s.current.Digest) || m.anyMember(same))
 }
 
 // disagrees reports whether this node has not joined yet, and its files differ from the applied
 // specification.
 func (s *spec) disagrees(m *Machine) bool {
 	rec := s.stored()
-	return rec != nil && rec.Applied && rec.Digest != m.cfg.Digest && !s.joined && !m.cfg.Hidden && !s.movesVoters(m, rec)
+	return rec != nil && rec.Applied && rec.Digest != s.current.Digest && !s.joined && !m.cfg.Hidden && !s.movesVoters(m, rec)
 }
 
 // joinApplied handles a node whose files differ from the applied specification. It adopts the
@@ -244,7 +234,6 @@ func (m *Machine) adopt(rec *policy.SpecRecord) {
 	}
 	s.adopted, s.joined = s.value.Rev, true
 	s.current = *rec
-	m.cfg.Digest = rec.Digest
 	specs := rec.Effective()
 	for _, a := range m.apps {
 		if (a.Spec != nil || a.pending != nil) && !a.dropped && policy.FindSpec(specs, a.App) == nil {

@@ -18,7 +18,6 @@ func TestAppliedVoters(t *testing.T) {
 	boot := func(t *testing.T, timeout time.Duration) *rig {
 		t.Helper()
 		r := bareRig(t, config(func(c *Config) {
-			c.Digest = "ours"
 			c.Specification = &policy.SpecRecord{Node: n2, Digest: "ours", Voters: others, Specs: []policy.Spec{*c.Apps[0].Spec}}
 		}))
 		applied := *r.spec

@@ -22,9 +22,6 @@ func (m *Machine) commandSpec(c *call) *Refusal {
 // refuseChange says why a change is refused; nil: it is not. While an app is in use, it can't
 // change between local and distributed, and load/2 can't change its specification.
 func (m *Machine) refuseChange(c *call) *Refusal {
-	if !m.spec.kept {
-		return &Refusal{RefuseNoVerb, "this node keeps no specification"}
-	}
 	if c.Spec != nil {
 		return cmp.Or(m.refuseLocal(c.Spec.App), m.refuseLoad(c.Spec))
 	}

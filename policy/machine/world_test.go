@@ -50,12 +50,9 @@ func newWorld(t testing.TB, pick func(int) int) *world {
 	restart := Restart{Max: 2, Within: time.Minute, Backoff: 100 * time.Millisecond}
 	kinds := []policy.RestartType{policy.Temporary, policy.Transient, policy.Permanent}
 	files := &policy.SpecRecord{Digest: "d", Specs: []policy.Spec{*spec("ex", policy.Exclusive), *spec("never", policy.Never)}}
-	if pick(2) == 0 {
-		files = nil
-	}
 	w.m = New(Config{
 		Specification: files,
-		Self:          n2, Agent: "agent-2", Host: hostA, Lease: policy.NewLease(3*time.Second, time.Second), Digest: "d",
+		Self:          n2, Agent: "agent-2", Host: hostA, Lease: policy.NewLease(3*time.Second, time.Second),
 		Apps: []AppConfig{
 			{App: "ex", Spec: spec("ex", policy.Exclusive), Defined: true, Type: kinds[pick(3)], Restart: restart},
 			{App: "local", Defined: true, Type: policy.Temporary, Restart: restart},

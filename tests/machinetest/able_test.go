@@ -24,7 +24,6 @@ func TestNodeWithoutTheCommand(t *testing.T) {
 	start := func(without node.Name, nodes ...string) *cluster {
 		c := newCluster(t, "n1@h", "n2@h", "n3@h")
 		c.spec.Groups = [][]node.Name{{"n1@h"}, {"n2@h"}}
-		c.keeps = true
 		c.without(without)
 		for _, n := range c.nodes {
 			n.boot()

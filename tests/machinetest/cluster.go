@@ -25,7 +25,6 @@ type cluster struct {
 	sync  machine.Sync
 	conf  func(*machine.Config)
 	apps  []machine.AppConfig // replaces the app of spec
-	keeps bool                // the bucket has the specification
 
 	cells    map[policy.Key]policy.Record
 	rev      policy.Revision
@@ -138,7 +137,7 @@ func (n *testNode) boot() {
 	n.runs = map[machine.RunID]*testRun{}
 	n.exit, n.cut, n.up, n.frozen = nil, false, false, false
 	cfg := machine.Config{
-		Self: n.name, Agent: n.agent, Host: n.host, PID: 1, Lease: c.lease, Sync: c.sync, Cluster: "c", Digest: "d",
+		Self: n.name, Agent: n.agent, Host: n.host, PID: 1, Lease: c.lease, Sync: c.sync, Cluster: "c", Specification: n.specification(),
 		Apps: n.apps(), Hidden: n.hidden,
 		Memory: n.memory, NewID: c.newID, Wall: func() policy.Time { return policy.Time((time.Duration(c.now) + n.slept).Milliseconds()) },
 	}
@@ -147,10 +146,6 @@ func (n *testNode) boot() {
 	}
 	if n.sync != nil {
 		cfg.Sync = *n.sync
-	}
-	if c.keeps {
-		cfg.Specification = n.specification()
-		cfg.Digest = cfg.Specification.Digest
 	}
 	if c.conf != nil {
 		c.conf(&cfg)

@@ -15,11 +15,17 @@ var often = machine.Restart{Max: 3, Within: 5 * time.Second, Backoff: 200 * time
 // threeNodes makes a cluster with one app on n1, n2 and n3, in this order of priority. It starts
 // the app on the nodes in start.
 func threeNodes(t *testing.T, restart machine.Restart, start ...string) *cluster {
+	return threeNodesWith(t, func(*policy.Spec) {}, restart, start...)
+}
+
+// threeNodesWith changes the app's specification before the nodes boot.
+func threeNodesWith(t *testing.T, change func(*policy.Spec), restart machine.Restart, start ...string) *cluster {
 	h1, h2, h3 := node.Name("n1@h"), node.Name("n2@h"), node.Name("n3@h")
 	c := newCluster(t, h1, h2, h3)
 	c.spec.Groups = [][]node.Name{{h1}, {h2}, {h3}}
 	c.spec.Timeout = 0
 	c.spec.OnCrashLoop = policy.CrashNextNode
+	change(&c.spec)
 	c.apps = []machine.AppConfig{{App: "myapp", Spec: &c.spec, Defined: true, Type: policy.Temporary, Restart: restart}}
 	for _, n := range c.nodes {
 		n.boot()
@@ -84,8 +90,7 @@ func TestRestartThatFails(t *testing.T) {
 
 // With "on_crash_loop: stop", an app whose restarts fail does not move to another node.
 func TestRestartsThatFailStopIt(t *testing.T) {
-	c := threeNodes(t, often, "n1", "n2", "n3")
-	c.spec.OnCrashLoop = policy.CrashStop
+	c := threeNodesWith(t, func(s *policy.Spec) { s.OnCrashLoop = policy.CrashStop }, often, "n1", "n2", "n3")
 	c.node("n1").failStart = 10
 	c.node("n1").crash("", false)
 	c.run(time.Minute)
@@ -96,8 +101,7 @@ func TestRestartsThatFailStopIt(t *testing.T) {
 
 // A takeover command does not wait for the Timeout of a dead owner.
 func TestTakeoverFromTheDead(t *testing.T) {
-	c := threeNodes(t, often, "n1", "n2", "n3")
-	c.spec.Timeout = policy.Infinite
+	c := threeNodesWith(t, func(s *policy.Spec) { s.Timeout = policy.Infinite }, often, "n1", "n2", "n3")
 	c.node("n1").kill()
 	c.run(20 * time.Second)
 	c.node("n3").call(machine.Command{Verb: machine.VerbTakeover, App: "myapp"})

@@ -104,8 +104,7 @@ func TestDamagedRecordIsRemembered(t *testing.T) {
 		})
 	}
 	t.Run("its dead owner is waited for without an end", func(t *testing.T) {
-		c := threeNodes(t, often, "n1", "n2", "n3")
-		c.spec.Timeout = policy.Infinite
+		c := threeNodesWith(t, func(s *policy.Spec) { s.Timeout = policy.Infinite }, often, "n1", "n2", "n3")
 		c.node("n1").kill()
 		c.run(time.Minute)
 		c.damage(appKey)
@@ -156,7 +155,6 @@ func TestLocalBecomesDistributed(t *testing.T) {
 	locals := func(t *testing.T) *cluster {
 		c := newCluster(t, "n1@h", "n2@h", "n3@h")
 		c.spec.Groups = [][]node.Name{{"n2@h"}, {"n1@h"}, {"n3@h"}}
-		c.keeps = true
 		c.apps = []machine.AppConfig{{App: "myapp", Defined: true, Type: policy.Temporary}}
 		for _, n := range c.nodes {
 			n.boot()

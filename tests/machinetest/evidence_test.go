@@ -14,8 +14,7 @@ import (
 // The store has lost the newest value of the app's record. A node boots that was down when this
 // value was written. It hears that another node runs the app with a later epoch.
 func TestOutdatedRecordGivesNoRight(t *testing.T) {
-	c := threeNodes(t, often)
-	c.spec.Groups = [][]node.Name{{"n1@h"}, {"n3@h"}, {"n2@h"}}
+	c := threeNodesWith(t, func(s *policy.Spec) { s.Groups = [][]node.Name{{"n1@h"}, {"n3@h"}, {"n2@h"}} }, often)
 	c.starts("n1", "n2", "n3")
 	key := policy.AppKey("myapp")
 	old := c.cells[key] // n1 owns it
@@ -47,7 +46,6 @@ func TestOutdatedRecordGivesNoRight(t *testing.T) {
 func TestLocalAndDistributed(t *testing.T) {
 	t.Run("a node that is cut off runs it as a local app", func(t *testing.T) {
 		c := newCluster(t, "n1@h", "n2@h", "n3@h")
-		c.keeps = true
 		c.apps = []machine.AppConfig{{App: "myapp", Defined: true, Type: policy.Temporary}}
 		for _, n := range c.nodes {
 			n.boot()
@@ -67,13 +65,11 @@ func TestLocalAndDistributed(t *testing.T) {
 	})
 	for _, cut := range []bool{false, true} {
 		c := newCluster(t, "n1@h", "n2@h", "n3@h")
-		c.keeps = true
 		c.spec.Groups = [][]node.Name{{"n1@h"}, {"n2@h"}}
 		c.conf = func(cfg *machine.Config) {
 			if cfg.Self == "n3@h" { // its files are older than the entry of the app
 				cfg.Apps = []machine.AppConfig{{App: "myapp", Defined: true, Type: policy.Temporary, Start: true}}
 				cfg.Specification = c.applied(nil)
-				cfg.Digest = cfg.Specification.Digest
 			}
 		}
 		c.node("n1").boot()
@@ -95,7 +91,6 @@ func TestLocalAndDistributed(t *testing.T) {
 // old one.
 func TestPowerFailureWithOldFiles(t *testing.T) {
 	c := newCluster(t, "n1@h", "n2@h", "n3@h")
-	c.keeps = true
 	c.conf = func(cfg *machine.Config) { cfg.Apps[0].Start = true }
 	for _, n := range c.nodes {
 		n.boot()
@@ -307,7 +302,6 @@ func TestRecordWithoutItsOwner(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			c := threeNodes(t, often)
-			c.spec.Timeout = 0
 			c.starts("n1", "n2", "n3")
 			c.node("n3").call(machine.Command{Verb: machine.VerbTakeover, App: "myapp"})
 			c.run(5 * time.Second)
@@ -326,7 +320,6 @@ func TestSessionRecordSetBack(t *testing.T) {
 	for _, state := range []policy.SessionState{policy.SessionLive, policy.SessionDead} {
 		t.Run(string(state), func(t *testing.T) {
 			c := threeNodes(t, often)
-			c.spec.Timeout = 0
 			c.starts("n1", "n2", "n3")
 			key, owner := policy.NodeKey("n3@h"), c.node("n3")
 			owner.call(machine.Command{Verb: machine.VerbTakeover, App: "myapp"})

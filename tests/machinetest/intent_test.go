@@ -20,7 +20,6 @@ func TestCommandsEndWithTheirCallers(t *testing.T) {
 	} {
 		for _, leaves := range []bool{true, false} {
 			c := threeNodes(t, often)
-			c.keeps = true
 			for _, n := range c.nodes {
 				n.kill()
 				n.boot()

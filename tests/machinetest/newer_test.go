@@ -51,7 +51,6 @@ func TestAnotherDigestOfTheSame(t *testing.T) {
 	for name, applied := range map[string]bool{"of the files": false, "applied": true} {
 		t.Run(name, func(t *testing.T) {
 			c := newCluster(t, "n1@h", "n2@h", "n3@h")
-			c.keeps = true
 			for _, n := range c.nodes {
 				n.boot()
 			}
@@ -63,7 +62,7 @@ func TestAnotherDigestOfTheSame(t *testing.T) {
 			c.conf = func(cfg *machine.Config) {
 				rec := *cfg.Specification
 				rec.Digest += " in other words"
-				cfg.Specification, cfg.Digest = &rec, rec.Digest
+				cfg.Specification = &rec
 			}
 			for _, n := range c.nodes {
 				n.kill()

@@ -12,7 +12,7 @@ import (
 // listed makes a cluster of n1, n2 and n3, with one app that has this list.
 func listed(t *testing.T, list ...string) *cluster {
 	c := newCluster(t, "n1@h", "n2@h", "n3@h")
-	c.spec.Groups, c.keeps = groupsOf(list), true
+	c.spec.Groups = groupsOf(list)
 	for _, n := range c.nodes {
 		n.boot()
 	}

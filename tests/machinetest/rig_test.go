@@ -19,7 +19,7 @@ func distributedApp(s policy.Spec) machine.AppConfig {
 
 func clusterWith(t *testing.T, apps ...machine.AppConfig) *cluster {
 	c := newCluster(t, "n1@h", "n2@h", "n3@h")
-	c.keeps, c.apps = true, apps
+	c.apps = apps
 	return c
 }
 

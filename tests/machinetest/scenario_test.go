@@ -70,8 +70,6 @@ func scenarioCluster(t *testing.T, d *datadriven.TestData) *cluster {
 			c.sync = machine.Sync{Mandatory: names, Timeout: policy.Timeout(duration(t, v)), Defined: true}
 		case "classic":
 			c.spec.FullStart = false
-		case "keeps":
-			c.keeps = true
 		default:
 			t.Fatalf("unknown argument %s", arg.Key)
 		}

@@ -106,8 +106,7 @@ func TestStartAtBootIsTriedAgain(t *testing.T) {
 // must still move the app.
 func TestInfinityAfterALostBucket(t *testing.T) {
 	lose := func(t *testing.T) *cluster {
-		c := threeNodes(t, often, "n1", "n2", "n3")
-		c.spec.Timeout = policy.Infinite
+		c := threeNodesWith(t, func(s *policy.Spec) { s.Timeout = policy.Infinite }, often, "n1", "n2", "n3")
 		c.node("n1").kill()
 		c.run(time.Minute)
 		c.cells, c.rev, c.identity = map[policy.Key]policy.Record{}, 0, "bucket-2"
@@ -172,7 +171,6 @@ func TestSessionThatNobodyHasRead(t *testing.T) {
 // to write them again. The applied specification must still be in use, and no node may exit.
 func TestAppliedSpecificationAfterALostBucket(t *testing.T) {
 	c := newCluster(t, "n1@h", "n2@h", "n3@h")
-	c.keeps = true
 	for _, n := range c.nodes {
 		n.boot()
 	}
@@ -223,7 +221,6 @@ func TestAppClaimedByANodeThatStops(t *testing.T) {
 // others.
 func TestOldNodeMeetsANewCluster(t *testing.T) {
 	c := newCluster(t, "n1@h", "n2@h", "n3@h")
-	c.keeps = true
 	s := c.spec
 	c.apps = []machine.AppConfig{{App: "myapp", Spec: &s, Defined: true, Type: policy.Temporary, Start: true}}
 	for _, n := range c.nodes {

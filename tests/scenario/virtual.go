@@ -73,7 +73,7 @@ func (w *virtual) configure(cfg *machine.Config) {
 		panic(err) // Do does not boot a node with such a configuration
 	}
 	cfg.Specification = applied(c.Specs)
-	cfg.Apps, cfg.Digest, cfg.NewCluster = appsOf(c), cfg.Specification.Digest, w.alone
+	cfg.Apps, cfg.NewCluster = appsOf(c), w.alone
 	cfg.Sync = machine.Sync{Mandatory: c.Sync.Mandatory, Optional: c.Sync.Optional, Timeout: c.Sync.Timeout, Defined: c.Sync.Defined}
 	cfg.FirstBoot = c.Nodes()
 }

@@ -115,7 +115,7 @@ func (w *World) config(a *agent, nonce policy.Nonce) machine.Config {
 	files := w.files(w.round.faults && w.versions.happens(oldFilesChance))
 	return machine.Config{
 		Self: a.name, Agent: nonce, Host: a.host.id, PID: int(a.life), Started: uint64(a.life), UID: 1,
-		Lease: a.lease, Apps: w.appConfigs(a, files), Sync: w.Knobs.Sync, Cluster: "sim", Digest: files.Digest, Specification: files,
+		Lease: a.lease, Apps: w.appConfigs(a, files), Sync: w.Knobs.Sync, Cluster: "sim", Specification: files,
 		FirstBoot: w.Knobs.Nodes, Memory: a.disk, Version: "sim",
 		NewID: w.id,
 		Wall:  func() policy.Time { return policy.Time((w.now + a.host.date).Milliseconds()) },

@@ -281,7 +281,7 @@ var teeth = []tooth{
 		{inMachine + "claim.go", " || m.awaitsHeartbeats(a)", ""},
 	}},
 	{name: "a local app starts without an announcement", by: `L1`, edits: []edit{
-		{inMachine + "local.go", "if !m.spec.kept || m.cfg.Hidden {", "if true {"},
+		{inMachine + "local.go", "if m.cfg.Hidden {", "if true {"},
 	}},
 	{name: "a local app is taken to end with the lease", by: `L1`, edits: []edit{
 		{inMachine + "local.go", "rec.State == policy.SessionClosed || rec.State == policy.SessionDead", "rec.State.Over()"},

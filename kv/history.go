@@ -87,7 +87,7 @@ func (h *History) ensure(ctx context.Context, want jetstream.StreamConfig) error
 	return nil
 }
 
-// Append adds an event and returns its sequence. If the event has a Life, repeated calls within two
+// Append adds an event and returns its sequence. If the event has a Process, repeated calls within two
 // minutes add it only once. After an error the event may have been added.
 func (h *History) Append(ctx context.Context, e audit.Event) (uint64, error) {
 	e.Seq, e.Time = 0, e.Time.UTC()
@@ -97,7 +97,7 @@ func (h *History) Append(ctx context.Context, e audit.Event) (uint64, error) {
 	}
 	msg := nats.NewMsg(h.prefix + string(e.Type) + "." + node.Token(cmp.Or(string(e.App), string(e.Node), "_")))
 	msg.Data = body
-	if e.Life != "" {
+	if e.Process != "" {
 		msg.Header.Set(jetstream.MsgIDHeader, e.ID())
 	}
 	ctx, cancel := context.WithTimeout(ctx, writeMax)

@@ -57,7 +57,7 @@ func TestEventsAreReadAsTheyWereAppended(t *testing.T) {
 				t.Errorf("an empty stream has %v", got)
 			}
 			want := event(audit.Failover, "my@app", "n2@h", "n1@h")
-			want.Life, want.N = "life", 1
+			want.Process, want.N = "life", 1
 			seq := add(t, l, want)
 			if again := add(t, l, want); again != seq {
 				t.Errorf("repeated at %d, the first is at %d", again, seq)
@@ -209,7 +209,7 @@ func TestFollowDeliversOldAndNewEvents(t *testing.T) {
 	servers[0].Shutdown()
 	var seq uint64
 	exit := event(audit.AppExited, "a", "n1@h", "")
-	exit.Life, exit.N = "life", 1
+	exit.Process, exit.N = "life", 1
 	await(t, "an append after the loss of a server", func() bool {
 		var err error
 		seq, err = l.Append(t.Context(), exit)

@@ -192,7 +192,7 @@ func (c *certifier) Certify(ctx context.Context) error {
 	writer := c.watched.Agent + "/warden"
 	event := audit.Event{
 		Time: time.Now().UTC().Truncate(time.Millisecond), Type: audit.Certified, Node: c.written.Node, Detail: "its warden killed its processes",
-		Session: c.written.Session, Op: string(machine.OpCertify), By: c.watched.Node, Life: writer, N: 1,
+		Session: c.written.Session, Op: string(machine.OpCertify), By: c.watched.Node, Process: writer, N: 1,
 		Clock: cmp.Or(samehost.ClockID(), string(writer)), Mono: samehost.Boottime(), Sent: c.sent,
 	}
 	_ = c.retry(ctx, wardenRetry, "the proof of death is not in the history yet", func() error {

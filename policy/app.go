@@ -1,5 +1,5 @@
 // Package policy defines regent's terms: apps and their specifications, the records in the store,
-// the lease, and the choice of a node for an app.
+// and the lease.
 //
 // It has no clock, no state and no I/O. Package policy/machine applies its rules over time.
 package policy

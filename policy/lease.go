@@ -77,10 +77,6 @@ func (l Lease) Fence() time.Duration {
 // Suspicion is how long a node may be silent before others suspect it: three heartbeats.
 func (l Lease) Suspicion() time.Duration { return 3 * l.Heartbeat }
 
-// TRes is how long other nodes keep a free app for the node that asked for it. Then any node may
-// claim the app.
-func (l Lease) TRes() time.Duration { return l.TTL }
-
 // FailoverMax is the longest time from the loss of a machine until another node claims its apps. It
 // assumes a failover timeout of 0 and no proof of death other than the end of the lease.
 func (l Lease) FailoverMax() time.Duration { return l.TTL + time.Second }

@@ -113,7 +113,7 @@ func findingsText(findings []audit.Finding, skew time.Duration) string {
 		for _, e := range f.Evidence {
 			text += fmt.Sprintf("  event %-6d %s\n", e.Seq, eventLine(e))
 			text += fmt.Sprintf("               by %s, at %v of clock %s, number %d of life %s\n",
-				orDash(e.By), e.Mono, orDash(e.Clock), e.N, orDash(e.Life))
+				orDash(e.By), e.Mono, orDash(e.Clock), e.N, orDash(e.Process))
 		}
 		for _, r := range f.Records {
 			text += fmt.Sprintf("  record %-6s revision %d: owner %s, epoch %d, highest %d\n", r.Key, r.Rev, orDash(r.Owner), r.Epoch, r.High)
@@ -126,7 +126,7 @@ func summaryText(r audit.Report, skew time.Duration) string {
 	text := fmt.Sprintf("events       %d", r.Events)
 	if r.Events > 0 {
 		from, to := r.From.UTC().Format(time.RFC3339), r.To.UTC().Format(time.RFC3339)
-		text += fmt.Sprintf(", %d to %d, from %s to %s, written by %d processes", r.First, r.Last, from, to, r.Lives)
+		text += fmt.Sprintf(", %d to %d, from %s to %s, written by %d processes", r.First, r.Last, from, to, r.Processes)
 	}
 	text += fmt.Sprintf("\napps         %d: %d claims, %d instances, %d of them running\n", r.Apps, r.Claims, r.Instances, r.Running)
 	text += fmt.Sprintf("successions  %d judged exactly, %d by the time of day (give or take %v), %d not judged\n",

@@ -169,7 +169,7 @@ func TestHistoryIsBounded(t *testing.T) {
 			r.t.Errorf("after the outage %+v, %+v", last, st)
 		}
 		for i, l := range lines[:len(lines)-1] {
-			if l.N != uint64(i+1) || l.Lost != 0 || l.Mono == 0 || l.Time.IsZero() || l.Life == "" || l.By == "" || l.Clock == "" {
+			if l.N != uint64(i+1) || l.Lost != 0 || l.Mono == 0 || l.Time.IsZero() || l.Process == "" || l.By == "" || l.Clock == "" {
 				r.t.Fatalf("line %d is %+v", i, l)
 			}
 		}

@@ -34,7 +34,7 @@ func (a *Agent) Note(e audit.Event) {
 	if e.Who != nil {
 		e.Who = &access.Caller{Name: truncate(e.Who.Name), Role: e.Who.Role, From: truncate(e.Who.From)}
 	}
-	e.By, e.Life, e.Clock = a.opts.Self, a.opts.ID, a.clockName
+	e.By, e.Process, e.Clock = a.opts.Self, a.opts.ID, a.clockName
 	e.Mono = cmp.Or(e.Mono, time.Duration(a.opts.Clock.Now()))
 	e.Time = time.UnixMilli(a.opts.Clock.Wall()).UTC()
 	a.history.add(e)
@@ -200,7 +200,7 @@ func (j *Journal) load(path string) (lines []byte) {
 	text, _ := io.ReadAll(io.LimitReader(f, 2*journalMax))
 	for line := range bytes.SplitSeq(text, []byte("\n")) {
 		var e audit.Event
-		if json.Unmarshal(line, &e) == nil && e.Life != "" && e.N != 0 {
+		if json.Unmarshal(line, &e) == nil && e.Process != "" && e.N != 0 {
 			j.old = append(j.old, e)
 			lines = fmt.Appendf(lines, "%s\n", line)
 		}

@@ -13,7 +13,7 @@ import (
 )
 
 func event(n uint64, what audit.EventType) *audit.Event {
-	return &audit.Event{Type: what, Node: "n1@h", Mono: 5, Life: "life", N: n}
+	return &audit.Event{Type: what, Node: "n1@h", Mono: 5, Process: "life", N: n}
 }
 
 // Events stay in the journal over several restarts, until the store has them.
@@ -26,7 +26,7 @@ func TestJournalSurvivesRestarts(t *testing.T) {
 			t.Fatalf("life %d finds %d events", life, len(left))
 		}
 		if life > 0 {
-			if e := left[len(left)-1]; e.Type != audit.Fenced || e.N != uint64(2*life) || e.Life != "life" || e.Node != "n1@h" || e.Mono != 5 {
+			if e := left[len(left)-1]; e.Type != audit.Fenced || e.N != uint64(2*life) || e.Process != "life" || e.Node != "n1@h" || e.Mono != 5 {
 				t.Errorf("the last is %+v", e)
 			}
 		}
@@ -68,7 +68,7 @@ func TestJournalReadsWhatItCan(t *testing.T) {
 	if err := os.WriteFile(filepath.Join(dir, journalNow), []byte(text), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	if left := journalIn(t, dir).old; len(left) != 1 || left[0].Life != "l" {
+	if left := journalIn(t, dir).old; len(left) != 1 || left[0].Process != "l" {
 		t.Errorf("left %+v", left)
 	}
 }

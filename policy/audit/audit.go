@@ -76,7 +76,7 @@ type Report struct {
 	First       uint64    `json:"first"`  // sequence number of the first event
 	Last        uint64    `json:"last"`
 	From, To    time.Time `json:"-"`     // by the clocks of the nodes that wrote the events
-	Lives       int       `json:"lives"` // node processes that wrote events
+	Processes   int       `json:"lives"` // node processes that wrote events
 	Apps        int       `json:"apps"`
 	Claims      int       `json:"claims"`
 	Instances   int       `json:"instances"`
@@ -112,7 +112,7 @@ func Check(events []Event, records []policy.Record, opts Options) Report {
 
 // find reports a violation.
 func (h *history) find(kind Kind, app policy.App, o order, evidence []*Event, format string, args ...any) {
-	f := Finding{Kind: kind, App: app, Exact: o != byDay, Text: fmt.Sprintf(format, args...), Records: []Revision{}}
+	f := Finding{Kind: kind, App: app, Exact: o != byTimeOfDay, Text: fmt.Sprintf(format, args...), Records: []Revision{}}
 	for _, e := range evidence {
 		f.Evidence = append(f.Evidence, *e)
 	}

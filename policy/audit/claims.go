@@ -39,8 +39,8 @@ func (h *history) checkStarts(a *app) {
 	started := map[[2]policy.Nonce]bool{}
 	for _, in := range a.instances {
 		s := in.start
-		c, under := h.claimOf(s, claims[s.Epoch]), [2]policy.Nonce{s.Life, s.Claim}
-		if c != nil && c.Life == s.Life && !started[under] && h.writers[s.Life].missing(c.N, s.N) == 0 {
+		c, under := h.claimOf(s, claims[s.Epoch]), [2]policy.Nonce{s.Process, s.Claim}
+		if c != nil && c.Process == s.Process && !started[under] && h.writers[s.Process].missing(c.N, s.N) == 0 {
 			first = append(first, s)
 		}
 		started[under] = true
@@ -57,7 +57,7 @@ func (h *history) claimOf(s *Event, claims []*Event) (own *Event) {
 		switch {
 		case c.Session != s.Session || c.Claim != s.Claim:
 			other = c
-		case c.Life != s.Life || c.N < s.N:
+		case c.Process != s.Process || c.N < s.N:
 			own = c
 		}
 	}
@@ -65,7 +65,7 @@ func (h *history) claimOf(s *Event, claims []*Event) (own *Event) {
 	case own != nil:
 	case other != nil:
 		h.find(TwoClaims, s.App, byClock, []*Event{other, s}, "%s started %s by epoch %d, which belongs to %s", s.Node, s.App, s.Epoch, other.Node)
-	case h.writers[s.Life].missing(0, s.N) > 0:
+	case h.writers[s.Process].missing(0, s.N) > 0:
 		h.gap(1, "instances whose claim would be among events that are missing")
 	default:
 		h.find(WithoutClaim, s.App, byClock, []*Event{s}, "%s started %s by epoch %d and had not claimed it", s.Node, s.App, s.Epoch)
@@ -94,7 +94,7 @@ func (h *history) checkGrowth(name policy.App, what string, list []*Event) {
 			if was := onClock[e.Clock]; was == nil || e.Mono < was.Mono {
 				onClock[e.Clock] = e
 			}
-			if ever == nil || learned(e).day().Before(learned(ever).day()) {
+			if ever == nil || learned(e).timeOfDay().Before(learned(ever).timeOfDay()) {
 				ever = e
 			}
 		}
@@ -106,7 +106,7 @@ func (h *history) checkAlive(e *Event, what string) {
 	for _, end := range h.ends[e.Session] {
 		if o := h.before(sent(end), learned(e)); o != unknown {
 			h.find(AfterEnd, e.App, o, []*Event{end, e}, "%s %s %s by epoch %d %v after the end of its session (%s)",
-				e.Node, what, e.App, e.Epoch, learned(e).day().Sub(sent(end).day()).Round(time.Microsecond), end.Type)
+				e.Node, what, e.App, e.Epoch, learned(e).timeOfDay().Sub(sent(end).timeOfDay()).Round(time.Microsecond), end.Type)
 			return
 		}
 	}

@@ -32,12 +32,12 @@ type Event struct {
 	// The following fields are the evidence. Some events lack some of them.
 	Session policy.Session `json:"session,omitempty"` // the session that the event is about
 	Claim   policy.Nonce   `json:"claim,omitempty"`   // nonce of the claim
-	Run     uint64         `json:"run,omitempty"`     // the instance; numbered within Life
+	Run     uint64         `json:"run,omitempty"`     // the instance; numbered within Process
 	Op      string         `json:"op,omitempty"`      // the write that was acknowledged
 	By      node.Name      `json:"by,omitempty"`      // the node that wrote the event
-	Life    policy.Nonce   `json:"life,omitempty"`    // the process of that node
-	N       uint64         `json:"n,omitempty"`       // counts the events of Life from 1
-	Lost    uint64         `json:"lost,omitempty"`    // how many events of Life before this one were dropped for lack of space
+	Process policy.Nonce   `json:"life,omitempty"`    // the process of that node
+	N       uint64         `json:"n,omitempty"`       // counts the events of Process from 1
+	Lost    uint64         `json:"lost,omitempty"`    // how many events of Process before this one were dropped for lack of space
 	Clock   string         `json:"clock,omitempty"`   // the clock of Mono and Sent
 	Mono    time.Duration  `json:"mono,omitempty"`    // when the node learned of it
 	Sent    time.Duration  `json:"sent,omitempty"`    // when the acknowledged request was sent
@@ -51,7 +51,7 @@ type Event struct {
 func (e *Event) Newer() bool { return e.Schema > schema }
 
 // ID identifies the event. It stays the same if the event is written again.
-func (e *Event) ID() string { return string(e.Life) + "-" + strconv.FormatUint(e.N, 10) }
+func (e *Event) ID() string { return string(e.Process) + "-" + strconv.FormatUint(e.N, 10) }
 
 // Text returns the detail and who gave the command.
 func (e *Event) Text() string { return access.ByWhom(e.Detail, e.Who) }

@@ -45,7 +45,7 @@ func newHistory(events []Event, opts Options) *history {
 	seen := map[string]bool{}
 	for _, e := range slices.SortedStableFunc(slices.Values(events), func(a, b Event) int { return cmp.Compare(a.Seq, b.Seq) }) {
 		if id := e.ID(); !seen[id] { // a node writes an event again if the answer was lost
-			seen[id] = e.Life != "" && e.N != 0
+			seen[id] = e.Process != "" && e.N != 0
 			h.report.countEvent(&e)
 			h.add(&e)
 		}
@@ -64,7 +64,7 @@ func newHistory(events []Event, opts Options) *history {
 	if opts.Middle {
 		h.gap(1, "everything before the beginning: the stream was trimmed, or only a part was asked for")
 	}
-	h.report.Lives, h.report.Apps = len(h.writers), len(h.apps)
+	h.report.Processes, h.report.Apps = len(h.writers), len(h.apps)
 	return h
 }
 
@@ -89,13 +89,13 @@ func (h *history) add(e *Event) {
 		h.gap(1, gapNewer)
 		return
 	}
-	if e.Life == "" || e.N == 0 || e.Clock == "" {
+	if e.Process == "" || e.N == 0 || e.Clock == "" {
 		if slices.Contains([]EventType{Claimed, AppStarting, AppStopped, AppExited, AppStartFailed, Fenced, Certified}, e.Type) {
 			h.gap(1, "events of an older version, which say too little")
 		}
 		return
 	}
-	h.writers[e.Life] = append(h.writers[e.Life], e)
+	h.writers[e.Process] = append(h.writers[e.Process], e)
 	switch e.Type {
 	case Fenced, Certified, NodeDown, NodeLeft:
 		if e.Session != "" {
@@ -167,9 +167,9 @@ func groupBy[T any, K cmp.Ordered](list []T, key func(T) K) (groups [][]T) {
 type order int
 
 const (
-	unknown order = iota
-	byClock       // before it, by one clock or by the numbers of one process
-	byDay         // before it by more than Skew, by the time of day
+	unknown     order = iota
+	byClock           // before it, by one clock or by the numbers of one process
+	byTimeOfDay       // before it by more than Skew, by the time of day
 )
 
 // moment is a point in time on the clock of event e.
@@ -183,13 +183,13 @@ type moment struct {
 func learned(e *Event) moment { return moment{e, e.Mono} }
 func sent(e *Event) moment    { return moment{e, cmp.Or(e.Sent, e.Mono)} }
 
-// day converts a moment to the time of day.
-func (m moment) day() time.Time { return m.e.Time.Add(m.mono - m.e.Mono) }
+// timeOfDay converts a moment to the time of day.
+func (m moment) timeOfDay() time.Time { return m.e.Time.Add(m.mono - m.e.Mono) }
 
 // before reports whether a was certainly earlier than b.
 func (h *history) before(a, b moment) order {
 	switch {
-	case a.e.Life == b.e.Life && a.e.N != b.e.N:
+	case a.e.Process == b.e.Process && a.e.N != b.e.N:
 		if a.e.N < b.e.N {
 			return byClock
 		}
@@ -197,11 +197,11 @@ func (h *history) before(a, b moment) order {
 		if a.mono < b.mono {
 			return byClock
 		}
-	case a.day().Add(h.opts.Skew).Before(b.day()):
-		return byDay
+	case a.timeOfDay().Add(h.opts.Skew).Before(b.timeOfDay()):
+		return byTimeOfDay
 	}
 	return unknown
 }
 
 // oneClock reports whether two events have the same clock.
-func oneClock(a, b *Event) bool { return a.Life == b.Life || a.Clock == b.Clock }
+func oneClock(a, b *Event) bool { return a.Process == b.Process || a.Clock == b.Clock }

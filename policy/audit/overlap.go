@@ -65,7 +65,7 @@ func (h *history) checkOutlived(y *instance, lower []*instance) {
 // x has ended with its session.
 func (h *history) checkSuccession(x, y *instance) {
 	a, b, name := x.start, y.start, x.start.App
-	sameWriter := a.Life == b.Life
+	sameWriter := a.Process == b.Process
 	end, late := x.end, (*Event)(nil)
 	if end == nil && !sameWriter {
 		if end = h.sessionEndBy(a.Session, b); end == nil {
@@ -79,7 +79,7 @@ func (h *history) checkSuccession(x, y *instance) {
 		h.report.Exact++
 	case end != nil:
 		h.report.TimeOfDay++
-	case sameWriter && a.N < b.N && h.writers[a.Life].missing(a.N, b.N) == 0:
+	case sameWriter && a.N < b.N && h.writers[a.Process].missing(a.N, b.N) == 0:
 		h.find(Overlap, name, byClock, []*Event{a, b}, "%s started %s twice (epochs %d and %d) and nothing ended between", a.Node, name, a.Epoch, b.Epoch)
 	case late != nil:
 		h.find(Overlap, name, h.before(learned(b), learned(late)), []*Event{a, b, late},
@@ -107,7 +107,7 @@ func (h *history) sessionEndBy(session policy.Session, e *Event) (maybe *Event) 
 // wentOnAfter returns an event which shows that the session of the start a went on after the start
 // b. It stops at a missing event, because that one may have been the end of a's instance.
 func (h *history) wentOnAfter(a, b *Event) *Event {
-	for i, e := range h.writers[a.Life].from(a.N) {
+	for i, e := range h.writers[a.Process].from(a.N) {
 		if e.N != a.N+uint64(i) {
 			break
 		}

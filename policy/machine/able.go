@@ -117,7 +117,7 @@ type failure struct {
 	tryAgain Instant       // when this node may be chosen again
 	pause    time.Duration // length of the pause until then
 	retries  bool          // the pause is over, and the others were told
-	recalled bool          // see recallFailure
+	recalled bool          // the record was checked for failures from before this process started
 }
 
 // The pause after a failed start doubles each time.
@@ -134,6 +134,13 @@ func (m *Machine) failedHere(a *app, why string) {
 	a.pause = min(max(2*a.pause, failurePause), failurePauseMax)
 	a.failed, a.take, a.tryAgain, a.retries = why, takeNone, m.now.Add(a.pause), false
 	m.heartbeat.changed = true
+}
+
+// clearFailure lets this node start the app again, and tells the other nodes.
+func (m *Machine) clearFailure(a *app) {
+	if a.failed != "" {
+		a.failed, m.heartbeat.changed = "", true
+	}
 }
 
 // mayTryAgain reports whether a node may run an app that has failed there: its pause is over, and
@@ -159,7 +166,7 @@ func (m *Machine) decideFailure(a *app) {
 // the app. A takeover would stop that instance for nothing.
 func (m *Machine) noteBroken(a *app) {
 	switch {
-	case a.intent != nil || a.run != nil: // a real start will tell
+	case a.intent != nil || a.run != nil: // a real start shows whether the command works
 		a.Broken = ""
 	case a.Broken != "" && a.rec != nil && m.live(a.rec.Owner) && a.rec.Owner.Node != m.cfg.Self && a.listed(m.cfg.Self):
 		m.failedHere(a, a.Broken)

@@ -19,21 +19,21 @@ import (
 
 // alarms is what this node remembers of one app's claims and alarms.
 type alarms struct {
-	high   policy.Epoch    // highest epoch that the mirror has shown
-	highIn policy.Identity // in this bucket
-	highAt policy.Revision // at this revision
-	claims []policy.Slot   // the latest claims in records, oldest first
-	owner  policy.Nonce    // claim of the owner in the mirror
-	up     bool            // the mirror has shown that this owner runs the app
-	upRev  policy.Revision // at this revision
-	mark   uint64          // number of our last heartbeat at that moment
-	said   []string        // keys of the latest alarms
-	at     Instant         // when the last alarm was raised; 0: never
+	high        policy.Epoch    // highest epoch that the mirror has shown
+	highIn      policy.Identity // in this bucket
+	highAt      policy.Revision // at this revision
+	claims      []policy.Slot   // the latest claims in records, oldest first
+	owner       policy.Nonce    // claim of the owner in the mirror
+	up          bool            // the mirror has shown that this owner runs the app
+	upRev       policy.Revision // at this revision
+	upHeartbeat uint64          // number of our last heartbeat at that moment
+	raised      []string        // keys of the latest alarms
+	at          Instant         // when the last alarm was raised; 0: never
 }
 
 const (
 	claimsMax = 16 // claims of one app that are remembered
-	saidMax   = 32 // alarms of one app that are remembered
+	raisedMax = 32 // alarms of one app that are remembered
 	// alarmEvery is the least time between two alarms about one app, so that forged records can't
 	// fill the history. If the fault lasts, its alarm comes later.
 	alarmEvery = Instant(time.Second)
@@ -46,15 +46,15 @@ func appendLimited[T any](list []T, v T, limit int) []T {
 }
 
 // alarm raises an alarm about an app, once for each key.
-func (m *Machine) alarm(a *app, key string, h audit.Event) {
+func (m *Machine) alarm(a *app, key string, event audit.Event) {
 	l := &a.alarms
-	if slices.Contains(l.said, key) || l.at != 0 && m.now < l.at+alarmEvery {
+	if slices.Contains(l.raised, key) || l.at != 0 && m.now < l.at+alarmEvery {
 		return
 	}
 	l.at = m.now
-	l.said = appendLimited(l.said, key, saidMax)
-	h.Type, h.App = audit.DoubleOwner, a.App
-	m.emit(h)
+	l.raised = appendLimited(l.raised, key, raisedMax)
+	event.Type, event.App = audit.DoubleOwner, a.App
+	m.emit(event)
 }
 
 // checkEpochOrder checks a record in the mirror. Revisions are compared only here, since an answer
@@ -84,7 +84,7 @@ func (m *Machine) checkEpochOrder(c policy.Record) {
 		l.owner, l.up = rec.Owner.Nonce, false
 	}
 	if !rec.Owner.Empty() && rec.Phase == policy.PhaseRunning && !l.up {
-		l.up, l.upRev, l.mark = true, c.Rev, m.heartbeat.n
+		l.up, l.upRev, l.upHeartbeat = true, c.Rev, m.heartbeat.n
 	}
 }
 
@@ -149,5 +149,5 @@ func (m *Machine) provesSecondInstance(a *app, b *Heartbeat, ab *AppHeartbeat) b
 	// The sender had seen the bucket up to the owner's start, or had heard a later heartbeat of ours.
 	seen := b.Identity != "" && b.Identity == m.bucket.identity && b.Seq >= l.upRev
 	echo := slices.IndexFunc(b.Heard, func(e Echo) bool { return e.Agent == m.cfg.Agent })
-	return seen || echo >= 0 && b.Heard[echo].N > l.mark
+	return seen || echo >= 0 && b.Heard[echo].N > l.upHeartbeat
 }

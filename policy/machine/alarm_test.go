@@ -147,7 +147,7 @@ func TestAlarmEpochWentBack(t *testing.T) {
 // same bucket proves nothing, whatever this node was acknowledged meanwhile.
 func TestNoAlarmForAnOldMirror(t *testing.T) {
 	r, owner, before := rivals(t)
-	old := policy.View{Snapshot: true, Identity: bucketID, Seq: r.rev - 1, Records: []policy.Record{r.cells[policy.AppKey(theApp)]}}
+	old := policy.View{Snapshot: true, Identity: bucketID, Seq: r.rev - 1, Records: []policy.Record{r.records[policy.AppKey(theApp)]}}
 	rec := ownedBy(before, 4)
 	old.Records[0].App, old.Records[0].Rev = &rec, 3
 	r.put(ownedBy(owner, 6))
@@ -201,7 +201,7 @@ func TestAdoptedSessionEndsWithItsBucket(t *testing.T) {
 	r.unknown(w)
 	r.reread()
 	r.write(OpRenew)
-	r.cells = map[policy.Key]policy.Record{}
+	r.records = map[policy.Key]policy.Record{}
 	r.step(Viewed{View: policy.View{Snapshot: true, Identity: "another", Seq: 2}})
 	r.pass(r.m.quarantine() + 100*time.Millisecond)
 	r.write(OpRegister)

@@ -41,7 +41,7 @@ func (m *Machine) addApp(ac AppConfig) *app {
 	putSorted(&m.apps, a, func(a *app) policy.App { return a.App })
 	m.appOf[ac.App] = a
 	for _, mb := range m.members {
-		a.said = max(a.said, mb.apps[ac.App].Epoch)
+		a.reported = max(a.reported, mb.apps[ac.App].Epoch)
 	}
 	m.disk.recallApp(a)
 	return a
@@ -133,9 +133,7 @@ func (m *Machine) appWriteAccepted(r *request, value policy.Record) {
 	case OpClaim:
 		a.claim = r.claim
 		a.take, a.asked = takeNone, false
-		if a.failed != "" {
-			a.failed, m.heartbeat.changed = "", true // this node tries again
-		}
+		m.clearFailure(a)
 		if old.First != policy.FirstNone {
 			a.crashes.ends = nil // a new start resets the restart limit
 		}
@@ -187,7 +185,7 @@ func (m *Machine) isRunning(a *app) bool {
 	return a.rec != nil && a.rec.Phase == policy.PhaseRunning && m.live(a.rec.Owner)
 }
 
-// learnApp takes a value of an app's record.
+// learnApp stores a new value of an app's record, and updates everything that depends on the record.
 func (m *Machine) learnApp(c policy.Record) {
 	a := m.appOf[policy.App(c.Key.Name)]
 	if a == nil || a.Spec == nil {
@@ -226,8 +224,8 @@ func (m *Machine) learnApp(c policy.Record) {
 	a.yieldToCommand(c.App)
 	a.rec, a.last, a.missing = c.App, c.App, 0
 	m.noteEpoch(a, c.App.High)
-	if c.App.First != policy.FirstNone && !m.owns(a) && !m.mine(c.App.Next) && a.failed != "" && a.started {
-		a.failed, m.heartbeat.changed = "", true // the app was started again, so this node may try again
+	if c.App.First != policy.FirstNone && !m.owns(a) && !m.mine(c.App.Next) && a.started {
+		m.clearFailure(a) // the app was started again, so this node may try again
 	}
 	if c.App.First != policy.FirstWait {
 		a.firstStart.ended = nil

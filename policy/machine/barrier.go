@@ -59,14 +59,14 @@ func (m *Machine) absent(list []node.Name) []node.Name {
 
 func (in RefusedBy) apply(m *Machine) {
 	if in.Node != m.cfg.Self {
-		m.member(in.Node).refused = true
+		m.member(in.Node).otherCookie = true
 		m.markDirty()
 	}
 }
 
 func (m *Machine) describeAbsent(nodes []node.Name) (texts []string) {
 	for _, n := range nodes {
-		if mb := m.memberOf[n]; mb != nil && mb.refused {
+		if mb := m.memberOf[n]; mb != nil && mb.otherCookie {
 			n += " (refused: other cookie)"
 		}
 		texts = append(texts, string(n))

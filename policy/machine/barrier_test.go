@@ -216,10 +216,10 @@ func TestHeartbeats(t *testing.T) {
 	}
 	t.Run("at once when something changes", func(t *testing.T) {
 		r := newRig(t)
-		n := r.beat.N
+		n := r.heartbeat.N
 		r.call(VerbPermit, permitted(false))
-		if r.beat.N != n+1 || r.beat.Apps[0].Unable != status.StandingDenied {
-			t.Errorf("beat = %+v", r.beat)
+		if r.heartbeat.N != n+1 || r.heartbeat.Apps[0].Unable != status.StandingDenied {
+			t.Errorf("beat = %+v", r.heartbeat)
 		}
 	})
 	t.Run("a brief one leaves what a full one said", func(t *testing.T) {

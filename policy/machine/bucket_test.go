@@ -137,7 +137,7 @@ func TestTrustInABucket(t *testing.T) {
 		}
 		r.disk = nil
 		r.step(Remembered{Req: d.Req})
-		r.pass(diskAgain - time.Millisecond)
+		r.pass(retryAfterFailedWrite - time.Millisecond)
 		r.noWrite()
 		r.pass(50 * time.Millisecond)
 		r.step(Remembered{Req: r.disk[0].Req, OK: true})
@@ -179,7 +179,7 @@ func TestTrustInABucket(t *testing.T) {
 		deadline := r.m.session.deadline
 		seen := r.now
 		another(r)
-		r.cells = map[policy.Key]policy.Record{}
+		r.records = map[policy.Key]policy.Record{}
 		r.pass(deadline.Sub(r.now) - time.Millisecond)
 		r.quiet()
 		r.pass(time.Millisecond)
@@ -237,7 +237,7 @@ func TestTrustInABucket(t *testing.T) {
 		run, c := r.owns()
 		rec := ownedBy(p, 5)
 		theirs = policy.Record{Key: c.Key, Rev: c.Rev - 1, App: &rec}
-		r.cells[c.Key] = theirs
+		r.records[c.Key] = theirs
 		return r, run, theirs
 	}
 	t.Run("the sequence went back and on, past where it was", func(t *testing.T) {
@@ -287,7 +287,7 @@ func TestTrustInABucket(t *testing.T) {
 		r, _, theirs := setBack(t)
 		p := r.standby(n3)
 		p.vouches, p.view = true, bucketID
-		r.cells[theirs.Key] = theirs
+		r.records[theirs.Key] = theirs
 		r.rev = 500
 		r.snapshot()
 		p.says(func(*AppHeartbeat) {})
@@ -304,7 +304,7 @@ func TestTrustInABucket(t *testing.T) {
 		w := r.write(OpRunning)
 		lost = r.commit(w)
 		r.step(Wrote{Req: w.Req, Outcome: policy.OutcomeOK, Rev: lost.Rev})
-		r.cells[c.Key] = c
+		r.records[c.Key] = c
 		return r, s.Run, lost
 	}
 	t.Run("what was acknowledged is not in a mirror that has come as far", func(t *testing.T) {
@@ -353,7 +353,7 @@ func TestTrustInABucket(t *testing.T) {
 	t.Run("what was in no cell of a snapshot was not there", func(t *testing.T) {
 		r := newRig(t)
 		c := r.put(free(4))
-		delete(r.cells, c.Key)
+		delete(r.records, c.Key)
 		r.rev++
 		r.snapshot()
 		if r.trusts() {
@@ -378,7 +378,7 @@ func TestTrustInABucket(t *testing.T) {
 		"snapshot": func(r *rig) { r.rev = 500; r.snapshot() },
 		"change": func(r *rig) {
 			for rev := range r.rev + 1 {
-				for _, c := range r.cells {
+				for _, c := range r.records {
 					if c.Rev == rev {
 						r.step(r.change(c))
 					}
@@ -411,11 +411,11 @@ func TestVouchingForABucket(t *testing.T) {
 	r := bareRig(t, noMemory)
 	r.snapshot()
 	r.pass(2 * time.Second)
-	if r.beat.Vouches || r.beat.Memory || r.beat.Identity != bucketID {
-		t.Errorf("beat = %+v", r.beat)
+	if r.heartbeat.Vouches || r.heartbeat.Memory || r.heartbeat.Identity != bucketID {
+		t.Errorf("beat = %+v", r.heartbeat)
 	}
 	r = newRig(t)
-	if !r.beat.Vouches || !r.beat.Memory {
-		t.Errorf("beat = %+v", r.beat)
+	if !r.heartbeat.Vouches || !r.heartbeat.Memory {
+		t.Errorf("beat = %+v", r.heartbeat)
 	}
 }

@@ -276,8 +276,8 @@ func TestPermitCall(t *testing.T) {
 		if err := r.answer(); err != nil {
 			t.Error(err)
 		}
-		if run == 0 || r.beat.Apps[0].Unable != status.StandingDenied {
-			t.Errorf("beat = %+v", r.beat)
+		if run == 0 || r.heartbeat.Apps[0].Unable != status.StandingDenied {
+			t.Errorf("beat = %+v", r.heartbeat)
 		}
 	})
 	t.Run("away from the last: stopped, ok", func(t *testing.T) {

@@ -66,7 +66,7 @@ func (m *Machine) causeOwned(a *app, owner, next node.Name) status.Cause {
 	better := next != "" && a.Spec.Better(next, owner)
 	listed := a.listed(owner)
 	switch {
-	case rec.First != policy.FirstNone:
+	case a.startedAgain():
 		return status.CauseRestarted
 	case listed && !m.candidate(a, owner):
 		return status.CauseLeaving
@@ -131,13 +131,13 @@ func (m *Machine) awaitedFirst(a *app, next node.Name) bool {
 			return false
 		}
 		if n == m.cfg.Self {
-			return m.phase == PhaseUp && a.permitted && !a.started && (a.failed == "" || m.awaitsFailed(a))
+			return m.phase == PhaseUp && a.permitted && !a.started && (a.failed == "" || m.waitsAfterFailure(a))
 		}
 		if next != "" && next != m.cfg.Self { // that node decides for whom it waits
 			mb := m.memberOf[n]
-			return m.mayRun(a, mb) && !mb.apps[a.App].Started
+			return m.upAndAble(a, mb) && !mb.apps[a.App].Started
 		}
-		return m.unstarted(a, n)
+		return m.mayStillBeStarted(a, n)
 	})
 }
 

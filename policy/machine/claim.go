@@ -19,12 +19,12 @@ type claim struct {
 	spec          string // version of the specification that placed the app here
 	countsAsStart bool   // the owner is dead, but this counts as a start and not as a failover
 
-	state    claimState
-	progress startProgress
-	end      *runEnd // how its last instance ended; nil while the next one runs
-	ended    Instant // when
-	unsure   bool    // the mirror was lost then: the record must be read before the next start
-	restart  Instant // in claimRestarting: when the pause is over
+	state      claimState
+	progress   startProgress
+	end        *runEnd // how its last instance ended; nil while the next one runs
+	ended      Instant // when
+	mustReread bool    // the mirror was lost then: the record must be read before the next start
+	restart    Instant // in claimRestarting: when the pause is over
 }
 
 // claimState says whether an instance may start under a claim.
@@ -83,7 +83,7 @@ func (m *Machine) freeByRecord(a *app) bool {
 // to do so.
 func (m *Machine) nextGoesFirst(a *app) bool {
 	n := a.rec.Next
-	return m.live(n) && !m.mine(n) && !m.passed(a.since.Add(m.cfg.Lease.TRes()))
+	return m.live(n) && !m.mine(n) && !m.passed(a.since.Add(m.cfg.Lease.TTL))
 }
 
 func (m *Machine) sendClaim(a *app) {
@@ -121,7 +121,7 @@ func (m *Machine) writeClaim(a *app, op Op, c *claim, change func(*policy.AppRec
 func (m *Machine) startKind(a *app) (policy.StartKind, node.Name) {
 	rec := a.rec
 	switch {
-	case rec.First != policy.FirstNone:
+	case a.startedAgain():
 	case rec.Owner.Empty() || m.mine(rec.Owner):
 		passedOn := rec.StartKind == policy.StartTakeover || rec.StartKind == policy.StartFailover
 		if passedOn && rec.StartFrom != m.cfg.Self {
@@ -147,15 +147,15 @@ func (m *Machine) claimed(a *app, r *request, how string) audit.Event {
 }
 
 func (m *Machine) emitClaim(a *app, r *request) {
-	old, h := r.old, m.claimed(a, r, "")
-	m.emit(h)
-	h.Op, h.Sent = "", 0
+	old, event := r.old, m.claimed(a, r, "")
+	m.emit(event)
+	event.Op, event.Sent = "", 0
 	switch {
 	case !old.Owner.Empty() && old.Owner.Node != m.cfg.Self && old.First == policy.FirstNone && !a.claim.countsAsStart:
-		h.Type = audit.Failover
-		m.emit(h)
+		event.Type = audit.Failover
+		m.emit(event)
 	case a.claim.startKind == policy.StartTakeover, a.claim.startKind == policy.StartFailover && old.From == a.claim.from:
-		h.Type, h.From = audit.EventType(a.claim.startKind), a.claim.from // a live owner has passed the app on
-		m.emit(h)
+		event.Type, event.From = audit.EventType(a.claim.startKind), a.claim.from // a live owner has passed the app on
+		m.emit(event)
 	}
 }

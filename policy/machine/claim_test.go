@@ -120,7 +120,7 @@ func TestClaimHolds(t *testing.T) {
 	t.Run("owner ended and Timeout over: failover", func(t *testing.T) {
 		r := newRig(t, timeout(time.Second))
 		p := r.follow()
-		c := r.cells[policy.AppKey(theApp)]
+		c := r.records[policy.AppKey(theApp)]
 		p.ends(policy.SessionDead)
 		r.pass(950 * time.Millisecond)
 		r.noWrite()
@@ -133,7 +133,7 @@ func TestClaimHolds(t *testing.T) {
 	t.Run("failover of an app without start phases: normal (A-27)", func(t *testing.T) {
 		r := newRig(t, timeout(0), classic)
 		p := r.follow()
-		c := r.cells[policy.AppKey(theApp)]
+		c := r.records[policy.AppKey(theApp)]
 		p.ends(policy.SessionExpired)
 		r.wants(OpClaim, c, r.claimWrite(policy.StartNormal, nil))
 	})
@@ -198,7 +198,7 @@ func TestClaimHolds(t *testing.T) {
 		rec := free(4)
 		rec.Next = p.slot(0)
 		c := r.put(rec)
-		r.pass(r.lease().TRes() - time.Millisecond)
+		r.pass(r.lease().TTL - time.Millisecond)
 		r.noWrite()
 		r.pass(time.Millisecond)
 		r.wants(OpClaim, c, r.claimWrite(policy.StartNormal, nil))

@@ -20,7 +20,7 @@ func TestCloseSession(t *testing.T) {
 		}
 		r.pass(time.Second)
 		r.noWrite() // and no A3: the Timeout applies
-		old := r.cells[policy.NodeKey(n2)]
+		old := r.records[policy.NodeKey(n2)]
 		r.step(Exited{Run: run, Normal: true})
 		w := r.write(OpClose)
 		want := *old.Node
@@ -32,7 +32,7 @@ func TestCloseSession(t *testing.T) {
 		if r.exit == nil || r.exit.Code != 4 {
 			t.Errorf("exit = %+v", r.exit)
 		}
-		if r.cells[policy.AppKey(theApp)].App.Owner.Session != want.Session {
+		if r.records[policy.AppKey(theApp)].App.Owner.Session != want.Session {
 			t.Error("the ownership record was touched")
 		}
 	})

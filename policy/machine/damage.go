@@ -37,19 +37,19 @@ func impossibleOwner(c policy.Record) string {
 	return ""
 }
 
-// refused returns the newest value if it can be read, but its epoch can't be true.
-func (r *appRecord) refused() *policy.AppRecord {
+// implausible returns the newest value if it can be read, but its epoch can't be true.
+func (r *appRecord) implausible() *policy.AppRecord {
 	if r.damaged == "" || !r.readable() {
 		return nil
 	}
 	return r.value.App
 }
 
-// reconsider accepts a refused record after all if a live node runs the app under its epoch. Then
+// reconsider accepts an implausible record after all if a live node runs the app under its epoch. Then
 // this node remembers an epoch from a damaged record, or it has missed that the others went on from
 // one.
 func (m *Machine) reconsider(a *app) {
-	rec := a.refused()
+	rec := a.implausible()
 	if rec == nil || !rec.High.Impossible(a.allotted) && !a.allotted.Impossible(rec.High) {
 		return
 	}
@@ -88,11 +88,11 @@ func (m *Machine) decideMissing(a *app) {
 		return
 	}
 	a.missing = cmp.Or(a.missing, m.now)
-	mine := a.refused() != nil && m.mine(a.refused().Owner)
+	mine := a.implausible() != nil && m.mine(a.implausible().Owner)
 	switch {
 	case m.highest(a, func(ab AppHeartbeat) policy.Epoch { return ab.Run }) > 0:
 		// A live node runs the app and writes the record again.
-	case a.refused() != nil && !mine && m.live(a.refused().Owner):
+	case a.implausible() != nil && !mine && m.live(a.implausible().Owner):
 		// The owner is alive. It writes the record again when it hears our higher epoch.
 	case m.unheardLeaseHolder(a):
 		// A node that is not heard may run the app, and not see that the record is damaged.

@@ -81,7 +81,7 @@ func TestLostRecordStop(t *testing.T) {
 			r.quiet()
 			r.call(VerbStart)
 			r.ok(r.write(OpStartWant))
-			r.pass(r.lease().TRes()) // n1 is better, and is not started
+			r.pass(r.lease().TTL) // n1 is better, and is not started
 			r.peers[0].ends(policy.SessionDead)
 			if w := r.write(OpClaim); w.Write.Record.App.Owner.Epoch != 6+policy.EpochGap {
 				t.Errorf("claim = %+v", w.Write.Record.App)

@@ -39,16 +39,16 @@ func (mem Memory) clone() Memory {
 
 // disk is what this node remembers over restarts, and how much of that is on disk.
 type disk struct {
-	wanted  Memory
-	durable Memory
-	changed bool
+	wanted  Memory    // should be on disk
+	durable Memory    // is on disk
+	changed bool      // wanted must be written
 	open    RequestID // the Remember without an answer; 0: none
 	asked   Instant   // when that was sent
-	sent    Memory
-	again   Instant // no new write before this time
-	broken  bool
-	since   Instant // if broken: when the first write failed
-	slow    bool    // the last write took longer than a lease
+	sent    Memory    // content of the open write
+	again   Instant   // no new write before this time
+	broken  bool      // the last write has failed
+	since   Instant   // if broken: when the first write failed
+	slow    bool      // the last write took longer than a lease
 }
 
 // diskStuck reports whether a write of the memory has taken longer than a lease: the open one, or the
@@ -60,8 +60,8 @@ func (m *Machine) diskStuck() bool {
 // Pauses after a failed write of the memory, and after a slow one. The next write then shows
 // whether the disk works again.
 const (
-	diskAgain = 500 * time.Millisecond
-	slowAgain = 10 * time.Second
+	retryAfterFailedWrite = 500 * time.Millisecond
+	retryAfterSlowWrite   = 10 * time.Second
 )
 
 func (d *disk) recallApp(a *app) {
@@ -148,11 +148,11 @@ func (in Remembered) apply(m *Machine) {
 	m.markDirty()
 	if !in.OK {
 		d.changed = true
-		d.again = m.now.Add(diskAgain)
+		d.again = m.now.Add(retryAfterFailedWrite)
 		return
 	}
 	if d.slow {
-		d.changed, d.again = true, m.now.Add(slowAgain)
+		d.changed, d.again = true, m.now.Add(retryAfterSlowWrite)
 	}
 	d.durable = d.sent
 	for _, am := range d.durable.Apps {

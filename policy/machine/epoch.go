@@ -8,7 +8,7 @@ type epochs struct {
 	allotted policy.Epoch // highest that may have been given, acknowledged or not
 	reserved policy.Epoch // highest that goes to disk before its claim; see reserveEpoch
 	durable  policy.Epoch // highest that is on disk
-	said     policy.Epoch // highest in any heartbeat so far
+	reported policy.Epoch // highest in any heartbeat so far
 }
 
 func (m *Machine) noteEpoch(a *app, e policy.Epoch) {
@@ -46,8 +46,8 @@ func (m *Machine) reserveEpoch(a *app) bool {
 // heardEpoch is the highest epoch of an app that any live node remembers. If no node ever reported
 // more than the record has, there is no need to look at each node.
 func (m *Machine) heardEpoch(a *app) policy.Epoch {
-	if a.rec != nil && a.said <= a.rec.High {
-		return a.said
+	if a.rec != nil && a.reported <= a.rec.High {
+		return a.reported
 	}
 	return m.highest(a, func(ab AppHeartbeat) policy.Epoch { return ab.Epoch })
 }

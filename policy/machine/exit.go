@@ -71,12 +71,12 @@ func (m *Machine) passOnEnded() {
 }
 
 func (m *Machine) leave() {
-	h := audit.Event{Type: audit.NodeLeft, Node: m.cfg.Self, Detail: m.closing.reason}
+	event := audit.Event{Type: audit.NodeLeft, Node: m.cfg.Self, Detail: m.closing.reason}
 	if m.closing.closed != "" {
-		h.Session, h.Op = m.closing.closed, string(OpClose)
+		event.Session, event.Op = m.closing.closed, string(OpClose)
 	}
 	m.session = session{}
-	m.emit(h)
+	m.emit(event)
 	m.exit(m.closing.code, m.closing.reason, m.closing.hint)
 }
 

@@ -120,7 +120,11 @@ func (m *Machine) decideSessionEnd(mb *member) {
 	}
 	rec := mb.liveSession()
 	lost := rec == nil && !mb.readable() && !mb.newer && mb != m.self
-	if rec == nil && !lost || rec != nil && rec.Agent == m.cfg.Agent || m.phase == PhaseSyncing || !m.mayWrite() || !m.passed(mb.notBefore) {
+	ofOtherProcess := rec != nil && rec.Agent != m.cfg.Agent
+	if !lost && !ofOtherProcess {
+		return
+	}
+	if m.phase == PhaseSyncing || !m.mayWrite() || !m.passed(mb.notBefore) {
 		return
 	}
 	switch {
@@ -150,7 +154,8 @@ func (m *Machine) endLostSession(a *app) {
 	if mb.rev == 0 && m.live(owner) {
 		last = &policy.SessionRecord{Node: mb.name, TTL: policy.Duration(m.cfg.Lease.TTL), State: policy.SessionExpired}
 	}
-	if last == nil || !last.State.Over() || last.Session == owner.Session || mb.value.Rev > owner.SRev || mb.newer || mb.isUp() || mb.req != nil {
+	registrationLost := last != nil && last.State.Over() && last.Session != owner.Session && mb.value.Rev <= owner.SRev
+	if !registrationLost || mb.newer || mb.isUp() || mb.req != nil {
 		return
 	}
 	if m.passed(max(mb.unchangedSince, a.since).Add(m.quarantine())) && m.passed(mb.notBefore) {
@@ -185,8 +190,8 @@ func (in Certified) apply(m *Machine) {
 	}
 }
 
-// proveAgain is the pause between two checks of the processes of a node on this machine.
-const proveAgain = 50 * time.Millisecond
+// provePause is the pause between two checks of the processes of a node on this machine.
+const provePause = 50 * time.Millisecond
 
 // askProof checks whether the processes of a silent node on this machine are gone.
 func (m *Machine) askProof(mb *member, rec *policy.SessionRecord) {
@@ -209,7 +214,7 @@ func (in Proved) apply(m *Machine) {
 		return
 	}
 	mb.proving = ""
-	mb.proveAt = m.now.Add(proveAgain)
+	mb.proveAt = m.now.Add(provePause)
 	if in.Gone {
 		mb.proved = in.Agent
 	}

@@ -89,7 +89,7 @@ func TestFirstStartWaits(t *testing.T) {
 		p.ends(policy.SessionExpired)
 		p.silent = false // it is still heard, as it comes back
 		r.unheard = false
-		r.step(r.change(r.cells[policy.NodeKey(n1)]))
+		r.step(r.change(r.records[policy.NodeKey(n1)]))
 		r.write(OpClaim)
 	})
 	t.Run("no more for one that has another session meanwhile", func(t *testing.T) {
@@ -128,7 +128,7 @@ func TestFirstStartWaits(t *testing.T) {
 		r := newRig(t)
 		r.join(n1)
 		waits(r)
-		r.pass(10 * r.lease().TRes())
+		r.pass(10 * r.lease().TTL)
 		r.quiet()
 	})
 }

@@ -17,10 +17,10 @@ type intent struct {
 	verb   Verb
 	since  Instant
 	before undo
-	sure   bool // the record was read since the command
+	reread bool // the record was read since the command
 }
 
-// undo is what a command changes on its node. It holds again if the command is given up.
+// undo is the state from before a command. The node restores this state if it gives the command up.
 type undo struct {
 	told
 	failed       string

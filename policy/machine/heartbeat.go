@@ -21,9 +21,9 @@ import (
 // New versions may add fields, but never change the meaning of one.
 type Heartbeat struct {
 	Node    node.Name      `json:"node"`
-	Agent   policy.Nonce   `json:"agent"`
+	Agent   policy.Nonce   `json:"agent"` // ID of the node's process; new after each restart
 	Session policy.Session `json:"session,omitempty"`
-	N       uint64         `json:"n"` // counts the heartbeats of this agent
+	N       uint64         `json:"n"` // counts the heartbeats of this process
 	Phase   Phase          `json:"phase"`
 	Hidden  bool           `json:"hidden,omitempty"`
 	Full    bool           `json:"full,omitempty"` // false: the fields below are left out, and have not changed
@@ -32,7 +32,7 @@ type Heartbeat struct {
 	Files    string          `json:"files,omitempty"`  // the same hash of the node's files, if it differs
 	Spec     policy.Revision `json:"spec,omitempty"`   // of the specification that the node uses
 	Version  string          `json:"version,omitempty"`
-	Since    policy.Time     `json:"since,omitempty"`   // when the agent started, for people
+	Since    policy.Time     `json:"since,omitempty"`   // when the process started, for people
 	Apps     []AppHeartbeat  `json:"apps,omitempty"`    // sorted by name
 	Identity policy.Identity `json:"bucket,omitempty"`  // the bucket that the node sees
 	Memory   bool            `json:"memory,omitempty"`  // the node has the identity of a bucket on disk
@@ -57,7 +57,7 @@ type AppHeartbeat struct {
 	Ending  bool               `json:"ending,omitempty"`  // that instance was told to stop
 }
 
-// Echo is the latest heartbeat of one agent that a node has heard.
+// Echo is the latest heartbeat of one node process that a node has heard.
 type Echo struct {
 	Agent policy.Nonce `json:"agent"`
 	N     uint64       `json:"n"`
@@ -193,11 +193,11 @@ func (m *Machine) echoes(apps []AppHeartbeat) []Echo {
 type heard struct {
 	agent        policy.Nonce   // the process whose heartbeats count now
 	former       []policy.Nonce // earlier processes: their late heartbeats are ignored
-	ignored      ignoredAgent
+	ignored      ignoredProcess
 	heartbeat    Heartbeat // the latest; with the details of the latest full one
 	apps         map[policy.App]AppHeartbeat
-	known        bool // a full heartbeat of agent has come
-	count        int  // heartbeats of agent
+	known        bool // a full heartbeat of that process has come
+	count        int  // heartbeats of that process
 	firstHeardAt Instant
 	lastHeardAt  Instant
 	lastFullAt   Instant
@@ -210,16 +210,16 @@ func (in Heard) apply(m *Machine) {
 	}
 	mb := m.member(b.Node)
 	old := b.Agent == mb.agent && b.N <= mb.heartbeat.N
-	if (old || mb.fromWrongAgent(b)) && !m.provesAlive(mb, b) {
+	if (old || mb.fromWrongProcess(b)) && !m.provesAlive(mb, b) {
 		return
 	}
 	if b.Agent != mb.agent || old {
-		m.switchAgent(mb, b)
+		m.switchProcess(mb, b)
 	}
 	if mb.suspected || mb.heartbeat.Session != b.Session || mb.heartbeat.Phase != b.Phase || mb == m.self {
 		m.markDirty()
 	}
-	mb.suspected, mb.refused = false, false
+	mb.suspected, mb.otherCookie = false, false
 	mb.lastHeardAt = m.now
 	mb.count++
 	mb.heartbeat.Session, mb.heartbeat.N, mb.heartbeat.Phase, mb.heartbeat.Hidden = b.Session, b.N, b.Phase, b.Hidden
@@ -238,7 +238,7 @@ func (m *Machine) learnDetails(mb *member, b Heartbeat) {
 		for _, ab := range b.Apps {
 			mb.apps[ab.App] = ab
 			if a := m.appOf[ab.App]; a != nil {
-				a.said = max(a.said, ab.Epoch)
+				a.reported = max(a.reported, ab.Epoch)
 			}
 		}
 		m.markDirty()
@@ -246,8 +246,8 @@ func (m *Machine) learnDetails(mb *member, b Heartbeat) {
 	mb.heartbeat, mb.known, mb.lastFullAt = b, true, m.now
 }
 
-// switchAgent begins to listen to another process of a node.
-func (m *Machine) switchAgent(mb *member, b Heartbeat) {
+// switchProcess begins to listen to another process of a node.
+func (m *Machine) switchProcess(mb *member, b Heartbeat) {
 	const formerMax = 8
 	if i := slices.Index(mb.former, b.Agent); i >= 0 {
 		// An ignored process is back. The other one may still become the node's next, so don't ignore it.
@@ -260,10 +260,10 @@ func (m *Machine) switchAgent(mb *member, b Heartbeat) {
 	m.markChanged() // tell the new process about this node soon
 }
 
-// fromWrongAgent reports whether a heartbeat comes from the wrong process of a node: from an earlier
+// fromWrongProcess reports whether a heartbeat comes from the wrong process of a node: from an earlier
 // one, or from a second one while the process with the session is up. The process with the session
 // always counts, even if it was taken for an earlier one.
-func (mb *member) fromWrongAgent(b Heartbeat) bool {
+func (mb *member) fromWrongProcess(b Heartbeat) bool {
 	holder := mb.liveSession()
 	if holder != nil && holder.Agent == b.Agent {
 		return false
@@ -272,15 +272,15 @@ func (mb *member) fromWrongAgent(b Heartbeat) bool {
 		holder != nil && b.Agent != mb.agent && holder.Agent == mb.agent && mb.isUp()
 }
 
-// ignoredAgent counts the ignored heartbeats of one process.
-type ignoredAgent struct {
+// ignoredProcess counts the ignored heartbeats of one process.
+type ignoredProcess struct {
 	agent policy.Nonce
 	n     uint64
 	first Instant
 	count int
 }
 
-// aliveMin is how many new heartbeats an ignored process must send before it is believed.
+// aliveMin is how many new heartbeats prove that a process is alive. Fewer may be late ones.
 const aliveMin = 3
 
 // provesAlive reports whether to believe an ignored process after all: it goes on sending heartbeats
@@ -292,7 +292,7 @@ func (m *Machine) provesAlive(mb *member, b Heartbeat) bool {
 		return false // a duplicate
 	}
 	if r.agent != b.Agent || b.N < r.n {
-		*r = ignoredAgent{agent: b.Agent, n: b.N, first: m.now, count: 1}
+		*r = ignoredProcess{agent: b.Agent, n: b.N, first: m.now, count: 1}
 		return false
 	}
 	r.n = b.N
@@ -301,6 +301,6 @@ func (m *Machine) provesAlive(mb *member, b Heartbeat) bool {
 	if r.count < aliveMin || !long || mb.isUp() {
 		return false
 	}
-	*r = ignoredAgent{}
+	*r = ignoredProcess{}
 	return true
 }

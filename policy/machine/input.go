@@ -85,8 +85,8 @@ type (
 		Reason string
 	}
 
-	// Proved answers a Prove. Gone means that the agent and all its recorded process groups are
-	// confirmed gone.
+	// Proved answers a Prove. Gone means that the node's process and all its recorded process groups
+	// are confirmed gone.
 	Proved struct {
 		Node  node.Name
 		Agent policy.Nonce

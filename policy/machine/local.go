@@ -11,14 +11,14 @@ import (
 )
 
 // A local app has no lease, so a silent node may still run it. Two rules keep it apart from a
-// distributed app of the same name. By both, a node reads the bucket up to a write before it acts:
+// distributed app of the same name. In both, a node waits until its mirror has a certain write:
 //   - A node announces a local app in its session record. It starts the app when its mirror has
 //     that record, and the app is still local.
 //   - A node claims an app when its mirror has the specification, and no node announces the app.
 //
 // The store orders the announcement and the specification, so one of the two nodes sees both.
 
-// local is what only matters for an app that is local, or was.
+// local is the part of an app's state that only local apps use.
 type local struct {
 	announced uint64       // all session records of this process from this Seq on name the app; 0: the latest does not
 	admitted  bool         // the app has run since it was started here: it may restart without the store
@@ -31,7 +31,7 @@ type local struct {
 func (m *Machine) decideLocal(a *app) {
 	a.admitted = a.admitted && (a.started || a.run != nil)
 	if a.failed != "" && a.started && a.boot == bootHolds && m.passed(a.tryAgain) {
-		a.failed, m.heartbeat.changed = "", true
+		m.clearFailure(a)
 	}
 	unable, _ := m.obstacle(a)
 	want := a.started && a.pending == nil && unable == "" && m.phase == PhaseUp

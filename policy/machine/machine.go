@@ -31,8 +31,8 @@
 // An input only updates what the machine knows. Then decide looks at everything known, and orders
 // what is missing. So a lost, late or repeated input costs time, but never correctness.
 //
-// The mirror is this node's copy of the records; it may be behind. An agent is one process of a
-// node: a node that restarts has a new agent.
+// The mirror is this node's copy of the records; it may be behind. A field named Agent holds the ID
+// of one process of a node: a node that restarts gets a new ID.
 package machine
 
 import (

@@ -14,14 +14,14 @@ type member struct {
 	name node.Name
 
 	heard
-	suspected bool // its heartbeats or its connection have ended; it may still run apps
-	refused   bool // it has another cookie and refuses our credentials
+	suspected   bool // its heartbeats or its connection have ended; it may still run apps
+	otherCookie bool // it has another cookie and refuses our credentials
 
-	record                      // the session record
-	unchangedSince Instant      // since when the readable value has not changed
-	local          []string     // see localApps; stays if the bucket is lost
-	localBy        policy.Nonce // the process that has announced them
-	changes        int          // for this node's own name: renewals seen from another process
+	record                       // the session record
+	unchangedSince  Instant      // since when the readable value has not changed
+	local           []string     // local apps that may still run there; remembered if the bucket is lost
+	localBy         policy.Nonce // the process that has announced them
+	foreignRenewals int          // for this node's own name: renewals seen from another process
 
 	proveAt Instant
 	proving policy.Nonce // the process that a Prove is checking now

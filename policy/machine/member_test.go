@@ -88,7 +88,7 @@ func TestExpireSession(t *testing.T) {
 		p := r.join(n1)
 		p.stuck = true
 		r.pass(r.lease().TTL)
-		r.wantsState(OpExpire, r.cells[policy.NodeKey(n1)], policy.SessionExpired)
+		r.wantsState(OpExpire, r.records[policy.NodeKey(n1)], policy.SessionExpired)
 	})
 	t.Run("refused: not done, count again", func(t *testing.T) {
 		r := newRig(t)
@@ -400,7 +400,7 @@ func TestRevisionGivenTwice(t *testing.T) {
 
 // Of a node that came back the status tells no session until its new life has
 // one: whoever waits for it must not take the former life's for it.
-func TestStatusHasNoSessionOfAFormerLife(t *testing.T) {
+func TestStatusHasNoSessionOfAnEarlierProcess(t *testing.T) {
 	r := newRig(t)
 	seen := func() (s status.Node) {
 		for _, n := range r.m.Status().Nodes {

@@ -16,7 +16,7 @@ type bucket struct {
 	identity     policy.Identity
 	since        Instant // when this bucket was first seen, or its mirror last went back
 	notFirst     bool    // this process has seen another bucket before, or this one before it was set back
-	trusted      bool    // see decideTrust
+	trusted      bool    // no instance can still run by records that this bucket lacks
 	maybeSetBack bool    // the mirror went back; why is not certain yet
 	wasSetBack   bool    // the store was certainly set back: acknowledged writes are lost
 
@@ -28,7 +28,7 @@ type bucket struct {
 	lostAt  Instant
 	watched bool // a decision waits for the next change, even if that is only a renewal
 
-	most    policy.Revision // highest revision seen anywhere
+	highest policy.Revision // highest revision seen anywhere
 	ahead   policy.Revision // revision that is known from answers and not in the mirror yet; 0: none
 	aheadAt Instant         // since when this node waits for it
 	awaited []policy.Record // keys and revisions from answers that are not in the mirror yet, oldest first
@@ -73,12 +73,12 @@ func (b *bucket) copyIn(v policy.View) {
 
 // saw notes a revision from any source. The mirror must reach it.
 func (b *bucket) saw(rev policy.Revision, now Instant) {
-	b.most = max(b.most, rev)
+	b.highest = max(b.highest, rev)
 	switch {
-	case b.seq >= b.most:
+	case b.seq >= b.highest:
 		b.ahead = 0
 	case b.seq >= b.ahead:
-		b.ahead, b.aheadAt = b.most, now
+		b.ahead, b.aheadAt = b.highest, now
 	}
 }
 
@@ -203,7 +203,7 @@ func (m *Machine) storeWasSetBack() {
 	b.wasSetBack, b.lost = true, old.lost
 	if old.mirror != nil {
 		b.mirror, b.ready = old.mirror, true
-		b.at, b.seq, b.most = old.at, old.at, old.at
+		b.at, b.seq, b.highest = old.at, old.at, old.at
 		for _, k := range m.keys() {
 			m.learn(b.mirror[k])
 		}

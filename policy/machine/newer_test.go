@@ -29,8 +29,8 @@ func TestNewerRecord(t *testing.T) {
 		r := newRig(t)
 		p := r.follow()
 		r.store(newerCell)
-		if r.beat.Apps[0].Unable != status.StandingNewer {
-			t.Errorf("it says %+v, and the others wait for it", r.beat.Apps[0])
+		if r.heartbeat.Apps[0].Unable != status.StandingNewer {
+			t.Errorf("it says %+v, and the others wait for it", r.heartbeat.Apps[0])
 		}
 		if s := r.appStatus(); s.State != status.AppWaiting || s.Cause != status.CauseNewer || !strings.Contains(s.Error, policy.ByNewer) {
 			t.Errorf("status: %+v", s)
@@ -108,7 +108,7 @@ func TestNewerSession(t *testing.T) {
 	})
 	t.Run("of this very node: it has none", func(t *testing.T) {
 		r := bareRig(t)
-		r.cells[policy.NodeKey(n2)] = func() policy.Record { c := cell(string(n2)); c.Rev = 5; return c }()
+		r.records[policy.NodeKey(n2)] = func() policy.Record { c := cell(string(n2)); c.Rev = 5; return c }()
 		r.snapshot()
 		r.pass(time.Minute)
 		r.quiet()
@@ -152,7 +152,7 @@ func TestNewerSpecification(t *testing.T) {
 	t.Run("was there before this node: it runs nothing and says so", func(t *testing.T) {
 		r := bareRig(t, config(keepsSpec))
 		newer.Rev = 5
-		r.cells[newer.Key] = newer
+		r.records[newer.Key] = newer
 		r.snapshot()
 		r.ok(r.write(OpRegister))
 		r.put(free(4))
@@ -162,8 +162,8 @@ func TestNewerSpecification(t *testing.T) {
 		if r.exit != nil {
 			t.Errorf("it ends: %+v", r.exit)
 		}
-		if s := r.appStatus(); s.Cause != status.CauseNewer || r.beat.Apps[0].Unable != status.StandingNewer {
-			t.Errorf("status: %+v, beat %+v", s, r.beat.Apps)
+		if s := r.appStatus(); s.Cause != status.CauseNewer || r.heartbeat.Apps[0].Unable != status.StandingNewer {
+			t.Errorf("status: %+v, beat %+v", s, r.heartbeat.Apps)
 		}
 	})
 }

@@ -242,7 +242,7 @@ func TestReleaseApp(t *testing.T) {
 		r.put(policy.AppRecord{App: theApp, Want: policy.WantRun, First: policy.FirstGo, High: 4})
 		r.call(VerbStart)
 		r.ok(r.write(OpClaim)) // cleared first
-		c := r.cells[policy.AppKey(theApp)]
+		c := r.records[policy.AppKey(theApp)]
 		s := r.start()
 		a := r.m.appOf[theApp]
 		if !a.firstAttempt {
@@ -270,8 +270,8 @@ func TestReleaseApp(t *testing.T) {
 		}))
 		r.pass(failurePause - time.Second)
 		r.quiet()
-		if !slices.ContainsFunc(r.beat.Apps, func(a AppHeartbeat) bool { return a.Unable == status.StandingFailed && a.Error == "boom" }) {
-			t.Errorf("beat = %+v", r.beat.Apps)
+		if !slices.ContainsFunc(r.heartbeat.Apps, func(a AppHeartbeat) bool { return a.Unable == status.StandingFailed && a.Error == "boom" }) {
+			t.Errorf("beat = %+v", r.heartbeat.Apps)
 		}
 	})
 	t.Run("a permanent app that ends while another takes over is not stopped", func(t *testing.T) {
@@ -395,8 +395,8 @@ func TestCrashLoop(t *testing.T) {
 		if !rec.Owner.Empty() || rec.Want != policy.WantRun || rec.StartKind != policy.StartFailover || rec.StartFrom != n2 || rec.Error != "n2@h: crash loop: crash" {
 			t.Errorf("A3 = %+v", rec)
 		}
-		if !slices.ContainsFunc(r.beat.Apps, func(a AppHeartbeat) bool { return a.Unable == status.StandingFailed }) {
-			t.Errorf("others are not told: %+v", r.beat.Apps)
+		if !slices.ContainsFunc(r.heartbeat.Apps, func(a AppHeartbeat) bool { return a.Unable == status.StandingFailed }) {
+			t.Errorf("others are not told: %+v", r.heartbeat.Apps)
 		}
 		r.pass(time.Hour)
 		r.noStart()

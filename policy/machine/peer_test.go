@@ -190,7 +190,7 @@ func (r *rig) owns() (RunID, policy.Record) {
 // edit stores the app's record with a change, as another node would write it.
 func (r *rig) edit(change func(*policy.AppRecord)) policy.Record {
 	r.t.Helper()
-	rec := *r.cells[policy.AppKey(theApp)].App
+	rec := *r.records[policy.AppKey(theApp)].App
 	change(&rec)
 	return r.put(rec)
 }

@@ -120,7 +120,7 @@ func (m *Machine) awaitsStart(a *app) bool {
 	}
 	a.firstStart.waits = true
 	for _, n := range a.Spec.Nodes() {
-		if a.Spec.Better(n, m.cfg.Self) && (m.unstarted(a, n) || m.comingUp(a, n)) {
+		if a.Spec.Better(n, m.cfg.Self) && (m.mayStillBeStarted(a, n) || m.comingUp(a, n)) {
 			a.firstStart.node = n
 			return true
 		}
@@ -137,33 +137,33 @@ func (m *Machine) stopAwaiting(n node.Name) {
 	}
 }
 
-// unstarted reports whether a node may still be told to start the app. If its last start has failed,
+// mayStillBeStarted reports whether a node may still be told to start the app. If its last start has failed,
 // that must happen within failurePause.
-func (m *Machine) unstarted(a *app, n node.Name) bool {
+func (m *Machine) mayStillBeStarted(a *app, n node.Name) bool {
 	mb := m.memberOf[n]
-	return m.awaitable(a, mb) && !mb.apps[a.App].Started && (mb.apps[a.App].Unable != status.StandingFailed || m.awaitsFailed(a))
+	return m.awaitable(a, mb) && !mb.apps[a.App].Started && (mb.apps[a.App].Unable != status.StandingFailed || m.waitsAfterFailure(a))
 }
 
-func (m *Machine) awaitsFailed(a *app) bool { return !m.passed(a.since.Add(failurePause)) }
+func (m *Machine) waitsAfterFailure(a *app) bool { return !m.passed(a.since.Add(failurePause)) }
 
 // comingUp reports whether a node has no session yet, as when all nodes boot at once. This node
 // waits for it at most one lease.
 func (m *Machine) comingUp(a *app, n node.Name) bool {
 	mb := m.memberOf[n]
-	return m.awaitable(a, mb) && mb.heartbeat.Session == "" && !m.passed(a.since.Add(m.cfg.Lease.TRes()))
+	return m.awaitable(a, mb) && mb.heartbeat.Session == "" && !m.passed(a.since.Add(m.cfg.Lease.TTL))
 }
 
 func (m *Machine) awaitable(a *app, mb *member) bool {
-	return mb != nil && !slices.Contains(a.firstStart.ended, mb.name) && m.mayRun(a, mb)
+	return mb != nil && !slices.Contains(a.firstStart.ended, mb.name) && m.upAndAble(a, mb)
 }
 
-// mayRun reports whether a node is up and may run the app, as far as is known. A failure there does
+// upAndAble reports whether a node is up and may run the app, as far as is known. A failure there does
 // not count, since it was before this start.
-func (m *Machine) mayRun(a *app, mb *member) bool {
+func (m *Machine) upAndAble(a *app, mb *member) bool {
 	if !mb.isUp() || mb.heartbeat.Hidden || mb.heartbeat.Phase == PhaseClosing {
 		return false
 	}
-	if mb.heartbeat.Phase == PhaseSyncing && m.passed(a.since.Add(m.cfg.Lease.TRes())) {
+	if mb.heartbeat.Phase == PhaseSyncing && m.passed(a.since.Add(m.cfg.Lease.TTL)) {
 		return false // its barrier may never open
 	}
 	unable := mb.apps[a.App].Unable

@@ -149,7 +149,7 @@ func TestClaimOrder(t *testing.T) {
 		rec := free(4)
 		rec.Next = p.slot(0)
 		c := r.put(rec)
-		r.pass(r.lease().TRes() - 50*time.Millisecond)
+		r.pass(r.lease().TTL - 50*time.Millisecond)
 		r.quiet()
 		r.pass(50 * time.Millisecond)
 		r.wants(OpClaim, c, r.claimWrite(policy.StartNormal, nil))
@@ -159,7 +159,7 @@ func TestClaimOrder(t *testing.T) {
 		p, q := r.follow(), r.standby(n3)
 		c := r.edit(func(rec *policy.AppRecord) { rec.Next = q.slot(0) })
 		p.ends(policy.SessionDead)
-		r.pass(r.lease().TRes() - 50*time.Millisecond)
+		r.pass(r.lease().TTL - 50*time.Millisecond)
 		r.quiet()
 		r.pass(50 * time.Millisecond)
 		r.wants(OpClaim, c, r.claimWrite(policy.StartFailover, p))
@@ -168,7 +168,7 @@ func TestClaimOrder(t *testing.T) {
 		r := newRig(t, manualRenew)
 		run, c := r.owns()
 		r.edit(func(rec *policy.AppRecord) { rec.Pinned = true })
-		c = r.cells[c.Key]
+		c = r.records[c.Key]
 		r.fenceNow()
 		r.killed()
 		r.writes = nil

@@ -92,14 +92,14 @@ func (m *Machine) learn(c policy.Record) {
 
 // request is one write, from its sending until its outcome is known or no longer matters.
 type request struct {
-	op     Op
-	target *record
-	write  policy.Write
-	sent   Instant // when it was first sent: a lease counts from here, also after repeats
-	wall   int64   // the same by the time of day, in Unix milliseconds
-	writes RequestID
-	reads  RequestID // 0: no read under way
-	again  Instant   // after a read without answer: when to read again
+	op      Op
+	target  *record
+	write   policy.Write
+	sent    Instant // when it was first sent: a lease counts from here, also after repeats
+	wall    int64   // the same by the time of day, in Unix milliseconds
+	writeID RequestID
+	readID  RequestID // 0: no read under way
+	again   Instant   // after a read without answer: when to read again
 
 	seen policy.Revision // the highest known revision when it was first sent
 
@@ -120,7 +120,7 @@ func (m *Machine) put(s *record, op Op, value policy.Record, expect policy.Revis
 	value.Key = s.key
 	s.req = &request{
 		op: op, target: s, write: policy.Write{Record: value, Expect: expect, ID: m.cfg.NewID()},
-		sent: m.now, wall: int64(m.cfg.Wall()), seen: m.bucket.most,
+		sent: m.now, wall: int64(m.cfg.Wall()), seen: m.bucket.highest,
 	}
 	m.transmit(s.req)
 	return s.req
@@ -131,21 +131,21 @@ const usualServerEvery = 10
 
 func (m *Machine) transmit(r *request) {
 	r.write.Alt = r.write.Alt || m.session.viaOtherServer && (r.op != OpRenew || m.past.writes%usualServerEvery != 0)
-	r.writes = m.nextRequest(r)
-	m.do(Write{Req: r.writes, Op: r.op, Write: r.write})
+	r.writeID = m.nextRequest(r)
+	m.do(Write{Req: r.writeID, Op: r.op, Write: r.write})
 }
 
 // repeat sends the same request again, with the same ID. The store applies it only once.
 func (m *Machine) repeat(r *request, alternate bool) {
-	delete(m.requests, r.writes)
+	delete(m.requests, r.writeID)
 	r.write.Alt = alternate
 	m.transmit(r)
 }
 
 // forget drops a request. Later answers to it are ignored.
 func (m *Machine) forget(r *request) {
-	delete(m.requests, r.writes)
-	delete(m.requests, r.reads)
+	delete(m.requests, r.writeID)
+	delete(m.requests, r.readID)
 	if r.target.req == r {
 		r.target.req = nil
 	}
@@ -162,7 +162,7 @@ func (m *Machine) forgetRequest(s *record) {
 func (in Wrote) apply(m *Machine) {
 	m.requestDone(in.Req)
 	r := m.requests[in.Req]
-	if r == nil || r.writes != in.Req || r.resolving {
+	if r == nil || r.writeID != in.Req || r.resolving {
 		return
 	}
 	switch in.Outcome {
@@ -228,8 +228,8 @@ func (m *Machine) reread(s *record) {
 	m.markDirty()
 }
 
-// readAgain is the pause after a read that gave no answer or no new value.
-const readAgain = 50 * time.Millisecond
+// readPause is the pause after a read that gave no answer or no new value.
+const readPause = 50 * time.Millisecond
 
 // continueRequest continues the open request of a record, if resolveByReading has started to find out
 // its outcome.
@@ -239,10 +239,10 @@ func (m *Machine) continueRequest(s *record) {
 	case r == nil || !r.resolving:
 	case s.rev > r.write.Expect:
 		m.resolved(r)
-	case r.reads != 0 || !r.ofSession() && m.throttle.full():
+	case r.readID != 0 || !r.ofSession() && m.throttle.full():
 	case m.passed(r.again):
-		r.reads = m.nextRequest(r)
-		m.do(Read{Req: r.reads, Key: s.key, Alt: m.session.viaOtherServer})
+		r.readID = m.nextRequest(r)
+		m.do(Read{Req: r.readID, Key: s.key, Alt: m.session.viaOtherServer})
 	}
 }
 
@@ -251,13 +251,13 @@ func (m *Machine) continueRequest(s *record) {
 func (in ReadDone) apply(m *Machine) {
 	m.requestDone(in.Req)
 	r := m.requests[in.Req]
-	if r == nil || r.reads != in.Req {
+	if r == nil || r.readID != in.Req {
 		return
 	}
 	delete(m.requests, in.Req)
-	r.reads = 0
+	r.readID = 0
 	if !in.OK || in.Record.Key != r.target.key {
-		r.again = m.now.Add(readAgain)
+		r.again = m.now.Add(readPause)
 		m.markDirty()
 		return
 	}
@@ -265,7 +265,7 @@ func (in ReadDone) apply(m *Machine) {
 	m.resolved(r)
 	if r.op == opReread {
 		if a := m.appOf[policy.App(r.target.key.Name)]; r.target.key.Kind == policy.KeyApp && a.claim != nil {
-			a.claim.unsure = false
+			a.claim.mustReread = false
 		}
 		return
 	}
@@ -275,7 +275,7 @@ func (in ReadDone) apply(m *Machine) {
 	if r.unanswered > 0 {
 		r.target.open = append(r.target.open, r.op)
 	}
-	r.target.notBefore = m.now.Add(readAgain)
+	r.target.notBefore = m.now.Add(readPause)
 }
 
 // resolved ends a request whose record has been read. From now on only the record counts.

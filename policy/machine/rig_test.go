@@ -19,31 +19,31 @@ import (
 //
 // The machine is n2 of the list [n1, n2, n3].
 type rig struct {
-	t     testing.TB
-	m     *Machine
-	spec  *policy.Spec
-	now   Instant
-	ahead time.Duration // how far the time of day has gone since the rig was made
-	rev   policy.Revision
-	cells map[policy.Key]policy.Record
-	peers []*peer
-	ids   int
-	own   []policy.Revision // those of the machine's session
+	t       testing.TB
+	m       *Machine
+	spec    *policy.Spec
+	now     Instant
+	ahead   time.Duration // how far the time of day has gone since the rig was made
+	rev     policy.Revision
+	records map[policy.Key]policy.Record
+	peers   []*peer
+	ids     int
+	own     []policy.Revision // those of the machine's session
 
-	ownDisk  bool // the test answers Remember
-	ownRenew bool // the test answers renewals
-	unheard  bool // what the test stores is not viewed
-	writes   []Write
-	reads    []Read
-	disk     []Remember
-	starts   []StartApp
-	stops    []RunID
-	kills    []RunID
-	proves   []Prove
-	replies  []Reply
-	history  []audit.Event
-	beat     Heartbeat // the latest full one
-	exit     *Exit
+	ownDisk   bool // the test answers Remember
+	ownRenew  bool // the test answers renewals
+	unheard   bool // what the test stores is not viewed
+	writes    []Write
+	reads     []Read
+	disk      []Remember
+	starts    []StartApp
+	stops     []RunID
+	kills     []RunID
+	proves    []Prove
+	replies   []Reply
+	history   []audit.Event
+	heartbeat Heartbeat // the latest full one
+	exit      *Exit
 }
 
 const (
@@ -89,7 +89,7 @@ func newRig(t testing.TB, opts ...rigOption) *rig {
 // bareRig makes a machine that has seen nothing yet.
 func bareRig(t testing.TB, opts ...rigOption) *rig {
 	t.Helper()
-	r := &rig{t: t, now: Instant(time.Hour), rev: 10, cells: map[policy.Key]policy.Record{}}
+	r := &rig{t: t, now: Instant(time.Hour), rev: 10, records: map[policy.Key]policy.Record{}}
 	r.spec = &policy.Spec{
 		App: theApp, Timeout: policy.Timeout(5 * time.Second), Takeover: policy.Exclusive, FullStart: true, OnCrashLoop: policy.CrashStop,
 		Groups: [][]node.Name{{n1}, {n2}, {n3}},
@@ -113,7 +113,7 @@ func bareRig(t testing.TB, opts ...rigOption) *rig {
 				cfg.Specification.Specs = policy.PutSpec(cfg.Specification.Specs, *a.Spec)
 			}
 		}
-		r.cells[policy.ConfigKey()] = policy.Record{Key: policy.ConfigKey(), Rev: r.rev, Config: cfg.Specification}
+		r.records[policy.ConfigKey()] = policy.Record{Key: policy.ConfigKey(), Rev: r.rev, Config: cfg.Specification}
 	}
 	r.m = New(cfg, r.now)
 	r.step(Tick{})
@@ -160,7 +160,7 @@ func (r *rig) perform(actions []Action) {
 			r.kills = append(r.kills, a.Run)
 		case SendHeartbeat:
 			if a.Heartbeat.Full {
-				r.beat = a.Heartbeat
+				r.heartbeat = a.Heartbeat
 			}
 		case Prove:
 			r.proves = append(r.proves, a)
@@ -219,7 +219,7 @@ func (r *rig) jump(d time.Duration) {
 func (r *rig) snapshot() {
 	r.t.Helper()
 	v := policy.View{Snapshot: true, Identity: bucketID, Seq: r.rev}
-	for _, c := range r.cells {
+	for _, c := range r.records {
 		v.Records = append(v.Records, c)
 	}
 	slices.SortFunc(v.Records, func(a, b policy.Record) int { return int(a.Rev) - int(b.Rev) })
@@ -235,7 +235,7 @@ func (r *rig) store(c policy.Record) policy.Record {
 	r.t.Helper()
 	r.rev++
 	c.Rev = r.rev
-	r.cells[c.Key] = c
+	r.records[c.Key] = c
 	if !r.unheard {
 		r.step(r.change(c))
 	}
@@ -256,13 +256,13 @@ func (r *rig) putNode(rec policy.SessionRecord) policy.Record {
 // commit applies a write of the machine to the store.
 func (r *rig) commit(w Write) policy.Record {
 	r.t.Helper()
-	if have := r.cells[w.Write.Record.Key].Rev; have != w.Write.Expect {
+	if have := r.records[w.Write.Record.Key].Rev; have != w.Write.Expect {
 		r.t.Fatalf("%s expects revision %d, the store has %d", w.Op, w.Write.Expect, have)
 	}
 	r.rev++
 	c := w.Write.Record
 	c.Rev = r.rev
-	r.cells[c.Key] = c
+	r.records[c.Key] = c
 	if c.Node != nil && c.Node.Node == n2 {
 		r.own = append(r.own, c.Rev)
 	}
@@ -303,7 +303,7 @@ func (r *rig) reread() {
 	}
 	rd := r.reads[0]
 	r.reads = nil
-	c := r.cells[rd.Key]
+	c := r.records[rd.Key]
 	c.Key = rd.Key
 	r.step(ReadDone{Req: rd.Req, OK: true, Record: c})
 }

@@ -145,7 +145,7 @@ func TestFenceRule(t *testing.T) {
 		if r.killed() != run {
 			t.Error("killed another run")
 		}
-		if r.m.Status().Session != "" || r.beat.Session != "" {
+		if r.m.Status().Session != "" || r.heartbeat.Session != "" {
 			t.Error("still speaks of a session")
 		}
 	})
@@ -238,7 +238,7 @@ func TestFenceRule(t *testing.T) {
 	t.Run("its session ended by others: the same", func(t *testing.T) {
 		r := newRig(t)
 		run, _ := r.owns()
-		rec := *r.cells[policy.NodeKey(n2)].Node
+		rec := *r.records[policy.NodeKey(n2)].Node
 		rec.State = policy.SessionExpired
 		r.putNode(rec)
 		if r.killed() != run {
@@ -315,7 +315,7 @@ func TestObservationRule(t *testing.T) {
 		r.noWrite() // there may have been renewals before that were not seen
 		r.pass(100 * time.Millisecond)
 		w := r.write(OpExpire) // by what was read before, at the revision that is there
-		if w.Write.Expect != r.cells[policy.NodeKey(n1)].Rev || w.Write.Record.Node.Session != p.session {
+		if w.Write.Expect != r.records[policy.NodeKey(n1)].Rev || w.Write.Record.Node.Session != p.session {
 			t.Errorf("S3 = %+v", w.Write)
 		}
 		r.noStart()
@@ -523,7 +523,7 @@ func TestEpochRule(t *testing.T) {
 		if w := r.m.Status().Waiting; len(w) != 1 || !strings.Contains(w[0], "data directory") {
 			t.Errorf("waiting = %q", w)
 		}
-		r.pass(diskAgain)
+		r.pass(retryAfterFailedWrite)
 		for len(r.disk) > 0 {
 			d := r.disk[0]
 			r.disk = r.disk[1:]

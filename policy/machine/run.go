@@ -55,7 +55,7 @@ const (
 // anyRun reports whether any app process of this node may be alive.
 func (m *Machine) anyRun() bool { return len(m.runs) > 0 }
 
-func (m *Machine) anyDistributed() bool {
+func (m *Machine) anyDistributedRuns() bool {
 	return slices.ContainsFunc(m.apps, func(a *app) bool { return a.Spec != nil && a.run != nil })
 }
 
@@ -66,7 +66,7 @@ func (m *Machine) startOwned(a *app) {
 	case c == nil || a.run != nil || c.state == claimReleased || !m.session.valid(m.now) || c.session != m.session.id:
 	case !m.ownsByClaim(a) || !m.runnable(a) || m.stopReason(a) != "" || a.durable < c.epoch:
 	case c.state != claimActive && a.reasserting():
-	case c.unsure && m.bucket.lost != "":
+	case c.mustReread && m.bucket.lost != "":
 		if a.req == nil {
 			m.reread(&a.record) // others may have claimed the app since it ended here
 		}
@@ -125,7 +125,7 @@ func (m *Machine) stopReason(a *app) string {
 		return "not started here"
 	case rec == nil:
 		return ""
-	case rec.First != policy.FirstNone:
+	case a.startedAgain():
 		return "stopped, and started again since"
 	case m.live(rec.Next) && !m.mine(rec.Next):
 		return fmt.Sprintf("%s takes over", rec.Next.Node)
@@ -205,21 +205,21 @@ func (m *Machine) runEnded(id RunID, e runEnd) {
 	if a.Spec == nil {
 		m.localEnded(a, e)
 	} else if c := a.claim; c != nil && c.nonce == r.nonce {
-		c.ended, c.unsure = m.now, m.bucket.lost != ""
+		c.ended, c.mustReread = m.now, m.bucket.lost != ""
 		m.decideRestart(a, c, e)
 	}
 }
 
 // emitRun emits an event about an instance.
 func (m *Machine) emitRun(a *app, r *run, what audit.EventType, why string) {
-	h := audit.Event{
+	event := audit.Event{
 		Type: what, App: a.App, Node: m.cfg.Self, Epoch: r.epoch, Detail: why,
 		Session: r.session, Claim: r.nonce, Run: uint64(r.id),
 	}
 	if what == audit.AppStarting && a.claim != nil {
-		h.From = a.claim.from
+		event.From = a.claim.from
 	}
-	m.emit(h)
+	m.emit(event)
 }
 
 // decideRestart decides what follows the end of a run: a restart here, or no further start under this

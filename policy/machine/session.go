@@ -53,7 +53,7 @@ func (m *Machine) decideSession() {
 // mayRegister reports whether this node may register a new session. All distributed apps of the
 // last session must be gone, and no other process may have a live session under this name.
 func (m *Machine) mayRegister() bool {
-	if m.phase != PhaseUp || m.cfg.Hidden || !m.mayWrite() || m.spec.disagrees(m) || m.anyDistributed() || !m.passed(m.self.notBefore) {
+	if m.phase != PhaseUp || m.cfg.Hidden || !m.mayWrite() || m.filesDisagree() || m.anyDistributedRuns() || !m.passed(m.self.notBefore) {
 		return false
 	}
 	if m.self.value.Node == nil && m.self.rev > 0 { // damaged or purged
@@ -147,8 +147,8 @@ func (m *Machine) adoptSession(r *request) {
 	}
 }
 
-// rereadOwned is called after each renewal. If the mirror does not even have the renewal before, the
-// node reads the records of its apps.
+// rereadOwned is called after each renewal. If the mirror does not even have the previous renewal,
+// the node reads the records of its apps.
 func (m *Machine) rereadOwned(rev policy.Revision) {
 	s := &m.session
 	before := s.ackedRev
@@ -168,9 +168,9 @@ func (m *Machine) rereadOwned(rev policy.Revision) {
 func (m *Machine) learnOwnSession(old policy.Record) {
 	s, rec := &m.session, m.self.value.Node
 	if m.self.liveSession() == nil || rec.Agent == m.cfg.Agent {
-		m.self.changes = 0
+		m.self.foreignRenewals = 0
 	} else if old.Node != nil && old.Node.Agent == rec.Agent {
-		m.self.changes++
+		m.self.foreignRenewals++
 	}
 	switch {
 	case s.id == "" || s.bucketGone || rec.Session == s.id && rec.State == policy.SessionClosed:
@@ -182,20 +182,22 @@ func (m *Machine) learnOwnSession(old policy.Record) {
 	}
 }
 
-// foreignMax is how many renewals by another process show that it is alive and uses this node's
+// foreignRenewalsMax is how many renewals by another process show that it is alive and uses this node's
 // name. A single one may be a late write of a dead process.
-const foreignMax = 2
+const foreignRenewalsMax = 2
 
 // decideDuplicate ends this node if another process uses its name. A node with a session stays. Of
-// two without one, the process with the lesser Agent stays.
+// two without one, the process with the lower ID stays.
 func (m *Machine) decideDuplicate() {
 	if m.session.id != "" || m.phase == PhaseClosing || m.phase == PhaseLeft {
 		return
 	}
 	mb := m.self
-	speaks := mb.agent != "" && mb.heartbeat.Phase != PhaseLeft && mb.count >= 3 &&
+	alive := mb.agent != "" && mb.heartbeat.Phase != PhaseLeft && mb.count >= aliveMin &&
 		mb.lastHeardAt.Sub(mb.firstHeardAt) > m.cfg.Lease.Suspicion() && m.now.Sub(mb.lastHeardAt) <= m.cfg.Lease.Suspicion()
-	if speaks && (mb.heartbeat.Session != "" || mb.agent < m.cfg.Agent) || mb.changes >= foreignMax && !m.past.fenced {
+	goesFirst := mb.heartbeat.Session != "" || mb.agent < m.cfg.Agent
+	renews := mb.foreignRenewals >= foreignRenewalsMax && !m.past.fenced
+	if alive && goesFirst || renews {
 		m.exit(exitDuplicate, fmt.Sprintf("another node seems to use the name %s", m.cfg.Self), "stop the other node or choose another name")
 	}
 }

@@ -30,8 +30,8 @@ func TestRegisterSession(t *testing.T) {
 			t.Errorf("S1 writes %+v at %d", got, w.Write.Expect)
 		}
 		r.ok(w)
-		if !r.m.session.valid(r.now) || r.beat.Session != got.Session {
-			t.Errorf("session %+v, beat %q after OK", r.m.session, r.beat.Session)
+		if !r.m.session.valid(r.now) || r.heartbeat.Session != got.Session {
+			t.Errorf("session %+v, beat %q after OK", r.m.session, r.heartbeat.Session)
 		}
 	})
 	for _, state := range []policy.SessionState{policy.SessionClosed, policy.SessionExpired, policy.SessionDead} {
@@ -74,7 +74,7 @@ func TestRegisterSession(t *testing.T) {
 		r.noWrite() // a process of its own may be alive
 		r.step(Exited{Run: s.Run})
 		w := r.write(OpRegister)
-		if got := w.Write.Record.Node; got.Session == before || w.Write.Expect != r.cells[policy.NodeKey(n2)].Rev {
+		if got := w.Write.Record.Node; got.Session == before || w.Write.Expect != r.records[policy.NodeKey(n2)].Rev {
 			t.Errorf("S1 = %+v at %d", got, w.Write.Expect)
 		}
 	})
@@ -162,7 +162,7 @@ func TestRegisterSession(t *testing.T) {
 func TestRenewSession(t *testing.T) {
 	t.Run("after R, on its own revision", func(t *testing.T) {
 		r := newRig(t, manualRenew)
-		c := r.cells[policy.NodeKey(n2)]
+		c := r.records[policy.NodeKey(n2)]
 		r.pass(r.lease().Renew - time.Millisecond)
 		r.noWrite()
 		r.pass(time.Millisecond)

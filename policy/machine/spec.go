@@ -67,11 +67,11 @@ func (m *Machine) decideSpec() {
 	switch {
 	case !s.readable(): // damaged or deleted
 		m.repairSpec()
-	case rec != nil && s.movesVoters(m, rec):
+	case rec != nil && m.movesVoters(rec):
 		m.decideOwnSpec(rec)
-	case s.disagrees(m):
+	case m.filesDisagree():
 		m.joinApplied(rec)
-	case s.ownIsNewer(m, rec):
+	case m.ownSpecIsNewer(rec):
 		if m.active() {
 			m.writeOwnSpec()
 		}
@@ -93,7 +93,7 @@ func (m *Machine) decideDigest() {
 		return
 	case rec == nil:
 		return // the cluster's specification is not read yet
-	case rec.Digest == s.current.Digest || s.knownFiles(m) || s.ownIsNewer(m, rec):
+	case rec.Digest == s.current.Digest || m.knownFiles() || m.ownSpecIsNewer(rec):
 		return
 	case rec.Applied && s.adopted > 0 && slices.Equal(rec.Voters, s.current.Voters):
 		return // this node will adopt it
@@ -110,18 +110,18 @@ func (m *Machine) decideDigest() {
 	}
 }
 
-// ownIsNewer reports whether this node must replace the record, because it has used a later one. So
+// ownSpecIsNewer reports whether this node must replace the record, because it has used a later one. So
 // the record was lost, and a node that had missed a change wrote it again.
-func (s *spec) ownIsNewer(m *Machine, rec *policy.SpecRecord) bool {
-	return rec != nil && !m.cfg.Hidden && s.current.Supersedes(rec)
+func (m *Machine) ownSpecIsNewer(rec *policy.SpecRecord) bool {
+	return rec != nil && !m.cfg.Hidden && m.spec.current.Supersedes(rec)
 }
 
 // movesVoters reports whether this node's files differ from the applied specification only in the
 // voters. Such a node may replace the record if no live node uses it: to change voters, all nodes
 // are restarted.
-func (s *spec) movesVoters(m *Machine, rec *policy.SpecRecord) bool {
-	return rec.Applied && rec.Digest != s.current.Digest && s.adopted == 0 && !m.cfg.Hidden &&
-		!slices.Equal(rec.Voters, s.current.Voters) && policy.SameSpecs(rec.Specs, s.current.Specs)
+func (m *Machine) movesVoters(rec *policy.SpecRecord) bool {
+	return rec.Applied && rec.Digest != m.spec.current.Digest && m.spec.adopted == 0 && !m.cfg.Hidden &&
+		!slices.Equal(rec.Voters, m.spec.current.Voters) && policy.SameSpecs(rec.Specs, m.spec.current.Specs)
 }
 
 // decideOwnSpec writes this node's specification if there is no other, or if no live node uses the
@@ -158,7 +158,7 @@ func (m *Machine) othersRememberSpec() bool {
 func (m *Machine) writeOwnSpec() {
 	own := m.spec.current
 	rec := m.spec.stored()
-	if rec != nil && m.spec.movesVoters(m, rec) {
+	if rec != nil && m.movesVoters(rec) {
 		own.Applied, own.Loaded = true, rec.Loaded
 	}
 	if rec != nil && m.spec.readable() && !own.Supersedes(rec) { // other files replace the record
@@ -195,17 +195,18 @@ func (m *Machine) liveNodeUses(rec *policy.SpecRecord) (used, unheard bool) {
 
 // knownFiles reports whether the cluster knows this node's files: they have an earlier specification
 // of the cluster, or a node that is up has joined with the same ones.
-func (s *spec) knownFiles(m *Machine) bool {
-	rec := s.stored()
-	same := func(mb *member) bool { return mb.isUp() && mb.heartbeat.Files == s.files }
-	return rec != nil && rec.Applied && (slices.Contains(rec.Before, s.current.Digest) || m.anyMember(same))
+func (m *Machine) knownFiles() bool {
+	rec := m.spec.stored()
+	same := func(mb *member) bool { return mb.isUp() && mb.heartbeat.Files == m.spec.files }
+	return rec != nil && rec.Applied && (slices.Contains(rec.Before, m.spec.current.Digest) || m.anyMember(same))
 }
 
-// disagrees reports whether this node has not joined yet, and its files differ from the applied
+// filesDisagree reports whether this node has not joined yet, and its files differ from the applied
 // specification.
-func (s *spec) disagrees(m *Machine) bool {
-	rec := s.stored()
-	return rec != nil && rec.Applied && rec.Digest != s.current.Digest && !s.joined && !m.cfg.Hidden && !s.movesVoters(m, rec)
+func (m *Machine) filesDisagree() bool {
+	rec := m.spec.stored()
+	return rec != nil && rec.Applied && rec.Digest != m.spec.current.Digest &&
+		!m.spec.joined && !m.cfg.Hidden && !m.movesVoters(rec)
 }
 
 // joinApplied handles a node whose files differ from the applied specification. It adopts the
@@ -215,7 +216,7 @@ func (m *Machine) joinApplied(rec *policy.SpecRecord) {
 	used, unheard := m.liveNodeUses(rec)
 	voters := slices.Equal(rec.Voters, m.spec.current.Voters)
 	switch {
-	case voters && (m.spec.knownFiles(m) || !used && !unheard):
+	case voters && (m.knownFiles() || !used && !unheard):
 		detail := "the files of this node differ from the configuration applied by " + string(rec.Node) +
 			". It uses the applied one. If its files are old, replace them. If they are new, run: regent config apply FILE"
 		m.emit(audit.Event{Type: audit.Config, Node: m.cfg.Self, Warning: true, Detail: detail})

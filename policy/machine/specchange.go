@@ -70,7 +70,7 @@ func (m *Machine) refuseLoad(s *policy.Spec) *Refusal {
 // inUse reports whether any node has the app started or runs it, as far as this node can tell.
 func (m *Machine) inUse(a *app) bool {
 	owned := func(rec *policy.AppRecord) bool { return rec != nil && m.live(rec.Owner) }
-	return len(m.startedOn(a)) > 0 || a.run != nil || owned(a.rec) || owned(a.refused()) || m.mayRunUnseen(a)
+	return len(m.startedOn(a)) > 0 || a.run != nil || owned(a.rec) || owned(a.implausible()) || m.mayRunUnseen(a)
 }
 
 // decideChange writes the oldest change that a command asked for.

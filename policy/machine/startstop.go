@@ -8,7 +8,7 @@ import (
 	"github.com/regent/regent/policy/status"
 )
 
-// told is what the starts and stops on this node add up to.
+// told is the combined effect of all start and stop commands on this node.
 type told struct {
 	started     bool // this node takes part: it runs the app, or is a standby (OTP: started)
 	boot        bootState
@@ -120,8 +120,8 @@ func (m *Machine) requestStart(a *app) {
 	if a.rec.Want == policy.WantRun && m.skipWrite(a) {
 		return
 	}
-	// If the app has made nodes exit, only a person wipes that out. After --start, the other nodes try
-	// first.
+	// If the app has made nodes exit, only a person's command clears the list of those nodes. After
+	// --start, the other nodes try first.
 	afresh := a.isStopped() && (a.intent != nil || len(a.rec.Ended) < 2 || a.rec.Error == "")
 	m.write(a, OpStartWant, func(rec *policy.AppRecord) {
 		rec.Want, rec.Since = policy.WantRun, m.cfg.Wall()
@@ -142,8 +142,8 @@ func (m *Machine) skipWrite(a *app) bool {
 	switch {
 	case len(a.open) > 0:
 		return false
-	case a.intent != nil && !a.intent.sure && m.bucket.lost != "":
-		a.intent.sure = true
+	case a.intent != nil && !a.intent.reread && m.bucket.lost != "":
+		a.intent.reread = true
 		m.reread(&a.record)
 	default:
 		a.order = orderNone

@@ -82,7 +82,7 @@ func (m *Machine) status() Status {
 			s.Nodes = append(s.Nodes, st)
 		}
 	}
-	slices.SortFunc(s.Nodes, func(a, b status.Node) int { return strings.Compare(string(a.Name), string(b.Name)) })
+	slices.SortFunc(s.Nodes, func(a, b status.Node) int { return cmp.Compare(a.Name, b.Name) })
 	load := m.countWeights()
 	for _, a := range m.apps {
 		if a.dropped && !m.inUse(a) {
@@ -268,7 +268,8 @@ func (m *Machine) newerStatus(a *app, s *status.App) {
 	}
 }
 
-// nodesWhere lists by name the nodes that are up and say something of the app. here counts for this node.
+// nodesWhere returns, sorted by name, the live nodes whose heartbeat about the app satisfies says.
+// It includes this node if here is true.
 func (m *Machine) nodesWhere(a *app, here bool, says func(AppHeartbeat) bool) (nodes []node.Name) {
 	if here {
 		nodes = append(nodes, m.cfg.Self)
@@ -329,7 +330,7 @@ func (m *Machine) appState(a *app, startedSomewhere bool) status.AppState {
 		return status.AppStopped
 	case m.allFailed(a):
 		return status.AppFailed
-	case rec.Owner.Empty() || rec.First != policy.FirstNone || m.ended(rec.Owner) && m.timeoutOver(a) && !m.anyCandidate(a):
+	case rec.Owner.Empty() || a.startedAgain() || m.ended(rec.Owner) && m.timeoutOver(a) && !m.anyCandidate(a):
 		return status.AppWaiting
 	}
 	return status.AppFailingOver

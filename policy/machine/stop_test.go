@@ -92,7 +92,7 @@ func TestWriteStop(t *testing.T) {
 	t.Run("everywhere: anyone may", func(t *testing.T) {
 		r := newRig(t)
 		r.follow()
-		c := r.cells[policy.AppKey(theApp)]
+		c := r.records[policy.AppKey(theApp)]
 		r.call(VerbStop, everywhere)
 		c = r.ok(r.wants(OpStopWant, c, stoppedRecord))
 		if len(r.replies) > 0 {
@@ -212,7 +212,7 @@ func TestWriteStart(t *testing.T) {
 	t.Run("an own stop of unknown outcome is voided by writing", func(t *testing.T) {
 		r := newRig(t)
 		r.follow()
-		c := r.cells[policy.AppKey(theApp)]
+		c := r.records[policy.AppKey(theApp)]
 		r.call(VerbStop, everywhere)
 		stop := r.write(OpStopWant)
 		r.unknown(stop)
@@ -221,7 +221,7 @@ func TestWriteStart(t *testing.T) {
 		r.pass(100 * time.Millisecond)
 		w := r.wants(OpStartWant, c, func(rec *policy.AppRecord) { rec.Since = rigWall })
 		r.ok(w)
-		if r.cells[policy.AppKey(theApp)].Rev == stop.Write.Expect {
+		if r.records[policy.AppKey(theApp)].Rev == stop.Write.Expect {
 			t.Error("the stop can still land")
 		}
 	})

@@ -74,7 +74,7 @@ func (m *Machine) dropClaims(why string) {
 // distributed app runs.
 func (m *Machine) Doom() Instant {
 	switch {
-	case m.past.deadline == 0 || !m.anyDistributed():
+	case m.past.deadline == 0 || !m.anyDistributedRuns():
 		return 0
 	case m.session.id == "":
 		return m.past.deadline.Add(m.cfg.Lease.Late + m.cfg.Lease.Kill)

@@ -134,7 +134,7 @@ func (m *Machine) awaitsBetter(a *app) bool {
 func (m *Machine) wantsTakeover(a *app) bool {
 	rec := a.rec
 	switch {
-	case rec.Want != policy.WantRun || rec.First != policy.FirstNone || !m.candidate(a, m.cfg.Self):
+	case rec.Want != policy.WantRun || a.startedAgain() || !m.candidate(a, m.cfg.Self):
 		return false
 	case a.take == takeCommand:
 		return true
@@ -155,8 +155,8 @@ func (a *app) respecified() bool { return a.rec.Spec != "" && a.rec.Spec != a.Sp
 // new session, or the app was started or permitted here.
 func (m *Machine) hasReturned(a *app) bool { return a.noTakeoverIn != m.session.id }
 
-// expireReturn forgets a return that has moved nothing. Otherwise the app would move much later,
-// when the best node goes down. It waits until equal nodes have shared the apps among them.
+// expireReturn forgets that this node has come back, if that did not move the app here. Otherwise the
+// app would move much later, when the best node goes down. Equal nodes first get time to share the apps.
 func (m *Machine) expireReturn(a *app, wants bool) {
 	if wants || !a.respecified() || !m.hasReturned(a) || !m.candidate(a, m.cfg.Self) {
 		a.passedOver = 0
@@ -215,7 +215,7 @@ func (m *Machine) ask(a *app) {
 func (m *Machine) decideAsked(a *app) {
 	a.asked = a.asked || a.take == takeCommand && a.rec.Next.Command
 	switch {
-	case a.rec.Want != policy.WantRun || a.rec.First != policy.FirstNone || !m.candidate(a, m.cfg.Self):
+	case a.rec.Want != policy.WantRun || a.startedAgain() || !m.candidate(a, m.cfg.Self):
 		m.write(a, OpClearNext, func(rec *policy.AppRecord) { rec.Next = policy.Slot{} })
 	case a.take == takeCommand && !a.rec.Next.Command: // first asked by priority, then told by command
 		m.ask(a)

@@ -32,7 +32,7 @@ func (r *rig) told() (*peer, policy.Record) {
 	r.t.Helper()
 	p := r.follow()
 	r.call(VerbTakeover)
-	return p, r.cells[policy.AppKey(theApp)]
+	return p, r.records[policy.AppKey(theApp)]
 }
 
 func (r *rig) asks(command bool) func(*policy.AppRecord) {
@@ -192,7 +192,7 @@ func TestClearOwnNext(t *testing.T) {
 			r.told()
 			r.ok(r.write(OpAsk))
 			tc.do(r)
-			c := r.cells[policy.AppKey(theApp)]
+			c := r.records[policy.AppKey(theApp)]
 			w := r.wants(OpClearNext, c, cleared)
 			r.unknown(w)
 			r.reread()

@@ -21,14 +21,14 @@ type world struct {
 	t    testing.TB
 	pick func(n int) int // the next choice: 0 ≤ pick(n) < n
 
-	m     *Machine
-	now   Instant
-	date  Instant // how far the time of day is ahead
-	rev   policy.Revision
-	cells map[policy.Key]policy.Record
-	ids   int
-	beats uint64
-	exit  bool
+	m       *Machine
+	now     Instant
+	date    Instant // how far the time of day is ahead
+	rev     policy.Revision
+	records map[policy.Key]policy.Record
+	ids     int
+	beats   uint64
+	exit    bool
 
 	mail   []Input // heartbeats and views under way
 	writes []Write
@@ -42,7 +42,7 @@ type world struct {
 var worldApps = []policy.App{"ex", "local", "never"}
 
 func newWorld(t testing.TB, pick func(int) int) *world {
-	w := &world{t: t, pick: pick, now: Instant(time.Hour), rev: 5, cells: map[policy.Key]policy.Record{}, acked: map[policy.App]map[policy.Epoch]bool{}}
+	w := &world{t: t, pick: pick, now: Instant(time.Hour), rev: 5, records: map[policy.Key]policy.Record{}, acked: map[policy.App]map[policy.Epoch]bool{}}
 	groups := [][]node.Name{{n1}, {n2, n3}}
 	spec := func(a policy.App, mode policy.TakeoverMode) *policy.Spec {
 		return &policy.Spec{App: a, Timeout: policy.Timeout(time.Second), Takeover: mode, Groups: groups}
@@ -121,7 +121,7 @@ func (w *world) started(s StartApp) {
 
 func (w *world) snapshot() Viewed {
 	v := policy.View{Snapshot: true, Identity: bucketID, Seq: w.rev}
-	for _, c := range w.cells {
+	for _, c := range w.records {
 		v.Records = append(v.Records, c)
 	}
 	slices.SortFunc(v.Records, func(a, b policy.Record) int { return int(a.Rev) - int(b.Rev) })
@@ -132,7 +132,7 @@ func (w *world) snapshot() Viewed {
 func (w *world) put(c policy.Record) policy.Record {
 	w.rev++
 	c.Rev = w.rev
-	w.cells[c.Key] = c
+	w.records[c.Key] = c
 	w.mail = append(w.mail, Viewed{View: policy.View{Identity: bucketID, Seq: w.rev, Records: []policy.Record{c}}})
 	return c
 }
@@ -176,7 +176,7 @@ func (w *world) turnWrite() {
 		w.step(Wrote{Req: a.Req})
 		return
 	}
-	if w.cells[a.Write.Record.Key].Rev != a.Write.Expect {
+	if w.records[a.Write.Record.Key].Rev != a.Write.Expect {
 		w.step(Wrote{Req: a.Req, Outcome: policy.OutcomeRefused})
 		return
 	}
@@ -223,7 +223,7 @@ func (w *world) turnMail() {
 
 func (w *world) turnRead() {
 	if a, ok := take(w, &w.reads); ok {
-		c := w.cells[a.Key]
+		c := w.records[a.Key]
 		c.Key = a.Key
 		w.step(ReadDone{Req: a.Req, OK: w.pick(4) > 0, Record: c})
 	}
@@ -334,7 +334,7 @@ func (w *world) turnPeer() {
 		return
 	}
 	rec := policy.AppRecord{App: app, Want: policy.WantRun}
-	if old := w.cells[key].App; old != nil {
+	if old := w.records[key].App; old != nil {
 		rec = *old
 	}
 	w.edit(&rec, policy.Slot{Node: n, Session: w.session(n), SRev: w.rev, Nonce: "peer", Epoch: rec.High})

@@ -275,7 +275,7 @@ func (w *Why) AddLastMove(events []audit.Event) {
 // Reasserted is the detail of a claim that moves nothing: the owner has written a lost record again.
 const Reasserted = "asserted again"
 
-// moveMax is how long before a claim its reasons can lie.
+// moveMax limits how far before a claim moveOf looks for the events that led to the claim.
 const moveMax = 2 * time.Minute
 
 // moveOf returns the events of the last claim of an app: what happened to the owner before, the
@@ -306,8 +306,8 @@ func moveOf(events []audit.Event, app policy.App) []audit.Event {
 
 // lastClaim returns the index of the last claim that moved the app, or -1.
 func lastClaim(events []audit.Event, app policy.App) int {
-	for i := len(events) - 1; i >= 0; i-- {
-		if e := events[i]; e.App == app && e.Type == audit.Claimed && e.Detail != Reasserted {
+	for i, e := range slices.Backward(events) {
+		if e.App == app && e.Type == audit.Claimed && e.Detail != Reasserted {
 			return i
 		}
 	}

@@ -21,7 +21,7 @@ import (
 var lease = policy.NewLease(policy.EmbeddedTTL, policy.EmbeddedKVOutage)
 
 func bound(timeout time.Duration) time.Duration {
-	return 2*lease.TTL + timeout + lease.TRes() + 5*time.Second
+	return 2*lease.TTL + timeout + lease.TTL + 5*time.Second
 }
 
 // quiet is how long nothing may move before the cluster counts as settled.

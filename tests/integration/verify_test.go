@@ -269,7 +269,7 @@ func (g *ledgered) plantEvent() {
 	}
 	data, err := json.Marshal(audit.Event{
 		Schema: 1, Time: time.Now(), Type: audit.AppStarting, App: "myapp", Node: "node9@lxw", Epoch: 99, Session: "s", Claim: "c", Run: 1,
-		By: "node9@lxw", Life: "planted", N: 1, Clock: "another", Mono: 1,
+		By: "node9@lxw", Process: "planted", N: 1, Clock: "another", Mono: 1,
 	})
 	if err != nil {
 		g.t.Fatal(err)

@@ -30,7 +30,7 @@ func (w *World) write(a *agent, e audit.Event) {
 	l := &w.ledger
 	l.n[a.life]++
 	e.Seq, e.Time = uint64(len(l.events)+1), realBegin.Add(w.now)
-	e.By, e.Life, e.N, e.Clock = a.name, lifeName(a.life), l.n[a.life], clockName(w, a)
+	e.By, e.Process, e.N, e.Clock = a.name, lifeName(a.life), l.n[a.life], clockName(w, a)
 	l.events = append(l.events, e)
 }
 
@@ -92,7 +92,7 @@ func (w *World) stoodStill(evidence []audit.Event) bool {
 		}
 	}
 	for _, e := range evidence {
-		for _, s := range w.ledger.still[e.Life] {
+		for _, s := range w.ledger.still[e.Process] {
 			if realBegin.Add(s.from).Before(to) && (s.to == 0 || realBegin.Add(s.to).After(from)) {
 				return true
 			}

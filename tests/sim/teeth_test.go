@@ -222,7 +222,7 @@ var teeth = []tooth{
 		{inMachine + "session.go", "return rec == nil || rec.Agent == m.cfg.Agent", "return rec == nil || rec.Agent != \"\""},
 	}},
 	{name: "registered while processes are alive", by: `S1`, edits: []edit{
-		{inMachine + "session.go", "|| m.anyDistributed() ", ""},
+		{inMachine + "session.go", "|| m.anyDistributedRuns() ", ""},
 	}},
 	{name: "closed before the processes are gone", by: `I4`, edits: []edit{
 		{inMachine + "exit.go", "\tif m.anyRun() {\n\t\tm.passOnEnded()", "\tif false {\n\t\tm.passOnEnded()"},
@@ -231,7 +231,7 @@ var teeth = []tooth{
 		{inMachine + "record.go", "\tr.unanswered++\n", "\tr.unanswered++\n\tif r.op == OpClaim {\n\t\tm.forget(r)\n\t\tm.accepted(r, r.write.Expect+1)\n\t\treturn\n\t}\n"},
 	}},
 	{name: "the answer to an older claim counts", by: `I2|ledger: (epoch_back|after_end): .*claimed`, edits: []edit{
-		{inMachine + "record.go", "func (m *Machine) forget(r *request) {\n\tdelete(m.requests, r.writes)\n", "func (m *Machine) forget(r *request) {\n\tif r.op != OpClaim {\n\t\tdelete(m.requests, r.writes)\n\t}\n"},
+		{inMachine + "record.go", "func (m *Machine) forget(r *request) {\n\tdelete(m.requests, r.writeID)\n", "func (m *Machine) forget(r *request) {\n\tif r.op != OpClaim {\n\t\tdelete(m.requests, r.writeID)\n\t}\n"},
 		{inMachine + "record.go", "in.Req || r.resolving {", "in.Req || r.resolving && r.op != OpClaim {"},
 	}},
 	{name: "resumed without a new claim", by: `I2`, edits: []edit{
@@ -308,7 +308,7 @@ var teeth = []tooth{
 		{inMachine + "record.go", "\tcase policy.OutcomeRefused:\n", "\tcase policy.OutcomeRefused:\n\t\tif r.op == OpExpire {\n\t\t\tm.forget(r)\n\t\t\tm.accepted(r, r.write.Expect+1)\n\t\t\treturn\n\t\t}\n"},
 	}},
 	{name: "the epoch is the revision", by: `I[23]`, edits: []edit{
-		{inMachine + "epoch.go", "\ta.allotted = max(a.allotted, m.heardEpoch(a)) + 1\n", "\ta.allotted = policy.Epoch(m.bucket.most) + 1\n"},
+		{inMachine + "epoch.go", "\ta.allotted = max(a.allotted, m.heardEpoch(a)) + 1\n", "\ta.allotted = policy.Epoch(m.bucket.highest) + 1\n"},
 	}},
 	{name: "an impossible epoch in a record is news", by: `I3`, edits: []edit{
 		{inMachine + "damage.go", "\tcase c.App.High.Impossible(a.allotted):\n", "\tcase false:\n"},
@@ -444,7 +444,7 @@ var packageTeeth = []tooth{
 		{inMachine + "placement.go", " && !m.expected(a, n)", ""},
 	}},
 	{name: "package machine: failed for ever", pkg: "policy/machine", by: "TestFirstStartGo", edits: []edit{
-		{inMachine + "local.go", "a.failed, m.heartbeat.changed = \"\", true", "m.heartbeat.changed = true"},
+		{inMachine + "local.go", "m.clearFailure(a)", "m.heartbeat.changed = true"},
 	}},
 	{name: "package sim: released before the app is gone, by orders", pkg: "tests/sim", by: "TestAllOrders", edits: []edit{
 		{inMachine + "owner.go", "\tcase a.run != nil:\n", "\tcase a.run != nil && !a.run.stopping():\n"},

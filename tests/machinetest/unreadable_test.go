@@ -59,6 +59,9 @@ func TestNobodyTakesTheAppOfANodeThatCannotRead(t *testing.T) {
 	c.damage(appKey)
 	c.run(time.Minute)
 	c.runsOn(t, "n1")
+	if rec := c.cells[appKey].App; rec != nil {
+		t.Errorf("another node has written the record again: %+v", rec)
+	}
 }
 
 // manyApps runs several apps on n1, with n2 and n3 as standbys.

@@ -444,7 +444,7 @@ var packageTeeth = []tooth{
 		{inMachine + "placement.go", " && !m.expected(a, n)", ""},
 	}},
 	{name: "package machine: failed for ever", pkg: "policy/machine", by: "TestFirstStartGo", edits: []edit{
-		{inMachine + "local.go", "m.clearFailure(a)", "m.heartbeat.changed = true"},
+		{inMachine + "app.go", "m.clearFailure(a) // the app was started again", "// the app was started again"},
 	}},
 	{name: "package sim: released before the app is gone, by orders", pkg: "tests/sim", by: "TestAllOrders", edits: []edit{
 		{inMachine + "owner.go", "\tcase a.run != nil:\n", "\tcase a.run != nil && !a.run.stopping():\n"},

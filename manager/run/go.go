@@ -35,7 +35,7 @@ type Go struct {
 func (g Go) Start(s Start) *Instance {
 	return Launch(g.StopTimeout, func(i *Instance) (Exit, error) {
 		untilKill, kill := context.WithCancelCause(context.Background())
-		defer kill(ErrFenced)
+		defer kill(nil)
 		i.OnKill(func(cause error) {
 			kill(fenced(cause))
 			go g.abortIfStuck(i, s.App)
@@ -132,6 +132,8 @@ func (a *goApp) runPhase(phase policy.Phase) error {
 		return nil
 	case starter == nil:
 		return fmt.Errorf("%s has no part %s: Included must return it", a.start.App, phase.Of)
+	case a.instance.Ending().Err() != nil: // a stop reaches a.ctx a moment later
+		return context.Cause(a.instance.Ending())
 	case a.ctx.Err() != nil:
 		return context.Cause(a.ctx)
 	}

@@ -434,3 +434,37 @@ func await(ctx context.Context, i *Instance) error {
 	}
 	return context.Cause(ctx) // nil: it started and ended in the same moment
 }
+
+// ErrFenced tells an app that its node has lost the lease. A failed start must not look like that.
+func TestFailedStartIsNotAKill(t *testing.T) {
+	in(t, func(t *testing.T) {
+		cause := make(chan error)
+		begun(&script{start: func(ctx context.Context, _ Start) error {
+			context.AfterFunc(ctx, func() { cause <- context.Cause(ctx) })
+			return errors.New("port in use")
+		}}, Start{App: "a"})
+		if err := <-cause; errors.Is(err, ErrFenced) {
+			t.Errorf("the app's context ended with: %v", err)
+		}
+	})
+}
+
+func TestNoPhaseBeginsAfterAStop(t *testing.T) {
+	for range 100 {
+		in(t, func(t *testing.T) {
+			stop := make(chan func())
+			i, _ := begun(&script{phase: func(_ context.Context, p policy.Phase) error {
+				if p.Name == "init" {
+					(<-stop)()
+				} else {
+					t.Errorf("phase %q began after the stop", p.Name)
+				}
+				return nil
+			}}, twoPhases)
+			stop <- i.Stop
+			if e := i.Exit(); e.Started || !errors.Is(e.Err, ErrStopped) {
+				t.Errorf("exit %+v", e)
+			}
+		})
+	}
+}

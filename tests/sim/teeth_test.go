@@ -450,7 +450,7 @@ var packageTeeth = []tooth{
 		{inMachine + "owner.go", "\tcase a.run != nil:\n", "\tcase a.run != nil && !a.run.stopping():\n"},
 	}},
 	{name: "package samehost: proved by the agent's pid alone", pkg: "manager/run/samehost", by: "TestUnrecognizedMembersAreNeitherKilledNorGone", edits: []edit{
-		{fileProve, "return allGone(f.apps())", "return true"},
+		{fileProve, "return len(living(f.apps())) == 0", "return true"},
 	}},
 	{name: "package samehost: another PID namespace is the same host", pkg: "manager/run/samehost", by: "TestNoProof", edits: []edit{
 		{fileProve, "case rec.Host != here:", "case rec.Host.BootID != here.BootID:"},

@@ -144,7 +144,7 @@ func (p *Prover) Prove(rec policy.SessionRecord) bool {
 	if warden.State == 'T' || warden.State == 't' {
 		Group{PGID: warden.PID, StartTime: warden.StartTime}.kill()
 	}
-	return allGone(f.apps())
+	return len(living(f.apps())) == 0
 }
 
 func (p *Prover) noteDeath(id policy.Nonce) (since time.Time, known bool) {
@@ -256,13 +256,13 @@ func bySession(g Group, pid int) bool {
 // killAndWait kills the groups that it recognizes, and waits until they are gone.
 func killAndWait(groups []Group, recognize recognizer, limit time.Duration) (processes int, err error) {
 	groups, processes, err = killRecognized(groups, recognize)
-	for deadline := time.Now().Add(limit); !allGone(groups); time.Sleep(time.Millisecond) {
+	deadline := time.Now().Add(limit)
+	for left := living(groups); len(left) > 0; left = living(left) {
 		if time.Now().After(deadline) {
-			var t table
-			left := slices.DeleteFunc(groups, func(g Group) bool { return g.gone(&t) })
 			return processes, errors.Join(err, fmt.Errorf("process groups are alive %v after SIGKILL: %+v", limit, left))
 		}
-		_, _, _ = killRecognized(groups, recognize) // a kill may miss a process that was just forked
+		time.Sleep(time.Millisecond)
+		_, _, _ = killRecognized(left, recognize) // a kill may miss a process that was just forked
 	}
 	return processes, err
 }

@@ -442,7 +442,7 @@ func TestHostAndSelf(t *testing.T) {
 	}
 }
 
-func (g Group) alive() bool { return !allGone([]Group{g}) }
+func (g Group) alive() bool { return len(living([]Group{g})) > 0 }
 
 // manyGroups starts groups that stay zombies after their end, as with a slow parent.
 func manyGroups(t *testing.T, n int) (groups []Group) {
@@ -483,5 +483,27 @@ func TestSharedSearchIsNewerThanTheQuestion(t *testing.T) {
 				t.Errorf("members %v, %v", members, err)
 			}
 		})
+	}
+}
+
+// The number of a group that is gone may soon belong to somebody else.
+func TestGoneGroupIsNotKilledAgain(t *testing.T) {
+	// The numbers are above pid_max, and the cgroups are ordinary directories.
+	stuck := Group{App: "a", PGID: 5_000_000, Cgroup: Cgroup(t.TempDir())}
+	gone := Group{App: "b", PGID: 5_000_001, Cgroup: Cgroup(t.TempDir())}
+	events, killFile := filepath.Join(string(stuck.Cgroup), "cgroup.events"), filepath.Join(string(gone.Cgroup), "cgroup.kill")
+	if err := errors.Join(os.WriteFile(events, []byte("populated 1"), 0o600), unix.Mkfifo(killFile, 0o600)); err != nil {
+		t.Fatal(err)
+	}
+	fifo, err := unix.Open(killFile, unix.O_RDONLY|unix.O_NONBLOCK|unix.O_CLOEXEC, 0)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer func() { _ = unix.Close(fifo) }()
+	if _, err := killAndWait([]Group{stuck, gone}, bySession, 50*time.Millisecond); err == nil {
+		t.Error("no error although a group is alive")
+	}
+	if kills, err := unix.Read(fifo, make([]byte, 100)); kills != 1 {
+		t.Errorf("%d kills, want 1: %v", kills, err)
 	}
 }

@@ -173,16 +173,11 @@ func (g Group) gone(t *table) bool {
 	return err == nil && len(members) == 0 && g.Cgroup.Empty()
 }
 
-// allGone reports whether none of the groups has a living process. The first search may overlook a
-// child that was just forked. The child keeps its pid, so the second search finds it.
-func allGone(groups []Group) bool {
-	for range 2 {
-		var t table
-		if slices.ContainsFunc(groups, func(g Group) bool { return !g.gone(&t) }) {
-			return false
-		}
-	}
-	return true
+// living returns the groups that may have a living process. The first search may overlook a child
+// that was just forked. The child keeps its pid, so the second search finds it.
+func living(groups []Group) []Group {
+	var first, second table
+	return slices.DeleteFunc(slices.Clone(groups), func(g Group) bool { return g.gone(&first) && g.gone(&second) })
 }
 
 // hasEnv reports whether a process was started with this variable. An empty value never matches.

@@ -261,6 +261,9 @@ func (c *Client) talk(socket *os.File, hello Node, pid int) error {
 			if !open {
 				return errors.New("it has ended")
 			}
+			if len(unanswered) == 0 {
+				return errors.New("it has sent an unexpected answer")
+			}
 			if first := c.answered(unanswered[0]); first {
 				c.opts.Log.Info("warden", "pid", pid)
 				limit = c.opts.Renew

@@ -70,6 +70,7 @@ type warden struct {
 	watched   Node
 	known     proof.Warden[samehost.Group]
 	certifier Certifier // nil: the credentials are unusable
+	unsent    string    // answers that could not be written yet
 }
 
 func (w *warden) open(parent int) (err error) {
@@ -167,8 +168,11 @@ func (w *warden) apply(u update) {
 			w.log.Error("the new credentials are unusable: the warden keeps the old ones", "err", err)
 		}
 	}
+	// The node counts the answers, so an answer that times out is sent with the next one.
+	w.unsent += "\n"
 	_ = w.socket.SetWriteDeadline(time.Now().Add(100 * time.Millisecond)) // a node that hangs does not read
-	_, _ = w.socket.WriteString("\n")
+	n, _ := w.socket.WriteString(w.unsent)
+	w.unsent = w.unsent[n:]
 }
 
 // killAndCertify kills the node and its apps. It writes the proof of death only when all of them are

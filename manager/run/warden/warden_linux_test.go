@@ -6,6 +6,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"io"
 	"log/slog"
 	"os"
 	"os/exec"
@@ -294,5 +295,44 @@ func TestInvalidUpdatesAreRefused(t *testing.T) {
 		if u, ok := firstUpdate(text); ok {
 			t.Errorf("%q: %+v", text, u)
 		}
+	}
+}
+
+// The node counts the answers. If one were missing, every later start of an app would wait for the
+// answer to the next update.
+func TestAnswerThatTimedOutIsSentLater(t *testing.T) {
+	node, socket, err := os.Pipe()
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer func() { _ = node.Close() }()
+	_ = socket.SetWriteDeadline(time.Now().Add(200 * time.Millisecond))
+	full, _ := socket.Write(make([]byte, 4<<20))
+	w := &warden{log: slog.New(slog.DiscardHandler), alarmFD: -1, socket: socket}
+	w.apply(update{})
+	if _, err := io.CopyN(io.Discard, node, int64(full)); err != nil {
+		t.Fatal(err)
+	}
+	w.apply(update{})
+	w.apply(update{})
+	_ = socket.Close()
+	if answers, err := io.ReadAll(node); string(answers) != "\n\n\n" {
+		t.Errorf("answers to three updates: %q, %v", answers, err)
+	}
+}
+
+// A warden that answers too often is replaced. The node must not crash.
+func TestAnswerWithoutAnUpdate(t *testing.T) {
+	fds, err := syscall.Socketpair(syscall.AF_UNIX, syscall.SOCK_STREAM|syscall.SOCK_CLOEXEC|syscall.SOCK_NONBLOCK, 0)
+	if err != nil {
+		t.Fatal(err)
+	}
+	ours, theirs := os.NewFile(uintptr(fds[0]), "warden"), os.NewFile(uintptr(fds[1]), "node")
+	defer func() { _, _ = ours.Close(), theirs.Close() }()
+	if _, err := theirs.WriteString("\n"); err != nil {
+		t.Fatal(err)
+	}
+	if new(Client).talk(ours, Node{}, 0) == nil {
+		t.Error("the node has accepted the answer")
 	}
 }

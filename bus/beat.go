@@ -33,8 +33,8 @@ const (
 var (
 	errTooLarge  = errors.New("heartbeat too large")
 	errMalformed = errors.New("malformed heartbeat")
-	errForeign   = errors.New("heartbeat of another node than its subject says")
-	errStream    = errors.New("a stream has sent it, and no node")
+	errForeign   = errors.New("the heartbeat and its subject name different nodes")
+	errStream    = errors.New("the sender is a stream, not a node")
 )
 
 // timeEnd is the end of the year 9999, the last that RFC 3339 can express.
@@ -113,7 +113,7 @@ func sanitize(in machine.Heartbeat) (b machine.Heartbeat, err error) {
 	case err != nil:
 		return b, fmt.Errorf("%w: %w", errMalformed, err)
 	case label(in.Agent, idMax) == "":
-		return b, fmt.Errorf("%w: agent %q", errMalformed, clip(in.Agent))
+		return b, fmt.Errorf("%w: invalid ID of the node's process: %q", errMalformed, clip(in.Agent))
 	case label(in.Session, idMax) != in.Session:
 		return b, fmt.Errorf("%w: session %q", errMalformed, clip(in.Session))
 	}

@@ -24,7 +24,7 @@ func (s *Server) WhyIncomplete() string {
 		return ""
 	}
 	if !s.nats.JetStreamEnabled() {
-		return "JetStream is off: is the disk full, or can it not be written?"
+		return "JetStream is off. Check that the disk has free space and is writable"
 	}
 	health := s.nats.Healthz(&server.HealthzOptions{Details: true})
 	for _, e := range health.Errors {

@@ -73,10 +73,10 @@ func (m marker) ensure(dir string) error {
 	case err != nil:
 		return fmt.Errorf("%w: %s is damaged: %w", ErrModeChanged, path, err)
 	case found.Format != m.Format:
-		return fmt.Errorf("%w: %s has format %d, this version writes %d; run backup with the old version and restore with this one",
+		return fmt.Errorf("%w: %s has format %d, this version writes %d. Run regent backup with the old version, then regent restore with this one",
 			ErrModeChanged, dir, found.Format, m.Format)
 	case found != m:
-		return fmt.Errorf("%w: %s holds the data of %s; it would be lost as %s: run backup with the old configuration, then restore into an empty directory",
+		return fmt.Errorf("%w: %s holds the data of %s. A start as %s would lose that data. Run regent backup with the old configuration, then regent restore with an empty data directory",
 			ErrModeChanged, dir, found, m)
 	}
 	return nil

@@ -129,7 +129,7 @@ func (l *serverLog) conn(level slog.Level, addr, from, text string) {
 	case handshake != nil: // the other side closed, timed out or spoke no TLS
 		log("handshake", slog.LevelInfo, "TLS handshake failed", "from", from, "addr", addr, "cause", handshake[1])
 	case forbidden != nil:
-		log("violation", slog.LevelWarn, "a NATS client may not do that", "addr", addr, "what", strings.ToLower(forbidden[1]), "detail", forbidden[2])
+		log("violation", slog.LevelWarn, "the server refused a forbidden request of a NATS client", "addr", addr, "what", strings.ToLower(forbidden[1]), "detail", forbidden[2])
 	default:
 		log("other", level, text, "from", from, "addr", addr)
 	}

@@ -61,7 +61,7 @@ func (s *Server) restartWithout(ctx context.Context, waitForRaft func(), safe fu
 	}
 	waitForRaft() // until then raft writes files
 	if !safe() {
-		return errors.Join(errors.New("the other voters are not complete any more"), s.startJetStream())
+		return errors.Join(errors.New("the other voters no longer have complete copies of the records"), s.startJetStream())
 	}
 	removed := remove()
 	return errors.Join(s.startJetStream(), removed)

@@ -130,7 +130,7 @@ func chooseTiming(t raftTiming, log *slog.Logger) raftTiming {
 		if chosen = t; currentTiming() == stockTiming {
 			t.apply()
 		} else {
-			log.Warn("the raft timing of this nats-server is unknown and is left alone: writes will stop for 4 to 9 s when a voter dies")
+			log.Warn("regent can't shorten the elections of this nats-server version: writes will stop for 4 to 9 s when a voter dies")
 		}
 	})
 	if chosen != t {

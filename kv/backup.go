@@ -97,7 +97,7 @@ func merge(now message, e Entry) (value []byte, r Restored, err error) {
 	case now.value() == nil:
 		value, r = e.Value, Restored{Changed: true, What: "written"}
 	default:
-		r.What = "skipped: the cluster has one"
+		r.What = "skipped: the cluster has this record already"
 		if key == policy.ConfigKey() {
 			r.Warning = otherSpecs(now.record(key).Config, decode(key, e.Revision, e.Value).Config)
 		}
@@ -163,7 +163,7 @@ func mergeApp(now policy.Record, old *policy.AppRecord) (next policy.Record, r R
 		rec.High = high + policy.EpochGap
 		r.Changed, r.What = true, fmt.Sprintf("the next epoch is above %d instead of %d", rec.High, known)
 		if rec.Owner.Node != "" && rec.Owner.Epoch < high {
-			r.Warning = fmt.Sprintf("%s runs at %s with epoch %d, below the %d of the backup: stop it and start it again", old.App, rec.Owner.Node, rec.Owner.Epoch, high)
+			r.Warning = fmt.Sprintf("%s runs on %s with epoch %d, but the backup has epoch %d. Stop the app and start it again", old.App, rec.Owner.Node, rec.Owner.Epoch, high)
 		}
 		next.App = &rec
 	case now.Newer:

@@ -81,7 +81,7 @@ func TestRestoreOfAnImpossibleEpoch(t *testing.T) {
 func TestRestoreUnderARunningApp(t *testing.T) {
 	now := policy.Record{Key: policy.AppKey("a"), Rev: 7, App: &policy.AppRecord{App: "a", High: 1, Owner: policy.Slot{Node: "n1@h", Epoch: 1}}}
 	_, r := mergeApp(now, &policy.AppRecord{App: "a", High: 12})
-	if !r.Changed || !strings.Contains(r.Warning, "runs at n1@h with epoch 1, below the 12 of the backup") {
+	if !r.Changed || !strings.Contains(r.Warning, "runs on n1@h with epoch 1, but the backup has epoch 12") {
 		t.Errorf("%+v", r)
 	}
 }

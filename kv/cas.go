@@ -96,7 +96,7 @@ func (s *Store) write(ctx context.Context, via stream, key string, value []byte,
 			// Only the next revision of the key shows which write has won.
 			switch next, readErr := via.after(ctx, s.prefix+key, *expect); {
 			case readErr != nil:
-				err = wrap(readErr, "refused, perhaps as a repetition")
+				err = wrap(readErr, "the write was refused, perhaps because an earlier attempt succeeded")
 			case next.Seq == 0:
 				err, wait = errStale, stalePause
 			case next.header.Get(jetstream.MsgIDHeader) == id:

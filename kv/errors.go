@@ -24,7 +24,7 @@ var (
 	ErrForeignBucket = withHint("bucket has other settings",
 		"does the bucket belong to this cluster? Then correct its settings with nats stream edit. Otherwise choose another --cluster name")
 	ErrOverlap = withHint("another stream of this account has these subjects",
-		"find it with nats stream ls --subject, and take regent.> and $KV.> out of its subjects, or use an account of its own")
+		"find that stream with nats stream ls --subject, and take regent.> and $KV.> out of its subjects. Or give the cluster its own account")
 	ErrOtherCookie = withHint("bucket belongs to a cluster with another cookie",
 		"use this cluster's cookie, or choose another --cluster name")
 	ErrTooFewServers = withHint("not enough JetStream servers for the replicas",
@@ -46,9 +46,9 @@ var (
 
 	errNotFound = errors.New("not found")
 	errInUse    = errors.New("stream name already in use")
-	errConflict = errors.New("wrong last revision")
-	errBusy     = fmt.Errorf("%w: another write of the key is in process", ErrNoAnswer)
-	errStale    = fmt.Errorf("%w: refused by a leader that has not seen the revision", ErrNoAnswer)
+	errConflict = errors.New("the record has changed since it was read")
+	errBusy     = fmt.Errorf("%w: another write of the key is in progress", ErrNoAnswer)
+	errStale    = fmt.Errorf("%w: refused by a leader that has not seen this version of the record", ErrNoAnswer)
 	errUnclear  = fmt.Errorf("%w: reply not understood", ErrNoAnswer)
 )
 
@@ -72,7 +72,7 @@ var apiErrors = map[jetstream.ErrorCode]error{
 	10074: ErrTooFewServers,
 	10076: ErrNoJetStream, // not enabled
 	10118: ErrNoQuorum,    // stream is offline
-	10158: errBusy,        // duplicate message id is in process
+	10158: errBusy,        // duplicate message id is in progress
 	10164: errBusy,        // wrong last sequence, without a number: in process
 }
 

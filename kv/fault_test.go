@@ -80,7 +80,7 @@ func TestOutcomesOfAnswers(t *testing.T) {
 		{"refused by a leader of the past, applied by its successor", []string{conflict, ack}, nothing, policy.OutcomeOK, 7, nil, 2},
 		{"refused by leaders of the past alone", []string{conflict}, nothing, policy.OutcomeUnknown, 0, kv.ErrNoAnswer, many},
 		{"refused as a repetition", []string{conflict}, mine, policy.OutcomeOK, 4, nil, 1},
-		{"refused, perhaps as a repetition", []string{conflict}, "", policy.OutcomeUnknown, 0, kv.ErrNoAnswer, 1},
+		{"the write was refused, perhaps because an earlier attempt succeeded", []string{conflict}, "", policy.OutcomeUnknown, 0, kv.ErrNoAnswer, 1},
 		{"not answered", []string{""}, "", policy.OutcomeUnknown, 0, kv.ErrNoAnswer, 1},
 		{"no leader", []string{`{"error":{"code":503,"err_code":10008,"description":"unavailable"}}`}, "", policy.OutcomeUnknown, 0, kv.ErrNoQuorum, 1},
 		{"no room", []string{`{"error":{"code":500,"err_code":10047,"description":"full"}}`}, "", policy.OutcomeUnknown, 0, kv.ErrNoSpace, 1},
@@ -174,7 +174,7 @@ func TestTheStateOfACutOffLeaderIsNoSnapshot(t *testing.T) {
 	mu.Unlock()
 	rev := put(t, s, appWrite("app", 1, 0, "1"))
 	w.Await(t, "doubt", func(o kvtest.Observed) bool {
-		return strings.Contains(o.Lost, "that answers is at revision")
+		return strings.Contains(o.Lost, "that answers is behind")
 	})
 	mu.Lock()
 	cut = false

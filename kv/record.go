@@ -117,7 +117,7 @@ func decodeSession(key policy.Key, value []byte) (r *policy.SessionRecord, err e
 	case r.State == "":
 		return nil, errors.New("a session without a state")
 	case time.Duration(r.TTL) > policy.TTLMax:
-		return nil, fmt.Errorf("no node has a lease of %v", time.Duration(r.TTL))
+		return nil, fmt.Errorf("a lease of %v is impossible", time.Duration(r.TTL))
 	}
 	return r, nil
 }
@@ -130,9 +130,9 @@ func decodeApp(key policy.Key, value []byte) (r *policy.AppRecord, err error) {
 	case policy.AppKey(r.App) != key:
 		return nil, fmt.Errorf("ownership record of %q under the key of %q", r.App, key.Name)
 	case r.Want == "":
-		return nil, errors.New("it does not say whether the app is to run")
+		return nil, errors.New("the record does not say whether the app should run")
 	case highest(r) > policy.EpochMax || r.Owner.Epoch.Impossible(max(r.High, 1)):
-		return nil, fmt.Errorf("no app has had %d epochs", highest(r))
+		return nil, fmt.Errorf("epoch %d is impossibly high", highest(r))
 	}
 	for _, slot := range []policy.Slot{r.Owner, r.Next} {
 		if err := checkNames(slot.Node); err != nil && !slot.Empty() {
@@ -175,7 +175,7 @@ func decodeSpec(value []byte) (*policy.SpecRecord, error) {
 func checkNames(names ...node.Name) error {
 	for _, n := range names {
 		if _, err := node.Parse(string(n)); err != nil {
-			return fmt.Errorf("%q is no node name", n)
+			return fmt.Errorf("%q is not a node name", n)
 		}
 	}
 	return nil

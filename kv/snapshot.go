@@ -40,7 +40,7 @@ func (s *Store) snapshot(ctx context.Context) (*snapshot, error) {
 	}
 	snap := &snapshot{info.Created, policy.Revision(info.State.LastSeq), map[string]message{}}
 	if snap.seq < probe {
-		return nil, fmt.Errorf("snapshot: %w: the server that answers is at revision %d, the leader at %d", ErrNoQuorum, snap.seq, probe)
+		return nil, fmt.Errorf("snapshot: %w: the server that answers is behind: it has changes up to number %d, the leader up to %d", ErrNoQuorum, snap.seq, probe)
 	}
 	return snap, wrap(s.fill(ctx, snap, info.State.Subjects), "snapshot")
 }
@@ -80,7 +80,7 @@ func (s *Store) fill(ctx context.Context, snap *snapshot, subjects map[string]ui
 		return nil
 	})
 	if err == nil && highest > snap.seq {
-		return fmt.Errorf("%w: two leaders have answered, at revisions %d and %d", ErrNoQuorum, highest, snap.seq)
+		return fmt.Errorf("%w: two leaders have answered, with changes up to numbers %d and %d", ErrNoQuorum, highest, snap.seq)
 	}
 	return err
 }

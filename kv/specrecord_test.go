@@ -68,8 +68,8 @@ func TestSpecificationsFromTheBucketAreChecked(t *testing.T) {
 		{`"n3@h"`, `"n3@h.x"`, "short and long"},
 		{`"n3@h"`, `"n3"`, "invalid node name"},
 		{`"app":"a"`, `"app":"1a"`, "invalid app name"},
-		{`"voters":["n1@h"]`, `"voters":["n1"]`, "is no node name"},
-		{`}]}`, `},{"app":"a","nodes":[["n1@h"]]}]}`, "there twice"},
+		{`"voters":["n1@h"]`, `"voters":["n1"]`, "is not a node name"},
+		{`}]}`, `},{"app":"a","nodes":[["n1@h"]]}]}`, "listed twice"},
 	} {
 		value := strings.Replace(good, tt.old, tt.new, 1)
 		if c := decode(policy.ConfigKey(), 1, []byte(value)); !strings.Contains(c.Damaged, tt.want) {
@@ -78,7 +78,7 @@ func TestSpecificationsFromTheBucketAreChecked(t *testing.T) {
 	}
 	for value, want := range map[string]string{
 		`{"v":1,"app":"b","nodes":{}}`:            "under the key of",
-		`{"v":1,"app":"a","nodes":{"n1":true}}`:   "is no node name",
+		`{"v":1,"app":"a","nodes":{"n1":true}}`:   "is not a node name",
 		`{"v":1,"app":"a","nodes":{"n1@h":"no"}}`: "not a record",
 	} {
 		if c := decode(policy.PermitKey("a"), 1, []byte(value)); !strings.Contains(c.Damaged, want) {

@@ -156,7 +156,7 @@ func (w *watch) follow(ctx context.Context) (lost error) {
 		case <-grace:
 			grace = nil
 			if due > w.seq {
-				lost = fmt.Errorf("missed changes: this node is at revision %d, the leader at %d or later", w.seq, due)
+				lost = fmt.Errorf("missed changes: this node has changes up to number %d, the leader up to %d or later", w.seq, due)
 			}
 		}
 		if doubt && answer == nil {
@@ -182,9 +182,9 @@ func (w *watch) receive(republished *nats.Msg) (doubt bool, lost error) {
 	case !ok:
 		return true, nil // the server did not send this message
 	case seq > w.seq+1:
-		return false, fmt.Errorf("missed changes: revision %d came after %d", seq, w.seq)
+		return false, fmt.Errorf("missed changes: change %d came after change %d", seq, w.seq)
 	case seq <= w.seq && seq > w.keys[key]:
-		return false, fmt.Errorf("the history of the bucket has changed: %s has revision %d, which was another write before", key, seq)
+		return false, fmt.Errorf("the history of the bucket has changed: a write of %s has number %d, which another write had before", key, seq)
 	case seq <= w.seq:
 		// The message is a repetition: it was buffered while the snapshot was loaded, or two
 		// leaders sent it. Or the bucket went back to an older state.
@@ -226,7 +226,7 @@ func (w *watch) askLeader(ctx context.Context, seq policy.Revision, keys int) (p
 	case !info.Created.Equal(w.created):
 		return 0, errors.New("the bucket was replaced by another one")
 	case policy.Revision(info.State.LastSeq) < seq:
-		return 0, fmt.Errorf("the leader is at revision %d, this node at %d", info.State.LastSeq, seq)
+		return 0, fmt.Errorf("the leader has changes up to number %d, this node up to %d", info.State.LastSeq, seq)
 	case int(info.State.NumSubjects) < keys:
 		return 0, errors.New("keys were removed from the bucket") // a removal is not republished
 	}

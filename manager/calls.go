@@ -260,7 +260,7 @@ func (n *Node) ApplyConfig(ctx context.Context, c *Config) (Applied, error) {
 
 func (n *Node) apply(ctx context.Context, voters []node.Name, specs []policy.Spec) (Applied, error) {
 	if len(specs) == 0 {
-		return Applied{}, fmt.Errorf("%w: nothing is distributed", ErrConfig)
+		return Applied{}, fmt.Errorf("%w: no app is distributed", ErrConfig)
 	}
 	if err := CheckSpecs(specs); err != nil {
 		return Applied{}, err
@@ -292,10 +292,10 @@ func (n *Node) apply(ctx context.Context, voters []node.Name, specs []policy.Spe
 func difference(theirs, ours *policy.SpecRecord) string {
 	var texts []string
 	for _, d := range config.CompareSpecs(theirs.Specs, ours.Specs) {
-		texts = append(texts, fmt.Sprintf("%s (theirs and ours)", d))
+		texts = append(texts, fmt.Sprintf("%s (first the cluster's value, then this node's)", d))
 	}
 	if !slices.Equal(theirs.Voters, ours.Voters) {
-		texts = append(texts, fmt.Sprintf("voters differ: %v and %v (theirs and ours)", theirs.Voters, ours.Voters))
+		texts = append(texts, fmt.Sprintf("voters differ: %v and %v (first the cluster's value, then this node's)", theirs.Voters, ours.Voters))
 	}
 	if len(texts) == 0 {
 		return ""

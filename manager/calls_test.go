@@ -47,7 +47,7 @@ func TestDifferencesInWords(t *testing.T) {
 			yaml = strings.Replace(yaml, "  c: {takeover: never}\n", "", 1)
 		}
 		n := nodeWith(t, yaml)
-		if text := difference(theirs, n.plan.spec); !strings.HasPrefix(text, ": ") || !strings.Contains(text, c.want) || !strings.Contains(text, "theirs and ours") {
+		if text := difference(theirs, n.plan.spec); !strings.HasPrefix(text, ": ") || !strings.Contains(text, c.want) || !strings.Contains(text, "first the cluster's value") {
 			t.Errorf("%s: %q", c.what, text)
 		}
 		if n.plan.spec.Digest == theirs.Digest {

@@ -65,7 +65,7 @@ func connect(ctx context.Context, a cred.Access, name string, log *slog.Logger, 
 	}
 	if o.Keyless {
 		log.Warn("no credentials are sent to the external NATS: whoever reaches it can act as a node",
-			"hint", "give the cluster accounts of its own, and take the records along: docs/deploy.md, One external server")
+			"hint", "give the cluster its own accounts, and move its records there. See docs/deploy.md, One external server")
 	}
 	if addr := bus.ClearText(c.NATS()); addr != "" {
 		log.Warn("the NATS server has no TLS: "+bus.ClearTextRisk, "server", addr, "hint", bus.ClearTextHint)
@@ -168,7 +168,7 @@ func probeVoters(ctx context.Context, voters []embedded.Peer, keys *cred.Current
 					a.Post(machine.RefusedBy{Node: node.Name(v.Name)})
 				case embedded.WrongName:
 					wrongName.Store(&Exit{
-						Code: ExitConfig, Reason: fmt.Sprintf("the node at %s is %s, but the port map says %s", v.ClusterAddr, p.Name, v.Name),
+						Code: ExitConfig, Reason: fmt.Sprintf("the node at %s is %s, but the configuration gives this port to %s", v.ClusterAddr, p.Name, v.Name),
 						Hint: "all nodes need the same configuration of nodes, hosts, ports and addresses. Run: regent config check FILE...",
 					})
 					cancel()

@@ -26,9 +26,9 @@ import (
 
 // Errors about replacing the cookie. Clients recognise a RefusalKind in a reply.
 var (
-	ErrNoCookie      error = machine.RefusalKind("no such cookie here")
+	ErrNoCookie      error = machine.RefusalKind("this node has no such cookie")
 	ErrCookieStep    error = machine.RefusalKind("this change of cookies is more than one step")
-	ErrCookieKey     error = machine.RefusalKind("an external NATS server does not serve the new cookie's key")
+	ErrCookieKey     error = machine.RefusalKind("an external NATS server does not accept the new cookie's key")
 	ErrCookieDropped       = errors.New("the cookie was replaced by another one")
 )
 
@@ -70,7 +70,7 @@ func openCookies(o *Options, dataDir string, log *slog.Logger) (*cookies, error)
 		known: map[string]*cred.Authority{},
 	}
 	if err := c.load(); err != nil {
-		return nil, fmt.Errorf("%s can't be used: %w. If you remove it, the node goes by its cookie files alone", c.path, err)
+		return nil, fmt.Errorf("%s can't be used: %w. If you remove it, the node uses only its cookie files", c.path, err)
 	}
 	defer c.forgetUnused()
 	given := CookieState{Use: c.learn(o.Cookie), Also: c.learn(o.Also)}

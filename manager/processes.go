@@ -313,7 +313,7 @@ func retryForeign(ctx context.Context, try func() error, log *slog.Logger) {
 		}
 		if ctx.Err() == nil && err.Error() != logged {
 			logged = err.Error()
-			log.Warn("there is no way yet to a node of another cluster", "cause", err)
+			log.Warn("this node can't reach a node of another cluster yet", "cause", err)
 		}
 		if errors.Is(err, ErrForeign) {
 			return // the configuration is wrong
@@ -375,7 +375,7 @@ func (r ExecRequest) run(ctx context.Context, log *slog.Logger) (ExecResult, err
 	timeout := cmp.Or(time.Duration(r.TimeoutMS)*time.Millisecond, execTimeout)
 	ctx, cancel := context.WithTimeoutCause(ctx, timeout, ErrExecTimeout)
 	defer cancel()
-	log.Info("command for another node", "program", r.Command[0]) // its arguments may be secret
+	log.Info("this node runs a command for another node", "program", r.Command[0]) // its arguments may be secret
 	result, err := osproc.Once(ctx, r.Command, execOutputMax)
 	if errors.Is(err, fs.ErrNotExist) && len(r.Command) == 1 && strings.ContainsAny(r.Command[0], " \t") {
 		err = fmt.Errorf("%w; no shell reads it: give each argument as a separate word, or use sh -c", err)
@@ -386,7 +386,7 @@ func (r ExecRequest) run(ctx context.Context, log *slog.Logger) (ExecResult, err
 func (r ExecRequest) check() error {
 	switch text, most := strings.Join(r.Command, ""), execTimeoutMax.Milliseconds(); {
 	case strings.ContainsRune(text, 0):
-		return errors.New("a word of the command has a NUL in it")
+		return errors.New("a word of the command contains a zero byte (NUL)")
 	case len(text) > execWordsMax:
 		return fmt.Errorf("the command has %d bytes, at most %d are allowed", len(text), execWordsMax)
 	case r.TimeoutMS < 0 || r.TimeoutMS > most:

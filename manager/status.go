@@ -60,7 +60,7 @@ func (r *reporter) connected(b *bus.Bus, s *store, own *replica) {
 	l := r.plan.lease
 	r.log.Info("lease", "ttl", l.TTL, "renewal", l.Renew, "fence", l.Fence(), "kv_outage", l.KVOutage, "failover_at_most", l.FailoverMax())
 	if tick := r.opts.Config.NetTicktime; tick > 0 {
-		r.log.Info("net_ticktime counts for messages only. For apps the lease counts", "net_ticktime", tick, "silent_node_keeps_its_apps_for", l.TTL)
+		r.log.Info("net_ticktime affects only messages. The lease decides when apps fail over", "net_ticktime", tick, "silent_node_keeps_its_apps_for", l.TTL)
 	}
 }
 

@@ -129,7 +129,7 @@ func (r *replica) behind(now machine.Instant) string {
 	}
 	last := r.lastCheck.Load()
 	if age := now.Sub(last.at); age > checkAgeMax {
-		return fmt.Sprintf("the server has not answered for %v: does its disk stand still?", age.Round(time.Second))
+		return fmt.Sprintf("the server has not answered for %v. Check whether its disk hangs", age.Round(time.Second))
 	}
 	fault, _ := r.fault.Load().(string)
 	return strings.Trim(last.behind+"; "+fault, "; ")

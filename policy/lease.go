@@ -89,7 +89,7 @@ func (l Lease) Validate() error {
 	}
 	need := l.Renew + 2*l.Request + l.KVOutage
 	if fence := l.Fence(); fence <= 0 || fence < need {
-		return fmt.Errorf("lease %v is too short: %v are left before the fence, but renewal (%v), two requests (%v each) and kv_outage (%v) need %v; raise lease or lower kv_outage",
+		return fmt.Errorf("lease %v is too short: a node that can't renew it kills its apps after %v, but renewal (%v), two requests (%v each) and kv_outage (%v) need %v; raise lease or lower kv_outage",
 			l.TTL, max(fence, 0), l.Renew, l.Request, l.KVOutage, need)
 	}
 	return nil

@@ -168,7 +168,7 @@ func SortSpecs(specs []Spec) ([]Spec, error) {
 	specs = slices.SortedFunc(slices.Values(specs), func(a, b Spec) int { return cmp.Compare(a.App, b.App) })
 	for i := 1; i < len(specs); i++ {
 		if specs[i].App == specs[i-1].App {
-			return nil, fmt.Errorf("%w: %s is there twice", ErrSpec, specs[i].App)
+			return nil, fmt.Errorf("%w: %s is listed twice", ErrSpec, specs[i].App)
 		}
 	}
 	return specs, nil

@@ -49,7 +49,7 @@ func NewCookie(value string, insecure bool) (Cookie, error) {
 	case len(value) > cookieBytesMax:
 		return Cookie{}, fmt.Errorf("cookie longer than %d bytes", cookieBytesMax)
 	case !insecure && !looksRandom(value):
-		return Cookie{}, fmt.Errorf("%w: it does not have the form that \"regent cookie init\" writes now", ErrCookieWeak)
+		return Cookie{}, fmt.Errorf("%w: this version of \"regent cookie init\" did not make it", ErrCookieWeak)
 	}
 	return Cookie{value: func() string { return value }}, nil
 }

@@ -37,7 +37,7 @@ type Names interface {
 var ErrNoSession = errors.New("the node has no session")
 
 // ErrNoNames: this system stores no global names.
-var ErrNoNames = errors.New("no global names here")
+var ErrNoNames = errors.New("this node does not support global names")
 
 // ErrUnknownOutcome: a write of a global name got no answer, and reading it failed too. The name
 // may have been written or not.

@@ -96,7 +96,7 @@ func (c *conn) repeatHello(ctx context.Context, hello frame) error {
 			return err
 		}
 		if transport.Absent(ctx, n) {
-			return fmt.Errorf("%s is not there: it is down, or the name is wrong", n)
+			return fmt.Errorf("%s is down, or the name is wrong", n)
 		}
 		select {
 		case <-c.dialed:

@@ -86,7 +86,7 @@ func (c Client) Call(ctx context.Context, n node.Name, r Request, reply any) (er
 }
 
 var (
-	errWentAway  = errors.New("the node went away")
+	errWentAway  = errors.New("the node went down")
 	errRestarted = errors.New("the node was restarted")
 )
 

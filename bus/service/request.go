@@ -180,7 +180,7 @@ func checkConfig(r Request) error {
 		}
 	}
 	if len(r.Apps) == 0 {
-		return errors.New(`field "apps": nothing is distributed`)
+		return errors.New(`field "apps": no app is distributed`)
 	}
 	return nil
 }

@@ -59,7 +59,7 @@ the list of logins, and the specification. It has no secrets, no history, and no
 				if err := saveBackup(args[0], b); err != nil {
 					return err
 				}
-				_, err := fmt.Fprintf(cmd.OutOrStdout(), "wrote %s: %d keys of cluster %s\n", args[0], len(b.Keys), b.Cluster)
+				_, err := fmt.Fprintf(cmd.OutOrStdout(), "wrote %s: %s of cluster %s\n", args[0], counted(len(b.Keys), "key"), b.Cluster)
 				return err
 			})
 		},

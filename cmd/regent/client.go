@@ -13,7 +13,6 @@ import (
 	"github.com/regent/regent/bus/cred"
 	"github.com/regent/regent/bus/service"
 	"github.com/regent/regent/policy"
-	"github.com/regent/regent/policy/machine"
 	"github.com/regent/regent/policy/node"
 	"github.com/regent/regent/policy/status"
 )
@@ -28,7 +27,7 @@ func (t *target) open(ctx context.Context, warn io.Writer) (*client, error) {
 
 // ask sends a request to a node, and decodes the answer into reply, which may be nil.
 func (c *client) ask(ctx context.Context, n node.Name, r service.Request, reply any) error {
-	return requestError(n, r.Verb, c.svc.Do(ctx, n, r, reply))
+	return requestError(n, r.Verb, c.reword(ctx, n, r.App, c.svc.Do(ctx, n, r, reply)))
 }
 
 // record asks node n, or any node if n is empty, to write a command into the history. It is for
@@ -116,7 +115,7 @@ func (c *client) appStatus(ctx context.Context, app policy.App) (*status.Documen
 	}
 	i := slices.IndexFunc(doc.Apps, func(a status.App) bool { return a.Name == app })
 	if i < 0 {
-		return nil, nil, &ExitError{Code: exitFailed, Err: machine.UnknownApp(app), Hint: hintNotLoaded}
+		return nil, nil, &ExitError{Code: exitFailed, Err: unknownApp(app, doc.Apps), Hint: hintNotLoaded}
 	}
 	return doc, &doc.Apps[i], nil
 }

@@ -294,11 +294,11 @@ func TestStartAll(t *testing.T) {
 	}
 	c.answer = func(node.Name, string, policy.App) error { return refuse(machine.RefuseAlreadyStarted) }
 	code, _, errOut = c.regent(t, "start", "myapp", "--all")
-	if code != 1 || !strings.HasPrefix(errOut, "regent: start on node1@lxw: already started: myapp; start on node2@lxw: already started: myapp\n") {
+	if code != 1 || !strings.HasPrefix(errOut, "regent: start on node1@lxw: myapp is already started; start on node2@lxw: myapp is already started\n") {
 		t.Errorf("exit %d, %q", code, errOut)
 	}
 	code, _, errOut = c.regent(t, "start", "nope", "--all")
-	if code != 1 || errOut != "regent: not loaded: unknown app nope\nhint: "+hintNotLoaded+"\n" {
+	if code != 1 || errOut != "regent: there is no app \"nope\" (not loaded)\nhint: "+hintNotLoaded+"\n" {
 		t.Errorf("exit %d, %q", code, errOut)
 	}
 }
@@ -314,8 +314,19 @@ func TestStopAll(t *testing.T) {
 	if !reflect.DeepEqual(c.told, want) {
 		t.Errorf("told %q, want %q in this order", c.told, want)
 	}
-	if code, _, errOut := c.regent(t, "stop", "other", "--all"); code != 1 || errOut != "regent: stop other: not started at any node\n" {
+	if code, _, errOut := c.regent(t, "stop", "other", "--all"); code != 1 || errOut != "regent: stop other: the app is not started on any node\n" {
 		t.Errorf("exit %d, %q", code, errOut)
+	}
+}
+
+func TestMisspelledApp(t *testing.T) {
+	c := startCluster(t, "node1@lxw")
+	c.answer = func(_ node.Name, _ string, app policy.App) error { return machine.UnknownApp(app) }
+	for _, where := range []string{"--all", "--on=node1@lxw"} {
+		code, _, errOut := c.regent(t, "start", "myap", where)
+		if code != 1 || !strings.Contains(errOut, `there is no app "myap" (not loaded). Did you mean "myapp"?`) {
+			t.Errorf("%s: exit %d, %q", where, code, errOut)
+		}
 	}
 }
 
@@ -326,8 +337,10 @@ func TestRefusalsHaveTheirExitCodes(t *testing.T) {
 		code int
 		text string
 	}{
-		{refuse(machine.RefuseNotStarted), 1, "regent: stop on node1@lxw: not started: myapp\n"},
-		{refuse(machine.RefuseNotLoaded), 1, "regent: stop on node1@lxw: not loaded: myapp\nhint: " + hintNotLoaded + "\n"},
+		{refuse(machine.RefuseNotStarted), 1, "regent: stop on node1@lxw: myapp is not started\n"},
+		{machine.UnknownApp("myapp"), 1, "regent: stop on node1@lxw: there is no app \"myapp\" (not loaded)\nhint: " + hintNotLoaded + "\n"},
+		{&machine.Refusal{Kind: machine.RefuseNotRunning, Reason: "myapp runs nowhere. Start it"}, 1,
+			"regent: stop on node1@lxw: myapp runs nowhere (not running distributed). Start it\n"},
 		{refuse(machine.RefuseBadType), 2, "regent: stop on node1@lxw: bad type: myapp\n"},
 		{&service.Error{Code: service.CodeInternal, Description: "oops"}, 1, "regent: stop on node1@lxw: oops\n"},
 	} {
@@ -375,7 +388,7 @@ func TestTimeoutSaysWhetherThereWasAQuorum(t *testing.T) {
 // there is one, and one only.
 func TestLocalNode(t *testing.T) {
 	c := startCluster(t, "node1@lxw", "node2@lxw")
-	if code, _, errOut := c.regent(t, "start", "myapp"); code != 2 || !strings.Contains(errOut, "hint: say which one is meant with --on NODE") {
+	if code, _, errOut := c.regent(t, "start", "myapp"); code != 2 || !strings.Contains(errOut, "hint: choose a node with --on NODE") {
 		t.Errorf("no node here: exit %d, %q", code, errOut)
 	}
 	here := func(n node.Name, cluster string) {

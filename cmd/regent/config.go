@@ -34,7 +34,7 @@ func newConfigCheck() *cobra.Command {
 		Short: "Find errors in configuration files, and differences between them",
 		Long: `Checks each file and prints errors and warnings as FILE:LINE:COL: message. It also compares
 the files with one another: all nodes of a cluster must have the same distributed apps,
-rules, servers and ports. Of a file without "distributed", it compares only "rules".
+rules, servers and ports. If a file has no "distributed", only its "rules" are compared.
 
 The last line names the rules of the apps, erlang or regent. They decide some defaults. To
 see these, run: regent config show FILE

@@ -19,7 +19,7 @@ func newConfigShow() *cobra.Command {
 	var asJSON bool
 	cmd := &cobra.Command{
 		Use:   "show [FILE…]",
-		Short: "Print what configuration files say together, with all defaults",
+		Short: "Merge configuration files and print the result, with all defaults",
 		Long: `Joins the files and prints one YAML file, with all defaults. You can use that file in their
 place.
 

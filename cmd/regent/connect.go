@@ -263,7 +263,7 @@ func (c *client) localNode(what string) (node.Name, error) {
 		return c.local[0].Node, nil
 	case 0:
 		e := usage(what, "no node of cluster %q runs on this machine as this user", c.cluster)
-		e.Hint = "say which one is meant with --on NODE"
+		e.Hint = "choose a node with --on NODE"
 		return "", e
 	}
 	var names []string
@@ -271,6 +271,6 @@ func (c *client) localNode(what string) (node.Name, error) {
 		names = append(names, string(f.Node))
 	}
 	e := usage(what, "several nodes run on this machine: %s", strings.Join(names, ", "))
-	e.Hint = "say which one is meant with --on NODE"
+	e.Hint = "choose a node with --on NODE"
 	return "", e
 }

@@ -23,7 +23,7 @@ func readApp(r *service.Request) func(*cobra.Command, []string) error {
 	}
 }
 
-const typeHelp = "restart `TYPE`: permanent, transient or temporary (default: as configured)"
+const typeHelp = "what happens when the app ends; `TYPE` is permanent, transient or temporary (default: as configured)"
 
 func newStart() *cobra.Command {
 	var f requestFlags
@@ -57,7 +57,7 @@ If an earlier node in the list is up, the command waits until you start the app 
 				}
 				nodes := nodesToStart(doc, a)
 				if len(nodes) == 0 {
-					return failed("start "+string(r.App), errors.New("no node of its list is up"))
+					return failed("start "+string(r.App), errors.New("no node of the app's list is up. To see the list, run: regent status"))
 				}
 				return c.askAll(ctx, cmd.OutOrStdout(), done, r, nodes...)
 			})
@@ -108,7 +108,7 @@ The app runs again after "regent start", or when a node boots with --start.`,
 				}
 				owners, standbys := nodesToStop(doc, a)
 				if len(owners)+len(standbys) == 0 {
-					return failed("stop "+string(r.App), errors.New("not started at any node"))
+					return failed("stop "+string(r.App), errors.New("the app is not started on any node"))
 				}
 				r.All = !a.Local()
 				if err := c.askAll(ctx, cmd.OutOrStdout(), done, r, owners...); err != nil {

@@ -14,7 +14,7 @@ import (
 func newCookie() *cobra.Command {
 	cmd := group(&cobra.Command{
 		Use:   "cookie",
-		Short: "The cluster's secret, and logins for people",
+		Short: "Manage the cluster's secret, and logins for people",
 		Long: `The cookie is the secret that all nodes of a cluster share. Whoever has it controls the
 whole cluster. The cookie never crosses the network: each machine derives the same keys and
 certificates from it.`,
@@ -58,7 +58,7 @@ func initCookie(out io.Writer, s CookieSource) error {
 		return missing
 	}
 	if _, err = s.Load(); err == nil {
-		_, err = fmt.Fprintf(out, "made %s; copy it to the other machines of the cluster, mode 0400\n", path)
+		_, err = fmt.Fprintf(out, "made %s; copy it to the other machines of the cluster, and keep mode 0400\n", path)
 	}
 	return err
 }

@@ -46,7 +46,7 @@ NATS_URL, else all voters that are up.
 With --role and --name, the login is for a person or a program. The cluster must be running.
   viewer    sees status and history
   operator  also starts, stops and moves apps
-  admin     also changes what the cluster consists of
+  admin     also changes the configuration of the cluster
 They use the directory with --creds DIR. "regent cookie revoke NAME" ends their login.
 
 With --app, the login reaches only the NATS account of that app: its streams and buckets.
@@ -71,10 +71,10 @@ with --role also login. For a role, the command prints a line that you must add 
 	fs.StringVar(&f.dir, "dir", "", "write the files into `DIR` (default with --role: the name)")
 	fs.StringVar(&f.newContext, "context", "", "write a nats CLI context `NAME`, below $XDG_CONFIG_HOME/nats")
 	fs.BoolVar(&f.stanza, "stanza", false, "print what an external server's configuration needs")
-	fs.BoolVar(&f.system, "system", false, "for the system account, which sees servers and connections")
-	fs.StringVar(&f.app, "app", "", "for the account of `APP`")
+	fs.BoolVar(&f.system, "system", false, "make a login for the system account, which sees servers and connections")
+	fs.StringVar(&f.app, "app", "", "make a login for the account of `APP`")
 	fs.BoolVar(&f.backup, "backup", false, "with --app: may also back up and restore streams; keep these files as secret as the cookie")
-	fs.StringVar(&f.role, "role", "", "for somebody with this `ROLE`: viewer, operator or admin")
+	fs.StringVar(&f.role, "role", "", "make a login with this `ROLE`: viewer, operator or admin")
 	fs.StringVar(&f.name, "name", "", "with --role: `NAME` of the person or program")
 	fs.Var(&f.expires, "expires", "with --role: the login ends after `DUR`; 0: never")
 	fs.StringVar(&f.server, "server", "", "NATS `URL` (default $NATS_URL, else the nodes on this machine)")

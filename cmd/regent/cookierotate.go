@@ -146,7 +146,7 @@ func (r *rotation) nodes(ctx context.Context) ([]node.Name, error) {
 	}
 	if len(down) > 0 {
 		return nil, &ExitError{
-			Code: exitFailed, What: "cookie rotate", Err: fmt.Errorf("these nodes are down or not there: %s", joined(down, ", ")),
+			Code: exitFailed, What: "cookie rotate", Err: fmt.Errorf("these nodes are down or have never run: %s", joined(down, ", ")),
 			Hint: "start them, or skip each one and give it the new cookie before it starts: --without " + string(down[0]),
 		}
 	}
@@ -188,8 +188,8 @@ func (r *rotation) stepNode(ctx context.Context, n node.Name, step int) error {
 	case now != states[step]:
 		return &ExitError{
 			Code: exitFailed, What: fmt.Sprintf("cookie on %s", n),
-			Err:  fmt.Errorf("it uses %s, which is not a step of this rotation", strings.Join(now.Accepted(), " and accepts ")),
-			Hint: fmt.Sprintf("this command goes from %s to %s: the cookie file on this machine is not the cluster's", from, to),
+			Err:  fmt.Errorf("the node uses %s, which is not a step of this rotation", strings.Join(now.Accepted(), " and accepts ")),
+			Hint: fmt.Sprintf("this command replaces %s by %s, but the cookie file on this machine is not the cluster's. Copy that file from a node", from, to),
 		}
 	}
 	return ask(states[step+1])

@@ -120,7 +120,7 @@ func (f *doctorFlags) checkCookie() doctor.Check {
 	c, err := f.cookie.LoadExisting()
 	switch {
 	case errors.Is(err, fs.ErrNotExist) && f.files.HasLogin():
-		return doctor.Check{Name: name, Result: doctor.Skipped, Detail: "there is none; the command uses the given credentials"}
+		return doctor.Check{Name: name, Result: doctor.Skipped, Detail: "there is no cookie; the command uses the given credentials"}
 	case err != nil:
 		return failedCheck(name, err, "")
 	}
@@ -136,7 +136,7 @@ func (f *doctorFlags) checkDataDir(self node.Name) doctor.Check {
 	if dir == "" {
 		var err error
 		if dir, err = manager.DefaultDataDir(self); err != nil {
-			return failedCheck("data directory", err, "name one with --data")
+			return failedCheck("data directory", err, "name a directory with --data")
 		}
 	}
 	return doctor.DataDir(dir)
@@ -204,7 +204,7 @@ func (f *doctorFlags) checkCluster(ctx context.Context, self node.Name) (checks 
 		external = doc.Quorum.Mode == status.External
 		checks = slices.Concat(checks, doctor.Cluster(doc), doctor.Copies(ctx, doc, voters, c.svc.Status))
 	} else {
-		checks = append(checks, doctor.Check{Name: "nodes", Result: doctor.Warning, Detail: "none answers", Hint: "NATS runs. Now start the nodes"})
+		checks = append(checks, doctor.Check{Name: "nodes", Result: doctor.Warning, Detail: "no node answers", Hint: "NATS runs. Now start the nodes"})
 	}
 	checks = append(checks, store...)
 	if external && f.who.Role == "" {

@@ -206,7 +206,7 @@ func (l *erlLine) addEval(values []string) *ExitError {
 	}
 	calls, err := parseEval(expr)
 	if err != nil {
-		return &ExitError{Code: exitUsage, What: "-eval", Err: err, Hint: "it understands " + evalList}
+		return &ExitError{Code: exitUsage, What: "-eval", Err: err, Hint: "-eval understands " + evalList}
 	}
 	l.flags.eval = append(l.flags.eval, calls...)
 	return nil

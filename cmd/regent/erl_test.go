@@ -142,7 +142,7 @@ func TestErlFlagsWithoutCounterpart(t *testing.T) {
 		{[]string{"-config"}, "-config needs a file", ""},
 		{[]string{"-kernel"}, "-kernel needs pairs", "sync_nodes_timeout"},
 		{[]string{"-kernel", "net_ticktime"}, "-kernel needs pairs", "sync_nodes_timeout"},
-		{[]string{"-kernel", "Net", "1"}, `-kernel Net: "Net" is no atom`, ""},
+		{[]string{"-kernel", "Net", "1"}, `-kernel Net: "Net" is not an atom`, ""},
 		{[]string{"-kernel", "net_ticktime", "[1"}, `-kernel net_ticktime: column 1 of "[1": '[' is never closed`, ""},
 		{[]string{"-kernel", "net_ticktime", "1}]},{regent,[{lease,1"}, "-kernel net_ticktime: column 2 of ", ""},
 		{[]string{"-kernel", "net_ticktime", "1. 2"}, `-kernel net_ticktime: expected one term, found "1. 2"`, ""},

@@ -107,7 +107,7 @@ func (r *evalReader) call() (c evalCall, err error) {
 	f := r.next()
 	start := r.at
 	if evalArity[f] == 0 {
-		return c, fmt.Errorf("%q is no call that -eval understands", f)
+		return c, fmt.Errorf("%q is not a call that -eval understands", f)
 	}
 	_, name, _ := strings.Cut(f, ":")
 	if c.Verb = machine.Verb(name); name == "ensure_all_started" {
@@ -177,7 +177,7 @@ func awaitPeer(ctx context.Context, n evalNode, peer node.Name) error {
 		case <-ctx.Done():
 			return context.Cause(ctx)
 		case <-deadline:
-			return fmt.Errorf("%s was not heard within %v", peer, connectMax)
+			return fmt.Errorf("%s sent no heartbeat within %v", peer, connectMax)
 		}
 	}
 	return nil

@@ -45,7 +45,7 @@ func TestParseEval(t *testing.T) {
 }
 
 func TestEvalErrorsPointIntoTheExpression(t *testing.T) {
-	const unknown = " is no call that -eval understands"
+	const unknown = " is not a call that -eval understands"
 	for expr, want := range map[string]string{
 		"":                                   "column 1: \"\"" + unknown,
 		".":                                  "column 1: \".\"" + unknown,
@@ -156,7 +156,7 @@ func TestEvalConnectNode(t *testing.T) {
 			{Name: "b@h", State: status.NodeUp}, {Name: "c@h", State: status.NodeDown},
 		}}}
 		failures := evaluate(t, n, "net_kernel:connect_node(a@h), net_kernel:connect_node(b@h), net_kernel:connect_node(c@h)")
-		if want := []string{"net_kernel:connect_node(c@h): c@h was not heard within 5s"}; !reflect.DeepEqual(failures, want) {
+		if want := []string{"net_kernel:connect_node(c@h): c@h sent no heartbeat within 5s"}; !reflect.DeepEqual(failures, want) {
 			t.Errorf("failures %q, want %q", failures, want)
 		}
 	})

@@ -91,7 +91,7 @@ func eventLine(e audit.Event) string {
 		text += "  " + detail
 	}
 	if e.Lost > 0 {
-		text += fmt.Sprintf("  (%d events of %s before this one are lost)", e.Lost, e.By)
+		text += fmt.Sprintf("  (the history has lost %s of %s before this one)", counted(int(e.Lost), "event"), e.By)
 	}
 	return oneLine(text)
 }

@@ -65,7 +65,7 @@ func (f *loginFlags) forNode() (cred.Access, error) {
 	case f.server != "" && f.context != "":
 		return a, errors.New("--server and --context exclude each other")
 	case f.server == "" && f.context == "" && *f != loginFlags{}:
-		return a, errors.New("--creds, --nkey, --tlsca, --tlscert, --tlskey and --js-domain are for an external NATS: say where with --server or --context")
+		return a, errors.New("--creds, --nkey, --tlsca, --tlscert, --tlskey and --js-domain are for an external NATS: name it with --server or --context")
 	case err != nil || f.context == "":
 		return a.At(f.server), err
 	}

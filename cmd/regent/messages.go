@@ -164,11 +164,11 @@ func messageError(command string, n node.Name, err error) error {
 	case errors.Is(err, proc.ErrNotAllowed):
 		e.Hint = "that node talks only to the nodes that regent net allow has named (net_kernel:allow)"
 	case errors.Is(err, proc.ErrNoConnection):
-		e.Hint = "see regent nodes"
+		e.Hint = "to list the nodes, run: regent nodes"
 	case errors.Is(err, proc.ErrNoFunction):
 		e.Hint = "to list the functions, run: regent rpc NODE functions"
 	case errors.Is(err, errTimeout):
-		e.Hint = "the function may have run or not"
+		e.Hint = "the function may have run. Check that before you call it again"
 	}
 	return e
 }

@@ -70,7 +70,7 @@ type nodeFlags struct {
 
 func (f *nodeFlags) bind(fs *pflag.FlagSet) {
 	fs.SortFlags = false
-	fs.StringVar(&f.sname, "sname", "", "short node `NAME`[@host]; the host is this machine's")
+	fs.StringVar(&f.sname, "sname", "", "short node `NAME`[@host]; the default host is this machine")
 	fs.StringVar(&f.name, "name", "", "long node `NAME`[@host.domain]")
 	fs.StringArrayVar(&f.config, "config", nil, "configuration `FILE`, Erlang or YAML; repeatable, later ones win")
 	fs.StringArrayVar(&f.start, "start", nil, "start `APP[:TYPE]` as soon as the node is up; repeatable")
@@ -87,7 +87,7 @@ func (f *nodeFlags) bind(fs *pflag.FlagSet) {
 	fs.StringVar(&f.login.server, "server", "", "use the external NATS at `URL`, and run no server")
 	fs.StringVar(&f.login.context, "context", "", "nats CLI context `NAME` of an external NATS")
 	f.login.bind(fs, "(default: the cookie's key)")
-	fs.StringVar((*string)(&f.Warden), "warden", string(manager.WardenAuto), "`MODE` of the process that ends the apps of a killed node: auto, off or require")
+	fs.StringVar((*string)(&f.Warden), "warden", string(manager.WardenAuto), "`MODE` of the warden, which kills the apps of a dead node: auto, off or require")
 	fs.StringVar(&f.HTTP, "http", "", "serve /metrics, /healthz and /readyz at `HOST:PORT`")
 	fs.StringVar(&f.logFormat, "log-format", "text", "`FORMAT` of the log: text or json")
 	fs.StringVar(&f.logLevel, "log-level", "info", "log this `LEVEL` and above: debug, info, warn or error")
@@ -185,7 +185,7 @@ func (f *nodeFlags) nodeName() (node.Name, error) {
 	case f.sname == "" && f.name == "":
 		return "", fmt.Errorf("no name: give --sname NAME or --name NAME")
 	case f.sname != "" && f.name != "":
-		return "", fmt.Errorf("--sname and --name exclude each other: a cluster is all short names or all long ones")
+		return "", fmt.Errorf("--sname and --name exclude each other: the names in a cluster must be all short or all long")
 	case f.sname != "":
 		return completeName(f.sname, false, os.Hostname)
 	}

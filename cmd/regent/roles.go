@@ -91,9 +91,9 @@ func (t *target) refusedError(err error) error {
 	case t.byKey && errors.Is(err, nats.ErrAuthorization):
 		e.Hint = fmt.Sprintf("the NATS servers don't have the key of %s. Add the line that \"regent cookie creds\" printed, then reload them. If the login was revoked, ask for a new one", t.who.Name)
 	case t.byKey:
-		e.Hint = "this server does not take the key of this login. Check --server"
+		e.Hint = "this server does not accept the key of this login. Check --server"
 	case t.who.Role != "":
-		e.Hint = "the login was revoked or has expired, or it is of another cluster or an older cookie; " + t.newLoginHint(t.who.Role)
+		e.Hint = "the login was revoked or has expired, or it belongs to another cluster or an older cookie; " + t.newLoginHint(t.who.Role)
 	case t.context != "":
 		e.Hint = "check the credentials of nats context " + t.context
 	default:

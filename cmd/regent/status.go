@@ -215,7 +215,7 @@ func nodeTable(nodes []status.Node, leftOut int) string {
 	}
 	text := table("NODE STATE SINCE VERSION RUNNING", rows)
 	if leftOut > 0 {
-		text += fmt.Sprintf("and %d more that are down and in no list\n", leftOut)
+		text += fmt.Sprintf("and %d more (down, and in no app's list)\n", leftOut)
 	}
 	return text
 }

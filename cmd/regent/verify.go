@@ -107,16 +107,16 @@ func findingsText(findings []audit.Finding, skew time.Duration) string {
 			return text + fmt.Sprintf("\n%d more: see --json\n", len(findings)-i)
 		}
 		if !f.Exact {
-			f.Text += fmt.Sprintf(" (by the time of day, give or take %v)", skew)
+			f.Text += fmt.Sprintf(" (by the time of day; clocks may differ by %v)", skew)
 		}
 		text += fmt.Sprintf("\n%s: %s\n", f.Kind, oneLine(f.Text))
 		for _, e := range f.Evidence {
 			text += fmt.Sprintf("  event %-6d %s\n", e.Seq, eventLine(e))
-			text += fmt.Sprintf("               by %s, at %v of clock %s, number %d of life %s\n",
+			text += fmt.Sprintf("               by %s, at %v of clock %s, number %d of node process %s\n",
 				orDash(e.By), e.Mono, orDash(e.Clock), e.N, orDash(e.Process))
 		}
 		for _, r := range f.Records {
-			text += fmt.Sprintf("  record %-6s revision %d: owner %s, epoch %d, highest %d\n", r.Key, r.Rev, orDash(r.Owner), r.Epoch, r.High)
+			text += fmt.Sprintf("  record %-6s version %d: owner %s, epoch %d, highest %d\n", r.Key, r.Rev, orDash(r.Owner), r.Epoch, r.High)
 		}
 	}
 	return text
@@ -126,12 +126,13 @@ func summaryText(r audit.Report, skew time.Duration) string {
 	text := fmt.Sprintf("events       %d", r.Events)
 	if r.Events > 0 {
 		from, to := r.From.UTC().Format(time.RFC3339), r.To.UTC().Format(time.RFC3339)
-		text += fmt.Sprintf(", %d to %d, from %s to %s, written by %d processes", r.First, r.Last, from, to, r.Processes)
+		text += fmt.Sprintf(", %d to %d, from %s to %s, written by %s", r.First, r.Last, from, to, counted(r.Processes, "process"))
 	}
-	text += fmt.Sprintf("\napps         %d: %d claims, %d instances, %d of them running\n", r.Apps, r.Claims, r.Instances, r.Running)
-	text += fmt.Sprintf("successions  %d judged exactly, %d by the time of day (give or take %v), %d not judged\n",
+	text += fmt.Sprintf("\napps         %d: %s, %s, %d of them running\n",
+		r.Apps, counted(r.Claims, "claim"), counted(r.Instances, "instance"), r.Running)
+	text += fmt.Sprintf("successions  %d judged exactly, %d by the time of day (clocks may differ by %v), %d not judged\n",
 		r.Exact, r.TimeOfDay, skew, r.Unjudged)
-	text += fmt.Sprintf("records      %d revisions\n", r.Records)
+	text += fmt.Sprintf("records      %s\n", counted(r.Records, "version"))
 	heading := "not judged"
 	for _, g := range r.Gaps {
 		text += fmt.Sprintf("%-12s %d: %s\n", heading, g.Count, g.Text)

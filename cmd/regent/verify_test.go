@@ -26,7 +26,7 @@ type told struct {
 func (s *told) by(n node.Name, at time.Duration, e audit.Event) {
 	s.n[n]++
 	e.Schema, e.Seq, e.Time = 1, uint64(len(s.events)+1), time.Date(2026, 1, 2, 15, 4, 5, 0, time.UTC).Add(at)
-	e.Node, e.By, e.Process, e.N, e.Clock, e.Mono = n, n, policy.Nonce("life of "+n), s.n[n], "boot", time.Hour+at
+	e.Node, e.By, e.Process, e.N, e.Clock, e.Mono = n, n, policy.Nonce("id-"+n), s.n[n], "boot", time.Hour+at
 	s.events = append(s.events, e)
 }
 

@@ -558,7 +558,7 @@ func TestAppWithoutRunner(t *testing.T) {
 			o.Runners = func(policy.App) (run.Runner, bool) { return nil, false }
 		})
 		err := n.Call(r.t.Context(), machine.Command{Verb: machine.VerbStart, App: myapp})
-		if err == nil || !strings.Contains(err.Error(), "neither a command nor a registered app") {
+		if err == nil || !strings.Contains(err.Error(), "the app has no command, and no Go program has registered it") {
 			r.t.Errorf("start: %v", err)
 		}
 	})

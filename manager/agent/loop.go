@@ -231,7 +231,7 @@ func (l *loop) publish(b machine.Heartbeat) {
 func (l *loop) startApp(a machine.StartApp) {
 	runner, ok := l.Runners(a.App)
 	if !ok {
-		l.Post(machine.StartFailed{Run: a.Run, Reason: "neither a command nor a registered app"})
+		l.Post(machine.StartFailed{Run: a.Run, Reason: "the app has no command, and no Go program has registered it"})
 		return
 	}
 	s := run.Start{

@@ -45,7 +45,7 @@ func NewMetrics[Reason ~string](apps []config.App, refusals []Reason) *Metrics {
 		},
 		claims:     counter("regent_claims_total", "Claims of this node that the store acknowledged.", "app", "kind"),
 		starts:     counter("regent_starts_total", "Instances that this node began to start.", "app", "kind"),
-		deaths:     counter("regent_certificates_total", "Proofs of death: by a warden, by the end of a lease, or by a look at this host's processes.", "by"),
+		deaths:     counter("regent_certificates_total", "Proofs that a node is dead, by source: a warden, the end of a lease, or a check of this machine's processes.", "by"),
 		renewals:   counter("regent_renewals_total", "Attempts to renew the lease.", "outcome"),
 		refused:    counter("regent_refused_total", "Connections, subjects and commands that this node refused.", "reason"),
 		fences:     counter("regent_fences_total", "Times that this node lost its session and killed its apps.").WithLabelValues(),

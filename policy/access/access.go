@@ -83,7 +83,7 @@ var (
 	ErrNoLogin  = errors.New("no such login")
 	ErrTooMany  = errors.New("the cluster has too many logins")
 	errBadName  = errors.New("a name has letters, digits and . _ - @, at most 64 of them, and begins with a letter or digit")
-	errReserved = errors.New("this name stands for whoever has the cookie")
+	errReserved = errors.New("this name is reserved for those who have the cookie. Choose another name")
 )
 
 // CookieHolder is the name of somebody with the cookie in the history.

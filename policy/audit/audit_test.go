@@ -273,7 +273,7 @@ func TestGapsAreReported(t *testing.T) {
 		w, a := begin()
 		w.start(a, w.claim(a, w.nodes[0], "A1 claim", ""))
 		events := slices.DeleteFunc(w.events(), func(e Event) bool { return e.Type == Claimed })
-		if r := Check(events, nil, opts); !strings.Contains(gaps(r), "whose claim would be among") || len(r.Findings) > 0 {
+		if r := Check(events, nil, opts); !strings.Contains(gaps(r), "whose claim may be among") || len(r.Findings) > 0 {
 			t.Errorf("%+v", r)
 		}
 	})
@@ -297,7 +297,7 @@ func TestGapsAreReported(t *testing.T) {
 		w.claim(&testApp{name: "a"}, w.nodes[0], "A1 claim", "")
 		rest := slices.DeleteFunc(w.events(), func(e Event) bool { return e.Type == "node_up" })
 		r := Check(rest, nil, Options{Skew: testSkew, Middle: true})
-		if !strings.Contains(gaps(r), "everything before the beginning") || !strings.Contains(gaps(r), "node processes whose first events") {
+		if !strings.Contains(gaps(r), "older events: the history was trimmed") || !strings.Contains(gaps(r), "node processes whose first events") {
 			t.Errorf("%+v", r)
 		}
 	})

@@ -64,11 +64,11 @@ func (h *history) claimOf(s *Event, claims []*Event) (own *Event) {
 	switch {
 	case own != nil:
 	case other != nil:
-		h.find(TwoClaims, s.App, byClock, []*Event{other, s}, "%s started %s by epoch %d, which belongs to %s", s.Node, s.App, s.Epoch, other.Node)
+		h.find(TwoClaims, s.App, byClock, []*Event{other, s}, "%s started %s with epoch %d, which belongs to %s", s.Node, s.App, s.Epoch, other.Node)
 	case h.writers[s.Process].missing(0, s.N) > 0:
-		h.gap(1, "instances whose claim would be among events that are missing")
+		h.gap(1, "instances whose claim may be among the missing events")
 	default:
-		h.find(WithoutClaim, s.App, byClock, []*Event{s}, "%s started %s by epoch %d and had not claimed it", s.Node, s.App, s.Epoch)
+		h.find(WithoutClaim, s.App, byClock, []*Event{s}, "%s started %s with epoch %d, but had not claimed that epoch", s.Node, s.App, s.Epoch)
 	}
 	return own
 }
@@ -105,7 +105,7 @@ func (h *history) checkGrowth(name policy.App, what string, list []*Event) {
 func (h *history) checkAlive(e *Event, what string) {
 	for _, end := range h.ends[e.Session] {
 		if o := h.before(sent(end), learned(e)); o != unknown {
-			h.find(AfterEnd, e.App, o, []*Event{end, e}, "%s %s %s by epoch %d %v after the end of its session (%s)",
+			h.find(AfterEnd, e.App, o, []*Event{end, e}, "%s %s %s with epoch %d, %v after the end of its session (%s)",
 				e.Node, what, e.App, e.Epoch, learned(e).timeOfDay().Sub(sent(end).timeOfDay()).Round(time.Microsecond), end.Type)
 			return
 		}
@@ -138,7 +138,7 @@ func (h *history) checkRecord(revisions []policy.Record) {
 			continue
 		}
 		if c.App == nil {
-			h.gap(1, "revisions of records that can't be read")
+			h.gap(1, "versions of records that can't be read")
 			continue
 		}
 		if last.App != nil && c.App.High < last.App.High {

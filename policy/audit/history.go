@@ -38,7 +38,7 @@ type instance struct {
 	alive *Event // the latest event that shows it alive, or its end
 }
 
-const gapNewer = "events and records that were written by a newer regent: run its verify"
+const gapNewer = "events and records that were written by a newer regent: run verify with that version"
 
 func newHistory(events []Event, opts Options) *history {
 	h := &history{opts: opts, writers: map[policy.Nonce]writer{}, ends: map[policy.Session][]*Event{}, appOf: map[policy.App]*app{}}
@@ -57,12 +57,12 @@ func newHistory(events []Event, opts Options) *history {
 		var begin uint64
 		if opts.Middle && w[0].N > 1 {
 			begin = w[0].N
-			h.gap(1, "node processes whose first events are before the beginning")
+			h.gap(1, "node processes whose first events are older than the checked history")
 		}
 		h.gap(int(w.missing(begin, w[len(w)-1].N)), "events that are missing: they were lost, or are still waiting for the store")
 	}
 	if opts.Middle {
-		h.gap(1, "everything before the beginning: the stream was trimmed, or only a part was asked for")
+		h.gap(1, "older events: the history was trimmed, or --since left them out")
 	}
 	h.report.Processes, h.report.Apps = len(h.writers), len(h.apps)
 	return h
@@ -91,7 +91,7 @@ func (h *history) add(e *Event) {
 	}
 	if e.Process == "" || e.N == 0 || e.Clock == "" {
 		if slices.Contains([]EventType{Claimed, AppStarting, AppStopped, AppExited, AppStartFailed, Fenced, Certified}, e.Type) {
-			h.gap(1, "events of an older version, which say too little")
+			h.gap(1, "events of an older version of regent, which lack the details for this check")
 		}
 		return
 	}

@@ -80,14 +80,14 @@ func (h *history) checkSuccession(x, y *instance) {
 	case end != nil:
 		h.report.TimeOfDay++
 	case sameWriter && a.N < b.N && h.writers[a.Process].missing(a.N, b.N) == 0:
-		h.find(Overlap, name, byClock, []*Event{a, b}, "%s started %s twice (epochs %d and %d) and nothing ended between", a.Node, name, a.Epoch, b.Epoch)
+		h.find(Overlap, name, byClock, []*Event{a, b}, "%s started %s twice (epochs %d and %d): the first instance had not ended", a.Node, name, a.Epoch, b.Epoch)
 	case late != nil:
 		h.find(Overlap, name, h.before(learned(b), learned(late)), []*Event{a, b, late},
-			"%s ran on %s (epoch %d) when %s began on %s (epoch %d): its node's session went on and it had not ended",
+			"%s ran on %s (epoch %d) when %s began on %s (epoch %d): neither the old instance nor its node's session had ended",
 			name, a.Node, a.Epoch, name, b.Node, b.Epoch)
 	default:
 		h.report.Unjudged++
-		h.gap(1, "instances whose end is not recorded, and neither is that of their session")
+		h.gap(1, "instances whose end is not recorded, and whose session has no recorded end")
 	}
 }
 

@@ -76,7 +76,7 @@ func (d *decoder) finishApps(c *Config) {
 			*s = c.Distribute(s.App, s.Timeout, s.Groups)
 		} else if len(c.Specs) > 0 && len(a.Command) > 0 && includedBy[a.Name] == "" {
 			w := d.warnf(c.at.distributed, "%s is not in distributed: every node that starts it runs a copy", a.Name)
-			w.Hint = "if only one copy may run, give it a list there"
+			w.Hint = "if only one copy may run, add the app to distributed"
 		}
 	}
 }
@@ -98,7 +98,7 @@ func (d *decoder) checkNames(c *Config) {
 		if first, long := c.at.nodes[0], m.node.Long(); long != first.node.Long() {
 			e := d.errorf(m.at, "%s is a %s name, but %s at %v is a %s one",
 				m.node, longOrShort(long), first.node, first.at, longOrShort(!long))
-			e.Hint = "a cluster is all short names (-sname) or all long ones (-name)"
+			e.Hint = "the names in a cluster must be all short (-sname) or all long (-name)"
 			return
 		}
 	}
@@ -128,7 +128,7 @@ func (d *decoder) checkCluster(c *Config) {
 func (d *decoder) warnAboutNoEffect(c *Config) {
 	for _, at := range []listPositions{c.at.mandatory, c.at.optional} {
 		if !c.Sync.Defined && len(at.nodes) > 0 {
-			w := d.warnf(at.list, "the list has no effect: without sync_nodes_timeout nothing is waited for")
+			w := d.warnf(at.list, "the list has no effect: without sync_nodes_timeout the node does not wait")
 			w.Hint = "give a timeout, or infinity"
 		}
 	}
@@ -153,7 +153,7 @@ func (c *Config) CheckNode(self node.Name, hidden bool) error {
 			return Diagnostic{
 				Position: m.at,
 				Message:  fmt.Sprintf("%s is a %s name, but this node's, %s, is a %s one", m.node, longOrShort(long), self, longOrShort(!long)),
-				Hint:     "a cluster is all short names (--sname) or all long ones (--name)",
+				Hint:     "the names in a cluster must be all short (--sname) or all long (--name)",
 			}
 		}
 		if hidden && m.node == self && slices.Contains(c.DistributedNodes(), self) {

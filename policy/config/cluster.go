@@ -59,7 +59,7 @@ func (c *Config) defaultVoters(self node.Name) []node.Name {
 func twoVoters(at Position, voters []node.Name) Diagnostic {
 	return Diagnostic{
 		Position: at,
-		Message:  fmt.Sprintf("two voters, %s and %s: the loss of either would stop both", voters[0], voters[1]),
+		Message:  fmt.Sprintf("two voters, %s and %s: if either goes down, all apps stop", voters[0], voters[1]),
 		Hint:     "add arbiter: NODE on a third host, name one or three nodes in servers, or use an external NATS",
 		cause:    ErrTwoVoters,
 	}
@@ -109,7 +109,7 @@ func (c *Config) PortMap(self node.Name, resolve func(host string) (string, erro
 		}
 		for _, addr := range []string{a.Client, a.Cluster} {
 			if other, used := usedBy[addr]; used {
-				return nil, fmt.Errorf("%s and %s would both use %s: move the bases in ports apart, or change addresses", other, n, addr)
+				return nil, fmt.Errorf("%s and %s would both use %s: set ports.client and ports.cluster further apart, or change addresses", other, n, addr)
 			}
 			usedBy[addr] = n
 		}

@@ -64,7 +64,7 @@ func (ds *Diagnostics) add(at Position, message string) *Diagnostic {
 		return &(*ds)[len(*ds)-1]
 	}
 	if len(*ds) == maxReports {
-		message = fmt.Sprintf("there are more: only %d are shown", maxReports)
+		message = fmt.Sprintf("there are more problems: only %d are shown", maxReports)
 		*ds = append(*ds, Diagnostic{Position: Position{File: at.File}, Message: message})
 	}
 	return &Diagnostic{}
@@ -110,14 +110,26 @@ func placeHint(name string) string {
 }
 
 // spellingHint names the most similar key, if one is similar enough.
-func spellingHint(name string, keys []key) (hint string) {
-	best := max(2, len(name)/4) + 1
+func spellingHint(name string, keys []key) string {
+	var names []string
 	for _, k := range keys {
-		if n := editDistance(name, k.name); n < best {
-			best, hint = n, "did you mean "+k.name+"?"
+		names = append(names, k.name)
+	}
+	if similar := MostSimilar(name, names); similar != "" {
+		return "did you mean " + similar + "?"
+	}
+	return ""
+}
+
+// MostSimilar returns the known name that a misspelled name probably means, or "" if none is close.
+func MostSimilar(name string, known []string) (similar string) {
+	best := max(2, len(name)/4) + 1
+	for _, k := range known {
+		if n := editDistance(name, k); n < best {
+			best, similar = n, k
 		}
 	}
-	return hint
+	return similar
 }
 
 // editDistance returns the Levenshtein distance of a and b.

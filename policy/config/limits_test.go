@@ -120,7 +120,7 @@ func TestHostileInput(t *testing.T) {
 		"less":                 {"a: " + strings.Repeat("<", n), "a:1:54: more than 50 times '<' in a row"},
 		"values":               {"a: [" + strings.Repeat("a,", 2*n), "more than 500000 keys, values and lines"},
 		"size":                 {strings.Repeat(" ", 5<<20), "a:1:1: the configuration is larger than 4 MiB"},
-		"errors":               {many(9000, "k#: 1\n"), "there are more: only 100 are shown"},
+		"errors":               {many(9000, "k#: 1\n"), "there are more problems: only 100 are shown"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			_, err := loadWithin(t, tt.src)

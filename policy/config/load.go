@@ -67,7 +67,7 @@ func ParseParam(section, key, term string) (Param, error) {
 	name := "-" + section + " " + key // errors show it instead of a file name
 	keys, _, err := tree.ParseErlang(name, []byte(key+" ."))
 	if err != nil || len(keys) != 1 || keys[0].Kind != tree.Atom {
-		return Param{}, fmt.Errorf("%q is no atom", key)
+		return Param{}, fmt.Errorf("%q is not an atom", key)
 	}
 	keys[0].At = Position{File: name}
 	terms, _, err := tree.ParseErlang(name, []byte(term+" ."))
@@ -231,7 +231,7 @@ func (d *decoder) environment(app string, v tree.Value) {
 			k.read(d, p.Value, name)
 			continue
 		case k != nil:
-			d.errorf(p.Key.At, "%s has another place in YAML", name).Hint = placeHint(name)
+			d.errorf(p.Key.At, "%s is in the wrong place for YAML", name).Hint = placeHint(name)
 		case app == "kernel" && v.Erlang:
 			d.warnf(p.Key.At, "kernel parameter %s has no effect here", tree.Clip(name)).Hint = spellingHint(name, keys)
 		}

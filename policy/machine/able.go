@@ -194,7 +194,7 @@ func (m *Machine) recallFailure(a *app) {
 	if !failed && exits < 2 || awaited || a.intent != nil {
 		return
 	}
-	m.failedHere(a, "it has made this node exit")
+	m.failedHere(a, "the app has made this node exit")
 	if a.Spec.Timeout != policy.Infinite && rec.Owner.Node == m.cfg.Self { // the others wait for the failover timeout first
 		a.tryAgain = a.tryAgain.Add(a.timeout())
 	}

@@ -114,7 +114,7 @@ func (m *Machine) checkNewOwner(a *app) {
 	}
 	m.alarm(a, "usurped "+string(owner.Nonce), audit.Event{
 		Node: owner.Node, From: m.cfg.Self, Epoch: owner.Epoch, Session: owner.Session, Claim: owner.Nonce,
-		Detail: fmt.Sprintf("its record names another owner while it runs on %s by epoch %d", m.cfg.Self, a.run.claimed),
+		Detail: fmt.Sprintf("its record names another owner while it runs on %s with epoch %d", m.cfg.Self, a.run.claimed),
 	})
 }
 
@@ -126,7 +126,7 @@ func (m *Machine) checkInstances(mb *member, b *Heartbeat) {
 			owner := a.rec.Owner
 			m.alarm(a, fmt.Sprintf("runs %s %d %s", b.Agent, ab.Run, owner.Nonce), audit.Event{
 				Node: mb.name, From: owner.Node, Epoch: ab.Run, Session: b.Session,
-				Detail: fmt.Sprintf("it runs on %s by epoch %d while %s runs it by epoch %d", mb.name, ab.Run, owner.Node, owner.Epoch),
+				Detail: fmt.Sprintf("it runs on %s with epoch %d while %s runs it with epoch %d", mb.name, ab.Run, owner.Node, owner.Epoch),
 			})
 		}
 	}

@@ -183,7 +183,7 @@ func (in Certified) apply(m *Machine) {
 		return
 	}
 	if mb.isUp() && mb.agent == in.Agent {
-		m.suspect(mb, "its warden says that it is gone")
+		m.suspect(mb, "its warden reports that the node is dead")
 	}
 	if mb.req == nil {
 		m.reread(&mb.record)

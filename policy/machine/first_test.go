@@ -211,7 +211,7 @@ func TestEndedNodes(t *testing.T) {
 			exited(rec)
 			rec.Want = policy.WantStopped
 			rec.Ended = []policy.EndedNode{young, {Node: n2, At: rigWall}}
-			rec.Error = "ended two nodes within ten minutes, last n2@h: boom"
+			rec.Error = "the app ended two nodes within ten minutes; the second was n2@h: boom"
 		}))
 		r.ok(r.write(OpClose))
 		if r.exit == nil || r.exit.Code != 8 {

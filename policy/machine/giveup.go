@@ -34,7 +34,7 @@ const commandTimeout = 25 * time.Second
 
 const (
 	noQuorum   = "the records could not be written in time"
-	callerLeft = "whoever gave the command has gone away"
+	callerLeft = "the sender of the command no longer waits"
 )
 
 // intend notes what a command asks of a distributed app, before the command changes anything. The
@@ -106,7 +106,7 @@ func (m *Machine) undoIntent(a *app) {
 // take effect.
 func notWritten(why string, unanswered bool) *Refusal {
 	if unanswered {
-		why += "; a write had no answer, so it may still be done"
+		why += "; the store did not answer, so the command may still take effect"
 	}
 	return &Refusal{RefuseGivenUp, why}
 }

@@ -291,7 +291,7 @@ func (m *Machine) checkApp(a *app) error {
 	case c == nil || c.nonce != r.nonce:
 		return errors.New("it runs without its claim")
 	case c.session != m.session.id:
-		return errors.New("its claim is of another session")
+		return errors.New("its claim belongs to another session")
 	case a.durable < c.epoch && c.progress >= startBegun && r.epoch == c.epoch:
 		return errors.New("its epoch was not made durable before its start")
 	}

@@ -94,7 +94,7 @@ func (m *Machine) learnNode(c policy.Record) {
 		return
 	}
 	if mb.readable() && altered(mb.value.Node, c.Node) {
-		c.Node, c.Damaged = nil, "it was changed, but not by its node"
+		c.Node, c.Damaged = nil, "the record was changed, but not by its node"
 	}
 	old, wasNewer := mb.value, mb.newer
 	mb.set(c, m.now)
@@ -115,7 +115,7 @@ func (m *Machine) learnNode(c policy.Record) {
 	}
 	if c.Node.State == policy.SessionDead && c.Node.Agent == mb.agent && mb.isUp() {
 		// Otherwise the dead node would remain a candidate for its own apps until it misses heartbeats.
-		m.suspect(mb, "its death is certified")
+		m.suspect(mb, "its record has a proof of death")
 	}
 	if mb == m.self {
 		m.learnOwnSession(old)

@@ -285,7 +285,7 @@ func TestSuspicion(t *testing.T) {
 			t.Error("still suspected though heard")
 		}
 	})
-	t.Run("its death is certified", func(t *testing.T) {
+	t.Run("its record has a proof of death", func(t *testing.T) {
 		r := newRig(t, timeout(0))
 		p := r.standby(n1)
 		r.put(ownedBy(p, 4))

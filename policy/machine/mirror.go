@@ -198,7 +198,7 @@ func replacedBy(known, c policy.Record) bool {
 // it reads the records of the apps that it runs.
 func (m *Machine) storeWasSetBack() {
 	old, b := m.bucket, &m.bucket
-	m.emit(audit.Event{Type: audit.Config, Node: m.cfg.Self, Detail: "the store was set back: what had been acknowledged is gone"})
+	m.emit(audit.Event{Type: audit.Config, Node: m.cfg.Self, Detail: "the store was set back: it has lost writes that it had confirmed"})
 	m.newBucket(old.identity)
 	b.wasSetBack, b.lost = true, old.lost
 	if old.mirror != nil {

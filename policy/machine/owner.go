@@ -148,7 +148,7 @@ func (m *Machine) markEnded(a *app) {
 		if again {
 			m.releaseInto(a, rec)
 			rec.Want, rec.First, rec.Next = policy.WantStopped, policy.FirstNone, policy.Slot{}
-			rec.Error = fmt.Sprintf("ended two nodes within ten minutes, last %s: %s", m.cfg.Self, end.reason)
+			rec.Error = fmt.Sprintf("the app ended two nodes within ten minutes; the second was %s: %s", m.cfg.Self, end.reason)
 		}
 	})
 }

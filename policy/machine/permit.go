@@ -37,7 +37,7 @@ func (m *Machine) nobodyPermitted(a *app) bool {
 func (m *Machine) commandPermit(a *app, c *call) {
 	detail := fmt.Sprint(c.Permitted)
 	if c.Persist {
-		detail += ", over restarts"
+		detail += ", kept over restarts"
 		a.persist = new(c.Permitted)
 	}
 	if a.permitted != c.Permitted || c.Persist {

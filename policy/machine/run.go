@@ -91,7 +91,7 @@ func (m *Machine) supervise(a *app) {
 	switch c := a.claim; {
 	case a.run == nil:
 	case c == nil || c.nonce != a.run.nonce:
-		m.kill(a, "its claim is gone")
+		m.kill(a, "this node has lost its claim")
 	case !a.run.up && !a.run.stopping() && m.passed(a.run.began.Add(startMax)):
 		m.kill(a, startTooLong)
 		a.run.state = runTimedOut
@@ -126,7 +126,7 @@ func (m *Machine) stopReason(a *app) string {
 	case rec == nil:
 		return ""
 	case a.startedAgain():
-		return "stopped, and started again since"
+		return "the app was stopped and then started again"
 	case m.live(rec.Next) && !m.mine(rec.Next):
 		return fmt.Sprintf("%s takes over", rec.Next.Node)
 	}

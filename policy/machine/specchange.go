@@ -26,7 +26,7 @@ func (m *Machine) refuseChange(c *call) *Refusal {
 		return cmp.Or(m.refuseLocal(c.Spec.App), m.refuseLoad(c.Spec))
 	}
 	if now := m.spec.current.Voters; !slices.Equal(now, c.Apply.Voters) {
-		return refuse(RefuseVoters, "voters: %v of the running nodes, %v asked for; name them with servers, or stop all nodes first", now, c.Apply.Voters)
+		return refuse(RefuseVoters, "the running nodes have the voters %v, but the new configuration has %v. List the current voters under servers, or stop all nodes first", now, c.Apply.Voters)
 	}
 	for _, s := range c.Apply.Specs {
 		if refusal := m.refuseLocal(s.App); refusal != nil {
@@ -51,7 +51,7 @@ func (m *Machine) refuseChange(c *call) *Refusal {
 func (m *Machine) refuseInUse(a *app, what string) *Refusal {
 	use := "is started"
 	if m.mayRunUnseen(a) && len(m.startedOn(a)) == 0 && a.run == nil {
-		use = "may run still, since its record is lost or damaged,"
+		use = "may still run, because its record is lost or damaged,"
 	}
 	return refuse(RefuseInUse, "%s %s and %s; stop it first: regent stop %[1]s --all", a.App, use, what)
 }
@@ -64,7 +64,7 @@ func (m *Machine) refuseLoad(s *policy.Spec) *Refusal {
 	if a.Spec == nil {
 		return refuse(RefuseInUse, "%s runs as a local app; stop it first", s.App)
 	}
-	return refuse(RefuseMismatch, "%s is started by %s, asked for is %s", s.App, a.Spec.Term(), s.Term())
+	return refuse(RefuseMismatch, "%s is started with the specification %s, but the request has %s. Stop the app first", s.App, a.Spec.Term(), s.Term())
 }
 
 // inUse reports whether any node has the app started or runs it, as far as this node can tell.
@@ -171,7 +171,7 @@ func (m *Machine) changeResult(c *call) (bool, *Refusal) {
 	}
 	for _, mb := range m.members {
 		if mb.canOwn() && mb.heartbeat.Spec < c.writtenRev {
-			return m.passed(c.at.Add(commandTimeout)), &Refusal{RefuseBehind, string(mb.name) + " can't read the records now, and follows when it can"}
+			return m.passed(c.at.Add(commandTimeout)), &Refusal{RefuseBehind, string(mb.name) + " can't read the records now, and will get the change later"}
 		}
 	}
 	return true, nil

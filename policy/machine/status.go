@@ -122,7 +122,7 @@ func (m *Machine) waitingFor() []string {
 	case !b.ready:
 		out = append(out, "the store to answer")
 	case b.maybeSetBack:
-		out = append(out, "a few seconds: the records were set back to an older state, and an app may still run by a lost one")
+		out = append(out, "a few seconds: the records were set back to an older state, and an old copy of an app may still run")
 	case m.spec.newer && !m.spec.settled():
 		out = append(out, "the specification: "+policy.ByNewer)
 	case m.self.newer && m.session.id == "":
@@ -223,7 +223,7 @@ func (m *Machine) appStatus(a *app) status.App {
 	s.State = m.appState(a, len(s.StartedOn) > 0)
 	s.WaitingFor = a.firstStart.node
 	if s.State != status.AppRunning && m.localCopy(a) != "" {
-		s.Error = "waits until its local copy on " + string(m.localCopy(a)) + " is certainly gone"
+		s.Error = "waits until its local copy on " + string(m.localCopy(a)) + " is certainly dead"
 	}
 	switch s.State {
 	case status.AppRunning, status.AppStarting, status.AppStopping:

@@ -51,7 +51,7 @@ func runsSomewhere(a *app) bool {
 func (m *Machine) beginTakeover(a *app, c *call) *Refusal {
 	switch {
 	case !runsSomewhere(a):
-		return refuse(RefuseNotRunning, "%s runs nowhere", a.App)
+		return refuse(RefuseNotRunning, "%s runs nowhere. Run first: regent start %[1]s --all", a.App)
 	case m.owns(a):
 		return &Refusal{RefuseRunsHere, string(a.App)}
 	case !a.permitted:

@@ -53,9 +53,9 @@ func TestPrintWhy(t *testing.T) {
 		{Time: UnixMilli(1_767_366_245_013), After: 13 * time.Millisecond, Text: "claimed node2@h, from n1@h, epoch 2"},
 	}
 	const want = `a runs on node2@h, epoch 2 (failover from n1@h)
-  node2@h is the first node of its list that can run it
+  node2@h is the first node of the list that can run a
 
-its list, best first:
+the app's nodes, best first:
   n1@h     down
 * node2@h  runs it
   n3@h     could run it, but comes later in the list

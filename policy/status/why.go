@@ -59,7 +59,7 @@ func (w *Why) Text() string {
 		width = max(width, len(c.Node))
 	}
 	if len(w.Candidates) > 0 {
-		b.WriteString("\nits list, best first:\n")
+		b.WriteString("\nthe app's nodes, best first:\n")
 	}
 	for _, c := range w.Candidates {
 		mark := " "
@@ -146,32 +146,32 @@ const (
 )
 
 var causeWords = map[Cause]string{
-	CauseBest:   "{owner} is the first node of its list that can run it",
+	CauseBest:   "{owner} is the first node of the list that can run {app}",
 	CauseEqual:  "other nodes have the same priority, and apps don't move between them",
-	CausePinned: "a command moved it there, so it does not move back by itself. " + toMove,
-	CauseChanged: "its list was changed while it ran, and that moves no app. " +
+	CausePinned: "a command moved {app} there, so it does not move back by itself. " + toMove,
+	CauseChanged: "the list was changed while {app} ran, and a new list moves no running app. " +
 		"The new list counts for the next failover, and when a better node returns",
-	CauseNever:     "a better node could run it, but its takeover is never. " + toMove,
-	CauseHandOver:  "{next} comes earlier in its list: it moves there now",
-	CauseLeaving:   "{owner} can't run it any longer, so it stops there",
-	CauseRestarted: "it was stopped and started again: the old copy stops first",
-	CauseStarting:  "its program is starting",
-	CauseLocal:     "it is not in distributed, so it runs on every node where it was started",
-	CauseStopping:  "it was told to stop",
-	CauseStopped:   "it was stopped, or it ended by itself. " + toStart,
-	CauseUnstarted: "it was not started on any node that is up. " + toStart,
-	CauseStore:     "the records were not read yet, or there is no quorum",
-	CauseDamaged:   "its record is missing or damaged. The nodes wait until no old copy can be running, then they write it again",
-	CauseNewer:     "a record that this depends on was " + policy.ByNewer,
-	CauseProof:     "its node is silent. The others wait until the old copy is certainly dead",
-	CauseTimeout:   "its node is dead. Another node starts it when its failover timeout is over",
-	CauseInfinite:  "its failover timeout is infinity, so it waits until its last node can run it again. " + toMove,
-	CauseAwaited:   "{awaited} comes earlier in its list and is up, but {app} was not started there. Run: regent start {app} --all",
-	CauseReserved:  "{next} has asked for it, and starts it first",
-	CauseFailed: "it failed on every node where it was started. The nodes try again after a pause. " +
+	CauseNever:     "a better node could run {app}, but the app has the setting takeover: never. " + toMove,
+	CauseHandOver:  "{next} comes earlier in the list, so {app} moves there now",
+	CauseLeaving:   "{owner} can't run {app} any longer, so the app stops there",
+	CauseRestarted: "{app} was stopped and started again: the old copy stops first",
+	CauseStarting:  "the program of {app} is starting",
+	CauseLocal:     "{app} is not in distributed, so it runs on every node where it was started",
+	CauseStopping:  "{app} was told to stop",
+	CauseStopped:   "{app} was stopped, or it ended by itself. " + toStart,
+	CauseUnstarted: "{app} was not started on any node that is up. " + toStart,
+	CauseStore:     "this node can't read the records yet. To check the quorum, run: regent status",
+	CauseDamaged:   "the record of {app} is missing or damaged. The nodes wait until no old copy can be running, then they write it again",
+	CauseNewer:     "a record that {app} needs was " + policy.ByNewer,
+	CauseProof:     "the owner is silent. The standbys wait until the old copy is certainly dead",
+	CauseTimeout:   "the owner is dead. Another node starts {app} when the failover timeout is over",
+	CauseInfinite:  "the failover timeout is infinity, so {app} waits until its last node can run it again. " + toMove,
+	CauseAwaited:   "{awaited} comes earlier in the list and is up, but {app} was not started there. Run: regent start {app} --all",
+	CauseReserved:  "{next} has asked to run {app}, so the other nodes wait",
+	CauseFailed: "{app} failed on every node where it was started. The nodes try again after a pause. " +
 		"To try at once, run: regent start {app} --all",
-	CauseNobody:   "no node of its list that is up can run it",
-	CauseClaiming: "the best node that can run it is about to start it",
+	CauseNobody:   "no node of the list can run {app} now",
+	CauseClaiming: "the best node that can run {app} is about to start it",
 }
 
 // rule says why the app runs there, and which command changes that.
@@ -233,7 +233,7 @@ var standingWords = map[Standing]string{
 	StandingNoRecords: "it can't read the records",
 	StandingDisk:      "it can't write its state file, which a start needs",
 	StandingNewer:     "a newer regent has written the record. Upgrade this node",
-	StandingFailed:    "it failed there: {error}",
+	StandingFailed:    "the app failed there: {error}",
 	StandingPriority:  "could run it, but comes later in the list",
 	StandingOwner:     "could run it too, but apps don't move between nodes of the same priority",
 	StandingWeight:    "could run it, but runs more apps ({weight}) than another node of the same priority",

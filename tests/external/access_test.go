@@ -49,7 +49,7 @@ func TestOperatorMode(t *testing.T) {
 	if out := r.command("restore", file); !strings.Contains(out, "app.myapp") || !strings.Contains(out, "the backup is not newer") {
 		t.Errorf("restore into the cluster it is of:\n%s", out)
 	}
-	if out := r.command("doctor", "--sname", "node1@lxw"); strings.Contains(out, "failed") || !strings.Contains(out, "bucket regent_default has its settings and 3 replicas") ||
+	if out := r.command("doctor", "--sname", "node1@lxw"); strings.Contains(out, "failed") || !strings.Contains(out, "bucket regent_default has the right settings and 3 replicas") ||
 		!strings.Contains(out, "ok       permissions: this login has all rights that a node needs: 11 to publish, 11 to subscribe\nok       accounts: the nodes are in REGENT;") {
 		t.Errorf("doctor:\n%s", out)
 	}

@@ -142,7 +142,7 @@ func TestOneReplicaInACluster(t *testing.T) {
 	}
 	// The servers need a moment to agree on the change.
 	within(t, 20*time.Second, "doctor sees one replica", func() bool {
-		return strings.Contains(w.must("doctor", "--server", urls(servers)), "has 1 replicas")
+		return strings.Contains(w.must("doctor", "--server", urls(servers)), "has too few replicas (1,")
 	})
 }
 

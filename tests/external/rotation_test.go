@@ -61,7 +61,7 @@ func TestCookieRotation(t *testing.T) {
 		t.Errorf("without a new cookie it ended with %d:\n%s", code, errOut)
 	}
 	v.write("cookie.next", newCookie)
-	if _, errOut, code := rotate(); code != 1 || !strings.Contains(errOut, "cookie on node3@lxw: no such cookie here") || !strings.Contains(errOut, "hint: ") {
+	if _, errOut, code := rotate(); code != 1 || !strings.Contains(errOut, "cookie on node3@lxw: this node has no such cookie") || !strings.Contains(errOut, "hint: ") {
 		t.Errorf("with a node that has no new cookie it ended with %d:\n%s", code, errOut)
 	}
 	v.must("status", "--server", v.tls("node3")) // node3 uses the old cookie and knows no other
@@ -77,7 +77,7 @@ func TestCookieRotation(t *testing.T) {
 		return strings.Contains(v.must("status", "--json", "--server", v.tls("node1")), `{"name":"node4@lxw","state":"down"`)
 	})
 	v.write("apart.next", newCookie)
-	if _, errOut, code := rotate(); code != 1 || !strings.Contains(errOut, "not there: node4@lxw") || !strings.Contains(errOut, "--without node4@lxw") {
+	if _, errOut, code := rotate(); code != 1 || !strings.Contains(errOut, "down or have never run: node4@lxw") || !strings.Contains(errOut, "--without node4@lxw") {
 		t.Errorf("without a node that is down it ended with %d:\n%s", code, errOut)
 	}
 	out, errOut, code := rotate("--without", "node4@lxw")
@@ -326,7 +326,7 @@ func TestCookieRotationOutside(t *testing.T) {
 		t.Helper()
 		before := conns(t, servers...)
 		out, errOut, code := rotate()
-		if code != 1 || strings.Contains(out, "2/3") || !strings.Contains(errOut, "cookie on node1@lxw: an external NATS server does not serve the new cookie's key: ") ||
+		if code != 1 || strings.Contains(out, "2/3") || !strings.Contains(errOut, "cookie on node1@lxw: an external NATS server does not accept the new cookie's key: ") ||
 			!slices.ContainsFunc(by, func(s *server) bool { return strings.Contains(errOut, s.url("")) }) || !strings.Contains(errOut, "hint: ") || !strings.Contains(errOut, "cookie creds --stanza --cookie-file "+w.path("cookie.next")) {
 			t.Errorf("while %d servers lack the new key it ended with %d:\n%s%s", len(by), code, out, errOut)
 		}
@@ -421,7 +421,7 @@ func TestKeyOfAnotherAccount(t *testing.T) {
 	refused := func(why string) {
 		t.Helper()
 		out, errOut, code := w.run(append([]string{"cookie", "rotate"}, login...)...)
-		if code != 1 || strings.Contains(out, "2/3") || !strings.Contains(errOut, "does not serve the new cookie's key: "+s.url("")+": "+why) {
+		if code != 1 || strings.Contains(out, "2/3") || !strings.Contains(errOut, "does not accept the new cookie's key: "+s.url("")+": "+why) {
 			t.Errorf("it ended with %d:\n%s%s", code, out, errOut)
 		}
 	}
@@ -564,7 +564,7 @@ func TestRotationToAnotherCookie(t *testing.T) {
 	v.boot([]string{"node2"}, "--cookie-file", v.write("apart", oldCookie))
 	v.healthy("node1", 1, "node1", "node2")
 	v.write("cookie.next", newCookie)
-	if _, errOut, code := v.run("cookie", "rotate", "--server", v.tls("node1")); code != 1 || !strings.Contains(errOut, "no such cookie here") {
+	if _, errOut, code := v.run("cookie", "rotate", "--server", v.tls("node1")); code != 1 || !strings.Contains(errOut, "this node has no such cookie") {
 		t.Fatalf("%d %s", code, errOut)
 	}
 	third := testcookie.Of("third")

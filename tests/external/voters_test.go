@@ -296,7 +296,7 @@ func (v *voters) current(asked string, servers int) {
 	v.t.Helper()
 	within(v.t, 60*time.Second, "all servers have everything", func() bool {
 		out, _, code := v.run("doctor", "--server", v.tls(asked))
-		return code == 0 && strings.Contains(out, fmt.Sprintf("bucket regent_default has its settings and %d replicas", servers)) &&
+		return code == 0 && strings.Contains(out, fmt.Sprintf("bucket regent_default has the right settings and %d replicas", servers)) &&
 			strings.Contains(out, "copies: every voter has a complete copy")
 	})
 }

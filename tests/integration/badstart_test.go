@@ -242,8 +242,8 @@ func TestBadConfiguration(t *testing.T) {
 		args  []string
 	}{
 		{[]string{"two voters, node1@lxw and node2@lxw", "\nhint: add arbiter: NODE"}, []string{"--sname", "node1@lxw", "--config", "two.yaml"}},
-		{[]string{"mixed.yaml:1:", "long name", "\nhint: a cluster is all short names"}, []string{"--sname", "node1@lxw", "--config", "mixed.yaml"}},
-		{[]string{"one.yaml:1:", "short", "\nhint: a cluster is all short names"}, []string{"--name", "node1@lxw.example", "--config", "one.yaml"}},
+		{[]string{"mixed.yaml:1:", "long name", "\nhint: the names in a cluster must be all short"}, []string{"--sname", "node1@lxw", "--config", "mixed.yaml"}},
+		{[]string{"one.yaml:1:", "short", "\nhint: the names in a cluster must be all short"}, []string{"--name", "node1@lxw.example", "--config", "one.yaml"}},
 		{[]string{"is a long name: give it with --name"}, []string{"--sname", "node1@lxw.example", "--config", "one.yaml"}},
 	} {
 		m.fails(2, tt.words, append([]string{"node", "--data", "data"}, tt.args...)...)
@@ -347,11 +347,11 @@ func TestUnknownOnCommandLine(t *testing.T) {
 		word string
 		args []string
 	}{
-		{"unknown app", []string{"start", "nosuchapp", "--on", "node1@lxw"}},
-		{"unknown app", []string{"start", "nosuchapp", "--all"}},
-		{"unknown app", []string{"stop", "nosuchapp", "--on", "node1@lxw"}},
-		{"unknown app", []string{"takeover", "nosuchapp", "--to", "node1@lxw"}},
-		{"unknown app", []string{"permit", "nosuchapp", "false", "--on", "node1@lxw"}},
+		{`there is no app "nosuchapp" (not loaded)`, []string{"start", "nosuchapp", "--on", "node1@lxw"}},
+		{`there is no app "nosuchapp" (not loaded)`, []string{"start", "nosuchapp", "--all"}},
+		{`there is no app "nosuchapp" (not loaded)`, []string{"stop", "nosuchapp", "--on", "node1@lxw"}},
+		{`there is no app "nosuchapp" (not loaded)`, []string{"takeover", "nosuchapp", "--to", "node1@lxw"}},
+		{`there is no app "nosuchapp" (not loaded)`, []string{"permit", "nosuchapp", "false", "--on", "node1@lxw"}},
 		{"no such node is running", []string{"start", "myapp", "--on", "node9@lxw"}},
 		{"no such node is running", []string{"stop", "myapp", "--on", "node9@lxw"}},
 		{"no such node is running", []string{"takeover", "myapp", "--to", "node9@lxw"}},

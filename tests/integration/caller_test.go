@@ -42,7 +42,7 @@ func TestCommandEndsWithItsProcess(t *testing.T) {
 		caller := m.begin(append(c.args, "--server", "tls://"+at)...)
 		node1.says(c.given)
 		signal(t, c.sig, caller.cmd.Process.Pid)
-		node1.says(c.dropped, "whoever gave the command has gone away")
+		node1.says(c.dropped, "the sender of the command no longer waits")
 	}
 
 	if r := m.run("permit", "myapp", "true", "--persist", "--on", "node1@lxw", "--timeout", "1s", "--server", "tls://"+at); !strings.Contains(r.errOut, "only until the node restarts") {

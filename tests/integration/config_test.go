@@ -73,7 +73,7 @@ func TestConfigApply(t *testing.T) {
 	if r := m.run(append([]string{"config", "show"}, at...)...); r.code != 0 || !strings.Contains(r.out, "{app: myapp, timeout: 500ms, nodes: [node3@lxw, [node1@lxw, node2@lxw]]}") {
 		t.Errorf("config show: %+v", r)
 	}
-	if r := m.run(append([]string{"why", "myapp"}, at...)...); !strings.Contains(r.out, "its list was changed while it ran") {
+	if r := m.run(append([]string{"why", "myapp"}, at...)...); !strings.Contains(r.out, "the list was changed while myapp ran") {
 		t.Errorf("why says\n%s%s", r.out, r.errOut)
 	}
 	within(t, "the history has the change", func() bool {
@@ -83,7 +83,7 @@ func TestConfigApply(t *testing.T) {
 
 	// Refused: other voters, removal of an app that is started, and an empty specification.
 	m.write("voters.yaml", swapped+"servers: [node1@lxw]\n")
-	m.fails(6, []string{"specification differs: voters: [node1@lxw node2@lxw node3@lxw]", "[node1@lxw] asked for"}, append([]string{"config", "apply", "voters.yaml"}, at...)...)
+	m.fails(6, []string{"specification differs: the running nodes have the voters [node1@lxw node2@lxw node3@lxw]", "the new configuration has [node1@lxw]"}, append([]string{"config", "apply", "voters.yaml"}, at...)...)
 	m.write("out.yaml", strings.Replace(swapped, "app: myapp", "app: other", 1))
 	m.fails(1, []string{"running: myapp is started", "regent stop myapp --all"}, append([]string{"config", "apply", "out.yaml"}, at...)...)
 	m.write("none.yaml", "hosts: {lxw: 127.0.0.1}\n")
@@ -95,7 +95,7 @@ func TestConfigApply(t *testing.T) {
 	nodes["node1@lxw"].kill()
 	m.until("myapp runs on node3", client, runs("myapp", "node3@lxw"))
 	m.write("never.yaml", strings.Replace(swapped, "timeout: 500ms", "timeout: 9s", 1))
-	m.fails(6, []string{"myapp: ", "timeout differs: 500ms and 9s (theirs and ours)", "\nhint: "},
+	m.fails(6, []string{"myapp: ", "timeout differs: 500ms and 9s (first the cluster's value, then this node's)", "\nhint: "},
 		"node", "--sname", "node1@lxw", "--config", "never.yaml", "--data", "node1@lxw")
 	back := m.begin("node", "--sname", "node1@lxw", "--config", "old.yaml", "--data", "node1@lxw")
 	back.says("level=WARN", "the files of this node differ from the configuration applied by ")
@@ -154,7 +154,7 @@ func TestErlStartScript(t *testing.T) {
 	const eval = "application:load(myapp), application:start(myapp, temporary)."
 	for _, n := range three {
 		m.begin("erl", "-noshell", "-sname", n, "-config", "three.yaml", "-kernel", "net_ticktime", "30", "-eval", eval, "+K", "true", "--data", n).
-			says("net_ticktime counts for messages only", "30s")
+			says("net_ticktime affects only messages", "30s")
 	}
 	m.until("myapp runs on node1", client, runs("myapp", "node1@lxw"))
 	m.until("all have started it", client, func(d manager.ClusterStatus) bool { return len(d.Apps) == 1 && len(d.Apps[0].StartedOn) == 3 })
@@ -173,7 +173,7 @@ func TestStartsThatFail(t *testing.T) {
 		"-eval", "application:start(nobodys), application:takeover(myapp, permanent)")
 	m.until("myapp runs", client, runs("myapp", "node1@lxw"))
 	p.says("app_start_failed", "nosuch", "not loaded")
-	p.says("app_start_failed", "bare", "Write it under apps")
+	p.says("app_start_failed", "bare", "Add the command under apps")
 	p.says("application:start(nobodys)", "not loaded")
 	for _, want := range []string{`"app":"nosuch"`, `"app":"bare"`, `"app":"nobodys"`} {
 		m.events(client, want)

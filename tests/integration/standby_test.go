@@ -37,7 +37,7 @@ func TestUnableStandbysAreNamed(t *testing.T) {
 	}
 	for _, command := range []string{"status", "doctor"} {
 		has(command, m.run(command, "--server", "tls://"+at).out,
-			"node1@lxw is not ready to take over: it failed there", "node3@lxw is not ready to take over: its configuration has no command")
+			"node1@lxw is not ready to take over: the app failed there", "node3@lxw is not ready to take over: its configuration has no command")
 	}
 	reply, err := http.Get("http://" + web[1] + "/metrics")
 	if err != nil {

@@ -84,7 +84,7 @@ func TestTalk(t *testing.T) {
 		t.Errorf("spawn: %v %v", pid, err)
 	}
 	begun := time.Now()
-	m.fails(1, []string{"no connection to the node", "hint: see regent nodes"}, "rpc", "node9@lxw", "echo")
+	m.fails(1, []string{"no connection to the node", "hint: to list the nodes, run: regent nodes"}, "rpc", "node9@lxw", "echo")
 	m.fails(1, []string{"no connection"}, "ping", "node9@lxw")
 	if took := time.Since(begun); took > 10*time.Second {
 		t.Errorf("two unknown nodes took %v", took)
@@ -141,7 +141,7 @@ func TestNet(t *testing.T) {
 		t.Errorf("disconnect: %s", out)
 	}
 	m.fails(1, []string{"not connected to node2@lxw"}, "net", "disconnect", "node2@lxw", "--on", "node1@lxw")
-	m.fails(1, []string{"node9@lxw is not there"}, "net", "connect", "node9@lxw", "--on", "node1@lxw")
+	m.fails(1, []string{"node9@lxw is down, or the name is wrong"}, "net", "connect", "node9@lxw", "--on", "node1@lxw")
 	m.prints("net", "connect", "node1@lxw", "--on", "node2@lxw") // connects again
 	m.prints("net", "disconnect", "node1@lxw", "--on", "node2@lxw")
 	m.prints("net", "allow", "node1@lxw", "--on", "node2@lxw")

@@ -184,7 +184,7 @@ func (g *ledgered) proved() {
 	if !strings.HasPrefix(text.out, "cluster default: no violation\n") || !strings.Contains(text.out, "0 not judged") {
 		g.t.Errorf("it says\n%s", text.out)
 	}
-	if v, _ := g.since("1ms"); len(v.Findings) > 0 || !strings.Contains(fmt.Sprint(v.NotJudged), "before the beginning") {
+	if v, _ := g.since("1ms"); len(v.Findings) > 0 || !strings.Contains(fmt.Sprint(v.NotJudged), "--since left them out") {
 		g.t.Errorf("of the last millisecond: %+v", v)
 	}
 	for _, n := range three {
@@ -346,7 +346,7 @@ func (g *ledgered) refuted() {
 		g.t.Errorf("exit code %d, %s", r.code, r.errOut)
 	}
 	text := g.run("verify", "--server", "tls://"+g.clients["node2@lxw"])
-	for _, want := range []string{"VIOLATIONS", "without_claim: node9@lxw started myapp by epoch 99 and had not claimed it", "of life planted", "highest 1\n"} {
+	for _, want := range []string{"VIOLATIONS", "without_claim: node9@lxw started myapp with epoch 99, but had not claimed that epoch", "of node process planted", "highest 1\n"} {
 		if text.code != 1 || !strings.Contains(text.out, want) {
 			g.t.Errorf("exit code %d, no %q in\n%s", text.code, want, text.out)
 		}

@@ -267,7 +267,7 @@ func TestGivenUpApplyMayStillBeDone(t *testing.T) {
 	n1.cut = true
 	n1.call(machine.Command{Verb: machine.VerbConfig, Apply: c.applied([]policy.Spec{specOf("myapp", "n2")})})
 	n1.step(machine.Cancel{ID: machine.CallID(n1.calls)})
-	c.wantInTrace("it may still be done")
+	c.wantInTrace("the command may still take effect")
 }
 
 func TestTakeoverAtANodeThatWasForbiddenMeanwhile(t *testing.T) {

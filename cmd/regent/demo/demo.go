@@ -104,13 +104,13 @@ func (d *demo) barrier() {
 		up := nodesIn(doc, status.NodeUp)
 		return cmp.Or(err, expect(len(up) == len(allNodes), "only %v are up", up))
 	})
-	d.say("all three have met and are up")
+	d.say("all three nodes are connected and up")
 }
 
 func (d *demo) firstStart() {
 	d.heading("2. Start: the app runs on the first node of its list")
 	d.awaitStart(15*time.Second, "normal", node1)
-	d.say("it runs: %s", d.current)
+	d.say("the app runs: %s", d.current)
 	d.say("%s", d.claim)
 }
 
@@ -124,11 +124,11 @@ func (d *demo) failover() {
 		}
 		d.pause()
 	}
-	d.say("for %v nobody ran it: nothing in its log, and the record was read %d times", d.timeout, reads)
+	d.say("for %v no node ran the app: its log has no new line, and the demo checked its record %d times", d.timeout, reads)
 	d.awaitStart(10*time.Second, "normal", standbys...) // OTP says "failover" only to apps with start phases
 	after := d.current.Time.Sub(killed)
 	d.require(after >= d.timeout, "too early: %s started %v after the kill", d.current, after)
-	d.say("%.3f s after the kill it was started: %s", after.Seconds(), d.current)
+	d.say("%.3f s after the kill the app started: %s", after.Seconds(), d.current)
 	d.say("%s", d.claim)
 }
 
@@ -140,12 +140,12 @@ func (d *demo) takeover() {
 	d.require(d.current.From == old.Node, "%s started, expected a takeover from %s", d.current, old.Node)
 	d.require(old.stopped, "the app's log has no stop of %s", old)
 	d.say("%s was asked to stop, and stopped", old.Node)
-	d.say("%d ms later node1@lxw started it: %s", d.current.Time.Sub(old.lastSeen).Milliseconds(), d.current)
+	d.say("%d ms later node1@lxw started the app: %s", d.current.Time.Sub(old.lastSeen).Milliseconds(), d.current)
 	d.say("%s", d.claim)
 }
 
 func (d *demo) shortAbsence() {
-	d.heading("5. A short absence: back within the timeout, no failover")
+	d.heading("5. A short absence: the node returns within the failover timeout and keeps the app")
 	oldSession := d.claim.Session
 	killed := d.killOwner()
 	d.startNode(node1)
@@ -153,7 +153,7 @@ func (d *demo) shortAbsence() {
 	after := d.current.Time.Sub(killed)
 	d.require(after < d.timeout, "node1@lxw ran the app again only after %v: this machine is too slow for the demo", after)
 	d.require(d.claim.Session != oldSession, "the record names the session of the dead node")
-	d.say("%.3f s after the kill node1@lxw runs it again: %s; new session, higher epoch, no failover", after.Seconds(), d.current)
+	d.say("%.3f s after the kill node1@lxw runs the app again: %s; new session, higher epoch, no failover", after.Seconds(), d.current)
 	d.say("%s", d.claim)
 }
 
@@ -173,7 +173,7 @@ func (d *demo) stopApp() {
 			expect(r.Owner == "" && r.Want == "stopped", "%s", r),
 			expect(stopped, "the status has %+v", doc.Apps))
 	})
-	d.say("stopped: its process said so and is gone, it is started at no node, and the record names no owner")
+	d.say("the app has stopped: its process has ended, it is not started on any node, and the record names no owner")
 }
 
 func (d *demo) stopNodes() {

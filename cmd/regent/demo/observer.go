@@ -49,7 +49,7 @@ func expect(ok bool, format string, args ...any) error {
 func (d *demo) await(timeout time.Duration, expected string, look func() error) {
 	deadline := time.Now().Add(timeout)
 	for err := look(); err != nil; err = look() {
-		d.require(time.Now().Before(deadline), "not seen within %v: %s; seen: %w", timeout, expected, err)
+		d.require(time.Now().Before(deadline), "not seen within %v: %s. Instead: %w", timeout, expected, err)
 		d.pause()
 	}
 }

@@ -81,7 +81,7 @@ func replicas(bucket string, q kv.Quorum) Check {
 		case p.Offline:
 			behind = append(behind, p.Name+" is down")
 		case !p.Current:
-			behind = append(behind, fmt.Sprintf("%s lacks %d changes", p.Name, p.Lag))
+			behind = append(behind, fmt.Sprintf("%s is behind (missing changes: %d)", p.Name, p.Lag))
 		}
 	}
 	switch {
@@ -91,9 +91,9 @@ func replicas(bucket string, q kv.Quorum) Check {
 		return warning(name, "start the servers that are down, and check the disks of the others. If one more goes down, all apps may stop", "bucket %s: %s", bucket, strings.Join(behind, ", "))
 	case q.Servers < 3:
 		return warning(name, "use three voters, or three NATS servers with three replicas. Then one of them may go down",
-			"bucket %s has %d replicas, and %s leads it: if a server goes down, all apps stop", bucket, q.Servers, q.Leader)
+			"bucket %s has too few replicas (%d, led by %s): if a server goes down, all apps stop", bucket, q.Servers, q.Leader)
 	}
-	return ok(name, "bucket %s has its settings and %d replicas, led by %s", bucket, q.Servers, q.Leader)
+	return ok(name, "bucket %s has the right settings and %d replicas, led by %s", bucket, q.Servers, q.Leader)
 }
 
 // Cluster checks the status of the cluster.
@@ -112,7 +112,7 @@ func Cluster(d *status.Document) []Check {
 	if len(down) > 0 {
 		checks = append(checks, warning("nodes", "see: regent status", "%s", strings.Join(down, ", ")))
 	} else {
-		checks = append(checks, ok("nodes", "%d known, all up or left", len(d.Nodes)))
+		checks = append(checks, ok("nodes", "%d known; each is up or has left the cluster", len(d.Nodes)))
 	}
 	if len(versions) > 1 {
 		checks = append(checks, warning("versions", "upgrade all nodes to the same version", "the nodes run %d different versions", len(versions)))
@@ -185,7 +185,7 @@ func Copies(ctx context.Context, d *status.Document, voters []node.Name, ask fun
 
 func quorum(d *status.Document) Check {
 	if d.Quorum.OK {
-		return ok("quorum", "%s sees %d servers, %s", d.Node, d.Quorum.Servers, d.Quorum.Mode)
+		return ok("quorum", "%s sees a quorum (servers: %d, %s)", d.Node, d.Quorum.Servers, d.Quorum.Mode)
 	}
 	return failed("quorum", "start the voters that are down: most of them must run and reach one another", "%s sees no quorum", d.Node)
 }

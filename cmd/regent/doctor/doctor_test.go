@@ -109,7 +109,7 @@ func TestAppThatRunsNowhere(t *testing.T) {
 			Name: "web", State: state, Cause: status.CauseNobody, Nodes: [][]node.Name{{"n1@a"}},
 			Candidates: []status.Candidate{{Node: "n1@a", Standing: status.StandingUndefined}},
 		}}})
-		const want = "runs nowhere: no node of its list that is up can run it (n1@a: its configuration has no command for the app)"
+		const want = "runs nowhere: no node of the list can run web now (n1@a: its configuration has no command for the app)"
 		if last := checks[len(checks)-1]; (last.Result == Warning && last.Detail == want) != warned {
 			t.Errorf("%s: %+v", state, last)
 		}

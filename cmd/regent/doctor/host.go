@@ -30,7 +30,7 @@ func ClockRate() Check {
 	rate, err := drift()
 	switch {
 	case err != nil:
-		return skipped("clock rate", "can't be read here: %v", err)
+		return skipped("clock rate", "regent can't read the speed of this clock: %v", err)
 	case rate > driftMax/2 || rate < -driftMax/2:
 		return failed("clock rate", "make the time service correct the clock more slowly: the speeds of two clocks may differ by at most 0.1 %",
 			"the time service changes the speed of the clock by %+.0f parts per million", rate*1e6)
@@ -86,7 +86,7 @@ func DataDir(dir string) Check {
 	case err != nil:
 		return ok(name, "%s can be written", dir)
 	case free < spaceMin:
-		return warning(name, "make room: a voter needs to write to this disk", "%s has %d MiB free", dir, free>>20)
+		return warning(name, "free some disk space: a voter needs to write to this disk", "%s has %d MiB free", dir, free>>20)
 	}
 	return ok(name, "%s can be written, %d MiB free", dir, free>>20)
 }

@@ -37,14 +37,14 @@ func Permissions(ctx context.Context, nc *nats.Conn, self node.Name, cluster bus
 			if len(refused) == len(subjects) {
 				missing = append(missing, action+" "+right)
 			} else if len(refused) > 0 {
-				missing = append(missing, fmt.Sprintf("%s %s (of it: %s)", action, right, strings.Join(refused, ", ")))
+				missing = append(missing, fmt.Sprintf("%s %s (refused: %s)", action, right, strings.Join(refused, ", ")))
 			}
 		}
 	}
 	if len(missing) == 0 {
 		return ok(name, "this login has all rights that a node needs: %d to publish, %d to subscribe", len(need.Publish), len(need.Subscribe))
 	}
-	const hint = "grant them to this user in the server's configuration, or with: nsc edit user --allow-pub, --allow-sub. docs/deploy.md lists all rights"
+	const hint = "grant these rights to this user in the server's configuration, or with: nsc edit user --allow-pub, --allow-sub. docs/deploy.md lists all rights"
 	return failed(name, hint, "a node lacks: %s", strings.Join(missing, ", "))
 }
 

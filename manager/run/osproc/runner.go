@@ -193,7 +193,7 @@ func (r *Runner) writeLogin(ctx context.Context, s run.Start, id identity) (logi
 	}}
 	write := func() (err error) {
 		if dir, err = os.MkdirTemp(r.Files, "start-"); err != nil { // mode 0700
-			return fmt.Errorf("files of the start: %w", err)
+			return fmt.Errorf("write the app's files: %w", err)
 		}
 		if login.NATS, err = r.NATS(inUse, s, dir); err != nil {
 			return err

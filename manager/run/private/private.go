@@ -55,7 +55,7 @@ func Open(path string) (*os.File, error) {
 	}
 	opened, err := f.Stat()
 	if err == nil && !os.SameFile(info, opened) {
-		err = fmt.Errorf("%w: %s was exchanged", ErrUnsafe, path)
+		err = fmt.Errorf("%w: %s was replaced while regent opened it", ErrUnsafe, path)
 	}
 	if err == nil {
 		err = check(path, opened, writable)

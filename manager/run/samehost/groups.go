@@ -22,7 +22,7 @@ import (
 )
 
 // ErrNoProof is wrapped by every error that means: this process can't find out.
-var ErrNoProof = errors.New("no same-host proof")
+var ErrNoProof = errors.New("this machine can't prove that the old processes are dead")
 
 // ErrUnrecognized is wrapped when a group is alive, but its processes may belong to somebody else
 // who got the same number later.

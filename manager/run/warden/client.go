@@ -72,7 +72,7 @@ func Start(o Options) (*Client, error) {
 	return c, nil
 }
 
-const withoutCgroup = "processes that leave the app's process group run on when the node dies"
+const withoutCgroup = "processes that leave the app's process group keep running when the node dies"
 
 // NewCgroup creates the cgroup for one instance, if the system allows that.
 func (c *Client) NewCgroup() samehost.Cgroup {
@@ -259,7 +259,7 @@ func (c *Client) talk(socket *os.File, hello Node, pid int) error {
 			err = send(u)
 		case _, open := <-answers:
 			if !open {
-				return errors.New("it has ended")
+				return errors.New("the warden has ended")
 			}
 			if len(unanswered) == 0 {
 				return errors.New("it has sent an unexpected answer")
@@ -272,7 +272,7 @@ func (c *Client) talk(socket *os.File, hello Node, pid int) error {
 		case <-overdue:
 			silent = time.After(answerGrace)
 		case <-silent:
-			return errors.New("it does not answer")
+			return errors.New("the warden does not answer")
 		}
 		if len(unanswered) > 0 && overdue == nil {
 			overdue = time.After(limit)

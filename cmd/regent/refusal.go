@@ -1,0 +1,57 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"strings"
+
+	"github.com/regent/regent/bus/service"
+	"github.com/regent/regent/policy"
+	"github.com/regent/regent/policy/config"
+	"github.com/regent/regent/policy/machine"
+	"github.com/regent/regent/policy/node"
+	"github.com/regent/regent/policy/status"
+)
+
+// reword turns a refusal of node n into a sentence, and returns other errors unchanged. Nodes must
+// send "KIND: DETAIL", because older clients recognize a refusal by the start of its text.
+func (c *client) reword(ctx context.Context, n node.Name, app policy.App, err error) error {
+	e, ok := errors.AsType[*service.Error](err)
+	if !ok {
+		return err
+	}
+	text := strings.TrimPrefix(e.Description, string(e.Reason)+": ")
+	switch e.Reason {
+	case machine.RefuseAlreadyStarted, machine.RefuseNotStarted, machine.RefuseRunsHere:
+		text = fmt.Sprintf("%s is %s", app, e.Reason)
+	case machine.RefuseNotLoaded, machine.RefuseNotRunning, machine.RefuseUndefined, machine.RefuseMismatch:
+		first, _, _ := strings.Cut(text, ". ")
+		text = fmt.Sprintf("%s (%s)%s", first, e.Reason, text[len(first):])
+	default:
+		return err
+	}
+	if e.Description == machine.UnknownApp(app).Error() {
+		var known []status.App
+		if doc, _ := c.firstStatus(ctx, []node.Name{n}, service.AskMax); doc != nil {
+			known = doc.Apps
+		}
+		text = unknownApp(app, known).Error()
+	}
+	return &service.Error{Code: e.Code, Description: text, Reason: e.Reason}
+}
+
+// unknownApp says that an app does not exist, and suggests a known app with a similar name.
+func unknownApp(app policy.App, known []status.App) error {
+	var names []string
+	for _, a := range known {
+		if a.Name != app {
+			names = append(names, string(a.Name))
+		}
+	}
+	text := fmt.Sprintf("there is no app %q (%s)", app, machine.RefuseNotLoaded)
+	if similar := config.MostSimilar(string(app), names); similar != "" {
+		text += fmt.Sprintf(". Did you mean %q?", similar)
+	}
+	return errors.New(text)
+}

@@ -376,3 +376,48 @@ func TestReassertEchoFirst(t *testing.T) {
 		t.Error("ended by its own re-assertion")
 	}
 }
+
+// The new claim must keep what happened to the instance while the write was open.
+func TestReassertKeepsWhatHappened(t *testing.T) {
+	restarts := config(func(c *Config) { c.Apps[0].Restart = Restart{Max: 3, Within: time.Minute} })
+	reassert := func(r *rig) Write {
+		r.store(policy.Record{Key: policy.AppKey(theApp), Damaged: "garbage"})
+		return r.write(OpReassert)
+	}
+	t.Run("after a complete start, a failed restart is repeated", func(t *testing.T) {
+		r := newRig(t, restarts)
+		r.ok(r.claims())
+		run := r.start().Run
+		w := reassert(r)
+		r.step(Started{Run: run})
+		r.ok(w)
+		r.ok(r.write(OpRunning))
+		r.step(Exited{Run: run, Reason: "exit 1"})
+		r.step(StartFailed{Run: r.start().Run, Reason: "port in use"})
+		r.noWrite()
+		r.start()
+	})
+	t.Run("after a crash without a mirror, the record is read first", func(t *testing.T) {
+		r := newRig(t, restarts)
+		run, _ := r.owns()
+		w := reassert(r)
+		written := r.commit(w)
+		r.step(Viewed{View: policy.View{Lost: "no connection"}})
+		r.step(Exited{Run: run, Reason: "exit 1"})
+		r.step(Wrote{Req: w.Req, Outcome: policy.OutcomeOK, Rev: written.Rev})
+		r.noStart()
+		r.reread()
+		r.start()
+	})
+	t.Run("the time of the end is kept", func(t *testing.T) {
+		r := newRig(t)
+		run, _ := r.owns()
+		w := reassert(r)
+		r.step(Exited{Run: run, Normal: true})
+		want := r.m.now
+		r.ok(w)
+		if got := r.m.appOf[theApp].claim.ended; got != want {
+			t.Errorf("ended = %v, want %v", got, want)
+		}
+	})
+}

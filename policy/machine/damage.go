@@ -184,7 +184,7 @@ func (m *Machine) reasserted(a *app, r *request) {
 	m.emit(m.claimed(a, r, status.Reasserted))
 	if a.claim != nil {
 		c.state, c.end, c.restart = a.claim.state, a.claim.end, a.claim.restart
-		c.progress = max(c.progress, min(a.claim.progress, startBegun))
+		c.progress, c.ended, c.mustReread = a.claim.progress, a.claim.ended, a.claim.mustReread
 	}
 	if a.run != nil && a.claim != nil && a.run.nonce == a.claim.nonce {
 		a.run.nonce, a.run.claimed = c.nonce, c.epoch

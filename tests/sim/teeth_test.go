@@ -377,6 +377,9 @@ var packageTeeth = []tooth{
 	{name: "package machine: restarted while a re-assertion is open", pkg: "policy/machine", by: "TestClaimRule", edits: []edit{
 		{inMachine + "run.go", "case c.state != claimActive && a.reasserting():", "case false:"},
 	}},
+	{name: "package machine: a re-assertion forgets to read before a restart", pkg: "policy/machine", by: "TestReassertKeepsWhatHappened", edits: []edit{
+		{inMachine + "damage.go", "a.claim.ended, a.claim.mustReread", "a.claim.ended, false"},
+	}},
 	{name: "package machine: a stop is not written into a record that was lost", pkg: "policy/machine", by: "TestLostRecordStop", edits: []edit{
 		{inMachine + "damage.go", "(a.started || a.order == orderStop || mine) && m.passed", "a.started && m.passed"},
 	}},

@@ -121,26 +121,31 @@ func parseRequest(verb string, body []byte) (Request, error) {
 	if body = bytes.TrimSpace(body); len(body) == 0 {
 		body = []byte("{}")
 	}
-	decoder := json.NewDecoder(bytes.NewReader(body))
-	decoder.DisallowUnknownFields()
-	err := decoder.Decode(&r)
+	// Check the names first: decoding "apps" can take seconds, and only admins may cause that.
 	var fields map[string]json.RawMessage
-	switch wrongType, _ := errors.AsType[*json.UnmarshalTypeError](err); {
+	switch err := json.NewDecoder(bytes.NewReader(body)).Decode(&fields); {
 	case body[0] != '{':
 		return r, errors.New("the request is not a JSON object")
-	case wrongType != nil:
-		return r, fmt.Errorf("field %q can't be a %s", wrongType.Field, wrongType.Value)
 	case errors.Is(err, io.ErrUnexpectedEOF):
 		return r, errors.New("the request is cut off")
 	case err != nil:
-		return r, errors.New(strings.TrimPrefix(err.Error(), "json: "))
-	case json.Unmarshal(body, &fields) != nil:
+		return r, err
+	case !json.Valid(body):
 		return r, errors.New("something follows the JSON object")
 	}
 	for name := range fields {
 		if !slices.Contains(verbs[verb].fields, strings.ToLower(name)) {
 			return r, fmt.Errorf("unknown field %q", name)
 		}
+	}
+	decoder := json.NewDecoder(bytes.NewReader(body))
+	decoder.DisallowUnknownFields()
+	err := decoder.Decode(&r)
+	switch wrongType, _ := errors.AsType[*json.UnmarshalTypeError](err); {
+	case wrongType != nil:
+		return r, fmt.Errorf("field %q can't be a %s", wrongType.Field, wrongType.Value)
+	case err != nil:
+		return r, errors.New(strings.TrimPrefix(err.Error(), "json: "))
 	}
 	return r, verbs[verb].check(r)
 }

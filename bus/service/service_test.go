@@ -657,3 +657,12 @@ func TestNamesOfRequestsAreBounded(t *testing.T) {
 		t.Errorf("it remembers %d requests", n)
 	}
 }
+
+// Checking a large specification takes seconds, and the next request waits meanwhile. A viewer
+// must not be able to cause that.
+func TestFieldsOfOtherVerbsAreNotDecoded(t *testing.T) {
+	r, err := parseRequest(VerbStatus, []byte(`{"apps":[{"app":"x","nodes":[["n@h"]]}]}`))
+	if err == nil || r.Apps != nil {
+		t.Errorf("decoded %v, error %v", r.Apps, err)
+	}
+}

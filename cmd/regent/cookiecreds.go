@@ -220,7 +220,11 @@ func (f *credsCommand) saveContext(path, dir string) error {
 // findServers returns the servers for the new login, with the cookie that they accept.
 func (f *credsCommand) findServers(ctx context.Context, warn io.Writer) (cred.Access, error) {
 	if named := f.files.At(f.namedServer()).URLs(); len(named) > 0 {
-		a, _, err := f.tryCookie(ctx, named, warn)
+		checked, err := f.files.At(named...).Checked() // removes passwords: somebody else gets these URLs
+		if err != nil {
+			return cred.Access{}, f.dialError(err)
+		}
+		a, _, err := f.tryCookie(ctx, checked.URLs(), warn)
 		return a, err
 	}
 	_, urls, err := localNodes(f.cluster)

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"strings"
 	"testing"
 	"time"
 
@@ -35,5 +36,20 @@ func TestServersDecideWhetherALoginHasExpired(t *testing.T) {
 	login := target{command: status, loginFlags: loginFlags{files: cred.Access{Creds: dir}}}
 	if err := login.readLogin(); err != nil || login.who.Name != "alice" {
 		t.Errorf("%s is refused before a server is asked: %v", login.who.Name, err)
+	}
+}
+
+// The files of a login go to somebody else, who must not learn the password in NATS_URL.
+func TestNewLoginOmitsPasswordOfURL(t *testing.T) {
+	t.Setenv("REGENT_COOKIE", testcookie.Of("roles"))
+	t.Setenv("NATS_URL", "tls://user:hunter2@127.0.0.1:1")
+	f := credsCommand{target: target{cluster: defaultCluster}, dir: t.TempDir(), app: "web"}
+	var out strings.Builder
+	if err := f.write(t.Context(), &out, &out); err != nil {
+		t.Fatal(err)
+	}
+	saved, err := cred.Access{Creds: f.dir}.WithDir()
+	if err != nil || saved.Server != "tls://127.0.0.1:1" || strings.Contains(out.String(), "hunter2") {
+		t.Errorf("saved %q, printed %q, error %v", saved.Server, out.String(), err)
 	}
 }

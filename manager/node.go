@@ -119,7 +119,7 @@ func (n *Node) run(ctx context.Context) Exit {
 		}
 	}
 	c := n.machineConfig()
-	n.onClose(n.procs.Start())
+	n.onClose(n.procs.start())
 	n.startTasks(ctx)
 	exit := n.agent.Run(ctx, c, agent.Ports{
 		Store: n.store, Append: n.store.appendEvent, Publish: n.bus.PublishBeat,
@@ -202,7 +202,7 @@ func (n *Node) openServer(ctx context.Context) (err error) {
 	o.OnPeer = func(name string, up bool) {
 		if !up && n.running.Load() { // that voter has ended or is cut off
 			n.agent.Post(machine.Disconnected{Node: node.Name(name)})
-			n.procs.Lost(node.Name(name))
+			n.procs.lost(node.Name(name))
 		}
 	}
 	if n.server, err = startServer(ctx, o); err != nil {
@@ -296,12 +296,12 @@ func (n *Node) openProcesses(ctx context.Context) error {
 // openBus listens to heartbeats, to the proofs of death that wardens announce, and to pings.
 func (n *Node) openBus(context.Context) error {
 	onHeartbeat := n.agent.Listener(func(b machine.Heartbeat) {
-		n.procs.Heard(proc.Heartbeat{Node: b.Node, RunID: proc.RunID(b.Agent), Hidden: b.Hidden, Leaving: b.Phase == machine.PhaseLeft})
+		n.procs.heard(proc.Heartbeat{Node: b.Node, RunID: proc.RunID(b.Agent), Hidden: b.Hidden, Leaving: b.Phase == machine.PhaseLeft})
 	})
 	onProof := func(c machine.Certified) {
 		n.metrics.CountWardenProof()
 		n.agent.Post(c)
-		n.procs.Lost(c.Node)
+		n.procs.lost(c.Node)
 	}
 	keep := func(stop func(), err error) error {
 		if err == nil {

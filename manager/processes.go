@@ -41,7 +41,10 @@ type processes struct {
 	*proc.System
 	router        *router
 	stopListening func()
+	news          chan func() // calls of Heard and Lost that wait for the system
 }
+
+const newsMax = 4096 // three seconds of heartbeats from 300 nodes
 
 // openProcesses makes a process system that sends and receives over m. It sets o.Transport itself.
 func openProcesses(m *bus.Messenger, o proc.Options, functions ...map[string]proc.Func) (*processes, error) {
@@ -63,7 +66,37 @@ func openProcesses(m *bus.Messenger, o proc.Options, functions ...map[string]pro
 	if err != nil {
 		return nil, err
 	}
-	return &processes{system, r, stop}, nil
+	return &processes{system, r, stop, make(chan func(), newsMax)}, nil
+}
+
+// heard and lost tell the system about other nodes. They never block, although a stalled socket can
+// block the system: their callers also bring heartbeats and proofs of death to the protocol.
+func (p *processes) heard(h proc.Heartbeat) { p.enqueue(func() { p.Heard(h) }) }
+func (p *processes) lost(n node.Name)       { p.enqueue(func() { p.Lost(n) }) }
+
+func (p *processes) enqueue(call func()) {
+	select {
+	case p.news <- call:
+	default: // later heartbeats, or their absence, tell the system the same
+	}
+}
+
+// start runs the system until stop is called.
+func (p *processes) start() (stop func()) {
+	ctx, cancel := context.WithCancel(context.Background())
+	var running sync.WaitGroup
+	running.Go(func() { p.Run(ctx) })
+	running.Go(func() {
+		for {
+			select {
+			case call := <-p.news:
+				call()
+			case <-ctx.Done():
+				return
+			}
+		}
+	})
+	return func() { cancel(); running.Wait() }
 }
 
 func (p *processes) close() {

@@ -92,7 +92,7 @@ type System struct {
 // New returns a System. The caller must keep Run running, pass all frames to Receive, and pass news
 // about other nodes to Heard and Lost.
 func New(o Options) (*System, error) {
-	o.Suspicion = cmp.Or(o.Suspicion, 750*time.Millisecond)
+	o.Suspicion = cmp.Or(max(o.Suspicion, 0), 750*time.Millisecond)
 	o.Logger = cmp.Or(o.Logger, slog.New(slog.DiscardHandler))
 	o.pace = cmp.Or(o.pace, &defaultPace)
 
@@ -115,7 +115,7 @@ func New(o Options) (*System, error) {
 		procs: map[uint64]*Self{}, names: map[string]*Self{}, subscribers: map[topic]map[*Self]int{},
 		peers: map[node.Name]*peer{}, conns: map[uint64]*conn{},
 	}
-	s.SetTickTime(cmp.Or(o.TickTime, 2*time.Second))
+	s.SetTickTime(cmp.Or(max(o.TickTime, 0), 2*time.Second))
 	s.ctx, s.cancel = context.WithCancelCause(context.Background())
 	s.anonymous = &Self{s: s, ctx: s.ctx}
 	s.loopback = s.newConn(&peer{name: o.Node})

@@ -9,6 +9,7 @@ import (
 	"fmt"
 	"net/url"
 	"os"
+	"path/filepath"
 	"slices"
 	"strings"
 
@@ -201,6 +202,11 @@ type exported struct {
 
 // Export encodes a for the node's warden. The result is as secret as the cookie.
 func (a Access) Export() []byte {
+	for _, file := range []*string{&a.Creds, &a.NKey, &a.CA, &a.Cert, &a.Key} {
+		if abs, err := filepath.Abs(*file); *file != "" && err == nil {
+			*file = abs // the warden has another working directory
+		}
+	}
 	e := exported{Access: a}
 	if a.cookie != nil {
 		for _, accepted := range a.cookie.Get().all() {

@@ -81,3 +81,10 @@ func TestAccessFromURL(t *testing.T) {
 		}
 	}
 }
+
+func TestExportMakesPathsAbsolute(t *testing.T) {
+	a, err := cred.Import(cred.Access{Creds: "node.creds"}.Export(), "default")
+	if want, _ := filepath.Abs("node.creds"); err != nil || a.Creds != want || a.CA != "" {
+		t.Errorf("the warden gets the credentials %q and the CA %q (%v)", a.Creds, a.CA, err)
+	}
+}

@@ -163,8 +163,9 @@ func (p *Prover) noteDeath(id policy.Nonce) (since time.Time, known bool) {
 // node's data directory. If processes may or may not belong to an app, the error wraps
 // ErrUnrecognized. Then the node must not start: it could run the app a second time.
 func KillEarlierRuns(dir, node string, log *slog.Logger) error {
-	paths, _ := filepath.Glob(filepath.Join(dir, "*"))
-	for _, path := range paths {
+	files, _ := os.ReadDir(dir) // it is missing at the first boot
+	for _, file := range files {
+		path := filepath.Join(dir, file.Name())
 		f, err := readGroupsFile(path)
 		if err != nil || mayBeAlive(f.pid, f.start) { // the data directory may be a copy of a running node's
 			continue

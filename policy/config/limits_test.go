@@ -85,6 +85,10 @@ func TestLargeConfigurations(t *testing.T) {
 // TestHostileInput is refused at the place where it meets a limit.
 func TestHostileInput(t *testing.T) {
 	const n = 400_000
+	var pairs strings.Builder
+	for i := range 10_000 {
+		fmt.Fprintf(&pairs, "k%d: 1, ", i)
+	}
 	var laughs strings.Builder
 	laughs.WriteString("a0: &a0 [x, x, x, x, x, x, x, x, x, x]\n")
 	for i := range 20 {
@@ -115,6 +119,8 @@ func TestHostileInput(t *testing.T) {
 		"billion laughs":       {laughs.String(), "a:6:25: too many values"},
 		"aliases of long text": {"apps: {a: {args: [&a '" + strings.Repeat("x", 1<<20) + "', " + strings.Repeat("*a, ", 100_000) + "]}}", "too many values"},
 		"blank lines":          {"a: |\n" + strings.Repeat("\n", n), "a:51:1: more than 50 blank lines in a row"},
+		"carriage returns":     {"a: |\n" + strings.Repeat("\r", n), "more than 50 blank lines in a row"},
+		"nested merges":        {"a: " + strings.Repeat("{<<: ", 90) + "{" + pairs.String() + strings.Repeat("}", 91), "too many values"},
 		"long key":             {strings.Repeat("k", 100_000) + ": [" + strings.Repeat("1,", 9000) + "]", "a:1:1: unknown key kkk"},
 		"long keys":            {"a: " + strings.Repeat("{"+strings.Repeat("k", 500)+": ", 90) + "[" + strings.Repeat("1,", 9000), "'[' is never closed"},
 		"less":                 {"a: " + strings.Repeat("<", n), "a:1:54: more than 50 times '<' in a row"},

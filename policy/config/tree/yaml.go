@@ -54,6 +54,9 @@ func checkYAMLSize(start Position, text string) {
 	}
 	marks, newlines := 0, 0
 	for i, r := range text {
+		if r == '\r' && !strings.HasPrefix(text[i:], "\r\n") {
+			r = '\n' // a carriage return alone ends a line, too
+		}
 		if strings.ContainsRune("\n,:[{&*!?", r) || strings.HasPrefix(text[i:], "- ") {
 			marks++
 		}
@@ -78,6 +81,7 @@ type yamlParser struct {
 	current int          // index into tokens
 	depth   int
 	aliased int // values that aliases stand for; aliases of aliases could use up the memory
+	merged  int // pairs that merge keys have copied
 	anchors map[string]Value
 }
 
@@ -101,6 +105,8 @@ func (p *yamlParser) at() Position                { return p.position(p.peek(0))
 func (p *yamlParser) is(types ...token.Type) bool { return slices.Contains(types, p.peek(0).Type) }
 func (p *yamlParser) accept(t token.Type) bool    { return p.is(t) && p.next() != nil }
 func (p *yamlParser) atDash() bool                { return p.is(token.SequenceEntryType) }
+
+func (p *yamlParser) atDashOrKey() bool { return p.atDash() || p.atKey() }
 
 func (p *yamlParser) atDocumentEnd() bool {
 	return p.is(token.DocumentHeaderType, token.DocumentEndType)
@@ -169,7 +175,7 @@ func (p *yamlParser) value() Value {
 	switch {
 	case p.atDash():
 		for p.atDash() && p.at().Column == v.At.Column {
-			v.Items = append(v.Items, p.indented(p.position(p.next()), p.atDash))
+			v.Items = append(v.Items, p.indented(p.position(p.next()), p.atDashOrKey))
 		}
 	case p.accept(token.SequenceStartType):
 		p.flowEntries(token.SequenceEndType, "',' or ']'", func() { v.Items = append(v.Items, p.value()) })
@@ -212,6 +218,9 @@ func (p *yamlParser) pair(m *yamlMapping, readValue func(key Position) Value) {
 		if v.Kind != Map {
 			fail(at, "<< expects a mapping, found %v", v)
 		}
+		if p.merged += len(v.Pairs); p.merged > maxValues {
+			fail(at, "too many values")
+		}
 		m.merged = append(m.merged, v.Pairs...)
 		return
 	}
@@ -238,7 +247,7 @@ func (p *yamlParser) blockValue(key Position) Value {
 	if p.next().Position.Line != key.Line {
 		fail(key, "expected a key with a colon on this line")
 	}
-	if p.at().Line == key.Line && (p.atDash() || p.atKey()) {
+	if p.at().Line == key.Line && p.atDashOrKey() {
 		p.unexpected("a value; check the indentation, or put the value in quotes")
 	}
 	return p.indented(key, p.atKey)

@@ -7,6 +7,7 @@ import (
 
 // yamlCases maps YAML to its JSON, or to the beginning of its error.
 var yamlCases = map[string]string{
+	"a:\n- x\n-\nb: 1":                 `{"a":["x",null],"b":1}`,
 	"":                                 `{}`,
 	"%YAML 1.2\n---\na: 1\n...\n---\n": `{"a":1}`,
 	"---\na: # x\n  b: &x 1\n  \"c d\": *x\n":                                      `{"a":{"b":1,"c d":1}}`,

@@ -132,7 +132,7 @@ func (c *Conn) tryEachServer() error {
 				return nil
 			}
 			if err := nc.SetServerPool(append(urls, nc.DiscoveredServers()...)); err != nil {
-				c.log.Warn("reconnecting to one NATS server only", "cause", err) // only some URLs are for websockets
+				c.log.Warn("can't use the list of NATS servers: if the connection breaks, only one server is tried", "cause", err) // only some URLs are for websockets
 			}
 			return nil
 		}

@@ -117,7 +117,7 @@ func (s *Server) ChangeCookie(a *cred.Authority) error {
 	}
 	for _, c := range conns.Conns {
 		if slices.Contains(dropped, c.IssuerKey) {
-			s.log.Info("disconnected: its cookie is not accepted any more", "name", c.Name, "addr", c.IP)
+			s.log.Info("the server has disconnected a client whose cookie is not accepted any more", "name", c.Name, "addr", c.IP)
 			_ = s.nats.DisconnectClientByID(c.Cid) // the client may have left already
 		}
 	}

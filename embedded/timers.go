@@ -134,7 +134,7 @@ func chooseTiming(t raftTiming, log *slog.Logger) raftTiming {
 		}
 	})
 	if chosen != t {
-		log.Warn("an earlier server of this process has set the raft timers for another lease or disk")
+		log.Warn("this server's election timers may not suit its lease or disk: all servers of a process use the timers of the first")
 	}
 	return chosen
 }

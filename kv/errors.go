@@ -32,7 +32,7 @@ var (
 	ErrNoSpace = withHint("JetStream has no room left",
 		"free disk space on the servers, or raise the limits of JetStream or of this account")
 	ErrNoQuorum = withHint("JetStream has no leader",
-		"start the voters that are down: most of them must run and reach one another")
+		"start the voters that are down. A majority of all voters must run and reach one another")
 	ErrDisconnected = withHint("not connected to NATS",
 		"check that the NATS servers run and can be reached from here")
 	ErrNoBucket = withHint("bucket does not exist",

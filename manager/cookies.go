@@ -191,7 +191,7 @@ func (c *cookies) change(ctx context.Context, want CookieState, u cookieUsers) (
 		return c.state, err
 	}
 	c.state = want
-	c.log.Info("cookies", "uses", want.Use, "accepts", want.Accepted())
+	c.log.Info("this node has changed its cookies", "uses", want.Use, "accepts", want.Accepted())
 	return want, nil
 }
 

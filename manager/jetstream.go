@@ -154,7 +154,7 @@ func (s *store) sweep(ctx context.Context) error {
 	}
 	removed, err := b.Sweep(ctx)
 	if len(removed) > 0 {
-		s.log.Warn("removed from the cluster's NATS account: only regent's own streams belong there", "removed", removed)
+		s.log.Warn("this node has removed streams or consumers from the cluster's NATS account: only regent's own streams belong there", "removed", removed)
 	}
 	return err
 }

@@ -275,7 +275,7 @@ func resolveHost(host string) (string, error) {
 	defer cancel()
 	addrs, err := net.DefaultResolver.LookupHost(ctx, host)
 	if err != nil {
-		return "", fmt.Errorf("%w (name its address with hosts, --host %s=ADDRESS or REGENT_HOSTS)", err, host)
+		return "", fmt.Errorf("%w. Give the host's address with --host %s=ADDRESS, in REGENT_HOSTS, or under the configuration key hosts", err, host)
 	}
 	return slices.Min(addrs), nil
 }

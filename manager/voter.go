@@ -272,7 +272,7 @@ func (r *replica) compare(ctx context.Context, records *kv.Store) (replaceable b
 		ctx, cancel := context.WithTimeout(ctx, askStoreMax)
 		defer cancel()
 		err := records.StepDown(ctx, string(r.self))
-		r.log.Warn("the leader's copy of the records is damaged: this node leads now", "leader", r.leader, "lost", listKeys(records, leaderLost), "err", err)
+		r.log.Warn("the leader's copy of the records is damaged: this node has asked to become the leader", "leader", r.leader, "lost", listKeys(records, leaderLost), "err", err)
 	default:
 		r.damage, r.next = "", time.Now().Add(compareEvery)
 		r.fault.Store("")

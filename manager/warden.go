@@ -95,7 +95,7 @@ func startGuard(opts *Options, dataDir string, id policy.Nonce, lease policy.Lea
 // Arm tells the kernel and the warden when to kill this process if it hangs.
 func (g *guard) Arm(at machine.Instant) {
 	if err := g.timer.Arm(time.Duration(at)); err != nil {
-		g.Log.Warn("the kernel can't kill this process if it hangs", "err", err)
+		g.Log.Warn("can't set the kernel timer that kills this process if it hangs", "err", err)
 	}
 	g.warden.Arm(time.Duration(at))
 }

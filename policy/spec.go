@@ -200,7 +200,7 @@ func (s *Spec) checkShape() error {
 		case slices.Contains(names[:i], n):
 			return fmt.Errorf("%w: %s: %s is repeated", ErrSpec, s.App, n)
 		case n.Long() != names[0].Long():
-			return fmt.Errorf("%w: %s: short and long node names", ErrSpec, s.App)
+			return fmt.Errorf("%w: %s: the list mixes short and long node names", ErrSpec, s.App)
 		}
 	}
 	return nil

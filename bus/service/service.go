@@ -306,6 +306,6 @@ func (s *Service) answer(verb string, to address, reply any, failure error) {
 		const tooLarge = "the reply has %d bytes, but the NATS server carries at most %d. %s"
 		s.answer(verb, to, nil, Errorf(CodeTooLarge, tooLarge, len(msg.Data), s.opts.Conn.MaxPayload(), help))
 	} else if err != nil {
-		s.opts.Logger.Warn("request not answered", "verb", verb, "cause", err)
+		s.opts.Logger.Warn("can't send the answer to a request", "verb", verb, "cause", err)
 	}
 }

@@ -121,7 +121,7 @@ func (t *target) connect(ctx context.Context, user cred.User, warn io.Writer) (*
 		c.close()
 		return nil, &ExitError{
 			Code: exitRefused, What: "connect", Err: fmt.Errorf("the key of %s is in the account of the nodes, where it has all rights", t.who.Name),
-			Hint: "in the configuration of each NATS server, move its line into the users of " + cred.ExternalAccount(t.cluster, t.who.Role),
+			Hint: "in the configuration of each NATS server, move the line with this key into the users of " + cred.ExternalAccount(t.cluster, t.who.Role),
 		}
 	}
 	if addr := bus.ClearText(c.nc); addr != "" {

@@ -147,7 +147,7 @@ func (r *rotation) nodes(ctx context.Context) ([]node.Name, error) {
 	if len(down) > 0 {
 		return nil, &ExitError{
 			Code: exitFailed, What: "cookie rotate", Err: fmt.Errorf("these nodes are down or have never run: %s", joined(down, ", ")),
-			Hint: "start them, or skip each one and give it the new cookie before it starts: --without " + string(down[0]),
+			Hint: "start these nodes, or skip them. A skipped node needs the new cookie before it starts. To skip one, add: --without " + string(down[0]),
 		}
 	}
 	slices.Sort(up)

@@ -35,8 +35,8 @@ func newRPC() *cobra.Command {
 	return messageCommand((*remote).rpc, &cobra.Command{
 		Use:   "rpc NODE NAME [ARG...]",
 		Short: "Run a function on a node and print the result (Erlang: erpc:call)",
-		Long: `Runs a function on a node and prints its result as JSON. The command sends an ARG that is JSON
-as it is, and any other ARG as text. Several ARGs become a list.
+		Long: `Runs a function on a node and prints its result as JSON. If ARG is valid JSON, it is sent as
+JSON. Otherwise it is sent as text. Several ARGs become a list.
 
 Every node has these functions:
   echo       returns its argument
@@ -68,8 +68,8 @@ func newSend() *cobra.Command {
 	return messageCommand((*remote).send, &cobra.Command{
 		Use:   "send NODE/NAME MSG",
 		Short: "Send a message to a process by its name",
-		Long: `Sends a message to the process NAME on NODE. The command sends a MSG that is JSON as it is, and
-any other MSG as text. Every node has the process inbox, which keeps the last thousand
+		Long: `Sends a message to the process NAME on NODE. If MSG is valid JSON, it is sent as JSON.
+Otherwise it is sent as text. Every node has the process inbox, which keeps the last thousand
 messages. To see them, run: regent rpc NODE inbox`,
 		Example: `  regent send node2@lxw/inbox hello`,
 		Args:    arguments(false, "NODE/NAME", "MSG"),
@@ -88,7 +88,7 @@ type remote struct {
 func messageCommand(do func(*remote, context.Context, []string) error, cmd *cobra.Command) *cobra.Command {
 	var t target
 	t.bind(cmd)
-	timeout := cmd.Flags().Duration("timeout", 0, "give up after `DUR` (default: when the node is down)")
+	timeout := cmd.Flags().Duration("timeout", 0, "give up after `DUR` (default: wait as long as the node is up)")
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		n, args, err := cutNode(cmd.Name(), args)
 		if err != nil {
@@ -168,7 +168,7 @@ func messageError(command string, n node.Name, err error) error {
 	case errors.Is(err, proc.ErrNoFunction):
 		e.Hint = "to list the functions, run: regent rpc NODE functions"
 	case errors.Is(err, errTimeout):
-		e.Hint = "the function may have run. Check that before you call it again"
+		e.Hint = "the function may have run. Find out whether it did before you call it again"
 	}
 	return e
 }

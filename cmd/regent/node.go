@@ -84,7 +84,7 @@ func (f *nodeFlags) bind(fs *pflag.FlagSet) {
 	fs.StringVar(&f.ClusterListen, "cluster-listen", "", "listen for the other nodes at `HOST:PORT`")
 	fs.StringArrayVar(&f.hosts, "host", nil, "`NAME=ADDR`: the address of the host NAME; repeatable")
 	fs.BoolVar(&f.NewCluster, "new-cluster", false, "start at once with an empty data directory. Only safe while no other node of the cluster runs")
-	fs.StringVar(&f.login.server, "server", "", "use the external NATS at `URL`, and run no server")
+	fs.StringVar(&f.login.server, "server", "", "use the external NATS at `URL` instead of the built-in server")
 	fs.StringVar(&f.login.context, "context", "", "nats CLI context `NAME` of an external NATS")
 	f.login.bind(fs, "(default: the cookie's key)")
 	fs.StringVar((*string)(&f.Warden), "warden", string(manager.WardenAuto), "`MODE` of the warden, which kills the apps of a dead node: auto, off or require")
@@ -174,7 +174,7 @@ func (f *nodeFlags) announce(ctx context.Context, n *manager.Node) {
 		defer remove()
 	}
 	runEval(ctx, n, f.eval, func(c evalCall, err error) {
-		f.Logger.Error("eval", "expression", c.Text, "err", err)
+		f.Logger.Error("an expression of -eval has failed", "expression", c.Text, "err", err)
 		n.Note(audit.Event{Type: audit.AppStartFailed, App: c.App, Node: n.Name(), Detail: c.Text + ": " + err.Error()})
 	})
 	<-ctx.Done()

@@ -28,9 +28,9 @@ func Accounts(ctx context.Context, nodes, app *nats.Conn, cluster bus.Cluster) C
 	case ours.ID == sharedAccount:
 		return warning(name, hint, "the nodes are in the account %s, which all users without an account share: they can all control the cluster", ours)
 	case app == nil && ours.ID == "":
-		return skipped(name, "this login may not ask for its account")
+		return skipped(name, "this login may not ask which NATS account it belongs to")
 	case app == nil:
-		return ok(name, "the nodes are in %s; to check that an app can't reach it, add --app-context NAME", ours)
+		return ok(name, "the nodes are in %s. To check that an app can't reach this account, add --app-context NAME", ours)
 	}
 	theirs := AccountOf(ctx, app)
 	heard, err := hears(ctx, nodes, app, probes(cluster))

@@ -86,7 +86,7 @@ func replicas(bucket string, q kv.Quorum) Check {
 	}
 	switch {
 	case !q.OK:
-		return failed(name, "start these servers: most of them must run and reach one another", "bucket %s: %s", bucket, strings.Join(behind, ", "))
+		return failed(name, "start these servers. A majority of all servers must run and reach one another", "bucket %s: %s", bucket, strings.Join(behind, ", "))
 	case len(behind) > 0:
 		return warning(name, "start the servers that are down, and check the disks of the others. If one more goes down, all apps may stop", "bucket %s: %s", bucket, strings.Join(behind, ", "))
 	case q.Servers < 3:
@@ -187,5 +187,5 @@ func quorum(d *status.Document) Check {
 	if d.Quorum.OK {
 		return ok("quorum", "%s sees a quorum (servers: %d, %s)", d.Node, d.Quorum.Servers, d.Quorum.Mode)
 	}
-	return failed("quorum", "start the voters that are down: most of them must run and reach one another", "%s sees no quorum", d.Node)
+	return failed("quorum", "start the voters that are down. A majority of all voters must run and reach one another", "%s sees no quorum", d.Node)
 }

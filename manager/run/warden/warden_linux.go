@@ -54,7 +54,7 @@ func Main(connect Connect) {
 		err = w.killAndCertify()
 	}
 	if err != nil {
-		w.log.Error("warden", "err", err)
+		w.log.Error("the warden has failed", "err", err)
 		os.Exit(1)
 	}
 	os.Exit(0)
@@ -161,7 +161,7 @@ func (w *warden) apply(u update) {
 	w.known.Arm(u.KillNodeAt)
 	alarm := unix.ItimerSpec{Value: unix.NsecToTimespec(int64(u.KillNodeAt))}
 	if err := errors.Join(unix.TimerfdSettime(w.alarmFD, unix.TFD_TIMER_ABSTIME, &alarm, nil), w.killTimer.Arm(u.KillWardenAt)); err != nil {
-		w.log.Error("can't set the deadline", "err", err)
+		w.log.Error("can't set the timer that kills a hung node", "err", err)
 	}
 	if u.Credentials != nil && w.certifier != nil {
 		if err := w.certifier.Renew(u.Credentials); err != nil {

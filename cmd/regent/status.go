@@ -168,26 +168,27 @@ func frame(w io.Writer, text string) string {
 }
 
 func statusText(d *status.Document) string {
-	text := fmt.Sprintf("cluster %s, as seen by %s, %s\n", d.Cluster, d.Node, quorumText(&d.Quorum))
+	var b strings.Builder
+	fmt.Fprintf(&b, "cluster %s, as seen by %s, %s\n", d.Cluster, d.Node, quorumText(&d.Quorum))
 	if d.Paused {
-		text += "PAUSED: no automatic failover or takeover\n"
+		b.WriteString("PAUSED: no automatic failover or takeover\n")
 	}
 	for _, what := range d.Waiting {
-		text += "waits for " + oneLine(what) + "\n"
+		b.WriteString("waits for " + oneLine(what) + "\n")
 	}
 	for _, n := range d.WaitingFor {
 		if !strings.Contains(strings.Join(d.Waiting, " "), string(n)) {
-			text += "waits for " + oneLine(string(n)) + "\n"
+			b.WriteString("waits for " + oneLine(string(n)) + "\n")
 		}
 	}
 	if d.Quorum.OK && d.Quorum.Behind != "" {
-		text += "its copy of the records is incomplete: " + oneLine(d.Quorum.Behind) + "\n"
+		b.WriteString("its copy of the records is incomplete: " + oneLine(d.Quorum.Behind) + "\n")
 	}
-	text += "\n" + nodeTable(d.Nodes, d.MoreNodes) + "\n"
+	b.WriteString("\n" + nodeTable(d.Nodes, d.MoreNodes) + "\n")
 	if len(d.Apps) == 0 {
-		return text + "no apps\n"
+		return b.String() + "no apps\n"
 	}
-	return text + appTable(d.Apps)
+	return b.String() + appTable(d.Apps)
 }
 
 func quorumText(q *status.Quorum) string {

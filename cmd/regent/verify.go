@@ -123,20 +123,21 @@ func findingsText(findings []audit.Finding, skew time.Duration) string {
 }
 
 func summaryText(r audit.Report, skew time.Duration) string {
-	text := fmt.Sprintf("events       %d", r.Events)
+	var b strings.Builder
+	fmt.Fprintf(&b, "events       %d", r.Events)
 	if r.Events > 0 {
 		from, to := r.From.UTC().Format(time.RFC3339), r.To.UTC().Format(time.RFC3339)
-		text += fmt.Sprintf(", %d to %d, from %s to %s, written by %s", r.First, r.Last, from, to, counted(r.Processes, "process"))
+		fmt.Fprintf(&b, ", %d to %d, from %s to %s, written by %s", r.First, r.Last, from, to, counted(r.Processes, "process"))
 	}
-	text += fmt.Sprintf("\napps         %d: %s, %s, %d of them running\n",
+	fmt.Fprintf(&b, "\napps         %d: %s, %s, %d of them running\n",
 		r.Apps, counted(r.Claims, "claim"), counted(r.Instances, "instance"), r.Running)
-	text += fmt.Sprintf("successions  %d judged exactly, %d by the time of day (clocks may differ by %v), %d not judged\n",
+	fmt.Fprintf(&b, "successions  %d judged exactly, %d by the time of day (clocks may differ by %v), %d not judged\n",
 		r.Exact, r.TimeOfDay, skew, r.Unjudged)
-	text += fmt.Sprintf("records      %s\n", counted(r.Records, "version"))
+	fmt.Fprintf(&b, "records      %s\n", counted(r.Records, "version"))
 	heading := "not judged"
 	for _, g := range r.Gaps {
-		text += fmt.Sprintf("%-12s %d: %s\n", heading, g.Count, g.Text)
+		fmt.Fprintf(&b, "%-12s %d: %s\n", heading, g.Count, g.Text)
 		heading = ""
 	}
-	return text
+	return b.String()
 }

@@ -609,7 +609,12 @@ func TestTakeoverWaitsForTheOldInstance(t *testing.T) {
 }
 
 func TestViolationCarriesTheDump(t *testing.T) {
-	err := withDump(fmt.Errorf("%w: two of them", machine.ErrInvariant), []machine.Input{machine.Disconnected{Node: "n2@h"}}, machine.Status{Session: "s-1"})
+	var err error
+	func() {
+		defer func() { err, _ = recover().(error) }()
+		status := func() machine.Status { return machine.Status{Session: "s-1"} }
+		mustHold(fmt.Errorf("%w: two of them", machine.ErrInvariant), []machine.Input{machine.Disconnected{Node: "n2@h"}}, status)
+	}()
 	for _, want := range []string{"two of them", "machine.Disconnected", "n2@h", "Session:s-1"} {
 		if !errors.Is(err, machine.ErrInvariant) || !strings.Contains(err.Error(), want) {
 			t.Errorf("no %q in %s", want, err)

@@ -138,9 +138,7 @@ func (l *loop) step(ctx context.Context) {
 	now := l.opts.Clock.Now()
 	l.lastStep.Store(int64(now))
 	actions := l.machine.Step(now, inputs...)
-	if err := l.machine.Check(); err != nil { // a bug: to continue could start a second instance
-		panic(withDump(err, inputs, l.machine.Status()))
-	}
+	mustHold(l.machine.Check(), inputs, l.machine.Status)
 	l.KillAt(l.machine.Doom()) // before the actions: this process may hang as soon as an app runs
 	l.fence.Store(int64(l.machine.Fence()))
 	for _, a := range actions {
@@ -148,12 +146,16 @@ func (l *loop) step(ctx context.Context) {
 	}
 }
 
-func withDump(err error, inputs []machine.Input, s machine.Status) error {
+// mustHold panics if the machine has found a bug in itself. To continue could start a second instance.
+func mustHold(err error, inputs []machine.Input, status func() machine.Status) {
+	if err == nil {
+		return
+	}
 	var dump strings.Builder
 	for _, in := range inputs {
 		fmt.Fprintf(&dump, " %T %+v", in, in)
 	}
-	return fmt.Errorf("%w\nafter%s\nstatus %+v", err, &dump, s)
+	panic(fmt.Errorf("%w\nafter%s\nstatus %+v", err, &dump, status()))
 }
 
 // perform decides nothing: each result goes back to the machine as an input.

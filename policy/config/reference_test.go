@@ -113,3 +113,13 @@ func TestEveryKeyIsExplained(t *testing.T) {
 		}
 	}
 }
+
+// The tests that read richYAML cover a key only if richYAML has it.
+func TestRichYAMLHasAllKeys(t *testing.T) {
+	for _, k := range flatten("", newConfig().keys()) {
+		name := strings.TrimSuffix(k.name, "."+k.entry)
+		if !strings.Contains(richYAML, name[strings.LastIndexByte(name, '.')+1:]+":") {
+			t.Errorf("richYAML lacks %s", k.name)
+		}
+	}
+}

@@ -151,8 +151,8 @@ var doctorFinds = map[string]string{
 	"api": "publish $JS.API.STREAM.CREATE.KV_regent_default, publish $JS.API.STREAM.INFO.KV_regent_default, publish $JS.API.STREAM.MSG.GET.KV_regent_default, " +
 		"publish $JS.API.STREAM.CREATE.regent_default_events, publish $JS.API.STREAM.INFO.regent_default_events, publish $JS.API.STREAM.MSG.GET.regent_default_events",
 	"kv":   "publish $KV.regent_default.>",
-	"deaf": "subscribe regent.default.> (of it: regent.default.hb.*)",
-	"dumb": "publish regent.default.> (of it: regent.default.hb.node1=40lxw.doctor.doctor)",
+	"deaf": "subscribe regent.default.> (refused: regent.default.hb.*)",
+	"dumb": "publish regent.default.> (refused: regent.default.hb.node1=40lxw.doctor.doctor)",
 }
 
 // Missing permissions are found and named when the node starts, not when it needs them.

@@ -23,7 +23,7 @@ const wireVersion = 1
 // facts.
 const (
 	beatSizeMax = 1 << 20
-	idMax       = 64  // session, agent; a UUID has 36 bytes
+	idMax       = 64  // IDs of session and process; a UUID has 36 bytes
 	labelMax    = 256 // digest, version, bucket
 	textMax     = 512 // one error, or one reason for waiting
 	waitMax     = 256 // number of reasons for waiting
@@ -80,8 +80,8 @@ func checkHeartbeatSize(data []byte) error {
 	return nil
 }
 
-// decodeBeat reads a heartbeat that arrived on the subject of node from. The error wraps
-// errTooLarge, errMalformed or errForeign.
+// decodeBeat reads a heartbeat; from is the node in its subject. The error wraps errTooLarge, errMalformed
+// or errForeign.
 func decodeBeat(from node.Name, data []byte) (machine.Heartbeat, error) {
 	if err := checkHeartbeatSize(data); err != nil {
 		return machine.Heartbeat{}, err
@@ -106,8 +106,8 @@ func decodeBeat(from node.Name, data []byte) (machine.Heartbeat, error) {
 	return b, err
 }
 
-// sanitize returns a copy of in with only such values as an honest node could send. It leaves out
-// other values, because they may come from a newer node that is alive.
+// sanitize returns a copy of the heartbeat without invalid values. They are no error, because they may come
+// from a newer node that is alive.
 func sanitize(in machine.Heartbeat) (b machine.Heartbeat, err error) {
 	switch _, err := node.Parse(string(in.Node)); {
 	case err != nil:

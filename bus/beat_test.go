@@ -44,7 +44,7 @@ func briefBeat() machine.Heartbeat {
 	return machine.Heartbeat{Node: "node1@lxw", Agent: "5f0c1ad2-7f5a-4c5e-9a52-0d8c6c1f5f01", N: 18, Phase: machine.PhaseSyncing}
 }
 
-func TestGolden(t *testing.T) {
+func TestHeartbeatsMatchGoldenFiles(t *testing.T) {
 	for name, b := range map[string]machine.Heartbeat{"full": fullBeat(), "brief": briefBeat()} {
 		data, err := encodeBeat(b)
 		if err != nil {
@@ -96,7 +96,7 @@ func mergeFields(into, from reflect.Value) {
 	}
 }
 
-func TestBriefBeatsCarryOnlyLife(t *testing.T) {
+func TestBriefHeartbeatsOmitDetails(t *testing.T) {
 	b := fullBeat()
 	b.Full = false
 	data, err := encodeBeat(b)
@@ -110,7 +110,7 @@ func TestBriefBeatsCarryOnlyLife(t *testing.T) {
 	}
 }
 
-func TestRefused(t *testing.T) {
+func TestInvalidHeartbeatsAreRefused(t *testing.T) {
 	long := strings.Repeat("x", 600)
 	for _, tt := range []struct {
 		name, data string
@@ -144,9 +144,8 @@ func TestRefused(t *testing.T) {
 	}
 }
 
-// A newer version, or whoever made this up, says something that this one can't read. The
-// rest counts.
-func TestWhatCannotBeReadIsLeftOut(t *testing.T) {
+// A heartbeat from a newer version or an attacker has unreadable fields. The other fields are still used.
+func TestUnreadableHeartbeatFieldsAreSkipped(t *testing.T) {
 	long := strings.Repeat("x", 600)
 	up := machine.Heartbeat{Node: "a@b", Agent: "x", N: 1, Phase: machine.PhaseUp, Full: true}
 	with := func(change func(*machine.Heartbeat)) machine.Heartbeat {
@@ -193,7 +192,7 @@ func TestWhatCannotBeReadIsLeftOut(t *testing.T) {
 
 // A program's error message is not under our control; the heartbeat that
 // reports it must go out all the same.
-func TestTextsNeverSilenceANode(t *testing.T) {
+func TestErrorTextsNeverBlockAHeartbeat(t *testing.T) {
 	b := fullBeat()
 	b.Apps[0].Error = "\xff" + strings.Repeat("é", 1000)
 	b.Waiting = slices.Repeat([]string{strings.Repeat("w", 9999)}, 300)
@@ -232,7 +231,7 @@ func appNo(i int) policy.App {
 	return policy.App(fmt.Sprintf("app%05d%s", i, strings.Repeat("x", 100)))
 }
 
-func TestEncodeRefusesWhatNobodyWouldRead(t *testing.T) {
+func TestInvalidHeartbeatIsNotEncoded(t *testing.T) {
 	for name, change := range map[string]func(*machine.Heartbeat){
 		"no agent": func(b *machine.Heartbeat) { b.Agent = "" },
 		"bad node": func(b *machine.Heartbeat) { b.Node = "x" },
@@ -253,7 +252,7 @@ func TestEncodeRefusesWhatNobodyWouldRead(t *testing.T) {
 	}
 }
 
-func TestRoundTrip(t *testing.T) {
+func TestHeartbeatRoundTrip(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		b := drawBeat(t)
 		data, err := encodeBeat(b)

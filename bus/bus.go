@@ -41,8 +41,8 @@ type Bus struct {
 
 // Stats counts received messages.
 type Stats struct {
-	Heard     uint64 // heartbeats of other agents
-	Own       uint64 // heartbeats of this agent
+	Heard     uint64 // heartbeats of other node processes
+	Own       uint64 // heartbeats of this process
 	Malformed uint64
 	Foreign   uint64 // sent by a stream, or under the name of another node
 	TooLarge  uint64
@@ -50,7 +50,7 @@ type Stats struct {
 	BadProofs uint64 // unreadable proofs of death
 }
 
-// New returns the Bus of node self. agent identifies this run of the node's agent.
+// New returns the Bus of the node self. agent is the ID of this node process.
 func New(conn *Conn, cluster Cluster, self node.Name, agent policy.Nonce) *Bus {
 	return &Bus{conn: conn, cluster: cluster, self: self, agent: agent, log: newLimitedLog(conn.log.Logger)}
 }
@@ -83,8 +83,8 @@ func (b *Bus) PublishBeat(h machine.Heartbeat) error {
 	return b.conn.NATS().Publish(b.cluster.Beat(h.Node), data)
 }
 
-// SubscribeBeats calls heard for each heartbeat of another agent. That agent may have this node's
-// name, if two nodes use the same name.
+// SubscribeBeats calls heard for each heartbeat of another node process, even if that process uses this
+// node's name.
 func (b *Bus) SubscribeBeats(heard func(machine.Heartbeat)) (stop func(), err error) {
 	return b.subscribe(b.cluster.subject("hb", "*"), func(msg *nats.Msg) {
 		h, err := read(msg, decodeBeat)
@@ -141,8 +141,7 @@ func (b *Bus) subscribe(subject string, handle nats.MsgHandler) (stop func(), er
 	}, nil
 }
 
-// pong is the answer to a ping. If two answers name different agents, the node was restarted
-// between them.
+// pong is the answer to a ping. If two answers differ in Agent, the node was restarted between them.
 type pong struct {
 	V     int    `json:"v"`
 	Node  string `json:"node"`

@@ -38,7 +38,7 @@ func listen(t *testing.T, b *Bus) <-chan machine.Heartbeat {
 		t.Fatal(err)
 	}
 	t.Cleanup(stop)
-	if err := b.conn.NATS().Flush(); err != nil { // the server knows of it
+	if err := b.conn.NATS().Flush(); err != nil { // now the server knows the subscription
 		t.Fatal(err)
 	}
 	return heard
@@ -69,8 +69,8 @@ func TestBeatsReachTheOthers(t *testing.T) {
 	}
 }
 
-// A node must hear another agent with its own name, to notice that the name is used twice.
-func TestOwnBeatsAreIgnoredButNotThoseOfANamesake(t *testing.T) {
+// A node must hear another process with the same node name, to notice that the name is used twice.
+func TestOnlyHeartbeatsOfThisProcessAreIgnored(t *testing.T) {
 	checkLeaks(t)
 	s := startServer(t)
 	a := New(dial(t, s), testCluster, "a@h", "agent-1")
@@ -84,7 +84,7 @@ func TestOwnBeatsAreIgnoredButNotThoseOfANamesake(t *testing.T) {
 	eventually(t, "one own, one heard", func() bool { return a.Stats() == Stats{Own: 1, Heard: 1} })
 }
 
-func TestClustersDoNotMeet(t *testing.T) {
+func TestHeartbeatsStayInTheirCluster(t *testing.T) {
 	checkLeaks(t)
 	s := startServer(t)
 	a := New(dial(t, s), testCluster, "a@h", "agent-a")
@@ -96,7 +96,7 @@ func TestClustersDoNotMeet(t *testing.T) {
 		t.Fatal(err)
 	}
 	b := New(other.conn, testCluster, "b@h", "agent-b")
-	publish(t, b, beatOf("b@h", "agent-b")) // after those, on the same connection
+	publish(t, b, beatOf("b@h", "agent-b")) // sent last, on the same connection
 	if got := next(t, heard); got.Agent != "agent-b" || len(heard) != 0 {
 		t.Errorf("heard %+v, and %d more", got, len(heard))
 	}
@@ -197,7 +197,7 @@ func TestStopWaitsForTheCallback(t *testing.T) {
 		t.Error("stop returned while the callback ran")
 	}
 	a.conn.Close()
-	stop() // after the connection is gone, and again
+	stop() // stop may be called again, even without a connection
 }
 
 func TestProbe(t *testing.T) {
@@ -237,7 +237,7 @@ func TestProbe(t *testing.T) {
 	}
 }
 
-func TestBeatErrors(t *testing.T) {
+func TestInvalidHeartbeatOrClosedConnectionFails(t *testing.T) {
 	checkLeaks(t)
 	s := startServer(t)
 	a := New(dial(t, s), testCluster, "a@h", "agent-a")
@@ -253,7 +253,7 @@ func TestBeatErrors(t *testing.T) {
 	}
 }
 
-func TestLimitedLog(t *testing.T) {
+func TestRepeatedWarningsAreSuppressed(t *testing.T) {
 	var d eventLog
 	l := newLimitedLog(slog.New(slog.NewTextHandler(&d, nil)))
 	if !l.warn("x", "first") || !d.has("first suppressed=0") {

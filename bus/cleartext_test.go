@@ -7,7 +7,7 @@ import (
 	"github.com/nats-io/nats.go"
 )
 
-// elsewhere is a connection that seems to lead from one address to another.
+// elsewhere is a connection that reports false addresses.
 type elsewhere struct {
 	net.Conn
 	from, to string
@@ -28,7 +28,7 @@ func (e elsewhere) Dial(network, addr string) (net.Conn, error) {
 }
 
 // Only a connection to another machine needs a warning about missing TLS.
-func TestClearText(t *testing.T) {
+func TestClearTextReportsOnlyOtherMachines(t *testing.T) {
 	ours := newAuthority(t)
 	plain, secure := startServer(t), startServer(t, withTLS(ours.config(t)))
 	for _, c := range []struct {

@@ -38,10 +38,10 @@ type Options struct {
 	// RefusedFor is how long Dial retries while all servers that answer refuse the login. If it is
 	// set, Dial also logs why it waits.
 	RefusedFor time.Duration
-	// Once makes Dial try each server once, and ignore further servers that these report.
+	// Once makes Dial try each listed server once, and ignore discovered servers.
 	Once bool
-	// Keyless leaves out the cookie's key until a server refuses that. A server that doesn't use
-	// nkeys refuses a login with one.
+	// Keyless logs in without the cookie's key until a server requires it. A server without nkeys refuses a
+	// login that has a key.
 	Keyless bool
 
 	// OnRefused reports that servers refuse to reconnect, and since when. The connection keeps trying.
@@ -132,7 +132,7 @@ func (c *Conn) tryEachServer() error {
 				return nil
 			}
 			if err := nc.SetServerPool(append(urls, nc.DiscoveredServers()...)); err != nil {
-				c.log.Warn("can't use the list of NATS servers: if the connection breaks, only one server is tried", "cause", err) // only some URLs are for websockets
+				c.log.Warn("can't use the list of NATS servers: if the connection breaks, only one server is tried", "cause", err) // the list mixes websocket and other URLs
 			}
 			return nil
 		}

@@ -58,7 +58,7 @@ func (d *eventLog) events(o *client) {
 	o.OnRefused = func(err error, _ time.Time) { d.write("refused %t", errors.Is(err, ErrRefused)) }
 }
 
-func TestDialSaysWhyNot(t *testing.T) {
+func TestDialErrorNamesTheCause(t *testing.T) {
 	checkLeaks(t)
 	ours, theirs := newAuthority(t), newAuthority(t)
 	locked := startServer(t, withUser("u", "p"))
@@ -134,8 +134,8 @@ func TestDialWaitsForAServer(t *testing.T) {
 	eventually(t, "connected", func() bool { return d.has("server=late\n") })
 }
 
-// A node gives up only when everybody who answers has refused it for a while.
-func TestRefusedForAWhile(t *testing.T) {
+// A node gives up only after all reachable servers have refused it for RefusedFor.
+func TestDialGivesUpAfterLastingRefusal(t *testing.T) {
 	checkLeaks(t)
 	locked := startServer(t, withUser("u", "p"))
 	start := time.Now()
@@ -233,7 +233,7 @@ func TestServerInThisProcess(t *testing.T) {
 	}
 }
 
-func TestBadLoginOption(t *testing.T) {
+func TestDialFailsWithMissingCAFile(t *testing.T) {
 	_, err := Dial(t.Context(), cred.Access{Server: "127.0.0.1:1", CA: "/nonexistent"}, Options{})
 	if err == nil || errors.Is(err, ErrUnreachable) {
 		t.Errorf("%v", err)
@@ -257,7 +257,7 @@ func TestAlternateIsAnotherServer(t *testing.T) {
 		t.Errorf("a request through it: %v", err)
 	}
 
-	// The primary moves to the alternate's server: that is no alternative now.
+	// The main connection moves to the alternate's server, so the alternate connection is useless now.
 	stopServer(a)
 	eventually(t, "primary on b", func() bool { return c.NATS().ConnectedServerId() == b.ID() })
 	if c.Alternate() != nil {

@@ -116,7 +116,7 @@ func TestReconnectUsesCurrentKey(t *testing.T) {
 }
 
 // With Once, Dial does not try the other servers that a refusing server reports.
-func TestDialOnceAsksNobodyElse(t *testing.T) {
+func TestDialOnceIgnoresDiscoveredServers(t *testing.T) {
 	checkLeaks(t)
 	first, firstKey := newKey(t)
 	_, another := newKey(t)
@@ -127,7 +127,7 @@ func TestDialOnceAsksNobodyElse(t *testing.T) {
 	})
 	eventually(t, "both are a cluster", func() bool { return a.NumRoutes() > 0 && b.NumRoutes() > 0 })
 	r := cred.NewCurrentAuthority(first)
-	eventually(t, "the other server is told of", func() bool { // what the library makes of it
+	eventually(t, "the other server is told of", func() bool { // nats.go by itself follows the discovered server
 		nc, err := nats.Connect(b.ClientURL(), nats.Nkey(byKey(r).CookieKey()))
 		if err == nil {
 			defer nc.Close()
@@ -143,7 +143,7 @@ func TestDialOnceAsksNobodyElse(t *testing.T) {
 }
 
 // With Once, Dial reports at once that a server refuses or is down.
-func TestDialOnce(t *testing.T) {
+func TestDialOnceFailsWithoutRetry(t *testing.T) {
 	checkLeaks(t)
 	kp, public := newKey(t)
 	_, another := newKey(t)
@@ -169,8 +169,8 @@ func TestDialOnce(t *testing.T) {
 	}
 }
 
-// A server that wanted no key wants one after its configuration was changed.
-func TestKeyIsShownWhenItIsWanted(t *testing.T) {
+// A server's configuration changes to require a key. The client must then present its key.
+func TestKeyIsSentOnceTheServerRequiresIt(t *testing.T) {
 	checkLeaks(t)
 	kp, public := newKey(t)
 	open := startServer(t)

@@ -13,8 +13,8 @@ import (
 	"github.com/regent/regent/policy/node"
 )
 
-// Limits of the queue of received frames. Honest senders slow down long before. Frames that don't
-// fit are dropped, and the receiver notices the gap.
+// Limits of the queue of received frames. Honest senders never reach them. Frames that don't fit are
+// dropped, and the receiver notices the gap.
 const (
 	framesMax     = 1 << 20   // messages
 	framesSizeMax = 256 << 20 // bytes
@@ -29,7 +29,7 @@ type Messenger struct {
 	self    node.Name
 
 	mu       sync.RWMutex
-	subjects map[node.Name]string // cache of subject
+	subjects map[node.Name]string // caches the method subject
 }
 
 // NewMessenger returns the Messenger of node self.
@@ -75,7 +75,7 @@ func (m *Messenger) Absent(ctx context.Context, n node.Name) bool {
 	return errors.Is(err, nats.ErrNoResponders)
 }
 
-// Agent asks which agent has the name n. It returns "" if nobody answers.
+// Agent returns the ID of the process that runs node n, or "" if nobody answers.
 func (m *Messenger) Agent(ctx context.Context, n node.Name) policy.Nonce {
 	ctx, cancel := context.WithTimeout(ctx, probeMax)
 	defer cancel()

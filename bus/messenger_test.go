@@ -10,8 +10,8 @@ import (
 	"github.com/nats-io/nats.go"
 )
 
-// TestMessenger checks that frames arrive in order, and that Send doesn't keep its argument.
-func TestMessenger(t *testing.T) {
+// Frames arrive in order, and that Send doesn't keep its argument.
+func TestMessengerDeliversFramesInOrder(t *testing.T) {
 	checkLeaks(t)
 	s := startServer(t)
 	a := NewMessenger(dial(t, s).NATS(), "default", "a@h")
@@ -47,8 +47,8 @@ func TestMessenger(t *testing.T) {
 	}
 }
 
-// TestMessengerAbsence checks that a node is absent until it answers pings.
-func TestMessengerAbsence(t *testing.T) {
+// A node is absent until it answers pings.
+func TestNodeIsAbsentUntilItAnswersPings(t *testing.T) {
 	checkLeaks(t)
 	s := startServer(t)
 	conn := dial(t, s)

@@ -54,7 +54,7 @@ func stopServer(s *server.Server) {
 	s.WaitForShutdown()
 }
 
-// onPort puts a server where s was.
+// onPort makes a new server listen on the port of s.
 func onPort(s *server.Server) func(*server.Options) {
 	u, err := url.Parse(s.ClientURL())
 	if err != nil {
@@ -74,7 +74,7 @@ func eventually(t *testing.T, what string, ok func() bool) {
 		if time.Now().After(deadline) {
 			t.Fatalf("waited in vain: %s", what)
 		}
-		time.Sleep(2 * time.Millisecond) // between two looks
+		time.Sleep(2 * time.Millisecond) // polling interval
 	}
 }
 
@@ -128,7 +128,7 @@ func newAuthority(t *testing.T) authority {
 	return a
 }
 
-// config is mutual TLS with a certificate of a.
+// config returns a mutual TLS configuration with a certificate from this authority.
 func (a authority) config(t *testing.T) *tls.Config {
 	t.Helper()
 	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
@@ -154,7 +154,7 @@ func withTLS(cfg *tls.Config) func(*server.Options) {
 	return func(o *server.Options) { o.TLS, o.TLSVerify, o.TLSConfig, o.TLSTimeout = true, true, cfg, 2 }
 }
 
-// files returns the files of a client with a certificate of a.
+// files returns the TLS files of a client with a certificate from this authority.
 func (a authority) files(t *testing.T) cred.Access {
 	t.Helper()
 	write := func(blockType string, der []byte) string {

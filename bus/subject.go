@@ -98,6 +98,5 @@ func (c Cluster) AppRights(app policy.App) AppRights {
 // nodes have no header and no reply subject. Messages of a stream always have one of them.
 func ofStream(m *nats.Msg) bool { return m.Reply != "" || m.Size() != len(m.Subject)+len(m.Data) }
 
-// Awaited reports whether a person or a program waits for an answer on the subject reply. A stream
-// doesn't.
+// Awaited reports whether the reply subject belongs to a waiting client, not to a stream.
 func Awaited(reply string) bool { return reply != "" && !strings.HasPrefix(reply, "$JS.") }

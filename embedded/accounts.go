@@ -96,12 +96,11 @@ func (r *accounts) tokens() (_ map[string]string, err error) {
 	return tokens, nil
 }
 
-// ChangeCookie changes the cookies of the running server to those of a. New connections use and
-// require them. ChangeCookie disconnects clients whose login was signed by a cookie that a does not
-// accept. Routes between voters stay.
+// ChangeCookie gives the running server new cookies. New connections use and require them. It disconnects
+// clients whose login was signed by a cookie that is no longer accepted. Routes between voters stay.
 //
-// The server still trusts the operator that it was started with. This is safe: only this process
-// supplies account tokens, and they name the signers that a accepts.
+// The server still trusts the operator that it was started with. This is safe: only this process supplies
+// account tokens, and they name only the accepted signers.
 func (s *Server) ChangeCookie(a *cred.Authority) error {
 	s.reconfiguring.Lock()
 	defer s.reconfiguring.Unlock()

@@ -25,10 +25,10 @@ func testAuthority(t *testing.T) *cred.Authority {
 	return a
 }
 
-// TestAccountsOfUnknownAppsAreFew: the server looks accounts up for anybody who has
+// The server looks accounts up for anybody who has
 // a client's certificate. That must neither fill its memory nor shut out an app of
 // the cluster.
-func TestAccountsOfUnknownAppsAreFew(t *testing.T) {
+func TestAccountsOfUnknownAppsAreLimited(t *testing.T) {
 	authority := testAuthority(t)
 	id := authority.Identity()
 	var apps []string

@@ -19,10 +19,9 @@ import (
 	"github.com/regent/regent/tests/embeddedtest"
 )
 
-// writesBackMax bounds the time without writes after a leader was killed, or
-// while it stops. It is 0.5 s or less with fast timing or hand-over, and 4 to 9 s
-// after an election with stock timing: this tells one from the other on a loaded
-// machine too.
+// writesBackMax limits how long writes may fail after a leader is killed or stopped. Fast timers or a
+// hand-over need at most 0.5 s, the default timers 4 to 9 s. The limit separates the two cases even on a
+// busy machine.
 const writesBackMax = 3 * time.Second
 
 // peerLog collects what OnPeer says.
@@ -47,7 +46,7 @@ func (l *peerLog) sorted() []string {
 	return slices.Sorted(slices.Values(l.up))
 }
 
-// voterOptions are those of voter i, to run in this process.
+// voterOptions returns the options to run voter i in this process.
 func voterOptions(t *testing.T, voters []embedded.Peer, i int) embedded.Options {
 	t.Helper()
 	o := embeddedtest.Options(t, voters[i].Name)
@@ -55,7 +54,7 @@ func voterOptions(t *testing.T, voters []embedded.Peer, i int) embedded.Options 
 	return o
 }
 
-// allOptions are those of all voters, to run in this process.
+// allOptions returns voterOptions for every voter.
 func allOptions(t *testing.T, voters []embedded.Peer) (options []embedded.Options) {
 	t.Helper()
 	for i := range voters {
@@ -102,7 +101,7 @@ func TestThreeVotersInOneProcess(t *testing.T) {
 	servers[2].Close()
 }
 
-func TestKillOfTheStreamLeader(t *testing.T) {
+func TestWritesResumeSoonAfterLeaderIsKilled(t *testing.T) {
 	c := embeddedtest.StartCluster(t, 3)
 	nc := c.Client()
 	kv := bucket(t, nc, 3)
@@ -122,7 +121,7 @@ func TestKillOfTheStreamLeader(t *testing.T) {
 	}
 }
 
-func TestAllKilledAndRestarted(t *testing.T) {
+func TestDataSurvivesKillOfAllVoters(t *testing.T) {
 	c := embeddedtest.StartCluster(t, 3)
 	nc := c.Client()
 	kv := bucket(t, nc, 3)
@@ -138,12 +137,11 @@ func TestAllKilledAndRestarted(t *testing.T) {
 	waitFor(t, kv, "kept")
 }
 
-// An acknowledged write is on a majority. If only one of these and a voter
-// that has nothing of the stream come back, they wait for the third: the empty
-// one might have lost its disk.
+// A voter with the data and a voter with an empty copy restart. They must wait for the third voter: the
+// empty one might have lost acknowledged writes with its disk.
 func TestEmptyReplicaNeedsAllVoters(t *testing.T) {
 	c := embeddedtest.StartCluster(t, 3)
-	full := c.MetaLeader() // paused, it could not make the stream
+	full := c.MetaLeader() // must not be paused, because it creates the stream
 	empty, third := (full+1)%3, (full+2)%3
 	nc := c.Conn(full)
 	c.Pause(empty)
@@ -170,7 +168,7 @@ func waitFor(t *testing.T, kv jetstream.KeyValue, want string) {
 	})
 }
 
-// With a long lease, so that an election would take 4 to 9 s.
+// The test uses a long lease, so that an election would take 4 to 9 s.
 func TestGracefulStopHandsOver(t *testing.T) {
 	c := embeddedtest.StartCluster(t, 3, embeddedtest.LongLease)
 	kv := bucket(t, c.Client(), 3)

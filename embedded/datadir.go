@@ -100,8 +100,8 @@ func (s *Server) RestoreMarker() (removed bool, err error) {
 	return true, cmp.Or(os.MkdirAll(dir, 0o700), s.options.marker().write(dir))
 }
 
-// CheckDisk creates a file in the data directory, and removes it. A voter needs a new file for each
-// vote, so an election would be the first to notice that the directory can't be written.
+// CheckDisk creates a file in the data directory, and removes it. Otherwise an unwritable directory would
+// show only at the next election, when the vote needs a new file.
 func (s *Server) CheckDisk() error { return s.tryWrite("probe", 1) }
 
 func (s *Server) tryWrite(name string, size int) error {

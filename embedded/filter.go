@@ -104,8 +104,8 @@ func checkSubjects(subjects []string) error {
 	return nil
 }
 
-// publish reads a message. A request that is not allowed becomes its own answer, in the form of a
-// JetStream error. So the client keeps its connection.
+// publish reads a message. It replaces a forbidden request with a JetStream error reply, so the client
+// keeps its connection.
 func (f *filter) publish(subjects []string, headerSize, totalSize string) ([]byte, error) {
 	m, err := f.readMessage(subjects, headerSize, totalSize)
 	if err != nil {

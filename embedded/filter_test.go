@@ -42,7 +42,7 @@ func TestFilterPassesNothingOfAMalformedCommand(t *testing.T) {
 	}
 }
 
-func TestClientCanNotNameTheSender(t *testing.T) {
+func TestClientCanNotForgeTheSenderHeader(t *testing.T) {
 	sent := wellFormed + withHeaders("NATS/1.0\r\nA: Nats-Request-Info\r\nNats-Request-Info: {}\r\n\r\n")
 	passed, err := io.ReadAll(newFilter(strings.NewReader(sent), nil))
 	if err != nil || len(passed) != len(sent) || strings.Contains(string(passed), "Nats-Request-Info") {
@@ -50,7 +50,8 @@ func TestClientCanNotNameTheSender(t *testing.T) {
 	}
 }
 
-// TestServerReadsWhatWasChecked: Go's JSON merges fields that come twice, in any case of letters.
+// Go's JSON decoder merges duplicate fields and ignores their case. The server must still read only what
+// the filter has checked.
 func TestServerReadsWhatWasChecked(t *testing.T) {
 	for sent, want := range map[string]string{
 		`{"republish":{"dest":"a","DEST":""},"mirror":{"name":"x"},"mirror":null}`: `{"republish":{"dest":"a"}}`,

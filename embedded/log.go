@@ -183,7 +183,7 @@ type lineCount struct {
 	lines int
 }
 
-// allow counts a line. The first line of a period learns how many were suppressed in the last one.
+// allow counts a line. For a period's first line, it returns the previous period's suppressed count.
 func (l *limit) allow(key string) (suppressed int, ok bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()

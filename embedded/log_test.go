@@ -37,7 +37,7 @@ func TestServerLogLevels(t *testing.T) {
 	}
 }
 
-func TestRefusedHandshakesAreLoggedOncePerEnd(t *testing.T) {
+func TestRefusedHandshakesAreLoggedOncePerPeer(t *testing.T) {
 	b, out := newTestLog()
 	for i := range 5 {
 		b.Errorf("10.0.0.2:6222 - rid:%d - TLS route handshake error: x509: certificate signed by unknown authority (CN=n2)", i)
@@ -76,7 +76,7 @@ func TestViolationsAreLoggedOncePerHost(t *testing.T) {
 }
 
 // OnRefusal gets every refusal, although few of them are logged.
-func TestEveryRefusalIsTold(t *testing.T) {
+func TestOnRefusalGetsEveryRefusal(t *testing.T) {
 	told := map[Refusal]int{}
 	b := newServerLog(slog.New(slog.DiscardHandler), nil, func(r Refusal) { told[r]++ })
 	for _, line := range []string{
@@ -99,9 +99,8 @@ func TestEveryRefusalIsTold(t *testing.T) {
 	}
 }
 
-// TestFewLines: whatever happens often is logged seldom, also if it comes from many
-// hosts at once.
-func TestFewLines(t *testing.T) {
+// Frequent log lines are limited, even if many hosts cause them at once.
+func TestFrequentLogLinesAreLimited(t *testing.T) {
 	for name, say := range map[string]func(*serverLog, int){
 		"one host":     func(b *serverLog, i int) { b.Errorf("10.0.0.4:%d - cid:%d - TLS handshake error: EOF", i, i) },
 		"many hosts":   func(b *serverLog, i int) { b.Errorf("10.0.%d.%d:1 - cid:1 - authentication error", i/250, i%250) },
@@ -118,7 +117,7 @@ func TestFewLines(t *testing.T) {
 	}
 }
 
-// TestLeftOutLinesAreCounted: the next line says how many there were.
+// The next logged line says how many lines were suppressed.
 func TestLeftOutLinesAreCounted(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b, out := newTestLog()
@@ -133,7 +132,7 @@ func TestLeftOutLinesAreCounted(t *testing.T) {
 	})
 }
 
-func TestFatalIsAnErrorOfStart(t *testing.T) {
+func TestFatalLogLineBecomesStartError(t *testing.T) {
 	b, _ := newTestLog()
 	b.Fatalf("first %d", 1)
 	b.Fatalf("second")

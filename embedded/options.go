@@ -157,7 +157,7 @@ func (o *Options) serverOptions(accounts *accounts) (*server.Options, error) {
 		MaxPingsOut:   2,
 		WriteDeadline: writeDeadline,
 		PoolSize:      1, // for apps and people; the system account has its own connection
-		// So has the cluster's account. An app can make the server close the connection that it uses.
+		// The cluster's account gets its own connection too: an app can make the server close the shared one.
 		PinnedAccounts: []string{o.Authority.Identity().Cluster},
 	}
 	// The first election waits for as many votes as there are routes. So this voter is listed too.

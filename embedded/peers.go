@@ -70,7 +70,7 @@ func (s *Server) replaceLostLeaders() bool {
 	return true
 }
 
-// updatePeers updates peers and reports the changes: first the closed routes, then the new ones.
+// updatePeers reports the closed routes first, then the new ones.
 func (s *Server) updatePeers() {
 	now := s.connectedVoters()
 	before := *s.peers.Swap(&now)

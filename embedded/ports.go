@@ -96,7 +96,7 @@ func (p *limitedPort) accept() (conn net.Conn, release func(), err error) {
 type clientPort struct {
 	limitedPort
 	tls   *tls.Config
-	taken atomic.Bool // by the server
+	taken atomic.Bool // the server uses this listener
 }
 
 // startOnClientPort starts nats-server with regent's listener. The server closes it at its shutdown.

@@ -23,9 +23,9 @@ import (
 // from the other voters. Clients and routes stay connected. After an error JetStream may be down;
 // WhyIncomplete says so.
 //
-// Call Refetch only while all other voters are up and have complete copies. Refetch calls safe when
-// this server no longer takes part in writes, and removes nothing if safe returns false. Otherwise
-// a write could be lost that only this voter and one that was just cut off have.
+// Call Refetch only while all other voters are up and have complete copies. Once this server takes no more
+// writes, Refetch calls safe(), and removes nothing if it returns false. This protects writes that are
+// stored only here and on a voter that was just cut off.
 //
 // Until the new copy is complete, the loss of another voter may leave the stream without a leader:
 // nats-server counts the vote of an empty raft log only if all voters have voted.
@@ -59,7 +59,7 @@ func (s *Server) restartWithout(ctx context.Context, waitForRaft func(), safe fu
 	if err := s.nats.ShutdownJetStream(); err != nil {
 		return fmt.Errorf("stop JetStream: %w", err)
 	}
-	waitForRaft() // until then raft writes files
+	waitForRaft() // raft writes files until it has stopped
 	if !safe() {
 		return errors.Join(errors.New("the other voters no longer have complete copies of the records"), s.startJetStream())
 	}

@@ -18,7 +18,7 @@ import (
 
 // A bad disk has changed the oldest message that one voter has stored. The voter
 // fetches the stream again, and has everything.
-func TestRefetch(t *testing.T) {
+func TestRefetchRepairsADamagedCopy(t *testing.T) {
 	embeddedtest.RestartsJetStream(t)
 	c := embeddedtest.StartCluster(t, 3)
 	nc := c.Client()
@@ -36,7 +36,7 @@ func TestRefetch(t *testing.T) {
 	healthy := embeddedtest.StartWith(t, c.Options(whole))
 	dir := c.Options(bad).DataDir
 	embeddedtest.Eventually(t, "a raft log that can't replace the messages", func() bool {
-		c.Stop(bad) // mostly makes a snapshot
+		c.Stop(bad) // usually writes a snapshot
 		c.Restart(bad)
 		c.WaitCurrent("KV_b")
 		snapshots, _ := filepath.Glob(filepath.Join(dir, "jetstream/*/_js_/S-*/snapshots/*"))
@@ -67,7 +67,7 @@ func TestRefetch(t *testing.T) {
 
 // A bad disk damages each kind of raft file of one voter. The voter gets a complete copy again.
 // TestDamagedSnapshots damages only the snapshots of streams: nats-server leaks a goroutine then.
-func TestDamagedRaftFiles(t *testing.T) {
+func TestVoterRecoversFromDamagedRaftFiles(t *testing.T) {
 	options := allOptions(t, embeddedtest.Voters(t, 3))
 	servers := startVoters(t, options)
 	healthy, s, o := servers[0], servers[2], options[2]
@@ -95,13 +95,13 @@ func TestDamagedRaftFiles(t *testing.T) {
 		{"_meta_/snapshots/*", flip},
 		{"*/*.*", flip}, // tav.idx, peers.idx, meta.inf and the like
 		{"*/*.*", cut},
-		{"*/tav.idx", func([]byte) []byte { return bytes.Repeat([]byte{0xff}, 16) }}, // as erased flash reads
+		{"*/tav.idx", func([]byte) []byte { return bytes.Repeat([]byte{0xff}, 16) }}, // erased flash memory reads as 0xff
 		{"*/tav.idx", func(b []byte) []byte { return append(b, make([]byte, 16)...) }},
 		{"*/msgs/*", flip},
 	} {
 		var files []string
 		embeddedtest.Eventually(t, "the voter has stopped with "+tc.files, func() bool {
-			embeddedtest.Stop(t, s) // mostly makes snapshots
+			embeddedtest.Stop(t, s) // usually writes snapshots
 			files, _ = filepath.Glob(filepath.Join(o.DataDir, "jetstream/*/_js_", tc.files))
 			found := strings.Contains(strings.Join(files, " "), "_meta_")
 			if !found {

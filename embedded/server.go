@@ -37,7 +37,7 @@ type Server struct {
 	log      *serverLog
 	lock     *os.File // of the data directory
 
-	cancel        context.CancelFunc // ends the goroutines of background
+	cancel        context.CancelFunc // ends the background goroutines
 	background    sync.WaitGroup
 	closeOnce     sync.Once
 	reconfiguring sync.Mutex // held during a change of the accounts or a restart of JetStream

@@ -37,7 +37,7 @@ func bucket(t *testing.T, nc *nats.Conn, replicas int) jetstream.KeyValue {
 	return kv
 }
 
-// putSoon writes until it is acknowledged, and says how long that took.
+// putSoon retries a write until it is acknowledged, and returns how long that took.
 func putSoon(t *testing.T, nc *nats.Conn, value string) time.Duration {
 	t.Helper()
 	js, err := jetstream.New(nc, jetstream.WithDefaultTimeout(200*time.Millisecond))
@@ -61,7 +61,7 @@ func get(t *testing.T, kv jetstream.KeyValue) string {
 	return string(e.Value())
 }
 
-func TestSingle(t *testing.T) {
+func TestStandaloneServerKeepsDataOverRestart(t *testing.T) {
 	o := embeddedtest.Options(t, "n1@test")
 	s := embeddedtest.StartWith(t, o)
 	if s.Leader() != "n1@test" || len(s.Peers()) != 0 || len(s.Missing()) != 0 {
@@ -72,7 +72,7 @@ func TestSingle(t *testing.T) {
 		t.Fatal(err)
 	}
 	embeddedtest.Stop(t, s)
-	s.Close() // a second end is none
+	s.Close() // closing a stopped server does nothing
 
 	again := embeddedtest.StartWith(t, o)
 	inside, err := again.Access(cred.Cluster).Options("inside")
@@ -89,7 +89,7 @@ func TestSingle(t *testing.T) {
 	}
 }
 
-func TestShutdownThatMayNotTakeTime(t *testing.T) {
+func TestShutdownWithCanceledContextStillStops(t *testing.T) {
 	o := embeddedtest.Options(t, "n1@test")
 	s := embeddedtest.StartWith(t, o)
 	ctx, cancel := context.WithCancelCause(t.Context())
@@ -98,7 +98,7 @@ func TestShutdownThatMayNotTakeTime(t *testing.T) {
 	if err := s.Shutdown(ctx); err != nil && !errors.Is(err, hurry) {
 		t.Errorf("got %v", err)
 	}
-	s.Close() // waits for the rest
+	s.Close() // waits until the shutdown is complete
 	embeddedtest.StartWith(t, o)
 }
 
@@ -372,7 +372,7 @@ func TestNoQuorumNamesWhoIsMissing(t *testing.T) {
 	}
 }
 
-// Somebody removes the data directory of a running server. It goes on, and starts again afterwards.
+// Somebody removes the data directory of a running server. The server keeps working, and can be restarted.
 func TestDataDirectoryRemovedWhileItRuns(t *testing.T) {
 	o := embeddedtest.Options(t, "n1@test")
 	s := embeddedtest.StartWith(t, o)

@@ -70,11 +70,11 @@ func timingFor(lease time.Duration) raftTiming {
 	}
 }
 
-// inTurn gives the voter of this rank a time of its own to start an election. That is for slow disks.
+// inTurn gives each voter, by rank, its own time slot to start an election. Slow disks need this.
 //
-// A candidate waits four times for its disk before it asks for votes, and a voter four times before
-// it answers. With 50 ms for each wait, random times would let two candidates block each other again
-// and again. So the first turn is longer than eight waits, and more than four lie between two turns.
+// A candidate syncs four times before it asks for votes, and a voter four times before it answers. At 50 ms
+// per sync, random timeouts would let two candidates block each other again and again. So the first slot
+// comes after more than eight syncs, and slots are more than four syncs apart.
 func (t raftTiming) inTurn(rank int, fsync time.Duration) raftTiming {
 	wait := max(fsync, t.electionMin/6)
 	t.electionMin = time.Duration(10+7*rank) * wait

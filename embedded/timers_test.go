@@ -21,13 +21,13 @@ var fastTiming = raftTiming{
 
 // If this fails, a new nats-server has renamed or changed its timers: look at
 // server/raft.go, measure again, and adapt stockTiming and the names.
-func TestRaftTimingIsWhatWeKnow(t *testing.T) {
+func TestStockRaftTimersAreUnchanged(t *testing.T) {
 	if linkedAtStart != stockTiming {
 		t.Errorf("nats-server %s has %+v, expected %+v", server.VERSION, linkedAtStart, stockTiming)
 	}
 }
 
-func TestTimingRelations(t *testing.T) {
+func TestRaftTimersAreConsistentForEveryLease(t *testing.T) {
 	for _, lease := range []time.Duration{0, time.Second, 3 * time.Second, 10 * time.Second, 30 * time.Second, time.Hour} {
 		switch v := timingFor(lease); {
 		case v.electionMin < 3*v.heartbeat:

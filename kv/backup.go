@@ -44,8 +44,8 @@ type Restored struct {
 // restoreTries limits the attempts at one key, because others may write it at the same time.
 const restoreTries = 100
 
-// Restore adds the entries that the bucket lacks. It never takes anything back: an app keeps its
-// owner, and its epochs never go down. With plan, Restore only reports what it would do.
+// Restore adds the entries that the bucket lacks. An app keeps its owner, and its epochs never go down. If
+// plan is true, Restore only reports what it would do.
 func (s *Store) Restore(ctx context.Context, entries []Entry, plan bool) (all []Restored, err error) {
 	for _, e := range entries {
 		r, err := s.restore(ctx, e, plan)

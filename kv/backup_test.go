@@ -11,7 +11,7 @@ import (
 
 // A restore never lowers an epoch, and never takes an app from its owner,
 // whatever the record is and whatever the backup says.
-func TestRestoreNeverLowers(t *testing.T) {
+func TestRestoreNeverLowersAnEpoch(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		old, now := drawApp(t, "backup"), policy.Record{Key: policy.AppKey("a"), Rev: 7}
 		switch rapid.IntRange(0, 3).Draw(t, "record") {
@@ -67,8 +67,8 @@ func drawApp(t *rapid.T, name string) *policy.AppRecord {
 	return r
 }
 
-// An epoch that no app can have had is damage in a backup, too.
-func TestRestoreOfAnImpossibleEpoch(t *testing.T) {
+// Restore skips a record with an impossible epoch, and warns.
+func TestRestoreSkipsAnImpossibleEpoch(t *testing.T) {
 	for _, now := range []policy.Record{{}, {Rev: 7, App: &policy.AppRecord{App: "a", High: 3}}} {
 		_, r := mergeApp(now, &policy.AppRecord{App: "a", High: policy.EpochMax})
 		if r.Changed || r.Warning == "" {
@@ -78,7 +78,7 @@ func TestRestoreOfAnImpossibleEpoch(t *testing.T) {
 }
 
 // Restore warns about an instance that runs with a lower epoch than the backup's.
-func TestRestoreUnderARunningApp(t *testing.T) {
+func TestRestoreWarnsOfInstanceWithLowerEpoch(t *testing.T) {
 	now := policy.Record{Key: policy.AppKey("a"), Rev: 7, App: &policy.AppRecord{App: "a", High: 1, Owner: policy.Slot{Node: "n1@h", Epoch: 1}}}
 	_, r := mergeApp(now, &policy.AppRecord{App: "a", High: 12})
 	if !r.Changed || !strings.Contains(r.Warning, "runs on n1@h with epoch 1, but the backup has epoch 12") {

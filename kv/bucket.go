@@ -152,9 +152,9 @@ func (s *Store) Abandon(ctx context.Context) error {
 	return s.records.remove(ctx)
 }
 
-// removeUnused removes a bucket with wrong settings if no cluster keeps records in it. Such a
-// bucket appears when somebody deletes the real one and creates it again by hand. removeUnused
-// returns ErrNoBucket after the removal, and foreign if the bucket must stay.
+// removeUnused removes a bucket with wrong settings if no cluster keeps records in it. Such a bucket
+// appears when somebody recreates the real one by hand. removeUnused returns ErrNoBucket after the removal,
+// and the given error if the bucket must stay.
 func (s *Store) removeUnused(ctx context.Context, foreign error) error {
 	// A server that has just started may describe a bucket that was replaced while it was down. The
 	// removal would hit the new one.

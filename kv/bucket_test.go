@@ -142,7 +142,7 @@ func TestADamagedIdentityIsPutBack(t *testing.T) {
 }
 
 // A node that remembers no identity lets other nodes repair a damaged one first.
-func TestNodeWithoutMemoryWaitsForTheIdentity(t *testing.T) {
+func TestNewNodeLetsOthersRepairTheIdentity(t *testing.T) {
 	nc := connect(t, []*server.Server{startServer(t)})
 	s := open(t, nc, func(o *kv.Options) { o.Recreate = true })
 	bucket, err := jetStream(t, nc).KeyValue(t.Context(), "regent_test")
@@ -293,7 +293,7 @@ func TestAForeignBucketIsRefusedWithTheDifferences(t *testing.T) {
 }
 
 // Another version may choose larger limits or other harmless settings for the bucket.
-func TestSettingsOfAnotherVersionAreTaken(t *testing.T) {
+func TestSettingsOfAnotherVersionAreAccepted(t *testing.T) {
 	nc := connect(t, []*server.Server{startServer(t)})
 	s := open(t, nc)
 	js := jetStream(t, nc)
@@ -346,7 +346,7 @@ func TestBindCreatesNothing(t *testing.T) {
 	}
 }
 
-func TestWithoutJetStream(t *testing.T) {
+func TestOpenFailsWithoutJetStream(t *testing.T) {
 	nc := connect(t, []*server.Server{startServer(t, func(o *server.Options) { o.JetStream = false })})
 	var waited []error
 	_, err := tryOpen(t, nc, patience, kv.Options{WaitFor: 200 * time.Millisecond, Waiting: func(err error) { waited = append(waited, err) }})
@@ -358,7 +358,7 @@ func TestWithoutJetStream(t *testing.T) {
 	}
 }
 
-func TestWithoutRights(t *testing.T) {
+func TestOpenFailsWithoutPermissions(t *testing.T) {
 	nc := connect(t, []*server.Server{startServer(t, func(o *server.Options) {
 		o.Users = []*server.User{{Username: "u", Password: "p", Permissions: &server.Permissions{
 			Publish: &server.SubjectPermission{Allow: []string{"other.>"}},
@@ -370,7 +370,7 @@ func TestWithoutRights(t *testing.T) {
 	}
 }
 
-func TestMoreReplicasThanServers(t *testing.T) {
+func TestOpenFailsWithMoreReplicasThanServers(t *testing.T) {
 	nc := connect(t, []*server.Server{startServer(t)})
 	_, err := tryOpen(t, nc, patience, kv.Options{Replicas: 3, WaitFor: 200 * time.Millisecond})
 	if !errors.Is(err, kv.ErrTooFewServers) {

@@ -51,9 +51,9 @@ func (s *Store) writeJSON(ctx context.Context, key string, record any, extra pol
 	return outcome, err
 }
 
-// Probe writes to the key probe. Only the acknowledgement of a write proves that the store works: a
-// stuck stream can look healthy, and a leader that was cut off still answers reads. The returned
-// revision is later than every write that was acknowledged before the call.
+// Probe writes to the key "probe". Only an acknowledged write proves that the store works: a stuck stream
+// can look healthy, and a leader that was cut off still answers reads. The returned revision is later than
+// every write that was acknowledged before the call.
 func (s *Store) Probe(ctx context.Context) (policy.Revision, error) {
 	value, _ := policy.EncodeJSON(object{"by": s.opts.Node, "v": policy.RecordVersion}) // can't fail
 	rev, _, err := s.write(ctx, s.records, probeKey, value, nil, "")
@@ -111,8 +111,8 @@ func (s *Store) write(ctx context.Context, via stream, key string, value []byte,
 	}
 }
 
-// Read asks the leader for a record. An absent record has revision 0. The answer may be old: a
-// leader that was cut off needs up to 10 s to notice. Only an acknowledged CAS proves the present.
+// Read asks the leader for a record. An absent record has revision 0. The answer may be old: a leader that
+// was cut off needs up to 10 s to notice. Only a successful CAS proves it current.
 func (s *Store) Read(ctx context.Context, key policy.Key) (policy.Record, error) {
 	return s.ReadThrough(ctx, key, false)
 }
@@ -132,7 +132,7 @@ func (s *Store) ReadKey(ctx context.Context, key string) ([]byte, policy.Revisio
 	return m.value(), m.Seq, wrap(err, "read %s", key)
 }
 
-// Past calls each with the revisions of app records that the bucket still keeps, oldest first.
+// Past calls each() for every stored revision of the app records, oldest first.
 func (s *Store) Past(ctx context.Context, each func(policy.Record) error) error {
 	err := s.records.scan(ctx, s.prefix+string(policy.KeyApp)+".>", 0, 1, func(m message) error {
 		if key, ok := keyOf(s.Key(m.Subject)); ok {

@@ -80,14 +80,14 @@ func TestTheLargestValueCanBeReadBack(t *testing.T) {
 	}
 }
 
-func TestAlternateServer(t *testing.T) {
+func TestWriteCanUseTheAlternateConnection(t *testing.T) {
 	servers := startCluster(t, 3)
 	other := connect(t, servers[1:])
 	asked := 0
 	s := open(t, connect(t, servers), func(o *kv.Options) {
 		o.Alternate = func() *nats.Conn {
 			if asked++; asked == 1 {
-				return nil // none yet: the usual one is taken
+				return nil // no alternate yet: the store uses the main connection
 			}
 			return other
 		}
@@ -106,9 +106,8 @@ func TestAlternateServer(t *testing.T) {
 	}
 }
 
-// A replicated stream refuses a write for a moment although its revision is
-// right, when the one before it is acknowledged but not quite finished.
-func TestABusyKeyIsNoRefusal(t *testing.T) {
+// A replicated stream briefly refuses a correct write while it finishes the previous write of that key.
+func TestWriteToABusyKeyIsRetried(t *testing.T) {
 	s := open(t, connect(t, startCluster(t, 3)))
 	const writers, writes = 8, 40
 	var wg sync.WaitGroup

@@ -58,8 +58,8 @@ func far(t *testing.T, to string, delay time.Duration) (url string) {
 	return "nats://" + l.Addr().String()
 }
 
-// A node far away reads the records although the others renew their leases more often than it can ask.
-func TestSnapshotFromFarAway(t *testing.T) {
+// A distant node gets a snapshot, although the records change several times during each round trip.
+func TestSnapshotLoadsDespiteHighLatency(t *testing.T) {
 	t.Parallel()
 	srv := startServer(t)
 	near := open(t, connect(t, []*server.Server{srv}))

@@ -37,7 +37,7 @@ func script(t *testing.T, nc *nats.Conn, subject string, answers ...string) *scr
 			s.answers = s.answers[1:]
 		}
 		if answer != "" {
-			_ = m.Respond([]byte(answer)) // the test sees that nothing came
+			_ = m.Respond([]byte(answer)) // the test notices a missing answer
 		}
 	})
 	if err != nil {
@@ -49,9 +49,9 @@ func script(t *testing.T, nc *nats.Conn, subject string, answers ...string) *scr
 	return s
 }
 
-// The answers of a server to a write, and what they mean. The server here has
-// no JetStream: it is the alternate one, played by the test.
-func TestOutcomesOfAnswers(t *testing.T) {
+// Each answer to a write must give the right outcome. The alternate server has no JetStream, so the test
+// can send the answers itself.
+func TestServerAnswersMapToWriteOutcomes(t *testing.T) {
 	const (
 		many     = -1
 		ack      = `{"stream":"KV_regent_test","seq":7}`
@@ -123,8 +123,8 @@ func checkRequests(t *testing.T, s *scripted, n int) {
 	}
 }
 
-// proxy stands between a store and the JetStream API: answers to verb, which
-// a store reaches below the prefix FAKE, pass through change.
+// proxy forwards requests with the prefix FAKE to the JetStream API. It passes each answer through
+// change().
 func proxy(t *testing.T, servers []*server.Server, change func(verb string, answer []byte) []byte) {
 	t.Helper()
 	nc := connect(t, servers)
@@ -150,7 +150,7 @@ func proxy(t *testing.T, servers []*server.Server, change func(verb string, answ
 
 // A leader that was cut off still answers reads with old data. Watch must not conclude that the
 // bucket was set back.
-func TestTheStateOfACutOffLeaderIsNoSnapshot(t *testing.T) {
+func TestWatchIgnoresStateOfCutOffLeader(t *testing.T) {
 	servers := []*server.Server{startServer(t)}
 	var mu sync.Mutex
 	var old []byte // the answer of the leader that was cut off
@@ -185,7 +185,7 @@ func TestTheStateOfACutOffLeaderIsNoSnapshot(t *testing.T) {
 	}
 }
 
-func TestStreamInfoWithoutALeaderIsNoAnswerOfTheLeader(t *testing.T) {
+func TestStreamInfoWithoutALeaderIsRejected(t *testing.T) {
 	servers := []*server.Server{startServer(t)}
 	leaderless := false
 	var mu sync.Mutex
@@ -216,7 +216,7 @@ func TestStreamInfoWithoutALeaderIsNoAnswerOfTheLeader(t *testing.T) {
 }
 
 // The leader of a new history says three times that a server has no copy yet.
-func TestAwaitCopies(t *testing.T) {
+func TestAwaitCopiesWaitsForEveryReplica(t *testing.T) {
 	servers := []*server.Server{startServer(t)}
 	var lacking atomic.Int32
 	proxy(t, servers, func(verb string, answer []byte) []byte {

@@ -124,7 +124,7 @@ func (f EventFilter) event(m message) (e audit.Event, ok bool) {
 	return e, err == nil && e.Schema >= 1 && e.Type != "" && f.match(e)
 }
 
-// Read calls each with the selected events, oldest first, until each returns an error.
+// Read calls each() for the selected events, oldest first, until it returns an error.
 func (h *History) Read(ctx context.Context, f EventFilter, each func(audit.Event) error) error {
 	return wrap(h.readAfter(ctx, new(policy.Revision), f, each), "read events")
 }
@@ -151,8 +151,8 @@ func (h *History) readAfter(ctx context.Context, last *policy.Revision, f EventF
 	})
 }
 
-// Follow is like Read, but then waits for new events. It continues through outages until the
-// context ends or each returns an error, and returns the cause.
+// Follow is like Read, but then waits for new events. It continues through outages until the context ends
+// or the callback fails, and returns the cause.
 func (h *History) Follow(ctx context.Context, f EventFilter, each func(audit.Event) error) error {
 	news := make(chan *nats.Msg, 1) // only the arrival matters, not the message
 	sub, err := h.nc.ChanSubscribe(h.prefix+">", news)

@@ -68,7 +68,7 @@ func TestEventsAreReadAsTheyWereAppended(t *testing.T) {
 	}
 }
 
-func TestEventsReadWellForOtherClients(t *testing.T) {
+func TestEventSubjectsAndJSONFormat(t *testing.T) {
 	nc := connect(t, []*server.Server{startServer(t)})
 	l := openLedger(t, open(t, nc))
 	seq := add(t, l, event(audit.Takeover, "my@app", "n2@h", "n1@h"))
@@ -222,7 +222,7 @@ func TestFollowDeliversOldAndNewEvents(t *testing.T) {
 	}
 }
 
-func TestReadWithoutAStream(t *testing.T) {
+func TestReadFailsWithoutAHistoryStream(t *testing.T) {
 	l := kv.BindHistory(open(t, connect(t, []*server.Server{startServer(t)})))
 	if err := l.Read(t.Context(), kv.EventFilter{}, func(audit.Event) error { return nil }); !errors.Is(err, kv.ErrNoBucket) {
 		t.Errorf("no stream: %v", err)
@@ -240,7 +240,7 @@ func TestAForeignEventStreamIsRefused(t *testing.T) {
 	}
 }
 
-func TestHints(t *testing.T) {
+func TestKnownErrorsHaveHints(t *testing.T) {
 	for _, err := range []error{
 		kv.ErrNoAnswer, kv.ErrDisconnected, kv.ErrNoQuorum, kv.ErrNoJetStream, kv.ErrNoRights, kv.ErrNoBucket,
 		kv.ErrForeignBucket, kv.ErrOtherCookie, kv.ErrTooFewServers, kv.ErrNoSpace, kv.ErrTooLarge,

@@ -119,8 +119,8 @@ func (c *cookies) refuse(fingerprint string) bool {
 	return fingerprint != c.own && !slices.Contains(c.accepted, fingerprint)
 }
 
-// ChangeCookies changes Options.Fingerprint and Options.Accepted. If own is new, or an accepted fingerprint
-// is dropped, own also replaces the bucket's fingerprint. After an error the old cookies stay.
+// ChangeCookies sets Options.Fingerprint and Options.Accepted. If the fingerprint is new, or an accepted
+// one is dropped, it also updates the bucket's fingerprint. After an error the old cookies stay.
 func (s *Store) ChangeCookies(ctx context.Context, own string, accepted []string) error {
 	old, next := s.cookies.Load(), &cookies{own, accepted}
 	if own != old.own || slices.ContainsFunc(old.accepted, next.refuse) {

@@ -78,7 +78,7 @@ func TestCookieChangesWhileNodesRun(t *testing.T) {
 	if err := first.Ensure(t.Context()); err != nil || first.Identity() != identity {
 		t.Errorf("identity %s, before %s, %v", first.Identity(), identity, err)
 	}
-	turn(newCookie, newCookie, oldCookie) // and all the way back
+	turn(newCookie, newCookie, oldCookie) // change the cookie back again
 	turn(oldCookie, oldCookie, newCookie)
 	turn(oldCookie, oldCookie)
 	if err := open(oldCookie); err != nil {

@@ -9,9 +9,9 @@ import (
 	"github.com/regent/regent/policy"
 )
 
-// TestNames: who has a global name is decided by compare-and-set, and the epoch
+// Who has a global name is decided by compare-and-set, and the epoch
 // outlives the holder and the record.
-func TestNames(t *testing.T) {
+func TestGlobalNameHasOneHolderAndKeepsItsEpoch(t *testing.T) {
 	nc := connect(t, []*server.Server{startServer(t)})
 	s := open(t, nc)
 	ctx := t.Context()

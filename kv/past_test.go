@@ -10,7 +10,7 @@ import (
 )
 
 // Past returns only the revisions of app records, in order, including damaged ones.
-func TestPastOfRecords(t *testing.T) {
+func TestPastReturnsAppRevisionsInOrder(t *testing.T) {
 	nc := connect(t, []*server.Server{startServer(t)})
 	s := open(t, nc)
 	var rev policy.Revision

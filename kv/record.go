@@ -142,7 +142,7 @@ func decodeApp(key policy.Key, value []byte) (r *policy.AppRecord, err error) {
 	knownWant := r.Want == policy.WantRun || r.Want == policy.WantStopped
 	knownFirst := r.First == policy.FirstNone || r.First == policy.FirstWait || r.First == policy.FirstGo
 	if !knownWant || !knownFirst {
-		return nil, ErrNewer // these words decide who may run the app
+		return nil, ErrNewer // these values decide who may run the app
 	}
 	r.Ended = slices.Concat(r.Ended) // nil if empty
 	return r, nil
@@ -181,7 +181,7 @@ func checkNames(names ...node.Name) error {
 	return nil
 }
 
-// keyOf is the inverse of policy.Key.String. ok is false for other keys, such as identity.
+// keyOf is the inverse of policy.Key.String. ok is false for other keys, such as "identity".
 func keyOf(s string) (key policy.Key, ok bool) {
 	kind, token, _ := strings.Cut(s, ".")
 	name, err := node.Untoken(token)

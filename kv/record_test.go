@@ -12,7 +12,7 @@ import (
 	"github.com/regent/regent/policy/node"
 )
 
-// Times are kept to the millisecond, in the years that RFC 3339 can say.
+// Times are stored to the millisecond, in the years that RFC 3339 can express.
 var anyTime = rapid.Map(rapid.Int64Range(0, 253402300799999), func(ms int64) policy.Time { return policy.Time(ms) })
 
 var (
@@ -102,7 +102,7 @@ func TestRecordsAreDecodedAsTheyWereEncoded(t *testing.T) {
 	})
 }
 
-func TestRecordsBeginWithWhatAPersonLooksFor(t *testing.T) {
+func TestRecordsPutImportantFieldsFirst(t *testing.T) {
 	app := &policy.AppRecord{
 		App:   "myapp",
 		Owner: policy.Slot{Node: "node1@lxw", Session: "s-1", SRev: 4, Nonce: "n-1", Epoch: 12},
@@ -150,7 +150,7 @@ func TestInvalidValuesAreDamagedRecords(t *testing.T) {
 	tests := []struct {
 		key    policy.Key
 		value  string
-		reason string // empty: it is read
+		reason string // empty: the value is valid
 	}{
 		{app, ``, "not a record"},
 		{app, `garbage`, "not a record"},
@@ -213,8 +213,7 @@ func TestNewerRecordsAreNotDamaged(t *testing.T) {
 	}
 }
 
-// Fields and words that a newer version has added are still there when this one has written
-// the record.
+// Fields and values from a newer version must survive when this version rewrites the record.
 func TestWhatANewerVersionAddedSurvives(t *testing.T) {
 	for _, tt := range []struct {
 		key   policy.Key
@@ -236,7 +235,7 @@ func TestWhatANewerVersionAddedSurvives(t *testing.T) {
 	}
 }
 
-func TestOnlyTheRecordOfItsKeyIsEncoded(t *testing.T) {
+func TestRecordMustMatchItsKey(t *testing.T) {
 	app, session := &policy.AppRecord{App: "app"}, &policy.SessionRecord{Node: "n1@h"}
 	for _, c := range []policy.Record{
 		{Key: policy.AppKey("app")},

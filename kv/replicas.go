@@ -80,9 +80,8 @@ func (s *Store) ServerTime(ctx context.Context) (time.Time, error) {
 	return info.TimeStamp, nil
 }
 
-// StepDown makes the leader of the bucket's stream hand over its role: to the server preferred, or
-// to any server if preferred is empty. Later elections may choose another leader. If preferred
-// leads already, nothing happens.
+// StepDown makes the leader of the bucket's stream hand over to the preferred server; "" means any. Later
+// elections may choose another leader. If the preferred server leads already, nothing happens.
 func (s *Store) StepDown(ctx context.Context, preferred string) error {
 	req := object{}
 	if preferred != "" {

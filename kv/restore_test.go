@@ -15,9 +15,8 @@ import (
 	"github.com/regent/regent/policy/node"
 )
 
-// Entries of one bucket are restored into another: records of apps without an
-// owner, other keys as they were, sessions not at all. A second restore has
-// nothing to do, and a plan does nothing.
+// A backup is restored into another bucket. App records lose their owner, sessions are skipped, and other
+// keys are copied. Neither a second restore nor a dry run changes anything.
 func TestBackupAndRestore(t *testing.T) {
 	from := open(t, connect(t, []*server.Server{startServer(t)}))
 	for _, c := range []policy.Record{
@@ -89,7 +88,7 @@ func TestRestoreKeepsRevocations(t *testing.T) {
 
 // Grow raises the replicas of a bucket that fewer voters have created. A bucket with too many
 // replicas is refused.
-func TestGrow(t *testing.T) {
+func TestGrowAddsReplicas(t *testing.T) {
 	servers := startCluster(t, 3)
 	nc := connect(t, servers)
 	one, err := tryOpen(t, nc, patience, kv.Options{Replicas: 1})
@@ -125,7 +124,7 @@ func TestGrow(t *testing.T) {
 	}
 }
 
-func TestRestoreNamesOtherLists(t *testing.T) {
+func TestRestoreWarnsOfDifferentNodeLists(t *testing.T) {
 	with := func(n node.Name) *kv.Store {
 		s := open(t, connect(t, []*server.Server{startServer(t)}))
 		spec := policy.Spec{App: "db", Takeover: policy.Exclusive, OnCrashLoop: policy.CrashStop, Groups: [][]node.Name{{n}}}

@@ -15,8 +15,7 @@ import (
 	"github.com/regent/regent/tests/port"
 )
 
-// patience is how long tests wait for what must come: an election with stock
-// timers takes up to 9 s.
+// patience is the timeout of these tests. An election with the default timers takes up to 9 s.
 const patience = 30 * time.Second
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }

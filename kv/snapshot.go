@@ -32,7 +32,7 @@ func (s *Store) snapshot(ctx context.Context) (*snapshot, error) {
 		return nil, wrap(err, "snapshot")
 	}
 	if probeErr != nil {
-		info.Config.Replicas = 0 // their number is never the cause
+		info.Config.Replicas = 0 // the number of replicas is never the cause
 		if err := s.checkSettings(info.Config); err != nil {
 			return nil, fmt.Errorf("snapshot: %w (%w)", err, probeErr)
 		}

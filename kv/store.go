@@ -24,7 +24,7 @@ import (
 // Options select the bucket and say how to reach it. Only Cluster is required.
 type Options struct {
 	Cluster   string
-	Node      string // written to the keys identity and probe, for people
+	Node      string // written to the keys "identity" and "probe", for people
 	APIPrefix string // of JetStream; empty: "$JS.API". A domain has "$JS.NAME.API"
 
 	// Replicas of the bucket. An existing bucket with fewer is accepted (see Grow), one with more is
@@ -152,8 +152,8 @@ const (
 	diskPatience = 3 * time.Second // a server may fail to create a directory while it cleans up after its start
 )
 
-// retry repeats try until it succeeds, the context ends, or retrying can't help. final adds errors
-// that end it. settled tells try that WaitFor is over, so the servers are no longer starting.
+// retry calls try() until it succeeds, the context ends, or retrying can't help. The errors in final end it
+// too. settled is true after WaitFor, when the servers are no longer starting.
 func (s *Store) retry(ctx context.Context, try func(settled bool) error, final ...error) error {
 	final = append(final, ErrForeignBucket, ErrOtherCookie, ErrNoRights, ErrNoSpace, ErrOverlap, ErrNewer, ErrRejected, nats.ErrConnectionClosed)
 	begin, told := time.Now(), ""

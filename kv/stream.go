@@ -25,8 +25,8 @@ type stream struct {
 	attempt time.Duration // see Options.Attempt
 }
 
-// request sends msg and decodes the answer into resp, which may be nil. nobody is the error for a
-// subject without subscribers.
+// request sends msg and decodes the answer into resp, which may be nil. The last argument is the error for
+// a subject without subscribers.
 func (s stream) request(ctx context.Context, msg *nats.Msg, resp any, nobody error) error {
 	if !s.nc.IsConnected() && !s.nc.IsClosed() {
 		return ErrDisconnected // the connection would buffer msg and send it much later
@@ -157,9 +157,9 @@ func (s stream) after(ctx context.Context, subject string, seq policy.Revision) 
 	return s.get(ctx, object{"next_by_subj": subject, "seq": seq + 1})
 }
 
-// scan calls each with all messages of a subject after a sequence. It sends more and more requests
-// at once, up to readers, so that a distant client can catch up. The server could send many
-// messages for one request, but it would keep all of them in memory.
+// scan calls each() for all messages of a subject after seq. It sends more and more requests in parallel,
+// so that a distant client can catch up; readers is the limit. The server could send many messages for one
+// request, but would keep them all in memory.
 func (s stream) scan(ctx context.Context, subject string, seq policy.Revision, readers int, each func(message) error) error {
 	for n := 1; ; n = min(2*n, readers) {
 		found, errs := make([]message, n), make([]error, n)

@@ -10,8 +10,9 @@ import (
 	"github.com/regent/regent/kv"
 )
 
-// Somebody who has the cookie leaves a stream, a consumer and a setting by which the servers write records for him.
-func TestSweep(t *testing.T) {
+// An attacker with the cookie leaves behind a stream, a consumer and a setting that make the servers write
+// records.
+func TestSweepRemovesForeignStreamsAndConsumers(t *testing.T) {
 	nc := connect(t, []*server.Server{startServer(t)})
 	s := open(t, nc)
 	if _, err := kv.OpenHistory(t.Context(), s); err != nil {

@@ -6,7 +6,7 @@ import (
 )
 
 // A server that is too old is refused. An unreadable version is accepted.
-func TestServerVersion(t *testing.T) {
+func TestTooOldServerIsRefused(t *testing.T) {
 	for version, old := range map[string]bool{
 		"1.4.1": true, "2.9.25": true, "2.11.10": true,
 		"2.12.0": false, "2.12.0-RC.1": false, "2.15.2": false, "3.0.0": false, "": false, "devel": false, "2.x": false,

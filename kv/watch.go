@@ -146,7 +146,7 @@ func (w *watch) follow(ctx context.Context) (lost error) {
 			}
 		case m := <-w.changes:
 			doubt, lost = w.receive(m)
-		case <-tick: // no gap shows that the last change before a quiet time was lost
+		case <-tick: // losing the newest change leaves no gap, so ask the leader
 			doubt = true
 		case leader := <-answer:
 			answer = nil
@@ -174,7 +174,7 @@ func (w *watch) follow(ctx context.Context) (lost error) {
 	return cmp.Or(lost, context.Cause(ctx))
 }
 
-// receive delivers one change. doubt asks the caller to check with the leader.
+// receive delivers one change. If doubt is true, the caller must ask the leader.
 func (w *watch) receive(republished *nats.Msg) (doubt bool, lost error) {
 	m, ok := w.store.parseRepublished(republished)
 	key, seq := w.store.Key(m.Subject), m.Seq
@@ -213,8 +213,8 @@ func (s *Store) parseRepublished(msg *nats.Msg) (m message, ok bool) {
 	return m, err == nil && seq > 0 && s.Has(m.Subject) && last(jetstream.StreamHeader) == s.records.name
 }
 
-// askLeader returns the leader's last revision. It fails if the leader has less than the revision
-// and the number of keys that were delivered before.
+// askLeader returns the leader's last revision. It fails if the leader has a lower revision or fewer keys
+// than Watch has delivered.
 func (w *watch) askLeader(ctx context.Context, seq policy.Revision, keys int) (policy.Revision, error) {
 	info, err := w.store.records.info(ctx, "")
 	if err != nil && !errors.Is(err, ErrNoBucket) {

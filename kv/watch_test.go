@@ -18,7 +18,7 @@ import (
 	"github.com/regent/regent/tests/port"
 )
 
-// put writes app until its outcome is known, and demands that it is applied.
+// put repeats a write until its outcome is known. The test fails unless the write was applied.
 func put(t *testing.T, s *kv.Store, w policy.Write) policy.Revision {
 	t.Helper()
 	var rev policy.Revision
@@ -131,7 +131,7 @@ func TestAWatchSeesDamage(t *testing.T) {
 	w := watched(t, s)
 	bucket := bucketOf(t, nc)
 	put(t, s, appWrite("app", 1, 0, "1"))
-	for _, key := range []string{"config", "permit.app", "app.no=app"} { // the last is no cell: it only moves the sequence
+	for _, key := range []string{"config", "permit.app", "app.no=app"} { // the last key names no record: it only advances the sequence
 		if _, err := bucket.PutString(t.Context(), key, "x"); err != nil {
 			t.Fatal(err)
 		}
@@ -230,7 +230,7 @@ func TestAWatchIsNotMisledByMessagesOfOthers(t *testing.T) {
 	}
 }
 
-// The store was set back, and has given a delivered revision to another key.
+// The store went back to an older state, and reuses a revision that Watch has delivered for another key.
 func TestAWatchNoticesAHistoryThatChanged(t *testing.T) {
 	nc := connect(t, []*server.Server{startServer(t)})
 	s := open(t, nc)
@@ -248,7 +248,7 @@ func TestAWatchNoticesAHistoryThatChanged(t *testing.T) {
 
 // A stored message may carry headers of the same names as those that the
 // stream adds when it republishes.
-func TestHeadersOfTheMessageItselfDoNotCount(t *testing.T) {
+func TestAWatchIgnoresForgedRepublishHeaders(t *testing.T) {
 	nc := connect(t, []*server.Server{startServer(t)})
 	s := open(t, nc)
 	w := watched(t, s)
@@ -288,7 +288,7 @@ func TestALargeBucketIsLoaded(t *testing.T) {
 }
 
 // The queue of a slow watcher is limited. Changes that don't fit cause a new snapshot.
-func TestASlowWatcherLosesAndLoadsAgain(t *testing.T) {
+func TestASlowWatcherGetsANewSnapshot(t *testing.T) {
 	srv := []*server.Server{startServer(t)}
 	s := open(t, connect(t, srv, nats.ErrorHandler(func(*nats.Conn, *nats.Subscription, error) {})))
 	flood := connect(t, srv)
@@ -338,8 +338,7 @@ func TestASlowWatcherLosesAndLoadsAgain(t *testing.T) {
 	<-done
 }
 
-// A store that comes back from an old copy has lost acknowledged writes, and
-// gives their revisions again.
+// A store that is restored from an old copy has lost acknowledged writes, and reuses their revisions.
 func TestAWatchSeesABucketThatWentBack(t *testing.T) {
 	dir, copied := t.TempDir(), t.TempDir()
 	free := port.Free(t, 1)[0]

@@ -61,8 +61,8 @@ func handshake(t *testing.T, server, client *cred.Authority) error {
 	return err
 }
 
-// A process that accepts both cookies connects to processes with either. Processes with one
-// different cookie each refuse one another.
+// A process that accepts both cookies connects to processes with either. Two processes without a common
+// cookie refuse each other.
 func TestTwoCookiesAreAccepted(t *testing.T) {
 	a, b := authorityOf(t, testcookie.Of("first")), authorityOf(t, testcookie.Of("other"))
 	ab, ba := a.Accepting(b), b.Accepting(a)
@@ -79,7 +79,7 @@ func TestTwoCookiesAreAccepted(t *testing.T) {
 	if !slices.Equal(ab.Fingerprints(), []string{a.Fingerprint(), b.Fingerprint()}) || ab.Fingerprint() != a.Fingerprint() {
 		t.Errorf("fingerprints %v", ab.Fingerprints())
 	}
-	// Both may sign for the accounts.
+	// Both cookies may sign for the accounts.
 	tokens := ba.AccountJWTs(ba, nil)
 	claims, err := jwt.DecodeAccountClaims(tokens[a.Identity().Cluster])
 	if err != nil {

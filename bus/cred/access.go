@@ -57,17 +57,17 @@ func (a Access) URLs() (urls []string) {
 	return urls
 }
 
-// At returns a with other servers.
+// At returns a copy with other servers.
 func (a Access) At(urls ...string) Access {
 	a.Server = strings.Join(urls, ",")
 	return a
 }
 
-// HasLogin reports whether a names a login. Neither a certificate nor the cookie counts.
+// HasLogin reports whether a login is set. Neither a certificate nor the cookie counts.
 func (a Access) HasLogin() bool { return cmp.Or(a.Creds, a.NKey, a.User, a.Token) != "" }
 
-// WithCookie returns an Access that logs in as u, with the cookie that c holds at each handshake.
-// If a names a login, that login wins.
+// WithCookie returns an Access that logs in as u, with the cookie that c holds at each handshake. A login
+// that is already set wins.
 func (a Access) WithCookie(c *CurrentAuthority, u User) Access {
 	if !a.HasLogin() {
 		a.cookie, a.as = c, u
@@ -75,7 +75,7 @@ func (a Access) WithCookie(c *CurrentAuthority, u User) Access {
 	return a
 }
 
-// Cookie returns the cookie with which a logs in, or nil.
+// Cookie returns the cookie used to log in, or nil.
 func (a Access) Cookie() *CurrentAuthority { return a.cookie }
 
 // Access returns the login of u for the voters' servers.
@@ -83,7 +83,7 @@ func (a *Authority) Access(u User) Access {
 	return Access{Embedded: true}.WithCookie(NewCurrentAuthority(a), u)
 }
 
-// UsesCookieKey reports whether a logs in to an external NATS with the cookie's key.
+// UsesCookieKey reports whether the cookie's key is the login for an external NATS.
 func (a Access) UsesCookieKey() bool { return a.cookie != nil && !a.Embedded }
 
 // Checked finds mistakes before a connection is tried. It moves a login from the URLs into its own
@@ -179,7 +179,7 @@ func (a Access) Options(name string) ([]nats.Option, error) {
 	case a.Token != "":
 		opts = append(opts, nats.Token(a.Token))
 	}
-	if a.Embedded { // before the other TLS options, which add to it
+	if a.Embedded { // must be first: the other TLS options extend this one
 		opts = append(opts, nats.Secure(&tls.Config{MinVersion: tls.VersionTLS13, ServerName: clusterName}))
 	}
 	if a.Cert != "" {
@@ -200,7 +200,7 @@ type exported struct {
 	Roots [][]byte // of all accepted cookies; the one in use is first
 }
 
-// Export encodes a for the node's warden. The result is as secret as the cookie.
+// Export encodes the Access for the warden. The result is as secret as the cookie.
 func (a Access) Export() []byte {
 	for _, file := range []*string{&a.Creds, &a.NKey, &a.CA, &a.Cert, &a.Key} {
 		if abs, err := filepath.Abs(*file); *file != "" && err == nil {

@@ -13,7 +13,7 @@ import (
 )
 
 // Invalid credentials are refused before a connection is tried. The error shows no secret.
-func TestAccessCheck(t *testing.T) {
+func TestInvalidCredentialsAreRefusedEarly(t *testing.T) {
 	dir := t.TempDir()
 	file := func(name, text string) string {
 		path := filepath.Join(dir, name)

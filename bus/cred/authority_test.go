@@ -49,9 +49,8 @@ Aw==
 `
 )
 
-// The derivation is a format: other values here mean that no cluster survives
-// an update.
-func TestDeriveIsPinned(t *testing.T) {
+// The derived keys must never change, or running clusters would refuse an upgraded node.
+func TestDerivedKeysNeverChange(t *testing.T) {
 	a := mustDerive(t, good, "default")
 	stretched, err := NewCookie(human, true)
 	if err != nil {
@@ -214,7 +213,7 @@ func TestWriteCreds(t *testing.T) {
 	if g, _, ok := ReadRole(Access{NKey: filepath.Join(dir, FileNKey)}); !ok || g.Name != "alice" || g.Role != access.Viewer {
 		t.Errorf("the login is that of %+v", g)
 	}
-	for range 2 { // each replaces the one before
+	for range 2 { // the second write replaces the first
 		if err := must(a.LoginOf(System)).Save(dir, Access{Server: "tls://127.0.0.1:4222", Embedded: true}); err != nil {
 			t.Fatal(err)
 		}
@@ -247,7 +246,7 @@ func TestWriteCreds(t *testing.T) {
 	}
 }
 
-func TestSign(t *testing.T) {
+func TestSignatureMatchesThePublicKey(t *testing.T) {
 	a := mustDerive(t, good, "default")
 	sig, err := a.Sign(Cluster, []byte("nonce"))
 	if err != nil {

@@ -175,15 +175,15 @@ func (a *Authority) Cluster() string { return a.cluster }
 // Fingerprint returns the fingerprint of the cookie.
 func (a *Authority) Fingerprint() string { return a.fingerprint }
 
-// Accepting returns a copy of a that also accepts the cookie of other, while one cookie replaces the
-// other. The copy still logs in with its own cookie.
+// Accepting returns a copy that also accepts the other authority's cookie, for a cookie change. The copy
+// still logs in with its own cookie.
 func (a *Authority) Accepting(other *Authority) *Authority {
 	b := *a
 	b.accepted = append(slices.Clone(a.accepted), other)
 	return &b
 }
 
-// all returns a and the other accepted authorities.
+// all returns all accepted authorities, this one first.
 func (a *Authority) all() []*Authority { return append([]*Authority{a}, a.accepted...) }
 
 // Fingerprints returns the fingerprints of all accepted cookies, its own first.
@@ -195,8 +195,7 @@ func (a *Authority) Fingerprints() []string {
 	return list
 }
 
-// IsHolder reports whether key is the key of the user Holder, for a's cookie or another accepted
-// one.
+// IsHolder reports whether key belongs to the user Holder of any accepted cookie.
 func (a *Authority) IsHolder(key string) bool {
 	return slices.ContainsFunc(a.all(), func(a *Authority) bool { return a.PublicKey(Holder) == key })
 }
@@ -204,7 +203,7 @@ func (a *Authority) IsHolder(key string) bool {
 // CurrentAuthority lets a running process replace its cookie. Each handshake uses the latest one.
 type CurrentAuthority struct{ now atomic.Pointer[Authority] }
 
-// NewCurrentAuthority returns a CurrentAuthority that holds a.
+// NewCurrentAuthority returns a CurrentAuthority with its first value.
 func NewCurrentAuthority(a *Authority) *CurrentAuthority {
 	c := &CurrentAuthority{}
 	c.Set(a)

@@ -16,7 +16,7 @@ func endConfig(r *CurrentAuthority) *tls.Config {
 }
 
 // After Set, client and server use the new cookie at the next handshake.
-func TestCurrentAuthority(t *testing.T) {
+func TestNextHandshakeUsesTheNewCookie(t *testing.T) {
 	old, other := mustDerive(t, good, "default"), mustDerive(t, testcookie.Of("other"), "default")
 	server, client := NewCurrentAuthority(old), NewCurrentAuthority(old)
 	serves, dials := endConfig(server), endConfig(client)

@@ -103,8 +103,8 @@ func CheckDir(dir, person string) error {
 	return nil
 }
 
-// WithDir expands a.Creds if it names a directory of "regent cookie creds", or the file creds in one.
-// The directory then gives the servers, and each file that a does not name itself.
+// WithDir expands a.Creds if it names a directory of "regent cookie creds", or the file "creds" there. The
+// directory then supplies the servers, and all files that are not set.
 func (a Access) WithDir() (Access, error) {
 	dir := a.Creds
 	info, err := os.Stat(dir)
@@ -172,7 +172,7 @@ func WriteSecret(path string, data []byte) error {
 	return writeAtomically(path, data, 0o600, os.Rename)
 }
 
-// writeAtomically writes a temporary file and then gives it the name path, so that nobody sees half a file.
+// writeAtomically writes a temporary file and then moves it to path, so that nobody sees half a file.
 func writeAtomically(path string, data []byte, mode fs.FileMode, name func(temporary, path string) error) error {
 	f, err := os.CreateTemp(filepath.Dir(path), "."+filepath.Base(path)+".*")
 	if err != nil {

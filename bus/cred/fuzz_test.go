@@ -7,8 +7,7 @@ import (
 	"testing"
 )
 
-// FuzzCookieFile: the file's content is a cookie, or refused without being
-// shown.
+// FuzzCookieFile checks that a file gives a cookie, or an error that doesn't show the content.
 func FuzzCookieFile(f *testing.F) {
 	for _, text := range []string{"correct horse battery staple", "short\n", "\r\n", "", strings.Repeat("x", cookieBytesMax+1)} {
 		f.Add([]byte(text))

@@ -27,7 +27,7 @@ func mustLogin(t *testing.T, a *Authority) *Login {
 	return l
 }
 
-func TestLoginIsOfItsAppsAccount(t *testing.T) {
+func TestAppLoginBelongsToTheAppAccount(t *testing.T) {
 	a := mustDerive(t, good, "default")
 	later := mustDerive(t, testcookie.Of("other"), "default")
 	for _, a := range []*Authority{a, later} {
@@ -54,9 +54,9 @@ func TestLoginIsOfItsAppsAccount(t *testing.T) {
 	}
 }
 
-// TestAppAccounts: a server tells from the name alone whether an account is that of
+// A server tells from the name alone whether an account is that of
 // an app of this cluster. Anybody may ask for any name.
-func TestAppAccounts(t *testing.T) {
+func TestAppAccountIsRecognizedByName(t *testing.T) {
 	a, other := mustDerive(t, good, "default").Identity(), mustDerive(t, good, "other").Identity()
 	x := a.AppAccount("x")
 	if !a.IsAppAccount(x) || !nkeys.IsValidPublicAccountKey(x) {
@@ -91,7 +91,7 @@ func TestLoginsHaveKeysOfTheirOwn(t *testing.T) {
 }
 
 // The certificate of a login is valid only for a client.
-func TestLoginIsNoServer(t *testing.T) {
+func TestLoginCertificateIsOnlyForClients(t *testing.T) {
 	a := mustDerive(t, good, "default")
 	leaf, err := a.NewLeaf("n1@h")
 	if err != nil {
@@ -155,7 +155,7 @@ func TestLoginFiles(t *testing.T) {
 	if ca, err := os.ReadFile(filepath.Join(dir, FileCA)); err != nil || !pool.AppendCertsFromPEM(ca) {
 		t.Fatalf("ca: %v", err)
 	}
-	// As any client verifies: by the name it dialed, today.
+	// Verify like an ordinary client: with the dialed host name and the current time.
 	leaf, err := a.NewLeaf("n1@h")
 	if err != nil {
 		t.Fatal(err)

@@ -8,9 +8,8 @@ import (
 	"syscall"
 )
 
-// ofSomebodyElse reports whether a file belongs to another user than this process's user and root.
-// Another user could have put the file beside ours, and a node accepts a second cookie
-// automatically.
+// ofSomebodyElse reports whether a file's owner is neither this user nor root. A node accepts a second
+// cookie file automatically, so other users must not be able to plant one.
 func ofSomebodyElse(info fs.FileInfo) bool {
 	st, ok := info.Sys().(*syscall.Stat_t)
 	return ok && st.Uid != 0 && int(st.Uid) != os.Geteuid()

@@ -50,7 +50,7 @@ func listed(p cred.Permissions) string {
 }
 
 // A JetStream domain or an inbox prefix needs other subjects.
-func TestPermissionsElsewhere(t *testing.T) {
+func TestPermissionsFollowDomainAndInboxPrefix(t *testing.T) {
 	p := strings.Join(cred.Least("c", "$JS.hub.API", "_INBOX_me").Publish, " ")
 	for _, want := range []string{"$JS.hub.API.$KV.regent_c.>", "$JS.hub.API.STREAM.CREATE.KV_regent_c"} {
 		if !strings.Contains(p, want) {
@@ -66,7 +66,7 @@ func TestPermissionsElsewhere(t *testing.T) {
 }
 
 // The stanza has no secret keys.
-func TestStanza(t *testing.T) {
+func TestStanzaHasNoSecretKeys(t *testing.T) {
 	c, err := cred.NewCookie(testcookie.Of("stanza"), false)
 	if err != nil {
 		t.Fatal(err)

@@ -176,9 +176,8 @@ func (c *CurrentAuthority) TLSConfig(leaf func(*Authority) (tls.Certificate, err
 	return config
 }
 
-// clientConfig returns a client's configuration that calls now at every handshake. RootCAs of a
-// tls.Config can't be changed later. So VerifyConnection does the check that crypto/tls would do
-// with them.
+// clientConfig returns a client's configuration that calls now() at every handshake. RootCAs of a
+// tls.Config can't be changed later, so VerifyConnection checks the server's certificate.
 func clientConfig(now func() (*Authority, *tls.Certificate, error), admit func(tls.ConnectionState) error) *tls.Config {
 	return &tls.Config{
 		MinVersion:             tls.VersionTLS13,

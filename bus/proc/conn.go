@@ -32,14 +32,14 @@ type conn struct {
 	hidden   bool    // one of the two nodes is hidden
 	openedAt time.Time
 
-	signals  []frame // only in the loopback: wait to be dispatched
+	signals  []frame // loopback only: frames not yet dispatched
 	received position
 	crowded  *mailbox // a crowded mailbox that a recent message went to
 
 	calls     map[Ref]*call
 	links     map[link]bool
 	monitors  map[Ref]monitor     // of processes on the other node
-	monitored map[Ref]*Self       // by the other node, which chose the refs
+	monitored map[Ref]*Self       // processes that the other node monitors, by its refs
 	groups    map[string][]uint64 // serials of the members on the other node
 }
 
@@ -76,8 +76,8 @@ func (c *conn) send(ctx context.Context, f *frame) error {
 	return nil
 }
 
-// signal sends a small frame for the system itself, without waiting for room. It needs no error: a
-// failure ends the connection, which tells everybody concerned.
+// signal sends a small frame for the system itself, even if the window is full. It returns no error: a
+// failure ends the connection with all its calls, links and monitors.
 func (c *conn) signal(f frame) {
 	if c != c.s.loopback {
 		c.stream.sendNow(&f)

@@ -31,11 +31,11 @@ const (
 	opFail      // has failure and text
 	opForget    // the caller no longer waits for the answer
 	opSpawn     // answered with opSpawned or opFail
-	opSpawned   // to is the serial of the new process
+	opSpawned   // frame.to is the serial of the new process
 	opMonitor   // asks for an opDown when the process ends
 	opDemonitor // cancels opMonitor
 	opDown      // text is the reason
-	opLink      // links from and to
+	opLink      // links frame.from and frame.to
 	opUnlink    // removes the link
 	opExit      // an exit signal; text is the reason
 	opGroup     // members join or leave a group
@@ -48,7 +48,7 @@ func (o op) isControl() bool { return o < opSend }
 type flags byte
 
 const (
-	flagLink      flags = 1 << iota // opSpawn: also link the new process with from
+	flagLink      flags = 1 << iota // opSpawn: also link the new process with the sender
 	flagMonitor                     // opSpawn: also monitor the new process under ref
 	flagDirect                      // opExit: sent by Exit, not by the end of a linked process
 	flagHidden                      // opHello, opWelcome: the sender is a hidden node
@@ -209,7 +209,7 @@ type reader struct {
 	bad  bool
 }
 
-// require makes it an error if ok is false. It reports whether there was no error so far.
+// require records an error unless ok. It reports whether there was no error so far.
 func (r *reader) require(ok bool) bool {
 	if !ok {
 		r.bad, r.rest = true, nil

@@ -112,13 +112,13 @@ func TestGlobalNames(t *testing.T) {
 			if d := next[Down](t, ctx, self); d.Reason != NoProc {
 				t.Errorf("%+v", d)
 			}
-			// Its node is silent: no proof, no new holder.
+			// The holder's node is silent. Without a proof of death, the name stays taken.
 			f.cut(n1, n2, true)
 			time.Sleep(5 * time.Second)
 			if _, err := self.RegisterGlobal(ctx, "leader"); !errors.Is(err, ErrNameTaken) {
 				t.Errorf("%v", err)
 			}
-			// Its run is proved to have ended.
+			// Now there is a proof of death for the holder's node.
 			names.mu.Lock()
 			names.ended[b.RunID()] = true
 			names.mu.Unlock()

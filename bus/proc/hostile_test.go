@@ -13,8 +13,8 @@ import (
 	"github.com/regent/regent/policy/node"
 )
 
-// TestPIDs checks that ParsePID and JSON accept only what PID.String prints.
-func TestPIDs(t *testing.T) {
+// ParsePID and JSON accept only what PID.String prints.
+func TestParsePIDAcceptsOnlyThePrintedForm(t *testing.T) {
 	for _, p := range []PID{{}, {n1, "run-1", 1}, {"a@[::1]", "8d5f0e0c-6a3c-4e9e-9a53-9f9cb7f9f2f1", 1<<64 - 1}} {
 		back, err := ParsePID(p.String())
 		if err != nil || back != p {
@@ -64,7 +64,7 @@ func sampleFrames() []frame {
 	}
 }
 
-func TestFrames(t *testing.T) {
+func TestFrameRoundTrip(t *testing.T) {
 	for _, f := range sampleFrames() {
 		b := appendFrame(nil, &f)
 		var back frame
@@ -99,8 +99,8 @@ func FuzzFrame(f *testing.F) {
 	})
 }
 
-// TestGarbage checks that forged and malformed frames change nothing.
-func TestGarbage(t *testing.T) {
+// Forged and malformed frames change nothing.
+func TestForgedFramesChangeNothing(t *testing.T) {
 	inBubble(t, func(t *testing.T, f *fabric) {
 		a, b := f.start(n1), f.start(n2)
 		ctx := t.Context()
@@ -168,13 +168,12 @@ func TestUndecodableFrameEndsConnection(t *testing.T) {
 	})
 }
 
-// TestVersionSkew: a node that speaks a newer version is told so, and calls end
-// with an error that says it.
-func TestVersionSkew(t *testing.T) {
+// A node with a newer protocol version is refused, and gets ErrNewer.
+func TestNewerProtocolVersionIsRefused(t *testing.T) {
 	inBubble(t, func(t *testing.T, f *fabric) {
 		a := f.start(n1)
 		f.start(n2)
-		// n1 hears of n2 as if its own hello were of a newer version.
+		// n1 sends its hello with a newer version number.
 		port := f.ports[n1]
 		f.mu.Lock()
 		skewed := &skew{port}

@@ -35,7 +35,7 @@ type faults struct {
 	delay                 time.Duration // at most
 }
 
-// port is one system at the fabric.
+// port connects one system to the fabric.
 type port struct {
 	f    *fabric
 	name node.Name
@@ -239,7 +239,7 @@ func (f *fabric) heartbeats(hidden ...node.Name) (stop func()) {
 	return func() { cancel(); <-done }
 }
 
-// inBubble runs a test on a clock of its own, with a fabric.
+// inBubble runs a test with a fabric, on the fake clock of synctest.
 func inBubble(t *testing.T, test func(t *testing.T, f *fabric)) {
 	t.Helper()
 	synctest.Test(t, func(t *testing.T) {

@@ -23,8 +23,8 @@ func (s *System) Exit(ctx context.Context, to PID, reason Reason) error {
 	return s.anonymous.Exit(ctx, to, reason)
 }
 
-// Link links two processes: if one ends, the other gets an exit signal (OTP: link/1). This process
-// also gets the signal if other doesn't exist or can't be reached.
+// Link links two processes: if one ends, the other gets an exit signal (OTP: link/1). The caller also gets
+// the signal if the other process doesn't exist or can't be reached.
 func (p *Self) Link(ctx context.Context, other PID) {
 	f := frame{op: opLink}
 	c, err := p.address(ctx, other, &f)

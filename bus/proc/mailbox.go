@@ -53,7 +53,7 @@ type mailbox struct {
 	head         int
 	lastID       uint64
 	count, bytes int       // of the messages that count towards the limit
-	idleSince    time.Time // senders wait, and the reader has taken nothing since then
+	idleSince    time.Time // since when senders wait and the reader takes nothing
 	stuck        bool      // the reader was idle for idleMax
 }
 

@@ -84,7 +84,7 @@ func (s *System) Nodes(t NodeType) []node.Name {
 // peer is another node.
 type peer struct {
 	name node.Name
-	up   NodeUp // as told to the processes; zero: the node is down
+	up   NodeUp // last reported to the processes; zero: the node is down
 
 	heard       bool      // its heartbeats arrive
 	heartbeat   Heartbeat // the latest one

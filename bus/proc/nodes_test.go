@@ -13,7 +13,7 @@ import (
 	"github.com/regent/regent/policy/node"
 )
 
-// expectNodes compares what a system says of its nodes.
+// expectNodes checks the result of s.Nodes.
 func expectNodes(t *testing.T, s *System, typ NodeType, want ...node.Name) {
 	t.Helper()
 	synctest.Wait()
@@ -22,9 +22,9 @@ func expectNodes(t *testing.T, s *System, typ NodeType, want ...node.Name) {
 	}
 }
 
-// TestVisibility pins A-70: visible nodes see each other. Only the nodes that talk to a hidden node
-// see it, and both ends call the connection hidden.
-func TestVisibility(t *testing.T) {
+// Visible nodes see each other. Only the nodes that talk to a hidden node see it, and both ends call the
+// connection hidden.
+func TestHiddenNodeIsSeenOnlyWhenConnected(t *testing.T) {
 	inBubble(t, func(t *testing.T, f *fabric) {
 		a, b := f.start(n1), f.start(n2)
 		c := f.start(n3, func(o *Options) { o.Hidden = true })
@@ -53,7 +53,7 @@ func TestVisibility(t *testing.T) {
 	})
 }
 
-// lateNews says of every node that it is absent, after the node has had time to answer.
+// lateNews reports every node as absent, but only after the node has had time to answer.
 type lateNews struct{ Transport }
 
 func (lateNews) Absent(context.Context, node.Name) bool {
@@ -62,7 +62,7 @@ func (lateNews) Absent(context.Context, node.Name) bool {
 }
 
 // The servers may learn of a node a moment after the node has received a hello.
-func TestLateNewsBreaksNoConnection(t *testing.T) {
+func TestStaleAbsenceReportKeepsConnection(t *testing.T) {
 	inBubble(t, func(t *testing.T, f *fabric) {
 		a := f.start(n1, func(o *Options) { o.Transport = lateNews{o.Transport} })
 		f.start(n2)
@@ -74,8 +74,8 @@ func TestLateNewsBreaksNoConnection(t *testing.T) {
 	})
 }
 
-// TestMonitorNodes pins A-71: only visible nodes unless asked for, once for each
-// call, with type and reason.
+// MonitorNodes reports hidden nodes only on request. Each change is reported once per call, with type and
+// reason.
 func TestMonitorNodes(t *testing.T) {
 	inBubble(t, func(t *testing.T, f *fabric) {
 		a := f.start(n1)
@@ -110,7 +110,7 @@ func TestMonitorNodes(t *testing.T) {
 			if m := next[NodeDown](t, ctx, self); m.Reason != ConnectionClosed {
 				t.Errorf("%+v", m)
 			}
-			// Its heartbeats go on, as after a false alarm.
+			// The node's heartbeats continue, as after a false alarm.
 			next[NodeUp](t, ctx, self)
 			f.kill(n2)
 			a.Lost(n2)
@@ -131,9 +131,9 @@ func TestMonitorNodes(t *testing.T) {
 	})
 }
 
-// TestDisconnect pins A-69: both sides see a NodeDown, with their own reasons;
-// heartbeats don't bring the node back, a message does.
-func TestDisconnect(t *testing.T) {
+// After Disconnect each side gets a NodeDown with its own reason. A message reconnects the nodes, a
+// heartbeat does not.
+func TestDisconnectLastsUntilTheNextMessage(t *testing.T) {
 	for _, talked := range []bool{false, true} {
 		t.Run(fmt.Sprintf("talked=%v", talked), func(t *testing.T) {
 			inBubble(t, func(t *testing.T, f *fabric) {
@@ -181,9 +181,9 @@ func TestDisconnect(t *testing.T) {
 	}
 }
 
-// TestAllow pins A-73: a node connects only with allowed nodes, in both directions. Calls add up,
-// and open connections stay.
-func TestAllow(t *testing.T) {
+// A node connects only with allowed nodes, in both directions. Calls of Allow add up, and open connections
+// stay.
+func TestOnlyAllowedNodesConnect(t *testing.T) {
 	inBubble(t, func(t *testing.T, f *fabric) {
 		a, b, c := f.start(n1), f.start(n2), f.start(n3)
 		ctx := t.Context()
@@ -370,9 +370,9 @@ func TestGroupsConvergeAfterPartition(t *testing.T) {
 	})
 }
 
-// TestTickTime pins A-74: a silent connection ends after 0.75 to 1.25 tick times. Missing
-// heartbeats are noticed after Options.Suspicion, however long the tick time is.
-func TestTickTime(t *testing.T) {
+// A silent connection ends after 0.75 to 1.25 tick times. Missing heartbeats are noticed after
+// Options.Suspicion, however long the tick time is.
+func TestSilentConnectionEndsAfterTickTime(t *testing.T) {
 	for _, tick := range []time.Duration{2 * time.Second, 8 * time.Second, 45 * time.Second} {
 		t.Run(tick.String(), func(t *testing.T) {
 			inBubble(t, func(t *testing.T, f *fabric) {
@@ -382,7 +382,7 @@ func TestTickTime(t *testing.T) {
 					t.Fatal(err)
 				}
 				time.Sleep(100 * time.Millisecond)          // until n1 has the confirmation
-				a.Heard(Heartbeat{Node: n2, RunID: "once"}) // and never again
+				a.Heard(Heartbeat{Node: n2, RunID: "once"}) // the only heartbeat
 				begin := time.Now()
 				inProcess(t, a, func(ctx context.Context, self *Self) {
 					self.MonitorNodes(Visible, true)

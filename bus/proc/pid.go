@@ -13,7 +13,7 @@ import (
 // process: 1 to 64 characters of A-Za-z0-9_-.
 type RunID string
 
-const runIDMax = 64 // bytes; the same limit as for an agent in heartbeats
+const runIDMax = 64 // bytes; the same limit as in heartbeats
 
 func (id RunID) check() error {
 	if s := string(id); s == "" || len(s) > runIDMax || node.Token(s) != s {

@@ -40,8 +40,8 @@ func adder(ctx context.Context, self *Self) error {
 	}
 }
 
-// TestRequestFails: a process answers a call with an error, and runs on.
-func TestRequestFails(t *testing.T) {
+// A process answers a call with an error, and runs on.
+func TestProcessCanAnswerWithAnError(t *testing.T) {
 	inBubble(t, func(t *testing.T, f *fabric) {
 		a := f.start(n1)
 		pid := startProcess(t, f.start(n2), "", func(ctx context.Context, self *Self) error {
@@ -150,7 +150,7 @@ func exits(r Reason) func(error) bool {
 	return func(got error) bool { e, ok := errors.AsType[*ExitError](got); return ok && e.Reason == r }
 }
 
-func TestBuiltIn(t *testing.T) {
+func TestBuiltInFunctions(t *testing.T) {
 	inBubble(t, func(t *testing.T, f *fabric) {
 		a, _ := f.start(n1), f.start(n2)
 		ctx := t.Context()
@@ -520,7 +520,7 @@ func TestMailboxPolicies(t *testing.T) {
 			time.Sleep(time.Second)
 			synctest.Wait()
 			if c.full == FullDropOld {
-				c.want = c.want[1:] // the call took the place of one more
+				c.want = c.want[1:] // the call has pushed out one more message
 			}
 			if !slices.Equal(got, c.want) {
 				t.Errorf("policy %d: got %v, expected %v", c.full, got, c.want)
@@ -564,8 +564,9 @@ func TestLocalNames(t *testing.T) {
 	})
 }
 
-// TestNameOfTheNextProcess: a process that has given up its name does not take it along when it ends.
-func TestNameOfTheNextProcess(t *testing.T) {
+// A process gives up its name, and a second process registers it. The name must survive the end of the
+// first process.
+func TestNameSurvivesTheEndOfItsFormerHolder(t *testing.T) {
 	inBubble(t, func(t *testing.T, f *fabric) {
 		a := f.start(n1)
 		inProcess(t, a, func(_ context.Context, self *Self) {
@@ -614,8 +615,8 @@ func (upper) Decode(data []byte, v any) error {
 	return nil
 }
 
-// TestSenderKeepsItsBytes checks that a sender may change its buffer after Send.
-func TestSenderKeepsItsBytes(t *testing.T) {
+// A sender may change its buffer after Send.
+func TestSenderMayReuseItsBuffer(t *testing.T) {
 	inBubble(t, func(t *testing.T, f *fabric) {
 		a := f.start(n1)
 		inProcess(t, a, func(ctx context.Context, self *Self) {
@@ -629,8 +630,8 @@ func TestSenderKeepsItsBytes(t *testing.T) {
 	})
 }
 
-// TestWindow checks that a fast sender waits, and that no message is lost.
-func TestWindow(t *testing.T) {
+// A fast sender waits, and that no message is lost.
+func TestFullWindowBlocksTheSender(t *testing.T) {
 	inBubble(t, func(t *testing.T, f *fabric) {
 		a, b := f.start(n1), f.start(n2)
 		f.setFaults(faults{delay: 10 * time.Millisecond})
@@ -654,7 +655,7 @@ func TestWindow(t *testing.T) {
 			if sum, err := Call[int](ctx, self, pid, nil); err != nil || sum != n {
 				t.Errorf("%d of %d, %v", sum, n, err)
 			}
-			// With nobody at the other end a sender waits no longer than ctx.
+			// If the receiver is unreachable, a sender waits only until ctx ends.
 			f.cut(n1, n2, true)
 			short, cancel := context.WithTimeout(ctx, 500*time.Millisecond)
 			defer cancel()

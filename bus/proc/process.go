@@ -64,7 +64,7 @@ type Self struct {
 	links       map[PID]*conn
 	monitors    map[Ref]*conn
 	monitoredBy map[returnAddress]bool
-	callers     map[returnAddress]bool // wait for an answer from this process
+	callers     map[returnAddress]bool // callers that wait for an answer
 }
 
 // PID returns the PID of the process (OTP: self/0).

@@ -16,10 +16,10 @@ import (
 	"github.com/regent/regent/policy/node"
 )
 
-// TestGuarantees injects faults while three nodes talk. Messages must arrive in order, at most
+// TestDeliveryGuaranteesHoldUnderFaults injects faults while three nodes talk. Messages must arrive in order, at most
 // once, and never for or from an earlier run. Every call must end. A message may be lost only if
 // its sender gets an error or a Down.
-func TestGuarantees(t *testing.T) {
+func TestDeliveryGuaranteesHoldUnderFaults(t *testing.T) {
 	runs := 0
 	rapid.Check(t, func(rt *rapid.T) {
 		if runs++; testing.Short() && runs > 15 {
@@ -49,7 +49,7 @@ type trial struct {
 	seed               uint64
 	lose, repeat, swap int
 	delay              time.Duration
-	pace, old          int // how frames gather; which node reads no batches, 3: all do
+	pace, old          int // pace: index in paces; old: the node that can't read batches, 3 for none
 	burst              int // messages without a pause
 	events             []int
 }
@@ -76,7 +76,7 @@ type checker struct {
 	down     map[[2]PID]bool
 	runs     map[PID]map[node.Name]RunID // the latest run of each node that a process has heard
 	former   map[PID]map[RunID]bool
-	calls    int // that have not ended
+	calls    int // calls still running
 	failures []string
 }
 
@@ -92,7 +92,7 @@ func (c *checker) count(n int) {
 	c.calls += n
 }
 
-// call asks a sink who it is.
+// call asks a receiving process for its PID.
 func (c *checker) call(ctx context.Context, self *Self, to Dest) (PID, error) {
 	c.count(1)
 	defer c.count(-1)
@@ -252,7 +252,7 @@ func (x trial) populate(s *System, nodes []node.Name, c *checker, rng *rand.Rand
 // talking is how long the senders send. Every run is longer.
 const talking = 25 * time.Second
 
-// bubbleStart is when every bubble's clock begins.
+// bubbleStart is the start time of the fake clock of synctest.
 var bubbleStart = time.Date(2000, 1, 1, 0, 0, 0, 0, time.UTC)
 
 // talk monitors the sink of a node, and sends until a Down arrives or the time is up.
@@ -299,14 +299,12 @@ func (x trial) talk(ctx context.Context, self *Self, n node.Name, c *checker, rn
 			_, _ = c.call(ctx, self, sink)
 		}
 		if number%x.burst == 0 {
-			// Not beyond the end of the process: the last pause may begin late, behind
-			// a send and a call that waited.
+			// The pause must end with the process. It may begin late, after a slow send and a slow call.
 			sleep(ctx, time.Duration(x.burst*rng.IntN(150))*time.Millisecond)
 		}
 	}
 	self.Demonitor(ref)
-	// Without a monitor nobody would tell of what is lost from now on, nor of
-	// what was lost just before.
+	// Without the monitor, no Down reports the loss of the last messages. So the checker must allow it.
 	c.mu.Lock()
 	c.down[pair] = true
 	c.mu.Unlock()

@@ -108,7 +108,7 @@ func (c *conn) receiveBatch(batch []byte) position {
 	return f.ack
 }
 
-// yield lets others have mu, so that a long batch doesn't delay the heartbeats.
+// yield briefly unlocks mu, so that a long batch doesn't delay the heartbeats.
 func (s *System) yield() {
 	s.mu.Unlock()
 	s.mu.Lock()

@@ -56,7 +56,7 @@ type stream struct {
 	err error // why the stream has ended
 
 	queued, sent, acked position
-	queue               []*batch      // the frames between sent and queued
+	queue               []*batch      // frames that are queued but not yet sent
 	gatherTimer         *time.Timer   // makes the last batch due
 	room                chan struct{} // closed by the next acknowledgement; nil: nobody waits
 

@@ -61,9 +61,9 @@ func numbered(n, size int) Raw {
 	return binary.BigEndian.AppendUint32(make([]byte, 0, size), uint32(n))[:size]
 }
 
-// TestBatches checks that a fast sender uses few large messages that the server accepts, and keeps
+// A fast sender uses few large messages that the server accepts, and keeps
 // the order. A single message must be sent at once.
-func TestBatches(t *testing.T) {
+func TestFastSenderSendsBatchesInOrder(t *testing.T) {
 	for _, size := range []int{4, 100, 5000, 60_000} {
 		inBubble(t, func(t *testing.T, f *fabric) {
 			var out *tapped
@@ -268,9 +268,9 @@ func (nowhere) Send(node.Name, []byte) error           { return nil }
 func (nowhere) Absent(context.Context, node.Name) bool { return true }
 func (nowhere) MaxFrame() int                          { return 1 << 20 }
 
-// TestBrokenBatch: a batch that can't be read ends its connection, and so do
-// frames in it that belong to no or another connection.
-func TestBrokenBatch(t *testing.T) {
+// An unreadable batch ends its connection. So does a batch with a frame that doesn't belong to that
+// connection.
+func TestBrokenBatchEndsConnection(t *testing.T) {
 	ok := frame{op: opSend, conn: 1, number: 1, to: 1}
 	for name, b := range map[string][]byte{
 		"another connection": sampleBatch(1, ok, frame{op: opSend, conn: 2, number: 2}),
@@ -307,7 +307,7 @@ func (*pipe) MaxFrame() int                          { return 1 << 20 }
 // BenchmarkSend measures the sender and the receiver of a one-way message, without NATS.
 func BenchmarkSend(b *testing.B) { benchmarkSend(b, defaultPace) }
 
-// BenchmarkSendAlone is the same to a node that reads no batches.
+// BenchmarkSendAlone is like BenchmarkSend, without batches.
 func BenchmarkSendAlone(b *testing.B) { benchmarkSend(b, unbatched) }
 
 func benchmarkSend(b *testing.B, p pace) {

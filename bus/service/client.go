@@ -205,7 +205,7 @@ func (c Client) watchQuorum(ctx context.Context, n node.Name, giveUp context.Can
 		if ctx.Err() != nil {
 			return ok
 		}
-		if ok = err != nil || doc.Quorum.OK; ok { // repeat deals with a node that does not answer
+		if ok = err != nil || doc.Quorum.OK; ok { // repeat() handles a node that does not answer
 			lastOK = time.Now()
 		} else if time.Since(lastOK) > QuorumMax {
 			giveUp(ErrNoQuorum)

@@ -71,7 +71,7 @@ type Service struct {
 	instanceMu sync.Mutex
 	instance   micro.Service
 
-	statusMu sync.Mutex // held to encode a status: that of a large cluster needs much CPU time
+	statusMu sync.Mutex // held to encode a status, which is expensive in a large cluster
 
 	mu      sync.Mutex
 	running map[quota]int
@@ -198,7 +198,7 @@ func (s *Service) receiveFromLogin(verb string, m *nats.Msg) {
 func (s *Service) limitRate(q quota) error {
 	limit := commandsPerSecond
 	switch q.verb {
-	case VerbRecord: // only the cookie may use it, and the command would run without its record
+	case VerbRecord: // needs the cookie; a limit would leave commands out of the history
 		return nil
 	case VerbStatus:
 		limit = statusPerSecond

@@ -30,8 +30,7 @@ const testCluster bus.Cluster = "default"
 
 type handler func(context.Context, Call) (any, error)
 
-// startServer runs a real server until the test ends, and checks afterwards
-// that nothing is left.
+// startServer runs a real server until the test ends, and then checks for leaks.
 func startServer(t *testing.T) *server.Server {
 	t.Helper()
 	t.Cleanup(func() { goleak.VerifyNone(t) })
@@ -91,7 +90,7 @@ func client(t *testing.T, s *server.Server) Client {
 	return Client{Conn: dial(t, s).NATS(), Cluster: testCluster}
 }
 
-// patient is a context that ends before a hanging test does.
+// patient returns a context with a timeout, so that a test fails instead of hanging.
 func patient(t *testing.T) context.Context {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(t.Context(), 30*time.Second)
@@ -243,7 +242,7 @@ func (b blocking) Do(ctx context.Context, c Call) (any, error) {
 	return nil, ctx.Err()
 }
 
-func TestBlockedStartsHoldNothingUp(t *testing.T) {
+func TestBlockedStartsDelayNoOtherRequest(t *testing.T) {
 	s := startServer(t)
 	b := blocking{make(chan struct{}, parallelMax)}
 	svc, _ := serve(t, s, "a@h", b.Do)
@@ -286,7 +285,7 @@ func TestStoppedServiceIsGone(t *testing.T) {
 		if errors.Is(err, ErrNoNode) {
 			break
 		}
-		// Until the server has read the end of the subscription.
+		// The node answers CodeUnavailable until the server has removed the subscription.
 		if e, ok := errors.AsType[*Error](err); !ok || e.Code != CodeUnavailable {
 			t.Fatalf("%v", err)
 		}
@@ -296,7 +295,7 @@ func TestStoppedServiceIsGone(t *testing.T) {
 	}
 }
 
-func TestNoNode(t *testing.T) {
+func TestCallWithoutReceiverReturnsErrNoNode(t *testing.T) {
 	s := startServer(t)
 	serve(t, s, "a@h", handler(echo))
 	c := client(t, s)
@@ -312,7 +311,7 @@ func TestNoNode(t *testing.T) {
 	}
 }
 
-func TestUnansweredIsAnErrorOfItsOwn(t *testing.T) {
+func TestMissingReplyReturnsErrUnanswered(t *testing.T) {
 	s := startServer(t)
 	b := blocking{make(chan struct{}, 10)}
 	_, conn := serve(t, s, "a@h", b.Do)
@@ -324,7 +323,7 @@ func TestUnansweredIsAnErrorOfItsOwn(t *testing.T) {
 		t.Errorf("deadline: %v", err)
 	}
 
-	// Without a deadline: the node's end is noticed.
+	// A call without a deadline must notice that the node has ended.
 	lost := make(chan error, 1)
 	patience := patient(t)
 	go func() { lost <- c.Call(patience, "a@h", Request{Verb: VerbStart, App: "x"}, nil) }()
@@ -350,8 +349,8 @@ func TestRestartedNodeIsNoticed(t *testing.T) {
 	defer pinged.Unsubscribe()
 	go func() { lost <- c.Call(patience, "a@h", Request{Verb: VerbStart, App: "x"}, nil) }()
 	<-b.entered
-	// The second ping shows that the first life has answered the first one; the
-	// second life answers the others.
+	// The second ping shows that the old node process has answered the first ping. The restarted node answers
+	// all later pings.
 	for range 2 {
 		if _, err := pinged.NextMsgWithContext(patience); err != nil {
 			t.Fatal(err)
@@ -416,7 +415,7 @@ func discovered(t *testing.T, c Client) string {
 	return strings.Join(lines, ", ")
 }
 
-func TestDiscoverNobody(t *testing.T) {
+func TestDiscoverWithoutNodesIsEmpty(t *testing.T) {
 	s := startServer(t)
 	if found, err := client(t, s).Discover(patient(t)); err != nil || len(found) != 0 {
 		t.Errorf("%v, %v", found, err)
@@ -462,7 +461,7 @@ func TestRequestsSurviveAChangeOfSession(t *testing.T) {
 	}
 }
 
-func TestReplies(t *testing.T) {
+func TestRepliesAreObjectsWithASchema(t *testing.T) {
 	for _, tt := range []struct {
 		reply any
 		want  string
@@ -484,9 +483,9 @@ func TestReplies(t *testing.T) {
 	}
 }
 
-// TestLargeReplies: they are compressed for whoever asks for it. Anybody else is told how
-// to ask.
-func TestLargeReplies(t *testing.T) {
+// Large replies are compressed if the client asks for that. Other clients get an error that says how to
+// ask.
+func TestLargeRepliesAreCompressedOnRequest(t *testing.T) {
 	s := startServer(t)
 	text := strings.Repeat("x", 2<<20)
 	serve(t, s, "a@h", handler(func(context.Context, Call) (any, error) {
@@ -520,7 +519,7 @@ func TestRefusalOfAnOlderNode(t *testing.T) {
 	}
 }
 
-func TestSemanticVersion(t *testing.T) {
+func TestServiceVersionIsAlwaysSemantic(t *testing.T) {
 	s := startServer(t)
 	for in, want := range map[string]string{
 		"1.2.3": "1.2.3", "v1.2.3": "1.2.3", "v1.2.3-rc.1+abc": "1.2.3-rc.1+abc", "1.2.3-0": "1.2.3-0",
@@ -558,8 +557,8 @@ func TestOneLoginCannotBlockOthers(t *testing.T) {
 	}
 }
 
-// TestRepeatedRequest: a node does a request once, however often it is sent, unless it could not.
-func TestRepeatedRequest(t *testing.T) {
+// A node carries out a repeated request only once. It tries again only after CodeUnavailable.
+func TestRepeatedRequestRunsOnce(t *testing.T) {
 	s := startServer(t)
 	entered, ready, first := make(chan int, 9), make(chan struct{}), make(chan bool, 9)
 	var times atomic.Int64
@@ -612,8 +611,8 @@ func TestRepeatedRequest(t *testing.T) {
 	}
 }
 
-// A request that was refused before the node looked at it is written down when it is done.
-func TestRefusedRequestIsNotNoted(t *testing.T) {
+// A busy node refuses a request. The retry must count as the first, so that it gets into the history.
+func TestRetryAfterBusyCountsAsFirstRequest(t *testing.T) {
 	s := startServer(t)
 	first, release := make(chan bool, 2*parallelMax), make(chan struct{})
 	serve(t, s, "a@h", handler(func(ctx context.Context, c Call) (any, error) {
@@ -639,8 +638,8 @@ func TestRefusedRequestIsNotNoted(t *testing.T) {
 	}
 }
 
-// Nobody fills the memory of a node with names of requests.
-func TestNamesOfRequestsAreBounded(t *testing.T) {
+// Clients can't fill the memory of a node with request IDs.
+func TestMemoryForRequestIDsIsLimited(t *testing.T) {
 	s := startServer(t)
 	svc, _ := serve(t, s, "a@h", handler(func(context.Context, Call) (any, error) { return nil, nil }))
 	c := client(t, s)

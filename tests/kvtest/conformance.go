@@ -23,7 +23,7 @@ type Store interface {
 	Watch(ctx context.Context, deliver func(policy.View)) error
 }
 
-// Adapter is a store under test, with what the suite does to it.
+// Adapter is a store under test, with functions that inject faults.
 type Adapter struct {
 	Store
 
@@ -38,7 +38,7 @@ type Adapter struct {
 // timers takes up to 9 s.
 const patience = 30 * time.Second
 
-// Conformance checks that the stores from open keep the contract of package kv. Every test gets its
+// Conformance checks that a store keeps the contract of package kv. Every test calls open to get its
 // own store.
 func Conformance(t *testing.T, open func(t *testing.T) Adapter) {
 	tests := []struct {

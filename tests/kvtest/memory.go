@@ -25,7 +25,7 @@ const (
 // ErrNoAnswer comes with every OutcomeUnknown and every failed Read.
 var ErrNoAnswer = errors.New("no answer (injected)")
 
-// Memory is a store of cells in memory. Use New to make one. Its methods may be called from any
+// Memory is a store of records in memory. Use New to make one. Its methods may be called from any
 // goroutine.
 type Memory struct {
 	mu       sync.Mutex
@@ -75,7 +75,7 @@ func (m *Memory) change(f func()) {
 // Script lets f choose the fault of every CAS from now on. nil ends that.
 func (m *Memory) Script(f func(policy.Write) Fault) { m.change(func() { m.script = f }) }
 
-// Stale makes reads return the state lag revisions ago, like a leader that was cut off.
+// Stale makes reads lag by the given number of revisions, like a leader that was cut off.
 func (m *Memory) Stale(lag int) { m.change(func() { m.lag = lag }) }
 
 // Deaf makes watches miss all changes while it is on. They notice that at the next change that they
@@ -200,7 +200,7 @@ func (m *Memory) ReadThrough(ctx context.Context, key policy.Key, _ bool) (polic
 	return m.Read(ctx, key)
 }
 
-// Read returns the cell of key, or an older value if reads are stale.
+// Read returns the record of key, or an older value if reads are stale.
 func (m *Memory) Read(ctx context.Context, key policy.Key) (policy.Record, error) {
 	m.mu.Lock()
 	defer m.mu.Unlock()

@@ -32,7 +32,7 @@ func session(n string, id string, expect policy.Revision) policy.Write {
 	return policy.Write{Record: policy.Record{Key: policy.NodeKey("n1@h"), Node: rec}, Expect: expect, ID: id}
 }
 
-func TestUnknownOutcomesLandNotAtAllAtOnceOrLate(t *testing.T) {
+func TestUnansweredWriteIsLostAppliedOrLate(t *testing.T) {
 	key := policy.NodeKey("n1@h")
 	tests := []struct {
 		fault          kvtest.Fault
@@ -75,7 +75,7 @@ func TestALateWriteIsVoidedByALaterOne(t *testing.T) {
 	}
 }
 
-func TestStaleReads(t *testing.T) {
+func TestStaleReadsReturnOlderValues(t *testing.T) {
 	m := kvtest.New()
 	for i, s := range []string{"a", "b", "c"} {
 		if _, outcome, _ := m.CAS(t.Context(), session(s, s, policy.Revision(i))); outcome != policy.OutcomeOK {
@@ -105,7 +105,7 @@ func TestRollbackTakesBackWritesAndGivesTheirRevisionsAgain(t *testing.T) {
 	}
 }
 
-func TestDownAndUpAgain(t *testing.T) {
+func TestWatchRecoversAfterAnOutage(t *testing.T) {
 	m := kvtest.New()
 	w := kvtest.Observe(t, m)
 	w.Await(t, "a snapshot", func(o kvtest.Observed) bool { return o.Snapshots == 1 })
@@ -118,7 +118,7 @@ func TestDownAndUpAgain(t *testing.T) {
 	w.Await(t, "another snapshot", func(o kvtest.Observed) bool { return o.Snapshots == 2 })
 }
 
-func TestDamageIsSeen(t *testing.T) {
+func TestWatchReportsADamagedRecord(t *testing.T) {
 	m := kvtest.New()
 	w := kvtest.Observe(t, m)
 	rev := m.Damage(policy.AppKey("app"), "deleted")

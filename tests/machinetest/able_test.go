@@ -20,7 +20,7 @@ func (c *cluster) without(name node.Name) {
 }
 
 // Nobody waits for a node that can't run the app, and that node never claims the app.
-func TestNodeWithoutTheCommand(t *testing.T) {
+func TestNodeWithoutTheCommandIsSkipped(t *testing.T) {
 	start := func(without node.Name, nodes ...string) *cluster {
 		c := newCluster(t, "n1@h", "n2@h", "n3@h")
 		c.spec.Groups = [][]node.Name{{"n1@h"}, {"n2@h"}}
@@ -50,7 +50,7 @@ func TestNodeWithoutTheCommand(t *testing.T) {
 
 // A node that can't write its state file can't start an app. It gives up an app that can't start
 // there, and takes none from others.
-func TestNodeWithAFullDisk(t *testing.T) {
+func TestNodeWithAFullDiskStartsNoApp(t *testing.T) {
 	t.Run("standby", func(t *testing.T) {
 		c := threeNodes(t, often, "n1", "n2", "n3")
 		c.node("n2").diskFull = true
@@ -87,7 +87,7 @@ func TestNodeWithAFullDisk(t *testing.T) {
 }
 
 // Nobody waits for a better node that never leaves its barrier.
-func TestNodeThatStaysInItsBarrier(t *testing.T) {
+func TestNodeStuckInItsBarrierIsNotWaitedFor(t *testing.T) {
 	c := newCluster(t, "n1@h", "n2@h", "n3@h")
 	c.node("n1").sync = &machine.Sync{Mandatory: []node.Name{"gone@h"}, Timeout: policy.Infinite, Defined: true}
 	for _, n := range c.nodes {
@@ -100,7 +100,7 @@ func TestNodeThatStaysInItsBarrier(t *testing.T) {
 }
 
 // After a failed start a standby is left out for a while, not for ever.
-func TestFailedStartIsForgiven(t *testing.T) {
+func TestFailedStartExcludesANodeOnlyForAWhile(t *testing.T) {
 	c := threeNodes(t, often, "n1", "n2", "n3")
 	c.node("n2").failStart = 1
 	c.node("n1").kill()

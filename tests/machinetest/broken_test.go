@@ -19,7 +19,7 @@ func TestWaitForANodeWhoseStartFailedEnds(t *testing.T) {
 	c.runsOn(t, "n2")
 }
 
-// B-7: --start and -eval still count after a stop and a start by command.
+// --start and -eval still count after a stop and a start by command (B-7).
 func TestNextNodeTriesAfterAStopAndAStart(t *testing.T) {
 	for _, flag := range []string{"--start", "-eval"} {
 		t.Run(flag, func(t *testing.T) {

@@ -10,7 +10,7 @@ import (
 
 // A caller gives a command to a node that is cut off, and goes away. The node must not carry out
 // the command an hour later, when the cut heals.
-func TestCallerLeavesACutOffNode(t *testing.T) {
+func TestCutOffNodeDropsACommandWhoseCallerLeft(t *testing.T) {
 	t.Run("takeover", func(t *testing.T) {
 		c := threeNodes(t, often, "n1", "n2", "n3")
 		n3 := c.node("n3")
@@ -46,7 +46,7 @@ func TestCallerLeavesACutOffNode(t *testing.T) {
 
 // A node that has lost its view of the records reads the record first. Only then may it answer that
 // there is nothing to do.
-func TestCommandAtANodeWithAnOldMirror(t *testing.T) {
+func TestOutdatedNodeReadsTheRecordBeforeItAnswers(t *testing.T) {
 	behind := func(n *testNode) {
 		n.deaf = true
 		n.step(machine.Viewed{View: policy.View{Lost: "reconnecting"}})
@@ -143,7 +143,7 @@ func TestTakeoverBeforeAStartEndsWithItsCaller(t *testing.T) {
 	})
 }
 
-// n3 has missed a change, so its mirror already has what the rollback asks for.
+// n3 has missed a change, so its outdated copy of the records already matches the rollback.
 func TestRollbackAtACutOffNodeIsGivenUp(t *testing.T) {
 	c := clusterWith(t, distributedApp(myappSpec))
 	c.bootAll()
@@ -170,7 +170,7 @@ func TestStartWithAFullDiskIsAnswered(t *testing.T) {
 	}
 }
 
-// a node that does not run the app only remembers the permission. Here the first start waits
+// A node that does not run the app only remembers the permission. Here the first start waits
 // for n1.
 func TestPermitFalseAtAStandbyIsAnsweredAtOnce(t *testing.T) {
 	c := clusterWith(t, distributedApp(myappSpec))
@@ -270,7 +270,7 @@ func TestGivenUpApplyMayStillBeDone(t *testing.T) {
 	c.wantInTrace("the command may still take effect")
 }
 
-func TestTakeoverAtANodeThatWasForbiddenMeanwhile(t *testing.T) {
+func TestTakeoverFailsIfThePermissionIsWithdrawn(t *testing.T) {
 	c := threeNodes(t, often, "n1", "n2")
 	c.node("n1").slowStop = 5 * time.Second
 	c.node("n2").call(machine.Command{Verb: machine.VerbTakeover, App: "myapp"})

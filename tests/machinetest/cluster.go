@@ -130,7 +130,7 @@ func (c *cluster) newID() string {
 	return fmt.Sprintf("id%03d", c.ids)
 }
 
-// boot starts a new life of a node.
+// boot starts a new node process.
 func (n *testNode) boot() {
 	c := n.c
 	n.agent = policy.Nonce("agent-" + c.newID())
@@ -207,7 +207,7 @@ func (c *cluster) keys() []policy.Key {
 	return ks
 }
 
-// kill sends SIGKILL to the agent. Its apps die with it.
+// kill sends SIGKILL to the node process. Its apps die with it.
 func (n *testNode) kill() {
 	n.m = nil
 	for _, r := range n.runs {
@@ -239,7 +239,7 @@ func (n *testNode) step(ev machine.Input) {
 	n.c.t.Fatalf("%s: never comes to rest\n%s", n.name, n.c.trace.String())
 }
 
-// later queues an event for the present life of the node.
+// later queues an event for the current node process.
 func (n *testNode) later(ev machine.Input) {
 	m := n.m
 	n.c.queue = append(n.c.queue, func() {
@@ -375,7 +375,7 @@ func (n *testNode) write(a machine.Write) {
 // byNewer marks records that an old node must not touch.
 const byNewer policy.Extra = `{"v":2}`
 
-// reads returns a cell as the node's version reads it.
+// reads returns a record as the node's version reads it.
 func (n *testNode) reads(cell policy.Record) policy.Record {
 	if n.old && cell.App != nil && cell.App.Extra == byNewer {
 		return policy.Record{Key: cell.Key, Rev: cell.Rev, Newer: true}
@@ -393,12 +393,12 @@ func (c *cluster) put(cell policy.Record) {
 	}
 }
 
-// at delivers an event after d, if this life still runs.
+// at delivers an event after d, if this node process still runs.
 func (n *testNode) at(d time.Duration, ev machine.Input) {
 	n.after(d, func() { n.step(ev) })
 }
 
-// after calls do after d, if this life still runs.
+// after calls the function after d, if this node process still runs.
 func (n *testNode) after(d time.Duration, do func()) {
 	m, due := n.m, n.c.now.Add(d)
 	var wait func()

@@ -72,7 +72,7 @@ func TestPausesDoNotHideACrashLoop(t *testing.T) {
 }
 
 // A restart that fails counts as a crash. The node tries again, up to the limit.
-func TestRestartThatFails(t *testing.T) {
+func TestFailedRestartCountsAsACrash(t *testing.T) {
 	c := threeNodes(t, often, "n1", "n2", "n3")
 	c.node("n1").failStart = 1
 	c.node("n1").crash("", false)
@@ -89,7 +89,7 @@ func TestRestartThatFails(t *testing.T) {
 }
 
 // With "on_crash_loop: stop", an app whose restarts fail does not move to another node.
-func TestRestartsThatFailStopIt(t *testing.T) {
+func TestFailedRestartsObeyOnCrashLoopStop(t *testing.T) {
 	c := threeNodesWith(t, func(s *policy.Spec) { s.OnCrashLoop = policy.CrashStop }, often, "n1", "n2", "n3")
 	c.node("n1").failStart = 10
 	c.node("n1").crash("", false)
@@ -99,8 +99,8 @@ func TestRestartsThatFailStopIt(t *testing.T) {
 	}
 }
 
-// A takeover command does not wait for the Timeout of a dead owner.
-func TestTakeoverFromTheDead(t *testing.T) {
+// A takeover command does not wait for the failover timeout of a dead owner.
+func TestTakeoverFromADeadOwnerSkipsTheTimeout(t *testing.T) {
 	c := threeNodesWith(t, func(s *policy.Spec) { s.Timeout = policy.Infinite }, often, "n1", "n2", "n3")
 	c.node("n1").kill()
 	c.run(20 * time.Second)
@@ -123,7 +123,7 @@ func TestRefusedTakeoverIsForgotten(t *testing.T) {
 }
 
 // The store's answer to "the app runs" is lost. This must not change what happens after a crash.
-func TestAnswerToRunningIsLost(t *testing.T) {
+func TestLostAnswerDoesNotChangeCrashHandling(t *testing.T) {
 	c := threeNodes(t, often)
 	n := c.node("n1")
 	n.slowStart = 100 * time.Millisecond
@@ -141,7 +141,7 @@ func TestAnswerToRunningIsLost(t *testing.T) {
 
 // Two nodes get a takeover command at the same time, while the old instance stops slowly. The later
 // command wins, and then the app stays there.
-func TestTwoTakeoversAtOnce(t *testing.T) {
+func TestLaterOfTwoTakeoversWins(t *testing.T) {
 	c := threeNodes(t, machine.Restart{}, "n1", "n2", "n3")
 	c.node("n1").slowStop = 5 * time.Second
 	c.node("n2").step(machine.Command{ID: 90, Verb: machine.VerbTakeover, App: "myapp"})
@@ -170,7 +170,7 @@ func TestStartForgetsCrashes(t *testing.T) {
 }
 
 // Status must not show an app as running while it waits for its restart after a crash.
-func TestStatusBetweenCrashAndRestart(t *testing.T) {
+func TestCrashedAppIsNotShownAsRunning(t *testing.T) {
 	c := threeNodes(t, machine.Restart{Max: 3, Within: time.Hour, Backoff: 5 * time.Minute}, "n1", "n2", "n3")
 	for _, want := range []status.AppState{status.AppRunning, status.AppStarting} {
 		for _, n := range c.nodes {
@@ -209,8 +209,8 @@ func TestNoTakeoverByANodeThatTheFailedStartHasEnded(t *testing.T) {
 	}
 }
 
-// A permanent app can't start on n1, so n1 exits. Its supervisor starts it again within the Timeout,
-// as the unit in docs/operations.md does. The next node must still get its turn (A-22, B-7).
+// A permanent app can't start on n1, so n1 exits. Its supervisor starts it again within the failover
+// timeout, as the unit in docs/operations.md does. The next node must still get its turn (A-22, B-7).
 func TestRestartedNodeDoesNotStarveTheStandbys(t *testing.T) {
 	withAndWithout(t, "a supervisor", func(t *testing.T, supervised bool) {
 		app := startedAtBoot(distributedApp(myappSpec))
@@ -234,7 +234,7 @@ func TestRestartedNodeDoesNotStarveTheStandbys(t *testing.T) {
 
 // A permanent app can't start on n1, so n1 exits. The operator moves the app to n2. Then n1's
 // supervisor starts n1 again.
-func TestFailedNodeDoesNotUndoTheRescue(t *testing.T) {
+func TestFailedNodeDoesNotTakeTheAppBack(t *testing.T) {
 	withAndWithout(t, "Timeout infinity", func(t *testing.T, infinite bool) {
 		app := permanentApp(policy.Timeout(time.Hour))
 		if infinite {
@@ -253,7 +253,7 @@ func TestFailedNodeDoesNotUndoTheRescue(t *testing.T) {
 
 // A permanent app can start only on n3. Either n3 gets its turn (B-7), or the app stays stopped
 // (B-6). The other two nodes must not exit for ever.
-func TestTwoFailingNodesComeToRest(t *testing.T) {
+func TestTwoFailingNodesDoNotKeepExiting(t *testing.T) {
 	c := clusterWith(t, permanentApp(policy.Timeout(5*time.Second)))
 	c.node("n1").failing = []policy.App{"myapp"}
 	c.node("n2").failing = []policy.App{"myapp"}

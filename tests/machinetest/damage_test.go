@@ -31,7 +31,7 @@ func (c *cluster) most(d time.Duration) (most int) {
 }
 
 // An app may take long to stop, for whatever reason. It must not start elsewhere before it is gone.
-func TestDamagedWhileItStops(t *testing.T) {
+func TestDamageDuringAStopStartsNoSecondCopy(t *testing.T) {
 	for name, stop := range map[string]func(c *cluster){
 		"not permitted any more": func(c *cluster) { c.node("n1").call(machine.Command{Verb: machine.VerbPermit, App: "myapp"}) },
 		"its node shuts down":    func(c *cluster) { c.node("n1").call(machine.Command{Verb: machine.VerbShutdown}) },
@@ -120,7 +120,7 @@ func TestDamagedRecordIsRemembered(t *testing.T) {
 }
 
 // All nodes were down. The session record of the dead owner is damaged, and no node remembers it.
-func TestOwnersSessionDamaged(t *testing.T) {
+func TestFailoverDespiteTheOwnersDamagedSession(t *testing.T) {
 	c := threeNodes(t, often, "n1", "n2", "n3")
 	c.runsOn(t, "n1")
 	for _, n := range c.nodes {
@@ -137,7 +137,7 @@ func TestOwnersSessionDamaged(t *testing.T) {
 }
 
 // A node restores its own damaged session record. Its apps keep running.
-func TestOwnSessionDamaged(t *testing.T) {
+func TestNodeRepairsItsOwnSessionRecord(t *testing.T) {
 	c := threeNodes(t, often, "n1", "n2", "n3")
 	c.runsOn(t, "n1")
 	for range 5 {

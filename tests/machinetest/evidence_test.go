@@ -43,7 +43,7 @@ func TestOutdatedRecordGivesNoRight(t *testing.T) {
 }
 
 // An app must never be local on one node and distributed on others.
-func TestLocalAndDistributed(t *testing.T) {
+func TestAppIsNeverBothLocalAndDistributed(t *testing.T) {
 	t.Run("a node that is cut off runs it as a local app", func(t *testing.T) {
 		c := newCluster(t, "n1@h", "n2@h", "n3@h")
 		c.apps = []machine.AppConfig{{App: "myapp", Defined: true, Type: policy.Temporary}}
@@ -89,7 +89,7 @@ func TestLocalAndDistributed(t *testing.T) {
 
 // The power fails after a new specification was applied. The files on the machines still have the
 // old one.
-func TestPowerFailureWithOldFiles(t *testing.T) {
+func TestAppliedSpecBeatsOldFilesAfterAPowerFailure(t *testing.T) {
 	c := newCluster(t, "n1@h", "n2@h", "n3@h")
 	c.conf = func(cfg *machine.Config) { cfg.Apps[0].Start = true }
 	for _, n := range c.nodes {
@@ -156,8 +156,8 @@ func TestNoLocalCopyBesideADistributedOne(t *testing.T) {
 	}
 }
 
-// The record is outdated as above. The node that boots reads it before it hears the node that runs
-// the app.
+// The store has lost the newest value of the app's record. A booting node reads the record before it
+// hears the node that runs the app.
 func TestBootWaitsForHeartbeats(t *testing.T) {
 	c := clusterWith(t, startedAtBoot(distributedApp(myappSpec)))
 	c.bootAll()
@@ -343,7 +343,8 @@ func TestSessionRecordSetBack(t *testing.T) {
 	}
 }
 
-// No revision could ever prove that such a session has ended.
+// The app's record names a session with an impossibly high revision. No session record could ever
+// prove that this session has ended.
 func TestImpossibleSessionRevision(t *testing.T) {
 	for name, change := range map[string]func(*policy.AppRecord){
 		"owner": func(rec *policy.AppRecord) { rec.Owner.Session, rec.Owner.SRev = "garbage", 1<<60 },
@@ -363,7 +364,7 @@ func TestImpossibleSessionRevision(t *testing.T) {
 }
 
 // n3 has restarted with the new file, n1 has not.
-func TestStatusOfAnAppThatBecameLocal(t *testing.T) {
+func TestStatusShowsThatAnAppBecameLocal(t *testing.T) {
 	c := clusterWith(t, distributedApp(baseSpec), distributedApp(specOf("myapp", "n2", "n3")))
 	c.bootAll()
 	c.applyAt("n1", baseSpec)

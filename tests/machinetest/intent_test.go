@@ -10,8 +10,8 @@ import (
 	"github.com/regent/regent/policy/node"
 )
 
-// A node that is cut off gets a command. Its caller goes away, or waits for nothing. When the cut
-// heals later, the command must have no effect.
+// A node that is cut off gets a command. The caller goes away, or waits in vain. When the node
+// reconnects, the command must have no effect.
 func TestCommandsEndWithTheirCallers(t *testing.T) {
 	for name, cmd := range map[string]machine.Command{
 		"stop":     {Verb: machine.VerbStop, App: "myapp", All: true},
@@ -137,7 +137,8 @@ func TestGivenUpCommandKeepsTheFailure(t *testing.T) {
 	}
 }
 
-// A takeover as permanent is given up. The app is still temporary, so its end ends no node.
+// A takeover with the restart type permanent is given up. The app stays temporary, so no node exits
+// when the app ends.
 func TestGivenUpCommandKeepsTheType(t *testing.T) {
 	c := threeNodes(t, machine.Restart{}, "n1", "n2", "n3")
 	n2 := c.node("n2")
@@ -156,7 +157,7 @@ func TestGivenUpCommandKeepsTheType(t *testing.T) {
 }
 
 // A takeover that succeeds is answered with success, however long the old copy needs to stop.
-func TestTakeoverAfterASlowStop(t *testing.T) {
+func TestTakeoverSucceedsAfterASlowStop(t *testing.T) {
 	for _, stop := range []time.Duration{20 * time.Second, 30 * time.Second} {
 		t.Run(stop.String(), func(t *testing.T) {
 			c := threeNodes(t, often, "n1", "n2", "n3")
@@ -173,7 +174,7 @@ func TestTakeoverAfterASlowStop(t *testing.T) {
 	}
 }
 
-// A start at a standby without a quorum is given up. It must not end the Timeout later.
+// A start at a standby without a quorum is given up. It must not end the failover timeout later.
 func TestGivenUpStartKeepsTheTimeout(t *testing.T) {
 	withAndWithout(t, "a start", func(t *testing.T, start bool) {
 		c := awaitingN1(t)

@@ -109,7 +109,7 @@ func (c *cluster) wantInTrace(text string) {
 }
 
 // The app is local for a while. In that time the nodes lose their disks, and later the bucket.
-func TestEpochsGrowOverALocalTime(t *testing.T) {
+func TestEpochsStillGrowAfterTheAppWasLocal(t *testing.T) {
 	c := clusterWith(t, distributedApp(baseSpec), startedAtBoot(distributedApp(myappSpec)))
 	c.bootAll()
 	c.stopAll()
@@ -144,7 +144,8 @@ func TestLocalStartByEvalOutlastsACut(t *testing.T) {
 	c.runsOn(t, "n1")
 }
 
-// The app has become local while n2 was away. n2 gets a session before its mirror shows that.
+// The app has become local while n2 was away. n2 gets a session before its copy of the records shows
+// the change.
 func TestNoClaimByAMirrorFromBeforeTheSession(t *testing.T) {
 	my := specOf("myapp", "n3", "n2")
 	my.Timeout = policy.Timeout(5 * time.Second)

@@ -47,7 +47,7 @@ func TestNewerNodesDoNotWaitForOlderOnes(t *testing.T) {
 
 // Each node is upgraded to a version that computes another digest of the same specification. The
 // specification came from the files or from a command.
-func TestAnotherDigestOfTheSame(t *testing.T) {
+func TestUpgradeThatChangesTheDigestEndsNoNode(t *testing.T) {
 	for name, applied := range map[string]bool{"of the files": false, "applied": true} {
 		t.Run(name, func(t *testing.T) {
 			c := newCluster(t, "n1@h", "n2@h", "n3@h")
@@ -95,7 +95,7 @@ func TestApplyKeepsNewerFields(t *testing.T) {
 }
 
 // A node that can't read the specification any more must not act on the one that it had.
-func TestOldNodeUnderANewerSpecification(t *testing.T) {
+func TestOldNodeDoesNotActOnAnOutdatedSpec(t *testing.T) {
 	t.Run("starts no local copy", func(t *testing.T) {
 		c := clusterWith(t, distributedApp(baseSpec), localApp)
 		c.bootAll()

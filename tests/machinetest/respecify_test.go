@@ -58,8 +58,8 @@ var returns = map[string]func(c *cluster, n *testNode){
 	},
 }
 
-// an applied specification moves no running app. When the best node of the new list returns,
-// it takes the app over.
+// An applied specification moves no running app. When the best node of the new list returns, it
+// takes the app over.
 func TestApplyMovesNothing(t *testing.T) {
 	all := []string{"n1", "n2", "n3"}
 	for _, tc := range []struct {
@@ -175,7 +175,7 @@ func TestLoadedAppKeepsTheStart(t *testing.T) {
 
 // The power fails after all files were changed, but before they were applied. The nodes return one
 // after the other.
-func TestPowerFailureWithNewFiles(t *testing.T) {
+func TestAppliedSpecBeatsNewFilesAfterAPowerFailure(t *testing.T) {
 	c := clusterWith(t, startedAtBoot(distributedApp(myappSpec)))
 	c.bootAll()
 	c.applyAt("n1", specOf("myapp", "n3", "n2", "n1"))
@@ -262,7 +262,8 @@ func TestStaleNodeLosesAfterALostBucket(t *testing.T) {
 	}
 }
 
-// n2 and n3 remember more changes than the new bucket has seen, but earlier ones.
+// n2 and n3 remember more changes of the specification than the new bucket has, but their changes are
+// older.
 func TestApplyInANewBucketStays(t *testing.T) {
 	c := clusterWith(t, distributedApp(myappSpec))
 	c.bootAll()

@@ -118,7 +118,7 @@ func (c *cluster) wantAtMostOneCopyFor(d time.Duration) {
 	}
 }
 
-// applyAsNewer applies a specification at n1, in a version that the node old can't read.
+// applyAsNewer applies a specification at n1, in a version that the given older node can't read.
 func (c *cluster) applyAsNewer(old *testNode, specs ...policy.Spec) {
 	old.deaf = true
 	c.node("n1").call(machine.Command{Verb: machine.VerbConfig, Apply: c.applied(specs)})

@@ -22,7 +22,7 @@ import (
 func TestScenarios(t *testing.T) { runScenarios(t, "testdata/scenario") }
 
 // Every node must give the same reasons why an app runs where it runs, or runs nowhere.
-func TestWhy(t *testing.T) { runScenarios(t, "testdata/why") }
+func TestNodesExplainWhereAppsRun(t *testing.T) { runScenarios(t, "testdata/why") }
 
 func runScenarios(t *testing.T, dir string) {
 	datadriven.Walk(t, dir, func(t *testing.T, path string) {

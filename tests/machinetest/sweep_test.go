@@ -25,7 +25,7 @@ func wrong[T any](name string, field *T, values ...T) (list []wrongValue) {
 	return list
 }
 
-// wrongValues returns a copy of a cell, and the ways to damage that copy. It leaves out values that
+// wrongValues returns a copy of a record, and the ways to damage that copy. It leaves out values that
 // package kv refuses or takes for a newer version, well-formed orders, and forged proofs of death.
 func (c *cluster) wrongValues(key policy.Key) (policy.Record, []wrongValue) {
 	cell, other := c.cells[key], c.cells[policy.NodeKey("n3@h")].Node
@@ -126,7 +126,7 @@ func ownedByN2(t *testing.T, applied bool) *cluster {
 	return c
 }
 
-// recovers demands that the app runs after the longest wait that a record can cause.
+// recovers checks that the app runs after the longest wait that a record can cause.
 func (c *cluster) recovers(after string) {
 	c.t.Helper()
 	end := c.now.Add(3 * policy.TTLMax)
@@ -161,7 +161,7 @@ func TestOneWrongValue(t *testing.T) {
 	}
 }
 
-// survives writes a damaged cell. Some damage does harm only later, so a failover and a power
+// survives writes a damaged record. Some damage does harm only later, so a failover and a power
 // failure follow.
 func (c *cluster) survives(cell policy.Record, fate string) {
 	owner := c.node("n2")

@@ -17,7 +17,7 @@ func (n *testNode) isolateServer() {
 
 // A node that reads the records only through another server keeps its app running, and does what
 // the records say.
-func TestOwnerThatCannotRead(t *testing.T) {
+func TestOwnerWithAnIsolatedServerKeepsItsApp(t *testing.T) {
 	start := func(t *testing.T) *cluster {
 		c := threeNodes(t, often, "n1", "n2", "n3")
 		c.node("n1").isolateServer()
@@ -93,7 +93,7 @@ func (c *cluster) hosts(app policy.App) (on []string) {
 }
 
 // A node with an isolated server reads the records of all its apps, not only that of the first.
-func TestOwnerOfManyAppsThatCannotRead(t *testing.T) {
+func TestOwnerWithAnIsolatedServerReadsAllItsApps(t *testing.T) {
 	for _, app := range []policy.App{"a", "b", "c", "d"} {
 		c := manyApps(t, "a", "b", "c", "d")
 		c.node("n1").isolateServer()
@@ -119,7 +119,7 @@ func TestNodeThatCannotReadIsNotWaitedFor(t *testing.T) {
 }
 
 // A short heartbeat after a silence says nothing about apps. So n2 can't know yet what n1 runs.
-func TestShortHeartbeatAfterASilence(t *testing.T) {
+func TestShortHeartbeatAfterSilenceStartsNoSecondCopy(t *testing.T) {
 	for off := time.Duration(0); off < 2500*time.Millisecond; off += 250 * time.Millisecond {
 		c := threeNodes(t, often, "n2", "n3")
 		n1 := c.node("n1")
@@ -139,7 +139,7 @@ func TestShortHeartbeatAfterASilence(t *testing.T) {
 
 // n2 misses renewals of n1, and then sees that the session record of n1 is damaged. This does not
 // tell n2 when the last renewal was.
-func TestDamagedSessionAfterMissedRenewals(t *testing.T) {
+func TestMissedRenewalsAndDamageStartNoSecondCopy(t *testing.T) {
 	for _, cut := range []bool{false, true} {
 		for off := time.Duration(0); off < 3*time.Second; off += 200 * time.Millisecond {
 			c := threeNodes(t, often, "n1", "n2", "n3")
@@ -164,9 +164,9 @@ func TestDamagedSessionAfterMissedRenewals(t *testing.T) {
 	}
 }
 
-// The app of a node without a mirror crashes, and its record is damaged. While the app waits for its restart,
-// another node takes it.
-func TestCrashAtAnOwnerThatCannotRead(t *testing.T) {
+// The owner can't watch the records. Its app crashes, and the app's record is damaged. While the app
+// waits for its restart, another node takes it.
+func TestOwnerThatCannotReadRestartsNoSecondCopy(t *testing.T) {
 	t.Run("it reads nothing", func(t *testing.T) {
 		c := threeNodes(t, often, "n1", "n2", "n3")
 		n3 := c.node("n3")

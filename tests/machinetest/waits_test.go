@@ -21,7 +21,7 @@ func (c *cluster) downFor(d time.Duration, runs func() bool) (down time.Duration
 }
 
 // A start that never returns counts as failed after a while. Then another node tries.
-func TestStartThatNeverReturns(t *testing.T) {
+func TestHangingStartCountsAsFailed(t *testing.T) {
 	for _, again := range []bool{false, true} {
 		c := threeNodes(t, often)
 		if again { // a restart on the same node, after a crash
@@ -59,7 +59,7 @@ func TestSlowDiskTakesNoAppTwice(t *testing.T) {
 
 // The owner rewrote a damaged record, but could not write the new epoch to its disk. After a crash
 // it can't start the app again.
-func TestCrashWithoutADurableEpoch(t *testing.T) {
+func TestCrashedAppMovesIfItsEpochIsNotOnDisk(t *testing.T) {
 	c := threeNodes(t, often, "n1", "n2", "n3")
 	c.node("n1").diskFull = true
 	c.run(5 * time.Second)
@@ -104,7 +104,7 @@ func TestStartAtBootIsTriedAgain(t *testing.T) {
 
 // The Timeout is infinite, so the app waits for its dead owner. Then the bucket is lost. Commands
 // must still move the app.
-func TestInfinityAfterALostBucket(t *testing.T) {
+func TestCommandsEndAnInfiniteWaitAfterALostBucket(t *testing.T) {
 	lose := func(t *testing.T) *cluster {
 		c := threeNodesWith(t, func(s *policy.Spec) { s.Timeout = policy.Infinite }, often, "n1", "n2", "n3")
 		c.node("n1").kill()
@@ -140,7 +140,7 @@ func TestInfinityAfterALostBucket(t *testing.T) {
 }
 
 // The session record of the owner is damaged, and no other node has ever read it.
-func TestSessionThatNobodyHasRead(t *testing.T) {
+func TestFailoverDespiteADamagedUnreadSession(t *testing.T) {
 	c := threeNodes(t, often, "n1", "n2", "n3")
 	n1, others := c.node("n1"), []*testNode{c.node("n2"), c.node("n3")}
 	n1.kill()
@@ -169,7 +169,7 @@ func TestSessionThatNobodyHasRead(t *testing.T) {
 
 // A specification was applied while n3 was cut off. Then the records are lost, and n3 is the first
 // to write them again. The applied specification must still be in use, and no node may exit.
-func TestAppliedSpecificationAfterALostBucket(t *testing.T) {
+func TestAppliedSpecSurvivesALostBucket(t *testing.T) {
 	c := newCluster(t, "n1@h", "n2@h", "n3@h")
 	for _, n := range c.nodes {
 		n.boot()
@@ -201,7 +201,7 @@ func TestAppliedSpecificationAfterALostBucket(t *testing.T) {
 
 // A node claims an app at the moment when it is told to shut down. Another of its apps needs long
 // to stop.
-func TestAppClaimedByANodeThatStops(t *testing.T) {
+func TestAppClaimedDuringShutdownMovesSoon(t *testing.T) {
 	c := manyApps(t, "quick", "slow")
 	n1 := c.node("n1")
 	c.node("n3").call(machine.Command{Verb: machine.VerbStop, App: "quick", All: true})
@@ -219,7 +219,7 @@ func TestAppClaimedByANodeThatStops(t *testing.T) {
 
 // The cluster was built anew with other files while n3 was cut off. n3 must not overrule the
 // others.
-func TestOldNodeMeetsANewCluster(t *testing.T) {
+func TestOldNodeDoesNotOverruleANewCluster(t *testing.T) {
 	c := newCluster(t, "n1@h", "n2@h", "n3@h")
 	s := c.spec
 	c.apps = []machine.AppConfig{{App: "myapp", Spec: &s, Defined: true, Type: policy.Temporary, Start: true}}
@@ -254,9 +254,9 @@ func TestOldNodeMeetsANewCluster(t *testing.T) {
 	}
 }
 
-// The older node n2 can't read the record of a, and does not count a for n1. So n1 and n2 choose each
-// other for myapp.
-func TestEqualsThatCountDifferently(t *testing.T) {
+// The older node n2 can't read the record of the app "a", and does not count it among n1's apps. So n1
+// and n2 choose each other for myapp.
+func TestAppRunsEvenIfEqualNodesChooseEachOther(t *testing.T) {
 	c := clusterWith(t, startedAtBoot(distributedApp(specOf("a", "n1"))), startedAtBoot(distributedApp(specOf("myapp", "n3", "n1+n2"))))
 	c.bootAll()
 	c.wantCopies(1)
@@ -279,7 +279,7 @@ func TestEqualsThatCountDifferently(t *testing.T) {
 }
 
 // Somebody has purged the session record of a dead owner.
-func TestOwnerWithoutASessionRecord(t *testing.T) {
+func TestFailoverDespiteAPurgedSessionRecord(t *testing.T) {
 	c := clusterWith(t, startedAtBoot(distributedApp(myappSpec)))
 	c.bootAll()
 	c.powerOff()

@@ -33,7 +33,7 @@ type SeenKind string
 
 // The kinds of things that can be seen.
 const (
-	SeenUp      SeenKind = "up" // it has passed its barrier
+	SeenUp      SeenKind = "up" // the node has passed its barrier
 	SeenExit    SeenKind = "exit"
 	SeenKilled  SeenKind = "killed"
 	SeenFenced  SeenKind = "fenced"
@@ -41,7 +41,7 @@ const (
 	SeenPhase   SeenKind = "phase"
 	SeenStarted SeenKind = "started"
 	SeenFailed  SeenKind = "failed"
-	SeenStop    SeenKind = "stop" // it is told to stop, and its prep_stop is called
+	SeenStop    SeenKind = "stop" // the app is told to stop, and its prep_stop is called
 	SeenGone    SeenKind = "gone"
 	SeenReply   SeenKind = "reply"
 )

@@ -1,5 +1,5 @@
-// Package model explores every state that the protocol of docs/dev/protocol.md can reach
-// within given bounds. A simulation tries many lives of a cluster; a model misses none.
+// Package model explores every state that the protocol of docs/dev/protocol.md can reach within given
+// bounds. A simulation tries many orders of events; a model tries all.
 //
 //	go test ./tests/model       the small models, a few seconds
 //	make model                  all of them, a few minutes
@@ -9,10 +9,10 @@
 // There are four models. They share the explorer in this package.
 //
 //   - Package lease has two nodes, a clock and one app. Requests are late or lost,
-//     agents stand still or die, and each node knows only what it read last. The model
+//     node processes stand still or die, and each node knows only what it read last. The model
 //     shows why nobody can expire a session before its node has killed the app.
 //   - Package ownership has up to three nodes and one app. It has the rows of
-//     docs/dev/protocol.md: claims, releases and takeovers, starts and stops, certificates of
+//     docs/dev/protocol.md: claims, releases and takeovers, starts and stops, proofs of death by
 //     the warden, nodes that end and come back.
 //   - Package local has two nodes, and a local app that becomes distributed.
 //   - Package evidence has two nodes, and a record that loses its owner.
@@ -30,11 +30,11 @@
 //
 // # What is left out, and why that is sound
 //
-// The lease model counts time in ticks. Any number of steps may happen between two
-// ticks. Fence is the longest time that an app can run after its node has sent the last
-// accepted renewal. Expire is the shortest time after which others act. The difference
-// between the clocks is part of both numbers. An agent that was killed leaves nothing
-// behind: how that is proved is part of the ownership model.
+// The lease model counts time in ticks. Any number of steps may happen between two ticks. Fence is the
+// longest time that an app can run after its node has sent the last accepted renewal. Expire is the
+// shortest time after which others act. The difference between the clocks is part of both numbers. A
+// node process that was killed leaves nothing behind: how that is proved is part of the ownership
+// model.
 //
 // The ownership model has no clock. The deadline of a session may pass at any moment,
 // and others may expire the session only afterwards. The lease model shows that this
@@ -52,9 +52,9 @@
 // These limits are real, so a fault beyond them is not found here:
 //
 //   - The number of nodes, faults, slow requests and commands is bounded.
-//   - Each node has at most one request that it has given up, and one former life whose
+//   - Each node has at most one request that it has given up, and one former node process whose
 //     end is not proved yet.
-//   - There is one app. The store loses nothing, and no two agents have the same name.
+//   - There is one app. The store loses nothing, and no two nodes have the same name.
 //
 // The simulation in tests/sim has larger clusters, several apps and a store that loses
 // data.

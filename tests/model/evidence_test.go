@@ -7,8 +7,9 @@ import (
 	"github.com/regent/regent/tests/model/evidence"
 )
 
-// TestEvidence: a record that loses its owner starts no second copy, if the owner was heard before.
-func TestEvidence(t *testing.T) {
+// TestLostOwnerStartsNoSecondCopy: a record that loses its owner starts no second copy, if the owner
+// was heard before.
+func TestLostOwnerStartsNoSecondCopy(t *testing.T) {
 	holds(t, &evidence.Model{})
 	for _, m := range []evidence.Model{{Flaw: evidence.TrustsRecord}, {Flaw: evidence.TrustsSession}, {Flaw: evidence.SilenceCounts}, {Unheard: true}} {
 		if v := model.Explore(&m); v.Broken == "" {

@@ -22,7 +22,7 @@ type System[S comparable] interface {
 type Steps[S comparable] struct {
 	list [128]step[S]
 	n    int
-	told bool // write the words of each step
+	told bool // record a description of each step
 }
 
 type step[S comparable] struct {
@@ -31,10 +31,9 @@ type step[S comparable] struct {
 	words string
 }
 
-// Add adds a step that begins at from. The caller changes the returned state into
-// the one that the step leads to. A fair step is one that will happen if nothing
-// goes wrong and nobody gives a command. The format and its arguments describe the
-// step to a reader of a trace.
+// Add adds a step from the given state. The caller changes the returned state into the one that the
+// step leads to. A fair step is one that will happen if nothing goes wrong and nobody gives a command.
+// The format and its arguments describe the step in a trace.
 func (x *Steps[S]) Add(from *S, fair bool, format string, args ...any) *S {
 	s := &x.list[x.n]
 	x.n++
@@ -113,14 +112,14 @@ func Explore[S comparable](sys System[S]) Verdict {
 	return v
 }
 
-// An explorer has the states that were reached. Each has a number: its place in
-// states, before and into.
+// An explorer holds the states that were reached. A state's number is its index in the slices
+// `states`, `before` and `into`.
 type explorer[S comparable] struct {
 	sys    System[S]
 	number map[S]uint32
 	states []S
 	before []uint32 // the state from which this one was reached first
-	into   []uint32 // the last fair step that leads here: its place in fair, counted from 1
+	into   []uint32 // the last fair step that leads here: its index in explorer.fair, plus 1
 	fair   []edge
 	taken  int
 	steps  Steps[S]
@@ -129,8 +128,8 @@ type explorer[S comparable] struct {
 // An edge is a fair step. The steps into one state form a linked list.
 type edge struct{ from, next uint32 }
 
-// mostStates is far above the number of states of any model here. A model that has
-// more has no end, and would take all memory.
+// mostStates is far above the number of states of any model here. It stops an unbounded model before
+// it takes all memory.
 const mostStates = 20_000_000
 
 // visit returns the number of a state.
@@ -178,8 +177,8 @@ func (x *explorer[S]) stuck() (list []uint32) {
 	return list
 }
 
-// trace describes the shortest way to a state. The words are not kept during the
-// exploration: the steps of the states on the way are taken once more.
+// trace describes the shortest way to a state. The exploration keeps no descriptions, so trace takes
+// the steps again.
 func (x *explorer[S]) trace(at uint32) (lines []string) {
 	for at != 0 {
 		from := x.before[at]

@@ -7,8 +7,9 @@ import (
 	"github.com/regent/regent/tests/model/local"
 )
 
-// TestLocal: no local copy runs beside a distributed one, and each flaw breaks that.
-func TestLocal(t *testing.T) {
+// TestNoLocalCopyRunsBesideADistributedOne: no local copy runs beside a distributed one, and each flaw
+// breaks that.
+func TestNoLocalCopyRunsBesideADistributedOne(t *testing.T) {
 	holds(t, &local.Model{})
 	for _, flaw := range []local.Flaw{local.StartsUnread, local.ClaimsUnread, local.ExpiryCounts} {
 		if v := model.Explore(&local.Model{Flaw: flaw}); v.Broken == "" {

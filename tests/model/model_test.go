@@ -11,7 +11,7 @@ import (
 
 var everything = flag.Bool("model", false, "explore the large models too, which takes minutes (make model)")
 
-// holds demands that nothing in a model is broken or stuck.
+// holds fails the test if the model breaks a rule or gets stuck.
 func holds[S comparable](t *testing.T, sys model.System[S]) {
 	t.Helper()
 	v := model.Explore(sys)

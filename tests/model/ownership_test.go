@@ -12,8 +12,8 @@ type (
 	budget  = ownership.Budget
 )
 
-// TestOwnership: the protocol keeps its rules, and the cluster always finds its way
-// back, whatever goes wrong within the budget.
+// TestOwnership: the protocol keeps its rules, and the cluster always recovers from any faults within
+// the budget.
 func TestOwnership(t *testing.T) {
 	for _, c := range []struct {
 		name  string

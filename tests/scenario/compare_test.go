@@ -63,9 +63,9 @@ func played(t *testing.T, s *Scenario, side string, events []Event) *Trace {
 	return trace
 }
 
-// TestDifferencesNeedAnEntry checks that a difference is reported, unless the scenario has a line
-// for each side.
-func TestDifferencesNeedAnEntry(t *testing.T) {
+// TestUndeclaredDifferenceIsReported checks that a difference is reported, unless the scenario has a
+// line for each side.
+func TestUndeclaredDifferenceIsReported(t *testing.T) {
 	s := parse(t, "")
 	a, b := played(t, s, Erlang, started("n1", "normal")), played(t, s, Regent, started("n2", "normal"))
 	if got := Differences(s, a, b); len(got) != 1 || !strings.Contains(got[0], "erlang: n1 start normal") || !strings.Contains(got[0], "regent: n2 start normal") {
@@ -82,8 +82,9 @@ func TestDifferencesNeedAnEntry(t *testing.T) {
 	}
 }
 
-// TestEntriesAreAsserted checks that a scenario fails if a side does not differ as its line says.
-func TestEntriesAreAsserted(t *testing.T) {
+// TestDeclaredDifferenceMustOccur checks that a scenario fails if a side does not differ as its line
+// says.
+func TestDeclaredDifferenceMustOccur(t *testing.T) {
 	s := parse(t, "erlang[B-1] expect runs myapp n1\nregent[B-1] expect runs myapp n2")
 	_, err := Play(&fake{side: Regent, events: started("n1", "normal")}, s)
 	if err == nil || !strings.Contains(err.Error(), "x.scenario:6: \"regent[B-1] expect runs myapp n2\": it is: n1") {
@@ -91,8 +92,9 @@ func TestEntriesAreAsserted(t *testing.T) {
 	}
 }
 
-// TestMomentsAreNotEnough checks that a fact must still be true when nothing happens any more.
-func TestMomentsAreNotEnough(t *testing.T) {
+// TestFactMustStillHoldAfterSettling checks that a fact must still be true when nothing happens any
+// more.
+func TestFactMustStillHoldAfterSettling(t *testing.T) {
 	s := parse(t, "expect started myapp n1 normal\nexpect runs myapp n1")
 	events := append(started("n1", "normal"), Event{At: 3, Kind: AppEnds, Node: "n1", App: "myapp"})
 	w := &slow{fake: fake{side: Regent, events: events}}

@@ -1,5 +1,5 @@
 // Package scenario has the language that describes how distributed applications behave. The same
-// scenarios run on three systems: the machine of regent in virtual time, real regent nodes, and
+// scenarios run on three systems: the state machine of regent in virtual time, real regent nodes, and
 // real Erlang nodes. Each scenario is a file in testdata. docs/dev/scenarios.md describes the
 // language.
 //

@@ -79,7 +79,7 @@ func (p *parser) read(line string) {
 	}
 }
 
-// next reads a word. what describes the expected word for an error.
+// next reads a word. The argument describes the expected word, for error messages.
 func (p *parser) next(what string) string {
 	if len(p.words) == 0 {
 		p.fail(len(p.text)+1, "the line ends where %s should be", what)
@@ -222,7 +222,8 @@ func (p *parser) partsBefore() string {
 	return ""
 }
 
-// pairs checks that each line for one side has a line for the other side about the same.
+// pairs checks that each Erlang-only line has a regent-only line about the same subject, and vice
+// versa.
 func (p *parser) pairs() {
 	var open []Statement // lines of Erlang without one of regent so far
 	for _, st := range p.s.Steps {

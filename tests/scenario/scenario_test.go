@@ -15,7 +15,7 @@ var (
 	only = flag.String("scenario", "*", "play the scenarios that match this pattern")
 )
 
-// TestMachine runs every scenario on the machine, in virtual time.
+// TestMachine runs every scenario on the state machine, in virtual time.
 func TestMachine(t *testing.T) {
 	for _, s := range load(t) {
 		if ok, err := filepath.Match(*only, s.Name); err != nil || !ok {
@@ -84,8 +84,8 @@ func TestRulesAreCovered(t *testing.T) {
 	}
 }
 
-// TestDifferencesAreRules checks that each difference names a rule of B, and that the scenario
-// lists that rule.
+// TestDifferencesAreRules checks that each difference between Erlang and regent cites a B rule of
+// docs/erlang/semantics.md, and that the scenario lists that rule.
 func TestDifferencesAreRules(t *testing.T) {
 	for _, s := range load(t) {
 		for _, r := range s.differences() {
@@ -123,8 +123,8 @@ func (s *Scenario) differences() (rules []string) {
 	return rules
 }
 
-// TestParseErrors checks that each error names its place in the file.
-func TestParseErrors(t *testing.T) {
+// TestParseErrorsNameTheirPosition checks that each error names its place in the file.
+func TestParseErrorsNameTheirPosition(t *testing.T) {
 	const head = "# title\nrules A-1\napp myapp 0s n1 n2\n"
 	for _, c := range []struct{ text, want string }{
 		{"rules A-1\napp myapp 0s n1\nup n1\n", "x.scenario:5:1: the first line is a comment that says what the scenario is about"},

@@ -114,8 +114,8 @@ func Differences(s *Scenario, a, b *Trace) []string {
 // manyApps is more apps than a node claims at once.
 const manyApps = 10
 
-// ignoreWhichEqual makes many apps with equal nodes interchangeable: it sorts their events. Which
-// equal gets which app depends on whose claims are answered first. How many each gets does not.
+// ignoreWhichEqual sorts the events of many apps with equal nodes, to make the apps interchangeable.
+// Which node gets which app depends on timing. The number of apps per node does not.
 func ignoreWhichEqual(s *Scenario, subjects map[string][]string) {
 	var names []string
 	var events [][]string

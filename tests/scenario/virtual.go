@@ -14,7 +14,7 @@ import (
 	"github.com/regent/regent/tests/machinetest"
 )
 
-// Virtual is an engine that runs the machine of regent in virtual time.
+// Virtual is an engine that runs the state machine of regent in virtual time.
 type Virtual struct{ T testing.TB }
 
 // Name implements Engine.
@@ -57,7 +57,7 @@ func (w *virtual) load(n string) (*config.Config, error) {
 	return config.Load(func(string) ([]byte, error) { return []byte(Config(w.s, n)), nil }, "scenario.yaml")
 }
 
-// appsOf returns the configuration of the apps for the machine.
+// appsOf returns the configuration of the apps for the state machine.
 func appsOf(c *config.Config) (out []machine.AppConfig) {
 	for _, a := range c.Apps {
 		spec, _ := c.Spec(a.Name)

@@ -12,8 +12,7 @@ import (
 	"github.com/regent/regent/tests/sim/checkers"
 )
 
-// agent is one node: its data directory, its links to the others, and its agent process if one
-// runs.
+// agent is one node: its data directory, its links to the others, and its process if one runs.
 type agent struct {
 	index int
 	name  node.Name
@@ -22,18 +21,18 @@ type agent struct {
 
 	life checkers.Life // 0: down
 	m    *machine.Machine
-	runs []*run // app processes of this life
+	runs []*run // app processes of this node process
 	held bool   // the node must stay down
-	old  bool   // this life runs the older version
-	left int    // app processes of all lives that still exist
+	old  bool   // this node process runs the older version
+	left int    // app processes that still exist, including those of earlier node processes
 
-	adopted   *policy.SpecRecord // the latest specification that this life is known to use
+	adopted   *policy.SpecRecord // the latest specification that this node process is known to use
 	forgotten bool               // the store may have lost the announcement of its local app
 
 	tickAt  Time // 0: none is scheduled
 	tickGen uint64
 
-	warden   *warden         // the warden of this life
+	warden   *warden         // the warden of this node process
 	wardenUp bool            // the warden knows all process groups
 	doom     machine.Instant // when the kernel kills this process, unless the process moves the deadline; 0: never
 	armed    machine.Instant // the deadline that the warden was told
@@ -44,10 +43,10 @@ type agent struct {
 	beat    machine.Heartbeat  // the latest full heartbeat
 	renewal machine.RequestID  // the latest write, if it was a renewal; for traces
 	told    []bool             // by app: start was called here in this calm
-	stops   map[policy.App]int // stop commands in this life that the node has not given up
+	stops   map[policy.App]int // stop commands in this node process that the node has not given up
 
-	frozen   bool // the agent process executes nothing
-	paused   bool // only the agent is stopped; its apps still run
+	frozen   bool // the node process executes nothing
+	paused   bool // only the node process is stopped; its apps still run
 	frozenAt machine.Instant
 	backlog  []event
 	inbox    []machine.Input // for the next turn of its loop
@@ -64,7 +63,7 @@ type diskWrite struct {
 
 func (a *agent) renews(r machine.RequestID) bool { return r == a.renewal }
 
-// boot starts the agent. It waits until nothing of the previous life is in the way.
+// boot starts the node process, once no leftovers of the previous one are in the way.
 func (w *World) boot(a *agent) {
 	if a.life != 0 || a.held {
 		return
@@ -96,7 +95,7 @@ func (w *World) boot(a *agent) {
 }
 
 // clearLeftovers reports whether the node may start. With Proofs, nodes can check each other's
-// processes, so a node may start beside processes of its previous life. Without Proofs the
+// processes, so a node may start beside leftovers of its previous process. Without Proofs the
 // supervisor kills them first. Local apps are always killed first.
 func (w *World) clearLeftovers(a *agent) bool {
 	local := func(r *run) bool { return r.agent == a && r.local() }
@@ -125,7 +124,8 @@ func (w *World) config(a *agent, nonce policy.Nonce) machine.Config {
 // oldFilesChance is how often a node boots in a storm with the files that the cluster began with.
 const oldFilesChance = 0.3
 
-// files is the specification in a node's files: the cluster's, or the first one if they are old.
+// files returns the specification in a node's files: the current one, or the initial one if old is
+// set.
 func (w *World) files(old bool) *policy.SpecRecord {
 	rec := w.store.register(policy.ConfigKey()).asOf(w.now).Config
 	files := &policy.SpecRecord{Digest: "first"}
@@ -199,7 +199,7 @@ func (w *World) tick(a *agent, gen uint64) {
 	w.step(a, machine.Tick{})
 }
 
-// crash kills the agent. The kernel then kills the first process of each app.
+// crash kills the node process. The kernel then kills the first process of each app.
 func (w *World) crash(a *agent) {
 	if a.life == 0 {
 		return
@@ -209,7 +209,7 @@ func (w *World) crash(a *agent) {
 	w.lostContact(a, 0.7)
 }
 
-// end cleans up after an agent process that has ended for any reason.
+// end cleans up after a node process that has ended for any reason.
 func (w *World) end(a *agent) {
 	if w.trace.on {
 		w.trace.line(w, a.name, "END", "life %d", a.life)
@@ -230,7 +230,7 @@ func (w *World) end(a *agent) {
 func (w *World) exited(a *agent, x machine.Exit) {
 	w.Stats.Exits++
 	if wd := a.warden; wd != nil && len(a.runs) == 0 && !wd.stopped {
-		a.warden = nil // the agent says goodbye to its warden
+		a.warden = nil // the node says goodbye to its warden
 		w.dismiss(wd)
 	}
 	w.end(a)
@@ -263,7 +263,7 @@ func (w *World) reboot(h *host) {
 	h.frozenAt = h.counted(w.now) // a pause that goes on is measured by the new clock
 }
 
-// freeze stops everything on a host: agents, wardens and apps.
+// freeze stops everything on a host: nodes, wardens and apps.
 func (w *World) freeze(h *host) {
 	if h.frozen {
 		return
@@ -293,8 +293,8 @@ func (w *World) freeze(h *host) {
 	}
 }
 
-// thaw lets a host continue. First the kernel's timers kill every process whose deadline has
-// passed. Then the agents get the events that arrived in the meantime.
+// thaw lets a host continue. First the kernel's timers kill every process whose deadline has passed.
+// Then the node processes get the events that arrived in the meantime.
 func (w *World) thaw(h *host) {
 	if !h.frozen {
 		return
@@ -346,7 +346,7 @@ func (w *World) thaw(h *host) {
 // slept checks a host after a pause of the whole machine. An app whose lease has run out may run
 // only as long as its node needs to read the time of day and to kill it.
 func (w *World) slept(h *host) {
-	const grace = 20 * time.Millisecond // until the agent hears that its app is gone
+	const grace = 20 * time.Millisecond // until the node process hears that its app is gone
 	w.check.Slept(func(l checkers.Life) bool { return w.lives[l].host == h })
 	for _, r := range w.allRuns() {
 		if r.agent.host != h || r.local() || !w.check.Overdue(r.life, r.session) {
@@ -362,7 +362,7 @@ func (w *World) slept(h *host) {
 	w.looks(h)
 }
 
-// looks lets the agents of a host read their clocks. Real agents do so every tenth of a second.
+// looks lets the nodes of a host read their clocks. Real nodes do so every tenth of a second.
 func (w *World) looks(h *host) {
 	for _, a := range w.agents {
 		if a.host == h && a.life != 0 {
@@ -371,7 +371,7 @@ func (w *World) looks(h *host) {
 	}
 }
 
-// ended is the kernel's timer for an agent that stood still. The kernel kills the agent and the
+// ended fires the kernel's timer for a frozen node process. The kernel kills that process and the
 // first process of each of its apps.
 func (w *World) ended(a *agent) {
 	runs := slices.Clone(a.runs)
@@ -398,7 +398,7 @@ func (w *World) wake(a *agent) {
 	}
 }
 
-// remember writes the memory to the disk. The write takes time and may fail.
+// remember writes the node's state file. The write takes time and may fail.
 func (w *World) remember(a *agent, act machine.Remember) {
 	d := &diskWrite{req: act.Req, mem: act.Memory}
 	a.writing = d
@@ -427,7 +427,7 @@ func (w *World) checkTakeover(a *agent, act machine.Write) {
 	}
 }
 
-// prove checks the processes of another life on the same host.
+// prove checks whether another node process on the same host and its apps are gone.
 func (w *World) prove(a *agent, rec policy.SessionRecord) {
 	asked := a.life
 	w.after(w.faulty.upTo(20*time.Millisecond), func() {
@@ -438,9 +438,9 @@ func (w *World) prove(a *agent, rec policy.SessionRecord) {
 	})
 }
 
-// inquest does what manager/run/samehost does. It reports true only if the agent and all its
-// app processes are gone. If the agent is dead, it kills the rest, unless the warden is
-// still in time to do that.
+// inquest does what manager/run/samehost does. It reports true only if the node process and all its
+// app processes are gone. If the node process is dead, it kills the rest, unless the warden is still
+// in time to do that.
 func (w *World) inquest(a *agent, rec policy.SessionRecord) (gone bool) {
 	id := w.lifeOf[rec.Agent]
 	l := &w.lives[id]

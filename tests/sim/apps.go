@@ -24,8 +24,8 @@ type run struct {
 	killed      bool
 	gone        bool
 	waiting     bool // it has not executed its command yet, because no warden knows it
-	hasChildren bool // it has child processes that survive when the agent dies
-	orphan      bool // its agent is gone, so nobody is told about it
+	hasChildren bool // it has child processes that survive when the node process dies
+	orphan      bool // its node process has died, so nobody gets reports about the instance
 	// nobody is left who would kill it in time
 	abandoned bool
 	gen       uint64 // number of the current plan; older plans are void
@@ -197,7 +197,6 @@ func (w *World) stopApp(a *agent, id machine.RunID) {
 	w.plan(r, d, endStopped)
 }
 
-// killApp kills an instance.
 func (w *World) killApp(a *agent, id machine.RunID) {
 	r := w.runOf(a, id)
 	if r == nil || r.killed {
@@ -207,7 +206,7 @@ func (w *World) killApp(a *agent, id machine.RunID) {
 	w.plan(r, min(w.killTime(r), r.left(w.now)), endKilled)
 }
 
-// left is how long an instance that is already ending still has.
+// left returns the time until a stopping instance is gone.
 func (r *run) left(now Time) time.Duration {
 	if r.end == endUp || r.goneAt <= now {
 		return time.Hour
@@ -220,8 +219,8 @@ func (w *World) killTime(r *run) time.Duration {
 	return w.apps.upTo(r.agent.lease.Kill * (million - 2*DriftPPM) / million)
 }
 
-// orphaned handles an instance whose agent is gone. The kernel kills its first process. The warden,
-// or a node on the same host, must kill the others.
+// orphaned handles an instance whose node process is gone. The kernel kills its first process. The
+// warden, or a node on the same host, must kill the others.
 func (w *World) orphaned(r *run) {
 	r.orphan = true
 	switch {

@@ -13,7 +13,7 @@ import (
 	"github.com/regent/regent/tests/sim/checkers"
 )
 
-// rest is the kind of a calm: a period without faults.
+// rest says what happens during a calm, which is a period without faults.
 type rest int
 
 const (
@@ -25,8 +25,8 @@ const (
 
 var restNames = [...]string{"start all", "leave alone", "some stay down", "stop all"}
 
-// Live runs a whole life: storms and calms in turn, until the hours are over. It returns the first
-// violation, or nil.
+// Live runs a whole simulation. Periods with faults (storms) and without (calms) alternate until the
+// hours are over. It returns the first violation, or nil.
 func (w *World) Live(hours float64) *checkers.Violation {
 	if w.Knobs.Big {
 		hours *= bigShare
@@ -98,8 +98,8 @@ func (w *World) fall(a *agent) {
 	w.crash(a)
 }
 
-// fallAmidTakeover crashes a node as soon as it is the next owner of some app, or at the time end.
-// Its reservation must not stay in the record for ever.
+// fallAmidTakeover crashes a node as soon as it is the next owner of some app, or at the given time.
+// The record must not name the dead node as next owner for ever.
 func (w *World) fallAmidTakeover(a *agent, end Time) {
 	if w.now >= end || w.isNext(a) {
 		w.fall(a)
@@ -116,11 +116,11 @@ func (w *World) isNext(a *agent) bool {
 }
 
 // bound is how long a healed cluster may take for one app: the last crashes, three leases, five
-// seconds, the Timeout, and the longest stop and start of the app.
+// seconds, the failover timeout, and the longest stop and start of the app.
 func (w *World) bound(app int) time.Duration {
 	d := lastCrash + 3*w.Knobs.leaseMax() + 5*time.Second
 	if w.Knobs.BucketLoss || w.Knobs.Rollback || w.Knobs.Corruption {
-		d += 4 * w.Knobs.leaseMax() // nobody acts on a new bucket or a lost record before that
+		d += 4 * w.Knobs.leaseMax() // nodes wait this long before they act on a new bucket or a lost record
 	}
 	if t := w.Knobs.Specs[app].Timeout; t != policy.Infinite {
 		d += time.Duration(t)
@@ -169,7 +169,7 @@ func (w *World) anyBehind() bool {
 	return slices.ContainsFunc(w.agents, func(a *agent) bool { return a.life != 0 && a.beat.Spec < rev })
 }
 
-// checkBootStarts checks that only a stop ends what a node was told when it booted.
+// checkBootStarts checks that an app that was started at boot stays started until a stop command.
 func (w *World) checkBootStarts() {
 	for _, a := range w.agents {
 		for i, s := range w.Knobs.Specs {
@@ -232,8 +232,8 @@ func (w *World) nobodyRuns(app policy.App) bool {
 	return i >= 0 && len(w.standing(restStart, i).Candidates) == 0
 }
 
-// instruct gives the commands of this calm to every life that has not had them yet. It reports
-// whether there was such a life.
+// instruct gives the commands of this calm to every node process that has not had them yet. It reports
+// whether there was such a process.
 func (w *World) instruct(how rest) (told bool) {
 	if how != restStart && how != restStop {
 		return false
@@ -326,7 +326,7 @@ func (w *World) standing(how rest, i int) checkers.Standing {
 	return st
 }
 
-// specOf is the specification that the cluster uses now for an app that first had s.
+// specOf returns the current specification of an app, given its initial one.
 func (w *World) specOf(s *policy.Spec) *policy.Spec {
 	if rec := w.store.register(policy.ConfigKey()).asOf(w.now).Config; rec != nil {
 		return rec.Spec(s.App)

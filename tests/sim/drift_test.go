@@ -7,9 +7,10 @@ import (
 	"github.com/regent/regent/policy"
 )
 
-// TestDrift checks that the lease holds up to the drift of clocks that it was made for. With far
-// more drift it must break. Otherwise the margins in Lease.Fence would be larger than needed.
-func TestDrift(t *testing.T) {
+// TestLeaseIsSafeUpToTheDesignedDrift checks that the lease is safe up to the designed clock drift.
+// With far more drift the lease must fail. Otherwise the margins in Lease.Fence would be larger than
+// needed.
+func TestLeaseIsSafeUpToTheDesignedDrift(t *testing.T) {
 	const lives, hours = 12, 1
 	broken := 0
 	for seed := range uint64(lives) {
@@ -28,8 +29,8 @@ func TestDrift(t *testing.T) {
 	t.Logf("%d of %d lives broke with clocks that are 5%% off", broken, lives)
 }
 
-// drifting makes a life with long leases, since a drift takes most from those. The only fault is a
-// node that is cut off from the store.
+// drifting returns settings with long leases, since drift affects long leases most. The only fault is
+// a node that is cut off from the store.
 func drifting(seed uint64, ppm int64) *Knobs {
 	k := NewKnobs(seed)
 	k.DriftPPM, k.BucketLoss, k.Proofs = ppm, false, false

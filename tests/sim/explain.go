@@ -13,8 +13,8 @@ import (
 // When a cluster has settled, every node must give the true reason why an app runs where it runs,
 // or runs nowhere.
 
-// causesOfRest are the reasons that a settled cluster may give: for an app that runs (true), and
-// for one that does not (false). All other causes pass by themselves.
+// causesOfRest are the reasons that a settled cluster may give: for an app that runs (true), and for
+// one that does not (false). All other causes are temporary.
 var causesOfRest = map[bool][]status.Cause{
 	true:  {status.CauseBest, status.CauseEqual, status.CausePinned, status.CauseChanged, status.CauseNever},
 	false: {status.CauseStopped, status.CauseUnstarted, status.CauseInfinite, status.CauseAwaited, status.CauseFailed, status.CauseNobody},

@@ -9,7 +9,7 @@ import (
 	"github.com/regent/regent/policy/node"
 )
 
-// round is one stretch of a life: it says which faults happen, and how often.
+// round is one period of a simulation: it says which faults happen, and how often.
 type round struct {
 	number int
 	faults bool // false in a calm
@@ -56,14 +56,14 @@ const (
 	faultCommand
 	faultWardenDeath
 	faultWardenPause
-	faultSocket          // the socket between agent and warden closes; both processes live
+	faultSocket          // the socket between node and warden closes; both processes live
 	faultWardenCut       // a warden is cut off from the store
-	faultBoth            // agent and warden are killed or stopped together
-	faultForge           // a forged certificate, or an old one that is sent again
+	faultBoth            // node process and warden are killed or stopped together
+	faultForge           // a forged proof of death, or an old one that is sent again
 	faultRollback        // the store is set back
 	faultSleep           // a host is paused from outside, with its clocks
 	faultShortSleeps     // the same, many times for a moment
-	faultRecord          // somebody who is no node writes an app's record
+	faultRecord          // an app's record is written from outside, not by a node
 	faultKinds       int = iota
 )
 
@@ -212,7 +212,7 @@ func (w *World) strike(k faultKind) {
 	}
 }
 
-// strikeBoth stops or kills an agent and its warden together. Then only the kernel can kill the
+// strikeBoth stops or kills a node process and its warden together. Then only the kernel can kill the
 // app.
 func (w *World) strikeBoth(a *agent) {
 	if a.frozen || a.life == 0 || a.warden == nil || a.warden.stopped {
@@ -248,8 +248,8 @@ func (w *World) strikeFreeze(h *host) {
 	w.after(w.faulty.scale(150*time.Millisecond, 3*w.Knobs.leaseMax()), func() { w.thaw(h) })
 }
 
-// strikePause stops an agent alone. Its apps still run, and only the timer that it has set in the
-// kernel can end them.
+// strikePause stops a node process alone. Its apps still run, and only the timer that it has set in
+// the kernel can end them.
 func (w *World) strikePause(a *agent) {
 	if a.life == 0 || a.frozen || w.drowsy(a.host) {
 		return
@@ -411,7 +411,7 @@ func (w *World) strikeReboot(h *host) {
 	})
 }
 
-// heal ends all faults of the network, hosts, agents and wardens.
+// heal ends all faults of the network, hosts, nodes and wardens.
 func (w *World) heal(number int) {
 	outage, written, applied := w.round.outage, w.round.written, w.round.applied
 	w.round = calm()

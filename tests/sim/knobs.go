@@ -13,7 +13,7 @@ import (
 	"github.com/regent/regent/policy/node"
 )
 
-// Knobs are the settings of one life. They never change during it.
+// Knobs are the settings of one simulation. They never change during it.
 type Knobs struct {
 	Nodes      []node.Name
 	Hosts      []int          // the host of each node
@@ -26,23 +26,23 @@ type Knobs struct {
 	Sync       machine.Sync
 	Audit      time.Duration // time between two comparisons of a node's view with the store
 	Round      time.Duration // about how long the faults last before the next calm
-	Turn       time.Duration // how long events wait for an agent's loop; 0: no wait
+	Turn       time.Duration // how long events wait for a node's loop; 0: no wait
 	DiskSync   time.Duration // how long the store's disk needs for one write; 0: almost nothing
 	Only       []faultKind   // only these faults happen; nil: all kinds
 	BucketLoss bool          // the bucket is sometimes deleted and made again
 	Rollback   bool          // the store is sometimes set back
-	Corruption bool          // somebody writes into the records of apps, and heartbeats are damaged
+	Corruption bool          // app records are overwritten from outside, and heartbeats are damaged
 	Sleeps     bool          // hosts are sometimes paused from outside, with their clocks
-	Pauses     bool          // agents may be stopped alone; the kernel's timer kills them at their deadline
+	Pauses     bool          // node processes may be stopped alone; the kernel's timer kills them at their deadline
 	Warden     wardenMode
 	Busy       float64 // makes faults and commands this many times as frequent
 	Lively     bool    // many commands
-	Big        bool    // many nodes and apps, and a shorter life
+	Big        bool    // many nodes and apps, and a shorter simulation
 	Mixed      bool    // nodes are of two versions
 	Local      bool    // there is one more app, which changes between local and distributed; see local.go
-	ByFiles    bool    // with Local: nobody applies a specification, so other files replace it
+	ByFiles    bool    // with Local: the specification changes by new files, never by an apply
 
-	Poor    node.Name // Poor's configuration has no command for the apps with the numbers in Lacks
+	Poor    node.Name // this node has no command for the apps whose numbers are in Lacks
 	Lacks   []int
 	BadDisk node.Name // the disk of this node breaks for good at BadFrom; empty: none does
 	BadFrom Time
@@ -56,12 +56,12 @@ type AppKnobs struct {
 	StopMax   time.Duration // the stop timeout: then the app is killed
 	FailStart float64
 	CrashMean time.Duration // 0: it never ends by itself
-	Children  float64       // probability of child processes that survive the death of the agent
+	Children  float64       // probability of child processes that survive the death of the node process
 	Stubborn  float64       // probability that it ignores a stop until the timeout
 }
 
-// One seed in bigEvery gives a big cluster. It lives only bigShare as long, since each hour costs
-// much more computing time.
+// One seed in bigEvery gives a big cluster. Its simulated time is scaled by bigShare, since each hour
+// costs much more computing time.
 const (
 	bigEvery = 25
 	bigShare = 1.0 / 20

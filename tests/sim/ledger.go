@@ -11,21 +11,21 @@ import (
 	"github.com/regent/regent/tests/sim/checkers"
 )
 
-// ledger has all events that the agents of a life report, without gaps. In production they go to
-// the event stream.
+// ledger is the history of a simulation: all events that the nodes report, without gaps. In production
+// they go to the event stream.
 type ledger struct {
 	events []audit.Event
 	n      map[checkers.Life]uint64
-	still  map[policy.Nonce][]stretch // when an agent executed nothing
+	still  map[policy.Nonce][]stretch // when a node executed nothing
 }
 
-// stretch is a piece of real time; to is 0 while it lasts.
+// stretch is an interval of real time. Its end is 0 while it lasts.
 type stretch struct{ from, to Time }
 
-// realBegin is the time of day at which every life begins.
+// realBegin is the time of day at which every simulation begins.
 var realBegin = time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC)
 
-// write adds an event with the true time of day. Only the machines see wrong clocks.
+// write adds an event with the true time of day. Only the nodes see wrong clocks.
 func (w *World) write(a *agent, e audit.Event) {
 	l := &w.ledger
 	l.n[a.life]++
@@ -40,7 +40,7 @@ func clockName(w *World, a *agent) string {
 	return fmt.Sprintf("host%d.%d", slices.Index(w.hosts, a.host), a.host.boots)
 }
 
-// stands notes that an agent stops or continues to execute.
+// stands notes that a node stops or continues to execute.
 func (w *World) stands(a *agent, still bool) {
 	name := lifeName(a.life)
 	s := w.ledger.still[name]
@@ -55,9 +55,9 @@ func (w *World) stands(a *agent, still bool) {
 // auditSkew is more than a clock can drift during one request.
 const auditSkew = 10 * time.Millisecond
 
-// verify checks the ledger of the whole life as "regent verify" does. It may find only what the
-// checkers know: apps whose history is Broken, and overlaps of an agent that stood still. Such an
-// agent learns late that its apps have ended.
+// verify checks the whole history as "regent verify" does. Only two findings are allowed: apps that
+// the checker reports as Broken, and overlaps caused by a frozen node. A frozen node learns late that
+// its apps have ended.
 func (w *World) verify() {
 	r := audit.Check(w.ledger.events, nil, audit.Options{Skew: auditSkew})
 	for _, f := range r.Findings {
@@ -80,7 +80,7 @@ func (w *World) verify() {
 	w.Stats.Unjudged += r.Unjudged
 }
 
-// stoodStill reports whether an author of the evidence stood still at the time in question.
+// stoodStill reports whether a node that reported one of these events was frozen at that time.
 func (w *World) stoodStill(evidence []audit.Event) bool {
 	from, to := evidence[0].Time, evidence[0].Time
 	for _, e := range evidence {

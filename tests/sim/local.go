@@ -102,7 +102,7 @@ func (w *World) refile(missed *agent) {
 	}
 }
 
-// isolate lets nothing of a node reach the store or another node for a while.
+// isolate drops everything that a node sends, for a while.
 func (w *World) isolate(a *agent, d time.Duration) {
 	w.cutStore(a, true, true, true)
 	for i := range a.cut {
@@ -131,7 +131,7 @@ func (w *World) storeForgot() {
 	}
 }
 
-// switcherStarts checks L1: no local copy runs beside a distributed instance.
+// switcherStarts checks that no local copy runs beside a distributed instance.
 func (w *World) switcherStarts(r *run) {
 	if r.local() {
 		w.Stats.Local++
@@ -147,7 +147,7 @@ func (w *World) switcherStarts(r *run) {
 		case o.app != switcher || o.local() == r.local():
 		case local.agent.forgotten:
 		case w.Knobs.Rollback && w.forgotAt > 0 && w.now-w.forgotAt < 2*w.Knobs.leaseMax(): // the store may have lost the claim
-		case w.check.Overdue(owned.life, owned.session): // its host is frozen or was paused; I4 checks that
+		case w.check.Overdue(owned.life, owned.session): // the owner's host is frozen or was paused; the check of lease deadlines covers this
 		default:
 			w.check.Fail("L1", "%s runs as a local app on %s, and as a distributed one on %s", switcher, local.agent.name, owned.agent.name)
 		}
@@ -183,7 +183,7 @@ func (w *World) checkSwitcher() {
 	}
 }
 
-// checkAdopted checks L2: a running node never goes back to an earlier specification.
+// checkAdopted checks that a running node never goes back to an earlier specification.
 func (w *World) checkAdopted(a *agent) {
 	if !w.Knobs.BucketLoss || w.Knobs.Rollback { // after a rollback, a revision may name two values
 		return

@@ -11,13 +11,13 @@ import (
 	"github.com/regent/regent/policy/node"
 )
 
-// These tests need no expected result. They change something that must not matter, and demand the
-// same life, event by event.
+// These tests need no expected result. They change something that must not matter, and demand the same
+// simulation, event by event.
 
-// metamorphicLives is how many lives each test tries, of half an hour each.
+// metamorphicLives is how many simulations each test tries, of half an hour each.
 const metamorphicLives, metamorphicHours = 12, 0.5
 
-// sameLives runs each seed twice, as it is and with a change, and compares the two lives.
+// sameLives runs each seed twice, as it is and with a change, and compares the two simulations.
 func sameLives(t *testing.T, change func(*Knobs) (changed bool), disturb func(*World)) {
 	t.Helper()
 	changed, lives := 0, uint64(metamorphicLives)
@@ -46,7 +46,7 @@ func sameLives(t *testing.T, change func(*Knobs) (changed bool), disturb func(*W
 func undisturbed(*World) {}
 
 // Names of nodes and apps must not matter, except their order.
-func TestNamesMeanNothing(t *testing.T) {
+func TestRenamingNodesAndAppsChangesNothing(t *testing.T) {
 	names := []node.Name{"a@b", "arthur@x.example", "b@a", "zaphod-2@h", "zaphod_3@h", "zz@h", "zzz@h"}
 	sameLives(t, func(k *Knobs) bool {
 		other := map[node.Name]node.Name{}
@@ -73,7 +73,7 @@ func TestNamesMeanNothing(t *testing.T) {
 }
 
 // The nodes of a tuple are equals, so their order must not matter.
-func TestTuplesAreSets(t *testing.T) {
+func TestOrderOfEqualNodesChangesNothing(t *testing.T) {
 	sameLives(t, func(k *Knobs) (changed bool) {
 		for _, s := range k.Specs {
 			for _, g := range s.Groups {
@@ -85,16 +85,16 @@ func TestTuplesAreSets(t *testing.T) {
 	}, undisturbed)
 }
 
-// An answer, a change of a record, a report about an app, a proof, a certificate or a hint may
-// arrive twice. The second one must change nothing.
-func TestTwiceIsOnce(t *testing.T) {
+// An answer, a change of a record, a report about an app, a proof of death or a hint may arrive twice.
+// The duplicate must change nothing.
+func TestDuplicateEventsChangeNothing(t *testing.T) {
 	sameLives(t, func(*Knobs) bool { return true }, func(w *World) { w.twice = true })
 }
 
-// Heartbeats may carry the same facts in different ways: always in full, or as a brief one before
-// each full one. This must not change where apps run. The lives differ in details, so the test
+// Heartbeats may carry the same facts in different ways: always in full, or as a brief one before each
+// full one. This must not change where apps run. The simulations differ in details, so the test
 // compares the places whenever the cluster has settled.
-func TestHeartbeatsMayBeCutAnyhow(t *testing.T) {
+func TestHeartbeatFormDoesNotChangePlacement(t *testing.T) {
 	for seed := range uint64(40) {
 		plain := places(seed, beatsAsTheyAre)
 		for _, cut := range []beatCut{beatsMerged, beatsSplit, beatsTwice} {

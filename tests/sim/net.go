@@ -51,7 +51,7 @@ func corrupted(apps []machine.AppHeartbeat) []machine.AppHeartbeat {
 	return apps
 }
 
-// asSent changes the numbers of heard heartbeats back to those of their senders.
+// asSent restores the original sequence numbers in the echoes of heartbeats.
 func asSent(heard []machine.Echo) []machine.Echo {
 	heard = slices.Clone(heard)
 	for i := range heard {

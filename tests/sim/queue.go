@@ -9,13 +9,13 @@ import (
 // Time is real time since the simulation began. Nodes never see it.
 type Time = time.Duration
 
-// event is one thing that will happen. The type of the field what depends on kind.
+// event is one thing that will happen. The type of event.what depends on event.kind.
 type event struct {
 	at   Time
 	seq  uint64 // events at the same time happen in the order in which they were scheduled
 	kind kind
-	node int           // the node that it happens to; nobody: it belongs to no node
-	life checkers.Life // the event is void if this agent process is gone
+	node int           // the affected node, or the constant nobody
+	life checkers.Life // the event is void if this node process is gone
 	a, b uint64
 	what any
 }
@@ -29,7 +29,7 @@ const (
 	kindCall   kind = iota // what: a func()
 	kindEvent              // what: a machine.Input
 	kindTick               // a: generation
-	kindTurn               // the next turn of the agent's loop
+	kindTurn               // the next turn of the node's loop
 	kindWrite              // what: a *request that reaches the store
 	kindSynced             // what: a *request that a slow disk has synced
 	kindRead               // what: a *request that reaches the store

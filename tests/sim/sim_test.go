@@ -27,20 +27,20 @@ var (
 	flagDuration = flag.Duration("duration", 10*time.Second, "TestSim: begin no life after this much real time")
 )
 
-// TestMain lets the garbage collector run less often, since a life makes much garbage.
+// TestMain lets the garbage collector run less often, since a simulation makes much garbage.
 func TestMain(m *testing.M) {
 	debug.SetGCPercent(400)
 	os.Exit(m.Run())
 }
 
-// defaultHours is the length of a life, seedHours that of a seed in seeds.txt without its own
-// hours.
+// defaultHours is the length of a simulation. seedHours is the default length for the seeds in
+// seeds.txt.
 const (
 	defaultHours = 10
 	seedHours    = 3
 )
 
-// tailLines is how many lines of a failing life are shown, up to the violation.
+// tailLines is how many lines of a failing simulation are shown, up to the violation.
 const tailLines = 60
 
 // seedsAlways are seeds that failed once, one a line, with the hours after it if not 3.
@@ -48,7 +48,7 @@ const tailLines = 60
 //go:embed seeds.txt
 var seedsAlways string
 
-// TestSeed replays one life.
+// TestSeed replays one simulation.
 func TestSeed(t *testing.T) {
 	if *flagSeed == 0 {
 		t.Skip("no -seed given; TestSim lives many")
@@ -67,7 +67,7 @@ func TestSeed(t *testing.T) {
 	t.Logf("seed %d: %.1f h, hash %016x, %+v", *flagSeed, w.Now().Hours(), w.Hash(), w.Stats)
 }
 
-// TestSim runs as many lives as fit into its time.
+// TestSim runs as many simulations as fit into its time.
 func TestSim(t *testing.T) {
 	hours, limit := *flagHours, *flagDuration
 	if testing.Short() {
@@ -105,7 +105,7 @@ func demandEvents(t *testing.T, s *Stats) {
 	}
 }
 
-// TestSeeds repeats lives that failed once.
+// TestSeeds repeats simulations that failed once.
 func TestSeeds(t *testing.T) {
 	for line := range strings.Lines(seedsAlways) {
 		f := strings.Fields(line)
@@ -130,8 +130,8 @@ func TestSeeds(t *testing.T) {
 	}
 }
 
-// TestSameSeedSameLife checks that a seed always gives the same life.
-func TestSameSeedSameLife(t *testing.T) {
+// TestSameSeedGivesTheSameSimulation checks that a seed always gives the same simulation.
+func TestSameSeedGivesTheSameSimulation(t *testing.T) {
 	for seed := range uint64(5) {
 		a, b := New(seed+1, NewKnobs(seed+1)), New(seed+1, NewKnobs(seed+1))
 		va, vb := a.Live(0.5), b.Live(0.5)
@@ -147,7 +147,7 @@ type many struct {
 	stats Stats
 }
 
-// liveMany runs lives on every CPU, until more returns false or a life fails.
+// liveMany runs simulations on every CPU, until one fails or the callback returns false.
 func liveMany(t *testing.T, from uint64, hours float64, more func(n int) bool) (sum many) {
 	t.Helper()
 	var next atomic.Int64
@@ -183,7 +183,7 @@ func liveMany(t *testing.T, from uint64, hours float64, more func(n int) bool) (
 	return sum
 }
 
-// failure repeats a failing life and returns a report with its last events.
+// failure repeats a failing simulation and returns a report with its last events.
 func failure(seed uint64, hours float64, knobs func(uint64) *Knobs) string {
 	k := knobs(seed)
 	w, tail := New(seed, k), &tail{}

@@ -9,8 +9,8 @@ import (
 	"github.com/regent/regent/policy/node"
 )
 
-// slowDisks makes a cluster without faults. Its store writes one value after the other, and each
-// write takes the time sync.
+// slowDisks makes a cluster without faults. Its store writes one value after the other. The parameter
+// sync is the duration of one write.
 func slowDisks(nodes, apps int, sync, lease time.Duration) *Knobs {
 	k := &Knobs{Busy: 1, Audit: time.Second, Round: time.Hour, DiskSync: sync}
 	outage := policy.EmbeddedKVOutage * lease / policy.EmbeddedTTL
@@ -55,9 +55,9 @@ func (k *Knobs) lives(t *testing.T, d time.Duration) (fenced int, began, renewal
 	return w.Stats.Fenced, began, renewal
 }
 
-// TestSlowDisks gives all voters slow disks. Ten nodes keep the default lease with disks that need
-// up to 100 ms for a write. With slower disks they need the longer lease that they ask for.
-func TestSlowDisks(t *testing.T) {
+// TestLeasesHoldWithSlowDisks gives all voters slow disks. Ten nodes keep the default lease with disks
+// that need up to 100 ms for a write. With slower disks they need the longer lease that they ask for.
+func TestLeasesHoldWithSlowDisks(t *testing.T) {
 	for _, sync := range []time.Duration{20 * time.Millisecond, 50 * time.Millisecond, 100 * time.Millisecond} {
 		fenced, began, renewal := slowDisks(10, 10, sync, policy.EmbeddedTTL).lives(t, 5*time.Minute)
 		t.Logf("%v: all run after %v, renewals take up to %v", sync, began, renewal)

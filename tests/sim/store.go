@@ -165,7 +165,7 @@ type request struct {
 	key     policy.Key // of a read only
 	sent    Time
 	giveUp  Time // when the client stops waiting
-	told    bool // the agent has got an answer, or has given up
+	told    bool // the node has got an answer, or has given up
 	willEnd bool // a kindGiveUp event is scheduled
 	syncs   bool // the disk needs time for it
 	rev     policy.Revision
@@ -193,11 +193,11 @@ func (w *World) read(a *agent, act machine.Read) {
 	w.dispatchRequest(a, r, kindRead, a.unreachable(act.Alt))
 }
 
-// unreachable reports whether requests of the agent do not reach the store. alt: through the second
-// server.
+// unreachable reports whether the node's requests do not reach the store. If alt is set, they go
+// through the second server.
 func (a *agent) unreachable(alt bool) bool { return a.storeTo && (!alt || a.storeAlt) }
 
-// unanswerable reports whether answers of the store do not reach the agent.
+// unanswerable reports whether answers of the store do not reach the node.
 func (a *agent) unanswerable(alt bool) bool { return a.storeBy && (!alt || a.storeAlt) }
 
 // dispatchRequest sends a request. It may be lost, or arrive long after its sender has given up.
@@ -327,7 +327,7 @@ func (w *World) readArrives(r *request) {
 	w.answer(r)
 }
 
-// answer sends the answer to the agent. It may be lost or late.
+// answer sends the answer to the node. It may be lost or late.
 func (w *World) answer(r *request) {
 	a := r.agent
 	if r.life != a.life {

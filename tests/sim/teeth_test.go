@@ -20,9 +20,9 @@ var (
 	flagToothRun = flag.String("tooth", "", "TestTeeth: only those whose name contains this")
 )
 
-// tooth is one way to break the protocol. Most change the source of a package, and the simulation
-// must notice. Those with pkg are noticed by a test of that package. The change is an overlay for
-// the compiler (go build -overlay). The files stay as they are.
+// tooth is one deliberate bug in the protocol. The simulation must notice the bug; if pkg is set, a
+// test of that package must. The bug is an overlay for the compiler (go build -overlay), so the files
+// stay as they are.
 type tooth struct {
 	name  string
 	by    string // a regular expression that the violation must match; with pkg: the name of the test
@@ -33,7 +33,8 @@ type tooth struct {
 // edit replaces the only occurrence of old in a file below the module's root.
 type edit struct{ file, old, new string }
 
-// A violation must be found in toothLives lives of toothHours hours. TestSim runs at least as long.
+// A violation must be found in toothLives simulations of toothHours hours. TestSim runs at least as
+// long.
 const (
 	toothLives = 120
 	toothHours = 3
@@ -351,7 +352,8 @@ var teeth = []tooth{
 	}},
 }
 
-// packageTeeth break what the simulation does not have, has only as a model, or notices too rarely.
+// packageTeeth are bugs that package tests must catch. The simulation does not run that code, or
+// notices the bug too rarely.
 var packageTeeth = []tooth{
 	{name: "package manager: the state file is not synced", pkg: "manager", by: "TestStateIsSynced", edits: []edit{
 		{fileState, "err = file.Sync()", "err = nil"},

@@ -19,8 +19,7 @@ type tracer struct {
 	beats map[*agent]string // the last heartbeat that was written
 }
 
-// Trace writes what happens to out, one line per event. all includes heartbeats, renewals and
-// ticks.
+// Trace writes one line per event. If all is set, it includes heartbeats, renewals and ticks.
 func (w *World) Trace(out io.Writer, all bool) {
 	w.trace = tracer{on: true, all: all, out: out, beats: map[*agent]string{}}
 }

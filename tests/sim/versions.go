@@ -7,9 +7,9 @@ import (
 	"github.com/regent/regent/policy/machine"
 )
 
-// In some lives the cluster is in an upgrade or a downgrade. Each time a node starts, it may run
-// the older version. The older version must not touch app records that the newer one has written.
-// In a calm all nodes are upgraded.
+// In some simulations the cluster is in an upgrade or a downgrade. Each time a node starts, it may run
+// the older version. The older version must not touch app records that the newer one has written. In a
+// calm all nodes are upgraded.
 
 // newer marks a record that an older node must leave alone.
 const newer policy.Extra = `{"v":2}`
@@ -24,7 +24,7 @@ func (w *World) written(a *agent, write policy.Write) policy.Write {
 	return write
 }
 
-// reads returns a cell as the node's version reads it.
+// reads returns a record as the node's version reads it.
 func (a *agent) reads(c policy.Record) policy.Record {
 	if a.old && c.App != nil && c.App.Extra == newer {
 		return policy.Record{Key: c.Key, Rev: c.Rev, Newer: true}
@@ -32,7 +32,7 @@ func (a *agent) reads(c policy.Record) policy.Record {
 	return c
 }
 
-// understood returns an event with its cells as the node's version reads them.
+// understood returns an event with its records as the node's version reads them.
 func (a *agent) understood(ev machine.Input) machine.Input {
 	switch e := ev.(type) {
 	case machine.ReadDone:

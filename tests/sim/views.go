@@ -7,8 +7,8 @@ import (
 	"github.com/regent/regent/policy/machine"
 )
 
-// view is an agent's copy of the bucket: a snapshot, then all changes in order. If a change is
-// missing, the view is lost until the next snapshot.
+// view is a node's copy of the bucket: a snapshot, then all changes in order. If a change is missing,
+// the view is lost until the next snapshot.
 type view struct {
 	current bool
 	seq     policy.Revision // all changes up to here have arrived
@@ -17,7 +17,7 @@ type view struct {
 	last    Time            // when the latest change under way arrives, since changes keep their order
 	loading bool
 	most    policy.Revision // the highest revision that was ever delivered
-	old     bool            // the latest snapshot was older than this, and audit will notice
+	old     bool            // the latest snapshot was older than view.most; audit will notice
 }
 
 // publish sends a change to all watchers. Each gets it at its own time.
@@ -81,7 +81,7 @@ func (w *World) snapshotSoon(a *agent) {
 	w.schedule(event{at: w.now + 2*w.hop() + w.stores.upTo(w.round.lagMax), kind: kindSnap, node: a.index, life: a.life, b: a.view.gen})
 }
 
-// snapshotArrives gives the agent a whole view again. It may be an old one.
+// snapshotArrives gives the node a whole view again. It may be an old one.
 func (w *World) snapshotArrives(a *agent, gen uint64) {
 	v := &a.view
 	v.loading = false

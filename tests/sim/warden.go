@@ -10,31 +10,30 @@ import (
 	"github.com/regent/regent/tests/sim/checkers"
 )
 
-// warden is the second process of one life of a node. Package proof makes its decisions, as in
-// production. Its socket, its clock, its timer in the kernel and its way to the store are
-// simulated.
+// warden is the helper of one node process. Package proof makes the warden's decisions, as in
+// production. The socket, the clock, the kernel timer and the connection to the store are simulated.
 type warden struct {
 	agent *agent
-	life  checkers.Life // the life of its agent
+	life  checkers.Life // the node process that it watches
 	proof proof.Warden[uint64]
 
 	over    bool
 	stopped bool            // it executes nothing, alone or together with its host
 	inbox   []func()        // messages that arrive meanwhile
-	last    machine.Instant // when the kernel kills it, unless its agent moves the time; 0: never
+	last    machine.Instant // when the kernel kills the warden, unless the node extends this deadline; 0: never
 	alarmAt Time            // when it looks at the clock next; 0: never
 	acting  bool            // it has begun to kill
 	cut     bool            // it is cut off from the store
-	until   Time            // how long it tries to write the certificate
+	until   Time            // how long it tries to write the proof of death
 }
 
 // wardenMode says what the start of an app does if there is no warden.
 type wardenMode int
 
 const (
-	wardenAuto    wardenMode = iota // it waits for a warden, at most for a renewal period
-	wardenOff                       // it starts at once; there never is a warden
-	wardenRequire                   // it fails
+	wardenAuto    wardenMode = iota // the start waits for a warden, at most for a renewal period
+	wardenOff                       // the app starts at once; there never is a warden
+	wardenRequire                   // the start fails
 )
 
 // tellWarden gives a warden a message. A stopped warden reads it later.
@@ -48,7 +47,7 @@ func (w *World) tellWarden(wd *warden, f func()) {
 	}
 }
 
-// hire starts a warden for the present life of an agent, after d.
+// hire starts a warden for the current node process, after d.
 func (w *World) hire(a *agent, d time.Duration) {
 	if w.Knobs.Warden == wardenOff {
 		return
@@ -119,8 +118,8 @@ func (w *World) admit(r *run) {
 	}
 }
 
-// armWarden tells the warden how long the apps of its agent may run. The warden acts a little
-// before the kernel does.
+// armWarden tells the warden how long the apps of its node may run. The warden acts a little before
+// the kernel does.
 func (w *World) armWarden(a *agent) {
 	wd := a.warden
 	if wd == nil || !a.wardenUp || a.armed == a.doom {
@@ -164,7 +163,7 @@ func (w *World) setAlarm(wd *warden, at machine.Instant) {
 	})
 }
 
-// killAndCertify kills an agent and everything that it has started.
+// killAndCertify kills a node process and everything that it has started.
 func (w *World) killAndCertify(wd *warden) {
 	if wd.over || wd.acting {
 		return
@@ -190,7 +189,7 @@ func (w *World) killFor(wd *warden, targets []proof.Target[uint64]) {
 	}
 }
 
-// killAgent sends SIGKILL to one life of a node. Its supervisor starts another.
+// killAgent sends SIGKILL to a node process. Its supervisor starts another.
 func (w *World) killAgent(a *agent, l checkers.Life) {
 	if a.life != l {
 		return
@@ -199,7 +198,8 @@ func (w *World) killAgent(a *agent, l checkers.Life) {
 	w.after(w.faulty.scale(20*time.Millisecond, time.Minute), func() { w.boot(a) })
 }
 
-// killGroup sends SIGKILL to a whole process group. Its own agent does not use this.
+// killGroup sends SIGKILL to an instance's whole process group. The node that started the instance
+// uses killApp instead.
 func (w *World) killGroup(r *run) {
 	if r.killed && r.end == endKilled {
 		return
@@ -248,8 +248,8 @@ func (w *World) dismiss(wd *warden) {
 	w.hire(a, w.faulty.between(25*time.Millisecond, 300*time.Millisecond))
 }
 
-// certify tries once to write a certificate (row S4). It reads the session record and replaces
-// exactly the value that it has read. After any error it reads again.
+// certify tries once to write a proof of death. It reads the session record and replaces exactly the
+// value that it has read. After any error it reads again.
 func (w *World) certify(wd *warden) {
 	again := func(d time.Duration) {
 		w.after(d, func() { w.tellWarden(wd, func() { w.certify(wd) }) })
@@ -298,7 +298,7 @@ func (w *World) certificateArrives(wd *warden, write policy.Write, took time.Dur
 		w.change(wd.life, &write, rev, machine.OpCertify)
 	}
 	if took > 400*time.Millisecond {
-		return // the warden has given it up
+		return // the warden no longer waits for the answer
 	}
 	if outcome != policy.OutcomeOK || w.stores.happens(w.round.loseReply) {
 		w.after(w.stores.between(10*time.Millisecond, 410*time.Millisecond), func() { w.tellWarden(wd, func() { w.certify(wd) }) })
@@ -309,10 +309,10 @@ func (w *World) certificateArrives(wd *warden, write policy.Write, took time.Dur
 	w.dismiss(wd)
 }
 
-// certsKept is how many certificates are kept, to be sent again later.
+// certsKept is how many proofs of death are kept, to be sent again later.
 const certsKept = 16
 
-// announce broadcasts a certificate. Some nodes miss it, or get it late or twice.
+// announce broadcasts a proof of death. Some nodes miss it, or get it late or twice.
 func (w *World) announce(c machine.Certified) {
 	if w.certs = append(w.certs, c); len(w.certs) > certsKept {
 		w.certs = w.certs[1:]
@@ -336,7 +336,7 @@ func (w *World) spread(c machine.Certified) {
 	}
 }
 
-// forge sends a false certificate, with facts that anybody with the cookie may know. Or it repeats
+// forge sends a false proof of death, with facts that anybody with the cookie may know. Or it repeats
 // an old one.
 func (w *World) forge() {
 	c := w.faulty
@@ -381,8 +381,8 @@ func (w *World) strikeWarden(a *agent, k faultKind) {
 	}
 }
 
-// stopWarden sends SIGSTOP. The agent gets no answer, kills the warden and starts another. If the
-// agent can't do that, the kernel kills the warden at its deadline.
+// stopWarden sends SIGSTOP. The node process gets no answer, kills the warden and starts another. If
+// the node process can't do that, the kernel kills the warden at its deadline.
 func (w *World) stopWarden(wd *warden, d time.Duration) {
 	a := wd.agent
 	wd.stopped = true
@@ -428,7 +428,7 @@ func (w *World) resume(wd *warden) {
 	}
 }
 
-// wardenOf returns the warden of a life, or nil.
+// wardenOf returns the warden of a node process, or nil.
 func (w *World) wardenOf(l checkers.Life) *warden {
 	for _, wd := range w.wardens {
 		if wd.life == l {
@@ -438,7 +438,8 @@ func (w *World) wardenOf(l checkers.Life) *warden {
 	return nil
 }
 
-// inherit tells the warden that its agent has ended. The warden notices because the socket closes.
+// inherit tells the warden that its node process has ended. The warden notices because the socket
+// closes.
 func (w *World) inherit(a *agent) {
 	wd := a.warden
 	a.warden, a.wardenUp, a.doom, a.armed = nil, false, 0, 0
@@ -448,8 +449,8 @@ func (w *World) inherit(a *agent) {
 	w.after(w.apps.upTo(2*time.Millisecond), func() { w.tellWarden(wd, func() { w.killAndCertify(wd) }) })
 }
 
-// abandon marks an instance that nobody will kill: neither the kernel nor a warden. It may run
-// beside another instance, as documented. A certificate still needs its end.
+// abandon marks an instance that neither the kernel nor a warden will kill. It may run beside another
+// instance, as documented. No proof of death is allowed until the instance has ended.
 func (w *World) abandon(r *run) {
 	if r.abandoned || !r.hasChildren {
 		return
@@ -465,8 +466,8 @@ func (w *World) abandon(r *run) {
 	}
 }
 
-// endAbandoned kills such instances before a calm. In production an operator does that, or the
-// supervisor's cgroup.
+// endAbandoned kills abandoned instances before a calm. In production an operator or the supervisor's
+// cgroup kills them.
 func (w *World) endAbandoned() {
 	for _, r := range w.allRuns() {
 		if r.abandoned || r.orphan && w.wardenOf(r.life) == nil {

@@ -25,7 +25,7 @@ type call struct {
 // the loss of a bucket it waits longer.
 func (w *World) answerMax() time.Duration { return 31*time.Second + 2*w.Knobs.leaseMax() }
 
-// command gives an agent a command.
+// command gives a node a command.
 func (w *World) command(a *agent, c machine.Command) {
 	if a.life == 0 || a.frozen {
 		return
@@ -93,8 +93,8 @@ func (w *World) randomCommand() {
 	w.command(a, cmd)
 }
 
-// specification makes another specification to apply, with other lists. Its Timeouts are not longer
-// than the first ones, so that the cluster settles as fast.
+// specification makes another specification to apply, with other lists. Its failover timeouts are not
+// longer than the first ones, so that the cluster settles as fast.
 func (w *World) specification(withSwitcher bool) *policy.SpecRecord {
 	rec := &policy.SpecRecord{}
 	for i, s := range w.Knobs.Specs {

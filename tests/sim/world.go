@@ -12,7 +12,7 @@ import (
 	"github.com/regent/regent/tests/sim/checkers"
 )
 
-// World is one life of one cluster.
+// World is one simulation of one cluster.
 type World struct {
 	Seed  uint64
 	Knobs *Knobs
@@ -77,7 +77,7 @@ type host struct {
 	woke     Time          // when it last continued
 	date     time.Duration // how far its time of day is ahead
 	frozenAt machine.Instant
-	after    []func() // what happens to processes without an agent when the host continues
+	after    []func() // what happens to orphaned processes when the host continues
 }
 
 // counted is the clock of the host as if it had never stood still.
@@ -87,7 +87,7 @@ func (h *host) counted(t Time) machine.Instant { return h.clock.read(t).Add(h.sl
 // host are late then, so an app may run although its lease has run out.
 func (w *World) drowsy(h *host) bool { return h.slept > 0 && w.now-h.woke < w.Knobs.leaseMax() }
 
-// life is one agent process. It is kept after the end of the process.
+// life is one node process. It is kept after the end of the process.
 type life struct {
 	host   *host
 	nonce  policy.Nonce
@@ -111,7 +111,7 @@ type Stats struct {
 	NoCommand, Relisted                                        int
 }
 
-// Add adds the counts of another life.
+// Add adds the counts of another simulation.
 func (s *Stats) Add(o Stats) {
 	a, b := s.all(), o.all()
 	for i := range a {
@@ -194,10 +194,10 @@ func (w *World) id() string {
 	return string(b[:])
 }
 
-// mix adds a number to the hash of this life.
+// mix adds a number to the hash of this simulation.
 func (w *World) mix(v uint64) { w.hash = (w.hash ^ v) * 1099511628211 }
 
-// Hash is the same for two equal lives.
+// Hash is the same for two equal simulations.
 func (w *World) Hash() uint64 { return w.hash }
 
 // Now is the real time.
@@ -215,7 +215,7 @@ func (w *World) after(d time.Duration, f func()) {
 	w.schedule(event{at: w.now + d, kind: kindCall, node: nobody, what: f})
 }
 
-// tell gives an agent an event after d, if the agent still lives.
+// tell gives a node an event after d, if the node still lives.
 func (w *World) tell(a *agent, d time.Duration, ev machine.Input) {
 	w.schedule(event{at: w.now + d, kind: kindEvent, node: a.index, life: a.life, what: ev})
 }
@@ -288,7 +288,7 @@ func (w *World) happen(a *agent, e *event) {
 	}
 }
 
-// step gives an agent's machine an event. If the agent's loop is slow, the event waits for the next
+// step gives a node's state machine an event. If the node's loop is slow, the event waits for the next
 // turn. A tick starts a turn at once.
 func (w *World) step(a *agent, ev machine.Input) {
 	if a.old {
@@ -305,7 +305,7 @@ func (w *World) step(a *agent, ev machine.Input) {
 	}
 }
 
-// turn gives an agent's machine all waiting events, and performs its actions.
+// turn gives a node's state machine all waiting events, and performs its actions.
 func (w *World) turn(a *agent) {
 	if len(a.inbox) == 0 {
 		return
@@ -343,7 +343,7 @@ func repeatable(ev machine.Input) bool {
 	case machine.Command, machine.Cancel, machine.Tick:
 		return false
 	case machine.Heard:
-		return false // a rejected heartbeat may count later, when the old life has been silent for long
+		return false // a rejected heartbeat may count later, when the old node process has been silent for long
 	}
 	return true
 }

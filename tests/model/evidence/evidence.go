@@ -41,7 +41,7 @@ const (
 type State struct {
 	record              record
 	runs, dead, expired bool // n1
-	sent, heard         bool // whether n1 runs the app, by its last heartbeat and by the last one at n2
+	sent, heard         bool // whether n1 runs the app, according to its last heartbeat sent and the last that n2 heard
 	suspected           bool
 }
 

@@ -1,6 +1,6 @@
 package lease
 
-// idle reports whether the agent waits for no answer. It sends one request at a time.
+// idle reports whether the node waits for no answer. It sends one request at a time.
 func (n *Node) idle() bool { return n.Request == NoRequest && n.Answer.Kind == NoRequest }
 
 // giveUp: the node waits no longer for an answer. The store may still accept the request.

@@ -21,7 +21,7 @@ type State struct {
 
 // Budget says how much may still go wrong.
 type Budget struct {
-	Faults uint8 // an agent is killed or stands still
+	Faults uint8 // a node process is killed or stands still
 	Slow   uint8 // a request is slow, or its sender does not wait for the answer
 }
 
@@ -38,7 +38,7 @@ type Revision uint8
 
 // Revisions.
 const (
-	None     Revision = iota // it remembers none
+	None     Revision = iota // the node remembers no revision
 	Latest                   // the record was not written since
 	Outdated                 // the record was written since
 )
@@ -66,7 +66,7 @@ type Node struct {
 	Late    Kind  // the last request that was given up, if the store may still accept it
 }
 
-// Mode says whether the agent of a node runs.
+// Mode says whether the node process runs.
 type Mode uint8
 
 // Modes.

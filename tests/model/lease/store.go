@@ -24,7 +24,7 @@ func (k Kind) String() string {
 // Answer is the answer of the store to a request, under way to its sender.
 type Answer struct {
 	Kind Kind
-	Rev  Revision // that the request has written. None: the store has refused it
+	Rev  Revision // the revision written. None: the store has refused the request
 }
 
 // store adds what can happen to requests under way.

@@ -2,8 +2,7 @@ package lease
 
 import "github.com/regent/regent/tests/model"
 
-// fences reports whether somebody will kill the app of a node at its deadline: its
-// agent, or its warden if the agent can't.
+// fences reports whether the node process or its warden will kill the app at the deadline.
 func (m *Model) fences(n *Node) bool {
 	if n.App == None || m.Flaw == NoFence {
 		return false
@@ -22,7 +21,7 @@ func (t *turn) deadline() {
 	}
 }
 
-// faults adds what can go wrong with an agent.
+// faults adds what can go wrong with a node.
 func (t *turn) faults() {
 	switch {
 	case t.Mode == Paused:

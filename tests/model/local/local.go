@@ -38,7 +38,7 @@ const (
 type State struct {
 	log                [writes]write
 	written            int
-	read               [2]int // how many writes the picture of each node has
+	read               [2]int // how many writes each node has seen
 	local, distributed bool   // which copies run
 }
 

@@ -3,7 +3,7 @@ package ownership
 // mayRun reports whether the app may run on this node.
 func (a *Agent) mayRun() bool { return a.Phase == Up && a.Started && !a.Failed && !a.Banned }
 
-// idle reports whether the agent waits for no answer. It sends one request at a time.
+// idle reports whether the node waits for no answer. It sends one request at a time.
 func (a *Agent) idle() bool { return a.Request.Kind == NoRequest && a.Answer == None }
 
 // answer: the answer to a claim arrives. Only now may the node start the app.
@@ -137,8 +137,8 @@ func (t *turn) release() {
 	}
 }
 
-// clearNext: the owner removes a dead node from next. A node that can't run the app
-// removes itself.
+// clearNext: the owner removes a dead node from Record.Next. A node that can't run the app removes
+// itself.
 func (t *turn) clearNext() {
 	a, app, next := &t.Agent, &t.now.App, t.now.isNext(t.id)
 	if t.now.owns(t.id) && a.Claim != NoClaim && !next && t.ended(t.now, app.Next) && t.Flaw != DeadNextStays {

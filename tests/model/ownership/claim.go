@@ -23,8 +23,8 @@ func (t *turn) claim() {
 	t.sendSlowly(r)
 }
 
-// exception says why a node claims the app although it should leave it to another one.
-// It is empty if there is no such node.
+// exception says why a node claims the app although another node should get it. The result is empty if
+// no other node should.
 func (t *turn) exception() string {
 	app, next := &t.now.App, t.now.isNext(t.id)
 	switch {

@@ -26,7 +26,7 @@ func (t *turn) faults() {
 	}
 }
 
-// kill ends the agent of a node. Its warden and its app are left behind.
+// kill ends a node process. Its warden and its app are left behind.
 func (m *Model) kill(s *State, id ID) {
 	n := &s.Nodes[id]
 	a := n.Agent
@@ -38,13 +38,13 @@ func (m *Model) kill(s *State, id ID) {
 	if a.Session != 0 {
 		n.Former = Former{Life: a.Session, App: a.App, Warden: a.Warden}
 		if !a.Warden && m.Flaw != AppOutlivesBoth {
-			n.Former.App = None // the kernel kills it with its parent
+			n.Former.App = None // the kernel kills the app with its parent
 		}
 	}
 }
 
-// fence: the deadline of the session passes. The agent kills its app itself; if it
-// stands still, its warden kills both.
+// fence: the deadline of the session passes. The node kills its app. If the node is frozen, the warden
+// kills both.
 func (t *turn) fence() {
 	s, n := t.fault("%v could not renew its session in time, and kills its app", t.id)
 	a := &n.Agent

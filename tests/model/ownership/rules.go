@@ -6,7 +6,7 @@ type Rule uint8
 // Rules.
 const (
 	NoRule        Rule = iota
-	AtMostOne          // the promise
+	AtMostOne          // at most one instance of the app runs
 	StartsByClaim      // a node starts the app only by the claim in the record
 	EpochsGrow         // each start has a higher epoch than all before, except restarts by the same claim
 	EndedIsGone        // no app of a session runs after the proof that the session has ended

@@ -41,14 +41,14 @@ func (m *Model) sessionEnded(s *State, gone ID) {
 	}
 }
 
-// holdsCell reports whether the agent holds the session that its record names.
+// holdsCell reports whether the node holds the session that its record names.
 func (n *Node) holdsCell() bool {
 	return n.Agent.Session != 0 && n.Agent.Session == n.Cell.Life
 }
 
-// abandonedSession: the lease of a session that nobody renews runs out. At the deadline,
-// the warden of the former life kills its app. Only later may others expire the session:
-// package lease shows why this order is certain.
+// abandonedSession: the lease of a session that nobody renews runs out. At the deadline, the warden of
+// the former node process kills its app. Only later may others expire the session: package lease shows
+// why this order is certain.
 func (t *turn) abandonedSession() {
 	if t.Cell.State == Live && !t.holdsCell() {
 		s, n := t.step("the deadline of the former session of %v passes", t.id)
@@ -68,8 +68,8 @@ func (t *turn) abandonedSession() {
 	}
 }
 
-// observed reports whether some agent can expire the session in the node's record. It
-// may be the new agent of the same node.
+// observed reports whether some node can expire the session in this node's record. A new process of
+// the same node counts, too.
 func (t *turn) observed() bool {
 	for i := range t.now.Nodes {
 		n := &t.now.Nodes[i]
@@ -81,7 +81,7 @@ func (t *turn) observed() bool {
 	return false
 }
 
-// session adds what an agent does about its own session.
+// session adds what a node does about its own session.
 func (t *turn) session() {
 	a := &t.Agent
 	if a.Session == 0 {

@@ -38,11 +38,11 @@ type Budget struct {
 type Node struct {
 	Cell   Cell    // its record in the store
 	Agent  Agent   // the process of the node
-	Former Former  // what a former agent has left behind
+	Former Former  // what a former node process has left behind
 	Late   Request // an unanswered request that its sender has given up; the store may still apply it
 }
 
-// Cell is the record node.NODE: the session of the node's latest life.
+// Cell is the record node.NODE, with the node's latest session.
 type Cell struct {
 	Life  Life
 	State CellState
@@ -62,12 +62,11 @@ const (
 // live reports whether the record says that the session is live.
 func (c *Cell) live() bool { return c.State == Live || c.State == Lapsed }
 
-// Agent is the process of a node, with what it remembers. A killed agent leaves
-// nothing of it behind.
+// Agent is a node process and its memory. All of this is lost when the process is killed.
 type Agent struct {
 	Phase   Phase
 	Session Life // the session that it holds
-	Fenced  bool // it gave up the session in the cell itself, after it had killed its app
+	Fenced  bool // the node has killed its app, and then given up the session in its record
 	Warden  bool // its warden is alive
 
 	App     Right // by which right its app runs
@@ -86,10 +85,10 @@ type Agent struct {
 	Asked bool // its request to take over was accepted; only StartsOnAsk looks at it
 }
 
-// Phase is what an agent is doing.
+// Phase is what a node is doing.
 type Phase uint8
 
-// Phases of an agent.
+// Phases of a node.
 const (
 	Down Phase = iota
 	Up
@@ -125,10 +124,10 @@ type Call uint8
 const (
 	NoCall     Call = iota
 	StartHere       // the app was not started on this node before
-	StartAgain      // it was: no better node is waited for
+	StartAgain      // the app was started here before; the node waits for no better node
 )
 
-// Former is what an agent has left behind when it was killed.
+// Former is what a node process has left behind when it was killed.
 type Former struct {
 	Life   Life // the session that it held
 	App    Right
@@ -136,14 +135,14 @@ type Former struct {
 	Proof  Proof
 }
 
-// Proof is how far the proof has come that a former life is gone.
+// Proof is the progress of the proof of death of a former node process.
 type Proof uint8
 
 // Stages of a proof.
 const (
 	Open      Proof = iota
 	Gone            // all its processes were killed and seen gone
-	Certified       // the certificate is under way to the store
+	Certified       // the proof of death is under way to the store
 )
 
 // Record is the record app.APP.
@@ -153,7 +152,7 @@ type Record struct {
 	Want  Want
 	First Wait
 
-	// The protocol has no such fields. They remember what the rules are about.
+	// The protocol has no such fields. The model needs them to check its rules.
 	Ran    bool // an instance was started by the latest claim
 	Exited bool // a temporary app has ended by itself and nobody has started it since
 }
@@ -179,7 +178,7 @@ const (
 // Wait says which nodes a claim has to wait for after a start.
 type Wait uint8
 
-// Values of the field first.
+// Values of Record.First.
 const (
 	Claimed       Wait = iota // the app was claimed since it was started
 	WaitForBetter             // better nodes come first, even if the app was not started there yet

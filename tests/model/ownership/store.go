@@ -8,21 +8,21 @@ type Request struct {
 	Life Life // the session in which it was sent
 }
 
-// Kind is what a request does. The comments name the rows of docs/dev/protocol.md.
+// Kind is what a request does. The codes in parentheses are rows of docs/dev/protocol.md.
 type Kind uint8
 
 // Kinds of requests.
 const (
 	NoRequest      Kind = iota
-	CloseSession        // S5
-	CreateApp           // A0
-	ClaimApp            // A1
-	ReleaseApp          // A3
-	ReleaseForGood      // A3 of an app that has ended by itself
-	AskForApp           // A4
-	ClearNext           // A5, A6
-	StopApp             // A11
-	StartApp            // A11
+	CloseSession        // the node ends its session (S5)
+	CreateApp           // creates the app's record (A0)
+	ClaimApp            // the node becomes the owner (A1)
+	ReleaseApp          // the owner gives the app up (A3)
+	ReleaseForGood      // releases an app that has ended by itself (A3)
+	AskForApp           // the node asks to take over (A4)
+	ClearNext           // removes a request to take over (A5, A6)
+	StopApp             // records a stop command (A11)
+	StartApp            // records a start command (A11)
 )
 
 func (k Kind) String() string {

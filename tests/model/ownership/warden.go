@@ -1,8 +1,8 @@
 package ownership
 
-// warden adds what happens to the rest of a killed agent. Its warden kills the app,
-// sees it gone and certifies the death. If the warden is dead as well, the next agent
-// on the same host does so before it registers.
+// warden adds the steps after a node process was killed. The warden kills the app, waits until it is
+// gone, and writes the proof of death. If the warden is dead as well, the next node process on the
+// host does this before it registers.
 func (t *turn) warden() {
 	f := &t.Former
 	if f.Life == 0 {
@@ -29,7 +29,7 @@ func (t *turn) warden() {
 		_, n := t.fault("the warden of the dead agent of %v dies, too", t.id)
 		n.Former.Warden = false
 		if t.Flaw != AppOutlivesBoth {
-			n.Former.App = None // the kernel kills it with its parent
+			n.Former.App = None // the kernel kills the app with its parent
 		}
 	}
 }
@@ -58,7 +58,7 @@ func (t *turn) certify() {
 	}
 }
 
-// newWarden: an agent replaces a dead warden.
+// newWarden: a node process replaces a dead warden.
 func (t *turn) newWarden() {
 	if !t.Agent.Warden {
 		_, n := t.step("%v starts a new warden", t.id)

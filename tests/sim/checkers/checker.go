@@ -11,7 +11,7 @@ import (
 	"github.com/regent/regent/policy/node"
 )
 
-// Life is the number of an agent process in this simulation; the first is 1.
+// Life is the number of a node process in this simulation; the first is 1.
 type Life int
 
 // Violation is one broken invariant.
@@ -30,7 +30,7 @@ type Checker struct {
 	sessions   map[policy.Session]*session
 	nodes      map[node.Name]policy.SessionRecord
 	apps       map[policy.App]*app
-	instances  []instance // those alive
+	instances  []instance // the instances that still exist
 	cells      map[policy.Key]*held
 	buckets    int              // how many buckets were lost so far
 	wasSetBack bool             // the store was set back, so two values may have had the same revision
@@ -44,13 +44,13 @@ type Checker struct {
 // held is the value that the store has for one key.
 type held struct {
 	cell      policy.Record
-	told      map[Life]bool // which lives were told this value
-	common    bool          // the key had this value before as well, so any life may know it
-	odd       bool          // it was written by somebody who is no node
-	corrupted bool          // written by somebody who is no node, and its epochs count for nothing
+	told      map[Life]bool // which node processes were told this value
+	common    bool          // the key had this value before as well, so any node process may know it
+	odd       bool          // written from outside, not by a node
+	corrupted bool          // written from outside, and its epochs are ignored
 }
 
-// agent is one agent process.
+// agent is one node process.
 type agent struct {
 	node    node.Name
 	lease   policy.Lease
@@ -58,7 +58,7 @@ type agent struct {
 	heard   []node.Name
 	born    machine.Instant
 	bucket  int           // how many buckets were lost before it began
-	longest time.Duration // the longest lease that its disk knew when it began
+	longest time.Duration // the longest lease recorded on its disk at boot
 	over    bool
 	renewID string // ID of the last registration or renewal that it sent
 	sentAt  machine.Instant
@@ -66,7 +66,7 @@ type agent struct {
 	read    map[policy.App]epochRead
 }
 
-// epochRead is the highest epoch of an app that an agent has read, and the revision of that record.
+// epochRead is the highest epoch of an app that a node has read, and the revision of that record.
 type epochRead struct {
 	rev  policy.Revision
 	high policy.Epoch
@@ -82,8 +82,8 @@ type session struct {
 	until  machine.Instant // if shaken: when its node must have noticed
 }
 
-// New makes a checker for the given apps. clock returns the time on the host of a life; this clock
-// also counts while the host is paused.
+// New makes a checker for the given apps. clock returns the time on the host of a node process; this
+// clock also counts while the host is paused.
 func New(specs []*policy.Spec, clock func(Life) machine.Instant) *Checker {
 	c := &Checker{
 		clock: clock, lives: make([]agent, 1),
@@ -112,18 +112,18 @@ func (c *Checker) Fail(rule, format string, args ...any) {
 	}
 }
 
-// Booted says that an agent process has started. Each life has the next number. longest is the
-// longest lease that its disk knows.
+// Booted says that a node process has started. Processes are numbered consecutively. The parameter
+// longest is the longest lease recorded on the node's disk.
 func (c *Checker) Booted(l Life, n node.Name, nonce policy.Nonce, lease policy.Lease, barrier machine.Sync, longest time.Duration) {
 	c.lives = append(c.lives, agent{node: n, lease: lease, barrier: barrier, bucket: c.buckets, longest: max(lease.TTL, longest)})
 	c.byNonce[nonce] = l
 	c.lives[l].born = c.clock(l)
 }
 
-// Died says that an agent process is gone. Its app processes may still exist.
+// Died says that a node process is gone. Its app processes may still exist.
 func (c *Checker) Died(l Life) { c.lives[l].over, c.lives[l].rights = true, nil }
 
-// Heard says that an agent got a heartbeat of another node.
+// Heard says that a node got a heartbeat of another node.
 func (c *Checker) Heard(l Life, from node.Name) {
 	a := &c.lives[l]
 	if len(a.barrier.Mandatory)+len(a.barrier.Optional) == 0 {
@@ -134,7 +134,7 @@ func (c *Checker) Heard(l Life, from node.Name) {
 	}
 }
 
-// Sent says that an agent has given a write to its client.
+// Sent says that a node has given a write to its client.
 func (c *Checker) Sent(l Life, op machine.Op, req machine.RequestID, w *policy.Write) {
 	a := &c.lives[l]
 	h := c.cells[w.Record.Key]
@@ -151,8 +151,8 @@ func (c *Checker) Sent(l Life, op machine.Op, req machine.RequestID, w *policy.W
 	c.claimSent(l, op, req, w)
 }
 
-// Acknowledged says that an agent was told that its write was applied. late: the agent had already
-// been told that the outcome is unknown.
+// Acknowledged says that a node was told that its write was applied. If late is set, the node had
+// already been told that the outcome is unknown.
 func (c *Checker) Acknowledged(l Life, op machine.Op, req machine.RequestID, w *policy.Write, late bool) {
 	c.tell(l, w.Record)
 	if w.Record.App != nil {
@@ -174,7 +174,7 @@ func (c *Checker) Acknowledged(l Life, op machine.Op, req machine.RequestID, w *
 	s.valid = true
 }
 
-// Saw says that an agent got a cell, by a read or by its watch of the bucket.
+// Saw says that a node got a record, by a read or by its watch of the bucket.
 func (c *Checker) Saw(l Life, cell policy.Record) {
 	c.tell(l, cell)
 	if cell.App != nil {
@@ -205,7 +205,7 @@ func (c *Checker) Deadline(id policy.Session) (at machine.Instant, ok bool) {
 	return s.acked.Add(c.lives[s.life].lease.Fence()), true
 }
 
-// tell notes that a life was told the present value of a key.
+// tell notes that a node process was told the present value of a key.
 func (c *Checker) tell(l Life, cell policy.Record) {
 	if h := c.cells[cell.Key]; h != nil && h.cell.App == cell.App && h.cell.Node == cell.Node {
 		h.told[l] = true
@@ -215,7 +215,7 @@ func (c *Checker) tell(l Life, cell policy.Record) {
 	}
 }
 
-// reads keeps the highest epoch that an agent has read. Only newer records count.
+// reads keeps the highest epoch that a node has read. Only newer records count.
 func (a *agent) reads(cell policy.Record) {
 	if cell.App == nil || cell.Rev <= a.read[cell.App.App].rev {
 		return
@@ -226,7 +226,7 @@ func (a *agent) reads(cell policy.Record) {
 	a.read[cell.App.App] = epochRead{cell.Rev, max(cell.App.High, a.read[cell.App.App].high)}
 }
 
-// Certifies says that a warden writes a certificate, based on a value that it has read.
+// Certifies says that a warden writes a proof of death, based on a value that it has read.
 func (c *Checker) Certifies(read policy.Record, w *policy.Write) {
 	h := c.cells[w.Record.Key]
 	if h != nil && h.cell.Node != read.Node {
@@ -282,7 +282,7 @@ func (c *Checker) stray(w *policy.Write) bool {
 	return known && h != nil && h != knew && !h.common && h.cell.Rev == w.Expect && w.Expect > c.kept && w.Expect <= c.top
 }
 
-// given says that the store uses the revisions above rev once more.
+// given notes that the store will reuse the revisions above rev.
 func (c *Checker) given(rev policy.Revision) {
 	if c.top == 0 {
 		c.kept = rev
@@ -326,8 +326,8 @@ func (c *Checker) nodeApplied(by Life, now *policy.SessionRecord) {
 	}
 }
 
-// Corrupted says that somebody who is no node has written an app's record. back: it is a value that
-// the record had before. Any other value counts for nothing, and nobody loses a right by it.
+// Corrupted says that an app's record was written from outside, not by a node. If back is set, the
+// record had this value before. Any other value is ignored, and takes no node's claim away.
 func (c *Checker) Corrupted(cell policy.Record, back bool) {
 	a := c.apps[policy.App(cell.Key.Name)]
 	c.seq = cell.Rev
@@ -340,8 +340,8 @@ func (c *Checker) Corrupted(cell policy.Record, back bool) {
 	}
 }
 
-// forget is called when a node continues from a value that somebody else has written. Epochs that
-// no living agent has read may then be used again.
+// forget is called when a node continues from a value that somebody else has written. Epochs that no
+// living node has read may then be used again.
 func (c *Checker) forget(a *app) {
 	var known policy.Epoch
 	for i := range c.lives {

@@ -87,7 +87,7 @@ func (w *world) ok(l Life, op machine.Op, cell policy.Record) *policy.Write {
 	return wr
 }
 
-// told tells a life everything that the store holds.
+// told tells a node process everything that the store holds.
 func (w *world) told(l Life) {
 	for _, c := range w.cells {
 		w.c.Saw(l, c)
@@ -130,7 +130,7 @@ func (w *world) start(l Life, s policy.Session, e policy.Epoch) machine.RunID {
 	return w.runs[l]
 }
 
-// run registers a life, claims the app and starts it.
+// run registers a node process, claims the app and starts it.
 func (w *world) run(l Life, s policy.Session, e policy.Epoch) machine.RunID {
 	w.register(l, s)
 	w.claim(l, s, e)
@@ -164,7 +164,7 @@ func (w *world) loseBucket() {
 	w.c.Recreated()
 }
 
-// excused fails the test if there was a violation. caught fails it if there was none of that rule.
+// excused fails the test if the checker found a violation.
 func (w *world) excused() {
 	w.t.Helper()
 	if err := w.c.Err(); err != nil {
@@ -443,8 +443,8 @@ func TestLostBucket(t *testing.T) {
 	})
 }
 
-func TestPause(t *testing.T) {
-	// start lets b start the app that a runs, just when the paused host continues.
+func TestExcusesAfterAHostPauseAreLimited(t *testing.T) {
+	// start starts a second instance just when the owner's paused host continues.
 	start := func(w *world, b, paused Life) {
 		w.c.Slept(func(l Life) bool { return l == paused })
 		w.c.apps[red].record.Owner = policy.Slot{}
@@ -481,7 +481,7 @@ func TestPause(t *testing.T) {
 	})
 }
 
-func TestAlarm(t *testing.T) {
+func TestFalseAlarmIsAViolation(t *testing.T) {
 	both(t, "after a set back behind an instance", "alarm", func(w *world, before bool) {
 		a := w.boot(n1, short)
 		w.register(a, "s1")
@@ -496,8 +496,8 @@ func TestAlarm(t *testing.T) {
 	})
 }
 
-// an owner keeps the app when the app's list changes, until a better node returns.
-func TestConvergedRespecified(t *testing.T) {
+// An owner keeps the app when the app's list changes, until a better node returns.
+func TestOwnerMayKeepTheAppAfterAListChange(t *testing.T) {
 	w := newWorld(t)
 	b := w.boot(n2, short)
 	w.register(b, "s2")

@@ -18,7 +18,8 @@ type Standing struct {
 	Spec       *policy.Spec
 }
 
-// Converged checks I5 and I6. It says why the app is not where it should be, or returns "".
+// Converged checks that exactly one instance runs, on the best candidate. It says why the app is not
+// where it should be, or returns "".
 func (c *Checker) Converged(name policy.App, st Standing) string {
 	a := c.apps[name]
 	rec := &a.record
@@ -36,7 +37,7 @@ func (c *Checker) Converged(name policy.App, st Standing) string {
 	return c.settled(a, &alive[0], st)
 }
 
-// Stopped checks I5 after a stop on all nodes. It says what still runs, or returns "".
+// Stopped checks that nothing runs after a stop on all nodes. It says what still runs, or returns "".
 func (c *Checker) Stopped(name policy.App) string {
 	a := c.apps[name]
 	if a.exists && a.record.Want != policy.WantStopped {
@@ -60,8 +61,8 @@ func (c *Checker) aliveOf(name policy.App) (alive []instance) {
 	return alive
 }
 
-// idle checks that nothing runs. unable means that no node can run the app; then the record may
-// still name an owner that has died.
+// idle checks that nothing runs. If no node can run the app (unable), the record may still name a dead
+// owner.
 func (c *Checker) idle(rec *policy.AppRecord, alive []instance, unable bool) string {
 	switch {
 	case len(alive) > 0:
@@ -82,7 +83,7 @@ func (a *app) absent(st Standing) string {
 		return "" // a first start waits for a better node that has not been told to start
 	}
 	if owner := a.record.Owner.Node; st.Spec.Timeout == policy.Infinite && slices.Contains(st.Spec.Nodes(), owner) && !slices.Contains(st.Candidates, owner) {
-		return "" // no failover with an infinite Timeout
+		return "" // no failover with an infinite failover timeout
 	}
 	return fmt.Sprintf("no instance, but %v could run it (owner %q, next %q, first %q)",
 		st.Candidates, a.record.Owner.Node, a.record.Next.Node, a.record.First)
@@ -100,7 +101,7 @@ func (st *Standing) best(n node.Name) bool {
 
 func (c *Checker) settled(a *app, in *instance, st Standing) string {
 	rec := &a.record
-	respecified := !st.Returned && rec.Spec != "" && rec.Spec != st.Spec.Version() // this alone moves no app
+	respecified := !st.Returned && rec.Spec != "" && rec.Spec != st.Spec.Version() // a changed specification alone moves no app
 	free := st.Spec.Takeover == policy.Never || rec.Pinned && st.Moved || respecified
 	switch {
 	case !in.up:

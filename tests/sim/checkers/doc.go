@@ -1,13 +1,13 @@
-// Package checkers judges one life of a simulated cluster. It uses only what can be seen from
-// outside: what nodes sent, what the store applied and answered, and which processes ran when. It
-// does not look into the machines.
+// Package checkers judges one simulation of a cluster. It uses only what can be seen from outside:
+// what nodes sent, what the store applied and answered, and which processes ran when. It does not look
+// into the state machines.
 //
 // A Checker is told one fact after the other, in the order of real time. Err keeps the first broken
 // invariant. docs/dev/testing.md explains the invariants:
 //
 //	I1  at most one instance of an app executes at any time
 //	I2  an instance starts only in a valid session, under the latest claim of
-//	    its agent; the agent knows that the claim was applied, and has not
+//	    its node; the node knows that the claim was applied, and has not
 //	    given it up
 //	I3  each start has a higher epoch than the last one, except a restart in
 //	    place; no epoch is given to two claims
@@ -34,18 +34,18 @@
 //   - stray: a write replaces the right of another node. The store had lost what the sender
 //     knew and used the revision again for another value. Only this write is excused. Whoever
 //     loses a right by it is shaken from then on.
-//   - Epochs may be used again if the store has lost them (rule 7). A node that has started an
+//   - Epochs may be used again if the store has lost them. A node that has started an
 //     app by an epoch, or has read it, must still not use a lower one.
 //   - bygone: an instance has an epoch from a lost bucket, and the new bucket begins with low
-//     epochs (rule 8). Excused until the instance ends. On the disk of a node the epochs still
+//     epochs. Excused until the instance ends. On the disk of a node the epochs still
 //     grow.
 //   - unknown: an instance from a lost bucket has a longer lease than a node knows that starts
-//     later, with a shorter lease and an empty disk. Rule 8 lets that node wait only for the
+//     later, with a shorter lease and an empty disk. That node waits only for the
 //     longest lease that it knows. Excused until the fence of the instance (I4).
 //   - excused, after a pause: the host of an instance was paused with all its clocks, and the
 //     lease has run out. Nothing on the host can know that in time. Package sim demands that
 //     the instance ends within Late + Kill after the host continues.
-//   - excused, without a warden: agent and warden are gone, and the kernel does not kill the
+//   - excused, without a warden: node and warden are gone, and the kernel does not kill the
 //     instance. Excused until it ends. Nobody may certify the death of its node before that
 //     (I4).
 //   - frozen: the instance executes nothing. Excused until it executes again.

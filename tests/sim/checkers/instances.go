@@ -23,7 +23,7 @@ type app struct {
 	broken   string                        // why there may have been two owners at a time; empty: there were not
 }
 
-// right is a claim that an agent has sent.
+// right is a claim that a node has sent.
 type right struct {
 	app     policy.App
 	req     machine.RequestID // the request that made the claim
@@ -31,7 +31,7 @@ type right struct {
 	epoch   policy.Epoch
 	nonce   policy.Nonce
 	known   bool // acknowledged or read
-	latest  bool // the agent has sent no later claim
+	latest  bool // the node has sent no later claim
 	started bool
 	givenUp bool
 	lost    bool            // the store was set back and has lost this claim
@@ -40,7 +40,7 @@ type right struct {
 	bygone  bool            // its bucket was lost
 }
 
-// rightsMax is how many claims of one agent are remembered, per app. Nothing but late messages can
+// rightsMax is how many claims of one node are remembered, per app. Nothing but late messages can
 // refer to older ones.
 const rightsMax = 32
 
@@ -54,18 +54,18 @@ type instance struct {
 	epoch   policy.Epoch
 	restart bool
 	up      bool // its start is complete
-	frozen  bool // it exists, but executes nothing
+	frozen  bool // the instance exists, but executes nothing
 	shaken  bool // the store was set back and has lost its claim or its lease
 	until   machine.Instant
-	excused bool // whatever would have ended it in time is gone; the documents allow this case
+	excused bool // nothing is left that could kill the instance in time; a documented exception
 	bucket  int  // how many buckets were lost before its claim
 	bygone  bool // its claim was in a bucket that was lost
 	unknown bool // its lease was in a lost bucket and was longer than another node could know
 }
 
-// unknowable reports whether in could not know how long the lease of o is. After the loss of a
-// bucket, a node waits for the longest lease that it knows (rule 8). A node that started after the
-// loss has read no lease in the old bucket. The instance o may then run until its fence (I4).
+// unknowable reports whether the node of the instance `in` could not know the lease of the instance
+// `o`. After the loss of a bucket, a node waits for the longest lease that it knows. A node that
+// started after the loss has read no lease in the old bucket. So `o` may run until its own deadline.
 func (c *Checker) unknowable(o, in *instance) bool {
 	of, by := &c.lives[o.life], &c.lives[in.life]
 	return o.app == in.app && o.bucket < by.bucket && of.lease.TTL > by.longest
@@ -75,7 +75,7 @@ func (in *instance) name() string {
 	return fmt.Sprintf("%s@%s run %d epoch %d", in.app, in.node, in.run, in.epoch)
 }
 
-// claimSent updates the rights of an agent when it sends a write.
+// claimSent updates the rights of a node when it sends a write.
 func (c *Checker) claimSent(l Life, op machine.Op, req machine.RequestID, w *policy.Write) {
 	a, rec := &c.lives[l], w.Record.App
 	switch op {
@@ -150,8 +150,8 @@ func (c *Checker) confirmRight(l Life, op machine.Op, req machine.RequestID, rec
 	}
 }
 
-// Starting says that an agent has ordered an instance to start. It reports whether this is a
-// restart in place.
+// Starting says that a node has ordered an instance to start. It reports whether this is a restart in
+// place.
 func (c *Checker) Starting(l Life, run machine.RunID, name policy.App, s policy.Session, e policy.Epoch) (restart bool) {
 	a := &c.lives[l]
 	in := instance{life: l, node: a.node, run: run, app: name, session: s, epoch: e}
@@ -174,7 +174,7 @@ func (c *Checker) find(l Life, run machine.RunID) int {
 	return slices.IndexFunc(c.instances, func(in instance) bool { return in.life == l && in.run == run })
 }
 
-// checkBarrier checks I7.
+// checkBarrier checks that no instance starts before its node has passed the barrier.
 func (c *Checker) checkBarrier(a *agent, in *instance) {
 	b := &a.barrier
 	if !b.Defined {
@@ -189,7 +189,8 @@ func (c *Checker) checkBarrier(a *agent, in *instance) {
 	}
 }
 
-// checkRight checks I2.
+// checkRight checks that an instance starts in a valid session, under its node's latest confirmed
+// claim.
 func (c *Checker) checkRight(a *agent, in *instance) {
 	if c.Overdue(in.life, in.session) {
 		c.Fail("I2", "%s started in session %s that is not valid", in.name(), in.session)
@@ -219,7 +220,7 @@ func (c *Checker) checkRight(a *agent, in *instance) {
 	r.started = true
 }
 
-// checkEpoch checks I3 for starts.
+// checkEpoch checks that each start has a higher epoch than the last, except a restart in place.
 func (c *Checker) checkEpoch(a *app, in *instance) {
 	if in.restart {
 		return
@@ -240,7 +241,7 @@ func (c *Checker) checkEpoch(a *app, in *instance) {
 	a.started = max(a.started, in.epoch)
 }
 
-// checkTogether checks I1.
+// checkTogether checks that at most one instance of the app executes.
 func (c *Checker) checkTogether(in *instance) {
 	for i := range c.instances {
 		o := &c.instances[i]
@@ -255,8 +256,8 @@ func (c *Checker) checkTogether(in *instance) {
 	}
 }
 
-// Gone says that all processes of an instance are gone. If the instance was frozen and never
-// executed again, at is when it froze.
+// Gone says that all processes of an instance are gone. If the instance was frozen and never executed
+// again, the time given is when it froze.
 func (c *Checker) Gone(l Life, run machine.RunID, at machine.Instant) {
 	i := c.find(l, run)
 	if i < 0 {
@@ -266,7 +267,7 @@ func (c *Checker) Gone(l Life, run machine.RunID, at machine.Instant) {
 	c.instances = slices.Delete(c.instances, i, i+1)
 }
 
-// checkFence checks I4.
+// checkFence checks that an instance does not outlive the deadline of its lease.
 func (c *Checker) checkFence(in *instance, at machine.Instant) {
 	deadline, ok := c.Deadline(in.session)
 	lease := &c.lives[in.life].lease
@@ -275,7 +276,7 @@ func (c *Checker) checkFence(in *instance, at machine.Instant) {
 	}
 }
 
-// Sweep checks I4 for all instances that execute now.
+// Sweep checks that no executing instance has outlived the deadline of its lease.
 func (c *Checker) Sweep() {
 	for i := range c.instances {
 		if in := &c.instances[i]; !in.frozen {
@@ -284,7 +285,7 @@ func (c *Checker) Sweep() {
 	}
 }
 
-// Froze says that the instances of a life stopped executing.
+// Froze says that the instances of a node process stopped executing.
 func (c *Checker) Froze(l Life) {
 	for i := range c.instances {
 		if c.instances[i].life == l {
@@ -309,7 +310,7 @@ func (c *Checker) tolerated(in *instance) bool {
 	return in.shaken
 }
 
-// SetBack says that the store was set back, and which cells it holds now.
+// SetBack says that the store was set back, and which records it holds now.
 func (c *Checker) SetBack(cells []policy.Record) {
 	c.wasSetBack = true
 	was := c.nodes
@@ -359,8 +360,8 @@ func (c *Checker) SetBack(cells []policy.Record) {
 	}
 }
 
-// restore makes the cells of a store that was set back the present values. Any life may know a
-// value that was there before.
+// restore replaces the checker's records after the store was set back. Any node may know these old
+// values.
 func (c *Checker) restore(cells []policy.Record) {
 	var seq policy.Revision
 	now := map[policy.Key]*held{}
@@ -387,8 +388,8 @@ func (c *Checker) unsettle(in *instance) {
 	c.apps[in.app].breaks("the store was set back behind an instance")
 }
 
-// noticed is the latest time at which a life knows that the store has lost its session or a claim.
-// In the worst case the lease was renewed once more, and then runs out.
+// noticed is the latest time at which a node process knows that the store has lost its session or a
+// claim. In the worst case the lease was renewed once more, and then runs out.
 func (c *Checker) noticed(l Life) machine.Instant {
 	lease := c.lives[l].lease
 	return c.clock(l).Add(2*lease.Fence() + lease.Late + lease.Kill)
@@ -464,7 +465,7 @@ func (c *Checker) Overdue(l Life, id policy.Session) bool {
 }
 
 // Excuse says that nobody is left who would kill an instance in time. Others may then run the app
-// beside it. A certificate still needs the end of the instance.
+// beside it. No proof of death is allowed until the instance has ended.
 func (c *Checker) Excuse(l Life, run machine.RunID) {
 	if i := c.find(l, run); i >= 0 {
 		c.instances[i].excused = true
@@ -472,7 +473,7 @@ func (c *Checker) Excuse(l Life, run machine.RunID) {
 	}
 }
 
-// ThawedRest says that processes of dead lives on a host execute again.
+// ThawedRest says that orphaned app processes on a host execute again.
 func (c *Checker) ThawedRest(on func(Life) bool) {
 	for i := range c.instances {
 		if in := &c.instances[i]; in.frozen && on(in.life) {
@@ -481,7 +482,7 @@ func (c *Checker) ThawedRest(on func(Life) bool) {
 	}
 }
 
-// Thawed says that the instances of a life execute again.
+// Thawed says that the instances of a node process execute again.
 func (c *Checker) Thawed(l Life) {
 	for i := range c.instances {
 		in := &c.instances[i]
@@ -498,8 +499,9 @@ func (c *Checker) Thawed(l Life) {
 	}
 }
 
-// appApplied checks I3 for claims. It also checks that nobody gives away or takes a right while its
-// instance still executes. A stray write may do so; rule 9 ends the instance that lost its right.
+// appApplied checks that no epoch is given to two claims. It also checks that no claim is released or
+// replaced while its instance executes. A stray write may replace a claim; the old owner then kills
+// its instance.
 func (c *Checker) appApplied(now *policy.AppRecord, stray bool) {
 	a := c.apps[now.App]
 	was := a.record

@@ -173,7 +173,7 @@ func TestMissingRights(t *testing.T) {
 			ends(t, s.url(user+":p"), 4, subject, "permissions")
 			w := newWorld(t, "", "node1")
 			out, _, code := w.run("doctor", "--server", s.url(user+":p"), "--sname", "node1@lxw")
-			if lacks := doctorFinds[user]; code != 1 || !strings.Contains(out, "failed   permissions: a node lacks: "+lacks+"\n") || !strings.Contains(out, "hint: grant them") {
+			if lacks := doctorFinds[user]; code != 1 || !strings.Contains(out, "failed   permissions: a node lacks: "+lacks+"\n") || !strings.Contains(out, "hint: grant these rights") {
 				t.Errorf("doctor ended with %d, and should find %q:\n%s", code, lacks, out)
 			}
 		})

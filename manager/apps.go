@@ -91,8 +91,8 @@ func (a *apps) commands() map[policy.App]osproc.Command {
 	return commands
 }
 
-// poolSize is how many processes wait for a command. When a node dies, its apps spread over the
-// others, so a node rarely has to start more at once.
+// poolSize is the number of idle processes kept ready to run a command. When a node dies, its apps
+// spread over the other nodes, so a node rarely has to start more at once.
 const poolSize = 2
 
 // prepare makes a runner for each app, and starts the processes that wait for a command. Call stop
@@ -179,7 +179,7 @@ type appLogins struct {
 	urls      []string // this node's own server is first
 	authority *cred.CurrentAuthority
 
-	mu      sync.Mutex                   // also held while a login is made, so that renew misses none
+	mu      sync.Mutex                   // also held while a login is made, so that renew() misses no login
 	running map[*cred.Login]func() error // the function gives the renewed login to its instance
 }
 

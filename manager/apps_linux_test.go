@@ -15,8 +15,8 @@ import (
 	"github.com/regent/regent/tests/testcookie"
 )
 
-// TestRenewedLoginIsStillReadable: another cookie replaces the files of an app,
-// and the app's user must be able to read the new ones.
+// A change of the cookie replaces an app's login files. The app's user must be able to read the new
+// files.
 func TestRenewedLoginIsStillReadable(t *testing.T) {
 	if os.Getuid() != 0 {
 		t.Skip("SKIPPED: only root can give a file to another user")

@@ -23,7 +23,7 @@ func TestBrokenCommandsAreFoundAtBoot(t *testing.T) {
 		{"sh", "no-such-user", dir, "no-such-user"},
 		{"sh", "", full, "no space left"},
 	} {
-		// The cluster may have made an app distributed that is local in the file.
+		// An app that is local in the file may be distributed in the running cluster.
 		a := &apps{dataDir: tt.data, opts: &Options{Config: &config.Config{Apps: []config.App{{Local: true, Command: []string{tt.program}, User: tt.user}}}}}
 		apps := make([]machine.AppConfig, 1)
 		a.markBroken(apps)

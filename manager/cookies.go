@@ -45,11 +45,11 @@ type cookies struct {
 
 	mu     sync.Mutex // one change at a time
 	state  CookieState
-	known  map[string]*cred.Authority // by fingerprint; between changes only those of state
+	known  map[string]*cred.Authority // by fingerprint; between changes, only the cookies that are used or accepted
 	memory access.CookieMemory
 }
 
-// cookieFile is the format of the memory on disk. It has no secrets.
+// cookieFile is the format in which a node saves its rotation state. It has no secrets.
 type cookieFile struct {
 	Version int `json:"v"`
 	access.CookieMemory
@@ -224,8 +224,8 @@ func (c *cookies) stepEmbedded(ctx context.Context, want CookieState, u cookieUs
 	return u.conn.redialAll(ctx, redialMax)
 }
 
-// stepExternal changes the cookies on an external NATS. The store comes first. It accepts both
-// cookies while any node uses the old one, so a later failure does no harm.
+// stepExternal changes the cookies on an external NATS. It updates the store first. The store accepts
+// both cookies while any node uses the old one, so a later failure does no harm.
 func (c *cookies) stepExternal(ctx context.Context, want CookieState, u cookieUsers) error {
 	a := c.authorityFor(want)
 	bucket, err := u.store.bucket()
@@ -263,8 +263,8 @@ func (c *cookies) stepExternal(ctx context.Context, want CookieState, u cookieUs
 	return nil
 }
 
-// tryKey writes to the store with the key of a, through every server. A server may refuse the key,
-// or put it into another account, or give it no rights. The node would then lose its session.
+// tryKey writes to the store with the given authority's key, through every server. A server may refuse
+// the key, put it into another account, or give it no rights. The node would then lose its session.
 func (u cookieUsers) tryKey(ctx context.Context, a *cred.Authority, ours policy.Identity) error {
 	ctx, cancel := context.WithTimeout(ctx, cookieStepMax)
 	defer cancel()

@@ -22,7 +22,7 @@ func testCookie(t *testing.T, value string) Cookie {
 	return c
 }
 
-// After a restart, what the node has used and dropped counts more than the order of its cookie files.
+// After a restart, the saved rotation state overrides the order of the cookie files.
 func TestCookiesAreRemembered(t *testing.T) {
 	a, b := testCookie(t, testcookie.Of("first")), testCookie(t, testcookie.Of("other"))
 	dir := t.TempDir()
@@ -58,9 +58,9 @@ func TestCookiesAreRemembered(t *testing.T) {
 		t.Errorf("a cookie that was dropped: %v", err)
 	}
 	z := testCookie(t, testcookie.Of("third"))
-	expect(z, b, CookieState{Use: z.Fingerprint("c"), Also: y}) // by hand, and nothing of that rotation
+	expect(z, b, CookieState{Use: z.Fingerprint("c"), Also: y}) // a cookie set by hand, unrelated to the saved rotation
 	expect(b, z, CookieState{Use: y, Also: z.Fingerprint("c")})
-	save(CookieState{Use: y, Also: ""}, CookieState{Use: y, Also: x}) // it is taken back
+	save(CookieState{Use: y, Also: ""}, CookieState{Use: y, Also: x}) // the dropped cookie is accepted again
 	expect(b, a, CookieState{Use: y, Also: x})
 	if f, err := open(b, a); err != nil || slices.Contains(f.memory.Dropped, x) {
 		t.Errorf("it stays dropped: %+v, %v", f, err)
@@ -68,7 +68,7 @@ func TestCookiesAreRemembered(t *testing.T) {
 }
 
 // A node refuses to start with a damaged cookie.json.
-func TestDamagedCookieFile(t *testing.T) {
+func TestDamagedCookieFileIsRefused(t *testing.T) {
 	for _, text := range []string{"", "{", `{"v":2,"use":"0123456789abcdef"}`, `{"v":1,"use":7}`} {
 		dir := t.TempDir()
 		if err := os.WriteFile(filepath.Join(dir, cookieFileName), []byte(text), 0o600); err != nil {

@@ -25,12 +25,12 @@ type dataDir struct {
 	lock  io.Closer
 	state stateFile
 
-	memory  machine.Memory // the content of state when the node started
+	memory  machine.Memory // the content of the state file when the node started
 	journal *agent.Journal
 }
 
-// openDataDir creates the directory if it is missing. It refuses a directory that other users could
-// have written to, because the node kills the processes that files there name.
+// openDataDir creates the directory if it is missing. It refuses a directory that other users could have
+// written to, because the node kills the processes listed in those files.
 func openDataDir(path, node string, log *slog.Logger) (*dataDir, error) {
 	if err := os.MkdirAll(path, 0o700); err != nil {
 		return nil, fmt.Errorf("make data directory: %w", err)

@@ -71,7 +71,7 @@ func TestStateFileKnowsEveryFieldOfAMemory(t *testing.T) {
 	}
 }
 
-func TestNoStateFileIsNoMemory(t *testing.T) {
+func TestMissingStateFileLoadsAsEmpty(t *testing.T) {
 	expectMemory(t, openState(t.TempDir(), self), machine.Memory{})
 }
 

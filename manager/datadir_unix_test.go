@@ -17,7 +17,7 @@ func TestStateIsSynced(t *testing.T) {
 	if err := syscall.Mkfifo(pipe, 0o600); err != nil {
 		t.Fatal(err)
 	}
-	reader, err := os.OpenFile(pipe, os.O_RDWR, 0) // so that nobody waits for the other end
+	reader, err := os.OpenFile(pipe, os.O_RDWR, 0) // O_RDWR, so that opening the pipe does not block
 	if err != nil {
 		t.Fatal(err)
 	}

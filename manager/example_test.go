@@ -10,8 +10,7 @@ import (
 	"github.com/regent/regent/manager"
 )
 
-// greeter is an app: it is up when Start has returned, and lives until its
-// context ends.
+// greeter is an app. It is up when Start has returned, and runs until its context ends.
 type greeter struct{}
 
 func (greeter) Start(_ context.Context, s manager.Start) error {
@@ -25,8 +24,8 @@ func (greeter) Run(ctx context.Context) error {
 	return nil
 }
 
-// A cluster of one node, in this program. Two more programs like it, with their
-// own names and the same configuration and cookie, would make it one of three.
+// This program runs a cluster of one node. For three nodes, run three such programs with different names
+// and the same configuration and cookie.
 func Example() {
 	dir, err := os.MkdirTemp("", "regent-example-")
 	if err != nil {
@@ -48,7 +47,7 @@ distributed: [{app: greeter, timeout: 5s, nodes: [node1@here]}]
 		fmt.Println(err)
 		return
 	}
-	cookie, err := manager.LoadCookie(filepath.Join(dir, "cookie")) // makes it
+	cookie, err := manager.LoadCookie(filepath.Join(dir, "cookie")) // creates the file
 	if err != nil {
 		fmt.Println(err)
 		return

@@ -26,7 +26,7 @@ import (
 const (
 	historyOpenMax = 5 * time.Second        // for one attempt to open or create the history
 	externalWait   = 10 * time.Second       // how long an external NATS may look unusable: it may be starting
-	askStoreMax    = 400 * time.Millisecond // for a question that the node can do without
+	askStoreMax    = 400 * time.Millisecond // for an optional query
 )
 
 // store is a kv.Store that Watch opens in the background. So a node can hear heartbeats and pass
@@ -70,7 +70,7 @@ func (s *store) open(ctx context.Context, deliver func(policy.View)) error {
 	opts := s.opts
 	opts.Waiting = func(err error) {
 		s.log.Debug("waiting for the store", "err", err)
-		// Later only Watch may say that the records are lost, because only Watch loads them again.
+		// Once the store is open, only Watch may report lost records, because only Watch reloads them.
 		if s.opened.Load() == nil {
 			deliver(policy.View{Lost: err.Error()})
 		}
@@ -171,10 +171,10 @@ func (s *store) hasCompleteCopy(ctx context.Context, voter node.Name) bool {
 
 const (
 	leaderEvery = 2 * time.Second // between two checks of the leader
-	leaderPause = 8 * time.Second // more after a change, so that two nodes don't pass the leadership back and forth
+	leaderPause = 8 * time.Second // extra pause after a change, so that two nodes don't pass the leadership back and forth
 )
 
-// watchLeader runs until ctx ends. An external NATS manages its own leaders, and does not need it.
+// watchLeader runs until ctx ends. It is not needed on an external NATS.
 func (s *store) watchLeader(ctx context.Context, a *agent.Agent, lease policy.Lease) {
 	for agent.Sleep(ctx, leaderEvery) {
 		if s.checkLeader(ctx, a, lease) {

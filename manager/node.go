@@ -32,8 +32,8 @@ import (
 	"github.com/regent/regent/policy/node"
 )
 
-// This file starts the other types of this package, and gives each one what it needs. Only the methods of
-// Node, here and in calls.go, use its fields.
+// This file starts the parts of a node and connects them. Only the methods of Node, here and in
+// calls.go, use Node's fields.
 
 // Node is one node of a cluster. Its methods may be called from any goroutine. Before Connected is
 // closed and after Run has returned, calls fail with ErrNotRunning.
@@ -48,7 +48,7 @@ type Node struct {
 
 	connected chan struct{}
 	running   atomic.Bool          // from Connected until Run returns
-	exit      atomic.Pointer[Exit] // set by end
+	exit      atomic.Pointer[Exit] // set by end()
 
 	// Run sets the rest. Other goroutines may read it once the node is connected.
 	dir       *dataDir
@@ -153,7 +153,7 @@ func (n *Node) openDisk(context.Context) (err error) {
 		return err
 	}
 	n.onClose(n.dir.close)
-	// Before anything else can fail: other nodes may run these apps by now.
+	// Kill leftover apps before any other step can fail: other nodes may run them by now.
 	if err := killLeftovers(n.dir.path, n.opts.Name, n.log); err != nil {
 		return err
 	}
@@ -266,7 +266,7 @@ func (n *Node) openGuard(context.Context) (err error) {
 	}
 	n.onClose(n.guard.close)
 	if !n.plan.external {
-		urls := n.plan.login.URLs() // apps get all servers, because this node's own ends with the node
+		urls := n.plan.login.URLs() // apps get all servers, because this node's server stops with the node
 		if n.server != nil {
 			urls[0] = n.url
 		}
@@ -356,7 +356,7 @@ func (n *Node) machineConfig() machine.Config {
 	return c
 }
 
-// startTasks lets calls in, and starts everything that runs beside the agent.
+// startTasks enables the node's calls, and starts its background tasks.
 func (n *Node) startTasks(ctx context.Context) {
 	var tasks sync.WaitGroup
 	ctx, cancel := context.WithCancel(ctx)
@@ -399,8 +399,8 @@ func (n *Node) startTasks(ctx context.Context) {
 	})
 }
 
-// startLoadedApp starts an app of Options.Start that was loaded at run time. The machine starts the
-// apps that are configured or written in Go by itself.
+// startLoadedApp starts an app of Options.Start that was loaded at run time. The state machine itself
+// starts the apps that are configured or written in Go.
 func (n *Node) startLoadedApp(ctx context.Context, s StartRequest) {
 	if _, configured := n.opts.Config.App(s.App); configured || n.opts.Apps[string(s.App)] != nil {
 		return

@@ -116,7 +116,7 @@ var (
 	ErrConfig  = errors.New("invalid configuration")
 )
 
-// DefaultCluster is the name of a cluster that was given none.
+// DefaultCluster is the cluster name if Options.Cluster is empty.
 const DefaultCluster = "default"
 
 // DefaultDataDir returns $XDG_STATE_HOME/regent/NODE.
@@ -280,7 +280,7 @@ func resolveHost(host string) (string, error) {
 	return slices.Min(addrs), nil
 }
 
-// appConfigs describes all apps for the machine. An app in Go that the configuration does not
+// appConfigs describes all apps for the state machine. An app in Go that the configuration does not
 // mention is a local app.
 func (o *Options) appConfigs() (all []machine.AppConfig) {
 	for _, a := range o.Config.Apps {

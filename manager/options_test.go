@@ -90,7 +90,7 @@ func TestPlanOnExternalServers(t *testing.T) {
 
 // A node listens where its flags say, else on its configured address, else on all interfaces. Other
 // nodes always dial the configured address.
-func TestWhatANodeBinds(t *testing.T) {
+func TestListenAddressComesFromFlagsThenConfig(t *testing.T) {
 	one := func(host, more string) string {
 		return fmt.Sprintf("distributed: [{app: a, timeout: 0s, nodes: [n@%s]}]\n%s", host, more)
 	}
@@ -133,7 +133,7 @@ func TestWhatANodeBinds(t *testing.T) {
 	}
 }
 
-func TestAllInterfaces(t *testing.T) {
+func TestWildcardAddressMatchesTheIPVersion(t *testing.T) {
 	for addr, want := range map[string]string{
 		"10.0.0.1:1":            "0.0.0.0:1",
 		"[2001:db8::1]:1":       "[::]:1",
@@ -177,7 +177,7 @@ func TestPlansThatAreRefused(t *testing.T) {
 	}
 }
 
-func TestAppsOfANode(t *testing.T) {
+func TestAppsGetTheirSettingsAndRunners(t *testing.T) {
 	o := Options{
 		Name: self, Config: configured(t, threeNodes), Start: []StartRequest{{App: "here", Type: Permanent}, {App: "myapp"}},
 		Apps: map[string]func() Application{"here": nil},

@@ -69,8 +69,8 @@ func openProcesses(m *bus.Messenger, o proc.Options, functions ...map[string]pro
 	return &processes{system, r, stop, make(chan func(), newsMax)}, nil
 }
 
-// heard and lost tell the system about other nodes. They never block, although a stalled socket can
-// block the system: their callers also bring heartbeats and proofs of death to the protocol.
+// heard and lost tell the process system about other nodes. A stalled socket can block that system.
+// These two must not block: their callers also deliver heartbeats and proofs of death to the protocol.
 func (p *processes) heard(h proc.Heartbeat) { p.enqueue(func() { p.Heard(h) }) }
 func (p *processes) lost(n node.Name)       { p.enqueue(func() { p.Lost(n) }) }
 
@@ -164,7 +164,7 @@ func (r *router) add(n node.Name, m *bus.Messenger, disconnect func()) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if r.routes == nil {
-		go disconnect() // it waits for receive, which may need mu
+		go disconnect() // disconnect waits for receive(), which may need mu
 		return
 	}
 	if old := r.routes[n]; old != nil {
@@ -241,10 +241,9 @@ func sessionOf(ctx context.Context, s *kv.Store, pid proc.PID) (policy.Revision,
 	return c.Rev, nil
 }
 
-// Ended reports whether the run of the node that held the name has ended. It has if the node's
-// record says so, or if a later revision belongs to another run. An expired
-// session is no proof here: when the lease ends, the node kills its apps, but not its other
-// processes.
+// Ended reports whether the node process that held the name has ended: either the node's record says so,
+// or a later revision belongs to another run. An expired session is no proof. When the lease ends, the
+// node kills its apps, but not its other processes.
 func (g globalNames) Ended(ctx context.Context, h proc.Holder) (bool, error) {
 	s, err := g.open()
 	if err != nil {

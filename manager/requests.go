@@ -85,7 +85,7 @@ func (c control) do(ctx context.Context, r service.Request) (reply any, _ error)
 	case service.VerbLogin:
 		return c.people.handle(ctx, r)
 	case service.VerbRecord:
-		return nil, nil // handle has written the event
+		return nil, nil // handle() has written the event
 	case service.VerbAllow, service.VerbConnect, service.VerbDisconnect:
 		return nil, c.net(ctx, r)
 	case service.VerbConfig:
@@ -103,7 +103,7 @@ func (c control) do(ctx context.Context, r service.Request) (reply any, _ error)
 	})
 }
 
-// net changes with which nodes this node exchanges messages.
+// net changes the set of nodes that this node exchanges messages with.
 func (c control) net(ctx context.Context, r service.Request) error {
 	switch processes := c.node.Processes(); {
 	case processes == nil:
@@ -147,7 +147,7 @@ type people struct {
 	refused  []string // public keys that the server refuses
 
 	mu     sync.Mutex
-	logins access.Logins // written only while changing is locked too
+	logins access.Logins // writers must also hold the mutex "changing"
 	read   bool          // true once this process has read the list from the bucket
 }
 
@@ -231,8 +231,8 @@ func (p *people) refresh(ctx context.Context) (access.Logins, error) {
 	return p.change(ctx, func(all access.Logins) (access.Logins, error) { return all, nil })
 }
 
-// change replaces the list by what next returns. If the bucket has lost the list or has an old one,
-// the node adds what it knows. So a revoked login stays revoked.
+// change replaces the list of logins by the result of next(). If the bucket's list is lost or old, the
+// node adds its own entries. So a revoked login stays revoked.
 func (p *people) change(ctx context.Context, next func(access.Logins) (access.Logins, error)) (access.Logins, error) {
 	s, err := p.bucket()
 	if err != nil {
@@ -269,7 +269,7 @@ func (p *people) change(ctx context.Context, next func(access.Logins) (access.Lo
 	}
 }
 
-// adopt applies a list, even if the disk can't store it. Only change calls it.
+// adopt applies a list of logins, even if the disk can't store it. Only change() calls adopt.
 func (p *people) adopt(all access.Logins) error {
 	p.mu.Lock()
 	p.logins, p.read = all, true

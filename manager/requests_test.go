@@ -85,8 +85,8 @@ func (p *people) refuses(key string) bool {
 	return err != nil
 }
 
-// TestRevokedAlthoughBucketIsLost: alice was revoked while n2 was down. Then the bucket is lost,
-// and n2 is the first that is back. It writes its old list.
+// Alice's login was revoked while n2 was down. Then the bucket is lost. n2 returns first, and writes its
+// outdated list of logins.
 func TestRevokedAlthoughBucketIsLost(t *testing.T) {
 	first, _ := openBucket(t, startNATS(t))
 	dir1, dir2 := t.TempDir(), t.TempDir()
@@ -171,9 +171,9 @@ func TestLoginsMadeAtTwoNodes(t *testing.T) {
 	}
 }
 
-// TestForgottenLogin: on an external NATS, the server still lets in a login that the list has
-// forgotten. The node refuses it, but not those that an operator has made with nsc.
-func TestForgottenLogin(t *testing.T) {
+// An external NATS still accepts a login that is no longer in the list. The node refuses that login, but
+// accepts logins that an operator has made with nsc.
+func TestUnlistedLoginIsRefusedOnExternalNATS(t *testing.T) {
 	pair, err := nkeys.CreateUser()
 	if err != nil {
 		t.Fatal(err)
@@ -198,7 +198,7 @@ func TestForgottenLogin(t *testing.T) {
 	}
 }
 
-// cable is a network connection that can be cut and mended.
+// cable is a network connection that can be cut and restored.
 type cable struct {
 	cut atomic.Bool
 	mu  sync.Mutex
@@ -228,9 +228,9 @@ func (c *cable) breaks() {
 	}
 }
 
-// TestRevokedWhileCutOff: a node was cut off while alice was revoked. It refuses her as soon as it
+// A node was cut off while alice was revoked. It refuses her as soon as it
 // is back.
-func TestRevokedWhileCutOff(t *testing.T) {
+func TestLoginRevokedDuringAPartitionIsRefused(t *testing.T) {
 	url := startNATS(t)
 	s, _ := openBucket(t, url)
 	one := peopleIn(t, t.TempDir(), s)

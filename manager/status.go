@@ -44,7 +44,7 @@ type reporter struct {
 	log     *slog.Logger
 	sources atomic.Pointer[statusSources] // nil until the node is connected
 
-	mu       sync.Mutex // held while recent is made
+	mu       sync.Mutex // held while the shared status is built
 	recent   status.Document
 	recentAt time.Time
 }
@@ -92,8 +92,8 @@ func (r *reporter) status(ctx context.Context) status.Document {
 	return r.agent.Status().Document(r.opts.Cluster, quorum, down)
 }
 
-// sharedStatus returns a status that was begun at most maxAge before the call. Callers that wait
-// together share the next one, so a thousand cost little more than one. Don't change the result.
+// sharedStatus returns a status that was begun at most maxAge before the call. Concurrent callers share
+// one status, so many callers are cheap. Don't change the result.
 func (r *reporter) sharedStatus(maxAge time.Duration) status.Document {
 	oldest := time.Now().Add(-maxAge)
 	r.mu.Lock()
@@ -196,8 +196,8 @@ func (r *reporter) watchRenewals(ctx context.Context) {
 	}
 }
 
-// leaseHint names the lease that such slow renewals need. Up to twice the current lease it returns
-// "": the nodes just renew less often.
+// leaseHint suggests a lease for renewals this slow. It returns "" if that lease is at most twice the
+// current one: the nodes then just renew less often.
 func (r *reporter) leaseHint(renewal time.Duration) string {
 	if need := policy.LeaseFor(renewal); need > 2*r.plan.lease.TTL {
 		return fmt.Sprintf("use faster disks for the voters, or set lease: %v on all nodes", need)

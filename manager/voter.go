@@ -73,14 +73,14 @@ const (
 	lostMax      = 3                // how many lost records a status names
 )
 
-// notCompared is the fault of a copy before its first comparison. It may have lost records while
+// notCompared is the fault of a copy before its first comparison. The copy may have lost records while
 // its server was down.
 const notCompared = "not compared with the leader's copy yet"
 
-// replica checks and repairs a voter's copy of the records. What the leader's copy has lost is lost
-// for all nodes, so a voter with a damaged copy must not lead. It deletes its copy and copies the
-// records again, but only while all other voters are up and complete. So the last good copy is
-// never deleted.
+// replica checks and repairs a voter's copy of the records. A record that the leader lacks is lost for
+// all nodes, so a voter with a damaged copy must not lead. That voter deletes its copy and fetches the
+// records again, but only while all other voters are up and complete. So the last good copy is never
+// deleted.
 type replica struct {
 	self   node.Name
 	others []node.Name // the other voters
@@ -90,9 +90,9 @@ type replica struct {
 
 	// The disk can hang. So the work is done in the background, and a status shows the last results.
 	lastCheck atomic.Pointer[copyCheck]
-	fault     atomic.Value // a string: what repair has found
+	fault     atomic.Value // a string: the fault that repair() has found
 
-	// Only repair uses these fields.
+	// Only repair() uses these fields.
 	leader    string    // at the last comparison
 	damage    string    // empty: none is known
 	next      time.Time // when the next comparison or repair is due
@@ -135,7 +135,7 @@ func (r *replica) behind(now machine.Instant) string {
 	return strings.Trim(last.behind+"; "+fault, "; ")
 }
 
-// run works until ctx ends. It returns a second later at most, even if the disk hangs.
+// run returns at most a second after ctx ends, even if the disk hangs.
 func (r *replica) run(ctx context.Context, onDiskError func()) {
 	ended, end := context.WithCancel(context.Background())
 	go func() {

@@ -125,7 +125,7 @@ type certifier struct {
 	conn      *bus.Conn
 	store     *kv.Store
 
-	sent    time.Duration         // when the first write was sent that the store has not refused; 0: none yet
+	sent    time.Duration         // send time of the first write that the store did not refuse; 0: none yet
 	written *policy.SessionRecord // the proof, if this warden has written it
 }
 
@@ -202,7 +202,7 @@ func (c *certifier) Certify(ctx context.Context) error {
 	return nil
 }
 
-// retry calls attempt until it succeeds or ctx ends. It does not log the same error twice in a row.
+// retry calls attempt() until it succeeds or ctx ends. It does not log the same error twice in a row.
 func (c *certifier) retry(ctx context.Context, pause time.Duration, warning string, attempt func() error) error {
 	for logged := ""; ctx.Err() == nil; time.Sleep(pause) {
 		err := attempt()

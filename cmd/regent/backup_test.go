@@ -9,7 +9,7 @@ import (
 	"testing"
 )
 
-// TestBackupReplacesFilesOnly: a backup into a link, a pipe or /dev/null leaves those there.
+// A backup to a link, a pipe or /dev/null does not replace that target with a file.
 func TestBackupReplacesFilesOnly(t *testing.T) {
 	dir := t.TempDir()
 	file, link, pipe := filepath.Join(dir, "file"), filepath.Join(dir, "link"), filepath.Join(dir, "pipe")

@@ -57,7 +57,7 @@ func (c *client) status(ctx context.Context) (*status.Document, error) {
 		Code: exitNoCluster, Err: fmt.Errorf("no cluster: no node of cluster %q answers", c.svc.Cluster),
 		Hint: "NATS answers, but no node does. Check that nodes run, and that --cluster is right",
 	}
-	nodes, timeout := c.nearNodes(), 4*time.Second // the near nodes may hang: leave time for the others
+	nodes, timeout := c.nearNodes(), 4*time.Second // the nearNodes may hang: leave time for the others
 	if len(nodes) == 0 {
 		nodes = c.allNodes(ctx)
 	}

@@ -29,8 +29,7 @@ import (
 	"github.com/regent/regent/policy/status"
 )
 
-// cluster is a real NATS server and the services of nodes that do nothing but
-// answer from a table.
+// cluster is a real NATS server with fake nodes that give prepared answers.
 type cluster struct {
 	url string
 
@@ -38,7 +37,7 @@ type cluster struct {
 	told   []string
 	answer func(n node.Name, verb string, app policy.App) error
 	quorum bool
-	status func(*status.Document) error // what is different in the answer to status
+	status func(*status.Document) error // edits the answer to a status request
 }
 
 func startCluster(t *testing.T, nodes ...node.Name) *cluster {
@@ -90,7 +89,7 @@ func (c *cluster) serve(t *testing.T, n node.Name) {
 	})
 }
 
-// control is the control port of one node.
+// control handles the requests to one fake node.
 type control struct {
 	*cluster
 	node node.Name
@@ -173,8 +172,8 @@ func TestStatusOverNATS(t *testing.T) {
 	}
 }
 
-// TestStatusOfALargeCluster: 300 nodes, and 2000 apps with 20 nodes each. That is more
-// than NATS carries in one message, and a busy node needs a while for it.
+// The status of 300 nodes and 2000 apps does not fit into one NATS message, and a busy node is slow to
+// build it.
 func TestStatusOfALargeCluster(t *testing.T) {
 	if testing.Short() {
 		t.Skip("SKIPPED: with the race detector, the picture takes longer than a command waits")
@@ -204,8 +203,8 @@ func TestStatusOfALargeCluster(t *testing.T) {
 	}
 }
 
-// TestErrorOfStatus: a node that can't answer says why, and that is shown.
-func TestErrorOfStatus(t *testing.T) {
+// If a node can't give the status, the command shows the node's reason.
+func TestStatusShowsTheErrorOfTheNode(t *testing.T) {
 	if testing.Short() {
 		t.Skip("SKIPPED: with the race detector, the node compresses the reply for longer than a command waits")
 	}
@@ -243,7 +242,7 @@ func TestWatchEndsWithTheSignal(t *testing.T) {
 	}
 }
 
-// pictures counts writes and says when there were three.
+// pictures counts the screens that --watch writes, and signals after the third.
 type pictures struct {
 	seen   int
 	enough func()
@@ -278,9 +277,9 @@ func TestCommandsReachTheirNode(t *testing.T) {
 	}
 }
 
-// TestStartAll acts at the nodes of the app's list that are up, at once, and
-// overlooks those where it is started already.
-func TestStartAll(t *testing.T) {
+// "start --all" asks all listed nodes that are up, in parallel. A node where the app is already started
+// is no error.
+func TestStartAllAsksEveryListedNodeThatIsUp(t *testing.T) {
 	c := startCluster(t, "node1@lxw", "node2@lxw")
 	c.answer = func(n node.Name, _ string, _ policy.App) error {
 		if n == "node1@lxw" {
@@ -303,8 +302,8 @@ func TestStartAll(t *testing.T) {
 	}
 }
 
-// TestStopAll stops where it runs, then makes the standbys step back.
-func TestStopAll(t *testing.T) {
+// "stop --all" stops the app on its owner first, and then on the standbys.
+func TestStopAllStopsOwnerThenStandbys(t *testing.T) {
 	c := startCluster(t, "node1@lxw", "node2@lxw")
 	code, out, errOut := c.regent(t, "stop", "myapp", "--all")
 	if code != 0 || out != "myapp stopped at node1@lxw\nmyapp stopped at node2@lxw\n" || errOut != "" {
@@ -319,7 +318,7 @@ func TestStopAll(t *testing.T) {
 	}
 }
 
-func TestMisspelledApp(t *testing.T) {
+func TestMisspelledAppGetsASuggestion(t *testing.T) {
 	c := startCluster(t, "node1@lxw")
 	c.answer = func(_ node.Name, _ string, app policy.App) error { return machine.UnknownApp(app) }
 	for _, where := range []string{"--all", "--on=node1@lxw"} {
@@ -355,7 +354,7 @@ func TestRefusalsHaveTheirExitCodes(t *testing.T) {
 	}
 }
 
-// TestBusyNodeIsAskedAgain: 503 passes.
+// Error 503 is temporary, so the command retries.
 func TestBusyNodeIsAskedAgain(t *testing.T) {
 	c := startCluster(t, "node1@lxw")
 	times := 0
@@ -384,9 +383,8 @@ func TestTimeoutSaysWhetherThereWasAQuorum(t *testing.T) {
 	}
 }
 
-// TestLocalNode: without --on a command means the node on this machine, if
-// there is one, and one only.
-func TestLocalNode(t *testing.T) {
+// Without --on, a command goes to the node on this machine. There must be exactly one such node.
+func TestCommandDefaultsToTheOnlyLocalNode(t *testing.T) {
 	c := startCluster(t, "node1@lxw", "node2@lxw")
 	if code, _, errOut := c.regent(t, "start", "myapp"); code != 2 || !strings.Contains(errOut, "hint: choose a node with --on NODE") {
 		t.Errorf("no node here: exit %d, %q", code, errOut)
@@ -413,7 +411,8 @@ func TestLocalNode(t *testing.T) {
 	}
 }
 
-// TestNodeFileLeadsToTheCluster: no flag, no NATS_URL. A cookie is needed then.
+// Without flags and NATS_URL, a command finds the cluster through the node file. The command then needs
+// a cookie.
 func TestNodeFileLeadsToTheCluster(t *testing.T) {
 	c := startCluster(t, "node1@lxw")
 	t.Setenv("NATS_URL", "")
@@ -422,7 +421,7 @@ func TestNodeFileLeadsToTheCluster(t *testing.T) {
 		t.Fatal(err)
 	}
 	t.Cleanup(remove)
-	c.url = "" // of the node file only
+	c.url = "" // only the node file has the URL
 	if code, _, errOut := c.regent(t, "status"); code != 2 || !strings.Contains(errOut, "file does not exist") {
 		t.Errorf("without a cookie: exit %d, %q", code, errOut)
 	}

@@ -110,8 +110,7 @@ type configCheck struct {
 	errors   int
 }
 
-// checkConfigs checks each file. It compares the files that have distributed apps with the first of
-// them.
+// checkConfigs checks each file. Files with distributed apps must agree with the first such file.
 func checkConfigs(files []string) *configCheck {
 	c := &configCheck{Schema: 1, Findings: []finding{}}
 	var first, withRules *config.Config
@@ -152,7 +151,7 @@ func checkConfigs(files []string) *configCheck {
 	return c
 }
 
-// checkAlone finds errors with which a node would not start.
+// checkAlone finds errors in one file that would keep a node from starting.
 func (c *configCheck) checkAlone(file string, cfg *config.Config) {
 	if _, err := cfg.Voters(""); err != nil && len(cfg.Specs) > 0 {
 		c.add(file, false, err)

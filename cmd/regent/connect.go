@@ -27,7 +27,7 @@ import (
 const (
 	clientName = "regent client"
 	reachMax   = 10 * time.Second // how long a command tries to reach a server or a node
-	refusedFor = 3 * time.Second  // how long a running command bears refusals: a server may just restart with other credentials
+	refusedFor = 3 * time.Second  // how long a running command tolerates a refused login: a server may be restarting with other credentials
 )
 
 // target says which cluster a command controls, and with which login.
@@ -158,7 +158,7 @@ func localNodes(cluster string) (local []nodefile.File, urls []string, err error
 	return nil, nil, &ExitError{Code: exitNoCluster, Err: fmt.Errorf("no cluster: %w", err), Hint: hint}
 }
 
-// dialServers connects with the login in a. Without one it tries the cookie, and then no login.
+// dialServers connects with the given login. Without one it tries the cookie, and then no login.
 func (t *target) dialServers(ctx context.Context, c *client, a cred.Access, user cred.User, warn io.Writer) error {
 	a, err := a.Checked()
 	if err != nil {
@@ -205,7 +205,7 @@ func dialWithCookie(ctx context.Context, a cred.Access, user cred.User, cookie, 
 	a.Embedded = a.CA == "" && a.Cert == "" // the voters' servers need no TLS files
 	for {
 		if !a.Embedded && user == cred.Holder {
-			user = cred.Cluster // external servers don't have the other user
+			user = cred.Cluster // external servers know only this user
 		}
 		a = a.WithCookie(cred.NewCurrentAuthority(cookie), user)
 		conn, err := bus.Dial(ctx, a, o)

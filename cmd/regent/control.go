@@ -68,7 +68,7 @@ If an earlier node in the list is up, the command waits until you start the app 
 	return cmd
 }
 
-// nodesToStart returns the nodes of an app's list that are up. A local app has all visible nodes.
+// nodesToStart returns the app's listed nodes that are up, or all visible nodes for a local app.
 func nodesToStart(doc *status.Document, a *status.App) (names []node.Name) {
 	listed := slices.Concat(a.Nodes...)
 	for _, n := range doc.Nodes {

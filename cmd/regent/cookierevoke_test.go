@@ -9,8 +9,8 @@ import (
 	"github.com/regent/regent/policy/access"
 )
 
-// TestStateOfLogins: replacing the cookie ends a login, but not on an external NATS.
-func TestStateOfLogins(t *testing.T) {
+// A new cookie makes the logins invalid, except on an external NATS.
+func TestNewCookieEndsLoginsExceptOnExternalNATS(t *testing.T) {
 	all := access.Logins{{Name: "alice", Key: "A", Cookie: "old"}, {Name: "bob", Key: "B", Cookie: "now"}, {Name: "carol", Key: "C", Cookie: "old", Revoked: true}}
 	for external, want := range map[bool]string{false: "ended valid revoked", true: "valid valid revoked"} {
 		var out bytes.Buffer

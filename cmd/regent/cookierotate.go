@@ -70,7 +70,7 @@ func (r *rotation) prepare() (err error) {
 		}
 	}
 	r.old, r.new, err = r.cookie.authorities(r.cluster)
-	r.file, _ = r.cookie.path() // authorities has the same error
+	r.file, _ = r.cookie.path() // authorities() reports the same error
 	switch next := r.file + nextSuffix; {
 	case err != nil:
 		return err
@@ -113,7 +113,7 @@ func (r *rotation) run(ctx context.Context, out, warn io.Writer) (err error) {
 	}
 	who := "the cookie with"
 	if r.external {
-		who = "a node whose cookie has" // the external servers may still accept other clients with it
+		who = "a node whose cookie has" // the external servers may still accept other clients with the old cookie
 	}
 	_, err = fmt.Fprintf(out, "%s fingerprint %s is refused now. Run on every machine: mv -f %s %s\n", who, r.old.Fingerprint(), r.file+nextSuffix, r.file)
 	if r.c.keyed {
@@ -154,7 +154,7 @@ func (r *rotation) nodes(ctx context.Context) ([]node.Name, error) {
 	return slices.Compact(up), nil
 }
 
-// stepAll makes a step on one node after the other.
+// stepAll runs one step of the rotation on each node in turn.
 func (r *rotation) stepAll(ctx context.Context, nodes []node.Name, step int) error {
 	var errs []error
 	for _, n := range nodes {

@@ -12,9 +12,8 @@ import (
 	"github.com/spf13/cobra"
 )
 
-// TestTypedCommandsParse: every command line in the documents, and in the
-// examples of the help, has a command that exists, with flags and arguments
-// that it takes.
+// Every command line in the documents and in the help uses an existing command with valid flags and
+// arguments.
 func TestTypedCommandsParse(t *testing.T) {
 	lines := typedInHelp(newRoot())
 	for _, pattern := range []string{"README.md", "docs/*.md", "docs/*/*.md", "examples/*/README.md"} {
@@ -40,7 +39,7 @@ func TestTypedCommandsParse(t *testing.T) {
 	}
 }
 
-// TestWrongCommandsAreNoticed: the test above would see what is wrong.
+// The parser that the test above uses rejects wrong command lines.
 func TestWrongCommandsAreNoticed(t *testing.T) {
 	for _, text := range []string{
 		"regent statsu", "regent cookie crads", "regent stop myapp --everywhere", "regent permit myapp",
@@ -55,7 +54,7 @@ func TestWrongCommandsAreNoticed(t *testing.T) {
 // typed is a command line as a document shows it.
 type typed struct {
 	where, text string
-	inline      bool // within a sentence, where a name alone stands for the command
+	inline      bool // quoted within a sentence, where the arguments may be left out
 }
 
 var (
@@ -90,11 +89,11 @@ func commandLines(where, text string) (lines []typed) {
 	return lines
 }
 
-// parse reads the line as the program would, up to running it. What stands
-// behind two spaces is a remark, which may name more flags.
+// parse parses the line like the program, but runs nothing. Text after two spaces is a remark, which may
+// name more flags.
 func (l typed) parse() error {
 	text, remark, _ := strings.Cut(l.text, "  ")
-	text, _, _ = strings.Cut(text, " >") // where it goes is the shell's
+	text, _, _ = strings.Cut(text, " >") // drop a shell redirection
 	cmd, rest, err := newRoot().Find(words(text)[1:])
 	if err != nil {
 		return err
@@ -132,7 +131,7 @@ func help(cmd *cobra.Command) bool {
 	return err == nil && asked
 }
 
-// words splits a line as a shell does, up to what ends the command.
+// words splits a line like a shell, and stops at the end of the first command.
 func words(text string) (list []string) {
 	word := regexp.MustCompile(`"[^"]*"|'[^']*'|\S+`)
 	for _, w := range word.FindAllString(text, -1) {

@@ -107,7 +107,7 @@ func (f *doctorFlags) self() (node.Name, error) {
 	return n, nil
 }
 
-// failedCheck turns an error into a check. The hint of an *ExitError wins over hint.
+// failedCheck turns an error into a check. If an *ExitError has its own hint, that one is used.
 func failedCheck(name string, err error, hint string) doctor.Check {
 	if e, ok := errors.AsType[*ExitError](err); ok {
 		hint = cmp.Or(e.Hint, hint)
@@ -164,13 +164,12 @@ func (f *doctorFlags) checkConfig(ctx context.Context, self node.Name, hosts []c
 	if err != nil {
 		return append(checks, failedCheck("ports", err, "give the addresses of the hosts with --host, REGENT_HOSTS, or the key hosts"))
 	}
-	local, _ := nodefile.List() // without this list, the ports are checked as if self did not run
+	local, _ := nodefile.List() // after an error, the ports are checked as if the node were down
 	here := slices.ContainsFunc(local, func(file nodefile.File) bool { return file.Node == self })
 	return append(checks, doctor.Ports(ctx, addresses, voters, self, here)...)
 }
 
-// resolved returns the address of a host, so that two names of one machine count as one, as in a
-// node.
+// resolved returns the address of a host, so that two names of one machine count as one machine.
 func resolved(host string) (string, error) {
 	if net.ParseIP(host) != nil {
 		return host, nil

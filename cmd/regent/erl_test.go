@@ -15,7 +15,7 @@ import (
 	"github.com/regent/regent/policy/machine"
 )
 
-// erlOptions makes the options of a command line of erl.
+// erlOptions parses the arguments of "regent erl".
 func erlOptions(t *testing.T, args ...string) (*nodeFlags, *erlLine) {
 	t.Helper()
 	line, exit := parseErl(args)
@@ -46,8 +46,7 @@ func TestErlTakesTheFlagsOfTheStartScript(t *testing.T) {
 	}
 }
 
-// TestErlTakesTheFlagsOfNode: every flag of node, with two dashes, mixed with
-// those of erl.
+// "regent erl" accepts every flag of "regent node", mixed with Erlang's flags.
 func TestErlTakesTheFlagsOfNode(t *testing.T) {
 	t.Setenv("REGENT_HOSTS", "lxw=10.0.0.1, b=10.0.0.2")
 	o, _ := erlOptions(t, "-name", "n@h.d", "--data", "dir", "--cluster=blue", "-config", "a", "--config", "b", "--host", "lxw=127.0.0.1",
@@ -67,7 +66,7 @@ func TestErlTakesTheFlagsOfNode(t *testing.T) {
 	}
 }
 
-func TestDetachedIsSaidToHaveNoEffect(t *testing.T) {
+func TestDetachedFlagWarnsThatItIsIgnored(t *testing.T) {
 	if _, line := erlOptions(t, "-sname", "a@h", "-detached"); len(line.warnings) != 1 {
 		t.Errorf("warnings %q, want one", line.warnings)
 	}
@@ -104,9 +103,9 @@ func TestAgo(t *testing.T) {
 	}
 }
 
-// Everything that people write after erl: what has no counterpart is accepted,
-// with a warning where somebody may count on it, or refused with a hint.
-func TestErlFlagsWithoutCounterpart(t *testing.T) {
+// An Erlang flag that regent lacks is either ignored or refused with a hint. An ignored flag gives a
+// warning if users may rely on it.
+func TestUnsupportedErlFlagsAreIgnoredOrRefused(t *testing.T) {
 	for _, tt := range []struct {
 		args     []string
 		warnings int
@@ -154,9 +153,8 @@ func TestErlFlagsWithoutCounterpart(t *testing.T) {
 	}
 }
 
-// -kernel KEY TERM stands over the files, and errors point into the term
-//
-func TestErlParameters(t *testing.T) {
+// -kernel KEY TERM overrides the files, and errors give the position in the term.
+func TestErlParametersOverrideTheFiles(t *testing.T) {
 	file := filepath.Join(t.TempDir(), "node1.config")
 	if err := os.WriteFile(file, []byte("[{kernel, [{net_ticktime, 60}, {sync_nodes_timeout, 1}]}]."), 0o600); err != nil {
 		t.Fatal(err)

@@ -159,7 +159,7 @@ func (c evalCall) evaluate(ctx context.Context, n evalNode) error {
 		return awaitPeer(ctx, n, c.Node)
 	}
 	cmd := c.Command
-	cmd.AtBoot = true // commands at the start of a node are valid as long as it runs
+	cmd.AtBoot = true // a command given at boot stays valid as long as the node runs
 	err := n.Call(ctx, cmd)
 	if refusal, ok := errors.AsType[*machine.Refusal](err); ok && c.Ensure && refusal.Kind == machine.RefuseAlreadyStarted {
 		return nil

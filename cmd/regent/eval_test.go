@@ -96,7 +96,7 @@ func FuzzParseEval(f *testing.F) {
 	})
 }
 
-// fakeNode answers commands from a table and keeps what it was told.
+// fakeNode records commands and answers them from a table.
 type fakeNode struct {
 	told   []string
 	refuse map[policy.App]*machine.Refusal
@@ -138,7 +138,7 @@ func TestEvalGoesOnAfterAFailure(t *testing.T) {
 }
 
 // load/1 only checks that the app is defined (B-26).
-func TestEvalLoad(t *testing.T) {
+func TestEvalLoadOnlyChecksThatTheAppExists(t *testing.T) {
 	n := &fakeNode{refuse: map[policy.App]*machine.Refusal{"b": {Kind: machine.RefuseNotLoaded, Reason: "unknown app b"}}}
 	failures := evaluate(t, n, "application:load(a), application:load(b)")
 	if want := []string{"application:load(b): not loaded: unknown app b"}; !reflect.DeepEqual(failures, want) {
@@ -150,7 +150,7 @@ func TestEvalLoad(t *testing.T) {
 }
 
 // connect_node/1 waits until the other node is up.
-func TestEvalConnectNode(t *testing.T) {
+func TestEvalConnectNodeWaitsForThePeer(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		n := &fakeNode{status: machine.Status{Node: "a@h", Nodes: []status.Node{
 			{Name: "b@h", State: status.NodeUp}, {Name: "c@h", State: status.NodeDown},

@@ -45,8 +45,8 @@ func withHelp(cmd *cobra.Command, err *ExitError) *ExitError {
 	return err
 }
 
-// arguments checks the number of arguments. names are their names in errors. more: the last
-// argument may be repeated.
+// arguments checks the number of arguments, and uses the given names in errors. If more is true, the
+// last argument may be repeated.
 func arguments(more bool, names ...string) cobra.PositionalArgs {
 	return func(cmd *cobra.Command, args []string) error {
 		switch {
@@ -118,7 +118,7 @@ func (d *days) String() string {
 
 func (*days) Type() string { return "duration" }
 
-// ago returns the time that long ago, or the zero time if the flag is not set.
+// ago returns the current time minus d, or the zero time if the flag is not set.
 func (d days) ago() time.Time {
 	if d == 0 {
 		return time.Time{}

@@ -10,8 +10,7 @@ import (
 	"github.com/regent/regent/tests/testcookie"
 )
 
-// TestServersDecideWhetherALoginHasExpired: by the clock of this machine it has, but that clock
-// may be ahead.
+// The login has expired by this machine's clock, but that clock may be ahead.
 func TestServersDecideWhetherALoginHasExpired(t *testing.T) {
 	cookie, err := cred.NewCookie(testcookie.Of("roles"), false)
 	if err != nil {

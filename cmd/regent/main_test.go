@@ -15,8 +15,7 @@ func TestMain(m *testing.M) {
 	testscript.Main(m, map[string]func(){"regent": main})
 }
 
-// TestScripts runs the command line where it needs no cluster. Nothing of the
-// caller's home or environment is seen.
+// TestScripts tests the commands that need no cluster, isolated from the user's home and environment.
 func TestScripts(t *testing.T) {
 	testscript.Run(t, testscript.Params{
 		Dir:                 "testdata/script",

@@ -84,7 +84,7 @@ type remote struct {
 	out, errOut io.Writer
 }
 
-// messageCommand makes cmd join the cluster and call do with the arguments after NODE.
+// messageCommand makes cmd join the cluster and call do() with the arguments after NODE.
 func messageCommand(do func(*remote, context.Context, []string) error, cmd *cobra.Command) *cobra.Command {
 	var t target
 	t.bind(cmd)
@@ -207,7 +207,7 @@ func (r *remote) spawn(ctx context.Context, args []string) error {
 }
 
 func (r *remote) send(ctx context.Context, args []string) error {
-	// Connect first: its error says more than the reason of a Down.
+	// Connect first: a connection error says more than the reason in a Down message.
 	if err := r.system.Connect(ctx, r.node); err != nil {
 		return err
 	}

@@ -6,7 +6,7 @@ import (
 	"testing"
 )
 
-// FuzzContext: a context of the nats CLI is read, or refused with its reason.
+// FuzzContext checks that a context of the nats CLI is either read or refused with a reason.
 func FuzzContext(f *testing.F) {
 	for _, text := range []string{`{"description":"d","url":"nats://h","creds":"c","nkey":"n","user":"u","password":"p"}`, `{"url":7}`, `[]`, ``} {
 		f.Add([]byte(text))

@@ -2,8 +2,8 @@ package main
 
 import "testing"
 
-// What an app prints can colour the node's terminal, and nothing else.
-func TestOutputOnATerminal(t *testing.T) {
+// An app's output may set colours on the node's terminal. All other escape codes are removed.
+func TestAppOutputKeepsOnlyColourEscapes(t *testing.T) {
 	for text, want := range map[string]string{
 		"plain\ttext ü":         "plain\ttext ü",
 		"\x1b[31mred\x1b[0m":    "\x1b[31mred\x1b[0m\x1b[0m",

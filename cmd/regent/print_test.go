@@ -97,7 +97,7 @@ func TestFailingOverShowsTheTimeLeft(t *testing.T) {
 	}
 }
 
-// TestVisibleNodes: nodes(visible), nodes(hidden), nodes(connected).
+// The selection matches Erlang's nodes(visible), nodes(hidden) and nodes(connected).
 func TestVisibleNodes(t *testing.T) {
 	d := document()
 	for _, tt := range []struct {
@@ -175,9 +175,9 @@ func TestExitCodesOfCommands(t *testing.T) {
 	}
 }
 
-// TestRepeatedRequestIsDone: a request without an answer is sent again, and
-// refused because the first one was carried out.
-func TestRepeatedRequestIsDone(t *testing.T) {
+// A request gets no answer and is sent again. The node refuses the repeat, because it has carried out
+// the first request. That counts as success.
+func TestRefusedRepeatOfARequestIsASuccess(t *testing.T) {
 	refusal := func(kind machine.RefusalKind) error {
 		return &service.Error{Code: service.CodeRefused, Reason: kind}
 	}

@@ -39,7 +39,7 @@ func FuzzSplitLine(f *testing.F) {
 	})
 }
 
-func TestExtend(t *testing.T) {
+func TestCompletionExtendsToTheCommonPrefix(t *testing.T) {
 	names := []string{"echo", "echoes", "node"}
 	for s, want := range map[string]string{"e": "echo", "echoe": "echoes ", "n": "node ", "x": "x", "": ""} {
 		if got := extend(s, slices.Clone(names)); got != want {

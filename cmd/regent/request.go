@@ -48,7 +48,7 @@ func (f *requestFlags) limit(ctx context.Context) (context.Context, context.Canc
 	return context.WithTimeoutCause(ctx, f.timeout, fmt.Errorf("%w (%v)", errTimeout, f.timeout))
 }
 
-// run connects to the cluster and calls do.
+// run connects to the cluster and calls do().
 func (f *requestFlags) run(cmd *cobra.Command, do func(context.Context, *client) error) error {
 	if err := checkFlag("--on", f.node, node.Parse); err != nil {
 		return err
@@ -63,7 +63,7 @@ func (f *requestFlags) run(cmd *cobra.Command, do func(context.Context, *client)
 	return failed(title(cmd), do(ctx, c))
 }
 
-// one sends a request to one node. After success it prints done and the name of the node.
+// one sends a request to one node. After success it prints the given text and the node's name.
 func (f *requestFlags) one(cmd *cobra.Command, done string, r service.Request) error {
 	return f.run(cmd, func(ctx context.Context, c *client) (err error) {
 		if f.node == "" {
@@ -75,8 +75,8 @@ func (f *requestFlags) one(cmd *cobra.Command, done string, r service.Request) e
 	})
 }
 
-// askAll sends a request to all nodes at once. For each success it prints done and the name of the
-// node. A node that had nothing to do is an error only if no node has succeeded.
+// askAll sends a request to all nodes at once. For each success it prints the given text and the node's
+// name. A node that had nothing to do is an error only if no node has succeeded.
 func (c *client) askAll(ctx context.Context, out io.Writer, done string, r service.Request, nodes ...node.Name) error {
 	errs := make([]error, len(nodes))
 	var all sync.WaitGroup

@@ -158,8 +158,8 @@ func (f *statusFlags) show(format func(*status.Document) (doc any, text string))
 	}
 }
 
-// frame returns one picture of --watch. On a terminal it overwrites the screen from the top left
-// and clears the rest. This flickers less than clearing the screen first.
+// frame returns one screen of --watch. On a terminal it overwrites the old screen from the top left and
+// clears the rest. This flickers less than clearing the screen first.
 func frame(w io.Writer, text string) string {
 	if !acceptsEscapes(w) {
 		return text + "\n"

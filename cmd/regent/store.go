@@ -13,8 +13,7 @@ import (
 	"github.com/regent/regent/policy/audit"
 )
 
-// withClient connects to the cluster for a command that uses the store, and calls use. It adds the
-// exit code to an error of the store.
+// withClient connects to the cluster and calls use(). It adds an exit code to errors of the store.
 func (t *target) withClient(cmd *cobra.Command, use func(context.Context, *client) error) error {
 	l, err := t.dial(cmd.Context(), cred.Cluster, cmd.ErrOrStderr())
 	if err != nil {
@@ -28,7 +27,7 @@ func (c *client) storeOptions() kv.Options {
 	return kv.Options{Cluster: string(c.cluster), APIPrefix: c.apiPrefix, Node: clientName, WaitFor: reachMax}
 }
 
-// withStore opens the store and calls use. After a short outage it calls use again.
+// withStore opens the store and calls use(). It retries after a short outage.
 func (c *client) withStore(ctx context.Context, use func(context.Context, *kv.Store) error) error {
 	return retry(ctx, func(ctx context.Context) error {
 		s, err := kv.Bind(ctx, c.nc, c.storeOptions())
@@ -65,7 +64,7 @@ func (c *client) historyByTime(ctx context.Context, f kv.EventFilter) ([]audit.E
 	return events, nil
 }
 
-// retry repeats try while the store is unavailable, for at most service.QuorumMax.
+// retry calls try() again while the store is unavailable, for at most service.QuorumMax.
 func retry(ctx context.Context, try func(context.Context) error) error {
 	ctx, cancel := context.WithTimeoutCause(ctx, service.QuorumMax, service.ErrNoQuorum)
 	defer cancel()

@@ -17,7 +17,7 @@ import (
 
 var rewriteVerify = flag.Bool("rewrite", false, "write the golden files anew")
 
-// told makes the events of two nodes on one host.
+// told builds a history for two nodes on one host.
 type told struct {
 	events []audit.Event
 	n      map[node.Name]uint64
@@ -30,7 +30,7 @@ func (s *told) by(n node.Name, at time.Duration, e audit.Event) {
 	s.events = append(s.events, e)
 }
 
-// life is a claim, a start and a stop of myapp.
+// life adds the events of one instance of myapp: claim, start and stop.
 func (s *told) life(n node.Name, epoch policy.Epoch, from, to time.Duration) {
 	e := audit.Event{App: "myapp", Epoch: epoch, Session: policy.Session("session of " + n), Claim: policy.Nonce("claim of " + n)}
 	e.Type, e.Op, e.Sent = audit.Claimed, string(machine.OpClaim), time.Hour+from-time.Millisecond

@@ -64,7 +64,8 @@ func (w *lineWriter) Write(p []byte) (int, error) {
 	}
 }
 
-// after returns the first match in the lines from index from on, and the index after that line.
+// after searches the lines, starting at the given index. It returns the first match and the index of the
+// next line.
 func (l *lines) after(from int, re *regexp.Regexp) (match []string, next int) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -182,9 +183,9 @@ func number(t *testing.T, s string) int {
 	return n
 }
 
-// TestThreeProcesses does what the table of the README says: start, kill -9 of the owner, return,
+// TestCounterSurvivesFailoverAndTakeover does what the table of the README says: start, kill -9 of the owner, return,
 // Ctrl-C.
-func TestThreeProcesses(t *testing.T) {
+func TestCounterSurvivesFailoverAndTakeover(t *testing.T) {
 	r := newRig(t)
 	for i := range 3 {
 		r.start(i + 1)
@@ -222,8 +223,8 @@ func TestThreeProcesses(t *testing.T) {
 	r.expect(`^node1: counter on node1@lxw: stopped at \d+: app is being stopped$`)
 }
 
-// TestUsage checks that wrong arguments and files give exit code 2 and one line of explanation.
-func TestUsage(t *testing.T) {
+// Wrong arguments and files give exit code 2 and one line of explanation.
+func TestWrongArgumentsExitWithCode2(t *testing.T) {
 	cookie := "-cookie-file=" + filepath.Join(t.TempDir(), "cookie")
 	for _, tt := range []struct {
 		args []string

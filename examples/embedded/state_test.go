@@ -9,7 +9,7 @@ import (
 	"github.com/regent/regent/tests/embeddedtest"
 )
 
-func TestState(t *testing.T) {
+func TestOlderEpochCannotOverwriteTheState(t *testing.T) {
 	server := embeddedtest.Start(t)
 	js, err := jetstream.New(embeddedtest.Connect(t, embeddedtest.Authority(t), server.ClientURL()))
 	if err != nil {

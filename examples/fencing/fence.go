@@ -82,7 +82,7 @@ func (f *fence) last(ctx context.Context) (m mark, seq uint64, err error) {
 	return m, msg.Sequence, json.Unmarshal(msg.Data, &m)
 }
 
-// insist calls try until it succeeds or ctx ends. try must change nothing. A failover of the app
+// insist calls try() until it succeeds or ctx ends. try() must change nothing. A failover of the app
 // often comes with a new leader of the stream, so some attempts fail.
 func insist(ctx context.Context, try func(once context.Context) error) error {
 	for {
@@ -102,7 +102,7 @@ func (f *fence) write(ctx context.Context, subject string, data []byte) error {
 	return err
 }
 
-// Times of store and insist.
+// Pauses and timeouts for retries.
 const (
 	busyPause   = 5 * time.Millisecond   // after the server was busy with another such write
 	silentPause = 100 * time.Millisecond // after the server did not answer

@@ -102,9 +102,9 @@ func TestOldWritersAreRefused(t *testing.T) {
 	}
 }
 
-// TestTwoRaiseAtOnce lets two instances raise the fence at the same time. The one with the higher
+// TestHigherEpochWinsARaceForTheFence lets two instances raise the fence at the same time. The one with the higher
 // epoch must win, whichever came first.
-func TestTwoRaiseAtOnce(t *testing.T) {
+func TestHigherEpochWinsARaceForTheFence(t *testing.T) {
 	s := embeddedtest.Start(t)
 	ctx, js := limited(t), connectTo(t, s)
 	for epoch := uint64(1); epoch < 40; epoch += 2 {
@@ -134,9 +134,9 @@ func TestTwoRaiseAtOnce(t *testing.T) {
 	checkHistory(t, readHistory(t, js, "regent_test_app_ledger"))
 }
 
-// TestManyWriters lets a dozen instances take over from one another while the older ones keep
+// TestFenceHoldsWithManyWritersAndElections lets a dozen instances take over from one another while the older ones keep
 // writing. There are three servers, and the stream's leader changes all the time.
-func TestManyWriters(t *testing.T) {
+func TestFenceHoldsWithManyWritersAndElections(t *testing.T) {
 	var servers []*embedded.Server
 	voters := embeddedtest.Voters(t, 3)
 	for i := range voters {
@@ -286,9 +286,8 @@ func openHistory(ctx context.Context, t *testing.T, js jetstream.JetStream, stre
 	}
 }
 
-// checkHistory demands what fencing is for: epochs never go back, every entry
-// is of the author whose mark stands before it, and the ledger has no gap and
-// no line twice.
+// checkHistory checks that epochs never decrease, that each entry comes from the instance with the
+// latest mark, and that no entry is missing or repeated.
 func checkHistory(t *testing.T, h []stored) {
 	t.Helper()
 	for _, f := range faults(h) {
@@ -319,7 +318,7 @@ func faults(h []stored) (list []string) {
 	return list
 }
 
-// TestFaultsAreNoticed checks that faults finds every kind of fault.
+// The function faults() finds every kind of fault.
 func TestFaultsAreNoticed(t *testing.T) {
 	mark := func(epoch uint64) stored { return stored{true, entry{Epoch: epoch}} }
 	line := func(n, epoch uint64) stored { return stored{false, entry{N: n, Epoch: epoch}} }

@@ -22,7 +22,7 @@ func main() {
 	}
 }
 
-// Times of run.
+// Timeouts and intervals.
 const (
 	openMax = 30 * time.Second       // to raise the fence; the cluster may be busy with a failover
 	addMax  = 30 * time.Second       // to learn whether an entry is stored; the server remembers its id for two minutes

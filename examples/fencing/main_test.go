@@ -81,7 +81,7 @@ type buffer struct {
 func (b *buffer) Write(p []byte) (int, error) { b.mu.Lock(); defer b.mu.Unlock(); return b.b.Write(p) }
 func (b *buffer) String() string              { b.mu.Lock(); defer b.mu.Unlock(); return b.b.String() }
 
-// newRig prepares regent and the example. The configuration more is added to cluster.yaml.
+// newRig prepares regent and the example, and adds the given text to cluster.yaml.
 func newRig(t *testing.T, more string) *rig {
 	t.Helper()
 	r := &rig{t: t, dir: t.TempDir(), nodes: map[int]*exec.Cmd{}, ended: map[int]chan struct{}{}}
@@ -254,7 +254,7 @@ func (r *rig) run(args ...string) string {
 	return string(out)
 }
 
-// history returns the whole ledger as another client reads it from node at.
+// history reads the whole stream through the given node, as a separate client.
 func (r *rig) history(at int) []stored {
 	r.t.Helper()
 	r.run("cookie", "creds", "--app", "ledger", "--dir", "creds", "--server", "tls://"+r.addr[at-1])
@@ -271,8 +271,8 @@ func (r *rig) history(at int) []stored {
 	return readHistory(r.t, js, "regent_default_app_ledger")
 }
 
-// freeze stops every process of node 1, as a pause of its machine would. It fails if there are
-// fewer than least.
+// freeze stops every process of node 1, as a pause of its machine would. The argument is the minimum
+// number of processes to expect.
 func (r *rig) freeze(least int) []samehost.Process {
 	r.t.Helper()
 	tree := r.tree(1)
@@ -309,7 +309,7 @@ func TestWriterThatStoodStillIsRefused(t *testing.T) {
 		return string(text)
 	}
 	r.eventually("the first instance writes", func() bool { return strings.Contains(log(1), ": entry 5\n") })
-	tree := r.freeze(3) // agent, shell, writer
+	tree := r.freeze(3) // node, shell, writer
 	var writer samehost.Process
 	for _, p := range tree {
 		if exe, _ := os.Readlink(fmt.Sprintf("/proc/%d/exe", p.PID)); exe == r.file("fencing") {
@@ -349,16 +349,16 @@ func TestWriterThatStoodStillIsRefused(t *testing.T) {
 	t.Logf("%d messages, epochs 1 to %d; the old writer said: %s", len(h), epoch, strings.TrimSpace(strings.TrimPrefix(log(1), before)))
 }
 
-// TestPausedNode pauses a node whose app has not escaped. The kernel kills the node and its app.
+// TestPausedNodeIsKilledWithItsApp pauses a node whose app has not escaped. The kernel kills the node and its app.
 // The node is started again and takes the ledger over.
-func TestPausedNode(t *testing.T) {
+func TestPausedNodeIsKilledWithItsApp(t *testing.T) {
 	t.Parallel()
 	r := newRig(t, "")
 	for i := range 3 {
 		r.start(i + 1)
 	}
 	r.says("1", "entry 5\n")
-	tree := r.freeze(3) // agent, warden, app
+	tree := r.freeze(3) // node, warden, app
 	r.says("2", "entry ")
 	r.eventually("everything of the paused node is gone", func() bool {
 		for _, p := range tree {
@@ -394,8 +394,8 @@ func TestPausedNode(t *testing.T) {
 	}
 }
 
-// TestTakeover checks that the ledger has no gap when a command moves the app.
-func TestTakeover(t *testing.T) {
+// The ledger has no gap when a command moves the app.
+func TestTakeoverLeavesNoGapInTheLedger(t *testing.T) {
 	t.Parallel()
 	r := newRig(t, "")
 	for i := range 3 {

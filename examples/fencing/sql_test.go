@@ -50,8 +50,8 @@ assert begin(new, 2**62 + 1), "an instance that is restarted in place is refused
 print(old.execute("SELECT n, epoch - :base FROM ledger ORDER BY n", {"base": 2**62}).fetchall())
 `
 
-// TestSQL checks that the SQL statements of docs/fencing.md do what the page says.
-func TestSQL(t *testing.T) {
+// The SQL statements of docs/fencing.md do what the page says.
+func TestDocumentedSQLRefusesOldEpochs(t *testing.T) {
 	python, err := exec.LookPath("python3")
 	if err != nil {
 		t.Skip("SKIPPED: no python3, whose SQLite runs the statements")

@@ -90,7 +90,7 @@ type Agent struct {
 	idle     chan struct{}                 // has a value when the next status may be made
 	lastStep atomic.Int64
 	fence    atomic.Int64
-	unsent   atomic.Uint64 // heartbeats
+	unsent   atomic.Uint64 // number of dropped heartbeats
 }
 
 // New makes an Agent. Its barrier begins when Run is called.
@@ -105,7 +105,7 @@ func New(opts Options) *Agent {
 	return a
 }
 
-// Post gives an input to the machine. It never blocks.
+// Post gives an input to the state machine. It never blocks.
 func (a *Agent) Post(in machine.Input) { a.inbox.post(in) }
 
 // Shutdown asks the node to stop its apps, close its session and end with an exit code.

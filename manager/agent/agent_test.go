@@ -95,7 +95,7 @@ func TestEndOfContextIsAGracefulStop(t *testing.T) {
 }
 
 // A node that was told to stop ends even if the store is down.
-func TestStopWithoutStore(t *testing.T) {
+func TestNodeStopsEvenIfTheStoreIsDown(t *testing.T) {
 	inBubble(t, func(r *rig) {
 		n := r.boot("n1@h")
 		n.startApp(r.t)
@@ -138,7 +138,7 @@ func TestHistoryWaitsForTheStoreInOrder(t *testing.T) {
 		if details.String() != "012" || n.Stats().EventsLost != 0 {
 			r.t.Errorf("config lines %q, lost %d", details.String(), n.Stats().EventsLost)
 		}
-		n.Note(audit.Event{Type: audit.Config}) // after the end: to nobody, and no panic
+		n.Note(audit.Event{Type: audit.Config}) // after the node has ended, the event is dropped without a panic
 	})
 }
 
@@ -180,7 +180,7 @@ func TestHistoryIsBounded(t *testing.T) {
 }
 
 // Events reach the history even if nobody reads the log.
-func TestHistoryPassesAStuckLog(t *testing.T) {
+func TestStuckLogDoesNotBlockTheHistory(t *testing.T) {
 	inBubble(t, func(r *rig) {
 		stuck := make(chan struct{})
 		n := r.boot("n1@h", func(o *setup) { o.Logger = slog.New(slog.NewTextHandler(blocked(stuck), nil)) })
@@ -205,7 +205,7 @@ func (b blocked) Write(p []byte) (int, error) {
 
 func TestCallEndsWithItsContext(t *testing.T) {
 	inBubble(t, func(r *rig) {
-		n := r.boot("n2@h") // waits for n1@h, the better node, which is there but not asked
+		n := r.boot("n2@h") // waits for the better node n1@h, which is up but has not started the app
 		r.boot("n1@h")
 		n.await(r.t, "both up", func(s *machine.Status) bool { return len(s.Nodes) == 2 && s.Session != "" })
 		cause := errors.New("enough")
@@ -226,7 +226,7 @@ func TestCallEndsWithItsContext(t *testing.T) {
 }
 
 // The loop does not wait for a caller that has left, even if there are several answers.
-func TestAnswersToNobody(t *testing.T) {
+func TestCallerThatLeftDoesNotBlockTheLoop(t *testing.T) {
 	inBubble(t, func(r *rig) {
 		n := r.boot("n1@h")
 		n.await(r.t, "up", func(s *machine.Status) bool { return s.Session != "" })
@@ -260,7 +260,7 @@ func TestRefusedCallsSayWhy(t *testing.T) {
 
 // An answer that was given counts even if the node has ended since.
 func TestAnswerBeforeTheEndCounts(t *testing.T) {
-	for range 100 { // both channels are ready; which one select takes is chance
+	for range 100 { // both channels are ready, and select picks one at random
 		n := &Agent{inbox: newInbox(), done: make(chan struct{})}
 		go func() {
 			for {
@@ -313,8 +313,8 @@ func TestNewerMemoryReplacesAWaitingOne(t *testing.T) {
 	}
 }
 
-// A bus that holds heartbeats up must not hold up the loop: its deadline would
-// pass with the app running.
+// A bus that blocks heartbeats must not block the loop. Otherwise the app would run past the end of the
+// lease.
 func TestStuckBusDoesNotDelayTheFence(t *testing.T) {
 	inBubble(t, func(r *rig) {
 		n := r.boot("n1@h")
@@ -340,7 +340,7 @@ func TestStuckBusDoesNotDelayTheFence(t *testing.T) {
 	})
 }
 
-// blockedLog is a log whose reader has stopped to read.
+// blockedLog is a log that nobody reads any more.
 type blockedLog struct {
 	slog.Handler
 	stuck chan struct{}
@@ -364,7 +364,7 @@ func TestBlockedLogDoesNotDelayTheFence(t *testing.T) {
 	})
 }
 
-// A store that fails at once is not asked as fast as the processor can.
+// If the store fails immediately, the node pauses between retries.
 func TestRefusedConnectionsAreNoBusyLoop(t *testing.T) {
 	inBubble(t, func(r *rig) {
 		n := r.boot("n1@h")
@@ -378,7 +378,7 @@ func TestRefusedConnectionsAreNoBusyLoop(t *testing.T) {
 	})
 }
 
-func TestBusWithoutConnection(t *testing.T) {
+func TestAppStartsAlthoughTheBusIsDown(t *testing.T) {
 	inBubble(t, func(r *rig) {
 		r.bus.down = true
 		n := r.boot("n1@h")
@@ -405,7 +405,7 @@ func TestRejoinsAfterAFence(t *testing.T) {
 }
 
 // Go's timers don't count the time of a suspend. The loop must read the clock soon after the resume.
-func TestSuspendIsSeenWithinTheLatenessOfTimers(t *testing.T) {
+func TestSuspendIsNoticedSoonAfterResume(t *testing.T) {
 	// At some of these moments a heartbeat is due soon, which wakes the loop.
 	for offset := time.Duration(0); offset < lease.Heartbeat; offset += lease.Heartbeat / 8 {
 		inBubble(t, func(r *rig) {
@@ -429,7 +429,7 @@ func TestWallClockJumpFences(t *testing.T) {
 	inBubble(t, func(r *rig) {
 		n := r.boot("n1@h")
 		n.startApp(r.t)
-		r.clock.wall.Add(-int64(time.Hour)) // set back: nothing
+		r.clock.wall.Add(-int64(time.Hour)) // a jump backwards has no effect
 		time.Sleep(time.Second)
 		if n.apps.count() != 1 || !n.runs(n.Status()) {
 			r.t.Fatalf("status after a clock set back: %+v", n.Status())
@@ -447,8 +447,8 @@ func TestWallClockJumpFences(t *testing.T) {
 	})
 }
 
-// A virtual machine that is paused again and again, each time for a moment: its own clock
-// has counted half a lease when the lease is over.
+// A virtual machine is paused briefly, many times. When the lease ends, the machine's clock has counted
+// only half of the lease.
 func TestShortPausesAddUp(t *testing.T) {
 	inBubble(t, func(r *rig) {
 		var cut atomic.Bool
@@ -488,7 +488,7 @@ func TestTimeStepStopsNothing(t *testing.T) {
 
 // The kernel's timer is set before an app runs. Each renewal moves it, and the end of the node clears
 // it.
-func TestLastResortIsArmedBeforeAnythingRuns(t *testing.T) {
+func TestKillTimerIsArmedBeforeAnAppRuns(t *testing.T) {
 	inBubble(t, func(r *rig) {
 		last := &lastResort{}
 		r.start = func(*manual) {
@@ -552,7 +552,7 @@ func TestFailedStartSaysWhy(t *testing.T) {
 	})
 }
 
-func TestAppWithoutRunner(t *testing.T) {
+func TestAppWithoutRunnerFailsToStart(t *testing.T) {
 	inBubble(t, func(r *rig) {
 		n := r.boot("n1@h", func(o *setup) {
 			o.Runners = func(policy.App) (run.Runner, bool) { return nil, false }
@@ -608,7 +608,7 @@ func TestTakeoverWaitsForTheOldInstance(t *testing.T) {
 	})
 }
 
-func TestViolationCarriesTheDump(t *testing.T) {
+func TestInvariantErrorIncludesInputsAndStatus(t *testing.T) {
 	var err error
 	func() {
 		defer func() { err, _ = recover().(error) }()

@@ -57,7 +57,7 @@ func (b cutBus) PublishBeat(beat machine.Heartbeat) error {
 
 // Leases work between nodes whose dates are decades apart. The node that is cut off kills its app
 // before the other node starts it.
-func TestDatesDecadesApart(t *testing.T) {
+func TestLeasesWorkWithClocksDecadesApart(t *testing.T) {
 	for name, dates := range map[string][2]time.Duration{
 		"owner ahead":     {30 * year, -40 * year},
 		"owner behind":    {-40 * year, 30 * year},

@@ -61,7 +61,7 @@ type history struct {
 	count   uint64
 	waiting uint64 // events that the store does not have yet
 	lost    uint64 // events that the store will not get
-	gap     uint64 // events lost in a row; the next event tells the store
+	gap     uint64 // events lost in a row; the next stored event reports the gap
 }
 
 func newHistory(log *slog.Logger) *history {
@@ -91,7 +91,7 @@ func (h *history) add(e audit.Event) {
 	trySend(h.toLog, &e)
 }
 
-// start starts the writers. flush gives the store flushMax for the waiting events, and ends them.
+// start starts the writers. flush waits up to flushMax for pending events, then stops the writers.
 func (h *history) start(appendEvent func(context.Context, audit.Event) error, j *Journal) (flush func()) {
 	ctx, cancel := context.WithCancel(context.Background())
 	store := func(e audit.Event) bool { // retries until ctx ends

@@ -64,7 +64,7 @@ func (b *inbox) close() {
 const strangersMax = 256
 
 // Listener returns the function that receives heartbeats. Call that function from one goroutine. It
-// removes unknown apps from each heartbeat, and gives the rest to the protocol and to forward.
+// removes unknown apps, and passes the heartbeat to the protocol and to forward().
 func (a *Agent) Listener(forward func(machine.Heartbeat)) func(machine.Heartbeat) {
 	admitted := map[node.Name]bool{}
 	for _, n := range a.opts.Config.Nodes() {

@@ -61,7 +61,7 @@ func TestJournalForgetsWhatTheStoreHas(t *testing.T) {
 }
 
 // The journal skips lines that are cut off or are not events.
-func TestJournalReadsWhatItCan(t *testing.T) {
+func TestJournalSkipsDamagedLines(t *testing.T) {
 	dir := t.TempDir()
 	whole := `{"schema":1,"type":"fenced","life":"l","n":1}`
 	text := "garbage\n{}\n" + whole + "\n" + strings.Repeat("x", 100) + "\n" + whole[:20]
@@ -74,7 +74,7 @@ func TestJournalReadsWhatItCan(t *testing.T) {
 }
 
 // Events that a newer version has left are kept unchanged.
-func TestJournalOfANewerVersion(t *testing.T) {
+func TestJournalKeepsEventsOfANewerVersion(t *testing.T) {
 	dir := t.TempDir()
 	if err := os.WriteFile(filepath.Join(dir, journalNow), []byte(`{"schema":2,"type":"dreamt","life":"l","n":1,"about":"sheep"}`), 0o600); err != nil {
 		t.Fatal(err)

@@ -21,7 +21,7 @@ type slowStore struct {
 	*kvtest.Memory
 	write time.Duration
 	mu    sync.Mutex
-	free  time.Time // when all that has come is written
+	free  time.Time // when all queued writes are finished
 }
 
 func (s *slowStore) CAS(ctx context.Context, w policy.Write) (policy.Revision, policy.Outcome, error) {
@@ -66,7 +66,8 @@ func allRun(s *machine.Status) bool {
 	return len(s.Apps) > 0 && !slices.ContainsFunc(s.Apps, func(a status.App) bool { return a.State != status.AppRunning })
 }
 
-// The claims of many apps take the store longer than the lease lasts. No renewal waits behind all of them.
+// Writing the claims of many apps takes longer than the lease. A renewal must not queue behind all those
+// claims.
 func TestManyClaimsDoNotCostTheLease(t *testing.T) {
 	inBubble(t, func(r *rig) {
 		slow := &slowStore{Memory: r.store, write: 10 * time.Millisecond}
@@ -82,12 +83,12 @@ func TestManyClaimsDoNotCostTheLease(t *testing.T) {
 	})
 }
 
-// A status that takes for ever to make delays neither the end of an app nor the next status.
+// A status that is very slow to build delays neither the kill of an app nor the next status.
 func TestSlowStatusDoesNotDelayTheFence(t *testing.T) {
 	inBubble(t, func(r *rig) {
 		n := r.boot("n1@h")
 		n.startApp(r.t)
-		<-n.idle // as if one were being made from now on
+		<-n.idle // pretend that a status is being built from now on
 		before := n.Status()
 		r.store.Down(true)
 		begin := time.Now()

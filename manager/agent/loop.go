@@ -18,17 +18,17 @@ const (
 	// Go's timers stop while the host is suspended. So the loop never sleeps longer than sleepMax,
 	// and notices soon after the resume that a deadline has passed.
 	sleepMax = 100 * time.Millisecond
-	// Without a connection, a write fails at once and the machine repeats it at once. unknownPause
-	// keeps that from using a whole processor.
+	// Without a connection, a write fails at once and the state machine retries at once. unknownPause
+	// prevents a busy loop.
 	unknownPause = 50 * time.Millisecond
 
-	statusEvery = 20 * time.Millisecond  // at least, between two statuses that no caller waits for
+	statusEvery = 20 * time.Millisecond  // minimum time between statuses, unless a caller waits
 	watchRetry  = 500 * time.Millisecond // before a failed watch starts again
 	flushMax    = time.Second            // how long a node that ends waits for its last heartbeat and events
 	outboxMax   = 16                     // the heartbeats of four seconds
 )
 
-// loop is the state of the goroutine that owns the machine.
+// loop is the state of the goroutine that owns the state machine.
 type loop struct {
 	*Agent
 	Ports
@@ -36,11 +36,11 @@ type loop struct {
 	machine *machine.Machine
 	exit    *machine.Exit
 
-	instances map[machine.RunID]*run.Instance // until the machine knows of their end
+	instances map[machine.RunID]*run.Instance // kept until the state machine learns that they ended
 	answers   map[chan error]error            // to send with the next status
 
 	workers  sync.WaitGroup
-	toDisk   chan machine.Remember // the newest memory that is not being written yet
+	toDisk   chan machine.Remember // the newest state that waits to be saved
 	toStatus chan snapshot
 	outbox   chan func() // sends heartbeats and answers, in order
 }
@@ -98,7 +98,7 @@ func (l *loop) run(ctx context.Context) machine.Exit {
 
 func (l *loop) stepUntilExit(ctx context.Context) {
 	var shownAt machine.Instant // when the last snapshot was taken
-	var shown uint64            // the machine's Decided at that time
+	var shown uint64            // the state machine's Decided counter at that time
 	show := func() {
 		l.toStatus <- snapshot{l.machine.StatusFunc(), l.answers}
 		l.answers, shown, shownAt = map[chan error]error{}, l.machine.Decided(), l.opts.Clock.Now()
@@ -124,7 +124,7 @@ func (l *loop) stepUntilExit(ctx context.Context) {
 	close(l.toStatus)
 }
 
-// step gives the waiting inputs and the time to the machine, and performs its actions.
+// step gives the inputs and the time to the state machine, and performs the resulting actions.
 func (l *loop) step(ctx context.Context) {
 	inputs := l.inbox.take()
 	for _, in := range inputs {
@@ -158,7 +158,7 @@ func mustHold(err error, inputs []machine.Input, status func() machine.Status) {
 	panic(fmt.Errorf("%w\nafter%s\nstatus %+v", err, &dump, status()))
 }
 
-// perform decides nothing: each result goes back to the machine as an input.
+// perform decides nothing: each result goes back to the state machine as an input.
 func (l *loop) perform(ctx context.Context, a machine.Action) {
 	switch a := a.(type) {
 	case machine.Write:
@@ -169,7 +169,7 @@ func (l *loop) perform(ctx context.Context, a machine.Action) {
 		l.workers.Go(func() { l.Post(machine.Proved{Node: a.Record.Node, Agent: a.Record.Agent, Gone: l.Prove(a.Record)}) })
 	case machine.Remember:
 		select {
-		case <-l.toDisk: // the new memory has everything that the waiting one has
+		case <-l.toDisk: // drop the queued state: the new state includes it
 		default:
 		}
 		l.toDisk <- a

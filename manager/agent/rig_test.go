@@ -31,8 +31,8 @@ const myapp policy.App = "myapp"
 
 var lease = policy.NewLease(3*time.Second, time.Second)
 
-// rig is one or more nodes on one store and one bus in memory, in the virtual
-// time of a bubble. A bubble that ends with goroutines left fails its test.
+// rig runs nodes with an in-memory store and bus, in the virtual time of a synctest bubble. A leaked
+// goroutine fails the test.
 type rig struct {
 	t     *testing.T
 	store *kvtest.Memory
@@ -53,7 +53,7 @@ type rigNode struct {
 	exit   chan machine.Exit
 }
 
-// inBubble runs f with a rig whose nodes have ended when it returns.
+// inBubble runs f with a new rig, and ends the rig's nodes afterwards.
 func inBubble(t *testing.T, f func(r *rig)) {
 	synctest.Test(t, func(t *testing.T) {
 		r := &rig{
@@ -73,7 +73,7 @@ func inBubble(t *testing.T, f func(r *rig)) {
 	})
 }
 
-// setup is all that an agent is started with.
+// setup holds the arguments for starting a node.
 type setup struct {
 	Options
 	Ports
@@ -81,7 +81,7 @@ type setup struct {
 	disk    *disk
 }
 
-// boot starts a node; change may alter its setup.
+// boot starts a node. The optional functions edit its setup first.
 func (r *rig) boot(name node.Name, change ...func(*setup)) *rigNode {
 	r.t.Helper()
 	n := &rigNode{events: &fakeHistory{}, disk: &disk{}, apps: &apps{rig: r}, exit: make(chan machine.Exit, 1)}
@@ -161,8 +161,8 @@ func (n *rigNode) startApp(t *testing.T) {
 // clock is the bubble's time. A test can make it jump.
 type clock struct {
 	begin time.Time
-	boot  atomic.Int64 // ahead of the bubble: the host was suspended, Go's timers stood still
-	wall  atomic.Int64 // ahead of the clock since boot
+	boot  atomic.Int64 // offset from the bubble's time: simulates a suspend, which Go's timers don't count
+	wall  atomic.Int64 // offset of the wall clock from the boot clock
 }
 
 func (c *clock) Now() machine.Instant {
@@ -181,7 +181,7 @@ type bus struct {
 	nodes []*Agent
 	sent  []machine.Heartbeat
 	down  bool          // publishing fails
-	stuck chan struct{} // publishing waits for its end; nil: it doesn't
+	stuck chan struct{} // if not nil, publishing blocks until this channel is closed
 }
 
 func (b *bus) join(n *Agent) {
@@ -229,7 +229,7 @@ type fakeHistory struct {
 	lines  []audit.Event
 	ids    map[string]bool
 	down   bool // nothing is answered
-	refuse int  // so many attempts fail at once
+	refuse int  // number of attempts that fail at once
 }
 
 func (l *fakeHistory) Append(ctx context.Context, h audit.Event) error {
@@ -268,7 +268,7 @@ func (l *fakeHistory) types() []string {
 	return types
 }
 
-// disk keeps memories.
+// disk is a fake disk that records each saved Memory.
 type disk struct {
 	mu    sync.Mutex
 	saved []machine.Memory
@@ -338,10 +338,10 @@ func (a *apps) last() *manual {
 type manual struct {
 	begin time.Time
 	told  run.Start
-	fail  error      // of the start
+	fail  error      // the error that Start returns
 	quit  chan error // ends Run
 	ended chan struct{}
-	cause error     // of the end of its context; valid when ended is closed
+	cause error     // why the app's context ended; valid once the channel "ended" is closed
 	end   time.Time // likewise
 }
 
@@ -359,7 +359,7 @@ func (m *manual) Run(ctx context.Context) error {
 	}
 }
 
-// lastResort remembers when it was armed for.
+// lastResort is a fake kill timer that records its deadlines.
 type lastResort struct {
 	mu sync.Mutex
 	at machine.Instant

@@ -18,7 +18,7 @@ import (
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
-// script is an Application of functions that notes the order of its callbacks.
+// script is an Application made of functions. It records the order of the callbacks.
 type script struct {
 	start    func(context.Context, Start) error
 	run      func(context.Context) error
@@ -104,7 +104,7 @@ func begun(a Application, s Start) (*Instance, *abort) {
 // in runs f in a bubble of virtual time.
 func in(t *testing.T, f func(t *testing.T)) { t.Helper(); synctest.Test(t, f) }
 
-// start, its phases in order; prep_stop, the end of Run, stop.
+// The order is Start, the start phases, PrepStop, the return of Run, Stop.
 func TestCallbacksComeInTheOrderOfOTP(t *testing.T) {
 	in(t, func(t *testing.T) {
 		var told Start
@@ -129,8 +129,8 @@ func TestCallbacksComeInTheOrderOfOTP(t *testing.T) {
 	})
 }
 
-// prep_stop and stop are called also when the top supervisor exits.
-func TestEndByItself(t *testing.T) {
+// PrepStop and Stop are also called when Run returns by itself.
+func TestStopCallbacksRunWhenTheAppEndsByItself(t *testing.T) {
 	for _, c := range []struct {
 		name, reason string
 		err          error
@@ -326,7 +326,7 @@ func TestStopDuringStart(t *testing.T) {
 	in(t, func(t *testing.T) {
 		a := &script{start: func(ctx context.Context, _ Start) error {
 			<-ctx.Done()
-			time.Sleep(500 * time.Millisecond) // more than the grace of a kill, less than the stop timeout
+			time.Sleep(500 * time.Millisecond) // longer than KillGrace, shorter than the stop timeout
 			return nil
 		}}
 		i, b := begun(a, twoPhases)
@@ -418,8 +418,8 @@ func TestFunc(t *testing.T) {
 	}
 }
 
-// await waits until i is started. When it fails, or ctx ends first (i is then
-// killed), await returns the reason after everything of i is gone.
+// await waits until the instance has started, and kills it if ctx ends first. After a failure or a kill,
+// await returns the reason once the instance is gone.
 func await(ctx context.Context, i *Instance) error {
 	select {
 	case <-i.Started():

@@ -141,8 +141,8 @@ func (i *Instance) Killed() error {
 	return i.killed
 }
 
-// OnKill sets the function that kills the app. Kill calls it directly, so that a kill never waits
-// for another goroutine. If the instance was killed already, OnKill calls it. It must not block.
+// OnKill sets the function that kills the app. The function must not block. Kill calls it directly, so a
+// kill never waits for another goroutine. After an earlier Kill, OnKill calls it at once.
 func (i *Instance) OnKill(kill func(cause error)) {
 	i.mu.Lock()
 	defer i.mu.Unlock()

@@ -10,7 +10,7 @@ import (
 	"github.com/regent/regent/policy"
 )
 
-// whole is an app with parts, whose phases are noted with its own.
+// whole is an app with included apps. It records their start phases together with its own.
 type whole struct {
 	*script
 	parts map[policy.App]*part
@@ -36,9 +36,9 @@ func (p *part) StartPhase(_ context.Context, phase policy.Phase, s Start) error 
 // mute is an app without start phases of its own.
 type mute struct{ Application }
 
-// the phases of included apps are called in turn with the app's own, on
-// these apps, with the same start type.
-func TestPhasesOfParts(t *testing.T) {
+// The phases of included apps run in order with the main app's phases. Each is called on the included
+// app, with the same start type.
+func TestPhasesOfIncludedAppsRunInOrder(t *testing.T) {
 	phased := func(phases ...policy.Phase) Start {
 		return Start{App: "a", Kind: policy.StartFailover, From: "n2@h", Phases: phases}
 	}

@@ -114,7 +114,7 @@ func (m *Metrics) text(t *testing.T, st *machine.Status) string {
 	return w.Body.String()
 }
 
-func TestEveryNameIsShown(t *testing.T) {
+func TestEveryDeclaredMetricIsExported(t *testing.T) {
 	m := newMetrics()
 	for _, typ := range []audit.EventType{audit.DoubleOwner, audit.Claimed, audit.AppStarting, audit.AppStartFailed, audit.AppStopped, audit.AppExited, audit.Failover, audit.Takeover} {
 		m.CountEvent(audit.Event{Type: typ, App: "a"})

@@ -26,7 +26,7 @@ const (
 	node3 = node.Name("node3@lxw")
 
 	classicTimeout = 5 * time.Second
-	fastTimeout    = 3 * time.Second // a node can still restart within it
+	fastTimeout    = 3 * time.Second // long enough for a node to restart
 
 	appLog = "myapp.log"
 )
@@ -40,7 +40,7 @@ var (
 type cluster struct {
 	executable string
 	dir        string
-	firstPort  int                    // of three client ports and three cluster ports in a row
+	firstPort  int                    // first of six ports in a row: three for clients, three for routes
 	timeout    time.Duration          // the app's failover timeout
 	nodes      map[node.Name]*process // the latest process of each node
 }

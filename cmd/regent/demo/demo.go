@@ -39,8 +39,8 @@ type demo struct {
 	err   error // why the demo has failed
 
 	starts  int      // how many instances have started
-	current instance // the latest of them
-	claim   record   // the app's record when current had started
+	current instance // the latest instance
+	claim   record   // the app's record just after the latest instance started
 }
 
 // Run returns nil only if every step was seen. It leaves no process and no file.

@@ -45,7 +45,7 @@ func expect(ok bool, format string, args ...any) error {
 	return fmt.Errorf(format, args...)
 }
 
-// await repeats look until it returns nil. It ends the demo after the timeout.
+// await calls look() until the result is nil. After the timeout, the demo fails.
 func (d *demo) await(timeout time.Duration, expected string, look func() error) {
 	deadline := time.Now().Add(timeout)
 	for err := look(); err != nil; err = look() {

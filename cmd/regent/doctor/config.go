@@ -14,7 +14,7 @@ import (
 	"github.com/regent/regent/policy/node"
 )
 
-// Config checks the configuration of the node self. self may be empty.
+// Config checks the configuration of a node. The node's name may be empty.
 func Config(c *config.Config, self node.Name, external bool) []Check {
 	checks := []Check{ok("configuration", "apps %d, nodes %s", len(c.Apps), names(c.Nodes()))}
 	for _, w := range c.Warnings {
@@ -50,8 +50,8 @@ func names(nodes []node.Name) string {
 // dialMax is the timeout for one port.
 const dialMax = time.Second
 
-// Ports checks whether the ports of the other voters answer, and whether self's ports are free.
-// here: self runs on this machine, so its ports must answer.
+// Ports checks that the ports of the other voters answer, and that the given node's ports are free. If
+// that node already runs on this machine (here is true), its ports must answer instead.
 func Ports(ctx context.Context, addresses []config.Address, voters []node.Name, self node.Name, here bool) []Check {
 	checks := make([]Check, len(addresses))
 	var wg sync.WaitGroup

@@ -14,7 +14,7 @@ import (
 	"github.com/regent/regent/tests/port"
 )
 
-func TestClock(t *testing.T) {
+func TestWrongWallClockGivesAWarning(t *testing.T) {
 	for ahead, want := range map[time.Duration]Result{time.Second: OK, -time.Second: OK, time.Hour: Warning, -2 * time.Minute: Warning} {
 		if last := wallClock(ahead); last.Result != want || want == Warning && last.Hint == "" {
 			t.Errorf("%v: %+v", ahead, last)
@@ -22,9 +22,8 @@ func TestClock(t *testing.T) {
 	}
 }
 
-// A directory that will be made is as good as one that is there; a file is
-// not. Nothing is left behind.
-func TestDataDir(t *testing.T) {
+// A directory that can still be created passes the check, and a file fails. The check leaves no files.
+func TestDataDirMayBeMissingButNotAFile(t *testing.T) {
 	dir := t.TempDir()
 	if c := DataDir(filepath.Join(dir, "not", "yet")); c.Result != OK && c.Result != Warning {
 		t.Errorf("%+v", c)
@@ -53,7 +52,7 @@ func load(t *testing.T, text string) *config.Config {
 	return c
 }
 
-// results are those of the checks of a name.
+// results returns the results of all checks with this name.
 func results(checks []Check, name string) (all []Result) {
 	for _, c := range checks {
 		if c.Name == name {
@@ -63,7 +62,7 @@ func results(checks []Check, name string) (all []Result) {
 	return all
 }
 
-func TestConfig(t *testing.T) {
+func TestConfigCheckFindsBadVotersNameAndLease(t *testing.T) {
 	two := load(t, "distributed:\n  - {app: a, nodes: [n1@h, n2@h]}\n")
 	checks := Config(two, "n9@h", false)
 	for name, want := range map[string]Result{"configuration": OK, "lease": OK, "voters": Failed, "name": Warning} {
@@ -80,8 +79,8 @@ func TestConfig(t *testing.T) {
 	}
 }
 
-// The own ports must be free, those of the others should answer.
-func TestPorts(t *testing.T) {
+// The node's own ports must be free. The ports of other nodes should answer.
+func TestOwnPortsMustBeFreeAndOthersAnswer(t *testing.T) {
 	taken, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)
@@ -117,7 +116,7 @@ func TestAppThatRunsNowhere(t *testing.T) {
 }
 
 // A copy counts as complete only if its voter says so, even if the status still shows the voter as up.
-func TestCopies(t *testing.T) {
+func TestCopyIsCompleteOnlyIfItsVoterSaysSo(t *testing.T) {
 	own := &status.Document{Quorum: status.Quorum{OK: true, Mode: status.Embedded}, Nodes: []status.Node{{Name: "dead@a", State: status.NodeUp}}}
 	ask := func(_ context.Context, n node.Name) (*status.Document, error) {
 		switch n {
@@ -142,7 +141,7 @@ func TestCopies(t *testing.T) {
 	}
 }
 
-func TestReport(t *testing.T) {
+func TestReportIsOKUnlessACheckFailed(t *testing.T) {
 	for want, checks := range map[bool][]Check{true: {ok("a", ""), warning("b", "", ""), skipped("c", "")}, false: {ok("a", ""), failed("b", "", "")}} {
 		if r := NewReport(checks); r.OK != want || r.Schema != 1 {
 			t.Errorf("%+v", r)

@@ -17,7 +17,7 @@ import (
 
 const hintUnreachable = "check that this machine reaches the server, then run the command again"
 
-// Permissions checks that an external NATS grants every right that the node self needs. self may be
+// Permissions checks that an external NATS grants every right that a node needs. The node's name may be
 // empty. The checks have no effect on the cluster. Nobody else may use nc meanwhile.
 func Permissions(ctx context.Context, nc *nats.Conn, self node.Name, cluster bus.Cluster, need cred.Permissions) Check {
 	const name = "permissions"
@@ -76,7 +76,7 @@ func try(ctx context.Context, nc *nats.Conn, action, subject string) (err error)
 	if action == "subscribe" {
 		_, err = nc.Subscribe(subject, func(*nats.Msg) {})
 	} else {
-		// As a request, this message is incomplete. As a write, it names the wrong stream.
+		// This message is harmless: it is an incomplete request, or a write to the wrong stream.
 		err = nc.PublishMsg(&nats.Msg{Subject: subject, Data: []byte("{}"), Header: nats.Header{nats.ExpectedStreamHdr: {"doctor"}}})
 	}
 	// A refusal arrives before the answer to the flush.

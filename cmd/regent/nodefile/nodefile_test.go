@@ -11,7 +11,7 @@ import (
 	"github.com/regent/regent/policy/node"
 )
 
-// home points both places at directories of the test and returns them.
+// home redirects both directories for node files to temporary ones, and returns their paths.
 func home(t *testing.T) (run, temp string) {
 	t.Helper()
 	run, temp = t.TempDir(), t.TempDir()
@@ -73,7 +73,7 @@ func TestWriteListRemove(t *testing.T) {
 	}
 }
 
-func TestOtherPlaceIsListedToo(t *testing.T) {
+func TestListReadsBothDirectories(t *testing.T) {
 	_, temp := home(t)
 	run := os.Getenv("XDG_RUNTIME_DIR")
 	t.Setenv("XDG_RUNTIME_DIR", "") // as a service without a login session
@@ -131,7 +131,7 @@ func TestForeignFilesDoNotDisturb(t *testing.T) {
 	}
 }
 
-func TestRemoveLeavesTheFileOfALaterLife(t *testing.T) {
+func TestRemoveKeepsTheFileOfARestartedNode(t *testing.T) {
 	run, _ := home(t)
 	remove := mustWrite(t, File{Node: "a@h", Cluster: "default", URL: "nats://127.0.0.1:4222"})
 	later := filepath.Join(run, "default.a=40h.json")

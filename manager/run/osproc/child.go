@@ -27,7 +27,7 @@ type child struct {
 	gone bool // the group's number may belong to somebody else
 }
 
-// startChild makes the standard streams of a child. start must start the process with them.
+// startChild creates a child's standard streams, and passes them to start(), which starts the process.
 func startChild(start func(c *child, stdio []*os.File) error) (*child, error) {
 	c := &child{exited: make(chan struct{})}
 	c.reap = sync.OnceValue(func() *os.ProcessState {
@@ -90,7 +90,7 @@ func (c *child) killAndReap() *os.ProcessState {
 	c.kill()
 	<-c.exited
 	waitWhile(func() bool {
-		c.kill() // only a check after a kill is a proof: a killed process can't fork
+		c.kill() // an empty group is certain only after a kill: a killed process can't fork
 		return c.groupAlive()
 	})
 	return c.release()
@@ -117,8 +117,8 @@ func waitWhile(condition func() bool) {
 // no time. Only a process that has left the group can keep the pipes open longer.
 const drainGrace = 50 * time.Millisecond
 
-// readOutput calls read for both output streams. Call drain when the group is gone. It waits for the
-// rest of the output, but only a short time, also if read blocks.
+// readOutput calls read() for both output streams. Call drain when the group is gone. drain waits
+// briefly for the remaining output, and returns even if read() blocks.
 func (c *child) readOutput(read func(stream io.Reader, stderr bool)) (drain func()) {
 	done := make(chan struct{})
 	go func() {

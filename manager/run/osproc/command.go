@@ -34,7 +34,7 @@ type Command struct {
 	User User
 	// StopSignal is sent to the group to stop it (see Signal). 0 means SIGTERM.
 	StopSignal syscall.Signal
-	// StopTimeout is the time from the stop signal to SIGKILL. 0 means no time.
+	// StopTimeout is the time from the stop signal to SIGKILL. 0 kills at once.
 	StopTimeout time.Duration
 }
 
@@ -102,8 +102,8 @@ func (c Command) resolve(s run.Start, login NATS, id identity) (execCall, error)
 	return call, nil
 }
 
-// lookPath returns the path of the program name, relative to dir, or searched in path. It skips
-// relative parts of path, because their meaning depends on the working directory.
+// lookPath finds a program, relative to dir or in the given PATH. It skips relative entries of PATH,
+// because their meaning depends on the working directory.
 func lookPath(name, dir, path string) (string, error) {
 	if filepath.Base(name) != name && !filepath.IsAbs(name) {
 		var err error

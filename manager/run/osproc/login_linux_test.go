@@ -66,7 +66,7 @@ func TestFailedStartsLeaveNoFiles(t *testing.T) {
 	}
 }
 
-// The disk on which the files of a start are written hangs. The start can be killed, and fails by itself.
+// The disk hangs while a start writes its login files. The start can be killed, and otherwise times out.
 func TestStartOnADiskThatHangs(t *testing.T) {
 	for _, kill := range []bool{true, false} {
 		hang := make(chan struct{})

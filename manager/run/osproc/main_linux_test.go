@@ -57,11 +57,11 @@ func marked(variable string) (left []samehost.Process) {
 	return left
 }
 
-// Where a process of these tests keeps the script that makes it a node.
+// Environment variables that make the test binary act as a node.
 const (
 	agentScript = "OSPROC_TEST_AGENT"
 	agentHang   = "OSPROC_TEST_HANG"  // hang when the group is recorded, before the exec
-	agentLists  = "OSPROC_TEST_LISTS" // directory of the list of groups
+	agentLists  = "OSPROC_TEST_LISTS" // directory of the groups file
 )
 
 const (
@@ -69,8 +69,8 @@ const (
 	agentNonce   = "life"
 )
 
-// agent is a process that runs a script as an app until it is killed. It
-// prints the group, then what the app prints.
+// agent acts as a node process: it runs a script as an app until it is killed. It prints the process
+// group, then the app's output.
 func agent(script string) {
 	r := &Runner{
 		Command: Command{Args: []string{"/bin/sh", "-c", script}},
@@ -189,7 +189,7 @@ func (r *rig) text() string {
 	return b.String()
 }
 
-// run starts an instance that the end of the test kills.
+// run starts an instance, and kills it at the end of the test.
 func (r *rig) run(t *testing.T) *run.Instance {
 	t.Helper()
 	i := r.Start(run.Start{App: "a", Session: "s"})
@@ -197,7 +197,7 @@ func (r *rig) run(t *testing.T) *run.Instance {
 	return i
 }
 
-// up is run, until the script has printed "up".
+// up starts an instance and waits until the script has printed "up".
 func (r *rig) up(t *testing.T) *run.Instance {
 	t.Helper()
 	i := r.run(t)

@@ -10,7 +10,7 @@ import (
 )
 
 // Once returns the exit status and the beginning of the output. The command inherits no secrets.
-func TestOnce(t *testing.T) {
+func TestOnceReturnsExitStatusAndOutput(t *testing.T) {
 	t.Setenv("REGENT_COOKIE", "secret")
 	for _, tc := range []struct {
 		words  []string
@@ -24,7 +24,7 @@ func TestOnce(t *testing.T) {
 		{[]string{"cat"}, 0, "", false},
 		{[]string{"sh", "-c", "echo $REGENT_COOKIE"}, 0, "\n", false},
 		{[]string{"sh", "-c", "head -c 200000 /dev/zero | tr '\\0' x; echo end >&2; exit 1"}, 1, strings.Repeat("x", 1000), true},
-		{[]string{"sh", "-c", "sleep 1000 & echo left"}, 0, "left\n", false}, // TestMain looks for what is left
+		{[]string{"sh", "-c", "sleep 1000 & echo left"}, 0, "left\n", false}, // TestMain checks for leftover processes
 	} {
 		f, err := Once(t.Context(), tc.words, 1000)
 		if err != nil || f.Status != tc.status || f.Output != tc.output || f.Truncated != tc.cut {
@@ -41,9 +41,8 @@ func TestOnce(t *testing.T) {
 	}
 }
 
-// TestOnceIsCutOff: at the end of its context a command is killed with all its
-// group.
-func TestOnceIsCutOff(t *testing.T) {
+// When the context ends, Once kills the command's whole process group.
+func TestOnceKillsTheGroupWhenItsContextEnds(t *testing.T) {
 	why := errors.New("why")
 	ctx, cancel := context.WithTimeoutCause(t.Context(), 200*time.Millisecond, why)
 	defer cancel()

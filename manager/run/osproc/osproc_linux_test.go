@@ -186,7 +186,7 @@ func TestUnrecordedGroupIsNotExecuted(t *testing.T) {
 	}
 }
 
-func TestEndDuringStart(t *testing.T) {
+func TestStopOrKillDuringStartExecutesNothing(t *testing.T) {
 	for name, c := range map[string]struct {
 		end func(*run.Instance, samehost.Group)
 		is  error
@@ -312,8 +312,7 @@ func TestStopTimeoutCoversTheWholeGroup(t *testing.T) {
 	}
 }
 
-// A process that left the group is beyond the instance's reach, and mustn't
-// hold it up.
+// A process that has left the group can't be killed with the group. It must not delay Done.
 func TestDaemonDoesNotHoldUpDone(t *testing.T) {
 	r := shell(`setsid sh -c 'echo $$ > pid; exec sleep 1000' & while ! [ -s pid ]; do sleep 0.01; done; cat pid`)
 	r.Command.Dir = t.TempDir()
@@ -352,8 +351,8 @@ func TestAppSurvivesTheThreadThatAskedForIt(t *testing.T) {
 	}
 }
 
-// onDyingThread runs f on a thread that ends afterwards: Go ends the thread of
-// a goroutine that returns locked to it, unless it is the process' first one.
+// onDyingThread runs f on a thread that ends afterwards. When a locked goroutine returns, Go ends its
+// thread, unless that is the main thread.
 func onDyingThread(t *testing.T, f func()) (tid int) {
 	t.Helper()
 	result, end := make(chan int), make(chan struct{})
@@ -412,9 +411,9 @@ func TestCommandDiesWithItsNode(t *testing.T) {
 	eventually(t, "app gone", func() bool { return gone(pid) })
 }
 
-// The kernel ends the command with the node, but not what the command has
-// started: that is left to whoever reads the list.
-func TestLeftoversOfAKilledAgentAreFoundByTheList(t *testing.T) {
+// The kernel kills the command when the node dies, but not the command's children. A reader of the
+// groups file must kill those.
+func TestGroupsFileFindsLeftoversOfAKilledNode(t *testing.T) {
 	lists := filepath.Join(t.TempDir(), "groups")
 	agent, pid, output := agentUp(t, `sleep 1000 & echo up; wait`, agentLists+"="+lists)
 	if line, err := output.ReadString('\n'); line != "up\n" {
@@ -511,7 +510,7 @@ func TestStopWithoutATimeoutKills(t *testing.T) {
 }
 
 // Each start uses a helper that was waiting in the pool. Close ends the waiting helpers.
-func TestPool(t *testing.T) {
+func TestStartsUseHelpersFromThePool(t *testing.T) {
 	n := NewPool(2, "", noCgroup)
 	waiting := func(want int) []int {
 		t.Helper()
@@ -558,8 +557,8 @@ func TestPool(t *testing.T) {
 	waiting(0)
 }
 
-// Whenever an app runs, a process waits that would end it if this one died: also
-// when a start has just taken the only one.
+// While an app runs, a waiting helper must be ready to kill the app if the node dies. This also holds
+// when a start has just taken the last helper.
 func TestAHelperWaitsWhileAnAppRuns(t *testing.T) {
 	n := NewPool(1, "", noCgroup)
 	defer n.Close()
@@ -576,9 +575,8 @@ func TestAHelperWaitsWhileAnAppRuns(t *testing.T) {
 	}
 }
 
-// When no other process can be started, the app starts all the same, and a process
-// waits again as soon as that is possible.
-func TestStartWithoutAReplacement(t *testing.T) {
+// The app starts even if no new helper can be started. The pool refills as soon as it can.
+func TestAppStartsEvenIfThePoolCannotRefill(t *testing.T) {
 	n := NewPool(1, "", noCgroup)
 	defer n.Close()
 	waits := func() bool { return n.waiting.Load() == 1 }
@@ -597,7 +595,8 @@ func TestStartWithoutAReplacement(t *testing.T) {
 	eventually(t, "a child waits again", waits)
 }
 
-// stallingCgroups hangs until resume is closed when the pool replaces its last helper.
+// stallingCgroups blocks the replacement of the pool's last helper, until the channel "resume" is
+// closed.
 type stallingCgroups struct {
 	pool   atomic.Pointer[Pool]
 	resume chan struct{}

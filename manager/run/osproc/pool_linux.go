@@ -88,10 +88,10 @@ func (p *Pool) newChild(execCall) (*child, error) {
 
 func (p *Pool) keepOneReady(ctx context.Context) {
 	var pause time.Duration
-	resumeStart := func() {} // lets the start go on that took the previous helper
+	resumeStart := func() {} // unblocks the start that took the previous helper
 	for ctx.Err() == nil {
 		c, err := p.newChild(execCall{})
-		if err != nil { // the next start of an app reports it
+		if err != nil { // the next start of an app reports the error
 			resumeStart()
 			pause = retryPause
 		} else {

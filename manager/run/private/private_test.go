@@ -20,7 +20,7 @@ func must(t *testing.T, errs ...error) {
 	}
 }
 
-// another is a user who is not the one of this test.
+// another is the id of a user other than the one who runs the test.
 const another = 65534
 
 // needRoot skips a test that gives files to another user.
@@ -49,14 +49,14 @@ func TestOpen(t *testing.T) {
 	if string(text) != "text" {
 		t.Errorf("read %q", text)
 	}
-	// A link to the directory is no way round the checks: they look at what it leads to.
+	// A symbolic link to the directory does not bypass the checks: they examine its target.
 	link := filepath.Join(t.TempDir(), "link")
 	must(t, os.Symlink(d, link))
 	f, err = Open(filepath.Join(link, "f"))
 	must(t, err, f.Close())
 }
 
-// spoil is a way to make a tree unsafe; owner says that it needs root.
+// spoil is a way to make a tree unsafe. If the field owner is true, the test needs root.
 type spoil struct {
 	owner bool
 	do    func(d, f string) error
@@ -112,9 +112,8 @@ func TestTreeRefuses(t *testing.T) {
 	})
 }
 
-// TestTreeBehindALink: a user may keep the directory elsewhere, but nobody else
-// may lead there.
-func TestTreeBehindALink(t *testing.T) {
+// The directory may be reached through a symbolic link, but not through a link of another user.
+func TestTreeFollowsOnlyLinksOfThisUser(t *testing.T) {
 	d, _ := newTree(t)
 	link := filepath.Join(t.TempDir(), "link")
 	must(t, os.Symlink(d, link))

@@ -59,8 +59,8 @@ func NewKillTimer() (*KillTimer, error) {
 	return t, nil
 }
 
-// Arm makes the kernel kill this process when Boottime reaches at. It replaces the previous
-// deadline. 0 disarms the timer.
+// Arm makes the kernel kill this process at the given Boottime. It replaces the previous deadline. 0
+// disarms the timer.
 func (t *KillTimer) Arm(at time.Duration) error {
 	if t == nil || at == t.armed {
 		return nil

@@ -21,7 +21,7 @@ import (
 	"github.com/regent/regent/policy"
 )
 
-// ErrNoProof is wrapped by every error that means: this process can't find out.
+// ErrNoProof is wrapped when this process can't find out whether other processes are dead.
 var ErrNoProof = errors.New("this machine can't prove that the old processes are dead")
 
 // ErrUnrecognized is wrapped when a group is alive, but its processes may belong to somebody else

@@ -52,7 +52,7 @@ func KillNodeAndApps(pidfd int, apps Cgroup, known *proof.Warden[Group], log *sl
 	// One write kills all cgroups. No other kill may come before it: a thousand dying processes take
 	// the CPU from the warden for longer than the lease allows.
 	if apps != "" {
-		_ = unix.PidfdSendSignal(pidfd, unix.SIGSTOP, nil, 0) // or the node takes the kills for crashes
+		_ = unix.PidfdSendSignal(pidfd, unix.SIGSTOP, nil, 0) // otherwise the node mistakes the kills for crashes
 		apps.Kill()
 	}
 	kill := func(targets []proof.Target[Group]) {
@@ -70,7 +70,7 @@ func KillNodeAndApps(pidfd int, apps Cgroup, known *proof.Warden[Group], log *sl
 	for pause := 500 * time.Microsecond; ; pause = min(2*pause, 20*time.Millisecond) {
 		var t table
 		left, verdict := known.Look(Boottime(), endsWithin(pidfd, 0), func(g Group) bool {
-			if g.Cgroup != "" { // it holds the whole group, so the slow search of the table is not needed
+			if g.Cgroup != "" { // the cgroup holds the whole group, so skip the slow search of the process table
 				return g.Cgroup.Empty()
 			}
 			return g.gone(&t)
@@ -218,7 +218,7 @@ func readFileOfDeadNode(path string, pid int, start uint64) (groupsFile, error) 
 	return f, err
 }
 
-// apps leaves out the warden, and the caller if it was about to become a command. Both end by
+// apps returns the groups, except the warden's and that of the calling exec helper. Both end by
 // themselves.
 func (f groupsFile) apps() []Group {
 	self, _ := Self()

@@ -58,10 +58,10 @@ func marked(value string) (left []Process) {
 	return left
 }
 
-// asWarden makes the group that of the warden.
+// asWarden is an environment variable that records the group as the warden's.
 const asWarden = "SAMEHOST_TEST_WARDEN"
 
-// noSession leaves the group in the process session of its node. No node starts an app so.
+// noSession leaves the group in the process session of its node. A real node never does that.
 const noSession = "SAMEHOST_TEST_SETSID"
 
 const (
@@ -69,8 +69,8 @@ const (
 	nonce   = "life"
 )
 
-// agent is the process that the tests kill: it starts script in a process group
-// that is on its list, prints its record and waits for the end of its input.
+// agent is the node process that the tests kill. It starts the script in a recorded process group,
+// prints its session record, and waits until stdin is closed.
 func agent(script string) {
 	rec, err := startGroup(script)
 	if err == nil {
@@ -284,10 +284,9 @@ func TestEarlierRunIsKilled(t *testing.T) {
 	}
 }
 
-// TestOrphansAreEnded: a process of the dead node ends the others by their process
-// session. Nothing else shows whose they are: the leader is gone, and the environment
-// says nothing.
-func TestOrphansAreEnded(t *testing.T) {
+// A child of the dead node recognizes the app's orphans by their process session, and kills them. There
+// is no other sign: the group's leader is gone, and their environment does not identify them.
+func TestChildOfADeadNodeKillsTheOrphans(t *testing.T) {
 	l := startNode(t, "sleep 1000 &")
 	if err := KillAppsOfDeadParent(l.Groups, 100*time.Millisecond); !errors.Is(err, ErrNoProof) {
 		t.Errorf("KillAppsOfDeadParent beside a living agent: %v", err)
@@ -307,8 +306,8 @@ func TestOrphansAreEnded(t *testing.T) {
 	other.expectGroupAlive(t, true)
 }
 
-// TestGroupThatEndedWhileTheDiskWasFull: the list drops it as soon as there is space again.
-// Otherwise KillAppsOfDeadParent could kill others that have got its number since.
+// The groups file drops the ended group as soon as the disk has space again. Otherwise
+// KillAppsOfDeadParent could kill another group that has reused the number.
 func TestGroupThatEndedWhileTheDiskWasFull(t *testing.T) {
 	g := newGroups(t)
 	ended, next := Group{App: "web", PGID: 100, StartTime: 7}, Group{App: "db", PGID: 101, StartTime: 8}
@@ -347,9 +346,9 @@ func TestReusedGroupNumberIsNotTheRecordedGroup(t *testing.T) {
 	l.expectGroupAlive(t, true)
 }
 
-func TestReusedAgentPidIsNotTheAgent(t *testing.T) {
+func TestReusedPidIsNotMistakenForTheNode(t *testing.T) {
 	l := startNode(t, "exec sleep 1000")
-	l.group.StartTime-- // as if the group had been another too
+	l.group.StartTime-- // as if the group's number had been reused too
 	l.StartTime--
 	if err := os.WriteFile(l.Groups, []byte(fmt.Sprintf(headerFormat, l.PID, l.StartTime)+l.group.line(lineAdd)), 0o600); err != nil {
 		t.Fatal(err)
@@ -474,8 +473,8 @@ func TestManyGroupsNeedFewSearches(t *testing.T) {
 	}
 }
 
-// A search from before the question could overlook a living process.
-func TestSharedSearchIsNewerThanTheQuestion(t *testing.T) {
+// A search of the process table that began before the call could miss a living process.
+func TestSharedSearchBeginsAfterTheCall(t *testing.T) {
 	for range 20 {
 		t.Run("", func(t *testing.T) {
 			t.Parallel()

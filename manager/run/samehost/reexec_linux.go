@@ -44,8 +44,7 @@ func Reexec(name string, attr os.ProcAttr) (*os.Process, Group, *os.File, error)
 	return nil, Group{}, nil, fmt.Errorf("start a process: %w", err)
 }
 
-// StartedAs reports whether Reexec has started this process with this name, and returns the pid of
-// the process that did.
+// StartedAs reports whether Reexec started this process with this name, and returns the parent's pid.
 func StartedAs(name string) (parent int, ok bool) {
 	parent, err := strconv.Atoi(os.Getenv(parentVariable))
 	return parent, err == nil && slices.Equal(os.Args, []string{name})

@@ -156,7 +156,7 @@ func (c *Client) Close() {
 	c.opts.Node.Cgroup.Remove()
 }
 
-// change calls edit under the lock, and has the result sent to the warden.
+// change calls edit() under the lock, and triggers an update to the warden.
 func (c *Client) change(edit func()) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -228,7 +228,7 @@ func (c *Client) runWarden() error {
 
 const (
 	startMax    = 3 * time.Second       // a warden may need this long to start on a busy host
-	answerGrace = 50 * time.Millisecond // the node may have stood still itself, with the answer unread
+	answerGrace = 50 * time.Millisecond // the node itself may have been paused before it read the answer
 )
 
 // talk sends updates until the warden ends or is silent for too long. It sends each update without

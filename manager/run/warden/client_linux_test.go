@@ -15,7 +15,7 @@ import (
 
 // The warden acts before the kernel kills the node. The kernel kills the warden much later, because a
 // late warden must still kill the apps.
-func TestOrderOfDeadlines(t *testing.T) {
+func TestWardenActsBeforeTheKernelTimers(t *testing.T) {
 	const ttl, late, deadline = 3 * time.Second, 100 * time.Millisecond, time.Minute
 	c := &Client{opts: Options{Node: Node{NodeRun: proof.NodeRun{TTL: ttl}}, Late: late}, deadline: deadline}
 	a := c.nextUpdate()
@@ -29,7 +29,7 @@ func TestOrderOfDeadlines(t *testing.T) {
 }
 
 // A warden that dies or hangs is replaced, also if the list of groups does not fit into the socket.
-func TestWardenOfManyApps(t *testing.T) {
+func TestWardenWithManyGroupsIsReplaced(t *testing.T) {
 	dir := t.TempDir()
 	groups, err := samehost.CreateGroups(filepath.Join(dir, "groups"), "a")
 	if err != nil {
@@ -68,7 +68,7 @@ func TestWardenOfManyApps(t *testing.T) {
 	}
 }
 
-// wardens gets the process of each warden that knows everything.
+// wardens receives the pid of each warden that has become ready.
 type wardens chan<- int
 
 func (w wardens) Enabled(context.Context, slog.Level) bool { return true }

@@ -131,7 +131,7 @@ func (w *warden) awaitFailure(connect Connect) bool {
 func readUpdates(in *json.Decoder, updates chan<- update) {
 	defer close(updates)
 	in.DisallowUnknownFields()
-	invalid := func(g samehost.Group) bool { return g.PGID <= 1 } // kill takes 0 for the own group, and 1 for all
+	invalid := func(g samehost.Group) bool { return g.PGID <= 1 } // for kill(2), 0 means the caller's group, and -1 all processes
 	for {
 		var u update
 		if in.Decode(&u) != nil || slices.ContainsFunc(u.Added, invalid) || min(u.KillNodeAt, u.KillWardenAt) < 0 {

@@ -23,7 +23,7 @@ import (
 	"github.com/regent/regent/policy/proof"
 )
 
-// The test binary is node and warden, too.
+// The test binary also acts as the node and as the warden.
 const agentRole = "WARDEN_TEST_AGENT"
 
 // testID differs between processes, because it names a cgroup.
@@ -39,7 +39,7 @@ func TestMain(m *testing.M) {
 	os.Exit(m.Run())
 }
 
-// fileCertifier certifies into a file.
+// fileCertifier writes the proof of death to a file.
 type fileCertifier string
 
 func (f fileCertifier) Certify(context.Context) error {
@@ -47,8 +47,8 @@ func (f fileCertifier) Certify(context.Context) error {
 }
 func (f fileCertifier) Renew(json.RawMessage) error { return nil }
 
-// actAgent is a node with one group, a shell with a child. Commands come on
-// its input, a line each.
+// actAgent acts as a node with one process group: a shell with a child. It reads one command per line
+// from stdin.
 func actAgent(dir string) {
 	must := func(err error) {
 		if err != nil {
@@ -69,7 +69,7 @@ func actAgent(dir string) {
 	p, err := samehost.Find(app.Process.Pid)
 	must(err)
 	g := samehost.Group{App: "app", PGID: p.PID, StartTime: p.StartTime}
-	c.Arm(samehost.Boottime() + armed) // known when the group is
+	c.Arm(samehost.Boottime() + armed) // the warden has this deadline by the time it knows the group
 	must(c.Add(g))
 	fmt.Printf("group %d %q\n", p.PID, c.opts.Node.Cgroup)
 	for lines := bufio.NewScanner(os.Stdin); lines.Scan(); {
@@ -84,10 +84,10 @@ func actAgent(dir string) {
 	os.Exit(0)
 }
 
-// armed is how long the node may stand still.
+// armed is how long the node may hang before it is killed.
 const armed = 2 * time.Second
 
-// testAgent is such a node, from outside.
+// testAgent controls a process that runs actAgent.
 type testAgent struct {
 	t      *testing.T
 	dir    string
@@ -151,7 +151,7 @@ func (a *testAgent) groupGone() bool {
 	return err == nil && len(members) == 0
 }
 
-// ends waits for the proof of death; whenever it is there, the group must be gone.
+// ends waits for the proof of death, and checks that the group is gone by then.
 func (a *testAgent) ends() {
 	a.t.Helper()
 	for deadline := time.Now().Add(20 * time.Second); ; time.Sleep(time.Millisecond) {
@@ -187,8 +187,8 @@ func TestAgentStandsStill(t *testing.T) {
 	a.ends()
 }
 
-// One write kills all cgroups, however many there are. The warden is not told of these, so it can't
-// kill them one by one.
+// One write kills all cgroups. The warden is not told about this test's cgroups, so it can't kill them
+// one by one.
 func TestAllCgroupsAreKilledAtOnce(t *testing.T) {
 	a := startAgent(t)
 	if a.cgroup == "" {
@@ -220,8 +220,8 @@ func TestAllCgroupsAreKilledAtOnce(t *testing.T) {
 	}
 }
 
-// A goodbye ends the warden, and nothing is certified.
-func TestGoodbye(t *testing.T) {
+// After the node's goodbye, the warden exits without writing a proof of death.
+func TestGoodbyeEndsTheWardenWithoutAProof(t *testing.T) {
 	a := startAgent(t)
 	a.say("close")
 	if err := a.cmd.Wait(); err != nil {
@@ -233,7 +233,7 @@ func TestGoodbye(t *testing.T) {
 }
 
 // A program that did not call Main would start another node, not a warden.
-func TestMainNotCalled(t *testing.T) {
+func TestNoWardenStartsUnlessMainWasCalled(t *testing.T) {
 	mainCalled.Store(false)
 	defer mainCalled.Store(true)
 	o := Options{Log: slog.New(slog.DiscardHandler)}
@@ -322,7 +322,7 @@ func TestAnswerThatTimedOutIsSentLater(t *testing.T) {
 }
 
 // A warden that answers too often is replaced. The node must not crash.
-func TestAnswerWithoutAnUpdate(t *testing.T) {
+func TestWardenThatAnswersTooOftenIsReplaced(t *testing.T) {
 	fds, err := syscall.Socketpair(syscall.AF_UNIX, syscall.SOCK_STREAM|syscall.SOCK_CLOEXEC|syscall.SOCK_NONBLOCK, 0)
 	if err != nil {
 		t.Fatal(err)

@@ -5,8 +5,8 @@ import (
 	"time"
 )
 
-// A lease is 3 s by default, or 20 s on an external NATS. The key lease of the configuration
-// changes it, and kv_outage changes the outage that it must bridge.
+// A lease is 3 s by default, or 20 s on an external NATS. In the configuration, "lease" sets this
+// length, and "kv_outage" sets the longest outage of the store that apps must survive.
 //
 // A node may run apps only while it renews its lease in the store. So the length is a trade:
 //   - It should be short. When a machine is lost, the other nodes must wait for the whole lease.

@@ -38,8 +38,8 @@ func TestPriority(t *testing.T) {
 	}
 }
 
-// the first group with a candidate, in it the least weight, then the
-// least name; A-38: who runs it stays among its equals.
+// Specs that differ in meaning have different canonical texts, because the choice of a node depends on
+// the spec.
 func TestCanonicalShowsEveryDifference(t *testing.T) {
 	seen := map[string]string{spec.Canonical(): "the spec itself"}
 	for what, change := range map[string]func(*Spec){
@@ -66,7 +66,7 @@ func TestCanonicalShowsEveryDifference(t *testing.T) {
 
 // A session has ended only if its record says so, or holds another session at a higher revision. An
 // absent record proves nothing.
-func TestEnded(t *testing.T) {
+func TestOnlyTheRecordProvesThatASessionEnded(t *testing.T) {
 	s := Slot{Node: "n1@h", Session: "u", SRev: 10}
 	cell := func(rev Revision, session Session, state SessionState) Record {
 		return Record{Rev: rev, Node: &SessionRecord{Node: "n1@h", Session: session, State: state}}
@@ -97,8 +97,8 @@ func TestEnded(t *testing.T) {
 	}
 }
 
-// The figures of the protocol: 2.69 s of 3 s, and what is left for an outage.
-func TestFence(t *testing.T) {
+// A lease of 3 s gives a fence of 2.69 s, which limits the outage that apps survive.
+func TestFenceLeavesTimeForAStoreOutage(t *testing.T) {
 	for _, tt := range []struct {
 		ttl, outage, fence, left time.Duration
 	}{
@@ -124,14 +124,14 @@ func TestFence(t *testing.T) {
 	}
 }
 
-// The holder's processes are gone before any observer may expire the session,
-// with both clocks as wrong as is assumed.
+// The owner's processes are gone before another node may expire its session, even at the largest allowed
+// clock drift.
 func TestFenceHoldsAtTheLimitOfDrift(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		ttl := time.Duration(rapid.Int64Range(int64(time.Second), int64(time.Hour)).Draw(t, "ttl"))
 		l := NewLease(ttl, 0)
-		slow := float64(l.Fence()+l.Kill+l.Late) / (1 - 0.001) // holder's clock is slow: its fence lasts longer
-		fast := float64(ttl) / (1 + 0.001)                     // observer's is fast
+		slow := float64(l.Fence()+l.Kill+l.Late) / (1 - 0.001) // the owner's clock is slow: its fence lasts longer
+		fast := float64(ttl) / (1 + 0.001)                     // the other node's clock is fast
 		if slow > fast+float64(l.Kill+l.Late)*0.003 {
 			t.Fatalf("ttl %v: gone after %v, expired after %v", ttl, time.Duration(slow), time.Duration(fast))
 		}
@@ -161,8 +161,8 @@ func TestParseRestartType(t *testing.T) {
 	}
 }
 
-// B-15: one node's entry is changed, the others stay; a node that is not named
-// has what its configuration says.
+// A change to one node's entry keeps the others. For a node without an entry, its configuration counts
+// (B-15).
 func TestPermitRecord(t *testing.T) {
 	var none *PermitRecord
 	if _, said := none.Of("n1@h"); said {
@@ -205,8 +205,8 @@ func TestTerm(t *testing.T) {
 	}
 }
 
-// Nodes of different versions compare digests, and records have versions of specifications in
-// them. A field that is added to Spec has to leave both as they are wherever it is not used.
+// Nodes of different versions compare digests, and records store the versions of specs. A new field of
+// Spec must change neither of them while the field is unset.
 func TestDigestStaysAsItIs(t *testing.T) {
 	specs := []Spec{
 		{App: "a", Timeout: Infinite, Groups: [][]node.Name{{"n1@h"}}, Takeover: Never, OnCrashLoop: CrashStop, Rules: ErlangRules},

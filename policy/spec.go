@@ -86,7 +86,7 @@ func (s *Spec) Priority(n node.Name) (group int, ok bool) {
 	return len(s.Groups), false
 }
 
-// Better reports whether a has a higher priority than b. A node in the list is better than one
+// Better reports whether node a has a higher priority than node b. A node in the list is better than one
 // outside it. Nodes of one group are equal, so an app does not move between them (as in OTP).
 func (s *Spec) Better(a, b node.Name) bool {
 	pa, _ := s.Priority(a)

@@ -186,10 +186,9 @@ func (all Logins) Revoke(name string) (Logins, error) {
 	return nil, fmt.Errorf("%w: %s has none; these names have one: %s", ErrNoLogin, name, strings.Join(names, ", "))
 }
 
-// After returns the new list of a node. The node used the list before until now, and has just read
-// the list all, which may be older. So a login that is revoked in one of them stays revoked. On an
-// external NATS a login that is missing in all may have been revoked and forgotten, so it is not
-// added again.
+// After combines the list that a node has just read (the receiver) with the list that it used until now.
+// Either may be the older one, so a login that is revoked in one of them stays revoked. On an external
+// NATS, a login that the receiver lacks is not added again: it may have been revoked and forgotten.
 func (all Logins) After(before Logins, s Servers, now time.Time) Logins {
 	return all.Merge(slices.DeleteFunc(slices.Clone(before), func(l Login) bool {
 		return all.find(l.Key) < 0 && (s.External || s.canForget(l, now))

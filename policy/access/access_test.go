@@ -89,7 +89,7 @@ func TestRevokedStaysRevoked(t *testing.T) {
 }
 
 // A full list forgets only logins that no longer work.
-func TestFullList(t *testing.T) {
+func TestFullListForgetsOnlyInvalidLogins(t *testing.T) {
 	never := func(l Login) Login { l.Expires = time.Time{}; return l }
 	revoked := func(l Login) Login { l.Revoked = true; return l }
 	signed := func(l Login, cookie string) Login { l.Cookie = cookie; return l }

@@ -5,7 +5,7 @@ import (
 )
 
 // A node may be one step ahead of the others, and no more.
-func TestCookieSteps(t *testing.T) {
+func TestCookiesMayDifferByOneStep(t *testing.T) {
 	old, both, turned, done := Cookies{"a", ""}, Cookies{"a", "b"}, Cookies{"b", "a"}, Cookies{"b", ""}
 	order := []Cookies{old, both, turned, done}
 	for i, from := range order {

@@ -65,8 +65,7 @@ type Options struct {
 	// Skew is the largest possible difference between the times of day of two hosts. It must not be
 	// negative.
 	Skew time.Duration
-	// Middle says that the history does not start with its first event: it was trimmed, or only a
-	// part of it was read.
+	// Middle is true if the first events are missing: the history was trimmed, or only a part was read.
 	Middle bool
 }
 

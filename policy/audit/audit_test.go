@@ -44,7 +44,7 @@ func TestCorrectHistoriesHaveNoFinding(t *testing.T) {
 	})
 }
 
-// Nothing is concluded from silence: whatever is missing, there is no finding.
+// Missing events never cause a finding.
 func TestMissingEventsAreNoFinding(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		w := drawWorld(t)
@@ -220,7 +220,7 @@ func slot(n node.Name, epoch policy.Epoch, nonce policy.Nonce) policy.Slot {
 	return policy.Slot{Node: n, Session: policy.Session(n), Epoch: epoch, Nonce: nonce}
 }
 
-func TestRecords(t *testing.T) {
+func TestRevisionsOfAppRecordsAreChecked(t *testing.T) {
 	owned := func(rev policy.Revision, n node.Name, epoch policy.Epoch, nonce policy.Nonce) policy.Record {
 		return record(rev, policy.AppRecord{Owner: slot(n, epoch, nonce), High: epoch})
 	}

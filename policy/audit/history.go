@@ -186,7 +186,7 @@ func sent(e *Event) moment    { return moment{e, cmp.Or(e.Sent, e.Mono)} }
 // timeOfDay converts a moment to the time of day.
 func (m moment) timeOfDay() time.Time { return m.e.Time.Add(m.mono - m.e.Mono) }
 
-// before reports whether a was certainly earlier than b.
+// before reports whether moment a was certainly earlier than moment b.
 func (h *history) before(a, b moment) order {
 	switch {
 	case a.e.Process == b.e.Process && a.e.N != b.e.N:

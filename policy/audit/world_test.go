@@ -17,8 +17,8 @@ const testSkew = 200 * time.Millisecond
 
 var epochBegin = time.Date(2026, 1, 2, 15, 0, 0, 0, time.UTC)
 
-// world is a cluster that keeps the rules, as simple as it can be: it knows who
-// owns what, and everything it does is written down.
+// world is a minimal cluster that follows the protocol. It knows the owner of each app, and records an
+// event for each step.
 type world struct {
 	now     time.Duration // real time
 	rng     func(n int) int
@@ -32,7 +32,7 @@ type world struct {
 type testHost struct {
 	clock string
 	boot  time.Duration // its clock since boot at real time 0
-	wall  time.Duration // its time of day is off by so much
+	wall  time.Duration // error of the host's time of day
 }
 
 type testNode struct {
@@ -59,7 +59,7 @@ type testRun struct {
 	run     uint64
 }
 
-// late is an event and when the store takes it.
+// late is an event with the time at which it reaches the store.
 type late struct {
 	Event
 	at time.Duration
@@ -177,7 +177,7 @@ func (w *world) move() {
 		if w.rng(4) > 0 {
 			w.begin(a)
 		} else {
-			a.owner = nil // given up before it began
+			a.owner = nil // released before the app started
 		}
 	case w.rng(5) == 0:
 		w.fence(a.owner.node)
@@ -185,7 +185,7 @@ func (w *world) move() {
 		w.crash(a.owner.node)
 	case w.rng(3) == 0:
 		w.about(a, a.owner, AppExited)
-		w.start(a, a.owner) // in place
+		w.start(a, a.owner) // a restart on the same node
 		w.about(a, a.owner, AppStarted)
 	default:
 		w.stop(a, a.owner)

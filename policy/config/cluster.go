@@ -19,7 +19,7 @@ var ErrTwoVoters = errors.New("two voters")
 // Voters returns the voters, sorted. These nodes run JetStream. The first of these lists that is
 // not empty counts:
 //
-//   - the key servers
+//   - the key "servers"
 //   - the first 1, 3 or 5 nodes in distributed, by name
 //   - the first 1, 3 or 5 of the sync lists and self
 //
@@ -37,7 +37,7 @@ func (c *Config) Voters(self node.Name) ([]node.Name, error) {
 	return voters, nil
 }
 
-// defaultVoters returns the voters without the arbiter, if the key servers is not set.
+// defaultVoters returns the voters without the arbiter, if "servers" is not configured.
 func (c *Config) defaultVoters(self node.Name) []node.Name {
 	names := c.DistributedNodes()
 	if len(names) == 0 {
@@ -68,7 +68,7 @@ func twoVoters(at Position, voters []node.Name) Diagnostic {
 const maxPort = 65535
 
 // PortMap returns the addresses of all nodes, sorted by name. The nodes of a host get ports in the
-// order of their names, counted up from Ports. The key addresses overrides this. If nothing is
+// order of their names, counted up from Ports. The key "addresses" overrides this. If nothing is
 // distributed, self gets ports too, because a node is not in its own sync lists. resolve turns a
 // host name into an address, so that two names of one machine count as one. nil: use host names as
 // they are.

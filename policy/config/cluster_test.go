@@ -73,7 +73,7 @@ func portMap(t *testing.T, c *Config, self node.Name, resolve func(string) (stri
 	return b.String()
 }
 
-// TestPortMap: each host counts its own nodes, in the order of their names.
+// Each host numbers the ports of its own nodes, in the order of their names.
 func TestPortMap(t *testing.T) {
 	c := yamlConfig(t, `
 distributed: [{app: a, nodes: [b@h1, a@h1, c@h2]}]
@@ -122,7 +122,7 @@ func TestPortMapRefusesCollisions(t *testing.T) {
 }
 
 // The default leases are valid. The error about a short lease points at the key.
-func TestTiming(t *testing.T) {
+func TestLeaseSettingsAreValidated(t *testing.T) {
 	c := yamlConfig(t, "")
 	embedded, err := c.Timing(false)
 	if err != nil || embedded != policy.NewLease(policy.EmbeddedTTL, policy.EmbeddedKVOutage) {
@@ -147,7 +147,7 @@ func TestTiming(t *testing.T) {
 }
 
 // Only the settings on which nodes must agree change the digest.
-func TestDigest(t *testing.T) {
+func TestOnlySharedSettingsChangeTheDigest(t *testing.T) {
 	const base = "distributed: [{app: a, timeout: 1s, nodes: [a@h, [b@h, c@h]]}, {app: b, nodes: [a@h]}]\n"
 	voters := []node.Name{"a@h", "b@h", "c@h"}
 	digest := func(src string) string { return yamlConfig(t, src).Digest("default", voters) }
@@ -185,9 +185,8 @@ func TestDigest(t *testing.T) {
 	}
 }
 
-// TestCompare: B-10 wants a readable difference of order, sets, Timeout and
-// phases.
-func TestCompare(t *testing.T) {
+// Differences in order, groups, failover timeout and phases are described in words (B-10).
+func TestCompareDescribesEachDifference(t *testing.T) {
 	const base = "distributed: [{app: a, timeout: 1s, nodes: [a@h, [b@h, c@h]]}]\n"
 	for _, tt := range []struct{ other, want string }{
 		{base, ""},

@@ -18,13 +18,13 @@ type decoder struct {
 	config           *Config
 	errors, warnings Diagnostics
 
-	// finish needs these.
-	apps       []tree.Value                 // the key apps of each file, not read yet
+	// For decoder.finish.
+	apps       []tree.Value                 // the value of "apps" in each file, not decoded yet
 	env        map[string]map[string]string // JSON by application and key
 	entryAt    map[entryID]Position
 	includedAt map[policy.App][]Position // of the elements of App.Included
 
-	// Without the key rules, the first of these that is set counts.
+	// If no file sets "rules", the first of these fields that is set counts.
 	distributedRules, appRules, lastRules policy.Rules
 }
 

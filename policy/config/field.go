@@ -20,7 +20,7 @@ type key struct {
 // field reads and prints one Go variable. This file has the fields for common types of values.
 // special.go has those that only one key uses.
 type field struct {
-	// read stores v in the variable. what names the key in errors.
+	// read stores v in the variable. The last parameter is the key's name, for errors.
 	read func(d *decoder, v tree.Value, what string)
 	// print returns the variable as YAML, or "" to leave the key out. A block begins with a line
 	// break. A text that begins with "# " turns the whole line into a comment.

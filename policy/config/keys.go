@@ -21,7 +21,7 @@ import (
 // of Sync.
 type Config struct {
 	Rules       policy.Rules
-	RulesGiven  bool // a file has the key rules
+	RulesGiven  bool // a file sets "rules"
 	Sync        Sync
 	Specs       []policy.Spec // the distributed apps
 	Permissions []Permission

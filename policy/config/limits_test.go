@@ -82,7 +82,7 @@ func TestLargeConfigurations(t *testing.T) {
 	}
 }
 
-// TestHostileInput is refused at the place where it meets a limit.
+// Hostile input is refused at the position where it exceeds a limit.
 func TestHostileInput(t *testing.T) {
 	const n = 400_000
 	var pairs strings.Builder
@@ -137,8 +137,8 @@ func TestHostileInput(t *testing.T) {
 	}
 }
 
-// TestAppsInOneAnother: each app is a part of the one before it.
-func TestAppsInOneAnother(t *testing.T) {
+// Each app is included by the app before it.
+func TestDeeplyNestedIncludedApps(t *testing.T) {
 	var src strings.Builder
 	src.WriteString("distributed:\n" + many(5000, "- {app: a#, nodes: [n@h]}\n") + "apps:\n  a5000: {start_phases: [x]}\n")
 	for i := range 5000 {

@@ -164,9 +164,8 @@ application_env:
   myapp: {key: value, list: [1, 2]}
 `
 
-// TestTwoSyntaxesOneMeaning: the same things said in both give the same
-// Config, and printing loses nothing.
-func TestTwoSyntaxesOneMeaning(t *testing.T) {
+// The same settings in Erlang and YAML give the same Config, and printing loses nothing.
+func TestErlangAndYAMLGiveTheSameConfig(t *testing.T) {
 	stored := files{"a.config": rich, "b.yaml": richYAML}
 	a, b := mustLoad(t, stored, "a.config"), mustLoad(t, stored, "b.yaml")
 	if !same(a, b) {
@@ -222,8 +221,9 @@ func TestRichConfig(t *testing.T) {
 	}
 }
 
-// Without the key rules, the syntax of distributed decides, or else that of apps (B-20).
-func TestRules(t *testing.T) {
+// If "rules" is not set, the syntax of the file with "distributed" decides, or else that of the file
+// with "apps" (B-20).
+func TestFileSyntaxChoosesTheDefaultRules(t *testing.T) {
 	stored := files{
 		"dist.config":   `[{kernel, [{distributed, [{a, [n@h]}]}]}].`,
 		"dist.yaml":     "distributed: [{app: a, nodes: [n@h]}]",
@@ -355,7 +355,7 @@ func TestReaderErrorIsKept(t *testing.T) {
 
 // Load looks for an include beside the including file, then in the working directory.
 // The suffix is optional.
-func TestIncludePlaces(t *testing.T) {
+func TestSearchOrderOfIncludedFiles(t *testing.T) {
 	app := func(name string) string { return fmt.Sprintf("[{regent, [{apps, [{%s, []}]}]}].", name) }
 	for _, tt := range []struct {
 		including, included string
@@ -390,8 +390,8 @@ func TestIncludesAreBounded(t *testing.T) {
 	}
 }
 
-// FuzzLoad: the loader never panics; every error has a position; what it
-// accepts survives printing.
+// FuzzLoad checks that Load never panics, that every error has a position, and that a valid
+// configuration can be printed and read back.
 func FuzzLoad(f *testing.F) {
 	f.Add([]byte(rich))
 	f.Add([]byte(richYAML))

@@ -104,7 +104,7 @@ func (d *decoder) checkIncluded(c *Config) map[policy.App]policy.App {
 		for i, app := range a.Included {
 			at := d.includedAt[a.Name][i]
 			switch _, defined := c.App(app); {
-			case app == "": // an invalid name, which has its error
+			case app == "": // an invalid name; the error is already reported
 			case !defined:
 				d.errorf(at, "%s is not defined", app).Hint = "write it under apps, with its start_phases"
 			case parent[app] != "":

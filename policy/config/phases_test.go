@@ -41,7 +41,7 @@ func TestPhasesOfIncludedApps(t *testing.T) {
 	}
 }
 
-// What can't be included is an error with its place.
+// An app that can't be included gives an error with a position.
 func TestBadIncludedApps(t *testing.T) {
 	for text, want := range map[string]string{
 		"apps: {a: {included_applications: b}}":                                                                                "1:35: expected a list of apps, found the string \"b\"",

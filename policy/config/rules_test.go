@@ -9,9 +9,9 @@ import (
 	"github.com/regent/regent/policy/node"
 )
 
-// A-1: Timeout in milliseconds or infinity, 0 if left out; a list is an order of
-// priority, a tuple in it a set of equals.
-func TestA1Distributed(t *testing.T) {
+// The failover timeout is in milliseconds or infinity, and 0 by default. The list of nodes is in order
+// of priority. Nodes in a tuple are equal (A-1).
+func TestDistributedGivesTimeoutAndPriorities(t *testing.T) {
 	c := mustLoad(t, files{"a.config": `[{kernel, [{distributed, [
 		{a, [n1@h, {n3@h, n2@h}]}, {b, 5000, ['n2@h']}, {c, infinity, [n1@h]}, {d, 0, [{n1@h}]}]}]}].`}, "a.config")
 	for app, want := range map[policy.App]struct {
@@ -31,7 +31,7 @@ func TestA1Distributed(t *testing.T) {
 }
 
 // Every bad value is an error with a position, also where OTP silently ignores it.
-func TestBadValuesOfRules(t *testing.T) {
+func TestBadKernelValuesAreErrorsWithPosition(t *testing.T) {
 	for _, tt := range []struct{ rule, kernel, want string }{
 		// A-2: distributed is a list of {App, Nodes} or {App, Timeout, Nodes}.
 		{"A-2", `{distributed, myapp}`, "16: expected a list of apps for distributed, found myapp"},
@@ -66,7 +66,7 @@ func TestBadValuesOfRules(t *testing.T) {
 		{"A-49", `{permissions, [{myapp, yes}]}`, "25: expected true or false for the permission, found yes"},
 		{"A-49", `{permissions, [{myapp, 1}]}`, "25: expected true or false for the permission, found the number 1"},
 		{"A-49", `{permissions, myapp}`, "16: expected {Key, Value} pairs for permissions, found myapp"},
-		// A-74
+		// net_ticktime is greater than 0 (A-74).
 		{"A-74", `{net_ticktime, 0}`, "17: net_ticktime must be greater than 0"},
 		{"A-74", `{net_ticktime, slow}`, "17: expected an integer number of seconds for net_ticktime, found slow"},
 	} {
@@ -78,7 +78,7 @@ func TestBadValuesOfRules(t *testing.T) {
 }
 
 // A-8, B-13: lists without a timeout have no effect, and a warning says so.
-func TestB13ListsWithoutTimeout(t *testing.T) {
+func TestSyncListsWithoutTimeoutGiveAWarning(t *testing.T) {
 	c := mustLoad(t, files{"a.config": "[{kernel, [{sync_nodes_mandatory, [n@h]}]}]."}, "a.config")
 	if c.Sync.Defined || len(c.Warnings) != 1 || c.Warnings[0].Line != 1 || c.Warnings[0].Hint == "" {
 		t.Errorf("%+v, warnings %v", c.Sync, c.Warnings)
@@ -86,7 +86,7 @@ func TestB13ListsWithoutTimeout(t *testing.T) {
 }
 
 // A-3, B-10: a missing entry is a difference. Otherwise the node would run the app as a local one.
-func TestA3EntryMissing(t *testing.T) {
+func TestMissingDistributedEntryIsADifference(t *testing.T) {
 	with := mustLoad(t, files{"a.config": "[{kernel, [{distributed, [{myapp, [n@h]}]}]}]."}, "a.config")
 	without := mustLoad(t, files{"a.config": "[{kernel, [{distributed, []}]}]."}, "a.config")
 	if with.Digest("c", nil) == without.Digest("c", nil) {
@@ -99,7 +99,7 @@ func TestA3EntryMissing(t *testing.T) {
 
 // A-6: the order of the list and its groups must agree, but not the order within a group.
 // Unlike in OTP, the failover timeout must agree too (B-10).
-func TestA6WhatDiffers(t *testing.T) {
+func TestOrderGroupsAndTimeoutMustAgree(t *testing.T) {
 	load := func(entry string) *Config {
 		return mustLoad(t, files{"a.config": "[{kernel, [{distributed, [" + entry + "]}]}]."}, "a.config")
 	}
@@ -124,7 +124,7 @@ func TestA6WhatDiffers(t *testing.T) {
 }
 
 // A-50: local apps have permissions too. A permission for an unknown app gives a warning.
-func TestA50PermissionsOfLocalApps(t *testing.T) {
+func TestLocalAppsHavePermissions(t *testing.T) {
 	c := mustLoad(t, files{"a.yaml": "permissions: {tool: false, nobodys: false}\napps: {tool: {command: [x]}}"}, "a.yaml")
 	if len(c.Permissions) != 2 || len(c.Warnings) != 1 || c.Warnings[0].Error() != "a.yaml:1:28: the permission has no effect unless a program registers or loads nobodys" {
 		t.Errorf("%v, warnings %v", c.Permissions, c.Warnings)
@@ -132,7 +132,7 @@ func TestA50PermissionsOfLocalApps(t *testing.T) {
 }
 
 // A-5, B-20: an app that becomes distributed at run time keeps its definition, or gets the defaults.
-func TestA5Distribute(t *testing.T) {
+func TestDistributeKeepsTheAppDefinition(t *testing.T) {
 	c := mustLoad(t, files{
 		"a.config": `[{regent, [{apps, [{erl, []}, {phased, [{start_phases, [init]}, {on_crash_loop, stop}]}]}]}].`,
 		"b.yaml":   "apps: {yaml: {takeover: never}}",

@@ -105,8 +105,8 @@ func Compare(a, b *Config) []Difference {
 	return ds
 }
 
-// guessSelf guesses the name of the node that uses a. A node is not in its own sync lists, so it is
-// the only node that b has and a has not.
+// guessSelf guesses which node uses the first configuration. A node is not in its own sync lists, so it
+// is the one node that only the second configuration names.
 func guessSelf(a, b *Config) node.Name {
 	known := a.Nodes()
 	only := slices.DeleteFunc(b.Nodes(), func(n node.Name) bool {

@@ -67,7 +67,7 @@ func (m *Machine) obstacle(a *app) (status.Standing, string) {
 		return status.StandingDisk, ""
 	case a.Spec != nil && a.claim == nil && m.cannotReadStore():
 		return status.StandingNoRecords, ""
-	case a.failed != "": // last, because the node may try again in spite of it
+	case a.failed != "": // last, because the node may retry after a failure
 		return status.StandingFailed, a.failed
 	}
 	return "", ""

@@ -8,7 +8,7 @@ import (
 	"github.com/regent/regent/policy/audit"
 )
 
-// alarms are the lines about a double owner.
+// alarms returns the events about an app with two owners.
 func (r *rig) alarms() (all []audit.Event) {
 	for _, h := range r.history {
 		if h.Type == audit.DoubleOwner {
@@ -25,8 +25,7 @@ func (r *rig) wantAlarms(n int) {
 	}
 }
 
-// rivals are two other nodes: one that the record names as the running owner,
-// and one that it named before.
+// rivals returns a rig and two other nodes: the app's owner and its previous owner.
 func rivals(t *testing.T, opts ...rigOption) (r *rig, owner, before *peer) {
 	r = newRig(t, opts...)
 	before, owner = r.standby(n1), r.standby(n3)
@@ -36,14 +35,14 @@ func rivals(t *testing.T, opts ...rigOption) (r *rig, owner, before *peer) {
 	return r, owner, before
 }
 
-// proofs make a beat show that it was sent now: its sender has seen the bucket so
-// far, or has heard this machine so far.
+// proofs are the two ways in which a heartbeat shows that it is recent: its sender has seen the latest
+// revision, or has heard this node's latest heartbeat.
 var proofs = map[string]func(r *rig, b *Heartbeat){
 	"the bucket": func(r *rig, b *Heartbeat) { b.Identity, b.Seq = bucketID, r.rev },
 	"an echo":    func(r *rig, b *Heartbeat) { b.Heard = []Echo{{Agent: "agent-2", N: r.m.heartbeat.n}} },
 }
 
-// runs is a full beat about an instance.
+// runs sends a full heartbeat which says that the peer runs the app under this epoch.
 func (p *peer) runs(epoch policy.Epoch, change func(*Heartbeat)) {
 	p.n++
 	ab := p.app
@@ -55,7 +54,7 @@ func (p *peer) runs(epoch policy.Epoch, change func(*Heartbeat)) {
 	p.r.step(Heard{Heartbeat: b})
 }
 
-func TestAlarmTwoRun(t *testing.T) {
+func TestAlarmWhenTwoInstancesRun(t *testing.T) {
 	for name, proof := range proofs {
 		t.Run("proved by "+name, func(t *testing.T) {
 			r, owner, before := rivals(t)
@@ -87,7 +86,7 @@ func TestAlarmTwoRun(t *testing.T) {
 	}
 }
 
-// What a dead or a slow node said earlier goes on arriving, however long.
+// Old heartbeats of a dead or slow node may arrive at any later time.
 func TestNoAlarmForLateHeartbeats(t *testing.T) {
 	r := newRig(t)
 	before, owner := r.standby(n1), r.standby(n3)
@@ -104,8 +103,7 @@ func TestNoAlarmForLateHeartbeats(t *testing.T) {
 	r.wantAlarms(0)
 }
 
-// A node may be heard to run by a later claim before the record of that claim is
-// seen.
+// A heartbeat may report a later claim before this node sees the claim in the record.
 func TestNoAlarmForALaterClaim(t *testing.T) {
 	r := newRig(t)
 	later, owner := r.standby(n1), r.standby(n3)
@@ -143,8 +141,8 @@ func TestAlarmEpochWentBack(t *testing.T) {
 	}
 }
 
-// A replica, or a leader that was cut off, shows old mirrors; an old one of the
-// same bucket proves nothing, whatever this node was acknowledged meanwhile.
+// A replica or a cut-off leader may send an old mirror of the same bucket. That proves nothing, even if
+// the store has acknowledged later writes.
 func TestNoAlarmForAnOldMirror(t *testing.T) {
 	r, owner, before := rivals(t)
 	old := policy.View{Snapshot: true, Identity: bucketID, Seq: r.rev - 1, Records: []policy.Record{r.records[policy.AppKey(theApp)]}}
@@ -165,9 +163,8 @@ func TestAlarmBucketWithLowerEpochs(t *testing.T) {
 	r.wantAlarms(1)
 }
 
-// Another owner in the record, although this node's session is valid and it gave
-// the app to nobody.
-func TestAlarmUsurped(t *testing.T) {
+// The record names another owner, although this node's session is valid and it has not released the app.
+func TestAlarmWhenALiveOwnerIsReplaced(t *testing.T) {
 	r := newRig(t)
 	p := r.standby(n3)
 	r.owns()
@@ -179,8 +176,8 @@ func TestAlarmUsurped(t *testing.T) {
 	}
 }
 
-// Whoever can write records can't fill the ledger.
-func TestAlarmsAreDamped(t *testing.T) {
+// Forged records can't fill the history with alarms.
+func TestAlarmsAreRateLimited(t *testing.T) {
 	r, _, before := rivals(t)
 	for i := range 100 {
 		rec := ownedBy(before, 5)

@@ -34,7 +34,7 @@ type app struct {
 	alarms     alarms
 }
 
-// addApp adds an app, with the epochs and the permission that the disk has of it.
+// addApp adds an app, with its epochs and permission from the state file.
 func (m *Machine) addApp(ac AppConfig) *app {
 	a := &app{AppConfig: ac}
 	a.key, a.restartType, a.permitted = policy.AppKey(ac.App), ac.Type, !ac.Denied
@@ -47,8 +47,7 @@ func (m *Machine) addApp(ac AppConfig) *app {
 	return a
 }
 
-// decideApps goes through the apps in name order. Where it places one app counts when it places the
-// next.
+// decideApps goes through the apps in name order. Each placement adds to a node's load for the next.
 func (m *Machine) decideApps() {
 	for _, a := range m.apps {
 		if a.Spec == nil {

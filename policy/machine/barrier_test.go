@@ -30,7 +30,7 @@ func TestBarrier(t *testing.T) {
 	})
 	t.Run("opens as soon as all are there, whatever the timeout (A-9)", func(t *testing.T) {
 		for _, d := range []policy.Timeout{fiveSeconds, policy.Infinite} {
-			r := bareRig(t, barrier(nodes(n1, n2), nodes(n3), d)) // itself in its list does no harm
+			r := bareRig(t, barrier(nodes(n1, n2), nodes(n3), d)) // a node may be in its own list
 			r.snapshot()
 			r.join(n1)
 			r.pass(time.Second)
@@ -157,8 +157,8 @@ func TestDuplicateName(t *testing.T) {
 	})
 }
 
-// B-10: whoever joins with another specification is refused; who runs stays.
-func TestDigest(t *testing.T) {
+// A node that joins with another specification is refused. Running nodes stay (B-10).
+func TestNodeWithAnotherSpecIsRefused(t *testing.T) {
 	differs := func(r *rig) {
 		r.store(policy.Record{Key: policy.ConfigKey(), Config: &policy.SpecRecord{Node: n1, Digest: "another"}})
 		r.step(Heard{Heartbeat: Heartbeat{Node: n1, Agent: "a", Session: "s", N: 1, Phase: PhaseUp, Full: true, Digest: "another"}})

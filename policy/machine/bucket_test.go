@@ -71,7 +71,7 @@ func TestTrustInABucket(t *testing.T) {
 		p := r.join(n3)
 		p.view = bucketID
 		p.speak()
-		r.noWrite() // it sees the same and does not act on it
+		r.noWrite() // the other node sees the same bucket, but does not trust it
 		p.vouches, p.view = true, "another"
 		p.speak()
 		r.noWrite()
@@ -229,8 +229,8 @@ func TestTrustInABucket(t *testing.T) {
 			t.Errorf("S1 = %+v", w.Write)
 		}
 	})
-	// setBack is an owner whose store loses all from its claim on, and in which
-	// somebody else has claimed since.
+	// setBack makes this node the owner. Then the store loses the claim and all later writes, and another
+	// node claims the app.
 	setBack := func(t *testing.T, opts ...rigOption) (r *rig, run RunID, theirs policy.Record) {
 		r = newRig(t, opts...)
 		p := r.stranger(n1)
@@ -272,7 +272,7 @@ func TestTrustInABucket(t *testing.T) {
 		r.jump(r.lease().Renew)
 		w := r.write(OpRenew)
 		r.step(Wrote{Req: w.Req, Outcome: policy.OutcomeOK, Rev: r.rev})
-		r.reread() // rule 9
+		r.reread() // an owner rereads its records if the mirror is behind
 		if r.trusts() || r.killed() != run {
 			t.Error("goes on")
 		}
@@ -295,8 +295,7 @@ func TestTrustInABucket(t *testing.T) {
 			t.Error("acts on it")
 		}
 	})
-	// forgets is a store that loses a record whose claim was acknowledged, and was
-	// not yet in the mirror.
+	// forgets makes the store lose an acknowledged claim that the mirror has not shown yet.
 	forgets := func(t *testing.T) (r *rig, run RunID, lost policy.Record) {
 		r = newRig(t)
 		s, c := r.starting()
@@ -315,7 +314,7 @@ func TestTrustInABucket(t *testing.T) {
 		r.rev = lost.Rev - 1
 		p := r.stranger(n3)
 		p.rec.Session, p.rec.Agent = "s", "a"
-		p.renew() // gets its revision
+		p.renew() // reuses the revision of the lost claim
 		if r.trusts() {
 			t.Error("acts on it")
 		}
@@ -406,7 +405,7 @@ func TestTrustInABucket(t *testing.T) {
 	}
 }
 
-// A vouching beat is one that acts on its bucket.
+// A heartbeat has Vouches set only if its node trusts the bucket.
 func TestVouchingForABucket(t *testing.T) {
 	r := bareRig(t, noMemory)
 	r.snapshot()

@@ -152,7 +152,7 @@ func TestTakeoverCall(t *testing.T) {
 		r.follow()
 		r.refused(RefuseNotRunning, VerbTakeover) // not in the list
 	})
-	// another has shown the caller what this node has not seen yet
+	// The caller knows from another node that the app runs. This node has not seen that yet.
 	behind := func(t *testing.T) *rig {
 		r := newRig(t)
 		r.standby(n1)

@@ -75,7 +75,7 @@ func TestCreateRecord(t *testing.T) {
 	})
 }
 
-// claimWrite is the value that A1 gives to a record.
+// claimWrite returns the change that a claim makes to a record.
 func (r *rig) claimWrite(k policy.StartKind, from *peer) func(*policy.AppRecord) {
 	return func(rec *policy.AppRecord) {
 		rec.High++
@@ -90,7 +90,7 @@ func (r *rig) claimWrite(k policy.StartKind, from *peer) func(*policy.AppRecord)
 	}
 }
 
-func TestClaimHolds(t *testing.T) {
+func TestNodeClaimsWhenAllConditionsHold(t *testing.T) {
 	t.Run("owner free", func(t *testing.T) {
 		r := newRig(t)
 		r.follow()
@@ -205,7 +205,7 @@ func TestClaimHolds(t *testing.T) {
 	})
 }
 
-func TestClaimNeeds(t *testing.T) {
+func TestNoClaimIfAConditionIsMissing(t *testing.T) {
 	for _, tc := range []struct {
 		name string
 		opts []rigOption
@@ -276,7 +276,7 @@ func TestClaimNeeds(t *testing.T) {
 	}
 }
 
-func TestClaimOutcome(t *testing.T) {
+func TestOnlyAnAcknowledgedClaimStartsTheApp(t *testing.T) {
 	t.Run("refused, owned by another now: no start", func(t *testing.T) {
 		r := newRig(t)
 		p := r.join(n1)
@@ -309,7 +309,7 @@ func TestClaimOutcome(t *testing.T) {
 			t.Errorf("epoch %d, want 6", again.Write.Record.App.Owner.Epoch)
 		}
 		r.step(Wrote{Req: w.Req, Outcome: policy.OutcomeOK, Rev: c.Rev})
-		r.noStart() // the OK of claim 1 is none for claim 2
+		r.noStart() // the answer to claim 1 does not acknowledge claim 2
 		r.ok(again)
 		if s := r.start(); s.Epoch != 6 {
 			t.Errorf("start = %+v", s)
@@ -326,10 +326,10 @@ func TestClaimOutcome(t *testing.T) {
 		if again.Write.Expect != w.Write.Expect || again.Write.Record.App.Owner.Epoch != 6 || again.Write.ID == w.Write.ID {
 			t.Errorf("claim 2 = %+v", again.Write)
 		}
-		r.store(r.commit(w)) // claim 1 lands, is read, while claim 2 is open
+		r.store(r.commit(w)) // claim 1 is applied and read while claim 2 is open
 		r.noStart()
 		r.refuse(again)
-		third := r.write(OpClaim) // decided on what is read, no licence in it
+		third := r.write(OpClaim) // a claim that was only read gives no right to start
 		r.noStart()
 		r.ok(third)
 		if s := r.start(); s.Epoch != 7 {
@@ -362,8 +362,8 @@ func TestClaimOutcome(t *testing.T) {
 	})
 }
 
-// The echo of a re-assertion may come before its answer: the app runs on.
-func TestReassertEchoFirst(t *testing.T) {
+// The mirror may show a rewritten claim before the write is answered. The app keeps running.
+func TestAppRunsOnIfMirrorShowsReassertFirst(t *testing.T) {
 	r := newRig(t)
 	_, cell := r.owns()
 	r.store(policy.Record{Key: cell.Key, Damaged: "garbage"})

@@ -19,7 +19,7 @@ func TestCloseSession(t *testing.T) {
 			t.Error("the app is not stopped")
 		}
 		r.pass(time.Second)
-		r.noWrite() // and no A3: the Timeout applies
+		r.noWrite() // no release: the failover timeout applies
 		old := r.records[policy.NodeKey(n2)]
 		r.step(Exited{Run: run, Normal: true})
 		w := r.write(OpClose)
@@ -52,7 +52,7 @@ func TestCloseSession(t *testing.T) {
 		r.stopped()
 		p := r.join(n3)
 		r.put(free(9))
-		r.killed() // the record names it no more
+		r.killed() // the record no longer names this node
 		r.pass(time.Second)
 		r.put(ownedBy(p, 10))
 		r.pass(time.Second)
@@ -66,7 +66,7 @@ func TestCloseSession(t *testing.T) {
 		w := r.write(OpClose)
 		r.unheard = true
 		mine := *w.Write.Record.Node
-		mine.State, mine.Seq = policy.SessionLive, 99 // a renewal of unknown outcome landed
+		mine.State, mine.Seq = policy.SessionLive, 99 // an unanswered renewal was applied
 		c := r.putNode(mine)
 		r.refuse(w)
 		r.reread()

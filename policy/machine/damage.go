@@ -45,9 +45,8 @@ func (r *appRecord) implausible() *policy.AppRecord {
 	return r.value.App
 }
 
-// reconsider accepts an implausible record after all if a live node runs the app under its epoch. Then
-// this node remembers an epoch from a damaged record, or it has missed that the others went on from
-// one.
+// reconsider accepts an implausible record if a live node runs the app under the record's epoch. In that
+// case this node's own memory of the epochs is wrong or out of date.
 func (m *Machine) reconsider(a *app) {
 	rec := a.implausible()
 	if rec == nil || !rec.High.Impossible(a.allotted) && !a.allotted.Impossible(rec.High) {

@@ -8,13 +8,11 @@ import (
 	"github.com/regent/regent/policy"
 )
 
-// Rule 6: while the record of an app is lost or damaged nobody claims it, but
-// whatever is asked of it is answered.
+// While the record of an app is lost or damaged, no node claims the app. Commands still get an answer.
 
 var damagedCell = policy.Record{Key: policy.AppKey(theApp), Damaged: "garbage"}
 
-// unusableCells are the ways in which a record can't be used; all of epoch 4 and below
-// is gone.
+// unusableCells are the kinds of unusable records. In each, the epochs up to 4 are lost.
 var unusableCells = map[string]policy.Record{
 	"garbage":     damagedCell,
 	"no record":   {Key: damagedCell.Key},
@@ -22,14 +20,14 @@ var unusableCells = map[string]policy.Record{
 	"impossible":  {Key: damagedCell.Key, App: &policy.AppRecord{App: theApp, High: policy.EpochMax, Want: policy.WantRun}},
 }
 
-// nearQuarantine lets all but the last moment of TTL + FENCE go by.
+// nearQuarantine advances the time until just before the quarantine (lease plus fence) ends.
 func (r *rig) nearQuarantine() {
 	r.t.Helper()
 	r.pass(r.m.quarantine() - 20*time.Millisecond)
 }
 
-// Somebody has damaged the record twice. Between may have been one by which another node runs the app.
-func TestRecordDamagedAgain(t *testing.T) {
+// The record is damaged twice. In between, a valid record may have let another node run the app.
+func TestSecondDamageRestartsTheWait(t *testing.T) {
 	r := newRig(t)
 	r.follow()
 	r.store(damagedCell)
@@ -228,8 +226,8 @@ func TestLostRecordStop(t *testing.T) {
 	})
 }
 
-// What other commands come to while the record can't be used.
-func TestLostRecordCalls(t *testing.T) {
+// The results of the other commands while the record is unusable.
+func TestCommandsWhileTheRecordIsLost(t *testing.T) {
 	t.Run("takeover: there is nothing to take over", func(t *testing.T) {
 		r := newRig(t)
 		r.follow()
@@ -307,8 +305,8 @@ func TestLostRecordCalls(t *testing.T) {
 	})
 }
 
-// Somebody puts back a value that names this node, which has given the app up since. The others
-// wait for it.
+// Somebody restores an old record that names this node, which has released the app since. The other
+// nodes wait for this node.
 func TestRecordSetBackToThisNode(t *testing.T) {
 	r := newRig(t)
 	run, old := r.owns()
@@ -325,9 +323,8 @@ func TestRecordSetBackToThisNode(t *testing.T) {
 	}
 }
 
-// What may run by a record that can't be used keeps its specification until that
-// is over.
-func TestLostRecordConfig(t *testing.T) {
+// An app keeps its specification as long as it may still run under an unusable record.
+func TestAppWithALostRecordKeepsItsSpec(t *testing.T) {
 	r := newRig(t, config(func(c *Config) {
 		c.Specification = &policy.SpecRecord{Digest: "d", Specs: []policy.Spec{*c.Apps[0].Spec}}
 	}))

@@ -43,7 +43,7 @@ type disk struct {
 	durable Memory    // is on disk
 	changed bool      // wanted must be written
 	open    RequestID // the Remember without an answer; 0: none
-	asked   Instant   // when that was sent
+	asked   Instant   // when the open write was sent
 	sent    Memory    // content of the open write
 	again   Instant   // no new write before this time
 	broken  bool      // the last write has failed

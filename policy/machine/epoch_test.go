@@ -8,7 +8,7 @@ import (
 	"github.com/regent/regent/policy/audit"
 )
 
-// Rule 7: an epoch that no app can have had is damage, not news.
+// A record with an impossible epoch counts as damaged.
 
 // madeUp are epochs that somebody may write into a record.
 var madeUp = []policy.Epoch{1 << 30, policy.EpochMax / 2, policy.EpochMax}

@@ -13,6 +13,9 @@ import (
 //
 //  1. The app's failover timeout. It starts when this node suspects the owner: at once if the
 //     owner's connection ends, or else after three missed heartbeats (750 ms by default).
+//     The timeout is skipped in the cases that failoverDue names: this node was the owner, the app
+//     was started again, it was started or permitted here while the owner was down, or this node
+//     got a takeover command.
 //  2. The end of the owner's session. With a proof of death, from the owner's warden or a node on
 //     the same host, that takes milliseconds. Without one, the owner's lease must run out (by
 //     default 3 s, or 20 s on an external NATS).
@@ -129,8 +132,7 @@ func (m *Machine) decideSessionEnd(mb *member) {
 	}
 	switch {
 	case lost && !mb.isUp() && m.passed(mb.since.Add(m.quarantine())):
-		// Its node did not repair the record within the longest lease, so that node has no session
-		// any more.
+		// The node has not repaired its record within the longest lease, so its session is over.
 		m.endSession(mb, policy.SessionRecord{Node: mb.name, TTL: policy.Duration(m.cfg.Lease.TTL)}, OpExpire, policy.SessionExpired)
 	case lost:
 	case mb.proved != "" && mb.proved == rec.Agent:

@@ -114,7 +114,7 @@ func TestFirstStartWaits(t *testing.T) {
 		r.put(firstRecord(policy.FirstWait))
 		r.call(VerbStart)
 		r.pass(time.Second)
-		r.quiet() // n1 forgets as soon as it reads of this start, and claims
+		r.quiet() // n1 forgets its failure when it reads this start, and claims
 	})
 	t.Run("until it is told: then it claims", func(t *testing.T) {
 		r := newRig(t)
@@ -179,9 +179,8 @@ func TestFirstStartGo(t *testing.T) {
 	})
 }
 
-// B-6: an app that takes its node down fails over, and the second node is the
-// last.
-func TestEndedNodes(t *testing.T) {
+// An app that makes its node exit fails over once. After the second node, the app stays stopped (B-6).
+func TestAppStaysStoppedAfterEndingTwoNodes(t *testing.T) {
 	t.Run("the first: marked before the session is closed", func(t *testing.T) {
 		r := newRig(t, kind(policy.Permanent))
 		run, c := r.owns()

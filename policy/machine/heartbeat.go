@@ -10,8 +10,9 @@ import (
 )
 
 // Each node publishes a Heartbeat on the subject regent.CLUSTER.hb.NODE, every Lease.Heartbeat and at
-// once after a change (decideHeartbeat). Every other node reads it (Heard.apply), to learn which
-// nodes are up and can run an app. A heartbeat gives no right to run an app: only the records do.
+// once after a change (decideHeartbeat). Every other node reads it (Heard.apply), to learn which nodes
+// are up and can run an app. Package bus/proc reads heartbeats too (System.Heard), to report nodes as up
+// or down. A heartbeat gives no right to run an app: only the records do.
 
 // Heartbeat is what a node says about itself. It travels as JSON, with the version "v" in front:
 //
@@ -53,7 +54,7 @@ type AppHeartbeat struct {
 	Running bool               `json:"running,omitempty"` // only for a local app
 	Epoch   policy.Epoch       `json:"epoch,omitempty"`   // the highest that the node remembers
 	Run     policy.Epoch       `json:"run,omitempty"`     // of the latest claim, while an instance is alive there
-	Given   policy.Epoch       `json:"given,omitempty"`   // what that instance got at its start, if it is not Run
+	Given   policy.Epoch       `json:"given,omitempty"`   // the epoch that the instance got at its start, if it differs from Run
 	Ending  bool               `json:"ending,omitempty"`  // that instance was told to stop
 }
 

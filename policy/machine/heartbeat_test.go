@@ -8,9 +8,9 @@ import (
 	"github.com/regent/regent/policy"
 )
 
-// Each change is told at once. A crowd of them in a cluster with many apps is told ten times a second, and callers
-// are answered when the others have been told.
-func TestCrowdOfChanges(t *testing.T) {
+// A single change is sent at once. With many apps, a burst of changes is sent in ten heartbeats a
+// second. Callers get their answers after the heartbeat with their change.
+func TestBurstOfChangesIsBatchedInHeartbeats(t *testing.T) {
 	r := newRig(t, config(func(c *Config) {
 		for i := range 1000 {
 			c.Apps = append(c.Apps, AppConfig{App: policy.App(fmt.Sprintf("local%04d", i)), Defined: true})

@@ -215,8 +215,8 @@ func (m *Machine) refuseLocal(name policy.App) *Refusal {
 	return nil
 }
 
-// localApps returns the local apps that may still run by a session record. Only proof that the
-// processes are gone ends them, the end of the lease does not.
+// localApps returns the local apps of a session record that may still run. They outlive the lease, so
+// they count until their processes are known to be gone.
 func localApps(rec *policy.SessionRecord) []string {
 	if rec.State == policy.SessionClosed || rec.State == policy.SessionDead {
 		return nil

@@ -14,7 +14,7 @@ import (
 
 func nodes(ns ...node.Name) []node.Name { return ns }
 
-// wantsState checks a write that only ends the session in a node's cell.
+// wantsState checks a write that only ends the session in a node's record.
 func (r *rig) wantsState(op Op, old policy.Record, state policy.SessionState) Write {
 	r.t.Helper()
 	w := r.write(op)
@@ -26,7 +26,7 @@ func (r *rig) wantsState(op Op, old policy.Record, state policy.SessionState) Wr
 	return w
 }
 
-// frozen is a node that neither beats nor renews any more; its cell is old.
+// frozen stores the session record of a node that sends no more heartbeats or renewals.
 func (r *rig) frozen(n node.Name, change func(*policy.SessionRecord)) policy.Record {
 	r.t.Helper()
 	p := r.stranger(n)
@@ -114,12 +114,12 @@ func TestExpireSession(t *testing.T) {
 		r.pass(r.lease().TTL)
 		w := r.write(OpExpire)
 		r.unknown(w)
-		r.reread() // not landed
+		r.reread() // the write was not applied
 		r.pass(100 * time.Millisecond)
 		w = r.wantsState(OpExpire, c, policy.SessionExpired)
 		r.commit(w)
 		r.unknown(w)
-		r.reread() // landed
+		r.reread() // the write was applied
 		r.pass(time.Second)
 		r.noWrite()
 	})
@@ -177,7 +177,7 @@ func TestProofOfDeathEndsSession(t *testing.T) {
 		p := r.stranger(n1)
 		sameHost(&p.rec)
 		p.register("s1")
-		r.proves = nil // at the first sight of the cell nothing was heard yet
+		r.proves = nil // the record was seen before the first heartbeat
 		r.step(Proved{Node: n1, Agent: p.agent})
 		r.pass(time.Second)
 		if len(r.proves) > 0 {
@@ -258,8 +258,9 @@ func TestProofOfDeathEndsSession(t *testing.T) {
 	})
 }
 
-// Suspicion: three beats missed, or a connection that ended (never proof).
-func TestSuspicion(t *testing.T) {
+// A node is suspected after three missed heartbeats, or when its connection ends. Neither proves its
+// death.
+func TestSilentOrDisconnectedNodeIsSuspected(t *testing.T) {
 	t.Run("three heartbeats missed", func(t *testing.T) {
 		r := newRig(t)
 		p := r.join(n1)
@@ -290,7 +291,7 @@ func TestSuspicion(t *testing.T) {
 		p := r.standby(n1)
 		r.put(ownedBy(p, 4))
 		r.call(VerbStart)
-		p.ends(policy.SessionDead) // nobody has said so beside, and its connection is still thought to be there
+		p.ends(policy.SessionDead) // only the record says so; the connection still seems open
 		if r.m.memberOf[n1].isUp() || countHistory(r, audit.NodeSuspect) != 1 {
 			t.Error("not suspected")
 		}
@@ -302,7 +303,7 @@ func TestSuspicion(t *testing.T) {
 		p.agent += "'"
 		p.n = 0
 		p.speak()
-		p.suspected() // the life before
+		p.suspected() // the earlier process
 		p.speak()
 		p.ends(policy.SessionDead)
 		if !r.m.memberOf[n1].isUp() {
@@ -324,11 +325,11 @@ func TestSuspicion(t *testing.T) {
 		old := Heartbeat{Node: n1, Agent: p.agent, Session: p.session, N: 99, Phase: PhaseUp}
 		p.returns()
 		p.suspected()
-		r.step(Heard{Heartbeat: old})                                                                // a straggler of the life before
+		r.step(Heard{Heartbeat: old})                                                                // a late heartbeat of the earlier process
 		r.step(Heard{Heartbeat: Heartbeat{Node: n1, Agent: p.agent, N: p.n, Phase: PhaseUp}})        // repeated
-		r.step(Heard{Heartbeat: Heartbeat{Node: n1, Agent: r.m.cfg.Agent, N: 1000, Phase: PhaseUp}}) // its own
-		r.step(Heard{Heartbeat: Heartbeat{Agent: "x", N: 1}})                                        // of nobody
-		r.step(Heard{Heartbeat: Heartbeat{Node: n1, N: 1}})                                          // of no process
+		r.step(Heard{Heartbeat: Heartbeat{Node: n1, Agent: r.m.cfg.Agent, N: 1000, Phase: PhaseUp}}) // with this process's own ID
+		r.step(Heard{Heartbeat: Heartbeat{Agent: "x", N: 1}})                                        // without a node name
+		r.step(Heard{Heartbeat: Heartbeat{Node: n1, N: 1}})                                          // without a process ID
 		if r.m.memberOf[n1].isUp() {
 			t.Error("heard")
 		}
@@ -345,9 +346,9 @@ func countHistory(r *rig, typ audit.EventType) int {
 	return n
 }
 
-// Somebody who knows the cookie can make a live node look gone, but not for
-// long: it goes on speaking, and what was made up does not.
-func TestForgedHeartbeatsHeal(t *testing.T) {
+// Somebody with the cookie can forge a heartbeat that makes a live node look down. The node's real
+// heartbeats soon correct that.
+func TestRealHeartbeatsOverrideForgedOnes(t *testing.T) {
 	for name, forged := range map[string]func(*peer) Heartbeat{
 		"a count that can't be reached": func(p *peer) Heartbeat {
 			return Heartbeat{Node: n1, Agent: p.agent, Session: p.session, N: 1 << 60, Phase: PhaseLeft}
@@ -378,10 +379,9 @@ func TestForgedHeartbeatsHeal(t *testing.T) {
 	}
 }
 
-// A store that went back gives revisions to other values: the life that is read
-// at a known revision is another one, and is not certified by the death of the
-// one before (S4).
-func TestRevisionGivenTwice(t *testing.T) {
+// A store that was set back reuses revisions. So a known revision may now hold the session of a new
+// process. A proof of death for the earlier process must not end that session.
+func TestReusedRevisionDoesNotEndANewSession(t *testing.T) {
 	r := newRig(t)
 	old := r.putNode(policy.SessionRecord{Node: n1, Session: "u", Agent: "a", State: policy.SessionLive, Host: hostA, UID: 1000, TTL: policy.Duration(3 * time.Second)})
 	rec := *old.Node
@@ -398,8 +398,8 @@ func TestRevisionGivenTwice(t *testing.T) {
 	r.noWrite()
 }
 
-// Of a node that came back the status tells no session until its new life has
-// one: whoever waits for it must not take the former life's for it.
+// The status shows no session for a restarted node until its new process has one. A caller who waits for
+// the new session must not see the old one.
 func TestStatusHasNoSessionOfAnEarlierProcess(t *testing.T) {
 	r := newRig(t)
 	seen := func() (s status.Node) {

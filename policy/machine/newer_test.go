@@ -9,12 +9,11 @@ import (
 	"github.com/regent/regent/policy/status"
 )
 
-// A newer version has written what this one must not act on: it is left alone for as long as
-// it takes, and whoever asks is told why.
+// This version never changes a record that needs a newer version. Refused commands give that reason.
 
 var newerCell = policy.Record{Key: policy.AppKey(theApp), Newer: true}
 
-// saysNewer checks an answer.
+// saysNewer checks that a refusal names a newer version as its reason.
 func saysNewer(t *testing.T, what string, err *Refusal) {
 	t.Helper()
 	if err == nil || !strings.Contains(err.Reason, policy.ByNewer) {
@@ -24,7 +23,7 @@ func saysNewer(t *testing.T, what string, err *Refusal) {
 
 func (r *rig) appStatus() status.App { return r.m.Status().Apps[0] }
 
-func TestNewerRecord(t *testing.T) {
+func TestAppRecordOfNewerVersionIsLeftAlone(t *testing.T) {
 	t.Run("is left alone, whoever runs the app", func(t *testing.T) {
 		r := newRig(t)
 		p := r.follow()
@@ -102,7 +101,7 @@ func TestNewerSession(t *testing.T) {
 		r := newRig(t)
 		r.follow().ends(policy.SessionClosed)
 		r.store(cell(string(n1)))
-		r.quiet() // its Timeout is not over
+		r.quiet() // the failover timeout is not over
 		r.pass(6 * time.Second)
 		r.write(OpClaim)
 	})
@@ -118,7 +117,7 @@ func TestNewerSession(t *testing.T) {
 	})
 }
 
-// A word that only a newer version knows says nothing of the end of a session.
+// A session state that only a newer version knows does not count as ended.
 func TestUnknownSessionState(t *testing.T) {
 	r := newRig(t, timeout(0))
 	p := r.follow()
@@ -136,7 +135,7 @@ func keepsSpec(c *Config) {
 	c.Specification = &policy.SpecRecord{Node: n2, Digest: "d", Specs: []policy.Spec{*c.Apps[0].Spec}}
 }
 
-func TestNewerSpecification(t *testing.T) {
+func TestSpecOfNewerVersionIsLeftAlone(t *testing.T) {
 	newer := policy.Record{Key: policy.ConfigKey(), Newer: true}
 	t.Run("is not replaced, and the one before it holds", func(t *testing.T) {
 		r := newRig(t, config(keepsSpec))
@@ -168,7 +167,7 @@ func TestNewerSpecification(t *testing.T) {
 	})
 }
 
-func TestNewerPermissions(t *testing.T) {
+func TestPermissionsOfNewerVersionAreLeftAlone(t *testing.T) {
 	r := newRig(t)
 	r.store(policy.Record{Key: policy.PermitKey(theApp), Newer: true})
 	r.call(VerbPermit, func(c *Command) { c.Persist = true })
@@ -177,9 +176,8 @@ func TestNewerPermissions(t *testing.T) {
 	r.quiet()
 }
 
-// An app that is to move in a way that only a newer version knows is not moved by this one. It
-// fails over as ever.
-func TestUnknownTakeover(t *testing.T) {
+// An app with an unknown takeover mode is not taken over. It still fails over.
+func TestUnknownTakeoverModeMovesNoApp(t *testing.T) {
 	r := newRig(t, timeout(0), func(r *rig, _ *Config) { r.spec.Takeover = "overlap" })
 	p := r.standby(n3)
 	r.put(ownedBy(p, 4))

@@ -13,7 +13,7 @@ func restarts(n int, backoff time.Duration) rigOption {
 	return config(func(c *Config) { c.Apps[0].Restart = Restart{Max: n, Within: time.Minute, Backoff: backoff} })
 }
 
-func TestWriteRunning(t *testing.T) {
+func TestOwnerRecordsACompletedStart(t *testing.T) {
 	t.Run("start complete", func(t *testing.T) {
 		r := newRig(t)
 		r.put(free(4))
@@ -73,7 +73,7 @@ func TestWriteRunning(t *testing.T) {
 	})
 }
 
-// released is the value that A3 gives to a record whose app was told to stop.
+// released is the change that a release makes to the record after the app was told to stop.
 func released(rec *policy.AppRecord) {
 	rec.Owner = policy.Slot{Epoch: rec.Owner.Epoch, Nonce: rec.Owner.Nonce}
 	rec.From, rec.Since = n2, rigWall
@@ -96,9 +96,9 @@ func TestReleaseApp(t *testing.T) {
 			t.Error("stopped another run")
 		}
 		r.pass(time.Second)
-		r.noWrite() // not before it is confirmed gone
+		r.noWrite() // not before the app is confirmed gone
 		r.step(Exited{Run: run, Normal: true})
-		r.ok(r.wants(OpRelease, c, released)) // next stays
+		r.ok(r.wants(OpRelease, c, released)) // Next is unchanged
 		r.pass(time.Second)
 		r.quiet()
 	})
@@ -220,7 +220,7 @@ func TestReleaseApp(t *testing.T) {
 		c := r.edit(func(rec *policy.AppRecord) { rec.First = policy.FirstGo })
 		r.refuse(w)
 		r.reread()
-		r.wants(OpRelease, c, exited) // want and first stay
+		r.wants(OpRelease, c, exited) // Want and First are unchanged
 	})
 	t.Run("first start fails: stopped (A-22)", func(t *testing.T) {
 		r := newRig(t)
@@ -241,14 +241,14 @@ func TestReleaseApp(t *testing.T) {
 		r := newRig(t)
 		r.put(policy.AppRecord{App: theApp, Want: policy.WantRun, First: policy.FirstGo, High: 4})
 		r.call(VerbStart)
-		r.ok(r.write(OpClaim)) // cleared first
+		r.ok(r.write(OpClaim)) // the claim clears First
 		c := r.records[policy.AppKey(theApp)]
 		s := r.start()
 		a := r.m.appOf[theApp]
 		if !a.firstAttempt {
 			t.Fatal("not remembered that it cleared first")
 		}
-		// The own claim is read back under another nonce: an older one landed.
+		// The record shows this node's claim with another nonce: an older write was applied.
 		r.edit(func(rec *policy.AppRecord) { rec.Owner.Nonce, rec.High = "landed", c.App.High })
 		r.killed()
 		r.step(StartFailed{Run: s.Run, Reason: "killed"})
@@ -284,7 +284,7 @@ func TestReleaseApp(t *testing.T) {
 		c := r.edit(func(rec *policy.AppRecord) { rec.Next = p.slot(0) })
 		r.refuse(w)
 		r.reread()
-		r.wants(OpRelease, c, exited) // the reserver goes on
+		r.wants(OpRelease, c, exited) // the node in Next continues
 	})
 }
 
@@ -293,7 +293,7 @@ func TestClearDeadNext(t *testing.T) {
 		r := newRig(t)
 		run, _ := r.owns()
 		p := r.join(n1)
-		p.ends(policy.SessionExpired) // its ask lands after its end
+		p.ends(policy.SessionExpired) // its takeover request is applied after its session ended
 		c := r.edit(func(rec *policy.AppRecord) { rec.Next = p.slot(0) })
 		w := r.wants(OpClearDead, c, func(rec *policy.AppRecord) { rec.Next = policy.Slot{} })
 		r.unheard = true
@@ -322,7 +322,7 @@ func TestClearDeadNext(t *testing.T) {
 		r.ok(r.write(OpClearDead))
 		r.step(Exited{Run: run, Normal: true})
 		r.ok(r.write(OpRelease)) // stopped for n1: released all the same
-		r.write(OpClaim)         // the best claims, the old owner included
+		r.write(OpClaim)         // the best node claims, even if it is the old owner
 	})
 	t.Run("not by others", func(t *testing.T) {
 		r := newRig(t)
@@ -364,7 +364,7 @@ func TestRestartUnderOneClaim(t *testing.T) {
 		p := r.standby(n1)
 		r.step(Exited{Run: run, Reason: "crash"})
 		c := r.edit(func(rec *policy.AppRecord) { rec.Next = p.slot(0) })
-		r.wants(OpRelease, c, exited) // want stays: next claims
+		r.wants(OpRelease, c, exited) // Want is unchanged: the node in Next claims
 		r.pass(10 * time.Second)
 		r.noStart()
 	})

@@ -8,7 +8,7 @@ import (
 	"github.com/regent/regent/policy/node"
 )
 
-// peer is another node, as far as one machine can see it: beats and a cell.
+// peer is another node as the machine sees it: heartbeats and a session record.
 type peer struct {
 	r       *rig
 	name    node.Name
@@ -24,9 +24,9 @@ type peer struct {
 	memory  bool
 	vouches bool
 	view    policy.Identity
-	silent  bool // neither beats nor renews
+	silent  bool // sends neither heartbeats nor renewals
 	mute    bool // renews only
-	stuck   bool // beats only
+	stuck   bool // sends only heartbeats
 }
 
 // join brings a node up that has not started the app.
@@ -59,7 +59,7 @@ func (r *rig) stranger(n node.Name) *peer {
 	return p
 }
 
-// register stores a live session and tells of it.
+// register stores a live session and sends a heartbeat.
 func (p *peer) register(session string) {
 	p.r.t.Helper()
 	p.session, p.silent, p.phase = policy.Session(session), false, PhaseUp
@@ -86,14 +86,14 @@ func (p *peer) speak() {
 	p.r.step(Heard{Heartbeat: b})
 }
 
-// says changes what it says of the app.
+// says changes what the peer's heartbeats say about the app.
 func (p *peer) says(change func(*AppHeartbeat)) {
 	p.r.t.Helper()
 	change(&p.app)
 	p.speak()
 }
 
-// live is what a living node does as time passes.
+// live sends the peer's regular heartbeats and renewals.
 func (p *peer) live() {
 	p.r.t.Helper()
 	if p.silent || p.r.exit != nil {
@@ -107,7 +107,7 @@ func (p *peer) live() {
 	}
 }
 
-// ends shows that its session is over; the node says no more.
+// ends marks the peer's session as ended, and makes the peer silent.
 func (p *peer) ends(state policy.SessionState) {
 	p.r.t.Helper()
 	p.silent = true
@@ -115,7 +115,7 @@ func (p *peer) ends(state policy.SessionState) {
 	p.rev = p.r.putNode(p.rec).Rev
 }
 
-// returns begins another life.
+// returns restarts the peer as a new process.
 func (p *peer) returns() {
 	p.r.t.Helper()
 	p.agent += "'"
@@ -123,14 +123,14 @@ func (p *peer) returns() {
 	p.register(string(p.session) + "'")
 }
 
-// suspected lets it fall silent for so long that it is suspected.
+// suspected keeps the peer silent until the machine suspects it.
 func (p *peer) suspected() {
 	p.r.t.Helper()
 	p.silent = true
 	p.r.step(Disconnected{Node: p.name})
 }
 
-// slot is a right of this node's session.
+// slot returns a Slot for the peer's session.
 func (p *peer) slot(epoch policy.Epoch) policy.Slot {
 	return policy.Slot{Node: p.name, Session: cmp.Or(p.session, "unseen"), SRev: p.rev, Nonce: policy.Nonce("claim-" + string(p.name)), Epoch: epoch}
 }
@@ -148,8 +148,8 @@ func ownedBy(p *peer, epoch policy.Epoch) policy.AppRecord {
 	}
 }
 
-// follow makes the machine a standby of n1, which runs the app but is no
-// candidate itself: what becomes free is for n2.
+// follow makes the machine a standby. n1 runs the app but is no candidate, so n2 gets the app when it is
+// free.
 func (r *rig) follow() *peer {
 	r.t.Helper()
 	p := r.join(n1)

@@ -9,9 +9,9 @@ import (
 	"github.com/regent/regent/policy/status"
 )
 
-// What a node does with what it reads (docs/dev/protocol.md).
+// How the owner reacts to changes of the app's record (docs/dev/protocol.md).
 
-func TestOwnerReads(t *testing.T) {
+func TestOwnerReactsToRecordChanges(t *testing.T) {
 	t.Run("another owner: kill, forget", func(t *testing.T) {
 		r := newRig(t)
 		run, _ := r.owns()
@@ -31,7 +31,7 @@ func TestOwnerReads(t *testing.T) {
 			t.Error("killed another run")
 		}
 		r.pass(time.Second)
-		r.noWrite() // it is alive still
+		r.noWrite() // the instance is still alive
 		r.step(Exited{Run: run})
 		if w := r.write(OpClaim); w.Write.Record.App.Owner.Epoch != 7 {
 			t.Errorf("A1 = %+v", w.Write)
@@ -61,7 +61,7 @@ func TestOwnerReads(t *testing.T) {
 			}
 			r.noWrite()
 			r.step(Exited{Run: run, Normal: true})
-			r.wants(OpRelease, c, exited) // want and first stay
+			r.wants(OpRelease, c, exited) // Want and First are unchanged
 		})
 	}
 	t.Run("exclusive, asked while it starts: the start is given up", func(t *testing.T) {
@@ -92,7 +92,7 @@ func TestOwnerReads(t *testing.T) {
 	})
 }
 
-func TestReserverReads(t *testing.T) {
+func TestNextOwnerReactsToRecordChanges(t *testing.T) {
 	asked := func(r *rig) *peer {
 		r.t.Helper()
 		p, _ := r.worseOwner()
@@ -141,7 +141,7 @@ func TestReserverReads(t *testing.T) {
 	})
 }
 
-func TestClaimOrder(t *testing.T) {
+func TestWhichNodeClaimsFirst(t *testing.T) {
 	t.Run("a live next first", func(t *testing.T) {
 		r := newRig(t)
 		r.follow()
@@ -172,7 +172,7 @@ func TestClaimOrder(t *testing.T) {
 		r.fenceNow()
 		r.killed()
 		r.writes = nil
-		r.standby(n1) // better, and there
+		r.standby(n1) // better, and up
 		r.step(Exited{Run: run})
 		r.ok(r.write(OpRegister))
 		r.wants(OpClaim, c, func(rec *policy.AppRecord) {
@@ -188,7 +188,7 @@ func TestClaimOrder(t *testing.T) {
 		r.put(free(4))
 		r.pass(time.Second)
 		r.quiet()
-		p.suspected() // gone: the next best
+		p.suspected() // down: the next best node claims
 		r.write(OpClaim)
 	})
 	t.Run("of equals the least weight, then the least name", func(t *testing.T) {
@@ -229,8 +229,8 @@ func TestClaimOrder(t *testing.T) {
 	}
 }
 
-func TestTimeout(t *testing.T) {
-	// n1 owns it, Timeout 5 s, and its death is proved at once when it comes.
+func TestFailoverWaitsForItsTimeout(t *testing.T) {
+	// n1 owns the app, with a failover timeout of 5 s. When n1 dies, the proof of death comes at once.
 	claimed := func(r *rig) bool { return len(r.writes) > 0 && r.writes[0].Op == OpClaim }
 	t.Run("from the first suspicion, not from the proof", func(t *testing.T) {
 		r := newRig(t)
@@ -329,8 +329,8 @@ func TestTimeout(t *testing.T) {
 	})
 }
 
-// what is told to start, or permitted, while its owner is gone is
-// started, not failed over.
+// If an app is started or permitted while its owner is down, that is a start and not a failover (A-32,
+//
 func TestStartOverADeadOwner(t *testing.T) {
 	starts := func(t *testing.T, r *rig) {
 		t.Helper()

@@ -28,11 +28,11 @@ type rig struct {
 	records map[policy.Key]policy.Record
 	peers   []*peer
 	ids     int
-	own     []policy.Revision // those of the machine's session
+	own     []policy.Revision // revisions of the machine's session record
 
 	ownDisk   bool // the test answers Remember
 	ownRenew  bool // the test answers renewals
-	unheard   bool // what the test stores is not viewed
+	unheard   bool // the mirror does not get what the test stores
 	writes    []Write
 	reads     []Read
 	disk      []Remember
@@ -127,7 +127,7 @@ func (r *rig) newID() string {
 
 func (r *rig) lease() policy.Lease { return r.m.cfg.Lease }
 
-// step tells one event, then ticks as long as the machine wants to go on.
+// step sends one input, then ticks as long as the machine is due.
 func (r *rig) step(ev Input) {
 	r.t.Helper()
 	r.perform(r.m.Step(r.now, ev))
@@ -193,7 +193,7 @@ func (r *rig) serve() {
 	r.perform(r.m.Step(r.now, r.change(cell)))
 }
 
-// pass lets time go by in small steps; the other nodes beat and renew.
+// pass advances the time in small steps. The other nodes send heartbeats and renewals.
 func (r *rig) pass(d time.Duration) {
 	r.t.Helper()
 	for end := r.now.Add(d); r.now < end; {
@@ -230,7 +230,7 @@ func (r *rig) change(c policy.Record) Viewed {
 	return Viewed{View: policy.View{Identity: bucketID, Seq: c.Rev, Records: []policy.Record{c}}}
 }
 
-// store puts a cell at the next revision and shows it, unless unheard.
+// store writes a record at the next revision. The mirror gets it unless r.unheard is set.
 func (r *rig) store(c policy.Record) policy.Record {
 	r.t.Helper()
 	r.rev++
@@ -269,7 +269,7 @@ func (r *rig) commit(w Write) policy.Record {
 	return c
 }
 
-// ok applies a write and acknowledges it; then the machine sees its echo.
+// ok applies a write, acknowledges it, and then sends it to the mirror.
 func (r *rig) ok(w Write) policy.Record {
 	r.t.Helper()
 	c := r.commit(w)
@@ -310,7 +310,7 @@ func (r *rig) reread() {
 
 // What the machine ordered.
 
-// write takes the one open write, which must be of this row.
+// write takes the one open write, which must have this Op.
 func (r *rig) write(op Op) Write {
 	r.t.Helper()
 	if len(r.writes) != 1 || r.writes[0].Op != op {
@@ -370,7 +370,7 @@ func (r *rig) one(what string, ids *[]RunID) RunID {
 	return id
 }
 
-// quiet: nothing is written, started, stopped or killed.
+// quiet checks that nothing is written, started, stopped or killed.
 func (r *rig) quiet() {
 	r.t.Helper()
 	r.noWrite()
@@ -415,7 +415,7 @@ func (r *rig) wants(op Op, old policy.Record, change func(*policy.AppRecord)) Wr
 		}
 	}
 	if op == OpClaim {
-		want.Spec = r.m.appOf[theApp].Spec.Version() // the owner is chosen by the specification that holds
+		want.Spec = r.m.appOf[theApp].Spec.Version() // the current specification chooses the owner
 	}
 	if len(want.Ended)+len(got.Ended) == 0 {
 		want.Ended, got.Ended = nil, nil
@@ -443,7 +443,7 @@ func ofType(t policy.RestartType) func(*Command) {
 	return func(c *Command) { c.Type = t }
 }
 
-// mySlot is what the own session writes into a slot.
+// mySlot returns a Slot for the machine's own session.
 func (r *rig) mySlot(epoch policy.Epoch, nonce policy.Nonce) policy.Slot {
 	s := r.m.slot()
 	s.Epoch, s.Nonce = epoch, nonce

@@ -8,10 +8,10 @@ import (
 	"github.com/regent/regent/policy"
 )
 
-// The nine rules of docs/dev/protocol.md; the eighth is in bucket_test.go, the
-// ninth in confirm_test.go.
+// These tests check the rules of docs/dev/protocol.md. bucket_test.go checks the trust in a bucket, and
+// confirm_test.go checks that an owner rereads its records.
 
-func TestSessionRule(t *testing.T) {
+func TestSessionNeedsAcknowledgedRenewals(t *testing.T) {
 	t.Run("the deadline counts from the sending", func(t *testing.T) {
 		r := newRig(t, manualRenew)
 		r.jump(r.lease().Renew)
@@ -30,7 +30,7 @@ func TestSessionRule(t *testing.T) {
 		deadline := r.m.session.deadline
 		r.jump(r.lease().Renew)
 		w := r.write(OpRenew)
-		r.store(r.commit(w)) // it is seen to have landed
+		r.store(r.commit(w)) // the mirror shows that the write was applied
 		r.unknown(w)
 		r.snapshot()
 		r.edit(func(rec *policy.AppRecord) { rec.Since = 1 })
@@ -77,7 +77,7 @@ func TestSessionRule(t *testing.T) {
 	})
 }
 
-func TestUnknownOutcomeRule(t *testing.T) {
+func TestUnansweredWritesAreResolved(t *testing.T) {
 	t.Run("an answer that follows an unknown one is no licence", func(t *testing.T) {
 		r := newRig(t)
 		w := r.claims()
@@ -184,7 +184,7 @@ func TestFenceRule(t *testing.T) {
 		r := newRig(t, manualRenew)
 		run, _ := r.owns()
 		for range 26 {
-			r.ahead += 100 * time.Millisecond // of which it was paused for 90
+			r.ahead += 100 * time.Millisecond // the host was paused for 90 ms of this time
 			r.now = r.now.Add(10 * time.Millisecond)
 			r.step(Tick{})
 		}
@@ -261,7 +261,7 @@ func TestFenceRule(t *testing.T) {
 	})
 }
 
-func TestObservationRule(t *testing.T) {
+func TestExpiryNeedsAFullLeaseWithoutChange(t *testing.T) {
 	t.Run("any change counts anew", func(t *testing.T) {
 		r := newRig(t)
 		p := r.stranger(n1)
@@ -314,7 +314,7 @@ func TestObservationRule(t *testing.T) {
 		r.pass(2900 * time.Millisecond)
 		r.noWrite() // there may have been renewals before that were not seen
 		r.pass(100 * time.Millisecond)
-		w := r.write(OpExpire) // by what was read before, at the revision that is there
+		w := r.write(OpExpire) // with the last readable value, at the current revision
 		if w.Write.Expect != r.records[policy.NodeKey(n1)].Rev || w.Write.Record.Node.Session != p.session {
 			t.Errorf("S3 = %+v", w.Write)
 		}
@@ -322,9 +322,9 @@ func TestObservationRule(t *testing.T) {
 	})
 }
 
-func TestExpiryRule(t *testing.T) {
-	// The row S3 is in member_test.go. An expiry that is not acknowledged has
-	// not happened, and nothing is decided on it.
+func TestUnacknowledgedExpiryDoesNotCount(t *testing.T) {
+	// The node acts on an expiry only after the store has acknowledged it. member_test.go checks the write
+	// itself.
 	r := newRig(t, timeout(0))
 	p := r.follow()
 	p.silent = true
@@ -422,7 +422,7 @@ func TestClaimRule(t *testing.T) {
 		r.step(Exited{Run: run, Reason: "exit 1"})
 		r.noStart()
 		r.unknown(w)
-		r.reread() // not there, and may yet land
+		r.reread() // the write is not applied yet, but may still be
 		r.noStart()
 		r.pass(100 * time.Millisecond)
 		again := r.write(OpClaim)

@@ -8,7 +8,7 @@ import (
 	"github.com/regent/regent/policy"
 )
 
-// former is a cell of n2 that another agent process wrote.
+// former returns a session record that another process of n2 wrote.
 func former(state policy.SessionState) policy.SessionRecord {
 	return policy.SessionRecord{
 		Node: n2, Session: "old", Agent: "old-agent", State: state, TTL: policy.Duration(3 * time.Second),
@@ -71,7 +71,7 @@ func TestRegisterSession(t *testing.T) {
 		}
 		r.writes = nil
 		r.pass(time.Second)
-		r.noWrite() // a process of its own may be alive
+		r.noWrite() // one of its app processes may be alive
 		r.step(Exited{Run: s.Run})
 		w := r.write(OpRegister)
 		if got := w.Write.Record.Node; got.Session == before || w.Write.Expect != r.records[policy.NodeKey(n2)].Rev {
@@ -145,13 +145,13 @@ func TestRegisterSession(t *testing.T) {
 		w := r.write(OpRegister)
 		r.unknown(w)
 		r.reread()
-		r.noWrite() // it may still land: not at once
+		r.noWrite() // no retry at once: the write may still be applied
 		r.pass(100 * time.Millisecond)
 		again := r.write(OpRegister)
 		if again.Write.Expect != 0 || again.Write.Record.Node.Session == w.Write.Record.Node.Session {
 			t.Errorf("S1 = %+v", again.Write)
 		}
-		r.commit(w) // the first lands after all, its answer is for nobody
+		r.commit(w) // the first write is applied after all; its answer is ignored
 		r.step(Wrote{Req: w.Req, Outcome: policy.OutcomeOK, Rev: r.rev})
 		if r.m.session.id != "" {
 			t.Error("a late acknowledgement made a session")

@@ -45,13 +45,13 @@ func (m *Machine) learnSpec(c policy.Record) {
 		return
 	}
 	if rec.Digest != s.current.Digest && rec.Same(&s.current) {
-		s.current.Digest, m.heartbeat.changed = rec.Digest, true // same content, another digest: use that of the record
+		s.current.Digest, m.heartbeat.changed = rec.Digest, true // same content, another digest: use the record's digest
 	}
 	m.noteChange(rec)
 }
 
 // decideSpec makes all nodes use one specification:
-//   - The first node writes that of its files.
+//   - The first node writes the specification from its files.
 //   - A node that joins with another one exits, unless joinApplied lets it in.
 //   - A node that has joined adopts whatever is applied.
 func (m *Machine) decideSpec() {
@@ -178,8 +178,8 @@ func (m *Machine) repairSpec() {
 	}
 }
 
-// liveNodeUses says who uses the record. used: a node that is up does. unheard: a node with a live
-// session may use it, but is not heard.
+// liveNodeUses reports whether a node that is up uses the record (used), and whether a silent node with
+// a live session may use it (unheard).
 func (m *Machine) liveNodeUses(rec *policy.SpecRecord) (used, unheard bool) {
 	for _, mb := range m.members {
 		switch {

@@ -9,10 +9,10 @@ import (
 	"github.com/regent/regent/policy/node"
 )
 
-// B-10: what was applied binds a node that comes with other files, whoever is
-// there. Voters alone bind only while somebody goes by them: the first that comes
-// puts its own in their place, and all else that was applied or loaded stays.
-func TestAppliedVoters(t *testing.T) {
+// An applied specification binds a node that boots with other files, even if no other node is up. But
+// its voters bind only while a live node uses them. Otherwise the first node to boot writes its own
+// voters, and keeps everything else that was applied or loaded (B-10).
+func TestVotersChangeOnlyIfNoLiveNodeUsesThem(t *testing.T) {
 	others := []node.Name{n1, n2, "n4@h"}
 	loaded := policy.Spec{App: "loaded", Takeover: policy.Exclusive, OnCrashLoop: policy.CrashStop, Groups: [][]node.Name{{n1}}}
 	boot := func(t *testing.T, timeout time.Duration) *rig {

@@ -22,7 +22,7 @@ type bootState int
 
 const (
 	bootNone       bootState = iota // there was none: only commands start the app here
-	bootDeferred                    // the specification lacks the app; it starts when one has it again
+	bootDeferred                    // the specification lacks the app; the app starts when it is added again
 	bootHolds                       // the app stays started here, even if a start fails or is given up
 	bootSuperseded                  // the app was stopped and started by hand since; the next node still tries after a failure
 )

@@ -268,8 +268,8 @@ func (m *Machine) newerStatus(a *app, s *status.App) {
 	}
 }
 
-// nodesWhere returns, sorted by name, the live nodes whose heartbeat about the app satisfies says.
-// It includes this node if here is true.
+// nodesWhere returns, sorted by name, the live nodes whose heartbeat about the app passes the filter.
+// The boolean says whether to include this node.
 func (m *Machine) nodesWhere(a *app, here bool, says func(AppHeartbeat) bool) (nodes []node.Name) {
 	if here {
 		nodes = append(nodes, m.cfg.Self)

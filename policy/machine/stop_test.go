@@ -12,7 +12,7 @@ func stoppedRecord(rec *policy.AppRecord) {
 	rec.Want, rec.First, rec.Next, rec.Since = policy.WantStopped, policy.FirstNone, policy.Slot{}, rigWall
 }
 
-func TestWriteStop(t *testing.T) {
+func TestStopIsWrittenToTheRecord(t *testing.T) {
 	t.Run("at a hidden node, also for all: it steps back and writes nothing", func(t *testing.T) {
 		r := bareRig(t, config(func(c *Config) { c.Hidden = true }))
 		r.snapshot()
@@ -53,7 +53,7 @@ func TestWriteStop(t *testing.T) {
 		r.owns()
 		p := r.standby(n1)
 		c := r.edit(func(rec *policy.AppRecord) { rec.Next = p.slot(0) })
-		r.call(VerbStop) // while it yields
+		r.call(VerbStop) // while the node hands the app over
 		r.wants(OpStopWant, c, stoppedRecord)
 	})
 	t.Run("at the owner while it starts", func(t *testing.T) {
@@ -137,7 +137,7 @@ func TestWriteStop(t *testing.T) {
 		r.reread()
 		r.pass(100 * time.Millisecond)
 		again := r.wants(OpStopWant, c, stoppedRecord)
-		r.store(r.commit(w)) // the first lands
+		r.store(r.commit(w)) // the first write is applied
 		r.refuse(again)
 		r.stopped()
 		r.pass(time.Second)
@@ -154,7 +154,7 @@ func startedFrom(first policy.First) func(*policy.AppRecord) {
 	}
 }
 
-func TestWriteStart(t *testing.T) {
+func TestStartIsWrittenToTheRecord(t *testing.T) {
 	stoppedAt := func(r *rig, owner policy.Slot) policy.Record {
 		rec := free(max(4, r.m.appOf[theApp].seen))
 		rec.Want, rec.Owner, rec.Error, rec.Pinned = policy.WantStopped, owner, "boom", true
@@ -169,7 +169,7 @@ func TestWriteStart(t *testing.T) {
 		r.call(VerbStart)
 		r.ok(r.wants(OpStartWant, c, startedFrom(policy.FirstWait)))
 		r.pass(10 * time.Second)
-		r.quiet() // n1 is there and was not told to start
+		r.quiet() // n1 is up and was not told to start
 		if st := r.m.Status().Apps[0]; st.State != status.AppWaiting || st.WaitingFor != n1 {
 			t.Errorf("status = %+v", st)
 		}
@@ -202,7 +202,7 @@ func TestWriteStart(t *testing.T) {
 		r.call(VerbStart)
 		r.ok(r.wants(OpStartWant, c, startedFrom(policy.FirstWait)))
 		r.pass(time.Second)
-		r.quiet() // and no ask: first is set
+		r.quiet() // no takeover request, because First is set
 	})
 	t.Run("wanted already: nothing written", func(t *testing.T) {
 		r := newRig(t)

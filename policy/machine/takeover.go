@@ -197,7 +197,7 @@ func (m *Machine) relist(a *app, s *policy.Spec) {
 	}
 }
 
-// ask enters this node as next in the record. Then this node may claim first when the app is free. It
+// ask writes this node into the record's Next. This node may then claim first when the app is free, but
 // has no right to the app yet.
 func (m *Machine) ask(a *app) {
 	next, command := a.rec.Next, a.take == takeCommand

@@ -27,7 +27,7 @@ func (r *rig) worseOwner() (*peer, policy.Record) {
 	return p, c
 }
 
-// told makes the machine ask by command: n1 runs the app.
+// told gives the machine a takeover command while n1 runs the app.
 func (r *rig) told() (*peer, policy.Record) {
 	r.t.Helper()
 	p := r.follow()
@@ -42,13 +42,13 @@ func (r *rig) asks(command bool) func(*policy.AppRecord) {
 	}
 }
 
-func TestAskHolds(t *testing.T) {
+func TestTakeoverIsRequestedWhenConditionsHold(t *testing.T) {
 	t.Run("better than the owner", func(t *testing.T) {
 		r := newRig(t)
 		_, c := r.worseOwner()
 		r.ok(r.wants(OpAsk, c, r.asks(false)))
 		r.pass(time.Second)
-		r.quiet() // an acknowledged ask is no right
+		r.quiet() // an acknowledged request gives no right to start
 	})
 	t.Run("told to, whatever the priority", func(t *testing.T) {
 		r := newRig(t)
@@ -97,7 +97,7 @@ func TestAskHolds(t *testing.T) {
 	})
 }
 
-func TestAskNeeds(t *testing.T) {
+func TestNoTakeoverRequestIfAConditionIsMissing(t *testing.T) {
 	for _, tc := range []struct {
 		name string
 		opts []rigOption
@@ -140,7 +140,7 @@ func TestAskNeeds(t *testing.T) {
 		r.quiet()
 		r.call(VerbPermit, permitted(false))
 		r.call(VerbPermit, permitted(true))
-		r.write(OpAsk) // an act of a person here: A-48
+		r.write(OpAsk) // a person gave a command on this node
 	})
 	t.Run("start in the mode never does not move it; a command does", func(t *testing.T) {
 		r := newRig(t, never4)
@@ -151,7 +151,7 @@ func TestAskNeeds(t *testing.T) {
 	})
 }
 
-func TestAskOutcome(t *testing.T) {
+func TestOutcomesOfATakeoverRequest(t *testing.T) {
 	t.Run("refused: decide again", func(t *testing.T) {
 		r := newRig(t)
 		p, _ := r.worseOwner()
@@ -176,7 +176,7 @@ func TestAskOutcome(t *testing.T) {
 	})
 }
 
-func TestClearOwnNext(t *testing.T) {
+func TestNodeWithdrawsItsTakeoverRequest(t *testing.T) {
 	cleared := func(rec *policy.AppRecord) { rec.Next = policy.Slot{} }
 	for _, tc := range []struct {
 		name string

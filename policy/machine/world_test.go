@@ -13,10 +13,9 @@ import (
 	"github.com/regent/regent/policy/status"
 )
 
-// world is everything around one machine, as hostile as its contract allows
-// and more: answers come late, twice, wrong or never, other nodes write what
-// they like, views and heartbeats arrive in any order and any number of times.
-// Only the store is honest: a compare-and-set is one, and OK means applied.
+// world is a hostile environment for one machine. Answers come late, twice, wrong or never. Other nodes
+// write anything. Views and heartbeats arrive in any order and any number of times. Only the store is
+// reliable: compare-and-set works, and OK means applied.
 type world struct {
 	t    testing.TB
 	pick func(n int) int // the next choice: 0 ≤ pick(n) < n
@@ -108,7 +107,7 @@ func (w *world) perform(actions []Action) {
 	}
 }
 
-// started checks the licence of a start.
+// started checks that the machine had the right to start the app.
 func (w *world) started(s StartApp) {
 	if slices.ContainsFunc(w.runs, func(r StartApp) bool { return r.App == s.App }) {
 		w.t.Fatalf("a second instance of %s: %+v", s.App, s)
@@ -164,8 +163,7 @@ func (w *world) turnTime() {
 	w.step(Tick{})
 }
 
-// turnWrite answers a write: with the truth, or with nothing although it was
-// applied, or not, or with both.
+// turnWrite handles a write. It may be lost, applied without an answer, or answered once or twice.
 func (w *world) turnWrite() {
 	a, ok := take(w, &w.writes)
 	if !ok {
@@ -186,7 +184,7 @@ func (w *world) turnWrite() {
 		return
 	}
 	c := w.put(a.Write.Record)
-	if a.Op == OpReassert { // by an owner: to read it there is as good as the answer
+	if a.Op == OpReassert { // for this write, reading the record counts as an acknowledgement
 		w.ack(c.App)
 	}
 	if fate == 2 { // applied and unanswered
@@ -202,7 +200,7 @@ func (w *world) turnWrite() {
 	}
 }
 
-// ack notes that the newest epoch of the record may be started with.
+// ack notes that the app may start under the record's newest epoch.
 func (w *world) ack(rec *policy.AppRecord) {
 	if w.acked[rec.App] == nil {
 		w.acked[rec.App] = map[policy.Epoch]bool{}
@@ -210,8 +208,7 @@ func (w *world) ack(rec *policy.AppRecord) {
 	w.acked[rec.App][rec.Owner.Epoch] = true
 }
 
-// turnMail delivers anything that is under way, and perhaps keeps it for
-// another time.
+// turnMail delivers a random pending input, and may keep it to deliver it again.
 func (w *world) turnMail() {
 	if ev, ok := take(w, &w.mail); ok {
 		if w.pick(3) == 0 {
@@ -269,7 +266,7 @@ func (w *world) turnCommand() {
 	w.step(c)
 }
 
-// spec is any specification of an app.
+// spec returns a random specification of an app.
 func (w *world) spec(a policy.App) policy.Spec {
 	mode := policy.Exclusive
 	if a == "never" {
@@ -294,7 +291,7 @@ func (w *world) specification() *policy.SpecRecord {
 	return rec
 }
 
-// turnShared writes what needs no right.
+// turnShared writes a record that any node may write.
 func (w *world) turnShared() {
 	app := worldApps[w.pick(len(worldApps))]
 	switch w.pick(4) {
@@ -407,8 +404,8 @@ func (w *world) turnOdd() {
 // turnsMax bounds one run of the fuzzer.
 const turnsMax = 400
 
-// FuzzMachine: whatever happens, the machine does not panic, comes to rest at
-// every instant, keeps its invariants, and starts only what it may.
+// FuzzMachine checks that the machine never panics or spins, keeps its invariants, and starts no app
+// without the right to do so.
 func FuzzMachine(f *testing.F) {
 	for seed := range byte(16) {
 		script := make([]byte, 1500)

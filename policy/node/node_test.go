@@ -45,7 +45,7 @@ func TestParseRefuses(t *testing.T) {
 	}
 }
 
-// Token is what subjects and keys are made of: one token, one spelling.
+// Subjects and keys consist of tokens, so each name must have exactly one token.
 func TestTokenRoundTrip(t *testing.T) {
 	if got := Token("node1@lxw"); got != "node1=40lxw" {
 		t.Errorf("node1@lxw is %s", got)

@@ -21,7 +21,7 @@ func watching(groups ...int) *Warden[int] {
 	return v
 }
 
-func TestAgentIsKilledFirst(t *testing.T) {
+func TestNodeProcessIsKilledFirst(t *testing.T) {
 	v := watching(7, 8)
 	v.Gone(7)
 	want := []Target[int]{{Agent: true}, {Group: 8}}
@@ -76,7 +76,7 @@ func TestVerdicts(t *testing.T) {
 	}
 }
 
-// Row S4: the write ends only the watched run, and only at the revision that was read.
+// A proof of death ends only the watched node process, and only at the revision that was read.
 func TestMarkDead(t *testing.T) {
 	cell := func(agent policy.Nonce, s policy.SessionState) policy.Record {
 		return policy.Record{Key: policy.NodeKey("n@h"), Rev: 9, Node: &policy.SessionRecord{Node: "n@h", Session: "s", Agent: agent, State: s, Seq: 4}}

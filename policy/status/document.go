@@ -175,7 +175,7 @@ type App struct {
 	Candidates []Candidate        `json:"candidates,omitempty"` // one per node of its list
 }
 
-// Local reports whether a is not distributed: it runs on every node where it is started.
+// Local reports whether the app is not distributed: it runs on every node where it is started.
 func (a *App) Local() bool { return len(a.Nodes) == 0 }
 
 func (a *App) clone() App {

@@ -9,8 +9,8 @@ import (
 	"github.com/regent/regent/policy/audit"
 )
 
-// The last move is what was noticed about the owner before, the claim, and what
-// followed; neither the former moves nor other apps' and nodes' business.
+// The last move consists of events about the previous owner, the claim, and what followed. Earlier moves
+// and events about other apps and nodes are left out.
 func TestLastMove(t *testing.T) {
 	at := time.Date(2026, 1, 2, 15, 4, 5, 0, time.UTC)
 	ms := func(n int) time.Time { return at.Add(time.Duration(n) * time.Millisecond) }

@@ -41,7 +41,7 @@ type WhyMoment struct {
 	Text  string        `json:"text"`
 }
 
-// Explain says why app a runs where it does, or why it does not run.
+// Explain says why the app runs where it does, or why it does not run.
 func (d *Document) Explain(a *App) Why {
 	w := Why{Schema: Schema, App: a.Name, Now: a.sentence(), Rule: a.rule(d), Candidates: []WhyNode{}, History: []WhyMoment{}}
 	for _, c := range a.Candidates {

@@ -23,7 +23,7 @@ type situation struct {
 	lines  []string
 }
 
-// situations reads what the machines of ../../tests/machinetest/testdata/why say.
+// situations reads the golden files in ../../tests/machinetest/testdata/why.
 func situations(t *testing.T) (all []situation) {
 	t.Helper()
 	files, err := filepath.Glob("../../tests/machinetest/testdata/why/*.txt")

@@ -41,7 +41,7 @@ func constants(t *testing.T, typeName string) []string {
 	return out
 }
 
-// Every cause and every standing that the machine can tell has its own words.
+// Every Cause and every Standing has its own text.
 func TestEveryReasonHasWords(t *testing.T) {
 	said := map[string]string{}
 	tell := func(what, text string) {
@@ -63,8 +63,8 @@ func TestEveryReasonHasWords(t *testing.T) {
 	}
 }
 
-// What is so now is one sentence.
-func TestSentence(t *testing.T) {
+// One sentence describes the app's current state.
+func TestAppStateIsOneSentence(t *testing.T) {
 	for _, c := range []struct {
 		app  status.App
 		want string

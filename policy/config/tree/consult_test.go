@@ -15,9 +15,8 @@ import (
 	"time"
 )
 
-// dump prints what file:consult says of each file named in the environment,
-// one line a file: "error", or the terms in a form without quotes, escapes or
-// choices, so that both sides can produce it.
+// dump is an Erlang program. It runs file:consult on each file named in the environment, and prints one
+// line for each: "error", or the terms in a canonical form that Go can produce too.
 const dump = `
 dump(T) when is_atom(T) -> ["a(", chars(atom_to_list(T)), ")"];
 dump(T) when is_integer(T) -> ["i", integer_to_list(T)];

@@ -10,7 +10,6 @@ import (
 	"unicode/utf8"
 )
 
-// erlangToken is a token of Erlang.
 type erlangToken struct {
 	at   Position
 	kind string // one of the constants below, or the punctuation itself
@@ -237,7 +236,7 @@ func (s *scanner) tripleQuoted(quotes string) string {
 	return strings.TrimSuffix(strings.Join(lines, "\n"), "\r")
 }
 
-// quoted reads up to the closing quote. what names the token in errors.
+// quoted reads up to the closing quote. The last parameter is the token's name, for errors.
 func (s *scanner) quoted(quote, what string) string {
 	var b strings.Builder
 	for !s.skip(quote) {

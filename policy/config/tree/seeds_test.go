@@ -1,7 +1,7 @@
 package tree
 
-// seeds are sources that file:consult accepts. TestConsult compares each with
-// the real one, FuzzParse starts from them.
+// seeds are sources that file:consult accepts. TestConsult compares our results with Erlang's. FuzzParse
+// uses them as its seeds.
 var seeds = []string{
 	"",
 	"% nothing\n",
@@ -42,6 +42,5 @@ var refused = []string{
 	"fun a/1.", "fun a:b.", "\xff.", "\"\xff\".", "{a;b}.", "a..", "[a b].", "{a}}.", "(1.", "()", "<<1:a>>.", "?A.", "12ab.",
 }
 
-// stricter are sources that Erlang accepts and we refuse on purpose: each is
-// an error that says so.
+// stricter are sources that Erlang accepts and we refuse on purpose.
 var stricter = []string{"<<1:4>>.", "<<1.5/float>>.", "<<1:8/unit:2>>."}

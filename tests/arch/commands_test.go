@@ -8,8 +8,7 @@ import (
 	"testing"
 )
 
-// ranBy says which test runs the commands in the blocks of a page. A page with commands must have
-// an entry here.
+// ranBy maps each page to the test that runs its commands. Every page with commands needs an entry.
 var ranBy = map[string]string{
 	"README.md":                   ".ci/run",
 	"docs/erlang/README.md":       "TestTypedCommands in tests/integration",
@@ -49,9 +48,9 @@ var (
 	goTest    = regexp.MustCompile(`^go test (\./\S+)(?:.*-run '?(\w+))?`)
 )
 
-// TestTypedLinesAreRun: each command on a page must be run by a test, or have a reason in notRun.
-// Otherwise nobody would notice that a command no longer works.
-func TestTypedLinesAreRun(t *testing.T) {
+// TestDocumentedCommandsAreRunByTests: each command on a page must be run by a test, or have a
+// reason in notRun. Otherwise nobody would notice that a command no longer works.
+func TestDocumentedCommandsAreRunByTests(t *testing.T) {
 	ci, err := os.ReadFile("../../.ci/run")
 	if err != nil {
 		t.Fatal(err)
@@ -75,7 +74,7 @@ func TestTypedLinesAreRun(t *testing.T) {
 	}
 }
 
-// unrun returns why nothing runs a line, or "" if something does.
+// unrun returns a complaint if no test or CI job runs the command line, and "" otherwise.
 func unrun(page, line, ci string) string {
 	for excused := range notRun {
 		if strings.HasPrefix(line, excused+" ") || line == excused {
@@ -111,8 +110,8 @@ func missingTest(dir, name string) string {
 	return "no test " + name
 }
 
-// TestUnrunLinesAreNoticed checks that unrun finds lines that nothing runs.
-func TestUnrunLinesAreNoticed(t *testing.T) {
+// TestUntestedCommandsAreNoticed checks that unrun finds lines that nothing runs.
+func TestUntestedCommandsAreNoticed(t *testing.T) {
 	for line, page := range map[string]string{
 		"regent status": "docs/new.md", "make nonsense": "README.md",
 		"go test ./tests/nowhere": "docs/dev/testing.md", "go test ./tests/sim -run TestNothing": "docs/dev/testing.md",

@@ -159,8 +159,9 @@ func textOf(lit *ast.CompositeLit, field string) []string {
 	return nil
 }
 
-// TestRowsDocumented checks that every transition of the protocol has a row in docs/dev/protocol.md.
-func TestRowsDocumented(t *testing.T) {
+// TestProtocolTransitionsDocumented checks that every transition of the protocol has a row in
+// docs/dev/protocol.md.
+func TestProtocolTransitionsDocumented(t *testing.T) {
 	ops := constants(t, "policy/machine", "Op", "")
 	text := read(t, protocol)
 	for name, op := range ops {
@@ -274,9 +275,9 @@ func number(s string) int {
 	return n
 }
 
-// TestSentinelsDocumented checks that every exported error has a comment that says when it is
+// TestExportedErrorsDocumented checks that every exported error has a comment that says when it is
 // returned. The errors of the Go API must be in docs/embed/README.md.
-func TestSentinelsDocumented(t *testing.T) {
+func TestExportedErrorsDocumented(t *testing.T) {
 	var api []string
 	for _, f := range loaded(t).files {
 		if f.test {

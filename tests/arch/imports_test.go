@@ -57,7 +57,7 @@ func matchesAny(patterns []string, path string) bool {
 	return slices.ContainsFunc(patterns, func(p string) bool { return matches(p, path) })
 }
 
-// folderOf returns the row of a package, or nil.
+// folderOf returns the entry of folders that covers pkg, or nil.
 func folderOf(pkg string) *folder {
 	var best *folder
 	for i := range folders {
@@ -103,8 +103,8 @@ func refusal(pkg, imported string) string {
 	return "the library is not in the list"
 }
 
-// TestImports checks that every import of the program follows the layout.
-func TestImports(t *testing.T) {
+// TestImportsFollowTheLayout checks that every import of the program follows the layout.
+func TestImportsFollowTheLayout(t *testing.T) {
 	found := map[string]bool{}
 	for _, f := range loaded(t).files {
 		if f.test || matches("tests/...", f.pkg) || matches("examples/...", f.pkg) {
@@ -159,8 +159,8 @@ func TestLayoutPointsOneWay(t *testing.T) {
 	}
 }
 
-// TestImportsHasTeeth checks that refusal finds forbidden imports.
-func TestImportsHasTeeth(t *testing.T) {
+// TestForbiddenImportsAreDetected checks that refusal finds forbidden imports.
+func TestForbiddenImportsAreDetected(t *testing.T) {
 	for _, c := range []struct{ pkg, imported string }{
 		{"policy", module + "/bus"},
 		{"policy/machine", module + "/kv"},

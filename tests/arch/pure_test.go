@@ -33,8 +33,8 @@ func purePackages(t *testing.T) (found []string) {
 	return found
 }
 
-// pureMay are the packages that pure ones may import. Packages such as sync, context, os, net, log
-// and math/rand are not allowed.
+// pureMay lists what pure packages may import. It leaves out sync, context, os, net, log, math/rand
+// and the like.
 var pureMay = []string{
 	"bytes", "cmp", "crypto/sha256", "encoding/binary", "encoding/hex", "encoding/json", "errors", "fmt",
 	"io/fs", // only for its errors; a function reads the files
@@ -42,16 +42,16 @@ var pureMay = []string{
 	"github.com/goccy/go-yaml/lexer", "github.com/goccy/go-yaml/token",
 }
 
-// forbidden are functions in those packages that are not pure.
+// forbidden lists the impure functions of the packages in pureMay.
 var forbidden = map[string][]string{
 	"time": {"Now", "Since", "Until", "Sleep", "After", "AfterFunc", "NewTimer", "NewTicker", "Tick", "Local", "LoadLocation"},
 	"fmt":  {"Print", "Printf", "Println", "Scan", "Scanf", "Scanln"},
 	"maps": {"Keys", "Values", "All", "DeleteFunc"}, // allowed inside slices.Sorted; see sortedAtOnce
 }
 
-// TestPure checks the pure packages. They may have no forbidden import, goroutine, channel or
-// clock. They may not depend on the order of a map, or change a package variable.
-func TestPure(t *testing.T) {
+// TestPolicyPackagesArePure checks the pure packages. They may have no forbidden import, goroutine,
+// channel or clock. They may not depend on the order of a map, or change a package variable.
+func TestPolicyPackagesArePure(t *testing.T) {
 	r := loaded(t)
 	imp := exportData(t, r.fset)
 	for _, pkg := range purePackages(t) {
@@ -102,8 +102,9 @@ var exportFiles = sync.OnceValues(func() (map[string]string, error) {
 	return exports, err
 })
 
-// TestPurityHasTeeth checks that purity finds forbidden code and accepts the allowed form of it.
-func TestPurityHasTeeth(t *testing.T) {
+// TestImpureCodeIsDetected checks that purity finds forbidden code and accepts the allowed form of
+// it.
+func TestImpureCodeIsDetected(t *testing.T) {
 	fset := token.NewFileSet()
 	imp := exportData(t, fset)
 	for _, c := range []struct{ body, want string }{
@@ -142,7 +143,7 @@ func newInfo() *types.Info {
 	return &types.Info{Types: map[ast.Expr]types.TypeAndValue{}, Uses: map[*ast.Ident]types.Object{}, Defs: map[*ast.Ident]types.Object{}}
 }
 
-// purity checks syntax trees.
+// purity looks for impure code in syntax trees.
 type purity struct {
 	info   *types.Info
 	report func(n ast.Node, what string)

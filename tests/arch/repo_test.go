@@ -62,7 +62,7 @@ func loaded(t *testing.T) *repo {
 // notOurs are directories without source code of the project.
 var notOurs = []string{".git", "bin", "testdata"}
 
-// walk calls each for all files of the module whose names end in suffix.
+// walk calls the function each for every file of the module whose name ends in suffix.
 func walk(suffix string, each func(name string, src []byte) error) error {
 	return filepath.WalkDir(root, func(p string, d fs.DirEntry, err error) error {
 		switch {

@@ -9,7 +9,7 @@ import (
 	"github.com/regent/regent/policy/config"
 )
 
-// notConfiguration comes before a block of Erlang or YAML that is no configuration.
+// notConfiguration marks the next Erlang or YAML block in a document as not being a configuration.
 const notConfiguration = "<!-- not a configuration -->"
 
 // block matches a fenced block with its language, and the line before it.

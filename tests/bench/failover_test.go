@@ -50,7 +50,6 @@ func TestFailover(t *testing.T) {
 	}
 }
 
-// kind is the kind of an app.
 type kind int
 
 const (

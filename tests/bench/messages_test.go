@@ -118,7 +118,7 @@ func mallocs() uint64 {
 	return s.Mallocs
 }
 
-// stream measures one-way messages, from the first until all have arrived.
+// stream measures the time from sending the first one-way message until all have arrived.
 func stream(t *testing.T, way string, size, n int, send func() error, arrived func() error) measured {
 	t.Helper()
 	before, begin := mallocs(), time.Now()

@@ -18,11 +18,12 @@ func TestMain(m *testing.M) {
 	os.Exit(m.Run())
 }
 
-// refilled is the pause between two starts. In this time the next waiting process gets ready.
+// refilled is the pause between two starts. It lets the node prepare a spare process for the next
+// command.
 const refilled = 500 * time.Millisecond
 
 // commandStarts measures the time from a node's decision to start a command until the command is
-// executed. ready says whether a process waits for the command.
+// executed. If ready is true, a spare process is already waiting to run the command.
 func commandStarts(t *testing.T, n int, ready bool) (times []time.Duration) {
 	t.Helper()
 	groups, err := samehost.CreateGroups(t.TempDir()+"/groups", "life")

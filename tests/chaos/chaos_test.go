@@ -8,7 +8,7 @@ import (
 	"time"
 )
 
-// TestChaos runs the rows of faults and prints the measured results.
+// TestChaos applies each kind of fault (a row) to a cluster and prints the measured results.
 func TestChaos(t *testing.T) {
 	if *suite == "" && *only == "" {
 		t.Skip("SKIPPED: breaks clusters for minutes, as root: make chaos, make chaos-short")

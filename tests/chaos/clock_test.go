@@ -10,11 +10,11 @@ import (
 	"strings"
 )
 
-// shiftVariable names a file with the error of the process's date, in seconds.
+// shiftVariable names a file that says by how many seconds the process's wall clock is shifted.
 const shiftVariable = "REGENT_TEST_SHIFT"
 
-// shiftedClock is an extra file for Go's package time. It reads the error of the wall clock from a
-// file again and again. Monotonic clocks stay right, as on a machine whose date is changed.
+// shiftedClock is an extra file for Go's package time. It shifts the wall clock by an offset that
+// it keeps reading from a file. Monotonic clocks stay right, as on a machine whose date is changed.
 const shiftedClock = `package time
 
 import (

@@ -63,7 +63,7 @@ type plan struct {
 	wired  bool
 	yaml   func(app func(keys string) string) string // makes the configuration; app makes the entry of one app
 	apps   []string
-	lease  map[int]string          // of single nodes that differ from the others
+	lease  map[int]string          // by node, for nodes with a lease of their own
 	adjust func(*member)           // called before the node's directories are used
 	before func(*cluster, *member) // called once before the node's first boot
 }
@@ -377,8 +377,8 @@ func (c *cluster) index(name string) int {
 	return slices.IndexFunc(c.nodes[1:], func(m *member) bool { return m.name == name }) + 1
 }
 
-// led makes the server of node by the leader of the store, or makes another one the leader if want
-// is false.
+// led moves the leadership of the store: to the given node if want is true, and away from that node
+// otherwise.
 func (c *cluster) led(by int, want bool) {
 	c.t.Helper()
 	name, other := nodeName(by), nodeName(by%3+1)

@@ -13,7 +13,7 @@ import (
 	"time"
 )
 
-// apply replaces the whole table, so there is never half a partition.
+// apply replaces the whole nft table at once, so a partition is never half applied.
 func (w *network) apply() error {
 	var b strings.Builder
 	b.WriteString("table bridge faults\ndelete table bridge faults\ntable bridge faults { chain f { type filter hook forward priority 0; policy accept;\n")

@@ -11,8 +11,8 @@ import (
 	"github.com/regent/regent/tests/chaos/trace"
 )
 
-// lag measures the machine, not regent: how late a thread gets CPU time, and how long the disk
-// needs to sync a small file. On a machine that stands still, nodes rightly lose their leases.
+// lag measures stalls of the test machine: how late a thread gets CPU time, and how long the disk
+// needs to sync a small file. A lease that is lost during a stall is not regent's fault.
 type lag struct {
 	stop chan struct{}
 	done sync.WaitGroup

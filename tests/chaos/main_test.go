@@ -120,7 +120,7 @@ func able() error {
 // promises shorter times.
 const patience = 60 * time.Second
 
-// until checks ok again and again.
+// until polls until ok returns true.
 func until(t testing.TB, what string, ok func() bool) {
 	t.Helper()
 	for deadline := time.Now().Add(patience); !ok(); time.Sleep(5 * time.Millisecond) {

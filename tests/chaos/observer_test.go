@@ -176,7 +176,7 @@ func (o *observer) add(key string, rev uint64, at time.Time, value []byte) {
 	}
 }
 
-// another says that the bucket is a new one, with new revisions.
+// another tells the observer that the bucket was replaced, so revision numbers start again.
 func (o *observer) another() {
 	o.mu.Lock()
 	defer o.mu.Unlock()

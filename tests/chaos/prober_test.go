@@ -82,8 +82,8 @@ func (p *prober) end() {
 	})
 }
 
-// history ends all probers. Each does one more operation, which reads the present value. So a value
-// that was applied does not stay unseen.
+// history stops all probers and returns their operations. Each prober first does one more
+// operation, which reads the current value. This reveals whether the last write was applied.
 func history(probers []*prober) (ops []trace.Op) {
 	for _, p := range probers {
 		p.stop()

@@ -59,7 +59,8 @@ func slowDisks(fsync time.Duration) plan {
 
 var leaseHint = regexp.MustCompile(`set lease: (\w+) on all nodes`)
 
-// askedLease first starts node1 alone with the default lease. All nodes get the lease that it asks for.
+// askedLease first starts node1 alone with the default lease. It then gives all nodes the lease
+// that node1 asks for.
 func askedLease(p plan) plan {
 	before := p.before
 	p.lease = map[int]string{}
@@ -88,7 +89,8 @@ func askedLease(p plan) plan {
 	return p
 }
 
-// holds kills the leader of the store and starts it again. Only its own app may stop.
+// holds kills the node that leads the store and starts it again. Only the app on that node may
+// stop.
 func (r *run) holds(fsync time.Duration) {
 	r.t.Helper()
 	begun := time.Now()

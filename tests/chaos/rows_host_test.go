@@ -20,7 +20,8 @@ func repeats() int {
 	return 2
 }
 
-// hostRows lose the host of the owner. In some rows its server also leads the store.
+// hostRows returns the faults that take down the whole host of the app's owner. In some rows, that
+// host also leads the store.
 func hostRows() []row {
 	cutOff := func(r *run, m *member) { r.must(r.net.isolate(m.host.i)) }
 	frozen := func(r *run, m *member) { r.must(m.host.freeze(true)) }
@@ -34,7 +35,8 @@ func hostRows() []row {
 	}
 }
 
-// loses measures one kind of loss several times. back ends the fault.
+// loses takes the owner's host down several times and measures each failover. The function back
+// ends the fault.
 func (r *run) loses(led bool, fault func(*run, *member), back func(*member)) {
 	r.t.Helper()
 	for range repeats() {
@@ -51,7 +53,7 @@ func (r *run) loses(led bool, fault func(*run, *member), back func(*member)) {
 	r.explain()
 }
 
-// explain notes where the time between a loss and the new start went, by the records.
+// explain uses the records to break down the time between the loss of a host and the new start.
 func (r *run) explain() {
 	h := r.history()
 	var renewal, expiry, claim, start []time.Duration
@@ -86,7 +88,7 @@ func (r *run) thawed(m *member) {
 	r.heal()
 }
 
-// powerOff takes the host away in one moment. No connection is closed.
+// powerOff simulates a power failure: the host disappears without closing its connections.
 func (r *run) powerOff(m *member) {
 	r.t.Helper()
 	r.must(r.net.isolate(m.host.i))

@@ -6,7 +6,7 @@ import (
 	"time"
 )
 
-// networkRows cut the links between hosts, lose frames or delay them.
+// networkRows returns the faults that cut links between hosts, drop frames or delay frames.
 func networkRows() []row {
 	return []row{
 		{name: "pair", what: "the owner and one other can't reach each other", do: func(r *run) {

@@ -27,7 +27,7 @@ func leaderOf(in *trace.Instance) int {
 	return p.PID
 }
 
-// processRows kill and stop single processes on the owner's host.
+// processRows returns the faults that kill or pause single processes on the owner's host.
 func processRows() []row {
 	return []row{
 		{name: "kill-agent", short: true, what: "kill -9: node", plan: rankedPlan, do: func(r *run) {
@@ -111,7 +111,7 @@ func (r *run) kills(which func(*member) []int) {
 	r.returns()
 }
 
-// stops stops some processes for longer than the lease. The kernel kills them.
+// stops pauses some processes for longer than the lease. The kernel kills them.
 func (r *run) stops(which func(*member) []int) {
 	r.t.Helper()
 	var pids []int

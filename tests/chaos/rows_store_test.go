@@ -19,7 +19,7 @@ import (
 	"github.com/regent/regent/tests/chaos/trace"
 )
 
-// storeRows hit servers and their data, or the store itself.
+// storeRows returns the faults of the servers, of their data, and of the store itself.
 func storeRows() []row {
 	return []row{
 		{name: "kill-leader", short: true, what: "kill -9: a node that leads the store and runs nothing", do: func(r *run) {
@@ -166,7 +166,7 @@ func storeRows() []row {
 	}
 }
 
-// leaderFails hits a node that leads the store and does not run the app.
+// leaderFails sends sig to a node that leads the store and does not run the app.
 func (r *run) leaderFails(sig syscall.Signal) {
 	r.t.Helper()
 	owner, _ := r.owner("one")
@@ -233,7 +233,7 @@ func smallDisk(c *cluster, m *member) {
 	}
 }
 
-// fillDisk writes until the disk is full. The error is intended.
+// fillDisk writes until a write fails because the disk is full.
 func (r *run) fillDisk(m *member) {
 	err := m.host.run("", "dd", "if=/dev/zero", "of="+filepath.Join(m.data, "fill"), "bs=4k")
 	if err == nil || !strings.Contains(err.Error(), "No space left") {

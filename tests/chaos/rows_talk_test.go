@@ -17,7 +17,8 @@ import (
 	"github.com/regent/regent/tests/chaos/trace"
 )
 
-// talkRows hit a node while others call functions and spawn processes on it.
+// talkRows returns the faults that hit a node while other nodes call functions and spawn processes
+// on it.
 func talkRows() []row {
 	return []row{
 		{name: "talk-cut", what: "the owner's host is cut off, amid calls and spawns", plan: rankedPlan, do: func(r *run) {

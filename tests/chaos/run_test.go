@@ -16,8 +16,9 @@ import (
 	"github.com/regent/regent/tests/chaos/trace"
 )
 
-// lease is the lease of nodes with embedded servers. bound is how long the cluster may need to
-// settle after the last fault: two leases, the app's Timeout, T_res and 5 s.
+// lease is the lease of nodes with embedded servers. The function bound returns how long the
+// cluster may need to settle after the last fault: three leases, the app's failover timeout and 5
+// s.
 var lease = policy.NewLease(policy.EmbeddedTTL, policy.EmbeddedKVOutage)
 
 func bound(timeout time.Duration) time.Duration {
@@ -142,8 +143,8 @@ func (r *run) stays(d time.Duration) {
 	}
 }
 
-// lagMax is how long the machine may stand still before this excuses a node that moves its app: the
-// time of one request to the store.
+// lagMax is the time of one request to the store. If the test machine stalls for longer, an app may
+// move without failing the test.
 var lagMax = lease.Request
 
 func (r *run) moved(format string, args ...any) {
@@ -185,8 +186,8 @@ func (r *run) heal() {
 	r.healed = trace.Now()
 }
 
-// rest waits until the app has settled on one of the best nodes, and checks how long that took.
-// Without best any node is right.
+// rest waits until the app has settled on one of the given nodes, and checks how long that took. An
+// empty list allows any node.
 func (r *run) rest(best ...int) {
 	r.t.Helper()
 	var names []string

@@ -12,7 +12,7 @@ import (
 	"time"
 )
 
-// soakFaults are the faults of a storm. Each is drawn equally often.
+// soakFaults are the faults that the soak test picks from, with equal probability.
 var soakFaults = map[string]func(*soak, *member){
 	"kill node":   func(_ *soak, m *member) { send(syscall.SIGKILL, m.pid()) },
 	"kill warden": func(_ *soak, m *member) { send(syscall.SIGKILL, m.warden()) },

@@ -45,7 +45,8 @@ const soakCells = 6
 // soakTimeout is the longest Timeout in soakPlan.
 const soakTimeout = time.Second
 
-// TestSoak alternates between storms with random faults and calms in which the cluster must settle.
+// TestSoak alternates between periods of random faults (storms) and periods in which the cluster
+// must settle (calms).
 func TestSoak(t *testing.T) {
 	if *soakFor <= 0 {
 		t.Skip("SKIPPED: breaks a cluster for as long as it is told, as root: make soak")
@@ -185,7 +186,7 @@ func (s *soak) settleUntil(at time.Time) {
 	}
 }
 
-// later lets do end a fault after a random time.
+// later schedules the function that ends a fault, after a random delay.
 func (s *soak) later(least, most time.Duration, do func()) {
 	s.undo = append(s.undo, undo{time.Now().Add(s.between(least, most)), do})
 }
@@ -315,7 +316,8 @@ func (s *soak) finish() {
 }
 
 // frozen notes that a host is frozen. The kernel kills a frozen node and the first process of each
-// of its apps. Whoever would kill their children is frozen, too.
+// of its apps. The apps' children survive, because the processes that would kill them are frozen
+// too.
 func (s *soak) frozen(m *member) {
 	for _, in := range s.rec.alive("") {
 		if in.Node == m.name {
@@ -324,7 +326,7 @@ func (s *soak) frozen(m *member) {
 	}
 }
 
-// stop stops processes for a while.
+// stop pauses processes for a while.
 func (s *soak) stop(pids ...int) {
 	send(syscall.SIGSTOP, pids...)
 	s.later(200*time.Millisecond, 7*time.Second, func() { send(syscall.SIGCONT, pids...) })

@@ -11,8 +11,8 @@ import (
 )
 
 // thread is an OS thread in the namespaces of one host. Everything that it opens or starts belongs
-// to that host. It must live as long as the host: the kernel sends the death signal of a parent
-// when the parent's thread ends.
+// to that host. The thread must live as long as the host: when it ends, the kernel sends Pdeathsig
+// to the processes that it started.
 type thread struct {
 	orders chan func()
 	done   chan struct{}

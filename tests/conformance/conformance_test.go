@@ -26,8 +26,8 @@ var (
 	verbose  = flag.Bool("traces", false, "print what was seen")
 )
 
-// TestConformance runs every scenario on the machine, on real regent nodes and on real Erlang
-// nodes. It compares what was seen.
+// TestConformance runs every scenario on the simulated state machine, on real regent nodes and on
+// real Erlang nodes. It compares the traces.
 func TestConformance(t *testing.T) {
 	if *which == "" {
 		t.Skip("SKIPPED: plays for minutes: make conformance")
@@ -113,12 +113,12 @@ func newLab(t *testing.T) *lab {
 	return l
 }
 
-// plays is how often a scenario runs at most, if the machine was too busy for it.
+// plays limits the attempts at a scenario on a busy machine.
 const plays = 4
 
 // play runs one scenario on all engines and compares the traces. The real engines run at the same
-// time. A failure is no proof if a process got no CPU time, or if Erlang's nodes did not find each
-// other at boot or raced. Then the scenario runs again, with no other repeated one beside it.
+// time. A failure is inconclusive if a process got no CPU time, or if Erlang's nodes raced or did
+// not find each other at boot. Then play retries the scenario. Only one retry runs at a time.
 func (l *lab) play(t *testing.T, s *scenario.Scenario) {
 	virtual, err := scenario.Play(scenario.Virtual{T: t}, s)
 	if err != nil {
@@ -170,7 +170,7 @@ func (l *lab) all(s *scenario.Scenario) []*keeper {
 	return seen
 }
 
-// judge compares the traces. It returns the failures, and a reason why they may be no proof.
+// judge compares the traces. It returns the failures and, if they are inconclusive, the reason.
 func judge(s *scenario.Scenario, virtual *scenario.Trace, seen []*keeper) (failures []string, excuse string) {
 	traces := []*scenario.Trace{virtual}
 	for _, k := range seen {

@@ -167,7 +167,7 @@ func (p *proc) begin() error {
 	if err != nil {
 		return err
 	}
-	// live reads this pipe to its end, so no output of the node is lost.
+	// proc.live reads this pipe to its end, so no output of the node is lost.
 	out, w, err := os.Pipe()
 	if err != nil {
 		return err
@@ -343,8 +343,8 @@ func (c *cluster) Close() {
 	c.close(c)
 }
 
-// excuse says why a failed run proves nothing about its scenario; empty: it does prove something.
-// On a busy machine an Erlang node sometimes does not find the others at boot.
+// excuse returns why a failed run is inconclusive, or "" if the failure counts. For example, on a
+// busy machine an Erlang node sometimes does not find the others at boot.
 func (c *cluster) excuse() string {
 	c.mu.Lock()
 	defer c.mu.Unlock()

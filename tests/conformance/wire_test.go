@@ -67,7 +67,7 @@ func (w *wire) accept() {
 	}
 }
 
-// keep adds connections. It returns false if the wire has ended.
+// keep remembers connections. It returns false if the wire is closed.
 func (w *wire) keep(conns ...net.Conn) bool {
 	w.mu.Lock()
 	defer w.mu.Unlock()

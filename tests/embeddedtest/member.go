@@ -13,7 +13,8 @@ import (
 	"github.com/regent/regent/embedded"
 )
 
-// memberEnv has the memberConfig of a process that must become a server.
+// memberEnv is the environment variable that turns a process into a server. It holds a
+// memberConfig.
 const memberEnv = "REGENT_EMBEDDEDTEST_MEMBER"
 
 // The messages between a member and its test. Each is one line.

@@ -27,10 +27,10 @@ func least(cluster string) jwt.Permissions {
 	}
 }
 
-// TestOperatorMode goes through the life of the example on three servers in operator mode. Nodes,
-// wardens and commands have only the minimal permissions. No server and no node may report a
-// missing permission.
-func TestOperatorMode(t *testing.T) {
+// TestMinimalPermissionsSufficeInOperatorMode runs the example app on three servers in operator
+// mode. Nodes, wardens and commands have only the minimal permissions. No server and no node may
+// report a missing permission.
+func TestMinimalPermissionsSufficeInOperatorMode(t *testing.T) {
 	t.Parallel()
 	op := newOperator(t)
 	servers := startCluster(t, op.conf)
@@ -87,10 +87,10 @@ func (r *run3) talks(login ...string) {
 	}
 }
 
-// TestCookieKey: the servers know the public key of the cookie. A node with another cookie is
-// refused if it uses the same cluster name. A cluster with its own name and cookie runs beside the
-// first one, and neither sees the other.
-func TestCookieKey(t *testing.T) {
+// TestNodesLogInWithTheKeyOfTheirCookie: the servers know the public key of the cookie. A node with
+// another cookie is refused if it uses the same cluster name. A cluster with its own name and
+// cookie runs beside the first one, and neither sees the other.
+func TestNodesLogInWithTheKeyOfTheirCookie(t *testing.T) {
 	t.Parallel()
 	ours, theirs, beside := newWorld(t, "", "node1"), newWorld(t, "", "node2"), newWorld(t, "", "node1")
 	for _, w := range []*world{theirs, beside} {
@@ -131,9 +131,9 @@ func TestCookieKey(t *testing.T) {
 	beside.lives(neighbour, "--server", s.url(""))
 }
 
-// TestContext: a node uses a context of the nats CLI. The context has a user with a password, TLS
-// certificates for both sides, and its own inbox prefix.
-func TestContext(t *testing.T) {
+// TestNodeUsesNATSCLIContext: a node uses a context of the nats CLI. The context has a user with a
+// password, TLS certificates for both sides, and its own inbox prefix.
+func TestNodeUsesNATSCLIContext(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t, "", "node1")
 	files := newTLSFiles(t, w.dir)
@@ -181,8 +181,8 @@ func (w *world) context(name, text string) {
 	}
 }
 
-// TestNKeyFile: a node uses the seed of a key that does not come from the cookie.
-func TestNKeyFile(t *testing.T) {
+// TestNodeLogsInWithNKeyFile: a node uses the seed of a key that does not come from the cookie.
+func TestNodeLogsInWithNKeyFile(t *testing.T) {
 	t.Parallel()
 	seed, key := newUserKey(t)
 	s := startServer(t, withJetStream+"authorization { users: [ { nkey: "+key+" } ] }\n")
@@ -197,9 +197,9 @@ func TestNKeyFile(t *testing.T) {
 	w.lives(n, "--server", s.url(""), "--nkey", file)
 }
 
-// TestLeafAndDomain: a hub and a leaf server both have JetStream, each with its own domain. One
-// node uses the hub and one the leaf. The bucket is on the hub.
-func TestLeafAndDomain(t *testing.T) {
+// TestNodeOnLeafUsesBucketOnHub: a hub and a leaf server both have JetStream, each with its own
+// domain. One node uses the hub and one the leaf. The bucket is on the hub.
+func TestNodeOnLeafUsesBucketOnHub(t *testing.T) {
 	t.Parallel()
 	p := port.Free(t, 1)
 	hub := newServer(t, "hub", strings.Replace(withJetStream, "{", "{ domain: hub,", 1)+fmt.Sprintf("leafnodes { listen: \"127.0.0.1:%d\" }\n", p[0]))

@@ -12,7 +12,7 @@ import (
 	"time"
 )
 
-// sleepers makes a world whose app only sleeps, like the app on the page.
+// sleepers sets up nodes with an app that only sleeps, like the app in docs/deploy.md.
 func sleepers(t *testing.T, names ...string) *world {
 	t.Helper()
 	w := newWorld(t, "", names...)
@@ -24,7 +24,7 @@ func sleepers(t *testing.T, names ...string) *world {
 	return w
 }
 
-// TestDeploySingle makes the transcript with one external server.
+// TestDeploySingle checks the transcript in docs/deploy.md for one external server.
 func TestDeploySingle(t *testing.T) {
 	t.Parallel()
 	w := sleepers(t, "node1", "node2")
@@ -48,8 +48,8 @@ func TestDeploySingle(t *testing.T) {
 	tr.check(deployPage, "single")
 }
 
-// TestDeployOperator makes the transcript with three external servers in operator mode. The nodes
-// have the minimal permissions.
+// TestDeployOperator checks the transcript in docs/deploy.md for three external servers in operator
+// mode. The nodes have the minimal permissions.
 func TestDeployOperator(t *testing.T) {
 	t.Parallel()
 	op := newOperator(t)
@@ -88,8 +88,8 @@ type computer struct {
 	w        *world
 }
 
-// TestDeployMachines makes the transcript with three machines. They are network namespaces that are
-// connected by a switch. They share only the program.
+// TestDeployMachines checks the documented transcript for three machines. The machines are network
+// namespaces, connected by a switch. They share only the program.
 func TestDeployMachines(t *testing.T) {
 	t.Parallel()
 	if _, err := exec.LookPath("ip"); err != nil || os.Geteuid() != 0 {
@@ -209,7 +209,7 @@ func (m *computer) environ() []string {
 // waits waits until the status on this machine has all these parts.
 func (m *computer) waits(t *testing.T, parts ...string) {
 	t.Helper()
-	var since time.Time // it must be so for a second, so that the next command sees it too
+	var since time.Time // the status must hold for a second, so that the next command sees it too
 	within(t, 60*time.Second, fmt.Sprintf("%s sees %v", m.name, parts), func() bool {
 		cmd := exec.CommandContext(t.Context(), "ip", "netns", "exec", m.ns, regentPath, "status")
 		cmd.Env, cmd.Dir = m.environ(), m.w.dir

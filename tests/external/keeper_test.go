@@ -12,9 +12,9 @@ import (
 	"github.com/regent/regent/cmd/regent/doctor"
 )
 
-// A file that is no backup, or belongs to another cluster, is a usage error before any server is
-// asked. A failed backup leaves no file.
-func TestKeeperMistakes(t *testing.T) {
+// A file that is not a backup of this cluster causes a usage error before any server is asked. A
+// failed backup leaves no file.
+func TestBadBackupsAndRestoresFailCleanly(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t, "", "node1")
 	for name, c := range map[string]struct{ text, says string }{

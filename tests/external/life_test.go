@@ -19,8 +19,9 @@ import (
 
 var three = []string{"node1", "node2", "node3"}
 
-// TestSingleServer goes through the life of the example on one server.
-func TestSingleServer(t *testing.T) {
+// TestFailoverOnOneExternalServer runs the example app on one server: start, failover, takeover and
+// stop.
+func TestFailoverOnOneExternalServer(t *testing.T) {
 	t.Parallel()
 	s := startServer(t, withJetStream)
 	r := newRun(t, s.url(""))
@@ -29,10 +30,10 @@ func TestSingleServer(t *testing.T) {
 	r.end()
 }
 
-// TestThreeServers does the same on a cluster of three servers with default raft timers. First the
-// servers restart one by one, then all at once. No app may move in that time. The default lease of
-// twenty seconds makes this possible.
-func TestThreeServers(t *testing.T) {
+// TestServerRestartsMoveNoApp runs the example app on three servers with default raft timers. First
+// the servers restart one by one, then all at once. The default lease of twenty seconds outlasts
+// the restarts, so no app may move.
+func TestServerRestartsMoveNoApp(t *testing.T) {
 	t.Parallel()
 	servers := startCluster(t, "")
 	r := newRun(t, urls(servers))
@@ -224,7 +225,7 @@ func (r *run3) end() {
 
 // Several clusters can share a server if they have different names. A cluster name belongs to one
 // cookie.
-func TestOtherCookie(t *testing.T) {
+func TestClusterNameBelongsToOneCookie(t *testing.T) {
 	t.Parallel()
 	s := startServer(t, withJetStream)
 	nc := connect(t, s.url(""))
@@ -245,7 +246,7 @@ func TestOtherCookie(t *testing.T) {
 
 // Two nodes have the same name but different data directories. Exactly one may continue, since only
 // the name counts.
-func TestOneNameTwice(t *testing.T) {
+func TestOnlyOneNodeOfANameContinues(t *testing.T) {
 	t.Parallel()
 	s := startServer(t, withJetStream)
 	nc := connect(t, s.url(""))
@@ -261,7 +262,7 @@ func TestOneNameTwice(t *testing.T) {
 }
 
 // Two nodes with the same name start at the same moment. Exactly one may continue.
-func TestOneNameTwiceAtOnce(t *testing.T) {
+func TestOnlyOneNodeWinsARaceForAName(t *testing.T) {
 	t.Parallel()
 	s := startServer(t, withJetStream)
 	nc := connect(t, s.url(""))

@@ -18,7 +18,7 @@ import (
 const refusal = 20 * time.Second
 
 // If a server wants no credentials, the node sends none and logs a warning.
-func TestOpenServer(t *testing.T) {
+func TestServerWithoutLoginCausesWarning(t *testing.T) {
 	t.Parallel()
 	s := startServer(t, withJetStream)
 	w := newWorld(t, "", "node1")
@@ -51,13 +51,13 @@ func (w *world) lives(n *life, login ...string) {
 
 // A password or token in the URL must appear nowhere else: not in the log, and not in the file by
 // which other commands on this machine find the node.
-func TestPasswordInURL(t *testing.T) {
+func TestPasswordInURLDoesNotLeak(t *testing.T) {
 	t.Parallel()
 	s := startServer(t, withJetStream+`authorization { users: [ {user: alice, password: "s3cr3t-word"} ] }`)
 	loginInURL(t, s, "alice:s3cr3t-word", "alice:wr0ng-word", "s3cr3t-word")
 }
 
-func TestTokenInURL(t *testing.T) {
+func TestTokenInURLDoesNotLeak(t *testing.T) {
 	t.Parallel()
 	s := startServer(t, withJetStream+`authorization { token: "s3cr3t-t0ken" }`)
 	loginInURL(t, s, "s3cr3t-t0ken", "wr0ng-t0ken", "s3cr3t-t0ken")
@@ -130,7 +130,7 @@ func TestCredentialsFile(t *testing.T) {
 }
 
 // Errors that can be found without a server are usage errors. The command ends at once.
-func TestMistakes(t *testing.T) {
+func TestUsageErrorsNeedNoServer(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t, "", "node1")
 	token, _, _ := strings.Cut(string(newOperator(t).creds), "-----BEGIN USER NKEY SEED-----")
@@ -165,7 +165,7 @@ func TestMistakes(t *testing.T) {
 }
 
 // A server without JetStream may still be starting. After ten seconds the node gives up.
-func TestNoJetStream(t *testing.T) {
+func TestNodeGivesUpWithoutJetStream(t *testing.T) {
 	t.Parallel()
 	s := startServer(t, withoutJetStream)
 	n := newWorld(t, "", "node1").node("node1", "--server", s.url(""))
@@ -181,7 +181,7 @@ func checkHint(t *testing.T, n *life) {
 }
 
 // If a server is down, a node waits for it and says so. A command gives up.
-func TestUnreachable(t *testing.T) {
+func TestNodeWaitsForUnreachableServer(t *testing.T) {
 	t.Parallel()
 	s := newServer(t, "late", withJetStream)
 	w := newWorld(t, "", "node1")

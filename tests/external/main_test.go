@@ -16,8 +16,8 @@ import (
 // regentPath and serverPath are the programs under test. They are built once.
 var regentPath, serverPath string
 
-// spawn starts processes from one OS thread that lives as long as the tests. The kernel sends the
-// death signal of a parent when the parent's thread ends.
+// spawn starts processes from one OS thread that lives as long as the tests. The kernel sends a
+// child its Pdeathsig as soon as the thread that started the child ends.
 var spawn = make(chan func())
 
 func TestMain(m *testing.M) {

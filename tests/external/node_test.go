@@ -87,7 +87,7 @@ func (w *world) write(name, text string) string {
 	return w.path(name)
 }
 
-// environ returns the environment without variables that lead out of the test.
+// environ returns the environment without variables that point to anything outside the test.
 func (w *world) environ() []string {
 	env := slices.DeleteFunc(os.Environ(), func(kv string) bool {
 		return slices.ContainsFunc([]string{"REGENT_", "NATS_", "XDG_", "HOME=", "TMPDIR="}, func(p string) bool { return strings.HasPrefix(kv, p) })
@@ -239,7 +239,7 @@ type instance struct {
 	pid   int
 }
 
-// alive reports whether its process runs.
+// alive reports whether the instance's process is running.
 func (i instance) alive() bool {
 	stat, err := os.ReadFile(fmt.Sprintf("/proc/%d/stat", i.pid))
 	_, after, ok := bytes.Cut(stat, []byte(") "))

@@ -35,7 +35,7 @@ func ends(t *testing.T, url string, code int, what ...string) {
 
 // A bucket with the right name but other settings belongs to somebody else. The node must not
 // change it.
-func TestForeignBucket(t *testing.T) {
+func TestForeignBucketIsLeftAlone(t *testing.T) {
 	t.Parallel()
 	s := startServer(t, withJetStream)
 	js, err := jetstream.New(connect(t, s.url("")))
@@ -63,7 +63,7 @@ func TestForeignBucket(t *testing.T) {
 
 // Another stream already stores the subjects of regent's history. The node must remove the bucket
 // that it has made before it noticed.
-func TestOverlappingStream(t *testing.T) {
+func TestOverlappingStreamLeavesNoBucket(t *testing.T) {
 	t.Parallel()
 	s := startServer(t, withJetStream)
 	js, err := jetstream.New(connect(t, s.url("")))
@@ -83,7 +83,7 @@ func TestOverlappingStream(t *testing.T) {
 
 // Somebody has changed the settings of regent's own bucket. The node names the settings and the
 // command that restores them.
-func TestChangedBucket(t *testing.T) {
+func TestChangedBucketSettingsAreReported(t *testing.T) {
 	t.Parallel()
 	s := startServer(t, withJetStream)
 	nc := connect(t, s.url(""))
@@ -112,7 +112,7 @@ func TestChangedBucket(t *testing.T) {
 
 // One replica on a cluster of servers works only until its server is down. So the node logs a
 // warning.
-func TestOneReplicaInACluster(t *testing.T) {
+func TestOneReplicaInAClusterCausesWarning(t *testing.T) {
 	t.Parallel()
 	servers := startCluster(t, "")
 	nc := connect(t, urls(servers))
@@ -146,7 +146,7 @@ func TestOneReplicaInACluster(t *testing.T) {
 	})
 }
 
-// doctorFinds is what doctor must report for each user in TestMissingRights.
+// doctorFinds is what doctor must report for each user in TestMissingPermissionsAreNamedAtStart.
 var doctorFinds = map[string]string{
 	"api": "publish $JS.API.STREAM.CREATE.KV_regent_default, publish $JS.API.STREAM.INFO.KV_regent_default, publish $JS.API.STREAM.MSG.GET.KV_regent_default, " +
 		"publish $JS.API.STREAM.CREATE.regent_default_events, publish $JS.API.STREAM.INFO.regent_default_events, publish $JS.API.STREAM.MSG.GET.regent_default_events",
@@ -156,7 +156,7 @@ var doctorFinds = map[string]string{
 }
 
 // Missing permissions are found and named when the node starts, not when it needs them.
-func TestMissingRights(t *testing.T) {
+func TestMissingPermissionsAreNamedAtStart(t *testing.T) {
 	t.Parallel()
 	s := startServer(t, withJetStream+`authorization { users: [
   {user: api, password: p, permissions: { publish: { deny: ["$JS.API.>"] } }},
@@ -182,7 +182,7 @@ func TestMissingRights(t *testing.T) {
 
 // A server with an old version is refused. The test changes only the version that a real server
 // reports.
-func TestOldServer(t *testing.T) {
+func TestOldServerIsRefused(t *testing.T) {
 	t.Parallel()
 	s := startServer(t, withJetStream)
 	url := older(t, s)
@@ -236,7 +236,7 @@ func relay(client net.Conn, to string) {
 
 // A server accepts connections but sends nothing. A command gives up after ten seconds. A node
 // waits and says so.
-func TestSilentServer(t *testing.T) {
+func TestNodeWaitsForSilentServer(t *testing.T) {
 	t.Parallel()
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {

@@ -18,8 +18,8 @@ import (
 	"github.com/regent/regent/tests/roletable"
 )
 
-// withRoles makes a world whose app runs on node1. Its server has the configuration from "cookie
-// creds --stanza" and more.
+// withRoles sets up a cluster whose app runs on node1. The server's configuration is the output of
+// "cookie creds --stanza" plus the given text.
 func withRoles(t *testing.T, more string, flags ...string) (*world, *server) {
 	t.Helper()
 	w := newWorld(t, "", "node1")
@@ -31,7 +31,7 @@ func withRoles(t *testing.T, more string, flags ...string) (*world, *server) {
 
 var newUser = regexp.MustCompile(`account (\S+), in the configuration of each NATS server, and of no other account:\n  (\{ nkey: (\w+), .* # \w+)\nThen run: `)
 
-// makeLogin makes a login in the directory name. It returns the output of the command.
+// makeLogin makes a login in the named directory. It returns the output of the command.
 func (w *world) makeLogin(s *server, role, name string, flags ...string) string {
 	w.t.Helper()
 	return w.must(append([]string{"cookie", "creds", "--role", role, "--name", name, "--dir", name, "--server", s.url("")}, flags...)...)
@@ -192,8 +192,9 @@ func TestLoginWithRole(t *testing.T) {
 	}
 }
 
-// TestAppsAccount: doctor reports whether an app can reach the account of the nodes.
-func TestAppsAccount(t *testing.T) {
+// TestDoctorChecksTheAccountOfApps: doctor reports whether an app can reach the account of the
+// nodes.
+func TestDoctorChecksTheAccountOfApps(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t, "", "node1")
 	stanza := w.must("cookie", "creds", "--stanza")
@@ -262,9 +263,9 @@ func (w *world) creds(s *server) string {
 	return w.path("nodes/nkey")
 }
 
-// TestEachCommandIsRecorded: alice stops the app everywhere, twice a second. Somebody starts it on
-// node2, and her next command stops it again. The history must say that alice did it. It must also
-// have both of two different commands of the same kind.
+// TestEachCommandIsRecorded: alice stops the app everywhere, twice a second. Somebody starts the
+// app on node2, and her next command stops it again. The history must name alice for that stop. Two
+// different commands of the same kind must both be recorded.
 func TestEachCommandIsRecorded(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t, "", "node1", "node2")

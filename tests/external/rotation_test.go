@@ -117,7 +117,7 @@ func TestCookieRotation(t *testing.T) {
 	if said := late.said(); !strings.Contains(said, "copy the new file to this machine") {
 		t.Errorf("a node that was away for it said:\n%s", said)
 	}
-	// This node took part and remembers that, although its operator has given it the old file.
+	// node2 remembers the rotation, although it restarts with the old cookie file.
 	if code := v.nodes["node2"].terminate(); code != 0 {
 		t.Errorf("node2 ended with %d after SIGTERM", code)
 	}
@@ -364,7 +364,7 @@ func TestCookieRotationOutside(t *testing.T) {
 	late = w.node("node3", append(login, "--cookie-file", w.path("old"))...)
 	late.exits(refusal, 4)
 
-	// This node took part and remembers that, although its operator has left the old file in place.
+	// node2 remembers the rotation, although the old cookie file is still in place.
 	if code := nodes["node2"].terminate(); code != 0 {
 		t.Errorf("node2 ended with %d after SIGTERM", code)
 	}
@@ -375,8 +375,8 @@ func TestCookieRotationOutside(t *testing.T) {
 	w.node("node3", append(login, "--start", app)...)
 	within(t, 60*time.Second, "node3 is back", func() bool { return len(w.cast(login...)) == 3 })
 
-	// The warden must also log in with the new key: the app moves after the warden has written its
-	// certificate.
+	// The warden must also log in with the new key: the app moves after the warden has written the
+	// proof of death.
 	nodes["node1"].kill()
 	w.waitStart(60*time.Second, 2, []string{"node2", "node3"}, "failover")
 	within(t, 30*time.Second, "the warden of node1 has written its proof", func() bool {
@@ -392,9 +392,9 @@ func (w *world) discard(name string) {
 	}
 }
 
-// TestKeyOfAnotherAccount: the servers accept the new key, but it belongs to another account than
-// the bucket, or lacks permissions of a node. Then the nodes must not use it.
-func TestKeyOfAnotherAccount(t *testing.T) {
+// TestKeyOfAnotherAccountIsNotUsed: the servers accept the new key, but it belongs to another
+// account than the bucket, or lacks permissions of a node. Then the nodes must not use it.
+func TestKeyOfAnotherAccountIsNotUsed(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t, "", "node1")
 	key := func(file string) string {
@@ -433,9 +433,10 @@ func TestKeyOfAnotherAccount(t *testing.T) {
 	w.stays(sessions, starts, login...)
 }
 
-// TestCookieRestartsOutside: on an external NATS the bucket belongs to a cookie. It goes over to
-// the new cookie when a node restarts with the new cookie and also accepts the old one.
-func TestCookieRestartsOutside(t *testing.T) {
+// TestRestartMovesExternalBucketToNewCookie: on an external NATS the bucket belongs to a cookie. It
+// goes over to the new cookie when a node restarts with the new cookie and also accepts the old
+// one.
+func TestRestartMovesExternalBucketToNewCookie(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t, "", "node1")
 	first := w.must("cookie", "creds", "--stanza")
@@ -554,9 +555,9 @@ func TestRotationWaitsForStoppedNodes(t *testing.T) {
 	}
 }
 
-// TestRotationToAnotherCookie: a rotation stops after its first step. Then the new cookie leaks, so
-// the operator makes a third one. The leaked cookie must not be accepted.
-func TestRotationToAnotherCookie(t *testing.T) {
+// TestCookieOfAbandonedRotationIsRefused: a rotation stops after its first step. Then the new
+// cookie leaks, so the operator makes a third one. The leaked cookie must not be accepted.
+func TestCookieOfAbandonedRotationIsRefused(t *testing.T) {
 	t.Parallel()
 	v := newVoters(t, "node1", "node2")
 	v.configure("node1")
@@ -594,9 +595,9 @@ func TestRotationToAnotherCookie(t *testing.T) {
 	}
 }
 
-// TestCredsAmidRotation: in the middle of a rotation the nodes use the new cookie and accept both.
-// Every command must work while the user still has both files.
-func TestCredsAmidRotation(t *testing.T) {
+// TestCommandsWorkDuringCookieRotation: in the middle of a rotation the nodes use the new cookie
+// and accept both. Every command must work while the user still has both files.
+func TestCommandsWorkDuringCookieRotation(t *testing.T) {
 	t.Parallel()
 	v := newVoters(t, "node1")
 	v.configure("node1")
@@ -622,10 +623,10 @@ func TestCredsAmidRotation(t *testing.T) {
 	}
 }
 
-// TestCopiedDataDirectory: somebody copies the data directory of a running node and starts a node
-// with the copy. The second node is refused, since the name is taken. It must not touch the app of
-// the first.
-func TestCopiedDataDirectory(t *testing.T) {
+// TestNodeWithCopiedDataDirectoryIsRefused: somebody copies the data directory of a running node
+// and starts a node with the copy. The second node is refused, since the name is taken. It must not
+// touch the app of the first.
+func TestNodeWithCopiedDataDirectoryIsRefused(t *testing.T) {
 	t.Parallel()
 	v := newVoters(t, "node1")
 	v.configure("node1")

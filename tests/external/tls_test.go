@@ -74,10 +74,10 @@ func read(t *testing.T, path string) []byte {
 	return text
 }
 
-// TestCertificatesRenewed changes the CA and the certificates of servers and nodes in three steps.
-// Each step only replaces files and restarts the server. No node restarts and no app stops, since
-// each restart of the server is shorter than the lease.
-func TestCertificatesRenewed(t *testing.T) {
+// TestCertificateRenewalStopsNoApp changes the CA and the certificates of servers and nodes in
+// three steps. Each step only replaces files and restarts the server. No node restarts and no app
+// stops, since each restart of the server is shorter than the lease.
+func TestCertificateRenewalStopsNoApp(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t, "", "node1")
 	first, second, servers, nodes := newTLSFiles(t, t.TempDir()), newTLSFiles(t, t.TempDir()), newTLSFiles(t, t.TempDir()), newTLSFiles(t, w.dir)
@@ -125,8 +125,8 @@ func TestCertificatesRenewed(t *testing.T) {
 	}
 }
 
-// TestCookieAndForeignCertificate: a command that has only the cookie uses the CAs of the system.
-func TestCookieAndForeignCertificate(t *testing.T) {
+// TestCookieLoginTrustsSystemCAs: a command that has only the cookie uses the CAs of the system.
+func TestCookieLoginTrustsSystemCAs(t *testing.T) {
 	t.Parallel()
 	w, f := newWorld(t, "", "node1"), newTLSFiles(t, t.TempDir())
 	s := startServer(t, withJetStream+fmt.Sprintf("tls { cert_file: %q, key_file: %q }\n", f.cert, f.key))

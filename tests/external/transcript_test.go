@@ -35,7 +35,7 @@ type transcript struct {
 	at   *computer         // the machine on which the user types; nil: this one
 }
 
-// newTranscript takes pairs of values: on the page, and in the test.
+// newTranscript takes pairs of values: first as the page shows it, then as the test uses it.
 func newTranscript(t *testing.T, w *world, pairs ...string) *transcript {
 	var as []string
 	for i := 0; i < len(pairs); i += 2 {
@@ -64,7 +64,8 @@ func (tr *transcript) command(line string) *exec.Cmd {
 	return cmd
 }
 
-// typed adds a line to the transcript. The test itself does the same in another way.
+// typed adds a line to the transcript without running it. The test does the same work in another
+// way.
 func (tr *transcript) typed(line string) { fmt.Fprintf(&tr.text, "%s%s\n", tr.prompt(), line) }
 
 // begin runs a line in the background until the end of the test.

@@ -96,8 +96,8 @@ func (v *voters) tls(name string) string {
 	return fmt.Sprintf("tls://127.0.0.1:%d", v.addresses[name][0])
 }
 
-// stopAll stops all nodes gracefully. The first node stops last. It has no quorum then and can't
-// close its session. It proves its end when it returns.
+// stopAll stops all nodes gracefully. The first node stops last, without a quorum, so it can't
+// close its session. At its next start it proves that its old process is dead.
 func (v *voters) stopAll() {
 	v.t.Helper()
 	names := slices.Sorted(mapKeys(v.nodes))
@@ -178,8 +178,8 @@ func TestMoveToExternal(t *testing.T) {
 	v.stopAll()
 }
 
-// TestOneVoterToThree: the store of a single voter can't become one of several. So the store is
-// made anew, and its contents are restored from a backup.
+// TestOneVoterToThree: a store with a single voter can't grow to several voters. So the test
+// creates a new store and restores a backup into it.
 func TestOneVoterToThree(t *testing.T) {
 	t.Parallel()
 	v := newVoters(t, three...)

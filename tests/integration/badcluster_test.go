@@ -22,9 +22,10 @@ func (m *host) beginThree(names ...string) (nodes []*process) {
 	return nodes
 }
 
-// TestFirstBootWithoutAVoter (B-23): the store has no leader until all voters have been up together
-// once. A node that waits for a voter runs, names that voter, and continues as soon as it comes.
-func TestFirstBootWithoutAVoter(t *testing.T) {
+// TestFirstBootWaitsForAllVoters (B-23): the store has no leader until all voters have been up
+// together once. A node that waits for a voter runs, names that voter, and continues as soon as it
+// comes.
+func TestFirstBootWaitsForAllVoters(t *testing.T) {
 	t.Parallel()
 	m := newHost(t)
 	clients := m.configure("three.yaml", threeOnes+sleeper, three...)
@@ -63,9 +64,9 @@ func (m *host) stranger() *process {
 	return m.begin("node", "--sname", "node3@lxw", "--config", "three.yaml", "--cookie-file", "other-cookie")
 }
 
-// TestOtherCookieAtTheBarrier: a node waits in its barrier for a node that has another
-// cookie. The error message must name the cookie as the reason.
-func TestOtherCookieAtTheBarrier(t *testing.T) {
+// TestBarrierErrorNamesCookieMismatch: a node waits in its barrier for a node that has
+// another cookie. The error message must name the cookie as the reason.
+func TestBarrierErrorNamesCookieMismatch(t *testing.T) {
 	t.Parallel()
 	m := newHost(t)
 	m.configure("three.yaml", "sync: {mandatory: [node1@lxw, node2@lxw, node3@lxw], timeout: 5s}\n"+threeOnes, three...)
@@ -87,10 +88,10 @@ func TestOtherCookieAtTheBarrier(t *testing.T) {
 	}
 }
 
-// TestOtherCookie: without a barrier, a node with another cookie ends with exit code 4, and
-// the others continue. With the right cookie it can join, although the first attempt has left files
-// in its data directory.
-func TestOtherCookie(t *testing.T) {
+// TestNodeWithAnotherCookieIsRefused: without a barrier, a node with another cookie ends
+// with exit code 4, and the others continue. With the right cookie it can join, although the first
+// attempt has left files in its data directory.
+func TestNodeWithAnotherCookieIsRefused(t *testing.T) {
 	t.Parallel()
 	m := newHost(t)
 	clients := m.configure("three.yaml", threeOnes, three...)

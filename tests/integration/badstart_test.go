@@ -54,9 +54,9 @@ func listenAt(t *testing.T, addr string) {
 	t.Cleanup(func() { _ = l.Close() })
 }
 
-// TestPortTaken: another program uses a port of clients or of voters. The message must name the
-// address.
-func TestPortTaken(t *testing.T) {
+// TestPortInUseIsReported: another program uses a port of clients or of voters. The message must
+// name the address.
+func TestPortInUseIsReported(t *testing.T) {
 	t.Parallel()
 	m := newHost(t)
 	clients := m.configure("three.yaml", threeOnes, three...)
@@ -70,9 +70,9 @@ func TestPortTaken(t *testing.T) {
 	}
 }
 
-// TestNameTaken: another process with the same name uses the data directory or the port (S3:
-// nobody overwrites a live session).
-func TestNameTaken(t *testing.T) {
+// TestSecondNodeWithSameNameIsRefused: another process with the same name uses the data
+// directory or the port. The new process must not overwrite the live session.
+func TestSecondNodeWithSameNameIsRefused(t *testing.T) {
 	t.Parallel()
 	m, client := alone(t)
 	first := m.running(client)
@@ -87,9 +87,9 @@ func TestNameTaken(t *testing.T) {
 	}
 }
 
-// TestForeignData: a data directory belongs to one node name and one mode. Another node must not
-// change its files.
-func TestForeignData(t *testing.T) {
+// TestDataDirectoryOfAnotherNodeIsRefused: a data directory belongs to one node name and one mode.
+// Another node must not change its files.
+func TestDataDirectoryOfAnotherNodeIsRefused(t *testing.T) {
 	t.Parallel()
 	m, client := alone(t)
 	m.configure("three.yaml", threeOnes+sleeper, three...)
@@ -108,9 +108,9 @@ func TestForeignData(t *testing.T) {
 	p.terminate()
 }
 
-// TestDamagedState: the state file keeps epochs from repeating. A node must neither guess its
-// contents nor overwrite a damaged file.
-func TestDamagedState(t *testing.T) {
+// TestDamagedStateFileIsNotOverwritten: the state file keeps epochs from repeating. A node must
+// neither guess its contents nor overwrite a damaged file.
+func TestDamagedStateFileIsNotOverwritten(t *testing.T) {
 	t.Parallel()
 	m, client := alone(t)
 	m.running(client).terminate()
@@ -135,8 +135,8 @@ func TestDamagedState(t *testing.T) {
 	m.running(client).terminate()
 }
 
-// TestBadCookie: a node refuses a cookie that others can read or guess.
-func TestBadCookie(t *testing.T) {
+// TestReadableOrWeakCookieIsRefused: a node refuses a cookie that others can read or guess.
+func TestReadableOrWeakCookieIsRefused(t *testing.T) {
 	t.Parallel()
 	m, _ := alone(t)
 	m.write("open", testcookie.Of("host"))
@@ -181,7 +181,7 @@ func unprivileged(t *testing.T) *host {
 	return m
 }
 
-// give makes the user of the host's programs the owner of a file or directory.
+// give changes the owner of a file or directory to the user that runs the host's programs.
 func (m *host) give(name string) {
 	m.t.Helper()
 	if m.user != 0 {
@@ -191,8 +191,9 @@ func (m *host) give(name string) {
 	}
 }
 
-// TestPermissions: the cookie can't be read, or the data directory can't be written.
-func TestPermissions(t *testing.T) {
+// TestMissingFilePermissionsAreReported: the cookie can't be read, or the data directory can't be
+// written.
+func TestMissingFilePermissionsAreReported(t *testing.T) {
 	t.Parallel()
 	m := unprivileged(t)
 	m.configure("one.yaml", oneNode, "node1@lxw")
@@ -229,9 +230,9 @@ func TestPermissions(t *testing.T) {
 	m.fails(1, []string{"regent: node node1@lxw: ", "permission denied"}, append(node, "--data", "readonly-store")...)
 }
 
-// TestBadConfiguration: a configuration that can't work is refused before the node creates any
-// file.
-func TestBadConfiguration(t *testing.T) {
+// TestBadConfigurationIsRefusedEarly: a configuration that can't work is refused before the node
+// creates any file.
+func TestBadConfigurationIsRefusedEarly(t *testing.T) {
 	t.Parallel()
 	m := newHost(t)
 	m.configure("one.yaml", oneNode, "node1@lxw")
@@ -253,9 +254,9 @@ func TestBadConfiguration(t *testing.T) {
 	}
 }
 
-// TestBadValues: a value that no rule allows gives exit code 2, before the node creates any file.
-// The message names the place in the file or expression.
-func TestBadValues(t *testing.T) {
+// TestBadValuesAreUsageErrors: a value that no rule allows gives exit code 2, before the node
+// creates any file. The message names the place in the file or expression.
+func TestBadValuesAreUsageErrors(t *testing.T) {
 	t.Parallel()
 	m := newHost(t)
 	m.configure("one.yaml", oneNode+sleeper, "node1@lxw")
@@ -291,8 +292,8 @@ func TestBadValues(t *testing.T) {
 	}
 }
 
-// TestNoDataDirectory: the data directory can't be created.
-func TestNoDataDirectory(t *testing.T) {
+// TestFailureToCreateDataDirectoryIsReported: the data directory can't be created.
+func TestFailureToCreateDataDirectoryIsReported(t *testing.T) {
 	t.Parallel()
 	m, _ := alone(t)
 	for dir, why := range map[string]string{
@@ -303,8 +304,8 @@ func TestNoDataDirectory(t *testing.T) {
 	}
 }
 
-// TestDiskFull: the disk has no space for the node's files.
-func TestDiskFull(t *testing.T) {
+// TestFullDiskIsReportedAtStart: the disk has no space for the node's files.
+func TestFullDiskIsReportedAtStart(t *testing.T) {
 	t.Parallel()
 	m, _ := alone(t)
 	m.fullDisk("full")
@@ -337,9 +338,9 @@ func (m *host) fullDisk(name string) {
 	_ = f.Close()
 }
 
-// TestUnknownOnCommandLine: commands name an app or a node that nobody knows, or a node that
-// is down.
-func TestUnknownOnCommandLine(t *testing.T) {
+// TestCommandsRefuseUnknownAppsAndNodes: commands name an app or a node that nobody knows,
+// or a node that is down.
+func TestCommandsRefuseUnknownAppsAndNodes(t *testing.T) {
 	t.Parallel()
 	m, client := alone(t)
 	node := m.running(client)

@@ -31,8 +31,8 @@ var built struct {
 	err  error
 }
 
-// spawn starts processes from one OS thread that lives as long as the tests. The kernel sends the
-// death signal of a parent when the parent's thread ends.
+// spawn starts processes from one OS thread that lives as long as the tests. The kernel sends a
+// child its Pdeathsig as soon as the thread that started the child ends.
 var spawn = make(chan func())
 
 func TestMain(m *testing.M) {
@@ -58,7 +58,7 @@ func program(t *testing.T) string {
 	t.Helper()
 	path := filepath.Join(built.dir, "regent")
 	built.once.Do(func() {
-		// The pages show the version of a program without a commit.
+		// Build without a commit hash, so that the version matches the documentation.
 		out, err := exec.Command("go", "build", "-buildvcs=false", "-o", path, "github.com/regent/regent/cmd/regent").CombinedOutput()
 		if err != nil {
 			built.err = fmt.Errorf("build regent: %w\n%s", err, out)
@@ -70,8 +70,8 @@ func program(t *testing.T) string {
 	return path
 }
 
-// host gives programs their own machine as far as they can see: their own home directory, cookie
-// and state, and no regent settings from the environment.
+// host simulates a separate machine. Its programs get their own home directory, cookie and state,
+// and no regent settings from the environment.
 type host struct {
 	t    *testing.T
 	dir  string
@@ -156,7 +156,7 @@ type result struct {
 	out, errOut string
 }
 
-// runMax is much longer than any command should take that must end.
+// runMax is the timeout of a command. It is much longer than any command should take.
 const runMax = 60 * time.Second
 
 // run runs regent and waits for its end.

@@ -10,9 +10,9 @@ import (
 	"github.com/regent/regent/manager"
 )
 
-// TestBucketMadeAnew: somebody deletes the bucket while the nodes run, and creates it again with
-// "nats kv add". The nodes correct its settings, and the app runs again.
-func TestBucketMadeAnew(t *testing.T) {
+// TestRecreatedBucketIsRepaired: somebody deletes the bucket while the nodes run, and creates it
+// again with "nats kv add". The nodes correct its settings, and the app runs again.
+func TestRecreatedBucketIsRepaired(t *testing.T) {
 	t.Parallel()
 	c := configuredCluster(t, `lease: 2s
 kv_outage: 500ms

@@ -11,8 +11,8 @@ import (
 	"github.com/regent/regent/policy/status"
 )
 
-// Somebody gives a command while there is no quorum, and ends it. Soon the quorum returns. The
-// command must not take effect then.
+// A user runs a command while there is no quorum, and then ends the command's process. When the
+// quorum returns, the command must not take effect.
 func TestCommandEndsWithItsProcess(t *testing.T) {
 	t.Parallel()
 	m := newHost(t)
@@ -57,7 +57,8 @@ func TestCommandEndsWithItsProcess(t *testing.T) {
 	})
 }
 
-// TestNoCommandWaitsAtAStalledNode: the node would read the command after its caller has gone.
+// TestNoCommandWaitsAtAStalledNode: a command must not stay queued at a stalled node. Otherwise the
+// node would run it after the caller has gone.
 func TestNoCommandWaitsAtAStalledNode(t *testing.T) {
 	t.Parallel()
 	m := newHost(t)

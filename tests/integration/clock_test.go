@@ -55,8 +55,8 @@ func programWithClock(t *testing.T) string {
 	}))
 }
 
-// overlay makes the compiler read other texts instead of some files. It returns the list for the
-// flag -overlay.
+// overlay replaces the contents of some source files for a build. It returns the value for go
+// build's -overlay flag.
 func overlay(t *testing.T, files map[string]string) string {
 	t.Helper()
 	dir, replace := t.TempDir(), map[string]string{}

@@ -9,8 +9,8 @@ import (
 	"github.com/regent/regent/policy"
 )
 
-// TestThreeNodesInOneProcess goes through the life of the example: start on node1, a graceful stop
-// and a failover after the Timeout, then a takeover when node1 returns.
+// TestThreeNodesInOneProcess runs the example app: a start on node1, a graceful stop of node1, a
+// failover after the failover timeout, and a takeover when node1 returns.
 func TestThreeNodesInOneProcess(t *testing.T) {
 	c := newCluster(t)
 	begin := time.Now()

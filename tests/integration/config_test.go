@@ -163,9 +163,9 @@ func TestErlStartScript(t *testing.T) {
 	}
 }
 
-// TestStartsThatFail: a --start or -eval fails at run time. The node logs it, records an event and
-// continues (A-49, B-26).
-func TestStartsThatFail(t *testing.T) {
+// TestNodeSurvivesFailedStarts: a --start or -eval fails at run time. The node logs it, records an
+// event and continues (A-49, B-26).
+func TestNodeSurvivesFailedStarts(t *testing.T) {
 	t.Parallel()
 	m := newHost(t)
 	client := m.configure("one.yaml", "distributed: [{app: myapp, timeout: 2s, nodes: [node1@lxw]}, {app: bare, timeout: 2s, nodes: [node1@lxw]}]"+sleeper, "node1@lxw")["node1@lxw"]

@@ -15,9 +15,10 @@ import (
 	"github.com/regent/regent/tests/testcookie"
 )
 
-// TestGoAppThroughCookies: a Go program moves its node from one cookie to another. Its app keeps
-// the connection that it has made. A wrong step or a missing cookie is refused and changes nothing.
-func TestGoAppThroughCookies(t *testing.T) {
+// TestGoAppKeepsConnectionInCookieRotation: a Go program moves its node from one cookie to another.
+// Its app keeps the connection that it has made. A wrong step or a missing cookie is refused and
+// changes nothing.
+func TestGoAppKeepsConnectionInCookieRotation(t *testing.T) {
 	t.Parallel()
 	c := configuredCluster(t, "distributed: [{app: myapp, timeout: 2s, nodes: [node1@lxw]}]\n")
 	second := cookie(t, testcookie.Of("next"))

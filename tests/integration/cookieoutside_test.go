@@ -46,9 +46,10 @@ func keyOf(t *testing.T, c manager.Cookie) string {
 	return a.PublicKey(cred.Cluster)
 }
 
-// TestKeyRefusedAfterItsTrial: a server accepts the new key for a trial, and then refuses it. The
-// node must keep its session and return to the old key. It takes the step when it is asked again.
-func TestKeyRefusedAfterItsTrial(t *testing.T) {
+// TestNodeReturnsToOldKeyIfNewOneIsRefused: a server accepts the new key for a test connection, and
+// then refuses it. The node must keep its session and return to the old key. When asked again, the
+// node switches to the new key.
+func TestNodeReturnsToOldKeyIfNewOneIsRefused(t *testing.T) {
 	t.Parallel()
 	c := configuredCluster(t, "distributed: [{app: myapp, timeout: 2s, nodes: [node1@lxw]}]\n")
 	second := cookie(t, testcookie.Of("next"))

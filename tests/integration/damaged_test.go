@@ -26,10 +26,11 @@ import (
 	"github.com/regent/regent/tests/embeddedtest"
 )
 
-// TestDamagedCopy: node3 crashes, and its disk damages some records. node3 reports what it has
-// lost. It keeps its copy while another voter is down. When all voters are up, it fetches a new
-// copy. Then each voter leads once and must have the same records. The app runs all the time.
-func TestDamagedCopy(t *testing.T) {
+// TestVoterReplacesDamagedRecords: node3 crashes, and its disk damages some records. node3 reports
+// what it has lost. It keeps its copy while another voter is down. When all voters are up, it
+// fetches a new copy. Then each voter leads once and must have the same records. The app runs all
+// the time.
+func TestVoterReplacesDamagedRecords(t *testing.T) {
 	t.Parallel()
 	m := newHost(t)
 	clients := m.configure("three.yaml", "lease: 10s\n"+threeOnes+sleeper, three...) // node1 has no quorum for a moment
@@ -104,7 +105,7 @@ func TestDamagedCopy(t *testing.T) {
 
 // The disk of node3 damages the raft snapshots of its streams. node3 repairs its logs when all
 // voters are up.
-func TestDamagedSnapshots(t *testing.T) {
+func TestVoterRepairsDamagedSnapshots(t *testing.T) {
 	t.Parallel()
 	m := newHost(t)
 	clients := m.configure("three.yaml", "lease: 10s\n"+threeOnes+sleeper, three...)
@@ -222,8 +223,8 @@ func (r *records) store() *kv.Store {
 	return store
 }
 
-// lead makes a voter the leader. It returns the voter's copy of some records with their history,
-// which do not change while nothing happens.
+// lead makes a voter the leader. It returns the voter's copy of some records with their history.
+// These records do not change in an idle cluster.
 func (r *records) lead(n string) map[string][]string {
 	r.t.Helper()
 	store := r.store()
@@ -285,9 +286,9 @@ func damageRecords(t *testing.T, data string, keys ...string) (dir string) {
 	return filepath.Dir(blocks[0])
 }
 
-// TestDamagedLeader: all voters were down, and the one that must lead now has a damaged disk.
-// Another voter notices that and takes its place.
-func TestDamagedLeader(t *testing.T) {
+// TestDamagedLeaderIsReplaced: all voters were down, and the one that must lead now has a damaged
+// disk. Another voter notices that and takes its place.
+func TestDamagedLeaderIsReplaced(t *testing.T) {
 	embeddedtest.RestartsJetStream(t)
 	t.Parallel()
 	// Without node1 the others stay in their barrier, so they don't write the specification again.
@@ -320,7 +321,7 @@ func TestDamagedLeader(t *testing.T) {
 }
 
 // Two voters have lost the specification, and the third is down. The app must run without it.
-func TestTwoDamagedCopies(t *testing.T) {
+func TestAppRunsWithTwoDamagedVoters(t *testing.T) {
 	t.Parallel()
 	m := newHost(t)
 	clients := m.configure("three.yaml", threeOnes+sleeper, three...)
@@ -353,15 +354,17 @@ func TestTwoDamagedCopies(t *testing.T) {
 	m.client(clients["node1@lxw"]).complete(three...)
 }
 
-// TestRemovedCopy: somebody deletes the files of a running voter. It fetches them again from the
-// others.
-func TestRemovedCopy(t *testing.T) { removeCopies(t, "node2/nats") }
+// TestVoterRefetchesDeletedFiles: somebody deletes the files of a running voter. It fetches them
+// again from the others.
+func TestVoterRefetchesDeletedFiles(t *testing.T) { removeCopies(t, "node2/nats") }
 
 // A voter without its raft logs can't vote, although it still has all records.
-func TestRemovedRaftLogs(t *testing.T) { removeCopies(t, "node2/nats/jetstream/*/_js_/S-*") }
+func TestVoterRecoversFromDeletedRaftLogs(t *testing.T) {
+	removeCopies(t, "node2/nats/jetstream/*/_js_/S-*")
+}
 
 // Two voters whose files are gone must not wait for each other.
-func TestTwoRemovedCopies(t *testing.T) { removeCopies(t, "node[12]/nats") }
+func TestTwoVotersRefetchDeletedFiles(t *testing.T) { removeCopies(t, "node[12]/nats") }
 
 func removeCopies(t *testing.T, pattern string) {
 	embeddedtest.RestartsJetStream(t)
@@ -399,7 +402,7 @@ func removeCopies(t *testing.T, pattern string) {
 
 // A voter that can't create files can't vote, so nobody may stop another voter. It can't take an
 // app over either.
-func TestUnwritableDiskIsNoCompleteCopy(t *testing.T) {
+func TestVoterWithUnwritableDiskIsIncomplete(t *testing.T) {
 	t.Parallel()
 	c := configuredCluster(t, "distributed: [{app: myapp, nodes: [node1@lxw, node2@lxw, node3@lxw]}]\n")
 	c.boot("node1")

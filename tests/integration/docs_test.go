@@ -181,7 +181,7 @@ func (d *documented) everyday(p page) {
 	}
 }
 
-// rotates replaces the cookie, as the page with the details says.
+// rotates replaces the cookie by following the documentation.
 func (d *documented) rotates(args []string) {
 	d.t.Helper()
 	for _, args := range [][]string{{"cookie", "init", "--cookie-file", d.file("cookie.next")}, args} {

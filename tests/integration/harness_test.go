@@ -226,7 +226,7 @@ func (c *cluster) config() *manager.Config {
 	return cfg
 }
 
-// boot starts a node, which ends with the test. change may change its options.
+// boot starts a node, which ends with the test. The optional functions adjust the node's options.
 func (c *cluster) boot(name string, change ...func(*manager.Options)) *manager.Node {
 	c.t.Helper()
 	r := c.begin(name, change...)

@@ -81,7 +81,7 @@ func TestAppsRunWithoutTheHistory(t *testing.T) {
 		c.boot(n)
 	}
 	c.startOn("myapp", nodes...)
-	// The nodes try again and again to write their events. That says nothing about the records.
+	// The nodes keep failing to write their events. They must still be able to read the records.
 	c.eventually("the node can read the records for a second", func() bool {
 		for range 20 {
 			if c.nodes[nodes[0]].n.View().Apps[0].Cause == status.CauseStore {

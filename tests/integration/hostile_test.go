@@ -28,9 +28,9 @@ import (
 	"github.com/regent/regent/policy/status"
 )
 
-// mallory has the cluster's credentials and attacks it with messages. Nothing helps against a
-// well-formed record that says that a living node is dead: the cookie must stay secret. But
-// messages that are malformed, or contradict the bucket, must do nothing.
+// mallory is an attacker with the cluster's credentials. Messages that are malformed or contradict
+// the bucket must have no effect. A well-formed record that declares a living node dead can't be
+// detected, so the cookie must stay secret.
 type mallory struct {
 	t     *testing.T
 	c     *cluster
@@ -121,8 +121,8 @@ func (m *mallory) state() state {
 	}
 }
 
-// settle waits until every node has sent several new heartbeats. By then it has had time to act on
-// the attack. note ignores forged and repeated heartbeats.
+// settle waits until every node has sent several new heartbeats, and so has had time to act on the
+// attack. Forged and repeated heartbeats do not count.
 func (m *mallory) settle() {
 	m.t.Helper()
 	if err := m.nc.FlushTimeout(10 * time.Second); err != nil {
@@ -145,7 +145,8 @@ func (m *mallory) settle() {
 	}
 }
 
-// note reports whether b is a new heartbeat of a real node. A node's number grows in small steps.
+// note reports whether b is a new heartbeat of a real node. Real heartbeat numbers grow in small
+// steps.
 func (m *mallory) note(b machine.Heartbeat) bool {
 	last, known := m.last[b.Node]
 	if known && (b.Agent != last.Agent || b.N <= last.N || b.N > last.N+1000) {
@@ -250,7 +251,6 @@ func TestHostile(t *testing.T) {
 	m.alive()
 }
 
-// run runs a subtest.
 func (m *mallory) run(name string, f func()) {
 	m.t.Run(name, func(t *testing.T) {
 		m, old := m, m.t

@@ -85,8 +85,8 @@ func (i *insider) mayNot() {
 	}
 }
 
-// may uses everything that belongs to the app. person is the connection of a user with access to
-// the app's account.
+// may tries everything that the app is allowed to use. The argument is the connection of a user
+// with access to the app's account.
 func (i *insider) may(person *nats.Conn) {
 	i.t.Helper()
 	ctx, cancel := context.WithTimeout(i.t.Context(), 30*time.Second)

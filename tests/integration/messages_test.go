@@ -286,9 +286,9 @@ func TestCookiePerNode(t *testing.T) {
 	}
 }
 
-// TestCookieOfConfiguration (A-68): the configuration of a node has the cookie of another node. It
-// can talk to that node as soon as the other one is up.
-func TestCookieOfConfiguration(t *testing.T) {
+// TestNodeUsesConfiguredCookieOfPeer (A-68): the configuration of a node has the cookie of another
+// node. It can talk to that node as soon as the other one is up.
+func TestNodeUsesConfiguredCookieOfPeer(t *testing.T) {
 	t.Parallel()
 	there := configuredCluster(t, "distributed: [{app: myapp, timeout: 2s, nodes: [node2@lxw]}]\n")
 	other := testcookie.Of("the other cluster")
@@ -316,10 +316,11 @@ cookies: {node2@lxw: {file: %q, server: "tls://%s"}}
 	}
 }
 
-// TestFlood sends a node garbage, and more messages than a mailbox holds, as fast as possible. The
-// node must keep its session and its app at the usual lease, and answer afterwards. This holds only
-// if the machine gives the nodes enough CPU time, so no other test runs at the same time.
-func TestFlood(t *testing.T) {
+// TestNodeSurvivesMessageFlood sends a node garbage, and more messages than a mailbox holds, as
+// fast as possible. The node must keep its session and its app at the usual lease, and answer
+// afterwards. This holds only if the machine gives the nodes enough CPU time, so no other test runs
+// at the same time.
+func TestNodeSurvivesMessageFlood(t *testing.T) {
 	c := configuredCluster(t, `sync: {mandatory: [node1@lxw, node2@lxw, node3@lxw], timeout: 20s}
 distributed:
   - {app: myapp, timeout: 20s, nodes: [node1@lxw, [node2@lxw, node3@lxw]]}
@@ -402,8 +403,8 @@ distributed:
 	}
 }
 
-// stillMax is how long the machine may stand still before this excuses lost leases. A few
-// hundredths of a second are normal during the flood.
+// stillMax: if the test machine stalls for longer, a lost lease does not fail the test. Stalls of a
+// few hundredths of a second are normal during the flood.
 const stillMax = 100 * time.Millisecond
 
 // takenMax is how much CPU time other programs may use. The flood uses all the rest.

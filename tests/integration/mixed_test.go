@@ -61,7 +61,7 @@ func (m *mixed) apps(name string) func(*manager.Options) {
 	}
 }
 
-func TestMixedCluster(t *testing.T) {
+func TestClusterWithANonVoter(t *testing.T) {
 	t.Parallel()
 	m := newMixed(t)
 	for _, test := range []struct {
@@ -204,7 +204,8 @@ func (m *mixed) deafApp(t *testing.T) {
 	}
 }
 
-// steady checks that f, in which a new node is refused, does not disturb the running apps.
+// steady runs f and checks that the running apps are not disturbed. f starts a node that the
+// cluster refuses.
 func (m *mixed) steady(t *testing.T, f func()) {
 	t.Helper()
 	before := len(m.j.of("myapp"))
@@ -286,7 +287,7 @@ func (m *mixed) clientLeaves(t *testing.T) {
 }
 
 // TestBarrierNamesWhoIsMissing: a mandatory node runs with another cookie, so it is not a member.
-// The other nodes name it with the reason. It ends itself, since everybody refuses it.
+// The other nodes report its name and the reason. The refused node exits.
 func TestBarrierNamesWhoIsMissing(t *testing.T) {
 	t.Parallel()
 	c := configuredCluster(t, `sync: {mandatory: [node1@lxw, node2@lxw, node3@lxw, node4@lxw], timeout: 6s}

@@ -98,8 +98,8 @@ func TestNATSCLI(t *testing.T) {
 	c.shows([]string{"server", "report", "connections"}, `node1@lxw`)
 }
 
-// atRest reports whether all nodes are ready, and the app's node has handed the lead of the records
-// to another one. The nats CLI does not repeat a request that falls into this change.
+// atRest reports whether all nodes are ready, and the app's node has passed the leadership of the
+// store to another node. The nats CLI does not retry a request that fails during a leader change.
 func atRest(d manager.ClusterStatus) bool {
 	a := d.Apps[0]
 	return a.State == manager.AppRunning && len(a.UnableStandbys()) == 0 && d.Quorum.OK && d.Quorum.Leader != string(a.Node)
@@ -180,8 +180,8 @@ func (c *cli) requests() {
 	c.shows([]string{"req", "regent.default.api.node1=40lxw.stop", `{"app":"nosuchapp"}`}, `"code":404,"error":"not loaded: unknown app nosuchapp"`)
 }
 
-// TestDataOfAnApp follows "Backup and restore" of docs/operations.md.
-func TestDataOfAnApp(t *testing.T) {
+// TestBackupAndRestoreOfAppData follows "Backup and restore" of docs/operations.md.
+func TestBackupAndRestoreOfAppData(t *testing.T) {
 	t.Parallel()
 	c := &cli{host: newHost(t), nats: natscli.Path(t)}
 	url := c.configure("cluster.yaml", "distributed: [{app: web, nodes: [n1@lxw]}]\napps: {web: {command: [/bin/sleep, infinity]}}", "n1@lxw")["n1@lxw"]

@@ -25,7 +25,7 @@ type rollout struct {
 	voters   []*voter
 	steps    []string   // what the page says to do on each machine
 	newest   policy.App // this app uses a feature of the new version; empty: none does
-	stranded time.Time  // when the last node that could run newest was downgraded
+	stranded time.Time  // when the last node that could run the app r.newest was downgraded
 }
 
 // voter is a host with one node.
@@ -85,7 +85,7 @@ func (v *voter) boot() {
 	v.node = v.begin(args...)
 }
 
-// does carries out one line of the page. program replaces regent-new.
+// does runs one line of the page, with the given program in place of "regent-new".
 func (v *voter) does(line, program string) {
 	v.t.Helper()
 	switch {

@@ -14,10 +14,10 @@ import (
 	"github.com/regent/regent/policy/status"
 )
 
-// TestDamagedStore: a voter is stopped, its files are damaged as by a bad disk, and it starts
-// again. The app must stay on its node with the same epoch. The damaged voter must rejoin. If its
-// server can't start, the test deletes its store first, as docs/operations.md says.
-func TestDamagedStore(t *testing.T) {
+// TestVoterWithDamagedStoreRejoins: a voter is stopped, its files are damaged as by a bad disk, and
+// it starts again. The app must stay on its node with the same epoch. The damaged voter must
+// rejoin. If its server can't start, the test deletes its store first, as docs/operations.md says.
+func TestVoterWithDamagedStoreRejoins(t *testing.T) {
 	t.Parallel()
 	m := newHost(t)
 	clients := m.configure("three.yaml", threeOnes+sleeper, three...)

@@ -9,9 +9,9 @@ import (
 	"github.com/regent/regent/policy/status"
 )
 
-// TestTypes: an app ends by itself. Depending on the type of the app, its node
-// continues, or ends with exit code 8 and says why.
-func TestTypes(t *testing.T) {
+// TestAppTypeDecidesWhetherNodeExits: an app ends by itself. Depending on the type of
+// the app, its node continues, or ends with exit code 8 and says why.
+func TestAppTypeDecidesWhetherNodeExits(t *testing.T) {
 	t.Parallel()
 	m := newHost(t)
 	client := m.configure("one.yaml", oneNode, "node1@lxw")["node1@lxw"]

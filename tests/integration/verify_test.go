@@ -49,8 +49,8 @@ func (g *ledgered) boot(name string) {
 	g.nodes[name] = g.begin("node", "--sname", name, "--config", "three.yaml", "--data", "data-"+name, "--start", "myapp", "--http", g.web[name])
 }
 
-// runsOn waits until the node asked says that the app runs on node, with an epoch above the given
-// one.
+// runsOn waits until the app runs on the given node with a higher epoch than the given one. The
+// parameter asked names the node whose status is polled.
 func (g *ledgered) runsOn(node, asked string, epoch uint64) uint64 {
 	g.t.Helper()
 	doc := g.until("it runs on "+node, g.clients[asked], func(d manager.ClusterStatus) bool {
@@ -129,10 +129,11 @@ func (g *ledgered) verify() (v verdict, r result) {
 	return v, r
 }
 
-// TestVerify: a cluster goes through a failover, takeovers, a stop and a restart on the same node.
-// "regent verify" must find no violation. Then the test plants violations, and verify must find
-// them. Nodes must report at once those that they can see.
-func TestVerify(t *testing.T) {
+// TestVerifyFindsOnlyPlantedViolations: a cluster goes through a failover, takeovers, a stop and a
+// restart on the same node. "regent verify" must find no violation. Then the test plants
+// violations, and the command must find them. A node that can see a violation must report it at
+// once.
+func TestVerifyFindsOnlyPlantedViolations(t *testing.T) {
 	t.Parallel()
 	g := newLedgered(t)
 	g.ordinary()
@@ -167,7 +168,7 @@ func (g *ledgered) ordinary() {
 func (g *ledgered) proved() {
 	g.t.Helper()
 	wardens := g.wardens()
-	lives := len(three) + 1 + wardens // node1@lxw had two lives; a warden that writes an event counts as one more
+	lives := len(three) + 1 + wardens // node1@lxw ran twice; a warden that writes an event counts as one more process
 	var v verdict
 	var r result
 	g.eventually("the ledger has all of it", func() bool {
@@ -220,8 +221,8 @@ func (g *ledgered) metered(wardens int) (missing string) {
 	return ""
 }
 
-// wardens returns how many deaths the wardens have certified: usually one, that of node1@lxw. On a
-// busy host the warden may be too slow. Then another node certifies the death, and the result is 0.
+// wardens returns how many proofs of death the wardens have written: usually one, for node1@lxw. On
+// a busy host the warden may be too slow. Then another node writes the proof, and the result is 0.
 func (g *ledgered) wardens() (n int) {
 	g.t.Helper()
 	g.eventually("a certificate in the history", func() bool {

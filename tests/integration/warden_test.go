@@ -29,7 +29,7 @@ setsid sh -c 'echo "$$ daemon $REGENT_NODE" >>pids; exec sleep 1000' &
 while :; do sleep 1; done
 `
 
-// guarded has three nodes on one host, with the app tree.
+// guarded is a cluster of three nodes on one host. Its app is the script in the constant tree.
 type guarded struct {
 	*host
 	clients map[string]string
@@ -80,7 +80,7 @@ func (g *guarded) runsOn(node string) []int {
 	return nil
 }
 
-// roles are the processes of tree. The last one leaves the process group.
+// roles names the processes of the tree script. The last one leaves the process group.
 var roles = []string{"leader", "child", "orphan", "daemon"}
 
 // pids returns the processes of the app on a node, in the order of roles.
@@ -207,7 +207,7 @@ func (w *watched) left() (pids []int) {
 	return pids
 }
 
-// all waits until all are gone.
+// all waits until all watched processes are gone.
 func (w *watched) all(t *testing.T, limit time.Duration) {
 	t.Helper()
 	for deadline := time.Now().Add(limit); len(w.left()) > 0; time.Sleep(time.Millisecond) {
@@ -271,9 +271,9 @@ func signal(t *testing.T, sig syscall.Signal, pids ...int) {
 	}
 }
 
-// TestWardenAfterKill (A-29, A-63): after kill -9 of a node, all processes of the app must be gone
-// before another node starts the app. The death must be certified (S4).
-func TestWardenAfterKill(t *testing.T) {
+// TestWardenKillsAppOfKilledNode (A-29, A-63): after kill -9 of a node, all processes of the app
+// must be gone before another node starts the app. The history must have a proof of death.
+func TestWardenKillsAppOfKilledNode(t *testing.T) {
 	t.Parallel()
 	g := newGuarded(t)
 	if !g.cgroups() {
@@ -290,8 +290,8 @@ func TestWardenAfterKill(t *testing.T) {
 	g.end()
 }
 
-// certified waits for the certificate in the history. Usually the warden writes it. If the warden
-// needs longer than a renewal period on a busy host, another node does.
+// certified waits for the proof of death in the history. Usually the warden writes it. If the
+// warden needs longer than a renewal period on a busy host, another node does.
 func (g *guarded) certified(node, client string) {
 	g.t.Helper()
 	var r result
@@ -305,9 +305,9 @@ func (g *guarded) certified(node, client string) {
 	g.t.Errorf("no certificate in the history:\n%s%s", r.out, r.errOut)
 }
 
-// TestWardenAfterStop (A-35): a node is stopped with SIGSTOP. At its deadline the node and its app
-// must be killed, before another node starts the app.
-func TestWardenAfterStop(t *testing.T) {
+// TestPausedNodeAndItsAppAreKilled (A-35): a node is stopped with SIGSTOP. At its deadline the node
+// and its app must be killed, before another node starts the app.
+func TestPausedNodeAndItsAppAreKilled(t *testing.T) {
 	t.Parallel()
 	g := newGuarded(t)
 	old := g.runsOn("node1@lxw")
@@ -324,9 +324,9 @@ func TestWardenAfterStop(t *testing.T) {
 	g.end()
 }
 
-// TestWardenKilled: a killed warden is replaced by a new one, which learns what runs. The app is
-// not touched. A stopped warden is replaced, too.
-func TestWardenKilled(t *testing.T) {
+// TestKilledWardenIsReplaced: a killed warden is replaced by a new one, which learns what runs. The
+// app is not touched. A stopped warden is replaced, too.
+func TestKilledWardenIsReplaced(t *testing.T) {
 	t.Parallel()
 	g := newGuarded(t)
 	old := g.runsOn("node1@lxw")
@@ -356,7 +356,8 @@ func TestWardenKilled(t *testing.T) {
 	g.end()
 }
 
-// armed waits until the newest warden knows everything. The node then logs the warden's process ID.
+// armed waits until the node has told its newest warden what runs. The node then logs the warden's
+// process ID.
 func (g *guarded) armed(node string) {
 	g.t.Helper()
 	for deadline := time.Now().Add(runMax); time.Now().Before(deadline); time.Sleep(5 * time.Millisecond) {
@@ -368,9 +369,9 @@ func (g *guarded) armed(node string) {
 	g.t.Fatal("the new warden is not ready")
 }
 
-// TestWardenAndAgent: node and warden are both killed or both stopped. The whole app must be gone
-// before another node starts it.
-func TestWardenAndAgent(t *testing.T) {
+// TestAppDiesIfNodeAndWardenBothFail: node and warden are both killed or both stopped. The whole
+// app must be gone before another node starts it.
+func TestAppDiesIfNodeAndWardenBothFail(t *testing.T) {
 	t.Parallel()
 	for _, sig := range []syscall.Signal{syscall.SIGKILL, syscall.SIGSTOP} {
 		t.Run(sig.String(), func(t *testing.T) {
@@ -394,10 +395,10 @@ func TestWardenAndAgent(t *testing.T) {
 // treeMax is how long the processes of an app may outlive their node.
 const treeMax = time.Second
 
-// TestTreeDiesWithNode: all processes of an app must die with their node, even if no warden and no
-// other node is left on the host. The process that waits for the node's next command kills them. So
-// there must always be one, whatever happened to the one before.
-func TestTreeDiesWithNode(t *testing.T) {
+// TestAllAppProcessesDieWithNode: all processes of an app must die with their node, even if no
+// warden and no other node is left on the host. They are killed by the spare process that waits for
+// the node's next command. So the node must always replace a spare process that is used or lost.
+func TestAllAppProcessesDieWithNode(t *testing.T) {
 	t.Parallel()
 	for name, kill := range map[string]func(g *guarded, node, warden int){
 		"node and warden are killed": func(g *guarded, node, warden int) {
@@ -436,16 +437,17 @@ func TestTreeDiesWithNode(t *testing.T) {
 	}
 }
 
-// TestTreeIsEndedByTheNextLife: the waiting process is killed together with node and warden. The
-// kernel then kills the first process of the app. The node kills the others when it starts again.
-func TestTreeIsEndedByTheNextLife(t *testing.T) {
+// TestRestartedNodeKillsLeftoverProcesses: the node, its warden and its spare process are killed
+// together. The kernel then kills the first process of the app. The node kills the rest when it
+// starts again.
+func TestRestartedNodeKillsLeftoverProcesses(t *testing.T) {
 	t.Parallel()
 	g := newLonely(t)
 	old := g.runsOn("node1@lxw")
 	leader, others := watch(t, old[0]), watch(t, old[1:3]...)
 	node, warden := g.nodes["node1@lxw"].cmd.Process.Pid, g.warden("node1@lxw")
 	waiting := g.waiting(node)
-	signal(t, syscall.SIGSTOP, warden, node) // so that the node can't start another waiting process
+	signal(t, syscall.SIGSTOP, warden, node) // so that the node can't start another spare process
 	signal(t, syscall.SIGKILL, waiting, node, warden)
 	leader.all(t, treeMax)
 	if left := others.left(); len(left) != 2 {
@@ -458,7 +460,7 @@ func TestTreeIsEndedByTheNextLife(t *testing.T) {
 	g.end()
 }
 
-// newLonely has only one node on its host, with the app tree.
+// newLonely makes a host with a single node. Its app is the tree script.
 func newLonely(t *testing.T) *guarded {
 	t.Helper()
 	g := &guarded{host: newHost(t), nodes: map[string]*process{}}
@@ -470,7 +472,7 @@ func newLonely(t *testing.T) *guarded {
 	return g
 }
 
-// waiting returns the process that waits to become the node's next command.
+// waiting returns the spare process that waits to become the node's next command.
 func (g *guarded) waiting(node int) int {
 	g.t.Helper()
 	for deadline := time.Now().Add(runMax); time.Now().Before(deadline); time.Sleep(time.Millisecond) {
@@ -482,9 +484,9 @@ func (g *guarded) waiting(node int) int {
 	return 0
 }
 
-// TestWardenWithoutNetwork: a warden that can't reach the cluster must still kill the app. The
-// other nodes wait for the end of the lease.
-func TestWardenWithoutNetwork(t *testing.T) {
+// TestWardenKillsAppWithoutNetwork: a warden that can't reach the cluster must still kill the app.
+// The other nodes wait for the end of the lease.
+func TestWardenKillsAppWithoutNetwork(t *testing.T) {
 	t.Parallel()
 	g := newGuarded(t)
 	old := g.runsOn("node1@lxw")

@@ -39,7 +39,7 @@ func TestFree(t *testing.T) {
 
 // A port that another process has reserved must not be given away before that process ends, even if
 // nobody listens on it.
-func TestHeldAgainstOthers(t *testing.T) {
+func TestPortStaysReservedAcrossProcesses(t *testing.T) {
 	cmd := exec.Command(os.Args[0])
 	cmd.Env = append(os.Environ(), askedEnv+"=1")
 	in, err := cmd.StdinPipe()

@@ -8,7 +8,7 @@ import (
 	"testing"
 )
 
-// Command is a command with arguments with which it works.
+// Command is a regent command with valid arguments.
 type Command struct {
 	Args []string
 	May  map[string]bool // by role; "cookie" is for somebody with the cookie

@@ -23,7 +23,7 @@ type attacker struct {
 	nc *nats.Conn
 }
 
-// tooEarly: at first the leader may not know all servers, or the account.
+// tooEarly matches the errors of a leader that does not know all servers or the account yet.
 var tooEarly = regexp.MustCompile(`no suitable peers|"err_code":10039`)
 
 // ask sends a request to JetStream, which must succeed.

@@ -140,7 +140,7 @@ func (c *cluster) asOther(t *testing.T, url string) *nats.Conn {
 	return connect(t, url, nats.UserJWT(l.Token, l.Sign), nats.Secure(l.TLS()))
 }
 
-// ear keeps all messages of an account.
+// ear records all messages of an account.
 type ear struct {
 	nc *nats.Conn
 	mu sync.Mutex
@@ -183,8 +183,8 @@ func (e *ear) lines(word string) string {
 	return found.String()
 }
 
-// subject returns a subject with this word on which there was a message. The message text does not
-// count: voters send each other the names of the apps' streams.
+// subject returns the subject of a received message, if the subject contains word. It ignores
+// message bodies, because voters send each other the names of the apps' streams.
 func (e *ear) subject(word string) string {
 	for line := range strings.Lines(e.lines(word)) {
 		if on, _, _ := strings.Cut(line, " "); strings.Contains(on, word) {
@@ -194,7 +194,7 @@ func (e *ear) subject(word string) string {
 	return ""
 }
 
-// wait fails the test if the word does not come.
+// wait fails the test if no message with the word arrives.
 func (e *ear) wait(t *testing.T, word string) {
 	t.Helper()
 	for deadline := time.Now().Add(patience); !e.heard(word); time.Sleep(time.Millisecond) {

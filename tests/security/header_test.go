@@ -90,8 +90,9 @@ func TestAppCanNotForgeItsAccount(t *testing.T) {
 	app.expectRefusal()
 }
 
-// TestAppCanNotSplitASubject: the app's own server would take a carriage return as a part of the
-// subject. The next server would send its answer to the rest, in the system account.
+// TestAppCanNotSplitASubject: an app puts a carriage return into a subject. Without a check, the
+// app's server would accept the subject. The next server would split it and send its answer to the
+// second part, in the system account.
 func TestAppCanNotSplitASubject(t *testing.T) {
 	c := startCluster(t)
 	purge := "$JS.API.STREAM.NAMES\r$JS.API.ACCOUNT.PURGE." + c.authority.Identity().Cluster

@@ -120,8 +120,8 @@ func TestRefusalsAreCounted(t *testing.T) {
 	}
 	expect(t, "message", 1)
 
-	// The servers of an external NATS do not know revoked logins. They only reserve the subjects
-	// with a key for its owner. So the node itself must refuse such a request.
+	// The servers of an external NATS do not know which logins are revoked. They only ensure that
+	// nobody uses the subjects of another login's key. So the node itself must refuse the request.
 	for range times {
 		m, err := ask.Conn.RequestMsg(&nats.Msg{
 			Subject: "regent.default.api.n1=40lxw.status." + l.Key(),

@@ -60,8 +60,9 @@ func TestAppCanNotWriteToARoute(t *testing.T) {
 	attacker{t, c.asApp(t)}.stream("honest", object{"description": "two words", "metadata": object{"a": "b c"}, "sources": []object{}, "mirror": nil})
 }
 
-// TestAppCanNotFakeAFullDisk: nats-server would quote this header in an error, find the words in
-// that error, and turn JetStream off.
+// TestAppCanNotFakeAFullDisk: an app sends a header that reads like a full-disk error. Without a
+// check, nats-server would quote the header in an error, believe that its disk is full, and turn
+// JetStream off.
 func TestAppCanNotFakeAFullDisk(t *testing.T) {
 	a := attacker{t, startCluster(t).asApp(t)}
 	a.stream("s", nil)
@@ -73,7 +74,8 @@ func TestAppCanNotFakeAFullDisk(t *testing.T) {
 	}
 }
 
-// TestAppCanNotForgeADeliveryCount: the servers would store the count, and panic at each start.
+// TestAppCanNotForgeADeliveryCount: without a check, the servers would store the forged count and
+// panic at each start.
 func TestAppCanNotForgeADeliveryCount(t *testing.T) {
 	a := attacker{t, startCluster(t).asApp(t)}
 	a.stream("s", nil)

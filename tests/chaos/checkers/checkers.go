@@ -28,20 +28,20 @@ type Lease struct {
 	Late  time.Duration // how late a timer may fire
 }
 
-// History is everything that was seen.
+// History is everything that was observed of a cluster.
 type History struct {
 	Instances []*trace.Instance // in the order in which they began
 	Records   []trace.Record    // in any order
 	Leases    map[string]Lease  // by node
 	Now       trace.Instant     // the end of the history
 
-	// Lag returns how long the machine itself stood still between two instants; nil: never.
-	// Processes must end within Kill only on a machine that does not stand still.
+	// Lag returns how long the test machine stalled between two instants. A stall extends the time
+	// that processes have to end. Nil means no stalls.
 	Lag func(from, to trace.Instant) time.Duration
 
-	// Leaders says for which instances only the process counts that the node itself has started;
-	// nil: for none. On a frozen host regent promises nothing about child processes. Orphans lists
-	// them.
+	// Leaders reports whether the checks ignore an instance's child processes and look only at the
+	// process that the node started. On a frozen host regent promises nothing about child
+	// processes; Orphans lists them. Nil means that children always count.
 	Leaders func(*trace.Instance) bool
 }
 

@@ -12,8 +12,8 @@ import (
 // second returns the instant s seconds after the beginning of a test.
 func second(s float64) trace.Instant { return trace.Instant(100e9 + s*1e9) }
 
-// instance makes an instance of "one" without child processes, with its begin and end in seconds.
-// until 0 means that it still runs.
+// instance makes an instance of the app "one", without child processes. Times are in seconds. If
+// until is 0, the instance still runs.
 func instance(n string, epoch uint64, from, until float64) *trace.Instance {
 	p := trace.Process{Proc: int(from * 1000), Role: trace.Leader, Begin: second(from)}
 	if until != 0 {
@@ -30,7 +30,7 @@ func owner(rev uint64, at float64, n, session string, epoch, high, srev uint64) 
 	return trace.Record{Rev: rev, At: second(at), Key: "app.one", App: &trace.AppRecord{App: "one", Owner: n, Session: session, Epoch: epoch, High: high, SRev: srev}}
 }
 
-// sound makes a correct history: a is cut off, and b takes over.
+// sound makes a correct history: node "a" is cut off, and node "b" takes over.
 func sound() *History {
 	l := Lease{Fence: 2700 * time.Millisecond, Kill: 200 * time.Millisecond, Late: 100 * time.Millisecond}
 	return &History{
@@ -61,8 +61,9 @@ func TestSoundHistoryIsAccepted(t *testing.T) {
 	}
 }
 
-// TestPlantedViolations makes one error at a time. The check of the right rule must find it.
-func TestPlantedViolations(t *testing.T) {
+// TestPlantedViolationsAreFound makes one error at a time. The check of the right rule must find
+// it.
+func TestPlantedViolationsAreFound(t *testing.T) {
 	for name, c := range map[string]struct {
 		rule  string
 		plant func(*History)
@@ -87,7 +88,7 @@ func TestPlantedViolations(t *testing.T) {
 		}},
 		"an ownership is taken from the living": {"I8", func(h *History) { h.Records = slices.Delete(h.Records, 5, 6) }},
 		"an old session is taken for the end of a new one": {"I8", func(h *History) {
-			h.Records[5] = session(2, 0.6, "a", "sold", "live") // below srev
+			h.Records[5] = session(2, 0.6, "a", "sold", "live") // older than the session revision in the app's record
 			h.Records[2].App.SRev = 3
 		}},
 	} {
@@ -100,9 +101,9 @@ func TestPlantedViolations(t *testing.T) {
 	}
 }
 
-// TestLeadersAlone checks that only the process of the node counts where Leaders says so. Orphans
-// must list the others.
-func TestLeadersAlone(t *testing.T) {
+// TestIgnoredChildrenAreListedAsOrphans: if History.Leaders returns true, the checks ignore an
+// instance's child processes. Orphans must list these processes.
+func TestIgnoredChildrenAreListedAsOrphans(t *testing.T) {
 	h := sound()
 	h.Instances[0].Procs = append(h.Instances[0].Procs, trace.Process{Proc: 9, Role: trace.Child, Begin: second(1.1), End: second(8)})
 	h.Leaders = func(in *trace.Instance) bool { return in.Node == "a" }
@@ -114,9 +115,9 @@ func TestLeadersAlone(t *testing.T) {
 	}
 }
 
-// TestLagExcusesALateEndAlone checks that a machine that stood still excuses an end that is late by
-// no more than that time. It never excuses two instances at once.
-func TestLagExcusesALateEndAlone(t *testing.T) {
+// TestStallExcusesLateEndButNoOverlap: an instance may end late by as long as the machine has
+// stalled. A stall never excuses two instances at once.
+func TestStallExcusesLateEndButNoOverlap(t *testing.T) {
 	h := sound()
 	h.Instances[0].Procs[0].End = second(7.05)
 	h.Lag = func(from, to trace.Instant) time.Duration { return 100 * time.Millisecond }
@@ -168,7 +169,7 @@ func op(expect, value string, outcome trace.Outcome, from, until float64) trace.
 	return trace.Op{Expect: expect, New: value, Outcome: outcome, Call: second(from), Return: second(until)}
 }
 
-func TestLinear(t *testing.T) {
+func TestOnlyLinearizableHistoriesPass(t *testing.T) {
 	for name, c := range map[string]struct {
 		ops   []trace.Op
 		sound bool

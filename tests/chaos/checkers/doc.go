@@ -8,14 +8,14 @@
 //	    node, session and epoch as owner
 //	I3  Epochs: each start has a higher epoch, except that one claim may start
 //	    again on the same node; the highest epoch of a record never falls
-//	I4  Fences: an instance is gone at the latest FENCE + Kill + Late after its
+//	I4  Fences: an instance is gone at the latest Fence + Kill + Late after its
 //	    session's last renewal; the check uses the time when the renewal was
 //	    stored, which is a little later than the time when it was sent
 //	I5, I6
 //	    Settle: within a time limit after the faults exactly one instance runs, on
 //	    the best node, and then nothing moves
 //	I7  Barrier: nothing begins before the end of the barrier
-//	I8  Endings: a session is expired only after FENCE has passed since its last
+//	I8  Endings: a session is expired only after Fence has passed since its last
 //	    renewal was stored; it is certified dead only when its processes are gone;
 //	    an app gets a new owner only after the session of the old one has ended
 //

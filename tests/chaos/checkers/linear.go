@@ -65,7 +65,8 @@ func Linear(ops []trace.Op, limit time.Duration) []Violation {
 // around is how many operations are printed before and after the point where no order fits.
 const around = 8
 
-// beside limits which unseen operations are printed: they ended at most this long before.
+// beside limits the report of operations whose value nobody saw. They are printed only if they
+// ended at most this long before the point where no order fits.
 const beside = 2 * time.Second
 
 // stuck describes where the longest possible order ends. It lists the last operations of this

@@ -6,7 +6,7 @@ import (
 	"github.com/regent/regent/tests/chaos/trace"
 )
 
-// Claims checks I2.
+// Claims checks that every instance has a claim in the store, with its node, session and epoch.
 func (h *History) Claims() (all []Violation) {
 	for _, in := range h.Instances {
 		if !slices.ContainsFunc(h.Records, func(r trace.Record) bool { return licenses(r.App, in) }) {
@@ -23,7 +23,8 @@ func licenses(r *trace.AppRecord, in *trace.Instance) bool {
 	return r.Owner == in.Node && r.Session == in.Session && r.Epoch == in.Epoch
 }
 
-// Epochs checks I3.
+// Epochs checks that each start has a higher epoch than the one before. Only a restart on the same
+// node may keep the epoch.
 func (h *History) Epochs() (all []Violation) {
 	last := map[string]*trace.Instance{}
 	for _, in := range h.Instances {

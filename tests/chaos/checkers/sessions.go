@@ -7,7 +7,7 @@ import (
 	"github.com/regent/regent/tests/chaos/trace"
 )
 
-// Fences checks I4.
+// Fences checks that an instance is gone within Fence + Kill + Late of its session's last renewal.
 func (h *History) Fences() (all []Violation) {
 	renewed := map[string]trace.Instant{}
 	for _, r := range h.Records {
@@ -33,7 +33,8 @@ func (h *History) Fences() (all []Violation) {
 	return all
 }
 
-// Endings checks I8, for sessions and for owners.
+// Endings checks that no session is declared expired or dead too early, and that an app gets a new
+// owner only after the old owner's session has ended.
 func (h *History) Endings() (all []Violation) {
 	renewed := map[string]trace.Instant{}
 	nodes := map[string][]trace.Record{} // records of this bucket by node name
@@ -94,7 +95,7 @@ func handOver(before, after trace.Record, nodes map[string][]trace.Record) []Vio
 	return []Violation{broken("I8", "%s was taken from %s, whose session had not ended, at revision %d", is.App, was.Owner, after.Rev)}
 }
 
-// Barrier checks I7: nothing begins between from and until.
+// Barrier checks that no instance begins between the two instants.
 func (h *History) Barrier(from, until trace.Instant) (all []Violation) {
 	for _, in := range h.Instances {
 		if begin := in.Begin(); from < begin && begin < until {
@@ -104,9 +105,9 @@ func (h *History) Barrier(from, until trace.Instant) (all []Violation) {
 	return all
 }
 
-// Settle checks I5 and I6 for one app. At most bound after healed, exactly one instance must run
-// until the end of the history, on one of the best nodes. Without best any node is right. It
-// returns how long that took.
+// Settle checks that an app settles after the faults, and returns how long that took. From
+// healed+bound until the end of the history, exactly one instance must run, on a node listed in
+// best. An empty list allows any node.
 func (h *History) Settle(app string, healed trace.Instant, bound time.Duration, best ...string) (took time.Duration, all []Violation) {
 	settled := healed
 	var on *trace.Instance

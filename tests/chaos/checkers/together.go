@@ -34,14 +34,14 @@ func (h *History) Together() (all []Overlap) {
 	return all
 }
 
-// Orphan is a process that lived longer than the process that the node started.
+// Orphan is a child process that outlived the main process of its app.
 type Orphan struct {
 	Of     *trace.Instance
 	Length time.Duration
 }
 
-// Orphans lists the processes that lived more than grace longer than the process that the node
-// started.
+// Orphans lists the child processes that outlived the main process of their app by more than the
+// grace period.
 func (h *History) Orphans(grace time.Duration) (all []Orphan) {
 	for _, in := range h.Instances {
 		lead, ok := in.Leading()

@@ -18,7 +18,7 @@ import (
 // instanceVariable tells a child process to which instance it belongs.
 const instanceVariable = "CHAOS_INSTANCE"
 
-// tickEvery is how often a process reports that it executes.
+// tickEvery is how often a process reports that it is still running.
 const tickEvery = 20 * time.Millisecond
 
 // runApp is an app. It ends when it gets SIGTERM, or when the recorder has gone.

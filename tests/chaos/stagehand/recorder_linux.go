@@ -115,7 +115,7 @@ func (r *recorder) accept() error {
 		w.pidfd, err = unix.PidfdOpen(w.pid, 0) // for kernels before 6.5
 	}
 	if err != nil {
-		w.pidfd = -1 // it is gone; said reports its end after its hello
+		w.pidfd = -1 // the process is gone; r.said reports the end after the hello
 	} else {
 		r.by[int32(w.pidfd)] = w
 		if err := r.add(w.pidfd); err != nil {

@@ -16,10 +16,10 @@ import (
 // Instant is a reading of CLOCK_BOOTTIME in nanoseconds; 0 is none.
 type Instant int64
 
-// Add is the instant d later.
+// Add returns i+d.
 func (i Instant) Add(d time.Duration) Instant { return i + Instant(d) }
 
-// Sub is the time from j to i.
+// Sub returns i-j.
 func (i Instant) Sub(j Instant) time.Duration { return time.Duration(i - j) }
 
 // Hello is the first message of an app's process to the recorder.
@@ -50,7 +50,8 @@ type Line struct {
 	Proc  int     `json:"proc"` // number of the process; a PID may be used again
 	PID   int     `json:"pid"`  // the PID outside of the host's namespace
 	Hello *Hello  `json:"hello,omitempty"`
-	// Tick is when a process that is gone last executed.
+	// Tick is set for a process that is gone. It is the last time that the process reported
+	// running.
 	Tick Instant `json:"tick,omitempty"`
 }
 
@@ -192,7 +193,7 @@ type AppRecord struct {
 	Next    *Slot  `json:"next"`
 }
 
-// Slot is the right of the next owner.
+// Slot reserves an app for its next owner.
 type Slot struct {
 	Node    string `json:"node"`
 	Session string `json:"session"`

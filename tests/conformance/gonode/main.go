@@ -194,7 +194,8 @@ func (c *control) call(number, verb, name string, args []string) {
 	say("reply %s %s", number, result(err, name, word))
 }
 
-// distribution reads a Timeout in milliseconds and a list, with commas between equals.
+// distribution parses a failover timeout in milliseconds and a list of nodes. Commas join nodes of
+// equal priority.
 func distribution(words []string) (d manager.Distribution) {
 	ms, _ := strconv.Atoi(words[0])
 	d.Timeout = time.Duration(ms) * time.Millisecond

@@ -64,7 +64,7 @@ func connect(ctx context.Context, a cred.Access, name string, log *slog.Logger, 
 		return nil, err
 	}
 	if o.Keyless {
-		log.Warn("no credentials are sent to the external NATS: whoever reaches it can act as a node",
+		log.Warn("no credentials are sent to the external NATS: anybody who reaches that server can act as a node",
 			"hint", "give the cluster its own accounts, and move its records there. See docs/deploy.md, One external server")
 	}
 	if addr := bus.ClearText(c.NATS()); addr != "" {

@@ -147,7 +147,7 @@ func (r *reporter) Unready() (why []string) {
 		why = append(why, "no quorum")
 	}
 	if behind := s.replica.behind(now); behind != "" {
-		why = append(why, "its copy of the records is incomplete: "+behind)
+		why = append(why, "this node's copy of the records is incomplete: "+behind)
 	}
 	return append(why, st.Waiting...)
 }

@@ -52,7 +52,7 @@ func initCookie(out io.Writer, s CookieSource) error {
 	case missing == nil:
 		return &ExitError{
 			Code: exitFailed, What: "cookie init", Err: fmt.Errorf("%s exists already", path),
-			Hint: "does a cluster use it? Then keep it. To replace it, first run: regent cookie init --cookie-file " + path + ".next; then run: regent cookie rotate",
+			Hint: "does a cluster use this cookie? Then keep it. To replace it, first run: regent cookie init --cookie-file " + path + ".next; then run: regent cookie rotate",
 		}
 	case !errors.Is(missing, fs.ErrNotExist):
 		return missing

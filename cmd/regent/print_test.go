@@ -84,7 +84,7 @@ func TestStatusSaysThatACopyIsBehind(t *testing.T) {
 	d.Quorum = status.Quorum{OK: true, Servers: 3, Mode: status.Embedded, Behind: "KV_regent_default: stream catching up"}
 	var out bytes.Buffer
 	out.WriteString(statusText(d))
-	if !strings.Contains(out.String(), "\nits copy of the records is incomplete: KV_regent_default: stream catching up\n") {
+	if !strings.Contains(out.String(), "\nthis node's copy of the records is incomplete: KV_regent_default: stream catching up\n") {
 		t.Errorf("it says\n%s", &out)
 	}
 }

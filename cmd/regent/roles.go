@@ -42,7 +42,7 @@ func (t *target) readLogin() (err error) {
 		e.Hint = "leave out --cluster, or " + t.newLoginHint(who.Role)
 	case least == "":
 		e.Err = errors.New("this command needs the cookie; no role may use it")
-		e.Hint = "run it on a machine that has the cookie, without --creds and --context"
+		e.Hint = "run this command on a machine that has the cookie, without --creds and --context"
 	case !who.Role.Includes(least):
 		e.Err = fmt.Errorf("%s has the role %s; this command needs the role %s", who.Name, who.Role, least)
 		e.Hint = t.newLoginHint(least)

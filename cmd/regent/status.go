@@ -182,7 +182,7 @@ func statusText(d *status.Document) string {
 		}
 	}
 	if d.Quorum.OK && d.Quorum.Behind != "" {
-		b.WriteString("its copy of the records is incomplete: " + oneLine(d.Quorum.Behind) + "\n")
+		b.WriteString("this node's copy of the records is incomplete: " + oneLine(d.Quorum.Behind) + "\n")
 	}
 	b.WriteString("\n" + nodeTable(d.Nodes, d.MoreNodes) + "\n")
 	if len(d.Apps) == 0 {

@@ -174,9 +174,10 @@ func TestFailedStartLeavesNothing(t *testing.T) {
 		a.expect(t, "start", "phase init ", "run ended: "+err.Error())
 	})
 	t.Run("end in a phase", func(t *testing.T) {
+		inPhase := make(chan struct{})
 		a := &script{
-			run:   func(context.Context) error { return boom },
-			phase: func(ctx context.Context, _ policy.Phase) error { <-ctx.Done(); return nil },
+			run:   func(context.Context) error { <-inPhase; return boom },
+			phase: func(ctx context.Context, _ policy.Phase) error { close(inPhase); <-ctx.Done(); return nil },
 		}
 		i, _ := begun(a, twoPhases)
 		if err := await(t.Context(), i); !errors.Is(err, boom) {

@@ -33,7 +33,7 @@ func (m *Machine) decideBarrier() {
 	case len(mandatory) == 0:
 		m.goUp()
 	default:
-		m.exit(exitMandatory, "mandatory nodes down: "+strings.Join(m.describeAbsent(mandatory), ", "), "start them, or raise sync_nodes_timeout")
+		m.exit(exitMandatory, "mandatory nodes down: "+strings.Join(m.describeAbsent(mandatory), ", "), "start the missing nodes, or raise sync_nodes_timeout")
 	}
 }
 

@@ -68,3 +68,11 @@ the last move:
 		t.Errorf("got\n%s\nwant\n%s", w.Text(), want)
 	}
 }
+
+func TestWhyNamesTheAppAndTheTimeOfAFailover(t *testing.T) {
+	d := Document{Apps: []App{{Name: "web", Cause: CauseTimeout, FailoverAt: UnixMilli(1_767_366_245_000)}}}
+	const want = "the owner is dead. Another node starts web when the failover timeout is over, at 15:04:05.000Z"
+	if got := d.Explain(&d.Apps[0]).Rule; got != want {
+		t.Errorf("got %q, want %q", got, want)
+	}
+}

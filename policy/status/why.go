@@ -183,7 +183,7 @@ func (a *App) rule(d *Document) string {
 	case a.Cause == CauseStore && len(d.Waiting) > 0:
 		return fmt.Sprintf("%s can't use the records: %s", d.Node, strings.Join(d.Waiting, "; "))
 	case a.Cause == CauseTimeout && !a.FailoverAt.IsZero():
-		return words + ", at " + a.FailoverAt.UTC().Format("15:04:05.000Z")
+		words += ", at " + a.FailoverAt.UTC().Format("15:04:05.000Z")
 	}
 	return strings.NewReplacer(
 		"{app}", string(a.Name),

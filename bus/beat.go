@@ -18,18 +18,18 @@ import (
 // higher versions.
 const wireVersion = 1
 
-// Limits in one heartbeat, in bytes. beatSizeMax is the default message limit of a NATS server. The
+// Limits in one heartbeat, in bytes. heartbeatSizeMax is the default message limit of a NATS server. The
 // other limits leave room for 4000 apps: a long error text of one program must not push out other
 // facts.
 const (
-	beatSizeMax = 1 << 20
-	idMax       = 64  // IDs of session and process; a UUID has 36 bytes
-	labelMax    = 256 // digest, version, bucket
-	textMax     = 512 // one error, or one reason for waiting
-	waitMax     = 256 // number of reasons for waiting
+	heartbeatSizeMax = 1 << 20
+	idMax            = 64  // IDs of session and process; a UUID has 36 bytes
+	labelMax         = 256 // digest, version, bucket
+	textMax          = 512 // one error, or one reason for waiting
+	waitMax          = 256 // number of reasons for waiting
 )
 
-// Errors of encodeBeat and decodeBeat.
+// Errors of encodeHeartbeat and decodeHeartbeat.
 var (
 	errTooLarge  = errors.New("heartbeat too large")
 	errMalformed = errors.New("malformed heartbeat")
@@ -46,9 +46,9 @@ type versionedHeartbeat struct {
 	machine.Heartbeat
 }
 
-// encodeBeat encodes b. It shortens long texts for people, and leaves them out if the heartbeat is
+// encodeHeartbeat encodes b. It shortens long texts for people, and leaves them out if the heartbeat is
 // still too large: a long error message must not stop a node's heartbeats.
-func encodeBeat(b machine.Heartbeat) ([]byte, error) {
+func encodeHeartbeat(b machine.Heartbeat) ([]byte, error) {
 	b, err := sanitize(b)
 	if err != nil {
 		return nil, err
@@ -74,15 +74,15 @@ func marshalHeartbeat(b machine.Heartbeat) ([]byte, error) {
 }
 
 func checkHeartbeatSize(data []byte) error {
-	if len(data) > beatSizeMax {
-		return fmt.Errorf("%w: %d bytes, at most %d", errTooLarge, len(data), beatSizeMax)
+	if len(data) > heartbeatSizeMax {
+		return fmt.Errorf("%w: %d bytes, at most %d", errTooLarge, len(data), heartbeatSizeMax)
 	}
 	return nil
 }
 
-// decodeBeat reads a heartbeat; from is the node in its subject. The error wraps errTooLarge, errMalformed
+// decodeHeartbeat reads a heartbeat; from is the node in its subject. The error wraps errTooLarge, errMalformed
 // or errForeign.
-func decodeBeat(from node.Name, data []byte) (machine.Heartbeat, error) {
+func decodeHeartbeat(from node.Name, data []byte) (machine.Heartbeat, error) {
 	if err := checkHeartbeatSize(data); err != nil {
 		return machine.Heartbeat{}, err
 	}

@@ -46,7 +46,7 @@ func briefBeat() machine.Heartbeat {
 
 func TestHeartbeatsMatchGoldenFiles(t *testing.T) {
 	for name, b := range map[string]machine.Heartbeat{"full": fullBeat(), "brief": briefBeat()} {
-		data, err := encodeBeat(b)
+		data, err := encodeHeartbeat(b)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -63,7 +63,7 @@ func TestHeartbeatsMatchGoldenFiles(t *testing.T) {
 		if !bytes.Equal(append(data, '\n'), want) {
 			t.Errorf("%s: wrote\n%s\nwant\n%s", name, data, want)
 		}
-		if got, err := decodeBeat(b.Node, want); err != nil || !reflect.DeepEqual(got, b) {
+		if got, err := decodeHeartbeat(b.Node, want); err != nil || !reflect.DeepEqual(got, b) {
 			t.Errorf("%s: read %+v, %v, want %+v", name, got, err, b)
 		}
 	}
@@ -99,11 +99,11 @@ func mergeFields(into, from reflect.Value) {
 func TestBriefHeartbeatsOmitDetails(t *testing.T) {
 	b := fullBeat()
 	b.Full = false
-	data, err := encodeBeat(b)
+	data, err := encodeHeartbeat(b)
 	if err != nil {
 		t.Fatal(err)
 	}
-	got, err := decodeBeat(b.Node, data)
+	got, err := decodeHeartbeat(b.Node, data)
 	want := machine.Heartbeat{Node: b.Node, Agent: b.Agent, Session: b.Session, N: b.N, Phase: b.Phase, Hidden: b.Hidden}
 	if err != nil || !reflect.DeepEqual(got, want) {
 		t.Errorf("got %+v, %v, want %+v", got, err, want)
@@ -136,9 +136,9 @@ func TestInvalidHeartbeatsAreRefused(t *testing.T) {
 		{"unprintable session", `{"v":1,"node":"a@b","agent":"x","session":"é","phase":"up"}`, errMalformed},
 		{"negative count", `{"v":1,"node":"a@b","agent":"x","phase":"up","n":-1}`, errMalformed},
 		{"huge count", `{"v":1,"node":"a@b","agent":"x","phase":"up","n":1e99}`, errMalformed},
-		{"huge", `{"v":1,"pad":"` + strings.Repeat("x", beatSizeMax) + `"}`, errTooLarge},
+		{"huge", `{"v":1,"pad":"` + strings.Repeat("x", heartbeatSizeMax) + `"}`, errTooLarge},
 	} {
-		if b, err := decodeBeat("a@b", []byte(tt.data)); !errors.Is(err, tt.want) || !reflect.ValueOf(b).IsZero() {
+		if b, err := decodeHeartbeat("a@b", []byte(tt.data)); !errors.Is(err, tt.want) || !reflect.ValueOf(b).IsZero() {
 			t.Errorf("%s: %+v, %v, want %v", tt.name, b, err, tt.want)
 		}
 	}
@@ -183,7 +183,7 @@ func TestUnreadableHeartbeatFieldsAreSkipped(t *testing.T) {
 		{"an app twice", `"apps":[{"app":"a"},{"app":"a","started":true}]`, app(machine.AppHeartbeat{App: "a"})},
 		{"an epoch without a next one", `"apps":[{"app":"a","epoch":18446744073709551615},{"app":"b"}]`, app(machine.AppHeartbeat{App: "b"})},
 	} {
-		got, err := decodeBeat("a@b", []byte(`{"v":1,"node":"a@b","agent":"x","n":1,"phase":"up","full":true,`+tt.said+`}`))
+		got, err := decodeHeartbeat("a@b", []byte(`{"v":1,"node":"a@b","agent":"x","n":1,"phase":"up","full":true,`+tt.said+`}`))
 		if err != nil || !reflect.DeepEqual(got, tt.want) {
 			t.Errorf("%s: %+v, %v, want %+v", tt.name, got, err, tt.want)
 		}
@@ -216,11 +216,11 @@ func TestErrorTextsNeverBlockAHeartbeat(t *testing.T) {
 
 func roundTrip(t *testing.T, b machine.Heartbeat) machine.Heartbeat {
 	t.Helper()
-	data, err := encodeBeat(b)
+	data, err := encodeHeartbeat(b)
 	if err != nil {
 		t.Fatal(err)
 	}
-	got, err := decodeBeat(b.Node, data)
+	got, err := decodeHeartbeat(b.Node, data)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -238,7 +238,7 @@ func TestInvalidHeartbeatIsNotEncoded(t *testing.T) {
 	} {
 		b := fullBeat()
 		change(&b)
-		if _, err := encodeBeat(b); !errors.Is(err, errMalformed) {
+		if _, err := encodeHeartbeat(b); !errors.Is(err, errMalformed) {
 			t.Errorf("%s: %v, want errMalformed", name, err)
 		}
 	}
@@ -247,7 +247,7 @@ func TestInvalidHeartbeatIsNotEncoded(t *testing.T) {
 	for i := range 20_000 {
 		b.Apps = append(b.Apps, machine.AppHeartbeat{App: appNo(i), Unable: status.StandingDenied})
 	}
-	if _, err := encodeBeat(b); !errors.Is(err, errTooLarge) {
+	if _, err := encodeHeartbeat(b); !errors.Is(err, errTooLarge) {
 		t.Errorf("20000 apps: %v, want errTooLarge", err)
 	}
 }
@@ -255,11 +255,11 @@ func TestInvalidHeartbeatIsNotEncoded(t *testing.T) {
 func TestHeartbeatRoundTrip(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		b := drawBeat(t)
-		data, err := encodeBeat(b)
+		data, err := encodeHeartbeat(b)
 		if err != nil {
 			t.Fatal(err)
 		}
-		got, err := decodeBeat(b.Node, data)
+		got, err := decodeHeartbeat(b.Node, data)
 		if err != nil || !reflect.DeepEqual(got, b) {
 			t.Fatalf("%s\nreads as %+v, %v\nwant     %+v", data, got, err, b)
 		}
@@ -302,7 +302,7 @@ func drawBeat(t *rapid.T) machine.Heartbeat {
 
 func FuzzDecode(f *testing.F) {
 	for _, b := range []machine.Heartbeat{fullBeat(), briefBeat()} {
-		data, err := encodeBeat(b)
+		data, err := encodeHeartbeat(b)
 		if err != nil {
 			f.Fatal(err)
 		}
@@ -311,15 +311,15 @@ func FuzzDecode(f *testing.F) {
 	f.Add([]byte(`{"v":2,"node":"node1@lxw","agent":"x","phase":"draining","full":true,"seq":"many"}`))
 	f.Add([]byte(`{"v":1,"node":"node1@lxw","agent":"x","phase":"up","full":true,"since":"0000-01-01T00:00:00.000Z"}`))
 	f.Fuzz(func(t *testing.T, data []byte) {
-		b, err := decodeBeat("node1@lxw", data)
+		b, err := decodeHeartbeat("node1@lxw", data)
 		if err != nil {
 			return
 		}
-		again, err := encodeBeat(b)
+		again, err := encodeHeartbeat(b)
 		if err != nil {
 			t.Fatalf("%s was read as %+v, but can't be written: %v", data, b, err)
 		}
-		got, err := decodeBeat("node1@lxw", again)
+		got, err := decodeHeartbeat("node1@lxw", again)
 		if err != nil || !reflect.DeepEqual(got, b) {
 			t.Fatalf("%+v comes back as %+v, %v", b, got, err)
 		}

@@ -74,20 +74,20 @@ func (b *Bus) count(field *uint64) {
 	*field++
 }
 
-// PublishBeat sends a heartbeat to all nodes. It doesn't wait for the network.
-func (b *Bus) PublishBeat(h machine.Heartbeat) error {
-	data, err := encodeBeat(h)
+// PublishHeartbeat sends a heartbeat to all nodes. It doesn't wait for the network.
+func (b *Bus) PublishHeartbeat(h machine.Heartbeat) error {
+	data, err := encodeHeartbeat(h)
 	if err != nil {
 		return err
 	}
-	return b.conn.NATS().Publish(b.cluster.Beat(h.Node), data)
+	return b.conn.NATS().Publish(b.cluster.Heartbeat(h.Node), data)
 }
 
-// SubscribeBeats calls heard for each heartbeat of another node process, even if that process uses this
+// SubscribeHeartbeats calls heard for each heartbeat of another node process, even if that process uses this
 // node's name.
-func (b *Bus) SubscribeBeats(heard func(machine.Heartbeat)) (stop func(), err error) {
+func (b *Bus) SubscribeHeartbeats(heard func(machine.Heartbeat)) (stop func(), err error) {
 	return b.subscribe(b.cluster.subject("hb", "*"), func(msg *nats.Msg) {
-		h, err := read(msg, decodeBeat)
+		h, err := read(msg, decodeHeartbeat)
 		drop := func(topic string, counter *uint64) {
 			b.count(counter)
 			b.log.warn(topic, "heartbeat dropped", "subject", msg.Subject, "cause", err)

@@ -24,7 +24,7 @@ func beatOf(n node.Name, agent policy.Nonce) machine.Heartbeat {
 
 func publish(t *testing.T, b *Bus, beat machine.Heartbeat) {
 	t.Helper()
-	if err := b.PublishBeat(beat); err != nil {
+	if err := b.PublishHeartbeat(beat); err != nil {
 		t.Fatal(err)
 	}
 }
@@ -33,7 +33,7 @@ func publish(t *testing.T, b *Bus, beat machine.Heartbeat) {
 func listen(t *testing.T, b *Bus) <-chan machine.Heartbeat {
 	t.Helper()
 	heard := make(chan machine.Heartbeat, 100)
-	stop, err := b.SubscribeBeats(func(beat machine.Heartbeat) { heard <- beat })
+	stop, err := b.SubscribeHeartbeats(func(beat machine.Heartbeat) { heard <- beat })
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -115,15 +115,15 @@ func TestHostileBeatsAreCountedAndDropped(t *testing.T) {
 		}
 	}
 	good := `{"v":1,"node":"b@h","agent":"agent-b","phase":"up"}`
-	send(testCluster.Beat("b@h"), "")
-	send(testCluster.Beat("b@h"), "\x00\x01")
-	send(testCluster.Beat("b@h"), strings.Repeat("[", 200_000))
-	send(testCluster.Beat("b@h"), `{"v":99,"node":[]}`)
-	send(testCluster.Beat("b@h"), strings.Repeat(" ", beatSizeMax)+good)
-	send(testCluster.Beat("c@h"), good)
+	send(testCluster.Heartbeat("b@h"), "")
+	send(testCluster.Heartbeat("b@h"), "\x00\x01")
+	send(testCluster.Heartbeat("b@h"), strings.Repeat("[", 200_000))
+	send(testCluster.Heartbeat("b@h"), `{"v":99,"node":[]}`)
+	send(testCluster.Heartbeat("b@h"), strings.Repeat(" ", heartbeatSizeMax)+good)
+	send(testCluster.Heartbeat("c@h"), good)
 	send("regent.default.hb.b=40", good)
 	send("regent.default.hb.b@h", good)
-	send(testCluster.Beat("b@h"), good)
+	send(testCluster.Heartbeat("b@h"), good)
 	if got := next(t, heard); got.Node != "b@h" {
 		t.Errorf("heard %+v", got)
 	}
@@ -140,7 +140,7 @@ func TestSlowReceiverLosesBeatsAndNothingElse(t *testing.T) {
 	b := New(dial(t, s), testCluster, "b@h", "agent-b")
 	held, entered := make(chan struct{}), make(chan struct{}, 1)
 	var heard atomic.Int64
-	stop, err := a.SubscribeBeats(func(machine.Heartbeat) {
+	stop, err := a.SubscribeHeartbeats(func(machine.Heartbeat) {
 		select {
 		case entered <- struct{}{}:
 		default:
@@ -181,7 +181,7 @@ func TestStopWaitsForTheCallback(t *testing.T) {
 	a := New(dial(t, s), testCluster, "a@h", "agent-a")
 	var running atomic.Bool
 	entered := make(chan struct{}, 10)
-	stop, err := a.SubscribeBeats(func(machine.Heartbeat) {
+	stop, err := a.SubscribeHeartbeats(func(machine.Heartbeat) {
 		running.Store(true)
 		entered <- struct{}{}
 		<-time.After(20 * time.Millisecond)
@@ -241,14 +241,14 @@ func TestInvalidHeartbeatOrClosedConnectionFails(t *testing.T) {
 	checkLeaks(t)
 	s := startServer(t)
 	a := New(dial(t, s), testCluster, "a@h", "agent-a")
-	if err := a.PublishBeat(machine.Heartbeat{Node: "a@h"}); err == nil {
+	if err := a.PublishHeartbeat(machine.Heartbeat{Node: "a@h"}); err == nil {
 		t.Error("published a beat without an agent")
 	}
 	a.conn.Close()
-	if err := a.PublishBeat(beatOf("a@h", "agent-a")); err == nil {
+	if err := a.PublishHeartbeat(beatOf("a@h", "agent-a")); err == nil {
 		t.Error("published on a closed connection")
 	}
-	if _, err := a.SubscribeBeats(func(machine.Heartbeat) {}); err == nil {
+	if _, err := a.SubscribeHeartbeats(func(machine.Heartbeat) {}); err == nil {
 		t.Error("subscribed on a closed connection")
 	}
 }

@@ -40,8 +40,8 @@ func (c Cluster) subject(tokens ...string) string {
 
 func token(n node.Name) string { return node.Token(string(n)) }
 
-// Beat is the subject of the heartbeats of n.
-func (c Cluster) Beat(n node.Name) string { return c.subject("hb", token(n)) }
+// Heartbeat is the subject of the heartbeats of n.
+func (c Cluster) Heartbeat(n node.Name) string { return c.subject("hb", token(n)) }
 
 // Death is the subject on which the warden of n announces a proof of death.
 func (c Cluster) Death(n node.Name) string { return c.subject("cert", token(n)) }

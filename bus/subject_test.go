@@ -15,13 +15,13 @@ const testCluster Cluster = "default"
 func TestSubjects(t *testing.T) {
 	c := testCluster
 	for got, want := range map[string]string{
-		c.Beat("node1@lxw"):          "regent.default.hb.node1=40lxw",
-		c.Beat("n@10.0.0.1"):         "regent.default.hb.n=4010=2E0=2E0=2E1",
-		Cluster("other").Beat("a@b"): "regent.other.hb.a=40b",
-		c.Death("node1@lxw"):         "regent.default.cert.node1=40lxw",
-		c.API("node1@lxw", "start"):  "regent.default.api.node1=40lxw.start",
-		c.Ping("node1@lxw"):          "regent.default.node.node1=40lxw.ping",
-		c.Messages("node1@lxw"):      "regent.default.node.node1=40lxw.msg",
+		c.Heartbeat("node1@lxw"):          "regent.default.hb.node1=40lxw",
+		c.Heartbeat("n@10.0.0.1"):         "regent.default.hb.n=4010=2E0=2E0=2E1",
+		Cluster("other").Heartbeat("a@b"): "regent.other.hb.a=40b",
+		c.Death("node1@lxw"):              "regent.default.cert.node1=40lxw",
+		c.API("node1@lxw", "start"):       "regent.default.api.node1=40lxw.start",
+		c.Ping("node1@lxw"):               "regent.default.node.node1=40lxw.ping",
+		c.Messages("node1@lxw"):           "regent.default.node.node1=40lxw.msg",
 	} {
 		if got != want {
 			t.Errorf("%q, want %q", got, want)
@@ -40,7 +40,7 @@ func TestSubjectsWithoutANodeAreRefused(t *testing.T) {
 func TestSubjectRoundTrip(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		want := node.Name(rapid.StringMatching(`[A-Za-z0-9_-]{1,9}@[A-Za-z0-9_.:-]{1,9}`).Draw(t, "node"))
-		subject := testCluster.Beat(want)
+		subject := testCluster.Heartbeat(want)
 		if got, err := lastNode(subject); err != nil || got != want || strings.ContainsAny(subject, " *>\r\n\t") {
 			t.Fatalf("%q is read as %q, %v; want %q", subject, got, err, want)
 		}

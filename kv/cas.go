@@ -114,11 +114,11 @@ func (s *Store) write(ctx context.Context, via stream, key string, value []byte,
 // Read asks the leader for a record. An absent record has revision 0. The answer may be old: a leader that
 // was cut off needs up to 10 s to notice. Only a successful CAS proves it current.
 func (s *Store) Read(ctx context.Context, key policy.Key) (policy.Record, error) {
-	return s.ReadThrough(ctx, key, false)
+	return s.ReadVia(ctx, key, false)
 }
 
-// ReadThrough is like Read. With alt it asks through another server than usual.
-func (s *Store) ReadThrough(ctx context.Context, key policy.Key, alt bool) (policy.Record, error) {
+// ReadVia is like Read. With alt it asks through another server than usual.
+func (s *Store) ReadVia(ctx context.Context, key policy.Key, alt bool) (policy.Record, error) {
 	m, err := s.through(alt).last(ctx, s.prefix+key.String())
 	if err != nil {
 		return policy.Record{}, wrap(err, "read %s", key)

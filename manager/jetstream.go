@@ -106,12 +106,12 @@ func (s *store) CAS(ctx context.Context, w policy.Write) (policy.Revision, polic
 	return b.CAS(ctx, w)
 }
 
-func (s *store) ReadThrough(ctx context.Context, key policy.Key, alt bool) (policy.Record, error) {
+func (s *store) ReadVia(ctx context.Context, key policy.Key, alt bool) (policy.Record, error) {
 	b, err := s.bucket()
 	if err != nil {
 		return policy.Record{}, err
 	}
-	return b.ReadThrough(ctx, key, alt)
+	return b.ReadVia(ctx, key, alt)
 }
 
 func (s *store) appendEvent(ctx context.Context, e audit.Event) error {
@@ -140,7 +140,7 @@ func (s *store) quorum(ctx context.Context) (kv.Quorum, error) {
 func (s *store) specification(ctx context.Context) *policy.SpecRecord {
 	ctx, cancel := context.WithTimeout(ctx, askStoreMax)
 	defer cancel()
-	record, _ := s.ReadThrough(ctx, policy.ConfigKey(), false)
+	record, _ := s.ReadVia(ctx, policy.ConfigKey(), false)
 	return record.Config
 }
 

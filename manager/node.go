@@ -122,7 +122,7 @@ func (n *Node) run(ctx context.Context) Exit {
 	n.onClose(n.procs.start())
 	n.startTasks(ctx)
 	exit := n.agent.Run(ctx, c, agent.Ports{
-		Store: n.store, Append: n.store.appendEvent, Publish: n.bus.PublishBeat,
+		Store: n.store, Append: n.store.appendEvent, Publish: n.bus.PublishHeartbeat,
 		Journal: n.dir.journal, Save: n.dir.state.Save,
 		Runners: n.apps.runner, Prove: n.guard.Prove, KillAt: n.guard.Arm,
 	})
@@ -310,7 +310,7 @@ func (n *Node) openBus(context.Context) error {
 		return err
 	}
 	n.bus = bus.New(n.conn.Conn, bus.Cluster(n.opts.Cluster), n.Name(), n.id)
-	return cmp.Or(keep(n.bus.SubscribeBeats(onHeartbeat)), keep(n.bus.SubscribeDeaths(onProof)), keep(n.bus.AnswerPings()))
+	return cmp.Or(keep(n.bus.SubscribeHeartbeats(onHeartbeat)), keep(n.bus.SubscribeDeaths(onProof)), keep(n.bus.AnswerPings()))
 }
 
 // openService starts to answer requests. This works during the barrier and without a quorum too,

@@ -70,7 +70,7 @@ type Ports struct {
 // Store has the cluster's records. Package kv explains the methods.
 type Store interface {
 	CAS(ctx context.Context, w policy.Write) (policy.Revision, policy.Outcome, error)
-	ReadThrough(ctx context.Context, key policy.Key, alt bool) (policy.Record, error)
+	ReadVia(ctx context.Context, key policy.Key, alt bool) (policy.Record, error)
 	Watch(ctx context.Context, deliver func(policy.View)) error
 }
 

@@ -36,7 +36,7 @@ func (s cutStore) CAS(ctx context.Context, w policy.Write) (policy.Revision, pol
 	return s.Memory.CAS(ctx, w)
 }
 
-func (s cutStore) ReadThrough(ctx context.Context, key policy.Key, _ bool) (policy.Record, error) {
+func (s cutStore) ReadVia(ctx context.Context, key policy.Key, _ bool) (policy.Record, error) {
 	if s.cut.Load() {
 		return policy.Record{}, errDown
 	}
@@ -48,11 +48,11 @@ type cutBus struct {
 	cut *atomic.Bool
 }
 
-func (b cutBus) PublishBeat(beat machine.Heartbeat) error {
+func (b cutBus) PublishHeartbeat(beat machine.Heartbeat) error {
 	if b.cut.Load() {
 		return errDown
 	}
-	return b.bus.PublishBeat(beat)
+	return b.bus.PublishHeartbeat(beat)
 }
 
 // Leases work between nodes whose dates are decades apart. The node that is cut off kills its app
@@ -68,7 +68,7 @@ func TestLeasesWorkWithClocksDecadesApart(t *testing.T) {
 				var cut atomic.Bool
 				n1 := r.boot("n1@h", func(o *setup) {
 					o.Clock = offClock{r.clock, 9 * year, dates[0]}
-					o.Store, o.Publish = cutStore{r.store, &cut}, cutBus{r.bus, &cut}.PublishBeat
+					o.Store, o.Publish = cutStore{r.store, &cut}, cutBus{r.bus, &cut}.PublishHeartbeat
 				})
 				n2 := r.boot("n2@h", func(o *setup) { o.Clock = offClock{r.clock, 0, dates[1]} })
 				n1.startApp(r.t)

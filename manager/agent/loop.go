@@ -220,7 +220,7 @@ func (l *loop) write(ctx context.Context, a machine.Write) {
 func (l *loop) read(ctx context.Context, a machine.Read) {
 	ctx, cancel := context.WithTimeout(ctx, l.config.Lease.Request)
 	defer cancel()
-	record, err := l.Store.ReadThrough(ctx, a.Key, a.Alt)
+	record, err := l.Store.ReadVia(ctx, a.Key, a.Alt)
 	l.Post(machine.ReadDone{Req: a.Req, OK: err == nil, Record: record})
 }
 

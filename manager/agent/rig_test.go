@@ -91,7 +91,7 @@ func (r *rig) boot(name node.Name, change ...func(*setup)) *rigNode {
 			Logger: slog.New(slog.NewTextHandler(r.t.Output(), nil)),
 		},
 		Ports: Ports{
-			Store: r.store, Journal: journalIn(r.t, r.t.TempDir()), Publish: r.bus.PublishBeat, Append: n.events.Append, Save: n.disk.Save,
+			Store: r.store, Journal: journalIn(r.t, r.t.TempDir()), Publish: r.bus.PublishHeartbeat, Append: n.events.Append, Save: n.disk.Save,
 			Runners: func(policy.App) (run.Runner, bool) { return n.apps, true },
 			Prove:   func(policy.SessionRecord) bool { return false },
 			KillAt:  func(machine.Instant) {},
@@ -198,7 +198,7 @@ func (b *bus) set(f func(*bus)) {
 
 var errDown = errors.New("not connected")
 
-func (b *bus) PublishBeat(beat machine.Heartbeat) error {
+func (b *bus) PublishHeartbeat(beat machine.Heartbeat) error {
 	b.mu.Lock()
 	stuck, down, nodes := b.stuck, b.down, slices.Clone(b.nodes)
 	b.mu.Unlock()

@@ -15,27 +15,27 @@ import (
 	"github.com/regent/regent/policy/node"
 )
 
-// Kind is the kind of a Finding.
-type Kind string
+// FindingKind says which promise was broken.
+type FindingKind string
 
 // The kinds of findings.
 const (
-	Overlap      Kind = "overlap"       // two instances at once
-	TwoClaims    Kind = "double_owner"  // one epoch, given to two claims
-	WentBack     Kind = "epoch_back"    // a lower epoch after a higher one
-	WithoutClaim Kind = "without_claim" // an instance that its node had not claimed
-	AfterEnd     Kind = "after_end"     // a claim or an instance after the end of its session
-	Alarm        Kind = "alarm"         // a node has raised the alarm itself
+	Overlap      FindingKind = "overlap"       // two instances at once
+	TwoClaims    FindingKind = "double_owner"  // one epoch, given to two claims
+	WentBack     FindingKind = "epoch_back"    // a lower epoch after a higher one
+	WithoutClaim FindingKind = "without_claim" // an instance that its node had not claimed
+	AfterEnd     FindingKind = "after_end"     // a claim or an instance after the end of its session
+	Alarm        FindingKind = "alarm"         // a node has raised the alarm itself
 )
 
 // Finding is one violation, with its evidence.
 type Finding struct {
-	Kind     Kind       `json:"kind"`
-	App      policy.App `json:"app"`
-	Text     string     `json:"text"`
-	Exact    bool       `json:"exact"` // false: by the time of day only
-	Evidence []Event    `json:"events"`
-	Records  []Revision `json:"records"`
+	Kind     FindingKind `json:"kind"`
+	App      policy.App  `json:"app"`
+	Text     string      `json:"text"`
+	Exact    bool        `json:"exact"` // false: by the time of day only
+	Evidence []Event     `json:"events"`
+	Records  []Revision  `json:"records"`
 }
 
 // Revision is the part of an app's record that a Finding shows as evidence.
@@ -110,7 +110,7 @@ func Check(events []Event, records []policy.Record, opts Options) Report {
 }
 
 // find reports a violation.
-func (h *history) find(kind Kind, app policy.App, o order, evidence []*Event, format string, args ...any) {
+func (h *history) find(kind FindingKind, app policy.App, o order, evidence []*Event, format string, args ...any) {
 	f := Finding{Kind: kind, App: app, Exact: o != byTimeOfDay, Text: fmt.Sprintf(format, args...), Records: []Revision{}}
 	for _, e := range evidence {
 		f.Evidence = append(f.Evidence, *e)

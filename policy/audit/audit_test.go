@@ -83,7 +83,7 @@ func TestOrderMakesNoDifference(t *testing.T) {
 
 // plants are violations to add to a correct history, each with the expected finding.
 var plants = map[string]struct {
-	kind  Kind
+	kind  FindingKind
 	plant func(w *world, a *testApp, n, other *testNode)
 }{
 	"two at once on one host": {Overlap, func(w *world, a *testApp, n, other *testNode) {
@@ -227,15 +227,15 @@ func TestRevisionsOfAppRecordsAreChecked(t *testing.T) {
 	free := record(3, policy.AppRecord{Owner: policy.Slot{Epoch: 2, Nonce: "b"}, High: 2})
 	for name, tt := range map[string]struct {
 		cells []policy.Record
-		want  []Kind
+		want  []FindingKind
 	}{
 		"owners one after the other": {[]policy.Record{owned(1, "n1@h", 1, "a"), owned(2, "n2@h", 2, "b"), free, owned(4, "n1@h", 3, "c")}, nil},
 		"reserved, then taken": {[]policy.Record{
 			owned(1, "n1@h", 1, "a"), record(2, policy.AppRecord{Owner: slot("n1@h", 1, "a"), Next: slot("n2@h", 2, "b"), High: 2}), owned(3, "n2@h", 2, "b"),
 		}, nil},
-		"given twice":                 {[]policy.Record{owned(1, "n1@h", 1, "a"), owned(2, "n2@h", 1, "b")}, []Kind{TwoClaims}},
-		"given again after a release": {[]policy.Record{free, owned(4, "n1@h", 2, "c")}, []Kind{TwoClaims}},
-		"went back":                   {[]policy.Record{owned(1, "n1@h", 4, "a"), owned(2, "n2@h", 3, "b")}, []Kind{WentBack}},
+		"given twice":                 {[]policy.Record{owned(1, "n1@h", 1, "a"), owned(2, "n2@h", 1, "b")}, []FindingKind{TwoClaims}},
+		"given again after a release": {[]policy.Record{free, owned(4, "n1@h", 2, "c")}, []FindingKind{TwoClaims}},
+		"went back":                   {[]policy.Record{owned(1, "n1@h", 4, "a"), owned(2, "n2@h", 3, "b")}, []FindingKind{WentBack}},
 		"the revisions are the order": {[]policy.Record{owned(9, "n2@h", 3, "b"), owned(2, "n1@h", 2, "a")}, nil},
 		"of a newer version":          {[]policy.Record{owned(1, "n1@h", 4, "a"), {Key: policy.AppKey("a"), Rev: 2, Newer: true}}, nil},
 		"unreadable":                  {[]policy.Record{{Key: policy.AppKey("a"), Rev: 1, Damaged: "no JSON"}}, nil},
@@ -243,7 +243,7 @@ func TestRevisionsOfAppRecordsAreChecked(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			r := Check(nil, tt.cells, opts)
-			var got []Kind
+			var got []FindingKind
 			for _, f := range r.Findings {
 				got = append(got, f.Kind)
 				if len(f.Records) != 2 || f.Records[0].Rev >= f.Records[1].Rev || !f.Exact {

@@ -162,7 +162,7 @@ func (h *history) checkRecord(revisions []policy.Record) {
 
 func claimant(s policy.Slot) node.Name { return cmp.Or(s.Node, "a claim that was released") }
 
-func (h *history) findRecord(kind Kind, a, b policy.Record, text string) {
+func (h *history) findRecord(kind FindingKind, a, b policy.Record, text string) {
 	h.report.Findings = append(h.report.Findings, Finding{
 		Kind: kind, App: policy.App(b.Key.Name), Text: text, Exact: true,
 		Evidence: []Event{}, Records: []Revision{revisionOf(a), revisionOf(b)},

@@ -118,7 +118,7 @@ func TestEventFieldsDocumented(t *testing.T) {
 
 // TestFindingsDocumented checks every kind of finding of "regent verify".
 func TestFindingsDocumented(t *testing.T) {
-	mentions(t, troubleshooting, "kind of finding", valuesOf(constants(t, "policy/audit", "Kind", "")))
+	mentions(t, troubleshooting, "kind of finding", valuesOf(constants(t, "policy/audit", "FindingKind", "")))
 }
 
 // TestMetricsDocumented checks that the documents have all metrics, and no others.

@@ -55,7 +55,7 @@ func newMallory(t *testing.T, c *cluster) *mallory {
 		t: t, c: c, nc: conn.NATS(), ear: bus.New(conn, "default", "mallory@lxw", "mallory"),
 		beats: make(chan machine.Heartbeat, 1<<16), last: map[node.Name]machine.Heartbeat{},
 	}
-	stop, err := m.ear.SubscribeBeats(func(b machine.Heartbeat) { m.beats <- b })
+	stop, err := m.ear.SubscribeHeartbeats(func(b machine.Heartbeat) { m.beats <- b })
 	if err != nil {
 		t.Fatal(err)
 	}

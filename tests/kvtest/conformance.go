@@ -19,7 +19,7 @@ import (
 // Store has the methods of the store that a node needs.
 type Store interface {
 	CAS(ctx context.Context, w policy.Write) (policy.Revision, policy.Outcome, error)
-	ReadThrough(ctx context.Context, key policy.Key, alt bool) (policy.Record, error)
+	ReadVia(ctx context.Context, key policy.Key, alt bool) (policy.Record, error)
 	Watch(ctx context.Context, deliver func(policy.View)) error
 }
 
@@ -135,7 +135,7 @@ func settle(t *testing.T, s Store, w policy.Write) (policy.Revision, policy.Outc
 func mustRead(t *testing.T, s Store, key policy.Key) policy.Record {
 	t.Helper()
 	for end := time.Now().Add(patience); ; {
-		c, err := s.ReadThrough(t.Context(), key, false)
+		c, err := s.ReadVia(t.Context(), key, false)
 		if err == nil {
 			return c
 		}

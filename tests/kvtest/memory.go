@@ -195,8 +195,8 @@ func (m *Memory) append(c policy.Record) policy.Revision {
 	return c.Rev
 }
 
-// ReadThrough is the same as Read, since there is only one way to the store.
-func (m *Memory) ReadThrough(ctx context.Context, key policy.Key, _ bool) (policy.Record, error) {
+// ReadVia is the same as Read, since there is only one way to the store.
+func (m *Memory) ReadVia(ctx context.Context, key policy.Key, _ bool) (policy.Record, error) {
 	return m.Read(ctx, key)
 }
 

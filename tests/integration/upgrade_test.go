@@ -70,21 +70,21 @@ func baseline(t *testing.T) string {
 // does not know, and higher versions of heartbeats and events. Records have a higher version too,
 // for an app that uses a new feature.
 var inNewer = map[string][][2]string{
-	"bus/beat.go": {
+	"bus/heartbeat.go": {
 		{"const wireVersion = 1\n", "const wireVersion = 2\n"},
-		{"\tFull   bool   `json:\"full,omitempty\"`\n", "\tFull   bool   `json:\"full,omitempty\"`\n\tMood   []int  `json:\"mood\"`\n"},
-		{"Phase:  string(b.Phase), ", "Phase:  strings.Replace(string(b.Phase), \"closing\", \"draining\", 1), Mood: []int{1}, "},
-		{"Type: string(a.Type),", "Type: \"eternal\","},
+		{"\tmachine.Heartbeat\n}", "\tmachine.Heartbeat\nMood []int `json:\"mood\"`\n}"},
+		{"{wireVersion, b}", "{wireVersion, b, []int{1}}"},
+		{"\terr := enc.Encode(", "if b.Phase == \"closing\" { b.Phase = \"draining\" }\nfor i := range b.Apps { b.Apps[i].Type = \"eternal\" }\nerr := enc.Encode("},
 	},
 	"kv/record.go": {
-		{"return head.V > recordVersion, \"\"", "return head.V > 2, \"\""},
-		{"\tSeq     uint64              `json:\"seq\"`\n", "\tSeq     uint64              `json:\"seq\"`\n\tMood    string              `json:\"mood\"`\n"},
-		{"State: r.State, Since", "State: policy.SessionState(strings.Replace(string(r.State), \"live\", \"lively\", 1)), Mood: \"good\", Since"},
-		{"Agent: j.Agent, State: j.State,", "Agent: j.Agent, State: policy.SessionState(strings.Replace(string(j.State), \"lively\", \"live\", 1)),"},
-		{"\tfor _, e := range r.Ended {\n\t\tj.Ended", "\tif r.App == \"fresh\" {\n\t\tj.V = 2\n\t}\n\tfor _, e := range r.Ended {\n\t\tj.Ended"},
+		{"head.V > policy.RecordVersion", "head.V > 2"},
+		{"return policy.EncodeObject(c.Node, c.Node.Extra)", "r := *c.Node\nif r.State == \"live\" { r.State = \"lively\" }\nreturn policy.EncodeObject(r, `{\"mood\":\"good\"}`)"},
+		{"\tcase r.State == \"\":\n", "case r.State == \"lively\":\nr.State = \"live\"\ncase r.State == \"\":\n"},
+		{"policy.VersionField `json:\"v\"`", "int `json:\"v\"`"},
+		{"r := flatten(new(*c.App))\n", "r := flatten(new(*c.App))\nif r.V = 1; c.App.App == \"fresh\" { r.V = 2 }\n"},
 	},
-	"policy/specjson.go": {
-		{"EncodeObject(s.toJSON(), s.Extra)", "EncodeObject(s.toJSON(), `{\"memory\":\"1G\"}`)"},
+	"policy/json.go": {
+		{"EncodeObject(plainSpec(s), s.Extra)", "EncodeObject(plainSpec(s), `{\"memory\":\"1G\"}`)"},
 	},
 	"policy/audit/event.go": {
 		{"const schema = 1\n", "const schema = 2\n"},

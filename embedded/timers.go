@@ -134,7 +134,7 @@ func chooseTiming(t raftTiming, log *slog.Logger) raftTiming {
 		}
 	})
 	if chosen != t {
-		log.Warn("this server's election timers may not suit its lease or disk: all servers of a process use the timers of the first")
+		log.Warn("this server's election timers may not suit its lease or disk: it must use the timers of the first server that started in this process")
 	}
 	return chosen
 }

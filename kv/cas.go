@@ -91,7 +91,7 @@ func (s *Store) write(ctx context.Context, via stream, key string, value []byte,
 		}
 		wait := busyPause
 		if errors.Is(err, errConflict) && expect != nil {
-			// A refusal alone proves nothing. A stream with one replica refuses a repetition. And when
+			// A refusal alone proves nothing. A stream with one replica refuses the retry of a write that succeeded. And when
 			// a leader that was cut off comes back, it may refuse a write that the new leader applies.
 			// Only the next revision of the key shows which write has won.
 			switch next, readErr := via.after(ctx, s.prefix+key, *expect); {

@@ -295,7 +295,7 @@ func (u cookieUsers) tryKeyAt(ctx context.Context, a *cred.Authority, ours polic
 		return fmt.Errorf("%s: %w", addr, err)
 	}
 	if bucket.Identity() != ours {
-		return fmt.Errorf("%s: the key leads to another bucket, %s, not %s", addr, bucket.Identity(), ours)
+		return fmt.Errorf("%s: logging in with the key opens bucket %s instead of this cluster's bucket %s", addr, bucket.Identity(), ours)
 	}
 	if _, err := bucket.Probe(ctx); err != nil {
 		return fmt.Errorf("%s: nothing can be written with the key: %w", addr, err)

@@ -247,7 +247,7 @@ func (c *certifier) markDead(ctx context.Context) error {
 	// This message only saves time. The record is the proof.
 	news := machine.Certified{Node: c.written.Node, Session: c.written.Session, Agent: c.written.Agent, Rev: rev}
 	if err := bus.PublishDeath(c.conn.NATS(), bus.Cluster(c.watched.Cluster), news); err != nil {
-		c.log.Warn("can't announce the proof of death", "err", err)
+		c.log.Warn("can't tell the other nodes that this node and its apps have ended", "err", err)
 	}
 	return nil
 }

@@ -224,7 +224,7 @@ func TestDigestStaysAsItIs(t *testing.T) {
 }
 
 // Nodes would repair a record for ever if they took their own write for damage.
-func TestRoundedSpecIsNoDamage(t *testing.T) {
+func TestSpecWithRoundedTimeoutDoesNotCountAsDamaged(t *testing.T) {
 	own := SpecRecord{Specs: []Spec{{App: "a", Timeout: Timeout(1500 * time.Microsecond), Groups: [][]node.Name{{"n@h"}}}}}
 	specs, err := readBack(own.Specs...)
 	if err != nil {

@@ -55,7 +55,7 @@ func (p *Self) RegisterGlobal(ctx context.Context, name string) (epoch uint64, e
 			return 0, err
 		}
 		if h.PID == p.pid {
-			return p.keepGlobal(name, h.Epoch)
+			return p.releaseGlobalOnExit(name, h.Epoch)
 		}
 		if free, err := p.s.isFree(ctx, h); err != nil {
 			return 0, fmt.Errorf("check whether %s is alive: %w", h.PID, err)
@@ -66,13 +66,13 @@ func (p *Self) RegisterGlobal(ctx context.Context, name string) (epoch uint64, e
 		if written, err := p.s.writeGlobal(ctx, name, h); err != nil {
 			return 0, err
 		} else if written {
-			return p.keepGlobal(name, h.Epoch)
+			return p.releaseGlobalOnExit(name, h.Epoch)
 		}
 	}
 }
 
-// keepGlobal makes sure that the name is released when the process ends. It takes mu.
-func (p *Self) keepGlobal(name string, epoch uint64) (uint64, error) {
+// releaseGlobalOnExit makes sure that the name is released when the process ends. It takes mu.
+func (p *Self) releaseGlobalOnExit(name string, epoch uint64) (uint64, error) {
 	p.s.mu.Lock()
 	defer p.s.mu.Unlock()
 	if !slices.Contains(p.globals, name) {

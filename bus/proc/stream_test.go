@@ -133,9 +133,9 @@ func TestOldNodesGetNoBatches(t *testing.T) {
 	}
 }
 
-// TestNetworkStaysFree sends to a node that acknowledges nothing. The servers must get only a
+// TestUnacknowledgedDataIsLimited sends to a node that acknowledges nothing. The servers must get only a
 // limited amount, and the sender must wait.
-func TestNetworkStaysFree(t *testing.T) {
+func TestUnacknowledgedDataIsLimited(t *testing.T) {
 	inBubble(t, func(t *testing.T, f *fabric) {
 		var out *tapped
 		a := f.start(n1, func(o *Options) { out = tap(o); o.TickTime = time.Hour })

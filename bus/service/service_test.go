@@ -349,7 +349,7 @@ func TestRestartedNodeIsNoticed(t *testing.T) {
 	defer pinged.Unsubscribe()
 	go func() { lost <- c.Call(patience, "a@h", Request{Verb: VerbStart, App: "x"}, nil) }()
 	<-b.entered
-	// The second ping shows that the old node process has answered the first ping. The restarted node answers
+	// Ping twice: when the second ping arrives, the old node process has answered the first. The restarted node answers
 	// all later pings.
 	for range 2 {
 		if _, err := pinged.NextMsgWithContext(patience); err != nil {

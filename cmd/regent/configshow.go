@@ -23,7 +23,7 @@ func newConfigShow() *cobra.Command {
 		Long: `Joins the files and prints one YAML file, with all defaults. You can use that file in their
 place.
 
-Without FILE the command prints the part on which the nodes of the running cluster agree:
+Without FILE, the command prints the settings that all nodes of the running cluster share:
 the distributed apps, the rules and the servers. The rest, such as commands, is in the files
 of each node.`,
 		Example: `  regent config show node1.config apps.config > node1.yaml

@@ -131,7 +131,7 @@ func (a *goApp) runPhase(phase policy.Phase) error {
 	case starter == nil && phase.Of == "":
 		return nil
 	case starter == nil:
-		return fmt.Errorf("%s has no part %s: Included must return it", a.start.App, phase.Of)
+		return fmt.Errorf("%s does not include the app %s: its method Included must return that app", a.start.App, phase.Of)
 	case a.instance.Ending().Err() != nil: // a stop reaches a.ctx a moment later
 		return context.Cause(a.instance.Ending())
 	case a.ctx.Err() != nil:

@@ -72,7 +72,7 @@ func TestPhasesOfIncludedAppsRunInOrder(t *testing.T) {
 	})
 	t.Run("no such part", func(t *testing.T) {
 		for _, a := range []Application{whole{&script{}, nil}, &script{}} {
-			if _, err := started(t, a, phased(policy.Phase{Name: "init", Of: "in"})); err == nil || !strings.Contains(err.Error(), `start phase "in:init": a has no part in`) {
+			if _, err := started(t, a, phased(policy.Phase{Name: "init", Of: "in"})); err == nil || !strings.Contains(err.Error(), `start phase "in:init": a does not include the app in`) {
 				t.Errorf("%v", err)
 			}
 		}

@@ -152,7 +152,7 @@ func (c *Config) CheckNode(self node.Name, hidden bool) error {
 		if long := m.node.Long(); long != self.Long() {
 			return Diagnostic{
 				Position: m.at,
-				Message:  fmt.Sprintf("%s is a %s name, but this node's, %s, is a %s one", m.node, longOrShort(long), self, longOrShort(!long)),
+				Message:  fmt.Sprintf("%s is a %s name, but this node (%s) has a %s name", m.node, longOrShort(long), self, longOrShort(!long)),
 				Hint:     "the names in a cluster must be all short (--sname) or all long (--name)",
 			}
 		}

@@ -225,7 +225,7 @@ func TestCheckNode(t *testing.T) {
 		{"x@h", true, ""},
 		{"m@h", true, ""},
 		{"n@h", true, "c.yaml:2:32: n@h is hidden and can't be in distributed"},
-		{"n@h.example.org", false, "c.yaml:2:32: n@h is a short name, but this node's, n@h.example.org, is a long one"},
+		{"n@h.example.org", false, "c.yaml:2:32: n@h is a short name, but this node (n@h.example.org) has a long name"},
 	} {
 		got := ""
 		if err := c.CheckNode(tt.self, tt.hidden); err != nil {

@@ -66,7 +66,7 @@ func (m *Machine) mayClaim(a *app) bool {
 	return best == m.cfg.Self || m.equalDoesNotClaim(a, best)
 }
 
-// freeByRecord reports whether the app's record can be believed, and keeps the app for no other node.
+// freeByRecord reports whether the app's record is trustworthy and does not reserve the app for another node.
 func (m *Machine) freeByRecord(a *app) bool {
 	switch {
 	case m.owns(a):

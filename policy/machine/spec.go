@@ -248,7 +248,7 @@ func (m *Machine) adopt(rec *policy.SpecRecord) {
 	m.markChanged()
 }
 
-// specify gives an app its entry in a new specification.
+// specify applies one app's settings from a new specification.
 func (m *Machine) specify(s *policy.Spec) {
 	a := m.appOf[s.App]
 	if a == nil {

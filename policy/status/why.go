@@ -150,7 +150,7 @@ var causeWords = map[Cause]string{
 	CauseEqual:  "other nodes have the same priority, and apps don't move between them",
 	CausePinned: "a command moved {app} there, so it does not move back by itself. " + toMove,
 	CauseChanged: "the list was changed while {app} ran, and a new list moves no running app. " +
-		"The new list counts for the next failover, and when a better node returns",
+		"The new list takes effect at the next failover, or when a better node returns",
 	CauseNever:     "a better node could run {app}, but the app has the setting takeover: never. " + toMove,
 	CauseHandOver:  "{next} comes earlier in the list, so {app} moves there now",
 	CauseLeaving:   "{owner} can't run {app} any longer, so the app stops there",
@@ -174,7 +174,7 @@ var causeWords = map[Cause]string{
 	CauseClaiming: "the best node that can run {app} is about to start it",
 }
 
-// rule says why the app runs there, and which command changes that.
+// rule says why the app runs on its node or does not run, and which command changes that.
 func (a *App) rule(d *Document) string {
 	words := cmp.Or(causeWords[a.Cause], "unknown")
 	switch {

@@ -176,7 +176,7 @@ func (r *run) leaderFails(sig syscall.Signal) {
 }
 
 // writesToThePast cuts off the server that leads the store and JetStream. The other servers elect a
-// new leader and write on. For a while the old leader does not notice. If a client names a revision
+// new leader and keep writing. For a while the old leader does not notice. If a client names a revision
 // that the old leader has not seen, it refuses the write. This must count as an unknown outcome,
 // not as a refusal: no other value has replaced the expected one.
 func (r *run) writesToThePast(leader int) {

@@ -48,7 +48,7 @@ func TestTypedCommands(t *testing.T) {
 	}
 }
 
-// documented is the cluster that the pages use.
+// documented is the cluster on which the examples in the documentation run.
 type documented struct {
 	*cli
 	nodes map[string]*process

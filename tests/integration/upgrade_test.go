@@ -82,9 +82,7 @@ var inNewer = map[string][][2]string{
 		{"\tcase r.State == \"\":\n", "case r.State == \"lively\":\nr.State = \"live\"\ncase r.State == \"\":\n"},
 		{"policy.VersionField `json:\"v\"`", "int `json:\"v\"`"},
 		{"r := flatten(new(*c.App))\n", "r := flatten(new(*c.App))\nif r.V = 1; c.App.App == \"fresh\" { r.V = 2 }\n"},
-	},
-	"policy/json.go": {
-		{"EncodeObject(plainSpec(s), s.Extra)", "EncodeObject(plainSpec(s), `{\"memory\":\"1G\"}`)"},
+		{"r.Specs = append([]policy.Spec{}, r.Specs...)\n", "r.Specs = append([]policy.Spec{}, r.Specs...)\nfor i := range r.Specs { r.Specs[i].Extra = `{\"memory\":\"1G\"}` }\n"},
 	},
 	"policy/audit/event.go": {
 		{"const schema = 1\n", "const schema = 2\n"},

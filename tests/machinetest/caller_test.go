@@ -125,7 +125,7 @@ func TestStartBeforeATakeoverEndsWithItsCaller(t *testing.T) {
 }
 
 // A takeover and then a start wait at a node that is cut off. The caller of the takeover leaves.
-func TestTakeoverBeforeAStartEndsWithItsCaller(t *testing.T) {
+func TestCancelledTakeoverIsDroppedEvenIfAStartWaits(t *testing.T) {
 	withAndWithout(t, "a start", func(t *testing.T, start bool) {
 		c := clusterWith(t, startedAtBoot(distributedApp(myappSpec)))
 		c.bootAll()

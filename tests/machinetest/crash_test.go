@@ -184,7 +184,7 @@ func TestCrashedAppIsNotShownAsRunning(t *testing.T) {
 }
 
 // A permanent app can't start on n1, so n1 exits. Its supervisor starts it again, with --start.
-func TestNoTakeoverByANodeThatTheFailedStartHasEnded(t *testing.T) {
+func TestNodeDoesNotTakeOverAfterExitingOnAFailedStart(t *testing.T) {
 	app := startedAtBoot(distributedApp(myappSpec))
 	app.Type = policy.Permanent
 	c := clusterWith(t, app)

@@ -339,7 +339,7 @@ func TestPermitFalseIsAnsweredWhileTheOwnerIsAwaited(t *testing.T) {
 }
 
 // The app waits without limit for n1. That node returns with a full disk, and is told to start it.
-func TestStartAtAnAwaitedNodeWithAFullDiskIsAnswered(t *testing.T) {
+func TestOwnerReturningWithAFullDiskAnswersStart(t *testing.T) {
 	c := awaitingN1(t)
 	n1 := c.node("n1")
 	c.apps[0].Start, n1.diskFull = false, true

@@ -26,7 +26,7 @@ func Accounts(ctx context.Context, nodes, app *nats.Conn, cluster bus.Cluster) C
 	ours := AccountOf(ctx, nodes)
 	switch {
 	case ours.ID == sharedAccount:
-		return warning(name, hint, "the nodes are in the account %s, which all users without an account share: they can all control the cluster", ours)
+		return warning(name, hint, "the nodes are in the account %s, together with all NATS users that have no account. These users can control the cluster", ours)
 	case app == nil && ours.ID == "":
 		return skipped(name, "this login may not ask which NATS account it belongs to")
 	case app == nil:

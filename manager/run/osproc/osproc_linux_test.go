@@ -468,7 +468,7 @@ func TestAgentKilledBeforeTheExecExecutesNothing(t *testing.T) {
 	}
 }
 
-func TestAnswerOfTheHelper(t *testing.T) {
+func TestParseAnswerOfTheExecHelper(t *testing.T) {
 	p := execCall{path: "/p", dir: "/d"}
 	for text, want := range map[string]error{
 		"x": nil, "": errNoCommandYet, "d": errNoCommandYet, "xy": errNoCommandYet,

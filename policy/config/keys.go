@@ -62,7 +62,7 @@ func (c *Config) keys() []key {
 		{"ports", inline(c.portKeys()), ""},
 		{"addresses", addresses(&c.Addresses), ""},
 		{"lease", durationByStore(&c.Lease, policy.EmbeddedTTL, policy.ExternalTTL).at(&c.at.lease),
-			"If a machine is lost, failover takes at least this long. Slow disks and networks need more, up to `10m`."},
+			"If a machine is lost, failover takes about this long or longer. Slow disks and networks need more, up to `10m`."},
 		{"kv_outage", durationByStore(&c.KVOutage, policy.EmbeddedKVOutage, policy.ExternalKVOutage).at(&c.at.kvOutage),
 			"Apps survive an outage of the store of this length. If you shorten `lease`, shorten this too."},
 		{"servers", servers(c),

@@ -540,7 +540,7 @@ var packageTeeth = []tooth{
 		{inMachine + "call.go", "m.missesResult(c)", "false"},
 	}},
 	{name: "package kv: garbage in the identity makes another bucket", pkg: "kv", by: "TestADamagedIdentityIsPutBack", edits: []edit{
-		{"kv/identity.go", "ID: cmp.Or(found.ID, uuid.NewString())", "ID: uuid.NewString()"},
+		{"kv/identity.go", "ID: cmp.Or(found.ID, uuid.NewString())", "ID: cmp.Or(uuid.NewString(), found.ID)"},
 	}},
 	{name: "package kv: somebody's bucket is replaced", pkg: "kv", by: "TestAForeignBucketIsRefusedWithTheDifferences", edits: []edit{
 		{fileKVBucket, "|| !ours && !s.opts.OwnAccount {", "|| !ours && false {"},

@@ -331,12 +331,12 @@ func TestAppRunsWithTwoDamagedVoters(t *testing.T) {
 		}
 		return nodes
 	}
-	runsOn := func(n node.Name) {
+	runsOn := func(oneOf ...string) {
 		begun := time.Now()
-		m.until("the app runs on "+string(n), clients[string(n)], func(d status.Document) bool {
-			return d.Apps[0].State == status.AppRunning && d.Apps[0].Node == n
+		m.until("the app runs on "+strings.Join(oneOf, " or "), clients[oneOf[0]], func(d status.Document) bool {
+			return d.Apps[0].State == status.AppRunning && slices.Contains(oneOf, string(d.Apps[0].Node))
 		})
-		t.Logf("the app runs on %s after %v", n, time.Since(begun))
+		t.Logf("the app runs on %s after %v", oneOf, time.Since(begun))
 	}
 	nodes := boot(three...)
 	runsOn("node1@lxw")
@@ -348,7 +348,7 @@ func TestAppRunsWithTwoDamagedVoters(t *testing.T) {
 		damageRecords(t, m.file("data-"+n), "config")
 	}
 	boot(three[1:]...)
-	runsOn("node2@lxw")
+	runsOn("node2@lxw", "node3@lxw") // they are equals, and either may get its lease first
 	boot("node1@lxw")
 	runsOn("node1@lxw")
 	m.client(clients["node1@lxw"]).complete(three...)

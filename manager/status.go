@@ -89,7 +89,20 @@ func (r *reporter) status(ctx context.Context) status.Document {
 		}
 	}
 	slices.Sort(down)
+	r.awaitFirstStatus(ctx)
 	return r.agent.Status().Document(r.opts.Cluster, quorum, down)
+}
+
+// awaitFirstStatus waits for the state machine of a node that has just booted. Until its first step,
+// the status would say that there are no apps.
+func (r *reporter) awaitFirstStatus(ctx context.Context) {
+	ctx, cancel := context.WithTimeout(ctx, 2*time.Second)
+	defer cancel()
+	for st := range r.agent.Statuses(ctx) {
+		if st.Phase != "" {
+			return
+		}
+	}
 }
 
 // sharedStatus returns a status that was begun at most maxAge before the call. Concurrent callers share

@@ -50,7 +50,7 @@ func TestMinimalPermissionsSufficeInOperatorMode(t *testing.T) {
 		t.Errorf("restore into the cluster it is of:\n%s", out)
 	}
 	if out := r.command("doctor", "--sname", "node1@lxw"); strings.Contains(out, "failed") || !strings.Contains(out, "bucket regent_default has the right settings and 3 replicas") ||
-		!strings.Contains(out, "ok       permissions: this login has all rights that a node needs: 11 to publish, 11 to subscribe\nok       accounts: the nodes are in REGENT;") {
+		!strings.Contains(out, "ok       permissions: this login has all rights that a node needs: 11 to publish, 11 to subscribe\nok       accounts: the nodes are in REGENT.") {
 		t.Errorf("doctor:\n%s", out)
 	}
 	r.end()

@@ -142,7 +142,8 @@ func TestOneReplicaInAClusterCausesWarning(t *testing.T) {
 	}
 	// The servers need a moment to agree on the change.
 	within(t, 20*time.Second, "doctor sees one replica", func() bool {
-		return strings.Contains(w.must("doctor", "--server", urls(servers)), "has too few replicas (1,")
+		out, _, code := w.run("doctor", "--server", urls(servers))
+		return code == 0 && strings.Contains(out, "has too few replicas (1,")
 	})
 }
 

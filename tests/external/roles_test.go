@@ -212,7 +212,7 @@ func TestDoctorChecksTheAccountOfApps(t *testing.T) {
 	w.node("node1", "--server", s.url(""), "--start", app)
 	w.waitStart(40*time.Second, 1, []string{"node1"}, "normal")
 	for user, want := range map[string]string{
-		"":     "ok       accounts: the nodes are in REGENT_default; ",
+		"":     "ok       accounts: the nodes are in REGENT_default. ",
 		"good": "ok       accounts: the app is in GOOD and does not reach the nodes in REGENT_default\n",
 		"same": "failed   accounts: the app reaches the account of the nodes: it can control the cluster\n",
 		"stop": "failed   accounts: the app reaches the account of the nodes: it can control the cluster\n",

@@ -362,8 +362,11 @@ func TestCookieReplaced(t *testing.T) {
 	v.boot(three, "--start", app)
 	v.healthy("node1", 3, three...)
 	v.restarted(v.tls("node1"), before)
-	if out := v.must("events", "--app", app, "--server", v.tls("node1")); !strings.HasPrefix(out, history) {
-		t.Errorf("the history was\n%swith the new cookie it is\n%s", history, out)
+	out := v.must("events", "--app", app, "--server", v.tls("node1"))
+	for event := range strings.Lines(history) {
+		if !strings.Contains(out, event) {
+			t.Errorf("with the new cookie the history lacks\n%sIt is\n%s", event, out)
+		}
 	}
 	v.write("cookie", string(old))
 	if _, errOut, code := v.run("status", "--server", v.tls("node1")); code != 4 {

@@ -11,7 +11,7 @@ type takeover struct {
 	take         takeIntent
 	asked        bool           // the record has shown this node's takeover command in Next
 	askedInSpec  string         // version of the specification when this node last asked for the app
-	noTakeoverIn policy.Session // Spec was changed during this session, so priority alone moves nothing
+	noTakeoverIn policy.Session // the session in which Spec changed; while it lasts, priority alone moves nothing
 	passedOver   Instant        // since when another node is the best one, although this node has returned; 0: it is not
 }
 

@@ -344,7 +344,7 @@ func TestSessionRecordSetBack(t *testing.T) {
 }
 
 // The app's record names a session with an impossibly high revision. No session record could ever
-// prove that this session has ended.
+// prove that the session has ended.
 func TestImpossibleSessionRevision(t *testing.T) {
 	for name, change := range map[string]func(*policy.AppRecord){
 		"owner": func(rec *policy.AppRecord) { rec.Owner.Session, rec.Owner.SRev = "garbage", 1<<60 },

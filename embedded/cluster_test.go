@@ -4,6 +4,7 @@ package embedded_test
 
 import (
 	"crypto/tls"
+	"errors"
 	"math/rand/v2"
 	"net"
 	"slices"
@@ -248,11 +249,10 @@ func TestVoterOfAnotherCookieNeverJoins(t *testing.T) {
 	embeddedtest.Eventually(t, "the other two are connected", func() bool { return len(servers[0].Peers()) == 1 })
 	for _, want := range []struct {
 		from, to int
-		answer   embedded.Answer
-	}{{0, 1, embedded.Accepts}, {0, 2, embedded.OtherCookie}, {2, 0, embedded.OtherCookie}} {
-		p := embedded.ProbePeer(t.Context(), servers[want.from].Authority(), voters[want.to].ClusterAddr, voters[want.to].Name)
-		if p.Answer != want.answer {
-			t.Errorf("%d asks %d: %v (%v)", want.from, want.to, p.Answer, p.Err)
+		err      error
+	}{{0, 1, nil}, {0, 2, embedded.ErrOtherCookie}, {2, 0, embedded.ErrOtherCookie}} {
+		if _, err := embedded.ProbePeer(t.Context(), servers[want.from].Authority(), voters[want.to].ClusterAddr); !errors.Is(err, want.err) {
+			t.Errorf("%d asks %d: %v", want.from, want.to, err)
 		}
 	}
 	if missing := servers[0].Missing(); !slices.Equal(missing, []string{"n3@test"}) || len(servers[2].Peers()) != 0 {
@@ -276,22 +276,17 @@ func TestProbePeer(t *testing.T) {
 	for _, tc := range []struct {
 		name, addr, want string
 		a                *cred.Authority
-		answer           embedded.Answer
+		otherCookie      bool
 	}{
-		{"the voter", voters[0].ClusterAddr, "n1@test", a, embedded.Accepts},
-		{"another name", voters[0].ClusterAddr, "n9@test", a, embedded.WrongName},
-		{"another cookie", voters[0].ClusterAddr, "n1@test", embeddedtest.OtherAuthority(t), embedded.OtherCookie},
-		{"nobody", voters[1].ClusterAddr, "n2@test", a, embedded.NotAnswering},
-		{"silence", silent.Addr().String(), "n2@test", a, embedded.NotAnswering},
-		{"a client port", clientPort, "n1@test", a, embedded.NotAnswering},
+		{"the voter", voters[0].ClusterAddr, "n1@test", a, false},
+		{"another cookie", voters[0].ClusterAddr, "", embeddedtest.OtherAuthority(t), true},
+		{"nobody", voters[1].ClusterAddr, "", a, false},
+		{"silence", silent.Addr().String(), "", a, false},
+		{"a client port", clientPort, "", a, false},
 	} {
-		p := embedded.ProbePeer(t.Context(), tc.a, tc.addr, tc.want)
-		t.Logf("%s: %v, %v", tc.name, p.Answer, p.Err)
-		if p.Answer != tc.answer || (p.Err == nil) != (p.Answer == embedded.Accepts) {
-			t.Errorf("%s: got %v (%v), want %v", tc.name, p.Answer, p.Err, tc.answer)
-		}
-		if p.Answer == embedded.Accepts && p.Name != "n1@test" {
-			t.Errorf("%s: got %+v", tc.name, p)
+		name, err := embedded.ProbePeer(t.Context(), tc.a, tc.addr)
+		if name != tc.want || (err == nil) != (name != "") || errors.Is(err, embedded.ErrOtherCookie) != tc.otherCookie {
+			t.Errorf("%s: got %q, %v", tc.name, name, err)
 		}
 	}
 }
@@ -326,8 +321,8 @@ func TestHostileBytesDoNotEndTheServer(t *testing.T) {
 		shout(t, voters[0].ClusterAddr, p, a.TLSConfig(leaf)) // a route that has the cookie and is broken
 	}
 	embeddedtest.Connect(t, a, s.ClientURL())
-	if p := embedded.ProbePeer(t.Context(), a, voters[0].ClusterAddr, "n1@test"); p.Answer != embedded.Accepts {
-		t.Errorf("route port: %v, %v", p.Answer, p.Err)
+	if name, err := embedded.ProbePeer(t.Context(), a, voters[0].ClusterAddr); name != "n1@test" {
+		t.Errorf("the probe got %q, %v", name, err)
 	}
 }
 

@@ -16,41 +16,20 @@ import (
 	"github.com/regent/regent/bus/cred"
 )
 
-// Answer says how a probed address reacted.
-type Answer int
+// ErrOtherCookie is wrapped when a probed server has another cookie or belongs to another cluster.
+var ErrOtherCookie = errors.New("other cookie or other cluster")
 
-// The answers of a probe.
-const (
-	NotAnswering Answer = iota // no voter answers there
-	Accepts                    // the expected voter, with our cookie
-	OtherCookie                // a server with another cookie or of another cluster
-	WrongName                  // our cookie, but another voter
-)
-
-// Probe is the result of ProbePeer.
-type Probe struct {
-	Answer Answer
-	Name   string // server name, if it has our cookie
-	Err    error  // the reason, unless Answer is Accepts
-}
-
-// ProbePeer asks the cluster port at addr for its server name and compares it with want. The
-// connection begins with a TLS handshake, in which both sides verify certificates. Then the server
-// sends its INFO line. The probed server sees a route that opens and closes.
-func ProbePeer(ctx context.Context, a *cred.Authority, addr, want string) Probe {
-	name, err := readName(ctx, a, addr)
-	p := Probe{Name: name, Err: err}
+// ProbePeer returns the name of the voter whose cluster port is at addr. Both sides verify
+// certificates. The probed server sees a route that opens and closes.
+func ProbePeer(ctx context.Context, a *cred.Authority, addr string) (name string, err error) {
+	name, err = readName(ctx, a, addr)
 	op, _ := errors.AsType[*net.OpError](err)
-	switch {
-	case err == nil && name == want:
-		p.Answer = Accepts
-	case err == nil:
-		p.Answer, p.Err = WrongName, fmt.Errorf("expected %s, found %s", want, name)
-	case errors.As(err, new(*tls.CertificateVerificationError)), errors.As(err, new(x509.UnknownAuthorityError)),
-		op != nil && op.Op == "remote error": // the server has refused our certificate
-		p.Answer = OtherCookie
+	theyRefuse := op != nil && op.Op == "remote error" // crypto/tls exports no type for this
+	weRefuse := errors.As(err, new(*tls.CertificateVerificationError)) || errors.As(err, new(x509.UnknownAuthorityError))
+	if theyRefuse || weRefuse {
+		return "", fmt.Errorf("%w: %w", ErrOtherCookie, err)
 	}
-	return p
+	return name, err
 }
 
 func readName(ctx context.Context, a *cred.Authority, addr string) (string, error) {

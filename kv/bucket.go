@@ -111,8 +111,8 @@ func (s *Store) checkBucket(ctx context.Context) error {
 	}
 	first := s.replicas.Swap(int64(info.Config.Replicas)) == 0
 	clustered := info.Cluster != nil && info.Cluster.Name != ""
-	if first && clustered && info.Config.Replicas == 1 && s.opts.Replicas == 0 && s.opts.Doubt != nil {
-		s.opts.Doubt("the bucket has one replica in a cluster of NATS servers: if "+info.Cluster.Leader+" goes down, all apps stop",
+	if first && clustered && info.Config.Replicas == 1 && s.opts.Replicas == 0 && s.opts.Warn != nil {
+		s.opts.Warn("the bucket has one replica in a cluster of NATS servers: if "+info.Cluster.Leader+" goes down, all apps stop",
 			"if there are three servers, run: nats stream edit "+s.records.name+" --replicas 3")
 	}
 	return nil
@@ -185,8 +185,8 @@ func (s *Store) removeUnused(ctx context.Context, foreign error) error {
 	case err != nil:
 		return err
 	}
-	if s.opts.Doubt != nil {
-		s.opts.Doubt("an unused bucket was replaced: "+foreign.Error(), "do not create the bucket by hand: the nodes create it")
+	if s.opts.Warn != nil {
+		s.opts.Warn("an unused bucket was replaced: "+foreign.Error(), "do not create the bucket by hand: the nodes create it")
 	}
 	return ErrNoBucket
 }

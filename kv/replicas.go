@@ -19,6 +19,7 @@ type Quorum struct {
 	Servers int           // replicas of the bucket
 	Leader  string        // server name
 	Led     time.Duration // how long it has been the leader; 0: unknown
+	Now     time.Time     // the leader's wall clock
 	Peers   []Peer        // the other replicas, as listed by the leader
 }
 
@@ -32,7 +33,7 @@ func (s *Store) Quorum(ctx context.Context) (Quorum, error) {
 		return Quorum{Servers: int(s.replicas.Load())}, wrap(err, "quorum of bucket %q", s.Bucket())
 	}
 	c := cmp.Or(info.Cluster, &jetstream.ClusterInfo{Leader: s.records.nc.ConnectedServerName()})
-	q := Quorum{Servers: 1 + len(c.Replicas), Leader: c.Leader}
+	q := Quorum{Servers: 1 + len(c.Replicas), Leader: c.Leader, Now: info.TimeStamp}
 	if c.LeaderSince != nil {
 		q.Led = info.TimeStamp.Sub(*c.LeaderSince)
 	}
@@ -68,16 +69,6 @@ func (s *Store) AwaitCopies(ctx context.Context) {
 			}
 		}
 	}
-}
-
-// ServerTime returns the wall clock of the server that leads the bucket's stream. It is for people;
-// no decision uses it.
-func (s *Store) ServerTime(ctx context.Context) (time.Time, error) {
-	info, err := s.records.info(ctx, "")
-	if err != nil {
-		return time.Time{}, err
-	}
-	return info.TimeStamp, nil
 }
 
 // StepDown makes the leader of the bucket's stream hand over to the preferred server; "" means any. Later

@@ -50,7 +50,7 @@ type Options struct {
 	Attempt time.Duration
 
 	Waiting   func(error)             // gets each new reason why Open waits
-	Doubt     func(what, hint string) // gets warnings about things that work, but should be changed
+	Warn      func(what, hint string) // gets warnings about things that work, but should be changed
 	Alternate func() *nats.Conn       // returns a connection to another server, or nil; see policy.Write.Alt
 	Current   func() bool             // reports whether this node's own server knows the newest list of streams
 }

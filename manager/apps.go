@@ -79,12 +79,8 @@ func (a *apps) commands() map[policy.App]osproc.Command {
 		if len(app.Command) == 0 || a.opts.Apps[string(app.Name)] != nil {
 			continue
 		}
-		env := map[string]string{}
-		for _, v := range app.Env {
-			env[v.Name] = v.Value
-		}
 		commands[app.Name] = osproc.Command{
-			Args: app.Command, Env: env, Dir: app.Dir, User: osproc.User{Name: app.User, Group: app.Group},
+			Args: app.Command, Env: app.Env, Dir: app.Dir, User: osproc.User{Name: app.User, Group: app.Group},
 			StopSignal: osproc.Signal(app.Stop.Signal), StopTimeout: app.Stop.Timeout,
 		}
 	}

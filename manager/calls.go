@@ -188,11 +188,8 @@ func (n *Node) LoadedApplications() []policy.App {
 // GetEnv returns a parameter from the app's own section of the configuration, as JSON (OTP:
 // application:get_env/2).
 func (n *Node) GetEnv(a policy.App, key string) (value json.RawMessage, ok bool) {
-	values, _ := n.opts.Config.Section(string(a))
-	for _, v := range values {
-		if v.Key == key {
-			return json.RawMessage(v.JSON), true
-		}
+	if text, ok := n.opts.Config.Env[string(a)][key]; ok {
+		return json.RawMessage(text), true
 	}
 	return nil, false
 }

@@ -160,15 +160,15 @@ func probeVoters(ctx context.Context, voters []embedded.Peer, keys *cred.Current
 				continue
 			}
 			probes.Go(func() {
-				switch p := embedded.ProbePeer(round, keys.Get(), v.ClusterAddr, v.Name); p.Answer {
-				case embedded.Accepts:
+				switch name, err := embedded.ProbePeer(round, keys.Get(), v.ClusterAddr); {
+				case name == v.Name:
 					accepted.Store(true)
-				case embedded.OtherCookie:
+				case errors.Is(err, embedded.ErrOtherCookie):
 					refused.Store(true)
 					a.Post(machine.RefusedBy{Node: node.Name(v.Name)})
-				case embedded.WrongName:
+				case err == nil:
 					wrongName.Store(&Exit{
-						Code: ExitConfig, Reason: fmt.Sprintf("the node at %s is %s, but the configuration gives this port to %s", v.ClusterAddr, p.Name, v.Name),
+						Code: ExitConfig, Reason: fmt.Sprintf("the node at %s is %s, but the configuration gives this port to %s", v.ClusterAddr, name, v.Name),
 						Hint: "all nodes need the same configuration of nodes, hosts, ports and addresses. Run: regent config check FILE...",
 					})
 					cancel()

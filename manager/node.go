@@ -233,7 +233,7 @@ func (n *Node) openConnection(ctx context.Context) (err error) {
 	o := kv.Options{
 		Cluster: n.opts.Cluster, Node: n.opts.Name, Remembered: n.dir.memory.Identity, Recreate: true,
 		OwnAccount: !n.plan.external, Replicas: len(n.plan.voters), APIPrefix: login.JetStream,
-		Doubt: func(what, hint string) { n.log.Warn(what, "hint", hint) },
+		Warn: func(what, hint string) { n.log.Warn(what, "hint", hint) },
 	}
 	if n.server != nil {
 		login.InProcess, o.Current = n.server.Access(cred.Cluster).InProcess, n.server.Ready

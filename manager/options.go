@@ -231,11 +231,9 @@ func (p *plan) findVoters(o *Options, self node.Name) (err error) {
 // planServer chooses where this node's server listens: where the options say, else on the address
 // that the configuration has for the node, else on all interfaces.
 func (p *plan) planServer(o *Options, a config.Address) {
-	var configured config.Address
-	if slices.ContainsFunc(o.Config.Hosts, func(h config.Host) bool { return h.Name == a.Node.Host() }) {
+	configured := o.Config.Addresses[a.Node]
+	if o.Config.Hosts[a.Node.Host()] != "" {
 		configured = a
-	} else if i := slices.IndexFunc(o.Config.Addresses, func(c config.Address) bool { return c.Node == a.Node }); i >= 0 {
-		configured = o.Config.Addresses[i]
 	}
 	s := &p.server
 	s.Name, s.Lease, s.Hosts = o.Name, p.lease.TTL, []string{a.Node.Host(), hostOf(a.Client), hostOf(a.Cluster)}
@@ -301,11 +299,8 @@ func (o *Options) appConfig(a *config.App) machine.AppConfig {
 		App: a.Name, Spec: spec, Type: a.Type, Defined: len(a.Command) > 0 || o.Apps[string(a.Name)] != nil,
 		Restart: machine.Restart{Max: a.Restart.Max, Within: a.Restart.Within, Backoff: a.Restart.Backoff},
 	}
-	for _, perm := range o.Config.Permissions {
-		if perm.App == a.Name && !perm.Permitted {
-			ac.Denied = true
-		}
-	}
+	permitted, listed := o.Config.Permissions[a.Name]
+	ac.Denied = listed && !permitted
 	for _, s := range o.Start {
 		if s.App == a.Name {
 			ac.Start, ac.Type = true, cmp.Or(s.Type, ac.Type)

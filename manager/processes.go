@@ -318,9 +318,9 @@ const (
 )
 
 // connectForeign calls setCookie for each foreign node of the configuration, until that succeeds.
-func connectForeign(ctx context.Context, all []config.Foreign, setCookie func(context.Context, Foreign) error, log *slog.Logger) {
+func connectForeign(ctx context.Context, all map[node.Name]config.Foreign, setCookie func(context.Context, Foreign) error, log *slog.Logger) {
 	var trying sync.WaitGroup
-	for _, f := range all {
+	for name, f := range all {
 		try := func() error {
 			cookie, err := cred.ReadCookie(f.File, true)
 			if err != nil {
@@ -328,9 +328,9 @@ func connectForeign(ctx context.Context, all []config.Foreign, setCookie func(co
 			}
 			ctx, cancel := context.WithTimeout(ctx, foreignDialMax)
 			defer cancel()
-			return setCookie(ctx, Foreign{Node: f.Node, Cookie: cookie, Cluster: f.Cluster, Server: f.Server})
+			return setCookie(ctx, Foreign{Node: name, Cookie: cookie, Cluster: f.Cluster, Server: f.Server})
 		}
-		trying.Go(func() { retryForeign(ctx, try, log.With("node", f.Node)) })
+		trying.Go(func() { retryForeign(ctx, try, log.With("node", name)) })
 	}
 	trying.Wait()
 }

@@ -68,19 +68,38 @@ type VersionField struct{}
 func (VersionField) MarshalJSON() ([]byte, error) { return json.Marshal(RecordVersion) }
 func (*VersionField) UnmarshalJSON([]byte) error  { return nil }
 
-// Time is a time of day in Unix milliseconds; in JSON it is RFC 3339 in UTC. An unreadable time
-// becomes 0 and does not damage its record.
+// Time is a date and time in Unix milliseconds; 0 means unknown. In JSON it is RFC 3339 in UTC, or null.
 type Time int64
 
-func (t Time) MarshalJSON() ([]byte, error) {
-	return json.Marshal(time.UnixMilli(int64(t)).UTC().Format("2006-01-02T15:04:05.000Z"))
+// TimeOf converts a time.Time. The zero time becomes 0.
+func TimeOf(t time.Time) Time {
+	if t.IsZero() {
+		return 0
+	}
+	return Time(t.UnixMilli())
 }
 
+// UTC is the inverse of TimeOf.
+func (t Time) UTC() time.Time {
+	if t == 0 {
+		return time.Time{}
+	}
+	return time.UnixMilli(int64(t)).UTC()
+}
+
+func (t Time) MarshalJSON() ([]byte, error) {
+	if t == 0 {
+		return json.Marshal(nil)
+	}
+	return json.Marshal(t.UTC().Format("2006-01-02T15:04:05.000Z"))
+}
+
+// UnmarshalJSON reads an invalid time as 0, so that the rest of its record stays usable.
 func (t *Time) UnmarshalJSON(b []byte) error {
 	var read time.Time
 	err := read.UnmarshalJSON(b)
-	*t = Time(read.UnixMilli())
-	if year := read.UTC().Year(); err != nil || string(b) == "null" || year < 0 || year > 9999 {
+	*t = TimeOf(read)
+	if year := read.UTC().Year(); err != nil || year < 0 || year > 9999 {
 		*t = 0
 	}
 	return nil

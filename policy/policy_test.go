@@ -1,6 +1,7 @@
 package policy
 
 import (
+	"encoding/json"
 	"errors"
 	"slices"
 	"strings"
@@ -236,5 +237,14 @@ func TestSpecWithRoundedTimeoutDoesNotCountAsDamaged(t *testing.T) {
 	}
 	if specs[0].Timeout = Infinite; !stored.DamagedCopyOf(&own, "c") {
 		t.Error("another timeout does not count as damage")
+	}
+}
+
+func TestUnreadableTimeBecomesUnknown(t *testing.T) {
+	for _, text := range []string{`"yesterday"`, `12`, `""`, `null`} {
+		at := Time(1)
+		if err := json.Unmarshal([]byte(text), &at); err != nil || at != 0 || !at.UTC().IsZero() {
+			t.Errorf("%s was read as %v, %v", text, at, err)
+		}
 	}
 }

@@ -94,8 +94,8 @@ func (s *Spec) Better(a, b node.Name) bool {
 	return pa < pb
 }
 
-// nodesTerm returns the list of nodes as Erlang writes it, with each group sorted.
-func (s *Spec) nodesTerm() string {
+// NodesTerm returns the list of nodes as Erlang writes it, with each group sorted.
+func (s *Spec) NodesTerm() string {
 	var groups []string
 	for _, g := range s.Groups {
 		var names []string
@@ -117,7 +117,7 @@ func (s *Spec) Term() string {
 	if s.Timeout != Infinite {
 		timeout = fmt.Sprint(time.Duration(s.Timeout).Milliseconds())
 	}
-	return fmt.Sprintf("{%s,%s,%s}", s.App, timeout, s.nodesTerm())
+	return fmt.Sprintf("{%s,%s,%s}", s.App, timeout, s.NodesTerm())
 }
 
 // Canonical returns a text that is equal for equal specs. Nodes of different versions compare its
@@ -132,7 +132,7 @@ func (s *Spec) Canonical() string {
 		phases = append(phases, "{"+text+"}")
 	}
 	return fmt.Sprintf("{%s,%s,%s,%s,full=%t,phases=[%s],%s,rules=%s}",
-		s.App, s.Timeout, s.nodesTerm(), s.Takeover, s.FullStart, strings.Join(phases, ","), s.OnCrashLoop, s.Rules)
+		s.App, s.Timeout, s.NodesTerm(), s.Takeover, s.FullStart, strings.Join(phases, ","), s.OnCrashLoop, s.Rules)
 }
 
 // Version identifies this specification of the app. After a change and a change back, the version

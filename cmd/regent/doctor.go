@@ -18,7 +18,6 @@ import (
 	"github.com/regent/regent/cmd/regent/doctor"
 	"github.com/regent/regent/cmd/regent/nodefile"
 	"github.com/regent/regent/manager"
-	"github.com/regent/regent/policy/config"
 	"github.com/regent/regent/policy/node"
 	"github.com/regent/regent/policy/status"
 )
@@ -142,7 +141,7 @@ func (f *doctorFlags) checkDataDir(self node.Name) doctor.Check {
 	return doctor.DataDir(dir)
 }
 
-func (f *doctorFlags) checkConfig(ctx context.Context, self node.Name, hosts []config.Host, external bool) []doctor.Check {
+func (f *doctorFlags) checkConfig(ctx context.Context, self node.Name, hosts map[string]string, external bool) []doctor.Check {
 	const name = "configuration"
 	if len(f.config) == 0 {
 		return []doctor.Check{{Name: name, Result: doctor.Skipped, Detail: "no --config was given"}}
@@ -154,7 +153,7 @@ func (f *doctorFlags) checkConfig(ctx context.Context, self node.Name, hosts []c
 	if err != nil {
 		return []doctor.Check{failedCheck(name, err, "see: regent config check FILE")}
 	}
-	c.OverrideHosts(hosts...)
+	c.OverrideHosts(hosts)
 	checks := doctor.Config(c, self, external)
 	voters, err := c.Voters(self)
 	if external || err != nil {

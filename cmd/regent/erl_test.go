@@ -57,7 +57,7 @@ func TestErlTakesTheFlagsOfNode(t *testing.T) {
 	if want := []string{"a", "b"}; !reflect.DeepEqual(o.config, want) {
 		t.Errorf("config %q, want %q", o.config, want)
 	}
-	wantHosts := []config.Host{{Name: "lxw", Addr: "10.0.0.1"}, {Name: "b", Addr: "10.0.0.2"}, {Name: "lxw", Addr: "127.0.0.1"}}
+	wantHosts := map[string]string{"lxw": "127.0.0.1", "b": "10.0.0.2"}
 	if hosts, _ := hostList(os.Getenv("REGENT_HOSTS"), o.hosts); !reflect.DeepEqual(hosts, wantHosts) {
 		t.Errorf("hosts %v, want %v", o.hosts, wantHosts)
 	}

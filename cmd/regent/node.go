@@ -132,7 +132,7 @@ func (f *nodeFlags) run(cmd *cobra.Command) error {
 		return nil
 	}
 	if err == nil {
-		f.Config.OverrideHosts(hosts...)
+		f.Config.OverrideHosts(hosts)
 		err = f.Config.CheckNode(node.Name(f.Name), f.Hidden)
 	}
 	if err != nil {
@@ -244,13 +244,14 @@ func (f *nodeFlags) logger(w io.Writer) (*slog.Logger, error) {
 }
 
 // hostList reads NAME=ADDR from REGENT_HOSTS and --host. The flags come last, so they win.
-func hostList(env string, flags []string) (hosts []config.Host, _ error) {
+func hostList(env string, flags []string) (map[string]string, error) {
+	hosts := map[string]string{}
 	fromEnv := slices.DeleteFunc(strings.Split(env, ","), func(s string) bool { return strings.TrimSpace(s) == "" })
 	for i, s := range append(fromEnv, flags...) {
 		name, addr, _ := strings.Cut(strings.TrimSpace(s), "=")
 		switch {
 		case name != "" && addr != "":
-			hosts = append(hosts, config.Host{Name: name, Addr: addr})
+			hosts[name] = addr
 		case i < len(fromEnv):
 			return nil, fmt.Errorf("REGENT_HOSTS: invalid host %q: expected NAME=ADDR", s)
 		default:

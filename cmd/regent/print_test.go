@@ -19,7 +19,7 @@ import (
 )
 
 func document() *status.Document {
-	since := status.UnixMilli(time.Now().Add(-90 * time.Second).UnixMilli())
+	since := policy.Time(time.Now().Add(-90 * time.Second).UnixMilli())
 	return &status.Document{
 		Schema: 1, Cluster: "default", Node: "node1@lxw",
 		Quorum: status.Quorum{OK: true, Servers: 3, Leader: "node3@lxw", Mode: status.Embedded},
@@ -91,7 +91,7 @@ func TestStatusSaysThatACopyIsBehind(t *testing.T) {
 
 func TestFailingOverShowsTheTimeLeft(t *testing.T) {
 	now := time.Now()
-	a := &status.App{State: status.AppFailingOver, FailoverAt: status.Time{Time: now.Add(3400 * time.Millisecond)}}
+	a := &status.App{State: status.AppFailingOver, FailoverAt: policy.TimeOf(now.Add(3400 * time.Millisecond))}
 	if got := stateText(a, now); got != "failing_over in 3.4s" {
 		t.Errorf("state %q", got)
 	}

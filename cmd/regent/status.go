@@ -212,7 +212,7 @@ func nodeTable(nodes []status.Node, leftOut int) string {
 		if n.Drained {
 			state += ",drained"
 		}
-		rows = append(rows, []string{string(n.Name), state, ago(time.Now(), n.Since.Time), n.Version, joined(n.Running, " ")})
+		rows = append(rows, []string{string(n.Name), state, ago(time.Now(), n.Since.UTC()), n.Version, joined(n.Running, " ")})
 	}
 	text := table("NODE STATE SINCE VERSION RUNNING", rows)
 	if leftOut > 0 {
@@ -253,13 +253,13 @@ func appRow(a *status.App) []string {
 	} else if a.From != "" {
 		start += " from " + string(a.From)
 	}
-	return []string{string(a.Name), stateText(a, time.Now()), owner, fmt.Sprint(a.Epoch), start, ago(time.Now(), a.Since.Time), timeout, nodes}
+	return []string{string(a.Name), stateText(a, time.Now()), owner, fmt.Sprint(a.Epoch), start, ago(time.Now(), a.Since.UTC()), timeout, nodes}
 }
 
 func stateText(a *status.App, now time.Time) string {
 	switch {
-	case a.State == status.AppFailingOver && !a.FailoverAt.IsZero():
-		return fmt.Sprintf("%s in %.1fs", a.State, max(a.FailoverAt.Sub(now).Seconds(), 0))
+	case a.State == status.AppFailingOver && a.FailoverAt != 0:
+		return fmt.Sprintf("%s in %.1fs", a.State, max(a.FailoverAt.UTC().Sub(now).Seconds(), 0))
 	case a.WaitingFor != "":
 		return fmt.Sprintf("%s for %s", a.State, a.WaitingFor)
 	}

@@ -13,7 +13,6 @@ import (
 	"github.com/regent/regent/kv"
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/audit"
-	"github.com/regent/regent/policy/status"
 )
 
 // skewDefault is larger than the difference between synchronised clocks.
@@ -89,10 +88,10 @@ func printVerified(w io.Writer, asJSON bool, cluster string, skew time.Duration,
 		Cluster string `json:"cluster"`
 		OK      bool   `json:"ok"`
 		audit.Report
-		From   status.Time `json:"from"`
-		To     status.Time `json:"to"`
+		From   policy.Time `json:"from"`
+		To     policy.Time `json:"to"`
 		SkewMS int64       `json:"skew_ms"`
-	}{1, cluster, len(r.Findings) == 0, r, status.Time{Time: r.From}, status.Time{Time: r.To}, skew.Milliseconds()}
+	}{1, cluster, len(r.Findings) == 0, r, policy.TimeOf(r.From), policy.TimeOf(r.To), skew.Milliseconds()}
 	return printAs(w, asJSON, doc, fmt.Sprintf("cluster %s: %s\n%s", cluster, findingsText(r.Findings, skew), summaryText(r, skew)))
 }
 

@@ -3,7 +3,6 @@ package config
 import (
 	"cmp"
 	"fmt"
-	"maps"
 	"slices"
 
 	"github.com/regent/regent/policy"
@@ -41,10 +40,6 @@ func (d *decoder) finish() {
 	c.RulesGiven = c.Rules != ""
 	c.Rules = cmp.Or(c.Rules, d.distributedRules, d.appRules, d.lastRules)
 	c.Sync.Defined = c.Sync.Timeout != 0
-	for _, app := range slices.Sorted(maps.Keys(d.env)) {
-		keys := slices.Sorted(maps.Keys(d.env[app]))
-		c.Env = append(c.Env, Section{app, convert(keys, func(k string) Value { return Value{k, d.env[app][k]} })})
-	}
 	d.finishApps(c)
 	d.checkNames(c)
 	d.checkCluster(c)
@@ -52,16 +47,14 @@ func (d *decoder) finish() {
 }
 
 func (d *decoder) finishApps(c *Config) {
-	for _, v := range d.apps {
-		appEntries(&c.Apps).read(d, v, "apps")
-	}
-	var undefined []App
+	apps := map[policy.App]App{}
 	for _, s := range c.Specs {
-		if _, ok := c.App(s.App); !ok {
-			undefined = append(undefined, newApp(s.App, c.Rules))
-		}
+		apps[s.App] = newApp(s.App, c.Rules)
 	}
-	c.Apps = put(c.Apps, undefined...)
+	for _, v := range d.apps {
+		appEntries(&apps).read(d, v, "apps")
+	}
+	c.Apps = convert(sortedKeys(apps), func(name policy.App) App { return apps[name] })
 	slices.SortFunc(c.Specs, func(a, b policy.Spec) int { return cmp.Compare(a.App, b.App) })
 	includedBy := d.checkIncluded(c)
 	if len(d.errors) > 0 {
@@ -91,8 +84,8 @@ func (d *decoder) checkNames(c *Config) {
 	if c.Arbiter != "" {
 		c.at.nodes = append(c.at.nodes, mention{c.Arbiter, c.at.arbiter})
 	}
-	for _, a := range c.Addresses {
-		c.at.nodes = append(c.at.nodes, mention{a.Node, d.entryAt[entryID{"addresses", a.name()}]})
+	for _, n := range sortedKeys(c.Addresses) {
+		c.at.nodes = append(c.at.nodes, mention{n, d.entryAt[entryID{"addresses", string(n)}]})
 	}
 	for _, m := range c.at.nodes {
 		if first, long := c.at.nodes[0], m.node.Long(); long != first.node.Long() {
@@ -117,9 +110,9 @@ func (d *decoder) checkCluster(c *Config) {
 	if c.Ports.Client == c.Ports.Cluster {
 		d.errorf(cmp.Or(c.at.clusterPort, c.at.clientPort), "ports.client and ports.cluster are both %d", c.Ports.Client)
 	}
-	for _, f := range c.Cookies {
-		if f.File == "" || f.Server == "" {
-			e := d.errorf(d.entryAt[entryID{"cookies", f.name()}], "the cookie of %s needs a file and a server", f.Node)
+	for _, n := range sortedKeys(c.Cookies) {
+		if f := c.Cookies[n]; f.File == "" || f.Server == "" {
+			e := d.errorf(d.entryAt[entryID{"cookies", string(n)}], "the cookie of %s needs a file and a server", n)
 			e.Hint = "write {file: FILE, server: URL}"
 		}
 	}
@@ -137,10 +130,10 @@ func (d *decoder) warnAboutNoEffect(c *Config) {
 			d.warnf(c.at.optional.nodes[n], "%s is mandatory already", n)
 		}
 	}
-	for _, p := range c.Permissions {
-		if _, ok := c.App(p.App); !ok {
-			at := d.entryAt[entryID{"permissions", p.name()}]
-			d.warnf(at, "the permission has no effect unless a program registers or loads %s", p.App)
+	for _, app := range sortedKeys(c.Permissions) {
+		if _, ok := c.App(app); !ok {
+			at := d.entryAt[entryID{"permissions", string(app)}]
+			d.warnf(at, "the permission has no effect unless a program registers or loads %s", app)
 		}
 	}
 }

@@ -2,7 +2,6 @@ package config
 
 import (
 	"cmp"
-	"errors"
 	"fmt"
 	"slices"
 	"strconv"
@@ -12,10 +11,6 @@ import (
 	"github.com/regent/regent/policy/node"
 )
 
-// ErrTwoVoters: the configuration leads to two voters. That is an error, because both stop if one
-// of them is lost.
-var ErrTwoVoters = errors.New("two voters")
-
 // Voters returns the voters, sorted. These nodes run JetStream. The first of these lists that is
 // not empty counts:
 //
@@ -23,8 +18,8 @@ var ErrTwoVoters = errors.New("two voters")
 //   - the first 1, 3 or 5 nodes in distributed, by name
 //   - the first 1, 3 or 5 of the sync lists and self
 //
-// The arbiter is always a voter too. In the last two lists it counts as one of the 3 or 5. Errors
-// are Diagnostics; they may wrap ErrTwoVoters.
+// The arbiter is always a voter too. In the last two lists it counts as one of the 3 or 5. Two voters
+// are an error of type Diagnostic.
 func (c *Config) Voters(self node.Name) ([]node.Name, error) {
 	voters, at := c.Servers, c.at.servers.list
 	if len(voters) == 0 {
@@ -61,7 +56,6 @@ func twoVoters(at Position, voters []node.Name) Diagnostic {
 		Position: at,
 		Message:  fmt.Sprintf("two voters, %s and %s: if either goes down, all apps stop", voters[0], voters[1]),
 		Hint:     "add arbiter: NODE on a third host, name one or three nodes in servers, or use an external NATS",
-		cause:    ErrTwoVoters,
 	}
 }
 
@@ -77,19 +71,11 @@ func (c *Config) PortMap(self node.Name, resolve func(host string) (string, erro
 	if len(c.Specs) == 0 && len(c.Servers) == 0 {
 		nodes = nodeSet(nodes, []node.Name{self})
 	}
-	hosts := map[string]string{}
-	for _, h := range c.Hosts {
-		hosts[h.Name] = h.Addr
-	}
-	given := map[node.Name]Address{}
-	for _, a := range c.Addresses {
-		given[a.Node] = a
-	}
 	var addresses []Address
 	count := map[string]int{} // nodes on each machine so far
 	usedBy := map[string]node.Name{}
 	for _, n := range nodes {
-		host := cmp.Or(hosts[n.Host()], n.Host())
+		host := cmp.Or(c.Hosts[n.Host()], n.Host())
 		machine := host
 		if resolve != nil {
 			var err error
@@ -104,8 +90,8 @@ func (c *Config) PortMap(self node.Name, resolve func(host string) (string, erro
 		}
 		a := Address{
 			Node:    n,
-			Client:  cmp.Or(given[n].Client, joinPort(host, c.Ports.Client+i)),
-			Cluster: cmp.Or(given[n].Cluster, joinPort(host, c.Ports.Cluster+i)),
+			Client:  cmp.Or(c.Addresses[n].Client, joinPort(host, c.Ports.Client+i)),
+			Cluster: cmp.Or(c.Addresses[n].Cluster, joinPort(host, c.Ports.Cluster+i)),
 		}
 		for _, addr := range []string{a.Client, a.Cluster} {
 			if other, used := usedBy[addr]; used {
@@ -134,7 +120,7 @@ func (c *Config) Timing(external bool) (policy.Lease, error) {
 	}
 	l := policy.NewLease(cmp.Or(c.Lease, ttl), cmp.Or(c.KVOutage, outage))
 	if err := l.Validate(); err != nil {
-		return policy.Lease{}, Diagnostic{Position: cmp.Or(c.at.lease, c.at.kvOutage), Message: err.Error(), cause: err}
+		return policy.Lease{}, Diagnostic{Position: cmp.Or(c.at.lease, c.at.kvOutage), Message: err.Error()}
 	}
 	return l, nil
 }

@@ -41,7 +41,7 @@ func TestVoters(t *testing.T) {
 		c := yamlConfig(t, tt.src)
 		voters, err := c.Voters(node.Name(tt.self))
 		got := quoteList(voters)
-		if errors.Is(err, ErrTwoVoters) {
+		if err != nil && strings.Contains(err.Error(), "two voters") {
 			got = "two"
 		} else if err != nil {
 			t.Error(err)
@@ -86,7 +86,7 @@ addresses: {b@h1: {client: "pub:99"}}
 	if got := portMap(t, c, "x@h1", nil); got != want {
 		t.Errorf("port map\n%s, want\n%s", got, want)
 	}
-	c.OverrideHosts(Host{"h2", "10.0.0.2"}, Host{"h1", "10.0.0.1"})
+	c.OverrideHosts(map[string]string{"h2": "10.0.0.2", "h1": "10.0.0.1"})
 	same := func(string) (string, error) { return "one machine", nil }
 	want = "a@h1 10.0.0.1:4222 10.0.0.1:6222\naa@h2 10.0.0.2:4223 10.0.0.2:6223\nb@h1 pub:99 10.0.0.1:6224\nc@h2 10.0.0.2:4225 10.0.0.2:6225\nz@h2 10.0.0.2:4226 10.0.0.2:6226\n"
 	if got := portMap(t, c, "", same); got != want {
@@ -150,7 +150,7 @@ func TestLeaseSettingsAreValidated(t *testing.T) {
 func TestOnlySharedSettingsChangeTheDigest(t *testing.T) {
 	const base = "distributed: [{app: a, timeout: 1s, nodes: [a@h, [b@h, c@h]]}, {app: b, nodes: [a@h]}]\n"
 	voters := []node.Name{"a@h", "b@h", "c@h"}
-	digest := func(src string) string { return yamlConfig(t, src).Digest("default", voters) }
+	digest := func(src string) string { return policy.Digest("default", voters, yamlConfig(t, src).Specs) }
 	want := digest(base)
 	for _, equal := range []string{
 		"distributed: [{app: b, nodes: [a@h]}, {app: a, timeout: 1s, nodes: [a@h, [c@h, b@h]]}]",
@@ -175,12 +175,12 @@ func TestOnlySharedSettingsChangeTheDigest(t *testing.T) {
 		}
 	}
 	c := yamlConfig(t, base)
-	if c.Digest("other", voters) == want || c.Digest("default", voters[:1]) == want {
+	if policy.Digest("other", voters, c.Specs) == want || policy.Digest("default", voters[:1], c.Specs) == want {
 		t.Error("cluster or voters don't count")
 	}
 	turned := slices.Clone(voters)
 	slices.Reverse(turned)
-	if c.Digest("default", turned) != want {
+	if policy.Digest("default", turned, c.Specs) != want {
 		t.Error("the order of voters counts")
 	}
 }

@@ -19,8 +19,7 @@ type decoder struct {
 	errors, warnings Diagnostics
 
 	// For decoder.finish.
-	apps       []tree.Value                 // the value of "apps" in each file, not decoded yet
-	env        map[string]map[string]string // JSON by application and key
+	apps       []tree.Value // the value of "apps" in each file, not decoded yet
 	entryAt    map[entryID]Position
 	includedAt map[policy.App][]Position // of the elements of App.Included
 

@@ -83,11 +83,7 @@ func appName(dst *policy.App) field {
 
 // anything is any value. The variable holds it as JSON.
 func anything(dst *string) field {
-	return field{
-		allowed: "anything",
-		read:    func(_ *decoder, v tree.Value, _ string) { *dst = v.JSON() },
-		print:   func() string { return *dst },
-	}
+	return bind(dst, "anything", plain, func(_ *decoder, v tree.Value, _ string) string { return v.JSON() })
 }
 
 func boolean(dst *bool) field {
@@ -181,31 +177,40 @@ func inline(keys []key) field {
 }
 
 // entries is a mapping whose keys are names that the user chooses. Each file changes only the entries
-// that it has. create reads a name and returns a new entry. value returns the field of an entry.
-func entries[T named](dst *[]T, placeholder string, create func(*decoder, tree.Value) T, value func(*T) field) field {
-	var entry T // one field serves all entries, because the field of an app is costly to make
-	inner := value(&entry)
+// that it has. newEntry reads a name, and returns it with the default value. fieldOf returns the field
+// for the value of an entry.
+func entries[K ~string, V any](dst *map[K]V, placeholder string, newEntry func(*decoder, tree.Value) (K, V), fieldOf func(*V) field) field {
+	var entry V // one field serves all entries, because the field of an app is costly to make
+	inner := fieldOf(&entry)
 	f := field{entry: placeholder, allowed: inner.allowed, keys: inner.keys}
 	f.read = func(d *decoder, v tree.Value, what string) {
-		var changed []T
 		for _, p := range d.pairs(v, what) {
-			entry = create(d, p.Key)
-			if earlier, ok := find(*dst, entry.name()); ok {
-				entry = *earlier
+			var name K
+			name, entry = newEntry(d, p.Key)
+			if earlier, ok := (*dst)[name]; ok {
+				entry = earlier
 			}
 			inner.read(d, p.Value, what)
-			if entry.name() != "" {
-				d.entryAt[entryID{what, entry.name()}] = p.Key.At
-				changed = append(changed, entry)
+			if name != "" {
+				d.entryAt[entryID{what, string(name)}] = p.Key.At
+				*dst = put(*dst, name, entry)
 			}
 		}
-		*dst = put(*dst, changed...)
 	}
 	f.print = func() string {
-		return lines(*dst, func(e T) string {
-			entry = e
-			return line(e.name(), inner.print())
+		return printMap(*dst, func(value V) string {
+			entry = value
+			return inner.print()
 		})
 	}
 	return f
+}
+
+// put sets a key and returns the map. It creates the map if m is nil.
+func put[K comparable, V any](m map[K]V, key K, value V) map[K]V {
+	if m == nil {
+		m = map[K]V{}
+	}
+	m[key] = value
+	return m
 }

@@ -17,32 +17,33 @@ import (
 	"github.com/regent/regent/policy/node"
 )
 
-// Config is what all files say together. Its lists are sorted by name, except Servers and the lists
-// of Sync.
+// Config holds the settings of all configuration files together.
 type Config struct {
 	Rules       policy.Rules
 	RulesGiven  bool // a file sets "rules"
 	Sync        Sync
-	Specs       []policy.Spec // the distributed apps
-	Permissions []Permission
-	NetTicktime time.Duration // 0: not set
-	Hosts       []Host
+	Specs       []policy.Spec       // the distributed apps, sorted
+	Permissions map[policy.App]bool // an app without an entry is permitted
+	NetTicktime time.Duration       // 0: not set
+	Hosts       map[string]string   // the address for the host part of node names
 	Ports       Ports
-	Addresses   []Address
+	Addresses   map[node.Name]Address
 	Lease       time.Duration // 0: the default, see Timing
 	KVOutage    time.Duration // 0: the default, see Timing
 	Servers     []node.Name   // empty: the default, see Voters
 	Arbiter     node.Name
 	AllowExec   bool
-	Cookies     []Foreign
-	Apps        []App     // all apps that are defined or distributed
-	Env         []Section // other applications, and the parameters of kernel that regent doesn't use
+	Cookies     map[node.Name]Foreign
+	Apps        []App                        // all apps that are defined or distributed, sorted
+	Env         map[string]map[string]string // JSON by application and key (OTP: application:get_env/2)
 	Warnings    []Diagnostic
 
 	at positions
 }
 
-func newConfig() *Config { return &Config{Ports: Ports{Client: 4222, Cluster: 6222}} }
+func newConfig() *Config {
+	return &Config{Ports: Ports{Client: 4222, Cluster: 6222}, Hosts: map[string]string{}, Env: map[string]map[string]string{}}
+}
 
 // keys returns the keys at the top of a YAML file. In Erlang they are in the section regent, except
 // inKernel and application_env.
@@ -73,7 +74,7 @@ func (c *Config) keys() []key {
 			"Whoever may send [messages](embed/messaging.md) to this node may also run programs on it."},
 		{"cookies", cookies(&c.Cookies), ""},
 		{"apps", apps(&c.Apps), ""},
-		{"application_env", environments(&c.Env),
+		{"application_env", environments(c.Env),
 			"Settings that apps written in Go can read."},
 	}
 }
@@ -110,15 +111,6 @@ func distributedKeys(s *policy.Spec) []key {
 	}
 }
 
-// Permission says whether this node may run an app.
-type Permission struct {
-	App       policy.App
-	Permitted bool
-}
-
-// Host maps the host part of node names to an address.
-type Host struct{ Name, Addr string }
-
 // Ports are the first ports on each host. See PortMap.
 type Ports struct{ Client, Cluster int }
 
@@ -131,8 +123,8 @@ func (c *Config) portKeys() []key {
 
 // Address says where others reach a node.
 type Address struct {
-	Node            node.Name
-	Client, Cluster string // HOST:PORT; "" in Config.Addresses: the default of PortMap
+	Node            node.Name // set only by PortMap
+	Client, Cluster string    // HOST:PORT; "" in Config.Addresses: the default of PortMap
 }
 
 func (a *Address) keys() []key {
@@ -142,11 +134,8 @@ func (a *Address) keys() []key {
 	}
 }
 
-// Foreign is a node of another cluster (OTP: erlang:set_cookie/2).
-type Foreign struct {
-	Node                  node.Name
-	File, Server, Cluster string
-}
+// Foreign says how to reach a node of another cluster (OTP: erlang:set_cookie/2).
+type Foreign struct{ File, Server, Cluster string }
 
 func (f *Foreign) keys() []key {
 	return []key{
@@ -156,21 +145,12 @@ func (f *Foreign) keys() []key {
 	}
 }
 
-// Section is the environment of an application (OTP: application:get_env/2).
-type Section struct {
-	App    string
-	Values []Value
-}
-
-// Value is a key of a Section, with its value as JSON.
-type Value struct{ Key, JSON string }
-
 // App is the definition of an app, including defaults.
 type App struct {
 	Name        policy.App
 	Local       bool     // not in distributed: every node that starts it runs its own copy
 	Command     []string // empty: a Go program must register the app
-	Env         []Variable
+	Env         map[string]string
 	Dir         string
 	User, Group string
 	NoLogin     bool   // nats: false
@@ -239,9 +219,6 @@ func (a *App) specKeys() []key {
 
 // unsupportedAppKeys are reserved for later versions.
 var unsupportedAppKeys = []string{"health", "ready", "start_timeout", "after", "failback"}
-
-// Variable is an environment variable of an app.
-type Variable struct{ Name, Value string }
 
 // Stop says how to stop an app.
 type Stop struct {

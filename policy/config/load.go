@@ -31,7 +31,6 @@ func Load(read Reader, files ...string) (*Config, error) { return LoadWithParams
 func LoadWithParams(read Reader, files []string, params []Param) (*Config, error) {
 	l := loader{read: read, decoder: decoder{
 		config:     newConfig(),
-		env:        map[string]map[string]string{},
 		entryAt:    map[entryID]Position{},
 		includedAt: map[policy.App][]Position{},
 		lastRules:  policy.RegentRules,
@@ -235,10 +234,7 @@ func (d *decoder) environment(app string, v tree.Value) {
 		case app == "kernel" && v.Erlang:
 			d.warnf(p.Key.At, "kernel parameter %s has no effect here", tree.Clip(name)).Hint = spellingHint(name, keys)
 		}
-		if d.env[app] == nil {
-			d.env[app] = map[string]string{}
-		}
-		d.env[app][name] = p.Value.JSON()
+		d.config.Env[app] = put(d.config.Env[app], name, p.Value.JSON())
 	}
 }
 

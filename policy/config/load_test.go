@@ -185,7 +185,7 @@ func TestRichConfig(t *testing.T) {
 	app, _ := c.App("myapp")
 	want := App{
 		Name: "myapp", Command: []string{"/usr/bin/myapp", "--port", "8080"}, Dir: "/srv", User: "u", Group: "g", NoLogin: true,
-		Env:         []Variable{{"KEY", "v a"}, {"other", "true"}},
+		Env:         map[string]string{"KEY": "v a", "other": "true"},
 		Args:        `{"any":[1,2.5,["a","b","ü"],true,null,[]],"list":[["k","v"]],"ports":[80,90],"text":"hi"}`,
 		Type:        policy.Permanent,
 		Stop:        Stop{"INT", 0},
@@ -213,7 +213,7 @@ func TestRichConfig(t *testing.T) {
 	if _, ok := c.Spec("local"); ok {
 		t.Error("a local app has a spec")
 	}
-	if values, ok := c.Section("myapp"); !ok || !reflect.DeepEqual(values, []Value{{"key", `"value"`}, {"list", "[1,2]"}}) {
+	if values, ok := c.Env["myapp"]; !ok || !reflect.DeepEqual(values, map[string]string{"key": `"value"`, "list": "[1,2]"}) {
 		t.Errorf("environment of myapp: %v", values)
 	}
 	if got := quoteList(c.Nodes()); got != "[arb@lxw, node1@lxw, node2@lxw, node3@lxw, node4@other]" {

@@ -77,7 +77,7 @@ func TestIncludedAppsDiffer(t *testing.T) {
 		{load(", included_applications: [part]", "{init: 1}"), "[a: start_phases differs: [init, part:init] and [init, part:init 1]]"},
 	} {
 		diffs := CompareSpecs(base.Specs, c.other.Specs)
-		if got := fmt.Sprint(diffs); got != c.want || (base.Digest("c", nil) == c.other.Digest("c", nil)) != (len(diffs) == 0) {
+		if got := fmt.Sprint(diffs); got != c.want || (policy.Digest("c", nil, base.Specs) == policy.Digest("c", nil, c.other.Specs)) != (len(diffs) == 0) {
 			t.Errorf("%s, want %s", got, c.want)
 		}
 	}

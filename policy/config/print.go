@@ -34,6 +34,10 @@ func printKeys(keys []key) string {
 	})
 }
 
+func printMap[K ~string, V any](m map[K]V, format func(V) string) string {
+	return lines(sortedKeys(m), func(name K) string { return line(string(name), format(m[name])) })
+}
+
 // line returns a line break, a key and its value. See field.print for the forms of value.
 func line(name, value string) string {
 	if comment, ok := strings.CutPrefix(value, "# "); ok {

@@ -89,7 +89,7 @@ func TestSyncListsWithoutTimeoutGiveAWarning(t *testing.T) {
 func TestMissingDistributedEntryIsADifference(t *testing.T) {
 	with := mustLoad(t, files{"a.config": "[{kernel, [{distributed, [{myapp, [n@h]}]}]}]."}, "a.config")
 	without := mustLoad(t, files{"a.config": "[{kernel, [{distributed, []}]}]."}, "a.config")
-	if with.Digest("c", nil) == without.Digest("c", nil) {
+	if policy.Digest("c", nil, with.Specs) == policy.Digest("c", nil, without.Specs) {
 		t.Error("their digests are the same")
 	}
 	if d := CompareSpecs(with.Specs, without.Specs); len(d) != 1 || d[0].String() != "myapp: list differs: [n@h] and not distributed" {
@@ -117,7 +117,7 @@ func TestOrderGroupsAndTimeoutMustAgree(t *testing.T) {
 		if d := CompareSpecs(base.Specs, other.Specs); len(d) > 0 {
 			what = d[0].What
 		}
-		if same := base.Digest("c", nil) == other.Digest("c", nil); what != want || same != (want == "") {
+		if same := policy.Digest("c", nil, base.Specs) == policy.Digest("c", nil, other.Specs); what != want || same != (want == "") {
 			t.Errorf("%s: differs in %q (the same digest: %t), want %q", entry, what, same, want)
 		}
 	}

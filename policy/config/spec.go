@@ -6,6 +6,7 @@ import (
 	"cmp"
 	"fmt"
 	"slices"
+	"strings"
 
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/node"
@@ -13,11 +14,8 @@ import (
 
 // Spec returns the specification of a distributed app.
 func (c *Config) Spec(app policy.App) (*policy.Spec, bool) {
-	i, ok := slices.BinarySearchFunc(c.Specs, app, func(s policy.Spec, a policy.App) int { return cmp.Compare(s.App, a) })
-	if !ok {
-		return nil, false
-	}
-	return &c.Specs[i], true
+	s := policy.FindSpec(c.Specs, app)
+	return s, s != nil
 }
 
 // Distribute makes the specification of an app from its definition and these nodes.
@@ -30,11 +28,6 @@ func (c *Config) Distribute(app policy.App, timeout policy.Timeout, groups [][]n
 		App: app, Timeout: timeout, Groups: groups, Rules: c.Rules,
 		Takeover: a.Takeover, OnCrashLoop: a.OnCrashLoop, FullStart: a.FullStart, StartPhases: c.Phases(app),
 	}
-}
-
-// Digest returns the policy.Digest of this configuration.
-func (c *Config) Digest(cluster string, voters []node.Name) string {
-	return policy.Digest(cluster, voters, c.Specs)
 }
 
 // SpecsYAML returns the specification of a cluster as a configuration file.
@@ -98,8 +91,8 @@ func Compare(a, b *Config) []Difference {
 	mapA, _ := a.PortMap(selfA, nil) // the check of each single file reports these errors
 	mapB, _ := b.PortMap(selfB, nil)
 	for _, x := range mapA {
-		if y, ok := find(mapB, x.name()); ok {
-			ds.compare("", "address of "+x.name(), x.Client+" "+x.Cluster, y.Client+" "+y.Cluster)
+		if i, ok := slices.BinarySearchFunc(mapB, x, func(a, b Address) int { return cmp.Compare(a.Node, b.Node) }); ok {
+			ds.compare("", "address of "+string(x.Node), x.Client+" "+x.Cluster, mapB[i].Client+" "+mapB[i].Cluster)
 		}
 	}
 	return ds
@@ -136,10 +129,10 @@ func CompareSpecs(a, b []policy.Spec) []Difference {
 	for len(a) > 0 || len(b) > 0 {
 		switch {
 		case len(b) == 0 || len(a) > 0 && a[0].App < b[0].App:
-			ds.compare(a[0].App, "list", groupText(a[0].Groups), "not distributed")
+			ds.compare(a[0].App, "list", groupText(a[0]), "not distributed")
 			a = a[1:]
 		case len(a) == 0 || b[0].App < a[0].App:
-			ds.compare(b[0].App, "list", "not distributed", groupText(b[0].Groups))
+			ds.compare(b[0].App, "list", "not distributed", groupText(b[0]))
 			b = b[1:]
 		default:
 			ds.compareSpec(a[0], b[0])
@@ -152,7 +145,7 @@ func CompareSpecs(a, b []policy.Spec) []Difference {
 var startTypeText = words("full", "otp")
 
 func (ds *differences) compareSpec(a, b policy.Spec) {
-	ds.compare(a.App, listDifference(a.Groups, b.Groups), groupText(a.Groups), groupText(b.Groups))
+	ds.compare(a.App, listDifference(a.Groups, b.Groups), groupText(a), groupText(b))
 	ds.compare(a.App, "timeout", a.Timeout.String(), b.Timeout.String())
 	ds.compare(a.App, "takeover", string(a.Takeover), string(b.Takeover))
 	// If both values are the defaults of their rules, only the rules differ.
@@ -177,15 +170,7 @@ func listDifference(a, b [][]node.Name) string {
 	return "order"
 }
 
-// groupText returns a list of nodes in Erlang syntax, with each group sorted.
-func groupText(groups [][]node.Name) string {
-	return "[" + join(groups, func(g []node.Name) string {
-		if len(g) == 1 {
-			return string(g[0])
-		}
-		return "{" + join(nodeSet(g), plain) + "}"
-	}) + "]"
-}
+func groupText(s policy.Spec) string { return strings.ReplaceAll(s.NodesTerm(), ",", ", ") }
 
 func phaseText(phases []policy.Phase) string {
 	return "[" + join(phases, func(p policy.Phase) string {

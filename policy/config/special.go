@@ -118,23 +118,23 @@ func servers(c *Config) field {
 	return f
 }
 
-func permissions(dst *[]Permission) field {
-	create := func(d *decoder, name tree.Value) Permission { return Permission{App: d.app(name)} }
-	value := func(p *Permission) field {
-		f := boolean(&p.Permitted)
-		f.read = func(d *decoder, v tree.Value, _ string) { p.Permitted = d.bool(v, "the permission") }
+func permissions(dst *map[policy.App]bool) field {
+	create := func(d *decoder, name tree.Value) (policy.App, bool) { return d.app(name), true }
+	value := func(permitted *bool) field {
+		f := boolean(permitted)
+		f.read = func(d *decoder, v tree.Value, _ string) { *permitted = d.bool(v, "the permission") }
 		return f
 	}
 	// As in OTP, a file replaces the whole list.
 	return entries(dst, "APP", create, value).before(func(*decoder, *tree.Value) { *dst = nil })
 }
 
-func hosts(dst *[]Host) field {
-	create := func(d *decoder, name tree.Value) Host {
-		return Host{Name: d.host(name.At, d.text(name, "a host name"))}
+func hosts(dst *map[string]string) field {
+	create := func(d *decoder, name tree.Value) (string, string) {
+		return d.host(name.At, d.text(name, "a host name")), ""
 	}
-	return entries(dst, "HOST", create, func(h *Host) field {
-		return bind(&h.Addr, "address", quoteIfSet, func(d *decoder, v tree.Value, _ string) string {
+	return entries(dst, "HOST", create, func(addr *string) field {
+		return bind(addr, "address", quoteIfSet, func(d *decoder, v tree.Value, _ string) string {
 			return d.host(v.At, d.text(v, "an address"))
 		})
 	})
@@ -148,8 +148,8 @@ func (d *decoder) host(at Position, s string) string {
 	return s
 }
 
-func addresses(dst *[]Address) field {
-	create := func(d *decoder, name tree.Value) Address { return Address{Node: d.node(name)} }
+func addresses(dst *map[node.Name]Address) field {
+	create := func(d *decoder, name tree.Value) (node.Name, Address) { return d.node(name), Address{} }
 	return entries(dst, "NODE", create, func(a *Address) field { return block(a.keys()) })
 }
 
@@ -172,16 +172,16 @@ func hostPort(dst *string) field {
 	})
 }
 
-func cookies(dst *[]Foreign) field {
-	create := func(d *decoder, name tree.Value) Foreign { return Foreign{Node: d.node(name)} }
+func cookies(dst *map[node.Name]Foreign) field {
+	create := func(d *decoder, name tree.Value) (node.Name, Foreign) { return d.node(name), Foreign{} }
 	return entries(dst, "NODE", create, func(f *Foreign) field {
 		// A file replaces the whole entry.
-		return block(f.keys()).before(func(*decoder, *tree.Value) { *f = Foreign{Node: f.Node} })
+		return block(f.keys()).before(func(*decoder, *tree.Value) { *f = Foreign{} })
 	})
 }
 
 // environments is YAML's form of the Erlang sections of other applications.
-func environments(dst *[]Section) field {
+func environments(env map[string]map[string]string) field {
 	f := field{entry: "APP.KEY", allowed: "anything"}
 	f.read = func(d *decoder, v tree.Value, what string) {
 		for _, p := range d.pairs(v, what) {
@@ -196,9 +196,7 @@ func environments(dst *[]Section) field {
 		}
 	}
 	f.print = func() string {
-		return lines(*dst, func(s Section) string {
-			return line(s.App, lines(s.Values, func(v Value) string { return line(v.Key, v.JSON) }))
-		})
+		return printMap(env, func(values map[string]string) string { return printMap(values, plain) })
 	}
 	return f
 }
@@ -209,7 +207,10 @@ const anApp = "the app"
 // apps leaves the reading to decoder.finish, because the defaults of an app depend on the rules, and
 // a later file can set these.
 func apps(dst *[]App) field {
-	f := appEntries(dst)
+	f := appEntries(nil)
+	f.print = func() string {
+		return lines(*dst, func(a App) string { return line(string(a.Name), printKeys(a.keys())) })
+	}
 	f.read = func(d *decoder, v tree.Value, _ string) {
 		d.apps = append(d.apps, v)
 		if len(v.Pairs)+len(v.Items) > 0 {
@@ -219,8 +220,11 @@ func apps(dst *[]App) field {
 	return f
 }
 
-func appEntries(dst *[]App) field {
-	create := func(d *decoder, name tree.Value) App { return newApp(d.app(name), d.config.Rules) }
+func appEntries(dst *map[policy.App]App) field {
+	create := func(d *decoder, name tree.Value) (policy.App, App) {
+		app := d.app(name)
+		return app, newApp(app, d.config.Rules)
+	}
 	return entries(dst, "APP", create, func(a *App) field {
 		f := block(a.keys())
 		f.read = func(d *decoder, v tree.Value, _ string) { d.object(v, anApp, "", f.keys) }
@@ -247,8 +251,8 @@ func command(dst *[]string) field {
 	})
 }
 
-func variables(dst *[]Variable) field {
-	create := func(d *decoder, v tree.Value) Variable {
+func variables(dst *map[string]string) field {
+	create := func(d *decoder, v tree.Value) (string, string) {
 		name := d.text(v, "the name of a variable")
 		if strings.Contains(name, "=") {
 			d.errorf(v.At, "invalid name of a variable: %q", tree.Clip(name))
@@ -256,10 +260,10 @@ func variables(dst *[]Variable) field {
 		if strings.HasPrefix(name, "REGENT_") {
 			d.warnf(v.At, "%s may be replaced: names with REGENT_ are set for every app", tree.Clip(name))
 		}
-		return Variable{Name: name}
+		return name, ""
 	}
-	return entries(dst, "NAME", create, func(variable *Variable) field {
-		return bind(&variable.Value, "string", quote, func(d *decoder, v tree.Value, _ string) string {
+	return entries(dst, "NAME", create, func(value *string) field {
+		return bind(value, "string", quote, func(d *decoder, v tree.Value, _ string) string {
 			return d.textOrEmpty(v, "a string for the variable")
 		})
 	})

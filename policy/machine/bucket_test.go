@@ -167,7 +167,7 @@ func TestTrustInABucket(t *testing.T) {
 		if len(st.Waiting) != 1 || st.Waiting[0] != "the store: bucket has other settings" {
 			t.Errorf("waiting = %q", st.Waiting)
 		}
-		if a := st.Apps[0]; a.State != status.AppFailingOver || !a.FailoverAt.IsZero() || a.Cause != status.CauseStore {
+		if a := st.Apps[0]; a.State != status.AppFailingOver || a.FailoverAt != 0 || a.Cause != status.CauseStore {
 			t.Errorf("its Timeout is over: %+v", a)
 		}
 	})

@@ -313,7 +313,7 @@ func TestFailoverWaitsForItsTimeout(t *testing.T) {
 		r.unheard = false
 		r.snapshot()
 		r.ok(r.write(OpRegister))
-		if st := r.m.Status().Apps[0]; st.State != status.AppFailingOver || st.FailoverAt != status.UnixMilli(int64(r.m.cfg.Wall())+5000) {
+		if st := r.m.Status().Apps[0]; st.State != status.AppFailingOver || st.FailoverAt != policy.Time(int64(r.m.cfg.Wall())+5000) {
 			t.Errorf("status = %+v", st)
 		}
 		r.pass(4950 * time.Millisecond)

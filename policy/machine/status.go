@@ -155,7 +155,7 @@ func (m *Machine) describeDistrust() string {
 func (m *Machine) selfStatus() status.Node {
 	s := status.Node{
 		Name: m.cfg.Self, State: status.NodeUp, Hidden: m.cfg.Hidden,
-		Session: m.session.id, Since: status.UnixMilli(m.cfg.Since), Version: m.cfg.Version,
+		Session: m.session.id, Since: policy.Time(m.cfg.Since), Version: m.cfg.Version,
 	}
 	if m.phase == PhaseSyncing {
 		s.State = status.NodeSyncing
@@ -169,11 +169,11 @@ func (m *Machine) selfStatus() status.Node {
 func (m *Machine) nodeStatus(mb *member) (status.Node, bool) {
 	s := status.Node{
 		Name: mb.name, State: status.NodeDown, Hidden: mb.heartbeat.Hidden,
-		Session: mb.heartbeat.Session, Since: status.UnixMilli(int64(mb.heartbeat.Since)), Version: mb.heartbeat.Version,
+		Session: mb.heartbeat.Session, Since: mb.heartbeat.Since, Version: mb.heartbeat.Version,
 	}
 	rec := mb.value.Node
 	if rec != nil && (mb.agent == "" || mb.heartbeat.Session == "" && rec.Agent == mb.agent) {
-		s.Session, s.Since = rec.Session, status.UnixMilli(int64(rec.Since))
+		s.Session, s.Since = rec.Session, rec.Since
 	}
 	switch {
 	case mb.agent == "" && rec == nil:
@@ -213,7 +213,7 @@ func (m *Machine) appStatus(a *app) status.App {
 		s.Permitted[n] = m.permittedOn(a, n)
 	}
 	if a.rec != nil {
-		s.Epoch, s.Since = a.rec.Owner.Epoch, status.UnixMilli(int64(a.rec.Since))
+		s.Epoch, s.Since = a.rec.Owner.Epoch, a.rec.Since
 		s.StartType, s.From = a.rec.StartKind, a.rec.StartFrom
 		s.Error = cmp.Or(a.rec.Error, s.Error)
 		if next := a.rec.Next; m.live(next) {
@@ -232,7 +232,7 @@ func (m *Machine) appStatus(a *app) status.App {
 		s.Error = m.failures(a)
 	case status.AppFailingOver:
 		if a.Spec.Timeout != policy.Infinite && !m.timeoutOver(a) {
-			s.FailoverAt = status.UnixMilli(int64(m.cfg.Wall()) + a.silence.since.Add(a.timeout()).Sub(m.now).Milliseconds())
+			s.FailoverAt = policy.Time(int64(m.cfg.Wall()) + a.silence.since.Add(a.timeout()).Sub(m.now).Milliseconds())
 		}
 	}
 	if a.newer {

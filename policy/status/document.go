@@ -8,7 +8,6 @@ import (
 	"cmp"
 	"maps"
 	"slices"
-	"time"
 
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/node"
@@ -83,7 +82,7 @@ func (d *Document) dropStrangers(servers []node.Name) {
 	if len(strangers) <= strangersMax {
 		return
 	}
-	slices.SortStableFunc(strangers, func(a, b Node) int { return b.Since.Compare(a.Since.Time) })
+	slices.SortStableFunc(strangers, func(a, b Node) int { return cmp.Compare(b.Since, a.Since) })
 	dropped := map[node.Name]bool{}
 	for _, n := range strangers[strangersMax:] {
 		dropped[n.Name] = true
@@ -131,7 +130,7 @@ type Node struct {
 	State   NodeState      `json:"state"`
 	Hidden  bool           `json:"hidden"`
 	Session policy.Session `json:"session"`
-	Since   Time           `json:"since"`
+	Since   policy.Time    `json:"since"`
 	Host    string         `json:"host"`
 	Version string         `json:"version"`
 	Drained bool           `json:"drained"`
@@ -161,8 +160,8 @@ type App struct {
 	Epoch      policy.Epoch       `json:"epoch"`
 	StartType  policy.StartKind   `json:"start_type"`
 	From       node.Name          `json:"from"`
-	Since      Time               `json:"since"`
-	FailoverAt Time               `json:"failover_at"` // during a failover with a finite failover timeout
+	Since      policy.Time        `json:"since"`
+	FailoverAt policy.Time        `json:"failover_at"` // during a failover with a finite failover timeout
 	TimeoutMS  *int64             `json:"timeout_ms"`  // nil: infinity, or a local app
 	Nodes      [][]node.Name      `json:"nodes"`       // in order of priority; empty: a local app
 	StartedOn  []node.Name        `json:"started_on"`
@@ -202,34 +201,4 @@ type NodeList struct {
 type AppList struct {
 	Schema int   `json:"schema"`
 	Apps   []App `json:"apps"`
-}
-
-// Time is written in JSON as RFC 3339, in UTC with milliseconds. The zero Time is null.
-type Time struct{ time.Time }
-
-const timeFormat = "2006-01-02T15:04:05.000Z"
-
-// UnixMilli returns the time ms milliseconds after 1970; 0 gives the zero Time.
-func UnixMilli(ms int64) Time {
-	if ms == 0 {
-		return Time{}
-	}
-	return Time{time.UnixMilli(ms).UTC()}
-}
-
-// MarshalJSON writes null or RFC 3339.
-func (t Time) MarshalJSON() ([]byte, error) {
-	if t.IsZero() {
-		return []byte("null"), nil
-	}
-	return []byte(`"` + t.UTC().Format(timeFormat) + `"`), nil
-}
-
-// UnmarshalJSON reads null or RFC 3339.
-func (t *Time) UnmarshalJSON(b []byte) error {
-	if string(b) == "null" {
-		*t = Time{}
-		return nil
-	}
-	return t.Time.UnmarshalJSON(b)
 }

@@ -23,14 +23,14 @@ func classic() *machine.Status {
 	return &machine.Status{
 		Node: "node1@lxw", Phase: machine.PhaseUp, Session: "s1", Trusted: true,
 		Nodes: []status.Node{
-			{Name: "node3@lxw", State: status.NodeSuspect, Session: "s3", Since: status.UnixMilli(wall - 5000), Version: "v1"},
-			{Name: "node1@lxw", State: status.NodeUp, Session: "s1", Since: status.UnixMilli(wall - 9000), Version: "v1", Running: []policy.App{"myapp", "local"}},
-			{Name: "admin@lxw", State: status.NodeUp, Hidden: true, Session: "s0", Since: status.UnixMilli(wall)},
+			{Name: "node3@lxw", State: status.NodeSuspect, Session: "s3", Since: policy.Time(wall - 5000), Version: "v1"},
+			{Name: "node1@lxw", State: status.NodeUp, Session: "s1", Since: policy.Time(wall - 9000), Version: "v1", Running: []policy.App{"myapp", "local"}},
+			{Name: "admin@lxw", State: status.NodeUp, Hidden: true, Session: "s0", Since: policy.Time(wall)},
 		},
 		Apps: []status.App{
 			{
 				Name: "myapp", State: status.AppRunning, Node: "node1@lxw", Epoch: 12, StartType: policy.StartTakeover, From: "node2@lxw",
-				Since: status.UnixMilli(wall - 1234), TimeoutMS: new(int64(5000)),
+				Since: policy.Time(wall - 1234), TimeoutMS: new(int64(5000)),
 				Nodes:     [][]node.Name{{"node1@lxw"}, {"node3@lxw", "node2@lxw"}},
 				StartedOn: []node.Name{"node3@lxw", "node1@lxw"},
 				Permitted: map[node.Name]bool{"node1@lxw": true, "node2@lxw": false, "node3@lxw": true},
@@ -47,8 +47,8 @@ func classic() *machine.Status {
 				Nodes: [][]node.Name{{"node1@lxw"}}, Permitted: map[node.Name]bool{"node1@lxw": true},
 			},
 			{
-				Name: "moving", State: status.AppFailingOver, Epoch: 3, StartType: policy.StartNormal, Since: status.UnixMilli(wall - 2000),
-				FailoverAt: status.UnixMilli(wall + 3000), TimeoutMS: new(int64(5000)),
+				Name: "moving", State: status.AppFailingOver, Epoch: 3, StartType: policy.StartNormal, Since: policy.Time(wall - 2000),
+				FailoverAt: policy.Time(wall + 3000), TimeoutMS: new(int64(5000)),
 				Nodes: [][]node.Name{{"node2@lxw"}, {"node1@lxw"}}, StartedOn: []node.Name{"node1@lxw"},
 				Permitted: map[node.Name]bool{"node1@lxw": true, "node2@lxw": true}, WaitingFor: "node2@lxw", Error: "exit status 1",
 				Cause: status.CauseTimeout, Candidates: []status.Candidate{{Node: "node2@lxw", Standing: status.StandingFailed, Error: "boom"}},
@@ -65,7 +65,7 @@ func TestGolden(t *testing.T) {
 	barrier := &machine.Status{
 		Node: "node1@lxw", Phase: machine.PhaseSyncing, Missing: []node.Name{"node3@lxw"},
 		Waiting: []string{"node3@lxw (not heard)"},
-		Nodes:   []status.Node{{Name: "node1@lxw", State: status.NodeSyncing, Since: status.UnixMilli(wall)}},
+		Nodes:   []status.Node{{Name: "node1@lxw", State: status.NodeSyncing, Since: policy.Time(wall)}},
 	}
 	for _, tt := range []struct {
 		name string
@@ -124,14 +124,5 @@ func TestDocumentSharesNothing(t *testing.T) {
 	doc.Nodes[1].Running[0] = "changed"
 	if want := classic(); !reflect.DeepEqual(s, want) {
 		t.Errorf("the machine's status changed to\n%+v", s)
-	}
-}
-
-func TestBadTimeIsRefused(t *testing.T) {
-	var at status.Time
-	for _, text := range []string{`"yesterday"`, `12`, `""`} {
-		if err := json.Unmarshal([]byte(text), &at); err == nil {
-			t.Errorf("%s was read as %v", text, at)
-		}
 	}
 }

@@ -49,8 +49,8 @@ func TestPrintWhy(t *testing.T) {
 	}}}
 	w := d.Explain(&d.Apps[0])
 	w.History = []WhyMoment{
-		{Time: UnixMilli(1_767_366_245_000), Text: "node suspect n1@h"},
-		{Time: UnixMilli(1_767_366_245_013), After: 13 * time.Millisecond, Text: "claimed node2@h, from n1@h, epoch 2"},
+		{Time: 1_767_366_245_000, Text: "node suspect n1@h"},
+		{Time: 1_767_366_245_013, After: 13 * time.Millisecond, Text: "claimed node2@h, from n1@h, epoch 2"},
 	}
 	const want = `a runs on node2@h, epoch 2 (failover from n1@h)
   node2@h is the first node of the list that can run a
@@ -70,7 +70,7 @@ the last move:
 }
 
 func TestWhyNamesTheAppAndTheTimeOfAFailover(t *testing.T) {
-	d := Document{Apps: []App{{Name: "web", Cause: CauseTimeout, FailoverAt: UnixMilli(1_767_366_245_000)}}}
+	d := Document{Apps: []App{{Name: "web", Cause: CauseTimeout, FailoverAt: 1_767_366_245_000}}}
 	const want = "the owner is dead. Another node starts web when the failover timeout is over, at 15:04:05.000Z"
 	if got := d.Explain(&d.Apps[0]).Rule; got != want {
 		t.Errorf("got %q, want %q", got, want)

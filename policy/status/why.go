@@ -36,7 +36,7 @@ type WhyNode struct {
 
 // WhyMoment is one event of the last move. After is the time since the event before.
 type WhyMoment struct {
-	Time  Time          `json:"time"`
+	Time  policy.Time   `json:"time"`
 	After time.Duration `json:"after_ns"`
 	Text  string        `json:"text"`
 }
@@ -182,7 +182,7 @@ func (a *App) rule(d *Document) string {
 		return "no quorum: too few voters are up. Start " + join(d.WaitingFor, " or ")
 	case a.Cause == CauseStore && len(d.Waiting) > 0:
 		return fmt.Sprintf("%s can't use the records: %s", d.Node, strings.Join(d.Waiting, "; "))
-	case a.Cause == CauseTimeout && !a.FailoverAt.IsZero():
+	case a.Cause == CauseTimeout && a.FailoverAt != 0:
 		words += ", at " + a.FailoverAt.UTC().Format("15:04:05.000Z")
 	}
 	return strings.NewReplacer(
@@ -268,7 +268,7 @@ func (c Candidate) words() string {
 func (w *Why) AddLastMove(events []audit.Event) {
 	move := moveOf(events, w.App)
 	for i, e := range move {
-		w.History = append(w.History, WhyMoment{Time{e.Time}, e.Time.Sub(move[max(i-1, 0)].Time), momentText(e)})
+		w.History = append(w.History, WhyMoment{policy.TimeOf(e.Time), e.Time.Sub(move[max(i-1, 0)].Time), momentText(e)})
 	}
 }
 

@@ -15,7 +15,6 @@ import (
 
 	"github.com/regent/regent/bus/proc"
 	"github.com/regent/regent/manager"
-	"github.com/regent/regent/policy/config"
 	"github.com/regent/regent/policy/node"
 	"github.com/regent/regent/tests/testcookie"
 )
@@ -297,10 +296,9 @@ func TestNodeUsesConfiguredCookieOfPeer(t *testing.T) {
 	if err := os.WriteFile(file, []byte(other+"\n"), 0o400); err != nil {
 		t.Fatal(err)
 	}
-	at := slices.IndexFunc(there.config().Addresses, func(a config.Address) bool { return a.Node == "node2@lxw" })
 	here := configuredCluster(t, fmt.Sprintf(`distributed: [{app: myapp, timeout: 2s, nodes: [node1@lxw]}]
 cookies: {node2@lxw: {file: %q, server: "tls://%s"}}
-`, file, there.config().Addresses[at].Client))
+`, file, there.config().Addresses["node2@lxw"].Client))
 	a := here.boot("node1", withFunctions)
 	<-a.Connected()
 	b := there.boot("node2", withFunctions)

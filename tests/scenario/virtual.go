@@ -61,8 +61,8 @@ func (w *virtual) load(n string) (*config.Config, error) {
 func appsOf(c *config.Config) (out []machine.AppConfig) {
 	for _, a := range c.Apps {
 		spec, _ := c.Spec(a.Name)
-		denied := slices.ContainsFunc(c.Permissions, func(p config.Permission) bool { return p.App == a.Name && !p.Permitted })
-		out = append(out, machine.AppConfig{App: a.Name, Spec: spec, Defined: true, Type: a.Type, Denied: denied})
+		permitted, listed := c.Permissions[a.Name]
+		out = append(out, machine.AppConfig{App: a.Name, Spec: spec, Defined: true, Type: a.Type, Denied: listed && !permitted})
 	}
 	return out
 }

@@ -45,14 +45,11 @@ func Store(ctx context.Context, nc *nats.Conn, opts kv.Options) (checks []Check,
 	if err != nil {
 		return []Check{failed("JetStream", kv.Hint(err), "%v", err)}, nil
 	}
-	if now, err := s.ServerTime(ctx); err == nil {
-		checks = append(checks, wallClock(time.Since(now)))
-	}
 	voters = []node.Name{node.Name(q.Leader)}
 	for _, p := range q.Peers {
 		voters = append(voters, node.Name(p.Name))
 	}
-	return append(checks, replicas(s.Bucket(), q), write(ctx, s)), voters
+	return []Check{wallClock(time.Since(q.Now)), replicas(s.Bucket(), q), write(ctx, s)}, voters
 }
 
 // write tries a write, because a store can look healthy but accept nothing.

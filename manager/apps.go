@@ -9,6 +9,7 @@ import (
 	"log/slog"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"sync"
 	"time"
@@ -22,19 +23,52 @@ import (
 	"github.com/regent/regent/policy/machine"
 )
 
+// allApps returns the node's apps, sorted by name. An app in Go that the configuration does not mention
+// is a local app without a NATS login.
+func (o *Options) allApps() []config.App {
+	all := slices.Clone(o.Config.Apps)
+	for name := range o.Apps {
+		if _, mentioned := o.Config.App(App(name)); !mentioned {
+			all = append(all, config.App{Name: App(name), Type: Temporary, NoLogin: true, Stop: config.Stop{Timeout: config.DefaultStopTimeout}})
+		}
+	}
+	slices.SortFunc(all, func(a, b config.App) int { return cmp.Compare(a.Name, b.Name) })
+	return all
+}
+
+// appConfigs describes all apps for the state machine.
+func (o *Options) appConfigs() (all []machine.AppConfig) {
+	for _, a := range o.allApps() {
+		spec, _ := o.Config.Spec(a.Name)
+		permitted, listed := o.Config.Permissions[a.Name]
+		c := machine.AppConfig{
+			App: a.Name, Spec: spec, Type: a.Type, Defined: len(a.Command) > 0 || o.Apps[string(a.Name)] != nil,
+			Restart: machine.Restart{Max: a.Restart.Max, Within: a.Restart.Within, Backoff: a.Restart.Backoff},
+			Denied:  listed && !permitted,
+		}
+		for _, s := range o.Start {
+			if s.App == a.Name {
+				c.Start, c.Type = true, cmp.Or(s.Type, c.Type)
+			}
+		}
+		all = append(all, c)
+	}
+	return all
+}
+
 // apps knows how to start each app of this node: as Go code or as a command.
 type apps struct {
 	opts    *Options
 	log     *slog.Logger
 	dataDir string
 
-	files      string // directory for the files that commands get
-	otherFiles string // likewise, for commands that run as another user
+	files      string // directory for the NATS logins of commands
+	otherFiles string // directory for the NATS logins of commands that run as another user
 	runners    map[policy.App]run.Runner
 }
 
-// openApps creates the directories for the files that commands get, and deletes what an earlier run
-// has left there. Call prepare before the first start.
+// openApps creates empty directories for the NATS logins of commands. Call prepare() before the first
+// app starts.
 func openApps(opts *Options, dataDir string, log *slog.Logger) (*apps, error) {
 	files := filepath.Join(dataDir, "starts")
 	a := &apps{opts: opts, log: log, dataDir: dataDir, files: files, otherFiles: files}
@@ -91,19 +125,13 @@ func (a *apps) commands() map[policy.App]osproc.Command {
 // spread over the other nodes, so a node rarely has to start more at once.
 const poolSize = 2
 
-// prepare makes a runner for each app, and starts the processes that wait for a command. Call stop
-// before the guard is closed. logins is nil with an external NATS: apps get no login there.
+// prepare makes a runner for each app, and starts the pool of idle processes. Call stop() before you
+// close the guard. With an external NATS, apps get no login, so pass a nil *appLogins.
 func (a *apps) prepare(g *guard, logins *appLogins) (stop func()) {
 	commands := a.commands()
 	pool := osproc.NewPool(min(len(commands), poolSize), g.groups.Path(), g.warden.NewCgroup)
 	a.runners = map[policy.App]run.Runner{}
-	for name, newApp := range a.opts.Apps { // the configuration need not mention an app in Go
-		if newApp == nil {
-			continue
-		}
-		a.runners[policy.App(name)] = run.Go{New: newApp, StopTimeout: config.DefaultStopTimeout, Abort: a.opts.Abort}
-	}
-	for _, app := range a.opts.Config.Apps {
+	for _, app := range a.opts.allApps() {
 		withLogin := logins != nil && !app.NoLogin
 		if c, ok := commands[app.Name]; ok {
 			r := &osproc.Runner{Command: c, Groups: g.recorder(), Pool: pool, Files: a.files, Output: a.output(app.Name)}
@@ -116,8 +144,8 @@ func (a *apps) prepare(g *guard, logins *appLogins) (stop func()) {
 				}
 			}
 			a.runners[app.Name] = r
-		} else if r, ok := a.runners[app.Name].(run.Go); ok {
-			r.StopTimeout = app.Stop.Timeout
+		} else if newApp := a.opts.Apps[string(app.Name)]; newApp != nil {
+			r := run.Go{New: newApp, StopTimeout: app.Stop.Timeout, Abort: a.opts.Abort}
 			if withLogin {
 				r.Prepare = logins.forGo
 			}
@@ -127,12 +155,7 @@ func (a *apps) prepare(g *guard, logins *appLogins) (stop func()) {
 	return pool.Close
 }
 
-func (a *apps) runner(name policy.App) (run.Runner, bool) {
-	r, ok := a.runners[name]
-	return r, ok
-}
-
-// output returns the receiver of the lines that a command prints.
+// output returns the function that gets each line that the app prints.
 func (a *apps) output(name policy.App) func(line string, stderr bool) {
 	return func(line string, stderr bool) {
 		if a.opts.Output != nil {
@@ -143,7 +166,7 @@ func (a *apps) output(name policy.App) func(line string, stderr bool) {
 	}
 }
 
-// markBroken notes which of the apps are commands that could not start now.
+// markBroken sets the field Broken of each app whose command could not start now.
 func (a *apps) markBroken(apps []machine.AppConfig) {
 	const startSize = 32 << 10 // bytes that the files of one start need
 	checkDisk := sync.OnceValue(func() error {

@@ -33,7 +33,7 @@ var (
 	ErrNotRunningDistributed error = machine.RefuseNotRunning     // from Takeover: the app runs nowhere, or can't run here
 	ErrAlreadyRunningLocally error = machine.RefuseRunsHere       // from Takeover
 	ErrStartFailed           error = machine.RefuseFailed         // the message names the node and the reason
-	ErrStopped               error = machine.RefuseStopped        // a stop came after this call
+	ErrStopped               error = machine.RefuseStopped        // somebody stopped the app while this call waited
 	ErrOvertaken             error = machine.RefuseOvertaken      // a later command replaced this one
 	ErrBadType               error = machine.RefuseBadType        // there is no such restart type
 	ErrMismatch              error = machine.RefuseMismatch       // the app is started with another distribution
@@ -50,7 +50,7 @@ var (
 // StartApp starts an app on this node (OTP: application:start/2). From then on, this node may run
 // the app. StartApp returns when the app runs, here or on another node. If a better node is up but
 // the app was not started there, StartApp waits without limit. If ctx ends after the start is in
-// the records, the start continues. An empty t means the app's configured type.
+// the records, the start continues. An empty RestartType means the app's configured type.
 func (n *Node) StartApp(ctx context.Context, a policy.App, t RestartType) error {
 	return n.Call(ctx, machine.Command{Verb: machine.VerbStart, App: a, Type: t})
 }
@@ -95,8 +95,8 @@ func (n *Node) EnsureStarted(ctx context.Context, a policy.App, t RestartType) e
 	return nil
 }
 
-// EnsureAllStarted is like EnsureStarted, and returns the apps that it has started: this one or none,
-// because apps have no dependencies (OTP: application:ensure_all_started/2).
+// EnsureAllStarted is like EnsureStarted, and returns the apps that it has started (OTP:
+// application:ensure_all_started/2). That is at most one app, because apps have no dependencies.
 func (n *Node) EnsureAllStarted(ctx context.Context, a policy.App, t RestartType) ([]policy.App, error) {
 	switch err := n.StartApp(ctx, a, t); {
 	case err == nil:
@@ -117,13 +117,14 @@ func (n *Node) Load(ctx context.Context, a policy.App) error {
 // Distribution says where an app may run (OTP: {App, Timeout, [Node | {Node, ...}]} of kernel's
 // distributed).
 type Distribution struct {
-	Timeout time.Duration // before a failover; as in OTP, it can't be infinite
+	Timeout time.Duration // the failover timeout; as in OTP, it can't be infinite
 	Nodes   [][]node.Name // in order of priority; the nodes of one group are equals (a tuple)
 }
 
-// LoadDistributed sets where an app may run, and wins over the configuration (OTP:
-// application:load/2). Unlike in OTP, the setting holds for the whole cluster. The call returns when
-// all nodes that are up have it. No running app moves. All apps loaded this way may take 128 KiB.
+// LoadDistributed sets where an app may run, and overrides the configuration (OTP:
+// application:load/2). Unlike in OTP, the setting applies to the whole cluster. The call returns when
+// all nodes that are up have the setting. No running app moves. The settings of all apps loaded this
+// way must fit into 128 KiB.
 func (n *Node) LoadDistributed(ctx context.Context, a policy.App, d Distribution) error {
 	if d.Timeout < 0 {
 		return fmt.Errorf("%w: %s: negative timeout", ErrBadDistribution, a)
@@ -135,21 +136,25 @@ func (n *Node) LoadDistributed(ctx context.Context, a policy.App, d Distribution
 	return n.Call(ctx, machine.Command{Verb: machine.VerbLoad, App: a, Spec: &s, Detail: "loaded: " + s.Term()})
 }
 
-// Call gives any command to the node and waits for the answer. The methods above are shorthands for it.
+// Call gives any command to the node and waits for the answer. The methods above are shorthands for
+// Call. If the verb is unknown, the error wraps ErrOptions.
 func (n *Node) Call(ctx context.Context, c machine.Command) error {
 	if !n.running.Load() {
 		return ErrNotRunning
 	}
 	err := n.agent.Call(ctx, c)
-	if errors.Is(err, agent.ErrEnded) {
+	switch {
+	case errors.Is(err, agent.ErrEnded):
 		return ErrNotRunning
+	case errors.Is(err, machine.RefuseNoVerb):
+		return fmt.Errorf("%w: %w", ErrOptions, err)
 	}
 	return err
 }
 
-// View returns what this node knows, without asking the store or other nodes. Status has the same
-// in a form for people and other programs. A View is at most about 20 ms old, and never older than
-// the answer to a call. Don't change it.
+// View returns what this node knows, without asking the store or other nodes. The result is at most
+// about 20 ms old, and shows the effect of every call that has returned. Don't change the result. For
+// output to people or other programs, use Status.
 func (n *Node) View() *machine.Status {
 	if n.running.Load() {
 		return n.agent.Status()
@@ -194,8 +199,8 @@ func (n *Node) GetEnv(a policy.App, key string) (value json.RawMessage, ok bool)
 	return nil, false
 }
 
-// Status returns the cluster as this node sees it, with the state of the store. The error is
-// ErrNotRunning.
+// Status returns the cluster as this node sees it, with the state of the store. The only possible
+// error is ErrNotRunning.
 func (n *Node) Status(ctx context.Context) (status.Document, error) {
 	if !n.running.Load() {
 		return status.Document{}, ErrNotRunning
@@ -210,8 +215,8 @@ func (n *Node) sharedStatus() (status.Document, error) {
 	return n.reporter.sharedStatus(0), nil
 }
 
-// Processes returns the process system of this node, which talks to those of other nodes. It is nil
-// until Connected is closed. Its calls fail after Run has returned.
+// Processes returns this node's system of Erlang-like processes, or nil until Connected is closed. The
+// system's calls fail after Run has returned.
 func (n *Node) Processes() *proc.System {
 	select {
 	case <-n.connected:
@@ -236,11 +241,11 @@ func CheckSpecs(specs []policy.Spec) error {
 // Applied is the result of ApplyConfig: the nodes that are up, and a text for each change.
 type Applied = service.ConfigReply
 
-// ApplyConfig makes the distributed apps of c the specification of the whole cluster (OTP: a
-// changed kernel parameter distributed). It returns when every node that is up uses the
-// new specification. No running app moves because of that. The new lists of nodes count for the
-// next start, failover or command, and when a better node returns. From then on, a node with other
-// configuration files is refused (exit code 6), until the next ApplyConfig.
+// ApplyConfig makes the distributed apps of a configuration the specification of the whole cluster
+// (OTP: a changed kernel parameter distributed). It returns when every node that is up uses the new
+// specification. ApplyConfig moves no running app. The new lists of nodes apply to the next start,
+// failover or command, and when a better node returns. Afterwards, a node that starts with another
+// specification exits with code 6.
 //
 // Errors: ErrVoters if c has other voters, ErrInUse if an app that is started would no longer be
 // distributed, ErrOvertaken, ErrConfig, and those of Call.
@@ -325,8 +330,8 @@ func (n *Node) ChangeCookies(ctx context.Context, want CookieState) (CookieState
 }
 
 // SetCookie lets this node exchange messages with a node of another cluster (OTP:
-// erlang:set_cookie/2). It makes a separate connection with the cookie of that cluster. The other
-// node needs no setting. Only messages cross, not apps. In groups and node lists, the other cluster
+// erlang:set_cookie/2). It makes a separate connection with the cookie of that cluster. The other node
+// needs no setting. Apps never move between the clusters. In groups and node lists, the other cluster
 // sees only this node. A second call for the same node replaces the first.
 func (n *Node) SetCookie(ctx context.Context, f Foreign) error {
 	if !n.running.Load() {

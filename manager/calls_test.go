@@ -1,8 +1,11 @@
 package manager
 
 import (
+	"errors"
 	"strings"
 	"testing"
+
+	"github.com/regent/regent/policy/machine"
 )
 
 const manyApps = `
@@ -25,7 +28,7 @@ func nodeWith(t *testing.T, yaml string) *Node {
 	return n
 }
 
-func TestDifferencesInWords(t *testing.T) {
+func TestDifferencesOfSpecificationsAreExplained(t *testing.T) {
 	theirs := nodeWith(t, manyApps).plan.spec
 	if text := difference(theirs, nodeWith(t, manyApps).plan.spec); text != "" {
 		t.Errorf("it differs from itself%s", text)
@@ -53,5 +56,14 @@ func TestDifferencesInWords(t *testing.T) {
 		if n.plan.spec.Digest == theirs.Digest {
 			t.Errorf("%s: the digest is the same", c.what)
 		}
+	}
+}
+
+func TestCallWithAnUnknownVerbWrapsErrOptions(t *testing.T) {
+	n := nodeWith(t, threeNodes)
+	n.running.Store(true)
+	runAgent(t, n)
+	if err := n.Call(t.Context(), machine.Command{Verb: "dance", App: "myapp"}); !errors.Is(err, ErrOptions) || !errors.Is(err, machine.RefuseNoVerb) {
+		t.Errorf("got %v", err)
 	}
 }

@@ -37,9 +37,9 @@ type connections struct {
 	extra  []*bus.Conn
 }
 
-// connect makes the main connection. It calls forbidden if an external NATS forbids a subject
+// connect makes the main connection. It calls onForbidden() if an external NATS forbids a subject
 // without which the node can't work.
-func connect(ctx context.Context, a cred.Access, name string, log *slog.Logger, forbidden func(Exit)) (*connections, error) {
+func connect(ctx context.Context, a cred.Access, name string, log *slog.Logger, onForbidden func(Exit)) (*connections, error) {
 	c := &connections{access: a, opts: bus.Options{Name: name, Logger: log, RefusedFor: refusedFor}}
 	o := c.opts
 	if !a.Embedded {
@@ -47,7 +47,7 @@ func connect(ctx context.Context, a cred.Access, name string, log *slog.Logger, 
 			const reason = "the NATS server forbids what a node needs"
 			log.Error(reason, "server_says", text)
 			if vitalPermission.MatchString(text) {
-				forbidden(Exit{Code: ExitRefused, Reason: reason + ": " + text, Hint: hintRights})
+				onForbidden(Exit{Code: ExitRefused, Reason: reason + ": " + text, Hint: hintRights})
 			}
 		}
 	}
@@ -191,9 +191,9 @@ func probeVoters(ctx context.Context, voters []embedded.Peer, keys *cred.Current
 	return nil
 }
 
-// leaveCutOffServer connects the node to another server whenever its current server does not reach
-// the records. Renewals use another server by themselves, so the node stays alive, but it would see
-// no changes. Voters don't call it: they stay on their own server.
+// leaveCutOffServer connects the node to another server whenever its current server can't reach the
+// store. Without this, the node would still renew its lease through another server, but would see no
+// changes of the records. Voters don't call this function: they stay on their own server.
 func leaveCutOffServer(ctx context.Context, conn *bus.Conn, a *agent.Agent, log *slog.Logger) {
 	for agent.Sleep(ctx, time.Second) {
 		if !a.Status().Detour {

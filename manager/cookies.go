@@ -6,9 +6,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"io/fs"
 	"log/slog"
-	"os"
 	"path/filepath"
 	"runtime/debug"
 	"slices"
@@ -24,7 +22,8 @@ import (
 	"github.com/regent/regent/policy/machine"
 )
 
-// Errors about replacing the cookie. Clients recognise a RefusalKind in a reply.
+// Errors about replacing the cookie. The first three are RefusalKinds, so that clients can recognize
+// them in a reply.
 var (
 	ErrNoCookie      error = machine.RefusalKind("this node has no such cookie")
 	ErrCookieStep    error = machine.RefusalKind("this change of cookies is more than one step")
@@ -35,7 +34,7 @@ var (
 // CookieState has the fingerprints of the cookies that a node uses and accepts.
 type CookieState = access.Cookies
 
-// cookies are the cookies of a node.
+// cookies knows which cookies a node uses and accepts, and replaces them while the node runs.
 type cookies struct {
 	cluster   string
 	path      string                   // of the cookieFile
@@ -60,7 +59,8 @@ const (
 	cookieFileVersion = 1
 )
 
-// openCookies derives the keys from the cookies in o, and resumes after the node's last step.
+// openCookies derives the keys from the node's cookies. If the node was replacing its cookie before a
+// restart, it continues after the last step that it has saved.
 func openCookies(o *Options, dataDir string, log *slog.Logger) (*cookies, error) {
 	if o.Cookie.IsZero() {
 		return nil, fmt.Errorf("%w: %w", ErrOptions, cred.ErrCookieEmpty)
@@ -70,7 +70,7 @@ func openCookies(o *Options, dataDir string, log *slog.Logger) (*cookies, error)
 		known: map[string]*cred.Authority{},
 	}
 	if err := c.load(); err != nil {
-		return nil, fmt.Errorf("%s can't be used: %w. If you remove it, the node uses only its cookie files", c.path, err)
+		return nil, fmt.Errorf("%s can't be used: %w. If you remove this file, the node uses only its cookie files", c.path, err)
 	}
 	defer c.forgetUnused()
 	given := CookieState{Use: c.learn(o.Cookie), Also: c.learn(o.Also)}
@@ -92,12 +92,8 @@ func (c *cookies) current() CookieState {
 }
 
 func (c *cookies) load() error {
-	f := cookieFile{}
-	text, err := os.ReadFile(c.path)
-	if errors.Is(err, fs.ErrNotExist) {
-		return nil
-	}
-	if err := cmp.Or(err, json.Unmarshal(text, &f)); err != nil {
+	var f cookieFile
+	if found, err := readJSON(c.path, &f); !found || err != nil {
 		return err
 	}
 	if f.Version != cookieFileVersion {
@@ -127,7 +123,8 @@ func (c *cookies) learn(cookie Cookie) string {
 	return a.Fingerprint()
 }
 
-// forgetUnused makes sure that a dropped cookie can come back only through a file.
+// forgetUnused deletes the keys of unused cookies. To accept such a cookie again, the node must find
+// it in a cookie file.
 func (c *cookies) forgetUnused() {
 	for fingerprint := range c.known {
 		if !slices.Contains(c.state.Accepted(), fingerprint) {
@@ -164,7 +161,7 @@ func (c *cookies) authorityFor(s CookieState) *cred.Authority {
 // cookieUsers are the parts of a node that must learn of new cookies.
 type cookieUsers struct {
 	conn        *connections
-	server      *embedded.Server // nil: the node is no voter
+	server      *embedded.Server // nil: the node is not a voter
 	store       *store
 	apps        *appLogins
 	renewWarden func(login json.RawMessage)

@@ -29,8 +29,8 @@ type dataDir struct {
 	journal *agent.Journal
 }
 
-// openDataDir creates the directory if it is missing. It refuses a directory that other users could have
-// written to, because the node kills the processes listed in those files.
+// openDataDir creates the directory if it is missing, and locks it. It refuses a directory that other
+// users could have written to, because files in this directory tell the node which processes to kill.
 func openDataDir(path, node string, log *slog.Logger) (*dataDir, error) {
 	if err := os.MkdirAll(path, 0o700); err != nil {
 		return nil, fmt.Errorf("make data directory: %w", err)
@@ -48,7 +48,7 @@ func openDataDir(path, node string, log *slog.Logger) (*dataDir, error) {
 	return &dataDir{path: path, lock: lock, state: openState(path, node)}, err
 }
 
-// load reads what earlier runs of the node have left.
+// load reads the state file and the journal.
 func (d *dataDir) load() (err error) {
 	if d.memory, err = d.state.Load(); err == nil {
 		d.journal, err = agent.OpenJournal(d.path)
@@ -66,7 +66,7 @@ func (d *dataDir) close() {
 // stateFile is a JSON file with what a node must remember over restarts.
 type stateFile struct {
 	path string
-	node string // the node that it belongs to
+	node string // the node that owns the file
 }
 
 // ErrState is wrapped by errors about a state file that can't be used. The node never overwrites
@@ -76,8 +76,8 @@ var ErrState = errors.New("state file can't be used")
 // stateVersion must be raised if older programs could misread a new file.
 const stateVersion = 1
 
-// longestMax is longer than any lease.
-const longestMax = 24 * time.Hour
+// leaseMax is longer than any lease.
+const leaseMax = 24 * time.Hour
 
 type stateDoc struct {
 	Version  int                    `json:"v"`
@@ -93,12 +93,11 @@ func openState(dir, node string) stateFile { return stateFile{filepath.Join(dir,
 
 // Load reads what an earlier run of the node has saved. If there is no file, the result is empty.
 func (f stateFile) Load() (machine.Memory, error) {
-	raw, err := os.ReadFile(f.path)
-	if errors.Is(err, fs.ErrNotExist) {
+	var doc stateDoc
+	found, err := readJSON(f.path, &doc)
+	if !found {
 		return machine.Memory{}, nil
 	}
-	var doc stateDoc
-	err = cmp.Or(err, json.Unmarshal(raw, &doc))
 	if err == nil && doc.Version > stateVersion {
 		return machine.Memory{}, fmt.Errorf("%w: %s was %s", ErrState, f.path, policy.ByNewer)
 	}
@@ -115,8 +114,8 @@ func (d stateDoc) check(node string) error {
 	case d.Version != stateVersion:
 		return fmt.Errorf("version %d, expected %d", d.Version, stateVersion)
 	case d.Node != node:
-		return fmt.Errorf("it belongs to node %q", d.Node)
-	case d.Longest < 0 || d.Longest > longestMax.Milliseconds():
+		return fmt.Errorf("the file belongs to node %q", d.Node)
+	case d.Longest < 0 || d.Longest > leaseMax.Milliseconds():
 		return fmt.Errorf("longest_lease_ms is %d", d.Longest)
 	}
 	for i := 1; i < len(d.Apps); i++ {
@@ -127,17 +126,26 @@ func (d stateDoc) check(node string) error {
 	return nil
 }
 
-// Save writes mem and syncs the disk.
+// Save replaces the state file, and returns when the new file is safely on the disk.
 func (f stateFile) Save(mem machine.Memory) error { return replaceFile(f.path, f.encode(mem)) }
 
 func (f stateFile) encode(mem machine.Memory) []byte {
 	doc := stateDoc{
 		Version: stateVersion, Node: f.node, Identity: mem.Identity, Seq: mem.Seq, Permits: mem.Permits,
 		Apps:    append([]machine.AppMemory{}, mem.Apps...), // never null
-		Longest: (min(mem.Longest, longestMax) + time.Millisecond - 1).Milliseconds(),
+		Longest: (min(mem.Longest, leaseMax) + time.Millisecond - 1).Milliseconds(),
 	}
 	raw, _ := json.MarshalIndent(doc, "", " ") // numbers and strings always encode
 	return append(raw, '\n')
+}
+
+// readJSON decodes a file into v. It returns false, and no error, only if the file does not exist.
+func readJSON(path string, v any) (found bool, err error) {
+	text, err := os.ReadFile(path)
+	if errors.Is(err, fs.ErrNotExist) {
+		return false, nil
+	}
+	return true, cmp.Or(err, json.Unmarshal(text, v))
 }
 
 // replaceFile replaces a file. After a crash, either the old or the new file is there.

@@ -167,7 +167,7 @@ func TestStateFileThatCannotBeWritten(t *testing.T) {
 	expectMemory(t, f, memory)
 }
 
-func TestStateFileIsJSONForPeople(t *testing.T) {
+func TestStateFileIsReadableJSON(t *testing.T) {
 	f, _ := saved(t)
 	raw, err := os.ReadFile(f.path)
 	if err != nil {

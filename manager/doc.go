@@ -24,20 +24,20 @@
 // docs/erlang/semantics.md has a table. ApplyConfig and LoadDistributed change the specification of a
 // running cluster.
 //
-// After a pause of its machine, an old instance of an app may still run for a moment. The database
-// or service that the app writes to can refuse it by its epoch: see docs/fencing.md. Start.NATS
-// lets an app use the cluster's NATS for this, with its own rights.
+// After a pause of its machine, an old instance of an app may still run for a moment. The database or
+// service that the app writes to can recognize that instance by its old epoch, and refuse it: see
+// docs/fencing.md. With Start.NATS, an app can keep such data in the cluster's NATS.
 //
 // Programs on different nodes talk through Node.Processes: Erlang's processes and messages, see
 // package bus/proc. They have no influence on where apps run.
 //
 // regent promises that at most one instance of each app runs in the whole cluster, through crashes,
-// pauses and partitions. This needs clocks that run at the same rate, to one in a thousand. regent
+// pauses and partitions. For this, the speeds of the clocks may differ by at most 0.1 %. regent
 // does not promise that an instance always runs. Without a majority of voters, nothing starts, and
 // running apps are stopped at their deadline.
 //
-// Below cmd, only this package imports all the others: the protocol (policy/machine) in its loop
-// (manager/agent), bus, kv, embedded and manager/run.
+// This package joins the others: the protocol (policy/machine), the loop that runs it (manager/agent),
+// bus, kv, embedded and manager/run.
 package manager
 
 import (
@@ -112,7 +112,7 @@ const (
 
 // States of a NodeStatus.
 const (
-	NodeSyncing = status.NodeSyncing // waits in its barrier
+	NodeSyncing = status.NodeSyncing // has just started, and waits for other nodes
 	NodeUp      = status.NodeUp
 	NodeSuspect = status.NodeSuspect // sends no heartbeats, but may still run apps
 	NodeDown    = status.NodeDown

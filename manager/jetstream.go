@@ -25,8 +25,8 @@ import (
 
 const (
 	historyOpenMax = 5 * time.Second        // for one attempt to open or create the history
-	externalWait   = 10 * time.Second       // how long an external NATS may look unusable: it may be starting
-	askStoreMax    = 400 * time.Millisecond // for an optional query
+	externalWait   = 10 * time.Second       // how long the node waits for an external NATS that may still be starting
+	askStoreMax    = 400 * time.Millisecond // for a query that the node can do without
 )
 
 // store is a kv.Store that Watch opens in the background. So a node can hear heartbeats and pass
@@ -40,7 +40,7 @@ type store struct {
 	opened atomic.Pointer[kv.Store]
 }
 
-var errNotOpen = errors.New("the bucket is not open yet")
+var errNotOpen = service.Errorf(service.CodeUnavailable, "the bucket is not open yet")
 
 func (s *store) bucket() (*kv.Store, error) {
 	if b := s.opened.Load(); b != nil {
@@ -86,7 +86,7 @@ func (s *store) open(ctx context.Context, deliver func(policy.View)) error {
 	case ctx.Err() != nil:
 		return err
 	case limited.Err() != nil:
-		s.log.Warn("the history does not answer: the node goes on, and writes its events later", "err", err)
+		s.log.Warn("the history does not answer: the node continues, and writes its events later", "err", err)
 	default:
 		if err := b.Abandon(ctx); err != nil {
 			s.log.Warn("could not remove the bucket that this node has just made", "bucket", b.Bucket(), "err", err)
@@ -198,7 +198,7 @@ func (s *store) checkLeader(ctx context.Context, a *agent.Agent, lease policy.Le
 	case q.Leader == s.opts.Node && q.Servers < s.opts.Replicas:
 		s.log.Info("more voters get a copy of the records", "from", q.Servers, "to", s.opts.Replicas, "err", b.Grow(ctx))
 		return true
-	case better && s.hasCompleteCopy(ctx, to):
+	case better && s.hasCompleteCopy(ctx, to): // step down, below
 	case !better && leaderStuck(q, lease, a.Fence()):
 		s.log.Warn("the leader of the records does not answer: another voter takes its place", "leader", q.Leader)
 	default:
@@ -213,7 +213,8 @@ func leaderStuck(q kv.Quorum, lease policy.Lease, fence machine.Instant) bool {
 	return fence > 0 && lease.LeaderStuck(fence.Sub(clock{}.Now()), q.Led)
 }
 
-// betterLeader is policy.BetterLeader if this node leads.
+// betterLeader returns a voter that should lead the store instead of this node. It returns false if
+// this node does not lead.
 func betterLeader(q kv.Quorum, st *machine.Status) (node.Name, bool) {
 	owned := map[node.Name]int{}
 	for _, a := range st.Apps {

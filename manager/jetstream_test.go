@@ -37,7 +37,7 @@ func TestCopyOnAHangingDiskIsIncomplete(t *testing.T) {
 	}
 }
 
-func TestLeadershipIsKeptOffOwners(t *testing.T) {
+func TestLeaderThatOwnsAppsStepsDown(t *testing.T) {
 	app := func(n node.Name) status.App { return status.App{Node: n} }
 	peer := func(n string) kv.Peer { return kv.Peer{Name: n, Current: true} }
 	for _, c := range []struct {

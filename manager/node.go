@@ -50,12 +50,12 @@ type Node struct {
 	running   atomic.Bool          // from Connected until Run returns
 	exit      atomic.Pointer[Exit] // set by end()
 
-	// Run sets the rest. Other goroutines may read it once the node is connected.
+	// Run sets the following fields. Other goroutines may read them once the node is connected.
 	dir       *dataDir
 	apps      *apps
 	appLogins *appLogins // nil with an external NATS
 	cookies   *cookies
-	people    *people
+	logins    *loginList
 	server    *embedded.Server // nil: the node is not a voter
 	conn      *connections
 	url       string
@@ -84,7 +84,9 @@ func New(opts Options) (n *Node, err error) {
 		return nil, err
 	}
 	n.metrics = web.NewMetrics(opts.Config.Apps, append(slices.Clone(embedded.Refusals), refusedCommand))
-	n.agent = agent.New(agent.Options{Self: n.Name(), ID: n.id, Config: opts.Config, Clock: clock{n.id}, Metrics: n.metrics, Logger: n.log})
+	n.agent = agent.New(agent.Options{
+		Self: n.Name(), ID: n.id, Config: opts.Config, Clock: clock{}, ClockID: clockID(n.id), Metrics: n.metrics, Logger: n.log,
+	})
 	n.reporter = &reporter{opts: &n.opts, plan: &n.plan, agent: n.agent, log: n.log}
 	return n, nil
 }
@@ -92,8 +94,9 @@ func New(opts Options) (n *Node, err error) {
 // Name returns the node's name.
 func (n *Node) Name() node.Name { return node.Name(n.opts.Name) }
 
-// Connected is closed when the node is connected to NATS and answers calls. Its barrier begins
-// then. The channel stays open if Run returns earlier, so wait for both.
+// Connected is closed when the node is connected to NATS and answers calls. The node then begins to
+// wait for the nodes of its sync lists. The channel stays open if Run returns earlier, so wait for Run
+// too.
 func (n *Node) Connected() <-chan struct{} { return n.connected }
 
 // URL is the NATS address for clients on this host. It is valid once Connected is closed.
@@ -124,7 +127,7 @@ func (n *Node) run(ctx context.Context) Exit {
 	exit := n.agent.Run(ctx, c, agent.Ports{
 		Store: n.store, Append: n.store.appendEvent, Publish: n.bus.PublishHeartbeat,
 		Journal: n.dir.journal, Save: n.dir.state.Save,
-		Runners: n.apps.runner, Prove: n.guard.Prove, KillAt: n.guard.Arm,
+		Runners: n.apps.runners, Prove: n.guard.Prove, KillAt: n.guard.Arm,
 	})
 	if exit.Theirs != nil {
 		exit.Reason += difference(exit.Theirs, n.plan.spec)
@@ -132,7 +135,8 @@ func (n *Node) run(ctx context.Context) Exit {
 	return exit
 }
 
-// end stops the node for a reason that the protocol does not know. The first reason counts.
+// end stops the node for a reason outside the state machine. After several calls, Run returns the
+// first Exit.
 func (n *Node) end(e Exit) {
 	n.exit.CompareAndSwap(nil, &e)
 	n.agent.Shutdown(e.Code)
@@ -154,7 +158,7 @@ func (n *Node) openDisk(context.Context) (err error) {
 	}
 	n.onClose(n.dir.close)
 	// Kill leftover apps before any other step can fail: other nodes may run them by now.
-	if err := killLeftovers(n.dir.path, n.opts.Name, n.log); err != nil {
+	if err := samehost.KillEarlierRuns(filepath.Join(n.dir.path, groupsDir), n.opts.Name, n.log); err != nil {
 		return err
 	}
 	if n.apps, err = openApps(&n.opts, n.dir.path, n.log); err != nil {
@@ -185,7 +189,7 @@ func (n *Node) openCredentials(context.Context) (err error) {
 	if n.cookies, err = openCookies(&n.opts, n.dir.path, n.log); err != nil {
 		return err
 	}
-	n.people, err = openPeople(n.dir.path, n.log, func() access.Servers {
+	n.logins, err = openLoginList(n.dir.path, n.log, func() access.Servers {
 		return access.Servers{External: n.plan.external, Cookies: n.cookies.authority.Get().Fingerprints()}
 	})
 	return err
@@ -198,7 +202,7 @@ func (n *Node) openServer(ctx context.Context) (err error) {
 	n.reporter.measureDisk(n.dir.path)
 	o := n.plan.server
 	o.Authority, o.DataDir, o.Logger = n.cookies.authority.Get(), filepath.Join(n.dir.path, "nats"), n.log
-	o.Apps, o.Revoked, o.OnRefusal = n.knownApps, n.people.logins.RevokedKeys(), n.countRefusal
+	o.Apps, o.Revoked, o.OnRefusal = n.knownApps, n.logins.entries.RevokedKeys(), n.countRefusal
 	o.OnPeer = func(name string, up bool) {
 		if !up && n.running.Load() { // that voter has ended or is cut off
 			n.agent.Post(machine.Disconnected{Node: node.Name(name)})
@@ -209,7 +213,7 @@ func (n *Node) openServer(ctx context.Context) (err error) {
 		return err
 	}
 	n.onClose(func() { stopServer(n.server, n.log) })
-	n.people.server, n.url = n.server, n.server.ClientURL()
+	n.logins.server, n.url = n.server, n.server.ClientURL()
 	return nil
 }
 
@@ -238,11 +242,11 @@ func (n *Node) openConnection(ctx context.Context) (err error) {
 	if n.server != nil {
 		login.InProcess, o.Current = n.server.Access(cred.Cluster).InProcess, n.server.Ready
 	}
-	if a := n.cookies.authority.Get(); n.plan.external { // our own servers check the cookie themselves
+	if a := n.cookies.authority.Get(); n.plan.external { // the voters' servers check the cookie themselves
 		o.Fingerprint, o.Accepted, o.WaitFor = a.Fingerprint(), a.Fingerprints(), externalWait
 	}
 	n.conn, err = connect(ctx, login, n.opts.Name, n.log, func(forbidden Exit) {
-		if n.agent.Status().Session == "" { // a node with a session continues as long as its lease
+		if n.agent.Status().Session == "" { // a node with a session continues until its lease ends
 			n.end(forbidden)
 		}
 	})
@@ -253,10 +257,10 @@ func (n *Node) openConnection(ctx context.Context) (err error) {
 	n.url = cmp.Or(n.url, n.conn.NATS().ConnectedUrl())
 	o.Alternate = n.conn.Alternate
 	n.store = &store{
-		nc: n.conn.NATS(), opts: o, log: n.log, loaded: n.people.wake,
+		nc: n.conn.NATS(), opts: o, log: n.log, loaded: n.logins.wake,
 		fatal: func(err error) { n.end(exitFor(err, n.plan.external)) },
 	}
-	n.people.bucket = n.store.bucket
+	n.logins.bucket = n.store.bucket
 	return nil
 }
 
@@ -320,15 +324,15 @@ func (n *Node) openService(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	c := control{
-		node: n, people: n.people,
-		isHolder:    func(key string) bool { return n.cookies.authority.Get().IsHolder(key) },
+	h := requestHandler{
+		node: n, logins: n.logins,
+		isCookieKey: func(key string) bool { return n.cookies.authority.Get().IsHolder(key) },
 		hasLease:    func() bool { return n.agent.Fence() > clock{}.Now() },
 		onForbidden: func() { n.countRefusal(refusedCommand) },
 	}
 	n.service, err = service.Start(service.Options{
 		Conn: conn.NATS(), Cluster: bus.Cluster(n.opts.Cluster), Node: n.Name(),
-		Version: n.opts.Version, Handle: c.handle, Logger: n.log,
+		Version: n.opts.Version, Handle: h.handle, Logger: n.log,
 		CanWrite: n.reporter.canWrite, OnBusy: func() { n.countRefusal(embedded.RefusedFull) },
 	})
 	if err == nil {
@@ -345,7 +349,7 @@ func (n *Node) machineConfig() machine.Config {
 		PID: os.Getpid(), UID: os.Getuid(), Groups: n.guard.groups.Path(), Since: time.Now().UnixMilli(),
 	}
 	n.apps.markBroken(c.Apps)
-	// Other processes on this host need these two to prove that this one has ended.
+	// Other processes on this host need the host's identity and the start time to prove this node's death.
 	host, hostErr := samehost.Host()
 	self, selfErr := samehost.Self()
 	if err := cmp.Or(hostErr, selfErr); err != nil {
@@ -385,7 +389,7 @@ func (n *Node) startTasks(ctx context.Context) {
 	tasks.Go(func() { n.reporter.watchRenewals(ctx) })
 	tasks.Go(func() { n.reporter.watchStatus(ctx, n.service) })
 	tasks.Go(func() { connectForeign(ctx, n.opts.Config.Cookies, n.SetCookie, n.log) })
-	tasks.Go(func() { n.people.follow(ctx, n.conn.NATS(), n.opts.Cluster) })
+	tasks.Go(func() { n.logins.follow(ctx, n.conn.NATS(), n.opts.Cluster) })
 	tasks.Go(func() {
 		for st := range n.agent.Statuses(ctx) {
 			if st.Session != "" {
@@ -446,7 +450,7 @@ var exits = []struct {
 	{embedded.ErrModeChanged, ExitFailed, "start with the old configuration, or with an empty --data directory. If only server.json is damaged and the other voters run, remove the directory that holds this file"},
 	{embedded.ErrPortTaken, ExitFailed, "another program uses this port. Stop that program, or choose other ports in the configuration"},
 	{errHTTP, ExitFailed, "another program uses this address. Stop that program, or choose another address with --http"},
-	{ErrState, ExitFailed, "restore this file, or remove it. Without it, the node waits a few seconds longer at its next start"},
+	{ErrState, ExitFailed, "restore this file, or remove it. Without the file, the node waits a few seconds longer at its next start"},
 }
 
 func exitFor(err error, external bool) Exit {
@@ -463,12 +467,12 @@ func exitFor(err error, external bool) Exit {
 }
 
 // clock is the time of this host: CLOCK_BOOTTIME where the system has it.
-type clock struct{ run policy.Nonce }
+type clock struct{}
 
 func (clock) Now() machine.Instant { return machine.Instant(samehost.Boottime()) }
 
 func (clock) Wall() int64 { return time.Now().UnixMilli() }
 
-// Name identifies the clock of this host. If the system does not say which processes share a clock,
-// each run of the node gets its own name.
-func (c clock) Name() string { return cmp.Or(samehost.ClockID(), string(c.run)) }
+// clockID identifies the clock of this host. If the system does not say which processes share a clock,
+// each process counts as having its own.
+func clockID(process policy.Nonce) string { return cmp.Or(samehost.ClockID(), string(process)) }

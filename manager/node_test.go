@@ -1,15 +1,42 @@
 package manager
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"strings"
+	"sync"
 	"testing"
 
 	"github.com/regent/regent/bus"
 	"github.com/regent/regent/embedded"
 	"github.com/regent/regent/kv"
+	"github.com/regent/regent/manager/agent"
+	"github.com/regent/regent/policy/audit"
+	"github.com/regent/regent/policy/machine"
+	"github.com/regent/regent/tests/kvtest"
 )
+
+// runAgent runs only the node's state machine, on a store in memory, until the end of the test.
+func runAgent(t *testing.T, n *Node) {
+	t.Helper()
+	journal, err := agent.OpenJournal(t.TempDir())
+	if err != nil {
+		t.Fatal(err)
+	}
+	var running sync.WaitGroup
+	t.Cleanup(running.Wait)
+	running.Go(func() {
+		defer journal.Close()
+		n.agent.Run(t.Context(), machine.Config{Lease: n.plan.lease, Specification: n.plan.spec, Apps: n.opts.appConfigs()}, agent.Ports{
+			Store: kvtest.New(), Journal: journal,
+			Publish: func(machine.Heartbeat) error { return nil },
+			Append:  func(context.Context, audit.Event) error { return nil },
+			Save:    func(machine.Memory) error { return nil },
+			KillAt:  func(machine.Instant) {},
+		})
+	})
+}
 
 func TestExitCodes(t *testing.T) {
 	wrap := func(err error) error { return fmt.Errorf("come up: %w", err) }

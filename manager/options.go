@@ -20,7 +20,6 @@ import (
 	"github.com/regent/regent/embedded"
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/config"
-	"github.com/regent/regent/policy/machine"
 	"github.com/regent/regent/policy/node"
 )
 
@@ -49,11 +48,11 @@ type Options struct {
 	Cluster string // default: DefaultCluster
 	Config  *Config
 	Cookie  Cookie
-	Also    Cookie // while a cookie is replaced: the node accepts nodes and clients with this one too
+	Also    Cookie // a second cookie that the node accepts while the cookie is being replaced
 	// Cookies returns the cookies that are in the cookie files now. The node calls it when the
 	// running cluster changes its cookie (Node.ChangeCookies). nil: Cookie and Also.
 	Cookies func() ([]Cookie, error)
-	Hidden  bool // never runs distributed apps, and no barrier waits for it (erl -hidden)
+	Hidden  bool // the node never runs distributed apps, and no other node waits for it (erl -hidden)
 
 	// Apps has the apps that are written in Go. The function makes a new Application for each
 	// start. Every other app of the configuration needs a command.
@@ -69,8 +68,8 @@ type Options struct {
 
 	DataDir       string // default: DefaultDataDir
 	Listen        string // address for clients; default: the node's client address in the port map
-	ClusterListen string // address for routes between voters; default: likewise
-	NewCluster    bool   // no other node of this cluster runs, so a new bucket needs no wait
+	ClusterListen string // address for routes between voters; default: the node's cluster address in the port map
+	NewCluster    bool   // promises that no other node runs, so the node need not wait for old instances
 
 	// HTTP is the address, HOST:PORT, for /metrics, /healthz and /readyz. Empty: no HTTP.
 	HTTP string
@@ -276,35 +275,4 @@ func resolveHost(host string) (string, error) {
 		return "", fmt.Errorf("%w. Give the host's address with --host %s=ADDRESS, in REGENT_HOSTS, or under the configuration key hosts", err, host)
 	}
 	return slices.Min(addrs), nil
-}
-
-// appConfigs describes all apps for the state machine. An app in Go that the configuration does not
-// mention is a local app.
-func (o *Options) appConfigs() (all []machine.AppConfig) {
-	for _, a := range o.Config.Apps {
-		all = append(all, o.appConfig(&a))
-	}
-	for name := range o.Apps {
-		if _, mentioned := o.Config.App(App(name)); !mentioned {
-			all = append(all, o.appConfig(&config.App{Name: App(name), Type: Temporary}))
-		}
-	}
-	slices.SortFunc(all, func(a, b machine.AppConfig) int { return cmp.Compare(a.App, b.App) })
-	return all
-}
-
-func (o *Options) appConfig(a *config.App) machine.AppConfig {
-	spec, _ := o.Config.Spec(a.Name)
-	ac := machine.AppConfig{
-		App: a.Name, Spec: spec, Type: a.Type, Defined: len(a.Command) > 0 || o.Apps[string(a.Name)] != nil,
-		Restart: machine.Restart{Max: a.Restart.Max, Within: a.Restart.Within, Backoff: a.Restart.Backoff},
-	}
-	permitted, listed := o.Config.Permissions[a.Name]
-	ac.Denied = listed && !permitted
-	for _, s := range o.Start {
-		if s.App == a.Name {
-			ac.Start, ac.Type = true, cmp.Or(s.Type, ac.Type)
-		}
-	}
-	return ac
 }

@@ -186,13 +186,11 @@ func TestAppsGetTheirSettingsAndRunners(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	i := slices.IndexFunc(o.Config.Apps, func(a config.App) bool { return a.Name == "here" })
-	here := n.opts.appConfig(&o.Config.Apps[i])
+	configs := n.opts.appConfigs()
+	here, dist := configs[0], configs[1]
 	if here.Spec != nil || !here.Defined || here.Denied || here.Type != Permanent || !here.Start {
 		t.Errorf("local app: %+v", here)
 	}
-	i = slices.IndexFunc(o.Config.Apps, func(a config.App) bool { return a.Name == "myapp" })
-	dist := n.opts.appConfig(&o.Config.Apps[i])
 	if dist.Spec == nil || !dist.Defined || !dist.Denied || dist.Type != Temporary || !dist.Start || dist.Restart.Max != 2 {
 		t.Errorf("distributed app: %+v", dist)
 	}
@@ -203,9 +201,8 @@ func TestAppsGetTheirSettingsAndRunners(t *testing.T) {
 	defer g.close()
 	all := &apps{opts: &n.opts}
 	defer all.prepare(g, nil)()
-	runner := all.runner
 	for name, want := range map[policy.App]bool{"myapp": true, "here": true, "other": false} {
-		if _, ok := runner(name); ok != want {
+		if _, ok := all.runners[name]; ok != want {
 			t.Errorf("runner of %s: %t", name, ok)
 		}
 	}

@@ -24,9 +24,9 @@ import (
 )
 
 const (
-	httpStatusAge = time.Second     // so that requests over HTTP can't overload the store
+	httpStatusAge = time.Second     // HTTP reuses a status this long, so that requests can't overload the store
 	hangMax       = 5 * time.Second // a node that does nothing for longer is unhealthy
-	slowChecks    = 4               // in a row, before a warning about slow renewals: an election makes one slow
+	slowChecks    = 4               // the node warns after this many slow renewals in a row; one may be just an election
 )
 
 // refusedCommand counts commands with an invalid login. The node refuses them itself; its NATS
@@ -64,7 +64,8 @@ func (r *reporter) connected(b *bus.Bus, s *store, own *replica) {
 	}
 }
 
-// status asks the store. Without an answer, it shows what the node knows itself.
+// status combines what the node knows with the state of the store. It also works if the store does not
+// answer.
 func (r *reporter) status(ctx context.Context) status.Document {
 	quorum := status.Quorum{Servers: len(r.plan.voters), Mode: status.Embedded}
 	if r.plan.external {
@@ -105,8 +106,8 @@ func (r *reporter) awaitFirstStatus(ctx context.Context) {
 	}
 }
 
-// sharedStatus returns a status that was begun at most maxAge before the call. Concurrent callers share
-// one status, so many callers are cheap. Don't change the result.
+// sharedStatus returns a status whose data is at most maxAge older than the call. Concurrent callers
+// share one status, so many callers are cheap. Don't change the result.
 func (r *reporter) sharedStatus(maxAge time.Duration) status.Document {
 	oldest := time.Now().Add(-maxAge)
 	r.mu.Lock()
@@ -187,8 +188,9 @@ func (r *reporter) watchStatus(ctx context.Context, s *service.Service) {
 	}
 }
 
-// measureDisk warns about a slow disk of a voter. Each renewal of each node is synced twice. An
-// election needs as long a lease as the renewals of ten nodes.
+// measureDisk warns if a voter's disk is too slow for the lease. The voter syncs its disk twice for
+// each renewal of each node. The estimate assumes at least ten nodes, because an election costs as
+// much as their renewals.
 func (r *reporter) measureDisk(dir string) {
 	nodes := time.Duration(max(len(r.opts.Config.Nodes()), 10))
 	took := embedded.SlowSync(dir, r.plan.lease.Request/nodes)

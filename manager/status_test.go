@@ -69,3 +69,16 @@ func TestNoHTTPUnlessAskedFor(t *testing.T) {
 		t.Errorf("%v, %d servers", err, len(p.cleanups))
 	}
 }
+
+// A node answers requests a moment before its state machine runs. It must not say that it has no apps.
+func TestStatusWaitsForTheFirstStepOfTheStateMachine(t *testing.T) {
+	n := nodeWith(t, threeNodes)
+	n.reporter.connected(nil, &store{}, nil)
+	answer := make(chan ClusterStatus, 1)
+	go func() { answer <- n.reporter.status(t.Context()) }()
+	time.Sleep(50 * time.Millisecond)
+	runAgent(t, n)
+	if st := <-answer; len(st.Apps) == 0 {
+		t.Errorf("the status has no apps: %+v", st)
+	}
+}

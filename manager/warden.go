@@ -39,19 +39,14 @@ type WardenMode string
 
 // Warden modes.
 const (
-	WardenAuto    WardenMode = "auto"    // start a warden; if there is none for one renewal period, apps start without it
-	WardenOff     WardenMode = "off"     // no warden: only the lease and the kernel's timer
+	WardenAuto    WardenMode = "auto"    // start a warden; if none answers within one renewal period, start apps anyway
+	WardenOff     WardenMode = "off"     // start no warden; the kernel still kills a node that hangs
 	WardenRequire WardenMode = "require" // apps don't start without a warden
 )
 
 // groupsDir, below the data directory, has one file for each run of the node. It lists the process
 // groups of that run.
 const groupsDir = "groups"
-
-// killLeftovers kills the apps that earlier runs of this node have left.
-func killLeftovers(dataDir, name string, log *slog.Logger) error {
-	return samehost.KillEarlierRuns(filepath.Join(dataDir, groupsDir), name, log)
-}
 
 // guard makes sure that the apps end if this node is killed or hangs.
 // run/samehost/node_killed_linux.go says how.
@@ -63,7 +58,7 @@ type guard struct {
 	timer  *samehost.KillTimer // nil: no kernel timer
 }
 
-// startGuard creates the groups file and the kernel timer, and starts the warden. login says how the
+// startGuard creates the groups file and the kernel timer, and starts the warden. The login says how the
 // warden connects to the cluster.
 func startGuard(opts *Options, dataDir string, id policy.Nonce, lease policy.Lease, login json.RawMessage, log *slog.Logger) (*guard, error) {
 	groups, err := samehost.CreateGroups(filepath.Join(dataDir, groupsDir), id)
@@ -130,8 +125,8 @@ type certifier struct {
 }
 
 const (
-	wardenRetry  = 500 * time.Millisecond // pause between attempts that nobody waits for
-	certifyRetry = 10 * time.Millisecond
+	wardenRetry  = 500 * time.Millisecond // between attempts to connect or to write to the history
+	certifyRetry = 10 * time.Millisecond  // between attempts to write the proof; a failover waits for it
 	certifyMax   = 400 * time.Millisecond // for one attempt; the store has a new leader within half a second
 )
 
@@ -193,7 +188,7 @@ func (c *certifier) Certify(ctx context.Context) error {
 	event := audit.Event{
 		Time: time.Now().UTC().Truncate(time.Millisecond), Type: audit.Certified, Node: c.written.Node, Detail: "its warden killed its processes",
 		Session: c.written.Session, Op: string(machine.OpCertify), By: c.watched.Node, Process: writer, N: 1,
-		Clock: cmp.Or(samehost.ClockID(), string(writer)), Mono: samehost.Boottime(), Sent: c.sent,
+		Clock: clockID(writer), Mono: samehost.Boottime(), Sent: c.sent,
 	}
 	_ = c.retry(ctx, wardenRetry, "the proof of death is not in the history yet", func() error {
 		_, err := kv.BindHistory(c.store).Append(ctx, event)

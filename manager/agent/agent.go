@@ -34,6 +34,7 @@ type Options struct {
 	ID      policy.Nonce // new at each start of the node
 	Config  *config.Config
 	Clock   Clock
+	ClockID string // two processes have the same ClockID if they read the same clock
 	Metrics Metrics
 	Logger  *slog.Logger
 }
@@ -44,8 +45,6 @@ type Clock interface {
 	Now() machine.Instant
 	// Wall is the wall clock in Unix milliseconds. It shows how long a virtual machine was paused.
 	Wall() int64
-	// Name is the same for two processes if they read the same clock.
-	Name() string
 }
 
 // Metrics counts events and writes. Its methods are called from any goroutine and must not block.
@@ -58,13 +57,13 @@ type Metrics interface {
 type Ports struct {
 	Store   Store
 	Journal *Journal
+	Runners map[policy.App]run.Runner // an app without a runner can't run on this node
 
 	Publish func(machine.Heartbeat) error
-	Append  func(context.Context, audit.Event) error // adds to the history; adding twice does no harm
+	Append  func(context.Context, audit.Event) error // adds an event to the history; a repeated event does no harm
 	Save    func(machine.Memory) error               // returns nil only when the disk is synced
-	Runners func(policy.App) (run.Runner, bool)      // false: the app can't run on this node
 	Prove   func(policy.SessionRecord) bool          // true: all processes of that session are certainly gone
-	KillAt  func(machine.Instant)                    // sets when this process is killed from outside; 0: never
+	KillAt  func(machine.Instant)                    // tells the warden and the kernel when to kill this process; 0: never
 }
 
 // Store has the cluster's records. Package kv explains the methods.
@@ -76,11 +75,10 @@ type Store interface {
 
 // Agent runs one node. Its methods may be called from any goroutine, also before and after Run.
 type Agent struct {
-	opts      Options
-	clockName string
-	inbox     *inbox
-	history   *history
-	done      chan struct{} // closed when Run returns
+	opts    Options
+	inbox   *inbox
+	history *history
+	done    chan struct{} // closed when Run returns
 
 	calls    sync.Map // machine.CallID → chan error
 	lastCall atomic.Uint64
@@ -93,11 +91,11 @@ type Agent struct {
 	unsent   atomic.Uint64 // number of dropped heartbeats
 }
 
-// New makes an Agent. Its barrier begins when Run is called.
+// New makes an Agent, which does nothing until Run is called.
 func New(opts Options) *Agent {
 	a := &Agent{
-		opts: opts, clockName: opts.Clock.Name(), inbox: newInbox(), history: newHistory(opts.Logger), done: make(chan struct{}),
-		idle: make(chan struct{}, 2), // 2, because nobody receives after the last status
+		opts: opts, inbox: newInbox(), history: newHistory(opts.Logger), done: make(chan struct{}),
+		idle: make(chan struct{}, 2), // room for two, because the loop makes its last status without receiving
 	}
 	a.idle <- struct{}{}
 	a.status.Store(&machine.Status{Node: opts.Self})
@@ -136,8 +134,8 @@ func (a *Agent) Call(ctx context.Context, c machine.Command) error {
 	return cmp.Or(context.Cause(ctx), ErrEnded)
 }
 
-// Status returns what the node knows. It is at most about 20 ms old, more in a large cluster, and
-// never older than the answer to a call. Don't change it.
+// Status returns what the node knows. The result is at most about 20 ms old, or older in a large
+// cluster. It shows the effect of every call that has returned. Don't change the result.
 func (a *Agent) Status() *machine.Status { return a.status.Load() }
 
 // Statuses yields the current status and then newer ones, until ctx ends. It skips statuses if the
@@ -145,7 +143,7 @@ func (a *Agent) Status() *machine.Status { return a.status.Load() }
 func (a *Agent) Statuses(ctx context.Context) iter.Seq[*machine.Status] {
 	return func(yield func(*machine.Status) bool) {
 		for ctx.Err() == nil {
-			changed := *a.changed.Load() // before the status, so that no change is missed
+			changed := *a.changed.Load() // load the channel before the status, so that no change is missed
 			if !yield(a.Status()) {
 				return
 			}
@@ -181,7 +179,7 @@ func (a *Agent) Stats() Stats {
 	return Stats{Unheard: a.inbox.dropped.Load(), Unsent: a.unsent.Load(), EventsLost: h.lost, EventsWaiting: h.waiting}
 }
 
-// Sleep waits for d. It returns false at once when ctx ends.
+// Sleep is like time.Sleep, but returns false at once when ctx ends.
 func Sleep(ctx context.Context, d time.Duration) bool {
 	select {
 	case <-ctx.Done():

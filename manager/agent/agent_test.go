@@ -259,7 +259,7 @@ func TestRefusedCallsSayWhy(t *testing.T) {
 }
 
 // An answer that was given counts even if the node has ended since.
-func TestAnswerBeforeTheEndCounts(t *testing.T) {
+func TestCallReturnsAnAnswerThatCameJustBeforeTheEnd(t *testing.T) {
 	for range 100 { // both channels are ready, and select picks one at random
 		n := &Agent{inbox: newInbox(), done: make(chan struct{})}
 		go func() {
@@ -303,7 +303,7 @@ func TestDiskFailureIsTriedAgain(t *testing.T) {
 	})
 }
 
-func TestNewerMemoryReplacesAWaitingOne(t *testing.T) {
+func TestOnlyTheNewestWaitingStateIsSaved(t *testing.T) {
 	n := &loop{toDisk: make(chan machine.Remember, 1)}
 	for i := range machine.RequestID(100) {
 		n.perform(t.Context(), machine.Remember{Req: i})
@@ -365,7 +365,7 @@ func TestBlockedLogDoesNotDelayTheFence(t *testing.T) {
 }
 
 // If the store fails immediately, the node pauses between retries.
-func TestRefusedConnectionsAreNoBusyLoop(t *testing.T) {
+func TestRefusedConnectionsCauseNoBusyLoop(t *testing.T) {
 	inBubble(t, func(r *rig) {
 		n := r.boot("n1@h")
 		n.startApp(r.t)
@@ -555,7 +555,7 @@ func TestFailedStartSaysWhy(t *testing.T) {
 func TestAppWithoutRunnerFailsToStart(t *testing.T) {
 	inBubble(t, func(r *rig) {
 		n := r.boot("n1@h", func(o *setup) {
-			o.Runners = func(policy.App) (run.Runner, bool) { return nil, false }
+			o.Runners = nil
 		})
 		err := n.Call(r.t.Context(), machine.Command{Verb: machine.VerbStart, App: myapp})
 		if err == nil || !strings.Contains(err.Error(), "the app has no command, and no Go program has registered it") {
@@ -613,7 +613,7 @@ func TestInvariantErrorIncludesInputsAndStatus(t *testing.T) {
 	func() {
 		defer func() { err, _ = recover().(error) }()
 		status := func() machine.Status { return machine.Status{Session: "s-1"} }
-		mustHold(fmt.Errorf("%w: two of them", machine.ErrInvariant), []machine.Input{machine.Disconnected{Node: "n2@h"}}, status)
+		panicOnBug(fmt.Errorf("%w: two of them", machine.ErrInvariant), []machine.Input{machine.Disconnected{Node: "n2@h"}}, status)
 	}()
 	for _, want := range []string{"two of them", "machine.Disconnected", "n2@h", "Session:s-1"} {
 		if !errors.Is(err, machine.ErrInvariant) || !strings.Contains(err.Error(), want) {
@@ -643,7 +643,7 @@ func TestInboxDropsHeartbeatsOnly(t *testing.T) {
 }
 
 // The inbox wakes its reader after every post.
-func TestInboxWakes(t *testing.T) {
+func TestInboxWakesTheLoop(t *testing.T) {
 	const posts = 1000
 	b := newInbox()
 	var wg sync.WaitGroup

@@ -34,7 +34,7 @@ func (a *Agent) Note(e audit.Event) {
 	if e.Who != nil {
 		e.Who = &access.Caller{Name: truncate(e.Who.Name), Role: e.Who.Role, From: truncate(e.Who.From)}
 	}
-	e.By, e.Process, e.Clock = a.opts.Self, a.opts.ID, a.clockName
+	e.By, e.Process, e.Clock = a.opts.Self, a.opts.ID, a.opts.ClockID
 	e.Mono = cmp.Or(e.Mono, time.Duration(a.opts.Clock.Now()))
 	e.Time = time.UnixMilli(a.opts.Clock.Wall()).UTC()
 	a.history.add(e)
@@ -54,7 +54,7 @@ type history struct {
 	log       *slog.Logger
 	toLog     chan *audit.Event
 	toStore   chan *audit.Event
-	toJournal chan *audit.Event // nil: the store has all earlier events
+	toJournal chan *audit.Event // a nil event says that the store has all earlier events
 
 	mu      sync.Mutex
 	closed  bool
@@ -91,7 +91,8 @@ func (h *history) add(e audit.Event) {
 	trySend(h.toLog, &e)
 }
 
-// start starts the writers. flush waits up to flushMax for pending events, then stops the writers.
+// start starts the writers. flush() waits up to flushMax for pending events, and then stops the
+// writers.
 func (h *history) start(appendEvent func(context.Context, audit.Event) error, j *Journal) (flush func()) {
 	ctx, cancel := context.WithCancel(context.Background())
 	store := func(e audit.Event) bool { // retries until ctx ends
@@ -218,7 +219,7 @@ func (j *Journal) replay(store func(audit.Event) bool) {
 	_ = os.Remove(j.oldPath) // if the file stays, the next run repeats events, which does no harm
 }
 
-// write adds an event. nil removes all events of this run.
+// write adds an event to the journal. A nil event removes all events of this run.
 func (j *Journal) write(e *audit.Event) error {
 	if e == nil {
 		j.size = 0

@@ -11,7 +11,7 @@ import (
 	"github.com/regent/regent/policy/status"
 )
 
-func TestStrangersAndUnknownAppsAreLimited(t *testing.T) {
+func TestHeartbeatsOfUnknownNodesAndAppsAreLimited(t *testing.T) {
 	const yaml = "distributed: [{app: myapp, timeout: 0s, nodes: [node2@lxw]}]\napps: {here: {command: [cat]}}"
 	cfg, err := config.Load(func(string) ([]byte, error) { return []byte(yaml), nil }, "cluster.yaml")
 	if err != nil {

@@ -97,7 +97,7 @@ func (l *loop) run(ctx context.Context) machine.Exit {
 }
 
 func (l *loop) stepUntilExit(ctx context.Context) {
-	var shownAt machine.Instant // when the last snapshot was taken
+	var shownAt machine.Instant // when the loop took its last snapshot for the status
 	var shown uint64            // the state machine's Decided counter at that time
 	show := func() {
 		l.toStatus <- snapshot{l.machine.StatusFunc(), l.answers}
@@ -138,7 +138,7 @@ func (l *loop) step(ctx context.Context) {
 	now := l.opts.Clock.Now()
 	l.lastStep.Store(int64(now))
 	actions := l.machine.Step(now, inputs...)
-	mustHold(l.machine.Check(), inputs, l.machine.Status)
+	panicOnBug(l.machine.Check(), inputs, l.machine.Status)
 	l.KillAt(l.machine.Doom()) // before the actions: this process may hang as soon as an app runs
 	l.fence.Store(int64(l.machine.Fence()))
 	for _, a := range actions {
@@ -146,8 +146,9 @@ func (l *loop) step(ctx context.Context) {
 	}
 }
 
-// mustHold panics if the machine has found a bug in itself. To continue could start a second instance.
-func mustHold(err error, inputs []machine.Input, status func() machine.Status) {
+// panicOnBug panics if the state machine has found a bug in itself. A node that continued could start
+// a second instance.
+func panicOnBug(err error, inputs []machine.Input, status func() machine.Status) {
 	if err == nil {
 		return
 	}
@@ -158,7 +159,8 @@ func mustHold(err error, inputs []machine.Input, status func() machine.Status) {
 	panic(fmt.Errorf("%w\nafter%s\nstatus %+v", err, &dump, status()))
 }
 
-// perform decides nothing: each result goes back to the state machine as an input.
+// perform carries out an action. It decides nothing:
+// each result goes back to the state machine as an input.
 func (l *loop) perform(ctx context.Context, a machine.Action) {
 	switch a := a.(type) {
 	case machine.Write:
@@ -213,7 +215,7 @@ func (l *loop) write(ctx context.Context, a machine.Write) {
 	}
 	l.Post(machine.Wrote{Req: a.Req, Outcome: outcome, Rev: rev})
 	if outcome != policy.OutcomeOK {
-		l.opts.Logger.Debug("write", "op", string(a.Op), "key", a.Write.Record.Key.String(), "expect", a.Write.Expect, "outcome", outcome.String(), "cause", err)
+		l.opts.Logger.Debug("a write to the store has failed", "op", string(a.Op), "key", a.Write.Record.Key.String(), "expect", a.Write.Expect, "outcome", outcome.String(), "cause", err)
 	}
 }
 
@@ -231,7 +233,7 @@ func (l *loop) publish(b machine.Heartbeat) {
 }
 
 func (l *loop) startApp(a machine.StartApp) {
-	runner, ok := l.Runners(a.App)
+	runner, ok := l.Runners[a.App]
 	if !ok {
 		l.Post(machine.StartFailed{Run: a.Run, Reason: "the app has no command, and no Go program has registered it"})
 		return
@@ -301,8 +303,9 @@ func (p snapshot) answer() {
 	}
 }
 
-// makeStatuses answers callers only when the status shows the effect of their call, and earlier
-// heartbeats are sent. A caller may ask another node next, which should know the news by then.
+// makeStatuses turns snapshots into statuses. It answers a caller only when the status shows the
+// effect of the call, and earlier heartbeats are sent. The caller may ask another node next, and that
+// node should know the effect by then.
 func (l *loop) makeStatuses() {
 	defer close(l.outbox)
 	for p := range l.toStatus {
@@ -310,7 +313,7 @@ func (l *loop) makeStatuses() {
 		l.status.Store(new(p.status()))
 		close(*l.changed.Swap(new(make(chan struct{}))))
 		if len(p.answers) > 0 && !trySend(l.outbox, p.answer) {
-			p.answer() // the bus is too slow to wait for
+			p.answer() // the outbox is full, so don't wait for the heartbeats
 		}
 		time.AfterFunc(4*time.Since(begun), func() { l.idle <- struct{}{} }) // use at most a fifth of a core
 	}

@@ -85,14 +85,15 @@ type setup struct {
 func (r *rig) boot(name node.Name, change ...func(*setup)) *rigNode {
 	r.t.Helper()
 	n := &rigNode{events: &fakeHistory{}, disk: &disk{}, apps: &apps{rig: r}, exit: make(chan machine.Exit, 1)}
+	runners := map[policy.App]run.Runner{}
 	s := setup{
 		Options: Options{
-			Self: name, ID: policy.Nonce(uuid.NewString()), Config: &config.Config{}, Clock: r.clock, Metrics: noMetrics{},
+			Self: name, ID: policy.Nonce(uuid.NewString()), Config: &config.Config{}, Clock: r.clock, ClockID: "of the bubble", Metrics: noMetrics{},
 			Logger: slog.New(slog.NewTextHandler(r.t.Output(), nil)),
 		},
 		Ports: Ports{
 			Store: r.store, Journal: journalIn(r.t, r.t.TempDir()), Publish: r.bus.PublishHeartbeat, Append: n.events.Append, Save: n.disk.Save,
-			Runners: func(policy.App) (run.Runner, bool) { return n.apps, true },
+			Runners: runners,
 			Prove:   func(policy.SessionRecord) bool { return false },
 			KillAt:  func(machine.Instant) {},
 		},
@@ -106,6 +107,7 @@ func (r *rig) boot(name node.Name, change ...func(*setup)) *rigNode {
 		f(&s)
 	}
 	for _, a := range s.Machine.Apps {
+		runners[a.App] = n.apps
 		if files := s.Machine.Specification; a.Spec != nil {
 			files.Specs = policy.PutSpec(files.Specs, *a.Spec)
 		}
@@ -172,8 +174,6 @@ func (c *clock) Now() machine.Instant {
 func (c *clock) Wall() int64 {
 	return time.Now().Add(time.Duration(c.boot.Load() + c.wall.Load())).UnixMilli()
 }
-
-func (c *clock) Name() string { return "of the bubble" }
 
 // bus carries heartbeats between the nodes of a rig.
 type bus struct {

@@ -38,23 +38,23 @@ type PhaseStarter interface {
 	StartPhase(ctx context.Context, phase policy.Phase, s Start) error
 }
 
-// Includer is an Application that starts other apps as parts of itself (OTP:
-// included_applications). Its Start must start them; nobody else does. Their start phases are
-// called in order with its own, on the value that Included returns for the part. If a part has a
-// start phase and Included returns nil, the start fails.
+// Includer is an Application that contains other apps (OTP: included_applications). Its Start method
+// must start the included apps. The node calls the start phases of an included app on the value that
+// Included returns for that app. If that value is nil, the start fails.
 type Includer interface {
-	Included(part policy.App) PhaseStarter
+	Included(app policy.App) PhaseStarter
 }
 
-// PrepStopper is called before the app's context is cancelled (OTP: Module:prep_stop/1), also if
-// Run has returned by itself. ctx ends with the stop timeout or a kill. After that the app has
-// KillGrace left.
+// PrepStopper is an Application that prepares for its stop (OTP: Module:prep_stop/1). The node calls
+// PrepStop before it cancels the app's context, also if Run has returned by itself. ctx ends with the
+// stop timeout or a kill. PrepStop must then return within KillGrace.
 type PrepStopper interface {
 	PrepStop(ctx context.Context)
 }
 
-// Stopper is called last, when Run has returned (OTP: Module:stop/1). ctx ends with the stop
-// timeout or a kill. After that the app has KillGrace left. An error is only reported.
+// Stopper is an Application that cleans up after Run has returned (OTP: Module:stop/1). ctx ends with
+// the stop timeout or a kill. Stop must then return within KillGrace. The node only reports an error
+// from Stop.
 type Stopper interface {
 	Stop(ctx context.Context) error
 }
@@ -85,7 +85,8 @@ type Start struct {
 	Args    json.RawMessage
 	Phases  []policy.Phase
 	// NATS has the connection data for the cluster's NATS, with the rights of the app. It is nil if
-	// the cluster uses an external NATS.
+	// the cluster uses an external NATS, or if the configuration does not mention the app or turns its
+	// login off.
 	NATS *NATS
 }
 
@@ -98,7 +99,7 @@ type Start struct {
 type NATS struct {
 	URL   string // servers, separated by commas
 	Inbox string // prefix of the subjects for replies
-	Store string // name of the one stream, and of the one bucket, that no instance of the app can delete
+	Store string // the app can't delete a stream or a bucket with this name
 	Token func() (string, error)
 	Sign  func(nonce []byte) ([]byte, error)
 	TLS   func() *tls.Config

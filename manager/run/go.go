@@ -12,8 +12,8 @@ import (
 	"github.com/regent/regent/policy"
 )
 
-// KillGrace is how long a killed app in Go may take to return. The time limit of a kill (200 ms by
-// default) includes KillGrace and the end of the process.
+// KillGrace is how long a killed app in Go may take to return. After that, the node ends its own
+// process. Both must fit into the time that the lease reserves for a kill (200 ms by default).
 const KillGrace = 50 * time.Millisecond
 
 // Go is the Runner of an app inside this process.

@@ -229,7 +229,7 @@ func TestGoexitInACallbackIsAnError(t *testing.T) {
 	}
 }
 
-func TestKillIsFencedAndNotAborted(t *testing.T) {
+func TestKilledAppThatReturnsDoesNotAbortTheProcess(t *testing.T) {
 	in(t, func(t *testing.T) {
 		var cause error
 		a := &script{run: func(ctx context.Context) error { <-ctx.Done(); cause = context.Cause(ctx); return nil }}

@@ -69,7 +69,7 @@ func (i *Instance) Exit() Exit { <-i.done; return i.exit }
 // Stop asks the instance to end, and kills it after the stop timeout.
 func (i *Instance) Stop() { i.end(ErrStopped) }
 
-// Kill ends the instance at once. cause may be nil.
+// Kill ends the instance at once. The cause may be nil.
 func (i *Instance) Kill(cause error) { i.kill(fenced(cause)) }
 
 func (i *Instance) kill(cause error) {

@@ -26,8 +26,8 @@ type Metrics struct {
 	renewalTime                               prometheus.Histogram
 }
 
-// NewMetrics makes the counters of a node. Those for apps and for the reasons of refusals start at
-// 0, because monitoring can't watch a metric that does not exist.
+// NewMetrics makes the counters of a node. It creates the counters of the given apps and refusals with
+// the value 0, because monitoring can't watch a metric that does not exist.
 func NewMetrics[Reason ~string](apps []config.App, refusals []Reason) *Metrics {
 	registry := prometheus.NewRegistry()
 	counter := func(name, help string, labels ...string) *prometheus.CounterVec {
@@ -154,7 +154,7 @@ func (read valuesCollector) Collect(ch chan<- prometheus.Metric) {
 		nodes[n.State]++
 	}
 	for state, n := range nodes {
-		send("regent_nodes", labels{"state": string(state)}, n, "Nodes that this one knows, by state.")
+		send("regent_nodes", labels{"state": string(state)}, n, "Nodes that this node knows, by state.")
 	}
 
 	for _, a := range st.Apps {

@@ -53,7 +53,7 @@ regent_app_owned{app="there"} 0
 # HELP regent_deadline_seconds Seconds until this node must kill its apps, unless it renews its lease; 0 without a session.
 # TYPE regent_deadline_seconds gauge
 regent_deadline_seconds 2
-# HELP regent_nodes Nodes that this one knows, by state.
+# HELP regent_nodes Nodes that this node knows, by state.
 # TYPE regent_nodes gauge
 regent_nodes{state="down"} 1
 regent_nodes{state="left"} 0

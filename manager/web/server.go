@@ -34,7 +34,7 @@ type Node interface {
 	Values() Values
 }
 
-// Serve serves on l until stop is called. stop waits up to closeMax for open requests.
+// Serve answers HTTP requests until stop() is called. stop() waits up to closeMax for open requests.
 func Serve(l net.Listener, m *Metrics, n Node, log *slog.Logger) (stop func()) {
 	mux := http.NewServeMux()
 	mux.Handle("GET /metrics", m.handler(n.Values))

@@ -10,61 +10,62 @@ import (
 	"github.com/regent/regent/policy/node"
 )
 
-// Warden is what a warden knows about its node. G identifies a process group. All times count from
-// the boot of the host. The zero value knows nothing.
-type Warden[G comparable] struct {
-	run    NodeRun
-	groups []G
-	all    bool          // groups is complete
-	armed  time.Duration // 0: never
-	until  time.Duration // after Begin: when the warden gives up waiting
-}
-
 // NodeRun is one run of a node's process.
 type NodeRun struct {
 	Node  node.Name
 	Agent policy.Nonce
-	TTL   time.Duration
+	TTL   time.Duration // of the node's lease
 }
 
-// Watch sets the node that the warden watches.
-func (v *Warden[G]) Watch(l NodeRun) { v.run = l }
+// Warden is what a warden knows about the node that it watches. G identifies a process group. All
+// times count from the boot of the host.
+type Warden[G comparable] struct {
+	NodeRun
+
+	groups   []G
+	complete bool          // the node has reported all its groups
+	deadline time.Duration // 0: never
+	giveUpAt time.Duration // set by BeginKill
+}
 
 // Add records a group that is about to execute a command.
 func (v *Warden[G]) Add(g G) { v.groups = append(v.groups, g) }
 
-// Gone records that all processes of a group have ended.
-func (v *Warden[G]) Gone(g G) {
+// Remove records that all processes of a group have ended.
+func (v *Warden[G]) Remove(g G) {
 	v.groups = slices.DeleteFunc(v.groups, func(o G) bool { return o == g })
 }
 
 // Arm sets the deadline by which the node's apps must be gone; 0 means never.
-func (v *Warden[G]) Arm(at time.Duration) { v.armed = at }
+func (v *Warden[G]) Arm(at time.Duration) { v.deadline = at }
 
-// All records that the node has also named every group that is older than this warden.
-func (v *Warden[G]) All() { v.all = true }
+// MarkComplete records that the node has reported all its groups, also those that started before this
+// warden.
+func (v *Warden[G]) MarkComplete() { v.complete = true }
 
 // Groups returns the number of groups that may be alive.
 func (v *Warden[G]) Groups() int { return len(v.groups) }
 
-// Passed reports whether the deadline has passed.
-func (v *Warden[G]) Passed(now time.Duration) bool { return v.armed > 0 && now >= v.armed }
+// DeadlinePassed reports whether the deadline has passed.
+func (v *Warden[G]) DeadlinePassed(now time.Duration) bool {
+	return v.deadline > 0 && now >= v.deadline
+}
 
-// Target is the node's process (Agent) or a process group.
+// Target is something to kill: the node's process or a process group.
 type Target[G comparable] struct {
-	Agent bool
-	Group G // if Agent is false
+	IsNode bool
+	Group  G // if IsNode is false
 }
 
 // Patience limits the wait for killed processes, and the attempts to write the proof of death.
-func (v *Warden[G]) Patience() time.Duration { return 2 * v.run.TTL }
+func (v *Warden[G]) Patience() time.Duration { return 2 * v.TTL }
 
-// Begin returns what to kill, in order, after the deadline has passed or the node's socket has closed.
-// A closed socket does not prove that the node is dead. So the node is killed too, and first:
-// otherwise it could renew its lease or start apps again.
-func (v *Warden[G]) Begin(now time.Duration) []Target[G] {
-	v.until = now + v.Patience()
-	return append([]Target[G]{{Agent: true}}, v.targets()...)
+// BeginKill returns what to kill, in order, after the deadline has passed or the node's socket has
+// closed. A closed socket does not prove that the node is dead. So the warden kills the node first:
+// otherwise the node could renew its lease or start apps again.
+func (v *Warden[G]) BeginKill(now time.Duration) []Target[G] {
+	v.giveUpAt = now + v.Patience()
+	return append([]Target[G]{{IsNode: true}}, v.targets()...)
 }
 
 func (v *Warden[G]) targets() (ts []Target[G]) {
@@ -85,17 +86,17 @@ const (
 	GiveUp                 // a process survives SIGKILL: no proof
 )
 
-// Look checks the result of the kills, and returns what to kill again. A signal that was sent proves
+// Check checks the result of the kills, and returns what to kill again. A signal that was sent proves
 // nothing: each process must be seen to be gone.
-func (v *Warden[G]) Look(now time.Duration, agentGone bool, gone func(G) bool) ([]Target[G], Verdict) {
+func (v *Warden[G]) Check(now time.Duration, nodeGone bool, gone func(G) bool) ([]Target[G], Verdict) {
 	v.groups = slices.DeleteFunc(v.groups, gone)
 	switch {
-	case agentGone && len(v.groups) == 0:
-		if !v.all {
+	case nodeGone && len(v.groups) == 0:
+		if !v.complete {
 			return nil, Unknown
 		}
 		return nil, Certify
-	case now > v.until:
+	case now > v.giveUpAt:
 		return v.targets(), GiveUp
 	}
 	return v.targets(), Wait // kill again: a process may have forked after the last kill
@@ -103,7 +104,8 @@ func (v *Warden[G]) Look(now time.Duration, agentGone bool, gone func(G) bool) (
 
 // MarkDead returns the write that is the proof of death. Read the node's record only after all its
 // processes are gone. The write replaces exactly that revision, so it can never end a later run of the
-// node. over is true if there is nothing to write: the record shows the end already, or another run.
+// node. The second result is true if there is nothing to write: the record shows that this run has
+// ended, or belongs to another run.
 func (l NodeRun) MarkDead(c policy.Record) (w policy.Write, over bool) {
 	rec := c.Node
 	if rec == nil || rec.Agent != l.Agent || rec.State.Over() {
@@ -112,9 +114,4 @@ func (l NodeRun) MarkDead(c policy.Record) (w policy.Write, over bool) {
 	dead := *rec
 	dead.State = policy.SessionDead
 	return policy.Write{Record: policy.Record{Key: policy.NodeKey(l.Node), Node: &dead}, Expect: c.Rev}, false
-}
-
-// MarkDead calls [NodeRun.MarkDead] for the watched node.
-func (v *Warden[G]) MarkDead(c policy.Record) (w policy.Write, over bool) {
-	return v.run.MarkDead(c)
 }

@@ -13,34 +13,34 @@ var runA = NodeRun{Node: "n@h", Agent: "a", TTL: time.Second}
 
 func watching(groups ...int) *Warden[int] {
 	v := &Warden[int]{}
-	v.Watch(runA)
+	v.NodeRun = runA
 	for _, g := range groups {
 		v.Add(g)
 	}
-	v.All()
+	v.MarkComplete()
 	return v
 }
 
 func TestNodeProcessIsKilledFirst(t *testing.T) {
 	v := watching(7, 8)
-	v.Gone(7)
-	want := []Target[int]{{Agent: true}, {Group: 8}}
-	if got := v.Begin(0); !reflect.DeepEqual(got, want) {
+	v.Remove(7)
+	want := []Target[int]{{IsNode: true}, {Group: 8}}
+	if got := v.BeginKill(0); !reflect.DeepEqual(got, want) {
 		t.Errorf("targets = %v, want %v", got, want)
 	}
 }
 
 func TestDeadline(t *testing.T) {
 	v := watching()
-	if v.Passed(time.Hour) {
+	if v.DeadlinePassed(time.Hour) {
 		t.Error("passed, and never armed")
 	}
 	v.Arm(5)
-	if v.Passed(4) || !v.Passed(5) {
+	if v.DeadlinePassed(4) || !v.DeadlinePassed(5) {
 		t.Error("armed at 5")
 	}
 	v.Arm(0)
-	if v.Passed(time.Hour) {
+	if v.DeadlinePassed(time.Hour) {
 		t.Error("passed, and armed for never")
 	}
 }
@@ -48,25 +48,25 @@ func TestDeadline(t *testing.T) {
 // A proof of death needs every process to be confirmed gone.
 func TestVerdicts(t *testing.T) {
 	for _, tt := range []struct {
-		name      string
-		agentGone bool
-		gone      []int
-		untold    bool
-		at        time.Duration
-		want      Verdict
-		targets   int
+		name       string
+		nodeGone   bool
+		gone       []int
+		incomplete bool
+		at         time.Duration
+		want       Verdict
+		targets    int
 	}{
-		{name: "the agent lives", gone: []int{7, 8}, want: Wait},
-		{name: "a group lives", agentGone: true, gone: []int{7}, want: Wait, targets: 1},
-		{name: "all are gone", agentGone: true, gone: []int{7, 8}, want: Certify},
-		{name: "a new warden does not know all groups yet", agentGone: true, gone: []int{7, 8}, untold: true, want: Unknown},
-		{name: "SIGKILL does not end it", agentGone: true, gone: []int{8}, at: 2*time.Second + 1, want: GiveUp, targets: 1},
+		{name: "the node lives", gone: []int{7, 8}, want: Wait},
+		{name: "a group lives", nodeGone: true, gone: []int{7}, want: Wait, targets: 1},
+		{name: "all are gone", nodeGone: true, gone: []int{7, 8}, want: Certify},
+		{name: "a new warden does not know all groups yet", nodeGone: true, gone: []int{7, 8}, incomplete: true, want: Unknown},
+		{name: "SIGKILL does not end it", nodeGone: true, gone: []int{8}, at: 2*time.Second + 1, want: GiveUp, targets: 1},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			v := watching(7, 8)
-			v.all = !tt.untold
-			v.Begin(0)
-			targets, got := v.Look(tt.at, tt.agentGone, func(g int) bool {
+			v.complete = !tt.incomplete
+			v.BeginKill(0)
+			targets, got := v.Check(tt.at, tt.nodeGone, func(g int) bool {
 				return slices.Contains(tt.gone, g)
 			})
 			if got != tt.want || len(targets) != tt.targets {
@@ -78,20 +78,20 @@ func TestVerdicts(t *testing.T) {
 
 // A proof of death ends only the watched node process, and only at the revision that was read.
 func TestMarkDead(t *testing.T) {
-	cell := func(agent policy.Nonce, s policy.SessionState) policy.Record {
-		return policy.Record{Key: policy.NodeKey("n@h"), Rev: 9, Node: &policy.SessionRecord{Node: "n@h", Session: "s", Agent: agent, State: s, Seq: 4}}
+	record := func(process policy.Nonce, s policy.SessionState) policy.Record {
+		return policy.Record{Key: policy.NodeKey("n@h"), Rev: 9, Node: &policy.SessionRecord{Node: "n@h", Session: "s", Agent: process, State: s, Seq: 4}}
 	}
-	live := cell("a", policy.SessionLive)
+	live := record("a", policy.SessionLive)
 	w, over := runA.MarkDead(live)
 	if over || w.Expect != 9 || w.Record.Key != live.Key || w.Record.Node.State != policy.SessionDead || w.Record.Node.Session != "s" || w.Record.Node.Seq != 4 {
 		t.Errorf("write = %+v, over %t", w, over)
 	}
 	if live.Node.State != policy.SessionLive {
-		t.Error("the cell that was read was changed")
+		t.Error("the record that was read was changed")
 	}
 	for name, c := range map[string]policy.Record{
-		"absent": {}, "damaged": {Rev: 3, Damaged: "garbage"}, "the next run": cell("b", policy.SessionLive),
-		"dead": cell("a", policy.SessionDead), "expired": cell("a", policy.SessionExpired), "closed": cell("a", policy.SessionClosed),
+		"absent": {}, "damaged": {Rev: 3, Damaged: "garbage"}, "the next run": record("b", policy.SessionLive),
+		"dead": record("a", policy.SessionDead), "expired": record("a", policy.SessionExpired), "closed": record("a", policy.SessionClosed),
 	} {
 		if w, over := runA.MarkDead(c); !over {
 			t.Errorf("%s: %+v", name, w)

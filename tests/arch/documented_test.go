@@ -236,7 +236,14 @@ func TestKeysDocumented(t *testing.T) {
 
 // TestVariablesDocumented checks every environment variable that an app's process gets.
 func TestVariablesDocumented(t *testing.T) {
-	mentions(t, configuration, "variable", valuesOf(constants(t, "manager/run/osproc", "", "env")))
+	var names []string
+	for _, m := range regexp.MustCompile(`"(REGENT_\w+)":`).FindAllStringSubmatch(read(t, "manager/run/osproc/environment.go"), -1) {
+		names = append(names, m[1])
+	}
+	if len(names) < 15 {
+		t.Errorf("found only %d variables in the source", len(names))
+	}
+	mentions(t, configuration, "variable", names)
 }
 
 // TestExitCodesDocumented checks that all packages use the same exit codes, and that the table has

@@ -155,7 +155,7 @@ func (w *World) runGone(r *run) {
 		return
 	}
 	wd := a.warden
-	w.tellWarden(wd, func() { wd.proof.Gone(r.id) })
+	w.tellWarden(wd, func() { wd.proof.Remove(r.id) })
 	w.tell(a, w.apps.upTo(5*time.Millisecond), w.obituary(r))
 }
 

@@ -324,15 +324,15 @@ var teeth = []tooth{
 		{inMachine + "session.go", "r.wall+fence.Milliseconds()", "int64(m.cfg.Wall())+fence.Milliseconds()"},
 	}},
 	{name: "certified, and the groups not killed", by: `I4`, edits: []edit{
-		{fileProof, "[]Target[G]{{Agent: true}}, v.targets()...)", "[]Target[G]{{Agent: true}})"},
-		{fileProof, "case agentGone && len(v.groups) == 0:", "case agentGone:"},
+		{fileProof, "[]Target[G]{{IsNode: true}}, v.targets()...)", "[]Target[G]{{IsNode: true}})"},
+		{fileProof, "case nodeGone && len(v.groups) == 0:", "case nodeGone:"},
 	}},
 	{name: "certified by the agent's pid alone", by: `I4`, edits: []edit{
-		{fileProof, "case agentGone && len(v.groups) == 0:", "case agentGone:"},
+		{fileProof, "case nodeGone && len(v.groups) == 0:", "case nodeGone:"},
 	}},
 	{name: "the agent is left alive when its socket ends", by: `S4`, edits: []edit{
-		{fileProof, "[]Target[G]{{Agent: true}}, v.targets()...)", "[]Target[G]{}, v.targets()...)"},
-		{fileProof, "case agentGone && len(v.groups) == 0:", "case len(v.groups) == 0:"},
+		{fileProof, "[]Target[G]{{IsNode: true}}, v.targets()...)", "[]Target[G]{}, v.targets()...)"},
+		{fileProof, "case nodeGone && len(v.groups) == 0:", "case len(v.groups) == 0:"},
 	}},
 	{name: "certified by a plain put", by: `S[14]|I[148]`, edits: []edit{
 		{fileWarden, "\trev, outcome := w.store.cas(&write, w.now)\n", "\twrite.Expect = w.store.register(write.Record.Key).last()\n\trev, outcome := w.store.cas(&write, w.now)\n"},
@@ -345,7 +345,7 @@ var teeth = []tooth{
 		{inMachine + "failover.go", "\tif mb.isUp() && mb.agent == in.Agent {\n", "\tdead := *mb.value.Node\n\tdead.State = policy.SessionDead\n\tm.learnNode(policy.Record{Key: policy.NodeKey(mb.name), Rev: in.Rev, Node: &dead})\n\tif mb.isUp() && mb.agent == in.Agent {\n"},
 	}},
 	{name: "a group that its warden does not know", by: `I4`, edits: []edit{
-		{fileProof, "func (v *Warden[G]) Add(g G) { v.groups", "func (v *Warden[G]) Add(g G) {\n\tif v.all {\n\t\treturn\n\t}\n\tv.groups"},
+		{fileProof, "func (v *Warden[G]) Add(g G) { v.groups", "func (v *Warden[G]) Add(g G) {\n\tif v.complete {\n\t\treturn\n\t}\n\tv.groups"},
 	}},
 	{name: "proved by the agent's pid alone, on its host", by: `I4`, edits: []edit{
 		{fileAgent, "\tif l.runs == 0 {\n", "\tif l.over {\n"},
@@ -460,24 +460,24 @@ var packageTeeth = []tooth{
 	{name: "package samehost: another PID namespace is the same host", pkg: "manager/run/samehost", by: "TestNoProof", edits: []edit{
 		{fileProve, "case rec.Host != here:", "case rec.Host.BootID != here.BootID:"},
 	}},
-	{name: "package warden: the agent is left alive", pkg: "manager/run/warden", by: "TestAgentStandsStill", edits: []edit{
+	{name: "package warden: the agent is left alive", pkg: "manager/run/warden", by: "TestWardenKillsANodeThatHangs", edits: []edit{
 		{fileProve, "\t\t\t\t_ = unix.PidfdSendSignal(pidfd, unix.SIGKILL, nil, 0)\n", ""},
 	}},
-	{name: "package warden: the groups are not killed", pkg: "manager/run/warden", by: "TestAgentKilled", edits: []edit{
+	{name: "package warden: the groups are not killed", pkg: "manager/run/warden", by: "TestWardenKillsTheAppsOfAKilledNode", edits: []edit{
 		{fileProve, "\t\t\t\tt.Group.kill()\n", ""},
 	}},
-	{name: "package warden: certified before the groups are gone", pkg: "manager/run/warden", by: "TestAgentKilled", edits: []edit{
+	{name: "package warden: certified before the groups are gone", pkg: "manager/run/warden", by: "TestWardenKillsTheAppsOfAKilledNode", edits: []edit{
 		{fileProve, "\treturn g.gone(&t)\n", "\treturn g.gone(&t) || true\n"},
 		{fileProve, "\t\t\t\tt.Group.kill()\n", ""},
 	}},
-	{name: "package warden: a group is not entered", pkg: "manager/run/warden", by: "TestAgentKilled", edits: []edit{
+	{name: "package warden: a group is not entered", pkg: "manager/run/warden", by: "TestWardenKillsTheAppsOfAKilledNode", edits: []edit{
 		{fileWatch, "w.known.Add(g)", "_ = g"},
 	}},
-	{name: "package warden: the deadline is not watched", pkg: "manager/run/warden", by: "TestAgentStandsStill", edits: []edit{
+	{name: "package warden: the deadline is not watched", pkg: "manager/run/warden", by: "TestWardenKillsANodeThatHangs", edits: []edit{
 		{fileWatch, "\tw.known.Arm(u.KillNodeAt)\n", ""},
 	}},
 	{name: "package proof: a successor certifies what it was not told", pkg: "policy/proof", by: "TestVerdicts", edits: []edit{
-		{fileProof, "\t\tif !v.all {\n", "\t\tif v.run.Agent == \"\" {\n"},
+		{fileProof, "\t\tif !v.complete {\n", "\t\tif v.Agent == \"\" {\n"},
 	}},
 	{name: "package proof: certified by name", pkg: "policy/proof", by: "TestMarkDead", edits: []edit{
 		{fileProof, "rec == nil || rec.Agent != l.Agent ||", "rec == nil ||"},

@@ -61,7 +61,7 @@ func (w *World) hire(a *agent, d time.Duration) {
 		default:
 			w.Stats.Wardens++
 			wd := &warden{agent: a, life: life}
-			wd.proof.Watch(proof.NodeRun{Node: a.name, Agent: w.lives[life].nonce, TTL: a.lease.TTL})
+			wd.proof.NodeRun = proof.NodeRun{Node: a.name, Agent: w.lives[life].nonce, TTL: a.lease.TTL}
 			a.warden, a.wardenUp = wd, false
 			w.wardens = append(w.wardens, wd)
 			w.after(w.faulty.upTo(5*time.Millisecond), func() { w.greet(a, wd) })
@@ -85,7 +85,7 @@ func (w *World) greet(a *agent, wd *warden) {
 			wd.proof.Add(r.id)
 			w.exec(r)
 		}
-		wd.proof.All()
+		wd.proof.MarkComplete()
 		a.armed = 0
 		w.armWarden(a)
 	})
@@ -154,7 +154,7 @@ func (w *World) setAlarm(wd *warden, at machine.Instant) {
 			wd.alarmAt = 0
 			now := wd.agent.host.clock.read(w.now)
 			switch {
-			case wd.proof.Passed(time.Duration(now)):
+			case wd.proof.DeadlinePassed(time.Duration(now)):
 				w.killAndCertify(wd)
 			case wd.last != 0:
 				w.setAlarm(wd, wd.last.Add(-wd.agent.lease.TTL-wd.agent.lease.Late/2))
@@ -173,13 +173,13 @@ func (w *World) killAndCertify(wd *warden) {
 	if w.trace.on {
 		w.trace.line(w, wd.agent.name, "KILL ALL", "life %d, %d groups", wd.life, wd.proof.Groups())
 	}
-	w.killFor(wd, wd.proof.Begin(time.Duration(wd.agent.host.clock.read(w.now))))
+	w.killFor(wd, wd.proof.BeginKill(time.Duration(wd.agent.host.clock.read(w.now))))
 	w.lookAgain(wd, w.apps.between(500*time.Microsecond, 5*time.Millisecond))
 }
 
 func (w *World) killFor(wd *warden, targets []proof.Target[uint64]) {
 	for _, t := range targets {
-		if t.Agent {
+		if t.IsNode {
 			w.killAgent(wd.agent, wd.life)
 			continue
 		}
@@ -215,7 +215,7 @@ func (w *World) lookAgain(wd *warden, d time.Duration) {
 // look checks whether everything that was killed is gone.
 func (w *World) look(wd *warden) {
 	now := time.Duration(wd.agent.host.clock.read(w.now))
-	targets, verdict := wd.proof.Look(now, w.lives[wd.life].over, func(id uint64) bool { return w.runs[id] == nil })
+	targets, verdict := wd.proof.Check(now, w.lives[wd.life].over, func(id uint64) bool { return w.runs[id] == nil })
 	switch verdict {
 	case proof.Wait:
 		w.killFor(wd, targets)

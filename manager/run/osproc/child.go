@@ -96,7 +96,8 @@ func (c *child) killAndReap() *os.ProcessState {
 	return c.release()
 }
 
-// release gives up the group's number. The leader must have ended.
+// release removes the leader's zombie, so the kernel may reuse the group's number. The leader must
+// have ended.
 func (c *child) release() *os.ProcessState {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -113,11 +114,11 @@ func waitWhile(condition func() bool) {
 	}
 }
 
-// drainGrace is how long the output is still read after the group is gone. Reading the rest takes
-// no time. Only a process that has left the group can keep the pipes open longer.
+// drainGrace is how long the node still reads a command's output after its group is gone. The pipes
+// normally close at once. Only a process that has left the group can keep them open.
 const drainGrace = 50 * time.Millisecond
 
-// readOutput calls read() for both output streams. Call drain when the group is gone. drain waits
+// readOutput calls read() for both output streams. Call drain() when the group is gone. It waits
 // briefly for the remaining output, and returns even if read() blocks.
 func (c *child) readOutput(read func(stream io.Reader, stderr bool)) (drain func()) {
 	done := make(chan struct{})
@@ -139,7 +140,7 @@ func (c *child) readOutput(read func(stream io.Reader, stderr bool)) (drain func
 	}
 }
 
-// closeAll closes the files. Some may be nil, because Close accepts that.
+// closeAll also accepts nil files.
 func closeAll(files ...*os.File) {
 	for _, f := range files {
 		_ = f.Close()

@@ -26,16 +26,12 @@ type Command struct {
 	// Args is the program and its arguments. A program without a slash is searched in the PATH of
 	// the command's environment. A relative path with a slash is relative to Dir.
 	Args []string
-	// Env is added to the environment of this process.
-	Env map[string]string
-	// Dir is the working directory. Empty: that of this process.
-	Dir string
-	// User is the user that the command runs as.
-	User User
-	// StopSignal is sent to the group to stop it (see Signal). 0 means SIGTERM.
-	StopSignal syscall.Signal
-	// StopTimeout is the time from the stop signal to SIGKILL. 0 kills at once.
-	StopTimeout time.Duration
+
+	Env         map[string]string // added to the node's environment
+	Dir         string            // empty: the node's working directory
+	User        User
+	StopSignal  syscall.Signal // sent to the whole process group; 0 means SIGTERM
+	StopTimeout time.Duration  // from the stop signal to SIGKILL; 0 kills at once
 }
 
 // Check returns an error if the user, the working directory, the program or its interpreter is
@@ -71,11 +67,11 @@ type execCall struct {
 	args []string
 	env  []string
 	dir  string
-	ids  []int // user and groups to change to, as in identity; empty: no change
+	ids  []int // IDs of the user, the main group and further groups; empty: keep the node's user
 }
 
-// resolve finds the program and builds the environment. It checks what it can before a process
-// exists, so that usual mistakes give clear errors.
+// resolve finds the program and builds the environment. It looks for common mistakes before a process
+// starts, so that their errors are clear.
 func (c Command) resolve(s run.Start, login NATS, id identity) (execCall, error) {
 	if len(c.Args) == 0 || c.Args[0] == "" {
 		return execCall{}, ErrNoCommand
@@ -111,7 +107,7 @@ func lookPath(name, dir, path string) (string, error) {
 			return "", err
 		}
 	}
-	if runtime.GOOS == "windows" { // it has its own rules, and uses the PATH of this process
+	if runtime.GOOS == "windows" { // Windows has its own rules, and uses the PATH of this process
 		return exec.LookPath(name)
 	}
 	if filepath.IsAbs(name) {
@@ -134,7 +130,7 @@ func lookPath(name, dir, path string) (string, error) {
 	return "", fmt.Errorf("%q is not in PATH: %w", name, notFound)
 }
 
-// executable returns why file can't be executed, or nil. It checks only the file's mode.
+// executable returns an error if a file can't be executed. It checks only the file's mode.
 func executable(file string) error {
 	info, err := os.Stat(file)
 	switch {

@@ -13,26 +13,6 @@ import (
 	"github.com/regent/regent/policy"
 )
 
-// The variables that an app's process gets.
-const (
-	envApp       = "REGENT_APP"
-	envNode      = "REGENT_NODE"
-	envCluster   = "REGENT_CLUSTER"
-	envSession   = "REGENT_SESSION"
-	envEpoch     = "REGENT_EPOCH"
-	envStartType = "REGENT_START_TYPE"
-	envStartFrom = "REGENT_START_FROM"
-	envArgs      = "REGENT_ARGS"
-	envPhases    = "REGENT_START_PHASES" // names in order, separated by commas; APP:NAME is a phase of an included app
-
-	envNATSURL   = "REGENT_NATS_URL"
-	envNATSInbox = "REGENT_NATS_INBOX" // prefix
-	envNATSCreds = "REGENT_NATS_CREDS" // this and the next three are paths of files
-	envNATSCA    = "REGENT_NATS_CA"
-	envNATSCert  = "REGENT_NATS_CERT"
-	envNATSKey   = "REGENT_NATS_KEY"
-)
-
 // cookiePrefix marks variables that no child ever gets, not even from the app's own Env.
 const cookiePrefix = "REGENT_COOKIE"
 
@@ -46,10 +26,10 @@ var notInherited = []string{
 
 type variables map[string]string
 
-// inherited returns the variables of base without the node's secrets.
-func inherited(base []string) variables {
+// inherited returns the node's variables without its secrets.
+func inherited(nodeEnv []string) variables {
 	vars := variables{}
-	for _, v := range base {
+	for _, v := range nodeEnv {
 		name, value, ok := strings.Cut(v, "=")
 		switch {
 		case !ok, name == "":
@@ -62,10 +42,10 @@ func inherited(base []string) variables {
 	return vars
 }
 
-// environment returns the variables of an instance. The app's own variables override those of the
-// node (base), and the variables REGENT_* override both.
-func (c Command) environment(base []string, s run.Start, login NATS) variables {
-	vars := inherited(base)
+// environment returns the variables of an instance. The app's own variables override the node's, and
+// the variables REGENT_* override both.
+func (c Command) environment(nodeEnv []string, s run.Start, login NATS) variables {
+	vars := inherited(nodeEnv)
 	if dir, err := filepath.Abs(c.Dir); c.Dir != "" && err == nil {
 		vars["PWD"] = dir
 	}
@@ -82,20 +62,20 @@ func (c Command) environment(base []string, s run.Start, login NATS) variables {
 		phases[i] = p.String()
 	}
 	maps.Copy(vars, variables{
-		envApp:       string(s.App),
-		envNode:      string(s.Node),
-		envCluster:   s.Cluster,
-		envSession:   string(s.Session),
-		envEpoch:     strconv.FormatUint(uint64(s.Epoch), 10),
-		envStartType: string(s.Kind),
-		envStartFrom: string(s.From),
-		envArgs:      argsText(s.Args),
-		envPhases:    strings.Join(phases, ","),
+		"REGENT_APP":          string(s.App),
+		"REGENT_NODE":         string(s.Node),
+		"REGENT_CLUSTER":      s.Cluster,
+		"REGENT_SESSION":      string(s.Session),
+		"REGENT_EPOCH":        strconv.FormatUint(uint64(s.Epoch), 10),
+		"REGENT_START_TYPE":   string(s.Kind),
+		"REGENT_START_FROM":   string(s.From),
+		"REGENT_ARGS":         argsText(s.Args),
+		"REGENT_START_PHASES": strings.Join(phases, ","), // APP:NAME is a phase of an included app
 	})
 	if login != (NATS{}) {
 		maps.Copy(vars, variables{
-			envNATSURL: login.URL, envNATSInbox: login.Inbox,
-			envNATSCreds: login.Creds, envNATSCA: login.CA, envNATSCert: login.Cert, envNATSKey: login.Key,
+			"REGENT_NATS_URL": login.URL, "REGENT_NATS_INBOX": login.Inbox,
+			"REGENT_NATS_CREDS": login.Creds, "REGENT_NATS_CA": login.CA, "REGENT_NATS_CERT": login.Cert, "REGENT_NATS_KEY": login.Key,
 		})
 	}
 	return vars

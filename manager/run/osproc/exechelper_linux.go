@@ -19,9 +19,9 @@ import (
 	"github.com/regent/regent/manager/run/samehost"
 )
 
-// An exec helper is this program, started again. It waits on a socket until the node has recorded
-// its process group and sends a command. Then it becomes that command. If the node dies first, the
-// helper kills the node's apps and ends.
+// An exec helper is a second process of this program. It waits on a socket until the node has recorded
+// the helper's process group and sends a command. Then the helper executes that command in its own
+// place. If the node dies first, the helper kills the node's apps and ends.
 const (
 	helperName     = "regent-exec"
 	groupsVariable = "REGENT_EXEC_GROUPS" // path of the node's groups file
@@ -37,8 +37,8 @@ const (
 	stepExec = 'x'
 )
 
-// ErrNoMain means that this program has not called Main. Its child would run the whole program again
-// instead of the command.
+// ErrNoMain means that this program has not called Main. An exec helper would then run the whole
+// program again instead of the command.
 var ErrNoMain = errors.New("osproc.Main was not called at the start of this program")
 
 var mainCalled atomic.Bool
@@ -57,7 +57,7 @@ func Main() {
 	if call, err := readCall(socket); err == nil {
 		becomeCommand(call, parent, socket)
 	} else {
-		const limit = 5 * time.Second // it normally takes milliseconds
+		const limit = 5 * time.Second // killing the apps normally takes milliseconds
 		timer, _ := samehost.NewKillTimer()
 		_ = timer.Arm(samehost.Boottime() + 2*limit)                        // in case something hangs
 		_ = samehost.KillAppsOfDeadParent(os.Getenv(groupsVariable), limit) // nobody is left to read an error
@@ -164,12 +164,12 @@ func parseAnswer(answer string, call execCall) error {
 	case answer == string(stepExec):
 		return nil
 	case err != nil:
-		return errNoCommandYet
+		return errHelperDied
 	case step == stepUser:
 		return fmt.Errorf("change to user %d: %w", call.ids[0], errno)
 	case step == stepDir:
 		return fmt.Errorf("change to directory %q: %w", call.dir, errno)
-	case errno == syscall.ENOENT: // resolve has checked that the file itself exists
+	case errno == syscall.ENOENT: // resolve() has checked that the file itself exists
 		return fmt.Errorf("execute %q: its interpreter is missing: %w", call.path, errno)
 	}
 	return fmt.Errorf("execute %q: %w", call.path, errno)

@@ -13,7 +13,7 @@ import (
 type Finished struct {
 	Status    int    `json:"status"`    // exit status; if a signal ended the command, 128 plus the signal's number
 	Output    string `json:"output"`    // standard output and standard error together, as valid UTF-8
-	Truncated bool   `json:"truncated"` // there was more output than fits
+	Truncated bool   `json:"truncated"` // the output was longer than the limit
 }
 
 // Once runs a program with its arguments, and returns the first outputMax bytes of its output. It
@@ -21,15 +21,15 @@ type Finished struct {
 // process group. If ctx ended first, the error is its cause.
 //
 // The group is not recorded. If the node is killed, the kernel kills only the first process.
-func Once(ctx context.Context, words []string, outputMax int) (Finished, error) {
-	if len(words) == 0 || words[0] == "" {
+func Once(ctx context.Context, args []string, outputMax int) (Finished, error) {
+	if len(args) == 0 || args[0] == "" {
 		return Finished{}, ErrNoCommand
 	}
-	path, err := lookPath(words[0], "", os.Getenv("PATH"))
+	path, err := lookPath(args[0], "", os.Getenv("PATH"))
 	if err != nil {
 		return Finished{}, err
 	}
-	call := execCall{path: path, args: words, env: inherited(os.Environ()).list()}
+	call := execCall{path: path, args: args, env: inherited(os.Environ()).list()}
 	c, err := startChild(func(c *child, stdio []*os.File) error {
 		return c.startDirectly(call, []*os.File{stdio[0], stdio[1], stdio[1]}) // one pipe keeps the order of the output
 	})

@@ -193,7 +193,7 @@ func TestStopOrKillDuringStartExecutesNothing(t *testing.T) {
 	}{
 		"kill":            {func(i *run.Instance, _ samehost.Group) { i.Kill(nil); i.Kill(errors.New("second")) }, run.ErrFenced},
 		"stop":            {func(i *run.Instance, _ samehost.Group) { i.Stop(); i.Stop() }, run.ErrStopped},
-		"killed by other": {func(_ *run.Instance, g samehost.Group) { _ = unix.Kill(g.PGID, unix.SIGKILL) }, errNoCommandYet},
+		"killed by other": {func(_ *run.Instance, g samehost.Group) { _ = unix.Kill(g.PGID, unix.SIGKILL) }, errHelperDied},
 	} {
 		t.Run(name, func(t *testing.T) {
 			r := shell("touch executed")
@@ -254,7 +254,7 @@ func TestCommandThatIgnoresTheStopIsKilledAfterTheTimeout(t *testing.T) {
 	}
 }
 
-func TestKillIsAtOnce(t *testing.T) {
+func TestKillEndsTheCommandAtOnce(t *testing.T) {
 	r := shell(`trap "" TERM; echo up; sleep 1000`)
 	r.Command.StopTimeout = time.Hour
 	i := r.up(t)
@@ -289,7 +289,7 @@ func TestGroupIsGoneWhenDone(t *testing.T) {
 	}
 }
 
-func TestStopGivesTheWholeGroupItsTime(t *testing.T) {
+func TestStopWaitsForTheWholeGroup(t *testing.T) {
 	r := shell(`(trap "sleep 0.05; echo late; exit" TERM; echo up; while :; do sleep 0.01; done) & wait`)
 	i := r.up(t)
 	i.Stop()
@@ -453,7 +453,7 @@ func TestArgumentsArriveByteForByte(t *testing.T) {
 	}
 }
 
-func TestAgentKilledBeforeTheExecExecutesNothing(t *testing.T) {
+func TestCommandIsNotExecutedIfTheNodeDiesFirst(t *testing.T) {
 	executed := filepath.Join(t.TempDir(), "executed")
 	agent, pid, _ := agentUp(t, "touch "+executed, agentHang+"=1")
 	if gone(pid) {
@@ -471,7 +471,7 @@ func TestAgentKilledBeforeTheExecExecutesNothing(t *testing.T) {
 func TestParseAnswerOfTheExecHelper(t *testing.T) {
 	p := execCall{path: "/p", dir: "/d"}
 	for text, want := range map[string]error{
-		"x": nil, "": errNoCommandYet, "d": errNoCommandYet, "xy": errNoCommandYet,
+		"x": nil, "": errHelperDied, "d": errHelperDied, "xy": errHelperDied,
 		"d2": syscall.ENOENT, "x13": syscall.EACCES,
 	} {
 		if err := parseAnswer(text, p); !errors.Is(err, want) {

@@ -32,8 +32,8 @@ const (
 	replacementMax = time.Second            // after this time, an app starts although no helper waits
 )
 
-// NewPool starts size helpers. newCgroup makes the cgroup for each helper; it may return none. NewPool
-// returns nil if Main was not called.
+// NewPool starts the given number of helpers. newCgroup() makes the cgroup for each helper, or returns
+// an empty Cgroup. NewPool returns nil if Main was not called.
 func NewPool(size int, groupsFile string, newCgroup func() samehost.Cgroup) *Pool {
 	if !mainCalled.Load() {
 		return nil
@@ -72,7 +72,7 @@ func (p *Pool) take(ctx context.Context) *child {
 	}
 }
 
-// newChild starts a helper. Only other systems need the command this early.
+// newChild starts a helper. It ignores the command: on Linux, execute() sends the command later.
 func (p *Pool) newChild(execCall) (*child, error) {
 	if p == nil {
 		return startHelper("", "")
@@ -106,8 +106,9 @@ func (p *Pool) keepOneReady(ctx context.Context) {
 	}
 }
 
-// offer waits until a start takes the helper, the helper dies or the pool closes. It returns the pause
-// before the next helper.
+// offer waits until an app takes the helper, the helper dies or the pool closes. It returns how long
+// to pause before starting the next helper. An app that took the last helper waits until the caller
+// calls resumeStart().
 func (p *Pool) offer(ctx context.Context, c *child) (pause time.Duration, resumeStart func()) {
 	replaced, resumeStart := context.WithCancel(ctx)
 	select {

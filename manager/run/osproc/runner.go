@@ -31,8 +31,7 @@ import (
 // Runner starts instances of one command. It implements run.Runner.
 type Runner struct {
 	Command Command
-	// Groups is required.
-	Groups Groups
+	Groups  Groups // required
 	// Pool has processes ready for starts. nil: each start makes a new process.
 	Pool *Pool
 	// Files is the absolute path of a directory. Each instance gets a directory for its login there.
@@ -46,7 +45,7 @@ type Runner struct {
 }
 
 // Groups records every process group, so that another process can kill the group if the node dies.
-// It is the groups file or the warden. Its methods must be safe for concurrent use.
+// samehost.Groups and warden.Client implement it. The methods must be safe for concurrent use.
 type Groups interface {
 	// Add records a group. After an error the command is not executed.
 	Add(group samehost.Group) error
@@ -62,8 +61,8 @@ type NATS struct {
 	Creds, CA, Cert, Key string
 }
 
-// errNoCommandYet means that somebody killed the process, or that it ran out of memory.
-var errNoCommandYet = errors.New("the process ended before it could execute the command")
+// errHelperDied means that somebody killed the exec helper, or that it ran out of memory.
+var errHelperDied = errors.New("the process ended before it could execute the command")
 
 // Start implements run.Runner. If the program or the directory is missing or can't be used, the
 // error of the failed start names it and wraps fs.ErrNotExist or fs.ErrPermission.
@@ -92,7 +91,7 @@ func (r *Runner) runToEnd(i *run.Instance, s run.Start) (run.Exit, error) {
 	}
 	if c := r.Pool.take(i.Ending()); c != nil {
 		// If the process has died while it waited in the pool, try again with a new one.
-		if exit, err := r.supervise(i, s.App, c, call); !errors.Is(err, errNoCommandYet) || i.Ending().Err() != nil {
+		if exit, err := r.supervise(i, s.App, c, call); !errors.Is(err, errHelperDied) || i.Ending().Err() != nil {
 			return exit, err
 		}
 	}
@@ -149,8 +148,8 @@ func (r *Runner) startCommand(i *run.Instance, c *child, call execCall) error {
 	return i.MarkStarted()
 }
 
-// turns limits how many commands start at the same time. Hundreds of starts would take the CPU from
-// the renewals of the lease, and from each other until they time out.
+// turns limits how many commands start at the same time. Hundreds of starts at once would delay the
+// renewals of the lease, and would slow each other down until they time out.
 var turns = make(chan struct{}, 2*runtime.GOMAXPROCS(0))
 
 func awaitTurn(i *run.Instance) error {
@@ -189,7 +188,7 @@ func (r *Runner) writeLogin(ctx context.Context, s run.Start, id identity) (logi
 	inUse, release := context.WithCancel(context.Background())
 	login := loginFiles{remove: func() {
 		release()
-		_ = os.RemoveAll(dir) // the node removes the rest when it starts again
+		_ = os.RemoveAll(dir) // if this fails, the node removes the files at its next start
 	}}
 	write := func() (err error) {
 		if dir, err = os.MkdirTemp(r.Files, "start-"); err != nil { // mode 0700
@@ -213,7 +212,7 @@ func (r *Runner) writeLogin(ctx context.Context, s run.Start, id identity) (logi
 		return login, err
 	case <-ctx.Done():
 		go func() { <-written; login.remove() }()
-		return loginFiles{}, fmt.Errorf("its files were not written within %v: the disk of the data directory does not answer", filesMax)
+		return loginFiles{}, fmt.Errorf("the app's files were not written within %v: the disk of the data directory does not answer", filesMax)
 	}
 }
 

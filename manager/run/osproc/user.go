@@ -24,7 +24,7 @@ type identity struct {
 	env []string // HOME, USER and LOGNAME
 }
 
-// lookup finds the user on this machine. The zero value has no identity.
+// lookup finds the user on this machine. For the zero User it returns the zero identity.
 func (u User) lookup() (id identity, err error) {
 	if u == (User{}) {
 		return identity{}, nil
@@ -59,8 +59,8 @@ func (u User) lookup() (id identity, err error) {
 	return id, nil
 }
 
-// Check returns ErrNotRoot if this process can't start commands as u. Root always passes, even if
-// there is no such user: then the start fails.
+// Check returns ErrNotRoot if this process can't start commands as this user. If this process runs as
+// root, Check returns nil even for an unknown user; the start of the app then fails.
 func (u User) Check() error {
 	if u == (User{}) || os.Geteuid() == 0 {
 		return nil

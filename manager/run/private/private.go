@@ -20,8 +20,8 @@ import (
 var ErrUnsafe = errors.New("not safe to use")
 
 const (
-	writable fs.FileMode = 0o022 // by group or others
-	anything fs.FileMode = 0o077 // any access, also reading
+	writable  fs.FileMode = 0o022 // by group or others
+	anyAccess fs.FileMode = 0o077 // any access, also reading
 )
 
 // Open opens a regular file for reading. The file and its directory must belong to this user, and
@@ -36,7 +36,7 @@ func Open(path string) (*os.File, error) {
 	defer func() { _ = dir.Close() }()
 	info, err := dir.Stat(".")
 	if err == nil {
-		err = check(filepath.Dir(path), info, anything)
+		err = check(filepath.Dir(path), info, anyAccess)
 	}
 	if err != nil {
 		return nil, err
@@ -104,8 +104,8 @@ func Tree(dir string) (string, error) {
 	})
 }
 
-// Parents returns an error if another user than this one or root can replace dir by a directory of
-// their own. It checks the path as it is given, and without its symbolic links.
+// Parents returns an error if another user, except root, can replace the directory by one of their
+// own. It checks the path as given, and again with its symbolic links resolved.
 func Parents(dir string) error {
 	given, err := filepath.Abs(dir)
 	if err == nil {
@@ -130,7 +130,7 @@ func checkParents(dir string) error {
 }
 
 // ParentsHint says what to do about an error of Parents.
-const ParentsHint = "choose a --data below directories that only root or this user can write to"
+const ParentsHint = "choose a --data directory whose parent directories only root or this user can write to"
 
 // check returns an error if the file belongs to another user, or if others have one of these
 // rights.

@@ -94,7 +94,7 @@ func (c Cgroup) writeKillFile(text string) error {
 	if err != nil {
 		return err
 	}
-	_, _ = f.WriteString(text) // Empty shows whether it has worked
+	_, _ = f.WriteString(text) // callers check the effect with Empty()
 	return f.Close()
 }
 

@@ -144,16 +144,15 @@ func (g *Groups) Remove(group Group) {
 	}
 }
 
-// Close closes the file. It stays readable.
+// Close closes the file, but does not remove it.
 func (g *Groups) Close() error {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	return g.file.Close()
 }
 
-// appendLocked appends whole lines, after the lines in unwritten. If a full disk cuts a line, it
-// truncates the file to the last complete line, because a partial line would make the file
-// unreadable.
+// appendLocked appends g.unwritten and then the given lines. If the disk is full, it cuts the file
+// back to the last complete line, because readers refuse a file with a partial line.
 func (g *Groups) appendLocked(lines string) error {
 	lines = g.unwritten + lines
 	if _, err := io.WriteString(g.file, lines); err != nil {

@@ -18,7 +18,7 @@ import (
 )
 
 // What ends an app's processes when the node is killed? An app in Go ends with the node's process.
-// A command has five defences, in this order. Each also works if those before it have failed.
+// For a command there are five defences, in this order. Each works even if all earlier ones fail.
 //
 //  1. The kernel kills the command's first process: DieWithParent.
 //  2. The warden, a second process of the node, kills all other processes: KillNodeAndApps.
@@ -30,9 +30,9 @@ import (
 // A node that hangs is killed before its lease ends: by the warden, or else by the kernel's
 // KillTimer. Then the same five defences apply.
 //
-// No command is executed before its process group is in the groups file, which 3 to 5 read. The
-// warden is told through a socket. 2 and 4 also prove the node's death, so that other nodes can take
-// over at once. Without a proof they wait for the end of the lease.
+// Before the node executes a command, it writes the process group to the groups file and sends it to
+// the warden. Defences 3 to 5 read that file. Defences 2 and 4 also prove the node's death, so that
+// other nodes can take over at once. Without a proof, the other nodes wait for the end of the lease.
 //
 // Two cases are not covered: a process that has left its group (setsid) on a host without cgroups,
 // and two copies of a virtual machine that were resumed from the same memory image.
@@ -45,9 +45,9 @@ func DieWithParent(parent int) bool {
 	return err == nil && os.Getppid() == parent
 }
 
-// KillNodeAndApps runs in the warden, when the node's socket has closed or its deadline has passed.
-// It kills the node and all known groups, and waits until they are gone. It needs no network. pidfd
-// refers to the node, and apps is the cgroup that holds all its apps.
+// KillNodeAndApps runs in the warden, when the node's socket has closed or its deadline has passed. It
+// kills the node and all known groups, and waits until they are gone. It needs no network. pidfd
+// refers to the node, and the cgroup holds all apps of the node.
 func KillNodeAndApps(pidfd int, apps Cgroup, known *proof.Warden[Group], log *slog.Logger) proof.Verdict {
 	// One write kills all cgroups. No other kill may come before it: a thousand dying processes take
 	// the CPU from the warden for longer than the lease allows.
@@ -57,19 +57,19 @@ func KillNodeAndApps(pidfd int, apps Cgroup, known *proof.Warden[Group], log *sl
 	}
 	kill := func(targets []proof.Target[Group]) {
 		for _, t := range targets {
-			if t.Agent {
+			if t.IsNode {
 				_ = unix.PidfdSendSignal(pidfd, unix.SIGKILL, nil, 0)
 			} else {
 				t.Group.kill()
 			}
 		}
 	}
-	kill(known.Begin(Boottime()))
+	kill(known.BeginKill(Boottime()))
 	defer time.AfterFunc(time.Second, func() { log.Error("a process survives SIGKILL") }).Stop()
 	endsWithin(pidfd, known.Patience())
 	for pause := 500 * time.Microsecond; ; pause = min(2*pause, 20*time.Millisecond) {
 		var t table
-		left, verdict := known.Look(Boottime(), endsWithin(pidfd, 0), func(g Group) bool {
+		left, verdict := known.Check(Boottime(), endsWithin(pidfd, 0), func(g Group) bool {
 			if g.Cgroup != "" { // the cgroup holds the whole group, so skip the slow search of the process table
 				return g.Cgroup.Empty()
 			}
@@ -83,7 +83,7 @@ func KillNodeAndApps(pidfd int, apps Cgroup, known *proof.Warden[Group], log *sl
 	}
 }
 
-// endsWithin waits until a process is gone, at most limit, and reports whether it is gone.
+// endsWithin waits until a process is gone or the limit has passed. It reports whether the process is gone.
 func endsWithin(pidfd int, limit time.Duration) bool {
 	for until := time.Now().Add(limit); ; {
 		fds := []unix.PollFd{{Fd: int32(pidfd), Events: unix.POLLIN}}
@@ -95,7 +95,7 @@ func endsWithin(pidfd int, limit time.Duration) bool {
 }
 
 // KillAppsOfDeadParent runs in a child of the node. It waits until the node of this groups file is
-// gone, and kills its apps. If the node is still alive after limit, it kills nothing.
+// gone, and kills its apps. If the node is still alive after the limit, nothing is killed.
 func KillAppsOfDeadParent(path string, limit time.Duration) error {
 	f, err := readGroupsFile(path)
 	if err != nil {
@@ -131,7 +131,7 @@ func (p *Prover) Prove(rec policy.SessionRecord) bool {
 	since, askedBefore := p.noteDeath(rec.Agent)
 	warden, wardenAlive := f.warden()
 	if wardenAlive && !askedBefore {
-		return false // a warden needs ten milliseconds, unless it hangs
+		return false // leave the work to the warden, which needs only ten milliseconds
 	}
 	_, _, err = killRecognized(f.apps(), byEnv("REGENT_SESSION", string(rec.Session)))
 	if err != nil && !errors.Is(err, ErrNoProof) {
@@ -140,7 +140,7 @@ func (p *Prover) Prove(rec policy.SessionRecord) bool {
 	if wardenAlive && time.Since(since) <= p.Patience {
 		return false
 	}
-	// Kill the warden only if a signal has stopped it. One that runs may be writing to the history.
+	// Kill the warden only if a signal has stopped it. A running warden may be writing to the history.
 	if warden.State == 'T' || warden.State == 't' {
 		Group{PGID: warden.PID, StartTime: warden.StartTime}.kill()
 	}
@@ -159,11 +159,11 @@ func (p *Prover) noteDeath(id policy.Nonce) (since time.Time, known bool) {
 	return p.deadSince[id], known
 }
 
-// KillEarlierRuns kills the apps that the groups files in dir name. The caller must have locked the
-// node's data directory. If processes may or may not belong to an app, the error wraps
+// KillEarlierRuns kills the apps of all groups files in a directory. The caller must have locked the
+// node's data directory. If it is unclear whether some processes belong to an app, the error wraps
 // ErrUnrecognized. Then the node must not start: it could run the app a second time.
 func KillEarlierRuns(dir, node string, log *slog.Logger) error {
-	files, _ := os.ReadDir(dir) // it is missing at the first boot
+	files, _ := os.ReadDir(dir) // the directory is missing at the first boot
 	for _, file := range files {
 		path := filepath.Join(dir, file.Name())
 		f, err := readGroupsFile(path)
@@ -206,7 +206,7 @@ func readFileOfRecord(rec policy.SessionRecord) (groupsFile, error) {
 	return groupsFile{}, err
 }
 
-// readFileOfDeadNode checks the death first, because only then the file can't grow any more.
+// readFileOfDeadNode first checks that the node is dead, because a living node could still add groups.
 func readFileOfDeadNode(path string, pid int, start uint64) (groupsFile, error) {
 	if mayBeAlive(pid, start) {
 		return groupsFile{}, fmt.Errorf("%w: process %d is alive", ErrNoProof, pid)
@@ -247,8 +247,8 @@ func byEnv(name, value string) recognizer {
 	return func(_ Group, pid int) bool { return hasEnv(pid, name, value) }
 }
 
-// bySession also works if the app has changed its environment. But every daemon has its own process
-// session, so this sign is safe only right after the node's death.
+// bySession recognizes a process by its process session, even if the app has changed its environment.
+// Use it only right after the node's death: later, any daemon may have a session with that number.
 func bySession(g Group, pid int) bool {
 	session, err := unix.Getsid(pid)
 	return err == nil && session == g.PGID

@@ -59,11 +59,8 @@ var errStat = errors.New("not the content of /proc/PID/stat")
 func parseStat(s string) (Process, error) {
 	const state, pgid, threads, startTime = 0, 2, 17, 19 // fields after the command; proc(5) counts from 3
 	open, end := strings.IndexByte(s, '('), strings.LastIndexByte(s, ')')
-	if open < 0 || end < open {
-		return Process{}, fmt.Errorf("%w: %q", errStat, s)
-	}
 	f := strings.Fields(s[end+1:])
-	if len(f) <= startTime || len(f[state]) != 1 || f[state] < "A" || f[state] > "z" {
+	if open < 0 || end < open || len(f) <= startTime || len(f[state]) != 1 || f[state] < "A" || f[state] > "z" {
 		return Process{}, fmt.Errorf("%w: %q", errStat, s)
 	}
 	p := Process{State: f[state][0]}
@@ -87,12 +84,12 @@ func mayBeAlive(pid int, startTime uint64) bool {
 	return p.StartTime == startTime && !p.Gone()
 }
 
-// table answers questions about many groups from one search of the process table. A search takes
-// milliseconds, so a search for each of a thousand groups would take minutes. The search begins
-// after the first question. The zero value is ready to use.
+// table finds the members of many groups with one search of the process table. A search takes
+// milliseconds, so one search for each of a thousand groups would be far too slow. The first call of
+// members() starts the search. The zero value is ready to use.
 //
 // A search can overlook a child with a lower pid that is forked meanwhile. So an empty result
-// proves that a group is gone only if the whole group was killed before the first question: a
+// proves that a group is gone only if the whole group was killed before the search began: a
 // process with a pending SIGKILL does not fork.
 type table struct{ found *search }
 
@@ -107,7 +104,8 @@ func (t *table) members(pgid int) ([]Process, error) {
 	return t.found.groups[pgid], t.found.err
 }
 
-// Members returns the living processes of a group. An empty result is a proof only after a kill.
+// Members returns the living processes of a group. An empty result is certain only if the caller has
+// killed the group before.
 func Members(pgid int) ([]Process, error) { return new(table).members(pgid) }
 
 // search is the result of one search of the process table.

@@ -16,21 +16,22 @@ const (
 	parentVariable = "REGENT_CHILD_OF"
 )
 
-// Reexec starts this program again in a new process session, with name as its only argument. It
-// returns the child, its process group and a socket to it. attr must have Sys and three Files. The
-// child inherits no variable, so secrets reach it only through the socket.
+// Reexec starts this program again in a new process session, under the given name and without
+// arguments. It returns the child, the child's process group and a socket to the child. attr must have
+// Sys and three Files. The child inherits no environment variable, so secrets reach it only through
+// the socket.
 func Reexec(name string, attr os.ProcAttr) (*os.Process, Group, *os.File, error) {
 	fds, err := unix.Socketpair(unix.AF_UNIX, unix.SOCK_STREAM|unix.SOCK_CLOEXEC, 0)
 	if err != nil {
 		return nil, Group{}, nil, fmt.Errorf("create a socket for %s: %w", name, err)
 	}
-	_ = unix.SetNonblock(fds[0], true) // deadlines need this
+	_ = unix.SetNonblock(fds[0], true) // SetWriteDeadline works only on a non-blocking socket
 	ours, theirs := os.NewFile(uintptr(fds[0]), name), os.NewFile(uintptr(fds[1]), name)
 	defer func() { _ = theirs.Close() }()
 	attr.Env = append(attr.Env, parentVariable+"="+strconv.Itoa(os.Getpid()))
 	attr.Files = append(attr.Files, theirs)
 	attr.Sys.Setsid = true
-	// Not the program's path: its file may have been replaced by another version.
+	// Don't use the program's path: an upgrade may have put another version there.
 	child, err := os.StartProcess("/proc/self/exe", []string{name}, &attr)
 	if err == nil {
 		var leader Process

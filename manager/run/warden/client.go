@@ -34,8 +34,8 @@ type Options struct {
 	Log      *slog.Logger
 }
 
-// Client is the node's side. It keeps a warden running, and tells it the process groups and the
-// deadline. All methods but Add and Remove accept a nil Client.
+// Client runs in the node. It keeps a warden running, and tells the warden the process groups and the
+// deadline. All methods except Add and Remove accept a nil Client.
 type Client struct {
 	opts    Options
 	wake    chan struct{} // there is something to send
@@ -173,8 +173,8 @@ func (c *Client) nextUpdate() update {
 	u := c.unsent
 	c.unsent = update{}
 	if c.deadline != 0 {
-		// The warden acts before the kernel kills the node. A warden that is late on a busy host still
-		// has to kill the apps, so it gets a whole lease more.
+		// The warden must act before the kernel kills the node. On a busy host the warden may be late
+		// and must still kill the apps. So the kernel kills the warden only one lease later.
 		u.KillNodeAt, u.KillWardenAt = c.deadline-c.opts.Late/2, c.deadline+c.opts.Node.TTL
 	}
 	return u
@@ -240,7 +240,7 @@ func (c *Client) talk(socket *os.File, hello Node, pid int) error {
 		_ = socket.SetWriteDeadline(time.Now().Add(limit))
 		return json.NewEncoder(socket).Encode(message)
 	}
-	answers := make(chan struct{}, math.MaxInt32) // takes no memory; the warden never waits for a reader
+	answers := make(chan struct{}, math.MaxInt32) // empty structs take no memory; so the warden's writes never block
 	go func() {
 		defer close(answers)
 		for in := bufio.NewScanner(socket); in.Scan(); {
@@ -262,7 +262,7 @@ func (c *Client) talk(socket *os.File, hello Node, pid int) error {
 				return errors.New("the warden has ended")
 			}
 			if len(unanswered) == 0 {
-				return errors.New("it has sent an unexpected answer")
+				return errors.New("the warden has sent an unexpected answer")
 			}
 			if first := c.answered(unanswered[0]); first {
 				c.opts.Log.Info("warden", "pid", pid)
@@ -281,7 +281,8 @@ func (c *Client) talk(socket *os.File, hello Node, pid int) error {
 	return err
 }
 
-// answered lets the commands of an update start. It reports whether this was a warden's first answer.
+// answered unblocks the calls of Add that wait for this update. It reports whether this was a warden's
+// first answer.
 func (c *Client) answered(u update) (first bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()

@@ -83,20 +83,20 @@ func (w *warden) open(parent int) (err error) {
 	if w.alarmFD, err = unix.TimerfdCreate(unix.CLOCK_BOOTTIME, unix.TFD_CLOEXEC|unix.TFD_NONBLOCK); err != nil {
 		return fmt.Errorf("create alarm: %w", err)
 	}
-	_ = unix.SetNonblock(samehost.SocketFD, true) // deadlines need this
+	_ = unix.SetNonblock(samehost.SocketFD, true) // SetWriteDeadline works only on a non-blocking socket
 	w.socket = os.NewFile(samehost.SocketFD, "node")
 	w.killTimer, err = samehost.NewKillTimer()
 	return err
 }
 
 // awaitFailure follows the node's updates. It returns true when the socket has closed or the deadline
-// has passed, and false when the node has said goodbye.
+// has passed, and false when the node has told the warden to end.
 func (w *warden) awaitFailure(connect Connect) bool {
 	in := json.NewDecoder(w.socket)
 	if in.Decode(&w.watched) != nil {
 		return true
 	}
-	w.known.Watch(w.watched.NodeRun)
+	w.known.NodeRun = w.watched.NodeRun
 	w.log = w.log.With("node", string(w.watched.Node))
 	if certifier, err := connect(w.watched, w.log); err != nil {
 		w.log.Error("no connection to the cluster: if the node dies, other nodes wait for the end of its lease", "err", err)
@@ -119,7 +119,7 @@ func (w *warden) awaitFailure(connect Connect) bool {
 				due = time.After(5 * time.Millisecond) // on a busy host, a later deadline may wait in the socket
 			}
 		case <-due:
-			if w.known.Passed(samehost.Boottime()) {
+			if w.known.DeadlinePassed(samehost.Boottime()) {
 				return true
 			}
 			due = nil
@@ -155,9 +155,9 @@ func (w *warden) apply(u update) {
 		w.known.Add(g)
 	}
 	for _, g := range u.Gone {
-		w.known.Gone(g)
+		w.known.Remove(g)
 	}
-	w.known.All()
+	w.known.MarkComplete()
 	w.known.Arm(u.KillNodeAt)
 	alarm := unix.ItimerSpec{Value: unix.NsecToTimespec(int64(u.KillNodeAt))}
 	if err := errors.Join(unix.TimerfdSettime(w.alarmFD, unix.TFD_TIMER_ABSTIME, &alarm, nil), w.killTimer.Arm(u.KillWardenAt)); err != nil {
@@ -179,7 +179,7 @@ func (w *warden) apply(u update) {
 // confirmed gone.
 func (w *warden) killAndCertify() error {
 	cause, begin, groups := "the node has died", time.Now(), w.known.Groups()
-	if w.known.Passed(samehost.Boottime()) { // on a busy host the kernel may have killed the node first
+	if w.known.DeadlinePassed(samehost.Boottime()) { // on a busy host the kernel may have killed the node first
 		cause = "the lease of the node has ended"
 	}
 	_ = w.killTimer.Arm(0)
@@ -204,9 +204,9 @@ func (w *warden) killAndCertify() error {
 	return nil
 }
 
-// releaseStartupCode gives back the memory of program code, most of which only the start has needed.
-// The kernel can map the pages again without the disk, because the node has them in memory. Other
-// read-only pages must stay: the loader may have changed them. A failure only costs memory.
+// releaseStartupCode unmaps the pages of program code, because the warden needs most of them only to
+// start. The kernel can map the pages again without the disk, because the node has them in memory.
+// Other read-only pages must stay: the loader may have changed them. A failure only costs memory.
 func releaseStartupCode() {
 	exe, _ := os.Readlink("/proc/self/exe")
 	mappings, _ := os.ReadFile("/proc/self/maps")

@@ -171,7 +171,7 @@ func (a *testAgent) ends() {
 	}
 }
 
-func TestAgentKilled(t *testing.T) {
+func TestWardenKillsTheAppsOfAKilledNode(t *testing.T) {
 	a := startAgent(t)
 	if err := a.cmd.Process.Kill(); err != nil {
 		t.Fatal(err)
@@ -179,7 +179,7 @@ func TestAgentKilled(t *testing.T) {
 	a.ends()
 }
 
-func TestAgentStandsStill(t *testing.T) {
+func TestWardenKillsANodeThatHangs(t *testing.T) {
 	a := startAgent(t)
 	if err := a.cmd.Process.Signal(syscall.SIGSTOP); err != nil {
 		t.Fatal(err)

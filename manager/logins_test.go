@@ -54,9 +54,9 @@ func openBucket(t *testing.T, url string, opts ...nats.Option) (*store, *nats.Co
 	return s, nc
 }
 
-func peopleIn(t *testing.T, dir string, s *store) *people {
+func loginListIn(t *testing.T, dir string, s *store) *loginList {
 	t.Helper()
-	p, err := openPeople(dir, slog.New(slog.DiscardHandler), func() access.Servers { return access.Servers{} })
+	p, err := openLoginList(dir, slog.New(slog.DiscardHandler), func() access.Servers { return access.Servers{} })
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -64,7 +64,7 @@ func peopleIn(t *testing.T, dir string, s *store) *people {
 	return p
 }
 
-func (p *people) addLogin(t *testing.T, name, key string) {
+func (p *loginList) addLogin(t *testing.T, name, key string) {
 	t.Helper()
 	if _, err := p.change(t.Context(), func(l access.Logins) (access.Logins, error) {
 		return l.Add(access.Login{Name: name, Role: access.Admin, Key: key}, p.servers(), time.Now())
@@ -73,24 +73,24 @@ func (p *people) addLogin(t *testing.T, name, key string) {
 	}
 }
 
-func (p *people) revokeLogin(t *testing.T, name string) {
+func (p *loginList) revokeLogin(t *testing.T, name string) {
 	t.Helper()
 	if _, err := p.change(t.Context(), func(l access.Logins) (access.Logins, error) { return l.Revoke(name) }); err != nil {
 		t.Error(err)
 	}
 }
 
-func (p *people) refuses(key string) bool {
+func (p *loginList) refuses(key string) bool {
 	_, err := p.authorize(service.Asker{Key: key}, time.Now())
 	return err != nil
 }
 
 // Alice's login was revoked while n2 was down. Then the bucket is lost. n2 returns first, and writes its
 // outdated list of logins.
-func TestRevokedAlthoughBucketIsLost(t *testing.T) {
+func TestLoginStaysRevokedIfTheBucketIsLost(t *testing.T) {
 	first, _ := openBucket(t, startNATS(t))
 	dir1, dir2 := t.TempDir(), t.TempDir()
-	n1, n2 := peopleIn(t, dir1, first), peopleIn(t, dir2, first)
+	n1, n2 := loginListIn(t, dir1, first), loginListIn(t, dir2, first)
 	n1.addLogin(t, "alice", "A")
 	if _, err := n2.refresh(t.Context()); err != nil {
 		t.Fatal(err)
@@ -98,14 +98,14 @@ func TestRevokedAlthoughBucketIsLost(t *testing.T) {
 	n1.revokeLogin(t, "alice")
 
 	second, _ := openBucket(t, startNATS(t))
-	n1, n2 = peopleIn(t, dir1, second), peopleIn(t, dir2, second)
-	n3 := peopleIn(t, t.TempDir(), second) // a new machine
-	for _, p := range []*people{n2, n1, n3, n2} {
+	n1, n2 = loginListIn(t, dir1, second), loginListIn(t, dir2, second)
+	n3 := loginListIn(t, t.TempDir(), second) // a new machine
+	for _, p := range []*loginList{n2, n1, n3, n2} {
 		if _, err := p.refresh(t.Context()); err != nil {
 			t.Fatal(err)
 		}
 	}
-	for name, p := range map[string]*people{"n1": n1, "n2": n2, "n3": n3} {
+	for name, p := range map[string]*loginList{"n1": n1, "n2": n2, "n3": n3} {
 		if all, err := p.refresh(t.Context()); !p.refuses("A") || err != nil || !all[0].Revoked {
 			t.Errorf("%s lets alice in: %+v, %v", name, all, err)
 		}
@@ -115,7 +115,7 @@ func TestRevokedAlthoughBucketIsLost(t *testing.T) {
 // TestLoginRevokedWithoutNotice: n2 was paused while alice was revoked.
 func TestLoginRevokedWithoutNotice(t *testing.T) {
 	s, _ := openBucket(t, startNATS(t))
-	n1, n2 := peopleIn(t, t.TempDir(), s), peopleIn(t, t.TempDir(), s)
+	n1, n2 := loginListIn(t, t.TempDir(), s), loginListIn(t, t.TempDir(), s)
 	n2.addLogin(t, "alice", "A")
 	alice := service.Asker{Key: "A"}
 	if _, err := n2.identify(t.Context(), alice, true, true); err != nil {
@@ -129,12 +129,12 @@ func TestLoginRevokedWithoutNotice(t *testing.T) {
 	}
 }
 
-// TestRevokedAlthoughDiskIsFull: the node refuses the login, warns, and writes the list as soon
+// TestLoginIsRevokedEvenIfTheDiskIsFull: the node refuses the login, warns, and writes the list as soon
 // as it can.
-func TestRevokedAlthoughDiskIsFull(t *testing.T) {
+func TestLoginIsRevokedEvenIfTheDiskIsFull(t *testing.T) {
 	s, _ := openBucket(t, startNATS(t))
 	dir := t.TempDir()
-	p := peopleIn(t, dir, s)
+	p := loginListIn(t, dir, s)
 	var log bytes.Buffer
 	p.log = slog.New(slog.NewTextHandler(&log, &slog.HandlerOptions{Level: slog.LevelWarn}))
 	p.addLogin(t, "alice", "A")
@@ -148,7 +148,7 @@ func TestRevokedAlthoughDiskIsFull(t *testing.T) {
 	if _, err := p.refresh(t.Context()); err != nil {
 		t.Fatal(err)
 	}
-	if again := peopleIn(t, dir, s); !again.logins[0].Revoked {
+	if again := loginListIn(t, dir, s); !again.entries[0].Revoked {
 		t.Error("the revocation is not on the disk")
 	}
 }
@@ -156,7 +156,7 @@ func TestRevokedAlthoughDiskIsFull(t *testing.T) {
 // TestLoginsMadeAtTwoNodes: two people make logins at the same time.
 func TestLoginsMadeAtTwoNodes(t *testing.T) {
 	s, _ := openBucket(t, startNATS(t))
-	nodes := []*people{peopleIn(t, t.TempDir(), s), peopleIn(t, t.TempDir(), s)}
+	nodes := []*loginList{loginListIn(t, t.TempDir(), s), loginListIn(t, t.TempDir(), s)}
 	var both sync.WaitGroup
 	for i, p := range nodes {
 		both.Go(func() {
@@ -183,7 +183,7 @@ func TestUnlistedLoginIsRefusedOnExternalNATS(t *testing.T) {
 		t.Fatal(err)
 	}
 	for _, external := range []bool{true, false} {
-		p := peopleIn(t, t.TempDir(), nil)
+		p := loginListIn(t, t.TempDir(), nil)
 		p.servers = func() access.Servers { return access.Servers{External: external} }
 		if err := p.adopt(nil); err != nil {
 			t.Fatal(err)
@@ -233,11 +233,11 @@ func (c *cable) breaks() {
 func TestLoginRevokedDuringAPartitionIsRefused(t *testing.T) {
 	url := startNATS(t)
 	s, _ := openBucket(t, url)
-	one := peopleIn(t, t.TempDir(), s)
+	one := loginListIn(t, t.TempDir(), s)
 	one.addLogin(t, "alice", "A")
 	var c cable
 	cutOff, nc := openBucket(t, url, nats.SetCustomDialer(&c), nats.ReconnectWait(10*time.Millisecond), nats.MaxReconnects(-1))
-	two := peopleIn(t, t.TempDir(), cutOff)
+	two := loginListIn(t, t.TempDir(), cutOff)
 	cutOff.loaded = two.wake
 	ctx, end := context.WithCancel(t.Context())
 	var follows sync.WaitGroup

@@ -203,7 +203,7 @@ func (p *plan) findVoters(o *Options, self node.Name) (err error) {
 	if p.voters, err = o.Config.Voters(self); err != nil {
 		return err
 	}
-	addresses, err := o.Config.PortMap(self, resolveHost)
+	addresses, err := o.Config.PortMap(self, ResolveHost)
 	if err != nil {
 		return err
 	}
@@ -257,14 +257,14 @@ func anyHost(addr string) string {
 	if err != nil {
 		return addr
 	}
-	if ip, err := resolveHost(host); err == nil && strings.Contains(ip, ":") {
+	if ip, err := ResolveHost(host); err == nil && strings.Contains(ip, ":") {
 		return net.JoinHostPort("::", port)
 	}
 	return net.JoinHostPort("0.0.0.0", port)
 }
 
-// resolveHost returns the address of a host, so that two names of one machine count as one machine.
-func resolveHost(host string) (string, error) {
+// ResolveHost returns the address of a host, so that two names of one machine count as one machine.
+func ResolveHost(host string) (string, error) {
 	if net.ParseIP(host) != nil {
 		return host, nil
 	}

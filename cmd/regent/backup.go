@@ -1,9 +1,9 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
-	"errors"
 	"fmt"
 	"io"
 	"os"
@@ -12,6 +12,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/regent/regent/bus/cred"
 	"github.com/regent/regent/kv"
 	"github.com/regent/regent/policy"
 )
@@ -39,28 +40,32 @@ func newBackup() *cobra.Command {
 		Use:   "backup FILE",
 		Short: "Save the cluster's records in a file",
 		Long: `Saves the cluster's records in FILE, or prints them if FILE is -. The apps keep running. The
-cluster needs a quorum. If the command fails, an older FILE stays as it was.
+cluster needs a quorum. If FILE exists, it must be empty or an older backup. If the command
+fails, FILE stays as it was.
 
 The backup has the owner and the highest epoch of each app, permissions given with --persist,
 the list of logins, and the specification. It has no secrets, no history, and no data of apps.`,
 		Example: `  regent backup cluster.json
   regent backup - --server nats://nats.example:4222 --creds keeper.creds > cluster.json`,
-		Args: arguments(false, "FILE"),
+		Args: arguments("FILE"),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			return t.withClient(cmd, func(ctx context.Context, c *client) error {
-				t.record(ctx, "", "backup", cmd.ErrOrStderr())
+			return t.run(forFullAccess, func(ctx context.Context, c *client) error {
+				t.addToHistory(ctx, "", "backup")
 				b := backup{Schema: 1, Cluster: t.cluster}
 				if err := c.withStore(ctx, b.readStore); err != nil {
 					return err
 				}
-				if args[0] == "-" {
-					return writeBackup(cmd.OutOrStdout(), b)
-				}
-				if err := saveBackup(args[0], b); err != nil {
+				text, err := json.MarshalIndent(b, "", "  ")
+				if err != nil {
 					return err
 				}
-				_, err := fmt.Fprintf(cmd.OutOrStdout(), "wrote %s: %s of cluster %s\n", args[0], counted(len(b.Keys), "key"), b.Cluster)
-				return err
+				if args[0] == "-" {
+					return printf(cmd, "%s\n", text)
+				}
+				if err := saveBackup(args[0], append(text, '\n')); err != nil {
+					return err
+				}
+				return printf(cmd, "wrote %s: %s of cluster %s\n", args[0], counted(len(b.Keys), "key"), b.Cluster)
 			})
 		},
 	}
@@ -81,34 +86,24 @@ func (b *backup) readStore(ctx context.Context, s *kv.Store) error {
 	return err
 }
 
-func writeBackup(w io.Writer, b backup) error {
-	e := json.NewEncoder(w)
-	e.SetIndent("", "  ")
-	return e.Encode(b)
-}
-
-// saveBackup replaces an older file only when the new one is complete. For a symbolic link it
-// replaces the target. It can also write to a device or a pipe.
-func saveBackup(file string, b backup) error {
+// saveBackup replaces an older backup only when the new one is complete. It follows a symbolic link.
+func saveBackup(file string, text []byte) error {
 	if target, err := filepath.EvalSymlinks(file); err == nil {
 		file = target
 	}
-	if s, err := os.Stat(file); err == nil && !s.Mode().IsRegular() {
-		f, err := os.OpenFile(file, os.O_WRONLY, 0)
-		if err != nil {
-			return err
+	switch old, err := os.Stat(file); {
+	case err != nil: // a new file
+	case !old.Mode().IsRegular(): // a device or a pipe
+		return os.WriteFile(file, text, 0o600)
+	case old.Size() > 0:
+		if b, err := readBackup(file, nil); err != nil || b.Taken.IsZero() {
+			return failure("backup", "%s exists and is not a readable backup", file).withHint("choose another name, or remove that file first")
 		}
-		return errors.Join(writeBackup(f, b), f.Close())
 	}
-	f, err := os.CreateTemp(filepath.Dir(file), "."+filepath.Base(file)+".*") // mode 0600
-	if err != nil {
-		return err
+	if err := cred.WriteSecret(file, text); err != nil {
+		return fmt.Errorf("write %s: %w", file, err)
 	}
-	defer func() { _ = os.Remove(f.Name()) }() // does nothing after the rename
-	if err := errors.Join(writeBackup(f, b), f.Sync(), f.Close()); err != nil {
-		return err
-	}
-	return os.Rename(f.Name(), file)
+	return nil
 }
 
 func newRestore() *cobra.Command {
@@ -127,32 +122,17 @@ The command never undoes a newer change:
   - Sessions are not restored: each belongs to one run of a node.`,
 		Example: `  regent restore cluster.json --dry-run
   regent restore cluster.json`,
-		Args: arguments(false, "FILE"),
+		Args: arguments("FILE"),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			entries, err := t.readBackup(args[0], cmd.InOrStdin())
+			b, err := readBackup(args[0], cmd.InOrStdin())
+			if err != nil {
+				return usage("restore", "%w", err)
+			}
+			entries, err := b.entries(args[0], t.cluster)
 			if err != nil {
 				return err
 			}
-			var restored []kv.Restored
-			err = t.withClient(cmd, func(ctx context.Context, c *client) error {
-				if !dryRun {
-					t.record(ctx, "", "restore", cmd.ErrOrStderr())
-				}
-				return c.withStore(ctx, func(ctx context.Context, s *kv.Store) (err error) {
-					restored, err = s.Restore(ctx, entries, dryRun) // a second try keeps what the first has restored
-					return err
-				})
-			})
-			if err != nil {
-				return err
-			}
-			for _, r := range restored {
-				_, err = fmt.Fprintf(cmd.OutOrStdout(), "%-24s  %s\n", r.Key, r.What)
-				if r.Warning != "" {
-					fmt.Fprintln(cmd.ErrOrStderr(), "regent: warning:", oneLine(r.Warning))
-				}
-			}
-			return failed("restore", err)
+			return t.run(forFullAccess, func(ctx context.Context, c *client) error { return c.restore(ctx, entries, dryRun) })
 		},
 	}
 	cmd.Flags().BoolVar(&dryRun, "dry-run", false, "only print what the command would do")
@@ -160,26 +140,49 @@ The command never undoes a newer change:
 	return cmd
 }
 
-// readBackup reads and checks the whole file before anything is written to the cluster.
-func (t *target) readBackup(file string, in io.Reader) ([]kv.Entry, error) {
-	if file != "-" {
+func (c *client) restore(ctx context.Context, entries []kv.Entry, dryRun bool) error {
+	if !dryRun {
+		c.addToHistory(ctx, "", "restore")
+	}
+	return c.withStore(ctx, func(ctx context.Context, s *kv.Store) error {
+		restored, err := s.Restore(ctx, entries, dryRun) // a second try keeps what the first has restored
+		if err != nil {
+			return err
+		}
+		for _, r := range restored {
+			err = cmp.Or(err, printf(c.command, "%-24s  %s\n", r.Key, r.What))
+			if r.Warning != "" {
+				warnf(c.command, "%s", r.Warning)
+			}
+		}
+		return err
+	})
+}
+
+// readBackup decodes a file. If the name is "-", it decodes the given input.
+func readBackup(file string, input io.Reader) (b backup, _ error) {
+	if file != "-" || input == nil {
 		f, err := os.Open(file)
 		if err != nil {
-			return nil, usage("restore", "%w", err)
+			return b, err
 		}
 		defer func() { _ = f.Close() }()
-		in = f
+		input = f
 	}
-	var b backup
-	switch err := json.NewDecoder(in).Decode(&b); {
-	case err != nil:
-		return nil, usage("restore", "%s is not a backup: %w", file, err)
+	if err := json.NewDecoder(input).Decode(&b); err != nil {
+		return b, fmt.Errorf("%s is not a backup: %w", file, err)
+	}
+	return b, nil
+}
+
+// entries checks the whole backup, so that nothing of a damaged file gets into the cluster.
+func (b *backup) entries(file, cluster string) ([]kv.Entry, error) {
+	switch {
 	case b.Schema != 1:
 		return nil, usage("restore", "this version of regent can't read the backup %s: it has schema %d, expected 1", file, b.Schema)
-	case b.Cluster != t.cluster:
-		e := usage("restore", "%s is a backup of cluster %q, not of %q", file, b.Cluster, t.cluster)
-		e.Hint = fmt.Sprintf("to restore that cluster, add: --cluster %s", b.Cluster)
-		return nil, e
+	case b.Cluster != cluster:
+		hint := "to restore that cluster, add: --cluster " + b.Cluster
+		return nil, usage("restore", "%s is a backup of cluster %q, not of %q", file, b.Cluster, cluster).withHint(hint)
 	}
 	var entries []kv.Entry
 	for _, k := range b.Keys {

@@ -5,12 +5,10 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io"
 	"slices"
 	"time"
 
 	"github.com/regent/regent/bus"
-	"github.com/regent/regent/bus/cred"
 	"github.com/regent/regent/bus/service"
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/node"
@@ -19,24 +17,19 @@ import (
 
 const retryPause = 200 * time.Millisecond
 
-// open connects for requests to nodes. It uses the login cred.Holder, so that the NATS servers tell
-// the nodes where a request comes from.
-func (t *target) open(ctx context.Context, warn io.Writer) (*client, error) {
-	return t.dial(ctx, cred.Holder, warn)
-}
-
 // ask sends a request to a node, and decodes the answer into reply, which may be nil.
 func (c *client) ask(ctx context.Context, n node.Name, r service.Request, reply any) error {
 	return requestError(n, r.Verb, c.reword(ctx, n, r.App, c.svc.Do(ctx, n, r, reply)))
 }
 
-// record asks node n, or any node if n is empty, to write a command into the history. It is for
+// addToHistory asks node n, or any node if n is empty, to write a command into the history. It is for
 // commands that send no other request. A failure is only a warning, because these commands also
 // help to repair a cluster.
-func (t *target) record(ctx context.Context, n node.Name, command string, warn io.Writer) {
+func (t *target) addToHistory(ctx context.Context, n node.Name, command string) {
 	ctx, cancel := context.WithTimeout(ctx, service.AskMax)
 	defer cancel()
-	c, err := t.open(ctx, io.Discard)
+	t.quiet = true // the command's first connection has printed the warnings
+	c, err := t.dial(ctx, forRequests)
 	if err == nil {
 		defer c.close()
 		if n = cmp.Or(n, cmp.Or(c.nearNodes()...)); n == "" {
@@ -45,7 +38,7 @@ func (t *target) record(ctx context.Context, n node.Name, command string, warn i
 		err = c.svc.Call(ctx, n, service.Request{Verb: service.VerbRecord, Command: command}, nil)
 	}
 	if err != nil && !errors.Is(err, service.ErrNoNode) {
-		fmt.Fprintln(warn, "regent: warning: this command may be missing in the history:", oneLine(err.Error()))
+		warnf(t.command, "this command may be missing in the history: %v", err)
 	}
 }
 
@@ -53,24 +46,24 @@ func (t *target) record(ctx context.Context, n node.Name, command string, warn i
 func (c *client) status(ctx context.Context) (*status.Document, error) {
 	ctx, cancel := context.WithTimeout(ctx, reachMax)
 	defer cancel()
-	var failure error = &ExitError{
+	var lastErr error = &ExitError{
 		Code: exitNoCluster, Err: fmt.Errorf("no cluster: no node of cluster %q answers", c.svc.Cluster),
 		Hint: "NATS answers, but no node does. Check that nodes run, and that --cluster is right",
 	}
-	nodes, timeout := c.nearNodes(), 4*time.Second // the nearNodes may hang: leave time for the others
+	nodes, timeout := c.nearNodes(), 4*time.Second // these nodes may hang: leave time for the others
 	if len(nodes) == 0 {
 		nodes = c.allNodes(ctx)
 	}
 	for {
 		doc, err := c.firstStatus(ctx, nodes, timeout)
-		failure = cmp.Or(err, failure)
+		lastErr = cmp.Or(err, lastErr)
 		switch {
 		case doc != nil:
 			return doc, nil
-		case !c.nc.IsConnected() && c.target.expired():
-			return nil, c.target.refusedError(bus.ErrRefused)
+		case !c.nc.IsConnected() && c.expired():
+			return nil, c.refusedError(bus.ErrRefused)
 		case err != nil && service.Code(err) != service.CodeUnavailable, !service.Sleep(ctx, retryPause):
-			return nil, failure
+			return nil, lastErr
 		}
 		nodes, timeout = append(c.nearNodes(), c.allNodes(ctx)...), reachMax
 	}
@@ -79,7 +72,7 @@ func (c *client) status(ctx context.Context) (*status.Document, error) {
 // firstStatus asks one node after the other, and returns the first status or else the last error
 // reply. Both are nil if no node answers. A slow node may still answer while the next ones are
 // asked, because the status of a large cluster takes long.
-func (c *client) firstStatus(ctx context.Context, nodes []node.Name, timeout time.Duration) (_ *status.Document, failure error) {
+func (c *client) firstStatus(ctx context.Context, nodes []node.Name, timeout time.Duration) (_ *status.Document, lastErr error) {
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
 	docs, errs := make(chan *status.Document, len(nodes)), make(chan error, len(nodes))
@@ -90,7 +83,7 @@ func (c *client) firstStatus(ctx context.Context, nodes []node.Name, timeout tim
 			docs <- doc
 		}
 	}
-	for next, open := 0, len(nodes); open > 0; next++ {
+	for next, unanswered := 0, len(nodes); unanswered > 0; next++ {
 		if next < len(nodes) {
 			go ask(nodes[next])
 		}
@@ -98,13 +91,13 @@ func (c *client) firstStatus(ctx context.Context, nodes []node.Name, timeout tim
 		case doc := <-docs:
 			return doc, nil
 		case err := <-errs:
-			if open--; service.Code(err) != 0 {
-				failure = err
+			if unanswered--; service.Code(err) != 0 {
+				lastErr = err
 			}
 		case <-time.After(service.AskMax):
 		}
 	}
-	return nil, failure
+	return nil, lastErr
 }
 
 // appStatus returns the status of the cluster, and the entry of one app in it.
@@ -121,10 +114,8 @@ func (c *client) appStatus(ctx context.Context, app policy.App) (*status.Documen
 }
 
 // nearNodes returns the nodes on this machine, and the node whose server the client uses.
-func (c *client) nearNodes() (names []node.Name) {
-	for _, f := range c.local {
-		names = append(names, f.Node)
-	}
+func (c *client) nearNodes() []node.Name {
+	names := slices.Clone(c.local)
 	if n, err := node.Parse(c.nc.ConnectedServerName()); err == nil {
 		names = append(names, n)
 	}

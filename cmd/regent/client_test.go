@@ -176,7 +176,7 @@ func TestStatusOverNATS(t *testing.T) {
 // build it.
 func TestStatusOfALargeCluster(t *testing.T) {
 	if testing.Short() {
-		t.Skip("SKIPPED: with the race detector, the picture takes longer than a command waits")
+		t.Skip("SKIPPED: with the race detector, the status takes longer than a command waits")
 	}
 	c := startCluster(t, "node1@lxw")
 	c.status = func(doc *status.Document) error {
@@ -234,21 +234,21 @@ func TestWatchEndsWithTheSignal(t *testing.T) {
 	c := startCluster(t, "node1@lxw")
 	ctx, interrupt := context.WithCancel(t.Context())
 	defer interrupt()
-	var out pictures
+	var out screens
 	out.enough = func() { interrupt() }
 	code := Main(ctx, []string{"status", "--watch", "--json", "--interval", "1ms", "--server", c.url}, strings.NewReader(""), &out, &bytes.Buffer{})
 	if code != 0 || out.seen < 3 {
-		t.Errorf("exit %d after %d pictures", code, out.seen)
+		t.Errorf("exit %d after %d screens", code, out.seen)
 	}
 }
 
-// pictures counts the screens that --watch writes, and signals after the third.
-type pictures struct {
+// screens counts the screens that --watch writes, and signals after the third.
+type screens struct {
 	seen   int
 	enough func()
 }
 
-func (p *pictures) Write(b []byte) (int, error) {
+func (p *screens) Write(b []byte) (int, error) {
 	if p.seen++; p.seen == 3 {
 		p.enough()
 	}
@@ -288,7 +288,7 @@ func TestStartAllAsksEveryListedNodeThatIsUp(t *testing.T) {
 		return nil
 	}
 	code, out, errOut := c.regent(t, "start", "myapp", "--all")
-	if code != 0 || out != "myapp started at node2@lxw\n" || errOut != "" {
+	if code != 0 || out != "myapp started at node2@lxw as a standby; the app runs only on node1@lxw\n" || errOut != "" {
 		t.Errorf("exit %d, %q, %q", code, out, errOut)
 	}
 	c.answer = func(node.Name, string, policy.App) error { return refuse(machine.RefuseAlreadyStarted) }

@@ -10,7 +10,8 @@ import (
 //
 //  1. Write a function with its help, its flags and its output. Copy the one that is most like it:
 //     newTakeover (control.go) sends a request to a node, newApps (status.go) prints a part of the
-//     status, and newBackup (backup.go) reads the store. Return errors; exit.go prints them.
+//     status, and newBackup (backup.go) reads the store. They all connect with target.run and
+//     print with printResult. Return errors: exit.go adds the command's name and the exit code.
 //  2. Add the function to a section below.
 //  3. If people without the cookie may use the command, add it to leastRole below.
 //  4. Show the command on a page in docs/. A test checks this.
@@ -52,6 +53,7 @@ Do you know Erlang? regent brings Erlang's distributed applications to any progr
 	section("Send messages:", newPing(), newRPC(), newSpawn(), newSend(), newRemsh(), newNet())
 	section("Set up and maintain:", newDoctor(), newConfig(), newCookie(), newBackup(), newRestore(), newVersion())
 	root.AddCommand(newDemoApp())
+	addExitCodes(root)
 	return root
 }
 
@@ -64,7 +66,7 @@ var leastRole = map[string]access.Role{
 	"apps":   access.Viewer,
 	"why":    access.Viewer,
 	"events": access.Viewer,
-	"doctor": access.Viewer, // says what it could not check
+	"doctor": access.Viewer, // skips the checks that need the cookie
 
 	"start":    access.Operator,
 	"stop":     access.Operator,

@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -28,7 +27,6 @@ func newConfig() *cobra.Command {
 }
 
 func newConfigCheck() *cobra.Command {
-	var asJSON bool
 	cmd := &cobra.Command{
 		Use:   "check FILE…",
 		Short: "Find errors in configuration files, and differences between them",
@@ -42,28 +40,28 @@ see these, run: regent config show FILE
 Exit code 0: no errors. Exit code 2: errors, or files that differ.`,
 		Example: `  regent config check node1.config node2.config node3.config
   regent config check cluster.yaml --json`,
-		Args: arguments(true, "FILE"),
+		Args: arguments("FILE", "..."),
 		RunE: func(cmd *cobra.Command, files []string) error {
-			c, err := untilDone(cmd.Context(), func() (*configCheck, error) { return checkConfigs(files), nil })
+			c, err := interruptibly(cmd.Context(), func() (*configCheck, error) { return checkConfigs(files), nil })
 			if err == nil {
-				err = printTextOrJSON(cmd, asJSON, c.String(), c)
+				err = printResult(cmd, c, c.String())
 			}
 			if err == nil && !c.OK {
 				err = usage("config check", "errors found: %d", c.errors)
 			}
-			return failed("config check", err)
+			return err
 		},
 	}
-	cmd.Flags().BoolVar(&asJSON, "json", false, "print JSON")
+	addJSONFlag(cmd)
 	return cmd
 }
 
 // errInterrupted: the user stopped the command while it read files.
 var errInterrupted = errors.New("interrupted")
 
-// untilDone returns the result of f, or errInterrupted when ctx ends. f may read from a FIFO, which
+// interruptibly returns the result of f, or errInterrupted when ctx ends. f may read from a FIFO, which
 // nothing can interrupt.
-func untilDone[T any](ctx context.Context, f func() (T, error)) (T, error) {
+func interruptibly[T any](ctx context.Context, f func() (T, error)) (T, error) {
 	var value T
 	done := make(chan error, 1)
 	go func() {
@@ -80,15 +78,7 @@ func untilDone[T any](ctx context.Context, f func() (T, error)) (T, error) {
 }
 
 func loadFiles(ctx context.Context, files []string, params ...config.Param) (*config.Config, error) {
-	return untilDone(ctx, func() (*config.Config, error) { return config.LoadWithParams(manager.ReadConfigFile, files, params) })
-}
-
-func printTextOrJSON(cmd *cobra.Command, asJSON bool, text string, doc any) error {
-	if asJSON {
-		return printJSON(cmd.OutOrStdout(), doc)
-	}
-	_, err := io.WriteString(cmd.OutOrStdout(), text)
-	return err
+	return interruptibly(ctx, func() (*config.Config, error) { return config.LoadWithParams(manager.ReadConfigFile, files, params) })
 }
 
 // finding is an error or a warning about a file.
@@ -174,7 +164,7 @@ func (c *configCheck) differ(fileA, fileB string, differences ...config.Differen
 }
 
 func (c *configCheck) add(file string, warning bool, err error) {
-	found := diagnosed(err)
+	found := diagnosticsOf(err)
 	if found == nil {
 		found = config.Diagnostics{{Message: err.Error()}}
 	}

@@ -16,7 +16,6 @@ import (
 
 func newConfigApply() *cobra.Command {
 	var f requestFlags
-	var asJSON bool
 	cmd := &cobra.Command{
 		Use:   "apply FILE…",
 		Short: "Give the whole cluster new lists of nodes, failover timeouts and rules",
@@ -34,11 +33,11 @@ Stop an app before you take it out of distributed. This command can't change the
 FILE names other voters, it ends with exit code 6.`,
 		Example: `  regent config apply cluster.yaml
   regent config apply node1.config apps.config --json`,
-		Args: arguments(true, "FILE"),
+		Args: arguments("FILE", "..."),
 		RunE: func(cmd *cobra.Command, files []string) error {
 			cfg, err := loadFiles(cmd.Context(), files)
-			if err != nil {
-				return failed("config apply", err)
+			if err := cmp.Or(err, checkFlag("--on", f.node, node.Parse)); err != nil {
+				return err
 			}
 			if err := manager.CheckSpecs(cfg.Specs); err != nil {
 				return usage("config apply", "%w", err)
@@ -46,40 +45,33 @@ FILE names other voters, it ends with exit code 6.`,
 			if len(cfg.Specs) == 0 {
 				return usage("config apply", "%s has no distributed apps", strings.Join(files, " and "))
 			}
-			reply, err := f.apply(cmd, cfg)
-			if err != nil {
-				return err
-			}
-			text := cmp.Or(strings.Join(reply.Changed, "\n"), "no change") + "\napplied at " + joined(reply.Nodes, ", ") + "\n"
-			return failed("config apply", printTextOrJSON(cmd, asJSON, text, appliedDoc{status.Schema, reply.Nodes, reply.Changed}))
+			return f.run(forRequests, func(ctx context.Context, c *client) error { return c.applyConfig(ctx, f.node, cfg) })
 		},
 	}
-	f.bind(cmd, "")
-	cmd.Flags().BoolVar(&asJSON, "json", false, "print JSON")
+	addJSONFlag(cmd)
+	f.bind(cmd)
 	return cmd
 }
 
-// apply sends the specification to one node: the named one, or the one that answers first.
-func (f *requestFlags) apply(cmd *cobra.Command, cfg *config.Config) (reply service.ConfigReply, err error) {
-	err = f.run(cmd, func(ctx context.Context, c *client) error {
-		doc, err := c.status(ctx)
-		if err != nil {
+// applyConfig sends the specification to node n. If n is empty, it takes the first node that answers.
+func (c *client) applyConfig(ctx context.Context, n node.Name, cfg *config.Config) error {
+	doc, err := c.status(ctx)
+	if err != nil {
+		return err
+	}
+	request := service.Request{Verb: service.VerbConfig, Apps: cfg.Specs}
+	if doc.Quorum.Mode == status.Embedded {
+		if request.Voters, err = cfg.Voters(""); err != nil {
 			return err
 		}
-		request := service.Request{Verb: service.VerbConfig, Apps: cfg.Specs}
-		if doc.Quorum.Mode == status.Embedded {
-			if request.Voters, err = cfg.Voters(""); err != nil {
-				return failed("config apply", err)
-			}
-		}
-		return c.ask(ctx, cmp.Or(f.node, doc.Node), request, &reply)
-	})
-	return reply, err
-}
-
-// appliedDoc is the document of "config apply --json".
-type appliedDoc struct {
-	Schema  int         `json:"schema"`
-	Nodes   []node.Name `json:"nodes"`
-	Changed []string    `json:"changed"`
+	}
+	result := struct {
+		Schema int `json:"schema"`
+		service.ConfigReply
+	}{Schema: status.Schema}
+	if err := c.ask(ctx, cmp.Or(n, doc.Node), request, &result.ConfigReply); err != nil {
+		return err
+	}
+	changes := cmp.Or(strings.Join(result.Changed, "\n"), "no change")
+	return printResult(c.command, result, changes+"\napplied at "+joined(result.Nodes, ", ")+"\n")
 }

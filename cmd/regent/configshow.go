@@ -4,8 +4,6 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
-	"fmt"
-	"io"
 
 	"github.com/spf13/cobra"
 
@@ -16,7 +14,6 @@ import (
 
 func newConfigShow() *cobra.Command {
 	var t target
-	var asJSON bool
 	cmd := &cobra.Command{
 		Use:   "show [FILE…]",
 		Short: "Merge configuration files and print the result, with all defaults",
@@ -31,61 +28,49 @@ of each node.`,
   regent config show`,
 		RunE: func(cmd *cobra.Command, files []string) error {
 			if len(files) == 0 {
-				text, err := t.specification(cmd)
-				if err != nil {
-					return storeError("config show", err)
-				}
-				return failed("config show", printConfig(cmd.OutOrStdout(), text, asJSON))
+				return t.run(forFullAccess, printSpecification)
 			}
 			cfg, err := loadFiles(cmd.Context(), files)
 			if err != nil {
-				return failed("config show", err)
+				return err
 			}
 			for _, w := range cfg.Warnings {
-				fmt.Fprintln(cmd.ErrOrStderr(), "regent: warning:", w)
+				warnf(cmd, "%v", w)
 			}
-			return failed("config show", printConfig(cmd.OutOrStdout(), cfg.YAML(), asJSON))
+			return printConfig(cmd, cfg.YAML())
 		},
 	}
+	addJSONFlag(cmd)
 	t.bind(cmd)
-	cmd.Flags().BoolVar(&asJSON, "json", false, "print JSON")
 	return cmd
 }
 
-// specification returns the specification of the running cluster as YAML.
-func (t *target) specification(cmd *cobra.Command) (string, error) {
-	var cell policy.Record
-	err := t.withClient(cmd, func(ctx context.Context, c *client) error {
-		return c.withStore(ctx, func(ctx context.Context, s *kv.Store) (err error) {
-			cell, err = s.Read(ctx, policy.ConfigKey())
+// printSpecification prints the settings that all nodes of the running cluster share.
+func printSpecification(ctx context.Context, c *client) error {
+	return c.withStore(ctx, func(ctx context.Context, s *kv.Store) error {
+		record, err := s.Read(ctx, policy.ConfigKey())
+		switch {
+		case err != nil:
 			return err
-		})
+		case record.Unusable() != "":
+			return errors.New("the cluster's specification can't be used: " + record.Unusable())
+		case record.Config == nil:
+			return errors.New("the cluster has no specification yet: start a node")
+		}
+		return printConfig(c.command, config.SpecsYAML(record.Config.Voters, record.Config.Effective()))
 	})
-	switch {
-	case err != nil:
-		return "", err
-	case cell.Unusable() != "":
-		return "", errors.New("the cluster's specification can't be used: " + cell.Unusable())
-	case cell.Config == nil:
-		return "", errors.New("the cluster has no specification yet: start a node")
-	}
-	return config.SpecsYAML(cell.Config.Voters, cell.Config.Effective()), nil
 }
 
-// configDocument is the document of "config show --json".
-type configDocument struct {
-	Schema int             `json:"schema"`
-	Config json.RawMessage `json:"config"` // is itself a valid configuration
-}
-
-func printConfig(w io.Writer, yaml string, asJSON bool) error {
-	if !asJSON {
-		_, err := io.WriteString(w, yaml)
-		return err
+func printConfig(cmd *cobra.Command, yaml string) error {
+	if !wantsJSON(cmd) {
+		return printf(cmd, "%s", yaml)
 	}
-	doc, err := config.ToJSON(yaml)
+	converted, err := config.ToJSON(yaml)
 	if err != nil {
 		return err
 	}
-	return printJSON(w, configDocument{1, doc})
+	return printJSON(cmd.OutOrStdout(), struct {
+		Schema int             `json:"schema"`
+		Config json.RawMessage `json:"config"` // a node can load this value as its configuration
+	}{1, converted})
 }

@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io"
 	"net"
 	"os"
 	"strings"
@@ -25,23 +24,25 @@ import (
 )
 
 const (
-	clientName = "regent client"
-	reachMax   = 10 * time.Second // how long a command tries to reach a server or a node
-	refusedFor = 3 * time.Second  // how long a running command tolerates a refused login: a server may be restarting with other credentials
+	clientName   = "regent client"
+	reachMax     = 10 * time.Second // how long a command tries to reach a server or a node
+	refusalGrace = 3 * time.Second  // how long a running command tolerates a refused login: a server may be restarting with other credentials
 )
 
-// target says which cluster a command controls, and with which login.
+// target has the flags that say which cluster a command controls, and with which login.
 type target struct {
 	command *cobra.Command
 	loginFlags
 	cluster string
-	cookie  CookieSource
+	cookie  cookieSource
+	timeout time.Duration // for the whole command; 0: no limit
+	quiet   bool          // print no warnings about the connection
 
 	// readLogin sets these fields.
-	login cred.Access
-	who   cred.Grant // zero: the login has no role
-	key   string     // public key of a login with a role
-	byKey bool       // that login is an nkey, for an external NATS
+	login  cred.Access
+	who    cred.Grant // zero: the login has no role
+	key    string     // public key of a login with a role
+	isNKey bool       // that login is an nkey, for an external NATS
 }
 
 func (t *target) bind(cmd *cobra.Command) {
@@ -55,18 +56,51 @@ func (t *target) bind(cmd *cobra.Command) {
 	t.loginFlags.bind(fs, "(default: made from the cookie)")
 }
 
+func (t *target) bindTimeout(cmd *cobra.Command) {
+	cmd.Flags().DurationVar(&t.timeout, "timeout", 0, "give up after `DUR` (default: wait as long as it takes)")
+}
+
+var errTimeout = errors.New("not done in time")
+
+// If the cookie is the login, a command connects as one of these NATS users.
+const (
+	forRequests   = cred.Holder  // the NATS servers tell the nodes where each request comes from
+	forFullAccess = cred.Cluster // may also write the store and send messages to processes
+)
+
+// run connects to the cluster, calls do(), and disconnects.
+func (t *target) run(user cred.User, do func(context.Context, *client) error) error {
+	ctx := t.command.Context()
+	if t.timeout > 0 {
+		var cancel context.CancelFunc
+		ctx, cancel = context.WithTimeoutCause(ctx, t.timeout, fmt.Errorf("%w (%v)", errTimeout, t.timeout))
+		defer cancel()
+	}
+	c, err := t.dial(ctx, user)
+	if err != nil {
+		return err
+	}
+	defer c.close()
+	return do(ctx, c)
+}
+
+func (t *target) warn(text, hint string) {
+	if !t.quiet {
+		printError(t.command.ErrOrStderr(), "warning: "+text, hint)
+	}
+}
+
 // client is a command's connection to the NATS servers of a cluster.
 type client struct {
-	target    *target
-	svc       service.Client
-	nc        *nats.Conn
-	close     func()
-	conn      *bus.Conn              // nil: connected by a context of the nats CLI
-	authority *cred.CurrentAuthority // nil, unless the cookie is the login at the voters' servers
-	keyed     bool                   // the cookie's key is the login at an external NATS
-	cluster   bus.Cluster
-	apiPrefix string          // JetStream prefix; "" means the usual one
-	local     []nodefile.File // nodes of the cluster on this machine
+	*target
+	svc           service.Client
+	nc            *nats.Conn
+	close         func()
+	conn          *bus.Conn              // nil: connected by a context of the nats CLI
+	authority     *cred.CurrentAuthority // nil, unless the cookie is the login at the voters' servers
+	usesCookieKey bool                   // the cookie's key is the login at an external NATS
+	apiPrefix     string                 // JetStream prefix; "" means the usual one
+	local         []node.Name            // nodes of the cluster on this machine
 
 	onRefused atomic.Pointer[context.CancelCauseFunc]
 }
@@ -79,19 +113,19 @@ func (c *client) untilRefused(ctx context.Context) (context.Context, context.Can
 }
 
 func (c *client) refused(err error, since time.Time) {
-	if cancel := c.onRefused.Load(); cancel != nil && time.Since(since) >= refusedFor {
+	if cancel := c.onRefused.Load(); cancel != nil && time.Since(since) >= refusalGrace {
 		(*cancel)(err)
 	}
 }
 
-// dial connects to the cluster. user matters only if the cookie is the login.
-func (t *target) dial(ctx context.Context, user cred.User, warn io.Writer) (*client, error) {
+// dial connects to the cluster. The NATS user matters only if the cookie is the login.
+func (t *target) dial(ctx context.Context, user cred.User) (*client, error) {
 	refusal := t.readLogin() // first, because the login may name the cluster
 	if _, err := bus.ParseCluster(t.cluster); err != nil {
 		return nil, usage("--cluster", "%w", err)
 	}
 	if refusal == nil {
-		return t.connect(ctx, user, warn)
+		return t.connect(ctx, user)
 	}
 	if t.who.Role != "" {
 		t.reportRefusal(ctx)
@@ -99,25 +133,25 @@ func (t *target) dial(ctx context.Context, user cred.User, warn io.Writer) (*cli
 	return nil, refusal
 }
 
-// connect takes the first of these: --server, --context, $NATS_URL, the URL in the directory of
+// connect finds the servers in the first of these: --server, --context, $NATS_URL, the URL in the directory of
 // --creds, the nodes on this machine.
-func (t *target) connect(ctx context.Context, user cred.User, warn io.Writer) (*client, error) {
+func (t *target) connect(ctx context.Context, user cred.User) (*client, error) {
 	ctx, cancel := context.WithTimeout(ctx, reachMax)
 	defer cancel()
 	local, localURLs, err := localNodes(t.cluster)
-	c := &client{target: t, cluster: bus.Cluster(t.cluster), apiPrefix: t.login.JetStream, local: local}
+	c := &client{target: t, apiPrefix: t.login.JetStream, local: local}
 	switch {
 	case t.server == "" && t.context != "":
-		err = t.dialContext(c)
+		err = c.dialContext()
 	case t.namedServer() != "":
-		err = t.dialServers(ctx, c, t.login.At(t.namedServer()), user, warn)
+		err = c.dialServers(ctx, t.login.At(t.namedServer()), user)
 	case err == nil:
-		err = t.dialServers(ctx, c, t.login.At(localURLs...), user, warn)
+		err = c.dialServers(ctx, t.login.At(localURLs...), user)
 	}
 	if err != nil {
 		return nil, err
 	}
-	if t.byKey && doctor.AccountOf(ctx, c.nc).Name == cred.ExternalAccount(t.cluster, "") {
+	if t.isNKey && doctor.AccountOf(ctx, c.nc).Name == cred.ExternalAccount(t.cluster, "") {
 		c.close()
 		return nil, &ExitError{
 			Code: exitRefused, What: "connect", Err: fmt.Errorf("the key of %s is in the account of the nodes, where it has all rights", t.who.Name),
@@ -125,9 +159,9 @@ func (t *target) connect(ctx context.Context, user cred.User, warn io.Writer) (*
 		}
 	}
 	if addr := bus.ClearText(c.nc); addr != "" {
-		fmt.Fprintf(warn, "regent: warning: %s has no TLS: %s\nhint: %s\n", addr, bus.ClearTextRisk, bus.ClearTextHint)
+		t.warn(addr+" has no TLS: "+bus.ClearTextRisk, bus.ClearTextHint)
 	}
-	c.svc = service.Client{Conn: c.nc, Cluster: c.cluster, Key: t.key}
+	c.svc = service.Client{Conn: c.nc, Cluster: bus.Cluster(t.cluster), Key: t.key}
 	if c.authority != nil && user == cred.Holder {
 		c.svc.Key, c.apiPrefix = c.authority.Get().PublicKey(user), domainPrefix(cred.RoleDomain)
 	}
@@ -140,11 +174,11 @@ func (t *target) namedServer() string {
 }
 
 // localNodes returns the nodes of a cluster that run on this machine, or an error if there are none.
-func localNodes(cluster string) (local []nodefile.File, urls []string, err error) {
+func localNodes(cluster string) (local []node.Name, urls []string, err error) {
 	all, err := nodefile.List()
 	for _, f := range all {
 		if f.Cluster == cluster {
-			local, urls = append(local, f), append(urls, f.URL)
+			local, urls = append(local, f.Node), append(urls, f.URL)
 		}
 	}
 	if len(local) > 0 {
@@ -159,20 +193,20 @@ func localNodes(cluster string) (local []nodefile.File, urls []string, err error
 }
 
 // dialServers connects with the given login. Without one it tries the cookie, and then no login.
-func (t *target) dialServers(ctx context.Context, c *client, a cred.Access, user cred.User, warn io.Writer) error {
+func (c *client) dialServers(ctx context.Context, a cred.Access, user cred.User) error {
 	a, err := a.Checked()
 	if err != nil {
-		return t.dialError(err)
+		return c.dialError(err)
 	}
 	o := bus.Options{Name: clientName, OnRefused: c.refused}
 	if a.HasLogin() {
-		return t.dialError(c.use(bus.Dial(ctx, a, o)))
+		return c.dialError(c.use(bus.Dial(ctx, a, o)))
 	}
-	cookie, next, err := t.cookie.authorities(t.cluster)
+	cookie, next, err := c.cookie.authorities(c.cluster)
 	switch {
-	case errors.Is(err, os.ErrNotExist) && t.namedServer() != "":
-		fmt.Fprintln(warn, "regent: warning: no cookie and no --creds: connecting without credentials")
-		return t.dialError(c.use(bus.Dial(ctx, a, o)))
+	case errors.Is(err, os.ErrNotExist) && c.namedServer() != "":
+		c.warn("no cookie and no --creds: connecting without credentials", "")
+		return c.dialError(c.use(bus.Dial(ctx, a, o)))
 	case err != nil:
 		return err
 	case next != nil: // during a rotation the servers may have either cookie
@@ -184,12 +218,12 @@ func (t *target) dialServers(ctx context.Context, c *client, a cred.Access, user
 		c.authority = tried.Cookie()
 	case errors.Is(err, bus.ErrRefused):
 		if conn, err = bus.Dial(ctx, a, o); err == nil {
-			fmt.Fprintln(warn, "regent: warning: the server gets no credentials: it does not ask for the cookie's key")
+			c.warn("the server gets no credentials: it does not ask for the cookie's key", "")
 		}
 	default:
-		c.keyed = true
+		c.usesCookieKey = true
 	}
-	return t.dialError(c.use(conn, err))
+	return c.dialError(c.use(conn, err))
 }
 
 func (c *client) use(conn *bus.Conn, err error) error {
@@ -200,7 +234,7 @@ func (c *client) use(conn *bus.Conn, err error) error {
 }
 
 // dialWithCookie finds out whether the servers are the voters' or external, and which cookie they
-// accept. next may be nil. It also returns the last login that it has tried.
+// accept. The next cookie may be nil. The second result is the login of the last attempt.
 func dialWithCookie(ctx context.Context, a cred.Access, user cred.User, cookie, next *cred.Authority, o bus.Options) (*bus.Conn, cred.Access, error) {
 	a.Embedded = a.CA == "" && a.Cert == "" // the voters' servers need no TLS files
 	for {
@@ -235,42 +269,23 @@ func (t *target) dialError(err error) error {
 
 // dialContext connects with the library of the nats CLI, which also knows proxies. Flags override
 // the context.
-func (t *target) dialContext(c *client) error {
-	settings, path, badContext := loadContext(t.context)
-	opts, badFlags := t.login.Options(clientName)
+func (c *client) dialContext() error {
+	settings, path, badContext := loadContext(c.context)
+	opts, badFlags := c.login.Options(clientName)
 	if err := cmp.Or(badContext, badFlags); err != nil {
-		return usage("--context "+t.context, "%w", err)
+		return usage("--context "+c.context, "%w", err)
 	}
 	gaveUp := func(nc *nats.Conn) { c.refused(fmt.Errorf("%w: %w", bus.ErrRefused, nc.LastError()), time.Time{}) }
 	quiet := func(*nats.Conn, *nats.Subscription, error) {}
 	nc, _, err := natscontext.Connect(path, append(opts, nats.Timeout(reachMax), nats.ClosedHandler(gaveUp), nats.ErrorHandler(quiet))...)
 	switch _, network := errors.AsType[net.Error](err); {
 	case bus.Refuses(err):
-		return t.refusedError(err)
+		return c.refusedError(err)
 	case network, errors.Is(err, nats.ErrNoServers), errors.Is(err, nats.ErrTimeout):
-		return &ExitError{Code: exitNoCluster, What: "connect", Err: err, Hint: "check the URL of nats context " + t.context}
+		return &ExitError{Code: exitNoCluster, What: "connect", Err: err, Hint: "check the URL of nats context " + c.context}
 	case err != nil:
-		return usage("--context "+t.context, "%w", err)
+		return usage("--context "+c.context, "%w", err)
 	}
-	c.nc, c.close, c.apiPrefix = nc, nc.Close, withContext(t.login, settings).JetStream
+	c.nc, c.close, c.apiPrefix = nc, nc.Close, withContext(c.login, settings).JetStream
 	return nil
-}
-
-// localNode returns the node on this machine. It is the default for commands without --on.
-func (c *client) localNode(what string) (node.Name, error) {
-	switch len(c.local) {
-	case 1:
-		return c.local[0].Node, nil
-	case 0:
-		e := usage(what, "no node of cluster %q runs on this machine as this user", c.cluster)
-		e.Hint = "choose a node with --on NODE"
-		return "", e
-	}
-	var names []string
-	for _, f := range c.local {
-		names = append(names, string(f.Node))
-	}
-	e := usage(what, "several nodes run on this machine: %s", strings.Join(names, ", "))
-	e.Hint = "choose a node with --on NODE"
-	return "", e
 }

@@ -15,11 +15,13 @@ import (
 	"github.com/regent/regent/policy/status"
 )
 
-// readApp returns a PreRunE that puts the first argument into a request, and checks it and --type.
+// readApp returns a PreRunE that puts the argument APP into a request. It also checks --type.
 func readApp(r *service.Request) func(*cobra.Command, []string) error {
 	return func(cmd *cobra.Command, args []string) (err error) {
-		r.App, err = parseAppArg(cmd, args[0])
-		return cmp.Or(err, checkFlag("--type", r.Type, policy.ParseRestartType))
+		if r.App, err = policy.ParseApp(args[0]); err != nil {
+			return usage(title(cmd), "%w", err)
+		}
+		return checkFlag("--type", r.Type, policy.ParseRestartType)
 	}
 }
 
@@ -27,6 +29,7 @@ const typeHelp = "what happens when the app ends; `TYPE` is permanent, transient
 
 func newStart() *cobra.Command {
 	var f requestFlags
+	var all bool
 	r := service.Request{Verb: service.VerbStart}
 	cmd := &cobra.Command{
 		Use:   "start APP [--on NODE | --all]",
@@ -43,44 +46,70 @@ If an earlier node in the list is up, the command waits until you start the app 
   temporary  the node keeps running`,
 		Example: `  regent start myapp --all
   regent start myapp --on node2@lxw --type permanent --timeout 1m`,
-		Args:    arguments(false, "APP"),
+		Args:    arguments("APP"),
 		PreRunE: readApp(&r),
-		RunE: func(cmd *cobra.Command, _ []string) error {
-			done := fmt.Sprintf("%s started at", r.App)
-			if !f.all {
-				return f.one(cmd, done, r)
+		RunE: func(*cobra.Command, []string) error {
+			if all {
+				return f.run(forRequests, func(ctx context.Context, c *client) error { return c.startAll(ctx, r) })
 			}
-			return f.run(cmd, func(ctx context.Context, c *client) error {
-				doc, a, err := c.appStatus(ctx, r.App)
-				if err != nil {
-					return err
-				}
-				nodes := nodesToStart(doc, a)
-				if len(nodes) == 0 {
-					return failed("start "+string(r.App), errors.New("no node of the app's list is up. To see the list, run: regent status"))
-				}
-				return c.askAll(ctx, cmd.OutOrStdout(), done, r, nodes...)
-			})
+			return f.send(r, fmt.Sprintf("%s started at", r.App))
 		},
 	}
 	cmd.Flags().StringVar((*string)(&r.Type), "type", "", typeHelp)
-	f.bind(cmd, "start the app on all nodes of its list that are up")
+	cmd.Flags().BoolVar(&all, "all", false, "start the app on all nodes of its list that are up")
+	atMostOne(cmd, "on", "all")
+	f.bind(cmd)
 	return cmd
 }
 
-// nodesToStart returns the app's listed nodes that are up, or all visible nodes for a local app.
-func nodesToStart(doc *status.Document, a *status.App) (names []node.Name) {
+// nodesToStart returns the nodes of an app's list that are up. A local app has no list, and starts on
+// all nodes that are not hidden.
+func nodesToStart(doc *status.Document, a *status.App) (nodes []node.Name) {
 	listed := slices.Concat(a.Nodes...)
 	for _, n := range doc.Nodes {
 		if n.State == status.NodeUp && (slices.Contains(listed, n.Name) || a.Local() && !n.Hidden) {
-			names = append(names, n.Name)
+			nodes = append(nodes, n.Name)
 		}
 	}
-	return names
+	return nodes
+}
+
+func (c *client) startAll(ctx context.Context, r service.Request) error {
+	doc, a, err := c.appStatus(ctx, r.App)
+	if err != nil {
+		return err
+	}
+	nodes := nodesToStart(doc, a)
+	if len(nodes) == 0 {
+		return failure("start "+string(r.App), "no node of the app's list is up. To see the list, run: regent status")
+	}
+	started, err := c.askAll(ctx, nodes, r)
+	owner := c.ownerOf(ctx, r.App, started)
+	for _, n := range started {
+		line := fmt.Sprintf("%s started at %s", r.App, n)
+		if owner != "" && n != owner {
+			line += fmt.Sprintf(" as a standby; the app runs only on %s", owner)
+		}
+		err = cmp.Or(err, printf(c.command, "%s\n", line))
+	}
+	return err
+}
+
+// ownerOf asks one of the nodes where a distributed app runs. It returns "" if it can't find out.
+func (c *client) ownerOf(ctx context.Context, app policy.App, nodes []node.Name) node.Name {
+	if doc, _ := c.firstStatus(ctx, nodes, service.AskMax); doc != nil {
+		for _, a := range doc.Apps {
+			if a.Name == app && a.State == status.AppRunning && !a.Local() {
+				return a.Node
+			}
+		}
+	}
+	return ""
 }
 
 func newStop() *cobra.Command {
 	var f requestFlags
+	var all bool
 	r := service.Request{Verb: service.VerbStop}
 	cmd := &cobra.Command{
 		Use:   "stop APP [--on NODE | --all]",
@@ -94,31 +123,18 @@ Without --all, the command acts on one node only, like application:stop in Erlan
 The app runs again after "regent start", or when a node boots with --start.`,
 		Example: `  regent stop myapp --all
   regent stop myapp --on node2@lxw`,
-		Args:    arguments(false, "APP"),
+		Args:    arguments("APP"),
 		PreRunE: readApp(&r),
-		RunE: func(cmd *cobra.Command, _ []string) error {
-			done := fmt.Sprintf("%s stopped at", r.App)
-			if !f.all {
-				return f.one(cmd, done, r)
+		RunE: func(*cobra.Command, []string) error {
+			if all {
+				return f.run(forRequests, func(ctx context.Context, c *client) error { return c.stopAll(ctx, r) })
 			}
-			return f.run(cmd, func(ctx context.Context, c *client) error {
-				doc, a, err := c.appStatus(ctx, r.App)
-				if err != nil {
-					return err
-				}
-				owners, standbys := nodesToStop(doc, a)
-				if len(owners)+len(standbys) == 0 {
-					return failed("stop "+string(r.App), errors.New("the app is not started on any node"))
-				}
-				r.All = !a.Local()
-				if err := c.askAll(ctx, cmd.OutOrStdout(), done, r, owners...); err != nil {
-					return err
-				}
-				return c.askAll(ctx, cmd.OutOrStdout(), done, r, standbys...) // so that they don't take over later
-			})
+			return f.send(r, fmt.Sprintf("%s stopped at", r.App))
 		},
 	}
-	f.bind(cmd, "stop the app on every node")
+	cmd.Flags().BoolVar(&all, "all", false, "stop the app on every node")
+	atMostOne(cmd, "on", "all")
+	f.bind(cmd)
 	return cmd
 }
 
@@ -135,6 +151,29 @@ func nodesToStop(doc *status.Document, a *status.App) (owners, standbys []node.N
 	return owners, standbys
 }
 
+// stopAll stops an app where it runs. Then it tells the standbys, so that they don't take over later.
+func (c *client) stopAll(ctx context.Context, r service.Request) error {
+	doc, a, err := c.appStatus(ctx, r.App)
+	if err != nil {
+		return err
+	}
+	owners, standbys := nodesToStop(doc, a)
+	if len(owners)+len(standbys) == 0 {
+		return failure("stop "+string(r.App), "the app is not started on any node")
+	}
+	r.All = !a.Local()
+	for _, nodes := range [][]node.Name{owners, standbys} {
+		stopped, err := c.askAll(ctx, nodes, r)
+		for _, n := range stopped {
+			err = cmp.Or(err, printf(c.command, "%s stopped at %s\n", r.App, n))
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
 func newTakeover() *cobra.Command {
 	var f requestFlags
 	r := service.Request{Verb: service.VerbTakeover}
@@ -147,7 +186,7 @@ The app stays there until you move it again or the node goes down. The app also 
 it is started again on an earlier node of its list, for example when that node restarts.`,
 		Example: `  regent takeover myapp --to node3@lxw
   regent takeover myapp --to node3@lxw --type permanent --timeout 30s`,
-		Args:    arguments(false, "APP"),
+		Args:    arguments("APP"),
 		PreRunE: readApp(&r),
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			if f.node == "" {
@@ -156,7 +195,7 @@ it is started again on an earlier node of its list, for example when that node r
 			if err := checkFlag("--to", f.node, node.Parse); err != nil {
 				return err
 			}
-			return f.one(cmd, fmt.Sprintf("%s taken over by", r.App), r)
+			return f.send(r, fmt.Sprintf("%s taken over by", r.App))
 		},
 	}
 	cmd.Flags().StringVar((*string)(&f.node), "to", "", "move the app to `NODE`")
@@ -181,7 +220,7 @@ The setting lasts until the node restarts. To keep it, add --persist.`,
 		Example: `  regent permit myapp false --on node1@lxw
   regent permit myapp true --on node1@lxw
   regent permit myapp false --on node3@lxw --persist`,
-		Args:    arguments(false, "APP", "true or false"),
+		Args:    arguments("APP", "true or false"),
 		PreRunE: readApp(&r),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			done, ok := map[string]string{"true": "%s permitted at", "false": "%s not permitted at"}[args[1]]
@@ -192,7 +231,7 @@ The setting lasts until the node restarts. To keep it, add --persist.`,
 				done = "kept: " + done
 			}
 			r.Permitted = new(args[1] == "true")
-			err := f.one(cmd, fmt.Sprintf(done, r.App), r)
+			err := f.send(r, fmt.Sprintf(done, r.App))
 			unfinished := errors.Is(err, context.Canceled) || errors.Is(err, errTimeout) || errors.Is(err, service.ErrNoQuorum)
 			if e, ok := errors.AsType[*ExitError](err); ok && r.Persist && unfinished {
 				e.Hint = "the permission may last only until the node restarts. Run this command again when there is a quorum"
@@ -201,6 +240,6 @@ The setting lasts until the node restarts. To keep it, add --persist.`,
 		},
 	}
 	cmd.Flags().BoolVar(&r.Persist, "persist", false, "keep this setting when the node restarts")
-	f.bind(cmd, "")
+	f.bind(cmd)
 	return cmd
 }

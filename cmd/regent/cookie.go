@@ -3,8 +3,6 @@ package main
 import (
 	"cmp"
 	"errors"
-	"fmt"
-	"io"
 	"io/fs"
 	"os"
 
@@ -27,46 +25,41 @@ certificates from it.`,
 }
 
 func newCookieInit() *cobra.Command {
-	var s CookieSource
+	var s cookieSource
 	cmd := &cobra.Command{
 		Use:   "init",
 		Short: "Make the cookie file, with 256 random bits and mode 0400",
 		Example: `  regent cookie init
   regent cookie init --cookie-file /etc/regent/cookie`,
-		Args: arguments(false),
-		RunE: func(cmd *cobra.Command, _ []string) error {
-			return failed("cookie init", initCookie(cmd.OutOrStdout(), s))
-		},
+		Args: arguments(),
+		RunE: func(cmd *cobra.Command, _ []string) error { return initCookie(cmd, s) },
 	}
 	cookieFileFlag(cmd.Flags(), &s.File)
 	return cmd
 }
 
-func initCookie(out io.Writer, s CookieSource) error {
+func initCookie(cmd *cobra.Command, s cookieSource) error {
 	path, err := s.path()
-	switch _, missing := os.Lstat(path); {
+	switch _, statErr := os.Lstat(path); {
 	case err != nil:
 		return err
 	case path == "":
 		return usage("cookie init", "REGENT_COOKIE holds the cookie, so no file is used; unset it or name one with --cookie-file")
-	case missing == nil:
-		return &ExitError{
-			Code: exitFailed, What: "cookie init", Err: fmt.Errorf("%s exists already", path),
-			Hint: "does a cluster use this cookie? Then keep it. To replace it, first run: regent cookie init --cookie-file " + path + ".next; then run: regent cookie rotate",
-		}
-	case !errors.Is(missing, fs.ErrNotExist):
-		return missing
+	case statErr == nil:
+		hint := "does a cluster use this cookie? Then keep it. To replace it, first run: regent cookie init --cookie-file " + path + ".next; then run: regent cookie rotate"
+		return failure("cookie init", "%s exists already", path).withHint(hint)
+	case !errors.Is(statErr, fs.ErrNotExist):
+		return statErr
 	}
 	if _, err = s.Load(); err == nil {
-		_, err = fmt.Fprintf(out, "made %s; copy it to the other machines of the cluster, and keep mode 0400\n", path)
+		err = printf(cmd, "made %s; copy it to the other machines of the cluster, and keep mode 0400\n", path)
 	}
 	return err
 }
 
 func newCookieShow() *cobra.Command {
-	var s CookieSource
+	var s cookieSource
 	var cluster string
-	var asJSON bool
 	cmd := &cobra.Command{
 		Use:   "show",
 		Short: "Print the cookie's fingerprint, which is no secret",
@@ -74,24 +67,24 @@ func newCookieShow() *cobra.Command {
 same cookie. With another --cluster, the same cookie has another fingerprint.`,
 		Example: `  regent cookie show
   regent cookie show --json`,
-		Args: arguments(false),
+		Args: arguments(),
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			s.Insecure = true // a weak cookie may be shown too
 			path, noPath := s.path()
 			c, err := s.LoadExisting()
 			if err != nil {
-				return failed("cookie show", cmp.Or(noPath, err))
+				return cmp.Or(noPath, err)
 			}
 			doc := struct {
 				Schema      int    `json:"schema"`
 				Fingerprint string `json:"fingerprint"`
 				File        string `json:"file"` // "" if the cookie is in $REGENT_COOKIE
 			}{1, c.Fingerprint(cluster), path}
-			return printAs(cmd.OutOrStdout(), asJSON, doc, doc.Fingerprint+"\n")
+			return printResult(cmd, doc, doc.Fingerprint+"\n")
 		},
 	}
 	cookieFileFlag(cmd.Flags(), &s.File)
 	cmd.Flags().StringVar(&cluster, "cluster", defaultCluster, "`NAME` of the cluster")
-	cmd.Flags().BoolVar(&asJSON, "json", false, "print JSON")
+	addJSONFlag(cmd)
 	return cmd
 }

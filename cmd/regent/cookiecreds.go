@@ -4,8 +4,6 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"fmt"
-	"io"
 	"net"
 	"net/url"
 	"slices"
@@ -29,13 +27,14 @@ type credsCommand struct {
 	dir, newContext string
 	stanza          bool
 	system, backup  bool
-	app             string
-	role, name      string
+	app             policy.App
+	role            access.Role
+	name            string
 	expires         days
 }
 
 func newCookieCreds() *cobra.Command {
-	f := credsCommand{expires: days(90 * 24 * time.Hour)}
+	f := credsCommand{expires: days(90 * day)}
 	cmd := &cobra.Command{
 		Use:   "creds (--dir DIR | --context NAME | --stanza)",
 		Short: "Make a login for somebody without the cookie, or for other NATS clients",
@@ -63,18 +62,19 @@ with --role also login. For a role, the command prints a line that you must add 
   regent cookie creds --context myapp --app myapp && nats --context myapp stream ls
   regent cookie creds --dir ./creds --server tls://node1.example:4222
   regent cookie creds --stanza --cluster prod`,
-		Args: arguments(false),
-		RunE: func(cmd *cobra.Command, _ []string) error { return failed("cookie creds", f.run(cmd)) },
+		Args: arguments(),
+		RunE: func(cmd *cobra.Command, _ []string) error { return f.execute(cmd) },
 	}
+	f.command = cmd
 	fs := cmd.Flags()
 	fs.SortFlags = false
 	fs.StringVar(&f.dir, "dir", "", "write the files into `DIR` (default with --role: the name)")
 	fs.StringVar(&f.newContext, "context", "", "write a nats CLI context `NAME`, below $XDG_CONFIG_HOME/nats")
 	fs.BoolVar(&f.stanza, "stanza", false, "print what an external server's configuration needs")
 	fs.BoolVar(&f.system, "system", false, "make a login for the system account, which sees servers and connections")
-	fs.StringVar(&f.app, "app", "", "make a login for the account of `APP`")
+	fs.StringVar((*string)(&f.app), "app", "", "make a login for the account of `APP`")
 	fs.BoolVar(&f.backup, "backup", false, "with --app: may also back up and restore streams; keep these files as secret as the cookie")
-	fs.StringVar(&f.role, "role", "", "make a login with this `ROLE`: viewer, operator or admin")
+	fs.StringVar((*string)(&f.role), "role", "", "make a login with this `ROLE`: viewer, operator or admin")
 	fs.StringVar(&f.name, "name", "", "with --role: `NAME` of the person or program")
 	fs.Var(&f.expires, "expires", "with --role: the login ends after `DUR`; 0: never")
 	fs.StringVar(&f.server, "server", "", "NATS `URL` (default $NATS_URL, else the nodes on this machine)")
@@ -92,8 +92,6 @@ with --role also login. For a role, the command prints a line that you must add 
 
 func (f *credsCommand) checkFlags(cmd *cobra.Command) error {
 	_, badCluster := bus.ParseCluster(f.cluster)
-	_, badApp := policy.ParseApp(f.app)
-	_, badRole := access.ParseRole(f.role)
 	switch badName := access.CheckName(f.name); {
 	case !f.stanza && cmp.Or(f.dir, f.newContext, f.name) == "":
 		return usage("--name", "say who gets the login, for example --name alice")
@@ -105,31 +103,27 @@ func (f *credsCommand) checkFlags(cmd *cobra.Command) error {
 		return usage("--backup", "name the app with --app")
 	case badCluster != nil:
 		return usage("--cluster", "%w", badCluster)
-	case f.app != "" && badApp != nil:
-		return usage("--app", "%w", badApp)
-	case f.role != "" && badRole != nil:
-		return usage("--role", "%w", badRole)
 	case f.name != "" && badName != nil:
 		return usage("--name", "%q: %w", f.name, badName)
 	}
-	return nil
+	return cmp.Or(checkFlag("--app", f.app, policy.ParseApp), checkFlag("--role", f.role, access.ParseRole))
 }
 
-func (f *credsCommand) run(cmd *cobra.Command) error {
+func (f *credsCommand) execute(cmd *cobra.Command) error {
 	if err := f.checkFlags(cmd); err != nil {
 		return err
 	}
 	if !f.stanza {
-		return f.write(cmd.Context(), cmd.OutOrStdout(), cmd.ErrOrStderr())
+		return f.write(cmd.Context())
 	}
 	a, _, err := f.cookie.authorities(f.cluster)
 	if a != nil { // a broken next cookie does not matter here
-		_, err = io.WriteString(cmd.OutOrStdout(), a.Stanza(domainPrefix(f.domain), f.system))
+		err = printf(cmd, "%s", a.Stanza(domainPrefix(f.domain), f.system))
 	}
 	return err
 }
 
-func (f *credsCommand) write(ctx context.Context, out, warn io.Writer) (err error) {
+func (f *credsCommand) write(ctx context.Context) (err error) {
 	contextFile, dir := "", cmp.Or(f.dir, f.name)
 	if f.newContext != "" {
 		if contextFile, dir, err = newContext(f.newContext); err != nil {
@@ -139,7 +133,7 @@ func (f *credsCommand) write(ctx context.Context, out, warn io.Writer) (err erro
 	if err := cred.CheckDir(dir, f.name); err != nil { // check first: later the cluster already has the new login
 		return err
 	}
-	servers, err := f.findServers(ctx, warn)
+	servers, err := f.findServers(ctx)
 	if err != nil {
 		return err
 	}
@@ -147,7 +141,7 @@ func (f *credsCommand) write(ctx context.Context, out, warn io.Writer) (err erro
 		return usage("--app", "the accounts of %s are not made by regent: use the credentials that you made for the app", servers.Server)
 	}
 	f.server = servers.Server
-	login, err := f.newLogin(ctx, servers.Cookie().Get(), warn)
+	login, err := f.newLogin(servers.Cookie().Get())
 	if err != nil {
 		return err
 	}
@@ -159,10 +153,10 @@ func (f *credsCommand) write(ctx context.Context, out, warn io.Writer) (err erro
 			return err
 		}
 	}
-	_, err = fmt.Fprintln(out, "wrote", cmp.Or(contextFile, dir))
+	err = printf(f.command, "wrote %s\n", cmp.Or(contextFile, dir))
 	if !servers.Embedded && f.role != "" {
-		_, err = fmt.Fprintf(out, "Put this line into the users of the account %s, in the configuration of each NATS server, and of no other account:\n  %s # %s\nThen run: nats-server --signal reload\n",
-			cred.ExternalAccount(f.cluster, access.Role(f.role)), cred.ExternalUser(f.cluster, login.Key()), f.name)
+		err = printf(f.command, "Put this line into the users of the account %s, in the configuration of each NATS server, and of no other account:\n  %s # %s\nThen run: nats-server --signal reload\n",
+			cred.ExternalAccount(f.cluster, f.role), cred.ExternalUser(f.cluster, login.Key()), f.name)
 	}
 	return err
 }
@@ -174,17 +168,17 @@ func (f *credsCommand) user() cred.User {
 	return cred.Cluster
 }
 
-func (f *credsCommand) newLogin(ctx context.Context, a *cred.Authority, warn io.Writer) (*cred.Login, error) {
+func (f *credsCommand) newLogin(a *cred.Authority) (*cred.Login, error) {
 	switch {
 	case f.backup:
-		return a.NewLogin(cred.Grant{Name: cred.AllRights, App: f.app})
+		return a.NewLogin(cred.Grant{Name: cred.AllRights, App: string(f.app)})
 	case f.app != "":
-		return a.NewLogin(cred.Grant{Name: "regent", App: f.app})
+		return a.NewLogin(cred.Grant{Name: "regent", App: string(f.app)})
 	case f.role == "":
 		return a.LoginOf(f.user())
 	}
 	now := time.Now().UTC()
-	entry := access.Login{Name: f.name, Role: access.Role(f.role), Issued: now.Truncate(time.Second), Cookie: a.Fingerprint()}
+	entry := access.Login{Name: f.name, Role: f.role, Issued: now.Truncate(time.Second), Cookie: a.Fingerprint()}
 	if f.expires > 0 {
 		entry.Expires = now.Add(time.Duration(f.expires)).Truncate(time.Second)
 	}
@@ -193,8 +187,11 @@ func (f *credsCommand) newLogin(ctx context.Context, a *cred.Authority, warn io.
 		return nil, err
 	}
 	entry.Key = login.Key()
-	_, _, err = f.loginRequest(ctx, service.Request{Verb: service.VerbLogin, Add: &entry}, warn) // only logins that the cluster knows can be revoked
-	return login, err
+	// The cluster can revoke only the logins that are in its list.
+	return login, f.run(forRequests, func(ctx context.Context, c *client) error {
+		_, _, err := c.askLogins(ctx, service.Request{Add: &entry})
+		return err
+	})
 }
 
 // saveContext writes a context of the nats CLI that names the files in dir.
@@ -209,29 +206,29 @@ func (f *credsCommand) saveContext(path, dir string) error {
 	case f.system:
 		s.Description += ", system account"
 	case f.app != "":
-		s.Description += ", app " + f.app
+		s.Description += ", app " + string(f.app)
 	case f.role != "":
-		s.Description += ", " + f.role + " " + f.name
+		s.Description += ", " + string(f.role) + " " + f.name
 		s.JSDomain = cred.RoleDomain
 	}
 	return writeContext(path, s)
 }
 
 // findServers returns the servers for the new login, with the cookie that they accept.
-func (f *credsCommand) findServers(ctx context.Context, warn io.Writer) (cred.Access, error) {
+func (f *credsCommand) findServers(ctx context.Context) (cred.Access, error) {
 	if named := f.files.At(f.namedServer()).URLs(); len(named) > 0 {
 		checked, err := f.files.At(named...).Checked() // removes passwords: somebody else gets these URLs
 		if err != nil {
 			return cred.Access{}, f.dialError(err)
 		}
-		a, _, err := f.tryCookie(ctx, checked.URLs(), warn)
+		a, _, err := f.tryCookie(ctx, checked.URLs())
 		return a, err
 	}
 	_, urls, err := localNodes(f.cluster)
 	if err != nil {
 		return cred.Access{}, err
 	}
-	a, voters, err := f.tryCookie(ctx, urls, warn)
+	a, voters, err := f.tryCookie(ctx, urls)
 	if len(voters) > 0 {
 		urls = voters
 	}
@@ -251,7 +248,7 @@ func isLoopback(addr string) bool {
 const tryCookieMax = 3 * time.Second
 
 // tryCookie logs in with the cookie. If a voter answers, it also returns the URLs of all voters.
-func (f *credsCommand) tryCookie(ctx context.Context, urls []string, warn io.Writer) (a cred.Access, voters []string, err error) {
+func (f *credsCommand) tryCookie(ctx context.Context, urls []string) (a cred.Access, voters []string, err error) {
 	cookie, next, err := f.cookie.authorities(f.cluster)
 	if err != nil {
 		return a, nil, err
@@ -261,7 +258,7 @@ func (f *credsCommand) tryCookie(ctx context.Context, urls []string, warn io.Wri
 	conn, a, err := dialWithCookie(dial, f.files.At(urls...), f.user(), cookie, next, bus.Options{Name: clientName})
 	switch {
 	case errors.Is(err, bus.ErrUnreachable):
-		fmt.Fprintf(warn, "regent: warning: no server answers at %s: could not test the credentials\n", strings.Join(urls, ", "))
+		warnf(f.command, "no server answers at %s: could not test the credentials", strings.Join(urls, ", "))
 		return a, nil, nil
 	case errors.Is(err, bus.ErrRefused) && !a.Embedded && !cred.ForeignCertificate(err):
 		hint := "tell the server the cookie's key: regent cookie creds --stanza"
@@ -274,7 +271,7 @@ func (f *credsCommand) tryCookie(ctx context.Context, urls []string, warn io.Wri
 	}
 	defer conn.Close()
 	if a.Embedded && len(urls) > 1 { // ask one server only: urls may include another cluster with the same name
-		_, voters, err = f.tryCookie(ctx, []string{conn.NATS().ConnectedUrl()}, warn)
+		_, voters, err = f.tryCookie(ctx, []string{conn.NATS().ConnectedUrl()})
 	} else if a.Embedded {
 		voters = conn.NATS().Servers()
 	}

@@ -2,8 +2,6 @@ package main
 
 import (
 	"context"
-	"fmt"
-	"io"
 	"strings"
 	"time"
 
@@ -14,37 +12,16 @@ import (
 	"github.com/regent/regent/policy/status"
 )
 
-// loginRequest reads or changes the list of logins at one node. After a revocation it makes all other
-// nodes read the list.
-func (t *target) loginRequest(ctx context.Context, r service.Request, warn io.Writer) (all access.Logins, external bool, err error) {
-	c, err := t.open(ctx, warn)
-	if err != nil {
-		return nil, false, err
-	}
-	defer c.close()
+// askLogins reads or changes the list of logins at one node. It returns the list and the status.
+func (c *client) askLogins(ctx context.Context, r service.Request) (access.Logins, *status.Document, error) {
 	doc, err := c.status(ctx)
 	if err != nil {
-		return nil, false, err
+		return nil, nil, err
 	}
-	external = doc.Quorum.Mode == status.External
+	r.Verb = service.VerbLogin
 	var reply service.LoginReply
-	if err := c.ask(ctx, doc.Node, r, &reply); err != nil {
-		return nil, external, err
-	}
-	if r.Revoke == "" {
-		return reply.Logins, external, nil
-	}
-	for _, n := range doc.Nodes {
-		if n.Name == doc.Node || n.State == status.NodeLeft {
-			continue
-		}
-		if n.State == status.NodeDown {
-			fmt.Fprintf(warn, "regent: warning: %s is down. It will refuse the revoked logins when it is back\n", n.Name)
-		} else if err := c.ask(ctx, n.Name, service.Request{Verb: service.VerbLogin}, nil); err != nil {
-			fmt.Fprintf(warn, "regent: warning: could not tell %s: %v. It tries to read the list of logins at least once a minute\n", n.Name, err)
-		}
-	}
-	return reply.Logins, external, nil
+	err = c.ask(ctx, doc.Node, r, &reply)
+	return reply.Logins, doc, err
 }
 
 func newCookieRevoke() *cobra.Command {
@@ -59,71 +36,85 @@ On an external NATS the nodes refuse all requests of these logins at once. The c
 which keys to remove from the configuration of the servers. Until then these logins can still
 read the cluster's history, and those of admins also the records.`,
 		Example: `  regent cookie revoke alice`,
-		Args:    arguments(false, "NAME"),
-		RunE: func(cmd *cobra.Command, args []string) error {
-			all, external, err := t.loginRequest(cmd.Context(), service.Request{Verb: service.VerbLogin, Revoke: args[0]}, cmd.ErrOrStderr())
-			if err != nil {
-				return failed("cookie revoke", err)
-			}
-			var keys []string
-			for _, l := range all {
-				if strings.EqualFold(l.Name, args[0]) {
-					keys = append(keys, l.Key)
-				}
-			}
-			said := fmt.Sprintf("all logins of %s are revoked\n", args[0])
-			if external {
-				said += "Remove these keys from the configuration of each NATS server. Then run: nats-server --signal reload\n  " + strings.Join(keys, "\n  ") + "\n"
-			}
-			_, err = io.WriteString(cmd.OutOrStdout(), said)
-			return failed("cookie revoke", err)
+		Args:    arguments("NAME"),
+		RunE: func(_ *cobra.Command, args []string) error {
+			return t.run(forRequests, func(ctx context.Context, c *client) error { return c.revoke(ctx, args[0]) })
 		},
 	}
 	t.bind(cmd)
 	return cmd
+}
+
+// revoke changes the list of logins at one node, and then makes all other nodes read the list.
+func (c *client) revoke(ctx context.Context, name string) error {
+	all, doc, err := c.askLogins(ctx, service.Request{Revoke: name})
+	if err != nil {
+		return err
+	}
+	for _, n := range doc.Nodes {
+		if n.Name == doc.Node || n.State == status.NodeLeft {
+			continue
+		}
+		if n.State == status.NodeDown {
+			warnf(c.command, "%s is down. It will refuse the revoked logins when it is back", n.Name)
+		} else if err := c.ask(ctx, n.Name, service.Request{Verb: service.VerbLogin}, nil); err != nil {
+			warnf(c.command, "could not tell %s: %v. That node tries to read the list of logins at least once a minute", n.Name, err)
+		}
+	}
+	lines := []string{"all logins of " + name + " are revoked"}
+	if doc.Quorum.Mode == status.External {
+		lines = append(lines, "Remove these keys from the configuration of each NATS server. Then run: nats-server --signal reload")
+		for _, l := range all {
+			if strings.EqualFold(l.Name, name) {
+				lines = append(lines, "  "+l.Key)
+			}
+		}
+	}
+	return printf(c.command, "%s\n", strings.Join(lines, "\n"))
 }
 
 func newCookieLogins() *cobra.Command {
 	var t target
-	var asJSON bool
 	cmd := &cobra.Command{
 		Use:     "logins",
 		Short:   "List who has a login, and with which role",
 		Example: `  regent cookie logins`,
-		Args:    arguments(false),
-		RunE: func(cmd *cobra.Command, _ []string) error {
-			all, external, err := t.loginRequest(cmd.Context(), service.Request{Verb: service.VerbLogin}, cmd.ErrOrStderr())
-			if err != nil {
-				return failed("cookie logins", err)
-			}
-			if asJSON {
-				return printJSON(cmd.OutOrStdout(), struct {
-					Schema int           `json:"schema"`
-					Logins access.Logins `json:"logins"`
-				}{1, append(access.Logins{}, all...)})
-			}
-			a, next, err := t.cookie.authorities(t.cluster)
-			if err != nil {
-				return failed("cookie logins", err)
-			}
-			servers := access.Servers{External: external, Cookies: a.Fingerprints()}
-			if next != nil {
-				servers.Cookies = append(servers.Cookies, next.Fingerprint())
-			}
-			for _, l := range all {
-				if why := servers.Check(l, time.Now()); external && why != nil {
-					fmt.Fprintf(cmd.ErrOrStderr(), "regent: warning: %s: %v. It can read the history (an admin: the records, too) while the NATS servers have its key %s\n", l.Name, why, l.Key)
-				}
-			}
-			return failed("cookie logins", printLogins(cmd.OutOrStdout(), all, servers, time.Now()))
-		},
+		Args:    arguments(),
+		RunE:    func(*cobra.Command, []string) error { return t.run(forRequests, listLogins) },
 	}
+	addJSONFlag(cmd)
 	t.bind(cmd)
-	cmd.Flags().BoolVar(&asJSON, "json", false, "print JSON")
 	return cmd
 }
 
-func printLogins(w io.Writer, all access.Logins, s access.Servers, now time.Time) error {
+func listLogins(ctx context.Context, c *client) error {
+	all, doc, err := c.askLogins(ctx, service.Request{})
+	if err != nil {
+		return err
+	}
+	if wantsJSON(c.command) {
+		return printJSON(c.command.OutOrStdout(), struct {
+			Schema int           `json:"schema"`
+			Logins access.Logins `json:"logins"`
+		}{1, append(access.Logins{}, all...)})
+	}
+	a, next, err := c.cookie.authorities(c.cluster)
+	if err != nil {
+		return err
+	}
+	servers := access.Servers{External: doc.Quorum.Mode == status.External, Cookies: a.Fingerprints()}
+	if next != nil {
+		servers.Cookies = append(servers.Cookies, next.Fingerprint())
+	}
+	for _, l := range all {
+		if why := servers.Check(l, time.Now()); servers.External && why != nil {
+			warnf(c.command, "%s: %v. It can read the history (an admin: the records, too) while the NATS servers have its key %s", l.Name, why, l.Key)
+		}
+	}
+	return printf(c.command, "%s", loginTable(all, servers, time.Now()))
+}
+
+func loginTable(all access.Logins, s access.Servers, now time.Time) string {
 	states := map[error]string{nil: "valid", access.ErrRevoked: "revoked", access.ErrExpired: "expired", access.ErrEnded: "ended"}
 	var rows [][]string
 	for _, l := range all {
@@ -133,6 +124,5 @@ func printLogins(w io.Writer, all access.Logins, s access.Servers, now time.Time
 		}
 		rows = append(rows, []string{l.Name, string(l.Role), states[s.Check(l, now)], l.Issued.UTC().Format("2006-01-02 15:04"), expires})
 	}
-	_, err := io.WriteString(w, table("NAME ROLE STATE ISSUED EXPIRES", rows))
-	return failed("print", err)
+	return table("NAME ROLE STATE ISSUED EXPIRES", rows)
 }

@@ -1,7 +1,6 @@
 package main
 
 import (
-	"bytes"
 	"strings"
 	"testing"
 	"time"
@@ -13,12 +12,9 @@ import (
 func TestNewCookieEndsLoginsExceptOnExternalNATS(t *testing.T) {
 	all := access.Logins{{Name: "alice", Key: "A", Cookie: "old"}, {Name: "bob", Key: "B", Cookie: "now"}, {Name: "carol", Key: "C", Cookie: "old", Revoked: true}}
 	for external, want := range map[bool]string{false: "ended valid revoked", true: "valid valid revoked"} {
-		var out bytes.Buffer
-		if err := printLogins(&out, all, access.Servers{External: external, Cookies: []string{"now"}}, time.Now()); err != nil {
-			t.Fatal(err)
-		}
+		text := loginTable(all, access.Servers{External: external, Cookies: []string{"now"}}, time.Now())
 		var states []string
-		for line := range strings.Lines(out.String()) {
+		for line := range strings.Lines(text) {
 			states = append(states, strings.Fields(line)[2])
 		}
 		if got := strings.Join(states[1:], " "); got != want {

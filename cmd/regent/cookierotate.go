@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io"
 	"slices"
 	"strings"
 
@@ -20,7 +19,7 @@ import (
 
 // rotation is "cookie rotate".
 type rotation struct {
-	requestFlags
+	target
 	without []string
 
 	file     string // the cookie file on this machine
@@ -49,14 +48,15 @@ reload them; "regent cookie creds --stanza" prints it. Remove the old key at the
 		Example: `  regent cookie init --cookie-file ~/.regent.cookie.next    # and copy it to all machines
   regent cookie rotate
   mv -f ~/.regent.cookie.next ~/.regent.cookie              # on all machines`,
-		Args: arguments(false),
-		RunE: func(cmd *cobra.Command, _ []string) error {
-			ctx, cancel := r.limit(cmd.Context())
-			defer cancel()
-			return failed("cookie rotate", r.run(ctx, cmd.OutOrStdout(), cmd.ErrOrStderr()))
+		Args: arguments(),
+		RunE: func(*cobra.Command, []string) error {
+			if err := r.prepare(); err != nil {
+				return err
+			}
+			return r.run(forFullAccess, r.rotate)
 		},
 	}
-	r.target.bind(cmd)
+	r.bind(cmd)
 	r.bindTimeout(cmd)
 	cmd.Flags().StringArrayVar(&r.without, "without", nil, "skip `NODE`, which is down; repeatable")
 	return cmd
@@ -77,24 +77,18 @@ func (r *rotation) prepare() (err error) {
 	case r.file == "":
 		return usage("cookie rotate", "REGENT_COOKIE holds the cookie, so no file has the next one; name the cookie file with --cookie-file")
 	case r.new == nil:
-		e := usage("cookie rotate", "there is no %s", next)
-		e.Hint = "make it with: regent cookie init --cookie-file " + next + "; and copy it to all machines"
-		return e
+		hint := "make it with: regent cookie init --cookie-file " + next + "; and copy it to all machines"
+		return usage("cookie rotate", "there is no %s", next).withHint(hint)
 	case r.old.Fingerprint() == r.new.Fingerprint():
 		return usage("cookie rotate", "%s and %s have the same cookie", r.file, next)
 	}
 	return nil
 }
 
-func (r *rotation) run(ctx context.Context, out, warn io.Writer) (err error) {
-	if err := r.prepare(); err != nil {
-		return err
-	}
-	if r.c, err = r.dial(ctx, cred.Cluster, warn); err != nil {
-		return err
-	}
-	defer r.c.close()
-	r.record(ctx, "", "cookie rotate", warn)
+func (r *rotation) rotate(ctx context.Context, c *client) error {
+	r.c = c
+	out := r.command.OutOrStdout()
+	r.addToHistory(ctx, "", "cookie rotate")
 	for step, name := range []string{"accept", "use", "drop"} {
 		nodes, err := r.nodes(ctx)
 		if err != nil {
@@ -115,8 +109,8 @@ func (r *rotation) run(ctx context.Context, out, warn io.Writer) (err error) {
 	if r.external {
 		who = "a node whose cookie has" // the external servers may still accept other clients with the old cookie
 	}
-	_, err = fmt.Fprintf(out, "%s fingerprint %s is refused now. Run on every machine: mv -f %s %s\n", who, r.old.Fingerprint(), r.file+nextSuffix, r.file)
-	if r.c.keyed {
+	_, err := fmt.Fprintf(out, "%s fingerprint %s is refused now. Run on every machine: mv -f %s %s\n", who, r.old.Fingerprint(), r.file+nextSuffix, r.file)
+	if r.c.usesCookieKey {
 		fmt.Fprintf(out, "Remove its keys from the configuration of each NATS server, then reload them: %s and, for the system account, %s\n",
 			r.old.PublicKey(cred.Cluster), r.old.PublicKey(cred.System))
 	}
@@ -145,10 +139,8 @@ func (r *rotation) nodes(ctx context.Context) ([]node.Name, error) {
 		}
 	}
 	if len(down) > 0 {
-		return nil, &ExitError{
-			Code: exitFailed, What: "cookie rotate", Err: fmt.Errorf("these nodes are down or have never run: %s", joined(down, ", ")),
-			Hint: "start these nodes, or skip them. A skipped node needs the new cookie before it starts. To skip one, add: --without " + string(down[0]),
-		}
+		hint := "start these nodes, or skip them. A skipped node needs the new cookie before it starts. To skip one, add: --without " + string(down[0])
+		return nil, failure("cookie rotate", "these nodes are down or have never run: %s", joined(down, ", ")).withHint(hint)
 	}
 	slices.Sort(up)
 	return slices.Compact(up), nil
@@ -160,7 +152,7 @@ func (r *rotation) stepAll(ctx context.Context, nodes []node.Name, step int) err
 	for _, n := range nodes {
 		errs = append(errs, r.stepNode(ctx, n, step))
 	}
-	err := joinExits(errs)
+	err := joinErrors(errs)
 	if e, ok := errors.AsType[*ExitError](err); ok && e.Hint == "" {
 		e.Hint = "repair the node and run the command again. Until then both cookies are accepted"
 		if errors.Is(err, manager.ErrCookieKey) {

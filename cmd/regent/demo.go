@@ -1,8 +1,6 @@
 package main
 
 import (
-	"os"
-
 	"github.com/spf13/cobra"
 
 	"github.com/regent/regent/cmd/regent/demo"
@@ -22,14 +20,8 @@ It uses free ports and a temporary directory, and does not touch your configurat
 it leaves no process and no file. The exit code is 1 if a step has failed.`,
 		Example: `  regent demo
   regent demo --fast`,
-		Args: arguments(false),
-		RunE: func(cmd *cobra.Command, _ []string) error {
-			self, err := os.Executable()
-			if err != nil {
-				return failed("demo", err)
-			}
-			return failed("demo", demo.Run(cmd.Context(), demo.Options{Executable: self, Fast: fast, Out: cmd.OutOrStdout()}))
-		},
+		Args: arguments(),
+		RunE: func(cmd *cobra.Command, _ []string) error { return demo.Run(cmd.Context(), cmd.OutOrStdout(), fast) },
 	}
 	cmd.Flags().BoolVar(&fast, "fast", false, "use a shorter failover timeout")
 	return cmd
@@ -42,9 +34,9 @@ func newDemoApp() *cobra.Command {
 		Short:   "The app of the demo: it writes its starts and stops into a log",
 		Example: `  regent demo-app myapp.log`,
 		Hidden:  true,
-		Args:    arguments(false, "FILE"),
+		Args:    arguments("FILE"),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			return failed("demo-app", demo.App(cmd.Context(), args[0]))
+			return demo.App(cmd.Context(), args[0])
 		},
 	}
 }

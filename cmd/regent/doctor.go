@@ -5,9 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io"
 	"io/fs"
-	"net"
 	"os"
 	"slices"
 	"strings"
@@ -25,16 +23,12 @@ import (
 // doctorFlags say what to check.
 type doctorFlags struct {
 	target
-	appContext  string
-	config      []string
-	sname, name string
-	hosts       []string
-	data        string
-	json        bool
+	node       nodeFlags // the node that will run on this machine
+	appContext string
 }
 
 func newDoctor() *cobra.Command {
-	var f doctorFlags
+	f := doctorFlags{target: target{quiet: true}} // the checks report the same problems
 	cmd := &cobra.Command{
 		Use:   "doctor [--config FILE --sname NAME]",
 		Short: "Check this machine and the cluster, and say what to do",
@@ -51,33 +45,29 @@ The exit code is 1 if a check has failed, else 0. A warning is not a failure.`,
 		Example: `  regent doctor
   regent doctor --config cluster.yaml --sname node1
   regent doctor --server nats://nats.example:4222 --creds node.creds --json`,
-		Args: arguments(false),
-		RunE: func(cmd *cobra.Command, _ []string) error { return f.run(cmd) },
+		Args: arguments(),
+		RunE: func(cmd *cobra.Command, _ []string) error { return f.checkAll(cmd) },
 	}
+	f.node.bindConfig(cmd.Flags())
+	cmd.Flags().StringVar(&f.appContext, "app-context", "", "nats CLI context `NAME` with the login of an app on an external NATS")
+	addJSONFlag(cmd)
 	f.bind(cmd)
-	fs := cmd.Flags()
-	fs.StringArrayVar(&f.config, "config", nil, "configuration `FILE` of the node; repeatable, later ones win")
-	fs.StringVar(&f.sname, "sname", "", "short `NAME`[@host] of the node")
-	fs.StringVar(&f.name, "name", "", "long `NAME`[@host.domain] of the node")
-	fs.StringArrayVar(&f.hosts, "host", nil, "the address of a host, as `NAME=ADDR`; repeatable")
-	fs.StringVar(&f.data, "data", "", "data `DIR` of the node (default $XDG_STATE_HOME/regent/NODE)")
-	fs.StringVar(&f.appContext, "app-context", "", "nats CLI context `NAME` with the login of an app on an external NATS")
-	fs.BoolVar(&f.json, "json", false, "print JSON")
 	return cmd
 }
 
-func (f *doctorFlags) run(cmd *cobra.Command) error {
-	self, err := f.self()
-	if err != nil {
-		return err
+func (f *doctorFlags) checkAll(cmd *cobra.Command) error {
+	var self node.Name
+	hosts, err := hostList(os.Getenv("REGENT_HOSTS"), f.node.hosts)
+	if err == nil && cmp.Or(f.node.sname, f.node.name) != "" {
+		self, err = f.node.nodeName()
 	}
-	hosts, err := hostList(os.Getenv("REGENT_HOSTS"), f.hosts)
 	if err != nil {
 		return usage("doctor", "%w", err)
 	}
+	f.node.Name = string(self)
 	ctx := cmd.Context()
 	checks := []doctor.Check{f.checkCookie(), doctor.ClockRate(), doctor.Warden()}
-	if self != "" || f.data != "" {
+	if self != "" || f.node.DataDir != "" {
 		checks = append(checks, f.checkDataDir(self))
 	}
 	cluster, external := f.checkCluster(ctx, self)
@@ -89,21 +79,10 @@ func (f *doctorFlags) run(cmd *cobra.Command) error {
 			fmt.Fprintf(&text, "%-8s hint: %s\n", "", oneLine(c.Hint))
 		}
 	}
-	if err := printAs(cmd.OutOrStdout(), f.json, report, text.String()); err != nil || report.OK {
+	if err := printResult(cmd, report, text.String()); err != nil || report.OK {
 		return err
 	}
-	return failed("doctor", errors.New("a check has failed: see above"))
-}
-
-func (f *doctorFlags) self() (node.Name, error) {
-	if f.sname == "" && f.name == "" {
-		return "", nil
-	}
-	n, err := (&nodeFlags{sname: f.sname, name: f.name}).nodeName()
-	if err != nil {
-		return "", usage("doctor", "%w", err)
-	}
-	return n, nil
+	return errors.New("a check has failed: see above")
 }
 
 // failedCheck turns an error into a check. If an *ExitError has its own hint, that one is used.
@@ -131,7 +110,7 @@ func (f *doctorFlags) checkCookie() doctor.Check {
 }
 
 func (f *doctorFlags) checkDataDir(self node.Name) doctor.Check {
-	dir := f.data
+	dir := f.node.DataDir
 	if dir == "" {
 		var err error
 		if dir, err = manager.DefaultDataDir(self); err != nil {
@@ -143,23 +122,19 @@ func (f *doctorFlags) checkDataDir(self node.Name) doctor.Check {
 
 func (f *doctorFlags) checkConfig(ctx context.Context, self node.Name, hosts map[string]string, external bool) []doctor.Check {
 	const name = "configuration"
-	if len(f.config) == 0 {
+	if len(f.node.config) == 0 {
 		return []doctor.Check{{Name: name, Result: doctor.Skipped, Detail: "no --config was given"}}
 	}
-	c, err := loadFiles(ctx, f.config)
-	if err == nil && self != "" {
-		err = c.CheckNode(self, false)
-	}
-	if err != nil {
+	if err := f.node.loadConfig(ctx, hosts); err != nil {
 		return []doctor.Check{failedCheck(name, err, "see: regent config check FILE")}
 	}
-	c.OverrideHosts(hosts)
+	c := f.node.Config
 	checks := doctor.Config(c, self, external)
 	voters, err := c.Voters(self)
 	if external || err != nil {
 		return checks
 	}
-	addresses, err := c.PortMap(self, resolved)
+	addresses, err := c.PortMap(self, manager.ResolveHost)
 	if err != nil {
 		return append(checks, failedCheck("ports", err, "give the addresses of the hosts with --host, REGENT_HOSTS, or the key hosts"))
 	}
@@ -168,22 +143,10 @@ func (f *doctorFlags) checkConfig(ctx context.Context, self node.Name, hosts map
 	return append(checks, doctor.Ports(ctx, addresses, voters, self, here)...)
 }
 
-// resolved returns the address of a host, so that two names of one machine count as one machine.
-func resolved(host string) (string, error) {
-	if net.ParseIP(host) != nil {
-		return host, nil
-	}
-	addrs, err := net.LookupHost(host)
-	if err != nil {
-		return "", err
-	}
-	return slices.Min(addrs), nil
-}
-
 // checkCluster checks the running cluster, and reports whether it seems to use an external NATS.
 func (f *doctorFlags) checkCluster(ctx context.Context, self node.Name) (checks []doctor.Check, external bool) {
 	external = f.server != "" || f.context != ""
-	c, err := f.dial(ctx, cred.Cluster, io.Discard)
+	c, err := f.dial(ctx, forFullAccess)
 	if err != nil {
 		check := failedCheck("cluster", err, "")
 		if e, ok := errors.AsType[*ExitError](err); ok && e.Code == exitNoCluster && !external {
@@ -207,18 +170,18 @@ func (f *doctorFlags) checkCluster(ctx context.Context, self node.Name) (checks 
 	checks = append(checks, store...)
 	if external && f.who.Role == "" {
 		need := cred.Least(f.cluster, c.apiPrefix, c.nc.Opts.InboxPrefix)
-		checks = append(checks, doctor.Permissions(ctx, c.nc, self, c.cluster, need), f.checkAccounts(ctx, c))
+		checks = append(checks, doctor.Permissions(ctx, c.nc, self, c.svc.Cluster, need), f.checkAccounts(ctx, c))
 	}
 	return checks, external
 }
 
 func (f *doctorFlags) checkAccounts(ctx context.Context, nodes *client) doctor.Check {
-	var app client
+	app := client{target: &target{loginFlags: loginFlags{context: f.appContext}}}
 	if f.appContext != "" {
-		if err := (&target{loginFlags: loginFlags{context: f.appContext}}).dialContext(&app); err != nil {
+		if err := app.dialContext(); err != nil {
 			return failedCheck("accounts", fmt.Errorf("the login of the app: %w", err), "")
 		}
 		defer app.close()
 	}
-	return doctor.Accounts(ctx, nodes.nc, app.nc, nodes.cluster)
+	return doctor.Accounts(ctx, nodes.nc, app.nc, nodes.svc.Cluster)
 }

@@ -2,7 +2,6 @@ package main
 
 import (
 	"errors"
-	"fmt"
 	"slices"
 	"strings"
 
@@ -44,7 +43,7 @@ and the emulator's flags, which begin with a plus. These are ignored with a warn
 				return cmd.Help()
 			}
 			for _, w := range line.warnings {
-				fmt.Fprintln(cmd.ErrOrStderr(), "regent: warning:", w)
+				warnf(cmd, "%v", w)
 			}
 			return line.flags.run(cmd)
 		},
@@ -185,9 +184,7 @@ var ignoredWithWarning = map[string]string{
 // addParams reads pairs KEY TERM.
 func (l *erlLine) addParams(name string, values []string) *ExitError {
 	if len(values) == 0 || len(values)%2 != 0 {
-		e := usage("erl", "%s needs pairs of a key and a term", name)
-		e.Hint = "for example -kernel sync_nodes_timeout 5000"
-		return e
+		return usage("erl", "%s needs pairs of a key and a term", name).withHint("for example -kernel sync_nodes_timeout 5000")
 	}
 	for pair := range slices.Chunk(values, 2) {
 		p, err := config.ParseParam(name[1:], pair[0], pair[1])
@@ -213,7 +210,7 @@ func (l *erlLine) addEval(values []string) *ExitError {
 }
 
 func notUnderstood(flag, hint string) *ExitError {
-	return &ExitError{Code: exitUsage, What: "erl", Err: errors.New(flag + " is not understood"), Hint: hint}
+	return usage("erl", "%s is not understood", flag).withHint(hint)
 }
 
 // single stores the only value of a flag.

@@ -84,6 +84,9 @@ type evalReader struct {
 // evalToken matches module:function, an atom, any other character, or the end.
 var evalToken = regexp.MustCompile(`^\s*([a-z]\w*:\w+|[a-z][\w@]*|'[^']*'|.?)`)
 
+// evalAtom matches the tokens that are atoms, with or without quotes.
+var evalAtom = regexp.MustCompile(`^([a-z]|'[^']*')`)
+
 func (r *evalReader) next() string {
 	m := evalToken.FindStringSubmatchIndex(r.expr[r.end:])
 	r.at, r.end = r.end+m[2], r.end+m[3]
@@ -121,7 +124,7 @@ func (r *evalReader) call() (c evalCall, err error) {
 			return c, err
 		}
 		atom := r.next()
-		if plain := atom >= "a" && atom < "{"; !plain && (atom == "'" || !strings.HasPrefix(atom, "'")) {
+		if !evalAtom.MatchString(atom) {
 			return c, r.expected("an atom")
 		}
 		if err := c.setArgument(i, strings.Trim(atom, "'")); err != nil {

@@ -19,20 +19,20 @@ func newEvents() *cobra.Command {
 	var t target
 	var filter kv.EventFilter
 	var since days
-	var follow, asJSON bool
+	var follow bool
 	cmd := &cobra.Command{
 		Use:   "events",
 		Short: "Print the history: starts, stops, failovers and commands, oldest first",
 		Example: `  regent events --since 1h --app myapp
   regent events --follow --json`,
-		Args: arguments(false),
+		Args: arguments(),
 		PreRunE: func(*cobra.Command, []string) error {
 			filter.Since = since.ago()
 			return cmp.Or(checkFlag("--app", filter.App, policy.ParseApp), checkFlag("--node", filter.Node, node.Parse))
 		},
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			show := func(e audit.Event) error { return printAs(cmd.OutOrStdout(), asJSON, e, eventLine(e)+"\n") }
-			return t.withClient(cmd, func(ctx context.Context, c *client) error {
+			show := func(e audit.Event) error { return printResult(cmd, e, eventLine(e)+"\n") }
+			return t.run(forFullAccess, func(ctx context.Context, c *client) error {
 				if follow {
 					return c.followEvents(ctx, filter, show)
 				}
@@ -52,7 +52,7 @@ func newEvents() *cobra.Command {
 	fs.Var(&since, "since", "only events of the last `DUR`, for example 2h or 7d")
 	fs.StringVar((*string)(&filter.App), "app", "", "only events of `APP`")
 	fs.StringVar((*string)(&filter.Node), "node", "", "only events of `NODE`")
-	fs.BoolVar(&asJSON, "json", false, "print JSON, one object per line")
+	fs.Bool("json", false, "print JSON, one object per line")
 	t.bind(cmd)
 	return cmd
 }
@@ -60,7 +60,7 @@ func newEvents() *cobra.Command {
 // followEvents shows the stored events and then the new ones, until the user stops the command.
 func (c *client) followEvents(ctx context.Context, filter kv.EventFilter, show func(audit.Event) error) error {
 	var history *kv.History
-	err := retry(ctx, func(ctx context.Context) (err error) {
+	err := c.retry(ctx, func(ctx context.Context) (err error) {
 		history, err = kv.FindHistory(ctx, c.nc, c.storeOptions())
 		return err
 	})
@@ -71,11 +71,11 @@ func (c *client) followEvents(ctx context.Context, filter kv.EventFilter, show f
 	}
 	switch {
 	case errors.Is(err, bus.ErrRefused):
-		return c.target.refusedError(err)
+		return c.refusedError(err)
 	case ctx.Err() != nil:
 		return nil
 	}
-	return err
+	return storeError("events", err)
 }
 
 // eventLine returns an event as one line with fixed columns.

@@ -6,6 +6,8 @@ import (
 	"fmt"
 	"io"
 
+	"github.com/spf13/cobra"
+
 	"github.com/regent/regent/bus/service"
 	"github.com/regent/regent/kv"
 	"github.com/regent/regent/policy/config"
@@ -49,13 +51,33 @@ func usage(what, format string, args ...any) *ExitError {
 	return &ExitError{Code: exitUsage, What: what, Err: fmt.Errorf(format, args...)}
 }
 
-// failed adds an exit code to an error that has none: exitUsage for an error in a configuration
+// failure returns an error with the code exitFailed.
+func failure(what, format string, args ...any) *ExitError {
+	return &ExitError{Code: exitFailed, What: what, Err: fmt.Errorf(format, args...)}
+}
+
+func (e *ExitError) withHint(hint string) *ExitError {
+	e.Hint = hint
+	return e
+}
+
+// addExitCodes lets cmd and its subcommands return plain errors. Such an error gets an exit code and
+// the name of the command.
+func addExitCodes(cmd *cobra.Command) {
+	run := cmd.RunE
+	cmd.RunE = func(cmd *cobra.Command, args []string) error { return withExitCode(title(cmd), run(cmd, args)) }
+	for _, sub := range cmd.Commands() {
+		addExitCodes(sub)
+	}
+}
+
+// withExitCode adds an exit code to an error that has none: exitUsage for an error in a configuration
 // file, else exitFailed.
-func failed(what string, err error) error {
+func withExitCode(what string, err error) error {
 	if _, ok := errors.AsType[*ExitError](err); ok || err == nil {
 		return err
 	}
-	if diagnosed(err) != nil {
+	if diagnosticsOf(err) != nil {
 		return &ExitError{Code: exitUsage, What: what, Err: err}
 	}
 	return &ExitError{Code: exitFailed, What: what, Err: err}
@@ -71,7 +93,7 @@ func requestError(n node.Name, verb string, err error) error {
 		return nil
 	case errors.Is(err, service.ErrNoQuorum):
 		e.Code = exitNoCluster
-		e.Hint = "most voters must run and reach one another. To see which are down, run: regent status"
+		e.Hint = "a majority of the voters must run and reach one another. To see which are down, run: regent status"
 	case code == service.CodeUnavailable:
 		e.Code = exitNoCluster
 	case code == service.CodeBadRequest:
@@ -106,8 +128,8 @@ func storeError(what string, err error) error {
 	return e
 }
 
-// joinExits joins errors. The exit code and the hint are those of the first one.
-func joinExits(errs []error) error {
+// joinErrors joins errors. The exit code and the hint are those of the first one.
+func joinErrors(errs []error) error {
 	err := errors.Join(errs...)
 	if first, ok := errors.AsType[*ExitError](err); ok {
 		return &ExitError{Code: first.Code, Err: err, Hint: first.Hint}
@@ -125,7 +147,7 @@ func report(w io.Writer, err error) int {
 	if !ok {
 		e = &ExitError{Code: exitUsage, Err: err}
 	}
-	if found := diagnosed(e.Err); found != nil {
+	if found := diagnosticsOf(e.Err); found != nil {
 		for _, d := range found {
 			printError(w, d.Error(), d.Hint)
 		}
@@ -142,8 +164,8 @@ func printError(w io.Writer, text, hint string) {
 	}
 }
 
-// diagnosed returns the positions in configuration files that err contains.
-func diagnosed(err error) config.Diagnostics {
+// diagnosticsOf returns the errors about configuration files that err contains.
+func diagnosticsOf(err error) config.Diagnostics {
 	if ds, ok := errors.AsType[config.Diagnostics](err); ok {
 		return ds
 	}

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strconv"
@@ -8,8 +9,6 @@ import (
 	"time"
 
 	"github.com/spf13/cobra"
-
-	"github.com/regent/regent/policy"
 )
 
 // group returns a command that only has subcommands. Without a subcommand it prints its help.
@@ -21,13 +20,25 @@ func group(cmd *cobra.Command) *cobra.Command {
 			return cmd.Help()
 		}
 		err := usage(title(cmd), "unknown command %q", args[0])
-		if near := cmd.SuggestionsFor(args[0]); len(near) > 0 {
-			err.Hint = "did you mean " + near[0] + "?"
-			return err
+		if similar := similarCommands(cmd, args[0]); len(similar) > 0 {
+			err.Hint = "did you mean " + strings.Join(similar, " or ") + "?"
 		}
 		return withHelp(cmd, err)
 	}
 	return cmd
+}
+
+// similarCommands returns the subcommands that the user may have meant. Swapped letters are the most
+// likely mistake, so a command with the same letters wins.
+func similarCommands(cmd *cobra.Command, typed string) []string {
+	letters := func(s string) string { return string(slices.Sorted(slices.Values([]rune(s)))) }
+	similar := cmd.SuggestionsFor(typed)
+	for _, name := range similar {
+		if letters(name) == letters(typed) {
+			return []string{name}
+		}
+	}
+	return similar
 }
 
 // title returns the name of a command for errors, without "regent".
@@ -38,21 +49,22 @@ func title(cmd *cobra.Command) string {
 	return strings.TrimPrefix(cmd.CommandPath(), cmd.Root().Name()+" ")
 }
 
+// withHelp points to the command's help, unless the error already has a hint.
 func withHelp(cmd *cobra.Command, err *ExitError) *ExitError {
-	if err.Hint == "" {
-		err.Hint = "see " + cmd.CommandPath() + " --help"
-	}
-	return err
+	return err.withHint(cmp.Or(err.Hint, "see "+cmd.CommandPath()+" --help"))
 }
 
-// arguments checks the number of arguments, and uses the given names in errors. If more is true, the
-// last argument may be repeated.
-func arguments(more bool, names ...string) cobra.PositionalArgs {
+// arguments requires one argument for each name. A last name of "..." allows further arguments.
+func arguments(names ...string) cobra.PositionalArgs {
+	allowMore := slices.Contains(names, "...")
+	if allowMore {
+		names = names[:len(names)-1]
+	}
 	return func(cmd *cobra.Command, args []string) error {
 		switch {
 		case len(args) < len(names):
 			return withHelp(cmd, usage(title(cmd), "%s is missing", names[len(args)]))
-		case len(args) > len(names) && !more:
+		case len(args) > len(names) && !allowMore:
 			return withHelp(cmd, usage(title(cmd), "unexpected argument %q", args[len(names)]))
 		}
 		return nil
@@ -70,15 +82,7 @@ func atMostOne(cmd *cobra.Command, flags ...string) {
 	})
 }
 
-func parseAppArg(cmd *cobra.Command, value string) (policy.App, error) {
-	app, err := policy.ParseApp(value)
-	if err != nil {
-		return "", usage(cmd.Name(), "%w", err)
-	}
-	return app, nil
-}
-
-// checkFlag returns a usage error if a flag is set and parse refuses its value.
+// checkFlag returns a usage error if a flag is set and parse() refuses its value.
 func checkFlag[T ~string](flag string, value T, parse func(string) (T, error)) error {
 	if _, err := parse(string(value)); err != nil && value != "" {
 		return usage(flag, "%w", err)

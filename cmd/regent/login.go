@@ -57,6 +57,29 @@ func withContext(a cred.Access, s natscontext.Settings) cred.Access {
 	return a
 }
 
+// readLogin reads the login of a command from the flags and the context. If the login has a role, that
+// role must allow the command.
+func (t *target) readLogin() (err error) {
+	if t.login, err = t.fromFlags(); err != nil {
+		return usage("", "%w", err)
+	}
+	login := t.login
+	if t.context != "" {
+		s, _, _ := loadContext(t.context) // dialContext reports the error
+		login = withContext(login, s)
+	}
+	who, key, hasRole := cred.ReadRole(login)
+	if !hasRole {
+		return nil
+	}
+	t.who, t.key, t.isNKey = who, key, login.NKey != ""
+	t.login.JetStream = domainPrefix(cmp.Or(t.domain, cred.RoleDomain))
+	if !t.command.Flags().Changed("cluster") {
+		t.cluster = cmp.Or(who.Cluster, t.cluster)
+	}
+	return t.checkRole()
+}
+
 // forNode returns the external NATS of a node. The result is zero if the flags name none.
 func (f *loginFlags) forNode() (cred.Access, error) {
 	a, err := f.fromFlags()
@@ -88,9 +111,9 @@ func domainPrefix(domain string) string {
 	return "$JS." + domain + ".API"
 }
 
-// CookieSource says where the cookie comes from. The first of these counts: Value, File,
+// cookieSource says where the cookie comes from. The first of these counts: Value, File,
 // $REGENT_COOKIE, $REGENT_COOKIE_FILE, ~/.regent.cookie.
-type CookieSource struct {
+type cookieSource struct {
 	Value    string // from -setcookie
 	File     string // from --cookie-file
 	Insecure bool   // accept a weak cookie
@@ -101,7 +124,7 @@ func cookieFileFlag(fs *pflag.FlagSet, file *string) {
 }
 
 // path returns the path of the cookie file, or "" if the cookie is given as a value.
-func (s CookieSource) path() (string, error) {
+func (s cookieSource) path() (string, error) {
 	switch {
 	case s.Value != "":
 		return "", nil
@@ -120,25 +143,23 @@ func (s CookieSource) path() (string, error) {
 }
 
 // Load reads the cookie. If the file is missing, Load makes it.
-func (s CookieSource) Load() (cred.Cookie, error) {
+func (s cookieSource) Load() (cred.Cookie, error) {
 	c, err := s.read(cred.LoadCookie)
 	return c, cookieError(err)
 }
 
 // LoadExisting reads the cookie. If the file is missing, the error wraps os.ErrNotExist.
-func (s CookieSource) LoadExisting() (cred.Cookie, error) {
+func (s cookieSource) LoadExisting() (cred.Cookie, error) {
 	c, err := s.read(cred.ReadCookie)
 	if errors.Is(err, os.ErrNotExist) {
 		path, _ := s.path()
-		return c, &ExitError{
-			Code: exitUsage, What: "cookie file " + path, Err: os.ErrNotExist,
-			Hint: "copy the cluster's cookie file there, or name it with --cookie-file",
-		}
+		const hint = "copy the cluster's cookie file there, or name it with --cookie-file"
+		return c, usage("cookie file "+path, "%w", os.ErrNotExist).withHint(hint)
 	}
 	return c, cookieError(err)
 }
 
-func (s CookieSource) read(readFile func(path string, insecure bool) (cred.Cookie, error)) (cred.Cookie, error) {
+func (s cookieSource) read(readFile func(path string, insecure bool) (cred.Cookie, error)) (cred.Cookie, error) {
 	switch path, err := s.path(); {
 	case err != nil:
 		return cred.Cookie{}, err
@@ -164,9 +185,9 @@ func cookieIfPresent(path string, insecure bool) (cred.Cookie, error) {
 	return c, cookieError(err)
 }
 
-// authorities derives the keys of the cookie and of the next cookie, for a command. next is nil if
-// there is no such cookie.
-func (s CookieSource) authorities(cluster string) (a, next *cred.Authority, err error) {
+// authorities derives the keys of the cookie and of the next cookie, for a command. The second
+// result is nil if there is no next cookie.
+func (s cookieSource) authorities(cluster string) (a, next *cred.Authority, err error) {
 	s.Insecure = true // the nodes decide whether a cookie is too weak
 	cookie, err := s.LoadExisting()
 	if err != nil {
@@ -185,13 +206,13 @@ func (s CookieSource) authorities(cluster string) (a, next *cred.Authority, err 
 
 // forNode sets the cookies of a node, and hides them from child processes. alsoFile has a second
 // cookie; "" means the next cookie, if there is one.
-func (s CookieSource) forNode(o *manager.Options, alsoFile string) (err error) {
+func (s cookieSource) forNode(o *manager.Options, alsoFile string) (err error) {
 	if o.Cookie, err = s.Load(); err != nil {
 		return err
 	}
 	path, _ := s.path() // Load has reported the error
 	if alsoFile != "" {
-		o.Also, err = CookieSource{File: alsoFile, Insecure: s.Insecure}.LoadExisting()
+		o.Also, err = cookieSource{File: alsoFile, Insecure: s.Insecure}.LoadExisting()
 	} else if path != "" {
 		alsoFile = path + nextSuffix
 		o.Also, err = cookieIfPresent(alsoFile, s.Insecure)

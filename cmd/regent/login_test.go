@@ -5,6 +5,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/spf13/cobra"
+
 	"github.com/regent/regent/bus/cred"
 	"github.com/regent/regent/policy/access"
 	"github.com/regent/regent/tests/testcookie"
@@ -44,7 +46,10 @@ func TestNewLoginOmitsPasswordOfURL(t *testing.T) {
 	t.Setenv("NATS_URL", "tls://user:hunter2@127.0.0.1:1")
 	f := credsCommand{target: target{cluster: defaultCluster}, dir: t.TempDir(), app: "web"}
 	var out strings.Builder
-	if err := f.write(t.Context(), &out, &out); err != nil {
+	f.command = &cobra.Command{}
+	f.command.SetOut(&out)
+	f.command.SetErr(&out)
+	if err := f.write(t.Context()); err != nil {
 		t.Fatal(err)
 	}
 	saved, err := cred.Access{Creds: f.dir}.WithDir()

@@ -15,7 +15,6 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/regent/regent/bus"
-	"github.com/regent/regent/bus/cred"
 	"github.com/regent/regent/bus/proc"
 	"github.com/regent/regent/policy/node"
 )
@@ -27,7 +26,7 @@ func newPing() *cobra.Command {
 		Long: `Sends a message to a node and waits for the answer. Prints pong and the time that it took. Exit
 code 1: the node is down, or does not answer.`,
 		Example: `  regent ping node2@lxw`,
-		Args:    arguments(false, "NODE"),
+		Args:    arguments("NODE"),
 	})
 }
 
@@ -49,7 +48,7 @@ Every node has these functions:
   regent rpc node2@lxw echo '{"a": 1}'
   regent rpc node2@lxw inbox
   regent rpc node2@lxw exec -- df -h /`,
-		Args: arguments(true, "NODE", "NAME"),
+		Args: arguments("NODE", "NAME", "..."),
 	})
 }
 
@@ -60,7 +59,7 @@ func newSpawn() *cobra.Command {
 		Long: `Starts a function on a node as a process and prints its PID. The command does not wait until the
 function ends. The arguments are those of "regent rpc".`,
 		Example: `  regent spawn node2@lxw echo hello`,
-		Args:    arguments(true, "NODE", "NAME"),
+		Args:    arguments("NODE", "NAME", "..."),
 	})
 }
 
@@ -72,7 +71,7 @@ func newSend() *cobra.Command {
 Otherwise it is sent as text. Every node has the process inbox, which keeps the last thousand
 messages. To see them, run: regent rpc NODE inbox`,
 		Example: `  regent send node2@lxw/inbox hello`,
-		Args:    arguments(false, "NODE/NAME", "MSG"),
+		Args:    arguments("NODE/NAME", "MSG"),
 	})
 }
 
@@ -87,37 +86,28 @@ type remote struct {
 // messageCommand makes cmd join the cluster and call do() with the arguments after NODE.
 func messageCommand(do func(*remote, context.Context, []string) error, cmd *cobra.Command) *cobra.Command {
 	var t target
+	t.bindTimeout(cmd)
 	t.bind(cmd)
-	timeout := cmd.Flags().Duration("timeout", 0, "give up after `DUR` (default: wait as long as the node is up)")
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		n, args, err := cutNode(cmd.Name(), args)
 		if err != nil {
 			return withHelp(cmd, usage(cmd.Name(), "%w", err))
 		}
-		ctx := cmd.Context()
-		if *timeout > 0 {
-			var cancel context.CancelFunc
-			ctx, cancel = context.WithTimeoutCause(ctx, *timeout, errTimeout)
-			defer cancel()
-		}
-		r := &remote{node: n, in: cmd.InOrStdin(), out: cmd.OutOrStdout(), errOut: cmd.ErrOrStderr()}
-		l, err := t.dial(ctx, cred.Cluster, r.errOut)
-		if err != nil {
-			return err
-		}
-		defer l.close()
-		leave, err := r.join(l.nc, l.cluster)
-		if err != nil {
-			return failed("messages", err)
-		}
-		defer leave()
-		switch cmd.Name() {
-		case "rpc", "spawn": // only the function: its arguments may be secret
-			t.record(ctx, n, fmt.Sprintf("%s %.100s", cmd.Name(), args[0]), r.errOut)
-		case "send", "remsh":
-			t.record(ctx, n, cmd.Name(), r.errOut)
-		}
-		return messageError(cmd.Name(), n, do(r, ctx, args))
+		return t.run(forFullAccess, func(ctx context.Context, c *client) error {
+			r := &remote{node: n, in: cmd.InOrStdin(), out: cmd.OutOrStdout(), errOut: cmd.ErrOrStderr()}
+			leave, err := r.join(c.nc, c.svc.Cluster)
+			if err != nil {
+				return err
+			}
+			defer leave()
+			switch cmd.Name() {
+			case "rpc", "spawn": // the history gets only the function's name: the arguments may be secret
+				t.addToHistory(ctx, n, fmt.Sprintf("%s %.100s", cmd.Name(), args[0]))
+			case "send", "remsh":
+				t.addToHistory(ctx, n, cmd.Name())
+			}
+			return messageError(cmd.Name(), n, do(r, ctx, args))
+		})
 	}
 	return cmd
 }
@@ -154,8 +144,8 @@ func (r *remote) join(nc *nats.Conn, cluster bus.Cluster) (leave func(), err err
 
 // messageError adds the exit code and a hint to an error.
 func messageError(command string, n node.Name, err error) error {
-	if _, ok := errors.AsType[*ExitError](err); ok || err == nil {
-		return err
+	if err == nil {
+		return nil
 	}
 	e := &ExitError{Code: exitFailed, What: command + " " + string(n), Err: err}
 	switch {

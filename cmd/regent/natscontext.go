@@ -31,7 +31,7 @@ func contextPath(name string) (string, error) {
 	return filepath.Abs(filepath.Join(config, "nats", "context", name+".json"))
 }
 
-// loadContext reads a context like the nats CLI. name may be an absolute path.
+// loadContext reads a context like the nats CLI does. The name may be an absolute path.
 func loadContext(name string) (s natscontext.Settings, path string, err error) {
 	if path = name; !filepath.IsAbs(name) {
 		if path, err = contextPath(name); err != nil {
@@ -67,10 +67,8 @@ func newContext(name string) (path, dir string, err error) {
 		return "", "", usage("--context", "%w", cmp.Or(err, fmt.Errorf("invalid name %q", name)))
 	}
 	if old, _, err := loadContext(path); !errors.Is(err, errNoContext) && !strings.HasPrefix(old.Description, madeByRegent) {
-		return "", "", &ExitError{
-			Code: exitFailed, What: "cookie creds", Err: fmt.Errorf("%s exists, and regent did not make it", path),
-			Hint: "choose another name, or remove it first with: nats context rm NAME",
-		}
+		const hint = "choose another name, or remove the old context first with: nats context rm NAME"
+		return "", "", failure("cookie creds", "%s exists, and regent did not make it", path).withHint(hint)
 	}
 	return path, filepath.Join(filepath.Dir(path), "..", "regent", name), nil
 }

@@ -40,15 +40,15 @@ func netVerb(verb, done, short, long string) *cobra.Command {
 		Short:   short,
 		Long:    long,
 		Example: "  regent net " + verb + " node2@lxw --on node1@lxw",
-		Args:    arguments(false, "NODE"),
+		Args:    arguments("NODE"),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			n, err := node.Parse(args[0])
 			if err != nil {
 				return withHelp(cmd, usage(title(cmd), "%w", err))
 			}
-			return f.one(cmd, fmt.Sprintf("%s %s", n, done), service.Request{Verb: verb, Node: n})
+			return f.send(service.Request{Verb: verb, Node: n}, fmt.Sprintf("%s %s", n, done))
 		},
 	}
-	f.bind(cmd, "")
+	f.bind(cmd)
 	return cmd
 }

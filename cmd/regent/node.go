@@ -16,7 +16,6 @@ import (
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
-	"golang.org/x/term"
 
 	"github.com/regent/regent/cmd/regent/nodefile"
 	"github.com/regent/regent/manager"
@@ -45,7 +44,7 @@ Exit codes:
   8  a permanent app ended`,
 		Example: `  regent node --sname node1@lxw --config node1.config --config apps.config --start myapp
   regent node --name db1@10.0.0.1 --config cluster.yaml --data /var/lib/regent --log-format json`,
-		Args: arguments(false),
+		Args: arguments(),
 		RunE: func(cmd *cobra.Command, _ []string) error { return f.run(cmd) },
 	}
 	f.bind(cmd.Flags())
@@ -60,7 +59,7 @@ type nodeFlags struct {
 	config, hosts, start []string
 	logFormat, logLevel  string
 	login                loginFlags
-	cookie               CookieSource
+	cookie               cookieSource
 	alsoFile             string
 
 	// Only "regent erl" sets these.
@@ -68,21 +67,26 @@ type nodeFlags struct {
 	eval   []evalCall
 }
 
-func (f *nodeFlags) bind(fs *pflag.FlagSet) {
+// bindConfig adds the flags that "regent doctor" has too.
+func (f *nodeFlags) bindConfig(fs *pflag.FlagSet) {
 	fs.SortFlags = false
 	fs.StringVar(&f.sname, "sname", "", "short node `NAME`[@host]; the default host is this machine")
 	fs.StringVar(&f.name, "name", "", "long node `NAME`[@host.domain]")
 	fs.StringArrayVar(&f.config, "config", nil, "configuration `FILE`, Erlang or YAML; repeatable, later ones win")
+	fs.StringVar(&f.DataDir, "data", "", "data `DIR` (default $XDG_STATE_HOME/regent/NODE)")
+	fs.StringArrayVar(&f.hosts, "host", nil, "`NAME=ADDR`: the address of the host NAME; repeatable")
+}
+
+func (f *nodeFlags) bind(fs *pflag.FlagSet) {
+	f.bindConfig(fs)
 	fs.StringArrayVar(&f.start, "start", nil, "start `APP[:TYPE]` as soon as the node is up; repeatable")
 	fs.StringVar(&f.Cluster, "cluster", defaultCluster, "`NAME` of the cluster")
 	cookieFileFlag(fs, &f.cookie.File)
 	fs.StringVar(&f.alsoFile, "also-cookie-file", "", "`FILE` with a second cookie to accept while the cookie is replaced (default: the cookie file with .next added, if it exists)")
 	fs.BoolVar(&f.cookie.Insecure, "insecure-cookie", false, "accept a cookie that is easy to guess")
 	fs.BoolVar(&f.Hidden, "hidden", false, "run no distributed app, and stay out of the list of nodes")
-	fs.StringVar(&f.DataDir, "data", "", "data `DIR` (default $XDG_STATE_HOME/regent/NODE)")
 	fs.StringVar(&f.Listen, "listen", "", "listen for clients at `HOST:PORT`")
 	fs.StringVar(&f.ClusterListen, "cluster-listen", "", "listen for the other nodes at `HOST:PORT`")
-	fs.StringArrayVar(&f.hosts, "host", nil, "`NAME=ADDR`: the address of the host NAME; repeatable")
 	fs.BoolVar(&f.NewCluster, "new-cluster", false, "start at once with an empty data directory. Only safe while no other node of the cluster runs")
 	fs.StringVar(&f.login.server, "server", "", "use the external NATS at `URL` instead of the built-in server")
 	fs.StringVar(&f.login.context, "context", "", "nats CLI context `NAME` of an external NATS")
@@ -120,6 +124,18 @@ func (f *nodeFlags) parse(stdout, stderr io.Writer) error {
 	return cmp.Or(f.Check(), err)
 }
 
+// loadConfig sets f.Config. If the node has a name, the configuration must allow that name.
+func (f *nodeFlags) loadConfig(ctx context.Context, hosts map[string]string) (err error) {
+	if f.Config, err = loadFiles(ctx, f.config, f.params...); err != nil {
+		return err
+	}
+	f.Config.OverrideHosts(hosts)
+	if f.Name == "" {
+		return nil
+	}
+	return f.Config.CheckNode(node.Name(f.Name), f.Hidden)
+}
+
 // run runs a node in the foreground. It returns nil if the node was told to stop.
 func (f *nodeFlags) run(cmd *cobra.Command) error {
 	ctx := cmd.Context()
@@ -127,19 +143,13 @@ func (f *nodeFlags) run(cmd *cobra.Command) error {
 	if err := cmp.Or(f.parse(cmd.OutOrStdout(), cmd.ErrOrStderr()), err); err != nil {
 		return usage("node", "%w", err)
 	}
-	f.Config, err = loadFiles(ctx, f.config, f.params...)
-	if errors.Is(err, errInterrupted) {
+	if err := f.loadConfig(ctx, hosts); errors.Is(err, errInterrupted) {
 		return nil
-	}
-	if err == nil {
-		f.Config.OverrideHosts(hosts)
-		err = f.Config.CheckNode(node.Name(f.Name), f.Hidden)
-	}
-	if err != nil {
+	} else if err != nil {
 		return &ExitError{Code: exitUsage, What: "configuration", Err: err}
 	}
 	if err := f.cookie.forNode(&f.Options, f.alsoFile); err != nil {
-		return failed("node "+f.Name, err)
+		return err
 	}
 	for _, w := range f.Config.Warnings {
 		f.Logger.Warn("configuration", "at", w.Position.String(), "warning", w.Message)
@@ -265,13 +275,12 @@ func hostList(env string, flags []string) (map[string]string, error) {
 // terminal it removes escape codes, except colours.
 func outputTo(w io.Writer) func(manager.Line) {
 	var mu sync.Mutex
-	f, isFile := w.(*os.File)
-	terminal := isFile && term.IsTerminal(int(f.Fd()))
+	terminal := isTerminal(w)
 	return func(l manager.Line) {
 		mu.Lock()
 		defer mu.Unlock()
 		if terminal {
-			l.Text = cleaned(l.Text)
+			l.Text = keepOnlyColours(l.Text)
 		}
 		fmt.Fprintf(w, "%s: %s\n", l.App, l.Text)
 	}
@@ -279,9 +288,9 @@ func outputTo(w io.Writer) func(manager.Line) {
 
 var colourOrControl = regexp.MustCompile(`\x1b\[[0-9;]*m|\p{Cc}`)
 
-// cleaned replaces control characters, except tabs and colours. After a coloured line it resets the
+// keepOnlyColours replaces control characters, except tabs and colours. After a coloured line it resets the
 // colour.
-func cleaned(text string) string {
+func keepOnlyColours(text string) string {
 	text = colourOrControl.ReplaceAllStringFunc(strings.ToValidUTF8(text, "\uFFFD"), func(code string) string {
 		if code == "\t" || strings.HasSuffix(code, "m") {
 			return code

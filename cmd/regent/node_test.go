@@ -12,7 +12,7 @@ func TestAppOutputKeepsOnlyColourEscapes(t *testing.T) {
 		"\rdb: another app":     "\uFFFDdb: another app",
 		"\u009b2J and \x1b[1;2": "\uFFFD2J and \uFFFD[1;2",
 	} {
-		if got := cleaned(text); got != want {
+		if got := keepOnlyColours(text); got != want {
 			t.Errorf("%q becomes %q, want %q", text, got, want)
 		}
 	}

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"encoding/json"
 	"fmt"
 	"io"
@@ -9,6 +10,7 @@ import (
 	"text/tabwriter"
 	"time"
 
+	"github.com/spf13/cobra"
 	"golang.org/x/term"
 )
 
@@ -16,16 +18,31 @@ import (
 func printJSON(w io.Writer, v any) error {
 	enc := json.NewEncoder(w)
 	enc.SetEscapeHTML(false)
-	return failed("print", enc.Encode(v))
+	return enc.Encode(v)
 }
 
-// printAs prints the result of a command: doc with --json, else text.
-func printAs(w io.Writer, asJSON bool, doc any, text string) error {
-	if asJSON {
-		return printJSON(w, doc)
+func addJSONFlag(cmd *cobra.Command) { cmd.Flags().Bool("json", false, "print JSON") }
+
+func wantsJSON(cmd *cobra.Command) bool {
+	on, _ := cmd.Flags().GetBool("json") // false if the command has no such flag
+	return on
+}
+
+// printResult prints the document if --json is given, and else the text.
+func printResult(cmd *cobra.Command, document any, text string) error {
+	if wantsJSON(cmd) {
+		return printJSON(cmd.OutOrStdout(), document)
 	}
-	_, err := io.WriteString(w, text)
-	return failed("print", err)
+	return printf(cmd, "%s", text)
+}
+
+func printf(cmd *cobra.Command, format string, args ...any) error {
+	_, err := fmt.Fprintf(cmd.OutOrStdout(), format, args...)
+	return err
+}
+
+func warnf(cmd *cobra.Command, format string, args ...any) {
+	printError(cmd.ErrOrStderr(), "warning: "+fmt.Sprintf(format, args...), "")
 }
 
 // table returns a heading and rows in columns.
@@ -70,8 +87,12 @@ func joined[T ~string](list []T, sep string) string {
 
 // acceptsEscapes reports whether w is a terminal that accepts escape codes.
 func acceptsEscapes(w io.Writer) bool {
+	return isTerminal(w) && os.Getenv("NO_COLOR") == "" && os.Getenv("TERM") != "dumb"
+}
+
+func isTerminal(w io.Writer) bool {
 	f, ok := w.(*os.File)
-	return ok && term.IsTerminal(int(f.Fd())) && os.Getenv("NO_COLOR") == "" && os.Getenv("TERM") != "dumb"
+	return ok && term.IsTerminal(int(f.Fd()))
 }
 
 // oneLine makes text from elsewhere safe to print: it removes line breaks and escape codes.
@@ -85,12 +106,7 @@ func oneLine(s string) string {
 	}, s)
 }
 
-func orDash[T ~string](s T) T {
-	if s == "" {
-		return "-"
-	}
-	return s
-}
+func orDash[T ~string](s T) T { return cmp.Or(s, "-") }
 
 // counted returns "1 server" or "3 servers".
 func counted(n int, noun string) string {

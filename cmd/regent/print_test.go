@@ -201,7 +201,7 @@ func TestRefusedRepeatOfARequestIsASuccess(t *testing.T) {
 
 func TestReportIsOneLinePerError(t *testing.T) {
 	var out bytes.Buffer
-	code := report(&out, failed("read", errors.Join(errors.New("one"), errors.New("two\x1b[2J"))))
+	code := report(&out, withExitCode("read", errors.Join(errors.New("one"), errors.New("two\x1b[2J"))))
 	if want := "regent: read: one; two [2J\n"; code != exitFailed || out.String() != want {
 		t.Errorf("exit %d, %q; want %q", code, out.String(), want)
 	}

@@ -2,12 +2,8 @@ package main
 
 import (
 	"context"
-	"errors"
-	"fmt"
-	"io"
 	"slices"
 	"sync"
-	"time"
 
 	"github.com/spf13/cobra"
 
@@ -18,80 +14,61 @@ import (
 // requestFlags are the flags of a command that sends a request to nodes.
 type requestFlags struct {
 	target
-	node    node.Name // --on; empty: the node on this machine
-	all     bool
-	timeout time.Duration
+	node node.Name // --on; empty: the node on this machine
 }
 
-// bind adds the flags. allHelp is the help of --all; if it is empty, the command has no such flag.
-func (f *requestFlags) bind(cmd *cobra.Command, allHelp string) {
+func (f *requestFlags) bind(cmd *cobra.Command) {
 	cmd.Flags().StringVar((*string)(&f.node), "on", "", "send the command to `NODE` (default: the node on this machine)")
-	if allHelp != "" {
-		cmd.Flags().BoolVar(&f.all, "all", false, allHelp)
-		atMostOne(cmd, "on", "all")
-	}
 	f.bindTimeout(cmd)
 	f.target.bind(cmd)
 }
 
-func (f *requestFlags) bindTimeout(cmd *cobra.Command) {
-	cmd.Flags().DurationVar(&f.timeout, "timeout", 0, "give up after `DUR` (default: wait as long as it takes)")
-}
-
-var errTimeout = errors.New("not done in time")
-
-// limit applies --timeout.
-func (f *requestFlags) limit(ctx context.Context) (context.Context, context.CancelFunc) {
-	if f.timeout <= 0 {
-		return ctx, func() {}
-	}
-	return context.WithTimeoutCause(ctx, f.timeout, fmt.Errorf("%w (%v)", errTimeout, f.timeout))
-}
-
-// run connects to the cluster and calls do().
-func (f *requestFlags) run(cmd *cobra.Command, do func(context.Context, *client) error) error {
+// send sends a request to the chosen node. After success it prints doneText and the node's name.
+func (f *requestFlags) send(r service.Request, doneText string) error {
 	if err := checkFlag("--on", f.node, node.Parse); err != nil {
 		return err
 	}
-	ctx, cancel := f.limit(cmd.Context())
-	defer cancel()
-	c, err := f.open(ctx, cmd.ErrOrStderr())
-	if err != nil {
-		return err
-	}
-	defer c.close()
-	return failed(title(cmd), do(ctx, c))
-}
-
-// one sends a request to one node. After success it prints the given text and the node's name.
-func (f *requestFlags) one(cmd *cobra.Command, done string, r service.Request) error {
-	return f.run(cmd, func(ctx context.Context, c *client) (err error) {
+	return f.run(forRequests, func(ctx context.Context, c *client) (err error) {
 		if f.node == "" {
-			if f.node, err = c.localNode(cmd.Name()); err != nil {
+			if f.node, err = c.localNode(); err != nil {
 				return err
 			}
 		}
-		return c.askAll(ctx, cmd.OutOrStdout(), done, r, f.node)
+		if err := c.ask(ctx, f.node, r, nil); err != nil {
+			return err
+		}
+		return printf(f.command, "%s %s\n", doneText, f.node)
 	})
 }
 
-// askAll sends a request to all nodes at once. For each success it prints the given text and the node's
-// name. A node that had nothing to do is an error only if no node has succeeded.
-func (c *client) askAll(ctx context.Context, out io.Writer, done string, r service.Request, nodes ...node.Name) error {
+// localNode returns the only node on this machine.
+func (c *client) localNode() (node.Name, error) {
+	const hint = "choose a node with --on NODE"
+	switch len(c.local) {
+	case 0:
+		return "", usage(title(c.command), "no node of cluster %q runs on this machine as this user", c.cluster).withHint(hint)
+	case 1:
+		return c.local[0], nil
+	}
+	return "", usage(title(c.command), "several nodes run on this machine: %s", joined(c.local, ", ")).withHint(hint)
+}
+
+// askAll sends a request to all nodes at once, and returns the nodes that have carried it out. A node
+// that had nothing to do is an error only if no node has succeeded.
+func (c *client) askAll(ctx context.Context, nodes []node.Name, r service.Request) (succeeded []node.Name, _ error) {
 	errs := make([]error, len(nodes))
 	var all sync.WaitGroup
 	for i, n := range nodes {
 		all.Go(func() { errs[i] = c.ask(ctx, n, r, nil) })
 	}
 	all.Wait()
-	var failures []error
 	for i, err := range errs {
 		if err == nil {
-			_, err = fmt.Fprintln(out, done, nodes[i])
-		}
-		if harmless := r.AlreadyDone(err) && slices.Contains(errs, nil); err != nil && !harmless {
-			failures = append(failures, err)
+			succeeded = append(succeeded, nodes[i])
 		}
 	}
-	return joinExits(failures)
+	if len(succeeded) > 0 {
+		errs = slices.DeleteFunc(errs, r.AlreadyDone)
+	}
+	return succeeded, joinErrors(errs)
 }

@@ -1,11 +1,9 @@
 package main
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
-	"io"
 	"time"
 
 	"github.com/nats-io/nats.go"
@@ -15,26 +13,10 @@ import (
 	"github.com/regent/regent/policy/node"
 )
 
-// readLogin reads the login in the flags, and checks that its role allows the command. The servers
+// checkRole returns an error if the role of the login does not allow the command. Only the servers
 // decide whether the login has expired, because the clock of this machine may be wrong.
-func (t *target) readLogin() (err error) {
-	if t.login, err = t.fromFlags(); err != nil {
-		return usage("", "%w", err)
-	}
-	login := t.login
-	if t.context != "" {
-		s, _, _ := loadContext(t.context) // dialContext reports the error
-		login = withContext(login, s)
-	}
-	who, key, ok := cred.ReadRole(login)
-	if !ok {
-		return nil
-	}
-	t.who, t.key, t.byKey = who, key, login.NKey != ""
-	t.login.JetStream = domainPrefix(cmp.Or(t.domain, cred.RoleDomain))
-	if !t.command.Flags().Changed("cluster") {
-		t.cluster = cmp.Or(who.Cluster, t.cluster)
-	}
+func (t *target) checkRole() error {
+	who := t.who
 	e := &ExitError{Code: exitRefused, What: title(t.command)}
 	switch least := leastRole[title(t.command)]; {
 	case who.Cluster != "" && who.Cluster != t.cluster:
@@ -57,10 +39,11 @@ func (t *target) readLogin() (err error) {
 func (t *target) reportRefusal(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, time.Second)
 	defer cancel()
-	if l, err := t.connect(ctx, cred.Cluster, io.Discard); err == nil {
-		defer l.close()
-		_ = l.nc.Publish("refused."+node.Token(title(t.command)), nil)
-		_ = l.nc.FlushWithContext(ctx)
+	t.quiet = true
+	if c, err := t.connect(ctx, forFullAccess); err == nil {
+		defer c.close()
+		_ = c.nc.Publish("refused."+node.Token(title(t.command)), nil)
+		_ = c.nc.FlushWithContext(ctx)
 	}
 }
 
@@ -83,14 +66,14 @@ func (t *target) refusedError(err error) error {
 		if t.login.Server != "" {
 			e.Hint += "; the login was made for " + t.login.Server
 		}
-	case cred.ForeignCertificate(err) && (t.byKey || t.who.Role == ""):
+	case cred.ForeignCertificate(err) && (t.isNKey || t.who.Role == ""):
 		e.Hint = "name the CA of the server's certificate with --tlsca FILE, and use a host name that the certificate has"
 	case t.expired():
 		e.Err = fmt.Errorf("the login of %s expired at %s: %w", t.who.Name, t.who.Expires.UTC().Format(time.RFC3339), err)
 		e.Hint = t.newLoginHint(t.who.Role)
-	case t.byKey && errors.Is(err, nats.ErrAuthorization):
+	case t.isNKey && errors.Is(err, nats.ErrAuthorization):
 		e.Hint = fmt.Sprintf("the NATS servers don't have the key of %s. Add the line that \"regent cookie creds\" printed, then reload them. If the login was revoked, ask for a new one", t.who.Name)
-	case t.byKey:
+	case t.isNKey:
 		e.Hint = "this server does not accept the key of this login. Check --server"
 	case t.who.Role != "":
 		e.Hint = "the login was revoked or has expired, or it belongs to another cluster or an older cookie; " + t.newLoginHint(t.who.Role)

@@ -19,18 +19,6 @@ import (
 	"github.com/regent/regent/policy/status"
 )
 
-// statusFlags are the flags of the commands that print the status or a part of it.
-type statusFlags struct {
-	target
-	json, watch bool
-	interval    time.Duration
-}
-
-func (f *statusFlags) bind(cmd *cobra.Command) {
-	cmd.Flags().BoolVar(&f.json, "json", false, "print JSON")
-	f.target.bind(cmd)
-}
-
 const nodesColumnHelp = `The column NODES shows where an app may run:
   a > b   node a has a higher priority than node b
   {a,b}   both nodes have the same priority
@@ -38,7 +26,9 @@ const nodesColumnHelp = `The column NODES shows where an app may run:
   a!      the node is not permitted to run the app`
 
 func newStatus() *cobra.Command {
-	var f statusFlags
+	var t target
+	var watch bool
+	var interval time.Duration
 	cmd := &cobra.Command{
 		Use:   "status",
 		Short: "Show nodes and apps on one screen",
@@ -46,34 +36,45 @@ func newStatus() *cobra.Command {
 		Example: `  regent status
   regent status --watch
   regent status --json | jq '.apps[] | select(.state != "running")'`,
-		Args: arguments(false),
-		RunE: f.show(func(d *status.Document) (any, string) { return d, statusText(d) }),
+		Args: arguments(),
+		RunE: func(*cobra.Command, []string) error {
+			if !watch {
+				interval = 0
+			} else if interval <= 0 {
+				return usage("--interval", "must be longer than 0")
+			}
+			return t.printStatus(interval, func(d *status.Document) (any, string) { return d, statusText(d) })
+		},
 	}
-	cmd.Flags().BoolVarP(&f.watch, "watch", "w", false, "keep refreshing until Ctrl-C")
-	cmd.Flags().DurationVar(&f.interval, "interval", time.Second, "with --watch: refresh every `DUR`")
-	f.bind(cmd)
+	cmd.Flags().BoolVarP(&watch, "watch", "w", false, "keep refreshing until Ctrl-C")
+	cmd.Flags().DurationVar(&interval, "interval", time.Second, "with --watch: refresh every `DUR`")
+	addJSONFlag(cmd)
+	t.bind(cmd)
 	return cmd
 }
 
 func newApps() *cobra.Command {
-	var f statusFlags
+	var t target
 	cmd := &cobra.Command{
 		Use:   "apps",
 		Short: "List the apps of the cluster",
 		Long:  "Lists the apps, and the node that runs each one.\n\n" + nodesColumnHelp,
 		Example: `  regent apps
   regent apps --json`,
-		Args: arguments(false),
-		RunE: f.show(func(d *status.Document) (any, string) {
-			return status.AppList{Schema: status.Schema, Apps: d.Apps}, appTable(d.Apps)
-		}),
+		Args: arguments(),
+		RunE: func(*cobra.Command, []string) error {
+			return t.printStatus(0, func(d *status.Document) (any, string) {
+				return status.AppList{Schema: status.Schema, Apps: d.Apps}, appTable(d.Apps)
+			})
+		},
 	}
-	f.bind(cmd)
+	addJSONFlag(cmd)
+	t.bind(cmd)
 	return cmd
 }
 
 func newNodes() *cobra.Command {
-	var f statusFlags
+	var t target
 	var hidden, all, known bool
 	cmd := &cobra.Command{
 		Use:   "nodes",
@@ -82,20 +83,23 @@ func newNodes() *cobra.Command {
 		Example: `  regent nodes
   regent nodes --all --json
   regent nodes --known`,
-		Args: arguments(false),
-		RunE: f.show(func(d *status.Document) (any, string) {
-			nodes := visible(d.Nodes, hidden, all)
-			if known {
-				nodes = knownNodes(d)
-			}
-			return status.NodeList{Schema: status.Schema, Nodes: nodes}, nodeTable(nodes, d.MoreNodes)
-		}),
+		Args: arguments(),
+		RunE: func(*cobra.Command, []string) error {
+			return t.printStatus(0, func(d *status.Document) (any, string) {
+				nodes := visible(d.Nodes, hidden, all)
+				if known {
+					nodes = knownNodes(d)
+				}
+				return status.NodeList{Schema: status.Schema, Nodes: nodes}, nodeTable(nodes, d.MoreNodes)
+			})
+		},
 	}
 	cmd.Flags().BoolVar(&hidden, "hidden", false, "list only hidden nodes")
 	cmd.Flags().BoolVar(&all, "all", false, "list hidden nodes too")
 	cmd.Flags().BoolVar(&known, "known", false, "list hidden nodes too, and configured nodes that never ran")
 	atMostOne(cmd, "hidden", "all", "known")
-	f.bind(cmd)
+	addJSONFlag(cmd)
+	t.bind(cmd)
 	return cmd
 }
 
@@ -119,43 +123,39 @@ func knownNodes(d *status.Document) []status.Node {
 	return nodes
 }
 
-// show returns a RunE that prints the status in a format. With --watch it goes on until the user
-// stops it. The text form then shows an outage instead of ending.
-func (f *statusFlags) show(format func(*status.Document) (doc any, text string)) func(*cobra.Command, []string) error {
-	return func(cmd *cobra.Command, _ []string) error {
-		if f.watch && f.interval <= 0 {
-			return usage("--interval", "must be longer than 0")
-		}
-		c, err := f.open(cmd.Context(), cmd.ErrOrStderr())
-		if err != nil {
-			return err
-		}
-		defer c.close()
-		ctx, cancel := c.untilRefused(cmd.Context())
+// statusFormat chooses what a command prints of the status.
+type statusFormat func(*status.Document) (document any, text string)
+
+// printStatus prints the status once if the interval is 0, and else again and again until Ctrl-C.
+func (t *target) printStatus(interval time.Duration, format statusFormat) error {
+	watch := interval > 0
+	return t.run(forRequests, func(ctx context.Context, c *client) error {
+		ctx, cancel := c.untilRefused(ctx)
 		defer cancel()
-		for out := cmd.OutOrStdout(); ; service.Sleep(ctx, f.interval) {
+		for {
 			var doc any
 			var text string
 			switch d, err := c.status(ctx); {
 			case errors.Is(context.Cause(ctx), bus.ErrRefused):
-				return f.refusedError(context.Cause(ctx))
-			case f.watch && ctx.Err() != nil:
+				return t.refusedError(context.Cause(ctx))
+			case watch && ctx.Err() != nil:
 				return nil
 			case err == nil:
 				doc, text = format(d)
-			case f.watch && !f.json:
+			case watch && !wantsJSON(t.command): // show the outage, and keep watching
 				text = oneLine(err.Error()) + "\n"
 			default:
 				return err
 			}
-			if f.watch {
-				text = frame(out, text)
+			if !watch {
+				return printResult(t.command, doc, text)
 			}
-			if err := printAs(out, f.json, doc, text); err != nil || !f.watch {
+			if err := printResult(t.command, doc, frame(t.command.OutOrStdout(), text)); err != nil {
 				return err
 			}
+			service.Sleep(ctx, interval)
 		}
-	}
+	})
 }
 
 // frame returns one screen of --watch. On a terminal it overwrites the old screen from the top left and

@@ -5,31 +5,18 @@ import (
 	"errors"
 	"slices"
 
-	"github.com/spf13/cobra"
-
-	"github.com/regent/regent/bus/cred"
 	"github.com/regent/regent/bus/service"
 	"github.com/regent/regent/kv"
 	"github.com/regent/regent/policy/audit"
 )
 
-// withClient connects to the cluster and calls use(). It adds an exit code to errors of the store.
-func (t *target) withClient(cmd *cobra.Command, use func(context.Context, *client) error) error {
-	l, err := t.dial(cmd.Context(), cred.Cluster, cmd.ErrOrStderr())
-	if err != nil {
-		return err
-	}
-	defer l.close()
-	return storeError(title(cmd), use(cmd.Context(), l))
-}
-
 func (c *client) storeOptions() kv.Options {
-	return kv.Options{Cluster: string(c.cluster), APIPrefix: c.apiPrefix, Node: clientName, WaitFor: reachMax}
+	return kv.Options{Cluster: c.cluster, APIPrefix: c.apiPrefix, Node: clientName, WaitFor: reachMax}
 }
 
 // withStore opens the store and calls use(). It retries after a short outage.
 func (c *client) withStore(ctx context.Context, use func(context.Context, *kv.Store) error) error {
-	return retry(ctx, func(ctx context.Context) error {
+	return c.retry(ctx, func(ctx context.Context) error {
 		s, err := kv.Bind(ctx, c.nc, c.storeOptions())
 		if err != nil {
 			return err
@@ -40,7 +27,7 @@ func (c *client) withStore(ctx context.Context, use func(context.Context, *kv.St
 
 // history reads the stored events, in the order in which they were written.
 func (c *client) history(ctx context.Context, f kv.EventFilter) (events []audit.Event, err error) {
-	err = retry(ctx, func(ctx context.Context) error {
+	err = c.retry(ctx, func(ctx context.Context) error {
 		history, err := kv.FindHistory(ctx, c.nc, c.storeOptions())
 		if err != nil {
 			return err
@@ -64,13 +51,14 @@ func (c *client) historyByTime(ctx context.Context, f kv.EventFilter) ([]audit.E
 	return events, nil
 }
 
-// retry calls try() again while the store is unavailable, for at most service.QuorumMax.
-func retry(ctx context.Context, try func(context.Context) error) error {
+// retry calls try() again while the store is unavailable, for at most service.QuorumMax. The error
+// has an exit code.
+func (c *client) retry(ctx context.Context, try func(context.Context) error) error {
 	ctx, cancel := context.WithTimeoutCause(ctx, service.QuorumMax, service.ErrNoQuorum)
 	defer cancel()
 	for {
 		if err := try(ctx); !unavailable(err) || !service.Sleep(ctx, retryPause) {
-			return err
+			return storeError(title(c.command), err)
 		}
 	}
 }

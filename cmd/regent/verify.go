@@ -2,9 +2,7 @@ package main
 
 import (
 	"context"
-	"errors"
 	"fmt"
-	"io"
 	"strings"
 	"time"
 
@@ -22,7 +20,6 @@ func newVerify() *cobra.Command {
 	var t target
 	var skew time.Duration
 	var since days
-	var asJSON bool
 	cmd := &cobra.Command{
 		Use:   "verify",
 		Short: "Check in the history that no app ever ran twice at once",
@@ -34,30 +31,29 @@ To compare events of two machines, the command uses their clocks. If these may d
 than half a second, raise --skew.`,
 		Example: `  regent verify
   regent verify --since 24h --json`,
-		Args: arguments(false),
+		Args: arguments(),
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			if skew < 0 {
 				return withHelp(cmd, usage("verify", "--skew can't be negative"))
 			}
-			return t.withClient(cmd, func(ctx context.Context, c *client) error {
+			return t.run(forFullAccess, func(ctx context.Context, c *client) error {
 				r, err := c.checkHistory(ctx, since, skew)
 				if err != nil {
 					return err
 				}
-				if err := printVerified(cmd.OutOrStdout(), asJSON, t.cluster, skew, r); err != nil || len(r.Findings) == 0 {
+				doc, text := verifyResult(t.cluster, skew, r)
+				if err := printResult(cmd, doc, text); err != nil || len(r.Findings) == 0 {
 					return err
 				}
-				return &ExitError{
-					Code: exitFailed, What: "verify", Err: errors.New(counted(len(r.Findings), "violation")),
-					Hint: "docs/troubleshooting.md explains each violation. To keep the evidence, use: nats stream backup",
-				}
+				const hint = "docs/troubleshooting.md explains each violation. To keep the evidence, use: nats stream backup"
+				return failure("verify", "%s", counted(len(r.Findings), "violation")).withHint(hint)
 			})
 		},
 	}
 	fs := cmd.Flags()
 	fs.Var(&since, "since", "only events of the last `DUR`, for example 2h or 7d")
 	fs.DurationVar(&skew, "skew", skewDefault, "the clocks of two machines differ by at most `DUR`")
-	fs.BoolVar(&asJSON, "json", false, "print JSON")
+	addJSONFlag(cmd)
 	t.bind(cmd)
 	return cmd
 }
@@ -81,7 +77,7 @@ func (c *client) checkHistory(ctx context.Context, since days, skew time.Duratio
 	return audit.Check(events, records, audit.Options{Skew: skew, Middle: startIsMissing}), err
 }
 
-func printVerified(w io.Writer, asJSON bool, cluster string, skew time.Duration, r audit.Report) error {
+func verifyResult(cluster string, skew time.Duration, r audit.Report) (document any, text string) {
 	r.Findings, r.Gaps = append([]audit.Finding{}, r.Findings...), append([]audit.Gap{}, r.Gaps...) // [] instead of null
 	doc := struct {
 		Schema  int    `json:"schema"`
@@ -92,7 +88,7 @@ func printVerified(w io.Writer, asJSON bool, cluster string, skew time.Duration,
 		To     policy.Time `json:"to"`
 		SkewMS int64       `json:"skew_ms"`
 	}{1, cluster, len(r.Findings) == 0, r, policy.TimeOf(r.From), policy.TimeOf(r.To), skew.Milliseconds()}
-	return printAs(w, asJSON, doc, fmt.Sprintf("cluster %s: %s\n%s", cluster, findingsText(r.Findings, skew), summaryText(r, skew)))
+	return doc, fmt.Sprintf("cluster %s: %s\n%s", cluster, findingsText(r.Findings, skew), summaryText(r, skew))
 }
 
 func findingsText(findings []audit.Finding, skew time.Duration) string {

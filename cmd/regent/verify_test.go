@@ -66,7 +66,9 @@ func TestVerifyPrints(t *testing.T) {
 	} {
 		for form, asJSON := range map[string]bool{"txt": false, "json": true} {
 			var out bytes.Buffer
-			if err := printVerified(&out, asJSON, "default", skewDefault, v); err != nil {
+			if doc, text := verifyResult("default", skewDefault, v); !asJSON {
+				out.WriteString(text)
+			} else if err := printJSON(&out, doc); err != nil {
 				t.Fatal(err)
 			}
 			golden(t, filepath.Join("testdata", "verify", name+"."+form), out.Bytes())

@@ -42,19 +42,18 @@ func thisVersion() version {
 }
 
 func newVersion() *cobra.Command {
-	var asJSON bool
 	cmd := &cobra.Command{
 		Use:   "version",
 		Short: "Print the versions of regent and of its built-in NATS server",
 		Example: `  regent version
   regent version --json`,
-		Args: arguments(false),
+		Args: arguments(),
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			v := thisVersion()
 			text := fmt.Sprintf("regent %s\ncommit %s\nnats-server %s\n", v.Version, v.Commit, v.NATS)
-			return printAs(cmd.OutOrStdout(), asJSON, v, text)
+			return printResult(cmd, v, text)
 		},
 	}
-	cmd.Flags().BoolVar(&asJSON, "json", false, "print JSON")
+	addJSONFlag(cmd)
 	return cmd
 }

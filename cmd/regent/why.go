@@ -2,7 +2,6 @@ package main
 
 import (
 	"context"
-	"io"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -13,7 +12,7 @@ import (
 
 // newWhy fetches the status and the history. policy/status/why.go makes the answer from them.
 func newWhy() *cobra.Command {
-	var f whyFlags
+	var t target
 	cmd := &cobra.Command{
 		Use:   "why APP",
 		Short: "Explain why an app runs where it runs, or does not run",
@@ -21,46 +20,29 @@ func newWhy() *cobra.Command {
 there. It also shows each step of the last move, with the time that it took.`,
 		Example: `  regent why myapp
   regent why myapp --json`,
-		Args: arguments(false, "APP"),
+		Args: arguments("APP"),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			app, err := parseAppArg(cmd, args[0])
+			app, err := policy.ParseApp(args[0])
 			if err != nil {
-				return err
+				return usage("why", "%w", err)
 			}
-			return f.run(cmd, app)
+			return t.run(forRequests, func(ctx context.Context, c *client) error {
+				doc, a, err := c.appStatus(ctx, app)
+				if err != nil {
+					return err
+				}
+				why := doc.Explain(a)
+				ctx, cancel := context.WithTimeout(ctx, historyMax)
+				defer cancel()
+				events, _ := c.historyByTime(ctx, kv.EventFilter{})
+				why.AddLastMove(events)
+				return printResult(cmd, why, why.Text())
+			})
 		},
 	}
-	f.target.bind(cmd)
-	cmd.Flags().BoolVar(&f.json, "json", false, "print JSON")
+	addJSONFlag(cmd)
+	t.bind(cmd)
 	return cmd
-}
-
-type whyFlags struct {
-	target
-	json bool
-}
-
-func (f *whyFlags) run(cmd *cobra.Command, name policy.App) error {
-	ctx := cmd.Context()
-	c, err := f.open(ctx, cmd.ErrOrStderr())
-	if err != nil {
-		return err
-	}
-	defer c.close()
-	d, a, err := c.appStatus(ctx, name)
-	if err != nil {
-		return err
-	}
-	w := d.Explain(a)
-	ctx, cancel := context.WithTimeout(ctx, historyMax)
-	defer cancel()
-	events, _ := c.historyByTime(ctx, kv.EventFilter{})
-	w.AddLastMove(events)
-	if f.json {
-		return printJSON(cmd.OutOrStdout(), w)
-	}
-	_, err = io.WriteString(cmd.OutOrStdout(), w.Text())
-	return failed("why", err)
 }
 
 // historyMax is how long "regent why" waits for the history. Without a quorum there is no history,

@@ -117,7 +117,7 @@ func (c *cluster) command(ctx context.Context, args ...string) *exec.Cmd {
 		"XDG_STATE_HOME="+c.dir,
 		"XDG_RUNTIME_DIR="+c.path("run"),
 	)
-	bind(cmd)
+	setProcessGroup(cmd)
 	return cmd
 }
 

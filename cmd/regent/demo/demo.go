@@ -11,6 +11,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"os"
 	"runtime"
 	"slices"
 	"strings"
@@ -22,13 +23,6 @@ import (
 	"github.com/regent/regent/policy/node"
 	"github.com/regent/regent/policy/status"
 )
-
-// Options of a demo.
-type Options struct {
-	Executable string // path of this program
-	Fast       bool   // use a shorter failover timeout
-	Out        io.Writer
-}
 
 type demo struct {
 	*cluster
@@ -43,14 +37,19 @@ type demo struct {
 	claim   record   // the app's record just after the latest instance started
 }
 
-// Run returns nil only if every step was seen. It leaves no process and no file.
-func Run(ctx context.Context, o Options) error {
-	c, err := newCluster(o.Executable, o.Fast)
+// Run plays the demo, and returns nil only if it has seen every step. It leaves no process and no
+// file. A fast demo has a shorter failover timeout.
+func Run(ctx context.Context, out io.Writer, fast bool) error {
+	executable, err := os.Executable()
+	if err != nil {
+		return err
+	}
+	c, err := newCluster(executable, fast)
 	if err != nil {
 		return fmt.Errorf("prepare the demo: %w", err)
 	}
 	defer c.close()
-	d := &demo{cluster: c, ctx: ctx, out: o.Out, begun: time.Now()}
+	d := &demo{cluster: c, ctx: ctx, out: out, begun: time.Now()}
 	done := make(chan struct{})
 	go func() { // a failed check ends this goroutine
 		defer close(done)
@@ -63,7 +62,7 @@ func Run(ctx context.Context, o Options) error {
 		return errors.New("interrupted")
 	}
 	if d.err != nil {
-		c.printLogs(o.Out)
+		c.printLogs(out)
 	}
 	return d.err
 }

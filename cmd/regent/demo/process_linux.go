@@ -9,9 +9,9 @@ import (
 	"github.com/regent/regent/manager/run/samehost"
 )
 
-// bind puts cmd into its own process group. So Ctrl-C at the terminal only reaches the demo. The
+// setProcessGroup puts cmd into its own process group. So Ctrl-C at the terminal only reaches the demo. The
 // kernel kills cmd when the demo dies.
-func bind(cmd *exec.Cmd) {
+func setProcessGroup(cmd *exec.Cmd) {
 	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true, Pdeathsig: syscall.SIGKILL}
 }
 

@@ -7,8 +7,8 @@ import (
 	"syscall"
 )
 
-// bind puts cmd into its own process group. So Ctrl-C at the terminal only reaches the demo.
-func bind(cmd *exec.Cmd) { cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true} }
+// setProcessGroup puts cmd into its own process group. So Ctrl-C at the terminal only reaches the demo.
+func setProcessGroup(cmd *exec.Cmd) { cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true} }
 
 // gone reports whether a process has ended.
 func gone(pid int) bool { return syscall.Kill(pid, 0) != nil }

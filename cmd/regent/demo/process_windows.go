@@ -5,8 +5,8 @@ import (
 	"os/exec"
 )
 
-// bind does nothing on Windows.
-func bind(*exec.Cmd) {}
+// setProcessGroup does nothing on Windows.
+func setProcessGroup(*exec.Cmd) {}
 
 // gone reports whether a process has ended.
 func gone(pid int) bool {

@@ -1,7 +1,9 @@
 package osproc
 
 import (
+	"bytes"
 	"cmp"
+	"errors"
 	"fmt"
 	"io"
 	"os"
@@ -118,14 +120,37 @@ func waitWhile(condition func() bool) {
 // normally close at once. Only a process that has left the group can keep them open.
 const drainGrace = 50 * time.Millisecond
 
+// drainMax is how long the end of an instance waits for its output. Tests wait longer.
+var drainMax = 2 * drainGrace
+
+// pipeReader reads a pipe until its deadline, and then once more. On a busy host the deadline may pass
+// while the last lines of a crashed app are still in the pipe.
+type pipeReader struct {
+	pipe *os.File
+	rest io.Reader // nil before the deadline
+}
+
+func (r *pipeReader) Read(p []byte) (int, error) {
+	if r.rest == nil {
+		if n, err := r.pipe.Read(p); !errors.Is(err, os.ErrDeadlineExceeded) {
+			return n, err
+		}
+		rest := make([]byte, 64<<10) // the usual capacity of a pipe
+		_ = r.pipe.SetReadDeadline(time.Now().Add(drainGrace / 2))
+		n, _ := r.pipe.Read(rest)
+		r.rest = bytes.NewReader(rest[:n])
+	}
+	return r.rest.Read(p)
+}
+
 // readOutput calls read() for both output streams. Call drain() when the group is gone. It waits
 // briefly for the remaining output, and returns even if read() blocks.
 func (c *child) readOutput(read func(stream io.Reader, stderr bool)) (drain func()) {
 	done := make(chan struct{})
 	go func() {
 		var readers sync.WaitGroup
-		readers.Go(func() { read(c.stderr, true) })
-		read(c.stdout, false)
+		readers.Go(func() { read(&pipeReader{pipe: c.stderr}, true) })
+		read(&pipeReader{pipe: c.stdout}, false)
 		readers.Wait()
 		closeAll(c.stdout, c.stderr)
 		close(done)
@@ -135,7 +160,7 @@ func (c *child) readOutput(read func(stream io.Reader, stderr bool)) (drain func
 		_ = c.stderr.SetReadDeadline(time.Now().Add(drainGrace))
 		select {
 		case <-done:
-		case <-time.After(2 * drainGrace):
+		case <-time.After(drainMax):
 		}
 	}
 }

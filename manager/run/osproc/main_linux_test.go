@@ -29,6 +29,7 @@ func TestMain(m *testing.M) {
 	}
 	value := strconv.Itoa(os.Getpid())
 	_ = os.Setenv(mark, value)
+	drainMax = time.Minute // tests read the output as soon as an instance is done
 	code := m.Run()
 	if left := marked(mark + "=" + value); len(left) > 0 {
 		fmt.Fprintln(os.Stderr, "processes left behind:", left)

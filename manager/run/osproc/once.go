@@ -39,8 +39,9 @@ func Once(ctx context.Context, args []string, outputMax int) (Finished, error) {
 	defer closeAll(c.stdout, c.stderr)
 	read := make(chan Finished, 1)
 	go func() {
-		output, _ := io.ReadAll(io.LimitReader(c.stdout, int64(outputMax))) // after an error, keep what was read
-		more, _ := io.Copy(io.Discard, c.stdout)                            // a full pipe would block the program
+		stdout := &pipeReader{pipe: c.stdout}
+		output, _ := io.ReadAll(io.LimitReader(stdout, int64(outputMax))) // after an error, keep what was read
+		more, _ := io.Copy(io.Discard, stdout)                            // a full pipe would block the program
 		read <- Finished{Output: strings.ToValidUTF8(string(output), "\uFFFD"), Truncated: more > 0}
 	}()
 	select {

@@ -77,6 +77,21 @@ func TestOutputOfBothStreams(t *testing.T) {
 	}
 }
 
+func TestSlowReaderGetsTheLastLine(t *testing.T) {
+	r := shell("echo first; until [ -e read ]; do sleep 0.01; done; echo last")
+	r.Command.Dir = t.TempDir()
+	r.Output = func(text string, stderr bool) {
+		r.output.add(text, stderr)
+		if err := os.WriteFile(filepath.Join(r.Command.Dir, "read"), nil, 0o600); err != nil {
+			t.Error(err)
+		}
+		time.Sleep(4 * drainGrace) // the reader stalls while the command ends
+	}
+	if r.run(t).Exit(); r.text() != "first\nlast\n" {
+		t.Errorf("got %q", r.text())
+	}
+}
+
 func TestFailedStartIsReportedInWords(t *testing.T) {
 	dir := t.TempDir()
 	write := func(name, content string, mode fs.FileMode) string {
@@ -569,9 +584,11 @@ func TestAHelperWaitsWhileAnAppRuns(t *testing.T) {
 		if err := started(r.run(t)); err != nil {
 			t.Fatal(err)
 		}
-		if len(children(t)) == 0 {
+		if n.waiting.Load() == 0 {
 			t.Error("an app runs and no child waits")
 		}
+		// A new process has no command line until the kernel has finished its exec.
+		eventually(t, "the helper is in the process table", func() bool { return len(children(t)) > 0 })
 	}
 }
 

@@ -90,9 +90,7 @@ func TestThreeVotersInOneProcess(t *testing.T) {
 		t.Errorf("peers %v, missing %v", s.Peers(), s.Missing())
 	}
 	kv := bucket(t, embeddedtest.Connect(t, servers[1].Authority(), servers[1].ClientURL()), 3)
-	if _, err := kv.PutString(t.Context(), "key", "value"); err != nil {
-		t.Fatal(err)
-	}
+	put(t, kv, "value")
 
 	embeddedtest.Stop(t, servers[2])
 	embeddedtest.Eventually(t, "the stopped peer is gone", func() bool { return slices.Equal(seen.sorted(), others[:1]) })
@@ -142,6 +140,9 @@ func TestDataSurvivesKillOfAllVoters(t *testing.T) {
 // empty one might have lost acknowledged writes with its disk.
 func TestEmptyReplicaNeedsAllVoters(t *testing.T) {
 	c := embeddedtest.StartCluster(t, 3)
+	// Only the copy of the bucket may be empty. A voter that has this stream also has the list of streams.
+	namedBucket(t, c.Client(), "earlier", 3)
+	c.WaitCurrent("KV_earlier")
 	full := c.MetaLeader() // must not be paused, because it creates the stream
 	empty, third := (full+1)%3, (full+2)%3
 	nc := c.Conn(full)
@@ -173,9 +174,8 @@ func waitFor(t *testing.T, kv jetstream.KeyValue, want string) {
 func TestGracefulStopHandsOver(t *testing.T) {
 	c := embeddedtest.StartCluster(t, 3, embeddedtest.LongLease)
 	kv := bucket(t, c.Client(), 3)
-	if _, err := kv.PutString(t.Context(), "key", "value"); err != nil {
-		t.Fatal(err)
-	}
+	put(t, kv, "value")
+	c.WaitCurrent("KV_b")
 	leader := c.StreamLeader("KV_b")
 	nc := c.Conn((leader + 1) % 3)
 	stopped := make(chan struct{})

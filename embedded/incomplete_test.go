@@ -25,9 +25,7 @@ func TestWhyIncomplete(t *testing.T) {
 	nc := embeddedtest.Connect(t, servers[1].Authority(), servers[1].ClientURL())
 	kv := bucket(t, nc, 3)
 	for range 100 {
-		if _, err := kv.PutString(t.Context(), "key", "value"); err != nil {
-			t.Fatal(err)
-		}
+		put(t, kv, "value")
 	}
 	embeddedtest.Eventually(t, "three complete copies", complete)
 

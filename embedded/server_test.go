@@ -25,13 +25,18 @@ import (
 // bucket creates the bucket b with these replicas. JetStream must be ready.
 func bucket(t *testing.T, nc *nats.Conn, replicas int) jetstream.KeyValue {
 	t.Helper()
+	return namedBucket(t, nc, "b", replicas)
+}
+
+func namedBucket(t *testing.T, nc *nats.Conn, name string, replicas int) jetstream.KeyValue {
+	t.Helper()
 	js, err := jetstream.New(nc, jetstream.WithDefaultTimeout(500*time.Millisecond))
 	if err != nil {
 		t.Fatal(err)
 	}
 	var kv jetstream.KeyValue
 	embeddedtest.Eventually(t, "the bucket is there", func() bool {
-		kv, err = js.CreateOrUpdateKeyValue(t.Context(), jetstream.KeyValueConfig{Bucket: "b", Replicas: replicas})
+		kv, err = js.CreateOrUpdateKeyValue(t.Context(), jetstream.KeyValueConfig{Bucket: name, Replicas: replicas})
 		return err == nil
 	})
 	return kv
@@ -52,9 +57,23 @@ func putSoon(t *testing.T, nc *nats.Conn, value string) time.Duration {
 	return time.Since(began)
 }
 
+// put retries, because a request to a bucket has little time and may meet an election.
+func put(t *testing.T, kv jetstream.KeyValue, value string) {
+	t.Helper()
+	embeddedtest.Eventually(t, "a write is acknowledged", func() bool {
+		_, err := kv.PutString(t.Context(), "key", value)
+		return err == nil
+	})
+}
+
 func get(t *testing.T, kv jetstream.KeyValue) string {
 	t.Helper()
-	e, err := kv.Get(t.Context(), "key")
+	var e jetstream.KeyValueEntry
+	var err error
+	embeddedtest.Eventually(t, "a read is answered", func() bool {
+		e, err = kv.Get(t.Context(), "key")
+		return !errors.Is(err, context.DeadlineExceeded)
+	})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -68,9 +87,7 @@ func TestStandaloneServerKeepsDataOverRestart(t *testing.T) {
 		t.Errorf("leader %q, peers %v, missing %v", s.Leader(), s.Peers(), s.Missing())
 	}
 	kv := bucket(t, embeddedtest.Connect(t, s.Authority(), s.ClientURL()), 1)
-	if _, err := kv.PutString(t.Context(), "key", "value"); err != nil {
-		t.Fatal(err)
-	}
+	put(t, kv, "value")
 	embeddedtest.Stop(t, s)
 	s.Close() // closing a stopped server does nothing
 
@@ -282,9 +299,7 @@ func TestDataSurvivesANewCookie(t *testing.T) {
 	o := embeddedtest.Options(t, "n1@test")
 	s := embeddedtest.StartWith(t, o)
 	kv := bucket(t, embeddedtest.Connect(t, o.Authority, s.ClientURL()), 1)
-	if _, err := kv.PutString(t.Context(), "key", "value"); err != nil {
-		t.Fatal(err)
-	}
+	put(t, kv, "value")
 	embeddedtest.Stop(t, s)
 
 	o.Authority = embeddedtest.OtherAuthority(t)

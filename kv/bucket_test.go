@@ -24,7 +24,7 @@ func tryOpen(t *testing.T, nc *nats.Conn, within time.Duration, opts kv.Options)
 	t.Helper()
 	ctx, cancel := context.WithTimeout(t.Context(), within)
 	defer cancel()
-	opts.Cluster = "test"
+	opts.Cluster, opts.Attempt = "test", attempt
 	return kv.Open(ctx, nc, opts)
 }
 
@@ -170,17 +170,7 @@ func TestHandMadeBucketIsReplaced(t *testing.T) {
 			nc := connect(t, []*server.Server{srv})
 			s := open(t, nc, func(o *kv.Options) { o.Recreate = true })
 			before, js := s.Identity(), jetStream(t, nc)
-			if err := js.DeleteKeyValue(t.Context(), "regent_test"); err != nil {
-				t.Fatal(err)
-			}
-			await(t, "the end of its files, without which the server keeps those of the next", func() bool {
-				left, err := filepath.Glob(filepath.Join(srv.JetStreamConfig().StoreDir, "*", "streams", ".KV_*"))
-				return err == nil && len(left) == 0
-			})
-			other, err := js.CreateKeyValue(t.Context(), jetstream.KeyValueConfig{Bucket: "regent_test", Storage: storage})
-			if err != nil {
-				t.Fatal(err)
-			}
+			other := replaceByHand(t, srv, js, storage)
 			if _, err := other.PutString(t.Context(), "app.app", "written by a node that did not know"); err != nil {
 				t.Fatal(err)
 			}
@@ -192,6 +182,25 @@ func TestHandMadeBucketIsReplaced(t *testing.T) {
 			w.Await(t, "a change", sees("app", rev))
 		})
 	}
+}
+
+// replaceByHand deletes the bucket and creates one with default settings. The server removes the old
+// directories in the background, and that can disturb the new bucket.
+func replaceByHand(t *testing.T, srv *server.Server, js jetstream.JetStream, storage jetstream.StorageType) (bucket jetstream.KeyValue) {
+	t.Helper()
+	if err := js.DeleteKeyValue(t.Context(), "regent_test"); err != nil {
+		t.Fatal(err)
+	}
+	await(t, "the removal of the old files", func() bool {
+		left, err := filepath.Glob(filepath.Join(srv.JetStreamConfig().StoreDir, "*", "streams", ".KV_*"))
+		return err == nil && len(left) == 0
+	})
+	await(t, "the new bucket", func() bool {
+		var err error
+		bucket, err = js.CreateKeyValue(t.Context(), jetstream.KeyValueConfig{Bucket: "regent_test", Storage: storage})
+		return err == nil
+	})
+	return bucket
 }
 
 func TestAServerThatIsBehindRemovesNoBucket(t *testing.T) {
@@ -240,16 +249,11 @@ func TestBucketWithTightLimitsIsReplaced(t *testing.T) {
 
 // The nodes do not replace a bucket with somebody else's keys, and they report it.
 func TestAWatchSaysWhatIsWrongWithABucket(t *testing.T) {
-	nc := connect(t, []*server.Server{startServer(t)})
+	srv := startServer(t)
+	nc := connect(t, []*server.Server{srv})
 	s := open(t, nc, func(o *kv.Options) { o.Recreate = true })
 	js := jetStream(t, nc)
-	if err := js.DeleteKeyValue(t.Context(), "regent_test"); err != nil {
-		t.Fatal(err)
-	}
-	other, err := js.CreateKeyValue(t.Context(), jetstream.KeyValueConfig{Bucket: "regent_test"})
-	if err != nil {
-		t.Fatal(err)
-	}
+	other := replaceByHand(t, srv, js, jetstream.FileStorage)
 	if _, err := other.PutString(t.Context(), "somebody.elses", "value"); err != nil {
 		t.Fatal(err)
 	}
@@ -379,12 +383,7 @@ func TestOpenFailsWithMoreReplicasThanServers(t *testing.T) {
 }
 
 func TestOpenWaitsForAQuorumUntilTheContextEnds(t *testing.T) {
-	servers := startCluster(t, 3)
-	for _, s := range servers[1:] {
-		s.Shutdown()
-		s.WaitForShutdown()
-	}
-	nc := connect(t, servers[:1])
+	nc := connect(t, startPartOfCluster(t, 1, 3))
 	_, err := tryOpen(t, nc, time.Second, kv.Options{})
 	if !errors.Is(err, kv.ErrNoAnswer) && !errors.Is(err, kv.ErrNoQuorum) {
 		t.Errorf("one of three servers: %v", err)

@@ -92,6 +92,11 @@ func TestWriteCanUseTheAlternateConnection(t *testing.T) {
 			return other
 		}
 	})
+	viaOther := open(t, other)
+	await(t, "a route from the other server to the new bucket", func() bool {
+		_, err := viaOther.Probe(t.Context())
+		return err == nil
+	})
 	for i := range 2 {
 		before := other.Stats().OutMsgs
 		w := appWrite("app", 1, 0, fmt.Sprint(i))

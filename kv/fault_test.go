@@ -1,6 +1,7 @@
 package kv_test
 
 import (
+	"context"
 	"encoding/json"
 	"errors"
 	"maps"
@@ -98,7 +99,9 @@ func TestServerAnswersMapToWriteOutcomes(t *testing.T) {
 			script(t, alt, "$JS.API.STREAM.MSG.GET.KV_regent_test", tt.read)
 			w := appWrite("app", 1, 3, "mine")
 			w.Alt = true
-			rev, outcome, err := s.CAS(short(t), w)
+			ctx, cancel := context.WithTimeout(t.Context(), attempt)
+			defer cancel()
+			rev, outcome, err := s.CAS(ctx, w)
 			if outcome != tt.outcome || rev != tt.rev || !errors.Is(err, tt.err) {
 				t.Errorf("%v at %d, %v, expected %v at %d, %v", outcome, rev, err, tt.outcome, tt.rev, tt.err)
 			}

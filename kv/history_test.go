@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/nats-io/nats-server/v2/server"
+	"github.com/nats-io/nats.go"
 	"github.com/nats-io/nats.go/jetstream"
 
 	"github.com/regent/regent/kv"
@@ -33,7 +34,12 @@ func event(typ audit.EventType, app policy.App, n, from node.Name) audit.Event {
 
 func add(t *testing.T, l *kv.History, e audit.Event) uint64 {
 	t.Helper()
-	seq, err := l.Append(t.Context(), e)
+	var seq uint64
+	var err error
+	await(t, "a route to the new stream", func() bool {
+		seq, err = l.Append(t.Context(), e)
+		return !errors.Is(err, nats.ErrNoResponders)
+	})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -206,6 +212,7 @@ func TestFollowDeliversOldAndNewEvents(t *testing.T) {
 	add(t, l, event(audit.Claimed, "b", "n1@h", ""))
 	add(t, l, event(audit.AppStarted, "a", "n1@h", ""))
 	expect(3)
+	awaitThreeCopies(t, connect(t, servers), s.Bucket()+"_events")
 	servers[0].Shutdown()
 	var seq uint64
 	exit := event(audit.AppExited, "a", "n1@h", "")

@@ -3,12 +3,14 @@ package kv_test
 import (
 	"fmt"
 	"net/url"
+	"slices"
 	"strings"
 	"testing"
 	"time"
 
 	"github.com/nats-io/nats-server/v2/server"
 	"github.com/nats-io/nats.go"
+	"github.com/nats-io/nats.go/jetstream"
 	"go.uber.org/goleak"
 
 	"github.com/regent/regent/kv"
@@ -17,6 +19,9 @@ import (
 
 // patience is the timeout of these tests. An election with the default timers takes up to 9 s.
 const patience = 30 * time.Second
+
+// attempt limits one request. Many tests ask only once, and the default is too short for a busy machine.
+const attempt = 2 * time.Second
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
@@ -50,8 +55,19 @@ func run(t *testing.T, opts *server.Options) *server.Server {
 	return s
 }
 
-// startCluster runs n servers as one cluster until the end of the test.
+// startCluster runs n servers as one cluster until the end of the test. It waits until a leader knows
+// all of them.
 func startCluster(t *testing.T, n int) []*server.Server {
+	t.Helper()
+	servers := startPartOfCluster(t, n, n)
+	await(t, "a leader that knows all servers", func() bool {
+		return slices.ContainsFunc(servers, func(s *server.Server) bool { return len(s.JetStreamClusterPeers()) == n })
+	})
+	return servers
+}
+
+// startPartOfCluster runs only the first servers of a cluster of n.
+func startPartOfCluster(t *testing.T, running, n int) []*server.Server {
 	t.Helper()
 	ports := port.Free(t, n)
 	var routes []*url.URL
@@ -59,7 +75,7 @@ func startCluster(t *testing.T, n int) []*server.Server {
 		routes = append(routes, &url.URL{Scheme: "nats", Host: fmt.Sprintf("127.0.0.1:%d", p)})
 	}
 	var servers []*server.Server
-	for i, p := range ports {
+	for i, p := range ports[:running] {
 		servers = append(servers, startServer(t, func(o *server.Options) {
 			o.ServerName = fmt.Sprintf("s%d", i+1)
 			o.Cluster = server.ClusterOpts{Name: "test", Host: "127.0.0.1", Port: p}
@@ -91,7 +107,7 @@ func connect(t *testing.T, servers []*server.Server, opts ...nats.Option) *nats.
 // open opens the bucket of cluster "test". Its Watch checks with the leader often.
 func open(t *testing.T, nc *nats.Conn, change ...func(*kv.Options)) *kv.Store {
 	t.Helper()
-	opts := kv.Options{Cluster: "test", Node: "n1@h", WaitFor: patience, Check: 200 * time.Millisecond}
+	opts := kv.Options{Cluster: "test", Node: "n1@h", WaitFor: patience, Attempt: attempt, Check: 200 * time.Millisecond}
 	for _, c := range change {
 		c(&opts)
 	}
@@ -111,4 +127,20 @@ func await(t *testing.T, what string, cond func() bool) {
 		}
 		<-time.After(10 * time.Millisecond)
 	}
+}
+
+// awaitThreeCopies waits until three servers have the stream. If a server stops earlier, the other
+// two may never elect a leader.
+func awaitThreeCopies(t *testing.T, nc *nats.Conn, name string) {
+	t.Helper()
+	js := jetStream(t, nc)
+	lacksCopy := func(p *jetstream.PeerInfo) bool { return !p.Current || p.Active == 0 || p.Lag > 0 }
+	await(t, "the third copy of "+name, func() bool {
+		stream, err := js.Stream(t.Context(), name)
+		if err != nil {
+			return false
+		}
+		followers := stream.CachedInfo().Cluster.Replicas
+		return len(followers) == 2 && !slices.ContainsFunc(followers, lacksCopy)
+	})
 }

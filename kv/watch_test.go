@@ -63,6 +63,7 @@ func TestAWatchSurvivesTheLossOfItsServer(t *testing.T) {
 	w := watched(t, open(t, connect(t, servers)))
 	rev := put(t, writer, appWrite("app", 1, 0, "1"))
 	w.Await(t, "the change", sees("app", rev))
+	awaitThreeCopies(t, connect(t, servers), writer.Stream())
 	servers[0].Shutdown()
 	rev = put(t, writer, appWrite("app", 2, rev, "2"))
 	w.Await(t, "the change after the server's end", sees("app", rev))

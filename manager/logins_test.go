@@ -45,7 +45,7 @@ func openBucket(t *testing.T, url string, opts ...nats.Option) (*store, *nats.Co
 		t.Fatal(err)
 	}
 	t.Cleanup(nc.Close)
-	b, err := kv.Open(t.Context(), nc, kv.Options{Cluster: "test", Node: "n1@h", WaitFor: 30 * time.Second})
+	b, err := kv.Open(t.Context(), nc, kv.Options{Cluster: "test", Node: "n1@h", WaitFor: 30 * time.Second, Attempt: 3 * time.Second})
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -310,7 +310,7 @@ func (c *Cluster) WaitCurrent(stream string) {
 			return false
 		}
 		return !slices.ContainsFunc(s.CachedInfo().Cluster.Replicas, func(p *jetstream.PeerInfo) bool {
-			return !p.Current || p.Offline || p.Lag > 0
+			return !p.Current || p.Offline || p.Lag > 0 || p.Active == 0 // 0: the leader has never heard it
 		})
 	})
 }

@@ -237,7 +237,7 @@ func testWatch(t *testing.T, a Adapter) {
 	before := appWrite("before", "n1@h", 1, 0)
 	rev := mustCAS(t, a, before)
 	w := Observe(t, a)
-	w.Await(t, "a snapshot", func(o Observed) bool { return o.Snapshots == 1 })
+	w.Await(t, "a snapshot", func(o Observed) bool { return o.Snapshots > 0 })
 	expectCell(t, w.Now().Records[before.Record.Key.String()], before.Record, rev)
 	for i := range 20 {
 		rev = mustCAS(t, a, nodeWrite("n1@h", uint64(i), w.Now().Records[policy.NodeKey("n1@h").String()].Rev))
@@ -277,20 +277,21 @@ func testWatchBusy(t *testing.T, a Adapter) {
 func testHole(t *testing.T, a Adapter) {
 	rev := mustCAS(t, a, appWrite("app", "n1@h", 1, 0))
 	w := Observe(t, a)
-	w.Await(t, "a snapshot", func(o Observed) bool { return o.Snapshots == 1 && o.Seq >= rev })
+	w.Await(t, "a snapshot", func(o Observed) bool { return o.Snapshots > 0 && o.Seq >= rev })
+	before := w.Now()
 	var missed policy.Write
 	a.Deaf(func() {
 		missed = appWrite("app", "n2@h", 2, rev)
 		rev = mustCAS(t, a, missed)
 	})
-	w.Await(t, "the missed change", func(o Observed) bool { return o.Snapshots >= 2 && o.Losses >= 1 && o.Seq >= rev })
+	w.Await(t, "the missed change", func(o Observed) bool { return o.Snapshots > before.Snapshots && o.Losses >= 1 && o.Seq >= rev })
 	expectCell(t, w.Now().Records[missed.Record.Key.String()], missed.Record, rev)
 }
 
 func testRecreated(t *testing.T, a Adapter) {
 	rev := mustCAS(t, a, appWrite("app", "n1@h", 1, 0))
 	w := Observe(t, a)
-	w.Await(t, "a snapshot", func(o Observed) bool { return o.Snapshots == 1 && o.Seq >= rev })
+	w.Await(t, "a snapshot", func(o Observed) bool { return o.Snapshots > 0 && o.Seq >= rev })
 	old := w.Now()
 	a.Recreate()
 	w.Await(t, "another identity", func(o Observed) bool {

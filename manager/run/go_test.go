@@ -140,13 +140,15 @@ func TestStopCallbacksRunWhenTheAppEndsByItself(t *testing.T) {
 		{"abnormal", "boom", errors.New("boom"), false},
 	} {
 		t.Run(c.name, func(t *testing.T) {
-			a := &script{run: func(context.Context) error { return c.err }}
-			i, _ := begun(a, Start{App: "a"})
-			e := i.Exit()
-			if !e.Started || e.Normal != c.normal || e.Reason != c.reason {
-				t.Errorf("exit %+v", e)
-			}
-			a.expect(t, "start", "prep_stop", "stop")
+			in(t, func(t *testing.T) {
+				a := &script{run: func(context.Context) error { return c.err }}
+				i, _ := begun(a, Start{App: "a"})
+				e := i.Exit()
+				if !e.Started || e.Normal != c.normal || e.Reason != c.reason {
+					t.Errorf("exit %+v", e)
+				}
+				a.expect(t, "start", "prep_stop", "stop")
+			})
 		})
 	}
 }
@@ -203,30 +205,36 @@ func TestPanicIsAnAbnormalExitWithItsStack(t *testing.T) {
 		expect(t, i.Exit().Reason)
 	})
 	t.Run("run", func(t *testing.T) {
-		i, _ := begun(&script{run: func(context.Context) error { panic("ouch") }}, Start{})
-		if e := i.Exit(); e.Normal || !e.Started {
-			t.Errorf("exit %+v", e)
-		}
-		expect(t, i.Exit().Reason)
+		in(t, func(t *testing.T) {
+			i, _ := begun(&script{run: func(context.Context) error { panic("ouch") }}, Start{})
+			if e := i.Exit(); e.Normal || !e.Started {
+				t.Errorf("exit %+v", e)
+			}
+			expect(t, i.Exit().Reason)
+		})
 	})
 	t.Run("stop", func(t *testing.T) {
-		a := &script{prepStop: func(context.Context) { panic("ouch") }, stop: func(context.Context) error { panic("ouch") }}
-		i, _ := begun(a, Start{})
-		<-i.Started()
-		i.Stop()
-		e := i.Exit()
-		if !e.Normal || !strings.HasPrefix(e.Reason, "stopped; PrepStop: ") || !strings.Contains(e.Reason, "; Stop: ") {
-			t.Errorf("exit %+v", e)
-		}
-		expect(t, e.Reason)
+		in(t, func(t *testing.T) {
+			a := &script{prepStop: func(context.Context) { panic("ouch") }, stop: func(context.Context) error { panic("ouch") }}
+			i, _ := begun(a, Start{})
+			<-i.Started()
+			i.Stop()
+			e := i.Exit()
+			if !e.Normal || !strings.HasPrefix(e.Reason, "stopped; PrepStop: ") || !strings.Contains(e.Reason, "; Stop: ") {
+				t.Errorf("exit %+v", e)
+			}
+			expect(t, e.Reason)
+		})
 	})
 }
 
 func TestGoexitInACallbackIsAnError(t *testing.T) {
-	i, _ := begun(&script{run: func(context.Context) error { runtime.Goexit(); return nil }}, Start{})
-	if e := i.Exit(); e.Normal || !strings.Contains(e.Reason, "Goexit") {
-		t.Errorf("exit %+v", e)
-	}
+	in(t, func(t *testing.T) {
+		i, _ := begun(&script{run: func(context.Context) error { runtime.Goexit(); return nil }}, Start{})
+		if e := i.Exit(); e.Normal || !strings.Contains(e.Reason, "Goexit") {
+			t.Errorf("exit %+v", e)
+		}
+	})
 }
 
 func TestKilledAppThatReturnsDoesNotAbortTheProcess(t *testing.T) {
@@ -380,29 +388,31 @@ func TestStopTimeoutKills(t *testing.T) {
 
 // Prepare runs before New, and does not block the caller of Start.
 func TestPrepareCompletesTheStart(t *testing.T) {
-	var told Start
-	release := make(chan struct{})
-	g := Go{
-		Prepare: func(_ context.Context, s *Start) error { <-release; s.NATS = &NATS{Inbox: "in"}; return nil },
-		New: func() Application {
-			return &script{start: func(_ context.Context, s Start) error { told = s; return nil }}
-		},
-	}
-	i := g.Start(Start{App: "a"})
-	close(release)
-	if err := await(t.Context(), i); err != nil {
-		t.Fatal(err)
-	}
-	i.Kill(nil)
-	if i.Exit(); told.NATS == nil || told.NATS.Inbox != "in" {
-		t.Errorf("told %+v", told)
-	}
+	in(t, func(t *testing.T) {
+		var told Start
+		release := make(chan struct{})
+		g := Go{
+			Prepare: func(_ context.Context, s *Start) error { <-release; s.NATS = &NATS{Inbox: "in"}; return nil },
+			New: func() Application {
+				return &script{start: func(_ context.Context, s Start) error { told = s; return nil }}
+			},
+		}
+		i := g.Start(Start{App: "a"})
+		close(release)
+		if err := await(t.Context(), i); err != nil {
+			t.Fatal(err)
+		}
+		i.Kill(nil)
+		if i.Exit(); told.NATS == nil || told.NATS.Inbox != "in" {
+			t.Errorf("told %+v", told)
+		}
 
-	no := errors.New("no login")
-	g = Go{Prepare: func(context.Context, *Start) error { return no }, New: func() Application { t.Error("it was made"); return &script{} }}
-	if e := g.Start(Start{App: "a"}).Exit(); e.Started || !errors.Is(e.Err, no) {
-		t.Errorf("exit %+v", e)
-	}
+		no := errors.New("no login")
+		g = Go{Prepare: func(context.Context, *Start) error { return no }, New: func() Application { t.Error("it was made"); return &script{} }}
+		if e := g.Start(Start{App: "a"}).Exit(); e.Started || !errors.Is(e.Err, no) {
+			t.Errorf("exit %+v", e)
+		}
+	})
 }
 
 func TestFunc(t *testing.T) {

@@ -158,6 +158,13 @@ func startNode(t *testing.T, script string, env ...string) *testNode {
 		t.Fatal(list, err)
 	}
 	l.group = list.groups[0]
+	// During an exec, a process has no environment by which it could be recognized.
+	eventually(t, "the script has executed sleep", func() bool {
+		members, _ := Members(l.group.PGID)
+		return slices.ContainsFunc(members, func(p Process) bool {
+			return strings.HasPrefix(readText(fmt.Sprintf("/proc/%d/cmdline", p.PID)), "sleep") && hasEnv(p.PID, mark, os.Getenv(mark))
+		})
+	})
 	return l
 }
 

@@ -59,8 +59,8 @@ func actAgent(dir string) {
 	groups, err := samehost.CreateGroups(filepath.Join(dir, "groups"), "a")
 	must(err)
 	c, err := Start(Options{
-		Node:   Node{Cluster: "c", NodeRun: proof.NodeRun{Node: "n@h", Agent: testID(os.Getpid()), TTL: time.Second}, Credentials: []byte(`"` + filepath.Join(dir, "proof") + `"`)},
-		Groups: groups, Renew: 2 * time.Second, Late: 100 * time.Millisecond, Log: slog.New(slog.NewTextHandler(os.Stderr, nil)), Required: true,
+		Node:   Node{Cluster: "c", NodeRun: proof.NodeRun{Node: "n@h", Agent: testID(os.Getpid()), TTL: 10 * time.Second}, Credentials: []byte(`"` + filepath.Join(dir, "proof") + `"`)},
+		Groups: groups, Renew: 10 * time.Second, Late: 100 * time.Millisecond, Log: slog.New(slog.NewTextHandler(os.Stderr, nil)), Required: true,
 	})
 	must(err)
 	app := exec.Command("sh", "-c", "sleep 1000 & wait")
@@ -69,11 +69,17 @@ func actAgent(dir string) {
 	p, err := samehost.Find(app.Process.Pid)
 	must(err)
 	g := samehost.Group{App: "app", PGID: p.PID, StartTime: p.StartTime}
-	c.Arm(samehost.Boottime() + armed) // the warden has this deadline by the time it knows the group
+	c.Arm(samehost.Boottime() + time.Hour)
 	must(c.Add(g))
 	fmt.Printf("group %d %q\n", p.PID, c.opts.Node.Cgroup)
 	for lines := bufio.NewScanner(os.Stdin); lines.Scan(); {
-		if lines.Text() == "close" {
+		switch lines.Text() {
+		case "arm":
+			c.Arm(samehost.Boottime() + armed)
+			// The warden has the deadline by the time it knows this group. The number is above pid_max.
+			must(c.Add(samehost.Group{App: "other", PGID: 5_000_000, StartTime: 7}))
+			fmt.Println("armed")
+		case "close":
 			_ = syscall.Kill(-p.PID, syscall.SIGKILL)
 			_ = app.Wait()
 			c.Remove(g)
@@ -181,6 +187,10 @@ func TestWardenKillsTheAppsOfAKilledNode(t *testing.T) {
 
 func TestWardenKillsANodeThatHangs(t *testing.T) {
 	a := startAgent(t)
+	a.say("arm")
+	if line, err := a.out.ReadString('\n'); line != "armed\n" {
+		t.Fatal(line, err)
+	}
 	if err := a.cmd.Process.Signal(syscall.SIGSTOP); err != nil {
 		t.Fatal(err)
 	}
@@ -211,6 +221,7 @@ func TestAllCgroupsAreKilledAtOnce(t *testing.T) {
 		}
 		apps = append(apps, app)
 	}
+	a.say("arm")
 	a.ends() // at its deadline
 	for _, app := range apps {
 		_ = app.Process.Signal(syscall.SIGTERM) // has no effect after SIGKILL

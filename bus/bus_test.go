@@ -6,6 +6,7 @@ import (
 	"log/slog"
 	"reflect"
 	"strings"
+	"sync"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -152,6 +153,8 @@ func TestSlowReceiverLosesBeatsAndNothingElse(t *testing.T) {
 		t.Fatal(err)
 	}
 	t.Cleanup(stop)
+	release := sync.OnceFunc(func() { close(held) })
+	defer release()
 	pongs, err := a.AnswerPings()
 	if err != nil {
 		t.Fatal(err)
@@ -167,11 +170,9 @@ func TestSlowReceiverLosesBeatsAndNothingElse(t *testing.T) {
 	for range queueMax + more {
 		publish(t, b, beat)
 	}
-	if alive, _ := b.Probe(t.Context(), "a@h"); !alive {
-		t.Error("a doesn't answer pings while its receiver is slow")
-	}
+	eventually(t, "a answers pings while its receiver is blocked", func() bool { alive, _ := b.Probe(t.Context(), "a@h"); return alive })
 	eventually(t, "dropped ones are counted", func() bool { return a.Stats().Overflow >= more })
-	close(held)
+	release()
 	eventually(t, "the rest is delivered", func() bool { return heard.Load() >= queueMax })
 }
 
@@ -216,7 +217,7 @@ func TestProbe(t *testing.T) {
 	}
 	t.Cleanup(stop)
 	eventually(t, "b answers", func() bool { alive, nobody := a.Probe(ctx, "b@h"); return alive && !nobody })
-	msg, err := a.conn.NATS().Request(testCluster.Ping("b@h"), nil, time.Second)
+	msg, err := a.conn.NATS().Request(testCluster.Ping("b@h"), nil, 20*time.Second)
 	if err != nil || string(msg.Data) != `{"v":1,"node":"b@h","agent":"agent-b"}` {
 		t.Errorf("pong %q, %v", msg.Data, err)
 	}

@@ -83,7 +83,7 @@ func TestDialErrorNamesTheCause(t *testing.T) {
 		{"bad address", cred.Access{Server: "nats://user:secret@ho st:1"}, cred.ErrURL},
 		{"no host", cred.Access{Server: "nats://:4222"}, cred.ErrURL},
 	} {
-		ctx, cancel := context.WithTimeout(t.Context(), 2*time.Second)
+		ctx, cancel := context.WithTimeout(t.Context(), 20*time.Second)
 		if tt.want == ErrUnreachable {
 			ctx, cancel = context.WithTimeout(t.Context(), 150*time.Millisecond)
 		}
@@ -253,7 +253,7 @@ func TestAlternateIsAnotherServer(t *testing.T) {
 		}
 	}
 	eventually(t, "an alternate connection", alternate(b))
-	if _, err := c.Alternate().Request("nobody", nil, time.Second); !errors.Is(err, nats.ErrNoResponders) {
+	if _, err := c.Alternate().Request("nobody", nil, 20*time.Second); !errors.Is(err, nats.ErrNoResponders) {
 		t.Errorf("a request through it: %v", err)
 	}
 

@@ -21,6 +21,7 @@ import (
 	"go.uber.org/goleak"
 
 	"github.com/regent/regent/bus/cred"
+	"github.com/regent/regent/tests/port"
 )
 
 // checkLeaks must be called first, so that its cleanup runs last.
@@ -33,7 +34,8 @@ func checkLeaks(t *testing.T) {
 // ends.
 func startServer(t *testing.T, change ...func(*server.Options)) *server.Server {
 	t.Helper()
-	o := &server.Options{Host: "127.0.0.1", Port: -1, NoLog: true, NoSigs: true}
+	// The port is reserved, because tests stop a server and start another one there.
+	o := &server.Options{Host: "127.0.0.1", Port: port.Free(t, 1)[0], NoLog: true, NoSigs: true}
 	for _, f := range change {
 		f(o)
 	}
@@ -60,11 +62,11 @@ func onPort(s *server.Server) func(*server.Options) {
 	if err != nil {
 		panic(err)
 	}
-	port, err := strconv.Atoi(u.Port())
+	number, err := strconv.Atoi(u.Port())
 	if err != nil {
 		panic(err)
 	}
-	return func(o *server.Options) { o.Port = port }
+	return func(o *server.Options) { o.Port = number }
 }
 
 func eventually(t *testing.T, what string, ok func() bool) {

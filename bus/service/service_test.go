@@ -316,8 +316,8 @@ func TestMissingReplyReturnsErrUnanswered(t *testing.T) {
 	b := blocking{make(chan struct{}, 10)}
 	_, conn := serve(t, s, "a@h", b.Do)
 	c := client(t, s)
-	ctx, cancel := context.WithTimeout(t.Context(), 50*time.Millisecond)
-	defer cancel()
+	ctx, cancel := context.WithCancelCause(patient(t))
+	go func() { <-b.entered; cancel(context.DeadlineExceeded) }() // a timer could fire before the request is sent
 	err := c.Call(ctx, "a@h", Request{Verb: VerbStart, App: "x"}, nil)
 	if !errors.Is(err, ErrUnanswered) || !errors.Is(err, context.DeadlineExceeded) {
 		t.Errorf("deadline: %v", err)
@@ -327,7 +327,6 @@ func TestMissingReplyReturnsErrUnanswered(t *testing.T) {
 	lost := make(chan error, 1)
 	patience := patient(t)
 	go func() { lost <- c.Call(patience, "a@h", Request{Verb: VerbStart, App: "x"}, nil) }()
-	<-b.entered
 	<-b.entered
 	conn.Close()
 	if err := <-lost; !errors.Is(err, ErrUnanswered) || !errors.Is(err, errWentAway) {
@@ -384,8 +383,10 @@ func TestDiscover(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer liar.Unsubscribe()
-	if got := discovered(t, c); got != "a@h, b@h" {
-		t.Errorf("found %s", got)
+	for ctx, got := patient(t), ""; got != "a@h, b@h"; got = discovered(t, c) {
+		if ctx.Err() != nil || !slices.Contains([]string{"", "a@h", "b@h"}, got) { // Discover may miss a slow node
+			t.Fatalf("found %s", got)
+		}
 	}
 
 	if err := svc.SetSession("s2"); err != nil {

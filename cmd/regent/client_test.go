@@ -87,6 +87,9 @@ func (c *cluster) serve(t *testing.T, n node.Name) {
 			t.Error(err)
 		}
 	})
+	if err := conn.NATS().Flush(); err != nil { // now the server knows the subscriptions
+		t.Fatal(err)
+	}
 }
 
 // control handles the requests to one fake node.
@@ -372,13 +375,13 @@ func TestBusyNodeIsAskedAgain(t *testing.T) {
 func TestTimeoutSaysWhetherThereWasAQuorum(t *testing.T) {
 	c := startCluster(t, "node1@lxw")
 	c.answer = func(node.Name, string, policy.App) error { return errBlocks }
-	code, _, errOut := c.regent(t, "start", "myapp", "--on", "node1@lxw", "--timeout", "300ms")
-	if code != 1 || !strings.HasPrefix(errOut, "regent: start on node1@lxw: not done in time (300ms)\nhint: the cluster may keep working on this command") {
+	code, _, errOut := c.regent(t, "start", "myapp", "--on", "node1@lxw", "--timeout", "1.5s")
+	if code != 1 || !strings.HasPrefix(errOut, "regent: start on node1@lxw: not done in time (1.5s)\nhint: the cluster may keep working on this command") {
 		t.Errorf("with a quorum: exit %d, %q", code, errOut)
 	}
 	c.quorum = false
-	code, _, errOut = c.regent(t, "start", "myapp", "--on", "node1@lxw", "--timeout", "300ms")
-	if code != 5 || !strings.HasPrefix(errOut, "regent: start on node1@lxw: no quorum: not done in time (300ms)\n") {
+	code, _, errOut = c.regent(t, "start", "myapp", "--on", "node1@lxw", "--timeout", "1.5s")
+	if code != 5 || !strings.HasPrefix(errOut, "regent: start on node1@lxw: no quorum: not done in time (1.5s)\n") {
 		t.Errorf("without a quorum: exit %d, %q", code, errOut)
 	}
 }

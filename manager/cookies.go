@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"maps"
 	"path/filepath"
 	"runtime/debug"
 	"slices"
@@ -126,11 +127,9 @@ func (c *cookies) learn(cookie Cookie) string {
 // forgetUnused deletes the keys of unused cookies. To accept such a cookie again, the node must find
 // it in a cookie file.
 func (c *cookies) forgetUnused() {
-	for fingerprint := range c.known {
-		if !slices.Contains(c.state.Accepted(), fingerprint) {
-			delete(c.known, fingerprint)
-		}
-	}
+	maps.DeleteFunc(c.known, func(fingerprint string, _ *cred.Authority) bool {
+		return !slices.Contains(c.state.Accepted(), fingerprint)
+	})
 }
 
 // find reads the cookie files if the node does not know this cookie yet.

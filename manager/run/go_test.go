@@ -314,7 +314,7 @@ func TestKillDuringStart(t *testing.T) {
 	}
 }
 
-func TestAwaitKillsWhenItsContextEnds(t *testing.T) {
+func TestKilledStartReportsTheCauseOfTheKill(t *testing.T) {
 	in(t, func(t *testing.T) {
 		i, _ := begun(&script{start: func(ctx context.Context, _ Start) error { <-ctx.Done(); return ctx.Err() }}, Start{})
 		slow := errors.New("start_timeout")

@@ -31,11 +31,13 @@ func commandStarts(t *testing.T, n int, ready bool) (times []time.Duration) {
 		t.Fatal(err)
 	}
 	defer func() { _ = groups.Close() }()
-	r := osproc.Runner{Command: osproc.Command{Args: []string{"/bin/true"}}, Groups: groups}
+	size := 0
 	if ready {
-		r.Pool = osproc.NewPool(1, groups.Path(), func() samehost.Cgroup { return "" })
-		defer r.Pool.Close()
+		size = 1
 	}
+	pool := osproc.NewPool(size, groups.Path(), func() samehost.Cgroup { return "" })
+	defer pool.Close()
+	r := osproc.Runner{Command: osproc.Command{Args: []string{"/bin/true"}}, Groups: groups, Pool: pool}
 	for range n {
 		time.Sleep(refilled)
 		begin := time.Now()

@@ -24,8 +24,8 @@ const mark = "OSPROC_TEST_RUN"
 
 func TestMain(m *testing.M) {
 	Main()
-	if script := os.Getenv(agentScript); script != "" {
-		agent(script)
+	if script := os.Getenv(nodeScript); script != "" {
+		actAsNode(script)
 	}
 	value := strconv.Itoa(os.Getpid())
 	_ = os.Setenv(mark, value)
@@ -60,25 +60,26 @@ func marked(variable string) (left []samehost.Process) {
 
 // Environment variables that make the test binary act as a node.
 const (
-	agentScript = "OSPROC_TEST_AGENT"
-	agentHang   = "OSPROC_TEST_HANG"  // hang when the group is recorded, before the exec
-	agentLists  = "OSPROC_TEST_LISTS" // directory of the groups file
+	nodeScript = "OSPROC_TEST_AGENT"
+	nodeHang   = "OSPROC_TEST_HANG"  // hang when the group is recorded, before the exec
+	nodeLists  = "OSPROC_TEST_LISTS" // directory of the groups file
 )
 
 const (
-	agentSession = "11111111-2222-3333-4444-555555555555"
-	agentNonce   = "life"
+	nodeSession = "11111111-2222-3333-4444-555555555555"
+	nodeNonce   = "life"
 )
 
-// agent acts as a node process: it runs a script as an app until it is killed. It prints the process
+// actAsNode acts as a node process: it runs a script as an app until it is killed. It prints the process
 // group, then the app's output.
-func agent(script string) {
+func actAsNode(script string) {
 	r := &Runner{
+		Pool:    NewPool(0, "", noCgroup),
 		Command: Command{Args: []string{"/bin/sh", "-c", script}},
 		Output:  func(text string, _ bool) { fmt.Println(text) },
 	}
-	if dir := os.Getenv(agentLists); dir != "" {
-		list, err := samehost.CreateGroups(dir, agentNonce)
+	if dir := os.Getenv(nodeLists); dir != "" {
+		list, err := samehost.CreateGroups(dir, nodeNonce)
 		if err != nil {
 			fmt.Println(err)
 			os.Exit(1)
@@ -87,7 +88,7 @@ func agent(script string) {
 	} else {
 		r.Groups = announcer{&fakeGroups{}}
 	}
-	e := r.Start(run.Start{App: "a", Session: agentSession}).Exit()
+	e := r.Start(run.Start{App: "a", Session: nodeSession}).Exit()
 	fmt.Println("exit", e.Reason)
 	os.Exit(1)
 }
@@ -100,7 +101,7 @@ func (a announcer) Add(g samehost.Group) error {
 		return err
 	}
 	fmt.Println(g.PGID, g.StartTime)
-	if os.Getenv(agentHang) != "" {
+	if os.Getenv(nodeHang) != "" {
 		time.Sleep(time.Hour)
 	}
 	return nil
@@ -177,6 +178,7 @@ func newRig(args ...string) *rig {
 	r := &rig{}
 	r.Command.Args, r.Command.StopTimeout = args, time.Minute
 	r.Groups, r.Output = &r.groups, r.output.add
+	r.Pool = NewPool(0, "", noCgroup)
 	return r
 }
 

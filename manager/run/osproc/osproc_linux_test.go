@@ -389,38 +389,38 @@ func onDyingThread(t *testing.T, f func()) (tid int) {
 	}
 }
 
-// agentUp starts a node process and returns it with the app's pid and the
+// startNode starts a node process and returns it with the app's pid and the
 // rest of its output.
-func agentUp(t *testing.T, script string, env ...string) (agent *exec.Cmd, pid int, output *bufio.Reader) {
+func startNode(t *testing.T, script string, env ...string) (node *exec.Cmd, pid int, output *bufio.Reader) {
 	t.Helper()
-	agent = exec.Command(os.Args[0])
-	agent.Env = append(append(os.Environ(), agentScript+"="+script), env...)
-	agent.Stderr = os.Stderr
-	stdout, err := agent.StdoutPipe()
+	node = exec.Command(os.Args[0])
+	node.Env = append(append(os.Environ(), nodeScript+"="+script), env...)
+	node.Stderr = os.Stderr
+	stdout, err := node.StdoutPipe()
 	if err != nil {
 		t.Fatal(err)
 	}
-	if err := agent.Start(); err != nil {
+	if err := node.Start(); err != nil {
 		t.Fatal(err)
 	}
-	t.Cleanup(func() { _ = agent.Process.Kill(); _ = agent.Wait() })
+	t.Cleanup(func() { _ = node.Process.Kill(); _ = node.Wait() })
 	output = bufio.NewReader(stdout)
 	var start uint64
 	if _, err := fmt.Fscanln(output, &pid, &start); err != nil {
 		t.Fatal(err)
 	}
-	return agent, pid, output
+	return node, pid, output
 }
 
 func TestCommandDiesWithItsNode(t *testing.T) {
-	agent, pid, output := agentUp(t, `trap "" HUP TERM; echo up; while :; do sleep 0.01; done`)
+	node, pid, output := startNode(t, `trap "" HUP TERM; echo up; while :; do sleep 0.01; done`)
 	if line, err := output.ReadString('\n'); line != "up\n" {
 		t.Fatal(line, err)
 	}
 	if gone(pid) {
 		t.Fatal("not running")
 	}
-	if err := agent.Process.Kill(); err != nil {
+	if err := node.Process.Kill(); err != nil {
 		t.Fatal(err)
 	}
 	eventually(t, "app gone", func() bool { return gone(pid) })
@@ -430,26 +430,26 @@ func TestCommandDiesWithItsNode(t *testing.T) {
 // groups file must kill those.
 func TestGroupsFileFindsLeftoversOfAKilledNode(t *testing.T) {
 	lists := filepath.Join(t.TempDir(), "groups")
-	agent, pid, output := agentUp(t, `sleep 1000 & echo up; wait`, agentLists+"="+lists)
+	node, pid, output := startNode(t, `sleep 1000 & echo up; wait`, nodeLists+"="+lists)
 	if line, err := output.ReadString('\n'); line != "up\n" {
 		t.Fatal(line, err)
 	}
-	self, err := samehost.Find(agent.Process.Pid)
+	self, err := samehost.Find(node.Process.Pid)
 	if err != nil {
 		t.Fatal(err)
 	}
 	rec := policy.SessionRecord{
-		Node: "n1@h", Agent: agentNonce, Session: agentSession, UID: os.Getuid(), PID: self.PID, StartTime: self.StartTime,
-		Groups: filepath.Join(lists, agentNonce),
+		Node: "n1@h", Agent: nodeNonce, Session: nodeSession, UID: os.Getuid(), PID: self.PID, StartTime: self.StartTime,
+		Groups: filepath.Join(lists, nodeNonce),
 	}
 	if rec.Host, err = samehost.Host(); err != nil {
 		t.Fatal(err)
 	}
-	if err := agent.Process.Kill(); err != nil {
+	if err := node.Process.Kill(); err != nil {
 		t.Fatal(err)
 	}
 	eventually(t, "app gone", func() bool { return gone(pid) })
-	eventually(t, "agent gone", func() bool { return gone(rec.PID) })
+	eventually(t, "node gone", func() bool { return gone(rec.PID) })
 	if members, err := samehost.Members(pid); len(members) != 1 || err != nil {
 		t.Errorf("want one grandchild, got %v, %v", members, err)
 	}
@@ -470,11 +470,11 @@ func TestArgumentsArriveByteForByte(t *testing.T) {
 
 func TestCommandIsNotExecutedIfTheNodeDiesFirst(t *testing.T) {
 	executed := filepath.Join(t.TempDir(), "executed")
-	agent, pid, _ := agentUp(t, "touch "+executed, agentHang+"=1")
+	node, pid, _ := startNode(t, "touch "+executed, nodeHang+"=1")
 	if gone(pid) {
 		t.Fatal("no child")
 	}
-	if err := agent.Process.Kill(); err != nil {
+	if err := node.Process.Kill(); err != nil {
 		t.Fatal(err)
 	}
 	eventually(t, "child gone", func() bool { return gone(pid) })

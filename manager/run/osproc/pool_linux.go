@@ -11,7 +11,7 @@ import (
 
 // Pool keeps exec helpers ready, so that a failover need not wait for a new process. A waiting helper
 // also kills the apps if the node dies. So a start that takes the last helper waits until there is
-// another one. A nil Pool keeps none. Its methods are safe for concurrent use.
+// another one. The methods are safe for concurrent use.
 type Pool struct {
 	groupsFile string
 	newCgroup  func() samehost.Cgroup
@@ -32,11 +32,11 @@ const (
 	replacementMax = time.Second            // after this time, an app starts although no helper waits
 )
 
-// NewPool starts the given number of helpers. newCgroup() makes the cgroup for each helper, or returns
-// an empty Cgroup. NewPool returns nil if Main was not called.
+// NewPool starts the given number of helpers, or none if Main was not called. newCgroup() makes the
+// cgroup for each helper, or returns an empty Cgroup.
 func NewPool(size int, groupsFile string, newCgroup func() samehost.Cgroup) *Pool {
 	if !mainCalled.Load() {
-		return nil
+		size = 0
 	}
 	ctx, stop := context.WithCancel(context.Background())
 	p := &Pool{groupsFile: groupsFile, newCgroup: newCgroup, ready: make(chan offer), stop: stop}
@@ -48,17 +48,12 @@ func NewPool(size int, groupsFile string, newCgroup func() samehost.Cgroup) *Poo
 
 // Close ends the waiting helpers. Running commands are not affected.
 func (p *Pool) Close() {
-	if p != nil {
-		p.stop()
-		p.keepers.Wait()
-	}
+	p.stop()
+	p.keepers.Wait()
 }
 
 // take returns a waiting helper, or nil if none waits.
 func (p *Pool) take(ctx context.Context) *child {
-	if p == nil {
-		return nil
-	}
 	select {
 	case o := <-p.ready:
 		select {
@@ -74,9 +69,6 @@ func (p *Pool) take(ctx context.Context) *child {
 
 // newChild starts a helper. It ignores the command: on Linux, execute() sends the command later.
 func (p *Pool) newChild(execCall) (*child, error) {
-	if p == nil {
-		return startHelper("", "")
-	}
 	cgroup := p.newCgroup()
 	c, err := startHelper(p.groupsFile, cgroup)
 	if err != nil && cgroup != "" { // the cgroup may be the cause, so try without

@@ -32,8 +32,7 @@ import (
 type Runner struct {
 	Command Command
 	Groups  Groups // required
-	// Pool has processes ready for starts. nil: each start makes a new process.
-	Pool *Pool
+	Pool    *Pool  // required
 	// Files is the absolute path of a directory. Each instance gets a directory for its login there.
 	Files string
 	// NATS writes the login of an instance into dir, with mode 0600. ctx ends before dir is removed.

@@ -81,8 +81,8 @@ func TestUnreadableGroupsFileIsNoProof(t *testing.T) {
 	for name, content := range map[string]string{
 		"empty":            "",
 		"other header":     "regent groups 1\n",
-		"no agent":         "regent groups 2 77\n",
-		"agent and more":   "regent groups 2 77 5 x\n",
+		"no node":          "regent groups 2 77\n",
+		"node and more":    "regent groups 2 77 5 x\n",
 		"cut header":       header[:len(header)-1],
 		"cut line":         good[:len(good)-1],
 		"cut to a verb":    good + "+",

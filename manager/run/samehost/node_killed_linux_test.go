@@ -31,7 +31,7 @@ func TestMain(m *testing.M) {
 		timerChild(d)
 	}
 	if script := os.Getenv("SAMEHOST_TEST_AGENT"); script != "" {
-		agent(script)
+		actAsNode(script)
 	}
 	value := strconv.Itoa(os.Getpid())
 	_ = os.Setenv(mark, value)
@@ -69,9 +69,9 @@ const (
 	nonce   = "life"
 )
 
-// agent is the node process that the tests kill. It starts the script in a recorded process group,
+// actAsNode is the node process that the tests kill. It starts the script in a recorded process group,
 // prints its session record, and waits until stdin is closed.
-func agent(script string) {
+func actAsNode(script string) {
 	rec, err := startGroup(script)
 	if err == nil {
 		err = json.NewEncoder(os.Stdout).Encode(rec)
@@ -174,7 +174,7 @@ func (l *testNode) kill(t *testing.T) {
 	if err := l.cmd.Process.Kill(); err != nil {
 		t.Fatal(err)
 	}
-	eventually(t, "agent a zombie", func() bool { p, err := Find(l.PID); return err == nil && p.Gone() })
+	eventually(t, "node a zombie", func() bool { p, err := Find(l.PID); return err == nil && p.Gone() })
 }
 
 // end kills the node and its group.
@@ -296,7 +296,7 @@ func TestEarlierRunIsKilled(t *testing.T) {
 func TestChildOfADeadNodeKillsTheOrphans(t *testing.T) {
 	l := startNode(t, "sleep 1000 &")
 	if err := KillAppsOfDeadParent(l.Groups, 100*time.Millisecond); !errors.Is(err, ErrNoProof) {
-		t.Errorf("KillAppsOfDeadParent beside a living agent: %v", err)
+		t.Errorf("KillAppsOfDeadParent beside a living node: %v", err)
 	}
 	l.expectGroupAlive(t, true)
 	l.kill(t)

@@ -20,7 +20,7 @@ func TestWardenActsBeforeTheKernelTimers(t *testing.T) {
 	c := &Client{opts: Options{Node: Node{NodeRun: proof.NodeRun{TTL: ttl}}, Late: late}, deadline: deadline}
 	a := c.nextUpdate()
 	if a.KillNodeAt >= deadline || a.KillNodeAt < deadline-late || a.KillWardenAt < deadline+ttl {
-		t.Errorf("alarm %v before and last resort %v after the agent's end", deadline-a.KillNodeAt, a.KillWardenAt-deadline)
+		t.Errorf("alarm %v before and last resort %v after the node's end", deadline-a.KillNodeAt, a.KillWardenAt-deadline)
 	}
 	c.deadline = 0
 	if a := c.nextUpdate(); a.KillNodeAt != 0 || a.KillWardenAt != 0 {

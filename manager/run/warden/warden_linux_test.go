@@ -24,7 +24,7 @@ import (
 )
 
 // The test binary also acts as the node and as the warden.
-const agentRole = "WARDEN_TEST_AGENT"
+const nodeRole = "WARDEN_TEST_AGENT"
 
 // testID differs between processes, because it names a cgroup.
 func testID(pid int) policy.Nonce { return policy.Nonce(fmt.Sprint("test-", pid)) }
@@ -33,8 +33,8 @@ func TestMain(m *testing.M) {
 	Main(func(r Node, _ *slog.Logger) (Certifier, error) {
 		return fileCertifier(strings.Trim(string(r.Credentials), `"`)), nil
 	})
-	if dir := os.Getenv(agentRole); dir != "" {
-		actAgent(dir)
+	if dir := os.Getenv(nodeRole); dir != "" {
+		actAsNode(dir)
 	}
 	os.Exit(m.Run())
 }
@@ -47,9 +47,9 @@ func (f fileCertifier) Certify(context.Context) error {
 }
 func (f fileCertifier) Renew(json.RawMessage) error { return nil }
 
-// actAgent acts as a node with one process group: a shell with a child. It reads one command per line
+// actAsNode acts as a node with one process group: a shell with a child. It reads one command per line
 // from stdin.
-func actAgent(dir string) {
+func actAsNode(dir string) {
 	must := func(err error) {
 		if err != nil {
 			fmt.Println("error", err)
@@ -93,8 +93,8 @@ func actAgent(dir string) {
 // armed is how long the node may hang before it is killed.
 const armed = 2 * time.Second
 
-// testAgent controls a process that runs actAgent.
-type testAgent struct {
+// testNode controls a process that runs actAsNode.
+type testNode struct {
 	t      *testing.T
 	dir    string
 	cmd    *exec.Cmd
@@ -104,11 +104,11 @@ type testAgent struct {
 	cgroup samehost.Cgroup
 }
 
-func startAgent(t *testing.T) *testAgent {
+func startNode(t *testing.T) *testNode {
 	t.Helper()
-	a := &testAgent{t: t, dir: t.TempDir()}
+	a := &testNode{t: t, dir: t.TempDir()}
 	a.cmd = exec.Command(os.Args[0])
-	a.cmd.Env = append(os.Environ(), agentRole+"="+a.dir)
+	a.cmd.Env = append(os.Environ(), nodeRole+"="+a.dir)
 	a.cmd.Stderr = os.Stderr
 	r, w, err := os.Pipe()
 	if err != nil {
@@ -132,33 +132,33 @@ func startAgent(t *testing.T) *testAgent {
 		a.cgroup.Remove()
 	})
 	if line, err := a.out.ReadString('\n'); err != nil || !strings.HasPrefix(line, "group ") {
-		t.Fatalf("agent: %q, %v", line, err)
+		t.Fatalf("node: %q, %v", line, err)
 	} else if _, err := fmt.Sscanf(line, "group %d %q", &a.group, &a.cgroup); err != nil {
 		t.Fatal(err)
 	}
 	return a
 }
 
-func (a *testAgent) say(command string) {
+func (a *testNode) say(command string) {
 	a.t.Helper()
 	if _, err := fmt.Fprintln(a.in, command); err != nil {
 		a.t.Fatal(err)
 	}
 }
 
-func (a *testAgent) certified() bool {
+func (a *testNode) certified() bool {
 	_, err := os.Stat(filepath.Join(a.dir, "proof"))
 	return err == nil
 }
 
 // groupGone reports whether nothing of the node's group is alive.
-func (a *testAgent) groupGone() bool {
+func (a *testNode) groupGone() bool {
 	members, err := samehost.Members(a.group)
 	return err == nil && len(members) == 0
 }
 
 // ends waits for the proof of death, and checks that the group is gone by then.
-func (a *testAgent) ends() {
+func (a *testNode) ends() {
 	a.t.Helper()
 	for deadline := time.Now().Add(20 * time.Second); ; time.Sleep(time.Millisecond) {
 		if a.certified() {
@@ -173,12 +173,12 @@ func (a *testAgent) ends() {
 	}
 	err := a.cmd.Wait()
 	if status, ok := a.cmd.ProcessState.Sys().(syscall.WaitStatus); !ok || status.Signal() != syscall.SIGKILL {
-		a.t.Errorf("the agent ended with %v, want SIGKILL", err)
+		a.t.Errorf("the node ended with %v, want SIGKILL", err)
 	}
 }
 
 func TestWardenKillsTheAppsOfAKilledNode(t *testing.T) {
-	a := startAgent(t)
+	a := startNode(t)
 	if err := a.cmd.Process.Kill(); err != nil {
 		t.Fatal(err)
 	}
@@ -186,7 +186,7 @@ func TestWardenKillsTheAppsOfAKilledNode(t *testing.T) {
 }
 
 func TestWardenKillsANodeThatHangs(t *testing.T) {
-	a := startAgent(t)
+	a := startNode(t)
 	a.say("arm")
 	if line, err := a.out.ReadString('\n'); line != "armed\n" {
 		t.Fatal(line, err)
@@ -200,7 +200,7 @@ func TestWardenKillsANodeThatHangs(t *testing.T) {
 // One write kills all cgroups. The warden is not told about this test's cgroups, so it can't kill them
 // one by one.
 func TestAllCgroupsAreKilledAtOnce(t *testing.T) {
-	a := startAgent(t)
+	a := startNode(t)
 	if a.cgroup == "" {
 		t.Skip("SKIPPED: no cgroups to put apps in")
 	}
@@ -233,13 +233,13 @@ func TestAllCgroupsAreKilledAtOnce(t *testing.T) {
 
 // After the node's goodbye, the warden exits without writing a proof of death.
 func TestGoodbyeEndsTheWardenWithoutAProof(t *testing.T) {
-	a := startAgent(t)
+	a := startNode(t)
 	a.say("close")
 	if err := a.cmd.Wait(); err != nil {
 		t.Fatal(err)
 	}
 	if a.certified() {
-		t.Error("an agent that said goodbye was certified dead")
+		t.Error("a node that said goodbye was certified dead")
 	}
 }
 

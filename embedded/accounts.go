@@ -23,7 +23,7 @@ const accountsMax = 500
 // without a list and without asking other servers.
 type accounts struct {
 	server.MemAccResolver                        // holds the tokens made so far
-	current               *cred.CurrentAuthority // ChangeCookie replaces it
+	current               *cred.CurrentAuthority // ChangeCookie replaces the authority in it
 	first                 *cred.Authority        // the server trusts the operator of this authority
 	known                 func() []string        // Options.Apps
 
@@ -96,7 +96,7 @@ func (r *accounts) tokens() (_ map[string]string, err error) {
 	return tokens, nil
 }
 
-// ChangeCookie gives the running server new cookies. New connections use and require them. It disconnects
+// ChangeCookie gives the running server new cookies. New connections must use them. The server disconnects
 // clients whose login was signed by a cookie that is no longer accepted. Routes between voters stay.
 //
 // The server still trusts the operator that it was started with. This is safe: only this process supplies
@@ -124,10 +124,10 @@ func (s *Server) ChangeCookie(a *cred.Authority) error {
 }
 
 // Revoke refuses people's logins with these public keys from now on and closes their connections.
-// keys replaces the list of the previous call.
+// Each call replaces the list of the previous call.
 //
-// Revoke updates only the accounts of people's logins. When an account is updated, the server loses
-// the return path of answers to its open requests.
+// Revoke updates only the accounts of people's logins. An update of an account makes the server drop
+// the answers to that account's open requests.
 func (s *Server) Revoke(keys []string) error {
 	s.reconfiguring.Lock()
 	defer s.reconfiguring.Unlock()
@@ -140,13 +140,13 @@ func (s *Server) Revoke(keys []string) error {
 	return nil
 }
 
-func (s *Server) updateAccounts(which func(name string) bool) error {
+func (s *Server) updateAccounts(selected func(name string) bool) error {
 	tokens, err := s.accounts.tokens()
 	if err != nil {
 		return err
 	}
 	for name, token := range tokens {
-		if !which(name) {
+		if !selected(name) {
 			continue
 		}
 		claims, err := jwt.DecodeAccountClaims(token)

@@ -16,7 +16,7 @@ import (
 // and a header can fake a full disk. So apps and people may use only what these lists name. Before
 // you add an entry, read what nats-server does with it.
 
-// allowedRequest matches the allowed subjects among those on which servers listen.
+// allowedRequest matches the subjects of the requests that a client may send to the servers.
 var allowedRequest = regexp.MustCompile(`^(\$SYS\.REQ\.USER\.INFO|\$JS\.FC|\$JS(\.regent)?\.API\.(INFO|DIRECT\.GET` +
 	`|STREAM\.(CREATE|UPDATE|NAMES|LIST|INFO|DELETE|PURGE|MSG\.GET|MSG\.DELETE)` +
 	`|CONSUMER\.(CREATE|DURABLE\.CREATE|NAMES|LIST|INFO|DELETE|MSG\.NEXT)))(\.|$)`)
@@ -25,8 +25,8 @@ var allowedRequest = regexp.MustCompile(`^(\$SYS\.REQ\.USER\.INFO|\$JS\.FC|\$JS(
 // server stores that number and uses it as an index.
 var allowedAck = regexp.MustCompile(`^\$JS\.ACK(\.[^.]+\.[^.]+){1,2}\.[1-9]\d{0,8}(\.\d{1,15}){2}\.\d{1,19}\.\d{1,15}$`)
 
-// allowedFields are the fields of such requests: for streams, for consumers, and for the rest. Other
-// fields must be empty.
+// allowedFields are the allowed JSON fields of requests about streams, consumers and messages. All
+// other fields must be empty.
 var allowedFields = strings.Fields(`
 	name subjects retention max_consumers max_msgs max_bytes max_age max_msgs_per_subject max_msg_size discard storage
 	num_replicas no_ack duplicate_window placement compression republish src dest allow_direct discard_new_per_subject
@@ -38,8 +38,8 @@ var allowedFields = strings.Fields(`
 
 	offset subject subjects_filter seq last_by_subj next_by_subj start_time batch expires no_wait delay filter keep no_erase`)
 
-// allowedHeaders are the allowed names that begin with "Nats-". An app may pass on those of the
-// second line from a message that it has got.
+// allowedHeaders are the allowed names that begin with "Nats-". The second line has the
+// headers of received messages, so that an app can forward such a message.
 var allowedHeaders = strings.Fields(`
 	Expected-Stream Expected-Last-Sequence Expected-Last-Subject-Sequence Expected-Last-Subject-Sequence-Subject Rollup TTL
 	Stream Subject Sequence Last-Sequence Time-Stamp Msg-Size Num-Pending Required-Api-Level Service-Error-Code`)
@@ -62,7 +62,7 @@ func (m *message) allow() error {
 	case serverSubject.MatchString(m.reply):
 		return errTarget
 	case eventSubject.MatchString(m.reply): // others with the same role would take the answer for an event
-		return errors.New("a subject for replies may not be that of an event")
+		return errors.New("a subject for replies may not be the subject of an event")
 	case !serverSubject.MatchString(m.subject):
 		return nil
 	case strings.HasPrefix(m.subject, "$JS.API.STREAM.SNAPSHOT."), strings.HasPrefix(m.subject, "$JS.API.STREAM.RESTORE."):
@@ -80,7 +80,7 @@ var serverSubject = regexp.MustCompile(`^(\$JS|\$SYS|\$NRG|_R_\.|_GR_\.|[*>+|](\
 
 var eventSubject = regexp.MustCompile(`^regent\.[^.]+\.event\.`)
 
-// errTarget: a server that sends to itself would skip the client's permissions and these checks.
+// errTarget stops a client from making the server send to itself. Such a message would skip all checks.
 var errTarget = errors.New("a subject for replies or deliveries may not be empty, or begin with $JS, $SYS, $NRG, _R_, _GR_ or a wildcard")
 
 func checkHeaders(headers []byte) error {
@@ -115,7 +115,7 @@ func (m *message) allowBody() error {
 		return err
 	}
 	if fields, _ := request.(map[string]any); strings.Contains(m.subject, "API.STREAM.PURGE.") && fields["seq"] != nil && fields["seq"] != json.Number("0") {
-		return errors.New(`this login may not purge up to a sequence; use "keep" or "filter"`) // it would work like first_seq
+		return errors.New(`this login may not purge up to a sequence; use "keep" or "filter"`) // such a purge is as dangerous as first_seq
 	}
 	text, err := json.Marshal(request)
 	m.body = slices.Concat(word, text)
@@ -146,7 +146,7 @@ func checkField(name string, value any) error {
 	return nil
 }
 
-// checkObject also removes empty fields that are not in the list. Client libraries send many.
+// checkObject checks each field. It removes unknown empty fields, because client libraries send many.
 func checkObject(object map[string]any) error {
 	for name, value := range object {
 		switch list, isList := value.([]any); {
@@ -176,7 +176,7 @@ func checkNumber(name string, value json.Number) error {
 	return nil
 }
 
-// placeholder finds the parts of a subject that the server fills in. Each can make it much longer.
+// placeholder finds the parts of a subject that the server fills in. They can make a subject huge.
 var placeholder = regexp.MustCompile(`\$[^A-Za-z]|\{`)
 
 func checkText(name, text string) error {
@@ -195,9 +195,9 @@ func checkText(name, text string) error {
 	return nil
 }
 
-// validTime: Go reads some times that it can't write again. The server would store empty settings.
+// validTime refuses times that Go can read but not write. With one, the server would store empty settings.
 func validTime(text string) bool {
 	t, readErr := time.Parse(time.RFC3339, text)
 	_, writeErr := t.MarshalText()
-	return readErr == nil && writeErr == nil && t.Year() > 0 && t.Year() < 9999 // also in another zone
+	return readErr == nil && writeErr == nil && t.Year() > 0 && t.Year() < 9999 // the year must be valid in every time zone
 }

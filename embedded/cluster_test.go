@@ -237,7 +237,7 @@ func TestVoterOfAnotherCookieNeverJoins(t *testing.T) {
 		servers = append(servers, embeddedtest.StartWith(t, o))
 	}
 	for i, s := range servers {
-		embeddedtest.Eventually(t, s.Name()+" logs the refusal with the address", func() bool {
+		embeddedtest.Eventually(t, s.ClientURL()+" logs the refusal with the address", func() bool {
 			text := log[i].String()
 			stranger := "from=server peer=n3@test addr=" + voters[2].ClusterAddr
 			if i == 2 {

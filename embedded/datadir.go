@@ -10,6 +10,8 @@ import (
 	"path/filepath"
 	"slices"
 	"time"
+
+	"github.com/regent/regent/bus/cred"
 )
 
 // ErrDataDirInUse is wrapped when another server or node uses the data directory.
@@ -56,7 +58,7 @@ func (o *Options) marker() marker {
 
 func (m marker) String() string { return fmt.Sprintf("%s (%s, cluster %s)", m.Name, m.Mode, m.Cluster) }
 
-// ensure writes m into a new data directory, or checks that an old one has m.
+// ensure writes the marker into a new data directory, or checks that an old one has the same marker.
 func (m marker) ensure(dir string) error {
 	path := filepath.Join(dir, markerFile)
 	data, err := os.ReadFile(path)
@@ -84,8 +86,8 @@ func (m marker) ensure(dir string) error {
 
 func (m marker) write(dir string) error {
 	data, _ := json.Marshal(m) // can't fail
-	if err := writeSynced(filepath.Join(dir, markerFile), append(data, '\n')); err != nil {
-		return fmt.Errorf("mark data directory: %w", err)
+	if err := cred.WriteSecret(filepath.Join(dir, markerFile), append(data, '\n')); err != nil {
+		return fmt.Errorf("mark data directory %s: %w", dir, err)
 	}
 	return nil
 }
@@ -109,7 +111,7 @@ func (s *Server) tryWrite(name string, size int) error {
 	return cmp.Or(os.WriteFile(path, make([]byte, size), 0o600), os.Remove(path))
 }
 
-// SlowSync returns the time of the quickest of five synced writes, or 0 if one is within limit.
+// SlowSync returns the duration of the quickest of five synced writes, or 0 if that is within the limit.
 func SlowSync(dir string, limit time.Duration) time.Duration {
 	f, err := os.Create(filepath.Join(dir, "probe"))
 	if err != nil {
@@ -125,18 +127,6 @@ func SlowSync(dir string, limit time.Duration) time.Duration {
 		times = append(times, time.Since(begin))
 	}
 	return slices.Min(times)
-}
-
-func writeSynced(path string, data []byte) error {
-	f, err := os.OpenFile(path+".new", os.O_WRONLY|os.O_CREATE|os.O_TRUNC, 0o600)
-	if err != nil {
-		return err
-	}
-	_, err = f.Write(data)
-	if err = errors.Join(err, f.Sync(), f.Close()); err != nil {
-		return err
-	}
-	return os.Rename(path+".new", path)
 }
 
 func isMissing(path string) bool {

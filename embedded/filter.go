@@ -19,7 +19,7 @@ import (
 )
 
 // nats-server 2.15 accepts malformed subjects and headers from a client, and the next server reads
-// them differently. With that a client can act in other accounts. So the server reads from apps and
+// them differently. This bug lets a client act in other accounts. So the server reads from apps and
 // people only through a filter, which passes only commands that are well-formed and allowed
 // (allowed.go).
 
@@ -75,7 +75,7 @@ func (f *filter) next() ([]byte, error) {
 		return nil, refuse("a line must be UTF-8 text without control characters")
 	}
 	switch verb, args := strings.ToUpper(words[0]), words[1:]; {
-	case verb == "CONNECT" && !f.connected: // a second one would change the account
+	case verb == "CONNECT" && !f.connected: // a second CONNECT would change the account
 		f.connected = true
 		return line, nil
 	case verb == "PING", verb == "PONG", verb == "UNSUB":
@@ -154,7 +154,7 @@ func (f *filter) readMessage(subjects []string, headerSize, totalSize string) (*
 	}
 	return &message{
 		subject: subjects[0], reply: cmp.Or(subjects[1:]...), body: data[headers:total],
-		// A server names the sender in this header, and finds its name even inside of values.
+		// A server names the sender in this header. It finds the header even inside another header's value.
 		headers: bytes.ReplaceAll(data[:headers], []byte("Nats-Request-Info"), []byte("Said-Request-Info")),
 	}, nil
 }

@@ -3,6 +3,7 @@ package embedded
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"log/slog"
 	"maps"
@@ -11,6 +12,7 @@ import (
 	"strings"
 	"sync"
 	"sync/atomic"
+	"syscall"
 	"time"
 
 	"github.com/nats-io/nats-server/v2/server"
@@ -49,7 +51,7 @@ func newServerLog(log *slog.Logger, voters []Peer, onRefusal func(Refusal)) *ser
 	}
 }
 
-// The methods of server.Logger. Notices become Debug: the node's own log says the same better.
+// The methods of server.Logger. Notices are logged at level Debug, because the node logs the same events.
 
 func (l *serverLog) Tracef(format string, v ...any)  { l.line(slog.LevelDebug, format, v) }
 func (l *serverLog) Debugf(format string, v ...any)  { l.line(slog.LevelDebug, format, v) }
@@ -59,7 +61,13 @@ func (l *serverLog) Errorf(format string, v ...any)  { l.line(slog.LevelError, f
 
 // Fatalf is called when the server cannot start. The process need not exit.
 func (l *serverLog) Fatalf(format string, v ...any) {
-	l.fatal.CompareAndSwap(nil, new(fmt.Errorf(format, v...)))
+	err := fmt.Errorf(format, v...)
+	for _, arg := range v {
+		if cause, _ := arg.(error); errors.Is(cause, syscall.EADDRINUSE) {
+			err = fmt.Errorf("%w: %w", ErrPortTaken, err)
+		}
+	}
+	l.fatal.CompareAndSwap(nil, &err)
 }
 
 // failure returns the first fatal error.
@@ -101,17 +109,17 @@ func (l *serverLog) line(level slog.Level, format string, v []any) {
 	case conn == nil:
 		l.limited(&l.perFormat, format, level, text)
 	case conn[2] == "r":
-		l.conn(level, conn[1], fromServer, conn[3])
+		l.conn(level, conn[1], fromServer, conn[3], refusalOf(conn[3]))
 	default:
-		l.conn(level, conn[1], fromClient, conn[3])
+		l.conn(level, conn[1], fromClient, conn[3], refusalOf(conn[3]))
 	}
 }
 
 // conn logs a problem with one connection. An operator must be able to see here that a node has
 // another cookie.
-func (l *serverLog) conn(level slog.Level, addr, from, text string) {
-	if r := refusalOf(text); r != "" && l.onRefusal != nil {
-		l.onRefusal(r) // also if the line is not logged
+func (l *serverLog) conn(level slog.Level, addr, from, text string, r Refusal) {
+	if r != "" && l.onRefusal != nil {
+		l.onRefusal(r) // even if the limit suppresses the line
 	}
 	// A voter's address appears only if this server has dialed it. Other ports are random.
 	host, _ := splitAddr(addr)
@@ -135,7 +143,7 @@ func (l *serverLog) conn(level slog.Level, addr, from, text string) {
 	}
 }
 
-// refusalOf finds the refusal in a log line about a connection. Empty: the server refused nobody.
+// refusalOf returns the refusal that a log line reports, or "". nats-server passes only text to its logger.
 func refusalOf(text string) Refusal {
 	handshake := handshakeError.FindStringSubmatch(text)
 	switch {
@@ -143,8 +151,6 @@ func refusalOf(text string) Refusal {
 		return RefusedCertificate
 	case handshake != nil:
 		return ""
-	case strings.HasPrefix(text, errFiltered.Error()+": "):
-		return RefusedMessage
 	case violation.MatchString(text):
 		return RefusedSubject
 	case strings.Contains(text, server.ErrAuthentication.Error()):
@@ -172,7 +178,7 @@ const limitEvery = 10 * time.Second
 // limit limits similar log lines. It keeps the log readable and stops it from filling the disk.
 type limit struct {
 	most int // lines with the same key per period
-	keys int // different keys
+	keys int // how many different keys the limit remembers
 
 	mu     sync.Mutex
 	counts map[string]*lineCount
@@ -183,7 +189,7 @@ type lineCount struct {
 	lines int
 }
 
-// allow counts a line. For a period's first line, it returns the previous period's suppressed count.
+// allow counts a line. When a new period begins, it returns how many lines the last period suppressed.
 func (l *limit) allow(key string) (suppressed int, ok bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()

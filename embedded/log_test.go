@@ -2,9 +2,12 @@ package embedded
 
 import (
 	"bytes"
+	"errors"
+	"fmt"
 	"log/slog"
 	"maps"
 	"strings"
+	"syscall"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -137,6 +140,14 @@ func TestFatalLogLineBecomesStartError(t *testing.T) {
 	b.Fatalf("first %d", 1)
 	b.Fatalf("second")
 	if err := b.failure(); err == nil || err.Error() != "first 1" {
+		t.Errorf("got %v", err)
+	}
+}
+
+func TestFatalLogLineShowsATakenPort(t *testing.T) {
+	b, _ := newTestLog()
+	b.Fatalf("port %d: %v", 1, fmt.Errorf("listen: %w", syscall.EADDRINUSE))
+	if err := b.failure(); !errors.Is(err, ErrPortTaken) {
 		t.Errorf("got %v", err)
 	}
 }

@@ -156,7 +156,7 @@ func (o *Options) serverOptions(accounts *accounts) (*server.Options, error) {
 		PingInterval:  500 * time.Millisecond, // a silent route closes within 1.5 s, before a lease can expire
 		MaxPingsOut:   2,
 		WriteDeadline: writeDeadline,
-		PoolSize:      1, // for apps and people; the system account has its own connection
+		PoolSize:      1, // apps and people share one connection; the system account has its own connection
 		// The cluster's account gets its own connection too: an app can make the server close the shared one.
 		PinnedAccounts: []string{o.Authority.Identity().Cluster},
 	}
@@ -170,7 +170,7 @@ func (o *Options) serverOptions(accounts *accounts) (*server.Options, error) {
 // serversOnly guards the cluster port. A server trusts everything that other servers send there.
 func serversOnly(cs tls.ConnectionState) error {
 	if !cred.IsServer(cs.PeerCertificates[0]) {
-		return errors.New("the certificate is a client's")
+		return errors.New("the certificate belongs to a client, not to a server")
 	}
 	return nil
 }

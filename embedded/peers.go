@@ -12,14 +12,14 @@ import (
 const (
 	// peersEvery is how often routes are counted: nats-server reports no event when one closes.
 	peersEvery = 20 * time.Millisecond
-	// namesEvery is how often their names are read anyway: one route may have replaced another.
+	// namesEvery is how often the names of routes are read if their count is unchanged: one route may have replaced another.
 	namesEvery = time.Second
 	// handOverMax limits the wait for new leaders. With the default lease, an election takes 0.6 s.
 	handOverMax = time.Second
 )
 
 // Peers returns the sorted names of the other voters that this server has a route to. A killed voter
-// disappears at once, a silent one within 2 s. Neither proves that it is dead.
+// disappears at once, a silent one within 2 s. A missing route does not prove that the voter is dead.
 func (s *Server) Peers() []string { return slices.Clone(*s.peers.Load()) }
 
 // Missing returns the names of the voters that this server has no route to.
@@ -55,8 +55,8 @@ func (s *Server) watchPeers(ctx context.Context, t raftTiming) {
 }
 
 // replaceLostLeaders starts an election for each stream whose leader has no route any more. With slow
-// disks, the wait for a voter's turn would take much of each lease. Only the first of the remaining
-// voters does this; the others return false.
+// disks, the normal election timeout would take much of each lease. Only the remaining voter with the
+// lowest name does this; the others return false.
 func (s *Server) replaceLostLeaders() bool {
 	peers, missing := s.Peers(), s.Missing()
 	if len(missing) == 0 || len(peers) < len(missing) || peers[0] < s.options.Name {
@@ -132,8 +132,8 @@ func (s *Server) handOver(ctx context.Context) {
 	}
 }
 
-// resign steps down from the streams of the cluster and of all apps. done means that other voters
-// lead all of them.
+// resign steps down from the streams of the cluster and of all apps. It reports whether other
+// voters lead all these streams now.
 func (s *Server) resign() (done bool) {
 	info, err := s.nats.Jsz(&server.JSzOptions{Streams: true, Limit: math.MaxInt32})
 	if err != nil {
@@ -145,7 +145,7 @@ func (s *Server) resign() (done bool) {
 			switch c := stream.Cluster; {
 			case c == nil || len(c.Replicas) == 0: // nobody can take over
 			case c.Leader == s.options.Name:
-				_ = s.nats.JetStreamStepdownStream(account.Id, stream.Name) // fails if it no longer leads
+				_ = s.nats.JetStreamStepdownStream(account.Id, stream.Name) // fails if this server no longer leads
 				done = false
 			case c.Leader == "":
 				done = false

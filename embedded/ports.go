@@ -56,7 +56,7 @@ func listen(addr string) (net.Listener, error) {
 	return l, nil
 }
 
-// listenerOf returns an unexported field of the server, which has no option for a listener.
+// listenerOf returns a pointer to an unexported field, because nats-server has no option to set a listener.
 func listenerOf(ns *server.Server, field string) (*net.Listener, error) {
 	f := reflect.ValueOf(ns).Elem().FieldByName(field)
 	if !f.IsValid() || f.Type() != reflect.TypeFor[net.Listener]() {
@@ -86,7 +86,7 @@ func (p *limitedPort) accept() (conn net.Conn, release func(), err error) {
 		case p.slots <- struct{}{}:
 			return conn, sync.OnceFunc(func() { <-p.slots }), nil
 		default:
-			p.log.conn(slog.LevelWarn, conn.RemoteAddr().String(), p.from, server.ErrTooManyConnections.Error())
+			p.log.conn(slog.LevelWarn, conn.RemoteAddr().String(), p.from, server.ErrTooManyConnections.Error(), RefusedFull)
 			_ = conn.Close()
 		}
 	}
@@ -163,7 +163,7 @@ func (c *clientConn) Read(p []byte) (n int, _ error) {
 		return 0, c.err
 	}
 	if n, c.err = c.in.Read(p); errors.Is(c.err, errFiltered) {
-		c.report(c.err)
+		c.logFiltered(c.err)
 		_ = c.SetWriteDeadline(time.Now().Add(writeDeadline))
 		_, _ = fmt.Fprintf(c.Conn, "-ERR 'regent: %v'\r\n", c.err) // the server closes the connection next
 	}
@@ -173,17 +173,18 @@ func (c *clientConn) Read(p []byte) (n int, _ error) {
 // handshake returns the reader for the client's commands.
 func (c *clientConn) handshake() (io.Reader, error) {
 	if err := c.Handshake(); err != nil {
-		c.report(fmt.Errorf("TLS handshake error: %w", err))
+		text := "TLS handshake error: " + err.Error() // crypto/tls has no type for a missing certificate
+		c.log.conn(slog.LevelWarn, c.RemoteAddr().String(), fromClient, text, refusalOf(text))
 		return nil, err
 	}
 	if cred.HasAllRights(c.ConnectionState().PeerCertificates[0]) {
 		return c.Conn, nil
 	}
-	return newFilter(c.Conn, c.report), nil
+	return newFilter(c.Conn, c.logFiltered), nil
 }
 
-func (c *clientConn) report(err error) {
-	c.log.conn(slog.LevelWarn, c.RemoteAddr().String(), fromClient, err.Error())
+func (c *clientConn) logFiltered(err error) {
+	c.log.conn(slog.LevelWarn, c.RemoteAddr().String(), fromClient, err.Error(), RefusedMessage)
 }
 
 // Close does not wait for the last message of TLS, which can take 5 s. The server holds a lock here.
@@ -207,8 +208,8 @@ func (s *Server) takeClusterPort(ctx context.Context) error {
 		return err
 	}
 	theirs := (*listener).(*net.TCPListener)
-	// Stop the server's loop first: the socket blocks for a moment while it is copied. If it were
-	// closed instead, the server would retry without a pause.
+	// Stop the server's loop first: the socket blocks for a moment while it is copied. If the
+	// listener were closed instead, the server would retry without a pause.
 	if err := theirs.SetDeadline(time.Unix(1, 0)); err != nil {
 		return err
 	}

@@ -17,6 +17,8 @@ import (
 
 	"github.com/minio/highwayhash"
 	"github.com/nats-io/nats-server/v2/server"
+
+	"github.com/regent/regent/bus/cred"
 )
 
 // Refetch removes this voter's copy of a stream and restarts JetStream, which fetches the stream
@@ -190,7 +192,7 @@ func snapshotDamaged(path, group string) bool {
 func (s *Server) resetLogs(groups []string) error {
 	peers := binary.LittleEndian.AppendUint32(nil, math.MaxUint16) // the size of the group
 	peers = binary.LittleEndian.AppendUint32(peers, 0)             // the number of names that follow
-	if err := writeSynced(filepath.Join(s.logDir(metaGroup), "peers.idx"), peers); err != nil {
+	if err := cred.WriteSecret(filepath.Join(s.logDir(metaGroup), "peers.idx"), peers); err != nil {
 		return err
 	}
 	return s.removeLogs(groups...)

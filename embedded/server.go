@@ -2,7 +2,7 @@
 // cluster of nodes needs.
 //
 //   - Both ports use mutual TLS and accept only credentials that come from the cookie.
-//   - Each app has its own account. A filter closes the ways out of it that nats-server leaves open.
+//   - Each app has its own account. A filter blocks the commands with which an app could reach other accounts.
 //   - An acknowledged write is on the disks of a majority.
 //   - If the voter that leads a stream is killed, writes work again within about half a second.
 //   - The server never exits the process, installs a signal handler or writes to the terminal.
@@ -19,7 +19,6 @@ import (
 	"net"
 	"os"
 	"slices"
-	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -103,8 +102,6 @@ func (s *Server) start(ctx context.Context) error {
 
 	ready := s.log.failure() == nil && s.nats.ReadyForConnections(startMax)
 	switch fatal := s.log.failure(); {
-	case fatal != nil && strings.Contains(fatal.Error(), "address already in use"):
-		return fmt.Errorf("%w: %w", ErrPortTaken, fatal)
 	case fatal != nil:
 		return fmt.Errorf("start server: %w", fatal)
 	case !ready:
@@ -116,9 +113,6 @@ func (s *Server) start(ctx context.Context) error {
 	return s.takeClusterPort(ctx)
 }
 
-// Name is the server's name.
-func (s *Server) Name() string { return s.options.Name }
-
 // Authority returns the authority of the options, or of the last ChangeCookie. Use it to make
 // credentials for this server.
 func (s *Server) Authority() *cred.Authority { return s.accounts.current.Get() }
@@ -126,7 +120,7 @@ func (s *Server) Authority() *cred.Authority { return s.accounts.current.Get() }
 // ClientURL returns the URL for clients on this host.
 func (s *Server) ClientURL() string {
 	host, _ := splitAddr(s.options.ClientListen)
-	if ip := net.ParseIP(host); host == "" || ip != nil && ip.IsUnspecified() {
+	if host == "" || net.ParseIP(host).IsUnspecified() {
 		host = "127.0.0.1"
 	}
 	port := "0"

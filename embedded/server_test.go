@@ -388,7 +388,7 @@ func TestNoQuorumNamesWhoIsMissing(t *testing.T) {
 }
 
 // Somebody removes the data directory of a running server. The server keeps working, and can be restarted.
-func TestDataDirectoryRemovedWhileItRuns(t *testing.T) {
+func TestDataDirectoryRemovedWhileServerRuns(t *testing.T) {
 	o := embeddedtest.Options(t, "n1@test")
 	s := embeddedtest.StartWith(t, o)
 	if err := os.RemoveAll(o.DataDir); err != nil {

@@ -14,8 +14,8 @@ import (
 //
 // The timers are package variables of nats-server, and go:linkname gives access to them. If a later
 // version renames one, the link silently creates a new variable with value zero. So regent changes
-// the timers only if all of them have their stock values. A test of this package fails if one has
-// not.
+// the timers only if all of them have their stock values. TestStockRaftTimersAreUnchanged
+// notices such a version.
 
 //go:linkname minElectionTimeout github.com/nats-io/nats-server/v2/server.minElectionTimeout
 var minElectionTimeout time.Duration
@@ -42,7 +42,7 @@ var lostQuorumCheck time.Duration
 type raftTiming struct {
 	electionMin, electionMax    time.Duration // a follower starts an election after this much silence
 	campaignMin, campaignMax    time.Duration // delay of an election that no timeout has caused
-	heartbeat                   time.Duration // interval of an idle leader
+	heartbeat                   time.Duration // how often an idle leader contacts its followers
 	lostQuorum, lostQuorumCheck time.Duration // a leader resigns after this much silence of its followers; interval of the check
 	takesTurns                  bool          // the disk is slow: see inTurn
 }
@@ -127,7 +127,8 @@ var (
 // chooseTiming sets the raft timers before the first server of this process starts, and returns them.
 func chooseTiming(t raftTiming, log *slog.Logger) raftTiming {
 	chooseOnce.Do(func() {
-		if chosen = t; currentTiming() == stockTiming {
+		chosen = t
+		if currentTiming() == stockTiming {
 			t.apply()
 		} else {
 			log.Warn("regent can't shorten the elections of this nats-server version: writes will stop for 4 to 9 s when a voter dies")

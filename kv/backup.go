@@ -37,7 +37,7 @@ func (s *Store) Entries(ctx context.Context) (all []Entry, err error) {
 type Restored struct {
 	Key     string
 	Changed bool
-	What    string // for people
+	What    string // what Restore did, in words
 	Warning string // a problem that Restore has found; usually empty
 }
 
@@ -45,10 +45,10 @@ type Restored struct {
 const restoreTries = 100
 
 // Restore adds the entries that the bucket lacks. An app keeps its owner, and its epochs never go down. If
-// plan is true, Restore only reports what it would do.
-func (s *Store) Restore(ctx context.Context, entries []Entry, plan bool) (all []Restored, err error) {
+// dryRun is true, Restore only reports what it would do.
+func (s *Store) Restore(ctx context.Context, entries []Entry, dryRun bool) (all []Restored, err error) {
 	for _, e := range entries {
-		r, err := s.restore(ctx, e, plan)
+		r, err := s.restore(ctx, e, dryRun)
 		if err != nil {
 			return all, wrap(err, "restore %s", e.Key)
 		}
@@ -58,14 +58,14 @@ func (s *Store) Restore(ctx context.Context, entries []Entry, plan bool) (all []
 	return all, nil
 }
 
-func (s *Store) restore(ctx context.Context, e Entry, plan bool) (Restored, error) {
+func (s *Store) restore(ctx context.Context, e Entry, dryRun bool) (Restored, error) {
 	for range restoreTries {
 		now, err := s.records.last(ctx, s.prefix+e.Key)
 		if err != nil {
 			return Restored{}, err
 		}
 		value, r, err := merge(now, e)
-		if err != nil || !r.Changed || plan {
+		if err != nil || !r.Changed || dryRun {
 			return r, err
 		}
 		if _, outcome, err := s.CASKey(ctx, e.Key, value, now.Seq, ""); outcome != policy.OutcomeRefused {
@@ -75,7 +75,7 @@ func (s *Store) restore(ctx context.Context, e Entry, plan bool) (Restored, erro
 	return Restored{}, errors.New("the record changes faster than it can be written")
 }
 
-// merge returns the value that a key must have after the restore, if r.Changed is set.
+// merge combines a key's current value with the backup's. The new value is valid only if r.Changed is set.
 func merge(now message, e Entry) (value []byte, r Restored, err error) {
 	switch key, isRecord := keyOf(e.Key); {
 	case e.Key == identityKey || e.Key == probeKey:
@@ -99,15 +99,15 @@ func merge(now message, e Entry) (value []byte, r Restored, err error) {
 	default:
 		r.What = "skipped: the cluster has this record already"
 		if key == policy.ConfigKey() {
-			r.Warning = otherSpecs(now.record(key).Config, decode(key, e.Revision, e.Value).Config)
+			r.Warning = specWarning(now.record(key).Config, decode(key, e.Revision, e.Value).Config)
 		}
 	}
 	return value, r, err
 }
 
-// otherSpecs returns a warning if the cluster's specification differs from the backup's. Restore
+// specWarning returns a warning if the cluster's specification differs from the backup's. Restore
 // can't know which of the two is wanted.
-func otherSpecs(now, old *policy.SpecRecord) string {
+func specWarning(now, old *policy.SpecRecord) string {
 	if old == nil || now == nil {
 		return ""
 	}
@@ -145,14 +145,14 @@ func mergeLogins(current, backup []byte) ([]byte, Restored, error) {
 			"To check, run: regent cookie logins. To end all logins, run: regent cookie rotate"}, err
 }
 
-// highest returns the highest epoch that the app has ever had.
-func highest(r *policy.AppRecord) policy.Epoch { return max(r.High, r.Owner.Epoch) }
+// highestEpoch returns the highest epoch that the app has ever had.
+func highestEpoch(r *policy.AppRecord) policy.Epoch { return max(r.High, r.Owner.Epoch) }
 
-// mergeApp makes sure that the app's next epoch is above all epochs of the backup. A cluster that has
-// lost them has also lost the epochs after the backup. So mergeApp skips policy.EpochGap.
+// mergeApp makes sure that the app's next epoch is above all epochs of the backup. The app may
+// have had more epochs after the backup was made, so mergeApp adds policy.EpochGap.
 func mergeApp(now policy.Record, old *policy.AppRecord) (next policy.Record, r Restored) {
 	next.Key = now.Key
-	high, known := highest(old), highest(cmp.Or(now.App, &policy.AppRecord{}))
+	high, known := highestEpoch(old), highestEpoch(cmp.Or(now.App, &policy.AppRecord{}))
 	switch {
 	case high.Impossible(known):
 		r.What, r.Warning = "skipped: damaged in the backup", fmt.Sprintf("the backup says that %s has had %d epochs, which is impossible", old.App, high)
@@ -169,7 +169,7 @@ func mergeApp(now policy.Record, old *policy.AppRecord) (next policy.Record, r R
 	case now.Newer:
 		r.What, r.Warning = "left alone", fmt.Sprintf("the record of %s was %s", old.App, policy.ByNewer)
 	case !now.Absent():
-		r.What, r.Warning = "skipped: damaged", fmt.Sprintf("the record of %s is damaged (%s). The nodes repair it. Then run this command again", old.App, now.Damaged)
+		r.What, r.Warning = "skipped: damaged", fmt.Sprintf("the record of %s is damaged (%s). Wait until the nodes repair it. Then run this command again", old.App, now.Damaged)
 	default:
 		next.App = &policy.AppRecord{App: old.App, High: high + policy.EpochGap, Want: old.Want, Pinned: old.Pinned, Since: old.Since, From: old.From}
 		r.Changed, r.What = true, fmt.Sprintf("written: no node runs it, and its next epoch is above %d", next.App.High)

@@ -33,8 +33,8 @@ func TestRestoreNeverLowersAnEpoch(t *testing.T) {
 		case !r.Changed:
 			return
 		}
-		if highest(next.App) < highest(old) || now.App != nil && highest(next.App) < highest(now.App) {
-			t.Fatalf("the highest epoch is %d after the restore of %d over %v", highest(next.App), highest(old), now.App)
+		if highestEpoch(next.App) < highestEpoch(old) || now.App != nil && highestEpoch(next.App) < highestEpoch(now.App) {
+			t.Fatalf("the highest epoch is %d after the restore of %d over %v", highestEpoch(next.App), highestEpoch(old), now.App)
 		}
 		if now.App == nil && !next.App.Owner.Empty() {
 			t.Fatalf("a restored record names an owner: %+v", next.App.Owner)

@@ -50,7 +50,7 @@ func (s *Store) bucketConfig() jetstream.StreamConfig {
 func (s *Store) republished() string { return "regent." + s.opts.Cluster + ".kv." }
 
 // checkSettings returns ErrForeignBucket with the settings that break the guarantees of this package.
-// It ignores all others, because another version of regent may have chosen them differently.
+// It ignores other settings, because another version of regent may have chosen them differently.
 func (s *Store) checkSettings(got jetstream.StreamConfig) error {
 	want := s.bucketConfig()
 	var d []string
@@ -118,7 +118,7 @@ func (s *Store) checkBucket(ctx context.Context) error {
 	return nil
 }
 
-func (s *Store) ensureBucket(ctx context.Context, settled bool) error {
+func (s *Store) ensureBucket(ctx context.Context, waitedEnough bool) error {
 	err := s.checkBucket(ctx)
 	if errors.Is(err, ErrForeignBucket) {
 		err = s.removeUnused(ctx, err)
@@ -128,7 +128,7 @@ func (s *Store) ensureBucket(ctx context.Context, settled bool) error {
 	}
 	want := s.bucketConfig()
 	err = s.records.create(ctx, want)
-	if s.opts.Replicas == 0 && errors.Is(err, ErrTooFewServers) && (settled || hasCode(err, codeNotClustered)) {
+	if s.opts.Replicas == 0 && errors.Is(err, ErrTooFewServers) && (waitedEnough || hasCode(err, codeNotClustered)) {
 		want.Replicas = 1
 		err = s.records.create(ctx, want)
 	}
@@ -157,11 +157,11 @@ func (s *Store) Abandon(ctx context.Context) error {
 // and the given error if the bucket must stay.
 func (s *Store) removeUnused(ctx context.Context, foreign error) error {
 	// A server that has just started may describe a bucket that was replaced while it was down. The
-	// removal would hit the new one.
+	// removal would delete the new bucket.
 	if s.opts.Current != nil && !s.opts.Current() {
 		return fmt.Errorf("%w: this node's server has not caught up yet", ErrNoQuorum)
 	}
-	if err := pause(ctx, othersFirst); err != nil {
+	if err := pause(ctx, repairDelay); err != nil {
 		return err
 	}
 	info, err := s.records.info(ctx, ">")

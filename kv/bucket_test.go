@@ -98,7 +98,7 @@ func TestIdentityIsWrittenOnceAndKept(t *testing.T) {
 	}
 }
 
-func TestADamagedIdentityIsPutBack(t *testing.T) {
+func TestDamagedIdentityIsRepaired(t *testing.T) {
 	nc := connect(t, []*server.Server{startServer(t)})
 	s := open(t, nc)
 	was := s.Identity()

@@ -60,7 +60,7 @@ func (s *Store) Probe(ctx context.Context) (policy.Revision, error) {
 	return rev, err
 }
 
-// through returns the bucket's stream. With alt it uses another server than usual, if there is one.
+// through returns the bucket's stream. If alt is true, it uses another server than usual, if there is one.
 func (s *Store) through(alt bool) stream {
 	via := s.records
 	if alt && s.opts.Alternate != nil {
@@ -69,7 +69,7 @@ func (s *Store) through(alt bool) stream {
 	return via
 }
 
-// write publishes value to key. expect is the required last revision; nil accepts any.
+// write publishes value to key. The key's last revision must be *expect, unless that pointer is nil.
 func (s *Store) write(ctx context.Context, via stream, key string, value []byte, expect *policy.Revision, id string) (policy.Revision, policy.Outcome, error) {
 	if len(value) > MaxValue {
 		return 0, policy.OutcomeUnknown, fmt.Errorf("write %s: %w: %d bytes, at most %d", key, ErrTooLarge, len(value), MaxValue)
@@ -91,8 +91,8 @@ func (s *Store) write(ctx context.Context, via stream, key string, value []byte,
 		}
 		wait := busyPause
 		if errors.Is(err, errConflict) && expect != nil {
-			// A refusal alone proves nothing. A stream with one replica refuses the retry of a write that succeeded. And when
-			// a leader that was cut off comes back, it may refuse a write that the new leader applies.
+			// A refusal alone proves nothing. A stream with one replica refuses the retry of a write that
+			// succeeded. A leader that was cut off may refuse a write that the new leader applies.
 			// Only the next revision of the key shows which write has won.
 			switch next, readErr := via.after(ctx, s.prefix+key, *expect); {
 			case readErr != nil:
@@ -112,12 +112,12 @@ func (s *Store) write(ctx context.Context, via stream, key string, value []byte,
 }
 
 // Read asks the leader for a record. An absent record has revision 0. The answer may be old: a leader that
-// was cut off needs up to 10 s to notice. Only a successful CAS proves it current.
+// was cut off needs up to 10 s to notice. Only a successful CAS proves that a record was current.
 func (s *Store) Read(ctx context.Context, key policy.Key) (policy.Record, error) {
 	return s.ReadVia(ctx, key, false)
 }
 
-// ReadVia is like Read. With alt it asks through another server than usual.
+// ReadVia is like Read. If alt is true, it asks through another server than usual.
 func (s *Store) ReadVia(ctx context.Context, key policy.Key, alt bool) (policy.Record, error) {
 	m, err := s.through(alt).last(ctx, s.prefix+key.String())
 	if err != nil {
@@ -132,7 +132,7 @@ func (s *Store) ReadKey(ctx context.Context, key string) ([]byte, policy.Revisio
 	return m.value(), m.Seq, wrap(err, "read %s", key)
 }
 
-// Past calls each() for every stored revision of the app records, oldest first.
+// Past calls a function for every stored revision of the app records, oldest first.
 func (s *Store) Past(ctx context.Context, each func(policy.Record) error) error {
 	err := s.records.scan(ctx, s.prefix+string(policy.KeyApp)+".>", 0, 1, func(m message) error {
 		if key, ok := keyOf(s.Key(m.Subject)); ok {

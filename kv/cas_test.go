@@ -134,7 +134,7 @@ func TestWriteToABusyKeyIsRetried(t *testing.T) {
 }
 
 // A write times out and is applied later. Its repetition gets the revision.
-func TestARequestThatTimedOutMayHaveLanded(t *testing.T) {
+func TestTimedOutWriteMayHaveBeenApplied(t *testing.T) {
 	for name, servers := range map[string][]*server.Server{"one server": {startServer(t)}, "three servers": startCluster(t, 3)} {
 		t.Run(name, func(t *testing.T) {
 			nc := connect(t, servers)
@@ -159,7 +159,7 @@ func TestARequestThatTimedOutMayHaveLanded(t *testing.T) {
 	}
 }
 
-func TestProbeIsLaterThanWhatWasAcknowledged(t *testing.T) {
+func TestProbeRevisionFollowsAcknowledgedWrites(t *testing.T) {
 	s := open(t, connect(t, []*server.Server{startServer(t)}))
 	rev, _, err := s.CAS(t.Context(), appWrite("app", 1, 0, "1"))
 	if err != nil {

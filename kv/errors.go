@@ -12,7 +12,7 @@ import (
 
 // Callers use these errors to tell failures apart.
 var (
-	// ErrNoAnswer means that the request may have been applied, or may still be.
+	// ErrNoAnswer means that the request may have been applied, or may be applied later.
 	ErrNoAnswer = withHint("no answer from JetStream",
 		"check that most of the JetStream servers run, and that this login may use $JS.API.>")
 	ErrNoRights = withHint("permission denied by the NATS server",
@@ -73,7 +73,7 @@ var apiErrors = map[jetstream.ErrorCode]error{
 	10076: ErrNoJetStream, // not enabled
 	10118: ErrNoQuorum,    // stream is offline
 	10158: errBusy,        // duplicate message id is in progress
-	10164: errBusy,        // wrong last sequence, without a number: in process
+	10164: errBusy,        // wrong last sequence, without a number: another write is in progress
 }
 
 // Error codes that need special treatment.
@@ -106,8 +106,12 @@ type hintedError struct {
 
 func withHint(text, hint string) error { return &hintedError{errors.New(text), hint} }
 
-// Hint returns a line that says what to do about err, or "".
+// Hint returns a line that says what to do about err, or "". If err has several causes, the hint is
+// about the first one.
 func Hint(err error) string {
+	if errors.Is(err, ErrNoRights) {
+		err = ErrNoRights // no other advice helps while rights are missing
+	}
 	if e, ok := errors.AsType[*hintedError](err); ok {
 		return e.hint
 	}

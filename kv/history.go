@@ -26,10 +26,10 @@ const (
 // methods are safe for concurrent use.
 type History struct {
 	stream
-	prefix string // of the subjects of events
+	prefix string // the subject of every event begins with it
 }
 
-// BindHistory returns the history without a request. If there is none, Read fails with ErrNoBucket.
+// BindHistory returns the history without asking the server. If it does not exist, Read fails with ErrNoBucket.
 func BindHistory(s *Store) *History {
 	return &History{s.events, "regent." + s.opts.Cluster + ".event."}
 }
@@ -68,7 +68,7 @@ func OpenHistory(ctx context.Context, s *Store) (*History, error) {
 	return h, nil
 }
 
-// ensure accepts a stream with other limits: operators may change them.
+// ensure creates the stream or checks it. It accepts other limits, because operators may change them.
 func (h *History) ensure(ctx context.Context, want jetstream.StreamConfig) error {
 	info, err := h.info(ctx, "")
 	if errors.Is(err, ErrNoBucket) {
@@ -124,7 +124,7 @@ func (f EventFilter) event(m message) (e audit.Event, ok bool) {
 	return e, err == nil && e.Schema >= 1 && e.Type != "" && f.match(e)
 }
 
-// Read calls each() for the selected events, oldest first, until it returns an error.
+// Read passes the selected events to a function, oldest first, until the function returns an error.
 func (h *History) Read(ctx context.Context, f EventFilter, each func(audit.Event) error) error {
 	return wrap(h.readAfter(ctx, new(policy.Revision), f, each), "read events")
 }

@@ -256,6 +256,9 @@ func TestKnownErrorsHaveHints(t *testing.T) {
 			t.Errorf("%v has no hint", err)
 		}
 	}
+	if h := kv.Hint(errors.Join(kv.ErrForeignBucket, kv.ErrNoRights)); h != kv.Hint(kv.ErrNoRights) {
+		t.Errorf("the hint %q is not about the missing rights", h)
+	}
 	if h := kv.Hint(errors.New("x")); h != "" {
 		t.Errorf("hint %q for an unknown error", h)
 	}

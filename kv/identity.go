@@ -49,8 +49,8 @@ func identityOf(created time.Time, id string) policy.Identity {
 // Identity returns the identity that Open, Bind or Ensure has found. Watch reports changes.
 func (s *Store) Identity() policy.Identity { return *s.identity.Load() }
 
-// readIdentity reads the identity and checks its cookie. If the record is not valid, it gets the ID
-// that this node remembers for this bucket, if any.
+// readIdentity reads the identity and checks its cookie. If the stored record is not valid, the
+// result has the ID that this node remembers for this bucket, if any.
 func (s *Store) readIdentity(ctx context.Context) (identityRecord, error) {
 	info, err := s.records.info(ctx, "")
 	if err != nil {
@@ -75,16 +75,16 @@ func (s *Store) readIdentity(ctx context.Context) (identityRecord, error) {
 	return r, nil
 }
 
-// othersFirst is how long a node waits before it replaces a damaged identity or a wrong bucket.
+// repairDelay is how long a node waits before it replaces a damaged identity or a wrong bucket.
 // Other nodes may remember the identity and write it again.
-const othersFirst = time.Second
+const repairDelay = time.Second
 
-// ensureIdentity writes the identity if there is no valid one, or if it has an accepted cookie that
-// is not ours. A cookie that has replaced ours is newer, and stays unless force is set.
+// ensureIdentity writes the identity if the bucket has no valid one. It also replaces another accepted
+// cookie with this node's. If that cookie has itself replaced this node's, it stays unless force is true.
 func (s *Store) ensureIdentity(ctx context.Context, force bool) error {
 	found, err := s.readIdentity(ctx)
 	if err == nil && found.ID == "" && found.rev > 0 {
-		if err := pause(ctx, othersFirst); err != nil {
+		if err := pause(ctx, repairDelay); err != nil {
 			return err
 		}
 		found, err = s.readIdentity(ctx)
@@ -104,7 +104,7 @@ func (s *Store) ensureIdentity(ctx context.Context, force bool) error {
 	}
 	found, err = s.readIdentity(ctx) // another node may have written first
 	if err == nil && (!found.valid || force && found.Cookie != own) {
-		return errors.New("somebody else has changed the key identity at the same time")
+		return errors.New("somebody else has changed the bucket's identity at the same time")
 	}
 	return err
 }

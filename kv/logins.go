@@ -39,8 +39,8 @@ func loginsRecordOf(all access.Logins) loginsRecord {
 	return r
 }
 
-// ReadLogins returns the list of people's logins and its revision. Revision 0: there never was a
-// list. The errors are those of Read, ErrNewer, and ErrRejected for a list that can't be read.
+// ReadLogins returns the list of people's logins and its revision. The revision is 0 if there never
+// was a list. The errors are those of Read, ErrNewer, and ErrRejected for a list that can't be read.
 func (s *Store) ReadLogins(ctx context.Context) (access.Logins, policy.Revision, error) {
 	value, rev, err := s.ReadKey(ctx, LoginsKey)
 	if err != nil || value == nil {
@@ -64,7 +64,7 @@ func decodeLogins(value []byte) (all access.Logins, err error) {
 	return all, nil
 }
 
-// WriteLogins replaces the list if its revision is exactly expect. The outcomes are those of CAS.
+// WriteLogins replaces the list if it has the expected revision. The outcomes are those of CAS.
 func (s *Store) WriteLogins(ctx context.Context, all access.Logins, expect policy.Revision) (policy.Outcome, error) {
 	return s.writeJSON(ctx, LoginsKey, loginsRecordOf(all), "", expect)
 }

@@ -18,14 +18,14 @@ type GlobalName struct {
 	PID   string              `json:"pid"`
 	Node  node.Name           `json:"node"` // of the process; empty: nobody has the name
 	Epoch policy.Epoch        `json:"epoch"`
-	SRev  policy.Revision     `json:"srev"` // a revision of the session record of the node process that registered the name
+	SRev  policy.Revision     `json:"srev"` // the revision of Node's session record at the registration
 	V     policy.VersionField `json:"v"`
 }
 
 func nameKey(name string) string { return "name." + node.Token(name) }
 
-// ReadName returns who has a name, and the revision of its record. Revision 0: nobody ever had the
-// name. The errors are those of Read, and ErrNewer.
+// ReadName returns who has a name, and the revision of its record. The revision is 0 if nobody
+// ever had the name. The errors are those of Read, and ErrNewer.
 //
 // A deleted or unreadable record gives a revision and no holder. Its epoch is lost, so ReadName
 // uses the revision as the epoch. The revision is higher than any epoch before.
@@ -48,8 +48,7 @@ func (s *Store) ReadName(ctx context.Context, name string) (GlobalName, policy.R
 // keeps its key for ever, also after it was given back.
 const keysMax = 20_000
 
-// WriteName makes n the record of its name if the last revision is exactly expect. The outcomes are
-// those of CAS.
+// WriteName replaces the record of a name if it has the expected revision. The outcomes are those of CAS.
 func (s *Store) WriteName(ctx context.Context, n GlobalName, expect policy.Revision) (policy.Outcome, error) {
 	if expect == 0 {
 		info, err := s.records.info(ctx, "")

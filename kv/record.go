@@ -15,71 +15,83 @@ import (
 )
 
 // storedApp is an AppRecord with the fields of its owner at the top level. Tools cut long values,
-// so the fields for people come first. The pointers lead into the record.
+// so the fields for people come first. They hide the embedded fields of the same name.
 type storedApp struct {
-	Owner   *node.Name          `json:"owner"`
-	Epoch   *policy.Epoch       `json:"epoch"`
-	Session *policy.Session     `json:"session"`
-	Phase   *policy.AppPhase    `json:"phase"`
-	Want    *policy.Want        `json:"want"`
+	Owner   node.Name           `json:"owner"`
+	Epoch   policy.Epoch        `json:"epoch"`
+	Session policy.Session      `json:"session"`
+	Phase   policy.AppPhase     `json:"phase"`
+	Want    policy.Want         `json:"want"`
 	Next    *policy.Slot        `json:"next"`
-	Since   *policy.Time        `json:"since"`
-	App     *policy.App         `json:"app"`
+	Since   policy.Time         `json:"since"`
+	App     policy.App          `json:"app"`
 	V       policy.VersionField `json:"v"`
-	Nonce   *policy.Nonce       `json:"nonce"`
-	SRev    *policy.Revision    `json:"srev"`
-	Command *bool               `json:"command,omitempty"`
-	*policy.AppRecord
+	Nonce   policy.Nonce        `json:"nonce"`
+	SRev    policy.Revision     `json:"srev"`
+	Command bool                `json:"command,omitempty"`
+	policy.AppRecord
 }
 
-func flatten(r *policy.AppRecord) *storedApp {
-	o := &r.Owner
-	return &storedApp{
-		Owner: &o.Node, Epoch: &o.Epoch, Session: &o.Session, Nonce: &o.Nonce, SRev: &o.SRev, Command: &o.Command,
-		Phase: &r.Phase, Want: &r.Want, Next: &r.Next, Since: &r.Since, App: &r.App, AppRecord: r,
+func flatten(r policy.AppRecord) storedApp {
+	r.Error = strings.ToValidUTF8(r.Error, "\ufffd")
+	o := r.Owner
+	s := storedApp{
+		Owner: o.Node, Epoch: o.Epoch, Session: o.Session, Nonce: o.Nonce, SRev: o.SRev, Command: o.Command,
+		Phase: r.Phase, Want: r.Want, Since: r.Since, App: r.App, AppRecord: r,
 	}
+	if r.Next != (policy.Slot{}) {
+		s.Next = &r.Next
+	}
+	return s
+}
+
+func unflatten(s storedApp) *policy.AppRecord {
+	r := s.AppRecord
+	r.Owner = policy.Slot{Node: s.Owner, Epoch: s.Epoch, Session: s.Session, Nonce: s.Nonce, SRev: s.SRev, Command: s.Command}
+	r.Phase, r.Want, r.Since, r.App = s.Phase, s.Want, s.Since, s.App
+	if s.Next != nil {
+		r.Next = *s.Next
+	}
+	return &r
 }
 
 // encode returns the stored form of a record.
-func encode(c policy.Record) ([]byte, error) {
+func encode(rec policy.Record) ([]byte, error) {
 	switch {
-	case c.Node != nil && c.App == nil && c.Key == policy.NodeKey(c.Node.Node):
-		return policy.EncodeObject(c.Node, c.Node.Extra)
-	case c.App != nil && c.Node == nil && c.Key == policy.AppKey(c.App.App):
-		r := flatten(new(*c.App))
-		r.Error = strings.ToValidUTF8(r.Error, "\ufffd")
-		if *r.Next == (policy.Slot{}) {
-			r.Next = nil
-		}
-		if !*r.Command {
-			r.Command = nil
+	case rec.Node != nil && rec.App == nil && rec.Key == policy.NodeKey(rec.Node.Node):
+		return policy.EncodeObject(rec.Node, rec.Node.Extra)
+	case rec.App != nil && rec.Node == nil && rec.Key == policy.AppKey(rec.App.App):
+		r := flatten(*rec.App)
+		return policy.EncodeObject(r, r.Extra)
+	case rec.Permit != nil && rec.Key == policy.PermitKey(rec.Permit.App):
+		r := *rec.Permit
+		if r.Nodes == nil {
+			r.Nodes = map[node.Name]bool{} // {} and not null
 		}
 		return policy.EncodeObject(r, r.Extra)
-	case c.Permit != nil && c.Key == policy.PermitKey(c.Permit.App):
-		return policy.EncodeObject(c.Permit, c.Permit.Extra)
-	case c.Config != nil && c.Key == policy.ConfigKey():
-		r := *c.Config
+	case rec.Config != nil && rec.Key == policy.ConfigKey():
+		r := *rec.Config
 		r.Voters = append([]node.Name{}, r.Voters...) // [] and not null
 		r.Specs = append([]policy.Spec{}, r.Specs...)
 		return policy.EncodeObject(r, r.Extra)
 	}
-	return nil, fmt.Errorf("%w: %s", ErrNoRecord, c.Key)
+	return nil, fmt.Errorf("%w: %s", ErrNoRecord, rec.Key)
 }
 
 // decode reads the stored value of key. It never fails: an unreadable value is a damaged record.
 func decode(key policy.Key, rev policy.Revision, value []byte) policy.Record {
-	c := policy.Record{Key: key, Rev: rev}
+	rec := policy.Record{Key: key, Rev: rev}
 	err := checkVersion(value)
 	switch {
 	case err != nil:
 	case key.Kind == policy.KeyNode:
-		c.Node, err = decodeSession(key, value)
+		rec.Node, err = decodeSession(key, value)
 	case key.Kind == policy.KeyApp:
-		c.App, err = decodeApp(key, value)
+		rec.App, err = decodeApp(key, value)
 	case key.Kind == policy.KeyPermit:
-		c.Permit, err = decodePermit(key, value)
+		rec.Permit, err = decodePermit(key, value)
 	default:
-		c.Config, err = decodeSpec(value)
+		rec.Config, err = decodeSpec(value)
 	}
 	switch {
 	case errors.Is(err, ErrNewer):
@@ -87,7 +99,7 @@ func decode(key policy.Key, rev policy.Revision, value []byte) policy.Record {
 	case err != nil:
 		return policy.Record{Key: key, Rev: rev, Damaged: err.Error()}
 	}
-	return c
+	return rec
 }
 
 // checkVersion must run before the value is decoded, because a newer version may have changed the
@@ -123,16 +135,17 @@ func decodeSession(key policy.Key, value []byte) (r *policy.SessionRecord, err e
 }
 
 func decodeApp(key policy.Key, value []byte) (r *policy.AppRecord, err error) {
-	r = &policy.AppRecord{}
-	switch r.Extra, err = policy.DecodeObject(value, flatten(r)); {
+	var stored storedApp
+	stored.Extra, err = policy.DecodeObject(value, &stored)
+	switch r = unflatten(stored); {
 	case err != nil:
 		return nil, fmt.Errorf("not an ownership record: %w", err)
 	case policy.AppKey(r.App) != key:
 		return nil, fmt.Errorf("ownership record of %q under the key of %q", r.App, key.Name)
 	case r.Want == "":
 		return nil, errors.New("the record does not say whether the app should run")
-	case highest(r) > policy.EpochMax || r.Owner.Epoch.Impossible(max(r.High, 1)):
-		return nil, fmt.Errorf("epoch %d is impossibly high", highest(r))
+	case highestEpoch(r) > policy.EpochMax || r.Owner.Epoch.Impossible(max(r.High, 1)):
+		return nil, fmt.Errorf("epoch %d is impossibly high", highestEpoch(r))
 	}
 	for _, slot := range []policy.Slot{r.Owner, r.Next} {
 		if err := checkNames(slot.Node); err != nil && !slot.Empty() {
@@ -155,6 +168,8 @@ func decodePermit(key policy.Key, value []byte) (r *policy.PermitRecord, err err
 		return nil, fmt.Errorf("not a record of permissions: %w", err)
 	case policy.PermitKey(r.App) != key:
 		return nil, fmt.Errorf("permissions of %q under the key of %q", r.App, key.Name)
+	case len(r.Nodes) == 0:
+		r.Nodes = nil
 	}
 	return r, checkNames(slices.Sorted(maps.Keys(r.Nodes))...)
 }

@@ -214,7 +214,7 @@ func TestNewerRecordsAreNotDamaged(t *testing.T) {
 }
 
 // Fields and values from a newer version must survive when this version rewrites the record.
-func TestWhatANewerVersionAddedSurvives(t *testing.T) {
+func TestFieldsOfANewerVersionAreKept(t *testing.T) {
 	for _, tt := range []struct {
 		key   policy.Key
 		value string
@@ -294,4 +294,18 @@ func FuzzDecode(f *testing.F) {
 			}
 		}
 	})
+}
+
+func TestLastOfRepeatedJSONKeysCounts(t *testing.T) {
+	got := decode(policy.AppKey("a"), 1, []byte(`{"v":1,"app":"a","want":"run","owner":null,"owner":"n1@h","next":null,"next":{"node":"n2@h"}}`))
+	if got.App == nil || got.App.Owner.Node != "n1@h" || got.App.Next.Node != "n2@h" {
+		t.Errorf("got %+v, damaged: %q", got.App, got.Damaged)
+	}
+}
+
+func TestPermitWithoutNodesHasAnEmptyObject(t *testing.T) {
+	value, err := encode(policy.Record{Key: policy.PermitKey("a"), Permit: &policy.PermitRecord{App: "a"}})
+	if err != nil || !strings.Contains(string(value), `"nodes":{}`) {
+		t.Errorf("got %s, %v", value, err)
+	}
 }

@@ -52,8 +52,8 @@ func (s *Store) Quorum(ctx context.Context) (Quorum, error) {
 const firstCopyMax = 3 * time.Second
 
 // AwaitCopies waits until every server has its first copy of the bucket and of the history, if they
-// are new. nats-server does not count the vote of a server without a copy. Until then, the loss of
-// one server may leave the others without a leader until it returns.
+// are new. nats-server does not count the vote of a server without a copy. Until then, the other
+// servers may be unable to elect a leader while one server is down.
 func (s *Store) AwaitCopies(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, firstCopyMax)
 	defer cancel()
@@ -80,7 +80,7 @@ func (s *Store) StepDown(ctx context.Context, preferred string) error {
 	}
 	err := s.records.call(ctx, "STREAM.LEADER.STEPDOWN."+s.records.name, req, nil)
 	if e, ok := errors.AsType[*jetstream.APIError](err); ok && e.ErrorCode == codeNoPlacement {
-		if strings.Contains(e.Description, "already leader") {
+		if strings.Contains(e.Description, "already leader") { // both causes have the same code
 			return nil
 		}
 		return fmt.Errorf("%w (%w)", ErrRejected, e)

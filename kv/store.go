@@ -25,15 +25,15 @@ import (
 type Options struct {
 	Cluster   string
 	Node      string // written to the keys "identity" and "probe", for people
-	APIPrefix string // of JetStream; empty: "$JS.API". A domain has "$JS.NAME.API"
+	APIPrefix string // prefix of the JetStream API; empty: "$JS.API". A domain has "$JS.NAME.API"
 
 	// Replicas of the bucket. An existing bucket with fewer is accepted (see Grow), one with more is
 	// refused. 0 accepts any bucket, and creates one with 3 replicas if there are enough servers.
 	Replicas int
 
-	Fingerprint string          // of the cookie; the bucket stores it, and refuses nodes with another one
+	Fingerprint string          // identifies the cookie; Open fails if the bucket has another fingerprint
 	Accepted    []string        // other fingerprints that the bucket may have while the cookie changes
-	Remembered  policy.Identity // of the bucket that this node used last; repairs a damaged identity
+	Remembered  policy.Identity // the identity that this node saw last; Open repairs a damaged identity with it
 
 	Recreate   bool // Watch creates the bucket or its identity again if they are gone
 	OwnAccount bool // only this cluster uses the NATS account, so no key can be somebody else's data
@@ -60,11 +60,11 @@ type Store struct {
 	opts    Options
 	records stream
 	events  stream
-	prefix  string // of the subjects of keys
+	prefix  string // the subject of every key begins with it
 
 	cookies  atomic.Pointer[cookies]
 	identity atomic.Pointer[policy.Identity]
-	replicas atomic.Int64 // at the last check
+	replicas atomic.Int64 // the bucket's replicas at the last check
 	created  atomic.Bool  // this store has created the bucket; see Abandon
 }
 
@@ -94,8 +94,8 @@ func Open(ctx context.Context, nc *nats.Conn, opts Options) (*Store, error) {
 
 // Ensure does the same as Open again, for a bucket that has disappeared.
 func (s *Store) Ensure(ctx context.Context) error {
-	err := s.retry(ctx, func(settled bool) error {
-		if err := s.ensureBucket(ctx, settled); err != nil {
+	err := s.retry(ctx, func(waitedEnough bool) error {
+		if err := s.ensureBucket(ctx, waitedEnough); err != nil {
 			return err
 		}
 		return s.ensureIdentity(ctx, false)
@@ -149,24 +149,24 @@ func (s *Store) Key(subject string) string { return strings.TrimPrefix(subject, 
 
 const (
 	retryPause   = 50 * time.Millisecond
-	diskPatience = 3 * time.Second // a server may fail to create a directory while it cleans up after its start
+	diskRetryMax = 3 * time.Second // a server may fail to create a directory while it cleans up after its start
 )
 
-// retry calls try() until it succeeds, the context ends, or retrying can't help. The errors in final end it
-// too. settled is true after WaitFor, when the servers are no longer starting.
-func (s *Store) retry(ctx context.Context, try func(settled bool) error, final ...error) error {
+// retry calls try() until it succeeds, the context ends, or retrying can't help. The caller may name more
+// errors that end the retries. waitedEnough is true once Options.WaitFor has passed.
+func (s *Store) retry(ctx context.Context, try func(waitedEnough bool) error, final ...error) error {
 	final = append(final, ErrForeignBucket, ErrOtherCookie, ErrNoRights, ErrNoSpace, ErrOverlap, ErrNewer, ErrRejected, nats.ErrConnectionClosed)
-	begin, told := time.Now(), ""
+	begin, reported := time.Now(), ""
 	for {
-		settled := s.opts.WaitFor > 0 && time.Since(begin) >= s.opts.WaitFor
-		err := try(settled)
+		waitedEnough := s.opts.WaitFor > 0 && time.Since(begin) >= s.opts.WaitFor
+		err := try(waitedEnough)
 		switch {
-		case hasCode(err, codeStoreFailed) && time.Since(begin) < diskPatience:
-		case err == nil, isAny(err, final...), settled && isAny(err, ErrNoJetStream, ErrTooFewServers):
+		case hasCode(err, codeStoreFailed) && time.Since(begin) < diskRetryMax:
+		case err == nil, isAny(err, final...), waitedEnough && isAny(err, ErrNoJetStream, ErrTooFewServers):
 			return err
 		}
-		if why := err.Error(); why != told && s.opts.Waiting != nil {
-			told = why
+		if why := err.Error(); why != reported && s.opts.Waiting != nil {
+			reported = why
 			s.opts.Waiting(err)
 		}
 		if pause(ctx, retryPause) != nil {

@@ -25,9 +25,9 @@ type stream struct {
 	attempt time.Duration // see Options.Attempt
 }
 
-// request sends msg and decodes the answer into resp, which may be nil. The last argument is the error for
-// a subject without subscribers.
-func (s stream) request(ctx context.Context, msg *nats.Msg, resp any, nobody error) error {
+// request sends msg and decodes the answer into resp, which may be nil. It returns errNoSubscriber
+// if nobody listens on the subject.
+func (s stream) request(ctx context.Context, msg *nats.Msg, resp any, errNoSubscriber error) error {
 	if !s.nc.IsConnected() && !s.nc.IsClosed() {
 		return ErrDisconnected // the connection would buffer msg and send it much later
 	}
@@ -38,7 +38,7 @@ func (s stream) request(ctx context.Context, msg *nats.Msg, resp any, nobody err
 	class := ErrDisconnected
 	switch last := s.nc.LastError(); {
 	case errors.Is(err, nats.ErrNoResponders):
-		class = nobody
+		class = errNoSubscriber
 	case errors.Is(err, nats.ErrMaxPayload):
 		class = ErrTooLarge
 	case !isAny(err, context.DeadlineExceeded, context.Canceled, nats.ErrTimeout):
@@ -88,7 +88,7 @@ func (s stream) publish(ctx context.Context, msg *nats.Msg) (uint64, error) {
 	return ack.Sequence, nil
 }
 
-// info returns the stream's settings and state, with the subjects that match filter, if it is set.
+// info returns the stream's settings and state, and the subjects that match the filter, if there is one.
 func (s stream) info(ctx context.Context, filter string) (*jetstream.StreamInfo, error) {
 	var resp struct {
 		jetstream.StreamInfo
@@ -98,7 +98,7 @@ func (s stream) info(ctx context.Context, filter string) (*jetstream.StreamInfo,
 	switch err := s.call(ctx, verb, object{"subjects_filter": filter}, &resp); {
 	case err != nil:
 		return nil, err
-	case resp.Cluster != nil && resp.Cluster.Leader == "": // any replica has answered, with an old state
+	case resp.Cluster != nil && resp.Cluster.Leader == "": // a follower has answered, and its state may be old
 		return nil, fmt.Errorf("%s: %w", verb, ErrNoQuorum)
 	case resp.Total > len(resp.State.Subjects):
 		return nil, fmt.Errorf("%s: %w: %d keys, more than the %d of one answer", verb, ErrRejected, resp.Total, len(resp.State.Subjects))
@@ -157,11 +157,11 @@ func (s stream) after(ctx context.Context, subject string, seq policy.Revision) 
 	return s.get(ctx, object{"next_by_subj": subject, "seq": seq + 1})
 }
 
-// scan calls each() for all messages of a subject after seq. It sends more and more requests in parallel,
-// so that a distant client can catch up; readers is the limit. The server could send many messages for one
+// scan calls a function for all messages of a subject after seq. It sends up to maxParallel requests at
+// once, so that a distant client can catch up. The server could send many messages for one
 // request, but would keep them all in memory.
-func (s stream) scan(ctx context.Context, subject string, seq policy.Revision, readers int, each func(message) error) error {
-	for n := 1; ; n = min(2*n, readers) {
+func (s stream) scan(ctx context.Context, subject string, seq policy.Revision, maxParallel int, each func(message) error) error {
+	for n := 1; ; n = min(2*n, maxParallel) {
 		found, errs := make([]message, n), make([]error, n)
 		var wg sync.WaitGroup
 		for i := range found {

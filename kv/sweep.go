@@ -36,7 +36,7 @@ func (s *Store) Sweep(ctx context.Context) (removed []string, err error) {
 }
 
 // removeAll removes the streams or consumers that listVerb names, page by page. It returns their
-// names, each after label.
+// names with the label as a prefix.
 func (s *Store) removeAll(ctx context.Context, label, listVerb, deleteVerb string, keep ...string) (removed []string, err error) {
 	for {
 		var page struct{ Streams, Consumers []string }

@@ -53,7 +53,7 @@ type watch struct {
 	changes chan *nats.Msg
 	status  chan nats.Status
 
-	// What was delivered so far.
+	// These fields describe what Watch has delivered so far.
 	created  time.Time
 	identity policy.Identity // empty while the bucket has no valid one
 	seq      policy.Revision
@@ -62,7 +62,7 @@ type watch struct {
 
 func (w *watch) run(ctx context.Context) error {
 	var wait time.Duration
-	var told string
+	var reported string
 	for {
 		wait = min(max(2*wait, retryPause), watchPauseMax)
 		err := w.load(ctx)
@@ -70,7 +70,7 @@ func (w *watch) run(ctx context.Context) error {
 			return err
 		}
 		if err == nil {
-			wait, told = 0, ""
+			wait, reported = 0, ""
 			err = w.follow(ctx)
 		}
 		if ctx.Err() != nil {
@@ -80,8 +80,8 @@ func (w *watch) run(ctx context.Context) error {
 		if errors.Is(err, ErrForeignBucket) { // only people can fix this
 			why += " (" + Hint(err) + ")"
 		}
-		if why != told {
-			told = why
+		if why != reported {
+			reported = why
 			w.deliver(policy.View{Lost: why, Identity: w.identity, Seq: w.seq})
 		}
 		select {
@@ -137,17 +137,18 @@ func (w *watch) follow(ctx context.Context) (lost error) {
 	var grace <-chan time.Time      // nil: no change is overdue
 	var due policy.Revision
 	for lost == nil && ctx.Err() == nil {
-		doubt := false
+		mustAsk := false
 		select {
 		case <-ctx.Done():
 		case status := <-w.status:
-			if lost = ErrDisconnected; status == nats.CONNECTED {
+			lost = ErrDisconnected
+			if status == nats.CONNECTED {
 				lost = errors.New("reconnected to NATS")
 			}
 		case m := <-w.changes:
-			doubt, lost = w.receive(m)
+			mustAsk, lost = w.receive(m)
 		case <-tick: // losing the newest change leaves no gap, so ask the leader
-			doubt = true
+			mustAsk = true
 		case leader := <-answer:
 			answer = nil
 			if grace == nil && leader > w.seq {
@@ -159,7 +160,7 @@ func (w *watch) follow(ctx context.Context) (lost error) {
 				lost = fmt.Errorf("missed changes: this node has changes up to number %d, the leader up to %d or later", w.seq, due)
 			}
 		}
-		if doubt && answer == nil {
+		if mustAsk && answer == nil {
 			answer = make(chan policy.Revision, 1)
 			seq, keys := w.seq, len(w.keys)
 			asking.Go(func() {
@@ -174,8 +175,8 @@ func (w *watch) follow(ctx context.Context) (lost error) {
 	return cmp.Or(lost, context.Cause(ctx))
 }
 
-// receive delivers one change. If doubt is true, the caller must ask the leader.
-func (w *watch) receive(republished *nats.Msg) (doubt bool, lost error) {
+// receive delivers one change. If mustAsk is true, the caller must ask the leader.
+func (w *watch) receive(republished *nats.Msg) (mustAsk bool, lost error) {
 	m, ok := w.store.parseRepublished(republished)
 	key, seq := w.store.Key(m.Subject), m.Seq
 	switch {

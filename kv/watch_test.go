@@ -170,7 +170,7 @@ func TestAWatchNoticesKeysThatWereRemovedWithoutATrace(t *testing.T) {
 	w.Await(t, "a snapshot without the cell", func(o kvtest.Observed) bool { return o.Lost == "" && len(o.Records) == 0 })
 }
 
-func TestAnIdentityThatIsMissingIsSeen(t *testing.T) {
+func TestWatchNoticesAMissingIdentity(t *testing.T) {
 	nc := connect(t, []*server.Server{startServer(t)})
 	s := open(t, nc)
 	w := watched(t, s)
@@ -188,7 +188,7 @@ func TestAnIdentityThatIsMissingIsSeen(t *testing.T) {
 	w.Await(t, "the same identity", func(o kvtest.Observed) bool { return o.Lost == "" && o.Identity == before })
 }
 
-func TestABucketThatIsGoneIsLostUntilEnsured(t *testing.T) {
+func TestWatchReportsADeletedBucketUntilItIsRecreated(t *testing.T) {
 	nc := connect(t, []*server.Server{startServer(t)})
 	s := open(t, nc)
 	w := watched(t, s)
@@ -340,7 +340,7 @@ func TestASlowWatcherGetsANewSnapshot(t *testing.T) {
 }
 
 // A store that is restored from an old copy has lost acknowledged writes, and reuses their revisions.
-func TestAWatchSeesABucketThatWentBack(t *testing.T) {
+func TestWatchNoticesARolledBackBucket(t *testing.T) {
 	dir, copied := t.TempDir(), t.TempDir()
 	free := port.Free(t, 1)[0]
 	start := func() *server.Server {

@@ -7,34 +7,32 @@ package policy
 import (
 	"errors"
 	"fmt"
+	"strings"
 )
 
 // App is the name of an application, as an Erlang atom or a YAML key: [A-Za-z][A-Za-z0-9_@-]*, at
 // most 128 bytes.
 type App string
 
-// ErrApp is wrapped by every error of ParseApp.
-var ErrApp = errors.New("invalid app name")
-
 // ParseApp checks s against the grammar of App.
 func ParseApp(s string) (App, error) {
 	switch {
 	case s == "":
-		return "", fmt.Errorf("%w: empty", ErrApp)
+		return "", errors.New("invalid app name: empty")
 	case len(s) > 128:
-		return "", fmt.Errorf("%w %q: longer than 128 bytes", ErrApp, s[:20]+"…")
-	case !letter(s[0]):
-		return "", fmt.Errorf("%w %q: must begin with a letter", ErrApp, s)
+		return "", fmt.Errorf("invalid app name %q: longer than 128 bytes", s[:20]+"…")
+	case !isLetter(rune(s[0])):
+		return "", fmt.Errorf("invalid app name %q: must begin with a letter", s)
 	}
 	for _, c := range s {
-		if c > 'z' || !letter(byte(c)) && (c < '0' || c > '9') && c != '_' && c != '@' && c != '-' {
-			return "", fmt.Errorf("%w %q: %q is not allowed (letters, digits, _, @ and - are)", ErrApp, s, c)
+		if !isLetter(c) && !strings.ContainsRune("0123456789_@-", c) {
+			return "", fmt.Errorf("invalid app name %q: %q is not allowed (letters, digits, _, @ and - are)", s, c)
 		}
 	}
 	return App(s), nil
 }
 
-func letter(c byte) bool { return c >= 'a' && c <= 'z' || c >= 'A' && c <= 'Z' }
+func isLetter(c rune) bool { return c >= 'a' && c <= 'z' || c >= 'A' && c <= 'Z' }
 
 // RestartType says what happens to the node when the app ends (OTP: application:start/2).
 type RestartType string

@@ -11,7 +11,7 @@ type Copy struct {
 	Newest map[string]uint64 // by subject: the newest write whose value is in this copy
 }
 
-// Lost lists the subjects whose newest value is in other but missing in c. It ignores writes after
+// Lost lists the subjects whose newest value only the other copy has. It ignores writes after
 // c.Last: this voter may still receive them.
 func (c Copy) Lost(other Copy) []string {
 	var lost []string

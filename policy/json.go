@@ -17,7 +17,7 @@ import (
 // written back with the record. Empty: there are none.
 type Extra string
 
-// DecodeObject reads a JSON object into known, a pointer to a struct. It returns the members for
+// DecodeObject reads a JSON object into a pointer to a struct. It returns the members for
 // which the struct has no field.
 func DecodeObject(value []byte, known any) (Extra, error) {
 	var extra map[string]json.RawMessage
@@ -163,7 +163,7 @@ func (s *Spec) UnmarshalJSON(b []byte) (err error) {
 	return cmp.Or(err, s.checkShape())
 }
 
-// StrictSpecs are the specs of a request. Reading them from JSON sorts them, and refuses everything
+// StrictSpecs are the specifications in a request. Reading them from JSON sorts them, and refuses everything
 // that a configuration file could not say.
 type StrictSpecs []Spec
 

@@ -8,7 +8,7 @@ import (
 // A lease is 3 s by default, or 20 s on an external NATS. In the configuration, "lease" sets this
 // length, and "kv_outage" sets the longest outage of the store that apps must survive.
 //
-// A node may run apps only while it renews its lease in the store. So the length is a trade:
+// A node may run apps only while it renews its lease in the store. So the length is a compromise:
 //   - It should be short. When a machine is lost, the other nodes must wait for the whole lease.
 //   - It must outlast an outage of the store, or all nodes kill their apps at each election.
 //
@@ -29,7 +29,7 @@ const (
 )
 
 // TTLMax is the longest lease. After a loss of records, nodes wait for the longest lease that they
-// have ever read. So a damaged record must not be able to state any lease.
+// have ever read. Without this limit, one damaged record could make them wait for years.
 const TTLMax = 10 * time.Minute
 
 // Lease holds the durations that belong to one node's lease.
@@ -57,7 +57,7 @@ func NewLease(ttl, kvOutage time.Duration) Lease {
 }
 
 // LeaseFor returns the shortest lease, in whole seconds, that works if one renewal takes this long.
-// With it, a renewal takes half of Request. Slow disks need such a lease.
+// The renewal then takes half of Lease.Request. Slow disks need such a lease.
 func LeaseFor(renewal time.Duration) time.Duration {
 	return (15*renewal + time.Second - 1).Truncate(time.Second)
 }

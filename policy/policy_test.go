@@ -2,7 +2,6 @@ package policy
 
 import (
 	"encoding/json"
-	"errors"
 	"slices"
 	"strings"
 	"testing"
@@ -20,8 +19,8 @@ func TestParseApp(t *testing.T) {
 		}
 	}
 	for _, bad := range []string{"", "1a", "_a", "a.b", "a b", "aé", "a\x00", "a*", strings.Repeat("x", 129)} {
-		if _, err := ParseApp(bad); !errors.Is(err, ErrApp) {
-			t.Errorf("%q: %v, want ErrApp", bad, err)
+		if _, err := ParseApp(bad); err == nil {
+			t.Errorf("%q was accepted", bad)
 		}
 	}
 }
@@ -208,7 +207,7 @@ func TestTerm(t *testing.T) {
 
 // Nodes of different versions compare digests, and records store the versions of specs. A new field of
 // Spec must change neither of them while the field is unset.
-func TestDigestStaysAsItIs(t *testing.T) {
+func TestDigestIsStableAcrossVersions(t *testing.T) {
 	specs := []Spec{
 		{App: "a", Timeout: Infinite, Groups: [][]node.Name{{"n1@h"}}, Takeover: Never, OnCrashLoop: CrashStop, Rules: ErlangRules},
 		{App: "b", Timeout: Timeout(5500 * time.Millisecond), Groups: [][]node.Name{{"n1@h"}, {"n3@h", "n2@h"}}, Takeover: Exclusive, FullStart: true,

@@ -15,14 +15,14 @@ type Revision uint64
 type Epoch uint64
 
 // EpochMax is the highest valid epoch. regent never gets near it, and every program can read it
-// from JSON without rounding. A higher one is an error or an attack: the next could be 0.
+// from JSON without rounding. A higher one is an error or an attack: the next epoch could overflow.
 const EpochMax Epoch = 1 << 52
 
 // EpochGap is how many epochs a node skips when it rewrites a lost record. Nodes that are down may
 // remember higher epochs than this node does, but not by as many as EpochGap.
 const EpochGap Epoch = 100_000
 
-// Impossible reports whether no app can have reached this epoch. known is an epoch that the caller
+// Impossible reports whether no app can have reached this epoch. The argument is an epoch that the caller
 // remembers, or 0 if it remembers none. With 0, every epoch up to half of EpochMax is possible, so
 // that enough higher ones are left.
 func (e Epoch) Impossible(known Epoch) bool {
@@ -92,7 +92,7 @@ type SessionRecord struct {
 	Extra     Extra        `json:"-"`
 }
 
-// AppPhase says how far the owner's instance of an app is.
+// AppPhase says whether the owner's instance of an app is still starting or runs.
 type AppPhase string
 
 // The phases of an owned app.
@@ -101,7 +101,7 @@ const (
 	PhaseRunning  AppPhase = "running"
 )
 
-// Want says whether an app should run, by the last start or stop.
+// Want says whether an app should run. The last start or stop sets it.
 type Want string
 
 // The possible values of Want.
@@ -137,29 +137,29 @@ type Slot struct {
 // Empty reports whether the slot names no node.
 func (s Slot) Empty() bool { return s.Node == "" }
 
-// Ended reports whether the slot's session has ended. c is the session record of the slot's node.
+// Ended reports whether the slot's session has ended. rec is the session record of the slot's node.
 // The protocol has no other way to know that an owner is gone.
 //
-// The session has ended if c holds
+// The session has ended if rec holds
 //   - the same session, and it is closed, expired or dead; or
 //   - another session, at a revision higher than SRev.
 //
-// Both stay true for ever, so an old copy of c proves as much as a new one. An absent or damaged
+// Both stay true for ever, so an old copy of rec proves as much as a new one. An absent or damaged
 // record proves nothing.
 //
 // A slot with neither SRev nor Nonce gives no right and counts as ended. It is used when a lost
 // record is written again, to name the dead owner that the app still waits for.
-func (s Slot) Ended(c Record) bool {
+func (s Slot) Ended(rec Record) bool {
 	if !s.Empty() && s.SRev == 0 && s.Nonce == "" {
 		return true
 	}
-	if s.Empty() || c.Node == nil || c.Node.Node != s.Node {
+	if s.Empty() || rec.Node == nil || rec.Node.Node != s.Node {
 		return false
 	}
-	if c.Node.Session == s.Session {
-		return c.Node.State.Over()
+	if rec.Node.Session == s.Session {
+		return rec.Node.State.Over()
 	}
-	return c.Rev > s.SRev
+	return rec.Rev > s.SRev
 }
 
 // AppRecord is the value of the key app.APP: which node has the right to run the app.
@@ -277,14 +277,14 @@ type Record struct {
 }
 
 // Absent reports whether the key does not exist.
-func (c Record) Absent() bool { return c.Rev == 0 }
+func (rec Record) Absent() bool { return rec.Rev == 0 }
 
-// Unusable says why the value can't be used; empty: it can, or there is none.
-func (c Record) Unusable() string {
-	if c.Newer {
+// Unusable says why the value can't be used. It returns "" for a usable or absent value.
+func (rec Record) Unusable() string {
+	if rec.Newer {
 		return ByNewer
 	}
-	return c.Damaged
+	return rec.Damaged
 }
 
 // Write is one compare-and-set. Record becomes the value of its key if the key's last

@@ -28,7 +28,7 @@ type Spec struct {
 	Extra       Extra         `json:"-"`
 }
 
-// Timeout is how long the other nodes wait before a failover, from the moment at which they suspect
+// Timeout is the failover timeout: how long the other nodes wait after they begin to suspect
 // the owner (OTP: the second element of an entry of the kernel parameter distributed).
 type Timeout time.Duration
 
@@ -192,16 +192,18 @@ func (s *Spec) checkShape() error {
 	if len(names) == 0 || slices.ContainsFunc(s.Groups, func(g []node.Name) bool { return len(g) == 0 }) {
 		return fmt.Errorf("%w: %s: an empty list of nodes", ErrSpec, s.App)
 	}
-	for i, n := range names {
+	seen := map[node.Name]bool{}
+	for _, n := range names {
 		if _, err := node.Parse(string(n)); err != nil {
 			return fmt.Errorf("%w: %s: %w", ErrSpec, s.App, err)
 		}
 		switch {
-		case slices.Contains(names[:i], n):
+		case seen[n]:
 			return fmt.Errorf("%w: %s: %s is repeated", ErrSpec, s.App, n)
 		case n.Long() != names[0].Long():
 			return fmt.Errorf("%w: %s: the list mixes short and long node names", ErrSpec, s.App)
 		}
+		seen[n] = true
 	}
 	return nil
 }

@@ -23,7 +23,7 @@ type SpecRecord struct {
 	Specs   []Spec       `json:"apps"`              // from the configuration files, sorted by app
 	Loaded  []Spec       `json:"loaded,omitempty"`  // added at run time (OTP: application:load/2), sorted by app; they override Specs
 	Before  []string     `json:"before,omitempty"`  // earlier digests of the cluster, the latest last
-	Serial  int64        `json:"serial,omitempty"`  // grows with each change; unlike a revision, it still counts in another bucket
+	Serial  int64        `json:"serial,omitempty"`  // grows with each change; unlike a revision, it survives the loss of the bucket
 	Extra   Extra        `json:"-"`
 }
 
@@ -45,8 +45,8 @@ func (r *SpecRecord) Same(o *SpecRecord) bool {
 	return r.Digest == o.Digest || slices.Equal(r.Voters, o.Voters) && SameSpecs(r.Specs, o.Specs)
 }
 
-// DamagedCopyOf reports whether r has the digest of o's content, but another content. A digest that
-// only fails to match r proves nothing: another version of regent may have computed it.
+// DamagedCopyOf reports whether r has the digest of record o but a different content. A wrong digest
+// alone proves no damage: another version of regent may have computed it.
 func (r *SpecRecord) DamagedCopyOf(o *SpecRecord, cluster string) bool {
 	actual := Digest(cluster, r.Voters, r.Specs)
 	if r.Digest == actual || r.Digest != Digest(cluster, o.Voters, o.Specs) {
@@ -89,8 +89,8 @@ func (r *SpecRecord) Follow(digest string) {
 	r.Before = r.Before[max(0, len(r.Before)-beforeMax):]
 }
 
-// Next returns s with Changes set, if r has a spec of the same app: the old number of changes, plus
-// one if s differs from the old spec. Fields that only a newer version knows stay.
+// Next prepares s to replace the record's specification of the same app. It keeps the old Changes, and
+// adds one if the two differ. It also keeps the fields that only a newer version knows.
 func (r *SpecRecord) Next(s Spec) Spec {
 	if old := r.Spec(s.App); old != nil {
 		s.Changes, s.Extra = old.Changes, cmp.Or(s.Extra, old.Extra)
@@ -105,10 +105,10 @@ func (r *SpecRecord) Next(s Spec) Spec {
 // including everything else in the record.
 const (
 	specsMax  = 500 << 10
-	loadedMax = 128 << 10 // of specsMax, for specs added at run time
+	loadedMax = 128 << 10 // the part of specsMax for specs added at run time
 )
 
-// TooLarge says why the record's specs are too large; empty: they fit. The limit for specs added at
+// TooLarge says why the record's specs are too large, or returns "". The limit for specs added at
 // run time applies only if loading is set.
 func (r *SpecRecord) TooLarge(loading bool) string {
 	specs, loaded := specsSize(r.Specs), specsSize(r.Loaded)
@@ -136,12 +136,12 @@ func (r *SpecRecord) Effective() []Spec {
 	return out
 }
 
-// Spec returns the spec in force for an app; nil: the app is not distributed.
+// Spec returns the spec in force for an app, or nil if the app is not distributed.
 func (r *SpecRecord) Spec(a App) *Spec {
 	return cmp.Or(FindSpec(r.Loaded, a), FindSpec(r.Specs, a))
 }
 
-// FindSpec returns the spec of an app from a list sorted by app; nil: there is none.
+// FindSpec returns the spec of an app from a list sorted by app, or nil.
 func FindSpec(list []Spec, a App) *Spec {
 	if i, found := findSpec(list, a); found {
 		return &list[i]

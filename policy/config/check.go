@@ -9,12 +9,12 @@ import (
 	"github.com/regent/regent/policy/node"
 )
 
-// positions says where the files have some values, for errors that involve several keys.
+// positions remembers where values are in the files. Checks that involve several keys report these places.
 type positions struct {
 	distributed, arbiter, lease, kvOutage, clientPort, clusterPort Position
 
 	mandatory, optional, servers listPositions
-	nodes                        []mention // those in distributed come first
+	nodes                        []mention // every node name in the files; the names from "distributed" come first
 }
 
 // listPositions says where a list and each of its nodes are.

@@ -15,8 +15,8 @@ import (
 // not empty counts:
 //
 //   - the key "servers"
-//   - the first 1, 3 or 5 nodes in distributed, by name
-//   - the first 1, 3 or 5 of the sync lists and self
+//   - the first 1, 3 or 5 nodes of the key "distributed", by name
+//   - the first 1, 3 or 5 nodes of the sync lists and this node
 //
 // The arbiter is always a voter too. In the last two lists it counts as one of the 3 or 5. Two voters
 // are an error of type Diagnostic.
@@ -63,9 +63,8 @@ const maxPort = 65535
 
 // PortMap returns the addresses of all nodes, sorted by name. The nodes of a host get ports in the
 // order of their names, counted up from Ports. The key "addresses" overrides this. If nothing is
-// distributed, self gets ports too, because a node is not in its own sync lists. resolve turns a
-// host name into an address, so that two names of one machine count as one. nil: use host names as
-// they are.
+// distributed, this node gets ports too, because a node is not in its own sync lists. The optional
+// function resolves host names, so that two names of one machine count as one.
 func (c *Config) PortMap(self node.Name, resolve func(host string) (string, error)) ([]Address, error) {
 	nodes := c.Nodes()
 	if len(c.Specs) == 0 && len(c.Servers) == 0 {

@@ -22,12 +22,12 @@ func (c *Config) App(app policy.App) (*App, bool) {
 	return &c.Apps[i], true
 }
 
-// Nodes returns the nodes in distributed, the sync lists, servers, arbiter and addresses, sorted.
+// Nodes returns the nodes in the keys "distributed", "sync", "servers", "arbiter" and "addresses", sorted.
 func (c *Config) Nodes() []node.Name {
 	return nodeSet(c.DistributedNodes(), c.Sync.Mandatory, c.Sync.Optional, c.Servers, sortedKeys(c.Addresses), []node.Name{c.Arbiter})
 }
 
-// DistributedNodes returns the nodes in distributed, sorted.
+// DistributedNodes returns the nodes in the key "distributed", sorted.
 func (c *Config) DistributedNodes() []node.Name {
 	return nodeSet(convert(c.Specs, func(s policy.Spec) []node.Name { return s.Nodes() })...)
 }

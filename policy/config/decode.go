@@ -18,7 +18,7 @@ type decoder struct {
 	config           *Config
 	errors, warnings Diagnostics
 
-	// For decoder.finish.
+	// decoder.finish uses these fields after the last file.
 	apps       []tree.Value // the value of "apps" in each file, not decoded yet
 	entryAt    map[entryID]Position
 	includedAt map[policy.App][]Position // of the elements of App.Included
@@ -50,7 +50,7 @@ func (d *decoder) expected(v tree.Value, what string) *Diagnostic {
 	return d.errorf(v.At, "expected %s, found %v", what, v)
 }
 
-// object reads a mapping with known keys. In errors, prefix comes before the name of each key.
+// object reads a mapping with known keys. In errors, the prefix comes before the name of each key.
 func (d *decoder) object(v tree.Value, what, prefix string, keys []key) {
 	for _, p := range d.namedPairs(v, what) {
 		name := p.Key.Text
@@ -186,7 +186,7 @@ func readName[T any](d *decoder, v tree.Value, what string, parse func(string) (
 	return name
 }
 
-// nodes reads node names and adds them to seen. A name that is already there is an error.
+// nodes reads node names and notes their positions in the map. A name that the map has already is an error.
 func (d *decoder) nodes(items []tree.Value, what string, seen map[node.Name]Position) (names []node.Name) {
 	for _, item := range items {
 		n := d.node(item)

@@ -111,10 +111,7 @@ func placeHint(name string) string {
 
 // spellingHint names the most similar key, if one is similar enough.
 func spellingHint(name string, keys []key) string {
-	var names []string
-	for _, k := range keys {
-		names = append(names, k.name)
-	}
+	names := convert(keys, func(k key) string { return k.name })
 	if similar := MostSimilar(name, names); similar != "" {
 		return "did you mean " + similar + "?"
 	}

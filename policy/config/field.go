@@ -14,7 +14,7 @@ import (
 type key struct {
 	name string
 	field
-	meaning string // Markdown for the reference; may be empty if the value has keys itself
+	meaning string // Markdown for docs/configuration.md; may be empty if the value has keys itself
 }
 
 // field reads and prints one Go variable. This file has the fields for common types of values.
@@ -26,13 +26,13 @@ type field struct {
 	// break. A text that begins with "# " turns the whole line into a comment.
 	print func() string
 
-	// These are for the reference.
+	// The tables in docs/configuration.md are generated from these fields.
 	allowed string // the possible values, in Markdown
 	entry   string // stands for the names of a mapping, as in addresses.NODE
 	keys    []key  // of the value, or of each entry
 }
 
-// before makes f call prepare before it reads a value.
+// before returns a field that calls a function before it reads a value.
 func (f field) before(prepare func(*decoder, *tree.Value)) field {
 	read := f.read
 	f.read = func(d *decoder, v tree.Value, what string) {
@@ -42,12 +42,12 @@ func (f field) before(prepare func(*decoder, *tree.Value)) field {
 	return f
 }
 
-// at makes f store the position of its value, for errors that are found later.
+// at returns a field that also stores the position of its value, for errors that are found later.
 func (f field) at(dst *Position) field {
 	return f.before(func(_ *decoder, v *tree.Value) { *dst = v.At })
 }
 
-// printIfUnset makes f print another text while its variable is not set.
+// printIfUnset returns a field that prints another text while its variable is not set.
 func (f field) printIfUnset(unset func() bool, instead string) field {
 	print := f.print
 	f.print = func() string {
@@ -68,7 +68,7 @@ func bind[T any](dst *T, allowed string, format func(T) string, read func(*decod
 	}
 }
 
-// text is a string that is not empty. expected describes it in errors.
+// text returns the field for a string that is not empty. The last argument describes the string in errors.
 func text(dst *string, expected string) field {
 	return bind(dst, "string", quoteIfSet, func(d *decoder, v tree.Value, _ string) string { return d.text(v, expected) })
 }
@@ -81,7 +81,7 @@ func appName(dst *policy.App) field {
 	return bind(dst, "app", quoteIfSet, func(d *decoder, v tree.Value, _ string) policy.App { return d.app(v) })
 }
 
-// anything is any value. The variable holds it as JSON.
+// anything returns the field for a value of any type. The variable holds it as JSON.
 func anything(dst *string) field {
 	return bind(dst, "anything", plain, func(_ *decoder, v tree.Value, _ string) string { return v.JSON() })
 }
@@ -90,14 +90,14 @@ func boolean(dst *bool) field {
 	return bind(dst, "`true`, `false`", strconv.FormatBool, (*decoder).bool)
 }
 
-// negated is a boolean that is true by default. The variable holds its opposite.
+// negated returns the field for a boolean that is true by default. The variable holds its opposite.
 func negated(off *bool) field {
 	return bind(off, "`true`, `false`", words("false", ""), func(d *decoder, v tree.Value, what string) bool {
 		return !d.bool(v, what)
 	})
 }
 
-// either is one of two words.
+// either returns the field for a choice of two words. The first word means true.
 func either(dst *bool, yes, no string) field {
 	return bind(dst, code(yes)+", "+code(no), words(yes, no), func(d *decoder, v tree.Value, what string) bool {
 		return readWord(d, v, what, yes, no) == yes
@@ -125,14 +125,14 @@ func integer(dst *int, low, high int) field {
 	})
 }
 
-// duration is a duration that Erlang files have in milliseconds.
+// duration returns the field for a duration. Erlang files give it in milliseconds.
 func duration(dst *time.Duration, least time.Duration) field {
 	return bind(dst, "duration", time.Duration.String, func(d *decoder, v tree.Value, what string) time.Duration {
 		return d.duration(v, what, time.Millisecond, least)
 	}).printIfUnset(func() bool { return *dst < least }, "")
 }
 
-// seconds is a duration that Erlang files have in seconds.
+// seconds is like duration, but Erlang files give the value in seconds.
 func seconds(dst *time.Duration) field {
 	f := duration(dst, time.Second)
 	f.read = func(d *decoder, v tree.Value, what string) { *dst = d.duration(v, what, time.Second, time.Second) }
@@ -145,14 +145,14 @@ func durationByStore(dst *time.Duration, embedded, external time.Duration) field
 	return duration(dst, time.Millisecond).printIfUnset(func() bool { return *dst == 0 }, comment)
 }
 
-// timeout is a duration or infinity.
+// timeout returns the field for a duration or infinity.
 func timeout(dst *policy.Timeout, least time.Duration) field {
 	return bind(dst, "duration, `infinity`", policy.Timeout.String, func(d *decoder, v tree.Value, what string) policy.Timeout {
 		return d.timeout(v, what, least)
 	}).printIfUnset(func() bool { return *dst == 0 && least > 0 }, "")
 }
 
-// nodeList is a list of different nodes.
+// nodeList returns the field for a list of nodes without repetitions.
 func nodeList(dst *[]node.Name, at *listPositions) field {
 	return bind(dst, "list of nodes", quoteList, func(d *decoder, v tree.Value, what string) []node.Name {
 		*at = listPositions{v.At, map[node.Name]Position{}}
@@ -160,7 +160,7 @@ func nodeList(dst *[]node.Name, at *listPositions) field {
 	})
 }
 
-// block is a mapping with known keys. Each file changes only the keys that it has.
+// block returns the field for a mapping with known keys. Each file changes only the keys that it has.
 func block(keys []key) field {
 	return field{
 		keys:  keys,
@@ -169,14 +169,14 @@ func block(keys []key) field {
 	}
 }
 
-// inline is a block that is printed on one line.
+// inline is like block, but prints the mapping on one line.
 func inline(keys []key) field {
 	f := block(keys)
 	f.print = func() string { return "{" + join(keys, func(k key) string { return k.name + ": " + k.print() }) + "}" }
 	return f
 }
 
-// entries is a mapping whose keys are names that the user chooses. Each file changes only the entries
+// entries returns the field for a mapping with names of the user's choice. Each file changes only the entries
 // that it has. newEntry reads a name, and returns it with the default value. fieldOf returns the field
 // for the value of an entry.
 func entries[K ~string, V any](dst *map[K]V, placeholder string, newEntry func(*decoder, tree.Value) (K, V), fieldOf func(*V) field) field {

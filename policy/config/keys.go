@@ -100,7 +100,7 @@ func (c *Config) syncKeys() []key {
 	}
 }
 
-// distributedKeys returns the keys of an entry of distributed.
+// distributedKeys returns the keys of an entry of "distributed".
 func distributedKeys(s *policy.Spec) []key {
 	return []key{
 		{"app", appName(&s.App), "The name of the app."},
@@ -148,12 +148,12 @@ func (f *Foreign) keys() []key {
 // App is the definition of an app, including defaults.
 type App struct {
 	Name        policy.App
-	Local       bool     // not in distributed: every node that starts it runs its own copy
+	Local       bool     // the app is not distributed: every node that starts it runs its own copy
 	Command     []string // empty: a Go program must register the app
 	Env         map[string]string
 	Dir         string
 	User, Group string
-	NoLogin     bool   // nats: false
+	NoLogin     bool   // the file says "nats: false"
 	Args        string // JSON; "": not set
 	Type        policy.RestartType
 	Stop        Stop
@@ -161,7 +161,7 @@ type App struct {
 	Included    []policy.App
 	Takeover    policy.TakeoverMode
 	OnCrashLoop policy.CrashLoop
-	FullStart   bool           // start_type: full
+	FullStart   bool           // the file says "start_type: full"
 	StartPhases []policy.Phase // without those of included apps, see Config.Phases
 }
 

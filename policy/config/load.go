@@ -108,7 +108,7 @@ type notFound []string
 func (n notFound) Error() string { return "no such file, looked for " + strings.Join(n, ", ") }
 func (n notFound) Unwrap() error { return fs.ErrNotExist }
 
-// file decodes one file. parents are the files that include it, outermost first.
+// file decodes one file. The last argument lists the files that include it, outermost first.
 func (l *loader) file(name string, src []byte, parents []string) {
 	l.files = append(l.files, name)
 	switch l.size += len(src); {
@@ -238,7 +238,7 @@ func (d *decoder) environment(app string, v tree.Value) {
 	}
 }
 
-// syncPrefix turns the keys of YAML's sync into those of kernel.
+// syncPrefix is Erlang's prefix for the keys that YAML has under "sync".
 const syncPrefix = "sync_nodes_"
 
 // erlangKeys divides the keys between the two sections of an Erlang file.

@@ -15,7 +15,7 @@ import (
 	"github.com/regent/regent/policy/node"
 )
 
-// distributed reads only the app, the failover timeout and the nodes of each specification.
+// distributed returns a field that reads the app, the failover timeout and the nodes of each specification.
 // decoder.finish adds the rest.
 func distributed(dst *[]policy.Spec) field {
 	var s policy.Spec
@@ -180,7 +180,7 @@ func cookies(dst *map[node.Name]Foreign) field {
 	})
 }
 
-// environments is YAML's form of the Erlang sections of other applications.
+// environments returns the field for YAML's form of the Erlang sections of other applications.
 func environments(env map[string]map[string]string) field {
 	f := field{entry: "APP.KEY", allowed: "anything"}
 	f.read = func(d *decoder, v tree.Value, what string) {
@@ -204,8 +204,8 @@ func environments(env map[string]map[string]string) field {
 // anApp names the mapping of an app in errors.
 const anApp = "the app"
 
-// apps leaves the reading to decoder.finish, because the defaults of an app depend on the rules, and
-// a later file can set these.
+// apps returns a field that only remembers its values. decoder.finish reads them, because the defaults
+// of an app depend on the key "rules", which a later file can set.
 func apps(dst *[]App) field {
 	f := appEntries(nil)
 	f.print = func() string {

@@ -91,7 +91,7 @@ func Stop(t testing.TB, s *embedded.Server) {
 // WaitReady fails the test if JetStream is not ready in time.
 func WaitReady(t testing.TB, s *embedded.Server) {
 	t.Helper()
-	Eventually(t, "JetStream of "+s.Name()+" is ready", s.Ready)
+	Eventually(t, "JetStream at "+s.ClientURL()+" is ready", s.Ready)
 }
 
 // checked has the tests for which CheckLeaks was already called.

@@ -214,10 +214,10 @@ var teeth = []tooth{
 		{inMachine + "failover.go", "\tif in.Gone {\n", "\tif in.Agent != \"\" {\n"},
 	}},
 	{name: "ended by another session without the revision", by: `A1/A3|I[134]`, edits: []edit{
-		{fileRecord, "return c.Rev > s.SRev", "return true"},
+		{fileRecord, "return rec.Rev > s.SRev", "return true"},
 	}},
 	{name: "a session that was replaced has not ended", by: `I5/I6|I6`, edits: []edit{
-		{fileRecord, "return c.Rev > s.SRev", "return false"},
+		{fileRecord, "return rec.Rev > s.SRev", "return false"},
 	}},
 	{name: "a live cell is overwritten by a restart", by: `S1`, edits: []edit{
 		{inMachine + "session.go", "return rec == nil || rec.Agent == m.cfg.Agent", "return rec == nil || rec.Agent != \"\""},
@@ -364,7 +364,7 @@ var packageTeeth = []tooth{
 	{name: "package kv: a history that changed is not noticed", pkg: "kv", by: "TestAWatchNoticesAHistoryThatChanged", edits: []edit{
 		{fileKVView, "case seq <= w.seq && seq > w.keys[key]:", "case false:"},
 	}},
-	{name: "package policy: another text under the digest", pkg: "policy", by: "TestDigestStaysAsItIs", edits: []edit{
+	{name: "package policy: another text under the digest", pkg: "policy", by: "TestDigestIsStableAcrossVersions", edits: []edit{
 		{"policy/specrecord.go", "cluster %s\\nvoters", "cluster: %s\\nvoters"},
 	}},
 	{name: "package machine: a session of a newer version is ended", pkg: "policy/machine", by: "TestNewerSession", edits: []edit{
@@ -539,7 +539,7 @@ var packageTeeth = []tooth{
 	{name: "commands: no answer after a cut", pkg: "tests/machinetest", by: "TestWrittenCommandIsAnsweredAfterACut", edits: []edit{
 		{inMachine + "call.go", "m.missesResult(c)", "false"},
 	}},
-	{name: "package kv: garbage in the identity makes another bucket", pkg: "kv", by: "TestADamagedIdentityIsPutBack", edits: []edit{
+	{name: "package kv: garbage in the identity makes another bucket", pkg: "kv", by: "TestDamagedIdentityIsRepaired", edits: []edit{
 		{"kv/identity.go", "ID: cmp.Or(found.ID, uuid.NewString())", "ID: cmp.Or(uuid.NewString(), found.ID)"},
 	}},
 	{name: "package kv: somebody's bucket is replaced", pkg: "kv", by: "TestAForeignBucketIsRefusedWithTheDifferences", edits: []edit{

@@ -17,8 +17,8 @@ const (
 	maxSegmentBits = 4096
 )
 
-// ParseErlang reads terms as Erlang's file:consult does. Each term ends with a dot. end is the
-// position of the end of the file.
+// ParseErlang reads terms as Erlang's file:consult does. Each term ends with a dot. The second
+// result is the position of the end of the file.
 //
 //	TERM    = atom | ["-" | "+"] number | "$"char | string+
 //	        | "[" [TERM {"," TERM} ["|" TERM]] "]"
@@ -167,7 +167,7 @@ func (p *erlangParser) signed() Value {
 	return v
 }
 
-// fun reads the name of a function. Filters of OTP's logger have these.
+// fun reads the name of a function. The settings of OTP's logger contain such names.
 func (p *erlangParser) fun() Value {
 	text := p.next().text + " "
 	text += p.expect(tokAtom, "a module name") + p.expect(":", "':' and a function name")

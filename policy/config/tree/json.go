@@ -3,18 +3,16 @@ package tree
 import (
 	"encoding/json"
 	"strconv"
-	"strings"
+
+	"github.com/regent/regent/policy"
 )
 
 // JSON returns v as an app gets it. Atoms, binaries and printable lists become strings, but the
 // atoms true, false and null keep their meaning. Tuples become arrays. Keys are sorted, so equal
 // values give equal text.
 func (v Value) JSON() string {
-	var b strings.Builder
-	enc := json.NewEncoder(&b)
-	enc.SetEscapeHTML(false)
-	_ = enc.Encode(v.native()) // native returns only what JSON can encode
-	return strings.TrimSuffix(b.String(), "\n")
+	text, _ := policy.EncodeJSON(v.native()) // native returns only what JSON can encode
+	return string(text)
 }
 
 // AsKey returns v as the key of a JSON object.

@@ -47,7 +47,7 @@ type Error struct {
 
 func (e *Error) Error() string { return e.Position.String() + ": " + e.Message }
 
-// fail ends the parse with a panic, which catch turns into the result.
+// fail stops the parser with a panic. The function catch turns the panic into an error.
 func fail(at Position, format string, args ...any) {
 	panic(&Error{at, fmt.Sprintf(format, args...)})
 }

@@ -253,7 +253,7 @@ func (p *yamlParser) blockValue(key Position) Value {
 	return p.indented(key, p.atKey)
 }
 
-// indented reads the value of the key or dash at parent. The value is missing if the next entry of
+// indented reads the value of the key or dash at the given position. The value is missing if the next entry of
 // the same block, or of an outer one, comes first.
 func (p *yamlParser) indented(parent Position, atEntry func() bool) Value {
 	read := func() Value {
@@ -277,14 +277,19 @@ func (p *yamlParser) anchored(read func() Value) Value {
 	if !p.accept(token.AnchorType) {
 		return read()
 	}
+	line := p.at().Line
 	name := p.anchorName()
+	if p.is(token.AnchorType, token.AliasType) && !p.atKey() || p.atDash() && p.at().Line == line {
+		p.unexpected("a value after the anchor")
+	}
 	v := read()
 	p.anchors[name] = v
 	return v
 }
 
+// anchorName reads the name that directly follows "&" or "*".
 func (p *yamlParser) anchorName() string {
-	if p.peek(0).Indicator != token.NotIndicator || p.atDocumentEnd() {
+	if t := p.peek(0); t.Indicator != token.NotIndicator || p.atDocumentEnd() || !strings.HasPrefix(t.Origin, t.Value) {
 		p.unexpected("the name of an anchor")
 	}
 	return p.next().Value

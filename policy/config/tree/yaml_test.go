@@ -16,6 +16,7 @@ var yamlCases = map[string]string{
 	"a: &x\nb: *x\n&k c: *k\n":                                                     `{"a":null,"b":null,"c":"c"}`,
 	"a: [cat, -, b: 1, {c, d: , e:1},]":                                            `{"a":["cat","-",{"b":1},{"c":null,"d":null,"e":1}]}`,
 	"a: [~, True, no, 0x10, 010, 1_000, 1.50]":                                     `{"a":[null,true,"no",16,8,1000,1.5]}`,
+	"a: &x\n  &y b: 1\nc: &z\n- *x # d\n- [*y, *y ]\n&k e: *z":                     `{"a":{"b":1},"c":[{"b":1},["b","b"]],"e":[`,
 
 	// A number that is too large keeps its digits.
 	"[18446744073709551615, 18446744073709551616]":         `[18446744073709551615,"18446744073709551616"]`,
@@ -30,6 +31,12 @@ var yamlCases = map[string]string{
 	"a: {b: [1}":        "a:1:4: '{' is never closed",
 	"<<: 1":             "a:1:1: << expects a mapping",
 	"a: &x [*x]":        `a:1:8: no anchor "x" before this alias`,
+	"a: &x &y 1":        `a:1:7: unexpected "&", expected a value after the anchor`,
+	"a: &x\n  &y 1":     `a:2:3: unexpected "&"`,
+	"[&x 1, &y *x]":     `a:1:11: unexpected "*"`,
+	"a: &x - 1":         `a:1:7: unexpected "-"`,
+	"a: & x":            `a:1:6: unexpected "x", expected the name of an anchor`,
+	"a: &\n  x 1":       `a:2:3: unexpected "x`,
 	"? a\n: b":          "a:1:1: ? is not supported here",
 }
 

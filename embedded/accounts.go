@@ -68,18 +68,18 @@ func (r *accounts) Fetch(name string) (string, error) {
 func (r *accounts) admit(name string) bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	before := r.asked[name]
-	r.asked[name] = true
-	if len(r.asked) > accountsMax {
+	if len(r.asked) >= accountsMax && !r.asked[name] {
 		unknown := maps.Clone(r.asked)
+		unknown[name] = true
 		for _, app := range r.known() {
 			delete(unknown, r.first.Identity().AppAccount(app))
 		}
-		if len(unknown) > accountsMax && unknown[name] && !before {
-			delete(r.asked, name)
+		if unknown[name] && len(unknown) > accountsMax {
+			return false
 		}
 	}
-	return r.asked[name]
+	r.asked[name] = true
+	return true
 }
 
 // tokens returns the tokens of all accounts, made with the current cookies.

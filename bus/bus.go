@@ -5,12 +5,10 @@
 package bus
 
 import (
-	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
 	"sync"
-	"time"
 
 	"github.com/nats-io/nats.go"
 
@@ -39,10 +37,8 @@ type Bus struct {
 	subs  []*nats.Subscription
 }
 
-// Stats counts received messages.
+// Stats counts the received messages that were dropped.
 type Stats struct {
-	Heard     uint64 // heartbeats of other node processes
-	Own       uint64 // heartbeats of this process
 	Malformed uint64
 	Foreign   uint64 // sent by a stream, or under the name of another node
 	TooLarge  uint64
@@ -99,10 +95,7 @@ func (b *Bus) SubscribeHeartbeats(heard func(machine.Heartbeat)) (stop func(), e
 			drop("too large", &b.stats.TooLarge)
 		case err != nil:
 			drop("malformed", &b.stats.Malformed)
-		case h.Agent == b.agent:
-			b.count(&b.stats.Own)
-		default:
-			b.count(&b.stats.Heard)
+		case h.Agent != b.agent:
 			heard(h)
 		}
 	})
@@ -114,28 +107,35 @@ func read[T any](msg *nats.Msg, decode func(node.Name, []byte) (T, error)) (none
 	switch {
 	case err != nil:
 		return none, fmt.Errorf("%w: %w", errForeign, err)
-	case ofStream(msg):
+	case sentByStream(msg):
 		return none, errStream
 	}
 	return decode(n, msg.Data)
 }
 
-// subscribe calls handle for one message after the other. stop waits for the last call, so handle
-// must not call stop.
 func (b *Bus) subscribe(subject string, handle nats.MsgHandler) (stop func(), err error) {
+	sub, stop, err := subscribe(b.conn.NATS(), subject, queueMax, queueBytesMax, handle)
+	if err == nil {
+		b.mu.Lock()
+		defer b.mu.Unlock()
+		b.subs = append(b.subs, sub)
+	}
+	return stop, err
+}
+
+// subscribe calls handle() for one message after the other. stop() waits for the last call, so
+// handle() must not call stop().
+func subscribe(nc *nats.Conn, subject string, messagesMax, bytesMax int, handle nats.MsgHandler) (_ *nats.Subscription, stop func(), _ error) {
 	done := make(chan struct{})
-	sub, err := b.conn.NATS().Subscribe(subject, handle)
+	sub, err := nc.Subscribe(subject, handle)
 	if err == nil {
 		sub.SetClosedHandler(func(string) { close(done) })
-		err = sub.SetPendingLimits(queueMax, queueBytesMax)
+		err = sub.SetPendingLimits(messagesMax, bytesMax)
 	}
 	if err != nil {
-		return nil, fmt.Errorf("subscribe to %q: %w", subject, err)
+		return nil, nil, fmt.Errorf("subscribe to %q: %w", subject, err)
 	}
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	b.subs = append(b.subs, sub)
-	return func() {
+	return sub, func() {
 		_ = sub.Unsubscribe() // fails only if the subscription has ended already
 		<-done
 	}, nil
@@ -143,26 +143,13 @@ func (b *Bus) subscribe(subject string, handle nats.MsgHandler) (stop func(), er
 
 // pong is the answer to a ping. If two answers differ in Agent, the node was restarted between them.
 type pong struct {
-	V     int    `json:"v"`
-	Node  string `json:"node"`
-	Agent string `json:"agent"`
+	V     int          `json:"v"`
+	Node  node.Name    `json:"node"`
+	Agent policy.Nonce `json:"agent"`
 }
 
 // AnswerPings answers the pings of other nodes until stop is called.
 func (b *Bus) AnswerPings() (stop func(), err error) {
-	answer, _ := json.Marshal(pong{V: wireVersion, Node: string(b.self), Agent: string(b.agent)}) // always encodes
+	answer, _ := json.Marshal(pong{V: wireVersion, Node: b.self, Agent: b.agent}) // always encodes
 	return b.subscribe(b.cluster.Ping(b.self), func(msg *nats.Msg) { _ = msg.Respond(answer) })
-}
-
-const probeMax = time.Second
-
-// Probe asks whether node n is connected. It waits until ctx is done, at most one second.
-// noResponders means that the NATS servers know no subscriber for n: its connection has ended, so
-// the caller should suspect n at once. If both results are false, nothing is known: a ping can get
-// lost while a connection breaks, so ask again. No result proves that n is dead.
-func (b *Bus) Probe(ctx context.Context, n node.Name) (alive, noResponders bool) {
-	ctx, cancel := context.WithTimeout(ctx, probeMax)
-	defer cancel()
-	_, err := b.conn.NATS().RequestWithContext(ctx, b.cluster.Ping(n), nil)
-	return err == nil, errors.Is(err, nats.ErrNoResponders)
 }

@@ -82,7 +82,10 @@ func TestOnlyHeartbeatsOfThisProcessAreIgnored(t *testing.T) {
 	if got := next(t, heard); got.Agent != "agent-2" {
 		t.Errorf("heard %+v", got)
 	}
-	eventually(t, "one own, one heard", func() bool { return a.Stats() == Stats{Own: 1, Heard: 1} })
+	publish(t, a, beatOf("c@h", "agent-3")) // arrives after a's own heartbeat
+	if got := next(t, heard); got.Agent != "agent-3" || a.Stats() != (Stats{}) {
+		t.Errorf("heard %+v, dropped %+v", got, a.Stats())
+	}
 }
 
 func TestHeartbeatsStayInTheirCluster(t *testing.T) {
@@ -128,7 +131,7 @@ func TestHostileBeatsAreCountedAndDropped(t *testing.T) {
 	if got := next(t, heard); got.Node != "b@h" {
 		t.Errorf("heard %+v", got)
 	}
-	want := Stats{Heard: 1, Malformed: 4, TooLarge: 1, Foreign: 3}
+	want := Stats{Malformed: 4, TooLarge: 1, Foreign: 3}
 	if got := a.Stats(); got != want {
 		t.Errorf("counted %+v, want %+v", got, want)
 	}
@@ -170,7 +173,7 @@ func TestSlowReceiverLosesBeatsAndNothingElse(t *testing.T) {
 	for range queueMax + more {
 		publish(t, b, beat)
 	}
-	eventually(t, "a answers pings while its receiver is blocked", func() bool { alive, _ := b.Probe(t.Context(), "a@h"); return alive })
+	eventually(t, "a answers pings while its receiver is blocked", func() bool { alive, _ := ping(t.Context(), b, "a@h"); return alive })
 	eventually(t, "dropped ones are counted", func() bool { return a.Stats().Overflow >= more })
 	release()
 	eventually(t, "the rest is delivered", func() bool { return heard.Load() >= queueMax })
@@ -201,12 +204,12 @@ func TestStopWaitsForTheCallback(t *testing.T) {
 	stop() // stop may be called again, even without a connection
 }
 
-func TestProbe(t *testing.T) {
+func TestPingTellsAbsentFromSilent(t *testing.T) {
 	checkLeaks(t)
 	s := startServer(t)
 	a := New(dial(t, s), testCluster, "a@h", "agent-a")
 	ctx := t.Context()
-	if alive, nobody := a.Probe(ctx, "b@h"); alive || !nobody {
+	if alive, nobody := ping(ctx, a, "b@h"); alive || !nobody {
 		t.Errorf("no such node: alive %t, no responders %t", alive, nobody)
 	}
 	conn := dial(t, s)
@@ -216,14 +219,14 @@ func TestProbe(t *testing.T) {
 		t.Fatal(err)
 	}
 	t.Cleanup(stop)
-	eventually(t, "b answers", func() bool { alive, nobody := a.Probe(ctx, "b@h"); return alive && !nobody })
+	eventually(t, "b answers", func() bool { alive, nobody := ping(ctx, a, "b@h"); return alive && !nobody })
 	msg, err := a.conn.NATS().Request(testCluster.Ping("b@h"), nil, 20*time.Second)
 	if err != nil || string(msg.Data) != `{"v":1,"node":"b@h","agent":"agent-b"}` {
 		t.Errorf("pong %q, %v", msg.Data, err)
 	}
 
 	conn.Close()
-	eventually(t, "b's end is seen", func() bool { _, nobody := a.Probe(ctx, "b@h"); return nobody })
+	eventually(t, "b's end is seen", func() bool { _, nobody := ping(ctx, a, "b@h"); return nobody })
 
 	// A subscriber that does not answer gives no result.
 	silent, err := a.conn.NATS().Subscribe(testCluster.Ping("c@h"), func(*nats.Msg) {})
@@ -233,7 +236,7 @@ func TestProbe(t *testing.T) {
 	defer silent.Unsubscribe()
 	short, cancel := context.WithTimeout(ctx, 20*time.Millisecond)
 	defer cancel()
-	if alive, nobody := a.Probe(short, "c@h"); alive || nobody {
+	if alive, nobody := ping(short, a, "c@h"); alive || nobody {
 		t.Errorf("silent node: alive %t, no responders %t", alive, nobody)
 	}
 }
@@ -276,4 +279,10 @@ func TestRepeatedWarningsAreSuppressed(t *testing.T) {
 	if len(l.topics) > topicsMax {
 		t.Errorf("remembers %d topics", len(l.topics))
 	}
+}
+
+func ping(ctx context.Context, from *Bus, n node.Name) (alive, absent bool) {
+	m := NewMessenger(from.conn.NATS(), from.cluster, from.self)
+	_, err := m.Ping(ctx, n)
+	return err == nil, m.Absent(ctx, n)
 }

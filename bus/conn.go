@@ -109,11 +109,19 @@ func (c *Conn) connect(ctx context.Context) error {
 		} else if refusedSince = cmp.Or(refusedSince, time.Now()); time.Since(refusedSince) >= c.opts.RefusedFor {
 			return err
 		}
-		select {
-		case <-time.After(reconnectDelay()):
-		case <-ctx.Done():
+		if !Sleep(ctx, reconnectDelay()) {
 			return fmt.Errorf("%w: %w", err, context.Cause(ctx))
 		}
+	}
+}
+
+// Sleep waits for the duration d. It returns false if ctx ends first.
+func Sleep(ctx context.Context, d time.Duration) bool {
+	select {
+	case <-time.After(d):
+		return true
+	case <-ctx.Done():
+		return false
 	}
 }
 
@@ -264,6 +272,8 @@ func (c *Conn) asyncError(_ *nats.Conn, sub *nats.Subscription, err error) {
 var refusals = []error{
 	nats.ErrAuthorization, nats.ErrAuthExpired, nats.ErrAuthRevoked, nats.ErrAccountAuthExpired,
 	nats.ErrSecureConnRequired, nats.ErrSecureConnWanted, nats.ErrNkeysNotSupported,
+	// During a login, nats.go reports these two instead of ErrAuthExpired and ErrAuthRevoked.
+	errors.New("nats: " + nats.AUTHENTICATION_EXPIRED_ERR), errors.New("nats: " + nats.AUTHENTICATION_REVOKED_ERR),
 }
 
 // Refuses reports whether an error of nats.go means ErrRefused.
@@ -273,9 +283,6 @@ func Refuses(err error) bool {
 	}
 	if op, ok := errors.AsType[*net.OpError](err); ok && op.Op == "remote error" {
 		return true // a TLS alert from the server has no type of its own
-	}
-	if err != nil && strings.Contains(strings.ToLower(err.Error()), "user authentication ") {
-		return true // during the login, nats.go returns only the server's text
 	}
 	return slices.ContainsFunc(refusals, func(refusal error) bool { return errors.Is(err, refusal) })
 }

@@ -4,7 +4,9 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"log/slog"
+	"net"
 	"strings"
 	"sync"
 	"testing"
@@ -267,4 +269,20 @@ func TestAlternateIsAnotherServer(t *testing.T) {
 	eventually(t, "alternate on a", alternate(again))
 	stopServer(again)
 	eventually(t, "no alternate", func() bool { return c.Alternate() == nil })
+}
+
+func TestExpiredOrRevokedLoginIsARefusal(t *testing.T) {
+	for _, text := range []string{"User Authentication Expired", "User Authentication Revoked"} {
+		client, server := net.Pipe()
+		go func() {
+			defer server.Close()
+			_, _ = io.WriteString(server, "INFO {}\r\n")
+			_, _ = server.Read(make([]byte, 4096))
+			_, _ = io.WriteString(server, "-ERR '"+text+"'\r\n")
+		}()
+		dialer := dialFunc(func(_, _ string) (net.Conn, error) { return client, nil })
+		if _, err := nats.Connect("127.0.0.1", nats.SetCustomDialer(dialer), nats.Timeout(20*time.Second)); !Refuses(err) {
+			t.Errorf("%s: %v is not recognised as a refusal", text, err)
+		}
+	}
 }

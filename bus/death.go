@@ -7,7 +7,6 @@ import (
 
 	"github.com/nats-io/nats.go"
 
-	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/machine"
 	"github.com/regent/regent/policy/node"
 )
@@ -15,11 +14,8 @@ import (
 // death announces that a node's record has a proof of death. Anybody with the cluster's credentials
 // can send this message, so it is only a reason to read that record.
 type death struct {
-	V        int             `json:"v"`
-	Node     node.Name       `json:"node"`
-	Session  policy.Session  `json:"session"`
-	Agent    policy.Nonce    `json:"agent"`
-	Revision policy.Revision `json:"revision"`
+	V int `json:"v"`
+	machine.Certified
 }
 
 const deathBytesMax = 1 << 10
@@ -52,7 +48,7 @@ func (b *Bus) SubscribeDeaths(heard func(machine.Certified)) (stop func(), err e
 }
 
 func encodeDeath(c machine.Certified) ([]byte, error) {
-	return json.Marshal(death{wireVersion, c.Node, c.Session, c.Agent, c.Rev})
+	return json.Marshal(death{wireVersion, c})
 }
 
 func decodeDeath(about node.Name, data []byte) (none machine.Certified, _ error) {
@@ -65,8 +61,8 @@ func decodeDeath(about node.Name, data []byte) (none machine.Certified, _ error)
 		return none, fmt.Errorf("%w: %w", errDeath, err)
 	case d.Node != about:
 		return none, fmt.Errorf("%w: %q on the subject of %q", errDeath, d.Node, about)
-	case d.V < 1, d.Revision == 0, d.Session == "", d.Agent == "", len(d.Session) > idMax, len(d.Agent) > idMax:
+	case d.V < 1, d.Rev == 0, d.Session == "", d.Agent == "", len(d.Session) > idMax, len(d.Agent) > idMax:
 		return none, fmt.Errorf("%w: a field is missing or too long", errDeath)
 	}
-	return machine.Certified{Node: about, Session: d.Session, Agent: d.Agent, Rev: d.Revision}, nil
+	return d.Certified, nil
 }

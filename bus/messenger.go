@@ -4,8 +4,9 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
-	"fmt"
 	"sync"
+	"sync/atomic"
+	"time"
 
 	"github.com/nats-io/nats.go"
 
@@ -13,105 +14,148 @@ import (
 	"github.com/regent/regent/policy/node"
 )
 
-// Limits of the queue of received frames. Honest senders never reach them. Frames that don't fit are
-// dropped, and the receiver notices the gap.
+// Limits of the queues of a Messenger. Senders slow down long before a queue is full. A frame that
+// doesn't fit is dropped, and the receiver notices the gap.
 const (
-	framesMax     = 1 << 20   // messages
-	framesSizeMax = 256 << 20 // bytes
+	receivedMax      = 1 << 20
+	receivedBytesMax = 256 << 20
+	unsentMax        = 1 << 17
+	unsentBytesMax   = 64 << 20
 )
 
+var errStalled = errors.New("the connection to NATS is stalled")
+
 // Messenger carries messages ("frames") between processes on different nodes, for package bus/proc.
-// Give it its own connection: the NATS server closes a connection that reads too slowly, and the
-// lease and the heartbeats must not be lost with it.
+// A Messenger needs its own connection: the NATS server closes a connection that reads too slowly,
+// and that must not cost the node its lease.
+//
+// While a socket is stalled, every method of its nats.Conn blocks. So Send and MaxFrame never use
+// the connection. A goroutine publishes the frames instead.
 type Messenger struct {
-	nc      *nats.Conn
-	cluster Cluster
-	self    node.Name
+	nc       *nats.Conn
+	cluster  Cluster
+	self     node.Name
+	wake     chan struct{} // has a value when frames may be waiting
+	maxFrame atomic.Int64
+	online   atomic.Bool
 
-	mu       sync.RWMutex
-	subjects map[node.Name]string // caches the method subject
+	mu          sync.Mutex
+	unsent      []unsentFrame
+	unsentBytes int
 }
 
-// NewMessenger returns the Messenger of node self.
+type unsentFrame struct {
+	to   node.Name
+	data []byte
+}
+
+// NewMessenger returns the Messenger of the node with the given name. Call Listen before Send.
 func NewMessenger(nc *nats.Conn, cluster Cluster, self node.Name) *Messenger {
-	return &Messenger{nc: nc, cluster: cluster, self: self, subjects: map[node.Name]string{}}
+	return &Messenger{nc: nc, cluster: cluster, self: self, wake: make(chan struct{}, 1)}
 }
 
-// Send sends a frame to n. It doesn't wait for the network and doesn't keep frame. An error means
-// that the frame was not sent.
-func (m *Messenger) Send(n node.Name, frame []byte) error {
-	if err := m.nc.Publish(m.subject(n), frame); err != nil {
-		return fmt.Errorf("send to %s: %w", n, err)
-	}
-	return nil
-}
-
-// subjectsMax limits the cache, because other machines choose the names.
-const subjectsMax = 4096
-
-func (m *Messenger) subject(n node.Name) string {
-	m.mu.RLock()
-	s, ok := m.subjects[n]
-	m.mu.RUnlock()
-	if ok {
-		return s
-	}
-	s = m.cluster.Messages(n)
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	if len(m.subjects) >= subjectsMax {
-		clear(m.subjects)
-	}
-	m.subjects[n] = s
-	return s
-}
-
-// Absent reports whether the NATS servers know no subscriber with the name n. It waits until ctx is
-// done, at most one second.
-func (m *Messenger) Absent(ctx context.Context, n node.Name) bool {
-	ctx, cancel := context.WithTimeout(ctx, probeMax)
-	defer cancel()
-	_, err := m.nc.RequestWithContext(ctx, m.cluster.Ping(n), nil)
-	return errors.Is(err, nats.ErrNoResponders)
-}
-
-// Agent returns the ID of the process that runs node n, or "" if nobody answers.
-func (m *Messenger) Agent(ctx context.Context, n node.Name) policy.Nonce {
-	ctx, cancel := context.WithTimeout(ctx, probeMax)
-	defer cancel()
-	msg, err := m.nc.RequestWithContext(ctx, m.cluster.Ping(n), nil)
-	if err != nil {
-		return ""
-	}
-	var p pong
-	if json.Unmarshal(msg.Data, &p) != nil {
-		return ""
-	}
-	return policy.Nonce(p.Agent)
-}
-
-// MaxFrame is the size in bytes of the largest frame that the server accepts.
-func (m *Messenger) MaxFrame() int { return int(m.nc.MaxPayload()) }
-
-// Listen calls receive for every frame to this node, one after the other. It returns when the
-// server knows the subscription. stop returns after the last call of receive.
+// Listen starts sending and receiving. It calls receive() for one frame after the other. Listen
+// returns when the server knows the subscription. stop() publishes the frames that still wait, and
+// returns after the last call of receive().
 func (m *Messenger) Listen(receive func(frame []byte)) (stop func(), err error) {
-	subject := m.cluster.Messages(m.self)
-	sub, err := m.nc.Subscribe(subject, func(msg *nats.Msg) {
-		if !ofStream(msg) {
+	m.readStatus()
+	_, unsubscribe, err := subscribe(m.nc, m.cluster.Messages(m.self), receivedMax, receivedBytesMax, func(msg *nats.Msg) {
+		if !sentByStream(msg) {
 			receive(msg.Data)
 		}
 	})
 	if err != nil {
-		return nil, fmt.Errorf("subscribe to %q: %w", subject, err)
+		return nil, err
 	}
-	done := make(chan struct{})
-	sub.SetClosedHandler(func(string) { close(done) })
-	// Neither error matters. SetPendingLimits accepts all limits except 0. If the server doesn't
-	// answer the flush now, it still sees the subscription before any frame that is sent later.
-	_, _ = sub.SetPendingLimits(framesMax, framesSizeMax), m.nc.FlushTimeout(probeMax)
+	ctx, cancel := context.WithCancel(context.Background())
+	var publisher sync.WaitGroup
+	publisher.Go(func() { m.publish(ctx) })
+	_ = m.nc.FlushTimeout(answerMax) // even a slow server sees the subscription before any later frame
 	return func() {
-		_ = sub.Unsubscribe() // an error: the connection was closed before
-		<-done
+		unsubscribe()
+		cancel()
+		publisher.Wait()
 	}, nil
+}
+
+// Send queues a frame for node n. The caller must not change the frame afterwards. After an error,
+// the frame is not sent.
+func (m *Messenger) Send(n node.Name, frame []byte) error {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	switch {
+	case !m.online.Load():
+		return nats.ErrDisconnected
+	case len(frame) > m.MaxFrame():
+		return nats.ErrMaxPayload
+	case len(m.unsent) >= unsentMax || m.unsentBytes >= unsentBytesMax:
+		return errStalled
+	}
+	m.unsent = append(m.unsent, unsentFrame{n, frame})
+	m.unsentBytes += cap(frame)
+	select {
+	case m.wake <- struct{}{}:
+	default:
+	}
+	return nil
+}
+
+// MaxFrame returns the size in bytes of the largest frame that the server accepts.
+func (m *Messenger) MaxFrame() int { return int(m.maxFrame.Load()) }
+
+func (m *Messenger) readStatus() {
+	m.maxFrame.Store(m.nc.MaxPayload())
+	m.online.Store(m.nc.IsConnected())
+}
+
+// publish passes the queued frames to NATS until ctx ends.
+func (m *Messenger) publish(ctx context.Context) {
+	statusChanged := m.nc.StatusChanged()
+	defer m.nc.RemoveStatusListener(statusChanged)
+	m.readStatus()
+	var frames []unsentFrame
+	var to node.Name
+	var subject string
+	for stopped := false; !stopped; {
+		select {
+		case <-m.wake:
+		case <-statusChanged:
+			m.readStatus()
+		case <-ctx.Done():
+			stopped = true
+		}
+		m.mu.Lock()
+		frames, m.unsent, m.unsentBytes = m.unsent, frames[:0], 0
+		m.mu.Unlock()
+		for _, f := range frames {
+			if f.to != to { // building a subject costs more than publishing a small frame
+				to, subject = f.to, m.cluster.Messages(f.to)
+			}
+			if m.nc.Publish(subject, f.data) != nil {
+				break // the connection is broken; package proc notices the lost frames
+			}
+		}
+		clear(frames)
+	}
+}
+
+const answerMax = time.Second
+
+// Ping returns the ID of the process that runs node n. It waits for at most one second.
+func (m *Messenger) Ping(ctx context.Context, n node.Name) (policy.Nonce, error) {
+	ctx, cancel := context.WithTimeout(ctx, answerMax)
+	defer cancel()
+	msg, err := m.nc.RequestWithContext(ctx, m.cluster.Ping(n), nil)
+	if err != nil {
+		return "", err
+	}
+	var p pong
+	err = json.Unmarshal(msg.Data, &p)
+	return p.Agent, err
+}
+
+// Absent reports whether the NATS servers say that node n is not connected.
+func (m *Messenger) Absent(ctx context.Context, n node.Name) bool {
+	_, err := m.Ping(ctx, n)
+	return errors.Is(err, nats.ErrNoResponders)
 }

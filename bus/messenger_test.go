@@ -4,30 +4,41 @@ import (
 	"bytes"
 	"context"
 	"errors"
+	"net"
+	"sync"
 	"testing"
 	"time"
 
 	"github.com/nats-io/nats.go"
 )
 
-// Frames arrive in order, and that Send doesn't keep its argument.
+func startMessenger(t *testing.T, nc *nats.Conn) (m *Messenger, stop func()) {
+	t.Helper()
+	m = NewMessenger(nc, "default", "a@h")
+	stop, err := m.Listen(func([]byte) {})
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(stop)
+	return m, stop
+}
+
 func TestMessengerDeliversFramesInOrder(t *testing.T) {
 	checkLeaks(t)
 	s := startServer(t)
-	a := NewMessenger(dial(t, s).NATS(), "default", "a@h")
+	a, stopSender := startMessenger(t, dial(t, s).NATS())
 	b := NewMessenger(dial(t, s).NATS(), "default", "b@h")
 	got := make(chan []byte, 1000)
 	stop, err := b.Listen(func(f []byte) { got <- f })
 	if err != nil {
 		t.Fatal(err)
 	}
-	frame := []byte{0}
 	for i := range 1000 {
-		frame[0] = byte(i)
-		if err := a.Send("b@h", frame); err != nil {
+		if err := a.Send("b@h", []byte{byte(i)}); err != nil {
 			t.Fatal(err)
 		}
 	}
+	stopSender() // must publish the frames that still wait
 	for i := range 1000 {
 		select {
 		case f := <-got:
@@ -47,16 +58,15 @@ func TestMessengerDeliversFramesInOrder(t *testing.T) {
 	}
 }
 
-// A node is absent until it answers pings.
 func TestNodeIsAbsentUntilItAnswersPings(t *testing.T) {
 	checkLeaks(t)
 	s := startServer(t)
 	conn := dial(t, s)
-	m := NewMessenger(conn.NATS(), "default", "a@h")
+	m, _ := startMessenger(t, conn.NATS())
 	ctx, cancel := context.WithTimeout(t.Context(), 20*time.Second)
 	defer cancel()
 	if !m.Absent(ctx, "b@h") {
-		t.Error("a node that never was is there")
+		t.Error("an unknown node is not reported as absent")
 	}
 	stop, err := New(dial(t, s), "default", "b@h", "agent").AnswerPings()
 	if err != nil {
@@ -64,11 +74,61 @@ func TestNodeIsAbsentUntilItAnswersPings(t *testing.T) {
 	}
 	defer stop()
 	eventually(t, "the node is there", func() bool { return !m.Absent(ctx, "b@h") })
-	if a, none := m.Agent(ctx, "b@h"), m.Agent(ctx, "c@h"); a != "agent" || none != "" {
+	a, _ := m.Ping(ctx, "b@h")
+	if none, _ := m.Ping(ctx, "c@h"); a != "agent" || none != "" {
 		t.Errorf("agents: %q, %q", a, none)
 	}
 	conn.Close()
-	if err := m.Send("b@h", nil); err == nil {
-		t.Error("sent without a connection")
+	eventually(t, "Send fails without a connection", func() bool { return m.Send("b@h", nil) != nil })
+}
+
+// stallingSocket writes nothing while the test holds the lock.
+type stallingSocket struct {
+	net.Conn
+	stall *sync.Mutex
+}
+
+func (s stallingSocket) Write(b []byte) (int, error) {
+	s.stall.Lock()
+	defer s.stall.Unlock()
+	return s.Conn.Write(b)
+}
+
+func TestStalledSocketNeitherBlocksSendersNorFillsMemory(t *testing.T) {
+	checkLeaks(t)
+	var stall sync.Mutex
+	nc, err := nats.Connect(startServer(t).ClientURL(), nats.SetCustomDialer(dialFunc(func(network, addr string) (net.Conn, error) {
+		socket, err := net.Dial(network, addr)
+		return stallingSocket{socket, &stall}, err
+	})))
+	if err != nil {
+		t.Fatal(err)
 	}
+	t.Cleanup(nc.Close)
+	m, _ := startMessenger(t, nc)
+	stall.Lock()
+	watchdog := time.AfterFunc(20*time.Second, stall.Unlock)
+	frame := make([]byte, m.MaxFrame())
+	for sent := 0; err == nil && sent <= 2*unsentBytesMax; sent += m.MaxFrame() { // the publisher may hold one full queue
+		err = m.Send("b@h", frame)
+	}
+	if !watchdog.Stop() {
+		t.Fatal("the sender has waited for the socket")
+	}
+	stall.Unlock()
+	if !errors.Is(err, errStalled) {
+		t.Errorf("got %v, want %v", err, errStalled)
+	}
+	eventually(t, "Send works again", func() bool { return m.Send("b@h", nil) == nil })
+}
+
+func TestSendWorksAgainAfterAReconnect(t *testing.T) {
+	checkLeaks(t)
+	s := startServer(t)
+	samePort := onPort(s)
+	m, _ := startMessenger(t, dial(t, s).NATS())
+	s.Shutdown()
+	eventually(t, "Send fails", func() bool { return m.Send("b@h", nil) != nil })
+	startServer(t, samePort)
+	eventually(t, "Send works again", func() bool { return m.Send("b@h", nil) == nil })
 }

@@ -93,10 +93,10 @@ func (c Cluster) AppRights(app policy.App) AppRights {
 	return r
 }
 
-// ofStream reports whether a JetStream stream sent m. Nodes ignore such messages: a stream can
+// sentByStream reports whether a JetStream stream sent m. Nodes ignore such messages: a stream can
 // publish anything at any time, even after the cookie of its creator was replaced. Messages between
 // nodes have no header and no reply subject. Messages of a stream always have one of them.
-func ofStream(m *nats.Msg) bool { return m.Reply != "" || m.Size() != len(m.Subject)+len(m.Data) }
+func sentByStream(m *nats.Msg) bool { return m.Reply != "" || m.Size() != len(m.Subject)+len(m.Data) }
 
 // Awaited reports whether the reply subject belongs to a waiting client, not to a stream.
 func Awaited(reply string) bool { return reply != "" && !strings.HasPrefix(reply, "$JS.") }

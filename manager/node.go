@@ -286,7 +286,7 @@ func (n *Node) openProcesses(ctx context.Context) error {
 		return err
 	}
 	o := proc.Options{
-		Node: n.Name(), RunID: proc.RunID(n.id), Hidden: n.opts.Hidden, Logger: n.log,
+		Node: n.Name(), RunID: n.id, Hidden: n.opts.Hidden, Logger: n.log,
 		TickTime: n.opts.Config.NetTicktime, Suspicion: n.plan.lease.Suspicion(), Names: globalNames{n.store.bucket},
 	}
 	builtIn := map[string]proc.Func{FunctionApps: appsFunction(n.Status), FunctionExec: execFunc(n.opts.Config.AllowExec, n.log)}
@@ -299,9 +299,7 @@ func (n *Node) openProcesses(ctx context.Context) error {
 
 // openBus listens to heartbeats, to the proofs of death that wardens announce, and to pings.
 func (n *Node) openBus(context.Context) error {
-	onHeartbeat := n.agent.Listener(func(b machine.Heartbeat) {
-		n.procs.heard(proc.Heartbeat{Node: b.Node, RunID: proc.RunID(b.Agent), Hidden: b.Hidden, Leaving: b.Phase == machine.PhaseLeft})
-	})
+	onHeartbeat := n.agent.Listener(n.procs.heard)
 	onProof := func(c machine.Certified) {
 		n.metrics.CountWardenProof()
 		n.agent.Post(c)

@@ -8,7 +8,6 @@ import (
 	"fmt"
 	"io/fs"
 	"log/slog"
-	"slices"
 	"strings"
 	"sync"
 	"time"
@@ -21,6 +20,7 @@ import (
 	"github.com/regent/regent/manager/run/osproc"
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/config"
+	"github.com/regent/regent/policy/machine"
 	"github.com/regent/regent/policy/node"
 	"github.com/regent/regent/policy/status"
 )
@@ -48,7 +48,7 @@ const newsMax = 4096 // three seconds of heartbeats from 300 nodes
 
 // openProcesses makes a process system that sends and receives over m. It sets o.Transport itself.
 func openProcesses(m *bus.Messenger, o proc.Options, functions ...map[string]proc.Func) (*processes, error) {
-	r := &router{runID: o.RunID, Messenger: m, routes: map[node.Name]*foreignRoute{}}
+	r := &router{Messenger: m, routes: map[node.Name]foreignRoute{}}
 	o.Transport = r
 	system, err := proc.New(o)
 	if err != nil {
@@ -61,7 +61,7 @@ func openProcesses(m *bus.Messenger, o proc.Options, functions ...map[string]pro
 			}
 		}
 	}
-	r.deliver = system.Receive
+	r.system = system
 	stop, err := m.Listen(r.receive)
 	if err != nil {
 		return nil, err
@@ -69,10 +69,14 @@ func openProcesses(m *bus.Messenger, o proc.Options, functions ...map[string]pro
 	return &processes{system, r, stop, make(chan func(), newsMax)}, nil
 }
 
-// heard and lost tell the process system about other nodes. A stalled socket can block that system.
-// These two must not block: their callers also deliver heartbeats and proofs of death to the protocol.
-func (p *processes) heard(h proc.Heartbeat) { p.enqueue(func() { p.Heard(h) }) }
-func (p *processes) lost(n node.Name)       { p.enqueue(func() { p.Lost(n) }) }
+// heard() and lost() tell the process system about other nodes. They must not wait for a busy
+// system, because their callers also deliver heartbeats and proofs of death to the protocol.
+func (p *processes) heard(h machine.Heartbeat) {
+	h.Apps, h.Waiting, h.Heard = nil, nil, nil // keeps the queue small
+	p.enqueue(func() { p.Heard(h) })
+}
+
+func (p *processes) lost(n node.Name) { p.enqueue(func() { p.Lost(n) }) }
 
 func (p *processes) enqueue(call func()) {
 	select {
@@ -107,87 +111,61 @@ func (p *processes) close() {
 // router carries messages between processes, through the node's own cluster and one connection for
 // each foreign node.
 type router struct {
-	runID          proc.RunID
 	*bus.Messenger // for the node's own cluster
-
-	receiving sync.Mutex // deliver gets one message at a time
-	deliver   func(frame []byte)
+	system         *proc.System
+	receiving      sync.Mutex // the system accepts one frame at a time
 
 	mu      sync.RWMutex
-	routes  map[node.Name]*foreignRoute // nil after close
-	sending sync.WaitGroup
+	routes  map[node.Name]foreignRoute // nil after close()
+	closing sync.WaitGroup
 }
 
-// foreignRoute is the connection to another cluster. Its frames wait in a queue, so that a stalled
-// link to that cluster doesn't stall all processes of this node.
+// foreignRoute is the connection to another cluster.
 type foreignRoute struct {
 	*bus.Messenger
-	queue chan []byte // closing it ends the route
+	disconnect func() // runs in the background: it waits for receive(), which may need router.mu
 }
-
-const foreignQueueMax = 1 << 15 // frames; senders slow down long before
 
 func (r *router) receive(frame []byte) {
 	r.receiving.Lock()
 	defer r.receiving.Unlock()
-	r.deliver(frame)
+	r.system.Receive(frame)
 }
 
-func (r *router) Send(n node.Name, frame []byte) error {
+func (r *router) messengerFor(n node.Name) *bus.Messenger {
 	r.mu.RLock()
 	defer r.mu.RUnlock()
-	route := r.routes[n]
-	if route == nil {
-		return r.Messenger.Send(n, frame)
-	}
-	select {
-	case route.queue <- slices.Clone(frame):
-		return nil
-	default:
-		return fmt.Errorf("send to %s: the connection to its cluster is stalled", n)
-	}
+	return cmp.Or(r.routes[n].Messenger, r.Messenger)
 }
+
+func (r *router) Send(n node.Name, frame []byte) error { return r.messengerFor(n).Send(n, frame) }
 
 func (r *router) Absent(ctx context.Context, n node.Name) bool {
-	m := r.Messenger
-	r.mu.RLock()
-	if route := r.routes[n]; route != nil {
-		m = route.Messenger
-	}
-	r.mu.RUnlock()
-	return m.Absent(ctx, n)
+	return r.messengerFor(n).Absent(ctx, n)
 }
 
-// add sends the frames for n over m from now on. The router calls disconnect when it no longer
-// needs m.
-func (r *router) add(n node.Name, m *bus.Messenger, disconnect func()) {
+// setRoute replaces the route to node n.
+func (r *router) setRoute(n node.Name, route foreignRoute) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if r.routes == nil {
-		go disconnect() // disconnect waits for receive(), which may need mu
+		go route.disconnect()
 		return
 	}
-	if old := r.routes[n]; old != nil {
-		close(old.queue)
+	if old, ok := r.routes[n]; ok {
+		r.closing.Go(old.disconnect)
 	}
-	queue := make(chan []byte, foreignQueueMax)
-	r.routes[n] = &foreignRoute{m, queue}
-	r.sending.Go(func() {
-		defer disconnect()
-		for frame := range queue {
-			_ = m.Send(n, frame) // the process system notices a lost frame
-		}
-	})
+	r.routes[n] = route
 }
 
 func (r *router) close() {
 	r.mu.Lock()
 	for _, route := range r.routes {
-		close(route.queue)
+		r.closing.Go(route.disconnect)
 	}
 	r.routes = nil
 	r.mu.Unlock()
-	r.sending.Wait()
+	r.closing.Wait()
 }
 
 // globalNames keeps the names of the whole cluster in the bucket.
@@ -235,7 +213,7 @@ func sessionOf(ctx context.Context, s *kv.Store, pid proc.PID) (policy.Revision,
 	switch {
 	case err != nil:
 		return 0, fmt.Errorf("%w: %w", proc.ErrNoSession, err)
-	case c.Node == nil || c.Node.Agent != policy.Nonce(pid.RunID) || c.Node.State.Over():
+	case c.Node == nil || c.Node.Agent != pid.RunID || c.Node.State.Over():
 		return 0, proc.ErrNoSession
 	}
 	return c.Rev, nil
@@ -253,7 +231,7 @@ func (g globalNames) Ended(ctx context.Context, h proc.Holder) (bool, error) {
 	if err != nil || c.Node == nil {
 		return false, err
 	}
-	if c.Node.Agent == policy.Nonce(h.PID.RunID) {
+	if c.Node.Agent == h.PID.RunID {
 		return c.Node.State == policy.SessionDead || c.Node.State == policy.SessionClosed, nil
 	}
 	return uint64(c.Rev) > h.Since, nil
@@ -294,10 +272,10 @@ func (f Foreign) access(self node.Name) (cred.Access, error) {
 // addRoute makes r send and receive messages in the other cluster. It also answers pings there, so
 // that the other node can send first. Closing conn ends both.
 func (f Foreign) addRoute(ctx context.Context, r *router, conn *bus.Conn, self node.Name) error {
-	cluster, run := bus.Cluster(f.Cluster), policy.Nonce(r.runID)
+	cluster, run := bus.Cluster(f.Cluster), r.system.RunID()
 	m := bus.NewMessenger(conn.NATS(), cluster, self)
 	// This node itself may answer, if both connections lead to the same cluster.
-	if who := m.Agent(ctx, self); who != "" && who != run {
+	if who, _ := m.Ping(ctx, self); who != "" && who != run {
 		return fmt.Errorf("%w: %s", ErrForeignName, self)
 	}
 	// Pings first: when Listen returns, the server knows both subscriptions.
@@ -306,7 +284,7 @@ func (f Foreign) addRoute(ctx context.Context, r *router, conn *bus.Conn, self n
 	}
 	stop, err := m.Listen(r.receive)
 	if err == nil {
-		r.add(f.Node, m, func() { stop(); conn.Close() })
+		r.setRoute(f.Node, foreignRoute{m, func() { stop(); conn.Close() }})
 	}
 	return err
 }

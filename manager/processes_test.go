@@ -9,6 +9,7 @@ import (
 	"github.com/google/uuid"
 
 	"github.com/regent/regent/bus/proc"
+	"github.com/regent/regent/policy/machine"
 	"github.com/regent/regent/policy/node"
 )
 
@@ -44,7 +45,7 @@ func TestStalledMessagesDoNotBlockHeartbeats(t *testing.T) {
 	go func() {
 		defer close(done)
 		for range 3 {
-			p.heard(proc.Heartbeat{Node: "n3@c", RunID: "run"})
+			p.heard(machine.Heartbeat{Node: "n3@c", Agent: "run"})
 			p.lost("n3@c")
 		}
 	}()

@@ -178,7 +178,7 @@ func (r *reader) control(f *frame) {
 	f.text = string(r.text(reasonMax))
 	r.require(len(r.rest) == 0)
 	if f.op == opHello || f.op == opWelcome {
-		r.require(f.runID.check() == nil)
+		r.require(checkRunID(f.runID) == nil)
 	}
 }
 

@@ -6,6 +6,8 @@ import (
 	"fmt"
 	"slices"
 	"time"
+
+	"github.com/regent/regent/bus"
 )
 
 // Holder is the process that has a global name. The zero PID means nobody. Epoch grows with
@@ -182,7 +184,7 @@ func (s *System) writeGlobal(ctx context.Context, name string, h Holder) (bool, 
 		if now, err := s.opts.Names.Read(ctx, name); err == nil && now.Revision != h.Revision {
 			return now.PID == h.PID && now.Epoch == h.Epoch, nil
 		}
-		if !sleep(ctx, 100*time.Millisecond) {
+		if !bus.Sleep(ctx, 100*time.Millisecond) {
 			return false, fmt.Errorf("global name %s: %w: %w", name, ErrUnknownOutcome, err)
 		}
 	}

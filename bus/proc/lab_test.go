@@ -13,6 +13,8 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/regent/regent/bus"
+	"github.com/regent/regent/policy/machine"
 	"github.com/regent/regent/policy/node"
 )
 
@@ -221,7 +223,7 @@ func (f *fabric) heartbeats(hidden ...node.Name) (stop func()) {
 	done := make(chan struct{})
 	go func() {
 		defer close(done)
-		for sleep(ctx, 250*time.Millisecond) {
+		for bus.Sleep(ctx, 250*time.Millisecond) {
 			f.mu.Lock()
 			ports := slices.Collect(maps.Values(f.ports))
 			cuts := map[[2]node.Name]bool{}
@@ -230,7 +232,7 @@ func (f *fabric) heartbeats(hidden ...node.Name) (stop func()) {
 			for _, from := range ports {
 				for _, to := range ports {
 					if from != to && !cuts[[2]node.Name{from.name, to.name}] {
-						to.s.Heard(Heartbeat{Node: from.name, RunID: from.s.RunID(), Hidden: slices.Contains(hidden, from.name)})
+						to.s.Heard(machine.Heartbeat{Node: from.name, Agent: from.s.RunID(), Hidden: slices.Contains(hidden, from.name)})
 					}
 				}
 			}

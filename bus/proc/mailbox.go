@@ -6,6 +6,8 @@ import (
 	"slices"
 	"sync"
 	"time"
+
+	"github.com/regent/regent/bus"
 )
 
 // Message is a Msg, *Request, Down, ExitSignal, NodeUp, NodeDown, Joined or Left.
@@ -178,7 +180,7 @@ func (b *mailbox) isCrowded() bool {
 func (b *mailbox) waitForReader(ctx context.Context, timeout time.Duration) {
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
-	for b.isCrowded() && sleep(ctx, time.Millisecond) {
+	for b.isCrowded() && bus.Sleep(ctx, time.Millisecond) {
 		b.mu.Lock()
 		if b.idleSince.IsZero() {
 			b.idleSince = time.Now()

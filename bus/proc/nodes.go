@@ -7,6 +7,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/regent/regent/policy/machine"
 	"github.com/regent/regent/policy/node"
 )
 
@@ -86,8 +87,9 @@ type peer struct {
 	name node.Name
 	up   NodeUp // last reported to the processes; zero: the node is down
 
-	heard       bool      // its heartbeats arrive
-	heartbeat   Heartbeat // the latest one
+	heard       bool  // its heartbeats arrive
+	runID       RunID // from its latest heartbeat
+	hidden      bool  // from its latest heartbeat
 	heardAt     time.Time
 	earlierRuns []RunID // their late heartbeats are ignored
 
@@ -128,9 +130,9 @@ func (s *System) updatePeer(p *peer, reason NodeDownReason) {
 		up = NodeUp{p.name, p.conn.runID, Hidden}
 	case connected:
 		up = NodeUp{p.name, p.conn.runID, Visible}
-	case !p.heard || p.disconnected || p.heartbeat.Hidden || s.opts.Hidden:
+	case !p.heard || p.disconnected || p.hidden || s.opts.Hidden:
 	case p.isUp() || s.isAllowed(p.name):
-		up = NodeUp{p.name, p.heartbeat.RunID, Visible}
+		up = NodeUp{p.name, p.runID, Visible}
 	}
 	if up == p.up {
 		return
@@ -147,36 +149,29 @@ func (s *System) updatePeer(p *peer, reason NodeDownReason) {
 	}
 }
 
-// Heartbeat is what a System needs to know about a heartbeat.
-type Heartbeat struct {
-	Node    node.Name
-	RunID   RunID
-	Hidden  bool
-	Leaving bool // the last heartbeat of this run
-}
-
 // Heard must be called for every heartbeat of another node.
-func (s *System) Heard(h Heartbeat) {
+func (s *System) Heard(h machine.Heartbeat) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if h.Node == s.Node() || s.closed {
 		return
 	}
 	p := s.peer(h.Node)
-	switch last := p.heartbeat.RunID; {
-	case slices.Contains(p.earlierRuns, h.RunID):
+	switch last := p.runID; {
+	case slices.Contains(p.earlierRuns, h.Agent):
 		return
-	case h.Leaving:
-		s.markDown(p, h.RunID, ConnectionClosed)
+	case h.Phase == machine.PhaseLeft:
+		s.markDown(p, h.Agent, ConnectionClosed)
 		return
-	case last != h.RunID:
+	case last != h.Agent:
 		p.disconnected = false
 		if last != "" {
 			p.earlierRuns = append(p.earlierRuns, last)
 			p.earlierRuns = p.earlierRuns[max(0, len(p.earlierRuns)-earlierRunsMax):]
 		}
 	}
-	p.heard, p.heartbeat, p.heardAt = true, h, time.Now()
+	p.heard, p.heardAt = true, time.Now()
+	p.runID, p.hidden = h.Agent, h.Hidden
 	for _, c := range p.conns() {
 		if slices.Contains(p.earlierRuns, c.runID) {
 			c.close(ConnectionClosed)
@@ -193,7 +188,7 @@ func (s *System) Lost(n node.Name) {
 	if p == nil || s.closed {
 		return
 	}
-	runID := p.heartbeat.RunID
+	runID := p.runID
 	s.work.Go(func() {
 		ctx, cancel := context.WithTimeout(s.ctx, s.opts.Suspicion)
 		defer cancel()
@@ -205,7 +200,7 @@ func (s *System) Lost(n node.Name) {
 
 // markDown ends all connections to one run of a node.
 func (s *System) markDown(p *peer, runID RunID, reason NodeDownReason) {
-	if p.heartbeat.RunID != runID {
+	if p.runID != runID {
 		return
 	}
 	p.heard = false
@@ -220,24 +215,19 @@ func (s *System) markDown(p *peer, runID RunID, reason NodeDownReason) {
 // tick finds the nodes and connections that were silent for too long. It takes mu.
 func (s *System) tick(now time.Time) {
 	s.mu.Lock()
+	defer s.mu.Unlock()
 	for _, p := range s.peers {
 		if p.heard && now.Sub(p.heardAt) > s.opts.Suspicion {
-			s.markDown(p, p.heartbeat.RunID, TickTimeout)
+			s.markDown(p, p.runID, TickTimeout)
 		}
 		if now.After(p.redialAt) && s.dialForGroups(p) {
 			p.redialAt = now.Add(redialEvery)
 		}
 	}
 	for _, c := range s.conns {
-		if c.state == connUnconfirmed && now.Sub(c.openedAt) > handshakeTimeout {
+		neverConfirmed := c.state == connUnconfirmed && now.Sub(c.openedAt) > handshakeTimeout
+		if neverConfirmed || !c.stream.probe(now, s.TickTime()) {
 			c.reset(TickTimeout)
-		}
-	}
-	conns := slices.Collect(maps.Values(s.conns))
-	s.mu.Unlock()
-	for _, c := range conns {
-		if !c.stream.probe(now, s.TickTime()) {
-			s.locked(func() { c.reset(TickTimeout) })
 		}
 	}
 }

@@ -6,16 +6,17 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/node"
 )
 
-// RunID identifies one run of a node, from its start to its end. It is the nonce of the node's
-// process: 1 to 64 characters of A-Za-z0-9_-.
-type RunID string
+// RunID identifies one run of a node, from its start to its end. Heartbeats call it Agent.
+// It has 1 to 64 characters of A-Za-z0-9_-.
+type RunID = policy.Nonce
 
 const runIDMax = 64 // bytes; the same limit as in heartbeats
 
-func (id RunID) check() error {
+func checkRunID(id RunID) error {
 	if s := string(id); s == "" || len(s) > runIDMax || node.Token(s) != s {
 		return fmt.Errorf("invalid run ID %q: expected 1 to %d letters, digits, _ and -", clip(s), runIDMax)
 	}
@@ -54,7 +55,7 @@ func ParsePID(s string) (PID, error) {
 		n, err := node.Parse(fields[0])
 		serial, _ := strconv.ParseUint(fields[2], 10, 64) // the comparison with s finds a bad number
 		p := PID{n, RunID(fields[1]), serial}
-		if err == nil && p.RunID.check() == nil && serial > 0 && p.String() == s {
+		if err == nil && checkRunID(p.RunID) == nil && serial > 0 && p.String() == s {
 			return p, nil
 		}
 	}

@@ -13,6 +13,7 @@ import (
 
 	"pgregory.net/rapid"
 
+	"github.com/regent/regent/bus"
 	"github.com/regent/regent/policy/node"
 )
 
@@ -242,7 +243,7 @@ func (x trial) populate(s *System, nodes []node.Name, c *checker, rng *rand.Rand
 			rng := rand.New(rand.NewPCG(seed, 4))
 			for ctx.Err() == nil && time.Since(bubbleStart) < talking {
 				x.talk(ctx, self, n, c, rng)
-				sleep(ctx, 200*time.Millisecond)
+				bus.Sleep(ctx, 200*time.Millisecond)
 			}
 			return sleeper(ctx, self)
 		})
@@ -300,7 +301,7 @@ func (x trial) talk(ctx context.Context, self *Self, n node.Name, c *checker, rn
 		}
 		if number%x.burst == 0 {
 			// The pause must end with the process. It may begin late, after a slow send and a slow call.
-			sleep(ctx, time.Duration(x.burst*rng.IntN(150))*time.Millisecond)
+			bus.Sleep(ctx, time.Duration(x.burst*rng.IntN(150))*time.Millisecond)
 		}
 	}
 	self.Demonitor(ref)

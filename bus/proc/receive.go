@@ -9,25 +9,10 @@ import (
 // Receive handles one frame for this node. Call it for one frame after the other, in the order of
 // the transport. Don't change b afterwards: the payload of a message points into it.
 func (s *System) Receive(b []byte) {
-	var f frame
-	err := parseFrame(b, &f)
+	f := new(frame)
+	parseErr := parseFrame(b, f)
 	s.mu.Lock()
-	c := s.receive(&f, len(b), err)
-	s.mu.Unlock()
-	if c == nil {
-		return
-	}
-	// The stream may wait for the transport, so call it without mu. Only Receive writes c.received.
-	due := c.stream.update(c.received, f.ack)
-	if f.op == opProbe {
-		c.stream.acknowledge()
-	} else if due {
-		c.acknowledge()
-	}
-}
-
-// receive returns the connection of f if the stream of that connection must be updated.
-func (s *System) receive(f *frame, size int, parseErr error) *conn {
+	defer s.mu.Unlock()
 	c := s.conns[f.conn]
 	if c != nil && f.op.isControl() && f.node != c.peer.name {
 		c = nil
@@ -64,12 +49,16 @@ func (s *System) receive(f *frame, size int, parseErr error) *conn {
 		}
 	default:
 		c.confirm()
-		c.receive(f, size)
-		if c.state == connUp {
-			return c
+		c.receive(f, len(b))
+		if c.state != connUp {
+			return
+		}
+		if due := c.stream.update(c.received, f.ack); f.op == opProbe {
+			c.stream.acknowledge()
+		} else if due {
+			c.acknowledge()
 		}
 	}
-	return nil
 }
 
 // receive lets the numbered frames through in order, each one once.
@@ -81,9 +70,7 @@ func (c *conn) receive(f *frame, size int) {
 	case f.op == opProbe, f.number > next: // the other node has sent more than has arrived
 		c.s.stats.Lost++
 		c.reset(ConnectionClosed)
-	case f.number < next:
-		c.s.stats.Repeated++
-	default:
+	case f.number == next: // a lower number is a repeated frame
 		c.received = position{next, c.received.bytes + uint64(size)}
 		c.dispatch(f)
 	}
@@ -154,8 +141,7 @@ func (c *conn) dispatch(f *frame) {
 }
 
 // acknowledge delays the acknowledgement while a mailbox is crowded. So the sender slows down to
-// the speed of the reader, and no message is dropped. It runs without mu: only Receive uses
-// c.crowded.
+// the speed of the reader, and no message is dropped.
 func (c *conn) acknowledge() {
 	box := c.crowded
 	if box == nil || c.stream.pace == unbatched || !box.isCrowded() {

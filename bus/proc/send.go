@@ -83,8 +83,9 @@ func (s *System) receiver(f *frame) *Self {
 func (c *conn) onSend(f *frame) {
 	p := c.s.receiver(f)
 	if p == nil {
-		c.s.stats.NoProcess++
-	} else if crowded := p.deliver(Msg{c.pid(f.from), f.payload}); crowded {
+		return
+	}
+	if crowded := p.deliver(Msg{c.pid(f.from), f.payload}); crowded {
 		c.crowded = p.box
 	}
 }

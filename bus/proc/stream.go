@@ -76,8 +76,6 @@ type batch struct {
 	due bool     // it no longer waits for more frames
 }
 
-var batchPool = sync.Pool{New: func() any { return new(batch) }}
-
 // send waits until the window has room, and sends f.
 func (s *stream) send(ctx context.Context, f *frame) error {
 	maxFrame := s.transport.MaxFrame()
@@ -118,8 +116,11 @@ func (s *stream) enqueue(f *frame, maxFrame int) {
 	b := s.lastBatch()
 	isNew := b == nil || len(b.buf)+f.maxSize() > full
 	if isNew {
-		b = batchPool.Get().(*batch)
-		*b = batch{buf: appendHead(b.buf[:0], opBatch, s.id)}
+		capacity := f.maxSize()
+		if b != nil { // the last batch is full, so this one will probably fill up too
+			capacity = max(capacity, full)
+		}
+		b = &batch{buf: appendHead(make([]byte, 0, capacity), opBatch, s.id)}
 		s.queue = append(s.queue, b)
 	}
 	s.queued.frames++
@@ -178,7 +179,6 @@ func (s *stream) flush() {
 
 func (s *stream) sendOldest() {
 	b := s.queue[0]
-	defer batchPool.Put(b)
 	s.queue = slices.Delete(s.queue, 0, 1)
 	data := b.buf
 	if b.end.frames == s.sent.frames+1 {

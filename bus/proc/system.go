@@ -19,13 +19,14 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/regent/regent/bus"
 	"github.com/regent/regent/policy/node"
 )
 
 // Transport carries frames between systems. It may lose, delay, repeat and reorder them.
 type Transport interface {
-	// Send must not keep frame. It should not wait for the network, because the whole system may
-	// wait for Send. An error means that the node will not get the frame.
+	// Send must never wait for the network, because the System calls Send while it holds its lock.
+	// Send may keep the frame. After an error, node n will not get the frame.
 	Send(n node.Name, frame []byte) error
 
 	// Absent reports whether n is known to be disconnected. It may wait until ctx ends.
@@ -104,7 +105,7 @@ func New(o Options) (*System, error) {
 			err = errors.Join(err, checkCodecName(c.Name()))
 		}
 	}
-	if err = errors.Join(err, o.RunID.check()); err != nil {
+	if err = errors.Join(err, checkRunID(o.RunID)); err != nil {
 		return nil, fmt.Errorf("%w: %w", ErrOptions, err)
 	}
 	if o.Transport == nil {
@@ -140,7 +141,7 @@ func (s *System) TickTime() time.Duration { return time.Duration(s.tickTime.Load
 // closes the connections, and waits up to two seconds for the functions of the processes.
 func (s *System) Run(ctx context.Context) {
 	// Several probes must fit into the tick time, because some may be lost.
-	for sleep(ctx, min(s.TickTime()/8, s.opts.Suspicion/3)) {
+	for bus.Sleep(ctx, min(s.TickTime()/8, s.opts.Suspicion/3)) {
 		s.tick(time.Now())
 	}
 	s.locked(s.close)
@@ -184,16 +185,6 @@ func (s *System) locked(f func()) {
 	f()
 }
 
-// sleep returns false if ctx ends before d has passed.
-func sleep(ctx context.Context, d time.Duration) bool {
-	select {
-	case <-time.After(d):
-		return true
-	case <-ctx.Done():
-		return false
-	}
-}
-
 // Stats counts processes, connections and problems.
 type Stats struct {
 	Processes   int
@@ -201,9 +192,7 @@ type Stats struct {
 	Unreadable  uint64 // malformed frames
 	Newer       uint64 // frames of a newer version
 	Stale       uint64 // frames of ended or unknown connections
-	Repeated    uint64 // frames that arrived twice
 	Lost        uint64 // connections that ended because a frame was missing
-	NoProcess   uint64 // messages to processes that don't exist
 	Dropped     uint64 // messages dropped because a mailbox was full
 }
 

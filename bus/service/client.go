@@ -94,7 +94,7 @@ var (
 func (c Client) watchNode(ctx context.Context, n node.Name) error {
 	reconnects := c.Conn.Stats().Reconnects
 	var lastPong []byte // names one run of the node
-	for misses := 0; Sleep(ctx, watchEvery); {
+	for misses := 0; bus.Sleep(ctx, watchEvery); {
 		switch pong, err := c.ping(ctx, n, "", watchEvery); {
 		case c.Conn.Stats().Reconnects != reconnects:
 			return errors.New("the connection to NATS was interrupted")
@@ -128,7 +128,7 @@ func (c Client) Do(ctx context.Context, n node.Name, r Request, reply any) error
 	go func() { hadQuorum <- c.watchQuorum(ctx, n, cancel) }()
 	tell := func(word string) { _ = c.Conn.Publish(c.Cluster.Ping(n), []byte(word+" "+c.id)) }
 	go func() {
-		for Sleep(ctx, keepaliveEvery) {
+		for bus.Sleep(ctx, keepaliveEvery) {
 			tell(callerWaits)
 		}
 	}()
@@ -148,7 +148,7 @@ func (c Client) Do(ctx context.Context, n node.Name, r Request, reply any) error
 func (c Client) repeat(ctx context.Context, n node.Name, r Request, reply any) error {
 	var absentSince time.Time
 	maybeDone := false
-	for begun := time.Now(); ; Sleep(ctx, retryPause) {
+	for begun := time.Now(); ; bus.Sleep(ctx, retryPause) {
 		if err := c.awaitNode(ctx, n); err != nil {
 			return err
 		}
@@ -198,7 +198,7 @@ func (c Client) awaitNode(ctx context.Context, n node.Name) error {
 // whether the node had a quorum at the last check.
 func (c Client) watchQuorum(ctx context.Context, n node.Name, giveUp context.CancelCauseFunc) bool {
 	ok, lastOK := true, time.Now()
-	for ; ; Sleep(ctx, watchEvery) {
+	for ; ; bus.Sleep(ctx, watchEvery) {
 		attempt, cancel := context.WithTimeout(ctx, AskMax)
 		doc, err := c.Status(attempt, n)
 		cancel()
@@ -242,14 +242,4 @@ func (c Client) Discover(ctx context.Context) (names []node.Name, _ error) {
 	}
 	slices.Sort(names)
 	return slices.Compact(names), nil
-}
-
-// Sleep waits between two requests. It returns false if ctx ends first.
-func Sleep(ctx context.Context, d time.Duration) bool {
-	select {
-	case <-time.After(d):
-		return true
-	case <-ctx.Done():
-		return false
-	}
 }

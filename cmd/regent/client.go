@@ -62,7 +62,7 @@ func (c *client) status(ctx context.Context) (*status.Document, error) {
 			return doc, nil
 		case !c.nc.IsConnected() && c.expired():
 			return nil, c.refusedError(bus.ErrRefused)
-		case err != nil && service.Code(err) != service.CodeUnavailable, !service.Sleep(ctx, retryPause):
+		case err != nil && service.Code(err) != service.CodeUnavailable, !bus.Sleep(ctx, retryPause):
 			return nil, lastErr
 		}
 		nodes, timeout = append(c.nearNodes(), c.allNodes(ctx)...), reachMax

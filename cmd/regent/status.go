@@ -13,7 +13,6 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/regent/regent/bus"
-	"github.com/regent/regent/bus/service"
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/node"
 	"github.com/regent/regent/policy/status"
@@ -153,7 +152,7 @@ func (t *target) printStatus(interval time.Duration, format statusFormat) error 
 			if err := printResult(t.command, doc, frame(t.command.OutOrStdout(), text)); err != nil {
 				return err
 			}
-			service.Sleep(ctx, interval)
+			bus.Sleep(ctx, interval)
 		}
 	})
 }

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"slices"
 
+	"github.com/regent/regent/bus"
 	"github.com/regent/regent/bus/service"
 	"github.com/regent/regent/kv"
 	"github.com/regent/regent/policy/audit"
@@ -57,7 +58,7 @@ func (c *client) retry(ctx context.Context, try func(context.Context) error) err
 	ctx, cancel := context.WithTimeoutCause(ctx, service.QuorumMax, service.ErrNoQuorum)
 	defer cancel()
 	for {
-		if err := try(ctx); !unavailable(err) || !service.Sleep(ctx, retryPause) {
+		if err := try(ctx); !unavailable(err) || !bus.Sleep(ctx, retryPause) {
 			return storeError(title(c.command), err)
 		}
 	}

@@ -35,10 +35,10 @@ type (
 	// Certified says that a warden has written the death of its node into the node's record, at
 	// this revision. The machine then reads the record. The message alone proves nothing.
 	Certified struct {
-		Node    node.Name
-		Session policy.Session
-		Agent   policy.Nonce
-		Rev     policy.Revision
+		Node    node.Name       `json:"node"`
+		Session policy.Session  `json:"session"`
+		Agent   policy.Nonce    `json:"agent"`
+		Rev     policy.Revision `json:"revision"`
 	}
 
 	// RefusedBy says that a node answers but refuses our credentials: it has another cookie. The

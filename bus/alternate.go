@@ -13,7 +13,7 @@ type alternate struct {
 	dialing sync.Mutex                // locked while dialAlternate runs
 }
 
-// Alternate returns a connection to another server than that of the main connection. So a node can
+// Alternate returns a second connection, to a different server. So a node can
 // still work when only the link to its first server is cut. Alternate never blocks: it returns nil
 // while it connects in the background. Call it for each use, because the connection may be replaced.
 func (c *Conn) Alternate() *nats.Conn {
@@ -31,7 +31,7 @@ func (c *Conn) atOtherServer(nc *nats.Conn) bool {
 }
 
 // dialAlternate dials all other servers at the same time and keeps the first connection. One server
-// that doesn't answer must not delay a renewal.
+// that doesn't answer must not delay the renewal of the lease.
 func (c *Conn) dialAlternate() {
 	defer c.alternate.dialing.Unlock()
 	var attempts sync.WaitGroup
@@ -59,7 +59,7 @@ func (c *Conn) dialAlternate() {
 	attempts.Wait()
 }
 
-// close waits for attempts that still run.
+// close waits for a running dialAlternate, which could otherwise leave a connection open.
 func (a *alternate) close() {
 	a.dialing.Lock()
 	defer a.dialing.Unlock()

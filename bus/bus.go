@@ -1,7 +1,8 @@
 // Package bus connects to NATS, names the subjects, and carries heartbeats and pings.
 //
 // Core NATS may lose any message. So a heartbeat, a missing heartbeat and an answer to a ping are only
-// hints. They never decide who owns an app: package kv does that. No message can stop its receiver.
+// hints. They never decide who owns an app: package kv does that.
+// A node drops and counts the messages that it can't read.
 package bus
 
 import (
@@ -46,7 +47,7 @@ type Stats struct {
 	BadProofs uint64 // unreadable proofs of death
 }
 
-// New returns the Bus of the node self. agent is the ID of this node process.
+// New returns the Bus of one node. The parameter agent is the ID of the node's process.
 func New(conn *Conn, cluster Cluster, self node.Name, agent policy.Nonce) *Bus {
 	return &Bus{conn: conn, cluster: cluster, self: self, agent: agent, log: newLimitedLog(conn.log.Logger)}
 }
@@ -79,7 +80,7 @@ func (b *Bus) PublishHeartbeat(h machine.Heartbeat) error {
 	return b.conn.NATS().Publish(b.cluster.Heartbeat(h.Node), data)
 }
 
-// SubscribeHeartbeats calls heard for each heartbeat of another node process, even if that process uses this
+// SubscribeHeartbeats calls heard() for each heartbeat of another node process, even if that process uses this
 // node's name.
 func (b *Bus) SubscribeHeartbeats(heard func(machine.Heartbeat)) (stop func(), err error) {
 	return b.subscribe(b.cluster.subject("hb", "*"), func(msg *nats.Msg) {
@@ -101,7 +102,7 @@ func (b *Bus) SubscribeHeartbeats(heard func(machine.Heartbeat)) (stop func(), e
 	})
 }
 
-// read decodes a message about the node in its subject.
+// read decodes a message. It passes the node name from the subject to decode().
 func read[T any](msg *nats.Msg, decode func(node.Name, []byte) (T, error)) (none T, _ error) {
 	n, err := lastNode(msg.Subject)
 	switch {
@@ -148,7 +149,7 @@ type pong struct {
 	Agent policy.Nonce `json:"agent"`
 }
 
-// AnswerPings answers the pings of other nodes until stop is called.
+// AnswerPings answers the pings of other nodes until stop() is called.
 func (b *Bus) AnswerPings() (stop func(), err error) {
 	answer, _ := json.Marshal(pong{V: wireVersion, Node: b.self, Agent: b.agent}) // always encodes
 	return b.subscribe(b.cluster.Ping(b.self), func(msg *nats.Msg) { _ = msg.Respond(answer) })

@@ -19,22 +19,22 @@ import (
 	"github.com/regent/regent/policy/node"
 )
 
-func beatOf(n node.Name, agent policy.Nonce) machine.Heartbeat {
+func heartbeatOf(n node.Name, agent policy.Nonce) machine.Heartbeat {
 	return machine.Heartbeat{Node: n, Agent: agent, N: 1, Phase: machine.PhaseUp}
 }
 
-func publish(t *testing.T, b *Bus, beat machine.Heartbeat) {
+func publish(t *testing.T, b *Bus, heartbeat machine.Heartbeat) {
 	t.Helper()
-	if err := b.PublishHeartbeat(beat); err != nil {
+	if err := b.PublishHeartbeat(heartbeat); err != nil {
 		t.Fatal(err)
 	}
 }
 
-// listen subscribes and returns the channel on which beats arrive.
+// listen subscribes and returns the channel on which heartbeats arrive.
 func listen(t *testing.T, b *Bus) <-chan machine.Heartbeat {
 	t.Helper()
 	heard := make(chan machine.Heartbeat, 100)
-	stop, err := b.SubscribeHeartbeats(func(beat machine.Heartbeat) { heard <- beat })
+	stop, err := b.SubscribeHeartbeats(func(heartbeat machine.Heartbeat) { heard <- heartbeat })
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -48,21 +48,21 @@ func listen(t *testing.T, b *Bus) <-chan machine.Heartbeat {
 func next(t *testing.T, heard <-chan machine.Heartbeat) machine.Heartbeat {
 	t.Helper()
 	select {
-	case beat := <-heard:
-		return beat
+	case heartbeat := <-heard:
+		return heartbeat
 	case <-time.After(20 * time.Second):
-		t.Fatal("no beat came")
+		t.Fatal("no heartbeat came")
 		panic("unreachable")
 	}
 }
 
-func TestBeatsReachTheOthers(t *testing.T) {
+func TestHeartbeatsReachTheOthers(t *testing.T) {
 	checkLeaks(t)
 	s := startServer(t)
 	a := New(dial(t, s), testCluster, "a@h", "agent-a")
 	b := New(dial(t, s), testCluster, "b@h", "agent-b")
 	heard := listen(t, b)
-	want := beatOf("a@h", "agent-a")
+	want := heartbeatOf("a@h", "agent-a")
 	want.Full, want.Session, want.Apps = true, "s1", []machine.AppHeartbeat{{App: "x", Started: true, Type: policy.Permanent}}
 	publish(t, a, want)
 	if got := next(t, heard); !reflect.DeepEqual(got, want) {
@@ -77,12 +77,12 @@ func TestOnlyHeartbeatsOfThisProcessAreIgnored(t *testing.T) {
 	a := New(dial(t, s), testCluster, "a@h", "agent-1")
 	twin := New(dial(t, s), testCluster, "a@h", "agent-2")
 	heard := listen(t, a)
-	publish(t, a, beatOf("a@h", "agent-1"))
-	publish(t, twin, beatOf("a@h", "agent-2"))
+	publish(t, a, heartbeatOf("a@h", "agent-1"))
+	publish(t, twin, heartbeatOf("a@h", "agent-2"))
 	if got := next(t, heard); got.Agent != "agent-2" {
 		t.Errorf("heard %+v", got)
 	}
-	publish(t, a, beatOf("c@h", "agent-3")) // arrives after a's own heartbeat
+	publish(t, a, heartbeatOf("c@h", "agent-3")) // arrives after a's own heartbeat
 	if got := next(t, heard); got.Agent != "agent-3" || a.Stats() != (Stats{}) {
 		t.Errorf("heard %+v, dropped %+v", got, a.Stats())
 	}
@@ -94,19 +94,19 @@ func TestHeartbeatsStayInTheirCluster(t *testing.T) {
 	a := New(dial(t, s), testCluster, "a@h", "agent-a")
 	other := New(dial(t, s), "default2", "a@h", "agent-o")
 	heard := listen(t, a)
-	publish(t, other, beatOf("a@h", "agent-o"))
-	publish(t, other, beatOf("b@h", "agent-o"))
+	publish(t, other, heartbeatOf("a@h", "agent-o"))
+	publish(t, other, heartbeatOf("b@h", "agent-o"))
 	if err := other.conn.NATS().Flush(); err != nil {
 		t.Fatal(err)
 	}
 	b := New(other.conn, testCluster, "b@h", "agent-b")
-	publish(t, b, beatOf("b@h", "agent-b")) // sent last, on the same connection
+	publish(t, b, heartbeatOf("b@h", "agent-b")) // sent last, on the same connection
 	if got := next(t, heard); got.Agent != "agent-b" || len(heard) != 0 {
 		t.Errorf("heard %+v, and %d more", got, len(heard))
 	}
 }
 
-func TestHostileBeatsAreCountedAndDropped(t *testing.T) {
+func TestHostileHeartbeatsAreCountedAndDropped(t *testing.T) {
 	checkLeaks(t)
 	s := startServer(t, func(o *server.Options) { o.MaxPayload = 4 << 20 })
 	a := New(dial(t, s), testCluster, "a@h", "agent-a")
@@ -137,7 +137,7 @@ func TestHostileBeatsAreCountedAndDropped(t *testing.T) {
 	}
 }
 
-func TestSlowReceiverLosesBeatsAndNothingElse(t *testing.T) {
+func TestSlowReceiverLosesHeartbeatsAndNothingElse(t *testing.T) {
 	checkLeaks(t)
 	s := startServer(t)
 	a := New(dial(t, s), testCluster, "a@h", "agent-a")
@@ -166,12 +166,12 @@ func TestSlowReceiverLosesBeatsAndNothingElse(t *testing.T) {
 	if err := a.conn.NATS().Flush(); err != nil {
 		t.Fatal(err)
 	}
-	beat := beatOf("b@h", "agent-b")
+	heartbeat := heartbeatOf("b@h", "agent-b")
 	const more = 100
-	publish(t, b, beat)
+	publish(t, b, heartbeat)
 	<-entered
 	for range queueMax + more {
-		publish(t, b, beat)
+		publish(t, b, heartbeat)
 	}
 	eventually(t, "a answers pings while its receiver is blocked", func() bool { alive, _ := ping(t.Context(), b, "a@h"); return alive })
 	eventually(t, "dropped ones are counted", func() bool { return a.Stats().Overflow >= more })
@@ -194,7 +194,7 @@ func TestStopWaitsForTheCallback(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	publish(t, a, beatOf("b@h", "agent-b"))
+	publish(t, a, heartbeatOf("b@h", "agent-b"))
 	<-entered
 	stop()
 	if running.Load() {
@@ -246,10 +246,10 @@ func TestInvalidHeartbeatOrClosedConnectionFails(t *testing.T) {
 	s := startServer(t)
 	a := New(dial(t, s), testCluster, "a@h", "agent-a")
 	if err := a.PublishHeartbeat(machine.Heartbeat{Node: "a@h"}); err == nil {
-		t.Error("published a beat without an agent")
+		t.Error("published a heartbeat without an agent")
 	}
 	a.conn.Close()
-	if err := a.PublishHeartbeat(beatOf("a@h", "agent-a")); err == nil {
+	if err := a.PublishHeartbeat(heartbeatOf("a@h", "agent-a")); err == nil {
 		t.Error("published on a closed connection")
 	}
 	if _, err := a.SubscribeHeartbeats(func(machine.Heartbeat) {}); err == nil {

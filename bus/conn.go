@@ -35,8 +35,8 @@ type Options struct {
 	Name   string       // shown by "nats server report connections"
 	Logger *slog.Logger // nil: no log
 
-	// RefusedFor is how long Dial retries while all servers that answer refuse the login. If it is
-	// set, Dial also logs why it waits.
+	// RefusedFor is how long Dial keeps trying while the servers refuse the login. If RefusedFor
+	// is set, Dial also logs why it waits.
 	RefusedFor time.Duration
 	// Once makes Dial try each listed server once, and ignore discovered servers.
 	Once bool
@@ -57,8 +57,8 @@ var (
 	ErrUnreachable = errors.New("no NATS server reachable")
 )
 
-// Conn is a connection that reconnects until it is closed. Meanwhile publishing fails at once: a
-// write that the caller has given up must not happen half a minute later.
+// Conn is a connection that reconnects until it is closed. While it is disconnected, publishing
+// fails at once: a write that the caller has given up must not happen half a minute later.
 type Conn struct {
 	access cred.Access
 	opts   Options
@@ -167,7 +167,7 @@ func (c *Conn) connectTo(addr string, adjust func(*nats.Options)) (*nats.Conn, e
 		o.InboxPrefix = c.access.InboxPrefix
 		o.Timeout = connectMax
 		o.PingInterval, o.MaxPingsOut = pingEvery, pingsMax
-		o.ReconnectBufSize = -1 // nothing may be sent late
+		o.ReconnectBufSize = -1 // don't buffer messages while disconnected
 		o.CustomDialer = dialFunc(c.dialTCP)
 		o.AsyncErrorCB = c.asyncError
 		c.setKey(o)
@@ -276,7 +276,7 @@ var refusals = []error{
 	errors.New("nats: " + nats.AUTHENTICATION_EXPIRED_ERR), errors.New("nats: " + nats.AUTHENTICATION_REVOKED_ERR),
 }
 
-// Refuses reports whether an error of nats.go means ErrRefused.
+// Refuses reports whether an error of nats.go is about a refused login or certificate.
 func Refuses(err error) bool {
 	if _, ok := errors.AsType[*tls.CertificateVerificationError](err); ok {
 		return true

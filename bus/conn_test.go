@@ -167,7 +167,7 @@ func TestDialEndsWithItsContext(t *testing.T) {
 	}
 }
 
-func TestConnectionOutlivesDialsContext(t *testing.T) {
+func TestConnectionStaysAfterDialContextEnds(t *testing.T) {
 	checkLeaks(t)
 	s := startServer(t)
 	ctx, cancel := context.WithCancel(t.Context())
@@ -275,9 +275,9 @@ func TestExpiredOrRevokedLoginIsARefusal(t *testing.T) {
 	for _, text := range []string{"User Authentication Expired", "User Authentication Revoked"} {
 		client, server := net.Pipe()
 		go func() {
-			defer server.Close()
 			_, _ = io.WriteString(server, "INFO {}\r\n")
-			_, _ = server.Read(make([]byte, 4096))
+			_, _ = server.Read(make([]byte, 1)) // the login begins
+			go func() { _, _ = io.Copy(io.Discard, server) }()
 			_, _ = io.WriteString(server, "-ERR '"+text+"'\r\n")
 		}()
 		dialer := dialFunc(func(_, _ string) (net.Conn, error) { return client, nil })

@@ -34,7 +34,7 @@ func PublishDeath(nc *nats.Conn, cluster Cluster, c machine.Certified) error {
 	return nc.Flush()
 }
 
-// SubscribeDeaths calls heard for each announced proof of death.
+// SubscribeDeaths calls heard() for each announced proof of death.
 func (b *Bus) SubscribeDeaths(heard func(machine.Certified)) (stop func(), err error) {
 	return b.subscribe(b.cluster.subject("cert", "*"), func(msg *nats.Msg) {
 		c, err := read(msg, decodeDeath)

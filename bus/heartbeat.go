@@ -37,7 +37,7 @@ var (
 	errStream    = errors.New("the sender is a stream, not a node")
 )
 
-// timeEnd is the end of the year 9999, the last that RFC 3339 can express.
+// timeEnd is the end of the year 9999, in Unix milliseconds. RFC 3339 can't express later times.
 const timeEnd = 253402300800000
 
 // versionedHeartbeat is the message on the wire. policy/machine/heartbeat.go describes its fields.
@@ -46,8 +46,8 @@ type versionedHeartbeat struct {
 	machine.Heartbeat
 }
 
-// encodeHeartbeat encodes b. It shortens long texts for people, and leaves them out if the heartbeat is
-// still too large: a long error message must not stop a node's heartbeats.
+// encodeHeartbeat shortens error texts and reasons for waiting. If the heartbeat is still too large,
+// they are left out: a long error message must not stop a node's heartbeats.
 func encodeHeartbeat(b machine.Heartbeat) ([]byte, error) {
 	b, err := sanitize(b)
 	if err != nil {
@@ -80,8 +80,8 @@ func checkHeartbeatSize(data []byte) error {
 	return nil
 }
 
-// decodeHeartbeat reads a heartbeat; from is the node in its subject. The error wraps errTooLarge, errMalformed
-// or errForeign.
+// decodeHeartbeat reads a heartbeat that has arrived on the subject of the given node. The error
+// wraps errTooLarge, errMalformed or errForeign.
 func decodeHeartbeat(from node.Name, data []byte) (machine.Heartbeat, error) {
 	if err := checkHeartbeatSize(data); err != nil {
 		return machine.Heartbeat{}, err
@@ -89,7 +89,7 @@ func decodeHeartbeat(from node.Name, data []byte) (machine.Heartbeat, error) {
 	var w versionedHeartbeat
 	err := json.Unmarshal(data, &w)
 	if _, other := errors.AsType[*json.UnmarshalTypeError](err); other {
-		// A newer node may give a field another type. Only the fields that name the sender must fit.
+		// A newer node may give a field another type. Only the fields that name the sender must be readable.
 		err = json.Unmarshal(data, &struct {
 			V                    int
 			Node, Agent, Session string
@@ -106,8 +106,8 @@ func decodeHeartbeat(from node.Name, data []byte) (machine.Heartbeat, error) {
 	return b, err
 }
 
-// sanitize returns a copy of the heartbeat without invalid values. They are no error, because they may come
-// from a newer node that is alive.
+// sanitize returns a copy of the heartbeat without invalid values. Most invalid values cause no error,
+// because the sender may be a healthy node of a newer version.
 func sanitize(in machine.Heartbeat) (b machine.Heartbeat, err error) {
 	switch _, err := node.Parse(string(in.Node)); {
 	case err != nil:
@@ -154,10 +154,10 @@ func sanitizeApps(in []machine.AppHeartbeat) (apps []machine.AppHeartbeat) {
 	return apps
 }
 
-// label returns "" for text that can't be an identifier, because labels appear in logs, terminals
-// and metrics.
-func label[S ~string](s S, most int) S {
-	if len(s) > most || strings.ContainsFunc(string(s), func(r rune) bool { return r < ' ' || r > '~' }) {
+// label returns s if it is short and printable ASCII, else "". Labels appear in logs, terminals and
+// metrics.
+func label[S ~string](s S, maxBytes int) S {
+	if len(s) > maxBytes || strings.ContainsFunc(string(s), func(r rune) bool { return r < ' ' || r > '~' }) {
 		return ""
 	}
 	return s

@@ -70,7 +70,7 @@ func TestHeartbeatsMatchGoldenFiles(t *testing.T) {
 }
 
 // A field that is added to machine.Heartbeat must not be forgotten here.
-func TestEveryFieldIsCarried(t *testing.T) {
+func TestEveryHeartbeatFieldSurvivesEncoding(t *testing.T) {
 	checkNoZero(t, "Beat", reflect.ValueOf(fullBeat()))
 	var app machine.AppHeartbeat
 	for _, a := range fullBeat().Apps {
@@ -83,7 +83,7 @@ func checkNoZero(t *testing.T, name string, v reflect.Value) {
 	t.Helper()
 	for i := range v.NumField() {
 		if v.Field(i).IsZero() {
-			t.Errorf("%s.%s is not in the golden beat, so nobody knows whether it is carried", name, v.Type().Field(i).Name)
+			t.Errorf("%s.%s is not in the golden heartbeat, so nobody knows whether it is carried", name, v.Type().Field(i).Name)
 		}
 	}
 }

@@ -57,8 +57,8 @@ func (c Cluster) API(n node.Name, verb string) string {
 	return c.subject("api", token(n), node.Token(verb))
 }
 
-// APIAs is like API, for a login with a role. The NATS servers let only the owner of key publish
-// there. So the node knows who asks.
+// APIAs is like API, for a login with a role. The NATS servers let only the owner of the key publish
+// on this subject. So the node knows who has sent a request.
 func (c Cluster) APIAs(n node.Name, verb, key string) string { return c.API(n, verb) + "." + key }
 
 // lastNode returns the node in the last token of a subject.
@@ -78,7 +78,7 @@ type AppRights struct {
 	Store string   // name of the stream, and of the bucket, that Deny protects
 }
 
-// AppRights returns the rights of app's instances. No instance may change, empty or delete the
+// AppRights returns the rights of an app's instances. No instance may change, empty or delete the
 // app's store: an old instance could otherwise remove the protection that stops it from writing.
 func (c Cluster) AppRights(app policy.App) AppRights {
 	r := AppRights{

@@ -85,7 +85,7 @@ func (p *processes) enqueue(call func()) {
 	}
 }
 
-// start runs the system until stop is called.
+// start runs the system until stop() is called.
 func (p *processes) start() (stop func()) {
 	ctx, cancel := context.WithCancel(context.Background())
 	var running sync.WaitGroup
@@ -206,8 +206,8 @@ func (g globalNames) Write(ctx context.Context, name string, h proc.Holder) (boo
 	return outcome == policy.OutcomeOK, err
 }
 
-// sessionOf returns the revision of the node's record. It fails if that record has no live session
-// of the run that pid belongs to.
+// sessionOf returns the revision of the record of the PID's node. It fails if the node has no live
+// session, or has restarted since it made the PID.
 func sessionOf(ctx context.Context, s *kv.Store, pid proc.PID) (policy.Revision, error) {
 	c, err := s.Read(ctx, policy.NodeKey(pid.Node))
 	switch {
@@ -249,7 +249,7 @@ type Foreign struct {
 var (
 	// ErrForeign is wrapped by errors about the values in Foreign.
 	ErrForeign = errors.New("invalid foreign node")
-	// ErrForeignName: a node of the other cluster has the same name as this node.
+	// ErrForeignName means that a node of the other cluster has the same name as this node.
 	ErrForeignName = errors.New("the other cluster has a node of this name")
 )
 
@@ -270,7 +270,7 @@ func (f Foreign) access(self node.Name) (cred.Access, error) {
 }
 
 // addRoute makes r send and receive messages in the other cluster. It also answers pings there, so
-// that the other node can send first. Closing conn ends both.
+// that the other node can send first. The caller closes conn only after an error.
 func (f Foreign) addRoute(ctx context.Context, r *router, conn *bus.Conn, self node.Name) error {
 	cluster, run := bus.Cluster(f.Cluster), r.system.RunID()
 	m := bus.NewMessenger(conn.NATS(), cluster, self)
@@ -289,7 +289,7 @@ func (f Foreign) addRoute(ctx context.Context, r *router, conn *bus.Conn, self n
 	return err
 }
 
-// The other cluster may be down for a long time.
+// Time limits for connecting to another cluster, which may be down for a long time.
 const (
 	foreignPauseMax = 30 * time.Second
 	foreignDialMax  = 10 * time.Second

@@ -35,7 +35,7 @@ type Access struct {
 	TLSFirst  bool   // the servers expect the TLS handshake before their greeting
 
 	Embedded  bool                       // the servers run inside the voters; regent sets this
-	InProcess nats.InProcessConnProvider `json:"-"` // such a server in this process; regent sets this
+	InProcess nats.InProcessConnProvider `json:"-"` // the embedded server of this process; regent sets this
 
 	cookie *CurrentAuthority // nil: the cookie is not the login
 	as     User
@@ -66,8 +66,8 @@ func (a Access) At(urls ...string) Access {
 // HasLogin reports whether a login is set. Neither a certificate nor the cookie counts.
 func (a Access) HasLogin() bool { return cmp.Or(a.Creds, a.NKey, a.User, a.Token) != "" }
 
-// WithCookie returns an Access that logs in as u, with the cookie that c holds at each handshake. A login
-// that is already set wins.
+// WithCookie returns an Access that logs in as u, with the current cookie. If the Access has another
+// login already, WithCookie changes nothing.
 func (a Access) WithCookie(c *CurrentAuthority, u User) Access {
 	if !a.HasLogin() {
 		a.cookie, a.as = c, u
@@ -148,7 +148,7 @@ func checkFile(name, path, content string, hasContent func([]byte) bool) error {
 	}
 	text, err := os.ReadFile(path)
 	if err != nil {
-		return fmt.Errorf("%s file %s: %w", name, path, bare(err))
+		return fmt.Errorf("%s file %s: %w", name, path, withoutPath(err))
 	}
 	if !hasContent(text) {
 		return fmt.Errorf("%s file %s: no %s in it", name, path, content)
@@ -197,7 +197,7 @@ func (a Access) Options(name string) ([]nats.Option, error) {
 // exported is an Access on its way to another process.
 type exported struct {
 	Access
-	Roots [][]byte // of all accepted cookies; the one in use is first
+	Roots [][]byte // the root secrets of all accepted cookies; the cookie in use is first
 }
 
 // Export encodes the Access for the warden. The result is as secret as the cookie.
@@ -216,7 +216,7 @@ func (a Access) Export() []byte {
 	return must(json.Marshal(e))
 }
 
-// Import decodes a result of Export. With the cookie, it logs in as the user Cluster.
+// Import decodes a result of Export. If the login is the cookie, the Access logs in as the user Cluster.
 func Import(text []byte, cluster string) (Access, error) {
 	var e exported
 	if err := json.Unmarshal(text, &e); err != nil || len(e.Roots) == 0 {

@@ -80,8 +80,8 @@ func (a *Authority) OperatorJWT() (string, error) {
 	return claims.Encode(a.keys().operator)
 }
 
-// AccountJWTs returns the tokens of all accounts but those of apps, by name. operator is the
-// authority with which the server was started. The accounts refuse users with a revoked key.
+// AccountJWTs returns the tokens of all accounts except those of apps, by name. Pass the authority
+// with which the server was started as the operator. The accounts refuse users with a revoked key.
 func (a *Authority) AccountJWTs(operator *Authority, revoked []string) map[string]string {
 	system := jwt.NewAccountClaims(a.identity.System)
 	system.Name = "system"
@@ -140,5 +140,5 @@ func (a *Authority) Signers() []string {
 	return all
 }
 
-// republishedIn returns the subjects on which the servers publish changes of a cluster's bucket.
-func republishedIn(cluster string) string { return "regent." + cluster + ".kv.>" }
+// changeSubjects returns the subjects on which the servers publish changes of a cluster's bucket.
+func changeSubjects(cluster string) string { return "regent." + cluster + ".kv.>" }

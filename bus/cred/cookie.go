@@ -34,14 +34,14 @@ const randomPrefix = "regent-"
 // randomForm matches 256 bits: in base64 as regent writes them, or in hexadecimal.
 var randomForm = regexp.MustCompile(`^(?:` + randomPrefix + `[A-Za-z0-9_-]{43}|[0-9a-fA-F]{64})$`)
 
-// Cookie is the secret that all nodes of a cluster share. The zero value is no cookie.
+// Cookie is the secret that all nodes of a cluster share.
 type Cookie struct {
 	secret
 	value func() string
 }
 
-// NewCookie checks value and removes line ends from its end. Unless insecure is set, a cookie that
-// does not look like 256 random bits is ErrCookieWeak.
+// NewCookie checks the text of a cookie, and removes trailing newlines. It returns ErrCookieWeak if the
+// text does not look like 256 random bits, unless the parameter insecure is true.
 func NewCookie(value string, insecure bool) (Cookie, error) {
 	switch value = strings.TrimRight(value, "\r\n"); {
 	case value == "":
@@ -61,7 +61,7 @@ func looksRandom(value string) bool {
 	return randomForm.MatchString(value) && len(slices.Compact(letters)) >= cookieDistinctMin
 }
 
-// IsZero reports whether c is no cookie.
+// IsZero reports whether the cookie is unset.
 func (c Cookie) IsZero() bool { return c.value == nil }
 
 // Fingerprint returns the public name of the cookie in a cluster.
@@ -74,13 +74,13 @@ func ReadCookie(path string, insecure bool) (c Cookie, err error) {
 		c, err = NewCookie(string(value), insecure)
 	}
 	if err != nil {
-		return c, fmt.Errorf("cookie file %s: %w", path, bare(err))
+		return c, fmt.Errorf("cookie file %s: %w", path, withoutPath(err))
 	}
 	return c, nil
 }
 
 // LoadCookie is like ReadCookie, but makes a missing file, with 256 random bits and mode 0400. If
-// several processes do this at once, all get the same cookie: only the first link succeeds.
+// several processes do this at once, all get the same cookie: only the first os.Link succeeds.
 func LoadCookie(path string, insecure bool) (Cookie, error) {
 	if c, err := ReadCookie(path, insecure); !errors.Is(err, fs.ErrNotExist) {
 		return c, err
@@ -108,7 +108,7 @@ func readSecret(path string) ([]byte, error) {
 		return nil, err
 	case !info.Mode().IsRegular():
 		return nil, errors.New("not a regular file")
-	case ofSomebodyElse(info):
+	case ownedByOtherUser(info):
 		return nil, fmt.Errorf("%w: it belongs to another user. If it is yours, run: chown %d %s", ErrCookieReadable, os.Geteuid(), path)
 	case runtime.GOOS != "windows" && info.Mode().Perm()&0o077 != 0:
 		return nil, fmt.Errorf("%w: mode is %04o, expected 0400 or 0600", ErrCookieReadable, info.Mode().Perm())

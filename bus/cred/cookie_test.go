@@ -56,7 +56,7 @@ func TestNewCookieStrength(t *testing.T) {
 	}
 }
 
-func TestSecretsNeverPrint(t *testing.T) {
+func TestPrintedSecretsAreRedacted(t *testing.T) {
 	c := mustCookie(t, good)
 	a, err := Derive(c, "default")
 	if err != nil {
@@ -94,7 +94,7 @@ func TestSecretsNeverPrint(t *testing.T) {
 	}
 }
 
-func TestLoadCookieCreates(t *testing.T) {
+func TestLoadCookieCreatesAMissingFile(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "cookie")
 	got := make([]Cookie, 8)
 	var wg sync.WaitGroup
@@ -130,7 +130,7 @@ func TestLoadCookieCreates(t *testing.T) {
 	}
 }
 
-func TestLoadCookieRefuses(t *testing.T) {
+func TestLoadCookieRefusesBadFiles(t *testing.T) {
 	dir := t.TempDir()
 	write := func(name, value string, mode fs.FileMode) string {
 		path := filepath.Join(dir, name)

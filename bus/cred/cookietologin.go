@@ -15,7 +15,7 @@
 // nonce. An external NATS has the user's public key in its configuration, so the signature is enough.
 // Apps and people without the cookie get a [Login] with a random key instead of a derived one.
 //
-// Whoever has the cookie has all rights in the cluster. Its different users only prevent mistakes.
+// Whoever has the cookie has all rights in the cluster. The separate users only prevent mistakes.
 package cred
 
 import (
@@ -37,7 +37,7 @@ import (
 	"github.com/regent/regent/policy/access"
 )
 
-// Never change these constants, or a label below: running clusters would refuse the new version.
+// Never change these constants, or a label that is passed to expand(): running clusters would refuse the new version.
 const (
 	argonPasses  = 2
 	argonKiB     = 64 << 10
@@ -137,7 +137,7 @@ func (a *Authority) UserJWT(u User) (string, error) {
 	case Cluster:
 		// Only the servers may publish changes of the bucket. Otherwise a client could report a
 		// change that was never stored.
-		claims.Pub.Deny.Add(republishedIn("*"))
+		claims.Pub.Deny.Add(changeSubjects("*"))
 	case Holder:
 		claims.Name = access.CookieHolder
 		a.roleClaims(claims, access.Holder)

@@ -20,11 +20,11 @@ func ExternalAccount(cluster string, r access.Role) string {
 
 // Stanza returns the accounts that an external server needs in its configuration: one for the
 // nodes, with the public key from the cookie, and one for each role, without users. apiPrefix is
-// the JetStream prefix; "" means the usual one. system adds the system account.
+// the JetStream prefix; "" means the default. The last parameter adds the system account.
 func (a *Authority) Stanza(apiPrefix string, system bool) string {
 	var b strings.Builder
 	line := func(format string, args ...any) { fmt.Fprintf(&b, format+"\n", args...) }
-	nodes, jsAPI := ExternalAccount(a.cluster, ""), cmp.Or(apiPrefix, usualAPI)
+	nodes, jsAPI := ExternalAccount(a.cluster, ""), cmp.Or(apiPrefix, defaultAPI)
 	line("# cluster %s, cookie fingerprint %s", a.cluster, a.fingerprint)
 	line("# Does the configuration have a block \"accounts\" already? Then copy these accounts into that block.")
 	line("accounts {")
@@ -32,10 +32,10 @@ func (a *Authority) Stanza(apiPrefix string, system bool) string {
 	line("  %s {", nodes)
 	line("    jetstream: enabled")
 	line("    users: [")
-	line("      { nkey: %s, permissions: { publish: { deny: %q } } }", a.PublicKey(Cluster), republishedIn(a.cluster))
+	line("      { nkey: %s, permissions: { publish: { deny: %q } } }", a.PublicKey(Cluster), changeSubjects(a.cluster))
 	line("    ]")
 	line("    exports: [")
-	for _, o := range openings(access.Admin, a.cluster, jsAPI) {
+	for _, o := range sharedSubjects(access.Admin, a.cluster, jsAPI) {
 		answers := ""
 		if o.answers != "" {
 			answers = fmt.Sprintf(", response_type: %s, threshold: %q", strings.ToLower(string(o.answers)), o.answerWindow())
@@ -46,8 +46,10 @@ func (a *Authority) Stanza(apiPrefix string, system bool) string {
 	for _, r := range access.Roles {
 		line("  %s {", ExternalAccount(a.cluster, r))
 		line("    users: [\n    ]")
-		var imports strings.Builder
-		for _, o := range openings(r, a.cluster, jsAPI) {
+		line(`    default_permissions: { publish: { deny: ">" }, subscribe: { deny: ">" } }`) // each user's own line grants permissions
+		line("    limits: { max_connections: %d, max_subscriptions: %d }", roleConnsMax, roleSubsMax)
+		line("    imports: [")
+		for _, o := range sharedSubjects(r, a.cluster, jsAPI) {
 			more := ", share: true" // the server tells the nodes who sends a request
 			if o.stream {
 				more = ""
@@ -55,11 +57,9 @@ func (a *Authority) Stanza(apiPrefix string, system bool) string {
 			if o.local != "" {
 				more += fmt.Sprintf(", to: %q", o.local)
 			}
-			fmt.Fprintf(&imports, "      { %s: { account: %s, subject: %q }%s }\n", o.exportType(), nodes, o.subject, more)
+			line("      { %s: { account: %s, subject: %q }%s }", o.exportType(), nodes, o.subject, more)
 		}
-		line("    default_permissions: { publish: { deny: \">\" }, subscribe: { deny: \">\" } }") // the line of each user sets the permissions
-		line("    limits: { max_connections: %d, max_subscriptions: %d }", roleConnsMax, roleSubsMax)
-		line("    imports: [\n%s    ]\n  }", imports.String())
+		line("    ]\n  }")
 	}
 	if system {
 		line("  SYS {\n    users: [\n      { nkey: %s }\n    ]\n  }", a.PublicKey(System))
@@ -87,9 +87,9 @@ type Permissions struct {
 
 // Least returns the smallest permissions on an external NATS with which nodes, wardens and all
 // commands work. A user with these permissions can do everything in the cluster. apiPrefix is the
-// JetStream prefix, inbox the prefix of the user's inboxes; "" means the usual one.
+// JetStream prefix, and inbox is the prefix for replies. "" means the default.
 func Least(cluster, apiPrefix, inbox string) Permissions {
-	api, inbox := cmp.Or(apiPrefix, usualAPI), cmp.Or(inbox, "_INBOX")
+	api, inbox := cmp.Or(apiPrefix, defaultAPI), cmp.Or(inbox, "_INBOX")
 	bucket, subjects := "regent_"+cluster, "regent."+cluster
 	events, stream := bucket+"_events", "KV_"+bucket
 	put := "$KV." + bucket + ".>"
@@ -103,7 +103,7 @@ func Least(cluster, apiPrefix, inbox string) Permissions {
 			api + ".STREAM.CREATE." + events, api + ".STREAM.INFO." + events, api + ".STREAM.MSG.GET." + events,
 			"$SRV.INFO.regent", "$SYS.REQ.USER.INFO",
 		},
-		PublishDeny: []string{republishedIn(cluster)},
+		PublishDeny: []string{changeSubjects(cluster)},
 		Subscribe:   []string{subjects + ".>", inbox + ".>"},
 	}
 	for _, verb := range []string{"PING", "INFO", "STATS"} {

@@ -25,7 +25,7 @@ const (
 	FileCert  = "cert"
 	FileKey   = "key"
 	FileNKey  = "nkey"
-	FileLogin = "login" // beside nkey: the token, from which commands read name and role
+	FileLogin = "login" // only with FileNKey: commands read the person's name and role from this token
 )
 
 var loginFiles = []string{FileURL, FileCreds, FileCA, FileCert, FileKey, FileNKey, FileLogin}
@@ -82,7 +82,7 @@ func writeFiles(dir string, files map[string][]byte, write func(path string, dat
 			continue
 		}
 		if err := write(filepath.Join(dir, name), files[name]); err != nil {
-			return fmt.Errorf("write credentials to %s: %s: %w", dir, name, bare(err))
+			return fmt.Errorf("write credentials to %s: %s: %w", dir, name, withoutPath(err))
 		}
 	}
 	return nil
@@ -103,8 +103,8 @@ func CheckDir(dir, person string) error {
 	return nil
 }
 
-// WithDir expands a.Creds if it names a directory of "regent cookie creds", or the file "creds" there. The
-// directory then supplies the servers, and all files that are not set.
+// WithDir completes the Access from a directory that "regent cookie creds" has made. Access.Creds may
+// name that directory, or the file "creds" in it. WithDir sets the servers, and each file that is not set.
 func (a Access) WithDir() (Access, error) {
 	dir := a.Creds
 	info, err := os.Stat(dir)
@@ -173,17 +173,17 @@ func WriteSecret(path string, data []byte) error {
 }
 
 // writeAtomically writes a temporary file and then moves it to path, so that nobody sees half a file.
-func writeAtomically(path string, data []byte, mode fs.FileMode, name func(temporary, path string) error) error {
+func writeAtomically(path string, data []byte, mode fs.FileMode, move func(temporary, path string) error) error {
 	f, err := os.CreateTemp(filepath.Dir(path), "."+filepath.Base(path)+".*")
 	if err != nil {
-		return bare(err)
+		return withoutPath(err)
 	}
 	defer func() { _ = os.Remove(f.Name()) }()
 	_, err = f.Write(data)
 	if err := errors.Join(err, f.Chmod(mode), f.Sync(), f.Close()); err != nil {
 		return err
 	}
-	return name(f.Name(), path)
+	return move(f.Name(), path)
 }
 
 func createSecret(path string, data []byte) error {
@@ -195,8 +195,8 @@ func createSecret(path string, data []byte) error {
 	return cmp.Or(err, f.Close())
 }
 
-// bare removes operation and path from an error, because the caller adds them.
-func bare(err error) error {
+// withoutPath removes operation and path from an error, because the caller adds them.
+func withoutPath(err error) error {
 	if e, ok := errors.AsType[*fs.PathError](err); ok {
 		return e.Err
 	}

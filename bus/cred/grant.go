@@ -19,14 +19,14 @@ type Grant struct {
 	App  string   // the user is in the account of this app
 	Deny []string // subjects that the user may not publish to
 
-	Role    access.Role // instead of App
+	Role    access.Role // set either App or Role
 	Expires time.Time   // checked with the clocks of the servers; zero: never
 
 	Cluster string // only set by ReadRole
 }
 
-// AllRights is the name of a login that is as secret as the cookie. The servers don't filter its
-// messages. No person and no app can have this name.
+// AllRights is the name in the certificate of a login with all rights. The servers don't filter the
+// messages of such a login. No person and no app can have this name.
 const AllRights = "regent client"
 
 // Login is a key with its token and certificate, for somebody without the cookie. The certificate is

@@ -107,7 +107,7 @@ func TestLoginCertificateIsOnlyForClients(t *testing.T) {
 	}
 	cert := shown.Leaf
 	as := func(usage x509.ExtKeyUsage) error {
-		_, err := cert.Verify(x509.VerifyOptions{Roots: a.pool(), CurrentTime: judgedAt, KeyUsages: []x509.ExtKeyUsage{usage}})
+		_, err := cert.Verify(x509.VerifyOptions{Roots: a.pool(), CurrentTime: checkedAt, KeyUsages: []x509.ExtKeyUsage{usage}})
 		return err
 	}
 	if err := as(x509.ExtKeyUsageClientAuth); err != nil {
@@ -166,7 +166,7 @@ func TestLoginFiles(t *testing.T) {
 	}
 }
 
-func TestLoginNeverPrints(t *testing.T) {
+func TestPrintedLoginIsRedacted(t *testing.T) {
 	l := mustLogin(t, mustDerive(t, good, "default"))
 	seed, err := l.get().key.Seed()
 	if err != nil {

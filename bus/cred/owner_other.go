@@ -4,4 +4,4 @@ package cred
 
 import "io/fs"
 
-func ofSomebodyElse(fs.FileInfo) bool { return false }
+func ownedByOtherUser(fs.FileInfo) bool { return false }

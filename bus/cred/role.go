@@ -15,12 +15,12 @@ import (
 // request can name any subject for its answer, so a user can send to every subject that the account
 // imports, despite the permissions of the user.
 
-// RoleDomain is the JetStream domain in which people read the history. With the usual subjects
-// their own account would answer, which has no JetStream.
+// RoleDomain is the JetStream domain in which people read the history. Without a domain, their
+// requests would stay in the role's account, which has no JetStream.
 const RoleDomain = "regent"
 
-// opening gives a role's account access to some subjects of the cluster's account.
-type opening struct {
+// sharedSubject gives a role's account access to some subjects of the cluster's account.
+type sharedSubject struct {
 	subject string           // in the cluster's account
 	local   string           // in the role's account; empty: same as subject
 	stream  bool             // true: people subscribe to it; false: they send requests
@@ -31,34 +31,29 @@ type opening struct {
 // key.
 const everyKey = ".*"
 
-// openings returns the openings of a role. jsAPI is the JetStream prefix in the cluster's account.
-func openings(r access.Role, cluster, jsAPI string) []opening {
+// sharedSubjects returns all subjects that a role can reach. jsAPI is the JetStream prefix in the cluster's account.
+func sharedSubjects(r access.Role, cluster, jsAPI string) []sharedSubject {
 	bucket, subjects := "regent_"+cluster, "regent."+cluster
-	var all []opening
+	var all []sharedSubject
 	for _, verb := range r.Verbs() {
-		all = append(all, opening{subject: subjects + ".api.*." + verb + everyKey})
+		all = append(all, sharedSubject{subject: subjects + ".api.*." + verb + everyKey})
 	}
 	all = append(all,
-		opening{subject: subjects + ".node.*.ping"},
-		opening{subject: "$SRV.INFO.regent", answers: jwt.ResponseTypeStream},
-		opening{subject: subjects + ".event.>", stream: true},
+		sharedSubject{subject: subjects + ".node.*.ping"},
+		sharedSubject{subject: "$SRV.INFO.regent", answers: jwt.ResponseTypeStream},
+		sharedSubject{subject: subjects + ".event.>", stream: true},
 	)
-	read := []opening{
-		{subject: "STREAM.MSG.GET." + bucket + "_events"},
-		{subject: "STREAM.INFO." + bucket + "_events"},
-		{subject: "STREAM.INFO.KV_" + bucket},
-	}
+	reads := []string{"STREAM.MSG.GET." + bucket + "_events", "STREAM.INFO." + bucket + "_events", "STREAM.INFO.KV_" + bucket}
 	if r == access.Admin || r == access.Holder { // needed by "regent verify"
-		read = append(read, opening{subject: "STREAM.MSG.GET.KV_" + bucket})
+		reads = append(reads, "STREAM.MSG.GET.KV_"+bucket)
 	}
-	for _, o := range read {
-		o.subject, o.local = jsAPI+"."+o.subject, "$JS."+RoleDomain+".API."+o.subject
-		all = append(all, o)
+	for _, read := range reads {
+		all = append(all, sharedSubject{subject: jsAPI + "." + read, local: "$JS." + RoleDomain + ".API." + read})
 	}
 	return all
 }
 
-func (o opening) exportType() jwt.ExportType {
+func (o sharedSubject) exportType() jwt.ExportType {
 	if o.stream {
 		return jwt.Stream
 	}
@@ -67,7 +62,7 @@ func (o opening) exportType() jwt.ExportType {
 
 // answerWindow is how long a server remembers where to send further answers to a request. The default
 // is two minutes. With thousands of requests a second that would fill the memory.
-func (o opening) answerWindow() time.Duration {
+func (o sharedSubject) answerWindow() time.Duration {
 	if o.answers == jwt.ResponseTypeStream {
 		return 3 * time.Second
 	}
@@ -78,13 +73,13 @@ func (o opening) answerWindow() time.Duration {
 // account can import them: accounts of apps may import nothing.
 func exports(cluster string) jwt.Exports {
 	var all jwt.Exports
-	for _, o := range openings(access.Holder, cluster, usualAPI) {
+	for _, o := range sharedSubjects(access.Holder, cluster, defaultAPI) {
 		all.Add(&jwt.Export{Name: o.subject, Subject: jwt.Subject(o.subject), Type: o.exportType(), ResponseType: o.answers, ResponseThreshold: o.answerWindow()})
 	}
 	return all
 }
 
-const usualAPI = "$JS.API"
+const defaultAPI = "$JS.API"
 
 // Limits for the users of one role, so that they can't take all connections and memory of a server.
 const (
@@ -92,8 +87,8 @@ const (
 	roleSubsMax  = 50 // for each connection
 )
 
-// roleAccountJWT returns the token of a role's account for a server that trusts operator. Users
-// with a revoked key are refused.
+// roleAccountJWT returns the token of a role's account signed by the operator. The account
+// refuses users with a revoked key.
 func (a *Authority) roleAccountJWT(r access.Role, operator *Authority, revoked []string) (string, error) {
 	claims := jwt.NewAccountClaims(a.identity.RoleAccount(r))
 	claims.Name = string(r)
@@ -101,7 +96,7 @@ func (a *Authority) roleAccountJWT(r access.Role, operator *Authority, revoked [
 	if r != access.Holder {
 		claims.Limits.Conn, claims.Limits.Subs = roleConnsMax, roleSubsMax
 	}
-	for _, o := range openings(r, a.cluster, usualAPI) {
+	for _, o := range sharedSubjects(r, a.cluster, defaultAPI) {
 		claims.Imports.Add(&jwt.Import{
 			Name: o.subject, Subject: jwt.Subject(o.subject), LocalSubject: jwt.RenamingSubject(o.local),
 			Account: a.identity.Cluster, Type: o.exportType(), Share: !o.stream, // Share: the server tells the nodes who sends a request
@@ -113,15 +108,15 @@ func (a *Authority) roleAccountJWT(r access.Role, operator *Authority, revoked [
 	return a.signAccount(claims, Cluster, operator)
 }
 
-// roleClaims gives a user only the rights of the role. This is necessary because the account also
-// has subjects of its other users.
+// roleClaims gives a user only the rights of the role. Without these permissions, a user could send
+// requests under the key of another user of the account.
 func (a *Authority) roleClaims(claims *jwt.UserClaims, r access.Role) {
 	claims.IssuerAccount = a.identity.RoleAccount(r)
 	claims.Audience = a.cluster
 	claims.Tags.Add(roleTag + string(r))
 	claims.Sub.Allow.Add("_INBOX.>")
 	claims.Sub.Deny.Add("> >") // no queue groups: many long names close the route between two servers
-	for _, o := range openings(r, a.cluster, usualAPI) {
+	for _, o := range sharedSubjects(r, a.cluster, defaultAPI) {
 		if o.stream {
 			claims.Sub.Allow.Add(o.subject)
 		} else {

@@ -35,7 +35,7 @@ func ForeignCertificate(err error) bool {
 var (
 	validFrom  = time.Date(2000, 1, 1, 0, 0, 0, 0, time.UTC)
 	validUntil = time.Date(2099, 12, 31, 23, 59, 59, 0, time.UTC)
-	judgedAt   = time.Date(2050, 1, 1, 0, 0, 0, 0, time.UTC)
+	checkedAt  = time.Date(2050, 1, 1, 0, 0, 0, 0, time.UTC)
 )
 
 // newCA makes the CA certificate for key. The result must always be the same bytes. So the key id
@@ -58,9 +58,8 @@ func newCA(key ed25519.PrivateKey) *x509.Certificate {
 	return must(x509.ParseCertificate(der))
 }
 
-// NewLeaf makes a certificate with a new key, for servers and clients. name is the name of a node
-// or a client. The certificate is valid for hosts (names or addresses), localhost and the loopback
-// addresses.
+// NewLeaf makes a certificate with a new key, for servers and clients. The certificate is valid for
+// the given hosts (names or addresses), localhost and the loopback addresses.
 func (a *Authority) NewLeaf(name string, hosts ...string) (tls.Certificate, error) {
 	c := &x509.Certificate{ExtKeyUsage: []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth, x509.ExtKeyUsageClientAuth}}
 	for _, host := range append([]string{clusterName, "localhost", "127.0.0.1", "::1"}, hosts...) {
@@ -94,13 +93,12 @@ func (a *Authority) issue(name string, c *x509.Certificate) (tls.Certificate, er
 	return tls.Certificate{Certificate: [][]byte{der}, PrivateKey: key, Leaf: c}, nil
 }
 
-// IsServer reports whether a verified certificate is valid for servers. All certificates of NewLeaf
-// are.
+// IsServer reports whether a verified certificate is valid for servers, like those from NewLeaf.
 func IsServer(cert *x509.Certificate) bool {
 	return slices.Contains(cert.ExtKeyUsage, x509.ExtKeyUsageServerAuth)
 }
 
-// HasAllRights reports whether a verified certificate is as secret as the cookie.
+// HasAllRights reports whether the owner of a verified certificate has the same rights as a node.
 func HasAllRights(cert *x509.Certificate) bool {
 	return IsServer(cert) || cert.Subject.CommonName == AllRights
 }
@@ -117,7 +115,7 @@ func (a *Authority) TLSConfig(leaf tls.Certificate) *tls.Config {
 		ClientAuth:             tls.RequireAndVerifyClientCert,
 		ServerName:             clusterName,
 		SessionTicketsDisabled: true,
-		Time:                   func() time.Time { return judgedAt },
+		Time:                   func() time.Time { return checkedAt },
 	}
 }
 
@@ -143,8 +141,8 @@ func (a *Authority) pool() *x509.CertPool {
 	return pool
 }
 
-// TLSConfig is like [Authority.TLSConfig], but uses the current authority at each handshake. leaf
-// makes the certificate of this end. admit, if not nil, can refuse a verified certificate of the
+// TLSConfig is like [Authority.TLSConfig], but uses the current authority at each handshake. leaf()
+// makes the certificate of this end. admit(), if not nil, can refuse a verified certificate of the
 // other end.
 func (c *CurrentAuthority) TLSConfig(leaf func(*Authority) (tls.Certificate, error), admit func(tls.ConnectionState) error) *tls.Config {
 	var mu sync.Mutex
@@ -206,7 +204,7 @@ func (a *Authority) verifyServer(cs tls.ConnectionState) error {
 	if len(cs.PeerCertificates) == 0 {
 		return errors.New("the server shows no certificate")
 	}
-	o := x509.VerifyOptions{Roots: a.pool(), CurrentTime: judgedAt, DNSName: clusterName}
+	o := x509.VerifyOptions{Roots: a.pool(), CurrentTime: checkedAt, DNSName: clusterName}
 	if _, err := cs.PeerCertificates[0].Verify(o); err != nil {
 		return &tls.CertificateVerificationError{UnverifiedCertificates: cs.PeerCertificates, Err: err}
 	}

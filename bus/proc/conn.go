@@ -16,8 +16,8 @@ const (
 	connClosed
 )
 
-// conn joins this run of this node with one run of another node. Any error ends it. It never
-// reconnects: a new conn replaces it.
+// conn joins this run of this node with one run of another node. Any error ends a conn for good.
+// The next message makes a new conn.
 type conn struct {
 	s      *System
 	peer   *peer
@@ -38,7 +38,7 @@ type conn struct {
 
 	calls     map[Ref]*call
 	links     map[link]bool
-	monitors  map[Ref]monitor     // of processes on the other node
+	monitors  map[Ref]monitor     // monitors that watch processes on the other node
 	monitored map[Ref]*Self       // processes that the other node monitors, by its refs
 	groups    map[string][]uint64 // serials of the members on the other node
 }

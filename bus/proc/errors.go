@@ -67,38 +67,38 @@ var (
 	// ErrOptions is wrapped by every error of New.
 	ErrOptions = errors.New("invalid options of a system")
 
-	// ErrNoProc: there is no such process. Nothing was done.
+	// ErrNoProc means that there is no such process. Nothing was done.
 	ErrNoProc = errors.New("no such process")
 
-	// ErrNoFunction: the node has no function with this name. Nothing was done.
+	// ErrNoFunction means that the node has no function with this name. Nothing was done.
 	ErrNoFunction = errors.New("no such function")
 
-	// ErrNoConnection: the node can't be reached, or the connection ended before the answer. In the
+	// ErrNoConnection means that the node can't be reached, or the connection ended before the answer. In the
 	// second case the request may have been done.
 	ErrNoConnection = errors.New("no connection to the node")
 
-	// ErrNotAllowed: one of the two nodes has called Allow, and the other node is not in its list.
+	// ErrNotAllowed means that one of the two nodes has called Allow, and the other node is not in its list.
 	ErrNotAllowed = errors.New("disallowed node")
 
-	// ErrNewer: the other node refuses this node's version of the protocol as too new.
+	// ErrNewer means that the other node refuses this node's version of the protocol as too new.
 	ErrNewer = errors.New("the nodes speak different versions")
 
-	// ErrTooLarge: the payload is too large for one message. Nothing was sent.
+	// ErrTooLarge means that the payload is too large for one message. Nothing was sent.
 	ErrTooLarge = errors.New("payload too large")
 
-	// ErrMailboxFull: the mailbox of the process is full. Nothing was done.
+	// ErrMailboxFull means that the mailbox of the process is full. Nothing was done.
 	ErrMailboxFull = errors.New("mailbox full")
 
-	// ErrPayload: a payload can't be encoded or decoded.
+	// ErrPayload means that a payload can't be encoded or decoded.
 	ErrPayload = errors.New("payload")
 
-	// ErrNameTaken: the name is registered already.
+	// ErrNameTaken means that the name is registered already.
 	ErrNameTaken = errors.New("name already registered")
 
-	// ErrNotRegistered: no process has the name.
+	// ErrNotRegistered means that no process has the name.
 	ErrNotRegistered = errors.New("name not registered")
 
-	// ErrClosed: the system has ended.
+	// ErrClosed means that the system has ended.
 	ErrClosed = errors.New("the node has ended")
 )
 

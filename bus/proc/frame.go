@@ -54,7 +54,7 @@ const (
 	flagHidden                      // opHello, opWelcome: the sender is a hidden node
 	flagKeepAlive                   // opHello, opWelcome: see stream.keepAlive
 	flagLeave                       // opGroup: the members leave
-	flagAllGroups                   // opGroup: all members on the sending node follow
+	flagAllGroups                   // opGroup: forget the sender's members; the next frames list them again
 	flagBatches                     // opHello, opWelcome: the sender can read batches
 )
 
@@ -203,13 +203,13 @@ func (r *reader) numbered(f *frame) {
 	f.payload.Data = r.rest
 }
 
-// reader decodes a frame. After the first error bad is true, and all methods return zero values.
+// reader decodes a frame. After the first error, the field bad is true and all methods return zero values.
 type reader struct {
 	rest []byte
 	bad  bool
 }
 
-// require records an error unless ok. It reports whether there was no error so far.
+// require records an error if the condition is false. It reports whether there was no error so far.
 func (r *reader) require(ok bool) bool {
 	if !ok {
 		r.bad, r.rest = true, nil

@@ -30,18 +30,18 @@ type Names interface {
 	// outcome is unknown.
 	Write(ctx context.Context, name string, h Holder) (bool, error)
 
-	// Ended reports whether it is proved that this run of the holder's node has ended.
+	// Ended reports whether the holder's node has certainly ended or restarted.
 	Ended(ctx context.Context, h Holder) (bool, error)
 }
 
-// ErrNoSession: the node has no session at the moment. Without a session nobody could prove later
+// ErrNoSession means that the node has no session at the moment. Without a session nobody could prove later
 // that this run of the node has ended.
 var ErrNoSession = errors.New("the node has no session")
 
-// ErrNoNames: this system stores no global names.
+// ErrNoNames means that this system stores no global names.
 var ErrNoNames = errors.New("this node does not support global names")
 
-// ErrUnknownOutcome: a write of a global name got no answer, and reading it failed too. The name
+// ErrUnknownOutcome means that a write of a global name got no answer, and reading it failed too. The name
 // may have been written or not.
 var ErrUnknownOutcome = errors.New("outcome unknown")
 
@@ -49,7 +49,7 @@ var ErrUnknownOutcome = errors.New("outcome unknown")
 // registration (OTP: global:register_name/2). It can take the name from a process that has ended,
 // and from a node that has provably ended. A node that is only silent keeps its names.
 //
-// Errors: ErrName, ErrNameTaken, ErrNoNames, ErrNoSession, ErrUnknownOutcome, the cause of ctx.
+// Errors means that ErrName, ErrNameTaken, ErrNoNames, ErrNoSession, ErrUnknownOutcome, the cause of ctx.
 func (p *Self) RegisterGlobal(ctx context.Context, name string) (epoch uint64, err error) {
 	for {
 		h, err := p.s.readGlobal(ctx, name)
@@ -170,8 +170,8 @@ func (s *System) readGlobal(ctx context.Context, name string) (Holder, error) {
 }
 
 // writeGlobal repeats a write until it gets an answer or the record has changed. That is safe: all
-// attempts expect the same revision, so at most one succeeds. After false, read the record again:
-// an earlier attempt may have written it.
+// attempts expect the same revision, so at most one succeeds. If the result is false, read the
+// record again: an earlier attempt may have written it.
 func (s *System) writeGlobal(ctx context.Context, name string, h Holder) (bool, error) {
 	for {
 		written, err := s.opts.Names.Write(ctx, name, h)

@@ -9,7 +9,7 @@ import (
 )
 
 // A group is a named set of processes on all visible nodes (OTP: pg). Each node announces its own
-// members: all of them over a new connection, then every change. The receiver stores them with the
+// members: first the whole list, then every change. The receiver stores them with the
 // connection, and forgets them when the connection ends. So the nodes agree again after a partition.
 
 // Joined tells a process that monitors a group which processes have joined.

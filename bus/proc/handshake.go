@@ -18,7 +18,8 @@ import (
 //  3. A confirms with an acknowledgement.
 //
 // An old hello may arrive again, with the frames that followed it. That is harmless: B chooses a
-// new id, and nobody confirms it. If both send a hello at once, the smaller name wins.
+// new id, and nobody confirms it. If both send a hello at once, the hello of the
+// node with the smaller name counts.
 
 const (
 	handshakeTimeout = 3 * time.Second
@@ -156,7 +157,7 @@ func (s *System) onHello(f *frame) {
 	c.welcome()
 }
 
-// open gives the connection its stream. greeting is the hello or welcome of the other node.
+// open gives the connection its stream, after the other node's hello or welcome has arrived.
 func (c *conn) open(id uint64, greeting *frame) {
 	s := c.s
 	c.hello, c.runID, c.openedAt = greeting.conn, greeting.runID, time.Now()

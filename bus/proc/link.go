@@ -49,7 +49,7 @@ func (p *Self) Unlink(other PID) {
 	}
 }
 
-// link is one side of a link. The other process has its own.
+// link is one side of a link. The other process stores the opposite side.
 type link struct {
 	here  *Self
 	other PID

@@ -55,7 +55,7 @@ type mailbox struct {
 	head         int
 	lastID       uint64
 	count, bytes int       // of the messages that count towards the limit
-	idleSince    time.Time // since when senders wait and the reader takes nothing
+	idleSince    time.Time // senders have waited since then, and the reader has taken nothing
 	stuck        bool      // the reader was idle for idleMax
 }
 
@@ -70,8 +70,8 @@ func newMailbox(limit Mailbox) *mailbox {
 	return &mailbox{limit: limit, wake: make(chan struct{}, 1)}
 }
 
-// weigh returns how much m counts towards the limits.
-func weigh(m Message) (count, bytes int) {
+// sizeOf returns how much m counts towards the limits.
+func sizeOf(m Message) (count, bytes int) {
 	switch m := m.(type) {
 	case Msg:
 		return 1, len(m.Data)
@@ -85,12 +85,12 @@ func weigh(m Message) (count, bytes int) {
 func (b *mailbox) put(m Message) (dropped []Message, crowded bool) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	count, bytes := weigh(m)
+	count, bytes := sizeOf(m)
 	for count > 0 && b.count > 0 && (b.count >= b.limit.Messages || b.bytes+bytes > b.limit.Bytes) {
 		if b.limit.Full != FullDropOld {
 			return []Message{m}, b.crowded()
 		}
-		oldest := slices.IndexFunc(b.queue[b.head:], func(l letter) bool { n, _ := weigh(l.Message); return n > 0 })
+		oldest := slices.IndexFunc(b.queue[b.head:], func(l letter) bool { n, _ := sizeOf(l.Message); return n > 0 })
 		dropped = append(dropped, b.remove(b.head+oldest))
 	}
 	if b.head*2 > len(b.queue) {
@@ -108,7 +108,7 @@ func (b *mailbox) put(m Message) (dropped []Message, crowded bool) {
 
 func (b *mailbox) remove(i int) Message {
 	m := b.queue[i].Message
-	count, bytes := weigh(m)
+	count, bytes := sizeOf(m)
 	b.count, b.bytes = b.count-count, b.bytes-bytes
 	if i == b.head {
 		b.queue[i] = letter{}
@@ -119,8 +119,8 @@ func (b *mailbox) remove(i int) Message {
 	return m
 }
 
-// take removes the oldest message that matches, or returns nil. A nil match matches every message.
-// It begins at the id *next and advances it, so that a second search skips the same letters.
+// take removes the oldest message that matches, or returns nil. If match() is nil, every message matches.
+// It begins at the id *next and advances it, so that the next search skips the letters already seen.
 func (b *mailbox) take(match func(Message) bool, next *uint64) Message {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -130,7 +130,7 @@ func (b *mailbox) take(match func(Message) bool, next *uint64) Message {
 		if match != nil && !b.matches(match, l.Message) {
 			continue
 		}
-		if i = b.index(l.id); i < len(b.queue) && b.queue[i].id == l.id { // match ran without the lock
+		if i = b.index(l.id); i < len(b.queue) && b.queue[i].id == l.id { // match() ran without the lock
 			b.idleSince, b.stuck = time.Time{}, false
 			return b.remove(i)
 		}
@@ -138,7 +138,7 @@ func (b *mailbox) take(match func(Message) bool, next *uint64) Message {
 	return nil
 }
 
-// matches releases the lock, because match may send messages.
+// matches releases the lock, because match() may send messages.
 func (b *mailbox) matches(match func(Message) bool, m Message) bool {
 	b.mu.Unlock()
 	defer b.mu.Lock()
@@ -176,7 +176,7 @@ func (b *mailbox) isCrowded() bool {
 	return b.crowded()
 }
 
-// waitForReader waits until the mailbox is no longer crowded, or until timeout has passed.
+// waitForReader waits until the mailbox is no longer crowded, or until the timeout has passed.
 func (b *mailbox) waitForReader(ctx context.Context, timeout time.Duration) {
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()

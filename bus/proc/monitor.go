@@ -82,7 +82,7 @@ func (c *conn) deliverDown(ref Ref, reason Reason) {
 	}
 }
 
-// addMonitored notes that the other side monitors p. A nil p is reported as ended.
+// addMonitored notes that the other side monitors p. If p is nil, the other side gets a Down at once.
 func (c *conn) addMonitored(ref Ref, p *Self) {
 	if p == nil {
 		c.signal(frame{op: opDown, ref: ref, text: string(NoProc)})

@@ -87,15 +87,15 @@ type peer struct {
 	name node.Name
 	up   NodeUp // last reported to the processes; zero: the node is down
 
-	heard       bool  // its heartbeats arrive
+	heard       bool  // the node's heartbeats arrive
 	runID       RunID // from its latest heartbeat
 	hidden      bool  // from its latest heartbeat
 	heardAt     time.Time
-	earlierRuns []RunID // their late heartbeats are ignored
+	earlierRuns []RunID // late heartbeats of these runs are ignored
 
 	conn         *conn
 	nextConn     *conn     // replaces conn when the other node confirms it
-	disconnected bool      // one side has called Disconnect: heartbeats don't bring this run back
+	disconnected bool      // one side has called Disconnect: the node counts as down despite its heartbeats
 	redialAt     time.Time // when tick may dial again
 }
 
@@ -180,7 +180,8 @@ func (s *System) Heard(h machine.Heartbeat) {
 	s.updatePeer(p, ConnectionClosed)
 }
 
-// Lost is a hint that a node is down, before its heartbeats are missed. The system checks the hint.
+// Lost tells the system that a node may be down. The system then asks the transport at once, instead
+// of waiting for missing heartbeats.
 func (s *System) Lost(n node.Name) {
 	s.mu.Lock()
 	defer s.mu.Unlock()

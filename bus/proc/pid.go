@@ -114,12 +114,12 @@ var ErrName = errors.New("invalid name")
 // CheckName checks the name of a process, a function or a group. A name has 1 to 128 characters:
 // letters, digits, _, - and dots. It begins with a letter, a digit or _.
 func CheckName(s string) error {
-	switch {
+	switch withoutDots := strings.ReplaceAll(s, ".", ""); {
 	case s == "":
 		return fmt.Errorf("%w: empty", ErrName)
 	case len(s) > nameMax:
 		return fmt.Errorf("%w %q: longer than %d bytes", ErrName, clip(s), nameMax)
-	case node.Token(strings.ReplaceAll(s, ".", "")) != strings.ReplaceAll(s, ".", "") || strings.ContainsRune("-.", rune(s[0])):
+	case node.Token(withoutDots) != withoutDots || s[0] == '-' || s[0] == '.':
 		return fmt.Errorf("%w %q: only letters, digits, _, - and . are allowed, and it must not begin with - or a dot", ErrName, clip(s))
 	}
 	return nil

@@ -630,7 +630,7 @@ func TestSenderMayReuseItsBuffer(t *testing.T) {
 	})
 }
 
-// A fast sender waits, and that no message is lost.
+// A fast sender waits, and no message is lost.
 func TestFullWindowBlocksTheSender(t *testing.T) {
 	inBubble(t, func(t *testing.T, f *fabric) {
 		a, b := f.start(n1), f.start(n2)

@@ -127,7 +127,8 @@ func (p *Self) run(ctx context.Context, f Func, args Payload) (result any, err e
 	return f(ctx, p, args)
 }
 
-// terminate ends the process, even if its function still runs, and tells everybody concerned.
+// terminate ends the process, even if its function still runs, and tells its callers, links,
+// monitors and groups.
 func (p *Self) terminate(reason Reason) {
 	if p.ended {
 		return

@@ -15,7 +15,7 @@ type Msg struct {
 // Send sends v to a process. It waits for a connection, and while too many messages are on their
 // way. A nil error doesn't mean that v has arrived, or that the process exists. Use Call for that.
 //
-// Errors: ErrNoConnection, ErrNotAllowed, ErrTooLarge, ErrPayload, ErrName, ErrNotRegistered for a
+// Errors means that ErrNoConnection, ErrNotAllowed, ErrTooLarge, ErrPayload, ErrName, ErrNotRegistered for a
 // Global, ErrClosed, the cause of ctx.
 func (p *Self) Send(ctx context.Context, to Dest, v any) error {
 	payload, err := p.encode(v)
@@ -39,7 +39,7 @@ func (p *Self) send(ctx context.Context, to Dest, f *frame) error {
 	return c.send(ctx, f)
 }
 
-// errEarlierRun: the node of the PID has restarted since.
+// errEarlierRun means that a PID is from before the last restart of its node.
 var errEarlierRun error = &ExitError{NoProc}
 
 // address writes the sender and the receiver into f. It returns the connection to the receiver.

@@ -14,7 +14,7 @@ import (
 // position is a place in a stream: the number and the total size of the frames up to there.
 type position struct{ frames, bytes uint64 }
 
-// reaches reports whether p is at least limit ahead of base, in frames or in bytes.
+// reaches reports whether p-base >= limit, in frames or in bytes.
 func (p position) reaches(base, limit position) bool {
 	return p.frames-base.frames >= limit.frames || p.bytes-base.bytes >= limit.bytes
 }
@@ -27,11 +27,11 @@ type pace struct {
 	atOnce    uint64        // with more unacknowledged frames than this, frames gather in a batch
 	batchSize int           // bytes of a full batch
 	gather    time.Duration // longest time that a frame waits for others
-	inFlight  position      // limit in the transport, because heartbeats need the NATS servers too
+	inFlight  position      // most unacknowledged data in the NATS servers, which must also carry heartbeats
 	ackAfter  position      // the receiver acknowledges when this much has arrived
 }
 
-// defaultPace: a server needs some hundred microseconds for 32 frames. A batch of 32 KiB makes the
+// Reasons for these values: a server needs some hundred microseconds for 32 frames. A batch of 32 KiB makes the
 // cost per NATS message small, and fits into the CPU cache. 1 Gbit/s carries 512 KiB in 4 ms.
 var defaultPace = pace{
 	atOnce: 32, batchSize: 32 << 10, gather: time.Millisecond,
@@ -57,7 +57,7 @@ type stream struct {
 
 	queued, sent, acked position
 	queue               []*batch      // frames that are queued but not yet sent
-	gatherTimer         *time.Timer   // makes the last batch due
+	gatherTimer         *time.Timer   // ends the wait of the last batch for more frames
 	room                chan struct{} // closed by the next acknowledgement; nil: nobody waits
 
 	received, ackSent position
@@ -65,15 +65,15 @@ type stream struct {
 
 	heard      bool // a frame has arrived since the last probe
 	heardAt    time.Time
-	waitsSince time.Time // for the next acknowledgement; zero: nothing is overdue
+	waitsSince time.Time // when the wait for the next acknowledgement began; zero: no wait
 }
 
 // batch is one or more frames that become one message of the transport.
 type batch struct {
 	buf []byte
 	end position // after the last frame
-	ack position // in the last frame
-	due bool     // it no longer waits for more frames
+	ack position // what the last frame acknowledges
+	due bool     // the batch no longer waits for more frames
 }
 
 // send waits until the window has room, and sends f.
@@ -117,7 +117,7 @@ func (s *stream) enqueue(f *frame, maxFrame int) {
 	isNew := b == nil || len(b.buf)+f.maxSize() > full
 	if isNew {
 		capacity := f.maxSize()
-		if b != nil { // the last batch is full, so this one will probably fill up too
+		if b != nil || s.busy() { // more frames will probably follow
 			capacity = max(capacity, full)
 		}
 		b = &batch{buf: appendHead(make([]byte, 0, capacity), opBatch, s.id)}
@@ -157,11 +157,13 @@ func (s *stream) endGathering() {
 	}
 }
 
+// busy reports whether new frames should gather in a batch.
+func (s *stream) busy() bool { return s.sent.frames-s.acked.frames > s.pace.atOnce }
+
 // sendDue sends as many batches as the pace allows.
 func (s *stream) sendDue() {
 	for len(s.queue) > 0 && !s.sent.reaches(s.acked, s.pace.inFlight) {
-		busy := s.sent.frames-s.acked.frames > s.pace.atOnce
-		if busy && len(s.queue) == 1 && !s.queue[0].due {
+		if s.busy() && len(s.queue) == 1 && !s.queue[0].due {
 			return
 		}
 		s.sendOldest()
@@ -249,7 +251,7 @@ func (s *stream) sendPositions(op op) {
 }
 
 // probe asks for an acknowledgement if one is missing. Otherwise nobody would notice the loss of
-// the last frame. It returns false if the other node has not answered within timeout.
+// the last frame. It returns false if the other node has not answered within the timeout.
 func (s *stream) probe(now time.Time, timeout time.Duration) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()

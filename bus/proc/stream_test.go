@@ -159,9 +159,9 @@ func TestUnacknowledgedDataIsLimited(t *testing.T) {
 	})
 }
 
-// TestReaderIsWaitedFor checks that a slow reader loses no message, and that a process that never
+// TestSenderWaitsForASlowReader checks that a slow reader loses no message, and that a process that never
 // reads delays nobody.
-func TestReaderIsWaitedFor(t *testing.T) {
+func TestSenderWaitsForASlowReader(t *testing.T) {
 	inBubble(t, func(t *testing.T, f *fabric) {
 		a, b := f.start(n1), f.start(n2)
 		slow := sum(t)

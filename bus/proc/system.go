@@ -86,7 +86,7 @@ type System struct {
 	peers       map[node.Name]*peer
 	conns       map[uint64]*conn   // by id; only connections that have a stream
 	allowed     map[node.Name]bool // nil: all nodes are allowed
-	warnedAt    time.Time          // of the last warning about a disallowed node
+	warnedAt    time.Time          // time of the last warning about a disallowed node
 	stats       Stats
 }
 
@@ -157,7 +157,7 @@ func (s *System) Run(ctx context.Context) {
 	}
 }
 
-// Start calls Run in the background. stop ends Run and waits until it has returned.
+// Start calls Run in the background. stop() ends Run and waits until Run has returned.
 func (s *System) Start() (stop func()) {
 	ctx, cancel := context.WithCancel(context.Background())
 	var running sync.WaitGroup

@@ -16,7 +16,7 @@ type Asker struct {
 	Key    string // public key of the login; the NATS servers let only this login use the subject
 	Name   string // name of the login, if its token has one
 	From   string // the client's address, or the name of its server if both are on one machine
-	Hidden bool   // the client's headers make Name and From unreliable, so both are empty
+	Hidden bool   // the client may have forged its name and address, so Name and From are empty
 }
 
 const (
@@ -28,7 +28,7 @@ const (
 	headerTrace = "Nats-Trace-Dest"
 )
 
-// askerOf reads who has sent a request of a login. token is the last part of the subject.
+// askerOf reads who has sent a request with a login. The last token of the subject has the login's key.
 func askerOf(m *nats.Msg, token string) Asker {
 	key, err := node.Untoken(token)
 	if err != nil {

@@ -32,8 +32,8 @@ const (
 	QuorumMax = 30 * time.Second // give up after this time without a quorum
 	AskMax    = 2 * time.Second  // for answers that a node can give at once
 
-	answerMax  = time.Minute // then ask again: a server can lose an answer while the cookie is replaced
-	absentMax  = time.Second // a node may be starting just now
+	answerMax  = time.Minute // after this time the client asks again: a server can lose an answer while the cookie is replaced
+	absentMax  = time.Second // how long to wait for an absent node, which may be starting
 	retryPause = 200 * time.Millisecond
 	watchEvery = time.Second
 )
@@ -86,21 +86,21 @@ func (c Client) Call(ctx context.Context, n node.Name, r Request, reply any) (er
 }
 
 var (
-	errWentAway  = errors.New("the node went down")
+	errNodeDown  = errors.New("the node went down")
 	errRestarted = errors.New("the node was restarted")
 )
 
 // watchNode pings a node until ctx ends. It returns an error when no answer can come any more.
 func (c Client) watchNode(ctx context.Context, n node.Name) error {
 	reconnects := c.Conn.Stats().Reconnects
-	var lastPong []byte // names one run of the node
+	var lastPong []byte // changes when the node restarts
 	for misses := 0; bus.Sleep(ctx, watchEvery); {
 		switch pong, err := c.ping(ctx, n, "", watchEvery); {
 		case c.Conn.Stats().Reconnects != reconnects:
 			return errors.New("the connection to NATS was interrupted")
 		case errors.Is(err, nats.ErrNoResponders):
 			if misses++; misses == 2 { // one ping may fail while the node moves to another server
-				return errWentAway
+				return errNodeDown
 			}
 		case err == nil && lastPong != nil && !bytes.Equal(lastPong, pong.Data):
 			return errRestarted
@@ -118,7 +118,7 @@ func (c Client) ping(ctx context.Context, n node.Name, text string, timeout time
 }
 
 // Do is like Call, but repeats the request after a lost answer or a short outage. The node carries
-// it out only once. When Do gives up, the node drops the request, unless it is in the store already.
+// out the request only once. When Do gives up, the node drops the request, unless it is in the store already.
 // The errors are *Error, ErrNoNode, ErrNoQuorum and the cause of ctx.
 func (c Client) Do(ctx context.Context, n node.Name, r Request, reply any) error {
 	c.id = rand.Text()

@@ -24,7 +24,7 @@ const (
 type job struct {
 	state    jobState
 	lastUsed time.Time
-	replyTo  address // of the newest repeat
+	replyTo  address // the address in the newest repeat of the request
 	recorded bool    // see Call.First
 	reply    any
 	err      error
@@ -38,7 +38,7 @@ const (
 	jobDone
 )
 
-// jobKey is the same for a request and its repeats. Another body is another command.
+// jobKey is the same for a request and its repeats. The same ID with another body is a new command.
 type jobKey struct {
 	quota
 	id   string
@@ -121,9 +121,9 @@ func (s *Service) receiveKeepalive(m *nats.Msg) {
 	}
 }
 
-// watchCaller cancels a request when its caller has gone. Silence counts only while the node can't
-// write. At other times the command is in the store already, and a slow network must not end the
-// wait for its result.
+// watchCaller cancels a request when its caller has gone. A silent caller counts as gone only while
+// the node can't write to the store. Otherwise the command is stored already, and a slow network
+// must not cancel the wait for the result.
 func (s *Service) watchCaller(ctx context.Context, id string, cancel context.CancelCauseFunc) {
 	c := &caller{time.NewTimer(silenceMax), cancel}
 	s.callers.Store(id, c)

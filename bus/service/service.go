@@ -81,7 +81,7 @@ type Service struct {
 	swept   time.Time // when old jobs were last removed
 }
 
-// quota names the requests that count for one limit. An empty login stands for all senders together.
+// quota is a group of requests that share one limit. An empty login stands for all senders together.
 type quota struct{ verb, login string }
 
 var errStopping = Errorf(CodeUnavailable, "the node is stopping")
@@ -152,7 +152,7 @@ func (s *Service) SetSession(session policy.Session) error {
 	if err != nil {
 		return err
 	}
-	_ = s.opts.Conn.FlushTimeout(time.Second) // so that the server always knows one of the two
+	_ = s.opts.Conn.FlushTimeout(time.Second) // so that the server always knows at least one of the two instances
 	old := s.instance
 	s.instance = next
 	return old.Stop()
@@ -198,7 +198,7 @@ func (s *Service) receiveFromLogin(verb string, m *nats.Msg) {
 func (s *Service) limitRate(q quota) error {
 	limit := commandsPerSecond
 	switch q.verb {
-	case VerbRecord: // needs the cookie; a limit would leave commands out of the history
+	case VerbRecord: // only people with the cookie can send this verb; a limit would leave commands out of the history
 		return nil
 	case VerbStatus:
 		limit = statusPerSecond

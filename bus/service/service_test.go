@@ -329,7 +329,7 @@ func TestMissingReplyReturnsErrUnanswered(t *testing.T) {
 	go func() { lost <- c.Call(patience, "a@h", Request{Verb: VerbStart, App: "x"}, nil) }()
 	<-b.entered
 	conn.Close()
-	if err := <-lost; !errors.Is(err, ErrUnanswered) || !errors.Is(err, errWentAway) {
+	if err := <-lost; !errors.Is(err, ErrUnanswered) || !errors.Is(err, errNodeDown) {
 		t.Errorf("node gone: %v", err)
 	}
 }
@@ -361,7 +361,7 @@ func TestRestartedNodeIsNoticed(t *testing.T) {
 	}
 	t.Cleanup(stop)
 	conn.Close()
-	if err := <-lost; !errors.Is(err, ErrUnanswered) || !errors.Is(err, errRestarted) && !errors.Is(err, errWentAway) {
+	if err := <-lost; !errors.Is(err, ErrUnanswered) || !errors.Is(err, errRestarted) && !errors.Is(err, errNodeDown) {
 		t.Errorf("%v", err)
 	}
 }
@@ -552,7 +552,7 @@ func TestOneLoginCannotBlockOthers(t *testing.T) {
 	release <- struct{}{}
 	release <- struct{}{} // at least one of the two is bob's
 	for ctx := patient(t); ask("bob") != nil; {
-		if !Sleep(ctx, time.Millisecond) {
+		if !bus.Sleep(ctx, time.Millisecond) {
 			t.Fatal("a finished request of bob still counts")
 		}
 	}

@@ -20,15 +20,15 @@ type Role string
 const (
 	Viewer   Role = "viewer"   // sees status and history
 	Operator Role = "operator" // also starts, stops and moves apps
-	Admin    Role = "admin"    // also changes what the cluster consists of
+	Admin    Role = "admin"    // also changes the specification and the connections between nodes
 
-	Holder Role = CookieHolder // commands with the cookie; no login can have this role
+	Holder Role = CookieHolder // the role of people with the cookie; no login can have this role
 )
 
 // Roles are all roles, the one with the fewest rights first.
 var Roles = []Role{Viewer, Operator, Admin}
 
-// verbs are the requests to nodes that each role adds to those of the roles before it.
+// verbs lists each request under the lowest role that may send it.
 var verbs = map[Role][]string{
 	Viewer:   {"status"},
 	Operator: {"start", "stop", "takeover", "permit"},
@@ -86,7 +86,7 @@ var (
 	errReserved = errors.New("this name is reserved for those who have the cookie. Choose another name")
 )
 
-// CookieHolder is the name of somebody with the cookie in the history.
+// CookieHolder is the name that the history shows for a person who has used the cookie.
 const CookieHolder = "cookie"
 
 const nameMax = 64 // bytes

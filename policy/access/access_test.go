@@ -20,7 +20,7 @@ var (
 	external = Servers{External: true}
 )
 
-func TestRolesIncludeThoseBefore(t *testing.T) {
+func TestHigherRolesIncludeLowerRoles(t *testing.T) {
 	for i, r := range Roles {
 		for j, other := range Roles {
 			if r.Includes(other) != (i >= j) {

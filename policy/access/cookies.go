@@ -20,8 +20,8 @@ func (c Cookies) Accepted() []string {
 
 func (c Cookies) swapped() Cookies { return Cookies{Use: c.Also, Also: c.Use} }
 
-// IsStepTo reports whether a node with c can still talk to a node with next. It can if next accepts
-// one cookie more or one less, or uses the other one of the same two.
+// IsStepTo reports whether a node can change to the next cookies and still talk to the nodes that
+// have not changed. One step may add or drop the second cookie, or swap the two.
 func (c Cookies) IsStepTo(next Cookies) bool {
 	if c.Use == next.Use {
 		return c.Also == "" || next.Also == "" || c.Also == next.Also
@@ -37,7 +37,7 @@ type CookieMemory struct {
 
 const droppedMax = 16
 
-// After returns the memory after a step.
+// After returns what the node must remember after it has changed its cookies.
 func (m CookieMemory) After(from, to Cookies) CookieMemory {
 	dropped := slices.DeleteFunc(slices.Concat(m.Dropped, from.Accepted()), func(cookie string) bool {
 		return slices.Contains(to.Accepted(), cookie)
@@ -45,8 +45,8 @@ func (m CookieMemory) After(from, to Cookies) CookieMemory {
 	return CookieMemory{to, dropped[max(0, len(dropped)-droppedMax):]}
 }
 
-// Resume returns the cookies with which a node starts. The memory counts more than the given cookie
-// files, because the operator renames those only later. ok is false if all given cookies were dropped.
+// Resume returns the cookies with which a node starts. The remembered cookies override the cookie
+// files, because the operator renames the files only after a change. ok is false if all given cookies were dropped.
 func (m CookieMemory) Resume(given Cookies) (_ Cookies, ok bool) {
 	if given.Also == given.Use || slices.Contains(m.Dropped, given.Also) {
 		given.Also = ""

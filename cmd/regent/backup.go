@@ -44,7 +44,8 @@ cluster needs a quorum. If FILE exists, it must be empty or an older backup. If 
 fails, FILE stays as it was.
 
 The backup has the owner and the highest epoch of each app, permissions given with --persist,
-the list of logins, and the specification. It has no secrets, no history, and no data of apps.`,
+the list of logins, and the settings that all nodes share. It has no secrets, no history, and no
+data of apps.`,
 		Example: `  regent backup cluster.json
   regent backup - --server nats://nats.example:4222 --creds keeper.creds > cluster.json`,
 		Args: arguments("FILE"),
@@ -116,7 +117,7 @@ func newRestore() *cobra.Command {
 logins and revocations. First start the nodes, then restore, then start the apps.
 
 The command never undoes a newer change:
-  - An app that has a record stays where it is.
+  - If the cluster still has the record of an app, the app stays on its node.
   - Epochs never go down. A lost epoch continues 100,000 above its value in the backup.
   - The cluster keeps its lists of nodes. The command warns if the backup has other lists.
   - Sessions are not restored: each belongs to one run of a node.`,

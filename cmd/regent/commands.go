@@ -30,6 +30,9 @@ func newRoot() *cobra.Command {
 		Long: `regent runs exactly one copy of your program on one of several machines. If that machine
 dies, another one takes over in seconds. There are never two copies.
 
+On each machine you run a node. The nodes form a cluster, and your program is an app of that
+cluster. To see how it works, run: regent demo
+
 Do you know Erlang? regent brings Erlang's distributed applications to any program.`,
 		Example: `  regent demo
   regent node --sname node1@lxw --config node1.config --start myapp

@@ -34,8 +34,8 @@ func newConfigCheck() *cobra.Command {
 the files with one another: all nodes of a cluster must have the same distributed apps,
 rules, servers and ports. If a file has no "distributed", only its "rules" are compared.
 
-The last line names the rules of the apps, erlang or regent. They decide some defaults. To
-see these, run: regent config show FILE
+The last line of the output says which set of defaults the apps use: "rules: erlang" or
+"rules: regent". To see these defaults, run: regent config show FILE
 
 Exit code 0: no errors. Exit code 2: errors, or files that differ.`,
 		Example: `  regent config check node1.config node2.config node3.config
@@ -56,7 +56,7 @@ Exit code 0: no errors. Exit code 2: errors, or files that differ.`,
 	return cmd
 }
 
-// errInterrupted: the user stopped the command while it read files.
+// errInterrupted means that the user stopped the command while it read files.
 var errInterrupted = errors.New("interrupted")
 
 // interruptibly returns the result of f, or errInterrupted when ctx ends. f may read from a FIFO, which

@@ -19,18 +19,19 @@ func newConfigApply() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "apply FILE…",
 		Short: "Give the whole cluster new lists of nodes, failover timeouts and rules",
-		Long: `Gives all nodes the part of FILE on which they must agree: distributed, rules, and for each
-distributed app takeover, on_crash_loop, start_phases and start_type. The command returns
-when every node that is up has the change. Several files count as one, as with --config.
+		Long: `Changes the settings that all nodes share. The command takes these keys from FILE:
+  - "distributed" and "rules"
+  - for each distributed app: "takeover", "on_crash_loop", "start_phases" and "start_type"
+Several files are merged. The command returns when every node that is up has the change.
 
-No running app moves. The new lists count for the next start, failover or command, and when
-a better node returns. Afterwards, replace the old file on every machine by FILE.
+No running app moves. The new lists apply to the next start, failover or command, and when
+a node of higher priority returns. After the command, copy FILE to every machine.
 
 The command does not apply the rest of FILE. Each node reads its commands, environment and
 users from its own file when it starts.
 
-Stop an app before you take it out of distributed. This command can't change the voters: if
-FILE names other voters, it ends with exit code 6.`,
+Stop an app before you remove it from "distributed". This command can't change the voters: if
+FILE names other voters, the exit code is 6.`,
 		Example: `  regent config apply cluster.yaml
   regent config apply node1.config apps.config --json`,
 		Args: arguments("FILE", "..."),

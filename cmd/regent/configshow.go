@@ -17,8 +17,8 @@ func newConfigShow() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "show [FILE…]",
 		Short: "Merge configuration files and print the result, with all defaults",
-		Long: `Joins the files and prints one YAML file, with all defaults. You can use that file in their
-place.
+		Long: `Merges the files and prints the result as YAML, with all defaults. The output is a valid
+configuration, and can replace the files.
 
 Without FILE, the command prints the settings that all nodes of the running cluster share:
 the distributed apps, the rules and the servers. The rest, such as commands, is in the files

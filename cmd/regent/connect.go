@@ -49,8 +49,8 @@ func (t *target) bind(cmd *cobra.Command) {
 	t.command = cmd
 	fs := cmd.Flags()
 	fs.SortFlags = false
-	fs.StringVar(&t.server, "server", "", "NATS `URL` (default $NATS_URL, else a node on this machine)")
-	fs.StringVar(&t.context, "context", "", "nats CLI context `NAME`")
+	fs.StringVar(&t.server, "server", "", "`URL` of a NATS server of the cluster (default $NATS_URL, else a node on this machine)")
+	fs.StringVar(&t.context, "context", "", "take the server and the login from the nats CLI context `NAME`")
 	fs.StringVar(&t.cluster, "cluster", defaultCluster, "`NAME` of the cluster")
 	cookieFileFlag(fs, &t.cookie.File)
 	t.loginFlags.bind(fs, "(default: made from the cookie)")
@@ -96,8 +96,8 @@ type client struct {
 	svc           service.Client
 	nc            *nats.Conn
 	close         func()
-	conn          *bus.Conn              // nil: connected by a context of the nats CLI
-	authority     *cred.CurrentAuthority // nil, unless the cookie is the login at the voters' servers
+	conn          *bus.Conn              // nil if the command uses a context of the nats CLI
+	authority     *cred.CurrentAuthority // set only if the command has logged in to a voter with the cookie
 	usesCookieKey bool                   // the cookie's key is the login at an external NATS
 	apiPrefix     string                 // JetStream prefix; "" means the usual one
 	local         []node.Name            // nodes of the cluster on this machine
@@ -168,7 +168,8 @@ func (t *target) connect(ctx context.Context, user cred.User) (*client, error) {
 	return c, nil
 }
 
-// namedServer returns the URLs that the user has named. Spaces may separate them too.
+// namedServer returns the URLs that the user has named, separated by commas. The user may
+// also separate URLs with spaces.
 func (t *target) namedServer() string {
 	return strings.ReplaceAll(cmp.Or(t.server, os.Getenv("NATS_URL"), t.login.Server), " ", ",")
 }
@@ -233,7 +234,7 @@ func (c *client) use(conn *bus.Conn, err error) error {
 	return err
 }
 
-// dialWithCookie finds out whether the servers are the voters' or external, and which cookie they
+// dialWithCookie finds out whether the servers are built in or external, and which cookie they
 // accept. The next cookie may be nil. The second result is the login of the last attempt.
 func dialWithCookie(ctx context.Context, a cred.Access, user cred.User, cookie, next *cred.Authority, o bus.Options) (*bus.Conn, cred.Access, error) {
 	a.Embedded = a.CA == "" && a.Cert == "" // the voters' servers need no TLS files
@@ -267,7 +268,7 @@ func (t *target) dialError(err error) error {
 	return &ExitError{Code: exitNoCluster, What: "connect", Err: err, Hint: "check that a node runs, or give --server URL"}
 }
 
-// dialContext connects with the library of the nats CLI, which also knows proxies. Flags override
+// dialContext connects with the library of the nats CLI, which also supports proxies. Flags override
 // the context.
 func (c *client) dialContext() error {
 	settings, path, badContext := loadContext(c.context)

@@ -42,7 +42,7 @@ If an earlier node in the list is up, the command waits until you start the app 
 
 --type says what the node does when the app ends and is not restarted:
   permanent  the node exits, and a standby takes over
-  transient  the same, but only if the app has failed
+  transient  like permanent, but only if the app has failed
   temporary  the node keeps running`,
 		Example: `  regent start myapp --all
   regent start myapp --on node2@lxw --type permanent --timeout 1m`,

@@ -44,7 +44,7 @@ func initCookie(cmd *cobra.Command, s cookieSource) error {
 	case err != nil:
 		return err
 	case path == "":
-		return usage("cookie init", "REGENT_COOKIE holds the cookie, so no file is used; unset it or name one with --cookie-file")
+		return usage("cookie init", "REGENT_COOKIE holds the cookie, so no file is used. Unset the variable, or name a file with --cookie-file")
 	case statErr == nil:
 		hint := "does a cluster use this cookie? Then keep it. To replace it, first run: regent cookie init --cookie-file " + path + ".next; then run: regent cookie rotate"
 		return failure("cookie init", "%s exists already", path).withHint(hint)
@@ -62,9 +62,9 @@ func newCookieShow() *cobra.Command {
 	var cluster string
 	cmd := &cobra.Command{
 		Use:   "show",
-		Short: "Print the cookie's fingerprint, which is no secret",
+		Short: "Print the cookie's fingerprint, which is safe to share",
 		Long: `Prints the fingerprint of the cookie. Two machines that print the same fingerprint have the
-same cookie. With another --cluster, the same cookie has another fingerprint.`,
+same cookie. The fingerprint also depends on --cluster.`,
 		Example: `  regent cookie show
   regent cookie show --json`,
 		Args: arguments(),

@@ -38,24 +38,25 @@ func newCookieCreds() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "creds (--dir DIR | --context NAME | --stanza)",
 		Short: "Make a login for somebody without the cookie, or for other NATS clients",
-		Long: `Makes a login from the cookie. It writes the files url, creds, ca, cert and key (mode 0600)
-into a directory, or as a context of the nats CLI. The file url names the servers of --server or
-NATS_URL, else all voters that are up.
+		Long: `Makes a login from the cookie. The login is a directory with the files url, creds, ca, cert and
+key (mode 0600), or a context of the nats CLI. The file "url" has the servers from --server or
+NATS_URL, or else all voters that are up.
 
 With --role and --name, the login is for a person or a program. The cluster must be running.
   viewer    sees status and history
   operator  also starts, stops and moves apps
   admin     also changes the configuration of the cluster
-They use the directory with --creds DIR. "regent cookie revoke NAME" ends their login.
+To use the login, add --creds DIR to a command. To end it, run: regent cookie revoke NAME
 
 With --app, the login reaches only the NATS account of that app: its streams and buckets.
 
 Without --role and --app, the login gives full control of the cluster, like the cookie, and
 "cookie revoke" can't end it.
 
-An external NATS must know regent's accounts. --stanza prints them for the servers' configuration.
-They are no secret. There, a login consists of the files url and nkey, with --tlsca also ca, and
-with --role also login. For a role, the command prints a line that you must add to the servers.`,
+If the cluster uses an external NATS:
+  - Add the output of --stanza to the configuration of each server. It contains no secret.
+  - A login has the files "url" and "nkey". --tlsca adds "ca", and --role adds "login".
+  - With --role, the command prints one more line to add to each server's configuration.`,
 		Example: `  regent cookie creds --role operator --name alice --dir alice && regent status --creds alice
   regent cookie creds --context regent && nats --context regent kv ls regent_default
   regent cookie creds --context regent-sys --system && nats --context regent-sys server ls
@@ -68,12 +69,12 @@ with --role also login. For a role, the command prints a line that you must add 
 	f.command = cmd
 	fs := cmd.Flags()
 	fs.SortFlags = false
-	fs.StringVar(&f.dir, "dir", "", "write the files into `DIR` (default with --role: the name)")
+	fs.StringVar(&f.dir, "dir", "", "write the files into `DIR` (default with --role: the value of --name)")
 	fs.StringVar(&f.newContext, "context", "", "write a nats CLI context `NAME`, below $XDG_CONFIG_HOME/nats")
 	fs.BoolVar(&f.stanza, "stanza", false, "print what an external server's configuration needs")
 	fs.BoolVar(&f.system, "system", false, "make a login for the system account, which sees servers and connections")
 	fs.StringVar((*string)(&f.app), "app", "", "make a login for the account of `APP`")
-	fs.BoolVar(&f.backup, "backup", false, "with --app: may also back up and restore streams; keep these files as secret as the cookie")
+	fs.BoolVar(&f.backup, "backup", false, "with --app: let the login back up and restore streams; keep such a login as secret as the cookie")
 	fs.StringVar((*string)(&f.role), "role", "", "make a login with this `ROLE`: viewer, operator or admin")
 	fs.StringVar(&f.name, "name", "", "with --role: `NAME` of the person or program")
 	fs.Var(&f.expires, "expires", "with --role: the login ends after `DUR`; 0: never")
@@ -130,7 +131,7 @@ func (f *credsCommand) write(ctx context.Context) (err error) {
 			return err
 		}
 	}
-	if err := cred.CheckDir(dir, f.name); err != nil { // check first: later the cluster already has the new login
+	if err := cred.CheckDir(dir, f.name); err != nil { // fail before the cluster stores the new login
 		return err
 	}
 	servers, err := f.findServers(ctx)

@@ -29,12 +29,12 @@ func newCookieRevoke() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "revoke NAME",
 		Short: "End all logins that were made for somebody",
-		Long: `Ends all logins of that name which "regent cookie creds --role" has made. The nodes' NATS
-servers close their connections at once and refuse new ones.
+		Long: `Ends all logins that "regent cookie creds --role" has made for NAME. The nodes' NATS servers
+disconnect these logins at once, and refuse them from then on.
 
 On an external NATS the nodes refuse all requests of these logins at once. The command says
-which keys to remove from the configuration of the servers. Until then these logins can still
-read the cluster's history, and those of admins also the records.`,
+which keys to remove from the configuration of the servers. Until you remove the keys, the
+logins can still read the cluster's history. An admin can also still read the records.`,
 		Example: `  regent cookie revoke alice`,
 		Args:    arguments("NAME"),
 		RunE: func(_ *cobra.Command, args []string) error {
@@ -108,7 +108,7 @@ func listLogins(ctx context.Context, c *client) error {
 	}
 	for _, l := range all {
 		if why := servers.Check(l, time.Now()); servers.External && why != nil {
-			warnf(c.command, "%s: %v. It can read the history (an admin: the records, too) while the NATS servers have its key %s", l.Name, why, l.Key)
+			warnf(c.command, "%s: %v. This login can read the history while the NATS servers have its key %s. An admin can also read the records", l.Name, why, l.Key)
 		}
 	}
 	return printf(c.command, "%s", loginTable(all, servers, time.Now()))

@@ -32,19 +32,19 @@ func newCookieRotate() *cobra.Command {
 	var r rotation
 	cmd := &cobra.Command{
 		Use:   "rotate",
-		Short: "Replace the cookie by another one, while nodes and apps run",
+		Short: "Replace the cookie while nodes and apps run",
 		Long: `Replaces the cluster's cookie. No node restarts, and no app stops or moves.
 
-First copy the new cookie to every machine: cookies never cross the network. Its file is the
-cookie file with .next added, or a node's --also-cookie-file. All nodes then make three steps:
-they accept the new cookie, they use it, and they drop the old one.
+First copy the new cookie to every machine: cookies never cross the network. Name the new file
+like the cookie file with .next added, or use the node's --also-cookie-file. The command then
+takes all nodes through three steps: they accept the new cookie, use it, and drop the old one.
 
 If a node fails a step, the command stops and both cookies still work. Repair the node and run
 the command again. If a node is down, start it, or skip it with --without. A skipped node needs
 the new cookie in its cookie file before it starts.
 
 Does an external NATS know the cookie's key? Then first add the new key to its servers and
-reload them; "regent cookie creds --stanza" prints it. Remove the old key at the end.`,
+reload them; "regent cookie creds --stanza" prints the key. Remove the old key at the end.`,
 		Example: `  regent cookie init --cookie-file ~/.regent.cookie.next    # and copy it to all machines
   regent cookie rotate
   mv -f ~/.regent.cookie.next ~/.regent.cookie              # on all machines`,
@@ -75,7 +75,7 @@ func (r *rotation) prepare() (err error) {
 	case err != nil:
 		return err
 	case r.file == "":
-		return usage("cookie rotate", "REGENT_COOKIE holds the cookie, so no file has the next one; name the cookie file with --cookie-file")
+		return usage("cookie rotate", "REGENT_COOKIE holds the cookie, but this command needs a cookie file. Name the file with --cookie-file")
 	case r.new == nil:
 		hint := "make it with: regent cookie init --cookie-file " + next + "; and copy it to all machines"
 		return usage("cookie rotate", "there is no %s", next).withHint(hint)
@@ -181,7 +181,7 @@ func (r *rotation) stepNode(ctx context.Context, n node.Name, step int) error {
 		return &ExitError{
 			Code: exitFailed, What: fmt.Sprintf("cookie on %s", n),
 			Err:  fmt.Errorf("the node uses %s, which is not a step of this rotation", strings.Join(now.Accepted(), " and accepts ")),
-			Hint: fmt.Sprintf("this command replaces %s by %s, but the cookie file on this machine is not the cluster's. Copy that file from a node", from, to),
+			Hint: fmt.Sprintf("this command replaces %s by %s, but the cookie file on this machine is not the cluster's. Copy the cookie file from a node", from, to),
 		}
 	}
 	return ask(states[step+1])

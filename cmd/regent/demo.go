@@ -11,13 +11,16 @@ func newDemo() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "demo",
 		Short: "Watch a failover between three nodes on this machine",
-		Long: `Runs three real nodes on this machine, kills one, and shows what happens: the nodes wait for
-one another, the app starts, its node dies, another node takes over, the first node returns
-and gets the app back. The demo checks each step in the app's own log and in the records of
-the cluster.
+		Long: `Runs three real nodes on this machine, kills one, and shows what happens:
+  - The nodes wait for one another, and the app starts.
+  - The app's node dies, and another node takes over.
+  - The first node returns and gets the app back.
 
-It uses free ports and a temporary directory, and does not touch your configuration. At the end
-it leaves no process and no file. The exit code is 1 if a step has failed.`,
+The demo checks each step in the app's log and in the records of the cluster. The exit code is 1
+if a step has failed.
+
+The demo uses free ports and a temporary directory, and does not touch your configuration. It
+leaves no process and no file behind.`,
 		Example: `  regent demo
   regent demo --fast`,
 		Args: arguments(),

@@ -22,7 +22,7 @@ All flags of "regent node" work too, with two dashes.
 -eval understands application:start/1,2, stop/1, takeover/2, permit/2, load/1,
 ensure_all_started/1 and net_kernel:connect_node/1, joined by commas. The node
 makes these calls one after the other once it is up. If a call fails,
-the node logs the error and makes the next one.
+the node logs the error and continues with the next call.
 
 -kernel KEY TERM sets a parameter of kernel, and -regent KEY TERM sets a parameter of
 regent. Both override the files.
@@ -75,7 +75,7 @@ func parseErl(args []string) (*erlLine, *ExitError) {
 		args = args[n:]
 	}
 	// Parse the flags of "regent node" last: they override flags with one dash.
-	dashed := l.flags.config
+	oneDashFiles := l.flags.config
 	if err := fs.Parse(long); err != nil {
 		if errors.Is(err, pflag.ErrHelp) {
 			return &erlLine{help: true}, nil
@@ -83,10 +83,10 @@ func parseErl(args []string) (*erlLine, *ExitError) {
 		return nil, usage("erl", "%w", err)
 	}
 	if l.flags.cookie.Value != "" {
-		l.flags.cookie.Insecure = true // -setcookie warns instead
+		l.flags.cookie.Insecure = true // -setcookie accepts a weak cookie, with a warning
 	}
 	if fs.Changed("config") {
-		l.flags.config = append(dashed, l.flags.config...)
+		l.flags.config = append(oneDashFiles, l.flags.config...)
 	}
 	return l, nil
 }
@@ -109,16 +109,16 @@ func flagLength(fs *pflag.FlagSet, args []string) int {
 func (l *erlLine) flag(name string, values []string) *ExitError {
 	switch name {
 	case "-sname":
-		return single(name, values, &l.flags.sname)
+		return singleValue(name, values, &l.flags.sname)
 	case "-name":
-		return single(name, values, &l.flags.name)
+		return singleValue(name, values, &l.flags.name)
 	case "-setcookie":
 		if len(values) == 2 {
 			return notUnderstood("-setcookie NODE COOKIE", "a cluster has one cookie: -setcookie COOKIE")
 		}
 		l.warnings = append(l.warnings, "-setcookie is for trying things: other users of this machine can see the cookie, "+
 			"and strangers can guess a short one. For real use, run: regent cookie init")
-		return single(name, values, &l.flags.cookie.Value)
+		return singleValue(name, values, &l.flags.cookie.Value)
 	case "-config":
 		if len(values) == 0 {
 			return usage("erl", "-config needs a file")
@@ -130,7 +130,7 @@ func (l *erlLine) flag(name string, values []string) *ExitError {
 		return l.addParams(name, values)
 	case "-hidden":
 		l.flags.Hidden = true
-		return atMost(0, name, values)
+		return atMostValues(0, name, values)
 	case "-h", "-help":
 		l.help = true
 	default:
@@ -146,9 +146,9 @@ func (l *erlLine) otherFlag(name string, values []string) *ExitError {
 	}
 	switch name {
 	case "-noshell", "-noinput", "-noinit", "-nostick", "-init_debug", "-emu_args", "-detached", "-heart":
-		return atMost(0, name, values)
+		return atMostValues(0, name, values)
 	case "-mode", "-smp", "-root", "-progname", "-home", "-shutdown_time", "-start_epmd", "-epmd_module", "-connect_all":
-		return atMost(1, name, values)
+		return atMostValues(1, name, values)
 	case "-pa", "-pz", "-path", "-boot_var", "-boot", "-proto_dist", "-dist_listen":
 		return nil
 	case "-s", "-run", "-m":
@@ -198,7 +198,7 @@ func (l *erlLine) addParams(name string, values []string) *ExitError {
 
 func (l *erlLine) addEval(values []string) *ExitError {
 	var expr string
-	if err := single("-eval", values, &expr); err != nil {
+	if err := singleValue("-eval", values, &expr); err != nil {
 		return err
 	}
 	calls, err := parseEval(expr)
@@ -213,8 +213,8 @@ func notUnderstood(flag, hint string) *ExitError {
 	return usage("erl", "%s is not understood", flag).withHint(hint)
 }
 
-// single stores the only value of a flag.
-func single(name string, values []string, dst *string) *ExitError {
+// singleValue stores the only value of a flag.
+func singleValue(name string, values []string, dst *string) *ExitError {
 	switch {
 	case len(values) == 0:
 		return usage("erl", "%s needs a value", name)
@@ -222,10 +222,10 @@ func single(name string, values []string, dst *string) *ExitError {
 		return usage("erl", "%s is given twice", name)
 	}
 	*dst = values[0]
-	return atMost(1, name+" "+values[0], values)
+	return atMostValues(1, name+" "+values[0], values)
 }
 
-func atMost(n int, flag string, values []string) *ExitError {
+func atMostValues(n int, flag string, values []string) *ExitError {
 	if len(values) > n {
 		return usage("erl", "unexpected argument %q after %s", values[n], flag)
 	}

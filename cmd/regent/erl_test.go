@@ -88,7 +88,7 @@ func TestNamesAreCompletedByTheHost(t *testing.T) {
 	}
 }
 
-func TestAgo(t *testing.T) {
+func TestAgeHasAtMostTwoUnits(t *testing.T) {
 	now := time.Date(2026, 1, 2, 15, 4, 5, 0, time.UTC)
 	for d, want := range map[time.Duration]string{
 		0: "0s", -time.Second: "0s", 59 * time.Second: "59s", 61 * time.Second: "1m01s",

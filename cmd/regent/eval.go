@@ -162,7 +162,7 @@ func (c evalCall) evaluate(ctx context.Context, n evalNode) error {
 		return awaitPeer(ctx, n, c.Node)
 	}
 	cmd := c.Command
-	cmd.AtBoot = true // a command given at boot stays valid as long as the node runs
+	cmd.AtBoot = true // like --start: the command stays valid as long as the node runs
 	err := n.Call(ctx, cmd)
 	if refusal, ok := errors.AsType[*machine.Refusal](err); ok && c.Ensure && refusal.Kind == machine.RefuseAlreadyStarted {
 		return nil
@@ -170,8 +170,8 @@ func (c evalCall) evaluate(ctx context.Context, n evalNode) error {
 	return err
 }
 
-// awaitPeer waits until the node sees peer. It has nothing else to do, because all nodes of a cluster
-// are connected.
+// awaitPeer waits until the node sees the peer. It need not connect them: all nodes of a cluster are
+// connected through NATS.
 func awaitPeer(ctx context.Context, n evalNode, peer node.Name) error {
 	deadline := time.After(connectMax)
 	for !seesNode(n.View(), peer) {

@@ -49,9 +49,9 @@ func newEvents() *cobra.Command {
 	}
 	fs := cmd.Flags()
 	fs.BoolVarP(&follow, "follow", "f", false, "also print new events, until Ctrl-C")
-	fs.Var(&since, "since", "only events of the last `DUR`, for example 2h or 7d")
-	fs.StringVar((*string)(&filter.App), "app", "", "only events of `APP`")
-	fs.StringVar((*string)(&filter.Node), "node", "", "only events of `NODE`")
+	fs.Var(&since, "since", "show only events of the last `DUR`, for example 2h or 7d")
+	fs.StringVar((*string)(&filter.App), "app", "", "show only events of `APP`")
+	fs.StringVar((*string)(&filter.Node), "node", "", "show only events of `NODE`")
 	fs.Bool("json", false, "print JSON, one object per line")
 	t.bind(cmd)
 	return cmd

@@ -28,8 +28,7 @@ const (
 	exitApp       = 8 // a permanent app ended, so the node stopped
 )
 
-// ExitError ends the program with exit code Code. It prints "regent: What: Err" and, if set, the
-// Hint.
+// ExitError is an error with an exit code. The user sees "regent: WHAT: ERR", and the hint below it.
 type ExitError struct {
 	Code int
 	What string // what the program tried; may be empty
@@ -137,8 +136,8 @@ func joinErrors(errs []error) error {
 	return err
 }
 
-// report prints err and returns the exit code. No other function prints errors. Errors of the
-// command line library count as usage errors.
+// report prints err and returns the exit code. An error without a code comes from cobra, and is a
+// usage error.
 func report(w io.Writer, err error) int {
 	if err == nil {
 		return exitOK

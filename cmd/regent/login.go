@@ -22,7 +22,7 @@ type loginFlags struct {
 	files           cred.Access
 }
 
-// bind adds all flags but --server and --context, which have other help texts for a node.
+// bind adds all flags except --server and --context, whose help differs between nodes and commands.
 func (f *loginFlags) bind(fs *pflag.FlagSet, defaultLogin string) {
 	fs.StringVar(&f.files.Creds, "creds", "", "credentials `FILE`, or the directory that \"regent cookie creds --dir\" made "+defaultLogin)
 	fs.StringVar(&f.files.NKey, "nkey", "", "`FILE` with the seed of a user's nkey")
@@ -43,7 +43,7 @@ func (f *loginFlags) fromFlags() (cred.Access, error) {
 	return a.Checked()
 }
 
-// withContext fills in what the flags have left open, from a context of the nats CLI.
+// withContext fills in the settings that no flag has set, from a context of the nats CLI.
 func withContext(a cred.Access, s natscontext.Settings) cred.Access {
 	a.Server, a.InboxPrefix, a.TLSFirst = s.URL, s.InboxPrefix, s.TLSFirst
 	a.JetStream = cmp.Or(a.JetStream, domainPrefix(s.JSDomain), s.JSAPIPrefix)
@@ -97,7 +97,7 @@ func (f *loginFlags) forNode() (cred.Access, error) {
 	case err != nil:
 		return a, fmt.Errorf("--context %s: %w", f.context, err)
 	case s.URL == "":
-		return a, fmt.Errorf("--context %s: it has no URL", f.context)
+		return a, fmt.Errorf("--context %s: the context has no URL", f.context)
 	case cmp.Or(s.SocksProxy, s.NSCLookup, s.UserJwt, s.WinCertStoreType) != "":
 		return a, fmt.Errorf("--context %s: socks_proxy, nsc, user_jwt and windows_cert_store in a context can't be used by a node. Use --server and --creds", f.context)
 	}
@@ -111,7 +111,7 @@ func domainPrefix(domain string) string {
 	return "$JS." + domain + ".API"
 }
 
-// cookieSource says where the cookie comes from. The first of these counts: Value, File,
+// cookieSource says where the cookie comes from. The first source that is set wins: Value, File,
 // $REGENT_COOKIE, $REGENT_COOKIE_FILE, ~/.regent.cookie.
 type cookieSource struct {
 	Value    string // from -setcookie

@@ -23,8 +23,8 @@ func newPing() *cobra.Command {
 	return messageCommand((*remote).ping, &cobra.Command{
 		Use:   "ping NODE",
 		Short: "Ask a node whether it is up (Erlang: net_adm:ping)",
-		Long: `Sends a message to a node and waits for the answer. Prints pong and the time that it took. Exit
-code 1: the node is down, or does not answer.`,
+		Long: `Sends a message to a node and waits for the answer. Prints pong and the response time.
+The exit code is 1 if the node is down or does not answer.`,
 		Example: `  regent ping node2@lxw`,
 		Args:    arguments("NODE"),
 	})
@@ -39,11 +39,11 @@ JSON. Otherwise it is sent as text. Several ARGs become a list.
 
 Every node has these functions:
   echo       returns its argument
-  node       the name of the node
-  apps       the apps as the node sees them
-  functions  the names of all functions
-  inbox      the last messages to the process inbox
-  exec       runs a command of the operating system; only with allow_exec in the node's file`,
+  node       returns the name of the node
+  apps       returns the apps as the node sees them
+  functions  returns the names of all functions
+  inbox      returns the last messages that the process "inbox" has received
+  exec       runs a program; the node's configuration must have allow_exec`,
 		Example: `  regent rpc node2@lxw apps
   regent rpc node2@lxw echo '{"a": 1}'
   regent rpc node2@lxw inbox
@@ -68,8 +68,8 @@ func newSend() *cobra.Command {
 		Use:   "send NODE/NAME MSG",
 		Short: "Send a message to a process by its name",
 		Long: `Sends a message to the process NAME on NODE. If MSG is valid JSON, it is sent as JSON.
-Otherwise it is sent as text. Every node has the process inbox, which keeps the last thousand
-messages. To see them, run: regent rpc NODE inbox`,
+Otherwise it is sent as text. Every node has a process named "inbox", which keeps the last
+thousand messages. To see them, run: regent rpc NODE inbox`,
 		Example: `  regent send node2@lxw/inbox hello`,
 		Args:    arguments("NODE/NAME", "MSG"),
 	})
@@ -213,7 +213,7 @@ func (r *remote) send(ctx context.Context, args []string) error {
 }
 
 // sendChecked sends a message and checks that the process exists. It monitors the process and calls
-// a function on the same node. If there is no such process, the Down arrives before the result.
+// a function on the same node. If there is no such process, the Down message arrives first.
 func sendChecked(ctx context.Context, self *proc.Self, to proc.Name, v any) error {
 	self.Monitor(ctx, to)
 	if err := self.Send(ctx, to, v); err != nil {

@@ -13,22 +13,22 @@ func newNet() *cobra.Command {
 	cmd := group(&cobra.Command{
 		Use:   "net",
 		Short: "Choose which nodes exchange messages (Erlang: net_kernel)",
-		Long: `Connects a node with another node, so that their processes exchange messages, or disconnects
-it. This does not change where apps run, and failover still works.`,
+		Long: `Connects or disconnects two nodes. The processes of connected nodes can exchange messages.
+These commands don't change where apps run, and failover still works.`,
 		Example: `  regent net connect node3@lxw --on node1@lxw
   regent net disconnect node3@lxw --on node1@lxw
   regent net allow node2@lxw --on node1@lxw`,
 	})
 	cmd.AddCommand(
-		netVerb(service.VerbAllow, "allowed on", "Allow NODE, and refuse all nodes that are not allowed",
+		netVerb(service.VerbAllow, "allowed on", "Add NODE to a node's list of allowed nodes",
 			`Adds NODE to the list of nodes with which a node exchanges messages. As soon as the list has
-one entry, the node makes no new connections to other nodes. Open connections stay. The only
-way to undo this is to restart the node.`),
+one entry, the node connects only with nodes in the list. Open connections stay. To empty
+the list, restart the node.`),
 		netVerb(service.VerbConnect, "connected with", "Connect a node with NODE",
-			`Connects a node with NODE. Sending a message does this too.`),
+			`Connects a node with NODE. Two nodes also connect when one sends a message to the other.`),
 		netVerb(service.VerbDisconnect, "disconnected from", "Disconnect a node from NODE",
-			`Ends the connection with NODE. Links, monitors and calls over it end with noconnection. The
-next message connects the nodes again.`),
+			`Ends the connection with NODE. Links, monitors and calls between the two nodes end with the
+reason "noconnection". The next message connects the nodes again.`),
 	)
 	return cmd
 }

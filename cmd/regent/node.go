@@ -30,17 +30,17 @@ func newNode() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "node (--sname | --name) NAME --config FILE",
 		Short: "Run a node in the foreground until SIGTERM",
-		Long: `Runs a node in the foreground. On SIGTERM or Ctrl-C, it stops its apps and ends. Other nodes
-then start these apps after their failover timeout.
+		Long: `Runs a node in the foreground. On SIGTERM or Ctrl-C, the node stops its apps and exits. Other
+nodes then start these apps after their failover timeout.
 
 Exit codes:
   0  the node was told to stop
   1  the node failed
   2  a flag or the configuration is wrong
-  3  a node of sync_nodes_mandatory was not up in time
-  4  the other nodes have another cookie
-  6  the other nodes have other apps, lists of nodes or voters
-  7  a running node has this name
+  3  a mandatory node did not start in time (sync_nodes_mandatory)
+  4  the other nodes have a different cookie
+  6  the other nodes are configured with different apps, lists of nodes or voters
+  7  another running node has the same name
   8  a permanent app ended`,
 		Example: `  regent node --sname node1@lxw --config node1.config --config apps.config --start myapp
   regent node --name db1@10.0.0.1 --config cluster.yaml --data /var/lib/regent --log-format json`,
@@ -63,7 +63,7 @@ type nodeFlags struct {
 	alsoFile             string
 
 	// Only "regent erl" sets these.
-	params []config.Param // they override the configuration files
+	params []config.Param // these parameters override the configuration files
 	eval   []evalCall
 }
 
@@ -74,7 +74,7 @@ func (f *nodeFlags) bindConfig(fs *pflag.FlagSet) {
 	fs.StringVar(&f.name, "name", "", "long node `NAME`[@host.domain]")
 	fs.StringArrayVar(&f.config, "config", nil, "configuration `FILE`, Erlang or YAML; repeatable, later ones win")
 	fs.StringVar(&f.DataDir, "data", "", "data `DIR` (default $XDG_STATE_HOME/regent/NODE)")
-	fs.StringArrayVar(&f.hosts, "host", nil, "`NAME=ADDR`: the address of the host NAME; repeatable")
+	fs.StringArrayVar(&f.hosts, "host", nil, "set the address of a host, as `NAME=ADDR`; repeatable")
 }
 
 func (f *nodeFlags) bind(fs *pflag.FlagSet) {
@@ -84,10 +84,10 @@ func (f *nodeFlags) bind(fs *pflag.FlagSet) {
 	cookieFileFlag(fs, &f.cookie.File)
 	fs.StringVar(&f.alsoFile, "also-cookie-file", "", "`FILE` with a second cookie to accept while the cookie is replaced (default: the cookie file with .next added, if it exists)")
 	fs.BoolVar(&f.cookie.Insecure, "insecure-cookie", false, "accept a cookie that is easy to guess")
-	fs.BoolVar(&f.Hidden, "hidden", false, "run no distributed app, and stay out of the list of nodes")
+	fs.BoolVar(&f.Hidden, "hidden", false, "run no distributed app, and don't appear in \"regent nodes\"")
 	fs.StringVar(&f.Listen, "listen", "", "listen for clients at `HOST:PORT`")
 	fs.StringVar(&f.ClusterListen, "cluster-listen", "", "listen for the other nodes at `HOST:PORT`")
-	fs.BoolVar(&f.NewCluster, "new-cluster", false, "start at once with an empty data directory. Only safe while no other node of the cluster runs")
+	fs.BoolVar(&f.NewCluster, "new-cluster", false, "skip the wait that an empty data directory causes; only safe while no other node of the cluster runs")
 	fs.StringVar(&f.login.server, "server", "", "use the external NATS at `URL` instead of the built-in server")
 	fs.StringVar(&f.login.context, "context", "", "nats CLI context `NAME` of an external NATS")
 	f.login.bind(fs, "(default: the cookie's key)")
@@ -193,9 +193,9 @@ func (f *nodeFlags) announce(ctx context.Context, n *manager.Node) {
 func (f *nodeFlags) nodeName() (node.Name, error) {
 	switch {
 	case f.sname == "" && f.name == "":
-		return "", fmt.Errorf("no name: give --sname NAME or --name NAME")
+		return "", errors.New("no name: give --sname NAME or --name NAME")
 	case f.sname != "" && f.name != "":
-		return "", fmt.Errorf("--sname and --name exclude each other: the names in a cluster must be all short or all long")
+		return "", errors.New("--sname and --name exclude each other: the names in a cluster must be all short or all long")
 	case f.sname != "":
 		return completeName(f.sname, false, os.Hostname)
 	}
@@ -219,9 +219,9 @@ func completeName(s string, long bool, hostname func() (string, error)) (node.Na
 	case err != nil || n.Long() == long:
 		return n, err
 	case long:
-		return "", fmt.Errorf("%s is a short name: give it with --sname, or a host with a dot with --name", n)
+		return "", fmt.Errorf("%s is a short name: give it with --sname. For --name, the host must contain a dot", n)
 	default:
-		return "", fmt.Errorf("%s is a long name: give it with --name, or a host without a dot with --sname", n)
+		return "", fmt.Errorf("%s is a long name: give it with --name. For --sname, the host must not contain a dot", n)
 	}
 }
 

@@ -116,7 +116,7 @@ func TestVisibleNodes(t *testing.T) {
 	}
 }
 
-func TestNodesOfAnApp(t *testing.T) {
+func TestAllFlagChoosesNodesToStartAndStop(t *testing.T) {
 	d := document()
 	if got := fmt.Sprint(nodesToStart(d, &d.Apps[0])); got != "[node1@lxw]" {
 		t.Errorf("nodes for a local app: %s, want the visible ones that are up", got)

@@ -31,6 +31,7 @@ func (c *client) reword(ctx context.Context, n node.Name, app policy.App, err er
 	default:
 		return err
 	}
+	// An unknown app and an app that was removed have the same reason. Only the text differs.
 	if e.Description == machine.UnknownApp(app).Error() {
 		var known []status.App
 		if doc, _ := c.firstStatus(ctx, []node.Name{n}, service.AskMax); doc != nil {

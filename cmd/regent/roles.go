@@ -72,7 +72,7 @@ func (t *target) refusedError(err error) error {
 		e.Err = fmt.Errorf("the login of %s expired at %s: %w", t.who.Name, t.who.Expires.UTC().Format(time.RFC3339), err)
 		e.Hint = t.newLoginHint(t.who.Role)
 	case t.isNKey && errors.Is(err, nats.ErrAuthorization):
-		e.Hint = fmt.Sprintf("the NATS servers don't have the key of %s. Add the line that \"regent cookie creds\" printed, then reload them. If the login was revoked, ask for a new one", t.who.Name)
+		e.Hint = fmt.Sprintf("the NATS servers don't have the key of %s. Add the line that \"regent cookie creds\" printed, then reload the servers. If the login was revoked, ask for a new one", t.who.Name)
 	case t.isNKey:
 		e.Hint = "this server does not accept the key of this login. Check --server"
 	case t.who.Role != "":

@@ -24,11 +24,11 @@ func newVerify() *cobra.Command {
 		Use:   "verify",
 		Short: "Check in the history that no app ever ran twice at once",
 		Long: `Checks in the cluster's history that no app ever ran twice at once. If the command finds a
-violation, it prints the events that show it, and exits with code 1. The summary also says
+violation, it prints the events as evidence, and exits with code 1. The summary also says
 which parts of the history are incomplete.
 
-To compare events of two machines, the command uses their clocks. If these may differ by more
-than half a second, raise --skew.`,
+To compare events of two machines, the command uses their clocks. If the clocks may differ by
+more than half a second, raise --skew.`,
 		Example: `  regent verify
   regent verify --since 24h --json`,
 		Args: arguments(),
@@ -51,8 +51,8 @@ than half a second, raise --skew.`,
 		},
 	}
 	fs := cmd.Flags()
-	fs.Var(&since, "since", "only events of the last `DUR`, for example 2h or 7d")
-	fs.DurationVar(&skew, "skew", skewDefault, "the clocks of two machines differ by at most `DUR`")
+	fs.Var(&since, "since", "check only events of the last `DUR`, for example 2h or 7d")
+	fs.DurationVar(&skew, "skew", skewDefault, "assume that the clocks of two machines differ by at most `DUR`")
 	addJSONFlag(cmd)
 	t.bind(cmd)
 	return cmd

@@ -45,7 +45,7 @@ func judged(events []audit.Event, records []policy.Record) audit.Report {
 	return audit.Check(events, records, audit.Options{Skew: skewDefault})
 }
 
-func TestVerifyPrints(t *testing.T) {
+func TestVerifyOutputMatchesGoldenFiles(t *testing.T) {
 	clean := &told{n: map[node.Name]uint64{}}
 	clean.life("node1@lxw", 1, 0, time.Second)
 	clean.life("node2@lxw", 2, 2*time.Second, 3*time.Second)

@@ -16,8 +16,9 @@ func newWhy() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "why APP",
 		Short: "Explain why an app runs where it runs, or does not run",
-		Long: `Explains where an app runs and why, and for every other node of its list why the app does not run
-there. It also shows each step of the last move, with the time that it took.`,
+		Long: `Explains why an app runs on its node, or why it runs nowhere. For each other node in the app's
+list, the command says why that node was not chosen. It also shows how long each step of the
+last move took.`,
 		Example: `  regent why myapp
   regent why myapp --json`,
 		Args: arguments("APP"),

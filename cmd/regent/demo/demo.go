@@ -71,7 +71,7 @@ func (d *demo) play() {
 	fmt.Fprintf(d.out, `Three nodes on this machine, in %s, with the files of examples/classic:
   {distributed, [{myapp, %d, [node1@lxw, {node2@lxw, node3@lxw}]}]}
 myapp writes into a log when it starts, while it runs, and when it stops.
-The demo reads each line below in that log, or in the records of the cluster in NATS.
+The demo checks each statement below against that log, or against the cluster's records in NATS.
 `, d.dir, d.timeout.Milliseconds())
 	if d.timeout != classicTimeout {
 		fmt.Fprintf(d.out, "--fast: the failover timeout is %v here; in examples/classic it is %v.\n", d.timeout, classicTimeout)
@@ -93,7 +93,7 @@ func (d *demo) barrier() {
 	d.await(4*time.Second, "node1@lxw waits for node2@lxw and node3@lxw", func() error {
 		doc, err := d.status()
 		waits := slices.Contains(nodesIn(doc, status.NodeSyncing), node1) && slices.Equal(doc.WaitingFor, standbys)
-		return cmp.Or(err, expect(waits, "it waits for %v", doc.WaitingFor))
+		return cmp.Or(err, expect(waits, "the node waits for %v", doc.WaitingFor))
 	})
 	d.say("node1@lxw waits for node2@lxw and node3@lxw, as sync_nodes_mandatory says")
 	d.startNode(node2)

@@ -156,7 +156,7 @@ func TestFilesOfTheCluster(t *testing.T) {
 	}
 }
 
-func TestFastIsShorter(t *testing.T) {
+func TestFastDemoHasShorterFailoverTimeout(t *testing.T) {
 	c, err := newCluster("/bin/regent", true)
 	if err != nil {
 		t.Fatal(err)

@@ -19,8 +19,8 @@ import (
 // sharedAccount is the account of all users for whom the server has no other account.
 const sharedAccount = "$G"
 
-// Accounts checks that an app can't reach the account of the nodes. If app is nil, it checks only
-// the account of the nodes.
+// Accounts checks that an app can't reach the account of the nodes. Without the app's connection, it
+// checks only the account of the nodes.
 func Accounts(ctx context.Context, nodes, app *nats.Conn, cluster bus.Cluster) Check {
 	const name, hint = "accounts", "give the cluster its own accounts, and move its records there. See docs/deploy.md, One external server"
 	ours := AccountOf(ctx, nodes)

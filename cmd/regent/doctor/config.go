@@ -51,8 +51,8 @@ func names(nodes []node.Name) string {
 const dialMax = time.Second
 
 // Ports checks that the ports of the other voters answer, and that the given node's ports are free. If
-// that node already runs on this machine (here is true), its ports must answer instead.
-func Ports(ctx context.Context, addresses []config.Address, voters []node.Name, self node.Name, here bool) []Check {
+// that node already runs on this machine (runsHere), its ports must answer instead.
+func Ports(ctx context.Context, addresses []config.Address, voters []node.Name, self node.Name, runsHere bool) []Check {
 	checks := make([]Check, len(addresses))
 	var wg sync.WaitGroup
 	for i, a := range addresses {
@@ -60,7 +60,7 @@ func Ports(ctx context.Context, addresses []config.Address, voters []node.Name, 
 			continue
 		}
 		wg.Go(func() {
-			if a.Node == self && !here {
+			if a.Node == self && !runsHere {
 				checks[i] = ownPorts(a)
 			} else {
 				checks[i] = peerPorts(ctx, a)

@@ -12,8 +12,8 @@ import (
 	"github.com/regent/regent/policy"
 )
 
-// driftMax is the difference in speed between two clocks that leases allow. Each clock may have
-// half of it.
+// driftMax is the largest difference in speed between two clocks at which leases are safe. So each
+// clock may be off by half of this value.
 const driftMax = 1e-3
 
 func wallClock(difference time.Duration) Check {

@@ -44,8 +44,8 @@ func dirs() []string {
 	return []string{temp}
 }
 
-// Write writes f as the file of this process, and sets PID and StartTime. remove deletes the file.
-// Readers never see half a file.
+// Write writes f as the file of this process, and sets PID and StartTime. Readers never see half
+// a file. The returned function deletes the file.
 func Write(f File) (remove func(), err error) {
 	f.PID, f.StartTime = os.Getpid(), startTime(os.Getpid())
 	dir := dirs()[0]

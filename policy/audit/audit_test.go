@@ -102,7 +102,7 @@ var plants = map[string]struct {
 		w.now += 3 * testSkew
 		w.about(a, x, AppStopped)
 	}},
-	"two at once in one life": {Overlap, func(w *world, a *testApp, n, _ *testNode) {
+	"two at once in one process": {Overlap, func(w *world, a *testApp, n, _ *testNode) {
 		w.start(a, w.claim(a, n, "A1 claim", ""))
 		w.start(a, w.claim(a, n, "A1 claim", ""))
 	}},
@@ -153,7 +153,7 @@ var plants = map[string]struct {
 		w.fence(n)
 		w.start(a, r)
 	}},
-	"started after a certificate": {AfterEnd, func(w *world, a *testApp, n, other *testNode) {
+	"started after a proof of death": {AfterEnd, func(w *world, a *testApp, n, other *testNode) {
 		r := w.claim(a, n, "A1 claim", "")
 		w.write(other, Event{Type: Certified, Node: n.name, Session: n.session})
 		w.now += 3 * testSkew
@@ -226,8 +226,8 @@ func TestRevisionsOfAppRecordsAreChecked(t *testing.T) {
 	}
 	free := record(3, policy.AppRecord{Owner: policy.Slot{Epoch: 2, Nonce: "b"}, High: 2})
 	for name, tt := range map[string]struct {
-		cells []policy.Record
-		want  []FindingKind
+		records []policy.Record
+		want    []FindingKind
 	}{
 		"owners one after the other": {[]policy.Record{owned(1, "n1@h", 1, "a"), owned(2, "n2@h", 2, "b"), free, owned(4, "n1@h", 3, "c")}, nil},
 		"reserved, then taken": {[]policy.Record{
@@ -242,7 +242,7 @@ func TestRevisionsOfAppRecordsAreChecked(t *testing.T) {
 		"sessions are passed over":    {[]policy.Record{{Key: policy.NodeKey("n1@h"), Rev: 1}}, nil},
 	} {
 		t.Run(name, func(t *testing.T) {
-			r := Check(nil, tt.cells, opts)
+			r := Check(nil, tt.records, opts)
 			var got []FindingKind
 			for _, f := range r.Findings {
 				got = append(got, f.Kind)

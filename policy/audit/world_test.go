@@ -38,7 +38,7 @@ type testHost struct {
 type testNode struct {
 	name    node.Name
 	host    *testHost
-	life    policy.Nonce
+	process policy.Nonce
 	session policy.Session
 	n, run  uint64
 	down    bool
@@ -90,7 +90,7 @@ func (w *world) id(what string) string {
 }
 
 func (w *world) boot(n *testNode) {
-	n.life, n.n, n.run, n.down = policy.Nonce(w.id("life")), 0, 0, false
+	n.process, n.n, n.run, n.down = policy.Nonce(w.id("process")), 0, 0, false
 	w.write(n, Event{Type: "node_up", Node: n.name})
 	n.session = policy.Session(w.id("session"))
 }
@@ -101,7 +101,7 @@ func (w *world) pass(most time.Duration) { w.now += 1 + time.Duration(w.rng(int(
 // write records an event of a node at the current time.
 func (w *world) write(n *testNode, e Event) *Event {
 	n.n++
-	e.By, e.Process, e.N, e.Clock = n.name, n.life, n.n, n.host.clock
+	e.By, e.Process, e.N, e.Clock = n.name, n.process, n.n, n.host.clock
 	return w.put(n.host, e)
 }
 
@@ -233,7 +233,7 @@ func (w *world) crash(n *testNode) {
 	case w.rng(3) == 0:
 		e := w.put(n.host, Event{
 			Type: Certified, Node: n.name, Session: n.session, Op: "S4 certify",
-			By: n.name, Process: n.life + "/warden", N: 1, Clock: n.host.clock,
+			By: n.name, Process: n.process + "/warden", N: 1, Clock: n.host.clock,
 		})
 		e.Sent = n.host.boot + sent
 	case len(up) > 0 && w.rng(4) > 0:

@@ -22,13 +22,13 @@ const fiveSeconds = policy.Timeout(5 * time.Second)
 func (r *rig) phase() Phase { return r.m.Status().Phase }
 
 func TestBarrier(t *testing.T) {
-	t.Run("without a timeout nothing is waited for (A-8)", func(t *testing.T) {
+	t.Run("without a timeout the node waits for nobody (A-8)", func(t *testing.T) {
 		r := bareRig(t, config(func(c *Config) { c.Sync.Mandatory = nodes(n1) }))
 		if r.phase() != PhaseUp {
 			t.Error("waits")
 		}
 	})
-	t.Run("opens as soon as all are there, whatever the timeout (A-9)", func(t *testing.T) {
+	t.Run("opens as soon as all nodes are up, whatever the timeout (A-9)", func(t *testing.T) {
 		for _, d := range []policy.Timeout{fiveSeconds, policy.Infinite} {
 			r := bareRig(t, barrier(nodes(n1, n2), nodes(n3), d)) // a node may be in its own list
 			r.snapshot()
@@ -45,7 +45,7 @@ func TestBarrier(t *testing.T) {
 			r.write(OpRegister)
 		}
 	})
-	t.Run("the timer fires without optional ones: on it goes (A-9, A-14)", func(t *testing.T) {
+	t.Run("opens at the timeout if only optional nodes are down (A-9, A-14)", func(t *testing.T) {
 		r := bareRig(t, barrier(nil, nodes(n3), fiveSeconds))
 		r.pass(4950 * time.Millisecond)
 		if r.phase() != PhaseSyncing {
@@ -56,7 +56,7 @@ func TestBarrier(t *testing.T) {
 			t.Error("still waits")
 		}
 	})
-	t.Run("the timer fires without a mandatory one: exit 3 (A-11)", func(t *testing.T) {
+	t.Run("exit 3 at the timeout if a mandatory node is down (A-11)", func(t *testing.T) {
 		r := bareRig(t, barrier(nodes(n1, n3), nil, fiveSeconds))
 		r.step(RefusedBy{Node: n3})
 		r.join(n1)
@@ -66,7 +66,7 @@ func TestBarrier(t *testing.T) {
 		}
 		r.noWrite()
 	})
-	t.Run("one that has died again does not count (B-14)", func(t *testing.T) {
+	t.Run("a node that has died again does not count (B-14)", func(t *testing.T) {
 		r := bareRig(t, barrier(nodes(n1, n3), nil, fiveSeconds))
 		r.join(n1).suspected()
 		r.join(n3)
@@ -105,10 +105,10 @@ func TestBarrier(t *testing.T) {
 
 // two nodes of one name.
 func TestDuplicateName(t *testing.T) {
-	other := func(r *rig, agent policy.Nonce, session policy.Session, n int) {
+	other := func(r *rig, process policy.Nonce, session policy.Session, n int) {
 		for i := range n {
 			r.now = r.now.Add(250 * time.Millisecond)
-			r.step(Heard{Heartbeat: Heartbeat{Node: n2, Agent: agent, Session: session, N: uint64(i + 1), Phase: PhaseUp}})
+			r.step(Heard{Heartbeat: Heartbeat{Node: n2, Agent: process, Session: session, N: uint64(i + 1), Phase: PhaseUp}})
 		}
 	}
 	exits := func(t *testing.T, r *rig, want bool) {
@@ -117,7 +117,7 @@ func TestDuplicateName(t *testing.T) {
 			t.Errorf("exit = %+v, want 7: %t", r.exit, want)
 		}
 	}
-	t.Run("one with a session is heard: this one ends", func(t *testing.T) {
+	t.Run("the node exits if the other process has a session", func(t *testing.T) {
 		r := bareRig(t)
 		other(r, "zzz", "s", 6)
 		exits(t, r, true)
@@ -125,7 +125,7 @@ func TestDuplicateName(t *testing.T) {
 			t.Errorf("exit = %+v", r.exit)
 		}
 	})
-	t.Run("of two without one the lesser nonce stays", func(t *testing.T) {
+	t.Run("of two processes without a session, the lower ID stays", func(t *testing.T) {
 		r := bareRig(t)
 		other(r, "zzz", "", 6)
 		exits(t, r, false)
@@ -133,18 +133,18 @@ func TestDuplicateName(t *testing.T) {
 		other(r, "aaa", "", 6)
 		exits(t, r, true)
 	})
-	t.Run("stragglers of a dead life are none", func(t *testing.T) {
+	t.Run("late heartbeats of a dead process are no duplicate", func(t *testing.T) {
 		r := bareRig(t)
 		other(r, "zzz", "s", 2)
 		r.pass(5 * time.Second)
 		exits(t, r, false)
 	})
-	t.Run("who has a session stays", func(t *testing.T) {
+	t.Run("the process with a session stays", func(t *testing.T) {
 		r := newRig(t)
 		other(r, "aaa", "s", 10)
 		exits(t, r, false)
 	})
-	t.Run("a foreign agent renews the cell of this name", func(t *testing.T) {
+	t.Run("a foreign node process renews the record of this name", func(t *testing.T) {
 		r := bareRig(t)
 		r.snapshot()
 		r.write(OpRegister)
@@ -178,14 +178,14 @@ func TestNodeWithAnotherSpecIsRefused(t *testing.T) {
 			t.Errorf("start: %v", err)
 		}
 	})
-	t.Run("one with a session stays", func(t *testing.T) {
+	t.Run("a node with a session stays", func(t *testing.T) {
 		r := newRig(t)
 		differs(r)
 		if r.exit != nil {
 			t.Errorf("exit = %+v", r.exit)
 		}
 	})
-	t.Run("a hidden one does not care", func(t *testing.T) {
+	t.Run("a hidden node stays", func(t *testing.T) {
 		r := bareRig(t, config(func(c *Config) { c.Hidden = true }))
 		differs(r)
 		if r.exit != nil {
@@ -212,20 +212,20 @@ func TestHeartbeats(t *testing.T) {
 		return full, brief
 	}
 	if full, brief := count(); full < 2 || full+brief != 20 {
-		t.Errorf("%d full and %d brief beats in five seconds", full, brief)
+		t.Errorf("%d full and %d brief heartbeats in five seconds", full, brief)
 	}
 	t.Run("at once when something changes", func(t *testing.T) {
 		r := newRig(t)
 		n := r.heartbeat.N
 		r.call(VerbPermit, permitted(false))
 		if r.heartbeat.N != n+1 || r.heartbeat.Apps[0].Unable != status.StandingDenied {
-			t.Errorf("beat = %+v", r.heartbeat)
+			t.Errorf("heartbeat = %+v", r.heartbeat)
 		}
 	})
-	t.Run("a brief one leaves what a full one said", func(t *testing.T) {
+	t.Run("a brief heartbeat keeps the details of the last full one", func(t *testing.T) {
 		r := newRig(t)
 		p := r.standby(n1)
-		r.step(Heard{Heartbeat: Heartbeat{Node: n1, Agent: p.agent, Session: p.session, N: 99, Phase: PhaseUp}})
+		r.step(Heard{Heartbeat: Heartbeat{Node: n1, Agent: p.process, Session: p.session, N: 99, Phase: PhaseUp}})
 		if !r.m.memberOf[n1].apps[theApp].Started || !r.m.memberOf[n1].known {
 			t.Error("forgotten")
 		}

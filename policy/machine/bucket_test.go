@@ -14,7 +14,7 @@ var noMemory = config(func(c *Config) { c.Memory = Memory{} })
 
 func (r *rig) trusts() bool { return r.m.Status().Trusted }
 
-func TestTrustInABucket(t *testing.T) {
+func TestNodeWritesOnlyToATrustedBucket(t *testing.T) {
 	t.Run("known from disk: at once", func(t *testing.T) {
 		r := bareRig(t)
 		r.snapshot()
@@ -46,7 +46,7 @@ func TestTrustInABucket(t *testing.T) {
 			}
 		})
 	}
-	t.Run("a lease that is remembered, of the bucket before", func(t *testing.T) {
+	t.Run("the node waits for the longest lease of the previous bucket", func(t *testing.T) {
 		const theirs = 7 * time.Second
 		r := newRig(t)
 		r.frozen(n3, func(s *policy.SessionRecord) { s.TTL = policy.Duration(theirs) })
@@ -79,7 +79,7 @@ func TestTrustInABucket(t *testing.T) {
 		p.speak()
 		r.write(OpRegister)
 	})
-	t.Run("one that is not there does not", func(t *testing.T) {
+	t.Run("a node that is down does not vouch", func(t *testing.T) {
 		r := bareRig(t, noMemory)
 		p := r.join(n3)
 		p.vouches, p.view = true, bucketID
@@ -97,7 +97,7 @@ func TestTrustInABucket(t *testing.T) {
 		r.join(n3)
 		r.write(OpRegister)
 	})
-	t.Run("no first boot when one remembers", func(t *testing.T) {
+	t.Run("no first boot if another node remembers a bucket", func(t *testing.T) {
 		r := bareRig(t, noMemory)
 		r.snapshot()
 		p := r.stranger(n1)
@@ -110,7 +110,7 @@ func TestTrustInABucket(t *testing.T) {
 			t.Errorf("waiting = %q", w)
 		}
 	})
-	t.Run("no first boot when this one does", func(t *testing.T) {
+	t.Run("no first boot if this node remembers a bucket", func(t *testing.T) {
 		r := bareRig(t, config(func(c *Config) { c.Memory = Memory{Identity: "another"} }))
 		r.snapshot()
 		r.join(n1)
@@ -121,12 +121,12 @@ func TestTrustInABucket(t *testing.T) {
 			t.Errorf("waiting = %q", w)
 		}
 	})
-	t.Run("the operator says so", func(t *testing.T) {
+	t.Run("the operator says that the cluster is new", func(t *testing.T) {
 		r := bareRig(t, noMemory, config(func(c *Config) { c.NewCluster = true }))
 		r.snapshot()
 		r.write(OpRegister)
 	})
-	t.Run("on disk before it is acted on", func(t *testing.T) {
+	t.Run("the identity is on disk before the first write", func(t *testing.T) {
 		r := bareRig(t, noMemory, config(func(c *Config) { c.NewCluster = true }))
 		r.ownDisk = true
 		r.snapshot()
@@ -155,7 +155,7 @@ func TestTrustInABucket(t *testing.T) {
 			t.Errorf("waiting = %q", w)
 		}
 	})
-	t.Run("why the store can't be used, once that stops something", func(t *testing.T) {
+	t.Run("the status names a store error once the error blocks the node", func(t *testing.T) {
 		r := newRig(t, manualRenew, timeout(time.Second))
 		r.follow().suspected()
 		r.step(Viewed{View: policy.View{Lost: "bucket has other settings"}})
@@ -194,7 +194,7 @@ func TestTrustInABucket(t *testing.T) {
 			t.Errorf("S1 = %+v", w.Write)
 		}
 	})
-	t.Run("another bucket: what was open is nobody's", func(t *testing.T) {
+	t.Run("another bucket: open requests are dropped", func(t *testing.T) {
 		r := newRig(t)
 		w := r.claims()
 		another(r)
@@ -208,7 +208,7 @@ func TestTrustInABucket(t *testing.T) {
 		r.pass(2 * time.Second)
 		r.noWrite()
 	})
-	t.Run("the sequence went back: nothing is written, then all anew", func(t *testing.T) {
+	t.Run("the sequence went back: the node waits, then starts over", func(t *testing.T) {
 		r := newRig(t)
 		run, _ := r.owns()
 		r.step(Viewed{View: policy.View{Snapshot: true, Identity: bucketID, Seq: 2}})
@@ -258,7 +258,7 @@ func TestTrustInABucket(t *testing.T) {
 			t.Errorf("writes = %v, want a registration and the expiry of the owner that has no record", got)
 		}
 	})
-	t.Run("back, and then on by changes", func(t *testing.T) {
+	t.Run("the sequence went back, and updates raise it again", func(t *testing.T) {
 		r, run, theirs := setBack(t)
 		r.step(Viewed{View: policy.View{Snapshot: true, Identity: bucketID, Seq: theirs.Rev, Records: []policy.Record{theirs}}})
 		r.quiet() // it may be an old mirror
@@ -277,7 +277,7 @@ func TestTrustInABucket(t *testing.T) {
 			t.Error("goes on")
 		}
 	})
-	t.Run("a claim that gets such a revision is no licence", func(t *testing.T) {
+	t.Run("a claim at a reused revision starts nothing", func(t *testing.T) {
 		r := newRig(t)
 		w := r.claims()
 		r.step(Wrote{Req: w.Req, Outcome: policy.OutcomeOK, Rev: r.rev})
@@ -306,7 +306,7 @@ func TestTrustInABucket(t *testing.T) {
 		r.records[c.Key] = c
 		return r, s.Run, lost
 	}
-	t.Run("what was acknowledged is not in a mirror that has come as far", func(t *testing.T) {
+	t.Run("the mirror reaches an acknowledged write and lacks it", func(t *testing.T) {
 		r, run, lost := forgets(t)
 		if !r.trusts() {
 			t.Fatal("the echo is late, no more")
@@ -325,7 +325,7 @@ func TestTrustInABucket(t *testing.T) {
 			t.Errorf("writes %v, and needs no snapshot for that", ops(r.writes))
 		}
 	})
-	t.Run("nor in one that does not come as far for a lease and a fence", func(t *testing.T) {
+	t.Run("the mirror does not reach an acknowledged write in time", func(t *testing.T) {
 		r, run, lost := forgets(t)
 		r.ownRenew = true
 		r.rev = lost.Rev - 1
@@ -340,7 +340,7 @@ func TestTrustInABucket(t *testing.T) {
 			t.Error("waits for ever")
 		}
 	})
-	t.Run("where the mirror is lost it is not expected to", func(t *testing.T) {
+	t.Run("a lost mirror need not reach an acknowledged write", func(t *testing.T) {
 		r, _, _ := forgets(t)
 		r.ownRenew = true
 		r.step(Viewed{View: policy.View{Lost: "no connection"}})
@@ -349,7 +349,7 @@ func TestTrustInABucket(t *testing.T) {
 			t.Error("does not act on it any more")
 		}
 	})
-	t.Run("what was in no cell of a snapshot was not there", func(t *testing.T) {
+	t.Run("a record that a snapshot lacks does not exist", func(t *testing.T) {
 		r := newRig(t)
 		c := r.put(free(4))
 		delete(r.records, c.Key)
@@ -359,7 +359,7 @@ func TestTrustInABucket(t *testing.T) {
 			t.Error("acts on it")
 		}
 	})
-	t.Run("a permission that was forgotten", func(t *testing.T) {
+	t.Run("the store has lost a permission", func(t *testing.T) {
 		r := newRig(t)
 		r.put(free(4))
 		r.call(VerbPermit, permitted(false), func(c *Command) { c.Persist = true })
@@ -411,10 +411,10 @@ func TestVouchingForABucket(t *testing.T) {
 	r.snapshot()
 	r.pass(2 * time.Second)
 	if r.heartbeat.Vouches || r.heartbeat.Memory || r.heartbeat.Identity != bucketID {
-		t.Errorf("beat = %+v", r.heartbeat)
+		t.Errorf("heartbeat = %+v", r.heartbeat)
 	}
 	r = newRig(t)
 	if !r.heartbeat.Vouches || !r.heartbeat.Memory {
-		t.Errorf("beat = %+v", r.heartbeat)
+		t.Errorf("heartbeat = %+v", r.heartbeat)
 	}
 }

@@ -59,7 +59,7 @@ func TestStartCall(t *testing.T) {
 			t.Error(err)
 		}
 	})
-	t.Run("until it is stopped, with what went wrong", func(t *testing.T) {
+	t.Run("returns the error if the app is stopped", func(t *testing.T) {
 		r, _ := waiting(t)
 		r.edit(func(rec *policy.AppRecord) { rec.Want, rec.Error = policy.WantStopped, "n1@h: boom" })
 		if err := r.answer(); err == nil || err.Kind != RefuseFailed || err.Reason != "n1@h: boom" {
@@ -122,7 +122,7 @@ func TestStartCall(t *testing.T) {
 			t.Error(err)
 		}
 	})
-	t.Run("what nobody described", func(t *testing.T) {
+	t.Run("an unknown app is refused", func(t *testing.T) {
 		r := newRig(t, config(func(c *Config) { c.Apps[0].Defined = false }))
 		r.refused(RefuseUndefined, VerbStart)
 		r.refused(RefuseNotLoaded, VerbStart, otherApp)
@@ -179,7 +179,7 @@ func TestTakeoverCall(t *testing.T) {
 			t.Error(err)
 		}
 	})
-	t.Run("without a store nothing is waited for", func(t *testing.T) {
+	t.Run("without a store the answer comes at once", func(t *testing.T) {
 		r := behind(t)
 		r.step(Viewed{View: policy.View{Lost: "cut"}})
 		r.refused(RefuseNotRunning, VerbTakeover, second)
@@ -187,7 +187,7 @@ func TestTakeoverCall(t *testing.T) {
 			t.Errorf("reads = %v", r.reads)
 		}
 	})
-	t.Run("the store goes while it is read", func(t *testing.T) {
+	t.Run("the store is lost during the read", func(t *testing.T) {
 		r := behind(t)
 		r.call(VerbTakeover, second)
 		r.pending()
@@ -224,7 +224,7 @@ func TestTakeoverCall(t *testing.T) {
 			t.Errorf("type = %s", k)
 		}
 	})
-	t.Run("overtaken by another, by a stop", func(t *testing.T) {
+	t.Run("another takeover or a stop overtakes the command", func(t *testing.T) {
 		r := newRig(t)
 		r.told()
 		r.ok(r.write(OpAsk))
@@ -264,7 +264,7 @@ func TestStopCall(t *testing.T) {
 }
 
 func TestPermitCall(t *testing.T) {
-	t.Run("away from the owner: until the next runs it (A-47)", func(t *testing.T) {
+	t.Run("false on the owner waits until the next node runs the app (A-47)", func(t *testing.T) {
 		r := newRig(t)
 		run, _ := r.owns()
 		p := r.standby(n3)
@@ -277,10 +277,10 @@ func TestPermitCall(t *testing.T) {
 			t.Error(err)
 		}
 		if run == 0 || r.heartbeat.Apps[0].Unable != status.StandingDenied {
-			t.Errorf("beat = %+v", r.heartbeat)
+			t.Errorf("heartbeat = %+v", r.heartbeat)
 		}
 	})
-	t.Run("away from the last: stopped, ok", func(t *testing.T) {
+	t.Run("false on the last node stops the app", func(t *testing.T) {
 		r := newRig(t)
 		r.owns()
 		r.call(VerbPermit, permitted(false))
@@ -291,7 +291,7 @@ func TestPermitCall(t *testing.T) {
 			t.Error(err)
 		}
 	})
-	t.Run("back, and nobody runs it: until it runs here (A-48)", func(t *testing.T) {
+	t.Run("true waits until an app that ran nowhere runs here (A-48)", func(t *testing.T) {
 		r := newRig(t)
 		r.follow()
 		r.accepted(VerbPermit, permitted(false))
@@ -389,7 +389,7 @@ func TestLocalApp(t *testing.T) {
 			t.Errorf("status = %+v", st)
 		}
 	})
-	t.Run("ends: restarted in place, then over", func(t *testing.T) {
+	t.Run("is restarted until the restart limit", func(t *testing.T) {
 		r := newRig(t, local(policy.Permanent, Restart{Max: 1, Within: time.Minute, Backoff: time.Second}))
 		r.call(VerbStart)
 		r.step(Exited{Run: r.start().Run, Reason: "crash"})

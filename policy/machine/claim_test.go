@@ -35,7 +35,7 @@ func TestCreateRecord(t *testing.T) {
 		r.pass(time.Second)
 		r.noWrite()
 	})
-	t.Run("not when somebody heard remembers an epoch", func(t *testing.T) {
+	t.Run("not when another node remembers an epoch", func(t *testing.T) {
 		r := newRig(t)
 		r.join(n1).says(func(a *AppHeartbeat) { a.Epoch = 3 })
 		r.call(VerbStart)
@@ -61,7 +61,7 @@ func TestCreateRecord(t *testing.T) {
 		r.reread()
 		r.write(OpClaim)
 	})
-	t.Run("unknown: read again; a late landing starts nothing", func(t *testing.T) {
+	t.Run("no answer: read again; a write that is applied late starts nothing", func(t *testing.T) {
 		r := newRig(t)
 		r.call(VerbStart)
 		w := r.write(OpCreate)
@@ -109,7 +109,7 @@ func TestNodeClaimsWhenAllConditionsHold(t *testing.T) {
 		rec.StartKind, rec.StartFrom = policy.StartTakeover, n1
 		r.wants(OpClaim, r.put(rec), r.claimWrite(policy.StartTakeover, p))
 	})
-	t.Run("owner is the own session by a claim that landed", func(t *testing.T) {
+	t.Run("an unacknowledged claim has made this session the owner", func(t *testing.T) {
 		r := newRig(t)
 		r.follow()
 		rec := free(4)
@@ -117,7 +117,7 @@ func TestNodeClaimsWhenAllConditionsHold(t *testing.T) {
 		r.wants(OpClaim, r.put(rec), r.claimWrite(policy.StartNormal, nil))
 		r.noStart()
 	})
-	t.Run("owner ended and Timeout over: failover", func(t *testing.T) {
+	t.Run("the owner is dead and the failover timeout is over", func(t *testing.T) {
 		r := newRig(t, timeout(time.Second))
 		p := r.follow()
 		c := r.records[policy.AppKey(theApp)]
@@ -137,12 +137,12 @@ func TestNodeClaimsWhenAllConditionsHold(t *testing.T) {
 		p.ends(policy.SessionExpired)
 		r.wants(OpClaim, c, r.claimWrite(policy.StartNormal, nil))
 	})
-	t.Run("owner is a former life of this node: at once", func(t *testing.T) {
+	t.Run("owner is a former process of this node: at once", func(t *testing.T) {
 		r := bareRig(t)
 		r.unheard = true
-		life := r.putNode(former(policy.SessionExpired))
+		earlier := r.putNode(former(policy.SessionExpired))
 		rec := free(4)
-		rec.Owner = policy.Slot{Node: n2, Session: "old", SRev: life.Rev, Epoch: 4}
+		rec.Owner = policy.Slot{Node: n2, Session: "old", SRev: earlier.Rev, Epoch: 4}
 		c := r.put(rec)
 		r.unheard = false
 		r.snapshot()
@@ -150,14 +150,14 @@ func TestNodeClaimsWhenAllConditionsHold(t *testing.T) {
 		r.call(VerbStart)
 		r.wants(OpClaim, c, r.claimWrite(policy.StartNormal, nil))
 	})
-	t.Run("owner ended, started from stopped since: no Timeout", func(t *testing.T) {
+	t.Run("the owner is dead and the app was started again: no failover timeout", func(t *testing.T) {
 		r := newRig(t)
 		p := r.follow()
 		p.ends(policy.SessionClosed)
 		c := r.edit(func(rec *policy.AppRecord) { rec.First = policy.FirstGo })
 		r.wants(OpClaim, c, r.claimWrite(policy.StartNormal, nil))
 	})
-	t.Run("next is mine", func(t *testing.T) {
+	t.Run("this node has asked for the app", func(t *testing.T) {
 		r := newRig(t)
 		r.follow()
 		rec := free(4)
@@ -175,7 +175,7 @@ func TestNodeClaimsWhenAllConditionsHold(t *testing.T) {
 			rec.Pinned = true
 		})
 	})
-	t.Run("next ended", func(t *testing.T) {
+	t.Run("the node that asked for the app is dead", func(t *testing.T) {
 		r := newRig(t)
 		r.follow()
 		p := r.join(n3)
@@ -184,14 +184,14 @@ func TestNodeClaimsWhenAllConditionsHold(t *testing.T) {
 		p.ends(policy.SessionExpired)
 		r.wants(OpClaim, r.put(rec), r.claimWrite(policy.StartNormal, nil))
 	})
-	t.Run("exclusive, live next, owner ended", func(t *testing.T) {
+	t.Run("the owner is dead, and a live node has asked for the app", func(t *testing.T) {
 		r := newRig(t, timeout(0))
 		p, q := r.follow(), r.join(n3)
 		c := r.edit(func(rec *policy.AppRecord) { rec.Next = q.slot(0) })
 		p.ends(policy.SessionDead)
 		r.wants(OpClaim, c, r.claimWrite(policy.StartFailover, p))
 	})
-	t.Run("exclusive, free, live next idle for T_res", func(t *testing.T) {
+	t.Run("the node that asked does not claim the free app within a lease", func(t *testing.T) {
 		r := newRig(t)
 		r.follow()
 		p := r.join(n3)
@@ -227,7 +227,7 @@ func TestNoClaimIfAConditionIsMissing(t *testing.T) {
 			rec.Owner = policy.Slot{Node: n1, Session: "s-newer", SRev: r.rev + 100, Epoch: 4}
 			r.put(rec)
 		}},
-		{"the owner ended: its cell was never seen", []rigOption{timeout(0)}, func(r *rig, p *peer) {
+		{"the owner ended: its record was never seen", []rigOption{timeout(0)}, func(r *rig, p *peer) {
 			rec := free(4)
 			rec.Owner = policy.Slot{Node: "n9@h", Session: "s", SRev: 1, Epoch: 4}
 			r.put(rec)
@@ -297,7 +297,7 @@ func TestOnlyAnAcknowledgedClaimStartsTheApp(t *testing.T) {
 		r.reread()
 		r.wants(OpClaim, c, r.claimWrite(policy.StartNormal, nil))
 	})
-	t.Run("unknown and landed: no licence, claim again", func(t *testing.T) {
+	t.Run("no answer, but applied: no start, claim again", func(t *testing.T) {
 		r := newRig(t)
 		w := r.claims()
 		c := r.commit(w)
@@ -315,7 +315,7 @@ func TestOnlyAnAcknowledgedClaimStartsTheApp(t *testing.T) {
 			t.Errorf("start = %+v", s)
 		}
 	})
-	t.Run("unknown and not landed: again, above the epoch it may have taken", func(t *testing.T) {
+	t.Run("no answer and not applied: claim again with a higher epoch", func(t *testing.T) {
 		r := newRig(t)
 		w := r.claims()
 		r.unknown(w)
@@ -336,7 +336,7 @@ func TestOnlyAnAcknowledgedClaimStartsTheApp(t *testing.T) {
 			t.Errorf("start = %+v", s)
 		}
 	})
-	t.Run("unknown, and the read tells nothing: read again", func(t *testing.T) {
+	t.Run("no answer, and the read tells nothing: read again", func(t *testing.T) {
 		r := newRig(t)
 		w := r.claims()
 		r.unknown(w)
@@ -365,8 +365,8 @@ func TestOnlyAnAcknowledgedClaimStartsTheApp(t *testing.T) {
 // The mirror may show a rewritten claim before the write is answered. The app keeps running.
 func TestAppRunsOnIfMirrorShowsReassertFirst(t *testing.T) {
 	r := newRig(t)
-	_, cell := r.owns()
-	r.store(policy.Record{Key: cell.Key, Damaged: "garbage"})
+	_, record := r.owns()
+	r.store(policy.Record{Key: record.Key, Damaged: "garbage"})
 	w := r.write(OpReassert)
 	echo := r.commit(w)
 	r.step(r.change(echo))
@@ -378,7 +378,7 @@ func TestAppRunsOnIfMirrorShowsReassertFirst(t *testing.T) {
 }
 
 // The new claim must keep what happened to the instance while the write was open.
-func TestReassertKeepsWhatHappened(t *testing.T) {
+func TestRewrittenClaimKeepsTheStateOfItsInstance(t *testing.T) {
 	restarts := config(func(c *Config) { c.Apps[0].Restart = Restart{Max: 3, Within: time.Minute} })
 	reassert := func(r *rig) Write {
 		r.store(policy.Record{Key: policy.AppKey(theApp), Damaged: "garbage"})

@@ -88,7 +88,7 @@ func TestCloseSession(t *testing.T) {
 			t.Error("still there")
 		}
 	})
-	t.Run("unknown: retried for a while, then the lease ends it", func(t *testing.T) {
+	t.Run("no answer: retried for a while, then the lease ends it", func(t *testing.T) {
 		r := newRig(t)
 		r.call(VerbShutdown)
 		w := r.write(OpClose)

@@ -10,14 +10,14 @@ import (
 
 // While the record of an app is lost or damaged, no node claims the app. Commands still get an answer.
 
-var damagedCell = policy.Record{Key: policy.AppKey(theApp), Damaged: "garbage"}
+var damagedRecord = policy.Record{Key: policy.AppKey(theApp), Damaged: "garbage"}
 
-// unusableCells are the kinds of unusable records. In each, the epochs up to 4 are lost.
-var unusableCells = map[string]policy.Record{
-	"garbage":     damagedCell,
-	"no record":   {Key: damagedCell.Key},
-	"lower epoch": {Key: damagedCell.Key, App: &policy.AppRecord{App: theApp, High: 1, Want: policy.WantRun}},
-	"impossible":  {Key: damagedCell.Key, App: &policy.AppRecord{App: theApp, High: policy.EpochMax, Want: policy.WantRun}},
+// unusableRecords are the kinds of unusable records. In each, the epochs up to 4 are lost.
+var unusableRecords = map[string]policy.Record{
+	"garbage":     damagedRecord,
+	"no record":   {Key: damagedRecord.Key},
+	"lower epoch": {Key: damagedRecord.Key, App: &policy.AppRecord{App: theApp, High: 1, Want: policy.WantRun}},
+	"impossible":  {Key: damagedRecord.Key, App: &policy.AppRecord{App: theApp, High: policy.EpochMax, Want: policy.WantRun}},
 }
 
 // nearQuarantine advances the time until just before the quarantine (lease plus fence) ends.
@@ -30,9 +30,9 @@ func (r *rig) nearQuarantine() {
 func TestSecondDamageRestartsTheWait(t *testing.T) {
 	r := newRig(t)
 	r.follow()
-	r.store(damagedCell)
+	r.store(damagedRecord)
 	r.nearQuarantine()
-	r.store(damagedCell)
+	r.store(damagedRecord)
 	r.nearQuarantine()
 	r.quiet()
 	r.pass(50 * time.Millisecond)
@@ -48,7 +48,7 @@ func TestLostRecordStaysWhereACommandPutIt(t *testing.T) {
 	r.ok(r.write(OpClaim))
 	r.step(Started{Run: r.start().Run})
 	r.ok(r.write(OpRunning))
-	r.store(damagedCell)
+	r.store(damagedRecord)
 	if back := r.ok(r.write(OpReassert)).App; !back.Pinned || back.Spec != r.spec.Version() {
 		t.Errorf("%+v", back)
 	}
@@ -60,8 +60,8 @@ func stoppedAnew(high policy.Epoch) func(*policy.AppRecord) {
 	}
 }
 
-func TestLostRecordStop(t *testing.T) {
-	for name, bad := range unusableCells {
+func TestStopWorksWhileTheRecordIsLost(t *testing.T) {
+	for name, bad := range unusableRecords {
 		t.Run("everywhere: written anew as stopped, above all epochs: "+name, func(t *testing.T) {
 			r := newRig(t)
 			r.follow()
@@ -123,7 +123,7 @@ func TestLostRecordStop(t *testing.T) {
 			}
 		})
 	}
-	t.Run("its owner lives: it writes itself back, and then is stopped", func(t *testing.T) {
+	t.Run("a live owner rewrites its claim, and then stops the app", func(t *testing.T) {
 		r := newRig(t)
 		p := r.follow()
 		r.put(ownedBy(p, 2))
@@ -150,7 +150,7 @@ func TestLostRecordStop(t *testing.T) {
 			t.Errorf("stop: %v", err)
 		}
 	})
-	t.Run("by an owner whose record others can't use: they can again", func(t *testing.T) {
+	t.Run("the owner's stop makes the record usable for the others", func(t *testing.T) {
 		r := newRig(t)
 		run, _ := r.owns()
 		r.unheard = true
@@ -166,7 +166,7 @@ func TestLostRecordStop(t *testing.T) {
 			t.Errorf("release = %+v", rel.Write.Record.App)
 		}
 	})
-	t.Run("by one that has heard so before", func(t *testing.T) {
+	t.Run("the owner has heard of the higher epoch before the stop", func(t *testing.T) {
 		r := newRig(t)
 		r.put(free(4))
 		q := r.join(n3)
@@ -179,7 +179,7 @@ func TestLostRecordStop(t *testing.T) {
 	t.Run("started again meanwhile: written anew to run", func(t *testing.T) {
 		r := newRig(t)
 		r.follow()
-		r.store(damagedCell)
+		r.store(damagedRecord)
 		r.call(VerbStop, everywhere)
 		r.step(Command{ID: 2, Verb: VerbStart, App: theApp})
 		if err := r.answer(); err == nil || err.Kind != RefuseOvertaken {
@@ -192,7 +192,7 @@ func TestLostRecordStop(t *testing.T) {
 	t.Run("started again while it is written: the start is not lost", func(t *testing.T) {
 		r := newRig(t)
 		r.follow()
-		r.store(damagedCell)
+		r.store(damagedRecord)
 		r.call(VerbStop, everywhere)
 		r.pass(r.m.quarantine() + 50*time.Millisecond)
 		w := r.write(OpRecreate)
@@ -202,7 +202,7 @@ func TestLostRecordStop(t *testing.T) {
 			t.Errorf("start = %+v", start.Write.Record.App)
 		}
 	})
-	t.Run("what never had a record is stopped", func(t *testing.T) {
+	t.Run("an app that never had a record counts as stopped", func(t *testing.T) {
 		r := newRig(t)
 		r.call(VerbStop, everywhere)
 		if err := r.answer(); err != nil {
@@ -211,7 +211,7 @@ func TestLostRecordStop(t *testing.T) {
 		r.pass(10 * time.Second)
 		r.quiet()
 	})
-	t.Run("what may get one yet is voided", func(t *testing.T) {
+	t.Run("the stop overrides an unanswered creation of the record", func(t *testing.T) {
 		r := newRig(t)
 		r.call(VerbStart)
 		r.unknown(r.write(OpCreate))
@@ -231,14 +231,14 @@ func TestCommandsWhileTheRecordIsLost(t *testing.T) {
 	t.Run("takeover: there is nothing to take over", func(t *testing.T) {
 		r := newRig(t)
 		r.follow()
-		r.store(damagedCell)
+		r.store(damagedRecord)
 		r.refused(RefuseNotRunning, VerbTakeover)
 	})
 	t.Run("takeover under way: runs here in the end", func(t *testing.T) {
 		r := newRig(t)
 		r.told()
 		r.ok(r.write(OpAsk))
-		r.store(damagedCell)
+		r.store(damagedRecord)
 		r.pending()
 		r.pass(r.m.quarantine() + 50*time.Millisecond)
 		r.ok(r.write(OpRecreate))
@@ -252,14 +252,14 @@ func TestCommandsWhileTheRecordIsLost(t *testing.T) {
 	t.Run("permit", func(t *testing.T) {
 		r := newRig(t)
 		r.follow()
-		r.store(damagedCell)
+		r.store(damagedRecord)
 		r.accepted(VerbPermit, permitted(false))
 		r.accepted(VerbPermit, permitted(true))
 	})
 	t.Run("permit false where it runs: stopped first", func(t *testing.T) {
 		r := newRig(t)
 		run, _ := r.owns()
-		r.store(damagedCell)
+		r.store(damagedRecord)
 		r.writes = nil
 		r.call(VerbPermit, permitted(false))
 		r.pending()
@@ -274,7 +274,7 @@ func TestCommandsWhileTheRecordIsLost(t *testing.T) {
 	t.Run("start: waits, and runs it", func(t *testing.T) {
 		r := newRig(t)
 		r.put(free(4))
-		r.store(damagedCell)
+		r.store(damagedRecord)
 		r.call(VerbStart)
 		r.nearQuarantine()
 		r.quiet()
@@ -291,7 +291,7 @@ func TestCommandsWhileTheRecordIsLost(t *testing.T) {
 	t.Run("the node stops", func(t *testing.T) {
 		r := newRig(t)
 		run, _ := r.owns()
-		r.store(damagedCell)
+		r.store(damagedRecord)
 		r.writes = nil
 		r.call(VerbShutdown)
 		if r.stopped() != run {
@@ -330,7 +330,7 @@ func TestAppWithALostRecordKeepsItsSpec(t *testing.T) {
 	}))
 	r.ok(r.write(OpSpec))
 	r.put(free(4))
-	r.store(damagedCell)
+	r.store(damagedRecord)
 	out := func(c *Command) { c.App, c.Apply = "", &policy.SpecRecord{Digest: "e"} }
 	r.call(VerbConfig, out)
 	err := r.answer()

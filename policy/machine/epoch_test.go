@@ -13,8 +13,8 @@ import (
 // madeUp are epochs that somebody may write into a record.
 var madeUp = []policy.Epoch{1 << 30, policy.EpochMax / 2, policy.EpochMax}
 
-func TestImpossibleEpochs(t *testing.T) {
-	t.Run("in the record of what runs here: it goes on, by the next epoch", func(t *testing.T) {
+func TestImpossibleEpochsAreIgnored(t *testing.T) {
+	t.Run("in the record of an app that runs here: the app goes on with the next epoch", func(t *testing.T) {
 		r := newRig(t)
 		_, c := r.owns()
 		next := c.App.High
@@ -65,7 +65,7 @@ func TestImpossibleEpochs(t *testing.T) {
 			t.Errorf("claim = %+v", w.Write.Record.App)
 		}
 	})
-	t.Run("a node that remembers none believes the record", func(t *testing.T) {
+	t.Run("a node that remembers no epoch believes the record", func(t *testing.T) {
 		r := newRig(t)
 		r.put(free(1 << 40))
 		r.call(VerbStart)
@@ -73,7 +73,7 @@ func TestImpossibleEpochs(t *testing.T) {
 			t.Errorf("claim = %+v", w.Write.Record.App)
 		}
 	})
-	t.Run("but not if no epoch is left above it", func(t *testing.T) {
+	t.Run("a record that leaves no higher epoch is never believed", func(t *testing.T) {
 		r := newRig(t)
 		r.put(free(policy.EpochMax))
 		r.call(VerbStart)
@@ -81,7 +81,7 @@ func TestImpossibleEpochs(t *testing.T) {
 		r.ok(r.write(OpRecreate))
 	})
 	for _, e := range []policy.Epoch{1 << 40, 5} {
-		t.Run("who runs the app by an epoch is believed, whatever is remembered", func(t *testing.T) {
+		t.Run("a node that runs the app under the epoch is believed", func(t *testing.T) {
 			r := newRig(t)
 			r.put(free(map[policy.Epoch]policy.Epoch{1 << 40: 4, 5: 1 << 40}[e])) // the latter without a memory
 			p := r.join(n1)

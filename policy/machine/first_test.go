@@ -16,7 +16,7 @@ func firstRecord(f policy.First) policy.AppRecord {
 	return rec
 }
 
-func TestFirstStartWaits(t *testing.T) {
+func TestFirstStartWaitsForBetterNodes(t *testing.T) {
 	waits := func(r *rig) bool {
 		r.put(firstRecord(policy.FirstWait))
 		r.call(VerbStart)
@@ -79,7 +79,7 @@ func TestFirstStartWaits(t *testing.T) {
 		r.pass(10 * time.Second)
 		r.quiet()
 	})
-	t.Run("no more for one whose session ended meanwhile", func(t *testing.T) {
+	t.Run("no longer for a node whose session has ended", func(t *testing.T) {
 		r := newRig(t)
 		p := r.join(n1)
 		if !waits(r) {
@@ -92,7 +92,7 @@ func TestFirstStartWaits(t *testing.T) {
 		r.step(r.change(r.records[policy.NodeKey(n1)]))
 		r.write(OpClaim)
 	})
-	t.Run("no more for one that has another session meanwhile", func(t *testing.T) {
+	t.Run("no longer for a node that has a new session", func(t *testing.T) {
 		r := newRig(t)
 		p := r.join(n1)
 		if !waits(r) {
@@ -101,14 +101,14 @@ func TestFirstStartWaits(t *testing.T) {
 		p.returns()
 		r.write(OpClaim)
 	})
-	t.Run("for one where an earlier start failed (A-22)", func(t *testing.T) {
+	t.Run("for a node where an earlier start failed (A-22)", func(t *testing.T) {
 		r := newRig(t)
 		r.join(n1).says(func(a *AppHeartbeat) { a.Unable = status.StandingFailed })
 		if !waits(r) {
 			t.Error("claimed")
 		}
 	})
-	t.Run("for one that was told, whose earlier start failed", func(t *testing.T) {
+	t.Run("for a node that was told to start again after a failure", func(t *testing.T) {
 		r := newRig(t)
 		r.join(n1).says(func(a *AppHeartbeat) { a.Started, a.Unable = true, status.StandingFailed })
 		r.put(firstRecord(policy.FirstWait))
@@ -133,7 +133,7 @@ func TestFirstStartWaits(t *testing.T) {
 	})
 }
 
-func TestFirstStartGo(t *testing.T) {
+func TestRepeatedStartWaitsForNoBetterNode(t *testing.T) {
 	t.Run("counts only nodes that have it started", func(t *testing.T) {
 		r := newRig(t)
 		r.join(n1)
@@ -141,7 +141,7 @@ func TestFirstStartGo(t *testing.T) {
 		r.call(VerbStart)
 		r.write(OpClaim)
 	})
-	t.Run("is a start, not a failover: no Timeout", func(t *testing.T) {
+	t.Run("no failover timeout applies", func(t *testing.T) {
 		r := newRig(t, infinite)
 		p := r.follow()
 		p.ends(policy.SessionDead)
@@ -181,7 +181,7 @@ func TestFirstStartGo(t *testing.T) {
 
 // An app that makes its node exit fails over once. After the second node, the app stays stopped (B-6).
 func TestAppStaysStoppedAfterEndingTwoNodes(t *testing.T) {
-	t.Run("the first: marked before the session is closed", func(t *testing.T) {
+	t.Run("the first exit is recorded before the session is closed", func(t *testing.T) {
 		r := newRig(t, kind(policy.Permanent))
 		run, c := r.owns()
 		r.step(Exited{Run: run, Reason: "boom"})
@@ -199,7 +199,7 @@ func TestAppStaysStoppedAfterEndingTwoNodes(t *testing.T) {
 			t.Errorf("exit = %+v", r.exit)
 		}
 	})
-	t.Run("the second within ten minutes: stopped", func(t *testing.T) {
+	t.Run("a second exit within ten minutes stops the app", func(t *testing.T) {
 		r := newRig(t, kind(policy.Transient))
 		run, _ := r.owns()
 		old := policy.EndedNode{Node: n3, At: rigWall - endedWindow}

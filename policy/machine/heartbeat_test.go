@@ -42,13 +42,13 @@ func TestBurstOfChangesIsBatchedInHeartbeats(t *testing.T) {
 		}
 	}
 	r.jump(2 * time.Second)
-	beats := 0
+	heartbeats := 0
 	for range 2000 {
 		r.now = r.now.Add(time.Millisecond)
-		beats += change()
+		heartbeats += change()
 	}
-	if beats < 20 || beats > 31 {
-		t.Errorf("2000 changes in two seconds were told by %d heartbeats", beats)
+	if heartbeats < 20 || heartbeats > 31 {
+		t.Errorf("2000 changes in two seconds were told by %d heartbeats", heartbeats)
 	}
 	if wait := r.m.Wake().Sub(r.now); untold > 0 && wait > priceMax {
 		t.Errorf("the last change waits for %v", wait)

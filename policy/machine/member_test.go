@@ -30,7 +30,7 @@ func (r *rig) wantsState(op Op, old policy.Record, state policy.SessionState) Wr
 func (r *rig) frozen(n node.Name, change func(*policy.SessionRecord)) policy.Record {
 	r.t.Helper()
 	p := r.stranger(n)
-	p.rec.Session, p.rec.Agent = "s-old", p.agent
+	p.rec.Session, p.rec.Agent = "s-old", p.process
 	if change != nil {
 		change(&p.rec)
 	}
@@ -70,20 +70,20 @@ func TestExpireSession(t *testing.T) {
 		}
 	})
 	for _, state := range []policy.SessionState{policy.SessionClosed, policy.SessionExpired, policy.SessionDead} {
-		t.Run("not one that is "+string(state), func(t *testing.T) {
+		t.Run("not a session that is "+string(state), func(t *testing.T) {
 			r := newRig(t)
 			r.frozen(n1, func(s *policy.SessionRecord) { s.State = state })
 			r.pass(10 * time.Second)
 			r.noWrite()
 		})
 	}
-	t.Run("not one that is renewed, however silent", func(t *testing.T) {
+	t.Run("not a session that a silent node renews", func(t *testing.T) {
 		r := newRig(t)
 		r.join(n1).mute = true
 		r.pass(10 * time.Second)
 		r.noWrite()
 	})
-	t.Run("one that beats and does not renew", func(t *testing.T) {
+	t.Run("a node sends heartbeats but does not renew", func(t *testing.T) {
 		r := newRig(t)
 		p := r.join(n1)
 		p.stuck = true
@@ -93,7 +93,7 @@ func TestExpireSession(t *testing.T) {
 	t.Run("refused: not done, count again", func(t *testing.T) {
 		r := newRig(t)
 		p := r.stranger(n1)
-		p.rec.Session, p.rec.Agent = "s-old", p.agent
+		p.rec.Session, p.rec.Agent = "s-old", p.process
 		r.putNode(p.rec)
 		r.pass(r.lease().TTL)
 		w := r.write(OpExpire)
@@ -108,7 +108,7 @@ func TestExpireSession(t *testing.T) {
 		r.pass(time.Millisecond)
 		r.wantsState(OpExpire, c, policy.SessionExpired)
 	})
-	t.Run("unknown: read again", func(t *testing.T) {
+	t.Run("no answer: read again", func(t *testing.T) {
 		r := newRig(t)
 		c := r.frozen(n1, nil)
 		r.pass(r.lease().TTL)
@@ -138,7 +138,7 @@ func TestProofOfDeathEndsSession(t *testing.T) {
 		r.ok(r.wantsState(OpCertify, c, policy.SessionDead))
 		r.noWrite()
 	})
-	t.Run("not proved: look again, later the lease", func(t *testing.T) {
+	t.Run("not proved: check again until the lease ends", func(t *testing.T) {
 		r := newRig(t)
 		c := r.frozen(n1, sameHost)
 		for range 3 {
@@ -172,31 +172,31 @@ func TestProofOfDeathEndsSession(t *testing.T) {
 			}
 		})
 	}
-	t.Run("no look at one that is heard", func(t *testing.T) {
+	t.Run("a node that sends heartbeats is not checked", func(t *testing.T) {
 		r := newRig(t)
 		p := r.stranger(n1)
 		sameHost(&p.rec)
 		p.register("s1")
 		r.proves = nil // the record was seen before the first heartbeat
-		r.step(Proved{Node: n1, Agent: p.agent})
+		r.step(Proved{Node: n1, Agent: p.process})
 		r.pass(time.Second)
 		if len(r.proves) > 0 {
 			t.Errorf("asked for %+v", r.proves)
 		}
 	})
-	t.Run("a proof for another agent process proves nothing", func(t *testing.T) {
+	t.Run("a proof for another node process proves nothing", func(t *testing.T) {
 		r := newRig(t)
 		r.frozen(n1, sameHost)
 		r.step(Proved{Node: n1, Agent: "another", Gone: true})
 		r.noWrite()
 	})
-	t.Run("a record that names no agent process is not proved gone by default", func(t *testing.T) {
+	t.Run("a record that names no node process is not proved gone by default", func(t *testing.T) {
 		r := newRig(t)
 		r.frozen(n1, func(s *policy.SessionRecord) { s.Agent = "" })
 		r.pass(time.Second)
 		r.noWrite()
 	})
-	t.Run("the next life came in between", func(t *testing.T) {
+	t.Run("the next process came in between", func(t *testing.T) {
 		r := newRig(t)
 		c := r.frozen(n1, sameHost)
 		next := *c.Node
@@ -205,7 +205,7 @@ func TestProofOfDeathEndsSession(t *testing.T) {
 		r.step(Proved{Node: n1, Agent: c.Node.Agent, Gone: true})
 		r.noWrite()
 	})
-	t.Run("refused by a late renewal of the dead: again", func(t *testing.T) {
+	t.Run("a late renewal of the dead node comes first: write again", func(t *testing.T) {
 		r := newRig(t)
 		c := r.frozen(n1, sameHost)
 		r.step(Proved{Node: n1, Agent: c.Node.Agent, Gone: true})
@@ -218,7 +218,7 @@ func TestProofOfDeathEndsSession(t *testing.T) {
 		r.reread()
 		r.wantsState(OpCertify, c, policy.SessionDead)
 	})
-	t.Run("refused by another life: finished", func(t *testing.T) {
+	t.Run("refused by another process: finished", func(t *testing.T) {
 		r := newRig(t)
 		c := r.frozen(n1, sameHost)
 		r.step(Proved{Node: n1, Agent: c.Node.Agent, Gone: true})
@@ -231,7 +231,7 @@ func TestProofOfDeathEndsSession(t *testing.T) {
 		r.reread()
 		r.noWrite()
 	})
-	t.Run("unknown: read again, idempotent", func(t *testing.T) {
+	t.Run("no answer: read again, idempotent", func(t *testing.T) {
 		r := newRig(t)
 		c := r.frozen(n1, sameHost)
 		r.step(Proved{Node: n1, Agent: c.Node.Agent, Gone: true})
@@ -240,12 +240,12 @@ func TestProofOfDeathEndsSession(t *testing.T) {
 		r.pass(100 * time.Millisecond)
 		r.wantsState(OpCertify, c, policy.SessionDead)
 	})
-	t.Run("its own former life on this host, before it registers", func(t *testing.T) {
+	t.Run("its own former process on this host, before it registers", func(t *testing.T) {
 		r := bareRig(t)
 		r.unheard = true
-		life := former(policy.SessionLive)
-		sameHost(&life)
-		c := r.putNode(life)
+		earlier := former(policy.SessionLive)
+		sameHost(&earlier)
+		c := r.putNode(earlier)
 		r.snapshot()
 		if len(r.proves) != 1 {
 			t.Fatalf("proves = %+v", r.proves)
@@ -297,20 +297,20 @@ func TestSilentOrDisconnectedNodeIsSuspected(t *testing.T) {
 		}
 		r.write(OpClaim)
 	})
-	t.Run("the death of another life is certified", func(t *testing.T) {
+	t.Run("the death of another process is certified", func(t *testing.T) {
 		r := newRig(t)
 		p := r.join(n1)
-		p.agent += "'"
+		p.process += "'"
 		p.n = 0
 		p.speak()
 		p.suspected() // the earlier process
 		p.speak()
 		p.ends(policy.SessionDead)
 		if !r.m.memberOf[n1].isUp() {
-			t.Error("the next life is suspected")
+			t.Error("the next process is suspected")
 		}
 	})
-	t.Run("one node writes it down", func(t *testing.T) {
+	t.Run("only one node writes the event", func(t *testing.T) {
 		r := newRig(t)
 		r.join(n1)
 		p := r.join(n3)
@@ -319,14 +319,14 @@ func TestSilentOrDisconnectedNodeIsSuspected(t *testing.T) {
 			t.Error("n1 is there to write it")
 		}
 	})
-	t.Run("late and foreign beats count for nothing", func(t *testing.T) {
+	t.Run("late and foreign heartbeats count for nothing", func(t *testing.T) {
 		r := newRig(t)
 		p := r.join(n1)
-		old := Heartbeat{Node: n1, Agent: p.agent, Session: p.session, N: 99, Phase: PhaseUp}
+		old := Heartbeat{Node: n1, Agent: p.process, Session: p.session, N: 99, Phase: PhaseUp}
 		p.returns()
 		p.suspected()
 		r.step(Heard{Heartbeat: old})                                                                // a late heartbeat of the earlier process
-		r.step(Heard{Heartbeat: Heartbeat{Node: n1, Agent: p.agent, N: p.n, Phase: PhaseUp}})        // repeated
+		r.step(Heard{Heartbeat: Heartbeat{Node: n1, Agent: p.process, N: p.n, Phase: PhaseUp}})      // repeated
 		r.step(Heard{Heartbeat: Heartbeat{Node: n1, Agent: r.m.cfg.Agent, N: 1000, Phase: PhaseUp}}) // with this process's own ID
 		r.step(Heard{Heartbeat: Heartbeat{Agent: "x", N: 1}})                                        // without a node name
 		r.step(Heard{Heartbeat: Heartbeat{Node: n1, N: 1}})                                          // without a process ID
@@ -351,9 +351,9 @@ func countHistory(r *rig, typ audit.EventType) int {
 func TestRealHeartbeatsOverrideForgedOnes(t *testing.T) {
 	for name, forged := range map[string]func(*peer) Heartbeat{
 		"a count that can't be reached": func(p *peer) Heartbeat {
-			return Heartbeat{Node: n1, Agent: p.agent, Session: p.session, N: 1 << 60, Phase: PhaseLeft}
+			return Heartbeat{Node: n1, Agent: p.process, Session: p.session, N: 1 << 60, Phase: PhaseLeft}
 		},
-		"another life without a session": func(*peer) Heartbeat {
+		"another process without a session": func(*peer) Heartbeat {
 			return Heartbeat{Node: n1, Agent: "forged", N: 1, Phase: PhaseLeft}
 		},
 	} {
@@ -416,10 +416,10 @@ func TestStatusHasNoSessionOfAnEarlierProcess(t *testing.T) {
 	}
 	p.suspected()
 	former := p.session
-	p.agent, p.n, p.session, p.silent, p.stuck = p.agent+"'", 0, "", false, true
+	p.process, p.n, p.session, p.silent, p.stuck = p.process+"'", 0, "", false, true
 	p.speak()
 	if s := seen(); s.State != status.NodeUp || s.Session != "" {
-		t.Errorf("the next life, while the cell is the former's: %+v", s)
+		t.Errorf("the next process, while the record is the former's: %+v", s)
 	}
 	p.register(string(former) + "'")
 	if s := seen(); s.State != status.NodeUp || s.Session != former+"'" {

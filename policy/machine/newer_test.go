@@ -11,7 +11,7 @@ import (
 
 // This version never changes a record that needs a newer version. Refused commands give that reason.
 
-var newerCell = policy.Record{Key: policy.AppKey(theApp), Newer: true}
+var newerRecord = policy.Record{Key: policy.AppKey(theApp), Newer: true}
 
 // saysNewer checks that a refusal names a newer version as its reason.
 func saysNewer(t *testing.T, what string, err *Refusal) {
@@ -27,7 +27,7 @@ func TestAppRecordOfNewerVersionIsLeftAlone(t *testing.T) {
 	t.Run("is left alone, whoever runs the app", func(t *testing.T) {
 		r := newRig(t)
 		p := r.follow()
-		r.store(newerCell)
+		r.store(newerRecord)
 		if r.heartbeat.Apps[0].Unable != status.StandingNewer {
 			t.Errorf("it says %+v, and the others wait for it", r.heartbeat.Apps[0])
 		}
@@ -47,7 +47,7 @@ func TestAppRecordOfNewerVersionIsLeftAlone(t *testing.T) {
 	})
 	t.Run("commands that would write are refused", func(t *testing.T) {
 		r := newRig(t)
-		r.store(newerCell)
+		r.store(newerRecord)
 		r.call(VerbStart)
 		saysNewer(t, "start", r.answer())
 		r.call(VerbStop, everywhere)
@@ -57,7 +57,7 @@ func TestAppRecordOfNewerVersionIsLeftAlone(t *testing.T) {
 	t.Run("the owner restarts nothing by it: the newer version may have given the app to another node", func(t *testing.T) {
 		r := newRig(t, config(func(c *Config) { c.Apps[0].Restart = Restart{Max: 3, Within: time.Minute} }))
 		run, _ := r.owns()
-		r.store(newerCell)
+		r.store(newerRecord)
 		r.step(Exited{Run: run, Reason: "crash"})
 		r.pass(time.Minute)
 		r.noStart()
@@ -65,7 +65,7 @@ func TestAppRecordOfNewerVersionIsLeftAlone(t *testing.T) {
 	t.Run("the owner goes on by its claim", func(t *testing.T) {
 		r := newRig(t, config(func(c *Config) { c.Apps[0].Restart = Restart{Max: 3, Within: time.Minute} }))
 		run, _ := r.owns()
-		r.store(newerCell)
+		r.store(newerRecord)
 		r.pass(time.Minute)
 		r.quiet()
 		if s := r.appStatus(); s.State != status.AppRunning || s.Node != n2 {
@@ -82,14 +82,14 @@ func TestAppRecordOfNewerVersionIsLeftAlone(t *testing.T) {
 	})
 }
 
-func TestNewerSession(t *testing.T) {
-	cell := func(n string) policy.Record {
+func TestSessionOfNewerVersionIsLeftAlone(t *testing.T) {
+	record := func(n string) policy.Record {
 		return policy.Record{Key: policy.Key{Kind: policy.KeyNode, Name: n}, Newer: true}
 	}
 	t.Run("is not ended, though nobody hears the node", func(t *testing.T) {
 		r := newRig(t)
 		p := r.follow()
-		r.store(cell(string(n1)))
+		r.store(record(string(n1)))
 		p.silent = true
 		r.pass(time.Minute)
 		r.quiet()
@@ -97,17 +97,17 @@ func TestNewerSession(t *testing.T) {
 			t.Errorf("status: %+v", s)
 		}
 	})
-	t.Run("takes back no proof", func(t *testing.T) {
+	t.Run("an earlier proof of death still counts", func(t *testing.T) {
 		r := newRig(t)
 		r.follow().ends(policy.SessionClosed)
-		r.store(cell(string(n1)))
+		r.store(record(string(n1)))
 		r.quiet() // the failover timeout is not over
 		r.pass(6 * time.Second)
 		r.write(OpClaim)
 	})
-	t.Run("of this very node: it has none", func(t *testing.T) {
+	t.Run("if the record is this node's own, the node has no session", func(t *testing.T) {
 		r := bareRig(t)
-		r.records[policy.NodeKey(n2)] = func() policy.Record { c := cell(string(n2)); c.Rev = 5; return c }()
+		r.records[policy.NodeKey(n2)] = func() policy.Record { c := record(string(n2)); c.Rev = 5; return c }()
 		r.snapshot()
 		r.pass(time.Minute)
 		r.quiet()
@@ -162,7 +162,7 @@ func TestSpecOfNewerVersionIsLeftAlone(t *testing.T) {
 			t.Errorf("it ends: %+v", r.exit)
 		}
 		if s := r.appStatus(); s.Cause != status.CauseNewer || r.heartbeat.Apps[0].Unable != status.StandingNewer {
-			t.Errorf("status: %+v, beat %+v", s, r.heartbeat.Apps)
+			t.Errorf("status: %+v, heartbeat %+v", s, r.heartbeat.Apps)
 		}
 	})
 }

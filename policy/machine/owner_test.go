@@ -55,7 +55,7 @@ func TestOwnerRecordsACompletedStart(t *testing.T) {
 			rec.Phase, rec.Since = policy.PhaseRunning, rigWall
 		})
 	})
-	t.Run("unknown: the same content at the same revision", func(t *testing.T) {
+	t.Run("no answer: the same content at the same revision", func(t *testing.T) {
 		r := newRig(t)
 		s, c := r.starting()
 		r.step(Started{Run: s.Run})
@@ -145,7 +145,7 @@ func TestReleaseApp(t *testing.T) {
 		r.pass(time.Second)
 		r.quiet()
 	})
-	t.Run("unknown: given up, no restart under it ever", func(t *testing.T) {
+	t.Run("no answer: the app never restarts under this claim", func(t *testing.T) {
 		r := newRig(t)
 		run, c := r.owns()
 		r.call(VerbPermit, permitted(false))
@@ -165,7 +165,7 @@ func TestReleaseApp(t *testing.T) {
 			t.Errorf("start = %+v", s)
 		}
 	})
-	t.Run("unknown, and it never ran: given up all the same", func(t *testing.T) {
+	t.Run("no answer, and it never ran: given up all the same", func(t *testing.T) {
 		r := newRig(t)
 		r.ownDisk = true
 		r.ok(r.claims())
@@ -271,7 +271,7 @@ func TestReleaseApp(t *testing.T) {
 		r.pass(failurePause - time.Second)
 		r.quiet()
 		if !slices.ContainsFunc(r.heartbeat.Apps, func(a AppHeartbeat) bool { return a.Unable == status.StandingFailed && a.Error == "boom" }) {
-			t.Errorf("beat = %+v", r.heartbeat.Apps)
+			t.Errorf("heartbeat = %+v", r.heartbeat.Apps)
 		}
 	})
 	t.Run("a permanent app that ends while another takes over is not stopped", func(t *testing.T) {
@@ -288,7 +288,7 @@ func TestReleaseApp(t *testing.T) {
 	})
 }
 
-func TestClearDeadNext(t *testing.T) {
+func TestOwnerClearsTheTakeoverRequestOfADeadNode(t *testing.T) {
 	t.Run("next ended: cleared, run on", func(t *testing.T) {
 		r := newRig(t)
 		run, _ := r.owns()
@@ -312,7 +312,7 @@ func TestClearDeadNext(t *testing.T) {
 		}
 	})
 
-	t.Run("exclusive: next ends while the app is being stopped for it", func(t *testing.T) {
+	t.Run("next ends while the app is being stopped for it", func(t *testing.T) {
 		r := newRig(t)
 		run, _ := r.owns()
 		p := r.join(n1)
@@ -336,7 +336,7 @@ func TestClearDeadNext(t *testing.T) {
 }
 
 func TestRestartUnderOneClaim(t *testing.T) {
-	t.Run("exclusive: no write, pauses double", func(t *testing.T) {
+	t.Run("no write, pauses double", func(t *testing.T) {
 		r := newRig(t, restarts(3, 100*time.Millisecond))
 		run, _ := r.owns()
 		for _, pause := range []time.Duration{100, 200, 400} {
@@ -358,7 +358,7 @@ func TestRestartUnderOneClaim(t *testing.T) {
 			t.Error("the fourth end in a minute is the last")
 		}
 	})
-	t.Run("exclusive: no restart when another takes over", func(t *testing.T) {
+	t.Run("no restart when another takes over", func(t *testing.T) {
 		r := newRig(t, restarts(3, time.Second))
 		run, _ := r.owns()
 		p := r.standby(n1)
@@ -382,7 +382,7 @@ func TestRestartUnderOneClaim(t *testing.T) {
 	})
 }
 
-func TestCrashLoop(t *testing.T) {
+func TestCrashLoopMovesOrStopsTheApp(t *testing.T) {
 	nextNode := func(r *rig, _ *Config) { r.spec.OnCrashLoop = policy.CrashNextNode }
 	crash := func(r *rig) *policy.AppRecord {
 		run, _ := r.owns()

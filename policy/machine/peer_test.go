@@ -12,7 +12,7 @@ import (
 type peer struct {
 	r       *rig
 	name    node.Name
-	agent   policy.Nonce
+	process policy.Nonce
 	session policy.Session
 	n       uint64
 	phase   Phase
@@ -49,7 +49,7 @@ func (r *rig) standby(n node.Name) *peer {
 // stranger is a node that has not said anything yet.
 func (r *rig) stranger(n node.Name) *peer {
 	p := &peer{
-		r: r, name: n, agent: policy.Nonce("agent-" + string(n)), phase: PhaseUp, app: AppHeartbeat{App: theApp},
+		r: r, name: n, process: policy.Nonce("agent-" + string(n)), phase: PhaseUp, app: AppHeartbeat{App: theApp},
 		rec: policy.SessionRecord{
 			Node: n, State: policy.SessionLive, Host: policy.Host{MachineID: string(n)}, TTL: policy.Duration(3 * time.Second),
 		},
@@ -63,7 +63,7 @@ func (r *rig) stranger(n node.Name) *peer {
 func (p *peer) register(session string) {
 	p.r.t.Helper()
 	p.session, p.silent, p.phase = policy.Session(session), false, PhaseUp
-	p.rec.Session, p.rec.Agent, p.rec.State = p.session, p.agent, policy.SessionLive
+	p.rec.Session, p.rec.Agent, p.rec.State = p.session, p.process, policy.SessionLive
 	p.renew()
 	p.speak()
 }
@@ -78,7 +78,7 @@ func (p *peer) renew() {
 func (p *peer) speak() {
 	p.r.t.Helper()
 	p.n++
-	b := Heartbeat{Node: p.name, Agent: p.agent, Session: p.session, N: p.n, Phase: p.phase, Full: true, Digest: "d",
+	b := Heartbeat{Node: p.name, Agent: p.process, Session: p.session, N: p.n, Phase: p.phase, Full: true, Digest: "d",
 		Identity: p.view, Memory: p.memory, Vouches: p.vouches}
 	if p.app != (AppHeartbeat{App: theApp}) {
 		b.Apps = []AppHeartbeat{p.app}
@@ -118,7 +118,7 @@ func (p *peer) ends(state policy.SessionState) {
 // returns restarts the peer as a new process.
 func (p *peer) returns() {
 	p.r.t.Helper()
-	p.agent += "'"
+	p.process += "'"
 	p.n = 0
 	p.register(string(p.session) + "'")
 }

@@ -23,7 +23,7 @@ func TestOwnerReactsToRecordChanges(t *testing.T) {
 		r.pass(time.Second)
 		r.quiet()
 	})
-	t.Run("its session by another claim: kill, claim anew", func(t *testing.T) {
+	t.Run("another claim of this session: kill, claim again", func(t *testing.T) {
 		r := newRig(t)
 		run, _ := r.owns()
 		r.edit(func(rec *policy.AppRecord) { rec.Owner.Nonce, rec.Owner.Epoch, rec.High = "another", 6, 6 })
@@ -37,7 +37,7 @@ func TestOwnerReactsToRecordChanges(t *testing.T) {
 			t.Errorf("A1 = %+v", w.Write)
 		}
 	})
-	t.Run("nobody: kill", func(t *testing.T) {
+	t.Run("no owner: kill", func(t *testing.T) {
 		r := newRig(t)
 		run, _ := r.owns()
 		r.edit(func(rec *policy.AppRecord) { rec.Owner = policy.Slot{} })
@@ -64,7 +64,7 @@ func TestOwnerReactsToRecordChanges(t *testing.T) {
 			r.wants(OpRelease, c, exited) // Want and First are unchanged
 		})
 	}
-	t.Run("exclusive, asked while it starts: the start is given up", func(t *testing.T) {
+	t.Run("asked while it starts: the start is given up", func(t *testing.T) {
 		r := newRig(t)
 		s, _ := r.starting()
 		p := r.standby(n1)
@@ -77,7 +77,7 @@ func TestOwnerReactsToRecordChanges(t *testing.T) {
 			exited(rec) // no failed start, and it was not running either
 		})
 	})
-	t.Run("claimed and never started: released as if it had not been", func(t *testing.T) {
+	t.Run("an app that was claimed but never started is released unchanged", func(t *testing.T) {
 		r := newRig(t)
 		r.ownDisk = true
 		r.ok(r.claims())
@@ -99,7 +99,7 @@ func TestNextOwnerReactsToRecordChanges(t *testing.T) {
 		r.ok(r.write(OpAsk))
 		return p
 	}
-	t.Run("exclusive: starts on the OK of its own claim only", func(t *testing.T) {
+	t.Run("starts on the OK of its own claim only", func(t *testing.T) {
 		r := newRig(t)
 		asked(r)
 		r.pass(time.Second)
@@ -117,7 +117,7 @@ func TestNextOwnerReactsToRecordChanges(t *testing.T) {
 			t.Errorf("start = %+v", s)
 		}
 	})
-	t.Run("exclusive: the owner dies instead: Timeout applies to it as well", func(t *testing.T) {
+	t.Run("the owner dies instead: failover timeout applies to it as well", func(t *testing.T) {
 		r := newRig(t, timeout(time.Second))
 		p := asked(r)
 		p.ends(policy.SessionDead)
@@ -126,7 +126,7 @@ func TestNextOwnerReactsToRecordChanges(t *testing.T) {
 		r.pass(100 * time.Millisecond)
 		r.write(OpClaim)
 	})
-	t.Run("exclusive: its start fails: failed here, released", func(t *testing.T) {
+	t.Run("its start fails: failed here, released", func(t *testing.T) {
 		r := newRig(t)
 		asked(r)
 		r.edit(func(rec *policy.AppRecord) { rec.Owner, rec.From = policy.Slot{}, n3 })
@@ -142,7 +142,7 @@ func TestNextOwnerReactsToRecordChanges(t *testing.T) {
 }
 
 func TestWhichNodeClaimsFirst(t *testing.T) {
-	t.Run("a live next first", func(t *testing.T) {
+	t.Run("a live node that has asked goes first", func(t *testing.T) {
 		r := newRig(t)
 		r.follow()
 		p := r.standby(n3)
@@ -154,7 +154,7 @@ func TestWhichNodeClaimsFirst(t *testing.T) {
 		r.pass(50 * time.Millisecond)
 		r.wants(OpClaim, c, r.claimWrite(policy.StartNormal, nil))
 	})
-	t.Run("a live next first after the owner's death too", func(t *testing.T) {
+	t.Run("a live node that has asked also goes first after the owner's death", func(t *testing.T) {
 		r := newRig(t, timeout(0))
 		p, q := r.follow(), r.standby(n3)
 		c := r.edit(func(rec *policy.AppRecord) { rec.Next = q.slot(0) })
@@ -164,7 +164,7 @@ func TestWhichNodeClaimsFirst(t *testing.T) {
 		r.pass(50 * time.Millisecond)
 		r.wants(OpClaim, c, r.claimWrite(policy.StartFailover, p))
 	})
-	t.Run("who is back within the Timeout, before any other (A-30)", func(t *testing.T) {
+	t.Run("an owner that returns within the failover timeout goes first (A-30)", func(t *testing.T) {
 		r := newRig(t, manualRenew)
 		run, c := r.owns()
 		r.edit(func(rec *policy.AppRecord) { rec.Pinned = true })
@@ -180,7 +180,7 @@ func TestWhichNodeClaimsFirst(t *testing.T) {
 			rec.Pinned = false
 		})
 	})
-	t.Run("then the best that is heard", func(t *testing.T) {
+	t.Run("otherwise the best node that is up", func(t *testing.T) {
 		r := newRig(t)
 		p := r.follow()
 		p.says(func(a *AppHeartbeat) { a.Started = true })
@@ -191,7 +191,7 @@ func TestWhichNodeClaimsFirst(t *testing.T) {
 		p.suspected() // down: the next best node claims
 		r.write(OpClaim)
 	})
-	t.Run("of equals the least weight, then the least name", func(t *testing.T) {
+	t.Run("of equal nodes the one with the fewest apps, then the first by name", func(t *testing.T) {
 		r := newRig(t, tuple, as(n3))
 		r.unheard = false
 		r.standby(n2)
@@ -303,7 +303,7 @@ func TestFailoverWaitsForItsTimeout(t *testing.T) {
 		r.pass(100 * time.Millisecond)
 		r.write(OpClaim)
 	})
-	t.Run("who came later counts from its first sight", func(t *testing.T) {
+	t.Run("a node that joins later counts from when it first sees the record", func(t *testing.T) {
 		r := bareRig(t, config(func(c *Config) { c.Apps[0].Start = true }))
 		r.unheard = true
 		p := r.stranger(n1)
@@ -321,7 +321,7 @@ func TestFailoverWaitsForItsTimeout(t *testing.T) {
 		r.pass(50 * time.Millisecond)
 		r.write(OpClaim)
 	})
-	t.Run("a free record has none", func(t *testing.T) {
+	t.Run("a free app has no failover timeout", func(t *testing.T) {
 		r := newRig(t, infinite)
 		r.follow()
 		r.put(free(4))
@@ -331,7 +331,7 @@ func TestFailoverWaitsForItsTimeout(t *testing.T) {
 
 // If an app is started or permitted while its owner is down, that is a start and not a failover (A-32,
 //
-func TestStartOverADeadOwner(t *testing.T) {
+func TestStartWhileTheOwnerIsDownIsNoFailover(t *testing.T) {
 	starts := func(t *testing.T, r *rig) {
 		t.Helper()
 		r.ok(r.write(OpClaim))
@@ -398,7 +398,7 @@ func TestStartOverADeadOwner(t *testing.T) {
 			t.Errorf("start = %+v", s)
 		}
 	})
-	t.Run("permitted all the time: the Timeout goes on", func(t *testing.T) {
+	t.Run("permitted all the time: the failover timeout goes on", func(t *testing.T) {
 		r := newRig(t, infinite)
 		r.follow().ends(policy.SessionDead)
 		r.pass(time.Second)
@@ -406,7 +406,7 @@ func TestStartOverADeadOwner(t *testing.T) {
 		r.pass(10 * time.Second)
 		r.noWrite()
 	})
-	t.Run("a better node has it started: the Timeout is its", func(t *testing.T) {
+	t.Run("a better standby still waits for its failover timeout", func(t *testing.T) {
 		r := newRig(t, as(n3))
 		r.standby(n2)
 		p := r.join(n1)

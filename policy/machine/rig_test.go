@@ -188,9 +188,9 @@ func (r *rig) serve() {
 	}
 	w := r.writes[i]
 	r.writes = slices.Delete(r.writes, i, i+1)
-	cell := r.commit(w)
-	r.perform(r.m.Step(r.now, Wrote{Req: w.Req, Outcome: policy.OutcomeOK, Rev: cell.Rev}))
-	r.perform(r.m.Step(r.now, r.change(cell)))
+	record := r.commit(w)
+	r.perform(r.m.Step(r.now, Wrote{Req: w.Req, Outcome: policy.OutcomeOK, Rev: record.Rev}))
+	r.perform(r.m.Step(r.now, r.change(record)))
 }
 
 // pass advances the time in small steps. The other nodes send heartbeats and renewals.

@@ -24,7 +24,7 @@ func TestSessionNeedsAcknowledgedRenewals(t *testing.T) {
 		r.jump(sent.Add(r.lease().Renew).Sub(r.now))
 		r.write(OpRenew) // and so does the next renewal
 	})
-	t.Run("nothing else moves it", func(t *testing.T) {
+	t.Run("only a renewal moves the deadline", func(t *testing.T) {
 		r := newRig(t, manualRenew)
 		r.owns()
 		deadline := r.m.session.deadline
@@ -50,7 +50,7 @@ func TestSessionNeedsAcknowledgedRenewals(t *testing.T) {
 			t.Errorf("deadline %v, want %v", got, want)
 		}
 	})
-	t.Run("another way after a third of the fence", func(t *testing.T) {
+	t.Run("the node tries another server after a third of the fence time", func(t *testing.T) {
 		r := newRig(t, manualRenew)
 		acked := r.now
 		r.jump(r.lease().Renew)
@@ -78,7 +78,7 @@ func TestSessionNeedsAcknowledgedRenewals(t *testing.T) {
 }
 
 func TestUnansweredWritesAreResolved(t *testing.T) {
-	t.Run("an answer that follows an unknown one is no licence", func(t *testing.T) {
+	t.Run("a late answer after an unknown outcome gives no right", func(t *testing.T) {
 		r := newRig(t)
 		w := r.claims()
 		c := r.commit(w)
@@ -86,7 +86,7 @@ func TestUnansweredWritesAreResolved(t *testing.T) {
 		r.step(Wrote{Req: w.Req, Outcome: policy.OutcomeOK, Rev: c.Rev})
 		r.noStart()
 	})
-	t.Run("at its own revision it may still land: not decided as failed", func(t *testing.T) {
+	t.Run("while the revision is unchanged, the write may still be applied", func(t *testing.T) {
 		r := newRig(t)
 		w := r.claims()
 		r.unknown(w)
@@ -100,7 +100,7 @@ func TestUnansweredWritesAreResolved(t *testing.T) {
 			t.Error("two that could both win")
 		}
 	})
-	t.Run("seen to have moved on: no read is needed", func(t *testing.T) {
+	t.Run("a higher revision is known: no read is needed", func(t *testing.T) {
 		r := newRig(t)
 		p := r.join(n1)
 		w := r.claims()
@@ -111,7 +111,7 @@ func TestUnansweredWritesAreResolved(t *testing.T) {
 		}
 		r.quiet()
 	})
-	t.Run("answers for nobody change nothing", func(t *testing.T) {
+	t.Run("answers to unknown requests change nothing", func(t *testing.T) {
 		r := newRig(t)
 		r.follow()
 		r.step(Wrote{Req: 999, Outcome: policy.OutcomeOK, Rev: 999})
@@ -126,7 +126,7 @@ func TestUnansweredWritesAreResolved(t *testing.T) {
 	})
 }
 
-func TestFenceRule(t *testing.T) {
+func TestNodeKillsItsAppsWhenItsSessionEnds(t *testing.T) {
 	local := config(func(c *Config) {
 		c.Apps = append(c.Apps, AppConfig{App: "local", Defined: true, Type: policy.Temporary, Start: true})
 	})
@@ -149,7 +149,7 @@ func TestFenceRule(t *testing.T) {
 			t.Error("still speaks of a session")
 		}
 	})
-	t.Run("whatever is told at that instant", func(t *testing.T) {
+	t.Run("whatever input comes at the deadline", func(t *testing.T) {
 		r := newRig(t, manualRenew)
 		run, _ := r.owns()
 		r.now = r.m.session.deadline
@@ -158,7 +158,7 @@ func TestFenceRule(t *testing.T) {
 			t.Error("killed another run")
 		}
 	})
-	t.Run("a host that slept, its clock too, stops first", func(t *testing.T) {
+	t.Run("after a suspend that stopped the clock, the node first kills its apps", func(t *testing.T) {
 		r := newRig(t)
 		run, _ := r.owns()
 		r.ahead += r.lease().TTL
@@ -170,7 +170,7 @@ func TestFenceRule(t *testing.T) {
 			t.Errorf("ended from outside at %v, want %v", r.m.Doom(), end)
 		}
 	})
-	t.Run("it starts nothing by what it had claimed", func(t *testing.T) {
+	t.Run("the node starts nothing under its old claims", func(t *testing.T) {
 		r := newRig(t)
 		r.call(VerbStart)
 		r.ok(r.write(OpCreate))
@@ -235,7 +235,7 @@ func TestFenceRule(t *testing.T) {
 			t.Errorf("start = %+v", s)
 		}
 	})
-	t.Run("its session ended by others: the same", func(t *testing.T) {
+	t.Run("another node ends the session", func(t *testing.T) {
 		r := newRig(t)
 		run, _ := r.owns()
 		rec := *r.records[policy.NodeKey(n2)].Node
@@ -245,7 +245,7 @@ func TestFenceRule(t *testing.T) {
 			t.Error("killed another run")
 		}
 	})
-	t.Run("ended at the revision that its own renewal had in a store that was set back: the same", func(t *testing.T) {
+	t.Run("another node ends the session at a reused revision", func(t *testing.T) {
 		r := newRig(t, manualRenew)
 		run, _ := r.owns()
 		r.jump(r.lease().Renew)
@@ -262,7 +262,7 @@ func TestFenceRule(t *testing.T) {
 }
 
 func TestExpiryNeedsAFullLeaseWithoutChange(t *testing.T) {
-	t.Run("any change counts anew", func(t *testing.T) {
+	t.Run("any change restarts the wait", func(t *testing.T) {
 		r := newRig(t)
 		p := r.stranger(n1)
 		p.rec.Session, p.rec.Agent = "s", "a"
@@ -272,7 +272,7 @@ func TestExpiryNeedsAFullLeaseWithoutChange(t *testing.T) {
 		r.pass(2900 * time.Millisecond)
 		r.noWrite()
 	})
-	t.Run("one to a lower revision too", func(t *testing.T) {
+	t.Run("a change to a lower revision restarts the wait", func(t *testing.T) {
 		r := newRig(t)
 		c := r.frozen(n1, nil)
 		r.pass(2900 * time.Millisecond)
@@ -304,7 +304,7 @@ func TestExpiryNeedsAFullLeaseWithoutChange(t *testing.T) {
 		r.pass(100 * time.Millisecond)
 		r.write(OpExpire)
 	})
-	t.Run("what can't be read is no end", func(t *testing.T) {
+	t.Run("an unreadable record does not end the session", func(t *testing.T) {
 		r := newRig(t, timeout(0))
 		p := r.follow()
 		p.silent = true
@@ -340,7 +340,7 @@ func TestUnacknowledgedExpiryDoesNotCount(t *testing.T) {
 	r.quiet()
 }
 
-func TestClaimRule(t *testing.T) {
+func TestOnlyAnIntactRecordAllowsAClaim(t *testing.T) {
 	t.Run("another session proves the end only above the recorded revision", func(t *testing.T) {
 		for _, above := range []bool{false, true} {
 			r := newRig(t, timeout(0))
@@ -358,7 +358,7 @@ func TestClaimRule(t *testing.T) {
 			}
 		}
 	})
-	for name, bad := range unusableCells {
+	for name, bad := range unusableRecords {
 		t.Run("damaged is not free: "+name, func(t *testing.T) {
 			r := newRig(t)
 			r.follow()
@@ -375,7 +375,7 @@ func TestClaimRule(t *testing.T) {
 				t.Errorf("start = %+v", s)
 			}
 		})
-		t.Run("who runs it writes itself back: "+name, func(t *testing.T) {
+		t.Run("the owner rewrites its claim: "+name, func(t *testing.T) {
 			r := newRig(t)
 			run, _ := r.owns()
 			c := r.store(bad)
@@ -395,15 +395,15 @@ func TestClaimRule(t *testing.T) {
 			}
 		})
 	}
-	t.Run("a start that is under way writes itself back as starting", func(t *testing.T) {
+	t.Run("during a start the owner rewrites its claim as starting", func(t *testing.T) {
 		r := newRig(t)
 		r.starting()
-		r.store(damagedCell)
+		r.store(damagedRecord)
 		if w := r.write(OpReassert); w.Write.Record.App.Phase != policy.PhaseStarting {
 			t.Errorf("phase = %s", w.Write.Record.App.Phase)
 		}
 	})
-	t.Run("behind what others remember: the owner writes itself above it", func(t *testing.T) {
+	t.Run("others remember a higher epoch: the owner claims above that epoch", func(t *testing.T) {
 		r := newRig(t)
 		r.owns()
 		r.standby(n1).says(func(a *AppHeartbeat) { a.Epoch = 9 })
@@ -414,7 +414,7 @@ func TestClaimRule(t *testing.T) {
 	restarting := config(func(c *Config) {
 		c.Apps[0].Type, c.Apps[0].Restart = policy.Permanent, Restart{Max: 3, Within: time.Minute}
 	})
-	t.Run("no restart in place under what it may have replaced", func(t *testing.T) {
+	t.Run("no restart under a claim that may have been replaced", func(t *testing.T) {
 		r := newRig(t, restarting)
 		run, c := r.owns()
 		r.standby(n1).says(func(a *AppHeartbeat) { a.Epoch = 9 })
@@ -434,7 +434,7 @@ func TestClaimRule(t *testing.T) {
 			t.Errorf("start = %+v", s)
 		}
 	})
-	t.Run("an app that has ended meanwhile has ended", func(t *testing.T) {
+	t.Run("the new claim does not restart an app that has ended", func(t *testing.T) {
 		r := newRig(t)
 		run, _ := r.owns()
 		r.standby(n1).says(func(a *AppHeartbeat) { a.Epoch = 9 })
@@ -446,14 +446,14 @@ func TestClaimRule(t *testing.T) {
 			t.Errorf("release = %+v", rel.Write.Record.App)
 		}
 	})
-	t.Run("behind, but its owner lives: left alone", func(t *testing.T) {
+	t.Run("an outdated record with a live owner is left alone", func(t *testing.T) {
 		r := newRig(t)
 		p := r.follow()
 		r.put(ownedBy(p, 2))
 		r.pass(20 * time.Second)
 		r.quiet()
 	})
-	t.Run("an own session cell that can't be read", func(t *testing.T) {
+	t.Run("an own session record that can't be read", func(t *testing.T) {
 		r := bareRig(t)
 		r.unheard = true
 		c := r.store(policy.Record{Key: policy.NodeKey(n2), Damaged: "garbage"})
@@ -478,7 +478,7 @@ func TestClaimRule(t *testing.T) {
 	})
 }
 
-func TestEpochRule(t *testing.T) {
+func TestNewEpochIsAboveAllKnownOnes(t *testing.T) {
 	epoch := func(r *rig) policy.Epoch {
 		r.call(VerbStart)
 		return r.write(OpClaim).Write.Record.App.Owner.Epoch
@@ -492,7 +492,7 @@ func TestEpochRule(t *testing.T) {
 			t.Errorf("epoch %d", e)
 		}
 	})
-	t.Run("above what is on disk, asked for and never seen included", func(t *testing.T) {
+	t.Run("above the epochs on disk, also unacknowledged ones", func(t *testing.T) {
 		r := newRig(t, config(func(c *Config) { c.Memory.Apps = []AppMemory{{App: theApp, Seen: 3, Allotted: 12}} }))
 		r.put(free(9))
 		if e := epoch(r); e != 13 {

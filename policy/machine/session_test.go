@@ -17,7 +17,7 @@ func former(state policy.SessionState) policy.SessionRecord {
 }
 
 func TestRegisterSession(t *testing.T) {
-	t.Run("absent cell", func(t *testing.T) {
+	t.Run("absent record", func(t *testing.T) {
 		r := bareRig(t)
 		r.snapshot()
 		w := r.write(OpRegister)
@@ -31,11 +31,11 @@ func TestRegisterSession(t *testing.T) {
 		}
 		r.ok(w)
 		if !r.m.session.valid(r.now) || r.heartbeat.Session != got.Session {
-			t.Errorf("session %+v, beat %q after OK", r.m.session, r.heartbeat.Session)
+			t.Errorf("session %+v, heartbeat %q after OK", r.m.session, r.heartbeat.Session)
 		}
 	})
 	for _, state := range []policy.SessionState{policy.SessionClosed, policy.SessionExpired, policy.SessionDead} {
-		t.Run("former life "+string(state), func(t *testing.T) {
+		t.Run("former process "+string(state), func(t *testing.T) {
 			r := bareRig(t)
 			r.unheard = true
 			c := r.putNode(former(state))
@@ -45,7 +45,7 @@ func TestRegisterSession(t *testing.T) {
 			}
 		})
 	}
-	t.Run("live cell of a foreign agent is never overwritten", func(t *testing.T) {
+	t.Run("live record of a foreign node process is never overwritten", func(t *testing.T) {
 		r := bareRig(t)
 		r.unheard = true
 		r.putNode(former(policy.SessionLive))
@@ -61,7 +61,7 @@ func TestRegisterSession(t *testing.T) {
 			t.Errorf("S1 expects %d, want %d", w.Write.Expect, c.Rev)
 		}
 	})
-	t.Run("live cell of this agent after its fence", func(t *testing.T) {
+	t.Run("live record of this node process after its fence", func(t *testing.T) {
 		r := newRig(t, manualRenew)
 		s, _ := r.starting()
 		before := r.m.session.id
@@ -114,7 +114,7 @@ func TestRegisterSession(t *testing.T) {
 		r.pass(time.Second)
 		r.noWrite()
 	})
-	t.Run("unknown and landed: adopt the revision, not the time", func(t *testing.T) {
+	t.Run("no answer, but applied: adopt the session without a lease", func(t *testing.T) {
 		r := bareRig(t, manualRenew)
 		r.put(free(4))
 		r.snapshot()
@@ -139,7 +139,7 @@ func TestRegisterSession(t *testing.T) {
 		}
 		r.write(OpClaim)
 	})
-	t.Run("unknown and not landed: again at the same revision", func(t *testing.T) {
+	t.Run("no answer and not applied: write again at the same revision", func(t *testing.T) {
 		r := bareRig(t)
 		r.snapshot()
 		w := r.write(OpRegister)
@@ -160,7 +160,7 @@ func TestRegisterSession(t *testing.T) {
 }
 
 func TestRenewSession(t *testing.T) {
-	t.Run("after R, on its own revision", func(t *testing.T) {
+	t.Run("after the renewal interval, at the session's revision", func(t *testing.T) {
 		r := newRig(t, manualRenew)
 		c := r.records[policy.NodeKey(n2)]
 		r.pass(r.lease().Renew - time.Millisecond)
@@ -209,7 +209,7 @@ func TestRenewSession(t *testing.T) {
 			t.Error("a read moved the deadline")
 		}
 	})
-	t.Run("unknown: the identical request again", func(t *testing.T) {
+	t.Run("no answer: the identical request again", func(t *testing.T) {
 		r := newRig(t, manualRenew)
 		r.jump(r.lease().Renew)
 		w := r.write(OpRenew)
@@ -220,7 +220,7 @@ func TestRenewSession(t *testing.T) {
 			t.Errorf("%+v, want the identical request %+v", again.Write, w.Write)
 		}
 	})
-	t.Run("none while fenced, none when closing with nothing alive", func(t *testing.T) {
+	t.Run("not without a session, and not when a closing node has no apps left", func(t *testing.T) {
 		r := newRig(t, manualRenew)
 		run, _ := r.owns()
 		r.fenceNow()

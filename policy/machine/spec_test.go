@@ -40,7 +40,7 @@ func TestVotersChangeOnlyIfNoLiveNodeUsesThem(t *testing.T) {
 			t.Errorf("exit %+v", r.exit)
 		}
 	})
-	t.Run("other voters and another Timeout", func(t *testing.T) {
+	t.Run("other voters and another failover timeout", func(t *testing.T) {
 		r := boot(t, 9*time.Second)
 		if r.exit == nil || r.exit.Code != exitDigest {
 			t.Errorf("exit %+v", r.exit)

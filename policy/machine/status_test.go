@@ -9,7 +9,7 @@ import (
 
 // The result of StatusFunc is the same at any time, whatever the machine does meanwhile. With the race detector the
 // test also fails if the two touch the same memory.
-func TestStatusFuncStandsStill(t *testing.T) {
+func TestStatusFuncIgnoresLaterChanges(t *testing.T) {
 	for seed := range uint64(25) {
 		w := newWorld(t, rand.New(rand.NewPCG(seed, 0)).IntN)
 		for range turnsMax {

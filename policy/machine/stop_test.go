@@ -48,7 +48,7 @@ func TestStopIsWrittenToTheRecord(t *testing.T) {
 		r.pass(10 * time.Second)
 		r.quiet()
 	})
-	t.Run("at the owner, exclusive and being asked: next goes", func(t *testing.T) {
+	t.Run("at the owner: a takeover request is cleared", func(t *testing.T) {
 		r := newRig(t)
 		r.owns()
 		p := r.standby(n1)
@@ -89,7 +89,7 @@ func TestStopIsWrittenToTheRecord(t *testing.T) {
 		r.ok(r.write(OpStopWant))
 		r.write(OpRelease)
 	})
-	t.Run("everywhere: anyone may", func(t *testing.T) {
+	t.Run("any node may stop the app everywhere", func(t *testing.T) {
 		r := newRig(t)
 		r.follow()
 		c := r.records[policy.AppKey(theApp)]
@@ -128,7 +128,7 @@ func TestStopIsWrittenToTheRecord(t *testing.T) {
 		r.reread()
 		r.wants(OpStopWant, c, stoppedRecord)
 	})
-	t.Run("unknown: again, until it is certain", func(t *testing.T) {
+	t.Run("no answer: again, until it is certain", func(t *testing.T) {
 		r := newRig(t)
 		_, c := r.owns()
 		r.call(VerbStop)
@@ -204,12 +204,12 @@ func TestStartIsWrittenToTheRecord(t *testing.T) {
 		r.pass(time.Second)
 		r.quiet() // no takeover request, because First is set
 	})
-	t.Run("wanted already: nothing written", func(t *testing.T) {
+	t.Run("the record already says run: nothing is written", func(t *testing.T) {
 		r := newRig(t)
 		r.follow()
 		r.quiet()
 	})
-	t.Run("an own stop of unknown outcome is voided by writing", func(t *testing.T) {
+	t.Run("the start overrides an unanswered stop of this node", func(t *testing.T) {
 		r := newRig(t)
 		r.follow()
 		c := r.records[policy.AppKey(theApp)]

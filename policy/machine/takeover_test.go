@@ -50,12 +50,12 @@ func TestTakeoverIsRequestedWhenConditionsHold(t *testing.T) {
 		r.pass(time.Second)
 		r.quiet() // an acknowledged request gives no right to start
 	})
-	t.Run("told to, whatever the priority", func(t *testing.T) {
+	t.Run("by command, whatever the priority", func(t *testing.T) {
 		r := newRig(t)
 		_, c := r.told()
 		r.wants(OpAsk, c, r.asks(true))
 	})
-	t.Run("next ended", func(t *testing.T) {
+	t.Run("the node that asked for the app is dead", func(t *testing.T) {
 		r := newRig(t, fourNodes)
 		q := r.join(n1)
 		q.ends(policy.SessionDead)
@@ -66,7 +66,7 @@ func TestTakeoverIsRequestedWhenConditionsHold(t *testing.T) {
 		r.call(VerbStart)
 		r.wants(OpAsk, c, r.asks(false))
 	})
-	t.Run("next is worse", func(t *testing.T) {
+	t.Run("a worse node has asked for the app", func(t *testing.T) {
 		r := newRig(t, fourNodes)
 		p, q := r.standby(n4), r.standby(n3)
 		rec := ownedBy(p, 4)
@@ -75,7 +75,7 @@ func TestTakeoverIsRequestedWhenConditionsHold(t *testing.T) {
 		r.call(VerbStart)
 		r.wants(OpAsk, c, r.asks(false))
 	})
-	t.Run("a command replaces any next", func(t *testing.T) {
+	t.Run("a command replaces any other request", func(t *testing.T) {
 		r := newRig(t)
 		p := r.follow()
 		_ = p
@@ -129,7 +129,7 @@ func TestNoTakeoverRequestIfAConditionIsMissing(t *testing.T) {
 			r.quiet()
 		})
 	}
-	t.Run("what a command placed: not by priority alone (A-41)", func(t *testing.T) {
+	t.Run("priority alone does not move an app that a command placed (A-41)", func(t *testing.T) {
 		r := newRig(t)
 		p := r.standby(n3)
 		r.m.appOf[theApp].started = true
@@ -162,7 +162,7 @@ func TestOutcomesOfATakeoverRequest(t *testing.T) {
 		r.reread()
 		r.wants(OpAsk, c, r.asks(false))
 	})
-	t.Run("unknown: read again; a late landing is a courtesy", func(t *testing.T) {
+	t.Run("no answer: read again; a write that is applied late does no harm", func(t *testing.T) {
 		r := newRig(t)
 		p, c := r.worseOwner()
 		w := r.write(OpAsk)
@@ -205,7 +205,7 @@ func TestNodeWithdrawsItsTakeoverRequest(t *testing.T) {
 			r.wants(OpClearNext, c, cleared)
 		})
 	}
-	t.Run("only its own, of the session of now", func(t *testing.T) {
+	t.Run("only the request of this node's current session", func(t *testing.T) {
 		r := newRig(t)
 		r.follow()
 		slot := r.mySlot(0, "")

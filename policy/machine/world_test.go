@@ -20,14 +20,14 @@ type world struct {
 	t    testing.TB
 	pick func(n int) int // the next choice: 0 ≤ pick(n) < n
 
-	m       *Machine
-	now     Instant
-	date    Instant // how far the time of day is ahead
-	rev     policy.Revision
-	records map[policy.Key]policy.Record
-	ids     int
-	beats   uint64
-	exit    bool
+	m          *Machine
+	now        Instant
+	date       Instant // how far the time of day is ahead
+	rev        policy.Revision
+	records    map[policy.Key]policy.Record
+	ids        int
+	heartbeats uint64
+	exit       bool
 
 	mail   []Input // heartbeats and views under way
 	writes []Write
@@ -152,7 +152,7 @@ func take[T any](w *world, from *[]T) (T, bool) {
 func (w *world) turn() {
 	turns := []func(){
 		w.turnTime, w.turnTime, w.turnWrite, w.turnWrite, w.turnWrite, w.turnMail, w.turnMail, w.turnRead,
-		w.turnDisk, w.turnRun, w.turnRun, w.turnCommand, w.turnPeer, w.turnBeat, w.turnBeat, w.turnOdd, w.turnShared,
+		w.turnDisk, w.turnRun, w.turnRun, w.turnCommand, w.turnPeer, w.turnHeartbeat, w.turnHeartbeat, w.turnOdd, w.turnShared,
 	}
 	turns[w.pick(len(turns))]()
 }
@@ -359,11 +359,11 @@ func (w *world) edit(rec *policy.AppRecord, slot policy.Slot) {
 	}
 }
 
-func (w *world) turnBeat() {
+func (w *world) turnHeartbeat() {
 	n := w.other()
-	w.beats++
+	w.heartbeats++
 	b := Heartbeat{
-		Node: n, Agent: policy.Nonce(n), Session: w.session(n), N: w.beats, Full: w.pick(4) > 0, Digest: "d",
+		Node: n, Agent: policy.Nonce(n), Session: w.session(n), N: w.heartbeats, Full: w.pick(4) > 0, Digest: "d",
 		Phase: []Phase{PhaseUp, PhaseUp, PhaseUp, PhaseSyncing, PhaseClosing, PhaseLeft}[w.pick(6)],
 	}
 	for _, a := range []policy.App{"ex", "never"} {
@@ -438,7 +438,7 @@ func FuzzMachine(f *testing.F) {
 
 // Heartbeats and views that are repeated and reordered never start a second
 // instance on one machine, and never one without an acknowledged claim.
-func TestReorderedNews(t *testing.T) {
+func TestInvariantsHoldForInputsInAnyOrder(t *testing.T) {
 	rapid.Check(t, func(rt *rapid.T) {
 		pick := func(n int) int { return rapid.IntRange(0, n-1).Draw(rt, "pick") }
 		w := newWorld(rapidTB{t, rt}, pick)

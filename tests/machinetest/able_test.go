@@ -68,11 +68,11 @@ func TestNodeWithAFullDiskStartsNoApp(t *testing.T) {
 		c.node("n1").diskFull = true
 		c.node("n1").boot()
 		c.run(8 * time.Second)
-		before := c.cells[policy.AppKey("myapp")].App.Owner
+		before := c.records[policy.AppKey("myapp")].App.Owner
 		c.node("n1").call(machine.Command{Verb: machine.VerbStart, App: "myapp"})
 		c.run(time.Minute)
 		c.runsOn(t, "n2")
-		if now := c.cells[policy.AppKey("myapp")].App.Owner; now != before {
+		if now := c.records[policy.AppKey("myapp")].App.Owner; now != before {
 			t.Errorf("its owner was %+v and is %+v", before, now)
 		}
 	})
@@ -167,11 +167,11 @@ func TestNoTakeoverWithAFullDisk(t *testing.T) {
 	n1.cut, n1.diskFull = true, true
 	c.run(20 * time.Second)
 	c.runsOn(t, "n2")
-	before := c.cells[appKey].App.Owner
+	before := c.records[appKey].App.Owner
 	n1.cut = false
 	n1.snapshot()
 	c.run(20 * time.Second)
-	if c.cells[appKey].App.Owner != before {
+	if c.records[appKey].App.Owner != before {
 		c.failWithTrace("the copy on n2 was stopped")
 	}
 }
@@ -206,12 +206,12 @@ func TestNoTakeoverAfterAFailedStart(t *testing.T) {
 	c.bootAll()
 	c.run(time.Minute)
 	c.runsOn(t, "n2")
-	before := c.cells[appKey].App.Owner
+	before := c.records[appKey].App.Owner
 	n1.deafTo = c.node("n2")
 	c.run(time.Second)
 	n1.deafTo = nil
 	c.run(20 * time.Second)
-	if c.cells[appKey].App.Owner != before {
+	if c.records[appKey].App.Owner != before {
 		c.failWithTrace("the copy on n2 was stopped")
 	}
 }

@@ -89,7 +89,7 @@ func TestEpochOfARecordWithAnImpossibleOwnerCounts(t *testing.T) {
 	c.rewrite(func(rec *policy.AppRecord) { rec.Owner.SRev, rec.Owner.Epoch, rec.High = 1<<30, 500_000, 500_000 })
 	c.run(time.Minute)
 	c.runsOn(t, "n2")
-	if epoch := c.cells[appKey].App.Owner.Epoch; epoch <= 500_000 {
+	if epoch := c.records[appKey].App.Owner.Epoch; epoch <= 500_000 {
 		t.Errorf("the epoch went back to %d", epoch)
 	}
 }

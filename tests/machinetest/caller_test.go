@@ -38,7 +38,7 @@ func TestCutOffNodeDropsACommandWhoseCallerLeft(t *testing.T) {
 		n3.cut = false
 		n3.snapshot()
 		c.run(time.Minute)
-		if rec := c.cells[policy.PermitKey("myapp")].Permit; rec != nil {
+		if rec := c.records[policy.PermitKey("myapp")].Permit; rec != nil {
 			t.Errorf("stored: %+v", rec.Nodes)
 		}
 	})

@@ -26,7 +26,7 @@ type cluster struct {
 	conf  func(*machine.Config)
 	apps  []machine.AppConfig // replaces the app of spec
 
-	cells    map[policy.Key]policy.Record
+	records  map[policy.Key]policy.Record
 	rev      policy.Revision
 	seen     map[string]policy.Revision // by message ID
 	identity policy.Identity
@@ -45,20 +45,20 @@ type cluster struct {
 }
 
 type testNode struct {
-	c      *cluster
-	name   node.Name
-	m      *machine.Machine // nil: down
-	memory machine.Memory
-	host   policy.Host
-	agent  policy.Nonce
-	runs   map[machine.RunID]*testRun
-	exit   *machine.Exit
-	calls  int
-	hidden bool
-	denied bool          // not permitted at first
-	sync   *machine.Sync // its own barrier; nil: the cluster's
-	files  []policy.Spec // the specifications in its files, from its next boot; nil: as on the other nodes
-	old    bool          // an older version: it must not touch app records of newer nodes
+	c       *cluster
+	name    node.Name
+	m       *machine.Machine // nil: down
+	memory  machine.Memory
+	host    policy.Host
+	process policy.Nonce
+	runs    map[machine.RunID]*testRun
+	exit    *machine.Exit
+	calls   int
+	hidden  bool
+	denied  bool          // not permitted at first
+	sync    *machine.Sync // its own barrier; nil: the cluster's
+	files   []policy.Spec // the specifications in its files, from its next boot; nil: as on the other nodes
+	old     bool          // an older version: it must not touch app records of newer nodes
 
 	cut            bool          // cut off from everything, the store included
 	deaf           bool          // gets no heartbeats and no changes of the bucket
@@ -90,7 +90,7 @@ type testRun struct {
 func newCluster(t testing.TB, names ...node.Name) *cluster {
 	c := &cluster{
 		t: t, now: machine.Instant(time.Hour), lease: policy.NewLease(3*time.Second, time.Second), kind: policy.Temporary,
-		cells: map[policy.Key]policy.Record{}, seen: map[string]policy.Revision{}, identity: "bucket-1",
+		records: map[policy.Key]policy.Record{}, seen: map[string]policy.Revision{}, identity: "bucket-1",
 	}
 	c.spec = policy.Spec{App: "myapp", Timeout: policy.Timeout(5 * time.Second), Takeover: policy.Exclusive, FullStart: true, OnCrashLoop: policy.CrashStop}
 	c.spec.Groups = [][]node.Name{{names[0]}}
@@ -133,11 +133,11 @@ func (c *cluster) newID() string {
 // boot starts a new node process.
 func (n *testNode) boot() {
 	c := n.c
-	n.agent = policy.Nonce("agent-" + c.newID())
+	n.process = policy.Nonce("agent-" + c.newID())
 	n.runs = map[machine.RunID]*testRun{}
 	n.exit, n.cut, n.up, n.frozen = nil, false, false, false
 	cfg := machine.Config{
-		Self: n.name, Agent: n.agent, Host: n.host, PID: 1, Lease: c.lease, Sync: c.sync, Cluster: "c", Specification: n.specification(),
+		Self: n.name, Agent: n.process, Host: n.host, PID: 1, Lease: c.lease, Sync: c.sync, Cluster: "c", Specification: n.specification(),
 		Apps: n.apps(), Hidden: n.hidden,
 		Memory: n.memory, NewID: c.newID, Wall: func() policy.Time { return policy.Time((time.Duration(c.now) + n.slept).Milliseconds()) },
 	}
@@ -193,14 +193,14 @@ func (n *testNode) snapshot() {
 	}
 	v := policy.View{Snapshot: true, Identity: n.c.identity, Seq: n.c.rev}
 	for _, k := range n.c.keys() {
-		v.Records = append(v.Records, n.reads(n.c.cells[k]))
+		v.Records = append(v.Records, n.reads(n.c.records[k]))
 	}
 	n.step(machine.Viewed{View: v})
 }
 
 func (c *cluster) keys() []policy.Key {
 	var ks []policy.Key
-	for k := range c.cells {
+	for k := range c.records {
 		ks = append(ks, k)
 	}
 	slices.SortFunc(ks, func(a, b policy.Key) int { return strings.Compare(a.String(), b.String()) })
@@ -259,9 +259,9 @@ func (n *testNode) perform(a machine.Action) {
 			n.at(c.lease.Request+timeoutLate, machine.ReadDone{Req: a.Req})
 			return
 		}
-		cell := c.cells[a.Key]
-		cell.Key = a.Key
-		n.later(machine.ReadDone{Req: a.Req, OK: true, Record: n.reads(cell)})
+		record := c.records[a.Key]
+		record.Key = a.Key
+		n.later(machine.ReadDone{Req: a.Req, OK: true, Record: n.reads(record)})
 	case machine.Remember:
 		if !n.diskFull {
 			n.memory = a.Memory
@@ -290,7 +290,7 @@ func (n *testNode) perform(a machine.Action) {
 	case machine.Prove:
 		gone := true
 		for _, o := range c.nodes {
-			if o.m != nil && o.agent == a.Record.Agent {
+			if o.m != nil && o.process == a.Record.Agent {
 				gone = false
 			}
 		}
@@ -348,7 +348,7 @@ func (n *testNode) write(a machine.Write) {
 	ev := machine.Wrote{Req: a.Req, Outcome: policy.OutcomeRefused}
 	if rev, repeated := c.seen[a.Write.ID]; repeated {
 		ev = machine.Wrote{Req: a.Req, Outcome: policy.OutcomeOK, Rev: rev}
-	} else if c.cells[a.Write.Record.Key].Rev == a.Write.Expect {
+	} else if c.records[a.Write.Record.Key].Rev == a.Write.Expect {
 		c.rev++
 		c.seen[a.Write.ID] = c.rev
 		if rec := a.Write.Record.App; rec != nil && !n.old {
@@ -376,19 +376,19 @@ func (n *testNode) write(a machine.Write) {
 const byNewer policy.Extra = `{"v":2}`
 
 // reads returns a record as the node's version reads it.
-func (n *testNode) reads(cell policy.Record) policy.Record {
-	if n.old && cell.App != nil && cell.App.Extra == byNewer {
-		return policy.Record{Key: cell.Key, Rev: cell.Rev, Newer: true}
+func (n *testNode) reads(record policy.Record) policy.Record {
+	if n.old && record.App != nil && record.App.Extra == byNewer {
+		return policy.Record{Key: record.Key, Rev: record.Rev, Newer: true}
 	}
-	return cell
+	return record
 }
 
-func (c *cluster) put(cell policy.Record) {
-	cell.Rev = c.rev
-	c.cells[cell.Key] = cell
+func (c *cluster) put(record policy.Record) {
+	record.Rev = c.rev
+	c.records[record.Key] = record
 	for _, o := range c.nodes {
 		if o.m != nil && !o.cut && !o.deaf && !o.serverIsolated {
-			o.later(machine.Viewed{View: policy.View{Identity: c.identity, Seq: c.rev, Records: []policy.Record{o.reads(cell)}}})
+			o.later(machine.Viewed{View: policy.View{Identity: c.identity, Seq: c.rev, Records: []policy.Record{o.reads(record)}}})
 		}
 	}
 }

@@ -83,7 +83,7 @@ func TestFailedRestartCountsAsACrash(t *testing.T) {
 	c.node("n1").crash("", false)
 	c.run(time.Minute)
 	c.runsOn(t, "n2")
-	if a := c.cells[policy.AppKey("myapp")].App; a.StartKind != policy.StartFailover || a.StartFrom != "n1@h" {
+	if a := c.records[policy.AppKey("myapp")].App; a.StartKind != policy.StartFailover || a.StartFrom != "n1@h" {
 		t.Errorf("n2 is told {%s, %s}, though n1 ran it", a.StartKind, a.StartFrom)
 	}
 }
@@ -148,9 +148,9 @@ func TestLaterOfTwoTakeoversWins(t *testing.T) {
 	c.node("n3").step(machine.Command{ID: 91, Verb: machine.VerbTakeover, App: "myapp"})
 	c.run(10 * time.Second)
 	c.runsOn(t, "n3")
-	owner := c.cells[policy.AppKey("myapp")].App.Owner
+	owner := c.records[policy.AppKey("myapp")].App.Owner
 	c.run(time.Minute)
-	if now := c.cells[policy.AppKey("myapp")].App.Owner; now != owner {
+	if now := c.records[policy.AppKey("myapp")].App.Owner; now != owner {
 		t.Errorf("a minute later its owner is %+v, not %+v", now, owner)
 	}
 }

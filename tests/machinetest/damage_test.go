@@ -82,7 +82,7 @@ func TestOldOwnerDoesNotRestartBesideNewer(t *testing.T) {
 // lost.
 func TestDamagedRecordIsRemembered(t *testing.T) {
 	lose := func(c *cluster) {
-		c.cells, c.rev, c.identity = map[policy.Key]policy.Record{}, 0, "bucket-2"
+		c.records, c.rev, c.identity = map[policy.Key]policy.Record{}, 0, "bucket-2"
 		for _, n := range c.nodes {
 			if n.m != nil {
 				n.snapshot()
@@ -144,7 +144,7 @@ func TestNodeRepairsItsOwnSessionRecord(t *testing.T) {
 		c.damage(policy.NodeKey("n1@h"))
 		c.run(10 * time.Second)
 	}
-	if rec := c.cells[appKey].App; rec.Owner.Node != "n1@h" || rec.Owner.Epoch != 1 {
+	if rec := c.records[appKey].App; rec.Owner.Node != "n1@h" || rec.Owner.Epoch != 1 {
 		t.Errorf("the app was stopped: %+v\n%s", rec, c.trace.String())
 	}
 }
@@ -194,7 +194,7 @@ func TestLocalBecomesDistributed(t *testing.T) {
 		c.node("n2").call(machine.Command{Verb: machine.VerbStart, App: "myapp"})
 		c.run(5 * time.Second)
 		c.node("n3").call(machine.Command{Verb: machine.VerbStart, App: "myapp"})
-		if n := c.most(time.Minute); n < 1 || c.cells[appKey].App != nil {
+		if n := c.most(time.Minute); n < 1 || c.records[appKey].App != nil {
 			t.Errorf("it was made distributed, and runs on %v\n%s", c.alive(), c.trace.String())
 		}
 	})
@@ -203,7 +203,7 @@ func TestLocalBecomesDistributed(t *testing.T) {
 // The app shows its epoch to others, so status must show the same one.
 func TestStatusShowsTheEpochOfTheInstance(t *testing.T) {
 	c := threeNodes(t, often, "n1", "n2", "n3")
-	given := c.cells[appKey].App.High
+	given := c.records[appKey].App.High
 	check := func(after string) {
 		c.run(10 * time.Second)
 		for _, n := range c.nodes {
@@ -213,7 +213,7 @@ func TestStatusShowsTheEpochOfTheInstance(t *testing.T) {
 		}
 	}
 	for _, epoch := range []policy.Epoch{50, 2, policy.EpochMax - 1} {
-		rec := *c.cells[appKey].App
+		rec := *c.records[appKey].App
 		rec.High, rec.Owner.Epoch = epoch, epoch
 		c.rev++
 		c.put(policy.Record{Key: appKey, App: &rec})
@@ -309,7 +309,7 @@ func TestOldFilesStartNoLocalCopyAfterALostBucket(t *testing.T) {
 }
 
 // No node has used the specification since it booted, and the first repairs are lost.
-func TestDamagedSpecificationAtAColdStart(t *testing.T) {
+func TestDamagedSpecIsRepairedAtAColdStart(t *testing.T) {
 	c := clusterWith(t, startedAtBoot(distributedApp(myappSpec)))
 	c.bootAll()
 	c.powerOff()

@@ -17,13 +17,13 @@ func TestOutdatedRecordGivesNoRight(t *testing.T) {
 	c := threeNodesWith(t, func(s *policy.Spec) { s.Groups = [][]node.Name{{"n1@h"}, {"n3@h"}, {"n2@h"}} }, often)
 	c.starts("n1", "n2", "n3")
 	key := policy.AppKey("myapp")
-	old := c.cells[key] // n1 owns it
+	old := c.records[key] // n1 owns it
 	c.node("n3").kill()
 	c.run(time.Second)
 	c.node("n1").kill()
 	c.run(10 * time.Second)
 	c.runsOn(t, "n2")
-	c.cells[key] = old
+	c.records[key] = old
 	c.node("n3").boot()
 	c.run(3 * time.Second)
 	c.starts("n3")
@@ -149,7 +149,7 @@ func TestNoLocalCopyBesideADistributedOne(t *testing.T) {
 			}
 			c.starts("n2", "n3")
 			c.run(time.Minute)
-			if c.cells[appKey].App != nil {
+			if c.records[appKey].App != nil {
 				c.wantCopies(1)
 			}
 		})
@@ -161,19 +161,19 @@ func TestNoLocalCopyBesideADistributedOne(t *testing.T) {
 func TestBootWaitsForHeartbeats(t *testing.T) {
 	c := clusterWith(t, startedAtBoot(distributedApp(myappSpec)))
 	c.bootAll()
-	old, n3 := c.cells[appKey], c.node("n3")
+	old, n3 := c.records[appKey], c.node("n3")
 	n3.kill()
 	c.node("n1").kill()
 	c.run(10 * time.Second)
 	c.runsOn(t, "n2")
-	c.cells[appKey] = old
+	c.records[appKey] = old
 	n3.deafTo = c.node("n2")
 	n3.boot()
 	c.run(time.Second)
 	n3.deafTo = nil
 	c.run(time.Minute)
 	c.runsOn(t, "n2")
-	if got := c.cells[appKey].App.Owner.Node; got == n3.name {
+	if got := c.records[appKey].App.Owner.Node; got == n3.name {
 		c.failWithTrace("n3 has claimed by the outdated record")
 	}
 }
@@ -209,7 +209,7 @@ func TestApplyAtANodeWithoutTheLocalApp(t *testing.T) {
 			c.node("n1").reboot()
 		}
 		c.applyAt("n1", baseSpec, specOf("myapp", "n2", "n3"))
-		if c.cells[policy.ConfigKey()].Config.Spec("myapp") == nil {
+		if c.records[policy.ConfigKey()].Config.Spec("myapp") == nil {
 			return // refused
 		}
 		c.starts("n2")
@@ -236,7 +236,7 @@ func TestRollbackReachesAnAppThatStillStops(t *testing.T) {
 	c.applyAt("n1", baseSpec)
 	c.run(time.Minute)
 	c.starts("n3")
-	if c.cells[appKey].App != nil {
+	if c.records[appKey].App != nil {
 		c.failWithTrace("n3 treats myapp as distributed, but the specification does not have it")
 	}
 }
@@ -286,7 +286,7 @@ func TestCutOffNodeStartsNoLocalCopyAfterItsBarrier(t *testing.T) {
 
 // rewrite changes the app's record, as somebody with the nats CLI can.
 func (c *cluster) rewrite(change func(*policy.AppRecord)) {
-	rec := *c.cells[appKey].App
+	rec := *c.records[appKey].App
 	change(&rec)
 	c.rev++
 	c.put(policy.Record{Key: appKey, App: &rec})
@@ -294,7 +294,7 @@ func (c *cluster) rewrite(change func(*policy.AppRecord)) {
 }
 
 // The record loses its owner and keeps its epoch. The owner does not see that at once.
-func TestRecordWithoutItsOwner(t *testing.T) {
+func TestRecordThatLostItsOwnerStartsNoSecondCopy(t *testing.T) {
 	for name, change := range map[string]func(*policy.AppRecord){
 		"no owner":           func(rec *policy.AppRecord) { rec.Owner.Node = "" },
 		"no owner, no epoch": func(rec *policy.AppRecord) { rec.Owner = policy.Slot{} },
@@ -316,7 +316,7 @@ func TestRecordWithoutItsOwner(t *testing.T) {
 
 // The owner's session record is set back to a value of its earlier process. That looks like a proof
 // of death, and the owner does not see it.
-func TestSessionRecordSetBack(t *testing.T) {
+func TestOldSessionRecordIsNoProofOfDeath(t *testing.T) {
 	for _, state := range []policy.SessionState{policy.SessionLive, policy.SessionDead} {
 		t.Run(string(state), func(t *testing.T) {
 			c := threeNodes(t, often)
@@ -326,13 +326,13 @@ func TestSessionRecordSetBack(t *testing.T) {
 			c.run(5 * time.Second)
 			c.runsOn(t, "n3")
 			if state == policy.SessionLive { // an earlier damage that nobody has repaired
-				raised := *c.cells[appKey].App
+				raised := *c.records[appKey].App
 				raised.Owner.Epoch, raised.High = raised.High+5, raised.High+5
 				c.rev++
 				c.put(policy.Record{Key: appKey, App: &raised})
 				c.run(5 * time.Second)
 			}
-			old := *c.cells[key].Node
+			old := *c.records[key].Node
 			old.Agent, old.Session, old.State = "earlier", "earlier", state
 			owner.cut = true
 			c.rev++
@@ -345,7 +345,7 @@ func TestSessionRecordSetBack(t *testing.T) {
 
 // The app's record names a session with an impossibly high revision. No session record could ever
 // prove that the session has ended.
-func TestImpossibleSessionRevision(t *testing.T) {
+func TestImpossibleSessionRevisionCountsAsDamage(t *testing.T) {
 	for name, change := range map[string]func(*policy.AppRecord){
 		"owner": func(rec *policy.AppRecord) { rec.Owner.Session, rec.Owner.SRev = "garbage", 1<<60 },
 		"next":  func(rec *policy.AppRecord) { rec.Next = policy.Slot{Node: "n2@h", Session: "garbage", SRev: 1 << 60} },

@@ -123,14 +123,14 @@ func TestGivenUpCommandKeepsTheFailure(t *testing.T) {
 			n1 := c.node("n1")
 			n1.failStart = 1000
 			c.bootAll()
-			before := c.cells[appKey].App.Owner
+			before := c.records[appKey].App.Owner
 			n1.disconnect()
 			if called {
 				n1.call(machine.Command{Verb: verb, App: "myapp"})
 			}
 			c.run(5 * time.Minute)
 			n1.reconnect()
-			if c.cells[appKey].App.Owner != before {
+			if c.records[appKey].App.Owner != before {
 				c.failWithTrace("the copy on n2 was stopped")
 			}
 		})

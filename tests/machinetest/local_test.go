@@ -114,7 +114,7 @@ func TestEpochsStillGrowAfterTheAppWasLocal(t *testing.T) {
 	c.bootAll()
 	c.stopAll()
 	c.applyAt("n1", baseSpec)
-	last := c.cells[appKey].App.High
+	last := c.records[appKey].App.High
 	c.powerOff()
 	c.apps[1] = localApp
 	for _, n := range c.nodes {
@@ -126,7 +126,7 @@ func TestEpochsStillGrowAfterTheAppWasLocal(t *testing.T) {
 	c.applyAt("n1", baseSpec, myappSpec)
 	c.starts("n1")
 	c.run(time.Minute)
-	if got := c.cells[appKey].App.Owner.Epoch; got <= last {
+	if got := c.records[appKey].App.Owner.Epoch; got <= last {
 		t.Errorf("epoch %d follows epoch %d", got, last)
 	}
 }

@@ -81,7 +81,7 @@ func TestUpgradeThatChangesTheDigestEndsNoNode(t *testing.T) {
 func TestApplyKeepsNewerFields(t *testing.T) {
 	c := clusterWith(t, distributedApp(baseSpec), distributedApp(myappSpec))
 	c.bootAll()
-	rec := *c.cells[policy.ConfigKey()].Config
+	rec := *c.records[policy.ConfigKey()].Config
 	rec.Specs = []policy.Spec{baseSpec, myappSpec}
 	rec.Specs[0].Extra = `{"health":"x"}`
 	rec.Applied, rec.Digest = true, "newer"
@@ -89,7 +89,7 @@ func TestApplyKeepsNewerFields(t *testing.T) {
 	c.put(policy.Record{Key: policy.ConfigKey(), Config: &rec})
 	c.run(time.Second)
 	c.applyAt("n1", baseSpec, specOf("myapp", "n2", "n1"))
-	if c.cells[policy.ConfigKey()].Config.Specs[0].Extra == "" {
+	if c.records[policy.ConfigKey()].Config.Specs[0].Extra == "" {
 		t.Error("the unknown field of the untouched app is gone")
 	}
 }

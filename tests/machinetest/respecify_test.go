@@ -293,7 +293,7 @@ func (c *cluster) wantBackWith(want policy.Spec) {
 			c.t.Errorf("%s has ended: %s", n.name, n.exit.Reason)
 		}
 	}
-	if got := c.cells[policy.ConfigKey()].Config.Spec("myapp"); got.Term() != want.Term() {
+	if got := c.records[policy.ConfigKey()].Config.Spec("myapp"); got.Term() != want.Term() {
 		c.t.Errorf("the cluster uses %s, want %s", got.Term(), want.Term())
 	}
 }
@@ -320,14 +320,14 @@ func TestReturnOfTheSecondBestMovesNothing(t *testing.T) {
 			c := clusterWith(t, permanentApp(0))
 			c.bootAll()
 			c.applyAt("n1", specOf("myapp", "n2", "n3", "n1"))
-			n3, before := c.node("n3"), c.cells[appKey].App.Owner
+			n3, before := c.node("n3"), c.records[appKey].App.Owner
 			n3.disconnect()
 			n3.cut, n3.deafTo = false, c.node("n2")
 			n3.snapshot()
 			c.run(unheard)
 			n3.deafTo = nil
 			c.run(time.Minute)
-			if moved := c.cells[appKey].App.Owner != before; moved != want {
+			if moved := c.records[appKey].App.Owner != before; moved != want {
 				t.Errorf("the app has moved: %t, want %t", moved, want)
 			}
 		})
@@ -335,7 +335,7 @@ func TestReturnOfTheSecondBestMovesNothing(t *testing.T) {
 }
 
 // n3 returns, but n2 is the best node. Later n2 dies, which is no reason to move the app.
-func TestReturnCountsOnce(t *testing.T) {
+func TestReturnOfANodeMovesNoAppLater(t *testing.T) {
 	for name, list := range map[string][]string{"better": {"n2", "n3", "n1"}, "equal": {"n2+n3", "n1"}} {
 		t.Run(name, func(t *testing.T) {
 			c := clusterWith(t, permanentApp(0))

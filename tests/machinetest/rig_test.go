@@ -98,7 +98,7 @@ func (n *testNode) reconnect() {
 }
 
 func (c *cluster) loseTheBucket() {
-	c.cells, c.rev, c.identity = map[policy.Key]policy.Record{}, 0, "bucket-2"
+	c.records, c.rev, c.identity = map[policy.Key]policy.Record{}, 0, "bucket-2"
 	for _, n := range c.nodes {
 		n.snapshot()
 	}
@@ -123,8 +123,8 @@ func (c *cluster) applyAsNewer(old *testNode, specs ...policy.Spec) {
 	old.deaf = true
 	c.node("n1").call(machine.Command{Verb: machine.VerbConfig, Apply: c.applied(specs)})
 	old.deaf = false
-	cell := policy.Record{Key: policy.ConfigKey(), Rev: c.cells[policy.ConfigKey()].Rev, Newer: true}
-	old.step(machine.Viewed{View: policy.View{Identity: c.identity, Seq: c.rev, Records: []policy.Record{cell}}})
+	record := policy.Record{Key: policy.ConfigKey(), Rev: c.records[policy.ConfigKey()].Rev, Newer: true}
+	old.step(machine.Viewed{View: policy.View{Identity: c.identity, Seq: c.rev, Records: []policy.Record{record}}})
 	c.run(time.Minute)
 }
 
@@ -159,7 +159,7 @@ func stoppingLocalCopy(t *testing.T) *cluster {
 // loseTheBucketWhileN1Restarts lets n1 reach the new bucket a second before the others.
 func (c *cluster) loseTheBucketWhileN1Restarts() {
 	c.node("n1").kill()
-	c.cells, c.rev, c.identity = map[policy.Key]policy.Record{}, 0, "bucket-2"
+	c.records, c.rev, c.identity = map[policy.Key]policy.Record{}, 0, "bucket-2"
 	c.node("n2").disconnect()
 	c.node("n3").disconnect()
 	c.node("n1").boot()

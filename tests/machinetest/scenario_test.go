@@ -324,16 +324,16 @@ func scenarioSpec(t *testing.T, c *cluster, d *datadriven.TestData) {
 func scenarioStore(c *cluster, cmd string) {
 	switch cmd {
 	case "keep-store":
-		c.kept, c.keptRev = maps.Clone(c.cells), c.rev
+		c.kept, c.keptRev = maps.Clone(c.records), c.rev
 		return
 	case "damage-record":
 		c.rev++
 		c.put(policy.Record{Key: policy.AppKey(c.spec.App), Damaged: "garbage"})
 		return
 	case "set-back":
-		c.cells, c.rev = maps.Clone(c.kept), c.keptRev
+		c.records, c.rev = maps.Clone(c.kept), c.keptRev
 	case "lose-store":
-		c.cells, c.rev, c.identity = map[policy.Key]policy.Record{}, 0, c.identity+"'"
+		c.records, c.rev, c.identity = map[policy.Key]policy.Record{}, 0, c.identity+"'"
 	}
 	for _, n := range c.nodes {
 		n.step(machine.Viewed{View: policy.View{Lost: "the connection ended"}})

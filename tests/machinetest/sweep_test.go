@@ -28,18 +28,18 @@ func wrong[T any](name string, field *T, values ...T) (list []wrongValue) {
 // wrongValues returns a copy of a record, and the ways to damage that copy. It leaves out values that
 // package kv refuses or takes for a newer version, well-formed orders, and forged proofs of death.
 func (c *cluster) wrongValues(key policy.Key) (policy.Record, []wrongValue) {
-	cell, other := c.cells[key], c.cells[policy.NodeKey("n3@h")].Node
+	record, other := c.records[key], c.records[policy.NodeKey("n3@h")].Node
 	switch key.Kind {
 	case policy.KeyApp:
-		cell.App = new(*cell.App)
-		return cell, wrongInApp(cell.App, other)
+		record.App = new(*record.App)
+		return record, wrongInApp(record.App, other)
 	case policy.KeyNode:
-		cell.Node = new(*cell.Node)
-		return cell, wrongInSession(cell.Node, other)
+		record.Node = new(*record.Node)
+		return record, wrongInSession(record.Node, other)
 	}
-	cell.Config = new(*cell.Config)
-	cell.Config.Specs = slices.Clone(cell.Config.Specs)
-	return cell, wrongInConfig(cell.Config)
+	record.Config = new(*record.Config)
+	record.Config.Specs = slices.Clone(record.Config.Specs)
+	return record, wrongInConfig(record.Config)
 }
 
 func wrongInApp(r *policy.AppRecord, other *policy.SessionRecord) []wrongValue {
@@ -139,7 +139,7 @@ func (c *cluster) recovers(after string) {
 }
 
 // One field of one record gets a wrong value once. The cluster fails the test if two instances run.
-func TestOneWrongValue(t *testing.T) {
+func TestOneWrongValueStartsNoSecondCopy(t *testing.T) {
 	for name, key := range map[string]policy.Key{
 		"app": appKey, "owner": policy.NodeKey("n2@h"), "standby": policy.NodeKey("n1@h"),
 		"config": policy.ConfigKey(), "applied": policy.ConfigKey(),
@@ -152,9 +152,9 @@ func TestOneWrongValue(t *testing.T) {
 			for _, fate := range []string{"healthy", "paused", "killed", "all killed"} {
 				t.Run(name+"/"+v.name+"/"+fate, func(t *testing.T) {
 					c := ownedByN2(t, name == "applied")
-					cell, values := c.wrongValues(key)
+					record, values := c.wrongValues(key)
 					values[i].apply()
-					c.survives(cell, fate)
+					c.survives(record, fate)
 				})
 			}
 		}
@@ -163,10 +163,10 @@ func TestOneWrongValue(t *testing.T) {
 
 // survives writes a damaged record. Some damage does harm only later, so a failover and a power
 // failure follow.
-func (c *cluster) survives(cell policy.Record, fate string) {
+func (c *cluster) survives(record policy.Record, fate string) {
 	owner := c.node("n2")
 	c.rev++
-	c.put(cell)
+	c.put(record)
 	switch fate {
 	case "paused":
 		owner.frozen = true

@@ -59,7 +59,7 @@ func TestNobodyTakesTheAppOfANodeThatCannotRead(t *testing.T) {
 	c.damage(appKey)
 	c.run(time.Minute)
 	c.runsOn(t, "n1")
-	if rec := c.cells[appKey].App; rec != nil {
+	if rec := c.records[appKey].App; rec != nil {
 		t.Errorf("another node has written the record again: %+v", rec)
 	}
 }

@@ -109,7 +109,7 @@ func TestCommandsEndAnInfiniteWaitAfterALostBucket(t *testing.T) {
 		c := threeNodesWith(t, func(s *policy.Spec) { s.Timeout = policy.Infinite }, often, "n1", "n2", "n3")
 		c.node("n1").kill()
 		c.run(time.Minute)
-		c.cells, c.rev, c.identity = map[policy.Key]policy.Record{}, 0, "bucket-2"
+		c.records, c.rev, c.identity = map[policy.Key]policy.Record{}, 0, "bucket-2"
 		for _, n := range c.nodes {
 			if n.m != nil {
 				n.snapshot()
@@ -183,7 +183,7 @@ func TestAppliedSpecSurvivesALostBucket(t *testing.T) {
 	s.Timeout = policy.Timeout(6 * time.Second)
 	c.applySpec(s)
 	n3.cut = false
-	c.cells, c.rev, c.identity = map[policy.Key]policy.Record{}, 0, "bucket-2"
+	c.records, c.rev, c.identity = map[policy.Key]policy.Record{}, 0, "bucket-2"
 	n3.snapshot()
 	c.run(time.Second)
 	c.node("n1").snapshot()
@@ -240,7 +240,7 @@ func TestOldNodeDoesNotOverruleANewCluster(t *testing.T) {
 	other := s
 	other.App = "new"
 	c.apps = append(c.apps, machine.AppConfig{App: "new", Spec: &other, Defined: true, Type: policy.Temporary, Start: true})
-	c.cells, c.rev, c.identity, c.lost = map[policy.Key]policy.Record{}, 0, "bucket-2", false
+	c.records, c.rev, c.identity, c.lost = map[policy.Key]policy.Record{}, 0, "bucket-2", false
 	n1.memory, n2.memory = machine.Memory{}, machine.Memory{}
 	n3.cut = true
 	n1.boot()
@@ -261,12 +261,12 @@ func TestAppRunsEvenIfEqualNodesChooseEachOther(t *testing.T) {
 	c.bootAll()
 	c.wantCopies(1)
 	key := policy.AppKey("a")
-	cell := c.cells[key]
+	record := c.records[key]
 	c.rev++
-	cell.Rev = c.rev
-	c.cells[key] = cell
+	record.Rev = c.rev
+	c.records[key] = record
 	for _, n := range c.nodes {
-		seen := cell
+		seen := record
 		if n.name == "n2@h" {
 			seen = policy.Record{Key: key, Rev: c.rev, Newer: true}
 		}
@@ -283,7 +283,7 @@ func TestFailoverDespiteAPurgedSessionRecord(t *testing.T) {
 	c := clusterWith(t, startedAtBoot(distributedApp(myappSpec)))
 	c.bootAll()
 	c.powerOff()
-	delete(c.cells, policy.NodeKey("n1@h"))
+	delete(c.records, policy.NodeKey("n1@h"))
 	c.node("n2").boot()
 	c.node("n3").boot()
 	c.run(10 * time.Minute)

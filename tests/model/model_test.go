@@ -33,8 +33,8 @@ func Example() {
 	// 410 states, 951 steps: two instances of the app run
 	//   1. n1 claims the app
 	//   2. n1 learns that it owns the app, and starts it
-	//   3. the agent of n1 is killed
-	//   4. the death of the former agent of n1 is certified
+	//   3. the process of n1 is killed
+	//   4. the death of the former process of n1 is certified
 	//   5. the failover timeout passes
 	//   6. n2 claims the app
 	//   7. n2 learns that it owns the app, and starts it

@@ -59,9 +59,9 @@ func TestOwnershipFlaws(t *testing.T) {
 	}{
 		{ownership.CertifiesBeforeKill, ownership.AtMostOne, cluster{Nodes: 2, Budget: budget{Faults: 1}}},
 		{ownership.CertifiesByPid, ownership.AtMostOne, cluster{Nodes: 2, Budget: budget{Faults: 1}}},
-		{ownership.CertifiesAnyLife, ownership.AtMostOne, cluster{Nodes: 2, Budget: budget{Faults: 1, Starts: 1}}},
-		{ownership.CertificateOverwrites, ownership.AtMostOne, cluster{Nodes: 2, Budget: budget{Faults: 1, Slow: 1, Starts: 1}}},
-		{ownership.SparesAgent, ownership.AtMostOne, cluster{Nodes: 2, Budget: budget{Faults: 1}}},
+		{ownership.CertifiesAnySession, ownership.AtMostOne, cluster{Nodes: 2, Budget: budget{Faults: 1, Starts: 1}}},
+		{ownership.ProofOverwrites, ownership.AtMostOne, cluster{Nodes: 2, Budget: budget{Faults: 1, Slow: 1, Starts: 1}}},
+		{ownership.SparesNodeProcess, ownership.AtMostOne, cluster{Nodes: 2, Budget: budget{Faults: 1}}},
 		{ownership.KillsKnownGroups, ownership.AtMostOne, cluster{Nodes: 2, Budget: budget{Faults: 1}}},
 		{ownership.AppOutlivesBoth, ownership.AtMostOne, cluster{Nodes: 2, Budget: budget{Faults: 2}}},
 		{ownership.RegistersOverLive, ownership.AtMostOne, cluster{Nodes: 2, Budget: budget{Faults: 1}}},

@@ -13,8 +13,8 @@ import (
 // gone.
 type run struct {
 	id          uint64
-	agent       *agent
-	life        checkers.Life
+	node        *simNode
+	pid         checkers.PID
 	run         machine.RunID
 	app         policy.App
 	session     policy.Session
@@ -44,12 +44,12 @@ const (
 	endKilled
 )
 
-func (w *World) startApp(a *agent, act machine.StartApp) {
+func (w *World) startApp(a *simNode, act machine.StartApp) {
 	i := slices.IndexFunc(w.Knobs.Specs, func(s *policy.Spec) bool { return s.App == act.App })
 	w.countStart(act)
 	w.mix(uint64(act.Epoch))
 	w.runID++
-	r := &run{id: w.runID, agent: a, life: a.life, run: act.Run, app: act.App, session: act.Session, epoch: act.Epoch, knobs: &switcherKnobs}
+	r := &run{id: w.runID, node: a, pid: a.pid, run: act.Run, app: act.App, session: act.Session, epoch: act.Epoch, knobs: &switcherKnobs}
 	if i >= 0 {
 		r.knobs = &w.Knobs.Apps[i]
 	} else {
@@ -58,8 +58,8 @@ func (w *World) startApp(a *agent, act machine.StartApp) {
 	w.runs[r.id] = r
 	a.runs = append(a.runs, r)
 	a.left++
-	w.lives[a.life].runs++
-	if !r.local() && w.check.Starting(a.life, act.Run, act.App, act.Session, act.Epoch) {
+	w.processes[a.pid].runs++
+	if !r.local() && w.check.Starting(a.pid, act.Run, act.App, act.Session, act.Epoch) {
 		w.Stats.Restarts++
 	}
 	r.waiting = true
@@ -103,7 +103,7 @@ func (w *World) runHappens(id, gen uint64) {
 	if r == nil || r.gen != gen {
 		return
 	}
-	if h := r.agent.host; h.frozen && r.orphan {
+	if h := r.node.host; h.frozen && r.orphan {
 		h.after = append(h.after, func() { // the kernel kills it before it executes again
 			if !r.gone && r.gen == gen {
 				w.runGone(r)
@@ -111,8 +111,8 @@ func (w *World) runHappens(id, gen uint64) {
 		})
 		return
 	}
-	if a := r.agent; a.frozen && !a.paused && !r.orphan {
-		a.backlog = append(a.backlog, event{kind: kindRun, node: a.index, life: a.life, a: id, b: gen})
+	if a := r.node; a.frozen && !a.paused && !r.orphan {
+		a.backlog = append(a.backlog, event{kind: kindRun, node: a.index, pid: a.pid, a: id, b: gen})
 		return
 	}
 	if r.end == endUp {
@@ -124,42 +124,42 @@ func (w *World) runHappens(id, gen uint64) {
 
 func (w *World) runUp(r *run) {
 	r.up = true
-	w.check.Up(r.life, r.run)
+	w.check.Up(r.pid, r.run)
 	if mean := r.knobs.CrashMean; mean > 0 && w.round.faults {
 		w.plan(r, w.apps.mean(mean), pick(w.apps, endCrashed, endCrashed, endExited))
 	}
-	w.tell(r.agent, 0, machine.Started{Run: r.run})
+	w.tell(r.node, 0, machine.Started{Run: r.run})
 }
 
 // runGone handles the end of an instance's last process. If the instance was frozen and never
 // executed again, its end counts from the moment it froze.
 func (w *World) runGone(r *run) {
-	a := r.agent
-	at := w.lives[r.life].host.counted(w.now)
-	if a.frozen && !a.paused && r.life == a.life {
+	a := r.node
+	at := w.processes[r.pid].host.counted(w.now)
+	if a.frozen && !a.paused && r.pid == a.pid {
 		at = a.frozenAt
 	} else if a.host.frozen {
 		at = a.host.frozenAt
 	}
-	w.check.Gone(r.life, r.run, at)
+	w.check.Gone(r.pid, r.run, at)
 	r.gone = true
 	r.gen++
 	delete(w.runs, r.id)
 	a.left--
-	w.lives[r.life].runs--
+	w.processes[r.pid].runs--
 	a.runs = slices.DeleteFunc(a.runs, func(o *run) bool { return o == r })
 	if w.trace.on {
-		w.trace.line(w, a.name, "GONE", "life %d run %d", r.life, r.run)
+		w.trace.line(w, a.name, "GONE", "pid %d run %d", r.pid, r.run)
 	}
-	if r.orphan || r.life != a.life {
+	if r.orphan || r.pid != a.pid {
 		return
 	}
 	wd := a.warden
 	w.tellWarden(wd, func() { wd.proof.Remove(r.id) })
-	w.tell(a, w.apps.upTo(5*time.Millisecond), w.obituary(r))
+	w.tell(a, w.apps.upTo(5*time.Millisecond), w.exitInput(r))
 }
 
-func (w *World) obituary(r *run) machine.Input {
+func (w *World) exitInput(r *run) machine.Input {
 	switch {
 	case r.up && r.end == endExited:
 		return machine.Exited{Run: r.run, Normal: true, Reason: "exit 0"}
@@ -175,9 +175,9 @@ func (w *World) obituary(r *run) machine.Input {
 	return machine.StartFailed{Run: r.run, Reason: "no"}
 }
 
-func (w *World) runOf(a *agent, id machine.RunID) *run {
+func (w *World) runOf(a *simNode, id machine.RunID) *run {
 	for _, r := range a.runs {
-		if r.run == id && r.life == a.life {
+		if r.run == id && r.pid == a.pid {
 			return r
 		}
 	}
@@ -185,7 +185,7 @@ func (w *World) runOf(a *agent, id machine.RunID) *run {
 }
 
 // stopApp asks an instance to stop. A stubborn instance is killed after the stop timeout.
-func (w *World) stopApp(a *agent, id machine.RunID) {
+func (w *World) stopApp(a *simNode, id machine.RunID) {
 	r := w.runOf(a, id)
 	if r == nil || r.killed {
 		return
@@ -197,7 +197,7 @@ func (w *World) stopApp(a *agent, id machine.RunID) {
 	w.plan(r, d, endStopped)
 }
 
-func (w *World) killApp(a *agent, id machine.RunID) {
+func (w *World) killApp(a *simNode, id machine.RunID) {
 	r := w.runOf(a, id)
 	if r == nil || r.killed {
 		return
@@ -216,7 +216,7 @@ func (r *run) left(now Time) time.Duration {
 
 // killTime is how long a SIGKILL takes: at most Lease.Kill on every clock.
 func (w *World) killTime(r *run) time.Duration {
-	return w.apps.upTo(r.agent.lease.Kill * (million - 2*DriftPPM) / million)
+	return w.apps.upTo(r.node.lease.Kill * (million - 2*DriftPPM) / million)
 }
 
 // orphaned handles an instance whose node process is gone. The kernel kills its first process. The
@@ -231,7 +231,7 @@ func (w *World) orphaned(r *run) {
 		w.Stats.SurvivingChildren++
 		r.gen++
 		r.end = endUp
-		if wd := r.agent.warden; wd == nil || wd.stopped || !r.agent.wardenUp {
+		if wd := r.node.warden; wd == nil || wd.stopped || !r.node.wardenUp {
 			w.abandon(r)
 		}
 	}

@@ -25,15 +25,15 @@ const (
 
 var restNames = [...]string{"start all", "leave alone", "some stay down", "stop all"}
 
-// Live runs a whole simulation. Periods with faults (storms) and without (calms) alternate until the
+// Simulate runs a whole simulation. Periods with faults (storms) and without (calms) alternate until the
 // hours are over. It returns the first violation, or nil.
-func (w *World) Live(hours float64) *checkers.Violation {
+func (w *World) Simulate(hours float64) *checkers.Violation {
 	if w.Knobs.Big {
 		hours *= bigShare
 		w.Knobs.Round = min(w.Knobs.Round, Time(hours*float64(time.Hour))/2)
 	}
 	end := Time(hours * float64(time.Hour))
-	for _, a := range w.agents {
+	for _, a := range w.nodes {
 		w.after(w.faulty.upTo(3*time.Second), func() { w.boot(a) })
 	}
 	for w.now < end && w.check.Err() == nil {
@@ -73,7 +73,7 @@ const lastCrash = 3 * time.Second
 
 // wakeNodes starts the nodes that are down, or takes some nodes down for good.
 func (w *World) wakeNodes(how rest) (down []node.Name) {
-	for i, a := range w.agents {
+	for i, a := range w.nodes {
 		clear(a.told)
 		if a.old {
 			w.crash(a)
@@ -93,14 +93,14 @@ func (w *World) wakeNodes(how rest) (down []node.Name) {
 }
 
 // fall crashes a node that then stays down.
-func (w *World) fall(a *agent) {
+func (w *World) fall(a *simNode) {
 	a.held = true
 	w.crash(a)
 }
 
 // fallAmidTakeover crashes a node as soon as it is the next owner of some app, or at the given time.
 // The record must not name the dead node as next owner for ever.
-func (w *World) fallAmidTakeover(a *agent, end Time) {
+func (w *World) fallAmidTakeover(a *simNode, end Time) {
 	if w.now >= end || w.isNext(a) {
 		w.fall(a)
 		return
@@ -108,7 +108,7 @@ func (w *World) fallAmidTakeover(a *agent, end Time) {
 	w.after(20*time.Millisecond, func() { w.fallAmidTakeover(a, end) })
 }
 
-func (w *World) isNext(a *agent) bool {
+func (w *World) isNext(a *simNode) bool {
 	return slices.ContainsFunc(w.Knobs.Specs, func(s *policy.Spec) bool {
 		rec := w.store.register(policy.AppKey(s.App)).asOf(w.now).App
 		return rec != nil && rec.Next.Node == a.name
@@ -145,14 +145,14 @@ func (w *World) settle(how rest) {
 	began, behind := w.now, w.anyBehind()
 	w.waitForRest(how)
 	if how == restStart && behind || w.overtaken(how, began) {
-		for _, a := range w.agents {
+		for _, a := range w.nodes {
 			clear(a.told)
 		}
 		w.waitForRest(how)
 	}
 	if why := w.unsettled(how); why != "" {
 		w.check.Fail("I5/I6", "%s, after the last fault (%s)", why, restNames[how])
-	} else if why := w.untruth(how); why != "" {
+	} else if why := w.wrongExplanation(how); why != "" {
 		w.check.Fail("why", "%s, after the last fault (%s)", why, restNames[how])
 	}
 	if how == restStart {
@@ -166,15 +166,15 @@ func (w *World) settle(how rest) {
 // start comes before the change, so the start moves nothing.
 func (w *World) anyBehind() bool {
 	rev := w.store.register(policy.ConfigKey()).asOf(w.now).Rev
-	return slices.ContainsFunc(w.agents, func(a *agent) bool { return a.life != 0 && a.beat.Spec < rev })
+	return slices.ContainsFunc(w.nodes, func(a *simNode) bool { return a.pid != 0 && a.heartbeat.Spec < rev })
 }
 
 // checkBootStarts checks that an app that was started at boot stays started until a stop command.
 func (w *World) checkBootStarts() {
-	for _, a := range w.agents {
+	for _, a := range w.nodes {
 		for i, s := range w.Knobs.Specs {
 			told := w.Knobs.AutoStart[a.index][i] && !w.Knobs.lacks(a.name, i) && a.stops[s.App] == 0
-			if told && a.life != 0 && a.beat.Phase == machine.PhaseUp && !appBeat(&a.beat, s.App).Started {
+			if told && a.pid != 0 && a.heartbeat.Phase == machine.PhaseUp && !appHeartbeat(&a.heartbeat, s.App).Started {
 				w.check.Fail("I5", "%s has forgotten that it was told to start %s when it booted", a.name, s.App)
 			}
 		}
@@ -216,12 +216,12 @@ func (w *World) waitForRest(how rest) {
 func (w *World) checkCalls() {
 	for _, id := range slices.Sorted(maps.Keys(w.calls)) {
 		c := w.calls[id]
-		switch waits := c.life == c.agent.life && !c.alone; {
+		switch waits := c.pid == c.node.pid && !c.alone; {
 		case !waits:
 			delete(w.calls, id)
 		case c.verb == machine.VerbStart && w.nobodyRuns(c.app): // the start waits until the app runs
 		case w.now-c.at > w.answerMax():
-			w.check.Fail("I5", "%s has not answered call %d (%s)", c.agent.name, id, c.verb)
+			w.check.Fail("I5", "%s has not answered call %d (%s)", c.node.name, id, c.verb)
 		}
 	}
 }
@@ -238,9 +238,9 @@ func (w *World) instruct(how rest) (told bool) {
 	if how != restStart && how != restStop {
 		return false
 	}
-	for _, a := range w.agents {
+	for _, a := range w.nodes {
 		for i, done := range a.told {
-			if done || a.life == 0 || a.beat.Phase != machine.PhaseUp {
+			if done || a.pid == 0 || a.heartbeat.Phase != machine.PhaseUp {
 				continue
 			}
 			a.told[i], told = true, true
@@ -253,7 +253,7 @@ func (w *World) instruct(how rest) (told bool) {
 	return told
 }
 
-func (w *World) instructOne(a *agent, how rest, app policy.App) {
+func (w *World) instructOne(a *simNode, how rest, app policy.App) {
 	if how == restStop {
 		w.command(a, machine.Command{Verb: machine.VerbStop, App: app, All: true})
 		return
@@ -288,8 +288,8 @@ func (w *World) unsettledApp(how rest, i int, app policy.App) string {
 }
 
 func (w *World) anyUp() bool {
-	for _, a := range w.agents {
-		if a.life != 0 && a.beat.Phase == machine.PhaseUp {
+	for _, a := range w.nodes {
+		if a.pid != 0 && a.heartbeat.Phase == machine.PhaseUp {
 			return true
 		}
 	}
@@ -303,21 +303,21 @@ func (w *World) standing(how rest, i int) checkers.Standing {
 	nodes := s.Nodes()
 	rec := w.store.register(policy.AppKey(s.App)).asOf(w.now).App
 	if rec != nil && !slices.Contains(nodes, rec.Owner.Node) {
-		if a := w.agentOf(rec.Owner.Node); a != nil && a.beat.Session == rec.Owner.Session {
+		if a := w.nodeOf(rec.Owner.Node); a != nil && a.heartbeat.Session == rec.Owner.Session {
 			nodes = append(nodes, a.name) // a node that was removed from the list keeps the app that it runs
 		}
 	}
 	for _, n := range nodes {
-		a := w.agentOf(n)
-		if a.life == 0 || a.beat.Phase != machine.PhaseUp {
+		a := w.nodeOf(n)
+		if a.pid == 0 || a.heartbeat.Phase != machine.PhaseUp {
 			continue
 		}
-		b := appBeat(&a.beat, s.App)
+		b := appHeartbeat(&a.heartbeat, s.App)
 		switch {
 		case w.Knobs.lacks(a.name, i) || b.Unable == status.StandingDisk || b.Unable == status.StandingNoRecords: // it can't run the app
 		case b.Unable != "":
 			st.Barred = append(st.Barred, n)
-		case b.Started && a.beat.Session != "":
+		case b.Started && a.heartbeat.Session != "":
 			st.Candidates = append(st.Candidates, n)
 		case !b.Started:
 			st.Idle = append(st.Idle, n)
@@ -334,7 +334,7 @@ func (w *World) specOf(s *policy.Spec) *policy.Spec {
 	return s
 }
 
-func appBeat(b *machine.Heartbeat, app policy.App) machine.AppHeartbeat {
+func appHeartbeat(b *machine.Heartbeat, app policy.App) machine.AppHeartbeat {
 	for _, ab := range b.Apps {
 		if ab.App == app {
 			return ab
@@ -368,8 +368,8 @@ func (w *World) quiet(how rest) {
 // triesAgain reports whether a node will try again to start an app, because the last start failed
 // there.
 func (w *World) triesAgain() bool {
-	return slices.ContainsFunc(w.agents, func(a *agent) bool {
-		return a.life != 0 && slices.ContainsFunc(a.beat.Apps, func(b machine.AppHeartbeat) bool { return b.Unable == status.StandingFailed })
+	return slices.ContainsFunc(w.nodes, func(a *simNode) bool {
+		return a.pid != 0 && slices.ContainsFunc(a.heartbeat.Apps, func(b machine.AppHeartbeat) bool { return b.Unable == status.StandingFailed })
 	})
 }
 
@@ -381,14 +381,14 @@ func (w *World) relist() {
 	sameSet := func(a, b []node.Name) bool {
 		return slices.Equal(slices.Sorted(slices.Values(a)), slices.Sorted(slices.Values(b)))
 	}
-	w.command(pick(w.work, w.agents...), machine.Command{Verb: machine.VerbConfig, Apply: w.specification(w.switched())})
+	w.command(pick(w.work, w.nodes...), machine.Command{Verb: machine.VerbConfig, Apply: w.specification(w.switched())})
 	w.runUntil(w.now + w.Knobs.leaseMax() + 3*time.Second)
 	if len(runs) > 0 && !slices.EqualFunc(before, w.specOf(w.Knobs.Specs[0]).Groups, sameSet) {
 		w.Stats.Relisted++
 	}
 	for _, r := range runs {
 		if r.gone {
-			w.check.Fail("I6", "%s was stopped on %s by the lists applied at %v", r.app, r.agent.name, began)
+			w.check.Fail("I6", "%s was stopped on %s by the lists applied at %v", r.app, r.node.name, began)
 		}
 	}
 }

@@ -11,22 +11,22 @@ import (
 // With far more drift the lease must fail. Otherwise the margins in Lease.Fence would be larger than
 // needed.
 func TestLeaseIsSafeUpToTheDesignedDrift(t *testing.T) {
-	const lives, hours = 12, 1
+	const simulations, hours = 12, 1
 	broken := 0
-	for seed := range uint64(lives) {
+	for seed := range uint64(simulations) {
 		w := New(seed+1, drifting(seed+1, DriftPPM))
-		if v := w.Live(hours); v != nil {
+		if v := w.Simulate(hours); v != nil {
 			t.Errorf("seed %d: drift within its bound: %v at %v", seed+1, v, w.Now())
 		}
 		w = New(seed+1, drifting(seed+1, 100*DriftPPM))
-		if v := w.Live(hours); v != nil {
+		if v := w.Simulate(hours); v != nil {
 			broken++
 		}
 	}
 	if broken == 0 {
-		t.Errorf("clocks that are 5%% off broke nothing in %d lives", lives)
+		t.Errorf("clocks that are 5%% off broke nothing in %d simulations", simulations)
 	}
-	t.Logf("%d of %d lives broke with clocks that are 5%% off", broken, lives)
+	t.Logf("%d of %d simulations broke with clocks that are 5%% off", broken, simulations)
 }
 
 // drifting returns settings with long leases, since drift affects long leases most. The only fault is

@@ -20,10 +20,10 @@ var causesOfRest = map[bool][]status.Cause{
 	false: {status.CauseStopped, status.CauseUnstarted, status.CauseInfinite, status.CauseAwaited, status.CauseFailed, status.CauseNobody},
 }
 
-// untruth returns the first wrong statement of a node about an app; empty: all are true.
-func (w *World) untruth(how rest) string {
-	for _, a := range w.agents {
-		if a.life == 0 || a.beat.Phase != machine.PhaseUp || a.beat.Session == "" {
+// wrongExplanation returns the first wrong statement of a node about an app; empty: all are true.
+func (w *World) wrongExplanation(how rest) string {
+	for _, a := range w.nodes {
+		if a.pid == 0 || a.heartbeat.Phase != machine.PhaseUp || a.heartbeat.Session == "" {
 			continue
 		}
 		for _, said := range a.m.Status().Apps {
@@ -45,8 +45,8 @@ func (w *World) contradicts(said *status.App, st checkers.Standing, i int) strin
 	switch {
 	case at >= 0 != (said.State == status.AppRunning):
 		return fmt.Sprintf("it is %s", said.State)
-	case at >= 0 && runs[at].agent.name != said.Node:
-		return fmt.Sprintf("it runs at %s, not at %s", runs[at].agent.name, said.Node)
+	case at >= 0 && runs[at].node.name != said.Node:
+		return fmt.Sprintf("it runs at %s, not at %s", runs[at].node.name, said.Node)
 	case at >= 0 && runs[at].epoch != said.Epoch:
 		return fmt.Sprintf("it runs with epoch %d, not %d", runs[at].epoch, said.Epoch)
 	case !slices.Contains(causesOfRest[at >= 0], said.Cause):
@@ -57,17 +57,17 @@ func (w *World) contradicts(said *status.App, st checkers.Standing, i int) strin
 		return fmt.Sprintf("%v could", st.Candidates)
 	}
 	for _, v := range said.Candidates {
-		a := w.agentOf(v.Node)
-		if appBeat(&a.beat, said.Name).Retry {
+		a := w.nodeOf(v.Node)
+		if appHeartbeat(&a.heartbeat, said.Name).Retry {
 			continue // its last start failed: it may run an app that runs nowhere, but gets no other
 		}
-		if v.Standing == status.StandingUnstarted && w.Knobs.lacks(v.Node, i) && appBeat(&a.beat, said.Name).Unable != status.StandingDenied {
+		if v.Standing == status.StandingUnstarted && w.Knobs.lacks(v.Node, i) && appHeartbeat(&a.heartbeat, said.Name).Unable != status.StandingDenied {
 			return fmt.Sprintf("%s has no command, and is %s", v.Node, v.Standing)
 		}
 		could := slices.Contains(st.Candidates, v.Node)
 		switch v.Standing {
 		case status.StandingAbsent:
-			if a.life != 0 {
+			if a.pid != 0 {
 				return fmt.Sprintf("%s is there", v.Node)
 			}
 		case status.StandingUndefined:

@@ -15,9 +15,9 @@ type round struct {
 	faults bool // false in a calm
 	every  [faultKinds]time.Duration
 
-	beatLoss, beatTwice float64
-	beatLate            time.Duration
-	corruptHeartbeats   float64 // heartbeats with impossible epochs
+	heartbeatLoss, heartbeatTwice float64
+	heartbeatLate                 time.Duration
+	corruptHeartbeats             float64 // heartbeats with impossible epochs
 
 	lose, loseReply, straggle float64
 	slow                      time.Duration // a slow way to or from the store
@@ -87,7 +87,7 @@ func (w *World) storm() round {
 	ttl := w.Knobs.leaseMax()
 	r := round{
 		number: w.round.number + 1, faults: true,
-		beatLoss: sometimes(0.5, 0.6), beatTwice: sometimes(0.3, 0.3),
+		heartbeatLoss: sometimes(0.5, 0.6), heartbeatTwice: sometimes(0.3, 0.3),
 		lose: sometimes(0.5, 0.3), loseReply: sometimes(0.5, 0.3), straggle: sometimes(0.5, 0.3),
 		stale: sometimes(0.5, 0.6), hole: sometimes(0.4, 0.2), lag: sometimes(0.5, 0.5),
 		lagMax: c.scale(5*time.Millisecond, ttl), diskFail: sometimes(0.3, 0.5),
@@ -96,7 +96,7 @@ func (w *World) storm() round {
 		outage: w.round.outage, written: w.round.written, applied: w.round.applied,
 	}
 	if c.happens(0.4) {
-		r.beatLate = c.scale(10*time.Millisecond, ttl)
+		r.heartbeatLate = c.scale(10*time.Millisecond, ttl)
 	}
 	if c.happens(0.4) {
 		r.slow = c.scale(10*time.Millisecond, ttl/7)
@@ -131,7 +131,7 @@ func (w *World) allowed(k faultKind) bool {
 // begin starts a storm.
 func (w *World) begin(r round) {
 	w.round = r
-	for _, a := range w.agents {
+	for _, a := range w.nodes {
 		if a.held {
 			a.held = false
 			w.after(w.faulty.scale(100*time.Millisecond, time.Minute), func() { w.boot(a) })
@@ -165,7 +165,7 @@ func (w *World) strike(k faultKind) {
 		return
 	}
 	w.Stats.Faults++
-	a := w.agents[w.faulty.IntN(len(w.agents))]
+	a := w.nodes[w.faulty.IntN(len(w.nodes))]
 	if w.trace.on {
 		w.trace.line(w, a.name, "FAULT", "%s", faultNames[k])
 	}
@@ -184,7 +184,7 @@ func (w *World) strike(k faultKind) {
 	case faultOutage:
 		w.round.outage = max(w.round.outage, w.now+w.faulty.scale(300*time.Millisecond, 2*w.Knobs.leaseMax()))
 	case faultHint:
-		w.tell(a, 0, machine.Disconnected{Node: w.agents[w.faulty.IntN(len(w.agents))].name})
+		w.tell(a, 0, machine.Disconnected{Node: w.nodes[w.faulty.IntN(len(w.nodes))].name})
 	case faultWipe:
 		w.strikeWipe(a)
 	case faultReboot:
@@ -214,8 +214,8 @@ func (w *World) strike(k faultKind) {
 
 // strikeBoth stops or kills a node process and its warden together. Then only the kernel can kill the
 // app.
-func (w *World) strikeBoth(a *agent) {
-	if a.frozen || a.life == 0 || a.warden == nil || a.warden.stopped {
+func (w *World) strikeBoth(a *simNode) {
+	if a.frozen || a.pid == 0 || a.warden == nil || a.warden.stopped {
 		return
 	}
 	if w.Knobs.Pauses && w.faulty.happens(0.5) {
@@ -228,15 +228,15 @@ func (w *World) strikeBoth(a *agent) {
 	w.dismiss(wd)
 }
 
-var faultNames = [...]string{"crash", "freeze", "split", "pair", "cut off from the store", "outage of the store", "false hint", "disk wiped", "reboot", "wall clock", "pause", "bucket lost", "command", "warden killed", "warden stopped", "socket closed", "warden cut off", "agent and warden", "forged certificate", "store set back", "host paused", "host paused for moments", "record corrupted"}
+var faultNames = [...]string{"crash", "freeze", "split", "pair", "cut off from the store", "outage of the store", "false hint", "disk wiped", "reboot", "wall clock", "pause", "bucket lost", "command", "warden killed", "warden stopped", "socket closed", "warden cut off", "node process and warden", "forged proof of death", "store set back", "host paused", "host paused for moments", "record corrupted"}
 
 // healLater ends a cut of the network after a while. It may end other cuts too.
 func (w *World) healLater(heal func()) {
 	w.after(w.faulty.scale(200*time.Millisecond, 5*w.Knobs.leaseMax()), heal)
 }
 
-func (w *World) strikeCrash(a *agent) {
-	if a.frozen || a.life == 0 {
+func (w *World) strikeCrash(a *simNode) {
+	if a.frozen || a.pid == 0 {
 		return
 	}
 	w.crash(a)
@@ -250,23 +250,23 @@ func (w *World) strikeFreeze(h *host) {
 
 // strikePause stops a node process alone. Its apps still run, and only the timer that it has set in
 // the kernel can end them.
-func (w *World) strikePause(a *agent) {
-	if a.life == 0 || a.frozen || w.drowsy(a.host) {
+func (w *World) strikePause(a *simNode) {
+	if a.pid == 0 || a.frozen || w.drowsy(a.host) {
 		return
 	}
 	w.Stats.Pauses++
-	life, doom := a.life, a.doom
+	pid, doom := a.pid, a.doom
 	a.frozen, a.paused = true, true
 	w.stands(a, true)
 	w.after(w.faulty.scale(150*time.Millisecond, 3*w.Knobs.leaseMax()), func() {
-		if a.life == life && a.paused {
+		if a.pid == pid && a.paused {
 			w.wake(a)
 		}
 	})
 	if doom != 0 {
 		w.after(a.host.clock.when(doom)-w.now, func() {
-			if a.life == life && a.paused && !a.host.frozen {
-				w.killAgent(a, life)
+			if a.pid == pid && a.paused && !a.host.frozen {
+				w.killNode(a, pid)
 			}
 		})
 	}
@@ -278,10 +278,10 @@ func (w *World) strikeBucket() {
 	w.store = newStore(w.id())
 	w.check.Recreated()
 	w.storeForgot()
-	for _, a := range w.agents {
+	for _, a := range w.nodes {
 		a.view.current, a.view.most = false, 0
 		a.view.gen++
-		w.schedule(event{at: w.now + w.faulty.upTo(w.Knobs.Audit), kind: kindCall, node: a.index, life: a.life, what: func() {
+		w.schedule(event{at: w.now + w.faulty.upTo(w.Knobs.Audit), kind: kindCall, node: a.index, pid: a.pid, what: func() {
 			w.viewLost(a, "another bucket")
 		}})
 	}
@@ -292,11 +292,11 @@ func (w *World) strikeBucket() {
 func (w *World) strikeRollback() {
 	w.Stats.Rollbacks++
 	w.store.setBack(w.now - w.faulty.upTo(staleMax))
-	var cells []policy.Record
+	var records []policy.Record
 	for _, r := range w.store.keys {
-		cells = append(cells, r.asOf(w.now))
+		records = append(records, r.asOf(w.now))
 	}
-	w.check.SetBack(cells)
+	w.check.SetBack(records)
 	w.storeForgot()
 	w.round.outage = max(w.round.outage, w.now+w.faulty.upTo(time.Second))
 }
@@ -305,41 +305,41 @@ func (w *World) strikeRollback() {
 // before.
 func (w *World) strikeRecord() {
 	r := w.store.register(policy.AppKey(w.Knobs.Specs[w.faulty.IntN(len(w.Knobs.Specs))].App))
-	cell := r.asOf(w.now)
-	if cell.App == nil {
+	record := r.asOf(w.now)
+	if record.App == nil {
 		return
 	}
 	back := false
-	switch rec := *cell.App; w.faulty.IntN(4) {
+	switch rec := *record.App; w.faulty.IntN(4) {
 	case 0:
-		cell = policy.Record{Key: r.key, Damaged: "garbage"}
+		record = policy.Record{Key: r.key, Damaged: "garbage"}
 	case 1:
-		cell = r.values[w.faulty.IntN(len(r.values))].cell
-		if cell.App == nil {
+		record = r.values[w.faulty.IntN(len(r.values))].record
+		if record.App == nil {
 			return
 		}
-		back = !cell.App.High.Impossible(1) // the old value may have been corrupted, too
+		back = !record.App.High.Impossible(1) // the old value may have been corrupted, too
 	default:
 		rec.High = pick(w.faulty, 1<<40, policy.EpochMax/2, policy.EpochMax)
 		if w.faulty.happens(0.5) {
 			rec.Owner.Epoch = rec.High
 		}
-		cell.App = &rec
+		record.App = &rec
 	}
 	w.Stats.Corrupted++
 	if w.faulty.happens(0.4) {
 		w.isolateServer(r.asOf(w.now).App.Owner.Node)
 	}
-	cell.Rev, _ = w.store.cas(&policy.Write{Record: cell, Expect: r.last(), ID: w.id()}, w.now)
+	record.Rev, _ = w.store.cas(&policy.Write{Record: record, Expect: r.last(), ID: w.id()}, w.now)
 	w.round.written = w.now
-	w.check.Corrupted(cell, back)
-	w.publish(cell.Rev)
+	w.check.Corrupted(record, back)
+	w.publish(record.Rev)
 }
 
 // isolateServer cuts a node off from its usual server of the store, but not from the second one. The node
 // can renew its lease but sees no changes. Some of the other nodes don't hear it.
 func (w *World) isolateServer(n node.Name) {
-	a := w.agentOf(n)
+	a := w.nodeOf(n)
 	if a == nil {
 		return
 	}
@@ -354,8 +354,8 @@ func (w *World) isolateServer(n node.Name) {
 // the time of day is corrected afterwards. Nothing on the host can notice in time, so its apps may
 // run beside others until the nodes notice and kill them.
 func (w *World) strikeSleep(h *host, d time.Duration) {
-	left := func(a *agent) bool { return a.host == h && a.paused } // the kernel's timer would stand still, too
-	if h.frozen || slices.ContainsFunc(w.agents, left) {
+	left := func(a *simNode) bool { return a.host == h && a.paused } // the kernel's timer would stand still, too
+	if h.frozen || slices.ContainsFunc(w.nodes, left) {
 		return
 	}
 	w.Stats.Sleeps++
@@ -385,7 +385,7 @@ func (w *World) strikeDate(h *host) {
 	w.looks(h)
 }
 
-func (w *World) strikeWipe(a *agent) {
+func (w *World) strikeWipe(a *simNode) {
 	if a.frozen {
 		return
 	}
@@ -396,14 +396,14 @@ func (w *World) strikeWipe(a *agent) {
 }
 
 func (w *World) strikeReboot(h *host) {
-	for _, a := range w.agents {
+	for _, a := range w.nodes {
 		if a.host == h && a.frozen {
 			return
 		}
 	}
 	w.reboot(h)
 	w.after(w.faulty.scale(time.Second, time.Minute), func() {
-		for _, a := range w.agents {
+		for _, a := range w.nodes {
 			if a.host == h {
 				w.boot(a)
 			}
@@ -421,7 +421,7 @@ func (w *World) heal(number int) {
 	for _, h := range w.hosts {
 		w.thaw(h)
 	}
-	for _, a := range w.agents {
+	for _, a := range w.nodes {
 		if a.paused {
 			w.wake(a)
 		}

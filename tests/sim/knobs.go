@@ -209,13 +209,13 @@ func (k *Knobs) drawHosts(c chance) {
 // rarely matter.
 func (k *Knobs) drawLeases(c chance) {
 	ttl, skew := c.scale(2*time.Second, 20*time.Second), c.happens(0.15)
-	beat := ttl / time.Duration(3+c.IntN(5))
+	heartbeat := ttl / time.Duration(3+c.IntN(5))
 	for range k.Nodes {
 		if skew {
 			ttl = c.scale(2*time.Second, 20*time.Second)
 		}
 		l := policy.NewLease(ttl, 0)
-		l.Heartbeat = beat
+		l.Heartbeat = heartbeat
 		k.Leases = append(k.Leases, l)
 	}
 }

@@ -34,7 +34,7 @@ func (w *World) switched() bool {
 // switcherCommand starts or stops switcher on one node, or changes its kind.
 func (w *World) switcherCommand() {
 	c := w.work
-	a := pick(c, w.agents...)
+	a := pick(c, w.nodes...)
 	switch {
 	case a.m != nil && !w.switched() && !isLocal(a.m):
 		w.shutdown(a) // only a restart makes a distributed app local
@@ -55,10 +55,10 @@ func isLocal(m *machine.Machine) bool {
 
 // switchBy stops switcher everywhere, and gives a node the command that changes its kind. At about
 // the same time, others start the app again or restart nodes, and a node may be cut off.
-func (w *World) switchBy(at *agent, change machine.Command) {
+func (w *World) switchBy(at *simNode, change machine.Command) {
 	wait, lease := switcherKnobs.StopMax, w.Knobs.leaseMax()
-	var missed *agent // is cut off for long, and gets no stop
-	if a := pick(w.work, w.agents...); a != at && w.work.happens(0.4) {
+	var missed *simNode // is cut off for long, and gets no stop
+	if a := pick(w.work, w.nodes...); a != at && w.work.happens(0.4) {
 		missed, wait = a, 2*lease
 		w.isolate(missed, 4*lease)
 		if w.Knobs.BucketLoss && w.work.happens(0.3) {
@@ -73,7 +73,7 @@ func (w *World) switchBy(at *agent, change machine.Command) {
 		w.command(at, change)
 		w.inStorm(w.work.upTo(lease), func() { w.command(at, machine.Command{Verb: machine.VerbStart, App: switcher}) })
 	})
-	for _, a := range w.agents {
+	for _, a := range w.nodes {
 		if a == missed {
 			continue
 		}
@@ -91,11 +91,11 @@ func (w *World) switchBy(at *agent, change machine.Command) {
 }
 
 // refile restarts the nodes with other files, except one that is cut off.
-func (w *World) refile(missed *agent) {
+func (w *World) refile(missed *simNode) {
 	w.Stats.Refiled++
 	w.newFiles = !w.newFiles
 	w.isolate(missed, w.work.upTo(time.Minute+4*w.Knobs.leaseMax()))
-	for _, a := range w.agents {
+	for _, a := range w.nodes {
 		if a != missed {
 			w.shutdown(a)
 		}
@@ -103,7 +103,7 @@ func (w *World) refile(missed *agent) {
 }
 
 // isolate drops everything that a node sends, for a while.
-func (w *World) isolate(a *agent, d time.Duration) {
+func (w *World) isolate(a *simNode, d time.Duration) {
 	w.cutStore(a, true, true, true)
 	for i := range a.cut {
 		a.cut[i] = true
@@ -126,7 +126,7 @@ func (w *World) inStorm(d time.Duration, f func()) {
 // storeForgot notes that the store has lost writes.
 func (w *World) storeForgot() {
 	w.forgotAt = w.now
-	for _, a := range w.agents {
+	for _, a := range w.nodes {
 		a.forgotten = true
 	}
 }
@@ -145,11 +145,11 @@ func (w *World) switcherStarts(r *run) {
 		}
 		switch {
 		case o.app != switcher || o.local() == r.local():
-		case local.agent.forgotten:
+		case local.node.forgotten:
 		case w.Knobs.Rollback && w.forgotAt > 0 && w.now-w.forgotAt < 2*w.Knobs.leaseMax(): // the store may have lost the claim
-		case w.check.Overdue(owned.life, owned.session): // the owner's host is frozen or was paused; the check of lease deadlines covers this
+		case w.check.Overdue(owned.pid, owned.session): // the owner's host is frozen or was paused; the check of lease deadlines covers this
 		default:
-			w.check.Fail("L1", "%s runs as a local app on %s, and as a distributed one on %s", switcher, local.agent.name, owned.agent.name)
+			w.check.Fail("L1", "%s runs as a local app on %s, and as a distributed one on %s", switcher, local.node.name, owned.node.name)
 		}
 	}
 }
@@ -158,8 +158,8 @@ func (w *World) switcherStarts(r *run) {
 // and a distributed one runs once.
 func (w *World) checkSwitcher() {
 	want, got := 0, 0
-	for _, a := range w.agents {
-		if b := appBeat(&a.beat, switcher); a.life != 0 && a.beat.Session != "" && b.Started && b.Unable == "" {
+	for _, a := range w.nodes {
+		if b := appHeartbeat(&a.heartbeat, switcher); a.pid != 0 && a.heartbeat.Session != "" && b.Started && b.Unable == "" {
 			want++
 		}
 	}
@@ -172,9 +172,9 @@ func (w *World) checkSwitcher() {
 	for _, r := range w.allRuns() {
 		switch {
 		case r.app != switcher:
-		case r.agent.beat.Session != "":
+		case r.node.heartbeat.Session != "":
 			got++
-		case w.switched() && r.agent.name == w.Knobs.BadDisk:
+		case w.switched() && r.node.name == w.Knobs.BadDisk:
 			return // that node can't act on a new bucket, so it keeps its local copy
 		}
 	}
@@ -184,16 +184,16 @@ func (w *World) checkSwitcher() {
 }
 
 // checkAdopted checks that a running node never goes back to an earlier specification.
-func (w *World) checkAdopted(a *agent) {
+func (w *World) checkAdopted(a *simNode) {
 	if !w.Knobs.BucketLoss || w.Knobs.Rollback { // after a rollback, a revision may name two values
 		return
 	}
-	cell := w.store.register(policy.ConfigKey()).asOf(w.now)
-	if cell.Config == nil || a.beat.Identity != w.store.identity || a.beat.Spec != cell.Rev {
+	record := w.store.register(policy.ConfigKey()).asOf(w.now)
+	if record.Config == nil || a.heartbeat.Identity != w.store.identity || a.heartbeat.Spec != record.Rev {
 		return
 	}
-	if was := a.adopted; was != nil && cell.Config.Serial < was.Serial && cell.Config.Applied == was.Applied {
-		w.check.Fail("L2", "%s went back from specification %d to %d", a.name, was.Serial, cell.Config.Serial)
+	if was := a.adopted; was != nil && record.Config.Serial < was.Serial && record.Config.Applied == was.Applied {
+		w.check.Fail("L2", "%s went back from specification %d to %d", a.name, was.Serial, record.Config.Serial)
 	}
-	a.adopted = cell.Config
+	a.adopted = record.Config
 }

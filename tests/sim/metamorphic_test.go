@@ -14,28 +14,28 @@ import (
 // These tests need no expected result. They change something that must not matter, and demand the same
 // simulation, event by event.
 
-// metamorphicLives is how many simulations each test tries, of half an hour each.
-const metamorphicLives, metamorphicHours = 12, 0.5
+// metamorphicSeeds is how many simulations each test tries, of half an hour each.
+const metamorphicSeeds, metamorphicHours = 12, 0.5
 
-// sameLives runs each seed twice, as it is and with a change, and compares the two simulations.
-func sameLives(t *testing.T, change func(*Knobs) (changed bool), disturb func(*World)) {
+// sameSimulations runs each seed twice, as it is and with a change, and compares the two simulations.
+func sameSimulations(t *testing.T, change func(*Knobs) (changed bool), disturb func(*World)) {
 	t.Helper()
-	changed, lives := 0, uint64(metamorphicLives)
+	changed, simulations := 0, uint64(metamorphicSeeds)
 	if raceDetector || testing.Short() {
-		lives = 5
+		simulations = 5
 	}
-	for seed := uint64(1); seed <= lives; seed++ {
+	for seed := uint64(1); seed <= simulations; seed++ {
 		plain := New(seed, NewKnobs(seed))
-		was := plain.Live(metamorphicHours)
+		was := plain.Simulate(metamorphicHours)
 		k := NewKnobs(seed)
 		if change(k) {
 			changed++
 		}
 		w := New(seed, k)
 		disturb(w)
-		now := w.Live(metamorphicHours)
+		now := w.Simulate(metamorphicHours)
 		if plain.Hash() != w.Hash() || plain.Stats != w.Stats || (was == nil) != (now == nil) {
-			t.Errorf("seed %d: another life: %x, %v\n%+v\nwas %x, %v\n%+v", seed, w.Hash(), now, w.Stats, plain.Hash(), was, plain.Stats)
+			t.Errorf("seed %d: another simulation: %x, %v\n%+v\nwas %x, %v\n%+v", seed, w.Hash(), now, w.Stats, plain.Hash(), was, plain.Stats)
 		}
 	}
 	if changed == 0 {
@@ -48,7 +48,7 @@ func undisturbed(*World) {}
 // Names of nodes and apps must not matter, except their order.
 func TestRenamingNodesAndAppsChangesNothing(t *testing.T) {
 	names := []node.Name{"a@b", "arthur@x.example", "b@a", "zaphod-2@h", "zaphod_3@h", "zz@h", "zzz@h"}
-	sameLives(t, func(k *Knobs) bool {
+	sameSimulations(t, func(k *Knobs) bool {
 		other := map[node.Name]node.Name{}
 		for i, n := range k.Nodes {
 			other[n] = names[i]
@@ -74,7 +74,7 @@ func TestRenamingNodesAndAppsChangesNothing(t *testing.T) {
 
 // The nodes of a tuple are equals, so their order must not matter.
 func TestOrderOfEqualNodesChangesNothing(t *testing.T) {
-	sameLives(t, func(k *Knobs) (changed bool) {
+	sameSimulations(t, func(k *Knobs) (changed bool) {
 		for _, s := range k.Specs {
 			for _, g := range s.Groups {
 				slices.Reverse(g)
@@ -88,7 +88,7 @@ func TestOrderOfEqualNodesChangesNothing(t *testing.T) {
 // An answer, a change of a record, a report about an app, a proof of death or a hint may arrive twice.
 // The duplicate must change nothing.
 func TestDuplicateEventsChangeNothing(t *testing.T) {
-	sameLives(t, func(*Knobs) bool { return true }, func(w *World) { w.twice = true })
+	sameSimulations(t, func(*Knobs) bool { return true }, func(w *World) { w.twice = true })
 }
 
 // Heartbeats may carry the same facts in different ways: always in full, or as a brief one before each
@@ -96,10 +96,10 @@ func TestDuplicateEventsChangeNothing(t *testing.T) {
 // compares the places whenever the cluster has settled.
 func TestHeartbeatFormDoesNotChangePlacement(t *testing.T) {
 	for seed := range uint64(40) {
-		plain := places(seed, beatsAsTheyAre)
-		for _, cut := range []beatCut{beatsMerged, beatsSplit, beatsTwice} {
+		plain := places(seed, heartbeatsUnchanged)
+		for _, cut := range []heartbeatForm{heartbeatsMerged, heartbeatsSplit, heartbeatsTwice} {
 			if got := places(seed, cut); got != plain {
-				t.Errorf("seed %d: with heartbeats %s\n%swithout\n%s", seed, beatCutNames[cut], got, plain)
+				t.Errorf("seed %d: with heartbeats %s\n%swithout\n%s", seed, heartbeatFormNames[cut], got, plain)
 			}
 		}
 	}
@@ -107,13 +107,13 @@ func TestHeartbeatFormDoesNotChangePlacement(t *testing.T) {
 
 // places runs a calm cluster and changes one thing at a time. It returns what ran where after each
 // change.
-func places(seed uint64, cut beatCut) (text string) {
+func places(seed uint64, cut heartbeatForm) (text string) {
 	c := newChance(seed, streamWork)
 	k := small(2, time.Duration(c.IntN(2))*time.Second)
 	k.Specs[1].Groups = [][]node.Name{{k.Nodes[2]}, {k.Nodes[0]}, {k.Nodes[1]}} // no equals: one best node
 	w := New(seed, k)
-	w.beatsAre = cut
-	for _, a := range w.agents {
+	w.heartbeatForm = cut
+	for _, a := range w.nodes {
 		w.boot(a)
 	}
 	w.runUntil(settled(k))
@@ -125,7 +125,7 @@ func places(seed uint64, cut beatCut) (text string) {
 		w.runUntil(w.now + settled(k))
 		var there []string
 		for _, r := range w.allRuns() {
-			there = append(there, fmt.Sprintf(" %s on %s", r.app, r.agent.name))
+			there = append(there, fmt.Sprintf(" %s on %s", r.app, r.node.name))
 		}
 		slices.Sort(there)
 		text += fmt.Sprintln(in.name, there)

@@ -8,32 +8,32 @@ import (
 	"github.com/regent/regent/policy/machine"
 )
 
-// sendBeat sends a heartbeat to all other nodes. It may be lost, late or doubled.
-func (w *World) sendBeat(a *agent, b machine.Heartbeat) {
+// sendHeartbeat sends a heartbeat to all other nodes. It may be lost, late or doubled.
+func (w *World) sendHeartbeat(a *simNode, b machine.Heartbeat) {
 	b.Heard = asSent(b.Heard)
 	if b.Full {
-		a.beat = b
+		a.heartbeat = b
 		w.checkAdopted(a)
 	} else {
-		a.beat.Phase, a.beat.Session = b.Phase, b.Session
+		a.heartbeat.Phase, a.heartbeat.Session = b.Phase, b.Session
 	}
 	if w.net.happens(w.round.corruptHeartbeats) {
 		b.Apps = corrupted(b.Apps)
 	}
-	b.N *= 2 // leaves a free number for beatsSplit
-	if w.beatsAre == beatsMerged && !b.Full {
+	b.N *= 2 // leaves a free number for heartbeatsSplit
+	if w.heartbeatForm == heartbeatsMerged && !b.Full {
 		b = a.merged(b)
 	}
 	var ev machine.Input = machine.Heard{Heartbeat: b}
-	for _, to := range w.agents {
-		if to == a || to.life == 0 || a.cut[to.index] || w.net.happens(w.round.beatLoss) {
+	for _, to := range w.nodes {
+		if to == a || to.pid == 0 || a.cut[to.index] || w.net.happens(w.round.heartbeatLoss) {
 			continue
 		}
 		w.carry(a, to, ev)
-		if w.beatsAre == beatsTwice {
+		if w.heartbeatForm == heartbeatsTwice {
 			w.carry(a, to, ev)
 		}
-		if w.net.happens(w.round.beatTwice) {
+		if w.net.happens(w.round.heartbeatTwice) {
 			w.carry(a, to, ev)
 		}
 	}
@@ -61,11 +61,11 @@ func asSent(heard []machine.Echo) []machine.Echo {
 }
 
 // merged makes a brief heartbeat a full one. The rest is copied from the latest full one.
-func (a *agent) merged(b machine.Heartbeat) machine.Heartbeat {
-	if a.beat.N == 0 {
+func (a *simNode) merged(b machine.Heartbeat) machine.Heartbeat {
+	if a.heartbeat.N == 0 {
 		return b
 	}
-	full := a.beat
+	full := a.heartbeat
 	full.N = b.N
 	return full
 }
@@ -75,21 +75,21 @@ func split(b machine.Heartbeat) machine.Heartbeat {
 	return machine.Heartbeat{Node: b.Node, Agent: b.Agent, Session: b.Session, N: b.N - 1, Phase: b.Phase, Hidden: b.Hidden}
 }
 
-func (w *World) carry(from, to *agent, ev machine.Input) {
-	if b := ev.(machine.Heard).Heartbeat; w.beatsAre == beatsSplit && b.Full {
-		w.schedule(event{at: w.now, kind: kindBeat, node: to.index, life: to.life, a: uint64(from.index), what: machine.Heard{Heartbeat: split(b)}})
+func (w *World) carry(from, to *simNode, ev machine.Input) {
+	if b := ev.(machine.Heard).Heartbeat; w.heartbeatForm == heartbeatsSplit && b.Full {
+		w.schedule(event{at: w.now, kind: kindHeartbeat, node: to.index, pid: to.pid, a: uint64(from.index), what: machine.Heard{Heartbeat: split(b)}})
 	}
 	d := time.Duration(w.net.Uint64() & (1<<21 - 1)) // about two milliseconds
-	if w.round.beatLate > 0 && w.net.happens(0.2) {
-		d = w.net.upTo(w.round.beatLate)
+	if w.round.heartbeatLate > 0 && w.net.happens(0.2) {
+		d = w.net.upTo(w.round.heartbeatLate)
 	}
-	w.schedule(event{at: w.now + d, kind: kindBeat, node: to.index, life: to.life, a: uint64(from.index), what: ev})
+	w.schedule(event{at: w.now + d, kind: kindHeartbeat, node: to.index, pid: to.pid, a: uint64(from.index), what: ev})
 }
 
 // lostContact tells some other nodes that the connection of a node has ended.
-func (w *World) lostContact(a *agent, p float64) {
-	for _, o := range w.agents {
-		if o != a && o.life != 0 && w.net.happens(p) {
+func (w *World) lostContact(a *simNode, p float64) {
+	for _, o := range w.nodes {
+		if o != a && o.pid != 0 && w.net.happens(p) {
 			w.tell(o, w.net.upTo(20*time.Millisecond), machine.Disconnected{Node: a.name})
 		}
 	}
@@ -98,13 +98,13 @@ func (w *World) lostContact(a *agent, p float64) {
 // split cuts a group of nodes off from the others, in one direction or both. One side may also lose
 // the store.
 func (w *World) split() (heal func()) {
-	group := make([]bool, len(w.agents))
+	group := make([]bool, len(w.nodes))
 	for i := range group {
 		group[i] = w.faulty.happens(0.5)
 	}
 	oneWay, loser := w.faulty.happens(0.3), w.faulty.IntN(3)
-	for i, a := range w.agents {
-		for j := range w.agents {
+	for i, a := range w.nodes {
+		for j := range w.nodes {
 			if group[i] != group[j] && (!oneWay || group[i]) {
 				a.cut[j] = true
 			}
@@ -119,10 +119,10 @@ func (w *World) split() (heal func()) {
 
 // pair cuts the link between two nodes, in one direction or both.
 func (w *World) pair() (heal func()) {
-	i, j := w.faulty.IntN(len(w.agents)), w.faulty.IntN(len(w.agents))
-	w.agents[i].cut[j] = true
+	i, j := w.faulty.IntN(len(w.nodes)), w.faulty.IntN(len(w.nodes))
+	w.nodes[i].cut[j] = true
 	if w.faulty.happens(0.7) {
-		w.agents[j].cut[i] = true
+		w.nodes[j].cut[i] = true
 	}
 	w.noticeCuts()
 	return w.healNet
@@ -130,9 +130,9 @@ func (w *World) pair() (heal func()) {
 
 // noticeCuts tells some nodes that a connection has ended.
 func (w *World) noticeCuts() {
-	for _, a := range w.agents {
-		for _, o := range w.agents {
-			if a != o && a.cut[o.index] && o.life != 0 && w.net.happens(0.3) {
+	for _, a := range w.nodes {
+		for _, o := range w.nodes {
+			if a != o && a.cut[o.index] && o.pid != 0 && w.net.happens(0.3) {
 				w.tell(o, w.net.upTo(time.Second), machine.Disconnected{Node: a.name})
 			}
 		}
@@ -140,12 +140,14 @@ func (w *World) noticeCuts() {
 }
 
 func (w *World) healNet() {
-	for _, a := range w.agents {
+	for _, a := range w.nodes {
 		clear(a.cut)
 		w.joinStore(a)
 	}
 }
 
-func (w *World) cutStore(a *agent, to, by, alt bool) { a.storeTo, a.storeBy, a.storeAlt = to, by, alt }
+func (w *World) cutStore(a *simNode, to, by, alt bool) {
+	a.storeTo, a.storeBy, a.storeAlt = to, by, alt
+}
 
-func (w *World) joinStore(a *agent) { a.storeTo, a.storeBy, a.storeAlt = false, false, false }
+func (w *World) joinStore(a *simNode) { a.storeTo, a.storeBy, a.storeAlt = false, false, false }

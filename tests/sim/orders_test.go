@@ -20,14 +20,14 @@ type incident struct {
 // The functions below make incidents. The nodes are numbered 1 to 3, in order of priority.
 func killed(i int) incident {
 	return incident{fmt.Sprint("kill ", i), func(w *World) {
-		if a := w.agents[i-1]; a.life != 0 {
+		if a := w.nodes[i-1]; a.pid != 0 {
 			w.crash(a)
 		}
 	}}
 }
 
 func returned(i int) incident {
-	return incident{fmt.Sprint("return ", i), func(w *World) { w.boot(w.agents[i-1]) }}
+	return incident{fmt.Sprint("return ", i), func(w *World) { w.boot(w.nodes[i-1]) }}
 }
 
 func told(verb machine.Verb, i int, change ...func(*machine.Command)) incident {
@@ -40,7 +40,7 @@ func told(verb machine.Verb, i int, change ...func(*machine.Command)) incident {
 			if verb == machine.VerbTakeover {
 				w.moved[j] = true
 			}
-			w.command(w.agents[i-1], c)
+			w.command(w.nodes[i-1], c)
 		}
 	}}
 }
@@ -61,9 +61,9 @@ func denied(i int) incident {
 
 func cutOff(i int) incident {
 	return incident{fmt.Sprint("cut ", i), func(w *World) {
-		a := w.agents[i-1]
+		a := w.nodes[i-1]
 		w.cutStore(a, true, true, true)
-		for _, o := range w.agents {
+		for _, o := range w.nodes {
 			a.cut[o.index], o.cut[i-1] = o != a, o != a
 		}
 	}}
@@ -100,7 +100,7 @@ func small(apps int, timeout time.Duration) *Knobs {
 // startSmall boots all nodes and waits until the cluster has settled.
 func startSmall(k *Knobs) *World {
 	w := New(1, k)
-	for _, a := range w.agents {
+	for _, a := range w.nodes {
 		w.boot(a)
 	}
 	w.runUntil(settled(k))
@@ -121,7 +121,7 @@ func order(k *Knobs, gap time.Duration, incidents []incident) error {
 		w.runUntil(w.now + gap)
 	}
 	w.healNet()
-	for _, a := range w.agents {
+	for _, a := range w.nodes {
 		w.boot(a)
 	}
 	w.runUntil(w.now + settled(k))
@@ -174,9 +174,9 @@ func sequences(alphabet []incident, n int, f func([]incident)) {
 	fill(0)
 }
 
-// TestAllOrders lets things happen to a small cluster in every order, also while something else is
+// TestClusterSettlesAfterIncidentsInAnyOrder lets things happen to a small cluster in every order, also while something else is
 // still going on.
-func TestAllOrders(t *testing.T) {
+func TestClusterSettlesAfterIncidentsInAnyOrder(t *testing.T) {
 	if testing.Short() {
 		t.Skip("ten seconds")
 	}

@@ -14,8 +14,8 @@ type event struct {
 	at   Time
 	seq  uint64 // events at the same time happen in the order in which they were scheduled
 	kind kind
-	node int           // the affected node, or the constant nobody
-	life checkers.Life // the event is void if this node process is gone
+	node int          // the affected node, or the constant nobody
+	pid  checkers.PID // the event is void if this node process is gone
 	a, b uint64
 	what any
 }
@@ -26,21 +26,21 @@ type kind uint8
 
 // Kinds of events.
 const (
-	kindCall   kind = iota // what: a func()
-	kindEvent              // what: a machine.Input
-	kindTick               // a: generation
-	kindTurn               // the next turn of the node's loop
-	kindWrite              // what: a *request that reaches the store
-	kindSynced             // what: a *request that a slow disk has synced
-	kindRead               // what: a *request that reaches the store
-	kindAnswer             // what: a *request whose answer arrives
-	kindGiveUp             // what: a *request that was not answered in time
-	kindView               // a: revision and era, b: generation of the watch
-	kindSnap               // b: generation of the watch
-	kindAudit              // the view is compared with the store
-	kindRun                // a: run, b: generation of its plan
-	kindDisk               // what: a *diskWrite
-	kindBeat               // what: a machine.Heard; a: the sender
+	kindCall      kind = iota // what: a func()
+	kindEvent                 // what: a machine.Input
+	kindTick                  // a: generation
+	kindTurn                  // the next turn of the node's loop
+	kindWrite                 // what: a *request that reaches the store
+	kindSynced                // what: a *request that a slow disk has synced
+	kindRead                  // what: a *request that reaches the store
+	kindAnswer                // what: a *request whose answer arrives
+	kindGiveUp                // what: a *request that was not answered in time
+	kindView                  // a: revision and era, b: generation of the watch
+	kindSnap                  // b: generation of the watch
+	kindAudit                 // the view is compared with the store
+	kindRun                   // a: run, b: generation of its plan
+	kindDisk                  // what: a *diskWrite
+	kindHeartbeat             // what: a machine.Heard; a: the sender
 )
 
 // queue is a heap of events by time. Each item has four children: this is faster than a binary

@@ -18,13 +18,13 @@ import (
 )
 
 var (
-	flagSeed     = flag.Uint64("seed", 0, "TestSeed: live this life, and tell it event by event with -v")
+	flagSeed     = flag.Uint64("seed", 0, "TestSeed: run this simulation, and tell it event by event with -v")
 	flagAll      = flag.Bool("all", false, "TestSeed: tell heartbeats, ticks and renewals too")
-	flagHours    = flag.Float64("hours", defaultHours, "simulated hours of a life")
-	flagSeeds    = flag.Int("seeds", 0, "TestSim: how many lives; 0: as many as fit into -duration")
+	flagHours    = flag.Float64("hours", defaultHours, "simulated hours of a simulation")
+	flagSeeds    = flag.Int("seeds", 0, "TestSim: how many simulations; 0: as many as fit into -duration")
 	flagFrom     = flag.Uint64("from", 1, "TestSim: the first seed")
-	flagKeep     = flag.Bool("keep", false, "TestSim: go on after a failing life, and tell only its violation")
-	flagDuration = flag.Duration("duration", 10*time.Second, "TestSim: begin no life after this much real time")
+	flagKeep     = flag.Bool("keep", false, "TestSim: go on after a failing simulation, and tell only its violation")
+	flagDuration = flag.Duration("duration", 10*time.Second, "TestSim: begin no simulation after this much real time")
 )
 
 // TestMain lets the garbage collector run less often, since a simulation makes much garbage.
@@ -51,7 +51,7 @@ var seedsAlways string
 // TestSeed replays one simulation.
 func TestSeed(t *testing.T) {
 	if *flagSeed == 0 {
-		t.Skip("no -seed given; TestSim lives many")
+		t.Skip("no -seed given; TestSim runs many")
 	}
 	var out io.Writer = io.Discard
 	if testing.Verbose() {
@@ -61,7 +61,7 @@ func TestSeed(t *testing.T) {
 	w := New(*flagSeed, k)
 	fmt.Fprint(out, k.Describe())
 	w.Trace(out, *flagAll)
-	if v := w.Live(*flagHours); v != nil {
+	if v := w.Simulate(*flagHours); v != nil {
 		t.Fatalf("seed %d at %v: %v", *flagSeed, w.Now(), v)
 	}
 	t.Logf("seed %d: %.1f h, hash %016x, %+v", *flagSeed, w.Now().Hours(), w.Hash(), w.Stats)
@@ -83,11 +83,11 @@ func TestSim(t *testing.T) {
 		}
 		return time.Since(began) < limit
 	}
-	s := liveMany(t, *flagFrom, hours, more)
+	s := simulateMany(t, *flagFrom, hours, more)
 	took := time.Since(began)
-	t.Logf("%d lives, %.0f simulated hours in %.1f s: %.1f h/s, %d CPUs", s.lives, s.hours, took.Seconds(), s.hours/took.Seconds(), runtime.GOMAXPROCS(0))
+	t.Logf("%d simulations, %.0f simulated hours in %.1f s: %.1f h/s, %d CPUs", s.simulations, s.hours, took.Seconds(), s.hours/took.Seconds(), runtime.GOMAXPROCS(0))
 	t.Logf("%+v", s.stats)
-	if s.lives > 60 && !t.Failed() {
+	if s.simulations > 60 && !t.Failed() {
 		demandEvents(t, &s.stats)
 	}
 }
@@ -96,7 +96,7 @@ func TestSim(t *testing.T) {
 func demandEvents(t *testing.T, s *Stats) {
 	t.Helper()
 	for _, n := range []int{s.Faults, s.Starts, s.Failovers, s.Takeovers, s.Restarts, s.Freezes, s.Pauses, s.Buckets, s.Expired, s.Certified, s.Closed, s.Fenced, s.Unknown, s.Late, s.Calm, s.Commands,
-		s.Wardens, s.WardenKills, s.WardenProofs, s.Certificates, s.SurvivingChildren, s.Abandoned, s.Leftovers, s.Sleeps, s.Rollbacks, s.Judged, s.Old,
+		s.Wardens, s.WardenKills, s.WardenProofs, s.ProofMessages, s.SurvivingChildren, s.Abandoned, s.Leftovers, s.Sleeps, s.Rollbacks, s.Judged, s.Old,
 		s.Local, s.Switched, s.Loads, s.Refiled, s.NoCommand, s.Relisted,
 	} {
 		if n == 0 {
@@ -123,7 +123,7 @@ func TestSeeds(t *testing.T) {
 			}
 		}
 		t.Run(f[0], func(t *testing.T) {
-			if v := New(seed, NewKnobs(seed)).Live(hours); v != nil {
+			if v := New(seed, NewKnobs(seed)).Simulate(hours); v != nil {
 				t.Error(failure(seed, hours, NewKnobs))
 			}
 		})
@@ -134,21 +134,21 @@ func TestSeeds(t *testing.T) {
 func TestSameSeedGivesTheSameSimulation(t *testing.T) {
 	for seed := range uint64(5) {
 		a, b := New(seed+1, NewKnobs(seed+1)), New(seed+1, NewKnobs(seed+1))
-		va, vb := a.Live(0.5), b.Live(0.5)
+		va, vb := a.Simulate(0.5), b.Simulate(0.5)
 		if a.Hash() != b.Hash() || a.Stats != b.Stats || fmt.Sprint(va) != fmt.Sprint(vb) {
-			t.Errorf("seed %d: two different lives: %x %v, %x %v", seed+1, a.Hash(), va, b.Hash(), vb)
+			t.Errorf("seed %d: two different simulations: %x %v, %x %v", seed+1, a.Hash(), va, b.Hash(), vb)
 		}
 	}
 }
 
 type many struct {
-	lives int
-	hours float64
-	stats Stats
+	simulations int
+	hours       float64
+	stats       Stats
 }
 
-// liveMany runs simulations on every CPU, until one fails or the callback returns false.
-func liveMany(t *testing.T, from uint64, hours float64, more func(n int) bool) (sum many) {
+// simulateMany runs simulations on every CPU, until one fails or the callback returns false.
+func simulateMany(t *testing.T, from uint64, hours float64, more func(n int) bool) (sum many) {
 	t.Helper()
 	var next atomic.Int64
 	var failed atomic.Bool
@@ -163,9 +163,9 @@ func liveMany(t *testing.T, from uint64, hours float64, more func(n int) bool) (
 				}
 				seed := from + uint64(n)
 				w := New(seed, NewKnobs(seed))
-				v := w.Live(hours)
+				v := w.Simulate(hours)
 				mu.Lock()
-				sum.lives++
+				sum.simulations++
 				sum.hours += w.Now().Hours()
 				sum.stats.Add(w.Stats)
 				mu.Unlock()
@@ -188,7 +188,7 @@ func failure(seed uint64, hours float64, knobs func(uint64) *Knobs) string {
 	k := knobs(seed)
 	w, tail := New(seed, k), &tail{}
 	w.Trace(tail, false)
-	v := w.Live(hours)
+	v := w.Simulate(hours)
 	flags := ""
 	if hours != defaultHours {
 		flags = fmt.Sprintf(" -hours=%g", hours)

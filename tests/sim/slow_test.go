@@ -29,12 +29,12 @@ func slowDisks(nodes, apps int, sync, lease time.Duration) *Knobs {
 	return k
 }
 
-// lives runs the cluster for d. It returns how many leases ran out, after what time all apps ran,
+// simulate runs the cluster for d. It returns how many leases ran out, after what time all apps ran,
 // and the longest time of a renewal.
-func (k *Knobs) lives(t *testing.T, d time.Duration) (fenced int, began, renewal time.Duration) {
+func (k *Knobs) simulate(t *testing.T, d time.Duration) (fenced int, began, renewal time.Duration) {
 	t.Helper()
 	w := New(1, k)
-	for _, a := range w.agents {
+	for _, a := range w.nodes {
 		w.boot(a)
 	}
 	for w.now < d {
@@ -42,7 +42,7 @@ func (k *Knobs) lives(t *testing.T, d time.Duration) (fenced int, began, renewal
 		if began == 0 && len(w.allRuns()) == len(k.Specs) {
 			began = w.now
 		}
-		for _, a := range w.agents {
+		for _, a := range w.nodes {
 			renewal = max(renewal, a.m.Status().Renewal)
 		}
 	}
@@ -59,19 +59,19 @@ func (k *Knobs) lives(t *testing.T, d time.Duration) (fenced int, began, renewal
 // that need up to 100 ms for a write. With slower disks they need the longer lease that they ask for.
 func TestLeasesHoldWithSlowDisks(t *testing.T) {
 	for _, sync := range []time.Duration{20 * time.Millisecond, 50 * time.Millisecond, 100 * time.Millisecond} {
-		fenced, began, renewal := slowDisks(10, 10, sync, policy.EmbeddedTTL).lives(t, 5*time.Minute)
+		fenced, began, renewal := slowDisks(10, 10, sync, policy.EmbeddedTTL).simulate(t, 5*time.Minute)
 		t.Logf("%v: all run after %v, renewals take up to %v", sync, began, renewal)
 		if fenced > 0 || began == 0 {
 			t.Errorf("%v: %d leases ran out", sync, fenced)
 		}
 	}
 	for _, sync := range []time.Duration{150 * time.Millisecond, 200 * time.Millisecond} {
-		fenced, _, renewal := slowDisks(10, 10, sync, policy.EmbeddedTTL).lives(t, time.Minute)
+		fenced, _, renewal := slowDisks(10, 10, sync, policy.EmbeddedTTL).simulate(t, time.Minute)
 		lease := policy.LeaseFor(renewal)
 		if fenced == 0 || lease <= policy.EmbeddedTTL {
 			t.Errorf("%v: holds with the default lease, and the nodes ask for %v", sync, lease)
 		}
-		fenced, began, renewal := slowDisks(10, 10, sync, lease).lives(t, 20*time.Minute)
+		fenced, began, renewal := slowDisks(10, 10, sync, lease).simulate(t, 20*time.Minute)
 		t.Logf("%v: with %v all run after %v, renewals take up to %v", sync, lease, began, renewal)
 		if fenced > 0 || began == 0 {
 			t.Errorf("%v: %d leases of %v ran out", sync, fenced, lease)

@@ -31,15 +31,15 @@ type register struct {
 }
 
 type value struct {
-	cell policy.Record
-	at   Time
+	record policy.Record
+	at     Time
 }
 
 // entry is one write in the form in which its watchers get it.
 type entry struct {
 	rev    policy.Revision
 	era    uint64
-	cell   policy.Record
+	record policy.Record
 	viewed machine.Input
 }
 
@@ -73,7 +73,7 @@ func (s *store) register(k policy.Key) *register {
 func (r *register) asOf(t Time) policy.Record {
 	for i := len(r.values) - 1; i >= 0; i-- {
 		if r.values[i].at <= t {
-			return r.values[i].cell
+			return r.values[i].record
 		}
 	}
 	return policy.Record{Key: r.key}
@@ -81,7 +81,7 @@ func (r *register) asOf(t Time) policy.Record {
 
 func (r *register) last() policy.Revision {
 	if n := len(r.values); n > 0 {
-		return r.values[n-1].cell.Rev
+		return r.values[n-1].record.Rev
 	}
 	return 0
 }
@@ -97,12 +97,12 @@ func (s *store) cas(w *policy.Write, now Time) (policy.Revision, policy.Outcome)
 		return 0, policy.OutcomeRefused
 	}
 	s.seq++
-	cell := w.Record
-	cell.Rev = s.seq
-	r.push(value{cell, now})
+	record := w.Record
+	record.Rev = s.seq
+	r.push(value{record, now})
 	s.remember(w.ID, now)
-	view := policy.View{Identity: s.identity, Seq: s.seq, Records: []policy.Record{cell}}
-	s.log[s.seq%logLen] = entry{s.seq, s.era, cell, machine.Viewed{View: view}}
+	view := policy.View{Identity: s.identity, Seq: s.seq, Records: []policy.Record{record}}
+	s.log[s.seq%logLen] = entry{s.seq, s.era, record, machine.Viewed{View: view}}
 	return s.seq, policy.OutcomeOK
 }
 
@@ -157,8 +157,8 @@ func (s *store) snapshot(t Time) policy.View {
 
 // request is a write or a read under way.
 type request struct {
-	agent   *agent
-	life    checkers.Life
+	node    *simNode
+	pid     checkers.PID
 	req     machine.RequestID
 	op      machine.Op
 	write   policy.Write
@@ -170,24 +170,24 @@ type request struct {
 	syncs   bool // the disk needs time for it
 	rev     policy.Revision
 	outcome policy.Outcome
-	cell    policy.Record
+	record  policy.Record
 }
 
-func (w *World) request(a *agent, req machine.RequestID) *request {
+func (w *World) request(a *simNode, req machine.RequestID) *request {
 	giveUp := a.host.clock.when(a.host.clock.read(w.now).Add(a.lease.Request))
-	return &request{agent: a, life: a.life, req: req, sent: w.now, giveUp: giveUp}
+	return &request{node: a, pid: a.pid, req: req, sent: w.now, giveUp: giveUp}
 }
 
-func (w *World) send(a *agent, act machine.Write) {
+func (w *World) send(a *simNode, act machine.Write) {
 	w.Stats.Writes++
 	act.Write = w.written(a, act.Write)
-	w.check.Sent(a.life, act.Op, act.Req, &act.Write)
+	w.check.Sent(a.pid, act.Op, act.Req, &act.Write)
 	r := w.request(a, act.Req)
 	r.op, r.write = act.Op, act.Write
 	w.dispatchRequest(a, r, kindWrite, a.unreachable(act.Write.Alt))
 }
 
-func (w *World) read(a *agent, act machine.Read) {
+func (w *World) read(a *simNode, act machine.Read) {
 	r := w.request(a, act.Req)
 	r.key, r.write.Alt = act.Key, act.Alt
 	w.dispatchRequest(a, r, kindRead, a.unreachable(act.Alt))
@@ -195,13 +195,13 @@ func (w *World) read(a *agent, act machine.Read) {
 
 // unreachable reports whether the node's requests do not reach the store. If alt is set, they go
 // through the second server.
-func (a *agent) unreachable(alt bool) bool { return a.storeTo && (!alt || a.storeAlt) }
+func (a *simNode) unreachable(alt bool) bool { return a.storeTo && (!alt || a.storeAlt) }
 
 // unanswerable reports whether answers of the store do not reach the node.
-func (a *agent) unanswerable(alt bool) bool { return a.storeBy && (!alt || a.storeAlt) }
+func (a *simNode) unanswerable(alt bool) bool { return a.storeBy && (!alt || a.storeAlt) }
 
 // dispatchRequest sends a request. It may be lost, or arrive long after its sender has given up.
-func (w *World) dispatchRequest(a *agent, r *request, k kind, cut bool) {
+func (w *World) dispatchRequest(a *simNode, r *request, k kind, cut bool) {
 	if cut || w.stores.happens(w.round.lose) {
 		w.giveUpAt(r)
 		return
@@ -232,7 +232,7 @@ func (w *World) giveUpAt(r *request) {
 		return
 	}
 	r.willEnd = true
-	w.schedule(event{at: r.giveUp, kind: kindGiveUp, node: r.agent.index, life: r.life, what: r})
+	w.schedule(event{at: r.giveUp, kind: kindGiveUp, node: r.node.index, pid: r.pid, what: r})
 }
 
 // standsStill reports whether the store has no leader and answers nothing. A request that arrives
@@ -242,7 +242,7 @@ func (w *World) standsStill(r *request, k kind) bool {
 		return false
 	}
 	w.giveUpAt(r)
-	if at := w.round.outage + w.hop(); at < r.sent+10*r.agent.lease.Request && w.stores.happens(0.5) {
+	if at := w.round.outage + w.hop(); at < r.sent+10*r.node.lease.Request && w.stores.happens(0.5) {
 		w.schedule(event{at: at, kind: k, node: nobody, what: r})
 	}
 	return true
@@ -287,11 +287,11 @@ func (w *World) writeArrives(r *request) {
 	w.answer(r)
 }
 
-func (w *World) applied(r *request) { w.change(r.life, &r.write, r.rev, r.op) }
+func (w *World) applied(r *request) { w.change(r.pid, &r.write, r.rev, r.op) }
 
 // change informs the checker and all watchers about a write.
-func (w *World) change(by checkers.Life, write *policy.Write, rev policy.Revision, op machine.Op) {
-	cell := &write.Record
+func (w *World) change(by checkers.PID, write *policy.Write, rev policy.Revision, op machine.Op) {
+	record := &write.Record
 	w.mix(uint64(rev))
 	switch op {
 	case machine.OpExpire:
@@ -301,15 +301,15 @@ func (w *World) change(by checkers.Life, write *policy.Write, rev policy.Revisio
 	case machine.OpClose:
 		w.Stats.Closed++
 	}
-	if op == machine.OpRenew && cell.Node.Local == "" {
-		w.agentOf(cell.Node.Node).forgotten = false
+	if op == machine.OpRenew && record.Node.Local == "" {
+		w.nodeOf(record.Node.Node).forgotten = false
 	}
-	if cell.Config != nil {
+	if record.Config != nil {
 		w.round.applied = w.now
 	}
-	if cell.App != nil {
+	if record.App != nil {
 		w.round.written = w.now
-		w.mix(uint64(cell.App.Owner.Epoch))
+		w.mix(uint64(record.App.Owner.Epoch))
 	}
 	w.check.Applied(by, write, rev)
 	w.publish(rev)
@@ -323,14 +323,14 @@ func (w *World) readArrives(r *request) {
 	if w.stores.happens(w.round.stale) {
 		at -= w.stores.upTo(staleMax)
 	}
-	r.cell, r.outcome = w.store.register(r.key).asOf(at), policy.OutcomeOK
+	r.record, r.outcome = w.store.register(r.key).asOf(at), policy.OutcomeOK
 	w.answer(r)
 }
 
 // answer sends the answer to the node. It may be lost or late.
 func (w *World) answer(r *request) {
-	a := r.agent
-	if r.life != a.life {
+	a := r.node
+	if r.pid != a.pid {
 		return
 	}
 	if a.unanswerable(r.write.Alt) || w.stores.happens(w.round.loseReply) {
@@ -344,10 +344,10 @@ func (w *World) answer(r *request) {
 	if w.now+d >= r.giveUp {
 		w.giveUpAt(r)
 	}
-	w.schedule(event{at: w.now + d, kind: kindAnswer, node: a.index, life: r.life, what: r})
+	w.schedule(event{at: w.now + d, kind: kindAnswer, node: a.index, pid: r.pid, what: r})
 }
 
-func (w *World) gaveUp(a *agent, r *request) {
+func (w *World) gaveUp(a *simNode, r *request) {
 	if r.told {
 		return
 	}
@@ -361,20 +361,20 @@ func (w *World) gaveUp(a *agent, r *request) {
 }
 
 // answered delivers an answer, even if the sender has given up.
-func (w *World) answered(a *agent, r *request) {
+func (w *World) answered(a *simNode, r *request) {
 	late := r.told
 	r.told = true
 	if late {
 		w.Stats.Late++
 	}
 	if r.op == "" {
-		w.check.Saw(a.life, a.reads(r.cell))
-		w.step(a, machine.ReadDone{Req: r.req, OK: true, Record: r.cell})
+		w.check.Saw(a.pid, a.reads(r.record))
+		w.step(a, machine.ReadDone{Req: r.req, OK: true, Record: r.record})
 		return
 	}
 	switch r.outcome {
 	case policy.OutcomeOK:
-		w.check.Acknowledged(a.life, r.op, r.req, &r.write, late)
+		w.check.Acknowledged(a.pid, r.op, r.req, &r.write, late)
 	case policy.OutcomeRefused:
 		w.Stats.Refused++
 	}

@@ -16,7 +16,7 @@ import (
 )
 
 var (
-	flagTeeth    = flag.Bool("teeth", false, "TestTeeth: build and live with broken protocols (make teeth)")
+	flagTeeth    = flag.Bool("teeth", false, "TestTeeth: simulate broken protocols (make teeth)")
 	flagToothRun = flag.String("tooth", "", "TestTeeth: only those whose name contains this")
 )
 
@@ -33,10 +33,10 @@ type tooth struct {
 // edit replaces the only occurrence of old in a file below the module's root.
 type edit struct{ file, old, new string }
 
-// A violation must be found in toothLives simulations of toothHours hours. TestSim runs at least as
+// A violation must be found in toothSeeds simulations of toothHours hours. TestSim runs at least as
 // long.
 const (
-	toothLives = 120
+	toothSeeds = 120
 	toothHours = 3
 )
 
@@ -108,13 +108,13 @@ func bite(t *testing.T, tt *tooth) {
 		t.Fatalf("build: %v\n%s", err, out)
 	}
 	run := exec.CommandContext(t.Context(), bin, "-test.run", "^TestSim$", "-test.v", "-test.timeout", "10m",
-		fmt.Sprint("-seeds=", toothLives), fmt.Sprint("-hours=", toothHours))
+		fmt.Sprint("-seeds=", toothSeeds), fmt.Sprint("-hours=", toothHours))
 	run.Env = append(os.Environ(), "GOMAXPROCS=1")
 	out, err := run.CombinedOutput()
 	m := caught.FindSubmatch(out)
 	switch {
 	case err == nil:
-		t.Errorf("not noticed in %d lives of %d hours\n%s", toothLives, toothHours, out)
+		t.Errorf("not noticed in %d simulations of %d hours\n%s", toothSeeds, toothHours, out)
 	case m == nil:
 		t.Errorf("no violation was reported: %v\n%.3000s", err, out)
 	case !regexp.MustCompile("^(?:" + tt.by + ")").Match(bytes.Join(m[3:5], []byte(": "))):
@@ -181,7 +181,7 @@ const (
 	fileServerOptions = "embedded/options.go"
 	fileStore         = "tests/sim/store.go"
 	fileWarden        = "tests/sim/warden.go"
-	fileAgent         = "tests/sim/agent.go"
+	fileNode          = "tests/sim/node.go"
 )
 
 var teeth = []tooth{
@@ -219,7 +219,7 @@ var teeth = []tooth{
 	{name: "a session that was replaced has not ended", by: `I5/I6|I6`, edits: []edit{
 		{fileRecord, "return rec.Rev > s.SRev", "return false"},
 	}},
-	{name: "a live cell is overwritten by a restart", by: `S1`, edits: []edit{
+	{name: "a live session record is overwritten by a restart", by: `S1`, edits: []edit{
 		{inMachine + "session.go", "return rec == nil || rec.Agent == m.cfg.Agent", "return rec == nil || rec.Agent != \"\""},
 	}},
 	{name: "registered while processes are alive", by: `S1`, edits: []edit{
@@ -231,7 +231,7 @@ var teeth = []tooth{
 	{name: "an unknown claim is taken for granted", by: `I2`, edits: []edit{
 		{inMachine + "record.go", "\tr.unanswered++\n", "\tr.unanswered++\n\tif r.op == OpClaim {\n\t\tm.forget(r)\n\t\tm.accepted(r, r.write.Expect+1)\n\t\treturn\n\t}\n"},
 	}},
-	{name: "the answer to an older claim counts", by: `I2|ledger: (epoch_back|after_end): .*claimed`, edits: []edit{
+	{name: "the answer to an older claim counts", by: `I2|history: (epoch_back|after_end): .*claimed`, edits: []edit{
 		{inMachine + "record.go", "func (m *Machine) forget(r *request) {\n\tdelete(m.requests, r.writeID)\n", "func (m *Machine) forget(r *request) {\n\tif r.op != OpClaim {\n\t\tdelete(m.requests, r.writeID)\n\t}\n"},
 		{inMachine + "record.go", "in.Req || r.resolving {", "in.Req || r.resolving && r.op != OpClaim {"},
 	}},
@@ -258,7 +258,7 @@ var teeth = []tooth{
 	{name: "nobody says that it has no command for an app", by: `I5/I6: .*no instance|why: .* has no command`, edits: []edit{
 		{inMachine + "able.go", "\tcase !a.Defined:\n\t\treturn status.StandingUndefined, \"\"\n", ""},
 	}},
-	{name: "the Timeout is cancelled by the return of the node", by: `I5/I6: .*no instance|I6|why: .*timeout: that would pass`, edits: []edit{
+	{name: "the failover timeout is cancelled by the return of the node", by: `I5/I6: .*no instance|I6|why: .*timeout: that would pass`, edits: []edit{
 		{inMachine + "failover.go", "mb.isUp() && mb.heartbeat.Session == a.rec.Owner.Session && !m.ended(a.rec.Owner)", "mb.isUp()"},
 	}},
 	{name: "a lost bucket's successor is acted on at once", by: `I[145]|A1/A3|S1`, edits: []edit{
@@ -305,7 +305,7 @@ var teeth = []tooth{
 	{name: "expiry without compare-and-set", by: `I[1489]|A1/A3`, edits: []edit{
 		{fileStore, "if r.last() != w.Expect {", "if n := w.Record.Node; r.last() != w.Expect && (n == nil || n.State != policy.SessionExpired) {"},
 	}},
-	{name: "a refused expiry has happened", by: `A1/A3|I[148]|S1|ledger: after_end: .*\(node_down\)`, edits: []edit{
+	{name: "a refused expiry has happened", by: `A1/A3|I[148]|S1|history: after_end: .*\(node_down\)`, edits: []edit{
 		{inMachine + "record.go", "\tcase policy.OutcomeRefused:\n", "\tcase policy.OutcomeRefused:\n\t\tif r.op == OpExpire {\n\t\t\tm.forget(r)\n\t\t\tm.accepted(r, r.write.Expect+1)\n\t\t\treturn\n\t\t}\n"},
 	}},
 	{name: "the epoch is the revision", by: `I[23]`, edits: []edit{
@@ -327,10 +327,10 @@ var teeth = []tooth{
 		{fileProof, "[]Target[G]{{IsNode: true}}, v.targets()...)", "[]Target[G]{{IsNode: true}})"},
 		{fileProof, "case nodeGone && len(v.groups) == 0:", "case nodeGone:"},
 	}},
-	{name: "certified by the agent's pid alone", by: `I4`, edits: []edit{
+	{name: "certified by the pid of the node alone", by: `I4`, edits: []edit{
 		{fileProof, "case nodeGone && len(v.groups) == 0:", "case nodeGone:"},
 	}},
-	{name: "the agent is left alive when its socket ends", by: `S4`, edits: []edit{
+	{name: "the node process is left alive when its socket ends", by: `S4`, edits: []edit{
 		{fileProof, "[]Target[G]{{IsNode: true}}, v.targets()...)", "[]Target[G]{}, v.targets()...)"},
 		{fileProof, "case nodeGone && len(v.groups) == 0:", "case len(v.groups) == 0:"},
 	}},
@@ -340,15 +340,15 @@ var teeth = []tooth{
 	{name: "certified, whatever session is there", by: `S4|I4`, edits: []edit{
 		{fileProof, "rec == nil || rec.Agent != l.Agent ||", "rec == nil ||"},
 	}},
-	{name: "a certificate is accepted by the node's name", by: `A1/A3|I[148]|S[14]`, edits: []edit{
+	{name: "a proof of death is accepted by the node's name", by: `A1/A3|I[148]|S[14]`, edits: []edit{
 		{inMachine + "failover.go", "rec == nil || rec.Session != in.Session || rec.Agent != in.Agent {", "rec == nil {"},
 		{inMachine + "failover.go", "\tif mb.isUp() && mb.agent == in.Agent {\n", "\tdead := *mb.value.Node\n\tdead.State = policy.SessionDead\n\tm.learnNode(policy.Record{Key: policy.NodeKey(mb.name), Rev: in.Rev, Node: &dead})\n\tif mb.isUp() && mb.agent == in.Agent {\n"},
 	}},
 	{name: "a group that its warden does not know", by: `I4`, edits: []edit{
 		{fileProof, "func (v *Warden[G]) Add(g G) { v.groups", "func (v *Warden[G]) Add(g G) {\n\tif v.complete {\n\t\treturn\n\t}\n\tv.groups"},
 	}},
-	{name: "proved by the agent's pid alone, on its host", by: `I4`, edits: []edit{
-		{fileAgent, "\tif l.runs == 0 {\n", "\tif l.over {\n"},
+	{name: "proved by the pid of the node alone, on its host", by: `I4`, edits: []edit{
+		{fileNode, "\tif l.runs == 0 {\n", "\tif l.over {\n"},
 	}},
 }
 
@@ -367,7 +367,7 @@ var packageTeeth = []tooth{
 	{name: "package policy: another text under the digest", pkg: "policy", by: "TestDigestIsStableAcrossVersions", edits: []edit{
 		{"policy/specrecord.go", "cluster %s\\nvoters", "cluster: %s\\nvoters"},
 	}},
-	{name: "package machine: a session of a newer version is ended", pkg: "policy/machine", by: "TestNewerSession", edits: []edit{
+	{name: "package machine: a session of a newer version is ended", pkg: "policy/machine", by: "TestSessionOfNewerVersionIsLeftAlone", edits: []edit{
 		{inMachine + "member.go", "!n.State.Over() && !mb.newer", "!n.State.Over()"},
 	}},
 	{name: "package machine: a newer node waits for an older one that can't run the app", pkg: "tests/machinetest", by: "TestNewerNodesDoNotWaitForOlderOnes", edits: []edit{
@@ -376,49 +376,49 @@ var packageTeeth = []tooth{
 	{name: "package machine: an alarm for a later claim", pkg: "policy/machine", by: "TestNoAlarmForALaterClaim", edits: []edit{
 		{inMachine + "alarm.go", "case ab.Run >= rec.Owner.Epoch:", "case ab.Run > rec.High:"},
 	}},
-	{name: "package machine: restarted while a re-assertion is open", pkg: "policy/machine", by: "TestClaimRule", edits: []edit{
+	{name: "package machine: restarted while a re-assertion is open", pkg: "policy/machine", by: "TestOnlyAnIntactRecordAllowsAClaim", edits: []edit{
 		{inMachine + "run.go", "case c.state != claimActive && a.reasserting():", "case false:"},
 	}},
-	{name: "package machine: a re-assertion forgets to read before a restart", pkg: "policy/machine", by: "TestReassertKeepsWhatHappened", edits: []edit{
+	{name: "package machine: a re-assertion forgets to read before a restart", pkg: "policy/machine", by: "TestRewrittenClaimKeepsTheStateOfItsInstance", edits: []edit{
 		{inMachine + "damage.go", "a.claim.ended, a.claim.mustReread", "a.claim.ended, false"},
 	}},
-	{name: "package machine: a stop is not written into a record that was lost", pkg: "policy/machine", by: "TestLostRecordStop", edits: []edit{
+	{name: "package machine: a stop is not written into a record that was lost", pkg: "policy/machine", by: "TestStopWorksWhileTheRecordIsLost", edits: []edit{
 		{inMachine + "damage.go", "(a.started || a.order == orderStop || mine) && m.passed", "a.started && m.passed"},
 	}},
-	{name: "package machine: a lost record goes on just above what is remembered", pkg: "policy/machine", by: "TestClaimRule", edits: []edit{
+	{name: "package machine: a lost record goes on just above what is remembered", pkg: "policy/machine", by: "TestOnlyAnIntactRecordAllowsAClaim", edits: []edit{
 		{inMachine + "damage.go", "max(a.seen, m.heardEpoch(a))+policy.EpochGap)", "max(a.seen, m.heardEpoch(a)))"},
 	}},
-	{name: "package machinetest: a record without its owner is free", pkg: "tests/machinetest", by: "TestRecordWithoutItsOwner", edits: []edit{
+	{name: "package machinetest: a record without its owner is free", pkg: "tests/machinetest", by: "TestRecordThatLostItsOwnerStartsNoSecondCopy", edits: []edit{
 		{inMachine + "claim.go", " || m.runsElsewhere(a)", ""},
 	}},
-	{name: "package machinetest: an altered owner needs no session", pkg: "tests/machinetest", by: "TestOneWrongValue", edits: []edit{
+	{name: "package machinetest: an altered owner needs no session", pkg: "tests/machinetest", by: "TestOneWrongValueStartsNoSecondCopy", edits: []edit{
 		{inMachine + "damage.go", "c.App.Owner.Session == \"\"", "false"},
 	}},
-	{name: "package machinetest: an altered session record is believed", pkg: "tests/machinetest", by: "TestOneWrongValue", edits: []edit{
+	{name: "package machinetest: an altered session record is believed", pkg: "tests/machinetest", by: "TestOneWrongValueStartsNoSecondCopy", edits: []edit{
 		{inMachine + "member.go", "altered(mb.value.Node, c.Node)", "false"},
 	}},
-	{name: "package machinetest: an altered specification is adopted", pkg: "tests/machinetest", by: "TestOneWrongValue", edits: []edit{
+	{name: "package machinetest: an altered specification is adopted", pkg: "tests/machinetest", by: "TestOneWrongValueStartsNoSecondCopy", edits: []edit{
 		{inMachine + "spec.go", "c.Config.DamagedCopyOf(&s.current, m.cfg.Cluster)", "false"},
 	}},
-	{name: "package machinetest: all nodes leave an altered specification to the others", pkg: "tests/machinetest", by: "TestDamagedSpecificationAtAColdStart", edits: []edit{
+	{name: "package machinetest: all nodes leave an altered specification to the others", pkg: "tests/machinetest", by: "TestDamagedSpecIsRepairedAtAColdStart", edits: []edit{
 		{inMachine + "spec.go", " && (!mb.known || mb.heartbeat.Spec > 0)", ""},
 	}},
-	{name: "package machinetest: a session record is never set back", pkg: "tests/machinetest", by: "TestSessionRecordSetBack", edits: []edit{
+	{name: "package machinetest: a session record is never set back", pkg: "tests/machinetest", by: "TestOldSessionRecordIsNoProofOfDeath", edits: []edit{
 		{inMachine + "epoch.go", "return replaced && ", "return false && replaced && "},
 	}},
-	{name: "package machinetest: any srev is believed", pkg: "tests/machinetest", by: "TestImpossibleSessionRevision", edits: []edit{
+	{name: "package machinetest: any srev is believed", pkg: "tests/machinetest", by: "TestImpossibleSessionRevisionCountsAsDamage", edits: []edit{
 		{inMachine + "damage.go", "max(c.App.Owner.SRev, c.App.Next.SRev) > c.Rev", "false"},
 	}},
-	{name: "package machine: what is remembered stands against who runs the app", pkg: "policy/machine", by: "TestImpossibleEpochs", edits: []edit{
+	{name: "package machine: what is remembered stands against who runs the app", pkg: "policy/machine", by: "TestImpossibleEpochsAreIgnored", edits: []edit{
 		{inMachine + "app.go", "\tm.reconsider(a)\n", ""},
 	}},
-	{name: "package machine: what was acknowledged is waited for, for ever", pkg: "policy/machine", by: "TestTrustInABucket", edits: []edit{
+	{name: "package machine: what was acknowledged is waited for, for ever", pkg: "policy/machine", by: "TestNodeWritesOnlyToATrustedBucket", edits: []edit{
 		{inMachine + "storeloss.go", "if b.ahead > 0 && b.lost == ", "if false && b.lost == "},
 	}},
-	{name: "package machine: a dead next is never cleared", pkg: "policy/machine", by: "TestClearDeadNext", edits: []edit{
+	{name: "package machine: a dead next is never cleared", pkg: "policy/machine", by: "TestOwnerClearsTheTakeoverRequestOfADeadNode", edits: []edit{
 		{inMachine + "owner.go", "case m.ended(rec.Next):", "case false:"},
 	}},
-	{name: "package machine: a store that was set back and went on is an old mirror", pkg: "policy/machine", by: "TestTrustInABucket", edits: []edit{
+	{name: "package machine: a store that was set back and went on is an old mirror", pkg: "policy/machine", by: "TestNodeWritesOnlyToATrustedBucket", edits: []edit{
 		{inMachine + "mirror.go", "slices.ContainsFunc(m.keys(), m.wasLost)", "false"},
 		{inMachine + "mirror.go", "case !b.maybeSetBack && m.mirrorContradicts():", "case false:"},
 		{inMachine + "record.go", "if rev <= r.seen {", "if false {"},
@@ -427,40 +427,40 @@ var packageTeeth = []tooth{
 	{name: "package machinetest: a list that is changed back moves a running app", pkg: "tests/machinetest", by: "TestApplyMovesNothing", edits: []edit{
 		{fileSpec, "if s.Changes > 0 {", "if false {"},
 	}},
-	{name: "package machine: a lease on disk is not waited for", pkg: "policy/machine", by: "TestTrustInABucket", edits: []edit{
+	{name: "package machine: a lease on disk is not waited for", pkg: "policy/machine", by: "TestNodeWritesOnlyToATrustedBucket", edits: []edit{
 		{inMachine + "machine.go", "max(cfg.Lease.TTL, cfg.Memory.Longest)", "cfg.Lease.TTL"},
 	}},
-	{name: "package checkers: every write after a set back is excused", pkg: "tests/sim/checkers", by: "TestStray", edits: []edit{
+	{name: "package checkers: every write after a set back is excused", pkg: "tests/sim/checkers", by: "TestWriteAtAReusedRevisionIsExcusedOnlyIfUnnoticed", edits: []edit{
 		{fileChecker, "h != knew && ", "(h != knew || known) && "},
 	}},
-	{name: "package checkers: a set back excuses for good", pkg: "tests/sim/checkers", by: "TestSetBack", edits: []edit{
-		{fileInstances, "if in.shaken && c.clock(in.life) > in.until {", "if false {"},
+	{name: "package checkers: a set back excuses for good", pkg: "tests/sim/checkers", by: "TestExcusesAfterAStoreRollbackAreLimited", edits: []edit{
+		{fileInstances, "if in.shaken && c.clock(in.pid) > in.until {", "if false {"},
 	}},
-	{name: "package checkers: any longer lease is excused", pkg: "tests/sim/checkers", by: "TestLostBucket", edits: []edit{
+	{name: "package checkers: any longer lease is excused", pkg: "tests/sim/checkers", by: "TestLostBucketExcusesOnlyUnknownLongerLeases", edits: []edit{
 		{fileInstances, "o.bucket < by.bucket && ", ""},
 	}},
-	{name: "package machine: a start over an owner that is heard again is still one", pkg: "policy/machine", by: "TestStartOverADeadOwner", edits: []edit{
+	{name: "package machine: a start over an owner that is heard again is still one", pkg: "policy/machine", by: "TestStartWhileTheOwnerIsDownIsNoFailover", edits: []edit{
 		{inMachine + "failover.go", "a.silence.session, a.silence.atStart = \"\", \"\"", "a.silence.session = \"\""},
 	}},
-	{name: "package machine: a crash loop stops the app although the next node should try", pkg: "policy/machine", by: "TestCrashLoop", edits: []edit{
+	{name: "package machine: a crash loop stops the app although the next node should try", pkg: "policy/machine", by: "TestCrashLoopMovesOrStopsTheApp", edits: []edit{
 		{inMachine + "owner.go", "case end.stopped, end.followUp != noRestart:", "case end.stopped:"},
 	}},
-	{name: "package machine: of equals the one that is told first runs the app", pkg: "policy/machine", by: "TestFirstStartWaits", edits: []edit{
+	{name: "package machine: of equals the one that is told first runs the app", pkg: "policy/machine", by: "TestFirstStartWaitsForBetterNodes", edits: []edit{
 		{inMachine + "placement.go", " && !m.expected(a, n)", ""},
 	}},
-	{name: "package machine: failed for ever", pkg: "policy/machine", by: "TestFirstStartGo", edits: []edit{
+	{name: "package machine: failed for ever", pkg: "policy/machine", by: "TestRepeatedStartWaitsForNoBetterNode", edits: []edit{
 		{inMachine + "app.go", "m.clearFailure(a) // the app was started again", "// the app was started again"},
 	}},
-	{name: "package sim: released before the app is gone, by orders", pkg: "tests/sim", by: "TestAllOrders", edits: []edit{
+	{name: "package sim: released before the app is gone, by orders", pkg: "tests/sim", by: "TestClusterSettlesAfterIncidentsInAnyOrder", edits: []edit{
 		{inMachine + "owner.go", "\tcase a.run != nil:\n", "\tcase a.run != nil && !a.run.stopping():\n"},
 	}},
-	{name: "package samehost: proved by the agent's pid alone", pkg: "manager/run/samehost", by: "TestUnrecognizedMembersAreNeitherKilledNorGone", edits: []edit{
+	{name: "package samehost: proved by the pid of the node alone", pkg: "manager/run/samehost", by: "TestUnrecognizedMembersAreNeitherKilledNorGone", edits: []edit{
 		{fileProve, "return len(living(f.apps())) == 0", "return true"},
 	}},
 	{name: "package samehost: another PID namespace is the same host", pkg: "manager/run/samehost", by: "TestNoProof", edits: []edit{
 		{fileProve, "case rec.Host != here:", "case rec.Host.BootID != here.BootID:"},
 	}},
-	{name: "package warden: the agent is left alive", pkg: "manager/run/warden", by: "TestWardenKillsANodeThatHangs", edits: []edit{
+	{name: "package warden: the node process is left alive", pkg: "manager/run/warden", by: "TestWardenKillsANodeThatHangs", edits: []edit{
 		{fileProve, "\t\t\t\t_ = unix.PidfdSendSignal(pidfd, unix.SIGKILL, nil, 0)\n", ""},
 	}},
 	{name: "package warden: the groups are not killed", pkg: "manager/run/warden", by: "TestWardenKillsTheAppsOfAKilledNode", edits: []edit{
@@ -488,10 +488,10 @@ var packageTeeth = []tooth{
 	{name: "package agent: all claims are sent at once", pkg: "manager/agent", by: "TestManyClaimsDoNotCostTheLease", edits: []edit{
 		{inMachine + "record.go", "roomMin, roomMax = 2, 32", "roomMin, roomMax = 1 << 20, 1 << 20"},
 	}},
-	{name: "package machine: a status shares what changes", pkg: "policy/machine", by: "TestStatusFuncStandsStill", edits: []edit{
+	{name: "package machine: a status shares what changes", pkg: "policy/machine", by: "TestStatusFuncIgnoresLaterChanges", edits: []edit{
 		{inMachine + "status.go", "cloneEach(m.members)", "m.members"},
 	}},
-	{name: "package machine: short pauses are forgotten", pkg: "policy/machine", by: "TestFenceRule", edits: []edit{
+	{name: "package machine: short pauses are forgotten", pkg: "policy/machine", by: "TestNodeKillsItsAppsWhenItsSessionEnds", edits: []edit{
 		{inMachine + "storeloss.go", "func (m *Machine) fenceIfDue() {\n", "func (m *Machine) fenceIfDue() {\n\tif left := m.session.wallEnd - int64(m.cfg.Wall()); left > 0 {\n\t\tm.session.wallEnd = int64(m.cfg.Wall()) + m.session.deadline.Sub(m.now).Milliseconds()\n\t}\n"},
 	}},
 	{name: "a lost record is written anew beside a node that may not see it", pkg: "tests/machinetest", by: "TestNobodyTakesTheAppOfANodeThatCannotRead", edits: []edit{
@@ -518,7 +518,7 @@ var packageTeeth = []tooth{
 	{name: "second move: an apply during a takeover", pkg: "tests/machinetest", by: "TestApplyDuringATakeoverAddsNoMove", edits: []edit{
 		{inMachine + "claim.go", "c.spec = a.askedInSpec", "_ = a.askedInSpec"},
 	}},
-	{name: "late move: a return counts for ever", pkg: "tests/machinetest", by: "TestReturnCountsOnce", edits: []edit{
+	{name: "late move: a return counts for ever", pkg: "tests/machinetest", by: "TestReturnOfANodeMovesNoAppLater", edits: []edit{
 		{inMachine + "takeover.go", "m.expireReturn(a, wants)", ""},
 	}},
 	{name: "after a cut: the second best takes over", pkg: "tests/machinetest", by: "TestReturnOfTheSecondBestMovesNothing", edits: []edit{

@@ -13,22 +13,22 @@ import (
 // tracer writes one short line per event. Renewals, ticks and unchanged heartbeats appear only on
 // demand.
 type tracer struct {
-	on    bool
-	all   bool
-	out   io.Writer
-	beats map[*agent]string // the last heartbeat that was written
+	on         bool
+	all        bool
+	out        io.Writer
+	heartbeats map[*simNode]string // the last heartbeat that was written
 }
 
 // Trace writes one line per event. If all is set, it includes heartbeats, renewals and ticks.
 func (w *World) Trace(out io.Writer, all bool) {
-	w.trace = tracer{on: true, all: all, out: out, beats: map[*agent]string{}}
+	w.trace = tracer{on: true, all: all, out: out, heartbeats: map[*simNode]string{}}
 }
 
 func (t *tracer) line(w *World, n node.Name, what, format string, args ...any) {
 	fmt.Fprintf(t.out, "%12.6f %-3s %-9s %s\n", w.now.Seconds(), strings.TrimSuffix(string(n), "@sim"), what, fmt.Sprintf(format, args...))
 }
 
-func (t *tracer) event(w *World, a *agent, ev machine.Input) {
+func (t *tracer) event(w *World, a *simNode, ev machine.Input) {
 	switch ev := ev.(type) {
 	case machine.Tick:
 		if t.all {
@@ -46,27 +46,27 @@ func (t *tracer) event(w *World, a *agent, ev machine.Input) {
 		}
 		t.line(w, a.name, "wrote", "req %d %s rev %d", ev.Req, ev.Outcome, ev.Rev)
 	case machine.ReadDone:
-		t.line(w, a.name, "read", "req %d ok=%t %s", ev.Req, ev.OK, cellText(ev.Record))
+		t.line(w, a.name, "read", "req %d ok=%t %s", ev.Req, ev.OK, recordText(ev.Record))
 	default:
 		t.line(w, a.name, strings.ToLower(strings.TrimPrefix(fmt.Sprintf("%T", ev), "machine.")), "%+v", ev)
 	}
 }
 
-func (t *tracer) viewed(w *World, a *agent, v policy.View) {
+func (t *tracer) viewed(w *World, a *simNode, v policy.View) {
 	switch {
 	case v.Lost != "":
 		t.line(w, a.name, "view", "lost: %s", v.Lost)
 	case v.Snapshot:
 		t.line(w, a.name, "view", "snapshot %d", v.Seq)
 		for _, c := range v.Records {
-			t.line(w, a.name, "", "  %s", cellText(c))
+			t.line(w, a.name, "", "  %s", recordText(c))
 		}
 	case t.all || v.Records[0].Node == nil || v.Records[0].Node.State != policy.SessionLive:
-		t.line(w, a.name, "view", "%s", cellText(v.Records[0]))
+		t.line(w, a.name, "view", "%s", recordText(v.Records[0]))
 	}
 }
 
-func (t *tracer) action(w *World, a *agent, act machine.Action) {
+func (t *tracer) action(w *World, a *simNode, act machine.Action) {
 	switch act := act.(type) {
 	case machine.Write:
 		if a.renewal = 0; act.Op == machine.OpRenew && !act.Write.Alt {
@@ -75,9 +75,9 @@ func (t *tracer) action(w *World, a *agent, act machine.Action) {
 		if a.renewal != 0 && !t.all {
 			return
 		}
-		t.line(w, a.name, "> WRITE", "req %d %s %s expect %d alt=%t", act.Req, act.Op, cellText(act.Write.Record), act.Write.Expect, act.Write.Alt)
+		t.line(w, a.name, "> WRITE", "req %d %s %s expect %d alt=%t", act.Req, act.Op, recordText(act.Write.Record), act.Write.Expect, act.Write.Alt)
 	case machine.SendHeartbeat:
-		t.beat(w, a, act.Heartbeat)
+		t.heartbeat(w, a, act.Heartbeat)
 	case machine.Remember:
 		t.line(w, a.name, "> memory", "req %d %+v", act.Req, act.Memory)
 	case machine.Emit:
@@ -89,8 +89,8 @@ func (t *tracer) action(w *World, a *agent, act machine.Action) {
 	}
 }
 
-// beat writes a heartbeat if it says something new.
-func (t *tracer) beat(w *World, a *agent, b machine.Heartbeat) {
+// heartbeat writes a heartbeat if it says something new.
+func (t *tracer) heartbeat(w *World, a *simNode, b machine.Heartbeat) {
 	if !b.Full && !t.all {
 		return
 	}
@@ -99,23 +99,23 @@ func (t *tracer) beat(w *World, a *agent, b machine.Heartbeat) {
 	for _, ab := range b.Apps {
 		fmt.Fprintf(&sb, " %s{started=%t unable=%s running=%t epoch=%d}", ab.App, ab.Started, ab.Unable, ab.Running, ab.Epoch)
 	}
-	if text := sb.String(); t.all || t.beats[a] != text {
-		t.beats[a] = text
-		t.line(w, a.name, "> beat", "%d %s", b.N, text)
+	if text := sb.String(); t.all || t.heartbeats[a] != text {
+		t.heartbeats[a] = text
+		t.line(w, a.name, "> heartbeat", "%d %s", b.N, text)
 	}
 }
 
 func (t *tracer) applied(w *World, r *request, changed bool) {
 	if t.all || r.op != machine.OpRenew {
-		t.line(w, r.agent.name, "store", "req %d %s %s rev %d new=%t", r.req, r.op, r.outcome, r.rev, changed)
+		t.line(w, r.node.name, "store", "req %d %s %s rev %d new=%t", r.req, r.op, r.outcome, r.rev, changed)
 	}
 }
 
-func cellText(c policy.Record) string {
+func recordText(c policy.Record) string {
 	switch {
 	case c.Node != nil:
 		n := c.Node
-		return fmt.Sprintf("%s@%d{%s %s agent %s seq %d}", c.Key, c.Rev, n.Session, n.State, n.Agent, n.Seq)
+		return fmt.Sprintf("%s@%d{%s %s process %s seq %d}", c.Key, c.Rev, n.Session, n.State, n.Agent, n.Seq)
 	case c.App != nil:
 		a := c.App
 		return fmt.Sprintf("%s@%d{owner %s %s high %d next %s want %s first %q pinned %t}", c.Key, c.Rev,

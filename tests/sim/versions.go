@@ -15,7 +15,7 @@ import (
 const newer policy.Extra = `{"v":2}`
 
 // written returns a write as the node's version sends it.
-func (w *World) written(a *agent, write policy.Write) policy.Write {
+func (w *World) written(a *simNode, write policy.Write) policy.Write {
 	if w.Knobs.Mixed && !a.old && write.Record.App != nil {
 		rec := *write.Record.App
 		rec.Extra = newer
@@ -25,7 +25,7 @@ func (w *World) written(a *agent, write policy.Write) policy.Write {
 }
 
 // reads returns a record as the node's version reads it.
-func (a *agent) reads(c policy.Record) policy.Record {
+func (a *simNode) reads(c policy.Record) policy.Record {
 	if a.old && c.App != nil && c.App.Extra == newer {
 		return policy.Record{Key: c.Key, Rev: c.Rev, Newer: true}
 	}
@@ -33,7 +33,7 @@ func (a *agent) reads(c policy.Record) policy.Record {
 }
 
 // understood returns an event with its records as the node's version reads them.
-func (a *agent) understood(ev machine.Input) machine.Input {
+func (a *simNode) understood(ev machine.Input) machine.Input {
 	switch e := ev.(type) {
 	case machine.ReadDone:
 		e.Record = a.reads(e.Record)

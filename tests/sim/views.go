@@ -22,26 +22,26 @@ type view struct {
 
 // publish sends a change to all watchers. Each gets it at its own time.
 func (w *World) publish(rev policy.Revision) {
-	for _, a := range w.agents {
-		if a.life != 0 && a.view.current && !a.storeBy && !w.stores.happens(w.round.hole) {
+	for _, a := range w.nodes {
+		if a.pid != 0 && a.view.current && !a.storeBy && !w.stores.happens(w.round.hole) {
 			w.forward(a, rev)
 		}
 	}
 }
 
-func (w *World) forward(a *agent, rev policy.Revision) {
+func (w *World) forward(a *simNode, rev policy.Revision) {
 	d := w.hop()
 	if w.stores.happens(w.round.lag) {
 		d = w.stores.upTo(w.round.lagMax)
 	}
 	a.view.last = max(a.view.last, w.now+d)
-	w.schedule(event{at: a.view.last, kind: kindView, node: a.index, life: a.life, a: uint64(rev) | w.store.era<<eraShift, b: a.view.gen})
+	w.schedule(event{at: a.view.last, kind: kindView, node: a.index, pid: a.pid, a: uint64(rev) | w.store.era<<eraShift, b: a.view.gen})
 }
 
 // eraShift is the number of bits for the revision, below the era.
 const eraShift = 40
 
-func (w *World) viewArrives(a *agent, which uint64, gen uint64) {
+func (w *World) viewArrives(a *simNode, which uint64, gen uint64) {
 	v := &a.view
 	rev, era := policy.Revision(which&(1<<eraShift-1)), which>>eraShift
 	if gen != v.gen || !v.current {
@@ -62,27 +62,27 @@ func (w *World) viewArrives(a *agent, which uint64, gen uint64) {
 		return
 	}
 	v.seq, v.most = rev, max(v.most, rev)
-	w.check.Saw(a.life, a.reads(e.cell))
+	w.check.Saw(a.pid, a.reads(e.record))
 	w.step(a, e.viewed)
 }
 
-func (w *World) viewLost(a *agent, why string) {
+func (w *World) viewLost(a *simNode, why string) {
 	a.view.current = false
 	a.view.gen++
 	w.snapshotSoon(a)
 	w.step(a, machine.Viewed{View: policy.View{Lost: why}})
 }
 
-func (w *World) snapshotSoon(a *agent) {
+func (w *World) snapshotSoon(a *simNode) {
 	if a.view.loading {
 		return
 	}
 	a.view.loading = true
-	w.schedule(event{at: w.now + 2*w.hop() + w.stores.upTo(w.round.lagMax), kind: kindSnap, node: a.index, life: a.life, b: a.view.gen})
+	w.schedule(event{at: w.now + 2*w.hop() + w.stores.upTo(w.round.lagMax), kind: kindSnap, node: a.index, pid: a.pid, b: a.view.gen})
 }
 
 // snapshotArrives gives the node a whole view again. It may be an old one.
-func (w *World) snapshotArrives(a *agent, gen uint64) {
+func (w *World) snapshotArrives(a *simNode, gen uint64) {
 	v := &a.view
 	v.loading = false
 	if v.current {
@@ -100,7 +100,7 @@ func (w *World) snapshotArrives(a *agent, gen uint64) {
 	v.current, v.seq, v.gen, v.era = true, snap.Seq, v.gen+1, w.store.era
 	v.old, v.most = snap.Seq < v.most && w.stores.happens(0.5), max(v.most, snap.Seq)
 	for _, c := range snap.Records {
-		w.check.Saw(a.life, a.reads(c))
+		w.check.Saw(a.pid, a.reads(c))
 	}
 	for rev := snap.Seq + 1; rev <= w.store.seq; rev++ {
 		w.forward(a, rev)
@@ -108,13 +108,13 @@ func (w *World) snapshotArrives(a *agent, gen uint64) {
 	w.step(a, machine.Viewed{View: snap})
 }
 
-func (w *World) retrySnapshot(a *agent) {
+func (w *World) retrySnapshot(a *simNode) {
 	a.view.loading = true
-	w.schedule(event{at: w.now + w.stores.between(100*time.Millisecond, time.Second), kind: kindSnap, node: a.index, life: a.life, b: a.view.gen})
+	w.schedule(event{at: w.now + w.stores.between(100*time.Millisecond, time.Second), kind: kindSnap, node: a.index, pid: a.pid, b: a.view.gen})
 }
 
 // audit compares the view with the store from time to time.
-func (w *World) audit(a *agent) {
+func (w *World) audit(a *simNode) {
 	w.auditLater(a)
 	v := &a.view
 	switch {
@@ -131,6 +131,6 @@ func (w *World) audit(a *agent) {
 	}
 }
 
-func (w *World) auditLater(a *agent) {
-	w.schedule(event{at: w.now + w.Knobs.Audit, kind: kindAudit, node: a.index, life: a.life})
+func (w *World) auditLater(a *simNode) {
+	w.schedule(event{at: w.now + w.Knobs.Audit, kind: kindAudit, node: a.index, pid: a.pid})
 }

@@ -13,8 +13,8 @@ import (
 // warden is the helper of one node process. Package proof makes the warden's decisions, as in
 // production. The socket, the clock, the kernel timer and the connection to the store are simulated.
 type warden struct {
-	agent *agent
-	life  checkers.Life // the node process that it watches
+	node  *simNode
+	pid   checkers.PID // the node process that it watches
 	proof proof.Warden[uint64]
 
 	over    bool
@@ -47,21 +47,21 @@ func (w *World) tellWarden(wd *warden, f func()) {
 	}
 }
 
-// hire starts a warden for the current node process, after d.
-func (w *World) hire(a *agent, d time.Duration) {
+// startWarden starts a warden for the current node process, after d.
+func (w *World) startWarden(a *simNode, d time.Duration) {
 	if w.Knobs.Warden == wardenOff {
 		return
 	}
-	life := a.life
+	pid := a.pid
 	w.after(d, func() {
 		switch {
-		case a.life != life || a.warden != nil:
+		case a.pid != pid || a.warden != nil:
 		case a.frozen:
-			w.hire(a, 50*time.Millisecond)
+			w.startWarden(a, 50*time.Millisecond)
 		default:
 			w.Stats.Wardens++
-			wd := &warden{agent: a, life: life}
-			wd.proof.NodeRun = proof.NodeRun{Node: a.name, Agent: w.lives[life].nonce, TTL: a.lease.TTL}
+			wd := &warden{node: a, pid: pid}
+			wd.proof.NodeRun = proof.NodeRun{Node: a.name, Agent: w.processes[pid].nonce, TTL: a.lease.TTL}
 			a.warden, a.wardenUp = wd, false
 			w.wardens = append(w.wardens, wd)
 			w.after(w.faulty.upTo(5*time.Millisecond), func() { w.greet(a, wd) })
@@ -71,8 +71,8 @@ func (w *World) hire(a *agent, d time.Duration) {
 
 // greet tells a new warden which processes exist. Then the starts that waited for a warden
 // continue.
-func (w *World) greet(a *agent, wd *warden) {
-	if a.life != wd.life || a.warden != wd {
+func (w *World) greet(a *simNode, wd *warden) {
+	if a.pid != wd.pid || a.warden != wd {
 		return
 	}
 	if a.frozen {
@@ -93,7 +93,7 @@ func (w *World) greet(a *agent, wd *warden) {
 
 // admit lets an instance execute its command as soon as a warden knows it, or when no warden comes.
 func (w *World) admit(r *run) {
-	a := r.agent
+	a := r.node
 	if w.Knobs.Warden == wardenOff {
 		w.exec(r)
 		return
@@ -120,7 +120,7 @@ func (w *World) admit(r *run) {
 
 // armWarden tells the warden how long the apps of its node may run. The warden acts a little before
 // the kernel does.
-func (w *World) armWarden(a *agent) {
+func (w *World) armWarden(a *simNode) {
 	wd := a.warden
 	if wd == nil || !a.wardenUp || a.armed == a.doom {
 		return
@@ -140,7 +140,7 @@ func (w *World) armWarden(a *agent) {
 // setAlarm sets when the warden looks at the clock. It keeps an earlier alarm, since that one sets
 // the next.
 func (w *World) setAlarm(wd *warden, at machine.Instant) {
-	due := wd.agent.host.clock.when(at)
+	due := wd.node.host.clock.when(at)
 	if at == 0 || wd.alarmAt != 0 && wd.alarmAt <= due {
 		return
 	}
@@ -152,12 +152,12 @@ func (w *World) setAlarm(wd *warden, at machine.Instant) {
 		}
 		w.tellWarden(wd, func() {
 			wd.alarmAt = 0
-			now := wd.agent.host.clock.read(w.now)
+			now := wd.node.host.clock.read(w.now)
 			switch {
 			case wd.proof.DeadlinePassed(time.Duration(now)):
 				w.killAndCertify(wd)
 			case wd.last != 0:
-				w.setAlarm(wd, wd.last.Add(-wd.agent.lease.TTL-wd.agent.lease.Late/2))
+				w.setAlarm(wd, wd.last.Add(-wd.node.lease.TTL-wd.node.lease.Late/2))
 			}
 		})
 	})
@@ -171,16 +171,16 @@ func (w *World) killAndCertify(wd *warden) {
 	w.Stats.WardenKills++
 	wd.acting, wd.last = true, 0
 	if w.trace.on {
-		w.trace.line(w, wd.agent.name, "KILL ALL", "life %d, %d groups", wd.life, wd.proof.Groups())
+		w.trace.line(w, wd.node.name, "KILL ALL", "pid %d, %d groups", wd.pid, wd.proof.Groups())
 	}
-	w.killFor(wd, wd.proof.BeginKill(time.Duration(wd.agent.host.clock.read(w.now))))
+	w.killFor(wd, wd.proof.BeginKill(time.Duration(wd.node.host.clock.read(w.now))))
 	w.lookAgain(wd, w.apps.between(500*time.Microsecond, 5*time.Millisecond))
 }
 
 func (w *World) killFor(wd *warden, targets []proof.Target[uint64]) {
 	for _, t := range targets {
 		if t.IsNode {
-			w.killAgent(wd.agent, wd.life)
+			w.killNode(wd.node, wd.pid)
 			continue
 		}
 		if r := w.runs[t.Group]; r != nil {
@@ -189,9 +189,9 @@ func (w *World) killFor(wd *warden, targets []proof.Target[uint64]) {
 	}
 }
 
-// killAgent sends SIGKILL to a node process. Its supervisor starts another.
-func (w *World) killAgent(a *agent, l checkers.Life) {
-	if a.life != l {
+// killNode sends SIGKILL to a node process. Its supervisor starts another.
+func (w *World) killNode(a *simNode, l checkers.PID) {
+	if a.pid != l {
 		return
 	}
 	w.crash(a)
@@ -214,8 +214,8 @@ func (w *World) lookAgain(wd *warden, d time.Duration) {
 
 // look checks whether everything that was killed is gone.
 func (w *World) look(wd *warden) {
-	now := time.Duration(wd.agent.host.clock.read(w.now))
-	targets, verdict := wd.proof.Check(now, w.lives[wd.life].over, func(id uint64) bool { return w.runs[id] == nil })
+	now := time.Duration(wd.node.host.clock.read(w.now))
+	targets, verdict := wd.proof.Check(now, w.processes[wd.pid].over, func(id uint64) bool { return w.runs[id] == nil })
 	switch verdict {
 	case proof.Wait:
 		w.killFor(wd, targets)
@@ -236,16 +236,16 @@ func (w *World) dismiss(wd *warden) {
 	wd.over, wd.inbox = true, nil
 	w.wardens = slices.DeleteFunc(w.wardens, func(o *warden) bool { return o == wd })
 	for _, r := range w.allRuns() {
-		if r.life == wd.life && r.orphan {
+		if r.pid == wd.pid && r.orphan {
 			w.abandon(r)
 		}
 	}
-	a := wd.agent
+	a := wd.node
 	if a.warden != wd {
 		return
 	}
 	a.warden, a.wardenUp = nil, false
-	w.hire(a, w.faulty.between(25*time.Millisecond, 300*time.Millisecond))
+	w.startWarden(a, w.faulty.between(25*time.Millisecond, 300*time.Millisecond))
 }
 
 // certify tries once to write a proof of death. It reads the session record and replaces exactly the
@@ -267,7 +267,7 @@ func (w *World) certify(wd *warden) {
 		if w.stores.happens(w.round.stale) {
 			at -= w.stores.upTo(staleMax)
 		}
-		read := w.store.register(policy.NodeKey(wd.agent.name)).asOf(at)
+		read := w.store.register(policy.NodeKey(wd.node.name)).asOf(at)
 		write, over := wd.proof.MarkDead(read)
 		if over {
 			w.after(w.hop(), func() { w.dismiss(wd) })
@@ -279,23 +279,23 @@ func (w *World) certify(wd *warden) {
 		if w.stores.happens(w.round.straggle) {
 			d = w.stores.upTo(4 * time.Second) // the write arrives after the warden has given it up
 		}
-		w.after(d, func() { w.certificateArrives(wd, write, d) })
+		w.after(d, func() { w.proofArrives(wd, write, d) })
 		if d > 400*time.Millisecond {
 			again(410 * time.Millisecond)
 		}
 	})
 }
 
-func (w *World) certificateArrives(wd *warden, write policy.Write, took time.Duration) {
+func (w *World) proofArrives(wd *warden, write policy.Write, took time.Duration) {
 	if w.now < w.round.outage {
-		w.after(w.round.outage-w.now+w.hop(), func() { w.certificateArrives(wd, write, time.Hour) })
+		w.after(w.round.outage-w.now+w.hop(), func() { w.proofArrives(wd, write, time.Hour) })
 		return
 	}
 	before := w.store.seq
 	rev, outcome := w.store.cas(&write, w.now)
 	if w.store.seq != before {
 		w.Stats.WardenProofs++
-		w.change(wd.life, &write, rev, machine.OpCertify)
+		w.change(wd.pid, &write, rev, machine.OpCertify)
 	}
 	if took > 400*time.Millisecond {
 		return // the warden no longer waits for the answer
@@ -321,15 +321,15 @@ func (w *World) announce(c machine.Certified) {
 }
 
 func (w *World) spread(c machine.Certified) {
-	for _, a := range w.agents {
+	for _, a := range w.nodes {
 		for range 2 {
-			if a.life == 0 || w.net.happens(w.round.beatLoss) {
+			if a.pid == 0 || w.net.happens(w.round.heartbeatLoss) {
 				continue
 			}
-			d := time.Millisecond + w.net.upTo(w.round.beatLate)
+			d := time.Millisecond + w.net.upTo(w.round.heartbeatLate)
 			w.tell(a, d, c)
-			w.Stats.Certificates++
-			if !w.net.happens(w.round.beatTwice) {
+			w.Stats.ProofMessages++
+			if !w.net.happens(w.round.heartbeatTwice) {
 				break
 			}
 		}
@@ -344,12 +344,12 @@ func (w *World) forge() {
 		w.spread(w.certs[c.IntN(len(w.certs))])
 		return
 	}
-	a := w.agents[c.IntN(len(w.agents))]
-	cell := w.store.register(policy.NodeKey(a.name)).asOf(w.now)
-	if cell.Node == nil {
+	a := w.nodes[c.IntN(len(w.nodes))]
+	record := w.store.register(policy.NodeKey(a.name)).asOf(w.now)
+	if record.Node == nil {
 		return
 	}
-	cert := machine.Certified{Node: a.name, Session: cell.Node.Session, Agent: cell.Node.Agent, Rev: cell.Rev + policy.Revision(c.IntN(3)) - 1}
+	cert := machine.Certified{Node: a.name, Session: record.Node.Session, Agent: record.Node.Agent, Rev: record.Rev + policy.Revision(c.IntN(3)) - 1}
 	switch c.IntN(4) {
 	case 0:
 		cert.Session = policy.Session(w.id())
@@ -363,9 +363,9 @@ func (w *World) forge() {
 
 // strikeWarden kills a warden, stops it for a while, closes its socket or cuts
 // it off from the store.
-func (w *World) strikeWarden(a *agent, k faultKind) {
+func (w *World) strikeWarden(a *simNode, k faultKind) {
 	wd := a.warden
-	if wd == nil || a.life == 0 || wd.stopped && k != faultWardenCut {
+	if wd == nil || a.pid == 0 || wd.stopped && k != faultWardenCut {
 		return
 	}
 	switch k {
@@ -384,7 +384,7 @@ func (w *World) strikeWarden(a *agent, k faultKind) {
 // stopWarden sends SIGSTOP. The node process gets no answer, kills the warden and starts another. If
 // the node process can't do that, the kernel kills the warden at its deadline.
 func (w *World) stopWarden(wd *warden, d time.Duration) {
-	a := wd.agent
+	a := wd.node
 	wd.stopped = true
 	w.after(d, func() { w.resume(wd) })
 	if last := wd.last; last != 0 {
@@ -397,7 +397,7 @@ func (w *World) stopWarden(wd *warden, d time.Duration) {
 	var replace func()
 	replace = func() {
 		switch {
-		case !wd.stopped || wd.over || a.life != wd.life:
+		case !wd.stopped || wd.over || a.pid != wd.pid:
 		case a.frozen:
 			w.after(a.lease.Renew, replace)
 		default:
@@ -409,10 +409,10 @@ func (w *World) stopWarden(wd *warden, d time.Duration) {
 
 // resume lets a stopped warden continue. It first reads the messages that have arrived.
 func (w *World) resume(wd *warden) {
-	if !wd.stopped || wd.over || wd.agent.host.frozen {
+	if !wd.stopped || wd.over || wd.node.host.frozen {
 		return
 	}
-	if now := wd.agent.host.clock.read(w.now); wd.last != 0 && now >= wd.last {
+	if now := wd.node.host.clock.read(w.now); wd.last != 0 && now >= wd.last {
 		w.dismiss(wd) // the kernel was faster
 		return
 	}
@@ -424,14 +424,14 @@ func (w *World) resume(wd *warden) {
 	}
 	if at := wd.last; at != 0 {
 		wd.alarmAt = 0
-		w.setAlarm(wd, at.Add(-wd.agent.lease.TTL-wd.agent.lease.Late/2))
+		w.setAlarm(wd, at.Add(-wd.node.lease.TTL-wd.node.lease.Late/2))
 	}
 }
 
 // wardenOf returns the warden of a node process, or nil.
-func (w *World) wardenOf(l checkers.Life) *warden {
+func (w *World) wardenOf(l checkers.PID) *warden {
 	for _, wd := range w.wardens {
-		if wd.life == l {
+		if wd.pid == l {
 			return wd
 		}
 	}
@@ -440,7 +440,7 @@ func (w *World) wardenOf(l checkers.Life) *warden {
 
 // inherit tells the warden that its node process has ended. The warden notices because the socket
 // closes.
-func (w *World) inherit(a *agent) {
+func (w *World) inherit(a *simNode) {
 	wd := a.warden
 	a.warden, a.wardenUp, a.doom, a.armed = nil, false, 0, 0
 	if wd == nil {
@@ -457,9 +457,9 @@ func (w *World) abandon(r *run) {
 	}
 	r.abandoned = true
 	w.Stats.Abandoned++
-	w.check.Excuse(r.life, r.run)
+	w.check.Excuse(r.pid, r.run)
 	if w.trace.on {
-		w.trace.line(w, r.agent.name, "ABANDONED", "life %d run %d", r.life, r.run)
+		w.trace.line(w, r.node.name, "ABANDONED", "pid %d run %d", r.pid, r.run)
 	}
 	if !w.round.faults {
 		w.after(w.apps.upTo(time.Second), w.endAbandoned)
@@ -470,7 +470,7 @@ func (w *World) abandon(r *run) {
 // cgroup kills them.
 func (w *World) endAbandoned() {
 	for _, r := range w.allRuns() {
-		if r.abandoned || r.orphan && w.wardenOf(r.life) == nil {
+		if r.abandoned || r.orphan && w.wardenOf(r.pid) == nil {
 			w.killGroup(r)
 		}
 	}

@@ -13,8 +13,8 @@ import (
 
 // call is a command without an answer so far.
 type call struct {
-	agent *agent
-	life  checkers.Life
+	node  *simNode
+	pid   checkers.PID
 	verb  machine.Verb
 	app   policy.App
 	alone bool // its caller has gone, so it needs no answer
@@ -26,14 +26,14 @@ type call struct {
 func (w *World) answerMax() time.Duration { return 31*time.Second + 2*w.Knobs.leaseMax() }
 
 // command gives a node a command.
-func (w *World) command(a *agent, c machine.Command) {
-	if a.life == 0 || a.frozen {
+func (w *World) command(a *simNode, c machine.Command) {
+	if a.pid == 0 || a.frozen {
 		return
 	}
 	w.Stats.Commands++
 	c.ID = machine.CallID(w.Stats.Commands)
 	alone := w.round.faults && w.work.happens(0.05)
-	w.calls[c.ID] = call{a, a.life, c.Verb, c.App, alone, w.now}
+	w.calls[c.ID] = call{a, a.pid, c.Verb, c.App, alone, w.now}
 	if c.Verb == machine.VerbStop {
 		a.stops[c.App]++
 	}
@@ -43,7 +43,7 @@ func (w *World) command(a *agent, c machine.Command) {
 	}
 }
 
-func (w *World) replied(a *agent, r machine.Reply) {
+func (w *World) replied(a *simNode, r machine.Reply) {
 	w.Stats.Replies++
 	c, open := w.calls[r.ID]
 	if !open {
@@ -65,7 +65,7 @@ func (w *World) randomCommand() {
 		w.switcherCommand()
 		return
 	}
-	a, app := w.agents[c.IntN(len(w.agents))], c.IntN(len(w.Knobs.Specs))
+	a, app := w.nodes[c.IntN(len(w.nodes))], c.IntN(len(w.Knobs.Specs))
 	cmd := machine.Command{App: w.Knobs.Specs[app].App}
 	switch c.IntN(14) {
 	case 0, 1, 2, 3:
@@ -126,7 +126,7 @@ func (w *World) list(i int) [][]node.Name {
 	}
 }
 
-func (w *World) shutdown(a *agent) {
+func (w *World) shutdown(a *simNode) {
 	w.command(a, machine.Command{Verb: machine.VerbShutdown})
 }
 

@@ -26,15 +26,15 @@ type World struct {
 
 	net, stores, faulty, work, apps, clocks, versions chance
 
-	hosts  []*host
-	agents []*agent
-	lives  []life // by checkers.Life
-	lifeOf map[policy.Nonce]checkers.Life
-	store  store
-	round  round
-	check  *checkers.Checker
-	trace  tracer
-	ledger ledger
+	hosts     []*host
+	nodes     []*simNode
+	processes []process // by checkers.PID
+	pidOf     map[policy.Nonce]checkers.PID
+	store     store
+	round     round
+	check     *checkers.Checker
+	trace     tracer
+	history   history
 
 	wardens []*warden // those that exist
 	certs   []machine.Certified
@@ -50,20 +50,20 @@ type World struct {
 	// The fields below must not change what happens; see metamorphic_test.go.
 	twice bool // every answer and every change of a record arrives twice
 
-	beatsAre beatCut
+	heartbeatForm heartbeatForm
 }
 
-// beatCut says how heartbeats carry their facts.
-type beatCut int
+// heartbeatForm says how heartbeats carry their facts.
+type heartbeatForm int
 
 const (
-	beatsAsTheyAre beatCut = iota
-	beatsMerged            // every heartbeat is full
-	beatsSplit             // a brief heartbeat comes before each full one
-	beatsTwice             // each heartbeat comes twice
+	heartbeatsUnchanged heartbeatForm = iota
+	heartbeatsMerged                  // every heartbeat is full
+	heartbeatsSplit                   // a brief heartbeat comes before each full one
+	heartbeatsTwice                   // each heartbeat comes twice
 )
 
-var beatCutNames = [...]string{"as they are", "merged", "split", "told twice"}
+var heartbeatFormNames = [...]string{"as they are", "merged", "split", "told twice"}
 
 // host is a machine. Its nodes share a clock and a process table.
 type host struct {
@@ -87,8 +87,8 @@ func (h *host) counted(t Time) machine.Instant { return h.clock.read(t).Add(h.sl
 // host are late then, so an app may run although its lease has run out.
 func (w *World) drowsy(h *host) bool { return h.slept > 0 && w.now-h.woke < w.Knobs.leaseMax() }
 
-// life is one node process. It is kept after the end of the process.
-type life struct {
+// process is one node process. It is kept after the end of the process.
+type process struct {
 	host   *host
 	nonce  policy.Nonce
 	over   bool
@@ -104,7 +104,7 @@ type Stats struct {
 	Writes, Unknown, Late, Refused                             int
 	Expired, Certified, Closed, Fenced                         int
 	Rounds, Calm, StartFails, Crashed                          int
-	Wardens, WardenKills, WardenProofs, Certificates           int
+	Wardens, WardenKills, WardenProofs, ProofMessages          int
 	SurvivingChildren, Abandoned, Leftovers, Sleeps, Rollbacks int
 	Alarms, Judged, Unjudged, Old, Corrupted                   int
 	Local, Switched, Loads, Refiled                            int
@@ -127,7 +127,7 @@ func (s *Stats) all() []*int {
 		&s.Writes, &s.Unknown, &s.Late, &s.Refused,
 		&s.Expired, &s.Certified, &s.Closed, &s.Fenced,
 		&s.Rounds, &s.Calm, &s.StartFails, &s.Crashed,
-		&s.Wardens, &s.WardenKills, &s.WardenProofs, &s.Certificates,
+		&s.Wardens, &s.WardenKills, &s.WardenProofs, &s.ProofMessages,
 		&s.SurvivingChildren, &s.Abandoned, &s.Leftovers, &s.Sleeps, &s.Rollbacks,
 		&s.Alarms, &s.Judged, &s.Unjudged, &s.Old, &s.Corrupted,
 		&s.Local, &s.Switched, &s.Loads, &s.Refiled,
@@ -142,14 +142,14 @@ func New(seed uint64, k *Knobs) *World {
 		net: newChance(seed, streamNet), stores: newChance(seed, streamStore),
 		faulty: newChance(seed, streamFaults), work: newChance(seed, streamWork),
 		apps: newChance(seed, streamApps), clocks: newChance(seed, streamClock),
-		versions: newChance(seed, streamVersions),
-		lives:    make([]life, 1), lifeOf: map[policy.Nonce]checkers.Life{},
+		versions:  newChance(seed, streamVersions),
+		processes: make([]process, 1), pidOf: map[policy.Nonce]checkers.PID{},
 		calls: map[machine.CallID]call{}, runs: map[uint64]*run{},
 		moved: make([]bool, len(k.Specs)),
 	}
-	w.check = checkers.New(append(slices.Clone(k.Specs), w.switcherSpec()), func(l checkers.Life) machine.Instant { return w.lives[l].host.counted(w.now) })
+	w.check = checkers.New(append(slices.Clone(k.Specs), w.switcherSpec()), func(l checkers.PID) machine.Instant { return w.processes[l].host.counted(w.now) })
 	w.store = newStore(w.id())
-	w.ledger = ledger{n: map[checkers.Life]uint64{}, still: map[policy.Nonce][]stretch{}}
+	w.history = history{n: map[checkers.PID]uint64{}, still: map[policy.Nonce][]stretch{}}
 	w.makeHosts()
 	w.round = calm()
 	return w
@@ -161,7 +161,7 @@ func (w *World) makeHosts() {
 			w.hosts = append(w.hosts, &host{})
 			w.rebootClock(w.hosts[len(w.hosts)-1], len(w.hosts)-1)
 		}
-		w.agents = append(w.agents, &agent{
+		w.nodes = append(w.nodes, &simNode{
 			index: i, name: w.Knobs.Nodes[i], host: w.hosts[h], lease: w.Knobs.Leases[i],
 			cut: make([]bool, len(w.Knobs.Nodes)),
 		})
@@ -215,9 +215,9 @@ func (w *World) after(d time.Duration, f func()) {
 	w.schedule(event{at: w.now + d, kind: kindCall, node: nobody, what: f})
 }
 
-// tell gives a node an event after d, if the node still lives.
-func (w *World) tell(a *agent, d time.Duration, ev machine.Input) {
-	w.schedule(event{at: w.now + d, kind: kindEvent, node: a.index, life: a.life, what: ev})
+// tell gives a node an event after d, if the node process is still alive.
+func (w *World) tell(a *simNode, d time.Duration, ev machine.Input) {
+	w.schedule(event{at: w.now + d, kind: kindEvent, node: a.index, pid: a.pid, what: ev})
 }
 
 // runUntil lets time pass until t.
@@ -238,9 +238,9 @@ func (w *World) dispatch(e *event) {
 		w.happen(nil, e)
 		return
 	}
-	a := w.agents[e.node]
+	a := w.nodes[e.node]
 	switch {
-	case e.life != a.life || a.life == 0:
+	case e.pid != a.pid || a.pid == 0:
 	case a.frozen:
 		a.backlog = append(a.backlog, *e)
 	default:
@@ -248,7 +248,7 @@ func (w *World) dispatch(e *event) {
 	}
 }
 
-func (w *World) happen(a *agent, e *event) {
+func (w *World) happen(a *simNode, e *event) {
 	switch e.kind {
 	case kindCall:
 		e.what.(func())()
@@ -282,15 +282,15 @@ func (w *World) happen(a *agent, e *event) {
 		w.runHappens(e.a, e.b)
 	case kindDisk:
 		w.diskDone(a, e.what.(*diskWrite))
-	case kindBeat:
-		w.check.Heard(a.life, w.agents[e.a].name)
+	case kindHeartbeat:
+		w.check.Heard(a.pid, w.nodes[e.a].name)
 		w.step(a, e.what.(machine.Input))
 	}
 }
 
 // step gives a node's state machine an event. If the node's loop is slow, the event waits for the next
 // turn. A tick starts a turn at once.
-func (w *World) step(a *agent, ev machine.Input) {
+func (w *World) step(a *simNode, ev machine.Input) {
 	if a.old {
 		ev = a.understood(ev)
 	}
@@ -301,12 +301,12 @@ func (w *World) step(a *agent, ev machine.Input) {
 	if _, timer := ev.(machine.Tick); timer || w.Knobs.Turn == 0 {
 		w.turn(a)
 	} else if len(a.inbox) == 1 {
-		w.schedule(event{at: w.now + w.Knobs.Turn, kind: kindTurn, node: a.index, life: a.life})
+		w.schedule(event{at: w.now + w.Knobs.Turn, kind: kindTurn, node: a.index, pid: a.pid})
 	}
 }
 
 // turn gives a node's state machine all waiting events, and performs its actions.
-func (w *World) turn(a *agent) {
+func (w *World) turn(a *simNode) {
 	if len(a.inbox) == 0 {
 		return
 	}
@@ -348,7 +348,7 @@ func repeatable(ev machine.Input) bool {
 	return true
 }
 
-func (w *World) perform(a *agent, act machine.Action) {
+func (w *World) perform(a *simNode, act machine.Action) {
 	if w.trace.on {
 		w.trace.action(w, a, act)
 	}
@@ -367,7 +367,7 @@ func (w *World) perform(a *agent, act machine.Action) {
 	case machine.KillApp:
 		w.killApp(a, act.Run)
 	case machine.SendHeartbeat:
-		w.sendBeat(a, act.Heartbeat)
+		w.sendHeartbeat(a, act.Heartbeat)
 	case machine.Prove:
 		w.prove(a, act.Record)
 	case machine.Reply:
@@ -381,7 +381,7 @@ func (w *World) perform(a *agent, act machine.Action) {
 	}
 }
 
-func (w *World) emitted(a *agent, e audit.Event) {
+func (w *World) emitted(a *simNode, e audit.Event) {
 	w.write(a, e)
 	switch e.Type {
 	case audit.Fenced:
@@ -392,8 +392,8 @@ func (w *World) emitted(a *agent, e audit.Event) {
 	}
 }
 
-func (w *World) agentOf(n node.Name) *agent {
-	for _, a := range w.agents {
+func (w *World) nodeOf(n node.Name) *simNode {
+	for _, a := range w.nodes {
 		if a.name == n {
 			return a
 		}

@@ -25,16 +25,16 @@ func (t *turn) deadline() {
 func (t *turn) faults() {
 	switch {
 	case t.Mode == Paused:
-		_, n := t.step("the agent of %v runs on", t.id)
+		_, n := t.step("the process of %v runs on", t.id)
 		n.Mode = Up
 	case t.Mode == Down:
-		_, n := t.step("the agent of %v is started again", t.id)
+		_, n := t.step("the process of %v is started again", t.id)
 		n.Mode, n.App = Up, None
 	case t.now.Left.Faults > 0:
-		s, n := t.chance("the agent of %v stands still", t.id)
+		s, n := t.chance("the process of %v stands still", t.id)
 		s.Left.Faults--
 		n.Mode = Paused
-		s, n = t.chance("the agent of %v is killed", t.id)
+		s, n = t.chance("the process of %v is killed", t.id)
 		s.Left.Faults--
 		n.giveUp()
 		*n = Node{Live: n.Live, Late: n.Late, App: n.App, Mode: Down, Age: t.Fence + 1}

@@ -1,32 +1,32 @@
 package ownership
 
 // mayRun reports whether the app may run on this node.
-func (a *Agent) mayRun() bool { return a.Phase == Up && a.Started && !a.Failed && !a.Banned }
+func (a *Process) mayRun() bool { return a.Phase == Up && a.Started && !a.Failed && !a.Banned }
 
 // idle reports whether the node waits for no answer. It sends one request at a time.
-func (a *Agent) idle() bool { return a.Request.Kind == NoRequest && a.Answer == None }
+func (a *Process) idle() bool { return a.Request.Kind == NoRequest && a.Answer == None }
 
 // answer: the answer to a claim arrives. Only now may the node start the app.
 func (t *turn) answer() {
-	a := &t.Agent
+	a := &t.Process
 	switch {
 	case a.Answer == None:
 		return
 	case a.Phase == Closing && t.Flaw != StartsAfterClose:
 		_, n := t.step("%v learns that it owns the app, but the node is ending", t.id)
-		n.Agent.Answer = None
+		n.Process.Answer = None
 	case !a.Started || a.Failed || a.Banned:
 		_, n := t.step("%v learns that it owns the app, but may not run it any more", t.id)
-		n.Agent.Answer, n.Agent.Claim = None, GaveUp
+		n.Process.Answer, n.Process.Claim = None, GaveUp
 	default:
 		s, n := t.step("%v learns that it owns the app, and starts it", t.id)
-		n.Agent.Answer, n.Agent.Claim = None, Owns
+		n.Process.Answer, n.Process.Claim = None, Owns
 		t.start(s, t.id, a.Answer)
 	}
 	if t.now.Left.Slow > 0 {
 		s, n := t.chance("the answer to the claim of %v is lost", t.id)
 		s.Left.Slow--
-		n.Agent.Answer = None
+		n.Process.Answer = None
 	}
 }
 
@@ -38,7 +38,7 @@ func (m *Model) start(s *State, id ID, by Right) {
 	if by != Current || !s.owns(id) {
 		m.breach(s, StartsByClaim)
 	}
-	s.Nodes[id].Agent.App, s.App.Ran = by, s.App.Ran || by == Current
+	s.Nodes[id].Process.App, s.App.Ran = by, s.App.Ran || by == Current
 }
 
 // startedAnew reports whether the app was stopped and started again since it was last
@@ -47,7 +47,7 @@ func (t *turn) startedAnew() bool { return t.now.App.First != Claimed && t.Flaw 
 
 // mustStop reports whether the owner has to stop the app.
 func (t *turn) mustStop() bool {
-	a, next := &t.Agent, t.now.App.Next
+	a, next := &t.Process, t.now.App.Next
 	unwanted := t.now.App.Want != Run || t.startedAnew()
 	forbidden := a.Phase == Closing || a.Banned || !a.Started && !a.Stop
 	handsOver := !next.empty() && !t.now.isNext(t.id) && !t.ended(t.now, next)
@@ -56,18 +56,18 @@ func (t *turn) mustStop() bool {
 
 // obey adds what a node does when it reads the app's record.
 func (t *turn) obey() {
-	a, owns := &t.Agent, t.now.owns(t.id)
+	a, owns := &t.Process, t.now.owns(t.id)
 	if a.Claim != NoClaim && !owns {
 		_, n := t.step("%v reads that it does not own the app any more, and kills it", t.id)
-		n.Agent.App, n.Agent.Claim, n.Agent.First = None, NoClaim, false
+		n.Process.App, n.Process.Claim, n.Process.First = None, NoClaim, false
 	}
 	if a.Claim == Owns && owns && t.mustStop() && t.Flaw != ReleasesBeforeGone {
 		_, n := t.step("%v stops the app, and sees it gone", t.id)
-		n.Agent.App, n.Agent.Claim = None, GaveUp
+		n.Process.App, n.Process.Claim = None, GaveUp
 	}
 	if a.Claim == Owns && a.App == None && a.mayRun() {
 		s, n := t.step("%v starts the app again", t.id)
-		n.Agent.App = Current
+		n.Process.App = Current
 		if !owns {
 			t.breach(s, StartsByClaim)
 		}
@@ -76,16 +76,16 @@ func (t *turn) obey() {
 
 // forgetFailure: a new start gives the app another chance on every node.
 func (t *turn) forgetFailure() {
-	a := &t.Agent
+	a := &t.Process
 	if a.Failed && a.Claim == NoClaim && a.idle() && t.now.App.First != Claimed && t.Flaw != WaitsForFailed {
 		_, n := t.step("%v reads of a new start, and forgets that the app has failed there", t.id)
-		n.Agent.Failed = false
+		n.Process.Failed = false
 	}
 }
 
 // ask adds the requests that a node sends.
 func (t *turn) ask() {
-	a, app := &t.Agent, &t.now.App
+	a, app := &t.Process, &t.now.App
 	if !a.idle() {
 		return
 	}
@@ -119,7 +119,7 @@ func (t *turn) ask() {
 // stops the app on the owner, that is written first. Otherwise another node would
 // start the app.
 func (t *turn) release() {
-	a, app := &t.Agent, &t.now.App
+	a, app := &t.Process, &t.now.App
 	if t.Flaw == ReleasesBeforeGone && a.Claim == Owns && t.mustStop() {
 		t.send(ReleaseApp)
 	}
@@ -140,7 +140,7 @@ func (t *turn) release() {
 // clearNext: the owner removes a dead node from Record.Next. A node that can't run the app removes
 // itself.
 func (t *turn) clearNext() {
-	a, app, next := &t.Agent, &t.now.App, t.now.isNext(t.id)
+	a, app, next := &t.Process, &t.now.App, t.now.isNext(t.id)
 	if t.now.owns(t.id) && a.Claim != NoClaim && !next && t.ended(t.now, app.Next) && t.Flaw != DeadNextStays {
 		t.send(ClearNext)
 	}

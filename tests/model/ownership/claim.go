@@ -4,7 +4,7 @@ package ownership
 func (t *turn) claim() {
 	app := &t.now.App
 	owner, mine := app.Owner, t.now.owns(t.id)
-	returned := owner.Node != t.id && t.now.Nodes[owner.Node].Agent.Session > owner.Life
+	returned := owner.Node != t.id && t.now.Nodes[owner.Node].Process.Session > owner.Session
 	timeout := owner.Node != t.id && !t.now.TimeoutOver && (app.First == Claimed || t.Flaw == StartWaitsForTimeout)
 	switch {
 	case mine && t.Flaw == OwnClaimIsForeign:
@@ -12,7 +12,7 @@ func (t *turn) claim() {
 	case !mine && !owner.empty() && (!t.ended(t.now, owner) || timeout || returned && t.Flaw == ReturnStopsFailover):
 		return
 	}
-	r := Request{ClaimApp, t.Agent.Session}
+	r := Request{ClaimApp, t.Process.Session}
 	var s *State
 	if why := t.exception(); why == "" {
 		s, _ = t.step("%v claims the app", t.id)
@@ -40,7 +40,7 @@ func (t *turn) exception() string {
 // candidateBefore reports whether another node before the given one can run the app.
 func (t *turn) candidateBefore(id ID) bool {
 	for i := range id {
-		if a := &t.now.Nodes[i].Agent; i != t.id && a.mayRun() && a.Session != 0 {
+		if a := &t.now.Nodes[i].Process; i != t.id && a.mayRun() && a.Session != 0 {
 			return true
 		}
 	}
@@ -54,9 +54,9 @@ func (m *Model) awaits(s *State, id ID, flaw Flaw) bool {
 		return false
 	}
 	for i := range id {
-		a := &s.Nodes[i].Agent
+		a := &s.Nodes[i].Process
 		there := (a.Phase == Up || flaw == WaitsForDead) && (!a.Banned || flaw == WaitsForBanned)
-		skipped := s.Nodes[id].Agent.Skips.has(i) && flaw != WaitsAgain
+		skipped := s.Nodes[id].Process.Skips.has(i) && flaw != WaitsAgain
 		if there && (!a.Started && !a.Failed && !skipped || a.Failed && flaw == WaitsForFailed) {
 			return true
 		}

@@ -5,9 +5,9 @@ func (t *turn) faults() {
 	if t.now.Left.Faults == 0 {
 		return
 	}
-	a := &t.Agent
-	if t.Former.Life == 0 {
-		s, _ := t.fault("the agent of %v is killed", t.id)
+	a := &t.Process
+	if t.Former.Session == 0 {
+		s, _ := t.fault("the process of %v is killed", t.id)
 		t.kill(s, t.id)
 	}
 	if a.Session != 0 {
@@ -15,28 +15,28 @@ func (t *turn) faults() {
 	}
 	if a.Warden {
 		_, n := t.fault("the warden of %v is killed", t.id)
-		n.Agent.Warden = false
+		n.Process.Warden = false
 	}
 	if a.App != None {
 		t.appEnds()
 	}
 	if a.Session != 0 && !a.Banned {
 		_, n := t.fault("%v loses the permission to run the app", t.id)
-		n.Agent.Banned = true
+		n.Process.Banned = true
 	}
 }
 
 // kill ends a node process. Its warden and its app are left behind.
 func (m *Model) kill(s *State, id ID) {
 	n := &s.Nodes[id]
-	a := n.Agent
-	n.Agent = Agent{}
+	a := n.Process
+	n.Process = Process{}
 	if a.Request.Kind != NoRequest {
 		n.Late = a.Request
 	}
 	m.sessionEnded(s, id)
 	if a.Session != 0 {
-		n.Former = Former{Life: a.Session, App: a.App, Warden: a.Warden}
+		n.Former = Former{Session: a.Session, App: a.App, Warden: a.Warden}
 		if !a.Warden && m.Flaw != AppOutlivesBoth {
 			n.Former.App = None // the kernel kills the app with its parent
 		}
@@ -47,8 +47,8 @@ func (m *Model) kill(s *State, id ID) {
 // kills both.
 func (t *turn) fence() {
 	s, n := t.fault("%v could not renew its session in time, and kills its app", t.id)
-	a := &n.Agent
-	n.Cell.State = Lapsed
+	a := &n.Process
+	n.SessionRecord.State = Lapsed
 	if a.Request.Kind != NoRequest && n.Late.Kind == NoRequest {
 		n.Late = a.Request
 	}
@@ -56,29 +56,29 @@ func (t *turn) fence() {
 	a.Phase, a.Fenced = Up, true
 	t.sessionEnded(s, t.id)
 	if t.Flaw == StartsAfterFence {
-		a.Answer = t.Agent.Answer
+		a.Answer = t.Process.Answer
 	}
-	if t.Agent.Warden && t.Former.Life == 0 {
-		s, n := t.fault("%v stands still until its deadline, and its warden kills agent and app", t.id)
+	if t.Process.Warden && t.Former.Session == 0 {
+		s, n := t.fault("%v stands still until its deadline, and its warden kills node process and app", t.id)
 		t.kill(s, t.id)
-		n.Cell.State, n.Former.App, n.Former.Proof = Lapsed, None, Gone
+		n.SessionRecord.State, n.Former.App, n.Former.Proof = Lapsed, None, Gone
 	}
-	if t.Agent.Warden && t.Flaw == SparesAgent {
+	if t.Process.Warden && t.Flaw == SparesNodeProcess {
 		s, n := t.fault("%v loses the connection to its warden, which kills the app and certifies a death", t.id)
-		n.Agent.App, n.Agent.Warden = None, false
+		n.Process.App, n.Process.Warden = None, false
 		t.endSession(s, t.id)
 	}
 }
 
 // appEnds adds the ways in which the app ends by itself.
 func (t *turn) appEnds() {
-	owns := t.Agent.Claim != NoClaim
+	owns := t.Process.Claim != NoClaim
 	if !t.Temporary {
 		_, n := t.fault("the app crashes on %v", t.id)
-		n.Agent.App = None
+		n.Process.App = None
 	}
 	_, n := t.fault("the app can't be started on %v", t.id)
-	a := &n.Agent
+	a := &n.Process
 	a.App, a.Failed, a.Start = None, true, NoCall
 	if owns {
 		a.Claim = GaveUp
@@ -90,7 +90,7 @@ func (t *turn) appEnds() {
 		return
 	}
 	_, n = t.fault("the app ends by itself on %v", t.id)
-	a = &n.Agent
+	a = &n.Process
 	a.App, a.Start, a.Claim = None, NoCall, Finished
 	if !t.Temporary {
 		a.Claim, a.Phase = GaveUp, Closing // its node ends with it

@@ -26,8 +26,8 @@ func (m *Model) First() State {
 	s := State{Left: m.Budget}
 	for i := range m.Nodes {
 		s.Nodes[i] = Node{
-			Cell:  Cell{Life: 1, State: Live},
-			Agent: Agent{Phase: Up, Session: 1, Warden: true, Started: !m.Fresh},
+			SessionRecord: SessionRecord{Session: 1, State: Live},
+			Process:       Process{Phase: Up, Session: 1, Warden: true, Started: !m.Fresh},
 		}
 	}
 	if !m.Fresh {
@@ -43,7 +43,7 @@ func (m *Model) Next(s *State, steps *model.Steps[State]) {
 		t.network()
 		t.abandonedSession()
 		t.warden()
-		if t.Agent.Phase == Down {
+		if t.Process.Phase == Down {
 			t.restart()
 			continue
 		}
@@ -53,7 +53,7 @@ func (m *Model) Next(s *State, steps *model.Steps[State]) {
 		t.forgetFailure()
 		t.session()
 		t.answer()
-		if t.Agent.Session != 0 {
+		if t.Process.Session != 0 {
 			t.obey()
 			t.wrongStarts()
 			t.ask()

@@ -41,7 +41,7 @@ func (m *Model) Broken(s *State) string {
 	broken := s.Broken
 	for i := range s.Nodes {
 		n := &s.Nodes[i]
-		if n.Agent.App != None && n.Cell.proves(n.Agent.Session) || n.Former.App != None && n.Cell.proves(n.Former.Life) {
+		if n.Process.App != None && n.SessionRecord.proves(n.Process.Session) || n.Former.App != None && n.SessionRecord.proves(n.Former.Session) {
 			if m.watches(EndedIsGone) {
 				broken = EndedIsGone
 			}
@@ -57,7 +57,7 @@ func (m *Model) Broken(s *State) string {
 func (s *State) running() (count int) {
 	for i := range s.Nodes {
 		n := &s.Nodes[i]
-		if n.Agent.App != None {
+		if n.Process.App != None {
 			count++
 		}
 		if n.Former.App != None {
@@ -72,7 +72,7 @@ func (s *State) running() (count int) {
 func (m *Model) Settled(s *State) bool {
 	best, up := ID(maxNodes), false
 	for i := range s.Nodes {
-		a := &s.Nodes[i].Agent
+		a := &s.Nodes[i].Process
 		if a.Phase == Closing || a.Start != NoCall || a.Stop {
 			return false
 		}
@@ -94,12 +94,12 @@ func (m *Model) Settled(s *State) bool {
 	case best == maxNodes, m.NoFailover && app.First == Claimed && !app.Owner.empty():
 		return true
 	}
-	return m.awaits(s, best, NoFlaw) && !m.MustRun && s.Nodes[best].Agent.Session != 0
+	return m.awaits(s, best, NoFlaw) && !m.MustRun && s.Nodes[best].Process.Session != 0
 }
 
 // runsOn reports whether a node runs the app as the record says, and nobody wants to
 // change that.
 func (s *State) runsOn(id ID) bool {
-	a, app := &s.Nodes[id].Agent, &s.App
+	a, app := &s.Nodes[id].Process, &s.App
 	return a.App == Current && a.Claim == Owns && s.owns(id) && app.Want == Run && app.First == Claimed && app.Next.empty()
 }

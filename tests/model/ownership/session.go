@@ -5,27 +5,27 @@ import "github.com/regent/regent/tests/model"
 // ended reports whether it is proved that a session has ended: policy.Slot.Ended. The
 // record of the node says so, or it names a later session.
 func (m *Model) ended(s *State, slot Slot) bool {
-	cell := s.Nodes[slot.Node].Cell
+	record := s.Nodes[slot.Node].SessionRecord
 	switch {
 	case slot.empty():
 		return false
-	case m.Flaw == EndedByName && cell.Life > 1:
+	case m.Flaw == EndedByName && record.Session > 1:
 		return true
-	case m.Flaw == ReplacedIsNotEnded && cell.Life > slot.Life:
+	case m.Flaw == ReplacedIsNotEnded && record.Session > slot.Session:
 		return false
 	}
-	return cell.proves(slot.Life)
+	return record.proves(slot.Session)
 }
 
 // proves reports whether the record proves that a session has ended.
-func (c *Cell) proves(life Life) bool {
-	return c.Life > life || c.Life == life && c.State == Ended
+func (c *SessionRecord) proves(session Session) bool {
+	return c.Session > session || c.Session == session && c.State == Ended
 }
 
 // endSession writes the end of a session into the record of its node.
 func (m *Model) endSession(s *State, id ID) {
-	s.Nodes[id].Cell.State = Ended
-	m.cellWritten(s, id)
+	s.Nodes[id].SessionRecord.State = Ended
+	m.sessionWritten(s, id)
 }
 
 // sessionEnded: the other nodes see that a node is gone. Those that wait for a better
@@ -35,34 +35,34 @@ func (m *Model) sessionEnded(s *State, gone ID) {
 		return
 	}
 	for i := range s.Nodes {
-		if a := &s.Nodes[i].Agent; ID(i) != gone && a.Phase != Down && a.Started {
+		if a := &s.Nodes[i].Process; ID(i) != gone && a.Phase != Down && a.Started {
 			a.Skips.add(gone)
 		}
 	}
 }
 
-// holdsCell reports whether the node holds the session that its record names.
-func (n *Node) holdsCell() bool {
-	return n.Agent.Session != 0 && n.Agent.Session == n.Cell.Life
+// holdsSession reports whether the node holds the session that its record names.
+func (n *Node) holdsSession() bool {
+	return n.Process.Session != 0 && n.Process.Session == n.SessionRecord.Session
 }
 
 // abandonedSession: the lease of a session that nobody renews runs out. At the deadline, the warden of
 // the former node process kills its app. Only later may others expire the session: package lease shows
 // why this order is certain.
 func (t *turn) abandonedSession() {
-	if t.Cell.State == Live && !t.holdsCell() {
+	if t.SessionRecord.State == Live && !t.holdsSession() {
 		s, n := t.step("the deadline of the former session of %v passes", t.id)
-		n.Cell.State = Lapsed
-		if f := &n.Former; f.Life == n.Cell.Life && f.Warden {
+		n.SessionRecord.State = Lapsed
+		if f := &n.Former; f.Session == n.SessionRecord.Session && f.Warden {
 			f.App = None
 			f.Proof = max(f.Proof, Gone)
 		}
 		if t.Flaw == AppOutlivesBoth && s.Left.Faults > 0 && t.Former.App != None {
 			_, n := t.fault("the deadline of the former session of %v passes, and its warden stands still", t.id)
-			n.Cell.State = Lapsed
+			n.SessionRecord.State = Lapsed
 		}
 	}
-	if t.Cell.State == Lapsed && t.observed() {
+	if t.SessionRecord.State == Lapsed && t.observed() {
 		s, _ := t.step("another node sees that the lease of %v is over, and marks its session as expired", t.id)
 		t.endSession(s, t.id)
 	}
@@ -73,8 +73,8 @@ func (t *turn) abandonedSession() {
 func (t *turn) observed() bool {
 	for i := range t.now.Nodes {
 		n := &t.now.Nodes[i]
-		if n.Agent.Phase != Down && (ID(i) != t.id || n.Agent.Session != n.Cell.Life) &&
-			(n.Agent.Session != 0 || t.Flaw != ExpiryNeedsSession) {
+		if n.Process.Phase != Down && (ID(i) != t.id || n.Process.Session != n.SessionRecord.Session) &&
+			(n.Process.Session != 0 || t.Flaw != ExpiryNeedsSession) {
 			return true
 		}
 	}
@@ -83,20 +83,20 @@ func (t *turn) observed() bool {
 
 // session adds what a node does about its own session.
 func (t *turn) session() {
-	a := &t.Agent
+	a := &t.Process
 	if a.Session == 0 {
-		mayReplace := !t.Cell.live() || a.Fenced || t.Flaw == RegistersOverLive
+		mayReplace := !t.SessionRecord.live() || a.Fenced || t.Flaw == RegistersOverLive
 		if a.App == None && t.Late.Kind != CloseSession && mayReplace {
 			s, n := t.step("%v registers a new session", t.id)
-			n.Cell = Cell{Life: n.Cell.Life + 1, State: Live}
-			n.Agent.Session, n.Agent.Fenced = n.Cell.Life, false
-			t.cellWritten(s, t.id)
+			n.SessionRecord = SessionRecord{Session: n.SessionRecord.Session + 1, State: Live}
+			n.Process.Session, n.Process.Fenced = n.SessionRecord.Session, false
+			t.sessionWritten(s, t.id)
 		}
 		return
 	}
-	if !t.holdsCell() || !t.Cell.live() {
+	if !t.holdsSession() || !t.SessionRecord.live() {
 		_, n := t.step("%v reads that its session has ended, and kills its app", t.id)
-		n.Agent.loseSession()
+		n.Process.loseSession()
 	}
 }
 
@@ -108,7 +108,7 @@ func (m *Model) timeout(s *State, steps *model.Steps[State]) {
 }
 
 // loseSession forgets everything that depends on the session.
-func (a *Agent) loseSession() {
+func (a *Process) loseSession() {
 	a.Session, a.App, a.Claim, a.First, a.Asked = 0, None, NoClaim, false, false
 	a.Request, a.Answer = Request{}, None
 }

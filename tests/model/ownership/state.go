@@ -11,10 +11,10 @@ type ID uint8
 
 func (id ID) String() string { return fmt.Sprintf("n%d", id+1) }
 
-// Life numbers the sessions of one node in the order in which they were registered.
+// Session numbers the sessions of one node in the order in which they were registered.
 // It stands for the session's UUID and for the revision that registered it. 0 is no
 // session.
-type Life uint8
+type Session uint8
 
 // State is one moment of the whole cluster.
 type State struct {
@@ -36,38 +36,38 @@ type Budget struct {
 
 // Node is one node and everything that belongs to it.
 type Node struct {
-	Cell   Cell    // its record in the store
-	Agent  Agent   // the process of the node
-	Former Former  // what a former node process has left behind
-	Late   Request // an unanswered request that its sender has given up; the store may still apply it
+	SessionRecord SessionRecord // its record in the store
+	Process       Process       // the process of the node
+	Former        Former        // what a former node process has left behind
+	Late          Request       // an unanswered request that its sender has given up; the store may still apply it
 }
 
-// Cell is the record node.NODE, with the node's latest session.
-type Cell struct {
-	Life  Life
-	State CellState
+// SessionRecord is the record node.NODE, with the node's latest session.
+type SessionRecord struct {
+	Session Session
+	State   SessionState
 }
 
-// CellState says what is known about a session.
-type CellState uint8
+// SessionState says what is known about a session.
+type SessionState uint8
 
 // States of a session.
 const (
-	Absent CellState = iota
+	Absent SessionState = iota
 	Live
 	Lapsed // the record says live, but the deadline has passed and the apps were killed
 	Ended  // the record says closed, expired or dead
 )
 
 // live reports whether the record says that the session is live.
-func (c *Cell) live() bool { return c.State == Live || c.State == Lapsed }
+func (c *SessionRecord) live() bool { return c.State == Live || c.State == Lapsed }
 
-// Agent is a node process and its memory. All of this is lost when the process is killed.
-type Agent struct {
+// Process is a node process and its memory. All of this is lost when the process is killed.
+type Process struct {
 	Phase   Phase
-	Session Life // the session that it holds
-	Fenced  bool // the node has killed its app, and then given up the session in its record
-	Warden  bool // its warden is alive
+	Session Session // the session that it holds
+	Fenced  bool    // the node has killed its app, and then given up the session in its record
+	Warden  bool    // its warden is alive
 
 	App     Right // by which right its app runs
 	Claim   Claim
@@ -129,10 +129,10 @@ const (
 
 // Former is what a node process has left behind when it was killed.
 type Former struct {
-	Life   Life // the session that it held
-	App    Right
-	Warden bool
-	Proof  Proof
+	Session Session // the session that it held
+	App     Right
+	Warden  bool
+	Proof   Proof
 }
 
 // Proof is the progress of the proof of death of a former node process.
@@ -157,13 +157,13 @@ type Record struct {
 	Exited bool // a temporary app has ended by itself and nobody has started it since
 }
 
-// Slot is a session of a node in the app's record. Life 0 is an empty slot.
+// Slot is a session of a node in the app's record. Session 0 is an empty slot.
 type Slot struct {
-	Node ID
-	Life Life
+	Node    ID
+	Session Session
 }
 
-func (s Slot) empty() bool { return s.Life == 0 }
+func (s Slot) empty() bool { return s.Session == 0 }
 
 // Want says whether the app is meant to run.
 type Want uint8
@@ -192,7 +192,7 @@ func (s Set) has(id ID) bool { return s>>id&1 == 1 }
 func (s *Set) add(id ID)     { *s |= 1 << id }
 
 // slot is the present session of a node.
-func (s *State) slot(id ID) Slot { return Slot{id, s.Nodes[id].Agent.Session} }
+func (s *State) slot(id ID) Slot { return Slot{id, s.Nodes[id].Process.Session} }
 
 // owns reports whether the app's record names the present session of a node as the owner.
 func (s *State) owns(id ID) bool {

@@ -4,8 +4,8 @@ package ownership
 // record was not written since the node read it. So a request is dropped as soon as
 // somebody else writes the record.
 type Request struct {
-	Kind Kind
-	Life Life // the session in which it was sent
+	Kind    Kind
+	Session Session // the session in which it was sent
 }
 
 // Kind is what a request does. The codes in parentheses are rows of docs/dev/protocol.md.
@@ -41,7 +41,7 @@ func (k Kind) String() string {
 
 // send adds a request: the store accepts it at once, or it is slow.
 func (t *turn) send(k Kind) {
-	r := Request{k, t.Agent.Session}
+	r := Request{k, t.Process.Session}
 	s, _ := t.step("%v %v", t.id, k)
 	t.answered(s, t.id, r)
 	t.sendSlowly(r)
@@ -51,15 +51,15 @@ func (t *turn) sendSlowly(r Request) {
 	if t.now.Left.Slow > 0 {
 		s, n := t.chance("%v %v, but the request is slow", t.id, r.Kind)
 		s.Left.Slow--
-		n.Agent.Request = r
+		n.Process.Request = r
 	}
 }
 
 // network adds what can happen to requests under way.
 func (t *turn) network() {
-	if r := t.Agent.Request; r.Kind != NoRequest {
+	if r := t.Process.Request; r.Kind != NoRequest {
 		s, n := t.step("the store accepts the slow request: %v %v", t.id, r.Kind)
-		n.Agent.Request = Request{}
+		n.Process.Request = Request{}
 		t.answered(s, t.id, r)
 		if t.Late.Kind == NoRequest {
 			t.giveUp(r)
@@ -78,14 +78,14 @@ func (t *turn) network() {
 // has accepted the request, or still will.
 func (t *turn) giveUp(r Request) {
 	s, n := t.chance("%v waits no longer for an answer: the outcome is unknown", t.id)
-	n.Late, n.Agent.Request = r, Request{}
+	n.Late, n.Process.Request = r, Request{}
 	switch {
 	case r.Kind == CloseSession:
 		t.kill(s, t.id)
 	case r.Kind == ReleaseApp && t.Flaw == RestartsAfterRelease && s.owns(t.id):
-		n.Agent.Claim = Owns
+		n.Process.Claim = Owns
 	case r.Kind == ClaimApp && t.Flaw == UnknownClaimCounts:
-		n.Agent.Claim = Owns
+		n.Process.Claim = Owns
 		t.start(s, t.id, Outdated)
 	}
 }
@@ -94,13 +94,13 @@ func (t *turn) giveUp(r Request) {
 // to a claim takes time, because only that one allows a start.
 func (m *Model) answered(s *State, id ID, r Request) {
 	m.write(s, id, r)
-	a := &s.Nodes[id].Agent
+	a := &s.Nodes[id].Process
 	switch r.Kind {
 	case ClaimApp:
 		a.Answer = Current
 	case CloseSession:
 		if m.Flaw != ClosesBeforeGone {
-			*a = Agent{}
+			*a = Process{}
 			m.sessionEnded(s, id)
 		}
 	case ReleaseApp, ReleaseForGood:
@@ -127,13 +127,13 @@ func (m *Model) write(s *State, id ID, r Request) {
 	case CreateApp:
 		app.Want, app.First = Run, WaitForBetter
 	case ClaimApp:
-		m.writeClaim(s, id, r.Life)
+		m.writeClaim(s, id, r.Session)
 	case ReleaseApp:
 		app.Owner = Slot{}
 	case ReleaseForGood:
 		m.writeEnd(s, id)
 	case AskForApp:
-		app.Next = Slot{id, r.Life}
+		app.Next = Slot{id, r.Session}
 	case ClearNext:
 		app.Next = Slot{}
 	case StopApp:
@@ -141,7 +141,7 @@ func (m *Model) write(s *State, id ID, r Request) {
 	case StartApp:
 		if app.Want == Stopped {
 			app.First = WaitForBetter
-			if s.Nodes[id].Agent.Start == StartAgain && m.Flaw != EveryStartWaits {
+			if s.Nodes[id].Process.Start == StartAgain && m.Flaw != EveryStartWaits {
 				app.First = Go
 			}
 		}
@@ -151,8 +151,8 @@ func (m *Model) write(s *State, id ID, r Request) {
 }
 
 // writeClaim makes a node the owner.
-func (m *Model) writeClaim(s *State, id ID, life Life) {
-	a, app := &s.Nodes[id].Agent, &s.App
+func (m *Model) writeClaim(s *State, id ID, session Session) {
+	a, app := &s.Nodes[id].Process, &s.App
 	if app.Exited {
 		m.breach(s, ExitIsFinal)
 	}
@@ -163,11 +163,11 @@ func (m *Model) writeClaim(s *State, id ID, life Life) {
 	}
 	for i := range s.Nodes {
 		n := &s.Nodes[i]
-		n.Agent.App.outdate()
-		n.Agent.Answer.outdate()
+		n.Process.App.outdate()
+		n.Process.Answer.outdate()
 		n.Former.App.outdate()
 	}
-	app.Owner, app.Ran = Slot{id, life}, false
+	app.Owner, app.Ran = Slot{id, session}, false
 	if m.Flaw != ClaimKeepsFirst {
 		app.First = Claimed
 	}
@@ -193,10 +193,10 @@ func (m *Model) writeEnd(s *State, id ID) {
 	*app = Record{Want: Stopped, Ran: app.Ran, Exited: m.Temporary}
 	switch m.Flaw {
 	case StopsInTwoWrites:
-		app.Want, s.Nodes[id].Agent.Stop = Run, true
+		app.Want, s.Nodes[id].Process.Stop = Run, true
 	case FailureIsWritten:
 		for i := range s.Nodes {
-			if a := &s.Nodes[i].Agent; a.Phase == Up && a.Started && !a.Failed {
+			if a := &s.Nodes[i].Process; a.Phase == Up && a.Started && !a.Failed {
 				m.breach(s, StartsAreKept)
 			}
 		}
@@ -208,7 +208,7 @@ func (m *Model) appWritten(s *State) {
 	s.TimeoutOver = false
 	for i := range s.Nodes {
 		n := &s.Nodes[i]
-		for _, r := range []*Request{&n.Agent.Request, &n.Late} {
+		for _, r := range []*Request{&n.Process.Request, &n.Late} {
 			overwrites := r.Kind == ClaimApp && m.Flaw == ClaimOverwrites || r.Kind == ReleaseApp && m.Flaw == ReleaseOverwrites
 			if r.Kind != CloseSession && !overwrites {
 				*r = Request{}
@@ -217,15 +217,15 @@ func (m *Model) appWritten(s *State) {
 	}
 }
 
-// cellWritten drops the requests that expect an older revision of a node's record.
-func (m *Model) cellWritten(s *State, id ID) {
+// sessionWritten drops the requests that expect an older revision of a node's record.
+func (m *Model) sessionWritten(s *State, id ID) {
 	n := &s.Nodes[id]
-	for _, r := range []*Request{&n.Agent.Request, &n.Late} {
+	for _, r := range []*Request{&n.Process.Request, &n.Late} {
 		if r.Kind == CloseSession {
 			*r = Request{}
 		}
 	}
-	if n.Former.Proof == Certified && m.Flaw != CertificateOverwrites {
+	if n.Former.Proof == Certified && m.Flaw != ProofOverwrites {
 		n.Former.Proof = Gone
 	}
 }

@@ -5,8 +5,8 @@ package ownership
 func (m *Model) tidy(s *State) {
 	for i := range m.Nodes {
 		n := &s.Nodes[i]
-		f, a := &n.Former, &n.Agent
-		if f.Proof == Gone && f.App == None && (f.Life != n.Cell.Life || !n.Cell.live()) && m.Flaw != CertifiesAnyLife {
+		f, a := &n.Former, &n.Process
+		if f.Proof == Gone && f.App == None && (f.Session != n.SessionRecord.Session || !n.SessionRecord.live()) && m.Flaw != CertifiesAnySession {
 			*f = Former{}
 		}
 		if a.Start != NoCall && a.Request.Kind != StartApp && n.Late.Kind != StopApp && (s.App.Want == Run || a.Failed) {

@@ -5,28 +5,28 @@ package ownership
 // host does this before it registers.
 func (t *turn) warden() {
 	f := &t.Former
-	if f.Life == 0 {
+	if f.Session == 0 {
 		return
 	}
-	sameHost := t.Agent.Phase != Down && t.Agent.Session == 0
+	sameHost := t.Process.Phase != Down && t.Process.Session == 0
 	if f.Warden || sameHost {
 		t.confirm()
 		confirmed := f.Proof == Gone || f.Proof == Open && (t.Flaw == CertifiesBeforeKill || t.Flaw == CertifiesByPid && sameHost)
-		if confirmed && t.Cell.live() && (f.Life == t.Cell.Life || t.Flaw == CertifiesAnyLife) {
+		if confirmed && t.SessionRecord.live() && (f.Session == t.SessionRecord.Session || t.Flaw == CertifiesAnySession) {
 			t.certify()
 		}
 	}
 	if f.Proof == Certified {
-		s, n := t.step("the store accepts the slow certificate of %v", t.id)
+		s, n := t.step("the store accepts the slow proof of death of %v", t.id)
 		n.Former.Proof = Gone
-		if n.Cell.live() {
+		if n.SessionRecord.live() {
 			t.endSession(s, t.id)
 		}
-		_, n = t.chance("the certificate of %v is lost", t.id)
+		_, n = t.chance("the proof of death of %v is lost", t.id)
 		n.Former.Proof = Gone
 	}
 	if f.Warden && t.now.Left.Faults > 0 {
-		_, n := t.fault("the warden of the dead agent of %v dies, too", t.id)
+		_, n := t.fault("the warden of the dead process of %v dies, too", t.id)
 		n.Former.Warden = false
 		if t.Flaw != AppOutlivesBoth {
 			n.Former.App = None // the kernel kills the app with its parent
@@ -39,7 +39,7 @@ func (t *turn) confirm() {
 	if t.Former.Proof != Open {
 		return
 	}
-	_, n := t.step("what the former agent of %v has left behind is killed, and seen gone", t.id)
+	_, n := t.step("what the former process of %v has left behind is killed, and seen gone", t.id)
 	n.Former.App, n.Former.Proof = None, Gone
 	if t.Flaw == KillsKnownGroups && t.Former.App != None {
 		_, n := t.chance("what the warden of %v knows is killed, but it did not know the app yet", t.id)
@@ -49,10 +49,10 @@ func (t *turn) confirm() {
 
 // certify writes into the node's record that its session is dead.
 func (t *turn) certify() {
-	s, _ := t.step("the death of the former agent of %v is certified", t.id)
+	s, _ := t.step("the death of the former process of %v is certified", t.id)
 	t.endSession(s, t.id)
 	if t.now.Left.Slow > 0 && t.Former.Proof == Gone {
-		s, n := t.chance("the certificate of %v is under way, and slow", t.id)
+		s, n := t.chance("the proof of death of %v is under way, and slow", t.id)
 		s.Left.Slow--
 		n.Former.Proof = Certified
 	}
@@ -60,8 +60,8 @@ func (t *turn) certify() {
 
 // newWarden: a node process replaces a dead warden.
 func (t *turn) newWarden() {
-	if !t.Agent.Warden {
+	if !t.Process.Warden {
 		_, n := t.step("%v starts a new warden", t.id)
-		n.Agent.Warden = true
+		n.Process.Warden = true
 	}
 }

@@ -11,8 +11,8 @@ import (
 	"github.com/regent/regent/policy/node"
 )
 
-// Life is the number of a node process in this simulation; the first is 1.
-type Life int
+// PID is the number of a node process in this simulation; the first is 1.
+type PID int
 
 // Violation is one broken invariant.
 type Violation struct {
@@ -24,14 +24,14 @@ func (v *Violation) Error() string { return v.Rule + ": " + v.Detail }
 
 // Checker remembers what has happened so far. Its methods report one fact each.
 type Checker struct {
-	clock      func(Life) machine.Instant
-	lives      []agent // by Life; 0 is nobody
-	byNonce    map[policy.Nonce]Life
+	clock      func(PID) machine.Instant
+	processes  []process // by PID; 0 is nobody
+	byNonce    map[policy.Nonce]PID
 	sessions   map[policy.Session]*session
 	nodes      map[node.Name]policy.SessionRecord
 	apps       map[policy.App]*app
 	instances  []instance // the instances that still exist
-	cells      map[policy.Key]*held
+	records    map[policy.Key]*held
 	buckets    int              // how many buckets were lost so far
 	wasSetBack bool             // the store was set back, so two values may have had the same revision
 	based      map[string]*held // by the ID of a write: the value its sender knew at that revision; nil: none
@@ -43,15 +43,15 @@ type Checker struct {
 
 // held is the value that the store has for one key.
 type held struct {
-	cell      policy.Record
-	told      map[Life]bool // which node processes were told this value
-	common    bool          // the key had this value before as well, so any node process may know it
-	odd       bool          // written from outside, not by a node
-	corrupted bool          // written from outside, and its epochs are ignored
+	record    policy.Record
+	told      map[PID]bool // which node processes were told this value
+	common    bool         // the key had this value before as well, so any node process may know it
+	odd       bool         // written from outside, not by a node
+	corrupted bool         // written from outside, and its epochs are ignored
 }
 
-// agent is one node process.
-type agent struct {
+// process is one node process.
+type process struct {
 	node    node.Name
 	lease   policy.Lease
 	barrier machine.Sync
@@ -74,7 +74,7 @@ type epochRead struct {
 
 // session is one session of a node, with its lease.
 type session struct {
-	life  Life
+	pid   PID
 	acked machine.Instant // when the last acknowledged renewal was sent
 	valid bool            // at least one renewal was acknowledged
 
@@ -84,14 +84,14 @@ type session struct {
 
 // New makes a checker for the given apps. clock returns the time on the host of a node process; this
 // clock also counts while the host is paused.
-func New(specs []*policy.Spec, clock func(Life) machine.Instant) *Checker {
+func New(specs []*policy.Spec, clock func(PID) machine.Instant) *Checker {
 	c := &Checker{
-		clock: clock, lives: make([]agent, 1),
-		byNonce:  map[policy.Nonce]Life{},
+		clock: clock, processes: make([]process, 1),
+		byNonce:  map[policy.Nonce]PID{},
 		sessions: map[policy.Session]*session{},
 		nodes:    map[node.Name]policy.SessionRecord{},
 		apps:     map[policy.App]*app{},
-		cells:    map[policy.Key]*held{}, based: map[string]*held{},
+		records:  map[policy.Key]*held{}, based: map[string]*held{},
 	}
 	for _, s := range specs {
 		c.apps[s.App] = &app{
@@ -114,18 +114,18 @@ func (c *Checker) Fail(rule, format string, args ...any) {
 
 // Booted says that a node process has started. Processes are numbered consecutively. The parameter
 // longest is the longest lease recorded on the node's disk.
-func (c *Checker) Booted(l Life, n node.Name, nonce policy.Nonce, lease policy.Lease, barrier machine.Sync, longest time.Duration) {
-	c.lives = append(c.lives, agent{node: n, lease: lease, barrier: barrier, bucket: c.buckets, longest: max(lease.TTL, longest)})
+func (c *Checker) Booted(l PID, n node.Name, nonce policy.Nonce, lease policy.Lease, barrier machine.Sync, longest time.Duration) {
+	c.processes = append(c.processes, process{node: n, lease: lease, barrier: barrier, bucket: c.buckets, longest: max(lease.TTL, longest)})
 	c.byNonce[nonce] = l
-	c.lives[l].born = c.clock(l)
+	c.processes[l].born = c.clock(l)
 }
 
 // Died says that a node process is gone. Its app processes may still exist.
-func (c *Checker) Died(l Life) { c.lives[l].over, c.lives[l].rights = true, nil }
+func (c *Checker) Died(l PID) { c.processes[l].over, c.processes[l].rights = true, nil }
 
 // Heard says that a node got a heartbeat of another node.
-func (c *Checker) Heard(l Life, from node.Name) {
-	a := &c.lives[l]
+func (c *Checker) Heard(l PID, from node.Name) {
+	a := &c.processes[l]
 	if len(a.barrier.Mandatory)+len(a.barrier.Optional) == 0 {
 		return
 	}
@@ -135,9 +135,9 @@ func (c *Checker) Heard(l Life, from node.Name) {
 }
 
 // Sent says that a node has given a write to its client.
-func (c *Checker) Sent(l Life, op machine.Op, req machine.RequestID, w *policy.Write) {
-	a := &c.lives[l]
-	h := c.cells[w.Record.Key]
+func (c *Checker) Sent(l PID, op machine.Op, req machine.RequestID, w *policy.Write) {
+	a := &c.processes[l]
+	h := c.records[w.Record.Key]
 	if h != nil && !h.told[l] {
 		h = nil
 	}
@@ -153,7 +153,7 @@ func (c *Checker) Sent(l Life, op machine.Op, req machine.RequestID, w *policy.W
 
 // Acknowledged says that a node was told that its write was applied. If late is set, the node had
 // already been told that the outcome is unknown.
-func (c *Checker) Acknowledged(l Life, op machine.Op, req machine.RequestID, w *policy.Write, late bool) {
+func (c *Checker) Acknowledged(l PID, op machine.Op, req machine.RequestID, w *policy.Write, late bool) {
 	c.tell(l, w.Record)
 	if w.Record.App != nil {
 		c.learnRight(l, w.Record.App)
@@ -165,7 +165,7 @@ func (c *Checker) Acknowledged(l Life, op machine.Op, req machine.RequestID, w *
 	if op != machine.OpRegister && op != machine.OpRenew || late {
 		return
 	}
-	a := &c.lives[l]
+	a := &c.processes[l]
 	if w.ID != a.renewID {
 		return
 	}
@@ -175,10 +175,10 @@ func (c *Checker) Acknowledged(l Life, op machine.Op, req machine.RequestID, w *
 }
 
 // Saw says that a node got a record, by a read or by its watch of the bucket.
-func (c *Checker) Saw(l Life, cell policy.Record) {
-	c.tell(l, cell)
-	if cell.App != nil {
-		c.learnRight(l, cell.App)
+func (c *Checker) Saw(l PID, record policy.Record) {
+	c.tell(l, record)
+	if record.App != nil {
+		c.learnRight(l, record.App)
 	}
 }
 
@@ -186,10 +186,10 @@ func (c *Checker) Saw(l Life, cell policy.Record) {
 // noticed yet.
 func (s *session) excused(now machine.Instant) bool { return s.shaken && now <= s.until }
 
-func (c *Checker) session(id policy.Session, l Life) *session {
+func (c *Checker) session(id policy.Session, l PID) *session {
 	s := c.sessions[id]
 	if s == nil {
-		s = &session{life: l}
+		s = &session{pid: l}
 		c.sessions[id] = s
 	}
 	return s
@@ -202,34 +202,34 @@ func (c *Checker) Deadline(id policy.Session) (at machine.Instant, ok bool) {
 	if s == nil || !s.valid {
 		return 0, false
 	}
-	return s.acked.Add(c.lives[s.life].lease.Fence()), true
+	return s.acked.Add(c.processes[s.pid].lease.Fence()), true
 }
 
 // tell notes that a node process was told the present value of a key.
-func (c *Checker) tell(l Life, cell policy.Record) {
-	if h := c.cells[cell.Key]; h != nil && h.cell.App == cell.App && h.cell.Node == cell.Node {
+func (c *Checker) tell(l PID, record policy.Record) {
+	if h := c.records[record.Key]; h != nil && h.record.App == record.App && h.record.Node == record.Node {
 		h.told[l] = true
 		if !h.corrupted {
-			c.lives[l].reads(cell)
+			c.processes[l].reads(record)
 		}
 	}
 }
 
 // reads keeps the highest epoch that a node has read. Only newer records count.
-func (a *agent) reads(cell policy.Record) {
-	if cell.App == nil || cell.Rev <= a.read[cell.App.App].rev {
+func (a *process) reads(record policy.Record) {
+	if record.App == nil || record.Rev <= a.read[record.App.App].rev {
 		return
 	}
 	if a.read == nil {
 		a.read = map[policy.App]epochRead{}
 	}
-	a.read[cell.App.App] = epochRead{cell.Rev, max(cell.App.High, a.read[cell.App.App].high)}
+	a.read[record.App.App] = epochRead{record.Rev, max(record.App.High, a.read[record.App.App].high)}
 }
 
 // Certifies says that a warden writes a proof of death, based on a value that it has read.
 func (c *Checker) Certifies(read policy.Record, w *policy.Write) {
-	h := c.cells[w.Record.Key]
-	if h != nil && h.cell.Node != read.Node {
+	h := c.records[w.Record.Key]
+	if h != nil && h.record.Node != read.Node {
 		h = nil
 	}
 	c.base(w, h)
@@ -242,7 +242,7 @@ func (c *Checker) base(w *policy.Write, h *held) {
 	if _, repeated := c.based[w.ID]; repeated {
 		return
 	}
-	if h != nil && h.cell.Rev != w.Expect {
+	if h != nil && h.record.Rev != w.Expect {
 		h = nil
 	}
 	c.based[w.ID] = h
@@ -254,22 +254,22 @@ func (c *Checker) base(w *policy.Write, h *held) {
 }
 
 // Applied says that the store has accepted a write, at revision rev.
-func (c *Checker) Applied(by Life, w *policy.Write, rev policy.Revision) {
+func (c *Checker) Applied(by PID, w *policy.Write, rev policy.Revision) {
 	stray := c.stray(w)
-	if h := c.cells[w.Record.Key]; h != nil && h.odd {
+	if h := c.records[w.Record.Key]; h != nil && h.odd {
 		c.forget(c.apps[policy.App(w.Record.Key.Name)])
 	}
-	cell := w.Record
-	cell.Rev = rev
+	record := w.Record
+	record.Rev = rev
 	c.seq = rev
-	c.cells[cell.Key] = &held{cell: cell, told: map[Life]bool{}}
+	c.records[record.Key] = &held{record: record, told: map[PID]bool{}}
 	switch {
-	case cell.Node != nil && stray:
-		c.nodeStray(cell.Node)
-	case cell.Node != nil:
-		c.nodeApplied(by, cell.Node)
-	case cell.App != nil:
-		c.appApplied(cell.App, stray)
+	case record.Node != nil && stray:
+		c.nodeStray(record.Node)
+	case record.Node != nil:
+		c.nodeApplied(by, record.Node)
+	case record.App != nil:
+		c.appApplied(record.App, stray)
 	}
 }
 
@@ -277,9 +277,9 @@ func (c *Checker) Applied(by Life, w *policy.Write, rev policy.Revision) {
 // store was set back: the same revision then belongs to another value, so compare-and-set can't
 // tell the two apart.
 func (c *Checker) stray(w *policy.Write) bool {
-	h := c.cells[w.Record.Key]
+	h := c.records[w.Record.Key]
 	knew, known := c.based[w.ID]
-	return known && h != nil && h != knew && !h.common && h.cell.Rev == w.Expect && w.Expect > c.kept && w.Expect <= c.top
+	return known && h != nil && h != knew && !h.common && h.record.Rev == w.Expect && w.Expect > c.kept && w.Expect <= c.top
 }
 
 // given notes that the store will reuse the revisions above rev.
@@ -296,20 +296,20 @@ func (c *Checker) given(rev policy.Revision) {
 func (c *Checker) Recreated() {
 	c.buckets++
 	c.given(0)
-	clear(c.cells)
+	clear(c.records)
 	clear(c.nodes)
 	for _, a := range c.apps {
 		a.record, a.exists, a.started = policy.AppRecord{}, false, 0
 		clear(a.allotted)
 	}
-	for i := range c.lives {
-		for j := range c.lives[i].rights {
-			c.lives[i].rights[j].bygone = true
+	for i := range c.processes {
+		for j := range c.processes[i].rights {
+			c.processes[i].rights[j].bygone = true
 		}
 	}
 }
 
-func (c *Checker) nodeApplied(by Life, now *policy.SessionRecord) {
+func (c *Checker) nodeApplied(by PID, now *policy.SessionRecord) {
 	was, existed := c.nodes[now.Node]
 	c.nodes[now.Node] = *now
 	if existed && now.State == policy.SessionLive && was.State == policy.SessionLive && now.Session == was.Session {
@@ -328,14 +328,14 @@ func (c *Checker) nodeApplied(by Life, now *policy.SessionRecord) {
 
 // Corrupted says that an app's record was written from outside, not by a node. If back is set, the
 // record had this value before. Any other value is ignored, and takes no node's claim away.
-func (c *Checker) Corrupted(cell policy.Record, back bool) {
-	a := c.apps[policy.App(cell.Key.Name)]
-	c.seq = cell.Rev
-	c.cells[cell.Key] = &held{cell: cell, told: map[Life]bool{}, odd: true, corrupted: !back}
+func (c *Checker) Corrupted(record policy.Record, back bool) {
+	a := c.apps[policy.App(record.Key.Name)]
+	c.seq = record.Rev
+	c.records[record.Key] = &held{record: record, told: map[PID]bool{}, odd: true, corrupted: !back}
 	a.breaks("somebody has written into its record")
 	if back {
 		was := a.record
-		a.record = *cell.App
+		a.record = *record.App
 		c.strayed(a, &was)
 	}
 }
@@ -344,8 +344,8 @@ func (c *Checker) Corrupted(cell policy.Record, back bool) {
 // living node has read may then be used again.
 func (c *Checker) forget(a *app) {
 	var known policy.Epoch
-	for i := range c.lives {
-		if l := &c.lives[i]; !l.over {
+	for i := range c.processes {
+		if l := &c.processes[i]; !l.over {
 			known = max(known, l.read[a.name].high)
 		}
 	}
@@ -365,7 +365,7 @@ func (c *Checker) nodeStray(now *policy.SessionRecord) {
 
 func (c *Checker) replaced(was, now *policy.SessionRecord) {
 	if was.Agent != now.Agent {
-		c.Fail("S1", "%s: the live session %s was overwritten by another life", now.Node, was.Session)
+		c.Fail("S1", "%s: the live session %s was overwritten by another process", now.Node, was.Session)
 	}
 	for i := range c.instances {
 		if c.instances[i].session == was.Session {
@@ -374,18 +374,18 @@ func (c *Checker) replaced(was, now *policy.SessionRecord) {
 	}
 }
 
-func (c *Checker) sessionEnded(by Life, was *policy.SessionRecord, state policy.SessionState) {
+func (c *Checker) sessionEnded(by PID, was *policy.SessionRecord, state policy.SessionState) {
 	l := c.byNonce[was.Agent]
 	s := c.session(was.Session, l)
-	if at, ok := c.Deadline(was.Session); ok && state == policy.SessionExpired && !c.lives[l].over && c.clock(l) < at && !s.excused(c.clock(l)) {
+	if at, ok := c.Deadline(was.Session); ok && state == policy.SessionExpired && !c.processes[l].over && c.clock(l) < at && !s.excused(c.clock(l)) {
 		rule := "I8"
-		if ttl := c.lives[by].lease.TTL; ttl < c.lives[l].lease.TTL {
+		if ttl := c.processes[by].lease.TTL; ttl < c.processes[l].lease.TTL {
 			rule = "I9"
 		}
-		c.Fail(rule, "%s was expired by %s %v before its right to act ends", was.Node, c.lives[by].node, time.Duration(at-c.clock(l)))
+		c.Fail(rule, "%s was expired by %s %v before its right to act ends", was.Node, c.processes[by].node, time.Duration(at-c.clock(l)))
 	}
-	if state == policy.SessionDead && !c.lives[l].over {
-		c.Fail("S4", "%s was certified dead while its agent lives", was.Node)
+	if state == policy.SessionDead && !c.processes[l].over {
+		c.Fail("S4", "%s was certified dead while its process is alive", was.Node)
 	}
 	for i := range c.instances {
 		in := &c.instances[i]

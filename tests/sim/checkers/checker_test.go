@@ -22,19 +22,19 @@ const (
 
 // world tells a Checker what happens to two nodes and one app. All hosts have the same clock.
 type world struct {
-	t     *testing.T
-	c     *Checker
-	now   machine.Instant
-	rev   policy.Revision
-	ids   int
-	runs  map[Life]machine.RunID
-	cells map[policy.Key]policy.Record
+	t       *testing.T
+	c       *Checker
+	now     machine.Instant
+	rev     policy.Revision
+	ids     int
+	runs    map[PID]machine.RunID
+	records map[policy.Key]policy.Record
 }
 
 func newWorld(t *testing.T) *world {
-	w := &world{t: t, now: machine.Instant(time.Hour), runs: map[Life]machine.RunID{}, cells: map[policy.Key]policy.Record{}}
+	w := &world{t: t, now: machine.Instant(time.Hour), runs: map[PID]machine.RunID{}, records: map[policy.Key]policy.Record{}}
 	spec := &policy.Spec{App: red, Takeover: policy.Exclusive, OnCrashLoop: policy.CrashStop, Groups: [][]node.Name{{n1}, {n2}}}
-	w.c = New([]*policy.Spec{spec}, func(Life) machine.Instant { return w.now })
+	w.c = New([]*policy.Spec{spec}, func(PID) machine.Instant { return w.now })
 	return w
 }
 
@@ -42,16 +42,16 @@ func lease(ttl time.Duration) policy.Lease { return policy.NewLease(ttl, 0) }
 
 var short = lease(3 * time.Second)
 
-func (w *world) boot(n node.Name, l policy.Lease) Life {
+func (w *world) boot(n node.Name, l policy.Lease) PID {
 	w.ids++
-	life := Life(len(w.c.lives))
-	w.c.Booted(life, n, policy.Nonce(fmt.Sprint("agent", w.ids)), l, machine.Sync{}, 0)
-	return life
+	pid := PID(len(w.c.processes))
+	w.c.Booted(pid, n, policy.Nonce(fmt.Sprint("agent", w.ids)), l, machine.Sync{}, 0)
+	return pid
 }
 
-func (w *world) agent(l Life) policy.Nonce {
-	for n, life := range w.c.byNonce {
-		if life == l {
+func (w *world) process(l PID) policy.Nonce {
+	for n, pid := range w.c.byNonce {
+		if pid == l {
 			return n
 		}
 	}
@@ -61,26 +61,26 @@ func (w *world) agent(l Life) policy.Nonce {
 func (w *world) pass(d time.Duration) { w.now = w.now.Add(d) }
 
 // write makes a write to the present revision of the key.
-func (w *world) write(cell policy.Record) *policy.Write {
+func (w *world) write(record policy.Record) *policy.Write {
 	w.ids++
-	return &policy.Write{ID: fmt.Sprint("id", w.ids), Record: cell, Expect: w.cells[cell.Key].Rev}
+	return &policy.Write{ID: fmt.Sprint("id", w.ids), Record: record, Expect: w.records[record.Key].Rev}
 }
 
-func (w *world) sent(l Life, op machine.Op, cell policy.Record) *policy.Write {
-	wr := w.write(cell)
+func (w *world) sent(l PID, op machine.Op, record policy.Record) *policy.Write {
+	wr := w.write(record)
 	w.c.Sent(l, op, machine.RequestID(w.ids), wr)
 	return wr
 }
 
-func (w *world) lands(l Life, wr *policy.Write) {
+func (w *world) lands(l PID, wr *policy.Write) {
 	w.rev++
 	wr.Record.Rev = w.rev
-	w.cells[wr.Record.Key] = wr.Record
+	w.records[wr.Record.Key] = wr.Record
 	w.c.Applied(l, wr, w.rev)
 }
 
-func (w *world) ok(l Life, op machine.Op, cell policy.Record) *policy.Write {
-	wr := w.sent(l, op, cell)
+func (w *world) ok(l PID, op machine.Op, record policy.Record) *policy.Write {
+	wr := w.sent(l, op, record)
 	req := machine.RequestID(w.ids)
 	w.lands(l, wr)
 	w.c.Acknowledged(l, op, req, wr, false)
@@ -88,42 +88,42 @@ func (w *world) ok(l Life, op machine.Op, cell policy.Record) *policy.Write {
 }
 
 // told tells a node process everything that the store holds.
-func (w *world) told(l Life) {
-	for _, c := range w.cells {
+func (w *world) told(l PID) {
+	for _, c := range w.records {
 		w.c.Saw(l, c)
 	}
 }
 
-func (w *world) node(l Life, s policy.Session, state policy.SessionState) policy.Record {
-	n := w.c.lives[l].node
+func (w *world) node(l PID, s policy.Session, state policy.SessionState) policy.Record {
+	n := w.c.processes[l].node
 	w.ids++
-	return policy.Record{Key: policy.NodeKey(n), Node: &policy.SessionRecord{Node: n, Session: s, Agent: w.agent(l), State: state, Seq: uint64(w.ids)}}
+	return policy.Record{Key: policy.NodeKey(n), Node: &policy.SessionRecord{Node: n, Session: s, Agent: w.process(l), State: state, Seq: uint64(w.ids)}}
 }
 
-func (w *world) register(l Life, s policy.Session) {
+func (w *world) register(l PID, s policy.Session) {
 	w.told(l)
 	w.ok(l, machine.OpRegister, w.node(l, s, policy.SessionLive))
 }
 
-func (w *world) renew(l Life, s policy.Session) {
+func (w *world) renew(l PID, s policy.Session) {
 	w.told(l)
 	w.ok(l, machine.OpRenew, w.node(l, s, policy.SessionLive))
 }
 
-func (w *world) slot(l Life, s policy.Session, e policy.Epoch) policy.Slot {
-	return policy.Slot{Node: w.c.lives[l].node, Session: s, Epoch: e, Nonce: policy.Nonce(fmt.Sprint("claim of ", s, " ", e))}
+func (w *world) slot(l PID, s policy.Session, e policy.Epoch) policy.Slot {
+	return policy.Slot{Node: w.c.processes[l].node, Session: s, Epoch: e, Nonce: policy.Nonce(fmt.Sprint("claim of ", s, " ", e))}
 }
 
-func (w *world) record(l Life, s policy.Session, e policy.Epoch) policy.Record {
+func (w *world) record(l PID, s policy.Session, e policy.Epoch) policy.Record {
 	return policy.Record{Key: policy.AppKey(red), App: &policy.AppRecord{App: red, Owner: w.slot(l, s, e), High: e, Want: policy.WantRun, Phase: policy.PhaseRunning}}
 }
 
-func (w *world) claim(l Life, s policy.Session, e policy.Epoch) {
+func (w *world) claim(l PID, s policy.Session, e policy.Epoch) {
 	w.told(l)
 	w.ok(l, machine.OpClaim, w.record(l, s, e))
 }
 
-func (w *world) start(l Life, s policy.Session, e policy.Epoch) machine.RunID {
+func (w *world) start(l PID, s policy.Session, e policy.Epoch) machine.RunID {
 	w.runs[l]++
 	w.c.Starting(l, w.runs[l], red, s, e)
 	w.c.Up(l, w.runs[l])
@@ -131,7 +131,7 @@ func (w *world) start(l Life, s policy.Session, e policy.Epoch) machine.RunID {
 }
 
 // run registers a node process, claims the app and starts it.
-func (w *world) run(l Life, s policy.Session, e policy.Epoch) machine.RunID {
+func (w *world) run(l PID, s policy.Session, e policy.Epoch) machine.RunID {
 	w.register(l, s)
 	w.claim(l, s, e)
 	return w.start(l, s, e)
@@ -139,28 +139,28 @@ func (w *world) run(l Life, s policy.Session, e policy.Epoch) machine.RunID {
 
 // checkpoint is a state of the store that setBack can restore.
 type checkpoint struct {
-	rev   policy.Revision
-	cells map[policy.Key]policy.Record
+	rev     policy.Revision
+	records map[policy.Key]policy.Record
 }
 
 func (w *world) checkpoint() checkpoint {
 	cp := checkpoint{w.rev, map[policy.Key]policy.Record{}}
-	maps.Copy(cp.cells, w.cells)
+	maps.Copy(cp.records, w.records)
 	return cp
 }
 
 func (w *world) setBack(cp checkpoint) {
-	w.rev, w.cells = cp.rev, map[policy.Key]policy.Record{}
-	var cells []policy.Record
-	for k, c := range cp.cells {
-		w.cells[k] = c
-		cells = append(cells, c)
+	w.rev, w.records = cp.rev, map[policy.Key]policy.Record{}
+	var records []policy.Record
+	for k, c := range cp.records {
+		w.records[k] = c
+		records = append(records, c)
 	}
-	w.c.SetBack(cells)
+	w.c.SetBack(records)
 }
 
 func (w *world) loseBucket() {
-	w.rev, w.cells = 0, map[policy.Key]policy.Record{}
+	w.rev, w.records = 0, map[policy.Key]policy.Record{}
 	w.c.Recreated()
 }
 
@@ -194,8 +194,8 @@ func both(t *testing.T, name, rule string, live func(w *world, violate bool)) {
 	})
 }
 
-func TestStray(t *testing.T) {
-	both(t, "a renewal at a revision that was given to another life", "S1", func(w *world, told bool) {
+func TestWriteAtAReusedRevisionIsExcusedOnlyIfUnnoticed(t *testing.T) {
+	both(t, "a renewal at a revision that was given to another process", "S1", func(w *world, told bool) {
 		a := w.boot(n1, short)
 		w.register(a, "s0")
 		w.told(a)
@@ -247,9 +247,9 @@ func TestStray(t *testing.T) {
 	})
 }
 
-func TestSetBack(t *testing.T) {
+func TestExcusesAfterAStoreRollbackAreLimited(t *testing.T) {
 	// forgotten runs the app on n1 by a claim that the store then loses.
-	forgotten := func(w *world) (a, b Life, cp checkpoint) {
+	forgotten := func(w *world) (a, b PID, cp checkpoint) {
 		a, b = w.boot(n1, short), w.boot(n2, short)
 		w.register(a, "s1")
 		w.register(b, "s2")
@@ -375,9 +375,9 @@ func TestSetBack(t *testing.T) {
 	})
 }
 
-func TestLostBucket(t *testing.T) {
+func TestLostBucketExcusesOnlyUnknownLongerLeases(t *testing.T) {
 	long := lease(20 * time.Second)
-	beside := func(w *world, a Life, by func() Life) {
+	beside := func(w *world, a PID, by func() PID) {
 		w.run(a, "s1", 1)
 		w.loseBucket()
 		b := by()
@@ -386,9 +386,9 @@ func TestLostBucket(t *testing.T) {
 		w.claim(b, "s2", 1)
 		w.start(b, "s2", 1)
 	}
-	both(t, "a longer lease than a new life can know of", "I1", func(w *world, known bool) {
+	both(t, "a longer lease than a new process can know of", "I1", func(w *world, known bool) {
 		a, b := w.boot(n1, long), w.boot(n2, short)
-		beside(w, a, func() Life {
+		beside(w, a, func() PID {
 			if known {
 				return b
 			}
@@ -396,30 +396,30 @@ func TestLostBucket(t *testing.T) {
 			return w.boot(n2, short)
 		})
 	})
-	t.Run("one that its disk knows of", func(t *testing.T) {
+	t.Run("a longer lease that is on the node's disk", func(t *testing.T) {
 		w := newWorld(t)
-		beside(w, w.boot(n1, long), func() Life {
+		beside(w, w.boot(n1, long), func() PID {
 			b := w.boot(n2, short)
-			w.c.lives[b].longest = long.TTL
+			w.c.processes[b].longest = long.TTL
 			return b
 		})
 		w.caught("I1")
 	})
 	both(t, "until its fence", "I4", func(w *world, late bool) {
 		a := w.boot(n1, long)
-		beside(w, a, func() Life { return w.boot(n2, short) })
+		beside(w, a, func() PID { return w.boot(n2, short) })
 		w.pass(long.Fence() + long.Kill + long.Late - short.TTL - short.Fence())
 		if late {
 			w.pass(time.Millisecond)
 		}
 		w.c.checkFence(&w.c.instances[0], w.now)
 	})
-	t.Run("a lease that is no longer", func(t *testing.T) {
+	t.Run("the old lease is not longer than the new one", func(t *testing.T) {
 		w := newWorld(t)
-		beside(w, w.boot(n1, lease(short.TTL)), func() Life { return w.boot(n2, short) })
+		beside(w, w.boot(n1, lease(short.TTL)), func() PID { return w.boot(n2, short) })
 		w.caught("I1")
 	})
-	t.Run("a right of the bucket that there is", func(t *testing.T) {
+	t.Run("a claim in the current bucket", func(t *testing.T) {
 		w := newWorld(t)
 		a := w.boot(n1, long)
 		w.loseBucket()
@@ -445,8 +445,8 @@ func TestLostBucket(t *testing.T) {
 
 func TestExcusesAfterAHostPauseAreLimited(t *testing.T) {
 	// start starts a second instance just when the owner's paused host continues.
-	start := func(w *world, b, paused Life) {
-		w.c.Slept(func(l Life) bool { return l == paused })
+	start := func(w *world, b, paused PID) {
+		w.c.Slept(func(l PID) bool { return l == paused })
 		w.c.apps[red].record.Owner = policy.Slot{}
 		w.register(b, "s2")
 		w.claim(b, "s2", 2)
@@ -456,7 +456,7 @@ func TestExcusesAfterAHostPauseAreLimited(t *testing.T) {
 		a, b := w.boot(n1, short), w.boot(n2, short)
 		w.run(a, "s1", 1)
 		w.pass(short.TTL)
-		start(w, b, map[bool]Life{false: a, true: b}[other])
+		start(w, b, map[bool]PID{false: a, true: b}[other])
 	})
 	both(t, "nor while it has a lease", "I1", func(w *world, within bool) {
 		a, b := w.boot(n1, short), w.boot(n2, short)
@@ -466,7 +466,7 @@ func TestExcusesAfterAHostPauseAreLimited(t *testing.T) {
 		}
 		start(w, b, a)
 	})
-	both(t, "nobody is left who would end it: an expiry, not a certificate", "I4", func(w *world, dead bool) {
+	both(t, "nobody is left who would end it: an expiry, not a proof of death", "I4", func(w *world, dead bool) {
 		a, b := w.boot(n1, short), w.boot(n2, short)
 		run := w.run(a, "s1", 1)
 		w.c.Died(a)

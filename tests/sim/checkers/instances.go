@@ -46,7 +46,7 @@ const rightsMax = 32
 
 // instance is one app process from the order to start it until it is gone.
 type instance struct {
-	life    Life
+	pid     PID
 	node    node.Name
 	run     machine.RunID
 	app     policy.App
@@ -67,7 +67,7 @@ type instance struct {
 // `o`. After the loss of a bucket, a node waits for the longest lease that it knows. A node that
 // started after the loss has read no lease in the old bucket. So `o` may run until its own deadline.
 func (c *Checker) unknowable(o, in *instance) bool {
-	of, by := &c.lives[o.life], &c.lives[in.life]
+	of, by := &c.processes[o.pid], &c.processes[in.pid]
 	return o.app == in.app && o.bucket < by.bucket && of.lease.TTL > by.longest
 }
 
@@ -76,8 +76,8 @@ func (in *instance) name() string {
 }
 
 // claimSent updates the rights of a node when it sends a write.
-func (c *Checker) claimSent(l Life, op machine.Op, req machine.RequestID, w *policy.Write) {
-	a, rec := &c.lives[l], w.Record.App
+func (c *Checker) claimSent(l PID, op machine.Op, req machine.RequestID, w *policy.Write) {
+	a, rec := &c.processes[l], w.Record.App
 	switch op {
 	case machine.OpClaim, machine.OpRecreate:
 		c.claims(a, rec.App, req, rec.Owner)
@@ -96,7 +96,7 @@ func (c *Checker) claimSent(l Life, op machine.Op, req machine.RequestID, w *pol
 }
 
 // claims returns the new right, or nil if the claim was sent before.
-func (c *Checker) claims(a *agent, app policy.App, req machine.RequestID, s policy.Slot) *right {
+func (c *Checker) claims(a *process, app policy.App, req machine.RequestID, s policy.Slot) *right {
 	for i := range a.rights {
 		r := &a.rights[i]
 		if r.app == app && r.epoch == s.Epoch && r.nonce == s.Nonce {
@@ -115,8 +115,8 @@ func (c *Checker) claims(a *agent, app policy.App, req machine.RequestID, s poli
 	return &a.rights[len(a.rights)-1]
 }
 
-func (c *Checker) learnRight(l Life, rec *policy.AppRecord) {
-	a := &c.lives[l]
+func (c *Checker) learnRight(l PID, rec *policy.AppRecord) {
+	a := &c.processes[l]
 	for i := range a.rights {
 		r := &a.rights[i]
 		if r.app != rec.App || r.known {
@@ -130,12 +130,12 @@ func (c *Checker) learnRight(l Life, rec *policy.AppRecord) {
 
 // confirmRight handles an acknowledged write that is no claim. The claim in this record is still
 // valid. Claims that were sent earlier, and refused or never answered, are void.
-func (c *Checker) confirmRight(l Life, op machine.Op, req machine.RequestID, rec *policy.AppRecord) {
+func (c *Checker) confirmRight(l PID, op machine.Op, req machine.RequestID, rec *policy.AppRecord) {
 	switch op {
 	case machine.OpClaim, machine.OpReassert, machine.OpRecreate:
 		return
 	}
-	a := &c.lives[l]
+	a := &c.processes[l]
 	newer := func(r right) bool { return r.app == rec.App && r.req > req }
 	confirmed := slices.IndexFunc(a.rights, func(r right) bool {
 		return r.app == rec.App && r.session == rec.Owner.Session && r.nonce == rec.Owner.Nonce
@@ -152,9 +152,9 @@ func (c *Checker) confirmRight(l Life, op machine.Op, req machine.RequestID, rec
 
 // Starting says that a node has ordered an instance to start. It reports whether this is a restart in
 // place.
-func (c *Checker) Starting(l Life, run machine.RunID, name policy.App, s policy.Session, e policy.Epoch) (restart bool) {
-	a := &c.lives[l]
-	in := instance{life: l, node: a.node, run: run, app: name, session: s, epoch: e}
+func (c *Checker) Starting(l PID, run machine.RunID, name policy.App, s policy.Session, e policy.Epoch) (restart bool) {
+	a := &c.processes[l]
+	in := instance{pid: l, node: a.node, run: run, app: name, session: s, epoch: e}
 	c.checkBarrier(a, &in)
 	c.checkRight(a, &in)
 	c.checkEpoch(c.apps[name], &in)
@@ -164,18 +164,18 @@ func (c *Checker) Starting(l Life, run machine.RunID, name policy.App, s policy.
 }
 
 // Up says that an instance's start is complete.
-func (c *Checker) Up(l Life, run machine.RunID) {
+func (c *Checker) Up(l PID, run machine.RunID) {
 	if i := c.find(l, run); i >= 0 {
 		c.instances[i].up = true
 	}
 }
 
-func (c *Checker) find(l Life, run machine.RunID) int {
-	return slices.IndexFunc(c.instances, func(in instance) bool { return in.life == l && in.run == run })
+func (c *Checker) find(l PID, run machine.RunID) int {
+	return slices.IndexFunc(c.instances, func(in instance) bool { return in.pid == l && in.run == run })
 }
 
 // checkBarrier checks that no instance starts before its node has passed the barrier.
-func (c *Checker) checkBarrier(a *agent, in *instance) {
+func (c *Checker) checkBarrier(a *process, in *instance) {
 	b := &a.barrier
 	if !b.Defined {
 		return
@@ -183,7 +183,7 @@ func (c *Checker) checkBarrier(a *agent, in *instance) {
 	missing := func(names []node.Name) bool {
 		return slices.ContainsFunc(names, func(n node.Name) bool { return n != a.node && !slices.Contains(a.heard, n) })
 	}
-	early := b.Timeout == policy.Infinite || c.clock(in.life) < a.born.Add(time.Duration(b.Timeout))
+	early := b.Timeout == policy.Infinite || c.clock(in.pid) < a.born.Add(time.Duration(b.Timeout))
 	if missing(b.Mandatory) || early && missing(b.Optional) {
 		c.Fail("I7", "%s started before its barrier", in.name())
 	}
@@ -191,8 +191,8 @@ func (c *Checker) checkBarrier(a *agent, in *instance) {
 
 // checkRight checks that an instance starts in a valid session, under its node's latest confirmed
 // claim.
-func (c *Checker) checkRight(a *agent, in *instance) {
-	if c.Overdue(in.life, in.session) {
+func (c *Checker) checkRight(a *process, in *instance) {
+	if c.Overdue(in.pid, in.session) {
 		c.Fail("I2", "%s started in session %s that is not valid", in.name(), in.session)
 	}
 	i := slices.IndexFunc(a.rights, func(r right) bool {
@@ -229,7 +229,7 @@ func (c *Checker) checkEpoch(a *app, in *instance) {
 		c.Fail("I3", "%s started, and its node has started it with epoch %d", in.name(), e)
 	}
 	a.ranOn[in.node] = in.epoch
-	if e := c.lives[in.life].read[in.app]; in.epoch < e.high {
+	if e := c.processes[in.pid].read[in.app]; in.epoch < e.high {
 		c.Fail("I3", "%s started, and its node has read of epoch %d", in.name(), e.high)
 	}
 	if in.shaken || in.bygone {
@@ -258,7 +258,7 @@ func (c *Checker) checkTogether(in *instance) {
 
 // Gone says that all processes of an instance are gone. If the instance was frozen and never executed
 // again, the time given is when it froze.
-func (c *Checker) Gone(l Life, run machine.RunID, at machine.Instant) {
+func (c *Checker) Gone(l PID, run machine.RunID, at machine.Instant) {
 	i := c.find(l, run)
 	if i < 0 {
 		return
@@ -270,7 +270,7 @@ func (c *Checker) Gone(l Life, run machine.RunID, at machine.Instant) {
 // checkFence checks that an instance does not outlive the deadline of its lease.
 func (c *Checker) checkFence(in *instance, at machine.Instant) {
 	deadline, ok := c.Deadline(in.session)
-	lease := &c.lives[in.life].lease
+	lease := &c.processes[in.pid].lease
 	if limit := deadline.Add(lease.Kill + lease.Late); !in.excused && (!ok || at > limit) {
 		c.Fail("I4", "%s was alive %v after its fence", in.name(), at.Sub(deadline))
 	}
@@ -280,15 +280,15 @@ func (c *Checker) checkFence(in *instance, at machine.Instant) {
 func (c *Checker) Sweep() {
 	for i := range c.instances {
 		if in := &c.instances[i]; !in.frozen {
-			c.checkFence(in, c.clock(in.life))
+			c.checkFence(in, c.clock(in.pid))
 		}
 	}
 }
 
 // Froze says that the instances of a node process stopped executing.
-func (c *Checker) Froze(l Life) {
+func (c *Checker) Froze(l PID) {
 	for i := range c.instances {
-		if c.instances[i].life == l {
+		if c.instances[i].pid == l {
 			c.instances[i].frozen = true
 		}
 	}
@@ -304,28 +304,28 @@ func (c *Checker) Wiped(n node.Name) {
 // tolerated reports whether an instance may still run although the store has lost its claim. Its
 // node must notice by in.until.
 func (c *Checker) tolerated(in *instance) bool {
-	if in.shaken && c.clock(in.life) > in.until {
-		c.Fail("rule 9", "%s runs although the store was set back behind it, %v after it should have been noticed", in.name(), c.clock(in.life).Sub(in.until))
+	if in.shaken && c.clock(in.pid) > in.until {
+		c.Fail("rule 9", "%s runs although the store was set back behind it, %v after it should have been noticed", in.name(), c.clock(in.pid).Sub(in.until))
 	}
 	return in.shaken
 }
 
 // SetBack says that the store was set back, and which records it holds now.
-func (c *Checker) SetBack(cells []policy.Record) {
+func (c *Checker) SetBack(records []policy.Record) {
 	c.wasSetBack = true
 	was := c.nodes
 	c.nodes = map[node.Name]policy.SessionRecord{}
 	for _, a := range c.apps {
 		a.record, a.exists = policy.AppRecord{}, false
 	}
-	c.restore(cells)
-	for _, cell := range cells {
+	c.restore(records)
+	for _, record := range records {
 		switch {
-		case cell.Node != nil:
-			c.nodes[cell.Node.Node] = *cell.Node
-		case cell.App != nil:
-			a := c.apps[cell.App.App]
-			a.record, a.exists = *cell.App, true
+		case record.Node != nil:
+			c.nodes[record.Node.Node] = *record.Node
+		case record.App != nil:
+			a := c.apps[record.App.App]
+			a.record, a.exists = *record.App, true
 		}
 	}
 	for _, a := range c.apps {
@@ -337,18 +337,18 @@ func (c *Checker) SetBack(cells []policy.Record) {
 		}
 	}
 	for id, s := range c.sessions {
-		l := &c.lives[s.life]
+		l := &c.processes[s.pid]
 		if l.over || s.shaken {
 			continue
 		}
 		if now := c.nodes[l.node]; now.Session != id || now.Seq != was[l.node].Seq || now.State != was[l.node].State {
-			s.shaken, s.until = true, c.noticed(s.life)
+			s.shaken, s.until = true, c.noticed(s.pid)
 		}
 	}
-	for i := range c.lives {
-		for j := range c.lives[i].rights {
-			if r := &c.lives[i].rights[j]; !r.lost && !c.apps[r.app].holds(r.session, r.epoch) {
-				r.lost, r.until = true, c.noticed(Life(i))
+	for i := range c.processes {
+		for j := range c.processes[i].rights {
+			if r := &c.processes[i].rights[j]; !r.lost && !c.apps[r.app].holds(r.session, r.epoch) {
+				r.lost, r.until = true, c.noticed(PID(i))
 			}
 		}
 	}
@@ -362,36 +362,36 @@ func (c *Checker) SetBack(cells []policy.Record) {
 
 // restore replaces the checker's records after the store was set back. Any node may know these old
 // values.
-func (c *Checker) restore(cells []policy.Record) {
+func (c *Checker) restore(records []policy.Record) {
 	var seq policy.Revision
 	now := map[policy.Key]*held{}
-	for _, cell := range cells {
-		if cell.Absent() {
+	for _, record := range records {
+		if record.Absent() {
 			continue
 		}
-		seq = max(seq, cell.Rev)
-		if h := c.cells[cell.Key]; h != nil && h.cell.Rev == cell.Rev {
-			now[cell.Key] = h
+		seq = max(seq, record.Rev)
+		if h := c.records[record.Key]; h != nil && h.record.Rev == record.Rev {
+			now[record.Key] = h
 		} else {
-			now[cell.Key] = &held{cell: cell, told: map[Life]bool{}, common: true}
+			now[record.Key] = &held{record: record, told: map[PID]bool{}, common: true}
 		}
 	}
-	c.cells = now
+	c.records = now
 	c.given(seq)
 }
 
 // unsettle marks an instance whose claim or session the store has lost.
 func (c *Checker) unsettle(in *instance) {
 	if !in.shaken {
-		in.shaken, in.until = true, c.noticed(in.life)
+		in.shaken, in.until = true, c.noticed(in.pid)
 	}
 	c.apps[in.app].breaks("the store was set back behind an instance")
 }
 
 // noticed is the latest time at which a node process knows that the store has lost its session or a
 // claim. In the worst case the lease was renewed once more, and then runs out.
-func (c *Checker) noticed(l Life) machine.Instant {
-	lease := c.lives[l].lease
+func (c *Checker) noticed(l PID) machine.Instant {
+	lease := c.processes[l].lease
 	return c.clock(l).Add(2*lease.Fence() + lease.Late + lease.Kill)
 }
 
@@ -402,7 +402,7 @@ func (c *Checker) shake(id policy.Session) {
 		return
 	}
 	if !s.shaken {
-		s.shaken, s.until = true, c.noticed(s.life)
+		s.shaken, s.until = true, c.noticed(s.pid)
 	}
 	for i := range c.instances {
 		if in := &c.instances[i]; in.session == id {
@@ -438,7 +438,7 @@ func (c *Checker) restored(now *policy.AppRecord) {
 	if s == nil {
 		return
 	}
-	rights := c.lives[s.life].rights
+	rights := c.processes[s.pid].rights
 	for i := range rights {
 		if r := &rights[i]; r.lost && r.app == now.App && r.nonce == now.Owner.Nonce {
 			r.lost = false
@@ -448,10 +448,10 @@ func (c *Checker) restored(now *policy.AppRecord) {
 
 // Slept says that a host continues after it was paused with its clocks. Instances there whose lease
 // has run out are excused: their nodes need a moment to notice.
-func (c *Checker) Slept(on func(Life) bool) {
+func (c *Checker) Slept(on func(PID) bool) {
 	for i := range c.instances {
 		in := &c.instances[i]
-		if on(in.life) && c.Overdue(in.life, in.session) {
+		if on(in.pid) && c.Overdue(in.pid, in.session) {
 			in.excused = true
 			c.apps[in.app].breaks("the host of an instance was paused")
 		}
@@ -459,14 +459,14 @@ func (c *Checker) Slept(on func(Life) bool) {
 }
 
 // Overdue reports whether a session's right to act has ended.
-func (c *Checker) Overdue(l Life, id policy.Session) bool {
+func (c *Checker) Overdue(l PID, id policy.Session) bool {
 	at, ok := c.Deadline(id)
 	return !ok || c.clock(l) >= at
 }
 
 // Excuse says that nobody is left who would kill an instance in time. Others may then run the app
 // beside it. No proof of death is allowed until the instance has ended.
-func (c *Checker) Excuse(l Life, run machine.RunID) {
+func (c *Checker) Excuse(l PID, run machine.RunID) {
 	if i := c.find(l, run); i >= 0 {
 		c.instances[i].excused = true
 		c.apps[c.instances[i].app].breaks("nobody is left who would end an instance")
@@ -474,19 +474,19 @@ func (c *Checker) Excuse(l Life, run machine.RunID) {
 }
 
 // ThawedRest says that orphaned app processes on a host execute again.
-func (c *Checker) ThawedRest(on func(Life) bool) {
+func (c *Checker) ThawedRest(on func(PID) bool) {
 	for i := range c.instances {
-		if in := &c.instances[i]; in.frozen && on(in.life) {
+		if in := &c.instances[i]; in.frozen && on(in.pid) {
 			in.frozen = false
 		}
 	}
 }
 
 // Thawed says that the instances of a node process execute again.
-func (c *Checker) Thawed(l Life) {
+func (c *Checker) Thawed(l PID) {
 	for i := range c.instances {
 		in := &c.instances[i]
-		if in.life != l {
+		if in.pid != l {
 			continue
 		}
 		in.frozen = false
@@ -535,10 +535,10 @@ func (c *Checker) strayed(a *app, was *policy.AppRecord) {
 	if s := a.record.Owner; s.Epoch != 0 && !s.Empty() {
 		a.allotted[s.Epoch] = s.Nonce
 	}
-	for i := range c.lives {
-		for j := range c.lives[i].rights {
-			if r := &c.lives[i].rights[j]; r.app == a.name && !r.lost && over(r.session, r.epoch) {
-				r.lost, r.until = true, c.noticed(Life(i))
+	for i := range c.processes {
+		for j := range c.processes[i].rights {
+			if r := &c.processes[i].rights[j]; r.app == a.name && !r.lost && over(r.session, r.epoch) {
+				r.lost, r.until = true, c.noticed(PID(i))
 			}
 		}
 	}

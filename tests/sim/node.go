@@ -12,14 +12,14 @@ import (
 	"github.com/regent/regent/tests/sim/checkers"
 )
 
-// agent is one node: its data directory, its links to the others, and its process if one runs.
-type agent struct {
+// simNode is one node: its data directory, its links to the others, and its process if one runs.
+type simNode struct {
 	index int
 	name  node.Name
 	host  *host
 	lease policy.Lease
 
-	life checkers.Life // 0: down
+	pid  checkers.PID // 0: down
 	m    *machine.Machine
 	runs []*run // app processes of this node process
 	held bool   // the node must stay down
@@ -37,13 +37,13 @@ type agent struct {
 	doom     machine.Instant // when the kernel kills this process, unless the process moves the deadline; 0: never
 	armed    machine.Instant // the deadline that the warden was told
 
-	disk    machine.Memory
-	writing *diskWrite
-	view    view
-	beat    machine.Heartbeat  // the latest full heartbeat
-	renewal machine.RequestID  // the latest write, if it was a renewal; for traces
-	told    []bool             // by app: start was called here in this calm
-	stops   map[policy.App]int // stop commands in this node process that the node has not given up
+	disk      machine.Memory
+	writing   *diskWrite
+	view      view
+	heartbeat machine.Heartbeat  // the latest full heartbeat
+	renewal   machine.RequestID  // the latest write, if it was a renewal; for traces
+	told      []bool             // by app: start was called here in this calm
+	stops     map[policy.App]int // stop commands in this node process that the node has not given up
 
 	frozen   bool // the node process executes nothing
 	paused   bool // only the node process is stopped; its apps still run
@@ -61,11 +61,11 @@ type diskWrite struct {
 	mem machine.Memory
 }
 
-func (a *agent) renews(r machine.RequestID) bool { return r == a.renewal }
+func (a *simNode) renews(r machine.RequestID) bool { return r == a.renewal }
 
 // boot starts the node process, once no leftovers of the previous one are in the way.
-func (w *World) boot(a *agent) {
-	if a.life != 0 || a.held {
+func (w *World) boot(a *simNode) {
+	if a.pid != 0 || a.held {
 		return
 	}
 	if a.host.frozen || !w.clearLeftovers(a) {
@@ -77,43 +77,43 @@ func (w *World) boot(a *agent) {
 		w.Stats.Old++
 	}
 	nonce := policy.Nonce(w.id())
-	w.lives = append(w.lives, life{host: a.host, nonce: nonce})
-	a.life = checkers.Life(len(w.lives) - 1)
-	w.lifeOf[nonce] = a.life
-	a.tickAt, a.writing, a.beat, a.view = 0, nil, machine.Heartbeat{}, view{}
+	w.processes = append(w.processes, process{host: a.host, nonce: nonce})
+	a.pid = checkers.PID(len(w.processes) - 1)
+	w.pidOf[nonce] = a.pid
+	a.tickAt, a.writing, a.heartbeat, a.view = 0, nil, machine.Heartbeat{}, view{}
 	a.stops, a.adopted = map[policy.App]int{}, nil
 	a.told = make([]bool, len(w.Knobs.Specs))
-	w.check.Booted(a.life, a.name, nonce, a.lease, w.Knobs.Sync, a.disk.Longest)
+	w.check.Booted(a.pid, a.name, nonce, a.lease, w.Knobs.Sync, a.disk.Longest)
 	if w.trace.on {
-		w.trace.line(w, a.name, "BOOT", "agent %s life %d boot %d old %t memory %+v", nonce, a.life, a.host.boots, a.old, a.disk)
+		w.trace.line(w, a.name, "BOOT", "process %s pid %d boot %d old %t memory %+v", nonce, a.pid, a.host.boots, a.old, a.disk)
 	}
 	a.m = machine.New(w.config(a, nonce), a.host.clock.read(w.now))
 	w.arm(a)
 	w.snapshotSoon(a)
 	w.auditLater(a)
-	w.hire(a, w.faulty.between(5*time.Millisecond, 300*time.Millisecond))
+	w.startWarden(a, w.faulty.between(5*time.Millisecond, 300*time.Millisecond))
 }
 
 // clearLeftovers reports whether the node may start. With Proofs, nodes can check each other's
 // processes, so a node may start beside leftovers of its previous process. Without Proofs the
 // supervisor kills them first. Local apps are always killed first.
-func (w *World) clearLeftovers(a *agent) bool {
-	local := func(r *run) bool { return r.agent == a && r.local() }
+func (w *World) clearLeftovers(a *simNode) bool {
+	local := func(r *run) bool { return r.node == a && r.local() }
 	if a.left == 0 || w.Knobs.Proofs && !slices.ContainsFunc(w.allRuns(), local) {
 		return true
 	}
 	for _, r := range w.allRuns() {
-		if r.agent == a {
+		if r.node == a {
 			w.killGroup(r)
 		}
 	}
 	return false
 }
 
-func (w *World) config(a *agent, nonce policy.Nonce) machine.Config {
+func (w *World) config(a *simNode, nonce policy.Nonce) machine.Config {
 	files := w.files(w.round.faults && w.versions.happens(oldFilesChance))
 	return machine.Config{
-		Self: a.name, Agent: nonce, Host: a.host.id, PID: int(a.life), Started: uint64(a.life), UID: 1,
+		Self: a.name, Agent: nonce, Host: a.host.id, PID: int(a.pid), Started: uint64(a.pid), UID: 1,
 		Lease: a.lease, Apps: w.appConfigs(a, files), Sync: w.Knobs.Sync, Cluster: "sim", Specification: files,
 		FirstBoot: w.Knobs.Nodes, Memory: a.disk, Version: "sim",
 		NewID: w.id,
@@ -149,7 +149,7 @@ func (w *World) files(old bool) *policy.SpecRecord {
 	return files
 }
 
-func (w *World) appConfigs(a *agent, files *policy.SpecRecord) []machine.AppConfig {
+func (w *World) appConfigs(a *simNode, files *policy.SpecRecord) []machine.AppConfig {
 	var cs []machine.AppConfig
 	for i, s := range w.Knobs.Specs {
 		s = files.Spec(s.App)
@@ -168,14 +168,14 @@ func (w *World) appConfigs(a *agent, files *policy.SpecRecord) []machine.AppConf
 
 // arm schedules the next tick. It replaces a tick that is scheduled too late. A tick that comes too
 // early only calls arm again.
-func (w *World) arm(a *agent) {
+func (w *World) arm(a *simNode) {
 	due := max(a.host.clock.when(a.m.Wake()), w.now)
 	if a.tickAt != 0 && a.tickAt <= due {
 		return
 	}
 	a.tickAt = due + w.lateness()
 	a.tickGen++
-	w.schedule(event{at: a.tickAt, kind: kindTick, node: a.index, life: a.life, a: a.tickGen})
+	w.schedule(event{at: a.tickAt, kind: kindTick, node: a.index, pid: a.pid, a: a.tickGen})
 }
 
 // lateness is how late a timer fires: usually about a millisecond, at most what the lease allows.
@@ -187,7 +187,7 @@ func (w *World) lateness() time.Duration {
 	return time.Duration(w.clocks.Uint64() & (1<<20 - 1)) // about a millisecond
 }
 
-func (w *World) tick(a *agent, gen uint64) {
+func (w *World) tick(a *simNode, gen uint64) {
 	if gen != a.tickGen {
 		return
 	}
@@ -200,8 +200,8 @@ func (w *World) tick(a *agent, gen uint64) {
 }
 
 // crash kills the node process. The kernel then kills the first process of each app.
-func (w *World) crash(a *agent) {
-	if a.life == 0 {
+func (w *World) crash(a *simNode) {
+	if a.pid == 0 {
 		return
 	}
 	w.Stats.Crashes++
@@ -210,24 +210,24 @@ func (w *World) crash(a *agent) {
 }
 
 // end cleans up after a node process that has ended for any reason.
-func (w *World) end(a *agent) {
+func (w *World) end(a *simNode) {
 	if w.trace.on {
-		w.trace.line(w, a.name, "END", "life %d", a.life)
+		w.trace.line(w, a.name, "END", "pid %d", a.pid)
 	}
 	if d := a.writing; d != nil && w.faulty.happens(0.5) {
 		a.disk = d.mem
 	}
-	w.check.Died(a.life)
-	w.lives[a.life].over, w.lives[a.life].overAt = true, w.now
+	w.check.Died(a.pid)
+	w.processes[a.pid].over, w.processes[a.pid].overAt = true, w.now
 	for _, r := range slices.Clone(a.runs) {
 		w.orphaned(r)
 	}
 	w.inherit(a)
-	a.life, a.m, a.runs, a.frozen, a.paused, a.backlog, a.inbox = 0, nil, nil, false, false, nil, nil
+	a.pid, a.m, a.runs, a.frozen, a.paused, a.backlog, a.inbox = 0, nil, nil, false, false, nil, nil
 }
 
 // exited performs an Exit. The supervisor starts the node again.
-func (w *World) exited(a *agent, x machine.Exit) {
+func (w *World) exited(a *simNode, x machine.Exit) {
 	w.Stats.Exits++
 	if wd := a.warden; wd != nil && len(a.runs) == 0 && !wd.stopped {
 		a.warden = nil // the node says goodbye to its warden
@@ -244,18 +244,18 @@ func (w *World) exited(a *agent, x machine.Exit) {
 
 // reboot restarts a whole host, with a new boot ID.
 func (w *World) reboot(h *host) {
-	for _, a := range w.agents {
-		if a.host == h && a.life != 0 {
+	for _, a := range w.nodes {
+		if a.host == h && a.pid != 0 {
 			w.crash(a)
 		}
 	}
 	for _, wd := range slices.Clone(w.wardens) {
-		if wd.agent.host == h {
+		if wd.node.host == h {
 			w.dismiss(wd)
 		}
 	}
 	for _, id := range slices.Sorted(maps.Keys(w.runs)) {
-		if r := w.runs[id]; r.agent.host == h {
+		if r := w.runs[id]; r.node.host == h {
 			w.runGone(r)
 		}
 	}
@@ -270,17 +270,17 @@ func (w *World) freeze(h *host) {
 	}
 	h.frozen, h.frozenAt = true, h.counted(w.now)
 	for _, wd := range w.wardens {
-		if wd.agent.host == h {
+		if wd.node.host == h {
 			wd.stopped = true
 		}
 	}
 	for _, r := range w.allRuns() {
-		if r.agent.host == h {
-			w.check.Froze(r.life)
+		if r.node.host == h {
+			w.check.Froze(r.pid)
 		}
 	}
-	for _, a := range w.agents {
-		if a.host != h || a.life == 0 {
+	for _, a := range w.nodes {
+		if a.host != h || a.pid == 0 {
 			continue
 		}
 		w.Stats.Freezes++
@@ -289,7 +289,7 @@ func (w *World) freeze(h *host) {
 		}
 		a.frozen, a.paused, a.frozenAt = true, false, h.frozenAt // this one continues together with its host
 		w.stands(a, true)
-		w.check.Froze(a.life)
+		w.check.Froze(a.pid)
 	}
 }
 
@@ -304,13 +304,13 @@ func (w *World) thaw(h *host) {
 		h.clock.offset, h.slept, h.woke = h.clock.offset-d, h.slept+d, w.now
 	}
 	now := h.clock.read(w.now)
-	asleep := func(a *agent) bool { return a.host == h && a.frozen }
+	asleep := func(a *simNode) bool { return a.host == h && a.frozen }
 	for _, wd := range slices.Clone(w.wardens) {
-		if wd.agent.host == h && wd.last != 0 && now >= wd.last {
+		if wd.node.host == h && wd.last != 0 && now >= wd.last {
 			w.dismiss(wd)
 		}
 	}
-	for _, a := range w.agents {
+	for _, a := range w.nodes {
 		if asleep(a) && a.doom != 0 && now >= a.doom {
 			w.ended(a)
 		}
@@ -325,19 +325,19 @@ func (w *World) thaw(h *host) {
 		h.asleep = false
 		w.slept(h)
 	}
-	for _, a := range w.agents {
+	for _, a := range w.nodes {
 		if asleep(a) {
-			w.check.Thawed(a.life)
+			w.check.Thawed(a.pid)
 		}
 	}
-	w.check.ThawedRest(func(l checkers.Life) bool { return w.lives[l].host == h && w.lives[l].over })
-	for _, a := range w.agents {
+	w.check.ThawedRest(func(l checkers.PID) bool { return w.processes[l].host == h && w.processes[l].over })
+	for _, a := range w.nodes {
 		if asleep(a) {
 			w.wake(a)
 		}
 	}
 	for _, wd := range slices.Clone(w.wardens) {
-		if wd.agent.host == h {
+		if wd.node.host == h {
 			w.resume(wd)
 		}
 	}
@@ -347,15 +347,15 @@ func (w *World) thaw(h *host) {
 // only as long as its node needs to read the time of day and to kill it.
 func (w *World) slept(h *host) {
 	const grace = 20 * time.Millisecond // until the node process hears that its app is gone
-	w.check.Slept(func(l checkers.Life) bool { return w.lives[l].host == h })
+	w.check.Slept(func(l checkers.PID) bool { return w.processes[l].host == h })
 	for _, r := range w.allRuns() {
-		if r.agent.host != h || r.local() || !w.check.Overdue(r.life, r.session) {
+		if r.node.host != h || r.local() || !w.check.Overdue(r.pid, r.session) {
 			continue
 		}
-		most, woke := r.agent.lease.Late+r.agent.lease.Kill+grace, h.woke
+		most, woke := r.node.lease.Late+r.node.lease.Kill+grace, h.woke
 		w.after(most, func() {
 			if !r.gone && !r.orphan && !h.frozen && h.woke == woke {
-				w.check.Fail("sleep", "%s: run %d of session %s still runs %v after its host slept", r.agent.name, r.run, r.session, most)
+				w.check.Fail("sleep", "%s: run %d of session %s still runs %v after its host slept", r.node.name, r.run, r.session, most)
 			}
 		})
 	}
@@ -364,8 +364,8 @@ func (w *World) slept(h *host) {
 
 // looks lets the nodes of a host read their clocks. Real nodes do so every tenth of a second.
 func (w *World) looks(h *host) {
-	for _, a := range w.agents {
-		if a.host == h && a.life != 0 {
+	for _, a := range w.nodes {
+		if a.host == h && a.pid != 0 {
 			w.tell(a, w.lateness(), machine.Tick{})
 		}
 	}
@@ -373,9 +373,9 @@ func (w *World) looks(h *host) {
 
 // ended fires the kernel's timer for a frozen node process. The kernel kills that process and the
 // first process of each of its apps.
-func (w *World) ended(a *agent) {
+func (w *World) ended(a *simNode) {
 	runs := slices.Clone(a.runs)
-	w.killAgent(a, a.life)
+	w.killNode(a, a.pid)
 	for _, r := range runs {
 		if !r.gone && (r.killed || !r.hasChildren) {
 			w.runGone(r)
@@ -383,7 +383,7 @@ func (w *World) ended(a *agent) {
 	}
 }
 
-func (w *World) wake(a *agent) {
+func (w *World) wake(a *simNode) {
 	if w.trace.on {
 		w.trace.line(w, a.name, "THAW", "")
 	}
@@ -392,20 +392,20 @@ func (w *World) wake(a *agent) {
 	backlog := a.backlog
 	a.backlog = nil
 	for i := range backlog {
-		if e := &backlog[i]; e.life == a.life && a.life != 0 {
+		if e := &backlog[i]; e.pid == a.pid && a.pid != 0 {
 			w.happen(a, e)
 		}
 	}
 }
 
 // remember writes the node's state file. The write takes time and may fail.
-func (w *World) remember(a *agent, act machine.Remember) {
+func (w *World) remember(a *simNode, act machine.Remember) {
 	d := &diskWrite{req: act.Req, mem: act.Memory}
 	a.writing = d
-	w.schedule(event{at: w.now + w.faulty.upTo(w.round.diskMax), kind: kindDisk, node: a.index, life: a.life, what: d})
+	w.schedule(event{at: w.now + w.faulty.upTo(w.round.diskMax), kind: kindDisk, node: a.index, pid: a.pid, what: d})
 }
 
-func (w *World) diskDone(a *agent, d *diskWrite) {
+func (w *World) diskDone(a *simNode, d *diskWrite) {
 	ok := !w.faulty.happens(w.round.diskFail) && (a.name != w.Knobs.BadDisk || w.now < w.Knobs.BadFrom)
 	if ok {
 		a.disk = d.mem
@@ -417,7 +417,7 @@ func (w *World) diskDone(a *agent, d *diskWrite) {
 }
 
 // checkTakeover checks that no owner is asked to stop its app for a node whose disk may be broken.
-func (w *World) checkTakeover(a *agent, act machine.Write) {
+func (w *World) checkTakeover(a *simNode, act machine.Write) {
 	if act.Op != machine.OpAsk || act.Write.Record.App.Next.Command {
 		return
 	}
@@ -428,22 +428,22 @@ func (w *World) checkTakeover(a *agent, act machine.Write) {
 }
 
 // prove checks whether another node process on the same host and its apps are gone.
-func (w *World) prove(a *agent, rec policy.SessionRecord) {
-	asked := a.life
+func (w *World) prove(a *simNode, rec policy.SessionRecord) {
+	asked := a.pid
 	w.after(w.faulty.upTo(20*time.Millisecond), func() {
-		if a.life != asked {
+		if a.pid != asked {
 			return
 		}
-		w.tell(a, 0, machine.Proved{Node: rec.Node, Agent: rec.Agent, Gone: w.inquest(a, rec)})
+		w.tell(a, 0, machine.Proved{Node: rec.Node, Agent: rec.Agent, Gone: w.processesGone(a, rec)})
 	})
 }
 
-// inquest does what manager/run/samehost does. It reports true only if the node process and all its
+// processesGone does what manager/run/samehost does. It reports true only if the node process and all its
 // app processes are gone. If the node process is dead, it kills the rest, unless the warden is still
 // in time to do that.
-func (w *World) inquest(a *agent, rec policy.SessionRecord) (gone bool) {
-	id := w.lifeOf[rec.Agent]
-	l := &w.lives[id]
+func (w *World) processesGone(a *simNode, rec policy.SessionRecord) (gone bool) {
+	id := w.pidOf[rec.Agent]
+	l := &w.processes[id]
 	if rec.Host != a.host.id || rec.Host == (policy.Host{}) || !l.over {
 		return false
 	}
@@ -459,7 +459,7 @@ func (w *World) inquest(a *agent, rec policy.SessionRecord) (gone bool) {
 	}
 	w.Stats.Leftovers++
 	for _, r := range w.allRuns() {
-		if r.life == id {
+		if r.pid == id {
 			w.killGroup(r)
 		}
 	}

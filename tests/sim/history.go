@@ -11,11 +11,11 @@ import (
 	"github.com/regent/regent/tests/sim/checkers"
 )
 
-// ledger is the history of a simulation: all events that the nodes report, without gaps. In production
+// history is the history of a simulation: all events that the nodes report, without gaps. In production
 // they go to the event stream.
-type ledger struct {
+type history struct {
 	events []audit.Event
-	n      map[checkers.Life]uint64
+	n      map[checkers.PID]uint64
 	still  map[policy.Nonce][]stretch // when a node executed nothing
 }
 
@@ -26,30 +26,30 @@ type stretch struct{ from, to Time }
 var realBegin = time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC)
 
 // write adds an event with the true time of day. Only the nodes see wrong clocks.
-func (w *World) write(a *agent, e audit.Event) {
-	l := &w.ledger
-	l.n[a.life]++
+func (w *World) write(a *simNode, e audit.Event) {
+	l := &w.history
+	l.n[a.pid]++
 	e.Seq, e.Time = uint64(len(l.events)+1), realBegin.Add(w.now)
-	e.By, e.Process, e.N, e.Clock = a.name, lifeName(a.life), l.n[a.life], clockName(w, a)
+	e.By, e.Process, e.N, e.Clock = a.name, processName(a.pid), l.n[a.pid], clockName(w, a)
 	l.events = append(l.events, e)
 }
 
-func lifeName(l checkers.Life) policy.Nonce { return policy.Nonce(fmt.Sprint("life", l)) }
+func processName(l checkers.PID) policy.Nonce { return policy.Nonce(fmt.Sprint("process", l)) }
 
-func clockName(w *World, a *agent) string {
+func clockName(w *World, a *simNode) string {
 	return fmt.Sprintf("host%d.%d", slices.Index(w.hosts, a.host), a.host.boots)
 }
 
 // stands notes that a node stops or continues to execute.
-func (w *World) stands(a *agent, still bool) {
-	name := lifeName(a.life)
-	s := w.ledger.still[name]
+func (w *World) stands(a *simNode, still bool) {
+	name := processName(a.pid)
+	s := w.history.still[name]
 	if still {
 		s = append(s, stretch{from: w.now})
 	} else if len(s) > 0 {
 		s[len(s)-1].to = w.now
 	}
-	w.ledger.still[name] = s
+	w.history.still[name] = s
 }
 
 // auditSkew is more than a clock can drift during one request.
@@ -59,7 +59,7 @@ const auditSkew = 10 * time.Millisecond
 // the checker reports as Broken, and overlaps caused by a frozen node. A frozen node learns late that
 // its apps have ended.
 func (w *World) verify() {
-	r := audit.Check(w.ledger.events, nil, audit.Options{Skew: auditSkew})
+	r := audit.Check(w.history.events, nil, audit.Options{Skew: auditSkew})
 	for _, f := range r.Findings {
 		if w.check.Broken(f.App) || f.Kind == audit.Overlap && w.stoodStill(f.Evidence) {
 			continue
@@ -68,12 +68,12 @@ func (w *World) verify() {
 		for _, e := range f.Evidence {
 			fmt.Fprintf(&b, "\n  %+v", e)
 		}
-		w.check.Fail("ledger", "%s: %s%s", f.Kind, f.Text, &b)
+		w.check.Fail("history", "%s: %s%s", f.Kind, f.Text, &b)
 		return
 	}
 	for _, g := range r.Gaps {
 		if strings.Contains(g.Text, "missing") {
-			w.check.Fail("ledger", "%d: %s", g.Count, g.Text)
+			w.check.Fail("history", "%d: %s", g.Count, g.Text)
 		}
 	}
 	w.Stats.Judged += r.Exact + r.TimeOfDay
@@ -92,7 +92,7 @@ func (w *World) stoodStill(evidence []audit.Event) bool {
 		}
 	}
 	for _, e := range evidence {
-		for _, s := range w.ledger.still[e.Process] {
+		for _, s := range w.history.still[e.Process] {
 			if realBegin.Add(s.from).Before(to) && (s.to == 0 || realBegin.Add(s.to).After(from)) {
 				return true
 			}

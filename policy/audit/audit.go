@@ -118,7 +118,7 @@ func (h *history) find(kind FindingKind, app policy.App, o order, evidence []*Ev
 	h.report.Findings = append(h.report.Findings, f)
 }
 
-// gap adds to the report n cases that the audit could not check. text describes them.
+// gap reports n cases that the audit could not check, with their description.
 func (h *history) gap(n int, text string) {
 	if i := slices.IndexFunc(h.report.Gaps, func(g Gap) bool { return g.Text == text }); i >= 0 {
 		h.report.Gaps[i].Count += n

@@ -9,7 +9,7 @@ import (
 	"github.com/regent/regent/policy"
 )
 
-// history is the events, sorted for the checks. Its order depends only on its contents.
+// history holds the events, sorted for the checks. The order in which they were read does not matter.
 type history struct {
 	opts    Options
 	writers map[policy.Nonce]writer
@@ -168,8 +168,8 @@ type order int
 
 const (
 	unknown     order = iota
-	byClock           // before it, by one clock or by the numbers of one process
-	byTimeOfDay       // before it by more than Skew, by the time of day
+	byClock           // earlier, by one clock or by the event numbers of one process
+	byTimeOfDay       // earlier by more than Skew, by the time of day
 )
 
 // moment is a point in time on the clock of event e.

@@ -10,30 +10,39 @@ import (
 	"github.com/regent/regent/policy/status"
 )
 
-// whyUnable says whether and why node n can't run the app now; empty: it can. The second result is
-// the error of a failed start. Claims, takeovers, status, why and doctor all ask here. This node is
-// judged by the same rules as the others: by what its heartbeat would say now.
-func (m *Machine) whyUnable(a *app, n node.Name) (status.Standing, string) {
-	switch r := m.reportOf(a, n); {
+// whyUnable says why node n can't run the app now; empty: it can. The second result is the error of a
+// failed start. Claims, first starts, takeovers, status, why and doctor all use this function. It
+// judges this node like the others: by what its heartbeat would say now.
+//
+// A caller can list reasons to ignore, to ask whether the node could run the app once those are gone.
+func (m *Machine) whyUnable(a *app, n node.Name, ignore ...status.Standing) (status.Standing, string) {
+	counts := func(s status.Standing) bool { return !slices.Contains(ignore, s) }
+	r := m.reportOf(a, n)
+	takesPart := m.phase == PhaseUp && !m.cfg.Hidden && (a.started || !a.Defined)
+	if n == m.cfg.Self && (takesPart || !counts(status.StandingUnstarted)) { // obstacle sets timers, so call it only if it matters
+		r.Unable, r.Error = m.obstacle(a)
+	}
+	switch {
 	case r.phase == "":
 		return status.StandingAbsent, ""
 	case r.hidden:
 		return status.StandingHidden, ""
-	case r.phase == PhaseSyncing:
+	case r.phase == PhaseSyncing && counts(status.StandingSyncing):
 		return status.StandingSyncing, ""
-	case r.phase != PhaseUp:
+	case r.phase != PhaseSyncing && r.phase != PhaseUp:
 		return status.StandingClosing, ""
-	case !r.Started && r.Unable != status.StandingUndefined:
+	case !r.Started && r.Unable != status.StandingUndefined && counts(status.StandingUnstarted):
 		return status.StandingUnstarted, ""
-	case r.Unable != "" && !(r.Unable == status.StandingFailed && m.mayTryAgain(a, n)):
+	case r.Unable != "" && counts(r.Unable) && !(r.Unable == status.StandingFailed && m.mayTryAgain(a, n)):
 		return r.Unable, r.Error
-	case !r.hasSession:
+	case !r.hasSession && counts(status.StandingNoSession):
 		return status.StandingNoSession, ""
 	}
 	return "", ""
 }
 
-// report is what a node says about itself and one app. It is empty if the node is down.
+// report is what a node says about itself and one app. It is empty if the node is down. In this
+// node's own report, only whyUnable fills in the obstacle.
 type report struct {
 	AppHeartbeat
 	phase      Phase
@@ -44,9 +53,6 @@ type report struct {
 func (m *Machine) reportOf(a *app, n node.Name) (r report) {
 	if n == m.cfg.Self {
 		r = report{AppHeartbeat{Started: a.started}, m.phase, m.cfg.Hidden, m.session.valid(m.now)}
-		if m.phase == PhaseUp && !m.cfg.Hidden && (a.started || !a.Defined) { // otherwise no obstacle matters
-			r.Unable, r.Error = m.obstacle(a)
-		}
 	} else if mb := m.memberOf[n]; mb.isUp() {
 		r = report{mb.apps[a.App], mb.heartbeat.Phase, mb.heartbeat.Hidden, mb.heartbeat.Session != ""}
 	}
@@ -85,8 +91,8 @@ func (m *Machine) anyCandidate(a *app) bool {
 
 // runnable reports whether this node may run the app, with or without a session.
 func (m *Machine) runnable(a *app) bool {
-	s, _ := m.whyUnable(a, m.cfg.Self)
-	return s == "" || s == status.StandingNoSession
+	why, _ := m.whyUnable(a, m.cfg.Self, status.StandingNoSession)
+	return why == ""
 }
 
 func (a *app) listed(n node.Name) bool {
@@ -115,8 +121,8 @@ func (m *Machine) lacksDisk(a *app) bool {
 type failure struct {
 	failed   string        // why the app failed here; empty: it may start
 	tryAgain Instant       // when this node may be chosen again
-	pause    time.Duration // length of the pause until then
-	retries  bool          // the pause is over, and the others were told
+	pause    time.Duration // length of the latest pause
+	retries  bool          // the pause is over, and heartbeats say so
 	recalled bool          // the record was checked for failures from before this process started
 }
 
@@ -134,6 +140,14 @@ func (m *Machine) failedHere(a *app, why string) {
 	a.pause = min(max(2*a.pause, failurePause), failurePauseMax)
 	a.failed, a.take, a.tryAgain, a.retries = why, takeNone, m.now.Add(a.pause), false
 	m.heartbeat.changed = true
+}
+
+// failedOn reports whether the app's last start on node n has failed.
+func (m *Machine) failedOn(a *app, n node.Name) bool {
+	if n == m.cfg.Self {
+		return a.failed != ""
+	}
+	return m.reportOf(a, n).Unable == status.StandingFailed
 }
 
 // clearFailure lets this node start the app again, and tells the other nodes.
@@ -163,7 +177,7 @@ func (m *Machine) decideFailure(a *app) {
 }
 
 // noteBroken counts a command that was broken at boot as a failed start, as soon as another node has
-// the app. A takeover would stop that instance for nothing.
+// the app. Otherwise this node would take the app over, and then fail to start it.
 func (m *Machine) noteBroken(a *app) {
 	switch {
 	case a.intent != nil || a.run != nil: // a real start shows whether the command works

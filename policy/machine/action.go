@@ -151,7 +151,8 @@ const (
 // must not change.
 func (k RefusalKind) Error() string { return string(k) }
 
-// UnknownApp is the refusal for an app that no configuration describes.
+// UnknownApp is the refusal for an app that no configuration describes. Clients recognize this text
+// and reword it for people, so it must not change.
 func UnknownApp(a policy.App) *Refusal { return &Refusal{RefuseNotLoaded, "unknown app " + string(a)} }
 
 func (r *Refusal) Unwrap() error { return r.Kind }

@@ -14,7 +14,7 @@ import (
 // impossible, so it would be a bug or an attack. The alarm prevents nothing. It tells people at
 // once, and stays in the history.
 //
-// Each alarm is proved. Heartbeats may be late, doubled or lost, and those of a dead process still
+// An alarm needs proof. Heartbeats may be late, doubled or lost, and those of a dead process still
 // arrive. So a heartbeat counts only if it was certainly sent after the other instance was up.
 
 // alarms is what this node remembers of one app's claims and alarms.

@@ -107,7 +107,7 @@ func (m *Machine) mayWriteApps() bool {
 	return m.active() && !m.session.bucketGone && m.mayWrite() && m.spec.settled()
 }
 
-// write sends a new value of the app's record. change edits a copy of the current one.
+// write sends a new value of the app's record. The callback edits a copy of the current value.
 func (m *Machine) write(a *app, op Op, change func(*policy.AppRecord)) *request {
 	rec := policy.AppRecord{App: a.App, Want: policy.WantRun}
 	if a.rec != nil {

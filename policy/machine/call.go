@@ -13,7 +13,7 @@ import (
 type call struct {
 	Command
 	n      uint64  // calls are answered in this order
-	target *record // has the call among its callers
+	target *record // the record whose list of callers holds this call
 	app    *app    // nil: the command changes the specification
 	at     Instant // when the command was given, or the barrier ended
 

@@ -1,6 +1,7 @@
 package machine
 
 import (
+	"cmp"
 	"slices"
 
 	"github.com/regent/regent/policy"
@@ -15,19 +16,19 @@ func (m *Machine) explain(a *app, load weights) (status.Cause, []status.Candidat
 		return status.CauseLocal, nil
 	}
 	candidates := slices.DeleteFunc(a.Spec.Nodes(), func(n node.Name) bool { return !m.candidate(a, n) })
-	next := choose(a.Spec, m.skipFailed(a, candidates), load, m.liveOwner(a))
-	cause := m.cause(a, next)
+	chosenNode := choose(a.Spec, m.skipFailed(a, candidates), load, m.liveOwner(a))
+	cause := m.cause(a, chosenNode)
 	var vs []status.Candidate
 	for _, n := range a.Spec.Nodes() {
 		v := status.Candidate{Node: n, Weight: load[n]}
-		v.Standing, v.Error = m.standing(a, n, next, cause, load)
+		v.Standing, v.Error = m.standing(a, n, chosenNode, cause, load)
 		vs = append(vs, v)
 	}
 	return cause, vs
 }
 
-// cause returns the first reason that applies. next is the node that should run the app now.
-func (m *Machine) cause(a *app, next node.Name) status.Cause {
+// cause returns the first reason that applies. chosenNode should run the app now.
+func (m *Machine) cause(a *app, chosenNode node.Name) status.Cause {
 	rec := a.rec
 	switch owner := m.liveOwner(a); {
 	case !m.bucket.ready || m.bucket.lost != "":
@@ -40,30 +41,30 @@ func (m *Machine) cause(a *app, next node.Name) status.Cause {
 		return status.CauseDamaged
 	case rec == nil && len(m.startedOn(a)) == 0:
 		return status.CauseUnstarted
-	case rec == nil && next == "":
+	case rec == nil && chosenNode == "":
 		return status.CauseNobody
 	case rec == nil && (a.damaged != "" || a.rev > 0 || a.seen > 0):
 		return status.CauseDamaged
 	case rec == nil:
 		return status.CauseStore
-	case rec.Want == policy.WantStopped && owner != "":
+	case owner != "" && (rec.Want == policy.WantStopped || a.order == orderStop):
 		return status.CauseStopping
 	case rec.Want == policy.WantStopped:
 		return status.CauseStopped
 	case owner != "":
-		return m.causeOwned(a, owner, next)
+		return m.causeOwned(a, owner, chosenNode)
 	case m.live(rec.Owner) && m.member(rec.Owner.Node).newer:
 		return status.CauseNewer
 	case m.live(rec.Owner):
 		return status.CauseProof
 	}
-	return m.causeFree(a, next)
+	return m.causeFree(a, chosenNode)
 }
 
 // causeOwned is cause for an app whose owner is up.
-func (m *Machine) causeOwned(a *app, owner, next node.Name) status.Cause {
+func (m *Machine) causeOwned(a *app, owner, chosenNode node.Name) status.Cause {
 	rec := a.rec
-	better := next != "" && a.Spec.Better(next, owner)
+	better := chosenNode != "" && a.Spec.Better(chosenNode, owner)
 	listed := a.listed(owner)
 	switch {
 	case a.startedAgain():
@@ -100,9 +101,12 @@ func (m *Machine) hasEqual(a *app, owner node.Name) bool {
 }
 
 // causeFree is cause for an app that has no owner, or a dead one.
-func (m *Machine) causeFree(a *app, next node.Name) status.Cause {
+func (m *Machine) causeFree(a *app, chosenNode node.Name) status.Cause {
 	rec := a.rec
 	dead := !rec.Owner.Empty() && rec.First == policy.FirstNone
+	awaited := func(n node.Name) bool {
+		return (chosenNode == "" || a.Spec.Better(n, chosenNode)) && m.mayStillBeStarted(a, n, cmp.Or(chosenNode, m.cfg.Self))
+	}
 	switch {
 	case len(m.startedOn(a)) == 0:
 		return status.CauseUnstarted
@@ -112,38 +116,19 @@ func (m *Machine) causeFree(a *app, next node.Name) status.Cause {
 		return status.CauseInfinite
 	case dead && !m.timeoutOver(a):
 		return status.CauseTimeout
-	case m.awaitedFirst(a, next):
+	case rec.First == policy.FirstWait && slices.ContainsFunc(a.Spec.Nodes(), awaited):
 		return status.CauseAwaited
-	case next == "":
+	case chosenNode == "":
 		return status.CauseNobody
-	case m.live(rec.Next) && rec.Next.Node != next:
+	case m.live(rec.Next) && rec.Next.Node != chosenNode:
 		return status.CauseReserved
 	}
 	return status.CauseClaiming
 }
 
-// awaitedFirst reports whether a first start waits for a better node that is up and permitted, but
-// where the app is not started. awaitsStart answers this for a claim by this node, awaitedFirst for
-// the whole cluster.
-func (m *Machine) awaitedFirst(a *app, next node.Name) bool {
-	return a.rec.First == policy.FirstWait && slices.ContainsFunc(a.Spec.Nodes(), func(n node.Name) bool {
-		if next != "" && !a.Spec.Better(n, next) {
-			return false
-		}
-		if n == m.cfg.Self {
-			return m.phase == PhaseUp && a.permitted && !a.started && (a.failed == "" || m.waitsAfterFailure(a))
-		}
-		if next != "" && next != m.cfg.Self { // that node decides for whom it waits
-			mb := m.memberOf[n]
-			return m.upAndAble(a, mb) && !mb.apps[a.App].Started
-		}
-		return m.mayStillBeStarted(a, n)
-	})
-}
-
-// standing returns the standing of node n, with an error message if there is one. next is the node
-// that should run the app.
-func (m *Machine) standing(a *app, n, next node.Name, cause status.Cause, load weights) (status.Standing, string) {
+// standing returns the standing of node n, with an error message if there is one. chosenNode
+// should run the app.
+func (m *Machine) standing(a *app, n, chosenNode node.Name, cause status.Cause, load weights) (status.Standing, string) {
 	owner := m.liveOwner(a)
 	if n == owner {
 		return status.StandingRuns, ""
@@ -152,7 +137,7 @@ func (m *Machine) standing(a *app, n, next node.Name, cause status.Cause, load w
 		return s, why
 	}
 	if cause == status.CauseLeaving {
-		owner = "" // the owner gives the app up: compare with next
+		owner = "" // the owner gives the app up: compare with chosenNode
 	}
 	switch {
 	case owner != "" && a.Spec.Better(n, owner):
@@ -161,11 +146,11 @@ func (m *Machine) standing(a *app, n, next node.Name, cause status.Cause, load w
 		return status.StandingOwner, ""
 	case owner != "":
 		return status.StandingPriority, ""
-	case n == next:
+	case n == chosenNode:
 		return status.StandingChosen, ""
-	case a.Spec.Better(next, n):
+	case a.Spec.Better(chosenNode, n):
 		return status.StandingPriority, ""
-	case load[next] < load[n]:
+	case load[chosenNode] < load[n]:
 		return status.StandingWeight, ""
 	}
 	return status.StandingName, ""

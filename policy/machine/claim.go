@@ -22,8 +22,8 @@ type claim struct {
 	state      claimState
 	progress   startProgress
 	end        *runEnd // how its last instance ended; nil while the next one runs
-	ended      Instant // when
-	mustReread bool    // the mirror was lost then: the record must be read before the next start
+	ended      Instant // when its last instance ended
+	mustReread bool    // the instance ended while the mirror was lost: read the record before a restart
 	restart    Instant // in claimRestarting: when the pause is over
 }
 

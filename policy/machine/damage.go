@@ -111,7 +111,7 @@ func (m *Machine) unheardLeaseHolder(a *app) bool {
 // decideCreate creates the first record of an app.
 func (m *Machine) decideCreate(a *app) {
 	switch {
-	case a.order.starts(), a.started && a.last != nil && a.last.Want == policy.WantRun: // or lost before its first claim
+	case a.order.starts(), a.started && a.last != nil && a.last.Want == policy.WantRun: // the second case: the record was lost before the first claim
 		m.write(a, OpCreate, func(rec *policy.AppRecord) {
 			rec.First, rec.Since = policy.FirstWait, m.cfg.Wall()
 		})

@@ -51,13 +51,13 @@ type disk struct {
 	slow    bool      // the last write took longer than a lease
 }
 
-// diskStuck reports whether a write of the memory has taken longer than a lease: the open one, or the
-// last one.
+// diskStuck reports whether the current or the last write of the state file has taken longer than a
+// lease.
 func (m *Machine) diskStuck() bool {
 	return m.disk.slow || m.disk.open != 0 && m.passed(m.disk.asked.Add(m.cfg.Lease.TTL))
 }
 
-// Pauses after a failed write of the memory, and after a slow one. The next write then shows
+// Pauses after a failed write of the state file, and after a slow one. The next write then shows
 // whether the disk works again.
 const (
 	retryAfterFailedWrite = 500 * time.Millisecond

@@ -76,9 +76,9 @@ func (m *Machine) contradicted(a *app) bool {
 	return runs > a.rec.High || !m.passed(a.since.Add(m.quarantine()))
 }
 
-// runsElsewhere reports whether another node last said that it runs the app, as the record's owner
-// or under its epoch or a later one, and may still have that lease. Then a record
-// that looks free may be damaged.
+// runsElsewhere reports whether another node last said that it runs the app, and may still hold its
+// lease. Then a record that looks free may be damaged. An instance with an older epoch than the
+// record's counts only if the record names its session.
 func (m *Machine) runsElsewhere(a *app) bool {
 	return m.anyMember(func(mb *member) bool {
 		ab := mb.apps[a.App]

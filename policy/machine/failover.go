@@ -137,7 +137,7 @@ func (m *Machine) decideSessionEnd(mb *member) {
 	case lost:
 	case mb.proved != "" && mb.proved == rec.Agent:
 		m.endSession(mb, *rec, OpCertify, policy.SessionDead)
-	case m.passed(max(mb.unchangedSince, mb.since).Add(max(m.cfg.Lease.TTL, time.Duration(rec.TTL)))): // renewals before the damage may have been missed
+	case m.passed(max(mb.unchangedSince, mb.since).Add(max(m.cfg.Lease.TTL, time.Duration(rec.TTL)))): // if the record is damaged, the lease counts from the damage
 		m.endSession(mb, *rec, OpExpire, policy.SessionExpired)
 	default:
 		m.askProof(mb, rec)
@@ -161,7 +161,7 @@ func (m *Machine) endLostSession(a *app) {
 		return
 	}
 	if m.passed(max(mb.unchangedSince, a.since).Add(m.quarantine())) && m.passed(mb.notBefore) {
-		m.endSession(mb, *last, OpExpire, policy.SessionExpired) // the same value: its higher revision is the proof
+		m.endSession(mb, *last, OpExpire, policy.SessionExpired) // writes the same value again: the higher revision proves the end
 	}
 }
 

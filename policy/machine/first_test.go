@@ -256,3 +256,14 @@ func TestAppStaysStoppedAfterEndingTwoNodes(t *testing.T) {
 		}
 	})
 }
+
+// n1 is first in the list, but has no command for the app. The other nodes don't wait for n1, so n1
+// must not say that they do.
+func TestWhyDoesNotAwaitANodeWithoutTheCommand(t *testing.T) {
+	r := newRig(t, as(n1), config(func(c *Config) { c.Apps[0].Defined = false }))
+	r.standby(n3)
+	r.put(firstRecord(policy.FirstWait))
+	if cause := r.m.Status().Apps[0].Cause; cause != status.CauseClaiming {
+		t.Errorf("cause = %s", cause)
+	}
+}

@@ -111,7 +111,7 @@ func notWritten(why string, unanswered bool) *Refusal {
 	return &Refusal{RefuseGivenUp, why}
 }
 
-// What the command asked for is given up, unless it is written or another caller waits for the same.
+// The node gives the command up, unless it is written or another caller waits for the same command.
 func (in Cancel) apply(m *Machine) {
 	calls := m.calls()
 	i := slices.IndexFunc(calls, func(c *call) bool { return c.ID == in.ID })

@@ -82,7 +82,7 @@ const (
 type heartbeatTimer struct {
 	changed         bool    // something in the full heartbeat has changed
 	cannotReadStore bool    // what cannotReadStore returned last
-	paid            Instant // when the price of the full heartbeats so far is paid off
+	backlogEnds     Instant // when the backlog of the rate limit is zero again
 	due             Instant
 	fullDue         Instant
 	n               uint64
@@ -91,18 +91,18 @@ type heartbeatTimer struct {
 // fullEvery is how often a node sends a full heartbeat if nothing changes.
 const fullEvery = 2 * time.Second
 
-// A change is sent at once, in a full heartbeat. Its price is a pause that grows with the number of
-// apps. If the unpaid pauses add up to more than debtMax, the next changes wait and are sent
-// together.
+// A node sends a change at once, in a full heartbeat, but limits the rate of those. Each one adds time
+// to a backlog, more for more apps. The backlog shrinks as time passes. While it is above backlogMax,
+// changes wait and are then sent together.
 const (
-	pricePerApp = 100 * time.Microsecond
-	priceMax    = 100 * time.Millisecond
-	debtMax     = time.Second
+	backlogPerApp  = 100 * time.Microsecond
+	backlogStepMax = 100 * time.Millisecond
+	backlogMax     = time.Second
 )
 
 func (b *heartbeatTimer) wake() Instant {
 	if b.changed {
-		return min(b.due, b.paid.Add(-debtMax))
+		return min(b.due, b.backlogEnds.Add(-backlogMax))
 	}
 	return b.due
 }
@@ -120,7 +120,7 @@ func (m *Machine) decideHeartbeat() {
 	}
 	full := b.changed || m.now >= b.fullDue
 	if b.changed {
-		b.paid = max(b.paid, m.now).Add(min(time.Duration(len(m.apps))*pricePerApp, priceMax))
+		b.backlogEnds = max(b.backlogEnds, m.now).Add(min(time.Duration(len(m.apps))*backlogPerApp, backlogStepMax))
 	}
 	m.sendHeartbeat(full)
 	b.changed = false

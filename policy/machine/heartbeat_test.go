@@ -50,7 +50,7 @@ func TestBurstOfChangesIsBatchedInHeartbeats(t *testing.T) {
 	if heartbeats < 20 || heartbeats > 31 {
 		t.Errorf("2000 changes in two seconds were told by %d heartbeats", heartbeats)
 	}
-	if wait := r.m.Wake().Sub(r.now); untold > 0 && wait > priceMax {
+	if wait := r.m.Wake().Sub(r.now); untold > 0 && wait > backlogStepMax {
 		t.Errorf("the last change waits for %v", wait)
 	}
 }

@@ -20,7 +20,7 @@ import (
 
 // local is the part of an app's state that only local apps use.
 type local struct {
-	announced uint64       // all session records of this process from this Seq on name the app; 0: the latest does not
+	announced uint64       // Seq of the session record that first announced the app; 0: not announced now
 	admitted  bool         // the app has run since it was started here: it may restart without the store
 	restartAt Instant      // no restart before this time
 	pending   *policy.Spec // the app's entry in the specification: it becomes distributed as soon as it has stopped here

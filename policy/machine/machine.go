@@ -49,12 +49,12 @@ import (
 
 // Config holds the settings of one machine.
 type Config struct {
-	Cluster string // its name is part of the digest
+	Cluster string // the cluster's name, which is part of the digest
 
 	Self    node.Name
 	Hidden  bool
 	Agent   policy.Nonce // names this process
-	Host    policy.Host  // zero: no proofs of death by looking at processes on this host
+	Host    policy.Host  // zero: this node does not check whether other nodes on its host are dead
 	PID     int
 	Started uint64 // start time of PID, in clock ticks after boot
 	UID     int
@@ -132,7 +132,7 @@ type Machine struct {
 	callSeq    uint64
 
 	proofsIgnored uint64   // see Status.ProofsIgnored
-	loads         weights  // of the current round; nil: not counted yet
+	loads         weights  // apps per node in the current round; nil: not counted yet
 	dirty         bool     // something that decisions depend on has changed
 	decided       uint64   // how often decide was called
 	wakeAt        Instant  // when a decision may change without any input
@@ -140,7 +140,7 @@ type Machine struct {
 	actions       []Action
 }
 
-// New returns the machine of a new node process. The time of its barrier (see Sync) starts at now.
+// New returns the machine of a new node process. The timeout of its barrier (see Sync) starts to run.
 func New(cfg Config, now Instant) *Machine {
 	m := &Machine{
 		cfg: cfg, now: now, born: now, dirty: true, phase: PhaseSyncing,

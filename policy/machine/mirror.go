@@ -156,7 +156,7 @@ func (m *Machine) mirrorCaughtUp() {
 }
 
 // wasLost reports whether the mirror lacks the known value of a key, although it has reached that
-// revision. Of a value that can't be used, only the revision counts.
+// revision. For an unusable value, it compares only the revisions.
 func (m *Machine) wasLost(k policy.Key) bool {
 	r := m.recordOf(k)
 	if r == nil || r.rev == 0 || r.rev > m.bucket.at {
@@ -216,8 +216,8 @@ func (m *Machine) storeWasSetBack() {
 }
 
 // revisionReused handles an acknowledged write at a revision that had been seen before the write was
-// sent: the store was set back. A mirror that has reached that revision without this write is from
-// before.
+// sent: the store was set back. A mirror that has reached that revision without this write is
+// outdated, so the node drops it.
 func (m *Machine) revisionReused(c policy.Record) {
 	if b := &m.bucket; b.at >= c.Rev && replacedBy(c, b.mirror[c.Key]) {
 		b.mirror = nil

@@ -65,8 +65,7 @@ func (m *Machine) skipFailed(a *app, all []node.Name) []node.Name {
 	}
 	last := cmp.Or(a.rec.Owner.Node, a.rec.From)
 	rest := slices.DeleteFunc(slices.Clone(all), func(n node.Name) bool {
-		failed := n == m.cfg.Self && a.failed != "" || m.member(n).apps[a.App].Unable == status.StandingFailed
-		return failed && (a.Spec.Better(n, last) || !a.Spec.Better(last, n) && n <= last)
+		return m.failedOn(a, n) && (a.Spec.Better(n, last) || !a.Spec.Better(last, n) && n <= last)
 	})
 	if len(rest) == 0 {
 		return all
@@ -82,7 +81,7 @@ const equalsWait = time.Second
 // one. It counts as a candidate for equalsWait. So the equal node with the fewest apps wins,
 // whichever was told first.
 func (m *Machine) expected(a *app, n node.Name) bool {
-	return a.rec.First == policy.FirstWait && m.awaitable(a, m.memberOf[n]) && !m.passed(a.since.Add(equalsWait))
+	return a.rec.First == policy.FirstWait && n != m.cfg.Self && m.awaitable(a, n, m.cfg.Self) && !m.passed(a.since.Add(equalsWait))
 }
 
 // yielding says since when this node leaves the claim of a free app to an equal node.
@@ -103,11 +102,11 @@ func (m *Machine) equalDoesNotClaim(a *app, best node.Name) bool {
 	return m.passed(a.yielding.since.Add(2 * m.quarantine()))
 }
 
-// firstStart says for whom an app waits before its first start: for a better node where it is not
-// started yet (First is FirstWait).
+// firstStart holds the wait before an app's first start (FirstWait). This node waits for better nodes
+// that have not got the start command yet.
 type firstStart struct {
 	waits bool
-	node  node.Name   // the node that it waits for
+	node  node.Name   // the node for which this node waits
 	ended []node.Name // nodes whose session ended while this node waited for them
 }
 
@@ -120,7 +119,7 @@ func (m *Machine) awaitsStart(a *app) bool {
 	}
 	a.firstStart.waits = true
 	for _, n := range a.Spec.Nodes() {
-		if a.Spec.Better(n, m.cfg.Self) && (m.mayStillBeStarted(a, n) || m.comingUp(a, n)) {
+		if a.Spec.Better(n, m.cfg.Self) && (m.mayStillBeStarted(a, n, m.cfg.Self) || m.comingUp(a, n)) {
 			a.firstStart.node = n
 			return true
 		}
@@ -131,41 +130,33 @@ func (m *Machine) awaitsStart(a *app) bool {
 // stopAwaiting is called when a node's session has ended: first starts no longer wait for that node.
 func (m *Machine) stopAwaiting(n node.Name) {
 	for _, a := range m.apps {
-		if a.firstStart.waits && !slices.Contains(a.firstStart.ended, n) {
+		if a.firstStart.waits && n != m.cfg.Self && !slices.Contains(a.firstStart.ended, n) {
 			a.firstStart.ended = append(a.firstStart.ended, n)
 		}
 	}
 }
 
-// mayStillBeStarted reports whether a node may still be told to start the app. If its last start has failed,
-// that must happen within failurePause.
-func (m *Machine) mayStillBeStarted(a *app, n node.Name) bool {
-	mb := m.memberOf[n]
-	return m.awaitable(a, mb) && !mb.apps[a.App].Started && (mb.apps[a.App].Unable != status.StandingFailed || m.waitsAfterFailure(a))
+// mayStillBeStarted reports whether node n only lacks a start command, so that the waiter should wait
+// for it. If the last start on n has failed, the command must come within failurePause.
+func (m *Machine) mayStillBeStarted(a *app, n, waiter node.Name) bool {
+	return m.awaitable(a, n, waiter) && !m.reportOf(a, n).Started && (!m.failedOn(a, n) || !m.passed(a.since.Add(failurePause)))
 }
 
-func (m *Machine) waitsAfterFailure(a *app) bool { return !m.passed(a.since.Add(failurePause)) }
-
-// comingUp reports whether a node has no session yet, as when all nodes boot at once. This node
-// waits for it at most one lease.
+// comingUp reports whether node n has no session yet, as when all nodes boot at once. This node
+// waits for n at most one lease.
 func (m *Machine) comingUp(a *app, n node.Name) bool {
-	mb := m.memberOf[n]
-	return m.awaitable(a, mb) && mb.heartbeat.Session == "" && !m.passed(a.since.Add(m.cfg.Lease.TTL))
+	return m.awaitable(a, n, m.cfg.Self) && !m.reportOf(a, n).hasSession && !m.passed(a.since.Add(m.cfg.Lease.TTL))
 }
 
-func (m *Machine) awaitable(a *app, mb *member) bool {
-	return mb != nil && !slices.Contains(a.firstStart.ended, mb.name) && m.upAndAble(a, mb)
-}
-
-// upAndAble reports whether a node is up and may run the app, as far as is known. A failure there does
-// not count, since it was before this start.
-func (m *Machine) upAndAble(a *app, mb *member) bool {
-	if !mb.isUp() || mb.heartbeat.Hidden || mb.heartbeat.Phase == PhaseClosing {
-		return false
+// awaitable reports whether node n may soon be able to run the app, so that the waiter may wait for
+// it. A failure on n does not count, since that was before this start.
+func (m *Machine) awaitable(a *app, n, waiter node.Name) bool {
+	if waiter == m.cfg.Self && slices.Contains(a.firstStart.ended, n) {
+		return false // this node has given up on n; other nodes keep their own lists
 	}
-	if mb.heartbeat.Phase == PhaseSyncing && m.passed(a.since.Add(m.cfg.Lease.TTL)) {
+	if m.reportOf(a, n).phase == PhaseSyncing && m.passed(a.since.Add(m.cfg.Lease.TTL)) {
 		return false // its barrier may never open
 	}
-	unable := mb.apps[a.App].Unable
-	return unable == "" || unable == status.StandingFailed
+	why, _ := m.whyUnable(a, n, status.StandingSyncing, status.StandingUnstarted, status.StandingFailed, status.StandingNoSession)
+	return why == ""
 }

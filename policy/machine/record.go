@@ -96,7 +96,7 @@ type request struct {
 	target  *record
 	write   policy.Write
 	sent    Instant // when it was first sent: a lease counts from here, also after repeats
-	wall    int64   // the same by the time of day, in Unix milliseconds
+	wall    int64   // when it was first sent, in Unix milliseconds
 	writeID RequestID
 	readID  RequestID // 0: no read under way
 	again   Instant   // after a read without answer: when to read again
@@ -114,8 +114,8 @@ type request struct {
 // ofSession reports whether the request is about a session record.
 func (r *request) ofSession() bool { return r.target.key.Kind == policy.KeyNode }
 
-// put sends a new value of a record. The store refuses it if the record no longer has the revision
-// expect.
+// put sends a new value of a record. The store refuses it if the record no longer has the
+// expected revision.
 func (m *Machine) put(s *record, op Op, value policy.Record, expect policy.Revision) *request {
 	value.Key = s.key
 	s.req = &request{
@@ -126,7 +126,7 @@ func (m *Machine) put(s *record, op Op, value policy.Record, expect policy.Revis
 	return s.req
 }
 
-// usualServerEvery: while requests go through another server, every tenth renewal tries the usual one.
+// While requests go through another server, every tenth renewal tries the usual one.
 const usualServerEvery = 10
 
 func (m *Machine) transmit(r *request) {
@@ -294,7 +294,7 @@ func (m *Machine) mayWriteShared(s *record) bool {
 // throttle limits the open requests of this node, except those about sessions. The store answers one
 // request after the other. Without a limit, lease renewals would wait behind the claims of all nodes.
 type throttle struct {
-	open map[RequestID]Instant // when they were sent
+	open map[RequestID]Instant // when each open request was sent
 	room int                   // how many may be open
 	took time.Duration         // average time of the latest lease renewals
 	slow bool                  // the last renewal was slow

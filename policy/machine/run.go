@@ -47,7 +47,7 @@ type runEnd struct {
 type followUp int
 
 const (
-	noRestart   followUp = iota // under this claim
+	noRestart   followUp = iota // nothing starts again under this claim
 	restartHere                 // after a pause
 	tryNextNode                 // the app crashes again and again, or its start took too long
 )
@@ -245,18 +245,17 @@ func (m *Machine) decideRestart(a *app, c *claim, e runEnd) {
 	}
 }
 
-// Restart limits how often a node restarts an app that ended by itself. After Max restarts Within
-// that time, the app counts as terminated. Backoff is the first pause before a restart. It doubles
-// each time.
+// Restart limits how often a node restarts an app that ended by itself. Beyond the limit, the app
+// counts as terminated.
 type Restart struct {
-	Max     int
-	Within  time.Duration
-	Backoff time.Duration
+	Max     int           // restarts allowed per period
+	Within  time.Duration // length of the period
+	Backoff time.Duration // first pause before a restart; it doubles each time
 }
 
 // crashes counts how often an app ended by itself, for the restart limit.
 type crashes struct {
-	ends   []Instant     // when; paused is subtracted
+	ends   []Instant     // the time of each end, minus the pauses before it
 	paused time.Duration // all pauses before restarts, and the time of failed starts
 }
 

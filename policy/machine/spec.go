@@ -15,7 +15,7 @@ type spec struct {
 	current policy.SpecRecord // from this node's files, later from the record
 	files   string            // digest of this node's files
 	joined  bool              // this process had a session or adopted a specification: now it adopts every applied one
-	adopted policy.Revision   // revision of the record that current is from; 0: none yet
+	adopted policy.Revision   // revision of the specification in use; 0: none was adopted yet
 	changes []*call           // commands whose change is not written yet, the oldest first
 }
 
@@ -110,8 +110,8 @@ func (m *Machine) decideDigest() {
 	}
 }
 
-// ownSpecIsNewer reports whether this node must replace the record, because it has used a later one. So
-// the record was lost, and a node that had missed a change wrote it again.
+// ownSpecIsNewer reports whether this node must replace the record, because it uses a later specification.
+// That happens if the record was lost, and a node that had missed a change wrote it again.
 func (m *Machine) ownSpecIsNewer(rec *policy.SpecRecord) bool {
 	return rec != nil && !m.cfg.Hidden && m.spec.current.Supersedes(rec)
 }

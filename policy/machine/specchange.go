@@ -62,7 +62,7 @@ func (m *Machine) refuseLoad(s *policy.Spec) *Refusal {
 		return nil
 	}
 	if a.Spec == nil {
-		return refuse(RefuseInUse, "%s runs as a local app; stop it first", s.App)
+		return refuse(RefuseInUse, "%s runs as a local app; stop it first: regent stop %[1]s --all", s.App)
 	}
 	return refuse(RefuseMismatch, "%s is started with the specification %s, but the request has %s. Stop the app first", s.App, a.Spec.Term(), s.Term())
 }
@@ -96,7 +96,7 @@ func (m *Machine) decideChange() {
 	old := s.stored()
 	rec := *old
 	rec.Node, rec.Session = m.cfg.Self, m.session.id
-	// The time of day puts this change after those that only a cut-off node remembers of a lost bucket.
+	// A cut-off node may remember higher serials from a lost bucket. The time of day is above those too.
 	rec.Serial = max(old.NextSerial(), int64(m.cfg.Wall()))
 	rec.Loaded = slices.Clone(rec.Loaded)
 	if c.Spec != nil {

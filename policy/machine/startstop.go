@@ -135,9 +135,9 @@ func (m *Machine) requestStart(a *app) {
 	})
 }
 
-// skipWrite is called if the record already says what a start or stop asks for. The write is still
-// needed if an earlier one had no answer, since that could be applied later. If the mirror may be
-// old, this node reads the record once more first.
+// skipWrite reports whether a start or stop needs no write now. The record already says what the
+// command asks for. But an earlier write without an answer could still change the record, and only a
+// new write prevents that. If the mirror may be old, this node reads the record once more first.
 func (m *Machine) skipWrite(a *app) bool {
 	switch {
 	case len(a.open) > 0:

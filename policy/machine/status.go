@@ -32,20 +32,20 @@ type Status struct {
 	ProofsIgnored uint64
 }
 
-// Document returns the status as "regent status" shows it. absent are the voters that are down.
-func (s *Status) Document(cluster string, quorum status.Quorum, absent []node.Name) status.Document {
+// Document returns the status as "regent status" shows it.
+func (s *Status) Document(cluster string, quorum status.Quorum, downVoters []node.Name) status.Document {
 	d := status.Document{Cluster: cluster, Node: s.Node, Quorum: quorum, WaitingFor: s.Missing, Waiting: s.Waiting, Nodes: s.Nodes, Apps: s.Apps}
-	return d.Complete(absent)
+	return d.Complete(downVoters)
 }
 
 // Status describes what this node knows now.
 func (m *Machine) Status() Status { return m.StatusFunc()() }
 
-// StatusFunc returns a function that makes the Status of this moment while the machine goes on.
-// StatusFunc takes time in proportion to apps plus nodes, the function to apps times nodes.
+// StatusFunc copies the machine's state, and returns a function that builds the Status from the copy.
+// Copying is quick (apps plus nodes). Building is slow (apps times nodes), and another goroutine may
+// do it while the machine goes on.
 //
-// It copies what the status reads and the machine changes in place. Records, specifications and
-// heartbeats are shared, because the machine only replaces them.
+// Records, specifications and heartbeats are not copied: the machine never changes them in place.
 func (m *Machine) StatusFunc() func() Status {
 	p, wall := *m, m.cfg.Wall()
 	p.cfg.Wall = func() policy.Time { return wall }
@@ -88,7 +88,7 @@ func (m *Machine) status() Status {
 		if a.dropped && !m.inUse(a) {
 			continue
 		}
-		if a.dropped && a.run == nil && m.localCopy(a) != "" { // local at nodes that have started with new files
+		if a.dropped && a.run == nil && m.localCopy(a) != "" { // nodes that booted with new files run it as a local app
 			a = new(*a)
 			a.Spec = nil
 		}
@@ -290,10 +290,7 @@ func (m *Machine) startedOn(a *app) []node.Name {
 // allFailed reports whether the app has failed on every node where it is started.
 func (m *Machine) allFailed(a *app) bool {
 	return !slices.ContainsFunc(m.startedOn(a), func(n node.Name) bool {
-		if n == m.cfg.Self {
-			return a.failed == ""
-		}
-		return m.memberOf[n].apps[a.App].Unable != status.StandingFailed || a.startedAgain()
+		return !m.failedOn(a, n) || n != m.cfg.Self && a.startedAgain()
 	})
 }
 

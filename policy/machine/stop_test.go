@@ -240,3 +240,13 @@ func TestStartIsWrittenToTheRecord(t *testing.T) {
 		r.wants(OpStartWant, c, startedFrom(policy.FirstWait))
 	})
 }
+
+func TestWhyNamesAStopThatIsNotWrittenYet(t *testing.T) {
+	r := newRig(t)
+	r.owns()
+	r.call(VerbStop)
+	r.write(OpStopWant)
+	if cause := r.m.Status().Apps[0].Cause; cause != status.CauseStopping {
+		t.Errorf("cause = %s", cause)
+	}
+}

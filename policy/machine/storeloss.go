@@ -70,8 +70,8 @@ func (m *Machine) dropClaims(why string) {
 }
 
 // Doom returns when this process must be killed from outside if its distributed apps still run.
-// That is Late after the deadline, or Late + Kill if the node is already killing them. 0: no
-// distributed app runs.
+// That is the deadline plus Lease.Late, and plus Lease.Kill if the node is already killing them.
+// It returns 0 if no distributed app runs.
 func (m *Machine) Doom() Instant {
 	switch {
 	case m.past.deadline == 0 || !m.anyDistributedRuns():
@@ -134,7 +134,7 @@ func (m *Machine) decideTrust() {
 			m.storeWasSetBack() // after so long the missing write will not come
 		}
 	case b.wasSetBack && (b.lost != "" || !m.quarantineOver()):
-		// The others may not have noticed the loss, so their word does not count.
+		// The others may not have noticed the loss, so it does not help if they vouch for the bucket.
 	case m.knowsBucket() || m.vouched() || m.firstBoot() || m.quarantineOver():
 		b.trusted = true
 		m.disk.trust(b.identity)
@@ -159,8 +159,8 @@ func (m *Machine) vouched() bool {
 	})
 }
 
-// firstBoot reports whether all nodes that could remember a bucket are heard and none does, or the
-// operator said so.
+// firstBoot reports whether the cluster is new. Either the operator says so, or all nodes of
+// Config.FirstBoot are up and none remembers a bucket.
 func (m *Machine) firstBoot() bool {
 	return !m.bucket.notFirst && (m.cfg.NewCluster || len(m.firstBootDoubts()) == 0)
 }
@@ -182,7 +182,7 @@ func (m *Machine) firstBootDoubts() (doubts []string) {
 // instance that it allowed has ended after that time.
 func (m *Machine) quarantine() time.Duration { return m.longest + m.cfg.Lease.Fence() }
 
-// quarantineOver reports whether everything that could run by the old bucket has ended.
+// quarantineOver reports whether all instances that the old bucket allowed have ended.
 func (m *Machine) quarantineOver() bool {
 	return m.passed(m.bucket.since.Add(m.quarantine()))
 }

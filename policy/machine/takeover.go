@@ -11,8 +11,8 @@ type takeover struct {
 	take         takeIntent
 	asked        bool           // the record has shown this node's takeover command in Next
 	askedInSpec  string         // version of the specification when this node last asked for the app
-	noTakeoverIn policy.Session // the session in which Spec changed; while it lasts, priority alone moves nothing
-	passedOver   Instant        // since when another node is the best one, although this node has returned; 0: it is not
+	noTakeoverIn policy.Session // Spec changed in this session; during it, this node takes nothing over by priority
+	passedOver   Instant        // when this node, after its return, found that another node is the best; 0: never
 }
 
 // takeIntent is this node's reason to take the app over.
@@ -174,7 +174,7 @@ func (a *app) noteReturn() { a.take, a.noTakeoverIn = max(a.take, takeOnStart), 
 // yieldToCommand is called with each new record. If it shows a new takeover command, an earlier
 // start or permit here no longer moves the app.
 func (a *app) yieldToCommand(rec *policy.AppRecord) {
-	if a.take != takeOnStart || a.rec == nil || a.order.starts() { // a start that is not written yet is later
+	if a.take != takeOnStart || a.rec == nil || a.order.starts() { // an unwritten start counts as the later command
 		return
 	}
 	asks := rec.Next.Command && (!a.rec.Next.Command || rec.Next.Session != a.rec.Next.Session)

@@ -35,11 +35,11 @@ type Document struct {
 }
 
 // Complete returns the document as readers get it. The result shares no memory with d. Its lists are
-// sorted by name, so that two documents can be compared as text. absent are the voters that are down.
-func (d Document) Complete(absent []node.Name) Document {
+// sorted by name, so that two documents can be compared as text.
+func (d Document) Complete(downVoters []node.Name) Document {
 	d.Schema, d.Waiting = Schema, slices.Clone(d.Waiting)
 	if !d.Quorum.OK {
-		d.WaitingFor = slices.Concat(d.WaitingFor, absent)
+		d.WaitingFor = slices.Concat(d.WaitingFor, downVoters)
 	}
 	d.WaitingFor = slices.Compact(slices.Sorted(slices.Values(d.WaitingFor)))
 	d.Nodes, d.Apps = append([]Node{}, d.Nodes...), append([]App{}, d.Apps...)
@@ -52,7 +52,7 @@ func (d Document) Complete(absent []node.Name) Document {
 	}
 	slices.SortFunc(d.Nodes, func(a, b Node) int { return cmp.Compare(a.Name, b.Name) })
 	slices.SortFunc(d.Apps, func(a, b App) int { return cmp.Compare(a.Name, b.Name) })
-	d.dropStrangers(absent)
+	d.dropStrangers(downVoters)
 	return d
 }
 

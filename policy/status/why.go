@@ -227,7 +227,7 @@ var standingWords = map[Standing]string{
 	StandingClosing:   "stopping",
 	StandingHidden:    "a hidden node: it runs no distributed app",
 	StandingNoSession: "up, but it has no lease",
-	StandingUnstarted: "up, but the app was not started there",
+	StandingUnstarted: "up, but the app was stopped or not started there",
 	StandingDenied:    "forbidden by a command or its configuration (see: regent permit --help)",
 	StandingUndefined: "its configuration has no command for the app",
 	StandingNoRecords: "it can't read the records",

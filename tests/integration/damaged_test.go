@@ -321,6 +321,9 @@ func TestDamagedLeaderIsReplaced(t *testing.T) {
 }
 
 // Two voters have lost the specification, and the third is down. The app must run without it.
+//
+// The voters stop cleanly, so each loses only the damaged record. After a crash, nats-server would
+// also drop all later records, and might need the third voter to get them back.
 func TestAppRunsWithTwoDamagedVoters(t *testing.T) {
 	t.Parallel()
 	m := newHost(t)
@@ -342,7 +345,7 @@ func TestAppRunsWithTwoDamagedVoters(t *testing.T) {
 	runsOn("node1@lxw")
 	m.client(clients["node1@lxw"]).complete(three...)
 	for _, p := range nodes {
-		p.kill()
+		p.terminate()
 	}
 	for _, n := range three[1:] {
 		damageRecords(t, m.file("data-"+n), "config")
@@ -352,6 +355,32 @@ func TestAppRunsWithTwoDamagedVoters(t *testing.T) {
 	boot("node1@lxw")
 	runsOn("node1@lxw")
 	m.client(clients["node1@lxw"]).complete(three...)
+}
+
+// All voters crash, and the last one has a damaged disk. That voter may have the longest raft log, but
+// it can't lead. The other two must elect a leader, and repair it.
+func TestClusterReturnsAfterACrashWithOneDamagedVoter(t *testing.T) {
+	t.Parallel()
+	m := newHost(t)
+	clients := m.configure("three.yaml", threeOnes+sleeper, three...)
+	nodes := map[string]*process{}
+	boot := func(names ...string) {
+		for _, n := range names {
+			nodes[n] = m.begin("node", "--sname", n, "--config", "three.yaml", "--data", "data-"+n, "--start", "myapp")
+		}
+		m.until("the app runs on node1", clients["node1@lxw"], func(d status.Document) bool {
+			return d.Quorum.OK && d.Apps[0].State == status.AppRunning && d.Apps[0].Node == "node1@lxw"
+		})
+		m.client(clients["node1@lxw"]).complete(three...)
+	}
+	boot(three...)
+	nodes["node3@lxw"].terminate() // this usually makes a snapshot, so the raft log can't replace the records
+	boot("node3@lxw")
+	for _, n := range three {
+		nodes[n].kill()
+	}
+	damageRecords(t, m.file("data-node3@lxw"), "config")
+	boot(three...)
 }
 
 // TestVoterRefetchesDeletedFiles: somebody deletes the files of a running voter. It fetches them

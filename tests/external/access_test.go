@@ -41,6 +41,7 @@ func TestMinimalPermissionsSufficeInOperatorMode(t *testing.T) {
 	r.begin(3, []string{"s1", "s2", "s3"})
 	r.killAndReturn(2)
 	w.waitEvents("failover", append([]string{"--app", app}, login...)...)
+	w.waitEvents("app_stopped", append([]string{"--app", app}, login...)...)
 	r.command("verify")
 	r.talks(login...)
 	r.command("takeover", app, "--to", "node3@lxw")
@@ -67,7 +68,7 @@ func TestMinimalPermissionsSufficeInOperatorMode(t *testing.T) {
 }
 
 // talks sends messages to node2 with each command that can do so.
-func (r *run3) talks(login ...string) {
+func (r *threeNodes) talks(login ...string) {
 	r.t.Helper()
 	for _, c := range []struct {
 		in, want string
@@ -105,10 +106,10 @@ func TestNodesLogInWithTheKeyOfTheirCookie(t *testing.T) {
 	stranger := theirs.node("node2", "--server", s.url(""))
 	neighbour := beside.node("node1", "--server", s.url(""))
 	for _, w := range []*world{ours, beside} {
-		within(t, 30*time.Second, "the node of cluster "+w.cluster+" is up", func() bool {
-			out, _, code := w.run("status", "--server", s.url(""), "--json")
-			return code == 0 && strings.Contains(out, `"state":"up"`) && !strings.Contains(out, "node2@lxw")
-		})
+		w.waitSessions(w.names, "--server", s.url(""))
+		if out := w.must("status", "--server", s.url(""), "--json"); strings.Contains(out, "node2@lxw") {
+			t.Errorf("cluster %s knows the node with another cookie:\n%s", w.cluster, out)
+		}
 	}
 	if strings.Contains(n.said(), "no credentials are sent") {
 		t.Errorf("a warning about missing credentials:\n%s", n.said())
@@ -128,7 +129,7 @@ func TestNodesLogInWithTheKeyOfTheirCookie(t *testing.T) {
 	if code := n.terminate(); code != 0 {
 		t.Errorf("node1 ended with %d after SIGTERM", code)
 	}
-	beside.lives(neighbour, "--server", s.url(""))
+	beside.startAppAndStopNode(neighbour, "--server", s.url(""))
 }
 
 // TestNodeUsesNATSCLIContext: a node uses a context of the nats CLI. The context has a user with a
@@ -161,7 +162,7 @@ tls { cert_file: %q, key_file: %q, ca_file: %q, verify: true }
 	}
 	checkSecret(t, "s3cr3t-word", w.path("state"))
 	checkSecret(t, "s3cr3t-word", w.path("run"))
-	w.lives(n, "--context", "prod")
+	w.startAppAndStopNode(n, "--context", "prod")
 
 	refused := newWorld(t, "", "node1")
 	refused.node("node1", "--server", s.url("alice:s3cr3t-word")).exits(refusal, 4) // it does not know the CA of the server
@@ -194,7 +195,7 @@ func TestNodeLogsInWithNKeyFile(t *testing.T) {
 		t.Fatal(err)
 	}
 	w.waitUp(connect(t, s.url(""), option), "node1")
-	w.lives(n, "--server", s.url(""), "--nkey", file)
+	w.startAppAndStopNode(n, "--server", s.url(""), "--nkey", file)
 }
 
 // TestNodeOnLeafUsesBucketOnHub: a hub and a leaf server both have JetStream, each with its own
@@ -218,7 +219,7 @@ func TestNodeOnLeafUsesBucketOnHub(t *testing.T) {
 		t.Errorf("a bucket at the leaf: %s", js)
 	}
 	w.must("start", app, "--all", "--server", leaf.url(""), "--js-domain", "hub")
-	w.waitStart(5*time.Second, 1, []string{"node1"}, "normal")
+	w.waitStart(patience, 1, []string{"node1"}, "normal")
 	atHub.kill()
 	w.waitStart(15*time.Second, 2, []string{"node2"}, "failover")
 	w.waitEvents("failover", "--app", app, "--server", leaf.url(""), "--js-domain", "hub")
@@ -240,5 +241,5 @@ func TestLeafWithoutJetStream(t *testing.T) {
 	w := newWorld(t, "", "node1")
 	n := w.node("node1", "--server", leaf.url(""), "--js-domain", "hub")
 	w.waitUp(connect(t, hub.url("")), "node1")
-	w.lives(n, "--server", leaf.url(""), "--js-domain", "hub")
+	w.startAppAndStopNode(n, "--server", leaf.url(""), "--js-domain", "hub")
 }

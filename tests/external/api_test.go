@@ -152,6 +152,7 @@ func TestAPI(t *testing.T) {
 	if _, err := nc.Request("regent.default.api.node9=40lxw.status", nil, 5*time.Second); err != nats.ErrNoResponders {
 		t.Errorf("a node that is not there: %v, want no responders", err)
 	}
+	w.waitEvents(`(?s)app_stopped.*Z +permit `, "--server", s.url(""))
 	a.events()
 }
 

@@ -17,7 +17,7 @@ func TestConfigApply(t *testing.T) {
 	s := startServer(t, withJetStream)
 	r := newRun(t, s.url(""))
 	r.command("start", app, "--all")
-	first := r.w.waitStart(time.Second, 1, []string{"node1"}, "normal")
+	first := r.w.waitStart(patience, 1, []string{"node1"}, "normal")
 
 	text, err := os.ReadFile(r.w.path("cluster.yaml"))
 	if err != nil {

@@ -37,14 +37,14 @@ func TestDeploySingle(t *testing.T) {
 	tr.begin("regent node --sname node1@lxw --config cluster.yaml --server nats://nats.example:4222 --start myapp")
 	tr.begin("regent node --sname node2@lxw --config cluster.yaml --server nats://nats.example:4222 --start myapp")
 	w.runsAt("node1@lxw", "--server", s.url(""))
-	tr.run("regent status --server nats://nats.example:4222")
+	tr.look(deployPage, "regent status --server nats://nats.example:4222")
 	said := tr.run("regent cookie creds --role operator --name alice --dir alice --server nats://nats.example:4222")
 	tr.typed("nats-server --signal reload")
 	s.letIn(said)
 	tr.run("regent stop myapp --all --creds alice")
-	tr.run("regent events --creds alice | grep alice")
+	tr.look(deployPage, "regent events --creds alice | grep alice")
 	tr.run("regent cookie revoke alice")
-	tr.run("regent doctor --server nats://nats.example:4222")
+	tr.look(deployPage, "regent doctor --server nats://nats.example:4222")
 	tr.check(deployPage, "single")
 }
 
@@ -62,9 +62,9 @@ func TestDeployOperator(t *testing.T) {
 	tr.begin("regent node --sname node1@lxw --config cluster.yaml --server " + page + " --creds node.creds --start myapp")
 	tr.begin("regent node --sname node2@lxw --config cluster.yaml --server " + page + " --creds node.creds --start myapp")
 	w.runsAt("node1@lxw", "--context", "prod")
-	tr.run("regent status --context prod")
+	tr.look(deployPage, "regent status --context prod")
 	tr.run("regent takeover myapp --to node2@lxw --context prod")
-	tr.run("regent doctor --config cluster.yaml --context prod")
+	tr.look(deployPage, "regent doctor --config cluster.yaml --context prod")
 	tr.run("regent backup cluster.json --context prod")
 	tr.check(deployPage, "operator")
 }
@@ -118,13 +118,19 @@ func TestDeployMachines(t *testing.T) {
 	for i, m := range machines {
 		on(m).begin(fmt.Sprintf("regent node --sname node%d@%s --config cluster.yaml --start myapp", i+1, m.name))
 	}
-	b.waits(t, "running  node1@a", "quorum ok")
-	on(b).run("regent status")
+	settle := func() {
+		for _, m := range machines {
+			m.waits(t, "running  node1@a", "quorum ok")
+		}
+	}
+	settle()
+	on(b).look(deployPage, "regent status")
 	rotates(machines)
+	settle()
 	on(a).typed("ip link set eth0 down")
 	a.ip(t, "link", "set", "eth0", "down")
 	b.waits(t, "running  node2@b", "node1@a  down", "quorum ok")
-	on(b).run("regent status")
+	on(b).look(deployPage, "regent status")
 	tr.check(deployPage, "machines")
 }
 
@@ -155,7 +161,7 @@ func rotates(machines []*computer) {
 		}
 	}
 	tr.at = machines[1]
-	tr.run("regent apps")
+	tr.look(operationsPage, "regent apps")
 	tr.check(operationsPage, "rotation")
 }
 
@@ -206,24 +212,20 @@ func (m *computer) environ() []string {
 	return env
 }
 
-// waits waits until the status on this machine has all these parts.
+// waits waits until the status on this machine has all these parts, and its node has a complete
+// copy of the records.
 func (m *computer) waits(t *testing.T, parts ...string) {
 	t.Helper()
-	var since time.Time // the status must hold for a second, so that the next command sees it too
 	within(t, 60*time.Second, fmt.Sprintf("%s sees %v", m.name, parts), func() bool {
 		cmd := exec.CommandContext(t.Context(), "ip", "netns", "exec", m.ns, regentPath, "status")
 		cmd.Env, cmd.Dir = m.environ(), m.w.dir
 		out, err := cmd.Output()
 		for _, part := range parts {
 			if err != nil || !strings.Contains(string(out), part) {
-				since = time.Time{}
 				return false
 			}
 		}
-		if since.IsZero() {
-			since = time.Now()
-		}
-		return time.Since(since) > time.Second
+		return !strings.Contains(string(out), "copy of the records is incomplete")
 	})
 }
 

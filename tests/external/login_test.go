@@ -31,14 +31,14 @@ func TestServerWithoutLoginCausesWarning(t *testing.T) {
 	if out := w.must("doctor", "--server", s.url("")); !strings.Contains(out, "warning  accounts: the nodes are in the account $G") {
 		t.Errorf("doctor does not warn of it:\n%s", out)
 	}
-	w.lives(n, "--server", s.url(""))
+	w.startAppAndStopNode(n, "--server", s.url(""))
 }
 
-// lives starts the app with a command and stops the node.
-func (w *world) lives(n *life, login ...string) {
+// startAppAndStopNode starts the app with a command and stops the node.
+func (w *world) startAppAndStopNode(n *regentProcess, login ...string) {
 	w.t.Helper()
 	w.must(append([]string{"start", app, "--on", n.name + "@lxw"}, login...)...)
-	w.waitStart(10*time.Second, 1, []string{n.name}, "normal")
+	w.waitStart(patience, 1, []string{n.name}, "normal")
 	// The cookie gives no rights on somebody else's NATS. The app must not get the credentials of
 	// the node.
 	if told, err := os.ReadFile(w.path("nats.log")); err != nil || len(told) > 0 {
@@ -73,7 +73,7 @@ func loginInURL(t *testing.T, s *server, right, wrong, secret string) {
 		t.Error("a warning about missing credentials in spite of those in the URL")
 	}
 	checkSecret(t, secret, w.dir)
-	w.lives(n, "--server", s.url(right))
+	w.startAppAndStopNode(n, "--server", s.url(right))
 	bad.exits(refusal, 4)
 	none.exits(refusal, 4)
 	checkSecret(t, strings.TrimPrefix(wrong, "alice:"), refused.dir)
@@ -120,7 +120,7 @@ func TestCredentialsFile(t *testing.T) {
 	without := poor.node("node1", "--server", s.url(""), "--creds", poor.write("poor.creds", string(op.poor)))
 
 	w.waitUp(connect(t, s.url(""), nats.UserCredentials(right)), "node1")
-	w.lives(n, "--server", s.url(""), "--creds", right)
+	w.startAppAndStopNode(n, "--server", s.url(""), "--creds", right)
 	refused.exits(refusal, 4)
 	if _, errOut, code := w.run("status", "--server", s.url(""), "--creds", wrong); code != 4 {
 		t.Errorf("a client with wrong credentials ended with %d:\n%s", code, errOut)
@@ -173,7 +173,7 @@ func TestNodeGivesUpWithoutJetStream(t *testing.T) {
 	checkHint(t, n)
 }
 
-func checkHint(t *testing.T, n *life) {
+func checkHint(t *testing.T, n *regentProcess) {
 	t.Helper()
 	if said := n.said(); !strings.Contains(said, "\nhint: ") || !strings.Contains(said, "JetStream") {
 		t.Errorf("no hint about JetStream:\n%s", said)
@@ -200,5 +200,5 @@ func TestNodeWaitsForUnreachableServer(t *testing.T) {
 	s.boot()
 	s.waitHealthy()
 	w.waitUp(connect(t, s.url("")), "node1")
-	w.lives(n, "--server", s.url(""))
+	w.startAppAndStopNode(n, "--server", s.url(""))
 }

@@ -81,6 +81,7 @@ func TestNATSCLI(t *testing.T) {
 // everything runs the commands of docs/nats-cli.md for one node that runs the app.
 func (c *cli) everything() {
 	c.t.Helper()
+	c.waitEvents("app_started", "--server", c.url)
 	c.shows([]string{"kv", "ls"}, `regent_default .* regent cluster default: sessions \(node\.\*\) and ownership \(app\.\*\)`)
 	c.shows([]string{"kv", "ls", "regent_default"}, `(?m)^app\.myapp$`, `(?m)^node\.node1=40lxw$`)
 	c.shows([]string{"kv", "get", "regent_default", "app.myapp", "--raw"}, `^\{"owner":"node1@lxw","epoch":1,`)

@@ -5,8 +5,10 @@ package external
 import (
 	"bytes"
 	"context"
+	"encoding/json"
 	"errors"
 	"fmt"
+	"maps"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -51,6 +53,7 @@ while :; do sleep 0.2; done
 func newWorld(t *testing.T, extra string, names ...string) *world {
 	t.Helper()
 	w := &world{t: t, dir: t.TempDir(), cluster: "default", names: names}
+	t.Cleanup(func() { w.remove(w.dir) })
 	list := names[0] + "@lxw"
 	if others := names[1:]; len(others) > 0 {
 		list += ", [" + strings.Join(others, "@lxw, ") + "@lxw]"
@@ -75,6 +78,12 @@ apps:
 
 func (w *world) path(name string) string { return filepath.Join(w.dir, name) }
 
+// remove removes a file or a directory. The app of a killed node may still create files there.
+func (w *world) remove(path string) {
+	w.t.Helper()
+	within(w.t, patience, path+" is removed", func() bool { return os.RemoveAll(path) == nil })
+}
+
 func (w *world) write(name, text string) string {
 	w.t.Helper()
 	_ = os.Remove(w.path(name)) // it may exist and be read-only
@@ -96,17 +105,17 @@ func (w *world) environ() []string {
 		"XDG_STATE_HOME="+w.path("state"), "XDG_RUNTIME_DIR="+w.path("run"), "XDG_CONFIG_HOME="+w.path(".config"))
 }
 
-// life is one process of a node, or one command.
-type life struct {
+// regentProcess is one process of a node, or one command.
+type regentProcess struct {
 	*process
 	t        *testing.T
 	name     string
 	out, err string // files
 }
 
-func (w *world) launch(name string, args ...string) *life {
+func (w *world) launch(name string, args ...string) *regentProcess {
 	w.t.Helper()
-	l := &life{t: w.t, name: name, out: w.path(name + ".out"), err: w.path(name + ".err")}
+	l := &regentProcess{t: w.t, name: name, out: w.path(name + ".out"), err: w.path(name + ".err")}
 	cmd := exec.Command(regentPath, args...)
 	cmd.Dir, cmd.Env = w.dir, w.environ()
 	stdout, err1 := os.OpenFile(l.out, os.O_CREATE|os.O_APPEND|os.O_WRONLY, 0o600)
@@ -127,14 +136,14 @@ func (w *world) launch(name string, args ...string) *life {
 }
 
 // node starts a node on the host lxw.
-func (w *world) node(name string, flags ...string) *life {
+func (w *world) node(name string, flags ...string) *regentProcess {
 	w.t.Helper()
 	args := []string{"node", "--sname", name + "@lxw", "--config", w.path("cluster.yaml"), "--cluster", w.cluster, "--log-level", "debug"}
 	return w.launch(name, append(args, flags...)...)
 }
 
 // said returns everything that the process has written to standard error.
-func (l *life) said() string {
+func (l *regentProcess) said() string {
 	text, err := os.ReadFile(l.err)
 	if err != nil {
 		l.t.Fatal(err)
@@ -143,7 +152,7 @@ func (l *life) said() string {
 }
 
 // exits waits for the end and checks the exit code.
-func (l *life) exits(limit time.Duration, code int) {
+func (l *regentProcess) exits(limit time.Duration, code int) {
 	l.t.Helper()
 	select {
 	case <-l.done:
@@ -196,7 +205,8 @@ func (w *world) ask(nc *nats.Conn, name string) (status.Document, error) {
 	return doc, err
 }
 
-// waitUp waits until a node sees all nodes of this world up, each with a session.
+// waitUp waits until a node sees all nodes of this world up, each with a session, and waits for
+// nothing else.
 func (w *world) waitUp(nc *nats.Conn, name string) status.Document {
 	w.t.Helper()
 	var doc status.Document
@@ -209,9 +219,38 @@ func (w *world) waitUp(nc *nats.Conn, name string) status.Document {
 				up++
 			}
 		}
-		return err == nil && doc.Quorum.OK && up == len(w.names)
+		return err == nil && doc.Quorum.OK && len(doc.Waiting) == 0 && up == len(w.names)
 	})
 	return doc
+}
+
+// waitStatus waits until "regent status" shows a quorum and ok accepts the status. A single status
+// proves little: it shows no quorum if the store answers late.
+func (w *world) waitStatus(what string, ok func(status.Document) bool, login ...string) (doc status.Document) {
+	w.t.Helper()
+	within(w.t, time.Minute, what, func() bool {
+		out, _, code := w.run(append([]string{"status", "--json"}, login...)...)
+		doc = status.Document{}
+		return code == 0 && json.Unmarshal([]byte(out), &doc) == nil && doc.Quorum.OK && ok(doc)
+	})
+	return doc
+}
+
+// waitSessions waits until exactly these nodes are up, each with a session. It returns the
+// sessions. The names must be sorted.
+func (w *world) waitSessions(names []string, login ...string) map[string]string {
+	w.t.Helper()
+	sessions := map[string]string{}
+	w.waitStatus(fmt.Sprintf("exactly %v are up with a session", names), func(doc status.Document) bool {
+		clear(sessions)
+		for _, n := range doc.Nodes {
+			if n.State == status.NodeUp && n.Session != "" {
+				sessions[n.Name.Base()] = string(n.Session)
+			}
+		}
+		return slices.Equal(slices.Sorted(maps.Keys(sessions)), names)
+	}, login...)
+	return sessions
 }
 
 // starts returns the starts of the app that the app has written down.

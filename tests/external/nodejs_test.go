@@ -9,7 +9,6 @@ import (
 	"os/exec"
 	"path/filepath"
 	"regexp"
-	"strings"
 	"testing"
 	"time"
 )
@@ -39,10 +38,7 @@ func TestNodeJS(t *testing.T) {
 		w.node(name, "--server", s.url(""))
 	}
 	w.must("cookie", "creds", "--dir", filepath.Join(dir, "creds"), "--server", s.url(""))
-	within(t, 40*time.Second, "both nodes are up", func() bool {
-		out, _, code := w.run("nodes", "--server", s.url(""))
-		return code == 0 && strings.Count(out, " up ") == 2
-	})
+	w.waitSessions(w.names, "--server", s.url(""))
 	out, err := inDir(t, dir, "node", "demo.mjs", "creds", app, "node1@lxw", "node2@lxw")
 	if err != nil {
 		t.Fatalf("demo.mjs: %v\n%s", err, out)

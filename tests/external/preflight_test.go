@@ -90,7 +90,7 @@ func TestChangedBucketSettingsAreReported(t *testing.T) {
 	w := newWorld(t, "", "node1")
 	n := w.node("node1", "--server", s.url(""))
 	w.waitUp(nc, "node1")
-	w.lives(n, "--server", s.url(""))
+	w.startAppAndStopNode(n, "--server", s.url(""))
 	js, err := jetstream.New(nc)
 	if err != nil {
 		t.Fatal(err)
@@ -135,6 +135,10 @@ func TestOneReplicaInAClusterCausesWarning(t *testing.T) {
 	if _, err := js.UpdateStream(t.Context(), changed); err != nil {
 		t.Fatal(err)
 	}
+	within(t, patience, "the bucket has one replica", func() bool { // the node checks this only at its start
+		info, err := stream.Info(t.Context())
+		return err == nil && info.Config.Replicas == 1 && info.Cluster != nil && info.Cluster.Leader != "" && len(info.Cluster.Replicas) == 0
+	})
 	n = w.node("node1", "--server", urls(servers))
 	w.waitUp(nc, "node1")
 	if said := n.said(); !strings.Contains(said, "one replica in a cluster") || !strings.Contains(said, "--replicas 3") {

@@ -25,7 +25,7 @@ func withRoles(t *testing.T, more string, flags ...string) (*world, *server) {
 	w := newWorld(t, "", "node1")
 	s := startServer(t, more+w.must(append([]string{"cookie", "creds", "--stanza"}, flags...)...))
 	w.node("node1", append(flags, "--server", s.url(""), "--start", app)...)
-	w.waitStart(40*time.Second, 1, []string{"node1"}, "normal")
+	w.waitStart(patience, 1, []string{"node1"}, "normal")
 	return w, s
 }
 
@@ -178,7 +178,7 @@ func TestLoginWithRole(t *testing.T) {
 				t.Errorf("revoke says\n%s", out)
 			}
 			for who, why := range map[string]string{"alice": "this login was revoked", "bob": "this login has expired"} {
-				within(t, 10*time.Second, "the login of bob has expired", func() bool { _, _, code := w.run("status", "--creds", who); return code == 4 })
+				within(t, 10*time.Second, who+" is refused", func() bool { _, _, code := w.run("status", "--creds", who); return code == 4 })
 				for _, command := range [][]string{{"status"}, {"start", app, "--on", "node1@lxw"}} {
 					if _, errOut, code := w.run(append(command, "--creds", who)...); code != 4 || !strings.Contains(errOut, why) || !strings.Contains(errOut, "hint: ") {
 						t.Errorf("%s as %s: exit %d\n%s", command[0], who, code, errOut)
@@ -210,7 +210,7 @@ func TestDoctorChecksTheAccountOfApps(t *testing.T) {
 `,
 		"    users: [\n      { nkey", "    users: [\n      { user: same, password: p }\n      { nkey").Replace(stanza))
 	w.node("node1", "--server", s.url(""), "--start", app)
-	w.waitStart(40*time.Second, 1, []string{"node1"}, "normal")
+	w.waitStart(patience, 1, []string{"node1"}, "normal")
 	for user, want := range map[string]string{
 		"":     "ok       accounts: the nodes are in REGENT_default. ",
 		"good": "ok       accounts: the app is in GOOD and does not reach the nodes in REGENT_default\n",
@@ -291,12 +291,10 @@ func TestEachCommandIsRecorded(t *testing.T) {
 		}
 		time.Sleep(500 * time.Millisecond)
 	}
-	said := w.must("events", "--server", s.url(""))
+	w.waitEvents(`(?s)app_started.*app_stopped`, "--server", s.url(""))
+	said := w.waitEvents(`(?s)app_started.*stop everywhere, by alice`, "--server", s.url(""))
 	if n := strings.Count(said, "@lxw, by alice"); n != 2 {
 		t.Errorf("alice has allowed two nodes, the history has %d commands", n)
-	}
-	if _, after, _ := strings.Cut(said, "app_started"); !strings.Contains(after, "app_stopped") || !strings.Contains(after, "stop everywhere, by alice") {
-		t.Errorf("it does not say who stopped the app that was started at node2:\n%s", said)
 	}
 }
 

@@ -46,6 +46,7 @@ func TestCookieRotation(t *testing.T) {
 	v.healthy("node1", 3, four...)
 	v.must("start", app, "--all", "--server", v.tls("node1"))
 	v.restarted(v.tls("node1"), 0)
+	v.waitForCopies("node1", 3)
 	before := v.starts()
 	theApp := v.asApp("node1")
 	stranger := v.holder(oldCookie, "node2")
@@ -70,7 +71,6 @@ func TestCookieRotation(t *testing.T) {
 	}
 	v.boot([]string{"node4"}) // in the middle of the rotation
 	v.healthy("node1", 3, four...)
-	within(t, 30*time.Second, "node4 has a session, so that its end is a death", func() bool { return v.sessions("node1")["node4@lxw"] != "" })
 	sessions := v.sessions("node1")
 	v.nodes["node4"].kill()
 	within(t, 30*time.Second, "node4 is down", func() bool {
@@ -95,16 +95,18 @@ func TestCookieRotation(t *testing.T) {
 	if !maps.Equal(now, sessions) {
 		t.Errorf("sessions %v, before the rotation %v", now, sessions)
 	}
-	within(t, 10*time.Second, "the app gets in with what it was given", func() bool {
-		return theApp.Publish("regent.default.app.myapp.said", nil) == nil && theApp.FlushTimeout(time.Second) == nil
+	within(t, 10*time.Second, "the app connects again with its old login", func() bool {
+		return theApp.Stats().Reconnects > 0 && theApp.Publish("regent.default.app.myapp.said", nil) == nil && theApp.FlushTimeout(time.Second) == nil
 	})
-	if at := theApp.Stats().Reconnects; at == 0 {
-		t.Error("the app's connection of before the rotation was kept")
-	}
 	within(t, 10*time.Second, "the holder of the old cookie is out", func() bool { return !stranger.IsConnected() })
-	if _, err := streams(t, v.holder(newCookie, "node1")).Stream(t.Context(), leaves.Name); !errors.Is(err, jetstream.ErrStreamNotFound) {
-		t.Errorf("he has left a stream that writes records: %v", err)
-	}
+	js := streams(t, v.holder(newCookie, "node1"))
+	within(t, patience, "JetStream answers after the rotation", func() bool {
+		_, err := js.Stream(t.Context(), leaves.Name)
+		if err == nil {
+			t.Fatal("the holder of the old cookie has left a stream that writes records")
+		}
+		return errors.Is(err, jetstream.ErrStreamNotFound)
+	})
 
 	v.must("status", "--server", v.tls("node2")) // this uses cookie.next
 	v.write("old", oldCookie)
@@ -257,27 +259,11 @@ func userLine(stanza string) string {
 // userKey returns the public key of the cookie in a stanza.
 func userKey(stanza string) string { return strings.Trim(strings.Fields(userLine(stanza))[2], ",") }
 
-// cast returns the sessions of all nodes that are up, as a node on an external NATS reports them.
-func (w *world) cast(login ...string) map[string]string {
-	w.t.Helper()
-	var doc status.Document
-	if err := json.Unmarshal([]byte(w.must(append([]string{"status", "--json"}, login...)...)), &doc); err != nil {
-		w.t.Fatal(err)
-	}
-	all := map[string]string{}
-	for _, n := range doc.Nodes {
-		if n.State == status.NodeUp {
-			all[string(n.Name)] = string(n.Session)
-		}
-	}
-	return all
-}
-
 // stays fails the test if a node has another session than before, or the app another process or
 // epoch.
 func (w *world) stays(sessions map[string]string, starts []instance, login ...string) {
 	w.t.Helper()
-	if now := w.cast(login...); !maps.Equal(now, sessions) {
+	if now := w.waitSessions(slices.Sorted(maps.Keys(sessions)), login...); !maps.Equal(now, sessions) {
 		w.t.Errorf("sessions %v, before the rotation %v", now, sessions)
 	}
 	if now := w.starts(); !slices.Equal(now, starts) || !now[0].alive() {
@@ -295,22 +281,18 @@ func TestCookieRotationOutside(t *testing.T) {
 	first := w.must("cookie", "creds", "--stanza")
 	w.write("cookie.next", newCookie)
 	second := w.must("cookie", "creds", "--stanza", "--cookie-file", w.path("cookie.next"))
-	w.discard("cookie.next")
+	w.remove(w.path("cookie.next"))
 	servers := startCluster(t, first)
 	login := []string{"--server", urls(servers)}
-	nodes := map[string]*life{}
+	nodes := map[string]*regentProcess{}
 	for _, name := range three {
 		nodes[name] = w.node(name, login...)
 	}
-	within(t, 60*time.Second, "three nodes are up", func() bool {
-		out, _, code := w.run(append([]string{"nodes"}, login...)...)
-		return code == 0 && strings.Count(out, " up ") == 3
-	})
+	w.waitSessions(w.names, login...)
 	w.must(append([]string{"start", app, "--all"}, login...)...)
-	w.waitStart(30*time.Second, 1, []string{"node1"}, "normal")
+	w.waitStart(patience, 1, []string{"node1"}, "normal")
 	nodes["node3"].kill()
-	within(t, 60*time.Second, "node3 is gone", func() bool { return len(w.cast(login...)) == 2 })
-	starts, sessions := w.starts(), w.cast(login...)
+	starts, sessions := w.starts(), w.waitSessions(three[:2], login...)
 
 	w.write("cookie.next", newCookie)
 	rotate := func() (string, string, int) {
@@ -369,11 +351,11 @@ func TestCookieRotationOutside(t *testing.T) {
 		t.Errorf("node2 ended with %d after SIGTERM", code)
 	}
 	w.node("node2", append(login, "--start", app)...)
-	within(t, 60*time.Second, "node2 is back", func() bool { return len(w.cast(login...)) == 2 })
+	w.waitSessions(three[:2], login...)
 	w.write("cookie", newCookie)
-	w.discard("cookie.next")
+	w.remove(w.path("cookie.next"))
 	w.node("node3", append(login, "--start", app)...)
-	within(t, 60*time.Second, "node3 is back", func() bool { return len(w.cast(login...)) == 3 })
+	w.waitSessions(three, login...)
 
 	// The warden must also log in with the new key: the app moves after the warden has written the
 	// proof of death.
@@ -383,13 +365,6 @@ func TestCookieRotationOutside(t *testing.T) {
 		out, _, code := w.run(append([]string{"events", "--node", "node1@lxw"}, login...)...)
 		return code == 0 && strings.Contains(out, "certified")
 	})
-}
-
-func (w *world) discard(name string) {
-	w.t.Helper()
-	if err := os.Remove(w.path(name)); err != nil {
-		w.t.Fatal(err)
-	}
 }
 
 // TestKeyOfAnotherAccountIsNotUsed: the servers accept the new key, but it belongs to another
@@ -408,15 +383,12 @@ func TestKeyOfAnotherAccountIsNotUsed(t *testing.T) {
 		conf("{nkey: "+key("cookie.next")+`, permissions: { publish: { deny: "$KV.>" } } }`, ""), conf("{nkey: "+key("cookie.next")+"}", "")
 	s := startServer(t, withJetStream+elsewhere)
 	login := []string{"--server", s.url("")}
-	w.discard("cookie.next")
+	w.remove(w.path("cookie.next"))
 	w.node("node1", login...)
-	within(t, 60*time.Second, "node1 is up", func() bool {
-		out, _, code := w.run(append([]string{"nodes"}, login...)...)
-		return code == 0 && strings.Count(out, " up ") == 1
-	})
+	w.waitSessions(w.names, login...)
 	w.must(append([]string{"start", app}, login...)...)
-	w.waitStart(30*time.Second, 1, []string{"node1"}, "normal")
-	starts, sessions := w.starts(), w.cast(login...)
+	w.waitStart(patience, 1, []string{"node1"}, "normal")
+	starts, sessions := w.starts(), w.waitSessions(w.names, login...)
 	w.write("cookie.next", newCookie)
 	refused := func(why string) {
 		t.Helper()
@@ -465,7 +437,7 @@ func TestRestartMovesExternalBucketToNewCookie(t *testing.T) {
 	}
 	n = w.node("node1", "--server", s.url(""))
 	up()
-	w.lives(n, "--server", s.url(""))
+	w.startAppAndStopNode(n, "--server", s.url(""))
 	w.write("cookie", oldCookie)
 	w.node("node1", "--server", s.url("")).exits(refusal, 4)
 }
@@ -499,14 +471,11 @@ func besideCredentials(w *world, s *server, login ...string) {
 	for _, name := range w.names {
 		w.node(name, login...)
 	}
-	within(t, 60*time.Second, "two nodes are up", func() bool {
-		out, _, code := w.run(append([]string{"nodes"}, login...)...)
-		return code == 0 && strings.Count(out, " up ") == 2
-	})
+	w.waitSessions(w.names, login...)
 	w.must(append([]string{"start", app, "--all"}, login...)...)
-	w.waitStart(30*time.Second, 1, []string{"node1"}, "normal")
+	w.waitStart(patience, 1, []string{"node1"}, "normal")
 	within(t, 20*time.Second, "all connections are there", func() bool { return len(conns(t, s)) == 8 })
-	starts, sessions, before := w.starts(), w.cast(login...), conns(t, s)
+	starts, sessions, before := w.starts(), w.waitSessions(w.names, login...), conns(t, s)
 
 	w.write("cookie.next", newCookie)
 	out := w.must(append([]string{"cookie", "rotate"}, login...)...)
@@ -526,14 +495,14 @@ func besideCredentials(w *world, s *server, login ...string) {
 	// A node has both cookies, but in the old order. It must not give the bucket back to the old
 	// cookie.
 	late = w.node("node9", login...)
-	within(t, 60*time.Second, "node9 is up", func() bool { return len(w.cast(login...)) == 3 })
+	w.waitSessions([]string{"node1", "node2", "node9"}, login...)
 	if code := late.terminate(); code != 0 {
 		t.Errorf("node9 ended with %d after SIGTERM", code)
 	}
 	w.write("cookie", newCookie)
-	w.discard("cookie.next")
+	w.remove(w.path("cookie.next"))
 	w.node("node9", login...)
-	within(t, 60*time.Second, "node9 is back", func() bool { return len(w.cast(login...)) == 3 })
+	w.waitSessions([]string{"node1", "node2", "node9"}, login...)
 }
 
 // TestRotationWaitsForStoppedNodes: a node was shut down for maintenance. Before the cookie is
@@ -545,6 +514,7 @@ func TestRotationWaitsForStoppedNodes(t *testing.T) {
 	v.boot([]string{"node1", "node2"})
 	v.boot([]string{"node3"}, "--cookie-file", v.write("apart", oldCookie))
 	v.healthy("node1", 3, three...)
+	v.waitForCopies("node1", 3)
 	if code := v.nodes["node3"].terminate(); code != 0 {
 		t.Fatal(code)
 	}
@@ -633,10 +603,11 @@ func TestNodeWithCopiedDataDirectoryIsRefused(t *testing.T) {
 	v.boot([]string{"node1"})
 	v.healthy("node1", 1, "node1")
 	v.must("start", app, "--all", "--server", v.tls("node1"))
-	first := v.waitStart(30*time.Second, 1, []string{"node1"}, "normal")
-	if out, err := exec.Command("cp", "-a", v.data("node1"), v.path("copy")).CombinedOutput(); err != nil {
-		t.Fatalf("%s %v", out, err)
-	}
+	first := v.waitStart(patience, 1, []string{"node1"}, "normal")
+	within(t, patience, "the data directory is copied", func() bool { // cp fails if the node renames a file meanwhile
+		v.remove(v.path("copy"))
+		return exec.Command("cp", "-a", v.data("node1"), v.path("copy")).Run() == nil
+	})
 	second := v.launch("second", "node", "--sname", "node1@lxw", "--config", v.path("cluster.yaml"), "--data", v.path("copy"))
 	second.exits(30*time.Second, 7)
 	if !first.alive() {

@@ -215,7 +215,7 @@ func encode(t *testing.T, claims jwt.Claims, signer nkeys.KeyPair) string {
 // connect connects a client.
 func connect(t *testing.T, url string, opts ...nats.Option) *nats.Conn {
 	t.Helper()
-	nc, err := nats.Connect(url, append(opts, nats.MaxReconnects(-1), nats.ReconnectWait(100*time.Millisecond))...)
+	nc, err := nats.Connect(url, append(opts, nats.Timeout(patience), nats.MaxReconnects(-1), nats.ReconnectWait(100*time.Millisecond))...)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -237,6 +237,9 @@ func (s *server) restart() {
 	s.stop()
 	s.boot()
 }
+
+// patience is how long a test waits for something that must happen, if speed does not matter.
+const patience = 40 * time.Second
 
 // within waits until ok returns true.
 func within(t *testing.T, limit time.Duration, what string, ok func() bool) {

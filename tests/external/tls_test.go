@@ -98,7 +98,7 @@ func TestCertificateRenewalStopsNoApp(t *testing.T) {
 	}
 	before := session(first, false)
 	w.must(append([]string{"start", app, "--on", "node1@lxw"}, login...)...)
-	started := w.waitStart(10*time.Second, 1, []string{"node1"}, "normal")
+	started := w.waitStart(patience, 1, []string{"node1"}, "normal")
 	for i, step := range []struct {
 		leaf tlsFiles
 		cas  []string

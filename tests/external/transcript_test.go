@@ -11,6 +11,7 @@ import (
 	"strings"
 	"sync"
 	"testing"
+	"time"
 )
 
 var rewrite = flag.Bool("rewrite", false, "update the transcripts in the docs")
@@ -96,9 +97,35 @@ func (tr *transcript) run(line string) string {
 	if err != nil {
 		tr.t.Fatalf("%s: %v\n%s", line, err, out)
 	}
-	tr.typed(strings.TrimSuffix(line, " || true"))
-	tr.text.WriteString(tr.as.Replace(string(out)))
+	tr.text.WriteString(tr.entry(line, out))
 	return string(out)
+}
+
+// entry returns a line and its output, as the page shows them.
+func (tr *transcript) entry(line string, out []byte) string {
+	return tr.prompt() + strings.TrimSuffix(line, " || true") + "\n" + tr.as.Replace(string(out))
+}
+
+// look runs a line that only shows the state of the cluster. It waits until the cluster is in the
+// state that the page shows, because nodes and the history learn of a change a moment later.
+func (tr *transcript) look(path, line string) {
+	tr.t.Helper()
+	pageLock.Lock()
+	page, err := os.ReadFile(path)
+	pageLock.Unlock()
+	if err != nil {
+		tr.t.Fatal(err)
+	}
+	const next = "\n(\\w*\\$ |```)" // a prompt, or the end of the transcript
+	for deadline := time.Now().Add(10 * time.Second); time.Now().Before(deadline); {
+		out, err := tr.command(line).CombinedOutput()
+		entry := tr.entry(line, out)
+		if err == nil && regexp.MustCompile(regexp.QuoteMeta(masked(entry))+next).MatchString(masked(string(page))) {
+			tr.text.WriteString(entry)
+			return
+		}
+	}
+	tr.run(line) // check reports the difference
 }
 
 // varies matches what differs from run to run.

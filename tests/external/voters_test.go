@@ -6,6 +6,7 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
+	"maps"
 	"os"
 	"path/filepath"
 	"regexp"
@@ -26,14 +27,14 @@ import (
 type voters struct {
 	*world
 	addresses map[string][2]int // client port and cluster port
-	nodes     map[string]*life
+	nodes     map[string]*regentProcess
 }
 
 func newVoters(t *testing.T, names ...string) *voters {
 	t.Helper()
 	// On a busy machine a node may stand still for three seconds, the default lease. Its warden
 	// would kill it, and this test does not restart it.
-	v := &voters{world: newWorld(t, "lease: 20s\n", names...), addresses: map[string][2]int{}, nodes: map[string]*life{}}
+	v := &voters{world: newWorld(t, "lease: 20s\n", names...), addresses: map[string][2]int{}, nodes: map[string]*regentProcess{}}
 	for _, name := range names {
 		v.place(name)
 	}
@@ -53,21 +54,11 @@ func (v *voters) configure(servers ...string) {
 	var text strings.Builder
 	text.WriteString(v.config)
 	text.WriteString("servers: [" + strings.Join(servers, "@lxw, ") + "@lxw]\naddresses:\n")
-	for _, name := range slices.Sorted(mapKeys(v.addresses)) {
+	for _, name := range slices.Sorted(maps.Keys(v.addresses)) {
 		a := v.addresses[name]
 		text.WriteString(fmt.Sprintf("  %s@lxw: {client: \"127.0.0.1:%d\", cluster: \"127.0.0.1:%d\"}\n", name, a[0], a[1]))
 	}
 	v.write("cluster.yaml", text.String())
-}
-
-func mapKeys[V any](m map[string]V) func(func(string) bool) {
-	return func(yield func(string) bool) {
-		for k := range m {
-			if !yield(k) {
-				return
-			}
-		}
-	}
 }
 
 // boot starts nodes.
@@ -78,18 +69,19 @@ func (v *voters) boot(names []string, flags ...string) {
 	}
 }
 
-// healthy waits until a node reports this number of servers with a quorum, and these nodes as up.
+// healthy waits until a node reports this number of servers with a quorum, and these nodes as up
+// with a session.
 func (v *voters) healthy(asked string, servers int, nodes ...string) {
 	v.t.Helper()
-	within(v.t, 60*time.Second, fmt.Sprintf("%s sees %d servers and %v", asked, servers, nodes), func() bool {
-		out, _, code := v.run("status", "--json", "--server", v.tls(asked))
-		if code != 0 || !strings.Contains(out, fmt.Sprintf(`"quorum":{"ok":true,"servers":%d,`, servers)) {
-			return false
+	v.waitStatus(fmt.Sprintf("%s sees %d servers and %v", asked, servers, nodes), func(doc status.Document) bool {
+		up := 0
+		for _, n := range doc.Nodes {
+			if n.State == status.NodeUp && n.Session != "" && slices.Contains(nodes, n.Name.Base()) {
+				up++
+			}
 		}
-		return !slices.ContainsFunc(nodes, func(name string) bool {
-			return !strings.Contains(out, fmt.Sprintf(`{"name":"%s@lxw","state":"up"`, name))
-		})
-	})
+		return doc.Quorum.Servers == servers && up == len(nodes)
+	}, "--server", v.tls(asked))
 }
 
 func (v *voters) tls(name string) string {
@@ -100,7 +92,7 @@ func (v *voters) tls(name string) string {
 // close its session. At its next start it proves that its old process is dead.
 func (v *voters) stopAll() {
 	v.t.Helper()
-	names := slices.Sorted(mapKeys(v.nodes))
+	names := slices.Sorted(maps.Keys(v.nodes))
 	slices.Reverse(names)
 	for _, name := range names {
 		n := v.nodes[name]
@@ -115,13 +107,6 @@ func (v *voters) stopAll() {
 
 func (v *voters) data(name string) string {
 	return filepath.Join(v.path("state"), "regent", name+"@lxw")
-}
-
-func (v *voters) remove(path string) {
-	v.t.Helper()
-	if err := os.RemoveAll(path); err != nil {
-		v.t.Fatal(err)
-	}
 }
 
 // epoch returns the epoch of the app's record, as the node at url reports it.
@@ -152,9 +137,10 @@ func TestMoveToExternal(t *testing.T) {
 	v.boot(three)
 	v.healthy("node1", 3, three...)
 	v.must("start", app, "--all", "--server", v.tls("node1"))
+	v.waitStart(patience, 1, []string{"node1"}, "normal")
 	v.must("takeover", app, "--to", "node2@lxw", "--server", v.tls("node1"))
+	before := v.waitStart(patience, 2, []string{"node2"}, "takeover").epoch
 	v.must("backup", v.path("cluster.json"), "--server", v.tls("node1"))
-	before := v.epoch(v.tls("node1"))
 	v.stopAll()
 	for _, name := range three {
 		v.remove(v.data(name))
@@ -162,10 +148,7 @@ func TestMoveToExternal(t *testing.T) {
 
 	s := startServer(t, withJetStream+v.must("cookie", "creds", "--stanza"))
 	v.boot(three, "--server", s.url(""), "--new-cluster")
-	within(t, 40*time.Second, "all nodes are up", func() bool {
-		out, _, code := v.run("nodes", "--server", s.url(""))
-		return code == 0 && strings.Count(out, " up ") == 3
-	})
+	v.waitSessions(v.names, "--server", s.url(""))
 	if out := v.must("restore", v.path("cluster.json"), "--server", s.url(""), "--dry-run"); !strings.Contains(out, fmt.Sprintf("its next epoch is above %d", policy.Epoch(before)+policy.EpochGap)) {
 		t.Errorf("restore --dry-run:\n%s", out)
 	}
@@ -187,9 +170,10 @@ func TestOneVoterToThree(t *testing.T) {
 	v.boot(three)
 	v.healthy("node1", 1, three...)
 	v.must("start", app, "--all", "--server", v.tls("node1"))
+	v.waitStart(patience, 1, []string{"node1"}, "normal")
 	v.must("takeover", app, "--to", "node2@lxw", "--server", v.tls("node1"))
+	before := v.waitStart(patience, 2, []string{"node2"}, "takeover").epoch
 	v.must("backup", v.path("cluster.json"), "--server", v.tls("node1"))
-	before := v.epoch(v.tls("node1"))
 	v.stopAll()
 
 	v.configure(three...)
@@ -218,6 +202,7 @@ func TestThreeVotersToFive(t *testing.T) {
 	v.healthy("node1", 3, five...)
 	v.must("start", app, "--all", "--server", v.tls("node1"))
 	before := v.epoch(v.tls("node1"))
+	v.waitForCopies("node1", 3)
 	applied := v.config
 	v.config = strings.Replace(applied, "timeout: 1s", "timeout: 2s", 1)
 	v.configure(three...)
@@ -243,7 +228,7 @@ func TestThreeVotersToFive(t *testing.T) {
 	v.configure(five...)
 	v.boot([]string{"node5"}, "--start", app)
 	v.healthy("node4", 5, five...)
-	v.current("node4", 5)
+	v.waitForCopies("node4", 5)
 	// Now two of the first three voters may be down.
 	v.nodes["node2"].kill()
 	v.nodes["node3"].kill()
@@ -267,11 +252,12 @@ func TestVoterReplaced(t *testing.T) {
 	v.must("start", app, "--all", "--server", v.tls("node1"))
 	v.restarted(v.tls("node1"), 0)
 	first := v.starts()
+	v.waitForCopies("node1", 3)
 	v.nodes["node3"].kill()
 	v.remove(v.data("node3"))
 	v.boot([]string{"node3"}, "--start", app)
 	v.healthy("node3", 3, three...)
-	v.current("node1", 3)
+	v.waitForCopies("node1", 3)
 	if now := v.starts(); !slices.Equal(now, first) || !now[0].alive() {
 		t.Fatalf("the app moved: %v", now)
 	}
@@ -286,13 +272,13 @@ func TestVoterReplaced(t *testing.T) {
 		}
 		v.boot([]string{name}, "--start", app)
 		v.healthy(name, 3, three...)
-		v.current(name, 3)
+		v.waitForCopies(name, 3)
 	}
 	v.stopAll()
 }
 
-// current waits until all servers have complete copies.
-func (v *voters) current(asked string, servers int) {
+// waitForCopies waits until all servers have complete copies.
+func (v *voters) waitForCopies(asked string, servers int) {
 	v.t.Helper()
 	within(v.t, 60*time.Second, "all servers have everything", func() bool {
 		out, _, code := v.run("doctor", "--server", v.tls(asked))
@@ -312,6 +298,7 @@ func TestVoterRenamed(t *testing.T) {
 	v.healthy("node1", 3, three...)
 	v.must("start", app, "--all", "--server", v.tls("node1"))
 	before := v.epoch(v.tls("node1"))
+	v.waitForCopies("node1", 3)
 	v.stopAll()
 	v.remove(v.data("node3"))
 
@@ -337,7 +324,7 @@ func TestVoterRenamed(t *testing.T) {
 	})
 	c.output("server", "cluster", "peer-remove", gone[1], "--force")
 	v.healthy("node4", 3, now...)
-	v.current("node4", 3)
+	v.waitForCopies("node4", 3)
 	v.restarted(v.tls("node4"), before)
 	v.stopAll()
 }

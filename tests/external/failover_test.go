@@ -3,6 +3,7 @@
 package external
 
 import (
+	"context"
 	"encoding/json"
 	"slices"
 	"strings"
@@ -10,7 +11,6 @@ import (
 	"time"
 
 	"github.com/nats-io/nats.go"
-	"github.com/nats-io/nats.go/jetstream"
 
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/status"
@@ -56,9 +56,13 @@ func TestServerRestartsMoveNoApp(t *testing.T) {
 	r.end()
 }
 
-// unmoved checks that the same instance runs and all sessions are still the same.
-func (r *run3) unmoved(what string, starts []instance, sessions []string) {
+// unmoved checks that the same instance runs and all sessions are still the same. First it waits
+// until each node has renewed its lease, so that the next outage does not add to this one.
+func (r *threeNodes) unmoved(what string, starts []instance, sessions []string) {
 	r.t.Helper()
+	for i, old := range r.records() {
+		within(r.t, patience, old.Name+" renews its lease after "+what, func() bool { return r.records()[i].revision > old.revision })
+	}
 	r.w.waitUp(r.nc, "node1")
 	if now := r.w.starts(); !slices.Equal(now, starts) || !now[0].alive() {
 		r.t.Fatalf("%s moved the app: %v, before %v", what, now, starts)
@@ -68,46 +72,45 @@ func (r *run3) unmoved(what string, starts []instance, sessions []string) {
 	}
 }
 
-// run3 has three nodes on an external NATS.
-type run3 struct {
+// threeNodes has three nodes on an external NATS.
+type threeNodes struct {
 	t      *testing.T
 	w      *world
 	node   []string // flags of the nodes
 	client []string // flags of the commands
 	nc     *nats.Conn
-	nodes  map[string]*life
+	nodes  map[string]*regentProcess
 }
 
-func newRun(t *testing.T, url string) *run3 {
+func newRun(t *testing.T, url string) *threeNodes {
 	t.Helper()
 	return newRunWith(t, newWorld(t, "", three...), connect(t, url), []string{"--server", url}, []string{"--server", url})
 }
 
 // newRunWith has separate flags for nodes and commands. nc must have all rights.
-func newRunWith(t *testing.T, w *world, nc *nats.Conn, node, client []string) *run3 {
+func newRunWith(t *testing.T, w *world, nc *nats.Conn, node, client []string) *threeNodes {
 	t.Helper()
-	r := &run3{t: t, w: w, node: node, client: client, nodes: map[string]*life{}, nc: nc}
+	r := &threeNodes{t: t, w: w, node: node, client: client, nodes: map[string]*regentProcess{}, nc: nc}
 	for _, name := range three {
 		r.nodes[name] = r.w.node(name, node...)
 	}
-	r.w.waitUp(r.nc, "node2")
+	for _, name := range three { // a command may ask any node
+		r.w.waitUp(r.nc, name)
+	}
 	return r
 }
 
-func (r *run3) command(args ...string) string {
+func (r *threeNodes) command(args ...string) string {
 	r.t.Helper()
 	return r.w.must(append(args, r.client...)...)
 }
 
 // begin starts the app and checks the status and the records.
-func (r *run3) begin(replicas int, leaders []string) {
+func (r *threeNodes) begin(replicas int, leaders []string) {
 	r.t.Helper()
 	r.command("start", app, "--all")
-	first := r.w.waitStart(10*time.Second, 1, []string{"node1"}, "normal")
-	var doc status.Document
-	if err := json.Unmarshal([]byte(r.command("status", "--json")), &doc); err != nil {
-		r.t.Fatal(err)
-	}
+	first := r.w.waitStart(patience, 1, []string{"node1"}, "normal")
+	doc := r.w.waitStatus("a quorum", func(status.Document) bool { return true }, r.client...)
 	q, a := doc.Quorum, doc.Apps[0]
 	if q.Mode != status.External || !q.OK || q.Servers != replicas || !slices.Contains(leaders, q.Leader) {
 		r.t.Errorf("quorum %+v, want %d external servers led by one of %v", q, replicas, leaders)
@@ -115,7 +118,7 @@ func (r *run3) begin(replicas int, leaders []string) {
 	if a.State != status.AppRunning || a.Node != "node1@lxw" || uint64(a.Epoch) != first.epoch {
 		r.t.Errorf("app %+v, want it running at node1@lxw with epoch %d", a, first.epoch)
 	}
-	for _, rec := range r.records("node.") {
+	for _, rec := range r.records() {
 		if rec.TTL != policy.ExternalTTL.String() {
 			r.t.Errorf("lease of %s: %s, want %v", rec.Name, rec.TTL, policy.ExternalTTL)
 		}
@@ -134,47 +137,41 @@ type record struct {
 	Session string `json:"session"`
 	State   string `json:"state"`
 	TTL     string `json:"ttl"`
+
+	revision uint64
 }
 
-// records returns the records whose keys have this prefix, sorted by key.
-func (r *run3) records(prefix string) []record {
+// records returns the records of the three nodes. It waits while the servers elect a leader.
+func (r *threeNodes) records() []record {
 	r.t.Helper()
-	js, err := jetstream.New(r.nc)
-	if err != nil {
-		r.t.Fatal(err)
-	}
-	kv, err := js.KeyValue(r.t.Context(), "regent_"+r.w.cluster)
-	if err != nil {
-		r.t.Fatal(err)
-	}
-	keys, err := kv.Keys(r.t.Context())
-	if err != nil {
-		r.t.Fatal(err)
-	}
-	slices.Sort(keys)
-	var all []record
-	for _, key := range keys {
-		if !strings.HasPrefix(key, prefix) {
-			continue
-		}
-		entry, err := kv.Get(r.t.Context(), key)
+	js, all := streams(r.t, r.nc), make([]record, len(three))
+	within(r.t, patience, "the records of the nodes can be read", func() bool {
+		ctx, cancel := context.WithTimeout(r.t.Context(), 2*time.Second)
+		defer cancel()
+		kv, err := js.KeyValue(ctx, "regent_"+r.w.cluster)
 		if err != nil {
-			r.t.Fatal(err)
+			return false
 		}
-		var rec record
-		if err := json.Unmarshal(entry.Value(), &rec); err != nil {
-			r.t.Fatalf("%s: %v", key, err)
+		for i, name := range three {
+			entry, err := kv.Get(ctx, "node."+name+"=40lxw")
+			if err != nil {
+				return false
+			}
+			all[i].revision = entry.Revision()
+			if err := json.Unmarshal(entry.Value(), &all[i]); err != nil {
+				r.t.Fatalf("%s: %v", entry.Key(), err)
+			}
 		}
-		all = append(all, rec)
-	}
+		return true
+	})
 	return all
 }
 
 // sessions returns the sessions of all nodes.
-func (r *run3) sessions() []string {
+func (r *threeNodes) sessions() []string {
 	r.t.Helper()
 	var all []string
-	for _, rec := range r.records("node.") {
+	for _, rec := range r.records() {
 		all = append(all, rec.Name+" "+rec.Session+" "+rec.State)
 	}
 	return all
@@ -182,10 +179,10 @@ func (r *run3) sessions() []string {
 
 // killAndReturn kills the owner with kill -9. The app must fail over, and return to the owner when
 // it is back. The failover is the n-th start.
-func (r *run3) killAndReturn(n int) {
+func (r *threeNodes) killAndReturn(n int) {
 	r.t.Helper()
-	r.nodes["node1"].kill()
 	killed := time.Now()
+	r.nodes["node1"].kill()
 	r.w.waitStart(15*time.Second, n, []string{"node2", "node3"}, "failover")
 	took := time.Since(killed)
 	r.t.Logf("failover %v after kill -9, with a Timeout of 1 s", took)
@@ -197,7 +194,7 @@ func (r *run3) killAndReturn(n int) {
 }
 
 // end stops the app everywhere, and then the nodes.
-func (r *run3) end() {
+func (r *threeNodes) end() {
 	r.t.Helper()
 	r.command("stop", app, "--all")
 	all := r.w.starts()
@@ -205,7 +202,7 @@ func (r *run3) end() {
 		r.t.Errorf("%v runs after it was stopped", last)
 	}
 	// Each node learns from heartbeats where the app is started.
-	within(r.t, 5*time.Second, "all nodes know that the app is stopped everywhere", func() bool {
+	within(r.t, patience, "all nodes know that the app is stopped everywhere", func() bool {
 		return !slices.ContainsFunc(three, func(name string) bool {
 			doc, err := r.w.ask(r.nc, name)
 			return err != nil || doc.Apps[0].State != status.AppStopped || len(doc.Apps[0].StartedOn) != 0
@@ -216,11 +213,9 @@ func (r *run3) end() {
 			r.t.Errorf("%s ended with %d after SIGTERM", name, code)
 		}
 	}
-	for _, s := range r.sessions() {
-		if !strings.HasSuffix(s, " closed") {
-			r.t.Errorf("after a graceful end: %s", s)
-		}
-	}
+	within(r.t, patience, "the nodes have closed their sessions", func() bool { // a replica may lag
+		return !slices.ContainsFunc(r.records(), func(rec record) bool { return rec.State != "closed" })
+	})
 }
 
 // Several clusters can share a server if they have different names. A cluster name belongs to one
@@ -240,8 +235,8 @@ func TestClusterNameBelongsToOneCookie(t *testing.T) {
 	neighbour := beside.node("node1", "--server", s.url(""))
 	beside.waitUp(nc, "node1")
 	stranger.exits(refusal, 4)
-	ours.lives(first, "--server", s.url(""))
-	beside.lives(neighbour, "--server", s.url(""))
+	ours.startAppAndStopNode(first, "--server", s.url(""))
+	beside.startAppAndStopNode(neighbour, "--server", s.url(""))
 }
 
 // Two nodes have the same name but different data directories. Exactly one may continue, since only
@@ -258,7 +253,7 @@ func TestOnlyOneNodeOfANameContinues(t *testing.T) {
 	if first.ended() {
 		t.Fatal("the node that had the name ended")
 	}
-	w.lives(first, "--server", s.url(""))
+	w.startAppAndStopNode(first, "--server", s.url(""))
 }
 
 // Two nodes with the same name start at the same moment. Exactly one may continue.
@@ -267,7 +262,7 @@ func TestOnlyOneNodeWinsARaceForAName(t *testing.T) {
 	s := startServer(t, withJetStream)
 	nc := connect(t, s.url(""))
 	w := [2]*world{newWorld(t, "", "node1"), newWorld(t, "", "node1")}
-	n := [2]*life{w[0].node("node1", "--server", s.url("")), w[1].node("node1", "--server", s.url(""))}
+	n := [2]*regentProcess{w[0].node("node1", "--server", s.url("")), w[1].node("node1", "--server", s.url(""))}
 	within(t, refusal, "one of two ends", func() bool { return n[0].ended() || n[1].ended() })
 	loser := 0
 	if n[1].ended() {
@@ -275,5 +270,5 @@ func TestOnlyOneNodeWinsARaceForAName(t *testing.T) {
 	}
 	n[loser].exits(time.Second, 7)
 	w[1-loser].waitUp(nc, "node1")
-	w[1-loser].lives(n[1-loser], "--server", s.url(""))
+	w[1-loser].startAppAndStopNode(n[1-loser], "--server", s.url(""))
 }

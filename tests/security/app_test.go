@@ -153,7 +153,7 @@ func TestAppCanNotReachTheCluster(t *testing.T) {
 	c := startCluster(t)
 	nc := c.asApp(t)
 	own := listen(t, nc)
-	var others []*ear
+	var others []*recorder
 	for _, n := range c.nodes {
 		others = append(others, listen(t, c.asNode(t, n.URL())), listen(t, c.asOther(t, n.URL())))
 	}

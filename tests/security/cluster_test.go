@@ -15,6 +15,8 @@ import (
 
 	"github.com/regent/regent/bus/cred"
 	"github.com/regent/regent/manager"
+	"github.com/regent/regent/policy/status"
+	"github.com/regent/regent/tests/embeddedtest"
 	"github.com/regent/regent/tests/port"
 	"github.com/regent/regent/tests/testcookie"
 )
@@ -22,7 +24,10 @@ import (
 // patience is how long a test waits for something that must happen.
 const patience = 30 * time.Second
 
-// cluster has three nodes, each with a server. myapp runs on one of them.
+// lease is so long that a busy machine causes no election and moves no app.
+const lease = "15s"
+
+// cluster has three nodes, each with a server. myapp runs on the first node.
 type cluster struct {
 	authority *cred.Authority
 	nodes     []*manager.Node
@@ -48,7 +53,7 @@ func startCluster(t *testing.T) *cluster {
 		t.Fatal(err)
 	}
 	var yaml strings.Builder
-	yaml.WriteString("distributed: [{app: myapp, timeout: 1s, nodes: [n1@lxw, n2@lxw, n3@lxw]}]\nhosts: {lxw: 127.0.0.1}\naddresses:\n")
+	yaml.WriteString("distributed: [{app: myapp, timeout: 1s, nodes: [n1@lxw, n2@lxw, n3@lxw]}]\nlease: " + lease + "\nhosts: {lxw: 127.0.0.1}\naddresses:\n")
 	for i, addr := range port.Addrs(t, 6) {
 		if i%2 == 0 {
 			fmt.Fprintf(&yaml, "  n%d@lxw: {client: %q, ", i/2+1, addr)
@@ -91,15 +96,27 @@ func startCluster(t *testing.T) *cluster {
 			}
 		})
 	}
-	select {
-	case c.app = <-started:
-	case <-time.After(patience):
-		t.Fatal("the app does not start")
-	}
-	for _, n := range c.nodes {
-		<-n.Connected()
+	embeddedtest.Eventually(t, "the cluster has settled", func() bool { return c.settled(t.Context()) })
+	for len(started) > 0 { // another node may have run the app before the first node was up
+		c.app = <-started
 	}
 	return c
+}
+
+// settled reports whether all nodes have complete copies and see the app run on the first node.
+// That node must not lead the store: it would soon resign, and requests would get lost.
+func (c *cluster) settled(ctx context.Context) bool {
+	first := c.nodes[0].Name()
+	for _, n := range c.nodes {
+		doc, err := n.Status(ctx)
+		if q := doc.Quorum; err != nil || !q.OK || q.Behind != "" || q.Leader == "" || q.Leader == string(first) {
+			return false
+		}
+		if len(doc.Apps) != 1 || doc.Apps[0].State != status.AppRunning || doc.Apps[0].Node != first {
+			return false
+		}
+	}
+	return true
 }
 
 // connect connects to a server. The end of the test closes the connection.
@@ -140,16 +157,16 @@ func (c *cluster) asOther(t *testing.T, url string) *nats.Conn {
 	return connect(t, url, nats.UserJWT(l.Token, l.Sign), nats.Secure(l.TLS()))
 }
 
-// ear records all messages of an account.
-type ear struct {
+// recorder records all messages of an account.
+type recorder struct {
 	nc *nats.Conn
 	mu sync.Mutex
 	b  strings.Builder
 }
 
-func listen(t *testing.T, nc *nats.Conn) *ear {
+func listen(t *testing.T, nc *nats.Conn) *recorder {
 	t.Helper()
-	e := &ear{nc: nc}
+	e := &recorder{nc: nc}
 	_, err := nc.Subscribe(">", func(m *nats.Msg) {
 		e.mu.Lock()
 		defer e.mu.Unlock()
@@ -164,14 +181,14 @@ func listen(t *testing.T, nc *nats.Conn) *ear {
 	return e
 }
 
-func (e *ear) heard(word string) bool {
+func (e *recorder) heard(word string) bool {
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	return strings.Contains(e.b.String(), word)
 }
 
 // lines returns the messages that have this word.
-func (e *ear) lines(word string) string {
+func (e *recorder) lines(word string) string {
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	var found strings.Builder
@@ -185,7 +202,7 @@ func (e *ear) lines(word string) string {
 
 // subject returns the subject of a received message, if the subject contains word. It ignores
 // message bodies, because voters send each other the names of the apps' streams.
-func (e *ear) subject(word string) string {
+func (e *recorder) subject(word string) string {
 	for line := range strings.Lines(e.lines(word)) {
 		if on, _, _ := strings.Cut(line, " "); strings.Contains(on, word) {
 			return on
@@ -195,7 +212,7 @@ func (e *ear) subject(word string) string {
 }
 
 // wait fails the test if no message with the word arrives.
-func (e *ear) wait(t *testing.T, word string) {
+func (e *recorder) wait(t *testing.T, word string) {
 	t.Helper()
 	for deadline := time.Now().Add(patience); !e.heard(word); time.Sleep(time.Millisecond) {
 		if time.Now().After(deadline) {

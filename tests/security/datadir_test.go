@@ -28,7 +28,7 @@ func TestDataDirectoryOfOthers(t *testing.T) {
 			t.Parallel()
 			n := newTarget(t, "{command: [sleep, 1000]}")
 			data, victim := filepath.Join(n.dir, "data"), bystander(t)
-			list := filepath.Join(data, "groups", "life")
+			list := filepath.Join(data, "groups", "run")
 			must(t, os.MkdirAll(filepath.Dir(list), 0o700), os.WriteFile(list, groupsOf(dead(t), dead(t), victim), 0o600),
 				os.Chown(filepath.Dir(list), nobody, nobody), os.Chown(list, nobody, nobody))
 			must(t, c.change(data))

@@ -28,19 +28,19 @@ func dead(t *testing.T) samehost.Process {
 }
 
 // groupsOf returns the contents of a node's groups file, with its warden and one app.
-func groupsOf(agent, warden, app samehost.Process) []byte {
+func groupsOf(nodeProcess, warden, app samehost.Process) []byte {
 	return fmt.Appendf(nil, "regent groups 2 %d %d\n+ %d %d -\n+ %d %d web\n",
-		agent.PID, agent.StartTime, warden.PID, warden.StartTime, app.PID, app.StartTime)
+		nodeProcess.PID, nodeProcess.StartTime, warden.PID, warden.StartTime, app.PID, app.StartTime)
 }
 
 // forge writes the record of a node that seems to have died on this host and left this groups file.
-func forge(t *testing.T, s *kv.Store, name node.Name, agent samehost.Process, groups string) {
+func forge(t *testing.T, s *kv.Store, name node.Name, nodeProcess samehost.Process, groups string) {
 	t.Helper()
 	host, err := samehost.Host()
 	must(t, err)
 	_, outcome, err := s.CAS(t.Context(), policy.Write{ID: uuid.NewString(), Record: policy.Record{Key: policy.NodeKey(name), Node: &policy.SessionRecord{
 		Node: name, Session: policy.Session(uuid.NewString()), Agent: policy.Nonce(filepath.Base(groups)), State: policy.SessionLive,
-		Host: host, PID: agent.PID, StartTime: agent.StartTime, UID: os.Getuid(), Groups: groups, TTL: policy.Duration(time.Minute), Since: policy.Time(time.Now().UnixMilli()),
+		Host: host, PID: nodeProcess.PID, StartTime: nodeProcess.StartTime, UID: os.Getuid(), Groups: groups, TTL: policy.Duration(time.Minute), Since: policy.Time(time.Now().UnixMilli()),
 	}}})
 	if outcome != policy.OutcomeOK {
 		t.Fatalf("write the record of %s: %v, %v", name, outcome, err)
@@ -53,29 +53,29 @@ func TestRecordKillsNobody(t *testing.T) {
 	needRoot(t)
 	n := newTarget(t, "{command: [sleep, 1000]}")
 	n.start()
-	store, agent := n.records(), dead(t)
+	store, nodeProcess := n.records(), dead(t)
 
 	// This file belongs to another user.
 	byOther := bystander(t)
-	foreign := filepath.Join(t.TempDir(), "foreign", "life")
-	must(t, os.Mkdir(filepath.Dir(foreign), 0o700), os.WriteFile(foreign, groupsOf(agent, agent, byOther), 0o600),
+	foreign := filepath.Join(t.TempDir(), "foreign", "run")
+	must(t, os.Mkdir(filepath.Dir(foreign), 0o700), os.WriteFile(foreign, groupsOf(nodeProcess, nodeProcess, byOther), 0o600),
 		os.Chown(foreign, nobody, nobody), os.Chown(filepath.Dir(foreign), nobody, nobody))
-	forge(t, store, "foreign@lxw", agent, foreign)
+	forge(t, store, "foreign@lxw", nodeProcess, foreign)
 
 	// This file is genuine, but its node is alive: this process.
 	app := bystander(t)
 	living, err := samehost.CreateGroups(filepath.Join(t.TempDir(), "groups"), "living")
 	must(t, err, living.Add(samehost.Group{App: "web", PGID: app.PID, StartTime: app.StartTime}))
 	defer func() { _ = living.Close() }()
-	forge(t, store, "living@lxw", agent, living.Path())
+	forge(t, store, "living@lxw", nodeProcess, living.Path())
 
 	// This file belongs to a dead node, so its processes must be killed. The stopped warden comes last,
 	// after a while. By then the node has checked the other records several times.
 	warden, left := bystander(t), bystander(t)
 	must(t, syscall.Kill(warden.PID, syscall.SIGSTOP))
-	genuine := filepath.Join(t.TempDir(), "groups", "life")
-	must(t, os.Mkdir(filepath.Dir(genuine), 0o700), os.WriteFile(genuine, groupsOf(agent, warden, left), 0o600))
-	forge(t, store, "dead@lxw", agent, genuine)
+	genuine := filepath.Join(t.TempDir(), "groups", "run")
+	must(t, os.Mkdir(filepath.Dir(genuine), 0o700), os.WriteFile(genuine, groupsOf(nodeProcess, warden, left), 0o600))
+	forge(t, store, "dead@lxw", nodeProcess, genuine)
 	eventually(t, "the death of dead@lxw is certified", func() bool {
 		c, err := store.Read(t.Context(), policy.NodeKey("dead@lxw"))
 		return err == nil && c.Node != nil && c.Node.State == policy.SessionDead

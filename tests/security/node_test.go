@@ -23,6 +23,7 @@ import (
 	"github.com/regent/regent/kv"
 	"github.com/regent/regent/manager"
 	"github.com/regent/regent/manager/run/samehost"
+	"github.com/regent/regent/policy"
 	"github.com/regent/regent/tests/port"
 	"github.com/regent/regent/tests/testcookie"
 )
@@ -93,7 +94,8 @@ func newTarget(t *testing.T, web string) *target {
 addresses: {%s: {client: "127.0.0.1:%d"}}
 distributed: [{app: web, nodes: [%[1]s]}]
 apps: {web: %[3]s}
-`, nodeName, p, web), 0o600))
+lease: %[4]s
+`, nodeName, p, web, lease), 0o600))
 	return n
 }
 
@@ -124,7 +126,8 @@ func (n *target) said() string {
 	return string(text)
 }
 
-// records connects to the records with the right to write them.
+// records connects to the records with the right to write them. It waits until the app runs, so
+// that no attack hits a node that still boots.
 func (n *target) records() *kv.Store {
 	n.t.Helper()
 	cookie, err := testCookie()
@@ -148,7 +151,14 @@ func (n *target) records() *kv.Store {
 		n.conn = conn.NATS()
 		return true
 	})
+	eventually(n.t, "the app runs", func() bool { return webRuns(n.t, store) })
 	return store
+}
+
+// webRuns reports whether the record of the app says that it runs.
+func webRuns(t *testing.T, store *kv.Store) bool {
+	r, err := store.Read(t.Context(), policy.AppKey("web"))
+	return err == nil && r.App != nil && r.App.Want == policy.WantRun && r.App.Phase == policy.PhaseRunning
 }
 
 // bystander starts a process that belongs to no node.

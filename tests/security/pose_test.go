@@ -17,7 +17,6 @@ import (
 	"github.com/regent/regent/bus/cred"
 	"github.com/regent/regent/bus/proc"
 	"github.com/regent/regent/manager"
-	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/node"
 )
 
@@ -104,11 +103,6 @@ func TestStreamsSpeakForNobody(t *testing.T) {
 	must(t, err, config.Close())
 	n.start()
 	store := n.records()
-	running := func() bool {
-		c, err := store.Read(t.Context(), policy.AppKey("web"))
-		return err == nil && c.App != nil && c.App.Want == policy.WantRun && c.App.Phase == policy.PhaseRunning
-	}
-	eventually(t, "the app runs", running)
 
 	file := filepath.Join(t.TempDir(), "file")
 	if r, err := tunnel(t, n.conn).pose(t, "pose.in", "touch", file); err == nil {
@@ -130,10 +124,10 @@ func TestStreamsSpeakForNobody(t *testing.T) {
 		_, err := heard.NextMsg(20 * time.Second)
 		must(t, err)
 	}
-	if _, err := n.conn.Request(subjects.API(nodeName, "status"), nil, 20*time.Second); err != nil || !running() {
+	if _, err := n.conn.Request(subjects.API(nodeName, "status"), nil, 20*time.Second); err != nil || !webRuns(t, store) {
 		t.Errorf("a stream has stopped the app, or: %v", err)
 	}
-	if _, err := n.conn.Request(api, []byte(`{"app":"web","all":true}`), 20*time.Second); err != nil || running() {
+	if _, err := n.conn.Request(api, []byte(`{"app":"web","all":true}`), 20*time.Second); err != nil || webRuns(t, store) {
 		t.Errorf("somebody with the cookie has not stopped the app: %v", err)
 	}
 }

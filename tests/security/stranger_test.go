@@ -50,11 +50,17 @@ func TestStrangersDoNotFillTheLog(t *testing.T) {
 // ports. The server must still be able to open the files of its streams.
 func TestStrangersDoNotTakeAllFiles(t *testing.T) {
 	const files = 200
-	c := embeddedtest.StartCluster(t, 3, embeddedtest.Files(files))
+	c := embeddedtest.StartCluster(t, 3, embeddedtest.Files(files), embeddedtest.LongLease)
 	js, err := jetstream.New(c.Client())
 	if err != nil {
 		t.Fatal(err)
 	}
+	// The servers must know each other before the strangers fill the port for servers.
+	embeddedtest.Eventually(t, "a stream on all servers", func() bool {
+		_, err := js.CreateStream(t.Context(), jetstream.StreamConfig{Name: "before", Replicas: 3})
+		return err == nil
+	})
+	c.WaitCurrent("before")
 	for _, addr := range slices.Repeat([]string{c.Options(0).ClientListen, c.Options(0).ClusterListen}, 2*files) {
 		conn, err := net.Dial("tcp", addr)
 		if err != nil {

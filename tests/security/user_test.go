@@ -92,10 +92,9 @@ func TestOnlyRootChangesUser(t *testing.T) {
 
 // An app with the terminal of the node's shell could type commands into that shell.
 func TestAppHasNoTerminalOfTheNode(t *testing.T) {
-	n := newTarget(t, `{command: [sh, -c, "read -r _ _ _ _ _ session _ < /proc/$$/stat; echo ends $((session - $$)); exec sleep 1000"]}`)
+	n := newTarget(t, `{command: [sh, -c, "read -r _ _ _ _ _ session _ < /proc/$$/stat; echo difference $((session - $$)) end; exec sleep 1000"]}`)
 	n.start()
-	eventually(t, "the app has said its session", func() bool { return strings.Contains(n.said(), "ends ") })
-	if !strings.Contains(n.said(), "ends 0") {
+	if n.find(`difference (-?\d+) end`)[0] != "0" {
 		t.Error("the app is in the process session of the node")
 	}
 }

@@ -33,6 +33,12 @@ func manyApps(t *testing.T, k kind, programs ...string) {
 	begin := time.Now()
 	c := b.cluster(k, text.String(), names...)
 	c.allRunOn("node1@lab", "cold start", begin)
+	for _, n := range c.nodes[1:] { // without complete copies, the two could elect no leader
+		until(t, n.name+" has a complete copy of the records", func() bool {
+			d, err := c.statusOf(n)
+			return err == nil && d.Quorum.OK && d.Quorum.Behind == ""
+		})
+	}
 	begin = time.Now()
 	if err := c.nodes[0].cmd.Process.Kill(); err != nil {
 		t.Fatal(err)

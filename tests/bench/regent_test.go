@@ -156,6 +156,7 @@ func (c *cluster) connect() {
 // writes measures how long one acknowledged write takes.
 func (c *cluster) writes(n int) (times []time.Duration) {
 	c.t.Helper()
+	c.calm(false) // an owner that leads the store resigns, and a write may then fail
 	for range n {
 		begin := time.Now()
 		if _, err := c.store.Probe(c.t.Context()); err != nil {

@@ -26,7 +26,7 @@ const refilled = 500 * time.Millisecond
 // executed. If ready is true, a spare process is already waiting to run the command.
 func commandStarts(t *testing.T, n int, ready bool) (times []time.Duration) {
 	t.Helper()
-	groups, err := samehost.CreateGroups(t.TempDir()+"/groups", "life")
+	groups, err := samehost.CreateGroups(t.TempDir()+"/groups", "run")
 	if err != nil {
 		t.Fatal(err)
 	}

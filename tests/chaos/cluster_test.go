@@ -250,13 +250,13 @@ func (m *member) wait(limit time.Duration) error {
 
 // warden returns the process ID of the node's warden, or 0 if there is none.
 func (m *member) warden() int {
-	agent := m.pid()
-	if agent == 0 {
+	node := m.pid()
+	if node == 0 {
 		return 0
 	}
 	for _, pid := range m.host.pids() {
 		line, err := os.ReadFile(fmt.Sprintf("/proc/%d/cmdline", pid))
-		if err == nil && bytes.HasPrefix(line, []byte("regent-warden\x00")) && parent(pid) == agent {
+		if err == nil && bytes.HasPrefix(line, []byte("regent-warden\x00")) && parent(pid) == node {
 			return pid
 		}
 	}

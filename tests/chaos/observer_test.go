@@ -183,8 +183,19 @@ func (o *observer) another() {
 	o.bucket, o.seen = o.bucket+1, map[uint64]bool{}
 }
 
-// fill reads the revisions that the observer has missed, if the bucket still has them.
+// fill reads the revisions that the observer has missed, if the bucket still has them. A request
+// gets lost when the store changes its leader, so fill continues until ctx ends.
 func (o *observer) fill(ctx context.Context) error {
+	for ; ; time.Sleep(50 * time.Millisecond) {
+		if err := o.readMissed(ctx); err == nil || ctx.Err() != nil {
+			return err
+		}
+	}
+}
+
+func (o *observer) readMissed(ctx context.Context) error {
+	ctx, cancel := context.WithTimeout(ctx, 3*time.Second)
+	defer cancel()
 	js, err := jetstream.New(o.nc)
 	if err != nil {
 		return err

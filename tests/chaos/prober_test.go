@@ -13,8 +13,8 @@ import (
 	"github.com/regent/regent/tests/chaos/trace"
 )
 
-// probeCell is the key that the probers of a row write. regent does not use it.
-const probeCell = "chaos"
+// probeKey is the key that the probers of a row write. regent does not use it.
+const probeKey = "chaos"
 
 // probePause is the time between two compare-and-sets of one prober.
 const probePause = 40 * time.Millisecond
@@ -23,7 +23,7 @@ const probePause = 40 * time.Millisecond
 // leader. Others write the same key, so some writes are refused.
 type prober struct {
 	*client
-	cell   string
+	key    string
 	number int
 	stop   context.CancelFunc
 	done   chan struct{}
@@ -33,11 +33,11 @@ type prober struct {
 }
 
 // newProbers starts a prober on each host.
-func newProbers(t testing.TB, c *cluster, cell string) (all []*prober) {
+func newProbers(t testing.TB, c *cluster, key string) (all []*prober) {
 	t.Helper()
 	for i, m := range c.nodes[1:] {
 		ctx, stop := context.WithCancel(context.Background())
-		p := &prober{client: newClient(t, m.host, c.urlsFrom(i+1), "prober"), cell: cell, number: i + 1, stop: stop, done: make(chan struct{})}
+		p := &prober{client: newClient(t, m.host, c.urlsFrom(i+1), "prober"), key: key, number: i + 1, stop: stop, done: make(chan struct{})}
 		go p.loop(ctx)
 		t.Cleanup(p.end)
 		all = append(all, p)
@@ -61,12 +61,12 @@ func (p *prober) loop(ctx context.Context) {
 func (p *prober) once(ctx context.Context, value string) {
 	call, cancel := context.WithTimeout(context.WithoutCancel(ctx), time.Second)
 	defer cancel()
-	old, rev, err := p.store.ReadKey(call, p.cell)
+	old, rev, err := p.store.ReadKey(call, p.key)
 	if err != nil {
 		return
 	}
 	op := trace.Op{Client: p.number, Expect: string(old), New: value, Rev: uint64(rev), Call: trace.Now()}
-	_, outcome, _ := p.store.CASKey(call, p.cell, []byte(value), rev, p.cell+"-"+value)
+	_, outcome, _ := p.store.CASKey(call, p.key, []byte(value), rev, p.key+"-"+value)
 	op.Return = trace.Now()
 	op.Outcome = map[policy.Outcome]trace.Outcome{policy.OutcomeOK: trace.OK, policy.OutcomeRefused: trace.Refused, policy.OutcomeUnknown: trace.Unknown}[outcome]
 	p.mu.Lock()

@@ -30,13 +30,13 @@ func leaderOf(in *trace.Instance) int {
 // processRows returns the faults that kill or pause single processes on the owner's host.
 func processRows() []row {
 	return []row{
-		{name: "kill-agent", short: true, what: "kill -9: node", plan: rankedPlan, do: func(r *run) {
+		{name: "kill-node", short: true, what: "kill -9: node", plan: rankedPlan, do: func(r *run) {
 			r.kills(func(m *member) []int { return []int{m.pid()} })
 		}},
 		{name: "kill-all", what: "kill -9: node, warden and app at once", plan: rankedPlan, do: func(r *run) {
 			r.kills(func(m *member) []int { return append([]int{m.pid(), m.warden()}, pidsOf(r.old)...) })
 		}},
-		{name: "kill-agent-warden", short: true, what: "kill -9: node and warden at once", plan: rankedPlan, do: func(r *run) {
+		{name: "kill-node-warden", short: true, what: "kill -9: node and warden at once", plan: rankedPlan, do: func(r *run) {
 			r.kills(func(m *member) []int { return []int{m.pid(), m.warden()} })
 		}},
 		{name: "kill-warden", what: "kill -9: warden", plan: rankedPlan, do: func(r *run) {
@@ -56,10 +56,10 @@ func processRows() []row {
 			r.heal()
 			r.rest(1)
 		}},
-		{name: "stop-agent", short: true, what: "SIGSTOP: node", plan: rankedPlan, do: func(r *run) {
+		{name: "stop-node", short: true, what: "SIGSTOP: node", plan: rankedPlan, do: func(r *run) {
 			r.stops(func(m *member) []int { return []int{m.pid()} })
 		}},
-		{name: "stop-agent-warden", what: "SIGSTOP: node and warden", plan: rankedPlan, do: func(r *run) {
+		{name: "stop-node-warden", what: "SIGSTOP: node and warden", plan: rankedPlan, do: func(r *run) {
 			r.stops(func(m *member) []int { return []int{m.pid(), m.warden()} })
 		}},
 		{name: "late-warden", short: true, what: "SIGSTOP: node for good, warden until the deadline is over", plan: rankedPlan, do: func(r *run) {

@@ -172,6 +172,7 @@ func (r *run) leaderFails(sig syscall.Signal) {
 	owner, _ := r.owner("one")
 	leader := owner%3 + 1
 	r.led(leader, true)
+	r.calm() // the other voters must have caught up with the new leader
 	r.strikeAt(leader, func(m *member) { send(sig, m.pid()) })
 }
 

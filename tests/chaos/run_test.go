@@ -69,7 +69,7 @@ func newRun(t testing.TB, rw *row) *run {
 	t.Helper()
 	r := &run{cluster: newCluster(t, rw.plan), row: rw}
 	if !rw.lossy && !rw.unprobed {
-		r.probers = newProbers(t, r.cluster, probeCell)
+		r.probers = newProbers(t, r.cluster, probeKey)
 	}
 	return r
 }

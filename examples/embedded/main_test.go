@@ -108,6 +108,7 @@ func newRig(t *testing.T) *rig {
 		}
 	})
 	var text bytes.Buffer
+	fmt.Fprintln(&text, "lease: 10s") // node1 must keep its lease while the other two stop
 	fmt.Fprintln(&text, "addresses:")
 	ports := port.Free(t, 6)
 	for i := range 3 {
@@ -208,9 +209,14 @@ func TestCounterSurvivesFailoverAndTakeover(t *testing.T) {
 	}
 	r.expect(fmt.Sprintf(`: count %d$`, number(t, m[3])+1))
 
+	beforeReturn := r.seen
 	r.start(1)
 	m = r.expect(fmt.Sprintf(`^node%d: counter on node%[1]d@lxw: stopped at (\d+): app is being stopped$`, owner))
 	said := number(t, m[1]) // the saved count may be one higher: the app may stop while it waits for an answer
+
+	// Each node has its own pipe, so the lines of two nodes may arrive in any order. The count shows
+	// that the new instance came after the old one.
+	r.seen = beforeReturn
 	m = r.expect(fmt.Sprintf(`^node1: counter on node1@lxw: started as takeover from "node%d@lxw" with epoch (\d+) at (?:%d|%d)$`, owner, said, said+1))
 	if got := number(t, m[1]); got <= epoch {
 		t.Errorf("epoch %d after epoch %d: it must grow", got, epoch)

@@ -269,21 +269,22 @@ func readHistory(t *testing.T, js jetstream.JetStream, stream string) (h []store
 }
 
 // openHistory tries again while JetStream has no leader: the leader may have been on a node that
-// was killed.
+// was killed. Such a request may never get an answer, so each attempt has its own timeout.
 func openHistory(ctx context.Context, t *testing.T, js jetstream.JetStream, stream string) (last uint64, c jetstream.Consumer) {
 	t.Helper()
-	for ; ; time.Sleep(50 * time.Millisecond) {
-		s, err := js.Stream(ctx, stream)
-		if err == nil {
-			c, err = s.OrderedConsumer(ctx, jetstream.OrderedConsumerConfig{})
+	err := insist(ctx, func(once context.Context) error {
+		s, err := js.Stream(once, stream)
+		if err != nil {
+			return err
 		}
-		if err == nil {
-			return s.CachedInfo().State.LastSeq, c
-		}
-		if ctx.Err() != nil {
-			t.Fatal(err)
-		}
+		last = s.CachedInfo().State.LastSeq
+		c, err = s.OrderedConsumer(once, jetstream.OrderedConsumerConfig{})
+		return err
+	})
+	if err != nil {
+		t.Fatal(err)
 	}
+	return last, c
 }
 
 // checkHistory checks that epochs never decrease, that each entry comes from the instance with the

@@ -4,6 +4,7 @@ package main
 
 import (
 	"bytes"
+	"encoding/json"
 	"fmt"
 	"os"
 	"os/exec"
@@ -21,6 +22,7 @@ import (
 	"github.com/nats-io/nats.go/jetstream"
 
 	"github.com/regent/regent/manager/run/samehost"
+	"github.com/regent/regent/policy/status"
 	"github.com/regent/regent/tests/port"
 	"github.com/regent/regent/tests/testcookie"
 )
@@ -212,11 +214,12 @@ func (r *rig) tree(i int) []samehost.Process {
 			pid, _ := strconv.Atoi(filepath.Base(dir))
 			return of[pid] || of[parent(dir)]
 		})
-		if len(list) == len(of) {
-			return list
-		}
+		known := len(of)
 		for _, p := range list {
 			of[p.PID] = true
+		}
+		if len(of) == known {
+			return list
 		}
 	}
 }
@@ -242,16 +245,36 @@ func (r *rig) says(epoch, more string) {
 	r.eventually("epoch "+epoch+" says "+more, func() bool { return strings.Contains(r.out.String(), "epoch "+epoch+": "+more) })
 }
 
+func (r *rig) command(args ...string) *exec.Cmd {
+	cmd := exec.Command(r.file("regent"), args...)
+	cmd.Dir, cmd.Env = r.dir, append(os.Environ(), "HOME="+r.dir, "XDG_RUNTIME_DIR="+r.file("run"), "REGENT_COOKIE_FILE="+r.file("cookie"))
+	return cmd
+}
+
 // run runs a regent command and returns its output.
 func (r *rig) run(args ...string) string {
 	r.t.Helper()
-	cmd := exec.Command(r.file("regent"), args...)
-	cmd.Dir, cmd.Env = r.dir, append(os.Environ(), "HOME="+r.dir, "XDG_RUNTIME_DIR="+r.file("run"), "REGENT_COOKIE_FILE="+r.file("cookie"))
-	out, err := cmd.CombinedOutput()
+	out, err := r.command(args...).CombinedOutput()
 	if err != nil {
 		r.t.Fatalf("regent %v: %v\n%s", args, err, out)
 	}
 	return string(out)
+}
+
+// ready waits until every node has a complete copy of the records, and knows that the standbys can
+// take over.
+func (r *rig) ready() {
+	r.t.Helper()
+	for i, addr := range r.addr {
+		r.eventually("the node at "+addr+" is ready", func() bool {
+			var d status.Document
+			cmd := r.command("status", "--json", "--server", "tls://"+addr)
+			cmd.Env = append(cmd.Env, "XDG_RUNTIME_DIR="+r.file("none")) // otherwise the first node of this machine answers
+			out, _ := cmd.Output()
+			return json.Unmarshal(out, &d) == nil && string(d.Node) == fmt.Sprintf("node%d@lxw", i+1) && d.Quorum.OK && d.Quorum.Behind == "" &&
+				len(d.Apps) == 1 && d.Apps[0].State == status.AppRunning && len(d.Apps[0].UnableStandbys()) == 0
+		})
+	}
 }
 
 // history reads the whole stream through the given node, as a separate client.
@@ -309,6 +332,7 @@ func TestWriterThatStoodStillIsRefused(t *testing.T) {
 		return string(text)
 	}
 	r.eventually("the first instance writes", func() bool { return strings.Contains(log(1), ": entry 5\n") })
+	r.ready()
 	tree := r.freeze(3) // node, shell, writer
 	var writer samehost.Process
 	for _, p := range tree {
@@ -358,6 +382,7 @@ func TestPausedNodeIsKilledWithItsApp(t *testing.T) {
 		r.start(i + 1)
 	}
 	r.says("1", "entry 5\n")
+	r.ready()
 	tree := r.freeze(3) // node, warden, app
 	r.says("2", "entry ")
 	r.eventually("everything of the paused node is gone", func() bool {
@@ -397,11 +422,12 @@ func TestPausedNodeIsKilledWithItsApp(t *testing.T) {
 // The ledger has no gap when a command moves the app.
 func TestTakeoverLeavesNoGapInTheLedger(t *testing.T) {
 	t.Parallel()
-	r := newRig(t, "")
+	r := newRig(t, "lease: 10s") // a lost lease would add an epoch
 	for i := range 3 {
 		r.start(i + 1)
 	}
 	r.says("1", "entry 5\n")
+	r.ready()
 	r.run("takeover", "ledger", "--to", "node2@lxw", "--server", "tls://"+r.addr[1])
 	r.says("2", "entry ")
 	h := r.history(2)

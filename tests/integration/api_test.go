@@ -13,7 +13,7 @@ import (
 	"github.com/regent/regent/policy/status"
 )
 
-const apiYAML = `distributed:
+const apiYAML = longLease + `distributed:
   - {app: myapp, timeout: 1s, nodes: [node1@lxw, node2@lxw, node3@lxw]}
 application_env:
   myapp: {port: 8080}
@@ -36,6 +36,7 @@ func TestGoAPI(t *testing.T) {
 	ctx, cancel := context.WithTimeout(t.Context(), 60*time.Second)
 	defer cancel()
 	n1, n2 := c.nodes["node1"].n, c.nodes["node2"].n
+	c.ready()
 	c.startOn("myapp", "node1", "node2", "node3")
 
 	// Calls that read.
@@ -107,6 +108,7 @@ func TestGoAPI(t *testing.T) {
 	}
 
 	// A persistent permission survives a restart.
+	c.ready("myapp")
 	if err := n1.PermitPersist(ctx, "myapp", false); err != nil {
 		t.Fatal(err)
 	}
@@ -121,6 +123,7 @@ func TestGoAPI(t *testing.T) {
 	}
 
 	// A program applies another specification.
+	c.ready()
 	cfg := c.config()
 	cfg.Specs[0].Timeout = policy.Timeout(3 * time.Second)
 	applied, err := n2.ApplyConfig(ctx, cfg)
@@ -140,7 +143,7 @@ func TestGoAPI(t *testing.T) {
 	if all := c.j.of("myapp"); len(all[len(all)-1].s.Phases) != 2 || all[len(all)-1].s.Phases[1].Args != `[1]` {
 		t.Errorf("the instance was told %+v", all[len(all)-1].s)
 	}
-	if c.j.most > 1 {
-		t.Errorf("%d instances at once", c.j.most)
+	if c.j.mostAtOnce() > 1 {
+		t.Errorf("%d instances at once", c.j.mostAtOnce())
 	}
 }

@@ -32,10 +32,10 @@ func TestFirstBootWaitsForAllVoters(t *testing.T) {
 	nodes := m.beginThree(three[:2]...)
 	for _, n := range three[:2] {
 		doc := m.until(n+" waits for node3", clients[n], func(d manager.ClusterStatus) bool {
-			return slices.Equal(d.WaitingFor, []node.Name{"node3@lxw"})
+			return slices.Equal(d.WaitingFor, []node.Name{"node3@lxw"}) && len(d.Waiting) > 0
 		})
-		if doc.Quorum.OK || len(doc.Waiting) == 0 {
-			t.Errorf("%s: quorum %+v, waiting %q: want none, and what it waits for in words", n, doc.Quorum, doc.Waiting)
+		if doc.Quorum.OK {
+			t.Errorf("%s has a quorum: %+v", n, doc.Quorum)
 		}
 	}
 	m.fails(5, []string{"no quorum"}, "start", "myapp", "--on", "node1@lxw", "--server", "tls://"+clients["node1@lxw"], "--timeout", "3s")
@@ -57,8 +57,8 @@ func TestFirstBootWaitsForAllVoters(t *testing.T) {
 	}
 }
 
-// stranger starts node3 with another cookie.
-func (m *host) stranger() *process {
+// beginWithOtherCookie starts node3 with another cookie.
+func (m *host) beginWithOtherCookie() *process {
 	m.t.Helper()
 	m.write("other-cookie", testcookie.Of("another"))
 	return m.begin("node", "--sname", "node3@lxw", "--config", "three.yaml", "--cookie-file", "other-cookie")
@@ -70,7 +70,7 @@ func TestBarrierErrorNamesCookieMismatch(t *testing.T) {
 	t.Parallel()
 	m := newHost(t)
 	m.configure("three.yaml", "sync: {mandatory: [node1@lxw, node2@lxw, node3@lxw], timeout: 5s}\n"+threeOnes, three...)
-	other := m.stranger()
+	other := m.beginWithOtherCookie()
 	nodes := m.beginThree(three[:2]...)
 	for _, p := range nodes {
 		if code := p.end(); code != 3 {
@@ -97,10 +97,10 @@ func TestNodeWithAnotherCookieIsRefused(t *testing.T) {
 	clients := m.configure("three.yaml", threeOnes, three...)
 	nodes := m.beginThree(three[:2]...)
 	m.until("node1 waits for node3", clients["node1@lxw"], func(d manager.ClusterStatus) bool {
-		return slices.Contains(d.WaitingFor, "node3@lxw")
+		return slices.Equal(d.WaitingFor, []node.Name{"node3@lxw"})
 	})
 	begun := time.Now()
-	other := m.stranger()
+	other := m.beginWithOtherCookie()
 	if code := other.end(); code != 4 || !strings.Contains(other.errOut.String(), "\nhint: all nodes of a cluster need the same cookie") {
 		t.Errorf("ended with %d:\n%s", code, &other.errOut)
 	}

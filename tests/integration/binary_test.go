@@ -4,6 +4,7 @@ package integration
 
 import (
 	"bytes"
+	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -19,6 +20,7 @@ import (
 	"time"
 
 	"github.com/regent/regent/manager"
+	"github.com/regent/regent/policy"
 	"github.com/regent/regent/tests/embeddedtest"
 	"github.com/regent/regent/tests/port"
 	"github.com/regent/regent/tests/testcookie"
@@ -301,7 +303,8 @@ func (p *process) result() result {
 	return result{p.cmd.ProcessState.ExitCode(), p.out.String(), p.errOut.String()}
 }
 
-// status asks one node for its status, at its client port.
+// status runs "regent status" through the server at this address. The answer comes from the first
+// running node of the host, which may be another node.
 func (m *host) status(client string) (manager.ClusterStatus, error) {
 	m.t.Helper()
 	var doc manager.ClusterStatus
@@ -312,13 +315,46 @@ func (m *host) status(client string) (manager.ClusterStatus, error) {
 	return doc, json.Unmarshal([]byte(r.out), &doc)
 }
 
-// until asks a node for its status until ok returns true.
+// ready waits until the status of every voter satisfies isReady. Each node has its own view.
+func (m *host) ready(clients map[string]string, apps ...policy.App) {
+	m.t.Helper()
+	m.untilAll("ready", clients, isReady(len(clients), apps...))
+}
+
+// untilAll asks each voter for its own status until ok returns true.
+func (m *host) untilAll(what string, clients map[string]string, ok func(manager.ClusterStatus) bool) {
+	m.t.Helper()
+	for name, client := range clients {
+		m.until("the server of "+name+" is up", client, func(manager.ClusterStatus) bool { return true })
+		c := m.client(client)
+		c.until(name+": "+what, func() bool {
+			ctx, cancel := context.WithTimeout(m.t.Context(), 5*time.Second)
+			defer cancel()
+			doc, err := c.svc.Status(ctx, manager.NodeName(name))
+			return err == nil && len(doc.Apps) > 0 && ok(*doc)
+		})
+		c.nc.Close()
+	}
+}
+
+// awaitEvent waits until the history has an event of this type with this text. Nodes write events
+// in the background.
+func (m *host) awaitEvent(client, kind, text string) {
+	m.t.Helper()
+	within(m.t, "the history has "+kind+" with "+text, func() bool {
+		lines := strings.Split(m.run("events", "--json", "--server", "tls://"+client).out, "\n")
+		return slices.ContainsFunc(lines, func(line string) bool { return strings.Contains(line, kind) && strings.Contains(line, text) })
+	})
+}
+
+// until calls status until ok returns true. ok never gets the empty status of a
+// booting node.
 func (m *host) until(what, client string, ok func(manager.ClusterStatus) bool) manager.ClusterStatus {
 	m.t.Helper()
 	var doc manager.ClusterStatus
 	var err error
 	for deadline := time.Now().Add(runMax); time.Now().Before(deadline); time.Sleep(50 * time.Millisecond) {
-		if doc, err = m.status(client); err == nil && ok(doc) {
+		if doc, err = m.status(client); err == nil && len(doc.Apps) > 0 && ok(doc) {
 			return doc
 		}
 	}

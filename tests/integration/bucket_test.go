@@ -24,6 +24,7 @@ distributed:
 		c.boot(name)
 	}
 	c.startOn("myapp", "node1", "node2", "node3")
+	c.until("the cluster is at rest", "node2", atRest)
 	js, err := jetstream.New(c.dial("tester").NATS())
 	if err != nil {
 		t.Fatal(err)
@@ -42,10 +43,10 @@ distributed:
 	}
 	c.eventually("the app runs again", func() bool {
 		doc, err := c.nodes["node3"].n.Status(t.Context())
-		return err == nil && doc.Apps[0].State == manager.AppRunning && c.j.last().what == started && c.j.last().at.After(before)
+		return err == nil && doc.Apps[0].State == manager.AppRunning && c.j.last().what == started && c.j.last().at.After(before) && len(c.j.running()) == 1
 	})
-	if on := c.j.running(); len(on) != 1 || c.j.most != 1 {
-		t.Errorf("it runs on %v; %d at once", on, c.j.most)
+	if most := c.j.mostAtOnce(); most != 1 {
+		t.Errorf("%d instances at once", most)
 	}
 	t.Logf("after %v", time.Since(before))
 }

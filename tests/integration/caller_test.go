@@ -16,18 +16,19 @@ import (
 func TestCommandEndsWithItsProcess(t *testing.T) {
 	t.Parallel()
 	m := newHost(t)
-	clients := m.configure("three.yaml", threeOnes+sleeper, three...)
+	// node1 will lose its lease, so it must not own the app. An owner that is slow at that moment is killed.
+	const node2First = "distributed: [{app: myapp, timeout: 2s, nodes: [node2@lxw, node1@lxw, node3@lxw]}]"
+	clients := m.configure("three.yaml", node2First+sleeper, three...)
 	m.write("other.yaml", strings.Replace(m.read("three.yaml"), "timeout: 2s", "timeout: 1s", 1))
 	nodes := map[string]*process{}
 	for _, n := range three {
 		nodes[n] = m.begin("node", "--sname", n, "--config", "three.yaml", "--data", "data-"+n, "--start", "myapp")
 	}
 	at := clients["node1@lxw"]
-	m.until("all can run the app", at, canTakeOver)
-	m.until("the app runs", at, func(d manager.ClusterStatus) bool { return d.Apps[0].Node == "node1@lxw" })
-	m.client(at).complete(three...)
-	nodes["node2@lxw"].terminate()
+	m.ready(clients, "myapp")
+	m.until("the app runs", at, runsOn("myapp", "node2@lxw"))
 	nodes["node3@lxw"].terminate()
+	nodes["node2@lxw"].terminate()
 	node1 := nodes["node1@lxw"]
 	node1.says("fenced")
 
@@ -66,9 +67,10 @@ func TestNoCommandWaitsAtAStalledNode(t *testing.T) {
 	m.begin("node", "--sname", "n1@lxw", "--config", "two.yaml", "--start", "myapp")
 	n2 := m.begin("node", "--sname", "n2@lxw", "--config", "two.yaml", "--start", "myapp")
 	m.until("the app runs", at, runsOn("myapp", "n1@lxw"))
+	m.until("n2 can take over", at, isReady(2, "myapp"))
 	m.prints("permit", "myapp", "true", "--on", "n2@lxw")
 
-	signal(t, syscall.SIGSTOP, n2.cmd.Process.Pid)
+	pause(t, n2.cmd.Process.Pid)
 	m.run("takeover", "myapp", "--to", "n2@lxw", "--timeout", "700ms")
 	signal(t, syscall.SIGCONT, n2.cmd.Process.Pid)
 	within(t, "n2 takes commands again", func() bool { return m.run("permit", "myapp", "false", "--on", "n2@lxw").code == 0 })

@@ -6,6 +6,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/regent/regent/manager"
 	"github.com/regent/regent/policy"
 )
 
@@ -33,6 +34,7 @@ func TestThreeNodesInOneProcess(t *testing.T) {
 	if e := c.j.last(); e.node != "node1" || e.s.Kind != policy.StartNormal {
 		t.Fatalf("runs on %s as %s, want node1, normal", e.node, e.s.Kind)
 	}
+	c.ready("myapp")
 	stopped := time.Now()
 	if e := c.halt("node1"); e.Code != 0 {
 		t.Fatalf("node1 ended with %+v", e)
@@ -49,11 +51,8 @@ func TestThreeNodesInOneProcess(t *testing.T) {
 	if e := c.j.last(); e.node != "node1" || e.s.Kind != policy.StartTakeover {
 		t.Fatalf("after the return it runs on %s as %s", e.node, e.s.Kind)
 	}
-	if c.j.most != 1 {
-		t.Fatalf("%d instances at once", c.j.most)
+	if c.j.mostAtOnce() != 1 {
+		t.Fatalf("%d instances at once", c.j.mostAtOnce())
 	}
-	st, err := n.Status(ctx)
-	if err != nil || !st.Quorum.OK || len(st.Apps) != 1 {
-		t.Fatalf("status: %+v, %v", st, err)
-	}
+	c.until("node1 has a quorum and one app", "node1", func(d manager.ClusterStatus) bool { return d.Quorum.OK && len(d.Apps) == 1 })
 }

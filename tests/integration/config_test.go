@@ -5,12 +5,11 @@ package integration
 import (
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/regent/regent/manager"
 )
 
-const inOrder = "distributed: [{app: myapp, timeout: 2s, nodes: [node1@lxw, node2@lxw, node3@lxw]}]"
+const inOrder = longLease + "distributed: [{app: myapp, timeout: 2s, nodes: [node1@lxw, node2@lxw, node3@lxw]}]"
 
 // threeWith starts the three nodes of a file, with myapp.
 func (m *host) threeWith(file string, args ...string) map[string]*process {
@@ -20,17 +19,6 @@ func (m *host) threeWith(file string, args ...string) map[string]*process {
 		nodes[n] = m.begin(append([]string{"node", "--sname", n, "--config", file, "--start", "myapp", "--data", n}, args...)...)
 	}
 	return nodes
-}
-
-func runs(app, on string) func(manager.ClusterStatus) bool {
-	return func(d manager.ClusterStatus) bool {
-		for _, a := range d.Apps {
-			if string(a.Name) == app {
-				return a.State == manager.AppRunning && string(a.Node) == on
-			}
-		}
-		return false
-	}
 }
 
 // TestConfigApply: a specification that is applied changes the running cluster, but moves no app
@@ -44,15 +32,8 @@ func TestConfigApply(t *testing.T) {
 	m.write("new.yaml", swapped)
 	nodes := m.threeWith("old.yaml")
 	client := clients["node2@lxw"]
-	before := m.until("myapp runs on node1, all are there", client, func(d manager.ClusterStatus) bool {
-		up := 0
-		for _, n := range d.Nodes {
-			if n.State == manager.NodeUp && n.Session != "" {
-				up++ // a node without a session is still joining, and the command would be refused
-			}
-		}
-		return up == 3 && len(d.Apps) == 1 && len(d.Apps[0].StartedOn) == 3 && runs("myapp", "node1@lxw")(d)
-	})
+	m.ready(clients, "myapp")
+	before := m.until("myapp runs on node1", client, runsOn("myapp", "node1@lxw"))
 	at := []string{"--server", "tls://" + client}
 
 	r := m.run(append([]string{"config", "apply", "new.yaml"}, at...)...)
@@ -93,7 +74,7 @@ func TestConfigApply(t *testing.T) {
 
 	// The failover uses the new list and its Timeout.
 	nodes["node1@lxw"].kill()
-	m.until("myapp runs on node3", client, runs("myapp", "node3@lxw"))
+	m.until("myapp runs on node3", client, runsOn("myapp", "node3@lxw"))
 	m.write("never.yaml", strings.Replace(swapped, "timeout: 500ms", "timeout: 9s", 1))
 	m.fails(6, []string{"myapp: ", "timeout differs: 500ms and 9s (first the cluster's value, then this node's)", "\nhint: "},
 		"node", "--sname", "node1@lxw", "--config", "never.yaml", "--data", "node1@lxw")
@@ -102,7 +83,7 @@ func TestConfigApply(t *testing.T) {
 	m.until("node1 is up with the old file", client, func(d manager.ClusterStatus) bool {
 		return d.Nodes[0].Name == "node1@lxw" && d.Nodes[0].State == manager.NodeUp
 	})
-	m.until("myapp still runs on node3", client, runs("myapp", "node3@lxw"))
+	m.until("myapp still runs on node3", client, runsOn("myapp", "node3@lxw"))
 
 	// The applied specification survives a stop of all nodes, although they start with old files.
 	for _, p := range []*process{back, nodes["node2@lxw"], nodes["node3@lxw"]} {
@@ -112,7 +93,7 @@ func TestConfigApply(t *testing.T) {
 		m.begin("node", "--sname", n, "--config", "old.yaml", "--data", n, "--start", "myapp")
 	}
 	m.until("myapp runs by the new list", client, func(d manager.ClusterStatus) bool {
-		return runs("myapp", "node3@lxw")(d) && *d.Apps[0].TimeoutMS == 500
+		return runsOn("myapp", "node3@lxw")(d) && *d.Apps[0].TimeoutMS == 500
 	})
 }
 
@@ -124,24 +105,26 @@ func TestPermitPersist(t *testing.T) {
 	nodes := m.threeWith("three.yaml")
 	client := clients["node2@lxw"]
 	at := []string{"--server", "tls://" + client}
-	m.until("myapp runs on node1", client, runs("myapp", "node1@lxw"))
+	m.until("myapp runs on node1", client, runsOn("myapp", "node1@lxw"))
+	m.ready(clients, "myapp")
 	if r := m.run(append([]string{"permit", "myapp", "false", "--on", "node1@lxw", "--persist"}, at...)...); r.code != 0 || !strings.HasPrefix(r.out, "kept: myapp not permitted at node1@lxw") {
 		t.Fatalf("permit --persist: %+v", r)
 	}
-	m.until("myapp runs on node2", client, runs("myapp", "node2@lxw"))
+	m.until("myapp runs on node2", client, runsOn("myapp", "node2@lxw"))
 	nodes["node1@lxw"].terminate()
 	again := m.begin("node", "--sname", "node1@lxw", "--config", "three.yaml", "--start", "myapp", "--data", "node1@lxw")
 	m.until("node1 is back, not permitted", client, func(d manager.ClusterStatus) bool {
 		return len(d.Apps) == 1 && d.Nodes[0].State == manager.NodeUp && len(d.Apps[0].StartedOn) == 3 && !d.Apps[0].Permitted["node1@lxw"]
 	})
-	m.until("myapp stays on node2", client, runs("myapp", "node2@lxw"))
+	m.until("myapp stays on node2", client, runsOn("myapp", "node2@lxw"))
+	m.ready(clients)
 	if r := m.run(append([]string{"permit", "myapp", "true", "--on", "node1@lxw", "--persist"}, at...)...); r.code != 0 {
 		t.Fatalf("permit --persist: %+v", r)
 	}
-	m.until("myapp runs on node1 again", client, runs("myapp", "node1@lxw"))
+	m.until("myapp runs on node1 again", client, runsOn("myapp", "node1@lxw"))
 	again.terminate()
 	m.begin("node", "--sname", "node1@lxw", "--config", "three.yaml", "--start", "myapp", "--data", "node1@lxw")
-	m.until("node1 has it back after another restart", client, runs("myapp", "node1@lxw"))
+	m.until("node1 has it back after another restart", client, runsOn("myapp", "node1@lxw"))
 }
 
 // TestErlStartScript uses erl's flags as people write them. The node reports net_ticktime (A-74).
@@ -156,7 +139,7 @@ func TestErlStartScript(t *testing.T) {
 		m.begin("erl", "-noshell", "-sname", n, "-config", "three.yaml", "-kernel", "net_ticktime", "30", "-eval", eval, "+K", "true", "--data", n).
 			says("net_ticktime affects only messages", "30s")
 	}
-	m.until("myapp runs on node1", client, runs("myapp", "node1@lxw"))
+	m.until("myapp runs on node1", client, runsOn("myapp", "node1@lxw"))
 	m.until("all have started it", client, func(d manager.ClusterStatus) bool { return len(d.Apps) == 1 && len(d.Apps[0].StartedOn) == 3 })
 	if r := m.run("start", "nosuchapp", "--on", "node1@lxw", "--server", "tls://"+client); r.code != 1 || !strings.Contains(r.errOut, "not loaded") {
 		t.Errorf("start of an app that nobody described: %+v", r)
@@ -171,27 +154,14 @@ func TestNodeSurvivesFailedStarts(t *testing.T) {
 	client := m.configure("one.yaml", "distributed: [{app: myapp, timeout: 2s, nodes: [node1@lxw]}, {app: bare, timeout: 2s, nodes: [node1@lxw]}]"+sleeper, "node1@lxw")["node1@lxw"]
 	p := m.begin("erl", "-sname", "node1@lxw", "-config", "one.yaml", "--data", "data", "--start", "nosuch", "--start", "bare", "--start", "myapp",
 		"-eval", "application:start(nobodys), application:takeover(myapp, permanent)")
-	m.until("myapp runs", client, runs("myapp", "node1@lxw"))
+	m.until("myapp runs", client, runsOn("myapp", "node1@lxw"))
 	p.says("app_start_failed", "nosuch", "not loaded")
 	p.says("app_start_failed", "bare", "Add the command under apps")
 	p.says("application:start(nobodys)", "not loaded")
 	for _, want := range []string{`"app":"nosuch"`, `"app":"bare"`, `"app":"nobodys"`} {
-		m.events(client, want)
+		m.awaitEvent(client, "app_start_failed", want)
 	}
 	if code := p.terminate(); code != 0 {
 		t.Errorf("the node ended with %d", code)
 	}
-}
-
-// events waits until the history has a failed start with this text.
-func (m *host) events(client, text string) {
-	m.t.Helper()
-	for deadline := time.Now().Add(runMax); time.Now().Before(deadline); time.Sleep(100 * time.Millisecond) {
-		for line := range strings.SplitSeq(m.run("events", "--json", "--server", "tls://"+client).out, "\n") {
-			if strings.Contains(line, "app_start_failed") && strings.Contains(line, text) {
-				return
-			}
-		}
-	}
-	m.t.Fatalf("no event with %s", text)
 }

@@ -16,14 +16,14 @@ import (
 	"github.com/regent/regent/tests/testcookie"
 )
 
-// doorkeeper is a NATS login check that accepts each key a limited number of times.
-type doorkeeper struct {
+// loginLimiter is a NATS login check that accepts each key a limited number of times.
+type loginLimiter struct {
 	mu   sync.Mutex
 	left map[string]int
 }
 
 // Check implements server.Authentication.
-func (d *doorkeeper) Check(c server.ClientAuthentication) bool {
+func (d *loginLimiter) Check(c server.ClientAuthentication) bool {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	key := c.GetOpts().Nkey
@@ -31,7 +31,7 @@ func (d *doorkeeper) Check(c server.ClientAuthentication) bool {
 	return d.left[key] >= 0
 }
 
-func (d *doorkeeper) allow(key string, times int) {
+func (d *loginLimiter) allow(key string, times int) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	d.left[key] = times
@@ -55,10 +55,10 @@ func TestNodeReturnsToOldKeyIfNewOneIsRefused(t *testing.T) {
 	second := cookie(t, testcookie.Of("next"))
 	oldKey, newKey := keyOf(t, c.cookie), keyOf(t, second)
 	const always = 1 << 30
-	door := &doorkeeper{left: map[string]int{oldKey: always}}
+	logins := &loginLimiter{left: map[string]int{oldKey: always}}
 	s, err := server.NewServer(&server.Options{
 		Host: "127.0.0.1", Port: -1, NoLog: true, NoSigs: true, JetStream: true, StoreDir: t.TempDir(),
-		CustomClientAuthentication: door, AlwaysEnableNonce: true,
+		CustomClientAuthentication: logins, AlwaysEnableNonce: true,
 	})
 	if err != nil {
 		t.Fatal(err)
@@ -90,7 +90,7 @@ func TestNodeReturnsToOldKeyIfNewOneIsRefused(t *testing.T) {
 		t.Fatalf("accept: %v, %v", got, err)
 	}
 	for allowed, want := range []error{manager.ErrCookieKey, nil} {
-		door.allow(newKey, allowed)
+		logins.allow(newKey, allowed)
 		got, err := n.ChangeCookies(ctx, turned)
 		if err == nil || got != both || want != nil && !errors.Is(err, want) {
 			t.Errorf("use, when %d may come in by the new key: %v, %v", allowed, got, err)
@@ -99,13 +99,13 @@ func TestNodeReturnsToOldKeyIfNewOneIsRefused(t *testing.T) {
 			t.Errorf("it goes by %v, %v", got, err)
 		}
 	}
-	door.allow(newKey, always)
+	logins.allow(newKey, always)
 	for _, state := range []manager.CookieState{turned, {Use: b}} {
 		if got, err := n.ChangeCookies(ctx, state); err != nil || got != state {
 			t.Fatalf("turn to %v: %v, %v", state, got, err)
 		}
 	}
-	door.allow(oldKey, 0)
+	logins.allow(oldKey, 0)
 	after, err := n.Status(ctx)
 	if err != nil || len(after.Nodes) != 1 || after.Nodes[0].Session != before.Nodes[0].Session || before.Nodes[0].Session == "" {
 		t.Errorf("nodes %+v, before %+v, %v", after.Nodes, before.Nodes, err)

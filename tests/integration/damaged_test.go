@@ -33,7 +33,7 @@ import (
 func TestVoterReplacesDamagedRecords(t *testing.T) {
 	t.Parallel()
 	m := newHost(t)
-	clients := m.configure("three.yaml", "lease: 10s\n"+threeOnes+sleeper, three...) // node1 has no quorum for a moment
+	clients := m.configure("three.yaml", "lease: 20s\n"+threeOnes+sleeper, three...) // node1 has no quorum during a stop, a boot and two elections
 	nodes := map[string]*process{}
 	boot := func(n string) {
 		nodes[n] = m.begin("node", "--sname", n, "--config", "three.yaml", "--data", "data-"+n, "--start", "myapp")
@@ -70,9 +70,7 @@ func TestVoterReplacesDamagedRecords(t *testing.T) {
 		t.Errorf("node2 is down, and node3 has removed its copy: %v", err)
 	}
 	store := c.store()
-	if err := store.StepDown(t.Context(), "node3@lxw"); err != nil {
-		t.Error(err)
-	}
+	c.until("the leader offers its place to node3", func() bool { return store.StepDown(t.Context(), "node3@lxw") == nil })
 	c.until("there is a leader again", func() bool {
 		quorum, err := store.Quorum(t.Context())
 		leader := quorum.Leader
@@ -108,7 +106,7 @@ func TestVoterReplacesDamagedRecords(t *testing.T) {
 func TestVoterRepairsDamagedSnapshots(t *testing.T) {
 	t.Parallel()
 	m := newHost(t)
-	clients := m.configure("three.yaml", "lease: 10s\n"+threeOnes+sleeper, three...)
+	clients := m.configure("three.yaml", longLease+threeOnes+sleeper, three...)
 	nodes := map[string]*process{}
 	boot := func(names ...string) {
 		for _, n := range names {
@@ -163,7 +161,7 @@ type records struct {
 
 func (m *host) client(addr string) *records {
 	m.t.Helper()
-	authority, err := cred.Derive(cookie(m.t, m.read("cookie")), "default")
+	authority, err := cred.Derive(cookie(m.t, strings.TrimSpace(m.read("cookie"))), "default")
 	if err != nil {
 		m.t.Fatal(err)
 	}
@@ -225,24 +223,38 @@ func (r *records) store() *kv.Store {
 
 // lead makes a voter the leader. It returns the voter's copy of some records with their history.
 // These records do not change in an idle cluster.
-func (r *records) lead(n string) map[string][]string {
+func (r *records) lead(n string) (found map[string][]string) {
 	r.t.Helper()
 	store := r.store()
-	r.until(n+" leads", func() bool {
+	leads := func() bool {
 		quorum, err := store.Quorum(r.t.Context())
-		leader := quorum.Leader
-		if err == nil && leader != n {
+		if err == nil && quorum.Leader != n {
 			_ = store.StepDown(r.t.Context(), n) // repeated until it leads
 		}
-		return err == nil && leader == n
+		return err == nil && quorum.Leader == n
+	}
+	// The owner of an app gives the leadership away, perhaps in the middle of the read.
+	r.until(n+" leads while its copy is read", func() bool {
+		if !leads() {
+			return false
+		}
+		var err error
+		if found, err = r.readFromLeader(); err != nil {
+			r.t.Logf("read from %s: %v", n, err)
+		}
+		return err == nil && leads()
 	})
+	return found
+}
+
+func (r *records) readFromLeader() (map[string][]string, error) {
 	js, err := jetstream.New(r.nc)
 	if err != nil {
-		r.t.Fatal(err)
+		return nil, err
 	}
 	stream, err := js.Stream(r.t.Context(), "KV_regent_default")
 	if err != nil {
-		r.t.Fatal(err)
+		return nil, err
 	}
 	found := map[string][]string{}
 	for _, key := range []string{"identity", "config", "app.myapp"} {
@@ -253,13 +265,13 @@ func (r *records) lead(n string) map[string][]string {
 				break
 			}
 			if err != nil {
-				r.t.Fatalf("%s of %s: %v", key, n, err)
+				return nil, err
 			}
 			found[key] = append(found[key], string(msg.Data))
 			seq = msg.Sequence + 1
 		}
 	}
-	return found
+	return found, nil
 }
 
 // damageRecords changes one byte in each stored message of some keys. It returns the directory of
@@ -304,9 +316,7 @@ func TestDamagedLeaderIsReplaced(t *testing.T) {
 		}
 		return st.Quorum
 	}
-	c.eventually("complete copies", func() bool {
-		return !slices.ContainsFunc(names, func(name string) bool { q := quorum(name); return !q.OK || q.Behind != "" })
-	})
+	c.ready()
 	for _, name := range []string{"node2", "node1", "node3"} { // node2 must vote for node3, which has more
 		c.halt(name)
 	}
@@ -398,7 +408,7 @@ func TestTwoVotersRefetchDeletedFiles(t *testing.T) { removeCopies(t, "node[12]/
 func removeCopies(t *testing.T, pattern string) {
 	embeddedtest.RestartsJetStream(t)
 	t.Parallel()
-	c := newCluster(t)
+	c := leasedCluster(t, 3*time.Second)
 	names := []string{"node1", "node2", "node3"}
 	for _, name := range names {
 		c.boot(name)
@@ -413,7 +423,7 @@ func removeCopies(t *testing.T, pattern string) {
 	complete := func() bool {
 		return !slices.ContainsFunc(names, func(name string) bool { return behind(name) != "" })
 	}
-	c.eventually("complete copies", complete)
+	c.ready()
 	files := filepath.Join(c.dir, "node2", "nats")
 	dirs, _ := filepath.Glob(filepath.Join(c.dir, pattern))
 	for _, dir := range dirs {

@@ -55,7 +55,7 @@ type documented struct {
 	at    string // client address of node2
 }
 
-// classic copies examples/classic, with free ports in an extra file.
+// classic copies examples/classic, with free ports and a long lease in an extra file.
 func (d *documented) classic() {
 	d.t.Helper()
 	files, err := filepath.Glob("../../examples/classic/*.config")
@@ -75,7 +75,7 @@ func (d *documented) classic() {
 	for i := range 3 {
 		fmt.Fprintf(&b, `{node%d@lxw, [{client, "127.0.0.1:%d"}, {cluster, "127.0.0.1:%d"}]},`, i+1, p[2*i], p[2*i+1])
 	}
-	d.write("ports.cfg", "[{regent, [{addresses, ["+strings.TrimSuffix(b.String(), ",")+"]}]}].\n")
+	d.write("ports.cfg", "[{regent, [{lease, 10000}, {addresses, ["+strings.TrimSuffix(b.String(), ",")+"]}]}].\n")
 	d.env = append(d.env, "REGENT_HOSTS=lxw=127.0.0.1")
 	d.nodes = map[string]*process{}
 }
@@ -97,13 +97,15 @@ var volatile = regexp.MustCompile(`leader \S+|as seen by \S+|\b\d+(ms|s|m)\b| +`
 
 func masked(text string) string { return strings.TrimSpace(volatile.ReplaceAllString(text, " ")) }
 
-// looksLike runs a command. Its output must be that of the page, except for volatile parts.
+// looksLike waits until the output of a command is that of the page, except for volatile parts.
+// Any node may answer, and each has its own view.
 func (d *documented) looksLike(args []string, want string) {
 	d.t.Helper()
-	r := d.host.run(args...)
-	if r.code != 0 || masked(r.out) != masked(want) {
-		d.t.Errorf("regent %v: exit code %d\n%s%s\nthe page shows\n%s", args, r.code, r.out, r.errOut, want)
-	}
+	within(d.t, "the output is as the page shows:\n"+want, func() bool {
+		r := d.host.run(args...)
+		d.t.Logf("regent %v: exit code %d\n%s%s", args, r.code, r.out, r.errOut)
+		return r.code == 0 && masked(r.out) == masked(want)
+	})
 }
 
 // shown returns the output that a page shows after a command, until the next command or the end of

@@ -20,6 +20,10 @@ import (
 	"github.com/regent/regent/tests/testcookie"
 )
 
+// longLease is for tests that are not about leases. On a busy machine the default lease can run
+// out. Then the app stops, and starts again with another epoch.
+const longLease = "lease: 10s\n"
+
 // What an app did, in the journal.
 const (
 	started = "start"
@@ -88,6 +92,12 @@ func (j *journal) of(app policy.App) []entry {
 	j.mu.Lock()
 	defer j.mu.Unlock()
 	return slices.DeleteFunc(slices.Clone(j.entries), func(e entry) bool { return e.s.App != app })
+}
+
+func (j *journal) mostAtOnce() int {
+	j.mu.Lock()
+	defer j.mu.Unlock()
+	return j.most
 }
 
 func (j *journal) last() entry {
@@ -168,10 +178,10 @@ type running struct {
 	exit chan manager.Exit
 }
 
-// newCluster makes the cluster of the example.
+// newCluster makes the cluster of the example, with a long lease.
 func newCluster(t *testing.T) *cluster {
 	t.Helper()
-	return leasedCluster(t, 3*time.Second)
+	return leasedCluster(t, 10*time.Second)
 }
 
 // leasedCluster is newCluster with another lease.
@@ -306,6 +316,53 @@ func (c *cluster) eventually(what string, ok func() bool) {
 		}
 	}
 	c.t.Fatalf("not within 30 s: %s (running: %v)", what, c.j.running())
+}
+
+// ready waits until the status of every node satisfies isReady. Each node has its own view.
+func (c *cluster) ready(apps ...policy.App) {
+	c.t.Helper()
+	for name := range c.nodes {
+		c.until(name+" is ready", name, isReady(len(c.nodes), apps...))
+	}
+}
+
+// until asks a node for its status until ok returns true.
+func (c *cluster) until(what, name string, ok func(manager.ClusterStatus) bool) (doc manager.ClusterStatus) {
+	c.t.Helper()
+	c.eventually(what, func() bool {
+		var err error
+		doc, err = c.nodes[name].n.Status(c.t.Context())
+		return err == nil && len(doc.Apps) > 0 && ok(doc)
+	})
+	return doc
+}
+
+// isReady returns the condition under which a test may give commands or stop a voter:
+//   - The answering node has a quorum and a complete copy of the records.
+//   - The given number of nodes are up and have a session.
+//   - The apps run, and all their standbys can take over.
+func isReady(nodes int, apps ...policy.App) func(manager.ClusterStatus) bool {
+	return func(d manager.ClusterStatus) bool {
+		up, running := 0, 0
+		for _, n := range d.Nodes {
+			if n.State == manager.NodeUp && n.Session != "" {
+				up++
+			}
+		}
+		for _, a := range d.Apps {
+			if slices.Contains(apps, a.Name) && a.State == manager.AppRunning && len(a.UnableStandbys()) == 0 {
+				running++
+			}
+		}
+		return d.Quorum.OK && d.Quorum.Behind == "" && up == nodes && running == len(apps)
+	}
+}
+
+// atRest reports whether all nodes are ready, and the app's node has passed the leadership of the
+// store to another node. A single request to JetStream can fail during that change.
+func atRest(d manager.ClusterStatus) bool {
+	a := d.Apps[0]
+	return a.State == manager.AppRunning && len(a.UnableStandbys()) == 0 && d.Quorum.OK && d.Quorum.Leader != string(a.Node)
 }
 
 // startOn starts an app on some nodes at the same time and waits until all calls have returned.

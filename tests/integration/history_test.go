@@ -20,26 +20,24 @@ func TestHistoryIsMadeAgain(t *testing.T) {
 		c.boot(n)
 	}
 	c.startOn("myapp", "node1", "node2", "node3")
+	c.ready("myapp")
 	js, err := jetstream.New(c.dial("test").NATS())
 	if err != nil {
 		t.Fatal(err)
 	}
 	const history = "regent_default_events"
+	hasEvents := func() bool {
+		s, err := js.Stream(t.Context(), history)
+		return err == nil && s.CachedInfo().State.Msgs > 0
+	}
+	c.eventually("the history has events", hasEvents)
 	if err := js.DeleteStream(t.Context(), history); err != nil {
 		t.Fatal(err)
 	}
 	if err := c.nodes["node2"].n.Takeover(t.Context(), "myapp", ""); err != nil {
 		t.Fatal(err)
 	}
-	for deadline := time.Now().Add(30 * time.Second); ; time.Sleep(50 * time.Millisecond) {
-		s, err := js.Stream(t.Context(), history)
-		if err == nil && s.CachedInfo().State.Msgs > 0 {
-			return
-		}
-		if time.Now().After(deadline) {
-			t.Fatalf("no history: %v", err)
-		}
-	}
+	c.eventually("the history has events again", hasEvents)
 }
 
 // The history has no leader: its only copy is on a node that is down. A node that starts now runs
@@ -52,6 +50,7 @@ func TestAppsRunWithoutTheHistory(t *testing.T) {
 		c.boot(n)
 	}
 	c.startOn("myapp", nodes...)
+	c.ready("myapp")
 	js, err := jetstream.New(c.dial("test").NATS())
 	if err != nil {
 		t.Fatal(err)

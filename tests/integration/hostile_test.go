@@ -246,7 +246,7 @@ func TestHostile(t *testing.T) {
 	m.run("messages", m.messages)
 	m.run("ghosts", m.ghosts)
 	m.run("records", m.records)
-	m.run("lives", m.lives)
+	m.run("forged heartbeats of the owner", m.forgedOwner)
 	m.settle()
 	m.alive()
 }
@@ -558,10 +558,10 @@ func (m *mallory) asserted(before state) {
 	m.unmoved(after)
 }
 
-// lives sends well-formed heartbeats with false facts about the owner. The owner may look as if it
+// forgedOwner sends well-formed heartbeats with false facts about the owner. The owner may look as if it
 // were down, but its session is still valid. So the app must keep running, for longer than its
 // Timeout and the lease.
-func (m *mallory) lives() {
+func (m *mallory) forgedOwner() {
 	before := m.state()
 	for i, forge := range []func(map[string]any){
 		func(b map[string]any) { b["session"] = "forged-session" },

@@ -151,7 +151,7 @@ func (i *insider) may(person *nats.Conn) {
 }
 
 // rightsConfig has only one node.
-const rightsConfig = `distributed: [{app: myapp, timeout: 0s, nodes: [node1@lxw]}]
+const rightsConfig = longLease + `distributed: [{app: myapp, timeout: 0s, nodes: [node1@lxw]}]
 servers: [node1@lxw]
 `
 
@@ -202,7 +202,11 @@ func TestCommandsHaveTheirOwnRights(t *testing.T) {
 	at := h.configure("one.yaml", rightsConfig+"apps: {myapp: {command: [sleep, \"1000\"]}}", "node1@lxw")["node1@lxw"]
 	node := h.begin("node", "--sname", "node1@lxw", "--config", "one.yaml", "--data", "data", "--start", "myapp")
 	h.until("myapp runs", at, runsWhere("node1@lxw", "normal"))
-	env := appEnvironment(t, "REGENT_NATS_CREDS="+h.file("data"))
+	var env map[string]string
+	within(t, "the app's process has its environment", func() bool {
+		env = appEnvironment(t, "REGENT_NATS_CREDS="+h.file("data"))
+		return env != nil
+	})
 	dir := filepath.Dir(env["REGENT_NATS_CREDS"])
 	for _, name := range []string{"REGENT_NATS_CREDS", "REGENT_NATS_CA", "REGENT_NATS_CERT", "REGENT_NATS_KEY"} {
 		if info, err := os.Stat(env[name]); err != nil || info.Mode() != 0o600 || filepath.Dir(env[name]) != dir {
@@ -224,10 +228,10 @@ func TestCommandsHaveTheirOwnRights(t *testing.T) {
 	}
 	i.may(personConn(t, cookie, "tls://"+at))
 	i.mayNot()
-	if r := h.run("cookie", "creds", "--context", "ledger", "--app", "myapp", "--server", "tls://"+at); r.code != 0 {
+	if r := h.run("cookie", "creds", "--context", "myapp", "--app", "myapp", "--server", "tls://"+at); r.code != 0 {
 		t.Errorf("cookie creds: %d\n%s", r.code, r.errOut)
 	}
-	person := &cli{host: h, nats: natscli.Path(t), context: "ledger"}
+	person := &cli{host: h, nats: natscli.Path(t), context: "myapp"}
 	person.shows([]string{"stream", "ls"}, i.name)
 	person.shows([]string{"stream", "rm", "--force", i.name}, "^$")
 	if r := h.run("stop", "myapp", "--server", "tls://"+at, "--on", "node1@lxw"); r.code != 0 {
@@ -245,7 +249,7 @@ func TestCommandsHaveTheirOwnRights(t *testing.T) {
 	}
 }
 
-// appEnvironment returns the environment of the one process that has this text in it.
+// appEnvironment returns the environment of the one process that has this text in it, or nil.
 func appEnvironment(t *testing.T, begins string) map[string]string {
 	t.Helper()
 	dirs, err := filepath.Glob("/proc/[0-9]*")
@@ -266,6 +270,5 @@ func appEnvironment(t *testing.T, begins string) map[string]string {
 		}
 		return env
 	}
-	t.Fatalf("no process with %s", begins)
 	return nil
 }

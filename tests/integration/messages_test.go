@@ -122,6 +122,7 @@ func TestProcessesOfRealNodes(t *testing.T) {
 		s = append(s, n.Processes())
 	}
 	all := []node.Name{"node1@lxw", "node2@lxw", "node3@lxw"}
+	c.ready()
 	c.eventually("all see all", func() bool {
 		for _, s := range s {
 			if len(s.Nodes(proc.Visible)) != 2 {
@@ -258,6 +259,7 @@ func TestCookiePerNode(t *testing.T) {
 			}
 		}
 		a.Processes().Disconnect("node2@lxw")
+		c.eventually("node2 has noticed the disconnect", func() bool { return len(b.Processes().Nodes(proc.Connected)) == 0 })
 		if err := a.SetCookie(ctx, right); err != nil {
 			t.Error(err)
 		}
@@ -327,10 +329,8 @@ distributed:
 		c.boot(fmt.Sprintf("node%d", i+1), withFunctions)
 	}
 	c.startOn("myapp", "node1", "node2", "node3")
-	before, err := c.nodes["node2"].n.Status(t.Context())
-	if err != nil {
-		t.Fatal(err)
-	}
+	c.ready("myapp")
+	before := c.until("node2 sees all sessions", "node2", isReady(3))
 	session := sessionOf(before, "node1@lxw")
 	conn := newMallory(t, c).nc
 	from := c.nodes["node2"].n.Processes()
@@ -384,13 +384,11 @@ distributed:
 			return false
 		}
 		now, err = c.nodes["node2"].n.Status(ctx)
-		return err == nil
+		return err == nil && sessionOf(now, "node1@lxw") != ""
 	})
 	t.Logf("the machine stood still for %v at most; other programs had %.0f %% of it", stoodStill, 100*taken)
 	got, on := sessionOf(now, "node1@lxw"), c.j.running()
 	switch kept := got == session && slices.Equal(on, []string{"node1"}) && len(c.j.of("myapp")) == 1; {
-	case session == "":
-		t.Error("node1 had no session")
 	case !kept && (stoodStill > stillMax || taken > takenMax):
 		t.Logf("SKIPPED in part: node1 had session %q and has %q, the app runs on %v; but the machine was not there for it", session, got, on)
 	case !kept:

@@ -1,7 +1,6 @@
 package integration
 
 import (
-	"context"
 	"errors"
 	"os"
 	"path/filepath"
@@ -25,7 +24,7 @@ type mixed struct {
 	aborted chan string   // the reason for which a real program would have ended
 }
 
-const mixedYAML = `servers: [node1@lxw, node2@lxw, node3@lxw]
+const mixedYAML = longLease + `servers: [node1@lxw, node2@lxw, node3@lxw]
 distributed:
   - {app: byclient, timeout: 500ms, nodes: [node4@lxw, [node1@lxw, node2@lxw]]}
   - {app: myapp, timeout: 2s, nodes: [node1@lxw, [node2@lxw, node3@lxw]]}
@@ -42,6 +41,7 @@ func newMixed(t *testing.T) *mixed {
 	for _, name := range []string{"node1", "node2", "node3", "node4"} {
 		m.boot(name, m.apps(name))
 	}
+	m.ready()
 	return m
 }
 
@@ -125,6 +125,7 @@ func (m *mixed) login() {
 // takeover: the old instance stops before the new one starts.
 func (m *mixed) takeover(t *testing.T) {
 	m.startOn("moved", "node1", "node2", "node3")
+	m.ready("moved")
 	if err := m.nodes["node2"].n.Takeover(t.Context(), "moved", ""); err != nil {
 		t.Fatal(err)
 	}
@@ -149,6 +150,7 @@ func (m *mixed) takeover(t *testing.T) {
 // If it is given back on the best node, the app returns.
 func (m *mixed) permit(t *testing.T) {
 	m.startOn("myapp", "node1", "node2", "node3")
+	m.ready("myapp")
 	n := m.nodes["node1"].n
 	if err := n.Permit(t.Context(), "myapp", false); err != nil {
 		t.Fatal(err)
@@ -277,20 +279,17 @@ func (m *mixed) clientLeaves(t *testing.T) {
 	if last.s.Kind != policy.StartFailover || last.s.From != "node4@lxw" || last.at.Sub(begin) < 500*time.Millisecond {
 		t.Errorf("started after %v with %+v", last.at.Sub(begin), last.s)
 	}
-	ctx, cancel := context.WithTimeout(t.Context(), 10*time.Second)
-	defer cancel()
-	st, err := m.nodes["node1"].n.Status(ctx)
-	i := slices.IndexFunc(st.Nodes, func(n manager.NodeStatus) bool { return n.Name == "node4@lxw" })
-	if err != nil || i < 0 || st.Nodes[i].State != manager.NodeLeft {
-		t.Errorf("status %+v, %v", st.Nodes, err)
-	}
+	m.until("node1 shows that node4 has left", "node1", func(d manager.ClusterStatus) bool {
+		return slices.ContainsFunc(d.Nodes, func(n manager.NodeStatus) bool { return n.Name == "node4@lxw" && n.State == manager.NodeLeft })
+	})
 }
 
 // TestBarrierNamesWhoIsMissing: a mandatory node runs with another cookie, so it is not a member.
 // The other nodes report its name and the reason. The refused node exits.
 func TestBarrierNamesWhoIsMissing(t *testing.T) {
 	t.Parallel()
-	c := configuredCluster(t, `sync: {mandatory: [node1@lxw, node2@lxw, node3@lxw, node4@lxw], timeout: 6s}
+	// node3 gives up after four seconds or more. The barriers must last longer.
+	c := configuredCluster(t, `sync: {mandatory: [node1@lxw, node2@lxw, node3@lxw, node4@lxw], timeout: 10s}
 distributed:
   - {app: myapp, timeout: 2s, nodes: [node1@lxw, [node2@lxw, node3@lxw]]}
 `)

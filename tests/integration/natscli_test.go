@@ -70,6 +70,8 @@ func TestNATSCLI(t *testing.T) {
 	cluster.startOn("myapp", "node1", "node2", "node3")
 	n := cluster.nodes["node1"].n
 	c.url = n.URL()
+	cluster.ready("myapp")
+	c.awaitEvent(strings.TrimPrefix(c.url, "tls://"), "app_started", "myapp")
 	c.until("the cluster is at rest", strings.TrimPrefix(c.url, "tls://"), atRest)
 	c.creds(n.URL(), "--context", "regent")
 	c.creds(n.URL(), "--context", "regent-sys", "--system")
@@ -96,13 +98,6 @@ func TestNATSCLI(t *testing.T) {
 	c.shows([]string{"server", "ls"}, `node1@lxw .* default `, `node2@lxw .* default `, `node3@lxw .* default `)
 	c.shows([]string{"server", "report", "jetstream"}, `RAFT Meta Group Information`, `node1@lxw`, `node2@lxw`, `node3@lxw`)
 	c.shows([]string{"server", "report", "connections"}, `node1@lxw`)
-}
-
-// atRest reports whether all nodes are ready, and the app's node has passed the leadership of the
-// store to another node. The nats CLI does not retry a request that fails during a leader change.
-func atRest(d manager.ClusterStatus) bool {
-	a := d.Apps[0]
-	return a.State == manager.AppRunning && len(a.UnableStandbys()) == 0 && d.Quorum.OK && d.Quorum.Leader != string(a.Node)
 }
 
 // messages watches the messages that a command sends to a process. It repeats the command until
@@ -169,11 +164,14 @@ func (c *cli) events() {
 func (c *cli) requests() {
 	c.t.Helper()
 	var doc manager.ClusterStatus
-	out := c.run("req", "regent.default.api.node2=40lxw.status", "", "--raw")
-	if err := json.Unmarshal([]byte(out), &doc); err != nil {
-		c.t.Fatalf("%s: %v", out, err)
-	}
-	if doc.Node != "node2@lxw" || !doc.Quorum.OK || len(doc.Nodes) != 3 || doc.Apps[0].Node != "node1@lxw" {
+	within(c.t, "node2 shows a quorum and the owner", func() bool {
+		out := c.run("req", "regent.default.api.node2=40lxw.status", "", "--raw")
+		if err := json.Unmarshal([]byte(out), &doc); err != nil {
+			c.t.Fatalf("%s: %v", out, err)
+		}
+		return doc.Quorum.OK && runsOn("myapp", "node1@lxw")(doc)
+	})
+	if doc.Node != "node2@lxw" || len(doc.Nodes) != 3 {
 		c.t.Errorf("status of node2@lxw: %+v", doc)
 	}
 	c.shows([]string{"req", "regent.default.api.node1=40lxw.start", `{"app":"myapp"}`}, `"code":409,"error":"already started: myapp"`)

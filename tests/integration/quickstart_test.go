@@ -62,20 +62,24 @@ func (p page) commands(heading string) (out [][]string) {
 }
 
 // TestQuickstart does what docs/quickstart.md says for one machine. It uses the configuration and
-// the commands of the page, with free ports.
+// the commands of the page, with free ports and a long lease.
 func TestQuickstart(t *testing.T) {
 	t.Parallel()
 	doc := readPage(t, "../../docs/quickstart.md")
 	h := newHost(t)
 	setup := "Three nodes on one machine"
 	ports := port.Free(t, 6)
-	h.write("cluster.yaml", doc.blocks[setup][0]+fmt.Sprintf(
+	h.write("cluster.yaml", longLease+doc.blocks[setup][0]+fmt.Sprintf(
 		"\naddresses:\n  node1@lxw: {client: \"127.0.0.1:%d\", cluster: \"127.0.0.1:%d\"}\n  node2@lxw: {client: \"127.0.0.1:%d\", cluster: \"127.0.0.1:%d\"}\n  node3@lxw: {client: \"127.0.0.1:%d\", cluster: \"127.0.0.1:%d\"}\n",
 		ports[0], ports[1], ports[2], ports[3], ports[4], ports[5]))
 	if err := os.Remove(h.file("cookie")); err != nil { // a command of the page makes one
 		t.Fatal(err)
 	}
-	at := fmt.Sprintf("127.0.0.1:%d", ports[2])
+	clients := map[string]string{}
+	for i, n := range three {
+		clients[n] = fmt.Sprintf("127.0.0.1:%d", ports[2*i])
+	}
+	at := clients["node2@lxw"]
 	runsOn := func(node, kind string) {
 		t.Helper()
 		h.until("runs on "+node+" as "+kind, at, func(d manager.ClusterStatus) bool {
@@ -99,10 +103,12 @@ func TestQuickstart(t *testing.T) {
 		}
 	}
 	runsOn("node1@lxw", "normal")
+	h.ready(clients, "myapp")
 	nodes["node1@lxw"].kill() // the page says: pkill -9
 	runsOn("", "failover")
 	boot(first)
 	runsOn("node1@lxw", "takeover")
+	h.ready(clients, "myapp")
 	for _, args := range doc.commands("Give orders") {
 		if r := h.run(args...); r.code != 0 {
 			t.Errorf("regent %v: %d\n%s", args, r.code, r.errOut)

@@ -14,7 +14,7 @@ import (
 	"github.com/regent/regent/tests/roletable"
 )
 
-// TestRolesTable checks each cell of the table of roles with the command line. tests/security
+// TestRolesTable checks each entry of the table of roles with the command line. tests/security
 // checks that the servers enforce the table.
 func TestRolesTable(t *testing.T) {
 	t.Parallel()
@@ -54,7 +54,7 @@ func TestRevokedLogin(t *testing.T) {
 	t.Parallel()
 	m := newHost(t)
 	nodes := []string{"n1@lxw", "n2@lxw", "n3@lxw"}
-	urls := m.configure("cluster.yaml", "sync: {optional: [n1@lxw, n2@lxw, n3@lxw], timeout: 20s}\ndistributed: [{app: web, nodes: [n1@lxw, n2@lxw, n3@lxw]}]\napps: {web: {command: [/bin/sleep, infinity]}}", nodes...)
+	urls := m.configure("cluster.yaml", longLease+"sync: {optional: [n1@lxw, n2@lxw, n3@lxw], timeout: 20s}\ndistributed: [{app: web, nodes: [n1@lxw, n2@lxw, n3@lxw]}]\napps: {web: {command: [/bin/sleep, infinity]}}", nodes...)
 	running := map[string]*process{}
 	for _, n := range nodes {
 		running[n] = m.begin("node", "--sname", n, "--config", "cluster.yaml", "--start", "web")
@@ -62,6 +62,8 @@ func TestRevokedLogin(t *testing.T) {
 	for _, n := range nodes {
 		m.until("web runs", urls[n], runsOn("web", "n1@lxw"))
 	}
+	m.ready(urls, "web")
+	m.until("the cluster is at rest", urls["n1@lxw"], atRest)
 	for _, args := range []string{"--name alice --expires 30d", "--name bob --expires 1s"} {
 		name := strings.Fields(args)[1]
 		if r := m.run(append(strings.Fields("cookie creds --role operator --dir "+name), strings.Fields(args)...)...); r.code != 0 {

@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"github.com/regent/regent/manager"
+	"github.com/regent/regent/policy/status"
 	"github.com/regent/regent/tests/port"
 )
 
@@ -17,7 +18,7 @@ import (
 func TestUnableStandbysAreNamed(t *testing.T) {
 	t.Parallel()
 	m := newHost(t)
-	clients := m.configure("three.yaml", threeOnes, three...)
+	clients := m.configure("three.yaml", longLease+threeOnes, three...)
 	web := port.Addrs(t, len(three))
 	for i, apps := range []string{"apps: {myapp: {command: [/no/such/program]}}", sleeper, "apps: {}"} {
 		n := three[i]
@@ -26,8 +27,12 @@ func TestUnableStandbysAreNamed(t *testing.T) {
 	}
 	at := clients["node2@lxw"]
 	m.until("the app runs on node2", at, func(d manager.ClusterStatus) bool { return d.Apps[0].Node == "node2@lxw" })
+	m.ready(clients)
 	m.run("takeover", "myapp", "--to", "node1@lxw") // fails; node1 may have come too late for the first start
-	m.until("two standbys are unable", at, func(d manager.ClusterStatus) bool { return len(d.Apps[0].UnableStandbys()) == 2 })
+	m.untilAll("both reasons are known", clients, func(d manager.ClusterStatus) bool {
+		unable := d.Apps[0].UnableStandbys()
+		return len(unable) == 2 && unable[0].Standing == status.StandingFailed && unable[1].Standing == status.StandingUndefined
+	})
 	has := func(what, text string, wants ...string) {
 		for _, want := range wants {
 			if !strings.Contains(text, want) {

@@ -20,7 +20,7 @@ import (
 func TestVoterWithDamagedStoreRejoins(t *testing.T) {
 	t.Parallel()
 	m := newHost(t)
-	clients := m.configure("three.yaml", threeOnes+sleeper, three...)
+	clients := m.configure("three.yaml", longLease+threeOnes+sleeper, three...)
 	boot := func(n string) *process {
 		return m.begin("node", "--sname", n, "--config", "three.yaml", "--data", "data-"+n, "--start", "myapp")
 	}
@@ -31,6 +31,7 @@ func TestVoterWithDamagedStoreRejoins(t *testing.T) {
 	at := clients["node2@lxw"]
 	unmoved := func(d manager.ClusterStatus) bool { return runsWhere("node1@lxw", "normal")(d) && d.Apps[0].Epoch == 1 }
 	m.until("the app runs", at, unmoved)
+	m.ready(clients, "myapp")
 	rejoined := func(d manager.ClusterStatus) bool {
 		for _, n := range d.Nodes {
 			if n.Name == "node3@lxw" {
@@ -64,9 +65,7 @@ func TestVoterWithDamagedStoreRejoins(t *testing.T) {
 			m.until(damage.name+": node3 is back without its store", clients["node3@lxw"], rejoined)
 		}
 		t.Logf("%s: %s", damage.name, how)
-		if d := m.until(damage.name+": quorum", at, func(d manager.ClusterStatus) bool { return d.Quorum.OK }); !unmoved(d) {
-			t.Errorf("%s: the app is %+v; it did not have to move", damage.name, d.Apps[0])
-		}
+		m.until(damage.name+": a quorum, and the app has its first epoch", at, func(d manager.ClusterStatus) bool { return d.Quorum.OK && unmoved(d) })
 	}
 	for n, p := range nodes {
 		if code := p.terminate(); code != 0 {

@@ -19,7 +19,7 @@ import (
 func talkers(t *testing.T) *host {
 	t.Helper()
 	m := newHost(t)
-	m.configure("two.yaml", `servers: [node1@lxw]
+	clients := m.configure("two.yaml", longLease+`servers: [node1@lxw]
 distributed:
   - {app: myapp, timeout: 2s, nodes: [node1@lxw, node2@lxw]}
 apps: {myapp: {command: [sleep, "1000"]}}
@@ -27,6 +27,7 @@ apps: {myapp: {command: [sleep, "1000"]}}
 	m.write("exec.yaml", "allow_exec: true\n") // only on node2
 	m.begin("node", "--sname", "node1@lxw", "--config", "two.yaml")
 	m.begin("node", "--sname", "node2@lxw", "--config", "two.yaml", "--config", "exec.yaml")
+	m.until("both nodes are ready", clients["node1@lxw"], isReady(2))
 	for _, n := range []string{"node1@lxw", "node2@lxw"} {
 		for deadline := time.Now().Add(runMax); m.run("ping", n).code != 0; {
 			if time.Now().After(deadline) {

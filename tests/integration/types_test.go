@@ -14,7 +14,8 @@ import (
 func TestAppTypeDecidesWhetherNodeExits(t *testing.T) {
 	t.Parallel()
 	m := newHost(t)
-	client := m.configure("one.yaml", oneNode, "node1@lxw")["node1@lxw"]
+	client := m.configure("one.yaml", longLease+oneNode, "node1@lxw")["node1@lxw"]
+	var epoch manager.Epoch // of the previous case: a booting node still shows that state
 	for _, tt := range []struct {
 		kind, command string
 		code          int             // 0: the node continues
@@ -38,9 +39,10 @@ func TestAppTypeDecidesWhetherNodeExits(t *testing.T) {
 				p.says("regent: node node1@lxw: ", tt.kind+" app myapp terminated")
 				return
 			}
-			m.until("myapp is "+string(tt.state)+", the node up", client, func(d manager.ClusterStatus) bool {
-				return len(d.Apps) > 0 && d.Apps[0].State == tt.state && d.Apps[0].Epoch > 0
+			doc := m.until("myapp is "+string(tt.state)+", the node up", client, func(d manager.ClusterStatus) bool {
+				return d.Apps[0].State == tt.state && d.Apps[0].Epoch > epoch
 			})
+			epoch = doc.Apps[0].Epoch
 			if code := p.terminate(); code != 0 {
 				t.Errorf("the node ended with %d when told to", code)
 			}

@@ -23,20 +23,20 @@ import (
 	"github.com/regent/regent/tests/port"
 )
 
-// ledgered has three nodes that show their metrics, and an app that writes down its process IDs.
-type ledgered struct {
+// audited has three nodes that show their metrics, and an app that writes down its process IDs.
+type audited struct {
 	*host
 	clients, web map[string]string
 	nodes        map[string]*process
 }
 
-func newLedgered(t *testing.T) *ledgered {
+func newAudited(t *testing.T) *audited {
 	t.Helper()
-	g := &ledgered{host: newHost(t), web: map[string]string{}, nodes: map[string]*process{}}
-	g.write("app.sh", `echo "$$" >>pids; exec sleep 1000`+"\n")
+	g := &audited{host: newHost(t), web: map[string]string{}, nodes: map[string]*process{}}
+	g.write("app.sh", `echo "$REGENT_EPOCH $$" >>pids; exec sleep 1000`+"\n")
 	g.write("pids", "")
 	one := strings.ReplaceAll(threeOnes, "timeout: 2s", "timeout: 0s")
-	g.clients = g.configure("three.yaml", one+fmt.Sprintf("\napps: {myapp: {command: [sh, app.sh], dir: %q}}", g.dir), three...)
+	g.clients = g.configure("three.yaml", longLease+one+fmt.Sprintf("\napps: {myapp: {command: [sh, app.sh], dir: %q}}", g.dir), three...)
 	for i, p := range port.Free(t, len(three)) {
 		g.web[three[i]] = fmt.Sprintf("127.0.0.1:%d", p)
 		g.boot(three[i])
@@ -44,14 +44,14 @@ func newLedgered(t *testing.T) *ledgered {
 	return g
 }
 
-func (g *ledgered) boot(name string) {
+func (g *audited) boot(name string) {
 	g.t.Helper()
 	g.nodes[name] = g.begin("node", "--sname", name, "--config", "three.yaml", "--data", "data-"+name, "--start", "myapp", "--http", g.web[name])
 }
 
 // runsOn waits until the app runs on the given node with a higher epoch than the given one. The
 // parameter asked names the node whose status is polled.
-func (g *ledgered) runsOn(node, asked string, epoch uint64) uint64 {
+func (g *audited) runsOn(node, asked string, epoch uint64) uint64 {
 	g.t.Helper()
 	doc := g.until("it runs on "+node, g.clients[asked], func(d manager.ClusterStatus) bool {
 		return len(d.Apps) == 1 && d.Apps[0].State == "running" && string(d.Apps[0].Node) == node && uint64(d.Apps[0].Epoch) > epoch
@@ -59,18 +59,22 @@ func (g *ledgered) runsOn(node, asked string, epoch uint64) uint64 {
 	return uint64(doc.Apps[0].Epoch)
 }
 
-func (g *ledgered) pid() int {
+// pid waits until the app has begun with this epoch, and returns its latest process ID.
+func (g *audited) pid(epoch uint64) (pid int) {
 	g.t.Helper()
-	lines := strings.Fields(g.read("pids"))
-	pid, err := strconv.Atoi(lines[len(lines)-1])
-	if err != nil {
-		g.t.Fatal(err)
-	}
+	g.eventually("the app has written its process ID", func() bool {
+		for line := range strings.Lines(g.read("pids")) {
+			if text, ok := strings.CutPrefix(line, fmt.Sprintf("%d ", epoch)); ok {
+				pid, _ = strconv.Atoi(strings.TrimSpace(text))
+			}
+		}
+		return pid != 0
+	})
 	return pid
 }
 
 // does runs a command, which must succeed.
-func (g *ledgered) does(args ...string) result {
+func (g *audited) does(args ...string) result {
 	g.t.Helper()
 	r := g.run(append(args, "--server", "tls://"+g.clients["node2@lxw"])...)
 	if r.code != 0 {
@@ -80,7 +84,7 @@ func (g *ledgered) does(args ...string) result {
 }
 
 // shown returns what a node answers over HTTP.
-func (g *ledgered) shown(node, path string) (int, string) {
+func (g *audited) shown(node, path string) (int, string) {
 	g.t.Helper()
 	client := http.Client{Timeout: 10 * time.Second}
 	defer client.CloseIdleConnections()
@@ -96,7 +100,7 @@ func (g *ledgered) shown(node, path string) (int, string) {
 	return resp.StatusCode, string(text)
 }
 
-func (g *ledgered) eventually(what string, ok func() bool) {
+func (g *audited) eventually(what string, ok func() bool) {
 	g.t.Helper()
 	for deadline := time.Now().Add(runMax); !ok(); time.Sleep(50 * time.Millisecond) {
 		if time.Now().After(deadline) {
@@ -120,7 +124,7 @@ type verdict struct {
 	NotJudged []struct{ Text string } `json:"not_judged"`
 }
 
-func (g *ledgered) verify() (v verdict, r result) {
+func (g *audited) verify() (v verdict, r result) {
 	g.t.Helper()
 	r = g.run("verify", "--json", "--server", "tls://"+g.clients["node2@lxw"])
 	if err := json.Unmarshal([]byte(r.out), &v); err != nil {
@@ -135,17 +139,20 @@ func (g *ledgered) verify() (v verdict, r result) {
 // once.
 func TestVerifyFindsOnlyPlantedViolations(t *testing.T) {
 	t.Parallel()
-	g := newLedgered(t)
-	g.ordinary()
-	g.proved()
+	g := newAudited(t)
+	g.moveApp()
+	g.findsNoViolation()
+	g.until("the cluster is at rest", g.clients["node3@lxw"], atRest)
 	g.plantEvent()
 	g.plantRecord()
-	g.refuted()
+	g.findsViolations()
 }
 
-func (g *ledgered) ordinary() {
+func (g *audited) moveApp() {
 	g.t.Helper()
 	epoch := g.runsOn("node1@lxw", "node2@lxw", 0)
+	g.ready(g.clients, "myapp")
+	g.awaitEvent(g.clients["node2@lxw"], "app_started", "myapp") // a killed node loses its unwritten events
 	g.nodes["node1@lxw"].kill()
 	doc := g.until("a failover", g.clients["node2@lxw"], func(d manager.ClusterStatus) bool {
 		return len(d.Apps) == 1 && d.Apps[0].State == "running" && d.Apps[0].Node != "node1@lxw"
@@ -153,30 +160,31 @@ func (g *ledgered) ordinary() {
 	g.t.Logf("failover to %s", doc.Apps[0].Node)
 	g.boot("node1@lxw")
 	epoch = g.runsOn("node1@lxw", "node2@lxw", epoch+1)
+	g.ready(g.clients, "myapp")
 	g.does("takeover", "myapp", "--to", "node2@lxw")
 	epoch = g.runsOn("node2@lxw", "node2@lxw", epoch)
-	old := g.pid()
+	old := g.pid(epoch)
 	if err := syscall.Kill(old, syscall.SIGKILL); err != nil {
 		g.t.Fatal(err)
 	}
-	g.eventually("a restart in place", func() bool { return g.pid() != old })
+	g.eventually("a restart in place", func() bool { return g.pid(epoch) != old })
 	g.does("stop", "myapp", "--all")
 	g.does("start", "myapp", "--all")
 	g.runsOn("node1@lxw", "node2@lxw", epoch)
 }
 
-func (g *ledgered) proved() {
+func (g *audited) findsNoViolation() {
 	g.t.Helper()
 	wardens := g.wardens()
-	lives := len(three) + 1 + wardens // node1@lxw ran twice; a warden that writes an event counts as one more process
+	processes := len(three) + 1 + wardens // node1@lxw ran twice; a warden that writes an event counts as one more process
 	var v verdict
 	var r result
-	g.eventually("the ledger has all of it", func() bool {
+	g.eventually("the history has all of it", func() bool {
 		v, r = g.verify()
-		return v.Instances >= 6 && v.Running == 1
+		return v.Instances >= 6 && v.Running == 1 && v.Lives >= processes
 	})
-	if r.code != 0 || !v.OK || len(v.Findings) > 0 || v.Claims < 5 || v.Lives != lives || v.Apps != 1 || v.Running != 1 || v.Records < 5 {
-		g.t.Fatalf("exit code %d, want 0, and 1 app, 1 running, %d lives: %s%s", r.code, lives, r.out, r.errOut)
+	if r.code != 0 || !v.OK || len(v.Findings) > 0 || v.Claims < 5 || v.Lives != processes || v.Apps != 1 || v.Running != 1 || v.Records < 5 {
+		g.t.Fatalf("exit code %d, want 0, and 1 app, 1 running, %d processes: %s%s", r.code, processes, r.out, r.errOut)
 	}
 	if s := v.Successions; s.Exact != v.Instances-1 || s.Unjudged != 0 || len(v.NotJudged) > 0 {
 		g.t.Errorf("not everything was judged by one clock: %s\n%s", r.out, g.does("events").out)
@@ -196,7 +204,7 @@ func (g *ledgered) proved() {
 	}
 	var missing string
 	g.eventually("node2@lxw has all metrics", func() bool {
-		line := g.metered(wardens)
+		line := g.missingMetric(wardens)
 		if line != "" && line != missing {
 			missing = line
 			g.t.Logf("metrics of node2@lxw have no %s yet", line)
@@ -205,8 +213,8 @@ func (g *ledgered) proved() {
 	})
 }
 
-// metered returns the first line that node2's metrics lack, or "".
-func (g *ledgered) metered(wardens int) (missing string) {
+// missingMetric returns the first line that node2's metrics lack, or "".
+func (g *audited) missingMetric(wardens int) (missing string) {
 	g.t.Helper()
 	_, metrics := g.shown("node2@lxw", "/metrics")
 	for _, line := range []string{
@@ -223,7 +231,7 @@ func (g *ledgered) metered(wardens int) (missing string) {
 
 // wardens returns how many proofs of death the wardens have written: usually one, for node1@lxw. On
 // a busy host the warden may be too slow. Then another node writes the proof, and the result is 0.
-func (g *ledgered) wardens() (n int) {
+func (g *audited) wardens() (n int) {
 	g.t.Helper()
 	g.eventually("a certificate in the history", func() bool {
 		out := g.does("events", "--node", "node1@lxw").out
@@ -233,7 +241,7 @@ func (g *ledgered) wardens() (n int) {
 	return n
 }
 
-func (g *ledgered) since(d string) (v verdict, r result) {
+func (g *audited) since(d string) (v verdict, r result) {
 	g.t.Helper()
 	r = g.does("verify", "--json", "--since", d)
 	if err := json.Unmarshal([]byte(r.out), &v); err != nil {
@@ -243,7 +251,7 @@ func (g *ledgered) since(d string) (v verdict, r result) {
 }
 
 // dial connects with the rights of a node.
-func (g *ledgered) dial() *nats.Conn {
+func (g *audited) dial() *nats.Conn {
 	g.t.Helper()
 	authority, err := cred.Derive(cookie(g.t, g.read("cookie")), "default")
 	if err != nil {
@@ -262,7 +270,7 @@ func (g *ledgered) dial() *nats.Conn {
 }
 
 // plantEvent records an instance without a claim.
-func (g *ledgered) plantEvent() {
+func (g *audited) plantEvent() {
 	g.t.Helper()
 	js, err := jetstream.New(g.dial())
 	if err != nil {
@@ -281,7 +289,7 @@ func (g *ledgered) plantEvent() {
 }
 
 // plantRecord sets the epoch of the record back, as if the store had been set back.
-func (g *ledgered) plantRecord() {
+func (g *audited) plantRecord() {
 	g.t.Helper()
 	js, err := jetstream.New(g.dial())
 	if err != nil {
@@ -309,7 +317,7 @@ func (g *ledgered) plantRecord() {
 	}
 }
 
-func (g *ledgered) refuted() {
+func (g *audited) findsViolations() {
 	g.t.Helper()
 	for _, n := range three {
 		g.nodes[n].says("level=ERROR", "double_owner", "app=myapp")
@@ -322,7 +330,7 @@ func (g *ledgered) refuted() {
 	var v verdict
 	var r result
 	by := map[string]bool{}
-	g.eventually("the alarms of all nodes stand in the ledger", func() bool {
+	g.eventually("the alarms of all nodes are in the history", func() bool {
 		v, r = g.verify()
 		for _, f := range v.Findings {
 			if f.Kind == "alarm" {

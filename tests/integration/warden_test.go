@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"slices"
 	"strconv"
 	"strings"
 	"syscall"
@@ -15,7 +16,6 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/regent/regent/manager"
 	"github.com/regent/regent/manager/run/samehost"
 )
 
@@ -36,31 +36,23 @@ type guarded struct {
 	nodes   map[string]*process
 }
 
-func newGuarded(t *testing.T) *guarded {
+// defaultLease is for tests that wait for the end of a lease.
+const defaultLease = ""
+
+func newGuarded(t *testing.T, lease string) *guarded {
 	t.Helper()
 	g := &guarded{host: newHost(t), nodes: map[string]*process{}}
 	g.write("tree.sh", tree)
 	g.write("pids", "")
 	one := strings.ReplaceAll(threeOnes, "timeout: 2s", "timeout: 0s")
-	g.clients = g.configure("three.yaml", one+fmt.Sprintf("\napps: {myapp: {command: [sh, tree.sh], dir: %q, stop: {timeout: 200ms}}}", g.dir), three...)
+	g.clients = g.configure("three.yaml", lease+one+fmt.Sprintf("\napps: {myapp: {command: [sh, tree.sh], dir: %q, stop: {timeout: 200ms}}}", g.dir), three...)
 	for _, n := range three {
 		g.boot(n)
 	}
 	t.Cleanup(g.sweep)
 	g.runsOn("node1@lxw")
-	g.until("all three can take the app over", g.clients["node1@lxw"], canTakeOver)
+	g.ready(g.clients, "myapp")
 	return g
-}
-
-// canTakeOver reports whether every node has a session and was told to start the app. A node gets a
-// session only after it trusts the bucket.
-func canTakeOver(d manager.ClusterStatus) bool {
-	for _, n := range d.Nodes {
-		if n.Session == "" {
-			return false
-		}
-	}
-	return len(d.Nodes) == len(three) && len(d.Apps) == 1 && len(d.Apps[0].StartedOn) == len(three)
 }
 
 func (g *guarded) boot(name string, more ...string) {
@@ -140,15 +132,15 @@ func (g *guarded) warden(node string) int {
 	return 0
 }
 
-func wardenOf(agent int) int {
-	if pids := childrenOf(agent, "regent-warden"); len(pids) > 0 {
+func wardenOf(node int) int {
+	if pids := childrenOf(node, "regent-warden"); len(pids) > 0 {
 		return pids[0]
 	}
 	return 0
 }
 
 // childrenOf returns the child processes of a node that have this name.
-func childrenOf(agent int, name string) (pids []int) {
+func childrenOf(node int, name string) (pids []int) {
 	files, _ := filepath.Glob("/proc/[0-9]*/cmdline")
 	for _, f := range files {
 		line, err := os.ReadFile(f)
@@ -161,7 +153,7 @@ func childrenOf(agent int, name string) (pids []int) {
 			continue
 		}
 		_, after, _ := strings.Cut(string(stat), ") ")
-		if f := strings.Fields(after); len(f) > 1 && f[1] == strconv.Itoa(agent) {
+		if f := strings.Fields(after); len(f) > 1 && f[1] == strconv.Itoa(node) {
 			pids = append(pids, pid)
 		}
 	}
@@ -271,11 +263,27 @@ func signal(t *testing.T, sig syscall.Signal, pids ...int) {
 	}
 }
 
+// pause sends SIGSTOP and waits until all threads have stopped. On a busy machine some threads run
+// for a while after the signal.
+func pause(t *testing.T, pids ...int) {
+	t.Helper()
+	signal(t, syscall.SIGSTOP, pids...)
+	for _, pid := range pids {
+		within(t, fmt.Sprintf("process %d has stopped", pid), func() bool {
+			threads, _ := filepath.Glob(fmt.Sprintf("/proc/%d/task/*/stat", pid))
+			return !slices.ContainsFunc(threads, func(file string) bool {
+				stat, _ := os.ReadFile(file)
+				return !strings.Contains(string(stat), ") T ")
+			})
+		})
+	}
+}
+
 // TestWardenKillsAppOfKilledNode (A-29, A-63): after kill -9 of a node, all processes of the app
 // must be gone before another node starts the app. The history must have a proof of death.
 func TestWardenKillsAppOfKilledNode(t *testing.T) {
 	t.Parallel()
-	g := newGuarded(t)
+	g := newGuarded(t, longLease)
 	if !g.cgroups() {
 		t.Log("SKIPPED in part: no cgroup of version 2 is writable, so daemons are not ended")
 	}
@@ -284,7 +292,7 @@ func TestWardenKillsAppOfKilledNode(t *testing.T) {
 	w := watch(t, old...)
 	g.nodes["node1@lxw"].kill()
 	to, took := g.moved(old, w)
-	t.Logf("kill -9 of the agent to the first process on %s: %v", to, took)
+	t.Logf("kill -9 of the node to the first process on %s: %v", to, took)
 	warden.all(t, runMax)
 	g.certified("node1@lxw", g.clients[to])
 	g.end()
@@ -309,13 +317,13 @@ func (g *guarded) certified(node, client string) {
 // and its app must be killed, before another node starts the app.
 func TestPausedNodeAndItsAppAreKilled(t *testing.T) {
 	t.Parallel()
-	g := newGuarded(t)
+	g := newGuarded(t, defaultLease)
 	old := g.runsOn("node1@lxw")
 	w := watch(t, append(old, g.nodes["node1@lxw"].cmd.Process.Pid)...)
 	begin := time.Now()
 	signal(t, syscall.SIGSTOP, g.nodes["node1@lxw"].cmd.Process.Pid)
 	_, took := g.moved(old, w)
-	t.Logf("SIGSTOP of the agent to the start elsewhere: %v", took)
+	t.Logf("SIGSTOP of the node to the start elsewhere: %v", took)
 	if took < time.Second || time.Since(begin) > 5*time.Second {
 		t.Errorf("the failover of a node that stands still took %v", took)
 	}
@@ -328,7 +336,7 @@ func TestPausedNodeAndItsAppAreKilled(t *testing.T) {
 // app is not touched. A stopped warden is replaced, too.
 func TestKilledWardenIsReplaced(t *testing.T) {
 	t.Parallel()
-	g := newGuarded(t)
+	g := newGuarded(t, longLease)
 	old := g.runsOn("node1@lxw")
 	w := watch(t, old...)
 	for _, sig := range []syscall.Signal{syscall.SIGKILL, syscall.SIGSTOP} {
@@ -376,7 +384,7 @@ func TestAppDiesIfNodeAndWardenBothFail(t *testing.T) {
 	for _, sig := range []syscall.Signal{syscall.SIGKILL, syscall.SIGSTOP} {
 		t.Run(sig.String(), func(t *testing.T) {
 			t.Parallel()
-			g := newGuarded(t)
+			g := newGuarded(t, defaultLease)
 			old := g.runsOn("node1@lxw")
 			w := watch(t, old...)
 			if !g.cgroups() {
@@ -402,7 +410,7 @@ func TestAllAppProcessesDieWithNode(t *testing.T) {
 	t.Parallel()
 	for name, kill := range map[string]func(g *guarded, node, warden int){
 		"node and warden are killed": func(g *guarded, node, warden int) {
-			signal(g.t, syscall.SIGKILL, node, warden)
+			signal(g.t, syscall.SIGKILL, warden, node)
 		},
 		"so is all of the node's process group": func(g *guarded, node, warden int) {
 			signal(g.t, syscall.SIGKILL, warden, -node)
@@ -412,16 +420,16 @@ func TestAllAppProcessesDieWithNode(t *testing.T) {
 			signal(g.t, syscall.SIGKILL, waiting.pids...)
 			waiting.all(g.t, runMax)
 			g.waiting(node)
-			signal(g.t, syscall.SIGKILL, node, warden)
+			signal(g.t, syscall.SIGKILL, warden, node)
 		},
 		"all had stood still": func(g *guarded, node, warden int) {
-			signal(g.t, syscall.SIGSTOP, g.waiting(node), warden, node)
-			signal(g.t, syscall.SIGKILL, node, warden)
+			pause(g.t, g.waiting(node), warden, node)
+			signal(g.t, syscall.SIGKILL, warden, node)
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			g := newLonely(t)
+			g := newSingleNode(t)
 			old := g.runsOn("node1@lxw")
 			node, warden := g.nodes["node1@lxw"].cmd.Process.Pid, g.warden("node1@lxw")
 			w := watch(t, old...)
@@ -442,13 +450,13 @@ func TestAllAppProcessesDieWithNode(t *testing.T) {
 // starts again.
 func TestRestartedNodeKillsLeftoverProcesses(t *testing.T) {
 	t.Parallel()
-	g := newLonely(t)
+	g := newSingleNode(t)
 	old := g.runsOn("node1@lxw")
 	leader, others := watch(t, old[0]), watch(t, old[1:3]...)
 	node, warden := g.nodes["node1@lxw"].cmd.Process.Pid, g.warden("node1@lxw")
 	waiting := g.waiting(node)
-	signal(t, syscall.SIGSTOP, warden, node) // so that the node can't start another spare process
-	signal(t, syscall.SIGKILL, waiting, node, warden)
+	pause(t, warden, node)                            // so that the node can't start another spare process
+	signal(t, syscall.SIGKILL, waiting, warden, node) // the node last: its death would wake the others
 	leader.all(t, treeMax)
 	if left := others.left(); len(left) != 2 {
 		t.Errorf("of the children %v only %v are alive: then the documentation can promise more", old[1:3], left)
@@ -460,13 +468,13 @@ func TestRestartedNodeKillsLeftoverProcesses(t *testing.T) {
 	g.end()
 }
 
-// newLonely makes a host with a single node. Its app is the tree script.
-func newLonely(t *testing.T) *guarded {
+// newSingleNode makes a host with a single node. Its app is the tree script.
+func newSingleNode(t *testing.T) *guarded {
 	t.Helper()
 	g := &guarded{host: newHost(t), nodes: map[string]*process{}}
 	g.write("tree.sh", tree)
 	g.write("pids", "")
-	g.clients = g.configure("three.yaml", oneNode+fmt.Sprintf("\napps: {myapp: {command: [sh, tree.sh], dir: %q, stop: {timeout: 200ms}}}", g.dir), "node1@lxw")
+	g.clients = g.configure("three.yaml", longLease+oneNode+fmt.Sprintf("\napps: {myapp: {command: [sh, tree.sh], dir: %q, stop: {timeout: 200ms}}}", g.dir), "node1@lxw")
 	t.Cleanup(g.sweep)
 	g.boot("node1@lxw")
 	return g
@@ -488,18 +496,17 @@ func (g *guarded) waiting(node int) int {
 // The other nodes wait for the end of the lease.
 func TestWardenKillsAppWithoutNetwork(t *testing.T) {
 	t.Parallel()
-	g := newGuarded(t)
+	g := newGuarded(t, defaultLease)
 	old := g.runsOn("node1@lxw")
 	w := watch(t, old...)
+	if !g.cgroups() {
+		w = watch(t, old[:3]...) // nobody can find the daemon
+	}
 	for _, n := range three[1:] {
-		signal(t, syscall.SIGSTOP, g.nodes[n].cmd.Process.Pid) // these nodes run no app, so no deadline kills them
+		pause(t, g.nodes[n].cmd.Process.Pid) // these nodes run no app, so no deadline kills them
 	}
 	g.nodes["node1@lxw"].kill()
-	if g.cgroups() {
-		w.all(t, time.Second)
-	} else {
-		watch(t, old[:3]...).all(t, time.Second)
-	}
+	w.all(t, treeMax)
 	for _, n := range three[1:] {
 		signal(t, syscall.SIGCONT, g.nodes[n].cmd.Process.Pid)
 	}

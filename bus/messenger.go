@@ -1,6 +1,7 @@
 package bus
 
 import (
+	"bytes"
 	"context"
 	"encoding/json"
 	"errors"
@@ -39,14 +40,28 @@ type Messenger struct {
 	maxFrame atomic.Int64
 	online   atomic.Bool
 
-	mu          sync.Mutex
-	unsent      []unsentFrame
-	unsentBytes int
+	mu     sync.Mutex
+	unsent frameQueue
 }
 
-type unsentFrame struct {
+// frameQueue stores all its frames in one buffer, so that a frame needs no allocation.
+type frameQueue struct {
+	frames []queuedFrame
+	data   bytes.Buffer
+}
+
+type queuedFrame struct {
 	to   node.Name
-	data []byte
+	size int
+}
+
+// reset empties the queue. It keeps the memory, unless a burst has made the buffer large.
+func (q *frameQueue) reset() {
+	q.frames = q.frames[:0]
+	q.data.Reset()
+	if q.data.Cap() > 2<<20 {
+		*q = frameQueue{}
+	}
 }
 
 // NewMessenger returns the Messenger of the node with the given name. Call Listen before Send.
@@ -78,8 +93,7 @@ func (m *Messenger) Listen(receive func(frame []byte)) (stop func(), err error) 
 	}, nil
 }
 
-// Send queues a frame for node n. The caller must not change the frame afterwards. After an error,
-// the frame is not sent.
+// Send queues a copy of the frame for node n. After an error, the frame is not sent.
 func (m *Messenger) Send(n node.Name, frame []byte) error {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -88,11 +102,11 @@ func (m *Messenger) Send(n node.Name, frame []byte) error {
 		return nats.ErrDisconnected
 	case len(frame) > m.MaxFrame():
 		return nats.ErrMaxPayload
-	case len(m.unsent) >= unsentMax || m.unsentBytes >= unsentBytesMax:
+	case len(m.unsent.frames) >= unsentMax || m.unsent.data.Len() >= unsentBytesMax:
 		return errStalled
 	}
-	m.unsent = append(m.unsent, unsentFrame{n, frame})
-	m.unsentBytes += cap(frame)
+	m.unsent.frames = append(m.unsent.frames, queuedFrame{n, len(frame)})
+	m.unsent.data.Write(frame)
 	select {
 	case m.wake <- struct{}{}:
 	default:
@@ -113,7 +127,7 @@ func (m *Messenger) publish(ctx context.Context) {
 	statusChanged := m.nc.StatusChanged()
 	defer m.nc.RemoveStatusListener(statusChanged)
 	m.readStatus()
-	var frames []unsentFrame
+	var taken frameQueue
 	var to node.Name
 	var subject string
 	for stopped := false; !stopped; {
@@ -125,17 +139,17 @@ func (m *Messenger) publish(ctx context.Context) {
 			stopped = true
 		}
 		m.mu.Lock()
-		frames, m.unsent, m.unsentBytes = m.unsent, frames[:0], 0
+		taken, m.unsent = m.unsent, taken
 		m.mu.Unlock()
-		for _, f := range frames {
+		for _, f := range taken.frames {
 			if f.to != to { // building a subject costs more than publishing a small frame
 				to, subject = f.to, m.cluster.Messages(f.to)
 			}
-			if m.nc.Publish(subject, f.data) != nil {
+			if m.nc.Publish(subject, taken.data.Next(f.size)) != nil {
 				break // the connection is broken; package proc notices the lost frames
 			}
 		}
-		clear(frames)
+		taken.reset()
 	}
 }
 

@@ -33,8 +33,10 @@ func TestMessengerDeliversFramesInOrder(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+	frame := []byte{0} // Send must copy the frame
 	for i := range 1000 {
-		if err := a.Send("b@h", []byte{byte(i)}); err != nil {
+		frame[0] = byte(i)
+		if err := a.Send("b@h", frame); err != nil {
 			t.Fatal(err)
 		}
 	}

@@ -76,6 +76,11 @@ type batch struct {
 	due bool     // the batch no longer waits for more frames
 }
 
+var batchPool = sync.Pool{New: func() any { return new(batch) }}
+
+// pooledBytesMax keeps the buffers of large messages out of batchPool.
+const pooledBytesMax = 64 << 10
+
 // send waits until the window has room, and sends f.
 func (s *stream) send(ctx context.Context, f *frame) error {
 	maxFrame := s.transport.MaxFrame()
@@ -116,11 +121,8 @@ func (s *stream) enqueue(f *frame, maxFrame int) {
 	b := s.lastBatch()
 	isNew := b == nil || len(b.buf)+f.maxSize() > full
 	if isNew {
-		capacity := f.maxSize()
-		if b != nil || s.busy() { // more frames will probably follow
-			capacity = max(capacity, full)
-		}
-		b = &batch{buf: appendHead(make([]byte, 0, capacity), opBatch, s.id)}
+		b = batchPool.Get().(*batch)
+		*b = batch{buf: appendHead(b.buf[:0], opBatch, s.id)}
 		s.queue = append(s.queue, b)
 	}
 	s.queued.frames++
@@ -181,6 +183,9 @@ func (s *stream) flush() {
 
 func (s *stream) sendOldest() {
 	b := s.queue[0]
+	if cap(b.buf) <= pooledBytesMax {
+		defer batchPool.Put(b)
+	}
 	s.queue = slices.Delete(s.queue, 0, 1)
 	data := b.buf
 	if b.end.frames == s.sent.frames+1 {

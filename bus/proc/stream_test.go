@@ -298,7 +298,7 @@ type pipe struct {
 }
 
 func (p *pipe) Send(_ node.Name, b []byte) error {
-	p.to <- b
+	p.to <- slices.Clone(b)
 	return nil
 }
 func (*pipe) Absent(context.Context, node.Name) bool { return false }

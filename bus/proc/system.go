@@ -26,7 +26,7 @@ import (
 // Transport carries frames between systems. It may lose, delay, repeat and reorder them.
 type Transport interface {
 	// Send must never wait for the network, because the System calls Send while it holds its lock.
-	// Send may keep the frame. After an error, node n will not get the frame.
+	// Send must not keep the frame. After an error, node n will not get the frame.
 	Send(n node.Name, frame []byte) error
 
 	// Absent reports whether n is known to be disconnected. It may wait until ctx ends.

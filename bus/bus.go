@@ -30,7 +30,7 @@ type Bus struct {
 	conn    *Conn
 	cluster Cluster
 	self    node.Name
-	agent   policy.Nonce
+	process policy.Nonce
 	log     *limitedLog
 
 	mu    sync.Mutex
@@ -47,9 +47,9 @@ type Stats struct {
 	BadProofs uint64 // unreadable proofs of death
 }
 
-// New returns the Bus of one node. The parameter agent is the ID of the node's process.
-func New(conn *Conn, cluster Cluster, self node.Name, agent policy.Nonce) *Bus {
-	return &Bus{conn: conn, cluster: cluster, self: self, agent: agent, log: newLimitedLog(conn.log.Logger)}
+// New returns the Bus of one node. The Nonce identifies this process.
+func New(conn *Conn, cluster Cluster, self node.Name, process policy.Nonce) *Bus {
+	return &Bus{conn: conn, cluster: cluster, self: self, process: process, log: newLimitedLog(conn.log.Logger)}
 }
 
 // Stats returns the counts since New.
@@ -96,7 +96,7 @@ func (b *Bus) SubscribeHeartbeats(heard func(machine.Heartbeat)) (stop func(), e
 			drop("too large", &b.stats.TooLarge)
 		case err != nil:
 			drop("malformed", &b.stats.Malformed)
-		case h.Agent != b.agent:
+		case h.Process != b.process:
 			heard(h)
 		}
 	})
@@ -142,15 +142,15 @@ func subscribe(nc *nats.Conn, subject string, messagesMax, bytesMax int, handle 
 	}, nil
 }
 
-// pong is the answer to a ping. If two answers differ in Agent, the node was restarted between them.
+// pong is the answer to a ping. If two answers differ in Process, the node was restarted between them.
 type pong struct {
-	V     int          `json:"v"`
-	Node  node.Name    `json:"node"`
-	Agent policy.Nonce `json:"agent"`
+	V       int          `json:"v"`
+	Node    node.Name    `json:"node"`
+	Process policy.Nonce `json:"agent"`
 }
 
 // AnswerPings answers the pings of other nodes until stop() is called.
 func (b *Bus) AnswerPings() (stop func(), err error) {
-	answer, _ := json.Marshal(pong{V: wireVersion, Node: b.self, Agent: b.agent}) // always encodes
+	answer, _ := json.Marshal(pong{V: wireVersion, Node: b.self, Process: b.process}) // always encodes
 	return b.subscribe(b.cluster.Ping(b.self), func(msg *nats.Msg) { _ = msg.Respond(answer) })
 }

@@ -20,7 +20,7 @@ import (
 )
 
 func heartbeatOf(n node.Name, agent policy.Nonce) machine.Heartbeat {
-	return machine.Heartbeat{Node: n, Agent: agent, N: 1, Phase: machine.PhaseUp}
+	return machine.Heartbeat{Node: n, Process: agent, N: 1, Phase: machine.PhaseUp}
 }
 
 func publish(t *testing.T, b *Bus, heartbeat machine.Heartbeat) {
@@ -79,11 +79,11 @@ func TestOnlyHeartbeatsOfThisProcessAreIgnored(t *testing.T) {
 	heard := listen(t, a)
 	publish(t, a, heartbeatOf("a@h", "agent-1"))
 	publish(t, twin, heartbeatOf("a@h", "agent-2"))
-	if got := next(t, heard); got.Agent != "agent-2" {
+	if got := next(t, heard); got.Process != "agent-2" {
 		t.Errorf("heard %+v", got)
 	}
 	publish(t, a, heartbeatOf("c@h", "agent-3")) // arrives after a's own heartbeat
-	if got := next(t, heard); got.Agent != "agent-3" || a.Stats() != (Stats{}) {
+	if got := next(t, heard); got.Process != "agent-3" || a.Stats() != (Stats{}) {
 		t.Errorf("heard %+v, dropped %+v", got, a.Stats())
 	}
 }
@@ -101,7 +101,7 @@ func TestHeartbeatsStayInTheirCluster(t *testing.T) {
 	}
 	b := New(other.conn, testCluster, "b@h", "agent-b")
 	publish(t, b, heartbeatOf("b@h", "agent-b")) // sent last, on the same connection
-	if got := next(t, heard); got.Agent != "agent-b" || len(heard) != 0 {
+	if got := next(t, heard); got.Process != "agent-b" || len(heard) != 0 {
 		t.Errorf("heard %+v, and %d more", got, len(heard))
 	}
 }

@@ -61,7 +61,7 @@ func decodeDeath(about node.Name, data []byte) (none machine.Certified, _ error)
 		return none, fmt.Errorf("%w: %w", errDeath, err)
 	case d.Node != about:
 		return none, fmt.Errorf("%w: %q on the subject of %q", errDeath, d.Node, about)
-	case d.V < 1, d.Rev == 0, d.Session == "", d.Agent == "", len(d.Session) > idMax, len(d.Agent) > idMax:
+	case d.V < 1, d.Rev == 0, d.Session == "", d.Process == "", len(d.Session) > idMax, len(d.Process) > idMax:
 		return none, fmt.Errorf("%w: a field is missing or too long", errDeath)
 	}
 	return d.Certified, nil

@@ -9,7 +9,7 @@ import (
 )
 
 func TestProofOfDeathRoundTrip(t *testing.T) {
-	want := machine.Certified{Node: "node1@lxw", Session: "s", Agent: "a", Rev: 7}
+	want := machine.Certified{Node: "node1@lxw", Session: "s", Process: "a", Rev: 7}
 	data, err := encodeDeath(want)
 	if err != nil {
 		t.Fatal(err)

@@ -91,9 +91,10 @@ func decodeHeartbeat(from node.Name, data []byte) (machine.Heartbeat, error) {
 	if _, other := errors.AsType[*json.UnmarshalTypeError](err); other {
 		// A newer node may give a field another type. Only the fields that name the sender must be readable.
 		err = json.Unmarshal(data, &struct {
-			V                    int
-			Node, Agent, Session string
-			N                    uint64
+			V             int
+			Node, Session string
+			Process       string `json:"agent"`
+			N             uint64
 		}{})
 	}
 	if err != nil || w.V < 1 {
@@ -112,8 +113,8 @@ func sanitize(in machine.Heartbeat) (b machine.Heartbeat, err error) {
 	switch _, err := node.Parse(string(in.Node)); {
 	case err != nil:
 		return b, fmt.Errorf("%w: %w", errMalformed, err)
-	case label(in.Agent, idMax) == "":
-		return b, fmt.Errorf("%w: invalid ID of the node's process: %q", errMalformed, clip(in.Agent))
+	case label(in.Process, idMax) == "":
+		return b, fmt.Errorf("%w: invalid ID of the node's process: %q", errMalformed, clip(in.Process))
 	case label(in.Session, idMax) != in.Session:
 		return b, fmt.Errorf("%w: session %q", errMalformed, clip(in.Session))
 	}
@@ -121,7 +122,7 @@ func sanitize(in machine.Heartbeat) (b machine.Heartbeat, err error) {
 		in.Phase = machine.PhaseClosing // a node in an unknown phase is alive, but gets no app
 	}
 	if !in.Full {
-		return machine.Heartbeat{Node: in.Node, Agent: in.Agent, Session: in.Session, N: in.N, Phase: in.Phase, Hidden: in.Hidden}, nil
+		return machine.Heartbeat{Node: in.Node, Process: in.Process, Session: in.Session, N: in.N, Phase: in.Phase, Hidden: in.Hidden}, nil
 	}
 	b = in
 	b.Digest, b.Files = label(b.Digest, labelMax), label(b.Files, labelMax)
@@ -134,7 +135,7 @@ func sanitize(in machine.Heartbeat) (b machine.Heartbeat, err error) {
 		b.Waiting = append(b.Waiting, clip(text))
 	}
 	for _, e := range in.Heard[:min(len(in.Heard), machine.EchoesMax)] {
-		if label(e.Agent, idMax) != "" {
+		if label(e.Process, idMax) != "" {
 			b.Heard = append(b.Heard, e)
 		}
 	}

@@ -25,7 +25,7 @@ var rewrite = flag.Bool("rewrite", false, "write the golden files anew")
 
 func fullBeat() machine.Heartbeat {
 	return machine.Heartbeat{
-		Node: "node1@lxw", Agent: "5f0c1ad2-7f5a-4c5e-9a52-0d8c6c1f5f01", Session: "9d2e77aa-1a3b-4d0f-8d8e-3f2c6a1b2c3d",
+		Node: "node1@lxw", Process: "5f0c1ad2-7f5a-4c5e-9a52-0d8c6c1f5f01", Session: "9d2e77aa-1a3b-4d0f-8d8e-3f2c6a1b2c3d",
 		N: 17, Phase: machine.PhaseUp, Hidden: true, Full: true,
 		Digest: "sha256-3b1f", Files: "sha256-77aa", Spec: 41, Version: "1.0.0", Since: 1767366245123,
 		Apps: []machine.AppHeartbeat{
@@ -36,12 +36,12 @@ func fullBeat() machine.Heartbeat {
 		},
 		Identity: "2026-01-02T15:04:05.123456789Z/4be1", Memory: true, Vouches: true,
 		Waiting: []string{"node3@lxw to come", "a quorum"},
-		Seq:     4711, Heard: []machine.Echo{{Agent: "8b1d6a3c-2a0e-4a39-8a53-5c1f0a7d9e02", N: 12}},
+		Seq:     4711, Heard: []machine.Echo{{Process: "8b1d6a3c-2a0e-4a39-8a53-5c1f0a7d9e02", N: 12}},
 	}
 }
 
 func briefBeat() machine.Heartbeat {
-	return machine.Heartbeat{Node: "node1@lxw", Agent: "5f0c1ad2-7f5a-4c5e-9a52-0d8c6c1f5f01", N: 18, Phase: machine.PhaseSyncing}
+	return machine.Heartbeat{Node: "node1@lxw", Process: "5f0c1ad2-7f5a-4c5e-9a52-0d8c6c1f5f01", N: 18, Phase: machine.PhaseSyncing}
 }
 
 func TestHeartbeatsMatchGoldenFiles(t *testing.T) {
@@ -104,7 +104,7 @@ func TestBriefHeartbeatsOmitDetails(t *testing.T) {
 		t.Fatal(err)
 	}
 	got, err := decodeHeartbeat(b.Node, data)
-	want := machine.Heartbeat{Node: b.Node, Agent: b.Agent, Session: b.Session, N: b.N, Phase: b.Phase, Hidden: b.Hidden}
+	want := machine.Heartbeat{Node: b.Node, Process: b.Process, Session: b.Session, N: b.N, Phase: b.Phase, Hidden: b.Hidden}
 	if err != nil || !reflect.DeepEqual(got, want) {
 		t.Errorf("got %+v, %v, want %+v", got, err, want)
 	}
@@ -147,7 +147,7 @@ func TestInvalidHeartbeatsAreRefused(t *testing.T) {
 // A heartbeat from a newer version or an attacker has unreadable fields. The other fields are still used.
 func TestUnreadableHeartbeatFieldsAreSkipped(t *testing.T) {
 	long := strings.Repeat("x", 600)
-	up := machine.Heartbeat{Node: "a@b", Agent: "x", N: 1, Phase: machine.PhaseUp, Full: true}
+	up := machine.Heartbeat{Node: "a@b", Process: "x", N: 1, Phase: machine.PhaseUp, Full: true}
 	with := func(change func(*machine.Heartbeat)) machine.Heartbeat {
 		b := up
 		change(&b)
@@ -175,7 +175,7 @@ func TestUnreadableHeartbeatFieldsAreSkipped(t *testing.T) {
 		{"an escape in the version", `"version":"\u001b[2J"`, up},
 		{"a long wait", `"waiting":["` + long + `"]`, with(func(b *machine.Heartbeat) { b.Waiting = []string{long[:textMax-3] + "…"} })},
 		{"many waits", `"waiting":[` + strings.Repeat(`"w",`, 300) + `"w"]`, with(func(b *machine.Heartbeat) { b.Waiting = slices.Repeat([]string{"w"}, waitMax) })},
-		{"echoes of nobody", `"heard":[{"n":1},{"agent":"y","n":2}]`, with(func(b *machine.Heartbeat) { b.Heard = []machine.Echo{{Agent: "y", N: 2}} })},
+		{"echoes of nobody", `"heard":[{"n":1},{"agent":"y","n":2}]`, with(func(b *machine.Heartbeat) { b.Heard = []machine.Echo{{Process: "y", N: 2}} })},
 		{"a new restart type", `"apps":[{"app":"a","started":true,"type":"eternal"}]`, app(machine.AppHeartbeat{App: "a", Started: true})},
 		{"a new standing", `"apps":[{"app":"a","unable":"tired"}]`, app(machine.AppHeartbeat{App: "a", Unable: "tired"})},
 		{"a long error", `"apps":[{"app":"a","error":"` + long + `"}]`, app(machine.AppHeartbeat{App: "a", Error: long[:textMax-3] + "…"})},
@@ -233,7 +233,7 @@ func appNo(i int) policy.App {
 
 func TestInvalidHeartbeatIsNotEncoded(t *testing.T) {
 	for name, change := range map[string]func(*machine.Heartbeat){
-		"no agent": func(b *machine.Heartbeat) { b.Agent = "" },
+		"no agent": func(b *machine.Heartbeat) { b.Process = "" },
 		"bad node": func(b *machine.Heartbeat) { b.Node = "x" },
 	} {
 		b := fullBeat()
@@ -270,7 +270,7 @@ func drawBeat(t *rapid.T) machine.Heartbeat {
 	id := rapid.StringMatching(`[!-~]{1,64}`)
 	b := machine.Heartbeat{
 		Node:    node.Name(rapid.StringMatching(`[A-Za-z0-9_-]{1,9}@[A-Za-z0-9_.:-]{1,9}`).Draw(t, "node")),
-		Agent:   policy.Nonce(id.Draw(t, "agent")),
+		Process: policy.Nonce(id.Draw(t, "agent")),
 		Session: policy.Session(rapid.OneOf(id, rapid.Just("")).Draw(t, "session")),
 		N:       rapid.Uint64().Draw(t, "n"),
 		Phase:   rapid.SampledFrom([]machine.Phase{machine.PhaseSyncing, machine.PhaseUp, machine.PhaseClosing, machine.PhaseLeft}).Draw(t, "phase"),
@@ -295,7 +295,7 @@ func drawBeat(t *rapid.T) machine.Heartbeat {
 	}
 	b.Seq = policy.Revision(rapid.Uint64().Draw(t, "seq"))
 	for i := range rapid.IntRange(0, 3).Draw(t, "heard") {
-		b.Heard = append(b.Heard, machine.Echo{Agent: policy.Nonce(id.Draw(t, "heard agent")), N: uint64(i)})
+		b.Heard = append(b.Heard, machine.Echo{Process: policy.Nonce(id.Draw(t, "heard agent")), N: uint64(i)})
 	}
 	return b
 }

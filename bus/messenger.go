@@ -165,7 +165,7 @@ func (m *Messenger) Ping(ctx context.Context, n node.Name) (policy.Nonce, error)
 	}
 	var p pong
 	err = json.Unmarshal(msg.Data, &p)
-	return p.Agent, err
+	return p.Process, err
 }
 
 // Absent reports whether the NATS servers say that node n is not connected.

@@ -61,7 +61,7 @@ var (
 		return &policy.SessionRecord{
 			Node:      anyNode.Draw(t, "node"),
 			Session:   policy.Session(rapid.String().Draw(t, "session")),
-			Agent:     policy.Nonce(rapid.String().Draw(t, "agent")),
+			Process:   policy.Nonce(rapid.String().Draw(t, "agent")),
 			State:     rapid.SampledFrom([]policy.SessionState{policy.SessionLive, policy.SessionClosed, policy.SessionExpired, policy.SessionDead}).Draw(t, "state"),
 			Host:      policy.Host{MachineID: rapid.String().Draw(t, "machine"), BootID: rapid.String().Draw(t, "boot"), PIDNamespace: rapid.Uint64().Draw(t, "pidns")},
 			PID:       rapid.Int().Draw(t, "pid"),
@@ -110,7 +110,7 @@ func TestRecordsPutImportantFieldsFirst(t *testing.T) {
 		StartKind: policy.StartNormal, Error: "a <b>",
 	}
 	session := &policy.SessionRecord{
-		Node: "node1@lxw", Session: "s-1", Agent: "a-1", State: policy.SessionLive,
+		Node: "node1@lxw", Session: "s-1", Process: "a-1", State: policy.SessionLive,
 		Host: policy.Host{MachineID: "m", BootID: "b", PIDNamespace: 4026531836},
 		PID:  42, StartTime: 77, UID: 1000, Groups: "/run/groups", TTL: policy.Duration(3 * time.Second), Seq: 9, Since: 1767366245000,
 	}

@@ -213,7 +213,7 @@ func sessionOf(ctx context.Context, s *kv.Store, pid proc.PID) (policy.Revision,
 	switch {
 	case err != nil:
 		return 0, fmt.Errorf("%w: %w", proc.ErrNoSession, err)
-	case c.Node == nil || c.Node.Agent != pid.RunID || c.Node.State.Over():
+	case c.Node == nil || c.Node.Process != pid.RunID || c.Node.State.Over():
 		return 0, proc.ErrNoSession
 	}
 	return c.Rev, nil
@@ -231,7 +231,7 @@ func (g globalNames) Ended(ctx context.Context, h proc.Holder) (bool, error) {
 	if err != nil || c.Node == nil {
 		return false, err
 	}
-	if c.Node.Agent == h.PID.RunID {
+	if c.Node.Process == h.PID.RunID {
 		return c.Node.State == policy.SessionDead || c.Node.State == policy.SessionClosed, nil
 	}
 	return uint64(c.Rev) > h.Since, nil

@@ -45,7 +45,7 @@ func TestStalledMessagesDoNotBlockHeartbeats(t *testing.T) {
 	go func() {
 		defer close(done)
 		for range 3 {
-			p.heard(machine.Heartbeat{Node: "n3@c", Agent: "run"})
+			p.heard(machine.Heartbeat{Node: "n3@c", Process: "run"})
 			p.lost("n3@c")
 		}
 	}()

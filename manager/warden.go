@@ -76,7 +76,7 @@ func startGuard(opts *Options, dataDir string, id policy.Nonce, lease policy.Lea
 		return g, nil
 	}
 	g.warden, err = warden.Start(warden.Options{
-		Node:   warden.Node{NodeRun: proof.NodeRun{Node: node.Name(opts.Name), Agent: id, TTL: lease.TTL}, Cluster: opts.Cluster, Credentials: login},
+		Node:   warden.Node{NodeRun: proof.NodeRun{Node: node.Name(opts.Name), Process: id, TTL: lease.TTL}, Cluster: opts.Cluster, Credentials: login},
 		Groups: groups, Renew: lease.Renew, Late: lease.Late, Log: log,
 		Required: opts.Warden == WardenRequire,
 	})
@@ -184,7 +184,7 @@ func (c *certifier) Certify(ctx context.Context) error {
 	if err != nil || c.written == nil {
 		return err
 	}
-	writer := c.watched.Agent + "/warden"
+	writer := c.watched.Process + "/warden"
 	event := audit.Event{
 		Time: time.Now().UTC().Truncate(time.Millisecond), Type: audit.Certified, Node: c.written.Node, Detail: "its warden killed its processes",
 		Session: c.written.Session, Op: string(machine.OpCertify), By: c.watched.Node, Process: writer, N: 1,
@@ -224,7 +224,7 @@ func (c *certifier) markDead(ctx context.Context) error {
 	}
 	w, over := c.watched.MarkDead(record)
 	if over {
-		if r := record.Node; c.sent != 0 && r != nil && r.Agent == c.watched.Agent && r.State == policy.SessionDead {
+		if r := record.Node; c.sent != 0 && r != nil && r.Process == c.watched.Process && r.State == policy.SessionDead {
 			c.written = r // our write arrived, but its answer was lost
 		}
 		return nil
@@ -240,7 +240,7 @@ func (c *certifier) markDead(ctx context.Context) error {
 	}
 	c.written = w.Record.Node
 	// This message only saves time. The record is the proof.
-	news := machine.Certified{Node: c.written.Node, Session: c.written.Session, Agent: c.written.Agent, Rev: rev}
+	news := machine.Certified{Node: c.written.Node, Session: c.written.Session, Process: c.written.Process, Rev: rev}
 	if err := bus.PublishDeath(c.conn.NATS(), bus.Cluster(c.watched.Cluster), news); err != nil {
 		c.log.Warn("can't tell the other nodes that this node and its apps have ended", "err", err)
 	}

@@ -82,7 +82,7 @@ type SessionRecord struct {
 	V         VersionField `json:"v"`
 	Seq       uint64       `json:"seq"`   // counts renewals
 	TTL       Duration     `json:"ttl"`   // this node's lease; other nodes wait for their own if that is longer
-	Agent     Nonce        `json:"agent"` // random, new for each node process
+	Process   Nonce        `json:"agent"` // random, new for each node process
 	PID       int          `json:"pid"`
 	StartTime uint64       `json:"start_time"` // of PID, in clock ticks after boot: the system reuses PIDs
 	UID       int          `json:"uid"`        // only a process of the same user can check that PID is gone

@@ -232,7 +232,7 @@ func (f *fabric) heartbeats(hidden ...node.Name) (stop func()) {
 			for _, from := range ports {
 				for _, to := range ports {
 					if from != to && !cuts[[2]node.Name{from.name, to.name}] {
-						to.s.Heard(machine.Heartbeat{Node: from.name, Agent: from.s.RunID(), Hidden: slices.Contains(hidden, from.name)})
+						to.s.Heard(machine.Heartbeat{Node: from.name, Process: from.s.RunID(), Hidden: slices.Contains(hidden, from.name)})
 					}
 				}
 			}

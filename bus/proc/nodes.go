@@ -158,12 +158,12 @@ func (s *System) Heard(h machine.Heartbeat) {
 	}
 	p := s.peer(h.Node)
 	switch last := p.runID; {
-	case slices.Contains(p.earlierRuns, h.Agent):
+	case slices.Contains(p.earlierRuns, h.Process):
 		return
 	case h.Phase == machine.PhaseLeft:
-		s.markDown(p, h.Agent, ConnectionClosed)
+		s.markDown(p, h.Process, ConnectionClosed)
 		return
-	case last != h.Agent:
+	case last != h.Process:
 		p.disconnected = false
 		if last != "" {
 			p.earlierRuns = append(p.earlierRuns, last)
@@ -171,7 +171,7 @@ func (s *System) Heard(h machine.Heartbeat) {
 		}
 	}
 	p.heard, p.heardAt = true, time.Now()
-	p.runID, p.hidden = h.Agent, h.Hidden
+	p.runID, p.hidden = h.Process, h.Hidden
 	for _, c := range p.conns() {
 		if slices.Contains(p.earlierRuns, c.runID) {
 			c.close(ConnectionClosed)

@@ -107,7 +107,7 @@ func TestMonitorNodes(t *testing.T) {
 			}
 			b = f.start(n2)
 			next[NodeUp](t, ctx, self)
-			a.Heard(machine.Heartbeat{Node: n2, Agent: b.RunID(), Phase: machine.PhaseLeft})
+			a.Heard(machine.Heartbeat{Node: n2, Process: b.RunID(), Phase: machine.PhaseLeft})
 			if m := next[NodeDown](t, ctx, self); m.Reason != ConnectionClosed {
 				t.Errorf("%+v", m)
 			}
@@ -382,8 +382,8 @@ func TestSilentConnectionEndsAfterTickTime(t *testing.T) {
 				if err := c.Connect(t.Context(), n1); err != nil {
 					t.Fatal(err)
 				}
-				time.Sleep(100 * time.Millisecond)                  // until n1 has the confirmation
-				a.Heard(machine.Heartbeat{Node: n2, Agent: "once"}) // the only heartbeat
+				time.Sleep(100 * time.Millisecond)                    // until n1 has the confirmation
+				a.Heard(machine.Heartbeat{Node: n2, Process: "once"}) // the only heartbeat
 				begin := time.Now()
 				inProcess(t, a, func(ctx context.Context, self *Self) {
 					self.MonitorNodes(Visible, true)

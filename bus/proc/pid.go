@@ -10,7 +10,7 @@ import (
 	"github.com/regent/regent/policy/node"
 )
 
-// RunID identifies one run of a node, from its start to its end. Heartbeats call it Agent.
+// RunID identifies one run of a node, from its start to its end. Heartbeats call it Process.
 // It has 1 to 64 characters of A-Za-z0-9_-.
 type RunID = policy.Nonce
 

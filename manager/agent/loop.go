@@ -46,14 +46,14 @@ type loop struct {
 }
 
 // Run runs the node until everything that it started has ended; only a last heartbeat may still
-// wait for the bus. When ctx ends, the node stops gracefully with exit code 0. Run sets Self, Agent,
+// wait for the bus. When ctx ends, the node stops gracefully with exit code 0. Run sets Self, Process,
 // NewID and Wall in c.
 func (a *Agent) Run(ctx context.Context, c machine.Config, p Ports) machine.Exit {
 	return a.newLoop(c, p).run(ctx)
 }
 
 func (a *Agent) newLoop(c machine.Config, p Ports) *loop {
-	c.Self, c.Agent, c.NewID = a.opts.Self, a.opts.ID, uuid.NewString
+	c.Self, c.Process, c.NewID = a.opts.Self, a.opts.ID, uuid.NewString
 	c.Wall = func() policy.Time { return policy.Time(a.opts.Clock.Wall()) }
 	return &loop{
 		Agent: a, Ports: p, config: c, machine: machine.New(c, a.opts.Clock.Now()),
@@ -168,7 +168,9 @@ func (l *loop) perform(ctx context.Context, a machine.Action) {
 	case machine.Read:
 		l.workers.Go(func() { l.read(ctx, a) })
 	case machine.Prove:
-		l.workers.Go(func() { l.Post(machine.Proved{Node: a.Record.Node, Agent: a.Record.Agent, Gone: l.Prove(a.Record)}) })
+		l.workers.Go(func() {
+			l.Post(machine.Proved{Node: a.Record.Node, Process: a.Record.Process, Gone: l.Prove(a.Record)})
+		})
 	case machine.Remember:
 		select {
 		case <-l.toDisk: // drop the queued state: the new state includes it

@@ -124,7 +124,7 @@ func (m *Machine) checkInstances(mb *member, b *Heartbeat) {
 		ab := &b.Apps[i]
 		if a := m.appOf[ab.App]; ab.Run != 0 && a != nil && a.Spec != nil && m.provesSecondInstance(a, b, ab) {
 			owner := a.rec.Owner
-			m.alarm(a, fmt.Sprintf("runs %s %d %s", b.Agent, ab.Run, owner.Nonce), audit.Event{
+			m.alarm(a, fmt.Sprintf("runs %s %d %s", b.Process, ab.Run, owner.Nonce), audit.Event{
 				Node: mb.name, From: owner.Node, Epoch: ab.Run, Session: b.Session,
 				Detail: fmt.Sprintf("it runs on %s with epoch %d while %s runs it with epoch %d", mb.name, ab.Run, owner.Node, owner.Epoch),
 			})
@@ -148,6 +148,6 @@ func (m *Machine) provesSecondInstance(a *app, b *Heartbeat, ab *AppHeartbeat) b
 	}
 	// The sender had seen the bucket up to the owner's start, or had heard a later heartbeat of ours.
 	seen := b.Identity != "" && b.Identity == m.bucket.identity && b.Seq >= l.upRev
-	echo := slices.IndexFunc(b.Heard, func(e Echo) bool { return e.Agent == m.cfg.Agent })
+	echo := slices.IndexFunc(b.Heard, func(e Echo) bool { return e.Process == m.cfg.Process })
 	return seen || echo >= 0 && b.Heard[echo].N > l.upHeartbeat
 }

@@ -39,7 +39,7 @@ func rivals(t *testing.T, opts ...rigOption) (r *rig, owner, before *peer) {
 // revision, or has heard this node's latest heartbeat.
 var proofs = map[string]func(r *rig, b *Heartbeat){
 	"the bucket": func(r *rig, b *Heartbeat) { b.Identity, b.Seq = bucketID, r.rev },
-	"an echo":    func(r *rig, b *Heartbeat) { b.Heard = []Echo{{Agent: "agent-2", N: r.m.heartbeat.n}} },
+	"an echo":    func(r *rig, b *Heartbeat) { b.Heard = []Echo{{Process: "agent-2", N: r.m.heartbeat.n}} },
 }
 
 // runs sends a full heartbeat which says that the peer runs the app under this epoch.
@@ -47,7 +47,7 @@ func (p *peer) runs(epoch policy.Epoch, change func(*Heartbeat)) {
 	p.n++
 	ab := p.app
 	ab.Run = epoch
-	b := Heartbeat{Node: p.name, Agent: p.process, Session: p.session, N: p.n, Phase: p.phase, Full: true, Digest: "d", Apps: []AppHeartbeat{ab}}
+	b := Heartbeat{Node: p.name, Process: p.process, Session: p.session, N: p.n, Phase: p.phase, Full: true, Digest: "d", Apps: []AppHeartbeat{ab}}
 	if change != nil {
 		change(&b)
 	}
@@ -74,7 +74,7 @@ func TestAlarmWhenTwoInstancesRun(t *testing.T) {
 			"it says nothing of it":         func(b *Heartbeat) { b.Apps[0].Run = 0 },
 			"by a later claim":              func(b *Heartbeat) { b.Apps[0].Run = 6 },
 			"of another bucket, no echo":    func(b *Heartbeat) { b.Identity, b.Heard = "another", nil },
-			"an echo of somebody else":      func(b *Heartbeat) { b.Seq = 0; b.Heard = []Echo{{Agent: "agent-x", N: 99}} },
+			"an echo of somebody else":      func(b *Heartbeat) { b.Seq = 0; b.Heard = []Echo{{Process: "agent-x", N: 99}} },
 			"brief: it says nothing at all": func(b *Heartbeat) { b.Full = false },
 		} {
 			t.Run("not when "+what+", "+name, func(t *testing.T) {
@@ -96,7 +96,7 @@ func TestNoAlarmForLateHeartbeats(t *testing.T) {
 	r.put(ownedBy(owner, 5))
 	for range 40 {
 		before.runs(4, func(b *Heartbeat) {
-			b.Identity, b.Seq, b.Heard = bucketID, rev, []Echo{{Agent: "agent-2", N: sent}}
+			b.Identity, b.Seq, b.Heard = bucketID, rev, []Echo{{Process: "agent-2", N: sent}}
 		})
 		r.pass(500 * time.Millisecond)
 	}

@@ -77,7 +77,7 @@ func TestBarrier(t *testing.T) {
 	})
 	t.Run("hidden nodes take no part (B-25)", func(t *testing.T) {
 		r := bareRig(t, barrier(nodes(n1), nil, fiveSeconds))
-		r.step(Heard{Heartbeat: Heartbeat{Node: n1, Agent: "a", N: 1, Phase: PhaseUp, Hidden: true}})
+		r.step(Heard{Heartbeat: Heartbeat{Node: n1, Process: "a", N: 1, Phase: PhaseUp, Hidden: true}})
 		if r.phase() != PhaseSyncing {
 			t.Error("a hidden node counted")
 		}
@@ -108,7 +108,7 @@ func TestDuplicateName(t *testing.T) {
 	other := func(r *rig, process policy.Nonce, session policy.Session, n int) {
 		for i := range n {
 			r.now = r.now.Add(250 * time.Millisecond)
-			r.step(Heard{Heartbeat: Heartbeat{Node: n2, Agent: process, Session: session, N: uint64(i + 1), Phase: PhaseUp}})
+			r.step(Heard{Heartbeat: Heartbeat{Node: n2, Process: process, Session: session, N: uint64(i + 1), Phase: PhaseUp}})
 		}
 	}
 	exits := func(t *testing.T, r *rig, want bool) {
@@ -161,7 +161,7 @@ func TestDuplicateName(t *testing.T) {
 func TestNodeWithAnotherSpecIsRefused(t *testing.T) {
 	differs := func(r *rig) {
 		r.store(policy.Record{Key: policy.ConfigKey(), Config: &policy.SpecRecord{Node: n1, Digest: "another"}})
-		r.step(Heard{Heartbeat: Heartbeat{Node: n1, Agent: "a", Session: "s", N: 1, Phase: PhaseUp, Full: true, Digest: "another"}})
+		r.step(Heard{Heartbeat: Heartbeat{Node: n1, Process: "a", Session: "s", N: 1, Phase: PhaseUp, Full: true, Digest: "another"}})
 	}
 	t.Run("the joining node ends with 6", func(t *testing.T) {
 		r := bareRig(t)
@@ -225,7 +225,7 @@ func TestHeartbeats(t *testing.T) {
 	t.Run("a brief heartbeat keeps the details of the last full one", func(t *testing.T) {
 		r := newRig(t)
 		p := r.standby(n1)
-		r.step(Heard{Heartbeat: Heartbeat{Node: n1, Agent: p.process, Session: p.session, N: 99, Phase: PhaseUp}})
+		r.step(Heard{Heartbeat: Heartbeat{Node: n1, Process: p.process, Session: p.session, N: 99, Phase: PhaseUp}})
 		if !r.m.memberOf[n1].apps[theApp].Started || !r.m.memberOf[n1].known {
 			t.Error("forgotten")
 		}

@@ -313,7 +313,7 @@ func TestNodeWritesOnlyToATrustedBucket(t *testing.T) {
 		}
 		r.rev = lost.Rev - 1
 		p := r.stranger(n3)
-		p.rec.Session, p.rec.Agent = "s", "a"
+		p.rec.Session, p.rec.Process = "s", "a"
 		p.renew() // reuses the revision of the lost claim
 		if r.trusts() {
 			t.Error("acts on it")
@@ -367,7 +367,7 @@ func TestNodeWritesOnlyToATrustedBucket(t *testing.T) {
 		rev := r.rev + 1
 		r.step(Wrote{Req: w.Req, Outcome: policy.OutcomeOK, Rev: rev})
 		p := r.stranger(n3)
-		p.rec.Session, p.rec.Agent = "s", "a"
+		p.rec.Session, p.rec.Process = "s", "a"
 		p.renew()
 		if r.trusts() {
 			t.Error("acts on it")

@@ -123,7 +123,7 @@ func (m *Machine) decideSessionEnd(mb *member) {
 	}
 	rec := mb.liveSession()
 	lost := rec == nil && !mb.readable() && !mb.newer && mb != m.self
-	ofOtherProcess := rec != nil && rec.Agent != m.cfg.Agent
+	ofOtherProcess := rec != nil && rec.Process != m.cfg.Process
 	if !lost && !ofOtherProcess {
 		return
 	}
@@ -135,7 +135,7 @@ func (m *Machine) decideSessionEnd(mb *member) {
 		// The node has not repaired its record within the longest lease, so its session is over.
 		m.endSession(mb, policy.SessionRecord{Node: mb.name, TTL: policy.Duration(m.cfg.Lease.TTL)}, OpExpire, policy.SessionExpired)
 	case lost:
-	case mb.proved != "" && mb.proved == rec.Agent:
+	case mb.proved != "" && mb.proved == rec.Process:
 		m.endSession(mb, *rec, OpCertify, policy.SessionDead)
 	case m.passed(max(mb.unchangedSince, mb.since).Add(max(m.cfg.Lease.TTL, time.Duration(rec.TTL)))): // if the record is damaged, the lease counts from the damage
 		m.endSession(mb, *rec, OpExpire, policy.SessionExpired)
@@ -180,11 +180,11 @@ func (in Certified) apply(m *Machine) {
 		m.proofsIgnored++
 		return
 	}
-	if rec := mb.liveSession(); rec == nil || rec.Session != in.Session || rec.Agent != in.Agent {
+	if rec := mb.liveSession(); rec == nil || rec.Session != in.Session || rec.Process != in.Process {
 		m.proofsIgnored++
 		return
 	}
-	if mb.isUp() && mb.agent == in.Agent {
+	if mb.isUp() && mb.process == in.Process {
 		m.suspect(mb, "its warden reports that the node is dead")
 	}
 	if mb.req == nil {
@@ -197,28 +197,28 @@ const provePause = 50 * time.Millisecond
 
 // askProof checks whether the processes of a silent node on this machine are gone.
 func (m *Machine) askProof(mb *member, rec *policy.SessionRecord) {
-	if mb != m.self && mb.isUp() && mb.agent == rec.Agent {
+	if mb != m.self && mb.isUp() && mb.process == rec.Process {
 		return
 	}
-	if m.cfg.Host == (policy.Host{}) || rec.Host != m.cfg.Host || rec.UID != m.cfg.UID || mb.proving == rec.Agent {
+	if m.cfg.Host == (policy.Host{}) || rec.Host != m.cfg.Host || rec.UID != m.cfg.UID || mb.proving == rec.Process {
 		return
 	}
 	if !m.passed(mb.proveAt) {
 		return
 	}
-	mb.proving = rec.Agent
+	mb.proving = rec.Process
 	m.do(Prove{Record: *rec})
 }
 
 func (in Proved) apply(m *Machine) {
 	mb := m.member(in.Node)
-	if mb.proving != in.Agent {
+	if mb.proving != in.Process {
 		return
 	}
 	mb.proving = ""
 	mb.proveAt = m.now.Add(provePause)
 	if in.Gone {
-		mb.proved = in.Agent
+		mb.proved = in.Process
 	}
 	m.markDirty()
 }

@@ -22,7 +22,7 @@ import (
 // New versions may add fields, but never change the meaning of one.
 type Heartbeat struct {
 	Node    node.Name      `json:"node"`
-	Agent   policy.Nonce   `json:"agent"` // ID of the node's process; new after each restart
+	Process policy.Nonce   `json:"agent"` // ID of the node's process; new after each restart
 	Session policy.Session `json:"session,omitempty"`
 	N       uint64         `json:"n"` // counts the heartbeats of this process
 	Phase   Phase          `json:"phase"`
@@ -60,8 +60,8 @@ type AppHeartbeat struct {
 
 // Echo is the latest heartbeat of one node process that a node has heard.
 type Echo struct {
-	Agent policy.Nonce `json:"agent"`
-	N     uint64       `json:"n"`
+	Process policy.Nonce `json:"agent"`
+	N       uint64       `json:"n"`
 }
 
 // EchoesMax bounds the echoes of one heartbeat.
@@ -133,7 +133,7 @@ func (m *Machine) decideHeartbeat() {
 func (m *Machine) sendHeartbeat(full bool) {
 	m.heartbeat.n++
 	b := Heartbeat{
-		Node: m.cfg.Self, Agent: m.cfg.Agent, Session: m.session.id, N: m.heartbeat.n,
+		Node: m.cfg.Self, Process: m.cfg.Process, Session: m.session.id, N: m.heartbeat.n,
 		Phase: m.phase, Hidden: m.cfg.Hidden, Full: full,
 	}
 	if full {
@@ -184,7 +184,7 @@ func (m *Machine) echoes(apps []AppHeartbeat) []Echo {
 	var out []Echo
 	for _, mb := range m.members {
 		if mb.isUp() && len(out) < EchoesMax {
-			out = append(out, Echo{Agent: mb.agent, N: mb.heartbeat.N})
+			out = append(out, Echo{Process: mb.process, N: mb.heartbeat.N})
 		}
 	}
 	return out
@@ -192,7 +192,7 @@ func (m *Machine) echoes(apps []AppHeartbeat) []Echo {
 
 // heard is what this node knows from the heartbeats of another node.
 type heard struct {
-	agent        policy.Nonce   // the process whose heartbeats count now
+	process      policy.Nonce   // the process whose heartbeats count now
 	former       []policy.Nonce // earlier processes: their late heartbeats are ignored
 	ignored      ignoredProcess
 	heartbeat    Heartbeat // the latest; with the details of the latest full one
@@ -206,15 +206,15 @@ type heard struct {
 
 func (in Heard) apply(m *Machine) {
 	b := in.Heartbeat
-	if b.Agent == m.cfg.Agent || b.Node == "" || b.Agent == "" {
+	if b.Process == m.cfg.Process || b.Node == "" || b.Process == "" {
 		return
 	}
 	mb := m.member(b.Node)
-	old := b.Agent == mb.agent && b.N <= mb.heartbeat.N
+	old := b.Process == mb.process && b.N <= mb.heartbeat.N
 	if (old || mb.fromWrongProcess(b)) && !m.provesAlive(mb, b) {
 		return
 	}
-	if b.Agent != mb.agent || old {
+	if b.Process != mb.process || old {
 		m.switchProcess(mb, b)
 	}
 	if mb.suspected || mb.heartbeat.Session != b.Session || mb.heartbeat.Phase != b.Phase || mb == m.self {
@@ -250,13 +250,13 @@ func (m *Machine) learnDetails(mb *member, b Heartbeat) {
 // switchProcess begins to listen to another process of a node.
 func (m *Machine) switchProcess(mb *member, b Heartbeat) {
 	const formerMax = 8
-	if i := slices.Index(mb.former, b.Agent); i >= 0 {
+	if i := slices.Index(mb.former, b.Process); i >= 0 {
 		// An ignored process is back. The other one may still become the node's next, so don't ignore it.
 		mb.former = slices.Delete(mb.former, i, i+1)
-	} else if mb.agent != "" && mb.agent != b.Agent {
-		mb.former = appendLimited(mb.former, mb.agent, formerMax)
+	} else if mb.process != "" && mb.process != b.Process {
+		mb.former = appendLimited(mb.former, mb.process, formerMax)
 	}
-	mb.agent, mb.firstHeardAt, mb.count = b.Agent, m.now, 0
+	mb.process, mb.firstHeardAt, mb.count = b.Process, m.now, 0
 	mb.known, mb.apps, mb.heartbeat = false, nil, Heartbeat{}
 	m.markChanged() // tell the new process about this node soon
 }
@@ -266,19 +266,19 @@ func (m *Machine) switchProcess(mb *member, b Heartbeat) {
 // always counts, even if it was taken for an earlier one.
 func (mb *member) fromWrongProcess(b Heartbeat) bool {
 	holder := mb.liveSession()
-	if holder != nil && holder.Agent == b.Agent {
+	if holder != nil && holder.Process == b.Process {
 		return false
 	}
-	return slices.Contains(mb.former, b.Agent) ||
-		holder != nil && b.Agent != mb.agent && holder.Agent == mb.agent && mb.isUp()
+	return slices.Contains(mb.former, b.Process) ||
+		holder != nil && b.Process != mb.process && holder.Process == mb.process && mb.isUp()
 }
 
 // ignoredProcess counts the ignored heartbeats of one process.
 type ignoredProcess struct {
-	agent policy.Nonce
-	n     uint64
-	first Instant
-	count int
+	process policy.Nonce
+	n       uint64
+	first   Instant
+	count   int
 }
 
 // aliveMin is how many new heartbeats prove that a process is alive. Fewer may be late ones.
@@ -289,11 +289,11 @@ const aliveMin = 3
 // the believed process. Late heartbeats of a dead process soon stop.
 func (m *Machine) provesAlive(mb *member, b Heartbeat) bool {
 	r := &mb.ignored
-	if r.agent == b.Agent && b.N == r.n {
+	if r.process == b.Process && b.N == r.n {
 		return false // a duplicate
 	}
-	if r.agent != b.Agent || b.N < r.n {
-		*r = ignoredProcess{agent: b.Agent, n: b.N, first: m.now, count: 1}
+	if r.process != b.Process || b.N < r.n {
+		*r = ignoredProcess{process: b.Process, n: b.N, first: m.now, count: 1}
 		return false
 	}
 	r.n = b.N

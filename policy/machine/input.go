@@ -37,7 +37,7 @@ type (
 	Certified struct {
 		Node    node.Name       `json:"node"`
 		Session policy.Session  `json:"session"`
-		Agent   policy.Nonce    `json:"agent"`
+		Process policy.Nonce    `json:"agent"`
 		Rev     policy.Revision `json:"revision"`
 	}
 
@@ -88,9 +88,9 @@ type (
 	// Proved answers a Prove. Gone means that the node's process and all its recorded process groups
 	// are confirmed gone.
 	Proved struct {
-		Node  node.Name
-		Agent policy.Nonce
-		Gone  bool
+		Node    node.Name
+		Process policy.Nonce
+		Gone    bool
 	}
 
 	// Command is a request of a user. One Reply answers it, maybe much later.

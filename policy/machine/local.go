@@ -196,7 +196,7 @@ func (m *Machine) hasLocal(mb *member, name policy.App) bool {
 	// A node with a broken disk may be unable to write its record again. If it has seen that it has
 	// no session, it admits no app, and its heartbeat counts.
 	if mb.liveSession() == nil && mb.readable() && mb.heartbeat.Identity == m.bucket.identity && mb.heartbeat.Seq >= mb.rev {
-		return said.Running || said.Started && mb.agent == mb.localBy
+		return said.Running || said.Started && mb.process == mb.localBy
 	}
 	return true
 }

@@ -31,7 +31,7 @@
 // An input only updates what the machine knows. Then decide looks at everything known, and orders
 // what is missing. So a lost, late or repeated input costs time, but never correctness.
 //
-// The mirror is this node's copy of the records; it may be behind. A field named Agent holds the ID
+// The mirror is this node's copy of the records; it may be behind. A field named Process holds the ID
 // of one process of a node: a node that restarts gets a new ID.
 package machine
 
@@ -53,7 +53,7 @@ type Config struct {
 
 	Self    node.Name
 	Hidden  bool
-	Agent   policy.Nonce // names this process
+	Process policy.Nonce // names this process
 	Host    policy.Host  // zero: this node does not check whether other nodes on its host are dead
 	PID     int
 	Started uint64 // start time of PID, in clock ticks after boot

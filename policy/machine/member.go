@@ -50,7 +50,7 @@ func (m *Machine) anyMember(is func(*member) bool) bool { return slices.Contains
 
 // isUp reports whether the node sends heartbeats and has not left. mb may be nil.
 func (mb *member) isUp() bool {
-	return mb != nil && mb.agent != "" && !mb.suspected && mb.heartbeat.Phase != PhaseLeft
+	return mb != nil && mb.process != "" && !mb.suspected && mb.heartbeat.Phase != PhaseLeft
 }
 
 // canOwn reports whether the node could own an app now.
@@ -109,11 +109,11 @@ func (m *Machine) learnNode(c policy.Record) {
 	}
 	mb.unchangedSince = m.now
 	m.noteLease(time.Duration(c.Node.TTL))
-	mb.local, mb.localBy = localApps(c.Node), c.Node.Agent
+	mb.local, mb.localBy = localApps(c.Node), c.Node.Process
 	if was := old.Node; was != nil && !was.State.Over() && (c.Node.Session != was.Session || c.Node.State.Over()) {
 		m.stopAwaiting(mb.name)
 	}
-	if c.Node.State == policy.SessionDead && c.Node.Agent == mb.agent && mb.isUp() {
+	if c.Node.State == policy.SessionDead && c.Node.Process == mb.process && mb.isUp() {
 		// Otherwise the dead node would remain a candidate for its own apps until it misses heartbeats.
 		m.suspect(mb, "its record has a proof of death")
 	}
@@ -139,7 +139,7 @@ func altered(old, rec *policy.SessionRecord) bool {
 	if old == nil || rec == nil || rec.State != policy.SessionLive || rec.Extra != old.Extra {
 		return false
 	}
-	sameProcess := rec.Agent == old.Agent || rec.Session == old.Session
+	sameProcess := rec.Process == old.Process || rec.Session == old.Session
 	return sameProcess && rec.Seq <= old.Seq && !renewed(old, rec)
 }
 

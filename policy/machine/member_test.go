@@ -30,7 +30,7 @@ func (r *rig) wantsState(op Op, old policy.Record, state policy.SessionState) Wr
 func (r *rig) frozen(n node.Name, change func(*policy.SessionRecord)) policy.Record {
 	r.t.Helper()
 	p := r.stranger(n)
-	p.rec.Session, p.rec.Agent = "s-old", p.process
+	p.rec.Session, p.rec.Process = "s-old", p.process
 	if change != nil {
 		change(&p.rec)
 	}
@@ -93,7 +93,7 @@ func TestExpireSession(t *testing.T) {
 	t.Run("refused: not done, count again", func(t *testing.T) {
 		r := newRig(t)
 		p := r.stranger(n1)
-		p.rec.Session, p.rec.Agent = "s-old", p.process
+		p.rec.Session, p.rec.Process = "s-old", p.process
 		r.putNode(p.rec)
 		r.pass(r.lease().TTL)
 		w := r.write(OpExpire)
@@ -134,7 +134,7 @@ func TestProofOfDeathEndsSession(t *testing.T) {
 			t.Fatalf("proves = %+v", r.proves)
 		}
 		r.noWrite()
-		r.step(Proved{Node: n1, Agent: c.Node.Agent, Gone: true})
+		r.step(Proved{Node: n1, Process: c.Node.Process, Gone: true})
 		r.ok(r.wantsState(OpCertify, c, policy.SessionDead))
 		r.noWrite()
 	})
@@ -142,7 +142,7 @@ func TestProofOfDeathEndsSession(t *testing.T) {
 		r := newRig(t)
 		c := r.frozen(n1, sameHost)
 		for range 3 {
-			r.step(Proved{Node: n1, Agent: c.Node.Agent})
+			r.step(Proved{Node: n1, Process: c.Node.Process})
 			r.pass(50 * time.Millisecond)
 		}
 		r.noWrite()
@@ -178,7 +178,7 @@ func TestProofOfDeathEndsSession(t *testing.T) {
 		sameHost(&p.rec)
 		p.register("s1")
 		r.proves = nil // the record was seen before the first heartbeat
-		r.step(Proved{Node: n1, Agent: p.process})
+		r.step(Proved{Node: n1, Process: p.process})
 		r.pass(time.Second)
 		if len(r.proves) > 0 {
 			t.Errorf("asked for %+v", r.proves)
@@ -187,12 +187,12 @@ func TestProofOfDeathEndsSession(t *testing.T) {
 	t.Run("a proof for another node process proves nothing", func(t *testing.T) {
 		r := newRig(t)
 		r.frozen(n1, sameHost)
-		r.step(Proved{Node: n1, Agent: "another", Gone: true})
+		r.step(Proved{Node: n1, Process: "another", Gone: true})
 		r.noWrite()
 	})
 	t.Run("a record that names no node process is not proved gone by default", func(t *testing.T) {
 		r := newRig(t)
-		r.frozen(n1, func(s *policy.SessionRecord) { s.Agent = "" })
+		r.frozen(n1, func(s *policy.SessionRecord) { s.Process = "" })
 		r.pass(time.Second)
 		r.noWrite()
 	})
@@ -200,15 +200,15 @@ func TestProofOfDeathEndsSession(t *testing.T) {
 		r := newRig(t)
 		c := r.frozen(n1, sameHost)
 		next := *c.Node
-		next.Agent, next.Session = "next-agent", "s-next"
+		next.Process, next.Session = "next-agent", "s-next"
 		r.putNode(next)
-		r.step(Proved{Node: n1, Agent: c.Node.Agent, Gone: true})
+		r.step(Proved{Node: n1, Process: c.Node.Process, Gone: true})
 		r.noWrite()
 	})
 	t.Run("a late renewal of the dead node comes first: write again", func(t *testing.T) {
 		r := newRig(t)
 		c := r.frozen(n1, sameHost)
-		r.step(Proved{Node: n1, Agent: c.Node.Agent, Gone: true})
+		r.step(Proved{Node: n1, Process: c.Node.Process, Gone: true})
 		w := r.write(OpCertify)
 		r.unheard = true
 		late := *c.Node
@@ -221,11 +221,11 @@ func TestProofOfDeathEndsSession(t *testing.T) {
 	t.Run("refused by another process: finished", func(t *testing.T) {
 		r := newRig(t)
 		c := r.frozen(n1, sameHost)
-		r.step(Proved{Node: n1, Agent: c.Node.Agent, Gone: true})
+		r.step(Proved{Node: n1, Process: c.Node.Process, Gone: true})
 		w := r.write(OpCertify)
 		r.unheard = true
 		next := *c.Node
-		next.Agent, next.Session = "next-agent", "s-next"
+		next.Process, next.Session = "next-agent", "s-next"
 		r.putNode(next)
 		r.refuse(w)
 		r.reread()
@@ -234,7 +234,7 @@ func TestProofOfDeathEndsSession(t *testing.T) {
 	t.Run("no answer: read again, idempotent", func(t *testing.T) {
 		r := newRig(t)
 		c := r.frozen(n1, sameHost)
-		r.step(Proved{Node: n1, Agent: c.Node.Agent, Gone: true})
+		r.step(Proved{Node: n1, Process: c.Node.Process, Gone: true})
 		r.unknown(r.write(OpCertify))
 		r.reread()
 		r.pass(100 * time.Millisecond)
@@ -250,7 +250,7 @@ func TestProofOfDeathEndsSession(t *testing.T) {
 		if len(r.proves) != 1 {
 			t.Fatalf("proves = %+v", r.proves)
 		}
-		r.step(Proved{Node: n2, Agent: "old-agent", Gone: true})
+		r.step(Proved{Node: n2, Process: "old-agent", Gone: true})
 		dead := r.ok(r.wantsState(OpCertify, c, policy.SessionDead))
 		if w := r.write(OpRegister); w.Write.Expect != dead.Rev {
 			t.Errorf("S1 expects %d, want %d", w.Write.Expect, dead.Rev)
@@ -322,14 +322,14 @@ func TestSilentOrDisconnectedNodeIsSuspected(t *testing.T) {
 	t.Run("late and foreign heartbeats count for nothing", func(t *testing.T) {
 		r := newRig(t)
 		p := r.join(n1)
-		old := Heartbeat{Node: n1, Agent: p.process, Session: p.session, N: 99, Phase: PhaseUp}
+		old := Heartbeat{Node: n1, Process: p.process, Session: p.session, N: 99, Phase: PhaseUp}
 		p.returns()
 		p.suspected()
-		r.step(Heard{Heartbeat: old})                                                                // a late heartbeat of the earlier process
-		r.step(Heard{Heartbeat: Heartbeat{Node: n1, Agent: p.process, N: p.n, Phase: PhaseUp}})      // repeated
-		r.step(Heard{Heartbeat: Heartbeat{Node: n1, Agent: r.m.cfg.Agent, N: 1000, Phase: PhaseUp}}) // with this process's own ID
-		r.step(Heard{Heartbeat: Heartbeat{Agent: "x", N: 1}})                                        // without a node name
-		r.step(Heard{Heartbeat: Heartbeat{Node: n1, N: 1}})                                          // without a process ID
+		r.step(Heard{Heartbeat: old})                                                                    // a late heartbeat of the earlier process
+		r.step(Heard{Heartbeat: Heartbeat{Node: n1, Process: p.process, N: p.n, Phase: PhaseUp}})        // repeated
+		r.step(Heard{Heartbeat: Heartbeat{Node: n1, Process: r.m.cfg.Process, N: 1000, Phase: PhaseUp}}) // with this process's own ID
+		r.step(Heard{Heartbeat: Heartbeat{Process: "x", N: 1}})                                          // without a node name
+		r.step(Heard{Heartbeat: Heartbeat{Node: n1, N: 1}})                                              // without a process ID
 		if r.m.memberOf[n1].isUp() {
 			t.Error("heard")
 		}
@@ -351,10 +351,10 @@ func countHistory(r *rig, typ audit.EventType) int {
 func TestRealHeartbeatsOverrideForgedOnes(t *testing.T) {
 	for name, forged := range map[string]func(*peer) Heartbeat{
 		"a count that can't be reached": func(p *peer) Heartbeat {
-			return Heartbeat{Node: n1, Agent: p.process, Session: p.session, N: 1 << 60, Phase: PhaseLeft}
+			return Heartbeat{Node: n1, Process: p.process, Session: p.session, N: 1 << 60, Phase: PhaseLeft}
 		},
 		"another process without a session": func(*peer) Heartbeat {
-			return Heartbeat{Node: n1, Agent: "forged", N: 1, Phase: PhaseLeft}
+			return Heartbeat{Node: n1, Process: "forged", N: 1, Phase: PhaseLeft}
 		},
 	} {
 		for _, session := range []bool{true, false} {
@@ -383,9 +383,9 @@ func TestRealHeartbeatsOverrideForgedOnes(t *testing.T) {
 // process. A proof of death for the earlier process must not end that session.
 func TestReusedRevisionDoesNotEndANewSession(t *testing.T) {
 	r := newRig(t)
-	old := r.putNode(policy.SessionRecord{Node: n1, Session: "u", Agent: "a", State: policy.SessionLive, Host: hostA, UID: 1000, TTL: policy.Duration(3 * time.Second)})
+	old := r.putNode(policy.SessionRecord{Node: n1, Session: "u", Process: "a", State: policy.SessionLive, Host: hostA, UID: 1000, TTL: policy.Duration(3 * time.Second)})
 	rec := *old.Node
-	rec.Session, rec.Agent = "v", "b"
+	rec.Session, rec.Process = "v", "b"
 	again := old
 	again.Node = &rec
 	r.step(r.change(again))
@@ -393,7 +393,7 @@ func TestReusedRevisionDoesNotEndANewSession(t *testing.T) {
 		t.Errorf("it is taken for session %s", got)
 	}
 	for _, p := range r.proves {
-		r.step(Proved{Node: n1, Agent: p.Record.Agent, Gone: p.Record.Agent == "a"})
+		r.step(Proved{Node: n1, Process: p.Record.Process, Gone: p.Record.Process == "a"})
 	}
 	r.noWrite()
 }

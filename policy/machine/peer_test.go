@@ -63,7 +63,7 @@ func (r *rig) stranger(n node.Name) *peer {
 func (p *peer) register(session string) {
 	p.r.t.Helper()
 	p.session, p.silent, p.phase = policy.Session(session), false, PhaseUp
-	p.rec.Session, p.rec.Agent, p.rec.State = p.session, p.process, policy.SessionLive
+	p.rec.Session, p.rec.Process, p.rec.State = p.session, p.process, policy.SessionLive
 	p.renew()
 	p.speak()
 }
@@ -78,7 +78,7 @@ func (p *peer) renew() {
 func (p *peer) speak() {
 	p.r.t.Helper()
 	p.n++
-	b := Heartbeat{Node: p.name, Agent: p.process, Session: p.session, N: p.n, Phase: p.phase, Full: true, Digest: "d",
+	b := Heartbeat{Node: p.name, Process: p.process, Session: p.session, N: p.n, Phase: p.phase, Full: true, Digest: "d",
 		Identity: p.view, Memory: p.memory, Vouches: p.vouches}
 	if p.app != (AppHeartbeat{App: theApp}) {
 		b.Apps = []AppHeartbeat{p.app}

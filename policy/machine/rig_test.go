@@ -95,7 +95,7 @@ func bareRig(t testing.TB, opts ...rigOption) *rig {
 		Groups: [][]node.Name{{n1}, {n2}, {n3}},
 	}
 	cfg := Config{
-		Self: n2, Agent: "agent-2", Host: hostA, PID: 22, Started: 222, UID: 1000, Groups: "/run/groups",
+		Self: n2, Process: "agent-2", Host: hostA, PID: 22, Started: 222, UID: 1000, Groups: "/run/groups",
 		Lease:     policy.NewLease(3*time.Second, time.Second),
 		Apps:      []AppConfig{{App: theApp, Spec: r.spec, Defined: true, Type: policy.Temporary}},
 		FirstBoot: []node.Name{n1, n2, n3},

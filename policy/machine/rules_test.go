@@ -34,7 +34,7 @@ func TestSessionNeedsAcknowledgedRenewals(t *testing.T) {
 		r.unknown(w)
 		r.snapshot()
 		r.edit(func(rec *policy.AppRecord) { rec.Since = 1 })
-		r.step(Heard{Heartbeat: Heartbeat{Node: n2, Agent: "x", N: 1, Phase: PhaseUp}})
+		r.step(Heard{Heartbeat: Heartbeat{Node: n2, Process: "x", N: 1, Phase: PhaseUp}})
 		if r.m.session.deadline != deadline {
 			t.Errorf("deadline moved by %v", r.m.session.deadline.Sub(deadline))
 		}
@@ -120,7 +120,7 @@ func TestUnansweredWritesAreResolved(t *testing.T) {
 		r.step(Started{Run: 9})
 		r.step(Exited{Run: 9})
 		r.step(StartFailed{Run: 9})
-		r.step(Proved{Node: n1, Agent: "x", Gone: true})
+		r.step(Proved{Node: n1, Process: "x", Gone: true})
 		r.step(Cancel{ID: 9})
 		r.quiet()
 	})
@@ -153,7 +153,7 @@ func TestNodeKillsItsAppsWhenItsSessionEnds(t *testing.T) {
 		r := newRig(t, manualRenew)
 		run, _ := r.owns()
 		r.now = r.m.session.deadline
-		r.step(Heard{Heartbeat: Heartbeat{Node: n1, Agent: "x", N: 1}})
+		r.step(Heard{Heartbeat: Heartbeat{Node: n1, Process: "x", N: 1}})
 		if r.killed() != run {
 			t.Error("killed another run")
 		}
@@ -162,7 +162,7 @@ func TestNodeKillsItsAppsWhenItsSessionEnds(t *testing.T) {
 		r := newRig(t)
 		run, _ := r.owns()
 		r.ahead += r.lease().TTL
-		r.step(Heard{Heartbeat: Heartbeat{Node: n1, Agent: "x", N: 1}})
+		r.step(Heard{Heartbeat: Heartbeat{Node: n1, Process: "x", N: 1}})
 		if r.killed() != run || r.m.session.id != "" {
 			t.Error("went on")
 		}
@@ -265,7 +265,7 @@ func TestExpiryNeedsAFullLeaseWithoutChange(t *testing.T) {
 	t.Run("any change restarts the wait", func(t *testing.T) {
 		r := newRig(t)
 		p := r.stranger(n1)
-		p.rec.Session, p.rec.Agent = "s", "a"
+		p.rec.Session, p.rec.Process = "s", "a"
 		p.renew()
 		r.pass(2900 * time.Millisecond)
 		p.renew()

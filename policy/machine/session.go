@@ -60,7 +60,7 @@ func (m *Machine) mayRegister() bool {
 		return m.passed(m.bucket.since.Add(m.quarantine()))
 	}
 	rec := m.self.liveSession()
-	return rec == nil || rec.Agent == m.cfg.Agent
+	return rec == nil || rec.Process == m.cfg.Process
 }
 
 // writeOwn registers, renews or closes a session of this node.
@@ -68,7 +68,7 @@ func (m *Machine) writeOwn(op Op, id policy.Session, expect policy.Revision) {
 	c := &m.cfg
 	m.past.writes++
 	rec := &policy.SessionRecord{
-		Node: c.Self, Session: id, Agent: c.Agent, State: policy.SessionLive,
+		Node: c.Self, Session: id, Process: c.Process, State: policy.SessionLive,
 		Host: c.Host, PID: c.PID, StartTime: c.Started, UID: c.UID, Groups: c.Groups,
 		TTL: policy.Duration(c.Lease.TTL), Seq: m.past.writes, Local: m.announce(),
 	}
@@ -167,9 +167,9 @@ func (m *Machine) rereadOwned(rev policy.Revision) {
 // the session, this node gives it up.
 func (m *Machine) learnOwnSession(old policy.Record) {
 	s, rec := &m.session, m.self.value.Node
-	if m.self.liveSession() == nil || rec.Agent == m.cfg.Agent {
+	if m.self.liveSession() == nil || rec.Process == m.cfg.Process {
 		m.self.foreignRenewals = 0
-	} else if old.Node != nil && old.Node.Agent == rec.Agent {
+	} else if old.Node != nil && old.Node.Process == rec.Process {
 		m.self.foreignRenewals++
 	}
 	switch {
@@ -193,9 +193,9 @@ func (m *Machine) decideDuplicate() {
 		return
 	}
 	mb := m.self
-	alive := mb.agent != "" && mb.heartbeat.Phase != PhaseLeft && mb.count >= aliveMin &&
+	alive := mb.process != "" && mb.heartbeat.Phase != PhaseLeft && mb.count >= aliveMin &&
 		mb.lastHeardAt.Sub(mb.firstHeardAt) > m.cfg.Lease.Suspicion() && m.now.Sub(mb.lastHeardAt) <= m.cfg.Lease.Suspicion()
-	goesFirst := mb.heartbeat.Session != "" || mb.agent < m.cfg.Agent
+	goesFirst := mb.heartbeat.Session != "" || mb.process < m.cfg.Process
 	renews := mb.foreignRenewals >= foreignRenewalsMax && !m.past.fenced
 	if alive && goesFirst || renews {
 		m.exit(exitDuplicate, fmt.Sprintf("another node seems to use the name %s", m.cfg.Self), "stop the other node or choose another name")

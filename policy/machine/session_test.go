@@ -11,7 +11,7 @@ import (
 // former returns a session record that another process of n2 wrote.
 func former(state policy.SessionState) policy.SessionRecord {
 	return policy.SessionRecord{
-		Node: n2, Session: "old", Agent: "old-agent", State: state, TTL: policy.Duration(3 * time.Second),
+		Node: n2, Session: "old", Process: "old-agent", State: state, TTL: policy.Duration(3 * time.Second),
 		Host: policy.Host{MachineID: "elsewhere"},
 	}
 }
@@ -23,7 +23,7 @@ func TestRegisterSession(t *testing.T) {
 		w := r.write(OpRegister)
 		got := *w.Write.Record.Node
 		want := policy.SessionRecord{
-			Node: n2, Session: got.Session, Agent: "agent-2", State: policy.SessionLive, Host: hostA, PID: 22,
+			Node: n2, Session: got.Session, Process: "agent-2", State: policy.SessionLive, Host: hostA, PID: 22,
 			StartTime: 222, UID: 1000, Groups: "/run/groups", TTL: policy.Duration(3 * time.Second), Seq: 1, Since: rigWall,
 		}
 		if got.Session == "" || !reflect.DeepEqual(got, want) || w.Write.Expect != 0 {
@@ -176,7 +176,7 @@ func TestRenewSession(t *testing.T) {
 	t.Run("refused, the session is gone: kill and forget", func(t *testing.T) {
 		for _, foreign := range []policy.SessionRecord{
 			former(policy.SessionLive),
-			func() policy.SessionRecord { s := former(policy.SessionExpired); s.Agent = "agent-2"; return s }(),
+			func() policy.SessionRecord { s := former(policy.SessionExpired); s.Process = "agent-2"; return s }(),
 		} {
 			r := newRig(t, manualRenew)
 			run, _ := r.owns()

@@ -135,7 +135,7 @@ func (m *Machine) waitingFor() []string {
 		out = append(out, m.describeDistrust())
 	case m.disk.broken || m.diskStuck():
 		out = append(out, noStateFile)
-	case m.session.id == "" && m.self.liveSession() != nil && m.self.liveSession().Agent != m.cfg.Agent:
+	case m.session.id == "" && m.self.liveSession() != nil && m.self.liveSession().Process != m.cfg.Process:
 		out = append(out, "the end of the lease that this node had before its restart")
 	}
 	return out
@@ -172,17 +172,17 @@ func (m *Machine) nodeStatus(mb *member) (status.Node, bool) {
 		Session: mb.heartbeat.Session, Since: mb.heartbeat.Since, Version: mb.heartbeat.Version,
 	}
 	rec := mb.value.Node
-	if rec != nil && (mb.agent == "" || mb.heartbeat.Session == "" && rec.Agent == mb.agent) {
+	if rec != nil && (mb.process == "" || mb.heartbeat.Session == "" && rec.Process == mb.process) {
 		s.Session, s.Since = rec.Session, rec.Since
 	}
 	switch {
-	case mb.agent == "" && rec == nil:
+	case mb.process == "" && rec == nil:
 		return s, false
 	case mb.isUp() && mb.heartbeat.Phase == PhaseSyncing:
 		s.State = status.NodeSyncing
 	case mb.isUp():
 		s.State = status.NodeUp
-	case mb.agent != "" && mb.heartbeat.Phase == PhaseLeft || rec != nil && rec.State == policy.SessionClosed:
+	case mb.process != "" && mb.heartbeat.Phase == PhaseLeft || rec != nil && rec.State == policy.SessionClosed:
 		s.State = status.NodeLeft
 	case mb.newer || rec != nil && !rec.State.Over():
 		s.State = status.NodeSuspect

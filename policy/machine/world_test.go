@@ -51,7 +51,7 @@ func newWorld(t testing.TB, pick func(int) int) *world {
 	files := &policy.SpecRecord{Digest: "d", Specs: []policy.Spec{*spec("ex", policy.Exclusive), *spec("never", policy.Never)}}
 	w.m = New(Config{
 		Specification: files,
-		Self:          n2, Agent: "agent-2", Host: hostA, Lease: policy.NewLease(3*time.Second, time.Second),
+		Self:          n2, Process: "agent-2", Host: hostA, Lease: policy.NewLease(3*time.Second, time.Second),
 		Apps: []AppConfig{
 			{App: "ex", Spec: spec("ex", policy.Exclusive), Defined: true, Type: kinds[pick(3)], Restart: restart},
 			{App: "local", Defined: true, Type: policy.Temporary, Restart: restart},
@@ -317,7 +317,7 @@ func (w *world) turnPeer() {
 	if w.pick(3) == 0 {
 		states := []policy.SessionState{policy.SessionLive, policy.SessionLive, policy.SessionExpired, policy.SessionDead}
 		name := nodes(n, n, n, n2)[w.pick(4)]
-		rec := policy.SessionRecord{Node: name, Session: w.session(name), Agent: policy.Nonce(n), State: states[w.pick(4)], TTL: policy.Duration(3 * time.Second), Seq: uint64(w.rev)}
+		rec := policy.SessionRecord{Node: name, Session: w.session(name), Process: policy.Nonce(n), State: states[w.pick(4)], TTL: policy.Duration(3 * time.Second), Seq: uint64(w.rev)}
 		if w.pick(2) == 0 {
 			rec.Host = hostA
 		}
@@ -363,7 +363,7 @@ func (w *world) turnHeartbeat() {
 	n := w.other()
 	w.heartbeats++
 	b := Heartbeat{
-		Node: n, Agent: policy.Nonce(n), Session: w.session(n), N: w.heartbeats, Full: w.pick(4) > 0, Digest: "d",
+		Node: n, Process: policy.Nonce(n), Session: w.session(n), N: w.heartbeats, Full: w.pick(4) > 0, Digest: "d",
 		Phase: []Phase{PhaseUp, PhaseUp, PhaseUp, PhaseSyncing, PhaseClosing, PhaseLeft}[w.pick(6)],
 	}
 	for _, a := range []policy.App{"ex", "never"} {
@@ -392,7 +392,7 @@ func (w *world) turnOdd() {
 		w.step(Exited{Run: 1000 + RunID(w.pick(100))})
 	case 8:
 		if p, ok := take(w, &w.proves); ok {
-			w.step(Proved{Node: p.Record.Node, Agent: p.Record.Agent, Gone: w.pick(2) == 0})
+			w.step(Proved{Node: p.Record.Node, Process: p.Record.Process, Gone: w.pick(2) == 0})
 		}
 	case 9:
 		if w.pick(8) == 0 {

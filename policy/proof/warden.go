@@ -12,9 +12,9 @@ import (
 
 // NodeRun is one run of a node's process.
 type NodeRun struct {
-	Node  node.Name
-	Agent policy.Nonce
-	TTL   time.Duration // of the node's lease
+	Node    node.Name
+	Process policy.Nonce
+	TTL     time.Duration // of the node's lease
 }
 
 // Warden is what a warden knows about the node that it watches. G identifies a process group. All
@@ -108,7 +108,7 @@ func (v *Warden[G]) Check(now time.Duration, nodeGone bool, gone func(G) bool) (
 // ended, or belongs to another run.
 func (l NodeRun) MarkDead(c policy.Record) (w policy.Write, over bool) {
 	rec := c.Node
-	if rec == nil || rec.Agent != l.Agent || rec.State.Over() {
+	if rec == nil || rec.Process != l.Process || rec.State.Over() {
 		return policy.Write{}, true
 	}
 	dead := *rec

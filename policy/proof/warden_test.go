@@ -9,7 +9,7 @@ import (
 	"github.com/regent/regent/policy"
 )
 
-var runA = NodeRun{Node: "n@h", Agent: "a", TTL: time.Second}
+var runA = NodeRun{Node: "n@h", Process: "a", TTL: time.Second}
 
 func watching(groups ...int) *Warden[int] {
 	v := &Warden[int]{}
@@ -79,7 +79,7 @@ func TestVerdicts(t *testing.T) {
 // A proof of death ends only the watched node process, and only at the revision that was read.
 func TestMarkDead(t *testing.T) {
 	record := func(process policy.Nonce, s policy.SessionState) policy.Record {
-		return policy.Record{Key: policy.NodeKey("n@h"), Rev: 9, Node: &policy.SessionRecord{Node: "n@h", Session: "s", Agent: process, State: s, Seq: 4}}
+		return policy.Record{Key: policy.NodeKey("n@h"), Rev: 9, Node: &policy.SessionRecord{Node: "n@h", Session: "s", Process: process, State: s, Seq: 4}}
 	}
 	live := record("a", policy.SessionLive)
 	w, over := runA.MarkDead(live)

@@ -149,7 +149,7 @@ func (m *mallory) settle() {
 // steps.
 func (m *mallory) note(b machine.Heartbeat) bool {
 	last, known := m.last[b.Node]
-	if known && (b.Agent != last.Agent || b.N <= last.N || b.N > last.N+1000) {
+	if known && (b.Process != last.Process || b.N <= last.N || b.N > last.N+1000) {
 		return false
 	}
 	m.last[b.Node] = b

@@ -91,7 +91,7 @@ func appWrite(app policy.App, owner node.Name, epoch policy.Epoch, expect policy
 func nodeWrite(n node.Name, seq uint64, expect policy.Revision) policy.Write {
 	return policy.Write{
 		Record: policy.Record{Key: policy.NodeKey(n), Node: &policy.SessionRecord{
-			Node: n, Session: "s1", Agent: "a1", State: policy.SessionLive,
+			Node: n, Session: "s1", Process: "a1", State: policy.SessionLive,
 			Host: policy.Host{MachineID: "m", BootID: "b", PIDNamespace: 4026531836},
 			PID:  42, StartTime: 99, UID: 1000, Groups: "/run/x", TTL: policy.Duration(3 * time.Second), Seq: seq, Since: 1767366245123,
 		}},

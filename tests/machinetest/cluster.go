@@ -137,7 +137,7 @@ func (n *testNode) boot() {
 	n.runs = map[machine.RunID]*testRun{}
 	n.exit, n.cut, n.up, n.frozen = nil, false, false, false
 	cfg := machine.Config{
-		Self: n.name, Agent: n.process, Host: n.host, PID: 1, Lease: c.lease, Sync: c.sync, Cluster: "c", Specification: n.specification(),
+		Self: n.name, Process: n.process, Host: n.host, PID: 1, Lease: c.lease, Sync: c.sync, Cluster: "c", Specification: n.specification(),
 		Apps: n.apps(), Hidden: n.hidden,
 		Memory: n.memory, NewID: c.newID, Wall: func() policy.Time { return policy.Time((time.Duration(c.now) + n.slept).Milliseconds()) },
 	}
@@ -290,11 +290,11 @@ func (n *testNode) perform(a machine.Action) {
 	case machine.Prove:
 		gone := true
 		for _, o := range c.nodes {
-			if o.m != nil && o.process == a.Record.Agent {
+			if o.m != nil && o.process == a.Record.Process {
 				gone = false
 			}
 		}
-		n.later(machine.Proved{Node: a.Record.Node, Agent: a.Record.Agent, Gone: gone})
+		n.later(machine.Proved{Node: a.Record.Node, Process: a.Record.Process, Gone: gone})
 	case machine.Reply:
 		c.tell("%s reply %d: %v", n.name.Base(), a.ID, errText(a.Err))
 		c.saw(Seen{What: SeenReply, Node: n.name, Call: a.ID, Err: a.Err})

@@ -333,7 +333,7 @@ func TestOldSessionRecordIsNoProofOfDeath(t *testing.T) {
 				c.run(5 * time.Second)
 			}
 			old := *c.records[key].Node
-			old.Agent, old.Session, old.State = "earlier", "earlier", state
+			old.Process, old.Session, old.State = "earlier", "earlier", state
 			owner.cut = true
 			c.rev++
 			c.put(policy.Record{Key: key, Node: &old})

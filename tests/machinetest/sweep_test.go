@@ -72,7 +72,7 @@ func wrongInApp(r *policy.AppRecord, other *policy.SessionRecord) []wrongValue {
 func wrongInSession(r, other *policy.SessionRecord) []wrongValue {
 	return slices.Concat(
 		wrong("session", &r.Session, "", "junk", other.Session),
-		wrong("agent", &r.Agent, "", "junk", other.Agent),
+		wrong("agent", &r.Process, "", "junk", other.Process),
 		wrong("state", &r.State, "junk"),
 		wrong("host", &r.Host, policy.Host{}, other.Host),
 		wrong("pid", &r.PID, 0, math.MaxInt),

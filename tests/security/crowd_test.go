@@ -29,7 +29,7 @@ func TestMadeUpNodesDoNotFillTheStatus(t *testing.T) {
 	for i := range made {
 		name := node.Name(fmt.Sprintf("ghost%d@lxw", i))
 		_, outcome, err := store.CAS(t.Context(), policy.Write{ID: uuid.NewString(), Record: policy.Record{Key: policy.NodeKey(name), Node: &policy.SessionRecord{
-			Node: name, Session: policy.Session(uuid.NewString()), Agent: policy.Nonce(uuid.NewString()), State: policy.SessionLive, TTL: policy.Duration(policy.TTLMax), Since: policy.Time(i + 1),
+			Node: name, Session: policy.Session(uuid.NewString()), Process: policy.Nonce(uuid.NewString()), State: policy.SessionLive, TTL: policy.Duration(policy.TTLMax), Since: policy.Time(i + 1),
 		}}})
 		if outcome != policy.OutcomeOK {
 			t.Fatalf("%s: %v, %v", name, outcome, err)

@@ -39,7 +39,7 @@ func forge(t *testing.T, s *kv.Store, name node.Name, nodeProcess samehost.Proce
 	host, err := samehost.Host()
 	must(t, err)
 	_, outcome, err := s.CAS(t.Context(), policy.Write{ID: uuid.NewString(), Record: policy.Record{Key: policy.NodeKey(name), Node: &policy.SessionRecord{
-		Node: name, Session: policy.Session(uuid.NewString()), Agent: policy.Nonce(filepath.Base(groups)), State: policy.SessionLive,
+		Node: name, Session: policy.Session(uuid.NewString()), Process: policy.Nonce(filepath.Base(groups)), State: policy.SessionLive,
 		Host: host, PID: nodeProcess.PID, StartTime: nodeProcess.StartTime, UID: os.Getuid(), Groups: groups, TTL: policy.Duration(time.Minute), Since: policy.Time(time.Now().UnixMilli()),
 	}}})
 	if outcome != policy.OutcomeOK {

@@ -72,7 +72,7 @@ func (a *simNode) merged(b machine.Heartbeat) machine.Heartbeat {
 
 // split makes a brief heartbeat of a full one.
 func split(b machine.Heartbeat) machine.Heartbeat {
-	return machine.Heartbeat{Node: b.Node, Agent: b.Agent, Session: b.Session, N: b.N - 1, Phase: b.Phase, Hidden: b.Hidden}
+	return machine.Heartbeat{Node: b.Node, Process: b.Process, Session: b.Session, N: b.N - 1, Phase: b.Phase, Hidden: b.Hidden}
 }
 
 func (w *World) carry(from, to *simNode, ev machine.Input) {

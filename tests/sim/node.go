@@ -113,7 +113,7 @@ func (w *World) clearLeftovers(a *simNode) bool {
 func (w *World) config(a *simNode, nonce policy.Nonce) machine.Config {
 	files := w.files(w.round.faults && w.versions.happens(oldFilesChance))
 	return machine.Config{
-		Self: a.name, Agent: nonce, Host: a.host.id, PID: int(a.pid), Started: uint64(a.pid), UID: 1,
+		Self: a.name, Process: nonce, Host: a.host.id, PID: int(a.pid), Started: uint64(a.pid), UID: 1,
 		Lease: a.lease, Apps: w.appConfigs(a, files), Sync: w.Knobs.Sync, Cluster: "sim", Specification: files,
 		FirstBoot: w.Knobs.Nodes, Memory: a.disk, Version: "sim",
 		NewID: w.id,
@@ -434,7 +434,7 @@ func (w *World) prove(a *simNode, rec policy.SessionRecord) {
 		if a.pid != asked {
 			return
 		}
-		w.tell(a, 0, machine.Proved{Node: rec.Node, Agent: rec.Agent, Gone: w.processesGone(a, rec)})
+		w.tell(a, 0, machine.Proved{Node: rec.Node, Process: rec.Process, Gone: w.processesGone(a, rec)})
 	})
 }
 
@@ -442,7 +442,7 @@ func (w *World) prove(a *simNode, rec policy.SessionRecord) {
 // app processes are gone. If the node process is dead, it kills the rest, unless the warden is still
 // in time to do that.
 func (w *World) processesGone(a *simNode, rec policy.SessionRecord) (gone bool) {
-	id := w.pidOf[rec.Agent]
+	id := w.pidOf[rec.Process]
 	l := &w.processes[id]
 	if rec.Host != a.host.id || rec.Host == (policy.Host{}) || !l.over {
 		return false

@@ -211,7 +211,7 @@ var teeth = []tooth{
 		{inMachine + "failover.go", "\tcase m.passed(max(mb.unchangedSince, mb.since).Add(", "\tcase m.session.id != \"\" && m.passed(max(mb.unchangedSince, mb.since).Add("},
 	}},
 	{name: "certified without proof", by: `S4|I4`, edits: []edit{
-		{inMachine + "failover.go", "\tif in.Gone {\n", "\tif in.Agent != \"\" {\n"},
+		{inMachine + "failover.go", "\tif in.Gone {\n", "\tif in.Process != \"\" {\n"},
 	}},
 	{name: "ended by another session without the revision", by: `A1/A3|I[134]`, edits: []edit{
 		{fileRecord, "return rec.Rev > s.SRev", "return true"},
@@ -220,7 +220,7 @@ var teeth = []tooth{
 		{fileRecord, "return rec.Rev > s.SRev", "return false"},
 	}},
 	{name: "a live session record is overwritten by a restart", by: `S1`, edits: []edit{
-		{inMachine + "session.go", "return rec == nil || rec.Agent == m.cfg.Agent", "return rec == nil || rec.Agent != \"\""},
+		{inMachine + "session.go", "return rec == nil || rec.Process == m.cfg.Process", "return rec == nil || rec.Process != \"\""},
 	}},
 	{name: "registered while processes are alive", by: `S1`, edits: []edit{
 		{inMachine + "session.go", "|| m.anyDistributedRuns() ", ""},
@@ -338,11 +338,11 @@ var teeth = []tooth{
 		{fileWarden, "\trev, outcome := w.store.cas(&write, w.now)\n", "\twrite.Expect = w.store.register(write.Record.Key).last()\n\trev, outcome := w.store.cas(&write, w.now)\n"},
 	}},
 	{name: "certified, whatever session is there", by: `S4|I4`, edits: []edit{
-		{fileProof, "rec == nil || rec.Agent != l.Agent ||", "rec == nil ||"},
+		{fileProof, "rec == nil || rec.Process != l.Process ||", "rec == nil ||"},
 	}},
 	{name: "a proof of death is accepted by the node's name", by: `A1/A3|I[148]|S[14]`, edits: []edit{
-		{inMachine + "failover.go", "rec == nil || rec.Session != in.Session || rec.Agent != in.Agent {", "rec == nil {"},
-		{inMachine + "failover.go", "\tif mb.isUp() && mb.agent == in.Agent {\n", "\tdead := *mb.value.Node\n\tdead.State = policy.SessionDead\n\tm.learnNode(policy.Record{Key: policy.NodeKey(mb.name), Rev: in.Rev, Node: &dead})\n\tif mb.isUp() && mb.agent == in.Agent {\n"},
+		{inMachine + "failover.go", "rec == nil || rec.Session != in.Session || rec.Process != in.Process {", "rec == nil {"},
+		{inMachine + "failover.go", "\tif mb.isUp() && mb.process == in.Process {\n", "\tdead := *mb.value.Node\n\tdead.State = policy.SessionDead\n\tm.learnNode(policy.Record{Key: policy.NodeKey(mb.name), Rev: in.Rev, Node: &dead})\n\tif mb.isUp() && mb.process == in.Process {\n"},
 	}},
 	{name: "a group that its warden does not know", by: `I4`, edits: []edit{
 		{fileProof, "func (v *Warden[G]) Add(g G) { v.groups", "func (v *Warden[G]) Add(g G) {\n\tif v.complete {\n\t\treturn\n\t}\n\tv.groups"},
@@ -477,10 +477,10 @@ var packageTeeth = []tooth{
 		{fileWatch, "\tw.known.Arm(u.KillNodeAt)\n", ""},
 	}},
 	{name: "package proof: a successor certifies what it was not told", pkg: "policy/proof", by: "TestVerdicts", edits: []edit{
-		{fileProof, "\t\tif !v.complete {\n", "\t\tif v.Agent == \"\" {\n"},
+		{fileProof, "\t\tif !v.complete {\n", "\t\tif v.Process == \"\" {\n"},
 	}},
 	{name: "package proof: certified by name", pkg: "policy/proof", by: "TestMarkDead", edits: []edit{
-		{fileProof, "rec == nil || rec.Agent != l.Agent ||", "rec == nil ||"},
+		{fileProof, "rec == nil || rec.Process != l.Process ||", "rec == nil ||"},
 	}},
 	{name: "package proof: certified by a plain put", pkg: "policy/proof", by: "TestMarkDead", edits: []edit{
 		{fileProof, ", Expect: c.Rev}", "}"},

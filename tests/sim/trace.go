@@ -115,7 +115,7 @@ func recordText(c policy.Record) string {
 	switch {
 	case c.Node != nil:
 		n := c.Node
-		return fmt.Sprintf("%s@%d{%s %s process %s seq %d}", c.Key, c.Rev, n.Session, n.State, n.Agent, n.Seq)
+		return fmt.Sprintf("%s@%d{%s %s process %s seq %d}", c.Key, c.Rev, n.Session, n.State, n.Process, n.Seq)
 	case c.App != nil:
 		a := c.App
 		return fmt.Sprintf("%s@%d{owner %s %s high %d next %s want %s first %q pinned %t}", c.Key, c.Rev,

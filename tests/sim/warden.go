@@ -61,7 +61,7 @@ func (w *World) startWarden(a *simNode, d time.Duration) {
 		default:
 			w.Stats.Wardens++
 			wd := &warden{node: a, pid: pid}
-			wd.proof.NodeRun = proof.NodeRun{Node: a.name, Agent: w.processes[pid].nonce, TTL: a.lease.TTL}
+			wd.proof.NodeRun = proof.NodeRun{Node: a.name, Process: w.processes[pid].nonce, TTL: a.lease.TTL}
 			a.warden, a.wardenUp = wd, false
 			w.wardens = append(w.wardens, wd)
 			w.after(w.faulty.upTo(5*time.Millisecond), func() { w.greet(a, wd) })
@@ -305,7 +305,7 @@ func (w *World) proofArrives(wd *warden, write policy.Write, took time.Duration)
 		return
 	}
 	n := write.Record.Node
-	w.announce(machine.Certified{Node: n.Node, Session: n.Session, Agent: n.Agent, Rev: rev})
+	w.announce(machine.Certified{Node: n.Node, Session: n.Session, Process: n.Process, Rev: rev})
 	w.dismiss(wd)
 }
 
@@ -349,12 +349,12 @@ func (w *World) forge() {
 	if record.Node == nil {
 		return
 	}
-	cert := machine.Certified{Node: a.name, Session: record.Node.Session, Agent: record.Node.Agent, Rev: record.Rev + policy.Revision(c.IntN(3)) - 1}
+	cert := machine.Certified{Node: a.name, Session: record.Node.Session, Process: record.Node.Process, Rev: record.Rev + policy.Revision(c.IntN(3)) - 1}
 	switch c.IntN(4) {
 	case 0:
 		cert.Session = policy.Session(w.id())
 	case 1:
-		cert.Agent = policy.Nonce(w.id())
+		cert.Process = policy.Nonce(w.id())
 	case 2:
 		cert.Rev = ^policy.Revision(0)
 	}

@@ -439,7 +439,7 @@ func TestGroupsFileFindsLeftoversOfAKilledNode(t *testing.T) {
 		t.Fatal(err)
 	}
 	rec := policy.SessionRecord{
-		Node: "n1@h", Agent: nodeNonce, Session: nodeSession, UID: os.Getuid(), PID: self.PID, StartTime: self.StartTime,
+		Node: "n1@h", Process: nodeNonce, Session: nodeSession, UID: os.Getuid(), PID: self.PID, StartTime: self.StartTime,
 		Groups: filepath.Join(lists, nodeNonce),
 	}
 	if rec.Host, err = samehost.Host(); err != nil {

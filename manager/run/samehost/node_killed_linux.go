@@ -128,7 +128,7 @@ func (p *Prover) Prove(rec policy.SessionRecord) bool {
 		p.Log.Debug("no proof of death", "node", string(rec.Node), "err", err)
 		return false
 	}
-	since, askedBefore := p.noteDeath(rec.Agent)
+	since, askedBefore := p.noteDeath(rec.Process)
 	warden, wardenAlive := f.warden()
 	if wardenAlive && !askedBefore {
 		return false // leave the work to the warden, which needs only ten milliseconds
@@ -198,7 +198,7 @@ func readFileOfRecord(rec policy.SessionRecord) (groupsFile, error) {
 		err = fmt.Errorf("%w: the node ran on another host or in another PID namespace", ErrNoProof)
 	case rec.UID != os.Getuid():
 		err = fmt.Errorf("%w: the node ran as user %d", ErrNoProof, rec.UID)
-	case rec.PID <= 0 || rec.StartTime == 0 || filepath.Base(rec.Groups) != string(rec.Agent):
+	case rec.PID <= 0 || rec.StartTime == 0 || filepath.Base(rec.Groups) != string(rec.Process):
 		err = fmt.Errorf("%w: the record does not name the node's process and groups file", ErrNoProof)
 	default:
 		return readFileOfDeadNode(rec.Groups, rec.PID, rec.StartTime)

@@ -85,7 +85,7 @@ func actAsNode(script string) {
 }
 
 func startGroup(script string) (rec policy.SessionRecord, err error) {
-	rec = policy.SessionRecord{Node: "n1@h", Agent: nonce, Session: session, State: policy.SessionLive, UID: os.Getuid()}
+	rec = policy.SessionRecord{Node: "n1@h", Process: nonce, Session: session, State: policy.SessionLive, UID: os.Getuid()}
 	self, err := Self()
 	if err != nil {
 		return rec, err

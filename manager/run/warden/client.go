@@ -61,7 +61,7 @@ func Start(o Options) (*Client, error) {
 		return nil, nil
 	}
 	var err error
-	if o.Node.Cgroup, err = samehost.CreateCgroup(o.Node.Agent); err != nil {
+	if o.Node.Cgroup, err = samehost.CreateCgroup(o.Node.Process); err != nil {
 		o.Log.Info(withoutCgroup, "cause", err)
 	}
 	c := &Client{

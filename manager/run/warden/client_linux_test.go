@@ -37,7 +37,7 @@ func TestWardenWithManyGroupsIsReplaced(t *testing.T) {
 	}
 	pids := make(chan int, 9)
 	c, err := Start(Options{
-		Node:   Node{Cluster: "c", NodeRun: proof.NodeRun{Node: "n@h", Agent: testID(os.Getpid()), TTL: 3 * time.Second}, Credentials: []byte(`"` + filepath.Join(dir, "proof") + `"`)},
+		Node:   Node{Cluster: "c", NodeRun: proof.NodeRun{Node: "n@h", Process: testID(os.Getpid()), TTL: 3 * time.Second}, Credentials: []byte(`"` + filepath.Join(dir, "proof") + `"`)},
 		Groups: groups, Renew: 2 * time.Second, Late: 100 * time.Millisecond, Log: slog.New(wardens(pids)),
 	})
 	if err != nil {

@@ -184,7 +184,7 @@ func (w *warden) killAndCertify() error {
 	}
 	_ = w.killTimer.Arm(0)
 	switch verdict := samehost.KillNodeAndApps(w.pidfd, w.watched.Cgroup, &w.known, w.log); {
-	case verdict == proof.Unknown, w.watched.Agent == "": // the node died before its first update
+	case verdict == proof.Unknown, w.watched.Process == "": // the node died before its first update
 		return errors.New("some processes of the node may be unknown: other nodes wait for the end of the lease")
 	case verdict == proof.GiveUp:
 		return errors.New("some processes survive SIGKILL: other nodes wait for the end of the lease")

@@ -59,7 +59,7 @@ func actAsNode(dir string) {
 	groups, err := samehost.CreateGroups(filepath.Join(dir, "groups"), "a")
 	must(err)
 	c, err := Start(Options{
-		Node:   Node{Cluster: "c", NodeRun: proof.NodeRun{Node: "n@h", Agent: testID(os.Getpid()), TTL: 10 * time.Second}, Credentials: []byte(`"` + filepath.Join(dir, "proof") + `"`)},
+		Node:   Node{Cluster: "c", NodeRun: proof.NodeRun{Node: "n@h", Process: testID(os.Getpid()), TTL: 10 * time.Second}, Credentials: []byte(`"` + filepath.Join(dir, "proof") + `"`)},
 		Groups: groups, Renew: 10 * time.Second, Late: 100 * time.Millisecond, Log: slog.New(slog.NewTextHandler(os.Stderr, nil)), Required: true,
 	})
 	must(err)

@@ -364,7 +364,7 @@ func (c *Checker) nodeStray(now *policy.SessionRecord) {
 }
 
 func (c *Checker) replaced(was, now *policy.SessionRecord) {
-	if was.Agent != now.Agent {
+	if was.Process != now.Process {
 		c.Fail("S1", "%s: the live session %s was overwritten by another process", now.Node, was.Session)
 	}
 	for i := range c.instances {
@@ -375,7 +375,7 @@ func (c *Checker) replaced(was, now *policy.SessionRecord) {
 }
 
 func (c *Checker) sessionEnded(by PID, was *policy.SessionRecord, state policy.SessionState) {
-	l := c.byNonce[was.Agent]
+	l := c.byNonce[was.Process]
 	s := c.session(was.Session, l)
 	if at, ok := c.Deadline(was.Session); ok && state == policy.SessionExpired && !c.processes[l].over && c.clock(l) < at && !s.excused(c.clock(l)) {
 		rule := "I8"

@@ -97,7 +97,7 @@ func (w *world) told(l PID) {
 func (w *world) node(l PID, s policy.Session, state policy.SessionState) policy.Record {
 	n := w.c.processes[l].node
 	w.ids++
-	return policy.Record{Key: policy.NodeKey(n), Node: &policy.SessionRecord{Node: n, Session: s, Agent: w.process(l), State: state, Seq: uint64(w.ids)}}
+	return policy.Record{Key: policy.NodeKey(n), Node: &policy.SessionRecord{Node: n, Session: s, Process: w.process(l), State: state, Seq: uint64(w.ids)}}
 }
 
 func (w *world) register(l PID, s policy.Session) {

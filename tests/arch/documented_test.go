@@ -87,10 +87,13 @@ func valuesOf(m map[string]string) []string { return slices.Collect(maps.Values(
 // TestSubjectsDocumented checks every kind of subject, and the subjects of a node.
 func TestSubjectsDocumented(t *testing.T) {
 	var subjects []string
-	for _, kind := range constants(t, "bus", "Kind", "") {
-		subjects = append(subjects, "regent.CLUSTER."+kind)
+	call := regexp.MustCompile(`c\.subject\("(\w+)"(?:, token\(n\), "(\w+)")?`)
+	for _, m := range call.FindAllStringSubmatch(read(t, "bus/subject.go"), -1) {
+		subjects = append(subjects, "regent.CLUSTER."+m[1])
+		if m[2] != "" {
+			subjects = append(subjects, m[2])
+		}
 	}
-	subjects = append(subjects, constants(t, "bus", "", "pingPart")["pingPart"], constants(t, "bus", "", "messagePart")["messagePart"])
 	mentions(t, wire, "subject", subjects)
 }
 

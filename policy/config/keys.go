@@ -57,7 +57,7 @@ func (c *Config) keys() []key {
 		{"permissions", permissions(&c.Permissions),
 			"Whether this node may run the app. By default it may."},
 		{"net_ticktime", seconds(&c.NetTicktime),
-			"A node that is silent for so long is cut off from messages. Apps are not affected."},
+			"Messaging disconnects a node that is silent for this long. Apps are not affected."},
 		{"hosts", hosts(&c.Hosts),
 			"The address for the part of a node name after the `@`."},
 		{"ports", inline(c.portKeys()), ""},
@@ -94,9 +94,9 @@ func (c *Config) syncKeys() []key {
 		{"mandatory", nodeList(&c.Sync.Mandatory, &c.at.mandatory),
 			"A starting node waits for these nodes, and exits if one is missing."},
 		{"optional", nodeList(&c.Sync.Optional, &c.at.optional),
-			"It waits for these nodes too, but goes on without them."},
+			"A starting node waits for these too, but continues without them."},
 		{"timeout", timeout(&c.Sync.Timeout, time.Millisecond),
-			"How long it waits. Without this key it does not wait."},
+			"How long a starting node waits. By default it does not wait."},
 	}
 }
 
@@ -242,7 +242,7 @@ type Restart struct {
 func (r *Restart) keys() []key {
 	return []key{
 		{"max", integer(&r.Max, 0, 1_000_000), "How often a node restarts a crashed app. Failed restarts count too."},
-		{"within", duration(&r.Within, time.Millisecond), "The time in which restarts are counted, without the pauses."},
+		{"within", duration(&r.Within, time.Millisecond), "The period for `restart.max`. Backoff pauses don't count."},
 		{"backoff", duration(&r.Backoff, 0), "The pause before the first restart. It doubles with each restart."},
 	}
 }

@@ -27,8 +27,8 @@ func TestFailover(t *testing.T) {
 	}
 	spawns := b.spawns(3 * *failovers)
 	add("floor: start of a process", spawns)
-	add("start of a command by a node, a process waits ready", commandStarts(t, *failovers, true))
-	add("start of a command by a node, no process waits", commandStarts(t, *failovers, false))
+	add("a node starts a command, with a spare process", commandStarts(t, *failovers, true))
+	add("a node starts a command, without a spare process", commandStarts(t, *failovers, false))
 	for _, k := range []struct {
 		name string
 		kind kind

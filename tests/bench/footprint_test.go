@@ -39,15 +39,15 @@ func TestFootprint(t *testing.T) {
 	add("the program `regent`", megabytes(int(info.Size())))
 	begin := time.Now()
 	c := b.regent(processApp)
-	add("launch of three nodes without a store to the first start of the app", ms(c.stamps.after(0).at.Sub(begin))+" ms")
-	add("takeover by command, call to the start of the new process (exclusive)", c.takeovers(*failovers).figures())
+	add("first boot of three nodes, until the app starts", ms(c.stamps.after(0).at.Sub(begin))+" ms")
+	add("takeover by command, until the new process starts", c.takeovers(*failovers).figures())
 
 	nodes, wardens := c.processes()
 	kinds := []struct {
 		name string
 		pids []int
 		used time.Duration
-	}{{"a node with a voter", nodes, cpuTime(t, nodes)}, {"its warden", wardens, cpuTime(t, wardens)}}
+	}{{"a voter", nodes, cpuTime(t, nodes)}, {"its warden", wardens, cpuTime(t, wardens)}}
 	time.Sleep(idle)
 	for _, k := range kinds {
 		used := (cpuTime(t, k.pids) - k.used) / time.Duration(len(k.pids))

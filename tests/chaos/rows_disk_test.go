@@ -21,9 +21,9 @@ const (
 // diskRows give all voters slow disks.
 func diskRows() []row {
 	return []row{
-		{name: "slow-disks", what: "ten nodes, 50 ms per fsync; kill -9: the node, which led the store", unprobed: true,
+		{name: "slow-disks", what: "ten nodes, 50 ms per fsync; kill -9: owner that leads the store", unprobed: true,
 			plan: slowDisks(50 * time.Millisecond), do: func(r *run) { r.holds(50 * time.Millisecond) }},
-		{name: "slower-disks", what: "the same with 200 ms, and the lease that the nodes ask for", unprobed: true,
+		{name: "slower-disks", what: "the same with 200 ms, and the lease that the log advises", unprobed: true,
 			plan: askedLease(slowDisks(200 * time.Millisecond)), do: func(r *run) { r.holds(200 * time.Millisecond) }},
 	}
 }

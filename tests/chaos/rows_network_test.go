@@ -9,7 +9,7 @@ import (
 // networkRows returns the faults that cut links between hosts, drop frames or delay frames.
 func networkRows() []row {
 	return []row{
-		{name: "pair", what: "the owner and one other can't reach each other", do: func(r *run) {
+		{name: "pair", what: "the link between the owner and one node is cut", do: func(r *run) {
 			r.strike(func(m *member) { r.must(r.net.between(r.host(), r.other())) })
 			r.stays(3 * lease.TTL)
 			r.heal()
@@ -27,7 +27,7 @@ func networkRows() []row {
 			r.heal()
 			r.rest()
 		}},
-		{name: "split", short: true, what: "nobody reaches anybody", do: func(r *run) {
+		{name: "split", short: true, what: "all hosts are cut off", do: func(r *run) {
 			r.strike(func(m *member) { r.must(r.net.cut(r.net.everybody(), r.net.everybody())) })
 			time.Sleep(2 * lease.TTL)
 			if alive := r.rec.alive("one"); len(alive) > 0 {

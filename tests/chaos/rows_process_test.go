@@ -62,7 +62,7 @@ func processRows() []row {
 		{name: "stop-node-warden", what: "SIGSTOP: node and warden", plan: rankedPlan, do: func(r *run) {
 			r.stops(func(m *member) []int { return []int{m.pid(), m.warden()} })
 		}},
-		{name: "late-warden", short: true, what: "SIGSTOP: node for good, warden until the deadline is over", plan: rankedPlan, do: func(r *run) {
+		{name: "late-warden", short: true, what: "SIGSTOP: node forever, warden until past the kill deadline", plan: rankedPlan, do: func(r *run) {
 			warden := 0
 			r.strike(func(m *member) {
 				warden = m.warden()

@@ -44,7 +44,7 @@ func storeRows() []row {
 			r.heal()
 			r.rest()
 		}},
-		{name: "kill-owner-leader", what: "kill -9: the node, which led the store", plan: rankedPlan, do: func(r *run) {
+		{name: "kill-owner-leader", what: "kill -9: owner that leads the store", plan: rankedPlan, do: func(r *run) {
 			r.led(1, true)
 			r.kills(func(m *member) []int { return []int{m.pid()} })
 		}},

@@ -21,7 +21,7 @@ import (
 // on it.
 func talkRows() []row {
 	return []row{
-		{name: "talk-cut", what: "the owner's host is cut off, amid calls and spawns", plan: rankedPlan, do: func(r *run) {
+		{name: "talk-cut", what: "the owner's host is cut off, during messaging", plan: rankedPlan, do: func(r *run) {
 			talk := r.talk(1)
 			r.strike(func(m *member) { r.must(r.net.isolate(m.host.i)) })
 			r.moves()
@@ -29,7 +29,7 @@ func talkRows() []row {
 			r.rest(1)
 			talk.end()
 		}},
-		{name: "talk-kill", what: "kill -9: node, amid calls and spawns", plan: rankedPlan, do: func(r *run) {
+		{name: "talk-kill", what: "kill -9: node, during messaging", plan: rankedPlan, do: func(r *run) {
 			talk := r.talk(1)
 			r.kills(func(m *member) []int { return []int{m.pid()} })
 			talk.end()

@@ -71,6 +71,7 @@ func Code(err error) int {
 // refusalCodes lists the refusals whose code is not CodeRefused.
 var refusalCodes = map[machine.RefusalKind]int{
 	machine.RefuseNotLoaded: CodeUnknown,
+	machine.RefuseRemoved:   CodeUnknown,
 	machine.RefuseUndefined: CodeUnknown,
 	machine.RefuseBadType:   CodeBadRequest,
 	machine.RefuseNoVerb:    CodeBadRequest,

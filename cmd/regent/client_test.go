@@ -323,7 +323,9 @@ func TestStopAllStopsOwnerThenStandbys(t *testing.T) {
 
 func TestMisspelledAppGetsASuggestion(t *testing.T) {
 	c := startCluster(t, "node1@lxw")
-	c.answer = func(_ node.Name, _ string, app policy.App) error { return machine.UnknownApp(app) }
+	c.answer = func(_ node.Name, _ string, _ policy.App) error {
+		return &machine.Refusal{Kind: machine.RefuseNotLoaded}
+	}
 	for _, where := range []string{"--all", "--on=node1@lxw"} {
 		code, _, errOut := c.regent(t, "start", "myap", where)
 		if code != 1 || !strings.Contains(errOut, `there is no app "myap" (not loaded). Did you mean "myapp"?`) {
@@ -340,7 +342,7 @@ func TestRefusalsHaveTheirExitCodes(t *testing.T) {
 		text string
 	}{
 		{refuse(machine.RefuseNotStarted), 1, "regent: stop on node1@lxw: myapp is not started\n"},
-		{machine.UnknownApp("myapp"), 1, "regent: stop on node1@lxw: there is no app \"myapp\" (not loaded)\nhint: " + hintNotLoaded + "\n"},
+		{&machine.Refusal{Kind: machine.RefuseNotLoaded, Reason: "any text"}, 1, "regent: stop on node1@lxw: there is no app \"myapp\" (not loaded)\nhint: " + hintNotLoaded + "\n"},
 		{&machine.Refusal{Kind: machine.RefuseNotRunning, Reason: "myapp runs nowhere. Start it"}, 1,
 			"regent: stop on node1@lxw: myapp runs nowhere (not running distributed). Start it\n"},
 		{refuse(machine.RefuseBadType), 2, "regent: stop on node1@lxw: bad type: myapp\n"},

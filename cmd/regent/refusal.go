@@ -25,19 +25,17 @@ func (c *client) reword(ctx context.Context, n node.Name, app policy.App, err er
 	switch e.Reason {
 	case machine.RefuseAlreadyStarted, machine.RefuseNotStarted, machine.RefuseRunsHere:
 		text = fmt.Sprintf("%s is %s", app, e.Reason)
-	case machine.RefuseNotLoaded, machine.RefuseNotRunning, machine.RefuseUndefined, machine.RefuseMismatch:
+	case machine.RefuseRemoved, machine.RefuseNotRunning, machine.RefuseUndefined, machine.RefuseMismatch:
 		first, _, _ := strings.Cut(text, ". ")
 		text = fmt.Sprintf("%s (%s)%s", first, e.Reason, text[len(first):])
-	default:
-		return err
-	}
-	// An unknown app and an app that was removed have the same reason. Only the text differs.
-	if e.Description == machine.UnknownApp(app).Error() {
+	case machine.RefuseNotLoaded:
 		var known []status.App
 		if doc, _ := c.firstStatus(ctx, []node.Name{n}, service.AskMax); doc != nil {
 			known = doc.Apps
 		}
 		text = unknownApp(app, known).Error()
+	default:
+		return err
 	}
 	return &service.Error{Code: e.Code, Description: text, Reason: e.Reason}
 }

@@ -127,8 +127,9 @@ type RefusalKind string
 
 // Refusal kinds. Where OTP's application module has a word for one, it is used here.
 const (
-	RefuseNotLoaded      RefusalKind = "not loaded"    // no configuration describes the app
-	RefuseUndefined      RefusalKind = "undefined app" // the app has no command and is not registered
+	RefuseNotLoaded      RefusalKind = "not loaded"          // no configuration describes the app
+	RefuseRemoved        RefusalKind = "not loaded any more" // the app was taken out of the specification
+	RefuseUndefined      RefusalKind = "undefined app"       // the app has no command and is not registered
 	RefuseAlreadyStarted RefusalKind = "already started"
 	RefuseNotStarted     RefusalKind = "not started"
 	RefuseNotRunning     RefusalKind = "not running distributed"
@@ -151,9 +152,8 @@ const (
 // must not change.
 func (k RefusalKind) Error() string { return string(k) }
 
-// UnknownApp is the refusal for an app that no configuration describes. Clients recognize this text
-// and reword it for people, so it must not change.
-func UnknownApp(a policy.App) *Refusal { return &Refusal{RefuseNotLoaded, "unknown app " + string(a)} }
+// Is makes a removed app count as not loaded.
+func (k RefusalKind) Is(target error) bool { return k == RefuseRemoved && target == RefuseNotLoaded }
 
 func (r *Refusal) Unwrap() error { return r.Kind }
 

@@ -53,9 +53,9 @@ func (m *Machine) begin(c *call) *Refusal {
 	case c.Verb == VerbConfig || c.Verb == VerbLoad && c.Spec != nil:
 		return m.commandSpec(c)
 	case a == nil:
-		return UnknownApp(c.App)
+		return refuse(RefuseNotLoaded, "unknown app %s", c.App)
 	case a.dropped:
-		return refuse(RefuseNotLoaded, "%s was taken out of distributed. To run it as a local app, restart this node with the new file", c.App)
+		return refuse(RefuseRemoved, "%s was taken out of distributed. To run it as a local app, restart this node with the new file", c.App)
 	}
 	c.app, c.target = a, &a.record
 	m.markDirty()

@@ -288,6 +288,6 @@ func (m *Machine) drop(a *app) {
 		a.order = orderNone
 	}
 	for _, v := range []Verb{VerbStart, VerbStop, VerbTakeover, VerbPermit} {
-		m.refuseCalls(a, v, refuse(RefuseNotLoaded, "%s was taken out of distributed", a.App))
+		m.refuseCalls(a, v, refuse(RefuseRemoved, "%s was taken out of distributed", a.App))
 	}
 }

@@ -32,7 +32,7 @@ func TestFailover(t *testing.T) {
 	for _, k := range []struct {
 		name string
 		kind kind
-	}{{"Go app", goApp}, {"process", processApp}} {
+	}{{"app inside the node", goApp}, {"process", processApp}} {
 		c := b.regent(k.kind)
 		if k.kind == goApp {
 			add("floor: one compare-and-set, three servers", c.writes(50))

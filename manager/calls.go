@@ -86,6 +86,12 @@ func (n *Node) PermitPersist(ctx context.Context, a policy.App, permitted bool) 
 	return n.Call(ctx, machine.Command{Verb: machine.VerbPermit, App: a, Permitted: permitted, Persist: true})
 }
 
+// Reset makes this node forget the crashes and failures of an app. An app that waits for its next
+// attempt here starts at once.
+func (n *Node) Reset(ctx context.Context, a policy.App) error {
+	return n.Call(ctx, machine.Command{Verb: machine.VerbReset, App: a})
+}
+
 // EnsureStarted is like StartApp, but returns no error if the app is started already (OTP:
 // application:ensure_started/2).
 func (n *Node) EnsureStarted(ctx context.Context, a policy.App, t RestartType) error {

@@ -128,6 +128,8 @@ const (
 	AppStopping    = status.AppStopping
 	AppFailingOver = status.AppFailingOver
 	AppFailed      = status.AppFailed
+	AppBackoff     = status.AppBackoff
+	AppBlocked     = status.AppBlocked
 )
 
 // Causes of the end of an app's context. Ask context.Cause for them.

@@ -23,6 +23,7 @@ const (
 	VerbStop       = "stop"
 	VerbTakeover   = "takeover"
 	VerbPermit     = "permit"
+	VerbReset      = "reset"
 	VerbLoad       = "load"
 	VerbConfig     = "config" // the reply is a ConfigReply
 	VerbCookie     = "cookie" // the reply is an access.Cookies
@@ -43,6 +44,7 @@ var verbs = map[string]struct {
 	VerbStop:       {[]string{"app", "all"}, checkApp},
 	VerbTakeover:   {[]string{"app", "type"}, checkApp},
 	VerbPermit:     {[]string{"app", "permitted", "persist"}, checkPermit},
+	VerbReset:      {[]string{"app"}, checkApp},
 	VerbLoad:       {[]string{"app", "timeout_ms", "nodes"}, checkLoad},
 	VerbConfig:     {[]string{"voters", "apps"}, checkConfig},
 	VerbCookie:     {[]string{"use", "also"}, checkCookie},

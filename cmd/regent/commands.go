@@ -51,7 +51,7 @@ Do you know Erlang? regent brings Erlang's distributed applications to any progr
 		}
 	}
 	section("Run a node:", newNode(), newErl(), newDemo())
-	section("Control apps:", newStart(), newStop(), newTakeover(), newPermit())
+	section("Control apps:", newStart(), newStop(), newTakeover(), newPermit(), newReset())
 	section("See what happens:", newStatus(), newNodes(), newApps(), newWhy(), newEvents(), newVerify())
 	section("Send messages:", newPing(), newRPC(), newSpawn(), newSend(), newRemsh(), newNet())
 	section("Set up and maintain:", newDoctor(), newConfig(), newCookie(), newBackup(), newRestore(), newVersion())
@@ -75,6 +75,7 @@ var leastRole = map[string]access.Role{
 	"stop":     access.Operator,
 	"takeover": access.Operator,
 	"permit":   access.Operator,
+	"reset":    access.Operator,
 
 	"verify":         access.Admin,
 	"config show":    access.Admin,

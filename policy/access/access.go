@@ -31,7 +31,7 @@ var Roles = []Role{Viewer, Operator, Admin}
 // verbs lists each request under the lowest role that may send it.
 var verbs = map[Role][]string{
 	Viewer:   {"status"},
-	Operator: {"start", "stop", "takeover", "permit"},
+	Operator: {"start", "stop", "takeover", "permit", "reset"},
 	Admin:    {"load", "config", "allow", "connect", "disconnect"},
 	Holder:   {"login", "record"},
 }

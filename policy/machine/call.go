@@ -69,6 +69,8 @@ func (m *Machine) begin(c *call) *Refusal {
 	case VerbPermit:
 		m.commandPermit(a, c)
 		return nil
+	case VerbReset:
+		return m.commandReset(a)
 	case VerbLoad:
 		return nil // an app in the configuration counts as loaded
 	}

@@ -126,6 +126,7 @@ const (
 	VerbTakeover Verb = "takeover"
 	VerbPermit   Verb = "permit"
 	VerbLoad     Verb = "load"
+	VerbReset    Verb = "reset"    // forget crashes and failures
 	VerbConfig   Verb = "config"   // make a specification the one of the whole cluster
 	VerbShutdown Verb = "shutdown" // stop all apps, close the session, exit
 )

@@ -149,6 +149,8 @@ const (
 	AppStopping    AppState = "stopping"
 	AppFailingOver AppState = "failing_over"
 	AppFailed      AppState = "failed"
+	AppBackoff     AppState = "backoff" // it has crashed, and starts again after a pause
+	AppBlocked     AppState = "blocked" // it can't run until somebody removes the cause, which Error names
 )
 
 // App describes one app. While it does not run, Node is empty, Epoch is its last epoch, and Since

@@ -129,6 +129,8 @@ func TestAPI(t *testing.T) {
 	a.expect("stop", `{"app":"myapp","all":true}`, 0) // it is stopped already
 	a.expect("permit", `{"app":"myapp","permitted":false,"persist":true}`, 0)
 	a.expect("permit", `{"app":"nosuchapp","permitted":false}`, 404)
+	a.expect("reset", `{"app":"myapp"}`, 0)
+	a.expect("reset", `{"app":"nosuchapp"}`, 404)
 	a.expect("load", `{"app":"myapp"}`, 0)
 	a.expect("load", `{"app":"nosuchapp"}`, 404)
 	a.expect("config", `{"apps":[{"app":"myapp","timeout_ms":null,"nodes":[["node1@lxw","node2@lxw"]]}]}`, 0)

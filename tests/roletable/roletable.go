@@ -23,7 +23,7 @@ var (
 )
 
 var argsOf = map[string]string{
-	"why": "APP", "start": "APP --on NODE", "stop": "APP --on NODE", "takeover": "APP --to NODE", "permit": "APP true --on NODE",
+	"why": "APP", "reset": "APP", "start": "APP --on NODE", "stop": "APP --on NODE", "takeover": "APP --to NODE", "permit": "APP true --on NODE",
 	"config apply": "cluster.yaml", "net allow": "NODE --on NODE", "net connect": "NODE --on NODE", "net disconnect": "NODE --on NODE",
 	"ping": "NODE", "rpc": "NODE apps", "spawn": "NODE apps", "send": "NODE/inbox hello", "remsh": "NODE",
 	"backup": "backup.json", "restore": "backup.json",

@@ -1,0 +1,58 @@
+package main
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+
+	"github.com/spf13/cobra"
+
+	"github.com/regent/regent/bus/service"
+	"github.com/regent/regent/policy/status"
+)
+
+func newReset() *cobra.Command {
+	var f requestFlags
+	r := service.Request{Verb: service.VerbReset}
+	cmd := &cobra.Command{
+		Use:   "reset APP [--on NODE]",
+		Short: "Forget the crashes and failures of an app",
+		Long: `Makes the nodes forget the crashes and failures of an app. Run it after you have fixed their cause.
+
+An app that waits for its next attempt starts at once. If the app has left a better node because
+it failed there, it moves back. A stopped app stays stopped.`,
+		Example: `  regent reset myapp
+  regent reset myapp --on node2@lxw`,
+		Args:    arguments("APP"),
+		PreRunE: readApp(&r),
+		RunE: func(*cobra.Command, []string) error {
+			if f.node != "" {
+				return f.send(r, fmt.Sprintf("%s reset at", r.App))
+			}
+			return f.run(forRequests, func(ctx context.Context, c *client) error { return c.resetAll(ctx, r) })
+		},
+	}
+	cmd.Flags().StringVar((*string)(&f.node), "on", "", "reset the app only on `NODE` (default: on all its nodes that are up)")
+	f.bindTimeout(cmd)
+	f.target.bind(cmd)
+	return cmd
+}
+
+func (c *client) resetAll(ctx context.Context, r service.Request) error {
+	doc, a, err := c.appStatus(ctx, r.App)
+	if err != nil {
+		return err
+	}
+	nodes := nodesToStart(doc, a)
+	if len(nodes) == 0 {
+		return failure("reset "+string(r.App), "no node of the app's list is up. To see the list, run: regent status")
+	}
+	done, err := c.askAll(ctx, nodes, r)
+	for _, n := range done {
+		err = cmp.Or(err, printf(c.command, "%s reset at %s\n", r.App, n))
+	}
+	if err == nil && a.State == status.AppStopped {
+		return printf(c.command, "%s is stopped. To start it, run: regent start %[1]s --all\n", r.App)
+	}
+	return err
+}

@@ -1,0 +1,12 @@
+package machine
+
+// commandReset forgets the app's crashes and failures on this node, and ends their pauses.
+func (m *Machine) commandReset(a *app) *Refusal {
+	a.crashes, a.failure, a.Broken = crashes{}, failure{recalled: true}, ""
+	a.restartAt = 0
+	if a.claim != nil {
+		a.claim.restart = 0
+	}
+	m.markChanged()
+	return nil
+}

@@ -38,6 +38,7 @@ type Lease struct {
 	Renew     time.Duration // between two renewals
 	Request   time.Duration // how long one request to the store may take
 	Kill      time.Duration // longest time from the decision to kill the apps until their processes are gone
+	Cleanup   time.Duration // longest time from then until their cleanup commands have ended
 	Late      time.Duration // how late a timer may fire
 	Heartbeat time.Duration // between two heartbeats
 	KVOutage  time.Duration // longest outage of the store during which apps must keep running where they are
@@ -56,6 +57,29 @@ func NewLease(ttl, kvOutage time.Duration) Lease {
 	}
 }
 
+// WithCleanup reserves a part of the lease for cleanup commands. Renewals and requests must then fit
+// into the rest.
+func (l Lease) WithCleanup(cleanup time.Duration) Lease {
+	rest := NewLease(max(l.TTL-cleanup, 0), l.KVOutage)
+	l.Cleanup, l.Renew, l.Request = cleanup, rest.Renew, rest.Request
+	return l
+}
+
+// ShortestLease returns the shortest valid lease, in tenths of a second. If there is none, the result
+// is above TTLMax.
+func ShortestLease(kvOutage, cleanup time.Duration) time.Duration {
+	const step = 100 * time.Millisecond
+	ttl := (kvOutage + cleanup).Truncate(step)
+	for ttl <= TTLMax && !NewLease(ttl, kvOutage).WithCleanup(cleanup).outlastsOutage() {
+		ttl += step
+	}
+	return ttl
+}
+
+func (l Lease) outlastsOutage() bool {
+	return l.Fence() > 0 && l.Fence() >= l.Renew+2*l.Request+l.KVOutage
+}
+
 // LeaseFor returns the shortest lease, in whole seconds, that works if one renewal takes this long.
 // The renewal then takes half of Lease.Request. Slow disks need such a lease.
 func LeaseFor(renewal time.Duration) time.Duration {
@@ -68,10 +92,11 @@ const driftPerMille = 1
 // Fence is how long a node may run its apps after it sent its last acknowledged renewal. Then it
 // kills them.
 //
-// The formula is TTL·(1−ρ)/(1+ρ) − Kill − Late, where ρ is the clock drift. So the processes are
-// gone before any other node can have counted a full TTL, even if that node reads old data.
+// The formula is TTL·(1−ρ)/(1+ρ) − Kill − Late − Cleanup, where ρ is the clock drift. So the processes
+// are gone and cleaned up before any other node can have counted a full TTL, even if that node reads
+// old data.
 func (l Lease) Fence() time.Duration {
-	return l.TTL*(1000-driftPerMille)/(1000+driftPerMille) - l.Kill - l.Late
+	return l.TTL*(1000-driftPerMille)/(1000+driftPerMille) - l.Kill - l.Late - l.Cleanup
 }
 
 // Suspicion is how long a node may be silent before others suspect it: three heartbeats.
@@ -84,13 +109,21 @@ func (l Lease) FailoverMax() time.Duration { return l.TTL + time.Second }
 // Validate checks that apps survive an outage of the store of up to KVOutage: Fence ≥ Renew +
 // 2·Request + KVOutage.
 func (l Lease) Validate() error {
+	if l.Cleanup > 0 {
+		switch shortest := ShortestLease(l.KVOutage, l.Cleanup); {
+		case shortest > TTLMax:
+			return fmt.Errorf("cleanup may take %v, which does not fit into the longest lease (%v); lower cleanup.timeout", l.Cleanup, TTLMax)
+		case !l.outlastsOutage():
+			return fmt.Errorf("lease %v is too short, because cleanup may take %v: the shortest lease that fits is %v; raise lease or lower cleanup.timeout",
+				l.TTL, l.Cleanup, shortest)
+		}
+	}
 	if l.TTL > TTLMax {
 		return fmt.Errorf("lease %v is too long, at most %v", l.TTL, TTLMax)
 	}
-	need := l.Renew + 2*l.Request + l.KVOutage
-	if fence := l.Fence(); fence <= 0 || fence < need {
+	if !l.outlastsOutage() {
 		return fmt.Errorf("lease %v is too short: a node that can't renew it kills its apps after %v, but renewal (%v), two requests (%v each) and kv_outage (%v) need %v; raise lease or lower kv_outage",
-			l.TTL, max(fence, 0), l.Renew, l.Request, l.KVOutage, need)
+			l.TTL, max(l.Fence(), 0), l.Renew, l.Request, l.KVOutage, l.Renew+2*l.Request+l.KVOutage)
 	}
 	return nil
 }

@@ -11,7 +11,7 @@ import (
 
 // positions remembers where values are in the files. Checks that involve several keys report these places.
 type positions struct {
-	distributed, arbiter, lease, kvOutage, clientPort, clusterPort Position
+	distributed, arbiter, lease, kvOutage, cleanup, clientPort, clusterPort Position
 
 	mandatory, optional, servers listPositions
 	nodes                        []mention // every node name in the files; the names from "distributed" come first
@@ -44,6 +44,7 @@ func (d *decoder) finish() {
 	d.checkNames(c)
 	d.checkCluster(c)
 	d.warnAboutNoEffect(c)
+	d.warnAboutLongerLease(c)
 }
 
 func (d *decoder) finishApps(c *Config) {

@@ -113,13 +113,13 @@ func joinPort(host string, port int) string {
 // Timing returns the lease from the configuration, or the default for an embedded or external NATS.
 // If lease and kv_outage don't fit together, the error is a Diagnostic.
 func (c *Config) Timing(external bool) (policy.Lease, error) {
-	ttl, outage := policy.EmbeddedTTL, policy.EmbeddedKVOutage
+	outage := policy.EmbeddedKVOutage
 	if external {
-		ttl, outage = policy.ExternalTTL, policy.ExternalKVOutage
+		outage = policy.ExternalKVOutage
 	}
-	l := policy.NewLease(cmp.Or(c.Lease, ttl), cmp.Or(c.KVOutage, outage))
+	l := policy.NewLease(cmp.Or(c.Lease, c.defaultLease(external)), cmp.Or(c.KVOutage, outage)).WithCleanup(c.longestCleanup())
 	if err := l.Validate(); err != nil {
-		return policy.Lease{}, Diagnostic{Position: cmp.Or(c.at.lease, c.at.kvOutage), Message: err.Error()}
+		return policy.Lease{}, Diagnostic{Position: cmp.Or(c.at.lease, c.at.kvOutage, c.at.cleanup), Message: err.Error()}
 	}
 	return l, nil
 }

@@ -62,7 +62,7 @@ func (c *Config) keys() []key {
 			"The address for the part of a node name after the `@`."},
 		{"ports", inline(c.portKeys()), ""},
 		{"addresses", addresses(&c.Addresses), ""},
-		{"lease", durationByStore(&c.Lease, policy.EmbeddedTTL, policy.ExternalTTL).at(&c.at.lease),
+		{"lease", durationByStore(&c.Lease, c.defaultLease(false), c.defaultLease(true)).at(&c.at.lease),
 			"If a machine is lost, failover takes about this long or longer. Slow disks and networks need more, up to `10m`."},
 		{"kv_outage", durationByStore(&c.KVOutage, policy.EmbeddedKVOutage, policy.ExternalKVOutage).at(&c.at.kvOutage),
 			"Apps survive an outage of the store of this length. If you shorten `lease`, shorten this too."},
@@ -158,6 +158,7 @@ type App struct {
 	Type        policy.RestartType
 	Stop        Stop
 	Restart     Restart
+	Cleanup     Cleanup
 	Included    []policy.App
 	Takeover    policy.TakeoverMode
 	OnCrashLoop policy.CrashLoop
@@ -175,6 +176,7 @@ func newApp(name policy.App, rules policy.Rules) App {
 		Type:        policy.Temporary,
 		Stop:        Stop{Signal: "TERM", Timeout: DefaultStopTimeout},
 		Restart:     Restart{Max: 3, Within: 5 * time.Second, Backoff: 200 * time.Millisecond},
+		Cleanup:     Cleanup{Timeout: time.Second},
 		Takeover:    policy.Exclusive,
 		OnCrashLoop: policy.CrashNextNode,
 		FullStart:   true,
@@ -197,6 +199,7 @@ func (a *App) keys() []key {
 		{"type", oneOf(&a.Type, policy.Permanent, policy.Transient, policy.Temporary),
 			"The node exits when a `permanent` app ends or a `transient` app crashes. `--type` of `regent start` overrides it."},
 		{"stop", inline(a.Stop.keys()), ""},
+		{"cleanup", cleanup(&a.Cleanup), ""},
 		{"restart", inline(a.Restart.keys()), ""},
 		{"included_applications", includedApps(a),
 			"Apps whose [start phases](erlang/README.md#start-types-and-phases) run with those of this app."},
@@ -230,6 +233,13 @@ func (s *Stop) keys() []key {
 	return []key{
 		{"signal", signal(&s.Signal), "Asks the app to stop."},
 		{"timeout", duration(&s.Timeout, 0), "After this time the node kills the app."},
+	}
+}
+
+func (c *Cleanup) keys() []key {
+	return []key{
+		{"command", command(&c.Command), "[Runs after each instance](apps.md#how-do-i-remove-what-an-app-leaves-behind). Short form: `cleanup: [...]`."},
+		{"timeout", duration(&c.Timeout, time.Millisecond), "After this time the cleanup is killed and has failed. This time is a part of the `lease`."},
 	}
 }
 

@@ -191,8 +191,8 @@ func TestRichConfig(t *testing.T) {
 		Stop:        Stop{"INT", 0},
 		Restart:     Restart{7, time.Second, 0},
 		StartPhases: []policy.Phase{{Name: "init"}, {Name: "go", Args: "[1000]"}},
-		Included:    []policy.App{"part"},
-		Takeover:    policy.Never, FullStart: true, OnCrashLoop: policy.CrashStop,
+		Cleanup:     Cleanup{Timeout: time.Second}, Included: []policy.App{"part"},
+		Takeover: policy.Never, FullStart: true, OnCrashLoop: policy.CrashStop,
 	}
 	if !reflect.DeepEqual(*app, want) {
 		t.Errorf("myapp is\n%+v, want\n%+v", *app, want)

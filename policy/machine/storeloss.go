@@ -70,14 +70,14 @@ func (m *Machine) dropClaims(why string) {
 }
 
 // Doom returns when this process must be killed from outside if its distributed apps still run.
-// That is the deadline plus Lease.Late, and plus Lease.Kill if the node is already killing them.
-// It returns 0 if no distributed app runs.
+// That is the deadline plus Lease.Late, and plus Lease.Kill and Lease.Cleanup if the node is already
+// killing them. It returns 0 if no distributed app runs.
 func (m *Machine) Doom() Instant {
 	switch {
 	case m.past.deadline == 0 || !m.anyDistributedRuns():
 		return 0
 	case m.session.id == "":
-		return m.past.deadline.Add(m.cfg.Lease.Late + m.cfg.Lease.Kill)
+		return m.past.deadline.Add(m.cfg.Lease.Late + m.cfg.Lease.Kill + m.cfg.Lease.Cleanup)
 	}
 	return m.past.deadline.Add(m.cfg.Lease.Late)
 }
@@ -180,7 +180,9 @@ func (m *Machine) firstBootDoubts() (doubts []string) {
 
 // quarantine is the longest lease ever seen plus the fence. If a bucket or record is lost, every
 // instance that it allowed has ended after that time.
-func (m *Machine) quarantine() time.Duration { return m.longest + m.cfg.Lease.Fence() }
+func (m *Machine) quarantine() time.Duration {
+	return m.longest + m.cfg.Lease.Fence() + m.cfg.Lease.Cleanup // other nodes may reserve no time for cleanups
+}
 
 // quarantineOver reports whether all instances that the old bucket allowed have ended.
 func (m *Machine) quarantineOver() bool {

@@ -1,0 +1,75 @@
+package config
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/regent/regent/policy"
+	"github.com/regent/regent/policy/config/tree"
+)
+
+// Cleanup is a command that removes what an instance leaves behind.
+type Cleanup struct {
+	Command []string // empty: the app has no cleanup
+	Timeout time.Duration
+}
+
+// cleanup returns the field for a mapping, or for the command alone.
+func cleanup(c *Cleanup) field {
+	f := inline(c.keys())
+	readMapping := f.read
+	f.read = func(d *decoder, v tree.Value, what string) {
+		if v.Kind == tree.Map || slices.ContainsFunc(v.Items, func(item tree.Value) bool { return item.IsPair() }) {
+			readMapping(d, v, what)
+		} else {
+			command(&c.Command).read(d, v, what)
+		}
+		if len(c.Command) == 0 && len(d.errors) == 0 {
+			d.errorf(v.At, "cleanup has no command").Hint = "write {command: [PROGRAM, ARGUMENT], timeout: 1s}"
+		}
+		d.config.at.cleanup = cmp.Or(d.config.at.cleanup, v.At)
+	}
+	return f.printIfUnset(func() bool { return len(c.Command) == 0 }, "")
+}
+
+// CleanupTime returns how long the cleanups of these apps may take, one after the other.
+func (c *Config) CleanupTime(apps ...policy.App) (sum time.Duration) {
+	for _, name := range apps {
+		if a, ok := c.App(name); ok && len(a.Cleanup.Command) > 0 {
+			sum += a.Cleanup.Timeout
+		}
+	}
+	return sum
+}
+
+// longestCleanup returns how long a node needs to clean up after all its apps. Local apps count too,
+// because a command can make them distributed while the node runs.
+func (c *Config) longestCleanup() (longest time.Duration) {
+	for _, a := range c.Apps {
+		if len(a.Cleanup.Command) > 0 {
+			longest = max(longest, c.CleanupTime(a.Name))
+		}
+	}
+	return longest
+}
+
+// defaultLease returns the lease if no file sets one. It grows by the time for cleanups.
+func (c *Config) defaultLease(external bool) time.Duration {
+	ttl, outage := policy.EmbeddedTTL, policy.EmbeddedKVOutage
+	if external {
+		ttl, outage = policy.ExternalTTL, policy.ExternalKVOutage
+	}
+	if cleanup := c.longestCleanup(); cleanup > 0 {
+		return max(ttl+cleanup, policy.ShortestLease(cmp.Or(c.KVOutage, outage), cleanup))
+	}
+	return ttl
+}
+
+func (d *decoder) warnAboutLongerLease(c *Config) {
+	if l, err := c.Timing(false); err == nil && l.Cleanup > 0 && c.Lease == 0 {
+		w := d.warnf(c.at.cleanup, "the lease grows to %v (%v with an external NATS), because cleanup may take %v", l.TTL, c.defaultLease(true), l.Cleanup)
+		w.Hint = fmt.Sprintf("set lease to end this warning. The shortest lease that fits is %v", policy.ShortestLease(l.KVOutage, l.Cleanup))
+	}
+}

@@ -10,6 +10,7 @@ import (
 	"net"
 	"os"
 	"path/filepath"
+	"runtime"
 	"slices"
 	"strings"
 	"time"
@@ -138,6 +139,9 @@ func (o *Options) complete() (err error) {
 	o.Logger = cmp.Or(o.Logger, slog.New(slog.DiscardHandler))
 	if o.Config == nil {
 		return errors.New("no configuration")
+	}
+	if o.Config.Watchdog != "" && (o.Warden == WardenOff || o.Shared || runtime.GOOS != "linux") {
+		return errors.New("a watchdog needs Linux and a warden. Remove the key watchdog, or don't use --warden off")
 	}
 	if o.DataDir == "" {
 		o.DataDir, err = DefaultDataDir(node.Name(o.Name))

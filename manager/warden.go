@@ -76,9 +76,9 @@ func startGuard(opts *Options, dataDir string, id policy.Nonce, lease policy.Lea
 		return g, nil
 	}
 	g.warden, err = warden.Start(warden.Options{
-		Node:   warden.Node{NodeRun: proof.NodeRun{Node: node.Name(opts.Name), Process: id, TTL: lease.TTL}, Cluster: opts.Cluster, Credentials: login},
+		Node:   warden.Node{NodeRun: proof.NodeRun{Node: node.Name(opts.Name), Process: id, TTL: lease.TTL}, Cluster: opts.Cluster, Credentials: login, Watchdog: opts.Config.Watchdog},
 		Groups: groups, Renew: lease.Renew, Late: lease.Late, Log: log,
-		Required: opts.Warden == WardenRequire,
+		Required: opts.Warden == WardenRequire || opts.Config.Watchdog != "",
 	})
 	if err != nil {
 		g.close()

@@ -42,6 +42,7 @@ type Lease struct {
 	Late      time.Duration // how late a timer may fire
 	Heartbeat time.Duration // between two heartbeats
 	KVOutage  time.Duration // longest outage of the store during which apps must keep running where they are
+	Reset     time.Duration // the part of TTL in which a watchdog resets the machine; 0: no watchdog
 }
 
 // NewLease derives all other durations from ttl.
@@ -92,11 +93,11 @@ const driftPerMille = 1
 // Fence is how long a node may run its apps after it sent its last acknowledged renewal. Then it
 // kills them.
 //
-// The formula is TTL·(1−ρ)/(1+ρ) − Kill − Late − Cleanup, where ρ is the clock drift. So the processes
+// The formula is (TTL − Reset)·(1−ρ)/(1+ρ) − Kill − Late − Cleanup, where ρ is the clock drift. So the processes
 // are gone and cleaned up before any other node can have counted a full TTL, even if that node reads
 // old data.
 func (l Lease) Fence() time.Duration {
-	return l.TTL*(1000-driftPerMille)/(1000+driftPerMille) - l.Kill - l.Late - l.Cleanup
+	return (l.TTL-l.Reset)*(1000-driftPerMille)/(1000+driftPerMille) - l.Kill - l.Late - l.Cleanup
 }
 
 // Suspicion is how long a node may be silent before others suspect it: three heartbeats.
@@ -115,15 +116,15 @@ func (l Lease) Validate() error {
 			return fmt.Errorf("cleanup may take %v, which does not fit into the longest lease (%v); lower cleanup.timeout", l.Cleanup, TTLMax)
 		case !l.outlastsOutage():
 			return fmt.Errorf("lease %v is too short, because cleanup may take %v: the shortest lease that fits is %v; raise lease or lower cleanup.timeout",
-				l.TTL, l.Cleanup, shortest)
+				l.TTL-l.Reset, l.Cleanup, shortest)
 		}
 	}
 	if l.TTL > TTLMax {
-		return fmt.Errorf("lease %v is too long, at most %v", l.TTL, TTLMax)
+		return fmt.Errorf("lease %v is too long, at most %v", l.TTL-l.Reset, TTLMax-l.Reset)
 	}
 	if !l.outlastsOutage() {
 		return fmt.Errorf("lease %v is too short: a node that can't renew it kills its apps after %v, but renewal (%v), two requests (%v each) and kv_outage (%v) need %v; raise lease or lower kv_outage",
-			l.TTL, max(l.Fence(), 0), l.Renew, l.Request, l.KVOutage, l.Renew+2*l.Request+l.KVOutage)
+			l.TTL-l.Reset, max(l.Fence(), 0), l.Renew, l.Request, l.KVOutage, l.Renew+2*l.Request+l.KVOutage)
 	}
 	return nil
 }

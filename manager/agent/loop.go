@@ -252,6 +252,7 @@ func (l *loop) startApp(a machine.StartApp) {
 	}
 	i := runner.Start(s)
 	l.instances[a.Run] = i
+	l.workers.Go(func() { l.reportStuck(a, i) })
 	l.workers.Go(func() {
 		select {
 		case <-i.Started():
@@ -264,6 +265,21 @@ func (l *loop) startApp(a machine.StartApp) {
 			l.Post(machine.StartFailed{Run: a.Run, Reason: truncate(fmt.Sprint(e.Err))})
 		}
 	})
+}
+
+// reportStuck tells the state machine if a process survives SIGKILL, and logs that once a minute.
+func (l *loop) reportStuck(a machine.StartApp, i *run.Instance) {
+	var pid int
+	for again := (<-chan time.Time)(nil); ; again = time.After(time.Minute) {
+		select {
+		case <-i.Done():
+			return
+		case pid = <-i.Stuck():
+			l.Post(machine.Stuck{Run: a.Run, PID: pid})
+		case <-again:
+		}
+		l.opts.Logger.Error("a process survives SIGKILL: the app is blocked until the process ends", "app", string(a.App), "pid", pid)
+	}
 }
 
 func (l *loop) watchStore(ctx context.Context) {

@@ -46,6 +46,7 @@ type Exit struct {
 type Instance struct {
 	started chan struct{}
 	done    chan struct{}
+	stuck   chan int
 	exit    Exit // valid when done is closed
 
 	ending context.Context // ends with the first Stop or Kill
@@ -62,6 +63,9 @@ func (i *Instance) Started() <-chan struct{} { return i.started }
 
 // Done is closed when everything of the instance is confirmed gone, also after a failed start.
 func (i *Instance) Done() <-chan struct{} { return i.done }
+
+// Stuck delivers the ID of a process of the instance that survives SIGKILL.
+func (i *Instance) Stuck() <-chan int { return i.stuck }
 
 // Exit waits for Done and returns how the instance ended.
 func (i *Instance) Exit() Exit { <-i.done; return i.exit }
@@ -101,6 +105,7 @@ func fenced(cause error) error {
 // the app is gone: with an error if the start has failed, otherwise with the app's Exit.
 func Launch(stopTimeout time.Duration, runApp func(*Instance) (Exit, error)) *Instance {
 	i := &Instance{started: make(chan struct{}), done: make(chan struct{})}
+	i.stuck = make(chan int, 1)
 	i.ending, i.end = context.WithCancelCause(context.Background())
 	context.AfterFunc(i.ending, func() {
 		select {
@@ -129,6 +134,14 @@ func (i *Instance) MarkStarted() error {
 		close(i.started)
 	}
 	return err
+}
+
+// MarkStuck reports a process that survives SIGKILL. It never blocks.
+func (i *Instance) MarkStuck(pid int) {
+	select {
+	case i.stuck <- pid:
+	default:
+	}
 }
 
 // Ending returns a context that ends with the first Stop or Kill.

@@ -118,6 +118,9 @@ func (c *Config) Timing(external bool) (policy.Lease, error) {
 		outage = policy.ExternalKVOutage
 	}
 	l := policy.NewLease(cmp.Or(c.Lease, c.defaultLease(external)), cmp.Or(c.KVOutage, outage)).WithCleanup(c.longestCleanup())
+	if c.Watchdog != "" {
+		l = l.WithWatchdog()
+	}
 	if err := l.Validate(); err != nil {
 		return policy.Lease{}, Diagnostic{Position: cmp.Or(c.at.lease, c.at.kvOutage, c.at.cleanup), Message: err.Error()}
 	}

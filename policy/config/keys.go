@@ -30,6 +30,7 @@ type Config struct {
 	Addresses   map[node.Name]Address
 	Lease       time.Duration // 0: the default, see Timing
 	KVOutage    time.Duration // 0: the default, see Timing
+	Watchdog    string        // path of the device; empty: none
 	Servers     []node.Name   // empty: the default, see Voters
 	Arbiter     node.Name
 	AllowExec   bool
@@ -66,6 +67,8 @@ func (c *Config) keys() []key {
 			"If a machine is lost, failover takes about this long or longer. Slow disks and networks need more, up to `10m`."},
 		{"kv_outage", durationByStore(&c.KVOutage, policy.EmbeddedKVOutage, policy.ExternalKVOutage).at(&c.at.kvOutage),
 			"Apps survive an outage of the store of this length. If you shorten `lease`, shorten this too."},
+		{"watchdog", text(&c.Watchdog, "a device such as /dev/watchdog"),
+			"A device that [resets the machine](apps.md#what-if-a-process-cant-be-killed) if an app can't be killed. It adds 11 s to this node's lease."},
 		{"servers", servers(c),
 			"The [voters](#voters)."},
 		{"arbiter", nodeName(&c.Arbiter).at(&c.at.arbiter),

@@ -106,7 +106,7 @@ const rich = `
    {addresses, [{node4@other, [{client, "10.0.0.1:4222"}]}]},
    {lease, 3000}, {kv_outage, 900},
    {servers, [node1@lxw, node2@lxw]}, {arbiter, arb@lxw},
-   {allow_exec, true}, {cookies, [{far@away, [{file, "/c"}, {server, "tls://away:4222"}, {cluster, east}]}, {near@by, [{file, "d"}, {server, "by"}]}]},
+   {allow_exec, true}, {watchdog, "/dev/watchdog"}, {cookies, [{far@away, [{file, "/c"}, {server, "tls://away:4222"}, {cluster, east}]}, {near@by, [{file, "d"}, {server, "by"}]}]},
    {apps, [
      {myapp, [{command, ["/usr/bin/myapp", "--port", 8080]}, {env, [{"KEY", "v a"}, {other, true}]}, {dir, "/srv"}, {user, "u"}, {group, "g"}, {nats, false},
               {args, #{any => [1, 2.5, {a, "b", <<"ü"/utf8>>}, true, null, []], list => [{k, v}], text => [104, 105], ports => {80, 90}}},
@@ -137,6 +137,7 @@ kv_outage: 900ms
 servers: [node1@lxw, node2@lxw]
 arbiter: arb@lxw
 allow_exec: true
+watchdog: /dev/watchdog
 cookies: {near@by: {file: d, server: by}, far@away: {file: /c, server: "tls://away:4222", cluster: east}}
 apps:
   myapp:

@@ -56,6 +56,7 @@ type AppHeartbeat struct {
 	Run     policy.Epoch       `json:"run,omitempty"`     // of the latest claim, while an instance is alive there
 	Given   policy.Epoch       `json:"given,omitempty"`   // the epoch that the instance got at its start, if it differs from Run
 	Ending  bool               `json:"ending,omitempty"`  // that instance was told to stop
+	Stuck   int                `json:"stuck,omitempty"`   // a process of the app that survives SIGKILL
 }
 
 // Echo is the latest heartbeat of one node process that a node has heard.
@@ -164,6 +165,7 @@ func (m *Machine) appHeartbeats() []AppHeartbeat {
 				ab.Given = a.run.epoch
 			}
 		}
+		ab.Stuck = a.stuckPID()
 		if ab == (AppHeartbeat{App: a.App}) {
 			continue
 		}

@@ -20,6 +20,8 @@ type run struct {
 	session policy.Session
 	state   runState
 	up      bool // its start is complete; that may happen in any state
+
+	stuckPID int // a process that survives SIGKILL; 0: none
 }
 
 // runState says what this node has last ordered for an instance. It only goes forward.

@@ -94,6 +94,7 @@ func (m *Machine) status() Status {
 		}
 		st := m.appStatus(a)
 		st.Cause, st.Candidates = m.explain(a, load)
+		m.showStuck(a, &st)
 		s.Apps = append(s.Apps, st)
 	}
 	for i := range s.Nodes {

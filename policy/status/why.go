@@ -125,6 +125,7 @@ const (
 	CauseStarting  Cause = "starting"
 	CauseLocal     Cause = "local"
 	CauseStopping  Cause = "stopping"
+	CauseStuck     Cause = "stuck"
 	CauseStopped   Cause = "stopped"
 	CauseUnstarted Cause = "not_started"
 	CauseStore     Cause = "store"
@@ -158,6 +159,7 @@ var causeWords = map[Cause]string{
 	CauseStarting:  "the program of {app} is starting",
 	CauseLocal:     "{app} is not in distributed, so it runs on every node where it was started",
 	CauseStopping:  "{app} was told to stop",
+	CauseStuck:     "{app} waits until its old process has ended",
 	CauseStopped:   "{app} was stopped, or it ended by itself. " + toStart,
 	CauseUnstarted: "{app} was not started on any node that is up. " + toStart,
 	CauseStore:     "this node can't read the records yet. To check the quorum, run: regent status",
@@ -182,6 +184,8 @@ func (a *App) rule(d *Document) string {
 		return "no quorum: too few voters are up. Start " + join(d.WaitingFor, " or ")
 	case a.Cause == CauseStore && len(d.Waiting) > 0:
 		return fmt.Sprintf("%s can't use the records: %s", d.Node, strings.Join(d.Waiting, "; "))
+	case a.Cause == CauseStuck:
+		words += ": " + oneLine(a.Error)
 	case a.Cause == CauseTimeout && a.FailoverAt != 0:
 		words += ", at " + a.FailoverAt.UTC().Format("15:04:05.000Z")
 	}

@@ -193,6 +193,9 @@ func (w *World) stopApp(a *simNode, id machine.RunID) {
 	d := w.apps.upTo(min(r.knobs.StopMax, w.round.stopMax))
 	if w.round.faults && w.apps.happens(r.knobs.Stubborn) {
 		d = r.knobs.StopMax + w.killTime(r)
+		if r.id%2 == 0 { // it was killed earlier, and is stuck for a while
+			w.tell(a, d/2, machine.Stuck{Run: id, PID: int(r.id)})
+		}
 	}
 	w.plan(r, d, endStopped)
 }

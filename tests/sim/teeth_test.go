@@ -536,6 +536,12 @@ var packageTeeth = []tooth{
 	{name: "a claim by a mirror from before the session", pkg: "tests/machinetest", by: "TestNoClaimByAMirrorFromBeforeTheSession", edits: []edit{
 		{inMachine + "local.go", "m.bucket.seq < m.session.firstRev", "false"},
 	}},
+	{name: "stuck: the process counts as gone", pkg: "policy/machine", by: "TestStuckProcess", edits: []edit{
+		{inMachine + "stuck.go", "m.markChanged()", "m.runEnded(in.Run, runEnd{})"},
+	}},
+	{name: "stuck: the watchdog is fed after the deadline", pkg: "policy/proof", by: "TestResetComesBeforeTheLeaseEnds", edits: []edit{
+		{"policy/proof/watchdog.go", "now < deadline", "true"},
+	}},
 	{name: "commands: no answer after a cut", pkg: "tests/machinetest", by: "TestWrittenCommandIsAnsweredAfterACut", edits: []edit{
 		{inMachine + "call.go", "m.missesResult(c)", "false"},
 	}},

@@ -22,7 +22,9 @@ type child struct {
 	group          samehost.Group
 	socket         *os.File // to an exec helper; nil if the command was started directly
 	stdout, stderr *os.File
-	exited         chan struct{}           // closed when the leader has ended
+	exited         chan struct{} // closed when the leader has ended
+	killed         chan struct{} // closed by the first kill
+	firstKill      sync.Once
 	reap           func() *os.ProcessState // waits for the leader and removes its zombie, once
 
 	mu   sync.Mutex
@@ -31,7 +33,7 @@ type child struct {
 
 // startChild creates a child's standard streams, and passes them to start(), which starts the process.
 func startChild(start func(c *child, stdio []*os.File) error) (*child, error) {
-	c := &child{exited: make(chan struct{})}
+	c := &child{exited: make(chan struct{}), killed: make(chan struct{})}
 	c.reap = sync.OnceValue(func() *os.ProcessState {
 		state, err := c.process.Wait()
 		if err != nil {
@@ -85,7 +87,10 @@ func (c *child) signal(sig syscall.Signal) {
 	}
 }
 
-func (c *child) kill() { c.signal(syscall.SIGKILL) }
+func (c *child) kill() {
+	c.signal(syscall.SIGKILL)
+	c.firstKill.Do(func() { close(c.killed) })
+}
 
 // killAndReap kills the group, waits until all of it is gone, and returns how the leader ended.
 func (c *child) killAndReap() *os.ProcessState {

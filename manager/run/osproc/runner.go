@@ -25,7 +25,6 @@ import (
 
 	"github.com/regent/regent/manager/run"
 	"github.com/regent/regent/manager/run/samehost"
-	"github.com/regent/regent/policy"
 )
 
 // Runner starts instances of one command. It implements run.Runner.
@@ -90,7 +89,7 @@ func (r *Runner) runToEnd(i *run.Instance, s run.Start) (run.Exit, error) {
 	}
 	if c := r.Pool.take(i.Ending()); c != nil {
 		// If the process has died while it waited in the pool, try again with a new one.
-		if exit, err := r.supervise(i, s.App, c, call); !errors.Is(err, errHelperDied) || i.Ending().Err() != nil {
+		if exit, err := r.supervise(i, s, c, call); !errors.Is(err, errHelperDied) || i.Ending().Err() != nil {
 			return exit, err
 		}
 	}
@@ -98,12 +97,13 @@ func (r *Runner) runToEnd(i *run.Instance, s run.Start) (run.Exit, error) {
 	if err != nil {
 		return run.Exit{}, err
 	}
-	return r.supervise(i, s.App, c, call)
+	return r.supervise(i, s, c, call)
 }
 
 // supervise runs the command in a child, and returns when all processes of its group have ended.
-func (r *Runner) supervise(i *run.Instance, app policy.App, c *child, call execCall) (run.Exit, error) {
-	c.group.App = app
+func (r *Runner) supervise(i *run.Instance, s run.Start, c *child, call execCall) (run.Exit, error) {
+	c.group.App, c.group.Local = s.App, s.Session == ""
+	go c.reportIfStuck(i)
 	i.OnKill(func(error) { c.kill() })
 	drain := c.readOutput(r.copyLines)
 	defer drain()

@@ -35,6 +35,7 @@ type Group struct {
 	PGID      int
 	StartTime uint64 // of the leader, in clock ticks after boot
 	Cgroup    Cgroup // holds everything that the group has started; empty: no cgroup
+	Local     bool   // the app is not distributed; the groups file does not keep this
 }
 
 // The first line of a groups file names the node's process. Each further line says that a group

@@ -48,6 +48,9 @@ func (*Prover) Prove(policy.SessionRecord) bool { return false }
 // KillEarlierRuns kills nothing.
 func KillEarlierRuns(string, string, *slog.Logger) error { return nil }
 
+// Survivor returns 0: this system does not show which processes are alive.
+func (Group) Survivor() int { return 0 }
+
 // KillTimer does not exist on this system.
 type KillTimer struct{}
 

@@ -18,8 +18,8 @@ const (
 
 // Reexec starts this program again in a new process session, under the given name and without
 // arguments. It returns the child, the child's process group and a socket to the child. attr must have
-// Sys and three Files. The child inherits no environment variable, so secrets reach it only through
-// the socket.
+// Sys and at least three Files; more files follow the socket. The child inherits no environment
+// variable, so secrets reach it only through the socket.
 func Reexec(name string, attr os.ProcAttr) (*os.Process, Group, *os.File, error) {
 	fds, err := unix.Socketpair(unix.AF_UNIX, unix.SOCK_STREAM|unix.SOCK_CLOEXEC, 0)
 	if err != nil {
@@ -29,7 +29,7 @@ func Reexec(name string, attr os.ProcAttr) (*os.Process, Group, *os.File, error)
 	ours, theirs := os.NewFile(uintptr(fds[0]), name), os.NewFile(uintptr(fds[1]), name)
 	defer func() { _ = theirs.Close() }()
 	attr.Env = append(attr.Env, parentVariable+"="+strconv.Itoa(os.Getpid()))
-	attr.Files = append(attr.Files, theirs)
+	attr.Files = slices.Insert(attr.Files, SocketFD, theirs)
 	attr.Sys.Setsid = true
 	// Don't use the program's path: an upgrade may have put another version there.
 	child, err := os.StartProcess("/proc/self/exe", []string{name}, &attr)

@@ -37,10 +37,11 @@ type Options struct {
 // Client runs in the node. It keeps a warden running, and tells the warden the process groups and the
 // deadline. All methods except Add and Remove accept a nil Client.
 type Client struct {
-	opts    Options
-	wake    chan struct{} // there is something to send
-	closing chan struct{}
-	ended   chan struct{} // closed when the last warden is gone
+	opts     Options
+	watchdog *os.File      // nil: none
+	wake     chan struct{} // there is something to send
+	closing  chan struct{}
+	ended    chan struct{} // closed when the last warden is gone
 
 	mu        sync.Mutex
 	live      map[samehost.Group]func() // the function tells Add that a warden knows the group
@@ -61,11 +62,18 @@ func Start(o Options) (*Client, error) {
 		return nil, nil
 	}
 	var err error
+	var watchdog *os.File
+	if o.Node.Watchdog != "" {
+		if watchdog, err = openWatchdog(o); err != nil {
+			return nil, fmt.Errorf("watchdog %s: %w", o.Node.Watchdog, err)
+		}
+		o.Log.Info("watchdog", "device", o.Node.Watchdog)
+	}
 	if o.Node.Cgroup, err = samehost.CreateCgroup(o.Node.Process); err != nil {
 		o.Log.Info(withoutCgroup, "cause", err)
 	}
 	c := &Client{
-		opts: o, live: map[samehost.Group]func(){}, downSince: time.Now(),
+		opts: o, watchdog: watchdog, live: map[samehost.Group]func(){}, downSince: time.Now(),
 		wake: make(chan struct{}, 1), closing: make(chan struct{}), ended: make(chan struct{}),
 	}
 	go c.keepRunning()
@@ -153,6 +161,7 @@ func (c *Client) Close() {
 	close(c.closing)
 	c.change(func() { c.unsent.Bye = true })
 	<-c.ended
+	turnOff(c.watchdog)
 	c.opts.Node.Cgroup.Remove()
 }
 
@@ -212,7 +221,7 @@ func (c *Client) runWarden() error {
 		hello = c.opts.Node
 		c.unsent = update{Added: slices.Collect(maps.Keys(c.live)), Bye: c.unsent.Bye}
 	})
-	process, group, socket, err := startProcess()
+	process, group, socket, err := startProcess(c.watchdog)
 	if err != nil {
 		return err
 	}
@@ -249,7 +258,10 @@ func (c *Client) talk(socket *os.File, hello Node, pid int) error {
 	}()
 
 	var unanswered []update
-	var overdue, silent <-chan time.Time
+	var overdue, silent, probe <-chan time.Time
+	if c.watchdog != nil { // even an idle node must replace a hung warden before the machine is reset
+		probe = time.Tick(feedEvery)
+	}
 	err := send(hello)
 	for err == nil {
 		select {
@@ -266,9 +278,13 @@ func (c *Client) talk(socket *os.File, hello Node, pid int) error {
 			}
 			if first := c.answered(unanswered[0]); first {
 				c.opts.Log.Info("warden", "pid", pid)
-				limit = c.opts.Renew
+				if limit = c.opts.Renew; c.watchdog != nil {
+					limit = min(limit, 2*feedEvery)
+				}
 			}
 			unanswered, overdue, silent = unanswered[1:], nil, nil
+		case <-probe:
+			c.change(func() {})
 		case <-overdue:
 			silent = time.After(answerGrace)
 		case <-silent:

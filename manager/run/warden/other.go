@@ -11,6 +11,8 @@ import (
 // Main does nothing on this system.
 func Main(Connect) {}
 
-func startProcess() (*os.Process, samehost.Group, *os.File, error) {
+func openWatchdog(Options) (*os.File, error) { return nil, ErrNone }
+
+func startProcess(*os.File) (*os.Process, samehost.Group, *os.File, error) {
 	return nil, samehost.Group{}, nil, ErrNone
 }

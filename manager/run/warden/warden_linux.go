@@ -23,13 +23,17 @@ import (
 
 const processName = "regent-warden"
 
-func startProcess() (*os.Process, samehost.Group, *os.File, error) {
+func startProcess(watchdog *os.File) (*os.Process, samehost.Group, *os.File, error) {
 	null, err := os.OpenFile(os.DevNull, os.O_RDWR, 0)
 	if err != nil {
 		return nil, samehost.Group{}, nil, err
 	}
 	defer func() { _ = null.Close() }()
-	return samehost.Reexec(processName, os.ProcAttr{Dir: "/", Files: []*os.File{null, null, os.Stderr}, Sys: &syscall.SysProcAttr{}})
+	files := []*os.File{null, null, os.Stderr}
+	if watchdog != nil {
+		files = append(files, watchdog)
+	}
+	return samehost.Reexec(processName, os.ProcAttr{Dir: "/", Files: files, Sys: &syscall.SysProcAttr{}})
 }
 
 // Main must be the first call in main of every program that has a Client. In a warden it never
@@ -51,7 +55,9 @@ func Main(connect Connect) {
 	w := &warden{log: slog.New(slog.NewTextHandler(os.Stderr, nil)).With("warden of", parent)}
 	err := w.open(parent)
 	if err == nil && w.awaitFailure(connect) {
+		wait := w.turnOffWhenGone()
 		err = w.killAndCertify()
+		wait()
 	}
 	if err != nil {
 		w.log.Error("the warden has failed", "err", err)
@@ -66,6 +72,7 @@ type warden struct {
 	alarmFD   int // a timerfd; unlike Go's timers, it also counts while the machine is suspended
 	socket    *os.File
 	killTimer *samehost.KillTimer
+	feeder    *feeder // nil: no watchdog
 
 	watched   Node
 	known     proof.Warden[samehost.Group]
@@ -97,6 +104,9 @@ func (w *warden) awaitFailure(connect Connect) bool {
 		return true
 	}
 	w.known.NodeRun = w.watched.NodeRun
+	if w.watched.Watchdog != "" {
+		w.feeder = startFeeder()
+	}
 	w.log = w.log.With("node", string(w.watched.Node))
 	if certifier, err := connect(w.watched, w.log); err != nil {
 		w.log.Error("no connection to the cluster: if the node dies, other nodes wait for the end of its lease", "err", err)
@@ -159,6 +169,7 @@ func (w *warden) apply(u update) {
 	}
 	w.known.MarkComplete()
 	w.known.Arm(u.KillNodeAt)
+	w.feeder.feedUntil(u.KillNodeAt)
 	alarm := unix.ItimerSpec{Value: unix.NsecToTimespec(int64(u.KillNodeAt))}
 	if err := errors.Join(unix.TimerfdSettime(w.alarmFD, unix.TFD_TIMER_ABSTIME, &alarm, nil), w.killTimer.Arm(u.KillWardenAt)); err != nil {
 		w.log.Error("can't set the timer that kills a hung node", "err", err)

@@ -8,6 +8,7 @@ import "github.com/regent/regent/tests/model"
 type Model struct {
 	Fence  Ticks // a node kills its app when its last renewal is this old
 	Expire Ticks // a session that has not changed for this long may be expired
+	Reset  Ticks // a watchdog resets the machine this long after the deadline; 0: every kill works
 	Budget Budget
 	Flaw   Flaw
 }
@@ -29,6 +30,7 @@ const (
 	ClaimOverwrites  Flaw = "the app is claimed without comparing revisions"
 	UnknownCounts    Flaw = "a claim without an answer counts as accepted"
 	OldClaimCounts   Flaw = "a node with a new session starts the app by its old claim"
+	RestartFeeds     Flaw = "a restarted node feeds the watchdog although its old app is stuck"
 	StoreLosesClaim  Flaw = "the store accepts a claim and loses it"
 )
 
@@ -48,6 +50,7 @@ func (m *Model) Next(s *State, steps *model.Steps[State]) {
 		t.store()
 		t.deadline()
 		t.faults()
+		t.stuck()
 		if t.Mode == Up {
 			t.answer()
 			t.look()
@@ -72,7 +75,7 @@ func (m *Model) Broken(s *State) string {
 func (m *Model) Settled(s *State) bool { return m.runs(&s.Nodes[0]) || m.runs(&s.Nodes[1]) }
 
 func (m *Model) runs(n *Node) bool {
-	return n.App != None && (n.Mode != Paused || m.Flaw != HostStandsStill)
+	return n.ResetIn > 0 || n.App != None && (n.Mode != Paused || m.Flaw != HostStandsStill)
 }
 
 // A turn adds the steps that one node can take, or that can happen to it.

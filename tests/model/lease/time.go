@@ -24,6 +24,7 @@ func (t *turn) deadline() {
 // faults adds what can go wrong with a node.
 func (t *turn) faults() {
 	switch {
+	case t.ResetIn > 0: // the node does not start before the reset
 	case t.Mode == Paused:
 		_, n := t.step("the process of %v runs on", t.id)
 		n.Mode = Up
@@ -54,6 +55,7 @@ func (m *Model) tick(s *State, steps *model.Steps[State]) {
 	next := steps.Add(s, true, "time passes")
 	for i := range next.Nodes {
 		n := &next.Nodes[i]
+		n.ResetIn = max(n.ResetIn, 1) - 1
 		n.Age = min(n.Age+1, m.Fence+1)
 		n.SentAgo = min(n.SentAgo+1, m.Fence+1)
 		n.Seen.Age = min(n.Seen.Age+1, m.Expire)

@@ -1,0 +1,39 @@
+package samehost
+
+import (
+	"fmt"
+	"os"
+	"path/filepath"
+	"time"
+)
+
+// Survivor returns a living process of the group or of its cgroup; 0: there is none.
+func (g Group) Survivor() (pid int) {
+	if members, _ := g.members(new(table)); len(members) > 0 {
+		return members[0].PID
+	}
+	if g.Cgroup != "" {
+		_, _ = fmt.Sscan(readText(filepath.Join(string(g.Cgroup), "cgroup.procs")), &pid)
+	}
+	return pid
+}
+
+// AwaitGone returns when the process of pidfd and all the groups are gone. It kills nothing.
+func AwaitGone(pidfd int, groups []Group) {
+	for !endsWithin(pidfd, 0) || len(living(groups)) > 0 {
+		time.Sleep(20 * time.Millisecond)
+	}
+}
+
+// Survivors returns the groups of the node's earlier runs that KillEarlierRuns could not end.
+func (g *Groups) Survivors() (left []Group) {
+	dir := filepath.Dir(g.path)
+	files, _ := os.ReadDir(dir)
+	for _, file := range files {
+		path := filepath.Join(dir, file.Name())
+		if f, err := readGroupsFile(path); err == nil && path != g.path && !writtenBeforeBoot(path) {
+			left = append(left, living(f.apps())...)
+		}
+	}
+	return left
+}

@@ -1,0 +1,152 @@
+package warden
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"strings"
+	"time"
+
+	"golang.org/x/sys/unix"
+
+	"github.com/regent/regent/manager/run/samehost"
+	"github.com/regent/regent/policy"
+	"github.com/regent/regent/policy/proof"
+)
+
+// When is the machine reset? A watchdog resets it unless somebody writes to the device in time.
+//
+//   - The node opens the device and shares it with each of its wardens. So it stays open if one of them dies.
+//   - Only the warden feeds it, and only as long as proof.MayFeed allows that.
+//   - A node that stops turns it off. If the node dies, the warden turns it off when the node and its
+//     distributed apps are gone.
+
+const watchdogFD = samehost.SocketFD + 1
+
+// openWatchdog turns the watchdog on. It runs in the node.
+func openWatchdog(o Options) (*os.File, error) {
+	if left := o.Groups.Survivors(); len(left) > 0 { // to open the device would feed it
+		return nil, fmt.Errorf("process %d of %s is left from before the restart of this node, and survives SIGKILL. Reboot this machine", left[0].Survivor(), left[0].App)
+	}
+	path := o.Node.Watchdog
+	var stat unix.Stat_t
+	if err := unix.Stat(path, &stat); err != nil {
+		return nil, fmt.Errorf("%w. If this machine has no watchdog, run: modprobe softdog", err)
+	}
+	switch kind := stat.Mode & unix.S_IFMT; {
+	case kind == unix.S_IFCHR:
+		return openDevice(path, uint64(stat.Rdev))
+	case kind == unix.S_IFIFO, kind == unix.S_IFREG && hasOnlyFeeds(path):
+		o.Log.Warn("the watchdog is not a device: this is a dry run, and nothing will reset this machine", "watchdog", path)
+		return os.OpenFile(path, os.O_RDWR|os.O_APPEND|unix.O_NONBLOCK, 0)
+	}
+	return nil, errors.New("this is not a watchdog device")
+}
+
+// hasOnlyFeeds keeps a dry run from writing into a file that has another use.
+func hasOnlyFeeds(path string) bool {
+	f, err := os.Open(path)
+	if err != nil {
+		return false
+	}
+	defer func() { _ = f.Close() }()
+	start := make([]byte, 64)
+	n, _ := f.Read(start)
+	return strings.Trim(string(start[:n]), feed+magicClose) == ""
+}
+
+func openDevice(path string, number uint64) (*os.File, error) {
+	settings := fmt.Sprintf("/sys/dev/char/%d:%d", unix.Major(number), unix.Minor(number))
+	if number == unix.Mkdev(10, 130) { // /dev/watchdog is a second name of the first watchdog
+		settings = "/sys/class/watchdog/watchdog0"
+	}
+	if text, _ := os.ReadFile(settings + "/nowayout"); string(text) == "1\n" {
+		return nil, errors.New("it can't be turned off, so every stop of the node would reset the machine. Load its driver with nowayout=0")
+	}
+	device, err := os.OpenFile(path, os.O_WRONLY, 0)
+	for begin := time.Now(); errors.Is(err, unix.EBUSY) && time.Since(begin) < startMax; { // the last warden may still have it
+		time.Sleep(20 * time.Millisecond)
+		device, err = os.OpenFile(path, os.O_WRONLY, 0)
+	}
+	switch {
+	case errors.Is(err, unix.EBUSY):
+		return nil, fmt.Errorf("another program uses it, such as systemd or another node. Run: fuser -v %s", path)
+	case errors.Is(err, fs.ErrPermission):
+		return nil, fmt.Errorf("permission denied. Run as root: chown %d %s", os.Geteuid(), path)
+	case err != nil:
+		return nil, err
+	}
+	fd, want := int(device.Fd()), int(policy.WatchdogTimeout.Seconds())
+	info, err := unix.IoctlGetWatchdogInfo(fd)
+	if err != nil {
+		_ = device.Close()
+		return nil, fmt.Errorf("this is not a watchdog device: %w", err)
+	}
+	setErr := unix.IoctlSetPointerInt(fd, unix.WDIOC_SETTIMEOUT, want)
+	got, err := unix.IoctlGetUint32(fd, unix.WDIOC_GETTIMEOUT)
+	if cmp.Or(setErr, err) != nil || int(got) > want || info.Options&unix.WDIOF_MAGICCLOSE == 0 {
+		turnOff(device)
+		return nil, fmt.Errorf("it can't reset the machine %v after the node is killed. To get another watchdog, run: modprobe softdog", policy.WatchdogTimeout)
+	}
+	return device, nil
+}
+
+// feeder runs in the warden. It has its own goroutine, because the warden may wait for its log.
+type feeder struct {
+	deadlines chan time.Duration // closed to turn the watchdog off
+	off       chan struct{}
+}
+
+func startFeeder() *feeder {
+	unix.CloseOnExec(watchdogFD)
+	f := &feeder{deadlines: make(chan time.Duration, 1), off: make(chan struct{})}
+	go f.run(os.NewFile(watchdogFD, "watchdog"))
+	return f
+}
+
+func (f *feeder) run(device *os.File) {
+	tick := time.Tick(feedEvery)
+	for deadline, open := <-f.deadlines; open; {
+		if proof.MayFeed(samehost.Boottime(), deadline) {
+			_, _ = unix.Write(watchdogFD, []byte(feed)) // after a failure the machine is reset, which is safe
+		}
+		select {
+		case deadline, open = <-f.deadlines:
+		case <-tick:
+		}
+	}
+	turnOff(device)
+	close(f.off)
+}
+
+// feedUntil replaces the deadline. It never blocks, and accepts a nil feeder.
+func (f *feeder) feedUntil(deadline time.Duration) {
+	if f == nil {
+		return
+	}
+	select {
+	case <-f.deadlines:
+	default:
+	}
+	f.deadlines <- deadline
+}
+
+// turnOffWhenGone turns the watchdog off as soon as the node and its distributed apps are gone. The
+// warden must call wait() before it exits.
+func (w *warden) turnOffWhenGone() (wait func()) {
+	groups, complete := w.known.Select(func(g samehost.Group) bool { return !g.Local })
+	if w.feeder == nil || !complete {
+		return func() {}
+	}
+	go func() {
+		samehost.AwaitGone(w.pidfd, groups)
+		close(w.feeder.deadlines)
+	}()
+	warning := time.AfterFunc(time.Second, func() {
+		w.log.Error("the watchdog will reset this machine, unless the killed processes end in the next seconds")
+	})
+	go func() { <-w.feeder.off; warning.Stop() }()
+	return func() { <-w.feeder.off }
+}

@@ -1,0 +1,54 @@
+package machine
+
+import (
+	"fmt"
+
+	"github.com/regent/regent/policy/audit"
+	"github.com/regent/regent/policy/node"
+	"github.com/regent/regent/policy/status"
+)
+
+// What does a node do if a process survives SIGKILL? It tells everybody, and decides nothing else. The
+// run has not ended, so the node keeps the app and renews its lease, even while it shuts down.
+
+// Stuck says that a process of an instance survives SIGKILL. Exited or StartFailed follows if the
+// process ever ends.
+type Stuck struct {
+	Run RunID
+	PID int
+}
+
+func (in Stuck) apply(m *Machine) {
+	a := m.runs[in.Run]
+	if a == nil || a.run.stuckPID != 0 {
+		return
+	}
+	a.run.stuckPID = in.PID
+	m.emitRun(a, a.run, audit.AppStopping, describeStuck(m.cfg.Self, in.PID))
+	m.markChanged()
+}
+
+func describeStuck(n node.Name, pid int) string {
+	return fmt.Sprintf("process %d on %s is stuck: it survives SIGKILL. A disk or a mount may hang. Run there: cat /proc/%d/stack", pid, n, pid)
+}
+
+// stuckPID returns the app's stuck process on this node; 0: there is none.
+func (a *app) stuckPID() int {
+	if a.run == nil {
+		return 0
+	}
+	return a.run.stuckPID
+}
+
+// showStuck shows an app as blocked if one of its processes is stuck on any node.
+func (m *Machine) showStuck(a *app, s *status.App) {
+	where, pid := m.cfg.Self, a.stuckPID()
+	for _, mb := range m.members {
+		if pid == 0 && mb.isUp() {
+			where, pid = mb.name, mb.apps[a.App].Stuck
+		}
+	}
+	if pid != 0 {
+		s.State, s.Cause, s.Error = status.AppBlocked, status.CauseStuck, describeStuck(where, pid)
+	}
+}

@@ -1,0 +1,19 @@
+package proof
+
+import "time"
+
+// MayFeed reports whether a warden may feed the watchdog. The deadline is the time by which the node's
+// distributed apps must be gone; 0 means that none runs. After a feed before the deadline, the reset
+// still comes before the lease ends: see policy.Lease.WithWatchdog.
+func MayFeed(now, deadline time.Duration) bool { return deadline == 0 || now < deadline }
+
+// Select returns the groups that may be alive and pass the filter. The second result is false if the
+// node may have more groups.
+func (v *Warden[G]) Select(filter func(G) bool) (groups []G, complete bool) {
+	for _, g := range v.groups {
+		if filter(g) {
+			groups = append(groups, g)
+		}
+	}
+	return groups, v.complete
+}

@@ -1,0 +1,120 @@
+//go:build linux
+
+package integration
+
+import (
+	"fmt"
+	"os"
+	"strconv"
+	"strings"
+	"sync"
+	"syscall"
+	"testing"
+
+	"github.com/regent/regent/manager"
+	"github.com/regent/regent/policy/status"
+)
+
+// watchedNode is one node with a distributed app and a local app. Its watchdog is the file "dog".
+// tests/vm has a real watchdog.
+type watchedNode struct {
+	*host
+	node *process
+	addr string
+}
+
+func newWatchedNode(t *testing.T) *watchedNode {
+	t.Helper()
+	w := &watchedNode{host: newHost(t)}
+	for _, name := range []string{"dog", "myapp", "side"} {
+		w.write(name, "")
+	}
+	app := `{command: [sh, -c, 'echo $$ >>$REGENT_APP; exec sleep 1000'], stop: {timeout: 10ms}}`
+	w.addr = w.configure("one.yaml", fmt.Sprintf(`lease: 30s
+watchdog: dog
+distributed: [{app: myapp, nodes: [node1@lxw]}]
+apps: {myapp: %s, side: %[1]s}`, app), "node1@lxw")["node1@lxw"]
+	w.node = w.beginNode1("--start", "myapp", "--start", "side")
+	within(t, "both apps run, and the watchdog is fed", func() bool { return w.read("myapp") != "" && w.read("side") != "" && w.read("dog") != "" })
+	return w
+}
+
+func (w *watchedNode) turnedOff() bool { return strings.HasSuffix(w.read("dog"), "V") }
+
+// freeze makes the process of an app survive SIGKILL. Only the freezer of cgroups version 1 does that.
+func (w *watchedNode) freeze(app string) (pid string, thaw func()) {
+	t := w.t
+	dir, err := os.MkdirTemp("/sys/fs/cgroup/freezer", "regent-test-")
+	if err != nil {
+		t.Skipf("SKIPPED: no freezer: %v", err)
+	}
+	pid = strings.TrimSpace(w.read(app))
+	thaw = sync.OnceFunc(func() {
+		number, _ := strconv.Atoi(pid)
+		_ = syscall.Kill(number, syscall.SIGKILL) // in case the test has failed early
+		w.write(dir+"/freezer.state", "THAWED")
+		within(t, "the freezer is removed", func() bool { return os.Remove(dir) == nil })
+	})
+	t.Cleanup(thaw)
+	w.write(dir+"/cgroup.procs", pid)
+	w.write(dir+"/freezer.state", "FROZEN")
+	within(t, "the app is frozen", func() bool { return w.read(dir+"/freezer.state") == "FROZEN\n" })
+	return pid, thaw
+}
+
+func TestStuckProcessBlocksItsApp(t *testing.T) {
+	t.Parallel()
+	w := newWatchedNode(t)
+	pid, thaw := w.freeze("myapp")
+	stop := w.begin("stop", "myapp", "--all")
+	w.until("only myapp is blocked", w.addr, func(d manager.ClusterStatus) bool {
+		return d.Apps[0].State == status.AppBlocked && d.Apps[1].State == status.AppRunning
+	})
+	sentence := "process " + pid + " on node1@lxw is stuck"
+	for _, out := range []string{w.prints("status"), w.prints("why", "myapp")} {
+		if t.Log(out); !strings.Contains(out, sentence) {
+			t.Errorf("the output lacks %q", sentence)
+		}
+	}
+	w.awaitEvent(w.addr, "app_stopping", sentence)
+	w.node.says("survives SIGKILL", "pid="+pid)
+	fed := w.read("dog")
+	within(t, "the watchdog is still fed", func() bool { return strings.HasPrefix(w.read("dog"), fed+".") })
+	thaw()
+	if code := stop.end(); code != 0 {
+		t.Errorf("stop: %+v", stop.result())
+	}
+	w.prints("verify")
+	if code := w.node.terminate(); code != 0 || !w.turnedOff() {
+		t.Errorf("exit code %d, the watchdog got %q", code, w.read("dog"))
+	}
+}
+
+func TestWatchdogStaysOnWhileAProcessIsStuck(t *testing.T) {
+	t.Parallel()
+	w := newWatchedNode(t)
+	w.freeze("side") // a local app is no reason for a reset
+	_, thaw := w.freeze("myapp")
+	_ = w.node.cmd.Process.Kill()
+	within(t, "the node is dead", func() bool { return !alive(w.node.cmd.Process.Pid) })
+	w.fails(2, []string{"survives SIGKILL", "Reboot"}, "node", "--sname", "node1@lxw", "--config", "one.yaml", "--data", "data")
+	if strings.Contains(w.read("dog"), "V") {
+		t.Fatal("the watchdog was turned off")
+	}
+	thaw()
+	within(t, "the watchdog is turned off", w.turnedOff)
+}
+
+func TestUnusableWatchdogIsRefused(t *testing.T) {
+	t.Parallel()
+	for _, c := range []struct{ device, warden, says string }{
+		{"missing", "auto", "modprobe softdog"},
+		{"/dev/null", "auto", "not a watchdog"},
+		{"cookie", "auto", "not a watchdog"},
+		{"missing", "off", "--warden off"},
+	} {
+		m := newHost(t)
+		m.configure("one.yaml", "servers: [node1@lxw]\nwatchdog: "+c.device, "node1@lxw")
+		m.fails(2, []string{c.says}, "node", "--sname", "node1@lxw", "--config", "one.yaml", "--warden", c.warden)
+	}
+}

@@ -1,7 +1,7 @@
 # The commands for work on regent. .ci/run uses them, too.
 
 .DEFAULT_GOAL := build
-.PHONY: build demo demo-fast test external upgrade long race lint model sim teeth conformance fuzz bench chaos chaos-short soak night clean
+.PHONY: build demo demo-fast test external upgrade long race lint model sim teeth conformance fuzz bench chaos chaos-short soak vm night clean
 
 # The version comes from the git tag, if there is one. Go adds the commit. If git refuses to read this
 # directory, that step would fail the build. BUILDVCS then turns it off.
@@ -100,13 +100,17 @@ chaos: ## breaks real clusters in many ways and checks what happens
 chaos-short: ## the part of chaos that CI runs
 	go test ./tests/chaos -run 'TestChaos$$' -v -count=1 -timeout 15m -chaos=short $(CHAOSFLAGS)
 
+# Needs Debian on amd64, with qemu-system-x86 and busybox-static. The first run downloads a kernel.
+vm: ## tests that need a kernel of their own, in a virtual machine
+	go test ./tests/vm -v -count=1 -timeout 20m -vm $(TESTFLAGS)
+
 # make soak DURATION=30m SEED=17
 SEED ?= 0
 soak: ## random faults; a failure prints the seed
 	go test ./tests/chaos -run 'TestSoak$$' -v -count=1 -timeout 0 -soak=$(DURATION) -seed=$(SEED)
 
 # Takes hours. If a suite fails, the next ones still run.
-NIGHT = test external upgrade long race lint model sim teeth conformance chaos soak fuzz bench demo
+NIGHT = test external upgrade long race lint model sim teeth conformance chaos soak vm fuzz bench demo
 night: ## runs everything above
 	@failed=; for suite in $(NIGHT); do echo "== make $$suite"; $(MAKE) $$suite || failed="$$failed $$suite"; done; \
 	if [ -n "$$failed" ]; then echo "failed:$$failed"; exit 1; fi; echo "all green"

@@ -156,6 +156,7 @@ type App struct {
 	Env         map[string]string
 	Dir         string
 	User, Group string
+	Limits      policy.Limits
 	NoLogin     bool   // the file says "nats: false"
 	Args        string // JSON; "": not set
 	Type        policy.RestartType
@@ -197,6 +198,7 @@ func (a *App) keys() []key {
 		{"dir", text(&a.Dir, "a directory"), "The working directory, if not the node's."},
 		{"user", text(&a.User, "a user"), "Runs the command as [another user](#another-user)."},
 		{"group", text(&a.Group, "a group"), "The main group, if not the user's."},
+		{"limits", block(limitKeys(&a.Limits)), ""},
 		{"nats", negated(&a.NoLogin), "Whether the app gets a [NATS login](state.md#what-an-app-may-do-in-nats). By default it does."},
 		{"args", anything(&a.Args), "The app gets this value as JSON."},
 		{"type", oneOf(&a.Type, policy.Permanent, policy.Transient, policy.Temporary),
@@ -243,6 +245,15 @@ func (c *Cleanup) keys() []key {
 	return []key{
 		{"command", command(&c.Command), "[Runs after each instance](apps.md#how-do-i-remove-what-an-app-leaves-behind). Short form: `cleanup: [...]`."},
 		{"timeout", duration(&c.Timeout, time.Millisecond), "After this time the cleanup is killed and has failed. This time is a part of the `lease`."},
+	}
+}
+
+func limitKeys(l *policy.Limits) []key {
+	return []key{
+		{"memory", byteCount(&l.Memory, 8<<20), "The app is killed if it needs more [memory](apps.md#how-do-i-limit-an-app)."},
+		{"cpu", processors(&l.CPU), "How many processors the app may keep busy, such as `0.5`."},
+		{"files", optionalInteger(&l.Files, 16, 1<<30), "How many files each process of the app may have open."},
+		{"tasks", optionalInteger(&l.Tasks, 1, 1<<22), "How many processes and threads the app may have."},
 	}
 }
 

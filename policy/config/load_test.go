@@ -109,6 +109,7 @@ const rich = `
    {allow_exec, true}, {watchdog, "/dev/watchdog"}, {cookies, [{far@away, [{file, "/c"}, {server, "tls://away:4222"}, {cluster, east}]}, {near@by, [{file, "d"}, {server, "by"}]}]},
    {apps, [
      {myapp, [{command, ["/usr/bin/myapp", "--port", 8080]}, {env, [{"KEY", "v a"}, {other, true}]}, {dir, "/srv"}, {user, "u"}, {group, "g"}, {nats, false},
+              {limits, [{memory, 1610612736}, {cpu, 1.5}, {files, 4096}, {tasks, 100}]},
               {args, #{any => [1, 2.5, {a, "b", <<"ü"/utf8>>}, true, null, []], list => [{k, v}], text => [104, 105], ports => {80, 90}}},
               {takeover, never}, {on_crash_loop, stop}, {stop, [{signal, 'SIGINT'}, {timeout, 0}]}, {restart, [{max, 7}, {within, 1000}, {backoff, 0}]},
               {start_phases, [init, {go, [1000]}]}, {included_applications, [part]}, {type, permanent}, {start_type, full}]},
@@ -146,6 +147,7 @@ apps:
     dir: /srv
     user: u
     group: g
+    limits: {memory: 1.5GiB, cpu: 1.5, files: 4096, tasks: 100}
     nats: false
     args: {any: [1, 2.5, [a, b, ü], true, null, []], list: [[k, v]], text: hi, ports: [80, 90]}
     takeover: never
@@ -186,6 +188,7 @@ func TestRichConfig(t *testing.T) {
 	app, _ := c.App("myapp")
 	want := App{
 		Name: "myapp", Command: []string{"/usr/bin/myapp", "--port", "8080"}, Dir: "/srv", User: "u", Group: "g", NoLogin: true,
+		Limits:      policy.Limits{Memory: 1536 << 20, CPU: 1.5, Files: 4096, Tasks: 100},
 		Env:         map[string]string{"KEY": "v a", "other": "true"},
 		Args:        `{"any":[1,2.5,["a","b","ü"],true,null,[]],"list":[["k","v"]],"ports":[80,90],"text":"hi"}`,
 		Type:        policy.Permanent,

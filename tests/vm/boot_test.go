@@ -1,0 +1,102 @@
+package vm
+
+import (
+	"context"
+	"flag"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"testing"
+	"time"
+)
+
+var enabled = flag.Bool("vm", false, "run the tests in a virtual machine")
+
+// fetchKernel unpacks Debian's kernel and its module softdog into $KERNEL, unless they are there.
+const fetchKernel = `
+test -e "$KERNEL/vmlinuz" && exit
+cd "$ROOT/.."
+apt-get download $(apt-cache depends linux-image-cloud-amd64 | awk '/Depends: linux-image/ {print $2}')
+dpkg-deb -x linux-image-*.deb kernel
+mkdir -p "$KERNEL"
+cp $(find kernel -name 'softdog.ko*' -o -name 'watchdog.ko*') "$KERNEL"
+cp kernel/boot/vmlinuz-* "$KERNEL/vmlinuz"
+`
+
+// packRoot adds regent, busybox and the modules to $ROOT, and packs it.
+const packRoot = `
+go build -buildvcs=false -ldflags '-s -w' -o "$ROOT/bin/regent" ../../cmd/regent
+cd "$ROOT"
+mkdir -p dev etc modules proc root sys tmp var/run
+cp "$(command -v busybox)" bin
+cp "$KERNEL"/*.ko* modules
+for library in $(ldd bin/* 2>/dev/null | grep -o ' /[^ ]*\|/lib64/[^ ]*'); do cp --parents "$library" .; done
+printf 'root:x:0:0::/root:/bin/sh\nnobody:x:65534:65534::/:/bin/sh\n' > etc/passwd
+printf 'root:x:0:\nnogroup:x:65534:\n' > etc/group
+chmod -R a+rX .
+chmod 1777 tmp
+find . | busybox cpio -o -H newc -R 0:0 > ../initramfs
+`
+
+const initScript = `#!/bin/busybox sh
+/bin/busybox --install -s /bin
+export PATH=/bin HOME=/root
+mount -t proc proc /proc
+mount -t sysfs sysfs /sys
+mount -t devtmpfs dev /dev
+mount -t cgroup2 cgroup2 /sys/fs/cgroup
+hostname vm
+ip link set lo up
+cd /root
+sh /script
+echo "the script has ended with status $?"
+poweroff -f
+`
+
+// succeeded is on the console if the script has ended without an error.
+const succeeded = "the script has ended with status 0"
+
+// boot runs a shell script as root in a new machine. It returns the text of the console when the script
+// has ended or the machine was reset. The machine has regent, busybox, /modules/watchdog.ko and
+// /modules/softdog.ko. For each given package below tests/, it also has the program PACKAGE.test.
+func boot(t *testing.T, script string, packages ...string) string {
+	t.Helper()
+	if !*enabled {
+		t.Skip("SKIPPED: run make vm")
+	}
+	must := func(err error) {
+		t.Helper()
+		if err != nil {
+			t.Fatal(err)
+		}
+	}
+	cache, err := os.UserCacheDir()
+	must(err)
+	root := filepath.Join(t.TempDir(), "root")
+	ctx, cancel := context.WithTimeout(t.Context(), 15*time.Minute)
+	defer cancel()
+	shell := func(commands string) string {
+		t.Helper()
+		cmd := exec.CommandContext(ctx, "sh", "-ec", commands)
+		cmd.Env = append(os.Environ(), "ROOT="+root, "KERNEL="+filepath.Join(cache, "regent-vm"))
+		out, err := cmd.CombinedOutput()
+		if err != nil {
+			t.Fatalf("%s\n%v\n%s", commands, err, out)
+		}
+		return strings.ReplaceAll(string(out), "\r", "")
+	}
+	must(os.Mkdir(root, 0o755))
+	must(os.WriteFile(filepath.Join(root, "init"), []byte(initScript), 0o755))
+	must(os.WriteFile(filepath.Join(root, "script"), []byte(script), 0o644))
+	shell(fetchKernel)
+	for _, p := range packages {
+		shell(`go test -c -vet=off -ldflags '-s -w' -o "$ROOT/bin/" ../` + p)
+	}
+	shell(packRoot)
+	// Emulation is slow, but needs no rights and also works inside another virtual machine.
+	console := shell(`exec qemu-system-x86_64 -accel tcg -m 1G -nodefaults -display none -serial stdio -no-reboot \
+		-kernel "$KERNEL/vmlinuz" -initrd "$ROOT/../initramfs" -append 'console=ttyS0 quiet panic=-1'`)
+	t.Log(console)
+	return console
+}

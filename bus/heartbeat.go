@@ -59,7 +59,7 @@ func encodeHeartbeat(b machine.Heartbeat) ([]byte, error) {
 	}
 	b.Waiting = nil
 	for i := range b.Apps {
-		b.Apps[i].Error = ""
+		b.Apps[i].Error, b.Apps[i].Crashes = "", machine.CrashReport{}
 	}
 	return marshalHeartbeat(b)
 }
@@ -149,6 +149,7 @@ func sanitizeApps(in []machine.AppHeartbeat) (apps []machine.AppHeartbeat) {
 		if err == nil && inOrder && max(a.Epoch, a.Run, a.Given) <= policy.EpochMax {
 			a.Type, _ = policy.ParseRestartType(string(a.Type))
 			a.Unable, a.Error = clip(a.Unable), clip(a.Error)
+			a.Crashes.Last.Node, a.Crashes.Last.Reason = "", clip(a.Crashes.Last.Reason)
 			apps = append(apps, a)
 		}
 	}

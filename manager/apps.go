@@ -46,6 +46,10 @@ func (o *Options) appConfigs() (all []machine.AppConfig) {
 			Restart: machine.Restart{Max: a.Restart.Max, Within: a.Restart.Within, Backoff: a.Restart.Backoff},
 			Denied:  listed && !permitted,
 		}
+		c.OnCrashLoop, c.CrashLoopGiven = a.OnCrashLoop, a.CrashLoopGiven
+		if o.Config.Rules != policy.ErlangRules || a.CrashLoopGiven {
+			c.Restart.Jitter = 0.2
+		}
 		for _, s := range o.Start {
 			if s.App == a.Name {
 				c.Start, c.Type = true, cmp.Or(s.Type, c.Type)

@@ -69,7 +69,13 @@ type CrashLoop string
 const (
 	CrashStop     CrashLoop = "stop"      // the app is stopped in the whole cluster
 	CrashNextNode CrashLoop = "next_node" // the next node of the app's list tries
+	CrashEndNode  CrashLoop = "end_node"  // the node exits, as with a permanent app in OTP
 )
+
+// CrashLoopChanged reports whether OnCrashLoop differs from the default of the rules.
+func (s *Spec) CrashLoopChanged() bool {
+	return s.Rules == ErlangRules && s.OnCrashLoop != CrashStop || s.Rules == RegentRules && s.OnCrashLoop != CrashNextNode
+}
 
 // Nodes lists the nodes of the spec in order of priority. Nodes of the same priority keep the order
 // in which they were written.
@@ -167,7 +173,7 @@ func (s *Spec) Check() error {
 	switch {
 	case s.Takeover != Exclusive && s.Takeover != Never:
 		return fmt.Errorf("%w: %s: takeover %q", ErrSpec, s.App, s.Takeover)
-	case s.OnCrashLoop != CrashStop && s.OnCrashLoop != CrashNextNode:
+	case s.OnCrashLoop != CrashStop && s.OnCrashLoop != CrashNextNode && s.OnCrashLoop != CrashEndNode:
 		return fmt.Errorf("%w: %s: on_crash_loop %q", ErrSpec, s.App, s.OnCrashLoop)
 	case s.Rules != ErlangRules && s.Rules != RegentRules:
 		return fmt.Errorf("%w: %s: rules %q", ErrSpec, s.App, s.Rules)

@@ -227,6 +227,8 @@ func appTable(apps []status.App) string {
 		rows = append(rows, appRow(&a))
 		if a.Error != "" {
 			fmt.Fprintf(&problems, "%s: %s\n", a.Name, oneLine(a.Error))
+		} else if a.Restarts > 0 && a.LastExit != nil {
+			fmt.Fprintf(&problems, "%s: %s, %s\n", a.Name, counted(a.Restarts, "restart"), a.LastExit.Text())
 		}
 		for _, standby := range a.UnableStandbys() {
 			switch standby.Standing {
@@ -259,6 +261,8 @@ func stateText(a *status.App, now time.Time) string {
 	switch {
 	case a.State == status.AppFailingOver && a.FailoverAt != 0:
 		return fmt.Sprintf("%s in %.1fs", a.State, max(a.FailoverAt.UTC().Sub(now).Seconds(), 0))
+	case a.NextAttempt != 0:
+		return fmt.Sprintf("%s (next attempt in %.1fs)", a.State, max(a.NextAttempt.UTC().Sub(now).Seconds(), 0))
 	case a.WaitingFor != "":
 		return fmt.Sprintf("%s for %s", a.State, a.WaitingFor)
 	}

@@ -260,9 +260,9 @@ func (l *loop) startApp(a machine.StartApp) {
 		case <-i.Done():
 		}
 		if e := i.Exit(); e.Started {
-			l.Post(machine.Exited{Run: a.Run, Normal: e.Normal, Reason: truncate(e.Reason)})
+			l.Post(machine.Exited{Run: a.Run, Normal: e.Normal, Status: e.Status, Reason: truncate(e.Text())})
 		} else {
-			l.Post(machine.StartFailed{Run: a.Run, Reason: truncate(fmt.Sprint(e.Err))})
+			l.Post(machine.StartFailed{Run: a.Run, Status: e.Status, Reason: truncate(e.Text())})
 		}
 	})
 }

@@ -143,13 +143,14 @@ func (a *goApp) runPhase(phase policy.Phase) error {
 // awaitEnd waits until a started app ends by itself, is stopped or is killed. Then it calls PrepStop,
 // waits for Run, and calls Stop.
 func (a *goApp) awaitEnd() Exit {
+	began := time.Now()
 	exit := Exit{Started: true, Normal: true, Reason: "stopped"}
 	select {
 	case <-a.instance.Ending().Done():
 	case err := <-a.result:
-		exit.Reason = "normal"
+		exit.Reason = EndedAfter(time.Since(began)) + " without an error"
 		if err != nil {
-			exit.Normal, exit.Reason = false, err.Error()
+			exit.Normal, exit.Reason = false, EndedAfter(time.Since(began))+" with an error: "+err.Error()
 		}
 		a.instance.Stop() // the stop timeout also limits the last two callbacks
 	}

@@ -39,6 +39,29 @@ type Exit struct {
 	Normal bool
 	// Reason is for people: one line, and after a panic also the stack.
 	Reason string
+	// Status is the exit status of a command that ended by itself, or 128 plus the number of a signal.
+	Status int
+	// LastLines is the end of a command's output, on one line and safe to print. A stop leaves it empty.
+	LastLines string
+}
+
+// Text returns the reason and the last lines.
+func (e Exit) Text() string {
+	if e.LastLines == "" {
+		return e.Reason
+	}
+	return e.Reason + "; last lines: " + e.LastLines
+}
+
+// EndedAfter begins the Reason of an app that has ended by itself.
+func EndedAfter(ran time.Duration) string {
+	switch {
+	case ran < time.Second:
+		return fmt.Sprintf("ended after %d ms", ran.Milliseconds())
+	case ran < time.Minute:
+		return fmt.Sprintf("ended after %.1f s", ran.Seconds())
+	}
+	return fmt.Sprintf("ended after %v", ran.Round(time.Second))
 }
 
 // Instance is one run of an app, from the beginning of its start until nothing of it is left. Any
@@ -119,7 +142,7 @@ func Launch(stopTimeout time.Duration, runApp func(*Instance) (Exit, error)) *In
 		var err error
 		if i.exit, err = runApp(i); err != nil {
 			err = cmp.Or(i.Killed(), context.Cause(i.ending), err) // after a kill or a stop, err is only a consequence
-			i.exit = Exit{Err: err, Reason: err.Error()}
+			i.exit = Exit{Err: err, Reason: err.Error(), Status: i.exit.Status, LastLines: i.exit.LastLines}
 		}
 	}()
 	return i

@@ -162,6 +162,12 @@ func (read valuesCollector) Collect(ch chan<- prometheus.Metric) {
 		here := running && a.Node == st.Node || slices.Contains(a.RunningOn, st.Node)
 		send("regent_app_running", app, oneIf(running), "1 if the app runs somewhere, as this node sees it.")
 		send("regent_app_owned", app, oneIf(here), "1 if the app runs on this node.")
+		send("regent_app_state", labels{"app": string(a.Name), "state": string(a.State)}, 1, "1 for the state that the app is in, as this node sees it.")
+		send("regent_app_restarts", app, float64(a.Restarts), "Restarts of the app since it last ran well.")
+		if e := a.LastExit; e != nil {
+			send("regent_app_last_exit_status", app, float64(e.Status), "The status with which the app last ended by itself; 128 plus a signal; -1: another failure.")
+			send("regent_app_last_run_seconds", app, float64(e.RanMS)/1000, "How long the app had run when it last ended by itself.")
+		}
 		if !a.Local() {
 			send("regent_app_epoch", app, float64(a.Epoch), "The app's epoch, as this node sees it. Must never go down.")
 		}

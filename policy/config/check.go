@@ -45,6 +45,7 @@ func (d *decoder) finish() {
 	d.checkCluster(c)
 	d.warnAboutNoEffect(c)
 	d.warnAboutLongerLease(c)
+	d.warnAboutEndingNodes(c)
 }
 
 func (d *decoder) finishApps(c *Config) {

@@ -168,6 +168,8 @@ type App struct {
 	OnCrashLoop policy.CrashLoop
 	FullStart   bool           // the file says "start_type: full"
 	StartPhases []policy.Phase // without those of included apps, see Config.Phases
+
+	CrashLoopGiven bool // a file sets "on_crash_loop", so the type does not decide it
 }
 
 // DefaultStopTimeout is how long an app may take to stop.
@@ -202,7 +204,7 @@ func (a *App) keys() []key {
 		{"nats", negated(&a.NoLogin), "Whether the app gets a [NATS login](state.md#what-an-app-may-do-in-nats). By default it does."},
 		{"args", anything(&a.Args), "The app gets this value as JSON."},
 		{"type", oneOf(&a.Type, policy.Permanent, policy.Transient, policy.Temporary),
-			"The node exits when a `permanent` app ends or a `transient` app crashes. `--type` of `regent start` overrides it."},
+			"The node exits when a `permanent` app ends or a `transient` app crashes, unless you set `on_crash_loop`. `--type` of `regent start` overrides the type."},
 		{"stop", inline(a.Stop.keys()), ""},
 		{"cleanup", cleanup(&a.Cleanup), ""},
 		{"restart", inline(a.Restart.keys()), ""},
@@ -217,8 +219,8 @@ func (a *App) specKeys() []key {
 	return []key{
 		{"takeover", takeoverMode(&a.Takeover),
 			"`exclusive`: when a better node returns, the app stops and then starts there. `never`: the app stays."},
-		{"on_crash_loop", oneOf(&a.OnCrashLoop, policy.CrashNextNode, policy.CrashStop),
-			"After `restart.max` restarts, a `temporary` app moves to its next node, or stops in the whole cluster."},
+		{"on_crash_loop", crashLoop(a),
+			"After `restart.max` restarts, the app moves to its next node, stops in the whole cluster, or [ends its node](apps.md#what-happens-when-an-app-crashes)."},
 		{"start_type", either(&a.FullStart, "full", "otp"),
 			"`full`: the app is told that a failover started it. `otp`: only an app with start phases is told."},
 		{"start_phases", startPhases(&a.StartPhases), "The start phases, in order."},

@@ -46,6 +46,7 @@ func SpecsYAML(voters []node.Name, specs []policy.Spec) string {
 func printSpecKeys(s policy.Spec) string {
 	own := slices.DeleteFunc(slices.Clone(s.StartPhases), func(p policy.Phase) bool { return p.Of != "" })
 	a := App{Takeover: s.Takeover, OnCrashLoop: s.OnCrashLoop, FullStart: s.FullStart, StartPhases: own}
+	a.CrashLoopGiven = s.CrashLoopChanged()
 	text := printKeys(a.specKeys())
 	if len(own) < len(s.StartPhases) {
 		text += "\n# and start phases of its included applications"

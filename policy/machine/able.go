@@ -138,7 +138,7 @@ func (m *Machine) failedHere(a *app, why string) {
 		a.pause = 0 // the app has run well since, or was not needed here
 	}
 	a.pause = min(max(2*a.pause, failurePause), failurePauseMax)
-	a.failed, a.take, a.tryAgain, a.retries = why, takeNone, m.now.Add(a.pause), false
+	a.failed, a.take, a.tryAgain, a.retries = why, takeNone, m.now.Add(m.withJitter(a, a.pause)), false
 	m.heartbeat.changed = true
 }
 

@@ -50,6 +50,7 @@ func (m *Machine) addApp(ac AppConfig) *app {
 // decideApps goes through the apps in name order. Each placement adds to a node's load for the next.
 func (m *Machine) decideApps() {
 	for _, a := range m.apps {
+		m.forgetCrashes(a)
 		if a.Spec == nil {
 			m.decideLocal(a) // may make the app distributed
 		}
@@ -216,8 +217,9 @@ func (m *Machine) learnApp(c policy.Record) {
 		a.rec, a.missing = nil, m.now
 		return
 	}
-	if a.failed != "" && c.App.Phase == policy.PhaseRunning && !c.App.Owner.Empty() && (a.rec == nil || a.rec.Phase != policy.PhaseRunning) {
+	if a.failed != "" && !isCrashLoop(a.failed) && c.App.Phase == policy.PhaseRunning && !c.App.Owner.Empty() && (a.rec == nil || a.rec.Phase != policy.PhaseRunning) {
 		// The app starts elsewhere, so the reason for the failure may be gone. A failover may need this node.
+		// After a crash loop a start proves nothing: see forgetCrashes.
 		a.pause, a.tryAgain = 0, min(a.tryAgain, m.now.Add(failurePause))
 	}
 	a.yieldToCommand(c.App)

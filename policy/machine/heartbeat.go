@@ -57,6 +57,8 @@ type AppHeartbeat struct {
 	Given   policy.Epoch       `json:"given,omitempty"`   // the epoch that the instance got at its start, if it differs from Run
 	Ending  bool               `json:"ending,omitempty"`  // that instance was told to stop
 	Stuck   int                `json:"stuck,omitempty"`   // a process of the app that survives SIGKILL
+
+	Crashes CrashReport `json:"crashes,omitzero"`
 }
 
 // Echo is the latest heartbeat of one node process that a node has heard.
@@ -166,6 +168,7 @@ func (m *Machine) appHeartbeats() []AppHeartbeat {
 			}
 		}
 		ab.Stuck = a.stuckPID()
+		ab.Crashes = m.crashReport(a)
 		if ab == (AppHeartbeat{App: a.App}) {
 			continue
 		}

@@ -74,6 +74,7 @@ type (
 	// StartFailed answers a StartApp: the app did not start, and all its processes are gone.
 	StartFailed struct {
 		Run    RunID
+		Status int // as in Exited
 		Reason string
 	}
 
@@ -82,6 +83,7 @@ type (
 	Exited struct {
 		Run    RunID
 		Normal bool
+		Status int // the exit status of a command
 		Reason string
 	}
 

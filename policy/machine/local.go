@@ -2,7 +2,6 @@ package machine
 
 import (
 	"cmp"
-	"fmt"
 	"slices"
 	"strings"
 
@@ -30,7 +29,7 @@ type local struct {
 // without a claim.
 func (m *Machine) decideLocal(a *app) {
 	a.admitted = a.admitted && (a.started || a.run != nil)
-	if a.failed != "" && a.started && a.boot == bootHolds && m.passed(a.tryAgain) {
+	if a.failed != "" && a.started && a.retriesLocally() && m.passed(a.tryAgain) {
 		m.clearFailure(a)
 	}
 	unable, _ := m.obstacle(a)
@@ -46,20 +45,27 @@ func (m *Machine) decideLocal(a *app) {
 	}
 }
 
-func (m *Machine) localEnded(a *app, e runEnd) {
+// retriesLocally reports whether a local app that has failed starts again after its pause. It has no
+// next node, so the same node tries again.
+func (a *app) retriesLocally() bool {
+	return a.boot == bootHolds || a.onCrashLoop() == policy.CrashNextNode
+}
+
+func (m *Machine) localEnded(a *app, e *runEnd) {
 	switch {
 	case e.stopped:
 	case e.failed:
 		m.failedHere(a, e.reason)
-	default:
-		if wait, again := a.crashes.restartIn(m.now, a.Restart); again && (!e.normal || a.restartType == policy.Permanent) {
-			a.restartAt = m.now.Add(wait)
+	case a.isCrash(*e):
+		if a.restartAt = m.countCrash(a, e); e.followUp != noRestart {
 			return
 		}
+		fallthrough
+	default:
 		a.started = false
 	}
-	if a.endsNode(e) {
-		m.beginClose(exitApp, fmt.Sprintf("%s app %s terminated: %s", a.restartType, a.App, e.reason))
+	if a.endsNode(*e) {
+		m.exitNode(a, e.reason)
 	}
 }
 

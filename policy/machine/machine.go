@@ -85,6 +85,9 @@ type AppConfig struct {
 	Restart Restart
 	Start   bool   // started as soon as the node is up
 	Broken  string // why the command could not have started when the node booted; empty: no reason is known
+
+	OnCrashLoop    policy.CrashLoop // for a local app; empty: stop
+	CrashLoopGiven bool             // this node's files set on_crash_loop
 }
 
 // Instant is a time on this host's clock since boot. The clock also counts while the host is

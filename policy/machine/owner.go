@@ -120,7 +120,7 @@ func (m *Machine) endStops(a *app, end runEnd) bool {
 		return false
 	case end.failed:
 		inLoop := a.claim.progress == startCompleted && a.Spec.OnCrashLoop == policy.CrashStop
-		return a.restartType == policy.Temporary && (a.firstAttempt && a.boot == bootNone || inLoop)
+		return !a.endsNode(end) && (a.firstAttempt && a.boot == bootNone || inLoop)
 	}
 	return !a.endsNode(end)
 }
@@ -159,5 +159,5 @@ func (m *Machine) appEndsNode(a *app) {
 	if a.claim != nil && a.claim.end != nil {
 		reason = a.claim.end.reason
 	}
-	m.beginClose(exitApp, fmt.Sprintf("%s app %s terminated: %s", a.restartType, a.App, reason))
+	m.exitNode(a, reason)
 }

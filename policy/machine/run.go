@@ -41,6 +41,7 @@ type runEnd struct {
 	stopped  bool // it was told to stop
 	failed   bool // its start failed
 	normal   bool
+	status   int // see status.Exit
 	reason   string
 	followUp followUp
 }
@@ -80,6 +81,7 @@ func (m *Machine) startOwned(a *app) {
 
 // start starts an instance. For a local app, c has no epoch and no session.
 func (m *Machine) start(a *app, c *claim, phases []policy.Phase) {
+	a.crashes.noteStart()
 	m.runSeq++
 	a.run = &run{id: m.runSeq, began: m.now, nonce: c.nonce, epoch: c.epoch, claimed: c.epoch, session: c.session}
 	m.runs[a.run.id] = a
@@ -172,11 +174,11 @@ func (in Started) apply(m *Machine) {
 }
 
 func (in StartFailed) apply(m *Machine) {
-	m.runEnded(in.Run, runEnd{failed: true, reason: in.Reason})
+	m.runEnded(in.Run, runEnd{failed: true, status: in.Status, reason: in.Reason})
 }
 
 func (in Exited) apply(m *Machine) {
-	m.runEnded(in.Run, runEnd{normal: in.Normal, reason: in.Reason})
+	m.runEnded(in.Run, runEnd{normal: in.Normal, status: in.Status, reason: in.Reason})
 }
 
 // runEnded handles the end of a run. All its processes are gone.
@@ -196,6 +198,13 @@ func (m *Machine) runEnded(id RunID, e runEnd) {
 	if r.state == runTimedOut {
 		e = runEnd{failed: true, followUp: tryNextNode, reason: startTooLong}
 	}
+	if a.Spec == nil {
+		m.localEnded(a, &e)
+	} else if c := a.claim; c != nil && c.nonce == r.nonce {
+		c.ended, c.mustReread = m.now, m.bucket.lost != ""
+		m.decideRestart(a, c, &e)
+	}
+	m.noteExit(a, r, e)
 	switch {
 	case e.stopped:
 		m.emitRun(a, r, audit.AppStopped, e.reason)
@@ -203,12 +212,6 @@ func (m *Machine) runEnded(id RunID, e runEnd) {
 		m.emitRun(a, r, audit.AppStartFailed, e.reason)
 	default:
 		m.emitRun(a, r, audit.AppExited, e.reason)
-	}
-	if a.Spec == nil {
-		m.localEnded(a, e)
-	} else if c := a.claim; c != nil && c.nonce == r.nonce {
-		c.ended, c.mustReread = m.now, m.bucket.lost != ""
-		m.decideRestart(a, c, e)
 	}
 }
 
@@ -218,69 +221,9 @@ func (m *Machine) emitRun(a *app, r *run, what audit.EventType, why string) {
 		Type: what, App: a.App, Node: m.cfg.Self, Epoch: r.epoch, Detail: why,
 		Session: r.session, Claim: r.nonce, Run: uint64(r.id),
 	}
+	event.Warning = what == audit.AppExited && a.crashes.last.Status != 0
 	if what == audit.AppStarting && a.claim != nil {
 		event.From = a.claim.from
 	}
 	m.emit(event)
-}
-
-// decideRestart decides what follows the end of a run: a restart here, or no further start under this
-// claim.
-func (m *Machine) decideRestart(a *app, c *claim, e runEnd) {
-	c.state, c.end = claimFinished, &e
-	switch {
-	case e.stopped, !e.failed && e.normal && a.restartType != policy.Permanent:
-	case e.failed && (e.followUp == tryNextNode || c.progress != startCompleted):
-		m.failedHere(a, e.reason)
-	default: // a crash, or a restart that failed
-		wait, again := a.crashes.restartIn(m.now, a.Restart)
-		switch {
-		case again:
-			e.followUp = restartHere
-			c.state, c.restart = claimRestarting, m.now.Add(wait)
-		case e.failed:
-			m.failedHere(a, e.reason)
-		case !a.endsNode(e) && a.Spec.OnCrashLoop != policy.CrashStop:
-			e.followUp, e.reason = tryNextNode, "crash loop: "+e.reason
-			m.failedHere(a, e.reason)
-		}
-	}
-}
-
-// Restart limits how often a node restarts an app that ended by itself. Beyond the limit, the app
-// counts as terminated.
-type Restart struct {
-	Max     int           // restarts allowed per period
-	Within  time.Duration // length of the period
-	Backoff time.Duration // first pause before a restart; it doubles each time
-}
-
-// crashes counts how often an app ended by itself, for the restart limit.
-type crashes struct {
-	ends   []Instant     // the time of each end, minus the pauses before it
-	paused time.Duration // all pauses before restarts, and the time of failed starts
-}
-
-// backoffDoublings is how often the pause before a restart is doubled at most.
-const backoffDoublings = 6
-
-// restartIn counts an end of the app. It returns the pause before the restart, or false if the app
-// has ended too often. The pauses don't count as part of Restart.Within: otherwise long ones would
-// hide a crash loop.
-func (c *crashes) restartIn(now Instant, limit Restart) (time.Duration, bool) {
-	now = now.Add(-c.paused)
-	c.ends = slices.DeleteFunc(c.ends, func(t Instant) bool { return now.Sub(t) > limit.Within })
-	if len(c.ends) >= limit.Max {
-		c.ends = nil
-		return 0, false
-	}
-	c.ends = append(c.ends, now)
-	wait := limit.Backoff << min(len(c.ends)-1, backoffDoublings)
-	c.paused += wait
-	return wait, true
-}
-
-// endsNode reports whether this end of the app makes its node exit.
-func (a *app) endsNode(e runEnd) bool {
-	return !e.stopped && (a.restartType == policy.Permanent || a.restartType == policy.Transient && !e.normal)
 }

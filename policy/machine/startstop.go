@@ -111,6 +111,7 @@ func (m *Machine) beginStart(a *app, t policy.RestartType) {
 		a.order = orderStart
 	}
 	a.restartType, a.started = cmp.Or(t, a.Type), true
+	a.crashes.down, a.restartAt = false, 0
 	a.noteReturn()
 	m.markChanged()
 }
@@ -212,6 +213,7 @@ func (m *Machine) commandStop(a *app, c *call) *Refusal {
 	m.refuseCalls(a, VerbTakeover, &Refusal{RefuseStopped, string(a.App)})
 	m.intend(a, c)
 	a.started, a.order, a.take = false, orderNone, takeNone
+	a.crashes.down = false
 	if a.Spec != nil && (owner || c.All) {
 		a.order = orderStop
 	}

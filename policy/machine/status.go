@@ -57,6 +57,8 @@ func (m *Machine) StatusFunc() func() Status {
 	for _, a := range p.apps {
 		if a.run != nil {
 			a.run = new(*a.run)
+		} else if a.claim != nil {
+			a.claim = new(*a.claim)
 		}
 	}
 	return p.status
@@ -94,6 +96,8 @@ func (m *Machine) status() Status {
 		}
 		st := m.appStatus(a)
 		st.Cause, st.Candidates = m.explain(a, load)
+		m.addCrashes(a, &st)
+		m.addBlocked(a, &st)
 		m.showStuck(a, &st)
 		s.Apps = append(s.Apps, st)
 	}

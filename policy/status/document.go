@@ -174,6 +174,10 @@ type App struct {
 	Error      string             `json:"error"`
 	Cause      Cause              `json:"cause"`                // why it runs there, or why it does not run
 	Candidates []Candidate        `json:"candidates,omitempty"` // one per node of its list
+
+	Restarts    int         `json:"restarts"`     // on all nodes that are up, since the app last ran well
+	NextAttempt policy.Time `json:"next_attempt"` // while all nodes that could run it pause
+	LastExit    *Exit       `json:"last_exit"`
 }
 
 // Local reports whether the app is not distributed: it runs on every node where it is started.
@@ -186,6 +190,9 @@ func (a *App) clone() App {
 	c.Nodes = [][]node.Name{}
 	for _, group := range a.Nodes {
 		c.Nodes = append(c.Nodes, sorted(group))
+	}
+	if a.LastExit != nil {
+		c.LastExit = new(*a.LastExit)
 	}
 	if a.TimeoutMS != nil {
 		c.TimeoutMS = new(*a.TimeoutMS)

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 	"time"
+	"unicode"
 
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/audit"
@@ -25,6 +26,8 @@ type Why struct {
 	Rule       string      `json:"rule"`
 	Candidates []WhyNode   `json:"candidates"`
 	History    []WhyMoment `json:"history"` // events of the last move, oldest first
+
+	LastExit *Exit `json:"last_exit,omitempty"`
 }
 
 // WhyNode is a candidate, explained in words.
@@ -44,8 +47,16 @@ type WhyMoment struct {
 // Explain says why the app runs where it does, or why it does not run.
 func (d *Document) Explain(a *App) Why {
 	w := Why{Schema: Schema, App: a.Name, Now: a.sentence(), Rule: a.rule(d), Candidates: []WhyNode{}, History: []WhyMoment{}}
+	w.LastExit = a.LastExit
+	if a.NextAttempt != 0 {
+		w.Now += ", next attempt at " + a.NextAttempt.UTC().Format("15:04:05.000Z")
+	}
 	for _, c := range a.Candidates {
-		w.Candidates = append(w.Candidates, WhyNode{c, c.words()})
+		text := c.words()
+		if a.State == AppBackoff && c.Standing == StandingRuns {
+			text = "starts it again after the pause"
+		}
+		w.Candidates = append(w.Candidates, WhyNode{c, text})
 	}
 	return w
 }
@@ -54,6 +65,9 @@ func (d *Document) Explain(a *App) Why {
 func (w *Why) Text() string {
 	var b strings.Builder
 	fmt.Fprintf(&b, "%s\n  %s\n", w.Now, w.Rule)
+	if w.LastExit != nil {
+		fmt.Fprintf(&b, "  %s\n", w.LastExit.Text())
+	}
 	width := 0
 	for _, c := range w.Candidates {
 		width = max(width, len(c.Node))
@@ -127,6 +141,8 @@ const (
 	CauseStopping  Cause = "stopping"
 	CauseStuck     Cause = "stuck"
 	CauseStopped   Cause = "stopped"
+	CauseEnded     Cause = "ended"
+	CauseBackoff   Cause = "backoff"
 	CauseUnstarted Cause = "not_started"
 	CauseStore     Cause = "store"
 	CauseDamaged   Cause = "damaged"
@@ -161,6 +177,8 @@ var causeWords = map[Cause]string{
 	CauseStopping:  "{app} was told to stop",
 	CauseStuck:     "{app} waits until its old process has ended",
 	CauseStopped:   "{app} was stopped, or it ended by itself. " + toStart,
+	CauseEnded:     "{app} ended by itself, and no node starts it again. " + toStart,
+	CauseBackoff:   "{app} has crashed. Its node starts it again after a pause. To try at once, run: regent reset {app}",
 	CauseUnstarted: "{app} was not started on any node that is up. " + toStart,
 	CauseStore:     "this node can't read the records yet. To check the quorum, run: regent status",
 	CauseDamaged:   "the record of {app} is missing or damaged. The nodes wait until no old copy can be running, then they write it again",
@@ -171,7 +189,7 @@ var causeWords = map[Cause]string{
 	CauseAwaited:   "{awaited} comes earlier in the list and is up, but {app} was not started there. Run: regent start {app} --all",
 	CauseReserved:  "{next} has asked to run {app}, so the other nodes wait",
 	CauseFailed: "{app} failed on every node where it was started. The nodes try again after a pause. " +
-		"To try at once, run: regent start {app} --all",
+		"To try at once, run: regent reset {app}",
 	CauseNobody:   "no node of the list can run {app} now",
 	CauseClaiming: "the best node that can run {app} is about to start it",
 }
@@ -262,6 +280,9 @@ type Candidate struct {
 	Error    string    `json:"error,omitempty"`
 }
 
+// Sentence names the node and its standing.
+func (c Candidate) Sentence() string { return string(c.Node) + ": " + c.words() }
+
 func (c Candidate) words() string {
 	words := cmp.Or(standingWords[c.Standing], string(c.Standing))
 	words = strings.Replace(words, "{weight}", fmt.Sprint(c.Weight), 1)
@@ -351,7 +372,7 @@ func momentText(e audit.Event) string {
 // oneLine removes line breaks and control characters: the text may come from any program.
 func oneLine(s string) string {
 	s = strings.ReplaceAll(strings.TrimSpace(s), "\n", "; ")
-	return strings.Join(strings.FieldsFunc(s, func(r rune) bool { return r < ' ' || r == 0x7f }), " ")
+	return strings.Join(strings.FieldsFunc(s, unicode.IsControl), " ")
 }
 
 func join(names []node.Name, separator string) string {

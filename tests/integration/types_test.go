@@ -21,7 +21,7 @@ func TestAppTypeDecidesWhetherNodeExits(t *testing.T) {
 		code          int             // 0: the node continues
 		state         status.AppState // state of the app if the node continues
 	}{
-		{"temporary", "exit 3", 0, manager.AppFailed}, // there is no other node to try
+		{"temporary", "exit 3", 0, manager.AppBackoff}, // there is no other node to try
 		{"temporary", "exit 0", 0, manager.AppStopped},
 		{"transient", "exit 0", 0, manager.AppStopped},
 		{"transient", "exit 3", 8, ""},

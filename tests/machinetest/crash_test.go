@@ -172,7 +172,7 @@ func TestStartForgetsCrashes(t *testing.T) {
 // Status must not show an app as running while it waits for its restart after a crash.
 func TestCrashedAppIsNotShownAsRunning(t *testing.T) {
 	c := threeNodes(t, machine.Restart{Max: 3, Within: time.Hour, Backoff: 5 * time.Minute}, "n1", "n2", "n3")
-	for _, want := range []status.AppState{status.AppRunning, status.AppStarting} {
+	for _, want := range []status.AppState{status.AppRunning, status.AppBackoff} {
 		for _, n := range c.nodes {
 			if a := n.m.Status().Apps[0]; a.State != want {
 				t.Errorf("%s says %s, want %s", n.name, a.State, want)

@@ -428,7 +428,7 @@ func statusLines(st machine.Status) []string {
 		if a.WaitingFor != "" {
 			line += " waiting for " + a.WaitingFor.Base()
 		}
-		if a.State == status.AppFailed {
+		if a.State == status.AppFailed || a.State == status.AppBackoff {
 			line += ": " + a.Error
 		}
 		if len(st.Waiting) > 0 {

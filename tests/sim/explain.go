@@ -17,7 +17,7 @@ import (
 // one that does not (false). All other causes are temporary.
 var causesOfRest = map[bool][]status.Cause{
 	true:  {status.CauseBest, status.CauseEqual, status.CausePinned, status.CauseChanged, status.CauseNever},
-	false: {status.CauseStopped, status.CauseUnstarted, status.CauseInfinite, status.CauseAwaited, status.CauseFailed, status.CauseNobody},
+	false: {status.CauseStopped, status.CauseEnded, status.CauseUnstarted, status.CauseInfinite, status.CauseAwaited, status.CauseFailed, status.CauseNobody},
 }
 
 // wrongExplanation returns the first wrong statement of a node about an app; empty: all are true.
@@ -51,7 +51,7 @@ func (w *World) contradicts(said *status.App, st checkers.Standing, i int) strin
 		return fmt.Sprintf("it runs with epoch %d, not %d", runs[at].epoch, said.Epoch)
 	case !slices.Contains(causesOfRest[at >= 0], said.Cause):
 		return "that would pass"
-	case said.Cause == status.CauseStopped && w.check.Wanted(said.Name):
+	case (said.Cause == status.CauseStopped || said.Cause == status.CauseEnded) && w.check.Wanted(said.Name):
 		return "it was not stopped"
 	case said.Cause == status.CauseNobody && len(st.Candidates) > 0:
 		return fmt.Sprintf("%v could", st.Candidates)

@@ -228,11 +228,11 @@ func (k *Knobs) drawApp(c chance, i int) {
 		Takeover:  drawTakeover(c),
 		FullStart: c.happens(0.5),
 
-		OnCrashLoop: pick(c, policy.CrashStop, policy.CrashNextNode),
+		OnCrashLoop: pick(c, policy.CrashStop, policy.CrashNextNode, policy.CrashStop, policy.CrashNextNode, policy.CrashEndNode),
 	})
 	a := AppKnobs{
 		Type:     pick(c, policy.Temporary, policy.Temporary, policy.Transient, policy.Permanent, policy.Permanent),
-		Restart:  machine.Restart{Max: c.IntN(4), Within: c.scale(time.Second, time.Minute), Backoff: c.upTo(time.Second)},
+		Restart:  machine.Restart{Max: c.IntN(4), Within: c.scale(time.Second, time.Minute), Backoff: c.upTo(time.Second), Jitter: 0.2},
 		StartMax: c.scale(time.Millisecond, 3*time.Second),
 		StopMax:  c.scale(10*time.Millisecond, pick(c, 5*time.Second, 5*time.Second, 5*time.Second, 30*time.Second)),
 	}

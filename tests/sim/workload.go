@@ -67,7 +67,7 @@ func (w *World) randomCommand() {
 	}
 	a, app := w.nodes[c.IntN(len(w.nodes))], c.IntN(len(w.Knobs.Specs))
 	cmd := machine.Command{App: w.Knobs.Specs[app].App}
-	switch c.IntN(14) {
+	switch c.IntN(15) {
 	case 0, 1, 2, 3:
 		cmd.Verb = machine.VerbStart
 	case 4:
@@ -86,6 +86,8 @@ func (w *World) randomCommand() {
 		if w.Knobs.ByFiles || w.Knobs.Local && c.happens(0.5) {
 			cmd.Verb, cmd.Spec, cmd.Apply = machine.VerbLoad, cmd.Apply.Spec(cmd.App), nil
 		}
+	case 14:
+		cmd.Verb = machine.VerbReset
 	case 11:
 		w.shutdown(a)
 		return

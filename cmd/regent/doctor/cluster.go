@@ -125,8 +125,8 @@ func Cluster(d *status.Document) []Check {
 // troubles says why a started app runs nowhere, or which of its standbys are not ready.
 func troubles(d *status.Document, a *status.App) (texts []string) {
 	switch {
-	case a.Local() && a.State == status.AppFailed:
-		return []string{"failed: " + a.Error}
+	case a.Local() && a.State == status.AppFailed, a.State == status.AppBackoff, a.State == status.AppBlocked:
+		return []string{string(a.State) + ": " + a.Error}
 	case a.State == status.AppWaiting, a.State == status.AppFailingOver, a.State == status.AppFailed:
 		why := d.Explain(a)
 		var text strings.Builder

@@ -27,6 +27,8 @@ type child struct {
 	firstKill      sync.Once
 	reap           func() *os.ProcessState // waits for the leader and removes its zombie, once
 
+	outTail, errTail tail
+
 	mu   sync.Mutex
 	gone bool // the group's number may belong to somebody else
 }
@@ -154,8 +156,8 @@ func (c *child) readOutput(read func(stream io.Reader, stderr bool)) (drain func
 	done := make(chan struct{})
 	go func() {
 		var readers sync.WaitGroup
-		readers.Go(func() { read(&pipeReader{pipe: c.stderr}, true) })
-		read(&pipeReader{pipe: c.stdout}, false)
+		readers.Go(func() { read(c.errTail.of(c.stderr), true) })
+		read(c.outTail.of(c.stdout), false)
 		readers.Wait()
 		closeAll(c.stdout, c.stderr)
 		close(done)

@@ -101,17 +101,23 @@ func (r *Runner) runToEnd(i *run.Instance, s run.Start) (run.Exit, error) {
 }
 
 // supervise runs the command in a child, and returns when all processes of its group have ended.
-func (r *Runner) supervise(i *run.Instance, s run.Start, c *child, call execCall) (run.Exit, error) {
+func (r *Runner) supervise(i *run.Instance, s run.Start, c *child, call execCall) (exit run.Exit, _ error) {
 	c.group.App, c.group.Local = s.App, s.Session == ""
 	go c.reportIfStuck(i)
 	i.OnKill(func(error) { c.kill() })
 	drain := c.readOutput(r.copyLines)
-	defer drain()
+	defer func() {
+		drain()
+		if cause := context.Cause(i.Ending()); !errors.Is(cause, run.ErrStopped) && !errors.Is(cause, run.ErrFenced) {
+			exit.LastLines = c.lastLines()
+		}
+	}()
 	defer r.Groups.Remove(c.group)
 	if err := r.startCommand(i, c, call); err != nil {
 		c.killAndReap()
 		return run.Exit{}, err
 	}
+	began := time.Now()
 	select {
 	case <-c.exited:
 	case <-i.Ending().Done():
@@ -121,6 +127,7 @@ func (r *Runner) supervise(i *run.Instance, s run.Start, c *child, call execCall
 		c.signal(cmp.Or(r.Command.StopSignal, syscall.SIGTERM))
 		<-c.exited
 	}
+	ran, left := time.Since(began), !stopped && c.leftProcesses()
 	killed := i.Killed()
 	// The whole group got the stop signal, so all of it has time until the stop timeout.
 	waitWhile(func() bool { return stopped && i.Killed() == nil && c.groupAlive() })
@@ -130,7 +137,7 @@ func (r *Runner) supervise(i *run.Instance, s run.Start, c *child, call execCall
 	case stopped:
 		return run.Exit{Started: true, Normal: true, Reason: "stopped: " + state.String()}, nil
 	default:
-		return run.Exit{Started: true, Normal: state.Success(), Reason: state.String()}, nil
+		return c.exitOf(state, ran, left), nil
 	}
 }
 

@@ -1,0 +1,93 @@
+package osproc
+
+import (
+	"fmt"
+	"io"
+	"os"
+	"regexp"
+	"slices"
+	"strings"
+	"sync"
+	"syscall"
+	"time"
+	"unicode"
+
+	"github.com/regent/regent/manager/run"
+)
+
+// exitOf describes a command that has ended by itself. left says that it has left processes behind.
+func (c *child) exitOf(state *os.ProcessState, ran time.Duration, left bool) run.Exit {
+	e := run.Exit{Started: true, Normal: state.Success(), Status: state.ExitCode()}
+	how := fmt.Sprintf("with status %d", e.Status)
+	if status, ok := state.Sys().(syscall.WaitStatus); ok && status.Signaled() {
+		e.Status, how = 128+int(status.Signal()), fmt.Sprintf("by signal %d (%v)", status.Signal(), status.Signal())
+	}
+	e.Reason = run.EndedAfter(ran) + " " + how
+	switch {
+	case e.Normal && left:
+		e.Reason += ": it went to the background, so the node killed the rest of it. Make the program stay in the foreground"
+	case e.Normal && c.group.Cgroup == "" && ran < time.Second: // only a cgroup shows a daemon that has left its group
+		e.Reason += ". If it went to the background, it may still run: end it, and make the program stay in the foreground"
+	}
+	return e
+}
+
+// leftProcesses reports whether other processes have outlived the leader.
+func (c *child) leftProcesses() bool {
+	if c.group.Cgroup != "" {
+		return !c.group.Cgroup.Empty()
+	}
+	return c.groupAlive()
+}
+
+// Limits of the last lines. With the sentence before them, they fit into one text of a heartbeat.
+const (
+	tailBytes      = 4 << 10
+	lastLinesMax   = 5 // of one stream
+	lastLinesBytes = 320
+	lastLineBytes  = lastLinesBytes/2 - 10
+)
+
+// tail keeps the end of one stream.
+type tail struct {
+	mu  sync.Mutex
+	end []byte
+}
+
+func (t *tail) Write(p []byte) (int, error) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	t.end = append(t.end, p[max(0, len(p)-tailBytes):]...)
+	t.end = slices.Delete(t.end, 0, max(0, len(t.end)-tailBytes))
+	return len(p), nil
+}
+
+func (t *tail) of(pipe *os.File) io.Reader { return io.TeeReader(&pipeReader{pipe: pipe}, t) }
+
+var escapeCode = regexp.MustCompile(`\x1b\[[0-9;]*[A-Za-z]`)
+
+// lines returns as many last lines as fit into room bytes. They are safe to print.
+func (t *tail) lines(room int) (lines []string) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	text := strings.ToValidUTF8(escapeCode.ReplaceAllString(string(t.end), ""), "?")
+	for _, line := range slices.Backward(strings.Split(text, "\n")) {
+		line = strings.Join(strings.FieldsFunc(line, func(r rune) bool { return r == ' ' || !unicode.IsPrint(r) }), " ")
+		if len(line) > lastLineBytes {
+			line = strings.ToValidUTF8(line[:lastLineBytes], "") + "…"
+		}
+		if room -= len(line); line != "" && room >= 0 && len(lines) < lastLinesMax {
+			lines = slices.Insert(lines, 0, line)
+		}
+	}
+	return lines
+}
+
+// lastLines returns the end of standard output, then of standard error. Neither can push the other out.
+func (c *child) lastLines() string {
+	room := lastLinesBytes
+	if len(c.outTail.lines(room)) > 0 && len(c.errTail.lines(room)) > 0 {
+		room /= 2
+	}
+	return strings.Join(append(c.outTail.lines(room), c.errTail.lines(room)...), " | ")
+}

@@ -1,0 +1,159 @@
+package machine
+
+import (
+	"crypto/sha256"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/regent/regent/policy"
+	"github.com/regent/regent/policy/status"
+)
+
+// Restart limits how often a node restarts an app that ended by itself. Beyond the limit, the app
+// is in a crash loop.
+type Restart struct {
+	Max     int           // restarts allowed per period
+	Within  time.Duration // length of the period
+	Backoff time.Duration // first pause before a restart; it doubles each time
+	Jitter  float64       // each pause is longer by a random share, up to this one
+}
+
+// crashes is what a node remembers about the instances that ended by themselves there.
+type crashes struct {
+	ends   []Instant     // the time of each end, minus the pauses before it
+	paused time.Duration // all pauses before restarts, and the time of failed starts
+
+	last     status.Exit
+	down     bool // no instance has started here since the last exit, and no start or stop command has come
+	restarts int
+	upSince  Instant // since when the app runs, on any node; 0: it does not, or there is nothing to forget
+}
+
+const (
+	backoffDoublings = 6           // how often the pause before a restart is doubled at most
+	healthyMin       = time.Minute // an app must run this long until its crashes are forgotten
+
+	// crashLoop begins the reason of the end that has exceeded the restart limit. Other nodes read it.
+	crashLoop = "crash loop: "
+)
+
+func isCrashLoop(reason string) bool { return strings.HasPrefix(reason, crashLoop) }
+
+// decideRestart decides what follows the end of a run: a restart here, or no further start under this
+// claim.
+func (m *Machine) decideRestart(a *app, c *claim, e *runEnd) {
+	c.state, c.end = claimFinished, e
+	switch {
+	case e.stopped, !e.failed && !a.isCrash(*e):
+	case e.failed && (e.followUp == tryNextNode || c.progress != startCompleted):
+		m.failedHere(a, e.reason)
+	default: // a crash, or a restart that failed
+		if at := m.countCrash(a, e); e.followUp == restartHere {
+			c.state, c.restart = claimRestarting, at
+		}
+	}
+}
+
+// countCrash sets what follows a crash. If that is a restart here, it returns the time of the restart.
+func (m *Machine) countCrash(a *app, e *runEnd) Instant {
+	c := &a.crashes
+	now := m.now.Add(-c.paused) // otherwise long pauses would hide a crash loop
+	c.ends = slices.DeleteFunc(c.ends, func(t Instant) bool { return now.Sub(t) > a.Restart.Within })
+	if len(c.ends) < a.Restart.Max {
+		pause := m.withJitter(a, a.Restart.Backoff<<min(len(c.ends), backoffDoublings))
+		c.ends, c.paused, e.followUp = append(c.ends, now), c.paused+pause, restartHere
+		return m.now.Add(pause)
+	}
+	c.ends = nil
+	switch {
+	case e.failed:
+		m.failedHere(a, e.reason)
+	case a.onCrashLoop() == policy.CrashNextNode:
+		e.followUp, e.reason = tryNextNode, crashLoop+e.reason
+		m.failedHere(a, e.reason)
+	case a.Restart.Max > 0:
+		e.reason = crashLoop + e.reason
+	}
+	return 0
+}
+
+// withJitter lengthens a pause by chance. Apps that crash for one cause then don't all return at once.
+func (m *Machine) withJitter(a *app, pause time.Duration) time.Duration {
+	if a.Restart.Jitter == 0 {
+		return pause
+	}
+	share := float64(sha256.Sum256([]byte(m.cfg.NewID()))[0]) / 255
+	return pause + time.Duration(share*a.Restart.Jitter*float64(pause))
+}
+
+// isCrash reports whether an end counts against the app. A permanent app must never end.
+func (a *app) isCrash(e runEnd) bool {
+	return !e.stopped && (!e.normal || a.restartType == policy.Permanent)
+}
+
+// onCrashLoop returns what follows a crash loop. A setting that somebody gave wins over the app's type.
+func (a *app) onCrashLoop() policy.CrashLoop {
+	setting, given := a.OnCrashLoop, a.CrashLoopGiven
+	if a.Spec != nil {
+		setting, given = a.Spec.OnCrashLoop, given || a.Spec.CrashLoopChanged()
+	}
+	switch {
+	case !given && (a.restartType == policy.Permanent || a.restartType == policy.Transient):
+		return policy.CrashEndNode
+	case a.Spec != nil && setting != policy.CrashStop && setting != policy.CrashEndNode:
+		return policy.CrashNextNode // also for a value of a newer version
+	}
+	return setting
+}
+
+// endsNode reports whether this end of the app makes its node exit, unless a restart follows.
+func (a *app) endsNode(e runEnd) bool { return a.isCrash(e) && a.onCrashLoop() == policy.CrashEndNode }
+
+// exitNode stops this node because the app has ended.
+func (m *Machine) exitNode(a *app, reason string) {
+	who := string(a.restartType) + " app " + string(a.App)
+	if a.restartType == policy.Temporary {
+		who = "on_crash_loop is end_node, and app " + string(a.App)
+	}
+	m.beginClose(exitApp, who+" terminated: "+reason)
+}
+
+// noteExit remembers how an instance has ended, unless it was told to.
+func (m *Machine) noteExit(a *app, r *run, e runEnd) {
+	if c := &a.crashes; !e.stopped {
+		c.down, c.upSince = true, 0
+		c.last = status.Exit{Time: m.cfg.Wall(), Epoch: r.claimed, RanMS: m.now.Sub(r.began).Milliseconds(), Status: e.status, Reason: e.reason}
+		if e.status == 0 && !e.normal {
+			c.last.Status = -1
+		}
+	}
+}
+
+func (c *crashes) noteStart() {
+	if c.down {
+		c.down, c.restarts = false, c.restarts+1
+	}
+}
+
+// forgetCrashes clears the counters when the app has run well for a while, here or on another node.
+func (m *Machine) forgetCrashes(a *app) {
+	switch c := &a.crashes; {
+	case c.restarts == 0 && a.pause == 0, !m.isUp(a):
+		c.upSince = 0
+	case c.upSince == 0:
+		c.upSince = m.now
+		m.markDirty()
+	case m.passed(c.upSince.Add(max(healthyMin, a.Restart.Within))):
+		c.restarts, a.pause, a.tryAgain = 0, 0, min(a.tryAgain, m.now)
+		m.markChanged()
+	}
+}
+
+// isUp reports whether an instance of the app has completed its start and still runs.
+func (m *Machine) isUp(a *app) bool {
+	if a.run != nil {
+		return a.run.up
+	}
+	return m.isRunning(a) && m.reportOf(a, a.rec.Owner.Node).Run != 0
+}

@@ -1,0 +1,89 @@
+package machine
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+
+	"github.com/regent/regent/policy"
+	"github.com/regent/regent/policy/node"
+	"github.com/regent/regent/policy/status"
+)
+
+// CrashReport is what a node tells about an app's crashes there. Only the status depends on it.
+type CrashReport struct {
+	Last     status.Exit `json:"last,omitzero"`
+	Down     bool        `json:"down,omitempty"` // the app has not run there since, and got no start or stop command
+	Restarts int         `json:"restarts,omitempty"`
+	Next     policy.Time `json:"next,omitempty"` // when the node's pause is over
+}
+
+func (m *Machine) crashReport(a *app) CrashReport {
+	r := CrashReport{Last: a.crashes.last, Down: a.crashes.down, Restarts: a.crashes.restarts}
+	var next Instant
+	switch {
+	case !a.started || !a.permitted || a.run != nil:
+	case a.failed != "":
+		if a.Spec != nil || a.retriesLocally() {
+			next = a.tryAgain
+		}
+	case a.Spec == nil:
+		next = a.restartAt
+	case a.claim != nil && a.claim.state == claimRestarting:
+		next = a.claim.restart
+	}
+	if next > m.now {
+		r.Next = m.cfg.Wall() + policy.Time(next.Sub(m.now).Milliseconds())
+	}
+	return r
+}
+
+// addCrashes adds the reports of all nodes to the status of an app, and finds the state backoff.
+func (m *Machine) addCrashes(a *app, s *status.App) {
+	var down, crashed bool
+	var next policy.Time
+	add := func(n node.Name, r CrashReport, failure string) {
+		s.Restarts += r.Restarts
+		if old := cmp.Or(s.LastExit, &status.Exit{}); cmp.Or(cmp.Compare(r.Last.Epoch, old.Epoch), cmp.Compare(r.Last.Time, old.Time)) > 0 {
+			r.Last.Node = n
+			s.LastExit, down = new(r.Last), r.Down && (s.Local() || r.Last.Epoch == s.Epoch)
+		}
+		if r.Next != 0 && (s.Node == "" || s.Node == n && failure == "") {
+			next = min(cmp.Or(next, r.Next), r.Next)
+			crashed = crashed || failure == "" || isCrashLoop(failure)
+		}
+	}
+	add(m.cfg.Self, m.crashReport(a), a.failed)
+	for _, mb := range m.members {
+		if ab := mb.apps[a.App]; mb.isUp() {
+			add(mb.name, ab.Crashes, ab.Error)
+		}
+	}
+	switch {
+	case s.State == status.AppStarting && crashed, s.Local() && s.State == status.AppStopped && crashed:
+		s.State, s.Cause, s.Node, s.NextAttempt = status.AppBackoff, status.CauseBackoff, "", next
+	case s.State == status.AppFailed, s.State == status.AppWaiting && s.Cause == status.CauseNobody:
+		if s.NextAttempt = next; crashed {
+			s.State = status.AppBackoff
+		}
+	case s.State == status.AppStopped && down && (s.Local() || s.Cause == status.CauseStopped):
+		s.Cause = status.CauseEnded
+	}
+	if e := s.LastExit; e != nil && (s.State == status.AppBackoff || s.Cause == status.CauseEnded && s.Error == "") {
+		s.Error, s.Since = fmt.Sprintf("%s: %s", e.Node, e.Reason), e.Time
+	}
+}
+
+// addBlocked finds out whether an app that seems to be on its way can't run until somebody helps.
+func (m *Machine) addBlocked(a *app, s *status.App) {
+	broken := slices.IndexFunc(s.Candidates, func(c status.Candidate) bool {
+		return c.Standing == status.StandingDisk || c.Standing == status.StandingNoRecords
+	})
+	switch {
+	case s.State != status.AppWaiting && s.State != status.AppFailingOver:
+	case a.rec != nil && m.cannotReadStore() && !m.session.valid(m.now):
+		s.State, s.FailoverAt, s.Error = status.AppBlocked, 0, fmt.Sprintf("no quorum: %s can't reach the store", m.cfg.Self)
+	case s.Cause == status.CauseNobody && broken >= 0:
+		s.State, s.Error = status.AppBlocked, s.Candidates[broken].Sentence()
+	}
+}

@@ -136,8 +136,8 @@ func TestStopCallbacksRunWhenTheAppEndsByItself(t *testing.T) {
 		err          error
 		normal       bool
 	}{
-		{"normal", "normal", nil, true},
-		{"abnormal", "boom", errors.New("boom"), false},
+		{"normal", "ended after 0 ms without an error", nil, true},
+		{"abnormal", "ended after 0 ms with an error: boom", errors.New("boom"), false},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			in(t, func(t *testing.T) {

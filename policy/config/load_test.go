@@ -196,7 +196,7 @@ func TestRichConfig(t *testing.T) {
 		Restart:     Restart{7, time.Second, 0},
 		StartPhases: []policy.Phase{{Name: "init"}, {Name: "go", Args: "[1000]"}},
 		Cleanup:     Cleanup{Timeout: time.Second}, Included: []policy.App{"part"},
-		Takeover: policy.Never, FullStart: true, OnCrashLoop: policy.CrashStop,
+		Takeover: policy.Never, FullStart: true, OnCrashLoop: policy.CrashStop, CrashLoopGiven: true,
 	}
 	if !reflect.DeepEqual(*app, want) {
 		t.Errorf("myapp is\n%+v, want\n%+v", *app, want)

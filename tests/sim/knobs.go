@@ -50,6 +50,8 @@ type Knobs struct {
 
 // AppKnobs are how an app behaves.
 type AppKnobs struct {
+	CrashLoopGiven bool // on_crash_loop wins over Type
+
 	Type      policy.RestartType
 	Restart   machine.Restart
 	StartMax  time.Duration
@@ -245,6 +247,7 @@ func (k *Knobs) drawApp(c chance, i int) {
 	if c.happens(0.3) {
 		a.Stubborn = c.Float64()
 	}
+	a.CrashLoopGiven = k.Specs[i].OnCrashLoop == policy.CrashEndNode || c.happens(0.2)
 	k.Apps = append(k.Apps, a)
 }
 

@@ -156,6 +156,7 @@ func (w *World) appConfigs(a *simNode, files *policy.SpecRecord) []machine.AppCo
 		k := &w.Knobs.Apps[i]
 		cs = append(cs, machine.AppConfig{
 			App: s.App, Spec: s, Defined: !w.Knobs.lacks(a.name, i), Type: k.Type, Restart: k.Restart, Start: w.Knobs.AutoStart[a.index][i],
+			CrashLoopGiven: k.CrashLoopGiven,
 		})
 	}
 	if w.Knobs.Local {

@@ -445,6 +445,9 @@ var packageTeeth = []tooth{
 	{name: "package machine: a crash loop stops the app although the next node should try", pkg: "policy/machine", by: "TestCrashLoopMovesOrStopsTheApp", edits: []edit{
 		{inMachine + "owner.go", "case end.stopped, end.followUp != noRestart:", "case end.stopped:"},
 	}},
+	{name: "crash loop: a start elsewhere resets the pause", pkg: "tests/machinetest", by: "TestPausesOfACrashLoopGrowAndGoBack", edits: []edit{
+		{inMachine + "app.go", " && !isCrashLoop(a.failed)", ""},
+	}},
 	{name: "package machine: of equals the one that is told first runs the app", pkg: "policy/machine", by: "TestFirstStartWaitsForBetterNodes", edits: []edit{
 		{inMachine + "placement.go", " && !m.expected(a, n)", ""},
 	}},

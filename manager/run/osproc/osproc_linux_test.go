@@ -34,7 +34,7 @@ func TestCommandSeesItsEnvironmentAndNothingElse(t *testing.T) {
 	r.Command.Env = map[string]string{"KEY": "value"}
 	s := run.Start{App: "a", Epoch: 12, Kind: policy.StartFailover, From: "n2@h"}
 	i := r.Start(s)
-	if e := i.Exit(); !e.Started || !e.Normal || e.Reason != "exit status 0" {
+	if e := i.Exit(); !e.Started || !e.Normal || !strings.Contains(e.Reason, "s with status 0") {
 		t.Fatalf("exit %+v", e)
 	}
 	got := slices.Sorted(strings.Lines(r.text()))
@@ -49,14 +49,14 @@ func TestCommandSeesItsEnvironmentAndNothingElse(t *testing.T) {
 
 func TestExitOfTheCommand(t *testing.T) {
 	for script, want := range map[string]run.Exit{
-		"exit 0":      {Started: true, Normal: true, Reason: "exit status 0"},
-		"exit 3":      {Started: true, Reason: "exit status 3"},
-		"kill -9 $$":  {Started: true, Reason: "signal: killed"},
-		"kill -15 $$": {Started: true, Reason: "signal: terminated"},
+		"exit 0":      {Started: true, Normal: true, Reason: "s with status 0"},
+		"exit 3":      {Started: true, Reason: "s with status 3"},
+		"kill -9 $$":  {Started: true, Reason: "s by signal 9 (killed)"},
+		"kill -15 $$": {Started: true, Reason: "s by signal 15 (terminated)"},
 	} {
 		r := shell(script)
 		e := r.run(t).Exit()
-		if e.Started != want.Started || e.Normal != want.Normal || e.Reason != want.Reason || e.Err != nil {
+		if e.Started != want.Started || e.Normal != want.Normal || !strings.Contains(e.Reason, want.Reason) || e.Err != nil {
 			t.Errorf("%s: exit %+v", script, e)
 		}
 		if len(r.groups.all) != 1 || !r.groups.empty() {
@@ -290,7 +290,7 @@ func TestKillEndsTheCommandAtOnce(t *testing.T) {
 func TestGroupIsGoneWhenDone(t *testing.T) {
 	r := shell(`trap "" TERM HUP; sleep 1000 & echo $!; (sleep 1000 & echo $!); exit 3`)
 	e := r.run(t).Exit()
-	if e.Reason != "exit status 3" {
+	if !strings.Contains(e.Reason, "s with status 3") {
 		t.Errorf("exit %+v", e)
 	}
 	pids := strings.Fields(r.text())
@@ -543,7 +543,7 @@ func TestStartsUseHelpersFromThePool(t *testing.T) {
 	r.Pool = n
 	seen := map[string]bool{}
 	for range 4 {
-		if e := r.run(t).Exit(); e.Reason != "exit status 3" {
+		if e := r.run(t).Exit(); !strings.Contains(e.Reason, "s with status 3") {
 			t.Errorf("exit %+v", e)
 		}
 		waiting(2)
@@ -564,7 +564,7 @@ func TestStartsUseHelpersFromThePool(t *testing.T) {
 		t.Fatal(err)
 	}
 	for range 2 {
-		if e := r.run(t).Exit(); e.Reason != "exit status 3" {
+		if e := r.run(t).Exit(); !strings.Contains(e.Reason, "s with status 3") {
 			t.Errorf("exit %+v", e)
 		}
 	}

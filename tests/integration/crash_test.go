@@ -1,0 +1,69 @@
+//go:build linux
+
+package integration
+
+import (
+	"io"
+	"net/http"
+	"regexp"
+	"testing"
+
+	"github.com/regent/regent/manager"
+	"github.com/regent/regent/tests/port"
+)
+
+// One app crashes in a loop, one goes to the background, and one has no user. Each gets a clear state,
+// and the fourth app runs on.
+func TestCrashesAreToldAndCostOnlyTheirApp(t *testing.T) {
+	t.Parallel()
+	m := newHost(t)
+	client := m.configure("one.yaml", longLease+`distributed:
+  - {app: crasher, nodes: [node1@lxw]}
+  - {app: daemon, nodes: [node1@lxw]}
+  - {app: good, nodes: [node1@lxw]}
+  - {app: nouser, nodes: [node1@lxw]}
+apps:
+  crasher:
+    command: [sh, -c, "test -e fixed && exec sleep 1000; echo no database >&2; exit 3"]
+    type: permanent
+    on_crash_loop: next_node
+    restart: {max: 2, within: 1h, backoff: 1ms}
+  daemon: {command: [sh, -c, "sleep 1000 &"]}
+  good: {command: [sleep, "1000"]}
+  nouser: {command: [sleep, "1000"], user: no-such-user}
+`, "node1@lxw")["node1@lxw"]
+	web := port.Addrs(t, 1)[0]
+	m.beginNode1("--http", web, "--start", "crasher", "--start", "daemon", "--start", "good", "--start", "nouser")
+	before := m.until("each app has its state", client, func(d manager.ClusterStatus) bool {
+		return d.Apps[0].State == manager.AppBackoff && d.Apps[0].Restarts >= 2 && d.Apps[2].State == manager.AppRunning
+	})
+	const crash = `crash loop: ended after .*s with status 3; last lines: no database`
+	for want, command := range map[string][]string{
+		`(?s)crasher +backoff \(next attempt in .*` + crash:          {"status"},
+		`(?s)daemon +stopped.*status 0: it went to the background`:   {"status"},
+		`(?s)nouser +failed.*no-such-user`:                           {"status"},
+		`(?s)next attempt at .*regent reset crasher.*exit.*` + crash: {"why", "crasher"},
+		`ended by itself, .*\n.*it went to the background`:           {"why", "daemon"},
+		`app_exited.*` + crash:                                       {"events"},
+	} {
+		within(t, command[0]+" says "+want, func() bool { return regexp.MustCompile(want).MatchString(m.run(command...).out) })
+	}
+	reply, err := http.Get("http://" + web + "/metrics")
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer func() { _ = reply.Body.Close() }()
+	if text, _ := io.ReadAll(reply.Body); !regexp.MustCompile(`regent_app_last_exit_status{app="crasher"} 3`).Match(text) {
+		t.Errorf("the metrics lack the exit status:\n%s", text)
+	}
+
+	m.write("fixed", "")
+	m.prints("reset", "crasher")
+	m.prints("reset", "daemon")
+	after := m.until("the fixed app runs, and the daemon's end is forgotten", client, func(d manager.ClusterStatus) bool {
+		return d.Apps[0].State == manager.AppRunning && d.Apps[0].Restarts < 2 && d.Apps[1].LastExit == nil
+	})
+	if good := after.Apps[2]; good.Epoch != before.Apps[2].Epoch || good.LastExit != nil {
+		t.Errorf("the good app was disturbed: %+v", good)
+	}
+}

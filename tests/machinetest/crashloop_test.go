@@ -1,0 +1,118 @@
+package machinetest
+
+import (
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/regent/regent/policy"
+	"github.com/regent/regent/policy/machine"
+	"github.com/regent/regent/policy/status"
+)
+
+// crashFor lets every instance crash at once, and returns the times of the crashes on n1.
+func (c *cluster) crashFor(d time.Duration) (onN1 []machine.Instant) {
+	for end := c.now.Add(d); c.now < end; c.run(100 * time.Millisecond) {
+		for _, n := range c.nodes {
+			if n.m == nil || len(n.runIDs()) == 0 {
+				continue
+			}
+			if n.crash("", false); n == c.node("n1") {
+				onN1 = append(onN1, c.now)
+			}
+		}
+	}
+	return onN1
+}
+
+func (c *cluster) allSay(t *testing.T, what string, ok func(status.App) bool) {
+	t.Helper()
+	for _, n := range c.nodes {
+		if a := n.m.Status().Apps[0]; !ok(a) {
+			t.Fatalf("%s does not say %s: %+v", n.name, what, a)
+		}
+	}
+}
+
+func inBackoff(a status.App) bool {
+	return a.State == status.AppBackoff && a.Node == "" && a.NextAttempt != 0 && strings.Contains(a.Error, "crashed")
+}
+
+func TestPausesOfACrashLoopGrowAndGoBack(t *testing.T) {
+	t.Parallel()
+	withAndWithout(t, "other nodes", func(t *testing.T, distributed bool) {
+		app := startedAtBoot(distributedApp(myappSpec))
+		app.Restart.Jitter, app.OnCrashLoop = 0.2, policy.CrashNextNode
+		if !distributed {
+			app.Spec = nil
+		}
+		c := clusterWith(t, app)
+		c.bootAll()
+		at := c.crashFor(200 * time.Second)
+		if len(at) != 5 {
+			t.Fatalf("n1 tried at %v", at)
+		}
+		for i := range 4 {
+			if pause, least := at[i+1].Sub(at[i]), 10*time.Second<<i; pause < least || pause > least*5/4 {
+				t.Errorf("pause %d is %v, want a little more than %v", i, pause, least)
+			}
+		}
+		if at[4].Sub(at[0]) < 152*time.Second {
+			t.Errorf("no chance in the pauses: %v", at)
+		}
+		c.allSay(t, "backoff", inBackoff)
+		c.run(5 * time.Minute)
+		c.allSay(t, "that it runs well", func(a status.App) bool { return a.State == status.AppRunning && a.Restarts == 0 })
+		if at := c.crashFor(14 * time.Second); len(at) != 2 {
+			t.Errorf("after a healthy time n1 tried at %v", at)
+		}
+	})
+}
+
+func TestResetEndsEveryPause(t *testing.T) {
+	t.Parallel()
+	for _, restart := range []machine.Restart{{}, {Max: 1, Within: time.Hour, Backoff: time.Hour}} {
+		c := threeNodes(t, restart, "n1", "n2", "n3")
+		for range 2 {
+			c.crashFor(time.Second)
+			c.allSay(t, "backoff", inBackoff)
+			for _, n := range c.nodes {
+				n.call(machine.Command{Verb: machine.VerbReset, App: "myapp"})
+			}
+			c.run(time.Second)
+			c.allSay(t, "that all is forgotten", func(a status.App) bool { return a.Node == "n1@h" && a.Restarts == 0 && a.LastExit == nil })
+		}
+	}
+}
+
+func TestOnCrashLoopWinsOverTheType(t *testing.T) {
+	t.Parallel()
+	for _, kind := range []policy.RestartType{policy.Temporary, policy.Transient, policy.Permanent} {
+		for _, setting := range []policy.CrashLoop{policy.CrashNextNode, policy.CrashStop, policy.CrashEndNode} {
+			app := startedAtBoot(distributedApp(myappSpec))
+			app.Type, app.Spec.OnCrashLoop, app.CrashLoopGiven = kind, setting, true
+			c := clusterWith(t, app)
+			c.bootAll()
+			c.node("n1").crash("", false)
+			c.run(5 * time.Second)
+			if ended := c.node("n1").m == nil; ended != (setting == policy.CrashEndNode) {
+				t.Fatalf("%s, %s: n1 has ended: %v", kind, setting, ended)
+			}
+			if setting != policy.CrashStop {
+				c.runsOn(t, "n2")
+				continue
+			}
+			c.allSay(t, "how it ended", func(a status.App) bool { return a.Cause == status.CauseEnded && a.Error == "n1@h: crashed" })
+		}
+	}
+}
+
+func TestAppIsBlockedWithoutTheStore(t *testing.T) {
+	t.Parallel()
+	c := threeNodes(t, often, "n1", "n2", "n3")
+	for _, n := range c.nodes {
+		n.disconnect()
+	}
+	c.run(10 * time.Second)
+	c.allSay(t, "blocked", func(a status.App) bool { return a.State == status.AppBlocked && strings.Contains(a.Error, "no quorum") })
+}

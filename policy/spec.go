@@ -24,9 +24,13 @@ type Spec struct {
 	StartPhases []Phase       `json:"start_phases,omitempty"`
 	OnCrashLoop CrashLoop     `json:"on_crash_loop,omitempty"`
 	Rules       Rules         `json:"rules,omitempty"`
-	Changes     int           `json:"changes,omitempty"` // how often the spec was changed while nodes ran
+	Together    []App         `json:"together,omitempty"` // all apps that share one node with this one, and itself, in the order of their starts
+	Changes     int           `json:"changes,omitempty"`  // how often the spec was changed while nodes ran
 	Extra       Extra         `json:"-"`
 }
+
+// TogetherMax is the largest length of Spec.Together.
+const TogetherMax = 16
 
 // Timeout is the failover timeout: how long the other nodes wait after they begin to suspect
 // the owner (OTP: the second element of an entry of the kernel parameter distributed).
@@ -137,8 +141,12 @@ func (s *Spec) Canonical() string {
 		}
 		phases = append(phases, "{"+text+"}")
 	}
-	return fmt.Sprintf("{%s,%s,%s,%s,full=%t,phases=[%s],%s,rules=%s}",
-		s.App, s.Timeout, s.NodesTerm(), s.Takeover, s.FullStart, strings.Join(phases, ","), s.OnCrashLoop, s.Rules)
+	together := ""
+	if len(s.Together) > 0 {
+		together = fmt.Sprint(",together=", s.Together)
+	}
+	return fmt.Sprintf("{%s,%s,%s,%s,full=%t,phases=[%s],%s,rules=%s%s}",
+		s.App, s.Timeout, s.NodesTerm(), s.Takeover, s.FullStart, strings.Join(phases, ","), s.OnCrashLoop, s.Rules, together)
 }
 
 // Version identifies this specification of the app. After a change and a change back, the version
@@ -192,6 +200,11 @@ func (s *Spec) checkShape() error {
 	for _, p := range s.StartPhases {
 		if _, err := ParseApp(string(p.Of)); p.Of != "" && err != nil {
 			return fmt.Errorf("%w: %s: start phase %s: %w", ErrSpec, s.App, p.Name, err)
+		}
+	}
+	for i, member := range s.Together {
+		if _, err := ParseApp(string(member)); err != nil || i >= TogetherMax || slices.Index(s.Together, member) < i || !slices.Contains(s.Together, s.App) {
+			return fmt.Errorf("%w: %s: together must name the app itself, and at most %d different apps", ErrSpec, s.App, TogetherMax)
 		}
 	}
 	names := s.Nodes()

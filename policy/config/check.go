@@ -59,6 +59,7 @@ func (d *decoder) finishApps(c *Config) {
 	c.Apps = convert(sortedKeys(apps), func(name policy.App) App { return apps[name] })
 	slices.SortFunc(c.Specs, func(a, b policy.Spec) int { return cmp.Compare(a.App, b.App) })
 	includedBy := d.checkIncluded(c)
+	groups := d.findGroups(c)
 	if len(d.errors) > 0 {
 		return // included apps may be undefined or form a cycle
 	}
@@ -69,6 +70,7 @@ func (d *decoder) finishApps(c *Config) {
 		a.Local = !isDistributed
 		if isDistributed {
 			*s = c.Distribute(s.App, s.Timeout, s.Groups)
+			s.Together = groups[s.App]
 		} else if len(c.Specs) > 0 && len(a.Command) > 0 && includedBy[a.Name] == "" {
 			w := d.warnf(c.at.distributed, "%s is not in distributed: every node that starts it runs a copy", a.Name)
 			w.Hint = "if only one copy may run, add the app to distributed"

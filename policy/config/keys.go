@@ -164,6 +164,7 @@ type App struct {
 	Restart     Restart
 	Cleanup     Cleanup
 	Included    []policy.App
+	With, After []policy.App // as in the files; see Config.Together
 	Takeover    policy.TakeoverMode
 	OnCrashLoop policy.CrashLoop
 	FullStart   bool           // the file says "start_type: full"
@@ -208,6 +209,7 @@ func (a *App) keys() []key {
 		{"stop", inline(a.Stop.keys()), ""},
 		{"cleanup", cleanup(&a.Cleanup), ""},
 		{"restart", inline(a.Restart.keys()), ""},
+		{"after", otherApps(a, &a.After), "The app [starts only when these apps run](apps.md#how-do-i-keep-apps-together), on any node."},
 		{"included_applications", includedApps(a),
 			"Apps whose [start phases](erlang/README.md#start-types-and-phases) run with those of this app."},
 	}, a.specKeys()...)
@@ -224,11 +226,12 @@ func (a *App) specKeys() []key {
 		{"start_type", either(&a.FullStart, "full", "otp"),
 			"`full`: the app is told that a failover started it. `otp`: only an app with start phases is told."},
 		{"start_phases", startPhases(&a.StartPhases), "The start phases, in order."},
+		{"with", otherApps(a, &a.With), "The app runs [on the same node](apps.md#how-do-i-keep-apps-together) as these apps, which start first."},
 	}
 }
 
 // unsupportedAppKeys are reserved for later versions.
-var unsupportedAppKeys = []string{"health", "ready", "start_timeout", "after", "failback"}
+var unsupportedAppKeys = []string{"health", "ready", "start_timeout", "failback"}
 
 // Stop says how to stop an app.
 type Stop struct {

@@ -116,7 +116,7 @@ const rich = `
      {part, [{start_phases, [{go, 1}]}]},
      {other, [{takeover, never}]},
      {never, [{start_type, otp}]},
-     {local, [{command, ["x"]}]}]}]},
+     {local, [{with, []}, {'after', [other]}, {command, ["x"]}]}]}]},
  {myapp, [{key, value}, {list, [1, 2]}]}].
 `
 
@@ -161,7 +161,7 @@ apps:
     takeover: never
   never: {start_type: otp}
   part: {start_phases: [{go: 1}]}
-  local: {command: [x]}
+  local: {command: [x], with: [], after: [other]}
 application_env:
   kernel: {logger_level: info}
   myapp: {key: value, list: [1, 2]}

@@ -47,6 +47,9 @@ func printSpecKeys(s policy.Spec) string {
 	own := slices.DeleteFunc(slices.Clone(s.StartPhases), func(p policy.Phase) bool { return p.Of != "" })
 	a := App{Takeover: s.Takeover, OnCrashLoop: s.OnCrashLoop, FullStart: s.FullStart, StartPhases: own}
 	a.CrashLoopGiven = s.CrashLoopChanged()
+	if i := slices.Index(s.Together, s.App); i > 0 {
+		a.With = s.Together[i-1 : i]
+	}
 	text := printKeys(a.specKeys())
 	if len(own) < len(s.StartPhases) {
 		text += "\n# and start phases of its included applications"
@@ -158,6 +161,7 @@ func (ds *differences) compareSpec(a, b policy.Spec) {
 		ds.compare(a.App, "start_type", startTypeText(a.FullStart), startTypeText(b.FullStart))
 	}
 	ds.compare(a.App, "start_phases", phaseText(a.StartPhases), phaseText(b.StartPhases))
+	ds.compare(a.App, "with", quoteList(a.Together), quoteList(b.Together))
 }
 
 // listDifference says how two lists differ: in their nodes, their groups of equals, or their order.

@@ -1,0 +1,165 @@
+package config
+
+// This file reads the keys "with" and "after": which apps form a group, and in which order do they start?
+
+import (
+	"slices"
+
+	"github.com/regent/regent/policy"
+	"github.com/regent/regent/policy/config/tree"
+)
+
+// Together returns the apps that "with" keeps on one node with this app, in the order of their
+// starts. The list includes the app. It is empty if the app is in no group.
+func (c *Config) Together(app policy.App) []policy.App {
+	if s, ok := c.Spec(app); ok {
+		return s.Together
+	}
+	return nil
+}
+
+// otherApps returns the field for a list of apps to which app a refers.
+func otherApps(a *App, dst *[]policy.App) field {
+	return bind(dst, "list of apps", quoteListIfSet, func(d *decoder, v tree.Value, key string) []policy.App {
+		return convert(d.list(v, "a list of apps for "+key), func(item tree.Value) policy.App {
+			other := d.app(item)
+			d.entryAt[reference(a.Name, key, other)] = item.At
+			return other
+		})
+	})
+}
+
+func reference(app policy.App, key string, other policy.App) entryID {
+	return entryID{string(app) + "." + key, string(other)}
+}
+
+// findGroups checks "with" and "after", and returns the groups in the order of their starts. It gives
+// every member an entry in distributed.
+func (d *decoder) findGroups(c *Config) map[policy.App][]policy.App {
+	groups := map[policy.App][]policy.App{}
+	for _, a := range c.Apps {
+		d.checkReferences(c, a.Name, "with", a.With)
+		d.checkReferences(c, a.Name, "after", a.After)
+		for _, other := range a.With {
+			group := slices.Concat(groups[a.Name], groups[other], []policy.App{a.Name, other})
+			slices.Sort(group)
+			if group = slices.Compact(group); len(group) > policy.TogetherMax {
+				d.errorf(d.entryAt[reference(a.Name, "with", other)], "with joins more than %d apps", policy.TogetherMax)
+				return nil
+			}
+			for _, member := range group {
+				groups[member] = group
+			}
+		}
+	}
+	if len(d.errors) > 0 || d.findCycle(c, nil) || d.findCycle(c, groups) {
+		return nil
+	}
+	ordered := map[policy.App][]policy.App{}
+	for _, a := range c.Apps {
+		if len(a.With) > 0 && ordered[a.Name] == nil {
+			group := c.startOrder(groups[a.Name])
+			d.shareEntry(c, group, d.entryAt[reference(a.Name, "with", a.With[0])])
+			for _, member := range group {
+				ordered[member] = group
+			}
+		}
+	}
+	return ordered
+}
+
+func (d *decoder) checkReferences(c *Config, app policy.App, key string, others []policy.App) {
+	for _, other := range others {
+		at := d.entryAt[reference(app, key, other)]
+		if _, defined := c.App(other); !defined && other != "" {
+			d.errorf(at, "%s names %s, but there is no such app", key, other).Hint = "correct the name, or add the app under apps"
+		} else if other == app {
+			d.errorf(at, "%s names the app %s itself, which is a cycle", key, app).Hint = "name another app"
+		}
+	}
+}
+
+// findCycle reports an error if apps would wait for one another for ever. A group starts as one, so
+// each member waits for all apps outside the group that any member names.
+func (d *decoder) findCycle(c *Config, groups map[policy.App][]policy.App) bool {
+	checked := map[policy.App]bool{} // false: the app is on the current path
+	var visit func(policy.App) bool
+	visit = func(app policy.App) bool {
+		checked[app] = false
+		for _, member := range append([]policy.App{app}, groups[app]...) {
+			a, _ := c.App(member)
+			for _, other := range a.After {
+				switch done, seen := checked[other]; {
+				case done || slices.Contains(groups[app], other):
+				case seen:
+					e := d.errorf(d.entryAt[reference(member, "after", other)], "after forms a cycle: %s and %s would wait for each other", member, other)
+					e.Hint = "remove one entry of after"
+					return true
+				case visit(other):
+					return true
+				}
+			}
+		}
+		checked[app] = true
+		return false
+	}
+	return slices.ContainsFunc(c.Apps, func(a App) bool { return !checked[a.Name] && visit(a.Name) })
+}
+
+// startOrder orders a group that is sorted by name. "after" counts first, then "with" unless it is
+// mutual, then the name.
+func (c *Config) startOrder(group []policy.App) (order []policy.App) {
+	rest := convert(group, func(name policy.App) *App {
+		a, _ := c.App(name)
+		return a
+	})
+	waits := func(a *App) (rank int) {
+		for _, other := range rest {
+			if slices.Contains(a.After, other.Name) {
+				return 2
+			}
+			if slices.Contains(a.With, other.Name) && !slices.Contains(other.With, a.Name) {
+				rank = 1
+			}
+		}
+		return rank
+	}
+	for len(rest) > 0 {
+		next := slices.MinFunc(rest, func(a, b *App) int { return waits(a) - waits(b) })
+		order = append(order, next.Name)
+		rest = slices.DeleteFunc(rest, func(a *App) bool { return a == next })
+	}
+	return order
+}
+
+// shareEntry gives all members the same nodes, failover timeout and takeover mode.
+func (d *decoder) shareEntry(c *Config, group []policy.App, at Position) {
+	var entries []policy.Spec
+	takeover := policy.Exclusive
+	for _, member := range group {
+		if s, ok := c.Spec(member); ok {
+			entries = append(entries, *s)
+		}
+		if a, _ := c.App(member); a.Takeover == policy.Never {
+			takeover = policy.Never
+		}
+	}
+	if len(entries) == 0 {
+		d.errorf(at, "with joins %s, but none of them is in distributed", join(group, plain)).Hint = "add one of them to distributed, or use after"
+		return
+	}
+	first := entries[0]
+	for _, s := range entries[1:] {
+		hint := "make their entries in distributed equal, or remove the entry of " + string(s.App)
+		if s.NodesTerm() != first.NodesTerm() {
+			d.errorf(at, "%s runs with %s, but their lists of nodes differ: %s and %s", s.App, first.App, groupText(s), groupText(first)).Hint = hint
+		} else if s.Timeout != first.Timeout {
+			d.warnf(at, "%s runs with %s, so its failover timeout is %v too", s.App, first.App, first.Timeout).Hint = hint
+		}
+	}
+	for _, member := range group {
+		a, _ := c.App(member)
+		a.Takeover = takeover
+		c.Specs = policy.PutSpec(c.Specs, policy.Spec{App: member, Timeout: first.Timeout, Groups: first.Groups})
+	}
+}

@@ -188,7 +188,7 @@ func (c *Conn) reconnectForever(o *nats.Options) {
 	o.MaxReconnect = -1
 	o.IgnoreAuthErrorAbort = true // a server that refuses us now may soon restart with our cookie
 	o.IgnoreDiscoveredServers = c.opts.Once
-	o.CustomReconnectDelayCB = c.betweenRounds
+	o.CustomReconnectDelayCB = c.afterAllServersFailed
 	// nats.go has no callback for the nkey. But it calls the dialer before it reads the key from the
 	// options, and holds the connection's lock during both.
 	o.CustomDialer = dialFunc(func(network, addr string) (net.Conn, error) {
@@ -231,9 +231,9 @@ func (c *Conn) setKey(o *nats.Options) {
 
 func reconnectDelay() time.Duration { return reconnectWait + rand.N(reconnectJitter) }
 
-// betweenRounds runs after all servers have failed. Only here can we see that a server refused a
+// afterAllServersFailed runs after all servers have failed. Only here can we see that a server refused a
 // reconnect because of TLS.
-func (c *Conn) betweenRounds(int) time.Duration {
+func (c *Conn) afterAllServersFailed(int) time.Duration {
 	if err := c.NATS().LastError(); Refuses(err) {
 		c.keyless.Store(errors.Is(err, nats.ErrNkeysNotSupported)) // the server's configuration may have changed
 		c.refused(err)

@@ -79,7 +79,7 @@ func (s *Server) updatePeers() {
 		if up == slices.Contains(before, name) {
 			continue
 		}
-		s.log.Debug("route", "peer", name, "up", up)
+		s.log.Debug("the route to another server has changed", "peer", name, "up", up)
 		if s.options.OnPeer != nil {
 			s.options.OnPeer(name, up)
 		}

@@ -135,7 +135,7 @@ func chooseTiming(t raftTiming, log *slog.Logger) raftTiming {
 		}
 	})
 	if chosen != t {
-		log.Warn("this server's election timers may not suit its lease or disk: it must use the timers of the first server that started in this process")
+		log.Warn("all NATS servers in one process share the election timers of the first one. These timers may not suit this server's lease or disk")
 	}
 	return chosen
 }

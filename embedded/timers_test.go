@@ -9,8 +9,8 @@ import (
 	"github.com/nats-io/nats-server/v2/server"
 )
 
-// linkedAtStart was read before any server of this process could be started.
-var linkedAtStart = currentTiming()
+// timingAtStart holds nats-server's timers from before any test has started a server.
+var timingAtStart = currentTiming()
 
 var fastTiming = raftTiming{
 	electionMin: 300 * time.Millisecond, electionMax: 600 * time.Millisecond,
@@ -22,8 +22,8 @@ var fastTiming = raftTiming{
 // If this fails, a new nats-server has renamed or changed its timers: look at
 // server/raft.go, measure again, and adapt stockTiming and the names.
 func TestStockRaftTimersAreUnchanged(t *testing.T) {
-	if linkedAtStart != stockTiming {
-		t.Errorf("nats-server %s has %+v, expected %+v", server.VERSION, linkedAtStart, stockTiming)
+	if timingAtStart != stockTiming {
+		t.Errorf("nats-server %s has %+v, expected %+v", server.VERSION, timingAtStart, stockTiming)
 	}
 }
 

@@ -24,7 +24,7 @@ import (
 // Options select the bucket and say how to reach it. Only Cluster is required.
 type Options struct {
 	Cluster   string
-	Node      string // written to the keys "identity" and "probe", for people
+	Node      string // written to the keys "identity" and "probe"; only for display
 	APIPrefix string // prefix of the JetStream API; empty: "$JS.API". A domain has "$JS.NAME.API"
 
 	// Replicas of the bucket. An existing bucket with fewer is accepted (see Grow), one with more is

@@ -141,7 +141,7 @@ func (s stream) get(ctx context.Context, req object) (message, error) {
 	case err != nil:
 		return message{}, err
 	case m.Seq == 0:
-		return message{}, fmt.Errorf("read %s: %w: it has no message", s.name, errUnclear)
+		return message{}, fmt.Errorf("read %s: %w: the reply contains no stored message", s.name, errUnclear)
 	}
 	m.header, _ = nats.DecodeHeadersMsg(m.Hdrs) // unreadable headers count as none
 	return m.message, nil

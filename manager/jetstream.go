@@ -205,7 +205,7 @@ func (s *store) checkLeader(ctx context.Context, a *agent.Agent, lease policy.Le
 		return false
 	}
 	err = b.StepDown(ctx, string(to))
-	s.log.Debug("another voter leads the records", "from", q.Leader, "to", to, "err", err)
+	s.log.Debug("asked the leader of the records to step down", "from", q.Leader, "to", to, "err", err)
 	return err == nil
 }
 

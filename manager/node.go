@@ -180,7 +180,7 @@ func (n *Node) openHTTP(ctx context.Context) error {
 	if err != nil {
 		return fmt.Errorf("%w: %w", errHTTP, err)
 	}
-	n.log.Info("http", "address", l.Addr().String())
+	n.log.Info("the HTTP server listens", "address", l.Addr().String())
 	n.onClose(web.Serve(l, n.metrics, n.reporter, n.log))
 	return nil
 }

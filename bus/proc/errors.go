@@ -65,7 +65,7 @@ func (e *ExitError) Is(target error) bool {
 // refusal carries them over the wire.
 var (
 	// ErrOptions is wrapped by every error of New.
-	ErrOptions = errors.New("invalid options of a system")
+	ErrOptions = errors.New("invalid options for proc.New")
 
 	// ErrNoProc means that there is no such process. Nothing was done.
 	ErrNoProc = errors.New("no such process")

@@ -101,7 +101,7 @@ const (
 	silenceMax     = 4 * keepaliveEvery
 )
 
-var errCallerGone = Errorf(CodeUnavailable, "given up: the caller no longer waits")
+var errCallerGone = Errorf(CodeUnavailable, "the request was given up: the caller no longer waits")
 
 // caller is the client that waits for a running request.
 type caller struct {

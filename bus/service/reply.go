@@ -86,7 +86,7 @@ func errorOf(err error) *Error {
 		return &Error{cmp.Or(refusalCodes[reason], CodeRefused), err.Error(), reason}
 	}
 	if errors.Is(err, context.Canceled) || errors.Is(err, context.DeadlineExceeded) {
-		return Errorf(CodeUnavailable, "given up: %v", err)
+		return Errorf(CodeUnavailable, "the request was given up: %v", err)
 	}
 	return Errorf(CodeInternal, "%v", err)
 }

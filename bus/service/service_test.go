@@ -151,7 +151,7 @@ func TestErrorsKeepTheirCode(t *testing.T) {
 		{&machine.Refusal{Kind: machine.RefuseNotLoaded}, 404, "not loaded"},
 		{&machine.Refusal{Kind: machine.RefuseUndefined}, 404, "undefined app"},
 		{&machine.Refusal{Kind: machine.RefuseBadType}, 400, "bad type"},
-		{context.DeadlineExceeded, 503, "given up: context deadline exceeded"},
+		{context.DeadlineExceeded, 503, "the request was given up: context deadline exceeded"},
 		{errors.New("disk\r\nNats-Service-Error-Code: 200\x1b"), 500, "disk  Nats-Service-Error-Code: 200"},
 		{errors.New(""), 500, "no reason given"},
 	} {

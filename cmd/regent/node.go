@@ -89,7 +89,7 @@ func (f *nodeFlags) bind(fs *pflag.FlagSet) {
 	fs.StringVar(&f.ClusterListen, "cluster-listen", "", "listen for the other nodes at `HOST:PORT`")
 	fs.BoolVar(&f.NewCluster, "new-cluster", false, "skip the wait that an empty data directory causes; only safe while no other node of the cluster runs")
 	fs.StringVar(&f.login.server, "server", "", "use the external NATS at `URL` instead of the built-in server")
-	fs.StringVar(&f.login.context, "context", "", "nats CLI context `NAME` of an external NATS")
+	fs.StringVar(&f.login.context, "context", "", "use the external NATS from the nats CLI context `NAME`")
 	f.login.bind(fs, "(default: the cookie's key)")
 	fs.StringVar((*string)(&f.Warden), "warden", string(manager.WardenAuto), "`MODE` of the warden, which kills the apps of a dead node: auto, off or require")
 	fs.StringVar(&f.HTTP, "http", "", "serve /metrics, /healthz and /readyz at `HOST:PORT`")

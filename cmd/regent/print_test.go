@@ -177,7 +177,7 @@ func TestExitCodesOfCommands(t *testing.T) {
 
 // A request gets no answer and is sent again. The node refuses the repeat, because it has carried out
 // the first request. That counts as success.
-func TestRefusedRepeatOfARequestIsASuccess(t *testing.T) {
+func TestRetryCountsAsSuccessIfAlreadyDone(t *testing.T) {
 	refusal := func(kind machine.RefusalKind) error {
 		return &service.Error{Code: service.CodeRefused, Reason: kind}
 	}

@@ -16,8 +16,10 @@ import (
 // instance can never write again.
 var errFenced = errors.New("refused: a newer instance has raised the fence")
 
-// fence protects a stream. It is a subject of that stream, and its last message is the mark of the
-// instance that may write. Every write names the sequence of this instance's mark. The server
+// fence keeps old instances from writing to a stream. Each instance publishes a mark on one subject
+// of the stream. Only the instance with the last mark may write.
+//
+// Every write names the sequence of this instance's mark. The server
 // stores the write only if that mark is still the last one. It compares and stores in one step, so
 // no other write can come between.
 type fence struct {

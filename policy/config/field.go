@@ -59,7 +59,7 @@ func (f field) printIfUnset(unset func() bool, instead string) field {
 	return f
 }
 
-// bind returns the field for a variable that each file replaces as a whole.
+// bind returns a field that stores its value in *dst. A later configuration file replaces the whole value.
 func bind[T any](dst *T, allowed string, format func(T) string, read func(*decoder, tree.Value, string) T) field {
 	return field{
 		allowed: allowed,

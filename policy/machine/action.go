@@ -26,7 +26,7 @@ type (
 		Alt bool // use another server than usual
 	}
 
-	// Remember writes Memory to disk. Remembered answers it. At most one is open at a time.
+	// Remember writes Memory to disk. Remembered answers it. At most one is unanswered at a time.
 	Remember struct {
 		Req    RequestID
 		Memory Memory

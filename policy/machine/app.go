@@ -16,8 +16,8 @@ type app struct {
 	appRecord // what the store says
 	epochs
 
-	told   // what commands have asked of this node
-	intent *intent
+	commanded // what commands have asked of this node
+	intent    *intent
 	permission
 	takeover
 

@@ -226,7 +226,7 @@ func TestTakeoverCall(t *testing.T) {
 	})
 	t.Run("another takeover or a stop overtakes the command", func(t *testing.T) {
 		r := newRig(t)
-		r.told()
+		r.commandTakeover()
 		r.ok(r.write(OpAsk))
 		r.edit(func(rec *policy.AppRecord) { rec.Owner, rec.From = policy.Slot{}, n1 })
 		r.ok(r.write(OpClaim))
@@ -236,7 +236,7 @@ func TestTakeoverCall(t *testing.T) {
 		}
 
 		r = newRig(t)
-		r.told()
+		r.commandTakeover()
 		r.edit(func(rec *policy.AppRecord) { rec.Want = policy.WantStopped })
 		if err := r.answer(); err == nil || err.Kind != RefuseStopped {
 			t.Error(err)

@@ -326,7 +326,7 @@ func TestOnlyAnAcknowledgedClaimStartsTheApp(t *testing.T) {
 		if again.Write.Expect != w.Write.Expect || again.Write.Record.App.Owner.Epoch != 6 || again.Write.ID == w.Write.ID {
 			t.Errorf("claim 2 = %+v", again.Write)
 		}
-		r.store(r.commit(w)) // claim 1 is applied and read while claim 2 is open
+		r.store(r.commit(w)) // claim 1 is applied and read while claim 2 is unanswered
 		r.noStart()
 		r.refuse(again)
 		third := r.write(OpClaim) // a claim that was only read gives no right to start
@@ -377,7 +377,7 @@ func TestAppRunsOnIfMirrorShowsReassertFirst(t *testing.T) {
 	}
 }
 
-// The new claim must keep what happened to the instance while the write was open.
+// The state of the instance changes while the write is unanswered. The new claim must keep that state.
 func TestRewrittenClaimKeepsTheStateOfItsInstance(t *testing.T) {
 	restarts := config(func(c *Config) { c.Apps[0].Restart = Restart{Max: 3, Within: time.Minute} })
 	reassert := func(r *rig) Write {

@@ -42,7 +42,7 @@ func TestSecondDamageRestartsTheWait(t *testing.T) {
 // An app that a command has moved here stays, also after its record was damaged.
 func TestLostRecordStaysWhereACommandPutIt(t *testing.T) {
 	r := newRig(t)
-	r.told()
+	r.commandTakeover()
 	r.ok(r.write(OpAsk))
 	r.edit(func(rec *policy.AppRecord) { rec.Owner = policy.Slot{} })
 	r.ok(r.write(OpClaim))
@@ -236,7 +236,7 @@ func TestCommandsWhileTheRecordIsLost(t *testing.T) {
 	})
 	t.Run("takeover under way: runs here in the end", func(t *testing.T) {
 		r := newRig(t)
-		r.told()
+		r.commandTakeover()
 		r.ok(r.write(OpAsk))
 		r.store(damagedRecord)
 		r.pending()

@@ -43,8 +43,8 @@ type disk struct {
 	durable Memory    // is on disk
 	changed bool      // wanted must be written
 	open    RequestID // the Remember without an answer; 0: none
-	asked   Instant   // when the open write was sent
-	sent    Memory    // content of the open write
+	asked   Instant   // when the unanswered write was sent
+	sent    Memory    // content of the unanswered write
 	again   Instant   // no new write before this time
 	broken  bool      // the last write has failed
 	since   Instant   // if broken: when the first write failed
@@ -115,7 +115,7 @@ func (DiskDoubted) apply(m *Machine) {
 	m.markDirty()
 }
 
-// decideMemory writes changes to disk. Only one write is open at a time, and each has the whole
+// decideMemory writes changes to disk. Only one write is unanswered at a time, and each has the whole
 // memory.
 func (m *Machine) decideMemory() {
 	d := &m.disk

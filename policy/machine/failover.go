@@ -88,9 +88,9 @@ func (a *app) countsAsStart() bool {
 	return a.silence.atStart != "" && a.rec.Owner.Session == a.silence.atStart
 }
 
-// decideMembers suspects silent nodes, and ends the sessions of nodes whose lease has run out or
+// decideLiveness suspects silent nodes, and ends the sessions of nodes whose lease has run out or
 // whose processes are gone.
-func (m *Machine) decideMembers() {
+func (m *Machine) decideLiveness() {
 	for _, mb := range m.members {
 		if mb.isUp() && m.passed(mb.lastHeardAt.Add(m.cfg.Lease.Suspicion())) {
 			m.suspect(mb, fmt.Sprintf("silent for %v", m.now.Sub(mb.lastHeardAt)))

@@ -22,7 +22,7 @@ type intent struct {
 
 // undo is the state from before a command. The node restores this state if it gives the command up.
 type undo struct {
-	told
+	commanded
 	failed       string
 	noTakeoverIn policy.Session
 	ownerDown    policy.Session // silence.atStart
@@ -40,7 +40,7 @@ const (
 // intend notes what a command asks of a distributed app, before the command changes anything. The
 // latest command replaces one that is not written yet.
 func (m *Machine) intend(a *app, c *call) {
-	before := undo{a.told, a.failed, a.noTakeoverIn, a.silence.atStart}
+	before := undo{a.commanded, a.failed, a.noTakeoverIn, a.silence.atStart}
 	if m.unwritten(a) {
 		before = a.intent.before
 	}
@@ -95,7 +95,7 @@ func (m *Machine) giveUp(a *app, why string) {
 
 func (m *Machine) undoIntent(a *app) {
 	i := a.intent
-	a.intent, a.told, a.take = nil, i.before.told, takeNone
+	a.intent, a.commanded, a.take = nil, i.before.commanded, takeNone
 	a.failed = cmp.Or(a.failed, i.before.failed)
 	a.silence.atStart = i.before.ownerDown
 	a.noTakeoverIn = cmp.Or(a.noTakeoverIn, i.before.noTakeoverIn)

@@ -33,12 +33,12 @@ type Heartbeat struct {
 	Files    string          `json:"files,omitempty"`  // the same hash of the node's files, if it differs
 	Spec     policy.Revision `json:"spec,omitempty"`   // of the specification that the node uses
 	Version  string          `json:"version,omitempty"`
-	Since    policy.Time     `json:"since,omitempty"`   // when the process started, for people
+	Since    policy.Time     `json:"since,omitempty"`   // when the process started; only for display
 	Apps     []AppHeartbeat  `json:"apps,omitempty"`    // sorted by name
 	Identity policy.Identity `json:"bucket,omitempty"`  // the bucket that the node sees
 	Memory   bool            `json:"memory,omitempty"`  // the node has the identity of a bucket on disk
 	Vouches  bool            `json:"vouches,omitempty"` // the node trusts this bucket, so others may too
-	Waiting  []string        `json:"waiting,omitempty"` // what the node waits for, for people
+	Waiting  []string        `json:"waiting,omitempty"` // what the node waits for; only for display
 	Seq      policy.Revision `json:"seq,omitempty"`     // the node's mirror is complete up to here
 	Heard    []Echo          `json:"heard,omitempty"`   // only while the node runs a distributed app
 }

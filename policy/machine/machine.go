@@ -209,7 +209,7 @@ const decideRoundsMax = 8
 // matter. If a decision changes something on which others depend, decide starts another round.
 func (m *Machine) decide() {
 	steps := [...]func(){
-		m.decideBarrier, m.decideTrust, m.decideMemory, m.decideMembers, m.decideSpec,
+		m.decideBarrier, m.decideTrust, m.decideMemory, m.decideLiveness, m.decideSpec,
 		m.decideSession, m.decidePermits, m.decideApps, m.decideHeartbeat, m.decideCalls, m.decideClose,
 	}
 	m.decided++

@@ -162,7 +162,7 @@ func (r *rig) follow() *peer {
 	return p
 }
 
-// claims makes the machine claim a free record; the claim is still open.
+// claims makes the machine claim a free record; the claim is still unanswered.
 func (r *rig) claims() Write {
 	r.t.Helper()
 	r.put(free(4))

@@ -295,7 +295,7 @@ func (r *rig) unknown(w Write) {
 	}
 }
 
-// reread answers the one open read with what the store has.
+// reread answers the one unanswered read with what the store has.
 func (r *rig) reread() {
 	r.t.Helper()
 	if len(r.reads) != 1 {
@@ -310,7 +310,7 @@ func (r *rig) reread() {
 
 // What the machine ordered.
 
-// write takes the one open write, which must have this Op.
+// write takes the one unanswered write, which must have this Op.
 func (r *rig) write(op Op) Write {
 	r.t.Helper()
 	if len(r.writes) != 1 || r.writes[0].Op != op {

@@ -23,7 +23,8 @@ type spec struct {
 // claims no app.
 func (s *spec) settled() bool { return s.adopted > 0 }
 
-// inForce reports whether this node uses the newest specification that it can read in this bucket.
+// inForce reports whether this node has adopted the stored specification. It also returns true if
+// a newer regent wrote the specification, so that this node can't read it.
 func (s *spec) inForce() bool {
 	return s.newer || s.stored() != nil && s.adopted == s.value.Rev
 }

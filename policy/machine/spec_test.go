@@ -9,8 +9,9 @@ import (
 	"github.com/regent/regent/policy/node"
 )
 
-// An applied specification binds a node that boots with other files, even if no other node is up. But
-// its voters bind only while a live node uses them. Otherwise the first node to boot writes its own
+// A node that boots with different files must use the applied specification, even if no other node is up.
+// The list of voters is an exception: it is kept only while a live node uses it.
+// Otherwise the first node to boot writes its own
 // voters, and keeps everything else that was applied or loaded (B-10).
 func TestVotersChangeOnlyIfNoLiveNodeUsesThem(t *testing.T) {
 	others := []node.Name{n1, n2, "n4@h"}

@@ -8,8 +8,8 @@ import (
 	"github.com/regent/regent/policy/status"
 )
 
-// told is the combined effect of all start and stop commands on this node.
-type told struct {
+// commanded is the combined effect of all start and stop commands on this node.
+type commanded struct {
 	started     bool // this node takes part: it runs the app, or is a standby (OTP: started)
 	boot        bootState
 	order       order

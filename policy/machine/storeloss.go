@@ -165,7 +165,8 @@ func (m *Machine) firstBoot() bool {
 	return !m.bucket.notFirst && (m.cfg.NewCluster || len(m.firstBootDoubts()) == 0)
 }
 
-// firstBootDoubts says, for people, which nodes remember a bucket or may do so.
+// firstBootDoubts lists reasons why this may not be the cluster's first boot: a node remembers another
+// bucket, or has not answered yet. The texts are only for display.
 func (m *Machine) firstBootDoubts() (doubts []string) {
 	for _, n := range m.cfg.FirstBoot {
 		switch mb, self := m.member(n), n == m.cfg.Self; {

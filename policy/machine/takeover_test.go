@@ -27,8 +27,8 @@ func (r *rig) worseOwner() (*peer, policy.Record) {
 	return p, c
 }
 
-// told gives the machine a takeover command while n1 runs the app.
-func (r *rig) told() (*peer, policy.Record) {
+// commandTakeover gives the machine a takeover command while n1 runs the app.
+func (r *rig) commandTakeover() (*peer, policy.Record) {
 	r.t.Helper()
 	p := r.follow()
 	r.call(VerbTakeover)
@@ -52,7 +52,7 @@ func TestTakeoverIsRequestedWhenConditionsHold(t *testing.T) {
 	})
 	t.Run("by command, whatever the priority", func(t *testing.T) {
 		r := newRig(t)
-		_, c := r.told()
+		_, c := r.commandTakeover()
 		r.wants(OpAsk, c, r.asks(true))
 	})
 	t.Run("the node that asked for the app is dead", func(t *testing.T) {
@@ -189,7 +189,7 @@ func TestNodeWithdrawsItsTakeoverRequest(t *testing.T) {
 	} {
 		t.Run("exclusive, "+tc.name, func(t *testing.T) {
 			r := newRig(t)
-			r.told()
+			r.commandTakeover()
 			r.ok(r.write(OpAsk))
 			tc.do(r)
 			c := r.records[policy.AppKey(theApp)]

@@ -288,7 +288,7 @@ func moveOf(events []audit.Event, app policy.App) []audit.Event {
 	claim := events[i]
 	var out []audit.Event
 	for _, e := range events[:i] {
-		if claim.Time.Sub(e.Time) <= moveMax && leadsTo(e, claim) {
+		if claim.Time.Sub(e.Time) <= moveMax && isAboutPredecessor(e, claim) {
 			out = append(out, e)
 		}
 	}
@@ -314,9 +314,9 @@ func lastClaim(events []audit.Event, app policy.App) int {
 	return -1
 }
 
-// leadsTo reports whether e is about the owner that the claim replaced, or about the previous
+// isAboutPredecessor reports whether e is about the owner that the claim replaced, or about the previous
 // instance.
-func leadsTo(e, claim audit.Event) bool {
+func isAboutPredecessor(e, claim audit.Event) bool {
 	if e.App == claim.App {
 		return e.Epoch == claim.Epoch-1
 	}

@@ -70,7 +70,7 @@ func processRows() []row {
 			})
 			r.moves()
 			send(syscall.SIGCONT, warden)
-			until(r.t, "nothing of the old instance is left", func() bool { return r.again(r.old).End() != 0 })
+			until(r.t, "nothing of the old instance is left", func() bool { return r.current(r.old).End() != 0 })
 			r.returns()
 		}},
 		{name: "stop-all", what: "SIGSTOP: node, warden and app", plan: rankedPlan, do: func(r *run) {

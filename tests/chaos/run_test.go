@@ -103,8 +103,8 @@ func (r *run) moves() *trace.Instance {
 		return false
 	})
 	h := hit{start: begun.Begin().Sub(r.hitAt), at: r.hitAt, old: r.old, new: begun}
-	end := r.again(r.old).End()
-	if p, ok := r.again(r.old).Leading(); ok && r.row.frozen {
+	end := r.current(r.old).End()
+	if p, ok := r.current(r.old).Leading(); ok && r.row.frozen {
 		end = p.End
 	}
 	if end == 0 {
@@ -115,8 +115,8 @@ func (r *run) moves() *trace.Instance {
 	return begun
 }
 
-// again returns the present state of an instance.
-func (r *run) again(in *trace.Instance) *trace.Instance {
+// current returns the present state of an instance.
+func (r *run) current(in *trace.Instance) *trace.Instance {
 	for _, now := range r.rec.instances(in.App) {
 		if now.Instance == in.Instance {
 			return now
@@ -136,7 +136,7 @@ func (r *run) stays(d time.Duration) {
 				return
 			}
 		}
-		if end := r.again(r.old).End(); end != 0 {
+		if end := r.current(r.old).End(); end != 0 {
 			r.moved("%s was gone %v after the fault", r.old, end.Sub(r.hitAt))
 			return
 		}

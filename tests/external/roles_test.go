@@ -245,9 +245,9 @@ func TestLoginNeedsTLS(t *testing.T) {
 	}
 }
 
-// TestKeyInAWrongAccount: somebody has put the key of an operator into the account of the nodes,
+// TestOperatorKeyInTheNodeAccountIsRefused: somebody has put the key of an operator into the account of the nodes,
 // where it would have all rights.
-func TestKeyInAWrongAccount(t *testing.T) {
+func TestOperatorKeyInTheNodeAccountIsRefused(t *testing.T) {
 	t.Parallel()
 	w, s := withRoles(t, withJetStream)
 	line := newUser.FindStringSubmatch(w.makeLogin(s, "operator", "alice"))[2]

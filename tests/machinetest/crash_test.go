@@ -252,7 +252,7 @@ func TestFailedNodeDoesNotTakeTheAppBack(t *testing.T) {
 }
 
 // A permanent app can start only on n3. Either n3 gets its turn (B-7), or the app stays stopped
-// (B-6). The other two nodes must not exit for ever.
+// (B-6). The other two nodes must not exit again and again.
 func TestTwoFailingNodesDoNotKeepExiting(t *testing.T) {
 	c := clusterWith(t, permanentApp(policy.Timeout(5*time.Second)))
 	c.node("n1").failing = []policy.App{"myapp"}

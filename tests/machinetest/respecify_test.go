@@ -191,8 +191,8 @@ func TestAppliedSpecBeatsNewFilesAfterAPowerFailure(t *testing.T) {
 	c.runsOn(t, "n3")
 }
 
-// The nodes boot with a new app in their files and --start. The operator applies the files, as the
-// log says.
+// The nodes boot with a new app in their files and --start. The log tells the operator to apply
+// the files, and the operator does so.
 func TestBootStartOfAnAppThatIsAppliedLater(t *testing.T) {
 	c := clusterWith(t, distributedApp(baseSpec))
 	c.bootAll()

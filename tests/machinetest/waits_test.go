@@ -327,7 +327,7 @@ func TestPermitOfAFailedLocalAppIsAnswered(t *testing.T) {
 }
 
 // Nothing runs on the standby, and nothing is to be moved.
-func TestPermitFalseIsAnsweredWhileTheOwnerIsAwaited(t *testing.T) {
+func TestPermitFalseReturnsWhileNodesWaitForTheOwner(t *testing.T) {
 	c := awaitingN1(t)
 	answered := false
 	c.see = func(s Seen) { answered = answered || s.What == SeenReply }

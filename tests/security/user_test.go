@@ -54,7 +54,7 @@ func TestAppOfAnotherUser(t *testing.T) {
 		t.Errorf("the app runs as %q, want %q", ids, want)
 	}
 	key, app, child := n.find("can read (.*) end")[0], number(t, n.find("pid ([0-9]+) end")[0]), number(t, n.find("child ([0-9]+) end")[0])
-	warden := number(t, n.find("msg=warden .*pid=([0-9]+)")[0])
+	warden := number(t, n.find("the warden is ready.*pid=([0-9]+)")[0])
 
 	defer func() { _ = os.RemoveAll(filepath.Dir(filepath.Dir(key))) }() // a killed node leaves these files
 

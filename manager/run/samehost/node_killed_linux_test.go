@@ -389,8 +389,8 @@ func TestNoProof(t *testing.T) {
 	}
 }
 
-// TestOnlyCgroupsAreKilled: a groups file is refused if it names an ordinary directory as a cgroup.
-func TestOnlyCgroupsAreKilled(t *testing.T) {
+// TestOrdinaryDirectoryIsRefusedAsACgroup: a groups file is refused if it names an ordinary directory as a cgroup.
+func TestOrdinaryDirectoryIsRefusedAsACgroup(t *testing.T) {
 	dir := filepath.Join(t.TempDir(), cgroupPrefix+nonce)
 	line := Group{App: "a", PGID: 100, StartTime: 7, Cgroup: Cgroup(filepath.Join(dir, "3"))}.line(lineAdd)
 	path := written(t, fmt.Sprintf(headerFormat, 77, 5)+line)

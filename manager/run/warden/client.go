@@ -265,7 +265,7 @@ func (c *Client) talk(socket *os.File, hello Node, pid int) error {
 				return errors.New("the warden has sent an unexpected answer")
 			}
 			if first := c.answered(unanswered[0]); first {
-				c.opts.Log.Info("warden", "pid", pid)
+				c.opts.Log.Info("the warden is ready", "pid", pid)
 				limit = c.opts.Renew
 			}
 			unanswered, overdue, silent = unanswered[1:], nil, nil

@@ -77,7 +77,7 @@ func (w wardens) WithGroup(string) slog.Handler            { return w }
 
 func (w wardens) Handle(_ context.Context, r slog.Record) error {
 	r.Attrs(func(a slog.Attr) bool {
-		if r.Message == "warden" && a.Key == "pid" {
+		if r.Message == "the warden is ready" && a.Key == "pid" {
 			w <- int(a.Value.Int64())
 		}
 		return true

@@ -199,7 +199,7 @@ func (w *warden) killAndCertify() error {
 	if err := w.certifier.Certify(ctx); err != nil {
 		return fmt.Errorf("write the proof of death: %w", err)
 	}
-	w.log.Info("certified", "took", time.Since(begin)-killTime)
+	w.log.Info("the warden has certified that the node and its apps are gone", "took", time.Since(begin)-killTime)
 	w.watched.Cgroup.Remove()
 	return nil
 }

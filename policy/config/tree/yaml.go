@@ -253,8 +253,8 @@ func (p *yamlParser) blockValue(key Position) Value {
 	return p.indented(key, p.atKey)
 }
 
-// indented reads the value of the key or dash at the given position. The value is missing if the next entry of
-// the same block, or of an outer one, comes first.
+// indented reads the value after a key or a list dash; parent is the position of that key or dash.
+// The value is missing if the next token begins another entry of this block or of an outer block.
 func (p *yamlParser) indented(parent Position, atEntry func() bool) Value {
 	read := func() Value {
 		column := p.at().Column

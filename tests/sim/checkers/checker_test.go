@@ -87,8 +87,8 @@ func (w *world) ok(l PID, op machine.Op, record policy.Record) *policy.Write {
 	return wr
 }
 
-// told tells a node process everything that the store holds.
-func (w *world) told(l PID) {
+// sendRecords tells a node process everything that the store holds.
+func (w *world) sendRecords(l PID) {
 	for _, c := range w.records {
 		w.c.Saw(l, c)
 	}
@@ -101,12 +101,12 @@ func (w *world) node(l PID, s policy.Session, state policy.SessionState) policy.
 }
 
 func (w *world) register(l PID, s policy.Session) {
-	w.told(l)
+	w.sendRecords(l)
 	w.ok(l, machine.OpRegister, w.node(l, s, policy.SessionLive))
 }
 
 func (w *world) renew(l PID, s policy.Session) {
-	w.told(l)
+	w.sendRecords(l)
 	w.ok(l, machine.OpRenew, w.node(l, s, policy.SessionLive))
 }
 
@@ -119,7 +119,7 @@ func (w *world) record(l PID, s policy.Session, e policy.Epoch) policy.Record {
 }
 
 func (w *world) claim(l PID, s policy.Session, e policy.Epoch) {
-	w.told(l)
+	w.sendRecords(l)
 	w.ok(l, machine.OpClaim, w.record(l, s, e))
 }
 
@@ -198,7 +198,7 @@ func TestWriteAtAReusedRevisionIsExcusedOnlyIfUnnoticed(t *testing.T) {
 	both(t, "a renewal at a revision that was given to another process", "S1", func(w *world, told bool) {
 		a := w.boot(n1, short)
 		w.register(a, "s0")
-		w.told(a)
+		w.sendRecords(a)
 		w.ok(a, machine.OpClose, w.node(a, "s0", policy.SessionClosed))
 		cp := w.checkpoint()
 		w.register(a, "s1")
@@ -207,7 +207,7 @@ func TestWriteAtAReusedRevisionIsExcusedOnlyIfUnnoticed(t *testing.T) {
 		b := w.boot(n1, short)
 		w.register(b, "s2") // this registration gets the revision that s1 had
 		if told {
-			w.told(a)
+			w.sendRecords(a)
 		}
 		w.lands(a, w.sent(a, machine.OpRenew, w.node(a, "s1", policy.SessionLive)))
 	})
@@ -221,7 +221,7 @@ func TestWriteAtAReusedRevisionIsExcusedOnlyIfUnnoticed(t *testing.T) {
 		w.claim(b, "s2", 2) // this claim gets the revision that the first claim had
 		w.start(b, "s2", 2)
 		if told {
-			w.told(a)
+			w.sendRecords(a)
 		}
 		w.lands(a, w.sent(a, machine.OpReassert, w.record(a, "s1", 3)))
 	})
@@ -238,7 +238,7 @@ func TestWriteAtAReusedRevisionIsExcusedOnlyIfUnnoticed(t *testing.T) {
 		a, b := w.boot(n1, short), w.boot(n2, short)
 		w.register(b, "s2")
 		w.run(a, "s1", 1)
-		w.told(b)
+		w.sendRecords(b)
 		cp := w.checkpoint()
 		w.ok(a, machine.OpRunning, w.record(a, "s1", 1))
 		w.setBack(cp)
@@ -324,14 +324,14 @@ func TestExcusesAfterAStoreRollbackAreLimited(t *testing.T) {
 		if again {
 			w.renew(a, "s1")
 		}
-		w.told(b)
+		w.sendRecords(b)
 		w.ok(b, machine.OpExpire, w.node(a, "s1", policy.SessionExpired))
 	})
 	both(t, "exclusive: having asked for it is no right", "I1", func(w *world, owned bool) {
 		a, b := w.boot(n1, short), w.boot(n2, short)
 		w.register(a, "s1")
 		w.register(b, "s2")
-		w.told(b)
+		w.sendRecords(b)
 		asked := w.record(b, "s2", 1)
 		asked.App.Next = policy.Slot{Node: n1, Session: "s1"}
 		w.ok(b, machine.OpAsk, asked)
@@ -354,7 +354,7 @@ func TestExcusesAfterAStoreRollbackAreLimited(t *testing.T) {
 		w.claim(a, "s1", 2)
 		run := w.start(a, "s1", 2)
 		if read {
-			w.told(b)
+			w.sendRecords(b)
 		}
 		w.c.Gone(a, run, w.now)
 		w.setBack(cp)
@@ -472,7 +472,7 @@ func TestExcusesAfterAHostPauseAreLimited(t *testing.T) {
 		w.c.Died(a)
 		w.c.Excuse(a, run)
 		w.pass(short.TTL)
-		w.told(b)
+		w.sendRecords(b)
 		state := policy.SessionExpired
 		if dead {
 			state = policy.SessionDead

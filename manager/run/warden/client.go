@@ -277,7 +277,7 @@ func (c *Client) talk(socket *os.File, hello Node, pid int) error {
 				return errors.New("the warden has sent an unexpected answer")
 			}
 			if first := c.answered(unanswered[0]); first {
-				c.opts.Log.Info("warden", "pid", pid)
+				c.opts.Log.Info("the warden is ready", "pid", pid)
 				if limit = c.opts.Renew; c.watchdog != nil {
 					limit = min(limit, 2*feedEvery)
 				}

@@ -60,6 +60,7 @@ func encodeHeartbeat(b machine.Heartbeat) ([]byte, error) {
 	b.Waiting = nil
 	for i := range b.Apps {
 		b.Apps[i].Error, b.Apps[i].Crashes = "", machine.CrashReport{}
+		b.Apps[i].Condition = policy.Condition{}
 	}
 	return marshalHeartbeat(b)
 }
@@ -147,6 +148,7 @@ func sanitizeApps(in []machine.AppHeartbeat) (apps []machine.AppHeartbeat) {
 		_, err := policy.ParseApp(string(a.App))
 		inOrder := len(apps) == 0 || apps[len(apps)-1].App < a.App // senders sort, so this removes duplicates
 		if err == nil && inOrder && max(a.Epoch, a.Run, a.Given) <= policy.EpochMax {
+			a.StatusText, a.Check = clip(a.StatusText), clip(a.Check)
 			a.Type, _ = policy.ParseRestartType(string(a.Type))
 			a.Unable, a.Error = clip(a.Unable), clip(a.Error)
 			a.Crashes.Last.Node, a.Crashes.Last.Reason = "", clip(a.Crashes.Last.Reason)

@@ -44,7 +44,7 @@ func (o *Options) appConfigs() (all []machine.AppConfig) {
 		c := machine.AppConfig{
 			App: a.Name, Spec: spec, Type: a.Type, Defined: len(a.Command) > 0 || o.Apps[string(a.Name)] != nil,
 			Restart: machine.Restart{Max: a.Restart.Max, Within: a.Restart.Within, Backoff: a.Restart.Backoff},
-			Denied:  listed && !permitted,
+			Denied:  listed && !permitted, StartLimit: a.Checks.StartLimit(),
 		}
 		c.OnCrashLoop, c.CrashLoopGiven = a.OnCrashLoop, a.CrashLoopGiven
 		if o.Config.Rules != policy.ErlangRules || a.CrashLoopGiven {
@@ -85,6 +85,11 @@ func openApps(opts *Options, dataDir string, log *slog.Logger) (*apps, error) {
 			a.otherFiles = fmt.Sprintf("/var/run/regent-%x", hash[:8])
 		}
 	}
+	for _, app := range opts.Config.Apps {
+		if c := app.Checks; opts.Apps[string(app.Name)] != nil && (c.Ready.NeedsCommand() || c.Health.NeedsCommand()) {
+			return nil, fmt.Errorf("%w: app %s is written in Go, so it can't have exec or notify checks. Use http or tcp", ErrConfig, app.Name)
+		}
+	}
 	err := recreateDir(a.files, 0o700)
 	if err == nil && a.otherFiles != a.files {
 		err = recreateDir(a.otherFiles, 0o711)
@@ -119,7 +124,7 @@ func (a *apps) commands() map[policy.App]osproc.Command {
 		}
 		commands[app.Name] = osproc.Command{
 			Args: app.Command, Env: app.Env, Dir: app.Dir, User: osproc.User{Name: app.User, Group: app.Group},
-			StopSignal: osproc.Signal(app.Stop.Signal), StopTimeout: app.Stop.Timeout,
+			StopSignal: osproc.Signal(app.Stop.Signal), StopTimeout: app.Stop.Timeout, Checks: app.Checks,
 		}
 	}
 	return commands
@@ -149,7 +154,7 @@ func (a *apps) prepare(g *guard, logins *appLogins) (stop func()) {
 			}
 			a.runners[app.Name] = r
 		} else if newApp := a.opts.Apps[string(app.Name)]; newApp != nil {
-			r := run.Go{New: newApp, StopTimeout: app.Stop.Timeout, Abort: a.opts.Abort}
+			r := run.Go{New: newApp, StopTimeout: app.Stop.Timeout, Abort: a.opts.Abort, Checks: app.Checks}
 			if withLogin {
 				r.Prepare = logins.forGo
 			}

@@ -230,6 +230,9 @@ func appTable(apps []status.App) string {
 		} else if a.Restarts > 0 && a.LastExit != nil {
 			fmt.Fprintf(&problems, "%s: %s, %s\n", a.Name, counted(a.Restarts, "restart"), a.LastExit.Text())
 		}
+		for _, line := range a.ConditionLines() {
+			fmt.Fprintf(&problems, "%s: %s\n", a.Name, line)
+		}
 		for _, standby := range a.UnableStandbys() {
 			switch standby.Standing {
 			case status.StandingAbsent, status.StandingUnstarted, status.StandingDenied: // the column NODES shows these

@@ -21,6 +21,8 @@ const (
 	// Without a connection, a write fails at once and the state machine retries at once. unknownPause
 	// prevents a busy loop.
 	unknownPause = 50 * time.Millisecond
+	// Each new condition of an instance costs a heartbeat, and an app may change its text all the time.
+	conditionEvery = 250 * time.Millisecond
 
 	statusEvery = 20 * time.Millisecond  // minimum time between statuses, unless a caller waits
 	watchRetry  = 500 * time.Millisecond // before a failed watch starts again
@@ -254,13 +256,9 @@ func (l *loop) startApp(a machine.StartApp) {
 	l.instances[a.Run] = i
 	l.workers.Go(func() { l.reportStuck(a, i) })
 	l.workers.Go(func() {
-		select {
-		case <-i.Started():
-			l.Post(machine.Started{Run: a.Run})
-		case <-i.Done():
-		}
+		l.follow(a.Run, i)
 		if e := i.Exit(); e.Started {
-			l.Post(machine.Exited{Run: a.Run, Normal: e.Normal, Status: e.Status, Reason: truncate(e.Text())})
+			l.Post(machine.Exited{Run: a.Run, Normal: e.Normal, Unhealthy: e.Unhealthy, Status: e.Status, Reason: truncate(e.Text())})
 		} else {
 			l.Post(machine.StartFailed{Run: a.Run, Status: e.Status, Reason: truncate(e.Text())})
 		}
@@ -279,6 +277,31 @@ func (l *loop) reportStuck(a machine.StartApp, i *run.Instance) {
 		case <-again:
 		}
 		l.opts.Logger.Error("a process survives SIGKILL: the app is blocked until the process ends", "app", string(a.App), "pid", pid)
+	}
+}
+
+// follow tells the state machine how an instance is, until the instance has ended.
+func (l *loop) follow(id machine.RunID, i *run.Instance) {
+	started, conditions := i.Started(), i.Conditions()
+	var pause <-chan time.Time
+	for {
+		select {
+		case <-started:
+			select {
+			case c := <-i.Conditions(): // a running app must not show "not ready"
+				l.Post(machine.Checked{Run: id, Condition: c})
+			default:
+			}
+			l.Post(machine.Started{Run: id})
+			started = nil
+		case c := <-conditions:
+			l.Post(machine.Checked{Run: id, Condition: c})
+			conditions, pause = nil, time.After(conditionEvery)
+		case <-pause:
+			conditions = i.Conditions()
+		case <-i.Done():
+			return
+		}
 	}
 }
 

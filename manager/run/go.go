@@ -22,6 +22,8 @@ type Go struct {
 	New func() Application
 	// StopTimeout limits the time from Stop to Done. 0 makes every stop a kill.
 	StopTimeout time.Duration
+	// Checks may be http and tcp checks. They begin after the start phases.
+	Checks policy.Checks
 	// Prepare completes the Start data before New is called. It may take time. An error fails the
 	// start. ctx ends when the instance is killed or has ended. nil: nothing to do.
 	Prepare func(ctx context.Context, s *Start) error
@@ -40,6 +42,7 @@ func (g Go) Start(s Start) *Instance {
 			kill(fenced(cause))
 			go g.abortIfStuck(i, s.App)
 		})
+		i.Watch(g.Checks, NetworkProbe(g.Checks.Ready), NetworkProbe(g.Checks.Health))
 		a := &goApp{instance: i, start: s, untilKill: untilKill}
 		a.ctx, a.cancel = context.WithCancelCause(untilKill)
 		if err := a.startWith(g); err != nil {

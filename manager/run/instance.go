@@ -11,6 +11,8 @@ import (
 	"fmt"
 	"sync"
 	"time"
+
+	"github.com/regent/regent/policy"
 )
 
 // Reasons why an instance ends. An app in Go gets them as the cause of its context.
@@ -34,6 +36,8 @@ type Exit struct {
 	// Started is false when the start failed; Err says why.
 	Started bool
 	Err     error
+	// Unhealthy is the time since the last good health check, if failed ones have ended the app.
+	Unhealthy time.Duration
 	// Normal means that the app ended by itself without an error, or by Stop within the timeout. If
 	// a transient app ends and Normal is false, its node ends too.
 	Normal bool
@@ -75,14 +79,23 @@ type Instance struct {
 	ending context.Context // ends with the first Stop or Kill
 	end    context.CancelCauseFunc
 
+	executed    chan struct{}
+	awaitsReady bool   // the ready check closes started
+	endChecks   func() // nil: there are no checks
+	conditions  chan policy.Condition
+	condition   policy.Condition // under mu
+
 	mu     sync.Mutex
 	killed error // the cause of the first kill
 	onKill func(cause error)
 }
 
 // Started is closed when a command is executed, or when an app in Go has passed its start phases.
-// If the start fails, it is never closed.
+// A ready check must pass too. If the start fails, Started is never closed.
 func (i *Instance) Started() <-chan struct{} { return i.started }
+
+// Executed is like Started, but does not wait for a ready check.
+func (i *Instance) Executed() <-chan struct{} { return i.executed }
 
 // Done is closed when everything of the instance is confirmed gone, also after a failed start.
 func (i *Instance) Done() <-chan struct{} { return i.done }
@@ -129,6 +142,7 @@ func fenced(cause error) error {
 func Launch(stopTimeout time.Duration, runApp func(*Instance) (Exit, error)) *Instance {
 	i := &Instance{started: make(chan struct{}), done: make(chan struct{})}
 	i.stuck = make(chan int, 1)
+	i.executed, i.conditions = make(chan struct{}), make(chan policy.Condition, 1)
 	i.ending, i.end = context.WithCancelCause(context.Background())
 	context.AfterFunc(i.ending, func() {
 		select {
@@ -144,19 +158,24 @@ func Launch(stopTimeout time.Duration, runApp func(*Instance) (Exit, error)) *In
 			err = cmp.Or(i.Killed(), context.Cause(i.ending), err) // after a kill or a stop, err is only a consequence
 			i.exit = Exit{Err: err, Reason: err.Error(), Status: i.exit.Status, LastLines: i.exit.LastLines}
 		}
+		i.exit = i.withChecks(i.exit)
 	}()
 	return i
 }
 
-// MarkStarted closes Started. It fails if a stop or a kill came first.
+// MarkStarted closes Executed, and also Started if there is no ready check. It fails if a stop or a
+// kill came first.
 func (i *Instance) MarkStarted() error {
 	i.mu.Lock()
 	defer i.mu.Unlock()
-	err := context.Cause(i.ending)
-	if err == nil {
+	if err := context.Cause(i.ending); err != nil {
+		return err
+	}
+	if !i.awaitsReady {
 		close(i.started)
 	}
-	return err
+	close(i.executed)
+	return nil
 }
 
 // MarkStuck reports a process that survives SIGKILL. It never blocks.

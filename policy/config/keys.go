@@ -160,6 +160,7 @@ type App struct {
 	NoLogin     bool   // the file says "nats: false"
 	Args        string // JSON; "": not set
 	Type        policy.RestartType
+	Checks      policy.Checks
 	Stop        Stop
 	Restart     Restart
 	Cleanup     Cleanup
@@ -181,6 +182,7 @@ func newApp(name policy.App, rules policy.Rules) App {
 	a := App{
 		Name:        name,
 		Type:        policy.Temporary,
+		Checks:      defaultChecks(),
 		Stop:        Stop{Signal: "TERM", Timeout: DefaultStopTimeout},
 		Restart:     Restart{Max: 3, Within: 5 * time.Second, Backoff: 200 * time.Millisecond},
 		Cleanup:     Cleanup{Timeout: time.Second},
@@ -206,6 +208,9 @@ func (a *App) keys() []key {
 		{"args", anything(&a.Args), "The app gets this value as JSON."},
 		{"type", oneOf(&a.Type, policy.Permanent, policy.Transient, policy.Temporary),
 			"The node exits when a `permanent` app ends or a `transient` app crashes, unless you set `on_crash_loop`. `--type` of `regent start` overrides the type."},
+		{"ready", readyCheck(&a.Checks.Ready), "The start is complete when this [check](apps.md#how-do-i-know-that-an-app-works) passes."},
+		{"start_timeout", duration(&a.Checks.StartTimeout, time.Millisecond), "A start fails if it takes longer. With `ready`, the default is `30s`."},
+		{"health", healthCheck(&a.Checks.Health), "This check finds an app that hangs."},
 		{"stop", inline(a.Stop.keys()), ""},
 		{"cleanup", cleanup(&a.Cleanup), ""},
 		{"restart", inline(a.Restart.keys()), ""},
@@ -231,7 +236,7 @@ func (a *App) specKeys() []key {
 }
 
 // unsupportedAppKeys are reserved for later versions.
-var unsupportedAppKeys = []string{"health", "ready", "start_timeout", "failback"}
+var unsupportedAppKeys = []string{"failback"}
 
 // Stop says how to stop an app.
 type Stop struct {
@@ -271,7 +276,7 @@ type Restart struct {
 func (r *Restart) keys() []key {
 	return []key{
 		{"max", integer(&r.Max, 0, 1_000_000), "How often a node restarts a crashed app. Failed restarts count too."},
-		{"within", duration(&r.Within, time.Millisecond), "The period for `restart.max`. Backoff pauses don't count."},
+		{"within", duration(&r.Within, time.Millisecond), "The period for `restart.max`. Pauses, waiting for `ready`, and hangs don't count."},
 		{"backoff", duration(&r.Backoff, 0), "The pause before the first restart. It doubles with each restart."},
 	}
 }

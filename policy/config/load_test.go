@@ -115,7 +115,8 @@ const rich = `
               {start_phases, [init, {go, [1000]}]}, {included_applications, [part]}, {type, permanent}, {start_type, full}]},
      {part, [{start_phases, [{go, 1}]}]},
      {other, [{takeover, never}]},
-     {never, [{start_type, otp}]},
+     {never, [{start_type, otp}, {ready, notify}, {start_timeout, 60000}, {health, [{exec, ["x", "y"]}, {interval, 1000}, {timeout, 500}, {retries, 2}]}]},
+     {web, [{ready, [{tcp, ":80"}]}, {health, #{http => "http://[::1]:80/up?x"}}]},
      {local, [{with, []}, {'after', [other]}, {command, ["x"]}]}]}]},
  {myapp, [{key, value}, {list, [1, 2]}]}].
 `
@@ -159,7 +160,8 @@ apps:
     type: permanent
   other:
     takeover: never
-  never: {start_type: otp}
+  never: {start_type: otp, ready: {notify: true}, start_timeout: 1m, health: {exec: [x, "y"], interval: 1s, timeout: 500ms, retries: 2}}
+  web: {ready: {tcp: "localhost:80"}, health: {http: "http://[::1]:80/up?x"}}
   part: {start_phases: [{go: 1}]}
   local: {command: [x], with: [], after: [other]}
 application_env:
@@ -191,6 +193,7 @@ func TestRichConfig(t *testing.T) {
 		Limits:      policy.Limits{Memory: 1536 << 20, CPU: 1.5, Files: 4096, Tasks: 100},
 		Env:         map[string]string{"KEY": "v a", "other": "true"},
 		Args:        `{"any":[1,2.5,["a","b","ü"],true,null,[]],"list":[["k","v"]],"ports":[80,90],"text":"hi"}`,
+		Checks:      defaultChecks(),
 		Type:        policy.Permanent,
 		Stop:        Stop{"INT", 0},
 		Restart:     Restart{7, time.Second, 0},

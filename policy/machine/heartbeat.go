@@ -59,6 +59,8 @@ type AppHeartbeat struct {
 	Stuck   int                `json:"stuck,omitempty"`   // a process of the app that survives SIGKILL
 
 	Crashes CrashReport `json:"crashes,omitzero"`
+	Unready bool        `json:"unready,omitempty"` // an instance is alive, but its start is not complete
+	policy.Condition
 }
 
 // Echo is the latest heartbeat of one node process that a node has heard.
@@ -161,6 +163,7 @@ func (m *Machine) appHeartbeats() []AppHeartbeat {
 			ab.Unable, ab.Error = m.obstacle(a)
 		}
 		ab.Running = a.Spec == nil && a.run != nil && (a.run.up || !a.started || a.pending != nil)
+		ab.Unready, ab.Condition = a.readiness()
 		if a.Spec != nil && a.run != nil {
 			ab.Run, ab.Ending = a.run.claimed, a.run.stopping()
 			if a.run.epoch != ab.Run {

@@ -1,6 +1,8 @@
 package machine
 
 import (
+	"time"
+
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/node"
 )
@@ -85,6 +87,8 @@ type (
 		Normal bool
 		Status int // the exit status of a command
 		Reason string
+
+		Unhealthy time.Duration // time since the last good health check, if failed ones have ended it
 	}
 
 	// Proved answers a Prove. Gone means that the node's process and all its recorded process groups

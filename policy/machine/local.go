@@ -40,6 +40,8 @@ func (m *Machine) decideLocal(a *app) {
 		m.start(a, &claim{startKind: policy.StartNormal}, nil)
 	case a.run != nil && !want:
 		m.stop(a, "stopped")
+	case m.startOverdue(a):
+		m.abortStart(a)
 	case a.run == nil && a.pending != nil:
 		m.distribute(a)
 	}

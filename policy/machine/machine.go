@@ -88,6 +88,7 @@ type AppConfig struct {
 
 	OnCrashLoop    policy.CrashLoop // for a local app; empty: stop
 	CrashLoopGiven bool             // this node's files set on_crash_loop
+	StartLimit     time.Duration    // a start fails if it takes longer; 0: see startMax
 }
 
 // Instant is a time on this host's clock since boot. The clock also counts while the host is

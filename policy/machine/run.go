@@ -3,7 +3,6 @@ package machine
 import (
 	"fmt"
 	"slices"
-	"time"
 
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/audit"
@@ -21,7 +20,8 @@ type run struct {
 	state   runState
 	up      bool // its start is complete; that may happen in any state
 
-	stuckPID int // a process that survives SIGKILL; 0: none
+	stuckPID  int // a process that survives SIGKILL; 0: none
+	condition policy.Condition
 }
 
 // runState says what this node has last ordered for an instance. It only goes forward.
@@ -96,9 +96,8 @@ func (m *Machine) supervise(a *app) {
 	case a.run == nil:
 	case c == nil || c.nonce != a.run.nonce:
 		m.kill(a, "this node has lost its claim")
-	case !a.run.up && !a.run.stopping() && m.passed(a.run.began.Add(startMax)):
-		m.kill(a, startTooLong)
-		a.run.state = runTimedOut
+	case m.startOverdue(a):
+		m.abortStart(a)
 	case a.rec == nil || m.ownsByClaim(a):
 		if why := m.stopReason(a); why != "" {
 			m.stop(a, why)
@@ -109,11 +108,6 @@ func (m *Machine) supervise(a *app) {
 		a.claim = nil
 	}
 }
-
-// startMax is how long a start may take. After that another node tries.
-const startMax = 5 * time.Minute
-
-var startTooLong = fmt.Sprintf("its start was not complete after %v", startMax)
 
 // stopReason returns why this node should not run the app; empty: it should.
 func (m *Machine) stopReason(a *app) string {
@@ -165,7 +159,10 @@ func (in Started) apply(m *Machine) {
 		return
 	}
 	a.run.up = true
-	m.heartbeat.changed = m.heartbeat.changed || a.Spec == nil // only heartbeats tell of local apps
+	if a.StartLimit > 0 {
+		a.crashes.paused += m.now.Sub(a.run.began) // otherwise slow starts would hide a crash loop
+	}
+	m.heartbeat.changed = m.heartbeat.changed || a.Spec == nil || a.StartLimit > 0 // only heartbeats tell of local apps and restarts
 	if a.claim != nil && a.claim.nonce == a.run.nonce {
 		a.claim.progress = startCompleted
 	}
@@ -178,6 +175,9 @@ func (in StartFailed) apply(m *Machine) {
 }
 
 func (in Exited) apply(m *Machine) {
+	if a := m.runs[in.Run]; a != nil {
+		a.crashes.paused += in.Unhealthy // otherwise hangs would never reach the restart limit
+	}
 	m.runEnded(in.Run, runEnd{normal: in.Normal, status: in.Status, reason: in.Reason})
 }
 
@@ -196,7 +196,7 @@ func (m *Machine) runEnded(id RunID, e runEnd) {
 		a.crashes.paused += m.now.Sub(r.began) // otherwise starts that fail slowly would never reach the restart limit
 	}
 	if r.state == runTimedOut {
-		e = runEnd{failed: true, followUp: tryNextNode, reason: startTooLong}
+		e = a.timedOut(r)
 	}
 	if a.Spec == nil {
 		m.localEnded(a, &e)

@@ -98,6 +98,7 @@ func (m *Machine) status() Status {
 		st.Cause, st.Candidates = m.explain(a, load)
 		m.addCrashes(a, &st)
 		m.addBlocked(a, &st)
+		m.showReadiness(a, &st)
 		m.showStuck(a, &st)
 		s.Apps = append(s.Apps, st)
 	}

@@ -178,6 +178,7 @@ type App struct {
 	Restarts    int         `json:"restarts"`     // on all nodes that are up, since the app last ran well
 	NextAttempt policy.Time `json:"next_attempt"` // while all nodes that could run it pause
 	LastExit    *Exit       `json:"last_exit"`
+	policy.Condition
 }
 
 // Local reports whether the app is not distributed: it runs on every node where it is started.

@@ -24,6 +24,7 @@ type Why struct {
 	App        policy.App  `json:"app"`
 	Now        string      `json:"now"`
 	Rule       string      `json:"rule"`
+	Condition  []string    `json:"condition,omitempty"`
 	Candidates []WhyNode   `json:"candidates"`
 	History    []WhyMoment `json:"history"` // events of the last move, oldest first
 
@@ -51,6 +52,7 @@ func (d *Document) Explain(a *App) Why {
 	if a.NextAttempt != 0 {
 		w.Now += ", next attempt at " + a.NextAttempt.UTC().Format("15:04:05.000Z")
 	}
+	w.Condition = a.ConditionLines()
 	for _, c := range a.Candidates {
 		text := c.words()
 		if a.State == AppBackoff && c.Standing == StandingRuns {
@@ -67,6 +69,9 @@ func (w *Why) Text() string {
 	fmt.Fprintf(&b, "%s\n  %s\n", w.Now, w.Rule)
 	if w.LastExit != nil {
 		fmt.Fprintf(&b, "  %s\n", w.LastExit.Text())
+	}
+	for _, line := range w.Condition {
+		fmt.Fprintf(&b, "  %s\n", line)
 	}
 	width := 0
 	for _, c := range w.Candidates {
@@ -93,6 +98,17 @@ func (w *Why) Text() string {
 		fmt.Fprintf(&b, "  %s %9s  %s\n", m.Time.UTC().Format("15:04:05.000"), after, m.Text)
 	}
 	return b.String()
+}
+
+// ConditionLines returns what the app's checks have found, and what the app says about itself.
+func (a *App) ConditionLines() (lines []string) {
+	if a.Check != "" {
+		lines = append(lines, oneLine(a.Check))
+	}
+	if a.StatusText != "" {
+		lines = append(lines, "the app says: "+oneLine(a.StatusText))
+	}
+	return lines
 }
 
 // UnableStandbys returns the nodes of a running app that are not ready to take it over.

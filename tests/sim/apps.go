@@ -75,6 +75,10 @@ func (w *World) exec(r *run) {
 	r.hasChildren = w.apps.happens(r.knobs.Children)
 	d := w.apps.upTo(min(r.knobs.StartMax, w.round.startMax))
 	if w.round.faults && w.apps.happens(r.knobs.FailStart) {
+		if r.id%2 == 0 && r.knobs != &switcherKnobs { // it never becomes ready
+			d = time.Hour
+			w.tell(r.node, 0, machine.Checked{Run: r.run, Condition: policy.Condition{Check: "not ready"}})
+		}
 		w.plan(r, d, endFailed)
 		return
 	}

@@ -62,6 +62,14 @@ type AppKnobs struct {
 	Stubborn  float64       // probability that it ignores a stop until the timeout
 }
 
+// startLimit is the app's start_timeout. Only apps whose starts may fail have one.
+func (k *AppKnobs) startLimit() time.Duration {
+	if k.FailStart == 0 {
+		return 0
+	}
+	return k.StartMax + 2*time.Second
+}
+
 // One seed in bigEvery gives a big cluster. Its simulated time is scaled by bigShare, since each hour
 // costs much more computing time.
 const (

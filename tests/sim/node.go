@@ -157,6 +157,7 @@ func (w *World) appConfigs(a *simNode, files *policy.SpecRecord) []machine.AppCo
 		cs = append(cs, machine.AppConfig{
 			App: s.App, Spec: s, Defined: !w.Knobs.lacks(a.name, i), Type: k.Type, Restart: k.Restart, Start: w.Knobs.AutoStart[a.index][i],
 			CrashLoopGiven: k.CrashLoopGiven,
+			StartLimit:     k.startLimit(),
 		})
 	}
 	if w.Knobs.Local {

@@ -16,6 +16,7 @@ import (
 	"time"
 
 	"github.com/regent/regent/manager/run"
+	"github.com/regent/regent/policy"
 )
 
 // ErrNoCommand means that a Command is empty.
@@ -30,6 +31,7 @@ type Command struct {
 	Env         map[string]string // added to the node's environment
 	Dir         string            // empty: the node's working directory
 	User        User
+	Checks      policy.Checks
 	StopSignal  syscall.Signal // sent to the whole process group; 0 means SIGTERM
 	StopTimeout time.Duration  // from the stop signal to SIGKILL; 0 kills at once
 }

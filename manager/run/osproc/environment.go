@@ -21,7 +21,7 @@ const cookiePrefix = "REGENT_COOKIE"
 var notInherited = []string{
 	"NATS_CONTEXT", "NATS_CREDS", "NATS_NKEY", "NATS_SEED", "NATS_JWT", "NATS_TOKEN",
 	"NATS_USER", "NATS_PASSWORD", "NATS_CERT", "NATS_KEY",
-	"NOTIFY_SOCKET",
+	"NOTIFY_SOCKET", "WATCHDOG_USEC", "WATCHDOG_PID",
 }
 
 type variables map[string]string

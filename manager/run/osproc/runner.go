@@ -87,6 +87,11 @@ func (r *Runner) runToEnd(i *run.Instance, s run.Start) (run.Exit, error) {
 	if err != nil {
 		return run.Exit{}, err
 	}
+	endChecks, err := r.startChecks(i, s, login.NATS, id, &call)
+	if err != nil {
+		return run.Exit{}, err
+	}
+	defer endChecks()
 	if c := r.Pool.take(i.Ending()); c != nil {
 		// If the process has died while it waited in the pool, try again with a new one.
 		if exit, err := r.supervise(i, s, c, call); !errors.Is(err, errHelperDied) || i.Ending().Err() != nil {
@@ -122,6 +127,7 @@ func (r *Runner) supervise(i *run.Instance, s run.Start, c *child, call execCall
 	case <-c.exited:
 	case <-i.Ending().Done():
 	}
+	i.EndChecks()
 	stopped := i.Ending().Err() != nil
 	if stopped {
 		c.signal(cmp.Or(r.Command.StopSignal, syscall.SIGTERM))
@@ -166,7 +172,7 @@ func awaitTurn(i *run.Instance) error {
 	}
 	go func() {
 		select {
-		case <-i.Started():
+		case <-i.Executed():
 		case <-i.Done():
 		case <-time.After(time.Second): // a start that hangs must not hold up the others
 		}

@@ -1,0 +1,218 @@
+package run
+
+// This file finds out whether an instance is ready, and whether it hangs. The state machine limits
+// the time until it is ready: see policy/machine/ready.go.
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"iter"
+	"net"
+	"net/http"
+	"net/url"
+	"strings"
+	"time"
+	"unicode"
+
+	"github.com/regent/regent/policy"
+)
+
+// Probe makes one attempt of a check. It returns when ctx ends, or earlier. Other nodes show its error,
+// so the error must not quote a URL or arguments: they may contain passwords.
+type Probe func(ctx context.Context) error
+
+// ErrNotChecked means that the node has a problem, such as a full disk. The app may be healthy.
+var ErrNotChecked = errors.New("the node could not run the check")
+
+// unhealthy is the reason for a stop after failed health checks.
+type unhealthy struct {
+	error
+	since time.Time // the last moment at which the app is known to have worked
+}
+
+// Watch runs the checks from MarkStarted until the instance begins to end. Call it before MarkStarted.
+func (i *Instance) Watch(c policy.Checks, ready, health Probe) {
+	if !c.Ready.IsSet() && !c.Health.IsSet() {
+		return
+	}
+	ctx, cancel := context.WithCancel(i.ending)
+	done := make(chan struct{})
+	i.awaitsReady, i.endChecks = c.Ready.IsSet(), func() { cancel(); <-done }
+	go func() {
+		defer close(done)
+		select {
+		case <-ctx.Done():
+			return
+		case <-i.executed:
+		}
+		if c.Ready.IsSet() && !i.awaitReady(ctx, c.Ready, ready) {
+			return
+		}
+		if c.Health.IsSet() {
+			i.watchHealth(ctx, c.Health, health, c.HealthGrace())
+		}
+	}()
+}
+
+// EndChecks ends the checks. Call it as soon as the app has ended, so that no check takes the end for a hang.
+func (i *Instance) EndChecks() {
+	if i.endChecks != nil {
+		i.endChecks()
+	}
+}
+
+func (i *Instance) awaitReady(ctx context.Context, c policy.Check, probe Probe) bool {
+	i.showCheck("not ready: no answer yet")
+	if c.Notify {
+		i.showCheck("not ready: the app has not sent READY=1")
+	}
+	for err := range attempts(ctx, c, probe) {
+		if err == nil {
+			i.showCheck("")
+			close(i.started)
+			return true
+		}
+		i.showCheck("not ready: " + err.Error())
+	}
+	return false
+}
+
+func (i *Instance) watchHealth(ctx context.Context, c policy.Check, probe Probe, grace time.Duration) {
+	failures, worked := 0, time.Now()
+	for err := range attempts(ctx, c, probe) {
+		switch {
+		case err == nil:
+			failures, worked, grace = 0, time.Now(), 0
+			i.showCheck("")
+		case errors.Is(err, ErrNotChecked):
+			i.showCheck("health unknown: " + err.Error())
+		case time.Since(worked) < grace:
+			i.showCheck("no health check has passed yet: " + err.Error())
+		default:
+			failures++
+			text := shortLine(fmt.Sprintf("health check failed (%d of %d): %v", failures, c.Retries, err))
+			i.showCheck(text)
+			if failures >= c.Retries {
+				i.end(unhealthy{errors.New(text), worked})
+			}
+		}
+	}
+}
+
+// attempts yields the result of one attempt after the other, until ctx ends.
+func attempts(ctx context.Context, c policy.Check, probe Probe) iter.Seq[error] {
+	return func(yield func(error) bool) {
+		for ctx.Err() == nil {
+			limited, cancel := context.WithTimeout(ctx, c.Timeout)
+			err := probe(limited)
+			cancel()
+			if e, ok := errors.AsType[net.Error](err); ok && e.Timeout() {
+				err = fmt.Errorf("no answer within the timeout (%v)", c.Timeout)
+			}
+			if ctx.Err() != nil || !yield(err) {
+				return
+			}
+			select {
+			case <-ctx.Done():
+			case <-time.After(c.Interval):
+			}
+		}
+	}
+}
+
+// withChecks corrects the Exit of an instance that never was ready, or was stopped because it hung.
+func (i *Instance) withChecks(e Exit) Exit {
+	i.EndChecks()
+	if why, ok := errors.AsType[unhealthy](context.Cause(i.ending)); ok {
+		e.Normal, e.Unhealthy, e.Reason = false, time.Since(why.since), why.Error()+"; "+e.Reason
+	}
+	select {
+	case <-i.started:
+	default:
+		if e.Started {
+			e.Reason = "never ready: " + e.Reason
+			e.Started, e.Normal, e.Err = false, false, errors.New(e.Reason)
+		}
+	}
+	return e
+}
+
+// Conditions delivers the instance's newest condition after each change.
+func (i *Instance) Conditions() <-chan policy.Condition { return i.conditions }
+
+// ShowStatus sets the text with which the app describes itself.
+func (i *Instance) ShowStatus(text string) { i.show(&i.condition.StatusText, shortLine(text)) }
+
+func (i *Instance) showCheck(text string) { i.show(&i.condition.Check, shortLine(text)) }
+
+func (i *Instance) show(field *string, text string) {
+	i.mu.Lock()
+	defer i.mu.Unlock()
+	if *field == text {
+		return
+	}
+	*field = text
+	select {
+	case <-i.conditions: // nobody has read the older one
+	default:
+	}
+	i.conditions <- i.condition
+}
+
+// shortLine makes a text from an app safe for heartbeats and terminals.
+func shortLine(text string) string {
+	const bytesMax = 200
+	if len(text) > bytesMax {
+		text = text[:bytesMax] + "…"
+	}
+	words := strings.FieldsFunc(strings.ToValidUTF8(text, ""), func(r rune) bool { return !unicode.IsPrint(r) })
+	return strings.Join(words, " ")
+}
+
+// NetworkProbe returns the probe of an http or tcp check.
+func NetworkProbe(c policy.Check) Probe {
+	return func(ctx context.Context) error {
+		if c.HTTP == "" {
+			return connect(ctx, c.TCP)
+		}
+		err := get(ctx, c.HTTP)
+		if withURL, ok := errors.AsType[*url.Error](err); ok {
+			return withURL.Err
+		}
+		return err
+	}
+}
+
+func connect(ctx context.Context, address string) error {
+	conn, err := new(net.Dialer).DialContext(ctx, "tcp", address)
+	if err == nil {
+		_ = conn.Close()
+	}
+	return err
+}
+
+// get uses no proxy. It follows no redirect, because the app could then send the node anywhere.
+func get(ctx context.Context, address string) error {
+	const bytesMax = 64 << 10
+	request, err := http.NewRequestWithContext(ctx, http.MethodGet, address, nil)
+	if err != nil {
+		return err
+	}
+	client := http.Client{
+		Transport:     &http.Transport{DisableKeepAlives: true, DisableCompression: true, MaxResponseHeaderBytes: bytesMax},
+		CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
+	}
+	defer client.CloseIdleConnections() // also ends a handshake that hangs
+	reply, err := client.Do(request)
+	if err != nil {
+		return err
+	}
+	defer func() { _ = reply.Body.Close() }()
+	_, err = io.Copy(io.Discard, io.LimitReader(reply.Body, bytesMax)) // a server may hang after the header
+	if reply.StatusCode < 200 || reply.StatusCode > 399 {
+		return fmt.Errorf("HTTP status %d", reply.StatusCode)
+	}
+	return err
+}

@@ -1,0 +1,126 @@
+package run
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net/http"
+	"net/http/httptest"
+	"strings"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/regent/regent/policy"
+)
+
+// scriptedProbe passes at +, fails at -, hangs at h and can't run at ?. It repeats its last result.
+func scriptedProbe(script string) Probe {
+	return func(ctx context.Context) error {
+		step := script[0]
+		if len(script) > 1 {
+			script = script[1:]
+		}
+		if step == 'h' {
+			<-ctx.Done()
+		}
+		return map[byte]error{'-': errors.New("no"), 'h': ctx.Err(), '?': ErrNotChecked}[step]
+	}
+}
+
+func TestWhenHealthChecksEndAnApp(t *testing.T) {
+	const never = 1000
+	for _, tt := range []struct {
+		name, ready, health string
+		seconds             time.Duration
+		reason              string
+	}{
+		{"three failures", "", "+-", 3, "health check failed (3 of 3): no; stopped"},
+		{"not in a row", "", "+--+--+", never, "stopped"},
+		{"a check that hangs", "", "+h", 9, "health check failed (3 of 3): no answer within the timeout (2s); stopped"},
+		{"a slow start", "", "---------+", never, "stopped"},
+		{"never healthy", "", "-", 12, "health check failed (3 of 3): no; stopped"},
+		{"only when ready", "-----+", "-", 7, "health check failed (3 of 3): no; stopped"},
+		{"never ready", "h", "-", never, "never ready: stopped"},
+		{"the node's problem", "", "+?", never, "stopped"},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			check := func(script string) policy.Check {
+				return policy.Check{TCP: script, Interval: time.Second, Timeout: 2 * time.Second, Retries: 3}
+			}
+			checks, began := policy.Checks{Ready: check(tt.ready), Health: check(tt.health), StartTimeout: 10 * time.Second}, time.Now()
+			i := Launch(time.Minute, func(i *Instance) (Exit, error) {
+				i.Watch(checks, scriptedProbe(tt.ready), scriptedProbe(tt.health))
+				err := i.MarkStarted()
+				<-i.Ending().Done()
+				return Exit{Started: true, Normal: true, Reason: "stopped"}, err
+			})
+			defer time.AfterFunc(never*time.Second, i.Stop).Stop()
+			e := i.Exit()
+			if time.Since(began) != tt.seconds*time.Second || e.Reason != tt.reason || e.Normal != (tt.reason == "stopped") ||
+				e.Started != (tt.ready != "h") || (e.Unhealthy == 0) != (tt.seconds == never) {
+				t.Errorf("%s: after %v: %+v", tt.name, time.Since(began), e)
+			}
+		})
+	}
+}
+
+func TestNetworkProbesAreBounded(t *testing.T) {
+	t.Parallel()
+	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		switch r.URL.Path {
+		case "/redirect":
+			http.Redirect(w, r, "/broken", http.StatusFound)
+		case "/broken":
+			w.WriteHeader(http.StatusServiceUnavailable)
+		case "/hang":
+			<-r.Context().Done()
+		case "/header":
+			w.Header().Set("Flood", strings.Repeat("x", 1<<20))
+		case "/flood":
+			for r.Context().Err() == nil {
+				_, _ = w.Write(make([]byte, 4096))
+			}
+		}
+	}))
+	defer server.Close()
+	for path, want := range map[string]string{
+		"/": "<nil>", "/redirect": "<nil>", "/flood": "<nil>", "/broken": "HTTP status 503", "/header": "exceeded 65536", "/hang": "",
+	} {
+		limit := time.Minute
+		if path == "/hang" {
+			limit = 50 * time.Millisecond
+		}
+		ctx, cancel := context.WithTimeout(t.Context(), limit)
+		got := fmt.Sprint(NetworkProbe(policy.Check{HTTP: server.URL + path + "?secret"})(ctx))
+		cancel()
+		if !strings.Contains(got, want) || strings.Contains(got, "secret") || got == "<nil>" && want != got {
+			t.Errorf("%s: %s, want %s", path, got, want)
+		}
+	}
+	if NetworkProbe(policy.Check{TCP: "127.0.0.1:0"})(t.Context()) == nil {
+		t.Error("a closed port has passed")
+	}
+}
+
+func TestChecksOfAGoApp(t *testing.T) {
+	t.Parallel()
+	var code atomic.Int32
+	code.Store(http.StatusOK)
+	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(int(code.Load())) }))
+	defer server.Close()
+	i := Go{
+		New:         func() Application { return Func(func(ctx context.Context, _ Start) error { <-ctx.Done(); return nil }) },
+		StopTimeout: time.Minute,
+		Checks: policy.Checks{
+			Ready:  policy.Check{TCP: server.Listener.Addr().String(), Timeout: time.Minute},
+			Health: policy.Check{HTTP: server.URL, Interval: 10 * time.Millisecond, Timeout: time.Minute, Retries: 1},
+		},
+	}.Start(Start{})
+	<-i.Started()
+	code.Store(http.StatusInternalServerError)
+	if e := i.Exit(); !e.Started || e.Normal || !strings.Contains(e.Reason, "HTTP status 500") {
+		t.Errorf("%+v", e)
+	}
+}

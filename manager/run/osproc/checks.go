@@ -1,0 +1,148 @@
+package osproc
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"slices"
+	"strings"
+	"sync/atomic"
+	"time"
+
+	"github.com/regent/regent/manager/run"
+	"github.com/regent/regent/policy"
+)
+
+// startChecks prepares the checks of an instance, and adds their variables to call. end() returns when
+// no process of a check is left.
+func (r *Runner) startChecks(i *run.Instance, s run.Start, login NATS, id identity, call *execCall) (end func(), err error) {
+	checks, socket := r.Command.Checks, newNotifySocket()
+	if checks.Ready.Notify || checks.Health.Notify {
+		if err := socket.open(r.Files, id, i.ShowStatus); err != nil {
+			return nil, fmt.Errorf("create NOTIFY_SOCKET, a Unix datagram socket: %w", err)
+		}
+		call.setenv("NOTIFY_SOCKET", socket.conn.LocalAddr().String())
+	}
+	if checks.Health.Notify {
+		call.setenv("WATCHDOG_USEC", fmt.Sprint(checks.Health.Interval.Microseconds()))
+	}
+	commands := &execChecks{runner: r, start: s, login: login, id: id, busy: make(chan struct{}, 1)}
+	probe := func(c policy.Check, message string) run.Probe {
+		switch {
+		case c.Notify:
+			return socket.expect(message)
+		case len(c.Exec) > 0:
+			return func(ctx context.Context) error { return commands.probe(ctx, c.Exec) }
+		}
+		return run.NetworkProbe(c)
+	}
+	i.Watch(checks, probe(checks.Ready, messageReady), probe(checks.Health, messageAlive))
+	return func() {
+		i.EndChecks()
+		commands.awaitLast(i)
+		socket.close()
+	}, nil
+}
+
+func (c *execCall) setenv(name, value string) {
+	c.env = slices.DeleteFunc(c.env, func(v string) bool { return strings.HasPrefix(v, name+"=") })
+	c.env = append(c.env, name+"="+value)
+}
+
+// execChecks runs the exec checks of one instance, one at a time. Each is a recorded process group like
+// the app itself, so it never survives the node.
+type execChecks struct {
+	runner *Runner
+	start  run.Start
+	login  NATS
+	id     identity
+
+	busy    chan struct{} // full until the last check is gone
+	last    atomic.Pointer[child]
+	running atomic.Bool // the time goes to the check's program, and not to the node's own work
+}
+
+// probe returns in time even if SIGKILL can't end the check, as on a hung disk.
+func (e *execChecks) probe(ctx context.Context, args []string) error {
+	untilKill, kill := context.WithCancel(context.Background())
+	defer kill()
+	result := make(chan error, 1)
+	select {
+	case <-ctx.Done():
+	case e.busy <- struct{}{}:
+		go func() { result <- e.runOnce(untilKill, args); <-e.busy }()
+	}
+	select {
+	case err := <-result:
+		return err
+	case <-ctx.Done():
+		if !e.running.Load() {
+			return fmt.Errorf("%w within its timeout", run.ErrNotChecked)
+		}
+		return ctx.Err()
+	}
+}
+
+// awaitLast waits until the last check is gone. A check that survives SIGKILL blocks the app.
+func (e *execChecks) awaitLast(i *run.Instance) {
+	if c := e.last.Load(); c != nil && len(e.busy) > 0 {
+		go c.reportIfStuck(i)
+	}
+	e.busy <- struct{}{}
+}
+
+func (e *execChecks) runOnce(ctx context.Context, args []string) error {
+	r := e.runner
+	e.running.Store(true) // the program may be on a disk that hangs
+	call, err := Command{Args: args, Env: r.Command.Env, Dir: r.Command.Dir}.resolve(e.start, e.login, e.id)
+	e.running.Store(false)
+	if err != nil {
+		return err
+	}
+	c, err := r.Pool.newChild(call)
+	if err != nil {
+		return fmt.Errorf("%w: %w", run.ErrNotChecked, err)
+	}
+	c.group.App = e.start.App
+	e.last.Store(c)
+	defer context.AfterFunc(ctx, c.kill)()
+	heads := make(chan string, 2)
+	drain := c.readOutput(func(stream io.Reader, _ bool) { heads <- readHead(stream) })
+	if err = r.Groups.Add(c.group); err != nil {
+		err = fmt.Errorf("%w: %w", run.ErrNotChecked, err)
+	} else {
+		e.running.Store(true)
+		if err = c.execute(call); err == nil {
+			<-c.exited
+		}
+	}
+	state := c.killAndReap()
+	e.running.Store(false)
+	r.Groups.Remove(c.group)
+	drain()
+	if err != nil || state.Success() {
+		return err
+	}
+	text := state.String()
+	for range len(heads) {
+		if head := <-heads; head != "" {
+			text += ": " + head
+		}
+	}
+	return errors.New(text)
+}
+
+// readHead returns the beginning of a stream. It drops the rest, with pauses: a check that floods must
+// not take a processor from the node.
+func readHead(stream io.Reader) string {
+	head, err := io.ReadAll(io.LimitReader(stream, 200))
+	for err == nil {
+		if _, err = io.CopyN(io.Discard, stream, 1<<20); err == nil {
+			time.Sleep(floodPause)
+		}
+	}
+	return strings.TrimSpace(string(head))
+}
+
+const floodPause = 5 * time.Millisecond

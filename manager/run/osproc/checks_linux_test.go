@@ -1,0 +1,108 @@
+package osproc
+
+import (
+	"net"
+	"os"
+	"path/filepath"
+	"strings"
+	"sync/atomic"
+	"syscall"
+	"testing"
+	"time"
+
+	"github.com/regent/regent/manager/run"
+	"github.com/regent/regent/manager/run/samehost"
+	"github.com/regent/regent/policy"
+)
+
+func shellCheck(script string, timeout time.Duration) policy.Check {
+	return policy.Check{Exec: []string{"/bin/sh", "-c", script}, Interval: 10 * time.Millisecond, Timeout: timeout, Retries: 1}
+}
+
+func awaitCondition(t *testing.T, i *run.Instance, text string) (c policy.Condition) {
+	t.Helper()
+	for limit := time.After(time.Minute); !strings.Contains(c.Check+c.StatusText, text); {
+		select {
+		case c = <-i.Conditions():
+		case <-limit:
+			t.Fatalf("the condition is %+v, want %q", c, text)
+		}
+	}
+	return c
+}
+
+func TestExecCheckRunsLikeTheApp(t *testing.T) {
+	t.Parallel()
+	r, want := newRig("sleep", "1000"), "not ready: exit status 3: a blue /usr"
+	r.Command.Env, r.Command.Dir = map[string]string{"COLOR": "blue"}, "/usr"
+	if os.Geteuid() == 0 {
+		r.Command.User.Name, want = "nobody", want+" nobody"
+	}
+	r.Command.Checks.Ready = shellCheck("echo $REGENT_APP $COLOR $(pwd) $(id -un 2>&1); exit 3", time.Minute)
+	awaitCondition(t, r.run(t), want)
+}
+
+// TestMain finds processes that are left.
+func TestExecCheckIsBounded(t *testing.T) {
+	t.Parallel()
+	for _, script := range []string{"trap '' TERM; sleep 1000 & wait", "cat /dev/zero"} {
+		r := newRig("sleep", "1000")
+		r.Command.Checks = policy.Checks{Health: shellCheck(script, 300*time.Millisecond), StartTimeout: time.Millisecond}
+		if e := r.run(t).Exit(); e.Normal || !strings.Contains(e.Reason, "no answer within") || !r.groups.empty() {
+			t.Errorf("%s: %+v", script, e)
+		}
+	}
+}
+
+func TestEndBeforeReadyIsAFailedStart(t *testing.T) {
+	t.Parallel()
+	r := shell("until [ -e checking ]; do sleep 0.01; done")
+	r.Command.Dir = t.TempDir()
+	r.Command.Checks.Ready = shellCheck("touch checking; sleep 1000", time.Hour)
+	if e := r.run(t).Exit(); e.Started || e.Err == nil || !r.groups.empty() {
+		t.Errorf("%+v", e)
+	}
+}
+
+func TestFullDiskFailsNoHealthCheck(t *testing.T) {
+	t.Parallel()
+	r := newRig("sleep", "1000")
+	var groups atomic.Int32
+	r.groups.onAdd = func(samehost.Group) error {
+		if groups.Add(1) > 1 {
+			return syscall.ENOSPC
+		}
+		return nil
+	}
+	r.Command.Checks = policy.Checks{Health: shellCheck("true", time.Minute), StartTimeout: time.Nanosecond}
+	awaitCondition(t, r.run(t), "health unknown")
+}
+
+func TestNotifySocket(t *testing.T) {
+	t.Parallel()
+	r := shell("echo $NOTIFY_SOCKET $WATCHDOG_USEC; exec sleep 1000")
+	r.Files = filepath.Join(t.TempDir(), strings.Repeat("long", 30))
+	check := policy.Check{Notify: true, Interval: 20 * time.Millisecond, Timeout: 20 * time.Millisecond, Retries: 2}
+	r.Command.Checks = policy.Checks{Health: check, StartTimeout: time.Hour}
+	i := r.run(t)
+	eventually(t, "the app prints its variables", func() bool { return strings.HasSuffix(r.text(), " 20000\n") })
+	path := strings.Fields(r.text())[0]
+	conn, err := net.Dial("unixgram", path)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer func() { _ = conn.Close() }()
+	for _, message := range []string{"", "\x00\xff", "X=1\nSTATUS=a\x1b\u009b\xffb" + strings.Repeat("c", 50_000)} {
+		_, _ = conn.Write([]byte(message))
+	}
+	if c := awaitCondition(t, i, "a bc"); len(c.StatusText) > 210 {
+		t.Errorf("a status of %d bytes", len(c.StatusText))
+	}
+	_, _ = conn.Write([]byte("WATCHDOG=1")) // failures count from now on
+	if e := i.Exit(); e.Normal || !strings.Contains(e.Reason, "has not sent WATCHDOG=1") {
+		t.Errorf("%+v", e)
+	}
+	if _, err := os.Stat(filepath.Dir(path)); err == nil {
+		t.Error("the directory of the socket is left")
+	}
+}

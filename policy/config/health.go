@@ -1,0 +1,88 @@
+package config
+
+// This file reads the keys "ready" and "health" of an app.
+
+import (
+	"regexp"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/regent/regent/policy"
+	"github.com/regent/regent/policy/config/tree"
+)
+
+func defaultChecks() policy.Checks {
+	return policy.Checks{
+		Ready:  policy.Check{Interval: 200 * time.Millisecond, Timeout: 3 * time.Second},
+		Health: policy.Check{Interval: 5 * time.Second, Timeout: 3 * time.Second, Retries: 3},
+	}
+}
+
+func readyCheck(c *policy.Check) field { return appCheck(c, "READY=1") }
+
+func healthCheck(c *policy.Check) field {
+	return appCheck(c, "WATCHDOG=1",
+		key{"retries", integer(&c.Retries, 1, 1_000_000), "After this many failures in a row, the node restarts the app."})
+}
+
+// appCheck returns the field for a check. A later file may change its times, or replace its kind.
+func appCheck(c *policy.Check, message string, more ...key) field {
+	kinds := []key{
+		{"http", httpURL(&c.HTTP), "A GET must return a status from 200 to 399."},
+		{"tcp", hostPort(&c.TCP).before(defaultToLocalhost), "The address must accept a connection."},
+		{"exec", command(&c.Exec), "The command must exit with 0."},
+		{"notify", boolean(&c.Notify).printIfUnset(func() bool { return !c.Notify }, ""), "The app must send " + code(message) + "."},
+	}
+	f := block(slices.Concat(kinds, []key{
+		{"interval", duration(&c.Interval, 10*time.Millisecond), "The pause between two checks."},
+		{"timeout", duration(&c.Timeout, time.Millisecond), "A check fails if it takes longer."},
+	}, more))
+	f.allowed = "`notify`, or the keys below"
+	forgetKind := func() { c.HTTP, c.TCP, c.Exec, c.Notify = "", "", nil, false }
+	f.read = func(d *decoder, v tree.Value, what string) {
+		if v.IsText() && v.Text == "notify" {
+			forgetKind()
+			c.Notify = true
+			return
+		}
+		before, given := len(d.errors), 0
+		keys := slices.Clone(f.keys)
+		for i := range kinds {
+			keys[i].field = keys[i].before(func(*decoder, *tree.Value) { forgetKind(); given++ })
+		}
+		if findKey(keys, "retries") == nil { // people copy it from health
+			keys = append(keys, key{name: "retries", field: field{read: func(d *decoder, v tree.Value, what string) {
+				d.warnf(v.At, "%s has no effect: the node tries until start_timeout is over", what)
+			}}})
+		}
+		if v.IsText() && v.Text != "" {
+			forgetKind()
+		} else {
+			d.object(v, what, what+".", keys)
+		}
+		if len(d.errors) == before && (given > 1 || !c.IsSet()) {
+			example := words(`[{tcp, "localhost:80"}]`, `{tcp: "localhost:80"}`)(v.Erlang)
+			d.errorf(v.At, "%s needs exactly one of http, tcp, exec and notify", what).Hint = "for example, write " + example
+		}
+	}
+	return f.printIfUnset(func() bool { return !c.IsSet() }, "")
+}
+
+func defaultToLocalhost(_ *decoder, v *tree.Value) {
+	if strings.HasPrefix(v.Text, ":") {
+		v.Text = "localhost" + v.Text
+	}
+}
+
+var webAddress = regexp.MustCompile(`^https?://([^\s/?#]*@)?(\[[^\s/]+\]|[^\s/?#:@]+)(:\d{1,5})?([/?#]\S*)?$`)
+
+func httpURL(dst *string) field {
+	return bind(dst, "URL", quoteIfSet, func(d *decoder, v tree.Value, what string) string {
+		s := d.text(v, "a URL for "+what)
+		if s != "" && !webAddress.MatchString(s) {
+			d.expected(v, "a URL like http://localhost:8080/health for "+what)
+		}
+		return s
+	})
+}

@@ -1,0 +1,66 @@
+//go:build linux
+
+package integration
+
+import (
+	"fmt"
+	"net"
+	"strings"
+	"testing"
+
+	"github.com/regent/regent/manager"
+)
+
+// An app starts slowly, becomes unhealthy and is restarted. Then its node is killed during a check.
+func TestReadyAndHealthChecks(t *testing.T) {
+	t.Parallel()
+	m := newHost(t)
+	m.write("sockets", "")
+	m.write("checks", "")
+	m.write("check.sh", "")
+	client := m.configure("one.yaml", longLease+oneNode+`
+apps:
+  myapp:
+    command: [sh, -c, "echo $NOTIFY_SOCKET >>sockets; exec sleep 1000"]
+    ready: notify
+    start_timeout: 10m
+    health: {exec: [sh, check.sh], interval: 100ms, timeout: 10m, retries: 2}`, "node1@lxw")["node1@lxw"]
+	node := m.beginNode1("--start", "myapp")
+	notify := func(instance int, message string) {
+		within(t, "the app runs", func() bool { return strings.Count(m.read("sockets"), "\n") > instance })
+		conn, err := net.Dial("unixgram", strings.Split(m.read("sockets"), "\n")[instance])
+		if err != nil {
+			t.Fatal(err)
+		}
+		_, _ = conn.Write([]byte(message))
+		_ = conn.Close()
+	}
+	shows := func(state, text string) {
+		m.until(state+", "+text, client, func(d manager.ClusterStatus) bool {
+			return string(d.Apps[0].State) == state && d.Apps[0].StatusText == text
+		})
+	}
+
+	notify(0, "STATUS=loading")
+	shows("starting", "loading")
+	for _, command := range [][]string{{"status"}, {"why", "myapp"}} {
+		within(t, command[0]+" shows both texts", func() bool {
+			out := m.run(command...).out
+			return strings.Contains(out, "the app says: loading") && strings.Contains(out, "has not sent READY=1")
+		})
+	}
+	notify(0, "READY=1\nSTATUS=serving")
+	shows("running", "serving")
+
+	m.write("check.sh", "echo stuck; exit 1")
+	m.awaitEvent(client, "app_exited", "health check failed (2 of 2): exit status 1")
+	notify(1, "STATUS=again")
+	shows("starting", "again")
+
+	m.write("check.sh", "sleep 1000 & echo $! >>checks; wait")
+	notify(1, "READY=1")
+	var pid int
+	within(t, "a check hangs", func() bool { _, err := fmt.Sscan(m.read("checks"), &pid); return err == nil })
+	node.kill()
+	within(t, "the check ends with the node", func() bool { return !alive(pid) })
+}

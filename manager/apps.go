@@ -45,6 +45,7 @@ func (o *Options) appConfigs() (all []machine.AppConfig) {
 			App: a.Name, Spec: spec, Type: a.Type, Defined: len(a.Command) > 0 || o.Apps[string(a.Name)] != nil,
 			Restart: machine.Restart{Max: a.Restart.Max, Within: a.Restart.Within, Backoff: a.Restart.Backoff},
 			Denied:  listed && !permitted, StartLimit: a.Checks.StartLimit(),
+			After: a.After,
 		}
 		c.OnCrashLoop, c.CrashLoopGiven = a.OnCrashLoop, a.CrashLoopGiven
 		if o.Config.Rules != policy.ErlangRules || a.CrashLoopGiven {

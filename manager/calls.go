@@ -102,16 +102,16 @@ func (n *Node) EnsureStarted(ctx context.Context, a policy.App, t RestartType) e
 }
 
 // EnsureAllStarted is like EnsureStarted, and returns the apps that it has started (OTP:
-// application:ensure_all_started/2). That is at most one app, because apps have no dependencies.
-func (n *Node) EnsureAllStarted(ctx context.Context, a policy.App, t RestartType) ([]policy.App, error) {
-	switch err := n.StartApp(ctx, a, t); {
-	case err == nil:
-		return []policy.App{a}, nil
-	case errors.Is(err, ErrAlreadyStarted):
-		return nil, nil
-	default:
-		return nil, err
+// application:ensure_all_started/2). It first starts the apps that the key "after" names.
+func (n *Node) EnsureAllStarted(ctx context.Context, a policy.App, t RestartType) (started []policy.App, _ error) {
+	for _, app := range n.View().StartOrder(a) {
+		if err := n.StartApp(ctx, app, t); err == nil {
+			started = append(started, app)
+		} else if !errors.Is(err, ErrAlreadyStarted) {
+			return started, err
+		}
 	}
+	return started, nil
 }
 
 // Load returns ErrNotLoaded if this node does not know an app (OTP: application:load/1). You don't

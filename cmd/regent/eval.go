@@ -163,11 +163,15 @@ func (c evalCall) evaluate(ctx context.Context, n evalNode) error {
 	}
 	cmd := c.Command
 	cmd.AtBoot = true // like --start: the command stays valid as long as the node runs
-	err := n.Call(ctx, cmd)
-	if refusal, ok := errors.AsType[*machine.Refusal](err); ok && c.Ensure && refusal.Kind == machine.RefuseAlreadyStarted {
-		return nil
+	if !c.Ensure {
+		return n.Call(ctx, cmd)
 	}
-	return err
+	for _, cmd.App = range n.View().StartOrder(c.App) {
+		if err := n.Call(ctx, cmd); err != nil && !errors.Is(err, machine.RefuseAlreadyStarted) {
+			return err
+		}
+	}
+	return nil
 }
 
 // awaitPeer waits until the node sees the peer. It need not connect them: all nodes of a cluster are

@@ -160,6 +160,9 @@ func (d *decoder) shareEntry(c *Config, group []policy.App, at Position) {
 	for _, member := range group {
 		a, _ := c.App(member)
 		a.Takeover = takeover
+		if permitted, set := c.Permissions[member]; set && !permitted {
+			c.Permissions[group[0]] = false // the first app's permission counts for the group
+		}
 		c.Specs = policy.PutSpec(c.Specs, policy.Spec{App: member, Timeout: first.Timeout, Groups: first.Groups})
 	}
 }

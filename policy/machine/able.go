@@ -16,11 +16,12 @@ import (
 //
 // A caller can list reasons to ignore, to ask whether the node could run the app once those are gone.
 func (m *Machine) whyUnable(a *app, n node.Name, ignore ...status.Standing) (status.Standing, string) {
+	a = m.head(a)
 	counts := func(s status.Standing) bool { return !slices.Contains(ignore, s) }
 	r := m.reportOf(a, n)
-	takesPart := m.phase == PhaseUp && !m.cfg.Hidden && (a.started || !a.Defined)
+	takesPart := m.phase == PhaseUp && !m.cfg.Hidden && (a.started || !a.Defined || m.group(a) != nil)
 	if n == m.cfg.Self && (takesPart || !counts(status.StandingUnstarted)) { // obstacle sets timers, so call it only if it matters
-		r.Unable, r.Error = m.obstacle(a)
+		r.Unable, r.Error = m.groupObstacle(a)
 	}
 	switch {
 	case r.phase == "":
@@ -134,6 +135,9 @@ const (
 
 // failedHere notes that the app failed here, and begins the pause.
 func (m *Machine) failedHere(a *app, why string) {
+	if m.follows(a) {
+		a, why = m.head(a), a.blame(why)
+	}
 	if m.now.Sub(a.tryAgain) > failurePauseMax {
 		a.pause = 0 // the app has run well since, or was not needed here
 	}

@@ -62,6 +62,7 @@ func (m *Machine) decideApps() {
 
 func (m *Machine) decideApp(a *app) {
 	a.firstStart.waits, a.firstStart.node = false, "" // mayClaim may set them again
+	m.followHead(a)
 	m.reconsider(a)
 	m.supervise(a)
 	m.watchOwner(a)

@@ -85,5 +85,6 @@ func (m *Machine) goUp() {
 			m.startAsToldAtBoot(a)
 		}
 	}
+	m.warnOfEarlyStarts()
 	m.markChanged()
 }

@@ -56,6 +56,8 @@ func (m *Machine) begin(c *call) *Refusal {
 		return refuse(RefuseNotLoaded, "unknown app %s", c.App)
 	case a.dropped:
 		return refuse(RefuseRemoved, "%s was taken out of distributed. To run it as a local app, restart this node with the new file", c.App)
+	case m.follows(a) && c.Verb != VerbReset:
+		return m.commandFollower(a, c)
 	}
 	c.app, c.target = a, &a.record
 	m.markDirty()
@@ -70,7 +72,7 @@ func (m *Machine) begin(c *call) *Refusal {
 		m.commandPermit(a, c)
 		return nil
 	case VerbReset:
-		return m.commandReset(a)
+		return m.resetGroup(a)
 	case VerbLoad:
 		return nil // an app in the configuration counts as loaded
 	}

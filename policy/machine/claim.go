@@ -54,6 +54,10 @@ func (m *Machine) mayClaim(a *app) bool {
 	switch rec := a.rec; {
 	case rec.Want != policy.WantRun || !m.freeByRecord(a) || m.runsElsewhere(a) || m.mayRunLocally(a):
 		return false
+	case m.follows(a):
+		return m.groupStopReason(a) == ""
+	case m.awaitedApp(a) != nil:
+		return false
 	case !m.candidate(a, m.cfg.Self):
 		m.placeAndCount(a) // counts the app for the node that will get it
 		return false
@@ -120,7 +124,9 @@ func (m *Machine) writeClaim(a *app, op Op, c *claim, change func(*policy.AppRec
 // already says which. Not every app is told of a failover: see tellsFailover.
 func (m *Machine) startKind(a *app) (policy.StartKind, node.Name) {
 	rec := a.rec
-	switch {
+	switch head := m.head(a); {
+	case head != a && head.tellsFailover() == a.tellsFailover():
+		return head.claim.startKind, head.claim.from
 	case a.startedAgain():
 	case rec.Owner.Empty() || m.mine(rec.Owner):
 		passedOn := rec.StartKind == policy.StartTakeover || rec.StartKind == policy.StartFailover

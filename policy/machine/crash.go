@@ -108,7 +108,12 @@ func (a *app) onCrashLoop() policy.CrashLoop {
 }
 
 // endsNode reports whether this end of the app makes its node exit, unless a restart follows.
-func (a *app) endsNode(e runEnd) bool { return a.isCrash(e) && a.onCrashLoop() == policy.CrashEndNode }
+func (a *app) endsNode(e runEnd) bool {
+	if e.of != nil {
+		a = e.of
+	}
+	return a.isCrash(e) && a.onCrashLoop() == policy.CrashEndNode
+}
 
 // exitNode stops this node because the app has ended.
 func (m *Machine) exitNode(a *app, reason string) {

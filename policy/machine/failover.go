@@ -15,7 +15,7 @@ import (
 //     owner's connection ends, or else after three missed heartbeats (750 ms by default).
 //     The timeout is skipped in the cases that failoverDue names: this node was the owner, the app
 //     was started again, it was started or permitted here while the owner was down, or this node
-//     got a takeover command.
+//     got a takeover command. In a group, only the first app waits.
 //  2. The end of the owner's session. With a proof of death, from the owner's warden or a node on
 //     the same host, that takes milliseconds. Without one, the owner's lease must run out (by
 //     default 3 s, or 20 s on an external NATS).
@@ -23,7 +23,7 @@ import (
 // failoverDue reports whether this node may replace the owner that the record names.
 func (m *Machine) failoverDue(a *app) bool {
 	owner := a.rec.Owner
-	noTimeout := owner.Node == m.cfg.Self || a.startedAgain() || a.countsAsStart()
+	noTimeout := owner.Node == m.cfg.Self || a.startedAgain() || a.countsAsStart() || m.follows(a)
 	return m.ended(owner) && (noTimeout || m.timeoutOver(a) || a.take == takeCommand)
 }
 

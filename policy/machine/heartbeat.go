@@ -33,14 +33,15 @@ type Heartbeat struct {
 	Files    string          `json:"files,omitempty"`  // the same hash of the node's files, if it differs
 	Spec     policy.Revision `json:"spec,omitempty"`   // of the specification that the node uses
 	Version  string          `json:"version,omitempty"`
-	Since    policy.Time     `json:"since,omitempty"`   // when the process started; only for display
-	Apps     []AppHeartbeat  `json:"apps,omitempty"`    // sorted by name
-	Identity policy.Identity `json:"bucket,omitempty"`  // the bucket that the node sees
-	Memory   bool            `json:"memory,omitempty"`  // the node has the identity of a bucket on disk
-	Vouches  bool            `json:"vouches,omitempty"` // the node trusts this bucket, so others may too
-	Waiting  []string        `json:"waiting,omitempty"` // what the node waits for; only for display
-	Seq      policy.Revision `json:"seq,omitempty"`     // the node's mirror is complete up to here
-	Heard    []Echo          `json:"heard,omitempty"`   // only while the node runs a distributed app
+	Since    policy.Time     `json:"since,omitempty"`    // when the process started; only for display
+	Apps     []AppHeartbeat  `json:"apps,omitempty"`     // sorted by name
+	Identity policy.Identity `json:"bucket,omitempty"`   // the bucket that the node sees
+	Memory   bool            `json:"memory,omitempty"`   // the node has the identity of a bucket on disk
+	Vouches  bool            `json:"vouches,omitempty"`  // the node trusts this bucket, so others may too
+	Together bool            `json:"together,omitempty"` // the node knows Spec.Together; older versions don't
+	Waiting  []string        `json:"waiting,omitempty"`  // what the node waits for; only for display
+	Seq      policy.Revision `json:"seq,omitempty"`      // the node's mirror is complete up to here
+	Heard    []Echo          `json:"heard,omitempty"`    // only while the node runs a distributed app
 }
 
 // AppHeartbeat is what a node says about one app. An app is left out if there is nothing to say.
@@ -148,7 +149,7 @@ func (m *Machine) sendHeartbeat(full bool) {
 			b.Files = m.spec.files
 		}
 		b.Apps = m.appHeartbeats()
-		b.Waiting = m.waitingFor()
+		b.Waiting, b.Together = m.waitingFor(), true
 		b.Seq, b.Heard = m.bucket.seq, m.echoes(b.Apps)
 	}
 	m.do(SendHeartbeat{Heartbeat: b})
@@ -160,7 +161,7 @@ func (m *Machine) appHeartbeats() []AppHeartbeat {
 		ab := AppHeartbeat{App: a.App, Started: a.started, Retry: a.failed != "" && a.retries, Epoch: a.seen}
 		// Nobody expects the app on a node outside its list. A node without a disk may still have an old list.
 		if a.Defined || a.listed(m.cfg.Self) || m.lacksDisk(a) {
-			ab.Unable, ab.Error = m.obstacle(a)
+			ab.Unable, ab.Error = m.groupObstacle(a)
 		}
 		ab.Running = a.Spec == nil && a.run != nil && (a.run.up || !a.started || a.pending != nil)
 		ab.Unready, ab.Condition = a.readiness()

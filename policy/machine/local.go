@@ -35,6 +35,7 @@ func (m *Machine) decideLocal(a *app) {
 	unable, _ := m.obstacle(a)
 	want := a.started && a.pending == nil && unable == "" && m.phase == PhaseUp
 	switch {
+	case a.run == nil && want && !a.admitted && m.awaitedApp(a) != nil:
 	case a.run == nil && want && (a.admitted || m.admits(a)) && m.passed(a.restartAt):
 		a.admitted = true
 		m.start(a, &claim{startKind: policy.StartNormal}, nil)
@@ -113,7 +114,7 @@ func (m *Machine) cutOff() bool {
 
 // notAdmittedInTime reports whether a caller has waited long enough for the first copy of a local app.
 func (m *Machine) notAdmittedInTime(c *call) bool {
-	return c.app.Spec == nil && !c.app.admitted && !c.AtBoot && m.passed(c.at.Add(commandTimeout))
+	return c.app.Spec == nil && !c.app.admitted && !c.AtBoot && m.awaitedApp(c.app) == nil && m.passed(c.at.Add(commandTimeout))
 }
 
 // announces reports whether this node's next session record names the app as a local one.

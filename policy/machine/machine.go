@@ -83,8 +83,9 @@ type AppConfig struct {
 	Type    policy.RestartType
 	Denied  bool // not permitted here when the node boots (OTP: permissions)
 	Restart Restart
-	Start   bool   // started as soon as the node is up
-	Broken  string // why the command could not have started when the node booted; empty: no reason is known
+	After   []policy.App // these apps must run before it starts
+	Start   bool         // started as soon as the node is up
+	Broken  string       // why the command could not have started when the node booted; empty: no reason is known
 
 	OnCrashLoop    policy.CrashLoop // for a local app; empty: stop
 	CrashLoopGiven bool             // this node's files set on_crash_loop

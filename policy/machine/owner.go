@@ -18,7 +18,7 @@ func (m *Machine) decideOwned(a *app) {
 	a.take = takeNone
 	rec, c := a.rec, a.claim
 	switch {
-	case a.run != nil && a.run.up && !a.run.stopping() && rec.Phase == policy.PhaseStarting:
+	case a.run != nil && a.run.up && !a.run.stopping() && rec.Phase == policy.PhaseStarting && !m.awaitsFollowers(a):
 		m.write(a, OpRunning, func(rec *policy.AppRecord) {
 			rec.Phase, rec.Since = policy.PhaseRunning, m.cfg.Wall()
 			for i, e := range rec.Ended {
@@ -28,6 +28,8 @@ func (m *Machine) decideOwned(a *app) {
 	case m.ended(rec.Next):
 		m.write(a, OpClearDead, func(rec *policy.AppRecord) { rec.Next = policy.Slot{} })
 	case a.run != nil:
+	case m.follows(a) && m.groupStopReason(a) != "":
+		m.release(a)
 	case m.stopReason(a) != "" || c.state == claimReleased:
 		m.release(a)
 	case !m.runnable(a) && c.allowsStart():
@@ -36,6 +38,7 @@ func (m *Machine) decideOwned(a *app) {
 		m.claimAgainOrRelease(a)
 	case c.allowsStart():
 		// startOwned waits for the disk, or for the end of the pause.
+	case m.holdsFollowers(a):
 	case a.endsNode(*c.end):
 		m.markEnded(a)
 	default:
@@ -60,6 +63,9 @@ func (m *Machine) claimAgainOrRelease(a *app) {
 
 // release gives the app back. All its processes are gone.
 func (m *Machine) release(a *app) {
+	if m.holdsFollowers(a) {
+		return
+	}
 	m.write(a, OpRelease, func(rec *policy.AppRecord) { m.releaseInto(a, rec) })
 }
 
@@ -119,7 +125,7 @@ func (m *Machine) endStops(a *app, end runEnd) bool {
 	case end.stopped, end.followUp != noRestart:
 		return false
 	case end.failed:
-		inLoop := a.claim.progress == startCompleted && a.Spec.OnCrashLoop == policy.CrashStop
+		inLoop := a.claim.progress == startCompleted && cmp.Or(end.of, a).Spec.OnCrashLoop == policy.CrashStop
 		return !a.endsNode(end) && (a.firstAttempt && a.boot == bootNone || inLoop)
 	}
 	return !a.endsNode(end)
@@ -157,7 +163,7 @@ func (m *Machine) markEnded(a *app) {
 func (m *Machine) appEndsNode(a *app) {
 	reason := ""
 	if a.claim != nil && a.claim.end != nil {
-		reason = a.claim.end.reason
+		a, reason = cmp.Or(a.claim.end.of, a), a.claim.end.reason
 	}
 	m.exitNode(a, reason)
 }

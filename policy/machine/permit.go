@@ -67,7 +67,7 @@ func (m *Machine) permitResult(a *app, c *call) (bool, *Refusal) {
 		return true, &Refusal{RefuseGivenUp, "its permissions were " + policy.ByNewer + ". The permission lasts until this node restarts"}
 	case a.persist != nil:
 		return false, nil
-	case !a.started:
+	case !a.started, a.run == nil && !m.owns(a) && m.awaitedApp(a) != nil:
 		return true, nil
 	case a.Spec == nil:
 		return (a.run != nil) == a.permitted || a.failed != "" || m.notAdmittedInTime(c), nil

@@ -1,6 +1,7 @@
 package machine
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 
@@ -44,6 +45,7 @@ type runEnd struct {
 	status   int // see status.Exit
 	reason   string
 	followUp followUp
+	of       *app // the follower that has ended, if this is its head's claim; see endGroup
 }
 
 // followUp says what follows the end of an instance.
@@ -68,6 +70,7 @@ func (m *Machine) startOwned(a *app) {
 	switch c := a.claim; {
 	case c == nil || a.run != nil || c.state == claimReleased || !m.session.valid(m.now) || c.session != m.session.id:
 	case !m.ownsByClaim(a) || !m.runnable(a) || m.stopReason(a) != "" || a.durable < c.epoch:
+	case !m.turnToStart(a):
 	case c.state != claimActive && a.reasserting():
 	case c.mustReread && m.bucket.lost != "":
 		if a.req == nil {
@@ -99,7 +102,7 @@ func (m *Machine) supervise(a *app) {
 	case m.startOverdue(a):
 		m.abortStart(a)
 	case a.rec == nil || m.ownsByClaim(a):
-		if why := m.stopReason(a); why != "" {
+		if why := cmp.Or(m.groupStopReason(a), m.stopReason(a)); why != "" && m.turnToStop(a) {
 			m.stop(a, why)
 		}
 	default:
@@ -189,9 +192,9 @@ func (m *Machine) runEnded(id RunID, e runEnd) {
 	}
 	delete(m.runs, id)
 	r := a.run
+	e.stopped = r.stopping() || m.groupStopReason(a) != "" // a member may end before its turn to stop
 	a.run = nil
 	m.markChanged()
-	e.stopped = r.stopping()
 	if e.failed {
 		a.crashes.paused += m.now.Sub(r.began) // otherwise starts that fail slowly would never reach the restart limit
 	}
@@ -202,7 +205,10 @@ func (m *Machine) runEnded(id RunID, e runEnd) {
 		m.localEnded(a, &e)
 	} else if c := a.claim; c != nil && c.nonce == r.nonce {
 		c.ended, c.mustReread = m.now, m.bucket.lost != ""
-		m.decideRestart(a, c, &e)
+		if c.end == nil || c.end.of == nil { // otherwise a follower has ended the claim
+			m.decideRestart(a, c, &e)
+			m.endGroup(a)
+		}
 	}
 	m.noteExit(a, r, e)
 	switch {

@@ -29,7 +29,7 @@ func (m *Machine) refuseChange(c *call) *Refusal {
 		return refuse(RefuseVoters, "the running nodes have the voters %v, but the new configuration has %v. List the current voters under servers, or stop all nodes first", now, c.Apply.Voters)
 	}
 	for _, s := range c.Apply.Specs {
-		if refusal := m.refuseLocal(s.App); refusal != nil {
+		if refusal := cmp.Or(m.refuseLocal(s.App), m.refuseRegroup(&s)); refusal != nil {
 			return refusal
 		}
 	}
@@ -58,6 +58,9 @@ func (m *Machine) refuseInUse(a *app, what string) *Refusal {
 
 func (m *Machine) refuseLoad(s *policy.Spec) *Refusal {
 	a := m.appOf[s.App]
+	if a != nil && !a.dropped && m.group(a) != nil && a.Spec.Term() != s.Term() {
+		return refuse(RefuseMismatch, "%s runs with other apps, which share its nodes. Change the file, then run: regent config apply FILE", s.App)
+	}
 	if a == nil || a.dropped || !m.inUse(a) || a.Spec != nil && a.Spec.Term() == s.Term() {
 		return nil
 	}

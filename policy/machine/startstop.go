@@ -56,7 +56,7 @@ func (m *Machine) startAsToldAtBoot(a *app) {
 // commandStart is application:start/2. A second call waits together with the first. Later calls are
 // refused, unless the app was stopped or has failed here since.
 func (m *Machine) commandStart(a *app, c *call) *Refusal {
-	if refusal := m.undefined(a); refusal != nil {
+	if refusal := cmp.Or(m.undefined(a), m.refuseEarlyStart(a)); refusal != nil {
 		return refusal
 	}
 	switch {
@@ -64,6 +64,10 @@ func (m *Machine) commandStart(a *app, c *call) *Refusal {
 		c.wasStandby = a.caller(VerbStart).wasStandby
 		return nil
 	case a.started && a.failed == "" && !a.isStopped() && !m.endedHere(a) && m.bucket.lost == "":
+		if m.group(a) != nil { // a script may start each member in turn
+			c.wasStandby = true
+			return nil
+		}
 		return &Refusal{RefuseAlreadyStarted, string(a.App)}
 	case a.Spec == nil && m.cutOff() && !c.AtBoot:
 		return refuse(RefuseGivenUp, "%s can't read the records, and the cluster may have made %s a distributed app", m.cfg.Self, a.App)
@@ -86,6 +90,11 @@ func (m *Machine) commandStart(a *app, c *call) *Refusal {
 // undefined refuses a start if the app would have to run here but has no command. A node outside the
 // app's list only waits.
 func (m *Machine) undefined(a *app) *Refusal {
+	for _, b := range m.group(a) {
+		if !b.Defined {
+			a = b
+		}
+	}
 	if a.Defined || a.Spec != nil && !a.listed(m.cfg.Self) {
 		return nil
 	}

@@ -100,8 +100,10 @@ func (m *Machine) status() Status {
 		m.addBlocked(a, &st)
 		m.showReadiness(a, &st)
 		m.showStuck(a, &st)
+		m.addAfter(a, &st)
 		s.Apps = append(s.Apps, st)
 	}
+	m.addGroups(s.Apps)
 	for i := range s.Nodes {
 		s.Nodes[i].Running = runningOn(s.Apps, s.Nodes[i].Name)
 	}

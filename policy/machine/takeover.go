@@ -56,6 +56,8 @@ func (m *Machine) beginTakeover(a *app, c *call) *Refusal {
 		return &Refusal{RefuseRunsHere, string(a.App)}
 	case !a.permitted:
 		return refuse(RefuseNotRunning, "%s may not run on %s. Run first: regent permit %[1]s true --on %[2]s", a.App, m.cfg.Self)
+	case m.awaitedApp(a) != nil:
+		return refuse(RefuseNotRunning, "%s starts only after %s, which does not run. See: regent why %[2]s", a.App, m.awaitedApp(a).App)
 	case m.lacksDisk(a):
 		return &Refusal{RefuseFailed, noStateFile}
 	}
@@ -136,6 +138,8 @@ func (m *Machine) wantsTakeover(a *app) bool {
 	switch {
 	case rec.Want != policy.WantRun || a.startedAgain() || !m.candidate(a, m.cfg.Self):
 		return false
+	case m.follows(a) || m.awaitedApp(a) != nil:
+		return false
 	case a.take == takeCommand:
 		return true
 	case a.failed != "": // the owner may only be silent for a moment
@@ -215,7 +219,7 @@ func (m *Machine) ask(a *app) {
 func (m *Machine) decideAsked(a *app) {
 	a.asked = a.asked || a.take == takeCommand && a.rec.Next.Command
 	switch {
-	case a.rec.Want != policy.WantRun || a.startedAgain() || !m.candidate(a, m.cfg.Self):
+	case a.rec.Want != policy.WantRun || a.startedAgain() || !m.candidate(a, m.cfg.Self) || m.follows(a):
 		m.write(a, OpClearNext, func(rec *policy.AppRecord) { rec.Next = policy.Slot{} })
 	case a.take == takeCommand && !a.rec.Next.Command: // first asked by priority, then told by command
 		m.ask(a)

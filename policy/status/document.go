@@ -170,7 +170,9 @@ type App struct {
 	Permitted  map[node.Name]bool `json:"permitted"`            // has every node of Nodes
 	RunningOn  []node.Name        `json:"running_on,omitempty"` // only for a local app
 	WaitingFor node.Name          `json:"waiting_for,omitempty"`
-	Next       node.Name          `json:"next,omitempty"` // the node that has asked to take it over
+	Next       node.Name          `json:"next,omitempty"`     // the node that has asked to take it over
+	Together   []policy.App       `json:"together,omitempty"` // its group, in the order of the starts
+	After      []policy.App       `json:"after,omitempty"`    // these apps must run before it starts
 	Error      string             `json:"error"`
 	Cause      Cause              `json:"cause"`                // why it runs there, or why it does not run
 	Candidates []Candidate        `json:"candidates,omitempty"` // one per node of its list
@@ -188,6 +190,7 @@ func (a *App) clone() App {
 	c := *a
 	c.StartedOn, c.RunningOn = sorted(a.StartedOn), slices.Clone(a.RunningOn)
 	c.Permitted, c.Candidates = maps.Clone(a.Permitted), slices.Clone(a.Candidates)
+	c.Together, c.After = slices.Clone(a.Together), slices.Clone(a.After)
 	c.Nodes = [][]node.Name{}
 	for _, group := range a.Nodes {
 		c.Nodes = append(c.Nodes, sorted(group))

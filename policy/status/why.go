@@ -153,6 +153,8 @@ const (
 	CauseLeaving   Cause = "leaving"
 	CauseRestarted Cause = "restarted"
 	CauseStarting  Cause = "starting"
+	CauseTogether  Cause = "with"
+	CauseAfter     Cause = "after"
 	CauseLocal     Cause = "local"
 	CauseStopping  Cause = "stopping"
 	CauseStuck     Cause = "stuck"
@@ -220,6 +222,10 @@ func (a *App) rule(d *Document) string {
 		return fmt.Sprintf("%s can't use the records: %s", d.Node, strings.Join(d.Waiting, "; "))
 	case a.Cause == CauseStuck:
 		words += ": " + oneLine(a.Error)
+	case a.Cause == CauseAfter:
+		return oneLine(string(a.Name) + " " + a.Error)
+	case len(a.Together) > 0 && (a.Cause == CauseTogether || a.Cause == CauseStarting):
+		return oneLine(fmt.Sprintf("these apps run on one node, and start in this order: %s. The node is chosen for %s", join(a.Together, ", "), a.Together[0]))
 	case a.Cause == CauseTimeout && a.FailoverAt != 0:
 		words += ", at " + a.FailoverAt.UTC().Format("15:04:05.000Z")
 	}
@@ -391,7 +397,7 @@ func oneLine(s string) string {
 	return strings.Join(strings.FieldsFunc(s, unicode.IsControl), " ")
 }
 
-func join(names []node.Name, separator string) string {
+func join[T ~string](names []T, separator string) string {
 	var out []string
 	for _, n := range names {
 		out = append(out, string(n))

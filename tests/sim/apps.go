@@ -55,6 +55,7 @@ func (w *World) startApp(a *simNode, act machine.StartApp) {
 	} else {
 		w.switcherStarts(r)
 	}
+	w.checkTurn(r, true)
 	w.runs[r.id] = r
 	a.runs = append(a.runs, r)
 	a.left++
@@ -194,6 +195,7 @@ func (w *World) stopApp(a *simNode, id machine.RunID) {
 	if r == nil || r.killed {
 		return
 	}
+	w.checkTurn(r, false)
 	d := w.apps.upTo(min(r.knobs.StopMax, w.round.stopMax))
 	if w.round.faults && w.apps.happens(r.knobs.Stubborn) {
 		d = r.knobs.StopMax + w.killTime(r)

@@ -125,6 +125,11 @@ func (w *World) bound(app int) time.Duration {
 	if t := w.Knobs.Specs[app].Timeout; t != policy.Infinite {
 		d += time.Duration(t)
 	}
+	for i, member := range w.Knobs.Apps[:w.Knobs.Together] {
+		if i != app && app < w.Knobs.Together {
+			d += member.StopMax + member.StartMax
+		}
+	}
 	return d + w.Knobs.Apps[app].StopMax + w.Knobs.Apps[app].StartMax
 }
 
@@ -173,7 +178,7 @@ func (w *World) anyBehind() bool {
 func (w *World) checkBootStarts() {
 	for _, a := range w.nodes {
 		for i, s := range w.Knobs.Specs {
-			told := w.Knobs.AutoStart[a.index][i] && !w.Knobs.lacks(a.name, i) && a.stops[s.App] == 0
+			told := w.Knobs.AutoStart[a.index][i] && !w.Knobs.lacks(a.name, i) && a.stops[w.Knobs.headOf(s.App)] == 0
 			if told && a.pid != 0 && a.heartbeat.Phase == machine.PhaseUp && !appHeartbeat(&a.heartbeat, s.App).Started {
 				w.check.Fail("I5", "%s has forgotten that it was told to start %s when it booted", a.name, s.App)
 			}
@@ -190,6 +195,7 @@ func (w *World) overtaken(how rest, began Time) bool {
 	}
 	for i, s := range w.Knobs.Specs {
 		switch st := w.standing(restStart, i); {
+		case w.Knobs.head(i) != i:
 		case how == restStart && (len(st.Idle)+len(st.Barred) > 0 || !w.check.Wanted(s.App)):
 			return true
 		case how == restStop && w.check.Wanted(s.App):
@@ -228,7 +234,7 @@ func (w *World) checkCalls() {
 
 // nobodyRuns reports whether no node can run the app.
 func (w *World) nobodyRuns(app policy.App) bool {
-	i := slices.IndexFunc(w.Knobs.Specs, func(s *policy.Spec) bool { return s.App == app })
+	i := slices.IndexFunc(w.Knobs.Specs, func(s *policy.Spec) bool { return s.App == w.Knobs.headOf(app) })
 	return i >= 0 && len(w.standing(restStart, i).Candidates) == 0
 }
 
@@ -272,6 +278,9 @@ func (w *World) unsettled(how rest) string {
 }
 
 func (w *World) unsettledApp(how rest, i int, app policy.App) string {
+	if w.Knobs.head(i) != i {
+		return w.apart(app)
+	}
 	if how == restStop && w.anyUp() {
 		return w.check.Stopped(app)
 	}

@@ -26,12 +26,17 @@ func (w *World) wrongExplanation(how rest) string {
 		if a.pid == 0 || a.heartbeat.Phase != machine.PhaseUp || a.heartbeat.Session == "" {
 			continue
 		}
+		var head status.App
 		for _, said := range a.m.Status().Apps {
 			i := slices.IndexFunc(w.Knobs.Specs, func(s *policy.Spec) bool { return s.App == said.Name })
 			if i < 0 {
 				continue // see checkSwitcher
 			}
-			if why := w.contradicts(&said, w.standing(how, i), i); why != "" {
+			why := wrongAboutFollower(&said, &head)
+			if w.Knobs.head(i) == i {
+				head, why = said, w.contradicts(&said, w.standing(how, i), i)
+			}
+			if why != "" {
 				return fmt.Sprintf("%s says of %s: %s: %s", a.name, said.Name, said.Cause, why)
 			}
 		}

@@ -41,6 +41,7 @@ type Knobs struct {
 	Mixed      bool    // nodes are of two versions
 	Local      bool    // there is one more app, which changes between local and distributed; see local.go
 	ByFiles    bool    // with Local: the specification changes by new files, never by an apply
+	Together   int     // so many of the first apps form a group; see together.go
 
 	Poor    node.Name // this node has no command for the apps whose numbers are in Lacks
 	Lacks   []int
@@ -174,11 +175,17 @@ func NewKnobs(seed uint64) *Knobs {
 	}
 	k.Local = c.happens(0.3)
 	k.ByFiles = k.Local && c.happens(0.3)
+	if apps > 1 && c.happens(0.4) {
+		k.Together = min(apps, pick(c, 2, 3))
+		k.joinApps()
+	}
 	return k
 }
 
 // lacks reports whether a node has no command for the i-th app.
-func (k *Knobs) lacks(n node.Name, i int) bool { return n == k.Poor && slices.Contains(k.Lacks, i) }
+func (k *Knobs) lacks(n node.Name, i int) bool {
+	return n == k.Poor && slices.Contains(k.Lacks, k.head(i))
+}
 
 // drawDefects makes some nodes unable to run some apps. One node of each list can always run the
 // app, since a start waits for one.

@@ -68,6 +68,7 @@ func TestRenamingNodesAndAppsChangesNothing(t *testing.T) {
 				rename(g)
 			}
 		}
+		k.joinApps()
 		return true
 	}, undisturbed)
 }

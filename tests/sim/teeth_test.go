@@ -194,6 +194,9 @@ var teeth = []tooth{
 	{name: "a registration that was read prolongs", by: `I[1248]`, edits: []edit{
 		{inMachine + "session.go", "m.beginSession(rec.Session, m.self.rev)\n", "m.beginSession(rec.Session, m.self.rev)\nr.sent, r.wall = m.now, int64(m.cfg.Wall())\nm.extendLease(r)\n"},
 	}},
+	{name: "a group stops in any order", by: `G1`, edits: []edit{
+		{inMachine + "run.go", " && m.turnToStop(a)", ""},
+	}},
 	{name: "no self-fence", by: `machine|I4`, edits: []edit{
 		{inMachine + "storeloss.go", "func (m *Machine) fenceIfDue() {\n", "func (m *Machine) fenceIfDue() {\n\tif m.cfg.Self != \"\" {\n\t\treturn\n\t}\n"},
 	}},

@@ -35,7 +35,7 @@ func (w *World) command(a *simNode, c machine.Command) {
 	alone := w.round.faults && w.work.happens(0.05)
 	w.calls[c.ID] = call{a, a.pid, c.Verb, c.App, alone, w.now}
 	if c.Verb == machine.VerbStop {
-		a.stops[c.App]++
+		a.stops[w.Knobs.headOf(c.App)]++
 	}
 	w.tell(a, 0, c)
 	if alone {
@@ -50,7 +50,7 @@ func (w *World) replied(a *simNode, r machine.Reply) {
 		w.check.Fail("reply", "%s answered call %d twice, or never asked", a.name, r.ID)
 	}
 	if c.verb == machine.VerbStop && r.Err != nil && r.Err.Kind == machine.RefuseGivenUp {
-		a.stops[c.app]--
+		a.stops[w.Knobs.headOf(c.app)]--
 	}
 	if c.verb == machine.VerbLoad && r.Err == nil {
 		w.Stats.Loads++
@@ -76,7 +76,7 @@ func (w *World) randomCommand() {
 		cmd.Verb, cmd.All = machine.VerbStop, true
 	case 6, 7:
 		cmd.Verb = machine.VerbTakeover
-		w.moved[app] = true
+		w.moved[w.Knobs.head(app)] = true
 	case 8:
 		cmd.Verb = machine.VerbPermit
 	case 9, 10:
@@ -104,6 +104,9 @@ func (w *World) specification(withSwitcher bool) *policy.SpecRecord {
 		other.Groups, other.Takeover = w.list(i), drawTakeover(w.work)
 		if other.Timeout > 0 {
 			other.Timeout = policy.Timeout(w.work.upTo(time.Duration(other.Timeout)))
+		}
+		if w.Knobs.head(i) != i {
+			shareEntry(&other, &rec.Specs[0])
 		}
 		rec.Specs = policy.PutSpec(rec.Specs, other)
 	}

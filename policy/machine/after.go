@@ -1,0 +1,94 @@
+package machine
+
+import (
+	"fmt"
+	"slices"
+
+	"github.com/regent/regent/policy"
+	"github.com/regent/regent/policy/audit"
+	"github.com/regent/regent/policy/status"
+)
+
+// Which apps must run before an app starts? The key "after" names them. It delays claims, takeovers and
+// the first start of a local app. It never stops an app, and never delays a restart on the same node.
+
+// needs returns the apps that must run first. The head of a group also waits for what its followers need.
+func (m *Machine) needs(a *app) (needed []*app) {
+	names := a.After
+	for _, b := range m.later(a) {
+		names = slices.Concat(names, b.After)
+	}
+	for _, name := range names {
+		if b := m.findApp(name); b != nil && !b.dropped && m.head(b) != m.head(a) {
+			needed = append(needed, b)
+		}
+	}
+	return needed
+}
+
+// awaitedApp returns a needed app that runs nowhere or is about to move; nil: there is none.
+func (m *Machine) awaitedApp(a *app) *app {
+	for _, b := range m.needs(a) {
+		if m.appStatus(b).State != status.AppRunning || m.appStatus(m.head(b)).Next != "" {
+			return b
+		}
+	}
+	return nil
+}
+
+// refuseEarlyStart refuses a start if a needed app could be started on this node, but is not.
+func (m *Machine) refuseEarlyStart(a *app) *Refusal {
+	for _, b := range m.needs(a) {
+		started := func(b *app) bool { return b.Start && m.phase == PhaseSyncing || b.started }
+		if !started(b) && !slices.ContainsFunc(m.group(b), started) && (b.Spec == nil || b.listed(m.cfg.Self)) {
+			return refuse(RefuseNotStarted, "%s, which must run before %s. Run first: regent start %[1]s --all", b.App, a.App)
+		}
+	}
+	return nil
+}
+
+// warnOfEarlyStarts reports a --start that a command would refuse. Such a start stays, and waits.
+func (m *Machine) warnOfEarlyStarts() {
+	for _, a := range m.apps {
+		if refusal := m.refuseEarlyStart(a); a.Start && refusal != nil {
+			m.emit(audit.Event{Type: audit.AppStartFailed, App: a.App, Node: m.cfg.Self, Warning: true, Detail: refusal.Error()})
+		}
+	}
+}
+
+// addAfter says in the status of an app that it waits for another one.
+func (m *Machine) addAfter(a *app, s *status.App) {
+	s.After = a.After
+	due := s.Cause == status.CauseClaiming || s.Cause == status.CauseReserved || a.Spec == nil && s.State == status.AppStopped && len(s.StartedOn) > 0
+	switch b := m.awaitedApp(a); {
+	case b == nil:
+	case due:
+		s.State, s.Cause, s.Error = status.AppWaiting, status.CauseAfter, fmt.Sprintf("waits until %s runs. See: regent why %[1]s", b.App)
+	case s.Cause == status.CauseHandOver && s.Next == "":
+		s.Cause, s.Error = status.CauseAfter, fmt.Sprintf("moves to a better node when %s runs. See: regent why %[1]s", b.App)
+	}
+}
+
+// StartOrder returns all apps that must be started before an app, and then the app itself. It names only
+// one member of each group.
+func (s *Status) StartOrder(name policy.App) (order []policy.App) {
+	apps, seen := map[policy.App]status.App{}, map[policy.App]bool{}
+	for _, a := range s.Apps {
+		apps[a.Name] = a
+	}
+	var visit func(policy.App)
+	visit = func(name policy.App) {
+		var needed []policy.App
+		for _, member := range append([]policy.App{name}, apps[name].Together...) {
+			seen[member], needed = true, append(needed, apps[member].After...)
+		}
+		for _, other := range needed {
+			if !seen[other] {
+				visit(other)
+			}
+		}
+		order = append(order, name)
+	}
+	visit(name)
+	return order
+}

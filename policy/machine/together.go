@@ -1,0 +1,235 @@
+package machine
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/regent/regent/policy"
+	"github.com/regent/regent/policy/status"
+)
+
+// How do apps stay together? The key "with" joins apps into a group. The first app is the group's
+// head, and the others are followers.
+//
+// The head stands for the group. It is placed like any app, gets all commands, and takes the blame for
+// a follower that fails. Its record says "running" only when all members run. The head's owner claims
+// the followers, and releases them before the head.
+//
+// Each member has its own claim, so no rule in this file is needed to prevent two copies.
+
+// findApp returns an app, or nil. Unlike appOf, it also works in the copy that StatusFunc makes.
+func (m *Machine) findApp(name policy.App) *app {
+	if i, found := slices.BinarySearchFunc(m.apps, name, func(a *app, name policy.App) int { return cmp.Compare(a.App, name) }); found {
+		return m.apps[i]
+	}
+	return nil
+}
+
+// group returns the app's group in the order of the starts; nil: it has none. A group counts only if
+// the specifications of all its members agree.
+func (m *Machine) group(a *app) (members []*app) {
+	if a.Spec == nil {
+		return nil
+	}
+	for _, name := range a.Spec.Together {
+		b := m.findApp(name)
+		if b == nil || b.Spec == nil || !slices.Equal(b.Spec.Together, a.Spec.Together) {
+			return nil
+		}
+		members = append(members, b)
+	}
+	return members
+}
+
+// head returns the first app of the app's group. An app without a group is its own head.
+func (m *Machine) head(a *app) *app {
+	if group := m.group(a); group != nil {
+		return group[0]
+	}
+	return a
+}
+
+func (m *Machine) follows(a *app) bool { return m.head(a) != a }
+
+// later returns the members that start after the app.
+func (m *Machine) later(a *app) []*app {
+	group := m.group(a)
+	return group[slices.Index(group, a)+1:]
+}
+
+// groupObstacle is the obstacle of the app or of a later member. A failure comes last, as in obstacle.
+func (m *Machine) groupObstacle(a *app) (status.Standing, string) {
+	why, text := m.obstacle(a)
+	for _, b := range m.later(a) {
+		if other, reason := m.obstacle(b); other != "" && other != status.StandingDenied && (why == "" || why == status.StandingFailed) {
+			why, text = other, b.blame(reason)
+		}
+	}
+	return why, text
+}
+
+// commandFollower passes a command for a follower on to the head. A type applies only to the follower.
+func (m *Machine) commandFollower(a *app, c *call) *Refusal {
+	restartType := c.Type
+	c.App, c.Type = m.head(a).App, ""
+	refusal := m.begin(c)
+	switch {
+	case refusal != nil:
+	case c.Verb == VerbStart:
+		a.restartType = cmp.Or(restartType, a.Type)
+	case c.Verb == VerbTakeover:
+		a.restartType = cmp.Or(restartType, a.restartType)
+	}
+	return refusal
+}
+
+// resetGroup resets the app and all other members of its group.
+func (m *Machine) resetGroup(a *app) *Refusal {
+	refusal := m.commandReset(a)
+	for _, b := range m.group(a) {
+		if b != a {
+			refusal = cmp.Or(refusal, m.commandReset(b))
+		}
+	}
+	return refusal
+}
+
+// followHead tells a follower what its head was told. Only the head's owner writes the follower's record.
+func (m *Machine) followHead(a *app) {
+	head := m.head(a)
+	if head == a || !m.spec.settled() {
+		return
+	}
+	if a.boot == bootHolds && !head.started {
+		m.startAsToldAtBoot(head)
+	}
+	if head.intent != nil {
+		a.Broken = "" // as in noteBroken
+	}
+	if started := head.started || head.order == orderStop; a.started != started || a.permitted != head.permitted {
+		a.started, a.permitted = started, head.permitted
+		m.markChanged()
+	}
+	a.boot, a.order, a.take, a.failed = bootNone, orderNone, takeNone, ""
+	switch {
+	case m.owns(a) && head.isStopped() && !a.isStopped():
+		a.order = orderStop
+	case !m.owns(a) && (a.rec == nil || a.isStopped()) && m.groupStopReason(a) == "":
+		a.order = orderStartAgain
+	}
+}
+
+// groupStopReason returns why this node should not run the app's group; empty: it should, or there is no
+// group. All members get the same answer, so none waits for another that does not stop.
+func (m *Machine) groupStopReason(a *app) string {
+	group := m.group(a)
+	if group == nil {
+		return ""
+	}
+	head := group[0]
+	if head.claim == nil || head.rec != nil && !m.ownsByClaim(head) {
+		return fmt.Sprintf("this node has lost %s", head.App)
+	}
+	for _, b := range group {
+		switch c := b.claim; {
+		case c != nil && m.stopReason(b) != "":
+			return m.stopReason(b)
+		case c != nil && c.end != nil && c.end.of != nil:
+			return fmt.Sprintf("%s has ended", c.end.of.App)
+		case c != nil && !c.allowsStart(), b.run != nil && b.run.stopping():
+			return fmt.Sprintf("%s has ended", b.App)
+		}
+	}
+	if slices.ContainsFunc(group, func(b *app) bool { return b.run == nil }) && !m.runnable(head) {
+		return "this node can't run all apps of the group"
+	}
+	return ""
+}
+
+// turnToStart reports whether the group lets a member start. This node must own all members, so that
+// none still runs elsewhere. The earlier ones must be up.
+func (m *Machine) turnToStart(a *app) bool {
+	group := m.group(a)
+	for i, b := range group {
+		if !m.ownsByClaim(b) || i < slices.Index(group, a) && (b.run == nil || !b.run.up) {
+			return false
+		}
+	}
+	return m.groupStopReason(a) == ""
+}
+
+// turnToStop reports whether all later members are gone.
+func (m *Machine) turnToStop(a *app) bool {
+	return !slices.ContainsFunc(m.later(a), func(b *app) bool { return b.run != nil })
+}
+
+// awaitsFollowers reports whether the app is a head whose followers don't all run yet.
+func (m *Machine) awaitsFollowers(a *app) bool {
+	return !m.follows(a) && slices.ContainsFunc(m.later(a), func(b *app) bool { return !m.owns(b) || !m.isRunning(b) })
+}
+
+// holdsFollowers reports whether the app is a head, and this node has not released all its followers.
+func (m *Machine) holdsFollowers(a *app) bool {
+	return !m.follows(a) && slices.ContainsFunc(m.later(a), func(b *app) bool { return b.run != nil || m.owns(b) })
+}
+
+// endGroup is called after the end of an instance. If a follower has ended by itself and does not
+// restart here, its end becomes the end of the head's claim.
+func (m *Machine) endGroup(a *app) {
+	if head, c := m.head(a), a.claim; head != a && head.claim != nil && c.state == claimFinished && !c.end.stopped {
+		end := *c.end
+		end.of, end.reason = a, a.blame(end.reason)
+		head.claim.state, head.claim.end, head.claim.progress = claimFinished, &end, c.progress
+	}
+}
+
+// blame puts the app's name into a reason that is reported for its head.
+func (a *app) blame(reason string) string {
+	if rest, loops := strings.CutPrefix(reason, crashLoop); loops {
+		return crashLoop + a.blame(rest)
+	}
+	return strings.TrimSuffix(string(a.App)+": "+reason, ": ")
+}
+
+// refuseRegroup refuses a specification that changes the group of an app in use, or that has a group
+// which an older node would ignore.
+func (m *Machine) refuseRegroup(s *policy.Spec) *Refusal {
+	if a := m.appOf[s.App]; a != nil && a.Spec != nil && !slices.Equal(a.Spec.Together, s.Together) && m.inUse(a) {
+		return m.refuseInUse(a, "can't change its group (with)")
+	}
+	for _, mb := range m.members {
+		if len(s.Together) > 0 && mb.canOwn() && mb.known && !mb.heartbeat.Together {
+			return refuse(RefuseMismatch, "%s runs an older regent, which can't keep apps together. Upgrade that node first", mb.name)
+		}
+	}
+	return nil
+}
+
+// addGroups completes the status of followers from that of their heads. The list is sorted by name.
+func (m *Machine) addGroups(all []status.App) {
+	for i := range all {
+		s, a := &all[i], m.findApp(all[i].Name)
+		if m.group(a) == nil {
+			continue
+		}
+		s.Together = a.Spec.Together
+		at, found := slices.BinarySearchFunc(all, s.Together[0], func(s status.App, name policy.App) int { return cmp.Compare(s.Name, name) })
+		if !found || at == i {
+			continue
+		}
+		head := &all[at]
+		s.Candidates, s.Next = head.Candidates, head.Next
+		switch owned := m.liveOwner(a) != ""; {
+		case s.State == status.AppRunning, s.State == status.AppStarting:
+			s.Cause = status.CauseTogether
+		case owned, a.newer, s.Cause == status.CauseEnded && head.State == status.AppStopped:
+		case head.Node == "":
+			s.State, s.Cause, s.Error = head.State, head.Cause, head.Error
+			s.FailoverAt, s.WaitingFor, s.NextAttempt = head.FailoverAt, head.WaitingFor, head.NextAttempt
+		case !a.isStopped():
+			s.State, s.Cause, s.FailoverAt = status.AppWaiting, status.CauseTogether, 0
+		}
+	}
+}

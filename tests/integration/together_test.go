@@ -1,0 +1,59 @@
+//go:build linux
+
+package integration
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+
+	"github.com/regent/regent/manager"
+	"github.com/regent/regent/policy/status"
+)
+
+// A group follows commands for any member, and a killed node. Another app starts after the group.
+func TestAppsStayTogether(t *testing.T) {
+	t.Parallel()
+	m := newHost(t)
+	clients := m.configure("c.yaml", longLease+`servers: [node1@lxw]
+distributed:
+  - {app: web, timeout: 0s, nodes: [node1@lxw, node2@lxw]}
+  - {app: worker, nodes: [node1@lxw]}
+apps:
+  vip: {command: [sleep, "1000"]}
+  web: {command: [sleep, "1000"], with: [vip]}
+  worker: {command: [sleep, "1000"], after: [web]}
+`, "node1@lxw", "node2@lxw")
+	at := clients["node1@lxw"]
+	boot := func(n string) *process {
+		return m.begin("node", "--sname", n, "--config", "c.yaml", "--data", "data-"+n, "--new-cluster")
+	}
+	says := func(want string, args ...string) {
+		t.Helper()
+		if r := m.run(append(args, "--server", "tls://"+at)...); !strings.Contains(fmt.Sprint(r), want) {
+			t.Fatalf("%v does not say %q: %v", args, want, r)
+		}
+	}
+	bothAre := func(state status.AppState, on string) {
+		t.Helper()
+		m.until("vip and web are "+string(state)+" "+on, at, func(d manager.ClusterStatus) bool {
+			vip, web := d.Apps[0], d.Apps[1]
+			return vip.State == state && web.State == state && string(vip.Node) == on && web.Node == vip.Node
+		})
+	}
+	boot("node1@lxw")
+	second := boot("node2@lxw")
+	m.until("both nodes are up", at, isReady(2))
+	says("not started: web", "start", "worker", "--all")
+	says("started at node2@lxw", "start", "web", "--all")
+	bothAre(status.AppRunning, "node1@lxw")
+	says("started at node1@lxw", "start", "worker", "--all")
+	says("start in this order: vip, web", "why", "web")
+	says("taken over", "takeover", "web", "--to", "node2@lxw")
+	bothAre(status.AppRunning, "node2@lxw")
+	second.kill()
+	bothAre(status.AppRunning, "node1@lxw")
+	says("stopped at node1@lxw", "stop", "vip", "--on", "node1@lxw")
+	bothAre(status.AppStopped, "")
+	says("worker runs on node1@lxw", "why", "worker")
+}

@@ -1,0 +1,81 @@
+package sim
+
+import (
+	"fmt"
+	"slices"
+
+	"github.com/regent/regent/policy"
+	"github.com/regent/regent/policy/node"
+	"github.com/regent/regent/policy/status"
+)
+
+// joinApps makes a group of the first Knobs.Together apps. They share the entry of the first one.
+func (k *Knobs) joinApps() {
+	var names []policy.App
+	for _, s := range k.Specs[:k.Together] {
+		names = append(names, s.App)
+	}
+	for _, s := range k.Specs[:k.Together] {
+		s.Together = names
+		shareEntry(s, k.Specs[0])
+	}
+}
+
+func shareEntry(s, head *policy.Spec) {
+	var groups [][]node.Name
+	for _, g := range head.Groups {
+		groups = append(groups, slices.Clone(g))
+	}
+	s.Groups, s.Timeout, s.Takeover = groups, head.Timeout, head.Takeover
+}
+
+// head returns the number of the app that stands for the i-th app.
+func (k *Knobs) head(i int) int {
+	if i < k.Together {
+		return 0
+	}
+	return i
+}
+
+// headOf is head for names.
+func (k *Knobs) headOf(app policy.App) policy.App {
+	if slices.Contains(k.Specs[0].Together, app) {
+		return k.Specs[0].App
+	}
+	return app
+}
+
+// checkTurn checks that a member starts after the earlier ones are up, and stops after the later ones
+// are gone.
+func (w *World) checkTurn(r *run, starts bool) {
+	group := w.Knobs.Specs[0].Together
+	for _, other := range r.node.runs {
+		switch i, j := slices.Index(group, r.app), slices.Index(group, other.app); {
+		case i < 0 || j < 0 || other.pid != r.pid:
+		case starts && j < i && !other.up:
+			w.check.Fail("G1", "%s starts before %s is up", r.app, other.app)
+		case !starts && j > i:
+			w.check.Fail("G1", "%s stops before %s is gone", r.app, other.app)
+		}
+	}
+}
+
+// apart says why a follower is not where its head is, or returns "".
+func (w *World) apart(app policy.App) string {
+	on := map[policy.App][]node.Name{}
+	for _, r := range w.allRuns() {
+		on[r.app] = append(on[r.app], r.node.name)
+	}
+	if head := w.Knobs.headOf(app); !slices.Equal(on[app], on[head]) {
+		return fmt.Sprintf("it runs on %v, but %s runs on %v", on[app], head, on[head])
+	}
+	return ""
+}
+
+// wrongAboutFollower returns what is wrong in the status of a follower, or "".
+func wrongAboutFollower(said, head *status.App) string {
+	if said.State != head.State || said.Node != head.Node {
+		return fmt.Sprintf("%s is %s on %q, but %s is %s on %q", said.Name, said.State, said.Node, head.Name, head.State, head.Node)
+	}
+	return ""
+}

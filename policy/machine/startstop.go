@@ -223,6 +223,9 @@ func (m *Machine) commandStop(a *app, c *call) *Refusal {
 	m.intend(a, c)
 	a.started, a.order, a.take = false, orderNone, takeNone
 	a.crashes.down = false
+	if a.Spec == nil && isCrashLoop(a.failed) {
+		a.failed = "" // otherwise the stopped app would show as failed
+	}
 	if a.Spec != nil && (owner || c.All) {
 		a.order = orderStop
 	}

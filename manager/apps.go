@@ -91,6 +91,9 @@ func openApps(opts *Options, dataDir string, log *slog.Logger) (*apps, error) {
 			return nil, fmt.Errorf("%w: app %s is written in Go, so it can't have exec or notify checks. Use http or tcp", ErrConfig, app.Name)
 		}
 	}
+	if err := a.prepareLimits(); err != nil {
+		return nil, err
+	}
 	err := recreateDir(a.files, 0o700)
 	if err == nil && a.otherFiles != a.files {
 		err = recreateDir(a.otherFiles, 0o711)
@@ -145,6 +148,7 @@ func (a *apps) prepare(g *guard, logins *appLogins) (stop func()) {
 		withLogin := logins != nil && !app.NoLogin
 		if c, ok := commands[app.Name]; ok {
 			r := &osproc.Runner{Command: c, Groups: g.recorder(), Pool: pool, Files: a.files, Output: a.output(app.Name)}
+			r.Limits = osproc.Limits{Limits: app.Limits, NodeRun: g.id}
 			if c.User != (osproc.User{}) {
 				r.Files = a.otherFiles
 			}
@@ -191,7 +195,7 @@ func (a *apps) markBroken(apps []machine.AppConfig) {
 			continue
 		}
 		result := make(chan error, 1)
-		go func() { result <- cmp.Or(c.Check(), checkDisk()) }()
+		go func() { result <- cmp.Or(c.Check(), a.checkLimits(app.App), checkDisk()) }()
 		select {
 		case err := <-result:
 			if err != nil {

@@ -53,6 +53,7 @@ const groupsDir = "groups"
 type guard struct {
 	samehost.Prover
 
+	id     policy.Nonce
 	groups *samehost.Groups
 	warden *warden.Client      // nil: no warden
 	timer  *samehost.KillTimer // nil: no kernel timer
@@ -65,7 +66,7 @@ func startGuard(opts *Options, dataDir string, id policy.Nonce, lease policy.Lea
 	if err != nil {
 		return nil, err
 	}
-	g := &guard{Prover: samehost.Prover{Patience: lease.Renew, Log: log}, groups: groups}
+	g := &guard{Prover: samehost.Prover{Patience: lease.Renew, Log: log}, id: id, groups: groups}
 	if opts.Shared {
 		return g, nil
 	}
@@ -99,6 +100,7 @@ func (g *guard) Arm(at machine.Instant) {
 func (g *guard) close() {
 	g.timer.Close()
 	g.warden.Close()
+	samehost.RemoveCgroups(g.id)
 	_ = g.groups.Close()
 }
 

@@ -7,6 +7,7 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
+	"flag"
 	"fmt"
 	"os"
 	"os/exec"
@@ -55,9 +56,14 @@ func TestMain(m *testing.M) {
 	os.Exit(code)
 }
 
+var prebuilt = flag.String("regent", "", "the program to test, on a machine without Go")
+
 // program returns the path of regent. The first test that needs it builds it.
 func program(t *testing.T) string {
 	t.Helper()
+	if *prebuilt != "" {
+		return *prebuilt
+	}
 	path := filepath.Join(built.dir, "regent")
 	built.once.Do(func() {
 		// Build without a commit hash, so that the version matches the documentation.

@@ -20,6 +20,7 @@ import (
 type child struct {
 	process        *os.Process
 	group          samehost.Group
+	limiter        samehost.Limiter
 	socket         *os.File // to an exec helper; nil if the command was started directly
 	stdout, stderr *os.File
 	exited         chan struct{} // closed when the leader has ended

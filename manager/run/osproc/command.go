@@ -70,6 +70,8 @@ type execCall struct {
 	env  []string
 	dir  string
 	ids  []int // IDs of the user, the main group and further groups; empty: keep the node's user
+
+	limits *helperLimits // nil: none
 }
 
 // resolve finds the program and builds the environment. It looks for common mistakes before a process

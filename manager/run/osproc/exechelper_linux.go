@@ -26,15 +26,16 @@ const (
 	helperName     = "regent-exec"
 	groupsVariable = "REGENT_EXEC_GROUPS" // path of the node's groups file
 
-	// The node sends path, directory, arguments, environment and IDs. Unlike JSON, %q keeps bytes that
+	// The node sends path, directory, arguments, environment, IDs and limits. Unlike JSON, %q keeps bytes that
 	// are not UTF-8. A zero byte separates the items of a list.
-	callFormat = "%q %q %q %q %q"
+	callFormat = "%q %q %q %q %q %q"
 	separator  = "\x00"
 
 	// The helper answers with its last step, and with the error number if that step has failed.
-	stepUser = 'u'
-	stepDir  = 'd'
-	stepExec = 'x'
+	stepLimits = 'l'
+	stepUser   = 'u'
+	stepDir    = 'd'
+	stepExec   = 'x'
 )
 
 // ErrNoMain means that this program has not called Main. An exec helper would then run the whole
@@ -67,17 +68,21 @@ func Main() {
 
 func readCall(socket io.Reader) (call execCall, err error) {
 	var args, env string
-	var ids []byte
-	if _, err := fmt.Fscanf(bufio.NewReader(socket), callFormat, &call.path, &call.dir, &args, &env, &ids); err != nil {
+	var ids, limits []byte
+	if _, err := fmt.Fscanf(bufio.NewReader(socket), callFormat, &call.path, &call.dir, &args, &env, &ids, &limits); err != nil {
 		return call, err
 	}
 	call.args, call.env = strings.Split(args, separator), strings.Split(env, separator)
-	err = json.Unmarshal(ids, &call.ids)
+	err = errors.Join(json.Unmarshal(ids, &call.ids), json.Unmarshal(limits, &call.limits))
 	return call, err
 }
 
 // becomeCommand returns only after a failure.
 func becomeCommand(call execCall, parent int, socket io.Writer) {
+	if err := call.limits.set(); err != nil {
+		_, _ = fmt.Fprintf(socket, "%c%d", stepLimits, err)
+		return
+	}
 	if err := changeUser(call.ids); err != nil {
 		_, _ = fmt.Fprintf(socket, "%c%d", stepUser, err)
 		return
@@ -149,8 +154,9 @@ func (c *child) execute(call execCall) error {
 	defer closeAll(c.socket)
 	args, env := strings.Join(call.args, separator), strings.Join(call.env, separator)
 	ids, _ := json.Marshal(call.ids)
+	limits, _ := json.Marshal(call.limits)
 	// If the helper is dead, both calls fail and the answer is empty.
-	_, _ = fmt.Fprintf(c.socket, callFormat, call.path, call.dir, args, env, ids)
+	_, _ = fmt.Fprintf(c.socket, callFormat, call.path, call.dir, args, env, ids, limits)
 	answer, _ := io.ReadAll(c.socket)
 	return parseAnswer(string(answer), call)
 }
@@ -165,6 +171,8 @@ func parseAnswer(answer string, call execCall) error {
 		return nil
 	case err != nil:
 		return errHelperDied
+	case step == stepLimits:
+		return fmt.Errorf("can't enforce limits.files or limits.tasks: %w", errno)
 	case step == stepUser:
 		return fmt.Errorf("change to user %d: %w", call.ids[0], errno)
 	case step == stepDir:

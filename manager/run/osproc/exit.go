@@ -24,6 +24,7 @@ func (c *child) exitOf(state *os.ProcessState, ran time.Duration, left bool) run
 	}
 	e.Reason = run.EndedAfter(ran) + " " + how
 	switch {
+	case c.limiter.OutOfMemory(): // Limits.explain adds the cause
 	case e.Normal && left:
 		e.Reason += ": it went to the background, so the node killed the rest of it. Make the program stay in the foreground"
 	case e.Normal && c.group.Cgroup == "" && ran < time.Second: // only a cgroup shows a daemon that has left its group

@@ -38,3 +38,5 @@ func (c *child) awaitLeader() { c.reap() }
 func (c *child) groupAlive() bool { return c.signalGroup(0) }
 
 func setDeathSignal(*syscall.SysProcAttr) {}
+
+func checkFilesLimit(int) error { return nil }

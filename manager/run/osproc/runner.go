@@ -30,6 +30,7 @@ import (
 // Runner starts instances of one command. It implements run.Runner.
 type Runner struct {
 	Command Command
+	Limits  Limits
 	Groups  Groups // required
 	Pool    *Pool  // required
 	// Files is the absolute path of a directory. Each instance gets a directory for its login there.
@@ -117,6 +118,8 @@ func (r *Runner) supervise(i *run.Instance, s run.Start, c *child, call execCall
 			exit.LastLines = c.lastLines()
 		}
 	}()
+	c.limiter = samehost.NewLimiter(r.Limits.Limits, r.Limits.NodeRun, c.group.Cgroup)
+	defer c.limiter.Remove()
 	defer r.Groups.Remove(c.group)
 	if err := r.startCommand(i, c, call); err != nil {
 		c.killAndReap()
@@ -141,9 +144,9 @@ func (r *Runner) supervise(i *run.Instance, s run.Start, c *child, call execCall
 	case killed != nil:
 		return run.Exit{Started: true, Reason: "killed: " + killed.Error()}, nil
 	case stopped:
-		return run.Exit{Started: true, Normal: true, Reason: "stopped: " + state.String()}, nil
+		return r.Limits.explain(c, run.Exit{Started: true, Normal: true, Reason: "stopped: " + state.String()}), nil
 	default:
-		return c.exitOf(state, ran, left), nil
+		return r.Limits.explain(c, c.exitOf(state, ran, left)), nil
 	}
 }
 
@@ -151,6 +154,9 @@ func (r *Runner) supervise(i *run.Instance, s run.Start, c *child, call execCall
 func (r *Runner) startCommand(i *run.Instance, c *child, call execCall) error {
 	detach := context.AfterFunc(i.Ending(), c.kill) // there is no command yet that could handle a stop signal
 	if err := cmp.Or(r.Groups.Add(c.group), i.Ending().Err()); err != nil {
+		return err
+	}
+	if err := r.Limits.apply(c, &call); err != nil {
 		return err
 	}
 	if err := c.execute(call); err != nil {

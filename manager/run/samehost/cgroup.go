@@ -6,7 +6,6 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
-	"regexp"
 	"strconv"
 	"strings"
 	"sync/atomic"
@@ -39,15 +38,12 @@ func CreateCgroup(id policy.Nonce) (Cgroup, error) {
 	return c, nil
 }
 
-// nodeCgroup returns the cgroup for a run of a node. It lies below the cgroup of this process.
+// nodeCgroup returns the cgroup for a run of a node. It lies below the cgroup in which the node was started.
 func nodeCgroup(id policy.Nonce) (Cgroup, error) {
-	// A line of mountinfo: 36 35 98:0 /root /mount/point options - type source options
-	mount := regexp.MustCompile(`(?m)^(?:\S+ ){4}(\S+) .* - cgroup2 `).FindStringSubmatch(readText("/proc/self/mountinfo"))
-	own := regexp.MustCompile(`(?m)^0::(.*)$`).FindStringSubmatch(readText("/proc/self/cgroup"))
-	if mount == nil || own == nil {
+	if version2.home() == "" {
 		return "", errors.New("cgroups of version 2 are not mounted")
 	}
-	return Cgroup(filepath.Join(mount[1], own[1], cgroupPrefix+string(id))), nil
+	return Cgroup(filepath.Join(version2.home(), cgroupPrefix+string(id))), nil
 }
 
 // readText returns the content of a file without the space around it, or "" after an error.
@@ -85,6 +81,7 @@ func (c Cgroup) belongsTo(id policy.Nonce) bool {
 func (c Cgroup) Kill() {
 	if c != "" {
 		_ = c.writeKillFile("1")
+		liftCPULimit(c.name())
 	}
 }
 

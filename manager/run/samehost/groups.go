@@ -192,8 +192,7 @@ func (g *Groups) RemoveEarlierRuns() {
 	paths, _ := filepath.Glob(filepath.Join(filepath.Dir(g.path), "*"))
 	for _, path := range paths {
 		if path != g.path {
-			cgroup, _ := nodeCgroup(policy.Nonce(filepath.Base(path)))
-			cgroup.Remove()
+			RemoveCgroups(policy.Nonce(filepath.Base(path)))
 			_ = os.Remove(path)
 		}
 	}

@@ -200,6 +200,7 @@ func (w *warden) killAndCertify() error {
 	case verdict == proof.GiveUp:
 		return errors.New("some processes survive SIGKILL: other nodes wait for the end of the lease")
 	}
+	defer samehost.RemoveCgroups(w.watched.Process)
 	killTime := time.Since(begin)
 	w.log.Warn("node and apps are gone", "cause", cause, "groups", groups, "took", killTime)
 	if w.certifier == nil {

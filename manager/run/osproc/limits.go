@@ -1,0 +1,76 @@
+package osproc
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"syscall"
+	"time"
+
+	"github.com/regent/regent/manager/run"
+	"github.com/regent/regent/manager/run/samehost"
+	"github.com/regent/regent/policy"
+)
+
+// Limits are the limits of each instance of a command. They work only on Linux.
+type Limits struct {
+	policy.Limits
+
+	NodeRun policy.Nonce // names the cgroups
+}
+
+// helperLimits are the limits that an exec helper sets itself.
+type helperLimits struct {
+	Files, Tasks int
+	TasksFile    string
+}
+
+// Check returns an error if this node can't enforce the limits now.
+func (l Limits) Check() error {
+	trial := samehost.NewLimiter(l.Limits, l.NodeRun, "")
+	defer trial.Remove()
+	return cmp.Or(checkFilesLimit(l.Files), trial.Create())
+}
+
+// apply limits a child that has not executed its command yet. It adds the helper's part to the call.
+func (l Limits) apply(c *child, call *execCall) error {
+	if l.Limits == (policy.Limits{}) {
+		return nil
+	}
+	call.limits = &helperLimits{l.Files, l.Tasks, c.limiter.TasksFile()}
+	if err := cmp.Or(checkFilesLimit(l.Files), c.limiter.Create()); err != nil {
+		return err
+	}
+	go c.watchLimits()
+	err := c.limiter.Add(c.group.PGID)
+	if errors.Is(err, syscall.ESRCH) {
+		return errHelperDied
+	}
+	return err
+}
+
+// watchLimits kills the whole instance when it is out of memory. The kernel kills only the largest
+// process, and the rest of the app would look healthy.
+func (c *child) watchLimits() {
+	for {
+		select {
+		case <-c.killed: // every child is killed before its instance ends
+			c.limiter.LiftCPULimit()
+			return
+		case <-time.After(500 * time.Millisecond):
+			if c.limiter.OutOfMemory() {
+				c.kill()
+			}
+		}
+	}
+}
+
+// explain adds a lack of memory to the exit. That is a crash even with status 0: a script may ignore
+// that its child was killed.
+func (l Limits) explain(c *child, exit run.Exit) run.Exit {
+	if c.limiter.OutOfMemory() {
+		exit.Normal = false
+		exit.Reason += fmt.Sprintf(": out of memory (limits.memory is %v)", l.Memory)
+	}
+	return exit
+}

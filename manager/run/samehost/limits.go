@@ -1,0 +1,238 @@
+package samehost
+
+// How are an app's memory, processors and tasks limited? Each has a controller in the kernel. A controller
+// is either in the one tree of cgroups version 2, or in a tree of version 1. In each tree the instance
+// gets a cgroup with the same name, below the cgroup in which the node was started.
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+	"sync"
+
+	"github.com/regent/regent/policy"
+)
+
+type controller string
+
+const (
+	memory   controller = "memory"
+	cpu      controller = "cpu"
+	pids     controller = "pids"
+	version2 controller = "" // stands for the tree of version 2
+)
+
+// limitKeys has the configuration key that each controller enforces.
+var limitKeys = map[controller]string{memory: "limits.memory", cpu: "limits.cpu", pids: "limits.tasks"}
+
+// nodeLeaf is the cgroup for the node's own process. See MakeRoomForLimits.
+const nodeLeaf = "regent-node"
+
+// homes returns the directory of the cgroup in which the node was started, for each mounted tree.
+var homes = sync.OnceValue(func() map[controller]string {
+	return findHomes(readText("/proc/self/mountinfo"), readText("/proc/self/cgroup"))
+})
+
+func findHomes(mountinfo, cgroups string) map[controller]string {
+	own := map[string]string{}
+	for _, m := range regexp.MustCompile(`(?m)^\d+:([^:]*):(.*)$`).FindAllStringSubmatch(cgroups, -1) {
+		for name := range strings.SplitSeq(m[1], ",") {
+			own[name] = strings.TrimSuffix(m[2], "/"+nodeLeaf) + "/"
+		}
+	}
+	found := map[controller]string{}
+	// A line of mountinfo: 36 35 98:0 /root /mount/point options - type source options
+	for _, m := range regexp.MustCompile(`(?m)^(?:\S+ ){3}(\S+) (\S+) .* - (cgroup2?) \S* (\S+)$`).FindAllStringSubmatch(mountinfo, -1) {
+		root, point, names := m[1], m[2], m[4]
+		if m[3] == "cgroup2" {
+			names = string(version2)
+		}
+		for name := range strings.SplitSeq(names, ",") {
+			if path, ok := own[name]; ok && found[controller(name)] == "" {
+				found[controller(name)] = filepath.Join(point, strings.TrimPrefix(path, root+"/")) // a container sees a part of the tree
+			}
+		}
+	}
+	return found
+}
+
+func (c controller) inVersion1() bool { return homes()[c] != "" }
+
+func (c controller) home() string { return cmp.Or(homes()[c], homes()[version2]) }
+
+func controllersFor(l policy.Limits) []controller {
+	needed := map[controller]bool{memory: l.Memory > 0, cpu: l.CPU > 0, pids: l.Tasks > 0}
+	return slices.DeleteFunc([]controller{memory, cpu, pids}, func(c controller) bool { return !needed[c] })
+}
+
+// MakeRoomForLimits moves this process into a child of its cgroup, if these limits need that. In
+// version 2, a cgroup that has processes can't limit its children. Call it before the node starts
+// other processes. After a failure, Limiter.Create fails too, and reports it.
+func MakeRoomForLimits(l policy.Limits) {
+	for _, c := range controllersFor(l) {
+		if home := c.home(); home != "" && !c.inVersion1() && occupied(home) {
+			_ = os.Mkdir(filepath.Join(home, nodeLeaf), 0o755)
+			_ = writeValue(filepath.Join(home, nodeLeaf, "cgroup.procs"), os.Getpid())
+		}
+	}
+}
+
+// occupied reports whether processes keep a cgroup from limiting its children. The root cgroup has no
+// type, and may have processes.
+func occupied(dir string) bool {
+	return readText(filepath.Join(dir, "cgroup.type")) != "" && readText(filepath.Join(dir, "cgroup.procs")) != ""
+}
+
+// enable gives the controller to the children of a cgroup of version 2.
+func (c controller) enable(dir string) error {
+	switch {
+	case c.inVersion1():
+		return nil
+	case !slices.Contains(strings.Fields(readText(filepath.Join(dir, "cgroup.controllers"))), string(c)):
+		return fmt.Errorf("the node's cgroup has no %s controller", c)
+	case occupied(dir):
+		return errors.New("other processes share the node's cgroup")
+	}
+	return writeValue(filepath.Join(dir, "cgroup.subtree_control"), "+"+c)
+}
+
+// Limiter has the cgroups that limit one instance. Without limits its methods do nothing.
+type Limiter struct {
+	limits policy.Limits
+	name   string // regent-ID/NUMBER
+}
+
+// NewLimiter only chooses a name. id is the run of the node. The instance's Cgroup may be empty.
+func NewLimiter(l policy.Limits, id policy.Nonce, instance Cgroup) Limiter {
+	if instance == "" {
+		return Limiter{l, filepath.Join(cgroupPrefix+string(id), fmt.Sprint(cgroupCount.Add(1)))}
+	}
+	return Limiter{l, instance.name()}
+}
+
+func (c Cgroup) name() string {
+	return filepath.Join(filepath.Base(filepath.Dir(string(c))), filepath.Base(string(c)))
+}
+
+func (l Limiter) file(c controller, name string) string { return filepath.Join(c.home(), l.name, name) }
+
+// Create makes the cgroups and sets their limits, except the one in TasksFile. Call Remove even after an error.
+func (l Limiter) Create() error { return l.forEach(l.create) }
+
+// Add moves a process into the cgroups.
+func (l Limiter) Add(pid int) error {
+	return l.forEach(func(c controller) error { return writeValue(l.file(c, "cgroup.procs"), pid) })
+}
+
+func (l Limiter) forEach(do func(controller) error) error {
+	for _, c := range controllersFor(l.limits) {
+		if err := do(c); err != nil {
+			if path, ok := errors.AsType[*fs.PathError](err); ok { // status has no room for the whole path
+				path.Path = "cgroup " + filepath.Base(path.Path)
+			}
+			return fmt.Errorf("can't enforce %s: %w. Give the node a cgroup of its own (systemd: Delegate=yes)", limitKeys[c], err)
+		}
+	}
+	return nil
+}
+
+// cpuPeriod is the kernel's default period for a limit of the processor time, in microseconds.
+const cpuPeriod = 100_000
+
+func (l Limiter) create(c controller) error {
+	if c.home() == "" {
+		return errors.New("cgroups are not mounted")
+	}
+	dir := l.file(c, "")
+	parent := filepath.Dir(dir)
+	if err := os.MkdirAll(dir, 0o755); err != nil {
+		return err
+	}
+	// Go and Java read their limits from these directories, also when they run as another user.
+	if err := cmp.Or(c.enable(c.home()), c.enable(parent), os.Chmod(parent, 0o755), os.Chmod(dir, 0o755)); err != nil {
+		return err
+	}
+	set := func(file string, value int64) error { return writeValue(l.file(c, file), value) }
+	optional := func(file string, value int64) error { // the kernel may lack the feature, and then the file
+		if err := set(file, value); !errors.Is(err, fs.ErrNotExist) {
+			return err
+		}
+		return nil
+	}
+	switch bytes, quota := int64(l.limits.Memory), int64(l.limits.CPU*cpuPeriod+0.5); {
+	case c == memory && c.inVersion1(): // oom_control is inherited, and could make the app hang at its limit
+		return cmp.Or(set("memory.limit_in_bytes", bytes), optional("memory.memsw.limit_in_bytes", bytes),
+			optional("memory.swappiness", 0), optional("memory.oom_control", 0))
+	case c == memory:
+		return cmp.Or(set("memory.max", bytes), optional("memory.swap.max", 0))
+	case c == cpu && c.inVersion1():
+		return set("cpu.cfs_quota_us", quota)
+	case c == cpu:
+		return set("cpu.max", quota)
+	}
+	return nil
+}
+
+// TasksFile returns the file for the number of tasks. The exec helper writes it, because the helper
+// must create its own threads first.
+func (l Limiter) TasksFile() string { return l.file(pids, "pids.max") }
+
+var oomKills = regexp.MustCompile(`(?m)^oom_kill [1-9]`)
+
+// OutOfMemory reports whether the kernel has killed a process of the instance for lack of memory.
+func (l Limiter) OutOfMemory() bool {
+	if l.limits.Memory == 0 {
+		return false
+	}
+	if memory.inVersion1() {
+		return oomKills.MatchString(readText(l.file(memory, "memory.oom_control")))
+	}
+	return oomKills.MatchString(readText(l.file(memory, "memory.events")))
+}
+
+// LiftCPULimit must follow a kill. Processes need processor time to end, and a failover waits for them.
+func (l Limiter) LiftCPULimit() {
+	if l.limits.CPU > 0 {
+		liftCPULimit(l.name)
+	}
+}
+
+func liftCPULimit(name string) {
+	if cpu.inVersion1() {
+		_ = writeValue(filepath.Join(cpu.home(), name, "cpu.cfs_quota_us"), -1)
+	} else if cpu.home() != "" {
+		_ = writeValue(filepath.Join(cpu.home(), name, "cpu.max"), "max")
+	}
+}
+
+// Remove removes the cgroups, if they are empty.
+func (l Limiter) Remove() { removeCgroups(l.name, controllersFor(l.limits)...) }
+
+// RemoveCgroups removes the empty cgroups of a run of a node from all trees.
+func RemoveCgroups(id policy.Nonce) {
+	removeCgroups(cgroupPrefix+string(id), version2, memory, cpu, pids)
+}
+
+func removeCgroups(name string, controllers ...controller) {
+	for _, c := range controllers {
+		if c.home() != "" {
+			Cgroup(filepath.Join(c.home(), name)).Remove()
+		}
+	}
+}
+
+// writeValue never creates the file.
+func writeValue(file string, value any) error {
+	f, err := os.OpenFile(file, os.O_WRONLY, 0)
+	if err != nil {
+		return err
+	}
+	_, err = fmt.Fprint(f, value)
+	return cmp.Or(err, f.Close())
+}

@@ -1,0 +1,150 @@
+//go:build linux
+
+package integration
+
+import (
+	"errors"
+	"os"
+	"path/filepath"
+	"regexp"
+	"strconv"
+	"strings"
+	"testing"
+
+	"github.com/regent/regent/manager"
+)
+
+// limitedNode boots one node that starts the app web.
+func limitedNode(m *host, apps string, flags ...string) (p *process, client string) {
+	m.t.Helper()
+	client = m.configure("c.yaml", "lease: 60s\ndistributed: [{app: web, nodes: [node1@lxw]}]\napps:"+apps, "node1@lxw")["node1@lxw"]
+	if m.user != 0 {
+		m.give("c.yaml")
+	}
+	p = m.begin(append([]string{"node", "--sname", "node1@lxw", "--config", "c.yaml", "--new-cluster", "--start", "web"}, flags...)...)
+	m.t.Cleanup(func() { p.terminate() }) // the node removes its cgroups
+	return p, client
+}
+
+// needControllers skips a test unless a child of the test can limit its apps.
+func needControllers(t *testing.T) {
+	t.Helper()
+	for _, file := range []string{"memory/cgroup.procs", "cgroup.procs"} {
+		own, _ := os.ReadFile("/proc/self/cgroup")
+		_, inner := os.Stat("/sys/fs/cgroup/cgroup.type")
+		inRoot := string(own) == "0::/\n" && inner != nil
+		if f, err := os.OpenFile("/sys/fs/cgroup/"+file, os.O_WRONLY, 0); err == nil && f.Close() == nil && (file != "cgroup.procs" || inRoot) {
+			return
+		}
+	}
+	t.Skip("SKIPPED: this test may not create cgroups with limits; run make vm")
+}
+
+// printed waits for a text of a process, and returns the part in parentheses.
+func (p *process) printed(pattern string) string {
+	p.t.Helper()
+	var found []string
+	within(p.t, "the node prints "+pattern, func() bool {
+		found = regexp.MustCompile(pattern).FindStringSubmatch(p.out.String() + p.errOut.String())
+		return found != nil
+	})
+	return found[1]
+}
+
+// cgroupOf returns the directory in which a controller limits a process.
+func cgroupOf(m *host, pid, controller string) string {
+	all := m.read("/proc/" + pid + "/cgroup")
+	if v1 := regexp.MustCompile(`[:,]` + controller + `\b[\w,]*:(.*)`).FindStringSubmatch(all); v1 != nil {
+		return filepath.Join("/sys/fs/cgroup", controller, v1[1])
+	}
+	return filepath.Join("/sys/fs/cgroup", regexp.MustCompile(`(?m)^0::(.*)`).FindStringSubmatch(all)[1])
+}
+
+func TestLimitsAreInForce(t *testing.T) {
+	t.Parallel()
+	needControllers(t)
+	for _, warden := range []string{"auto", "off"} {
+		t.Run("warden "+warden, func(t *testing.T) {
+			t.Parallel()
+			m := newHost(t)
+			p, _ := limitedNode(m, `
+  web:
+    command: [sh, -c, 'echo files $(ulimit -Sn) $(ulimit -Hn) pid $$ end; while :; do :; done']
+    user: nobody
+    limits: {memory: 8M, cpu: 0.1, files: 77, tasks: 10}
+  single:
+    command: [sh, -c, 'sleep 1000 & wait']
+    limits: {tasks: 1}
+    restart: {max: 0}`, "--start", "single", "--warden", warden)
+			pid := p.printed(`files 77 77 pid (\d+) end`)
+			p.printed(`single.*(fork)`)
+			dirs := []string{cgroupOf(m, pid, "cpu"), cgroupOf(m, pid, "memory"), cgroupOf(m, pid, "pids")}
+			within(t, "the kernel slows the app down", func() bool {
+				return regexp.MustCompile(`nr_throttled [1-9]`).MatchString(m.read(dirs[0] + "/cpu.stat"))
+			})
+			if node := cgroupOf(m, strconv.Itoa(p.cmd.Process.Pid), "memory"); !strings.HasPrefix(dirs[1], strings.TrimSuffix(node, "regent-node")) {
+				t.Errorf("the app in %s has escaped the limits of its node in %s", dirs[1], node)
+			}
+			p.terminate()
+			for _, dir := range dirs {
+				if _, err := os.Stat(filepath.Dir(dir)); !errors.Is(err, os.ErrNotExist) {
+					t.Errorf("the node has left %s behind", filepath.Dir(dir))
+				}
+			}
+		})
+	}
+}
+
+// The kernel kills only dd. The script would run on, or end with status 0.
+func TestLimitsOutOfMemory(t *testing.T) {
+	t.Parallel()
+	needControllers(t)
+	m := newHost(t)
+	p, client := limitedNode(m, `
+  web: {limits: {memory: 32M}, restart: {max: 0}, command: [dd, if=/dev/zero, of=/dev/null, bs=200M]}
+  runs_on: {limits: {memory: 33M}, restart: {max: 0}, command: [sh, -c, 'dd if=/dev/zero of=/dev/null bs=200M; sleep 1000']}
+  ends: {limits: {memory: 34M}, restart: {max: 0}, command: [sh, -c, 'dd if=/dev/zero of=/dev/null bs=200M; true']}
+  killed: {limits: {memory: 35M}, restart: {max: 0}, command: [sh, -c, 'kill -9 $$']}`,
+		"--start", "runs_on", "--start", "ends", "--start", "killed")
+	const sentence = "out of memory (limits.memory is 32M)"
+	p.says(sentence)
+	p.says("out of memory (limits.memory is 33M)")
+	p.says("out of memory (limits.memory is 34M)")
+	if line := p.printed(`(app_exited.*app=killed.*)\n`); strings.Contains(line, "memory") {
+		t.Errorf("a plain kill is blamed on memory: %s", line)
+	}
+	m.awaitEvent(client, "app_exited", sentence)
+	for _, command := range []string{"status", "status --json", "why web"} {
+		within(t, command+" names the limit", func() bool { return strings.Contains(m.run(strings.Fields(command)...).out, sentence) })
+	}
+}
+
+func TestLimitsThatCanNotBeEnforced(t *testing.T) {
+	t.Parallel()
+	if os.Getuid() != 0 {
+		t.Skip("SKIPPED: only root can start a node that certainly has no cgroup")
+	}
+	m := unprivileged(t)
+	m.env = append(m.env, "REGENT_COOKIE_FILE="+m.file("cookie"))
+	p, client := limitedNode(m, `
+  web: {limits: {memory: 32M}, command: [touch, ran]}
+  many: {limits: {files: 1073741824}, command: [touch, ran]}
+  few: {limits: {files: 20}, command: [sh, -c, 'echo files $(ulimit -Hn) end; exec sleep 1000']}`,
+		"--start", "many", "--start", "few")
+	p.printed("files (20) end")
+	p.says("can't enforce limits.files", "LimitNOFILE")
+	m.until("status names the limit", client, func(d manager.ClusterStatus) bool {
+		return strings.Contains(d.Apps[len(d.Apps)-1].Error, "can't enforce limits.memory")
+	})
+	if _, err := os.Stat(m.file("ran")); err == nil {
+		t.Error("an app has run without its limits")
+	}
+}
+
+func TestLimitsOfAppInGo(t *testing.T) {
+	t.Parallel()
+	c := configuredCluster(t, "apps: {myapp: {limits: {files: 100}}}\n")
+	if exit := c.ends(c.begin("node1")); exit.Code != 2 {
+		t.Errorf("the node ends with %+v", exit)
+	}
+}

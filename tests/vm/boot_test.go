@@ -96,7 +96,7 @@ func boot(t *testing.T, script string, packages ...string) string {
 	shell(packRoot)
 	// Emulation is slow, but needs no rights and also works inside another virtual machine.
 	console := shell(`exec qemu-system-x86_64 -accel tcg -m 1G -nodefaults -display none -serial stdio -no-reboot \
-		-kernel "$KERNEL/vmlinuz" -initrd "$ROOT/../initramfs" -append 'console=ttyS0 quiet panic=-1'`)
+		-kernel "$KERNEL/vmlinuz" -initrd "$ROOT/../initramfs" -append 'console=ttyS0 quiet panic=-1 no_timer_check'`)
 	t.Log(console)
 	return console
 }

@@ -17,6 +17,7 @@ import (
 	"github.com/regent/regent/bus"
 	"github.com/regent/regent/bus/cred"
 	"github.com/regent/regent/manager/run"
+	"github.com/regent/regent/manager/run/applog"
 	"github.com/regent/regent/manager/run/osproc"
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/config"
@@ -66,6 +67,7 @@ type apps struct {
 	opts    *Options
 	log     *slog.Logger
 	dataDir string
+	logs    *applog.Logs
 
 	files      string // directory for the NATS logins of commands
 	otherFiles string // directory for the NATS logins of commands that run as another user
@@ -147,8 +149,10 @@ func (a *apps) prepare(g *guard, logins *appLogins) (stop func()) {
 	for _, app := range a.opts.allApps() {
 		withLogin := logins != nil && !app.NoLogin
 		if c, ok := commands[app.Name]; ok {
-			r := &osproc.Runner{Command: c, Groups: g.recorder(), Pool: pool, Files: a.files, Output: a.output(app.Name)}
+			r := &osproc.Runner{Command: c, Groups: g.recorder(), Pool: pool, Files: a.files}
 			r.Limits = osproc.Limits{Limits: app.Limits, NodeRun: g.id}
+			output := a.logs.Open(app.Name, app.Logs)
+			r.Output, r.OnStart = output.Add, func(s run.Start) { output.SetEpoch(s.Epoch) }
 			if c.User != (osproc.User{}) {
 				r.Files = a.otherFiles
 			}
@@ -169,14 +173,12 @@ func (a *apps) prepare(g *guard, logins *appLogins) (stop func()) {
 	return pool.Close
 }
 
-// output returns the function that gets each line that the app prints.
-func (a *apps) output(name policy.App) func(line string, stderr bool) {
-	return func(line string, stderr bool) {
-		if a.opts.Output != nil {
-			a.opts.Output(Line{App: name, Stderr: stderr, Text: line})
-		} else {
-			a.log.Info("output", "app", string(name), "stderr", stderr, "line", line)
-		}
+// print writes a line of an app to the node's own log.
+func (a *apps) print(l Line) {
+	if a.opts.Output != nil {
+		a.opts.Output(l)
+	} else {
+		a.log.Info("output", "app", string(l.App), "epoch", l.Epoch, "stream", l.Stream, "line", l.Text)
 	}
 }
 

@@ -23,6 +23,7 @@ import (
 	"github.com/regent/regent/embedded"
 	"github.com/regent/regent/kv"
 	"github.com/regent/regent/manager/agent"
+	"github.com/regent/regent/manager/run/applog"
 	"github.com/regent/regent/manager/run/samehost"
 	"github.com/regent/regent/manager/web"
 	"github.com/regent/regent/policy"
@@ -165,6 +166,10 @@ func (n *Node) openDisk(context.Context) (err error) {
 		return err
 	}
 	n.onClose(n.apps.close)
+	n.apps.logs = &applog.Logs{
+		Dir: filepath.Join(n.dir.path, "logs"), Node: n.Name(), Logger: n.log, Print: n.apps.print, OnDrop: n.metrics.CountDroppedLines,
+	}
+	n.onClose(n.apps.logs.Close)
 	return n.dir.load()
 }
 
@@ -323,7 +328,7 @@ func (n *Node) openService(ctx context.Context) error {
 		return err
 	}
 	h := requestHandler{
-		node: n, logins: n.logins,
+		node: n, logins: n.logins, logs: n.apps.logs,
 		isCookieKey: func(key string) bool { return n.cookies.authority.Get().IsHolder(key) },
 		hasLease:    func() bool { return n.agent.Fence() > clock{}.Now() },
 		onForbidden: func() { n.countRefusal(refusedCommand) },

@@ -88,8 +88,8 @@ type Options struct {
 
 	Version string
 	Logger  *slog.Logger
-	// Output is called with every line that an app's process prints. It must not block. nil: the
-	// lines go to the log.
+	// Output is called with every line that an app's process prints. Calls for different apps may
+	// overlap. If Output is too slow, it misses lines. nil: the lines go to the log.
 	Output func(Line)
 	// Abort ends the program. The node calls it when an app in Go does not return although the node
 	// has lost the right to run it. nil: os.Exit(1).
@@ -102,12 +102,8 @@ type StartRequest struct {
 	Type RestartType // empty: the type in the app's configuration
 }
 
-// Line is one line of an app's output.
-type Line struct {
-	App    policy.App
-	Stderr bool
-	Text   string
-}
+// Line is one line of an app's output. Its fields are Time, App, Node, Epoch, Stream and Text.
+type Line = policy.Line
 
 // ErrOptions is wrapped by errors about Options. ErrConfig is wrapped by errors about this node's
 // configuration. The caller has to correct both.

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/regent/regent/bus/service"
+	"github.com/regent/regent/manager/run/applog"
 	"github.com/regent/regent/policy/access"
 	"github.com/regent/regent/policy/audit"
 	"github.com/regent/regent/policy/machine"
@@ -17,6 +18,7 @@ import (
 type requestHandler struct {
 	node        *Node
 	logins      *loginList
+	logs        *applog.Logs
 	isCookieKey func(key string) bool // reports whether a key is derived from the cookie
 	hasLease    func() bool
 	onForbidden func()
@@ -53,7 +55,7 @@ func (h requestHandler) authorize(ctx context.Context, asker service.Asker, verb
 	if h.isCookieKey(asker.Key) {
 		asker.Key = ""
 	}
-	who, err := h.logins.identify(ctx, asker, verb != service.VerbStatus, h.hasLease())
+	who, err := h.logins.identify(ctx, asker, !service.OnlyReads(verb), h.hasLease())
 	switch {
 	case verb == service.VerbStatus && errors.Is(err, errLoginsUnread):
 		return who, nil // without a quorum the node can't read the logins, but people need the status
@@ -68,6 +70,8 @@ func (h requestHandler) do(ctx context.Context, r service.Request) (reply any, _
 	switch r.Verb {
 	case service.VerbStatus:
 		return h.node.sharedStatus()
+	case service.VerbLogs:
+		return h.logs.Read(ctx, r.App, r.LogQuery)
 	case service.VerbCookie:
 		if r.Use == "" {
 			return h.node.CookieState()

@@ -46,7 +46,7 @@ type jobKey struct {
 }
 
 func keyOf(q quota, m *nats.Msg) jobKey {
-	if q.verb == VerbStatus {
+	if OnlyReads(q.verb) {
 		return jobKey{quota: q}
 	}
 	return jobKey{q, m.Header.Get(headerID), sha256.Sum256(m.Data)}

@@ -19,6 +19,7 @@ import (
 // The verbs of requests. docs/api.md says what each one does.
 const (
 	VerbStatus     = "status" // the reply is a status.Document
+	VerbLogs       = "logs"   // the reply is a policy.LogPage
 	VerbStart      = "start"
 	VerbStop       = "stop"
 	VerbTakeover   = "takeover"
@@ -40,6 +41,7 @@ var verbs = map[string]struct {
 	check  func(Request) error
 }{
 	VerbStatus:     {nil, func(Request) error { return nil }},
+	VerbLogs:       {[]string{"app", "from", "tail", "since"}, checkLogs},
 	VerbStart:      {[]string{"app", "type"}, checkApp},
 	VerbStop:       {[]string{"app", "all"}, checkApp},
 	VerbTakeover:   {[]string{"app", "type"}, checkApp},
@@ -81,7 +83,12 @@ type Request struct {
 
 	Command string    `json:"command,omitempty"` // for the history: a command that sends no other request
 	Node    node.Name `json:"node,omitempty"`    // the node to allow, connect or disconnect
+
+	policy.LogQuery
 }
+
+// OnlyReads reports whether a verb changes nothing. Such a request needs no quorum, and may come often.
+func OnlyReads(verb string) bool { return verb == VerbStatus || verb == VerbLogs }
 
 // Summary describes the request for the history. It is empty if the request changes nothing.
 func (r Request) Summary() string {
@@ -96,7 +103,7 @@ func (r Request) Summary() string {
 		return fmt.Sprintf("make a login for %s (%s)", r.Add.Name, r.Add.Role)
 	case r.Revoke != "":
 		return "revoke the logins of " + r.Revoke
-	case r.Verb == VerbStatus, r.Verb == VerbLogin, r.Verb == VerbCookie && r.Use == "":
+	case OnlyReads(r.Verb), r.Verb == VerbLogin, r.Verb == VerbCookie && r.Use == "":
 		return ""
 	}
 	return cmp.Or(r.Command, r.Verb)
@@ -163,6 +170,13 @@ func checkApp(r Request) error {
 		_, err = policy.ParseRestartType(string(r.Type))
 	}
 	return err
+}
+
+func checkLogs(r Request) error {
+	if r.From < 0 || r.Tail != nil && *r.Tail < 0 {
+		return errors.New(`fields "from" and "tail" can't be negative`)
+	}
+	return checkApp(r)
 }
 
 func checkPermit(r Request) error {

@@ -200,7 +200,7 @@ func (s *Service) limitRate(q quota) error {
 	switch q.verb {
 	case VerbRecord: // only people with the cookie can send this verb; a limit would leave commands out of the history
 		return nil
-	case VerbStatus:
+	case VerbStatus, VerbLogs:
 		limit = statusPerSecond
 	}
 	s.mu.Lock()

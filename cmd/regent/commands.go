@@ -52,7 +52,7 @@ Do you know Erlang? regent brings Erlang's distributed applications to any progr
 	}
 	section("Run a node:", newNode(), newErl(), newDemo())
 	section("Control apps:", newStart(), newStop(), newTakeover(), newPermit(), newReset())
-	section("See what happens:", newStatus(), newNodes(), newApps(), newWhy(), newEvents(), newVerify())
+	section("See what happens:", newStatus(), newNodes(), newApps(), newWhy(), newEvents(), newLogs(), newVerify())
 	section("Send messages:", newPing(), newRPC(), newSpawn(), newSend(), newRemsh(), newNet())
 	section("Set up and maintain:", newDoctor(), newConfig(), newCookie(), newBackup(), newRestore(), newVersion())
 	root.AddCommand(newDemoApp())
@@ -71,6 +71,7 @@ var leastRole = map[string]access.Role{
 	"events": access.Viewer,
 	"doctor": access.Viewer, // skips the checks that need the cookie
 
+	"logs":     access.Operator,
 	"start":    access.Operator,
 	"stop":     access.Operator,
 	"takeover": access.Operator,

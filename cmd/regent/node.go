@@ -9,7 +9,6 @@ import (
 	"log/slog"
 	"net"
 	"os"
-	"regexp"
 	"slices"
 	"strings"
 	"sync"
@@ -105,7 +104,7 @@ func (f *nodeFlags) parse(stdout, stderr io.Writer) error {
 	if err != nil {
 		return err
 	}
-	f.Name, f.Version, f.Output = string(name), thisVersion().Version, outputTo(stdout)
+	f.Name, f.Version, f.Output = string(name), thisVersion().Version, outputTo(stdout, f.logFormat)
 	for _, s := range f.start {
 		var r manager.StartRequest
 		app, restartType, hasType := strings.Cut(s, ":")
@@ -269,36 +268,4 @@ func hostList(env string, flags []string) (map[string]string, error) {
 		}
 	}
 	return hosts, nil
-}
-
-// outputTo returns a function that prints lines of apps, each with the name of the app. On a
-// terminal it removes escape codes, except colours.
-func outputTo(w io.Writer) func(manager.Line) {
-	var mu sync.Mutex
-	terminal := isTerminal(w)
-	return func(l manager.Line) {
-		mu.Lock()
-		defer mu.Unlock()
-		if terminal {
-			l.Text = keepOnlyColours(l.Text)
-		}
-		fmt.Fprintf(w, "%s: %s\n", l.App, l.Text)
-	}
-}
-
-var colourOrControl = regexp.MustCompile(`\x1b\[[0-9;]*m|\p{Cc}`)
-
-// keepOnlyColours replaces control characters, except tabs and colours. After a coloured line it resets the
-// colour.
-func keepOnlyColours(text string) string {
-	text = colourOrControl.ReplaceAllStringFunc(strings.ToValidUTF8(text, "\uFFFD"), func(code string) string {
-		if code == "\t" || strings.HasSuffix(code, "m") {
-			return code
-		}
-		return "\uFFFD"
-	})
-	if strings.Contains(text, "\x1b") {
-		text += "\x1b[0m"
-	}
-	return text
 }

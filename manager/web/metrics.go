@@ -22,6 +22,7 @@ type Metrics struct {
 
 	byApp                                     map[audit.EventType]*prometheus.CounterVec
 	claims, starts, deaths, renewals, refused *prometheus.CounterVec
+	dropped                                   *prometheus.CounterVec
 	fences, suspicions                        prometheus.Counter
 	renewalTime                               prometheus.Histogram
 }
@@ -48,6 +49,7 @@ func NewMetrics[Reason ~string](apps []config.App, refusals []Reason) *Metrics {
 		deaths:     counter("regent_certificates_total", "Proofs that a node is dead, by source: a warden, the end of a lease, or a check of this machine's processes.", "by"),
 		renewals:   counter("regent_renewals_total", "Attempts to renew the lease.", "outcome"),
 		refused:    counter("regent_refused_total", "Connections, subjects and commands that this node refused.", "reason"),
+		dropped:    counter("regent_log_lines_dropped_total", "Lines of output that are missing from the app's log files, or from the node's log.", "app", "from"),
 		fences:     counter("regent_fences_total", "Times that this node lost its session and killed its apps.").WithLabelValues(),
 		suspicions: counter("regent_suspicions_total", "Times that this node reported another node as suspect.").WithLabelValues(),
 		renewalTime: promauto.With(registry).NewHistogram(prometheus.HistogramOpts{
@@ -103,6 +105,11 @@ func (m *Metrics) CountWrite(op machine.Op, outcome policy.Outcome, took time.Du
 
 // CountWardenProof counts a proof of death that a warden has announced.
 func (m *Metrics) CountWardenProof() { m.deaths.WithLabelValues("warden").Inc() }
+
+// CountDroppedLines counts lines of an app's output that the node could not write.
+func (m *Metrics) CountDroppedLines(app policy.App, from string, lines int) {
+	m.dropped.WithLabelValues(string(app), from).Add(float64(lines))
+}
 
 // CountRefusal counts a connection, subject or command that the node has refused.
 func (m *Metrics) CountRefusal(reason string) { m.refused.WithLabelValues(reason).Inc() }

@@ -19,7 +19,7 @@ type Role string
 // The roles.
 const (
 	Viewer   Role = "viewer"   // sees status and history
-	Operator Role = "operator" // also starts, stops and moves apps
+	Operator Role = "operator" // also starts, stops and moves apps, and reads their output
 	Admin    Role = "admin"    // also changes the specification and the connections between nodes
 
 	Holder Role = CookieHolder // the role of people with the cookie; no login can have this role
@@ -31,7 +31,7 @@ var Roles = []Role{Viewer, Operator, Admin}
 // verbs lists each request under the lowest role that may send it.
 var verbs = map[Role][]string{
 	Viewer:   {"status"},
-	Operator: {"start", "stop", "takeover", "permit", "reset"},
+	Operator: {"start", "stop", "takeover", "permit", "reset", "logs"},
 	Admin:    {"load", "config", "allow", "connect", "disconnect"},
 	Holder:   {"login", "record"},
 }

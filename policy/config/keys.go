@@ -164,6 +164,7 @@ type App struct {
 	Stop        Stop
 	Restart     Restart
 	Cleanup     Cleanup
+	Logs        Logs
 	Included    []policy.App
 	With, After []policy.App // as in the files; see Config.Together
 	Takeover    policy.TakeoverMode
@@ -186,6 +187,7 @@ func newApp(name policy.App, rules policy.Rules) App {
 		Stop:        Stop{Signal: "TERM", Timeout: DefaultStopTimeout},
 		Restart:     Restart{Max: 3, Within: 5 * time.Second, Backoff: 200 * time.Millisecond},
 		Cleanup:     Cleanup{Timeout: time.Second},
+		Logs:        Logs{Size: 10 << 20, Files: 5},
 		Takeover:    policy.Exclusive,
 		OnCrashLoop: policy.CrashNextNode,
 		FullStart:   true,
@@ -215,6 +217,7 @@ func (a *App) keys() []key {
 		{"cleanup", cleanup(&a.Cleanup), ""},
 		{"restart", inline(a.Restart.keys()), ""},
 		{"after", otherApps(a, &a.After), "The app [starts only when these apps run](apps.md#how-do-i-keep-apps-together), on any node."},
+		{"logs", inline(a.Logs.keys()), ""},
 		{"included_applications", includedApps(a),
 			"Apps whose [start phases](erlang/README.md#start-types-and-phases) run with those of this app."},
 	}, a.specKeys()...)
@@ -237,6 +240,19 @@ func (a *App) specKeys() []key {
 
 // unsupportedAppKeys are reserved for later versions.
 var unsupportedAppKeys = []string{"failback"}
+
+// Logs says how much of an app's output each node keeps.
+type Logs struct {
+	Size  policy.Bytes // of one file
+	Files int
+}
+
+func (l *Logs) keys() []key {
+	return []key{
+		{"size", byteCount(&l.Size, 1<<10), "The size of one [log file](apps.md#where-is-an-apps-output)."},
+		{"files", integer(&l.Files, 1, 100), "How many log files each node keeps, including the current one."},
+	}
+}
 
 // Stop says how to stop an app.
 type Stop struct {

@@ -112,6 +112,7 @@ const rich = `
               {limits, [{memory, 1610612736}, {cpu, 1.5}, {files, 4096}, {tasks, 100}]},
               {args, #{any => [1, 2.5, {a, "b", <<"ü"/utf8>>}, true, null, []], list => [{k, v}], text => [104, 105], ports => {80, 90}}},
               {takeover, never}, {on_crash_loop, stop}, {stop, [{signal, 'SIGINT'}, {timeout, 0}]}, {restart, [{max, 7}, {within, 1000}, {backoff, 0}]},
+              {logs, [{size, "2M"}, {files, 3}]},
               {start_phases, [init, {go, [1000]}]}, {included_applications, [part]}, {type, permanent}, {start_type, full}]},
      {part, [{start_phases, [{go, 1}]}]},
      {other, [{takeover, never}]},
@@ -155,6 +156,7 @@ apps:
     on_crash_loop: stop
     stop: {signal: INT, timeout: 0s}
     restart: {max: 7, within: 1s, backoff: 0}
+    logs: {size: 2M, files: 3}
     start_phases: [init, {go: [1000]}]
     included_applications: [part]
     type: permanent
@@ -195,6 +197,7 @@ func TestRichConfig(t *testing.T) {
 		Args:        `{"any":[1,2.5,["a","b","ü"],true,null,[]],"list":[["k","v"]],"ports":[80,90],"text":"hi"}`,
 		Checks:      defaultChecks(),
 		Type:        policy.Permanent,
+		Logs:        Logs{2 << 20, 3},
 		Stop:        Stop{"INT", 0},
 		Restart:     Restart{7, time.Second, 0},
 		StartPhases: []policy.Phase{{Name: "init"}, {Name: "go", Args: "[1000]"}},

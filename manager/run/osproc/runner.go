@@ -41,6 +41,8 @@ type Runner struct {
 	// Output is called for each line that the command prints, one call at a time per stream. It
 	// must not block, because the command would then block too. nil drops the output.
 	Output func(line string, stderr bool)
+	// OnStart is called for each instance before Output gets its first line. It may be nil.
+	OnStart func(run.Start)
 }
 
 // Groups records every process group, so that another process can kill the group if the node dies.
@@ -66,6 +68,9 @@ var errHelperDied = errors.New("the process ended before it could execute the co
 // Start implements run.Runner. If the program or the directory is missing or can't be used, the
 // error of the failed start names it and wraps fs.ErrNotExist or fs.ErrPermission.
 func (r *Runner) Start(s run.Start) *run.Instance {
+	if r.OnStart != nil {
+		r.OnStart(s)
+	}
 	return run.Launch(r.Command.StopTimeout, func(i *run.Instance) (run.Exit, error) { return r.runToEnd(i, s) })
 }
 

@@ -1,0 +1,219 @@
+package main
+
+import (
+	"bufio"
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/regent/regent/bus"
+	"github.com/regent/regent/bus/service"
+	"github.com/regent/regent/policy"
+	"github.com/regent/regent/policy/node"
+	"github.com/regent/regent/policy/status"
+)
+
+func newLogs() *cobra.Command {
+	var t target
+	var since days
+	var tail int
+	r := logReader{nodes: map[node.Name]*nodeLog{}}
+	cmd := &cobra.Command{
+		Use:   "logs APP",
+		Short: "Print the output of an app from all nodes, oldest first",
+		Long: `Prints the output of an app, with the time, node, epoch and stream of each line. Each node keeps
+the output of its own instances. The lines of a node that is down are missing until it is up again.`,
+		Example: `  regent logs myapp --tail 20 --follow
+  regent logs myapp --since 1h --node node1@lxw --json`,
+		Args: arguments("APP"),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			app, err := policy.ParseApp(args[0])
+			if err != nil {
+				return usage("logs", "%w", err)
+			}
+			if tail < 0 {
+				return usage("--tail", "expected 0 or more lines, found %d", tail)
+			}
+			if err := checkFlag("--node", r.only, node.Parse); err != nil {
+				return err
+			}
+			if r.query.Since = since.ago(); cmd.Flags().Changed("tail") {
+				r.query.Tail = &tail
+			}
+			return t.run(forRequests, func(ctx context.Context, c *client) error {
+				r.client = c
+				return r.read(ctx, app)
+			})
+		},
+	}
+	fs := cmd.Flags()
+	fs.BoolVarP(&r.follow, "follow", "f", false, "also print new lines, wherever the app moves, until Ctrl-C")
+	fs.IntVarP(&tail, "tail", "n", 0, "begin with the last `N` lines (default: all lines)")
+	fs.Var(&since, "since", "show only lines of the last `DUR`, for example 10m or 7d")
+	fs.StringVar((*string)(&r.only), "node", "", "show only lines from `NODE`")
+	fs.Bool("json", false, "print JSON, one object per line")
+	t.bind(cmd)
+	return cmd
+}
+
+// logReader merges the logs that the nodes keep for one app.
+type logReader struct {
+	*client
+	follow bool
+	only   node.Name
+	query  policy.LogQuery // the first query to each node
+	app    *status.App
+	nodes  map[node.Name]*nodeLog
+	lines  int // printed so far
+}
+
+// nodeLog says how far the log of one node was read.
+type nodeLog struct {
+	name    node.Name
+	query   *policy.LogQuery // for the next page; nil: the node has never answered
+	page    policy.LogPage   // without the lines that are printed
+	end     int64            // where this round ends, even if the app prints faster than the command reads
+	err     error            // of the last request
+	warning string           // the last one, while its cause lasts
+}
+
+func (r *logReader) read(ctx context.Context, app policy.App) error {
+	begun := time.Now()
+	doc, a, err := r.appStatus(ctx, app)
+	if err != nil {
+		return err
+	}
+	r.app = a
+	names, err := r.chooseNodes(doc)
+	if err != nil {
+		return err
+	}
+	ctx, cancel := r.untilRefused(ctx)
+	defer cancel()
+	err = r.round(ctx, names)
+	answered := slices.ContainsFunc(names, func(n node.Name) bool { return r.nodes[n].query != nil })
+	switch {
+	case err != nil, r.follow, ctx.Err() != nil:
+	case !answered:
+		const hint = "check the nodes with: regent status. If your login or the accounts of your external NATS are older than this command, renew them with: regent cookie creds"
+		return &ExitError{Code: exitFailed, What: "logs", Err: errors.New("no node has sent its lines"), Hint: hint}
+	case r.lines == 0:
+		fmt.Fprintln(r.command.ErrOrStderr(), "regent: no line matches")
+	}
+	if r.query.Tail != nil { // a node that comes up later must not send all its old lines
+		r.query = policy.LogQuery{Since: begun}
+	}
+	for r.follow && err == nil && bus.Sleep(ctx, retryPause) {
+		err = r.round(ctx, slices.DeleteFunc(r.allNodes(ctx), r.excludes))
+	}
+	if cause := context.Cause(ctx); errors.Is(cause, bus.ErrRefused) {
+		return r.refusedError(cause)
+	}
+	return err
+}
+
+func (r *logReader) excludes(n node.Name) bool { return r.only != "" && n != r.only }
+
+// chooseNodes returns the nodes to ask, and warns about those that are down. It includes nodes outside
+// the app's list, because the list may have changed.
+func (r *logReader) chooseNodes(doc *status.Document) (names []node.Name, _ error) {
+	if r.only != "" && !slices.ContainsFunc(doc.Nodes, func(n status.Node) bool { return n.Name == r.only }) {
+		return nil, requestError(r.only, service.VerbLogs, service.ErrNoNode)
+	}
+	for _, n := range doc.Nodes {
+		switch _, listed := r.app.Permitted[n.Name]; {
+		case r.excludes(n.Name):
+		case n.State != status.NodeDown && n.State != status.NodeLeft:
+			names = append(names, n.Name)
+		case listed, r.app.Local(), n.Name == r.only:
+			warnf(r.command, "%s is down, so its lines are missing", n.Name)
+		}
+	}
+	return names, nil
+}
+
+// round prints the new lines that the nodes have now.
+func (r *logReader) round(ctx context.Context, names []node.Name) error {
+	var logs []*nodeLog
+	var asking sync.WaitGroup
+	for _, n := range names {
+		l := cmp.Or(r.nodes[n], &nodeLog{name: n})
+		r.nodes[n], logs = l, append(logs, l)
+		asking.Go(func() { r.fetch(ctx, l); l.end = l.page.End })
+	}
+	asking.Wait()
+	out := bufio.NewWriter(r.command.OutOrStdout())
+	show := logPrinter(out, r.command)
+	var tail []policy.Line
+	for l := r.oldest(ctx, logs); l != nil; l = r.oldest(ctx, logs) {
+		line := l.page.Lines[0]
+		l.page.Lines = l.page.Lines[1:]
+		if r.lines++; r.query.Tail == nil {
+			show(line)
+		} else if tail = append(tail, line); len(tail) > *r.query.Tail {
+			tail = tail[1:]
+		}
+	}
+	for _, line := range tail {
+		show(line)
+	}
+	err := out.Flush()
+	for _, l := range logs {
+		if service.Code(l.err) == service.CodeForbidden {
+			return requestError(l.name, service.VerbLogs, l.err)
+		}
+		if l.page.Warning != "" && l.warning == "" && ctx.Err() == nil {
+			warnf(r.command, "%s: %s", l.name, plainText(l.page.Warning))
+		}
+		l.warning, l.page.Warning = l.page.Warning, ""
+	}
+	return err
+}
+
+// oldest returns the log with the oldest line, or nil at the end of the round.
+func (r *logReader) oldest(ctx context.Context, logs []*nodeLog) (oldest *nodeLog) {
+	for _, l := range logs {
+		for len(l.page.Lines) == 0 && l.page.Next < min(l.end, l.page.End) {
+			r.fetch(ctx, l)
+		}
+		if len(l.page.Lines) > 0 && (oldest == nil || r.before(l.page.Lines[0], oldest.page.Lines[0])) {
+			oldest = l
+		}
+	}
+	return oldest
+}
+
+// before prefers the epoch to the time, because the clocks of nodes may differ.
+func (r *logReader) before(a, b policy.Line) bool {
+	if r.app.Local() || a.Epoch == b.Epoch {
+		return a.Time.Before(b.Time)
+	}
+	return a.Epoch < b.Epoch
+}
+
+// fetch gets the next page. After an error the page has only a warning.
+func (r *logReader) fetch(ctx context.Context, l *nodeLog) {
+	ctx, cancel := context.WithTimeout(ctx, 5*time.Second)
+	defer cancel()
+	request := service.Request{Verb: service.VerbLogs, App: r.app.Name, LogQuery: *cmp.Or(l.query, &r.query)}
+	for again := true; again; again = service.Code(l.err) == service.CodeUnavailable && bus.Sleep(ctx, retryPause) {
+		l.page = policy.LogPage{Warning: l.page.Warning}
+		l.err = r.svc.Call(ctx, l.name, request, &l.page)
+	}
+	switch {
+	case l.err == nil:
+		l.query = &policy.LogQuery{From: l.page.Next, Since: request.Since}
+	case errors.Is(l.err, service.ErrNoNode):
+		l.page = policy.LogPage{Warning: "lines are missing: the node is down, or its version keeps no logs"}
+	case errors.Is(l.err, service.ErrUnanswered):
+		l.page = policy.LogPage{Warning: "lines are missing: the node does not answer"}
+	default:
+		l.page = policy.LogPage{Warning: "lines are missing: " + l.err.Error()}
+	}
+}

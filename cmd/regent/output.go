@@ -1,0 +1,92 @@
+package main
+
+import (
+	"fmt"
+	"io"
+	"regexp"
+	"strings"
+	"sync"
+	"unicode"
+
+	"github.com/spf13/cobra"
+
+	"github.com/regent/regent/manager/run/applog"
+	"github.com/regent/regent/policy"
+)
+
+// outputTo returns a function that prints the lines of apps in the node's own log.
+func outputTo(w io.Writer, format string) func(policy.Line) {
+	var mu sync.Mutex
+	clean := cleanerFor(w, format == "json")
+	return func(l policy.Line) {
+		l.Text = clean(l.Text)
+		mu.Lock()
+		defer mu.Unlock()
+		if format == "json" {
+			_ = printJSON(w, struct {
+				Level   string `json:"level"`
+				Message string `json:"msg"`
+				policy.Line
+			}{"INFO", "output", l})
+		} else {
+			fmt.Fprintf(w, "%s epoch=%d stream=%s %s: %s\n", l.Time.Format(applog.TimeFormat), l.Epoch, l.Stream, l.App, l.Text)
+		}
+	}
+}
+
+// logPrinter returns a function that prints the lines of "regent logs" into the buffer of the command's output.
+func logPrinter(buffer io.Writer, cmd *cobra.Command) func(policy.Line) {
+	asJSON := wantsJSON(cmd)
+	clean := cleanerFor(cmd.OutOrStdout(), asJSON)
+	return func(l policy.Line) {
+		if asJSON {
+			l.Text = clean(l.Text)
+			_ = printJSON(buffer, struct {
+				Schema int `json:"schema"`
+				policy.Line
+			}{1, l})
+		} else {
+			fmt.Fprintln(buffer, clean(fmt.Sprintf("%s  %s  epoch %d  %s  %s", l.Time.Format(applog.TimeFormat), l.Node, l.Epoch, l.Stream, l.Text)))
+		}
+	}
+}
+
+// cleanerFor returns the function that makes an app's text safe to print on w.
+func cleanerFor(w io.Writer, asJSON bool) func(string) string {
+	switch {
+	case asJSON && !isTerminal(w):
+		return func(text string) string { return text }
+	case !asJSON && acceptsEscapes(w):
+		return keepOnlyColours
+	}
+	return plainText
+}
+
+var colour = regexp.MustCompile(`\x1b\[[0-9;]*m`)
+
+// plainText removes colours, and replaces invalid bytes and all control characters except tabs.
+func plainText(text string) string {
+	return strings.Map(func(r rune) rune {
+		if unicode.IsControl(r) && r != '\t' {
+			return unicode.ReplacementChar
+		}
+		return r
+	}, colour.ReplaceAllString(text, ""))
+}
+
+var colourOrControl = regexp.MustCompile(`\x1b\[[0-9;]*m|\p{Cc}`)
+
+// keepOnlyColours replaces control characters, except tabs and colours. After a coloured line it resets the
+// colour.
+func keepOnlyColours(text string) string {
+	text = colourOrControl.ReplaceAllStringFunc(strings.ToValidUTF8(text, "\uFFFD"), func(code string) string {
+		if code == "\t" || strings.HasSuffix(code, "m") {
+			return code
+		}
+		return "\uFFFD"
+	})
+	if strings.Contains(text, "\x1b") {
+		text += "\x1b[0m"
+	}
+	return text
+}

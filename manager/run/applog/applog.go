@@ -1,0 +1,155 @@
+// Package applog keeps the output of apps in files, and hands it to the node's own log.
+//
+// An app never waits for either: each has a queue, and a full queue drops its oldest lines. In the
+// queues and in the files, a line is "TIME EPOCH STREAM TEXT".
+package applog
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"path/filepath"
+	"strconv"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/regent/regent/policy"
+	"github.com/regent/regent/policy/config"
+	"github.com/regent/regent/policy/node"
+)
+
+// Logs has the logs of all apps of a node. All exported fields are required.
+type Logs struct {
+	Dir    string
+	Node   node.Name
+	Logger *slog.Logger
+	Print  func(policy.Line)                            // writes to the node's own log; may block
+	OnDrop func(app policy.App, from string, lines int) // must not block
+
+	apps                map[policy.App]*Log
+	filePace, printPace pace
+}
+
+// Log takes the output of one app.
+type Log struct {
+	files            files
+	toFiles, toPrint *queue
+	reading          chan struct{} // one reader at a time, because a hanging disk costs a thread for each
+
+	mu     sync.Mutex
+	epoch  policy.Epoch
+	milli  int64  // the time in prefix
+	prefix string // "TIME EPOCH "; formatting it for each line would slow down the app
+}
+
+// Open returns the log of an app. It does not touch the disk. Open all logs before the first Read.
+func (all *Logs) Open(app policy.App, keep config.Logs) *Log {
+	newQueue := func(name string, p *pace, write func([]byte) (int, error)) *queue {
+		return &queue{
+			write: write, pace: p, log: all.Logger.With("app", string(app), "from", name),
+			onDrop: func(lines int) { all.OnDrop(app, name, lines) },
+		}
+	}
+	l := &Log{files: files{filepath.Join(all.Dir, string(app)), keep}, reading: make(chan struct{}, 1)}
+	l.toFiles = newQueue("files", &all.filePace, l.files.write)
+	l.toPrint = newQueue("node_log", &all.printPace, func(text []byte) (int, error) {
+		for _, line := range all.parse(app, text, time.Time{}) {
+			all.Print(line)
+		}
+		return len(text), nil
+	})
+	if all.apps == nil {
+		all.apps = map[policy.App]*Log{}
+	}
+	all.apps[app] = l
+	return l
+}
+
+// diskMax is how long Close and Read wait for a disk that may hang.
+const diskMax = 3 * time.Second
+
+// Close writes the lines that are still in the queues. Call it after the apps have ended.
+func (all *Logs) Close() {
+	all.filePace.lift()
+	all.printPace.lift()
+	deadline := time.Now().Add(diskMax)
+	for _, l := range all.apps {
+		l.toFiles.close(deadline)
+		l.toPrint.close(deadline)
+	}
+}
+
+// SetEpoch sets the epoch of the following lines.
+func (l *Log) SetEpoch(epoch policy.Epoch) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.epoch, l.milli = epoch, 0
+}
+
+// TimeFormat is the form of a line's time, in UTC.
+const TimeFormat = "2006-01-02T15:04:05.000Z"
+
+// Add takes a line without a newline. It never blocks.
+func (l *Log) Add(text string, stderr bool) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if now := time.Now(); now.UnixMilli() != l.milli {
+		l.milli, l.prefix = now.UnixMilli(), fmt.Sprintf("%s %d ", now.UTC().Format(TimeFormat), l.epoch)
+	}
+	stream := "stdout "
+	if stderr {
+		stream = "stderr "
+	}
+	l.toFiles.add(l.prefix, stream, text)
+	l.toPrint.add(l.prefix, stream, text)
+}
+
+// parse skips damaged lines, which a power failure can leave in a file.
+func (all *Logs) parse(app policy.App, text []byte, since time.Time) []policy.Line {
+	lines := []policy.Line{}
+	for line := range strings.Lines(string(text)) {
+		parts := strings.SplitN(strings.TrimSuffix(line, "\n"), " ", 4)
+		if len(parts) < 4 {
+			continue
+		}
+		at, timeErr := time.Parse(time.RFC3339, parts[0])
+		epoch, err := strconv.ParseUint(parts[1], 10, 64)
+		if timeErr == nil && err == nil && !at.Before(since) {
+			lines = append(lines, policy.Line{Time: at, App: app, Node: all.Node, Epoch: policy.Epoch(epoch), Stream: parts[2], Text: parts[3]})
+		}
+	}
+	return lines
+}
+
+var errDiskHangs = errors.New("the disk with the log files does not answer")
+
+// Read returns one page of an app's log. The page is empty if the app has no command on this node.
+func (all *Logs) Read(ctx context.Context, app policy.App, q policy.LogQuery) (policy.LogPage, error) {
+	l := all.apps[app]
+	if l == nil {
+		return policy.LogPage{Lines: []policy.Line{}}, nil
+	}
+	ctx, cancel := context.WithTimeoutCause(ctx, diskMax, errDiskHangs)
+	defer cancel()
+	var page policy.LogPage
+	done := make(chan error, 1)
+	select {
+	case l.reading <- struct{}{}:
+		go func() {
+			text, err := l.files.read(q, &page)
+			page.Lines, page.Warning = all.parse(app, text, q.Since), cmp.Or(l.toFiles.warning(), page.Warning)
+			<-l.reading
+			done <- err
+		}()
+	case <-ctx.Done():
+	}
+	select {
+	case err := <-done:
+		return page, err
+	case <-ctx.Done():
+		return policy.LogPage{}, context.Cause(ctx)
+	}
+}

@@ -1,0 +1,8 @@
+//go:build !linux && !darwin && !freebsd
+
+package applog
+
+import "math"
+
+// diskSpace can't measure on this system, so only logs.size and logs.files limit the logs.
+func diskSpace(string) (free, total int64) { return math.MaxInt64, math.MaxInt64 }

@@ -104,7 +104,7 @@ func (e *execChecks) runOnce(ctx context.Context, args []string) error {
 	if err != nil {
 		return fmt.Errorf("%w: %w", run.ErrNotChecked, err)
 	}
-	c.group.App = e.start.App
+	c.group.App, c.group.Local = e.start.App, e.start.Session == ""
 	e.last.Store(c)
 	defer context.AfterFunc(ctx, c.kill)()
 	heads := make(chan string, 2)

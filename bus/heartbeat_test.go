@@ -33,6 +33,7 @@ func fullBeat() machine.Heartbeat {
 			{App: "local", Started: true, Type: policy.Temporary, Running: true},
 			{App: "runs", Started: true, Type: policy.Temporary, Epoch: 8, Run: 7, Given: 6, Ending: true},
 			{App: "shut", Unable: status.StandingDenied, Epoch: 1<<52 - 1},
+			{App: "slow", Unready: true, Condition: policy.Condition{StatusText: "loading", Check: "not ready"}},
 		},
 		Identity: "2026-01-02T15:04:05.123456789Z/4be1", Memory: true, Vouches: true,
 		Waiting: []string{"node3@lxw to come", "a quorum"},

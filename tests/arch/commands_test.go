@@ -36,6 +36,7 @@ var notRun = map[string]string{
 	"make long":  "make night calls it: it needs the machine for itself",
 	"make fuzz":  "make night calls it; make test tries again what it has found",
 	"make model": "make night calls it; make test looks at smaller models",
+	"make vm":    "make night calls it: it needs qemu and downloads a kernel",
 	"make night": "hours; it calls the other verbs",
 	"scp":        "there is one machine; the cookie and the file are the test's",
 	"pkill":      "the test kills its own process",

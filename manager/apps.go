@@ -72,6 +72,9 @@ type apps struct {
 	files      string // directory for the NATS logins of commands
 	otherFiles string // directory for the NATS logins of commands that run as another user
 	runners    map[policy.App]run.Runner
+
+	cleanups      map[policy.App]run.Cleanup
+	cleanupErrors map[policy.App]string // from before this run of the node
 }
 
 // openApps creates empty directories for the NATS logins of commands. Call prepare() before the first
@@ -91,6 +94,12 @@ func openApps(opts *Options, dataDir string, log *slog.Logger) (*apps, error) {
 	for _, app := range opts.Config.Apps {
 		if c := app.Checks; opts.Apps[string(app.Name)] != nil && (c.Ready.NeedsCommand() || c.Health.NeedsCommand()) {
 			return nil, fmt.Errorf("%w: app %s is written in Go, so it can't have exec or notify checks. Use http or tcp", ErrConfig, app.Name)
+		}
+		if !hasCleanup(app) {
+			continue
+		}
+		if err := canCleanUp(app); err != nil {
+			return nil, fmt.Errorf("%w: app %s: %w", ErrConfig, app.Name, err)
 		}
 	}
 	if err := a.prepareLimits(); err != nil {
@@ -136,6 +145,22 @@ func (a *apps) commands() map[policy.App]osproc.Command {
 	return commands
 }
 
+func hasCleanup(app config.App) bool { return len(app.Cleanup.Command) > 0 }
+
+func cleanupCommand(app config.App) osproc.Command {
+	return osproc.Command{Args: app.Cleanup.Command, Env: app.Env, Dir: app.Dir, User: osproc.User{Name: app.User, Group: app.Group}}
+}
+
+// checkCleanup returns an error if the app has a cleanup that could not run now.
+func (a *apps) checkCleanup(name policy.App) error {
+	if app, _ := a.opts.Config.App(name); hasCleanup(*app) {
+		if err := cleanupCommand(*app).Check(); err != nil {
+			return fmt.Errorf("cleanup: %w", err)
+		}
+	}
+	return nil
+}
+
 // poolSize is the number of idle processes kept ready to run a command. When a node dies, its apps
 // spread over the other nodes, so a node rarely has to start more at once.
 const poolSize = 2
@@ -144,15 +169,22 @@ const poolSize = 2
 // close the guard. With an external NATS, apps get no login, so pass a nil *appLogins.
 func (a *apps) prepare(g *guard, logins *appLogins) (stop func()) {
 	commands := a.commands()
-	pool := osproc.NewPool(min(len(commands), poolSize), g.groups.Path(), g.warden.NewCgroup)
+	size := min(len(commands), poolSize)
+	if slices.ContainsFunc(a.opts.Config.Apps, hasCleanup) {
+		size = max(size, 1) // an idle process also cleans up after apps in Go
+	}
+	pool := osproc.NewPool(size, g.groups.Path(), g.warden.NewCgroup)
 	a.runners = map[policy.App]run.Runner{}
+	a.cleanups, a.cleanupErrors = map[policy.App]run.Cleanup{}, map[policy.App]string{}
 	for _, app := range a.opts.allApps() {
+		a.cleanups[app.Name], a.cleanupErrors[app.Name] = newCleanup(a.opts.Config, app, g.groups.Path())
 		withLogin := logins != nil && !app.NoLogin
 		if c, ok := commands[app.Name]; ok {
 			r := &osproc.Runner{Command: c, Groups: g.recorder(), Pool: pool, Files: a.files}
 			r.Limits = osproc.Limits{Limits: app.Limits, NodeRun: g.id}
 			output := a.logs.Open(app.Name, app.Logs)
 			r.Output, r.OnStart = output.Add, func(s run.Start) { output.SetEpoch(s.Epoch) }
+			r.Cleanup = a.cleanups[app.Name]
 			if c.User != (osproc.User{}) {
 				r.Files = a.otherFiles
 			}
@@ -164,6 +196,7 @@ func (a *apps) prepare(g *guard, logins *appLogins) (stop func()) {
 			a.runners[app.Name] = r
 		} else if newApp := a.opts.Apps[string(app.Name)]; newApp != nil {
 			r := run.Go{New: newApp, StopTimeout: app.Stop.Timeout, Abort: a.opts.Abort, Checks: app.Checks}
+			r.Cleanup = a.cleanups[app.Name]
 			if withLogin {
 				r.Prepare = logins.forGo
 			}
@@ -197,7 +230,7 @@ func (a *apps) markBroken(apps []machine.AppConfig) {
 			continue
 		}
 		result := make(chan error, 1)
-		go func() { result <- cmp.Or(c.Check(), a.checkLimits(app.App), checkDisk()) }()
+		go func() { result <- cmp.Or(c.Check(), a.checkLimits(app.App), a.checkCleanup(app.App), checkDisk()) }()
 		select {
 		case err := <-result:
 			if err != nil {

@@ -37,6 +37,7 @@ var (
 	ErrOvertaken             error = machine.RefuseOvertaken      // a later command replaced this one
 	ErrBadType               error = machine.RefuseBadType        // there is no such restart type
 	ErrMismatch              error = machine.RefuseMismatch       // the app is started with another distribution
+	ErrBlocked               error = machine.RefuseBlocked        // the app's cleanup has failed on this node: reset the app
 	ErrInUse                 error = machine.RefuseInUse          // stop the app first
 	ErrTooManyApps           error = machine.RefuseTooMany        // the specification does not fit into its record
 	ErrVoters                error = machine.RefuseVoters         // the voters can't change while nodes run

@@ -128,7 +128,7 @@ func (n *Node) run(ctx context.Context) Exit {
 	exit := n.agent.Run(ctx, c, agent.Ports{
 		Store: n.store, Append: n.store.appendEvent, Publish: n.bus.PublishHeartbeat,
 		Journal: n.dir.journal, Save: n.dir.state.Save,
-		Runners: n.apps.runners, Prove: n.guard.Prove, KillAt: n.guard.Arm,
+		Runners: n.apps.runners, Cleanups: n.apps.cleanups, Prove: n.guard.Prove, KillAt: n.guard.Arm,
 	})
 	if exit.Theirs != nil {
 		exit.Reason += difference(exit.Theirs, n.plan.spec)
@@ -162,6 +162,7 @@ func (n *Node) openDisk(context.Context) (err error) {
 	if err := samehost.KillEarlierRuns(filepath.Join(n.dir.path, groupsDir), n.opts.Name, n.log); err != nil {
 		return err
 	}
+	samehost.CleanUpEarlierRuns(filepath.Join(n.dir.path, groupsDir), n.log)
 	if n.apps, err = openApps(&n.opts, n.dir.path, n.log); err != nil {
 		return err
 	}
@@ -352,6 +353,9 @@ func (n *Node) machineConfig() machine.Config {
 		PID: os.Getpid(), UID: os.Getuid(), Groups: n.guard.groups.Path(), Since: time.Now().UnixMilli(),
 	}
 	n.apps.markBroken(c.Apps)
+	for i, a := range c.Apps {
+		c.Apps[i].CleanupError = n.apps.cleanupErrors[a.App]
+	}
 	// Other processes on this host need the host's identity and the start time to prove this node's death.
 	host, hostErr := samehost.Host()
 	self, selfErr := samehost.Self()

@@ -67,6 +67,14 @@ func startGuard(opts *Options, dataDir string, id policy.Nonce, lease policy.Lea
 		return nil, err
 	}
 	g := &guard{Prover: samehost.Prover{Patience: lease.Renew, Log: log}, id: id, groups: groups}
+	var cleanupsOf string
+	if lease.Cleanup > 0 {
+		cleanupsOf = groups.Path()
+		if err := cmp.Or(groups.EnableCleanups(), syncDir(dataDir)); err != nil {
+			g.close()
+			return nil, fmt.Errorf("create the directory for cleanups: %w", err)
+		}
+	}
 	if opts.Shared {
 		return g, nil
 	}
@@ -77,7 +85,7 @@ func startGuard(opts *Options, dataDir string, id policy.Nonce, lease policy.Lea
 		return g, nil
 	}
 	g.warden, err = warden.Start(warden.Options{
-		Node:   warden.Node{NodeRun: proof.NodeRun{Node: node.Name(opts.Name), Process: id, TTL: lease.TTL}, Cluster: opts.Cluster, Credentials: login, Watchdog: opts.Config.Watchdog},
+		Node:   warden.Node{NodeRun: proof.NodeRun{Node: node.Name(opts.Name), Process: id, TTL: lease.TTL}, Cluster: opts.Cluster, Credentials: login, CleanupsOf: cleanupsOf, Watchdog: opts.Config.Watchdog},
 		Groups: groups, Renew: lease.Renew, Late: lease.Late, Log: log,
 		Required: opts.Warden == WardenRequire || opts.Config.Watchdog != "",
 	})

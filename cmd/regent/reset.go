@@ -20,7 +20,9 @@ func newReset() *cobra.Command {
 		Long: `Makes the nodes forget the crashes and failures of an app. Run it after you have fixed their cause.
 
 An app that waits for its next attempt starts at once. If the app has left a better node because
-it failed there, it moves back. A stopped app stays stopped.`,
+it failed there, it moves back. A stopped app stays stopped.
+
+If the cleanup of the app has failed on a node, that node runs the cleanup again.`,
 		Example: `  regent reset myapp
   regent reset myapp --on node2@lxw`,
 		Args:    arguments("APP"),

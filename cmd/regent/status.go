@@ -236,6 +236,7 @@ func appTable(apps []status.App) string {
 		for _, standby := range a.UnableStandbys() {
 			switch standby.Standing {
 			case status.StandingAbsent, status.StandingUnstarted, status.StandingDenied: // the column NODES shows these
+			case status.StandingCleanup: // the error above shows this
 			default:
 				fmt.Fprintf(&problems, "%s: %s\n", a.Name, oneLine(standby.Text))
 			}

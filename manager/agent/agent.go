@@ -55,9 +55,10 @@ type Metrics interface {
 
 // Ports connect an Agent to NATS, processes and the disk. All fields are required.
 type Ports struct {
-	Store   Store
-	Journal *Journal
-	Runners map[policy.App]run.Runner // an app without a runner can't run on this node
+	Store    Store
+	Journal  *Journal
+	Runners  map[policy.App]run.Runner  // an app without a runner can't run on this node
+	Cleanups map[policy.App]run.Cleanup // of the apps that have one
 
 	Publish func(machine.Heartbeat) error
 	Append  func(context.Context, audit.Event) error // adds an event to the history; a repeated event does no harm

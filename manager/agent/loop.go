@@ -181,6 +181,14 @@ func (l *loop) perform(ctx context.Context, a machine.Action) {
 		l.toDisk <- a
 	case machine.StartApp:
 		l.startApp(a)
+	case machine.RetryCleanup:
+		l.workers.Go(func() {
+			result := machine.CleanupRetried{App: a.App}
+			if err := l.Cleanups[a.App].Retry(); err != nil {
+				result.Error = truncate(err.Error())
+			}
+			l.Post(result)
+		})
 	case machine.StopApp:
 		if i := l.instances[a.Run]; i != nil {
 			i.Stop()
@@ -257,6 +265,9 @@ func (l *loop) startApp(a machine.StartApp) {
 	l.workers.Go(func() { l.reportStuck(a, i) })
 	l.workers.Go(func() {
 		l.follow(a.Run, i)
+		if err := i.Exit().CleanupErr; err != nil {
+			l.Post(machine.CleanupFailed{Run: a.Run, Error: truncate(err.Error())})
+		}
 		if e := i.Exit(); e.Started {
 			l.Post(machine.Exited{Run: a.Run, Normal: e.Normal, Unhealthy: e.Unhealthy, Status: e.Status, Reason: truncate(e.Text())})
 		} else {

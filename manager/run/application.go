@@ -87,7 +87,7 @@ type Start struct {
 	// NATS has the connection data for the cluster's NATS, with the rights of the app. It is nil if
 	// the cluster uses an external NATS, or if the configuration does not mention the app or turns its
 	// login off.
-	NATS *NATS
+	NATS *NATS `json:"-"`
 }
 
 // NATS has the connection data for the app's own account in the cluster's NATS. The account is

@@ -27,6 +27,8 @@ type Go struct {
 	// Prepare completes the Start data before New is called. It may take time. An error fails the
 	// start. ctx ends when the instance is killed or has ended. nil: nothing to do.
 	Prepare func(ctx context.Context, s *Start) error
+	// Cleanup runs after each instance. It may be nil.
+	Cleanup Cleanup
 	// Abort must end this process at once and not return. It is called when a killed app has not
 	// returned within KillGrace. nil means os.Exit(1) without a message, because writing one could
 	// block.
@@ -36,6 +38,9 @@ type Go struct {
 // Start implements Runner.
 func (g Go) Start(s Start) *Instance {
 	return Launch(g.StopTimeout, func(i *Instance) (Exit, error) {
+		if err := i.ArrangeCleanup(g.Cleanup, s); err != nil {
+			return Exit{}, err
+		}
 		untilKill, kill := context.WithCancelCause(context.Background())
 		defer kill(nil)
 		i.OnKill(func(cause error) {
@@ -55,7 +60,7 @@ func (g Go) Start(s Start) *Instance {
 // abortIfStuck ends the process if a killed app does not return. Nothing else can end a goroutine.
 func (g Go) abortIfStuck(i *Instance, app policy.App) {
 	select {
-	case <-i.Done():
+	case <-i.Gone():
 	case <-time.After(KillGrace):
 		if g.Abort == nil {
 			os.Exit(1)

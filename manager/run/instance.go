@@ -47,6 +47,8 @@ type Exit struct {
 	Status int
 	// LastLines is the end of a command's output, on one line and safe to print. A stop leaves it empty.
 	LastLines string
+	// CleanupErr says why the cleanup has failed.
+	CleanupErr error
 }
 
 // Text returns the reason and the last lines.
@@ -76,6 +78,9 @@ type Instance struct {
 	stuck   chan int
 	exit    Exit // valid when done is closed
 
+	gone    chan struct{}
+	cleanUp func() error // nil: there is no cleanup
+
 	ending context.Context // ends with the first Stop or Kill
 	end    context.CancelCauseFunc
 
@@ -97,7 +102,8 @@ func (i *Instance) Started() <-chan struct{} { return i.started }
 // Executed is like Started, but does not wait for a ready check.
 func (i *Instance) Executed() <-chan struct{} { return i.executed }
 
-// Done is closed when everything of the instance is confirmed gone, also after a failed start.
+// Done is closed when everything of the instance is confirmed gone and its cleanup has ended, also
+// after a failed start.
 func (i *Instance) Done() <-chan struct{} { return i.done }
 
 // Stuck delivers the ID of a process of the instance that survives SIGKILL.
@@ -140,19 +146,19 @@ func fenced(cause error) error {
 // Launch makes an instance and calls runApp in a new goroutine. runApp returns when everything of
 // the app is gone: with an error if the start has failed, otherwise with the app's Exit.
 func Launch(stopTimeout time.Duration, runApp func(*Instance) (Exit, error)) *Instance {
-	i := &Instance{started: make(chan struct{}), done: make(chan struct{})}
+	i := &Instance{started: make(chan struct{}), gone: make(chan struct{}), done: make(chan struct{})}
 	i.stuck = make(chan int, 1)
 	i.executed, i.conditions = make(chan struct{}), make(chan policy.Condition, 1)
 	i.ending, i.end = context.WithCancelCause(context.Background())
 	context.AfterFunc(i.ending, func() {
 		select {
-		case <-i.done:
+		case <-i.gone:
 		case <-time.After(stopTimeout):
 			i.kill(fmt.Errorf("%w (%v)", ErrStopTimeout, stopTimeout))
 		}
 	})
 	go func() {
-		defer close(i.done)
+		defer i.finish()
 		var err error
 		if i.exit, err = runApp(i); err != nil {
 			err = cmp.Or(i.Killed(), context.Cause(i.ending), err) // after a kill or a stop, err is only a consequence

@@ -94,6 +94,7 @@ const (
 	Claimed        EventType = "claimed"
 	Fenced         EventType = "fenced"
 	Certified      EventType = "certified"
+	CleanupFailed  EventType = "cleanup_failed"
 	DoubleOwner    EventType = "double_owner"
 	Permit         EventType = "permit"
 	Config         EventType = "config"

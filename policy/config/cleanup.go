@@ -49,7 +49,7 @@ func (c *Config) CleanupTime(apps ...policy.App) (sum time.Duration) {
 func (c *Config) longestCleanup() (longest time.Duration) {
 	for _, a := range c.Apps {
 		if len(a.Cleanup.Command) > 0 {
-			longest = max(longest, c.CleanupTime(a.Name))
+			longest = max(longest, a.Cleanup.Timeout, c.CleanupTime(c.Together(a.Name)...))
 		}
 	}
 	return longest

@@ -68,6 +68,8 @@ func (m *Machine) obstacle(a *app) (status.Standing, string) {
 		return status.StandingDenied, ""
 	case !a.Defined:
 		return status.StandingUndefined, ""
+	case a.CleanupError != "" && a.run == nil:
+		return status.StandingCleanup, a.CleanupError
 	case a.newer && a.claim == nil || m.spec.newer && !m.spec.settled():
 		return status.StandingNewer, ""
 	case m.lacksDisk(a):

@@ -144,6 +144,7 @@ const (
 	RefuseTooMany        RefusalKind = "too many apps"
 	RefuseVoters         RefusalKind = "specification differs" // the voters can't change while nodes run
 	RefuseBehind         RefusalKind = "applied, but not on all nodes"
+	RefuseBlocked        RefusalKind = "blocked" // a cleanup has failed on this node
 	RefuseNoVerb         RefusalKind = "unknown verb"
 	RefuseGivenUp        RefusalKind = "given up" // not written in time, or the caller has gone
 )

@@ -25,6 +25,7 @@ type app struct {
 	firstAttempt bool   // this node makes the first start after a start command, and has not completed it
 	run          *run   // the processes; nil: none
 	crashes      crashes
+	cleanup      cleanupState
 	failure
 	local
 
@@ -51,6 +52,7 @@ func (m *Machine) addApp(ac AppConfig) *app {
 func (m *Machine) decideApps() {
 	for _, a := range m.apps {
 		m.forgetCrashes(a)
+		m.recallCleanup(a)
 		if a.Spec == nil {
 			m.decideLocal(a) // may make the app distributed
 		}

@@ -153,6 +153,8 @@ func (m *Machine) result(c *call) (done bool, err *Refusal) {
 		return m.stopResult(c.app, c)
 	case c.Verb == VerbTakeover:
 		return m.takeoverResult(c.app, c)
+	case c.Verb == VerbReset:
+		return m.resetResult(c.app)
 	case c.Verb == VerbPermit:
 		return m.permitResult(c.app, c)
 	}

@@ -90,6 +90,7 @@ type AppConfig struct {
 	OnCrashLoop    policy.CrashLoop // for a local app; empty: stop
 	CrashLoopGiven bool             // this node's files set on_crash_loop
 	StartLimit     time.Duration    // a start fails if it takes longer; 0: see startMax
+	CleanupError   string           // why the last cleanup on this node has failed; empty: it has not
 }
 
 // Instant is a time on this host's clock since boot. The clock also counts while the host is

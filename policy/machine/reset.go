@@ -7,6 +7,7 @@ func (m *Machine) commandReset(a *app) *Refusal {
 	if a.claim != nil {
 		a.claim.restart = 0
 	}
+	m.retryCleanup(a)
 	m.markChanged()
 	return nil
 }

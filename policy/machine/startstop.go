@@ -173,6 +173,8 @@ func (m *Machine) startResult(a *app, c *call) (bool, *Refusal) {
 	switch {
 	case m.phase == PhaseSyncing:
 		return false, nil
+	case m.awaitsReset(a) && !c.AtBoot:
+		return fail(true, m.refuseUnclean(a))
 	case a.failed != "":
 		return fail(standby, &Refusal{RefuseFailed, a.failed})
 	case a.permitted && m.notAdmittedInTime(c):

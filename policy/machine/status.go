@@ -101,6 +101,7 @@ func (m *Machine) status() Status {
 		m.showReadiness(a, &st)
 		m.showStuck(a, &st)
 		m.addAfter(a, &st)
+		m.showUnclean(a, &st)
 		s.Apps = append(s.Apps, st)
 	}
 	m.addGroups(s.Apps)

@@ -54,6 +54,8 @@ func (m *Machine) beginTakeover(a *app, c *call) *Refusal {
 		return refuse(RefuseNotRunning, "%s runs nowhere. Run first: regent start %[1]s --all", a.App)
 	case m.owns(a):
 		return &Refusal{RefuseRunsHere, string(a.App)}
+	case m.unclean(a) != nil:
+		return m.refuseUnclean(a)
 	case !a.permitted:
 		return refuse(RefuseNotRunning, "%s may not run on %s. Run first: regent permit %[1]s true --on %[2]s", a.App, m.cfg.Self)
 	case m.awaitedApp(a) != nil:

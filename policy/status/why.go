@@ -171,6 +171,7 @@ const (
 	CauseAwaited   Cause = "first_start"
 	CauseReserved  Cause = "reserved"
 	CauseFailed    Cause = "failed"
+	CauseCleanup   Cause = "cleanup_failed"
 	CauseNobody    Cause = "nobody"
 	CauseClaiming  Cause = "claiming"
 )
@@ -208,6 +209,7 @@ var causeWords = map[Cause]string{
 	CauseReserved:  "{next} has asked to run {app}, so the other nodes wait",
 	CauseFailed: "{app} failed on every node where it was started. The nodes try again after a pause. " +
 		"To try at once, run: regent reset {app}",
+	CauseCleanup:  "the cleanup of {app} has failed, and no other node can run the app. Fix the cause, then run: regent reset {app}",
 	CauseNobody:   "no node of the list can run {app} now",
 	CauseClaiming: "the best node that can run {app} is about to start it",
 }
@@ -253,6 +255,7 @@ const (
 	StandingDenied    Standing = "not_permitted"
 	StandingFailed    Standing = "failed"
 	StandingUndefined Standing = "no_command"
+	StandingCleanup   Standing = "cleanup_failed"
 	StandingDisk      Standing = "no_disk"
 	StandingNoRecords Standing = "no_records"
 	StandingNewer     Standing = "newer"
@@ -275,6 +278,7 @@ var standingWords = map[Standing]string{
 	StandingDenied:    "forbidden by a command or its configuration (see: regent permit --help)",
 	StandingUndefined: "its configuration has no command for the app",
 	StandingNoRecords: "it can't read the records",
+	StandingCleanup:   "the cleanup failed there: {error} (see: regent reset --help)",
 	StandingDisk:      "it can't write its state file, which a start needs",
 	StandingNewer:     "a newer regent has written the record. Upgrade this node",
 	StandingFailed:    "the app failed there: {error}",

@@ -39,6 +39,7 @@ var built struct {
 var spawn = make(chan func())
 
 func TestMain(m *testing.M) {
+	manager.Main()
 	dir, err := os.MkdirTemp("", "regent-integration-")
 	if err != nil {
 		fmt.Fprintln(os.Stderr, err)

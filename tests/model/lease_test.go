@@ -18,6 +18,8 @@ func TestLease(t *testing.T) {
 		{"nothing goes wrong", false, lease.Model{Fence: 1, Expire: 2}},
 		{"a fault", false, lease.Model{Fence: 1, Expire: 2, Budget: lease.Budget{Faults: 1}}},
 		{"a stuck app and a watchdog", false, lease.Model{Fence: 1, Reset: 1, Expire: 2}},
+		{"a cleanup", false, lease.Model{Fence: 1, Cleanup: 1, Expire: 2}},
+		{"a cleanup and a fault", true, lease.Model{Fence: 1, Cleanup: 1, Expire: 2, Budget: lease.Budget{Faults: 1}}},
 		{"a slow request", true, lease.Model{Fence: 1, Expire: 2, Budget: lease.Budget{Slow: 1}}},
 		{"a fault and a slow request", true, lease.Model{Fence: 1, Expire: 2, Budget: lease.Budget{Faults: 1, Slow: 1}}},
 		{"a longer lease", true, lease.Model{Fence: 2, Expire: 3, Budget: lease.Budget{Faults: 1}}},
@@ -37,6 +39,7 @@ func TestLeaseFlaws(t *testing.T) {
 	}{
 		{"the deadline is not before the expiry", lease.Model{Fence: 2, Expire: 2}},
 		{"the deadline is after the expiry", lease.Model{Fence: 2, Expire: 1}},
+		{"the lease has no time for the cleanup", lease.Model{Fence: 1, Cleanup: 2, Expire: 2}},
 		{"", lease.Model{Flaw: lease.FenceFromAnswer}},
 		{"", lease.Model{Flaw: lease.NoFence}},
 		{"the reset is after the expiry", lease.Model{Fence: 1, Reset: 2, Expire: 2}},

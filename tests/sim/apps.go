@@ -46,6 +46,9 @@ const (
 
 func (w *World) startApp(a *simNode, act machine.StartApp) {
 	i := slices.IndexFunc(w.Knobs.Specs, func(s *policy.Spec) bool { return s.App == act.App })
+	if a.unclean[act.App] != "" {
+		w.check.Fail("cleanup", "%s starts %s, although its cleanup has failed there", a.name, act.App)
+	}
 	w.countStart(act)
 	w.mix(uint64(act.Epoch))
 	w.runID++
@@ -161,6 +164,9 @@ func (w *World) runGone(r *run) {
 	}
 	wd := a.warden
 	w.tellWarden(wd, func() { wd.proof.Remove(r.id) })
+	if !r.local() && w.cleanupFails(a, r.app) {
+		w.tell(a, 0, machine.CleanupFailed{Run: r.run, Error: a.unclean[r.app]})
+	}
 	w.tell(a, w.apps.upTo(5*time.Millisecond), w.exitInput(r))
 }
 
@@ -223,9 +229,9 @@ func (r *run) left(now Time) time.Duration {
 	return r.goneAt - now
 }
 
-// killTime is how long a SIGKILL takes: at most Lease.Kill on every clock.
+// killTime is how long a SIGKILL and the cleanup take: at most Lease.Kill + Lease.Cleanup on every clock.
 func (w *World) killTime(r *run) time.Duration {
-	return w.apps.upTo(r.node.lease.Kill * (million - 2*DriftPPM) / million)
+	return w.apps.upTo((r.node.lease.Kill + r.node.lease.Cleanup) * (million - 2*DriftPPM) / million)
 }
 
 // orphaned handles an instance whose node process is gone. The kernel kills its first process. The

@@ -96,6 +96,7 @@ const (
 	streamApps
 	streamClock
 	streamVersions
+	streamCleanups
 )
 
 func newChance(seed uint64, stream uint64) chance {
@@ -141,6 +142,7 @@ func NewKnobs(seed uint64) *Knobs {
 	}
 	k.drawHosts(c)
 	k.drawLeases(c)
+	k.drawCleanups(newChance(seed, streamCleanups))
 	apps := pick(c, 1, 1, 2, 3)
 	if k.Big {
 		apps = pick(c, 10, 20, 50)

@@ -29,6 +29,8 @@ type simNode struct {
 	adopted   *policy.SpecRecord // the latest specification that this node process is known to use
 	forgotten bool               // the store may have lost the announcement of its local app
 
+	unclean map[policy.App]string // the errors of failed cleanups; they are on the disk
+
 	tickAt  Time // 0: none is scheduled
 	tickGen uint64
 
@@ -164,6 +166,9 @@ func (w *World) appConfigs(a *simNode, files *policy.SpecRecord) []machine.AppCo
 		cs = append(cs, machine.AppConfig{
 			App: switcher, Spec: files.Spec(switcher), Defined: true, Type: switcherKnobs.Type, Restart: switcherKnobs.Restart, Start: w.work.happens(0.5),
 		})
+	}
+	for i := range cs {
+		cs[i].CleanupError = a.unclean[cs[i].App]
 	}
 	return cs
 }
@@ -354,7 +359,7 @@ func (w *World) slept(h *host) {
 		if r.node.host != h || r.local() || !w.check.Overdue(r.pid, r.session) {
 			continue
 		}
-		most, woke := r.node.lease.Late+r.node.lease.Kill+grace, h.woke
+		most, woke := r.node.lease.Late+r.node.lease.Kill+r.node.lease.Cleanup+grace, h.woke
 		w.after(most, func() {
 			if !r.gone && !r.orphan && !h.frozen && h.woke == woke {
 				w.check.Fail("sleep", "%s: run %d of session %s still runs %v after its host slept", r.node.name, r.run, r.session, most)

@@ -188,6 +188,9 @@ var teeth = []tooth{
 	{name: "fence counted from the acknowledgement", by: `I[1248]`, edits: []edit{
 		{inMachine + "session.go", "s.rev = value.Rev\n\t\t\tm.extendLease(r)", "s.rev = value.Rev\n\t\t\tr.sent, r.wall = m.now, int64(m.cfg.Wall())\n\t\t\tm.extendLease(r)"},
 	}},
+	{name: "a node runs an app after a failed cleanup", by: `cleanup`, edits: []edit{
+		{inMachine + "able.go", `a.CleanupError != "" && a.run == nil`, "false"},
+	}},
 	{name: "a repeated renewal counts from the repeat", by: `I[1248]`, edits: []edit{
 		{inMachine + "record.go", "\tr.write.Alt = alternate\n", "\tr.write.Alt = alternate\n\tr.sent, r.wall = m.now, int64(m.cfg.Wall())\n"},
 	}},
@@ -360,6 +363,9 @@ var teeth = []tooth{
 var packageTeeth = []tooth{
 	{name: "package manager: the state file is not synced", pkg: "manager", by: "TestStateIsSynced", edits: []edit{
 		{fileState, "err = file.Sync()", "err = nil"},
+	}},
+	{name: "the lease has no time for the cleanup", pkg: "policy/machine", by: "TestLeaseLeavesTimeForCleanups", edits: []edit{
+		{"policy/lease.go", " - l.Late - l.Cleanup", " - l.Late"},
 	}},
 	{name: "package embedded: the server does not sync", pkg: "embedded", by: "TestEachWriteIsSynced", edits: []edit{
 		{fileServerOptions, "SyncAlways:             true", "SyncAlways:             false"},

@@ -362,6 +362,8 @@ func (w *World) perform(a *simNode, act machine.Action) {
 		w.remember(a, act)
 	case machine.StartApp:
 		w.startApp(a, act)
+	case machine.RetryCleanup:
+		w.retryCleanup(a, act.App)
 	case machine.StopApp:
 		w.stopApp(a, act.Run)
 	case machine.KillApp:

@@ -10,6 +10,7 @@ import (
 	"os"
 	"runtime"
 	"strings"
+	"sync"
 	"sync/atomic"
 	"syscall"
 	"time"
@@ -47,6 +48,9 @@ var mainCalled atomic.Bool
 // Main must be the first call in main, or in TestMain, of every program that uses a Runner. In an
 // exec helper it never returns.
 func Main() {
+	if _, ok := samehost.StartedAs(samehost.CleanupProcess); ok {
+		cleanupMain()
+	}
 	parent, ok := samehost.StartedAs(helperName)
 	if !ok {
 		mainCalled.Store(true)
@@ -60,8 +64,12 @@ func Main() {
 	} else {
 		const limit = 5 * time.Second // killing the apps normally takes milliseconds
 		timer, _ := samehost.NewKillTimer()
-		_ = timer.Arm(samehost.Boottime() + 2*limit)                        // in case something hangs
+		_ = timer.Arm(samehost.Boottime() + 2*limit) // in case something hangs
+		var cleanups sync.WaitGroup
+		cleanups.Go(func() { samehost.CleanUpWithoutWarden(os.Getenv(groupsVariable), limit) })
 		_ = samehost.KillAppsOfDeadParent(os.Getenv(groupsVariable), limit) // nobody is left to read an error
+		_ = timer.Arm(0)                                                    // cleanups have their own limits
+		cleanups.Wait()
 	}
 	os.Exit(1)
 }

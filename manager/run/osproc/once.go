@@ -29,8 +29,14 @@ func Once(ctx context.Context, args []string, outputMax int) (Finished, error) {
 	if err != nil {
 		return Finished{}, err
 	}
-	call := execCall{path: path, args: args, env: inherited(os.Environ()).list()}
+	return execCall{path: path, args: args, env: inherited(os.Environ()).list()}.once(ctx, outputMax)
+}
+
+func (call execCall) once(ctx context.Context, outputMax int) (Finished, error) {
 	c, err := startChild(func(c *child, stdio []*os.File) error {
+		if len(call.ids) > 0 {
+			_ = stdio[1].Chown(call.ids[0], call.ids[1]) // programs may open /dev/stdout again
+		}
 		return c.startDirectly(call, []*os.File{stdio[0], stdio[1], stdio[1]}) // one pipe keeps the order of the output
 	})
 	if err != nil {

@@ -31,8 +31,9 @@ import (
 type Runner struct {
 	Command Command
 	Limits  Limits
-	Groups  Groups // required
-	Pool    *Pool  // required
+	Groups  Groups      // required
+	Pool    *Pool       // required
+	Cleanup run.Cleanup // may be nil
 	// Files is the absolute path of a directory. Each instance gets a directory for its login there.
 	Files string
 	// NATS writes the login of an instance into dir, with mode 0600. ctx ends before dir is removed.
@@ -98,6 +99,9 @@ func (r *Runner) runToEnd(i *run.Instance, s run.Start) (run.Exit, error) {
 		return run.Exit{}, err
 	}
 	defer endChecks()
+	if err := i.ArrangeCleanup(r.Cleanup, s); err != nil {
+		return run.Exit{}, err
+	}
 	if c := r.Pool.take(i.Ending()); c != nil {
 		// If the process has died while it waited in the pool, try again with a new one.
 		if exit, err := r.supervise(i, s, c, call); !errors.Is(err, errHelperDied) || i.Ending().Err() != nil {

@@ -14,7 +14,7 @@ const stuckAfter = 2 * time.Second
 func (c *child) reportIfStuck(i *run.Instance) {
 	<-c.killed // every child is killed before its instance ends
 	select {
-	case <-i.Done():
+	case <-i.Gone():
 	case <-time.After(stuckAfter):
 		if pid := c.group.Survivor(); pid != 0 {
 			i.MarkStuck(pid)

@@ -42,6 +42,7 @@ type Group struct {
 // has started or is gone: + 4711 98765 web "/sys/fs/cgroup/regent-…/3".
 const (
 	headerFormat      = "regent groups 2 %d %d\n" // pid and start time
+	cleanupsLine      = "cleanups\n"              // may follow the first line: see EnableCleanups
 	lineAdd      byte = '+'
 	lineGone     byte = '-'
 	noApp             = "-" // stands for the warden
@@ -203,6 +204,8 @@ type groupsFile struct {
 	pid    int     // of the node
 	start  uint64  // start time of the node
 	groups []Group // not known to be gone
+
+	hasCleanups bool
 }
 
 // readGroupsFile reads a file that names processes to kill. So it refuses a file that another user
@@ -238,6 +241,7 @@ func parseGroupsFile(content string) (f groupsFile, err error) {
 	if !ok || len(content) > sizeMax {
 		return groupsFile{}, errors.New("the first line is invalid, or the file is too large")
 	}
+	body, f.hasCleanups = strings.CutPrefix(body, cleanupsLine)
 	for line := range strings.Lines(body) {
 		switch verb, group, err := parseLine(line); {
 		case err != nil:

@@ -34,6 +34,8 @@ import (
 // the warden. Defences 3 to 5 read that file. Defences 2 and 4 also prove the node's death, so that
 // other nodes can take over at once. Without a proof, the other nodes wait for the end of the lease.
 //
+// A proof also waits for the cleanups of the apps: see cleanup_linux.go.
+//
 // Two cases are not covered: a process that has left its group (setsid) on a host without cgroups,
 // and two copies of a virtual machine that were resumed from the same memory image.
 
@@ -143,6 +145,9 @@ func (p *Prover) Prove(rec policy.SessionRecord) bool {
 	// Kill the warden only if a signal has stopped it. A running warden may be writing to the history.
 	if warden.State == 'T' || warden.State == 't' {
 		Group{PGID: warden.PID, StartTime: warden.StartTime}.kill()
+	}
+	if f.hasCleanups && !cleanedUp(rec.Groups) {
+		return false
 	}
 	return len(living(f.apps())) == 0
 }

@@ -64,3 +64,9 @@ func (*KillTimer) Arm(time.Duration) error { return nil }
 func (*KillTimer) Close() {}
 
 func isOwnCgroup(string) bool { return true }
+
+// CleanUpEarlierRuns does nothing: this system has no cleanups.
+func CleanUpEarlierRuns(string, *slog.Logger) {}
+
+// EnableCleanups always fails.
+func (*Groups) EnableCleanups() error { return errors.ErrUnsupported }

@@ -23,6 +23,7 @@ import (
 type Node struct {
 	proof.NodeRun
 
+	CleanupsOf  string // the groups file, if an app has a cleanup
 	Cluster     string
 	Credentials json.RawMessage // how to connect to the cluster, in the Certifier's format; secret
 	Cgroup      samehost.Cgroup // holds the cgroups of all apps; the Client sets it

@@ -12,6 +12,7 @@ import (
 	"runtime/debug"
 	"slices"
 	"strings"
+	"sync"
 	"syscall"
 	"time"
 
@@ -194,6 +195,11 @@ func (w *warden) killAndCertify() error {
 		cause = "the lease of the node has ended"
 	}
 	_ = w.killTimer.Arm(0)
+	cleanedUp := sync.OnceValue(func() bool {
+		return w.watched.CleanupsOf == "" || samehost.CleanUpAfterNode(w.watched.CleanupsOf, w.known.Patience(), w.log)
+	})
+	go cleanedUp()
+	defer cleanedUp() // also if there will be no proof
 	switch verdict := samehost.KillNodeAndApps(w.pidfd, w.watched.Cgroup, &w.known, w.log); {
 	case verdict == proof.Unknown, w.watched.Process == "": // the node died before its first update
 		return errors.New("some processes of the node may be unknown: other nodes wait for the end of the lease")
@@ -201,6 +207,9 @@ func (w *warden) killAndCertify() error {
 		return errors.New("some processes survive SIGKILL: other nodes wait for the end of the lease")
 	}
 	defer samehost.RemoveCgroups(w.watched.Process)
+	if !cleanedUp() {
+		return errors.New("a cleanup is still pending: other nodes wait for the end of the lease")
+	}
 	killTime := time.Since(begin)
 	w.log.Warn("node and apps are gone", "cause", cause, "groups", groups, "took", killTime)
 	if w.certifier == nil {

@@ -6,11 +6,12 @@ import "github.com/regent/regent/tests/model"
 
 // Model says what to explore: two nodes that may both run one app.
 type Model struct {
-	Fence  Ticks // a node kills its app when its last renewal is this old
-	Expire Ticks // a session that has not changed for this long may be expired
-	Reset  Ticks // a watchdog resets the machine this long after the deadline; 0: every kill works
-	Budget Budget
-	Flaw   Flaw
+	Fence   Ticks // a node kills its app when its last renewal is this old
+	Expire  Ticks // a session that has not changed for this long may be expired
+	Reset   Ticks // a watchdog resets the machine this long after the deadline; 0: every kill works
+	Cleanup Ticks // the cleanup after an instance takes this long
+	Budget  Budget
+	Flaw    Flaw
 }
 
 // Flaw is one way to get the lease wrong, or an assumption that does not hold. Each
@@ -59,6 +60,11 @@ func (m *Model) Next(s *State, steps *model.Steps[State]) {
 	}
 	m.tick(s, steps)
 	for next := range steps.All {
+		for i := range next.Nodes {
+			if s.Nodes[i].App != None && next.Nodes[i].App == None {
+				next.Nodes[i].Cleanup = m.Cleanup
+			}
+		}
 		next.tidy()
 	}
 }
@@ -67,6 +73,11 @@ func (m *Model) Next(s *State, steps *model.Steps[State]) {
 func (m *Model) Broken(s *State) string {
 	if m.runs(&s.Nodes[0]) && m.runs(&s.Nodes[1]) {
 		return "two instances of the app run"
+	}
+	for i := range s.Nodes {
+		if s.Nodes[i].Cleanup > 0 && m.runs(&s.Nodes[1-i]) {
+			return "the app runs before the other node has cleaned up"
+		}
 	}
 	return ""
 }

@@ -59,6 +59,7 @@ type Node struct {
 	Session Revision // of its own record
 	Age     Ticks    // since it sent the last renewal that was accepted; above Fence: no valid session
 	Seen    View
+	Cleanup Ticks // until the cleanup of its last instance has ended
 	ResetIn Ticks // until the watchdog ends an app that has survived its kill; 0: there is no such app
 
 	Request Kind // under way to the store

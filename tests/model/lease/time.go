@@ -38,7 +38,7 @@ func (t *turn) faults() {
 		s, n = t.chance("the process of %v is killed", t.id)
 		s.Left.Faults--
 		n.giveUp()
-		*n = Node{Live: n.Live, Late: n.Late, App: n.App, Mode: Down, Age: t.Fence + 1}
+		*n = Node{Live: n.Live, Late: n.Late, App: n.App, Cleanup: n.Cleanup, Mode: Down, Age: t.Fence + 1}
 		if t.Flaw != NoWarden {
 			n.App = None
 		}
@@ -57,6 +57,7 @@ func (m *Model) tick(s *State, steps *model.Steps[State]) {
 		n := &next.Nodes[i]
 		n.ResetIn = max(n.ResetIn, 1) - 1
 		n.Age = min(n.Age+1, m.Fence+1)
+		n.Cleanup = max(n.Cleanup, 1) - 1
 		n.SentAgo = min(n.SentAgo+1, m.Fence+1)
 		n.Seen.Age = min(n.Seen.Age+1, m.Expire)
 		claims := n.Request == Claim || n.Answer.Kind == Claim

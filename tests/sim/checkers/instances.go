@@ -271,7 +271,7 @@ func (c *Checker) Gone(l PID, run machine.RunID, at machine.Instant) {
 func (c *Checker) checkFence(in *instance, at machine.Instant) {
 	deadline, ok := c.Deadline(in.session)
 	lease := &c.processes[in.pid].lease
-	if limit := deadline.Add(lease.Kill + lease.Late); !in.excused && (!ok || at > limit) {
+	if limit := deadline.Add(lease.Kill + lease.Late + lease.Cleanup); !in.excused && (!ok || at > limit) {
 		c.Fail("I4", "%s was alive %v after its fence", in.name(), at.Sub(deadline))
 	}
 }
@@ -392,7 +392,7 @@ func (c *Checker) unsettle(in *instance) {
 // claim. In the worst case the lease was renewed once more, and then runs out.
 func (c *Checker) noticed(l PID) machine.Instant {
 	lease := c.processes[l].lease
-	return c.clock(l).Add(2*lease.Fence() + lease.Late + lease.Kill)
+	return c.clock(l).Add(2*lease.Fence() + lease.Late + lease.Kill + lease.Cleanup)
 }
 
 // shake marks a session that the store has lost. Its node can't know that yet.

@@ -1,0 +1,30 @@
+package manager
+
+import (
+	"cmp"
+	"slices"
+
+	"github.com/regent/regent/manager/run"
+	"github.com/regent/regent/manager/run/osproc"
+	"github.com/regent/regent/policy"
+	"github.com/regent/regent/policy/config"
+)
+
+func canCleanUp(app config.App) error {
+	return cmp.Or(osproc.CanCleanUp(), cleanupCommand(app).User.Check())
+}
+
+// newCleanup returns the app's cleanup, or nil, and why the last one has failed.
+func newCleanup(cfg *config.Config, app config.App, groupsFile string) (_ run.Cleanup, failure string) {
+	c := &osproc.Cleanup{App: app.Name, Command: cleanupCommand(app), Timeout: app.Cleanup.Timeout, GroupsFile: groupsFile, Save: replaceFile}
+	group := cfg.Together(app.Name)
+	c.Order.After = group[slices.Index(group, app.Name)+1:]
+	c.Order.Wait = policy.NewLease(0, 0).Kill + cfg.CleanupTime(c.Order.After...)
+	if err := c.Failure(); err != nil {
+		return c, err.Error()
+	}
+	if !hasCleanup(app) {
+		return nil, ""
+	}
+	return c, ""
+}

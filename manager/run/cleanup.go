@@ -1,0 +1,31 @@
+package run
+
+// Cleanup removes what the instances of an app leave behind.
+type Cleanup interface {
+	// Arrange makes sure that the cleanup runs after this instance, even if the node dies first. The
+	// node calls cleanUp() when all processes of the instance are gone.
+	Arrange(i *Instance, s Start) (cleanUp func() error, err error)
+	// Retry runs a failed cleanup again. No instance may run on this node.
+	Retry() error
+}
+
+// ArrangeCleanup is for runners, before they start the app. Done then waits for the cleanup. c may
+// be nil.
+func (i *Instance) ArrangeCleanup(c Cleanup, s Start) (err error) {
+	if c != nil {
+		i.cleanUp, err = c.Arrange(i, s)
+	}
+	return err
+}
+
+// Gone is closed when the app has ended, before its cleanup.
+func (i *Instance) Gone() <-chan struct{} { return i.gone }
+
+// finish runs the cleanup, and closes Done.
+func (i *Instance) finish() {
+	close(i.gone)
+	if i.cleanUp != nil {
+		i.exit.CleanupErr = i.cleanUp()
+	}
+	close(i.done)
+}

@@ -1,0 +1,189 @@
+package osproc
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io/fs"
+	"math"
+	"os"
+	"os/signal"
+	"path/filepath"
+	"strings"
+	"sync"
+	"syscall"
+	"time"
+	"unicode"
+
+	"golang.org/x/sys/unix"
+
+	"github.com/regent/regent/manager/run"
+	"github.com/regent/regent/manager/run/samehost"
+	"github.com/regent/regent/policy"
+)
+
+// Cleanup implements run.Cleanup with a command. samehost/cleanup_linux.go says who runs the command.
+type Cleanup struct {
+	App        policy.App
+	Command    Command // without Args: the app has no cleanup any longer, and Retry only forgets the failure
+	Timeout    time.Duration
+	Order      samehost.CleanupOrder
+	GroupsFile string
+	Save       func(path string, data []byte) error // replaces a file, and syncs it
+
+	saving sync.Mutex // a write that was given up must end before the next one begins
+}
+
+// cleanupJob is the content of a cleanup file. It needs no configuration to run, since the node may
+// boot with another one. Later versions of regent read it too.
+type cleanupJob struct {
+	samehost.CleanupOrder
+
+	Start     run.Start
+	Timeout   time.Duration
+	Path, Dir string
+	Args      []string
+	Env       []byte // joined by separator; a JSON string would lose bytes that are not UTF-8
+	IDs       []int
+}
+
+// CanCleanUp returns an error if this program can't run cleanups.
+func CanCleanUp() error {
+	if !mainCalled.Load() {
+		return errors.New("cleanup needs a program that calls manager.Main first")
+	}
+	return nil
+}
+
+func (c *Cleanup) file() samehost.CleanupFile { return samehost.CleanupOf(c.GroupsFile, c.App) }
+
+// Failure returns why the app's last cleanup on this node has failed, or nil.
+func (c *Cleanup) Failure() error { return c.file().Failure() }
+
+func (c *Cleanup) save(s run.Start) error {
+	id, err := c.Command.User.lookup()
+	if err != nil {
+		return err
+	}
+	call, err := c.Command.resolve(s, NATS{}, id)
+	if err != nil {
+		return err
+	}
+	dir, dirErr := filepath.Abs(call.dir)
+	job, err := json.Marshal(cleanupJob{c.Order, s, c.Timeout, call.path, dir, call.args, []byte(strings.Join(call.env, separator)), call.ids})
+	if err := cmp.Or(dirErr, err, os.MkdirAll(filepath.Dir(string(c.file())), 0o700)); err != nil {
+		return err
+	}
+	return c.Save(string(c.file()), job)
+}
+
+// Arrange implements run.Cleanup. It gives up if the disk hangs.
+func (c *Cleanup) Arrange(i *run.Instance, s run.Start) (func() error, error) {
+	if len(c.Command.Args) == 0 {
+		return nil, nil
+	}
+	ctx, cancel := context.WithTimeout(i.Ending(), filesMax)
+	defer cancel()
+	saved := make(chan error)
+	go func() {
+		c.saving.Lock()
+		defer c.saving.Unlock()
+		if ctx.Err() != nil {
+			return // the file may belong to a later instance by now
+		}
+		select {
+		case saved <- c.save(s):
+		case <-ctx.Done():
+			_ = os.Remove(string(c.file()))
+		}
+	}()
+	err := errDiskHangs
+	select {
+	case err = <-saved:
+	case <-ctx.Done():
+	}
+	if err != nil {
+		return nil, fmt.Errorf("cleanup: %w", err)
+	}
+	return func() error { return c.runAfter(i, s) }, nil
+}
+
+var errDiskHangs = errors.New("the disk of the data directory does not answer")
+
+func (c *Cleanup) runAfter(i *run.Instance, s run.Start) error {
+	if errors.Is(i.Killed(), run.ErrFenced) { // a group is stopped in order, but killed all at once
+		samehost.AwaitEnd(c.GroupsFile, c.Order.After, c.Order.Wait)
+	}
+	if !c.file().Exists() { // somebody has emptied the data directory
+		if err := c.save(s); err != nil {
+			return err
+		}
+	}
+	return c.file().Run()
+}
+
+// Retry implements run.Cleanup. It uses the current configuration, because that may have the repair.
+func (c *Cleanup) Retry() error {
+	failed := c.file().Failed()
+	if len(c.Command.Args) == 0 {
+		return os.RemoveAll(string(failed))
+	}
+	job := cleanupJob{Start: run.Start{App: c.App}}
+	if err := failed.Read(&job); errors.Is(err, fs.ErrNotExist) { // a read-only disk has prevented the rename
+		_ = c.file().Read(&job)
+	}
+	if err := c.save(job.Start); err != nil {
+		return err
+	}
+	return c.file().Run()
+}
+
+// cleanupMain is the whole life of the process regent-cleanup.
+func cleanupMain() {
+	signal.Notify(make(chan os.Signal, 1)) // the command would inherit signal.Ignore
+	_ = unix.CloseRange(samehost.SocketFD, math.MaxUint32, unix.CLOSE_RANGE_CLOEXEC)
+	file := samehost.CleanupFile(os.Getenv(samehost.CleanupVariable))
+	var job cleanupJob
+	err := file.Read(&job)
+	if err != nil {
+		err = fmt.Errorf("its file is damaged: %w", err)
+	} else {
+		timer, _ := samehost.NewKillTimer()
+		_ = timer.Arm(samehost.Boottime() + job.Timeout + filesMax) // frees the lock if this process hangs
+		err = job.run()
+	}
+	_ = file.Finish(err) // the parent notices if the file is still there
+	syscall.Exit(0)      // with the race detector, os.Exit pauses for a second
+}
+
+const (
+	cleanupOutputMax = 64 << 10 // bytes that are read
+	cleanupQuoteMax  = 120      // the last characters of them go into the error
+)
+
+func (j *cleanupJob) run() error {
+	timedOut := fmt.Errorf("timed out after %v (cleanup.timeout)", j.Timeout)
+	ctx, cancel := context.WithTimeoutCause(context.Background(), j.Timeout, timedOut)
+	defer cancel()
+	result := make(chan error, 1)
+	go func() {
+		call := execCall{path: j.Path, dir: j.Dir, args: j.Args, env: strings.Split(string(j.Env), separator), ids: j.IDs}
+		f, err := call.once(ctx, cleanupOutputMax)
+		if err == nil && f.Status != 0 {
+			err = fmt.Errorf("ended with status %d", f.Status)
+		}
+		words := strings.FieldsFunc(f.Output, func(r rune) bool { return r == ' ' || !unicode.IsPrint(r) })
+		if text := []rune(strings.Join(words, " ")); err != nil && len(text) > 0 {
+			err = fmt.Errorf("%w: %s", err, string(text[max(len(text)-cleanupQuoteMax, 0):]))
+		}
+		result <- err
+	}()
+	select {
+	case err := <-result:
+		return err
+	case <-time.After(j.Timeout + 2*drainGrace): // the command survives SIGKILL
+		return timedOut
+	}
+}

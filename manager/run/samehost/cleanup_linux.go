@@ -1,0 +1,247 @@
+package samehost
+
+import (
+	"bytes"
+	"cmp"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io/fs"
+	"log/slog"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"sync"
+	"syscall"
+	"time"
+
+	"golang.org/x/sys/unix"
+
+	"github.com/regent/regent/manager/run/private"
+	"github.com/regent/regent/policy"
+)
+
+// Who runs the cleanup of an app? Before each start, the node writes the file cleanups/RUN.APP into
+// its data directory. The cleanup is pending while this file exists, and nobody proves the node's
+// death meanwhile. Whoever ends the app runs the cleanup: the node, the warden, regent-exec, or the
+// node's next run. Other nodes of the host never do: they may see another network, or other mounts.
+//
+// The work is done by one more process, regent-cleanup, which holds a lock on the file. If the node is
+// killed meanwhile, that process goes on: the lease has no time for a second attempt. At the end it
+// removes the file, or renames it to failed.APP and appends the error.
+
+// CleanupProcess gets the path of its file in the variable CleanupVariable.
+const (
+	CleanupProcess  = "regent-cleanup"
+	CleanupVariable = "REGENT_CLEANUP_FILE"
+
+	failedRun = "failed"
+)
+
+// CleanupFile is the path of a file whose first line is a JSON object. The object says how to clean up.
+type CleanupFile string
+
+// CleanupOrder is the part of that object that orders the cleanups of a group of apps.
+type CleanupOrder struct {
+	After []policy.App  // these apps end and clean up first
+	Wait  time.Duration // how long they may need after a kill
+}
+
+func cleanupsDir(groupsDir string) string { return filepath.Join(groupsDir, "..", "cleanups") }
+
+// CleanupOf returns the file for an app of the run that has this groups file.
+func CleanupOf(groupsFile string, app policy.App) CleanupFile {
+	return CleanupFile(filepath.Join(cleanupsDir(filepath.Dir(groupsFile)), filepath.Base(groupsFile)+"."+string(app)))
+}
+
+func (f CleanupFile) app() policy.App {
+	return policy.App(strings.TrimPrefix(filepath.Ext(string(f)), "."))
+}
+
+// Failed returns the name that the file gets after a failure.
+func (f CleanupFile) Failed() CleanupFile {
+	return CleanupFile(filepath.Join(filepath.Dir(string(f)), failedRun+"."+string(f.app())))
+}
+
+// Exists also returns true if it can't find out.
+func (f CleanupFile) Exists() bool {
+	_, err := os.Lstat(string(f))
+	return !errors.Is(err, fs.ErrNotExist)
+}
+
+// Read decodes the first line.
+func (f CleanupFile) Read(v any) error {
+	content, err := os.ReadFile(string(f))
+	return cmp.Or(err, json.NewDecoder(bytes.NewReader(content)).Decode(v))
+}
+
+// Failure returns why the app's last cleanup has failed, or nil.
+func (f CleanupFile) Failure() error {
+	if !f.Failed().Exists() {
+		return nil
+	}
+	_, why, _ := strings.Cut(readText(string(f.Failed())), "\n")
+	return errors.New(cmp.Or(why, "the reason could not be saved"))
+}
+
+// Finish records the result. It syncs nothing: after a power failure the cleanup may run again.
+func (f CleanupFile) Finish(failure error) error {
+	if failure == nil {
+		_ = os.Remove(string(f.Failed())) // exists only if this was a retry
+		return os.Remove(string(f))
+	}
+	if file, err := os.OpenFile(string(f), os.O_WRONLY|os.O_APPEND, 0); err == nil {
+		_, _ = fmt.Fprintf(file, "\n%v", failure) // the new name counts, even if the disk is full
+		_ = file.Close()
+	}
+	return os.Rename(string(f), string(f.Failed()))
+}
+
+// Run runs a pending cleanup, or waits for the process that runs it already. It returns the failure.
+func (f CleanupFile) Run() error {
+	file, err := private.Open(string(f))
+	if err == nil {
+		defer func() { _ = file.Close() }()
+		for err = unix.EINTR; errors.Is(err, unix.EINTR); {
+			err = unix.Flock(int(file.Fd()), unix.LOCK_EX)
+		}
+	}
+	if err == nil && f.Exists() {
+		err = f.runProcess(file)
+	}
+	if f.Exists() {
+		err = cmp.Or(err, errors.New(CleanupProcess+" ended without a result"))
+		return cmp.Or(f.Finish(err), err)
+	}
+	return f.Failure()
+}
+
+// runProcess passes the lock on, as the standard input of the new process.
+func (f CleanupFile) runProcess(locked *os.File) error {
+	process, _, socket, err := Reexec(CleanupProcess, os.ProcAttr{
+		Dir: "/", Env: []string{CleanupVariable + "=" + string(f)}, Files: []*os.File{locked, nil, nil}, Sys: &syscall.SysProcAttr{},
+	})
+	if err == nil {
+		_ = socket.Close()
+		_, err = process.Wait()
+	}
+	return err
+}
+
+// AwaitEnd waits until these apps of a run have no process and no pending cleanup, or until the limit
+// has passed.
+func AwaitEnd(groupsFile string, apps []policy.App, limit time.Duration) {
+	if len(apps) == 0 {
+		return
+	}
+	pending := func(app policy.App) bool { return CleanupOf(groupsFile, app).Exists() }
+	holdsWithin(limit, func() bool {
+		f, _ := readGroupsFile(groupsFile)
+		return !slices.ContainsFunc(apps, pending) && f.gone(apps...)
+	})
+}
+
+func (f groupsFile) gone(apps ...policy.App) bool {
+	return len(living(slices.DeleteFunc(f.apps(), func(g Group) bool { return !slices.Contains(apps, g.App) }))) == 0
+}
+
+func holdsWithin(limit time.Duration, condition func() bool) bool {
+	for deadline := time.Now().Add(limit); !condition(); time.Sleep(5 * time.Millisecond) {
+		if time.Now().After(deadline) {
+			return false
+		}
+	}
+	return true
+}
+
+// pendingCleanups returns the files by the groups file of their run.
+func pendingCleanups(groupsDir string) (map[string][]CleanupFile, error) {
+	entries, err := os.ReadDir(cleanupsDir(groupsDir))
+	pending := map[string][]CleanupFile{}
+	for _, e := range entries {
+		run, name, _ := strings.Cut(e.Name(), ".")
+		if app, err := policy.ParseApp(name); err == nil && run != failedRun { // skips files that are half written
+			path := filepath.Join(groupsDir, run)
+			pending[path] = append(pending[path], CleanupOf(path, app))
+		}
+	}
+	return pending, err
+}
+
+// cleanedUp reports whether a run certainly has no pending cleanup.
+func cleanedUp(groupsFile string) bool {
+	pending, err := pendingCleanups(filepath.Dir(groupsFile))
+	return err == nil && len(pending[groupsFile]) == 0
+}
+
+// CleanUpAfterNode runs while somebody kills a node and its apps. Each cleanup begins when its own app
+// is gone, so a process that survives SIGKILL holds up no other app. The limit is for each wait for
+// processes. The result says whether nothing is pending any more.
+func CleanUpAfterNode(groupsFile string, limit time.Duration, log *slog.Logger) bool {
+	f, err := readGroupsFile(groupsFile)
+	if err == nil {
+		holdsWithin(limit, func() bool { return !mayBeAlive(f.pid, f.start) })
+		f, err = readFileOfDeadNode(groupsFile, f.pid, f.start)
+	}
+	if err != nil {
+		return false
+	}
+	pending, _ := pendingCleanups(filepath.Dir(groupsFile))
+	runCleanups(groupsFile, pending[groupsFile], log, func(app policy.App) bool {
+		return holdsWithin(limit, func() bool { return f.gone(app) })
+	})
+	return cleanedUp(groupsFile)
+}
+
+// CleanUpWithoutWarden runs in regent-exec. It leaves the work to a warden that runs, because that
+// warden is about to kill the cgroup of regent-exec.
+func CleanUpWithoutWarden(groupsFile string, limit time.Duration) {
+	f, _ := readGroupsFile(groupsFile)
+	if f.hasCleanups && holdsWithin(limit, func() bool {
+		warden, alive := f.warden()
+		return !alive || warden.State == 'T'
+	}) {
+		CleanUpAfterNode(groupsFile, limit, slog.New(slog.DiscardHandler))
+	}
+}
+
+// CleanUpEarlierRuns runs all pending cleanups of a node that boots. Call it after KillEarlierRuns.
+func CleanUpEarlierRuns(groupsDir string, log *slog.Logger) {
+	pending, _ := pendingCleanups(groupsDir) // the directory is missing if no app ever had a cleanup
+	for path, files := range pending {
+		// The data directory may be a copy of a running node's.
+		if f, err := readGroupsFile(path); err != nil || writtenBeforeBoot(path) || !mayBeAlive(f.pid, f.start) {
+			runCleanups(path, files, log, func(policy.App) bool { return true })
+		}
+	}
+}
+
+func runCleanups(groupsFile string, files []CleanupFile, log *slog.Logger, awaitApp func(policy.App) bool) {
+	var all sync.WaitGroup
+	for _, f := range files {
+		all.Go(func() {
+			var order CleanupOrder
+			_ = f.Read(&order) // Run reports a damaged file
+			AwaitEnd(groupsFile, order.After, order.Wait)
+			if !awaitApp(f.app()) {
+				return
+			}
+			if err := f.Run(); err != nil {
+				log.Error("the cleanup has failed", "app", string(f.app()), "err", err)
+			} else {
+				log.Info("the cleanup is done", "app", string(f.app()))
+			}
+		})
+	}
+	all.Wait()
+}
+
+// EnableCleanups must be called before the first group is added. It adds a line to the groups file.
+// Versions of regent that know no cleanups can't read that line, so they prove no death too early.
+func (g *Groups) EnableCleanups() error {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	g.header += cleanupsLine
+	return cmp.Or(os.MkdirAll(cleanupsDir(filepath.Dir(g.path)), 0o700), g.appendLocked(cleanupsLine))
+}

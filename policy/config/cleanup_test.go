@@ -1,0 +1,37 @@
+package config
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+	"time"
+)
+
+func TestCleanupIsPartOfTheLease(t *testing.T) {
+	const slow = "apps: {a: {cleanup: {command: [x], timeout: 5s}}, b: {cleanup: [x]}}"
+	for text, want := range map[string]string{
+		"apps: {a: {cleanup: [x]}}":                                                     "4s",
+		`[{regent, [{apps, [{a, [{cleanup, ["x", "y"]}]}]}]}].`:                         "4s",
+		`[{regent, [{apps, [{a, [{cleanup, [{command, ["x"]}, {timeout, 500}]}]}]}]}].`: "3.5s",
+		slow:                   "8s",
+		slow + "\nlease: 7.9s": "7.9s",
+		slow + "\nlease: 7.8s": "the shortest lease that fits is 7.9s",
+		"apps: {a: {cleanup: {command: [x], timeout: 1h}}}":                                              "does not fit into the longest lease",
+		"distributed: [{app: a, nodes: [n@h]}]\napps: {a: {cleanup: [x]}, b: {cleanup: [x], with: [a]}}": "5s",
+	} {
+		c := yamlConfig(t, text)
+		l, err := c.Timing(false)
+		if l.TTL.String() != want && (err == nil || !strings.Contains(err.Error(), want)) {
+			t.Errorf("%s: lease %v, error %v; want %s", text, l.TTL, err, want)
+		}
+		if err == nil && l.Fence()+l.Cleanup > l.TTL-300*time.Millisecond {
+			t.Errorf("%s: %+v leaves no time to kill and to clean up", text, l)
+		}
+		if warns := strings.Contains(fmt.Sprint(c.Warnings), "the lease grows to "+want); warns != (err == nil && c.Lease == 0) {
+			t.Errorf("%s: warnings %v", text, c.Warnings)
+		}
+		if again := yamlConfig(t, c.YAML()).YAML(); again != c.YAML() {
+			t.Errorf("%s\nis read as\n%s", c.YAML(), again)
+		}
+	}
+}

@@ -1,0 +1,146 @@
+package machine
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/regent/regent/policy"
+	"github.com/regent/regent/policy/audit"
+	"github.com/regent/regent/policy/node"
+	"github.com/regent/regent/policy/status"
+)
+
+// What follows a failed cleanup? A cleanup is a part of its run, so the run ends after it. If it has
+// failed, other nodes may run the app. This node can't, until a reset has run the cleanup with success.
+
+type (
+	// CleanupFailed comes just before the Exited or StartFailed of a run.
+	CleanupFailed struct {
+		Run   RunID
+		Error string
+	}
+
+	// RetryCleanup runs a failed cleanup again. CleanupRetried answers it.
+	RetryCleanup struct{ App policy.App }
+
+	// CleanupRetried has an empty Error after a success.
+	CleanupRetried struct {
+		App   policy.App
+		Error string
+	}
+)
+
+func (RetryCleanup) action() {}
+
+// cleanupState says whether something of the app's last instance may be left on this node.
+type cleanupState int
+
+const (
+	cleanupDone cleanupState = iota
+	cleanupFailed
+	cleanupRetrying
+)
+
+func (in CleanupFailed) apply(m *Machine) {
+	if a := m.runs[in.Run]; a != nil && a.cleanup == cleanupDone {
+		m.failCleanup(a, in.Error)
+	}
+}
+
+func (in CleanupRetried) apply(m *Machine) {
+	switch a := m.appOf[in.App]; {
+	case a == nil || a.cleanup != cleanupRetrying:
+	case in.Error != "":
+		m.failCleanup(a, in.Error)
+	default:
+		a.cleanup, a.CleanupError = cleanupDone, ""
+		m.retryCleanup(a)
+		m.head(a).noteReturn()
+		m.markChanged()
+	}
+}
+
+func (m *Machine) failCleanup(a *app, why string) {
+	a.cleanup, a.CleanupError = cleanupFailed, why
+	m.emit(audit.Event{Type: audit.CleanupFailed, App: a.App, Node: m.cfg.Self, Warning: true, Detail: describeUnclean(a.App, m.cfg.Self, why)})
+	m.markChanged()
+}
+
+// recallCleanup reports a cleanup that failed before this process started.
+func (m *Machine) recallCleanup(a *app) {
+	if a.CleanupError != "" && a.cleanup == cleanupDone {
+		m.failCleanup(a, a.CleanupError)
+	}
+}
+
+// retryCleanup runs the next failed cleanup of the app's group.
+func (m *Machine) retryCleanup(a *app) {
+	if a = m.unclean(a); a != nil && a.cleanup != cleanupRetrying {
+		a.cleanup = cleanupRetrying
+		m.do(RetryCleanup{a.App})
+	}
+}
+
+// resetResult waits for the cleanup that a reset runs.
+func (m *Machine) resetResult(a *app) (bool, *Refusal) {
+	b := m.unclean(a)
+	return b == nil || b.cleanup != cleanupRetrying, m.refuseUnclean(a)
+}
+
+// refuseUnclean returns nil unless the app's cleanup has failed here.
+func (m *Machine) refuseUnclean(a *app) *Refusal {
+	if a = m.unclean(a); a == nil {
+		return nil
+	}
+	return &Refusal{RefuseBlocked, describeUnclean(a.App, m.cfg.Self, a.CleanupError)}
+}
+
+// awaitsReset reports whether only a reset can let the app run.
+func (m *Machine) awaitsReset(a *app) bool {
+	mayRun := func(n node.Name) bool {
+		why, _ := m.whyUnable(a, n, status.StandingSyncing, status.StandingUnstarted, status.StandingNoSession)
+		return why == ""
+	}
+	return m.unclean(a) != nil && (a.Spec == nil || a.order == orderNone && m.liveOwner(a) == "" && !slices.ContainsFunc(a.Spec.Nodes(), mayRun))
+}
+
+func describeUnclean(app policy.App, n node.Name, why string) string {
+	return fmt.Sprintf("the cleanup failed on %s: %s. Fix the cause, then run: regent reset %s", n, why, app)
+}
+
+// showUnclean shows a failed cleanup, even if the app runs elsewhere or is stopped. The app is blocked
+// if no other node can run it.
+func (m *Machine) showUnclean(a *app, s *status.App) {
+	var failures []string
+	needed := false
+	add := func(n node.Name, unable status.Standing, why string) {
+		if unable == status.StandingCleanup {
+			failures, needed = append(failures, describeUnclean(a.App, n, why)), needed || slices.Contains(s.StartedOn, n)
+		}
+	}
+	if b := m.unclean(a); b != nil {
+		add(m.cfg.Self, status.StandingCleanup, b.CleanupError)
+	}
+	for _, mb := range m.members {
+		if ab := mb.apps[a.App]; mb.isUp() {
+			add(mb.name, ab.Unable, ab.Error)
+		}
+	}
+	othersTry := slices.ContainsFunc(s.Candidates, func(c status.Candidate) bool { return c.Standing == status.StandingFailed })
+	nowhere := s.Cause == status.CauseNobody || s.Cause == status.CauseFailed || s.Local() && len(s.RunningOn) == 0
+	if needed && nowhere && !othersTry {
+		s.State, s.Cause, s.FailoverAt, s.NextAttempt, s.Error = status.AppBlocked, status.CauseCleanup, 0, 0, ""
+	}
+	s.Error = strings.TrimPrefix(strings.Join(append([]string{s.Error}, failures...), "; "), "; ")
+}
+
+// unclean returns the last app of the app's group whose cleanup has failed here, or nil.
+func (m *Machine) unclean(a *app) *app {
+	for _, b := range slices.Backward(append([]*app{a}, m.group(a)...)) {
+		if b.CleanupError != "" {
+			return b
+		}
+	}
+	return nil
+}

@@ -1,0 +1,67 @@
+package machine
+
+import (
+	"errors"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/regent/regent/policy/status"
+)
+
+func TestFailedCleanupBlocksUntilReset(t *testing.T) {
+	r := newRig(t, config(func(c *Config) { c.Apps[0].Restart = Restart{Max: 3, Within: time.Minute} }))
+	id, _ := r.owns()
+	r.step(CleanupFailed{Run: id, Error: "busy"})
+	r.quiet()
+	r.step(Exited{Run: id, Reason: "crashed"})
+	r.ok(r.write(OpRelease))
+	r.pass(2 * failurePause)
+	r.quiet()
+	if s := r.m.Status().Apps[0]; s.State != status.AppBlocked || !strings.Contains(s.Error, "busy. Fix the cause, then run: regent reset app") {
+		t.Errorf("status = %+v", s)
+	}
+
+	r.call(VerbReset)
+	r.quiet()
+	r.step(CleanupRetried{App: theApp, Error: "still busy"})
+	if err := r.answer(); err == nil || !errors.Is(err, RefuseBlocked) {
+		t.Errorf("reset = %v", err)
+	}
+	r.quiet()
+
+	r.call(VerbReset)
+	r.step(CleanupRetried{App: theApp})
+	if err := r.answer(); err != nil {
+		t.Error(err)
+	}
+	r.ok(r.write(OpClaim))
+	r.start()
+}
+
+func TestNodeWithFailedCleanupTakesNoApp(t *testing.T) {
+	r := newRig(t, config(func(c *Config) { c.Apps[0].CleanupError = "busy" }))
+	r.follow()
+	r.call(VerbTakeover)
+	if err := r.answer(); err == nil || !errors.Is(err, RefuseBlocked) {
+		t.Errorf("takeover = %v", err)
+	}
+	r.put(free(4))
+	r.pass(time.Second)
+	r.quiet()
+}
+
+// A node that hangs is killed early, so that its warden has the time for the cleanups.
+func TestLeaseLeavesTimeForCleanups(t *testing.T) {
+	r := newRig(t, manualRenew, config(func(c *Config) { c.Lease = c.Lease.WithCleanup(time.Second) }))
+	r.owns()
+	expires := r.m.session.acked.Add(r.lease().TTL)
+	if left := expires.Sub(r.m.Doom()); left < time.Second+r.lease().Kill {
+		t.Errorf("the warden has only %v", left)
+	}
+	r.fenceNow()
+	r.killed()
+	if doom := r.m.Doom(); doom < r.now.Add(time.Second) || doom > expires {
+		t.Errorf("the node has %v, the lease %v", doom.Sub(r.now), expires.Sub(r.now))
+	}
+}

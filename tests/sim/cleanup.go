@@ -1,0 +1,52 @@
+package sim
+
+import (
+	"time"
+
+	"github.com/regent/regent/policy"
+	"github.com/regent/regent/policy/machine"
+)
+
+// A cleanup is a part of its instance: see killTime. So the checkers notice a cleanup that is still
+// running when another node starts the app.
+
+// drawCleanups gives cleanups to some nodes of some clusters. Their leases keep their lengths.
+func (k *Knobs) drawCleanups(c chance) {
+	if !c.happens(0.2) {
+		return
+	}
+	for i, l := range k.Leases {
+		if c.happens(0.8) {
+			k.Leases[i] = l.WithCleanup(c.upTo(l.TTL / 3))
+		}
+	}
+}
+
+// cleanupFails decides the result of a cleanup. After a failure, an operator resets the app.
+func (w *World) cleanupFails(a *simNode, app policy.App) bool {
+	if a.lease.Cleanup == 0 || !w.round.faults || !w.apps.happens(0.1) {
+		return false
+	}
+	if a.unclean == nil {
+		a.unclean = map[policy.App]string{}
+	}
+	a.unclean[app] = "no"
+	w.resetUntilClean(a, app)
+	return true
+}
+
+func (w *World) resetUntilClean(a *simNode, app policy.App) {
+	w.after(w.apps.upTo(3*time.Second), func() {
+		if a.unclean[app] != "" {
+			w.command(a, machine.Command{Verb: machine.VerbReset, App: app})
+			w.resetUntilClean(a, app)
+		}
+	})
+}
+
+func (w *World) retryCleanup(a *simNode, app policy.App) {
+	if !w.cleanupFails(a, app) {
+		delete(a.unclean, app)
+	}
+	w.tell(a, w.apps.upTo(a.lease.Cleanup), machine.CleanupRetried{App: app, Error: a.unclean[app]})
+}

@@ -2,7 +2,7 @@ package proof
 
 import "time"
 
-// MayFeed reports whether a warden may feed the watchdog. The deadline is the time by which the node's
+// MayFeed reports whether a node or its warden may feed the watchdog. The deadline is the time by which the node's
 // distributed apps must be gone; 0 means that none runs. After a feed before the deadline, the reset
 // still comes before the lease ends: see policy.Lease.WithWatchdog.
 func MayFeed(now, deadline time.Duration) bool { return deadline == 0 || now < deadline }

@@ -38,7 +38,7 @@ type Options struct {
 // deadline. All methods except Add and Remove accept a nil Client.
 type Client struct {
 	opts     Options
-	watchdog *os.File      // nil: none
+	watchdog *feeder       // nil: none
 	wake     chan struct{} // there is something to send
 	closing  chan struct{}
 	ended    chan struct{} // closed when the last warden is gone
@@ -62,11 +62,14 @@ func Start(o Options) (*Client, error) {
 		return nil, nil
 	}
 	var err error
-	var watchdog *os.File
+	var watchdog *feeder
 	if o.Node.Watchdog != "" {
-		if watchdog, err = openWatchdog(o); err != nil {
+		device, err := openWatchdog(o)
+		if err != nil {
 			return nil, fmt.Errorf("watchdog %s: %w", o.Node.Watchdog, err)
 		}
+		watchdog = startFeeder(device)
+		watchdog.feedUntil(0)
 		o.Log.Info("watchdog", "device", o.Node.Watchdog)
 	}
 	if o.Node.Cgroup, err = samehost.CreateCgroup(o.Node.Process); err != nil {
@@ -142,6 +145,7 @@ func (c *Client) Remove(g samehost.Group) {
 // goroutine may call Arm. It never blocks.
 func (c *Client) Arm(deadline time.Duration) {
 	if c != nil && deadline != c.deadline {
+		c.watchdog.feedUntil(deadline)
 		c.change(func() { c.deadline = deadline })
 	}
 }
@@ -161,7 +165,7 @@ func (c *Client) Close() {
 	close(c.closing)
 	c.change(func() { c.unsent.Bye = true })
 	<-c.ended
-	turnOff(c.watchdog)
+	c.watchdog.close()
 	c.opts.Node.Cgroup.Remove()
 }
 
@@ -258,10 +262,7 @@ func (c *Client) talk(socket *os.File, hello Node, pid int) error {
 	}()
 
 	var unanswered []update
-	var overdue, silent, probe <-chan time.Time
-	if c.watchdog != nil { // even an idle node must replace a hung warden before the machine is reset
-		probe = time.Tick(feedEvery)
-	}
+	var overdue, silent <-chan time.Time
 	err := send(hello)
 	for err == nil {
 		select {
@@ -278,13 +279,9 @@ func (c *Client) talk(socket *os.File, hello Node, pid int) error {
 			}
 			if first := c.answered(unanswered[0]); first {
 				c.opts.Log.Info("the warden is ready", "pid", pid)
-				if limit = c.opts.Renew; c.watchdog != nil {
-					limit = min(limit, 2*feedEvery)
-				}
+				limit = c.opts.Renew
 			}
 			unanswered, overdue, silent = unanswered[1:], nil, nil
-		case <-probe:
-			c.change(func() {})
 		case <-overdue:
 			silent = time.After(answerGrace)
 		case <-silent:

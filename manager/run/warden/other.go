@@ -13,6 +13,6 @@ func Main(Connect) {}
 
 func openWatchdog(Options) (*os.File, error) { return nil, ErrNone }
 
-func startProcess(*os.File) (*os.Process, samehost.Group, *os.File, error) {
+func startProcess(*feeder) (*os.Process, samehost.Group, *os.File, error) {
 	return nil, samehost.Group{}, nil, ErrNone
 }

@@ -24,7 +24,7 @@ import (
 
 const processName = "regent-warden"
 
-func startProcess(watchdog *os.File) (*os.Process, samehost.Group, *os.File, error) {
+func startProcess(watchdog *feeder) (*os.Process, samehost.Group, *os.File, error) {
 	null, err := os.OpenFile(os.DevNull, os.O_RDWR, 0)
 	if err != nil {
 		return nil, samehost.Group{}, nil, err
@@ -32,7 +32,7 @@ func startProcess(watchdog *os.File) (*os.Process, samehost.Group, *os.File, err
 	defer func() { _ = null.Close() }()
 	files := []*os.File{null, null, os.Stderr}
 	if watchdog != nil {
-		files = append(files, watchdog)
+		files = append(files, watchdog.device)
 	}
 	return samehost.Reexec(processName, os.ProcAttr{Dir: "/", Files: files, Sys: &syscall.SysProcAttr{}})
 }
@@ -106,7 +106,8 @@ func (w *warden) awaitFailure(connect Connect) bool {
 	}
 	w.known.NodeRun = w.watched.NodeRun
 	if w.watched.Watchdog != "" {
-		w.feeder = startFeeder()
+		unix.CloseOnExec(watchdogFD)
+		w.feeder = startFeeder(os.NewFile(watchdogFD, "watchdog"))
 	}
 	w.log = w.log.With("node", string(w.watched.Node))
 	if certifier, err := connect(w.watched, w.log); err != nil {

@@ -3,7 +3,17 @@ package warden
 import (
 	"os"
 	"time"
+
+	"github.com/regent/regent/manager/run/samehost"
+	"github.com/regent/regent/policy/proof"
 )
+
+// When is the machine reset? A watchdog resets it unless somebody writes to the device in time.
+//
+//   - The node opens the device and shares it with each of its wardens. So it stays open if one of them dies.
+//   - Both feed it, but only as long as proof.MayFeed allows that.
+//   - A node that stops turns it off. If the node dies, the warden turns it off when the node and its
+//     distributed apps are gone.
 
 const (
 	feed       = "."
@@ -11,9 +21,58 @@ const (
 	feedEvery  = 500 * time.Millisecond
 )
 
-// turnOff closes a watchdog so that it does not reset the machine. It accepts nil.
-func turnOff(device *os.File) {
+// feeder feeds a watchdog from its own goroutine. A nil feeder does nothing.
+type feeder struct {
+	device    *os.File
+	deadlines chan time.Duration
+	off       chan struct{} // closed when the watchdog is turned off
+}
+
+// startFeeder returns a feeder that waits for its first deadline.
+func startFeeder(device *os.File) *feeder {
+	f := &feeder{device: device, deadlines: make(chan time.Duration, 1), off: make(chan struct{})}
+	go f.run()
+	return f
+}
+
+func (f *feeder) run() {
+	tick := time.Tick(feedEvery)
+	for deadline, open := <-f.deadlines; open; {
+		if proof.MayFeed(samehost.Boottime(), deadline) {
+			write(f.device, feed)
+		}
+		select {
+		case deadline, open = <-f.deadlines:
+		case <-tick:
+		}
+	}
+	write(f.device, magicClose)
+	_ = f.device.Close()
+	close(f.off)
+}
+
+// feedUntil replaces the deadline; 0 means never. Only one goroutine may call it. It never blocks.
+func (f *feeder) feedUntil(deadline time.Duration) {
+	if f == nil {
+		return
+	}
+	select {
+	case <-f.deadlines:
+	default:
+	}
+	f.deadlines <- deadline
+}
+
+// close turns the watchdog off.
+func (f *feeder) close() {
+	if f != nil {
+		close(f.deadlines)
+		<-f.off
+	}
+}
+
+// write ignores errors: the machine is then reset, which is safe.
+func write(device *os.File, text string) {
 	_ = device.SetWriteDeadline(time.Now().Add(startMax)) // the pipe of a dry run may be full
-	_, _ = device.WriteString(magicClose)
-	_ = device.Close()
+	_, _ = device.WriteString(text)
 }

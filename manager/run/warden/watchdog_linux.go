@@ -13,15 +13,7 @@ import (
 
 	"github.com/regent/regent/manager/run/samehost"
 	"github.com/regent/regent/policy"
-	"github.com/regent/regent/policy/proof"
 )
-
-// When is the machine reset? A watchdog resets it unless somebody writes to the device in time.
-//
-//   - The node opens the device and shares it with each of its wardens. So it stays open if one of them dies.
-//   - Only the warden feeds it, and only as long as proof.MayFeed allows that.
-//   - A node that stops turns it off. If the node dies, the warden turns it off when the node and its
-//     distributed apps are gone.
 
 const watchdogFD = samehost.SocketFD + 1
 
@@ -87,50 +79,11 @@ func openDevice(path string, number uint64) (*os.File, error) {
 	setErr := unix.IoctlSetPointerInt(fd, unix.WDIOC_SETTIMEOUT, want)
 	got, err := unix.IoctlGetUint32(fd, unix.WDIOC_GETTIMEOUT)
 	if cmp.Or(setErr, err) != nil || int(got) > want || info.Options&unix.WDIOF_MAGICCLOSE == 0 {
-		turnOff(device)
+		write(device, magicClose)
+		_ = device.Close()
 		return nil, fmt.Errorf("it can't reset the machine %v after the node is killed. To get another watchdog, run: modprobe softdog", policy.WatchdogTimeout)
 	}
 	return device, nil
-}
-
-// feeder runs in the warden. It has its own goroutine, because the warden may wait for its log.
-type feeder struct {
-	deadlines chan time.Duration // closed to turn the watchdog off
-	off       chan struct{}
-}
-
-func startFeeder() *feeder {
-	unix.CloseOnExec(watchdogFD)
-	f := &feeder{deadlines: make(chan time.Duration, 1), off: make(chan struct{})}
-	go f.run(os.NewFile(watchdogFD, "watchdog"))
-	return f
-}
-
-func (f *feeder) run(device *os.File) {
-	tick := time.Tick(feedEvery)
-	for deadline, open := <-f.deadlines; open; {
-		if proof.MayFeed(samehost.Boottime(), deadline) {
-			_, _ = unix.Write(watchdogFD, []byte(feed)) // after a failure the machine is reset, which is safe
-		}
-		select {
-		case deadline, open = <-f.deadlines:
-		case <-tick:
-		}
-	}
-	turnOff(device)
-	close(f.off)
-}
-
-// feedUntil replaces the deadline. It never blocks, and accepts a nil feeder.
-func (f *feeder) feedUntil(deadline time.Duration) {
-	if f == nil {
-		return
-	}
-	select {
-	case <-f.deadlines:
-	default:
-	}
-	f.deadlines <- deadline
 }
 
 // turnOffWhenGone turns the watchdog off as soon as the node and its distributed apps are gone. The
@@ -140,13 +93,13 @@ func (w *warden) turnOffWhenGone() (wait func()) {
 	if w.feeder == nil || !complete {
 		return func() {}
 	}
-	go func() {
-		samehost.AwaitGone(w.pidfd, groups)
-		close(w.feeder.deadlines)
-	}()
 	warning := time.AfterFunc(time.Second, func() {
 		w.log.Error("the watchdog will reset this machine, unless the killed processes end in the next seconds")
 	})
-	go func() { <-w.feeder.off; warning.Stop() }()
+	go func() {
+		samehost.AwaitGone(w.pidfd, groups)
+		warning.Stop()
+		w.feeder.close()
+	}()
 	return func() { <-w.feeder.off }
 }

@@ -24,6 +24,9 @@ func (c *client) reword(ctx context.Context, n node.Name, app policy.App, err er
 	text := strings.TrimPrefix(e.Description, string(e.Reason)+": ")
 	switch e.Reason {
 	case machine.RefuseAlreadyStarted, machine.RefuseNotStarted, machine.RefuseRunsHere:
+		if strings.Contains(text, " ") { // a whole sentence about another app
+			return err
+		}
 		text = fmt.Sprintf("%s is %s", app, e.Reason)
 	case machine.RefuseRemoved, machine.RefuseNotRunning, machine.RefuseUndefined, machine.RefuseMismatch:
 		first, _, _ := strings.Cut(text, ". ")

@@ -64,7 +64,7 @@ func (m *Machine) commandStart(a *app, c *call) *Refusal {
 		c.wasStandby = a.caller(VerbStart).wasStandby
 		return nil
 	case a.started && a.failed == "" && !a.isStopped() && !m.endedHere(a) && m.bucket.lost == "":
-		if m.group(a) != nil { // a script may start each member in turn
+		if m.group(a) != nil && a.order == orderNone { // a script may start each member in turn
 			c.wasStandby = true
 			return nil
 		}

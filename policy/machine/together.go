@@ -99,11 +99,12 @@ func (m *Machine) resetGroup(a *app) *Refusal {
 // followHead tells a follower what its head was told. Only the head's owner writes the follower's record.
 func (m *Machine) followHead(a *app) {
 	head := m.head(a)
-	if head == a || !m.spec.settled() {
-		return
-	}
-	if a.boot == bootHolds && !head.started {
+	if head != a && a.boot == bootHolds && head.boot != bootHolds {
+		a.boot = bootNone
 		m.startAsToldAtBoot(head)
+	}
+	if head == a || !m.spec.settled() { // the applied specification may lack the group
+		return
 	}
 	if head.intent != nil {
 		a.Broken = "" // as in noteBroken

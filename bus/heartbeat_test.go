@@ -29,6 +29,7 @@ func fullBeat() machine.Heartbeat {
 		N: 17, Phase: machine.PhaseUp, Hidden: true, Full: true,
 		Digest: "sha256-3b1f", Files: "sha256-77aa", Spec: 41, Version: "1.0.0", Since: 1767366245123,
 		Apps: []machine.AppHeartbeat{
+			{App: "crashed", Crashes: machine.CrashReport{Last: status.Exit{Time: 1767366245123, Status: 1, Reason: "ended"}, Down: true, Restarts: 2}},
 			{App: "failed", Started: true, Type: policy.Permanent, Unable: status.StandingFailed, Retry: true, Error: "exit status 1: \"no\" <disk>", Epoch: 3},
 			{App: "local", Started: true, Type: policy.Temporary, Running: true},
 			{App: "runs", Started: true, Type: policy.Temporary, Epoch: 8, Run: 7, Given: 6, Ending: true},

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"slices"
 
 	"github.com/spf13/cobra"
 
@@ -48,6 +49,11 @@ func (c *client) resetAll(ctx context.Context, r service.Request) error {
 	nodes := nodesToStart(doc, a)
 	if len(nodes) == 0 {
 		return failure("reset "+string(r.App), "no node of the app's list is up. To see the list, run: regent status")
+	}
+	for _, n := range slices.Concat(a.Nodes...) {
+		if !slices.Contains(nodes, n) {
+			warnf(c.command, "%s is not up, so the app is not reset there", n)
+		}
 	}
 	done, err := c.askAll(ctx, nodes, r)
 	for _, n := range done {

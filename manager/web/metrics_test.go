@@ -24,7 +24,7 @@ func threeNodes() *machine.Status {
 		Node: "n1@h", Session: "s", Fence: machine.Instant(12 * time.Second), ProofsIgnored: 3,
 		Nodes: []status.Node{{Name: "n1@h", State: status.NodeUp}, {Name: "n2@h", State: status.NodeUp}, {Name: "n3@h", State: status.NodeDown}},
 		Apps: []status.App{
-			{Name: "here", State: status.AppRunning, Node: "n1@h", Epoch: 7, Nodes: list},
+			{Name: "here", State: status.AppRunning, Node: "n1@h", Epoch: 7, Nodes: list, LastExit: &status.Exit{Status: 1}},
 			{Name: "there", State: status.AppRunning, Node: "n2@h", Epoch: 9, Nodes: list, Candidates: []status.Candidate{{Node: "n3@h", Standing: status.StandingAbsent}}},
 			{Name: "local", State: status.AppRunning, RunningOn: []node.Name{"n1@h"}},
 		},

@@ -130,11 +130,11 @@ func (r *Runner) supervise(i *run.Instance, s run.Start, c *child, call execCall
 	c.limiter = samehost.NewLimiter(r.Limits.Limits, r.Limits.NodeRun, c.group.Cgroup)
 	defer c.limiter.Remove()
 	defer r.Groups.Remove(c.group)
+	began := time.Now()
 	if err := r.startCommand(i, c, call); err != nil {
 		c.killAndReap()
 		return run.Exit{}, err
 	}
-	began := time.Now()
 	select {
 	case <-c.exited:
 	case <-i.Ending().Done():

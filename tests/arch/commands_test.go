@@ -18,6 +18,7 @@ var ranBy = map[string]string{
 	"docs/access.md":              "TestRolesTable and TestRevokedLogin in tests/integration",
 	"docs/deploy.md":              "TestDeploy… in tests/external",
 	"docs/api.md":                 "TestAPI in tests/external",
+	"docs/apps.md":                "TestLogsFollowTheApp in tests/integration",
 	"examples/nodejs/README.md":   "TestNodeJS in tests/external",
 	"docs/state.md":               "TestCommandsHaveTheirOwnRights in tests/integration, for its own app",
 	"docs/nats-cli.md":            "TestTypedCommands and TestNATSCLI in tests/integration",

@@ -95,7 +95,8 @@ func boot(t *testing.T, script string, packages ...string) string {
 	}
 	shell(packRoot)
 	// Emulation is slow, but needs no rights and also works inside another virtual machine.
-	console := shell(`exec qemu-system-x86_64 -accel tcg -m 1G -nodefaults -display none -serial stdio -no-reboot \
+	// With -icount the machine's clock counts instructions, so a busy host causes no timeouts.
+	console := shell(`exec qemu-system-x86_64 -accel tcg -icount shift=0,sleep=off -m 1G -nodefaults -display none -serial stdio -no-reboot \
 		-kernel "$KERNEL/vmlinuz" -initrd "$ROOT/../initramfs" -append 'console=ttyS0 quiet panic=-1 no_timer_check'`)
 	t.Log(console)
 	return console

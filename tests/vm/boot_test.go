@@ -34,6 +34,7 @@ cp "$KERNEL"/*.ko* modules
 for library in $(ldd bin/* 2>/dev/null | grep -o ' /[^ ]*\|/lib64/[^ ]*'); do cp --parents "$library" .; done
 printf 'root:x:0:0::/root:/bin/sh\nnobody:x:65534:65534::/:/bin/sh\n' > etc/passwd
 printf 'root:x:0:\nnogroup:x:65534:\n' > etc/group
+echo '127.0.0.1 localhost vm' > etc/hosts
 chmod -R a+rX .
 chmod 1777 tmp
 find . | busybox cpio -o -H newc -R 0:0 > ../initramfs

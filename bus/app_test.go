@@ -5,7 +5,7 @@ import (
 	"testing"
 )
 
-func TestAppRights(t *testing.T) {
+func TestAppMayNotDeleteOrAlterItsStreams(t *testing.T) {
 	r := testCluster.AppRights("my@app")
 	if r.Store != "regent_default_app_my-app" || r.Inbox != "_INBOX.regent.default.app.my=40app" {
 		t.Errorf("store %q, inbox %q", r.Store, r.Inbox)

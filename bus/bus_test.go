@@ -56,7 +56,7 @@ func next(t *testing.T, heard <-chan machine.Heartbeat) machine.Heartbeat {
 	}
 }
 
-func TestHeartbeatsReachTheOthers(t *testing.T) {
+func TestHeartbeatsReachOtherNodes(t *testing.T) {
 	checkLeaks(t)
 	s := startServer(t)
 	a := New(dial(t, s), testCluster, "a@h", "agent-a")
@@ -137,7 +137,7 @@ func TestHostileHeartbeatsAreCountedAndDropped(t *testing.T) {
 	}
 }
 
-func TestSlowReceiverLosesHeartbeatsAndNothingElse(t *testing.T) {
+func TestSlowReceiverLosesOnlyHeartbeats(t *testing.T) {
 	checkLeaks(t)
 	s := startServer(t)
 	a := New(dial(t, s), testCluster, "a@h", "agent-a")
@@ -204,7 +204,7 @@ func TestStopWaitsForTheCallback(t *testing.T) {
 	stop() // stop may be called again, even without a connection
 }
 
-func TestPingTellsAbsentFromSilent(t *testing.T) {
+func TestPingDistinguishesAbsentFromSilentNode(t *testing.T) {
 	checkLeaks(t)
 	s := startServer(t)
 	a := New(dial(t, s), testCluster, "a@h", "agent-a")
@@ -228,7 +228,7 @@ func TestPingTellsAbsentFromSilent(t *testing.T) {
 	conn.Close()
 	eventually(t, "b's end is seen", func() bool { _, nobody := ping(ctx, a, "b@h"); return nobody })
 
-	// A subscriber that does not answer gives no result.
+	// If the node is subscribed but does not answer, Ping can't tell whether the node is up.
 	silent, err := a.conn.NATS().Subscribe(testCluster.Ping("c@h"), func(*nats.Msg) {})
 	if err != nil {
 		t.Fatal(err)

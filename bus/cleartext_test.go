@@ -7,7 +7,7 @@ import (
 	"github.com/nats-io/nats.go"
 )
 
-// elsewhere is a connection that reports false addresses.
+// elsewhere is a connection with fake addresses, so that it can seem to lead to another machine.
 type elsewhere struct {
 	net.Conn
 	from, to string

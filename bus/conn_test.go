@@ -67,7 +67,7 @@ func TestDialErrorNamesTheCause(t *testing.T) {
 	secure := startServer(t, withTLS(ours.config(t)))
 	nobody := fmt.Sprintf("nats://127.0.0.1:%d", port.Free(t, 1)[0])
 	stranger := theirs.files(t)
-	stranger.CA = ours.files(t).CA // trusts the server, isn't trusted by it
+	stranger.CA = ours.files(t).CA // the client trusts the server, but the server does not trust the client
 	for _, tt := range []struct {
 		name string
 		o    cred.Access
@@ -182,7 +182,7 @@ func TestConnectionStaysAfterDialContextEnds(t *testing.T) {
 	eventually(t, "reconnected", c.NATS().IsConnected)
 }
 
-func TestReconnects(t *testing.T) {
+func TestReconnectsAfterLosingTheServer(t *testing.T) {
 	checkLeaks(t)
 	var d eventLog
 	a := startServer(t, func(o *server.Options) { o.ServerName = "a" })
@@ -194,7 +194,7 @@ func TestReconnects(t *testing.T) {
 	stopServer(b)
 	eventually(t, "no connection", func() bool { return !c.NATS().IsConnected() })
 
-	// What is published now must not arrive later.
+	// Publish must fail while disconnected. A buffered message would arrive late.
 	if err := c.NATS().Publish("x", nil); err == nil {
 		t.Error("published without a connection")
 	}
@@ -226,7 +226,7 @@ func testRefusalHeals(t *testing.T, s *server.Server, us func(*client), refusing
 	eventually(t, "connected again", c.NATS().IsConnected)
 }
 
-func TestServerInThisProcess(t *testing.T) {
+func TestDialReachesInProcessServer(t *testing.T) {
 	checkLeaks(t)
 	s := startServer(t, func(o *server.Options) { o.DontListen = true })
 	c := dial(t, s, func(o *client) { o.Server, o.InProcess = "", s })
@@ -242,7 +242,7 @@ func TestDialFailsWithMissingCAFile(t *testing.T) {
 	}
 }
 
-func TestAlternateIsAnotherServer(t *testing.T) {
+func TestAlternateConnectionUsesAnotherServer(t *testing.T) {
 	checkLeaks(t)
 	a, b := startServer(t), startServer(t)
 	c := dial(t, a, func(o *client) {
@@ -276,7 +276,7 @@ func TestExpiredOrRevokedLoginIsARefusal(t *testing.T) {
 		client, server := net.Pipe()
 		go func() {
 			_, _ = io.WriteString(server, "INFO {}\r\n")
-			_, _ = server.Read(make([]byte, 1)) // the login begins
+			_, _ = server.Read(make([]byte, 1)) // wait until the client begins to log in
 			go func() { _, _ = io.Copy(io.Discard, server) }()
 			_, _ = io.WriteString(server, "-ERR '"+text+"'\r\n")
 		}()

@@ -26,7 +26,7 @@ func TestProofOfDeathRoundTrip(t *testing.T) {
 	}
 }
 
-func TestMalformedProofsOfDeath(t *testing.T) {
+func TestMalformedProofsOfDeathAreRefused(t *testing.T) {
 	for name, text := range map[string]string{
 		"empty": "", "not JSON": "\x00", "list": "[]", "cut": `{"v":1,"node":"n@h"`, "two": `{"v":1,"node":"n@h","session":"s","agent":"a","revision":7} {}`,
 		"no version": `{"node":"n@h","session":"s","agent":"a","revision":7}`, "other node": `{"v":1,"node":"o@h","session":"s","agent":"a","revision":7}`,
@@ -40,7 +40,7 @@ func TestMalformedProofsOfDeath(t *testing.T) {
 	}
 }
 
-// Every message is refused, or means the same after encoding it again.
+// Decoding must either fail, or return a value that survives an encode/decode round trip.
 func FuzzDecodeDeath(f *testing.F) {
 	f.Add([]byte(`{"v":1,"node":"n@h","session":"s","agent":"a","revision":7}`))
 	f.Add([]byte(`{"v":1}`))

@@ -69,7 +69,7 @@ func TestHeartbeatsMatchGoldenFiles(t *testing.T) {
 	}
 }
 
-// A field that is added to machine.Heartbeat must not be forgotten here.
+// This test fails if somebody adds a field to machine.Heartbeat but not to its encoding.
 func TestEveryHeartbeatFieldSurvivesEncoding(t *testing.T) {
 	checkNoZero(t, "Beat", reflect.ValueOf(fullBeat()))
 	var app machine.AppHeartbeat
@@ -190,8 +190,8 @@ func TestUnreadableHeartbeatFieldsAreSkipped(t *testing.T) {
 	}
 }
 
-// A program's error message is not under our control; the heartbeat that
-// reports it must go out all the same.
+// An app's error message can contain anything. The node must still send the heartbeat that reports the
+// error.
 func TestErrorTextsNeverBlockAHeartbeat(t *testing.T) {
 	b := fullBeat()
 	b.Apps[0].Error = "\xff" + strings.Repeat("é", 1000)

@@ -63,7 +63,7 @@ func TestReconnectUsesCurrentKey(t *testing.T) {
 	other := startServer(t, withKeys(firstKey, secondKey))
 	r := cred.NewCurrentAuthority(first)
 	c := dial(t, s, func(o *client) { o.Access = byKey(r, o.Server, other.ClientURL()) })
-	if err := c.NATS().SetServerPool([]string{s.ClientURL()}); err != nil { // only the alternate uses the other server
+	if err := c.NATS().SetServerPool([]string{s.ClientURL()}); err != nil { // only the alternate connection uses the other server
 		t.Fatal(err)
 	}
 	is := func(s *server.Server, want string) func() bool {
@@ -84,7 +84,7 @@ func TestReconnectUsesCurrentKey(t *testing.T) {
 				if err == nil {
 					_ = sub.Unsubscribe()
 				}
-				time.Sleep(time.Millisecond) // between two uses
+				time.Sleep(time.Millisecond) // pause between two uses of the connection
 			}
 		})
 	}
@@ -115,7 +115,8 @@ func TestReconnectUsesCurrentKey(t *testing.T) {
 	eventually(t, "back by itself, with the second key", is(again, secondKey))
 }
 
-// With Once, Dial does not try the other servers that a refusing server reports.
+// A server refuses the login and advertises other servers. With the Once option, Dial does not try
+// those.
 func TestDialOnceIgnoresDiscoveredServers(t *testing.T) {
 	checkLeaks(t)
 	first, firstKey := newKey(t)
@@ -127,7 +128,7 @@ func TestDialOnceIgnoresDiscoveredServers(t *testing.T) {
 	})
 	eventually(t, "both are a cluster", func() bool { return a.NumRoutes() > 0 && b.NumRoutes() > 0 })
 	r := cred.NewCurrentAuthority(first)
-	eventually(t, "the other server is told of", func() bool { // nats.go by itself follows the discovered server
+	eventually(t, "the other server is told of", func() bool { // plain nats.go does try the advertised server
 		nc, err := nats.Connect(b.ClientURL(), nats.Nkey(byKey(r).CookieKey()))
 		if err == nil {
 			defer nc.Close()
@@ -142,7 +143,7 @@ func TestDialOnceIgnoresDiscoveredServers(t *testing.T) {
 	}
 }
 
-// With Once, Dial reports at once that a server refuses or is down.
+// With the Once option, Dial fails immediately if the server refuses the login or is down.
 func TestDialOnceFailsWithoutRetry(t *testing.T) {
 	checkLeaks(t)
 	kp, public := newKey(t)

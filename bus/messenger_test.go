@@ -40,7 +40,7 @@ func TestMessengerDeliversFramesInOrder(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	stopSender() // must publish the frames that still wait
+	stopSender() // stopping must publish the queued frames
 	for i := range 1000 {
 		select {
 		case f := <-got:
@@ -111,7 +111,7 @@ func TestStalledSocketNeitherBlocksSendersNorFillsMemory(t *testing.T) {
 	stall.Lock()
 	watchdog := time.AfterFunc(20*time.Second, stall.Unlock)
 	frame := make([]byte, m.MaxFrame())
-	for sent := 0; err == nil && sent <= 2*unsentBytesMax; sent += m.MaxFrame() { // the publisher may hold one full queue
+	for sent := 0; err == nil && sent <= 2*unsentBytesMax; sent += m.MaxFrame() { // twice the limit, because the publishing goroutine may already have taken one full queue
 		err = m.Send("b@h", frame)
 	}
 	if !watchdog.Stop() {

@@ -34,7 +34,7 @@ func checkLeaks(t *testing.T) {
 // ends.
 func startServer(t *testing.T, change ...func(*server.Options)) *server.Server {
 	t.Helper()
-	// The port is reserved, because tests stop a server and start another one there.
+	// Reserve the port, because some tests stop the server and start another server on the same port.
 	o := &server.Options{Host: "127.0.0.1", Port: port.Free(t, 1)[0], NoLog: true, NoSigs: true}
 	for _, f := range change {
 		f(o)
@@ -80,7 +80,7 @@ func eventually(t *testing.T, what string, ok func() bool) {
 	}
 }
 
-// client has the arguments of Dial.
+// client bundles the arguments of Dial.
 type client struct {
 	cred.Access
 	Options

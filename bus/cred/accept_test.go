@@ -25,7 +25,7 @@ func authorityOf(t *testing.T, cookie string) *cred.Authority {
 	return a
 }
 
-// handshake makes a TLS handshake between two authorities.
+// handshake runs a TLS handshake. Each side uses a certificate from its own authority.
 func handshake(t *testing.T, server, client *cred.Authority) error {
 	t.Helper()
 	conns := [2]net.Conn{}
@@ -44,7 +44,7 @@ func handshake(t *testing.T, server, client *cred.Authority) error {
 		s := tls.Server(conns[0], configs[0])
 		err := s.Handshake()
 		if err == nil {
-			_, err = s.Write([]byte{1}) // the client learns of a refusal by reading
+			_, err = s.Write([]byte{1}) // the client reads this byte to learn that the server accepted it
 		}
 		_ = conns[0].Close()
 		done <- err
@@ -61,8 +61,8 @@ func handshake(t *testing.T, server, client *cred.Authority) error {
 	return err
 }
 
-// A process that accepts both cookies connects to processes with either. Two processes without a common
-// cookie refuse each other.
+// A process that accepts two cookies can connect to a process that has either cookie. Two processes
+// without a common cookie refuse each other.
 func TestTwoCookiesAreAccepted(t *testing.T) {
 	a, b := authorityOf(t, testcookie.Of("first")), authorityOf(t, testcookie.Of("other"))
 	ab, ba := a.Accepting(b), b.Accepting(a)
@@ -79,7 +79,7 @@ func TestTwoCookiesAreAccepted(t *testing.T) {
 	if !slices.Equal(ab.Fingerprints(), []string{a.Fingerprint(), b.Fingerprint()}) || ab.Fingerprint() != a.Fingerprint() {
 		t.Errorf("fingerprints %v", ab.Fingerprints())
 	}
-	// Both cookies may sign for the accounts.
+	// The account's JWT must list the signing keys of both cookies.
 	tokens := ba.AccountJWTs(ba, nil)
 	claims, err := jwt.DecodeAccountClaims(tokens[a.Identity().Cluster])
 	if err != nil {

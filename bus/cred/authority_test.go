@@ -71,7 +71,7 @@ func TestDerivedKeysNeverChange(t *testing.T) {
 	}
 }
 
-func TestDeriveSeparatesCookiesAndClusters(t *testing.T) {
+func TestDerivedKeysDifferByCookieAndCluster(t *testing.T) {
 	seen := map[string]string{}
 	for _, a := range []*Authority{mustDerive(t, good, "a"), mustDerive(t, good, "b"), mustDerive(t, testcookie.Of("other"), "a")} {
 		for what, key := range map[string]string{
@@ -131,7 +131,7 @@ func TestTokensNeverExpire(t *testing.T) {
 	}
 }
 
-func TestLaterCookieSignsForTheSameAccounts(t *testing.T) {
+func TestNewCookieSignsForTheSameAccounts(t *testing.T) {
 	first, later := mustDerive(t, good, "default"), mustDerive(t, testcookie.Of("other"), "default")
 	if later.Identity() != first.Identity() {
 		t.Error("the accounts depend on the cookie")

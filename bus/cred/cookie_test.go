@@ -168,7 +168,7 @@ func TestLoadCookieRefusesBadFiles(t *testing.T) {
 }
 
 // The same cookie gives unrelated keys in two clusters.
-func TestClustersShareNothing(t *testing.T) {
+func TestClustersWithOneCookieShareNoKeys(t *testing.T) {
 	for _, value := range []string{good, human} {
 		c, err := NewCookie(value, true)
 		if err != nil {

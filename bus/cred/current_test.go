@@ -10,7 +10,7 @@ import (
 	"github.com/regent/regent/tests/testcookie"
 )
 
-// endConfig is the configuration of one end.
+// endConfig returns the TLS configuration for one side of a connection.
 func endConfig(r *CurrentAuthority) *tls.Config {
 	return r.TLSConfig(func(a *Authority) (tls.Certificate, error) { return a.NewLeaf("n1@h") }, nil)
 }

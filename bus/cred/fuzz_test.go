@@ -7,7 +7,8 @@ import (
 	"testing"
 )
 
-// FuzzCookieFile checks that a file gives a cookie, or an error that doesn't show the content.
+// FuzzCookieFile checks that loading any file returns either a cookie or an error. The error must not
+// reveal the file's content.
 func FuzzCookieFile(f *testing.F) {
 	for _, text := range []string{"correct horse battery staple", "short\n", "\r\n", "", strings.Repeat("x", cookieBytesMax+1)} {
 		f.Add([]byte(text))

@@ -54,8 +54,8 @@ func TestAppLoginBelongsToTheAppAccount(t *testing.T) {
 	}
 }
 
-// A server tells from the name alone whether an account is that of
-// an app of this cluster. Anybody may ask for any name.
+// The server must recognize the account of an app of this cluster from the name alone. The name is
+// untrusted input.
 func TestAppAccountIsRecognizedByName(t *testing.T) {
 	a, other := mustDerive(t, good, "default").Identity(), mustDerive(t, good, "other").Identity()
 	x := a.AppAccount("x")
@@ -78,7 +78,7 @@ func TestAppAccountIsRecognizedByName(t *testing.T) {
 	}
 }
 
-func TestLoginsHaveKeysOfTheirOwn(t *testing.T) {
+func TestEachLoginHasItsOwnKey(t *testing.T) {
 	a := mustDerive(t, good, "default")
 	x, y := mustLogin(t, a), mustLogin(t, a)
 	s, err := x.Sign([]byte("nonce"))
@@ -90,7 +90,6 @@ func TestLoginsHaveKeysOfTheirOwn(t *testing.T) {
 	}
 }
 
-// The certificate of a login is valid only for a client.
 func TestLoginCertificateIsOnlyForClients(t *testing.T) {
 	a := mustDerive(t, good, "default")
 	leaf, err := a.NewLeaf("n1@h")

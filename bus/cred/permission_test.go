@@ -13,8 +13,8 @@ import (
 
 var rewrite = flag.Bool("rewrite", false, "write the permissions of docs/deploy.md anew")
 
-// TestPermissionsAreDocumented: docs/deploy.md lists exactly the least permissions;
-// tests/external runs a cluster with nothing else.
+// TestPermissionsAreDocumented checks that docs/deploy.md lists exactly the minimal permissions.
+// tests/external runs a cluster with only these permissions.
 func TestPermissionsAreDocumented(t *testing.T) {
 	const file, begin, end = "../../docs/deploy.md", "<!-- permissions -->\n```\n", "```\n<!-- end: permissions -->"
 	page, err := os.ReadFile(file)
@@ -49,7 +49,7 @@ func listed(p cred.Permissions) string {
 	return b.String()
 }
 
-// A JetStream domain or an inbox prefix needs other subjects.
+// The permitted subjects change when a JetStream domain or an inbox prefix is set.
 func TestPermissionsFollowDomainAndInboxPrefix(t *testing.T) {
 	p := strings.Join(cred.Least("c", "$JS.hub.API", "_INBOX_me").Publish, " ")
 	for _, want := range []string{"$JS.hub.API.$KV.regent_c.>", "$JS.hub.API.STREAM.CREATE.KV_regent_c"} {
@@ -65,7 +65,7 @@ func TestPermissionsFollowDomainAndInboxPrefix(t *testing.T) {
 	}
 }
 
-// The stanza has no secret keys.
+// The stanza is the text that an operator copies into the NATS server's configuration.
 func TestStanzaHasNoSecretKeys(t *testing.T) {
 	c, err := cred.NewCookie(testcookie.Of("stanza"), false)
 	if err != nil {

@@ -10,13 +10,13 @@ import (
 	"github.com/regent/regent/policy/node"
 )
 
-// memoryNames keeps names as the bucket does, with faults on request.
+// memoryNames is an in-memory store of global names. Tests can inject faults into it.
 type memoryNames struct {
 	mu      sync.Mutex
 	records map[string]Holder
 	ended   map[RunID]bool
 	writes  int
-	unknown func(n int) (applied, lost bool) // the n-th write has no answer
+	unknown func(n int) (applied, lost bool) // decides whether the n-th write is applied, and whether its reply is lost
 }
 
 func newMemoryNames() *memoryNames {
@@ -112,13 +112,14 @@ func TestGlobalNames(t *testing.T) {
 			if d := next[Down](t, ctx, self); d.Reason != NoProc {
 				t.Errorf("%+v", d)
 			}
-			// The holder's node is silent. Without a proof of death, the name stays taken.
+			// Cut off the node of the process that has the name. Without proof that the node is dead,
+			// the name stays taken.
 			f.cut(n1, n2, true)
 			time.Sleep(5 * time.Second)
 			if _, err := self.RegisterGlobal(ctx, "leader"); !errors.Is(err, ErrNameTaken) {
 				t.Errorf("%v", err)
 			}
-			// Now there is a proof of death for the holder's node.
+			// Now record that the cut-off node is certainly dead.
 			names.mu.Lock()
 			names.ended[b.RunID()] = true
 			names.mu.Unlock()
@@ -130,7 +131,8 @@ func TestGlobalNames(t *testing.T) {
 			}
 			f.cut(n1, n2, false)
 		})
-		// The holder has ended, and its node gives the name back; the epoch stays.
+		// The process that had the name has ended, so its node releases the name. The name keeps its
+		// epoch.
 		time.Sleep(2 * time.Second)
 		if _, err := a.WhereisGlobal(t.Context(), "leader"); !errors.Is(err, ErrNotRegistered) {
 			t.Errorf("%v", err)
@@ -143,9 +145,9 @@ func TestGlobalNames(t *testing.T) {
 	})
 }
 
-// TestGlobalNameOfDeadProcess checks that a name is free if the holder's node says that the process
-// has ended.
-func TestGlobalNameOfDeadProcess(t *testing.T) {
+// TestGlobalNameOfDeadProcessIsFree checks that a name becomes free once the node of the registered process
+// reports that the process has ended.
+func TestGlobalNameOfDeadProcessIsFree(t *testing.T) {
 	inBubble(t, func(t *testing.T, f *fabric) {
 		names := newMemoryNames()
 		a, b := f.start(n1, withNames(names)), f.start(n2, withNames(names))
@@ -161,8 +163,9 @@ func TestGlobalNameOfDeadProcess(t *testing.T) {
 	})
 }
 
-// TestGlobalNamesUnknownOutcome loses the answers to writes. Exactly one process must get the name.
-func TestGlobalNamesUnknownOutcome(t *testing.T) {
+// TestGlobalNameIsUniqueDespiteLostReplies drops the store's replies to writes. Exactly one process must get the
+// name.
+func TestGlobalNameIsUniqueDespiteLostReplies(t *testing.T) {
 	for applied := range 2 {
 		inBubble(t, func(t *testing.T, f *fabric) {
 			names := newMemoryNames()
@@ -204,7 +207,7 @@ func TestGlobalNamesUnknownOutcome(t *testing.T) {
 	})
 }
 
-func TestNoGlobalNames(t *testing.T) {
+func TestRegisterGlobalFailsWithoutNameStore(t *testing.T) {
 	inBubble(t, func(t *testing.T, f *fabric) {
 		a := f.start(n1)
 		inProcess(t, a, func(ctx context.Context, self *Self) {

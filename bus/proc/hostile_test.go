@@ -99,7 +99,6 @@ func FuzzFrame(f *testing.F) {
 	})
 }
 
-// Forged and malformed frames change nothing.
 func TestForgedFramesChangeNothing(t *testing.T) {
 	inBubble(t, func(t *testing.T, f *fabric) {
 		a, b := f.start(n1), f.start(n2)
@@ -115,7 +114,7 @@ func TestForgedFramesChangeNothing(t *testing.T) {
 			defer port.in.Unlock()
 			b.Receive(appendFrame(nil, &fr))
 		}
-		// Frames of connections that don't exist.
+		// Send frames for connections that don't exist.
 		for k := opHello; k <= opBatch; k++ {
 			for _, conn := range []uint64{0, 1, 1 << 63} {
 				give(frame{op: k, conn: conn, number: 1, node: n3, runID: "forged", peerRunID: b.RunID(), from: 1, to: victim.Serial, text: string(Kill), flags: 255, ref: 1, name: "victim"})
@@ -186,7 +185,7 @@ func TestNewerProtocolVersionIsRefused(t *testing.T) {
 	})
 }
 
-// skew sends everything as a newer version.
+// skew is a transport that marks every outgoing frame with a newer protocol version.
 type skew struct{ *port }
 
 func (s *skew) Send(to node.Name, data []byte) error {
@@ -195,8 +194,9 @@ func (s *skew) Send(to node.Name, data []byte) error {
 	return s.port.Send(to, data)
 }
 
-// TestOldHelloIsHarmless replays an old hello and all frames after it. No message may arrive again.
-func TestOldHelloIsHarmless(t *testing.T) {
+// TestReplayedHelloRepeatsNoMessage replays an old handshake (hello) frame and all frames after it. No message
+// may arrive twice.
+func TestReplayedHelloRepeatsNoMessage(t *testing.T) {
 	inBubble(t, func(t *testing.T, f *fabric) {
 		var tape [][]byte
 		a, b := f.start(n1), f.start(n2)

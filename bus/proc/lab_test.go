@@ -34,21 +34,21 @@ type fabric struct {
 // faults says how many of a thousand frames get each fault.
 type faults struct {
 	lose, repeat, reorder int
-	delay                 time.Duration // at most
+	delay                 time.Duration // the maximum delay of a frame
 }
 
-// port connects one system to the fabric.
+// port connects one node's System to the fabric, the fake network.
 type port struct {
 	f    *fabric
 	name node.Name
 	s    *System
 	stop context.CancelFunc
 	done chan struct{}
-	in   sync.Mutex // Receive is called for one frame at a time
+	in   sync.Mutex // ensures that Receive gets one frame at a time
 	max  int
 }
 
-// line is one direction between two nodes; it outlives the systems at its ends.
+// line carries frames in one direction between two nodes. It survives restarts of those nodes.
 type line struct {
 	mu    sync.Mutex
 	queue []packet
@@ -67,7 +67,7 @@ func newFabric(t *testing.T) *fabric {
 	}
 }
 
-// start runs a system until kill or close.
+// start starts the System of a node. The System runs until the test kills or closes it.
 func (f *fabric) start(name node.Name, change ...func(*Options)) *System {
 	f.t.Helper()
 	p := &port{f: f, name: name, done: make(chan struct{}), max: 1 << 20}
@@ -95,10 +95,11 @@ func (f *fabric) start(name node.Name, change ...func(*Options)) *System {
 	return s
 }
 
-// paced sets the pace of a system. With unbatched it acts like an older node.
+// paced returns an option that sets how a System batches frames. paced(unbatched) imitates an older
+// node.
 func (f *fabric) paced(p pace) func(*Options) { return func(o *Options) { o.pace = &p } }
 
-// kill ends a system without telling the others.
+// kill stops a node's System without notifying the other nodes.
 func (f *fabric) kill(name node.Name) {
 	f.mu.Lock()
 	p := f.ports[name]
@@ -147,7 +148,7 @@ func (p *port) Send(to node.Name, data []byte) error {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	if f.ports[p.name] != p {
-		return nil // the system was killed
+		return nil // the node was killed
 	}
 	chance := func(perMille int) bool { return f.rng.IntN(1000) < perMille }
 	if chance(f.faults.lose) || f.cuts[[2]node.Name{p.name, to}] {
@@ -217,7 +218,7 @@ func (l *line) run(f *fabric, to node.Name) {
 	}
 }
 
-// heartbeats lets every system hear the heartbeats of all others, until stop.
+// heartbeats delivers each node's heartbeats to all other nodes, until the caller calls stop.
 func (f *fabric) heartbeats(hidden ...node.Name) (stop func()) {
 	ctx, cancel := context.WithCancel(context.Background())
 	done := make(chan struct{})
@@ -241,7 +242,7 @@ func (f *fabric) heartbeats(hidden ...node.Name) (stop func()) {
 	return func() { cancel(); <-done }
 }
 
-// inBubble runs a test with a fabric, on the fake clock of synctest.
+// inBubble runs a test with a fake network and the fake clock of synctest.
 func inBubble(t *testing.T, test func(t *testing.T, f *fabric)) {
 	t.Helper()
 	synctest.Test(t, func(t *testing.T) {
@@ -266,7 +267,7 @@ func inProcess(t *testing.T, s *System, f func(ctx context.Context, self *Self))
 	<-done
 }
 
-// startProcess starts f as a process. It registers the name, unless that is empty.
+// startProcess starts f as a process, and registers the process if name is not empty.
 func startProcess(t *testing.T, s *System, name string, f func(ctx context.Context, self *Self) error) PID {
 	t.Helper()
 	ready := make(chan error, 1)

@@ -62,7 +62,8 @@ func (lateNews) Absent(context.Context, node.Name) bool {
 	return true
 }
 
-// The servers may learn of a node a moment after the node has received a hello.
+// The NATS servers may still report a node as absent just after that node has received a handshake
+// frame.
 func TestStaleAbsenceReportKeepsConnection(t *testing.T) {
 	inBubble(t, func(t *testing.T, f *fabric) {
 		a := f.start(n1, func(o *Options) { o.Transport = lateNews{o.Transport} })
@@ -77,7 +78,7 @@ func TestStaleAbsenceReportKeepsConnection(t *testing.T) {
 
 // MonitorNodes reports hidden nodes only on request. Each change is reported once per call, with type and
 // reason.
-func TestMonitorNodes(t *testing.T) {
+func TestMonitorNodesReportsEachChangeOnce(t *testing.T) {
 	inBubble(t, func(t *testing.T, f *fabric) {
 		a := f.start(n1)
 		defer f.heartbeats(n3)()
@@ -111,7 +112,7 @@ func TestMonitorNodes(t *testing.T) {
 			if m := next[NodeDown](t, ctx, self); m.Reason != ConnectionClosed {
 				t.Errorf("%+v", m)
 			}
-			// The node's heartbeats continue, as after a false alarm.
+			// The node still sends heartbeats, so it is reported as up again.
 			next[NodeUp](t, ctx, self)
 			f.kill(n2)
 			a.Lost(n2)
@@ -221,8 +222,9 @@ func TestOnlyAllowedNodesConnect(t *testing.T) {
 	})
 }
 
-// TestBothConnectAtOnce checks that two hellos at once make one working connection.
-func TestBothConnectAtOnce(t *testing.T) {
+// TestSimultaneousConnectsMakeOneConnection lets two nodes connect to each other at the same time. The result must be one
+// working connection.
+func TestSimultaneousConnectsMakeOneConnection(t *testing.T) {
 	for seed := range 20 {
 		inBubble(t, func(t *testing.T, f *fabric) {
 			a, b := f.start(n1), f.start(n2)
@@ -248,8 +250,8 @@ func TestBothConnectAtOnce(t *testing.T) {
 	}
 }
 
-// TestGroups: join, leave, members, local members, monitors, the end of a
-// member and of its node.
+// TestGroups checks joining, leaving, listing and monitoring a group, and what happens when a member
+// or its node ends.
 func TestGroups(t *testing.T) {
 	inBubble(t, func(t *testing.T, f *fabric) {
 		a, b := f.start(n1), f.start(n2)
@@ -324,8 +326,8 @@ func TestGroups(t *testing.T) {
 	})
 }
 
-// TestGroupsConvergeAfterPartition changes groups on both sides of a cut. Afterwards all nodes must
-// agree.
+// TestGroupsConvergeAfterPartition changes groups on both sides of a network partition. After it
+// heals, all nodes must agree.
 func TestGroupsConvergeAfterPartition(t *testing.T) {
 	inBubble(t, func(t *testing.T, f *fabric) {
 		systems := []*System{f.start(n1), f.start(n2), f.start(n3)}
@@ -403,7 +405,7 @@ func TestSilentConnectionEndsAfterTickTime(t *testing.T) {
 	}
 }
 
-// On a slow network a node repeats its hello, and gets two welcomes.
+// On a slow network a node sends its hello frame twice, and so gets two welcome frames in reply.
 func TestRepeatedWelcomeKeepsConnection(t *testing.T) {
 	inBubble(t, func(t *testing.T, f *fabric) {
 		a, b := f.start(n1), f.start(n2)

@@ -40,7 +40,7 @@ func adder(ctx context.Context, self *Self) error {
 	}
 }
 
-// A process answers a call with an error, and runs on.
+// A process keeps running after it answers a call with an error.
 func TestProcessCanAnswerWithAnError(t *testing.T) {
 	inBubble(t, func(t *testing.T, f *fabric) {
 		a := f.start(n1)
@@ -204,7 +204,7 @@ func TestMonitorReasons(t *testing.T) {
 						delete(want, d.Ref)
 					}
 				}
-				downs(5) // of the processes that don't exist; now the other three monitors are in place
+				downs(5) // wait for the Downs of the nonexistent processes; by then the other three monitors are in place
 				close(release)
 				if err := self.Exit(ctx, killed, Kill); err != nil {
 					t.Error(err)
@@ -216,9 +216,9 @@ func TestMonitorReasons(t *testing.T) {
 	})
 }
 
-// TestDownWhenNodeDies: kill -9, a cut and Disconnect all end in noconnection
-// within the tick time, for monitors, links and calls.
-func TestDownWhenNodeDies(t *testing.T) {
+// TestLostNodeIsReportedAsNoConnection loses a node by kill -9, by a network cut and by Disconnect. Monitors, links
+// and calls must report noconnection within the tick time.
+func TestLostNodeIsReportedAsNoConnection(t *testing.T) {
 	for _, how := range []string{"killed", "cut", "disconnected", "stopped"} {
 		t.Run(how, func(t *testing.T) {
 			inBubble(t, func(t *testing.T, f *fabric) {
@@ -290,7 +290,7 @@ func TestLinks(t *testing.T) {
 					if m := next[ExitSignal](t, ctx, self); m.From != pid || m.Reason != Normal {
 						t.Errorf("%+v", m)
 					}
-					self.Link(ctx, pid) // gone by now
+					self.Link(ctx, pid) // the process has already ended
 					if m := next[ExitSignal](t, ctx, self); m.Reason != NoProc {
 						t.Errorf("%+v", m)
 					}
@@ -300,7 +300,8 @@ func TestLinks(t *testing.T) {
 					_ = self.Exit(ctx, unlinked, "enough")
 					expectNoMessage(t, ctx, self)
 				})
-				// A process that doesn't trap exits ends with the same reason, and passes it on.
+				// A linked process that doesn't trap exits ends with the same reason, and so do the
+				// processes linked to it.
 				last := startProcess(t, a, "", sleeper)
 				middle := startProcess(t, b, "", func(ctx context.Context, self *Self) error {
 					self.Link(ctx, last)
@@ -402,7 +403,8 @@ func TestSpawn(t *testing.T) {
 	}
 }
 
-// TestLinkedSpawnEndsWithParent checks that the link of a spawn works in both directions at once.
+// TestLinkedSpawnEndsWithParent checks that a link made by spawning works in both directions from the
+// start.
 func TestLinkedSpawnEndsWithParent(t *testing.T) {
 	inBubble(t, func(t *testing.T, f *fabric) {
 		a, b := f.start(n1), f.start(n2)
@@ -520,7 +522,7 @@ func TestMailboxPolicies(t *testing.T) {
 			time.Sleep(time.Second)
 			synctest.Wait()
 			if c.full == FullDropOld {
-				c.want = c.want[1:] // the call has pushed out one more message
+				c.want = c.want[1:] // the call displaced one more message from the full mailbox
 			}
 			if !slices.Equal(got, c.want) {
 				t.Errorf("policy %d: got %v, expected %v", c.full, got, c.want)
@@ -615,7 +617,6 @@ func (upper) Decode(data []byte, v any) error {
 	return nil
 }
 
-// A sender may change its buffer after Send.
 func TestSenderMayReuseItsBuffer(t *testing.T) {
 	inBubble(t, func(t *testing.T, f *fabric) {
 		a := f.start(n1)

@@ -24,7 +24,7 @@ func TestDeliveryGuaranteesHoldUnderFaults(t *testing.T) {
 	runs := 0
 	rapid.Check(t, func(rt *rapid.T) {
 		if runs++; testing.Short() && runs > 15 {
-			return // each run is thousands of messages
+			return // each run sends thousands of messages
 		}
 		x := trial{
 			seed:   rapid.Uint64().Draw(rt, "seed"),
@@ -45,17 +45,18 @@ func TestDeliveryGuaranteesHoldUnderFaults(t *testing.T) {
 	})
 }
 
-// trial has the parameters of one run.
+// trial holds the parameters of one randomized test run.
 type trial struct {
 	seed               uint64
 	lose, repeat, swap int
 	delay              time.Duration
 	pace, old          int // pace: index in paces; old: the node that can't read batches, 3 for none
-	burst              int // messages without a pause
+	burst              int // number of messages to send between two pauses
 	events             []int
 }
 
-// paces has the default pace, and extreme ones: always a batch, tiny batches, one frame at a time.
+// paces lists the batching settings to test: the default, always batching, tiny batches, and one frame
+// at a time.
 var paces = []pace{
 	defaultPace,
 	{atOnce: 0, batchSize: 32 << 10, inFlight: position{4096, 512 << 10}, gather: time.Millisecond, ackAfter: position{1, 1}},
@@ -69,13 +70,13 @@ type item struct {
 	N        int
 }
 
-// checker records what happened and checks it.
+// checker records sent and received messages, and checks the delivery guarantees.
 type checker struct {
 	mu       sync.Mutex
-	sent     map[[2]PID]int // sent without an error
+	sent     map[[2]PID]int // number of messages sent, by sender and receiver
 	got      map[[2]PID][]int
 	down     map[[2]PID]bool
-	runs     map[PID]map[node.Name]RunID // the latest run of each node that a process has heard
+	runs     map[PID]map[node.Name]RunID // for each process, the latest run of each node that it got a message from
 	former   map[PID]map[RunID]bool
 	calls    int // calls still running
 	failures []string
@@ -125,7 +126,8 @@ func (c *checker) received(self *Self, m Msg) {
 	}
 }
 
-// heardRun checks that no message of an earlier run follows a message of a later run.
+// heardRun checks that no message from before a node's restart arrives after a message from after the
+// restart.
 func (c *checker) heardRun(me, from PID) {
 	if c.runs[me] == nil {
 		c.runs[me], c.former[me] = map[node.Name]RunID{}, map[RunID]bool{}
@@ -215,7 +217,7 @@ func (x trial) checkLosses(f *fabric, c *checker) {
 	}
 }
 
-// populate gives a node a receiver, and senders for all nodes.
+// populate starts a receiving process on s, and processes that send to each of the nodes.
 func (x trial) populate(s *System, nodes []node.Name, c *checker, rng *rand.Rand) {
 	_, _ = s.Go(func(ctx context.Context, self *Self) error {
 		if err := self.Register("sink"); err != nil {
@@ -250,13 +252,14 @@ func (x trial) populate(s *System, nodes []node.Name, c *checker, rng *rand.Rand
 	}
 }
 
-// talking is how long the senders send. Every run is longer.
+// talking is how long the senders keep sending. Every trial lasts longer than this.
 const talking = 25 * time.Second
 
 // bubbleStart is the start time of the fake clock of synctest.
 var bubbleStart = time.Date(2000, 1, 1, 0, 0, 0, 0, time.UTC)
 
-// talk monitors the sink of a node, and sends until a Down arrives or the time is up.
+// talk monitors the receiving process of node n, and sends to it until a Down arrives or the time is
+// up.
 func (x trial) talk(ctx context.Context, self *Self, n node.Name, c *checker, rng *rand.Rand) {
 	sink, err := c.call(ctx, self, Name{"sink", n})
 	if err != nil {
@@ -292,7 +295,7 @@ func (x trial) talk(ctx context.Context, self *Self, n node.Name, c *checker, rn
 		} else if !errors.Is(err, ErrNoConnection) && !errors.Is(err, ErrClosed) && ctx.Err() == nil {
 			c.failf("send: %v", err)
 		} else {
-			c.sent[pair] = number // it may have arrived
+			c.sent[pair] = number // the message may have arrived despite the error
 			c.down[pair] = true
 		}
 		c.mu.Unlock()
@@ -300,12 +303,14 @@ func (x trial) talk(ctx context.Context, self *Self, n node.Name, c *checker, rn
 			_, _ = c.call(ctx, self, sink)
 		}
 		if number%x.burst == 0 {
-			// The pause must end with the process. It may begin late, after a slow send and a slow call.
+			// Sleep with ctx, so that the pause ends when the process ends. After a slow send and a
+			// slow call, the pause may begin near the end of the test.
 			bus.Sleep(ctx, time.Duration(x.burst*rng.IntN(150))*time.Millisecond)
 		}
 	}
 	self.Demonitor(ref)
-	// Without the monitor, no Down reports the loss of the last messages. So the checker must allow it.
+	// Without the monitor, no Down reports that the last messages were lost. Tell the checker to allow
+	// that loss.
 	c.mu.Lock()
 	c.down[pair] = true
 	c.mu.Unlock()

@@ -12,7 +12,7 @@ import (
 	"github.com/regent/regent/policy/node"
 )
 
-// tapped counts what a system gives its transport.
+// tapped is a transport that counts outgoing traffic.
 type tapped struct {
 	*port
 	frames, batches, largest atomic.Int64
@@ -28,7 +28,7 @@ func (t *tapped) Send(to node.Name, data []byte) error {
 	return t.port.Send(to, data)
 }
 
-// tap lets a test count what goes out.
+// tap wraps the transport in o, so that a test can count outgoing traffic.
 func tap(o *Options) *tapped {
 	t := &tapped{port: o.Transport.(*port)}
 	o.Transport = t
@@ -61,8 +61,8 @@ func numbered(n, size int) Raw {
 	return binary.BigEndian.AppendUint32(make([]byte, 0, size), uint32(n))[:size]
 }
 
-// A fast sender uses few large messages that the server accepts, and keeps
-// the order. A single message must be sent at once.
+// The messages of a fast sender are packed, in order, into a few batches within the server's size
+// limit. A lone message is sent without delay.
 func TestFastSenderSendsBatchesInOrder(t *testing.T) {
 	for _, size := range []int{4, 100, 5000, 60_000} {
 		inBubble(t, func(t *testing.T, f *fabric) {
@@ -78,7 +78,7 @@ func TestFastSenderSendsBatchesInOrder(t *testing.T) {
 			if err := a.Connect(ctx, n2); err != nil {
 				t.Fatal(err)
 			}
-			time.Sleep(1100 * time.Millisecond) // the handshake is over
+			time.Sleep(1100 * time.Millisecond) // wait until the handshake is over
 			alone := out.frames.Load()
 			if err := a.Send(ctx, pid, numbered(0, size)); err != nil {
 				t.Fatal(err)
@@ -166,7 +166,7 @@ func TestSenderWaitsForASlowReader(t *testing.T) {
 		a, b := f.start(n1), f.start(n2)
 		slow := sum(t)
 		pid := startProcess(t, b, "", func(ctx context.Context, self *Self) error {
-			time.Sleep(20 * time.Millisecond) // busy with something else
+			time.Sleep(20 * time.Millisecond) // imitate a slow reader
 			return slow(ctx, self)
 		})
 		deaf := startProcess(t, b, "", sleeper)
@@ -292,7 +292,7 @@ func TestBrokenBatchEndsConnection(t *testing.T) {
 	}
 }
 
-// pipe carries frames to one system, in order, on a goroutine of its own.
+// pipe delivers frames to one System, in order, on a separate goroutine.
 type pipe struct {
 	to chan []byte
 }
@@ -355,7 +355,7 @@ func benchmarkSend(b *testing.B, p pace) {
 			b.Fatal(err)
 		}
 	}
-	if _, err := Call[Payload](ctx, from, pid, nil); err != nil { // all have arrived
+	if _, err := Call[Payload](ctx, from, pid, nil); err != nil { // the reply shows that all earlier messages have arrived
 		b.Fatal(err)
 	}
 	cancel()

@@ -169,8 +169,9 @@ func TestErrorsKeepTheirCode(t *testing.T) {
 	}
 }
 
-// The nats command line shows headers and body.
-func TestErrorOnTheWire(t *testing.T) {
+// Check both the headers and the body of an error reply, because the nats command-line tool shows
+// both.
+func TestErrorReplyHasHeadersAndBody(t *testing.T) {
 	s := startServer(t)
 	serve(t, s, "a@h", handler(func(context.Context, Call) (any, error) {
 		return nil, Errorf(CodeRefused, "already started: x")
@@ -230,7 +231,7 @@ func TestBadRequestsNeverReachTheHandler(t *testing.T) {
 	}
 }
 
-// blocking is a handler whose starts last until its context ends.
+// blocking is a handler that blocks each start request until the context ends.
 type blocking struct{ entered chan struct{} }
 
 func (b blocking) Do(ctx context.Context, c Call) (any, error) {
@@ -273,7 +274,7 @@ func TestBlockedStartsDelayNoOtherRequest(t *testing.T) {
 	}
 }
 
-func TestStoppedServiceIsGone(t *testing.T) {
+func TestCallToStoppedServiceReturnsErrNoNode(t *testing.T) {
 	s := startServer(t)
 	svc, _ := serve(t, s, "a@h", handler(echo))
 	c := client(t, s)
@@ -395,7 +396,7 @@ func TestDiscover(t *testing.T) {
 	if err := c.Call(patient(t), "a@h", Request{Verb: VerbStatus}, nil); err != nil {
 		t.Errorf("after the change of session: %v", err)
 	}
-	patience := patient(t) // the old instance takes a moment to go
+	patience := patient(t) // the old service instance takes a moment to unsubscribe
 	for discovered(t, c) != "a@h, b@h" || svc.instance.Info().Metadata["session"] != "s2" {
 		if patience.Err() != nil {
 			t.Fatal("the new session is not shown")
@@ -506,8 +507,9 @@ func TestLargeRepliesAreCompressedOnRequest(t *testing.T) {
 	}
 }
 
-// An older node sends no reason. The client still recognises its refusals.
-func TestRefusalOfAnOlderNode(t *testing.T) {
+// An older node leaves the reason field out of its error replies. The client must still recognize the
+// errors.
+func TestClientRecognizesRefusalsOfOlderNodes(t *testing.T) {
 	for body, want := range map[string]error{
 		`{"schema":1,"code":409,"error":"already started: x"}`:        machine.RefuseAlreadyStarted,
 		`{"schema":1,"code":404,"error":"not loaded: unknown app x"}`: machine.RefuseNotLoaded,
@@ -550,7 +552,7 @@ func TestOneLoginCannotBlockOthers(t *testing.T) {
 		t.Errorf("alice: %v", err)
 	}
 	release <- struct{}{}
-	release <- struct{}{} // at least one of the two is bob's
+	release <- struct{}{} // at least one of the two released requests is bob's
 	for ctx := patient(t); ask("bob") != nil; {
 		if !bus.Sleep(ctx, time.Millisecond) {
 			t.Fatal("a finished request of bob still counts")
@@ -558,7 +560,7 @@ func TestOneLoginCannotBlockOthers(t *testing.T) {
 	}
 }
 
-// A node carries out a repeated request only once. It tries again only after CodeUnavailable.
+// A node executes a repeated request only once, unless the first attempt failed with CodeUnavailable.
 func TestRepeatedRequestRunsOnce(t *testing.T) {
 	s := startServer(t)
 	entered, ready, first := make(chan int, 9), make(chan struct{}), make(chan bool, 9)
@@ -612,7 +614,8 @@ func TestRepeatedRequestRunsOnce(t *testing.T) {
 	}
 }
 
-// A busy node refuses a request. The retry must count as the first, so that it gets into the history.
+// A busy node refuses a request. The node must treat the retry as a new request, so that the history
+// records it.
 func TestRetryAfterBusyCountsAsFirstRequest(t *testing.T) {
 	s := startServer(t)
 	first, release := make(chan bool, 2*parallelMax), make(chan struct{})
@@ -658,8 +661,8 @@ func TestMemoryForRequestIDsIsLimited(t *testing.T) {
 	}
 }
 
-// Checking a large specification takes seconds, and the next request waits meanwhile. A viewer
-// must not be able to cause that.
+// Validating a large specification takes seconds and blocks the next request. A read-only user must
+// not be able to trigger that validation.
 func TestFieldsOfOtherVerbsAreNotDecoded(t *testing.T) {
 	r, err := parseRequest(VerbStatus, []byte(`{"apps":[{"app":"x","nodes":[["n@h"]]}]}`))
 	if err == nil || r.Apps != nil {

@@ -28,7 +28,7 @@ func TestBackupOverwritesOnlyBackupsAndEmptyFiles(t *testing.T) {
 }
 
 // A backup to a link, a pipe or /dev/null does not replace that target with a file.
-func TestBackupReplacesFilesOnly(t *testing.T) {
+func TestBackupReplacesOnlyRegularFiles(t *testing.T) {
 	dir := t.TempDir()
 	file, link, pipe := filepath.Join(dir, "file"), filepath.Join(dir, "link"), filepath.Join(dir, "pipe")
 	if err := os.WriteFile(file, []byte(oldBackup), 0o600); err != nil {
@@ -40,7 +40,7 @@ func TestBackupReplacesFilesOnly(t *testing.T) {
 	if err := syscall.Mkfifo(pipe, 0o600); err != nil {
 		t.Fatal(err)
 	}
-	reader, err := os.OpenFile(pipe, os.O_RDWR, 0) // so that writing does not wait
+	reader, err := os.OpenFile(pipe, os.O_RDWR, 0) // open the pipe, so that writing to it does not block
 	if err != nil {
 		t.Fatal(err)
 	}

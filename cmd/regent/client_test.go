@@ -125,7 +125,7 @@ func (c control) handle(ctx context.Context, call service.Call) (any, error) {
 	return nil, err
 }
 
-// errBlocks lets a request wait until the service stops.
+// errBlocks is a marker: it makes a fake node block the request until the service stops.
 var errBlocks = refuse(machine.RefuseClosing)
 
 func refuse(kind machine.RefusalKind) error { return &machine.Refusal{Kind: kind, Reason: "myapp"} }
@@ -233,7 +233,7 @@ func TestStatusShowsTheErrorOfTheNode(t *testing.T) {
 	}
 }
 
-func TestWatchEndsWithTheSignal(t *testing.T) {
+func TestWatchEndsOnInterrupt(t *testing.T) {
 	c := startCluster(t, "node1@lxw")
 	ctx, interrupt := context.WithCancel(t.Context())
 	defer interrupt()
@@ -280,8 +280,8 @@ func TestCommandsReachTheirNode(t *testing.T) {
 	}
 }
 
-// "start --all" asks all listed nodes that are up, in parallel. A node where the app is already started
-// is no error.
+// "start --all" asks all of the app's nodes that are up, in parallel. It is not an error if the app is
+// already started on a node.
 func TestStartAllAsksEveryListedNodeThatIsUp(t *testing.T) {
 	c := startCluster(t, "node1@lxw", "node2@lxw")
 	c.answer = func(n node.Name, _ string, _ policy.App) error {
@@ -334,7 +334,7 @@ func TestMisspelledAppGetsASuggestion(t *testing.T) {
 	}
 }
 
-func TestRefusalsHaveTheirExitCodes(t *testing.T) {
+func TestRefusalsMapToExitCodes(t *testing.T) {
 	c := startCluster(t, "node1@lxw")
 	for _, tt := range []struct {
 		err  error
@@ -418,7 +418,7 @@ func TestCommandDefaultsToTheOnlyLocalNode(t *testing.T) {
 
 // Without flags and NATS_URL, a command finds the cluster through the node file. The command then needs
 // a cookie.
-func TestNodeFileLeadsToTheCluster(t *testing.T) {
+func TestCommandFindsClusterThroughNodeFile(t *testing.T) {
 	c := startCluster(t, "node1@lxw")
 	t.Setenv("NATS_URL", "")
 	remove, err := nodefile.Write(nodefile.File{Node: "node1@lxw", Cluster: defaultCluster, URL: c.url})
@@ -437,7 +437,7 @@ func TestNodeFileLeadsToTheCluster(t *testing.T) {
 	}
 }
 
-func TestRefusedCredentials(t *testing.T) {
+func TestBadCredentialsGiveErrorAndExitCode(t *testing.T) {
 	t.Cleanup(func() { goleak.VerifyNone(t) })
 	t.Setenv("HOME", t.TempDir())
 	t.Setenv("XDG_RUNTIME_DIR", t.TempDir())

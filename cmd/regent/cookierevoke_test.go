@@ -8,7 +8,7 @@ import (
 	"github.com/regent/regent/policy/access"
 )
 
-// A new cookie makes the logins invalid, except on an external NATS.
+// Changing the cookie invalidates all logins, unless the cluster uses an external NATS server.
 func TestNewCookieEndsLoginsExceptOnExternalNATS(t *testing.T) {
 	all := access.Logins{{Name: "alice", Key: "A", Cookie: "old"}, {Name: "bob", Key: "B", Cookie: "now"}, {Name: "carol", Key: "C", Cookie: "old", Revoked: true}}
 	for external, want := range map[bool]string{false: "ended valid revoked", true: "valid valid revoked"} {

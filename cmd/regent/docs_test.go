@@ -39,8 +39,8 @@ func TestTypedCommandsParse(t *testing.T) {
 	}
 }
 
-// The parser that the test above uses rejects wrong command lines.
-func TestWrongCommandsAreNoticed(t *testing.T) {
+// This test guards TestTypedCommandsParse, which would be useless if its parser accepted everything.
+func TestDocsCheckRejectsInvalidCommands(t *testing.T) {
 	for _, text := range []string{
 		"regent statsu", "regent cookie crads", "regent stop myapp --everywhere", "regent permit myapp",
 		"regent erl -sname", "regent nodes --json two many", "regent status     on one screen (--witch)",
@@ -51,7 +51,7 @@ func TestWrongCommandsAreNoticed(t *testing.T) {
 	}
 }
 
-// typed is a command line as a document shows it.
+// typed is a command line found in the documentation.
 type typed struct {
 	where, text string
 	inline      bool // quoted within a sentence, where the arguments may be left out
@@ -89,8 +89,8 @@ func commandLines(where, text string) (lines []typed) {
 	return lines
 }
 
-// parse parses the line like the program, but runs nothing. Text after two spaces is a remark, which may
-// name more flags.
+// parse parses the command line as regent would, but runs nothing. Text after two spaces is a
+// description, which may mention more flags.
 func (l typed) parse() error {
 	text, remark, _ := strings.Cut(l.text, "  ")
 	text, _, _ = strings.Cut(text, " >") // drop a shell redirection

@@ -72,7 +72,7 @@ func TestDetachedFlagWarnsThatItIsIgnored(t *testing.T) {
 	}
 }
 
-func TestNamesAreCompletedByTheHost(t *testing.T) {
+func TestHostIsAppendedToShortNodeNames(t *testing.T) {
 	host := func(name string) func() (string, error) { return func() (string, error) { return name, nil } }
 	if n, err := completeName("node1", false, host("box.example.org")); err != nil || n != "node1@box" {
 		t.Errorf("short name %q, %v; want node1@box", n, err)
@@ -103,8 +103,8 @@ func TestAgeHasAtMostTwoUnits(t *testing.T) {
 	}
 }
 
-// An Erlang flag that regent lacks is either ignored or refused with a hint. An ignored flag gives a
-// warning if users may rely on it.
+// "regent erl" either ignores an unsupported Erlang flag or refuses it with a hint. It warns about
+// ignored flags whose effect users may rely on.
 func TestUnsupportedErlFlagsAreIgnoredOrRefused(t *testing.T) {
 	for _, tt := range []struct {
 		args     []string
@@ -153,7 +153,8 @@ func TestUnsupportedErlFlagsAreIgnoredOrRefused(t *testing.T) {
 	}
 }
 
-// -kernel KEY TERM overrides the files, and errors give the position in the term.
+// The flag "-kernel KEY TERM" overrides the configuration files. An error shows its position within
+// TERM.
 func TestErlParametersOverrideTheFiles(t *testing.T) {
 	file := filepath.Join(t.TempDir(), "node1.config")
 	if err := os.WriteFile(file, []byte("[{kernel, [{net_ticktime, 60}, {sync_nodes_timeout, 1}]}]."), 0o600); err != nil {

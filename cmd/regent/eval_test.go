@@ -44,7 +44,7 @@ func TestParseEval(t *testing.T) {
 	}
 }
 
-func TestEvalErrorsPointIntoTheExpression(t *testing.T) {
+func TestEvalErrorsShowTheirPosition(t *testing.T) {
 	const unknown = " is not a call that -eval understands"
 	for expr, want := range map[string]string{
 		"":                                   "column 1: \"\"" + unknown,
@@ -125,7 +125,7 @@ func evaluate(t *testing.T, n *fakeNode, expr string) (failures []string) {
 	return failures
 }
 
-func TestEvalGoesOnAfterAFailure(t *testing.T) {
+func TestEvalContinuesAfterAFailure(t *testing.T) {
 	n := &fakeNode{refuse: map[policy.App]*machine.Refusal{"a": {Kind: machine.RefuseAlreadyStarted, Reason: "a"}}}
 	failures := evaluate(t, n, "application:start(a), application:ensure_all_started(a), application:takeover(b, permanent), application:permit(b, true), application:stop(c)")
 	if want := []string{"application:start(a): already started: a"}; !reflect.DeepEqual(failures, want) {
@@ -137,7 +137,7 @@ func TestEvalGoesOnAfterAFailure(t *testing.T) {
 	}
 }
 
-// load/1 only checks that the app is defined (B-26).
+// The Erlang call application:load/1 only checks that the app is defined (B-26).
 func TestEvalLoadOnlyChecksThatTheAppExists(t *testing.T) {
 	n := &fakeNode{refuse: map[policy.App]*machine.Refusal{"b": {Kind: machine.RefuseNotLoaded, Reason: "unknown app b"}}}
 	failures := evaluate(t, n, "application:load(a), application:load(b)")
@@ -149,7 +149,7 @@ func TestEvalLoadOnlyChecksThatTheAppExists(t *testing.T) {
 	}
 }
 
-// connect_node/1 waits until the other node is up.
+// The Erlang call net_kernel:connect_node/1 waits until the other node is up.
 func TestEvalConnectNodeWaitsForThePeer(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		n := &fakeNode{status: machine.Status{Node: "a@h", Nodes: []status.Node{

@@ -40,7 +40,7 @@ func TestServersDecideWhetherALoginHasExpired(t *testing.T) {
 	}
 }
 
-// The files of a login go to somebody else, who must not learn the password in NATS_URL.
+// Login files are handed to another person, so they must not contain the password from NATS_URL.
 func TestNewLoginOmitsPasswordOfURL(t *testing.T) {
 	t.Setenv("REGENT_COOKIE", testcookie.Of("roles"))
 	t.Setenv("NATS_URL", "tls://user:hunter2@127.0.0.1:1")

@@ -37,7 +37,8 @@ func TestScripts(t *testing.T) {
 	})
 }
 
-// exits is the script command "exits CODE PROGRAM ARG…".
+// exits implements the script command "exits CODE PROGRAM ARG…", which runs PROGRAM and checks its
+// exit code.
 func exits(ts *testscript.TestScript, neg bool, args []string) {
 	if neg || len(args) < 2 {
 		ts.Fatalf("usage: exits CODE PROGRAM ARG…")

@@ -6,7 +6,8 @@ import (
 	"testing"
 )
 
-// FuzzContext checks that a context of the nats CLI is either read or refused with a reason.
+// FuzzContext checks that reading any context file of the nats CLI either succeeds or returns an error
+// with a reason.
 func FuzzContext(f *testing.F) {
 	for _, text := range []string{`{"description":"d","url":"nats://h","creds":"c","nkey":"n","user":"u","password":"p"}`, `{"url":7}`, `[]`, ``} {
 		f.Add([]byte(text))

@@ -41,7 +41,7 @@ func document() *status.Document {
 	}
 }
 
-func TestStatusIsOneScreen(t *testing.T) {
+func TestStatusFitsOnOneScreen(t *testing.T) {
 	var out bytes.Buffer
 	out.WriteString(statusText(document()))
 	want := `cluster default, as seen by node1@lxw, quorum ok (3 servers, embedded, leader node3@lxw)
@@ -62,7 +62,7 @@ myapp: node2@lxw: exit status 1; second line  [31m
 	}
 }
 
-func TestStatusSaysWhatIsMissing(t *testing.T) {
+func TestStatusShowsNoQuorumAndMissingNodes(t *testing.T) {
 	var out bytes.Buffer
 	d := &status.Document{
 		Cluster: "default", Node: "node1@lxw", Paused: true, Quorum: status.Quorum{Servers: 3, Mode: status.Embedded},
@@ -79,7 +79,7 @@ waits for node2@lxw
 	}
 }
 
-func TestStatusSaysThatACopyIsBehind(t *testing.T) {
+func TestStatusReportsALaggingReplica(t *testing.T) {
 	d := document()
 	d.Quorum = status.Quorum{OK: true, Servers: 3, Mode: status.Embedded, Behind: "KV_regent_default: stream catching up"}
 	var out bytes.Buffer
@@ -141,7 +141,7 @@ func TestEventLine(t *testing.T) {
 	}
 }
 
-func TestNoEscapesOutsideATerminal(t *testing.T) {
+func TestNoEscapeCodesOutsideATerminal(t *testing.T) {
 	f, err := os.Create(filepath.Join(t.TempDir(), "out"))
 	if err != nil {
 		t.Fatal(err)
@@ -175,8 +175,8 @@ func TestExitCodesOfCommands(t *testing.T) {
 	}
 }
 
-// A request gets no answer and is sent again. The node refuses the repeat, because it has carried out
-// the first request. That counts as success.
+// The command gets no reply and resends its request. The node refuses the second request, because it
+// has already executed the first. The command must report success.
 func TestRetryCountsAsSuccessIfAlreadyDone(t *testing.T) {
 	refusal := func(kind machine.RefusalKind) error {
 		return &service.Error{Code: service.CodeRefused, Reason: kind}

@@ -17,7 +17,7 @@ import (
 
 var rewriteVerify = flag.Bool("rewrite", false, "write the golden files anew")
 
-// told builds a history for two nodes on one host.
+// told is a builder for the event history of two nodes on one host.
 type told struct {
 	events []audit.Event
 	n      map[node.Name]uint64

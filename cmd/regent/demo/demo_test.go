@@ -16,12 +16,12 @@ import (
 
 var zero = time.Date(2026, 1, 2, 15, 4, 5, 0, time.UTC)
 
-// at is a line of the app's log, ms milliseconds after zero.
+// at returns an entry of the app's log, with a timestamp of ms milliseconds.
 func at(ms int, event string, pid int, epoch uint64) entry {
 	return entry{Time: zero.Add(time.Duration(ms) * time.Millisecond), Event: event, Epoch: epoch, PID: pid}
 }
 
-// instancesOf writes a log and reads it again.
+// instancesOf writes the entries to a log, and returns the instances parsed from that log.
 func instancesOf(t *testing.T, entries ...entry) []instance {
 	t.Helper()
 	var text bytes.Buffer
@@ -41,7 +41,7 @@ func instancesOf(t *testing.T, entries ...entry) []instance {
 	return all
 }
 
-func TestInstancesOfALog(t *testing.T) {
+func TestInstancesAreParsedFromTheLog(t *testing.T) {
 	all := instancesOf(t, at(0, "start", 1, 1), at(50, "tick", 1, 1), at(5000, "start", 2, 2), at(5050, "tick", 2, 2), at(5060, "stop", 2, 2))
 	if len(all) != 2 || all[0].stopped || !all[1].stopped || all[1].PID != 2 || all[1].lastSeen != zero.Add(5060*time.Millisecond) {
 		t.Fatalf("instances %v", all)
@@ -51,14 +51,14 @@ func TestInstancesOfALog(t *testing.T) {
 	}
 }
 
-func TestOverlapIsFound(t *testing.T) {
+func TestOverlappingInstancesAreDetected(t *testing.T) {
 	all := instancesOf(t, at(0, "start", 1, 1), at(60, "start", 2, 2), at(70, "tick", 1, 1))
 	if err := checkOrder(all); err == nil || !strings.Contains(err.Error(), fmt.Sprintf("at once: %s and %s", all[0], all[1])) {
 		t.Errorf("got %v", err)
 	}
 }
 
-func TestEpochThatDoesNotGrowIsFound(t *testing.T) {
+func TestNonIncreasingEpochIsDetected(t *testing.T) {
 	for _, second := range []uint64{1, 2} {
 		if checkOrder(instancesOf(t, at(0, "start", 1, 2), at(60, "start", 2, second))) == nil {
 			t.Errorf("epoch 2, then %d", second)
@@ -123,15 +123,15 @@ func TestAppLogsStartTickAndStop(t *testing.T) {
 	}
 }
 
-// TestAppEndsWithoutItsLog: an orphaned instance ends when the demo deletes the log.
-func TestAppEndsWithoutItsLog(t *testing.T) {
+// An orphaned instance must exit when the demo deletes the log.
+func TestAppExitsWhenItsLogIsDeleted(t *testing.T) {
 	t.Setenv("REGENT_EPOCH", "1")
 	if err := App(t.Context(), filepath.Join(t.TempDir(), "gone")); err == nil {
 		t.Error("the app ended without an error")
 	}
 }
 
-func TestFilesOfTheCluster(t *testing.T) {
+func TestDemoUsesExampleFilesAndCleansUp(t *testing.T) {
 	t.Setenv("NATS_URL", "nats://elsewhere")
 	t.Setenv("REGENT_COOKIE", "elsewhere")
 	c, err := newCluster("/bin/regent", false)

@@ -22,7 +22,8 @@ func TestWrongWallClockGivesAWarning(t *testing.T) {
 	}
 }
 
-// A directory that can still be created passes the check, and a file fails. The check leaves no files.
+// A missing data directory passes the check if it can be created. A regular file at that path fails.
+// The check leaves no files behind.
 func TestDataDirMayBeMissingButNotAFile(t *testing.T) {
 	dir := t.TempDir()
 	if c := DataDir(filepath.Join(dir, "not", "yet")); c.Result != OK && c.Result != Warning {
@@ -102,7 +103,7 @@ func TestOwnPortsMustBeFreeAndOthersAnswer(t *testing.T) {
 	}
 }
 
-func TestAppThatRunsNowhere(t *testing.T) {
+func TestDoctorWarnsOfAppThatRunsNowhere(t *testing.T) {
 	for state, warned := range map[status.AppState]bool{status.AppWaiting: true, status.AppFailingOver: true, status.AppFailed: true, status.AppStopped: false} {
 		checks := Cluster(&status.Document{Apps: []status.App{{
 			Name: "web", State: state, Cause: status.CauseNobody, Nodes: [][]node.Name{{"n1@a"}},
@@ -115,7 +116,8 @@ func TestAppThatRunsNowhere(t *testing.T) {
 	}
 }
 
-// A copy counts as complete only if its voter says so, even if the status still shows the voter as up.
+// A voter's copy of the store is complete only if the voter itself reports so. It is not enough that
+// the status shows the voter as up.
 func TestCopyIsCompleteOnlyIfItsVoterSaysSo(t *testing.T) {
 	own := &status.Document{Quorum: status.Quorum{OK: true, Mode: status.Embedded}, Nodes: []status.Node{{Name: "dead@a", State: status.NodeUp}}}
 	ask := func(_ context.Context, n node.Name) (*status.Document, error) {

@@ -6,7 +6,7 @@ import (
 	"testing"
 )
 
-// FuzzRead: a node file names a node, a URL and a process, or is refused.
+// FuzzRead checks that every accepted node file contains a node name, a URL and a process.
 func FuzzRead(f *testing.F) {
 	for _, text := range []string{
 		`{"node":"n@h","cluster":"c","url":"nats://127.0.0.1:4222","pid":77,"started":"2026-01-02T03:04:05Z","start_time":5}`,

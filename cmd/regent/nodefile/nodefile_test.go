@@ -67,7 +67,7 @@ func TestWriteListRemove(t *testing.T) {
 		t.Errorf("after the removal of a@h: %v", names(files))
 	}
 	removeB()
-	removeB() // harmless
+	removeB() // removing twice is harmless
 	if entries, err := os.ReadDir(run); err != nil || len(entries) != 0 {
 		t.Errorf("left behind: %v, %v", entries, err)
 	}
@@ -76,7 +76,7 @@ func TestWriteListRemove(t *testing.T) {
 func TestListReadsBothDirectories(t *testing.T) {
 	_, temp := home(t)
 	run := os.Getenv("XDG_RUNTIME_DIR")
-	t.Setenv("XDG_RUNTIME_DIR", "") // as a service without a login session
+	t.Setenv("XDG_RUNTIME_DIR", "") // imitate a service without a login session
 	mustWrite(t, File{Node: "a@h", Cluster: "default", URL: "nats://127.0.0.1:4222"})
 	if _, err := os.Stat(temp); err != nil {
 		t.Fatal(err)
@@ -87,7 +87,7 @@ func TestListReadsBothDirectories(t *testing.T) {
 	}
 }
 
-// ended is the process id of a process that has ended.
+// ended returns the PID of a process that has exited.
 func ended(t *testing.T) int {
 	t.Helper()
 	cmd := exec.CommandContext(t.Context(), "true")
@@ -119,7 +119,7 @@ func put(t *testing.T, dir, name, content string) {
 	}
 }
 
-func TestForeignFilesDoNotDisturb(t *testing.T) {
+func TestUnrelatedFilesAreIgnored(t *testing.T) {
 	run, _ := home(t)
 	mustWrite(t, File{Node: "a@h", Cluster: "default", URL: "nats://127.0.0.1:4222"})
 	put(t, run, "garbage.json", "\x00\xff{")
@@ -142,7 +142,7 @@ func TestRemoveKeepsTheFileOfARestartedNode(t *testing.T) {
 	}
 }
 
-func TestDirectoryOfOthersIsRefused(t *testing.T) {
+func TestUnsafeDirectoryIsRefused(t *testing.T) {
 	run, temp := home(t)
 	if err := os.MkdirAll(run, 0o700); err != nil {
 		t.Fatal(err)

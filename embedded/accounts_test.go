@@ -25,9 +25,8 @@ func testAuthority(t *testing.T) *cred.Authority {
 	return a
 }
 
-// The server looks accounts up for anybody who has
-// a client's certificate. That must neither fill its memory nor shut out an app of
-// the cluster.
+// Anybody with a client certificate can make the server look up accounts. Such lookups must neither
+// fill the server's memory nor lock out the cluster's real apps.
 func TestAccountsOfUnknownAppsAreLimited(t *testing.T) {
 	authority := testAuthority(t)
 	id := authority.Identity()

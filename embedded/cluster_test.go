@@ -20,15 +20,15 @@ import (
 	"github.com/regent/regent/tests/embeddedtest"
 )
 
-// writesBackMax limits how long writes may fail after a leader is killed or stopped. Fast timers or a
-// hand-over need at most 0.5 s, the default timers 4 to 9 s. The limit separates the two cases even on a
-// busy machine.
+// writesBackMax limits how long writes may fail after a leader is killed or stopped. Recovery takes at
+// most 0.5 s with our short Raft timers or a leader hand-over, but 4 to 9 s with the default timers.
+// The limit distinguishes the two cases even on a busy machine.
 const writesBackMax = 3 * time.Second
 
-// peerLog collects what OnPeer says.
+// peerLog records the calls of the OnPeer callback.
 type peerLog struct {
 	mu sync.Mutex
-	up []string // names with a route, in the order they came
+	up []string // names of the connected peers, in the order they connected
 }
 
 func (l *peerLog) onPeer(name string, up bool) {
@@ -136,20 +136,21 @@ func TestDataSurvivesKillOfAllVoters(t *testing.T) {
 	waitFor(t, kv, "kept")
 }
 
-// A voter with the data and a voter with an empty copy restart. They must wait for the third voter: the
-// empty one might have lost acknowledged writes with its disk.
+// Two voters restart: one has the data, the other has an empty replica. They must wait for the third
+// voter, because the empty replica might have lost acknowledged writes.
 func TestEmptyReplicaNeedsAllVoters(t *testing.T) {
 	c := embeddedtest.StartCluster(t, 3)
-	// Only the copy of the bucket may be empty. A voter that has this stream also has the list of streams.
+	// The test needs a voter with an empty bucket but an intact list of streams. So first create
+	// another stream, and wait until all voters have it.
 	namedBucket(t, c.Client(), "earlier", 3)
 	c.WaitCurrent("KV_earlier")
-	full := c.MetaLeader() // must not be paused, because it creates the stream
+	full := c.MetaLeader() // this voter must not be paused, because it creates the stream
 	empty, third := (full+1)%3, (full+2)%3
 	nc := c.Conn(full)
 	c.Pause(empty)
 	kv := bucket(t, nc, 3)
 	putSoon(t, nc, "kept")
-	for _, i := range []int{empty, full, third} { // the paused one first, so that it cannot catch up
+	for _, i := range []int{empty, full, third} { // begin with the paused voter, so that it cannot catch up
 		c.Kill(i)
 	}
 	c.Restart(full)
@@ -170,8 +171,9 @@ func waitFor(t *testing.T, kv jetstream.KeyValue, want string) {
 	})
 }
 
-// The test uses a long lease, so that an election would take 4 to 9 s.
-func TestGracefulStopHandsOver(t *testing.T) {
+// With this long lease an election takes 4 to 9 s. So a fast recovery proves that the leader handed
+// over.
+func TestGracefulStopHandsOverLeadership(t *testing.T) {
 	c := embeddedtest.StartCluster(t, 3, embeddedtest.LongLease)
 	kv := bucket(t, c.Client(), 3)
 	put(t, kv, "value")
@@ -267,7 +269,7 @@ func TestProbePeer(t *testing.T) {
 	voters := embeddedtest.Voters(t, 3)
 	s := embeddedtest.StartWith(t, voterOptions(t, voters, 0))
 	a := embeddedtest.Authority(t)
-	silent, err := net.Listen("tcp", "127.0.0.1:0") // the kernel accepts, nobody talks
+	silent, err := net.Listen("tcp", "127.0.0.1:0") // a port that accepts connections but never replies
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -291,7 +293,7 @@ func TestProbePeer(t *testing.T) {
 	}
 }
 
-// Whoever can reach the ports can send anything, with and without TLS.
+// Anybody who can reach the server's ports can send arbitrary bytes, with or without TLS.
 func TestHostileBytesDoNotEndTheServer(t *testing.T) {
 	voters := embeddedtest.Voters(t, 3)
 	s := embeddedtest.StartWith(t, voterOptions(t, voters, 0))
@@ -318,7 +320,7 @@ func TestHostileBytesDoNotEndTheServer(t *testing.T) {
 		for _, addr := range []string{clientPort, voters[0].ClusterAddr} {
 			shout(t, addr, p, nil)
 		}
-		shout(t, voters[0].ClusterAddr, p, a.TLSConfig(leaf)) // a route that has the cookie and is broken
+		shout(t, voters[0].ClusterAddr, p, a.TLSConfig(leaf)) // imitate a broken peer server that knows the cookie
 	}
 	embeddedtest.Connect(t, a, s.ClientURL())
 	if name, err := embedded.ProbePeer(t.Context(), a, voters[0].ClusterAddr); name != "n1@test" {

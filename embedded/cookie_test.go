@@ -10,9 +10,9 @@ import (
 	"github.com/regent/regent/tests/embeddedtest"
 )
 
-// TestChangeCookie: a running server changes its cookie. Streams stay. Clients with an accepted
-// cookie stay connected; the others are disconnected and refused.
-func TestChangeCookie(t *testing.T) {
+// TestRunningServerCanChangeItsCookie changes the cookie of a running server. The streams survive. Clients whose cookie
+// is still accepted stay connected; other clients are disconnected and refused.
+func TestRunningServerCanChangeItsCookie(t *testing.T) {
 	s := embeddedtest.Start(t)
 	old, other := embeddedtest.Authority(t), embeddedtest.OtherAuthority(t)
 	dial := func(a *cred.Authority, u cred.User) (*nats.Conn, error) {

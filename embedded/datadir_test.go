@@ -8,7 +8,8 @@ import (
 	"testing"
 )
 
-// FuzzMarker: a data directory is refused unless its marker is exactly this server's.
+// FuzzMarker checks that a server refuses a data directory unless the marker file matches the server
+// exactly.
 func FuzzMarker(f *testing.F) {
 	for _, text := range []string{
 		`{"format":1,"mode":"clustered","name":"n","cluster":"c"}`, `{"format":2}`, `{"format":"1"}`, `null`, `[]`, ``,

@@ -24,7 +24,7 @@ func TestFilterPassesWellFormedCommands(t *testing.T) {
 	}
 }
 
-func TestFilterPassesNothingOfAMalformedCommand(t *testing.T) {
+func TestFilterDropsMalformedCommandsEntirely(t *testing.T) {
 	for _, command := range []string{
 		"PUB a\rb 0\r\n", "PUB a b\rc 0\r\n", "PUB a 0\n", "PUB a 0\r\r\n", "PUB a\x00 0\r\n", "PUB a\xff 0\r\n", "SUB a\u00a0b 1\r\n",
 		"PUB a..b 0\r\n", "PUB a b c 0\r\n", "PUB a +1\r\n", "PUB a -1\r\n", "PUB 1\r\n", "HPUB a 2 1\r\n", "HPUB a 40000 40000\r\n",
@@ -52,7 +52,7 @@ func TestClientCanNotForgeTheSenderHeader(t *testing.T) {
 
 // Go's JSON decoder merges duplicate fields and ignores their case. The server must still read only what
 // the filter has checked.
-func TestServerReadsWhatWasChecked(t *testing.T) {
+func TestServerReadsOnlyWhatTheFilterChecked(t *testing.T) {
 	for sent, want := range map[string]string{
 		`{"republish":{"dest":"a","DEST":""},"mirror":{"name":"x"},"mirror":null}`: `{"republish":{"dest":"a"}}`,
 		`-NAK {"delay": 1000000000000000001}`:                                      `-NAK {"delay":1000000000000000001}`,
@@ -72,7 +72,7 @@ func TestAnswerCanNotPoseAsEvent(t *testing.T) {
 	}
 }
 
-// FuzzFilter: whatever the filter passes, a second filter passes unchanged.
+// FuzzFilter checks that filtering the filter's output again changes nothing.
 func FuzzFilter(f *testing.F) {
 	f.Add(wellFormed[:200])
 	f.Fuzz(func(t *testing.T, sent string) {

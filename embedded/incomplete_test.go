@@ -9,8 +9,7 @@ import (
 	"github.com/regent/regent/tests/embeddedtest"
 )
 
-// A voter explains why its own copy is incomplete.
-func TestWhyIncomplete(t *testing.T) {
+func TestVoterExplainsWhyItsReplicaIsIncomplete(t *testing.T) {
 	options := allOptions(t, embeddedtest.Voters(t, 3))
 	servers := startVoters(t, options)
 	complete := func() bool {

@@ -65,7 +65,7 @@ func TestRefusedHandshakesAreLoggedOncePerPeer(t *testing.T) {
 	}
 }
 
-// The log stays readable while an app repeats a forbidden request.
+// An app that repeats a forbidden request must not flood the log.
 func TestViolationsAreLoggedOncePerHost(t *testing.T) {
 	b, out := newTestLog()
 	for i := range 5 {
@@ -121,7 +121,7 @@ func TestFrequentLogLinesAreLimited(t *testing.T) {
 }
 
 // The next logged line says how many lines were suppressed.
-func TestLeftOutLinesAreCounted(t *testing.T) {
+func TestSuppressedLogLinesAreCounted(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b, out := newTestLog()
 		for range 5 {
@@ -144,7 +144,7 @@ func TestFatalLogLineBecomesStartError(t *testing.T) {
 	}
 }
 
-func TestFatalLogLineShowsATakenPort(t *testing.T) {
+func TestFatalLogLineRevealsPortInUse(t *testing.T) {
 	b, _ := newTestLog()
 	b.Fatalf("port %d: %v", 1, fmt.Errorf("listen: %w", syscall.EADDRINUSE))
 	if err := b.failure(); !errors.Is(err, ErrPortTaken) {

@@ -16,14 +16,14 @@ import (
 	"github.com/regent/regent/tests/embeddedtest"
 )
 
-// A bad disk has changed the oldest message that one voter has stored. The voter
-// fetches the stream again, and has everything.
+// The test corrupts the oldest message on one voter's disk. After fetching the stream again, the voter
+// must have all messages.
 func TestRefetchRepairsADamagedCopy(t *testing.T) {
 	embeddedtest.RestartsJetStream(t)
 	c := embeddedtest.StartCluster(t, 3)
 	nc := c.Client()
 	kv := bucket(t, nc, 3)
-	putSoon(t, nc, "value") // so that the key "first" is written only once
+	putSoon(t, nc, "value") // wait until writes work, so that no retry writes the key "first" twice
 	for _, key := range []string{"first", "key", "last"} {
 		embeddedtest.Eventually(t, "the new bucket takes "+key, func() bool {
 			_, err := kv.PutString(t.Context(), key, "value")
@@ -36,7 +36,7 @@ func TestRefetchRepairsADamagedCopy(t *testing.T) {
 	healthy := embeddedtest.StartWith(t, c.Options(whole))
 	dir := c.Options(bad).DataDir
 	embeddedtest.Eventually(t, "a raft log that can't replace the messages", func() bool {
-		c.Stop(bad) // usually writes a snapshot
+		c.Stop(bad) // stopping usually writes a snapshot
 		c.Restart(bad)
 		c.WaitCurrent("KV_b")
 		snapshots, _ := filepath.Glob(filepath.Join(dir, "jetstream/*/_js_/S-*/snapshots/*"))
@@ -65,8 +65,9 @@ func TestRefetchRepairsADamagedCopy(t *testing.T) {
 	}
 }
 
-// A bad disk damages each kind of raft file of one voter. The voter gets a complete copy again.
-// TestDamagedSnapshots damages only the snapshots of streams: nats-server leaks a goroutine then.
+// The test damages each kind of Raft file on one voter. The voter must regain a complete replica.
+// Damaged stream snapshots are left to TestVoterRepairsDamagedSnapshots, because they make
+// nats-server leak a goroutine.
 func TestVoterRecoversFromDamagedRaftFiles(t *testing.T) {
 	options := allOptions(t, embeddedtest.Voters(t, 3))
 	servers := startVoters(t, options)
@@ -101,7 +102,7 @@ func TestVoterRecoversFromDamagedRaftFiles(t *testing.T) {
 	} {
 		var files []string
 		embeddedtest.Eventually(t, "the voter has stopped with "+tc.files, func() bool {
-			embeddedtest.Stop(t, s) // usually writes snapshots
+			embeddedtest.Stop(t, s) // stopping usually writes snapshots
 			files, _ = filepath.Glob(filepath.Join(o.DataDir, "jetstream/*/_js_", tc.files))
 			found := strings.Contains(strings.Join(files, " "), "_meta_")
 			if !found {
@@ -130,7 +131,8 @@ func TestVoterRecoversFromDamagedRaftFiles(t *testing.T) {
 	}
 }
 
-// All voters have lost the list of streams. None may lead, because it would delete the streams.
+// All voters have lost the list of streams. No voter may become leader, because a leader with an empty
+// list would delete the streams.
 func TestNoLeaderWithoutMetaLog(t *testing.T) {
 	options := allOptions(t, embeddedtest.Voters(t, 3))
 	servers := startVoters(t, options)
@@ -188,7 +190,7 @@ func damage(t *testing.T, dir, stream, subject string) {
 }
 
 // The disk of one voter was full for a while.
-func TestRestartJetStream(t *testing.T) {
+func TestJetStreamRestartsAfterAFullDisk(t *testing.T) {
 	embeddedtest.RestartsJetStream(t)
 	c := embeddedtest.StartCluster(t, 3)
 	nc := c.Client()

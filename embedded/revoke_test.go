@@ -11,9 +11,8 @@ import (
 	"github.com/regent/regent/tests/embeddedtest"
 )
 
-// TestRevokeKeepsAnswersOfOthers: alice waits for the answer to a command while somebody
-// revokes bob's login.
-func TestRevokeKeepsAnswersOfOthers(t *testing.T) {
+// Alice waits for the reply to a command while Bob's login is revoked. She must still get the reply.
+func TestRevokeKeepsRepliesToOtherLogins(t *testing.T) {
 	s := embeddedtest.Start(t)
 	node := embeddedtest.Connect(t, s.Authority(), s.ClientURL())
 	alice, bob := person(t, s.Authority(), access.Operator), person(t, s.Authority(), access.Operator)
@@ -47,8 +46,8 @@ func TestRevokeKeepsAnswersOfOthers(t *testing.T) {
 	}
 }
 
-// TestRoleCanNotTakeAServer: somebody with a role can neither take all connections of a server
-// nor fill its memory with subscriptions.
+// A user who logs in with a role can neither use up a server's connections nor fill its memory with
+// subscriptions.
 func TestRoleCanNotTakeAServer(t *testing.T) {
 	s := embeddedtest.Start(t)
 	l := person(t, s.Authority(), access.Viewer)

@@ -22,7 +22,7 @@ import (
 	"github.com/regent/regent/tests/port"
 )
 
-// bucket creates the bucket b with these replicas. JetStream must be ready.
+// bucket creates a bucket named "b" with the given number of replicas. JetStream must be ready.
 func bucket(t *testing.T, nc *nats.Conn, replicas int) jetstream.KeyValue {
 	t.Helper()
 	return namedBucket(t, nc, "b", replicas)
@@ -57,7 +57,8 @@ func putSoon(t *testing.T, nc *nats.Conn, value string) time.Duration {
 	return time.Since(began)
 }
 
-// put retries, because a request to a bucket has little time and may meet an election.
+// put writes a value. It retries, because requests have a short timeout and may fail during a leader
+// election.
 func put(t *testing.T, kv jetstream.KeyValue, value string) {
 	t.Helper()
 	embeddedtest.Eventually(t, "a write is acknowledged", func() bool {
@@ -157,7 +158,7 @@ func TestSystemUserSeesTheServer(t *testing.T) {
 	}
 }
 
-// lines collects a log.
+// lines collects log output.
 type lines struct {
 	mu   sync.Mutex
 	text strings.Builder
@@ -229,7 +230,7 @@ func TestOneServerPerDataDir(t *testing.T) {
 	}
 }
 
-func TestPortTaken(t *testing.T) {
+func TestStartFailsIfPortIsInUse(t *testing.T) {
 	first := embeddedtest.Options(t, "n1@test")
 	first.ClientListen = port.Addrs(t, 1)[0]
 	embeddedtest.StartWith(t, first)
@@ -244,14 +245,14 @@ func TestPortTaken(t *testing.T) {
 		if !errors.Is(err, embedded.ErrPortTaken) || !strings.Contains(err.Error(), first.ClientListen) {
 			t.Errorf("got %v", err)
 		}
-		// A refused start leaves nothing behind: the directory is free.
+		// The failed start must have released the data directory, so a second start works.
 		o.ClientListen = "127.0.0.1:0"
 		o.Voters = nil
 		embeddedtest.StartWith(t, o)
 	}
 }
 
-// A standalone store that comes back as a cluster member loses its streams.
+// A standalone server would lose its streams if it restarted as a cluster member.
 func TestModeChangeIsRefused(t *testing.T) {
 	o := embeddedtest.Options(t, "n1@test")
 	embeddedtest.Stop(t, embeddedtest.StartWith(t, o))
@@ -309,9 +310,9 @@ func TestDataSurvivesANewCookie(t *testing.T) {
 	}
 }
 
-// Somebody has the old cookie, and the certificate of a login of the new cookie. Together they give
-// no more rights than that login has.
-func TestReplacedCookieLetsNobodyIn(t *testing.T) {
+// An attacker has the old cookie, and the certificate of a login made with the new cookie. The
+// attacker must get no more rights than that login has.
+func TestReplacedCookieGrantsNoAccess(t *testing.T) {
 	o := embeddedtest.Options(t, "n1@test")
 	old := o.Authority
 	embeddedtest.Stop(t, embeddedtest.StartWith(t, o))
@@ -336,7 +337,7 @@ func TestReplacedCookieLetsNobodyIn(t *testing.T) {
 	}
 }
 
-func TestInvalidOptions(t *testing.T) {
+func TestInvalidOptionsAreRefused(t *testing.T) {
 	voters := embeddedtest.Voters(t, 4)
 	good := func() embedded.Options {
 		o := embeddedtest.Options(t, "n1@test")
@@ -373,7 +374,7 @@ func TestInvalidOptions(t *testing.T) {
 	}
 }
 
-func TestNoQuorumNamesWhoIsMissing(t *testing.T) {
+func TestNoQuorumErrorNamesMissingVoters(t *testing.T) {
 	o := embeddedtest.Options(t, "n1@test")
 	o.Voters = embeddedtest.Voters(t, 3)
 	o.ClusterListen = o.Voters[0].ClusterAddr
@@ -388,7 +389,7 @@ func TestNoQuorumNamesWhoIsMissing(t *testing.T) {
 }
 
 // Somebody removes the data directory of a running server. The server keeps working, and can be restarted.
-func TestDataDirectoryRemovedWhileServerRuns(t *testing.T) {
+func TestServerSurvivesRemovalOfItsDataDir(t *testing.T) {
 	o := embeddedtest.Options(t, "n1@test")
 	s := embeddedtest.StartWith(t, o)
 	if err := os.RemoveAll(o.DataDir); err != nil {

@@ -19,8 +19,8 @@ var fastTiming = raftTiming{
 	lostQuorum: 1200 * time.Millisecond, lostQuorumCheck: 1200 * time.Millisecond,
 }
 
-// If this fails, a new nats-server has renamed or changed its timers: look at
-// server/raft.go, measure again, and adapt stockTiming and the names.
+// If this test fails, a new version of nats-server has renamed or changed its timers. Read its
+// server/raft.go, measure again, and update stockTiming and the timer names.
 func TestStockRaftTimersAreUnchanged(t *testing.T) {
 	if timingAtStart != stockTiming {
 		t.Errorf("nats-server %s has %+v, expected %+v", server.VERSION, timingAtStart, stockTiming)
@@ -51,7 +51,7 @@ func TestElectionSlotsLeaveTimeForSlowDisks(t *testing.T) {
 	}
 }
 
-func TestTimingIsChosenOnce(t *testing.T) {
+func TestRaftTimersAreSetOncePerProcess(t *testing.T) {
 	log := slog.New(slog.DiscardHandler)
 	linked, before := currentTiming(), chosen
 	t.Cleanup(func() {

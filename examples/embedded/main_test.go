@@ -24,7 +24,7 @@ import (
 const asProgram = "EMBEDDED_TEST_PROGRAM"
 
 func TestMain(m *testing.M) {
-	manager.Main() // the nodes' wardens run this binary too, and never return from here
+	manager.Main() // when this binary runs as a node's warden, Main never returns
 	if os.Getenv(asProgram) == "" {
 		os.Exit(m.Run())
 	}
@@ -41,7 +41,7 @@ type lines struct {
 	text []string
 }
 
-// writer returns a writer that adds whole lines under a name.
+// writer returns a writer that collects complete lines and prefixes each with the given name.
 func (l *lines) writer(name string) io.Writer { return &lineWriter{all: l, name: name} }
 
 type lineWriter struct {
@@ -138,7 +138,7 @@ func (r *rig) start(i int) {
 	r.nodes[i] = &process{cmd, hold}
 }
 
-// kill does a kill -9.
+// kill sends SIGKILL to node i.
 func (r *rig) kill(i int) {
 	p := r.nodes[i]
 	delete(r.nodes, i)
@@ -147,7 +147,7 @@ func (r *rig) kill(i int) {
 	_ = p.hold.Close()
 }
 
-// stop does a Ctrl-C and returns the exit code.
+// stop interrupts node i as Ctrl-C would, and returns its exit code.
 func (r *rig) stop(i int) int {
 	r.t.Helper()
 	p := r.nodes[i]
@@ -162,7 +162,7 @@ func (r *rig) stop(i int) int {
 	return p.cmd.ProcessState.ExitCode()
 }
 
-// expect waits for a line that matches, after the last match.
+// expect waits for an output line that matches pattern. It searches only after the previous match.
 func (r *rig) expect(pattern string) []string {
 	r.t.Helper()
 	re := regexp.MustCompile(pattern)
@@ -184,8 +184,8 @@ func number(t *testing.T, s string) int {
 	return n
 }
 
-// TestCounterSurvivesFailoverAndTakeover does what the table of the README says: start, kill -9 of the owner, return,
-// Ctrl-C.
+// TestCounterSurvivesFailoverAndTakeover follows the steps in the README: start the nodes, kill -9 the
+// node that runs the app, restart that node, press Ctrl-C.
 func TestCounterSurvivesFailoverAndTakeover(t *testing.T) {
 	r := newRig(t)
 	for i := range 3 {

@@ -50,8 +50,8 @@ func limited(t *testing.T) context.Context {
 	return ctx
 }
 
-// TestOldWritersAreRefused checks that a new instance with a higher or the same epoch replaces the
-// writer, and that one with a lower epoch is refused.
+// TestOldWritersAreRefused checks that a new instance replaces the current writer if its epoch is
+// equal or higher. An instance with a lower epoch is refused.
 func TestOldWritersAreRefused(t *testing.T) {
 	s := embeddedtest.Start(t)
 	ctx, js := limited(t), connectTo(t, s)
@@ -91,7 +91,8 @@ func TestOldWritersAreRefused(t *testing.T) {
 	add(restarted, 5)
 	checkHistory(t, readHistory(t, js, "regent_test_app_ledger"))
 
-	// Without the fence the old writer would get through. So it is the fence that refuses.
+	// Control: the same write succeeds without the fencing headers. This proves that the fence caused
+	// the refusal.
 	text := `{"n":6,"epoch":5}`
 	unguarded := &nats.Msg{Subject: first.subject, Data: []byte(text)}
 	if _, err := js.PublishMsg(ctx, unguarded); err != nil {
@@ -102,8 +103,8 @@ func TestOldWritersAreRefused(t *testing.T) {
 	}
 }
 
-// TestHigherEpochWinsARaceForTheFence lets two instances raise the fence at the same time. The one with the higher
-// epoch must win, whichever came first.
+// TestHigherEpochWinsARaceForTheFence lets two instances write their epochs to the fence at the same
+// time. The higher epoch must win, whichever write arrives first.
 func TestHigherEpochWinsARaceForTheFence(t *testing.T) {
 	s := embeddedtest.Start(t)
 	ctx, js := limited(t), connectTo(t, s)
@@ -134,9 +135,9 @@ func TestHigherEpochWinsARaceForTheFence(t *testing.T) {
 	checkHistory(t, readHistory(t, js, "regent_test_app_ledger"))
 }
 
-// TestFenceHoldsWithManyWritersAndElections lets a dozen instances take over from one another while the older ones keep
+// TestFenceWorksWithManyWritersAndElections lets a dozen instances take over from one another while the older ones keep
 // writing. There are three servers, and the stream's leader changes all the time.
-func TestFenceHoldsWithManyWritersAndElections(t *testing.T) {
+func TestFenceWorksWithManyWritersAndElections(t *testing.T) {
 	var servers []*embedded.Server
 	voters := embeddedtest.Voters(t, 3)
 	for i := range voters {
@@ -166,7 +167,7 @@ func TestFenceHoldsWithManyWritersAndElections(t *testing.T) {
 			}
 			refused <- err
 		})
-		for range 5 { // let it write for a while together with the old ones
+		for range 5 { // let the new writer run alongside the old writers for a while
 			_, _ = js.Conn().Request("$JS.API.STREAM.LEADER.STEPDOWN."+e.stream(), nil, 200*time.Millisecond)
 			sleep(ctx, 20*time.Millisecond)
 		}
@@ -190,9 +191,8 @@ func TestFenceHoldsWithManyWritersAndElections(t *testing.T) {
 	}
 }
 
-// TestRepeatsAreStoredOnce checks that a message is stored once if it was sent again because its
-// answer was lost.
-func TestRepeatsAreStoredOnce(t *testing.T) {
+// A writer resends a message when the reply is lost. The stream must store that message only once.
+func TestResentMessageIsStoredOnce(t *testing.T) {
 	s := embeddedtest.Start(t)
 	ctx := limited(t)
 	deaf := &deafOnce{JetStream: connectTo(t, s)}
@@ -212,7 +212,7 @@ func TestRepeatsAreStoredOnce(t *testing.T) {
 	}
 }
 
-// deafOnce loses the first answer to every message.
+// deafOnce is a JetStream client that drops the first reply to every message.
 type deafOnce struct {
 	jetstream.JetStream
 	seen map[string]bool
@@ -233,7 +233,8 @@ func (d *deafOnce) PublishMsg(ctx context.Context, m *nats.Msg, opts ...jetstrea
 	return ack, err
 }
 
-// stored is a message of the stream: a mark on the fence, or an entry.
+// stored is one message of the stream: either a ledger entry, or a mark with which a new instance
+// fences off older ones.
 type stored struct {
 	mark bool
 	entry
@@ -268,8 +269,9 @@ func readHistory(t *testing.T, js jetstream.JetStream, stream string) (h []store
 	return h
 }
 
-// openHistory tries again while JetStream has no leader: the leader may have been on a node that
-// was killed. Such a request may never get an answer, so each attempt has its own timeout.
+// openHistory opens the stream for reading. It retries while JetStream has no leader, for example
+// after the leader's node was killed. Each attempt has its own timeout, because a request may never be
+// answered.
 func openHistory(ctx context.Context, t *testing.T, js jetstream.JetStream, stream string) (last uint64, c jetstream.Consumer) {
 	t.Helper()
 	err := insist(ctx, func(once context.Context) error {
@@ -287,8 +289,8 @@ func openHistory(ctx context.Context, t *testing.T, js jetstream.JetStream, stre
 	return last, c
 }
 
-// checkHistory checks that epochs never decrease, that each entry comes from the instance with the
-// latest mark, and that no entry is missing or repeated.
+// checkHistory checks that epochs never decrease, that each entry comes from the instance that last
+// set the fence, and that no entry is missing or repeated.
 func checkHistory(t *testing.T, h []stored) {
 	t.Helper()
 	for _, f := range faults(h) {
@@ -319,8 +321,7 @@ func faults(h []stored) (list []string) {
 	return list
 }
 
-// The function faults() finds every kind of fault.
-func TestFaultsAreNoticed(t *testing.T) {
+func TestHistoryCheckDetectsEveryKindOfFault(t *testing.T) {
 	mark := func(epoch uint64) stored { return stored{true, entry{Epoch: epoch}} }
 	line := func(n, epoch uint64) stored { return stored{false, entry{N: n, Epoch: epoch}} }
 	good := []stored{mark(1), line(1, 1), mark(3), mark(3), line(2, 3)}

@@ -45,7 +45,7 @@ func TestMain(m *testing.M) {
 	os.Exit(code)
 }
 
-// built holds the programs. The first test that needs them builds them.
+// built caches the compiled binaries. They are built when a test first needs them.
 var built struct {
 	once sync.Once
 	dir  string
@@ -68,9 +68,9 @@ func build() {
 type rig struct {
 	t     *testing.T
 	dir   string
-	flags []string // of all nodes
+	flags []string // command-line flags for every node
 	addr  []string // client address of each node
-	out   buffer   // of all nodes
+	out   buffer   // combined output of all nodes
 	nodes map[int]*exec.Cmd
 	ended map[int]chan struct{}
 }
@@ -142,7 +142,7 @@ func (r *rig) typed(i int) []string {
 	return strings.Fields(string(line[1]))
 }
 
-// start runs node i with free ports and a cookie of the test.
+// start runs node i with free ports and a test cookie.
 func (r *rig) start(i int) {
 	r.t.Helper()
 	cmd := exec.Command(r.file("regent"), append(r.typed(i), "--config", "test.yaml", "--cookie-file", "cookie")...)
@@ -161,7 +161,7 @@ func (r *rig) start(i int) {
 	r.nodes[i], r.ended[i] = cmd, done
 }
 
-// end kills the nodes, and the writers that have escaped from them.
+// end kills the nodes, and any writer processes that outlived their node.
 func (r *rig) end() {
 	for i, cmd := range r.nodes {
 		_ = cmd.Process.Kill()
@@ -178,7 +178,8 @@ func (r *rig) end() {
 	}
 }
 
-// processes returns the living processes whose directory in /proc satisfies ok.
+// processes returns the running processes for which ok(dir) is true. dir is the process's directory in
+// /proc.
 func (r *rig) processes(ok func(dir string) bool) (list []samehost.Process) {
 	dirs, err := filepath.Glob("/proc/[0-9]*")
 	if err != nil {
@@ -224,7 +225,7 @@ func (r *rig) tree(i int) []samehost.Process {
 	}
 }
 
-// gone reports whether a process has ended. A new process may have the same PID.
+// gone reports whether p has ended, even if a new process has reused its PID.
 func gone(p samehost.Process) bool {
 	now, err := samehost.Find(p.PID)
 	return err != nil || now.Gone() || now.StartTime != p.StartTime
@@ -239,7 +240,7 @@ func (r *rig) eventually(what string, ok func() bool) {
 	}
 }
 
-// says waits for a line of the app.
+// says waits until the app prints a line with the given epoch and text.
 func (r *rig) says(epoch, more string) {
 	r.t.Helper()
 	r.eventually("epoch "+epoch+" says "+more, func() bool { return strings.Contains(r.out.String(), "epoch "+epoch+": "+more) })
@@ -310,17 +311,16 @@ func (r *rig) freeze(least int) []samehost.Process {
 	return tree
 }
 
-// escaping runs the example in a process session of its own. There neither the death of its parent
-// nor a signal to the process group reaches it. The tests that use it have no wardens, so there are
-// no cgroups either. So the writer survives, like one on a machine that stood still while others
-// took over.
+// escaping is a configuration that runs the writer under setsid. The writer then survives both its
+// parent's death and signals to the process group. These tests have no wardens, so no cgroup kills the
+// writer either. This imitates a writer on a machine that was paused during a failover.
 const escaping = `apps:
   ledger: {command: [sh, -c, "setsid ./fencing >writer-$REGENT_EPOCH 2>&1 & wait $!"]}
 `
 
-// TestWriterThatStoodStillIsRefused pauses a writer together with its node until another instance
+// TestPausedWriterIsRefusedAfterFailover pauses a writer together with its node until another instance
 // has taken over. Then the writer continues. Nothing has killed it, so only the fence can stop it.
-func TestWriterThatStoodStillIsRefused(t *testing.T) {
+func TestPausedWriterIsRefusedAfterFailover(t *testing.T) {
 	t.Parallel()
 	r := newRig(t, escaping)
 	r.flags = []string{"--warden", "off"}
@@ -373,8 +373,8 @@ func TestWriterThatStoodStillIsRefused(t *testing.T) {
 	t.Logf("%d messages, epochs 1 to %d; the old writer said: %s", len(h), epoch, strings.TrimSpace(strings.TrimPrefix(log(1), before)))
 }
 
-// TestPausedNodeIsKilledWithItsApp pauses a node whose app has not escaped. The kernel kills the node and its app.
-// The node is started again and takes the ledger over.
+// TestPausedNodeIsKilledWithItsApp pauses a node whose app is an ordinary child process. The kernel
+// kills the node and its app. After a restart, the node takes the ledger app back.
 func TestPausedNodeIsKilledWithItsApp(t *testing.T) {
 	t.Parallel()
 	r := newRig(t, "")
@@ -422,7 +422,7 @@ func TestPausedNodeIsKilledWithItsApp(t *testing.T) {
 // The ledger has no gap when a command moves the app.
 func TestTakeoverLeavesNoGapInTheLedger(t *testing.T) {
 	t.Parallel()
-	r := newRig(t, "lease: 10s") // a lost lease would add an epoch
+	r := newRig(t, "lease: 10s") // a long lease, because losing the lease would start an extra epoch
 	for i := range 3 {
 		r.start(i + 1)
 	}

@@ -9,8 +9,8 @@ import (
 	"github.com/regent/regent/policy"
 )
 
-// A restore never lowers an epoch, and never takes an app from its owner,
-// whatever the record is and whatever the backup says.
+// For any current record and any backup, a restore never lowers an epoch and never takes an app away
+// from its owner.
 func TestRestoreNeverLowersAnEpoch(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		old, now := drawApp(t, "backup"), policy.Record{Key: policy.AppKey("a"), Rev: 7}

@@ -37,7 +37,7 @@ func jetStream(t *testing.T, nc *nats.Conn) jetstream.JetStream {
 	return js
 }
 
-func TestTheBucketIsAKVBucketForOtherClients(t *testing.T) {
+func TestOrdinaryKVClientsCanUseTheBucket(t *testing.T) {
 	nc := connect(t, []*server.Server{startServer(t)})
 	s := open(t, nc)
 	write := appWrite("my@app", 1, 0, "id-1")
@@ -141,7 +141,8 @@ func TestDamagedIdentityIsRepaired(t *testing.T) {
 	}
 }
 
-// A node that remembers no identity lets other nodes repair a damaged one first.
+// The bucket's identity record is damaged. A new node doesn't know the old identity, so it first gives
+// other nodes time to restore it.
 func TestNewNodeLetsOthersRepairTheIdentity(t *testing.T) {
 	nc := connect(t, []*server.Server{startServer(t)})
 	s := open(t, nc, func(o *kv.Options) { o.Recreate = true })
@@ -203,7 +204,7 @@ func replaceByHand(t *testing.T, srv *server.Server, js jetstream.JetStream, sto
 	return bucket
 }
 
-func TestAServerThatIsBehindRemovesNoBucket(t *testing.T) {
+func TestLaggingServerCausesNoBucketDeletion(t *testing.T) {
 	nc := connect(t, []*server.Server{startServer(t)})
 	if _, err := jetStream(t, nc).CreateKeyValue(t.Context(), jetstream.KeyValueConfig{Bucket: "regent_test"}); err != nil {
 		t.Fatal(err)
@@ -213,7 +214,7 @@ func TestAServerThatIsBehindRemovesNoBucket(t *testing.T) {
 	}
 }
 
-// A bucket without an identity has limits that refuse writes, at once or soon.
+// The bucket has no identity record, and its limits are so tight that writes fail immediately or soon.
 func TestBucketWithTightLimitsIsReplaced(t *testing.T) {
 	for name, limit := range map[string]func(*jetstream.StreamConfig){
 		"messages": func(c *jetstream.StreamConfig) { c.MaxMsgs = 5 },
@@ -247,8 +248,9 @@ func TestBucketWithTightLimitsIsReplaced(t *testing.T) {
 	}
 }
 
-// The nodes do not replace a bucket with somebody else's keys, and they report it.
-func TestAWatchSaysWhatIsWrongWithABucket(t *testing.T) {
+// If the bucket contains somebody else's keys, the nodes report the problem instead of replacing the
+// bucket.
+func TestWatchReportsWhyABucketIsUnusable(t *testing.T) {
 	srv := startServer(t)
 	nc := connect(t, []*server.Server{srv})
 	s := open(t, nc, func(o *kv.Options) { o.Recreate = true })
@@ -338,7 +340,7 @@ func TestAnotherCookieIsRefused(t *testing.T) {
 	}
 }
 
-func TestBindCreatesNothing(t *testing.T) {
+func TestBindDoesNotCreateTheBucket(t *testing.T) {
 	nc := connect(t, []*server.Server{startServer(t)})
 	if _, err := kv.Bind(t.Context(), nc, kv.Options{Cluster: "test"}); !errors.Is(err, kv.ErrNoBucket) {
 		t.Errorf("without a bucket: %v", err)

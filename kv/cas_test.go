@@ -25,7 +25,7 @@ func appWrite(app policy.App, epoch policy.Epoch, expect policy.Revision, id str
 	}
 }
 
-func TestTheOutcomeIsUnknownWhenNothingAnswers(t *testing.T) {
+func TestUnansweredWriteHasUnknownOutcome(t *testing.T) {
 	srv := startServer(t)
 	nc := connect(t, []*server.Server{srv})
 	s := open(t, nc)
@@ -87,7 +87,7 @@ func TestWriteCanUseTheAlternateConnection(t *testing.T) {
 	s := open(t, connect(t, servers), func(o *kv.Options) {
 		o.Alternate = func() *nats.Conn {
 			if asked++; asked == 1 {
-				return nil // no alternate yet: the store uses the main connection
+				return nil // there is no alternate connection yet, so the store uses the main one
 			}
 			return other
 		}
@@ -133,7 +133,8 @@ func TestWriteToABusyKeyIsRetried(t *testing.T) {
 	wg.Wait()
 }
 
-// A write times out and is applied later. Its repetition gets the revision.
+// A write times out, but the server applies it later. Retrying the write must return the revision of
+// the first attempt.
 func TestTimedOutWriteMayHaveBeenApplied(t *testing.T) {
 	for name, servers := range map[string][]*server.Server{"one server": {startServer(t)}, "three servers": startCluster(t, 3)} {
 		t.Run(name, func(t *testing.T) {

@@ -21,7 +21,7 @@ func TestStoreOnThreeServersConforms(t *testing.T) {
 	conform(t, startCluster(t, 3), 3)
 }
 
-// conform gives every test a bucket of its own on the same servers.
+// conform runs the conformance tests. They share the servers, but each test gets its own bucket.
 func conform(t *testing.T, servers []*server.Server, replicas int) {
 	kvtest.Conformance(t, func(t *testing.T) kvtest.Adapter {
 		nc := connect(t, servers)
@@ -38,7 +38,7 @@ func conform(t *testing.T, servers []*server.Server, replicas int) {
 		return kvtest.Adapter{
 			Store:    s,
 			Deaf:     func(f func()) { withoutRepublish(t, js, s, f) },
-			Recreate: func() { remove(t, js, s) }, // Watch makes it again
+			Recreate: func() { remove(t, js, s) }, // Watch recreates the bucket
 		}
 	})
 }
@@ -50,7 +50,8 @@ func letters(r rune) rune {
 	return -1
 }
 
-// withoutRepublish runs f while the stream does not republish its writes.
+// withoutRepublish runs f with the stream's republish setting turned off, so watchers miss the writes
+// of f.
 func withoutRepublish(t *testing.T, js jetstream.JetStream, s *kv.Store, f func()) {
 	t.Helper()
 	stream, err := js.Stream(t.Context(), "KV_"+s.Bucket())

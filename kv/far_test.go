@@ -14,7 +14,7 @@ import (
 	"github.com/regent/regent/policy"
 )
 
-// far accepts one connection and forwards its data with a delay.
+// far starts a proxy that accepts one connection and forwards its data with a delay.
 func far(t *testing.T, to string, delay time.Duration) (url string) {
 	t.Helper()
 	l, err := net.Listen("tcp", "127.0.0.1:0")

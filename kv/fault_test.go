@@ -18,8 +18,8 @@ import (
 	"github.com/regent/regent/tests/kvtest"
 )
 
-// scripted replies on subject with each answer in turn, and then repeats the last one. It records
-// the requests.
+// scripted is a fake responder. It sends its prepared answers in order, and then repeats the last
+// answer. It records the requests.
 type scripted struct {
 	mu       sync.Mutex
 	answers  []string
@@ -38,7 +38,7 @@ func script(t *testing.T, nc *nats.Conn, subject string, answers ...string) *scr
 			s.answers = s.answers[1:]
 		}
 		if answer != "" {
-			_ = m.Respond([]byte(answer)) // the test notices a missing answer
+			_ = m.Respond([]byte(answer)) // ignore the error, because a missing answer fails the test anyway
 		}
 	})
 	if err != nil {
@@ -50,8 +50,8 @@ func script(t *testing.T, nc *nats.Conn, subject string, answers ...string) *scr
 	return s
 }
 
-// Each answer to a write must give the right outcome. The alternate server has no JetStream, so the test
-// can send the answers itself.
+// Each server reply to a write must map to the right outcome. The write goes to a second server
+// without JetStream, so the test can fake the replies.
 func TestServerAnswersMapToWriteOutcomes(t *testing.T) {
 	const (
 		many     = -1
@@ -60,7 +60,7 @@ func TestServerAnswersMapToWriteOutcomes(t *testing.T) {
 		busy     = `{"error":{"code":400,"err_code":10164,"description":"wrong last sequence"}}`
 		twice    = `{"error":{"code":409,"err_code":10158,"description":"duplicate message id is in process"}}`
 		nothing  = `{"error":{"code":404,"err_code":10037,"description":"no message found"}}`
-		// hdrs: Nats-Msg-Id: mine, and Nats-Msg-Id: other
+		// The base64 "hdrs" fields decode to "Nats-Msg-Id: mine" and "Nats-Msg-Id: other".
 		mine  = `{"message":{"subject":"$KV.regent_test.app.app","seq":4,"hdrs":"TkFUUy8xLjANCk5hdHMtTXNnLUlkOiBtaW5lDQoNCg==","data":"e30="}}`
 		other = `{"message":{"subject":"$KV.regent_test.app.app","seq":4,"hdrs":"TkFUUy8xLjANCk5hdHMtTXNnLUlkOiBvdGhlcg0KDQo=","data":"e30="}}`
 	)
@@ -134,12 +134,12 @@ func proxy(t *testing.T, servers []*server.Server, change func(verb string, answ
 	_, err := nc.Subscribe("FAKE.>", func(m *nats.Msg) {
 		verb := strings.TrimPrefix(m.Subject, "FAKE.")
 		request := &nats.Msg{Subject: "$JS.API." + verb, Data: m.Data, Header: m.Header}
-		if strings.HasPrefix(verb, "$KV.") { // a write, as in another domain
+		if strings.HasPrefix(verb, "$KV.") { // writes use the prefix too, as with a JetStream domain
 			request.Subject = verb
 		}
 		answer, err := nc.RequestMsg(request, patience)
 		if err != nil {
-			return // the store runs into its timeout
+			return // send no reply, so the store's request times out
 		}
 		_ = m.Respond(change(verb, answer.Data))
 	})
@@ -151,8 +151,8 @@ func proxy(t *testing.T, servers []*server.Server, change func(verb string, answ
 	}
 }
 
-// A leader that was cut off still answers reads with old data. Watch must not conclude that the
-// bucket was set back.
+// A leader that was cut off still answers reads with stale data. Watch must not conclude that the
+// bucket was rolled back.
 func TestWatchIgnoresStateOfCutOffLeader(t *testing.T) {
 	servers := []*server.Server{startServer(t)}
 	var mu sync.Mutex
@@ -218,7 +218,7 @@ func TestStreamInfoWithoutALeaderIsRejected(t *testing.T) {
 	}
 }
 
-// The leader of a new history says three times that a server has no copy yet.
+// The leader of a new history stream reports three times that one server has no replica yet.
 func TestAwaitCopiesWaitsForEveryReplica(t *testing.T) {
 	servers := []*server.Server{startServer(t)}
 	var lacking atomic.Int32

@@ -10,8 +10,8 @@ import (
 	"github.com/regent/regent/policy"
 )
 
-// FuzzEvent: a message in the history is a valid event, or it is skipped. An event's sequence
-// always comes from the stream.
+// FuzzEvent checks that a history message is either decoded as a valid event or skipped. The event's
+// sequence number must come from the stream, not from the message body.
 func FuzzEvent(f *testing.F) {
 	for _, text := range []string{
 		`{"schema":1,"time":"2026-01-02T03:04:05Z","seq":7,"type":"claimed","app":"a","node":"n@h","from":"m@h","epoch":3}`,
@@ -29,7 +29,8 @@ func FuzzEvent(f *testing.F) {
 	})
 }
 
-// FuzzRepublished: only the headers that the stream has added name a key.
+// FuzzRepublished checks that the key of a republished message is taken only from headers that the
+// stream added.
 func FuzzRepublished(f *testing.F) {
 	f.Add("$KV.regent_c.app.a", "5", "KV_regent_c", "")
 	f.Add("$KV.regent_c.", "0", "KV_regent_c", "PURGE")
@@ -59,7 +60,7 @@ func FuzzRepublished(f *testing.F) {
 	})
 }
 
-// FuzzReply: each answer of JetStream is decoded, or gives an error with a text.
+// FuzzReply checks that decoding a JetStream reply either succeeds or returns a non-empty error.
 func FuzzReply(f *testing.F) {
 	for _, text := range []string{`{"error":{"code":400,"err_code":10071,"description":"x"}}`, `{"stream":"s","seq":4}`, `{"error":{}}`, `{"error":7}`, ``} {
 		f.Add(text)

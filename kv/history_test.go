@@ -122,7 +122,7 @@ func TestEventsOfANewerVersionAreRead(t *testing.T) {
 	}
 }
 
-func TestEventsAreSelected(t *testing.T) {
+func TestReadFiltersEvents(t *testing.T) {
 	nc := connect(t, []*server.Server{startServer(t)})
 	l := openLedger(t, open(t, nc))
 	add(t, l, event(audit.Claimed, "a", "n1@h", ""))
@@ -154,7 +154,7 @@ func TestEventsAreSelected(t *testing.T) {
 	}
 }
 
-func TestReadGoesOnAfterAFullBatchAndStopsWhenTold(t *testing.T) {
+func TestReadSpansBatchesAndStopsOnRequest(t *testing.T) {
 	nc := connect(t, []*server.Server{startServer(t)})
 	l := openLedger(t, open(t, nc))
 	js, err := jetstream.New(nc)

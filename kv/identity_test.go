@@ -13,8 +13,8 @@ import (
 // Fingerprints of two cookies.
 const oldCookie, newCookie = "aaaaaaaaaaaaaaaa", "bbbbbbbbbbbbbbbb"
 
-// A node with a new cookie that accepts the old one replaces the bucket's cookie. The identity
-// stays, and the old cookie is refused from then on.
+// A node uses a new cookie and still accepts the old cookie. It records the new cookie's fingerprint
+// in the bucket. The bucket keeps its identity, and refuses the old cookie from then on.
 func TestCookieOfABucketIsReplaced(t *testing.T) {
 	nc := connect(t, []*server.Server{startServer(t)})
 	first, err := tryOpen(t, nc, patience, kv.Options{Fingerprint: oldCookie})
@@ -36,8 +36,8 @@ func TestCookieOfABucketIsReplaced(t *testing.T) {
 	}
 }
 
-// The first node that uses the new cookie writes it to the bucket. A node that still uses the old
-// cookie does not change it back.
+// The first node with the new cookie writes that cookie's fingerprint to the bucket. A node that still
+// uses the old cookie does not undo the change.
 func TestCookieChangesWhileNodesRun(t *testing.T) {
 	nc := connect(t, []*server.Server{startServer(t)})
 	open := func(own string, accepted ...string) error {

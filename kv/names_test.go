@@ -9,8 +9,8 @@ import (
 	"github.com/regent/regent/policy"
 )
 
-// Who has a global name is decided by compare-and-set, and the epoch
-// outlives the holder and the record.
+// Compare-and-set decides which process gets a global name. The name's epoch never goes back, even if
+// the holder or the record is gone.
 func TestGlobalNameHasOneHolderAndKeepsItsEpoch(t *testing.T) {
 	nc := connect(t, []*server.Server{startServer(t)})
 	s := open(t, nc)
@@ -29,7 +29,7 @@ func TestGlobalNameHasOneHolderAndKeepsItsEpoch(t *testing.T) {
 	if n, rev, err = s.ReadName(ctx, "my.name"); err != nil || n != want || rev == 0 {
 		t.Errorf("%+v %d %v", n, rev, err)
 	}
-	// A damaged record has no holder, and its epochs don't start again at 1.
+	// A damaged record leaves the name free, but the name's epoch must not restart at 1.
 	if _, outcome, err := s.CASKey(ctx, "name.my=2Ename", []byte("junk"), rev, ""); outcome != policy.OutcomeOK || err != nil {
 		t.Fatalf("%v %v", outcome, err)
 	}

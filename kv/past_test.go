@@ -9,7 +9,8 @@ import (
 	"github.com/regent/regent/policy"
 )
 
-// Past returns only the revisions of app records, in order, including damaged ones.
+// Past returns the revisions of app records in order, including damaged revisions. It skips all other
+// records.
 func TestPastReturnsAppRevisionsInOrder(t *testing.T) {
 	nc := connect(t, []*server.Server{startServer(t)})
 	s := open(t, nc)

@@ -150,7 +150,7 @@ func TestInvalidValuesAreDamagedRecords(t *testing.T) {
 	tests := []struct {
 		key    policy.Key
 		value  string
-		reason string // empty: the value is valid
+		reason string // empty if the value is valid
 	}{
 		{app, ``, "not a record"},
 		{app, `garbage`, "not a record"},
@@ -197,7 +197,7 @@ func TestInvalidValuesAreDamagedRecords(t *testing.T) {
 	}
 }
 
-// A record of a newer version is not decoded, and does not count as damaged.
+// A record written by a newer version is not decoded, but it is not treated as damaged.
 func TestNewerRecordsAreNotDamaged(t *testing.T) {
 	for value, key := range map[string]policy.Key{
 		`{"v":2,"app":{},"owner":[1]}`:                   policy.AppKey("app"),
@@ -267,8 +267,8 @@ func TestKeysOfRecords(t *testing.T) {
 	}
 }
 
-// FuzzDecode looks for values that are neither damaged nor a record, and for
-// records that change when they are written back.
+// FuzzDecode checks that every value either decodes to a record or is reported as damaged, and that a
+// record survives re-encoding.
 func FuzzDecode(f *testing.F) {
 	for _, seed := range []string{
 		``, `{}`, `{"v":1}`, `{"v":1,"app":"app","want":"run"}`, `{"v":1,"name":"n1@h","state":"live","ttl":"3s"}`,
@@ -296,7 +296,7 @@ func FuzzDecode(f *testing.F) {
 	})
 }
 
-func TestLastOfRepeatedJSONKeysCounts(t *testing.T) {
+func TestLastDuplicateJSONKeyWins(t *testing.T) {
 	got := decode(policy.AppKey("a"), 1, []byte(`{"v":1,"app":"a","want":"run","owner":null,"owner":"n1@h","next":null,"next":{"node":"n2@h"}}`))
 	if got.App == nil || got.App.Owner.Node != "n1@h" || got.App.Next.Node != "n2@h" {
 		t.Errorf("got %+v, damaged: %q", got.App, got.Damaged)

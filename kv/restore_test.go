@@ -60,7 +60,8 @@ func TestBackupAndRestore(t *testing.T) {
 	}
 }
 
-// Somebody made a login in the new cluster before the backup was restored.
+// Somebody created a login in the new cluster before the restore. The revocations in the backup must
+// still apply.
 func TestRestoreKeepsRevocations(t *testing.T) {
 	from := open(t, connect(t, []*server.Server{startServer(t)}))
 	if outcome, err := from.WriteLogins(t.Context(), access.Logins{{Name: "alice", Key: "A", Revoked: true}, {Name: "carol", Key: "C"}}, 0); outcome != policy.OutcomeOK {
@@ -86,8 +87,8 @@ func TestRestoreKeepsRevocations(t *testing.T) {
 	}
 }
 
-// Grow raises the replicas of a bucket that fewer voters have created. A bucket with too many
-// replicas is refused.
+// Grow adds replicas to a bucket that was created with fewer voters. It refuses a bucket that has too
+// many replicas.
 func TestGrowAddsReplicas(t *testing.T) {
 	servers := startCluster(t, 3)
 	nc := connect(t, servers)
@@ -102,7 +103,7 @@ func TestGrowAddsReplicas(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	for range 2 { // repeating does no harm
+	for range 2 { // a second call must be harmless
 		await(t, "grown", func() bool { return three.Grow(t.Context()) == nil })
 	}
 	js, err := jetstream.New(nc)

@@ -20,7 +20,8 @@ import (
 // patience is the timeout of these tests. An election with the default timers takes up to 9 s.
 const patience = 30 * time.Second
 
-// attempt limits one request. Many tests ask only once, and the default is too short for a busy machine.
+// attempt is the timeout of one request. The default is too short for a busy machine, and many tests
+// don't retry.
 const attempt = 2 * time.Second
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
@@ -66,7 +67,7 @@ func startCluster(t *testing.T, n int) []*server.Server {
 	return servers
 }
 
-// startPartOfCluster runs only the first servers of a cluster of n.
+// startPartOfCluster configures a cluster of n servers, but starts only the given number of them.
 func startPartOfCluster(t *testing.T, running, n int) []*server.Server {
 	t.Helper()
 	ports := port.Free(t, n)
@@ -85,7 +86,7 @@ func startPartOfCluster(t *testing.T, running, n int) []*server.Server {
 	return servers
 }
 
-// connect connects to the first of servers, and knows the others.
+// connect connects to servers[0]. The other servers are fallbacks for reconnecting.
 func connect(t *testing.T, servers []*server.Server, opts ...nats.Option) *nats.Conn {
 	t.Helper()
 	var urls []string
@@ -104,7 +105,8 @@ func connect(t *testing.T, servers []*server.Server, opts ...nats.Option) *nats.
 	return nc
 }
 
-// open opens the bucket of cluster "test". Its Watch checks with the leader often.
+// open opens the bucket of cluster "test". The store's Watch polls the stream leader at short
+// intervals.
 func open(t *testing.T, nc *nats.Conn, change ...func(*kv.Options)) *kv.Store {
 	t.Helper()
 	opts := kv.Options{Cluster: "test", Node: "n1@h", WaitFor: patience, Attempt: attempt, Check: 200 * time.Millisecond}
@@ -118,7 +120,7 @@ func open(t *testing.T, nc *nats.Conn, change ...func(*kv.Options)) *kv.Store {
 	return s
 }
 
-// await polls cond until it holds.
+// await polls until cond returns true.
 func await(t *testing.T, what string, cond func() bool) {
 	t.Helper()
 	for end := time.Now().Add(patience); !cond(); {

@@ -29,7 +29,7 @@ var (
 				Takeover:  rapid.SampledFrom([]policy.TakeoverMode{policy.Exclusive, policy.Never}).Draw(t, "takeover"),
 				FullStart: rapid.Bool().Draw(t, "full"),
 				Groups:    rapid.SampledFrom([][][]node.Name{{{"n1@h"}}, {{"n2@h"}, {"n1@h", "n3@h"}}}).Draw(t, "groups"),
-				// These fields must be set: if JSON omits them, they are decoded as the defaults.
+				// Always set these fields, because empty values would be decoded as the defaults.
 				OnCrashLoop: rapid.SampledFrom([]policy.CrashLoop{policy.CrashStop, policy.CrashNextNode}).Draw(t, "on_crash_loop"),
 				Rules:       rapid.SampledFrom([]policy.Rules{policy.ErlangRules, policy.RegentRules}).Draw(t, "rules"),
 			}
@@ -51,8 +51,8 @@ var (
 	})
 )
 
-// Nodes act on the specification in the bucket. So it counts as damaged if it would be invalid in a
-// configuration file.
+// Nodes obey the specification in the bucket, so it is validated like a configuration file. An invalid
+// specification is treated as damaged.
 func TestSpecificationsFromTheBucketAreChecked(t *testing.T) {
 	good := `{"v":1,"node":"n1@h","session":"s","digest":"d","voters":["n1@h"],"apps":[{"app":"a","timeout_ms":5,"nodes":[["n1@h"],["n2@h","n3@h"]],"takeover":"exclusive"}]}`
 	if c := decode(policy.ConfigKey(), 1, []byte(good)); c.Damaged != "" {

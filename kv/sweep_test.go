@@ -10,8 +10,8 @@ import (
 	"github.com/regent/regent/kv"
 )
 
-// An attacker with the cookie leaves behind a stream, a consumer and a setting that make the servers write
-// records.
+// An attacker with the cookie has left a stream, a consumer and a setting behind. These could make the
+// servers write records on the attacker's behalf.
 func TestSweepRemovesForeignStreamsAndConsumers(t *testing.T) {
 	nc := connect(t, []*server.Server{startServer(t)})
 	s := open(t, nc)
@@ -30,7 +30,7 @@ func TestSweepRemovesForeignStreamsAndConsumers(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if _, err := js.CreateConsumer(t.Context(), s.Stream(), jetstream.ConsumerConfig{Name: "b"}); err != nil { // a request for messages can wait there
+	if _, err := js.CreateConsumer(t.Context(), s.Stream(), jetstream.ConsumerConfig{Name: "b"}); err != nil { // an attacker's pull request could wait on this consumer
 		t.Fatal(err)
 	}
 	events, err := js.Stream(t.Context(), s.Bucket()+"_events")

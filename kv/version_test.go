@@ -5,7 +5,7 @@ import (
 	"testing"
 )
 
-// A server that is too old is refused. An unreadable version is accepted.
+// A server that is too old is refused. A server whose version string can't be parsed is accepted.
 func TestTooOldServerIsRefused(t *testing.T) {
 	for version, old := range map[string]bool{
 		"1.4.1": true, "2.9.25": true, "2.11.10": true,

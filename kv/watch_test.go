@@ -132,7 +132,7 @@ func TestAWatchSeesDamage(t *testing.T) {
 	w := watched(t, s)
 	bucket := bucketOf(t, nc)
 	put(t, s, appWrite("app", 1, 0, "1"))
-	for _, key := range []string{"config", "permit.app", "app.no=app"} { // the last key names no record: it only advances the sequence
+	for _, key := range []string{"config", "permit.app", "app.no=app"} { // the last key is not a valid record key, so it only advances the sequence number
 		if _, err := bucket.PutString(t.Context(), key, "x"); err != nil {
 			t.Fatal(err)
 		}
@@ -153,8 +153,8 @@ func TestAWatchSeesDamage(t *testing.T) {
 	}
 }
 
-// A purge of the stream removes messages and stores none.
-func TestAWatchNoticesKeysThatWereRemovedWithoutATrace(t *testing.T) {
+// Purging the stream removes keys without leaving a delete marker that Watch could see.
+func TestWatchNoticesPurgedKeys(t *testing.T) {
 	nc := connect(t, []*server.Server{startServer(t)})
 	s := open(t, nc)
 	w := watched(t, s)
@@ -203,8 +203,8 @@ func TestWatchReportsADeletedBucketUntilItIsRecreated(t *testing.T) {
 	w.Await(t, "another bucket", func(o kvtest.Observed) bool { return o.Lost == "" && o.Identity != before })
 }
 
-// Any client of this account can send a message that looks republished.
-func TestAWatchIsNotMisledByMessagesOfOthers(t *testing.T) {
+// Any client of the account can forge a message that looks like the stream's notification of a write.
+func TestWatchIsNotMisledByForgedMessages(t *testing.T) {
 	nc := connect(t, []*server.Server{startServer(t)})
 	s := open(t, nc)
 	w := watched(t, s)
@@ -231,7 +231,8 @@ func TestAWatchIsNotMisledByMessagesOfOthers(t *testing.T) {
 	}
 }
 
-// The store went back to an older state, and reuses a revision that Watch has delivered for another key.
+// The store was rolled back. It now reuses a revision that Watch has already delivered for another
+// key.
 func TestAWatchNoticesAHistoryThatChanged(t *testing.T) {
 	nc := connect(t, []*server.Server{startServer(t)})
 	s := open(t, nc)
@@ -247,8 +248,7 @@ func TestAWatchNoticesAHistoryThatChanged(t *testing.T) {
 	w.Await(t, "another look at everything", func(o kvtest.Observed) bool { return o.Losses > 0 && o.Lost == "" })
 }
 
-// A stored message may carry headers of the same names as those that the
-// stream adds when it republishes.
+// A writer may forge the headers that the stream adds when it republishes a message.
 func TestAWatchIgnoresForgedRepublishHeaders(t *testing.T) {
 	nc := connect(t, []*server.Server{startServer(t)})
 	s := open(t, nc)
@@ -288,7 +288,8 @@ func TestALargeBucketIsLoaded(t *testing.T) {
 	}
 }
 
-// The queue of a slow watcher is limited. Changes that don't fit cause a new snapshot.
+// A watcher's queue has a size limit. When the queue overflows, the watcher gets a new snapshot
+// instead.
 func TestASlowWatcherGetsANewSnapshot(t *testing.T) {
 	srv := []*server.Server{startServer(t)}
 	s := open(t, connect(t, srv, nats.ErrorHandler(func(*nats.Conn, *nats.Subscription, error) {})))
@@ -319,7 +320,7 @@ func TestASlowWatcherGetsANewSnapshot(t *testing.T) {
 	}
 	var last policy.Revision
 	await(t, "all of them to be stored", func() bool {
-		rev, err := s.Probe(t.Context()) // unanswered while the server is busy
+		rev, err := s.Probe(t.Context()) // may time out while the server is busy
 		last = rev
 		return err == nil && rev > 9000
 	})

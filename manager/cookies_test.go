@@ -23,7 +23,7 @@ func testCookie(t *testing.T, value string) Cookie {
 }
 
 // After a restart, the saved rotation state overrides the order of the cookie files.
-func TestCookiesAreRemembered(t *testing.T) {
+func TestCookieRotationSurvivesARestart(t *testing.T) {
 	a, b := testCookie(t, testcookie.Of("first")), testCookie(t, testcookie.Of("other"))
 	dir := t.TempDir()
 	open := func(own, also Cookie) (*cookies, error) {
@@ -46,7 +46,7 @@ func TestCookiesAreRemembered(t *testing.T) {
 		}
 	}
 	x, y, none := a.Fingerprint("c"), b.Fingerprint("c"), Cookie{}
-	expect(a, b, CookieState{Use: x, Also: y}) // nothing is remembered
+	expect(a, b, CookieState{Use: x, Also: y}) // no rotation state is saved yet
 	save(CookieState{Use: x, Also: y}, CookieState{Use: y, Also: x})
 	expect(a, b, CookieState{Use: y, Also: x})
 	expect(b, a, CookieState{Use: y, Also: x})

@@ -59,9 +59,9 @@ func TestStateFileKeepsEverything(t *testing.T) {
 	}
 }
 
-// The tests must set every field of a Memory. Then they notice a new field that the file does not
-// keep.
-func TestStateFileKnowsEveryFieldOfAMemory(t *testing.T) {
+// The test data must set every field of Memory. Otherwise the tests would miss a new field that the
+// state file does not store.
+func TestStateFileTestsCoverEveryField(t *testing.T) {
 	for _, v := range []reflect.Value{reflect.ValueOf(memory), reflect.ValueOf(memory.Apps[0])} {
 		for field, value := range v.Fields() {
 			if value.IsZero() {
@@ -113,7 +113,7 @@ func TestDamagedStateFileIsRefused(t *testing.T) {
 	}
 }
 
-func TestStateFileThatCannotBeRead(t *testing.T) {
+func TestUnreadableStateFileIsAnError(t *testing.T) {
 	f := openState(t.TempDir(), self)
 	if err := os.Mkdir(f.path, 0o700); err != nil {
 		t.Fatal(err)
@@ -123,8 +123,8 @@ func TestStateFileThatCannotBeRead(t *testing.T) {
 	}
 }
 
-// After a crash before the rename, the old file counts, and the next Save works.
-func TestStateFileAfterACrashInSave(t *testing.T) {
+// If Save crashes before it renames the new file, the old file stays valid and the next Save works.
+func TestStateFileSurvivesACrashInSave(t *testing.T) {
 	f, _ := saved(t)
 	for _, left := range []string{"", `{"v": 1, "no`, `{"v": 1, "node": "node1@lxw", "identity": "never said to be durable"}`} {
 		if err := os.WriteFile(f.path+".next", []byte(left), 0o600); err != nil {
@@ -140,7 +140,7 @@ func TestStateFileAfterACrashInSave(t *testing.T) {
 }
 
 // If Save fails, it returns an error and the old file stays.
-func TestStateFileThatCannotBeWritten(t *testing.T) {
+func TestFailedSaveKeepsTheOldStateFile(t *testing.T) {
 	if err := (openState(filepath.Join(t.TempDir(), "missing"), self)).Save(memory); !errors.Is(err, fs.ErrNotExist) {
 		t.Errorf("no directory: %v", err)
 	}
@@ -156,7 +156,7 @@ func TestStateFileThatCannotBeWritten(t *testing.T) {
 		t.Fatal(err)
 	}
 	if os.Getuid() == 0 {
-		return // nothing is read-only for root
+		return // root ignores file permissions
 	}
 	if err := os.Chmod(dir, 0o500); err != nil {
 		t.Fatal(err)

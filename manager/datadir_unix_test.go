@@ -11,7 +11,8 @@ import (
 	"testing"
 )
 
-// A pipe takes data but can't be synced. So the error shows that writeSynced tries to sync.
+// Writing to a pipe succeeds, but syncing a pipe fails. So an error proves that writeSynced tries to
+// sync.
 func TestStateIsSynced(t *testing.T) {
 	pipe := filepath.Join(t.TempDir(), "pipe")
 	if err := syscall.Mkfifo(pipe, 0o600); err != nil {

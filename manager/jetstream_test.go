@@ -12,8 +12,8 @@ import (
 	"github.com/regent/regent/policy/status"
 )
 
-// If a check of the copy hangs, the status says so and does not wait for it.
-func TestCopyOnAHangingDiskIsIncomplete(t *testing.T) {
+// If the check of the voter's replica hangs, the status reports the hang instead of waiting.
+func TestReplicaOnAHangingDiskIsIncomplete(t *testing.T) {
 	var c *replica
 	now := clock{}.Now()
 	if why := c.behind(now); why != "" {

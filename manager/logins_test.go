@@ -112,7 +112,7 @@ func TestLoginStaysRevokedIfTheBucketIsLost(t *testing.T) {
 	}
 }
 
-// TestLoginRevokedWithoutNotice: n2 was paused while alice was revoked.
+// Node n2 is paused while Alice's login is revoked, so n2 misses the notification.
 func TestLoginRevokedWithoutNotice(t *testing.T) {
 	s, _ := openBucket(t, startNATS(t))
 	n1, n2 := loginListIn(t, t.TempDir(), s), loginListIn(t, t.TempDir(), s)
@@ -129,8 +129,8 @@ func TestLoginRevokedWithoutNotice(t *testing.T) {
 	}
 }
 
-// TestLoginIsRevokedEvenIfTheDiskIsFull: the node refuses the login, warns, and writes the list as soon
-// as it can.
+// The node refuses the revoked login and logs a warning. It saves the list of logins as soon as the
+// disk has room.
 func TestLoginIsRevokedEvenIfTheDiskIsFull(t *testing.T) {
 	s, _ := openBucket(t, startNATS(t))
 	dir := t.TempDir()
@@ -139,7 +139,7 @@ func TestLoginIsRevokedEvenIfTheDiskIsFull(t *testing.T) {
 	p.log = slog.New(slog.NewTextHandler(&log, &slog.HandlerOptions{Level: slog.LevelWarn}))
 	p.addLogin(t, "alice", "A")
 	path := p.path
-	p.path = filepath.Join(dir, "missing", loginsFile) // nothing can be written
+	p.path = filepath.Join(dir, "missing", loginsFile) // the directory does not exist, so every write fails
 	p.revokeLogin(t, "alice")
 	if !p.refuses("A") || !strings.Contains(log.String(), "can't write the list of logins") {
 		t.Errorf("alice is refused: %t; the log says %q", p.refuses("A"), &log)
@@ -153,8 +153,8 @@ func TestLoginIsRevokedEvenIfTheDiskIsFull(t *testing.T) {
 	}
 }
 
-// TestLoginsMadeAtTwoNodes: two people make logins at the same time.
-func TestLoginsMadeAtTwoNodes(t *testing.T) {
+// Two users create logins at the same time, on different nodes.
+func TestConcurrentlyCreatedLoginsAreAllKept(t *testing.T) {
 	s, _ := openBucket(t, startNATS(t))
 	nodes := []*loginList{loginListIn(t, t.TempDir(), s), loginListIn(t, t.TempDir(), s)}
 	var both sync.WaitGroup
@@ -171,8 +171,8 @@ func TestLoginsMadeAtTwoNodes(t *testing.T) {
 	}
 }
 
-// An external NATS still accepts a login that is no longer in the list. The node refuses that login, but
-// accepts logins that an operator has made with nsc.
+// An external NATS server still accepts a login that was removed from the list of logins. The node
+// must refuse that login, but accept logins that an operator created with the nsc tool.
 func TestUnlistedLoginIsRefusedOnExternalNATS(t *testing.T) {
 	pair, err := nkeys.CreateUser()
 	if err != nil {
@@ -228,8 +228,7 @@ func (c *cable) breaks() {
 	}
 }
 
-// A node was cut off while alice was revoked. It refuses her as soon as it
-// is back.
+// A node is cut off while Alice's login is revoked. The node must refuse her as soon as it reconnects.
 func TestLoginRevokedDuringAPartitionIsRefused(t *testing.T) {
 	url := startNATS(t)
 	s, _ := openBucket(t, url)

@@ -13,7 +13,7 @@ import (
 	"github.com/regent/regent/policy/config"
 )
 
-// configured reads a configuration in YAML.
+// configured parses a YAML configuration.
 func configured(t *testing.T, yaml string) *Config {
 	t.Helper()
 	cfg, err := config.Load(func(string) ([]byte, error) { return []byte(yaml), nil }, "cluster.yaml")
@@ -42,7 +42,7 @@ func planned(t *testing.T, o Options, yaml string) plan {
 	return n.plan
 }
 
-func TestPlanOfAVoter(t *testing.T) {
+func TestStartupPlanOfAVoter(t *testing.T) {
 	p := planned(t, Options{Name: "node2@lxw"}, threeNodes)
 	if !p.voter || len(p.voters) != 3 || !slices.Equal(p.firstBoot, p.voters) || p.external {
 		t.Errorf("voter %t of %v, first boot %v", p.voter, p.voters, p.firstBoot)
@@ -58,7 +58,7 @@ func TestPlanOfAVoter(t *testing.T) {
 	}
 }
 
-func TestPlanOfAClient(t *testing.T) {
+func TestStartupPlanOfANonVoter(t *testing.T) {
 	p := planned(t, Options{Name: "extra@lxw"}, threeNodes)
 	if p.voter || p.server.Name != "" || len(p.login.URLs()) != 3 {
 		t.Errorf("voter %t, server %q, servers %v", p.voter, p.server.Name, p.login.URLs())
@@ -71,14 +71,14 @@ func TestPlanOfAClient(t *testing.T) {
 	}
 }
 
-func TestPlanWithoutDistribution(t *testing.T) {
+func TestStartupPlanWithoutDistribution(t *testing.T) {
 	p := planned(t, Options{Name: "solo@localhost"}, `apps: {here: {command: [cat]}}`)
 	if !p.voter || len(p.voters) != 1 || len(p.login.URLs()) != 1 {
 		t.Errorf("voter %t of %v at %v", p.voter, p.voters, p.login.URLs())
 	}
 }
 
-func TestPlanOnExternalServers(t *testing.T) {
+func TestStartupPlanWithExternalNATS(t *testing.T) {
 	p := planned(t, Options{Name: "node1@lxw", NATS: Access{Server: "nats://a:4222, nats://b:4222"}}, threeNodes)
 	if p.voter || !p.external || !slices.Equal(p.login.URLs(), []string{"nats://a:4222", "nats://b:4222"}) || len(p.firstBoot) != 3 {
 		t.Errorf("voter %t, external %t, servers %v, first boot %v", p.voter, p.external, p.login.URLs(), p.firstBoot)
@@ -88,8 +88,8 @@ func TestPlanOnExternalServers(t *testing.T) {
 	}
 }
 
-// A node listens where its flags say, else on its configured address, else on all interfaces. Other
-// nodes always dial the configured address.
+// A node takes its listen address from its flags, or else from the configuration. With neither, it
+// listens on all interfaces. Other nodes always dial the configured address.
 func TestListenAddressComesFromFlagsThenConfig(t *testing.T) {
 	one := func(host, more string) string {
 		return fmt.Sprintf("distributed: [{app: a, timeout: 0s, nodes: [n@%s]}]\n%s", host, more)
@@ -97,8 +97,8 @@ func TestListenAddressComesFromFlagsThenConfig(t *testing.T) {
 	for _, c := range []struct {
 		what, host, more         string
 		listen, clusterListen    string
-		client, cluster          string // bound
-		dialClient, dialClusters string // advertised
+		client, cluster          string // addresses that the node listens on
+		dialClient, dialClusters string // addresses that the node advertises to other nodes
 	}{
 		{"nothing told", "localhost", "", "", "",
 			"0.0.0.0:4222", "0.0.0.0:6222", "localhost:4222", "localhost:6222"},
@@ -146,8 +146,9 @@ func TestWildcardAddressMatchesTheIPVersion(t *testing.T) {
 	}
 }
 
-// New reports a mistake before the node starts. For a configuration file it gives the position.
-func TestPlansThatAreRefused(t *testing.T) {
+// New reports invalid options before the node starts. An error in a configuration file includes the
+// position in that file.
+func TestInvalidOptionsAreRefusedBeforeStart(t *testing.T) {
 	for _, c := range []struct {
 		what string
 		opts Options

@@ -22,7 +22,7 @@ func httpNode(t *testing.T, addr string, log io.Writer) *Node {
 }
 
 // Before the node is connected, it is healthy but not ready, and it serves its metrics.
-func TestHTTPBeforeTheNodeIsConnected(t *testing.T) {
+func TestUnconnectedNodeIsHealthyButNotReady(t *testing.T) {
 	var log bytes.Buffer
 	p := httpNode(t, "127.0.0.1:0", &log)
 	if err := p.openHTTP(t.Context()); err != nil {
@@ -63,14 +63,15 @@ func TestHTTPBeforeTheNodeIsConnected(t *testing.T) {
 	}
 }
 
-func TestNoHTTPUnlessAskedFor(t *testing.T) {
+func TestHTTPIsOffByDefault(t *testing.T) {
 	p := httpNode(t, "", io.Discard)
 	if err := p.openHTTP(t.Context()); err != nil || len(p.cleanups) != 0 {
 		t.Errorf("%v, %d servers", err, len(p.cleanups))
 	}
 }
 
-// A node answers requests a moment before its state machine runs. It must not say that it has no apps.
+// A node accepts requests shortly before its state machine starts. During that gap it must not report
+// an empty list of apps.
 func TestStatusWaitsForTheFirstStepOfTheStateMachine(t *testing.T) {
 	n := nodeWith(t, threeNodes)
 	n.reporter.connected(nil, &store{}, nil)

@@ -37,7 +37,7 @@ func TestAppGetsItsArguments(t *testing.T) {
 }
 
 // The node answers calls, publishes its status, and stops its apps before it closes its session.
-func TestFromStartToShutdown(t *testing.T) {
+func TestNodeLifecycleFromStartToShutdown(t *testing.T) {
 	inBubble(t, func(r *rig) {
 		n := r.boot("n1@h")
 		n.startApp(r.t)
@@ -80,7 +80,7 @@ func TestFromStartToShutdown(t *testing.T) {
 	})
 }
 
-func TestEndOfContextIsAGracefulStop(t *testing.T) {
+func TestCancelingContextStopsNodeGracefully(t *testing.T) {
 	inBubble(t, func(r *rig) {
 		n := r.boot("n1@h")
 		n.startApp(r.t)
@@ -94,7 +94,6 @@ func TestEndOfContextIsAGracefulStop(t *testing.T) {
 	})
 }
 
-// A node that was told to stop ends even if the store is down.
 func TestNodeStopsEvenIfTheStoreIsDown(t *testing.T) {
 	inBubble(t, func(r *rig) {
 		n := r.boot("n1@h")
@@ -117,7 +116,7 @@ func TestNodeStopsEvenIfTheStoreIsDown(t *testing.T) {
 	})
 }
 
-func TestHistoryWaitsForTheStoreInOrder(t *testing.T) {
+func TestEventsQueueInOrderWhileStoreIsDown(t *testing.T) {
 	inBubble(t, func(r *rig) {
 		n := r.boot("n1@h")
 		n.events.mu.Lock()
@@ -205,7 +204,7 @@ func (b blocked) Write(p []byte) (int, error) {
 
 func TestCallEndsWithItsContext(t *testing.T) {
 	inBubble(t, func(r *rig) {
-		n := r.boot("n2@h") // waits for the better node n1@h, which is up but has not started the app
+		n := r.boot("n2@h") // n2 will wait for n1, which has higher priority and is up but has not started the app
 		r.boot("n1@h")
 		n.await(r.t, "both up", func(s *machine.Status) bool { return len(s.Nodes) == 2 && s.Session != "" })
 		cause := errors.New("enough")
@@ -216,7 +215,8 @@ func TestCallEndsWithItsContext(t *testing.T) {
 			r.t.Errorf("call: %v", err)
 		}
 		n.calls.Range(func(id, _ any) bool { r.t.Errorf("call %v is still kept", id); return true })
-		// The start continues. After a start on the other node, the app is started on both.
+		// The abandoned start request stays in effect. Once n1 starts the app too, the app is started
+		// on both nodes.
 		r.nodes["n1@h"].startApp(r.t)
 		s := n.await(r.t, "runs on n1", r.nodes["n1@h"].runs)
 		if len(s.Apps[0].StartedOn) != 2 {
@@ -225,8 +225,9 @@ func TestCallEndsWithItsContext(t *testing.T) {
 	})
 }
 
-// The loop does not wait for a caller that has left, even if there are several answers.
-func TestCallerThatLeftDoesNotBlockTheLoop(t *testing.T) {
+// The event loop must not block on a caller that has stopped waiting, even if the call gets several
+// answers.
+func TestAbandonedCallDoesNotBlockTheLoop(t *testing.T) {
 	inBubble(t, func(r *rig) {
 		n := r.boot("n1@h")
 		n.await(r.t, "up", func(s *machine.Status) bool { return s.Session != "" })
@@ -258,8 +259,8 @@ func TestRefusedCallsSayWhy(t *testing.T) {
 	})
 }
 
-// An answer that was given counts even if the node has ended since.
-func TestCallReturnsAnAnswerThatCameJustBeforeTheEnd(t *testing.T) {
+// If the node answers and then exits, the caller must still get the answer.
+func TestCallReturnsAnswerSentJustBeforeExit(t *testing.T) {
 	for range 100 { // both channels are ready, and select picks one at random
 		n := &Agent{inbox: newInbox(), done: make(chan struct{})}
 		go func() {
@@ -278,7 +279,7 @@ func TestCallReturnsAnAnswerThatCameJustBeforeTheEnd(t *testing.T) {
 }
 
 // The node gets no session until the bucket's identity is on its disk. It retries if the disk is full.
-func TestDiskFailureIsTriedAgain(t *testing.T) {
+func TestFailedDiskWriteIsRetried(t *testing.T) {
 	inBubble(t, func(r *rig) {
 		n := r.boot("n1@h", func(o *setup) { o.disk.full = true })
 		n.await(r.t, "says so", func(s *machine.Status) bool {
@@ -313,8 +314,8 @@ func TestOnlyTheNewestWaitingStateIsSaved(t *testing.T) {
 	}
 }
 
-// A bus that blocks heartbeats must not block the loop. Otherwise the app would run past the end of the
-// lease.
+// A blocked heartbeat send must not block the event loop. Otherwise the app would keep running after
+// the lease ends.
 func TestStuckBusDoesNotDelayTheFence(t *testing.T) {
 	inBubble(t, func(r *rig) {
 		n := r.boot("n1@h")
@@ -340,7 +341,7 @@ func TestStuckBusDoesNotDelayTheFence(t *testing.T) {
 	})
 }
 
-// blockedLog is a log that nobody reads any more.
+// blockedLog is a log handler that blocks, as if nobody read the output.
 type blockedLog struct {
 	slog.Handler
 	stuck chan struct{}
@@ -388,7 +389,7 @@ func TestAppStartsAlthoughTheBusIsDown(t *testing.T) {
 
 // The node loses its lease while the store is down. Then it returns with a new session and a new
 // epoch.
-func TestRejoinsAfterAFence(t *testing.T) {
+func TestNodeRejoinsAfterLosingItsLease(t *testing.T) {
 	inBubble(t, func(r *rig) {
 		n := r.boot("n1@h")
 		n.startApp(r.t)
@@ -404,9 +405,11 @@ func TestRejoinsAfterAFence(t *testing.T) {
 	})
 }
 
-// Go's timers don't count the time of a suspend. The loop must read the clock soon after the resume.
+// Go's timers stand still while the machine is suspended. So the event loop must check the clock soon
+// after the machine resumes.
 func TestSuspendIsNoticedSoonAfterResume(t *testing.T) {
-	// At some of these moments a heartbeat is due soon, which wakes the loop.
+	// Try several offsets, because a heartbeat that happens to be due would wake the loop and hide a
+	// bug.
 	for offset := time.Duration(0); offset < lease.Heartbeat; offset += lease.Heartbeat / 8 {
 		inBubble(t, func(r *rig) {
 			n := r.boot("n1@h")
@@ -424,8 +427,9 @@ func TestSuspendIsNoticedSoonAfterResume(t *testing.T) {
 	}
 }
 
-// Both clocks stop while a virtual machine is paused. Then the wall clock jumps forward.
-func TestWallClockJumpFences(t *testing.T) {
+// The boot clock and the wall clock both stop while a virtual machine is paused. Afterwards only the
+// wall clock jumps forward.
+func TestWallClockJumpKillsTheApp(t *testing.T) {
 	inBubble(t, func(r *rig) {
 		n := r.boot("n1@h")
 		n.startApp(r.t)
@@ -449,7 +453,7 @@ func TestWallClockJumpFences(t *testing.T) {
 
 // A virtual machine is paused briefly, many times. When the lease ends, the machine's clock has counted
 // only half of the lease.
-func TestShortPausesAddUp(t *testing.T) {
+func TestShortVMPausesCountTowardsTheLease(t *testing.T) {
 	inBubble(t, func(r *rig) {
 		var cut atomic.Bool
 		n := r.boot("n1@h", func(o *setup) { o.Store = cutStore{r.store, &cut} })
@@ -470,8 +474,8 @@ func TestShortPausesAddUp(t *testing.T) {
 	})
 }
 
-// NTP sets the clocks of all machines.
-func TestTimeStepStopsNothing(t *testing.T) {
+// NTP steps the wall clocks of all machines. The app must keep running.
+func TestNTPTimeStepStopsNoApp(t *testing.T) {
 	inBubble(t, func(r *rig) {
 		n1, n2 := r.boot("n1@h"), r.boot("n2@h")
 		n1.startApp(r.t)
@@ -486,8 +490,8 @@ func TestTimeStepStopsNothing(t *testing.T) {
 	})
 }
 
-// The kernel's timer is set before an app runs. Each renewal moves it, and the end of the node clears
-// it.
+// The node sets the kernel's kill timer before an app runs. It extends the timer at each lease
+// renewal, and clears it on exit.
 func TestKillTimerIsArmedBeforeAnAppRuns(t *testing.T) {
 	inBubble(t, func(r *rig) {
 		last := &lastResort{}
@@ -516,8 +520,8 @@ func TestKillTimerIsArmedBeforeAnAppRuns(t *testing.T) {
 	})
 }
 
-// The loop forgets each instance that has ended, also after a crash.
-func TestCrashLoopLeavesNothingBehind(t *testing.T) {
+// The event loop must drop its state for each instance that has ended, including crashed instances.
+func TestCrashLoopLeaksNoInstances(t *testing.T) {
 	inBubble(t, func(r *rig) {
 		crashes := 0
 		r.start = func(m *manual) {
@@ -642,7 +646,7 @@ func TestInboxDropsHeartbeatsOnly(t *testing.T) {
 	}
 }
 
-// The inbox wakes its reader after every post.
+// The inbox wakes its reader whenever an input is added.
 func TestInboxWakesTheLoop(t *testing.T) {
 	const posts = 1000
 	b := newInbox()

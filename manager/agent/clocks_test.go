@@ -11,7 +11,7 @@ import (
 	"github.com/regent/regent/tests/kvtest"
 )
 
-// offClock is the clock of a host with another uptime and a date that is wrong by years.
+// offClock simulates the clock of another host: the uptime differs, and the date is wrong by years.
 type offClock struct {
 	Clock
 	up   time.Duration

@@ -39,7 +39,7 @@ func TestJournalSurvivesRestarts(t *testing.T) {
 	}
 }
 
-func TestJournalForgetsWhatTheStoreHas(t *testing.T) {
+func TestJournalDropsEventsOnceStored(t *testing.T) {
 	dir := t.TempDir()
 	j, err := OpenJournal(dir)
 	if err != nil {
@@ -73,7 +73,7 @@ func TestJournalSkipsDamagedLines(t *testing.T) {
 	}
 }
 
-// Events that a newer version has left are kept unchanged.
+// The journal must not alter events that a newer version wrote.
 func TestJournalKeepsEventsOfANewerVersion(t *testing.T) {
 	dir := t.TempDir()
 	if err := os.WriteFile(filepath.Join(dir, journalNow), []byte(`{"schema":2,"type":"dreamt","life":"l","n":1,"about":"sheep"}`), 0o600); err != nil {
@@ -98,7 +98,7 @@ func journalIn(t *testing.T, dir string) *Journal {
 	return j
 }
 
-func TestNextRunStoresTheEventsOfTheJournal(t *testing.T) {
+func TestJournaledEventsAreStoredAfterRestart(t *testing.T) {
 	inBubble(t, func(r *rig) {
 		dir := r.t.TempDir()
 		first := r.boot("n1@h", func(o *setup) {

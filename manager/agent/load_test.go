@@ -16,7 +16,8 @@ import (
 	"github.com/regent/regent/tests/kvtest"
 )
 
-// slowStore writes one value after the other, even if the caller has stopped waiting.
+// slowStore applies writes slowly, one at a time. It finishes a write even if the caller has stopped
+// waiting.
 type slowStore struct {
 	*kvtest.Memory
 	write time.Duration
@@ -50,7 +51,7 @@ func (s *slowStore) CAS(ctx context.Context, w policy.Write) (policy.Revision, p
 	}
 }
 
-// manyApps gives a node n apps, which it starts by itself.
+// manyApps configures a node with n apps that start at boot.
 func (r *rig) manyApps(n int) func(*setup) {
 	return func(o *setup) {
 		o.Machine.Apps = nil
@@ -66,8 +67,8 @@ func allRun(s *machine.Status) bool {
 	return len(s.Apps) > 0 && !slices.ContainsFunc(s.Apps, func(a status.App) bool { return a.State != status.AppRunning })
 }
 
-// Writing the claims of many apps takes longer than the lease. A renewal must not queue behind all those
-// claims.
+// Writing the claims of many apps takes longer than the lease lasts. So a lease renewal must not queue
+// behind those writes.
 func TestManyClaimsDoNotCostTheLease(t *testing.T) {
 	inBubble(t, func(r *rig) {
 		slow := &slowStore{Memory: r.store, write: 10 * time.Millisecond}
@@ -109,8 +110,9 @@ func TestSlowStatusDoesNotDelayTheFence(t *testing.T) {
 	})
 }
 
-// When a call returns, the status shows its effect, even with many calls at once.
-func TestAnswersComeWithTheStatus(t *testing.T) {
+// When a call returns, the status must already show the call's effect, even with many concurrent
+// calls.
+func TestStatusIsCurrentWhenACallReturns(t *testing.T) {
 	inBubble(t, func(r *rig) {
 		n := r.boot("n1@h", r.manyApps(100), func(o *setup) {
 			for i := range o.Machine.Apps {

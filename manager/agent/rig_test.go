@@ -40,7 +40,7 @@ type rig struct {
 	clock *clock
 	nodes map[node.Name]*rigNode
 	spec  policy.Spec
-	start func(manual *manual) // what a new instance of the app does at once
+	start func(manual *manual) // called for each new instance of the app
 }
 
 type rigNode struct {
@@ -135,7 +135,7 @@ func (r *rig) ends(n *rigNode, within time.Duration) machine.Exit {
 	}
 }
 
-// await waits for a status without polling.
+// await waits until the node's status satisfies ok. It does not poll.
 func (n *rigNode) await(t *testing.T, what string, ok func(*machine.Status) bool) *machine.Status {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
@@ -160,10 +160,10 @@ func (n *rigNode) startApp(t *testing.T) {
 	}
 }
 
-// clock is the bubble's time. A test can make it jump.
+// clock follows the fake time of synctest. A test can make the clock jump.
 type clock struct {
 	begin time.Time
-	boot  atomic.Int64 // offset from the bubble's time: simulates a suspend, which Go's timers don't count
+	boot  atomic.Int64 // added to the fake time to simulate a suspend, during which Go's timers stand still
 	wall  atomic.Int64 // offset of the wall clock from the boot clock
 }
 
@@ -180,7 +180,7 @@ type bus struct {
 	mu    sync.Mutex
 	nodes []*Agent
 	sent  []machine.Heartbeat
-	down  bool          // publishing fails
+	down  bool          // if true, publishing fails
 	stuck chan struct{} // if not nil, publishing blocks until this channel is closed
 }
 
@@ -228,8 +228,8 @@ type fakeHistory struct {
 	mu     sync.Mutex
 	lines  []audit.Event
 	ids    map[string]bool
-	down   bool // nothing is answered
-	refuse int  // number of attempts that fail at once
+	down   bool // if true, requests get no answer
+	refuse int  // number of attempts that fail immediately
 }
 
 func (l *fakeHistory) Append(ctx context.Context, h audit.Event) error {
@@ -268,11 +268,11 @@ func (l *fakeHistory) types() []string {
 	return types
 }
 
-// disk is a fake disk that records each saved Memory.
+// disk is a fake disk. It records every state that the node saves.
 type disk struct {
 	mu    sync.Mutex
 	saved []machine.Memory
-	at    []time.Time // of every attempt
+	at    []time.Time // time of each attempt to save
 	full  bool
 }
 
@@ -300,7 +300,7 @@ type noMetrics struct{}
 func (noMetrics) CountEvent(audit.Event)                               {}
 func (noMetrics) CountWrite(machine.Op, policy.Outcome, time.Duration) {}
 
-// apps is the runner of a node: it starts apps in Go and remembers them.
+// apps is a node's app runner. It starts in-process Go apps and records them.
 type apps struct {
 	rig *rig
 	mu  sync.Mutex
@@ -334,15 +334,15 @@ func (a *apps) last() *manual {
 	return a.all[len(a.all)-1]
 }
 
-// manual is an app that ends when it is told to.
+// manual is an app whose exit the test controls.
 type manual struct {
 	begin time.Time
 	told  run.Start
 	fail  error      // the error that Start returns
-	quit  chan error // ends Run
+	quit  chan error // sending on this channel makes Run return
 	ended chan struct{}
 	cause error     // why the app's context ended; valid once the channel "ended" is closed
-	end   time.Time // likewise
+	end   time.Time // when the app ended; valid once the channel "ended" is closed
 }
 
 func (m *manual) Start(context.Context, run.Start) error { return m.fail }

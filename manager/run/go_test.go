@@ -18,7 +18,7 @@ import (
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
-// script is an Application made of functions. It records the order of the callbacks.
+// script is an Application whose callbacks the test supplies. It records the order of the calls.
 type script struct {
 	start    func(context.Context, Start) error
 	run      func(context.Context) error
@@ -101,11 +101,11 @@ func begun(a Application, s Start) (*Instance, *abort) {
 	return Go{New: func() Application { return a }, StopTimeout: time.Second, Abort: b.call}.Start(s), b
 }
 
-// in runs f in a bubble of virtual time.
+// in runs f with the fake clock of synctest.
 func in(t *testing.T, f func(t *testing.T)) { t.Helper(); synctest.Test(t, f) }
 
 // The order is Start, the start phases, PrepStop, the return of Run, Stop.
-func TestCallbacksComeInTheOrderOfOTP(t *testing.T) {
+func TestCallbacksRunInErlangOrder(t *testing.T) {
 	in(t, func(t *testing.T) {
 		var told Start
 		a := &script{start: func(_ context.Context, s Start) error { told = s; return nil }}
@@ -260,12 +260,12 @@ func TestKilledAppThatReturnsDoesNotAbortTheProcess(t *testing.T) {
 	})
 }
 
-// ignoring is a callback that doesn't care about its context.
+// ignoring returns a callback that ignores its context and blocks until the channel is closed.
 func ignoring(until <-chan struct{}) func(context.Context) error {
 	return func(context.Context) error { <-until; return nil }
 }
 
-func TestKilledAppThatDoesNotReturnAborts(t *testing.T) {
+func TestKilledAppThatHangsAbortsTheProcess(t *testing.T) {
 	in(t, func(t *testing.T) {
 		until := make(chan struct{})
 		i, b := begun(&script{run: ignoring(until)}, Start{App: "stubborn"})
@@ -349,7 +349,7 @@ func TestStopDuringStart(t *testing.T) {
 	})
 }
 
-func TestStopTimeoutKills(t *testing.T) {
+func TestAppIsKilledAfterTheStopTimeout(t *testing.T) {
 	until := func(ctx context.Context) { <-ctx.Done() }
 	for _, c := range []struct {
 		name  string
@@ -387,7 +387,7 @@ func TestStopTimeoutKills(t *testing.T) {
 }
 
 // Prepare runs before New, and does not block the caller of Start.
-func TestPrepareCompletesTheStart(t *testing.T) {
+func TestPrepareCanAmendOrFailTheStart(t *testing.T) {
 	in(t, func(t *testing.T) {
 		var told Start
 		release := make(chan struct{})
@@ -415,7 +415,7 @@ func TestPrepareCompletesTheStart(t *testing.T) {
 	})
 }
 
-func TestFunc(t *testing.T) {
+func TestFuncRunsAFunctionAsAnApp(t *testing.T) {
 	var got Start
 	g := Go{StopTimeout: time.Minute, New: func() Application {
 		return Func(func(_ context.Context, s Start) error { got = s; return nil })
@@ -443,10 +443,11 @@ func await(ctx context.Context, i *Instance) error {
 	if !e.Started {
 		return e.Err
 	}
-	return context.Cause(ctx) // nil: it started and ended in the same moment
+	return context.Cause(ctx) // nil if the instance started and ended at the same moment
 }
 
-// ErrFenced tells an app that its node has lost the lease. A failed start must not look like that.
+// ErrFenced tells an app that its node has lost the lease. A failed start must not be reported as
+// ErrFenced.
 func TestFailedStartIsNotAKill(t *testing.T) {
 	in(t, func(t *testing.T) {
 		cause := make(chan error)

@@ -10,7 +10,7 @@ import (
 	"github.com/regent/regent/policy"
 )
 
-// whole is an app with included apps. It records their start phases together with its own.
+// whole is an app that includes other apps. It records the start phases of all of them in one list.
 type whole struct {
 	*script
 	parts map[policy.App]*part
@@ -36,8 +36,8 @@ func (p *part) StartPhase(_ context.Context, phase policy.Phase, s Start) error 
 // mute is an app without start phases of its own.
 type mute struct{ Application }
 
-// The phases of included apps run in order with the main app's phases. Each is called on the included
-// app, with the same start type.
+// The start phases of included apps are interleaved with those of the main app. Each included app gets
+// its own phase calls, with the main app's start type.
 func TestPhasesOfIncludedAppsRunInOrder(t *testing.T) {
 	phased := func(phases ...policy.Phase) Start {
 		return Start{App: "a", Kind: policy.StartFailover, From: "n2@h", Phases: phases}

@@ -9,7 +9,7 @@ import (
 	"github.com/regent/regent/policy"
 )
 
-func TestEnvironmentHasNoSecretsAndLaterSourcesWin(t *testing.T) {
+func TestEnvOmitsSecretsAndLaterSourcesWin(t *testing.T) {
 	base := []string{
 		"PATH=/bin", "HOME=/root", "EMPTY=", "TWICE=1", "TWICE=2", "WITH=a=b", "NATS_CA=/ca", "PWD=/somewhere",
 		"REGENT_COOKIE=secret", "REGENT_COOKIE_FILE=/secret", "REGENT_NATS_CREDS=/outer", "REGENT_APP=outer",

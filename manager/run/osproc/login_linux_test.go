@@ -12,7 +12,7 @@ import (
 	"github.com/regent/regent/manager/run"
 )
 
-// withNATS gives every start one file, which contains the app's name.
+// withNATS gives each started instance one fake login file, which contains the app's name.
 func withNATS(t *testing.T, r *rig) {
 	r.Files = t.TempDir()
 	r.NATS = func(_ context.Context, s run.Start, dir string) (NATS, error) {
@@ -30,8 +30,9 @@ func empty(t *testing.T, dir string) bool {
 	return len(entries) == 0
 }
 
-// The files exist before the command starts, and are removed when its group is gone.
-func TestCredentialsLastAsLongAsTheGroup(t *testing.T) {
+// The login files exist before the command starts. They are removed once the command's process group
+// has ended.
+func TestLoginFilesLastAsLongAsTheProcessGroup(t *testing.T) {
 	r := shell(`cat "$REGENT_NATS_CREDS"; echo " $REGENT_NATS_URL $REGENT_NATS_INBOX $REGENT_NATS_CA $REGENT_NATS_CERT $REGENT_NATS_KEY"; echo up; exec sleep 1000`)
 	withNATS(t, r)
 	i := r.up(t)
@@ -66,8 +67,9 @@ func TestFailedStartsLeaveNoFiles(t *testing.T) {
 	}
 }
 
-// The disk hangs while a start writes its login files. The start can be killed, and otherwise times out.
-func TestStartOnADiskThatHangs(t *testing.T) {
+// The disk hangs while the runner writes an app's login files. Kill must abort that start. Without
+// Kill, the start must time out.
+func TestStartOnHangingDiskIsKilledOrTimesOut(t *testing.T) {
 	for _, kill := range []bool{true, false} {
 		hang := make(chan struct{})
 		r := &Runner{

@@ -18,8 +18,8 @@ import (
 	"github.com/regent/regent/manager/run/samehost"
 )
 
-// Every process that a test starts has this variable, so that TestMain can see
-// whether one is left.
+// mark is an environment variable of every process that a test starts. TestMain uses it to find leaked
+// processes.
 const mark = "OSPROC_TEST_RUN"
 
 func TestMain(m *testing.M) {
@@ -29,7 +29,7 @@ func TestMain(m *testing.M) {
 	}
 	value := strconv.Itoa(os.Getpid())
 	_ = os.Setenv(mark, value)
-	drainMax = time.Minute // tests read the output as soon as an instance is done
+	drainMax = time.Minute // never cut the output short, because tests read it as soon as an instance is done
 	code := m.Run()
 	if left := marked(mark + "=" + value); len(left) > 0 {
 		fmt.Fprintln(os.Stderr, "processes left behind:", left)
@@ -42,7 +42,7 @@ func TestMain(m *testing.M) {
 	os.Exit(code)
 }
 
-// marked lists living processes with this variable other than this one.
+// marked lists all other running processes that have the given environment variable.
 func marked(variable string) (left []samehost.Process) {
 	entries, _ := os.ReadDir("/proc")
 	for _, e := range entries {
@@ -61,8 +61,8 @@ func marked(variable string) (left []samehost.Process) {
 // Environment variables that make the test binary act as a node.
 const (
 	nodeScript = "OSPROC_TEST_AGENT"
-	nodeHang   = "OSPROC_TEST_HANG"  // hang when the group is recorded, before the exec
-	nodeLists  = "OSPROC_TEST_LISTS" // directory of the groups file
+	nodeHang   = "OSPROC_TEST_HANG"  // makes the node hang after it records the process group, before the exec
+	nodeLists  = "OSPROC_TEST_LISTS" // directory of the file that lists the process groups
 )
 
 const (
@@ -93,7 +93,7 @@ func actAsNode(script string) {
 	os.Exit(1)
 }
 
-// announcer is a Groups that also prints the group.
+// announcer wraps a Groups, and prints each process group that is added.
 type announcer struct{ Groups }
 
 func (a announcer) Add(g samehost.Group) error {
@@ -107,7 +107,7 @@ func (a announcer) Add(g samehost.Group) error {
 	return nil
 }
 
-// fakeGroups records the groups in memory.
+// fakeGroups records process groups in memory.
 type fakeGroups struct {
 	onAdd func(samehost.Group) error
 
@@ -136,7 +136,7 @@ func (l *fakeGroups) Remove(g samehost.Group) { l.mu.Lock(); delete(l.live, g); 
 
 func (l *fakeGroups) empty() bool { l.mu.Lock(); defer l.mu.Unlock(); return len(l.live) == 0 }
 
-// rig is a Runner of a shell script, with its groups and output.
+// rig runs a shell script with a Runner, and records the script's process groups and output.
 type rig struct {
 	Runner
 	groups fakeGroups
@@ -164,7 +164,7 @@ func noCgroup() samehost.Cgroup { return "" }
 
 func (p *printed) all() []line { p.mu.Lock(); defer p.mu.Unlock(); return slices.Clone(p.lines) }
 
-// started waits until i is started, or returns why it was not.
+// started waits until the instance has started. It returns an error if the start failed.
 func started(i *run.Instance) error {
 	select {
 	case <-i.Started():

@@ -9,7 +9,8 @@ import (
 	"time"
 )
 
-// Once returns the exit status and the beginning of the output. The command inherits no secrets.
+// The function Once returns the command's exit status and the beginning of its output. The command
+// inherits no secrets.
 func TestOnceReturnsExitStatusAndOutput(t *testing.T) {
 	t.Setenv("REGENT_COOKIE", "secret")
 	for _, tc := range []struct {
@@ -41,7 +42,6 @@ func TestOnceReturnsExitStatusAndOutput(t *testing.T) {
 	}
 }
 
-// When the context ends, Once kills the command's whole process group.
 func TestOnceKillsTheGroupWhenItsContextEnds(t *testing.T) {
 	why := errors.New("why")
 	ctx, cancel := context.WithTimeoutCause(t.Context(), 200*time.Millisecond, why)

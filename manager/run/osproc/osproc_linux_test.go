@@ -26,7 +26,7 @@ import (
 	"github.com/regent/regent/policy"
 )
 
-func TestCommandSeesItsEnvironmentAndNothingElse(t *testing.T) {
+func TestCommandSeesOnlyItsOwnEnvironment(t *testing.T) {
 	t.Setenv("REGENT_COOKIE", "secret")
 	t.Setenv("REGENT_COOKIE_FILE", "/secret")
 	t.Setenv("NATS_CREDS", "/secret")
@@ -47,7 +47,7 @@ func TestCommandSeesItsEnvironmentAndNothingElse(t *testing.T) {
 	}
 }
 
-func TestExitOfTheCommand(t *testing.T) {
+func TestExitOfTheCommandIsReported(t *testing.T) {
 	for script, want := range map[string]run.Exit{
 		"exit 0":      {Started: true, Normal: true, Reason: "exit status 0"},
 		"exit 3":      {Started: true, Reason: "exit status 3"},
@@ -65,7 +65,7 @@ func TestExitOfTheCommand(t *testing.T) {
 	}
 }
 
-func TestOutputOfBothStreams(t *testing.T) {
+func TestStdoutAndStderrAreCaptured(t *testing.T) {
 	r := shell("echo out; echo err >&2; printf last")
 	r.run(t).Exit()
 	got := map[bool][]string{}
@@ -92,7 +92,7 @@ func TestSlowReaderGetsTheLastLine(t *testing.T) {
 	}
 }
 
-func TestFailedStartIsReportedInWords(t *testing.T) {
+func TestFailedStartHasAReadableError(t *testing.T) {
 	dir := t.TempDir()
 	write := func(name, content string, mode fs.FileMode) string {
 		path := filepath.Join(dir, name)
@@ -151,7 +151,7 @@ func TestWorkingDirectory(t *testing.T) {
 	}
 }
 
-func TestProgramWithoutMainIsRefused(t *testing.T) {
+func TestStartFailsUnlessMainWasCalled(t *testing.T) {
 	mainCalled.Store(false)
 	defer mainCalled.Store(true)
 	if err := shell("exit 0").run(t).Exit().Err; !errors.Is(err, ErrNoMain) {
@@ -159,7 +159,7 @@ func TestProgramWithoutMainIsRefused(t *testing.T) {
 	}
 }
 
-func TestGroupIsKnownBeforeTheCommandIsExecuted(t *testing.T) {
+func TestProcessGroupIsRecordedBeforeExec(t *testing.T) {
 	self, err := os.Readlink("/proc/self/exe")
 	if err != nil {
 		t.Fatal(err)
@@ -187,7 +187,7 @@ func TestGroupIsKnownBeforeTheCommandIsExecuted(t *testing.T) {
 	eventually(t, "executed", func() bool { _, err := os.Stat(filepath.Join(r.Command.Dir, "executed")); return err == nil })
 }
 
-func TestUnrecordedGroupIsNotExecuted(t *testing.T) {
+func TestNoExecIfRecordingTheGroupFails(t *testing.T) {
 	full := errors.New("disk full")
 	r := shell("touch executed")
 	r.Command.Dir = t.TempDir()
@@ -245,7 +245,7 @@ func TestStopSendsTheSignalToTheGroup(t *testing.T) {
 	}
 }
 
-func TestStopReachesAStoppedGroup(t *testing.T) {
+func TestStopReachesASuspendedProcessGroup(t *testing.T) {
 	r := shell("echo up; exec sleep 1000")
 	i := r.up(t)
 	if err := unix.Kill(r.groups.all[0].PGID, unix.SIGSTOP); err != nil {
@@ -287,7 +287,7 @@ func TestKillEndsTheCommandAtOnce(t *testing.T) {
 	i.Stop()
 }
 
-func TestGroupIsGoneWhenDone(t *testing.T) {
+func TestProcessGroupHasEndedWhenDoneCloses(t *testing.T) {
 	r := shell(`trap "" TERM HUP; sleep 1000 & echo $!; (sleep 1000 & echo $!); exit 3`)
 	e := r.run(t).Exit()
 	if e.Reason != "exit status 3" {
@@ -327,8 +327,9 @@ func TestStopTimeoutCoversTheWholeGroup(t *testing.T) {
 	}
 }
 
-// A process that has left the group can't be killed with the group. It must not delay Done.
-func TestDaemonDoesNotHoldUpDone(t *testing.T) {
+// A daemon that has left the process group survives the kill of that group. The instance must still
+// report Done without delay.
+func TestEscapedDaemonDoesNotDelayDone(t *testing.T) {
 	r := shell(`setsid sh -c 'echo $$ > pid; exec sleep 1000' & while ! [ -s pid ]; do sleep 0.01; done; cat pid`)
 	r.Command.Dir = t.TempDir()
 	i := r.run(t)
@@ -344,7 +345,7 @@ func TestDaemonDoesNotHoldUpDone(t *testing.T) {
 	eventually(t, "daemon gone", func() bool { return gone(pid) })
 }
 
-func TestRunnerStartsAgain(t *testing.T) {
+func TestRunnerCanBeReused(t *testing.T) {
 	r := shell("echo $$")
 	for range 3 {
 		if e := r.run(t).Exit(); !e.Normal {
@@ -356,7 +357,7 @@ func TestRunnerStartsAgain(t *testing.T) {
 	}
 }
 
-func TestAppSurvivesTheThreadThatAskedForIt(t *testing.T) {
+func TestAppSurvivesExitOfTheStartingThread(t *testing.T) {
 	r := shell("echo up; exec sleep 1000")
 	tid := onDyingThread(t, func() { <-r.run(t).Started() })
 	thread := fmt.Sprintf("/proc/self/task/%d", tid)
@@ -377,7 +378,7 @@ func onDyingThread(t *testing.T, f func()) (tid int) {
 			runtime.LockOSThread()
 			if unix.Gettid() == os.Getpid() {
 				result <- 0
-				<-end // so that the next goroutine gets another thread
+				<-end // keep this thread occupied, so that the next goroutine gets another thread
 				return
 			}
 			f()
@@ -389,8 +390,8 @@ func onDyingThread(t *testing.T, f func()) (tid int) {
 	}
 }
 
-// startNode starts a node process and returns it with the app's pid and the
-// rest of its output.
+// startNode starts a node process. It returns that process, the app's PID, and a reader for the
+// remaining output.
 func startNode(t *testing.T, script string, env ...string) (node *exec.Cmd, pid int, output *bufio.Reader) {
 	t.Helper()
 	node = exec.Command(os.Args[0])
@@ -426,8 +427,8 @@ func TestCommandDiesWithItsNode(t *testing.T) {
 	eventually(t, "app gone", func() bool { return gone(pid) })
 }
 
-// The kernel kills the command when the node dies, but not the command's children. A reader of the
-// groups file must kill those.
+// When the node dies, the kernel kills the command but not the command's children. The groups file
+// lets another process find and kill those children.
 func TestGroupsFileFindsLeftoversOfAKilledNode(t *testing.T) {
 	lists := filepath.Join(t.TempDir(), "groups")
 	node, pid, output := startNode(t, `sleep 1000 & echo up; wait`, nodeLists+"="+lists)
@@ -524,7 +525,7 @@ func TestStopWithoutATimeoutKills(t *testing.T) {
 	}
 }
 
-// Each start uses a helper that was waiting in the pool. Close ends the waiting helpers.
+// Each start uses an idle helper process from the pool. Close ends the idle helpers.
 func TestStartsUseHelpersFromThePool(t *testing.T) {
 	n := NewPool(2, "", noCgroup)
 	waiting := func(want int) []int {
@@ -572,9 +573,9 @@ func TestStartsUseHelpersFromThePool(t *testing.T) {
 	waiting(0)
 }
 
-// While an app runs, a waiting helper must be ready to kill the app if the node dies. This also holds
-// when a start has just taken the last helper.
-func TestAHelperWaitsWhileAnAppRuns(t *testing.T) {
+// While an app runs, an idle helper process must be ready to kill the app if the node dies. This
+// applies even when a start has just taken the pool's last helper.
+func TestPoolKeepsAnIdleHelperWhileAnAppRuns(t *testing.T) {
 	n := NewPool(1, "", noCgroup)
 	defer n.Close()
 	for range 5 {
@@ -626,7 +627,8 @@ func (c *stallingCgroups) create() samehost.Cgroup {
 	return ""
 }
 
-// newStalledPool has one child ready, and no other can be made before the end of the test.
+// newStalledPool returns a pool with one idle helper process. The pool can't start another helper
+// until the test ends.
 func newStalledPool(t *testing.T) *Pool {
 	t.Helper()
 	c := &stallingCgroups{resume: make(chan struct{})}
@@ -637,7 +639,7 @@ func newStalledPool(t *testing.T) *Pool {
 	return n
 }
 
-func TestStartDoesNotWaitLongForTheReplacement(t *testing.T) {
+func TestStartDoesNotWaitLongForPoolRefill(t *testing.T) {
 	r := shell("exec sleep 1000")
 	r.Pool = newStalledPool(t)
 	i := r.run(t)
@@ -648,7 +650,7 @@ func TestStartDoesNotWaitLongForTheReplacement(t *testing.T) {
 	}
 }
 
-func TestKillEndsTheWaitForTheReplacement(t *testing.T) {
+func TestKillInterruptsTheWaitForPoolRefill(t *testing.T) {
 	r := shell("exec sleep 1000")
 	r.Pool = newStalledPool(t)
 	begin := time.Now()
@@ -665,7 +667,7 @@ func TestKillEndsTheWaitForTheReplacement(t *testing.T) {
 	}
 }
 
-// children are the living exec helpers of this process.
+// children returns the PIDs of the running exec helpers that this process started.
 func children(t *testing.T) (pids []int) {
 	t.Helper()
 	files, err := filepath.Glob("/proc/[0-9]*/cmdline")
@@ -681,7 +683,7 @@ func children(t *testing.T) (pids []int) {
 		if err != nil {
 			continue
 		}
-		_, after, _ := strings.Cut(string(stat), ") ") // state, parent, …
+		_, after, _ := strings.Cut(string(stat), ") ") // the fields after the command name are the state, the parent's PID, and so on
 		pid, errPID := strconv.Atoi(filepath.Base(filepath.Dir(f)))
 		parent, errParent := strconv.Atoi(strings.Fields(after)[1])
 		if err := errors.Join(errPID, errParent); err != nil {

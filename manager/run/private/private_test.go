@@ -23,7 +23,7 @@ func must(t *testing.T, errs ...error) {
 // another is the id of a user other than the one who runs the test.
 const another = 65534
 
-// needRoot skips a test that gives files to another user.
+// needRoot skips the test unless it runs as root. Only root can change a file's owner.
 func needRoot(t *testing.T) {
 	t.Helper()
 	if os.Getuid() != 0 {
@@ -31,7 +31,7 @@ func needRoot(t *testing.T) {
 	}
 }
 
-// newTree has the directory d with the file d/f and the directory d/sub.
+// newTree creates a directory d that contains the file d/f and the directory d/sub.
 func newTree(t *testing.T) (d, f string) {
 	t.Helper()
 	d = filepath.Join(t.TempDir(), "d")
@@ -49,14 +49,15 @@ func TestOpen(t *testing.T) {
 	if string(text) != "text" {
 		t.Errorf("read %q", text)
 	}
-	// A symbolic link to the directory does not bypass the checks: they examine its target.
+	// A symbolic link to the directory does not bypass the checks, because Open checks the link's
+	// target.
 	link := filepath.Join(t.TempDir(), "link")
 	must(t, os.Symlink(d, link))
 	f, err = Open(filepath.Join(link, "f"))
 	must(t, err, f.Close())
 }
 
-// spoil is a way to make a tree unsafe. If the field owner is true, the test needs root.
+// spoil is one way to make a directory tree unsafe. If spoil.owner is true, the test needs root.
 type spoil struct {
 	owner bool
 	do    func(d, f string) error
@@ -78,7 +79,7 @@ func refused(t *testing.T, spoils map[string]spoil, open func(d, f string) error
 	}
 }
 
-func TestOpenRefuses(t *testing.T) {
+func TestOpenRefusesUnsafePaths(t *testing.T) {
 	refused(t, map[string]spoil{
 		"directory open to all":   {false, func(d, _ string) error { return os.Chmod(d, 0o755) }},
 		"directory of another":    {true, func(d, _ string) error { return os.Chown(d, another, -1) }},
@@ -98,7 +99,7 @@ func TestOpenRefuses(t *testing.T) {
 	}
 }
 
-func TestTreeRefuses(t *testing.T) {
+func TestTreeRefusesUnsafeEntries(t *testing.T) {
 	refused(t, map[string]spoil{
 		"directory that a group may write": {false, func(d, _ string) error { return os.Chmod(d, 0o770) }},
 		"directory of another":             {true, func(d, _ string) error { return os.Chown(d, another, -1) }},
@@ -112,7 +113,7 @@ func TestTreeRefuses(t *testing.T) {
 	})
 }
 
-// The directory may be reached through a symbolic link, but not through a link of another user.
+// The path to the directory may contain a symbolic link, unless another user owns that link.
 func TestTreeFollowsOnlyLinksOfThisUser(t *testing.T) {
 	d, _ := newTree(t)
 	link := filepath.Join(t.TempDir(), "link")

@@ -13,7 +13,8 @@ import (
 
 const timerChildEnv = "SAMEHOST_TEST_TIMER"
 
-// timerChild sets its timer to the given duration, prints the result, and waits for its parent to close its input.
+// timerChild runs in a child process. It sets the kill timer to the given duration, prints the result,
+// and waits until stdin is closed.
 func timerChild(text string) {
 	d, err := time.ParseDuration(text)
 	t, errNew := NewKillTimer()

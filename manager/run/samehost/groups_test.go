@@ -11,7 +11,7 @@ import (
 	"github.com/regent/regent/manager/run/private"
 )
 
-func TestGroupsFileListsWhatIsNotGone(t *testing.T) {
+func TestGroupsFileListsOnlyRemainingGroups(t *testing.T) {
 	g := newGroups(t)
 	a, b, warden := Group{App: "a", PGID: 100, StartTime: 7, Cgroup: "/c g/regent-life/3"}, Group{App: "b-2@x", PGID: 101, StartTime: 8}, Group{PGID: 102, StartTime: 9}
 	for _, group := range []Group{a, b, warden} {
@@ -75,7 +75,7 @@ func TestGroupsFileStaysSmall(t *testing.T) {
 	}
 }
 
-func TestUnreadableGroupsFileIsNoProof(t *testing.T) {
+func TestUnreadableGroupsFileIsNoProofOfDeath(t *testing.T) {
 	const header = "regent groups 2 77 5\n"
 	good := header + "+ 100 7 a\n"
 	for name, content := range map[string]string{
@@ -117,7 +117,7 @@ func TestUnreadableGroupsFileIsNoProof(t *testing.T) {
 	}
 }
 
-// written is the path of a groups file with this content.
+// written creates a groups file with the given content and returns its path.
 func written(t *testing.T, content string) string {
 	t.Helper()
 	g := newGroups(t)
@@ -142,7 +142,8 @@ func FuzzParseLine(f *testing.F) {
 	})
 }
 
-// A groups file names groups to kill, so it must never yield a number below 2.
+// The parser must never return a process group ID below 2. Killing group 0 or 1 would hit the caller's
+// own group or all processes.
 func FuzzParseGroupsFile(f *testing.F) {
 	const header = "regent groups 2 77 5\n"
 	for _, text := range []string{

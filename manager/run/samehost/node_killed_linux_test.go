@@ -22,8 +22,8 @@ import (
 	"github.com/regent/regent/policy"
 )
 
-// Every process that a test starts has this variable, so that TestMain can see
-// whether one is left.
+// mark is an environment variable of every process that a test starts. TestMain uses it to find leaked
+// processes.
 const mark = "SAMEHOST_TEST_RUN"
 
 func TestMain(m *testing.M) {
@@ -43,7 +43,7 @@ func TestMain(m *testing.M) {
 	os.Exit(code)
 }
 
-// marked lists living processes of this test run other than this one.
+// marked lists all other running processes of this test run.
 func marked(value string) (left []Process) {
 	entries, _ := os.ReadDir("/proc")
 	for _, e := range entries {
@@ -58,10 +58,12 @@ func marked(value string) (left []Process) {
 	return left
 }
 
-// asWarden is an environment variable that records the group as the warden's.
+// asWarden is an environment variable. It makes the test node record its process group as belonging to
+// the warden.
 const asWarden = "SAMEHOST_TEST_WARDEN"
 
-// noSession leaves the group in the process session of its node. A real node never does that.
+// noSession is an environment variable. It keeps the app's process group in the node's Unix session,
+// which a real node never does.
 const noSession = "SAMEHOST_TEST_SETSID"
 
 const (
@@ -112,7 +114,7 @@ func startGroup(script string) (rec policy.SessionRecord, err error) {
 		return rec, err
 	}
 	if strings.HasSuffix(script, "&") {
-		err = cmd.Wait() // the leader is gone, not even a zombie
+		err = cmd.Wait() // reap the group's leader, so that not even a zombie remains
 	}
 	app := policy.App("a")
 	if os.Getenv(asWarden) != "" {
@@ -121,7 +123,7 @@ func startGroup(script string) (rec policy.SessionRecord, err error) {
 	return rec, errors.Join(err, list.Add(Group{App: app, PGID: leader.PID, StartTime: leader.StartTime}))
 }
 
-// testNode is the process of a node, with its record and its only group.
+// testNode is a node process, with its session record and its single process group.
 type testNode struct {
 	policy.SessionRecord
 	cmd   *exec.Cmd
@@ -158,7 +160,8 @@ func startNode(t *testing.T, script string, env ...string) *testNode {
 		t.Fatal(list, err)
 	}
 	l.group = list.groups[0]
-	// During an exec, a process has no environment by which it could be recognized.
+	// Wait for the exec to finish. During an exec, the environment that identifies the process is
+	// unreadable.
 	eventually(t, "the script has executed sleep", func() bool {
 		members, _ := Members(l.group.PGID)
 		return slices.ContainsFunc(members, func(p Process) bool {
@@ -168,7 +171,7 @@ func startNode(t *testing.T, script string, env ...string) *testNode {
 	return l
 }
 
-// kill ends the node and leaves a zombie.
+// kill kills the node without reaping it, so the node stays a zombie.
 func (l *testNode) kill(t *testing.T) {
 	t.Helper()
 	if err := l.cmd.Process.Kill(); err != nil {
@@ -177,7 +180,7 @@ func (l *testNode) kill(t *testing.T) {
 	eventually(t, "node a zombie", func() bool { p, err := Find(l.PID); return err == nil && p.Gone() })
 }
 
-// end kills the node and its group.
+// end kills the node and its app's process group.
 func (l *testNode) end(t *testing.T) {
 	_ = l.cmd.Process.Kill()
 	_ = l.cmd.Wait()
@@ -208,14 +211,14 @@ func expectProof(t *testing.T, rec policy.SessionRecord, want bool) {
 func (l *testNode) expectGroupAlive(t *testing.T, want bool) {
 	t.Helper()
 	if want {
-		time.Sleep(20 * time.Millisecond) // a wrong kill needs time to take effect
+		time.Sleep(20 * time.Millisecond) // if something was killed by mistake, give the signal time to take effect
 	}
 	if got := l.group.alive(); got != want {
 		t.Errorf("the group is alive: %t, want %t", got, want)
 	}
 }
 
-func TestProofNeedsNodeAndGroupsGone(t *testing.T) {
+func TestProofOfDeathRequiresDeadNodeAndApps(t *testing.T) {
 	l := startNode(t, "exec sleep 1000")
 	expectProof(t, l.SessionRecord, false)
 	l.expectGroupAlive(t, true)
@@ -227,8 +230,9 @@ func TestProofNeedsNodeAndGroupsGone(t *testing.T) {
 	expectProof(t, l.SessionRecord, true)
 }
 
-// A warden that runs may have written its proof of death, but not the event for the history yet.
-func TestOnlyAStoppedWardenIsKilled(t *testing.T) {
+// A running warden must not be killed. It may have written the proof of death but not yet the history
+// event.
+func TestOnlyASuspendedWardenIsKilled(t *testing.T) {
 	l := startNode(t, "exec sleep 1000", asWarden+"=1")
 	l.kill(t)
 	p := &Prover{Patience: time.Hour, Log: quiet}
@@ -248,7 +252,7 @@ func TestOnlyAStoppedWardenIsKilled(t *testing.T) {
 	eventually(t, "the stopped warden is killed", func() bool { return p.Prove(l.SessionRecord) && !l.group.alive() })
 }
 
-func TestOrphansOfADeadLeaderAreKnownByTheirSession(t *testing.T) {
+func TestOrphansAreRecognizedByTheirSession(t *testing.T) {
 	l := startNode(t, "sleep 1000 &", "REGENT_SESSION="+session)
 	l.kill(t)
 	l.expectGroupAlive(t, true)
@@ -263,8 +267,8 @@ func TestUnrecognizedMembersAreNeitherKilledNorGone(t *testing.T) {
 	l.expectGroupAlive(t, true)
 }
 
-// A node that starts again kills the apps of its earlier run, and nothing else.
-func TestEarlierRunIsKilled(t *testing.T) {
+// A restarted node kills the apps left over from its previous run, and nothing else.
+func TestRestartKillsAppsOfThePreviousRun(t *testing.T) {
 	l := startNode(t, "sleep 1000 &", "REGENT_NODE=n1@h")
 	var log strings.Builder
 	restart := func(path, name string, want error) {
@@ -291,8 +295,9 @@ func TestEarlierRunIsKilled(t *testing.T) {
 	}
 }
 
-// A child of the dead node recognizes the app's orphans by their process session, and kills them. There
-// is no other sign: the group's leader is gone, and their environment does not identify them.
+// A child of the dead node recognizes the app's orphans by their Unix session, and kills them. Nothing
+// else identifies the orphans, because the group's leader has exited and their environment has no
+// marker.
 func TestChildOfADeadNodeKillsTheOrphans(t *testing.T) {
 	l := startNode(t, "sleep 1000 &")
 	if err := KillAppsOfDeadParent(l.Groups, 100*time.Millisecond); !errors.Is(err, ErrNoProof) {
@@ -313,9 +318,9 @@ func TestChildOfADeadNodeKillsTheOrphans(t *testing.T) {
 	other.expectGroupAlive(t, true)
 }
 
-// The groups file drops the ended group as soon as the disk has space again. Otherwise
-// KillAppsOfDeadParent could kill another group that has reused the number.
-func TestGroupThatEndedWhileTheDiskWasFull(t *testing.T) {
+// A process group ends while the disk is full. It must be removed from the groups file as soon as
+// there is space. Otherwise KillAppsOfDeadParent could kill another group that reuses the ID.
+func TestEndedGroupIsUnlistedOnceDiskHasSpace(t *testing.T) {
 	g := newGroups(t)
 	ended, next := Group{App: "web", PGID: 100, StartTime: 7}, Group{App: "db", PGID: 101, StartTime: 8}
 	if err := g.Add(ended); err != nil {
@@ -340,7 +345,7 @@ func TestGroupThatEndedWhileTheDiskWasFull(t *testing.T) {
 	}
 }
 
-func TestReusedGroupNumberIsNotTheRecordedGroup(t *testing.T) {
+func TestReusedGroupIDIsNotMistakenForTheApp(t *testing.T) {
 	l := startNode(t, "exec sleep 1000")
 	old := l.group
 	old.StartTime--
@@ -355,7 +360,7 @@ func TestReusedGroupNumberIsNotTheRecordedGroup(t *testing.T) {
 
 func TestReusedPidIsNotMistakenForTheNode(t *testing.T) {
 	l := startNode(t, "exec sleep 1000")
-	l.group.StartTime-- // as if the group's number had been reused too
+	l.group.StartTime-- // pretend that the process group ID was reused too
 	l.StartTime--
 	if err := os.WriteFile(l.Groups, []byte(fmt.Sprintf(headerFormat, l.PID, l.StartTime)+l.group.line(lineAdd)), 0o600); err != nil {
 		t.Fatal(err)
@@ -389,7 +394,7 @@ func TestNoProof(t *testing.T) {
 	}
 }
 
-// TestOrdinaryDirectoryIsRefusedAsACgroup: a groups file is refused if it names an ordinary directory as a cgroup.
+// A groups file is refused if it names an ordinary directory as a cgroup.
 func TestOrdinaryDirectoryIsRefusedAsACgroup(t *testing.T) {
 	dir := filepath.Join(t.TempDir(), cgroupPrefix+nonce)
 	line := Group{App: "a", PGID: 100, StartTime: 7, Cgroup: Cgroup(filepath.Join(dir, "3"))}.line(lineAdd)
@@ -415,7 +420,7 @@ func fifo(t *testing.T) string {
 	return path
 }
 
-func TestZombieIsGone(t *testing.T) {
+func TestZombieIsTreatedAsDead(t *testing.T) {
 	cmd := exec.Command("/bin/sh", "-c", "exit 0")
 	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
 	if err := cmd.Start(); err != nil {
@@ -450,7 +455,8 @@ func TestHostAndSelf(t *testing.T) {
 
 func (g Group) alive() bool { return len(living([]Group{g})) > 0 }
 
-// manyGroups starts groups that stay zombies after their end, as with a slow parent.
+// manyGroups starts n process groups. They stay zombies after they exit, as if their parent were slow
+// to reap them.
 func manyGroups(t *testing.T, n int) (groups []Group) {
 	t.Helper()
 	for range n {
@@ -469,7 +475,7 @@ func manyGroups(t *testing.T, n int) (groups []Group) {
 	return groups
 }
 
-func TestManyGroupsNeedFewSearches(t *testing.T) {
+func TestManyGroupsNeedFewProcessTableScans(t *testing.T) {
 	const n = 200
 	groups, before := manyGroups(t, n), searches.begun.Load()
 	if killed, err := killAndWait(groups, bySession, 10*time.Second); killed != n || err != nil {
@@ -480,7 +486,8 @@ func TestManyGroupsNeedFewSearches(t *testing.T) {
 	}
 }
 
-// A search of the process table that began before the call could miss a living process.
+// Callers share scans of the process table. A caller must not use a scan that began before its call,
+// because that scan could miss a new process.
 func TestSharedSearchBeginsAfterTheCall(t *testing.T) {
 	for range 20 {
 		t.Run("", func(t *testing.T) {
@@ -492,9 +499,10 @@ func TestSharedSearchBeginsAfterTheCall(t *testing.T) {
 	}
 }
 
-// The number of a group that is gone may soon belong to somebody else.
-func TestGoneGroupIsNotKilledAgain(t *testing.T) {
-	// The numbers are above pid_max, and the cgroups are ordinary directories.
+// Once a process group has ended, an unrelated group may reuse its ID.
+func TestEndedGroupIsNotKilledAgain(t *testing.T) {
+	// Nothing real can be killed here: the group IDs are above pid_max, and the cgroups are ordinary
+	// directories.
 	stuck := Group{App: "a", PGID: 5_000_000, Cgroup: Cgroup(t.TempDir())}
 	gone := Group{App: "b", PGID: 5_000_001, Cgroup: Cgroup(t.TempDir())}
 	events, killFile := filepath.Join(string(stuck.Cgroup), "cgroup.events"), filepath.Join(string(gone.Cgroup), "cgroup.kill")

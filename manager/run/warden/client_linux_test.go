@@ -13,8 +13,8 @@ import (
 	"github.com/regent/regent/policy/proof"
 )
 
-// The warden acts before the kernel kills the node. The kernel kills the warden much later, because a
-// late warden must still kill the apps.
+// The warden's deadline comes before the kernel timer that kills the node. The timer that kills the
+// warden fires much later, so that a delayed warden can still kill the apps.
 func TestWardenActsBeforeTheKernelTimers(t *testing.T) {
 	const ttl, late, deadline = 3 * time.Second, 100 * time.Millisecond, time.Minute
 	c := &Client{opts: Options{Node: Node{NodeRun: proof.NodeRun{TTL: ttl}}, Late: late}, deadline: deadline}
@@ -28,7 +28,8 @@ func TestWardenActsBeforeTheKernelTimers(t *testing.T) {
 	}
 }
 
-// A warden that dies or hangs is replaced, also if the list of groups does not fit into the socket.
+// A warden that dies or hangs is replaced, even if the list of process groups exceeds the socket
+// buffer.
 func TestWardenWithManyGroupsIsReplaced(t *testing.T) {
 	dir := t.TempDir()
 	groups, err := samehost.CreateGroups(filepath.Join(dir, "groups"), "a")
@@ -46,7 +47,7 @@ func TestWardenWithManyGroupsIsReplaced(t *testing.T) {
 	defer c.Close()
 	pid := <-pids
 	for i := range 5000 {
-		// Above pid_max, so there is no such process.
+		// The group IDs are above pid_max, so they match no real process.
 		if err := c.Add(samehost.Group{App: "web", PGID: 5_000_000 + i, StartTime: 7}); err != nil {
 			t.Fatal(err)
 		}

@@ -26,7 +26,7 @@ import (
 // The test binary also acts as the node and as the warden.
 const nodeRole = "WARDEN_TEST_AGENT"
 
-// testID differs between processes, because it names a cgroup.
+// testID returns an ID that is unique to the process, because the ID becomes the name of a cgroup.
 func testID(pid int) policy.Nonce { return policy.Nonce(fmt.Sprint("test-", pid)) }
 
 func TestMain(m *testing.M) {
@@ -76,7 +76,8 @@ func actAsNode(dir string) {
 		switch lines.Text() {
 		case "arm":
 			c.Arm(samehost.Boottime() + armed)
-			// The warden has the deadline by the time it knows this group. The number is above pid_max.
+			// Add a dummy group (its ID is above pid_max). Once Add returns, the warden has also
+			// received the deadline.
 			must(c.Add(samehost.Group{App: "other", PGID: 5_000_000, StartTime: 7}))
 			fmt.Println("armed")
 		case "close":
@@ -151,13 +152,13 @@ func (a *testNode) certified() bool {
 	return err == nil
 }
 
-// groupGone reports whether nothing of the node's group is alive.
+// groupGone reports whether all processes in the app's process group have ended.
 func (a *testNode) groupGone() bool {
 	members, err := samehost.Members(a.group)
 	return err == nil && len(members) == 0
 }
 
-// ends waits for the proof of death, and checks that the group is gone by then.
+// ends waits for the warden's proof of death, and checks that the process group has ended by then.
 func (a *testNode) ends() {
 	a.t.Helper()
 	for deadline := time.Now().Add(20 * time.Second); ; time.Sleep(time.Millisecond) {
@@ -197,8 +198,8 @@ func TestWardenKillsANodeThatHangs(t *testing.T) {
 	a.ends()
 }
 
-// One write kills all cgroups. The warden is not told about this test's cgroups, so it can't kill them
-// one by one.
+// The warden kills all cgroups with a single write. To prove that, the test creates cgroups that the
+// warden doesn't know about.
 func TestAllCgroupsAreKilledAtOnce(t *testing.T) {
 	a := startNode(t)
 	if a.cgroup == "" {
@@ -222,7 +223,7 @@ func TestAllCgroupsAreKilledAtOnce(t *testing.T) {
 		apps = append(apps, app)
 	}
 	a.say("arm")
-	a.ends() // at its deadline
+	a.ends() // the warden acts at its deadline
 	for _, app := range apps {
 		_ = app.Process.Signal(syscall.SIGTERM) // has no effect after SIGKILL
 		if err := app.Wait(); app.ProcessState.Sys().(syscall.WaitStatus).Signal() != syscall.SIGKILL {
@@ -231,8 +232,8 @@ func TestAllCgroupsAreKilledAtOnce(t *testing.T) {
 	}
 }
 
-// After the node's goodbye, the warden exits without writing a proof of death.
-func TestGoodbyeEndsTheWardenWithoutAProof(t *testing.T) {
+// If the node announces a clean shutdown, the warden exits without writing a proof of death.
+func TestCleanShutdownWritesNoProofOfDeath(t *testing.T) {
 	a := startNode(t)
 	a.say("close")
 	if err := a.cmd.Wait(); err != nil {
@@ -243,7 +244,8 @@ func TestGoodbyeEndsTheWardenWithoutAProof(t *testing.T) {
 	}
 }
 
-// A program that did not call Main would start another node, not a warden.
+// The warden is the same binary, started again. If the program does not call Main, that process would
+// become a second node.
 func TestNoWardenStartsUnlessMainWasCalled(t *testing.T) {
 	mainCalled.Store(false)
 	defer mainCalled.Store(true)
@@ -297,7 +299,7 @@ func TestUpdatesArriveUnchanged(t *testing.T) {
 	}
 }
 
-// A warden must not guess what to kill.
+// The warden must refuse a malformed update, or it might kill the wrong processes.
 func TestInvalidUpdatesAreRefused(t *testing.T) {
 	for _, text := range []string{
 		"", "\x00", "[]", `{"Bye":true`, `{"Bye":true,"more":1}`, `{"KillNodeAt":-1}`, `{"KillWardenAt":-1}`,
@@ -309,8 +311,8 @@ func TestInvalidUpdatesAreRefused(t *testing.T) {
 	}
 }
 
-// The node counts the answers. If one were missing, every later start of an app would wait for the
-// answer to the next update.
+// The node matches the warden's replies to its updates by counting them. If one reply were lost, every
+// later app start would wait for the reply to the next update.
 func TestAnswerThatTimedOutIsSentLater(t *testing.T) {
 	node, socket, err := os.Pipe()
 	if err != nil {
@@ -332,7 +334,7 @@ func TestAnswerThatTimedOutIsSentLater(t *testing.T) {
 	}
 }
 
-// A warden that answers too often is replaced. The node must not crash.
+// A warden that sends more replies than it got updates is replaced. The node must not crash.
 func TestWardenThatAnswersTooOftenIsReplaced(t *testing.T) {
 	fds, err := syscall.Socketpair(syscall.AF_UNIX, syscall.SOCK_STREAM|syscall.SOCK_CLOEXEC|syscall.SOCK_NONBLOCK, 0)
 	if err != nil {

@@ -71,8 +71,8 @@ func TestLogins(t *testing.T) {
 	}
 }
 
-// A node that reads a list from before a revocation does not let the login in again.
-func TestRevokedStaysRevoked(t *testing.T) {
+// A revoked login stays revoked, even if the node later reads an outdated list of logins.
+func TestOutdatedListDoesNotUndoARevocation(t *testing.T) {
 	old := Logins{login("alice", "A"), login("bob", "B")}
 	revoked, err := old.Revoke("alice")
 	if err != nil {
@@ -88,7 +88,7 @@ func TestRevokedStaysRevoked(t *testing.T) {
 	}
 }
 
-// A full list forgets only logins that no longer work.
+// When the list of logins is full, it drops only logins that no longer work.
 func TestFullListForgetsOnlyInvalidLogins(t *testing.T) {
 	never := func(l Login) Login { l.Expires = time.Time{}; return l }
 	revoked := func(l Login) Login { l.Revoked = true; return l }

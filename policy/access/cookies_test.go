@@ -4,7 +4,7 @@ import (
 	"testing"
 )
 
-// A node may be one step ahead of the others, and no more.
+// During a cookie rotation, a node may be at most one step ahead of the other nodes.
 func TestCookiesMayDifferByOneStep(t *testing.T) {
 	old, both, turned, done := Cookies{"a", ""}, Cookies{"a", "b"}, Cookies{"b", "a"}, Cookies{"b", ""}
 	order := []Cookies{old, both, turned, done}

@@ -16,8 +16,9 @@ import (
 
 var opts = Options{Skew: testSkew}
 
-// A correct history has no finding. Each succession is judged, or is reported as not judged.
-func TestCorrectHistoriesHaveNoFinding(t *testing.T) {
+// Check finds no violation in a correct history. It either verifies each change from one instance to
+// the next, or reports that it could not.
+func TestCorrectHistoriesHaveNoViolations(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		w := drawWorld(t)
 		r := Check(w.events(), nil, opts)
@@ -44,8 +45,7 @@ func TestCorrectHistoriesHaveNoFinding(t *testing.T) {
 	})
 }
 
-// Missing events never cause a finding.
-func TestMissingEventsAreNoFinding(t *testing.T) {
+func TestMissingEventsCauseNoFalseViolation(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		w := drawWorld(t)
 		events, share := w.events(), 1+w.rng(10)
@@ -69,8 +69,7 @@ func TestMissingEventsAreNoFinding(t *testing.T) {
 	})
 }
 
-// The order of the events, and repeated events, make no difference.
-func TestOrderMakesNoDifference(t *testing.T) {
+func TestEventOrderAndDuplicatesDoNotMatter(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		w := drawWorld(t)
 		events := w.events()
@@ -81,7 +80,8 @@ func TestOrderMakesNoDifference(t *testing.T) {
 	})
 }
 
-// plants are violations to add to a correct history, each with the expected finding.
+// plants lists violations to inject into a correct history, each with the finding that Check must
+// report.
 var plants = map[string]struct {
 	kind  FindingKind
 	plant func(w *world, a *testApp, n, other *testNode)
@@ -168,8 +168,8 @@ var plants = map[string]struct {
 	}},
 }
 
-// Check finds each planted violation among correct events, and names it correctly.
-func TestPlantedViolationsAreFound(t *testing.T) {
+// Check finds each violation that is injected into a correct history, and reports the right kind.
+func TestInjectedViolationsAreFound(t *testing.T) {
 	for name, tt := range plants {
 		t.Run(name, func(t *testing.T) {
 			rapid.Check(t, func(t *rapid.T) {
@@ -303,7 +303,7 @@ func TestGapsAreReported(t *testing.T) {
 	})
 }
 
-// Check returns a report for any events.
+// FuzzCheck checks that Check returns a report for arbitrary events, without a panic.
 func FuzzCheck(f *testing.F) {
 	for seed := range uint64(5) {
 		w := newWorld(numbers(seed), 1+int(seed%3), 3, 2)

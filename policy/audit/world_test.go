@@ -12,7 +12,7 @@ import (
 	"github.com/regent/regent/policy/node"
 )
 
-// testSkew is how far apart the clocks of the world's hosts are at most.
+// testSkew is the largest difference between the clocks of the simulated hosts.
 const testSkew = 200 * time.Millisecond
 
 var epochBegin = time.Date(2026, 1, 2, 15, 0, 0, 0, time.UTC)
@@ -20,7 +20,7 @@ var epochBegin = time.Date(2026, 1, 2, 15, 0, 0, 0, time.UTC)
 // world is a minimal cluster that follows the protocol. It knows the owner of each app, and records an
 // event for each step.
 type world struct {
-	now     time.Duration // real time
+	now     time.Duration // true simulated time, without any host's clock error
 	rng     func(n int) int
 	hosts   []*testHost
 	nodes   []*testNode
@@ -31,8 +31,8 @@ type world struct {
 
 type testHost struct {
 	clock string
-	boot  time.Duration // its clock since boot at real time 0
-	wall  time.Duration // error of the host's time of day
+	boot  time.Duration // the host's uptime when the simulation starts
+	wall  time.Duration // offset of the host's wall clock from the true time
 }
 
 type testNode struct {
@@ -113,7 +113,7 @@ func (w *world) put(h *testHost, e Event) *Event {
 	return &w.written[len(w.written)-1].Event
 }
 
-// events is what the stream holds.
+// events returns the events in the simulated history stream.
 func (w *world) events() []Event {
 	all := slices.Clone(w.written)
 	slices.SortStableFunc(all, func(a, b late) int { return cmp.Compare(a.at, b.at) })
@@ -125,7 +125,7 @@ func (w *world) events() []Event {
 	return out
 }
 
-// claim takes an app that nobody runs, or reserves it beside its owner.
+// claim lets node n claim an app that has no owner, or reserve an app that another node still owns.
 func (w *world) claim(a *testApp, n *testNode, op string, from node.Name) *testRun {
 	w.pass(10 * time.Millisecond)
 	sent := n.host.boot + w.now
@@ -162,7 +162,7 @@ func (w *world) up() (up []*testNode) {
 	return up
 }
 
-// move makes one random step.
+// move advances the simulation by one random step.
 func (w *world) move() {
 	w.pass(10 * time.Second)
 	up := w.up()
@@ -177,7 +177,7 @@ func (w *world) move() {
 		if w.rng(4) > 0 {
 			w.begin(a)
 		} else {
-			a.owner = nil // released before the app started
+			a.owner = nil // the owner releases the app before starting it
 		}
 	case w.rng(5) == 0:
 		w.fence(a.owner.node)
@@ -212,7 +212,7 @@ func (w *world) revive() {
 	}
 }
 
-// fence ends the session of a node that lives on.
+// fence makes a node lose its lease. The node's process keeps running.
 func (w *world) fence(n *testNode) {
 	w.write(n, Event{Type: Fenced, Node: n.name, Session: n.session})
 	for _, a := range w.apps {
@@ -224,7 +224,7 @@ func (w *world) fence(n *testNode) {
 	n.session = policy.Session(w.id("session"))
 }
 
-// crash kills a node. Its warden or another node may record that.
+// crash kills a node. The node's warden or another node may record the death.
 func (w *world) crash(n *testNode) {
 	n.down = true
 	w.pass(time.Second)
@@ -260,7 +260,7 @@ func drawWorld(t *rapid.T) *world {
 	return w
 }
 
-// numbers is a small random generator. The same seed gives the same history.
+// numbers returns a deterministic random number generator, so the same seed gives the same history.
 func numbers(seed uint64) func(n int) int {
 	return func(n int) int {
 		seed += 0x9e3779b97f4a7c15

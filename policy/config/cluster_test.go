@@ -17,8 +17,9 @@ func yamlConfig(t *testing.T, src string) *Config {
 	return mustLoad(t, files{"c.yaml": src}, "c.yaml")
 }
 
-// The voters come from servers, distributed or the sync lists, plus the arbiter. Two are an error.
-func TestVoters(t *testing.T) {
+// The voters are taken from the key "servers", the key "distributed" or the sync lists, plus the
+// arbiter. Having exactly two voters is an error.
+func TestVotersAreDerivedFromTheConfig(t *testing.T) {
 	dist := func(names string) string { return "distributed: [{app: a, nodes: [" + names + "]}]\n" }
 	for _, tt := range []struct{ src, self, want string }{
 		{dist("a@h"), "a@h", "[a@h]"},
@@ -52,7 +53,7 @@ func TestVoters(t *testing.T) {
 	}
 }
 
-func TestTwoVotersPointsAtDistributed(t *testing.T) {
+func TestTwoVotersErrorPointsAtDistributedKey(t *testing.T) {
 	_, err := yamlConfig(t, "lease: 3s\ndistributed:\n  - {app: a, nodes: [a@h, b@h]}").Voters("a@h")
 	d, ok := errors.AsType[Diagnostic](err)
 	if !ok || d.Position != (Position{File: "c.yaml", Line: 3, Column: 3}) || !strings.Contains(d.Hint, "arbiter") {
@@ -73,8 +74,8 @@ func portMap(t *testing.T, c *Config, self node.Name, resolve func(string) (stri
 	return b.String()
 }
 
-// Each host numbers the ports of its own nodes, in the order of their names.
-func TestPortMap(t *testing.T) {
+// The nodes on each host get their ports in the order of their names.
+func TestPortsAreAssignedPerHostInNameOrder(t *testing.T) {
 	c := yamlConfig(t, `
 distributed: [{app: a, nodes: [b@h1, a@h1, c@h2]}]
 arbiter: z@h2
@@ -98,8 +99,8 @@ addresses: {b@h1: {client: "pub:99"}}
 	}
 }
 
-// A node is not in its own sync lists, but all nodes must get the same port map.
-func TestPortMapOfSelf(t *testing.T) {
+// A node's sync lists name only the other nodes. All nodes must still compute the same port map.
+func TestPortMapIncludesTheNodeItself(t *testing.T) {
 	a := yamlConfig(t, "sync: {mandatory: [b@h, c@h], timeout: 1s}")
 	b := yamlConfig(t, "sync: {mandatory: [a@h, c@h], timeout: 1s}")
 	if x, y := portMap(t, a, "a@h", nil), portMap(t, b, "b@h", nil); x != y || strings.Count(x, "\n") != 3 {
@@ -121,7 +122,8 @@ func TestPortMapRefusesCollisions(t *testing.T) {
 	}
 }
 
-// The default leases are valid. The error about a short lease points at the key.
+// The default leases are valid. If a lease is too short, the error gives the position of that setting
+// in the file.
 func TestLeaseSettingsAreValidated(t *testing.T) {
 	c := yamlConfig(t, "")
 	embedded, err := c.Timing(false)
@@ -213,8 +215,9 @@ func TestCompareDescribesEachDifference(t *testing.T) {
 	}
 }
 
-// A node's name must be short or long like the others. A node in distributed can't be hidden (B-18).
-func TestCheckNode(t *testing.T) {
+// A node's name must have the same form as the other names: short or fully qualified. A node listed
+// under "distributed" must not be hidden (B-18).
+func TestCheckNodeValidatesNameFormAndHidden(t *testing.T) {
 	c := yamlConfig(t, "sync: {mandatory: [m@h], timeout: 1s}\ndistributed: [{app: a, nodes: [n@h]}]")
 	for _, tt := range []struct {
 		self   node.Name

@@ -8,10 +8,11 @@ import (
 	"time"
 )
 
-// budget is enough for a busy machine. Code with quadratic time takes minutes.
+// budget is the time limit for loading a file. It is enough for a busy machine, but quadratic code
+// would take minutes.
 const budget = 15 * time.Second
 
-// many repeats a text, with the numbers from 0 for each #.
+// many repeats format n times, and replaces each # with the index of the repetition.
 func many(n int, format string) string {
 	var b strings.Builder
 	for i := range n {
@@ -54,7 +55,7 @@ func loadWithin(t *testing.T, src string) (*Config, error) {
 }
 
 // Each list and mapping may have 10,000 entries.
-func TestLargeConfigurations(t *testing.T) {
+func TestLargeConfigurationsLoadInTime(t *testing.T) {
 	for name, src := range map[string]string{
 		"Erlang apps": "[{kernel, [{distributed, [" + many(9999, "{a#, 1000, [n@h, m@h, o@h]},\n") + "{z, [n@h]}]}]},\n" +
 			"{regent, [{apps, [" + many(9999, "{a#, [{command, [\"x\"]}, {restart, [{max, 3}]}]},\n") + "{z, []}]}]}].",
@@ -82,7 +83,7 @@ func TestLargeConfigurations(t *testing.T) {
 	}
 }
 
-// Hostile input is refused at the position where it exceeds a limit.
+// Oversized input is refused. The error gives the position at which the input exceeds a limit.
 func TestHostileInput(t *testing.T) {
 	const n = 400_000
 	var pairs strings.Builder
@@ -149,8 +150,8 @@ func TestDeeplyNestedIncludedApps(t *testing.T) {
 	}
 }
 
-// TestIncludesAreBoundedTogether: a small file includes a large one many times.
-func TestIncludesAreBoundedTogether(t *testing.T) {
+// A small file includes a large file many times.
+func TestTotalSizeOfIncludesIsLimited(t *testing.T) {
 	stored := files{
 		"a": "[" + strings.TrimSuffix(strings.Repeat(`"b", `, 100), ", ") + "].",
 		"b": "[" + many(20_000, "{s#, [{k, 1}]}, ") + "{z, []}].",

@@ -221,8 +221,8 @@ func TestRichConfig(t *testing.T) {
 	}
 }
 
-// If "rules" is not set, the syntax of the file with "distributed" decides, or else that of the file
-// with "apps" (B-20).
+// If the key "rules" is not set, its default depends on file syntax (Erlang or YAML). The file that
+// contains "distributed" decides. Without such a file, the file that contains "apps" decides (B-20).
 func TestFileSyntaxChoosesTheDefaultRules(t *testing.T) {
 	stored := files{
 		"dist.config":   `[{kernel, [{distributed, [{a, [n@h]}]}]}].`,
@@ -262,8 +262,9 @@ func TestFileSyntaxChoosesTheDefaultRules(t *testing.T) {
 	}
 }
 
-// The rules set the defaults of three keys of every app. Values in the files win.
-func TestRulesAreDefaults(t *testing.T) {
+// The key "rules" sets the defaults of three keys of every app. Explicit values override those
+// defaults.
+func TestExplicitValuesOverrideRuleDefaults(t *testing.T) {
 	const apps = `
 distributed: [{app: silent, nodes: [n@h]}, {app: outspoken, nodes: [n@h]}, {app: undefined, nodes: [n@h]}]
 apps: {silent: , local: , phased: {start_phases: []}, outspoken: {restart: {max: 1}, on_crash_loop: KEY, start_type: TYPE}}`
@@ -302,8 +303,8 @@ apps: {silent: , local: , phased: {start_phases: []}, outspoken: {restart: {max:
 	}
 }
 
-// The files of examples/classic mean the same as in Erlang. They agree with their YAML form.
-func TestClassicExample(t *testing.T) {
+// The files in examples/classic mean the same to regent as to Erlang, and match their YAML version.
+func TestClassicExampleMatchesItsYAMLVersion(t *testing.T) {
 	dir := filepath.Join("..", "..", "examples", "classic")
 	load := func(names ...string) *Config {
 		t.Helper()
@@ -353,8 +354,8 @@ func TestReaderErrorIsKept(t *testing.T) {
 	}
 }
 
-// Load looks for an include beside the including file, then in the working directory.
-// The suffix is optional.
+// Load looks for an included file next to the including file, then in the working directory. The file
+// extension is optional.
 func TestSearchOrderOfIncludedFiles(t *testing.T) {
 	app := func(name string) string { return fmt.Sprintf("[{regent, [{apps, [{%s, []}]}]}].", name) }
 	for _, tt := range []struct {

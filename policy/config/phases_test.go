@@ -8,9 +8,9 @@ import (
 	"github.com/regent/regent/policy"
 )
 
-// A-27: each phase runs for the app first, then for its included apps, depth first.
-// A phase that only an included app has does not run.
-func TestPhasesOfIncludedApps(t *testing.T) {
+// Each start phase runs for the main app first, then for its included apps, depth first. A phase that
+// only an included app defines does not run (A-27).
+func TestPhasesOfIncludedAppsRunDepthFirst(t *testing.T) {
 	const parts = `
   in1: {start_phases: [{init: 1}, own, {go: a}], included_applications: [deep]}
   in2: {start_phases: [go]}
@@ -41,8 +41,8 @@ func TestPhasesOfIncludedApps(t *testing.T) {
 	}
 }
 
-// An app that can't be included gives an error with a position.
-func TestBadIncludedApps(t *testing.T) {
+// If an app can't be included, the error gives the position in the file.
+func TestInvalidIncludedAppsAreRefused(t *testing.T) {
 	for text, want := range map[string]string{
 		"apps: {a: {included_applications: b}}":                                                                                "1:35: expected a list of apps, found the string \"b\"",
 		"apps: {a: {included_applications: [1b]}}":                                                                             `1:36: invalid app name "1b": must begin with a letter`,
@@ -61,8 +61,8 @@ func TestBadIncludedApps(t *testing.T) {
 	}
 }
 
-// B-10: included apps and their phases are a part of the specification.
-func TestIncludedAppsDiffer(t *testing.T) {
+// All nodes must agree on the included apps and their start phases (B-10).
+func TestIncludedAppsMustMatchAcrossNodes(t *testing.T) {
 	load := func(a, part string) *Config {
 		return mustLoad(t, files{"a.yaml": "distributed: [{app: a, timeout: 1s, nodes: [n@h]}]\napps: {a: {start_phases: [init]" + a + "}, part: {start_phases: [" + part + "]}}"}, "a.yaml")
 	}

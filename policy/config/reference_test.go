@@ -16,7 +16,8 @@ func rewrite() bool { return flag.Lookup("rewrite").Value.String() == "true" }
 
 const page = "../../docs/configuration.md"
 
-// TestReferenceIsCurrent compares the tables of the page with keys.go. With -rewrite it writes them.
+// TestReferenceIsCurrent compares the tables in the configuration reference with keys.go. With
+// -rewrite it updates the tables.
 func TestReferenceIsCurrent(t *testing.T) {
 	src, err := os.ReadFile(page)
 	if err != nil {
@@ -43,7 +44,8 @@ func TestReferenceIsCurrent(t *testing.T) {
 	}
 }
 
-// flatten returns keys and all keys below them. Each name becomes a path such as addresses.NODE.client.
+// flatten returns the given keys and all their nested keys. Each name becomes a path such as
+// addresses.NODE.client.
 func flatten(prefix string, keys []key) (all []key) {
 	for _, k := range keys {
 		k.name = strings.TrimSuffix(prefix+k.name+"."+k.entry, ".")
@@ -55,7 +57,7 @@ func flatten(prefix string, keys []key) (all []key) {
 	return all
 }
 
-// defaultOf returns what a key prints before any file is read.
+// defaultOf returns the default value of a key as text.
 func defaultOf(k key) string {
 	text := k.print()
 	if comment, ok := strings.CutPrefix(text, "# "); ok {
@@ -67,7 +69,8 @@ func defaultOf(k key) string {
 	return code(text)
 }
 
-// table prints keys. withErlangRules are the same keys with the other defaults.
+// table formats the keys as a table. withErlangRules has the same keys, with the defaults that apply
+// under Erlang's rules.
 func table(keys, withErlangRules []key) string {
 	var b strings.Builder
 	b.WriteString("| key | value | default | meaning |\n|---|---|---|---|\n")
@@ -92,7 +95,7 @@ func appKeysTable() string {
 		"\nThis version refuses these keys: " + join(unsupportedAppKeys, code) + ".\n"
 }
 
-func TestEveryKeyIsExplained(t *testing.T) {
+func TestEveryConfigKeyIsDocumented(t *testing.T) {
 	keys := flatten("", newConfig().keys())
 	for _, k := range keys {
 		if k.meaning == "" || k.allowed == "" {
@@ -114,7 +117,7 @@ func TestEveryKeyIsExplained(t *testing.T) {
 	}
 }
 
-// The tests that read richYAML cover a key only if richYAML has it.
+// richYAML must use every configuration key, because other tests cover only the keys that it uses.
 func TestRichYAMLHasAllKeys(t *testing.T) {
 	for _, k := range flatten("", newConfig().keys()) {
 		name := strings.TrimSuffix(k.name, "."+k.entry)

@@ -11,7 +11,7 @@ import (
 
 // The failover timeout is in milliseconds or infinity, and 0 by default. The list of nodes is in order
 // of priority. Nodes in a tuple are equal (A-1).
-func TestDistributedGivesTimeoutAndPriorities(t *testing.T) {
+func TestDistributedKeySetsTimeoutAndPriorities(t *testing.T) {
 	c := mustLoad(t, files{"a.config": `[{kernel, [{distributed, [
 		{a, [n1@h, {n3@h, n2@h}]}, {b, 5000, ['n2@h']}, {c, infinity, [n1@h]}, {d, 0, [{n1@h}]}]}]}].`}, "a.config")
 	for app, want := range map[policy.App]struct {
@@ -20,7 +20,7 @@ func TestDistributedGivesTimeoutAndPriorities(t *testing.T) {
 	}{
 		"a": {0, [][]node.Name{{"n1@h"}, {"n3@h", "n2@h"}}},
 		"b": {policy.Timeout(5 * time.Second), [][]node.Name{{"n2@h"}}},
-		"c": {policy.Infinite, [][]node.Name{{"n1@h"}}}, // A-4
+		"c": {policy.Infinite, [][]node.Name{{"n1@h"}}}, // an infinite failover timeout (A-4)
 		"d": {0, [][]node.Name{{"n1@h"}}},
 	} {
 		s, ok := c.Spec(app)
@@ -30,10 +30,11 @@ func TestDistributedGivesTimeoutAndPriorities(t *testing.T) {
 	}
 }
 
-// Every bad value is an error with a position, also where OTP silently ignores it.
+// Every invalid value causes an error with its position in the file, even values that Erlang/OTP
+// silently ignores.
 func TestBadKernelValuesAreErrorsWithPosition(t *testing.T) {
 	for _, tt := range []struct{ rule, kernel, want string }{
-		// A-2: distributed is a list of {App, Nodes} or {App, Timeout, Nodes}.
+		// "distributed" must be a list of {App, Nodes} or {App, Timeout, Nodes} (A-2).
 		{"A-2", `{distributed, myapp}`, "16: expected a list of apps for distributed, found myapp"},
 		{"A-2", `{distributed, {myapp, [n@h]}}`, "16: expected a list of apps for distributed, found a tuple"},
 		{"A-2", `{distributed, [myapp]}`, "17: expected {App, Nodes} or {App, Timeout, Nodes}, found myapp"},
@@ -54,7 +55,7 @@ func TestBadKernelValuesAreErrorsWithPosition(t *testing.T) {
 		{"A-2", `{distributed, [{'my app', 0, [n@h]}]}`, `18: invalid app name "my app": ' ' is not allowed (letters, digits, _, @ and - are)`},
 		{"A-2", `{distributed, [{myapp, [n@h]}, {myapp, [m@h]}]}`, "34: duplicate app myapp in distributed, first at a.config:2:18"},
 		{"B-11", `{distributed, [{myapp, -1, [n@h]}]}`, "25: Timeout must not be negative, found -1"},
-		// A-10: a timeout is greater than 0, or infinity; lists are lists.
+		// The sync timeout must be positive or infinity. The sync nodes must be given as lists (A-10).
 		{"A-10", `{sync_nodes_timeout, 0}`, "23: sync_nodes_timeout must be greater than 0"},
 		{"A-10", `{sync_nodes_timeout, -5}`, "23: sync_nodes_timeout must not be negative, found -5"},
 		{"A-10", `{sync_nodes_timeout, never}`, "23: expected milliseconds or infinity for sync_nodes_timeout, found never"},
@@ -62,7 +63,7 @@ func TestBadKernelValuesAreErrorsWithPosition(t *testing.T) {
 		{"A-10", `{sync_nodes_mandatory, n@h}`, "25: expected a list of nodes for sync_nodes_mandatory, found n@h"},
 		{"A-10", `{sync_nodes_optional, {n@h, m@h}}`, "24: expected a list of nodes for sync_nodes_optional, found a tuple"},
 		{"A-10", `{sync_nodes_mandatory, [n@h, m]}`, `31: invalid node name "m": no host part, expected name@host`},
-		// A-49: a permission is true or false.
+		// A permission must be true or false (A-49).
 		{"A-49", `{permissions, [{myapp, yes}]}`, "25: expected true or false for the permission, found yes"},
 		{"A-49", `{permissions, [{myapp, 1}]}`, "25: expected true or false for the permission, found the number 1"},
 		{"A-49", `{permissions, myapp}`, "16: expected {Key, Value} pairs for permissions, found myapp"},
@@ -77,7 +78,7 @@ func TestBadKernelValuesAreErrorsWithPosition(t *testing.T) {
 	}
 }
 
-// A-8, B-13: lists without a timeout have no effect, and a warning says so.
+// The sync lists have no effect without a sync timeout, so Load warns about them (A-8, B-13).
 func TestSyncListsWithoutTimeoutGiveAWarning(t *testing.T) {
 	c := mustLoad(t, files{"a.config": "[{kernel, [{sync_nodes_mandatory, [n@h]}]}]."}, "a.config")
 	if c.Sync.Defined || len(c.Warnings) != 1 || c.Warnings[0].Line != 1 || c.Warnings[0].Hint == "" {
@@ -85,7 +86,8 @@ func TestSyncListsWithoutTimeoutGiveAWarning(t *testing.T) {
 	}
 }
 
-// A-3, B-10: a missing entry is a difference. Otherwise the node would run the app as a local one.
+// Two configurations conflict if only one lists an app under "distributed". Otherwise one node would
+// run the app as a local app (A-3, B-10).
 func TestMissingDistributedEntryIsADifference(t *testing.T) {
 	with := mustLoad(t, files{"a.config": "[{kernel, [{distributed, [{myapp, [n@h]}]}]}]."}, "a.config")
 	without := mustLoad(t, files{"a.config": "[{kernel, [{distributed, []}]}]."}, "a.config")
@@ -97,9 +99,9 @@ func TestMissingDistributedEntryIsADifference(t *testing.T) {
 	}
 }
 
-// A-6: the order of the list and its groups must agree, but not the order within a group.
-// Unlike in OTP, the failover timeout must agree too (B-10).
-func TestOrderGroupsAndTimeoutMustAgree(t *testing.T) {
+// Nodes must agree on an app's priority order, but not on the order among nodes of equal priority
+// (A-6). Unlike in OTP, they must also agree on the failover timeout (B-10).
+func TestNodesMustAgreeOnPrioritiesAndTimeout(t *testing.T) {
 	load := func(entry string) *Config {
 		return mustLoad(t, files{"a.config": "[{kernel, [{distributed, [" + entry + "]}]}]."}, "a.config")
 	}
@@ -123,7 +125,7 @@ func TestOrderGroupsAndTimeoutMustAgree(t *testing.T) {
 	}
 }
 
-// A-50: local apps have permissions too. A permission for an unknown app gives a warning.
+// Local apps have permissions too. A permission for an unknown app causes a warning (A-50).
 func TestLocalAppsHavePermissions(t *testing.T) {
 	c := mustLoad(t, files{"a.yaml": "permissions: {tool: false, nobodys: false}\napps: {tool: {command: [x]}}"}, "a.yaml")
 	if len(c.Permissions) != 2 || len(c.Warnings) != 1 || c.Warnings[0].Error() != "a.yaml:1:28: the permission has no effect unless a program registers or loads nobodys" {
@@ -131,7 +133,8 @@ func TestLocalAppsHavePermissions(t *testing.T) {
 	}
 }
 
-// A-5, B-20: an app that becomes distributed at run time keeps its definition, or gets the defaults.
+// An app that becomes distributed at run time keeps its definition. If it has none, it gets the
+// defaults (A-5, B-20).
 func TestDistributeKeepsTheAppDefinition(t *testing.T) {
 	c := mustLoad(t, files{
 		"a.config": `[{regent, [{apps, [{erl, []}, {phased, [{start_phases, [init]}, {on_crash_loop, stop}]}]}]}].`,

@@ -41,8 +41,8 @@ consult(F) ->
 main(Fs) -> [consult(F) || F <- Fs].
 `
 
-// TestConsult compares this package with the real file:consult.
-func TestConsult(t *testing.T) {
+// TestParserAgreesWithErlangFileConsult compares this package's parser with Erlang's file:consult.
+func TestParserAgreesWithErlangFileConsult(t *testing.T) {
 	if _, err := exec.LookPath("erl"); err != nil {
 		t.Skip("SKIPPED: no erl on PATH: the comparison with file:consult needs Erlang/OTP")
 	}

@@ -15,7 +15,7 @@ func TestGolden(t *testing.T) {
 			input := d.Input
 			for _, arg := range d.CmdArgs {
 				switch arg.Key {
-				case "unquote": // Go escapes, for control characters and bad UTF-8
+				case "unquote": // the input uses Go escapes, to express control characters and invalid UTF-8
 					if _, err := fmt.Sscanf(`"`+d.Input+`"`, "%q", &input); err != nil {
 						d.Fatalf(t, "unquote: %v", err)
 					}

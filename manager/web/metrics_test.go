@@ -39,7 +39,7 @@ func source(st *machine.Status) valuesCollector {
 
 func newMetrics() *Metrics { return NewMetrics([]config.App{{Name: "a"}}, []string{"login"}) }
 
-func TestCurrentValues(t *testing.T) {
+func TestGaugesShowTheCurrentStatus(t *testing.T) {
 	want := `
 # HELP regent_app_epoch The app's epoch, as this node sees it. Must never go down.
 # TYPE regent_app_epoch gauge
@@ -69,7 +69,7 @@ regent_session 1
 	}
 }
 
-func TestCounters(t *testing.T) {
+func TestEventsAndWritesIncrementCounters(t *testing.T) {
 	m := newMetrics()
 	for _, h := range []audit.Event{
 		{Type: audit.DoubleOwner, App: "a"},

@@ -40,7 +40,7 @@ func newTree(t *testing.T) (d, f string) {
 	return d, f
 }
 
-func TestOpen(t *testing.T) {
+func TestOpenReadsAPrivateFile(t *testing.T) {
 	d, path := newTree(t)
 	f, err := Open(path)
 	must(t, err)
@@ -145,7 +145,7 @@ func TestParents(t *testing.T) {
 	}
 }
 
-func TestLinkOfAnotherUserInThePath(t *testing.T) {
+func TestLinkOfAnotherUserMakesThePathUnsafe(t *testing.T) {
 	needRoot(t)
 	d, _ := newTree(t)
 	link := filepath.Join(t.TempDir(), "link")

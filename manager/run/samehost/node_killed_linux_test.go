@@ -442,7 +442,7 @@ func TestZombieIsTreatedAsDead(t *testing.T) {
 	}
 }
 
-func TestHostAndSelf(t *testing.T) {
+func TestHostAndSelfReturnValidIdentities(t *testing.T) {
 	h, err := Host()
 	if err != nil || h.BootID == "" || h.PIDNamespace == 0 || strings.ContainsAny(h.MachineID+h.BootID, "\n ") {
 		t.Errorf("%+v, %v", h, err)

@@ -262,7 +262,7 @@ func TestNoWardenStartsUnlessMainWasCalled(t *testing.T) {
 	none.Close()
 }
 
-func TestStartupCodeIsReleased(t *testing.T) {
+func TestReleaseStartupCodeFreesMemory(t *testing.T) {
 	resident := func() int {
 		text, err := os.ReadFile("/proc/self/status")
 		if err != nil {

@@ -5,7 +5,7 @@ import (
 	"testing"
 )
 
-func TestCopyLost(t *testing.T) {
+func TestComparingReplicasFindsLostKeys(t *testing.T) {
 	own := Copy{Last: 10, Newest: map[string]uint64{"a": 3, "b": 10}}
 	for _, tt := range []struct {
 		name  string

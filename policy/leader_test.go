@@ -5,8 +5,8 @@ import (
 	"time"
 )
 
-// A store that acknowledges nothing is noticed while there is time to act.
-func TestLeaderStuck(t *testing.T) {
+// If the store's leader stops acknowledging writes, the node must notice before its lease runs out.
+func TestStuckLeaderIsDetectedBeforeLeaseEnds(t *testing.T) {
 	lease := NewLease(EmbeddedTTL, EmbeddedKVOutage)
 	for tenthsLeft, want := range map[time.Duration]bool{9: false, 5: false, 2: true, -1: true} {
 		if got := lease.LeaderStuck(lease.Fence()*tenthsLeft/10, time.Hour); got != want {

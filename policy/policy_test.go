@@ -27,7 +27,7 @@ func TestParseApp(t *testing.T) {
 
 var spec = Spec{App: "myapp", Groups: [][]node.Name{{"n1@h"}, {"n2@h", "n3@h"}, {"n4@h"}}, Takeover: Exclusive}
 
-func TestPriority(t *testing.T) {
+func TestPriorityFollowsTheNodeList(t *testing.T) {
 	for n, want := range map[node.Name]int{"n1@h": 0, "n2@h": 1, "n3@h": 1, "n4@h": 2, "x@h": 3} {
 		if got, listed := spec.Priority(n); got != want || listed != (n != "x@h") {
 			t.Errorf("%s: %d, listed %t", n, got, listed)
@@ -38,8 +38,8 @@ func TestPriority(t *testing.T) {
 	}
 }
 
-// Specs that differ in meaning have different canonical texts, because the choice of a node depends on
-// the spec.
+// Specs with different meanings must have different canonical texts. Otherwise nodes could choose
+// different owners without noticing.
 func TestCanonicalShowsEveryDifference(t *testing.T) {
 	seen := map[string]string{spec.Canonical(): "the spec itself"}
 	for what, change := range map[string]func(*Spec){
@@ -64,8 +64,8 @@ func TestCanonicalShowsEveryDifference(t *testing.T) {
 	}
 }
 
-// A session has ended only if its record says so, or holds another session at a higher revision. An
-// absent record proves nothing.
+// A session has ended only if the node's record says so, or contains another session at a higher
+// revision. A missing record proves nothing.
 func TestOnlyTheRecordProvesThatASessionEnded(t *testing.T) {
 	s := Slot{Node: "n1@h", Session: "u", SRev: 10}
 	cell := func(rev Revision, session Session, state SessionState) Record {
@@ -97,7 +97,8 @@ func TestOnlyTheRecordProvesThatASessionEnded(t *testing.T) {
 	}
 }
 
-// A lease of 3 s gives a fence of 2.69 s, which limits the outage that apps survive.
+// With a lease of 3 s, a node kills its apps 2.69 s after the last renewal. That limits how long a
+// store outage the apps survive.
 func TestFenceLeavesTimeForAStoreOutage(t *testing.T) {
 	for _, tt := range []struct {
 		ttl, outage, fence, left time.Duration
@@ -126,11 +127,11 @@ func TestFenceLeavesTimeForAStoreOutage(t *testing.T) {
 
 // The owner's processes are gone before another node may expire its session, even at the largest allowed
 // clock drift.
-func TestFenceHoldsAtTheLimitOfDrift(t *testing.T) {
+func TestFenceIsSafeAtMaximumClockDrift(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		ttl := time.Duration(rapid.Int64Range(int64(time.Second), int64(time.Hour)).Draw(t, "ttl"))
 		l := NewLease(ttl, 0)
-		slow := float64(l.Fence()+l.Kill+l.Late) / (1 - 0.001) // the owner's clock is slow: its fence lasts longer
+		slow := float64(l.Fence()+l.Kill+l.Late) / (1 - 0.001) // the owner's clock is slow, so it kills its apps later
 		fast := float64(ttl) / (1 + 0.001)                     // the other node's clock is fast
 		if slow > fast+float64(l.Kill+l.Late)*0.003 {
 			t.Fatalf("ttl %v: gone after %v, expired after %v", ttl, time.Duration(slow), time.Duration(fast))
@@ -138,7 +139,7 @@ func TestFenceHoldsAtTheLimitOfDrift(t *testing.T) {
 	})
 }
 
-func TestKeys(t *testing.T) {
+func TestKeysEscapeAppAndNodeNames(t *testing.T) {
 	if k := AppKey("my@app").String(); k != "app.my=40app" {
 		t.Error(k)
 	}
@@ -161,8 +162,8 @@ func TestParseRestartType(t *testing.T) {
 	}
 }
 
-// A change to one node's entry keeps the others. For a node without an entry, its configuration counts
-// (B-15).
+// Changing one node's permission leaves the other entries unchanged. A node without an entry uses its
+// configured permission (B-15).
 func TestPermitRecord(t *testing.T) {
 	var none *PermitRecord
 	if _, said := none.Of("n1@h"); said {
@@ -180,8 +181,8 @@ func TestPermitRecord(t *testing.T) {
 	}
 }
 
-// a loaded spec overrides the spec from the files.
-func TestEffectiveSpecs(t *testing.T) {
+// A spec loaded at run time overrides the spec from the configuration files.
+func TestLoadedSpecOverridesConfiguredSpec(t *testing.T) {
 	s := func(a App, t time.Duration) Spec { return Spec{App: a, Timeout: Timeout(t)} }
 	r := SpecRecord{Specs: []Spec{s("a", 1), s("c", 1)}, Loaded: []Spec{s("b", 2), s("c", 2)}}
 	var got []string
@@ -196,7 +197,7 @@ func TestEffectiveSpecs(t *testing.T) {
 	}
 }
 
-func TestTerm(t *testing.T) {
+func TestSpecPrintsAsAnErlangTerm(t *testing.T) {
 	if got := spec.Term(); got != "{myapp,0,[n1@h,{n2@h,n3@h},n4@h]}" {
 		t.Error(got)
 	}
@@ -205,8 +206,8 @@ func TestTerm(t *testing.T) {
 	}
 }
 
-// Nodes of different versions compare digests, and records store the versions of specs. A new field of
-// Spec must change neither of them while the field is unset.
+// An unset new field of Spec must change neither the digest nor the spec's version. Nodes of different
+// releases compare the digest, and records store the version.
 func TestDigestIsStableAcrossVersions(t *testing.T) {
 	specs := []Spec{
 		{App: "a", Timeout: Infinite, Groups: [][]node.Name{{"n1@h"}}, Takeover: Never, OnCrashLoop: CrashStop, Rules: ErlangRules},
@@ -223,8 +224,8 @@ func TestDigestIsStableAcrossVersions(t *testing.T) {
 	}
 }
 
-// Nodes would repair a record for ever if they took their own write for damage.
-func TestSpecWithRoundedTimeoutDoesNotCountAsDamaged(t *testing.T) {
+// If nodes treated their own write as damaged, they would repair the record endlessly.
+func TestSpecWithRoundedTimeoutIsNotDamaged(t *testing.T) {
 	own := SpecRecord{Specs: []Spec{{App: "a", Timeout: Timeout(1500 * time.Microsecond), Groups: [][]node.Name{{"n@h"}}}}}
 	specs, err := readBack(own.Specs...)
 	if err != nil {

@@ -11,7 +11,7 @@ import (
 	"github.com/regent/regent/policy/node"
 )
 
-func TestSpecsAreReadBack(t *testing.T) {
+func TestSpecsSurviveAJSONRoundTrip(t *testing.T) {
 	specs := []Spec{
 		{App: "a", Timeout: Infinite, Groups: [][]node.Name{{"n1@h"}}, Takeover: Never, OnCrashLoop: CrashStop, Rules: ErlangRules},
 		{App: "b", Timeout: Timeout(5 * time.Second), Groups: [][]node.Name{{"n1@h"}, {"n2@h", "n3@h"}}, Takeover: Exclusive, FullStart: true,
@@ -50,8 +50,8 @@ func TestRequestsMayNotHaveUnknownFields(t *testing.T) {
 	}
 }
 
-// A-5: invalid specifications in requests, such as load/2, are refused.
-func TestBadSpecs(t *testing.T) {
+// A request, such as Erlang's load/2, is refused if its specification is invalid (A-5).
+func TestInvalidSpecsAreRefused(t *testing.T) {
 	for text, want := range map[string]string{
 		`{"app":"a","timeout_ms":-1,"nodes":[["n@h"]]}`:                        "timeout of -1 ms",
 		`{"app":"a","timeout_ms":0,"nodes":[]}`:                                "an empty list",

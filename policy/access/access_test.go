@@ -36,7 +36,7 @@ func TestHigherRolesIncludeLowerRoles(t *testing.T) {
 	}
 }
 
-func TestLogins(t *testing.T) {
+func TestLoginsCanBeAddedRevokedAndExpire(t *testing.T) {
 	var all Logins
 	var err error
 	for _, l := range []Login{login("alice", "A1"), login("bob", "B"), login("alice", "A2")} {

@@ -180,7 +180,7 @@ func TestErlangAndYAMLGiveTheSameConfig(t *testing.T) {
 	}
 }
 
-func TestRichConfig(t *testing.T) {
+func TestRichConfigLoadsWithExpectedValues(t *testing.T) {
 	c := mustLoad(t, files{"a.config": rich}, "a.config")
 	app, _ := c.App("myapp")
 	want := App{
@@ -343,7 +343,7 @@ func TestClassicExampleMatchesItsYAMLVersion(t *testing.T) {
 	}
 }
 
-func TestReaderErrorIsKept(t *testing.T) {
+func TestLoadWrapsReadErrors(t *testing.T) {
 	_, err := Load(func(string) ([]byte, error) { return nil, fs.ErrPermission }, "x.config")
 	if !errors.Is(err, fs.ErrPermission) || err.Error() != "x.config: permission denied" {
 		t.Errorf("error %v", err)

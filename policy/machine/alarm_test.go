@@ -8,7 +8,7 @@ import (
 	"github.com/regent/regent/policy/audit"
 )
 
-// alarms returns the events about an app with two owners.
+// alarms returns the history events that report two owners of one app.
 func (r *rig) alarms() (all []audit.Event) {
 	for _, h := range r.history {
 		if h.Type == audit.DoubleOwner {
@@ -35,14 +35,14 @@ func rivals(t *testing.T, opts ...rigOption) (r *rig, owner, before *peer) {
 	return r, owner, before
 }
 
-// proofs are the two ways in which a heartbeat shows that it is recent: its sender has seen the latest
-// revision, or has heard this node's latest heartbeat.
+// proofs lists two ways to show that a heartbeat is recent: the sender has seen the store's latest
+// revision, or has received this node's latest heartbeat.
 var proofs = map[string]func(r *rig, b *Heartbeat){
 	"the bucket": func(r *rig, b *Heartbeat) { b.Identity, b.Seq = bucketID, r.rev },
 	"an echo":    func(r *rig, b *Heartbeat) { b.Heard = []Echo{{Process: "agent-2", N: r.m.heartbeat.n}} },
 }
 
-// runs sends a full heartbeat which says that the peer runs the app under this epoch.
+// runs sends a full heartbeat in which the peer reports running the app with the given epoch.
 func (p *peer) runs(epoch policy.Epoch, change func(*Heartbeat)) {
 	p.n++
 	ab := p.app
@@ -63,7 +63,7 @@ func TestAlarmWhenTwoInstancesRun(t *testing.T) {
 			if h := r.alarms()[0]; h.Node != before.name || h.From != owner.name || h.Epoch != 4 || h.Session != before.session {
 				t.Errorf("alarm %+v", h)
 			}
-			for range 5 { // once per occurrence
+			for range 5 { // further heartbeats must not repeat the alarm
 				r.pass(2 * time.Second)
 				before.runs(4, func(b *Heartbeat) { proof(r, b) })
 			}
@@ -103,7 +103,7 @@ func TestNoAlarmForLateHeartbeats(t *testing.T) {
 	r.wantAlarms(0)
 }
 
-// A heartbeat may report a later claim before this node sees the claim in the record.
+// A heartbeat may report a new owner before this node sees that owner in the app's record.
 func TestNoAlarmForALaterClaim(t *testing.T) {
 	r := newRig(t)
 	later, owner := r.standby(n1), r.standby(n3)
@@ -117,7 +117,7 @@ func TestNoAlarmForALaterClaim(t *testing.T) {
 	r.wantAlarms(0)
 }
 
-func TestAlarmEpochGivenTwice(t *testing.T) {
+func TestAlarmWhenAnEpochIsAssignedTwice(t *testing.T) {
 	r, _, before := rivals(t)
 	rec := ownedBy(before, 5)
 	rec.Owner.Nonce = "another claim"
@@ -132,7 +132,7 @@ func TestAlarmEpochGivenTwice(t *testing.T) {
 	r.wantAlarms(1)
 }
 
-func TestAlarmEpochWentBack(t *testing.T) {
+func TestAlarmWhenTheEpochDecreases(t *testing.T) {
 	r, _, before := rivals(t)
 	r.put(ownedBy(before, 3))
 	r.wantAlarms(1)
@@ -141,9 +141,9 @@ func TestAlarmEpochWentBack(t *testing.T) {
 	}
 }
 
-// A replica or a cut-off leader may send an old mirror of the same bucket. That proves nothing, even if
-// the store has acknowledged later writes.
-func TestNoAlarmForAnOldMirror(t *testing.T) {
+// A lagging replica or a cut-off leader may send a stale snapshot of the bucket. That must not raise
+// an alarm, even if the store has acknowledged newer writes.
+func TestNoAlarmForAStaleSnapshot(t *testing.T) {
 	r, owner, before := rivals(t)
 	old := policy.View{Snapshot: true, Identity: bucketID, Seq: r.rev - 1, Records: []policy.Record{r.records[policy.AppKey(theApp)]}}
 	rec := ownedBy(before, 4)
@@ -151,19 +151,19 @@ func TestNoAlarmForAnOldMirror(t *testing.T) {
 	r.put(ownedBy(owner, 6))
 	r.step(Viewed{View: old})
 	r.wantAlarms(0)
-	r.put(ownedBy(before, 4)) // later than all that was seen
+	r.put(ownedBy(before, 4)) // the old epoch at a new revision is a real violation
 	r.wantAlarms(1)
 }
 
-// Another bucket in which epochs begin again.
-func TestAlarmBucketWithLowerEpochs(t *testing.T) {
+func TestAlarmWhenANewBucketHasLowerEpochs(t *testing.T) {
 	r, _, before := rivals(t)
 	rec := ownedBy(before, 2)
 	r.step(Viewed{View: policy.View{Snapshot: true, Identity: "another", Seq: 2, Records: []policy.Record{{Key: policy.AppKey(theApp), Rev: 2, App: &rec}}}})
 	r.wantAlarms(1)
 }
 
-// The record names another owner, although this node's session is valid and it has not released the app.
+// The app's record names another owner, although this node has a valid session and has not released
+// the app.
 func TestAlarmWhenALiveOwnerIsReplaced(t *testing.T) {
 	r := newRig(t)
 	p := r.standby(n3)
@@ -188,9 +188,10 @@ func TestAlarmsAreRateLimited(t *testing.T) {
 	r.wantAlarms(1)
 }
 
-// A session that was read back and never renewed has no deadline. In another
-// bucket it would last for ever, and its node could not register a new one.
-func TestAdoptedSessionEndsWithItsBucket(t *testing.T) {
+// The node learns only from a read that its session was registered, so the session has no deadline
+// yet. If the bucket is then replaced, the session must end. Otherwise the node could never register a
+// new session.
+func TestUnrenewedSessionEndsIfBucketIsReplaced(t *testing.T) {
 	r := bareRig(t, manualRenew)
 	r.snapshot()
 	w := r.write(OpRegister)

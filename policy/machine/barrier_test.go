@@ -21,7 +21,7 @@ const fiveSeconds = policy.Timeout(5 * time.Second)
 
 func (r *rig) phase() Phase { return r.m.Status().Phase }
 
-func TestBarrier(t *testing.T) {
+func TestBootBarrier(t *testing.T) {
 	t.Run("without a timeout the node waits for nobody (A-8)", func(t *testing.T) {
 		r := bareRig(t, config(func(c *Config) { c.Sync.Mandatory = nodes(n1) }))
 		if r.phase() != PhaseUp {
@@ -30,7 +30,7 @@ func TestBarrier(t *testing.T) {
 	})
 	t.Run("opens as soon as all nodes are up, whatever the timeout (A-9)", func(t *testing.T) {
 		for _, d := range []policy.Timeout{fiveSeconds, policy.Infinite} {
-			r := bareRig(t, barrier(nodes(n1, n2), nodes(n3), d)) // a node may be in its own list
+			r := bareRig(t, barrier(nodes(n1, n2), nodes(n3), d)) // a node may list itself among the nodes to wait for
 			r.snapshot()
 			r.join(n1)
 			r.pass(time.Second)
@@ -103,7 +103,7 @@ func TestBarrier(t *testing.T) {
 	})
 }
 
-// two nodes of one name.
+// Two nodes use the same name.
 func TestDuplicateName(t *testing.T) {
 	other := func(r *rig, process policy.Nonce, session policy.Session, n int) {
 		for i := range n {
@@ -157,7 +157,7 @@ func TestDuplicateName(t *testing.T) {
 	})
 }
 
-// A node that joins with another specification is refused. Running nodes stay (B-10).
+// A joining node is refused if its specification differs. The running nodes are unaffected (B-10).
 func TestNodeWithAnotherSpecIsRefused(t *testing.T) {
 	differs := func(r *rig) {
 		r.store(policy.Record{Key: policy.ConfigKey(), Config: &policy.SpecRecord{Node: n1, Digest: "another"}})

@@ -171,7 +171,7 @@ func TestNodeWritesOnlyToATrustedBucket(t *testing.T) {
 			t.Errorf("its Timeout is over: %+v", a)
 		}
 	})
-	// another shows an empty bucket of another identity.
+	// another delivers the snapshot of a different, empty bucket.
 	another := func(r *rig) { r.step(Viewed{View: policy.View{Snapshot: true, Identity: "another", Seq: 1}}) }
 	t.Run("another bucket: run on until the deadline, claim nothing, then register", func(t *testing.T) {
 		r := newRig(t)
@@ -253,7 +253,7 @@ func TestNodeWritesOnlyToATrustedBucket(t *testing.T) {
 		r.step(Exited{Run: run})
 		r.pass(r.lease().TTL + r.lease().Fence() - 20*time.Millisecond)
 		r.noWrite()
-		r.pass(50 * time.Millisecond) // and needs no other snapshot for that
+		r.pass(50 * time.Millisecond) // the node resumes writing without another snapshot
 		if got := ops(r.writes); !slices.Equal(got, []Op{OpRegister, OpExpire}) {
 			t.Errorf("writes = %v, want a registration and the expiry of the owner that has no record", got)
 		}
@@ -261,7 +261,7 @@ func TestNodeWritesOnlyToATrustedBucket(t *testing.T) {
 	t.Run("the sequence went back, and updates raise it again", func(t *testing.T) {
 		r, run, theirs := setBack(t)
 		r.step(Viewed{View: policy.View{Snapshot: true, Identity: bucketID, Seq: theirs.Rev, Records: []policy.Record{theirs}}})
-		r.quiet() // it may be an old mirror
+		r.quiet() // the snapshot may just be stale
 		r.step(Viewed{View: policy.View{Identity: bucketID, Seq: 500}})
 		if r.trusts() || r.killed() != run {
 			t.Error("took it for an old mirror")
@@ -272,7 +272,7 @@ func TestNodeWritesOnlyToATrustedBucket(t *testing.T) {
 		r.jump(r.lease().Renew)
 		w := r.write(OpRenew)
 		r.step(Wrote{Req: w.Req, Outcome: policy.OutcomeOK, Rev: r.rev})
-		r.reread() // an owner rereads its records if the mirror is behind
+		r.reread() // an owner rereads its records if its local mirror of the store lags
 		if r.trusts() || r.killed() != run {
 			t.Error("goes on")
 		}
@@ -295,7 +295,7 @@ func TestNodeWritesOnlyToATrustedBucket(t *testing.T) {
 			t.Error("acts on it")
 		}
 	})
-	// forgets makes the store lose an acknowledged claim that the mirror has not shown yet.
+	// forgets makes the store lose an acknowledged claim before that claim reaches the node's mirror.
 	forgets := func(t *testing.T) (r *rig, run RunID, lost policy.Record) {
 		r = newRig(t)
 		s, c := r.starting()
@@ -406,7 +406,7 @@ func TestNodeWritesOnlyToATrustedBucket(t *testing.T) {
 }
 
 // A heartbeat has Vouches set only if its node trusts the bucket.
-func TestVouchingForABucket(t *testing.T) {
+func TestNodeVouchesOnlyForATrustedBucket(t *testing.T) {
 	r := bareRig(t, noMemory)
 	r.snapshot()
 	r.pass(2 * time.Second)

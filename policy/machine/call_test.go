@@ -9,7 +9,7 @@ import (
 	"github.com/regent/regent/policy/status"
 )
 
-// refused checks that a command is refused at once with this kind.
+// refused checks that a command is refused immediately, with the given kind of refusal.
 func (r *rig) refused(kind RefusalKind, verb Verb, change ...func(*Command)) {
 	r.t.Helper()
 	r.replies = nil
@@ -19,7 +19,7 @@ func (r *rig) refused(kind RefusalKind, verb Verb, change ...func(*Command)) {
 	}
 }
 
-// accepted checks that a command is answered with success.
+// accepted checks that a command succeeds.
 func (r *rig) accepted(verb Verb, change ...func(*Command)) {
 	r.t.Helper()
 	r.replies = nil
@@ -38,7 +38,7 @@ func (r *rig) pending() {
 
 func otherApp(c *Command) { c.App = "other" }
 
-func TestStartCall(t *testing.T) {
+func TestStartCommand(t *testing.T) {
 	waiting := func(t *testing.T) (*rig, *peer) {
 		r := newRig(t)
 		p := r.standby(n1)
@@ -66,7 +66,7 @@ func TestStartCall(t *testing.T) {
 			t.Error(err)
 		}
 		if r.m.appOf[theApp].started {
-			t.Error("still started here")
+			t.Error("still started here") // after a failed start, the app must not stay started
 		}
 
 		r, _ = waiting(t)
@@ -137,12 +137,12 @@ func TestStartCall(t *testing.T) {
 	})
 }
 
-func TestTakeoverCall(t *testing.T) {
+func TestTakeoverCommand(t *testing.T) {
 	t.Run("refusals (A-40, A-41)", func(t *testing.T) {
 		r := newRig(t)
 		r.refused(RefuseNotRunning, VerbTakeover)
 		r.put(ownedBy(r.join(n1), 4))
-		r.refused(RefuseNotRunning, VerbTakeover) // not started here
+		r.refused(RefuseNotRunning, VerbTakeover) // the app is not started on this node
 
 		r = newRig(t)
 		r.owns()
@@ -150,9 +150,10 @@ func TestTakeoverCall(t *testing.T) {
 
 		r = newRig(t, list(nodes(n1)))
 		r.follow()
-		r.refused(RefuseNotRunning, VerbTakeover) // not in the list
+		r.refused(RefuseNotRunning, VerbTakeover) // this node is not in the app's node list
 	})
-	// The caller knows from another node that the app runs. This node has not seen that yet.
+	// behind sets up a lagging node: the caller knows that the app runs, but this node has not seen
+	// that yet.
 	behind := func(t *testing.T) *rig {
 		r := newRig(t)
 		r.standby(n1)
@@ -244,7 +245,7 @@ func TestTakeoverCall(t *testing.T) {
 	})
 }
 
-func TestStopCall(t *testing.T) {
+func TestStopCommand(t *testing.T) {
 	t.Run("nothing started here (A-45)", func(t *testing.T) {
 		r := newRig(t)
 		r.refused(RefuseNotStarted, VerbStop)
@@ -263,7 +264,7 @@ func TestStopCall(t *testing.T) {
 	})
 }
 
-func TestPermitCall(t *testing.T) {
+func TestPermitCommand(t *testing.T) {
 	t.Run("false on the owner waits until the next node runs the app (A-47)", func(t *testing.T) {
 		r := newRig(t)
 		run, _ := r.owns()
@@ -414,7 +415,7 @@ func TestLocalApp(t *testing.T) {
 	t.Run("goes on when the lease ends", func(t *testing.T) {
 		r := newRig(t, local(policy.Temporary, Restart{}), manualRenew)
 		r.call(VerbStart)
-		r.ok(r.write(OpRenew)) // announces the local app
+		r.ok(r.write(OpRenew)) // this renewal announces the local app
 		r.step(Started{Run: r.start().Run})
 		r.fenceNow()
 		r.writes = nil

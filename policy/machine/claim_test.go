@@ -90,7 +90,7 @@ func (r *rig) claimWrite(k policy.StartKind, from *peer) func(*policy.AppRecord)
 	}
 }
 
-func TestNodeClaimsWhenAllConditionsHold(t *testing.T) {
+func TestNodeClaimsAppWhenAllConditionsAreMet(t *testing.T) {
 	t.Run("owner free", func(t *testing.T) {
 		r := newRig(t)
 		r.follow()
@@ -209,7 +209,7 @@ func TestNoClaimIfAConditionIsMissing(t *testing.T) {
 	for _, tc := range []struct {
 		name string
 		opts []rigOption
-		make func(r *rig, p *peer) // p owns it, and is no candidate
+		make func(r *rig, p *peer) // p owns the app, but is not a candidate to run it again
 	}{
 		{"want = run", nil, func(r *rig, _ *peer) {
 			rec := free(4)
@@ -329,7 +329,7 @@ func TestOnlyAnAcknowledgedClaimStartsTheApp(t *testing.T) {
 		r.store(r.commit(w)) // claim 1 is applied and read while claim 2 is unanswered
 		r.noStart()
 		r.refuse(again)
-		third := r.write(OpClaim) // a claim that was only read gives no right to start
+		third := r.write(OpClaim) // the node claims again, because only an acknowledged claim allows a start
 		r.noStart()
 		r.ok(third)
 		if s := r.start(); s.Epoch != 7 {
@@ -348,7 +348,7 @@ func TestOnlyAnAcknowledgedClaimStartsTheApp(t *testing.T) {
 		if len(r.reads) != 1 || r.reads[0].Req == rd.Req {
 			t.Fatalf("reads = %+v", r.reads)
 		}
-		r.step(ReadDone{Req: rd.Req, OK: true}) // the old read, late
+		r.step(ReadDone{Req: rd.Req, OK: true}) // a late reply to the first read
 		r.quiet()
 		r.reread()
 	})
@@ -362,8 +362,9 @@ func TestOnlyAnAcknowledgedClaimStartsTheApp(t *testing.T) {
 	})
 }
 
-// The mirror may show a rewritten claim before the write is answered. The app keeps running.
-func TestAppRunsOnIfMirrorShowsReassertFirst(t *testing.T) {
+// The owner rewrites its claim, and sees the new record before the write is acknowledged. The app must
+// keep running.
+func TestAppSurvivesReassertSeenBeforeItsAck(t *testing.T) {
 	r := newRig(t)
 	_, record := r.owns()
 	r.store(policy.Record{Key: record.Key, Damaged: "garbage"})
@@ -377,7 +378,8 @@ func TestAppRunsOnIfMirrorShowsReassertFirst(t *testing.T) {
 	}
 }
 
-// The state of the instance changes while the write is unanswered. The new claim must keep that state.
+// The instance changes state while the owner is rewriting its claim. The new claim must keep the new
+// state.
 func TestRewrittenClaimKeepsTheStateOfItsInstance(t *testing.T) {
 	restarts := config(func(c *Config) { c.Apps[0].Restart = Restart{Max: 3, Within: time.Minute} })
 	reassert := func(r *rig) Write {

@@ -19,7 +19,7 @@ func TestCloseSession(t *testing.T) {
 			t.Error("the app is not stopped")
 		}
 		r.pass(time.Second)
-		r.noWrite() // no release: the failover timeout applies
+		r.noWrite() // the node does not release the app, so other nodes wait for the failover timeout
 		old := r.records[policy.NodeKey(n2)]
 		r.step(Exited{Run: run, Normal: true})
 		w := r.write(OpClose)

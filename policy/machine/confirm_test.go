@@ -8,7 +8,7 @@ import (
 )
 
 func TestOwnerRereadsItsRecords(t *testing.T) {
-	// renewed acknowledges a renewal that the mirror does not show.
+	// renewed acknowledges a lease renewal, but hides it from the node's mirror of the store.
 	renewed := func(r *rig) {
 		r.t.Helper()
 		r.jump(r.lease().Renew)
@@ -44,7 +44,7 @@ func TestOwnerRereadsItsRecords(t *testing.T) {
 		r.owns()
 		r.step(Viewed{View: policy.View{Lost: "cut"}})
 		renewed(r)
-		r.reread() // still mine
+		r.reread() // the record still names this node as the owner
 		r.quiet()
 	})
 }

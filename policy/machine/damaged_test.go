@@ -12,7 +12,8 @@ import (
 
 var damagedRecord = policy.Record{Key: policy.AppKey(theApp), Damaged: "garbage"}
 
-// unusableRecords are the kinds of unusable records. In each, the epochs up to 4 are lost.
+// unusableRecords lists the kinds of unusable app records. Each has lost the fact that epochs up to 4
+// were used.
 var unusableRecords = map[string]policy.Record{
 	"garbage":     damagedRecord,
 	"no record":   {Key: damagedRecord.Key},
@@ -20,13 +21,15 @@ var unusableRecords = map[string]policy.Record{
 	"impossible":  {Key: damagedRecord.Key, App: &policy.AppRecord{App: theApp, High: policy.EpochMax, Want: policy.WantRun}},
 }
 
-// nearQuarantine advances the time until just before the quarantine (lease plus fence) ends.
+// nearQuarantine advances the clock to just before the end of the quarantine, the wait after a record
+// is lost (lease plus fence time).
 func (r *rig) nearQuarantine() {
 	r.t.Helper()
 	r.pass(r.m.quarantine() - 20*time.Millisecond)
 }
 
-// The record is damaged twice. In between, a valid record may have let another node run the app.
+// The app's record is damaged twice. In between it was valid, so another node may have started the
+// app.
 func TestSecondDamageRestartsTheWait(t *testing.T) {
 	r := newRig(t)
 	r.follow()
@@ -39,8 +42,8 @@ func TestSecondDamageRestartsTheWait(t *testing.T) {
 	r.write(OpRecreate)
 }
 
-// An app that a command has moved here stays, also after its record was damaged.
-func TestLostRecordStaysWhereACommandPutIt(t *testing.T) {
+// An app that a command moved to this node stays here, even after its record is damaged.
+func TestManualPlacementSurvivesALostRecord(t *testing.T) {
 	r := newRig(t)
 	r.commandTakeover()
 	r.ok(r.write(OpAsk))
@@ -79,7 +82,7 @@ func TestStopWorksWhileTheRecordIsLost(t *testing.T) {
 			r.quiet()
 			r.call(VerbStart)
 			r.ok(r.write(OpStartWant))
-			r.pass(r.lease().TTL) // n1 is better, and is not started
+			r.pass(r.lease().TTL) // the node waits for n1, which has higher priority but has not started the app
 			r.peers[0].ends(policy.SessionDead)
 			if w := r.write(OpClaim); w.Write.Record.App.Owner.Epoch != 6+policy.EpochGap {
 				t.Errorf("claim = %+v", w.Write.Record.App)
@@ -159,7 +162,7 @@ func TestStopWorksWhileTheRecordIsLost(t *testing.T) {
 		w := r.write(OpStopWant)
 		r.unheard = false
 		q.says(func(a *AppHeartbeat) { a.Epoch = 9 })
-		r.ok(w) // decided before it heard
+		r.ok(w) // the node sent this write before it learned of epoch 9
 		r.stopped()
 		r.step(Exited{Run: run, Normal: true})
 		if rel := r.write(OpRelease); rel.Write.Record.App.High != 9 || rel.Write.Record.App.Want != policy.WantStopped {
@@ -217,7 +220,7 @@ func TestStopWorksWhileTheRecordIsLost(t *testing.T) {
 		r.unknown(r.write(OpCreate))
 		r.reread()
 		r.step(Command{ID: 2, Verb: VerbStop, App: theApp, All: true})
-		r.replies = nil // of the start, which was stopped
+		r.replies = nil // discard the reply to the canceled start
 		r.pass(100 * time.Millisecond)
 		r.ok(r.wants(OpStopWant, policy.Record{}, stoppedAnew(0)))
 		if err := r.answer(); err != nil {
@@ -226,7 +229,7 @@ func TestStopWorksWhileTheRecordIsLost(t *testing.T) {
 	})
 }
 
-// The results of the other commands while the record is unusable.
+// This test covers the commands other than stop, while the app's record is unusable.
 func TestCommandsWhileTheRecordIsLost(t *testing.T) {
 	t.Run("takeover: there is nothing to take over", func(t *testing.T) {
 		r := newRig(t)
@@ -305,9 +308,9 @@ func TestCommandsWhileTheRecordIsLost(t *testing.T) {
 	})
 }
 
-// Somebody restores an old record that names this node, which has released the app since. The other
-// nodes wait for this node.
-func TestRecordSetBackToThisNode(t *testing.T) {
+// This node has released the app. Then somebody restores an old record that names this node as the
+// owner. The node must rewrite the record, or the other nodes would keep waiting.
+func TestFormerOwnerRepairsARolledBackRecord(t *testing.T) {
 	r := newRig(t)
 	run, old := r.owns()
 	r.call(VerbStop)
@@ -323,7 +326,7 @@ func TestRecordSetBackToThisNode(t *testing.T) {
 	}
 }
 
-// An app keeps its specification as long as it may still run under an unusable record.
+// An app whose record is unusable may still be running. Its specification must be kept for that time.
 func TestAppWithALostRecordKeepsItsSpec(t *testing.T) {
 	r := newRig(t, config(func(c *Config) {
 		c.Specification = &policy.SpecRecord{Digest: "d", Specs: []policy.Spec{*c.Apps[0].Spec}}

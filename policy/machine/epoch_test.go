@@ -8,9 +8,9 @@ import (
 	"github.com/regent/regent/policy/audit"
 )
 
-// A record with an impossible epoch counts as damaged.
+// A record with an impossibly high epoch is treated as damaged.
 
-// madeUp are epochs that somebody may write into a record.
+// madeUp lists impossibly high epochs that somebody might write into a record.
 var madeUp = []policy.Epoch{1 << 30, policy.EpochMax / 2, policy.EpochMax}
 
 func TestImpossibleEpochsAreIgnored(t *testing.T) {
@@ -83,7 +83,7 @@ func TestImpossibleEpochsAreIgnored(t *testing.T) {
 	for _, e := range []policy.Epoch{1 << 40, 5} {
 		t.Run("a node that runs the app under the epoch is believed", func(t *testing.T) {
 			r := newRig(t)
-			r.put(free(map[policy.Epoch]policy.Epoch{1 << 40: 4, 5: 1 << 40}[e])) // the latter without a memory
+			r.put(free(map[policy.Epoch]policy.Epoch{1 << 40: 4, 5: 1 << 40}[e])) // the node first sees an epoch far below or far above e
 			p := r.join(n1)
 			r.put(ownedBy(p, e))
 			p.says(func(a *AppHeartbeat) { a.Epoch, a.Run = e, e })

@@ -9,7 +9,7 @@ import (
 	"github.com/regent/regent/policy/status"
 )
 
-// firstRecord is an app that was started from stopped and not claimed since.
+// firstRecord returns the record of an app that was stopped and then started, but is not claimed yet.
 func firstRecord(f policy.First) policy.AppRecord {
 	rec := free(4)
 	rec.First = f
@@ -87,7 +87,7 @@ func TestFirstStartWaitsForBetterNodes(t *testing.T) {
 		}
 		r.unheard = true
 		p.ends(policy.SessionExpired)
-		p.silent = false // it is still heard, as it comes back
+		p.silent = false // the peer keeps sending heartbeats while it rejoins
 		r.unheard = false
 		r.step(r.change(r.records[policy.NodeKey(n1)]))
 		r.write(OpClaim)
@@ -114,7 +114,7 @@ func TestFirstStartWaitsForBetterNodes(t *testing.T) {
 		r.put(firstRecord(policy.FirstWait))
 		r.call(VerbStart)
 		r.pass(time.Second)
-		r.quiet() // n1 forgets its failure when it reads this start, and claims
+		r.quiet() // this node leaves the claim to n1, which forgets its earlier failure when it sees the new start
 	})
 	t.Run("until it is told: then it claims", func(t *testing.T) {
 		r := newRig(t)
@@ -179,7 +179,8 @@ func TestRepeatedStartWaitsForNoBetterNode(t *testing.T) {
 	})
 }
 
-// An app that makes its node exit fails over once. After the second node, the app stays stopped (B-6).
+// An app that makes its node exit fails over only once. If it also ends the second node, the app stays
+// stopped (B-6).
 func TestAppStaysStoppedAfterEndingTwoNodes(t *testing.T) {
 	t.Run("the first exit is recorded before the session is closed", func(t *testing.T) {
 		r := newRig(t, kind(policy.Permanent))
@@ -257,8 +258,8 @@ func TestAppStaysStoppedAfterEndingTwoNodes(t *testing.T) {
 	})
 }
 
-// n1 is first in the list, but has no command for the app. The other nodes don't wait for n1, so n1
-// must not say that they do.
+// n1 has the highest priority, but no command to run the app. The other nodes don't wait for n1, so
+// "regent why" on n1 must not say that they do.
 func TestWhyDoesNotAwaitANodeWithoutTheCommand(t *testing.T) {
 	r := newRig(t, as(n1), config(func(c *Config) { c.Apps[0].Defined = false }))
 	r.standby(n3)

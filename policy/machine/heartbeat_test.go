@@ -8,8 +8,8 @@ import (
 	"github.com/regent/regent/policy"
 )
 
-// A single change is sent at once. With many apps, a burst of changes is sent in ten heartbeats a
-// second. Callers get their answers after the heartbeat with their change.
+// A single change triggers a heartbeat immediately. A burst of changes to many apps is batched into
+// ten heartbeats per second. Each caller gets its reply after the heartbeat that carries its change.
 func TestBurstOfChangesIsBatchedInHeartbeats(t *testing.T) {
 	r := newRig(t, config(func(c *Config) {
 		for i := range 1000 {

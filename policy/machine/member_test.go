@@ -14,7 +14,8 @@ import (
 
 func nodes(ns ...node.Name) []node.Name { return ns }
 
-// wantsState checks a write that only ends the session in a node's record.
+// wantsState expects a write that ends a node's session with the given state, and changes nothing else
+// in the record.
 func (r *rig) wantsState(op Op, old policy.Record, state policy.SessionState) Write {
 	r.t.Helper()
 	w := r.write(op)
@@ -258,8 +259,8 @@ func TestProofOfDeathEndsSession(t *testing.T) {
 	})
 }
 
-// A node is suspected after three missed heartbeats, or when its connection ends. Neither proves its
-// death.
+// A node is suspected to be down after three missed heartbeats, or when its connection ends. Neither
+// proves that the node is dead.
 func TestSilentOrDisconnectedNodeIsSuspected(t *testing.T) {
 	t.Run("three heartbeats missed", func(t *testing.T) {
 		r := newRig(t)
@@ -291,7 +292,7 @@ func TestSilentOrDisconnectedNodeIsSuspected(t *testing.T) {
 		p := r.standby(n1)
 		r.put(ownedBy(p, 4))
 		r.call(VerbStart)
-		p.ends(policy.SessionDead) // only the record says so; the connection still seems open
+		p.ends(policy.SessionDead) // the record says that the peer is dead, but its connection still seems open
 		if r.m.memberOf[n1].isUp() || countHistory(r, audit.NodeSuspect) != 1 {
 			t.Error("not suspected")
 		}
@@ -303,7 +304,7 @@ func TestSilentOrDisconnectedNodeIsSuspected(t *testing.T) {
 		p.process += "'"
 		p.n = 0
 		p.speak()
-		p.suspected() // the earlier process
+		p.suspected() // the peer's previous process times out
 		p.speak()
 		p.ends(policy.SessionDead)
 		if !r.m.memberOf[n1].isUp() {
@@ -326,8 +327,8 @@ func TestSilentOrDisconnectedNodeIsSuspected(t *testing.T) {
 		p.returns()
 		p.suspected()
 		r.step(Heard{Heartbeat: old})                                                                    // a late heartbeat of the earlier process
-		r.step(Heard{Heartbeat: Heartbeat{Node: n1, Process: p.process, N: p.n, Phase: PhaseUp}})        // repeated
-		r.step(Heard{Heartbeat: Heartbeat{Node: n1, Process: r.m.cfg.Process, N: 1000, Phase: PhaseUp}}) // with this process's own ID
+		r.step(Heard{Heartbeat: Heartbeat{Node: n1, Process: p.process, N: p.n, Phase: PhaseUp}})        // a duplicate heartbeat
+		r.step(Heard{Heartbeat: Heartbeat{Node: n1, Process: r.m.cfg.Process, N: 1000, Phase: PhaseUp}}) // a heartbeat with the receiver's own process ID
 		r.step(Heard{Heartbeat: Heartbeat{Process: "x", N: 1}})                                          // without a node name
 		r.step(Heard{Heartbeat: Heartbeat{Node: n1, N: 1}})                                              // without a process ID
 		if r.m.memberOf[n1].isUp() {
@@ -379,8 +380,8 @@ func TestRealHeartbeatsOverrideForgedOnes(t *testing.T) {
 	}
 }
 
-// A store that was set back reuses revisions. So a known revision may now hold the session of a new
-// process. A proof of death for the earlier process must not end that session.
+// After a rollback, the store reuses revisions. So a known revision may now contain the session of a
+// new process. A proof of death for the previous process must not end that session.
 func TestReusedRevisionDoesNotEndANewSession(t *testing.T) {
 	r := newRig(t)
 	old := r.putNode(policy.SessionRecord{Node: n1, Session: "u", Process: "a", State: policy.SessionLive, Host: hostA, UID: 1000, TTL: policy.Duration(3 * time.Second)})

@@ -9,7 +9,8 @@ import (
 	"github.com/regent/regent/policy/status"
 )
 
-// This version never changes a record that needs a newer version. Refused commands give that reason.
+// newerRecord was written by a newer version of regent. A node never changes such a record, and gives
+// the newer version as the reason when it refuses a command.
 
 var newerRecord = policy.Record{Key: policy.AppKey(theApp), Newer: true}
 
@@ -117,8 +118,9 @@ func TestSessionOfNewerVersionIsLeftAlone(t *testing.T) {
 	})
 }
 
-// A session state that only a newer version knows does not count as ended.
-func TestUnknownSessionState(t *testing.T) {
+// A newer version may write a session state that this version doesn't know. Such a session must not be
+// treated as ended.
+func TestUnknownSessionStateIsNotTreatedAsEnded(t *testing.T) {
 	r := newRig(t, timeout(0))
 	p := r.follow()
 	p.rec.State = "resting"

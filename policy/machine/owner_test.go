@@ -21,7 +21,7 @@ func TestOwnerRecordsACompletedStart(t *testing.T) {
 		c := r.ok(r.write(OpClaim))
 		s := r.start()
 		r.pass(time.Second)
-		r.noWrite() // not before the start is complete
+		r.noWrite() // the node writes nothing until the start is complete
 		r.step(Started{Run: s.Run})
 		r.ok(r.wants(OpRunning, c, func(rec *policy.AppRecord) {
 			rec.Phase, rec.Since = policy.PhaseRunning, rigWall
@@ -73,14 +73,14 @@ func TestOwnerRecordsACompletedStart(t *testing.T) {
 	})
 }
 
-// released is the change that a release makes to the record after the app was told to stop.
+// released edits a record as the owner does when it stops a running app and releases it.
 func released(rec *policy.AppRecord) {
 	rec.Owner = policy.Slot{Epoch: rec.Owner.Epoch, Nonce: rec.Owner.Nonce}
 	rec.From, rec.Since = n2, rigWall
 	rec.StartKind, rec.StartFrom = policy.StartTakeover, n2
 }
 
-// exited is the same for an app that ended by itself or was stopped for good.
+// exited is like released, but for an app that ended by itself or was stopped permanently.
 func exited(rec *policy.AppRecord) {
 	released(rec)
 	rec.StartKind, rec.StartFrom = policy.StartNormal, ""
@@ -96,9 +96,9 @@ func TestReleaseApp(t *testing.T) {
 			t.Error("stopped another run")
 		}
 		r.pass(time.Second)
-		r.noWrite() // not before the app is confirmed gone
+		r.noWrite() // no release until the app has certainly exited
 		r.step(Exited{Run: run, Normal: true})
-		r.ok(r.wants(OpRelease, c, released)) // Next is unchanged
+		r.ok(r.wants(OpRelease, c, released)) // the takeover request (rec.Next) is unchanged
 		r.pass(time.Second)
 		r.quiet()
 	})
@@ -154,7 +154,7 @@ func TestReleaseApp(t *testing.T) {
 		w := r.write(OpRelease)
 		r.unknown(w)
 		r.call(VerbPermit, permitted(true), func(c *Command) { c.ID = 2 })
-		r.reread() // still mine, and wanted here again
+		r.reread() // this node still owns the app, and is permitted to run it again
 		r.noStart()
 		r.pass(100 * time.Millisecond)
 		again := r.wants(OpRelease, c, exited)
@@ -172,7 +172,7 @@ func TestReleaseApp(t *testing.T) {
 		r.call(VerbPermit, permitted(false))
 		r.unknown(r.write(OpRelease))
 		r.call(VerbPermit, permitted(true), func(c *Command) { c.ID = 2 })
-		for len(r.disk) > 0 { // its epoch is on disk only now
+		for len(r.disk) > 0 { // only now complete the disk write of the claim's epoch
 			d := r.disk[0]
 			r.disk = r.disk[1:]
 			r.step(Remembered{Req: d.Req, OK: true})
@@ -220,7 +220,7 @@ func TestReleaseApp(t *testing.T) {
 		c := r.edit(func(rec *policy.AppRecord) { rec.First = policy.FirstGo })
 		r.refuse(w)
 		r.reread()
-		r.wants(OpRelease, c, exited) // Want and First are unchanged
+		r.wants(OpRelease, c, exited) // the fields Want and First are unchanged
 	})
 	t.Run("first start fails: stopped (A-22)", func(t *testing.T) {
 		r := newRig(t)
@@ -241,14 +241,15 @@ func TestReleaseApp(t *testing.T) {
 		r := newRig(t)
 		r.put(policy.AppRecord{App: theApp, Want: policy.WantRun, First: policy.FirstGo, High: 4})
 		r.call(VerbStart)
-		r.ok(r.write(OpClaim)) // the claim clears First
+		r.ok(r.write(OpClaim)) // the claim clears the field First
 		c := r.records[policy.AppKey(theApp)]
 		s := r.start()
 		a := r.m.appOf[theApp]
 		if !a.firstAttempt {
 			t.Fatal("not remembered that it cleared first")
 		}
-		// The record shows this node's claim with another nonce: an older write was applied.
+		// An older write was applied late, so the record shows this node's claim with a different
+		// nonce.
 		r.edit(func(rec *policy.AppRecord) { rec.Owner.Nonce, rec.High = "landed", c.App.High })
 		r.killed()
 		r.step(StartFailed{Run: s.Run, Reason: "killed"})
@@ -284,7 +285,7 @@ func TestReleaseApp(t *testing.T) {
 		c := r.edit(func(rec *policy.AppRecord) { rec.Next = p.slot(0) })
 		r.refuse(w)
 		r.reread()
-		r.wants(OpRelease, c, exited) // the node in Next continues
+		r.wants(OpRelease, c, exited) // the node that requested the takeover gets the app
 	})
 }
 
@@ -293,7 +294,7 @@ func TestOwnerClearsTheTakeoverRequestOfADeadNode(t *testing.T) {
 		r := newRig(t)
 		run, _ := r.owns()
 		p := r.join(n1)
-		p.ends(policy.SessionExpired) // its takeover request is applied after its session ended
+		p.ends(policy.SessionExpired) // the peer's takeover request will be applied after its session has ended
 		c := r.edit(func(rec *policy.AppRecord) { rec.Next = p.slot(0) })
 		w := r.wants(OpClearDead, c, func(rec *policy.AppRecord) { rec.Next = policy.Slot{} })
 		r.unheard = true
@@ -321,7 +322,7 @@ func TestOwnerClearsTheTakeoverRequestOfADeadNode(t *testing.T) {
 		p.ends(policy.SessionExpired)
 		r.ok(r.write(OpClearDead))
 		r.step(Exited{Run: run, Normal: true})
-		r.ok(r.write(OpRelease)) // stopped for n1: released all the same
+		r.ok(r.write(OpRelease)) // the node has already stopped the app for n1, so it still releases the app
 		r.write(OpClaim)         // the best node claims, even if it is the old owner
 	})
 	t.Run("not by others", func(t *testing.T) {
@@ -335,7 +336,7 @@ func TestOwnerClearsTheTakeoverRequestOfADeadNode(t *testing.T) {
 	})
 }
 
-func TestRestartUnderOneClaim(t *testing.T) {
+func TestLocalRestartKeepsTheClaim(t *testing.T) {
 	t.Run("no write, pauses double", func(t *testing.T) {
 		r := newRig(t, restarts(3, 100*time.Millisecond))
 		run, _ := r.owns()
@@ -364,7 +365,7 @@ func TestRestartUnderOneClaim(t *testing.T) {
 		p := r.standby(n1)
 		r.step(Exited{Run: run, Reason: "crash"})
 		c := r.edit(func(rec *policy.AppRecord) { rec.Next = p.slot(0) })
-		r.wants(OpRelease, c, exited) // Want is unchanged: the node in Next claims
+		r.wants(OpRelease, c, exited) // rec.Want is unchanged, so the node that requested the takeover can claim
 		r.pass(10 * time.Second)
 		r.noStart()
 	})
@@ -400,7 +401,7 @@ func TestCrashLoopMovesOrStopsTheApp(t *testing.T) {
 		}
 		r.pass(time.Hour)
 		r.noStart()
-		r.call(VerbStart) // a person says: try again
+		r.call(VerbStart) // an operator starts the app again
 		r.write(OpClaim)
 	})
 	t.Run("stop: stopped everywhere", func(t *testing.T) {

@@ -8,7 +8,7 @@ import (
 	"github.com/regent/regent/policy/node"
 )
 
-// peer is another node as the machine sees it: heartbeats and a session record.
+// peer simulates another node. The state machine sees only the peer's heartbeats and session record.
 type peer struct {
 	r       *rig
 	name    node.Name
@@ -25,11 +25,11 @@ type peer struct {
 	vouches bool
 	view    policy.Identity
 	silent  bool // sends neither heartbeats nor renewals
-	mute    bool // renews only
-	stuck   bool // sends only heartbeats
+	mute    bool // renews its lease but sends no heartbeats
+	stuck   bool // sends heartbeats but does not renew its lease
 }
 
-// join brings a node up that has not started the app.
+// join adds a running peer on which the app is not started.
 func (r *rig) join(n node.Name) *peer {
 	r.t.Helper()
 	p := r.stranger(n)
@@ -37,7 +37,7 @@ func (r *rig) join(n node.Name) *peer {
 	return p
 }
 
-// standby brings a node up that has the app started.
+// standby adds a running peer on which the app is started.
 func (r *rig) standby(n node.Name) *peer {
 	r.t.Helper()
 	p := r.stranger(n)
@@ -46,7 +46,7 @@ func (r *rig) standby(n node.Name) *peer {
 	return p
 }
 
-// stranger is a node that has not said anything yet.
+// stranger returns a peer that has no session and has sent no heartbeat yet.
 func (r *rig) stranger(n node.Name) *peer {
 	p := &peer{
 		r: r, name: n, process: policy.Nonce("agent-" + string(n)), phase: PhaseUp, app: AppHeartbeat{App: theApp},
@@ -123,7 +123,7 @@ func (p *peer) returns() {
 	p.register(string(p.session) + "'")
 }
 
-// suspected keeps the peer silent until the machine suspects it.
+// suspected keeps the peer silent until the node under test suspects that the peer is down.
 func (p *peer) suspected() {
 	p.r.t.Helper()
 	p.silent = true
@@ -135,12 +135,12 @@ func (p *peer) slot(epoch policy.Epoch) policy.Slot {
 	return policy.Slot{Node: p.name, Session: cmp.Or(p.session, "unseen"), SRev: p.rev, Nonce: policy.Nonce("claim-" + string(p.name)), Epoch: epoch}
 }
 
-// free is a record that nobody owns.
+// free returns the record of an app without an owner.
 func free(high policy.Epoch) policy.AppRecord {
 	return policy.AppRecord{App: theApp, High: high, Want: policy.WantRun}
 }
 
-// ownedBy is a record of a running owner.
+// ownedBy returns the record of an app that runs on p.
 func ownedBy(p *peer, epoch policy.Epoch) policy.AppRecord {
 	return policy.AppRecord{
 		App: theApp, High: epoch, Want: policy.WantRun, Owner: p.slot(epoch), Phase: policy.PhaseRunning,
@@ -148,8 +148,8 @@ func ownedBy(p *peer, epoch policy.Epoch) policy.AppRecord {
 	}
 }
 
-// follow makes the machine a standby. n1 runs the app but is no candidate, so n2 gets the app when it is
-// free.
+// follow makes the node under test (n2) a standby. n1 runs the app but won't claim it again, so n2
+// gets the app when it becomes free.
 func (r *rig) follow() *peer {
 	r.t.Helper()
 	p := r.join(n1)
@@ -162,7 +162,7 @@ func (r *rig) follow() *peer {
 	return p
 }
 
-// claims makes the machine claim a free record; the claim is still unanswered.
+// claims makes the node claim a free app. It returns the write, which is not acknowledged yet.
 func (r *rig) claims() Write {
 	r.t.Helper()
 	r.put(free(4))
@@ -170,14 +170,14 @@ func (r *rig) claims() Write {
 	return r.write(OpClaim)
 }
 
-// starting makes the machine the owner whose app is starting.
+// starting makes the node the app's owner. The app has not finished starting.
 func (r *rig) starting() (StartApp, policy.Record) {
 	r.t.Helper()
 	c := r.ok(r.claims())
 	return r.start(), c
 }
 
-// owns makes the machine the owner of a running app.
+// owns makes the node the owner of a running app.
 func (r *rig) owns() (RunID, policy.Record) {
 	r.t.Helper()
 	s, _ := r.starting()

@@ -33,7 +33,8 @@ func TestChoose(t *testing.T) {
 	}
 }
 
-// The order in which a tuple is written, or candidates are heard, changes nothing.
+// The chosen node depends neither on the order of equal-priority nodes in the list, nor on the order
+// of the candidates.
 func TestChooseIgnoresOrder(t *testing.T) {
 	spec := &policy.Spec{Groups: [][]node.Name{{n1}, {n2, n3}, {"n4@h"}}}
 	other := &policy.Spec{Groups: [][]node.Name{{n1}, {n3, n2}, {"n4@h"}}}

@@ -9,7 +9,7 @@ import (
 	"github.com/regent/regent/policy/status"
 )
 
-// How the owner reacts to changes of the app's record (docs/dev/protocol.md).
+// docs/dev/protocol.md specifies how the owner reacts when the app's record changes.
 
 func TestOwnerReactsToRecordChanges(t *testing.T) {
 	t.Run("another owner: kill, forget", func(t *testing.T) {
@@ -61,7 +61,7 @@ func TestOwnerReactsToRecordChanges(t *testing.T) {
 			}
 			r.noWrite()
 			r.step(Exited{Run: run, Normal: true})
-			r.wants(OpRelease, c, exited) // Want and First are unchanged
+			r.wants(OpRelease, c, exited) // the fields Want and First are unchanged
 		})
 	}
 	t.Run("asked while it starts: the start is given up", func(t *testing.T) {
@@ -74,7 +74,7 @@ func TestOwnerReactsToRecordChanges(t *testing.T) {
 		}
 		r.step(StartFailed{Run: s.Run, Reason: "stopped"})
 		r.wants(OpRelease, c, func(rec *policy.AppRecord) {
-			exited(rec) // no failed start, and it was not running either
+			exited(rec) // the record shows neither a failed start nor that the app was running
 		})
 	})
 	t.Run("an app that was claimed but never started is released unchanged", func(t *testing.T) {
@@ -104,7 +104,7 @@ func TestNextOwnerReactsToRecordChanges(t *testing.T) {
 		asked(r)
 		r.pass(time.Second)
 		r.quiet()
-		c := r.edit(func(rec *policy.AppRecord) { // the owner has yielded
+		c := r.edit(func(rec *policy.AppRecord) { // the owner has released the app
 			rec.Owner, rec.From = policy.Slot{}, n3
 			rec.StartKind, rec.StartFrom = policy.StartTakeover, n3
 		})
@@ -133,7 +133,7 @@ func TestNextOwnerReactsToRecordChanges(t *testing.T) {
 		r.ok(r.write(OpClaim))
 		r.step(StartFailed{Run: r.start().Run, Reason: "boom"})
 		if w := r.write(OpRelease); w.Write.Record.App.Want != policy.WantRun {
-			t.Error("stopped") // the old owner gets it back (B-8)
+			t.Error("stopped") // the app must return to its old owner (B-8)
 		}
 		if r.m.appOf[theApp].failed != "boom" {
 			t.Error("not failed here")
@@ -172,7 +172,7 @@ func TestWhichNodeClaimsFirst(t *testing.T) {
 		r.fenceNow()
 		r.killed()
 		r.writes = nil
-		r.standby(n1) // better, and up
+		r.standby(n1) // n1 has higher priority and is up
 		r.step(Exited{Run: run})
 		r.ok(r.write(OpRegister))
 		r.wants(OpClaim, c, func(rec *policy.AppRecord) {
@@ -188,7 +188,7 @@ func TestWhichNodeClaimsFirst(t *testing.T) {
 		r.put(free(4))
 		r.pass(time.Second)
 		r.quiet()
-		p.suspected() // down: the next best node claims
+		p.suspected() // the peer seems down, so the next best node claims the app
 		r.write(OpClaim)
 	})
 	t.Run("of equal nodes the one with the fewest apps, then the first by name", func(t *testing.T) {
@@ -270,7 +270,7 @@ func TestFailoverWaitsForItsTimeout(t *testing.T) {
 		p := r.follow()
 		p.ends(policy.SessionDead)
 		r.pass(3 * time.Second)
-		p.returns() // and does not start the app
+		p.returns() // the peer restarts, but does not start the app
 		r.pass(1950 * time.Millisecond)
 		r.noWrite()
 		r.pass(100 * time.Millisecond)
@@ -297,7 +297,7 @@ func TestFailoverWaitsForItsTimeout(t *testing.T) {
 		p.ends(policy.SessionDead)
 		q.ends(policy.SessionDead)
 		r.pass(4 * time.Second)
-		r.put(ownedBy(q, 5)) // it claimed and died before anybody saw it
+		r.put(ownedBy(q, 5)) // q claimed the app and died before any node saw the claim
 		r.pass(4900 * time.Millisecond)
 		r.noWrite()
 		r.pass(100 * time.Millisecond)
@@ -329,8 +329,8 @@ func TestFailoverWaitsForItsTimeout(t *testing.T) {
 	})
 }
 
-// If an app is started or permitted while its owner is down, that is a start and not a failover (A-32,
-//
+// If an app is started or permitted while its owner is down, the new instance gets a normal start, not
+// a failover.
 func TestStartWhileTheOwnerIsDownIsNoFailover(t *testing.T) {
 	starts := func(t *testing.T, r *rig) {
 		t.Helper()

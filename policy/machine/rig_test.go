@@ -12,27 +12,25 @@ import (
 	"github.com/regent/regent/policy/node"
 )
 
-// rig drives one machine by hand: the test is the store, the disk, the other
-// nodes and the apps. Actions are kept until the test asks for them; only
-// heartbeats, the disk and renewals are answered by themselves, unless the
-// test takes them over.
-//
-// The machine is n2 of the list [n1, n2, n3].
+// rig drives one node's state machine. The test plays the store, the disk, the other nodes and the
+// apps. The rig queues the machine's actions until the test checks them. By default it handles
+// heartbeats, disk writes and lease renewals automatically. The node under test is n2 in the list [n1,
+// n2, n3].
 type rig struct {
 	t       testing.TB
 	m       *Machine
 	spec    *policy.Spec
 	now     Instant
-	ahead   time.Duration // how far the time of day has gone since the rig was made
+	ahead   time.Duration // how far the wall clock has advanced since the rig was created
 	rev     policy.Revision
 	records map[policy.Key]policy.Record
 	peers   []*peer
 	ids     int
 	own     []policy.Revision // revisions of the machine's session record
 
-	ownDisk   bool // the test answers Remember
-	ownRenew  bool // the test answers renewals
-	unheard   bool // the mirror does not get what the test stores
+	ownDisk   bool // if true, the test answers disk writes (Remember) itself
+	ownRenew  bool // if true, the test answers lease renewals itself
+	unheard   bool // if true, stored records don't reach the node's mirror
 	writes    []Write
 	reads     []Read
 	disk      []Remember
@@ -42,7 +40,7 @@ type rig struct {
 	proves    []Prove
 	replies   []Reply
 	history   []audit.Event
-	heartbeat Heartbeat // the latest full one
+	heartbeat Heartbeat // the latest full heartbeat
 	exit      *Exit
 }
 
@@ -77,7 +75,7 @@ func kind(t policy.RestartType) rigOption {
 
 func config(f func(*Config)) rigOption { return func(_ *rig, c *Config) { f(c) } }
 
-// newRig makes a machine that has a trusted bucket and a valid session.
+// newRig returns a rig whose node trusts the bucket and has a valid session.
 func newRig(t testing.TB, opts ...rigOption) *rig {
 	t.Helper()
 	r := bareRig(t, opts...)
@@ -86,7 +84,7 @@ func newRig(t testing.TB, opts ...rigOption) *rig {
 	return r
 }
 
-// bareRig makes a machine that has seen nothing yet.
+// bareRig returns a rig whose node has not seen the store or other nodes yet.
 func bareRig(t testing.TB, opts ...rigOption) *rig {
 	t.Helper()
 	r := &rig{t: t, now: Instant(time.Hour), rev: 10, records: map[policy.Key]policy.Record{}}
@@ -127,7 +125,7 @@ func (r *rig) newID() string {
 
 func (r *rig) lease() policy.Lease { return r.m.cfg.Lease }
 
-// step sends one input, then ticks as long as the machine is due.
+// step feeds one input to the state machine, then sends ticks until no timer is due.
 func (r *rig) step(ev Input) {
 	r.t.Helper()
 	r.perform(r.m.Step(r.now, ev))
@@ -175,7 +173,7 @@ func (r *rig) perform(actions []Action) {
 	r.serve()
 }
 
-// serve answers what the test has not taken over.
+// serve answers the requests that the test does not answer itself.
 func (r *rig) serve() {
 	for !r.ownDisk && len(r.disk) > 0 {
 		d := r.disk[0]
@@ -207,14 +205,14 @@ func (r *rig) pass(d time.Duration) {
 	}
 }
 
-// jump lets time go by at once.
+// jump advances the clock by d in a single step.
 func (r *rig) jump(d time.Duration) {
 	r.t.Helper()
 	r.now = r.now.Add(d)
 	r.step(Tick{})
 }
 
-// The store.
+// Helpers that simulate the store.
 
 func (r *rig) snapshot() {
 	r.t.Helper()
@@ -283,7 +281,7 @@ func (r *rig) refuse(w Write) {
 	r.step(Wrote{Req: w.Req, Outcome: policy.OutcomeRefused})
 }
 
-// unknown answers neither a write nor its repeats.
+// unknown ends a write and its retries with an unknown outcome.
 func (r *rig) unknown(w Write) {
 	r.t.Helper()
 	again := func(a Write) bool { return a.Write.ID == w.Write.ID }
@@ -295,7 +293,7 @@ func (r *rig) unknown(w Write) {
 	}
 }
 
-// reread answers the one unanswered read with what the store has.
+// reread expects exactly one pending read, and answers it with the stored record.
 func (r *rig) reread() {
 	r.t.Helper()
 	if len(r.reads) != 1 {
@@ -308,9 +306,9 @@ func (r *rig) reread() {
 	r.step(ReadDone{Req: rd.Req, OK: true, Record: c})
 }
 
-// What the machine ordered.
+// Helpers that check the state machine's actions.
 
-// write takes the one unanswered write, which must have this Op.
+// write expects exactly one pending write, with the given Op. It removes and returns that write.
 func (r *rig) write(op Op) Write {
 	r.t.Helper()
 	if len(r.writes) != 1 || r.writes[0].Op != op {
@@ -336,7 +334,7 @@ func ops(ws []Write) []Op {
 	return out
 }
 
-// start takes the one ordered start.
+// start expects exactly one pending action to start an app. It removes and returns that action.
 func (r *rig) start() StartApp {
 	r.t.Helper()
 	if len(r.starts) != 1 {
@@ -354,10 +352,10 @@ func (r *rig) noStart() {
 	}
 }
 
-// stopped takes the one ordered graceful stop.
+// stopped expects exactly one pending graceful stop. It removes that action and returns the run's ID.
 func (r *rig) stopped() RunID { return r.one("stops", &r.stops) }
 
-// killed takes the one ordered kill.
+// killed expects exactly one pending kill. It removes that action and returns the run's ID.
 func (r *rig) killed() RunID { return r.one("kills", &r.kills) }
 
 func (r *rig) one(what string, ids *[]RunID) RunID {
@@ -380,7 +378,7 @@ func (r *rig) quiet() {
 	}
 }
 
-// answer takes the one reply.
+// answer expects exactly one reply to a command. It returns the refusal, or nil for success.
 func (r *rig) answer() *Refusal {
 	r.t.Helper()
 	if len(r.replies) != 1 {
@@ -391,9 +389,8 @@ func (r *rig) answer() *Refusal {
 	return err
 }
 
-// wants checks one write of the app's record: the old value with exactly this
-// change, at exactly its revision. A nonce or session that the machine makes
-// up is written as "new" in the change.
+// wants expects one write of the app's record. The write must use the old record's revision, and
+// differ from the old record exactly by change(). In change(), "new" matches any generated nonce.
 func (r *rig) wants(op Op, old policy.Record, change func(*policy.AppRecord)) Write {
 	r.t.Helper()
 	w := r.write(op)
@@ -411,11 +408,11 @@ func (r *rig) wants(op Op, old policy.Record, change func(*policy.AppRecord)) Wr
 			s[0].Nonce = s[1].Nonce
 		}
 		if s[0].Session == r.m.session.id && slices.Contains(r.own, s[1].SRev) {
-			s[0].SRev = s[1].SRev // a renewal may have come in between
+			s[0].SRev = s[1].SRev // a lease renewal may have changed the session's revision
 		}
 	}
 	if op == OpClaim {
-		want.Spec = r.m.appOf[theApp].Spec.Version() // the current specification chooses the owner
+		want.Spec = r.m.appOf[theApp].Spec.Version() // a claim records the version of the current specification
 	}
 	if len(want.Ended)+len(got.Ended) == 0 {
 		want.Ended, got.Ended = nil, nil
@@ -426,7 +423,7 @@ func (r *rig) wants(op Op, old policy.Record, change func(*policy.AppRecord)) Wr
 	return w
 }
 
-// Commands.
+// Helpers that send commands.
 
 func (r *rig) call(verb Verb, change ...func(*Command)) {
 	r.t.Helper()

@@ -8,8 +8,8 @@ import (
 	"github.com/regent/regent/policy"
 )
 
-// These tests check the rules of docs/dev/protocol.md. bucket_test.go checks the trust in a bucket, and
-// confirm_test.go checks that an owner rereads its records.
+// The tests in this file check the rules of docs/dev/protocol.md. Two rules are tested elsewhere: when
+// a node trusts a bucket (bucket_test.go), and when an owner rereads its records (confirm_test.go).
 
 func TestSessionNeedsAcknowledgedRenewals(t *testing.T) {
 	t.Run("the deadline counts from the sending", func(t *testing.T) {
@@ -22,7 +22,7 @@ func TestSessionNeedsAcknowledgedRenewals(t *testing.T) {
 			t.Errorf("deadline %v, want %v", got, want)
 		}
 		r.jump(sent.Add(r.lease().Renew).Sub(r.now))
-		r.write(OpRenew) // and so does the next renewal
+		r.write(OpRenew) // the next renewal is also timed from when the previous one was sent
 	})
 	t.Run("only a renewal moves the deadline", func(t *testing.T) {
 		r := newRig(t, manualRenew)
@@ -62,7 +62,7 @@ func TestSessionNeedsAcknowledgedRenewals(t *testing.T) {
 			r.now = r.now.Add(r.lease().Request)
 			r.unknown(w)
 		}
-		r.write(OpRegister) // fenced
+		r.write(OpRegister) // the node lost its lease, so it registers a new session
 	})
 	t.Run("an acknowledgement after the deadline prolongs nothing", func(t *testing.T) {
 		r := newRig(t, manualRenew)
@@ -296,7 +296,7 @@ func TestExpiryNeedsAFullLeaseWithoutChange(t *testing.T) {
 	t.Run("a session never seen counts as live from now", func(t *testing.T) {
 		r := newRig(t)
 		r.unheard = true
-		r.frozen(n1, func(s *policy.SessionRecord) { s.Since = 1 }) // times in records are for people
+		r.frozen(n1, func(s *policy.SessionRecord) { s.Since = 1 }) // timestamps in records are only for display
 		r.pass(10 * time.Second)
 		r.snapshot()
 		r.pass(2900 * time.Millisecond)
@@ -312,9 +312,9 @@ func TestExpiryNeedsAFullLeaseWithoutChange(t *testing.T) {
 		r.store(policy.Record{Key: policy.NodeKey(n1), Damaged: "garbage"})
 		r.quiet()
 		r.pass(2900 * time.Millisecond)
-		r.noWrite() // there may have been renewals before that were not seen
+		r.noWrite() // the node may have missed earlier renewals
 		r.pass(100 * time.Millisecond)
-		w := r.write(OpExpire) // with the last readable value, at the current revision
+		w := r.write(OpExpire) // the write uses the last readable value and the current revision
 		if w.Write.Expect != r.records[policy.NodeKey(n1)].Rev || w.Write.Record.Node.Session != p.session {
 			t.Errorf("S3 = %+v", w.Write)
 		}
@@ -322,7 +322,7 @@ func TestExpiryNeedsAFullLeaseWithoutChange(t *testing.T) {
 	})
 }
 
-func TestUnacknowledgedExpiryDoesNotCount(t *testing.T) {
+func TestUnacknowledgedExpiryHasNoEffect(t *testing.T) {
 	// The node acts on an expiry only after the store has acknowledged it. member_test.go checks the write
 	// itself.
 	r := newRig(t, timeout(0))
@@ -504,7 +504,7 @@ func TestNewEpochIsAboveAllKnownOnes(t *testing.T) {
 		r.join(n3).says(func(a *AppHeartbeat) { a.Epoch = 20 })
 		r.put(free(9))
 		r.call(VerbStart)
-		r.quiet() // the record has lost something
+		r.quiet() // the node waits, because the record's epoch is lower than the epoch that n3 remembers
 		r.pass(r.m.quarantine())
 		if e := r.write(OpClaim).Write.Record.App.Owner.Epoch; e != 21 {
 			t.Errorf("epoch %d", e)

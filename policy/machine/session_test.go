@@ -71,7 +71,7 @@ func TestRegisterSession(t *testing.T) {
 		}
 		r.writes = nil
 		r.pass(time.Second)
-		r.noWrite() // one of its app processes may be alive
+		r.noWrite() // an app of the node's previous process may still be running
 		r.step(Exited{Run: s.Run})
 		w := r.write(OpRegister)
 		if got := w.Write.Record.Node; got.Session == before || w.Write.Expect != r.records[policy.NodeKey(n2)].Rev {
@@ -127,7 +127,7 @@ func TestRegisterSession(t *testing.T) {
 		if r.m.session.id != c.Node.Session || r.m.session.valid(r.now) {
 			t.Fatalf("session %+v, want adopted and not valid", r.m.session)
 		}
-		renew := r.write(OpRenew) // and no claim before it is acknowledged
+		renew := r.write(OpRenew) // the node claims nothing until this renewal is acknowledged
 		if renew.Write.Expect != c.Rev {
 			t.Errorf("S2 expects %d, want %d", renew.Write.Expect, c.Rev)
 		}
@@ -145,7 +145,7 @@ func TestRegisterSession(t *testing.T) {
 		w := r.write(OpRegister)
 		r.unknown(w)
 		r.reread()
-		r.noWrite() // no retry at once: the write may still be applied
+		r.noWrite() // no immediate retry, because the write may still be applied
 		r.pass(100 * time.Millisecond)
 		again := r.write(OpRegister)
 		if again.Write.Expect != 0 || again.Write.Record.Node.Session == w.Write.Record.Node.Session {

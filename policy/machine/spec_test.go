@@ -9,10 +9,9 @@ import (
 	"github.com/regent/regent/policy/node"
 )
 
-// A node that boots with different files must use the applied specification, even if no other node is up.
-// The list of voters is an exception: it is kept only while a live node uses it.
-// Otherwise the first node to boot writes its own
-// voters, and keeps everything else that was applied or loaded (B-10).
+// A booting node must use the specification in the store, even if its own files differ and no other
+// node is up. The list of voters is the exception. If no running node uses the stored list, the
+// booting node replaces it, and keeps all other stored settings (B-10).
 func TestVotersChangeOnlyIfNoLiveNodeUsesThem(t *testing.T) {
 	others := []node.Name{n1, n2, "n4@h"}
 	loaded := policy.Spec{App: "loaded", Takeover: policy.Exclusive, OnCrashLoop: policy.CrashStop, Groups: [][]node.Name{{n1}}}

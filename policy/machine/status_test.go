@@ -7,8 +7,9 @@ import (
 	"testing"
 )
 
-// The result of StatusFunc is the same at any time, whatever the machine does meanwhile. With the race detector the
-// test also fails if the two touch the same memory.
+// The function that StatusFunc returns must give the same status even after the state machine has
+// moved on. With the race detector, the test also fails if that function shares memory with the
+// machine.
 func TestStatusFuncIgnoresLaterChanges(t *testing.T) {
 	for seed := range uint64(25) {
 		w := newWorld(t, rand.New(rand.NewPCG(seed, 0)).IntN)

@@ -68,7 +68,7 @@ func TestStopIsWrittenToTheRecord(t *testing.T) {
 			t.Error("stopped another run")
 		}
 		r.step(StartFailed{Run: s.Run, Reason: "stopped"})
-		r.wants(OpRelease, c, exited) // no failed start
+		r.wants(OpRelease, c, exited) // the record must not report a failed start
 	})
 	t.Run("elsewhere: nothing is written", func(t *testing.T) {
 		r := newRig(t)
@@ -145,7 +145,7 @@ func TestStopIsWrittenToTheRecord(t *testing.T) {
 	})
 }
 
-// startedFrom is the value that a start gives to a stopped record.
+// startedFrom returns the change that a start command makes to the record of a stopped app.
 func startedFrom(first policy.First) func(*policy.AppRecord) {
 	return func(rec *policy.AppRecord) {
 		rec.Want, rec.First, rec.Since = policy.WantRun, first, rigWall
@@ -169,7 +169,7 @@ func TestStartIsWrittenToTheRecord(t *testing.T) {
 		r.call(VerbStart)
 		r.ok(r.wants(OpStartWant, c, startedFrom(policy.FirstWait)))
 		r.pass(10 * time.Second)
-		r.quiet() // n1 is up and was not told to start
+		r.quiet() // the node waits for n1, which is up but has not started the app
 		if st := r.m.Status().Apps[0]; st.State != status.AppWaiting || st.WaitingFor != n1 {
 			t.Errorf("status = %+v", st)
 		}
@@ -202,7 +202,7 @@ func TestStartIsWrittenToTheRecord(t *testing.T) {
 		r.call(VerbStart)
 		r.ok(r.wants(OpStartWant, c, startedFrom(policy.FirstWait)))
 		r.pass(time.Second)
-		r.quiet() // no takeover request, because First is set
+		r.quiet() // no takeover request, because the record's field First is set
 	})
 	t.Run("the record already says run: nothing is written", func(t *testing.T) {
 		r := newRig(t)
@@ -241,7 +241,7 @@ func TestStartIsWrittenToTheRecord(t *testing.T) {
 	})
 }
 
-func TestWhyNamesAStopThatIsNotWrittenYet(t *testing.T) {
+func TestWhyReportsAStopThatIsNotYetStored(t *testing.T) {
 	r := newRig(t)
 	r.owns()
 	r.call(VerbStop)

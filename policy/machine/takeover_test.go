@@ -18,7 +18,7 @@ func never4(r *rig, _ *Config) { r.spec.Takeover = policy.Never }
 
 var fourNodes = list(nodes(n1), nodes(n2), nodes(n3), nodes(n4))
 
-// worseOwner makes n3 run the app, and then starts it on n2, which is better.
+// worseOwner makes n3 run the app, and then starts the app on n2, which has higher priority.
 func (r *rig) worseOwner() (*peer, policy.Record) {
 	r.t.Helper()
 	p := r.standby(n3)
@@ -42,13 +42,13 @@ func (r *rig) asks(command bool) func(*policy.AppRecord) {
 	}
 }
 
-func TestTakeoverIsRequestedWhenConditionsHold(t *testing.T) {
+func TestTakeoverIsRequestedIfConditionsAreMet(t *testing.T) {
 	t.Run("better than the owner", func(t *testing.T) {
 		r := newRig(t)
 		_, c := r.worseOwner()
 		r.ok(r.wants(OpAsk, c, r.asks(false)))
 		r.pass(time.Second)
-		r.quiet() // an acknowledged request gives no right to start
+		r.quiet() // an acknowledged takeover request does not yet allow the node to start the app
 	})
 	t.Run("by command, whatever the priority", func(t *testing.T) {
 		r := newRig(t)
@@ -123,7 +123,7 @@ func TestNoTakeoverRequestIfAConditionIsMissing(t *testing.T) {
 			r := newRig(t, tc.opts...)
 			rec := ownedBy(r.standby(n3), 4)
 			tc.make(r, &rec)
-			r.m.appOf[theApp].started = true // no start request of its own
+			r.m.appOf[theApp].started = true // mark the app as started without a start command
 			r.put(rec)
 			r.pass(time.Second)
 			r.quiet()
@@ -140,7 +140,7 @@ func TestNoTakeoverRequestIfAConditionIsMissing(t *testing.T) {
 		r.quiet()
 		r.call(VerbPermit, permitted(false))
 		r.call(VerbPermit, permitted(true))
-		r.write(OpAsk) // a person gave a command on this node
+		r.write(OpAsk) // an operator gave a command on this node, so the node requests a takeover
 	})
 	t.Run("start in the mode never does not move it; a command does", func(t *testing.T) {
 		r := newRig(t, never4)

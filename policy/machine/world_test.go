@@ -13,27 +13,27 @@ import (
 	"github.com/regent/regent/policy/status"
 )
 
-// world is a hostile environment for one machine. Answers come late, twice, wrong or never. Other nodes
-// write anything. Views and heartbeats arrive in any order and any number of times. Only the store is
-// reliable: compare-and-set works, and OK means applied.
+// world is a hostile environment for one state machine. Replies may be late, duplicated, wrong or
+// lost. Other nodes write arbitrary records. Store updates and heartbeats may be reordered and
+// repeated. Only the store is reliable: compare-and-set works, and an acknowledged write was applied.
 type world struct {
 	t    testing.TB
-	pick func(n int) int // the next choice: 0 ≤ pick(n) < n
+	pick func(n int) int // returns a random number: 0 ≤ pick(n) < n
 
 	m          *Machine
 	now        Instant
-	date       Instant // how far the time of day is ahead
+	date       Instant // offset of the wall clock
 	rev        policy.Revision
 	records    map[policy.Key]policy.Record
 	ids        int
 	heartbeats uint64
 	exit       bool
 
-	mail   []Input // heartbeats and views under way
+	mail   []Input // heartbeats and store updates that are not delivered yet
 	writes []Write
 	reads  []Read
 	disk   []Remember
-	runs   []StartApp // not ended yet
+	runs   []StartApp // app instances that have not ended yet
 	proves []Prove
 	acked  map[policy.App]map[policy.Epoch]bool
 }
@@ -65,7 +65,7 @@ func newWorld(t testing.TB, pick func(int) int) *world {
 	return w
 }
 
-// idleTicksMax is how often the machine may be due at one instant.
+// idleTicksMax limits the ticks that the state machine may request while the clock stands still.
 const idleTicksMax = 100
 
 func (w *world) step(ev Input) {
@@ -127,7 +127,7 @@ func (w *world) snapshot() Viewed {
 	return Viewed{View: v}
 }
 
-// put stores a value; its view is under way.
+// put stores a record, and queues the update for delivery to the state machine.
 func (w *world) put(c policy.Record) policy.Record {
 	w.rev++
 	c.Rev = w.rev
@@ -148,7 +148,7 @@ func take[T any](w *world, from *[]T) (T, bool) {
 	return v, true
 }
 
-// turn lets one thing happen.
+// turn runs one random step of the simulation.
 func (w *world) turn() {
 	turns := []func(){
 		w.turnTime, w.turnTime, w.turnWrite, w.turnWrite, w.turnWrite, w.turnMail, w.turnMail, w.turnRead,
@@ -170,7 +170,7 @@ func (w *world) turnWrite() {
 		return
 	}
 	fate := w.pick(6)
-	if fate == 0 { // lost
+	if fate == 0 { // the write is lost
 		w.step(Wrote{Req: a.Req})
 		return
 	}
@@ -178,7 +178,7 @@ func (w *world) turnWrite() {
 		w.step(Wrote{Req: a.Req, Outcome: policy.OutcomeRefused})
 		return
 	}
-	if fate == 1 { // unanswered, and applied later
+	if fate == 1 { // the write gets no reply, and is applied later
 		w.writes = append(w.writes, a)
 		w.step(Wrote{Req: a.Req})
 		return
@@ -187,7 +187,7 @@ func (w *world) turnWrite() {
 	if a.Op == OpReassert { // for this write, reading the record counts as an acknowledgement
 		w.ack(c.App)
 	}
-	if fate == 2 { // applied and unanswered
+	if fate == 2 { // the write is applied, but gets no reply
 		w.step(Wrote{Req: a.Req})
 		return
 	}
@@ -195,7 +195,7 @@ func (w *world) turnWrite() {
 		w.ack(c.App)
 	}
 	w.step(Wrote{Req: a.Req, Outcome: policy.OutcomeOK, Rev: c.Rev})
-	if fate == 3 { // answered twice
+	if fate == 3 { // the reply arrives twice
 		w.step(Wrote{Req: a.Req, Outcome: policy.OutcomeOK, Rev: c.Rev})
 	}
 }
@@ -311,7 +311,7 @@ func (w *world) session(n node.Name) policy.Session {
 	return policy.Session(fmt.Sprintf("%s-%d", n, w.pick(3)))
 }
 
-// turnPeer writes what another node might have written, sensible or not.
+// turnPeer writes a random record as another node. The record may violate the protocol.
 func (w *world) turnPeer() {
 	n := w.other()
 	if w.pick(3) == 0 {
@@ -401,7 +401,7 @@ func (w *world) turnOdd() {
 	}
 }
 
-// turnsMax bounds one run of the fuzzer.
+// turnsMax limits the number of steps in one run of the fuzzer.
 const turnsMax = 400
 
 // FuzzMachine checks that the machine never panics or spins, keeps its invariants, and starts no app
@@ -436,8 +436,8 @@ func FuzzMachine(f *testing.F) {
 	})
 }
 
-// Heartbeats and views that are repeated and reordered never start a second
-// instance on one machine, and never one without an acknowledged claim.
+// Repeated or reordered inputs never make a node start a second instance, or start an instance without
+// an acknowledged claim.
 func TestInvariantsHoldForInputsInAnyOrder(t *testing.T) {
 	rapid.Check(t, func(rt *rapid.T) {
 		pick := func(n int) int { return rapid.IntRange(0, n-1).Draw(rt, "pick") }
@@ -451,7 +451,7 @@ func TestInvariantsHoldForInputsInAnyOrder(t *testing.T) {
 	})
 }
 
-// rapidTB fails the run that rapid can shrink.
+// rapidTB reports failures to the rapid library, so that rapid can shrink the failing input.
 type rapidTB struct {
 	testing.TB
 	rt *rapid.T

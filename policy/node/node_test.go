@@ -8,7 +8,7 @@ import (
 	"pgregory.net/rapid"
 )
 
-func TestParse(t *testing.T) {
+func TestParseAcceptsValidNames(t *testing.T) {
 	for _, tt := range []struct {
 		in         string
 		base, host string
@@ -27,7 +27,7 @@ func TestParse(t *testing.T) {
 	}
 }
 
-func TestParseRefuses(t *testing.T) {
+func TestParseRefusesInvalidNames(t *testing.T) {
 	for in, why := range map[string]string{
 		"node1":                            "no host part",
 		"@lxw":                             "nothing before the @",
@@ -45,7 +45,7 @@ func TestParseRefuses(t *testing.T) {
 	}
 }
 
-// Subjects and keys consist of tokens, so each name must have exactly one token.
+// Node names appear as tokens in NATS subjects and keys, so each name must have exactly one encoding.
 func TestTokenRoundTrip(t *testing.T) {
 	if got := Token("node1@lxw"); got != "node1=40lxw" {
 		t.Errorf("node1@lxw is %s", got)

@@ -30,7 +30,7 @@ func TestNodeProcessIsKilledFirst(t *testing.T) {
 	}
 }
 
-func TestDeadline(t *testing.T) {
+func TestDeadlinePassesOnlyWhileArmed(t *testing.T) {
 	v := watching()
 	if v.DeadlinePassed(time.Hour) {
 		t.Error("passed, and never armed")
@@ -45,7 +45,7 @@ func TestDeadline(t *testing.T) {
 	}
 }
 
-// A proof of death needs every process to be confirmed gone.
+// The warden issues a proof of death only after it has confirmed that every process has ended.
 func TestVerdicts(t *testing.T) {
 	for _, tt := range []struct {
 		name       string
@@ -76,7 +76,8 @@ func TestVerdicts(t *testing.T) {
 	}
 }
 
-// A proof of death ends only the watched node process, and only at the revision that was read.
+// The warden marks a session as dead only if it belongs to the watched node process. The write must
+// use the revision that the warden read.
 func TestMarkDead(t *testing.T) {
 	record := func(process policy.Nonce, s policy.SessionState) policy.Record {
 		return policy.Record{Key: policy.NodeKey("n@h"), Rev: 9, Node: &policy.SessionRecord{Node: "n@h", Session: "s", Process: process, State: s, Seq: 4}}

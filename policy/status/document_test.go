@@ -101,7 +101,7 @@ func compareGolden(t *testing.T, file string, got []byte) {
 	}
 }
 
-func TestDocumentIsReadBack(t *testing.T) {
+func TestDocumentSurvivesAJSONRoundTrip(t *testing.T) {
 	doc := running(classic())
 	text, err := json.Marshal(doc)
 	if err != nil {
@@ -116,7 +116,7 @@ func TestDocumentIsReadBack(t *testing.T) {
 	}
 }
 
-func TestDocumentSharesNothing(t *testing.T) {
+func TestDocumentIsADeepCopyOfTheStatus(t *testing.T) {
 	s := classic()
 	doc := running(s)
 	doc.Apps[2].Nodes[1][0] = "changed"

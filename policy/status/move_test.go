@@ -9,8 +9,8 @@ import (
 	"github.com/regent/regent/policy/audit"
 )
 
-// The last move consists of events about the previous owner, the claim, and what followed. Earlier moves
-// and events about other apps and nodes are left out.
+// LastMove selects the events of the app's latest move: what happened to the previous owner, the new
+// claim, and later events. It omits earlier moves, and events about other apps and nodes.
 func TestLastMove(t *testing.T) {
 	at := time.Date(2026, 1, 2, 15, 4, 5, 0, time.UTC)
 	ms := func(n int) time.Time { return at.Add(time.Duration(n) * time.Millisecond) }

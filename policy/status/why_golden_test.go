@@ -15,8 +15,8 @@ import (
 	"github.com/regent/regent/policy/status"
 )
 
-// situation is one of the numbered situations of the machine's golden
-// scenarios: what the nodes said about one app.
+// situation is one numbered case from the state machine's golden files. It holds what each node
+// reported about one app.
 type situation struct {
 	number int
 	title  string
@@ -53,7 +53,7 @@ func situations(t *testing.T) (all []situation) {
 	return all
 }
 
-// document is what a node would show for a line: "n1,n2: APP CAUSE: NODE
+// document builds a status document from a golden-file line of the form "n1,n2: APP CAUSE: NODE
 // STANDING (ERROR) …".
 func document(line string) status.Document {
 	_, rest, _ := strings.Cut(line, ": ")
@@ -74,9 +74,9 @@ func document(line string) status.Document {
 	return status.Document{Apps: []status.App{a}}
 }
 
-// What "regent why" says in each situation that the machine can tell apart:
-// which rule put the app where it is, and why each other node does not have it.
-func TestWhyInWords(t *testing.T) {
+// This test checks the output of "regent why" for each situation. The output says which rule chose the
+// app's node, and why each other node was not chosen.
+func TestWhyExplainsEverySituation(t *testing.T) {
 	all := situations(t)
 	if len(all) < 20 {
 		t.Errorf("only %d situations", len(all))

@@ -11,7 +11,7 @@ import (
 	"github.com/regent/regent/policy/status"
 )
 
-// constants are the values of all constants of a type in why.go.
+// constants returns the values of all constants of the named type in why.go.
 func constants(t *testing.T, typeName string) []string {
 	t.Helper()
 	f, err := parser.ParseFile(token.NewFileSet(), "why.go", nil, 0)
@@ -41,8 +41,7 @@ func constants(t *testing.T, typeName string) []string {
 	return out
 }
 
-// Every Cause and every Standing has its own text.
-func TestEveryReasonHasWords(t *testing.T) {
+func TestEachCauseAndStandingHasItsOwnText(t *testing.T) {
 	said := map[string]string{}
 	tell := func(what, text string) {
 		if text == "" || text == "unknown" || text == what {
@@ -63,7 +62,6 @@ func TestEveryReasonHasWords(t *testing.T) {
 	}
 }
 
-// One sentence describes the app's current state.
 func TestAppStateIsOneSentence(t *testing.T) {
 	for _, c := range []struct {
 		app  status.App

@@ -106,7 +106,8 @@ func TestSizeLimits(t *testing.T) {
 	}
 }
 
-// FuzzParse checks that every error and term has a position. A panic would give an error without one.
+// FuzzParse checks that every error and every term has a position. This also detects panics, which
+// become errors without a position.
 func FuzzParse(f *testing.F) {
 	for _, seed := range seeds {
 		f.Add([]byte(seed))

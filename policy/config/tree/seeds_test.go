@@ -1,6 +1,6 @@
 package tree
 
-// seeds are sources that file:consult accepts. TestConsult compares our results with Erlang's. FuzzParse
+// seeds are sources that file:consult accepts. A test compares our results with Erlang's. FuzzParse
 // uses them as its seeds.
 var seeds = []string{
 	"",
@@ -34,7 +34,7 @@ var seeds = []string{
  {myapp, [{key, <<"v"/utf8>>}, {f, 1.5}]}].`,
 }
 
-// refused are sources that file:consult refuses, and so do we.
+// refused lists inputs that both Erlang's file:consult and our parser reject.
 var refused = []string{
 	"a", "a b.", "{a.", "[a", "[a,].", "{a,}.", "{,a}.", "[|a].", "[a|b|c].", "[a|b,c].", "A.", "_.", "let.", "cond.", "end.",
 	"--1.", "+a.", "-a.", "1+2.", "1__0.", "37#1.", "1#0.", "16#.", "1.0e400.", "1.0e.", "a.b.", "$", "$\\", "\"abc", "'abc",
@@ -42,5 +42,5 @@ var refused = []string{
 	"fun a/1.", "fun a:b.", "\xff.", "\"\xff\".", "{a;b}.", "a..", "[a b].", "{a}}.", "(1.", "()", "<<1:a>>.", "?A.", "12ab.",
 }
 
-// stricter are sources that Erlang accepts and we refuse on purpose.
+// stricter lists inputs that Erlang accepts but our parser rejects on purpose.
 var stricter = []string{"<<1:4>>.", "<<1.5/float>>.", "<<1:8/unit:2>>."}

@@ -5,7 +5,7 @@ import (
 	"testing"
 )
 
-// yamlCases maps YAML to its JSON, or to the beginning of its error.
+// yamlCases maps each YAML input to the expected JSON, or to the beginning of the expected error.
 var yamlCases = map[string]string{
 	"a:\n- x\n-\nb: 1":                 `{"a":["x",null],"b":1}`,
 	"":                                 `{}`,
@@ -18,7 +18,7 @@ var yamlCases = map[string]string{
 	"a: [~, True, no, 0x10, 010, 1_000, 1.50]":                                     `{"a":[null,true,"no",16,8,1000,1.5]}`,
 	"a: &x\n  &y b: 1\nc: &z\n- *x # d\n- [*y, *y ]\n&k e: *z":                     `{"a":{"b":1},"c":[{"b":1},["b","b"]],"e":[`,
 
-	// A number that is too large keeps its digits.
+	// A number that does not fit into 64 bits becomes a string, so no digit is lost.
 	"[18446744073709551615, 18446744073709551616]":         `[18446744073709551615,"18446744073709551616"]`,
 	"[-9223372036854775809, 0x1FFFFFFFFFFFFFFFF, 1.0e999]": `["-9223372036854775809","0x1FFFFFFFFFFFFFFFF","1.0e999"]`,
 
@@ -40,7 +40,7 @@ var yamlCases = map[string]string{
 	"? a\n: b":          "a:1:1: ? is not supported here",
 }
 
-func TestYAML(t *testing.T) {
+func TestYAMLParsesToExpectedJSONOrError(t *testing.T) {
 	for src, want := range yamlCases {
 		v, err := ParseYAML("a", []byte(src))
 		got := v.JSON()
@@ -53,7 +53,8 @@ func TestYAML(t *testing.T) {
 	}
 }
 
-// FuzzYAML checks that the parser ends, with an error or with a value that JSON can encode.
+// FuzzYAML checks that the parser terminates, and returns either an error or a value that JSON can
+// encode.
 func FuzzYAML(f *testing.F) {
 	for src := range yamlCases {
 		f.Add([]byte(src))

@@ -9,7 +9,7 @@ import (
 	"github.com/regent/regent/policy/audit"
 )
 
-// LastMove selects the events of the app's latest move: what happened to the previous owner, the new
+// The app's last move consists of these events: what happened to the previous owner, the new
 // claim, and later events. It omits earlier moves, and events about other apps and nodes.
 func TestLastMove(t *testing.T) {
 	at := time.Date(2026, 1, 2, 15, 4, 5, 0, time.UTC)

@@ -81,7 +81,6 @@ func (l *serverLog) failure() error {
 // ordinary are the beginnings of warnings and errors that nats-server logs in normal operation.
 var ordinary = []string{
 	"Error trying to connect to route",
-	"Temporary Route Accept Error", // see takeClusterPort
 	"Waiting for routing to be established",
 	"JetStream has not established contact with a meta leader",
 	"Metalayer blocking snapshot",
@@ -104,6 +103,7 @@ func (l *serverLog) line(level slog.Level, format string, v []any) {
 	text := fmt.Sprintf(format, v...)
 	isOrdinary := slices.ContainsFunc(ordinary, func(prefix string) bool { return strings.HasPrefix(text, prefix) })
 	switch conn := aboutConn.FindStringSubmatch(text); {
+	case strings.HasPrefix(text, "Temporary Route Accept Error"): // takeClusterPort causes this line every second
 	case level == slog.LevelDebug || isOrdinary:
 		l.Debug(text)
 	case conn == nil:

@@ -228,8 +228,15 @@ func (w *world) waitUp(nc *nats.Conn, name string) status.Document {
 // proves little: it shows no quorum if the store answers late.
 func (w *world) waitStatus(what string, ok func(status.Document) bool, login ...string) (doc status.Document) {
 	w.t.Helper()
+	var last string
+	defer func() {
+		if w.t.Failed() {
+			w.t.Logf("the last status: %s", strings.Join(strings.Fields(last), " "))
+		}
+	}()
 	within(w.t, time.Minute, what, func() bool {
-		out, _, code := w.run(append([]string{"status", "--json"}, login...)...)
+		out, errOut, code := w.run(append([]string{"status", "--json"}, login...)...)
+		last = out + errOut
 		doc = status.Document{}
 		return code == 0 && json.Unmarshal([]byte(out), &doc) == nil && doc.Quorum.OK && ok(doc)
 	})

@@ -10,8 +10,8 @@ import (
 )
 
 const (
-	countEvery = 500 * time.Millisecond // between two lines of a counter
-	openMax    = 10 * time.Second       // after a voter has died, the cluster may need a moment
+	countEvery = 500 * time.Millisecond // pause between two counts
+	openMax    = 10 * time.Second       // timeout for opening the state; the cluster is slow just after a voter dies
 )
 
 // counter is the app. One value is one instance, and at most one instance runs in the cluster.
@@ -52,7 +52,7 @@ func (c *counter) Run(ctx context.Context) error {
 			return nil
 		case <-tick.C:
 		}
-		next := c.count + 1 // not the saved count + 1: an earlier attempt without an answer may be saved
+		next := c.count + 1 // not the saved count + 1: an earlier, unanswered write may have been stored
 		if _, err := c.state.write(ctx, func(int) int { return next }); err != nil {
 			if ctx.Err() != nil {
 				continue

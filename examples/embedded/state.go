@@ -13,7 +13,8 @@ import (
 	"github.com/regent/regent/manager"
 )
 
-// errOutdated means that a newer instance has written the state. This one must end.
+// errOutdated means that a newer instance has written the state. The instance
+// that gets this error must stop.
 var errOutdated = errors.New("a newer instance has taken over the state")
 
 // state stores the count in one key of a bucket in the cluster's own NATS. So the count survives
@@ -54,8 +55,8 @@ func openState(ctx context.Context, s manager.Start) (*state, error) {
 	return &state{conn: nc, bucket: bucket, epoch: s.Epoch}, nil
 }
 
-// openBucket tries again until ctx ends. For a moment servers may refuse or not answer: after they
-// have started, and when the app uses its account for the first time.
+// openBucket opens the bucket, and retries until ctx ends. Servers may briefly
+// fail just after they start, or when the app first uses its account.
 func openBucket(ctx context.Context, js jetstream.JetStream, c jetstream.KeyValueConfig) (jetstream.KeyValue, error) {
 	for {
 		attempt, cancel := context.WithTimeout(ctx, 2*time.Second)

@@ -30,8 +30,8 @@ func readEnvironment() (e environment, err error) {
 	return e, nil
 }
 
-// subject returns one of the app's own subjects. It is only right for app names of letters, digits,
-// _ and -, because regent escapes all other characters there.
+// subject returns one of the app's own subjects. The app's name may contain
+// only letters, digits, _ and -, because regent escapes all other characters.
 func (e environment) subject(part string) string {
 	return "regent." + e.cluster + ".app." + e.app + "." + part
 }

@@ -12,8 +12,8 @@ import (
 	"github.com/nats-io/nats.go/jetstream"
 )
 
-// errFenced means that a newer instance has raised the fence. The write was not stored, and this
-// instance can never write again.
+// errFenced means that a newer instance has stored its mark (see fence). The
+// write was not stored, and this instance can never write again.
 var errFenced = errors.New("refused: a newer instance has raised the fence")
 
 // fence keeps old instances from writing to a stream. Each instance publishes a mark on one subject
@@ -36,10 +36,10 @@ type mark struct {
 	ID    string `json:"id"` // random, new for each call of raise
 }
 
-// raise stores m as the new mark. Call it only once per instance: an instance that was refused must
-// not raise the fence again. raise fails with errFenced if there is a mark with a higher epoch. It
-// replaces a mark with the same epoch: that one is from before a restart of the app on the same
-// node, and what is left of the old process must not write any more.
+// raise stores m as the new mark, or returns errFenced if the last mark has a
+// higher epoch. Call raise only once per instance, even after a refusal. A mark
+// with the same epoch is replaced. Such a mark comes from before a restart on
+// the same node, and the old process must not write any more.
 func raise(ctx context.Context, js jetstream.JetStream, s jetstream.Stream, subject string, m mark) (*fence, error) {
 	f := &fence{js: js, stream: s, subject: subject}
 	m.ID = rand.Text()
@@ -63,7 +63,7 @@ func raise(ctx context.Context, js jetstream.JetStream, s jetstream.Stream, subj
 		if !errors.Is(err, errFenced) {
 			return f, err
 		}
-		// Somebody else has stored a mark since the read: read it.
+		// Another instance has just stored a mark. Read the new mark.
 	}
 }
 
@@ -106,9 +106,9 @@ func (f *fence) write(ctx context.Context, subject string, data []byte) error {
 
 // Pauses and timeouts for retries.
 const (
-	busyPause   = 5 * time.Millisecond   // after the server was busy with another such write
+	busyPause   = 5 * time.Millisecond   // after the server was busy with another conditional write
 	silentPause = 100 * time.Millisecond // after the server did not answer
-	answerMax   = 2 * time.Second        // for one answer
+	answerMax   = 2 * time.Second        // timeout for one answer
 )
 
 // store sends a message until it knows whether the message was stored, or until ctx ends. A message

@@ -9,21 +9,22 @@ import (
 	"github.com/nats-io/nats.go/jetstream"
 )
 
-// entry is a line of the ledger. Numbers have no gap, and epochs never go back.
+// entry is a line of the ledger. Entries are numbered without gaps, and epochs
+// never decrease.
 type entry struct {
 	N     uint64 `json:"n"`
 	Epoch uint64 `json:"epoch"`
 	Node  string `json:"node"`
 }
 
-// ledger is the ledger as one instance writes it.
+// ledger is one instance's handle for writing entries.
 type ledger struct {
 	fence   *fence
 	subject string
 	next    entry
 }
 
-// openLedger raises the fence and then reads the last entry.
+// openLedger locks older instances out and then reads the last entry.
 func openLedger(ctx context.Context, js jetstream.JetStream, e environment) (*ledger, error) {
 	s, err := openStream(ctx, js, e)
 	if err != nil {

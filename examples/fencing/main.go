@@ -24,12 +24,12 @@ func main() {
 
 // Timeouts and intervals.
 const (
-	openMax = 30 * time.Second       // to raise the fence; the cluster may be busy with a failover
-	addMax  = 30 * time.Second       // to learn whether an entry is stored; the server remembers its id for two minutes
-	every   = 100 * time.Millisecond // between two entries
+	openMax = 30 * time.Second       // timeout for openLedger; the cluster may be busy with a failover
+	addMax  = 30 * time.Second       // timeout for storing an entry; the server detects repeats for two minutes
+	every   = 100 * time.Millisecond // pause between two entries
 )
 
-// run writes entries until it is asked to stop or is refused.
+// run writes entries until ctx ends or a write is refused.
 func run(ctx context.Context) error {
 	e, err := readEnvironment()
 	if err != nil {

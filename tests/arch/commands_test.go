@@ -8,7 +8,8 @@ import (
 	"testing"
 )
 
-// ranBy maps each page to the test that runs its commands. Every page with commands needs an entry.
+// ranBy maps each documentation page to the test that runs the page's commands.
+// Every page with commands needs an entry.
 var ranBy = map[string]string{
 	"README.md":                   ".ci/run",
 	"docs/erlang/README.md":       "TestTypedCommands in tests/integration",
@@ -110,7 +111,6 @@ func missingTest(dir, name string) string {
 	return "no test " + name
 }
 
-// TestUntestedCommandsAreNoticed checks that unrun finds lines that nothing runs.
 func TestUntestedCommandsAreNoticed(t *testing.T) {
 	for line, page := range map[string]string{
 		"regent status": "docs/new.md", "make nonsense": "README.md",

@@ -84,7 +84,8 @@ func first(exprs []ast.Expr) ast.Expr {
 
 func valuesOf(m map[string]string) []string { return slices.Collect(maps.Values(m)) }
 
-// TestSubjectsDocumented checks every kind of subject, and the subjects of a node.
+// The documents must list every kind of NATS subject, and the subjects of a
+// node.
 func TestSubjectsDocumented(t *testing.T) {
 	var subjects []string
 	call := regexp.MustCompile(`c\.subject\("(\w+)"(?:, token\(n\), "(\w+)")?`)
@@ -97,12 +98,12 @@ func TestSubjectsDocumented(t *testing.T) {
 	mentions(t, wire, "subject", subjects)
 }
 
-// TestEventsDocumented checks every type of event.
+// The documents must list every type of event.
 func TestEventsDocumented(t *testing.T) {
 	mentions(t, protocol, "event type", valuesOf(constants(t, "policy/audit", "EventType", "")))
 }
 
-// TestEventFieldsDocumented checks every field of an event.
+// The documents must list every field of an event.
 func TestEventFieldsDocumented(t *testing.T) {
 	var fields []string
 	for _, f := range loaded(t).in("policy/audit") {
@@ -119,7 +120,7 @@ func TestEventFieldsDocumented(t *testing.T) {
 	}
 }
 
-// TestFindingsDocumented checks every kind of finding of "regent verify".
+// The documents must list every kind of problem that "regent verify" reports.
 func TestFindingsDocumented(t *testing.T) {
 	mentions(t, troubleshooting, "kind of finding", valuesOf(constants(t, "policy/audit", "FindingKind", "")))
 }
@@ -178,7 +179,7 @@ func TestProtocolTransitionsDocumented(t *testing.T) {
 	}
 }
 
-// TestFieldsDocumented checks every field of the records and of the heartbeat.
+// The documents must list every field of the records and of the heartbeat.
 func TestFieldsDocumented(t *testing.T) {
 	var fields []string
 	for _, pkg := range []string{"policy", "kv", "bus"} {
@@ -209,7 +210,7 @@ func jsonNames(s *ast.StructType) (names []string) {
 	return names
 }
 
-// TestKeysDocumented checks every key of the configuration.
+// The documents must list every configuration key.
 func TestKeysDocumented(t *testing.T) {
 	var keys []string
 	for _, f := range loaded(t).in("policy/config") {
@@ -237,7 +238,8 @@ func TestKeysDocumented(t *testing.T) {
 	mentions(t, configuration, "key", keys)
 }
 
-// TestVariablesDocumented checks every environment variable that an app's process gets.
+// The documents must list every environment variable that an app's process
+// gets.
 func TestVariablesDocumented(t *testing.T) {
 	var names []string
 	for _, m := range regexp.MustCompile(`"(REGENT_\w+)":`).FindAllStringSubmatch(read(t, "manager/run/osproc/environment.go"), -1) {
@@ -249,8 +251,8 @@ func TestVariablesDocumented(t *testing.T) {
 	mentions(t, configuration, "variable", names)
 }
 
-// TestExitCodesDocumented checks that all packages use the same exit codes, and that the table has
-// exactly these.
+// All packages must use the same exit codes, and the documents must list
+// exactly those codes.
 func TestExitCodesDocumented(t *testing.T) {
 	program := codes(constants(t, "cmd/regent", "", "exit"))
 	for _, c := range []struct{ pkg, prefix string }{{"manager", "Exit"}, {"policy/machine", "exit"}} {

@@ -15,8 +15,9 @@ type folder struct {
 	may  []string
 }
 
-// folders is the layout of the project, from the bottom up. A folder may import only folders that
-// are further up in this list. If two rows match a path, the longer one counts.
+// folders lists the project's folders, lowest layer first. A folder may import
+// only folders that come earlier in the list. If two rows match a path, the
+// longer pattern wins.
 var folders = []folder{
 	{"policy/...", "decides: everything in it is pure", nil},
 	{"bus/...", "talks: nodes, apps and people exchange messages over NATS", []string{"policy/..."}},
@@ -103,7 +104,7 @@ func refusal(pkg, imported string) string {
 	return "the library is not in the list"
 }
 
-// TestImportsFollowTheLayout checks that every import of the program follows the layout.
+// Every import in the program must be allowed by the tables in this file.
 func TestImportsFollowTheLayout(t *testing.T) {
 	found := map[string]bool{}
 	for _, f := range loaded(t).files {
@@ -144,9 +145,9 @@ func TestPolicyTestsNeedNoNATS(t *testing.T) {
 	}
 }
 
-// TestLayoutPointsOneWay checks that a row names only folders above it. The one exception is
+// A row of the folders table may import only earlier rows. The one exception is
 // examples/classic, which the demo embeds.
-func TestLayoutPointsOneWay(t *testing.T) {
+func TestFoldersMayImportOnlyLowerLayers(t *testing.T) {
 	for i, f := range folders {
 		for _, may := range f.may {
 			above := slices.ContainsFunc(folders[:i], func(o folder) bool {
@@ -159,7 +160,6 @@ func TestLayoutPointsOneWay(t *testing.T) {
 	}
 }
 
-// TestForbiddenImportsAreDetected checks that refusal finds forbidden imports.
 func TestForbiddenImportsAreDetected(t *testing.T) {
 	for _, c := range []struct{ pkg, imported string }{
 		{"policy", module + "/bus"},

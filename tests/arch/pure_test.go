@@ -19,11 +19,11 @@ import (
 	"testing"
 )
 
-// pure is the folder with all decisions. The results of its functions depend only on their
-// arguments.
+// pure matches the packages that make all of regent's decisions. Their
+// functions must depend only on their arguments.
 const pure = "policy/..."
 
-// purePackages lists the packages below pure.
+// purePackages lists the packages under policy/.
 func purePackages(t *testing.T) (found []string) {
 	for _, f := range loaded(t).files {
 		if !f.test && matches(pure, f.pkg) && !slices.Contains(found, f.pkg) {
@@ -37,7 +37,7 @@ func purePackages(t *testing.T) (found []string) {
 // and the like.
 var pureMay = []string{
 	"bytes", "cmp", "crypto/sha256", "encoding/binary", "encoding/hex", "encoding/json", "errors", "fmt",
-	"io/fs", // only for its errors; a function reads the files
+	"io/fs", // only for its error values, not for reading files
 	"maps", "math", "math/big", "path", "reflect", "regexp", "slices", "strconv", "strings", "time", "unicode", "unicode/utf8",
 	"github.com/goccy/go-yaml/lexer", "github.com/goccy/go-yaml/token",
 }
@@ -102,8 +102,8 @@ var exportFiles = sync.OnceValues(func() (map[string]string, error) {
 	return exports, err
 })
 
-// TestImpureCodeIsDetected checks that purity finds forbidden code and accepts the allowed form of
-// it.
+// The purity check must reject forbidden code and accept the allowed
+// alternatives.
 func TestImpureCodeIsDetected(t *testing.T) {
 	fset := token.NewFileSet()
 	imp := exportData(t, fset)
@@ -203,7 +203,7 @@ func (p *purity) checkRange(n *ast.RangeStmt) {
 	}
 }
 
-// isMap reports whether t, or a type that t stands for, is a map.
+// isMap reports whether a value of type t can be a map.
 func isMap(t types.Type) bool {
 	if param, ok := t.(*types.TypeParam); ok {
 		t = param.Constraint()
@@ -221,7 +221,7 @@ func isMap(t types.Type) bool {
 	return false
 }
 
-// checkUse checks a name from another package.
+// checkUse reports a use of a forbidden function from another package.
 func (p *purity) checkUse(n *ast.SelectorExpr, stack []ast.Node) {
 	obj := p.info.Uses[n.Sel]
 	if obj == nil || obj.Pkg() == nil || obj.Parent() != obj.Pkg().Scope() {

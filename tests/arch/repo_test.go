@@ -24,8 +24,8 @@ const root = "../.."
 
 // file is one parsed Go file.
 type file struct {
-	path string // below root, with slashes
-	pkg  string // directory below root
+	path string // relative to the module root, with slashes
+	pkg  string // directory, relative to the module root
 	test bool
 	ast  *ast.File
 }
@@ -62,7 +62,7 @@ func loaded(t *testing.T) *repo {
 // notOurs are directories without source code of the project.
 var notOurs = []string{".git", "bin", "testdata"}
 
-// walk calls the function each for every file of the module whose name ends in suffix.
+// walk calls the callback for every file of the module with the given suffix.
 func walk(suffix string, each func(name string, src []byte) error) error {
 	return filepath.WalkDir(root, func(p string, d fs.DirEntry, err error) error {
 		switch {
@@ -102,7 +102,7 @@ func (f *file) imports() []string {
 	for _, spec := range f.ast.Imports {
 		p, err := strconv.Unquote(spec.Path.Value)
 		if err != nil {
-			panic(err) // can't fail, since the parser has accepted it
+			panic(err) // can't happen: the parser has accepted the import path
 		}
 		paths = append(paths, p)
 	}

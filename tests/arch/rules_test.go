@@ -17,9 +17,9 @@ var (
 	ruleCited = regexp.MustCompile(`\b[AB]-\d+\b`)
 )
 
-// TestRulesTested checks that a test or golden scenario names each implemented rule of
-// docs/erlang/semantics.md.
-func TestRulesTested(t *testing.T) {
+// Each implemented rule of docs/erlang/semantics.md must be cited by a test or
+// a golden scenario.
+func TestEveryImplementedRuleIsCitedByATest(t *testing.T) {
 	tested := testedRules(t)
 	var rules []string
 	for _, m := range ruleRow.FindAllStringSubmatch(read(t, semantics), -1) {
@@ -34,7 +34,8 @@ func TestRulesTested(t *testing.T) {
 	}
 }
 
-// testedRules returns the rules that a Go test or the comments of a golden scenario name.
+// testedRules returns the rule numbers that are cited in Go tests or in golden
+// scenarios.
 func testedRules(t *testing.T) map[string]bool {
 	t.Helper()
 	tested := map[string]bool{}

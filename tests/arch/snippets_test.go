@@ -15,10 +15,10 @@ const notConfiguration = "<!-- not a configuration -->"
 // block matches a fenced block with its language, and the line before it.
 var block = regexp.MustCompile("(?m)(?:^(.*)\n)?^```([a-z]*)\n((?s:.*?))^```$")
 
-// TestSnippetsLoad checks that every configuration in the documents loads without a warning. Blocks
+// TestConfigsInDocsLoadWithoutWarnings checks that every configuration in the documents loads without a warning. Blocks
 // with commands or output have no language. Go code must be in an example that is compiled, and the
 // documents link to it.
-func TestSnippetsLoad(t *testing.T) {
+func TestConfigsInDocsLoadWithoutWarnings(t *testing.T) {
 	loaded := 0
 	if err := walk(".md", func(name string, src []byte) error {
 		for _, m := range block.FindAllStringSubmatch(string(src), -1) {
@@ -44,8 +44,8 @@ func TestSnippetsLoad(t *testing.T) {
 	}
 }
 
-// TestExamplesLoad checks that every configuration in examples loads without a warning.
-func TestExamplesLoad(t *testing.T) {
+// TestExampleConfigsLoadWithoutWarnings checks that every configuration in examples loads without a warning.
+func TestExampleConfigsLoadWithoutWarnings(t *testing.T) {
 	loaded := 0
 	for _, suffix := range []string{".config", ".yaml"} {
 		if err := walk(suffix, func(name string, src []byte) error {

@@ -30,7 +30,7 @@ var unwanted = []struct {
 	{"br" + "ief", regexp.MustCompile(`\b[Tt]h(is|e) br` + `ief\b`)},
 }
 
-// TestNoUnwantedWords checks every text file of the project.
+// No text file of the project may contain a word from the unwanted list.
 func TestNoUnwantedWords(t *testing.T) {
 	err := walk("", func(name string, src []byte) error {
 		if !isText(src) {

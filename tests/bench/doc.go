@@ -1,6 +1,7 @@
-// Package bench measures how long a failover takes on one host. In the same run it measures what
-// the parts cost: a compare-and-set on three servers, and the start of a process. If Erlang/OTP is
-// installed, it measures the same there. The tests never fail because of a time.
+// Package bench measures how long a failover takes on one host. In the same run
+// it measures what the parts cost: a compare-and-set on three servers, and the
+// start of a process. If Erlang/OTP is installed, it measures the same there.
+// The tests never fail because something is slow.
 //
 //	make bench
 //	go test ./tests/bench -run TestFailover -v -failovers=20 [-write]

@@ -88,8 +88,8 @@ func (e *erlang) boot(n *node) {
 	}
 }
 
-// measure kills the owner n times and measures each failover. There is only one app, since OTP's
-// nodes may otherwise wait for each other.
+// measure kills the app's node n times and measures each failover. It uses only
+// one app, because with several apps Erlang nodes may wait for each other.
 func (e *erlang) measure(n int) (times []time.Duration) {
 	e.t.Helper()
 	for range n {

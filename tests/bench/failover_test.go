@@ -13,7 +13,7 @@ var (
 	write     = flag.Bool("write", false, "write the tables into docs/benchmarks.md")
 )
 
-// TestFailover prints the measured times.
+// TestFailover measures how long failovers take and prints the results.
 func TestFailover(t *testing.T) {
 	if *failovers <= 0 {
 		t.Skip("SKIPPED: measures for minutes: make bench")

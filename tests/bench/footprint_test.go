@@ -102,7 +102,8 @@ func (c *cluster) processes() (nodes, wardens []int) {
 	return nodes, wardens
 }
 
-// stat returns the fields of /proc/PID/stat from the third one, the state of the process.
+// stat returns the fields of /proc/PID/stat, starting with the third field (the
+// process state).
 func stat(pid int) []string {
 	text, err := os.ReadFile(fmt.Sprintf("/proc/%d/stat", pid))
 	if err != nil {

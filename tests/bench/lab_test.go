@@ -13,7 +13,7 @@ import (
 	"time"
 )
 
-// lab is a directory with the programs.
+// lab is a directory with the compiled programs that the benchmarks run.
 type lab struct {
 	t   *testing.T
 	dir string
@@ -48,7 +48,7 @@ func (b *lab) spawns(n int) (times []time.Duration) {
 	return times
 }
 
-// stampFile is the file in which apps write down when they began.
+// stampFile is the file to which apps write their start times.
 type stampFile struct {
 	t    *testing.T
 	path string
@@ -57,7 +57,7 @@ type stampFile struct {
 type stamp struct {
 	at   time.Time
 	node string
-	app  string // if the app writes it
+	app  string // empty unless the app writes its name
 }
 
 func (f stampFile) all() (out []stamp) {
@@ -83,7 +83,8 @@ func (f stampFile) last() stamp {
 	return all[len(all)-1]
 }
 
-// after waits until there are more than n stamps, and returns the first one after them.
+// after waits until the file has more than n start times, and returns the one
+// at index n.
 func (f stampFile) after(n int) stamp {
 	f.t.Helper()
 	until(f.t, fmt.Sprintf("start %d", n+1), func() bool { return len(f.all()) > n })

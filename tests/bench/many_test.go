@@ -33,7 +33,7 @@ func manyApps(t *testing.T, k kind, programs ...string) {
 	begin := time.Now()
 	c := b.cluster(k, text.String(), names...)
 	c.allRunOn("node1@lab", "cold start", begin)
-	for _, n := range c.nodes[1:] { // without complete copies, the two could elect no leader
+	for _, n := range c.nodes[1:] { // the two survivors need complete copies of the records to elect a leader
 		until(t, n.name+" has a complete copy of the records", func() bool {
 			d, err := c.statusOf(n)
 			return err == nil && d.Quorum.OK && d.Quorum.Behind == ""
@@ -57,7 +57,8 @@ func manyApps(t *testing.T, k kind, programs ...string) {
 	}
 }
 
-// allRunOn waits until the last start of every app was on this node.
+// allRunOn waits until the latest instance of every app has started on the
+// given node.
 func (c *cluster) allRunOn(node, what string, begin time.Time) {
 	c.t.Helper()
 	var first, last time.Duration

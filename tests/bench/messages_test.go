@@ -27,7 +27,7 @@ import (
 	"github.com/regent/regent/tests/port"
 )
 
-// measured has the cost of one kind of message, for one way to send it.
+// measured is the result for one kind of message and one transport.
 type measured struct {
 	way, what   string
 	n           int
@@ -45,7 +45,8 @@ func TestMessages(t *testing.T) {
 	}
 	servers := threeServers(t)
 	var all []measured
-	// The series alternate, so that other load on the machine affects all of them.
+	// Measure the transports in turn, so that other load on the machine affects
+	// them equally.
 	for range min(3, *failovers) {
 		all = append(all, natsSeries(t, servers)...)
 		all = append(all, regentSeries(t, servers)...)
@@ -69,7 +70,7 @@ func threeServers(t *testing.T) []*embedded.Server {
 	return servers
 }
 
-// connect connects as a node with its own server does.
+// connect connects to s the way a node connects to its embedded server.
 func connect(t *testing.T, s *embedded.Server, name string) *nats.Conn {
 	t.Helper()
 	login := s.Access(cred.Cluster)
@@ -87,7 +88,7 @@ const (
 	warmUp     = 500
 )
 
-// sizes has the sizes of one-way messages, with the number of messages.
+// sizes lists each size of one-way message, and how many messages to send.
 var sizes = []struct{ bytes, n int }{{100, 100_000}, {1000, 100_000}, {10_000, 20_000}}
 
 // round measures round trips, and how much both ends allocate for each.
@@ -176,7 +177,7 @@ func natsSeries(t *testing.T, servers []*embedded.Server) (out []measured) {
 	for _, s := range sizes {
 		payload := make([]byte, s.bytes)
 		got.Store(0)
-		sent, window := int64(0), min(16384, int64(8<<20/s.bytes)) // like regent; NATS drops unread messages
+		sent, window := int64(0), min(16384, int64(8<<20/s.bytes)) // limit unread messages as regent does, or NATS would drop them
 		out = append(out, stream(t, "plain nats.go", s.bytes, s.n, func() error {
 			begin := time.Now()
 			for sent++; sent-got.Load() > window; time.Sleep(20 * time.Microsecond) {
@@ -197,8 +198,8 @@ func natsSeries(t *testing.T, servers []*embedded.Server) (out []measured) {
 	return out
 }
 
-// benchServer answers a call with its contents. An empty call gets the number of messages since the
-// last empty call.
+// benchServer echoes each call. It answers an empty call with the number of
+// messages since the previous empty call.
 func benchServer(ctx context.Context, self *proc.Self) error {
 	if err := self.Register("server"); err != nil {
 		return err
@@ -225,7 +226,7 @@ func benchServer(ctx context.Context, self *proc.Self) error {
 
 func regentSeries(t *testing.T, servers []*embedded.Server) (out []measured) {
 	ctx, cancel := context.WithCancel(t.Context())
-	var stops []func() // must end before the next series, which uses the same names
+	var stops []func() // called before the next series, which reuses the names
 	defer func() {
 		cancel()
 		for _, stop := range stops {
@@ -304,8 +305,8 @@ func asConn(t *testing.T, s *embedded.Server) *bus.Conn {
 	return c
 }
 
-// erlangSeries measures the same between two Erlang nodes. It returns nothing if Erlang is not
-// installed.
+// erlangSeries measures messages between two Erlang nodes. It returns nothing
+// if Erlang is not installed.
 func erlangSeries(t *testing.T) (out []measured) {
 	if _, err := exec.LookPath("erl"); err != nil {
 		t.Log("SKIPPED in part: no erl on PATH: nothing to compare with")
@@ -367,8 +368,8 @@ func erlangResults(file string) (out []measured) {
 	return out
 }
 
-// messageTable returns a line for each kind of message and way to send it, with the median of all
-// series.
+// messageTable returns the median results, with one row for each kind of
+// message and transport.
 func messageTable(all []measured) *table {
 	tab := &table{name: "messages", head: []string{"what", "way", "median µs", "least µs", "messages/s", "allocations", "to nats.go", "to Erlang"}}
 	for _, what := range []string{"call", "apply", "spawn", "one-way-100", "one-way-1000", "one-way-10000"} {
@@ -381,7 +382,7 @@ func messageTable(all []measured) *table {
 	return tab
 }
 
-// ratio returns how many times as fast regent is as another way.
+// ratio returns the speed of one transport divided by the speed of another.
 func ratio(all []measured, what, way, other string) string {
 	ours, theirs := speed(all, what, way), speed(all, what, other)
 	if way != "regent" || ours == 0 || theirs == 0 {

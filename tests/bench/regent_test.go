@@ -38,14 +38,15 @@ type cluster struct {
 
 var cookieText = testcookie.Of("bench")
 
-// regent starts three nodes with Timeout 0. All have equal priority, so the app stays where it is
-// after a failover.
+// regent starts three nodes with a failover timeout of 0. All have equal
+// priority, so the app stays where it is after a failover.
 func (b *lab) regent(k kind) *cluster {
 	b.t.Helper()
 	return b.cluster(k, "distributed: [{app: bench, timeout: 0s, nodes: [[node1@lab, node2@lab, node3@lab]]}]\n", "bench")
 }
 
-// cluster starts three nodes and waits until an app has begun. config has no addresses.
+// cluster starts three nodes and waits until an app has started. The given
+// configuration must not contain addresses.
 func (b *lab) cluster(k kind, config string, apps ...string) *cluster {
 	b.t.Helper()
 	dir, err := os.MkdirTemp(b.dir, "regent-")
@@ -156,7 +157,7 @@ func (c *cluster) connect() {
 // writes measures how long one acknowledged write takes.
 func (c *cluster) writes(n int) (times []time.Duration) {
 	c.t.Helper()
-	c.calm(false) // an owner that leads the store resigns, and a write may then fail
+	c.calm(false) // an app's owner gives up leading the store, and a write may fail during that change
 	for range n {
 		begin := time.Now()
 		if _, err := c.store.Probe(c.t.Context()); err != nil {
@@ -185,8 +186,8 @@ func (c *cluster) ownerIs(n *node) bool {
 	})
 }
 
-// calm waits until all nodes have recovered from the last kill and one of them runs the app. led
-// says whether the owner's server must also lead the store.
+// calm waits until all nodes have recovered from the last kill and one of them
+// runs the app. If led is true, the owner's server must also lead the store.
 func (c *cluster) calm(led bool) (owner *node) {
 	c.t.Helper()
 	until(c.t, "three nodes that have recovered, an owner and a leader", func() bool {
@@ -215,8 +216,9 @@ func (c *cluster) calm(led bool) (owner *node) {
 	return owner
 }
 
-// recovered reports whether a node has a session, sees the app run, and has a complete copy of the
-// records. Without a complete copy here, a kill of the leader would leave only one of three copies.
+// recovered reports whether a node has a session, sees the app run, and has a
+// complete copy of the records. Killing the leader any earlier would leave only
+// one complete copy.
 func recovered(d *status.Document) bool {
 	i := slices.IndexFunc(d.Nodes, func(n status.Node) bool { return n.Name == d.Node })
 	return i >= 0 && d.Nodes[i].State == "up" && d.Nodes[i].Session != "" &&

@@ -14,7 +14,7 @@ import (
 )
 
 func TestMain(m *testing.M) {
-	manager.Main() // the node's commands start as this program
+	manager.Main() // the node runs this binary as a helper to start commands
 	os.Exit(m.Run())
 }
 

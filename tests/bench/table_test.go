@@ -32,7 +32,7 @@ func (r row) String() string {
 	return fmt.Sprintf("%-60s n %3d   min %7s   median %7s   max %7s ms", r.what, r.n, ms(r.least), ms(r.median), ms(r.max))
 }
 
-// figures returns the result in one cell of a table.
+// figures formats the result as one table cell.
 func (r row) figures() string {
 	return fmt.Sprintf("%s ms (median of %d; %s to %s)", ms(r.median), r.n, ms(r.least), ms(r.max))
 }
@@ -41,7 +41,7 @@ func (r row) cells() []string {
 	return []string{r.what, fmt.Sprint(r.n), ms(r.least), ms(r.median), ms(r.max)}
 }
 
-// table is a table in docs/benchmarks.md, between two comments.
+// table is a table in docs/benchmarks.md. Two HTML comments mark its place.
 type table struct {
 	name string
 	head []string
@@ -59,7 +59,7 @@ func (tab *table) String() string {
 	return b.String()
 }
 
-// write replaces the old table on the page.
+// write replaces the old table in docs/benchmarks.md.
 func (tab *table) write(t *testing.T) {
 	t.Helper()
 	const path = "../../docs/benchmarks.md"

@@ -48,10 +48,10 @@ type member struct {
 	data    string
 	log     string
 	boots   int
-	away    bool // the test has stopped it for now
+	away    bool // the test has stopped this node temporarily
 	born    trace.Instant
 
-	mu  sync.Mutex // a soak uses the fields below from several goroutines
+	mu  sync.Mutex // the soak test uses the fields below from several goroutines
 	cmd *exec.Cmd
 	end chan struct{}
 }
@@ -61,7 +61,7 @@ type member struct {
 type plan struct {
 	nodes  int
 	wired  bool
-	yaml   func(app func(keys string) string) string // makes the configuration; app makes the entry of one app
+	yaml   func(app func(keys string) string) string // builds the configuration; app() builds the entry of one app
 	apps   []string
 	lease  map[int]string          // by node, for nodes with a lease of their own
 	adjust func(*member)           // called before the node's directories are used
@@ -70,7 +70,8 @@ type plan struct {
 
 const equals = "distributed: [{app: one, timeout: 0s, nodes: [[node1@h1, node2@h2, node3@h3]]}]\n"
 
-// ranked gives the app an order of priority.
+// ranked is a configuration in which the app prefers node1, then node2, then
+// node3.
 const ranked = "distributed: [{app: one, timeout: 0s, nodes: [node1@h1, node2@h2, node3@h3]}]\n"
 
 func (p *plan) fill() {
@@ -208,7 +209,7 @@ func (c *cluster) begin(m *member) error {
 	m.away = false
 	m.cmd, m.end = cmd, end
 	go func() {
-		_ = cmd.Wait() // its log says how it ended
+		_ = cmd.Wait() // the node's log shows why it exited
 		close(end)
 	}()
 	return nil
@@ -433,7 +434,7 @@ func send(sig syscall.Signal, pids ...int) {
 	}
 }
 
-// close ends everything, whatever state the cluster is in.
+// close stops all nodes and hosts, whatever state they are in.
 func (c *cluster) close() {
 	c.closing.Do(func() {
 		if c.lag != nil {

@@ -48,7 +48,8 @@ func (h *host) slowDisk(delay time.Duration) error {
 	return nil
 }
 
-// delayCalls lets each call continue after the delay. It ends with the host.
+// delayCalls lets each intercepted system call continue after the delay. It
+// returns when the host is shut down.
 func delayCalls(listener uintptr, delay time.Duration) {
 	var calls sync.WaitGroup
 	for {

@@ -90,7 +90,8 @@ func (w *network) heal() error {
 	return w.apply()
 }
 
-// delay delays every frame on each wire. A frame passes two wires.
+// delay delays every frame between a host and the switch. So a frame from host
+// to host is delayed twice.
 func (w *network) delay(each, jitter time.Duration) {
 	for _, wire := range w.wires[1:] {
 		wire.delay.Store(int64(each))
@@ -123,7 +124,8 @@ func (h *host) freeze(on bool) error {
 	return fmt.Errorf("%s does not freeze", h.name)
 }
 
-// pids returns the processes in the host's cgroup and below, without the first one.
+// pids returns the processes in the host's cgroup and its child cgroups, except
+// the host's init process.
 func (h *host) pids() (pids []int) {
 	_ = filepath.WalkDir(h.cgroup, func(path string, d os.DirEntry, err error) error {
 		if err != nil || d.IsDir() || d.Name() != "cgroup.procs" {
@@ -140,8 +142,8 @@ func (h *host) pids() (pids []int) {
 	return pids
 }
 
-// powerOff kills every process of the host, except the first one, which stands for the machine. It
-// repeats this to catch processes that were forked in the meantime.
+// powerOff kills every process of the host, except its init process. It repeats
+// this to catch processes that were forked in the meantime.
 func (h *host) powerOff() {
 	for range 3 {
 		for _, pid := range h.pids() {

@@ -22,12 +22,12 @@ type network struct {
 	spawner *thread // runs in the namespaces of the test
 	hub     *host   // the switch
 	hosts   []*host // from index 1; 0 is the host of the observer
-	wires   []*wire // one per host, if the plan has wires
+	wires   []*wire // one per host, if the test needs to delay frames
 	cuts    map[link]bool
 	losses  map[link]int
 }
 
-// host stands for a machine. It ends with its first process.
+// host simulates a machine. It exists until its init process exits.
 type host struct {
 	i      int
 	name   string
@@ -38,8 +38,8 @@ type host struct {
 	cgroup string // a cgroup v2; it can be frozen, and lists the processes
 	place  *os.File
 
-	still sync.Mutex // held during a start and a freeze, so that they don't overlap
-	froze bool       // protected by still
+	still sync.Mutex // keeps a process start and a freeze from overlapping
+	froze bool       // guarded by the mutex above
 }
 
 // link is one direction between two hosts.
@@ -49,8 +49,8 @@ type link struct{ from, to int }
 // can use the same addresses.
 func addressOf(i int) string { return fmt.Sprintf("10.77.0.%d", 100+i) }
 
-// newNetwork makes n hosts and one for the observer. With wires every frame passes through this
-// process, which can delay it.
+// newNetwork makes n hosts and one for the observer. If wired is true, every
+// frame passes through this process, which can delay it.
 func newNetwork(dir string, n int, wired bool) (_ *network, err error) {
 	w := &network{dir: dir, id: cgroupName(os.Getpid()) + filepath.Base(dir), cuts: map[link]bool{}, losses: map[link]int{}}
 	defer func() {
@@ -93,7 +93,8 @@ func cgroupRoot() string {
 	return ""
 }
 
-// cgroupName is the first part of the names of a test process's cgroups.
+// cgroupName returns the name prefix of the cgroups that a test process
+// creates.
 func cgroupName(pid int) string { return fmt.Sprintf("chaos-%d-", pid) }
 
 // sweepCgroups removes the cgroups of test processes that were killed. Nothing else is left of such
@@ -144,7 +145,7 @@ func (w *network) newHost(i int, flags uintptr, namespaces ...string) (*host, er
 	return h, nil
 }
 
-// boot starts the first process of a host and waits until it is ready.
+// boot starts the init process of a host and waits until it is ready.
 func (w *network) boot(h *host) error {
 	h.init.Stderr = os.Stderr
 	stdin, err := h.init.StdinPipe()

@@ -25,7 +25,7 @@ type late struct {
 	by time.Duration
 }
 
-// The CPU is checked more often than the disk, since that costs little.
+// The CPU is checked more often than the disk, because the CPU check is cheap.
 const (
 	lookEvery = 5 * time.Millisecond
 	syncEvery = 100 * time.Millisecond
@@ -40,7 +40,7 @@ func newLag(dir string) *lag {
 	return l
 }
 
-// loop notes how much longer each round takes than its pause.
+// loop repeatedly sleeps and calls work(), and records any delay.
 func (l *lag) loop(pause time.Duration, work func() time.Duration) {
 	defer l.done.Done()
 	for {
@@ -76,8 +76,8 @@ func syncOnce(path string) time.Duration {
 // since returns the longest delay since an instant.
 func (l *lag) since(at trace.Instant) time.Duration { return l.between(at, trace.Now()) }
 
-// between returns the longest delay between two instants. It includes the second after them, since
-// a delay is measured at its end.
+// between returns the longest delay between two instants. It looks one second
+// further, because a delay is recorded only when it ends.
 func (l *lag) between(from, to trace.Instant) (worst time.Duration) {
 	l.mu.Lock()
 	defer l.mu.Unlock()

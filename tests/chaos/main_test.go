@@ -29,7 +29,7 @@ var (
 	soakSeed = flag.Uint64("seed", 0, "of the soak; 0: drawn")
 )
 
-// built has the directory of this test run, with the programs.
+// built holds the directory with the compiled programs.
 var built struct {
 	dir  string
 	once sync.Once
@@ -75,7 +75,8 @@ func TestMain(m *testing.M) {
 func program() string   { return filepath.Join(built.dir, "regent") }
 func stagehand() string { return filepath.Join(built.dir, "stagehand") }
 
-// need builds the programs. It skips the test if hosts can't be made here.
+// need builds the programs. It skips the test if this machine can't simulate
+// hosts.
 func need(t *testing.T) {
 	t.Helper()
 	if err := able(); err != nil {
@@ -96,7 +97,7 @@ func need(t *testing.T) {
 	}
 }
 
-// able returns the reason why hosts can't be made here, or nil.
+// able returns an error if this machine can't simulate hosts.
 func able() error {
 	if os.Geteuid() != 0 {
 		return errors.New("only root can make network namespaces")
@@ -116,8 +117,8 @@ func able() error {
 	return os.Remove(dir)
 }
 
-// patience is how long the tests wait for something that must happen on any machine. regent
-// promises shorter times.
+// patience is the timeout for anything that must happen. It is much longer than
+// regent's promised times, to allow for slow machines.
 const patience = 60 * time.Second
 
 // until polls until ok returns true.

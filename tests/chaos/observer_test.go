@@ -31,7 +31,7 @@ const clusterName = "default"
 
 var cookieText = testcookie.Of("chaos")
 
-// dialer connects from the host of its thread.
+// dialer opens connections from inside a simulated host.
 type dialer struct{ from *thread }
 
 func (d dialer) Dial(network, address string) (c net.Conn, err error) {
@@ -39,14 +39,15 @@ func (d dialer) Dial(network, address string) (c net.Conn, err error) {
 	return c, err
 }
 
-// client is a connection from a host to the servers, with the host's own server first.
+// client is a NATS connection from one host. It tries that host's own server
+// first.
 type client struct {
 	thread *thread
 	nc     *nats.Conn
 	store  *kv.Store
 }
 
-// login derives the keys once.
+// login derives the cluster's keys from the test cookie, once.
 var login = sync.OnceValues(func() (*cred.Authority, error) {
 	cookie, err := cred.NewCookie(cookieText, false)
 	if err != nil {
@@ -64,7 +65,7 @@ func newClient(t testing.TB, from *host, urls []string, name string) *client {
 	c := &client{thread: th, nc: connect(t, th, cred.Cluster, urls, name)}
 	ctx, cancel := context.WithTimeout(t.Context(), patience)
 	defer cancel()
-	until(t, name+" finds the store", func() bool { // the nodes may still have to make it
+	until(t, name+" finds the store", func() bool { // the nodes may not have created the bucket yet
 		c.store, err = kv.Bind(ctx, c.nc, kv.Options{Cluster: clusterName, Node: name, Attempt: time.Second})
 		return err == nil
 	})
@@ -149,7 +150,8 @@ func (o *observer) republished(m *nats.Msg) {
 	o.add(key, rev, at, m.Data)
 }
 
-// instantOf converts a time of day. All hosts have the same clock.
+// instantOf converts a wall-clock time to a trace.Instant. All hosts share one
+// clock.
 func instantOf(at time.Time) trace.Instant { return trace.Now().Add(-time.Since(at)) }
 
 func (o *observer) add(key string, rev uint64, at time.Time, value []byte) {
@@ -206,7 +208,7 @@ func (o *observer) readMissed(ctx context.Context) error {
 	}
 	for _, rev := range o.missed(stream.CachedInfo().State.LastSeq) {
 		m, err := stream.GetMsg(ctx, rev)
-		if errors.Is(err, jetstream.ErrMsgNotFound) { // it was overwritten
+		if errors.Is(err, jetstream.ErrMsgNotFound) { // this revision was overwritten
 			o.mu.Lock()
 			o.seen[rev] = true
 			o.mu.Unlock()

@@ -13,14 +13,15 @@ import (
 	"github.com/regent/regent/tests/chaos/trace"
 )
 
-// probeKey is the key that the probers of a row write. regent does not use it.
+// probeKey is the store key that the probers write. regent does not use it.
 const probeKey = "chaos"
 
 // probePause is the time between two compare-and-sets of one prober.
 const probePause = 40 * time.Millisecond
 
-// prober does compare-and-sets from a host, based on the value that it reads from the store's
-// leader. Others write the same key, so some writes are refused.
+// prober is a client on one host that keeps reading a key from the store's
+// leader and updating it by compare-and-set. All probers write the same key, so
+// some writes are refused.
 type prober struct {
 	*client
 	key    string
@@ -56,8 +57,8 @@ func (p *prober) loop(ctx context.Context) {
 	}
 }
 
-// once reads and writes. When the prober ends, a running operation continues, so that its outcome
-// does not become unknown.
+// once does one read and one write. Stopping the prober does not cancel them,
+// because their outcome would then be unknown.
 func (p *prober) once(ctx context.Context, value string) {
 	call, cancel := context.WithTimeout(context.WithoutCancel(ctx), time.Second)
 	defer cancel()

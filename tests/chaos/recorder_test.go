@@ -19,7 +19,8 @@ import (
 	"github.com/regent/regent/tests/chaos/trace"
 )
 
-// recorder is the process that observes the apps, with everything that it has seen.
+// recorder runs the process that observes the apps, and collects its
+// observations.
 type recorder struct {
 	socket string
 	cmd    *exec.Cmd
@@ -71,7 +72,7 @@ func (r *recorder) read(lines *bufio.Scanner) {
 	for lines.Scan() {
 		var l trace.Line
 		if err := json.Unmarshal(lines.Bytes(), &l); err != nil {
-			panic(fmt.Sprintf("line of the recorder %q: %v", lines.Text(), err)) // stagehand has written the line
+			panic(fmt.Sprintf("line of the recorder %q: %v", lines.Text(), err)) // our own program wrote the line, so this is a bug
 		}
 		r.mu.Lock()
 		r.cast.Add(l)

@@ -12,16 +12,16 @@ import (
 	"time"
 )
 
-// result is one line of the table.
+// result holds the measurements for one kind of fault: one line of the report.
 type result struct {
 	row      *row
 	starts   int
 	overlaps int
-	orphan   time.Duration // how long a child lived after its parent, at most
+	orphan   time.Duration // longest time by which a child process outlived its parent
 	hits     []hit
 	rests    []time.Duration
 	ops      [3]int        // compare-and-sets by outcome
-	lag      time.Duration // how long the machine stood still, at most
+	lag      time.Duration // longest stall of the test machine
 	notes    []string
 }
 
@@ -32,7 +32,7 @@ func median[T cmp.Ordered](all []T) T {
 	return all[len(all)/2]
 }
 
-// columns returns the cells of the table, in its order.
+// columns returns the result's table cells, from left to right.
 func (r *result) columns() []string {
 	start, nobody, rest := "-", "-", "-"
 	if len(r.hits) > 0 {

@@ -14,11 +14,11 @@ import (
 
 const (
 	slowNodes = 10
-	slowWatch = 5 * time.Second // after each return of the node
+	slowWatch = 5 * time.Second // how long to watch after each restart of the node
 	slowKills = 10
 )
 
-// diskRows give all voters slow disks.
+// diskRows returns the test cases in which all voters have slow disks.
 func diskRows() []row {
 	return []row{
 		{name: "slow-disks", what: "ten nodes, 50 ms per fsync; kill -9: owner that leads the store", unprobed: true,
@@ -112,7 +112,7 @@ func (r *run) holds(fsync time.Duration) {
 	home()
 	for range cmp.Or(*times, slowKills) {
 		r.led(1, true)
-		r.stays(quiet) // that was an election, too
+		r.stays(quiet) // moving the store's leader also caused an election
 		r.strike(func(m *member) { send(syscall.SIGKILL, m.pid()) })
 		r.moves()
 		r.must(r.nodes[1].wait(patience))

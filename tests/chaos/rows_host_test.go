@@ -35,8 +35,8 @@ func hostRows() []row {
 	}
 }
 
-// loses takes the owner's host down several times and measures each failover. The function back
-// ends the fault.
+// loses takes the owner's host down several times and measures each failover.
+// back() ends the fault.
 func (r *run) loses(led bool, fault func(*run, *member), back func(*member)) {
 	r.t.Helper()
 	for range repeats() {
@@ -76,7 +76,8 @@ func (r *run) explain() {
 		median(renewal).Round(time.Millisecond), median(expiry).Round(time.Millisecond), median(claim).Round(time.Millisecond), median(start).Round(time.Millisecond))
 }
 
-// joined makes the host reachable again. Its node has fenced itself and continues.
+// joined makes the host reachable again. Its node has killed its apps but still
+// runs, so it needs no restart.
 func (r *run) joined(*member) { r.heal() }
 
 // thawed ends a freeze. The kernel has killed the node, so the test starts it again.

@@ -33,7 +33,7 @@ func storeRows() []row {
 		{name: "stop-leader", what: "SIGSTOP: a node that leads the store and runs nothing", do: func(r *run) {
 			r.leaderFails(syscall.SIGSTOP)
 			r.stays(2 * lease.TTL)
-			send(syscall.SIGCONT, r.nodes[r.victim].pid()) // it runs no app, so nothing had to kill it
+			send(syscall.SIGCONT, r.nodes[r.victim].pid()) // the node runs no app, so it was not killed during the pause
 			r.heal()
 			r.rest()
 		}},
@@ -85,7 +85,7 @@ func storeRows() []row {
 			r.boot(2)
 			r.boot(3)
 			r.heal()
-			r.healed = r.healed.Add(4 * time.Second) // the time in the barrier does not count
+			r.healed = r.healed.Add(4 * time.Second) // leave out the time that nodes wait for each other at boot
 			r.rest(2)
 			h := r.history()
 			r.faults = append(r.faults, h.Barrier(r.hitAt, r.nodes[2].born.Add(4*time.Second))...)
@@ -176,10 +176,11 @@ func (r *run) leaderFails(sig syscall.Signal) {
 	r.strikeAt(leader, func(m *member) { send(sig, m.pid()) })
 }
 
-// writesToThePast cuts off the server that leads the store and JetStream. The other servers elect a
-// new leader and keep writing. For a while the old leader does not notice. If a client names a revision
-// that the old leader has not seen, it refuses the write. This must count as an unknown outcome,
-// not as a refusal: no other value has replaced the expected one.
+// writesToThePast cuts off the server that leads the store and JetStream. The
+// other servers elect a new leader and keep writing. For a while the old leader
+// does not notice. If a client names a revision that the old leader has not
+// seen, the old leader refuses the write. This must count as an unknown
+// outcome, not as a refusal: no other value has replaced the expected one.
 func (r *run) writesToThePast(leader int) {
 	r.t.Helper()
 	urls := r.urls()

@@ -37,9 +37,9 @@ func talkRows() []row {
 	}
 }
 
-// answerMax is how long an operation on a dead node may take. It is the sum of the promised times:
-// the tick time, the time until a silent node is given up, and the time to notice that a connection
-// to NATS is cut.
+// answerMax is how long an operation on a dead node may take. It is the sum of
+// the promised times: the tick time, the time until a silent node is declared
+// down, and the time to notice that a connection to NATS is cut.
 const answerMax = 2*time.Second + 3*time.Second + 3*time.Second
 
 // conversation is a group of processes on the other hosts. They call functions and spawn processes
@@ -53,12 +53,13 @@ type conversation struct {
 
 	mu             sync.Mutex
 	calls, spawned int // successful operations
-	told           int // operations that ended with a proper error
+	told           int // operations that failed with an expected error
 	back           trace.Instant
 	longest        time.Duration
 }
 
-// talk starts the conversation with node i and waits until everybody has talked to it.
+// talk starts the processes that call node i, and waits until each has reached
+// it.
 func (r *run) talk(i int) *conversation {
 	r.t.Helper()
 	ctx, stop := context.WithCancel(context.Background())
@@ -149,8 +150,8 @@ func (c *conversation) spawn(ctx context.Context, self *proc.Self) error {
 	return nil
 }
 
-// note checks the result of one operation. It must be right, or say that the connection, the
-// process or the node is gone.
+// note records the result of one operation. It accepts a correct answer, or an
+// error that says that the connection, process or node is gone.
 func (c *conversation) note(took time.Duration, err error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -166,7 +167,8 @@ func (c *conversation) note(took time.Duration, err error) {
 	}
 }
 
-// end waits until the node answers again. Then it checks the whole conversation.
+// end waits until the node answers again. Then it checks the results of all
+// operations.
 func (c *conversation) end() {
 	c.r.t.Helper()
 	healed := trace.Now()

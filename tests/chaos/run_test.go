@@ -25,14 +25,15 @@ func bound(timeout time.Duration) time.Duration {
 	return 2*lease.TTL + timeout + lease.TTL + 5*time.Second
 }
 
-// quiet is how long nothing may move before the cluster counts as settled.
+// quiet is how long all apps must stay on their nodes before the cluster is
+// considered settled.
 const quiet = 1500 * time.Millisecond
 
 // row is one kind of fault, with the expected result.
 type row struct {
 	name   string
 	what   string // the name of the fault in the table
-	short  bool   // it is part of the short suite
+	short  bool   // include this fault in "make chaos-short"
 	plan   plan
 	frozen bool // the whole host is frozen; then nothing is promised about the app's children
 	lossy  bool // the store loses acknowledged writes; then its history can't be checked
@@ -41,7 +42,7 @@ type row struct {
 	unprobed bool // the store is too slow for the writes of the probers
 }
 
-// run is one run of a row.
+// run holds the state of the test of one kind of fault.
 type run struct {
 	*cluster
 	row     *row
@@ -53,13 +54,13 @@ type run struct {
 	rests   []time.Duration // times from the end of the faults until the cluster has settled
 	hits    []hit
 	notes   []string
-	faults  []checkers.Violation // violations that the row itself has found
+	faults  []checkers.Violation // violations found by the test case itself, not by package checkers
 }
 
 // hit describes what a fault did to an app.
 type hit struct {
 	start  time.Duration // time from the fault to the new start
-	nobody time.Duration // time before the new start in which nothing of the old instance was left
+	nobody time.Duration // time between the end of the old instance and the new start
 
 	at       trace.Instant
 	old, new *trace.Instance
@@ -108,7 +109,7 @@ func (r *run) moves() *trace.Instance {
 		end = p.End
 	}
 	if end == 0 {
-		end = trace.Now() // the two overlap; the checkers will report that
+		end = trace.Now() // both instances run at once; the checkers will report that
 	}
 	h.nobody = begun.Begin().Sub(end)
 	r.hits = append(r.hits, h)
@@ -125,8 +126,8 @@ func (r *run) current(in *trace.Instance) *trace.Instance {
 	return in
 }
 
-// stays checks for a while that only the old instance runs. This is promised only if the machine
-// itself does not stand still.
+// stays checks that the old instance remains the only one for the duration d.
+// regent promises this only if the test machine does not stall.
 func (r *run) stays(d time.Duration) {
 	r.t.Helper()
 	for deadline := time.Now().Add(d); time.Now().Before(deadline); time.Sleep(10 * time.Millisecond) {
@@ -143,8 +144,8 @@ func (r *run) stays(d time.Duration) {
 	}
 }
 
-// lagMax is the time of one request to the store. If the test machine stalls for longer, an app may
-// move without failing the test.
+// lagMax is the timeout of one request to the store. If the test machine stalls
+// for longer, an app may move without failing the test.
 var lagMax = lease.Request
 
 func (r *run) moved(format string, args ...any) {
@@ -226,7 +227,8 @@ func (c *cluster) history() checkers.History {
 	return h
 }
 
-// judge ends a run. It reports all violations and returns the row's line of the table.
+// judge finishes the test of one fault. It reports all violations and returns
+// the measurements.
 func (r *run) judge() result {
 	r.t.Helper()
 	h := r.history()

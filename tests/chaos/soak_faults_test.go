@@ -60,7 +60,7 @@ var soakFaults = map[string]func(*soak, *member){
 	"takeover": func(s *soak, m *member) { s.takeover(m) },
 }
 
-// strike draws one fault and a node, and applies it.
+// strike applies a random fault to a random node.
 func (s *soak) strike() {
 	names := slices.SortedFunc(maps.Keys(soakFaults), cmp.Compare[string])
 	name := names[s.rnd.IntN(len(names))]
@@ -94,7 +94,8 @@ func (s *soak) other(m *member) int {
 	return i
 }
 
-// links returns the links from a node's host, or those to it.
+// links returns the outgoing links of m's host, or the incoming links if the
+// flag is false.
 func (s *soak) links(m *member, from bool) (all []link) {
 	for _, j := range s.net.everybody() {
 		switch {

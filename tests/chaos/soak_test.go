@@ -38,11 +38,12 @@ apps:
 // anywhere.
 var soakBest = map[string][]string{"one": {"node1@h1"}, "two": {"node2@h2"}, "never": nil}
 
-// soakCells is how many keys the probers of a storm write. There are several, so that an error in
-// one of a hundred thousand compare-and-sets is found within an hour.
+// soakCells is the number of keys that the probers write. Several keys give
+// enough writes to find, within an hour, a bug that affects one write in
+// 100,000.
 const soakCells = 6
 
-// soakTimeout is the longest Timeout in soakPlan.
+// soakTimeout is the longest failover timeout in soakPlan.
 const soakTimeout = time.Second
 
 // TestSoak alternates between periods of random faults (storms) and periods in which the cluster
@@ -65,8 +66,8 @@ func TestSoak(t *testing.T) {
 	}
 }
 
-// soak is a cluster that goes through a series of storms. The seed decides the faults, but not how
-// the machine reacts to them.
+// soak is a cluster under repeated periods of random faults. The seed
+// determines the faults, but not the timing of the cluster's reactions.
 type soak struct {
 	*cluster
 	rnd     *rand.Rand
@@ -77,13 +78,13 @@ type soak struct {
 	undo    []undo
 	broken  map[string]bool // rules whose violation was reported
 
-	keeper  chan struct{} // closed when the supervisor must end
+	keeper  chan struct{} // closed to stop the goroutine that restarts nodes
 	kept    sync.WaitGroup
 	mu      sync.Mutex
 	ends    map[int]int     // number of exits by code; -1: ended by a signal
 	bereft  map[string]bool // instances whose host was frozen
 	ops     [3]int
-	longest time.Duration // the longest time until the cluster had settled
+	longest time.Duration // longest time that the cluster needed to settle
 }
 
 // undo ends a fault at a given time.
@@ -165,7 +166,8 @@ func (s *soak) storm() {
 	}
 }
 
-// settleUntil waits until an instant, and ends the faults whose time has come.
+// settleUntil sleeps until the given time. Meanwhile it ends each fault as
+// scheduled.
 func (s *soak) settleUntil(at time.Time) {
 	for {
 		next := at
@@ -204,7 +206,8 @@ func (s *soak) tell(all []checkers.Violation) {
 
 func (s *soak) leaderAlone(in *trace.Instance) bool { return s.bereft[in.Instance] }
 
-// overlaps returns violations of rules that hold during a storm, too.
+// overlaps checks the rules that must be true even while faults are active, and
+// returns the violations.
 func (s *soak) overlaps() []checkers.Violation {
 	h := checkers.History{Instances: s.rec.instances(""), Now: trace.Now(), Leaders: s.leaderAlone}
 	var all []checkers.Violation
@@ -224,7 +227,7 @@ func (s *soak) calm() {
 		s.t.Fatal(err)
 	}
 	healed := trace.Now()
-	limit := bound(soakTimeout) + 3*time.Second // for the supervisor and the start of a node
+	limit := bound(soakTimeout) + 3*time.Second // extra time for restarting a node
 	for since := healed; trace.Now() < healed.Add(limit+5*time.Second) && trace.Now().Sub(since) < quiet; time.Sleep(20 * time.Millisecond) {
 		if !s.rested() {
 			since = trace.Now()

@@ -18,8 +18,8 @@ type thread struct {
 	done   chan struct{}
 }
 
-// newThread makes a thread that enters the namespaces of a process. With pid 0 it stays in those of
-// the test.
+// newThread makes a thread that enters the namespaces of a process. If pid is
+// 0, the thread stays in the test's namespaces.
 func newThread(pid int, namespaces ...string) (*thread, error) {
 	t := &thread{make(chan func()), make(chan struct{})}
 	entered := make(chan error, 1)

@@ -13,12 +13,12 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// wire carries the frames between a host and its port of the bridge, and can delay them. It is for
-// kernels without netem.
+// wire carries the frames between a host and its port of the bridge, and can
+// delay them. It replaces netem, which some kernels lack.
 type wire struct {
 	ends   [2]*os.File
 	delay  atomic.Int64 // in each direction
-	jitter atomic.Int64 // at most this much is added; frames keep their order
+	jitter atomic.Int64 // maximum random extra delay; frames keep their order
 }
 
 func newWire(h, hub *host, port string) (*wire, error) {
@@ -62,7 +62,8 @@ type frame struct {
 	data []byte
 }
 
-// wireLength is how many frames may be under way. More are lost.
+// wireLength is the maximum number of queued frames. Further frames are
+// dropped.
 const wireLength = 4096
 
 func (w *wire) carry(from, to *os.File) {

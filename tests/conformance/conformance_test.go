@@ -55,7 +55,8 @@ func TestConformance(t *testing.T) {
 	l.summary(t)
 }
 
-// chosen reports whether a name fits the flag, a list of patterns with commas between them.
+// chosen reports whether a scenario's name matches one of the comma-separated
+// patterns in the -conformance flag.
 func chosen(t *testing.T, name string) bool {
 	t.Helper()
 	return slices.ContainsFunc(strings.Split(*which, ","), func(pattern string) bool {
@@ -67,7 +68,7 @@ func chosen(t *testing.T, name string) bool {
 	})
 }
 
-// lab is shared by all scenarios.
+// lab holds the engines and counters that all scenarios share.
 type lab struct {
 	engines []scenario.Engine // engines with real nodes
 
@@ -75,11 +76,11 @@ type lab struct {
 	played map[string]int // number of scenarios by engine
 	pairs  int            // expected differences
 	again  int
-	alone  sync.Mutex // repeated scenarios run one at a time
+	alone  sync.Mutex // makes retries of scenarios run one at a time
 	failed int
 	begin  time.Time
 
-	starved atomic.Int64 // when this process last got no CPU time for too long; the NATS server runs in it
+	starved atomic.Int64 // time of the last long stall of this process, which also runs the NATS server
 }
 
 // watch notices when this process gets no CPU time for too long.

@@ -1,7 +1,7 @@
-// Package conformance runs the scenarios of tests/scenario on real nodes: on those of regent and,
-// if it is installed, on those of Erlang/OTP. It compares what was seen with each other and with
-// the machine in virtual time. All must do the same, except where a scenario names the rule by
-// which they differ.
+// Package conformance runs the scenarios of tests/scenario on real regent
+// nodes, on Erlang/OTP nodes (if installed), and on regent's state machine in
+// simulated time. All must do the same, except where a scenario names the rule
+// by which they differ.
 //
 //	make conformance
 //	go test ./tests/conformance -v -conformance='b2_*'

@@ -136,8 +136,9 @@ func phaseTerms(s *scenario.Scenario, a scenario.App) (terms []string) {
 	return terms
 }
 
-// config returns the node's sys.config. Without a barrier in the scenario, the node waits for the
-// nodes that are up or boot with it. dist_ac meets other nodes only in a barrier (A-15).
+// config returns the node's sys.config. If the scenario sets no boot barrier,
+// the node waits for all running or booting nodes, because Erlang's dist_ac
+// discovers other nodes only during that wait (A-15).
 func (k *erlangKind) config(c *cluster, n string) string {
 	apps, denied := c.s.AppsOf(n)
 	var specs, permissions []string
@@ -186,8 +187,8 @@ func (k *erlangKind) config(c *cluster, n string) string {
 	return "[{kernel,[" + strings.Join(keys, ",\n ") + "]}].\n"
 }
 
-// known checks that a node has met all nodes that it should have met. On a busy machine a boot
-// sometimes leaves nodes without a connection to each other.
+// known checks that a node is connected to all expected nodes. On a busy
+// machine a boot sometimes leaves nodes without a connection to each other.
 func (p *proc) known(nodes []string) {
 	if p.c.s.Barrier != nil {
 		return
@@ -254,7 +255,8 @@ func (k *erlangKind) close(*cluster) {}
 
 var callback = regexp.MustCompile(`\{boom,\{conform,start,\[.*\]\}\}`)
 
-// normal removes the suffix of node names, and the callback that failed.
+// normal strips the node name suffix and the name of the failed callback from a
+// result.
 func (k *erlangKind) normal(result string) string {
 	for _, n := range []string{"n1", "n2", "n3", "n4", "n5"} {
 		result = strings.ReplaceAll(result, k.full(n), n)

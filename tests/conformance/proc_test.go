@@ -18,7 +18,7 @@ import (
 	"github.com/regent/regent/tests/scenario"
 )
 
-// kind has everything in which Erlang nodes and regent nodes differ.
+// kind hides the differences between Erlang nodes and regent nodes.
 type kind interface {
 	// command returns the command that starts a node, with its own directory.
 	command(c *cluster, n string, boot int) (*exec.Cmd, error)
@@ -27,7 +27,7 @@ type kind interface {
 	cut(c *cluster, n string)
 	heal(c *cluster, n string)
 	unlink(c *cluster, n, o string)
-	normal(result string) string // the result in the words of the scenarios
+	normal(result string) string // converts a result to the form used in scenario files
 	close(c *cluster)
 }
 
@@ -43,8 +43,8 @@ type cluster struct {
 	boots  int
 	cuts   map[string]bool
 	odd    error // a boot that failed for a reason outside the scenario
-	// starved: a process of this cluster got no CPU time for so long that others must have thought
-	// it dead.
+	// starved is true if a node got no CPU time for so long that the other nodes
+	// must have considered it dead.
 	starved bool
 }
 
@@ -57,11 +57,12 @@ type proc struct {
 	killed bool
 	up     bool
 	done   chan struct{}
-	want   []string // Erlang only: nodes that it must have met when it is up
+	want   []string // Erlang only: the nodes that this node must be connected to after boot
 	output strings.Builder
 }
 
-// errOdd means that the whole scenario must run again.
+// errOdd means that the cluster did not boot properly, so the scenario must be
+// retried.
 var errOdd = errors.New("the cluster did not come up whole")
 
 // Do implements scenario.World.
@@ -343,8 +344,9 @@ func (c *cluster) Close() {
 	c.close(c)
 }
 
-// excuse returns why a failed run is inconclusive, or "" if the failure counts. For example, on a
-// busy machine an Erlang node sometimes does not find the others at boot.
+// excuse returns why a failed run is inconclusive, or "" if the failure is
+// real. For example, on a busy machine an Erlang node sometimes does not find
+// the others at boot.
 func (c *cluster) excuse() string {
 	c.mu.Lock()
 	defer c.mu.Unlock()

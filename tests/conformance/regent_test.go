@@ -127,8 +127,9 @@ func (k *regentKind) addresses(nodes []string) (string, error) {
 	return k.ports, nil
 }
 
-// alone reports whether a node is the first of its cluster and no other node boots with it. It then
-// gets the option for a new cluster and does not wait for others.
+// alone reports whether a node is the first of its cluster and no other node
+// boots with it. Such a node gets the option for a new cluster and does not
+// wait for others.
 func (c *cluster) alone(n string) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()

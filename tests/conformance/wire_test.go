@@ -7,8 +7,8 @@ import (
 	"sync"
 )
 
-// wire carries the connections of a node and can be cut. A cut loses no data. The data arrives
-// after the cut, as on a network with an unplugged cable.
+// wire is a proxy for a node's connections. While the wire is cut, data is held
+// back but not lost, as with TCP over an unplugged cable.
 type wire struct {
 	listener net.Listener
 	to       string
@@ -67,7 +67,8 @@ func (w *wire) accept() {
 	}
 }
 
-// keep remembers connections. It returns false if the wire is closed.
+// keep registers connections so that they are closed with the wire. It returns
+// false if the wire is already closed.
 func (w *wire) keep(conns ...net.Conn) bool {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -103,7 +104,7 @@ func (w *wire) carry(from, to net.Conn) {
 	}
 }
 
-// wait waits until the wire is not cut. It returns false if the wire has ended.
+// wait blocks while the wire is cut. It returns false if the wire is closed.
 func (w *wire) wait() bool {
 	w.mu.Lock()
 	defer w.mu.Unlock()

@@ -34,7 +34,7 @@ type process struct {
 	config memberConfig
 	log    syncBuffer // standard error since the first start
 
-	cmd   *exec.Cmd // nil while it does not run
+	cmd   *exec.Cmd // nil while the server is not running
 	stdin io.WriteCloser
 }
 
@@ -57,7 +57,8 @@ func StartCluster(t testing.TB, n int, options ...Option) *Cluster {
 // Option changes the configuration of all members.
 type Option func(*memberConfig)
 
-// LongLease makes elections as slow as with nats-server's own timers.
+// LongLease sets a lease of one minute, which makes elections as slow as with
+// nats-server's default timers.
 func LongLease(c *memberConfig) { c.Lease = time.Minute }
 
 // Files limits each member to n open files, connections included.
@@ -131,14 +132,14 @@ func (c *Cluster) Conn(i int, opts ...nats.Option) *nats.Conn {
 	return Connect(c.t, c.Authority(), c.URL(i), opts...)
 }
 
-// Client connects as the application user. The connection moves to another member if its own is
-// down.
+// Client connects as the application user. The connection moves to another
+// member if the current member goes down.
 func (c *Cluster) Client(opts ...nats.Option) *nats.Conn {
 	c.t.Helper()
 	return connect(c.t, c.Authority(), cred.Cluster, c.URLs(), append(pings, opts...)...)
 }
 
-// System does the same as Client, for the user of the system account.
+// System is like Client, but logs in to the system account.
 func (c *Cluster) System(opts ...nats.Option) *nats.Conn {
 	c.t.Helper()
 	return connect(c.t, c.Authority(), cred.System, c.URLs(), append(pings, opts...)...)
@@ -244,7 +245,8 @@ func (c *Cluster) end() {
 	}
 }
 
-// requestMax is short, since no request to JetStream is answered until there is a leader.
+// requestMax is the timeout of one JetStream request. It is short, because
+// requests get no answer until there is a leader.
 const requestMax = 500 * time.Millisecond
 
 // WaitReady waits until the running members answer JetStream requests.
@@ -257,7 +259,8 @@ func (c *Cluster) WaitReady() {
 	})
 }
 
-// StreamLeader waits until a member leads the stream, and returns it.
+// StreamLeader waits until a member leads the stream, and returns that member's
+// index.
 func (c *Cluster) StreamLeader(stream string) int {
 	c.t.Helper()
 	js := c.jetStream()
@@ -273,8 +276,8 @@ func (c *Cluster) StreamLeader(stream string) int {
 	return leader
 }
 
-// MetaLeader waits until a member leads JetStream's meta group, and returns it. Without this leader
-// nobody can create a stream.
+// MetaLeader waits until a member leads JetStream's meta group, and returns
+// that member's index. Without this leader nobody can create a stream.
 func (c *Cluster) MetaLeader() int {
 	c.t.Helper()
 	nc := c.System()
@@ -310,7 +313,7 @@ func (c *Cluster) WaitCurrent(stream string) {
 			return false
 		}
 		return !slices.ContainsFunc(s.CachedInfo().Cluster.Replicas, func(p *jetstream.PeerInfo) bool {
-			return !p.Current || p.Offline || p.Lag > 0 || p.Active == 0 // 0: the leader has never heard it
+			return !p.Current || p.Offline || p.Lag > 0 || p.Active == 0 // Active is 0 if the leader has never heard from the replica
 		})
 	})
 }
@@ -339,7 +342,7 @@ func (c *Cluster) jetStream() jetstream.JetStream {
 	return c.api
 }
 
-// syncBuffer can be read while it is written.
+// syncBuffer is a buffer that is safe for concurrent use.
 type syncBuffer struct {
 	mu  sync.Mutex
 	buf bytes.Buffer

@@ -2,8 +2,8 @@
 // [StartCluster] runs a cluster in which each server has its own process, so that Kill can use
 // SIGKILL and Pause can use SIGSTOP.
 //
-// The processes of a cluster run the test binary again. A package that imports this one becomes a
-// server if an environment variable says so, before any of its tests run. These processes end with
+// The processes of a cluster run the test binary again. An environment variable
+// makes that binary run a server instead of its tests. These processes end with
 // the test process, even if it is killed.
 //
 // All servers share one cookie. Everything is stopped when the test ends. The test fails if a

@@ -31,7 +31,7 @@ type memberConfig struct {
 	ClusterListen string
 	Voters        []embedded.Peer
 	Lease         time.Duration
-	Files         uint64 // how many files the process may open; 0: as many as the test
+	Files         uint64 // limit on open files; 0 keeps the test's limit
 }
 
 // A member runs the test binary itself. So tests that kill servers need no extra build step.

@@ -2,6 +2,6 @@
 
 package embeddedtest
 
-// RaceDetector is true if this program has the race detector. The programs that it starts never
-// have it.
+// RaceDetector is true if this program was built with -race. The programs that
+// tests build never use -race.
 const RaceDetector = true

@@ -2,8 +2,9 @@ package embeddedtest
 
 import "testing"
 
-// RestartsJetStream skips a test under the race detector if it restarts JetStream in a running
-// server: nats-server then has data races of its own.
+// RestartsJetStream skips the test under the race detector. Call it in tests
+// that restart JetStream in a running server, because nats-server has data
+// races there.
 func RestartsJetStream(t *testing.T) {
 	t.Helper()
 	if RaceDetector {

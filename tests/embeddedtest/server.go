@@ -14,16 +14,17 @@ import (
 	"github.com/regent/regent/tests/testcookie"
 )
 
-// Cookie is shared by all servers of this package. OtherCookie is one that they don't know.
+// Cookie is shared by all servers of this package. The servers do not accept
+// OtherCookie.
 var (
 	Cookie      = testcookie.Of("all tests")
 	OtherCookie = testcookie.Of("others")
 )
 
-// ClusterName is the name of every cluster here.
+// ClusterName is the name of every cluster that this package starts.
 const ClusterName = "test"
 
-// stopMax is how long the end of one server may take on a busy machine.
+// stopMax is the timeout for stopping one server. It allows for a busy machine.
 const stopMax = 30 * time.Second
 
 var (
@@ -97,8 +98,9 @@ func WaitReady(t testing.TB, s *embedded.Server) {
 // checked has the tests for which CheckLeaks was already called.
 var checked sync.Map
 
-// CheckLeaks fails the test if goroutines are left at its end that were not there at the first
-// call. Cleanups that are registered later run before this check.
+// CheckLeaks fails the test if goroutines started after the first call still
+// run when the test ends. Cleanups that are registered later run before this
+// check.
 func CheckLeaks(t testing.TB) {
 	t.Helper()
 	if _, twice := checked.LoadOrStore(t, true); twice {
@@ -141,8 +143,8 @@ func connect(t testing.TB, a *cred.Authority, u cred.User, url string, more ...n
 	return nc
 }
 
-// Eventually waits until ok returns true, and fails the test if that takes too long. Use it for
-// states that nothing reports.
+// Eventually waits until ok returns true, and fails the test if that takes too
+// long. Use it when there is no event to wait for.
 func Eventually(t testing.TB, what string, ok func() bool) {
 	t.Helper()
 	deadline := time.After(stopMax)

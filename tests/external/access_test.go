@@ -67,7 +67,7 @@ func TestMinimalPermissionsSufficeInOperatorMode(t *testing.T) {
 	}
 }
 
-// talks sends messages to node2 with each command that can do so.
+// talks runs each messaging command against node2.
 func (r *threeNodes) talks(login ...string) {
 	r.t.Helper()
 	for _, c := range []struct {
@@ -88,9 +88,10 @@ func (r *threeNodes) talks(login ...string) {
 	}
 }
 
-// TestNodesLogInWithTheKeyOfTheirCookie: the servers know the public key of the cookie. A node with
-// another cookie is refused if it uses the same cluster name. A cluster with its own name and
-// cookie runs beside the first one, and neither sees the other.
+// The servers accept the public key derived from the cookie. A node with the
+// same cluster name but another cookie is refused. A second cluster with its
+// own name and cookie can share the servers, and neither cluster sees the
+// other.
 func TestNodesLogInWithTheKeyOfTheirCookie(t *testing.T) {
 	t.Parallel()
 	ours, theirs, beside := newWorld(t, "", "node1"), newWorld(t, "", "node2"), newWorld(t, "", "node1")
@@ -165,7 +166,7 @@ tls { cert_file: %q, key_file: %q, ca_file: %q, verify: true }
 	w.startAppAndStopNode(n, "--context", "prod")
 
 	refused := newWorld(t, "", "node1")
-	refused.node("node1", "--server", s.url("alice:s3cr3t-word")).exits(refusal, 4) // it does not know the CA of the server
+	refused.node("node1", "--server", s.url("alice:s3cr3t-word")).exits(refusal, 4) // this node does not trust the server's CA
 	again := newWorld(t, "", "node1")
 	again.node("node1", append([]string{"--server", s.url("alice:wr0ng")}, tls...)...).exits(refusal, 4)
 }
@@ -182,7 +183,7 @@ func (w *world) context(name, text string) {
 	}
 }
 
-// TestNodeLogsInWithNKeyFile: a node uses the seed of a key that does not come from the cookie.
+// A node can log in with an NKey file that is not derived from the cookie.
 func TestNodeLogsInWithNKeyFile(t *testing.T) {
 	t.Parallel()
 	seed, key := newUserKey(t)
@@ -228,8 +229,8 @@ func TestNodeOnLeafUsesBucketOnHub(t *testing.T) {
 	}
 }
 
-// TestLeafWithoutJetStream: a leaf server without JetStream passes requests on to the hub.
-func TestLeafWithoutJetStream(t *testing.T) {
+// TestLeafWithoutJetStreamForwardsToHub: a leaf server without JetStream passes requests on to the hub.
+func TestLeafWithoutJetStreamForwardsToHub(t *testing.T) {
 	t.Parallel()
 	p := port.Free(t, 1)
 	hub := newServer(t, "hub", strings.Replace(withJetStream, "{", "{ domain: hub,", 1)+fmt.Sprintf("leafnodes { listen: \"127.0.0.1:%d\" }\n", p[0]))

@@ -18,7 +18,8 @@ import (
 	"github.com/santhosh-tekuri/jsonschema/v6"
 )
 
-// api asks a node as any NATS client would. It checks the answers with the schemas in docs/schema.
+// api sends requests to a node as a plain NATS client. It validates the replies
+// against docs/schema.
 type api struct {
 	t       *testing.T
 	nc      *nats.Conn
@@ -45,7 +46,7 @@ func newAPI(t *testing.T, nc *nats.Conn) *api {
 	return a
 }
 
-// valid checks a text with a schema.
+// valid validates JSON text against the named schema.
 func (a *api) valid(schema string, text []byte) error {
 	a.t.Helper()
 	s := a.schemas[schema]
@@ -59,7 +60,7 @@ func (a *api) valid(schema string, text []byte) error {
 	return s.Validate(value)
 }
 
-// check fails the test if a text does not fit a schema.
+// check fails the test if the JSON text does not match the named schema.
 func (a *api) check(schema string, text []byte) {
 	a.t.Helper()
 	if err := a.valid(schema, text); err != nil {
@@ -67,7 +68,8 @@ func (a *api) check(schema string, text []byte) {
 	}
 }
 
-// request sends a request to node1. code comes from the error headers; it is 0 if there are none.
+// request sends a request to node1. It returns the reply and the error code
+// from the reply's headers, or 0.
 func (a *api) request(verb, body string) (reply *nats.Msg, code int) {
 	a.t.Helper()
 	ctx, cancel := context.WithTimeout(a.t.Context(), 30*time.Second)
@@ -84,8 +86,9 @@ func (a *api) request(verb, body string) (reply *nats.Msg, code int) {
 	return reply, code
 }
 
-// expect sends a request. It checks the code, and the reply with its schema. The schema of requests
-// must accept exactly the requests that the node can read.
+// expect sends a request, checks the error code, and validates the reply
+// against its schema. The request schema must accept exactly the requests that
+// the node can parse.
 func (a *api) expect(verb, body string, code int) {
 	a.t.Helper()
 	reply, got := a.request(verb, body)
@@ -121,19 +124,19 @@ func TestAPI(t *testing.T) {
 	a.expect("start", `{"app":"myapp","type":"transient"}`, 0)
 	a.expect("start", `{"app":"myapp"}`, 409)
 	a.expect("start", `{"app":"nosuchapp"}`, 404)
-	a.expect("permit", `{"app":"myapp","permitted":true}`, 0) // it is permitted already
+	a.expect("permit", `{"app":"myapp","permitted":true}`, 0) // the app is already permitted
 	a.expect("takeover", `{"app":"myapp"}`, 409)
 	a.expect("status", `{}`, 0)
 	a.expect("stop", `{"app":"myapp"}`, 0)
 	a.expect("stop", `{"app":"myapp"}`, 409)
-	a.expect("stop", `{"app":"myapp","all":true}`, 0) // it is stopped already
+	a.expect("stop", `{"app":"myapp","all":true}`, 0) // the app is already stopped
 	a.expect("permit", `{"app":"myapp","permitted":false,"persist":true}`, 0)
 	a.expect("permit", `{"app":"nosuchapp","permitted":false}`, 404)
 	a.expect("load", `{"app":"myapp"}`, 0)
 	a.expect("load", `{"app":"nosuchapp"}`, 404)
 	a.expect("config", `{"apps":[{"app":"myapp","timeout_ms":null,"nodes":[["node1@lxw","node2@lxw"]]}]}`, 0)
 	a.expect("cookie", `{}`, 0)
-	a.expect("cookie", `{"use":"0123456789abcdef"}`, 409) // more than one step
+	a.expect("cookie", `{"use":"0123456789abcdef"}`, 409) // refused because it skips a step of the cookie rotation
 	a.expect("status", `{}`, 0)
 	for verb, bodies := range map[string][]string{
 		"start":    {``, `{}`, `nonsense`, `[]`, `"myapp"`, `null`, `{"app":7}`, `{"app":"my app"}`, `{"app":"myapp","typ":"x"}`, `{"app":"myapp","type":"eternal"}`, `{"app":"myapp"} {}`, `{"app":"myapp"`},

@@ -51,8 +51,8 @@ func TestBadBackupsAndRestoresFailCleanly(t *testing.T) {
 	}
 }
 
-// Every verb has a schema for its requests.
-func TestVerbsHaveSchemas(t *testing.T) {
+// Every API command has a JSON schema for its requests.
+func TestEveryAPICommandHasARequestSchema(t *testing.T) {
 	for _, v := range service.Verbs() {
 		if _, err := os.Stat("../../docs/schema/" + v + ".request.json"); err != nil {
 			t.Errorf("verb %s: %v", v, err)
@@ -60,8 +60,8 @@ func TestVerbsHaveSchemas(t *testing.T) {
 	}
 }
 
-// "doctor --json" gives programs the same results as doctor.
-func TestDoctorJSON(t *testing.T) {
+// "doctor --json" reports the same results as the text output of "doctor".
+func TestDoctorJSONMatchesTextOutput(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t, "", "node1")
 	out, errOut, code := w.run("doctor", "--json", "--config", w.path("cluster.yaml"), "--sname", "node1@lxw")

@@ -10,8 +10,9 @@ import (
 	"time"
 )
 
-// On an external NATS the files name no voters, so any list of nodes can be applied (A-7, B-10). A
-// persistent permission is stored in the bucket there (B-15).
+// With an external NATS the configuration has no voters, so "config apply"
+// accepts any list of nodes (A-7, B-10). A persistent permission is stored in
+// the external bucket (B-15).
 func TestConfigApply(t *testing.T) {
 	t.Parallel()
 	s := startServer(t, withJetStream)
@@ -31,7 +32,8 @@ func TestConfigApply(t *testing.T) {
 	if now := r.w.starts(); len(now) != 1 || now[0] != first || !first.alive() {
 		t.Errorf("it moved something: %v", now)
 	}
-	// node2 still has the old file. It must use the applied specification.
+	// node2 restarts with its old configuration file, but must use the settings
+	// from "config apply".
 	r.nodes["node2"].kill()
 	r.nodes["node2"] = r.w.node("node2", r.node...)
 	r.w.waitUp(r.nc, "node2")

@@ -82,7 +82,8 @@ func (w *world) runsAt(name string, login ...string) {
 	})
 }
 
-// computer stands for a machine: it has its own network namespace and home directory.
+// computer simulates a machine: it has its own network namespace and home
+// directory.
 type computer struct {
 	name, ns string
 	w        *world
@@ -134,7 +135,8 @@ func TestDeployMachines(t *testing.T) {
 	tr.check(deployPage, "machines")
 }
 
-// rotates makes the transcript of a cookie rotation while the nodes run.
+// rotates rotates the cookie while the nodes run, and records the commands and
+// their output.
 func rotates(machines []*computer) {
 	a := machines[0]
 	tr := newTranscript(a.w.t, a.w, "regent ", regentPath+" ", "~/.regent.cookie", a.w.path(".regent.cookie"))
@@ -212,8 +214,8 @@ func (m *computer) environ() []string {
 	return env
 }
 
-// waits waits until the status on this machine has all these parts, and its node has a complete
-// copy of the records.
+// waits waits until the status on this machine contains all the given strings,
+// and its node has a complete copy of the records.
 func (m *computer) waits(t *testing.T, parts ...string) {
 	t.Helper()
 	within(t, 60*time.Second, fmt.Sprintf("%s sees %v", m.name, parts), func() bool {
@@ -229,7 +231,8 @@ func (m *computer) waits(t *testing.T, parts ...string) {
 	})
 }
 
-// firstYAML returns the first YAML block below a heading of the page.
+// firstYAML returns the first YAML block below the given heading of
+// docs/deploy.md.
 func firstYAML(t *testing.T, heading string) string {
 	t.Helper()
 	page, err := os.ReadFile(filepath.Clean(deployPage))

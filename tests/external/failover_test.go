@@ -87,7 +87,8 @@ func newRun(t *testing.T, url string) *threeNodes {
 	return newRunWith(t, newWorld(t, "", three...), connect(t, url), []string{"--server", url}, []string{"--server", url})
 }
 
-// newRunWith has separate flags for nodes and commands. nc must have all rights.
+// newRunWith starts three nodes. It takes separate flags for the nodes and for
+// client commands. nc must have all permissions.
 func newRunWith(t *testing.T, w *world, nc *nats.Conn, node, client []string) *threeNodes {
 	t.Helper()
 	r := &threeNodes{t: t, w: w, node: node, client: client, nodes: map[string]*regentProcess{}, nc: nc}
@@ -177,8 +178,8 @@ func (r *threeNodes) sessions() []string {
 	return all
 }
 
-// killAndReturn kills the owner with kill -9. The app must fail over, and return to the owner when
-// it is back. The failover is the n-th start.
+// killAndReturn kills the app's node with SIGKILL and restarts it. The app must
+// fail over and then move back. The failover must be the app's n-th start.
 func (r *threeNodes) killAndReturn(n int) {
 	r.t.Helper()
 	killed := time.Now()
@@ -218,9 +219,9 @@ func (r *threeNodes) end() {
 	})
 }
 
-// Several clusters can share a server if they have different names. A cluster name belongs to one
-// cookie.
-func TestClusterNameBelongsToOneCookie(t *testing.T) {
+// Several clusters can share a server if they have different names. Nodes with
+// different cookies can't share a cluster name.
+func TestTwoCookiesCannotShareAClusterName(t *testing.T) {
 	t.Parallel()
 	s := startServer(t, withJetStream)
 	nc := connect(t, s.url(""))
@@ -239,9 +240,9 @@ func TestClusterNameBelongsToOneCookie(t *testing.T) {
 	beside.startAppAndStopNode(neighbour, "--server", s.url(""))
 }
 
-// Two nodes have the same name but different data directories. Exactly one may continue, since only
-// the name counts.
-func TestOnlyOneNodeOfANameContinues(t *testing.T) {
+// Two nodes have the same name but different data directories. Exactly one may
+// keep running, because a node is identified by its name alone.
+func TestOneOfTwoNodesWithTheSameNameExits(t *testing.T) {
 	t.Parallel()
 	s := startServer(t, withJetStream)
 	nc := connect(t, s.url(""))
@@ -256,7 +257,8 @@ func TestOnlyOneNodeOfANameContinues(t *testing.T) {
 	w.startAppAndStopNode(first, "--server", s.url(""))
 }
 
-// Two nodes with the same name start at the same moment. Exactly one may continue.
+// Two nodes with the same name start at the same moment. Exactly one may keep
+// running.
 func TestOnlyOneNodeWinsARaceForAName(t *testing.T) {
 	t.Parallel()
 	s := startServer(t, withJetStream)

@@ -12,9 +12,9 @@ import (
 	"github.com/nats-io/nats.go"
 )
 
-// TestRevokedLoginCanNotPose: the server adds a header that says who has sent a request. A special
-// program can hide this header or add a false one. The history must still have the right name and
-// no false address. A revoked login must stay refused.
+// The server adds a header that says who has sent a request. A malicious client
+// can hide this header or add a false one. The history must still have the
+// right name and no false address. A revoked login must stay refused.
 func TestRevokedLoginCanNotPose(t *testing.T) {
 	t.Parallel()
 	w, s := withRoles(t, withJetStream)
@@ -22,10 +22,10 @@ func TestRevokedLoginCanNotPose(t *testing.T) {
 	forged := `Nats-Request-Info: {"user":"x","name_tag":"cookie","host":"10.9.9.9"}`
 	traced := "NATS/1.0\r\nNats-Trace-Dest: regent.default.node.x.ping\r\nNats-Trace-Dest: Nats-Request-InfoNats-Request-Info\r\n" + forged
 	blocks := []string{
-		"NATS/1.0\r\nX: a\r\n\r\n", // without a trick
+		"NATS/1.0\r\nX: a\r\n\r\n", // a normal header block
 		"NATS/1.0\r\nX: a\n" + forged + "\r\n\r\n",
 		"NATS/1.0\r\nX: a\n" + forged + "\n\n\r\n\r\n",
-		"NATS/1.0\r\nX:a\n" + forged + "\n" + strings.Repeat("a:\n", 200) + "\n\r\n\r\n", // shorter than the library thinks
+		"NATS/1.0\r\nX:a\n" + forged + "\n" + strings.Repeat("a:\n", 200) + "\n\r\n\r\n", // the headers end earlier than the client library expects
 		"NATS/1.0\r\nX: hideYYYY",
 		"NATS/1.0\r\nX: hid\r\n:ZZ",
 		"NATS/1.0\n" + forged + "\r\n:ZZ",
@@ -39,8 +39,8 @@ func TestRevokedLoginCanNotPose(t *testing.T) {
 		value := strings.Repeat("x", len(block)-len("NATS/1.0\r\nX: \r\n\r\n")) // the block must have the announced length
 		nc := connect(t, s.url(""), nkeyIn(t, w.path("alice/nkey")), nats.SetCustomDialer(forger{"NATS/1.0\r\nX: " + value + "\r\n\r\n", block}),
 			nats.ErrorHandler(func(*nats.Conn, *nats.Subscription, error) {}))
-		time.Sleep(150 * time.Millisecond) // a node takes ten commands a second from a login
-		defer nc.Close()                   // an account takes few connections
+		time.Sleep(150 * time.Millisecond) // a node accepts ten commands a second from each login
+		defer nc.Close()                   // the account has a low connection limit
 		m, err := nc.RequestMsg(&nats.Msg{Subject: subject, Data: []byte(`{"app":"` + app + `","permitted":true}`), Header: nats.Header{"X": {value}}}, time.Second)
 		if err != nil {
 			return ""

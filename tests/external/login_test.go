@@ -13,8 +13,8 @@ import (
 	"github.com/nats-io/nats.go"
 )
 
-// refusal is how long a node may take to give up a server that refuses it. The node itself waits
-// three seconds; the rest is for slow machines.
+// refusal is how long a node may take to exit after a server refuses its login.
+// The node retries for three seconds; the rest allows for slow machines.
 const refusal = 20 * time.Second
 
 // If a server wants no credentials, the node sends none and logs a warning.
@@ -39,8 +39,8 @@ func (w *world) startAppAndStopNode(n *regentProcess, login ...string) {
 	w.t.Helper()
 	w.must(append([]string{"start", app, "--on", n.name + "@lxw"}, login...)...)
 	w.waitStart(patience, 1, []string{n.name}, "normal")
-	// The cookie gives no rights on somebody else's NATS. The app must not get the credentials of
-	// the node.
+	// The cookie gives no rights on an external NATS. The app must not get the
+	// credentials of the node.
 	if told, err := os.ReadFile(w.path("nats.log")); err != nil || len(told) > 0 {
 		w.t.Errorf("the app is told of NATS: %q, %v", told, err)
 	}
@@ -104,7 +104,7 @@ func checkSecret(t *testing.T, secret, dir string) {
 
 // A server in operator mode needs a credentials file. It accepts the right one and refuses that of
 // another operator.
-func TestCredentialsFile(t *testing.T) {
+func TestOperatorModeNeedsTheRightCredsFile(t *testing.T) {
 	t.Parallel()
 	op := newOperator(t)
 	s := startServer(t, withJetStream+op.conf)

@@ -59,7 +59,7 @@ func run(m *testing.M) int {
 // process is one process of a test. The end of the test kills it.
 type process struct {
 	*exec.Cmd
-	done chan struct{} // closed when it has ended
+	done chan struct{} // closed when the process has exited
 }
 
 func start(t *testing.T, cmd *exec.Cmd) *process {
@@ -90,7 +90,7 @@ func (p *process) ended() bool {
 
 // kill sends SIGKILL and waits for the end.
 func (p *process) kill() {
-	_ = p.Process.Signal(syscall.SIGKILL) // it may have ended
+	_ = p.Process.Signal(syscall.SIGKILL) // fails if the process has already exited
 	<-p.done
 }
 

@@ -52,7 +52,7 @@ func (c *cli) shows(args []string, patterns ...string) {
 	}
 }
 
-// system looks at the servers with the login of the system account.
+// system runs the nats CLI's server commands with the system account's login.
 func (c *cli) system() {
 	c.t.Helper()
 	c.must("cookie", "creds", "--server", c.url, "--context", "regent-sys", "--system")
@@ -142,7 +142,8 @@ func (c *cli) messages() {
 	c.t.Errorf("nats sub showed\n%s", seen)
 }
 
-// watches: "kv watch" prints the present records and then waits for changes.
+// watches checks that "nats kv watch" prints the current records and then waits
+// for changes.
 func (c *cli) watches() {
 	c.t.Helper()
 	ctx, cancel := context.WithTimeout(c.t.Context(), 30*time.Second)

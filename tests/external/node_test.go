@@ -26,21 +26,21 @@ import (
 	"github.com/regent/regent/tests/testcookie"
 )
 
-// world is the directory of a group of nodes. It has their configuration, cookie and data, and what
-// their app has written.
+// world is a temporary directory for one cluster. It holds the nodes'
+// configuration, cookie and data, and the files that the app writes.
 type world struct {
 	t       *testing.T
 	dir     string
 	cluster string
 	names   []string
 	config  string   // without the list of servers
-	env     []string // more variables for commands
+	env     []string // extra environment variables for commands
 }
 
 const app = "myapp"
 
-// script is the app. It takes the lock, writes down its NATS login and its start, and runs until it
-// is told to stop.
+// script is the test app. It takes a file lock, logs its NATS login and its
+// start, and runs until it is stopped.
 const script = `exec 9>>"$WORLD/lock"
 flock -n 9 || echo "overlap $REGENT_NODE $REGENT_EPOCH" >>"$WORLD/app.log"
 env | grep '^REGENT_NATS_' >>"$WORLD/nats.log"
@@ -86,7 +86,7 @@ func (w *world) remove(path string) {
 
 func (w *world) write(name, text string) string {
 	w.t.Helper()
-	_ = os.Remove(w.path(name)) // it may exist and be read-only
+	_ = os.Remove(w.path(name)) // a read-only file may already exist
 	if err := os.WriteFile(w.path(name), []byte(text), 0o400); err != nil {
 		w.t.Fatal(err)
 	}
@@ -110,7 +110,7 @@ type regentProcess struct {
 	*process
 	t        *testing.T
 	name     string
-	out, err string // files
+	out, err string // paths of the files with stdout and stderr
 }
 
 func (w *world) launch(name string, args ...string) *regentProcess {
@@ -151,7 +151,7 @@ func (l *regentProcess) said() string {
 	return string(text)
 }
 
-// exits waits for the end and checks the exit code.
+// exits waits for the process to exit and checks the exit code.
 func (l *regentProcess) exits(limit time.Duration, code int) {
 	l.t.Helper()
 	select {
@@ -170,7 +170,7 @@ func (w *world) run(args ...string) (stdout, stderr string, code int) {
 	return w.runWith("", args...)
 }
 
-// runWith is run with text on standard input.
+// runWith is like w.run, but also feeds the given text to standard input.
 func (w *world) runWith(in string, args ...string) (stdout, stderr string, code int) {
 	w.t.Helper()
 	ctx, cancel := context.WithTimeout(w.t.Context(), time.Minute)
@@ -205,8 +205,8 @@ func (w *world) ask(nc *nats.Conn, name string) (status.Document, error) {
 	return doc, err
 }
 
-// waitUp waits until a node sees all nodes of this world up, each with a session, and waits for
-// nothing else.
+// waitUp waits until the named node reports that every node is up with a
+// session, and that nothing is pending.
 func (w *world) waitUp(nc *nats.Conn, name string) status.Document {
 	w.t.Helper()
 	var doc status.Document
@@ -224,8 +224,8 @@ func (w *world) waitUp(nc *nats.Conn, name string) status.Document {
 	return doc
 }
 
-// waitStatus waits until "regent status" shows a quorum and ok accepts the status. A single status
-// proves little: it shows no quorum if the store answers late.
+// waitStatus waits until "regent status" shows a quorum and ok() returns true.
+// It retries, because the status shows no quorum if the store answers late.
 func (w *world) waitStatus(what string, ok func(status.Document) bool, login ...string) (doc status.Document) {
 	w.t.Helper()
 	var last string
@@ -260,7 +260,7 @@ func (w *world) waitSessions(names []string, login ...string) map[string]string 
 	return sessions
 }
 
-// starts returns the starts of the app that the app has written down.
+// starts returns the instances listed in the app's log of starts.
 func (w *world) starts() []instance {
 	w.t.Helper()
 	text, err := os.ReadFile(w.path("app.log"))
@@ -292,7 +292,8 @@ func (i instance) alive() bool {
 	return err == nil && ok && after[0] != 'Z' && after[0] != 'X'
 }
 
-// waitStart waits for the n-th start. It checks the node and the start type.
+// waitStart waits for the app's n-th start. It checks the node and the start
+// type.
 func (w *world) waitStart(limit time.Duration, n int, nodes []string, kind string) instance {
 	w.t.Helper()
 	within(w.t, limit, fmt.Sprintf("start %d of the app, as %s on one of %v", n, kind, nodes), func() bool { return len(w.starts()) >= n })

@@ -16,8 +16,8 @@ import (
 	"github.com/nats-io/nats.go/jetstream"
 )
 
-// ends runs a node with a server that can't work. The node must find the error by itself. It must
-// print one line with the error and one with a hint, and end with the right exit code.
+// ends starts a node against an unusable server. The node must print one line
+// with the error and one with a hint, and exit with the given code.
 func ends(t *testing.T, url string, code int, what ...string) {
 	t.Helper()
 	n := newWorld(t, "", "node1").node("node1", "--server", url)
@@ -33,8 +33,8 @@ func ends(t *testing.T, url string, code int, what ...string) {
 	}
 }
 
-// A bucket with the right name but other settings belongs to somebody else. The node must not
-// change it.
+// A bucket with the right name but other settings may belong to another
+// program. The node must not change that bucket.
 func TestForeignBucketIsLeftAlone(t *testing.T) {
 	t.Parallel()
 	s := startServer(t, withJetStream)
@@ -61,8 +61,8 @@ func TestForeignBucketIsLeftAlone(t *testing.T) {
 	}
 }
 
-// Another stream already stores the subjects of regent's history. The node must remove the bucket
-// that it has made before it noticed.
+// Another stream already stores the subjects of regent's history. The node must
+// remove the bucket that it created before it found the conflict.
 func TestOverlappingStreamLeavesNoBucket(t *testing.T) {
 	t.Parallel()
 	s := startServer(t, withJetStream)
@@ -110,8 +110,8 @@ func TestChangedBucketSettingsAreReported(t *testing.T) {
 	}
 }
 
-// One replica on a cluster of servers works only until its server is down. So the node logs a
-// warning.
+// A bucket with one replica is unavailable whenever its server is down. On a
+// cluster of servers the node must warn about that.
 func TestOneReplicaInAClusterCausesWarning(t *testing.T) {
 	t.Parallel()
 	servers := startCluster(t, "")
@@ -160,7 +160,8 @@ var doctorFinds = map[string]string{
 	"dumb": "publish regent.default.> (refused: regent.default.hb.node1=40lxw.doctor.doctor)",
 }
 
-// Missing permissions are found and named when the node starts, not when it needs them.
+// A node reports missing NATS permissions when it starts, not when it first
+// needs them.
 func TestMissingPermissionsAreNamedAtStart(t *testing.T) {
 	t.Parallel()
 	s := startServer(t, withJetStream+`authorization { users: [

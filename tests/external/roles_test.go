@@ -37,8 +37,8 @@ func (w *world) makeLogin(s *server, role, name string, flags ...string) string 
 	return w.must(append([]string{"cookie", "creds", "--role", role, "--name", name, "--dir", name, "--server", s.url("")}, flags...)...)
 }
 
-// letIn adds the new user to the server, as "cookie creds" says. It returns the public key of the
-// login.
+// letIn takes the output of "cookie creds" and adds the user in it to the
+// server's configuration. It returns the user's public key.
 func (s *server) letIn(said string) string {
 	s.t.Helper()
 	found := newUser.FindStringSubmatch(said)
@@ -50,7 +50,8 @@ func (s *server) letIn(said string) string {
 	return found[3]
 }
 
-// TestRolesTable checks each cell of the table in docs/access.md.
+// Each role must have exactly the rights that the table in docs/access.md
+// lists.
 func TestRolesTable(t *testing.T) {
 	t.Parallel()
 	w, s := withRoles(t, withJetStream)
@@ -75,8 +76,9 @@ func TestRolesTable(t *testing.T) {
 	}
 }
 
-// TestRolesAreEnforced: the server itself must refuse what a role may not do, whatever program is
-// used. A user must also be unable to direct an answer to a subject where the role may not publish.
+// The server itself must enforce roles, whatever client is used. A user must
+// also be unable to use a reply subject to reach a subject that is forbidden to
+// the role.
 func TestRolesAreEnforced(t *testing.T) {
 	t.Parallel()
 	w, s := withRoles(t, withJetStream)
@@ -112,7 +114,7 @@ func TestRolesAreEnforced(t *testing.T) {
 				}
 			}
 		}
-		if _, err := nc.Request(api+"status."+key, nil, 10*time.Second); err != nil { // answered after all requests before it
+		if _, err := nc.Request(api+"status."+key, nil, 10*time.Second); err != nil { // this reply proves that all earlier requests were handled
 			t.Fatal(err)
 		}
 	}
@@ -142,9 +144,9 @@ func nkeyIn(t *testing.T, file string) nats.Option {
 	return option
 }
 
-// TestLoginWithRole: a user gets a login, uses it and loses it. The nodes must refuse a login that
-// was revoked or has expired, although the server still has its key.
-func TestLoginWithRole(t *testing.T) {
+// A login with a role works until it is revoked or expires. Then the nodes must
+// refuse the login, although the server still has its key.
+func TestLoginWorksUntilRevokedOrExpired(t *testing.T) {
 	t.Parallel()
 	files := newTLSFiles(t, t.TempDir())
 	for name, c := range map[string]struct {
@@ -229,8 +231,8 @@ func TestDoctorChecksTheAccountOfApps(t *testing.T) {
 	}
 }
 
-// TestLoginNeedsTLS: a login for the servers inside the nodes must not be sent to a server without
-// TLS.
+// A login for the nodes' embedded servers must never be sent to a server
+// without TLS.
 func TestLoginNeedsTLS(t *testing.T) {
 	t.Parallel()
 	v := newVoters(t, "node1")
@@ -245,8 +247,8 @@ func TestLoginNeedsTLS(t *testing.T) {
 	}
 }
 
-// TestOperatorKeyInTheNodeAccountIsRefused: somebody has put the key of an operator into the account of the nodes,
-// where it would have all rights.
+// An operator's key must be refused if it was put into the nodes' account,
+// because it would have all rights there.
 func TestOperatorKeyInTheNodeAccountIsRefused(t *testing.T) {
 	t.Parallel()
 	w, s := withRoles(t, withJetStream)
@@ -298,9 +300,9 @@ func TestEachCommandIsRecorded(t *testing.T) {
 	}
 }
 
-// TestOneAdminShutsNobodyOut: an admin opens as many connections as possible. Whoever has the
-// cookie must still be able to give commands.
-func TestOneAdminShutsNobodyOut(t *testing.T) {
+// An admin opens as many connections as possible. A user with the cookie must
+// still be able to run commands.
+func TestAdminCannotUseUpAllConnections(t *testing.T) {
 	t.Parallel()
 	v := newVoters(t, "node1")
 	v.configure("node1")

@@ -31,10 +31,11 @@ var (
 	newCookie = testcookie.Of("another")
 )
 
-// TestCookieRotation replaces the cookie while everything runs. The nodes keep their sessions, and
-// the app keeps its process and epoch. Whoever has only the old cookie is disconnected and refused.
-// The app's own login stays valid. If a node has no new cookie, the rotation stops at that step. A
-// node that was left out is refused when it returns.
+// TestCookieRotation replaces the cookie while everything runs. The nodes keep
+// their sessions, and the app keeps its process and epoch. A client with only
+// the old cookie is disconnected and refused. The app's own login stays valid.
+// If a node has no new cookie, the rotation stops at that step. A node that was
+// left out is refused when it returns.
 func TestCookieRotation(t *testing.T) {
 	t.Parallel()
 	four := append(slices.Clone(three), "node4")
@@ -108,12 +109,12 @@ func TestCookieRotation(t *testing.T) {
 		return errors.Is(err, jetstream.ErrStreamNotFound)
 	})
 
-	v.must("status", "--server", v.tls("node2")) // this uses cookie.next
+	v.must("status", "--server", v.tls("node2")) // this command logs in with the file cookie.next
 	v.write("old", oldCookie)
 	if _, errOut, code := v.run("status", "--server", v.tls("node1"), "--cookie-file", v.path("old")); code != 4 || !strings.Contains(errOut, "hint: ") {
 		t.Errorf("the old cookie ended with %d:\n%s", code, errOut)
 	}
-	// This node was away and has only the old cookie.
+	// node4 was down when the rotation finished, and has only the old cookie.
 	late := v.node("node4", "--cookie-file", v.path("old"))
 	late.exits(refusal, 4)
 	if said := late.said(); !strings.Contains(said, "copy the new file to this machine") {
@@ -167,7 +168,7 @@ func (v *voters) asApp(at string) *nats.Conn {
 		nats.ClientCert(given["CERT"], given["KEY"]), nats.CustomInboxPrefix(given["INBOX"]))
 }
 
-// streams returns JetStream with the rights of nc.
+// streams returns a JetStream client on nc.
 func streams(t *testing.T, nc *nats.Conn) jetstream.JetStream {
 	t.Helper()
 	js, err := jetstream.New(nc)
@@ -177,7 +178,7 @@ func streams(t *testing.T, nc *nats.Conn) jetstream.JetStream {
 	return js
 }
 
-// holder connects with the rights of somebody who has a cookie.
+// holder connects to the named node with a login derived from the given cookie.
 func (v *voters) holder(cookie, at string) *nats.Conn {
 	v.t.Helper()
 	c, err := cred.NewCookie(cookie, false)
@@ -251,16 +252,18 @@ func (s *server) reload(old, conf string) {
 	within(s.t, 20*time.Second, s.name+" has read its configuration", func() bool { return reloads() > before })
 }
 
-// userLine returns the line of a stanza with the user of the nodes.
+// userLine returns the line that defines the nodes' user in the output of
+// "cookie creds --stanza".
 func userLine(stanza string) string {
 	return regexp.MustCompile(`(?m)^ *\{ nkey: .*\n`).FindString(stanza)
 }
 
-// userKey returns the public key of the cookie in a stanza.
+// userKey returns the cookie's public key from the output of "cookie creds
+// --stanza".
 func userKey(stanza string) string { return strings.Trim(strings.Fields(userLine(stanza))[2], ",") }
 
-// stays fails the test if a node has another session than before, or the app another process or
-// epoch.
+// stays fails the test if a node's session, the app's process or the app's
+// epoch has changed.
 func (w *world) stays(sessions map[string]string, starts []instance, login ...string) {
 	w.t.Helper()
 	if now := w.waitSessions(slices.Sorted(maps.Keys(sessions)), login...); !maps.Equal(now, sessions) {
@@ -339,7 +342,7 @@ func TestCookieRotationOutside(t *testing.T) {
 	for _, s := range servers {
 		s.reload(userLine(first), "")
 	}
-	w.stays(sessions, starts, login...) // this uses cookie.next
+	w.stays(sessions, starts, login...) // the status request logs in with the file cookie.next
 	if _, errOut, code := w.run(append([]string{"status", "--cookie-file", w.path("old")}, login...)...); code != 4 || !strings.Contains(errOut, "hint: ") {
 		t.Errorf("the old cookie ended with %d:\n%s", code, errOut)
 	}
@@ -357,8 +360,8 @@ func TestCookieRotationOutside(t *testing.T) {
 	w.node("node3", append(login, "--start", app)...)
 	w.waitSessions(three, login...)
 
-	// The warden must also log in with the new key: the app moves after the warden has written the
-	// proof of death.
+	// The warden must also log in with the new key. The app moves after the warden
+	// has recorded that its node is dead.
 	nodes["node1"].kill()
 	w.waitStart(60*time.Second, 2, []string{"node2", "node3"}, "failover")
 	within(t, 30*time.Second, "the warden of node1 has written its proof", func() bool {
@@ -367,8 +370,8 @@ func TestCookieRotationOutside(t *testing.T) {
 	})
 }
 
-// TestKeyOfAnotherAccountIsNotUsed: the servers accept the new key, but it belongs to another
-// account than the bucket, or lacks permissions of a node. Then the nodes must not use it.
+// The nodes must not switch to a new key that is outside the bucket's account
+// or lacks a node's permissions, even if the servers accept that key.
 func TestKeyOfAnotherAccountIsNotUsed(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t, "", "node1")
@@ -405,9 +408,9 @@ func TestKeyOfAnotherAccountIsNotUsed(t *testing.T) {
 	w.stays(sessions, starts, login...)
 }
 
-// TestRestartMovesExternalBucketToNewCookie: on an external NATS the bucket belongs to a cookie. It
-// goes over to the new cookie when a node restarts with the new cookie and also accepts the old
-// one.
+// On an external NATS the bucket is tied to one cookie. It is transferred to
+// the new cookie when a node restarts with the new cookie and also accepts the
+// old one.
 func TestRestartMovesExternalBucketToNewCookie(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t, "", "node1")
@@ -442,9 +445,8 @@ func TestRestartMovesExternalBucketToNewCookie(t *testing.T) {
 	w.node("node1", "--server", s.url("")).exits(refusal, 4)
 }
 
-// TestCookieRotationBesideCredentials: the nodes log in with other credentials than the cookie, or
-// without any. A rotation then changes only the cookie to which the bucket belongs. No connection
-// is made again.
+// If the nodes do not use the cookie to log in, a rotation only ties the bucket
+// to the new cookie. No node reconnects.
 func TestCookieRotationBesideCredentials(t *testing.T) {
 	t.Parallel()
 	t.Run("credentials file", func(t *testing.T) {
@@ -492,8 +494,8 @@ func besideCredentials(w *world, s *server, login ...string) {
 	if said := late.said(); !strings.Contains(said, "another cookie") {
 		t.Errorf("a node with the old cookie said:\n%s", said)
 	}
-	// A node has both cookies, but in the old order. It must not give the bucket back to the old
-	// cookie.
+	// This node has both cookies, but still prefers the old one. It must not tie
+	// the bucket to the old cookie again.
 	late = w.node("node9", login...)
 	w.waitSessions([]string{"node1", "node2", "node9"}, login...)
 	if code := late.terminate(); code != 0 {

@@ -99,7 +99,8 @@ func (s *server) url(login string) string {
 	return fmt.Sprintf("nats://%s127.0.0.1:%d", login, s.port)
 }
 
-// startCluster starts three connected servers with default settings and some additions.
+// startCluster starts three connected servers with default settings plus the
+// given configuration text.
 func startCluster(t *testing.T, additions string) []*server {
 	t.Helper()
 	var servers []*server
@@ -137,11 +138,11 @@ func urls(servers []*server) string {
 
 // operator has the keys and credentials for servers in operator mode.
 type operator struct {
-	conf     string        // for the configuration of a server
+	conf     string        // text to add to a server's configuration
 	account  nkeys.KeyPair // an account with JetStream
-	creds    []byte        // of a user in that account
-	poor     []byte        // of a user in an account without JetStream
-	sysCreds []byte        // of a user in the system account
+	creds    []byte        // credentials of a user in the account with JetStream
+	poor     []byte        // credentials of a user in an account without JetStream
+	sysCreds []byte        // credentials of a user in the system account
 }
 
 func newOperator(t *testing.T) operator {
@@ -212,7 +213,6 @@ func encode(t *testing.T, claims jwt.Claims, signer nkeys.KeyPair) string {
 	return token
 }
 
-// connect connects a client.
 func connect(t *testing.T, url string, opts ...nats.Option) *nats.Conn {
 	t.Helper()
 	nc, err := nats.Connect(url, append(opts, nats.Timeout(patience), nats.MaxReconnects(-1), nats.ReconnectWait(100*time.Millisecond))...)

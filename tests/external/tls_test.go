@@ -24,7 +24,7 @@ import (
 	"github.com/nats-io/nkeys"
 )
 
-// tlsFiles are certificates of a foreign certificate authority.
+// tlsFiles holds the paths of TLS files that are not derived from the cookie.
 type tlsFiles struct{ ca, cert, key string }
 
 // newTLSFiles makes a CA, and one certificate for both server and client.
@@ -51,7 +51,8 @@ func newTLSFiles(t *testing.T, dir string) tlsFiles {
 	}
 }
 
-// copyTo copies the certificate and key to other paths. The CA file there gets the given CAs.
+// copyTo copies the certificate and key to other paths. It writes the given CAs
+// to the destination's CA file.
 func (f tlsFiles) copyTo(t *testing.T, to tlsFiles, cas ...string) {
 	t.Helper()
 	var all []byte
@@ -125,7 +126,7 @@ func TestCertificateRenewalStopsNoApp(t *testing.T) {
 	}
 }
 
-// TestCookieLoginTrustsSystemCAs: a command that has only the cookie uses the CAs of the system.
+// A command that has only the cookie trusts the operating system's CAs.
 func TestCookieLoginTrustsSystemCAs(t *testing.T) {
 	t.Parallel()
 	w, f := newWorld(t, "", "node1"), newTLSFiles(t, t.TempDir())
@@ -175,7 +176,7 @@ func newUserKey(t *testing.T) (seed, key string) {
 	return string(raw), public(t, kp)
 }
 
-// monitored returns a page of a server's monitoring port.
+// monitored fetches the given path from a server's HTTP monitoring port.
 func monitored(t *testing.T, s *server, path string) string {
 	t.Helper()
 	resp, err := http.Get(fmt.Sprintf("http://127.0.0.1:%d/%s", s.monitor, path))

@@ -21,22 +21,24 @@ const (
 	operationsPage = "../../docs/operations.md"
 )
 
-// pageLock protects the page, since several tests may write it.
+// pageLock keeps parallel tests from writing a documentation page at the same
+// time.
 var pageLock sync.Mutex
 
-// transcript is what a user types and sees, for a documentation page. The commands run as the page
-// shows them, in the directory of a world. Values that differ from run to run are replaced by those
-// of the page.
+// transcript is what a user types and sees, for a documentation page. The
+// commands run as the page shows them, in the test cluster's directory. Values
+// that differ from run to run are replaced by those of the page.
 type transcript struct {
 	t    *testing.T
 	w    *world
 	text strings.Builder
-	as   *strings.Replacer // replaces real values by those of the page
-	real *strings.Replacer // replaces values of the page by real ones
-	at   *computer         // the machine on which the user types; nil: this one
+	as   *strings.Replacer // turns the test's values into the documented values
+	real *strings.Replacer // turns the documented values into the test's values
+	at   *computer         // the simulated machine that runs the commands; nil means the real machine
 }
 
-// newTranscript takes pairs of values: first as the page shows it, then as the test uses it.
+// newTranscript starts a transcript. Each pair is a value from the
+// documentation, followed by the value that the test uses instead.
 func newTranscript(t *testing.T, w *world, pairs ...string) *transcript {
 	var as []string
 	for i := 0; i < len(pairs); i += 2 {
@@ -45,7 +47,7 @@ func newTranscript(t *testing.T, w *world, pairs ...string) *transcript {
 	return &transcript{t: t, w: w, as: strings.NewReplacer(as...), real: strings.NewReplacer(pairs...)}
 }
 
-// prompt returns the prompt of the machine.
+// prompt returns the shell prompt of the current machine.
 func (tr *transcript) prompt() string {
 	if tr.at == nil {
 		return "$ "
@@ -53,7 +55,7 @@ func (tr *transcript) prompt() string {
 	return tr.at.name + "$ "
 }
 
-// command returns the command for a line of the page.
+// command builds the exec.Cmd for a documented command line.
 func (tr *transcript) command(line string) *exec.Cmd {
 	cmd := exec.Command("/bin/sh", "-c", tr.real.Replace(line))
 	cmd.Dir, cmd.Env = tr.w.dir, tr.w.environ()
@@ -69,7 +71,7 @@ func (tr *transcript) command(line string) *exec.Cmd {
 // way.
 func (tr *transcript) typed(line string) { fmt.Fprintf(&tr.text, "%s%s\n", tr.prompt(), line) }
 
-// begin runs a line in the background until the end of the test.
+// begin runs a command line in the background until the end of the test.
 func (tr *transcript) begin(line string) {
 	tr.t.Helper()
 	tr.typed(line)
@@ -89,7 +91,7 @@ func (tr *transcript) begin(line string) {
 	})
 }
 
-// run runs a line and returns its output.
+// run runs a command line and returns its output.
 func (tr *transcript) run(line string) string {
 	tr.t.Helper()
 	cmd := tr.command(line)
@@ -101,13 +103,14 @@ func (tr *transcript) run(line string) string {
 	return string(out)
 }
 
-// entry returns a line and its output, as the page shows them.
+// entry formats a command line and its output for the documentation.
 func (tr *transcript) entry(line string, out []byte) string {
 	return tr.prompt() + strings.TrimSuffix(line, " || true") + "\n" + tr.as.Replace(string(out))
 }
 
-// look runs a line that only shows the state of the cluster. It waits until the cluster is in the
-// state that the page shows, because nodes and the history learn of a change a moment later.
+// look runs a read-only command. It waits until the cluster is in the state
+// that the page shows, because nodes and the history learn of a change a moment
+// later.
 func (tr *transcript) look(path, line string) {
 	tr.t.Helper()
 	pageLock.Lock()
@@ -125,10 +128,10 @@ func (tr *transcript) look(path, line string) {
 			return
 		}
 	}
-	tr.run(line) // check reports the difference
+	tr.run(line) // tr.check will report the difference
 }
 
-// varies matches what differs from run to run.
+// varies matches the parts of the output that differ from run to run.
 var varies = []struct {
 	pattern *regexp.Regexp
 	mask    string

@@ -22,8 +22,8 @@ import (
 	"github.com/regent/regent/tests/testcookie"
 )
 
-// voters is a world whose nodes run the NATS servers. The configuration says which nodes are
-// voters.
+// voters is a test cluster with embedded NATS servers. The configuration says
+// which nodes are voters.
 type voters struct {
 	*world
 	addresses map[string][2]int // client port and cluster port
@@ -32,8 +32,9 @@ type voters struct {
 
 func newVoters(t *testing.T, names ...string) *voters {
 	t.Helper()
-	// On a busy machine a node may stand still for three seconds, the default lease. Its warden
-	// would kill it, and this test does not restart it.
+	// Use a long lease. On a busy machine a node may stall for longer than the
+	// default lease. Its warden would kill the node, and these tests do not
+	// restart it.
 	v := &voters{world: newWorld(t, "lease: 20s\n", names...), addresses: map[string][2]int{}, nodes: map[string]*regentProcess{}}
 	for _, name := range names {
 		v.place(name)
@@ -48,7 +49,8 @@ func (v *voters) place(name string) {
 	v.addresses[name] = [2]int{p[0], p[1]}
 }
 
-// configure writes the configuration of all nodes. servers are the voters.
+// configure writes the configuration of all nodes, with the given nodes as
+// voters.
 func (v *voters) configure(servers ...string) {
 	v.t.Helper()
 	var text strings.Builder
@@ -69,8 +71,8 @@ func (v *voters) boot(names []string, flags ...string) {
 	}
 }
 
-// healthy waits until a node reports this number of servers with a quorum, and these nodes as up
-// with a session.
+// healthy waits until one node reports a quorum, the given number of servers,
+// and a session for each listed node.
 func (v *voters) healthy(asked string, servers int, nodes ...string) {
 	v.t.Helper()
 	v.waitStatus(fmt.Sprintf("%s sees %d servers and %v", asked, servers, nodes), func(doc status.Document) bool {
@@ -128,9 +130,9 @@ func (w *world) restarted(url string, before uint64) {
 	})
 }
 
-// TestMoveToExternal moves a cluster from servers inside the nodes to an external NATS, with backup
-// and restore. Only the backup file still has the epochs.
-func TestMoveToExternal(t *testing.T) {
+// TestBackupMovesClusterToExternalNATS moves a cluster from embedded servers to an external NATS,
+// with backup and restore. Only the backup file still has the epochs.
+func TestBackupMovesClusterToExternalNATS(t *testing.T) {
 	t.Parallel()
 	v := newVoters(t, three...)
 	v.configure(three...)
@@ -161,9 +163,9 @@ func TestMoveToExternal(t *testing.T) {
 	v.stopAll()
 }
 
-// TestOneVoterToThree: a store with a single voter can't grow to several voters. So the test
+// TestBackupOfOneVoterRestoresOnThree: a store with a single voter can't grow to several voters. So the test
 // creates a new store and restores a backup into it.
-func TestOneVoterToThree(t *testing.T) {
+func TestBackupOfOneVoterRestoresOnThree(t *testing.T) {
 	t.Parallel()
 	v := newVoters(t, three...)
 	v.configure("node1")
@@ -191,9 +193,9 @@ func TestOneVoterToThree(t *testing.T) {
 	v.stopAll()
 }
 
-// TestThreeVotersToFive restarts all nodes with a configuration that has two more voters. The store
+// TestStoreGrowsFromThreeVotersToFive restarts all nodes with a configuration that has two more voters. The store
 // grows by itself. A specification that was applied before must still be in use afterwards.
-func TestThreeVotersToFive(t *testing.T) {
+func TestStoreGrowsFromThreeVotersToFive(t *testing.T) {
 	t.Parallel()
 	five := append(slices.Clone(three), "node4", "node5")
 	v := newVoters(t, five...)
@@ -240,10 +242,10 @@ func TestThreeVotersToFive(t *testing.T) {
 	v.stopAll()
 }
 
-// TestVoterReplaced: the machine of a voter is lost. A new machine with the same name and address
+// TestReplacingAVoterStopsNoApp: the machine of a voter is lost. A new machine with the same name and address
 // and an empty disk takes its place. No other node restarts and no app stops. Then the voter moves
 // to another address, and the other nodes restart one after the other.
-func TestVoterReplaced(t *testing.T) {
+func TestReplacingAVoterStopsNoApp(t *testing.T) {
 	t.Parallel()
 	v := newVoters(t, three...)
 	v.configure(three...)
@@ -277,7 +279,7 @@ func TestVoterReplaced(t *testing.T) {
 	v.stopAll()
 }
 
-// waitForCopies waits until all servers have complete copies.
+// waitForCopies waits until all servers have complete copies of the records.
 func (v *voters) waitForCopies(asked string, servers int) {
 	v.t.Helper()
 	within(v.t, 60*time.Second, "all servers have everything", func() bool {
@@ -287,9 +289,9 @@ func (v *voters) waitForCopies(asked string, servers int) {
 	})
 }
 
-// TestVoterRenamed gives a voter another name. All nodes restart, and the nats CLI removes the old
+// TestVoterCanBeRenamedWithAFullRestart gives a voter another name. All nodes restart, and the nats CLI removes the old
 // name from JetStream's group.
-func TestVoterRenamed(t *testing.T) {
+func TestVoterCanBeRenamedWithAFullRestart(t *testing.T) {
 	t.Parallel()
 	nats := natscli.Path(t)
 	v := newVoters(t, append(slices.Clone(three), "node4")...)
@@ -329,9 +331,9 @@ func TestVoterRenamed(t *testing.T) {
 	v.stopAll()
 }
 
-// TestCookieReplaced restarts all nodes with another cookie. The records stay, and the old cookie
+// TestRestartWithNewCookieKeepsRecords restarts all nodes with another cookie. The records stay, and the old cookie
 // is refused.
-func TestCookieReplaced(t *testing.T) {
+func TestRestartWithNewCookieKeepsRecords(t *testing.T) {
 	t.Parallel()
 	v := newVoters(t, three...)
 	v.configure(three...)

@@ -19,9 +19,10 @@ application_env:
   myapp: {port: 8080}
 `
 
-// TestGoAPI calls the functions of OTP's application module on a node value, and checks the errors
-// of refused calls (A-5, A-18, A-19, A-40, A-41, A-45, A-46, A-49, B-15, B-26).
-func TestGoAPI(t *testing.T) {
+// TestGoAPIMirrorsOTPApplicationModule calls the manager.Node methods that mirror OTP's application
+// module, and checks the errors of refused calls (A-5, A-18, A-19, A-40, A-41,
+// A-45, A-46, A-49, B-15, B-26).
+func TestGoAPIMirrorsOTPApplicationModule(t *testing.T) {
 	c := configuredCluster(t, apiYAML)
 	with := func(name string) func(*manager.Options) {
 		return func(o *manager.Options) {
@@ -39,12 +40,12 @@ func TestGoAPI(t *testing.T) {
 	c.ready()
 	c.startOn("myapp", "node1", "node2", "node3")
 
-	// Calls that read.
+	// Read-only calls.
 	if got := n1.WhichApplications(); !slices.Equal(got, []policy.App{"myapp"}) {
 		t.Errorf("node1 runs %v", got)
 	}
-	// node2 may have started the app first and given it up. A node knows its own apps at once, but
-	// hears of others a moment later.
+	// node2 may have started the app first and given it up. A node knows its own
+	// apps at once, but learns about other nodes' apps a moment later.
 	c.eventually("node2 runs nothing", func() bool { return len(n2.WhichApplications()) == 0 })
 	if got := n2.LoadedApplications(); !slices.Equal(got, []policy.App{"here", "loaded", "myapp"}) {
 		t.Errorf("loaded are %v", got)
@@ -98,7 +99,7 @@ func TestGoAPI(t *testing.T) {
 		t.Errorf("load/2 of a local app that runs: %v", err)
 	}
 
-	// A specification from load/2 applies to all nodes.
+	// Settings passed to LoadDistributed (Erlang's load/2) apply to all nodes.
 	if err := n2.LoadDistributed(ctx, "loaded", manager.Distribution{Timeout: time.Second, Nodes: [][]manager.NodeName{{"node2@lxw"}, {"node1@lxw", "node3@lxw"}}}); err != nil {
 		t.Fatal(err)
 	}
@@ -122,7 +123,7 @@ func TestGoAPI(t *testing.T) {
 		t.Errorf("after the restart it runs on %v", on)
 	}
 
-	// A program applies another specification.
+	// Change the cluster's configuration through the Go API.
 	c.ready()
 	cfg := c.config()
 	cfg.Specs[0].Timeout = policy.Timeout(3 * time.Second)

@@ -22,9 +22,9 @@ func (m *host) beginThree(names ...string) (nodes []*process) {
 	return nodes
 }
 
-// TestFirstBootWaitsForAllVoters (B-23): the store has no leader until all voters have been up
-// together once. A node that waits for a voter runs, names that voter, and continues as soon as it
-// comes.
+// The store has no leader until all voters have been up together once (B-23). A
+// waiting node keeps running, names the missing voter, and continues as soon as
+// that voter starts.
 func TestFirstBootWaitsForAllVoters(t *testing.T) {
 	t.Parallel()
 	m := newHost(t)
@@ -64,8 +64,9 @@ func (m *host) beginWithOtherCookie() *process {
 	return m.begin("node", "--sname", "node3@lxw", "--config", "three.yaml", "--cookie-file", "other-cookie")
 }
 
-// TestBarrierErrorNamesCookieMismatch: a node waits in its barrier for a node that has
-// another cookie. The error message must name the cookie as the reason.
+// TestBarrierErrorNamesCookieMismatch: a node waits at boot for a
+// node that has another cookie. The error message must name the cookie as the
+// reason.
 func TestBarrierErrorNamesCookieMismatch(t *testing.T) {
 	t.Parallel()
 	m := newHost(t)

@@ -13,8 +13,9 @@ import (
 	"github.com/regent/regent/tests/testcookie"
 )
 
-// The tests below start nodes with errors. If waiting can't help, the node must end at once. Its
-// exit code says what kind of error it is, and the message says what to do.
+// The tests below start nodes with a faulty setup. If waiting can't help, the
+// node must exit at once. The exit code gives the kind of error, and the
+// message says what to do.
 
 const (
 	oneNode   = "distributed: [{app: myapp, timeout: 2s, nodes: [node1@lxw]}]"
@@ -54,8 +55,8 @@ func listenAt(t *testing.T, addr string) {
 	t.Cleanup(func() { _ = l.Close() })
 }
 
-// TestPortInUseIsReported: another program uses a port of clients or of voters. The message must
-// name the address.
+// Another program uses the node's client port or cluster port. The error
+// message must name the address.
 func TestPortInUseIsReported(t *testing.T) {
 	t.Parallel()
 	m := newHost(t)
@@ -135,7 +136,8 @@ func TestDamagedStateFileIsNotOverwritten(t *testing.T) {
 	m.running(client).terminate()
 }
 
-// TestReadableOrWeakCookieIsRefused: a node refuses a cookie that others can read or guess.
+// TestReadableOrWeakCookieIsRefused: a node refuses a cookie that other users
+// can read or guess.
 func TestReadableOrWeakCookieIsRefused(t *testing.T) {
 	t.Parallel()
 	m, _ := alone(t)
@@ -191,8 +193,8 @@ func (m *host) give(name string) {
 	}
 }
 
-// TestMissingFilePermissionsAreReported: the cookie can't be read, or the data directory can't be
-// written.
+// The node must report an unreadable cookie file or an unwritable data
+// directory.
 func TestMissingFilePermissionsAreReported(t *testing.T) {
 	t.Parallel()
 	m := unprivileged(t)
@@ -254,8 +256,8 @@ func TestBadConfigurationIsRefusedEarly(t *testing.T) {
 	}
 }
 
-// TestBadValuesAreUsageErrors: a value that no rule allows gives exit code 2, before the node
-// creates any file. The message names the place in the file or expression.
+// TestBadValuesAreUsageErrors: an invalid value gives exit code 2, before the
+// node creates any file. The message names the place in the file or expression.
 func TestBadValuesAreUsageErrors(t *testing.T) {
 	t.Parallel()
 	m := newHost(t)
@@ -277,12 +279,12 @@ func TestBadValuesAreUsageErrors(t *testing.T) {
 		want string
 		args []string
 	}{
-		{"type.yaml:2:", append(node, "type.yaml")},
+		{"type.yaml:2:", append(node, "type.yaml")}, // invalid restart type
 		{"forever", append(node, "one.yaml", "--start", "myapp:forever")},
 		{"forever", []string{"start", "myapp", "--type", "forever"}},
 		{"forever", []string{"takeover", "myapp", "--to", "node1@lxw", "--type", "forever"}},
 		{"column 29: ", []string{"erl", "-sname", "node1@lxw", "-config", "one.yaml", "--data", "nothing", "-eval", "application:takeover(myapp, forever)"}},
-		{"maybe", []string{"permit", "myapp", "maybe", "--on", "node1@lxw"}},
+		{"maybe", []string{"permit", "myapp", "maybe", "--on", "node1@lxw"}}, // invalid permission value
 		{"column 27: ", []string{"erl", "-sname", "node1@lxw", "-config", "one.yaml", "--data", "nothing", "-eval", "application:permit(myapp, maybe)"}},
 	} {
 		m.fails(2, []string{"regent: ", tt.want}, tt.args...)
@@ -292,7 +294,6 @@ func TestBadValuesAreUsageErrors(t *testing.T) {
 	}
 }
 
-// TestFailureToCreateDataDirectoryIsReported: the data directory can't be created.
 func TestFailureToCreateDataDirectoryIsReported(t *testing.T) {
 	t.Parallel()
 	m, _ := alone(t)
@@ -304,7 +305,6 @@ func TestFailureToCreateDataDirectoryIsReported(t *testing.T) {
 	}
 }
 
-// TestFullDiskIsReportedAtStart: the disk has no space for the node's files.
 func TestFullDiskIsReportedAtStart(t *testing.T) {
 	t.Parallel()
 	m, _ := alone(t)
@@ -338,8 +338,8 @@ func (m *host) fullDisk(name string) {
 	_ = f.Close()
 }
 
-// TestCommandsRefuseUnknownAppsAndNodes: commands name an app or a node that nobody knows,
-// or a node that is down.
+// A command must fail if it names an unknown app, an unknown node, or a node
+// that is down.
 func TestCommandsRefuseUnknownAppsAndNodes(t *testing.T) {
 	t.Parallel()
 	m, client := alone(t)

@@ -26,7 +26,7 @@ import (
 	"github.com/regent/regent/tests/testcookie"
 )
 
-// built has the directory of this test run, with the program.
+// built holds the directory with the compiled regent binary.
 var built struct {
 	dir  string
 	once sync.Once
@@ -55,7 +55,8 @@ func TestMain(m *testing.M) {
 	os.Exit(code)
 }
 
-// program returns the path of regent. The first test that needs it builds it.
+// program returns the path of the regent binary. The first call builds the
+// binary.
 func program(t *testing.T) string {
 	t.Helper()
 	path := filepath.Join(built.dir, "regent")
@@ -79,7 +80,7 @@ type host struct {
 	dir  string
 	path string
 	env  []string
-	user int // the user that runs the programs; 0: the user of the test
+	user int // UID that runs the programs; 0 means the test's own user
 }
 
 func newHost(t *testing.T) *host {
@@ -171,7 +172,8 @@ func (m *host) run(args ...string) result {
 	return p.result()
 }
 
-// fails runs regent. It must end with this exit code and print all words on standard error.
+// fails runs regent and checks that it exits with the given code and prints all
+// the given words on standard error.
 func (m *host) fails(code int, words []string, args ...string) {
 	m.t.Helper()
 	r := m.run(args...)
@@ -191,7 +193,7 @@ type process struct {
 	t           *testing.T
 	cmd         *exec.Cmd
 	out, errOut buffer
-	done        chan struct{} // closed when it has ended
+	done        chan struct{} // closed when the process has exited
 }
 
 // buffer has the output of a process so far.
@@ -223,7 +225,7 @@ func start(t *testing.T, dir string, env []string, path string, args ...string) 
 	return startAs(t, 0, dir, env, path, args...)
 }
 
-// startAs starts a program as another user; 0 is the user of the test.
+// startAs starts a program with the given UID. 0 means the test's own user.
 func startAs(t *testing.T, user int, dir string, env []string, path string, args ...string) *process {
 	t.Helper()
 	p := &process{t: t, cmd: exec.Command(path, args...), done: make(chan struct{})}
@@ -255,18 +257,18 @@ func startAs(t *testing.T, user int, dir string, env []string, path string, args
 
 // kill sends SIGKILL and waits for the end.
 func (p *process) kill() {
-	_ = p.cmd.Process.Signal(syscall.SIGKILL) // it may have ended
+	_ = p.cmd.Process.Signal(syscall.SIGKILL) // fails if the process has already exited
 	<-p.done
 }
 
 // terminate sends SIGTERM and returns the exit code.
 func (p *process) terminate() int {
 	p.t.Helper()
-	_ = p.cmd.Process.Signal(syscall.SIGTERM) // it may have ended
+	_ = p.cmd.Process.Signal(syscall.SIGTERM) // fails if the process has already exited
 	return p.end()
 }
 
-// end waits for the end and returns the exit code.
+// end waits for the process to exit and returns the exit code.
 func (p *process) end() int {
 	p.t.Helper()
 	select {
@@ -277,7 +279,7 @@ func (p *process) end() int {
 	return p.cmd.ProcessState.ExitCode()
 }
 
-// says waits for a line on standard error that has all words.
+// says waits for a line on standard error that contains all the given words.
 func (p *process) says(words ...string) {
 	p.t.Helper()
 	for deadline := time.Now().Add(runMax); time.Now().Before(deadline); time.Sleep(20 * time.Millisecond) {
@@ -315,7 +317,8 @@ func (m *host) status(client string) (manager.ClusterStatus, error) {
 	return doc, json.Unmarshal([]byte(r.out), &doc)
 }
 
-// ready waits until the status of every voter satisfies isReady. Each node has its own view.
+// ready waits until the status of every voter satisfies isReady. It asks each
+// voter, because their views can differ.
 func (m *host) ready(clients map[string]string, apps ...policy.App) {
 	m.t.Helper()
 	m.untilAll("ready", clients, isReady(len(clients), apps...))
@@ -347,8 +350,8 @@ func (m *host) awaitEvent(client, kind, text string) {
 	})
 }
 
-// until calls status until ok returns true. ok never gets the empty status of a
-// booting node.
+// until polls the status until ok() returns true. It skips the empty status of
+// a booting node.
 func (m *host) until(what, client string, ok func(manager.ClusterStatus) bool) manager.ClusterStatus {
 	m.t.Helper()
 	var doc manager.ClusterStatus

@@ -13,10 +13,11 @@ import (
 
 // A user runs a command while there is no quorum, and then ends the command's process. When the
 // quorum returns, the command must not take effect.
-func TestCommandEndsWithItsProcess(t *testing.T) {
+func TestAbortedCommandDoesNotTakeEffectLater(t *testing.T) {
 	t.Parallel()
 	m := newHost(t)
-	// node1 will lose its lease, so it must not own the app. An owner that is slow at that moment is killed.
+	// node1 will lose its lease, so it must not own the app. A node that loses its
+	// lease and is slow to stop its app gets killed.
 	const node2First = "distributed: [{app: myapp, timeout: 2s, nodes: [node2@lxw, node1@lxw, node3@lxw]}]"
 	clients := m.configure("three.yaml", node2First+sleeper, three...)
 	m.write("other.yaml", strings.Replace(m.read("three.yaml"), "timeout: 2s", "timeout: 1s", 1))

@@ -100,7 +100,7 @@ func TestWrongDates(t *testing.T) {
 	}
 	at := clients["node2@lxw"]
 	m.until("the first node runs it", at, runsWhere("node1@lxw", "normal"))
-	begun := time.Now() // before kill, which also waits for the warden
+	begun := time.Now() // read the clock first, because kill() also waits for the warden
 	nodes["node1@lxw"].kill()
 	m.until("another runs it", at, runsWhere("", "failover"))
 	if took := time.Since(begun); took < 2*time.Second {

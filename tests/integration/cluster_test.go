@@ -10,9 +10,9 @@ import (
 	"github.com/regent/regent/policy"
 )
 
-// TestThreeNodesInOneProcess runs the example app: a start on node1, a graceful stop of node1, a
+// TestInProcessNodesFailOverAndTakeOver runs the example app: a start on node1, a graceful stop of node1, a
 // failover after the failover timeout, and a takeover when node1 returns.
-func TestThreeNodesInOneProcess(t *testing.T) {
+func TestInProcessNodesFailOverAndTakeOver(t *testing.T) {
 	c := newCluster(t)
 	begin := time.Now()
 	for _, name := range []string{"node1", "node2", "node3"} {

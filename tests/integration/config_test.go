@@ -11,7 +11,8 @@ import (
 
 const inOrder = longLease + "distributed: [{app: myapp, timeout: 2s, nodes: [node1@lxw, node2@lxw, node3@lxw]}]"
 
-// threeWith starts the three nodes of a file, with myapp.
+// threeWith starts three nodes with the given configuration file, and starts
+// myapp on them.
 func (m *host) threeWith(file string, args ...string) map[string]*process {
 	m.t.Helper()
 	nodes := map[string]*process{}
@@ -21,9 +22,10 @@ func (m *host) threeWith(file string, args ...string) map[string]*process {
 	return nodes
 }
 
-// TestConfigApply: a specification that is applied changes the running cluster, but moves no app
-// (A-7). A node with the old file uses the new specification from its next start. A node whose file
-// the cluster never had is refused (B-10).
+// TestConfigApply: "config apply" changes the running cluster, but moves no app
+// (A-7). A node with the old file uses the new specification from its next
+// start. A node with a configuration that the cluster has never used is refused
+// (B-10).
 func TestConfigApply(t *testing.T) {
 	t.Parallel()
 	m := newHost(t)
@@ -62,7 +64,8 @@ func TestConfigApply(t *testing.T) {
 		return strings.Contains(out, `"type":"config"`) && strings.Contains(out, "timeout from 2s to 500ms")
 	})
 
-	// Refused: other voters, removal of an app that is started, and an empty specification.
+	// These changes must be refused: changing the voters, removing a started app,
+	// and applying an empty specification.
 	m.write("voters.yaml", swapped+"servers: [node1@lxw]\n")
 	m.fails(6, []string{"specification differs: the running nodes have the voters [node1@lxw node2@lxw node3@lxw]", "the new configuration has [node1@lxw]"}, append([]string{"config", "apply", "voters.yaml"}, at...)...)
 	m.write("out.yaml", strings.Replace(swapped, "app: myapp", "app: other", 1))
@@ -72,7 +75,7 @@ func TestConfigApply(t *testing.T) {
 	m.write("bad.yaml", "distributed: [{app: myapp, timeout: -1s, nodes: [a@b]}]")
 	m.fails(2, []string{"regent: bad.yaml:1:37: "}, append([]string{"config", "apply", "bad.yaml"}, at...)...)
 
-	// The failover uses the new list and its Timeout.
+	// The failover uses the new node list and failover timeout.
 	nodes["node1@lxw"].kill()
 	m.until("myapp runs on node3", client, runsOn("myapp", "node3@lxw"))
 	m.write("never.yaml", strings.Replace(swapped, "timeout: 500ms", "timeout: 9s", 1))
@@ -97,8 +100,8 @@ func TestConfigApply(t *testing.T) {
 	})
 }
 
-// TestPermitPersist (B-15): a persistent permission survives a restart of the node.
-func TestPermitPersist(t *testing.T) {
+// TestPersistentPermissionSurvivesRestart (B-15): a persistent permission survives a restart of the node.
+func TestPersistentPermissionSurvivesRestart(t *testing.T) {
 	t.Parallel()
 	m := newHost(t)
 	clients := m.configure("three.yaml", inOrder+sleeper, three...)
@@ -127,9 +130,10 @@ func TestPermitPersist(t *testing.T) {
 	m.until("node1 has it back after another restart", client, runsOn("myapp", "node1@lxw"))
 }
 
-// TestErlStartScript uses erl's flags as people write them. The node reports net_ticktime (A-74).
-// An app without any description is not loaded (B-26).
-func TestErlStartScript(t *testing.T) {
+// TestNodeAcceptsFlagsOfAnErlStartScript starts a node with the flags of a typical erl start
+// script. The node reports net_ticktime (A-74). An app without any description
+// is not loaded (B-26).
+func TestNodeAcceptsFlagsOfAnErlStartScript(t *testing.T) {
 	t.Parallel()
 	m := newHost(t)
 	clients := m.configure("three.yaml", inOrder+sleeper, three...)

@@ -15,9 +15,9 @@ import (
 	"github.com/regent/regent/tests/testcookie"
 )
 
-// TestGoAppKeepsConnectionInCookieRotation: a Go program moves its node from one cookie to another.
-// Its app keeps the connection that it has made. A wrong step or a missing cookie is refused and
-// changes nothing.
+// TestGoAppKeepsConnectionInCookieRotation: a Go program rotates its node's
+// cookie. The app keeps its NATS connection. A wrong step or a missing cookie
+// is refused and changes nothing.
 func TestGoAppKeepsConnectionInCookieRotation(t *testing.T) {
 	t.Parallel()
 	c := configuredCluster(t, longLease+"distributed: [{app: myapp, timeout: 2s, nodes: [node1@lxw]}]\n")

@@ -72,7 +72,7 @@ func TestNodeReturnsToOldKeyIfNewOneIsRefused(t *testing.T) {
 		o.NATS.Server, o.NewCluster = s.ClientURL(), true
 		o.Cookies = func() ([]manager.Cookie, error) { return []manager.Cookie{second}, nil }
 	})
-	t.Cleanup(func() { c.halt("node1") }) // must end before the server
+	t.Cleanup(func() { c.halt("node1") }) // the node must stop before the server does
 	<-n.Connected()
 	ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute)
 	defer cancel()

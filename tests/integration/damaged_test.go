@@ -26,10 +26,11 @@ import (
 	"github.com/regent/regent/tests/embeddedtest"
 )
 
-// TestVoterReplacesDamagedRecords: node3 crashes, and its disk damages some records. node3 reports
-// what it has lost. It keeps its copy while another voter is down. When all voters are up, it
-// fetches a new copy. Then each voter leads once and must have the same records. The app runs all
-// the time.
+// TestVoterReplacesDamagedRecords: node3 crashes, and its disk damages some
+// records. node3 reports what it has lost. It keeps its copy while another
+// voter is down. When all voters are up, it fetches a new copy. Then each voter
+// becomes the store's leader in turn and must have the same records. The app
+// runs all the time.
 func TestVoterReplacesDamagedRecords(t *testing.T) {
 	t.Parallel()
 	m := newHost(t)
@@ -46,7 +47,7 @@ func TestVoterReplacesDamagedRecords(t *testing.T) {
 	c := m.client(clients["node1@lxw"])
 	c.complete(three...)
 	c.until("node3's raft logs can't replace the records", func() bool {
-		nodes["node3@lxw"].terminate() // this usually makes snapshots
+		nodes["node3@lxw"].terminate() // a clean stop usually writes raft snapshots
 		boot("node3@lxw")
 		c.complete(three...)
 		logs, _ := filepath.Glob(m.file("data-node3@lxw/nats/jetstream/*/_js_/S-*"))
@@ -132,7 +133,7 @@ func TestVoterRepairsDamagedSnapshots(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	kept := filepath.Join(damageRecords(t, m.file("data-node3@lxw")), "kept") // damages no record
+	kept := filepath.Join(damageRecords(t, m.file("data-node3@lxw")), "kept") // without keys, damageRecords only returns the directory
 	if err := os.WriteFile(kept, nil, 0o600); err != nil {
 		t.Fatal(err)
 	}
@@ -152,7 +153,8 @@ func TestVoterRepairsDamagedSnapshots(t *testing.T) {
 	}
 }
 
-// records asks nodes and their store, with the rights of a node.
+// records is a client that queries the nodes and the store with a node's
+// permissions.
 type records struct {
 	t   *testing.T
 	nc  *nats.Conn
@@ -187,7 +189,7 @@ func (r *records) until(what string, ok func() bool) {
 	r.t.Fatalf("not within %v: %s", runMax, what)
 }
 
-// behind returns what a node says is missing from its copy.
+// behind returns a node's report of what its copy of the records lacks.
 func (r *records) behind(n string) string {
 	ctx, cancel := context.WithTimeout(r.t.Context(), time.Second)
 	defer cancel()
@@ -229,11 +231,12 @@ func (r *records) lead(n string) (found map[string][]string) {
 	leads := func() bool {
 		quorum, err := store.Quorum(r.t.Context())
 		if err == nil && quorum.Leader != n {
-			_ = store.StepDown(r.t.Context(), n) // repeated until it leads
+			_ = store.StepDown(r.t.Context(), n) // retried until node n is the leader
 		}
 		return err == nil && quorum.Leader == n
 	}
-	// The owner of an app gives the leadership away, perhaps in the middle of the read.
+	// Retry, because a node that runs an app gives up leading the store, perhaps
+	// in the middle of the read.
 	r.until(n+" leads while its copy is read", func() bool {
 		if !leads() {
 			return false
@@ -260,7 +263,7 @@ func (r *records) readFromLeader() (map[string][]string, error) {
 	for _, key := range []string{"identity", "config", "app.myapp"} {
 		subject := jetstream.WithGetMsgSubject("$KV.regent_default." + key)
 		for seq := uint64(1); ; {
-			msg, err := stream.GetMsg(r.t.Context(), seq, subject) // the next one of this key
+			msg, err := stream.GetMsg(r.t.Context(), seq, subject) // the next revision of this key
 			if errors.Is(err, jetstream.ErrMsgNotFound) {
 				break
 			}
@@ -298,12 +301,13 @@ func damageRecords(t *testing.T, data string, keys ...string) (dir string) {
 	return filepath.Dir(blocks[0])
 }
 
-// TestDamagedLeaderIsReplaced: all voters were down, and the one that must lead now has a damaged
-// disk. Another voter notices that and takes its place.
+// All voters restart, and the voter that wins the election has a damaged disk.
+// Another voter must notice the damage and become the leader.
 func TestDamagedLeaderIsReplaced(t *testing.T) {
 	embeddedtest.RestartsJetStream(t)
 	t.Parallel()
-	// Without node1 the others stay in their barrier, so they don't write the specification again.
+	// The other nodes wait for node1 at boot, so they don't write the
+	// specification again.
 	c := configuredCluster(t, "sync: {mandatory: [node1@lxw, node2@lxw, node3@lxw], timeout: 60s}\n"+threeOnes+"\n")
 	names := []string{"node1", "node2", "node3"}
 	for _, name := range names {
@@ -317,7 +321,7 @@ func TestDamagedLeaderIsReplaced(t *testing.T) {
 		return st.Quorum
 	}
 	c.ready()
-	for _, name := range []string{"node2", "node1", "node3"} { // node2 must vote for node3, which has more
+	for _, name := range []string{"node2", "node1", "node3"} { // node3 stops last and has the longer log, so node2 must vote for it
 		c.halt(name)
 	}
 	damageRecords(t, filepath.Join(c.dir, "node3"), "config")
@@ -330,7 +334,8 @@ func TestDamagedLeaderIsReplaced(t *testing.T) {
 	})
 }
 
-// Two voters have lost the specification, and the third is down. The app must run without it.
+// Two voters have lost the specification, and the third is down. The app must
+// still run.
 //
 // The voters stop cleanly, so each loses only the damaged record. After a crash, nats-server would
 // also drop all later records, and might need the third voter to get them back.
@@ -361,14 +366,15 @@ func TestAppRunsWithTwoDamagedVoters(t *testing.T) {
 		damageRecords(t, m.file("data-"+n), "config")
 	}
 	boot(three[1:]...)
-	runsOn("node2@lxw", "node3@lxw") // they are equals, and either may get its lease first
+	runsOn("node2@lxw", "node3@lxw") // both have equal priority, and either may get its lease first
 	boot("node1@lxw")
 	runsOn("node1@lxw")
 	m.client(clients["node1@lxw"]).complete(three...)
 }
 
-// All voters crash, and the last one has a damaged disk. That voter may have the longest raft log, but
-// it can't lead. The other two must elect a leader, and repair it.
+// All voters crash, and the last one has a damaged disk. That voter may have
+// the longest raft log, but it can't lead. The other two must elect a leader,
+// and repair the damaged voter.
 func TestClusterReturnsAfterACrashWithOneDamagedVoter(t *testing.T) {
 	t.Parallel()
 	m := newHost(t)
@@ -439,8 +445,8 @@ func removeCopies(t *testing.T, pattern string) {
 	c.eventually("complete copies after a restart", complete)
 }
 
-// A voter that can't create files can't vote, so nobody may stop another voter. It can't take an
-// app over either.
+// A voter that can't create files can't vote or take over an app. It must be
+// reported as incomplete, so that operators don't stop another voter.
 func TestVoterWithUnwritableDiskIsIncomplete(t *testing.T) {
 	t.Parallel()
 	c := configuredCluster(t, "distributed: [{app: myapp, nodes: [node1@lxw, node2@lxw, node3@lxw]}]\n")

@@ -19,9 +19,10 @@ import (
 	"github.com/regent/regent/tests/port"
 )
 
-// TestTypedCommands runs the example of docs/erlang/README.md. In the same cluster it runs all
-// commands of nats-cli.md and the everyday ones of operations.md, in the order of the pages. If a
-// page shows output, it must be right.
+// TestTypedCommands runs the example of docs/erlang/README.md. In the same
+// cluster it runs all commands of nats-cli.md and the everyday ones of
+// operations.md, in the order of the pages. If a page shows output, the real
+// output must match.
 func TestTypedCommands(t *testing.T) {
 	t.Parallel()
 	d := &documented{cli: &cli{host: newHost(t), nats: natscli.Path(t)}}
@@ -80,7 +81,8 @@ func (d *documented) classic() {
 	d.nodes = map[string]*process{}
 }
 
-// boot runs a line of the page that begins with erl, with the file of ports added.
+// boot runs a documented erl command line, with an extra configuration file
+// that sets the ports.
 func (d *documented) boot(args []string) {
 	d.t.Helper()
 	d.nodes[args[2]] = d.begin(slices.Insert(slices.Clone(args), 3, "-config", "ports.cfg")...)
@@ -92,13 +94,14 @@ func runsWhere(node, kind string) func(manager.ClusterStatus) bool {
 	}
 }
 
-// volatile matches what differs from run to run, and the spaces between columns.
+// volatile matches output that differs from run to run, and the spaces between
+// columns.
 var volatile = regexp.MustCompile(`leader \S+|as seen by \S+|\b\d+(ms|s|m)\b| +`)
 
 func masked(text string) string { return strings.TrimSpace(volatile.ReplaceAllString(text, " ")) }
 
-// looksLike waits until the output of a command is that of the page, except for volatile parts.
-// Any node may answer, and each has its own view.
+// looksLike waits until the output of a command matches the documentation,
+// except for volatile parts. Any node may answer, and each has its own view.
 func (d *documented) looksLike(args []string, want string) {
 	d.t.Helper()
 	within(d.t, "the output is as the page shows:\n"+want, func() bool {
@@ -125,7 +128,8 @@ func (p page) shown(heading, command string) string {
 
 var shellWord = regexp.MustCompile(`"[^"]*"|'[^']*'|\S+`)
 
-// shellWords splits a line into words as a shell does. It knows only what the pages use.
+// shellWords splits a line into words as a shell does. It supports only the
+// syntax that the documentation uses.
 func shellWords(line string) []string {
 	words := shellWord.FindAllString(line, -1)
 	for i := range words {

@@ -24,13 +24,13 @@ import (
 // out. Then the app stops, and starts again with another epoch.
 const longLease = "lease: 10s\n"
 
-// What an app did, in the journal.
+// The kinds of journal entries.
 const (
 	started = "start"
 	stopped = "stop"
 )
 
-// journal has what the apps of all nodes did, in order.
+// journal records the actions of the test apps on all nodes, in order.
 type journal struct {
 	mu      sync.Mutex
 	entries []entry
@@ -73,7 +73,8 @@ func (j *journal) add(e entry) {
 	j.most = max(j.most, n)
 }
 
-// running returns the nodes where some apps run, or all apps.
+// running returns the nodes that run the given apps. Without arguments it
+// considers all apps.
 func (j *journal) running(apps ...policy.App) []string {
 	j.mu.Lock()
 	defer j.mu.Unlock()
@@ -113,7 +114,7 @@ func (j *journal) last() entry {
 type testApp struct {
 	j    *journal
 	node string
-	fail error         // result of the start
+	fail error         // the error that Start returns
 	deaf chan struct{} // if set, the app ignores its context and ends when this is closed
 	s    manager.Start
 }
@@ -178,7 +179,7 @@ type running struct {
 	exit chan manager.Exit
 }
 
-// newCluster makes the cluster of the example, with a long lease.
+// newCluster makes the three-node example cluster, with a long lease.
 func newCluster(t *testing.T) *cluster {
 	t.Helper()
 	return leasedCluster(t, 10*time.Second)
@@ -318,7 +319,8 @@ func (c *cluster) eventually(what string, ok func() bool) {
 	c.t.Fatalf("not within 30 s: %s (running: %v)", what, c.j.running())
 }
 
-// ready waits until the status of every node satisfies isReady. Each node has its own view.
+// ready waits until the status of every node satisfies isReady. It asks each
+// node, because their views can differ.
 func (c *cluster) ready(apps ...policy.App) {
 	c.t.Helper()
 	for name := range c.nodes {

@@ -13,7 +13,7 @@ import (
 )
 
 // Somebody deletes the history while the nodes run. They create it again.
-func TestHistoryIsMadeAgain(t *testing.T) {
+func TestDeletedHistoryIsRecreated(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t)
 	for _, n := range []string{"node1", "node2", "node3"} {
@@ -40,8 +40,8 @@ func TestHistoryIsMadeAgain(t *testing.T) {
 	c.eventually("the history has events again", hasEvents)
 }
 
-// The history has no leader: its only copy is on a node that is down. A node that starts now runs
-// apps all the same.
+// The history has no leader: its only copy is on a node that is down. A node
+// that starts now runs apps anyway.
 func TestAppsRunWithoutTheHistory(t *testing.T) {
 	t.Parallel()
 	c := configuredCluster(t, "distributed: [{app: myapp, timeout: 0s, nodes: [node1@lxw, node2@lxw, node3@lxw]}]\n")

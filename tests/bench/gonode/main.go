@@ -1,5 +1,5 @@
-// Gonode is a node that starts every app of its configuration. The apps are Go callbacks that write
-// down when they began.
+// Gonode is a node that starts every app of its configuration. The apps are Go
+// callbacks that write their start time to FILE.
 //
 //	gonode NAME CONFIG COOKIE DATA FILE
 package main

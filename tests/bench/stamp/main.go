@@ -1,4 +1,4 @@
-// Stamp is a minimal app. It writes down when it began, and waits.
+// Stamp is a minimal app. It writes its start time to FILE, and waits.
 //
 //	stamp FILE WHO
 package main
@@ -23,9 +23,9 @@ func main() {
 		fmt.Fprintln(os.Stderr, err)
 		os.Exit(1)
 	}
-	if len(os.Args) > 3 { // used to measure only the start
+	if len(os.Args) > 3 { // with an extra argument, exit at once: only the start is measured
 		return
 	}
-	_, _ = os.Stdin.Read(make([]byte, 1)) // so it ends when Erlang closes its port
+	_, _ = os.Stdin.Read(make([]byte, 1)) // wait until Erlang closes stdin
 	time.Sleep(time.Hour)
 }

@@ -23,12 +23,12 @@ func broken(rule, format string, args ...any) Violation {
 
 // Lease has the times that limit how long an instance may run.
 type Lease struct {
-	Fence time.Duration // from a renewal to the end of the right to act
-	Kill  time.Duration // from then until the processes are gone
+	Fence time.Duration // how long a node may run apps after renewing its lease
+	Kill  time.Duration // extra time after Fence for killing the processes
 	Late  time.Duration // how late a timer may fire
 }
 
-// History is everything that was observed of a cluster.
+// History holds all observations of one cluster.
 type History struct {
 	Instances []*trace.Instance // in the order in which they began
 	Records   []trace.Record    // in any order
@@ -39,9 +39,10 @@ type History struct {
 	// that processes have to end. Nil means no stalls.
 	Lag func(from, to trace.Instant) time.Duration
 
-	// Leaders reports whether the checks ignore an instance's child processes and look only at the
-	// process that the node started. On a frozen host regent promises nothing about child
-	// processes; Orphans lists them. Nil means that children always count.
+	// Leaders reports whether the checks ignore an instance's child processes and
+	// look only at the process that the node started. On a frozen host regent
+	// promises nothing about child processes; Orphans lists them. Nil means that
+	// child processes are always checked.
 	Leaders func(*trace.Instance) bool
 }
 
@@ -52,7 +53,7 @@ func (h *History) sorted() []trace.Record {
 	})
 }
 
-// end returns when an instance was gone, or the end of the history if it still runs.
+// end returns when an instance ended, or h.Now if it still runs.
 func (h *History) end(in *trace.Instance) trace.Instant {
 	if p, ok := in.Leading(); ok && h.Leaders != nil && h.Leaders(in) {
 		return cmp.Or(p.End, h.Now)

@@ -47,7 +47,7 @@ func sound() *History {
 	}
 }
 
-func TestSoundHistoryIsAccepted(t *testing.T) {
+func TestCorrectHistoryHasNoViolations(t *testing.T) {
 	h := sound()
 	if all := h.Check(); len(all) > 0 {
 		t.Error(all)
@@ -61,9 +61,9 @@ func TestSoundHistoryIsAccepted(t *testing.T) {
 	}
 }
 
-// TestPlantedViolationsAreFound makes one error at a time. The check of the right rule must find
-// it.
-func TestPlantedViolationsAreFound(t *testing.T) {
+// Each case puts one error into a correct history. The matching check must
+// report that error.
+func TestEachCheckDetectsItsViolation(t *testing.T) {
 	for name, c := range map[string]struct {
 		rule  string
 		plant func(*History)
@@ -115,8 +115,8 @@ func TestIgnoredChildrenAreListedAsOrphans(t *testing.T) {
 	}
 }
 
-// TestStallExcusesLateEndButNoOverlap: an instance may end late by as long as the machine has
-// stalled. A stall never excuses two instances at once.
+// If the test machine stalls, an instance may end late by the length of the
+// stall. Two instances at once are still a violation.
 func TestStallExcusesLateEndButNoOverlap(t *testing.T) {
 	h := sound()
 	h.Instances[0].Procs[0].End = second(7.05)
@@ -134,7 +134,7 @@ func TestStallExcusesLateEndButNoOverlap(t *testing.T) {
 	}
 }
 
-func TestUnsettledIsNoticed(t *testing.T) {
+func TestAppThatDoesNotSettleIsAViolation(t *testing.T) {
 	for name, c := range map[string]struct {
 		rule  string
 		bound time.Duration
@@ -154,7 +154,7 @@ func TestUnsettledIsNoticed(t *testing.T) {
 	}
 }
 
-func TestEarlyStartBreaksTheBarrier(t *testing.T) {
+func TestAppStartDuringBootBarrierIsAViolation(t *testing.T) {
 	h := sound()
 	if all := h.Barrier(second(0), second(1)); len(all) != 0 {
 		t.Error(all)
@@ -164,7 +164,8 @@ func TestEarlyStartBreaksTheBarrier(t *testing.T) {
 	}
 }
 
-// op makes a compare-and-set, with its call and return in seconds.
+// op builds a compare-and-set operation. Its start and end times are in
+// seconds.
 func op(expect, value string, outcome trace.Outcome, from, until float64) trace.Op {
 	return trace.Op{Expect: expect, New: value, Outcome: outcome, Call: second(from), Return: second(until)}
 }

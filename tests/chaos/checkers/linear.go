@@ -26,10 +26,10 @@ var register = porcupine.Model{
 	},
 }
 
-// Linear checks the history of one key whose first value is "". Some operations have an unknown
-// outcome. If somebody has seen the new value of such an operation, the operation was applied
-// before that. If nobody has seen the value, the operation is left out. It could only explain a
-// refusal, and the value of a later operation does that as well.
+// Linear checks that the operations on one key, initially "", are linearizable.
+// An operation with an unknown outcome is treated as applied if a client later
+// saw its value. Otherwise the operation is left out: it could only explain a
+// refused write, and a later operation explains that too.
 func Linear(ops []trace.Op, limit time.Duration) []Violation {
 	seen := map[string]trace.Instant{}
 	for _, op := range ops {
@@ -62,15 +62,18 @@ func Linear(ops []trace.Op, limit time.Duration) []Violation {
 	return nil
 }
 
-// around is how many operations are printed before and after the point where no order fits.
+// around is how many operations are printed before and after the point where
+// the history stops being linearizable.
 const around = 8
 
-// beside limits the report of operations whose value nobody saw. They are printed only if they
-// ended at most this long before the point where no order fits.
+// beside limits the report of operations whose value nobody saw. They are
+// printed only if they ended at most this long before the point where the
+// history stops being linearizable.
 const beside = 2 * time.Second
 
-// stuck describes where the longest possible order ends. It lists the last operations of this
-// order, the next operations, of which none fits, and the unseen operations at that time.
+// stuck describes the point where the history stops being linearizable. It
+// lists the operations before and after that point, and nearby writes that no
+// client saw.
 func stuck(history []porcupine.Operation, left []trace.Op, limit time.Duration) string {
 	_, info := porcupine.CheckOperationsVerbose(register, history, limit)
 	var longest []int

@@ -40,7 +40,8 @@ func (h *History) Epochs() (all []Violation) {
 	return append(all, h.highs()...)
 }
 
-// highs checks that the highest epoch of a record never falls within one bucket.
+// highs checks that the highest epoch in an app's record never decreases,
+// unless the bucket is replaced.
 func (h *History) highs() (all []Violation) {
 	last := map[string]trace.Record{}
 	for _, r := range h.sorted() {

@@ -105,9 +105,9 @@ func (h *History) Barrier(from, until trace.Instant) (all []Violation) {
 	return all
 }
 
-// Settle checks that an app settles after the faults, and returns how long that took. From
-// healed+bound until the end of the history, exactly one instance must run, on a node listed in
-// best. An empty list allows any node.
+// Settle checks that an app settles after the faults, and returns how long that
+// took. From the time healed+bound on, exactly one instance must run, on one of
+// the given nodes. An empty list allows any node.
 func (h *History) Settle(app string, healed trace.Instant, bound time.Duration, best ...string) (took time.Duration, all []Violation) {
 	settled := healed
 	var on *trace.Instance

@@ -7,7 +7,7 @@ import (
 	"github.com/regent/regent/tests/chaos/trace"
 )
 
-// Overlap is a time in which two instances of one app had living processes.
+// Overlap is a period in which two instances of one app had running processes.
 type Overlap struct {
 	First, Second *trace.Instance
 	Length        time.Duration
@@ -17,7 +17,7 @@ func (o Overlap) String() string {
 	return fmt.Sprintf("%s ran for %v beside %s", o.Second, o.Length, o.First)
 }
 
-// Together lists all overlaps.
+// Together lists the periods in which two instances of one app ran at once.
 func (h *History) Together() (all []Overlap) {
 	for i, a := range h.Instances {
 		for _, b := range h.Instances[i+1:] {
@@ -61,13 +61,13 @@ func (h *History) Orphans(grace time.Duration) (all []Orphan) {
 	return all
 }
 
-// Gap is a time in which nobody ran an app, between two instances.
+// Gap is the period between the end of one instance and the start of the next.
 type Gap struct {
 	Before, After *trace.Instance
 	Length        time.Duration
 }
 
-// Gaps lists the times in which nobody ran an app.
+// Gaps lists the periods in which no node ran the app.
 func (h *History) Gaps(app string) (all []Gap) {
 	var last *trace.Instance
 	for _, in := range h.Instances {

@@ -15,13 +15,14 @@ import (
 	"github.com/regent/regent/tests/chaos/trace"
 )
 
-// instanceVariable tells a child process to which instance it belongs.
+// instanceVariable is the environment variable that passes the instance's ID to
+// a child process.
 const instanceVariable = "CHAOS_INSTANCE"
 
 // tickEvery is how often a process reports that it is still running.
 const tickEvery = 20 * time.Millisecond
 
-// runApp is an app. It ends when it gets SIGTERM, or when the recorder has gone.
+// runApp runs the test app until it gets SIGTERM or the recorder exits.
 func runApp(socket string) error {
 	begun := trace.Now()
 	told := make(chan os.Signal, 1)

@@ -19,11 +19,12 @@ func runInit() error {
 	if err := unix.Mount("proc", "/proc", "proc", unix.MS_NOSUID|unix.MS_NODEV|unix.MS_NOEXEC, ""); err != nil {
 		return fmt.Errorf("mount /proc: %w", err)
 	}
-	signal.Ignore(syscall.SIGCHLD) // so the kernel removes dead orphans
+	signal.Ignore(syscall.SIGCHLD) // makes the kernel reap orphaned processes
 	return hold()
 }
 
-// hold keeps the namespaces of this process until standard input ends.
+// hold blocks until standard input is closed, to keep this process's namespaces
+// alive.
 func hold() error {
 	if _, err := fmt.Println("ready"); err != nil {
 		return err

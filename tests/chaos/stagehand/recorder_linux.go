@@ -13,14 +13,14 @@ import (
 	"github.com/regent/regent/tests/chaos/trace"
 )
 
-// recorder waits for everything with one epoll. So its lines are in the order in which it saw the
-// events, and nothing else can make it late.
+// recorder watches all app processes with one epoll loop. So it prints events
+// in the order in which it saw them, and no other work delays it.
 type recorder struct {
 	epoll  int
 	listen int
 	out    *bufio.Writer
 	count  int
-	by     map[int32]*watched // by the descriptors of the connection and of the process
+	by     map[int32]*watched // keyed by both the connection's descriptor and the pidfd
 }
 
 // watched is one process of an app.
@@ -95,8 +95,8 @@ func (r *recorder) loop() error {
 	}
 }
 
-// accept adds a process. The process may be dead already: then its hello is still in the socket,
-// and the socket still has its process ID.
+// accept starts watching a process that has connected. Even if the process is
+// already dead, the socket still has its first message and its PID.
 func (r *recorder) accept() error {
 	conn, _, err := unix.Accept4(r.listen, unix.SOCK_CLOEXEC|unix.SOCK_NONBLOCK)
 	if errors.Is(err, unix.EAGAIN) || errors.Is(err, unix.ECONNABORTED) {
@@ -115,7 +115,7 @@ func (r *recorder) accept() error {
 		w.pidfd, err = unix.PidfdOpen(w.pid, 0) // for kernels before 6.5
 	}
 	if err != nil {
-		w.pidfd = -1 // the process is gone; r.said reports the end after the hello
+		w.pidfd = -1 // the process has exited; r.said reports that after reading its first message
 	} else {
 		r.by[int32(w.pidfd)] = w
 		if err := r.add(w.pidfd); err != nil {
@@ -126,23 +126,23 @@ func (r *recorder) accept() error {
 	return r.add(conn)
 }
 
-// heard handles a message of a process, or its end.
+// heard handles a message from a process, or the exit of a process.
 func (r *recorder) heard(fd int32, now trace.Instant) error {
 	w := r.by[fd]
 	if w == nil {
-		return nil // an earlier event of this round has closed it
+		return nil // an earlier event of this epoll batch closed the descriptor
 	}
 	if fd == int32(w.conn) {
 		return r.said(w)
 	}
-	if err := r.drain(w); err != nil { // read its last messages first
+	if err := r.drain(w); err != nil { // read the process's last messages first
 		return err
 	}
 	delete(r.by, fd)
 	_ = unix.Close(w.pidfd)
 	r.hangUp(w)
 	if !w.said {
-		return nil // it ended before its hello
+		return nil // the process exited before its first message
 	}
 	return r.write(trace.Line{At: now, Proc: w.number, PID: w.pid, Tick: w.tick})
 }
@@ -161,7 +161,8 @@ func (r *recorder) drain(w *watched) error {
 	return nil
 }
 
-// said reads one message. The first is the hello, the others are ticks.
+// said reads one message from a process. The first is a trace.Hello. Later
+// messages only report that the process still runs.
 func (r *recorder) said(w *watched) error {
 	buf := make([]byte, 4096)
 	n, err := unix.Read(w.conn, buf)

@@ -33,9 +33,9 @@ func program(t *testing.T, env []string, args ...string) *exec.Cmd {
 	return cmd
 }
 
-// TestRecorderSeesBeginAndEnd checks that the recorder reports both processes of an app when they
+// TestRecorderReportsProcessStartAndExit checks that the recorder reports both processes of an app when they
 // begin and when they are killed.
-func TestRecorderSeesBeginAndEnd(t *testing.T) {
+func TestRecorderReportsProcessStartAndExit(t *testing.T) {
 	socket := filepath.Join(t.TempDir(), "s")
 	rec := program(t, nil, "recorder", socket)
 	stdin, err := rec.StdinPipe()
@@ -82,7 +82,7 @@ func TestRecorderSeesBeginAndEnd(t *testing.T) {
 	if in := cast.All(); len(in) != 1 || !in[0].Alive(trace.Now()) || in[0].End() != 0 {
 		t.Errorf("%+v", in)
 	}
-	time.Sleep(3 * tickEvery) // each must report at least once that it executes
+	time.Sleep(3 * tickEvery) // each process must report at least once that it is running
 	killed := trace.Now()
 	if err := syscall.Kill(-app.Process.Pid, syscall.SIGKILL); err != nil {
 		t.Fatal(err)

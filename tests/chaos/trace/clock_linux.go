@@ -2,7 +2,7 @@ package trace
 
 import "golang.org/x/sys/unix"
 
-// Now reads the clock.
+// Now reads CLOCK_BOOTTIME.
 func Now() Instant {
 	var ts unix.Timespec
 	if err := unix.ClockGettime(unix.CLOCK_BOOTTIME, &ts); err != nil {

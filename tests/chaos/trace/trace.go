@@ -13,7 +13,7 @@ import (
 	"time"
 )
 
-// Instant is a reading of CLOCK_BOOTTIME in nanoseconds; 0 is none.
+// Instant is a reading of CLOCK_BOOTTIME in nanoseconds. Zero means not set.
 type Instant int64
 
 // Add returns i+d.
@@ -35,19 +35,21 @@ type Hello struct {
 	From     string  `json:"from"`
 }
 
-// Role says which process of an app it is.
+// Role says whether a process is an app's main process or its child.
 type Role string
 
-// The node starts the leader. The leader starts the child.
+// The leader is the app's main process, which the node starts. The leader
+// starts the child.
 const (
 	Leader Role = "leader"
 	Child  Role = "child"
 )
 
-// Line is one line of the recorder: a process has said hello, or is gone.
+// Line is one line of the recorder's output. It reports the start or the exit
+// of a process.
 type Line struct {
 	At    Instant `json:"at"`
-	Proc  int     `json:"proc"` // number of the process; a PID may be used again
+	Proc  int     `json:"proc"` // unique number of the process, because PIDs can be reused
 	PID   int     `json:"pid"`  // the PID outside of the host's namespace
 	Hello *Hello  `json:"hello,omitempty"`
 	// Tick is set for a process that is gone. It is the last time that the process reported
@@ -57,7 +59,7 @@ type Line struct {
 
 // Instance is one run of an app, with all its processes.
 type Instance struct {
-	Hello // of the leader, or of the first process seen
+	Hello // from the main process, or else from the first process seen
 	Procs []Process
 }
 
@@ -79,7 +81,8 @@ func (in *Instance) Begin() Instant {
 	return least
 }
 
-// End is when the last process was gone; 0 while one is alive.
+// End returns when the instance's last process exited, or 0 if a process still
+// runs.
 func (in *Instance) End() Instant {
 	var last Instant
 	for _, p := range in.Procs {
@@ -159,7 +162,7 @@ func (c *Cast) All() []*Instance {
 
 // Record is one revision of a record of the store.
 type Record struct {
-	Bucket int     // number of the bucket; a new one begins with low revisions
+	Bucket int     // number of the bucket; revisions start again in each new bucket
 	Rev    uint64  // within the bucket
 	At     Instant // when it was stored, by the clock of the leading server
 	Key    string
@@ -204,7 +207,7 @@ type Slot struct {
 type Op struct {
 	Client       int
 	Expect, New  string
-	Rev          uint64 // revision of Expect; only for messages
+	Rev          uint64 // revision of the expected value; used only in reports
 	Call, Return Instant
 	Outcome      Outcome
 }
@@ -216,7 +219,7 @@ type Outcome int
 const (
 	OK Outcome = iota
 	Refused
-	Unknown // it may have been applied, or may still be
+	Unknown // the write may have been applied, or may be applied later
 )
 
 func (o Outcome) String() string { return [...]string{"ok", "refused", "unknown"}[o] }

@@ -1,6 +1,7 @@
-// Gonode is a real regent node with the apps of a scenario. It reads one command per line from
-// standard input. It prints one event per line, with @ in front. The Erlang module in the directory
-// erlang uses the same words.
+// Gonode is a real regent node with the apps of a scenario. It reads one
+// command per line from standard input. It prints one event per line, with @ in
+// front. The Erlang module in the directory erlang uses the same commands and
+// events.
 //
 //	gonode NAME CLUSTER CONFIG DATA URL [new]
 package main
@@ -77,7 +78,7 @@ func say(format string, args ...any) {
 	_, _ = fmt.Fprintf(os.Stdout, "@ %d %s\n", time.Now().UnixNano(), fmt.Sprintf(format, args...))
 }
 
-// control carries out the commands.
+// control executes the commands from standard input.
 type control struct {
 	node     *manager.Node
 	config   *manager.Config
@@ -93,7 +94,8 @@ type setting struct {
 	running     *app
 }
 
-// up reports when the node has passed its barrier.
+// up prints an event when the node has finished waiting for other nodes at
+// boot.
 func (c *control) up(ctx context.Context) {
 	select {
 	case <-ctx.Done():
@@ -110,8 +112,8 @@ func (c *control) up(ctx context.Context) {
 	say("up")
 }
 
-// starvation is how long a node may get no CPU time before others think that it is dead: they miss
-// three heartbeats.
+// starvation is the longest stall that a node can safely have. After a longer
+// one, other nodes may miss three heartbeats and consider the node dead.
 const starvation = 300 * time.Millisecond
 
 // watch reports when this process got no CPU time for too long.
@@ -209,7 +211,8 @@ func distribution(words []string) (d manager.Distribution) {
 	return d
 }
 
-// with returns the configuration with another distribution of one app.
+// with returns the configuration with one app's node list and failover timeout
+// replaced by d.
 func (c *control) with(a manager.App, d manager.Distribution) *manager.Config {
 	cfg := *c.config
 	cfg.Specs = policy.PutSpec(slices.Clone(cfg.Specs), cfg.Distribute(a, policy.Timeout(d.Timeout), d.Nodes))
@@ -227,7 +230,7 @@ func result(err error, app, word string) string {
 	return fmt.Sprintf("{error,%q}", err)
 }
 
-// app is one instance.
+// app is one instance of a scenario's app.
 type app struct {
 	name string
 	*setting
@@ -264,7 +267,8 @@ func (a *app) StartPhase(_ context.Context, p manager.Phase, s manager.Start) er
 	return nil
 }
 
-// Included implements manager.Includer. The included applications only report what is called.
+// Included implements manager.Includer. The included applications only print
+// which callbacks were called.
 func (a *app) Included(manager.App) manager.PhaseStarter { return a }
 
 func (a *app) PrepStop(context.Context) {

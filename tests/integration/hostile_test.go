@@ -35,7 +35,7 @@ type mallory struct {
 	t     *testing.T
 	c     *cluster
 	nc    *nats.Conn
-	ear   *bus.Bus // hears what the nodes hear, and counts dropped heartbeats like them
+	ear   *bus.Bus // receives the same heartbeats as the nodes, and counts the dropped ones
 	beats chan machine.Heartbeat
 	last  map[node.Name]machine.Heartbeat // the latest real heartbeat of each node
 	raw   []*nats.Msg                     // captured heartbeats
@@ -63,7 +63,7 @@ func newMallory(t *testing.T, c *cluster) *mallory {
 	return m
 }
 
-// send publishes any message. reply may be empty.
+// send publishes an arbitrary message. The reply subject may be empty.
 func (m *mallory) send(subject, reply string, data []byte, headers ...string) {
 	m.t.Helper()
 	msg := &nats.Msg{Subject: subject, Reply: reply, Data: data}
@@ -78,8 +78,8 @@ func (m *mallory) send(subject, reply string, data []byte, headers ...string) {
 	}
 }
 
-// nonsense returns data that no receiver expects, up to almost the largest message that a server
-// accepts.
+// nonsense returns invalid payloads. The largest is just below the server's
+// size limit.
 func (m *mallory) nonsense() [][]byte {
 	huge := int(m.nc.MaxPayload()) - 1024
 	noise := make([]byte, 4096)
@@ -98,7 +98,7 @@ func (m *mallory) nonsense() [][]byte {
 	}
 }
 
-// state is what an attack must not change.
+// state is the part of the cluster's state that an attack must not change.
 type state struct {
 	owner string
 	epoch uint64
@@ -121,8 +121,8 @@ func (m *mallory) state() state {
 	}
 }
 
-// settle waits until every node has sent several new heartbeats, and so has had time to act on the
-// attack. Forged and repeated heartbeats do not count.
+// settle waits until every node has sent several new heartbeats, and so has had
+// time to act on the attack. Forged and repeated heartbeats are ignored.
 func (m *mallory) settle() {
 	m.t.Helper()
 	if err := m.nc.FlushTimeout(10 * time.Second); err != nil {
@@ -174,7 +174,7 @@ func (m *mallory) alive() {
 	}
 }
 
-// unmoved checks that nothing has changed.
+// unmoved checks that the cluster is still in the given state.
 func (m *mallory) unmoved(before state) {
 	m.t.Helper()
 	m.settle()
@@ -196,7 +196,8 @@ func (m *mallory) recovers(before state) {
 	m.settle()
 }
 
-// unmovedFor checks for some time that nothing changes.
+// unmovedFor checks that the cluster stays in the given state for the duration
+// d.
 func (m *mallory) unmovedFor(d time.Duration, before state) {
 	m.t.Helper()
 	for begin := time.Now(); time.Since(begin) < d; {
@@ -380,7 +381,7 @@ func (m *mallory) futureBeats() {
 	}
 }
 
-// pings sends pings, also with reply subjects that belong to something else.
+// pings sends pings. Some use a reply subject that is meant for other messages.
 func (m *mallory) pings() {
 	for _, n := range []string{"node1=40lxw", "node2=40lxw"} {
 		ping := subjects + "node." + n + ".ping"
@@ -395,8 +396,8 @@ func (m *mallory) pings() {
 	}
 }
 
-// falseRepublished sends false changes of the bucket. If something does not fit, the nodes must
-// check their view with the bucket's leader.
+// falseRepublished sends forged notifications of bucket changes. A node that
+// sees an inconsistency must check its view against the bucket's leader.
 func (m *mallory) falseRepublished() {
 	for _, key := range []string{"app.myapp", "node.node1=40lxw", "identity", "config", "app.=ZZ", "x"} {
 		for _, data := range m.nonsense() {
@@ -430,7 +431,8 @@ func (m *mallory) discovery() {
 	}
 }
 
-// replies repeats replies that the nodes got, and adds nonsense.
+// replies replays replies that the nodes have received, and also sends invalid
+// replies.
 func (m *mallory) replies() {
 	sub, err := m.nc.SubscribeSync("_INBOX.>")
 	if err != nil {
@@ -463,8 +465,8 @@ func (m *mallory) history() {
 	}
 }
 
-// ghosts sends heartbeats of nodes that don't exist, with more apps than any real node has. The
-// nodes must not remember all of that.
+// ghosts sends heartbeats of nodes that don't exist, with more apps than any
+// real node has. The nodes must limit how much of this data they keep.
 func (m *mallory) ghosts() {
 	const ghosts = 300
 	before, begin := m.state(), heap()
@@ -558,9 +560,9 @@ func (m *mallory) asserted(before state) {
 	m.unmoved(after)
 }
 
-// forgedOwner sends well-formed heartbeats with false facts about the owner. The owner may look as if it
-// were down, but its session is still valid. So the app must keep running, for longer than its
-// Timeout and the lease.
+// forgedOwner sends well-formed heartbeats with false facts about the owner.
+// The owner may look as if it were down, but its session is still valid. So the
+// app must keep running, for longer than its failover timeout and the lease.
 func (m *mallory) forgedOwner() {
 	before := m.state()
 	for i, forge := range []func(map[string]any){
@@ -584,7 +586,8 @@ func (m *mallory) forgedOwner() {
 	m.unmovedFor(hostileLease+4*time.Second, before)
 }
 
-// ownersBeat returns a captured heartbeat of node1, to be changed.
+// ownersBeat returns a captured heartbeat of node1 as a map that the caller can
+// edit.
 func (m *mallory) ownersBeat() map[string]any {
 	m.t.Helper()
 	for _, msg := range m.raw {

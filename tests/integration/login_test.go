@@ -27,8 +27,8 @@ import (
 type insider struct {
 	t    *testing.T
 	nc   *nats.Conn
-	own  string // the first part of its subjects
-	name string // name of its stream
+	own  string // prefix of the app's own subjects
+	name string // name of the app's stream
 
 	mu   sync.Mutex
 	errs []string
@@ -51,14 +51,14 @@ func newInsider(t *testing.T, url string, opts ...nats.Option) *insider {
 	return i
 }
 
-// violations returns what the server has refused so far.
+// violations returns the permission errors that the server has sent so far.
 func (i *insider) violations() string {
 	i.mu.Lock()
 	defer i.mu.Unlock()
 	return strings.Join(i.errs, "\n")
 }
 
-// refused waits until the server has refused something.
+// refused waits for a permission error for the given operation and subject.
 func (i *insider) refused(verb, subject string) {
 	i.t.Helper()
 	want := fmt.Sprintf("Permissions Violation for %s to %q", verb, subject)
@@ -70,8 +70,9 @@ func (i *insider) refused(verb, subject string) {
 	i.t.Errorf("not refused: %s to %s; refused was %s", verb, subject, i.violations())
 }
 
-// mayNot tries to change the app's stream and bucket in ways that would remove the fence. The app's
-// newer instance relies on the fence.
+// mayNot checks that the app can't change its stream or bucket in ways that
+// would disable fencing. A newer instance relies on fencing to lock older
+// instances out.
 func (i *insider) mayNot() {
 	i.t.Helper()
 	for _, stream := range []string{i.name, "KV_" + i.name} {
@@ -150,12 +151,13 @@ func (i *insider) may(person *nats.Conn) {
 	}
 }
 
-// rightsConfig has only one node.
+// rightsConfig is a configuration with a single node.
 const rightsConfig = longLease + `distributed: [{app: myapp, timeout: 0s, nodes: [node1@lxw]}]
 servers: [node1@lxw]
 `
 
-// personConn connects as a user who looks after the app, like "regent cookie creds --app".
+// personConn connects with the kind of login that "regent cookie creds --app"
+// creates.
 func personConn(t *testing.T, c manager.Cookie, url string) *nats.Conn {
 	t.Helper()
 	a, err := cred.Derive(c, "default")
@@ -174,8 +176,8 @@ func personConn(t *testing.T, c manager.Cookie, url string) *nats.Conn {
 	return nc
 }
 
-// TestGoAppsHaveTheirOwnRights checks the NATS login of an app in Go.
-func TestGoAppsHaveTheirOwnRights(t *testing.T) {
+// A Go app gets its own NATS login with limited permissions.
+func TestGoAppGetsItsOwnNATSLogin(t *testing.T) {
 	c := configuredCluster(t, rightsConfig)
 	n := c.boot("node1")
 	c.startOn("myapp", "node1")
@@ -194,8 +196,8 @@ func TestGoAppsHaveTheirOwnRights(t *testing.T) {
 	}
 }
 
-// TestCommandsHaveTheirOwnRights checks the NATS login of an app's process. Any NATS client can use
-// it, and it is deleted when the app stops.
+// An app that runs as a process gets its own NATS login. Any NATS client can
+// use the login, which is deleted when the app stops.
 func TestCommandsHaveTheirOwnRights(t *testing.T) {
 	t.Parallel()
 	h := newHost(t)
@@ -249,7 +251,8 @@ func TestCommandsHaveTheirOwnRights(t *testing.T) {
 	}
 }
 
-// appEnvironment returns the environment of the one process that has this text in it, or nil.
+// appEnvironment finds the process whose environment contains the given text.
+// It returns that environment, or nil.
 func appEnvironment(t *testing.T, begins string) map[string]string {
 	t.Helper()
 	dirs, err := filepath.Glob("/proc/[0-9]*")

@@ -19,8 +19,8 @@ import (
 	"github.com/regent/regent/tests/testcookie"
 )
 
-// adder is a function for other nodes. It adds the numbers that it gets, and answers calls with the
-// sum.
+// adder is a process that other nodes can spawn. It adds the numbers that it
+// gets, and answers calls with the sum.
 func adder(ctx context.Context, self *proc.Self) error {
 	sum := 0
 	for {
@@ -41,7 +41,7 @@ func adder(ctx context.Context, self *proc.Self) error {
 	}
 }
 
-// member joins a group.
+// member is a process that joins a process group.
 func member(ctx context.Context, self *proc.Self) error {
 	if err := self.Join("team"); err != nil {
 		return err
@@ -70,7 +70,8 @@ func inProcess(t *testing.T, s *proc.System, f func(ctx context.Context, self *p
 	}
 }
 
-// awaitMessage returns the first message of this type that want accepts.
+// awaitMessage returns the first message of type M for which want() returns
+// true.
 func awaitMessage[M proc.Message](ctx context.Context, self *proc.Self, want func(M) bool) (M, error) {
 	ctx, cancel := context.WithTimeout(ctx, 30*time.Second)
 	defer cancel()
@@ -82,8 +83,9 @@ func awaitMessage[M proc.Message](ctx context.Context, self *proc.Self, want fun
 	return m.(M), nil
 }
 
-// addTo sends numbers to a new process on a node and checks the sum. On a busy machine the servers
-// may lose each other for a moment. Then there must be an error, but never a wrong sum.
+// addTo sends numbers to a new process on a node and checks the sum. On a busy
+// machine the servers may be disconnected for a moment. Then there must be an
+// error, but never a wrong sum.
 func addTo(ctx context.Context, t *testing.T, self *proc.Self, n node.Name) (pid proc.PID, ref proc.Ref, ok bool) {
 	t.Helper()
 	pid, err := self.Spawn(ctx, n, "adder", nil, proc.Monitored(&ref))
@@ -107,9 +109,9 @@ func addTo(ctx context.Context, t *testing.T, self *proc.Self, n node.Name) (pid
 	return pid, ref, err == nil && none != nil
 }
 
-// TestProcessesOfRealNodes: processes on three nodes with their own servers send each other
-// messages. They are told when a node ends.
-func TestProcessesOfRealNodes(t *testing.T) {
+// Processes on three voters send each other messages, and are notified when a
+// node stops.
+func TestProcessesExchangeMessagesAcrossNodes(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t)
 	var s []*proc.System
@@ -185,7 +187,8 @@ func TestProcessesOfRealNodes(t *testing.T) {
 		}
 		return nil
 	})
-	// The process with the name has ended, so another one may register it.
+	// The process that held the name has ended, so another process may register
+	// the name.
 	inProcess(t, s[1], func(ctx context.Context, self *proc.Self) error {
 		epoch, err := registerName(ctx, self)
 		if err != nil || epoch != 2 {
@@ -195,7 +198,8 @@ func TestProcessesOfRealNodes(t *testing.T) {
 	})
 }
 
-// registerName repeats until the bucket exists and the former holder has given the name back.
+// registerName registers a name. It retries until the bucket exists and the
+// previous holder has released the name.
 func registerName(ctx context.Context, self *proc.Self) (epoch uint64, err error) {
 	for deadline := time.Now().Add(30 * time.Second); time.Now().Before(deadline); time.Sleep(20 * time.Millisecond) {
 		if epoch, err = self.RegisterGlobal(ctx, "boss"); err == nil {
@@ -205,7 +209,7 @@ func registerName(ctx context.Context, self *proc.Self) (epoch uint64, err error
 	return 0, err
 }
 
-// TestProcessesWithoutAQuorum: messages need no quorum, only core NATS.
+// Messages between processes need no quorum, because they do not use JetStream.
 func TestProcessesWithoutAQuorum(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t)
@@ -225,9 +229,9 @@ func TestProcessesWithoutAQuorum(t *testing.T) {
 	}
 }
 
-// TestCookiePerNode (A-67, A-68): nodes with different cookies can't talk. If one node is given the
+// TestPeerCookieLetsTwoClustersExchangeMessages (A-67, A-68): nodes with different cookies can't talk. If one node is given the
 // other's cookie, they can talk in both directions. Nothing else is shared.
-func TestCookiePerNode(t *testing.T) {
+func TestPeerCookieLetsTwoClustersExchangeMessages(t *testing.T) {
 	t.Parallel()
 	boot := func(name, of string) (*cluster, *manager.Node) {
 		c := configuredCluster(t, fmt.Sprintf("distributed: [{app: myapp, timeout: 2s, nodes: [%s@lxw]}]\n", name))
@@ -287,8 +291,8 @@ func TestCookiePerNode(t *testing.T) {
 	}
 }
 
-// TestNodeUsesConfiguredCookieOfPeer (A-68): the configuration of a node has the cookie of another
-// node. It can talk to that node as soon as the other one is up.
+// A node's configuration contains the cookie of a peer. The node can talk to
+// that peer as soon as the peer is up (A-68).
 func TestNodeUsesConfiguredCookieOfPeer(t *testing.T) {
 	t.Parallel()
 	there := configuredCluster(t, "distributed: [{app: myapp, timeout: 2s, nodes: [node2@lxw]}]\n")
@@ -316,10 +320,10 @@ cookies: {node2@lxw: {file: %q, server: "tls://%s"}}
 	}
 }
 
-// TestNodeSurvivesMessageFlood sends a node garbage, and more messages than a mailbox holds, as
-// fast as possible. The node must keep its session and its app at the usual lease, and answer
-// afterwards. This holds only if the machine gives the nodes enough CPU time, so no other test runs
-// at the same time.
+// TestNodeSurvivesMessageFlood sends a node garbage, and more messages than a
+// mailbox holds, as fast as possible. The node must keep its session and its
+// app at the usual lease, and answer afterwards. The nodes need enough CPU time
+// for that, so this test does not run in parallel.
 func TestNodeSurvivesMessageFlood(t *testing.T) {
 	c := configuredCluster(t, `sync: {mandatory: [node1@lxw, node2@lxw, node3@lxw], timeout: 20s}
 distributed:
@@ -372,7 +376,7 @@ distributed:
 	}
 	wg.Go(func() {
 		for flooded.Err() == nil {
-			_ = from.Send(flooded, pid, proc.Raw(make([]byte, 1000))) // too many messages end the connection
+			_ = from.Send(flooded, pid, proc.Raw(make([]byte, 1000))) // may fail, because the flood can close the connection
 		}
 	})
 	wg.Wait()
@@ -399,11 +403,13 @@ distributed:
 	}
 }
 
-// stillMax: if the test machine stalls for longer, a lost lease does not fail the test. Stalls of a
-// few hundredths of a second are normal during the flood.
+// stillMax is the longest acceptable stall of the test machine. After a longer
+// stall, a lost lease does not fail the test. Stalls of a few hundredths of a
+// second are normal during the flood.
 const stillMax = 100 * time.Millisecond
 
-// takenMax is how much CPU time other programs may use. The flood uses all the rest.
+// takenMax is the share of CPU time that other programs may use during the
+// flood.
 const takenMax = 0.15
 
 // shareOfOthers measures which part of the CPU time other programs use until the returned function
@@ -417,7 +423,7 @@ func shareOfOthers(t *testing.T) func() float64 {
 			return 0, 0, 0
 		}
 		line, _, _ := strings.Cut(string(text), "\n")
-		for i, ticks := range numbers(t, strings.Fields(line)[1:9]) { // user nice system idle iowait irq softirq steal
+		for i, ticks := range numbers(t, strings.Fields(line)[1:9]) { // the columns are: user nice system idle iowait irq softirq steal
 			if all += ticks; i != 3 && i != 4 {
 				busy += ticks
 			}
@@ -448,7 +454,7 @@ func numbers(t *testing.T, words []string) (all []float64) {
 	return all
 }
 
-// slow reads no messages.
+// slow is a process that never reads its mailbox.
 func slow(ctx context.Context, _ *proc.Self) error {
 	<-ctx.Done()
 	return context.Cause(ctx)

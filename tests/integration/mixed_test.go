@@ -20,8 +20,8 @@ import (
 // node of an app.
 type mixed struct {
 	*cluster
-	deaf    chan struct{} // closed to end the app that ignores its stop
-	aborted chan string   // the reason for which a real program would have ended
+	deaf    chan struct{} // closed to end the app that ignores stop requests
+	aborted chan string   // receives the reason when a node would abort the program
 }
 
 const mixedYAML = longLease + `servers: [node1@lxw, node2@lxw, node3@lxw]
@@ -80,12 +80,13 @@ func TestClusterWithANonVoter(t *testing.T) {
 		{"name taken", m.nameTaken},
 	} {
 		if !t.Run(test.name, test.f) {
-			return // the next tests need this one
+			return // the later subtests depend on this one
 		}
 	}
 }
 
-// clientOwns: the best node of an app has no server of its own.
+// clientOwns checks that an app runs on its best node, even though that node is
+// not a voter.
 func (m *mixed) clientOwns(t *testing.T) {
 	m.startOn("byclient", "node4", "node1", "node2")
 	m.login()
@@ -94,7 +95,8 @@ func (m *mixed) clientOwns(t *testing.T) {
 	}
 }
 
-// localApp: an app without a list runs at once on every node where it is started.
+// localApp checks that an app without a node list runs on every node where it
+// is started.
 func (m *mixed) localApp(t *testing.T) {
 	m.startOn("here", "node2", "node4")
 	if on := m.j.running("here"); !slices.Equal(on, []string{"node2", "node4"}) {
@@ -111,7 +113,7 @@ func (m *mixed) localApp(t *testing.T) {
 	}
 }
 
-// login: an app on a node without its own server can also log in to NATS.
+// login checks that an app on a non-voter can also log in to NATS.
 func (m *mixed) login() {
 	m.t.Helper()
 	l := m.j.of("byclient")[0].s.NATS
@@ -122,7 +124,7 @@ func (m *mixed) login() {
 	nc.Close()
 }
 
-// takeover: the old instance stops before the new one starts.
+// takeover checks that the old instance stops before the new one starts.
 func (m *mixed) takeover(t *testing.T) {
 	m.startOn("moved", "node1", "node2", "node3")
 	m.ready("moved")
@@ -146,8 +148,8 @@ func (m *mixed) takeover(t *testing.T) {
 	}
 }
 
-// permit: if the permission is withdrawn on the owner, the app moves, and the call waits for that.
-// If it is given back on the best node, the app returns.
+// permit checks that withdrawing the owner's permission moves the app before
+// the call returns. Restoring the best node's permission moves the app back.
 func (m *mixed) permit(t *testing.T) {
 	m.startOn("myapp", "node1", "node2", "node3")
 	m.ready("myapp")
@@ -180,8 +182,8 @@ func (m *mixed) startFails(t *testing.T) {
 	}
 }
 
-// deafApp: a Go app ignores the end of its context. Soon after the stop timeout its whole program
-// must end.
+// deafApp runs a Go app that ignores the cancellation of its context. The node
+// must abort the program soon after the stop timeout.
 func (m *mixed) deafApp(t *testing.T) {
 	m.startOn("deaf", "node3")
 	begin := time.Now()
@@ -248,7 +250,7 @@ func (m *mixed) otherCookie(t *testing.T) {
 	})
 }
 
-// nameTaken: if two nodes have the same name, the second one ends and says why.
+// nameTaken checks that a second node with the same name exits and says why.
 func (m *mixed) nameTaken(t *testing.T) {
 	m.boot("node4", m.apps("node4"))
 	m.eventually("node4 is back", func() bool { return m.nodes["node4"].n.View().Session != "" })
@@ -267,7 +269,8 @@ func (m *mixed) nameTaken(t *testing.T) {
 	}
 }
 
-// clientLeaves: the app of node4 moves to a voter after the Timeout.
+// clientLeaves stops node4. Its app must move to a voter after the failover
+// timeout.
 func (m *mixed) clientLeaves(t *testing.T) {
 	begin := time.Now()
 	if e := m.halt("node4"); e.Code != manager.ExitOK {
@@ -284,11 +287,12 @@ func (m *mixed) clientLeaves(t *testing.T) {
 	})
 }
 
-// TestBarrierNamesWhoIsMissing: a mandatory node runs with another cookie, so it is not a member.
+// TestBootErrorNamesMissingMandatoryNode: a mandatory node runs with another cookie, so it is not a member.
 // The other nodes report its name and the reason. The refused node exits.
-func TestBarrierNamesWhoIsMissing(t *testing.T) {
+func TestBootErrorNamesMissingMandatoryNode(t *testing.T) {
 	t.Parallel()
-	// node3 gives up after four seconds or more. The barriers must last longer.
+	// node3 gives up after four seconds or more. The other nodes must wait longer
+	// than that at boot.
 	c := configuredCluster(t, `sync: {mandatory: [node1@lxw, node2@lxw, node3@lxw, node4@lxw], timeout: 10s}
 distributed:
   - {app: myapp, timeout: 2s, nodes: [node1@lxw, [node2@lxw, node3@lxw]]}

@@ -19,7 +19,7 @@ import (
 type cli struct {
 	*host
 	nats, context string
-	url           string // of one node
+	url           string // client URL of one node
 }
 
 // run returns the output of a command.
@@ -38,7 +38,7 @@ func (c *cli) output(path string, args ...string) string {
 	if r.code != 0 {
 		c.t.Fatalf("%s %s: exit code %d\n%s%s", filepath.Base(path), strings.Join(args, " "), r.code, r.out, r.errOut)
 	}
-	c.t.Logf("$ %s %s\n%s", filepath.Base(path), strings.Join(args, " "), r.out) // for docs/nats-cli.md
+	c.t.Logf("$ %s %s\n%s", filepath.Base(path), strings.Join(args, " "), r.out) // sample output for docs/nats-cli.md
 	return r.out
 }
 
@@ -100,8 +100,8 @@ func TestNATSCLI(t *testing.T) {
 	c.shows([]string{"server", "report", "connections"}, `node1@lxw`)
 }
 
-// messages watches the messages that a command sends to a process. It repeats the command until
-// enough has been seen.
+// messages watches the messages that a command sends to a process. It repeats
+// the command until the nats CLI has received enough messages.
 func (c *cli) messages() {
 	c.t.Helper()
 	p := start(c.t, c.dir, c.env, c.nats, "--context", c.context, "sub", "regent.default.node.>", "--count", "20")
@@ -120,13 +120,14 @@ func (c *cli) messages() {
 	})
 }
 
-// creds makes credentials, as a user does.
+// creds runs "regent cookie creds".
 func (c *cli) creds(url string, args ...string) {
 	c.t.Helper()
 	c.output(c.path, append([]string{"cookie", "creds", "--server", url}, args...)...)
 }
 
-// ownership: the record of an app begins with the owner, which people look for first.
+// ownership checks that the owner is the first field of an app's record, where
+// operators see it at once.
 func (c *cli) ownership() {
 	c.t.Helper()
 	out := c.run("kv", "get", "regent_default", "app.myapp", "--raw")

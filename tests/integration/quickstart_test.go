@@ -43,8 +43,8 @@ func readPage(t *testing.T, path string) page {
 	return p
 }
 
-// commands returns the arguments of all lines in a section that run regent. Text after two spaces
-// is a remark.
+// commands returns the arguments of all lines in a section that run regent.
+// Text after two spaces is treated as a comment.
 func (p page) commands(heading string) (out [][]string) {
 	p.t.Helper()
 	for _, block := range p.blocks[heading] {
@@ -72,7 +72,7 @@ func TestQuickstart(t *testing.T) {
 	h.write("cluster.yaml", longLease+doc.blocks[setup][0]+fmt.Sprintf(
 		"\naddresses:\n  node1@lxw: {client: \"127.0.0.1:%d\", cluster: \"127.0.0.1:%d\"}\n  node2@lxw: {client: \"127.0.0.1:%d\", cluster: \"127.0.0.1:%d\"}\n  node3@lxw: {client: \"127.0.0.1:%d\", cluster: \"127.0.0.1:%d\"}\n",
 		ports[0], ports[1], ports[2], ports[3], ports[4], ports[5]))
-	if err := os.Remove(h.file("cookie")); err != nil { // a command of the page makes one
+	if err := os.Remove(h.file("cookie")); err != nil { // one of the documented commands creates the cookie
 		t.Fatal(err)
 	}
 	clients := map[string]string{}
@@ -104,7 +104,7 @@ func TestQuickstart(t *testing.T) {
 	}
 	runsOn("node1@lxw", "normal")
 	h.ready(clients, "myapp")
-	nodes["node1@lxw"].kill() // the page says: pkill -9
+	nodes["node1@lxw"].kill() // the documentation uses pkill -9 here
 	runsOn("", "failover")
 	boot(first)
 	runsOn("node1@lxw", "takeover")

@@ -14,8 +14,8 @@ import (
 	"github.com/regent/regent/tests/roletable"
 )
 
-// TestRolesTable checks each entry of the table of roles with the command line. tests/security
-// checks that the servers enforce the table.
+// TestRolesTable checks that each role can run exactly the commands listed in
+// docs/access.md. tests/security checks that the servers enforce the table.
 func TestRolesTable(t *testing.T) {
 	t.Parallel()
 	m := newHost(t)
@@ -28,7 +28,7 @@ func TestRolesTable(t *testing.T) {
 		}
 	}
 	m.run("stop", "web", "--creds", "viewer")
-	n1.says("refused.stop") // the server logs and counts what the command line refuses
+	n1.says("refused.stop") // a refused command must also appear in the node's log
 	cookie := m.file("cookie")
 	for _, c := range roletable.Read(t, "web", "n1@lxw") {
 		for _, role := range roletable.Who {
@@ -48,8 +48,9 @@ func TestRolesTable(t *testing.T) {
 	}
 }
 
-// TestRevokedLogin: a revoked login ends at once on every server, even while it is in use. It stays
-// refused after a restart without quorum. A user whose login has expired is told so.
+// A revoked login stops working at once on every server, even while it is in
+// use. It is still refused after a restart without quorum. An expired login
+// gives an error that says it has expired.
 func TestRevokedLogin(t *testing.T) {
 	t.Parallel()
 	m := newHost(t)
@@ -139,7 +140,8 @@ func within(t *testing.T, what string, ok func() bool) {
 	}
 }
 
-// TestLoginBelongsToOnePersonAndCluster: a login needs no --cluster, and nobody overwrites it by mistake.
+// A login remembers its cluster, so commands need no --cluster. An existing
+// login is protected from being overwritten by mistake.
 func TestLoginBelongsToOnePersonAndCluster(t *testing.T) {
 	t.Parallel()
 	m := newHost(t)

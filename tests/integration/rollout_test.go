@@ -23,8 +23,8 @@ type rollout struct {
 	t        *testing.T
 	old, new string // paths of the programs
 	voters   []*voter
-	steps    []string   // what the page says to do on each machine
-	newest   policy.App // this app uses a feature of the new version; empty: none does
+	steps    []string   // the commands of docs/upgrading.md for each machine
+	newest   policy.App // the app that uses a feature of the new version, if any
 	stranded time.Time  // when the last node that could run the app r.newest was downgraded
 }
 
@@ -35,7 +35,8 @@ type voter struct {
 	node *process
 }
 
-// pulses are apps that write down when they run, with the order of their nodes.
+// pulses maps each test app to its node numbers, best first. The apps log the
+// times at which they run.
 var pulses = map[string]string{"one": "1 2 3", "two": "2 3 1", "three": "3 1 2", "fresh": "1 2 3"}
 
 const upgradePage = "../../docs/upgrading.md"
@@ -85,7 +86,8 @@ func (v *voter) boot() {
 	v.node = v.begin(args...)
 }
 
-// does runs one line of the page, with the given program in place of "regent-new".
+// does runs one command from docs/upgrading.md, with the given program in place
+// of "regent-new".
 func (v *voter) does(line, program string) {
 	v.t.Helper()
 	switch {
@@ -113,7 +115,7 @@ func (v *voter) does(line, program string) {
 func (v *voter) sees() manager.ClusterStatus {
 	var doc manager.ClusterStatus
 	if out := v.run("status", "--json"); out.code == 0 {
-		_ = json.Unmarshal([]byte(out.out), &doc) // on an error doc has no apps
+		_ = json.Unmarshal([]byte(out.out), &doc) // if parsing fails, the status has no apps
 	}
 	return doc
 }
@@ -129,7 +131,7 @@ func (r *rollout) settled() {
 	})
 }
 
-// roll changes the version on one host, as the page says.
+// roll installs the given program on one host, following docs/upgrading.md.
 func (r *rollout) roll(v *voter, program string) {
 	r.t.Helper()
 	for _, line := range r.steps {
@@ -137,18 +139,18 @@ func (r *rollout) roll(v *voter, program string) {
 	}
 }
 
-// play upgrades and downgrades the cluster. In between nodes crash, the specification changes and
-// nodes send messages.
+// play upgrades and downgrades the cluster. Between the steps, nodes crash, the
+// specification changes and nodes send messages.
 func (r *rollout) play() {
 	first, second, third := r.voters[0], r.voters[1], r.voters[2]
 	r.roll(first, r.new)
 	r.settled()
 	r.talk(first, second)
-	r.crash(second) // runs the old version
+	r.crash(second) // this node runs the old version
 	r.apply(first, "1s")
 	r.roll(second, r.new)
 	r.settled()
-	r.crash(second) // runs the new version; for one of its apps the next node is an old one
+	r.crash(second) // this node runs the new version; one of its apps fails over to an old node
 	r.apply(third, "0s")
 	r.talk(third, first)
 	r.roll(third, r.new)
@@ -164,7 +166,8 @@ func (r *rollout) play() {
 	r.judge()
 }
 
-// crash kills a node. Its apps must start on other nodes, and return with the node.
+// crash kills a node. Its apps must start on other nodes, and move back when
+// the node restarts.
 func (r *rollout) crash(v *voter) {
 	r.t.Helper()
 	v.node.kill()
@@ -206,8 +209,9 @@ func (r *rollout) apply(v *voter, timeout string) {
 	}
 }
 
-// waitsForNewer: no node is left that may use the record of the newest app. All nodes must say so.
-// The app runs again as soon as one node is upgraded.
+// waitsForNewer checks the state after a downgrade, when all nodes are too old
+// for the record of r.newest. Every node must report that. The app must run
+// again as soon as one node is upgraded.
 func (r *rollout) waitsForNewer() {
 	r.t.Helper()
 	v := r.voters[0]
@@ -223,7 +227,7 @@ func (r *rollout) waitsForNewer() {
 	})
 }
 
-// pauseMax is how long an app may stand still when a machine is lost.
+// pauseMax is how long an app may be down when a machine is lost.
 var pauseMax = policy.NewLease(policy.EmbeddedTTL, policy.EmbeddedKVOutage).FailoverMax()
 
 // judge reads what the apps have written. Instances must run one after the other, without a long

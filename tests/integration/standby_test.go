@@ -13,9 +13,9 @@ import (
 	"github.com/regent/regent/tests/port"
 )
 
-// The app fails to start on node1, and node3 has no command for it. status, doctor and the metrics
-// must name both.
-func TestUnableStandbysAreNamed(t *testing.T) {
+// The app fails to start on node1, and node3 has no command for it. "regent
+// status", "regent doctor" and the metrics must name both nodes.
+func TestStandbysThatCannotRunTheAppAreReported(t *testing.T) {
 	t.Parallel()
 	m := newHost(t)
 	clients := m.configure("three.yaml", longLease+threeOnes, three...)
@@ -28,7 +28,7 @@ func TestUnableStandbysAreNamed(t *testing.T) {
 	at := clients["node2@lxw"]
 	m.until("the app runs on node2", at, func(d manager.ClusterStatus) bool { return d.Apps[0].Node == "node2@lxw" })
 	m.ready(clients)
-	m.run("takeover", "myapp", "--to", "node1@lxw") // fails; node1 may have come too late for the first start
+	m.run("takeover", "myapp", "--to", "node1@lxw") // force a failed start on node1, which may have booted too late to try
 	m.untilAll("both reasons are known", clients, func(d manager.ClusterStatus) bool {
 		unable := d.Apps[0].UnableStandbys()
 		return len(unable) == 2 && unable[0].Standing == status.StandingFailed && unable[1].Standing == status.StandingUndefined

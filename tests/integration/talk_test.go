@@ -98,7 +98,7 @@ func TestTalk(t *testing.T) {
 	} {
 		m.fails(2, nil, strings.Fields(args)...)
 	}
-	// No list of nodes has this program.
+	// The command-line client must not be listed as a node.
 	if out := m.prints("nodes", "--all"); strings.Contains(out, "cli-") {
 		t.Errorf("clients are listed:\n%s", out)
 	}
@@ -119,7 +119,8 @@ func (m *host) exec() {
 			m.t.Errorf("exec %q: %s, expected %s", tc.words, out, tc.want)
 		}
 	}
-	// These bytes need the most space in JSON. The answer must still fit.
+	// Zero bytes have the longest encoding in JSON. The reply must still fit into
+	// one message.
 	if out := m.prints("rpc", "node2@lxw", "exec", "--", "head", "-c", "300000", "/dev/zero"); !strings.Contains(out, `"status":0`) || !strings.Contains(out, `"truncated":true`) {
 		m.t.Errorf("300,000 zeros: %d bytes, beginning with %.40s", len(out), out)
 	}
@@ -130,8 +131,8 @@ func (m *host) exec() {
 	m.fails(1, []string{"timeout_ms is -1"}, "rpc", "node2@lxw", "exec", `{"command":["echo"],"timeout_ms":-1}`)
 }
 
-// TestNet checks "net connect", "disconnect" and "allow". The list of allowed nodes applies only to
-// its own node.
+// TestNet checks "net connect", "disconnect" and "allow". An allow list affects
+// only the node on which it was set.
 func TestNet(t *testing.T) {
 	t.Parallel()
 	m := talkers(t)
@@ -151,7 +152,7 @@ func TestNet(t *testing.T) {
 	m.fails(1, []string{"disallowed node"}, "ping", "node2@lxw")
 	m.fails(2, nil, "net", "connect", "no-name")
 	m.fails(2, nil, "net", "forget", "node1@lxw")
-	// This does not affect apps.
+	// The "net" commands do not affect apps.
 	m.prints("start", "myapp", "--all")
 	if out := m.prints("nodes", "--known"); !strings.Contains(out, "node1@lxw") || !strings.Contains(out, "node2@lxw") {
 		t.Errorf("known: %s", out)
@@ -159,7 +160,7 @@ func TestNet(t *testing.T) {
 	m.fails(2, nil, "nodes", "--known", "--all")
 }
 
-// TestRemsh types commands into a terminal.
+// TestRemsh runs "regent remsh" in a terminal and types commands.
 func TestRemsh(t *testing.T) {
 	t.Parallel()
 	m := talkers(t)
@@ -182,7 +183,7 @@ func TestRemsh(t *testing.T) {
 		_, _ = io.Copy(&screen, tty) // until the terminal is closed
 	}()
 	t.Cleanup(func() {
-		_ = cmd.Process.Kill() // it may have ended
+		_ = cmd.Process.Kill() // fails if the process has already exited
 		_ = tty.Close()
 		<-read
 	})
@@ -212,7 +213,7 @@ func TestRemsh(t *testing.T) {
 	typed("send inbox 'good day'\r")
 	typed("inbox\r")
 	count(`"value":"good day"`, 1)
-	typed("\x04") // Ctrl-D ends it
+	typed("\x04") // Ctrl-D exits the shell
 	if err := cmd.Wait(); err != nil {
 		t.Errorf("%v\n%q", err, screen.String())
 	}

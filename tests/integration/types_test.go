@@ -15,10 +15,10 @@ func TestAppTypeDecidesWhetherNodeExits(t *testing.T) {
 	t.Parallel()
 	m := newHost(t)
 	client := m.configure("one.yaml", longLease+oneNode, "node1@lxw")["node1@lxw"]
-	var epoch manager.Epoch // of the previous case: a booting node still shows that state
+	var epoch manager.Epoch // epoch of the previous case, which a booting node still shows
 	for _, tt := range []struct {
 		kind, command string
-		code          int             // 0: the node continues
+		code          int             // the node's exit code; 0 means that the node keeps running
 		state         status.AppState // state of the app if the node continues
 	}{
 		{"temporary", "exit 3", 0, manager.AppFailed}, // there is no other node to try

@@ -11,8 +11,9 @@ import (
 	"testing"
 )
 
-// TestUpgrade upgrades and downgrades running clusters, as docs/upgrading.md says: from the last
-// version with another format to this one, and from this one to a future version.
+// TestUpgrade upgrades and downgrades running clusters, following
+// docs/upgrading.md. It pairs this version with an older one (see baseline) and
+// with a simulated future one.
 func TestUpgrade(t *testing.T) {
 	if !*long {
 		t.Skip("SKIPPED: builds the programs of three versions: make upgrade")
@@ -66,9 +67,9 @@ func baseline(t *testing.T) string {
 	return build(t, dir, "./cmd/regent")
 }
 
-// inNewer are changes that a future version may make. It has fields and words that this version
-// does not know, and higher versions of heartbeats and events. Records have a higher version too,
-// for an app that uses a new feature.
+// inNewer lists source edits that simulate a future version. They add unknown
+// fields and values, and raise the format versions of heartbeats and events.
+// They also raise the record version of an app that uses a new feature.
 var inNewer = map[string][][2]string{
 	"bus/heartbeat.go": {
 		{"const wireVersion = 1\n", "const wireVersion = 2\n"},
@@ -90,7 +91,7 @@ var inNewer = map[string][][2]string{
 	},
 }
 
-// newerProgram builds regent with these changes.
+// newerProgram builds regent with the edits in inNewer.
 func newerProgram(t *testing.T) string {
 	t.Helper()
 	root, err := filepath.Abs("../..")

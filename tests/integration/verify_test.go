@@ -23,7 +23,8 @@ import (
 	"github.com/regent/regent/tests/port"
 )
 
-// audited has three nodes that show their metrics, and an app that writes down its process IDs.
+// audited is a cluster of three nodes that serve metrics. Its app logs its
+// process IDs.
 type audited struct {
 	*host
 	clients, web map[string]string
@@ -49,8 +50,8 @@ func (g *audited) boot(name string) {
 	g.nodes[name] = g.begin("node", "--sname", name, "--config", "three.yaml", "--data", "data-"+name, "--start", "myapp", "--http", g.web[name])
 }
 
-// runsOn waits until the app runs on the given node with a higher epoch than the given one. The
-// parameter asked names the node whose status is polled.
+// runsOn waits until the app runs on the given node with a higher epoch than
+// the given one. It polls the status of the node in the second argument.
 func (g *audited) runsOn(node, asked string, epoch uint64) uint64 {
 	g.t.Helper()
 	doc := g.until("it runs on "+node, g.clients[asked], func(d manager.ClusterStatus) bool {
@@ -83,7 +84,7 @@ func (g *audited) does(args ...string) result {
 	return r
 }
 
-// shown returns what a node answers over HTTP.
+// shown returns the status code and body of an HTTP request to a node.
 func (g *audited) shown(node, path string) (int, string) {
 	g.t.Helper()
 	client := http.Client{Timeout: 10 * time.Second}
@@ -133,11 +134,11 @@ func (g *audited) verify() (v verdict, r result) {
 	return v, r
 }
 
-// TestVerifyFindsOnlyPlantedViolations: a cluster goes through a failover, takeovers, a stop and a
-// restart on the same node. "regent verify" must find no violation. Then the test plants
-// violations, and the command must find them. A node that can see a violation must report it at
-// once.
-func TestVerifyFindsOnlyPlantedViolations(t *testing.T) {
+// TestVerifyReportsOnlyInjectedViolations: a cluster goes through a failover,
+// takeovers, a stop and a restart on the same node. "regent verify" must find
+// no violation. Then the test injects violations, and the command must find
+// them. A node that can see a violation must report it at once.
+func TestVerifyReportsOnlyInjectedViolations(t *testing.T) {
 	t.Parallel()
 	g := newAudited(t)
 	g.moveApp()
@@ -229,8 +230,9 @@ func (g *audited) missingMetric(wardens int) (missing string) {
 	return ""
 }
 
-// wardens returns how many proofs of death the wardens have written: usually one, for node1@lxw. On
-// a busy host the warden may be too slow. Then another node writes the proof, and the result is 0.
+// wardens returns how many times a warden has recorded its node's death. The
+// result is usually 1, for node1@lxw. It is 0 if the warden was slow and
+// another node recorded the death first.
 func (g *audited) wardens() (n int) {
 	g.t.Helper()
 	g.eventually("a certificate in the history", func() bool {
@@ -269,7 +271,7 @@ func (g *audited) dial() *nats.Conn {
 	return nc
 }
 
-// plantEvent records an instance without a claim.
+// plantEvent forges an event for an instance that no node has claimed.
 func (g *audited) plantEvent() {
 	g.t.Helper()
 	js, err := jetstream.New(g.dial())
@@ -288,7 +290,8 @@ func (g *audited) plantEvent() {
 	}
 }
 
-// plantRecord sets the epoch of the record back, as if the store had been set back.
+// plantRecord lowers the epoch in the app's record, as if the store had been
+// rolled back.
 func (g *audited) plantRecord() {
 	g.t.Helper()
 	js, err := jetstream.New(g.dial())
@@ -326,7 +329,7 @@ func (g *audited) findsViolations() {
 			return strings.Contains(text, `regent_double_owner_total{app="myapp"} 1`)
 		})
 	}
-	g.runsOn("node1@lxw", "node2@lxw", 1) // its owner writes the record again, and the app keeps running
+	g.runsOn("node1@lxw", "node2@lxw", 1) // the owner rewrites the record, and the app keeps running
 	var v verdict
 	var r result
 	by := map[string]bool{}

@@ -19,8 +19,9 @@ import (
 	"github.com/regent/regent/manager/run/samehost"
 )
 
-// tree is an app that is hard to kill. It ignores SIGTERM. It has a child, a grandchild without a
-// parent, and a daemon in its own session. Each process writes down its ID.
+// tree is an app that is hard to kill. It ignores SIGTERM. It has a child, a
+// grandchild without a parent, and a daemon in its own session. Each process
+// writes its PID to a file.
 const tree = `trap '' TERM
 echo "$$ leader $REGENT_NODE" >>pids
 sh -c 'trap "" TERM; echo "$$ child $REGENT_NODE" >>pids; sleep 1000' &
@@ -75,7 +76,8 @@ func (g *guarded) runsOn(node string) []int {
 // roles names the processes of the tree script. The last one leaves the process group.
 var roles = []string{"leader", "child", "orphan", "daemon"}
 
-// pids returns the processes of the app on a node, in the order of roles.
+// pids returns the processes of the app on a node, in the same order as the
+// roles slice.
 func (g *guarded) pids(node string) (pids []int) {
 	text := g.read("pids")
 	for _, role := range roles {
@@ -160,7 +162,7 @@ func childrenOf(node int, name string) (pids []int) {
 	return pids
 }
 
-// watched tells which of some processes are still alive.
+// watched tracks whether each process in a set is still alive.
 type watched struct {
 	fds  []int
 	pids []int
@@ -209,8 +211,9 @@ func (w *watched) all(t *testing.T, limit time.Duration) {
 	}
 }
 
-// moved waits until the app has begun on another node. It fails the test if a process of the old
-// instance was still alive then. The daemon counts only if there are cgroups.
+// moved waits until the app has begun on another node. It fails the test if a
+// process of the old instance was still alive then. Without cgroups, the app's
+// daemon process is ignored.
 func (g *guarded) moved(old []int, w *watched) (to string, took time.Duration) {
 	g.t.Helper()
 	begin := time.Now()
@@ -232,7 +235,8 @@ func (g *guarded) moved(old []int, w *watched) (to string, took time.Duration) {
 	return "", 0
 }
 
-// end stops all nodes at once: a node that is left alone would lose its lease.
+// end stops all nodes at once, because the last node would otherwise lose its
+// lease.
 func (g *guarded) end() {
 	g.t.Helper()
 	wardens := map[string]*watched{}
@@ -240,7 +244,7 @@ func (g *guarded) end() {
 		if alive(p.cmd.Process.Pid) {
 			wardens[n] = watch(g.t, g.warden(n))
 		} else {
-			p.end() // its warden may still be busy
+			p.end() // the node's warden may still be running
 		}
 	}
 	for n := range wardens {
@@ -279,8 +283,9 @@ func pause(t *testing.T, pids ...int) {
 	}
 }
 
-// TestWardenKillsAppOfKilledNode (A-29, A-63): after kill -9 of a node, all processes of the app
-// must be gone before another node starts the app. The history must have a proof of death.
+// TestWardenKillsAppOfKilledNode (A-29, A-63): after kill -9 of a node, all
+// processes of the app must be gone before another node starts the app. The
+// history must record the node's death.
 func TestWardenKillsAppOfKilledNode(t *testing.T) {
 	t.Parallel()
 	g := newGuarded(t, longLease)
@@ -298,8 +303,9 @@ func TestWardenKillsAppOfKilledNode(t *testing.T) {
 	g.end()
 }
 
-// certified waits for the proof of death in the history. Usually the warden writes it. If the
-// warden needs longer than a renewal period on a busy host, another node does.
+// certified waits until the history records the node's death. Usually the
+// warden records it. If the warden takes longer than one lease renewal period,
+// another node does.
 func (g *guarded) certified(node, client string) {
 	g.t.Helper()
 	var r result
@@ -332,8 +338,8 @@ func TestPausedNodeAndItsAppAreKilled(t *testing.T) {
 	g.end()
 }
 
-// TestKilledWardenIsReplaced: a killed warden is replaced by a new one, which learns what runs. The
-// app is not touched. A stopped warden is replaced, too.
+// A node replaces a killed or paused warden, and tells the new warden which
+// apps are running. The app keeps running.
 func TestKilledWardenIsReplaced(t *testing.T) {
 	t.Parallel()
 	g := newGuarded(t, longLease)
@@ -364,8 +370,8 @@ func TestKilledWardenIsReplaced(t *testing.T) {
 	g.end()
 }
 
-// armed waits until the node has told its newest warden what runs. The node then logs the warden's
-// process ID.
+// armed waits until the node has sent its newest warden the list of running
+// apps. The node then logs the warden's process ID.
 func (g *guarded) armed(node string) {
 	g.t.Helper()
 	for deadline := time.Now().Add(runMax); time.Now().Before(deadline); time.Sleep(5 * time.Millisecond) {
@@ -388,7 +394,7 @@ func TestAppDiesIfNodeAndWardenBothFail(t *testing.T) {
 			old := g.runsOn("node1@lxw")
 			w := watch(t, old...)
 			if !g.cgroups() {
-				w = watch(t, old[:3]...) // nobody can find the daemon
+				w = watch(t, old[:3]...) // skip the daemon, which regent can't find without cgroups
 			}
 			signal(t, sig, g.warden("node1@lxw"), g.nodes["node1@lxw"].cmd.Process.Pid)
 			to, took := g.moved(old, w)
@@ -434,7 +440,7 @@ func TestAllAppProcessesDieWithNode(t *testing.T) {
 			node, warden := g.nodes["node1@lxw"].cmd.Process.Pid, g.warden("node1@lxw")
 			w := watch(t, old...)
 			if !g.cgroups() {
-				w = watch(t, old[:3]...) // nobody can find the daemon
+				w = watch(t, old[:3]...) // skip the daemon, which regent can't find without cgroups
 			}
 			kill(g, node, warden)
 			begin := time.Now()
@@ -456,7 +462,7 @@ func TestRestartedNodeKillsLeftoverProcesses(t *testing.T) {
 	node, warden := g.nodes["node1@lxw"].cmd.Process.Pid, g.warden("node1@lxw")
 	waiting := g.waiting(node)
 	pause(t, warden, node)                            // so that the node can't start another spare process
-	signal(t, syscall.SIGKILL, waiting, warden, node) // the node last: its death would wake the others
+	signal(t, syscall.SIGKILL, waiting, warden, node) // kill the node last, because its death would wake the other two
 	leader.all(t, treeMax)
 	if left := others.left(); len(left) != 2 {
 		t.Errorf("of the children %v only %v are alive: then the documentation can promise more", old[1:3], left)
@@ -480,7 +486,8 @@ func newSingleNode(t *testing.T) *guarded {
 	return g
 }
 
-// waiting returns the spare process that waits to become the node's next command.
+// waiting returns the PID of the spare process that the node keeps ready for
+// its next app start.
 func (g *guarded) waiting(node int) int {
 	g.t.Helper()
 	for deadline := time.Now().Add(runMax); time.Now().Before(deadline); time.Sleep(time.Millisecond) {
@@ -500,10 +507,10 @@ func TestWardenKillsAppWithoutNetwork(t *testing.T) {
 	old := g.runsOn("node1@lxw")
 	w := watch(t, old...)
 	if !g.cgroups() {
-		w = watch(t, old[:3]...) // nobody can find the daemon
+		w = watch(t, old[:3]...) // skip the daemon, which regent can't find without cgroups
 	}
 	for _, n := range three[1:] {
-		pause(t, g.nodes[n].cmd.Process.Pid) // these nodes run no app, so no deadline kills them
+		pause(t, g.nodes[n].cmd.Process.Pid) // these nodes run no app, so they are not killed when their leases end
 	}
 	g.nodes["node1@lxw"].kill()
 	w.all(t, treeMax)
@@ -514,9 +521,9 @@ func TestWardenKillsAppWithoutNetwork(t *testing.T) {
 	g.end()
 }
 
-// TestWardenModes: "off" starts no warden, "require" starts one before the first app, and other
+// TestWardenModeDecidesWhetherAWardenStarts: "off" starts no warden, "require" starts one before the first app, and other
 // values are errors.
-func TestWardenModes(t *testing.T) {
+func TestWardenModeDecidesWhetherAWardenStarts(t *testing.T) {
 	t.Parallel()
 	m, client := alone(t)
 	for mode, wanted := range map[string]bool{"off": false, "require": true} {

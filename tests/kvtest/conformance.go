@@ -27,7 +27,8 @@ type Store interface {
 type Adapter struct {
 	Store
 
-	// Deaf runs f while watches miss all changes. Afterwards it makes sure that the watches notice.
+	// Deaf runs f while watches miss all changes. Afterwards it makes sure that
+	// the watches notice the gap.
 	Deaf func(f func())
 
 	// Recreate replaces the bucket by an empty one.
@@ -38,8 +39,8 @@ type Adapter struct {
 // timers takes up to 9 s.
 const patience = 30 * time.Second
 
-// Conformance checks that a store keeps the contract of package kv. Every test calls open to get its
-// own store.
+// Conformance checks that a store keeps the contract of package kv. Every test
+// calls open() to get its own store.
 func Conformance(t *testing.T, open func(t *testing.T) Adapter) {
 	tests := []struct {
 		name string
@@ -103,7 +104,8 @@ func nodeWrite(n node.Name, seq uint64, expect policy.Revision) policy.Write {
 // pace is the pause between two attempts while the store does not answer.
 const pace = 10 * time.Millisecond
 
-// mustCAS repeats w until the outcome is known. The outcome must be OK.
+// mustCAS retries the write until its outcome is known, and fails the test
+// unless the write succeeded.
 func mustCAS(t *testing.T, s Store, w policy.Write) policy.Revision {
 	t.Helper()
 	rev, outcome := settle(t, s, w)
@@ -333,7 +335,7 @@ type Observed struct {
 	Identity  policy.Identity
 	Seq       policy.Revision
 	Records   map[string]policy.Record // by key
-	Lost      string                   // why the view is out of date; empty: it is not
+	Lost      string                   // why the view is out of date, or "" if it is current
 	Losses    int
 	Snapshots int
 }
@@ -382,7 +384,7 @@ func (o *Observer) see(v policy.View) {
 	o.changed = make(chan struct{})
 }
 
-// misplaced checks that v may follow the views before it.
+// misplaced returns why v can't follow the previous views, or "" if it can.
 func (o *Observer) misplaced(v policy.View) string {
 	switch {
 	case v.Lost != "" && (v.Snapshot || len(v.Records) > 0):

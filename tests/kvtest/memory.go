@@ -18,7 +18,7 @@ type Fault int
 const (
 	FaultNone      Fault = iota
 	FaultNoRequest       // the request is lost, so nothing is applied
-	FaultNoReply         // the answer is lost; the write is applied if its revision is right
+	FaultNoReply         // the answer is lost, but the write is processed normally
 	FaultLate            // the request waits until Land is called
 )
 
@@ -29,8 +29,8 @@ var ErrNoAnswer = errors.New("no answer (injected)")
 // goroutine.
 type Memory struct {
 	mu       sync.Mutex
-	buckets  int                        // how many buckets there were; part of the identity
-	history  int                        // grows whenever writes are taken back
+	buckets  int                        // number of buckets created so far; part of the store's identity
+	history  int                        // incremented whenever writes are rolled back
 	log      []entry                    // log[i] has revision i+1
 	last     map[string]int             // the index into log, by key
 	ids      map[string]policy.Revision // the revision of the write, by message ID
@@ -41,7 +41,7 @@ type Memory struct {
 	down     bool // the store answers nothing
 	checks   int  // grows with every Check
 	identity policy.Identity
-	changed  chan struct{} // closed and replaced when watches may have news
+	changed  chan struct{} // closed and replaced to wake the watches
 }
 
 type entry struct {
@@ -72,20 +72,22 @@ func (m *Memory) change(f func()) {
 	m.changed = make(chan struct{})
 }
 
-// Script lets f choose the fault of every CAS from now on. nil ends that.
+// Script lets f choose the fault of every CAS from now on. A nil f turns the
+// faults off.
 func (m *Memory) Script(f func(policy.Write) Fault) { m.change(func() { m.script = f }) }
 
 // Stale makes reads lag by the given number of revisions, like a leader that was cut off.
 func (m *Memory) Stale(lag int) { m.change(func() { m.lag = lag }) }
 
-// Deaf makes watches miss all changes while it is on. They notice that at the next change that they
-// get, or at Check.
+// Deaf(true) makes watches miss all changes. After Deaf(false), a watch notices
+// the gap at the next change or at the next call of Check.
 func (m *Memory) Deaf(on bool) { m.change(func() { m.deaf = on }) }
 
 // Check makes watches compare their view with the store.
 func (m *Memory) Check() { m.change(func() { m.checks++ }) }
 
-// Down makes every write and read fail while it is on. Nothing is applied.
+// Down(true) makes every read and write fail, without effect, until
+// Down(false).
 func (m *Memory) Down(on bool) { m.change(func() { m.down = on }) }
 
 // Recreate replaces the store by an empty one with a new identity.
@@ -105,7 +107,7 @@ func (m *Memory) Rollback(rev policy.Revision) {
 	})
 }
 
-// Damage writes a value that is no record, as a person might do.
+// Damage stores an invalid value under key, as a manual edit might.
 func (m *Memory) Damage(key policy.Key, why string) policy.Revision {
 	var rev policy.Revision
 	m.change(func() { rev = m.append(policy.Record{Key: key, Damaged: why}) })
@@ -133,7 +135,7 @@ func (m *Memory) Seq() policy.Revision {
 	return policy.Revision(len(m.log))
 }
 
-// CAS does what kv.Store.CAS does, or what the script says.
+// CAS works like kv.Store.CAS, with the faults chosen by Script.
 func (m *Memory) CAS(ctx context.Context, w policy.Write) (rev policy.Revision, outcome policy.Outcome, err error) {
 	if ctx.Err() != nil {
 		return 0, policy.OutcomeUnknown, context.Cause(ctx)
@@ -195,7 +197,8 @@ func (m *Memory) append(c policy.Record) policy.Revision {
 	return c.Rev
 }
 
-// ReadVia is the same as Read, since there is only one way to the store.
+// ReadVia is the same as Read, because Memory has no connections to choose
+// from.
 func (m *Memory) ReadVia(ctx context.Context, key policy.Key, _ bool) (policy.Record, error) {
 	return m.Read(ctx, key)
 }
@@ -246,8 +249,8 @@ type watch struct {
 	seq     int
 	history int
 	checks  int
-	stale   bool // it needs a snapshot
-	lost    bool // it has delivered a view with Lost
+	stale   bool // the watch needs a new snapshot
+	lost    bool // the watch has delivered a view with Lost set
 }
 
 // next returns the next view to deliver, if there is one. The channel is closed when there may be

@@ -11,7 +11,7 @@ import (
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
-func TestMemoryConforms(t *testing.T) {
+func TestMemoryStorePassesTheConformanceSuite(t *testing.T) {
 	kvtest.Conformance(t, func(*testing.T) kvtest.Adapter {
 		m := kvtest.New()
 		return kvtest.Adapter{
@@ -58,7 +58,7 @@ func TestUnansweredWriteIsLostAppliedOrLate(t *testing.T) {
 	}
 }
 
-func TestALateWriteIsVoidedByALaterOne(t *testing.T) {
+func TestDelayedWriteIsRefusedAfterANewerWrite(t *testing.T) {
 	m := kvtest.New()
 	m.Script(func(w policy.Write) kvtest.Fault {
 		if w.ID == "late" {
@@ -92,7 +92,7 @@ func TestStaleReadsReturnOlderValues(t *testing.T) {
 	}
 }
 
-func TestRollbackTakesBackWritesAndGivesTheirRevisionsAgain(t *testing.T) {
+func TestRollbackDropsWritesAndReusesRevisions(t *testing.T) {
 	m := kvtest.New()
 	_, _, _ = m.CAS(t.Context(), session("a", "1", 0))
 	_, _, _ = m.CAS(t.Context(), session("b", "2", 1))

@@ -18,12 +18,14 @@ const (
 	natsVersion = "v0.5.1"
 )
 
-// unreachable matches the errors of the go command if there is no module proxy.
+// unreachable matches the errors of the go command when it can't reach the
+// module proxy.
 var unreachable = regexp.MustCompile(`dial tcp|no such host|connection refused|i/o timeout|TLS handshake timeout|proxyconnect|network is unreachable|module lookup disabled`)
 
 var building sync.Mutex
 
-// Path returns the path of the program. If it can't be downloaded, the test is skipped.
+// Path returns the path of the nats CLI. If it can't be downloaded, the test is
+// skipped.
 func Path(t *testing.T) string {
 	t.Helper()
 	cache, err := os.UserCacheDir()

@@ -1,10 +1,11 @@
 // Package port reserves ports for tests.
 //
-// A test writes ports into configurations and listens on them later. It may also stop a node and
-// start it again. In between nobody listens, so another test could take the port for a free one.
-// This package prevents that: a port stays reserved until the process ends, whether somebody
-// listens or not. The reservation counts for all tests of this user on this machine. On Windows it
-// counts only inside one process.
+// A test writes ports into configurations and listens on them later. It may
+// also stop a node and start it again. In between nobody listens, so another
+// test could think that the port is free. This package prevents that: a port
+// stays reserved until the process ends, whether somebody listens or not. The
+// reservation applies to all tests of this user on this machine. On Windows it
+// applies only inside one process.
 package port
 
 import (
@@ -16,8 +17,8 @@ import (
 	"testing"
 )
 
-// Linux uses higher ports for outgoing connections, so a free port there may soon be taken. The
-// demo also uses higher ports.
+// The range of ports to reserve. Higher ports are unsafe, because Linux uses
+// them for outgoing connections. The demo uses them too.
 const (
 	lowest  = 12000
 	highest = 20000
@@ -64,7 +65,7 @@ func Take(n int) (ports []int, err error) {
 		if err != nil {
 			return nil, err
 		}
-		if !ours || !free(p) { // a port in use may stay reserved
+		if !ours || !free(p) { // keeping the reservation of a busy port does no harm
 			continue
 		}
 		given.ports[p] = true

@@ -25,7 +25,7 @@ func TestMain(m *testing.M) {
 	_, _ = io.Copy(io.Discard, os.Stdin)
 }
 
-func TestFree(t *testing.T) {
+func TestFreeReturnsDistinctUnusedPorts(t *testing.T) {
 	ports := Free(t, 50)
 	if distinct := slices.Compact(slices.Sorted(slices.Values(ports))); len(distinct) != 50 || distinct[0] < lowest || distinct[49] >= highest {
 		t.Error(ports)

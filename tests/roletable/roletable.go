@@ -11,10 +11,10 @@ import (
 // Command is a regent command with valid arguments.
 type Command struct {
 	Args []string
-	May  map[string]bool // by role; "cookie" is for somebody with the cookie
+	May  map[string]bool // which roles may run the command; "cookie" means a user with the cookie
 }
 
-// Who has the columns of the table.
+// Who lists the roles, one for each column of the table.
 var Who = []string{"viewer", "operator", "admin", "cookie"}
 
 var (

@@ -6,7 +6,7 @@ import (
 	"time"
 )
 
-// fake is an engine whose nodes do what the test says.
+// fake is an Engine that reports events chosen by the test.
 type fake struct {
 	side   string
 	events []Event
@@ -63,8 +63,8 @@ func played(t *testing.T, s *Scenario, side string, events []Event) *Trace {
 	return trace
 }
 
-// TestUndeclaredDifferenceIsReported checks that a difference is reported, unless the scenario has a
-// line for each side.
+// A difference between Erlang and regent must be reported, unless the scenario
+// states what each of them does.
 func TestUndeclaredDifferenceIsReported(t *testing.T) {
 	s := parse(t, "")
 	a, b := played(t, s, Erlang, started("n1", "normal")), played(t, s, Regent, started("n2", "normal"))
@@ -76,14 +76,14 @@ func TestUndeclaredDifferenceIsReported(t *testing.T) {
 	if got := Differences(s, a, b); len(got) != 0 {
 		t.Errorf("differences although they are expected: %q", got)
 	}
-	// Two engines of the same side must not differ at all.
+	// Two engines for the same implementation must give the same trace.
 	if got := Differences(s, b, played(t, parse(t, "erlang[B-1] expect runs myapp n2\nregent[B-1] expect runs myapp n1"), Regent, started("n1", "normal"))); len(got) != 1 {
 		t.Errorf("differences of one side: %q", got)
 	}
 }
 
-// TestDeclaredDifferenceMustOccur checks that a scenario fails if a side does not differ as its line
-// says.
+// A scenario must fail if it declares a difference between Erlang and regent
+// that does not occur.
 func TestDeclaredDifferenceMustOccur(t *testing.T) {
 	s := parse(t, "erlang[B-1] expect runs myapp n1\nregent[B-1] expect runs myapp n2")
 	_, err := Play(&fake{side: Regent, events: started("n1", "normal")}, s)
@@ -92,8 +92,7 @@ func TestDeclaredDifferenceMustOccur(t *testing.T) {
 	}
 }
 
-// TestFactMustStillHoldAfterSettling checks that a fact must still be true when nothing happens any
-// more.
+// An expected fact must still be true after the cluster has settled.
 func TestFactMustStillHoldAfterSettling(t *testing.T) {
 	s := parse(t, "expect started myapp n1 normal\nexpect runs myapp n1")
 	events := append(started("n1", "normal"), Event{At: 3, Kind: AppEnds, Node: "n1", App: "myapp"})
@@ -103,7 +102,7 @@ func TestFactMustStillHoldAfterSettling(t *testing.T) {
 	}
 }
 
-// slow delays its last event.
+// slow is a fake engine that delays its last event.
 type slow struct{ fake }
 
 func (f *slow) Begin(*Scenario) (World, error) { return &slowWorld{fakeWorld{fake: &f.fake}}, nil }

@@ -6,8 +6,9 @@ import (
 	"strings"
 )
 
-// Config returns the configuration of a regent node in YAML, with Erlang's rules. Nothing is
-// restarted on the same node. Start types are those of OTP, unless the scenario wants others.
+// Config returns the configuration of a regent node in YAML, with Erlang's
+// rules. A crashed app is not restarted. Apps get the same start types as in
+// OTP, unless the scenario overrides that.
 func Config(s *Scenario, n string) string {
 	var b, apps, permissions strings.Builder
 	b.WriteString("rules: erlang\nlease: 6s\nkv_outage: 1.3s\n")

@@ -8,14 +8,14 @@ import (
 // Scenario is a parsed file.
 type Scenario struct {
 	Name    string // name of the file, without its extension
-	Title   string // its first comment
+	Title   string // the file's first comment
 	Rules   []string
 	Nodes   []string
 	Apps    []App
-	Own     []OwnSpec // settings of single nodes
+	Own     []OwnSpec // per-node overrides
 	Barrier *Barrier
-	Overlap bool // Erlang may drop connections of partial meshes, which is its default
-	Servers bool // regent's store is in the nodes, and all nodes are voters
+	Overlap bool // keep Erlang's default of disconnecting nodes that are not fully connected
+	Servers bool // all regent nodes are voters, with embedded servers
 	Tick    int  // net_ticktime in seconds; 0: the default
 	Steps   []Statement
 }
@@ -23,14 +23,14 @@ type Scenario struct {
 // App is an app of the configuration.
 type App struct {
 	Name     string
-	Groups   [][]string // nil: a local app
+	Groups   [][]string // nodes grouped by priority; nil for a local app
 	Timeout  time.Duration
 	Infinite bool
-	Phases   []string // its start phases; nil: it has none
-	Parts    []string // its included applications
-	Full     bool     // failovers have the start type failover
-	Prep     bool     // reports when its prep_stop is called
-	Unloaded bool     // without an entry until it is loaded by load/2
+	Phases   []string // start phases, or nil
+	Parts    []string // included applications
+	Full     bool     // after a failover the start type is "failover", not "normal"
+	Prep     bool     // the app reports calls of its prep_stop callback
+	Unloaded bool     // the app is not configured until load/2 loads it
 }
 
 // OwnSpec is the configuration of an app or a barrier on one node, if it differs from that of the
@@ -38,15 +38,16 @@ type App struct {
 type OwnSpec struct {
 	Node   string
 	App    App
-	None   bool // without an entry: the app is local there
-	Denied bool // the entry is the same, but the node may not run the app
-	// Barrier is the node's own barrier. An empty one means that it has none.
+	None   bool // this node has no node list for the app, so the app is local there
+	Denied bool // same node list, but this node is not permitted to run the app
+	// Barrier overrides the boot barrier for this node. An empty Barrier turns it
+	// off.
 	Barrier *Barrier
 }
 
 // Barrier has the sync_nodes parameters of all nodes.
 type Barrier struct {
-	Set                 bool // there is a timeout
+	Set                 bool // a timeout is configured
 	Timeout             time.Duration
 	Infinite            bool
 	Mandatory, Optional []string
@@ -61,7 +62,7 @@ func (s *Scenario) AppsOf(node string) (apps []App, denied []string) {
 			apps = append(apps, a)
 		case s.Own[i].Denied:
 			apps, denied = append(apps, a), append(denied, a.Name)
-		case s.Own[i].None: // then it is a local app
+		case s.Own[i].None: // the app is local on this node
 			apps = append(apps, App{Name: a.Name})
 		default:
 			apps = append(apps, s.Own[i].App)
@@ -93,12 +94,12 @@ func (s *Scenario) BarrierOf(node string) *Barrier {
 // Verb is what a statement does.
 type Verb string
 
-// The verbs.
+// The verbs of the scenario language.
 const (
 	Up       Verb = "up"       // nodes boot
 	Kill     Verb = "kill"     // kill -9
 	Down     Verb = "down"     // graceful shutdown
-	Cut      Verb = "cut"      // cut off from everything
+	Cut      Verb = "cut"      // disconnects a node from the network
 	Heal     Verb = "heal"     // ends a cut
 	Unlink   Verb = "unlink"   // two nodes lose their connection to each other
 	Freeze   Verb = "freeze"   // a process stops executing, but its connections stay open
@@ -108,32 +109,32 @@ const (
 	Takeover Verb = "takeover" // application:takeover/2
 	Permit   Verb = "permit"   // application:permit/2
 	LoadApp  Verb = "load"     // application:load/2
-	Apply    Verb = "apply"    // changes the parameter distributed at run time
+	Apply    Verb = "apply"    // changes the "distributed" setting at run time
 	ExitApp  Verb = "exit"     // the app ends by itself
-	Fail     Verb = "fail"     // its starts fail from now on
-	Mend     Verb = "mend"     // its starts succeed again
-	Slow     Verb = "slow"     // its start or stop takes time
+	Fail     Verb = "fail"     // the app's starts fail from now on
+	Mend     Verb = "mend"     // the app's starts succeed again
+	Slow     Verb = "slow"     // delays the app's start or stop
 	Wait     Verb = "wait"     // time passes
 	Expect   Verb = "expect"
 )
 
-// Statement is one line.
+// Statement is one line of a scenario.
 type Statement struct {
 	Pos    string // file:line
 	Text   string
-	Only   string // Erlang or Regent: only that side runs the line
+	Only   string // if set to Erlang or Regent, only that implementation runs the line
 	Rule   string // the rule that explains the difference
 	Verb   Verb
-	App    string // with a * at the end: all apps whose names begin like this
+	App    string // app name; a trailing * matches any suffix
 	Nodes  []string
-	Spec   App           // of load and apply: the specification; Word has the same for the nodes
-	Word   string        // start type, true or false of a permit, normal or crash, start or stop
-	Time   time.Duration // of wait and slow
-	Result string        // of a call or a boot
-	Fact   *Fact         // of expect
+	Spec   App           // for "load" and "apply": the app's settings; Word has them as text
+	Word   string        // the verb's argument: a start type, true/false, normal/crash or start/stop
+	Time   time.Duration // for "wait" and "slow"
+	Result string        // expected result of a call or a boot
+	Fact   *Fact         // for "expect"
 }
 
-// The two sides that may differ.
+// The two implementations ("sides") that scenarios compare.
 const (
 	Erlang = "erlang"
 	Regent = "regent"
@@ -149,7 +150,7 @@ const (
 	OK      = "ok"
 	Blocked = "blocked" // the call has not returned
 	Pending = "pending" // the scenario does not check the result yet
-	Waits   = "waits"   // the node waits in its barrier
+	Waits   = "waits"   // the booting node is waiting for other nodes
 )
 
 // FactKind says what kind of fact a scenario expects.
@@ -162,7 +163,7 @@ const (
 	Count   FactKind = "count"   // how many instances run, on all nodes or on one
 	NodeIs  FactKind = "node"    // the node is up, or how it ended
 	Returns FactKind = "returns" // the result of an earlier call
-	Saw     FactKind = "saw"     // what happened to an app since the last statement, in this order
+	Saw     FactKind = "saw"     // an app's events since the last statement, in order
 )
 
 // Fact is something that a scenario expects.
@@ -170,9 +171,10 @@ type Fact struct {
 	Kind  FactKind
 	App   string
 	Node  string
-	Verb  Verb // of Returns
+	Verb  Verb // for Returns: the verb of the earlier call
 	Value string
-	// After and Within limit how long the start came after the last statement; only for Started.
+	// After and Within are the minimum and maximum time from the last statement to
+	// the app's start. Only Started uses them.
 	After, Within time.Duration
 }
 

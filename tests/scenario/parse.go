@@ -45,7 +45,7 @@ type parser struct {
 	s    *Scenario
 	err  error
 
-	text  string // the line
+	text  string // the current line
 	words []word // words that are not read yet
 }
 
@@ -132,7 +132,7 @@ func (p *parser) nodes() []string {
 	return p.s.Nodes
 }
 
-// some reads nodes until the end of the line or the arrow.
+// some reads node names up to "->" or the end of the line.
 func (p *parser) some() (nodes []string) {
 	for len(p.words) > 0 && p.words[0].text != arrow && p.err == nil {
 		nodes = append(nodes, p.node())
@@ -154,7 +154,7 @@ func (p *parser) app() string {
 	return a
 }
 
-// unknownApp may be used although it is not configured.
+// unknownApp is the only app name that a scenario may use without declaring it.
 const unknownApp = "nosuch"
 
 func (p *parser) isApp(a string) bool {
@@ -179,7 +179,7 @@ func (p *parser) duration() time.Duration {
 	return d
 }
 
-// span is a duration that is not negative.
+// span reads a duration, which must not be negative.
 func (p *parser) span() time.Duration {
 	at := p.column()
 	d := p.duration()
@@ -225,7 +225,7 @@ func (p *parser) partsBefore() string {
 // pairs checks that each Erlang-only line has a regent-only line about the same subject, and vice
 // versa.
 func (p *parser) pairs() {
-	var open []Statement // lines of Erlang without one of regent so far
+	var open []Statement // Erlang-only lines that have no matching regent-only line yet
 	for _, st := range p.s.Steps {
 		v, ok := st.Expects()
 		if !ok || st.Only == "" {
@@ -386,7 +386,7 @@ func (p *parser) options(a *App, options ...string) {
 	}
 }
 
-// groups reads nodes in order of priority, with braces around equals.
+// groups reads a node list, best first. Braces enclose nodes of equal priority.
 func (p *parser) groups() (groups [][]string) {
 	for len(p.words) > 0 && p.err == nil {
 		w := p.words[0].text
@@ -500,7 +500,8 @@ func (p *parser) on() {
 	}
 }
 
-// words returns the Timeout in milliseconds and the list, with commas between equals.
+// words formats the app's failover timeout in milliseconds and its node list.
+// Commas join nodes of equal priority.
 func (a App) words() string {
 	words := []string{strconv.FormatInt(a.Timeout.Milliseconds(), 10)}
 	for _, g := range a.Groups {
@@ -545,7 +546,7 @@ func (p *parser) rest(what string) string {
 func (p *parser) fact() *Fact {
 	f := &Fact{Kind: FactKind(p.oneOf("runs", "started", "count", "node", "returns", "saw"))}
 	switch f.Kind {
-	case Runs: // runs APP N…|nowhere
+	case Runs: // syntax: runs APP N…|nowhere
 		f.App = p.app()
 		if p.take(Nowhere) {
 			f.Value = Nowhere
@@ -554,7 +555,7 @@ func (p *parser) fact() *Fact {
 		nodes := p.some()
 		slices.Sort(nodes)
 		f.Value = strings.Join(nodes, " ")
-	case Started: // started APP N TYPE [FROM] [after D] [within D]
+	case Started: // syntax: started APP N TYPE [FROM] [after D] [within D]
 		f.App = p.app()
 		f.Value = p.node() + " " + p.oneOf("normal", "failover", "takeover")
 		if len(p.words) > 0 && p.words[0].text != "after" && p.words[0].text != "within" {
@@ -566,17 +567,17 @@ func (p *parser) fact() *Fact {
 		if p.take("within") {
 			f.Within = p.duration()
 		}
-	case Count: // count APP* NUMBER [on N]
+	case Count: // syntax: count APP* NUMBER [on N]
 		f.App = p.app()
 		f.Value = p.next("a number")
 		if p.take("on") {
 			f.Node = p.node()
 		}
-	case Saw: // saw APP what, what …|nothing
+	case Saw: // syntax: saw APP EVENT, EVENT …|nothing
 		f.App, f.Value = p.app(), p.rest("what was seen, or nothing")
-	case NodeIs: // node N up|down|exits …
+	case NodeIs: // syntax: node N up|down|exits …
 		f.Node, f.Value = p.node(), p.rest("what it is")
-	case Returns: // returns VERB APP on N -> RESULT
+	case Returns: // syntax: returns VERB APP on N -> RESULT
 		f.Verb = Verb(p.oneOf("start", "stop", "takeover", "permit", "load"))
 		f.App = p.app()
 		p.on()
@@ -589,7 +590,7 @@ func (p *parser) fact() *Fact {
 	return f
 }
 
-// Nowhere is the value of Runs if the app does not run.
+// Nowhere is the value of a Runs fact if the app does not run.
 const Nowhere = "nowhere"
 
 // Load reads all scenarios of a directory, sorted by name.

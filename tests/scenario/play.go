@@ -9,8 +9,8 @@ import (
 	"time"
 )
 
-// Play performs a scenario. If an expectation fails, the error has its line and everything that was
-// seen until then.
+// Play runs a scenario. If an expectation fails, the error contains the failing
+// line and the trace so far.
 func Play(e Engine, s *Scenario) (*Trace, error) {
 	w, err := e.Begin(s)
 	if err != nil {
@@ -48,7 +48,7 @@ type player struct {
 
 type place struct{ app, node string }
 
-// issued is a call that was made.
+// issued is a call that the scenario has sent to a node.
 type issued struct {
 	verb      Verb
 	app, node string
@@ -149,7 +149,8 @@ func (p *player) call(st Statement) error {
 	})
 }
 
-// named returns the apps that a pattern means. A name without * means itself.
+// named returns the apps that match a pattern. A name without * is returned as
+// it is.
 func (p *player) named(pattern string) []string {
 	if !strings.HasSuffix(pattern, "*") {
 		return []string{pattern}
@@ -243,7 +244,7 @@ func (p *player) running(app string) string {
 	return strings.Join(on, " ")
 }
 
-// until lets time pass until ok returns nil, or patience ends.
+// until advances time until ok() returns nil, for at most World.Patience.
 func (p *player) until(ok func() error) error {
 	begin := p.w.Now()
 	for {
@@ -284,8 +285,8 @@ func (p *player) calm() error {
 	return nil
 }
 
-// settle ends a segment. It waits until nothing happens, and checks that all expected facts are
-// still true.
+// settle ends a segment of the trace. It waits until no more events arrive, and
+// checks that all expected facts are still true.
 func (p *player) settle() error {
 	if len(p.trace.Segments) == 0 {
 		return nil
@@ -301,7 +302,7 @@ func (p *player) settle() error {
 	return nil
 }
 
-// news reads new events and returns their number.
+// news reads new events and returns how many there were.
 func (p *player) news() int {
 	events := p.w.Events()
 	slices.SortStableFunc(events, func(a, b Event) int { return cmp.Compare(a.At, b.At) })
@@ -315,7 +316,6 @@ func (p *player) news() int {
 	return len(events)
 }
 
-// segment returns the present segment.
 func (p *player) segment() *Segment { return &p.trace.Segments[len(p.trace.Segments)-1] }
 
 func (p *player) see(e Event) {

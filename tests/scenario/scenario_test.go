@@ -52,9 +52,9 @@ var untold = map[string]string{
 	"B-25": "hidden nodes: policy/machine",
 }
 
-// TestRulesAreCovered checks that each rule of docs/erlang/semantics.md has a scenario or an entry in
+// TestEveryRuleHasAScenarioOrAnExemption checks that each rule of docs/erlang/semantics.md has a scenario or an entry in
 // untold. The rules about messages between nodes have Go tests instead.
-func TestRulesAreCovered(t *testing.T) {
+func TestEveryRuleHasAScenarioOrAnExemption(t *testing.T) {
 	text, err := os.ReadFile("../../docs/erlang/semantics.md")
 	if err != nil {
 		t.Fatal(err)
@@ -84,9 +84,10 @@ func TestRulesAreCovered(t *testing.T) {
 	}
 }
 
-// TestDifferencesAreRules checks that each difference between Erlang and regent cites a B rule of
-// docs/erlang/semantics.md, and that the scenario lists that rule.
-func TestDifferencesAreRules(t *testing.T) {
+// Each difference between Erlang and regent must cite a rule with a number that
+// begins with "B-" in docs/erlang/semantics.md. The scenario must also list
+// that rule.
+func TestEachDifferenceFromErlangCitesARule(t *testing.T) {
 	for _, s := range load(t) {
 		for _, r := range s.differences() {
 			if r[0] != 'B' || !slices.Contains(s.Rules, r) {
@@ -123,7 +124,6 @@ func (s *Scenario) differences() (rules []string) {
 	return rules
 }
 
-// TestParseErrorsNameTheirPosition checks that each error names its place in the file.
 func TestParseErrorsNameTheirPosition(t *testing.T) {
 	const head = "# title\nrules A-1\napp myapp 0s n1 n2\n"
 	for _, c := range []struct{ text, want string }{

@@ -23,14 +23,14 @@ func Term(r *machine.Refusal, app, word string) string {
 	return fmt.Sprintf("{error,{%s,%s}}", atom, app)
 }
 
-// atoms are Erlang's words for refusals.
+// atoms maps regent's refusals to Erlang's error atoms.
 var atoms = map[string]string{
 	"unknown app": "not_loaded", "not loaded": "not_loaded", "already started": "already_started", "not started": "not_started",
 	"distribution mismatch":   "distribution_mismatch",
 	"not running distributed": "not_running_distributed", "already running locally": "already_running_locally",
 }
 
-// Boom is the reason of all failed starts.
+// Boom is the error reason that a scenario's app returns when its start fails.
 const Boom = "boom"
 
 func failure(reason string) string {

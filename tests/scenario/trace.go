@@ -13,13 +13,14 @@ type Trace struct {
 	Segments     []Segment
 }
 
-// Segment is what was seen after one statement. Only the order of events about the same subject
-// matters: an app, a node or a call. The order between subjects is often random.
+// Segment holds the events that followed one statement. Their order is compared
+// only within one subject (an app, a node or a call), because the order across
+// subjects is often random.
 type Segment struct {
 	Text, Pos string
 	s         *Scenario
 	log       []Event
-	calls     []*issued // by the Call of an event
+	calls     []*issued // indexed by Event.Call
 }
 
 // subjects returns the events of each subject, in order of time.
@@ -47,11 +48,11 @@ func (g *Segment) add(to map[string][]string, e Event) {
 	case NodeUp:
 		subject, what = "node "+e.Node, string(e.Kind)
 	case NodeEnds:
-		if e.Word == Killed { // the scenario itself killed it
+		if e.Word == Killed { // the scenario itself killed the node
 			return
 		}
 		subject, what = "node "+e.Node, e.Word
-		if e.Word == ExitDigest { // it may or may not have been up for a moment
+		if e.Word == ExitDigest { // the refused node may or may not have been up for a moment
 			delete(to, subject)
 		}
 	case Reply:
@@ -81,8 +82,9 @@ func (t *Trace) String() string {
 	return b.String()
 }
 
-// Differences compares the traces of one scenario on two engines. Two engines of the same side must
-// see the same. Erlang and regent may differ where the scenario says so.
+// Differences compares the traces of one scenario on two engines. Two engines
+// for the same implementation must give the same trace. Erlang and regent may
+// differ where the scenario says so.
 func Differences(s *Scenario, a, b *Trace) []string {
 	if len(a.Segments) != len(b.Segments) {
 		return []string{fmt.Sprintf("%s: %d statements on %s, %d on %s", s.Name, len(a.Segments), a.Engine, len(b.Segments), b.Engine)}
@@ -111,11 +113,12 @@ func Differences(s *Scenario, a, b *Trace) []string {
 	return out
 }
 
-// manyApps is more apps than a node claims at once.
+// manyApps is larger than the number of apps that a node claims in one batch.
 const manyApps = 10
 
-// ignoreWhichEqual sorts the events of many apps with equal nodes, to make the apps interchangeable.
-// Which node gets which app depends on timing. The number of apps per node does not.
+// ignoreWhichEqual sorts the events of many apps whose nodes have equal
+// priority, to make the apps interchangeable. Which node gets which app depends
+// on timing. The number of apps per node does not.
 func ignoreWhichEqual(s *Scenario, subjects map[string][]string) {
 	var names []string
 	var events [][]string
@@ -160,8 +163,9 @@ func keys(a, b map[string][]string) (all []string) {
 	return slices.Compact(all)
 }
 
-// allowances returns the subjects that may differ at each statement, because a line for one side
-// mentions them. If a call or a boot waits on one side, its subject may also differ later.
+// allowances returns, for each statement, the subjects on which Erlang and
+// regent may differ: those in an Erlang-only or regent-only line. If a call or
+// boot blocks in only one implementation, its subject may also differ later.
 func allowances(s *Scenario) map[string][]string {
 	out := map[string][]string{}
 	var open []string

@@ -52,7 +52,7 @@ type virtual struct {
 
 func full(n string) node.Name { return node.Name(n + "@h") }
 
-// load reads the configuration of a node in the same way as a node.
+// load parses a node's configuration as a real node would.
 func (w *virtual) load(n string) (*config.Config, error) {
 	return config.Load(func(string) ([]byte, error) { return []byte(Config(w.s, n)), nil }, "scenario.yaml")
 }
@@ -70,7 +70,7 @@ func appsOf(c *config.Config) (out []machine.AppConfig) {
 func (w *virtual) configure(cfg *machine.Config) {
 	c, err := w.load(cfg.Self.Base())
 	if err != nil {
-		panic(err) // Do does not boot a node with such a configuration
+		panic(err) // can't happen: w.Do has already checked the configuration
 	}
 	cfg.Specification = applied(c.Specs)
 	cfg.Apps, cfg.NewCluster = appsOf(c), w.alone
@@ -146,7 +146,7 @@ func (w *virtual) Call(number int, st Statement, n string) error {
 	return nil
 }
 
-// fullGroups returns the list with full node names.
+// fullGroups returns the app's node list with full node names.
 func (a App) fullGroups() (groups [][]node.Name) {
 	for _, g := range a.Groups {
 		var group []node.Name

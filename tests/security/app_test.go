@@ -17,7 +17,7 @@ import (
 	"github.com/regent/regent/policy/status"
 )
 
-// attacker is an app that uses everything that its login allows.
+// attacker is a malicious app with an ordinary app login.
 type attacker struct {
 	t  *testing.T
 	nc *nats.Conn
@@ -47,7 +47,7 @@ func (a attacker) ask(subject string, body any) *nats.Msg {
 	return m
 }
 
-// send sends a request and directs its answer to any subject.
+// send publishes a request with an arbitrary reply subject.
 func (a attacker) send(subject, reply, data string) {
 	a.t.Helper()
 	if err := a.nc.PublishMsg(&nats.Msg{Subject: subject, Reply: reply, Data: []byte(data)}); err != nil {
@@ -91,8 +91,9 @@ func (a attacker) consumer(stream string, config object) {
 	a.ask("CONSUMER.CREATE."+stream+".c", object{"stream_name": stream, "config": config})
 }
 
-// attacks are ways to make a server publish on a subject. The server does not check whether the app
-// itself may publish there. prepare returns a function that starts the attack.
+// attacks are ways to make a server publish on a subject. The server does not
+// check whether the app itself may publish there. prepare() returns a function
+// that starts the attack.
 var attacks = []struct {
 	name    string // also the first part of the stream's name
 	prepare func(a attacker, name, target string) (strike func())
@@ -172,7 +173,7 @@ func TestAppCanNotReachTheCluster(t *testing.T) {
 			})
 		}
 	}
-	// All nodes get this message, which comes after the attacks on each connection.
+	// Send a marker. Each node receives it after any message from the attacks.
 	node := c.asNode(t, c.nodes[0].URL())
 	if err := node.Publish("regent.default.said.last", nil); err != nil {
 		t.Fatal(err)
@@ -212,8 +213,8 @@ func TestAppCanNotReachTheCluster(t *testing.T) {
 	t.Run("with a token of its own making", func(t *testing.T) { forgeTokens(t, c) })
 }
 
-// forgeTokens: an app knows the names of all accounts. It signs its own token that makes it a user
-// of another account.
+// forgeTokens plays an app that knows the names of all accounts. The app signs
+// its own token to try to log in to another account.
 func forgeTokens(t *testing.T, c *cluster) {
 	signer, err := nkeys.CreateAccount()
 	if err != nil {

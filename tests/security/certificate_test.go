@@ -17,7 +17,8 @@ import (
 	"github.com/regent/regent/tests/embeddedtest"
 )
 
-// startVoter starts one server of three. Its port for other servers is open.
+// startVoter starts one server of a three-server cluster. It also returns the
+// address to which other servers connect.
 func startVoter(t *testing.T, change func(*embedded.Options)) (s *embedded.Server, route string) {
 	t.Helper()
 	o := embeddedtest.Options(t, "n1@test")
@@ -45,9 +46,10 @@ func fromFiles(t *testing.T, dir string) *tls.Config {
 	return &tls.Config{Certificates: []tls.Certificate{pair}, RootCAs: pool, ServerName: "localhost"}
 }
 
-// TestClientCanNotPoseAsServer: somebody with the certificate of a client pretends to be a server,
-// first to the other servers and then to a client. This must fail: servers believe everything that
-// another server says, also in the system account.
+// TestClientCanNotPoseAsServer: somebody with the certificate of a client
+// pretends to be a server, first to the other servers and then to a client.
+// This must fail, because servers fully trust each other, even in the system
+// account.
 func TestClientCanNotPoseAsServer(t *testing.T) {
 	s, route := startVoter(t, nil)
 	a, dir := s.Authority(), t.TempDir()

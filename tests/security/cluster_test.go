@@ -33,10 +33,10 @@ type cluster struct {
 	nodes     []*manager.Node
 	routes    []string      // addresses for connections between the servers
 	http      string        // address of the first node's metrics
-	app       manager.Start // what the instance of myapp got at its start
+	app       manager.Start // the argument of myapp's Start call
 }
 
-// victim is an app that reports what it got at its start.
+// victim is an app that sends the argument of its Start call to the channel.
 type victim chan manager.Start
 
 func (v victim) Start(_ context.Context, s manager.Start) error { v <- s; return nil }
@@ -187,7 +187,7 @@ func (e *recorder) heard(word string) bool {
 	return strings.Contains(e.b.String(), word)
 }
 
-// lines returns the messages that have this word.
+// lines returns the messages that contain the given word.
 func (e *recorder) lines(word string) string {
 	e.mu.Lock()
 	defer e.mu.Unlock()

@@ -19,8 +19,8 @@ import (
 	"github.com/regent/regent/policy/status"
 )
 
-// TestMadeUpNodesDoNotFillTheStatus: somebody writes records of nodes that don't exist. The status
-// must stay limited and still show the real node.
+// An attacker writes records of nodes that don't exist. The status must stay
+// limited in size and still show the real node.
 func TestMadeUpNodesDoNotFillTheStatus(t *testing.T) {
 	n := newTarget(t, "{command: [sleep, 1000]}")
 	n.start()
@@ -95,8 +95,8 @@ func TestLoadedAppsAreBounded(t *testing.T) {
 	}
 }
 
-// TestPoisonedRecordsStopNoApp: somebody writes garbage as the bucket's identity, and the largest
-// epoch into the record of an app.
+// An attacker overwrites the bucket's identity with garbage, and writes the
+// largest possible epoch into an app's record. The app must keep running.
 func TestPoisonedRecordsStopNoApp(t *testing.T) {
 	c := startCluster(t)
 	js, err := jetstream.New(c.asNode(t, c.nodes[0].URL()))

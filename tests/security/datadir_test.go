@@ -18,11 +18,11 @@ func TestDataDirectoryOfOthers(t *testing.T) {
 	needRoot(t)
 	for name, c := range map[string]struct {
 		change func(data string) error
-		say    string // part of the command in the hint
+		say    string // text that the error's hint must contain
 	}{
 		"all may write":     {func(data string) error { return os.Chmod(data, 0o777) }, "chmod -R go-w "},
 		"another user's":    {func(data string) error { return os.Chown(data, nobody, nobody) }, "chown -R 0 "},
-		"filled by another": {func(string) error { return nil }, "chown -R 0 "}, // closed to others by now
+		"filled by another": {func(string) error { return nil }, "chown -R 0 "}, // other users no longer have access to the directory
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()

@@ -12,9 +12,9 @@ import (
 	"github.com/regent/regent/tests/embeddedtest"
 )
 
-// TestStrangersGuessNoCookie: a server shows its certificate to everybody. A stranger can use it to
-// try a list of words as the cookie. This finds a cookie that is in the list. So nodes must refuse
-// such cookies, unless they are told to accept them.
+// A server shows its certificate to anybody who connects. An attacker can test
+// guessed cookies against that certificate. So nodes must refuse guessable
+// cookies, unless configured to accept them.
 func TestStrangersGuessNoCookie(t *testing.T) {
 	const word = "correct horse battery staple"
 	if _, err := cred.NewCookie(word, false); !errors.Is(err, cred.ErrCookieWeak) {

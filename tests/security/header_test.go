@@ -26,7 +26,8 @@ type rawClient struct {
 	in   *bufio.Reader
 }
 
-// greet reads the server's greeting, and returns the line that logs in.
+// greet reads the server's greeting, and returns the CONNECT line for logging
+// in.
 func greet(t *testing.T, url string, a *cred.Authority, g cred.Grant) (_ net.Conn, connect string, _ *tls.Config) {
 	t.Helper()
 	login, err := a.NewLogin(g)
@@ -64,7 +65,7 @@ func (c rawClient) send(subject, reply, headers string) {
 // answers returns what the server sends within a second.
 func (c rawClient) answers() string {
 	must(c.t, c.conn.SetReadDeadline(time.Now().Add(time.Second)))
-	text, _ := io.ReadAll(c.in) // ends with the deadline
+	text, _ := io.ReadAll(c.in) // reads until the deadline
 	_, err := io.WriteString(c.conn, "PONG\r\n")
 	must(c.t, err)
 	return string(text)
@@ -79,8 +80,8 @@ func (c rawClient) expectRefusal() {
 	}
 }
 
-// TestAppCanNotForgeItsAccount: an app asks for a trace, with headers that make nats-server replace
-// the sender's account by the cluster's.
+// An app requests a NATS message trace. Its headers try to make nats-server
+// treat the message as coming from the cluster's account.
 func TestAppCanNotForgeItsAccount(t *testing.T) {
 	c := startCluster(t)
 	app := dialRaw(t, c.nodes[0].URL(), c.authority, cred.Grant{Name: "evil", App: "evil"})

@@ -27,7 +27,8 @@ func dead(t *testing.T) samehost.Process {
 	return samehost.Process{PID: cmd.Process.Pid, StartTime: 1}
 }
 
-// groupsOf returns the contents of a node's groups file, with its warden and one app.
+// groupsOf builds a groups file (a node's list of its processes) with a warden
+// and one app.
 func groupsOf(nodeProcess, warden, app samehost.Process) []byte {
 	return fmt.Appendf(nil, "regent groups 2 %d %d\n+ %d %d -\n+ %d %d web\n",
 		nodeProcess.PID, nodeProcess.StartTime, warden.PID, warden.StartTime, app.PID, app.StartTime)
@@ -47,8 +48,9 @@ func forge(t *testing.T, s *kv.Store, name node.Name, nodeProcess samehost.Proce
 	}
 }
 
-// TestRecordKillsNobody: a record has the path of a groups file, and the processes in that file are
-// killed. Somebody who can write records must not be able to choose these processes.
+// A node's record names a file that lists processes to kill when that node
+// dies. An attacker who can write records must not be able to choose those
+// processes.
 func TestRecordKillsNobody(t *testing.T) {
 	needRoot(t)
 	n := newTarget(t, "{command: [sleep, 1000]}")
@@ -62,15 +64,16 @@ func TestRecordKillsNobody(t *testing.T) {
 		os.Chown(foreign, nobody, nobody), os.Chown(filepath.Dir(foreign), nobody, nobody))
 	forge(t, store, "foreign@lxw", nodeProcess, foreign)
 
-	// This file is genuine, but its node is alive: this process.
+	// This file is genuine, but its node (the test process) is still alive.
 	app := bystander(t)
 	living, err := samehost.CreateGroups(filepath.Join(t.TempDir(), "groups"), "living")
 	must(t, err, living.Add(samehost.Group{App: "web", PGID: app.PID, StartTime: app.StartTime}))
 	defer func() { _ = living.Close() }()
 	forge(t, store, "living@lxw", nodeProcess, living.Path())
 
-	// This file belongs to a dead node, so its processes must be killed. The stopped warden comes last,
-	// after a while. By then the node has checked the other records several times.
+	// This file belongs to a dead node, so its processes must be killed. The
+	// paused warden is killed last, after a delay. By then the node has checked
+	// the other records several times.
 	warden, left := bystander(t), bystander(t)
 	must(t, syscall.Kill(warden.PID, syscall.SIGSTOP))
 	genuine := filepath.Join(t.TempDir(), "groups", "run")

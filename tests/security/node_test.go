@@ -31,15 +31,15 @@ import (
 const (
 	nodeName = "n1@lxw"
 	nobody   = 65534
-	// nodeDir is a variable that makes this program run as a node. Its value is the directory with
-	// the configuration.
+	// nodeDir is an environment variable that makes this program run as a node.
+	// Its value is the directory with the configuration.
 	nodeDir = "SECURITY_TEST_NODE"
-	// nodeUser is a variable with the ID of the node's user.
+	// nodeUser is an environment variable with the UID of the node's user.
 	nodeUser = "SECURITY_TEST_USER"
 )
 
 func TestMain(m *testing.M) {
-	manager.Main() // commands and the warden start as this program
+	manager.Main() // the node also runs this binary as its warden and to start commands
 	if dir := os.Getenv(nodeDir); dir != "" {
 		e := runNode(dir)
 		fmt.Fprintln(os.Stderr, "ended:", e.Reason, e.Hint)
@@ -78,14 +78,15 @@ func runNode(dir string) manager.Exit {
 // target is a node to attack. It runs as its own process, with the app web.
 type target struct {
 	t    *testing.T
-	dir  string // has the configuration, and the data directory "data"
+	dir  string // contains the configuration and the data directory "data"
 	url  string
-	conn *nats.Conn // set by records
+	conn *nats.Conn // set by the records method
 	cmd  *exec.Cmd
 	end  chan struct{} // closed when the process has ended
 }
 
-// newTarget writes the configuration of a node. web is the entry of the app.
+// newTarget writes a node's configuration. The argument holds the settings of
+// the app "web".
 func newTarget(t *testing.T, web string) *target {
 	t.Helper()
 	p := port.Free(t, 1)[0]
@@ -126,8 +127,8 @@ func (n *target) said() string {
 	return string(text)
 }
 
-// records connects to the records with the right to write them. It waits until the app runs, so
-// that no attack hits a node that still boots.
+// records opens the store with write access. It waits until the app runs, so
+// that no attack hits a node that is still booting.
 func (n *target) records() *kv.Store {
 	n.t.Helper()
 	cookie, err := testCookie()

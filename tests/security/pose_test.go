@@ -22,17 +22,17 @@ import (
 
 const evil, subjects = node.Name("evil@x"), bus.Cluster("default")
 
-// wire carries the messages of a false node.
+// wire carries the messages of a fake node.
 type wire struct {
 	nc *nats.Conn
-	to string // subject for its messages
+	to string // subject to which the fake node publishes
 }
 
 func (w wire) Send(_ node.Name, frame []byte) error   { return w.nc.Publish(w.to, frame) }
 func (w wire) Absent(context.Context, node.Name) bool { return false }
 func (w wire) MaxFrame() int                          { return int(w.nc.MaxPayload()) }
 
-// pose creates a false node and asks the real node to run a command.
+// pose creates a fake node and asks the real node to run a command.
 func (w wire) pose(t *testing.T, from string, command ...string) (manager.ExecResult, error) {
 	t.Helper()
 	s, err := proc.New(proc.Options{Node: evil, RunID: proc.RunID(uuid.NewString()), Hidden: true, Transport: w})
@@ -60,8 +60,8 @@ func tunnel(t *testing.T, nc *nats.Conn) wire {
 	return wire{nc, "pose.out"}
 }
 
-// TestAppCanNotPoseAsNode: with allow_exec a node runs commands for other nodes. An app pretends to
-// be a node.
+// With allow_exec, a node runs commands for other nodes. An app that pretends
+// to be a node must not be able to run commands.
 func TestAppCanNotPoseAsNode(t *testing.T) {
 	n := newTarget(t, "{command: [sleep, 1000]}")
 	config, err := os.OpenFile(filepath.Join(n.dir, "node.yaml"), os.O_APPEND|os.O_WRONLY, 0)

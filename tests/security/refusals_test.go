@@ -40,8 +40,8 @@ func (c *cluster) refusals(t *testing.T) map[string]int {
 	return counted
 }
 
-// TestRefusalsAreCounted: every refusal counts, also those that are not logged. A cluster without
-// attacks counts none.
+// The metrics count every refused request, even those that are not logged.
+// Without attacks the count stays at zero.
 func TestRefusalsAreCounted(t *testing.T) {
 	c := startCluster(t)
 	want := map[string]int{"certificate": 0, "login": 0, "subject": 0, "message": 0, "full": 0, "command": 0}

@@ -35,8 +35,8 @@ func (c *cluster) asPerson(t *testing.T, r access.Role) person {
 	return p
 }
 
-// may reports whether the servers accept a request to n1. The request makes no sense, so no node
-// acts on it.
+// may reports whether the servers accept a request to n1. The request is
+// invalid, so no node acts on it.
 func (p person) may(t *testing.T, verb string) bool {
 	t.Helper()
 	subject := "regent.default.api.n1=40lxw." + verb + "." + p.key
@@ -60,8 +60,9 @@ func (p person) may(t *testing.T, verb string) bool {
 	}
 }
 
-// TestRolesAreEnforced: the servers must let each role send only the requests that it needs. A user
-// must also be unable to direct an answer to a subject where the role may not publish.
+// TestRolesAreEnforced: the servers must let each role send only the requests
+// that it needs. A user must also be unable to set a reply subject on which the
+// role may not publish.
 func TestRolesAreEnforced(t *testing.T) {
 	c := startCluster(t)
 	node := c.asNode(t, c.nodes[1].URL())
@@ -93,7 +94,8 @@ func TestRolesAreEnforced(t *testing.T) {
 				t.Errorf("%s listens to %s: %s", r, secret, why)
 			}
 		}
-		// Send every allowed request, with each forbidden subject for its answer.
+		// Send every allowed request with each forbidden subject as its reply
+		// subject.
 		for _, request := range []string{
 			"regent.default.api.n1=40lxw.status." + p.key, "regent.default.node.n1=40lxw.ping", "$SRV.INFO.regent",
 			"$JS.regent.API.STREAM.INFO.KV_regent_default", "$JS.regent.API.STREAM.INFO.regent_default_events", "$JS.regent.API.DIRECT.GET.regent_default_events",
@@ -144,7 +146,8 @@ func TestSenderCanNotHide(t *testing.T) {
 	embeddedtest.Eventually(t, "the command is refused", func() bool { return p.permit(t, nats.Header{"Status": {"x"}}) == "403" })
 }
 
-// TestCookieHasNoLimits: people with the cookie share one login. They must not lock each other out.
+// All users of the cookie share one login. That login must have no limits, or
+// they could lock each other out.
 func TestCookieHasNoLimits(t *testing.T) {
 	c := startCluster(t)
 	for range 40 {

@@ -14,9 +14,10 @@ import (
 	"github.com/regent/regent/policy/access"
 )
 
-// TestAppCanNotWriteToARoute: an app gives JetStream a "subject" with line breaks. If one server
-// sent it to another, the lines would be a command in the cluster's account. A very long subject
-// would close the route.
+// TestAppCanNotWriteToARoute: an app gives JetStream a "subject" with line
+// breaks. If one server sent it to another, the lines would be a command in the
+// cluster's account. A very long subject would close the connection between the
+// servers.
 func TestAppCanNotWriteToARoute(t *testing.T) {
 	c := startCluster(t)
 	const stop = `{"app":"myapp","all":true}`
@@ -74,8 +75,8 @@ func TestAppCanNotFakeAFullDisk(t *testing.T) {
 	}
 }
 
-// TestAppCanNotForgeADeliveryCount: without a check, the servers would store the forged count and
-// panic at each start.
+// An app forges a message's delivery count. Without a check, the servers would
+// store that count and then panic at every start.
 func TestAppCanNotForgeADeliveryCount(t *testing.T) {
 	a := attacker{t, startCluster(t).asApp(t)}
 	a.stream("s", nil)
@@ -96,8 +97,9 @@ func TestAppWithoutLogin(t *testing.T) {
 	}
 }
 
-// TestQueueGroupsDoNotCutTheNodes: a server names all queue groups of a message in one line, and
-// closes a route if that line is too long. No message of nodes or apps may get lost by that.
+// A server forwards all queue groups of a message in one protocol line. A line
+// that is too long closes the connection between two servers. An attacker must
+// not be able to cause message loss that way.
 func TestQueueGroupsDoNotCutTheNodes(t *testing.T) {
 	c := startCluster(t)
 	here, there := c.nodes[0].URL(), c.nodes[1].URL()

@@ -55,7 +55,8 @@ func TestStrangersDoNotTakeAllFiles(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	// The servers must know each other before the strangers fill the port for servers.
+	// The servers must connect to each other before the attacker floods the
+	// cluster port.
 	embeddedtest.Eventually(t, "a stream on all servers", func() bool {
 		_, err := js.CreateStream(t.Context(), jetstream.StreamConfig{Name: "before", Replicas: 3})
 		return err == nil

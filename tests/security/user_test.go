@@ -14,8 +14,8 @@ import (
 	"testing"
 )
 
-// find waits for a text in the node's log that matches the pattern. It returns the parts in
-// parentheses.
+// find waits for a text in the node's log that matches the pattern. It returns
+// the capture groups.
 func (n *target) find(pattern string) []string {
 	n.t.Helper()
 	var found []string
@@ -90,7 +90,8 @@ func TestOnlyRootChangesUser(t *testing.T) {
 	refusesToStart(t, n, "app web: ", nodeUser+"="+strconv.Itoa(nobody))
 }
 
-// An app with the terminal of the node's shell could type commands into that shell.
+// An app must not inherit the node's terminal, because it could type commands
+// into the operator's shell.
 func TestAppHasNoTerminalOfTheNode(t *testing.T) {
 	n := newTarget(t, `{command: [sh, -c, "read -r _ _ _ _ _ session _ < /proc/$$/stat; echo difference $((session - $$)) end; exec sleep 1000"]}`)
 	n.start()

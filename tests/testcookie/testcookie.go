@@ -7,5 +7,6 @@ import (
 	"fmt"
 )
 
-// Of returns the same cookie for the same name. It is no secret.
+// Of derives a cookie from a name. The same name always gives the same cookie,
+// so the cookie is not secret.
 func Of(name string) string { return fmt.Sprintf("%x", sha256.Sum256([]byte(name))) }

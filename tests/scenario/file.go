@@ -30,7 +30,7 @@ type App struct {
 	Parts    []string // included applications
 	Full     bool     // after a failover the start type is "failover", not "normal"
 	Prep     bool     // the app reports calls of its prep_stop callback
-	Unloaded bool     // the app is not configured until load/2 loads it
+	Unloaded bool     // the app has no node list until load/2 gives it one
 }
 
 // OwnSpec is the configuration of an app or a barrier on one node, if it differs from that of the

@@ -39,7 +39,7 @@ type RestartType string
 
 // The restart types of OTP.
 const (
-	Temporary RestartType = "temporary" // the node only reports it
+	Temporary RestartType = "temporary" // the node only reports that the app has ended
 	Transient RestartType = "transient" // the node exits if the app ended abnormally
 	Permanent RestartType = "permanent" // the node exits
 )

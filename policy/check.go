@@ -13,7 +13,7 @@ type Check struct {
 	Notify bool     // the app sends messages to NOTIFY_SOCKET
 
 	Interval time.Duration // from the end of one attempt to the next
-	Timeout  time.Duration // of one attempt
+	Timeout  time.Duration // limit for one attempt
 	Retries  int           // after this many failures in a row the app is unhealthy
 }
 
@@ -39,8 +39,8 @@ func (c Checks) StartLimit() time.Duration {
 	return c.StartTimeout
 }
 
-// HealthGrace returns how long failed health checks don't count, unless one has passed before. Without
-// a ready check, nothing else tells a slow start from a hang.
+// HealthGrace returns how long failed health checks are ignored while none has passed yet. Without a
+// ready check, only this limit distinguishes a slow start from a hang.
 func (c Checks) HealthGrace() time.Duration {
 	if c.Ready.IsSet() {
 		return 0
@@ -48,8 +48,8 @@ func (c Checks) HealthGrace() time.Duration {
 	return cmp.Or(c.StartTimeout, defaultStartTimeout)
 }
 
-// Condition says how an instance is, in short texts for people.
+// Condition describes the health of an instance in short, readable texts.
 type Condition struct {
 	StatusText string `json:"status_text,omitempty"` // the app's last STATUS= message
-	Check      string `json:"check,omitempty"`       // why its last check has failed; empty: it has passed
+	Check      string `json:"check,omitempty"`       // why the last check failed; empty if it passed
 }

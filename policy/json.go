@@ -163,8 +163,8 @@ func (s *Spec) UnmarshalJSON(b []byte) (err error) {
 	return cmp.Or(err, s.checkShape())
 }
 
-// StrictSpecs are the specifications in a request. Reading them from JSON sorts them, and refuses everything
-// that a configuration file could not say.
+// StrictSpecs are the specifications in a request. Reading them from JSON sorts them, and refuses
+// anything that is invalid in a configuration file.
 type StrictSpecs []Spec
 
 func (list *StrictSpecs) UnmarshalJSON(b []byte) (err error) {

@@ -61,7 +61,7 @@ func (r Role) Includes(other Role) bool {
 	return slices.Contains(Roles, other) && slices.Index(Roles, r) >= slices.Index(Roles, other)
 }
 
-// Login is a login that was made for a person or a program.
+// Login identifies one person or program, and gives it a role.
 type Login struct {
 	Name    string    `json:"name"` // name of the person or program
 	Role    Role      `json:"role"`
@@ -186,9 +186,9 @@ func (all Logins) Revoke(name string) (Logins, error) {
 	return nil, fmt.Errorf("%w: %s has none; these names have one: %s", ErrNoLogin, name, strings.Join(names, ", "))
 }
 
-// After combines the list that a node has just read (the receiver) with the list that it used until now.
-// Either may be the older one, so a login that is revoked in one of them stays revoked. On an external
-// NATS, a login that the receiver lacks is not added again: it may have been revoked and forgotten.
+// After merges the list that a node has just read (the receiver) with the node's previous list. Either
+// list may be outdated, so a login that is revoked in either stays revoked. On an external NATS, a login
+// that the receiver lacks is not added again: it may have been revoked and then removed.
 func (all Logins) After(before Logins, s Servers, now time.Time) Logins {
 	return all.Merge(slices.DeleteFunc(slices.Clone(before), func(l Login) bool {
 		return all.find(l.Key) < 0 && (s.External || s.canForget(l, now))
@@ -241,7 +241,7 @@ type Caller struct {
 	From string `json:"from,omitempty"` // address, or the node on the caller's machine; empty: unknown
 }
 
-// String returns text for people: "alice (operator) from 10.0.0.7".
+// String returns a text like "alice (operator) from 10.0.0.7".
 func (c Caller) String() string {
 	text := c.Name
 	if c.Name == CookieHolder {

@@ -29,7 +29,7 @@ func (c Cookies) IsStepTo(next Cookies) bool {
 	return next == c.swapped()
 }
 
-// CookieMemory is what a node remembers about its cookies over restarts.
+// CookieMemory is what a node remembers about its cookies across restarts.
 type CookieMemory struct {
 	Cookies
 	Dropped []string `json:"dropped,omitempty"` // the newest is last

@@ -1,8 +1,8 @@
-// Package audit defines the events of a cluster's history. It searches them for things that must
-// never happen, such as two instances of one app at once.
+// Package audit defines the events of a cluster's history. It searches them for things that must never
+// happen, such as two instances of one app at once.
 //
-// Each node process numbers its events. So Check knows which events are missing, and concludes
-// nothing from silence. It does not see a process that nobody has recorded.
+// Each node process numbers its events. So Check knows which events are missing, and draws no conclusions
+// from their absence. It does not see a process that nobody has recorded.
 package audit
 
 import (
@@ -15,7 +15,7 @@ import (
 	"github.com/regent/regent/policy/node"
 )
 
-// FindingKind says which promise was broken.
+// FindingKind says which guarantee was violated.
 type FindingKind string
 
 // The kinds of findings.
@@ -33,7 +33,7 @@ type Finding struct {
 	Kind     FindingKind `json:"kind"`
 	App      policy.App  `json:"app"`
 	Text     string      `json:"text"`
-	Exact    bool        `json:"exact"` // false: by the time of day only
+	Exact    bool        `json:"exact"` // false: the finding relies on wall clocks
 	Evidence []Event     `json:"events"`
 	Records  []Revision  `json:"records"`
 }
@@ -54,7 +54,7 @@ func revisionOf(r policy.Record) Revision {
 	return Revision{r.Key.String(), r.Rev, owner.Node, owner.Session, owner.Epoch, owner.Nonce, r.App.High}
 }
 
-// Gap is something that Check could not judge.
+// Gap describes cases that Check could not verify.
 type Gap struct {
 	Count int    `json:"count"`
 	Text  string `json:"text"`
@@ -62,7 +62,7 @@ type Gap struct {
 
 // Options are the options of Check.
 type Options struct {
-	// Skew is the largest possible difference between the times of day of two hosts. It must not be
+	// Skew is the largest possible difference between the wall clocks of two hosts. It must not be
 	// negative.
 	Skew time.Duration
 	// Middle is true if the first events are missing: the history was trimmed, or only a part was read.
@@ -71,7 +71,7 @@ type Options struct {
 
 // Report is the result of Check.
 type Report struct {
-	Events      int       `json:"events"` // without repeated ones
+	Events      int       `json:"events"` // duplicates are not counted
 	First       uint64    `json:"first"`  // sequence number of the first event
 	Last        uint64    `json:"last"`
 	From, To    time.Time `json:"-"`     // by the clocks of the nodes that wrote the events
@@ -79,22 +79,22 @@ type Report struct {
 	Apps        int       `json:"apps"`
 	Claims      int       `json:"claims"`
 	Instances   int       `json:"instances"`
-	Running     int       `json:"running"` // latest instances of their apps, without a recorded end
+	Running     int       `json:"running"` // apps whose latest instance has no recorded end
 	Records     int       `json:"records"` // revisions of app records
 	Successions `json:"successions"`
 	Findings    []Finding `json:"findings"`
 	Gaps        []Gap     `json:"not_judged"`
 }
 
-// Successions counts pairs of instances of one app that followed each other, by how Check knows
-// that the first had ended.
+// Successions counts pairs of consecutive instances of an app. The pairs are grouped by the kind of
+// evidence that the first instance had ended.
 type Successions struct {
-	Exact     int `json:"exact"`       // by one process or one clock
-	TimeOfDay int `json:"time_of_day"` // an overlap shorter than Skew is not found
+	Exact     int `json:"exact"`       // the events come from the same process or clock
+	TimeOfDay int `json:"time_of_day"` // compared by wall clock, which misses overlaps shorter than Skew
 	Unjudged  int `json:"unjudged"`    // neither the end of the first instance nor that of its session is recorded
 }
 
-// Check judges a history. Events and records may be in any order and may be repeated.
+// Check searches a history for violations. Events and records may be in any order and may be repeated.
 func Check(events []Event, records []policy.Record, opts Options) Report {
 	h := newHistory(events, opts)
 	h.checkRecords(records)

@@ -28,8 +28,8 @@ func (h *history) checkClaims(a *app) {
 
 func epochOf(e *Event) policy.Epoch { return e.Epoch }
 
-// checkStarts checks that each instance has a claim of its own, made before it and in a session that
-// had not ended. Instances of later claims must have higher epochs.
+// checkStarts checks that each instance has its own claim, made before the start and in a live session.
+// Instances of later claims must have higher epochs.
 func (h *history) checkStarts(a *app) {
 	claims := map[policy.Epoch][]*Event{}
 	for _, c := range a.claims {
@@ -74,7 +74,7 @@ func (h *history) claimOf(s *Event, claims []*Event) (own *Event) {
 }
 
 // checkGrowth looks for a lower epoch after a higher one. It is enough to compare each event with the
-// earliest one of all higher epochs, both on its own clock and by the time of day.
+// earliest one of all higher epochs, both by monotonic clock and by wall clock.
 func (h *history) checkGrowth(name policy.App, what string, list []*Event) {
 	onClock := map[string]*Event{}
 	var ever *Event

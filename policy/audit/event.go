@@ -14,8 +14,8 @@ import (
 // schema is the version of the events that this program writes.
 const schema = 1
 
-// Event is one entry of a cluster's history. Nodes decide nothing by it. People read it, and Check
-// uses it as evidence.
+// Event is one entry of a cluster's history. Events are for operators and for Check. Nodes base no
+// decisions on them.
 type Event struct {
 	Schema int          `json:"schema"` // higher than 1: from a newer version
 	Time   time.Time    `json:"time"`
@@ -29,17 +29,17 @@ type Event struct {
 
 	Who *access.Caller `json:"who,omitempty"` // who gave the command, according to the NATS server
 
-	// The following fields are the evidence. Some events lack some of them.
+	// Check uses the following fields as evidence. Not every event has all of them.
 	Session policy.Session `json:"session,omitempty"` // the session that the event is about
 	Claim   policy.Nonce   `json:"claim,omitempty"`   // nonce of the claim
 	Run     uint64         `json:"run,omitempty"`     // the instance; numbered within Process
 	Op      string         `json:"op,omitempty"`      // the write that was acknowledged
 	By      node.Name      `json:"by,omitempty"`      // the node that wrote the event
 	Process policy.Nonce   `json:"life,omitempty"`    // the process of that node
-	N       uint64         `json:"n,omitempty"`       // counts the events of Process from 1
+	N       uint64         `json:"n,omitempty"`       // the number of this event within Process, starting at 1
 	Lost    uint64         `json:"lost,omitempty"`    // how many events of Process before this one were dropped for lack of space
-	Clock   string         `json:"clock,omitempty"`   // the clock of Mono and Sent
-	Mono    time.Duration  `json:"mono,omitempty"`    // when the node learned of it
+	Clock   string         `json:"clock,omitempty"`   // identifies the monotonic clock that measured Mono and Sent
+	Mono    time.Duration  `json:"mono,omitempty"`    // when the node learned of the event
 	Sent    time.Duration  `json:"sent,omitempty"`    // when the acknowledged request was sent
 
 	Warning bool `json:"-"` // the node logs the event as a warning
@@ -47,7 +47,7 @@ type Event struct {
 	extra policy.Extra
 }
 
-// Newer reports whether only a newer version can judge the event.
+// Newer reports whether the event has a newer schema than this program knows.
 func (e *Event) Newer() bool { return e.Schema > schema }
 
 // ID identifies the event. It stays the same if the event is written again.

@@ -20,7 +20,7 @@ type history struct {
 	report  Report
 }
 
-// writer is the events of one node process, sorted by number.
+// writer holds the events of one node process, sorted by number.
 type writer []*Event
 
 // app is what happened to one app of the cluster.
@@ -35,7 +35,7 @@ type app struct {
 type instance struct {
 	start *Event
 	end   *Event // nil: none is recorded
-	alive *Event // the latest event that shows it alive, or its end
+	alive *Event // the end event, or the latest event that shows the instance alive
 }
 
 const gapNewer = "events and records that were written by a newer regent: run verify with that version"
@@ -128,7 +128,7 @@ func (h *history) addInstances(w writer) {
 			a := h.app(e.App)
 			a.instances = append(a.instances, byRun[e.Run])
 			h.report.Instances++
-		case in == nil: // its start is not recorded
+		case in == nil: // the instance's start is not recorded
 		case e.Type == AppStarted, e.Type == AppStopping:
 			in.alive = e
 		case e.Type == AppStopped, e.Type == AppExited, e.Type == AppStartFailed:
@@ -143,7 +143,7 @@ func (w writer) from(n uint64) writer {
 	return w[i:]
 }
 
-// missing counts the missing events between two numbers, without those two.
+// missing counts the missing events between two numbers, both exclusive.
 func (w writer) missing(after, before uint64) uint64 {
 	if before <= after+1 {
 		return 0
@@ -168,8 +168,8 @@ type order int
 
 const (
 	unknown     order = iota
-	byClock           // earlier, by one clock or by the event numbers of one process
-	byTimeOfDay       // earlier by more than Skew, by the time of day
+	byClock           // earlier, according to a shared clock or the event numbers of one process
+	byTimeOfDay       // earlier by more than Skew, according to wall clocks
 )
 
 // moment is a point in time on the clock of event e.
@@ -183,7 +183,7 @@ type moment struct {
 func learned(e *Event) moment { return moment{e, e.Mono} }
 func sent(e *Event) moment    { return moment{e, cmp.Or(e.Sent, e.Mono)} }
 
-// timeOfDay converts a moment to the time of day.
+// timeOfDay converts a moment to wall-clock time.
 func (m moment) timeOfDay() time.Time { return m.e.Time.Add(m.mono - m.e.Mono) }
 
 // before reports whether moment a was certainly earlier than moment b.

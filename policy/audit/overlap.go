@@ -12,8 +12,8 @@ import (
 func (h *history) checkOverlaps(a *app) {
 	byEpoch := groupBy(a.instances, func(in *instance) policy.Epoch { return in.start.Epoch })
 
-	// It is enough to compare with the instances of lower epochs that were alive last, both on the
-	// same clock and by the time of day.
+	// Of the instances with lower epochs, only the most recently alive ones need checking. They are
+	// tracked per monotonic clock and by wall clock.
 	onClock := map[string][]*instance{}
 	var ever []*instance
 	for _, same := range byEpoch {
@@ -36,8 +36,8 @@ func (h *history) checkOverlaps(a *app) {
 	}
 }
 
-// latest adds x to the three instances that were alive last. One is enough to find a violation;
-// more show which others took part.
+// latest adds x to the list and keeps the three most recently alive instances. One is enough to find a
+// violation; the others show who else was involved.
 func latest(list []*instance, x *instance, at func(*Event) int64) []*instance {
 	list = append(list, x)
 	slices.SortStableFunc(list, func(a, b *instance) int { return cmp.Compare(at(b.alive), at(a.alive)) })
@@ -91,7 +91,8 @@ func (h *history) checkSuccession(x, y *instance) {
 	}
 }
 
-// sessionEndBy returns an end of the session that was before e, or else one that may have been.
+// sessionEndBy returns an end event of the session that certainly precedes e. If there is none, it
+// returns an end event that may precede e.
 func (h *history) sessionEndBy(session policy.Session, e *Event) (maybe *Event) {
 	for _, end := range h.ends[session] {
 		if h.before(sent(end), learned(e)) != unknown {
@@ -104,8 +105,8 @@ func (h *history) sessionEndBy(session policy.Session, e *Event) (maybe *Event) 
 	return maybe
 }
 
-// wentOnAfter returns an event which shows that the session of the start a went on after the start
-// b. It stops at a missing event, because that one may have been the end of a's instance.
+// wentOnAfter takes two start events. It returns an event proving that a's session was still alive after
+// b. The search stops at a missing event, which may have been the end of a's instance.
 func (h *history) wentOnAfter(a, b *Event) *Event {
 	for i, e := range h.writers[a.Process].from(a.N) {
 		if e.N != a.N+uint64(i) {

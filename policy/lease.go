@@ -35,12 +35,12 @@ const TTLMax = 10 * time.Minute
 // Lease holds the durations that belong to one node's lease.
 type Lease struct {
 	TTL       time.Duration // other nodes may end a session that was not renewed for this long
-	Renew     time.Duration // between two renewals
+	Renew     time.Duration // interval between renewals
 	Request   time.Duration // how long one request to the store may take
 	Kill      time.Duration // longest time from the decision to kill the apps until their processes are gone
-	Cleanup   time.Duration // longest time from then until their cleanup commands have ended
+	Cleanup   time.Duration // longest time that cleanup commands take after the processes are gone
 	Late      time.Duration // how late a timer may fire
-	Heartbeat time.Duration // between two heartbeats
+	Heartbeat time.Duration // interval between heartbeats
 	KVOutage  time.Duration // longest outage of the store during which apps must keep running where they are
 	Reset     time.Duration // the part of TTL in which a watchdog resets the machine; 0: no watchdog
 }
@@ -81,7 +81,7 @@ func (l Lease) outlastsOutage() bool {
 	return l.Fence() > 0 && l.Fence() >= l.Renew+2*l.Request+l.KVOutage
 }
 
-// LeaseFor returns the shortest lease, in whole seconds, that works if one renewal takes this long.
+// LeaseFor returns the shortest lease, in whole seconds, that works if one renewal takes the given time.
 // The renewal then takes half of Lease.Request. Slow disks need such a lease.
 func LeaseFor(renewal time.Duration) time.Duration {
 	return (15*renewal + time.Second - 1).Truncate(time.Second)

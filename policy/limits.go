@@ -5,7 +5,7 @@ import "strconv"
 // Limits says how much of its machine an instance may use. 0 means no limit.
 type Limits struct {
 	Memory Bytes
-	CPU    float64 // processors
+	CPU    float64 // number of CPUs
 	Files  int     // open files of each process
 	Tasks  int     // processes and threads together
 }

@@ -10,11 +10,11 @@ import (
 	"github.com/regent/regent/policy/status"
 )
 
-// whyUnable says why node n can't run the app now; empty: it can. The second result is the error of a
-// failed start. Claims, first starts, takeovers, status, why and doctor all use this function. It
-// judges this node like the others: by what its heartbeat would say now.
+// whyUnable returns why node n can't run the app now, or "" if it can. The second result is the error of
+// a failed start. Claims, first starts, takeovers and the commands status, why and doctor all use this
+// function. The local node is judged like any other, by what its heartbeat would say now.
 //
-// A caller can list reasons to ignore, to ask whether the node could run the app once those are gone.
+// A caller can list reasons to ignore, to ask whether the node could run the app without them.
 func (m *Machine) whyUnable(a *app, n node.Name, ignore ...status.Standing) (status.Standing, string) {
 	a = m.head(a)
 	counts := func(s status.Standing) bool { return !slices.Contains(ignore, s) }
@@ -60,7 +60,7 @@ func (m *Machine) reportOf(a *app, n node.Name) (r report) {
 	return r
 }
 
-// obstacle returns why this node could not run the app even if it was told to. Only this node can
+// obstacle returns why this node could not run the app even after a start command. Only this node can
 // know that, so its heartbeats carry the result.
 func (m *Machine) obstacle(a *app) (status.Standing, string) {
 	switch {
@@ -111,8 +111,8 @@ const noStateFile = "the data directory: its state file can't be written"
 // diskPatience is how long writes of the state file may fail before this node counts as unable.
 const diskPatience = time.Second
 
-// lacksDisk reports whether a start needs an epoch that can't be written to disk. An app that runs
-// already goes on.
+// lacksDisk reports whether a start needs an epoch that can't be written to disk. A running app is not
+// affected.
 func (m *Machine) lacksDisk(a *app) bool {
 	if a.Spec == nil || a.run != nil || a.claim != nil && a.durable >= a.claim.epoch {
 		return false
@@ -124,7 +124,7 @@ func (m *Machine) lacksDisk(a *app) bool {
 type failure struct {
 	failed   string        // why the app failed here; empty: it may start
 	tryAgain Instant       // when this node may be chosen again
-	pause    time.Duration // length of the latest pause
+	pause    time.Duration // current backoff after a failure
 	retries  bool          // the pause is over, and heartbeats say so
 	recalled bool          // the record was checked for failures from before this process started
 }
@@ -182,7 +182,7 @@ func (m *Machine) decideFailure(a *app) {
 	}
 }
 
-// noteBroken counts a command that was broken at boot as a failed start, as soon as another node has
+// noteBroken records a failed start if the app's command was unusable at boot and another node now owns
 // the app. Otherwise this node would take the app over, and then fail to start it.
 func (m *Machine) noteBroken(a *app) {
 	switch {
@@ -195,9 +195,9 @@ func (m *Machine) noteBroken(a *app) {
 	}
 }
 
-// recallFailure looks at the record once, before the first claim. If a failed start or repeated
-// crashes have just made this node exit, the failure still counts. Otherwise a supervisor that
-// restarts the node within the failover timeout would keep the app from all other nodes.
+// recallFailure looks at the record once, before the first claim. If a failed start or repeated crashes
+// have just made this node exit, the new process keeps that failure. Otherwise a supervisor that restarts
+// the node within the failover timeout would keep the app from all other nodes.
 func (m *Machine) recallFailure(a *app) {
 	rec := a.rec
 	if a.recalled || rec == nil || !m.spec.settled() {

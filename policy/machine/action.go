@@ -10,7 +10,7 @@ import (
 type Action interface{ action() }
 
 type (
-	// Write is a compare-and-set. Wrote answers it within the lease's Request time, with
+	// Write is a compare-and-set. The result arrives as Wrote within the lease's Request time, with
 	// OutcomeUnknown if the store did not answer. Op is for traces.
 	Write struct {
 		Req   RequestID
@@ -18,22 +18,22 @@ type (
 		Write policy.Write
 	}
 
-	// Read reads a record through the stream leader. ReadDone answers it within the lease's Request
-	// time.
+	// Read reads a record through the stream leader. The result arrives as ReadDone within the lease's
+	// Request time.
 	Read struct {
 		Req RequestID
 		Key policy.Key
 		Alt bool // use another server than usual
 	}
 
-	// Remember writes Memory to disk. Remembered answers it. At most one is unanswered at a time.
+	// Remember writes Memory to disk. The result arrives as Remembered. At most one is pending at a time.
 	Remember struct {
 		Req    RequestID
 		Memory Memory
 	}
 
-	// StartApp starts an instance. Started or StartFailed answers it. Session and Epoch are empty
-	// for a local app.
+	// StartApp starts an instance. The result arrives as Started or StartFailed. Session and Epoch are
+	// empty for a local app.
 	StartApp struct {
 		Run     RunID
 		App     policy.App
@@ -41,7 +41,7 @@ type (
 		Epoch   policy.Epoch
 		Kind    policy.StartKind
 		From    node.Name
-		Phases  []policy.Phase // of a distributed app, from the cluster's specification
+		Phases  []policy.Phase // for a distributed app, taken from the cluster's specification
 	}
 
 	// StopApp stops an instance gracefully. Exited follows, or StartFailed if the start was not
@@ -57,7 +57,7 @@ type (
 	// SendHeartbeat publishes a heartbeat. It needs no answer.
 	SendHeartbeat struct{ Heartbeat Heartbeat }
 
-	// Prove asks whether all processes of a node on this host are gone. Proved answers it.
+	// Prove asks whether all processes of a node on this host are gone. The result arrives as Proved.
 	Prove struct{ Record policy.SessionRecord }
 
 	// Reply answers a Command. Err is nil on success.
@@ -153,7 +153,7 @@ const (
 // must not change.
 func (k RefusalKind) Error() string { return string(k) }
 
-// Is makes a removed app count as not loaded.
+// Is makes RefuseRemoved match RefuseNotLoaded in errors.Is.
 func (k RefusalKind) Is(target error) bool { return k == RefuseRemoved && target == RefuseNotLoaded }
 
 func (r *Refusal) Unwrap() error { return r.Kind }

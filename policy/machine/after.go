@@ -26,7 +26,7 @@ func (m *Machine) needs(a *app) (needed []*app) {
 	return needed
 }
 
-// awaitedApp returns a needed app that runs nowhere or is about to move; nil: there is none.
+// awaitedApp returns a dependency of the app that runs nowhere or is about to move, or nil.
 func (m *Machine) awaitedApp(a *app) *app {
 	for _, b := range m.needs(a) {
 		if m.appStatus(b).State != status.AppRunning || m.appStatus(m.head(b)).Next != "" {
@@ -36,7 +36,7 @@ func (m *Machine) awaitedApp(a *app) *app {
 	return nil
 }
 
-// refuseEarlyStart refuses a start if a needed app could be started on this node, but is not.
+// refuseEarlyStart refuses a start if a dependency could be started on this node but has not been.
 func (m *Machine) refuseEarlyStart(a *app) *Refusal {
 	for _, b := range m.needs(a) {
 		started := func(b *app) bool { return b.Start && m.phase == PhaseSyncing || b.started }
@@ -47,7 +47,8 @@ func (m *Machine) refuseEarlyStart(a *app) *Refusal {
 	return nil
 }
 
-// warnOfEarlyStarts reports a --start that a command would refuse. Such a start stays, and waits.
+// warnOfEarlyStarts warns of each app in --start whose dependency is not started. Unlike a start command,
+// such a start is not refused: it waits for the dependency.
 func (m *Machine) warnOfEarlyStarts() {
 	for _, a := range m.apps {
 		if refusal := m.refuseEarlyStart(a); a.Start && refusal != nil {

@@ -9,24 +9,24 @@ import (
 	"github.com/regent/regent/policy/audit"
 )
 
-// This file raises an alarm if an app has two owners: one epoch was given to two claims, epochs
-// went back, or an instance runs although another one has replaced it. The protocol makes that
-// impossible, so it would be a bug or an attack. The alarm prevents nothing. It tells people at
-// once, and stays in the history.
+// This file raises an alarm if an app has two owners: one epoch was given to two claims, epochs went
+// back, or an instance runs although another one has replaced it. The protocol makes that impossible, so
+// it would be a bug or an attack. The alarm prevents nothing. It warns operators at once, and stays in
+// the history.
 //
-// An alarm needs proof. Heartbeats may be late, doubled or lost, and those of a dead process still
-// arrive. So a heartbeat counts only if it was certainly sent after the other instance was up.
+// An alarm needs proof. Heartbeats may be late, duplicated or lost, and those of a dead process still
+// arrive. So a heartbeat is evidence only if it was certainly sent after the other instance was up.
 
 // alarms is what this node remembers of one app's claims and alarms.
 type alarms struct {
 	high        policy.Epoch    // highest epoch that the mirror has shown
-	highIn      policy.Identity // in this bucket
-	highAt      policy.Revision // at this revision
+	highIn      policy.Identity // the bucket that had the highest epoch
+	highAt      policy.Revision // the revision that had the highest epoch
 	claims      []policy.Slot   // the latest claims in records, oldest first
 	owner       policy.Nonce    // claim of the owner in the mirror
 	up          bool            // the mirror has shown that this owner runs the app
-	upRev       policy.Revision // at this revision
-	upHeartbeat uint64          // number of our last heartbeat at that moment
+	upRev       policy.Revision // the revision that showed the owner running
+	upHeartbeat uint64          // number of this node's last heartbeat when it saw upRev
 	raised      []string        // keys of the latest alarms
 	at          Instant         // when the last alarm was raised; 0: never
 }
@@ -68,7 +68,7 @@ func (m *Machine) checkEpochOrder(c policy.Record) {
 	same := l.highIn == m.bucket.identity
 	switch {
 	case rec.High.Impossible(a.allotted):
-		return // it is damaged
+		return // the record is damaged
 	case same && c.Rev <= l.highAt:
 		return // an old mirror, from a replica or a leader that was cut off
 	case l.highIn != "" && rec.High < l.high:
@@ -144,7 +144,7 @@ func (m *Machine) provesSecondInstance(a *app, b *Heartbeat, ab *AppHeartbeat) b
 	case ab.Run >= rec.Owner.Epoch:
 		return false // a later claim
 	case ab.Ending:
-		return false // it may be gone already: a node that was suspended notices that late
+		return false // the instance may be gone already; a suspended node notices that late
 	}
 	// The sender had seen the bucket up to the owner's start, or had heard a later heartbeat of ours.
 	seen := b.Identity != "" && b.Identity == m.bucket.identity && b.Seq >= l.upRev

@@ -11,7 +11,7 @@ import (
 // works with it.
 type app struct {
 	AppConfig
-	dropped bool // no longer in the specification: counts as not loaded
+	dropped bool // removed from the specification, and treated as not loaded
 
 	appRecord // what the store says
 	epochs
@@ -29,7 +29,7 @@ type app struct {
 	failure
 	local
 
-	silence    silence // of the owner
+	silence    silence // how long the owner has been silent
 	firstStart firstStart
 	yielding   yielding
 	alarms     alarms
@@ -170,8 +170,8 @@ type appRecord struct {
 
 func (r *appRecord) isStopped() bool { return r.rec != nil && r.rec.Want == policy.WantStopped }
 
-// startedAgain reports whether the app was started again and not claimed since. Earlier failures
-// then don't count.
+// startedAgain reports whether the app was started again and not claimed since. Earlier failures are then
+// ignored.
 func (r *appRecord) startedAgain() bool { return r.rec != nil && r.rec.First != policy.FirstNone }
 
 // owns reports whether the record names this node's current session as the owner.
@@ -197,7 +197,7 @@ func (m *Machine) learnApp(c policy.Record) {
 	}
 	if why := impossibleOwner(c); why != "" {
 		if a.unusable(c) == "" {
-			m.noteEpoch(a, c.App.High) // the epoch may be true: a store that was set back has such records
+			m.noteEpoch(a, c.App.High) // the epoch may be genuine, because a rolled-back store has such records
 		}
 		c.App, c.Damaged = nil, why
 	}
@@ -215,8 +215,8 @@ func (m *Machine) learnApp(c policy.Record) {
 	m.heartbeat.changed = m.heartbeat.changed || wasNewer != c.Newer
 	a.damaged = a.unusable(c)
 	if a.damaged != "" {
-		// Each unusable value restarts the wait. Between two of them there may have been a usable
-		// record by which the app runs.
+		// Each unusable value restarts the wait. Between two such values, a usable record may have let a
+		// node start the app.
 		a.rec, a.missing = nil, m.now
 		return
 	}

@@ -18,9 +18,8 @@ type Sync struct {
 	Defined   bool // false: no timeout is configured, and the node waits for nobody
 }
 
-// decideBarrier ends the barrier. It does so at once when all nodes of both lists are up at the same
-// time, and at the timeout when all mandatory ones are. If one of those is missing then, this node
-// exits.
+// decideBarrier ends the barrier as soon as all mandatory and optional nodes are up at the same time.
+// After the timeout the mandatory nodes are enough. If one of them is still missing, this node exits.
 func (m *Machine) decideBarrier() {
 	if m.phase != PhaseSyncing {
 		return

@@ -8,8 +8,8 @@ import (
 	"github.com/regent/regent/policy"
 )
 
-// call is a command whose caller waits for the result. No goroutine is blocked, so other commands
-// go on meanwhile.
+// call is a command whose caller waits for the result. No goroutine is blocked, so other commands can run
+// meanwhile.
 type call struct {
 	Command
 	n      uint64  // calls are answered in this order
@@ -18,7 +18,7 @@ type call struct {
 	at     Instant // when the command was given, or the barrier ended
 
 	wasStandby bool            // start: this node was a standby already, and stays one if the start fails
-	wasOwner   bool            // permit: this node had the app
+	wasOwner   bool            // permit: this node owned the app
 	deferred   bool            // takeover: this node reads the record before it begins
 	writtenRev policy.Revision // config, load: the revision that has the change; 0: not written yet
 }
@@ -42,7 +42,7 @@ func (cmd Command) apply(m *Machine) {
 	c.target.callers = append(c.target.callers, c)
 }
 
-// begin checks a command, and changes what this node was told. Later decisions carry it out.
+// begin validates a command and notes what it asks for. Later decisions carry the command out.
 func (m *Machine) begin(c *call) *Refusal {
 	a := m.appOf[c.App]
 	switch _, err := policy.ParseRestartType(string(c.Type)); {

@@ -27,7 +27,7 @@ func (m *Machine) explain(a *app, load weights) (status.Cause, []status.Candidat
 	return cause, vs
 }
 
-// cause returns the first reason that applies. chosenNode should run the app now.
+// cause returns the first reason that applies. chosenNode is the node that should run the app now.
 func (m *Machine) cause(a *app, chosenNode node.Name) status.Cause {
 	rec := a.rec
 	switch owner := m.liveOwner(a); {
@@ -126,8 +126,8 @@ func (m *Machine) causeFree(a *app, chosenNode node.Name) status.Cause {
 	return status.CauseClaiming
 }
 
-// standing returns the standing of node n, with an error message if there is one. chosenNode
-// should run the app.
+// standing returns why node n does or does not run the app, and any error message. chosenNode is the node
+// that should run the app.
 func (m *Machine) standing(a *app, n, chosenNode node.Name, cause status.Cause, load weights) (status.Standing, string) {
 	owner := m.liveOwner(a)
 	if n == owner {

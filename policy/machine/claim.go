@@ -17,7 +17,7 @@ type claim struct {
 	from          node.Name
 	pinned        bool   // a command placed the app here
 	spec          string // version of the specification that placed the app here
-	countsAsStart bool   // the owner is dead, but this counts as a start and not as a failover
+	countsAsStart bool   // the owner is dead, but the claim is a normal start, not a failover
 
 	state      claimState
 	progress   startProgress
@@ -59,7 +59,7 @@ func (m *Machine) mayClaim(a *app) bool {
 	case m.awaitedApp(a) != nil:
 		return false
 	case !m.candidate(a, m.cfg.Self):
-		m.placeAndCount(a) // counts the app for the node that will get it
+		m.placeAndCount(a) // adds the app to the load of the chosen node
 		return false
 	case rec.Owner.Node == m.cfg.Self || m.mine(rec.Next) || a.take == takeCommand:
 		return true
@@ -98,7 +98,7 @@ func (m *Machine) sendClaim(a *app) {
 	}
 	c.startKind, c.from = m.startKind(a)
 	if m.mine(old.Next) && a.askedInSpec != "" {
-		c.spec = a.askedInSpec // a change since then must not move the app again
+		c.spec = a.askedInSpec // a later change of the specification must not move the app again
 	}
 	m.writeClaim(a, OpClaim, c, func(rec *policy.AppRecord) {
 		rec.Next, rec.First, rec.Error = policy.Slot{}, policy.FirstNone, ""
@@ -119,9 +119,9 @@ func (m *Machine) writeClaim(a *app, op Op, c *claim, change func(*policy.AppRec
 	r.claim = c
 }
 
-// startKind returns what the app is told about its start: {failover, N} if the owner N has died,
-// {takeover, N} if N has passed the app on, else normal. If the app was released, its record
-// already says which. Not every app is told of a failover: see tellsFailover.
+// startKind returns the start kind to pass to the app: {failover, N} if the owner N has died, {takeover,
+// N} if N has passed the app on, else normal. If the app was released, its record already says which. Not
+// every app is told of a failover: see tellsFailover.
 func (m *Machine) startKind(a *app) (policy.StartKind, node.Name) {
 	rec := a.rec
 	switch head := m.head(a); {

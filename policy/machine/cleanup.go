@@ -11,8 +11,8 @@ import (
 	"github.com/regent/regent/policy/status"
 )
 
-// What follows a failed cleanup? A cleanup is a part of its run, so the run ends after it. If it has
-// failed, other nodes may run the app. This node can't, until a reset has run the cleanup with success.
+// This file handles failed cleanups. A run ends only after its cleanup. If the cleanup fails, other nodes
+// may still run the app. This node may not, until a reset has repeated the cleanup successfully.
 
 type (
 	// CleanupFailed comes just before the Exited or StartFailed of a run.
@@ -21,7 +21,7 @@ type (
 		Error string
 	}
 
-	// RetryCleanup runs a failed cleanup again. CleanupRetried answers it.
+	// RetryCleanup runs a failed cleanup again. The result arrives as CleanupRetried.
 	RetryCleanup struct{ App policy.App }
 
 	// CleanupRetried has an empty Error after a success.

@@ -16,7 +16,7 @@ type Restart struct {
 	Max     int           // restarts allowed per period
 	Within  time.Duration // length of the period
 	Backoff time.Duration // first pause before a restart; it doubles each time
-	Jitter  float64       // each pause is longer by a random share, up to this one
+	Jitter  float64       // each pause grows by a random fraction, at most Jitter
 }
 
 // crashes is what a node remembers about the instances that ended by themselves there.
@@ -27,14 +27,15 @@ type crashes struct {
 	last     status.Exit
 	down     bool // no instance has started here since the last exit, and no start or stop command has come
 	restarts int
-	upSince  Instant // since when the app runs, on any node; 0: it does not, or there is nothing to forget
+	upSince  Instant // when the app came up on any node; 0: it is down, or has no crashes to forget
 }
 
 const (
 	backoffDoublings = 6           // how often the pause before a restart is doubled at most
 	healthyMin       = time.Minute // an app must run this long until its crashes are forgotten
 
-	// crashLoop begins the reason of the end that has exceeded the restart limit. Other nodes read it.
+	// crashLoop is the prefix of the exit reason once the restart limit is exceeded. Other nodes parse
+	// it.
 	crashLoop = "crash loop: "
 )
 
@@ -78,7 +79,7 @@ func (m *Machine) countCrash(a *app, e *runEnd) Instant {
 	return 0
 }
 
-// withJitter lengthens a pause by chance. Apps that crash for one cause then don't all return at once.
+// withJitter lengthens a pause randomly, so that apps that crash together don't restart together.
 func (m *Machine) withJitter(a *app, pause time.Duration) time.Duration {
 	if a.Restart.Jitter == 0 {
 		return pause
@@ -87,12 +88,12 @@ func (m *Machine) withJitter(a *app, pause time.Duration) time.Duration {
 	return pause + time.Duration(share*a.Restart.Jitter*float64(pause))
 }
 
-// isCrash reports whether an end counts against the app. A permanent app must never end.
+// isCrash reports whether the end of a run is a crash. For a permanent app, even a normal exit is one.
 func (a *app) isCrash(e runEnd) bool {
 	return !e.stopped && (!e.normal || a.restartType == policy.Permanent)
 }
 
-// onCrashLoop returns what follows a crash loop. A setting that somebody gave wins over the app's type.
+// onCrashLoop returns what follows a crash loop. An explicit setting overrides the app's restart type.
 func (a *app) onCrashLoop() policy.CrashLoop {
 	setting, given := a.OnCrashLoop, a.CrashLoopGiven
 	if a.Spec != nil {
@@ -102,7 +103,7 @@ func (a *app) onCrashLoop() policy.CrashLoop {
 	case !given && (a.restartType == policy.Permanent || a.restartType == policy.Transient):
 		return policy.CrashEndNode
 	case a.Spec != nil && setting != policy.CrashStop && setting != policy.CrashEndNode:
-		return policy.CrashNextNode // also for a value of a newer version
+		return policy.CrashNextNode // also for unknown values from a newer version
 	}
 	return setting
 }
@@ -124,7 +125,7 @@ func (m *Machine) exitNode(a *app, reason string) {
 	m.beginClose(exitApp, who+" terminated: "+reason)
 }
 
-// noteExit remembers how an instance has ended, unless it was told to.
+// noteExit remembers how an instance has ended, unless the node stopped it.
 func (m *Machine) noteExit(a *app, r *run, e runEnd) {
 	if c := &a.crashes; !e.stopped {
 		c.down, c.upSince = true, 0

@@ -38,7 +38,7 @@ func (m *Machine) crashReport(a *app) CrashReport {
 	return r
 }
 
-// addCrashes adds the reports of all nodes to the status of an app, and finds the state backoff.
+// addCrashes adds the reports of all nodes to the status of an app, and detects the state "backoff".
 func (m *Machine) addCrashes(a *app, s *status.App) {
 	var down, crashed bool
 	var next policy.Time
@@ -74,7 +74,7 @@ func (m *Machine) addCrashes(a *app, s *status.App) {
 	}
 }
 
-// addBlocked finds out whether an app that seems to be on its way can't run until somebody helps.
+// addBlocked marks an app as blocked if it looks about to start, but can't run until an operator acts.
 func (m *Machine) addBlocked(a *app, s *status.App) {
 	broken := slices.IndexFunc(s.Candidates, func(c status.Candidate) bool {
 		return c.Standing == status.StandingDisk || c.Standing == status.StandingNoRecords

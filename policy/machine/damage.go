@@ -9,8 +9,8 @@ import (
 	"github.com/regent/regent/policy/status"
 )
 
-// unusable says why a value can't be used as the record of this app: it can't be read, or its epoch
-// can't be true.
+// unusable says why a value can't be used as the record of this app: it can't be read, or its epoch is
+// implausible.
 func (a *app) unusable(c policy.Record) string {
 	switch {
 	case c.Unusable() != "":
@@ -25,7 +25,7 @@ func (a *app) unusable(c policy.Record) string {
 	return ""
 }
 
-// impossibleOwner says why nothing could ever prove that a session of the record has ended.
+// impossibleOwner returns a reason if the record names a session whose end could never be proved.
 func impossibleOwner(c policy.Record) string {
 	switch {
 	case c.App == nil:
@@ -37,7 +37,7 @@ func impossibleOwner(c policy.Record) string {
 	return ""
 }
 
-// implausible returns the newest value if it can be read, but its epoch can't be true.
+// implausible returns the newest value if it can be read, but its epoch is impossible.
 func (r *appRecord) implausible() *policy.AppRecord {
 	if r.damaged == "" || !r.readable() {
 		return nil
@@ -94,7 +94,7 @@ func (m *Machine) decideMissing(a *app) {
 	case a.implausible() != nil && !mine && m.live(a.implausible().Owner):
 		// The owner is alive. It writes the record again when it hears our higher epoch.
 	case m.unheardLeaseHolder(a):
-		// A node that is not heard may run the app, and not see that the record is damaged.
+		// A silent node may still run the app, unaware that the record is damaged.
 	case a.run == nil && (a.started || a.order == orderStop || mine) && m.passed(a.missing.Add(m.quarantine())):
 		m.recreate(a)
 	}
@@ -125,10 +125,10 @@ func (m *Machine) decideCreate(a *app) {
 	}
 }
 
-// recreate writes a lost record again, with an epoch far above every one that anybody remembers. The
-// new record gives nobody the right to run the app. The app is to be run, unless this node was last
-// told to stop it, or the old record said stopped. With an infinite failover timeout, the nodes still
-// wait for the dead owner.
+// recreate writes a lost record again, with an epoch far above every one that anybody remembers. The new
+// record gives nobody the right to run the app. The app is marked to run, unless this node's last command
+// was a stop, or the old record said stopped. With an infinite failover timeout, the nodes still wait for
+// the dead owner.
 func (m *Machine) recreate(a *app) {
 	m.write(a, OpRecreate, func(rec *policy.AppRecord) {
 		a.allotted = max(a.allotted, max(a.seen, m.heardEpoch(a))+policy.EpochGap)
@@ -139,9 +139,9 @@ func (m *Machine) recreate(a *app) {
 			rec.Want, rec.First = policy.WantStopped, policy.FirstNone
 		case last != nil && a.Spec.Timeout == policy.Infinite && !a.order.starts() && a.listed(last.Owner.Node):
 			rec.First = policy.FirstNone
-			rec.Owner = policy.Slot{Node: last.Owner.Node, Session: last.Owner.Session} // a slot without SRev and Nonce gives no right
+			rec.Owner = policy.Slot{Node: last.Owner.Node, Session: last.Owner.Session} // a slot without SRev and Nonce gives no right to run the app
 		case !a.order.starts():
-			rec.First = policy.FirstNone // no first start: if it fails, the next node tries
+			rec.First = policy.FirstNone // not a first start, so the next node tries after a failure
 		}
 	})
 }
@@ -166,9 +166,9 @@ func (m *Machine) reassert(a *app) {
 	})
 }
 
-// reasserting reports whether this node has sent a claim that replaces the current one, and does
-// not know the outcome. Meanwhile a running instance goes on, but none is started: the record may
-// already have the new epoch.
+// reasserting reports whether this node has sent a claim that replaces the current one, and does not know
+// the outcome. Meanwhile an instance keeps running, but no new one starts, because the record may already
+// have the new epoch.
 func (a *app) reasserting() bool {
 	return a.req != nil && a.req.op == OpReassert || slices.Contains(a.open, OpReassert)
 }
@@ -178,7 +178,7 @@ func (a *app) reasserting() bool {
 func (m *Machine) reasserted(a *app, r *request) {
 	c := r.claim
 	if a.claim == c {
-		return // the mirror has shown it already
+		return // the mirror has already shown this claim
 	}
 	m.emit(m.claimed(a, r, status.Reasserted))
 	if a.claim != nil {

@@ -39,10 +39,10 @@ func (mem Memory) clone() Memory {
 
 // disk is what this node remembers over restarts, and how much of that is on disk.
 type disk struct {
-	wanted  Memory    // should be on disk
-	durable Memory    // is on disk
-	changed bool      // wanted must be written
-	open    RequestID // the Remember without an answer; 0: none
+	wanted  Memory    // what should be on disk
+	durable Memory    // what is on disk
+	changed bool      // the field wanted has changes to write
+	open    RequestID // the pending Remember action; 0: none
 	asked   Instant   // when the unanswered write was sent
 	sent    Memory    // content of the unanswered write
 	again   Instant   // no new write before this time

@@ -71,25 +71,25 @@ func (m *Machine) contradicted(a *app) bool {
 	if heard <= a.rec.High {
 		return false
 	}
-	a.allotted = max(a.allotted, heard) // remember it, also when that node is down
+	a.allotted = max(a.allotted, heard) // keep the epoch even if the node that reported it goes down
 	runs := m.highest(a, func(ab AppHeartbeat) policy.Epoch { return ab.Run })
 	return runs > a.rec.High || !m.passed(a.since.Add(m.quarantine()))
 }
 
 // runsElsewhere reports whether another node last said that it runs the app, and may still hold its
-// lease. Then a record that looks free may be damaged. An instance with an older epoch than the
-// record's counts only if the record names its session.
+// lease. Then a record that looks free may be damaged. An instance with an older epoch than the record's
+// is considered only if the record names its session.
 func (m *Machine) runsElsewhere(a *app) bool {
 	return m.anyMember(func(mb *member) bool {
 		ab := mb.apps[a.App]
-		released := a.rec.Owner.Session == "" && a.rec.From == mb.name && ab.Run == a.rec.Owner.Epoch // its next heartbeat may be late or lost
+		released := a.rec.Owner.Session == "" && a.rec.From == mb.name && ab.Run == a.rec.Owner.Epoch // the node's next heartbeat may be late or lost
 		recorded := ab.Run >= a.rec.Owner.Epoch || mb.name == a.rec.Owner.Node && mb.heartbeat.Session == a.rec.Owner.Session
 		return ab.Run > 0 && recorded && !released && m.mayHoldLease(mb, a.rec.Owner)
 	})
 }
 
-// mayHoldLease reports whether a node may still have the lease of its last heartbeat. If its record
-// holds another session, the record may have been set back. Then only time ends the lease.
+// mayHoldLease reports whether a node may still have the lease of its last heartbeat. If its record holds
+// another session, the record may have been rolled back. Then only time ends the lease.
 func (m *Machine) mayHoldLease(mb *member, owner policy.Slot) bool {
 	if lease := mb.liveSession(); lease != nil && lease.Session == mb.heartbeat.Session {
 		return true

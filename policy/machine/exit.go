@@ -5,7 +5,7 @@ import (
 	"github.com/regent/regent/policy/audit"
 )
 
-// Exit codes of a node that the machine ends.
+// Exit codes with which the state machine ends a node.
 const (
 	exitMandatory = 3
 	exitDigest    = 6
@@ -34,8 +34,8 @@ func (m *Machine) beginClose(code int, reason string) {
 	m.markChanged()
 }
 
-// decideClose closes the session when all processes are gone and no start can follow. If the store
-// does not answer, the node leaves without that.
+// decideClose closes the session when all processes are gone and no start can follow. If the store does
+// not answer, the node exits without closing the session.
 func (m *Machine) decideClose() {
 	if m.phase != PhaseClosing {
 		return
@@ -57,8 +57,8 @@ func (m *Machine) decideClose() {
 	}
 }
 
-// passOnEnded releases an app when its failover timeout has passed since it ended here, while other
-// apps still stop. So the next node need not wait until the last app has ended.
+// passOnEnded releases stopped apps during shutdown, each once its failover timeout has passed. So the
+// next node need not wait until all apps of this node have stopped.
 func (m *Machine) passOnEnded() {
 	for _, a := range m.apps {
 		if a.Spec == nil || a.run != nil || a.req != nil || !m.ownsByClaim(a) || a.Spec.Timeout == policy.Infinite {

@@ -44,9 +44,9 @@ func (a *app) timeout() time.Duration { return time.Duration(a.Spec.Timeout) }
 
 // silence is the clock of an app's failover timeout: how long the owner has been silent.
 type silence struct {
-	session policy.Session // of the silent owner; empty: the owner is heard, or there is none
+	session policy.Session // the silent owner's session; empty: the owner sends heartbeats, or there is no owner
 	since   Instant
-	atStart policy.Session // of an owner that was silent already when the app was started or permitted here
+	atStart policy.Session // the owner's session, if it was already silent when the app was started or permitted here
 }
 
 // watchOwner keeps the clock of the failover timeout. The clock starts when the owner's session is
@@ -106,7 +106,7 @@ func (in Disconnected) apply(m *Machine) {
 	}
 }
 
-// suspect stops counting on a node. Of all nodes that see this, the first by name writes the event.
+// suspect marks a node as probably down. Of the nodes that notice, the first by name writes the event.
 func (m *Machine) suspect(mb *member, why string) {
 	mb.suspected = true
 	m.markDirty()
@@ -137,7 +137,7 @@ func (m *Machine) decideSessionEnd(mb *member) {
 	case lost:
 	case mb.proved != "" && mb.proved == rec.Process:
 		m.endSession(mb, *rec, OpCertify, policy.SessionDead)
-	case m.passed(max(mb.unchangedSince, mb.since).Add(max(m.cfg.Lease.TTL, time.Duration(rec.TTL)))): // if the record is damaged, the lease counts from the damage
+	case m.passed(max(mb.unchangedSince, mb.since).Add(max(m.cfg.Lease.TTL, time.Duration(rec.TTL)))): // if the record is damaged, the lease is timed from the damage
 		m.endSession(mb, *rec, OpExpire, policy.SessionExpired)
 	default:
 		m.askProof(mb, rec)

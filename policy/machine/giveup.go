@@ -10,9 +10,9 @@ import (
 	"github.com/regent/regent/policy/audit"
 )
 
-// intent is what a command asks for, until the record says so. It is given up if it can't be
-// written in time, or if the caller goes away first: no command may take effect long after it was
-// given. What a node was told when it booted has no caller, and is not given up.
+// intent is what a command asks for, kept until it is written to the record. The node drops an intent
+// that can't be written in time or whose caller leaves, because no command may take effect long after it
+// was given. Intents from boot options have no caller and are never dropped.
 type intent struct {
 	verb   Verb
 	since  Instant
@@ -29,7 +29,7 @@ type undo struct {
 }
 
 // commandTimeout is how long a command waits to be written. Without a quorum, callers wait a little
-// longer than that: they must hear that the command was given up.
+// longer so that they learn that the command was given up.
 const commandTimeout = 25 * time.Second
 
 const (
@@ -66,7 +66,7 @@ func (m *Machine) takesOver(a *app) bool {
 
 func (m *Machine) decideIntent(a *app) {
 	if a.intent != nil && a.order == orderNone {
-		a.intent.before.order = orderNone // it is written, and must not be written again
+		a.intent.before.order = orderNone // the order was written, and must not be written again
 	}
 	switch {
 	case a.intent == nil || !m.unwritten(a) && m.takesOver(a):
@@ -77,7 +77,7 @@ func (m *Machine) decideIntent(a *app) {
 	case a.newer:
 		m.giveUp(a, "the record was "+policy.ByNewer)
 	case m.phase != PhaseUp:
-		a.intent.since = m.now // the time counts from when the node is up
+		a.intent.since = m.now // the timeout starts when the node is up
 	case m.passed(a.intent.since.Add(commandTimeout)):
 		m.giveUp(a, noQuorum)
 	}
@@ -127,7 +127,7 @@ func (in Cancel) apply(m *Machine) {
 	case m.unwritten(a) && a.intent.verb == c.Verb:
 		m.giveUp(a, callerLeft)
 	case c.Verb == VerbTakeover && m.unwritten(a):
-		a.take = min(a.take, takeOnStart) // a start has replaced its intent
+		a.take = min(a.take, takeOnStart) // a start has replaced the cancelled command's intent
 	case c.Verb == VerbStart && a.Spec == nil && a.run == nil && a.boot != bootHolds:
 		a.started = false
 		m.markChanged()

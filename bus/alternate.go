@@ -7,7 +7,7 @@ import (
 	"github.com/nats-io/nats.go"
 )
 
-// alternate is the second connection. It is made when it is first needed.
+// alternate holds the connection that Conn.Alternate returns. It is dialed on first use.
 type alternate struct {
 	nc      atomic.Pointer[nats.Conn] // may be nil; nats.go allows Close on nil
 	dialing sync.Mutex                // locked while dialAlternate runs

@@ -23,7 +23,7 @@ import (
 // and waits two seconds between attempts.
 const (
 	pingEvery       = time.Second
-	pingsMax        = 2                      // unanswered pings before the connection counts as broken
+	pingsMax        = 2                      // the connection is broken after this many unanswered pings
 	reconnectWait   = 100 * time.Millisecond // after each round over all servers
 	reconnectJitter = 50 * time.Millisecond  // so that not all nodes reconnect at the same moment
 	connectMax      = 2 * time.Second        // for one attempt: TCP, TLS and login
@@ -44,7 +44,7 @@ type Options struct {
 	// login that has a key.
 	Keyless bool
 
-	// OnRefused reports that servers refuse to reconnect, and since when. The connection keeps trying.
+	// OnRefused is called when the servers refuse a reconnect. The connection keeps trying.
 	OnRefused func(err error, since time.Time)
 	// OnForbidden reports a denied permission. The server's text names operation and subject.
 	OnForbidden func(text string)
@@ -70,7 +70,7 @@ type Conn struct {
 	closed chan struct{}             // closed after the last callback
 
 	keyless      atomic.Bool
-	refusedSince atomic.Pointer[time.Time] // nil: not refused since the last connect
+	refusedSince atomic.Pointer[time.Time] // nil if no server has refused since the last connect
 	alternate    alternate
 }
 
@@ -96,7 +96,8 @@ func Dial(ctx context.Context, a cred.Access, o Options) (*Conn, error) {
 	return c, nil
 }
 
-// connect makes the first connection. The retry of nats.go would hide which server refused, and why.
+// connect makes the first connection. It has its own retry loop, because nats.go would hide which server
+// refused, and why.
 func (c *Conn) connect(ctx context.Context) error {
 	var refusedSince time.Time
 	for {
@@ -125,7 +126,8 @@ func Sleep(ctx context.Context, d time.Duration) bool {
 	}
 }
 
-// tryEachServer returns nil, or the first refusal, or else the last error.
+// tryEachServer stops at the first success. If all servers fail, it returns the first refusal, or else
+// the last error.
 func (c *Conn) tryEachServer() error {
 	urls := c.access.URLs()
 	if c.access.InProcess != nil {
@@ -189,8 +191,8 @@ func (c *Conn) reconnectForever(o *nats.Options) {
 	o.IgnoreAuthErrorAbort = true // a server that refuses us now may soon restart with our cookie
 	o.IgnoreDiscoveredServers = c.opts.Once
 	o.CustomReconnectDelayCB = c.afterAllServersFailed
-	// nats.go has no callback for the nkey. But it calls the dialer before it reads the key from the
-	// options, and holds the connection's lock during both.
+	// nats.go has no callback for the nkey, so the dialer updates the key. This is safe: nats.go dials
+	// before it reads the key, and holds the connection's lock during both.
 	o.CustomDialer = dialFunc(func(network, addr string) (net.Conn, error) {
 		if nc := c.NATS(); nc != nil {
 			c.setKey(&nc.Opts)
@@ -231,8 +233,8 @@ func (c *Conn) setKey(o *nats.Options) {
 
 func reconnectDelay() time.Duration { return reconnectWait + rand.N(reconnectJitter) }
 
-// afterAllServersFailed runs after all servers have failed. Only here can we see that a server refused a
-// reconnect because of TLS.
+// afterAllServersFailed returns the pause before the next attempts. Only this callback can see that a
+// reconnect failed because of TLS.
 func (c *Conn) afterAllServersFailed(int) time.Duration {
 	if err := c.NATS().LastError(); Refuses(err) {
 		c.keyless.Store(errors.Is(err, nats.ErrNkeysNotSupported)) // the server's configuration may have changed
@@ -290,7 +292,7 @@ func Refuses(err error) bool {
 // NATS returns the connection of nats.go. Don't close it and don't replace its handlers.
 func (c *Conn) NATS() *nats.Conn { return c.nc.Load() }
 
-// Redial reconnects with the current cookie, and waits until that is done. Subscriptions stay.
+// Redial reconnects with the current cookie, and waits until that is done. Subscriptions are kept.
 func (c *Conn) Redial(ctx context.Context) error {
 	c.alternate.nc.Swap(nil).Close()
 	nc := c.NATS()

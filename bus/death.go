@@ -11,8 +11,8 @@ import (
 	"github.com/regent/regent/policy/node"
 )
 
-// death announces that a node's record has a proof of death. Anybody with the cluster's credentials
-// can send this message, so it is only a reason to read that record.
+// death announces that a node's record has a proof of death. Anybody with the cluster's credentials can
+// send this message, so the receiver must read the record to be sure.
 type death struct {
 	V int `json:"v"`
 	machine.Certified

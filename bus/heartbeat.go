@@ -68,7 +68,7 @@ func encodeHeartbeat(b machine.Heartbeat) ([]byte, error) {
 func marshalHeartbeat(b machine.Heartbeat) ([]byte, error) {
 	var buf bytes.Buffer
 	enc := json.NewEncoder(&buf)
-	enc.SetEscapeHTML(false) // people read it, browsers don't
+	enc.SetEscapeHTML(false) // heartbeats are never embedded in HTML
 	err := enc.Encode(versionedHeartbeat{wireVersion, b})
 	data := bytes.TrimSpace(buf.Bytes())
 	return data, cmp.Or(err, checkHeartbeatSize(data))
@@ -90,7 +90,8 @@ func decodeHeartbeat(from node.Name, data []byte) (machine.Heartbeat, error) {
 	var w versionedHeartbeat
 	err := json.Unmarshal(data, &w)
 	if _, other := errors.AsType[*json.UnmarshalTypeError](err); other {
-		// A newer node may give a field another type. Only the fields that name the sender must be readable.
+		// A newer node may have changed the type of a field. Only the fields that name the sender must be
+		// readable.
 		err = json.Unmarshal(data, &struct {
 			V             int
 			Node, Session string

@@ -20,8 +20,8 @@ type limitedLog struct {
 }
 
 type topic struct {
-	last       time.Time // of the last line in the log
-	suppressed int       // lines since then
+	last       time.Time // when the last line was logged
+	suppressed int       // number of lines dropped since the last logged one
 }
 
 func newLimitedLog(log *slog.Logger) *limitedLog {

@@ -36,7 +36,7 @@ type Messenger struct {
 	nc       *nats.Conn
 	cluster  Cluster
 	self     node.Name
-	wake     chan struct{} // has a value when frames may be waiting
+	wake     chan struct{} // signals that frames may be queued
 	maxFrame atomic.Int64
 	online   atomic.Bool
 

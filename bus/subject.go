@@ -18,7 +18,7 @@ type Cluster string
 // ErrCluster is wrapped by every error of ParseCluster.
 var ErrCluster = errors.New("invalid cluster name")
 
-const clusterMax = 32 // bytes; names of buckets, streams and metrics begin with it
+const clusterMax = 32 // bytes; the cluster's name is part of the names of buckets, streams and metrics
 
 // ParseCluster checks the characters and the length of s.
 func ParseCluster(s string) (Cluster, error) {
@@ -40,7 +40,7 @@ func (c Cluster) subject(tokens ...string) string {
 
 func token(n node.Name) string { return node.Token(string(n)) }
 
-// Heartbeat is the subject of the heartbeats of n.
+// Heartbeat returns the subject for the heartbeats of node n.
 func (c Cluster) Heartbeat(n node.Name) string { return c.subject("hb", token(n)) }
 
 // Death is the subject on which the warden of n announces a proof of death.
@@ -52,7 +52,7 @@ func (c Cluster) Ping(n node.Name) string { return c.subject("node", token(n), "
 // Messages is the subject of messages to the processes of n.
 func (c Cluster) Messages(n node.Name) string { return c.subject("node", token(n), "msg") }
 
-// API is the subject of one verb of the service of n.
+// API returns the subject on which node n receives requests with this verb.
 func (c Cluster) API(n node.Name, verb string) string {
 	return c.subject("api", token(n), node.Token(verb))
 }

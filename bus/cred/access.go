@@ -24,7 +24,7 @@ type Access struct {
 	JetStream   string // prefix of the JetStream API, "$JS.D.API" for the domain D; empty: "$JS.API"
 	InboxPrefix string // prefix of the subjects for replies; empty: "_INBOX"
 
-	// At most one of these logins.
+	// Set at most one kind of login.
 	Creds          string // file with the token and the key of a user
 	NKey           string // file with the seed of a user's key
 	User, Password string
@@ -57,13 +57,13 @@ func (a Access) URLs() (urls []string) {
 	return urls
 }
 
-// At returns a copy with other servers.
+// At returns a copy of the Access that connects to the given URLs.
 func (a Access) At(urls ...string) Access {
 	a.Server = strings.Join(urls, ",")
 	return a
 }
 
-// HasLogin reports whether a login is set. Neither a certificate nor the cookie counts.
+// HasLogin reports whether Creds, NKey, User or Token is set.
 func (a Access) HasLogin() bool { return cmp.Or(a.Creds, a.NKey, a.User, a.Token) != "" }
 
 // WithCookie returns an Access that logs in as u, with the current cookie. If the Access has another
@@ -86,8 +86,8 @@ func (a *Authority) Access(u User) Access {
 // UsesCookieKey reports whether the cookie's key is the login for an external NATS.
 func (a Access) UsesCookieKey() bool { return a.cookie != nil && !a.Embedded }
 
-// Checked finds mistakes before a connection is tried. It moves a login from the URLs into its own
-// fields, because URLs are logged and written to files. Errors contain no secret.
+// Checked returns a validated copy of the Access. It moves a login from the URLs into the login fields,
+// because URLs are logged and written to files. Errors contain no secret.
 func (a Access) Checked() (Access, error) {
 	var login *url.Userinfo
 	urls := a.URLs()
@@ -194,7 +194,7 @@ func (a Access) Options(name string) ([]nats.Option, error) {
 	return opts, nil
 }
 
-// exported is an Access on its way to another process.
+// exported is the form in which Export encodes an Access.
 type exported struct {
 	Access
 	Roots [][]byte // the root secrets of all accepted cookies; the cookie in use is first

@@ -14,8 +14,8 @@ import (
 // Identity names the NATS accounts of a cluster. JetStream stores its data under these names, and a
 // clustered store deletes the data of other accounts. So no name depends on the cookie.
 //
-// A name has the form of a public key, but is a hash, so nobody has the private key. A server accepts
-// everything that an account's own key has signed, and could never refuse the owner of that key.
+// A name has the form of a public key, but is a hash, so nobody has the private key. Such a key could
+// never be revoked, because a server accepts everything that an account's own key has signed.
 type Identity struct{ Cluster, System string }
 
 // Identity returns the accounts of the cluster.
@@ -80,8 +80,8 @@ func (a *Authority) OperatorJWT() (string, error) {
 	return claims.Encode(a.keys().operator)
 }
 
-// AccountJWTs returns the tokens of all accounts except those of apps, by name. Pass the authority
-// with which the server was started as the operator. The accounts refuse users with a revoked key.
+// AccountJWTs returns the tokens of all accounts except those of apps, by name. The parameter operator
+// must be the authority that the server was started with. The accounts refuse users with a revoked key.
 func (a *Authority) AccountJWTs(operator *Authority, revoked []string) map[string]string {
 	system := jwt.NewAccountClaims(a.identity.System)
 	system.Name = "system"

@@ -70,8 +70,8 @@ type Authority struct {
 type keys struct {
 	root     []byte
 	operator nkeys.KeyPair
-	accounts [2]nkeys.KeyPair // by User
-	users    [3]nkeys.KeyPair // by User
+	accounts [2]nkeys.KeyPair // indexed by User
+	users    [3]nkeys.KeyPair // indexed by User
 	ca       ed25519.PrivateKey
 }
 
@@ -213,12 +213,12 @@ func NewCurrentAuthority(a *Authority) *CurrentAuthority {
 // Get returns the current authority.
 func (c *CurrentAuthority) Get() *Authority { return c.now.Load() }
 
-// Set replaces the authority for all later handshakes. Existing connections stay.
+// Set replaces the authority for all later handshakes. Existing connections stay open.
 func (c *CurrentAuthority) Set(a *Authority) { c.now.Store(a) }
 
 func public(key nkeys.KeyPair) string { return must(key.PublicKey()) }
 
-// must is for calls that can fail only if this package has a defect.
+// must panics on an error. Use it for calls that only a bug in this package can make fail.
 func must[T any](v T, err error) T {
 	if err != nil {
 		panic("cred: " + err.Error())

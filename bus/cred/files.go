@@ -44,7 +44,7 @@ func (l *login) files() map[string][]byte {
 // no fsync, because the app needs them only while it runs.
 func (l *Login) Write(dir string) error { return writeFiles(dir, l.get().files(), createSecret) }
 
-// Rewrite replaces the files of Write, one after the other.
+// Rewrite replaces the files that Write has made, one at a time.
 func (l *Login) Rewrite(dir string) error { return writeFiles(dir, l.get().files(), WriteSecret) }
 
 // Save writes the files with which any NATS client connects to these servers. It makes dir if
@@ -143,13 +143,13 @@ func (a Access) WithDir() (Access, error) {
 	return a, nil
 }
 
-// ReadRole reads a login with a role, and its public key. ok is false for all other logins.
+// ReadRole returns the grant and public key of the Access's login. ok is false if the login has no role.
 func ReadRole(a Access) (who Grant, key string, ok bool) {
 	path := a.Creds
 	if path == "" && a.NKey != "" {
 		path = filepath.Join(filepath.Dir(a.NKey), FileLogin)
 	}
-	text, _ := os.ReadFile(path) // after an error here or in the next line, decoding fails
+	text, _ := os.ReadFile(path) // errors here and in the next line show up as a decoding error
 	token, _ := jwt.ParseDecoratedJWT(text)
 	claims, err := jwt.DecodeUserClaims(token)
 	if err != nil {

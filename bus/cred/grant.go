@@ -65,7 +65,7 @@ func (a *Authority) NewLogin(g Grant) (*Login, error) {
 	return l, l.Renew(a)
 }
 
-// Renew gets a new token and certificate from the authority. The key stays.
+// Renew gets a new token and certificate from the authority. The key does not change.
 func (l *Login) Renew(a *Authority) error {
 	g, key := l.get().grant, l.get().key
 	claims := jwt.NewUserClaims(public(key))

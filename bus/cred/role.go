@@ -27,8 +27,8 @@ type sharedSubject struct {
 	answers jwt.ResponseType // number of answers to one request
 }
 
-// everyKey ends the subjects of requests to nodes. Each user may only use subjects with their own
-// key.
+// everyKey is the wildcard for the user's key at the end of a request subject. Users may use only their
+// own key.
 const everyKey = ".*"
 
 // sharedSubjects returns all subjects that a role can reach. jsAPI is the JetStream prefix in the cluster's account.

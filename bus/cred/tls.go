@@ -25,7 +25,8 @@ const clusterName = "cluster.regent.invalid"
 
 const caName = "regent CA"
 
-// ForeignCertificate reports whether err refuses a certificate that was not made from any cookie.
+// ForeignCertificate reports whether err is a TLS error about a certificate that was not made from a
+// cookie.
 func ForeignCertificate(err error) bool {
 	e, ok := errors.AsType[*tls.CertificateVerificationError](err)
 	return ok && len(e.UnverifiedCertificates) > 0 && e.UnverifiedCertificates[0].Issuer.CommonName != caName
@@ -199,7 +200,8 @@ func clientConfig(now func() (*Authority, *tls.Certificate, error), admit func(t
 	}
 }
 
-// verifyServer checks like crypto/tls. There are no intermediate certificates: the CA forbids them.
+// verifyServer checks the server's certificate as crypto/tls would. There are no intermediate
+// certificates: the CA forbids them.
 func (a *Authority) verifyServer(cs tls.ConnectionState) error {
 	if len(cs.PeerCertificates) == 0 {
 		return errors.New("the server shows no certificate")

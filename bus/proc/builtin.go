@@ -8,16 +8,16 @@ import (
 	"slices"
 )
 
-// Names of the functions and the process that every system has.
+// Names of the built-in functions and of the built-in process.
 const (
 	FunctionEcho  = "echo"      // returns its argument
 	FunctionNode  = "node"      // returns the node's name
 	FunctionNames = "functions" // returns the names of the node's functions
-	FunctionInbox = "inbox"     // returns the messages to the process inbox, oldest first
+	FunctionInbox = "inbox"     // returns the messages sent to the process "inbox", oldest first
 	InboxName     = "inbox"
 )
 
-// InboxEntry is a message in the result of the function inbox.
+// InboxEntry is one of the messages that FunctionInbox returns.
 type InboxEntry struct {
 	From  *PID            `json:"from"` // nil: the sender is not a process
 	Value json.RawMessage `json:"value"`
@@ -29,7 +29,7 @@ const (
 	inboxBytes    = 256 << 10
 )
 
-// addBuiltIns runs without mu, because nobody else knows the system yet.
+// addBuiltIns needs no lock, because no other goroutine has the System yet.
 func (s *System) addBuiltIns() {
 	s.functions = map[string]function{
 		FunctionEcho: {run: func(_ context.Context, _ *Self, args Payload) (any, error) { return args, nil }},

@@ -84,7 +84,7 @@ type answer struct {
 	err     error
 }
 
-// ask sends f with the value v and waits for the answer.
+// ask sends the frame with v as its payload, and waits for the answer.
 func (p *Self) ask(ctx context.Context, to Dest, f *frame, v any) answer {
 	payload, err := p.encode(v)
 	if err != nil {
@@ -205,13 +205,13 @@ type Request struct {
 	to     *Self
 }
 
-// Reply answers the call. Only the first answer counts. Reply may wait, like Send.
+// Reply answers the call. Later answers are ignored. Reply may block, like Send.
 func (r *Request) Reply(v any) { r.to.reply(r.caller, v, nil) }
 
 // Fail answers the call with an error. The caller gets a *RemoteError with the same text.
 func (r *Request) Fail(err error) { r.to.reply(r.caller, nil, &RemoteError{err.Error()}) }
 
-// reply answers a caller that still waits. It takes mu.
+// reply sends the answer if the caller is still waiting. It locks System.mu.
 func (p *Self) reply(caller returnAddress, v any, err error) {
 	p.s.mu.Lock()
 	waits := p.callers[caller]

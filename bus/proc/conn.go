@@ -16,8 +16,8 @@ const (
 	connClosed
 )
 
-// conn joins this run of this node with one run of another node. Any error ends a conn for good.
-// The next message makes a new conn.
+// conn is a connection to one run of another node. Any error closes it permanently. The next message
+// opens a new conn.
 type conn struct {
 	s      *System
 	peer   *peer
@@ -34,12 +34,12 @@ type conn struct {
 
 	signals  []frame // loopback only: frames not yet dispatched
 	received position
-	crowded  *mailbox // a crowded mailbox that a recent message went to
+	crowded  *mailbox // a recent receiver's mailbox that is filling up; see mailbox.crowded
 
 	calls     map[Ref]*call
 	links     map[link]bool
 	monitors  map[Ref]monitor     // monitors that watch processes on the other node
-	monitored map[Ref]*Self       // processes that the other node monitors, by its refs
+	monitored map[Ref]*Self       // local processes that the other node monitors
 	groups    map[string][]uint64 // serials of the members on the other node
 }
 
@@ -66,7 +66,7 @@ func (c *conn) pid(serial uint64) PID {
 	return PID{c.peer.name, c.runID, serial}
 }
 
-// send sends a frame for a process. It waits while too many frames are on their way.
+// send sends a frame for a process. It blocks while too many frames are unacknowledged.
 func (c *conn) send(ctx context.Context, f *frame) error {
 	if c != c.s.loopback {
 		return c.stream.send(ctx, f)
@@ -76,7 +76,7 @@ func (c *conn) send(ctx context.Context, f *frame) error {
 	return nil
 }
 
-// signal sends a small frame for the system itself, even if the window is full. It returns no error: a
+// signal sends a small frame without blocking, even if the send window is full. It returns no error: a
 // failure ends the connection with all its calls, links and monitors.
 func (c *conn) signal(f frame) {
 	if c != c.s.loopback {

@@ -61,8 +61,8 @@ func (e *ExitError) Is(target error) bool {
 	return target == ErrNoProc && e.Reason == NoProc || target == ErrNoConnection && e.Reason == NoConnection
 }
 
-// Errors of a System, besides *ExitError. Don't change the texts of ErrNotAllowed and ErrNewer: a
-// refusal carries them over the wire.
+// Errors of a System, besides *ExitError. Don't change the texts of ErrNotAllowed and ErrNewer, because
+// nodes send these texts to each other.
 var (
 	// ErrOptions is wrapped by every error of New.
 	ErrOptions = errors.New("invalid options for proc.New")
@@ -98,11 +98,11 @@ var (
 	// ErrNotRegistered means that no process has the name.
 	ErrNotRegistered = errors.New("name not registered")
 
-	// ErrClosed means that the system has ended.
+	// ErrClosed means that the System has shut down.
 	ErrClosed = errors.New("the node has ended")
 )
 
-// RemoteError is the error of a function on the other side.
+// RemoteError is an error that the called function or process has returned.
 type RemoteError struct{ Text string }
 
 func (e *RemoteError) Error() string { return e.Text }
@@ -114,7 +114,7 @@ const (
 	failExit failure = iota + 1 // the process has ended; text is the reason
 	failNoFunction
 	failMailbox
-	failError // error of the function itself
+	failError // the called function returned an error
 )
 
 func (f failure) error(text Reason) error {

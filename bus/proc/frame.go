@@ -20,27 +20,27 @@ const (
 	opWelcome               // accepts a hello; number is the id of the connection
 	opRefuse                // refuses a hello; text says why
 	opReset                 // the connection has ended; text says why
-	opProbe                 // asks whether all frames up to number have arrived
-	opAck                   // only carries ack
+	opProbe                 // asks whether all frames up to frame.number have arrived
+	opAck                   // carries only the acknowledgement, frame.ack
 
 	// Frames between processes are numbered from 1.
 	opSend
 	opCall      // answered with opReply or opFail
 	opApply     // runs a function; answered with opReply or opFail
 	opReply     // has a payload
-	opFail      // has failure and text
+	opFail      // reports an error in frame.failure and frame.text
 	opForget    // the caller no longer waits for the answer
 	opSpawn     // answered with opSpawned or opFail
 	opSpawned   // frame.to is the serial of the new process
 	opMonitor   // asks for an opDown when the process ends
 	opDemonitor // cancels opMonitor
-	opDown      // text is the reason
+	opDown      // a monitored process has ended; text is the reason
 	opLink      // links frame.from and frame.to
 	opUnlink    // removes the link
 	opExit      // an exit signal; text is the reason
 	opGroup     // members join or leave a group
 
-	opBatch // the payload is several numbered frames, each after its length
+	opBatch // the payload is several numbered frames, each with a length prefix
 )
 
 func (o op) isControl() bool { return o < opSend }
@@ -58,13 +58,13 @@ const (
 	flagBatches                     // opHello, opWelcome: the sender can read batches
 )
 
-// frame is a message between two systems. Fields that its op doesn't use are zero.
+// frame is a message between two nodes. Each op uses only some fields; the others are zero.
 type frame struct {
 	op     op
 	conn   uint64 // id of the connection; in opHello, opWelcome and opRefuse: id of the hello
 	flags  flags
 	number uint64
-	ack    position // how much has arrived at the sender
+	ack    position // how much the sender of this frame has received
 	text   string
 
 	// Only in control frames:
@@ -72,10 +72,10 @@ type frame struct {
 	runID     RunID     // of the sender
 	peerRunID RunID     // of the receiver, copied from its hello
 
-	// Only between processes:
+	// Only in frames between processes:
 	ref     Ref
 	from    uint64 // serial of the sender; 0: no process
-	to      uint64 // serial of the receiver; 0: use name
+	to      uint64 // serial of the receiver; 0: the receiver is found by name
 	name    string // of a process, a function or a group
 	failure failure
 	members []uint64
@@ -118,7 +118,7 @@ func appendFrame(b []byte, f *frame) []byte {
 	return append(b, f.payload.Data...)
 }
 
-// appendToBatch appends the length of f, and f. It also returns that length.
+// appendToBatch appends the encoded frame with a length prefix. It also returns the length.
 func appendToBatch(b []byte, f *frame) ([]byte, int) {
 	at := len(b)
 	b = appendFrame(append(b, make([]byte, lengthSize)...), f)

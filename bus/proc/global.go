@@ -38,7 +38,7 @@ type Names interface {
 // that this run of the node has ended.
 var ErrNoSession = errors.New("the node has no session")
 
-// ErrNoNames means that this system stores no global names.
+// ErrNoNames means that this node has no store for global names.
 var ErrNoNames = errors.New("this node does not support global names")
 
 // ErrUnknownOutcome means that a write of a global name got no answer, and reading it failed too. The name
@@ -49,7 +49,7 @@ var ErrUnknownOutcome = errors.New("outcome unknown")
 // registration (OTP: global:register_name/2). It can take the name from a process that has ended,
 // and from a node that has provably ended. A node that is only silent keeps its names.
 //
-// Errors means that ErrName, ErrNameTaken, ErrNoNames, ErrNoSession, ErrUnknownOutcome, the cause of ctx.
+// Errors: ErrName, ErrNameTaken, ErrNoNames, ErrNoSession, ErrUnknownOutcome, the cause of ctx.
 func (p *Self) RegisterGlobal(ctx context.Context, name string) (epoch uint64, err error) {
 	for {
 		h, err := p.s.readGlobal(ctx, name)
@@ -73,7 +73,7 @@ func (p *Self) RegisterGlobal(ctx context.Context, name string) (epoch uint64, e
 	}
 }
 
-// releaseGlobalOnExit makes sure that the name is released when the process ends. It takes mu.
+// releaseGlobalOnExit makes sure that the name is released when the process ends. It locks System.mu.
 func (p *Self) releaseGlobalOnExit(name string, epoch uint64) (uint64, error) {
 	p.s.mu.Lock()
 	defer p.s.mu.Unlock()
@@ -99,7 +99,7 @@ func (s *System) isFree(ctx context.Context, h Holder) (free bool, err error) {
 	if ended, err := s.opts.Names.Ended(ctx, h); err != nil || ended {
 		return ended, err
 	}
-	// Ask the holder's node. It answers a monitor only if the process doesn't exist.
+	// Monitor the holder. Its node answers only if the process doesn't exist.
 	answer := make(chan Message, 1)
 	_, err = s.Go(func(_ context.Context, self *Self) error {
 		self.Monitor(ctx, h.PID)

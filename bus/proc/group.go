@@ -21,10 +21,10 @@ type Joined struct {
 // Left tells a process that monitors a group which processes have left.
 type Left Joined
 
-// Limits for each node. They also keep a hostile node from filling the memory of this one.
+// Limits on the groups of one node. They also keep a hostile peer from filling this node's memory.
 const (
 	groupsMax  = 65_536
-	membersMax = 4096 // of one group; they must fit into one frame
+	membersMax = 4096 // per group; the list of members must fit into one frame
 )
 
 // Join adds the process to a group. A process that joins twice must leave twice.
@@ -79,8 +79,8 @@ func (p *Self) announce(group string, times int, flags flags) {
 	}
 }
 
-// dialForGroups connects to a visible node that doesn't know the members on this node yet. It
-// reports whether that was necessary.
+// dialForGroups connects to a visible peer that has not yet received this node's group members. It
+// reports whether a connection was needed.
 func (s *System) dialForGroups(p *peer) bool {
 	needed := len(s.loopback.groups) > 0 && p.up.Type == Visible && p.conn == nil && s.isAllowed(p.name) && !s.closed
 	if needed {
@@ -89,7 +89,7 @@ func (s *System) dialForGroups(p *peer) bool {
 	return needed
 }
 
-// announceAll sends the members on this node over a new connection.
+// announceAll sends this node's group members over a new connection.
 func (c *conn) announceAll() {
 	c.signal(frame{op: opGroup, flags: flagAllGroups})
 	for group, members := range c.s.loopback.groups {

@@ -11,15 +11,14 @@ import (
 	"github.com/regent/regent/policy/node"
 )
 
-// How two systems connect:
+// How two nodes connect:
 //
 //  1. A sends a hello with an id that A chooses.
 //  2. B answers with a welcome. It has the id of the connection, which B chooses.
 //  3. A confirms with an acknowledgement.
 //
-// An old hello may arrive again, with the frames that followed it. That is harmless: B chooses a
-// new id, and nobody confirms it. If both send a hello at once, the hello of the
-// node with the smaller name counts.
+// An old hello may arrive again, with the frames that followed it. That is harmless: B chooses a new id,
+// and nobody confirms it. If both send a hello at once, the hello of the node with the smaller name wins.
 
 const (
 	handshakeTimeout = 3 * time.Second
@@ -147,7 +146,7 @@ func (s *System) onHello(f *frame) {
 	c := s.newConn(p)
 	switch {
 	case dialing:
-		c = p.conn // senders wait for this one
+		c = p.conn // reuse the connection that senders are waiting for
 	case p.conn == nil:
 		p.conn = c
 	default:

@@ -22,8 +22,8 @@ func (NodeDown) isMessage()   {}
 func (Joined) isMessage()     {}
 func (Left) isMessage()       {}
 
-// Mailbox sets the limits of a mailbox. They count only Msg and *Request: a process has asked for
-// all other messages, so those always fit.
+// Mailbox sets the limits of a mailbox. The limits apply only to Msg and *Request. Other messages are
+// never dropped, because the process has asked for them.
 type Mailbox struct {
 	Messages int // default 10 000
 	Bytes    int // total size of the payloads; default 64 MiB
@@ -48,14 +48,14 @@ const (
 // mailbox is a queue with one reader.
 type mailbox struct {
 	limit Mailbox
-	wake  chan struct{} // has a value when a new message may be there
+	wake  chan struct{} // signals that a message may have arrived
 
 	mu           sync.Mutex
-	queue        []letter // the waiting letters begin at head
+	queue        []letter // queue[head:] are the unread messages
 	head         int
 	lastID       uint64
-	count, bytes int       // of the messages that count towards the limit
-	idleSince    time.Time // senders have waited since then, and the reader has taken nothing
+	count, bytes int       // totals of the messages to which the limits apply
+	idleSince    time.Time // since when senders have waited without the reader taking a message
 	stuck        bool      // the reader was idle for idleMax
 }
 
@@ -138,7 +138,7 @@ func (b *mailbox) take(match func(Message) bool, next *uint64) Message {
 	return nil
 }
 
-// matches releases the lock, because match() may send messages.
+// matches calls match() without the lock, because match() may send messages.
 func (b *mailbox) matches(match func(Message) bool, m Message) bool {
 	b.mu.Unlock()
 	defer b.mu.Lock()
@@ -165,7 +165,8 @@ func (b *mailbox) clear() {
 // because their connection also carries the messages for all other processes.
 const idleMax = 50 * time.Millisecond
 
-// crowded reports whether senders should wait: the mailbox is half full, and its process reads.
+// crowded reports whether senders should wait: the mailbox is half full, and its process is still
+// reading.
 func (b *mailbox) crowded() bool {
 	return !b.stuck && (2*b.count > b.limit.Messages || 2*b.bytes > b.limit.Bytes)
 }

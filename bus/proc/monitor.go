@@ -53,7 +53,7 @@ func (p *Self) Demonitor(ref Ref) {
 	}
 }
 
-// monitor is a monitor as the monitoring side knows it.
+// monitor is what the monitoring node stores about a monitor.
 type monitor struct {
 	by     *Self
 	target Dest

@@ -23,7 +23,7 @@ const (
 	This      NodeType = "this"
 )
 
-// NodeDownReason says why a node counts as down (OTP: nodedown_reason).
+// NodeDownReason says why a node is considered down (OTP: nodedown_reason).
 type NodeDownReason string
 
 // Reasons of a NodeDown.
@@ -48,9 +48,9 @@ type NodeDown struct {
 	Reason NodeDownReason
 }
 
-// MonitorNodes asks for a NodeUp or NodeDown at each change of a node. t is Visible, Hidden or, for
-// both, Connected. Calls add up: after two calls every message comes twice, and each call with
-// on=false takes one back (OTP: net_kernel:monitor_nodes/2).
+// MonitorNodes asks for a NodeUp or NodeDown at each change of a node. t is Visible, Hidden or, for both,
+// Connected. Calls add up: after two calls every message comes twice, and each call with on=false cancels
+// one earlier call (OTP: net_kernel:monitor_nodes/2).
 func (p *Self) MonitorNodes(t NodeType, on bool) {
 	change := 1
 	if !on {
@@ -95,14 +95,14 @@ type peer struct {
 
 	conn         *conn
 	nextConn     *conn     // replaces conn when the other node confirms it
-	disconnected bool      // one side has called Disconnect: the node counts as down despite its heartbeats
+	disconnected bool      // either node has called Disconnect, so the peer is down despite its heartbeats
 	redialAt     time.Time // when tick may dial again
 }
 
 const (
-	peersMax       = 4096 // other machines can invent any number of names
+	peersMax       = 4096 // limits memory, because other machines can invent node names
 	earlierRunsMax = 8
-	redialEvery    = 5 * time.Second // not more often, because the node may keep refusing
+	redialEvery    = 5 * time.Second // a long interval, because the peer may keep refusing
 )
 
 func (p *peer) isUp() bool { return p.up != NodeUp{} }
@@ -180,7 +180,7 @@ func (s *System) Heard(h machine.Heartbeat) {
 	s.updatePeer(p, ConnectionClosed)
 }
 
-// Lost tells the system that a node may be down. The system then asks the transport at once, instead
+// Lost reports a hint that node n may be down. The System then checks with the transport at once, instead
 // of waiting for missing heartbeats.
 func (s *System) Lost(n node.Name) {
 	s.mu.Lock()
@@ -213,7 +213,7 @@ func (s *System) markDown(p *peer, runID RunID, reason NodeDownReason) {
 	s.updatePeer(p, reason)
 }
 
-// tick finds the nodes and connections that were silent for too long. It takes mu.
+// tick finds the nodes and connections that were silent for too long. It locks System.mu.
 func (s *System) tick(now time.Time) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -242,7 +242,7 @@ func (s *System) Disconnect(n node.Name) bool {
 		return false
 	}
 	c := s.peers[n].conn
-	if c == nil || c.state == connDialing { // n counts this node as up even without a connection
+	if c == nil || c.state == connDialing { // the peer sees this node as up even without a connection
 		s.sendReset(n, 0, string(Disconnect))
 	}
 	if c != nil {
@@ -261,8 +261,8 @@ func (s *System) markDisconnected(n node.Name, reason NodeDownReason) (wasUp boo
 	return true
 }
 
-// Allow adds nodes to the allowed ones. After the first call this node connects only to allowed
-// nodes (OTP: net_kernel:allow/1). A node can't be removed again. Existing connections stay.
+// Allow adds nodes to the allow list. After the first call this node connects only to allowed nodes (OTP:
+// net_kernel:allow/1). A node can't be removed again. Existing connections stay open.
 func (s *System) Allow(nodes ...node.Name) error {
 	for _, n := range nodes {
 		if _, err := node.Parse(string(n)); err != nil {

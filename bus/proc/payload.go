@@ -20,13 +20,13 @@ type Payload struct {
 	Codec string
 	Data  []byte
 
-	codecs map[string]Codec // of the receiving system
+	codecs map[string]Codec // the codecs of the receiving node
 }
 
 // Raw is sent without encoding. It can be decoded into *Raw or *[]byte.
 type Raw []byte
 
-// Names of the codecs that every system has.
+// Names of the built-in codecs.
 const (
 	CodecJSON = "json"
 	CodecRaw  = "raw"

@@ -85,13 +85,13 @@ type Dest interface {
 	isDest()
 }
 
-// Name is a process that has registered a local name on a node. An empty Node means this node.
+// Name addresses a process by the name it has registered on its node. An empty Node means this node.
 type Name struct {
 	Name string
 	Node node.Name
 }
 
-// Global is a process that has registered a name in the whole cluster.
+// Global addresses a process by its cluster-wide name.
 type Global string
 
 func (PID) isDest()    {}

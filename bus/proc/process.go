@@ -56,7 +56,7 @@ type Self struct {
 	ctx    context.Context
 	cancel context.CancelCauseFunc
 
-	ended       bool // the function may still run
+	ended       bool // the process has ended, although its function may still be running
 	trapExit    bool
 	names       []string
 	globals     []string
@@ -70,7 +70,7 @@ type Self struct {
 // PID returns the PID of the process (OTP: self/0).
 func (p *Self) PID() PID { return p.pid }
 
-// System returns the system in which the process runs.
+// System returns the System in which the process runs.
 func (p *Self) System() *System { return p.s }
 
 // Go runs a function of this program as a process on this node.
@@ -85,7 +85,7 @@ func (s *System) Go(run func(ctx context.Context, self *Self) error) (PID, error
 
 const processesMax = 262_144 // as in Erlang
 
-// checkRoom returns an error if the system can't start another process.
+// checkRoom returns an error if this node can't start another process.
 func (s *System) checkRoom() error {
 	switch {
 	case s.closed:

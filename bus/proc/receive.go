@@ -6,8 +6,8 @@ import (
 	"time"
 )
 
-// Receive handles one frame for this node. Call it for one frame after the other, in the order of
-// the transport. Don't change b afterwards: the payload of a message points into it.
+// Receive handles one incoming frame. Call it sequentially, in the order in which the frames arrive.
+// Don't change b afterwards, because the message's payload points into b.
 func (s *System) Receive(b []byte) {
 	f := new(frame)
 	parseErr := parseFrame(b, f)
@@ -26,7 +26,7 @@ func (s *System) Receive(b []byte) {
 		}
 	case parseErr != nil:
 		s.stats.Unreadable++
-		if c != nil && !f.op.isControl() { // now a frame is missing
+		if c != nil && !f.op.isControl() { // the unreadable frame leaves a gap in the sequence
 			c.reset(ConnectionClosed)
 		}
 	case f.op == opHello:
@@ -61,7 +61,7 @@ func (s *System) Receive(b []byte) {
 	}
 }
 
-// receive lets the numbered frames through in order, each one once.
+// receive dispatches numbered frames in order, and drops duplicates.
 func (c *conn) receive(f *frame, size int) {
 	switch next := c.received.frames + 1; {
 	case f.op == opBatch:
@@ -76,7 +76,7 @@ func (c *conn) receive(f *frame, size int) {
 	}
 }
 
-// receiveBatch returns the acknowledgement in the last frame.
+// receiveBatch handles all frames of a batch, and returns the acknowledgement from the last frame.
 func (c *conn) receiveBatch(batch []byte) position {
 	var f frame
 	for r := (reader{rest: batch}); len(r.rest) > 0 && c.state == connUp; {

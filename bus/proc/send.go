@@ -12,10 +12,10 @@ type Msg struct {
 	Payload
 }
 
-// Send sends v to a process. It waits for a connection, and while too many messages are on their
-// way. A nil error doesn't mean that v has arrived, or that the process exists. Use Call for that.
+// Send sends v to a process. It blocks while connecting, and while too many messages are unacknowledged.
+// A nil error doesn't mean that v has arrived, or that the process exists. Use Call to be sure.
 //
-// Errors means that ErrNoConnection, ErrNotAllowed, ErrTooLarge, ErrPayload, ErrName, ErrNotRegistered for a
+// Errors: ErrNoConnection, ErrNotAllowed, ErrTooLarge, ErrPayload, ErrName, ErrNotRegistered for a
 // Global, ErrClosed, the cause of ctx.
 func (p *Self) Send(ctx context.Context, to Dest, v any) error {
 	payload, err := p.encode(v)
@@ -31,7 +31,7 @@ func (s *System) Send(ctx context.Context, to Dest, v any) error { return s.anon
 func (p *Self) send(ctx context.Context, to Dest, f *frame) error {
 	c, err := p.address(ctx, to, f)
 	if errors.Is(err, errEarlierRun) {
-		return nil // as for any other process that has ended
+		return nil // sending to an ended process is not an error
 	}
 	if err != nil {
 		return err

@@ -19,15 +19,15 @@ func (p position) reaches(base, limit position) bool {
 	return p.frames-base.frames >= limit.frames || p.bytes-base.bytes >= limit.bytes
 }
 
-// window is how much may be unacknowledged before senders wait.
+// window limits the unacknowledged data. Senders block at this limit.
 var window = position{16384, 8 << 20}
 
 // pace says when a stream sends frames and acknowledgements.
 type pace struct {
-	atOnce    uint64        // with more unacknowledged frames than this, frames gather in a batch
+	atOnce    uint64        // batching starts when more than this many frames are unacknowledged
 	batchSize int           // bytes of a full batch
 	gather    time.Duration // longest time that a frame waits for others
-	inFlight  position      // most unacknowledged data in the NATS servers, which must also carry heartbeats
+	inFlight  position      // limit on unacknowledged data in the NATS servers, which must also carry heartbeats
 	ackAfter  position      // the receiver acknowledges when this much has arrived
 }
 
@@ -57,11 +57,11 @@ type stream struct {
 
 	queued, sent, acked position
 	queue               []*batch      // frames that are queued but not yet sent
-	gatherTimer         *time.Timer   // ends the wait of the last batch for more frames
+	gatherTimer         *time.Timer   // fires when the last batch has waited long enough for more frames
 	room                chan struct{} // closed by the next acknowledgement; nil: nobody waits
 
 	received, ackSent position
-	holding           bool // acknowledge nothing new, see conn.acknowledge
+	holding           bool // acknowledgements are delayed; see conn.acknowledge
 
 	heard      bool // a frame has arrived since the last probe
 	heardAt    time.Time
@@ -71,14 +71,14 @@ type stream struct {
 // batch is one or more frames that become one message of the transport.
 type batch struct {
 	buf []byte
-	end position // after the last frame
+	end position // the stream's position after the last frame
 	ack position // what the last frame acknowledges
 	due bool     // the batch no longer waits for more frames
 }
 
 var batchPool = sync.Pool{New: func() any { return new(batch) }}
 
-// pooledBytesMax keeps the buffers of large messages out of batchPool.
+// pooledBytesMax is the size of the largest buffer that batchPool keeps.
 const pooledBytesMax = 64 << 10
 
 // send waits until the window has room, and sends f.

@@ -23,7 +23,7 @@ import (
 	"github.com/regent/regent/policy/node"
 )
 
-// Transport carries frames between systems. It may lose, delay, repeat and reorder them.
+// Transport carries frames between nodes. It may lose, delay, repeat and reorder them.
 type Transport interface {
 	// Send must never wait for the network, because the System calls Send while it holds its lock.
 	// Send must not keep the frame. After an error, node n will not get the frame.
@@ -68,7 +68,7 @@ type System struct {
 	cancel context.CancelCauseFunc
 	work   sync.WaitGroup // processes and background work
 
-	// loopback connects the system with itself. So the same code serves local and remote processes.
+	// loopback connects the node to itself, so that the same code serves local and remote processes.
 	loopback *conn
 	// anonymous is the sender when the caller is not a process.
 	anonymous *Self
@@ -178,7 +178,6 @@ func (s *System) close() {
 	s.cancel(ErrClosed)
 }
 
-// locked takes mu and calls f.
 func (s *System) locked(f func()) {
 	s.mu.Lock()
 	defer s.mu.Unlock()

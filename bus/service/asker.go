@@ -13,7 +13,7 @@ import (
 // Asker is the sender of a request. The zero Asker is in the cluster's own account, so it has the
 // cookie.
 type Asker struct {
-	Key    string // public key of the login; the NATS servers let only this login use the subject
+	Key    string // public key of the login, taken from the subject; the NATS servers verify it
 	Name   string // name of the login, if its token has one
 	From   string // the client's address, or the name of its server if both are on one machine
 	Hidden bool   // the client may have forged its name and address, so Name and From are empty
@@ -28,7 +28,8 @@ const (
 	headerTrace = "Nats-Trace-Dest"
 )
 
-// askerOf reads who has sent a request with a login. The last token of the subject has the login's key.
+// askerOf identifies the sender of a request from a login. The parameter token is the last part of the
+// subject, which has the login's key.
 func askerOf(m *nats.Msg, token string) Asker {
 	key, err := node.Untoken(token)
 	if err != nil {
@@ -57,7 +58,8 @@ func mayBeForged(m *nats.Msg) bool {
 	parsed := nats.Msg{Subject: m.Subject, Reply: m.Reply, Header: m.Header, Data: m.Data}
 	bytesRead := parsed.Size() - 4 // Size can count 4 bytes too many for the first and the last header line
 	for name, values := range m.Header {
-		// After a line without an end, the server's header becomes a part of that line.
+		// If the client's last header line has no line break, the server's header is appended to that
+		// line.
 		line := strings.ToLower(name + strings.Join(values, ""))
 		swallowed := name != headerSender && strings.Contains(line, strings.ToLower(headerSender))
 		if swallowed || name == headerTrace || name == "Status" {

@@ -11,20 +11,20 @@ import (
 	"github.com/nats-io/nats.go"
 )
 
-// A node carries out a command only once, and only while its caller waits. For both, the client
-// gives its request an ID in this header.
+// headerID carries the ID that a client gives its request. The node uses the ID to run a command only
+// once, and only while the client waits.
 const headerID = "Regent-Request"
 
 const (
 	idMax       = 64              // bytes
-	rememberFor = 3 * time.Minute // clients repeat a request sooner than this
+	rememberFor = 3 * time.Minute // must be longer than a client waits before it retries
 )
 
-// job is the work for one request and all its repeats.
+// job is the work for one request. Retries of the request share the job.
 type job struct {
 	state    jobState
 	lastUsed time.Time
-	replyTo  address // the address in the newest repeat of the request
+	replyTo  address // taken from the latest retry of the request
 	recorded bool    // see Call.First
 	reply    any
 	err      error
@@ -38,7 +38,7 @@ const (
 	jobDone
 )
 
-// jobKey is the same for a request and its repeats. The same ID with another body is a new command.
+// jobKey is the same for a request and its retries. The same ID with another body is a new command.
 type jobKey struct {
 	quota
 	id   string
@@ -79,13 +79,13 @@ func (s *Service) finish(j *job, reply any, err error) address {
 		j.state = jobOpen
 	}
 	if errors.Is(err, errCallerGone) {
-		j.recorded = false // a repeat counts as a new command
+		j.recorded = false // the history records a retry as a new command
 	}
 	return j.replyTo
 }
 
-// First returns true only once for a request and all its repeats. The node uses it to write each
-// command to the history once.
+// First returns true only once for a request and all its retries. The node uses it to write each command
+// to the history once.
 func (c Call) First() bool {
 	first := !c.job.recorded
 	c.job.recorded = true
@@ -121,9 +121,9 @@ func (s *Service) receiveKeepalive(m *nats.Msg) {
 	}
 }
 
-// watchCaller cancels a request when its caller has gone. A silent caller counts as gone only while
-// the node can't write to the store. Otherwise the command is stored already, and a slow network
-// must not cancel the wait for the result.
+// watchCaller cancels a request when its caller has gone. A silent caller is treated as gone only while
+// the node can't write to the store. Otherwise the command is stored already, and a slow network must not
+// cancel the wait for the result.
 func (s *Service) watchCaller(ctx context.Context, id string, cancel context.CancelCauseFunc) {
 	c := &caller{time.NewTimer(silenceMax), cancel}
 	s.callers.Store(id, c)

@@ -154,10 +154,10 @@ func headerText(s string) string {
 func decodeReply(msg *nats.Msg, reply any) error {
 	if msg.Header.Get(micro.ErrorCodeHeader) != "" {
 		e := &Error{Code: CodeInternal, Description: msg.Header.Get(micro.ErrorHeader)}
-		_ = json.Unmarshal(msg.Data, e) // without a body, the description from the header stays
+		_ = json.Unmarshal(msg.Data, e) // if there is no body, keep the description from the header
 		e.Description = headerText(e.Description)
 		if e.Reason == "" && (e.Code == CodeRefused || e.Code == CodeUnknown) {
-			// Older nodes don't send the field. Their description is "reason: details".
+			// Older nodes don't send Reason. Their Description has the form "reason: details".
 			reason, _, _ := strings.Cut(e.Description, ":")
 			e.Reason = machine.RefusalKind(reason)
 		}

@@ -81,7 +81,7 @@ type Request struct {
 	Add    *access.Login `json:"add,omitempty"`
 	Revoke string        `json:"revoke,omitempty"` // end all logins with this name
 
-	Command string    `json:"command,omitempty"` // for the history: a command that sends no other request
+	Command string    `json:"command,omitempty"` // a command to record in the history; used by commands that send no other request
 	Node    node.Name `json:"node,omitempty"`    // the node to allow, connect or disconnect
 
 	policy.LogQuery
@@ -121,7 +121,7 @@ func (r Request) Spec() (policy.Spec, error) {
 // requestMax is enough bytes for a specification of thousands of apps.
 const requestMax = 512 << 10
 
-// parseRequest reads and checks the body of a request. An empty body counts as an empty object.
+// parseRequest reads and checks the body of a request. An empty body is read as an empty object.
 func parseRequest(verb string, body []byte) (Request, error) {
 	r := Request{Verb: verb}
 	if len(body) > requestMax {
@@ -130,7 +130,8 @@ func parseRequest(verb string, body []byte) (Request, error) {
 	if body = bytes.TrimSpace(body); len(body) == 0 {
 		body = []byte("{}")
 	}
-	// Check the names first: decoding "apps" can take seconds, and only admins may cause that.
+	// Check the field names first. Decoding "apps" can take seconds, so only an admin's request may have
+	// that field.
 	var fields map[string]json.RawMessage
 	switch err := json.NewDecoder(bytes.NewReader(body)).Decode(&fields); {
 	case body[0] != '{':

@@ -31,8 +31,8 @@ const serviceName = "regent"
 const (
 	parallelMax       = 256    // running requests
 	loginParallelMax  = 64     // running requests of one login
-	commandsPerSecond = 10     // of one login
-	statusPerSecond   = 100    // of one login
+	commandsPerSecond = 10     // per login
+	statusPerSecond   = 100    // per login
 	pendingMax        = 10_000 // unread requests of logins; further ones are lost
 )
 
@@ -75,8 +75,8 @@ type Service struct {
 
 	mu      sync.Mutex
 	running map[quota]int
-	second  int64         // Unix time
-	recent  map[quota]int // requests in that second
+	second  int64         // the current second of the rate limit, as Unix time
+	recent  map[quota]int // number of requests in the current second
 	jobs    map[jobKey]*job
 	swept   time.Time // when old jobs were last removed
 }
@@ -173,7 +173,7 @@ func (s *Service) Stop() error {
 	return err
 }
 
-// receive takes a request from the cluster's own account.
+// receive handles a request from the cluster's own account.
 func (s *Service) receive(verb string, r micro.Request) {
 	m := &nats.Msg{Reply: r.Reply(), Header: nats.Header(r.Headers()), Data: r.Data()}
 	if err := s.accept(verb, m, Asker{}); err != nil {
@@ -182,7 +182,7 @@ func (s *Service) receive(verb string, r micro.Request) {
 	}
 }
 
-// receiveFromLogin takes a request from a login with a role. It can't use the micro library, which
+// receiveFromLogin handles a request from a login with a role. It can't use the micro library, which
 // hides the length of a message from askerOf.
 func (s *Service) receiveFromLogin(verb string, m *nats.Msg) {
 	key := m.Subject[strings.LastIndexByte(m.Subject, '.')+1:]
@@ -250,7 +250,7 @@ func (s *Service) accept(verb string, m *nats.Msg, asker Asker) error {
 	return nil
 }
 
-// addRunning counts running requests, for their login and for all senders. The caller holds s.mu.
+// addRunning adds n to the running requests of the login, and to the total. The caller holds s.mu.
 func (s *Service) addRunning(q quota, n int) {
 	if s.running[q] += n; s.running[q] == 0 {
 		delete(s.running, q)

@@ -19,14 +19,14 @@ import (
 
 // backup is the content of a backup file.
 type backup struct {
-	Schema   int         `json:"schema"` // 1
+	Schema   int         `json:"schema"` // version of the file format, always 1
 	Cluster  string      `json:"cluster"`
 	Taken    time.Time   `json:"taken"`
 	Identity string      `json:"identity"` // identity of the bucket
 	Keys     []backupKey `json:"keys"`
 }
 
-// backupKey is a record. If the value is not JSON, it is in Raw, as base64.
+// backupKey is one record of a backup. A value that is not JSON is stored in Raw, as base64.
 type backupKey struct {
 	Key      string          `json:"key"`
 	Revision policy.Revision `json:"revision"`
@@ -176,7 +176,8 @@ func readBackup(file string, input io.Reader) (b backup, _ error) {
 	return b, nil
 }
 
-// entries checks the whole backup, so that nothing of a damaged file gets into the cluster.
+// entries returns the backup's records. It checks all of them, so a damaged file is never partly
+// restored.
 func (b *backup) entries(file, cluster string) ([]kv.Entry, error) {
 	switch {
 	case b.Schema != 1:

@@ -125,6 +125,6 @@ func (c *client) nearNodes() []node.Name {
 func (c *client) allNodes(ctx context.Context) []node.Name {
 	ctx, cancel := context.WithTimeout(ctx, service.AskMax)
 	defer cancel()
-	names, _ := c.svc.Discover(ctx) // after an error there is no node to ask
+	names, _ := c.svc.Discover(ctx) // on error, the list is simply empty
 	return names
 }

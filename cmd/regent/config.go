@@ -91,7 +91,7 @@ type finding struct {
 	Hint    string `json:"hint"`
 }
 
-// configCheck is the document of "config check --json".
+// configCheck is the output of "config check --json".
 type configCheck struct {
 	Schema   int          `json:"schema"`
 	OK       bool         `json:"ok"`
@@ -117,7 +117,7 @@ func checkConfigs(files []string) *configCheck {
 		c.checkAlone(file, cfg)
 		c.Rules = cfg.Rules
 		if cfg.RulesGiven {
-			if withRules != nil && withRules.Rules != cfg.Rules && min(len(withRules.Specs), len(cfg.Specs)) == 0 { // otherwise Compare finds it
+			if withRules != nil && withRules.Rules != cfg.Rules && min(len(withRules.Specs), len(cfg.Specs)) == 0 { // Compare reports this if both files have distributed apps
 				c.differ(rulesFile, file, config.Difference{What: "rules", A: string(withRules.Rules), B: string(cfg.Rules)})
 			}
 			withRules, rulesFile = cfg, file

@@ -42,7 +42,7 @@ type target struct {
 	login  cred.Access
 	who    cred.Grant // zero: the login has no role
 	key    string     // public key of a login with a role
-	isNKey bool       // that login is an nkey, for an external NATS
+	isNKey bool       // the login with a role is an nkey, for an external NATS
 }
 
 func (t *target) bind(cmd *cobra.Command) {
@@ -193,7 +193,8 @@ func localNodes(cluster string) (local []node.Name, urls []string, err error) {
 	return nil, nil, &ExitError{Code: exitNoCluster, Err: fmt.Errorf("no cluster: %w", err), Hint: hint}
 }
 
-// dialServers connects with the given login. Without one it tries the cookie, and then no login.
+// dialServers connects with the given login. If no login is set, it tries the cookie, and then connects
+// anonymously.
 func (c *client) dialServers(ctx context.Context, a cred.Access, user cred.User) error {
 	a, err := a.Checked()
 	if err != nil {

@@ -151,7 +151,8 @@ func nodesToStop(doc *status.Document, a *status.App) (owners, standbys []node.N
 	return owners, standbys
 }
 
-// stopAll stops an app where it runs. Then it tells the standbys, so that they don't take over later.
+// stopAll stops an app where it runs. Then it stops the app on the standbys, so that they don't take over
+// later.
 func (c *client) stopAll(ctx context.Context, r service.Request) error {
 	doc, a, err := c.appStatus(ctx, r.App)
 	if err != nil {

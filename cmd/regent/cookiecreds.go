@@ -20,7 +20,7 @@ import (
 	"github.com/regent/regent/policy/access"
 )
 
-// credsCommand is "cookie creds".
+// credsCommand holds the flags and state of "regent cookie creds".
 type credsCommand struct {
 	target // how this command reaches the cluster
 
@@ -118,7 +118,7 @@ func (f *credsCommand) execute(cmd *cobra.Command) error {
 		return f.write(cmd.Context())
 	}
 	a, _, err := f.cookie.authorities(f.cluster)
-	if a != nil { // a broken next cookie does not matter here
+	if a != nil { // ignore an error in the next cookie if the current cookie is valid
 		err = printf(cmd, "%s", a.Stanza(domainPrefix(f.domain), f.system))
 	}
 	return err

@@ -17,7 +17,7 @@ import (
 	"github.com/regent/regent/policy/status"
 )
 
-// rotation is "cookie rotate".
+// rotation holds the flags and state of "regent cookie rotate".
 type rotation struct {
 	target
 	without []string
@@ -117,7 +117,8 @@ func (r *rotation) rotate(ctx context.Context, c *client) error {
 	return err
 }
 
-// nodes returns the nodes that are up. It fails if another node may come back and is not skipped.
+// nodes returns the nodes that are up. It fails if a node is down but may return, unless the user skips
+// that node.
 func (r *rotation) nodes(ctx context.Context) ([]node.Name, error) {
 	doc, err := r.c.status(ctx)
 	if err != nil {
@@ -133,7 +134,7 @@ func (r *rotation) nodes(ctx context.Context) ([]node.Name, error) {
 		switch {
 		case n.State == status.NodeUp, n.State == status.NodeSyncing, slices.Contains(up, n.Name):
 			up = append(up, n.Name)
-		case n.State == status.NodeLeft && n.Hidden: // only a hidden node may have left for good
+		case n.State == status.NodeLeft && n.Hidden: // a hidden node that has left is not expected to return
 		case !slices.Contains(r.without, string(n.Name)):
 			down = append(down, n.Name)
 		}

@@ -60,9 +60,9 @@ func (e entry) append(log, event string) error {
 
 // instance is one run of the app.
 type instance struct {
-	entry    // its first line
+	entry    // the instance's first log line
 	lastSeen time.Time
-	stopped  bool // it was asked to stop, and has logged that
+	stopped  bool // the instance has logged a clean stop
 }
 
 func (in instance) String() string {

@@ -30,8 +30,8 @@ type Heartbeat struct {
 	Full    bool           `json:"full,omitempty"` // false: the fields below are left out, and have not changed
 
 	Digest   string          `json:"digest,omitempty"` // hash of what all nodes must agree on
-	Files    string          `json:"files,omitempty"`  // the same hash of the node's files, if it differs
-	Spec     policy.Revision `json:"spec,omitempty"`   // of the specification that the node uses
+	Files    string          `json:"files,omitempty"`  // Digest computed from the node's own files, if that differs
+	Spec     policy.Revision `json:"spec,omitempty"`   // revision of the specification that the node uses
 	Version  string          `json:"version,omitempty"`
 	Since    policy.Time     `json:"since,omitempty"`    // when the process started; only for display
 	Apps     []AppHeartbeat  `json:"apps,omitempty"`     // sorted by name
@@ -40,7 +40,7 @@ type Heartbeat struct {
 	Vouches  bool            `json:"vouches,omitempty"`  // the node trusts this bucket, so others may too
 	Together bool            `json:"together,omitempty"` // the node knows Spec.Together; older versions don't
 	Waiting  []string        `json:"waiting,omitempty"`  // what the node waits for; only for display
-	Seq      policy.Revision `json:"seq,omitempty"`      // the node's mirror is complete up to here
+	Seq      policy.Revision `json:"seq,omitempty"`      // the node's mirror is complete up to this revision
 	Heard    []Echo          `json:"heard,omitempty"`    // only while the node runs a distributed app
 }
 
@@ -49,14 +49,14 @@ type AppHeartbeat struct {
 	App     policy.App         `json:"app"`
 	Started bool               `json:"started,omitempty"`
 	Type    policy.RestartType `json:"type,omitempty"`
-	Unable  status.Standing    `json:"unable,omitempty"`  // why the node can't run the app, even if it is told to
+	Unable  status.Standing    `json:"unable,omitempty"`  // why the node can't run the app, even after a start command
 	Retry   bool               `json:"retry,omitempty"`   // the pause after a failed start is over
 	Error   string             `json:"error,omitempty"`   // why the start failed
 	Running bool               `json:"running,omitempty"` // only for a local app
-	Epoch   policy.Epoch       `json:"epoch,omitempty"`   // the highest that the node remembers
-	Run     policy.Epoch       `json:"run,omitempty"`     // of the latest claim, while an instance is alive there
+	Epoch   policy.Epoch       `json:"epoch,omitempty"`   // the highest epoch that the node remembers
+	Run     policy.Epoch       `json:"run,omitempty"`     // epoch of the latest claim, while the node has a live instance
 	Given   policy.Epoch       `json:"given,omitempty"`   // the epoch that the instance got at its start, if it differs from Run
-	Ending  bool               `json:"ending,omitempty"`  // that instance was told to stop
+	Ending  bool               `json:"ending,omitempty"`  // the node is stopping the instance
 	Stuck   int                `json:"stuck,omitempty"`   // a process of the app that survives SIGKILL
 
 	Crashes CrashReport `json:"crashes,omitzero"`
@@ -64,7 +64,7 @@ type AppHeartbeat struct {
 	policy.Condition
 }
 
-// Echo is the latest heartbeat of one node process that a node has heard.
+// Echo identifies the latest heartbeat that the sender has received from another node's process.
 type Echo struct {
 	Process policy.Nonce `json:"agent"`
 	N       uint64       `json:"n"`
@@ -78,10 +78,10 @@ type Phase string
 
 // Phases of a node.
 const (
-	PhaseSyncing Phase = "syncing" // in its barrier
+	PhaseSyncing Phase = "syncing" // waiting for other nodes at boot
 	PhaseUp      Phase = "up"
 	PhaseClosing Phase = "closing" // stopping its apps
-	PhaseLeft    Phase = "left"    // its last heartbeat
+	PhaseLeft    Phase = "left"    // sent in the node's last heartbeat
 )
 
 // heartbeatTimer says when the next heartbeat is due, and whether it is a full one.
@@ -159,7 +159,8 @@ func (m *Machine) appHeartbeats() []AppHeartbeat {
 	var out []AppHeartbeat
 	for _, a := range m.apps {
 		ab := AppHeartbeat{App: a.App, Started: a.started, Retry: a.failed != "" && a.retries, Epoch: a.seen}
-		// Nobody expects the app on a node outside its list. A node without a disk may still have an old list.
+		// Obstacles are left out if the app is neither defined here nor lists this node. A node with a
+		// broken disk always reports them, because its list may be outdated.
 		if a.Defined || a.listed(m.cfg.Self) || m.lacksDisk(a) {
 			ab.Unable, ab.Error = m.groupObstacle(a)
 		}
@@ -201,13 +202,13 @@ func (m *Machine) echoes(apps []AppHeartbeat) []Echo {
 
 // heard is what this node knows from the heartbeats of another node.
 type heard struct {
-	process      policy.Nonce   // the process whose heartbeats count now
+	process      policy.Nonce   // the process whose heartbeats are accepted now
 	former       []policy.Nonce // earlier processes: their late heartbeats are ignored
 	ignored      ignoredProcess
-	heartbeat    Heartbeat // the latest; with the details of the latest full one
+	heartbeat    Heartbeat // the latest heartbeat, with the details of the latest full one
 	apps         map[policy.App]AppHeartbeat
-	known        bool // a full heartbeat of that process has come
-	count        int  // heartbeats of that process
+	known        bool // a full heartbeat has arrived from the current process
+	count        int  // heartbeats received from the current process
 	firstHeardAt Instant
 	lastHeardAt  Instant
 	lastFullAt   Instant
@@ -260,7 +261,8 @@ func (m *Machine) learnDetails(mb *member, b Heartbeat) {
 func (m *Machine) switchProcess(mb *member, b Heartbeat) {
 	const formerMax = 8
 	if i := slices.Index(mb.former, b.Process); i >= 0 {
-		// An ignored process is back. The other one may still become the node's next, so don't ignore it.
+		// An ignored process is back. Don't ignore the process that it replaces, which may still get the
+		// node's next session.
 		mb.former = slices.Delete(mb.former, i, i+1)
 	} else if mb.process != "" && mb.process != b.Process {
 		mb.former = appendLimited(mb.former, mb.process, formerMax)
@@ -271,8 +273,8 @@ func (m *Machine) switchProcess(mb *member, b Heartbeat) {
 }
 
 // fromWrongProcess reports whether a heartbeat comes from the wrong process of a node: from an earlier
-// one, or from a second one while the process with the session is up. The process with the session
-// always counts, even if it was taken for an earlier one.
+// one, or from a second one while the process with the session is up. The process with the session is
+// always accepted, even if it was taken for an earlier one.
 func (mb *member) fromWrongProcess(b Heartbeat) bool {
 	holder := mb.liveSession()
 	if holder != nil && holder.Process == b.Process {
@@ -293,9 +295,9 @@ type ignoredProcess struct {
 // aliveMin is how many new heartbeats prove that a process is alive. Fewer may be late ones.
 const aliveMin = 3
 
-// provesAlive reports whether to believe an ignored process after all: it goes on sending heartbeats
-// while the believed process is silent. Then somebody who knows the cookie has forged a heartbeat of
-// the believed process. Late heartbeats of a dead process soon stop.
+// provesAlive reports whether to accept an ignored process again, because it keeps sending heartbeats
+// while the accepted process is silent. That happens if somebody with the cookie forged a heartbeat of
+// the accepted process. Late heartbeats of a dead process would soon stop.
 func (m *Machine) provesAlive(mb *member, b Heartbeat) bool {
 	r := &mb.ignored
 	if r.process == b.Process && b.N == r.n {

@@ -7,7 +7,7 @@ import (
 	"github.com/regent/regent/policy/node"
 )
 
-// Input is something that the machine is told. Applying it updates what the machine knows.
+// Input is an event for the state machine. Applying it updates what the machine knows.
 type Input interface{ apply(m *Machine) }
 
 // RequestID numbers the requests of one machine, from 1.
@@ -20,7 +20,7 @@ type RunID uint64
 type CallID uint64
 
 type (
-	// Tick says that time has passed. It is due at Wake.
+	// Tick says that time has passed. Send it at the time that Wake returns.
 	Tick struct{}
 
 	// DiskDoubted says that another write to the data directory has failed. The node then writes its
@@ -30,8 +30,8 @@ type (
 	// Heard is a heartbeat of another node, or of another process that uses this node's name.
 	Heard struct{ Heartbeat Heartbeat }
 
-	// Disconnected says that a node's connection has ended. The machine suspects the node at once.
-	// This proves nothing.
+	// Disconnected says that a node's connection has ended. The machine suspects the node at once. This
+	// does not prove that the node is dead.
 	Disconnected struct{ Node node.Name }
 
 	// Certified says that a warden has written the death of its node into the node's record, at
@@ -57,14 +57,14 @@ type (
 		Rev     policy.Revision
 	}
 
-	// ReadDone answers a Read. Without OK the read has failed.
+	// ReadDone answers a Read. If OK is false, the read has failed.
 	ReadDone struct {
 		Req    RequestID
 		OK     bool
 		Record policy.Record
 	}
 
-	// Remembered answers a Remember. Without OK the disk still has the Memory from before.
+	// Remembered answers a Remember. If OK is false, the disk still has the previous Memory.
 	Remembered struct {
 		Req RequestID
 		OK  bool
@@ -88,7 +88,7 @@ type (
 		Status int // the exit status of a command
 		Reason string
 
-		Unhealthy time.Duration // time since the last good health check, if failed ones have ended it
+		Unhealthy time.Duration // time since the last good health check, if failed checks ended the instance
 	}
 
 	// Proved answers a Prove. Gone means that the node's process and all its recorded process groups
@@ -104,15 +104,15 @@ type (
 		ID        CallID
 		Verb      Verb
 		App       policy.App
-		Type      policy.RestartType // start, takeover; empty: the app's own
+		Type      policy.RestartType // for start and takeover; empty: the app's configured type
 		All       bool               // stop: on all nodes, whichever owns the app
-		Permitted bool               // permit
-		Persist   bool               // permit: also after a restart
+		Permitted bool               // for permit: the new permission
+		Persist   bool               // for permit: keep the permission across restarts
 		Apply     *policy.SpecRecord // config: its Digest, Voters and Specs come from the files
 		Spec      *policy.Spec       // load: the app's entry in distributed; nil: keep the known one
 		Detail    string             // config: text for the history
 		Code      int                // shutdown: exit code
-		AtBoot    bool               // from the node's own command line: it waits without limit, and is never given up
+		AtBoot    bool               // the command comes from the node's boot options, and never times out
 	}
 
 	// Cancel says that the caller of a command has gone away. The machine drops the command. It
@@ -133,6 +133,6 @@ const (
 	VerbPermit   Verb = "permit"
 	VerbLoad     Verb = "load"
 	VerbReset    Verb = "reset"    // forget crashes and failures
-	VerbConfig   Verb = "config"   // make a specification the one of the whole cluster
+	VerbConfig   Verb = "config"   // apply a specification to the whole cluster
 	VerbShutdown Verb = "shutdown" // stop all apps, close the session, exit
 )

@@ -106,13 +106,13 @@ func (m *Machine) anyBecomesDistributed() bool {
 	return slices.ContainsFunc(m.apps, func(a *app) bool { return a.pending != nil })
 }
 
-// cutOff reports whether this node may have missed a change of the specification. Such a node
-// refuses to start a local app, unless it was told at boot: then the start waits.
+// cutOff reports whether this node may have missed a change of the specification. Such a node refuses to
+// start a local app, but a start from its boot options waits instead.
 func (m *Machine) cutOff() bool {
 	return m.spec.adopted > 0 && (m.spec.newer || m.cannotReadStore() || m.past.fenced && m.session.id == "")
 }
 
-// notAdmittedInTime reports whether a caller has waited long enough for the first copy of a local app.
+// notAdmittedInTime reports whether a command has timed out waiting for a local app's first start.
 func (m *Machine) notAdmittedInTime(c *call) bool {
 	return c.app.Spec == nil && !c.app.admitted && !c.AtBoot && m.awaitedApp(c.app) == nil && m.passed(c.at.Add(commandTimeout))
 }
@@ -202,8 +202,8 @@ func (m *Machine) hasLocal(mb *member, name policy.App) bool {
 	if !slices.Contains(mb.local, string(name)) {
 		return said.Running && (mb.isUp() || mb.heartbeat.Hidden)
 	}
-	// A node with a broken disk may be unable to write its record again. If it has seen that it has
-	// no session, it admits no app, and its heartbeat counts.
+	// A node with a broken disk may be unable to write its record again. If it has seen that it has no
+	// session, it admits no app, and its heartbeat can be trusted.
 	if mb.liveSession() == nil && mb.readable() && mb.heartbeat.Identity == m.bucket.identity && mb.heartbeat.Seq >= mb.rev {
 		return said.Running || said.Started && mb.process == mb.localBy
 	}
@@ -224,8 +224,8 @@ func (m *Machine) refuseLocal(name policy.App) *Refusal {
 	return nil
 }
 
-// localApps returns the local apps of a session record that may still run. They outlive the lease, so
-// they count until their processes are known to be gone.
+// localApps returns the local apps of a session record that may still run. Local apps outlive the lease,
+// so they are included until their processes are known to be gone.
 func localApps(rec *policy.SessionRecord) []string {
 	if rec.State == policy.SessionClosed || rec.State == policy.SessionDead {
 		return nil

@@ -79,11 +79,11 @@ type Config struct {
 type AppConfig struct {
 	App     policy.App
 	Spec    *policy.Spec // nil: a local app
-	Defined bool         // it can run here: it has a command or is registered
+	Defined bool         // the app has a command or is registered, so it can run here
 	Type    policy.RestartType
 	Denied  bool // not permitted here when the node boots (OTP: permissions)
 	Restart Restart
-	After   []policy.App // these apps must run before it starts
+	After   []policy.App // these apps must run before this app starts
 	Start   bool         // started as soon as the node is up
 	Broken  string       // why the command could not have started when the node booted; empty: no reason is known
 
@@ -146,7 +146,7 @@ type Machine struct {
 	actions       []Action
 }
 
-// New returns the machine of a new node process. The timeout of its barrier (see Sync) starts to run.
+// New returns the machine of a new node process. The timeout of its barrier (see Sync) starts now.
 func New(cfg Config, now Instant) *Machine {
 	m := &Machine{
 		cfg: cfg, now: now, born: now, dirty: true, phase: PhaseSyncing,
@@ -180,7 +180,7 @@ func (m *Machine) Step(now Instant, inputs ...Input) []Action {
 	if m.phase == PhaseLeft {
 		return nil
 	}
-	// Check the deadline first: an acknowledgement that comes after it must not extend the session.
+	// Check the deadline first: an acknowledgement that comes too late must not extend the session.
 	m.fenceIfDue()
 	for _, in := range inputs {
 		in.apply(m)

@@ -14,13 +14,13 @@ type member struct {
 	name node.Name
 
 	heard
-	suspected   bool // its heartbeats or its connection have ended; it may still run apps
-	otherCookie bool // it has another cookie and refuses our credentials
+	suspected   bool // the node is silent or disconnected, but may still run apps
+	otherCookie bool // the node has another cookie and refuses our credentials
 
 	record                       // the session record
 	unchangedSince  Instant      // since when the readable value has not changed
 	local           []string     // local apps that may still run there; remembered if the bucket is lost
-	localBy         policy.Nonce // the process that has announced them
+	localBy         policy.Nonce // the process that has announced the local apps
 	foreignRenewals int          // for this node's own name: renewals seen from another process
 
 	proveAt Instant
@@ -103,7 +103,7 @@ func (m *Machine) learnNode(c policy.Record) {
 	}
 	if c.Node == nil {
 		if mb == m.self && !c.Newer {
-			m.session.rev, m.session.renewAt = c.Rev, m.now // the next renewal repairs it
+			m.session.rev, m.session.renewAt = c.Rev, m.now // the next renewal repairs the record
 		}
 		return
 	}

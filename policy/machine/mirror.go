@@ -11,14 +11,14 @@ import (
 
 // bucket is what this node knows of the whole store. The store sends each change to the mirror, this
 // node's copy of the records. Answers to reads and writes may be ahead of the mirror. If the mirror
-// reaches their revision and shows something else, the store was set back.
+// reaches their revision and shows something else, the store was rolled back.
 type bucket struct {
 	identity     policy.Identity
 	since        Instant // when this bucket was first seen, or its mirror last went back
-	notFirst     bool    // this process has seen another bucket before, or this one before it was set back
+	notFirst     bool    // this process has seen another bucket, or saw this bucket before a rollback
 	trusted      bool    // no instance can still run by records that this bucket lacks
-	maybeSetBack bool    // the mirror went back; why is not certain yet
-	wasSetBack   bool    // the store was certainly set back: acknowledged writes are lost
+	maybeSetBack bool    // the mirror's revision went down, and the cause is not known yet
+	wasSetBack   bool    // the store was certainly rolled back, so acknowledged writes are lost
 
 	mirror  map[policy.Key]policy.Record // nil: the store has sent nothing yet
 	at      policy.Revision              // revision of the mirror
@@ -30,7 +30,7 @@ type bucket struct {
 
 	highest policy.Revision // highest revision seen anywhere
 	ahead   policy.Revision // revision that is known from answers and not in the mirror yet; 0: none
-	aheadAt Instant         // since when this node waits for it
+	aheadAt Instant         // when this node began to wait for the revision in the field ahead
 	awaited []policy.Record // keys and revisions from answers that are not in the mirror yet, oldest first
 }
 
@@ -82,7 +82,8 @@ func (b *bucket) saw(rev policy.Revision, now Instant) {
 	}
 }
 
-// noteRevision notes the revision of a value. If the mirror does not have it yet, it must come.
+// noteRevision notes the revision of a value. If the mirror lacks that revision, the node expects it to
+// arrive.
 func (b *bucket) noteRevision(k policy.Key, rev policy.Revision, now Instant) {
 	b.saw(rev, now)
 	if rev > b.seq {
@@ -98,9 +99,9 @@ func (m *Machine) replaceMirror(v policy.View) {
 	b.copyIn(v)
 	switch {
 	case v.Seq < b.seq && !b.maybeSetBack:
-		// This is an old mirror from a leader that was cut off, or the store was set back. Until that
-		// is certain, this node writes only renewals. If one is accepted, the store still has this
-		// node's last renewal.
+		// This is an old mirror from a leader that was cut off, or the store was rolled back. Until that
+		// is certain, this node writes only renewals. If one is accepted, the store still has this node's
+		// last renewal.
 		b.maybeSetBack, b.since = true, m.now
 		m.emit(audit.Event{Type: audit.Config, Node: m.cfg.Self, Detail: fmt.Sprintf("the store went back from %d to %d", b.seq, v.Seq)})
 	case v.Seq >= b.seq:
@@ -143,9 +144,9 @@ func (m *Machine) mirrorContradicts() bool {
 	return false
 }
 
-// mirrorCaughtUp is called when the mirror has reached the highest revision seen before. If
-// everything known is in it, the mirror was only old. Otherwise the store was set back, and others
-// have written to it since.
+// mirrorCaughtUp is called when the mirror has reached the highest revision seen before. If everything
+// known is in it, the mirror was only old. Otherwise the store was rolled back, and others have written
+// to it since.
 func (m *Machine) mirrorCaughtUp() {
 	if slices.ContainsFunc(m.keys(), m.wasLost) {
 		m.storeWasSetBack()
@@ -193,9 +194,9 @@ func replacedBy(known, c policy.Record) bool {
 	return false
 }
 
-// storeWasSetBack handles a store that was certainly set back. This node forgets all revisions, as
-// for a new bucket. Its apps run on until the deadline, or until their record names another owner. So
-// it reads the records of the apps that it runs.
+// storeWasSetBack handles a store that was certainly rolled back. This node forgets all revisions, as for
+// a new bucket. Its apps keep running until the deadline, or until their record names another owner. So
+// the node reads the records of the apps that it runs.
 func (m *Machine) storeWasSetBack() {
 	old, b := m.bucket, &m.bucket
 	m.emit(audit.Event{Type: audit.Config, Node: m.cfg.Self, Detail: "the store was set back: it has lost writes that it had confirmed"})
@@ -216,8 +217,8 @@ func (m *Machine) storeWasSetBack() {
 }
 
 // revisionReused handles an acknowledged write at a revision that had been seen before the write was
-// sent: the store was set back. A mirror that has reached that revision without this write is
-// outdated, so the node drops it.
+// sent. That proves that the store was rolled back. A mirror that has reached that revision without this
+// write is outdated, so the node drops it.
 func (m *Machine) revisionReused(c policy.Record) {
 	if b := &m.bucket; b.at >= c.Rev && replacedBy(c, b.mirror[c.Key]) {
 		b.mirror = nil

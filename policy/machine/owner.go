@@ -69,7 +69,7 @@ func (m *Machine) release(a *app) {
 	m.write(a, OpRelease, func(rec *policy.AppRecord) { m.releaseInto(a, rec) })
 }
 
-// releaseInto frees the app in rec, and notes what the next instance is told about its start.
+// releaseInto frees the app in rec, and notes the start kind for the next instance.
 func (m *Machine) releaseInto(a *app, rec *policy.AppRecord) {
 	c := cmp.Or(a.claim, &claim{})
 	c.state = claimReleased
@@ -81,14 +81,14 @@ func (m *Machine) releaseInto(a *app, rec *policy.AppRecord) {
 	case !end.stopped && (end.failed || end.followUp == tryNextNode):
 		rec.Error = fmt.Sprintf("%s: %s", m.cfg.Self, end.reason)
 		if c.progress != startCompleted {
-			break // the next node is told the same StartKind as this one
+			break // the next node inherits this claim's StartKind
 		}
 		rec.StartKind, rec.StartFrom = policy.StartNormal, ""
 		if a.tellsFailover() {
 			rec.StartKind, rec.StartFrom = policy.StartFailover, m.cfg.Self
 		}
 	case c.progress == startNotBegun || end.failed:
-		// It never ran here: the next node is told the same StartKind as this one.
+		// The app never ran here, so the next node inherits this claim's StartKind.
 	case m.phase == PhaseClosing && a.tellsFailover():
 		rec.StartKind, rec.StartFrom = policy.StartFailover, m.cfg.Self
 	case end.stopped && rec.Want == policy.WantRun && rec.First == policy.FirstNone && m.passedOn(a) && m.phase == PhaseUp:
@@ -159,7 +159,7 @@ func (m *Machine) markEnded(a *app) {
 	})
 }
 
-// appEndsNode stops this node, because an app with such a restart type has ended.
+// appEndsNode stops this node after an app has ended, as the app's restart type demands.
 func (m *Machine) appEndsNode(a *app) {
 	reason := ""
 	if a.claim != nil && a.claim.end != nil {

@@ -54,9 +54,9 @@ func (m *Machine) commandPermit(a *app, c *call) {
 	m.heartbeat.changed = true
 }
 
-// permitResult reports whether a permit command is done. After "permit false" the app must be gone
-// from here. If it was here, it must run on another node if one can run it. After "permit true"
-// everything that this starts here must be done.
+// permitResult reports whether a permit command is done. After "permit false" the app must be gone from
+// here. If it was here, it must run on another node if one can run it. After "permit true" any start or
+// takeover that it triggers here must be complete.
 func (m *Machine) permitResult(a *app, c *call) (bool, *Refusal) {
 	switch {
 	case a.persist != nil && m.phase == PhaseUp && m.passed(c.at.Add(commandTimeout)):

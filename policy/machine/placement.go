@@ -46,7 +46,7 @@ func (m *Machine) countWeights() weights {
 	return w
 }
 
-// placeAndCount returns the node that should get the app, and counts the app for that node.
+// placeAndCount returns the node that should get the app, and adds the app to that node's load.
 func (m *Machine) placeAndCount(a *app) node.Name {
 	if m.loads == nil { // most rounds never need the count
 		m.loads = m.countWeights()
@@ -57,8 +57,8 @@ func (m *Machine) placeAndCount(a *app) node.Name {
 	return n
 }
 
-// skipFailed lets an app that has just failed go on down its list, before it returns to a node where
-// it has failed. Otherwise nodes whose starts hang would pass the app among themselves.
+// skipFailed makes a failed app try the rest of its node list before it returns to a node where it has
+// failed. Otherwise nodes whose starts hang would pass the app among themselves.
 func (m *Machine) skipFailed(a *app, all []node.Name) []node.Name {
 	if a.rec == nil || m.live(a.rec.Owner) || a.rec.Error == "" {
 		return all
@@ -77,16 +77,16 @@ func (m *Machine) skipFailed(a *app, all []node.Name) []node.Name {
 // arrive within that time.
 const equalsWait = time.Second
 
-// expected reports whether a node is up and may be told to start the app a moment later than this
-// one. It counts as a candidate for equalsWait. So the equal node with the fewest apps wins,
-// whichever was told first.
+// expected reports whether a node is up and may get the start command a moment after this node. Such a
+// node is a candidate for the duration of equalsWait. So among equal nodes the one with the fewest apps
+// wins, whichever got the command first.
 func (m *Machine) expected(a *app, n node.Name) bool {
 	return a.rec.First == policy.FirstWait && n != m.cfg.Self && m.awaitable(a, n, m.cfg.Self) && !m.passed(a.since.Add(equalsWait))
 }
 
 // yielding says since when this node leaves the claim of a free app to an equal node.
 type yielding struct {
-	rev   policy.Revision // of the app's record
+	rev   policy.Revision // revision of the app's record
 	since Instant
 }
 
@@ -148,14 +148,14 @@ func (m *Machine) comingUp(a *app, n node.Name) bool {
 	return m.awaitable(a, n, m.cfg.Self) && !m.reportOf(a, n).hasSession && !m.passed(a.since.Add(m.cfg.Lease.TTL))
 }
 
-// awaitable reports whether node n may soon be able to run the app, so that the waiter may wait for
-// it. A failure on n does not count, since that was before this start.
+// awaitable reports whether node n may soon be able to run the app, so that the waiter may wait for it. A
+// failure on n is ignored, because it happened before this start.
 func (m *Machine) awaitable(a *app, n, waiter node.Name) bool {
 	if waiter == m.cfg.Self && slices.Contains(a.firstStart.ended, n) {
 		return false // this node has given up on n; other nodes keep their own lists
 	}
 	if m.reportOf(a, n).phase == PhaseSyncing && m.passed(a.since.Add(m.cfg.Lease.TTL)) {
-		return false // its barrier may never open
+		return false // n may wait in its barrier forever
 	}
 	why, _ := m.whyUnable(a, n, status.StandingSyncing, status.StandingUnstarted, status.StandingFailed, status.StandingNoSession)
 	return why == ""

@@ -37,8 +37,8 @@ func (a *app) startTooLong(r *run) string {
 	return text
 }
 
-// timedOut returns the end of an instance whose start took too long. The next node tries. But with a
-// StartLimit, a restart counts like any other failed restart.
+// timedOut returns the runEnd for a start that took too long. Normally the next node tries. But a restart
+// that exceeds StartLimit is treated like any other failed restart.
 func (a *app) timedOut(r *run) runEnd {
 	e := runEnd{failed: true, followUp: tryNextNode, reason: a.startTooLong(r)}
 	if a.StartLimit > 0 && a.claim != nil && a.claim.progress == startCompleted {

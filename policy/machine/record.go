@@ -73,8 +73,8 @@ func (m *Machine) recordOf(k policy.Key) *record {
 	return nil
 }
 
-// learn takes the value of a record, from an update, a read or an own write. Values older than the
-// known one are ignored. But an older session record restarts the time until that session may be
+// learn takes the value of a record, from an update, a read or this node's own write. Values older than
+// the known one are ignored. But an older session record restarts the time until that session may be
 // expired.
 func (m *Machine) learn(c policy.Record) {
 	m.bucket.noteRevision(c.Key, c.Rev, m.now)
@@ -95,17 +95,17 @@ type request struct {
 	op      Op
 	target  *record
 	write   policy.Write
-	sent    Instant // when it was first sent: a lease counts from here, also after repeats
-	wall    int64   // when it was first sent, in Unix milliseconds
+	sent    Instant // when the request was first sent; a lease starts then, even after retries
+	wall    int64   // when the request was first sent, in Unix milliseconds
 	writeID RequestID
 	readID  RequestID // 0: no read under way
 	again   Instant   // after a read without answer: when to read again
 
-	seen policy.Revision // the highest known revision when it was first sent
+	seen policy.Revision // the highest known revision when the request was first sent
 
-	// For an app's record.
+	// The following fields are only for writes to an app's record.
 	claim *claim           // this node's claim once the write is acknowledged
-	old   policy.AppRecord // the record that it replaces; the new one may be seen before the answer comes
+	old   policy.AppRecord // the record that the write replaces; the new one may be seen before the answer comes
 
 	unanswered int  // how often there was no answer: the write may still be applied
 	resolving  bool // the node reads the record to find out the outcome
@@ -158,7 +158,7 @@ func (m *Machine) forgetRequest(s *record) {
 	}
 }
 
-// Only an answer to the latest request for a record counts. Others are late and give no right.
+// Only the answer to a record's latest request is used. Answers to older requests are ignored.
 func (in Wrote) apply(m *Machine) {
 	m.requestDone(in.Req)
 	r := m.requests[in.Req]
@@ -231,7 +231,7 @@ func (m *Machine) reread(s *record) {
 // readPause is the pause after a read that gave no answer or no new value.
 const readPause = 50 * time.Millisecond
 
-// continueRequest continues the open request of a record, if resolveByReading has started to find out
+// continueRequest continues the pending request of a record, if resolveByReading has started to find out
 // its outcome.
 func (m *Machine) continueRequest(s *record) {
 	r := s.req
@@ -246,8 +246,8 @@ func (m *Machine) continueRequest(s *record) {
 	}
 }
 
-// If the record still has the expected revision, an unanswered write may be applied later, so the
-// node notes it as open. The next write expects the same revision: only one of the two can succeed.
+// If the record still has the expected revision, an unanswered write may be applied later, so the node
+// remembers it as pending. The next write expects the same revision, so only one of the two can succeed.
 func (in ReadDone) apply(m *Machine) {
 	m.requestDone(in.Req)
 	r := m.requests[in.Req]
@@ -278,24 +278,24 @@ func (in ReadDone) apply(m *Machine) {
 	r.target.notBefore = m.now.Add(readPause)
 }
 
-// resolved ends a request whose record has been read. From now on only the record counts.
+// resolved ends a request whose record has been read. Later decisions use the record, not the request.
 func (m *Machine) resolved(r *request) {
 	m.forget(r)
 	m.adoptSession(r)
 }
 
-// mayWriteShared continues the open request of a record that any node may write: the specification,
-// or permissions. It reports whether this node may write the record now.
+// mayWriteShared continues the pending request of a record that any node may write: the specification, or
+// permissions. It reports whether this node may write the record now.
 func (m *Machine) mayWriteShared(s *record) bool {
 	m.continueRequest(s)
 	return s.req == nil && !s.newer && !m.throttle.full() && m.mayWrite() && m.phase != PhaseLeft && m.passed(s.notBefore)
 }
 
-// throttle limits the open requests of this node, except those about sessions. The store answers one
+// throttle limits the pending requests of this node, except those about sessions. The store answers one
 // request after the other. Without a limit, lease renewals would wait behind the claims of all nodes.
 type throttle struct {
-	open map[RequestID]Instant // when each open request was sent
-	room int                   // how many may be open
+	open map[RequestID]Instant // when each pending request was sent
+	room int                   // how many requests may be pending
 	took time.Duration         // average time of the latest lease renewals
 	slow bool                  // the last renewal was slow
 	skip int                   // how many slow renewals must come before the next request
@@ -331,7 +331,7 @@ func (m *Machine) nextRequest(r *request) RequestID {
 	return m.requestSeq
 }
 
-// requestDone allows one more open request after a quick answer. After a slow one, it halves the
+// requestDone allows one more pending request after a quick answer. After a slow one, it halves the
 // limit.
 func (m *Machine) requestDone(id RequestID) {
 	q := &m.throttle

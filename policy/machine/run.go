@@ -14,12 +14,12 @@ import (
 type run struct {
 	id      RunID
 	began   Instant
-	nonce   policy.Nonce // of the claim under which it was started
+	nonce   policy.Nonce // nonce of the claim under which the instance started
 	epoch   policy.Epoch
-	claimed policy.Epoch // of its latest claim: higher than epoch if a lost record was written again
+	claimed policy.Epoch // epoch of the latest claim; above the field epoch if a lost record was rewritten
 	session policy.Session
 	state   runState
-	up      bool // its start is complete; that may happen in any state
+	up      bool // the start is complete; may become true in any runState
 
 	stuckPID  int // a process that survives SIGKILL; 0: none
 	condition policy.Condition
@@ -29,18 +29,18 @@ type run struct {
 type runState int
 
 const (
-	runActive   runState = iota // it starts or runs
-	runStopping                 // it was told to stop
+	runActive   runState = iota // starting or running
+	runStopping                 // the node has ordered a stop
 	runKilled
-	runTimedOut // it was killed because its start took too long
+	runTimedOut // killed because the start took too long
 )
 
 func (r *run) stopping() bool { return r.state != runActive }
 
 // runEnd says how an instance has ended.
 type runEnd struct {
-	stopped  bool // it was told to stop
-	failed   bool // its start failed
+	stopped  bool // the node had ordered a stop
+	failed   bool // the start failed
 	normal   bool
 	status   int // see status.Exit
 	reason   string

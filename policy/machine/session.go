@@ -14,14 +14,14 @@ import (
 type session struct {
 	id             policy.Session // empty: none
 	rev            policy.Revision
-	firstRev       policy.Revision // of the registration
+	firstRev       policy.Revision // revision of the registration
 	began          Instant
-	deadline       Instant // when the last acknowledged renewal was sent, plus Lease.Fence; 0: none yet
-	wallEnd        int64   // deadline by the time of day, in Unix milliseconds
+	deadline       Instant // send time of the last acknowledged renewal, plus Lease.Fence; 0: none yet
+	wallEnd        int64   // deadline on the wall clock, in Unix milliseconds
 	acked          Instant // when the last acknowledged renewal was sent
 	renewAt        Instant
-	ackedRev       policy.Revision // of the last acknowledged renewal
-	bucketGone     bool            // its bucket is gone: it can't be renewed and ends at deadline
+	ackedRev       policy.Revision // revision of the last acknowledged renewal
+	bucketGone     bool            // the bucket is gone, so the session can't be renewed and ends at its deadline
 	viaOtherServer bool            // the last renewal went through another server than usual: use that one for everything
 }
 
@@ -29,7 +29,7 @@ type session struct {
 type pastSessions struct {
 	writes   uint64  // counts the writes of the session record
 	fenced   bool    // this process has lost a session
-	deadline Instant // of the latest session; its apps must be gone by then
+	deadline Instant // when the apps of the latest session must be gone
 }
 
 func (s *session) valid(now Instant) bool { return s.id != "" && now < s.deadline }
@@ -123,8 +123,8 @@ func (m *Machine) emitSessionEnd(r *request, what audit.EventType, why string) {
 	})
 }
 
-// extendLease extends the session after an acknowledged renewal; nothing else does. The lease counts
-// from the moment at which the renewal was sent.
+// extendLease extends the session after an acknowledged renewal; nothing else does. The lease starts when
+// the renewal was sent.
 func (m *Machine) extendLease(r *request) {
 	s, fence := &m.session, m.cfg.Lease.Fence()
 	s.deadline, s.wallEnd = r.sent.Add(fence), r.wall+fence.Milliseconds()

@@ -39,7 +39,7 @@ func newAccounts(a *cred.Authority, known func() []string, revoked []string) *ac
 	return &accounts{current: cred.NewCurrentAuthority(a), first: a, known: known, asked: map[string]bool{}, revoked: revoked}
 }
 
-// storeAll makes the cluster's own accounts known, before the server starts.
+// storeAll stores the tokens of the cluster's own accounts. Call it before the server starts.
 func (r *accounts) storeAll() error {
 	tokens, err := r.tokens()
 	for name, token := range tokens {
@@ -63,7 +63,7 @@ func (r *accounts) Fetch(name string) (string, error) {
 	return token, r.Store(name, token)
 }
 
-// admit reports whether the server may create one more account. Accounts of known apps don't count,
+// admit reports whether the server may create one more account. The limit does not apply to known apps,
 // so an attacker can't keep these apps out.
 func (r *accounts) admit(name string) bool {
 	r.mu.Lock()
@@ -96,8 +96,9 @@ func (r *accounts) tokens() (_ map[string]string, err error) {
 	return tokens, nil
 }
 
-// ChangeCookie gives the running server new cookies. New connections must use them. The server disconnects
-// clients whose login was signed by a cookie that is no longer accepted. Routes between voters stay.
+// ChangeCookie gives the running server new cookies. New connections must use them. The server
+// disconnects clients whose login was signed by a cookie that is no longer accepted. Routes between
+// voters stay connected.
 //
 // The server still trusts the operator that it was started with. This is safe: only this process supplies
 // account tokens, and they name only the accepted signers.
@@ -126,8 +127,8 @@ func (s *Server) ChangeCookie(a *cred.Authority) error {
 // Revoke refuses people's logins with these public keys from now on and closes their connections.
 // Each call replaces the list of the previous call.
 //
-// Revoke updates only the accounts of people's logins. An update of an account makes the server drop
-// the answers to that account's open requests.
+// Revoke updates only the accounts of people's logins. An update of an account makes the server drop the
+// answers to that account's pending requests.
 func (s *Server) Revoke(keys []string) error {
 	s.reconfiguring.Lock()
 	defer s.reconfiguring.Unlock()

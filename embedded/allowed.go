@@ -49,11 +49,11 @@ const (
 	requestMax = 32 << 10 // bytes
 	listMax    = 256      // entries; the server compares each subject of a list with each other one
 	numberMax  = 1 << 60  // far from an overflow; 36 years in nanoseconds
-	reserveMax = 1 << 40  // max_bytes; all streams reserve it from the same diskMax
+	reserveMax = 1 << 40  // limit for max_bytes, because all streams reserve their space from the same diskMax
 )
 
-// allow returns why a client may not send m. It rewrites the JSON of a request to the servers, so
-// that they read exactly what was checked.
+// allow returns an error if a client may not send the message. It rewrites the JSON of a request to the
+// servers, so that they read exactly what was checked.
 func (m *message) allow() error {
 	if err := checkHeaders(m.headers); err != nil {
 		return err
@@ -61,7 +61,7 @@ func (m *message) allow() error {
 	switch {
 	case serverSubject.MatchString(m.reply):
 		return errTarget
-	case eventSubject.MatchString(m.reply): // others with the same role would take the answer for an event
+	case eventSubject.MatchString(m.reply): // other users of the role would mistake the reply for an event
 		return errors.New("a subject for replies may not be the subject of an event")
 	case !serverSubject.MatchString(m.subject):
 		return nil
@@ -75,7 +75,8 @@ func (m *message) allow() error {
 	return m.allowBody()
 }
 
-// serverSubject matches the subjects on which servers listen, and those that could become one.
+// serverSubject matches the subjects on which servers listen, and patterns that could expand to such a
+// subject.
 var serverSubject = regexp.MustCompile(`^(\$JS|\$SYS|\$NRG|_R_\.|_GR_\.|[*>+|](\.|$))`)
 
 var eventSubject = regexp.MustCompile(`^regent\.[^.]+\.event\.`)
@@ -87,7 +88,7 @@ func checkHeaders(headers []byte) error {
 	for line := range strings.Lines(string(headers)) {
 		name, value, _ := strings.Cut(line, ":")
 		switch short, special := strings.CutPrefix(name, "Nats-"); {
-		case !special, short == "Msg-Id", short == "Service-Error": // any text
+		case !special, short == "Msg-Id", short == "Service-Error": // these headers may have any value
 		case !slices.Contains(allowedHeaders, short):
 			return fmt.Errorf("this login may not use the header %.100s", name)
 		case len(value) > subjectMax || notOneWord(strings.Trim(value, " \r\n")):
@@ -150,7 +151,7 @@ func checkField(name string, value any) error {
 func checkObject(object map[string]any) error {
 	for name, value := range object {
 		switch list, isList := value.([]any); {
-		case name == "description", name == "metadata": // text for people
+		case name == "description", name == "metadata": // free text; any value is allowed
 		case slices.Contains(allowedFields, name):
 			if err := checkField(name, value); err != nil {
 				return err
@@ -195,7 +196,8 @@ func checkText(name, text string) error {
 	return nil
 }
 
-// validTime refuses times that Go can read but not write. With one, the server would store empty settings.
+// validTime refuses times that Go can read but not write. Such a time would make the server store empty
+// settings.
 func validTime(text string) bool {
 	t, readErr := time.Parse(time.RFC3339, text)
 	_, writeErr := t.MarshalText()

@@ -12,9 +12,9 @@ import (
 // returns "" if they are complete, and for a standalone server. It ignores streams of apps, because
 // an app must not be able to stop a voter from repairing the records.
 //
-// A voter that comes back fetches the missed data from the leader. Until it has finished, its vote
-// counts but its copy does not. If the other voters are lost now, there is no leader until one of
-// them returns. So ask each voter before you stop another one.
+// A voter that comes back fetches the missed data from the leader. Until it has finished, it can vote but
+// can't become the leader. If the other voters are lost now, there is no leader until one of them
+// returns. So ask each voter before you stop another one.
 //
 // The leader can't answer this question. It calls a replica current as soon as the replica has the
 // log, even if the data that the log refers to is missing. If the leader is lost while a voter
@@ -57,7 +57,7 @@ func (s *Server) ReadCopy(stream string) (last uint64, newest map[string]uint64,
 	health := s.nats.Healthz(&server.HealthzOptions{Account: s.account(), Stream: stream, Details: true})
 	for _, e := range health.Errors {
 		if strings.Contains(e.Error, "corrupt") {
-			return 0, nil, errors.New("it can't be read") // and it stores nothing until JetStream restarts
+			return 0, nil, errors.New("it can't be read") // the copy also stores nothing until JetStream restarts
 		}
 	}
 	store := storeOf(found)
@@ -82,8 +82,8 @@ func (s *Server) StreamLeader(stream string) string {
 	return found.Cluster.Leader
 }
 
-// AvoidLeading stops this voter from becoming the leader of a stream. With avoid false it allows
-// that again. The voter still votes. If no other voter can lead, the stream has no leader.
+// AvoidLeading stops this voter from becoming the leader of a stream. Pass false to undo this. The voter
+// still votes. If no other voter can lead, the stream has no leader.
 func (s *Server) AvoidLeading(stream string, avoid bool) {
 	if node := lookupRaftNode(s.nats, s.detail(stream).RaftGroup); node != nil {
 		node.SetObserver(avoid)

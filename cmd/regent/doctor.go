@@ -28,7 +28,7 @@ type doctorFlags struct {
 }
 
 func newDoctor() *cobra.Command {
-	f := doctorFlags{target: target{quiet: true}} // the checks report the same problems
+	f := doctorFlags{target: target{quiet: true}} // no connection warnings, because the checks report those problems
 	cmd := &cobra.Command{
 		Use:   "doctor [--config FILE --sname NAME]",
 		Short: "Check this machine and the cluster, and say what to do",
@@ -85,7 +85,7 @@ func (f *doctorFlags) checkAll(cmd *cobra.Command) error {
 	return errors.New("a check has failed: see above")
 }
 
-// failedCheck turns an error into a check. If an *ExitError has its own hint, that one is used.
+// failedCheck turns an error into a failed check. An *ExitError's own hint overrides the given hint.
 func failedCheck(name string, err error, hint string) doctor.Check {
 	if e, ok := errors.AsType[*ExitError](err); ok {
 		hint = cmp.Or(e.Hint, hint)

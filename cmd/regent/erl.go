@@ -163,7 +163,7 @@ func (l *erlLine) otherFlag(name string, values []string) *ExitError {
 		return notUnderstood(name, "put the arguments of an app under its key args in a configuration file")
 	}
 	if strings.HasPrefix(name, "+") {
-		return nil // a flag of the emulator
+		return nil // ignore flags of the Erlang VM
 	}
 	hint := "regent knows -sname -name -config -setcookie -hidden -kernel -eval; the flags of regent node take two dashes"
 	if len(values) > 1 && len(values)%2 == 0 {
@@ -172,7 +172,8 @@ func (l *erlLine) otherFlag(name string, values []string) *ExitError {
 	return notUnderstood(name, hint)
 }
 
-// ignoredWithWarning are the ignored flags on which a user may rely.
+// ignoredWithWarning lists the erl flags that regent ignores but warns about, because a user may rely on
+// them.
 var ignoredWithWarning = map[string]string{
 	"-detached":    "the node stays in the foreground; let a supervisor such as systemd run it",
 	"-heart":       "a supervisor such as systemd restarts a node that ends",
@@ -181,7 +182,7 @@ var ignoredWithWarning = map[string]string{
 	"-dist_listen": "ports come from the configuration; see --listen",
 }
 
-// addParams reads pairs KEY TERM.
+// addParams parses the values of a flag as KEY TERM pairs.
 func (l *erlLine) addParams(name string, values []string) *ExitError {
 	if len(values) == 0 || len(values)%2 != 0 {
 		return usage("erl", "%s needs pairs of a key and a term", name).withHint("for example -kernel sync_nodes_timeout 5000")

@@ -29,7 +29,7 @@ type evalCall struct {
 
 // evalArity has the number of arguments of each function.
 var evalArity = map[string]int{
-	"application:start":              2, // the second one is optional
+	"application:start":              2, // the second argument is optional
 	"application:stop":               1,
 	"application:takeover":           2,
 	"application:permit":             2,
@@ -118,7 +118,7 @@ func (r *evalReader) call() (c evalCall, err error) {
 	}
 	for i, before := range []string{"(", ","}[:evalArity[f]] {
 		if ahead := *r; i == 1 && c.Verb == machine.VerbStart && ahead.next() == ")" {
-			break // start/1
+			break // application:start without its optional second argument
 		}
 		if err := r.take(before); err != nil {
 			return c, err

@@ -18,7 +18,7 @@ import (
 // Exit codes of every command.
 const (
 	exitOK        = 0
-	exitFailed    = 1 // see the message
+	exitFailed    = 1 // any other failure
 	exitUsage     = 2 // error in the command line or the configuration
 	exitBarrier   = 3 // a mandatory node did not start in time
 	exitRefused   = 4 // wrong cookie or credentials

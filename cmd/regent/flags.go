@@ -49,7 +49,7 @@ func title(cmd *cobra.Command) string {
 	return strings.TrimPrefix(cmd.CommandPath(), cmd.Root().Name()+" ")
 }
 
-// withHelp points to the command's help, unless the error already has a hint.
+// withHelp adds a hint to read the command's help, unless the error already has a hint.
 func withHelp(cmd *cobra.Command, err *ExitError) *ExitError {
 	return err.withHint(cmp.Or(err.Hint, "see "+cmd.CommandPath()+" --help"))
 }

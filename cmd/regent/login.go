@@ -173,7 +173,7 @@ func (s cookieSource) read(readFile func(path string, insecure bool) (cred.Cooki
 	return c, err
 }
 
-// nextSuffix ends the name of the file with the cookie that will replace the current one.
+// nextSuffix is added to the cookie file's name to find the new cookie during a rotation.
 const nextSuffix = ".next"
 
 // cookieIfPresent returns the zero Cookie if the file is missing or path is "".
@@ -204,8 +204,8 @@ func (s cookieSource) authorities(cluster string) (a, next *cred.Authority, err 
 	return a, next, err
 }
 
-// forNode sets the cookies of a node, and hides them from child processes. alsoFile has a second
-// cookie; "" means the next cookie, if there is one.
+// forNode sets the cookies of a node, and hides them from child processes. alsoFile names a second cookie
+// to accept; if it is "", the .next file is used, if present.
 func (s cookieSource) forNode(o *manager.Options, alsoFile string) (err error) {
 	if o.Cookie, err = s.Load(); err != nil {
 		return err

@@ -70,17 +70,17 @@ type logReader struct {
 	query  policy.LogQuery // the first query to each node
 	app    *status.App
 	nodes  map[node.Name]*nodeLog
-	lines  int // printed so far
+	lines  int // number of lines printed so far
 }
 
 // nodeLog says how far the log of one node was read.
 type nodeLog struct {
 	name    node.Name
 	query   *policy.LogQuery // for the next page; nil: the node has never answered
-	page    policy.LogPage   // without the lines that are printed
-	end     int64            // where this round ends, even if the app prints faster than the command reads
-	err     error            // of the last request
-	warning string           // the last one, while its cause lasts
+	page    policy.LogPage   // the lines that are fetched but not yet printed
+	end     int64            // the log position where this round stops, so that a fast app can't make the round endless
+	err     error            // error of the last request
+	warning string           // the last warning, kept so that it is not printed twice
 }
 
 func (r *logReader) read(ctx context.Context, app policy.App) error {
@@ -189,7 +189,8 @@ func (r *logReader) oldest(ctx context.Context, logs []*nodeLog) (oldest *nodeLo
 	return oldest
 }
 
-// before prefers the epoch to the time, because the clocks of nodes may differ.
+// before reports whether line a is older than line b. It prefers epochs to times, because clocks may
+// differ.
 func (r *logReader) before(a, b policy.Line) bool {
 	if r.app.Local() || a.Epoch == b.Epoch {
 		return a.Time.Before(b.Time)

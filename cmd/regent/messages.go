@@ -175,7 +175,7 @@ func (r *remote) ping(ctx context.Context, _ []string) error {
 	return err
 }
 
-// rpc prints JSON on one line, and other results unchanged.
+// rpc calls a function on the node. It prints a JSON result on one line, and other results unchanged.
 func (r *remote) rpc(ctx context.Context, args []string) error {
 	result, err := proc.Apply[proc.Payload](ctx, r.system, r.node, args[0], argumentOf(args[1:]))
 	if err != nil {
@@ -235,8 +235,8 @@ func sendChecked(ctx context.Context, self *proc.Self, to proc.Name, v any) erro
 	}
 }
 
-// argumentOf turns the arguments of a command line into one value. An argument that is valid JSON
-// is used as JSON, others become text. No argument is null, several become a list.
+// argumentOf turns the arguments of a command line into one value. An argument that is valid JSON is used
+// as JSON, others become text. Zero arguments become null, and several become a list.
 func argumentOf(words []string) any {
 	values := make([]json.RawMessage, 0, len(words))
 	for _, w := range words {

@@ -66,7 +66,7 @@ type nodeFlags struct {
 	eval   []evalCall
 }
 
-// bindConfig adds the flags that "regent doctor" has too.
+// bindConfig adds the flags that are shared with "regent doctor".
 func (f *nodeFlags) bindConfig(fs *pflag.FlagSet) {
 	fs.SortFlags = false
 	fs.StringVar(&f.sname, "sname", "", "short node `NAME`[@host]; the default host is this machine")
@@ -201,8 +201,8 @@ func (f *nodeFlags) nodeName() (node.Name, error) {
 	return completeName(f.name, true, fullHostname)
 }
 
-// completeName adds the machine's host name if s has no host, and checks that the name is long or
-// short as wanted.
+// completeName adds the machine's host name if s has no host, and checks that the name has the requested
+// form, long or short.
 func completeName(s string, long bool, hostname func() (string, error)) (node.Name, error) {
 	if !strings.Contains(s, "@") {
 		host, err := hostname()

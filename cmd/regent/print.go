@@ -96,7 +96,7 @@ func isTerminal(w io.Writer) bool {
 	return ok && term.IsTerminal(int(f.Fd()))
 }
 
-// oneLine makes text from elsewhere safe to print: it removes line breaks and escape codes.
+// oneLine makes untrusted text safe to print: it removes line breaks and escape codes.
 func oneLine(s string) string {
 	s = strings.ReplaceAll(strings.TrimSpace(s), "\n", "; ")
 	return strings.Map(func(r rune) rune {

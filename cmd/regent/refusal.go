@@ -24,7 +24,7 @@ func (c *client) reword(ctx context.Context, n node.Name, app policy.App, err er
 	text := strings.TrimPrefix(e.Description, string(e.Reason)+": ")
 	switch e.Reason {
 	case machine.RefuseAlreadyStarted, machine.RefuseNotStarted, machine.RefuseRunsHere:
-		if strings.Contains(text, " ") { // a whole sentence about another app
+		if strings.Contains(text, " ") { // the detail is already a full sentence, about another app
 			return err
 		}
 		text = fmt.Sprintf("%s is %s", app, e.Reason)

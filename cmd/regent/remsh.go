@@ -56,7 +56,7 @@ func (r *remote) prompt(ctx context.Context, fd int) error {
 	if err != nil {
 		return err
 	}
-	defer func() { _ = term.Restore(fd, old) }() // if this fails, nothing else can help
+	defer func() { _ = term.Restore(fd, old) }() // there is no way to recover from an error here
 	t := term.NewTerminal(struct {
 		io.Reader
 		io.Writer

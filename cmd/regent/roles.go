@@ -34,8 +34,8 @@ func (t *target) checkRole() error {
 	return e
 }
 
-// reportRefusal lets the servers log and count a command that the role does not allow. It publishes
-// to a subject that no role may use.
+// reportRefusal makes the servers log and count a command that the role does not allow. It publishes to a
+// subject that no role may use.
 func (t *target) reportRefusal(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, time.Second)
 	defer cancel()

@@ -8,7 +8,7 @@ import (
 	"github.com/spf13/cobra"
 )
 
-// release is the version in packages. The linker sets it: -X main.release=v1.2.3.
+// release is the version of a packaged build. The linker sets it: -X main.release=v1.2.3.
 var release string
 
 // version describes the build.

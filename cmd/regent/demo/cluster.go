@@ -65,7 +65,7 @@ func newCluster(executable string, fast bool) (c *cluster, err error) {
 
 func (c *cluster) path(name string) string { return filepath.Join(c.dir, name) }
 
-// writeFiles copies the classic files, and adds one with the ports and the app's command.
+// writeFiles copies the files of examples/classic, and adds a file with the ports and the app's command.
 func (c *cluster) writeFiles() error {
 	apps := fmt.Appendf(nil, `[{regent,
   [{ports, [{client, %d}, {cluster, %d}]},
@@ -85,8 +85,8 @@ func (c *cluster) writeFiles() error {
 	return cmp.Or(errs...)
 }
 
-// freePorts returns the first of n free ports in a row. They are below the ports that systems use
-// for outgoing connections.
+// freePorts returns the first of n free ports in a row. They are below the ports that operating systems
+// use for outgoing connections.
 func freePorts(n int) (first int, err error) {
 	first = 20000 + rand.IntN(9000)
 	for port := first; port < 30000; port++ {
@@ -102,7 +102,8 @@ func freePorts(n int) (first int, err error) {
 	return 0, fmt.Errorf("found no %d free ports in a row: %v", n, err)
 }
 
-// userSetting matches the variables that would lead a node to the user's own files or cluster.
+// userSetting matches the environment variables that would lead a node to the user's own files or
+// cluster.
 var userSetting = regexp.MustCompile(`^(REGENT_|NATS_|XDG_|HOME=|TMPDIR=)`)
 
 // command returns a regent command that uses only the directory of the demo.
@@ -121,11 +122,11 @@ func (c *cluster) command(ctx context.Context, args ...string) *exec.Cmd {
 	return cmd
 }
 
-// process is the process of a node.
+// process is the OS process of one node.
 type process struct {
 	*exec.Cmd
 	done     chan struct{} // closed when the process has ended
-	signaled bool          // the demo has told it to end
+	signaled bool          // the demo has sent a signal to stop the process
 }
 
 // start starts a node and appends its output to its log.
@@ -134,7 +135,7 @@ func (c *cluster) start(n node.Name, cmd *exec.Cmd) error {
 	if err != nil {
 		return err
 	}
-	defer func() { _ = log.Close() }() // the process has its own copy
+	defer func() { _ = log.Close() }() // the child has its own file descriptor
 	cmd.Stdout, cmd.Stderr = log, log
 	if err := cmd.Start(); err != nil {
 		return fmt.Errorf("start %s: %w", n, err)
@@ -172,14 +173,14 @@ func (c *cluster) printLogs(out io.Writer) {
 	}
 }
 
-// close ends all processes and removes the directory. It ignores errors: nothing else could help.
+// close ends all processes and removes the directory. It ignores errors.
 func (c *cluster) close() {
 	for _, p := range c.nodes {
 		_ = p.Process.Kill()
 		<-p.done
 	}
 	instances, _ := readLog(c.path(appLog))
-	_ = os.Remove(c.path(appLog)) // ends an instance that has outlived its node
+	_ = os.Remove(c.path(appLog)) // an orphaned instance exits when its log is gone
 	deadline := time.Now().Add(2 * time.Second)
 	for _, in := range instances {
 		for !gone(in.PID) && time.Now().Before(deadline) {

@@ -37,8 +37,8 @@ type demo struct {
 	claim   record   // the app's record just after the latest instance started
 }
 
-// Run plays the demo, and returns nil only if it has seen every step. It leaves no process and no
-// file. A fast demo has a shorter failover timeout.
+// Run runs the demo, and returns nil only if every step has passed its checks. It leaves no process and
+// no file. A fast demo has a shorter failover timeout.
 func Run(ctx context.Context, out io.Writer, fast bool) error {
 	executable, err := os.Executable()
 	if err != nil {

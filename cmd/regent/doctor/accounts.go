@@ -16,7 +16,7 @@ import (
 	"github.com/regent/regent/policy/node"
 )
 
-// sharedAccount is the account of all users for whom the server has no other account.
+// sharedAccount is the default NATS account, for users who are not assigned to an account.
 const sharedAccount = "$G"
 
 // Accounts checks that an app can't reach the account of the nodes. Without the app's connection, it
@@ -79,8 +79,8 @@ func probes(cluster bus.Cluster) []string {
 	return subjects
 }
 
-// hears reports whether one connection receives a message of the other. It waits up to a second,
-// because they may use different servers.
+// hears reports whether the connection "to" receives a message that "from" publishes. It waits up to a
+// second, because the connections may use different servers.
 func hears(ctx context.Context, to, from *nats.Conn, subjects []string) (bool, error) {
 	ctx, cancel := context.WithTimeout(ctx, time.Second)
 	defer cancel()

@@ -26,9 +26,9 @@ type Check struct {
 	Hint   string `json:"hint,omitempty"`
 }
 
-// Report is the document of "doctor --json".
+// Report is the output of "doctor --json".
 type Report struct {
-	Schema int     `json:"schema"` // 1
+	Schema int     `json:"schema"` // version of the format, always 1
 	OK     bool    `json:"ok"`     // no check failed
 	Checks []Check `json:"checks"`
 }

@@ -54,7 +54,7 @@ func Store(ctx context.Context, nc *nats.Conn, opts kv.Options) (checks []Check,
 
 // write tries a write, because a store can look healthy but accept nothing.
 func write(ctx context.Context, s *kv.Store) Check {
-	const slow = 200 * time.Millisecond // too much of the time that a node has to renew its lease
+	const slow = 200 * time.Millisecond // a slower write puts lease renewals at risk
 	begin := time.Now()
 	_, err := s.Probe(ctx)
 	took := time.Since(begin).Round(100 * time.Microsecond)
@@ -144,9 +144,9 @@ func troubles(d *status.Document, a *status.App) (texts []string) {
 	return texts
 }
 
-// Copies asks each voter whether its copy of the records is complete. The JetStream leader can't
-// tell: it counts a replica as current while that replica still loads data, or has just died. If the
-// voters are not known, all nodes must answer. External servers are not checked.
+// Copies asks each voter whether its copy of the records is complete. The JetStream leader can't tell: it
+// reports a replica as current while that replica still loads data, or has just died. If the voters are
+// not known, all nodes must answer. External servers are not checked.
 func Copies(ctx context.Context, d *status.Document, voters []node.Name, ask func(context.Context, node.Name) (*status.Document, error)) []Check {
 	if d.Quorum.Mode != status.Embedded {
 		return nil

@@ -52,7 +52,7 @@ func Warden() Check {
 	return ok("warden", "cgroups of version 2 are writable, so the warden can kill everything that an app has started")
 }
 
-// spaceMin is enough for a voter's store and some other files.
+// spaceMin is the free disk space, in bytes, needed for a voter's store and some other files.
 const spaceMin = 256 << 20
 
 // DataDir checks the data directory of a node.

@@ -48,11 +48,11 @@ func Permissions(ctx context.Context, nc *nats.Conn, self node.Name, cluster bus
 	return failed(name, hint, "a node lacks: %s", strings.Join(missing, ", "))
 }
 
-// testSubjects returns harmless subjects that a right must cover.
+// testSubjects returns harmless subjects with which to test a permission.
 func testSubjects(action, right string, self node.Name, cluster bus.Cluster) []string {
 	subjects := []string{right}
 	if prefix := "regent." + string(cluster) + "."; right == prefix+">" {
-		// An administrator may have granted this right in parts.
+		// An administrator may have split this wildcard into narrower permissions.
 		who := node.Token(string(cmp.Or(self, "doctor")))
 		subjects = []string{"hb.*", "cert.*", "api." + who + ".*", "node." + who + ".>", "kv.>"}
 		if action == "publish" {
@@ -79,7 +79,7 @@ func try(ctx context.Context, nc *nats.Conn, action, subject string) (err error)
 		// This message is harmless: it is an incomplete request, or a write to the wrong stream.
 		err = nc.PublishMsg(&nats.Msg{Subject: subject, Data: []byte("{}"), Header: nats.Header{nats.ExpectedStreamHdr: {"doctor"}}})
 	}
-	// A refusal arrives before the answer to the flush.
+	// A permission error arrives before the answer to the flush.
 	if err = cmp.Or(err, nc.FlushWithContext(ctx)); err == nil && nc.LastError() != before {
 		return nc.LastError()
 	}

@@ -29,7 +29,7 @@ type File struct {
 	StartTime uint64 `json:"start_time,omitempty"`
 }
 
-// ErrUnsafe is wrapped if other users can access the directory.
+// ErrUnsafe means that other users can access the directory of the node files.
 var ErrUnsafe = errors.New("other users can access the directory")
 
 const suffix = ".json"

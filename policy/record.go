@@ -54,8 +54,8 @@ const (
 	SessionDead    SessionState = "dead"    // ended by a proof of death: the processes are gone
 )
 
-// Over reports whether a session in this state has ended. A state that only a newer version knows
-// does not count as ended.
+// Over reports whether a session in this state has ended. A state that only a newer version knows is not
+// treated as ended.
 func (s SessionState) Over() bool {
 	return s == SessionClosed || s == SessionExpired || s == SessionDead
 }
@@ -72,19 +72,19 @@ type Host struct {
 	PIDNamespace uint64 `json:"pid_namespace"` // inode of /proc/self/ns/pid
 }
 
-// SessionRecord is the value of the key node.NODE: the node's lease, and what others need to prove
-// that its processes are gone. Tools cut long values, so the fields for people come first.
+// SessionRecord is the value of the key node.NODE: the node's lease, and what others need to prove that
+// its processes are gone. Tools cut long values, so the fields that operators read come first.
 type SessionRecord struct {
 	Node      node.Name    `json:"name"`
 	Session   Session      `json:"session"`
 	State     SessionState `json:"state"`
-	Since     Time         `json:"since"` // for people only
+	Since     Time         `json:"since"` // for display only
 	V         VersionField `json:"v"`
 	Seq       uint64       `json:"seq"`   // counts renewals
 	TTL       Duration     `json:"ttl"`   // this node's lease; other nodes wait for their own if that is longer
 	Process   Nonce        `json:"agent"` // random, new for each node process
 	PID       int          `json:"pid"`
-	StartTime uint64       `json:"start_time"` // of PID, in clock ticks after boot: the system reuses PIDs
+	StartTime uint64       `json:"start_time"` // start time of PID in clock ticks after boot, to detect a reused PID
 	UID       int          `json:"uid"`        // only a process of the same user can check that PID is gone
 	Groups    string       `json:"groups"`     // file on that host with the process groups of the node's apps
 	Host      Host         `json:"host"`
@@ -167,10 +167,10 @@ func (s Slot) Ended(rec Record) bool {
 // The stored form differs in one way: it has the fields of Owner at its top level (kv/record.go).
 type AppRecord struct {
 	Owner  Slot      `json:"-"`     // empty: free. After a release, Epoch and Nonce keep their values
-	Phase  AppPhase  `json:"phase"` // of the owner's instance
+	Phase  AppPhase  `json:"phase"` // phase of the owner's instance
 	Want   Want      `json:"want"`
 	Next   Slot      `json:"next"`  // the node that has asked to take over; it goes first, but has no right yet
-	Since  Time      `json:"since"` // the last change of owner, phase or want; for people only
+	Since  Time      `json:"since"` // the last change of owner, phase or want; for display only
 	App    App       `json:"app"`
 	High   Epoch     `json:"high"` // the highest epoch that the app ever got
 	First  First     `json:"first"`
@@ -182,9 +182,9 @@ type AppRecord struct {
 	Spec string `json:"spec,omitempty"`
 
 	Ended     []EndedNode `json:"ended,omitempty"`
-	StartKind StartKind   `json:"start_type"` // what the owner's instance was told at its start
+	StartKind StartKind   `json:"start_type"` // the start kind that was passed to the owner's instance
 	StartFrom node.Name   `json:"start_from"`
-	Error     string      `json:"error"` // why the last start failed; for people only
+	Error     string      `json:"error"` // why the last start failed; for display only
 	Extra     Extra       `json:"-"`
 }
 
@@ -196,8 +196,8 @@ type EndedNode struct {
 	Failed bool      `json:"failed,omitempty"` // the start of the app failed
 }
 
-// PermitRecord is the value of the key permit.APP: the app's permissions that survive a restart of
-// the node. For a node that is not listed, the node's configuration counts.
+// PermitRecord is the value of the key permit.APP: the app's permissions that survive a restart of the
+// node. For a node that is not listed, the node's configuration applies.
 type PermitRecord struct {
 	App   App                `json:"app"`
 	V     VersionField       `json:"v"`
@@ -293,7 +293,7 @@ type Write struct {
 	Record Record // Rev is ignored
 	Expect Revision
 	ID     string // message id: the store applies a repeated request only once, and answers it again
-	Alt    bool   // send it through another server than usual
+	Alt    bool   // send the write through another server than usual
 }
 
 // Outcome is what the node knows about a Write.
@@ -301,7 +301,7 @@ type Outcome int
 
 // The possible outcomes.
 const (
-	OutcomeUnknown Outcome = iota // no answer: it may have been applied, or may be applied later
+	OutcomeUnknown Outcome = iota // no answer: the write may have been applied, or may be applied later
 	OutcomeOK                     // applied, at the revision that the answer names
 	OutcomeRefused                // not applied: the last revision was not Expect
 )

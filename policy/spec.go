@@ -24,7 +24,7 @@ type Spec struct {
 	StartPhases []Phase       `json:"start_phases,omitempty"`
 	OnCrashLoop CrashLoop     `json:"on_crash_loop,omitempty"`
 	Rules       Rules         `json:"rules,omitempty"`
-	Together    []App         `json:"together,omitempty"` // all apps that share one node with this one, and itself, in the order of their starts
+	Together    []App         `json:"together,omitempty"` // the apps that must run on the same node, including this one, in start order
 	Changes     int           `json:"changes,omitempty"`  // how often the spec was changed while nodes ran
 	Extra       Extra         `json:"-"`
 }

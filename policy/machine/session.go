@@ -174,10 +174,10 @@ func (m *Machine) learnOwnSession(old policy.Record) {
 	}
 	switch {
 	case s.id == "" || s.bucketGone || rec.Session == s.id && rec.State == policy.SessionClosed:
-		// If this node closed the session itself, the answer to that request counts.
+		// This node is closing the session itself, and waits for the answer to that request.
 	case rec.Session == s.id && !rec.State.Over():
 		s.rev = m.self.rev
-	case m.self.rev >= s.rev: // equal: the store went back and used the revision again
+	case m.self.rev >= s.rev: // equal revisions mean that the store was rolled back and reused one
 		m.fence(fmt.Sprintf("its session was ended by others (%s)", rec.State))
 	}
 }

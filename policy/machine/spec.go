@@ -14,7 +14,7 @@ type spec struct {
 
 	current policy.SpecRecord // from this node's files, later from the record
 	files   string            // digest of this node's files
-	joined  bool              // this process had a session or adopted a specification: now it adopts every applied one
+	joined  bool              // the process had a session or adopted a specification, so it adopts all later changes
 	adopted policy.Revision   // revision of the specification in use; 0: none was adopted yet
 	changes []*call           // commands whose change is not written yet, the oldest first
 }
@@ -97,7 +97,7 @@ func (m *Machine) decideDigest() {
 	case rec.Digest == s.current.Digest || m.knownFiles() || m.ownSpecIsNewer(rec):
 		return
 	case rec.Applied && s.adopted > 0 && slices.Equal(rec.Voters, s.current.Voters):
-		return // this node will adopt it
+		return // this node will adopt the stored specification
 	case !rec.Applied && m.mustWithdraw():
 		return // decideOwnSpec ends this node when it has a session
 	}
@@ -149,8 +149,8 @@ func (m *Machine) decideOwnSpec(rec *policy.SpecRecord) {
 	}
 }
 
-// othersRememberSpec reports whether this node leaves it to others to write a lost specification
-// again. They know what was applied or loaded, and this node has only its files.
+// othersRememberSpec reports whether this node should let other nodes rewrite a lost specification. They
+// know what was applied or loaded, while this node has only its files.
 func (m *Machine) othersRememberSpec() bool {
 	remembers := func(mb *member) bool { return mb.isUp() && !mb.heartbeat.Hidden && mb.heartbeat.Spec > 0 }
 	return m.spec.adopted == 0 && m.anyMember(remembers) && !m.passed(m.bucket.since.Add(2*m.quarantine()))
@@ -162,7 +162,7 @@ func (m *Machine) writeOwnSpec() {
 	if rec != nil && m.movesVoters(rec) {
 		own.Applied, own.Loaded = true, rec.Loaded
 	}
-	if rec != nil && m.spec.readable() && !own.Supersedes(rec) { // other files replace the record
+	if rec != nil && m.spec.readable() && !own.Supersedes(rec) { // a specification from different files replaces the record
 		own.Serial, own.Before = max(own.Serial, rec.NextSerial()), slices.Concat(rec.Before, own.Before)
 		own.Follow(rec.Digest)
 	}
@@ -170,8 +170,8 @@ func (m *Machine) writeOwnSpec() {
 	m.put(&m.spec.record, OpSpec, policy.Record{Config: &own}, m.spec.rev)
 }
 
-// repairSpec replaces a record that is damaged or deleted. Nodes that have used it do so. Another
-// node does so only if no node is up that could.
+// repairSpec rewrites a damaged or deleted specification record. A node that has never used the record
+// does so only if no node that has used it is up.
 func (m *Machine) repairSpec() {
 	others := m.anyMember(func(mb *member) bool { return mb.canOwn() && (!mb.known || mb.heartbeat.Spec > 0) })
 	if m.active() && (m.spec.adopted > 0 || !others) {
@@ -194,8 +194,8 @@ func (m *Machine) liveNodeUses(rec *policy.SpecRecord) (used, unheard bool) {
 	return used, unheard
 }
 
-// knownFiles reports whether the cluster knows this node's files: they have an earlier specification
-// of the cluster, or a node that is up has joined with the same ones.
+// knownFiles reports whether this node's files match an earlier specification of the cluster, or the
+// files with which a live node has joined.
 func (m *Machine) knownFiles() bool {
 	rec := m.spec.stored()
 	same := func(mb *member) bool { return mb.isUp() && mb.heartbeat.Files == m.spec.files }
@@ -222,7 +222,7 @@ func (m *Machine) joinApplied(rec *policy.SpecRecord) {
 			". It uses the applied one. If its files are old, replace them. If they are new, run: regent config apply FILE"
 		m.emit(audit.Event{Type: audit.Config, Node: m.cfg.Self, Warning: true, Detail: detail})
 		m.adopt(rec)
-	case voters && !used: // wait: a node that is not heard yet may use it
+	case voters && !used: // wait, because a node that was not heard yet may use this specification
 	default:
 		m.exit(exitDigest, "the specification differs from the one applied by "+string(rec.Node), digestHint)
 	}
@@ -245,7 +245,7 @@ func (m *Machine) adopt(rec *policy.SpecRecord) {
 	for i := range specs {
 		m.specify(&specs[i])
 	}
-	m.loads = nil // relist has counted planned placements in it
+	m.loads = nil // relist has added planned placements to the loads
 	m.markChanged()
 }
 
@@ -280,7 +280,7 @@ func (m *Machine) drop(a *app) {
 	if a.Start && (a.started || m.phase == PhaseSyncing) {
 		a.boot = bootDeferred
 		if a.intent != nil {
-			a.intent.before.boot = bootDeferred // also if an earlier command is given up
+			a.intent.before.boot = bootDeferred // keep this state even if an earlier command is undone
 		}
 		m.emit(audit.Event{Type: audit.AppStartFailed, App: a.App, Node: m.cfg.Self, Warning: true, Detail: "the applied configuration does not have this app"})
 	}

@@ -19,8 +19,8 @@ func (m *Machine) commandSpec(c *call) *Refusal {
 	return nil
 }
 
-// refuseChange says why a change is refused; nil: it is not. While an app is in use, it can't
-// change between local and distributed, and load/2 can't change its specification.
+// refuseChange returns why a change is refused, or nil. While an app is in use, it can't change between
+// local and distributed, and load/2 can't change its specification.
 func (m *Machine) refuseChange(c *call) *Refusal {
 	if c.Spec != nil {
 		return cmp.Or(m.refuseLocal(c.Spec.App), m.refuseLoad(c.Spec))
@@ -99,7 +99,8 @@ func (m *Machine) decideChange() {
 	old := s.stored()
 	rec := *old
 	rec.Node, rec.Session = m.cfg.Self, m.session.id
-	// A cut-off node may remember higher serials from a lost bucket. The time of day is above those too.
+	// A cut-off node may remember higher serials from a lost bucket. The wall-clock time is higher than
+	// those serials too.
 	rec.Serial = max(old.NextSerial(), int64(m.cfg.Wall()))
 	rec.Loaded = slices.Clone(rec.Loaded)
 	if c.Spec != nil {

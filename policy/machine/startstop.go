@@ -10,18 +10,18 @@ import (
 
 // commanded is the combined effect of all start and stop commands on this node.
 type commanded struct {
-	started     bool // this node takes part: it runs the app, or is a standby (OTP: started)
+	started     bool // this node runs the app, or is a standby (OTP: started)
 	boot        bootState
 	order       order
 	restartType policy.RestartType // from the latest start or takeover
 }
 
-// bootState says what has become of a start on the node's own command line. No person watches such a
-// start, so a failure must not end it.
+// bootState tracks a start that came from --start. No operator watches such a start, so a failure must
+// not cancel it.
 type bootState int
 
 const (
-	bootNone       bootState = iota // there was none: only commands start the app here
+	bootNone       bootState = iota // the app is not in --start
 	bootDeferred                    // the specification lacks the app; the app starts when it is added again
 	bootHolds                       // the app stays started here, even if a start fails or is given up
 	bootSuperseded                  // the app was stopped and started by hand since; the next node still tries after a failure
@@ -48,7 +48,7 @@ func (m *Machine) startAsToldAtBoot(a *app) {
 	m.beginStart(a, a.Type)
 	a.boot = bootHolds
 	if a.intent != nil {
-		before := &a.intent.before // this start stays if an earlier command is given up
+		before := &a.intent.before // keep this start even if an earlier command is undone
 		before.started, before.boot, before.order = true, a.boot, a.order
 	}
 }
@@ -81,7 +81,7 @@ func (m *Machine) commandStart(a *app, c *call) *Refusal {
 	}
 	c.wasStandby = a.started && a.Spec != nil && !a.isStopped()
 	if !c.AtBoot || a.Spec == nil {
-		a.failed = "" // only a person overrules a failure
+		a.failed = "" // only an operator's command clears a failure
 	}
 	m.beginStart(a, c.Type)
 	return nil
@@ -162,8 +162,8 @@ func (m *Machine) skipWrite(a *app) bool {
 	return true
 }
 
-// startResult reports whether the app runs, or can't be expected to. A start that fails is taken
-// back, unless this node has another reason to stay a standby.
+// startResult reports whether the app runs, or can't be expected to. A start that fails is undone, unless
+// this node has another reason to stay a standby.
 func (m *Machine) startResult(a *app, c *call) (bool, *Refusal) {
 	fail := func(staysStandby bool, why *Refusal) (bool, *Refusal) {
 		a.started, m.heartbeat.changed = staysStandby || a.boot == bootHolds, true
@@ -202,19 +202,19 @@ func (m *Machine) awaitsDisk(a *app) bool {
 	return m.lacksDisk(a) && a.listed(m.cfg.Self) && !m.live(a.rec.Owner) && !m.anyCandidate(a)
 }
 
-// awaitsReturn reports whether the app waits without limit until its dead owner comes back. This node
-// is not back while it can't run the app.
+// awaitsReturn reports whether the app waits without limit until its dead owner comes back. If this node
+// was the owner, it has come back only once it can run the app.
 func (m *Machine) awaitsReturn(a *app) bool {
 	return m.cause(a, "") == status.CauseInfinite && (a.rec.Owner.Node != m.cfg.Self || !m.runnable(a))
 }
 
-// commandStop is application:stop/1. On the owner it stops the app everywhere. On another node, only
-// that node no longer takes part.
+// commandStop is application:stop/1. On the owner it stops the app everywhere. On another node, it only
+// ends that node's role as a standby.
 func (m *Machine) commandStop(a *app, c *call) *Refusal {
 	if m.cfg.Hidden && a.Spec != nil {
 		c.All = false // a hidden node writes no records, so it can't stop the app on other nodes
 	}
-	// If the record names another node, an instance here is about to end and does not count.
+	// If the record names another node, an instance here is about to end and is ignored.
 	elsewhere := a.rec != nil && !a.rec.Owner.Empty() && a.rec.Owner.Node != m.cfg.Self
 	owner := m.owns(a) || a.run != nil && !elsewhere
 	if !owner && !c.All && (!a.started || a.caller(VerbStart) != nil) {
@@ -235,8 +235,8 @@ func (m *Machine) commandStop(a *app, c *call) *Refusal {
 	return nil
 }
 
-// requestStop writes that the app is to be stopped. The owner does this when told to stop, and any
-// node for a stop everywhere.
+// requestStop marks the app as stopped in its record. The owner does this for any stop command, and other
+// nodes only for "stop --all".
 func (m *Machine) requestStop(a *app) {
 	if a.rec.Want == policy.WantStopped && a.rec.First == policy.FirstNone && m.skipWrite(a) {
 		return

@@ -12,13 +12,12 @@ import (
 	"github.com/regent/regent/policy/status"
 )
 
-// Status is everything that a node tells people and programs. It is a copy that the caller may
-// keep.
+// Status is everything that a node reports. It is a copy that the caller may keep.
 type Status struct {
 	Node    node.Name
 	Phase   Phase
 	Detour  bool     // this node's usual server can't reach the records, but another one can
-	Waiting []string // what this node waits for, in words for people
+	Waiting []string // what this node waits for, as readable text
 	Missing []node.Name
 	Session policy.Session
 	Fence   Instant       // when the apps of Session must be gone; 0 without a session
@@ -42,8 +41,8 @@ func (s *Status) Document(cluster string, quorum status.Quorum, downVoters []nod
 func (m *Machine) Status() Status { return m.StatusFunc()() }
 
 // StatusFunc copies the machine's state, and returns a function that builds the Status from the copy.
-// Copying is quick (apps plus nodes). Building is slow (apps times nodes), and another goroutine may
-// do it while the machine goes on.
+// Copying is quick (apps plus nodes). Building is slow (apps times nodes), and another goroutine may do
+// it while the machine keeps running.
 //
 // Records, specifications and heartbeats are not copied: the machine never changes them in place.
 func (m *Machine) StatusFunc() func() Status {
@@ -126,7 +125,7 @@ func (m *Machine) waitingFor() []string {
 	out := m.describeAbsent(m.missing())
 	switch b := &m.bucket; {
 	case m.phase != PhaseUp:
-	case b.lost != "" && (!b.ready || m.session.id == "" || m.cannotReadStore()): // a node with a session can go on for a while
+	case b.lost != "" && (!b.ready || m.session.id == "" || m.cannotReadStore()): // a node with a session can work without the mirror for a while
 		out = append(out, "the store: "+b.lost)
 	case !b.ready:
 		out = append(out, "the store to answer")
@@ -318,7 +317,7 @@ func (m *Machine) failures(a *app) string {
 	return strings.Join(out, "; ")
 }
 
-// appState derives the state from the record and the heartbeats. It is stored nowhere.
+// appState derives the state from the record and the heartbeats. The state is never stored.
 func (m *Machine) appState(a *app, startedSomewhere bool) status.AppState {
 	rec := a.rec
 	switch {
@@ -344,7 +343,7 @@ func (m *Machine) appState(a *app, startedSomewhere bool) status.AppState {
 
 func (m *Machine) ownedState(a *app) status.AppState {
 	mine, owner := m.owns(a), m.member(a.rec.Owner.Node)
-	crashed := mine && a.run == nil || !mine && owner.known && owner.apps[a.App].Run == 0 // it will start again
+	crashed := mine && a.run == nil || !mine && owner.known && owner.apps[a.App].Run == 0 // the app will start again
 	switch {
 	case mine && a.run != nil && a.run.stopping(), a.startedAgain():
 		return status.AppStopping

@@ -17,8 +17,8 @@ import (
 //     its session ends at the deadline. It writes nothing until no old instance can run
 //     (decideTrust). Then the nodes write the records again, with higher epochs.
 
-// leaseEnds returns when the lease runs out, by the clock that says sooner. While a virtual machine
-// is paused, the clock since boot stands still. Afterwards only the time of day is corrected.
+// leaseEnds returns when the lease runs out, by the boot clock or the wall clock, whichever is sooner.
+// The boot clock stops while a virtual machine is paused, and only the wall clock is corrected later.
 func (m *Machine) leaseEnds() Instant {
 	s := &m.session
 	if s.id == "" || s.deadline == 0 {
@@ -93,7 +93,7 @@ func (m *Machine) cannotReadStore() bool {
 func (m *Machine) newBucket(id policy.Identity) {
 	m.bucket = bucket{identity: id, since: m.now, notFirst: m.bucket.identity != "", lostAt: m.now}
 	if m.session.id != "" && m.session.deadline == 0 {
-		m.session = session{} // it was never renewed: nothing runs in it, and it would never end
+		m.session = session{} // a session that was never renewed has no apps and no deadline
 	}
 	m.session.bucketGone = m.session.id != ""
 	for _, k := range m.keys() {
@@ -104,7 +104,7 @@ func (m *Machine) newBucket(id policy.Identity) {
 	}
 	for _, a := range m.apps {
 		a.rec, a.damaged = nil, ""
-		a.alarms.owner, a.alarms.up = "", false // upRev is of the old bucket
+		a.alarms.owner, a.alarms.up = "", false // upRev belongs to the old bucket
 	}
 	for _, mb := range m.members {
 		mb.unchangedSince = m.now
@@ -120,8 +120,8 @@ func (m *Machine) newBucket(id policy.Identity) {
 	m.markChanged()
 }
 
-// decideTrust decides whether this node may act on the bucket. A store that has lost data would give
-// epochs and apps twice.
+// decideTrust decides whether this node may act on the bucket. A store that has lost data could hand out
+// the same epoch or app twice.
 func (m *Machine) decideTrust() {
 	switch b := &m.bucket; {
 	case !b.ready:

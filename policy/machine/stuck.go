@@ -8,8 +8,8 @@ import (
 	"github.com/regent/regent/policy/status"
 )
 
-// What does a node do if a process survives SIGKILL? It tells everybody, and decides nothing else. The
-// run has not ended, so the node keeps the app and renews its lease, even while it shuts down.
+// This file handles processes that survive SIGKILL. The node only reports them. The run has not ended, so
+// the node keeps the app and renews its lease, even while it shuts down.
 
 // Stuck says that a process of an instance survives SIGKILL. Exited or StartFailed follows if the
 // process ever ends.

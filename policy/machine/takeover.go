@@ -93,7 +93,7 @@ func (m *Machine) takeoverResult(a *app, c *call) (bool, *Refusal) {
 	case a.isStopped():
 		a.take = takeNone // a later start must not continue this takeover
 		return true, &Refusal{RefuseStopped, string(a.App)}
-	case !m.owns(a) && (!a.permitted || !a.listed(m.cfg.Self)): // that has changed since the command
+	case !m.owns(a) && (!a.permitted || !a.listed(m.cfg.Self)): // the permission or the list has changed since the command
 		a.take = takeNone
 		return true, refuse(RefuseOvertaken, "%s may no longer run on %s", a.App, m.cfg.Self)
 	case a.take == takeNone && !m.owns(a) && m.isRunning(a):
@@ -114,15 +114,15 @@ func (m *Machine) decideTakeover(a *app) {
 	m.expireReturn(a, wants)
 	switch {
 	case !wants && a.take == takeOnStart && m.isRunning(a) && m.candidate(a, m.cfg.Self):
-		a.take = takeNone // the start or permit here moved nothing; from now on a later command elsewhere counts
+		a.take = takeNone // the start or permit here moved nothing, and must not override later commands
 	case !wants, a.take != takeCommand && m.awaitsBetter(a):
 	case m.reserveEpoch(a):
 		m.ask(a)
 	}
 }
 
-// awaitsBetter reports whether this node has just returned, and has not heard a better node that
-// holds a lease. Then it may only seem to be the best one. The wait ends after one lease.
+// awaitsBetter reports whether this node has just returned, and has not heard a better node that holds a
+// lease. This node may then wrongly take itself for the best. The wait ends after one lease.
 func (m *Machine) awaitsBetter(a *app) bool {
 	unheard := func(mb *member) bool {
 		return a.Spec.Better(mb.name, m.cfg.Self) && mb.liveSession() != nil && (!mb.isUp() || !mb.known)
@@ -190,14 +190,14 @@ func (a *app) yieldToCommand(rec *policy.AppRecord) {
 	}
 }
 
-// relist gives the app a new specification. That alone is no reason for this node to take the app
-// over. A takeover that it wanted before goes on.
+// relist gives the app a new specification. That alone is no reason for this node to take the app over. A
+// takeover that the node already wanted continues.
 func (m *Machine) relist(a *app, s *policy.Spec) {
 	takes := a.rec != nil && !a.rec.Owner.Empty() && m.wantsTakeover(a)
 	a.Spec, a.noTakeoverIn = s, m.session.id
 	switch {
 	case !a.listed(m.cfg.Self):
-		a.take = takeNone // this node may not run it any more
+		a.take = takeNone // this node may not run the app any more
 	case takes:
 		a.noTakeoverIn = ""
 	}
@@ -223,7 +223,7 @@ func (m *Machine) decideAsked(a *app) {
 	switch {
 	case a.rec.Want != policy.WantRun || a.startedAgain() || !m.candidate(a, m.cfg.Self) || m.follows(a):
 		m.write(a, OpClearNext, func(rec *policy.AppRecord) { rec.Next = policy.Slot{} })
-	case a.take == takeCommand && !a.rec.Next.Command: // first asked by priority, then told by command
+	case a.take == takeCommand && !a.rec.Next.Command: // a takeover command came after this node had asked by priority
 		m.ask(a)
 	case m.mayClaim(a):
 		m.sendClaim(a)

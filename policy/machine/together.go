@@ -27,8 +27,8 @@ func (m *Machine) findApp(name policy.App) *app {
 	return nil
 }
 
-// group returns the app's group in the order of the starts; nil: it has none. A group counts only if
-// the specifications of all its members agree.
+// group returns the members of the app's group in start order, or nil. A group exists only if the
+// specifications of all its members agree.
 func (m *Machine) group(a *app) (members []*app) {
 	if a.Spec == nil {
 		return nil
@@ -59,7 +59,8 @@ func (m *Machine) later(a *app) []*app {
 	return group[slices.Index(group, a)+1:]
 }
 
-// groupObstacle is the obstacle of the app or of a later member. A failure comes last, as in obstacle.
+// groupObstacle returns why this node can't run the app or a later member of its group. As in obstacle,
+// any other reason takes precedence over a failed start.
 func (m *Machine) groupObstacle(a *app) (status.Standing, string) {
 	why, text := m.obstacle(a)
 	for _, b := range m.later(a) {
@@ -70,7 +71,8 @@ func (m *Machine) groupObstacle(a *app) (status.Standing, string) {
 	return why, text
 }
 
-// commandFollower passes a command for a follower on to the head. A type applies only to the follower.
+// commandFollower passes a command for a follower on to the head. A restart type applies only to the
+// follower.
 func (m *Machine) commandFollower(a *app, c *call) *Refusal {
 	restartType := c.Type
 	c.App, c.Type = m.head(a).App, ""
@@ -96,7 +98,8 @@ func (m *Machine) resetGroup(a *app) *Refusal {
 	return refusal
 }
 
-// followHead tells a follower what its head was told. Only the head's owner writes the follower's record.
+// followHead applies the commands that a group's head got to a follower. Only the head's owner writes the
+// follower's record.
 func (m *Machine) followHead(a *app) {
 	head := m.head(a)
 	if head != a && a.boot == bootHolds && head.boot != bootHolds {
@@ -186,7 +189,7 @@ func (m *Machine) endGroup(a *app) {
 	}
 }
 
-// blame puts the app's name into a reason that is reported for its head.
+// blame adds a follower's name to a failure reason that is reported for the group's head.
 func (a *app) blame(reason string) string {
 	if rest, loops := strings.CutPrefix(reason, crashLoop); loops {
 		return crashLoop + a.blame(rest)

@@ -14,11 +14,11 @@ import (
 type NodeRun struct {
 	Node    node.Name
 	Process policy.Nonce
-	TTL     time.Duration // of the node's lease
+	TTL     time.Duration // length of the node's lease
 }
 
-// Warden is what a warden knows about the node that it watches. G identifies a process group. All
-// times count from the boot of the host.
+// Warden is what a warden knows about the node that it watches. G identifies a process group. All times
+// are measured from the boot of the host.
 type Warden[G comparable] struct {
 	NodeRun
 

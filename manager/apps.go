@@ -74,7 +74,7 @@ type apps struct {
 	runners    map[policy.App]run.Runner
 
 	cleanups      map[policy.App]run.Cleanup
-	cleanupErrors map[policy.App]string // from before this run of the node
+	cleanupErrors map[policy.App]string // cleanups that failed before this node process started
 }
 
 // openApps creates empty directories for the NATS logins of commands. Call prepare() before the first

@@ -222,8 +222,8 @@ func (n *Node) sharedStatus() (status.Document, error) {
 	return n.reporter.sharedStatus(0), nil
 }
 
-// Processes returns this node's system of Erlang-like processes, or nil until Connected is closed. The
-// system's calls fail after Run has returned.
+// Processes returns this node's proc.System, which runs Erlang-like processes. The result is nil until
+// Connected is closed. Calls to the proc.System fail after Run has returned.
 func (n *Node) Processes() *proc.System {
 	select {
 	case <-n.connected:

@@ -14,7 +14,7 @@ func canCleanUp(app config.App) error {
 	return cmp.Or(osproc.CanCleanUp(), cleanupCommand(app).User.Check())
 }
 
-// newCleanup returns the app's cleanup, or nil, and why the last one has failed.
+// newCleanup returns the app's cleanup, or nil. If the previous cleanup failed, it also returns why.
 func newCleanup(cfg *config.Config, app config.App, groupsFile string) (_ run.Cleanup, failure string) {
 	c := &osproc.Cleanup{App: app.Name, Command: cleanupCommand(app), Timeout: app.Cleanup.Timeout, GroupsFile: groupsFile, Save: replaceFile}
 	group := cfg.Together(app.Name)

@@ -38,7 +38,7 @@ type CookieState = access.Cookies
 // cookies knows which cookies a node uses and accepts, and replaces them while the node runs.
 type cookies struct {
 	cluster   string
-	path      string                   // of the cookieFile
+	path      string                   // where the cookieFile is saved
 	readFiles func() ([]Cookie, error) // may be nil
 	log       *slog.Logger
 	authority *cred.CurrentAuthority

@@ -15,9 +15,9 @@ import (
 // SpecRecord is the value of the key config: the specification that all nodes of the cluster use.
 type SpecRecord struct {
 	V       VersionField `json:"v"`
-	Node    node.Name    `json:"node"` // the node that wrote it, and its session
+	Node    node.Name    `json:"node"` // the node that wrote the record, and its session
 	Session Session      `json:"session"`
-	Digest  string       `json:"digest"`            // of the cluster's name, Voters and Specs; nodes compare their files with it
+	Digest  string       `json:"digest"`            // hash of the cluster's name, Voters and Specs; nodes compare their files with it
 	Applied bool         `json:"applied,omitempty"` // set by regent config apply; stays in force until the next one, even if all nodes restart
 	Voters  []node.Name  `json:"voters"`            // sorted
 	Specs   []Spec       `json:"apps"`              // from the configuration files, sorted by app

@@ -41,7 +41,7 @@ type Options struct {
 
 // Clock is the time of this host.
 type Clock interface {
-	// Now also counts while the host is suspended, and never goes back (CLOCK_BOOTTIME).
+	// Now keeps advancing while the host is suspended, and never goes back (CLOCK_BOOTTIME).
 	Now() machine.Instant
 	// Wall is the wall clock in Unix milliseconds. It shows how long a virtual machine was paused.
 	Wall() int64
@@ -58,7 +58,7 @@ type Ports struct {
 	Store    Store
 	Journal  *Journal
 	Runners  map[policy.App]run.Runner  // an app without a runner can't run on this node
-	Cleanups map[policy.App]run.Cleanup // of the apps that have one
+	Cleanups map[policy.App]run.Cleanup // only for apps that have a cleanup
 
 	Publish func(machine.Heartbeat) error
 	Append  func(context.Context, audit.Event) error // adds an event to the history; a repeated event does no harm
@@ -166,8 +166,8 @@ func (a *Agent) LastStep() machine.Instant { return machine.Instant(a.lastStep.L
 
 // Stats count what a node has dropped because it must not wait.
 type Stats struct {
-	Unheard       uint64 // heartbeats of other nodes: the loop was too slow
-	Unsent        uint64 // own heartbeats: the bus was too slow
+	Unheard       uint64 // received heartbeats dropped because the loop was too slow
+	Unsent        uint64 // outgoing heartbeats dropped because the bus was too slow
 	EventsLost    uint64 // missing in the history
 	EventsWaiting uint64 // not in the history yet
 }

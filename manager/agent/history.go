@@ -22,8 +22,8 @@ import (
 const (
 	historyMax  = 4096                   // events that wait for the store: enough for hours of an outage
 	logMax      = 1024                   // events that wait for the log
-	appendMax   = time.Second            // for one attempt
-	appendRetry = 200 * time.Millisecond // between two attempts
+	appendMax   = time.Second            // timeout of one attempt to store an event
+	appendRetry = 200 * time.Millisecond // pause between two attempts
 	textMax     = 4 << 10                // bytes of a text from an app or a client: it must fit into a NATS message
 )
 

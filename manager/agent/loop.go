@@ -21,13 +21,14 @@ const (
 	// Without a connection, a write fails at once and the state machine retries at once. unknownPause
 	// prevents a busy loop.
 	unknownPause = 50 * time.Millisecond
-	// Each new condition of an instance costs a heartbeat, and an app may change its text all the time.
+	// conditionEvery limits how often an instance's condition is reported. Each report costs a heartbeat,
+	// and an app may change its status text constantly.
 	conditionEvery = 250 * time.Millisecond
 
 	statusEvery = 20 * time.Millisecond  // minimum time between statuses, unless a caller waits
-	watchRetry  = 500 * time.Millisecond // before a failed watch starts again
+	watchRetry  = 500 * time.Millisecond // pause before a failed watch is retried
 	flushMax    = time.Second            // how long a node that ends waits for its last heartbeat and events
-	outboxMax   = 16                     // the heartbeats of four seconds
+	outboxMax   = 16                     // enough for four seconds of heartbeats
 )
 
 // loop is the state of the goroutine that owns the state machine.
@@ -100,7 +101,7 @@ func (l *loop) run(ctx context.Context) machine.Exit {
 
 func (l *loop) stepUntilExit(ctx context.Context) {
 	var shownAt machine.Instant // when the loop took its last snapshot for the status
-	var shown uint64            // the state machine's Decided counter at that time
+	var shown uint64            // the state machine's Decided counter at the last snapshot
 	show := func() {
 		l.toStatus <- snapshot{l.machine.StatusFunc(), l.answers}
 		l.answers, shown, shownAt = map[chan error]error{}, l.machine.Decided(), l.opts.Clock.Now()
@@ -141,7 +142,7 @@ func (l *loop) step(ctx context.Context) {
 	l.lastStep.Store(int64(now))
 	actions := l.machine.Step(now, inputs...)
 	panicOnBug(l.machine.Check(), inputs, l.machine.Status)
-	l.KillAt(l.machine.Doom()) // before the actions: this process may hang as soon as an app runs
+	l.KillAt(l.machine.Doom()) // arm the deadline before the actions, because this process may hang once an app runs
 	l.fence.Store(int64(l.machine.Fence()))
 	for _, a := range actions {
 		l.perform(ctx, a)
@@ -291,7 +292,7 @@ func (l *loop) reportStuck(a machine.StartApp, i *run.Instance) {
 	}
 }
 
-// follow tells the state machine how an instance is, until the instance has ended.
+// follow reports an instance's progress and health to the state machine until the instance ends.
 func (l *loop) follow(id machine.RunID, i *run.Instance) {
 	started, conditions := i.Started(), i.Conditions()
 	var pause <-chan time.Time

@@ -24,13 +24,13 @@ type Document struct {
 	Paused  bool      `json:"paused"`
 	Quorum  Quorum    `json:"quorum"`
 
-	// WaitingFor lists the nodes that are down and that this one needs for its barrier or for a
-	// quorum. Waiting says in words everything that it waits for.
+	// WaitingFor lists the down nodes that this node needs for its barrier or for a quorum. Waiting
+	// describes, as text, everything that this node waits for.
 	WaitingFor []node.Name `json:"waiting_for,omitempty"`
 	Waiting    []string    `json:"waiting,omitempty"`
 
 	Nodes     []Node `json:"nodes"`
-	MoreNodes int    `json:"more_nodes,omitempty"` // how many are left out of Nodes: they are down and not configured
+	MoreNodes int    `json:"more_nodes,omitempty"` // number of down, unconfigured nodes that Nodes leaves out
 	Apps      []App  `json:"apps"`
 }
 
@@ -61,8 +61,8 @@ func sorted[T ~string](list []T) []T {
 	return append([]T{}, slices.Sorted(slices.Values(list))...)
 }
 
-// strangersMax is how many nodes a document lists that are down and not configured. Anybody who can
-// write records could add thousands.
+// strangersMax limits how many down, unconfigured nodes a document lists. Anybody who can write records
+// could add thousands.
 const strangersMax = 100
 
 // dropStrangers removes the oldest nodes that are down and not configured, if there are too many.
@@ -149,12 +149,12 @@ const (
 	AppStopping    AppState = "stopping"
 	AppFailingOver AppState = "failing_over"
 	AppFailed      AppState = "failed"
-	AppBackoff     AppState = "backoff" // it has crashed, and starts again after a pause
-	AppBlocked     AppState = "blocked" // it can't run until somebody removes the cause, which Error names
+	AppBackoff     AppState = "backoff" // the app has crashed, and starts again after a pause
+	AppBlocked     AppState = "blocked" // the app can't run until somebody removes the cause, which Error names
 )
 
-// App describes one app. While it does not run, Node is empty, Epoch is its last epoch, and Since
-// is the time of the last change. StartType and From are what its process was told.
+// App describes one app. While it does not run, Node is empty, Epoch is its last epoch, and Since is the
+// time of the last change. StartType and From are the values passed to the app at its start.
 type App struct {
 	Name       policy.App         `json:"name"`
 	State      AppState           `json:"state"`
@@ -170,15 +170,15 @@ type App struct {
 	Permitted  map[node.Name]bool `json:"permitted"`            // has every node of Nodes
 	RunningOn  []node.Name        `json:"running_on,omitempty"` // only for a local app
 	WaitingFor node.Name          `json:"waiting_for,omitempty"`
-	Next       node.Name          `json:"next,omitempty"`     // the node that has asked to take it over
-	Together   []policy.App       `json:"together,omitempty"` // its group, in the order of the starts
-	After      []policy.App       `json:"after,omitempty"`    // these apps must run before it starts
+	Next       node.Name          `json:"next,omitempty"`     // the node that has asked to take the app over
+	Together   []policy.App       `json:"together,omitempty"` // the app's group, in start order
+	After      []policy.App       `json:"after,omitempty"`    // these apps must run before this app starts
 	Error      string             `json:"error"`
-	Cause      Cause              `json:"cause"`                // why it runs there, or why it does not run
+	Cause      Cause              `json:"cause"`                // why the app runs on its node, or does not run
 	Candidates []Candidate        `json:"candidates,omitempty"` // one per node of its list
 
 	Restarts    int         `json:"restarts"`     // on all nodes that are up, since the app last ran well
-	NextAttempt policy.Time `json:"next_attempt"` // while all nodes that could run it pause
+	NextAttempt policy.Time `json:"next_attempt"` // set while all nodes that could run the app are in backoff
 	LastExit    *Exit       `json:"last_exit"`
 	policy.Condition
 }

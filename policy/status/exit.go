@@ -14,7 +14,7 @@ type Exit struct {
 	Epoch  policy.Epoch `json:"epoch"`
 	RanMS  int64        `json:"ran_ms"`
 	Status int          `json:"status"` // after a signal, 128 plus its number; -1: it failed without a status
-	Reason string       `json:"reason"` // a sentence, with the last lines of a command
+	Reason string       `json:"reason"` // a sentence, with the last lines of the command's output
 }
 
 // Text says when, where and how the instance has ended.

@@ -13,10 +13,10 @@ import (
 	"github.com/regent/regent/policy/node"
 )
 
-// This file has all that "regent why" prints. The node that is asked puts a Cause for each app into
-// its status, and a Standing for each node of the app's list. It finds them with the functions that
-// make its decisions (policy/machine/cause.go). Explain puts them into words, AddLastMove adds events
-// from the history, and Text is the output.
+// This file builds the output of "regent why". A node's status has a Cause for each app, and a Standing
+// for each node of the app's list. Both come from the functions that make the node's decisions
+// (policy/machine/cause.go). Explain turns them into sentences, AddLastMove adds events from the history,
+// and Text formats the result.
 
 // Why explains in words where an app runs, why, and what each node of its list could do.
 type Why struct {
@@ -302,7 +302,7 @@ func (s Standing) Unable() bool {
 type Candidate struct {
 	Node     node.Name `json:"node"`
 	Standing Standing  `json:"standing"`
-	Weight   int       `json:"weight"` // distributed apps it owns
+	Weight   int       `json:"weight"` // number of distributed apps that the node owns
 	Error    string    `json:"error,omitempty"`
 }
 

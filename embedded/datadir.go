@@ -14,7 +14,7 @@ import (
 	"github.com/regent/regent/bus/cred"
 )
 
-// ErrDataDirInUse is wrapped when another server or node uses the data directory.
+// ErrDataDirInUse means that another server or node uses the data directory.
 var ErrDataDirInUse = errors.New("data directory is in use")
 
 // LockDir locks dir, which must exist, until the returned file is closed or the process ends.
@@ -29,8 +29,8 @@ func LockDir(dir string) (*os.File, error) {
 	return f, nil
 }
 
-// ErrModeChanged is wrapped when a data directory belongs to a server of another mode, name or
-// cluster. JetStream would delete the streams of a standalone server that joins a cluster.
+// ErrModeChanged means that a data directory belongs to a server of another mode, name or cluster.
+// JetStream would delete the streams of a standalone server that joins a cluster.
 var ErrModeChanged = errors.New("data directory belongs to another server")
 
 const (

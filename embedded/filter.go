@@ -31,14 +31,14 @@ const (
 	headersMax = 32 << 10
 )
 
-// errFiltered is wrapped when the filter refuses a command.
+// errFiltered means that the filter has refused a command.
 var errFiltered = errors.New("refused")
 
 // filter reads the NATS protocol of one client. Don't read again after an error.
 type filter struct {
 	in        *bufio.Reader
-	onRefusal func(error) // for a request that the filter answers itself
-	checked   []byte      // the rest of the current command
+	onRefusal func(error) // called when the filter answers a request with an error
+	checked   []byte      // checked bytes of the current command that the server has not read yet
 	connected bool
 }
 
@@ -154,7 +154,8 @@ func (f *filter) readMessage(subjects []string, headerSize, totalSize string) (*
 	}
 	return &message{
 		subject: subjects[0], reply: cmp.Or(subjects[1:]...), body: data[headers:total],
-		// A server names the sender in this header. It finds the header even inside another header's value.
+		// Rename this header everywhere, so that a client can't forge the sender. A server would find the
+		// header even inside another header's value.
 		headers: bytes.ReplaceAll(data[:headers], []byte("Nats-Request-Info"), []byte("Said-Request-Info")),
 	}, nil
 }

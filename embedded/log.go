@@ -21,7 +21,7 @@ import (
 // Refusal says why the server refused a connection or a request.
 type Refusal string
 
-// The refusals.
+// Reasons for a refusal.
 const (
 	RefusedCertificate Refusal = "certificate" // no certificate, or one of another cookie or cluster
 	RefusedLogin       Refusal = "login"       // revoked, expired or unknown login
@@ -38,8 +38,8 @@ type serverLog struct {
 	*slog.Logger
 	voters    []Peer
 	onRefusal func(Refusal) // may be nil
-	perHost   limit         // anybody on the network can cause lines about a connection
-	perFormat limit         // all other lines
+	perHost   limit         // limits log lines about connections, which anybody on the network can cause
+	perFormat limit         // limits all other log lines
 	fatal     atomic.Pointer[error]
 }
 
@@ -78,14 +78,14 @@ func (l *serverLog) failure() error {
 	return nil
 }
 
-// ordinary are the beginnings of warnings and errors that nats-server logs in normal operation.
+// ordinary lists the prefixes of warnings and errors that nats-server logs in normal operation.
 var ordinary = []string{
 	"Error trying to connect to route",
 	"Waiting for routing to be established",
 	"JetStream has not established contact with a meta leader",
 	"Metalayer blocking snapshot",
 	"Catchup for stream",
-	"TLS certificate chain and hostname of solicited routes", // package cred verifies them with the current cookies
+	"TLS certificate chain and hostname of solicited routes", // package cred verifies these certificates instead
 }
 
 var (
@@ -119,9 +119,9 @@ func (l *serverLog) line(level slog.Level, format string, v []any) {
 // another cookie.
 func (l *serverLog) conn(level slog.Level, addr, from, text string, r Refusal) {
 	if r != "" && l.onRefusal != nil {
-		l.onRefusal(r) // even if the limit suppresses the line
+		l.onRefusal(r) // report the refusal even if its log line is suppressed
 	}
-	// A voter's address appears only if this server has dialed it. Other ports are random.
+	// addr matches a voter's address only if this server dialed. Incoming connections have random ports.
 	host, _ := splitAddr(addr)
 	peer := ""
 	if i := slices.IndexFunc(l.voters, func(p Peer) bool { return p.ClusterAddr == addr }); i >= 0 {
@@ -175,7 +175,7 @@ func (l *serverLog) limited(limit *limit, key string, level slog.Level, msg stri
 // limitEvery is the period for which a limit counts lines.
 const limitEvery = 10 * time.Second
 
-// limit limits similar log lines. It keeps the log readable and stops it from filling the disk.
+// limit is a rate limit for similar log lines. It keeps the log readable and the disk from filling up.
 type limit struct {
 	most int // lines with the same key per period
 	keys int // how many different keys the limit remembers

@@ -28,24 +28,24 @@ type Peer struct {
 // is required if there are several voters.
 type Options struct {
 	Name      string          // the node's name; it must never change, because raft identifies the voter by it
-	Authority *cred.Authority // also has the cluster's name
+	Authority *cred.Authority // the keys and the name of the cluster
 	DataDir   string          // created if missing; for this server only
 	Hosts     []string        // names and addresses by which others dial this server, for its certificate
 
 	ClientListen     string // host:port to bind; port 0 takes a free port
-	ClientAdvertise  string // host:port that clients are told; empty: the bound address
+	ClientAdvertise  string // host:port announced to clients; empty: the bound address
 	ClusterListen    string // host:port to bind
-	ClusterAdvertise string // host:port that voters are told; empty: the bound address
+	ClusterAdvertise string // host:port announced to other voters; empty: the bound address
 
 	// Voters are all voters, including this one: an odd number, and the same list on every voter.
 	// With one voter or none, the server runs standalone.
 	Voters []Peer
 
-	OnPeer    func(name string, up bool) // the route to another voter has opened or closed; must return soon
+	OnPeer    func(name string, up bool) // called when a route to another voter opens or closes; must not block
 	OnRefusal func(Refusal)              // called for each refusal, by several goroutines; must return soon
 	Apps      func() []string            // the cluster's apps; other names get only a limited number of accounts
 	Revoked   []string                   // see Revoke
-	Logger    *slog.Logger               // nil discards
+	Logger    *slog.Logger               // nil: no log
 	Lease     time.Duration              // lease of the nodes; a longer lease makes elections slower, up to 4 to 9 s
 }
 
@@ -131,8 +131,8 @@ func (o *Options) serverOptions(accounts *accounts) (*server.Options, error) {
 		MaxPingsOut:   2,
 		WriteDeadline: writeDeadline,
 		MaxPending:    32 << 20, // several clients that don't read must not fill the memory
-		// A server closes a route that carries a line of 16 times this size, and a line names all queue
-		// groups of a message. For clients, the filter has a lower limit.
+		// A protocol line between servers lists all queue groups of a message, and a line of 16 times
+		// this size closes the route. So this limit is high. The filter has a lower limit for clients.
 		MaxControlLine: 1 << 20,
 
 		JetStream:              true,
@@ -167,7 +167,8 @@ func (o *Options) serverOptions(accounts *accounts) (*server.Options, error) {
 	return so, nil
 }
 
-// serversOnly guards the cluster port. A server trusts everything that other servers send there.
+// serversOnly refuses client certificates at the cluster port, because a server trusts everything that
+// other servers send there.
 func serversOnly(cs tls.ConnectionState) error {
 	if !cred.IsServer(cs.PeerCertificates[0]) {
 		return errors.New("the certificate belongs to a client, not to a server")

@@ -121,9 +121,9 @@ func (s *Server) Leader() string {
 // Ready reports whether JetStream has a leader and this server is up to date.
 func (s *Server) Ready() bool { return s.Leader() != "" && s.nats.JetStreamIsCurrent() }
 
-// handOver gives the streams that this server leads to other voters and waits for the new leaders,
-// so that Shutdown does not interrupt writes. If the remaining voters are no majority, it does
-// nothing, because nobody can take over.
+// handOver gives the streams that this server leads to other voters and waits for the new leaders, so
+// that Shutdown does not interrupt writes. If the remaining voters are not a majority, it does nothing,
+// because nobody can take over.
 func (s *Server) handOver(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, handOverMax)
 	defer cancel()

@@ -25,7 +25,7 @@ import (
 // regent accepts the connections to both ports in place of nats-server. Otherwise strangers could use
 // up the open files of the process, and JetStream could not write.
 
-// ErrPortTaken is wrapped when another process listens on an address of the server.
+// ErrPortTaken means that another process listens on an address of the server.
 var ErrPortTaken = errors.New("port is taken")
 
 // checkPorts binds each address once and releases it, before the server touches any data.
@@ -112,7 +112,7 @@ func (s *Server) startOnClientPort(config *tls.Config) error {
 	port := &clientPort{limitedPort: limitedPort{l, make(chan struct{}, connsMax()), fromClient, s.log}, tls: config}
 	*listener = port
 	s.nats.Start()
-	if !port.taken.Load() { // the start has failed; Shutdown would wait for ever for the loop that accepts
+	if !port.taken.Load() { // the start has failed, and Shutdown would wait forever for the accept loop
 		*listener = nil
 		return port.Close()
 	}
@@ -142,7 +142,7 @@ type clientConn struct {
 
 	greeted atomic.Bool // the server has begun to read; from now on everything is encrypted
 	in      io.Reader
-	err     error // the first error of Read; the server ignores that one and reads again
+	err     error // the first error of Read, kept because the server ignores it and reads again
 }
 
 func (c *clientConn) Write(p []byte) (int, error) {
@@ -187,7 +187,7 @@ func (c *clientConn) logFiltered(err error) {
 	c.log.conn(slog.LevelWarn, c.RemoteAddr().String(), fromClient, err.Error(), RefusedMessage)
 }
 
-// Close does not wait for the last message of TLS, which can take 5 s. The server holds a lock here.
+// Close does not wait for the TLS close alert, which can take 5 s, because the server holds a lock here.
 func (c *clientConn) Close() error {
 	go func() {
 		_ = c.Conn.Close()

@@ -16,7 +16,7 @@ import (
 	"github.com/regent/regent/bus/cred"
 )
 
-// ErrOtherCookie is wrapped when a probed server has another cookie or belongs to another cluster.
+// ErrOtherCookie means that a probed server has another cookie or belongs to another cluster.
 var ErrOtherCookie = errors.New("other cookie or other cluster")
 
 // ProbePeer returns the name of the voter whose cluster port is at addr. Both sides verify

@@ -40,7 +40,7 @@ func (s *Server) Refetch(ctx context.Context, stream string, safe func() bool) e
 		return fmt.Errorf("this server has no copy of %s", stream)
 	}
 	return s.restartWithout(ctx, node.WaitForStop, safe, func() error {
-		// The log's snapshot would say that the stream begins after the lost messages.
+		// Remove the raft log too. Its snapshot would say that the stream begins after the lost messages.
 		return errors.Join(s.removeLogs(group), os.RemoveAll(s.messagesDir(stream)))
 	})
 }
@@ -48,7 +48,7 @@ func (s *Server) Refetch(ctx context.Context, stream string, safe func() bool) e
 // HasDamagedLogs reports whether a raft group of this voter is down until RefetchLogs repairs it.
 func (s *Server) HasDamagedLogs() bool { return len(*s.damagedLogs.Load()) > 0 }
 
-// RefetchLogs is like Refetch, but removes only the damaged raft logs. All messages stay.
+// RefetchLogs is like Refetch, but removes only the damaged raft logs. It keeps all messages.
 func (s *Server) RefetchLogs(ctx context.Context, safe func() bool) error {
 	s.reconfiguring.Lock()
 	defer s.reconfiguring.Unlock()
@@ -81,8 +81,8 @@ func (s *Server) Reopen() error {
 	return s.startJetStream()
 }
 
-// raftStop is time for the raft groups to close their files. ShutdownJetStream does not wait for
-// all of them.
+// raftStop is how long to wait for the raft groups to close their files. ShutdownJetStream does not wait
+// for all of them.
 const raftStop = 200 * time.Millisecond
 
 func (s *Server) startJetStream() error {
@@ -113,8 +113,8 @@ func (s *Server) RestartJetStream() error {
 	return s.startJetStream()
 }
 
-// LacksFiles reports whether this voter runs a copy of a stream, and one of its directories is gone.
-// That is also so for a moment while the stream is deleted.
+// LacksFiles reports whether this voter runs a copy of a stream, and one of its directories is gone. The
+// result is also true for a moment while a stream is being deleted.
 func (s *Server) LacksFiles(stream string) bool {
 	group := s.detail(stream).RaftGroup
 	return group != "" && (isMissing(s.logDir(group)) || isMissing(s.messagesDir(stream)))
@@ -154,13 +154,13 @@ const (
 	termMax  = 1 << 48 // no cluster has that many elections
 )
 
-// removeImpossibleVotes removes files that no longer hold a vote. All voters would adopt the largest
-// term, and could never elect a leader again.
+// removeImpossibleVotes removes corrupt vote files. Otherwise all voters would adopt a huge term from
+// such a file, and could never elect a leader again.
 func (s *Server) removeImpossibleVotes() error {
 	files, _ := fs.Glob(os.DirFS(s.logDir("")), "*/tav.idx") // the pattern is valid
 	for _, file := range files {
 		path := s.logDir(file)
-		vote, _ := os.ReadFile(path) // the server reports an error of the disk
+		vote, _ := os.ReadFile(path) // nats-server reports read errors itself
 		if len(vote) < 8 || len(vote) <= voteSize && binary.LittleEndian.Uint64(vote) <= termMax {
 			continue
 		}
@@ -182,10 +182,10 @@ func snapshotDamaged(path, group string) bool {
 	return end < 0 || highwayhash.Sum64(data[:end], key[:]) != binary.LittleEndian.Uint64(data[end:])
 }
 
-// resetLogs empties the damaged logs, if the meta group's is one of them. All messages stay. This
-// can't wait for the other voters: the server does not start with a damaged meta log. And with an
-// empty one it reports a stream with a damaged log as not created. If that stream is only seconds
-// old, the leader then deletes it on all voters.
+// resetLogs empties the damaged logs, if the meta log is among them. It keeps all messages. This can't
+// wait for the other voters: the server does not start with a damaged meta log. The other damaged logs
+// must go too, or the server would report their streams as not created. If such a stream is only seconds
+// old, the leader would then delete it on all voters.
 //
 // A leader with an empty meta log would make all voters delete all streams. So resetLogs first stores
 // a group size with which this voter wins no election. The leader's log brings the true size back.

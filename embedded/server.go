@@ -7,8 +7,8 @@
 //   - If the voter that leads a stream is killed, writes work again within about half a second.
 //   - The server never exits the process, installs a signal handler or writes to the terminal.
 //
-// At the first start all voters must be up at the same time: nats-server counts the vote of an empty
-// log only if every voter votes. Afterwards a majority is enough. The same holds for each new stream.
+// At the first start all voters must be up at the same time: nats-server counts the vote of an empty log
+// only if every voter votes. Afterwards a majority is enough. The same applies to each new stream.
 package embedded
 
 import (
@@ -34,14 +34,14 @@ type Server struct {
 	options  Options
 	accounts *accounts
 	log      *serverLog
-	lock     *os.File // of the data directory
+	lock     *os.File // locks the data directory
 
 	cancel        context.CancelFunc // ends the background goroutines
 	background    sync.WaitGroup
 	closeOnce     sync.Once
 	reconfiguring sync.Mutex // held during a change of the accounts or a restart of JetStream
 
-	damagedLogs atomic.Pointer[[]string] // the raft groups that checkLogs has found
+	damagedLogs atomic.Pointer[[]string] // raft groups in which checkLogs has found damage
 	peers       atomic.Pointer[[]string] // see Peers
 }
 

@@ -37,7 +37,7 @@ func (s *Store) Entries(ctx context.Context) (all []Entry, err error) {
 type Restored struct {
 	Key     string
 	Changed bool
-	What    string // what Restore did, in words
+	What    string // a description of the action, for the user
 	Warning string // a problem that Restore has found; usually empty
 }
 

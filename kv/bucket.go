@@ -146,7 +146,7 @@ func (s *Store) Abandon(ctx context.Context) error {
 		return nil
 	}
 	info, err := s.records.info(ctx, "")
-	if err != nil || info.State.NumSubjects > 1 { // one is the identity
+	if err != nil || info.State.NumSubjects > 1 { // the identity is one of the subjects
 		return err
 	}
 	return s.records.remove(ctx)
@@ -169,7 +169,7 @@ func (s *Store) removeUnused(ctx context.Context, foreign error) error {
 		return err
 	}
 	if s.checkSettings(info.Config) == nil {
-		return s.checkBucket(ctx) // another node has replaced it
+		return s.checkBucket(ctx) // another node has replaced the bucket
 	}
 	for subject := range info.State.Subjects {
 		key, inBucket := strings.CutPrefix(subject, s.prefix)

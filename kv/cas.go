@@ -18,7 +18,7 @@ import (
 const (
 	writeMax   = 5 * time.Second       // limits a write if its context has no earlier deadline
 	busyPause  = 5 * time.Millisecond  // the server finishes another write of the same key in this time
-	stalePause = 20 * time.Millisecond // after a refusal by a leader with an old state
+	stalePause = 20 * time.Millisecond // pause after an out-of-date leader has refused a write
 	probeKey   = "probe"
 )
 
@@ -157,7 +157,7 @@ func (m message) value() []byte {
 	return m.Data
 }
 
-// deleted says how a key was deleted, if m is the marker that KV clients and servers leave for that.
+// deleted says how a key was deleted, or returns "" if the message is not a delete marker.
 func (m message) deleted() string {
 	switch h := m.header; {
 	case h.Get("KV-Operation") == "DEL":

@@ -18,18 +18,19 @@ import (
 )
 
 const (
-	eventReaders = 64              // requests for events at the same time
+	eventReaders = 64              // maximum number of parallel requests for events
 	eventPoll    = 2 * time.Second // time between reads when no message announces an event
 )
 
-// History is the history of one cluster: a stream of events for people. No decision uses it. Its
-// methods are safe for concurrent use.
+// History is the history of one cluster: a stream of events for operators to read. Nodes never base a
+// decision on it. The methods are safe for concurrent use.
 type History struct {
 	stream
-	prefix string // the subject of every event begins with it
+	prefix string // subject prefix of all events
 }
 
-// BindHistory returns the history without asking the server. If it does not exist, Read fails with ErrNoBucket.
+// BindHistory returns the history without asking the server. If the history does not exist, Read fails
+// with ErrNoBucket.
 func BindHistory(s *Store) *History {
 	return &History{s.events, "regent." + s.opts.Cluster + ".event."}
 }
@@ -68,7 +69,8 @@ func OpenHistory(ctx context.Context, s *Store) (*History, error) {
 	return h, nil
 }
 
-// ensure creates the stream or checks it. It accepts other limits, because operators may change them.
+// ensure creates the stream or checks it. It accepts limits that differ from the defaults, because
+// operators may change them.
 func (h *History) ensure(ctx context.Context, want jetstream.StreamConfig) error {
 	info, err := h.info(ctx, "")
 	if errors.Is(err, ErrNoBucket) {
@@ -117,7 +119,7 @@ func (f EventFilter) match(e audit.Event) bool {
 	return (f.App == "" || e.App == f.App) && (f.Node == "" || e.Node == f.Node || e.From == f.Node)
 }
 
-// event decodes m. ok is false if m is no event, or if the filter does not select it.
+// event decodes m. ok is false if m is not an event, or if the filter does not select it.
 func (f EventFilter) event(m message) (e audit.Event, ok bool) {
 	err := json.Unmarshal(m.Data, &e)
 	e.Seq = uint64(m.Seq)

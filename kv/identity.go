@@ -15,15 +15,15 @@ import (
 	"github.com/regent/regent/policy"
 )
 
-// The identity tells a bucket from an earlier one of the same name. It is the creation time of the
-// stream and a random ID, which is stored under this key.
+// identityKey stores a random ID. This ID and the stream's creation time are the bucket's identity, which
+// distinguishes it from an earlier bucket with the same name.
 const identityKey = "identity"
 
 type identityRecord struct {
 	ID        string              `json:"id"`
 	CreatedBy string              `json:"created_by"`
 	Cookie    string              `json:"cookie_fingerprint,omitempty"`
-	Before    string              `json:"cookie_before,omitempty"` // the fingerprint before Cookie
+	Before    string              `json:"cookie_before,omitempty"` // fingerprint of the previous cookie
 	V         policy.VersionField `json:"v"`
 
 	extra policy.Extra
@@ -79,8 +79,8 @@ func (s *Store) readIdentity(ctx context.Context) (identityRecord, error) {
 // Other nodes may remember the identity and write it again.
 const repairDelay = time.Second
 
-// ensureIdentity writes the identity if the bucket has no valid one. It also replaces another accepted
-// cookie with this node's. If that cookie has itself replaced this node's, it stays unless force is true.
+// ensureIdentity writes the identity if the bucket has no valid one. It also sets the stored cookie
+// fingerprint to this node's. But it never goes back to the previous cookie unless force is true.
 func (s *Store) ensureIdentity(ctx context.Context, force bool) error {
 	found, err := s.readIdentity(ctx)
 	if err == nil && found.ID == "" && found.rev > 0 {
@@ -120,11 +120,11 @@ func (c *cookies) refuse(fingerprint string) bool {
 }
 
 // ChangeCookies sets Options.Fingerprint and Options.Accepted. If the fingerprint is new, or an accepted
-// one is dropped, it also updates the bucket's fingerprint. After an error the old cookies stay.
+// one is dropped, it also updates the bucket's fingerprint. After an error the old cookies remain in use.
 func (s *Store) ChangeCookies(ctx context.Context, own string, accepted []string) error {
 	old, next := s.cookies.Load(), &cookies{own, accepted}
 	if own != old.own || slices.ContainsFunc(old.accepted, next.refuse) {
-		s.cookies.Store(&cookies{own, slices.Concat(accepted, old.accepted, []string{old.own})}) // the bucket may have any of them
+		s.cookies.Store(&cookies{own, slices.Concat(accepted, old.accepted, []string{old.own})}) // the bucket may have any of these fingerprints
 		if err := s.retry(ctx, func(bool) error { return s.ensureIdentity(ctx, true) }); err != nil {
 			s.cookies.Store(old)
 			return wrap(err, "bucket %q: change to another cookie", s.Bucket())

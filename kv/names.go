@@ -11,12 +11,12 @@ import (
 	"github.com/regent/regent/policy/node"
 )
 
-// GlobalName says which process has a cluster-wide name. Epoch grows with every registration, and
-// stays when the process gives the name back.
+// GlobalName says which process has a cluster-wide name. Epoch grows with every registration, and is kept
+// when the name is released.
 type GlobalName struct {
 	Name  string              `json:"name"`
 	PID   string              `json:"pid"`
-	Node  node.Name           `json:"node"` // of the process; empty: nobody has the name
+	Node  node.Name           `json:"node"` // the node of the process; empty: the name is free
 	Epoch policy.Epoch        `json:"epoch"`
 	SRev  policy.Revision     `json:"srev"` // the revision of Node's session record at the registration
 	V     policy.VersionField `json:"v"`
@@ -44,8 +44,8 @@ func (s *Store) ReadName(ctx context.Context, name string) (GlobalName, policy.R
 	return n, rev, nil
 }
 
-// keysMax limits the keys of the bucket, because every node reads all keys when it starts. A name
-// keeps its key for ever, also after it was given back.
+// keysMax limits the keys of the bucket, because every node reads all keys when it starts. A name keeps
+// its key forever, even after the name is released.
 const keysMax = 20_000
 
 // WriteName replaces the record of a name if it has the expected revision. The outcomes are those of CAS.

@@ -14,8 +14,8 @@ import (
 	"github.com/regent/regent/policy/node"
 )
 
-// storedApp is an AppRecord with the fields of its owner at the top level. Tools cut long values,
-// so the fields for people come first. They hide the embedded fields of the same name.
+// storedApp is an AppRecord with the fields of its owner at the top level. Tools cut long values, so the
+// most useful fields come first. They shadow the embedded fields of the same name.
 type storedApp struct {
 	Owner   node.Name           `json:"owner"`
 	Epoch   policy.Epoch        `json:"epoch"`
@@ -155,7 +155,7 @@ func decodeApp(key policy.Key, value []byte) (r *policy.AppRecord, err error) {
 	knownWant := r.Want == policy.WantRun || r.Want == policy.WantStopped
 	knownFirst := r.First == policy.FirstNone || r.First == policy.FirstWait || r.First == policy.FirstGo
 	if !knownWant || !knownFirst {
-		return nil, ErrNewer // these values decide who may run the app
+		return nil, ErrNewer // unknown values can't be ignored here, because they decide who may run the app
 	}
 	r.Ended = slices.Concat(r.Ended) // nil if empty
 	return r, nil

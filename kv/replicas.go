@@ -12,13 +12,13 @@ import (
 	"github.com/nats-io/nats.go/jetstream"
 )
 
-// Quorum is the state of the bucket's replicas according to their leader. It is for people and for
+// Quorum is the state of the bucket's replicas according to their leader. It is for display and for
 // choosing the leader. Only Probe proves that writes work.
 type Quorum struct {
-	OK      bool          // there is a leader, and it hears a majority
+	OK      bool          // there is a leader, and it is in contact with a majority
 	Servers int           // replicas of the bucket
 	Leader  string        // server name
-	Led     time.Duration // how long it has been the leader; 0: unknown
+	Led     time.Duration // how long Leader has been the leader; 0: unknown
 	Now     time.Time     // the leader's wall clock
 	Peers   []Peer        // the other replicas, as listed by the leader
 }
@@ -26,7 +26,8 @@ type Quorum struct {
 // Peer is one follower.
 type Peer = jetstream.PeerInfo
 
-// Quorum asks the leader. After an error only Servers is set, to the last known value.
+// Quorum asks the leader for the state of the replicas. After an error only Servers is set, to the last
+// known value.
 func (s *Store) Quorum(ctx context.Context) (Quorum, error) {
 	info, err := s.records.info(ctx, "")
 	if err != nil {
@@ -80,7 +81,7 @@ func (s *Store) StepDown(ctx context.Context, preferred string) error {
 	}
 	err := s.records.call(ctx, "STREAM.LEADER.STEPDOWN."+s.records.name, req, nil)
 	if e, ok := errors.AsType[*jetstream.APIError](err); ok && e.ErrorCode == codeNoPlacement {
-		if strings.Contains(e.Description, "already leader") { // both causes have the same code
+		if strings.Contains(e.Description, "already leader") { // "already leader" and "no replica" share one error code
 			return nil
 		}
 		return fmt.Errorf("%w (%w)", ErrRejected, e)

@@ -12,27 +12,28 @@ import (
 )
 
 const (
-	snapshotReaders = 32    // requests at the same time; 1000 keys take 50 ms
+	snapshotReaders = 32    // parallel requests; 1000 keys take 50 ms
 	catchUpMax      = 10000 // changes that may happen while a snapshot is loaded
 )
 
 // snapshot is the whole bucket as it was at one revision.
 type snapshot struct {
-	created time.Time // of the bucket
+	created time.Time // when the bucket was created
 	seq     policy.Revision
 	newest  map[string]message // by key
 }
 
 // snapshot loads the bucket. The result holds every write that was acknowledged before the call.
 func (s *Store) snapshot(ctx context.Context) (*snapshot, error) {
-	// A leader that was cut off still answers reads, but its state is older than this write.
+	// Write first, to detect a leader that was cut off. Such a leader answers reads, but lacks this
+	// write.
 	probe, probeErr := s.Probe(ctx)
 	info, err := s.records.info(ctx, s.prefix+">")
 	if err != nil {
 		return nil, wrap(err, "snapshot")
 	}
 	if probeErr != nil {
-		info.Config.Replicas = 0 // the number of replicas is never the cause
+		info.Config.Replicas = 0 // skip the check of the replica count, which can't make the probe fail
 		if err := s.checkSettings(info.Config); err != nil {
 			return nil, fmt.Errorf("snapshot: %w (%w)", err, probeErr)
 		}

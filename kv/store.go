@@ -27,8 +27,9 @@ type Options struct {
 	Node      string // written to the keys "identity" and "probe"; only for display
 	APIPrefix string // prefix of the JetStream API; empty: "$JS.API". A domain has "$JS.NAME.API"
 
-	// Replicas of the bucket. An existing bucket with fewer is accepted (see Grow), one with more is
-	// refused. 0 accepts any bucket, and creates one with 3 replicas if there are enough servers.
+	// Replicas is the number of copies of the bucket. Open accepts an existing bucket with fewer (see
+	// Grow), but not with more. 0 accepts any bucket, and creates one with 3 replicas if there are enough
+	// servers.
 	Replicas int
 
 	Fingerprint string          // identifies the cookie; Open fails if the bucket has another fingerprint
@@ -49,8 +50,8 @@ type Options struct {
 	// answer at all, so many short attempts succeed sooner than a long one.
 	Attempt time.Duration
 
-	Waiting   func(error)             // gets each new reason why Open waits
-	Warn      func(what, hint string) // gets warnings about things that work, but should be changed
+	Waiting   func(error)             // called each time Open has a new reason to wait
+	Warn      func(what, hint string) // called for settings that work, but should be changed
 	Alternate func() *nats.Conn       // returns a connection to another server, or nil; see policy.Write.Alt
 	Current   func() bool             // reports whether this node's own server knows the newest list of streams
 }
@@ -60,7 +61,7 @@ type Store struct {
 	opts    Options
 	records stream
 	events  stream
-	prefix  string // the subject of every key begins with it
+	prefix  string // subject prefix of all keys
 
 	cookies  atomic.Pointer[cookies]
 	identity atomic.Pointer[policy.Identity]
@@ -92,7 +93,7 @@ func Open(ctx context.Context, nc *nats.Conn, opts Options) (*Store, error) {
 	return s, nil
 }
 
-// Ensure does the same as Open again, for a bucket that has disappeared.
+// Ensure repeats the work of Open. Call it to recreate a bucket that has disappeared.
 func (s *Store) Ensure(ctx context.Context) error {
 	err := s.retry(ctx, func(waitedEnough bool) error {
 		if err := s.ensureBucket(ctx, waitedEnough); err != nil {

@@ -73,7 +73,7 @@ func (s stream) call(ctx context.Context, verb string, req, resp any) error {
 	return wrap(s.request(ctx, &nats.Msg{Subject: s.api + "." + verb, Data: body}, resp, ErrNoJetStream), "%s", verb)
 }
 
-// object is a request to the JetStream API.
+// object is the JSON body of a request to the JetStream API.
 type object map[string]any
 
 // publish sends msg once and returns its sequence.
@@ -143,7 +143,7 @@ func (s stream) get(ctx context.Context, req object) (message, error) {
 	case m.Seq == 0:
 		return message{}, fmt.Errorf("read %s: %w: the reply contains no stored message", s.name, errUnclear)
 	}
-	m.header, _ = nats.DecodeHeadersMsg(m.Hdrs) // unreadable headers count as none
+	m.header, _ = nats.DecodeHeadersMsg(m.Hdrs) // unreadable headers are ignored
 	return m.message, nil
 }
 

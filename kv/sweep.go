@@ -47,7 +47,7 @@ func (s *Store) removeAll(ctx context.Context, label, listVerb, deleteVerb strin
 		}
 		for _, name := range names {
 			err := s.records.call(ctx, deleteVerb+name, object{}, nil)
-			if err != nil && !isAny(err, ErrNoBucket, errNotFound) { // another node may have removed it
+			if err != nil && !isAny(err, ErrNoBucket, errNotFound) { // another node may have removed the stream or consumer
 				return removed, err
 			}
 			removed = append(removed, label+name)

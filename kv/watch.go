@@ -18,15 +18,15 @@ import (
 )
 
 const (
-	watchBuffer   = 8192                   // changes that may wait; if more come, Watch notices the gap
+	watchBuffer   = 8192                   // maximum number of queued changes; Watch detects an overflow as a gap
 	watchGrace    = 250 * time.Millisecond // how much later than the leader's answer a change may arrive
-	watchPauseMax = 500 * time.Millisecond // between failed snapshots; short, because failovers wait
+	watchPauseMax = 500 * time.Millisecond // longest pause between failed snapshots; short, because a failover may be waiting
 )
 
-// Watch delivers a Snapshot of the bucket, and then every change in order, each with a Seq one
-// higher. If it may have missed a change, it delivers Lost, and later a new Snapshot. If the bucket
-// was replaced or set back, that Snapshot's Identity or Seq shows it. Watch returns when ctx ends
-// or the connection is closed for good.
+// Watch delivers a Snapshot of the bucket, and then every change in order, each with a Seq one higher. If
+// it may have missed a change, it delivers Lost, and later a new Snapshot. If the bucket was replaced or
+// rolled back, that Snapshot's Identity or Seq shows it. Watch returns when ctx ends or the connection is
+// closed permanently.
 //
 // The changes come from a core NATS subject, to which the stream republishes each write. Watch does
 // not use KeyValue.Watch: its JetStream consumer is silent for 10 to 18 s when its server dies.
@@ -55,7 +55,7 @@ type watch struct {
 
 	// These fields describe what Watch has delivered so far.
 	created  time.Time
-	identity policy.Identity // empty while the bucket has no valid one
+	identity policy.Identity // empty while the bucket has no valid identity
 	seq      policy.Revision
 	keys     map[string]policy.Revision // the last revision of every key
 }
@@ -77,7 +77,7 @@ func (w *watch) run(ctx context.Context) error {
 			return context.Cause(ctx)
 		}
 		why := err.Error()
-		if errors.Is(err, ErrForeignBucket) { // only people can fix this
+		if errors.Is(err, ErrForeignBucket) { // only an operator can fix this
 			why += " (" + Hint(err) + ")"
 		}
 		if why != reported {
@@ -128,12 +128,12 @@ func (w *watch) add(v *policy.View, key string, m message) {
 
 // follow delivers changes until one is missing or may be missing, and returns the reason.
 func (w *watch) follow(ctx context.Context) (lost error) {
-	var asking sync.WaitGroup // in the background: during an election the leader answers late or never
+	var asking sync.WaitGroup // askLeader runs in the background, because an election can delay its answer
 	defer asking.Wait()
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
 	tick := time.Tick(cmp.Or(w.store.opts.Check, 5*time.Second))
-	var answer chan policy.Revision // nil: no question to the leader is open
+	var answer chan policy.Revision // nil: no request to the leader is pending
 	var grace <-chan time.Time      // nil: no change is overdue
 	var due policy.Revision
 	for lost == nil && ctx.Err() == nil {
@@ -175,7 +175,8 @@ func (w *watch) follow(ctx context.Context) (lost error) {
 	return cmp.Or(lost, context.Cause(ctx))
 }
 
-// receive delivers one change. If mustAsk is true, the caller must ask the leader.
+// receive delivers one change. If mustAsk is true, the caller must call askLeader to check for missed
+// changes.
 func (w *watch) receive(republished *nats.Msg) (mustAsk bool, lost error) {
 	m, ok := w.store.parseRepublished(republished)
 	key, seq := w.store.Key(m.Subject), m.Seq
@@ -187,8 +188,8 @@ func (w *watch) receive(republished *nats.Msg) (mustAsk bool, lost error) {
 	case seq <= w.seq && seq > w.keys[key]:
 		return false, fmt.Errorf("the history of the bucket has changed: a write of %s has number %d, which another write had before", key, seq)
 	case seq <= w.seq:
-		// The message is a repetition: it was buffered while the snapshot was loaded, or two
-		// leaders sent it. Or the bucket went back to an older state.
+		// Usually this message is a duplicate: it was buffered while the snapshot loaded, or two leaders
+		// sent it. But the bucket may also have been rolled back.
 		return seq != w.keys[key], nil
 	case key == identityKey:
 		return false, errors.New("the identity of the bucket was written")
@@ -219,7 +220,7 @@ func (s *Store) parseRepublished(msg *nats.Msg) (m message, ok bool) {
 func (w *watch) askLeader(ctx context.Context, seq policy.Revision, keys int) (policy.Revision, error) {
 	info, err := w.store.records.info(ctx, "")
 	if err != nil && !errors.Is(err, ErrNoBucket) {
-		info, err = w.store.records.info(ctx, "") // an election causes one failure
+		info, err = w.store.records.info(ctx, "") // retry once, because an election can make a request fail
 	}
 	switch {
 	case err != nil:

@@ -16,7 +16,7 @@ type Cleanup struct {
 	Timeout time.Duration
 }
 
-// cleanup returns the field for a mapping, or for the command alone.
+// cleanup returns the field for the key "cleanup". Its value is a mapping, or just a command.
 func cleanup(c *Cleanup) field {
 	f := inline(c.keys())
 	readMapping := f.read
@@ -44,7 +44,7 @@ func (c *Config) CleanupTime(apps ...policy.App) (sum time.Duration) {
 	return sum
 }
 
-// longestCleanup returns how long a node needs to clean up after all its apps. Local apps count too,
+// longestCleanup returns how long a node needs to clean up after all its apps. Local apps are included,
 // because a command can make them distributed while the node runs.
 func (c *Config) longestCleanup() (longest time.Duration) {
 	for _, a := range c.Apps {

@@ -11,15 +11,15 @@ import (
 	"github.com/regent/regent/policy/node"
 )
 
-// Voters returns the voters, sorted. These nodes run JetStream. The first of these lists that is
-// not empty counts:
+// Voters returns the voters, sorted. These nodes run JetStream. Voters uses the first of these lists that
+// is not empty:
 //
 //   - the key "servers"
 //   - the first 1, 3 or 5 nodes of the key "distributed", by name
 //   - the first 1, 3 or 5 nodes of the sync lists and this node
 //
-// The arbiter is always a voter too. In the last two lists it counts as one of the 3 or 5. Two voters
-// are an error of type Diagnostic.
+// The arbiter is always a voter too. In the last two lists it counts as one of the 3 or 5. If there would
+// be exactly two voters, the error is a Diagnostic.
 func (c *Config) Voters(self node.Name) ([]node.Name, error) {
 	voters, at := c.Servers, c.at.servers.list
 	if len(voters) == 0 {

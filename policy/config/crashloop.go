@@ -5,7 +5,8 @@ import (
 	"github.com/regent/regent/policy/config/tree"
 )
 
-// crashLoop prints the default as a comment: a value in a file would win over the app's type.
+// crashLoop returns the field for "on_crash_loop". The default is printed as a YAML comment, because an
+// explicit value would override the app's type.
 func crashLoop(a *App) field {
 	f := oneOf(&a.OnCrashLoop, policy.CrashNextNode, policy.CrashStop, policy.CrashEndNode)
 	f.print = func() string {

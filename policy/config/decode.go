@@ -12,8 +12,8 @@ import (
 	"github.com/regent/regent/policy/node"
 )
 
-// decoder reads the values of files into a Config. After an error its methods return a zero value
-// and go on, so that the user sees all errors at once.
+// decoder reads the values of files into a Config. After an error its methods return a zero value and
+// continue, so that the user sees all errors at once.
 type decoder struct {
 	config           *Config
 	errors, warnings Diagnostics
@@ -21,9 +21,9 @@ type decoder struct {
 	// decoder.finish uses these fields after the last file.
 	apps       []tree.Value // the value of "apps" in each file, not decoded yet
 	entryAt    map[entryID]Position
-	includedAt map[policy.App][]Position // of the elements of App.Included
+	includedAt map[policy.App][]Position // positions of the elements of App.Included
 
-	// If no file sets "rules", the first of these fields that is set counts.
+	// If no file sets "rules", the first non-empty one of these fields is used.
 	distributedRules, appRules, lastRules policy.Rules
 }
 
@@ -56,7 +56,7 @@ func (d *decoder) object(v tree.Value, what, prefix string, keys []key) {
 		name := p.Key.Text
 		switch k := findKey(keys, name); {
 		case len(d.errors) > maxReports:
-			return // saves time with a huge wrong file
+			return // stop early, so that a huge invalid file doesn't take long
 		case k != nil:
 			k.read(d, p.Value, prefix+name)
 		case what == anApp && slices.Contains(unsupportedAppKeys, name), name == "nats" && (what == "ready" || what == "health"):

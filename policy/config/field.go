@@ -28,8 +28,8 @@ type field struct {
 
 	// The tables in docs/configuration.md are generated from these fields.
 	allowed string // the possible values, in Markdown
-	entry   string // stands for the names of a mapping, as in addresses.NODE
-	keys    []key  // of the value, or of each entry
+	entry   string // placeholder for the names in a mapping, such as NODE in addresses.NODE
+	keys    []key  // the nested keys of the value, or of each entry
 }
 
 // before returns a field that calls a function before it reads a value.

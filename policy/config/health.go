@@ -26,7 +26,8 @@ func healthCheck(c *policy.Check) field {
 		key{"retries", integer(&c.Retries, 1, 1_000_000), "After this many failures in a row, the node restarts the app."})
 }
 
-// appCheck returns the field for a check. A later file may change its times, or replace its kind.
+// appCheck returns the field for a readiness or health check. A later file may change its times, or
+// replace its kind.
 func appCheck(c *policy.Check, message string, more ...key) field {
 	kinds := []key{
 		{"http", httpURL(&c.HTTP), "A GET must return a status from 200 to 399."},
@@ -51,7 +52,7 @@ func appCheck(c *policy.Check, message string, more ...key) field {
 		for i := range kinds {
 			keys[i].field = keys[i].before(func(*decoder, *tree.Value) { forgetKind(); given++ })
 		}
-		if findKey(keys, "retries") == nil { // people copy it from health
+		if findKey(keys, "retries") == nil { // users often copy "retries" from "health" to "ready"
 			keys = append(keys, key{name: "retries", field: field{read: func(d *decoder, v tree.Value, what string) {
 				d.warnf(v.At, "%s has no effect: the node tries until start_timeout is over", what)
 			}}})

@@ -157,7 +157,7 @@ type App struct {
 	Dir         string
 	User, Group string
 	Limits      policy.Limits
-	NoLogin     bool   // the file says "nats: false"
+	NoLogin     bool   // the app gets no NATS login ("nats: false")
 	Args        string // JSON; "": not set
 	Type        policy.RestartType
 	Checks      policy.Checks
@@ -172,7 +172,7 @@ type App struct {
 	FullStart   bool           // the file says "start_type: full"
 	StartPhases []policy.Phase // without those of included apps, see Config.Phases
 
-	CrashLoopGiven bool // a file sets "on_crash_loop", so the type does not decide it
+	CrashLoopGiven bool // a file sets "on_crash_loop", which overrides the default of the app's type
 }
 
 // DefaultStopTimeout is how long an app may take to stop.
@@ -243,7 +243,7 @@ var unsupportedAppKeys = []string{"failback"}
 
 // Logs says how much of an app's output each node keeps.
 type Logs struct {
-	Size  policy.Bytes // of one file
+	Size  policy.Bytes // size limit of one log file
 	Files int
 }
 

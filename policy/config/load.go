@@ -63,7 +63,7 @@ type Param struct {
 
 // ParseParam checks the syntax of a parameter.
 func ParseParam(section, key, term string) (Param, error) {
-	name := "-" + section + " " + key // errors show it instead of a file name
+	name := "-" + section + " " + key // errors show this text instead of a file name
 	keys, _, err := tree.ParseErlang(name, []byte(key+" ."))
 	if err != nil || len(keys) != 1 || keys[0].Kind != tree.Atom {
 		return Param{}, fmt.Errorf("%q is not an atom", key)
@@ -121,7 +121,7 @@ func (l *loader) file(name string, src []byte, parents []string) {
 	}
 }
 
-// isErlang decides by the first character. The file name counts only if both syntaxes are possible.
+// isErlang detects a file's syntax from its first character, and from its name only if that is ambiguous.
 func isErlang(name string, src []byte) bool {
 	src = bytes.Trim(src, " \t\r\n\f\v\ufeff")
 	switch {

@@ -89,7 +89,8 @@ func includedApps(a *App) field {
 	})
 }
 
-// checkIncluded checks that the included apps form trees, as in OTP. It returns the parent of each.
+// checkIncluded checks that the included apps form trees, as in OTP. It returns the parent of each
+// included app.
 func (d *decoder) checkIncluded(c *Config) map[policy.App]policy.App {
 	parent := map[policy.App]policy.App{}
 	// chain returns app and the apps that include it, innermost first.

@@ -22,7 +22,7 @@ func ToJSON(yaml string) (json.RawMessage, error) {
 	return json.RawMessage(v.JSON()), nil
 }
 
-// document moves the first line break of a block to its end.
+// document turns a printed block into a file's text: it moves the leading line break to the end.
 func document(block string) string { return (block + "\n")[1:] }
 
 func printKeys(keys []key) string {
@@ -70,7 +70,7 @@ var (
 	yamlWords   = []string{"true", "false", "null", "yes", "no", "on", "off", "y", "n", "infinity"}
 )
 
-// quote puts s in quotes, unless every YAML reader takes it for a string.
+// quote puts s in quotes, unless every YAML reader would parse it as a string anyway.
 func quote[T ~string](s T) string {
 	if plainString.MatchString(string(s)) && !slices.Contains(yamlWords, strings.ToLower(string(s))) {
 		return string(s)

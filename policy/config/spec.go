@@ -102,8 +102,8 @@ func Compare(a, b *Config) []Difference {
 	return ds
 }
 
-// guessSelf guesses which node uses the first configuration. A node is not in its own sync lists, so it
-// is the one node that only the second configuration names.
+// guessSelf guesses which node uses the first configuration. A node is not in its own sync lists, so the
+// guess is the node that only the second configuration names.
 func guessSelf(a, b *Config) node.Name {
 	known := a.Nodes()
 	only := slices.DeleteFunc(b.Nodes(), func(n node.Name) bool {
@@ -152,7 +152,7 @@ func (ds *differences) compareSpec(a, b policy.Spec) {
 	ds.compare(a.App, listDifference(a.Groups, b.Groups), groupText(a), groupText(b))
 	ds.compare(a.App, "timeout", a.Timeout.String(), b.Timeout.String())
 	ds.compare(a.App, "takeover", string(a.Takeover), string(b.Takeover))
-	// If both values are the defaults of their rules, only the rules differ.
+	// Don't report values that differ only because the two rule sets have different defaults.
 	defaultA, defaultB := newApp("", a.Rules), newApp("", b.Rules)
 	if a.OnCrashLoop != defaultA.OnCrashLoop || b.OnCrashLoop != defaultB.OnCrashLoop {
 		ds.compare(a.App, "on_crash_loop", string(a.OnCrashLoop), string(b.OnCrashLoop))

@@ -1,6 +1,6 @@
 package config
 
-// This file has the fields for keys whose values have a form of their own.
+// This file has the fields for keys that need custom parsing.
 
 import (
 	"cmp"
@@ -125,7 +125,7 @@ func permissions(dst *map[policy.App]bool) field {
 		f.read = func(d *decoder, v tree.Value, _ string) { *permitted = d.bool(v, "the permission") }
 		return f
 	}
-	// As in OTP, a file replaces the whole list.
+	// As in OTP, a later file replaces the whole list.
 	return entries(dst, "APP", create, value).before(func(*decoder, *tree.Value) { *dst = nil })
 }
 
@@ -175,7 +175,7 @@ func hostPort(dst *string) field {
 func cookies(dst *map[node.Name]Foreign) field {
 	create := func(d *decoder, name tree.Value) (node.Name, Foreign) { return d.node(name), Foreign{} }
 	return entries(dst, "NODE", create, func(f *Foreign) field {
-		// A file replaces the whole entry.
+		// A later file replaces the whole entry instead of merging with it.
 		return block(f.keys()).before(func(*decoder, *tree.Value) { *f = Foreign{} })
 	})
 }
@@ -201,7 +201,7 @@ func environments(env map[string]map[string]string) field {
 	return f
 }
 
-// anApp names the mapping of an app in errors.
+// anApp is how error messages refer to an app's mapping.
 const anApp = "the app"
 
 // apps returns a field that only remembers its values. decoder.finish reads them, because the defaults
@@ -276,7 +276,7 @@ func signal(dst *string) field {
 
 func takeoverMode(dst *policy.TakeoverMode) field {
 	return oneOf(dst, policy.Exclusive, policy.Never).before(func(d *decoder, v *tree.Value) {
-		if v.Text == "overlap" { // OTP does this, so users may expect it
+		if v.Text == "overlap" { // OTP overlaps instances during a takeover, so users may try this value
 			e := d.errorf(v.At, "takeover overlap does not exist: regent never runs two copies of an app")
 			e.Hint = "remove the key, or write takeover: exclusive (the old copy stops, then the new one starts); " +
 				"docs/state.md says how the new one gets its state"

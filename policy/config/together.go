@@ -1,6 +1,6 @@
 package config
 
-// This file reads the keys "with" and "after": which apps form a group, and in which order do they start?
+// This file reads the keys "with" and "after". They define groups of apps and their start order.
 
 import (
 	"slices"
@@ -79,8 +79,8 @@ func (d *decoder) checkReferences(c *Config, app policy.App, key string, others 
 	}
 }
 
-// findCycle reports an error if apps would wait for one another for ever. A group starts as one, so
-// each member waits for all apps outside the group that any member names.
+// findCycle reports an error if apps would wait for one another forever. A group starts as a unit, so
+// each member waits for all apps outside the group that any member lists in "after".
 func (d *decoder) findCycle(c *Config, groups map[policy.App][]policy.App) bool {
 	checked := map[policy.App]bool{} // false: the app is on the current path
 	var visit func(policy.App) bool
@@ -106,8 +106,8 @@ func (d *decoder) findCycle(c *Config, groups map[policy.App][]policy.App) bool 
 	return slices.ContainsFunc(c.Apps, func(a App) bool { return !checked[a.Name] && visit(a.Name) })
 }
 
-// startOrder orders a group that is sorted by name. "after" counts first, then "with" unless it is
-// mutual, then the name.
+// startOrder returns the order in which a group's apps start. It orders by "after", then by "with" unless
+// that is mutual, then by name. The input must be sorted by name.
 func (c *Config) startOrder(group []policy.App) (order []policy.App) {
 	rest := convert(group, func(name policy.App) *App {
 		a, _ := c.App(name)
@@ -161,7 +161,7 @@ func (d *decoder) shareEntry(c *Config, group []policy.App, at Position) {
 		a, _ := c.App(member)
 		a.Takeover = takeover
 		if permitted, set := c.Permissions[member]; set && !permitted {
-			c.Permissions[group[0]] = false // the first app's permission counts for the group
+			c.Permissions[group[0]] = false // the first app's permission applies to the whole group
 		}
 		c.Specs = policy.PutSpec(c.Specs, policy.Spec{App: member, Timeout: first.Timeout, Groups: first.Groups})
 	}

@@ -45,7 +45,8 @@ var (
 	reservedWords = strings.Fields(`after and andalso band begin bnot bor bsl bsr bxor case catch cond div
 		end fun if let not of or orelse receive rem try when xor`)
 
-	// The first match counts. Terms have no operators, but error messages name them.
+	// The scanner takes the first match. Operators are invalid in terms, and are listed for error
+	// messages.
 	punctuation = strings.Fields(`, [ ] { } ( ) =:= =/= << >> => := #{ ++ -- -> <- || :: == /= =< >=
 		| - + : / # . ; = * < > ! ?`)
 )
@@ -190,8 +191,8 @@ func (s *scanner) digitAt(i, base int) bool {
 	return i < len(s.rest) && strings.ContainsRune(digits[:base], unicode.ToLower(rune(s.rest[i])))
 }
 
-// str reads a string. Three or more quotes at the end of a line open a triple-quoted string (OTP
-// 27). In any other row of quotes, each two are an empty string.
+// str reads a string. Three or more quotes at the end of a line open a triple-quoted string (OTP 27).
+// Elsewhere, each pair of adjacent quotes is an empty string.
 func (s *scanner) str() string {
 	quotes := s.takeWhile(func(r rune) bool { return r == '"' })
 	afterBlanks := strings.TrimLeft(s.rest, " \t\r")

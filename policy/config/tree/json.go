@@ -7,9 +7,9 @@ import (
 	"github.com/regent/regent/policy"
 )
 
-// JSON returns v as an app gets it. Atoms, binaries and printable lists become strings, but the
-// atoms true, false and null keep their meaning. Tuples become arrays. Keys are sorted, so equal
-// values give equal text.
+// JSON returns the value as JSON, in the form that apps receive. Atoms, binaries and printable lists
+// become strings, but the atoms true, false and null keep their meaning. Tuples become arrays. Keys are
+// sorted, so equal values give equal text.
 func (v Value) JSON() string {
 	text, _ := policy.EncodeJSON(v.native()) // native returns only what JSON can encode
 	return string(text)

@@ -28,7 +28,7 @@ func (p Position) String() string {
 
 func (p Position) lineColumn() string { return fmt.Sprintf("%d:%d", p.Line, p.Column) }
 
-// after returns the position behind a text that begins at p.
+// after returns the position at the end of a text that begins at p.
 func (p Position) after(text string) Position {
 	for _, r := range text {
 		p.Column++
@@ -57,7 +57,7 @@ func catch(file string, err **Error) {
 	case nil:
 	case *Error:
 		*err = r
-	default: // the YAML library has panicked on broken input before
+	default: // the YAML library can panic on broken input
 		*err = &Error{Position{File: file}, fmt.Sprintf("the file is not readable: %v", r)}
 	}
 }
@@ -87,10 +87,10 @@ type Value struct {
 	Kind   Kind
 	Erlang bool    // false: YAML
 	binary bool    // the String was written as <<…>>
-	Text   string  // of a scalar; numbers are decimal
+	Text   string  // the text of a scalar; numbers are decimal
 	Raw    string  // a number as YAML has it, an Erlang integer, or the bytes of a binary
-	Items  []Value // of a list or tuple
-	Pairs  []Pair  // of a map, as written: a key may occur twice
+	Items  []Value // the elements of a list or tuple
+	Pairs  []Pair  // the entries of a map, as written; a key may occur twice
 }
 
 // Pair is an entry of a map.
@@ -102,7 +102,7 @@ func (v Value) IsText() bool { return v.Kind == String || v.Kind == Atom }
 // IsList reports whether v is a list. In Erlang, "" is an empty list too.
 func (v Value) IsList() bool { return v.Kind == List || v.Erlang && v.Kind == String && v.Text == "" }
 
-// IsPair reports whether v is a tuple of two.
+// IsPair reports whether v is a tuple with two elements.
 func (v Value) IsPair() bool { return v.Kind == Tuple && len(v.Items) == 2 }
 
 // String describes v for an error message.
@@ -128,7 +128,8 @@ func Clip(s string) string {
 	return s
 }
 
-// formatFloat always writes a point, also before an exponent. Otherwise YAML would not read a float.
+// formatFloat always writes a decimal point, also before an exponent. Otherwise YAML would not read a
+// float.
 func formatFloat(f float64) string {
 	s := strconv.FormatFloat(f, 'g', -1, 64)
 	if mantissa, _, _ := strings.Cut(s, "e"); !strings.Contains(mantissa, ".") {

@@ -12,7 +12,7 @@ import (
 // Limits of a YAML file.
 const (
 	maxYAMLDepth = 100
-	maxInRow     = 50 // blank lines, or "<"
+	maxInRow     = 50 // limit on consecutive blank lines or "<" characters
 )
 
 // ParseYAML reads a file with one document. An empty file is an empty mapping.
@@ -46,8 +46,8 @@ func ParseYAML(file string, src []byte) (v Value, err *Error) {
 	return v, nil
 }
 
-// checkYAMLSize refuses text for which the library would need too much memory or time. Its time
-// grows with the square of a row of blank lines, or of "<".
+// checkYAMLSize refuses text for which the library would need too much memory or time. The library's time
+// is quadratic in the number of consecutive blank lines or "<" characters.
 func checkYAMLSize(start Position, text string) {
 	if i := strings.Index(text, strings.Repeat("<", maxInRow+1)); i >= 0 {
 		fail(start.after(text[:i+maxInRow]), "more than %d times '<' in a row", maxInRow)
@@ -80,7 +80,7 @@ type yamlParser struct {
 	eof     *token.Token // follows the last token
 	current int          // index into tokens
 	depth   int
-	aliased int // values that aliases stand for; aliases of aliases could use up the memory
+	aliased int // number of values that aliases expand to; limited, because nested aliases could exhaust memory
 	merged  int // pairs that merge keys have copied
 	anchors map[string]Value
 }
@@ -120,7 +120,7 @@ func (p *yamlParser) atFlowEntryEnd() bool {
 func (p *yamlParser) atKey() bool {
 	i := 0
 	if p.is(token.AnchorType) && p.peek(2).Position.Line == p.at().Line {
-		i = 2 // "&" and the name
+		i = 2 // skip "&" and the anchor's name
 	}
 	if p.peek(i).Type == token.AliasType {
 		i++
@@ -128,8 +128,7 @@ func (p *yamlParser) atKey() bool {
 	return p.peek(i+1).Type == token.MappingValueType && !p.atFlowEntryEnd() && !p.atDocumentEnd()
 }
 
-// unexpected fails at the current token. If a bracket is never closed, that is the likely cause, so
-// it fails there.
+// unexpected reports a syntax error at the current token, or at an unclosed bracket if there is one.
 func (p *yamlParser) unexpected(expected string) {
 	found := fmt.Sprintf("%q", Clip(p.peek(0).Value))
 	if p.peek(0) == p.eof {
@@ -269,7 +268,7 @@ func (p *yamlParser) indented(parent Position, atEntry func() bool) Value {
 	return read()
 }
 
-// missing returns a null just behind the last token.
+// missing returns a null for an omitted value, positioned just after the last token.
 func (p *yamlParser) missing() Value { return Value{At: p.position(p.peek(-1)).after(" ")} }
 
 // anchored reads a value that may have an anchor (&name) before it.
@@ -361,7 +360,7 @@ func (v Value) size() int {
 // yamlMapping has the pairs of a mapping, and those that it gets from merge keys (<<).
 type yamlMapping struct{ own, merged []Pair }
 
-// pairs returns all own pairs, and the merged ones with other keys.
+// pairs returns the mapping's own pairs, plus the merged pairs that they don't override.
 func (m yamlMapping) pairs() []Pair {
 	if len(m.merged) == 0 {
 		return m.own

@@ -61,7 +61,6 @@ func refuse(format string, args ...any) error {
 	return fmt.Errorf("%w: %s", errFiltered, fmt.Sprintf(format, args...))
 }
 
-// next returns the next command for the server.
 func (f *filter) next() ([]byte, error) {
 	line, err := f.in.ReadSlice('\n')
 	if errors.Is(err, bufio.ErrBufferFull) {

@@ -101,7 +101,6 @@ const writeDeadline = 2 * time.Second
 // even if more space becomes free later.
 const diskMax = 1 << 60 // bytes
 
-// serverOptions translates valid options for nats-server.
 func (o *Options) serverOptions(accounts *accounts) (*server.Options, error) {
 	leaf := func(a *cred.Authority) (tls.Certificate, error) { return a.NewLeaf(o.Name, o.Hosts...) }
 	_, badLeaf := leaf(o.Authority)

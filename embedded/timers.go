@@ -82,7 +82,6 @@ func (t raftTiming) inTurn(rank int, fsync time.Duration) raftTiming {
 	return t
 }
 
-// raftTiming returns the timing for this voter's lease and disk.
 func (o *Options) raftTiming() raftTiming {
 	t := timingFor(o.Lease)
 	if !o.clustered() {

@@ -55,7 +55,6 @@ func unflatten(s storedApp) *policy.AppRecord {
 	return &r
 }
 
-// encode returns the stored form of a record.
 func encode(rec policy.Record) ([]byte, error) {
 	switch {
 	case rec.Node != nil && rec.App == nil && rec.Key == policy.NodeKey(rec.Node.Node):

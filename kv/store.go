@@ -176,7 +176,6 @@ func (s *Store) retry(ctx context.Context, try func(waitedEnough bool) error, fi
 	}
 }
 
-// pause waits for d, or returns the cause when ctx ends first.
 func pause(ctx context.Context, d time.Duration) error {
 	select {
 	case <-time.After(d):

@@ -126,7 +126,6 @@ type message struct {
 	header  nats.Header
 }
 
-// get reads the one message that req selects.
 func (s stream) get(ctx context.Context, req object) (message, error) {
 	var resp struct {
 		Message struct {
@@ -147,7 +146,6 @@ func (s stream) get(ctx context.Context, req object) (message, error) {
 	return m.message, nil
 }
 
-// last reads the newest message of a subject.
 func (s stream) last(ctx context.Context, subject string) (message, error) {
 	return s.get(ctx, object{"last_by_subj": subject})
 }

@@ -93,7 +93,6 @@ func (w *watch) run(ctx context.Context) error {
 	}
 }
 
-// load delivers a snapshot.
 func (w *watch) load(ctx context.Context) error {
 	snap, err := w.store.snapshot(ctx)
 	gone := isAny(err, ErrNoBucket, ErrForeignBucket) || err == nil && !parseIdentity(snap.newest[identityKey]).valid

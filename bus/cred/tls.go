@@ -74,7 +74,6 @@ func (a *Authority) NewLeaf(name string, hosts ...string) (tls.Certificate, erro
 	return a.issue(name, c)
 }
 
-// newClientLeaf makes a certificate that is only valid for a client.
 func (a *Authority) newClientLeaf(name string) (tls.Certificate, error) {
 	return a.issue(name, &x509.Certificate{ExtKeyUsage: []x509.ExtKeyUsage{x509.ExtKeyUsageClientAuth}})
 }

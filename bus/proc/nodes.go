@@ -111,7 +111,6 @@ func (p *peer) conns() []*conn {
 	return slices.DeleteFunc([]*conn{p.conn, p.nextConn}, func(c *conn) bool { return c == nil })
 }
 
-// peer returns the entry of a node. It makes one if necessary.
 func (s *System) peer(n node.Name) *peer {
 	if s.peers[n] == nil {
 		if len(s.peers) >= peersMax {

@@ -200,7 +200,6 @@ func (s *System) Whereis(name string) (PID, bool) {
 	return PID{}, false
 }
 
-// removeFirst removes the first v from the list. It returns false if there is none.
 func removeFirst[T comparable](list *[]T, v T) bool {
 	i := slices.Index(*list, v)
 	if i >= 0 {

@@ -72,7 +72,6 @@ func (p *Self) address(ctx context.Context, to Dest, f *frame) (*conn, error) {
 	return nil, fmt.Errorf("%w: %w", ErrNoProc, ErrPID)
 }
 
-// receiver returns the process to which f is addressed, or nil.
 func (s *System) receiver(f *frame) *Self {
 	if f.to != 0 {
 		return s.procs[f.to]

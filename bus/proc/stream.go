@@ -81,7 +81,6 @@ var batchPool = sync.Pool{New: func() any { return new(batch) }}
 // pooledBytesMax is the size of the largest buffer that batchPool keeps.
 const pooledBytesMax = 64 << 10
 
-// send waits until the window has room, and sends f.
 func (s *stream) send(ctx context.Context, f *frame) error {
 	maxFrame := s.transport.MaxFrame()
 	if f.maxSize() > maxFrame {

@@ -17,7 +17,6 @@ import (
 	"github.com/regent/regent/policy"
 )
 
-// backup is the content of a backup file.
 type backup struct {
 	Schema   int         `json:"schema"` // version of the file format, always 1
 	Cluster  string      `json:"cluster"`

@@ -256,7 +256,6 @@ func dialWithCookie(ctx context.Context, a cred.Access, user cred.User, cookie, 
 	}
 }
 
-// dialError adds exit code and hint to an error of bus.Dial.
 func (t *target) dialError(err error) error {
 	switch {
 	case err == nil:

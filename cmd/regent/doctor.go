@@ -20,7 +20,6 @@ import (
 	"github.com/regent/regent/policy/status"
 )
 
-// doctorFlags say what to check.
 type doctorFlags struct {
 	target
 	node       nodeFlags // the node that will run on this machine

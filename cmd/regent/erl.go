@@ -214,7 +214,6 @@ func notUnderstood(flag, hint string) *ExitError {
 	return usage("erl", "%s is not understood", flag).withHint(hint)
 }
 
-// singleValue stores the only value of a flag.
 func singleValue(name string, values []string, dst *string) *ExitError {
 	switch {
 	case len(values) == 0:

@@ -75,7 +75,6 @@ func parseEval(expr string) ([]evalCall, error) {
 	}
 }
 
-// evalReader splits an expression into tokens.
 type evalReader struct {
 	expr    string
 	at, end int // position of the last token
@@ -93,7 +92,6 @@ func (r *evalReader) next() string {
 	return r.expr[r.at:r.end]
 }
 
-// expected returns an error about the last token.
 func (r *evalReader) expected(what string) error {
 	return fmt.Errorf("expected %s but found %s", what, cmp.Or(r.expr[r.at:r.end], "the end"))
 }

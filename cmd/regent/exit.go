@@ -45,12 +45,10 @@ func (e *ExitError) Error() string {
 
 func (e *ExitError) Unwrap() error { return e.Err }
 
-// usage returns an error about the command line.
 func usage(what, format string, args ...any) *ExitError {
 	return &ExitError{Code: exitUsage, What: what, Err: fmt.Errorf(format, args...)}
 }
 
-// failure returns an error with the code exitFailed.
 func failure(what, format string, args ...any) *ExitError {
 	return &ExitError{Code: exitFailed, What: what, Err: fmt.Errorf(format, args...)}
 }
@@ -112,7 +110,6 @@ func requestError(n node.Name, verb string, err error) error {
 	return e
 }
 
-// storeError adds an exit code and a hint to an error of the store.
 func storeError(what string, err error) error {
 	if _, ok := errors.AsType[*ExitError](err); ok || err == nil {
 		return err

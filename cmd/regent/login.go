@@ -225,7 +225,6 @@ func (s cookieSource) forNode(o *manager.Options, alsoFile string) (err error) {
 	return cmp.Or(err, os.Unsetenv("REGENT_COOKIE"), os.Unsetenv("REGENT_COOKIE_FILE"))
 }
 
-// cookieError adds exit code and hint to an error about a cookie.
 func cookieError(err error) error {
 	if err == nil {
 		return nil

@@ -142,7 +142,6 @@ func (r *remote) join(nc *nats.Conn, cluster bus.Cluster) (leave func(), err err
 	return func() { stop(); stopListening() }, nil
 }
 
-// messageError adds the exit code and a hint to an error.
 func messageError(command string, n node.Name, err error) error {
 	if err == nil {
 		return nil

@@ -73,7 +73,6 @@ func newContext(name string) (path, dir string, err error) {
 	return path, filepath.Join(filepath.Dir(path), "..", "regent", name), nil
 }
 
-// writeContext atomically writes a context.
 func writeContext(path string, s natscontext.Settings) error {
 	text, err := json.MarshalIndent(s, "", "  ")
 	if err := cmp.Or(err, os.MkdirAll(filepath.Dir(path), 0o700)); err != nil {

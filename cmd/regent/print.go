@@ -15,7 +15,6 @@ import (
 	"golang.org/x/term"
 )
 
-// printJSON prints a document on one line.
 func printJSON(w io.Writer, v any) error {
 	enc := json.NewEncoder(w)
 	enc.SetEscapeHTML(false)

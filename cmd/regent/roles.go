@@ -57,7 +57,6 @@ func (t *target) newLoginHint(r access.Role) string {
 
 func (t *target) expired() bool { return !t.who.Expires.IsZero() && time.Now().After(t.who.Expires) }
 
-// refusedError returns the error for a login that the servers refuse.
 func (t *target) refusedError(err error) error {
 	e := &ExitError{Code: exitRefused, What: "connect", Err: err}
 	switch {

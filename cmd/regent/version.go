@@ -11,7 +11,6 @@ import (
 // release is the version of a packaged build. The linker sets it: -X main.release=v1.2.3.
 var release string
 
-// version describes the build.
 type version struct {
 	Schema  int    `json:"schema"`
 	Version string `json:"version"`

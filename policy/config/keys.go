@@ -178,7 +178,6 @@ type App struct {
 // DefaultStopTimeout is how long an app may take to stop.
 const DefaultStopTimeout = 10 * time.Second
 
-// newApp returns an app with all defaults.
 func newApp(name policy.App, rules policy.Rules) App {
 	a := App{
 		Name:        name,

@@ -163,7 +163,6 @@ func (p *process) ended() bool {
 	}
 }
 
-// printLogs prints the last lines of each node's log.
 func (c *cluster) printLogs(out io.Writer) {
 	for _, n := range allNodes {
 		if text, err := os.ReadFile(c.path(n.Base() + ".log")); err == nil {

@@ -21,7 +21,6 @@ import (
 
 func (d *demo) heading(text string) { fmt.Fprintf(d.out, "\n%s\n", text) }
 
-// say prints a line with the time since the start of the demo.
 func (d *demo) say(format string, args ...any) {
 	fmt.Fprintf(d.out, "T+%6.2fs  %s\n", time.Since(d.begun).Seconds(), fmt.Sprintf(format, args...))
 }
@@ -34,10 +33,8 @@ func (d *demo) check(err error) {
 	}
 }
 
-// require ends the demo unless ok is true.
 func (d *demo) require(ok bool, format string, args ...any) { d.check(expect(ok, format, args...)) }
 
-// expect returns an error unless ok is true.
 func expect(ok bool, format string, args ...any) error {
 	if ok {
 		return nil
@@ -112,7 +109,6 @@ func (d *demo) connect() {
 
 const requestTimeout = 400 * time.Millisecond
 
-// status asks node1 for the status.
 func (d *demo) status() (doc status.Document, err error) {
 	ctx, cancel := context.WithTimeout(d.ctx, 2*requestTimeout)
 	defer cancel()

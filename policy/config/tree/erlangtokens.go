@@ -69,7 +69,6 @@ type scanner struct {
 	tok  erlangToken // the current token
 }
 
-// take reads n bytes.
 func (s *scanner) take(n int) string {
 	text := s.rest[:n]
 	s.rest, s.at = s.rest[n:], s.at.after(text)
@@ -82,7 +81,6 @@ func (s *scanner) takeWhile(f func(rune) bool) string {
 
 func (s *scanner) takeLine() string { return s.takeWhile(func(r rune) bool { return r != '\n' }) }
 
-// skip reads prefix if it comes next.
 func (s *scanner) skip(prefix string) bool {
 	return strings.HasPrefix(s.rest, prefix) && s.take(len(prefix)) != ""
 }

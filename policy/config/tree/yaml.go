@@ -209,7 +209,6 @@ func (p *yamlParser) flowEntries(closing token.Type, expected string, entry func
 	}
 }
 
-// pair reads a key and its value into m.
 func (p *yamlParser) pair(m *yamlMapping, readValue func(key Position) Value) {
 	at := p.at()
 	if p.accept(token.MergeKeyType) {

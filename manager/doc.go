@@ -51,7 +51,7 @@ import (
 	"github.com/regent/regent/policy/status"
 )
 
-// Types of other packages under names of this package, so that most programs import only this one.
+// Aliases for types of other packages, so that most programs import only this package.
 type (
 	Application = run.Application
 	// Start describes one start of an app (OTP: Module:start/2).
@@ -122,7 +122,7 @@ const (
 // States of an AppStatus.
 const (
 	AppStopped     = status.AppStopped
-	AppWaiting     = status.AppWaiting // for a better node, or for a permission
+	AppWaiting     = status.AppWaiting // waits for a better node or for a permission
 	AppStarting    = status.AppStarting
 	AppRunning     = status.AppRunning
 	AppStopping    = status.AppStopping

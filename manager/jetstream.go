@@ -24,9 +24,9 @@ import (
 // down or lost is decided in policy/machine/storeloss.go.
 
 const (
-	historyOpenMax = 5 * time.Second        // for one attempt to open or create the history
+	historyOpenMax = 5 * time.Second        // timeout of one attempt to open or create the history
 	externalWait   = 10 * time.Second       // how long the node waits for an external NATS that may still be starting
-	askStoreMax    = 400 * time.Millisecond // for a query that the node can do without
+	askStoreMax    = 400 * time.Millisecond // timeout of an optional query
 )
 
 // store is a kv.Store that Watch opens in the background. So a node can hear heartbeats and pass
@@ -170,7 +170,7 @@ func (s *store) hasCompleteCopy(ctx context.Context, voter node.Name) bool {
 }
 
 const (
-	leaderEvery = 2 * time.Second // between two checks of the leader
+	leaderEvery = 2 * time.Second // interval between checks of the leader
 	leaderPause = 8 * time.Second // extra pause after a change, so that two nodes don't pass the leadership back and forth
 )
 

@@ -48,7 +48,7 @@ type Node struct {
 	reporter *reporter
 
 	connected chan struct{}
-	running   atomic.Bool          // from Connected until Run returns
+	running   atomic.Bool          // true from when Connected is closed until Run returns
 	exit      atomic.Pointer[Exit] // set by end()
 
 	// Run sets the following fields. Other goroutines may read them once the node is connected.
@@ -438,7 +438,7 @@ const (
 
 const hintCookie = "all nodes of a cluster need the same cookie file. If the cookie was replaced while this node was down, copy the new file to this machine"
 
-// exits has the exit code and the hint for each error. The first match counts.
+// exits has the exit code and the hint for each error. The first match wins.
 var exits = []struct {
 	err  error
 	code int
@@ -480,6 +480,6 @@ func (clock) Now() machine.Instant { return machine.Instant(samehost.Boottime())
 
 func (clock) Wall() int64 { return time.Now().UnixMilli() }
 
-// clockID identifies the clock of this host. If the system does not say which processes share a clock,
-// each process counts as having its own.
+// clockID identifies the clock of this host. If the OS does not say which processes share a clock, each
+// process gets its own ID.
 func clockID(process policy.Nonce) string { return cmp.Or(samehost.ClockID(), string(process)) }

@@ -36,17 +36,17 @@ func appsFunction(read func(context.Context) (status.Document, error)) proc.Func
 	}
 }
 
-// processes is the process system of a node, connected to NATS.
+// processes is a node's proc.System, connected to NATS.
 type processes struct {
 	*proc.System
 	router        *router
 	stopListening func()
-	news          chan func() // calls of Heard and Lost that wait for the system
+	news          chan func() // queued calls of proc.System's Heard and Lost
 }
 
 const newsMax = 4096 // three seconds of heartbeats from 300 nodes
 
-// openProcesses makes a process system that sends and receives over m. It sets o.Transport itself.
+// openProcesses makes a proc.System that uses the given Messenger. It sets o.Transport itself.
 func openProcesses(m *bus.Messenger, o proc.Options, functions ...map[string]proc.Func) (*processes, error) {
 	r := &router{Messenger: m, routes: map[node.Name]foreignRoute{}}
 	o.Transport = r
@@ -69,8 +69,8 @@ func openProcesses(m *bus.Messenger, o proc.Options, functions ...map[string]pro
 	return &processes{system, r, stop, make(chan func(), newsMax)}, nil
 }
 
-// heard() and lost() tell the process system about other nodes. They must not wait for a busy
-// system, because their callers also deliver heartbeats and proofs of death to the protocol.
+// heard() and lost() tell the proc.System about other nodes. They must not block, because their callers
+// also deliver heartbeats and proofs of death to the protocol.
 func (p *processes) heard(h machine.Heartbeat) {
 	h.Apps, h.Waiting, h.Heard = nil, nil, nil // keeps the queue small
 	p.enqueue(func() { p.Heard(h) })
@@ -81,11 +81,11 @@ func (p *processes) lost(n node.Name) { p.enqueue(func() { p.Lost(n) }) }
 func (p *processes) enqueue(call func()) {
 	select {
 	case p.news <- call:
-	default: // later heartbeats, or their absence, tell the system the same
+	default: // the queue is full; later heartbeats, or their absence, carry the same information
 	}
 }
 
-// start runs the system until stop() is called.
+// start runs the proc.System until stop() is called.
 func (p *processes) start() (stop func()) {
 	ctx, cancel := context.WithCancel(context.Background())
 	var running sync.WaitGroup
@@ -113,7 +113,7 @@ func (p *processes) close() {
 type router struct {
 	*bus.Messenger // for the node's own cluster
 	system         *proc.System
-	receiving      sync.Mutex // the system accepts one frame at a time
+	receiving      sync.Mutex // the proc.System accepts one frame at a time
 
 	mu      sync.RWMutex
 	routes  map[node.Name]foreignRoute // nil after close()
@@ -278,7 +278,7 @@ func (f Foreign) addRoute(ctx context.Context, r *router, conn *bus.Conn, self n
 	if who, _ := m.Ping(ctx, self); who != "" && who != run {
 		return fmt.Errorf("%w: %s", ErrForeignName, self)
 	}
-	// Pings first: when Listen returns, the server knows both subscriptions.
+	// Subscribe to pings first, so that the server knows both subscriptions when Listen returns.
 	if _, err := bus.New(conn, cluster, self, run).AnswerPings(); err != nil {
 		return err
 	}

@@ -58,7 +58,7 @@ func (h requestHandler) authorize(ctx context.Context, asker service.Asker, verb
 	who, err := h.logins.identify(ctx, asker, !service.OnlyReads(verb), h.hasLease())
 	switch {
 	case verb == service.VerbStatus && errors.Is(err, errLoginsUnread):
-		return who, nil // without a quorum the node can't read the logins, but people need the status
+		return who, nil // without a quorum the node can't read the logins, but operators still need the status
 	case err == nil && who.Role != "" && !slices.Contains(who.Role.Verbs(), verb):
 		// This happens if an external NATS has the key in the wrong account.
 		return who, service.Errorf(service.CodeForbidden, "the role %s may not %s", who.Role, verb)

@@ -78,7 +78,7 @@ type Start struct {
 	App     policy.App
 	Node    node.Name // the node that runs the instance
 	Cluster string
-	Session policy.Session // of the node
+	Session policy.Session // the node's session
 	Epoch   policy.Epoch   // fencing token of this start
 	Kind    policy.StartKind
 	From    node.Name // the previous node in a failover or takeover; empty for a normal start

@@ -56,7 +56,8 @@ func (i *Instance) Watch(c policy.Checks, ready, health Probe) {
 	}()
 }
 
-// EndChecks ends the checks. Call it as soon as the app has ended, so that no check takes the end for a hang.
+// EndChecks ends the checks. Call it as soon as the app has ended, so that no check mistakes the exit for
+// a hang.
 func (i *Instance) EndChecks() {
 	if i.endChecks != nil {
 		i.endChecks()
@@ -155,7 +156,7 @@ func (i *Instance) show(field *string, text string) {
 	}
 	*field = text
 	select {
-	case <-i.conditions: // nobody has read the older one
+	case <-i.conditions: // drop the unread older condition
 	default:
 	}
 	i.conditions <- i.condition

@@ -9,8 +9,8 @@ type Cleanup interface {
 	Retry() error
 }
 
-// ArrangeCleanup is for runners, before they start the app. Done then waits for the cleanup. c may
-// be nil.
+// ArrangeCleanup schedules a cleanup, which may be nil. A Runner calls it before starting the app. Done
+// then waits for the cleanup.
 func (i *Instance) ArrangeCleanup(c Cleanup, s Start) (err error) {
 	if c != nil {
 		i.cleanUp, err = c.Arrange(i, s)

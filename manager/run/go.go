@@ -74,7 +74,7 @@ type goApp struct {
 	instance *Instance
 	start    Start
 	app      Application
-	result   <-chan error // of Run
+	result   <-chan error // delivers the result of Run
 
 	untilKill context.Context // for PrepStop and Stop
 	ctx       context.Context // for the other callbacks; also ends with a stop, and when Run returns

@@ -36,12 +36,12 @@ type Exit struct {
 	// Started is false when the start failed; Err says why.
 	Started bool
 	Err     error
-	// Unhealthy is the time since the last good health check, if failed ones have ended the app.
+	// Unhealthy is the time since the last good health check, if failed checks have ended the app.
 	Unhealthy time.Duration
 	// Normal means that the app ended by itself without an error, or by Stop within the timeout. If
 	// a transient app ends and Normal is false, its node ends too.
 	Normal bool
-	// Reason is for people: one line, and after a panic also the stack.
+	// Reason is readable text: one line, and after a panic also the stack.
 	Reason string
 	// Status is the exit status of a command that ended by itself, or 128 plus the number of a signal.
 	Status int
@@ -59,7 +59,7 @@ func (e Exit) Text() string {
 	return e.Reason + "; last lines: " + e.LastLines
 }
 
-// EndedAfter begins the Reason of an app that has ended by itself.
+// EndedAfter returns the first words of the Reason of an app that has ended by itself.
 func EndedAfter(ran time.Duration) string {
 	switch {
 	case ran < time.Second:
@@ -85,10 +85,10 @@ type Instance struct {
 	end    context.CancelCauseFunc
 
 	executed    chan struct{}
-	awaitsReady bool   // the ready check closes started
+	awaitsReady bool   // the channel "started" is closed only when the ready check passes
 	endChecks   func() // nil: there are no checks
 	conditions  chan policy.Condition
-	condition   policy.Condition // under mu
+	condition   policy.Condition // guarded by mu
 
 	mu     sync.Mutex
 	killed error // the cause of the first kill

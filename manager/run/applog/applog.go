@@ -1,7 +1,7 @@
 // Package applog keeps the output of apps in files, and hands it to the node's own log.
 //
-// An app never waits for either: each has a queue, and a full queue drops its oldest lines. In the
-// queues and in the files, a line is "TIME EPOCH STREAM TEXT".
+// An app never waits for the files or the log. Each has a queue, and a full queue drops its oldest lines.
+// In the queues and in the files, a line is "TIME EPOCH STREAM TEXT".
 package applog
 
 import (
@@ -33,7 +33,7 @@ type Logs struct {
 	filePace, printPace pace
 }
 
-// Log takes the output of one app.
+// Log receives the output of one app.
 type Log struct {
 	files            files
 	toFiles, toPrint *queue
@@ -41,7 +41,7 @@ type Log struct {
 
 	mu     sync.Mutex
 	epoch  policy.Epoch
-	milli  int64  // the time in prefix
+	milli  int64  // the Unix millisecond for which prefix was formatted
 	prefix string // "TIME EPOCH "; formatting it for each line would slow down the app
 }
 
@@ -92,7 +92,7 @@ func (l *Log) SetEpoch(epoch policy.Epoch) {
 // TimeFormat is the form of a line's time, in UTC.
 const TimeFormat = "2006-01-02T15:04:05.000Z"
 
-// Add takes a line without a newline. It never blocks.
+// Add queues a line, which must not contain a newline. It never blocks.
 func (l *Log) Add(text string, stderr bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()

@@ -7,7 +7,7 @@ import (
 	"syscall"
 )
 
-// diskSpace returns bytes. A disk of unknown size counts as endless.
+// diskSpace returns the free and total bytes. A disk of unknown size is treated as unlimited.
 func diskSpace(dir string) (free, total int64) {
 	var s syscall.Statfs_t
 	if syscall.Statfs(dir, &s) != nil || s.Blocks == 0 {

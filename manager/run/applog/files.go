@@ -18,9 +18,9 @@ import (
 	"github.com/regent/regent/policy/config"
 )
 
-// files are the log files of one app. Each byte of the log has a position, and a file is named after
-// the position of its first byte. So a reader's position survives rotations and restarts. No file stays
-// open, so people may delete files at any time.
+// files are the log files of one app. Each byte of the log has a position, and a file is named after the
+// position of its first byte. So a reader's position survives rotations and restarts. No file stays open,
+// so operators may delete files at any time.
 type files struct {
 	dir  string
 	keep config.Logs

@@ -12,11 +12,11 @@ import (
 
 const (
 	chunkSize = 64 << 10 // a queue writes or drops about this many bytes at once
-	chunksMax = 96       // in one queue
+	chunksMax = 96       // most chunks in one queue
 
-	bytesPerSecond = 4 << 20               // of all apps together, because the store needs the same disk
-	burst          = 2 * time.Second       // unused time that can be saved up
-	gatherFor      = 10 * time.Millisecond // saves a write for each line
+	bytesPerSecond = 4 << 20               // write limit for all apps together, because the store needs the same disk
+	burst          = 2 * time.Second       // how much unused write allowance can accumulate
+	gatherFor      = 10 * time.Millisecond // how long lines are collected into one write
 	warnEvery      = 10 * time.Second
 )
 
@@ -36,9 +36,9 @@ type queue struct {
 	chunks  []chunk
 	writing chan struct{} // closed when the goroutine ends; nil: there is no goroutine
 
-	cause    error // of the last drop
-	unnoted  int   // dropped lines that no note in the output has counted yet
-	unwarned int   // dropped lines that no warning has counted yet
+	cause    error // why lines were last dropped
+	unnoted  int   // dropped lines not yet reported in the app's output
+	unwarned int   // dropped lines not yet reported in a warning
 	warned   time.Time
 	warner   *time.Timer // nil: no warning is due
 }

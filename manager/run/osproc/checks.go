@@ -14,8 +14,8 @@ import (
 	"github.com/regent/regent/policy"
 )
 
-// startChecks prepares the checks of an instance, and adds their variables to call. end() returns when
-// no process of a check is left.
+// startChecks prepares the checks of an instance, and adds their variables to the execCall. end() returns
+// when no process of a check is left.
 func (r *Runner) startChecks(i *run.Instance, s run.Start, login NATS, id identity, call *execCall) (end func(), err error) {
 	checks, socket := r.Command.Checks, newNotifySocket()
 	if checks.Ready.Notify || checks.Health.Notify {
@@ -58,9 +58,9 @@ type execChecks struct {
 	login  NATS
 	id     identity
 
-	busy    chan struct{} // full until the last check is gone
+	busy    chan struct{} // holds a value until the last check's processes are gone
 	last    atomic.Pointer[child]
-	running atomic.Bool // the time goes to the check's program, and not to the node's own work
+	running atomic.Bool // true while the check's program runs, false while the node prepares it
 }
 
 // probe returns in time even if SIGKILL can't end the check, as on a hung disk.
@@ -133,8 +133,8 @@ func (e *execChecks) runOnce(ctx context.Context, args []string) error {
 	return errors.New(text)
 }
 
-// readHead returns the beginning of a stream. It drops the rest, with pauses: a check that floods must
-// not take a processor from the node.
+// readHead returns the beginning of a stream. It drops the rest, with pauses: a check that prints
+// endlessly must not use up the node's CPU.
 func readHead(stream io.Reader) string {
 	head, err := io.ReadAll(io.LimitReader(stream, 200))
 	for err == nil {

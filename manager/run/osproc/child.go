@@ -21,7 +21,7 @@ type child struct {
 	process        *os.Process
 	group          samehost.Group
 	limiter        samehost.Limiter
-	socket         *os.File // to an exec helper; nil if the command was started directly
+	socket         *os.File // connected to the exec helper; nil if the command was started directly
 	stdout, stderr *os.File
 	exited         chan struct{} // closed when the leader has ended
 	killed         chan struct{} // closed by the first kill
@@ -100,7 +100,7 @@ func (c *child) killAndReap() *os.ProcessState {
 	c.kill()
 	<-c.exited
 	waitWhile(func() bool {
-		c.kill() // an empty group is certain only after a kill: a killed process can't fork
+		c.kill() // kill first, so that no process can fork while the group is checked for being empty
 		return c.groupAlive()
 	})
 	return c.release()

@@ -33,7 +33,7 @@ type Cleanup struct {
 	GroupsFile string
 	Save       func(path string, data []byte) error // replaces a file, and syncs it
 
-	saving sync.Mutex // a write that was given up must end before the next one begins
+	saving sync.Mutex // an abandoned write must end before the next one begins
 }
 
 // cleanupJob is the content of a cleanup file. It needs no configuration to run, since the node may
@@ -113,7 +113,7 @@ func (c *Cleanup) Arrange(i *run.Instance, s run.Start) (func() error, error) {
 var errDiskHangs = errors.New("the disk of the data directory does not answer")
 
 func (c *Cleanup) runAfter(i *run.Instance, s run.Start) error {
-	if errors.Is(i.Killed(), run.ErrFenced) { // a group is stopped in order, but killed all at once
+	if errors.Is(i.Killed(), run.ErrFenced) { // the apps of a group stop in order, but are killed all at once
 		samehost.AwaitEnd(c.GroupsFile, c.Order.After, c.Order.Wait)
 	}
 	if !c.file().Exists() { // somebody has emptied the data directory
@@ -124,7 +124,8 @@ func (c *Cleanup) runAfter(i *run.Instance, s run.Start) error {
 	return c.file().Run()
 }
 
-// Retry implements run.Cleanup. It uses the current configuration, because that may have the repair.
+// Retry implements run.Cleanup. It uses the current configuration, because the operator may have fixed
+// the command there.
 func (c *Cleanup) Retry() error {
 	failed := c.file().Failed()
 	if len(c.Command.Args) == 0 {
@@ -140,9 +141,9 @@ func (c *Cleanup) Retry() error {
 	return c.file().Run()
 }
 
-// cleanupMain is the whole life of the process regent-cleanup.
+// cleanupMain is the main function of the process regent-cleanup.
 func cleanupMain() {
-	signal.Notify(make(chan os.Signal, 1)) // the command would inherit signal.Ignore
+	signal.Notify(make(chan os.Signal, 1)) // not signal.Ignore, because the command would inherit ignored signals
 	_ = unix.CloseRange(samehost.SocketFD, math.MaxUint32, unix.CLOSE_RANGE_CLOEXEC)
 	file := samehost.CleanupFile(os.Getenv(samehost.CleanupVariable))
 	var job cleanupJob
@@ -159,8 +160,8 @@ func cleanupMain() {
 }
 
 const (
-	cleanupOutputMax = 64 << 10 // bytes that are read
-	cleanupQuoteMax  = 120      // the last characters of them go into the error
+	cleanupOutputMax = 64 << 10 // bytes of a cleanup's output that are read
+	cleanupQuoteMax  = 120      // characters from the end of that output that the error quotes
 )
 
 func (j *cleanupJob) run() error {

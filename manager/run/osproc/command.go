@@ -65,7 +65,7 @@ var interpreter = regexp.MustCompile(`^#! *(/[^ \t\n]+)`)
 
 // execCall is a command with everything that one start needs.
 type execCall struct {
-	path string // of the program, absolute
+	path string // absolute path of the program
 	args []string
 	env  []string
 	dir  string

@@ -21,8 +21,8 @@ import (
 )
 
 // An exec helper is a second process of this program. It waits on a socket until the node has recorded
-// the helper's process group and sends a command. Then the helper executes that command in its own
-// place. If the node dies first, the helper kills the node's apps and ends.
+// the helper's process group and sends a command. Then the helper replaces itself with that command. If
+// the node dies first, the helper kills the node's apps and ends.
 const (
 	helperName     = "regent-exec"
 	groupsVariable = "REGENT_EXEC_GROUPS" // path of the node's groups file
@@ -95,7 +95,7 @@ func becomeCommand(call execCall, parent int, socket io.Writer) {
 		_, _ = fmt.Fprintf(socket, "%c%d", stepUser, err)
 		return
 	}
-	if !samehost.DieWithParent(parent) { // not earlier: a change of user clears this setting
+	if !samehost.DieWithParent(parent) { // must follow the change of user, which clears this setting
 		return
 	}
 	if call.dir != "" {

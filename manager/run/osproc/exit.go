@@ -15,7 +15,8 @@ import (
 	"github.com/regent/regent/manager/run"
 )
 
-// exitOf describes a command that has ended by itself. left says that it has left processes behind.
+// exitOf describes a command that has ended by itself. The boolean says whether it has left processes
+// behind.
 func (c *child) exitOf(state *os.ProcessState, ran time.Duration, left bool) run.Exit {
 	e := run.Exit{Started: true, Normal: state.Success(), Status: state.ExitCode()}
 	how := fmt.Sprintf("with status %d", e.Status)
@@ -41,10 +42,11 @@ func (c *child) leftProcesses() bool {
 	return c.groupAlive()
 }
 
-// Limits of the last lines. With the sentence before them, they fit into one text of a heartbeat.
+// Limits for quoting an app's last output lines. The exit reason and these lines must fit into one text
+// field of a heartbeat.
 const (
 	tailBytes      = 4 << 10
-	lastLinesMax   = 5 // of one stream
+	lastLinesMax   = 5 // lines per stream
 	lastLinesBytes = 320
 	lastLineBytes  = lastLinesBytes/2 - 10
 )
@@ -67,7 +69,7 @@ func (t *tail) of(pipe *os.File) io.Reader { return io.TeeReader(&pipeReader{pip
 
 var escapeCode = regexp.MustCompile(`\x1b\[[0-9;]*[A-Za-z]`)
 
-// lines returns as many last lines as fit into room bytes. They are safe to print.
+// lines returns as many last lines as fit into the given number of bytes. They are safe to print.
 func (t *tail) lines(room int) (lines []string) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -84,7 +86,8 @@ func (t *tail) lines(room int) (lines []string) {
 	return lines
 }
 
-// lastLines returns the end of standard output, then of standard error. Neither can push the other out.
+// lastLines returns the end of standard output, then of standard error. Each stream gets a share of the
+// space.
 func (c *child) lastLines() string {
 	room := lastLinesBytes
 	if len(c.outTail.lines(room)) > 0 && len(c.errTail.lines(room)) > 0 {

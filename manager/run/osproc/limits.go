@@ -65,8 +65,8 @@ func (c *child) watchLimits() {
 	}
 }
 
-// explain adds a lack of memory to the exit. That is a crash even with status 0: a script may ignore
-// that its child was killed.
+// explain marks the exit if the app ran out of memory. That is a crash even with status 0, because a
+// script may ignore that its child was killed.
 func (l Limits) explain(c *child, exit run.Exit) run.Exit {
 	if c.limiter.OutOfMemory() {
 		exit.Normal = false

@@ -23,7 +23,7 @@ const (
 type notifySocket struct {
 	dir      string
 	conn     *net.UnixConn
-	received map[string]chan struct{} // by message; full until a check has seen the message
+	received map[string]chan struct{} // one channel per message; holds a value until a check has seen the message
 }
 
 func newNotifySocket() *notifySocket {
@@ -31,7 +31,7 @@ func newNotifySocket() *notifySocket {
 }
 
 func (n *notifySocket) open(parent string, id identity, showStatus func(string)) (err error) {
-	const pathMax = 103 // of a socket, on all systems
+	const pathMax = 103 // longest socket path that works on every OS
 	if len(parent+"/notify-4294967295/s") > pathMax {
 		parent = "/tmp"
 	}
@@ -55,7 +55,8 @@ func (n *notifySocket) close() {
 	_ = os.RemoveAll(n.dir) // does nothing without a directory
 }
 
-// read ignores unknown messages. The kernel cuts long ones, and closes files that come with them.
+// read ignores unknown messages. The kernel truncates long messages, and closes file descriptors sent
+// with a message.
 func (n *notifySocket) read(showStatus func(string)) {
 	buffer := make([]byte, 4096)
 	for count := 1; ; count++ {

@@ -147,7 +147,7 @@ func (r *Runner) supervise(i *run.Instance, s run.Start, c *child, call execCall
 	}
 	ran, left := time.Since(began), !stopped && c.leftProcesses()
 	killed := i.Killed()
-	// The whole group got the stop signal, so all of it has time until the stop timeout.
+	// The whole group got the stop signal, so every process may use the full stop timeout.
 	waitWhile(func() bool { return stopped && i.Killed() == nil && c.groupAlive() })
 	switch state := c.killAndReap(); {
 	case killed != nil:

@@ -36,7 +36,7 @@ const refusedCommand embedded.Refusal = "command"
 // errHTTP is wrapped if the node can't listen on its HTTP address.
 var errHTTP = errors.New("http")
 
-// reporter tells people and monitoring how the node is: in the status, over HTTP and in the log.
+// reporter shows the node's health in the status, over HTTP and in the log.
 type reporter struct {
 	opts    *Options
 	plan    *plan

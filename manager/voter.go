@@ -61,15 +61,15 @@ func nameTaken(ctx context.Context, o embedded.Options) bool {
 }
 
 const (
-	checkEvery   = 200 * time.Millisecond // between two checks of the copy
+	checkEvery   = 200 * time.Millisecond // interval between checks of this voter's copy
 	checkAgeMax  = 2 * time.Second        // after this time without a check, the copy counts as incomplete
-	diskEvery    = 2 * time.Second        // between two test writes
-	reviveEvery  = 5 * time.Second        // between two attempts to restart JetStream
-	compareEvery = time.Minute            // between two comparisons with the leader's copy
+	diskEvery    = 2 * time.Second        // interval between test writes
+	reviveEvery  = 5 * time.Second        // interval between attempts to restart JetStream
+	compareEvery = time.Minute            // interval between comparisons with the leader's copy
 	compareRetry = time.Second
-	refetchEvery = 10 * time.Minute // copying stops JetStream; a broken disk must not cause that all the time
+	refetchEvery = 10 * time.Minute // least time between refetches of the records, because each one stops JetStream
 	refetchRetry = 30 * time.Second
-	removedMax   = 10 * time.Second // how long a voter without files waits for the others to be complete
+	removedMax   = 10 * time.Second // how long a voter without files waits for the others to have complete copies
 	lostMax      = 3                // how many lost records a status names
 )
 
@@ -93,8 +93,8 @@ type replica struct {
 	fault     atomic.Value // a string: the fault that repair() has found
 
 	// Only repair() uses these fields.
-	leader    string    // at the last comparison
-	damage    string    // empty: none is known
+	leader    string    // the store's leader at the last comparison
+	damage    string    // what is wrong with this copy; empty: nothing known
 	next      time.Time // when the next comparison or repair is due
 	removedAt time.Time // when somebody deleted files of this copy; zero: nobody did
 	lacked    bool      // a directory of this copy was missing at the last check
@@ -109,7 +109,7 @@ type copyCheck struct {
 
 type refetchResult struct {
 	next time.Time // the earliest time for another attempt
-	text string    // for the status until then
+	text string    // shown in the status until the next attempt
 }
 
 func newReplica(self node.Name, voters []node.Name, server *embedded.Server, s *store, log *slog.Logger) *replica {
@@ -169,7 +169,7 @@ func (r *replica) check(ctx context.Context, onDiskError func()) {
 func (r *replica) repair(ctx context.Context) {
 	var revived time.Time
 	for swept := false; ctx.Err() == nil; agent.Sleep(ctx, checkEvery) {
-		records, _ := r.store.bucket() // nil until it is open
+		records, _ := r.store.bucket() // nil until the store is open
 		if time.Since(revived) >= reviveEvery {
 			revived = time.Now()
 			r.revive(records)
@@ -242,7 +242,7 @@ func (r *replica) repairCopy(ctx context.Context, records *kv.Store) {
 	r.next = time.Now().Add(compareRetry)
 	if r.damage == "" {
 		r.compare(ctx, records)
-	} else if r.othersComplete(ctx) && (removed || r.compare(ctx, records)) { // again, because the leader may have changed
+	} else if r.othersComplete(ctx) && (removed || r.compare(ctx, records)) { // compare again, because the leader may have changed
 		r.refetch(ctx, &r.lastCopyRefetch, func(safe func() bool) error { return r.server.Refetch(ctx, records.Stream(), safe) })
 	}
 }
@@ -298,7 +298,7 @@ func (r *replica) refetch(ctx context.Context, last *refetchResult, fetch func(s
 	}
 	r.log.Warn("this node copies the records again from the other voters", "because", r.damage)
 	err := fetch(func() bool {
-		time.Sleep(3 * checkEvery) // until the other voters have checked their copies again
+		time.Sleep(3 * checkEvery) // wait until the other voters have checked their copies again
 		return r.othersComplete(ctx)
 	})
 	if err != nil {
@@ -310,7 +310,8 @@ func (r *replica) refetch(ctx context.Context, last *refetchResult, fetch func(s
 	r.startOver()
 }
 
-// othersComplete reports whether all other voters are up and complete. If not, the status names them.
+// othersComplete reports whether all other voters are up and have complete copies. The status names those
+// that don't.
 func (r *replica) othersComplete(ctx context.Context) bool {
 	var missing []string
 	for _, n := range r.others {

@@ -135,9 +135,9 @@ type certifier struct {
 }
 
 const (
-	wardenRetry  = 500 * time.Millisecond // between attempts to connect or to write to the history
-	certifyRetry = 10 * time.Millisecond  // between attempts to write the proof; a failover waits for it
-	certifyMax   = 400 * time.Millisecond // for one attempt; the store has a new leader within half a second
+	wardenRetry  = 500 * time.Millisecond // pause between attempts to connect or to write to the history
+	certifyRetry = 10 * time.Millisecond  // pause between attempts to write the proof; short, because a failover is waiting
+	certifyMax   = 400 * time.Millisecond // timeout of one attempt; the store has a new leader within half a second
 )
 
 func newCertifier(watched warden.Node, log *slog.Logger) (warden.Certifier, error) {

@@ -23,7 +23,7 @@ import (
 const (
 	requestMax = 10 * time.Second
 	headersMax = 16 << 10
-	connsMax   = 64 // strangers must not use up the open files of the node
+	connsMax   = 64 // HTTP clients must not use up the open files of the node
 	closeMax   = time.Second
 )
 
@@ -66,8 +66,8 @@ func (m *Metrics) handler(values valuesCollector) http.Handler {
 	return promhttp.HandlerFor(prometheus.Gatherers{m.registry, r}, promhttp.HandlerOpts{Registry: r, MaxRequestsInFlight: 4})
 }
 
-// closeOldest limits the connections. The newest one always gets in, so that idle connections of a
-// stranger don't block a health check.
+// closeOldest limits the number of connections by closing the oldest. So idle connections can't block a
+// health check.
 func closeOldest() func(net.Conn, http.ConnState) {
 	var mu sync.Mutex
 	var open []net.Conn

@@ -60,7 +60,7 @@ type execChecks struct {
 
 	busy    chan struct{} // holds a value until the last check's processes are gone
 	last    atomic.Pointer[child]
-	running atomic.Bool // true while the check's program runs, false while the node prepares it
+	running atomic.Bool // true while the check's program is looked up or runs; a timeout is then the app's fault
 }
 
 // probe returns in time even if SIGKILL can't end the check, as on a hung disk.

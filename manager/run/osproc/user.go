@@ -20,7 +20,7 @@ var ErrNotRoot = errors.New("only a node that runs as root can start a command a
 
 // identity is a user of this machine.
 type identity struct {
-	ids []int    // of the user, the main group and the supplementary groups
+	ids []int    // IDs of the user, the main group and the supplementary groups
 	env []string // HOME, USER and LOGNAME
 }
 

@@ -20,7 +20,7 @@ import (
 var ErrUnsafe = errors.New("not safe to use")
 
 const (
-	writable  fs.FileMode = 0o022 // by group or others
+	writable  fs.FileMode = 0o022 // write permission for group or others
 	anyAccess fs.FileMode = 0o077 // any access, also reading
 )
 
@@ -94,7 +94,7 @@ func Tree(dir string) (string, error) {
 		}
 		switch {
 		case errors.Is(err, fs.ErrNotExist) && path != dir:
-			return nil // a running node may have just removed it
+			return nil // a running node may have just removed the file
 		case err != nil:
 			return err
 		case info.Mode().Type() == fs.ModeSymlink:

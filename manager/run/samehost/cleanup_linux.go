@@ -22,14 +22,14 @@ import (
 	"github.com/regent/regent/policy"
 )
 
-// Who runs the cleanup of an app? Before each start, the node writes the file cleanups/RUN.APP into
-// its data directory. The cleanup is pending while this file exists, and nobody proves the node's
-// death meanwhile. Whoever ends the app runs the cleanup: the node, the warden, regent-exec, or the
-// node's next run. Other nodes of the host never do: they may see another network, or other mounts.
+// Who runs the cleanup of an app? Before each start, the node writes the file cleanups/RUN.APP into its
+// data directory. The cleanup is pending while this file exists, and nobody proves the node's death
+// meanwhile. Whoever ends the app runs the cleanup: the node, the warden, regent-exec, or the node's next
+// run. Other nodes of the host never do: they may see another network, or other mounts.
 //
 // The work is done by one more process, regent-cleanup, which holds a lock on the file. If the node is
-// killed meanwhile, that process goes on: the lease has no time for a second attempt. At the end it
-// removes the file, or renames it to failed.APP and appends the error.
+// killed meanwhile, regent-cleanup continues, because the lease has no time for a second attempt. At the
+// end regent-cleanup removes the file, or renames it to failed.APP and appends the error.
 
 // CleanupProcess gets the path of its file in the variable CleanupVariable.
 const (
@@ -42,15 +42,15 @@ const (
 // CleanupFile is the path of a file whose first line is a JSON object. The object says how to clean up.
 type CleanupFile string
 
-// CleanupOrder is the part of that object that orders the cleanups of a group of apps.
+// CleanupOrder is the part of a CleanupFile's JSON that orders the cleanups of a group of apps.
 type CleanupOrder struct {
 	After []policy.App  // these apps end and clean up first
-	Wait  time.Duration // how long they may need after a kill
+	Wait  time.Duration // how long the apps in After may need after a kill
 }
 
 func cleanupsDir(groupsDir string) string { return filepath.Join(groupsDir, "..", "cleanups") }
 
-// CleanupOf returns the file for an app of the run that has this groups file.
+// CleanupOf returns an app's cleanup file. The groups file identifies the run of the node.
 func CleanupOf(groupsFile string, app policy.App) CleanupFile {
 	return CleanupFile(filepath.Join(cleanupsDir(filepath.Dir(groupsFile)), filepath.Base(groupsFile)+"."+string(app)))
 }
@@ -64,7 +64,7 @@ func (f CleanupFile) Failed() CleanupFile {
 	return CleanupFile(filepath.Join(filepath.Dir(string(f)), failedRun+"."+string(f.app())))
 }
 
-// Exists also returns true if it can't find out.
+// Exists reports whether the file exists. It returns true if the check fails.
 func (f CleanupFile) Exists() bool {
 	_, err := os.Lstat(string(f))
 	return !errors.Is(err, fs.ErrNotExist)
@@ -92,7 +92,7 @@ func (f CleanupFile) Finish(failure error) error {
 		return os.Remove(string(f))
 	}
 	if file, err := os.OpenFile(string(f), os.O_WRONLY|os.O_APPEND, 0); err == nil {
-		_, _ = fmt.Fprintf(file, "\n%v", failure) // the new name counts, even if the disk is full
+		_, _ = fmt.Fprintf(file, "\n%v", failure) // may fail on a full disk; the rename alone marks the failure
 		_ = file.Close()
 	}
 	return os.Rename(string(f), string(f.Failed()))
@@ -117,7 +117,7 @@ func (f CleanupFile) Run() error {
 	return f.Failure()
 }
 
-// runProcess passes the lock on, as the standard input of the new process.
+// runProcess runs regent-cleanup, which inherits the locked file as its standard input.
 func (f CleanupFile) runProcess(locked *os.File) error {
 	process, _, socket, err := Reexec(CleanupProcess, os.ProcAttr{
 		Dir: "/", Env: []string{CleanupVariable + "=" + string(f)}, Files: []*os.File{locked, nil, nil}, Sys: &syscall.SysProcAttr{},
@@ -155,7 +155,7 @@ func holdsWithin(limit time.Duration, condition func() bool) bool {
 	return true
 }
 
-// pendingCleanups returns the files by the groups file of their run.
+// pendingCleanups returns the pending cleanup files, keyed by the groups file of their run.
 func pendingCleanups(groupsDir string) (map[string][]CleanupFile, error) {
 	entries, err := os.ReadDir(cleanupsDir(groupsDir))
 	pending := map[string][]CleanupFile{}
@@ -175,9 +175,9 @@ func cleanedUp(groupsFile string) bool {
 	return err == nil && len(pending[groupsFile]) == 0
 }
 
-// CleanUpAfterNode runs while somebody kills a node and its apps. Each cleanup begins when its own app
-// is gone, so a process that survives SIGKILL holds up no other app. The limit is for each wait for
-// processes. The result says whether nothing is pending any more.
+// CleanUpAfterNode runs the cleanups while a node and its apps are being killed. Each cleanup begins when
+// its own app is gone, so a process that survives SIGKILL holds up no other app. The limit applies to
+// each wait for processes. The result is true if no cleanup is left pending.
 func CleanUpAfterNode(groupsFile string, limit time.Duration, log *slog.Logger) bool {
 	f, err := readGroupsFile(groupsFile)
 	if err == nil {
@@ -238,7 +238,8 @@ func runCleanups(groupsFile string, files []CleanupFile, log *slog.Logger, await
 }
 
 // EnableCleanups must be called before the first group is added. It adds a line to the groups file.
-// Versions of regent that know no cleanups can't read that line, so they prove no death too early.
+// Versions of regent that know no cleanups can't read that line, so they never prove the node's death
+// before its cleanups have run.
 func (g *Groups) EnableCleanups() error {
 	g.mu.Lock()
 	defer g.mu.Unlock()

@@ -33,7 +33,7 @@ var ErrUnrecognized = errors.New("can't be recognized")
 type Group struct {
 	App       policy.App // empty: the warden's group
 	PGID      int
-	StartTime uint64 // of the leader, in clock ticks after boot
+	StartTime uint64 // start time of the leader, in clock ticks after boot
 	Cgroup    Cgroup // holds everything that the group has started; empty: no cgroup
 	Local     bool   // the app is not distributed; the groups file does not keep this
 }
@@ -66,7 +66,7 @@ func parseLine(line string) (verb byte, g Group, err error) {
 	if app != noApp {
 		g.App, err = policy.ParseApp(app)
 	}
-	// To kill group 0 or 1 means to kill the caller's own group, or every process.
+	// Groups 0 and 1 are invalid: killing them would hit the caller's own group, or every process.
 	if err != nil || verb != lineAdd && verb != lineGone || g.PGID <= 1 || g.line(verb) != line {
 		return 0, Group{}, fmt.Errorf("invalid line %q", line)
 	}
@@ -81,7 +81,7 @@ type Groups struct {
 
 	mu        sync.Mutex
 	file      *os.File
-	size      int64   // of the complete lines
+	size      int64   // bytes of complete lines in the file
 	compactAt int64   // size at which the file is written anew
 	live      []Group // added, and not gone
 	unwritten string  // lines about dead groups that could not be written yet
@@ -201,7 +201,7 @@ func (g *Groups) RemoveEarlierRuns() {
 
 // groupsFile is the content of a groups file.
 type groupsFile struct {
-	pid    int     // of the node
+	pid    int     // the node's process ID
 	start  uint64  // start time of the node
 	groups []Group // not known to be gone
 

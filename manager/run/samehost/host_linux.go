@@ -15,8 +15,8 @@ import (
 
 const bootIDFile = "/proc/sys/kernel/random/boot_id"
 
-// Host identifies this host: processes with the same Host see the same process table. Containers
-// may share machine-id and boot-id, so the PID namespace counts too. Host fails with ErrNoProof if a
+// Host identifies this host: processes with the same Host see the same process table. Containers may
+// share machine-id and boot-id, so the PID namespace is included too. Host fails with ErrNoProof if a
 // living process could look absent from here.
 func Host() (policy.Host, error) {
 	h := policy.Host{

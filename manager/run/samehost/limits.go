@@ -84,7 +84,7 @@ func MakeRoomForLimits(l policy.Limits) {
 }
 
 // occupied reports whether processes keep a cgroup from limiting its children. The root cgroup has no
-// type, and may have processes.
+// file cgroup.type, and may have processes.
 func occupied(dir string) bool {
 	return readText(filepath.Join(dir, "cgroup.type")) != "" && readText(filepath.Join(dir, "cgroup.procs")) != ""
 }
@@ -159,7 +159,7 @@ func (l Limiter) create(c controller) error {
 		return err
 	}
 	set := func(file string, value int64) error { return writeValue(l.file(c, file), value) }
-	optional := func(file string, value int64) error { // the kernel may lack the feature, and then the file
+	optional := func(file string, value int64) error { // the file is missing if the kernel lacks the feature
 		if err := set(file, value); !errors.Is(err, fs.ErrNotExist) {
 			return err
 		}
@@ -227,7 +227,7 @@ func removeCgroups(name string, controllers ...controller) {
 	}
 }
 
-// writeValue never creates the file.
+// writeValue writes to an existing file, and never creates one.
 func writeValue(file string, value any) error {
 	f, err := os.OpenFile(file, os.O_WRONLY, 0)
 	if err != nil {

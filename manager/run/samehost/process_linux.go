@@ -117,7 +117,7 @@ type search struct {
 var searches struct {
 	mu    sync.Mutex // held during a search
 	begun atomic.Uint64
-	last  *search // under mu
+	last  *search // guarded by mu
 }
 
 // nextSearch returns a search that began after the call. Callers that wait together share one.

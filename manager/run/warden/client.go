@@ -234,7 +234,7 @@ func (c *Client) runWarden() error {
 	}
 	_ = process.Kill()
 	_, _ = process.Wait()
-	_ = socket.Close() // not earlier: the warden would take a closed socket for the node's death
+	_ = socket.Close() // close only now, or the warden would mistake a closed socket for the node's death
 	c.opts.Groups.Remove(group)
 	return err
 }

@@ -27,7 +27,7 @@ type Node struct {
 	Cluster     string
 	Credentials json.RawMessage // how to connect to the cluster, in the Certifier's format; secret
 	Cgroup      samehost.Cgroup // holds the cgroups of all apps; the Client sets it
-	Watchdog    string          // path of the device; empty: none. It needs Options.Required
+	Watchdog    string          // path of the device; empty: none. Needs Options.Required
 }
 
 // update has the changes since the previous update. A warden's first update has all living groups.

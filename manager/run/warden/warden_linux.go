@@ -69,8 +69,8 @@ func Main(connect Connect) {
 
 type warden struct {
 	log       *slog.Logger
-	pidfd     int // of the node; unlike a pid, it never means another process
-	alarmFD   int // a timerfd; unlike Go's timers, it also counts while the machine is suspended
+	pidfd     int // refers to the node; unlike a pid, it is never reused for another process
+	alarmFD   int // a timerfd; unlike Go's timers, it keeps running while the machine is suspended
 	socket    *os.File
 	killTimer *samehost.KillTimer
 	feeder    *feeder // nil: no watchdog
@@ -200,7 +200,7 @@ func (w *warden) killAndCertify() error {
 		return w.watched.CleanupsOf == "" || samehost.CleanUpAfterNode(w.watched.CleanupsOf, w.known.Patience(), w.log)
 	})
 	go cleanedUp()
-	defer cleanedUp() // also if there will be no proof
+	defer cleanedUp() // wait for the cleanups even if there will be no proof
 	switch verdict := samehost.KillNodeAndApps(w.pidfd, w.watched.Cgroup, &w.known, w.log); {
 	case verdict == proof.Unknown, w.watched.Process == "": // the node died before its first update
 		return errors.New("some processes of the node may be unknown: other nodes wait for the end of the lease")
@@ -233,7 +233,7 @@ func releaseStartupCode() {
 	exe, _ := os.Readlink("/proc/self/exe")
 	mappings, _ := os.ReadFile("/proc/self/maps")
 	for line := range strings.Lines(string(mappings)) {
-		// 00401000-00cb5000 r-xp 00001000 fe:00 1234   /usr/bin/regent
+		// Example line: 00401000-00cb5000 r-xp 00001000 fe:00 1234 /usr/bin/regent
 		var begin, end uintptr
 		if _, err := fmt.Sscanf(line, "%x-%x r-xp", &begin, &end); err == nil && slices.Contains(strings.Fields(line), exe) {
 			_, _, _ = unix.Syscall(unix.SYS_MADVISE, begin, end-begin, unix.MADV_DONTNEED)

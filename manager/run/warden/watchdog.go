@@ -71,7 +71,7 @@ func (f *feeder) close() {
 	}
 }
 
-// write ignores errors: the machine is then reset, which is safe.
+// write ignores errors. At worst the watchdog then resets the machine, which is safe.
 func write(device *os.File, text string) {
 	_ = device.SetWriteDeadline(time.Now().Add(startMax)) // the pipe of a dry run may be full
 	_, _ = device.WriteString(text)

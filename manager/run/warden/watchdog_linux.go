@@ -19,7 +19,7 @@ const watchdogFD = samehost.SocketFD + 1
 
 // openWatchdog turns the watchdog on. It runs in the node.
 func openWatchdog(o Options) (*os.File, error) {
-	if left := o.Groups.Survivors(); len(left) > 0 { // to open the device would feed it
+	if left := o.Groups.Survivors(); len(left) > 0 { // opening the device would feed the watchdog
 		return nil, fmt.Errorf("process %d of %s is left from before the restart of this node, and survives SIGKILL. Reboot this machine", left[0].Survivor(), left[0].App)
 	}
 	path := o.Node.Watchdog
@@ -58,7 +58,7 @@ func openDevice(path string, number uint64) (*os.File, error) {
 		return nil, errors.New("it can't be turned off, so every stop of the node would reset the machine. Load its driver with nowayout=0")
 	}
 	device, err := os.OpenFile(path, os.O_WRONLY, 0)
-	for begin := time.Now(); errors.Is(err, unix.EBUSY) && time.Since(begin) < startMax; { // the last warden may still have it
+	for begin := time.Now(); errors.Is(err, unix.EBUSY) && time.Since(begin) < startMax; { // the previous warden may still have the device open
 		time.Sleep(20 * time.Millisecond)
 		device, err = os.OpenFile(path, os.O_WRONLY, 0)
 	}

@@ -32,11 +32,11 @@ func fullBeat() machine.Heartbeat {
 			{App: "crashed", Crashes: machine.CrashReport{Last: status.Exit{Time: 1767366245123, Status: 1, Reason: "ended"}, Down: true, Restarts: 2}},
 			{App: "failed", Started: true, Type: policy.Permanent, Unable: status.StandingFailed, Retry: true, Error: "exit status 1: \"no\" <disk>", Epoch: 3},
 			{App: "local", Started: true, Type: policy.Temporary, Running: true},
-			{App: "runs", Started: true, Type: policy.Temporary, Epoch: 8, Run: 7, Given: 6, Ending: true},
+			{App: "runs", Started: true, Type: policy.Temporary, Epoch: 8, Run: 7, Given: 6, Ending: true, Stuck: 4242},
 			{App: "shut", Unable: status.StandingDenied, Epoch: 1<<52 - 1},
 			{App: "slow", Unready: true, Condition: policy.Condition{StatusText: "loading", Check: "not ready"}},
 		},
-		Identity: "2026-01-02T15:04:05.123456789Z/4be1", Memory: true, Vouches: true,
+		Identity: "2026-01-02T15:04:05.123456789Z/4be1", Memory: true, Vouches: true, Together: true,
 		Waiting: []string{"node3@lxw to come", "a quorum"},
 		Seq:     4711, Heard: []machine.Echo{{Process: "8b1d6a3c-2a0e-4a39-8a53-5c1f0a7d9e02", N: 12}},
 	}

@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"github.com/regent/regent/embedded"
+	"github.com/regent/regent/manager/run/applog"
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/config"
 )
@@ -200,7 +201,7 @@ func TestAppsGetTheirSettingsAndRunners(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer g.close()
-	all := &apps{opts: &n.opts}
+	all := &apps{opts: &n.opts, logs: &applog.Logs{Dir: t.TempDir(), Logger: n.log}}
 	defer all.prepare(g, nil)()
 	for name, want := range map[policy.App]bool{"myapp": true, "here": true, "other": false} {
 		if _, ok := all.runners[name]; ok != want {

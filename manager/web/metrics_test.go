@@ -120,6 +120,7 @@ func TestEveryDeclaredMetricIsExported(t *testing.T) {
 		m.CountEvent(audit.Event{Type: typ, App: "a"})
 	}
 	m.CountWrite(machine.OpRenew, policy.OutcomeOK, time.Millisecond)
+	m.CountDroppedLines("a", "files", 1)
 	text := m.text(t, threeNodes())
 	src, err := os.ReadFile("metrics.go")
 	if err != nil {

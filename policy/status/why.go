@@ -191,6 +191,7 @@ var causeWords = map[Cause]string{
 	CauseHandOver:  "{next} comes earlier in the list, so {app} moves there now",
 	CauseLeaving:   "{owner} can't run {app} any longer, so the app stops there",
 	CauseRestarted: "{app} was stopped and started again: the old copy stops first",
+	CauseTogether:  "the app runs on the same node as the other apps of its group",
 	CauseStarting:  "the program of {app} is starting",
 	CauseLocal:     "{app} is not in distributed, so it runs on every node where it was started",
 	CauseStopping:  "{app} was told to stop",

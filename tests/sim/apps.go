@@ -23,14 +23,14 @@ type run struct {
 	up          bool
 	killed      bool
 	gone        bool
-	waiting     bool // it has not executed its command yet, because no warden knows it
-	hasChildren bool // it has child processes that survive when the node process dies
+	waiting     bool // the instance has not executed its command yet, because no warden watches it
+	hasChildren bool // the instance has child processes that survive the node process
 	orphan      bool // its node process has died, so nobody gets reports about the instance
-	// nobody is left who would kill it in time
+	// abandoned is set when no process is left that could kill the instance in time.
 	abandoned bool
-	gen       uint64 // number of the current plan; older plans are void
-	end       end    // how the plan ends
-	goneAt    Time   // when the plan ends
+	gen       uint64 // incremented by World.plan, which cancels the event that was scheduled before
+	end       end    // what happens to the instance next
+	goneAt    Time   // when the scheduled event happens
 }
 
 type end uint8
@@ -38,9 +38,9 @@ type end uint8
 const (
 	endUp      end = iota // not an end: the start has succeeded
 	endFailed             // the start has failed
-	endCrashed            // it crashed
-	endExited             // it ended by itself, with exit code 0
-	endStopped            // it was told to stop
+	endCrashed            // the app crashed
+	endExited             // the app exited with code 0
+	endStopped            // the node stopped the app
 	endKilled
 )
 
@@ -72,14 +72,14 @@ func (w *World) startApp(a *simNode, act machine.StartApp) {
 
 // exec lets the instance execute its command.
 func (w *World) exec(r *run) {
-	if !r.waiting || r.gone || r.orphan || r.gen > 0 { // it may have been told to stop before it began
+	if !r.waiting || r.gone || r.orphan || r.gen > 0 { // gen > 0: the node stopped the instance before it began
 		return
 	}
 	r.waiting = false
 	r.hasChildren = w.apps.happens(r.knobs.Children)
 	d := w.apps.upTo(min(r.knobs.StartMax, w.round.startMax))
 	if w.round.faults && w.apps.happens(r.knobs.FailStart) {
-		if r.id%2 == 0 && r.knobs != &switcherKnobs { // it never becomes ready
+		if r.id%2 == 0 && r.knobs != &switcherKnobs { // the instance never becomes ready
 			d = time.Hour
 			w.tell(r.node, 0, machine.Checked{Run: r.run, Condition: policy.Condition{Check: "not ready"}})
 		}
@@ -99,7 +99,7 @@ func (w *World) countStart(act machine.StartApp) {
 	}
 }
 
-// plan replaces what will happen to an instance.
+// plan schedules the outcome e for an instance after d, and cancels the outcome scheduled before.
 func (w *World) plan(r *run, d time.Duration, e end) {
 	r.gen++
 	r.end, r.goneAt = e, w.now+d
@@ -112,7 +112,7 @@ func (w *World) runHappens(id, gen uint64) {
 		return
 	}
 	if h := r.node.host; h.frozen && r.orphan {
-		h.after = append(h.after, func() { // the kernel kills it before it executes again
+		h.after = append(h.after, func() { // the kernel kills the instance before it executes again
 			if !r.gone && r.gen == gen {
 				w.runGone(r)
 			}
@@ -139,8 +139,8 @@ func (w *World) runUp(r *run) {
 	w.tell(r.node, 0, machine.Started{Run: r.run})
 }
 
-// runGone handles the end of an instance's last process. If the instance was frozen and never
-// executed again, its end counts from the moment it froze.
+// runGone handles the end of an instance's last process. If the instance was frozen and never executed
+// again, it is treated as having ended when it froze.
 func (w *World) runGone(r *run) {
 	a := r.node
 	at := w.processes[r.pid].host.counted(w.now)
@@ -195,7 +195,8 @@ func (w *World) runOf(a *simNode, id machine.RunID) *run {
 	return nil
 }
 
-// stopApp asks an instance to stop. A stubborn instance is killed after the stop timeout.
+// stopApp asks an instance to stop. An instance that ignores the request is killed after the stop
+// timeout.
 func (w *World) stopApp(a *simNode, id machine.RunID) {
 	r := w.runOf(a, id)
 	if r == nil || r.killed {
@@ -205,7 +206,7 @@ func (w *World) stopApp(a *simNode, id machine.RunID) {
 	d := w.apps.upTo(min(r.knobs.StopMax, w.round.stopMax))
 	if w.round.faults && w.apps.happens(r.knobs.Stubborn) {
 		d = r.knobs.StopMax + w.killTime(r)
-		if r.id%2 == 0 { // it was killed earlier, and is stuck for a while
+		if r.id%2 == 0 { // the instance was killed earlier, but hangs for a while
 			w.tell(a, d/2, machine.Stuck{Run: id, PID: int(r.id)})
 		}
 	}
@@ -234,8 +235,8 @@ func (w *World) killTime(r *run) time.Duration {
 	return w.apps.upTo((r.node.lease.Kill + r.node.lease.Cleanup) * (million - 2*DriftPPM) / million)
 }
 
-// orphaned handles an instance whose node process is gone. The kernel kills its first process. The
-// warden, or a node on the same host, must kill the others.
+// orphaned handles an instance whose node process is gone. The kernel kills the instance's main process.
+// The warden, or a node on the same host, must kill the other processes.
 func (w *World) orphaned(r *run) {
 	r.orphan = true
 	switch {

@@ -25,8 +25,8 @@ const (
 
 var restNames = [...]string{"start all", "leave alone", "some stay down", "stop all"}
 
-// Simulate runs a whole simulation. Periods with faults (storms) and without (calms) alternate until the
-// hours are over. It returns the first violation, or nil.
+// Simulate runs a whole simulation. Periods with faults (storms) and without (calms) alternate for the
+// given number of simulated hours. It returns the first violation, or nil.
 func (w *World) Simulate(hours float64) *checkers.Violation {
 	if w.Knobs.Big {
 		hours *= bigShare
@@ -48,7 +48,7 @@ func (w *World) Simulate(hours float64) *checkers.Violation {
 	return w.check.Err()
 }
 
-// rest ends all faults and checks that every app ends up where it belongs.
+// rest ends all faults and checks that every app then runs on the right node.
 func (w *World) rest() {
 	how := pick(w.work, restStart, restStart, restStart, restLeave, restLeave, restFew, restStop)
 	w.heal(w.round.number + 1)
@@ -67,11 +67,11 @@ func (w *World) rest() {
 	}
 }
 
-// lastCrash is how long after the last fault some nodes may go down for good. At that time nodes
-// that have returned take their apps over.
+// lastCrash is the period at the start of a calm in which nodes may still crash and stay down. These
+// crashes hit the takeovers by nodes that have just returned.
 const lastCrash = 3 * time.Second
 
-// wakeNodes starts the nodes that are down, or takes some nodes down for good.
+// wakeNodes starts the nodes that are down, or crashes some nodes for the rest of the calm.
 func (w *World) wakeNodes(how rest) (down []node.Name) {
 	for i, a := range w.nodes {
 		clear(a.told)
@@ -115,8 +115,8 @@ func (w *World) isNext(a *simNode) bool {
 	})
 }
 
-// bound is how long a healed cluster may take for one app: the last crashes, three leases, five
-// seconds, the failover timeout, and the longest stop and start of the app.
+// bound is the longest time that an app may need to settle after the faults end. It is the sum of
+// lastCrash, three leases, five seconds, the failover timeout, and the app's longest stop and start.
 func (w *World) bound(app int) time.Duration {
 	d := lastCrash + 3*w.Knobs.leaseMax() + 5*time.Second
 	if w.Knobs.BucketLoss || w.Knobs.Rollback || w.Knobs.Corruption {
@@ -144,8 +144,8 @@ func (w *World) boundOfAll() time.Duration {
 	return d
 }
 
-// settle waits as long as a healed cluster may take, and checks only then. A cluster that looks
-// settled earlier may still change.
+// settle waits for the longest time that the cluster may need to recover, and then checks the apps. It
+// does not check earlier, because a cluster that looks settled may still change.
 func (w *World) settle(how rest) {
 	began, behind := w.now, w.anyBehind()
 	w.waitForRest(how)
@@ -167,8 +167,8 @@ func (w *World) settle(how rest) {
 	w.checkBootStarts()
 }
 
-// anyBehind reports whether a node has not read the latest specification yet. For that node, a
-// start comes before the change, so the start moves nothing.
+// anyBehind reports whether a node has not read the latest specification yet. Such a node handles a
+// start command under the old specification, so the command moves no app.
 func (w *World) anyBehind() bool {
 	rev := w.store.register(policy.ConfigKey()).asOf(w.now).Rev
 	return slices.ContainsFunc(w.nodes, func(a *simNode) bool { return a.pid != 0 && a.heartbeat.Spec < rev })
@@ -186,11 +186,11 @@ func (w *World) checkBootStarts() {
 	}
 }
 
-// overtaken reports whether the commands of this calm must be given again, as a user would do. A
-// command from the storm may still have stopped an app, refused a start or changed a list
-// afterwards. A node may also have given up a stop while all waited after the loss of the bucket.
+// overtaken reports whether the commands of this calm must be given again, as a user would do. A delayed
+// command from the fault period may have stopped an app, refused a start or changed a node list. A node
+// may also have abandoned a stop while all nodes waited after the loss of the bucket.
 func (w *World) overtaken(how rest, began Time) bool {
-	if how == restStart && w.round.applied > began-w.Knobs.leaseMax() { // some nodes may have read it late
+	if how == restStart && w.round.applied > began-w.Knobs.leaseMax() { // some nodes may have read the new specification late
 		return true
 	}
 	for i, s := range w.Knobs.Specs {
@@ -305,7 +305,7 @@ func (w *World) anyUp() bool {
 	return false
 }
 
-// standing collects what the nodes say about an app.
+// standing collects the state of app i that each node reports in its heartbeat.
 func (w *World) standing(how rest, i int) checkers.Standing {
 	s := w.specOf(w.Knobs.Specs[i])
 	st := checkers.Standing{Spec: s, Moved: w.moved[i], Returned: how == restStart}
@@ -323,7 +323,7 @@ func (w *World) standing(how rest, i int) checkers.Standing {
 		}
 		b := appHeartbeat(&a.heartbeat, s.App)
 		switch {
-		case w.Knobs.lacks(a.name, i) || b.Unable == status.StandingDisk || b.Unable == status.StandingNoRecords: // it can't run the app
+		case w.Knobs.lacks(a.name, i) || b.Unable == status.StandingDisk || b.Unable == status.StandingNoRecords: // the node can't run the app
 		case b.Unable != "":
 			st.Barred = append(st.Barred, n)
 		case b.Started && a.heartbeat.Session != "":
@@ -358,7 +358,7 @@ func (w *World) quiet(how rest) {
 	starts, writes := w.Stats.Starts, w.round.written
 	began := w.now
 	if w.triesAgain() {
-		return // the node may try again at any time in the next ten minutes
+		return // the node may retry the failed start at any time in the next ten minutes
 	}
 	w.runUntil(w.now + w.Knobs.leaseMax() + 3*time.Second)
 	w.check.Sweep()
@@ -382,7 +382,7 @@ func (w *World) triesAgain() bool {
 	})
 }
 
-// relist gives the apps of a settled cluster other lists. No running app may move because of that
+// relist changes the node lists of the apps in a settled cluster, and checks that no running app moves
 //
 func (w *World) relist() {
 	runs, began := w.allRuns(), w.now

@@ -22,10 +22,11 @@ type Violation struct {
 
 func (v *Violation) Error() string { return v.Rule + ": " + v.Detail }
 
-// Checker remembers what has happened so far. Its methods report one fact each.
+// Checker checks the invariants of one simulation. The simulator calls one of its methods for each
+// event.
 type Checker struct {
 	clock      func(PID) machine.Instant
-	processes  []process // by PID; 0 is nobody
+	processes  []process // indexed by PID; index 0 is unused
 	byNonce    map[policy.Nonce]PID
 	sessions   map[policy.Session]*session
 	nodes      map[node.Name]policy.SessionRecord
@@ -33,21 +34,21 @@ type Checker struct {
 	instances  []instance // the instances that still exist
 	records    map[policy.Key]*held
 	buckets    int              // how many buckets were lost so far
-	wasSetBack bool             // the store was set back, so two values may have had the same revision
-	based      map[string]*held // by the ID of a write: the value its sender knew at that revision; nil: none
-	basedIDs   []string         // the oldest first
-	seq        policy.Revision  // of the latest write
-	kept, top  policy.Revision  // revisions above kept, up to top, may have been used more than once
+	wasSetBack bool             // the store was rolled back, so two values may have had the same revision
+	based      map[string]*held // by write ID: the value that the sender meant to replace, or nil
+	basedIDs   []string         // the keys of based, oldest first
+	seq        policy.Revision  // revision of the latest write
+	kept, top  policy.Revision  // revisions in the range (kept, top] may have been used more than once
 	err        *Violation
 }
 
 // held is the value that the store has for one key.
 type held struct {
 	record    policy.Record
-	told      map[PID]bool // which node processes were told this value
+	told      map[PID]bool // the node processes that have received this value
 	common    bool         // the key had this value before as well, so any node process may know it
 	odd       bool         // written from outside, not by a node
-	corrupted bool         // written from outside, and its epochs are ignored
+	corrupted bool         // written from outside; the checker ignores the epochs in this value
 }
 
 // process is one node process.
@@ -57,10 +58,10 @@ type process struct {
 	barrier machine.Sync
 	heard   []node.Name
 	born    machine.Instant
-	bucket  int           // how many buckets were lost before it began
-	longest time.Duration // the longest lease recorded on its disk at boot
+	bucket  int           // how many buckets were lost before the process started
+	longest time.Duration // the longest lease recorded on the node's disk at boot
 	over    bool
-	renewID string // ID of the last registration or renewal that it sent
+	renewID string // ID of the last registration or renewal that the process sent
 	sentAt  machine.Instant
 	rights  []right
 	read    map[policy.App]epochRead
@@ -78,12 +79,12 @@ type session struct {
 	acked machine.Instant // when the last acknowledged renewal was sent
 	valid bool            // at least one renewal was acknowledged
 
-	shaken bool            // the store was set back and has lost the node's session or its renewals
-	until  machine.Instant // if shaken: when its node must have noticed
+	shaken bool            // a rollback of the store has lost the session or its renewals
+	until  machine.Instant // the time by which the node must notice the rollback
 }
 
 // New makes a checker for the given apps. clock returns the time on the host of a node process; this
-// clock also counts while the host is paused.
+// clock keeps running while the host is paused.
 func New(specs []*policy.Spec, clock func(PID) machine.Instant) *Checker {
 	c := &Checker{
 		clock: clock, processes: make([]process, 1),
@@ -105,14 +106,14 @@ func New(specs []*policy.Spec, clock func(PID) machine.Instant) *Checker {
 // Err is the first violation, or nil.
 func (c *Checker) Err() *Violation { return c.err }
 
-// Fail records a violation that somebody else has found. Only the first violation is kept.
+// Fail records a violation that the caller has found. Only the first violation is kept.
 func (c *Checker) Fail(rule, format string, args ...any) {
 	if c.err == nil {
 		c.err = &Violation{Rule: rule, Detail: fmt.Sprintf(format, args...)}
 	}
 }
 
-// Booted says that a node process has started. Processes are numbered consecutively. The parameter
+// Booted records that a node process has started. Processes are numbered consecutively. The parameter
 // longest is the longest lease recorded on the node's disk.
 func (c *Checker) Booted(l PID, n node.Name, nonce policy.Nonce, lease policy.Lease, barrier machine.Sync, longest time.Duration) {
 	c.processes = append(c.processes, process{node: n, lease: lease, barrier: barrier, bucket: c.buckets, longest: max(lease.TTL, longest)})
@@ -120,10 +121,10 @@ func (c *Checker) Booted(l PID, n node.Name, nonce policy.Nonce, lease policy.Le
 	c.processes[l].born = c.clock(l)
 }
 
-// Died says that a node process is gone. Its app processes may still exist.
+// Died records that a node process is gone. Its app processes may still exist.
 func (c *Checker) Died(l PID) { c.processes[l].over, c.processes[l].rights = true, nil }
 
-// Heard says that a node got a heartbeat of another node.
+// Heard records that a node received a heartbeat from another node.
 func (c *Checker) Heard(l PID, from node.Name) {
 	a := &c.processes[l]
 	if len(a.barrier.Mandatory)+len(a.barrier.Optional) == 0 {
@@ -134,7 +135,7 @@ func (c *Checker) Heard(l PID, from node.Name) {
 	}
 }
 
-// Sent says that a node has given a write to its client.
+// Sent records that a node has passed a write to its store client.
 func (c *Checker) Sent(l PID, op machine.Op, req machine.RequestID, w *policy.Write) {
 	a := &c.processes[l]
 	h := c.records[w.Record.Key]
@@ -151,8 +152,8 @@ func (c *Checker) Sent(l PID, op machine.Op, req machine.RequestID, w *policy.Wr
 	c.claimSent(l, op, req, w)
 }
 
-// Acknowledged says that a node was told that its write was applied. If late is set, the node had
-// already been told that the outcome is unknown.
+// Acknowledged records that a node received the confirmation of a write. The parameter late is true if
+// the write had already returned with an unknown outcome.
 func (c *Checker) Acknowledged(l PID, op machine.Op, req machine.RequestID, w *policy.Write, late bool) {
 	c.tell(l, w.Record)
 	if w.Record.App != nil {
@@ -174,7 +175,7 @@ func (c *Checker) Acknowledged(l PID, op machine.Op, req machine.RequestID, w *p
 	s.valid = true
 }
 
-// Saw says that a node got a record, by a read or by its watch of the bucket.
+// Saw records that a node received a record, by a read or by its watch of the bucket.
 func (c *Checker) Saw(l PID, record policy.Record) {
 	c.tell(l, record)
 	if record.App != nil {
@@ -182,8 +183,8 @@ func (c *Checker) Saw(l PID, record policy.Record) {
 	}
 }
 
-// excused reports whether the store has lost the session's renewals and its node need not have
-// noticed yet.
+// excused reports whether a rollback has lost the session's renewals and the node still has time to
+// notice that.
 func (s *session) excused(now machine.Instant) bool { return s.shaken && now <= s.until }
 
 func (c *Checker) session(id policy.Session, l PID) *session {
@@ -195,8 +196,8 @@ func (c *Checker) session(id policy.Session, l PID) *session {
 	return s
 }
 
-// Deadline is when the session's right to act ends, on the clock of its host. ok is false if the
-// session never had that right.
+// Deadline returns the time until which the session may run apps, on the clock of its host. ok is false
+// if the session never had a lease.
 func (c *Checker) Deadline(id policy.Session) (at machine.Instant, ok bool) {
 	s := c.sessions[id]
 	if s == nil || !s.valid {
@@ -205,7 +206,7 @@ func (c *Checker) Deadline(id policy.Session) (at machine.Instant, ok bool) {
 	return s.acked.Add(c.processes[s.pid].lease.Fence()), true
 }
 
-// tell notes that a node process was told the present value of a key.
+// tell records that a node process has received the current value of a key.
 func (c *Checker) tell(l PID, record policy.Record) {
 	if h := c.records[record.Key]; h != nil && h.record.App == record.App && h.record.Node == record.Node {
 		h.told[l] = true
@@ -215,7 +216,8 @@ func (c *Checker) tell(l PID, record policy.Record) {
 	}
 }
 
-// reads keeps the highest epoch that a node has read. Only newer records count.
+// reads updates the highest epoch that a node has read. It ignores a record unless its revision is
+// newer.
 func (a *process) reads(record policy.Record) {
 	if record.App == nil || record.Rev <= a.read[record.App.App].rev {
 		return
@@ -226,7 +228,7 @@ func (a *process) reads(record policy.Record) {
 	a.read[record.App.App] = epochRead{record.Rev, max(record.App.High, a.read[record.App.App].high)}
 }
 
-// Certifies says that a warden writes a proof of death, based on a value that it has read.
+// Certifies records that a warden writes a proof of death, based on a value that it has read.
 func (c *Checker) Certifies(read policy.Record, w *policy.Write) {
 	h := c.records[w.Record.Key]
 	if h != nil && h.record.Node != read.Node {
@@ -235,7 +237,7 @@ func (c *Checker) Certifies(read policy.Record, w *policy.Write) {
 	c.base(w, h)
 }
 
-// basedMax is how many writes are remembered. Older ones have arrived long ago.
+// basedMax is how many writes the checker remembers. Older writes have reached the store long ago.
 const basedMax = 1 << 14
 
 func (c *Checker) base(w *policy.Write, h *held) {
@@ -253,7 +255,7 @@ func (c *Checker) base(w *policy.Write, h *held) {
 	}
 }
 
-// Applied says that the store has accepted a write, at revision rev.
+// Applied records that the store has accepted a write, at revision rev.
 func (c *Checker) Applied(by PID, w *policy.Write, rev policy.Revision) {
 	stray := c.stray(w)
 	if h := c.records[w.Record.Key]; h != nil && h.odd {
@@ -273,9 +275,8 @@ func (c *Checker) Applied(by PID, w *policy.Write, rev policy.Revision) {
 	}
 }
 
-// stray reports whether a write replaces another value than its sender knew. This happens after the
-// store was set back: the same revision then belongs to another value, so compare-and-set can't
-// tell the two apart.
+// stray reports whether a write replaces a value that its sender did not mean to replace. After a
+// rollback the store reuses revisions, so compare-and-set can't tell the two values apart.
 func (c *Checker) stray(w *policy.Write) bool {
 	h := c.records[w.Record.Key]
 	knew, known := c.based[w.ID]
@@ -291,7 +292,7 @@ func (c *Checker) given(rev policy.Revision) {
 	c.seq = rev
 }
 
-// Recreated says that the bucket was lost and replaced by an empty one. Epochs that no living node
+// Recreated records that the bucket was lost and replaced by an empty one. Epochs that no living node
 // remembers may be used again.
 func (c *Checker) Recreated() {
 	c.buckets++
@@ -326,8 +327,8 @@ func (c *Checker) nodeApplied(by PID, now *policy.SessionRecord) {
 	}
 }
 
-// Corrupted says that an app's record was written from outside, not by a node. If back is set, the
-// record had this value before. Any other value is ignored, and takes no node's claim away.
+// Corrupted records that something other than a node wrote an app's record. The parameter back is true
+// if the write restored an earlier value. The checker ignores any other value, so all claims stay valid.
 func (c *Checker) Corrupted(record policy.Record, back bool) {
 	a := c.apps[policy.App(record.Key.Name)]
 	c.seq = record.Rev
@@ -340,7 +341,7 @@ func (c *Checker) Corrupted(record policy.Record, back bool) {
 	}
 }
 
-// forget is called when a node continues from a value that somebody else has written. Epochs that no
+// forget is called when a node bases a write on a value that was written from outside. Epochs that no
 // living node has read may then be used again.
 func (c *Checker) forget(a *app) {
 	var known policy.Epoch
@@ -353,8 +354,8 @@ func (c *Checker) forget(a *app) {
 	a.record.High, a.started = min(a.record.High, known), min(a.started, known)
 }
 
-// nodeStray handles a stray write of a session record. The session that was there before may be
-// lost, and its node can't know that yet.
+// nodeStray handles a write that replaces the wrong session record (see Checker.stray). The replaced
+// session may be lost, and its node can't know that yet.
 func (c *Checker) nodeStray(now *policy.SessionRecord) {
 	was := c.nodes[now.Node]
 	c.nodes[now.Node] = *now

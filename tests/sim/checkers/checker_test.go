@@ -12,7 +12,7 @@ import (
 	"github.com/regent/regent/policy/node"
 )
 
-// Each test runs twice: once with something that the checkers must excuse, and once with a
+// Each test runs twice: once with a documented exception that the checkers must accept, and once with a
 // violation that looks almost the same.
 
 const (
@@ -20,7 +20,7 @@ const (
 	red    = policy.App("red")
 )
 
-// world tells a Checker what happens to two nodes and one app. All hosts have the same clock.
+// world feeds a Checker with the events of two nodes and one app. All hosts have the same clock.
 type world struct {
 	t       *testing.T
 	c       *Checker
@@ -60,7 +60,7 @@ func (w *world) process(l PID) policy.Nonce {
 
 func (w *world) pass(d time.Duration) { w.now = w.now.Add(d) }
 
-// write makes a write to the present revision of the key.
+// write builds a write that expects the key's current revision.
 func (w *world) write(record policy.Record) *policy.Write {
 	w.ids++
 	return &policy.Write{ID: fmt.Sprint("id", w.ids), Record: record, Expect: w.records[record.Key].Rev}
@@ -87,7 +87,7 @@ func (w *world) ok(l PID, op machine.Op, record policy.Record) *policy.Write {
 	return wr
 }
 
-// sendRecords tells a node process everything that the store holds.
+// sendRecords delivers all records of the store to a node process.
 func (w *world) sendRecords(l PID) {
 	for _, c := range w.records {
 		w.c.Saw(l, c)
@@ -248,7 +248,7 @@ func TestWriteAtAReusedRevisionIsExcusedOnlyIfUnnoticed(t *testing.T) {
 }
 
 func TestExcusesAfterAStoreRollbackAreLimited(t *testing.T) {
-	// forgotten runs the app on n1 by a claim that the store then loses.
+	// forgotten runs the app on n1 under a claim that the store then loses.
 	forgotten := func(w *world) (a, b PID, cp checkpoint) {
 		a, b = w.boot(n1, short), w.boot(n2, short)
 		w.register(a, "s1")

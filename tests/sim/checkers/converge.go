@@ -8,18 +8,19 @@ import (
 	"github.com/regent/regent/policy/node"
 )
 
-// Standing is what the nodes say about one app in their heartbeats, when all faults have ended.
+// Standing is the state of one app as the nodes report it in their heartbeats, after all faults have
+// ended.
 type Standing struct {
-	Candidates []node.Name // up, permitted and started; the start did not fail
-	Idle       []node.Name // up and permitted, but not started there
-	Barred     []node.Name // up, but not permitted, or its start failed there
+	Candidates []node.Name // nodes that are up and permitted, where the app is started and has not failed
+	Idle       []node.Name // nodes that are up and permitted, but where the app is not started
+	Barred     []node.Name // nodes that are up, but are not permitted or failed to start the app
 	Moved      bool        // a command has moved the app at some time
-	Returned   bool        // all candidates were told to start the app after its specification changed
+	Returned   bool        // all candidates got a start command after the app's specification changed
 	Spec       *policy.Spec
 }
 
-// Converged checks that exactly one instance runs, on the best candidate. It says why the app is not
-// where it should be, or returns "".
+// Converged checks that exactly one instance runs, on the best candidate. It returns a description of
+// the problem, or "".
 func (c *Checker) Converged(name policy.App, st Standing) string {
 	a := c.apps[name]
 	rec := &a.record
@@ -37,7 +38,8 @@ func (c *Checker) Converged(name policy.App, st Standing) string {
 	return c.settled(a, &alive[0], st)
 }
 
-// Stopped checks that nothing runs after a stop on all nodes. It says what still runs, or returns "".
+// Stopped checks that nothing runs after a stop on all nodes. It returns a description of what still
+// runs, or "".
 func (c *Checker) Stopped(name policy.App) string {
 	a := c.apps[name]
 	if a.exists && a.record.Want != policy.WantStopped {
@@ -80,7 +82,7 @@ func (a *app) absent(st Standing) string {
 		return slices.ContainsFunc(st.Candidates, func(c node.Name) bool { return st.best(c) && st.Spec.Better(n, c) })
 	}
 	if a.record.First == policy.FirstWait && slices.ContainsFunc(st.Idle, awaited) {
-		return "" // a first start waits for a better node that has not been told to start
+		return "" // the app's first start waits until the better node gets a start command too
 	}
 	if owner := a.record.Owner.Node; st.Spec.Timeout == policy.Infinite && slices.Contains(st.Spec.Nodes(), owner) && !slices.Contains(st.Candidates, owner) {
 		return "" // no failover with an infinite failover timeout

@@ -18,9 +18,9 @@ type app struct {
 	allotted map[policy.Epoch]policy.Nonce
 	started  policy.Epoch                  // the highest epoch of any start
 	ranOn    map[node.Name]policy.Epoch    // the highest epoch of any start on a node; the node keeps it on disk
-	ever     map[policy.Epoch]policy.Nonce // like allotted, but kept when the bucket is lost
+	ever     map[policy.Epoch]policy.Nonce // the process that got each epoch; survives the loss of the bucket
 	highest  policy.Epoch                  // the highest epoch in any record, kept when the bucket is lost
-	broken   string                        // why there may have been two owners at a time; empty: there were not
+	broken   string                        // why the app may have had two owners at once; empty if it never had
 }
 
 // right is a claim that a node has sent.
@@ -30,18 +30,18 @@ type right struct {
 	session policy.Session
 	epoch   policy.Epoch
 	nonce   policy.Nonce
-	known   bool // acknowledged or read
+	known   bool // the node knows that the store applied the claim
 	latest  bool // the node has sent no later claim
 	started bool
 	givenUp bool
-	lost    bool            // the store was set back and has lost this claim
-	until   machine.Instant // if lost: when its node must have noticed
+	lost    bool            // a rollback of the store has lost this claim
+	until   machine.Instant // the time by which the node must notice that the claim is lost
 	bucket  int             // how many buckets were lost before the claim
-	bygone  bool            // its bucket was lost
+	bygone  bool            // the claim was in a bucket that was lost
 }
 
-// rightsMax is how many claims of one node are remembered, per app. Nothing but late messages can
-// refer to older ones.
+// rightsMax is how many claims of one node are remembered, per app. Only delayed messages can refer to
+// older claims.
 const rightsMax = 32
 
 // instance is one app process from the order to start it until it is gone.
@@ -53,13 +53,13 @@ type instance struct {
 	session policy.Session
 	epoch   policy.Epoch
 	restart bool
-	up      bool // its start is complete
+	up      bool // the instance has finished starting
 	frozen  bool // the instance exists, but executes nothing
-	shaken  bool // the store was set back and has lost its claim or its lease
+	shaken  bool // a rollback of the store has lost the instance's claim or lease
 	until   machine.Instant
-	excused bool // nothing is left that could kill the instance in time; a documented exception
-	bucket  int  // how many buckets were lost before its claim
-	bygone  bool // its claim was in a bucket that was lost
+	excused bool // no process is left that could kill the instance in time (a documented exception)
+	bucket  int  // how many buckets were lost before the instance's claim
+	bygone  bool // the instance's claim was in a bucket that was lost
 	unknown bool // its lease was in a lost bucket and was longer than another node could know
 }
 
@@ -75,7 +75,7 @@ func (in *instance) name() string {
 	return fmt.Sprintf("%s@%s run %d epoch %d", in.app, in.node, in.run, in.epoch)
 }
 
-// claimSent updates the rights of a node when it sends a write.
+// claimSent updates a node's list of claims when the node sends a write.
 func (c *Checker) claimSent(l PID, op machine.Op, req machine.RequestID, w *policy.Write) {
 	a, rec := &c.processes[l], w.Record.App
 	switch op {
@@ -95,7 +95,7 @@ func (c *Checker) claimSent(l PID, op machine.Op, req machine.RequestID, w *poli
 	}
 }
 
-// claims returns the new right, or nil if the claim was sent before.
+// claims records a claim that a node has sent and returns the new entry, or nil for a repeated claim.
 func (c *Checker) claims(a *process, app policy.App, req machine.RequestID, s policy.Slot) *right {
 	for i := range a.rights {
 		r := &a.rights[i]
@@ -128,8 +128,8 @@ func (c *Checker) learnRight(l PID, rec *policy.AppRecord) {
 	}
 }
 
-// confirmRight handles an acknowledged write that is no claim. The claim in this record is still
-// valid. Claims that were sent earlier, and refused or never answered, are void.
+// confirmRight handles an acknowledged write that is not a claim. The claim in this record is still
+// valid. Claims that were sent earlier, and refused or never answered, become invalid.
 func (c *Checker) confirmRight(l PID, op machine.Op, req machine.RequestID, rec *policy.AppRecord) {
 	switch op {
 	case machine.OpClaim, machine.OpReassert, machine.OpRecreate:
@@ -150,7 +150,7 @@ func (c *Checker) confirmRight(l PID, op machine.Op, req machine.RequestID, rec 
 	}
 }
 
-// Starting says that a node has ordered an instance to start. It reports whether this is a restart in
+// Starting records that a node has ordered an instance to start. It reports whether this is a restart in
 // place.
 func (c *Checker) Starting(l PID, run machine.RunID, name policy.App, s policy.Session, e policy.Epoch) (restart bool) {
 	a := &c.processes[l]
@@ -163,7 +163,7 @@ func (c *Checker) Starting(l PID, run machine.RunID, name policy.App, s policy.S
 	return in.restart
 }
 
-// Up says that an instance's start is complete.
+// Up records that an instance has finished starting.
 func (c *Checker) Up(l PID, run machine.RunID) {
 	if i := c.find(l, run); i >= 0 {
 		c.instances[i].up = true

@@ -7,10 +7,11 @@ import (
 	"github.com/regent/regent/policy/machine"
 )
 
-// A cleanup is a part of its instance: see killTime. So the checkers notice a cleanup that is still
-// running when another node starts the app.
+// The simulator treats an instance as running until its cleanup has ended (see killTime). So the
+// checkers notice a cleanup that is still running when another node starts the app.
 
-// drawCleanups gives cleanups to some nodes of some clusters. Their leases keep their lengths.
+// drawCleanups randomly enables cleanups on some nodes, in one simulation out of five. The length of the
+// leases does not change.
 func (k *Knobs) drawCleanups(c chance) {
 	if !c.happens(0.2) {
 		return

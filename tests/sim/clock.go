@@ -9,18 +9,18 @@ import (
 // clock is the clock of one host. It starts at any value and always runs a little too fast or too
 // slow.
 type clock struct {
-	offset time.Duration // what it showed when the simulation began
+	offset time.Duration // the clock's value at the start of the simulation
 	ppm    int64         // how much faster than real time, in parts per million
 }
 
 const million = 1_000_000
 
-// read is what the clock shows at a real time.
+// read returns the clock's value at the real time t.
 func (c clock) read(t Time) machine.Instant {
 	return machine.Instant(c.offset + t + t*time.Duration(c.ppm)/million)
 }
 
-// when is the first real time at which the clock shows i or later.
+// when returns the first real time at which the clock shows i or later.
 func (c clock) when(i machine.Instant) Time {
 	d := int64(i) - int64(c.offset)
 	if d <= 0 {

@@ -13,14 +13,15 @@ import (
 // When a cluster has settled, every node must give the true reason why an app runs where it runs,
 // or runs nowhere.
 
-// causesOfRest are the reasons that a settled cluster may give: for an app that runs (true), and for
-// one that does not (false). All other causes are temporary.
+// causesOfRest are the explanations that a settled cluster may give for an app. The key is true if the
+// app runs. All other causes are temporary.
 var causesOfRest = map[bool][]status.Cause{
 	true:  {status.CauseBest, status.CauseEqual, status.CausePinned, status.CauseChanged, status.CauseNever},
 	false: {status.CauseStopped, status.CauseEnded, status.CauseUnstarted, status.CauseInfinite, status.CauseAwaited, status.CauseFailed, status.CauseNobody},
 }
 
-// wrongExplanation returns the first wrong statement of a node about an app; empty: all are true.
+// wrongExplanation returns the first wrong explanation that a node gives for an app, or "" if all are
+// correct.
 func (w *World) wrongExplanation(how rest) string {
 	for _, a := range w.nodes {
 		if a.pid == 0 || a.heartbeat.Phase != machine.PhaseUp || a.heartbeat.Session == "" {
@@ -64,7 +65,7 @@ func (w *World) contradicts(said *status.App, st checkers.Standing, i int) strin
 	for _, v := range said.Candidates {
 		a := w.nodeOf(v.Node)
 		if appHeartbeat(&a.heartbeat, said.Name).Retry {
-			continue // its last start failed: it may run an app that runs nowhere, but gets no other
+			continue // after a failed start, the node may run an app that runs nowhere, but takes no app over
 		}
 		if v.Standing == status.StandingUnstarted && w.Knobs.lacks(v.Node, i) && appHeartbeat(&a.heartbeat, said.Name).Unable != status.StandingDenied {
 			return fmt.Sprintf("%s has no command, and is %s", v.Node, v.Standing)

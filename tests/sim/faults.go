@@ -12,27 +12,27 @@ import (
 // round is one period of a simulation: it says which faults happen, and how often.
 type round struct {
 	number int
-	faults bool // false in a calm
+	faults bool // false in a period without faults
 	every  [faultKinds]time.Duration
 
 	heartbeatLoss, heartbeatTwice float64
 	heartbeatLate                 time.Duration
-	corruptHeartbeats             float64 // heartbeats with impossible epochs
+	corruptHeartbeats             float64 // probability that a heartbeat has impossible epochs
 
 	lose, loseReply, straggle float64
-	slow                      time.Duration // a slow way to or from the store
-	stale                     float64       // reads and snapshots that return old values
-	hole                      float64       // changes that are not delivered
-	lag                       float64       // changes that are delivered late
+	slow                      time.Duration // the delay of a slow message to or from the store
+	stale                     float64       // probability that a read or a snapshot returns old values
+	hole                      float64       // probability that a watch misses a change
+	lag                       float64       // probability that a watch delivers a change late
 	lagMax                    time.Duration
 
 	diskFail float64
 	diskMax  time.Duration
-	late     float64 // timers that fire late
+	late     float64 // probability that a timer fires late
 	startMax time.Duration
 	stopMax  time.Duration
 
-	outage  Time // the store answers nothing until then
+	outage  Time // the end of the store's current outage
 	written Time // when the record of an app last changed
 	applied Time // when the specification last changed
 }
@@ -47,7 +47,7 @@ const (
 	faultPair
 	faultCutOff // a node is cut off from the store
 	faultOutage // the store answers nothing
-	faultHint   // a node is told that a connection has ended, but it has not
+	faultHint   // a node gets a false report that a connection has ended
 	faultWipe   // a node crashes and loses its disk
 	faultReboot
 	faultWall // the wall clock jumps
@@ -60,9 +60,9 @@ const (
 	faultWardenCut       // a warden is cut off from the store
 	faultBoth            // node process and warden are killed or stopped together
 	faultForge           // a forged proof of death, or an old one that is sent again
-	faultRollback        // the store is set back
-	faultSleep           // a host is paused from outside, with its clocks
-	faultShortSleeps     // the same, many times for a moment
+	faultRollback        // the store loses its latest writes
+	faultSleep           // a host and its clocks are paused, like a virtual machine
+	faultShortSleeps     // like faultSleep, but with many short pauses
 	faultRecord          // an app's record is written from outside, not by a node
 	faultKinds       int = iota
 )
@@ -75,7 +75,7 @@ func calm() round {
 	}
 }
 
-// storm draws a round with faults: some of everything that can go wrong.
+// storm returns a round with a random mix of faults.
 func (w *World) storm() round {
 	c := w.faulty
 	sometimes := func(p, most float64) float64 {
@@ -111,7 +111,7 @@ func (w *World) storm() round {
 	}
 	for _, k := range []faultKind{faultBucket, faultRollback, faultRecord} {
 		if r.every[k] > 0 {
-			r.every[k] = c.scale(2*time.Minute, time.Hour) // rare: the cluster needs time to recover from one
+			r.every[k] = c.scale(2*time.Minute, time.Hour) // rare, because the cluster needs time to recover from this fault
 		}
 	}
 	if w.Knobs.Lively || c.happens(0.3) {
@@ -128,7 +128,7 @@ func (w *World) allowed(k faultKind) bool {
 	return w.Knobs.Only == nil || slices.Contains(w.Knobs.Only, k)
 }
 
-// begin starts a storm.
+// begin starts a round with faults.
 func (w *World) begin(r round) {
 	w.round = r
 	for _, a := range w.nodes {
@@ -248,8 +248,8 @@ func (w *World) strikeFreeze(h *host) {
 	w.after(w.faulty.scale(150*time.Millisecond, 3*w.Knobs.leaseMax()), func() { w.thaw(h) })
 }
 
-// strikePause stops a node process alone. Its apps still run, and only the timer that it has set in
-// the kernel can end them.
+// strikePause suspends a node process, but not its apps. Only the kernel timer that the node has set can
+// then kill the apps.
 func (w *World) strikePause(a *simNode) {
 	if a.pid == 0 || a.frozen || w.drowsy(a.host) {
 		return
@@ -272,7 +272,7 @@ func (w *World) strikePause(a *simNode) {
 	}
 }
 
-// strikeBucket replaces the bucket by an empty one. Each client notices at another time.
+// strikeBucket replaces the bucket by an empty one. Each client notices at a different time.
 func (w *World) strikeBucket() {
 	w.Stats.Buckets++
 	w.store = newStore(w.id())
@@ -287,8 +287,8 @@ func (w *World) strikeBucket() {
 	}
 }
 
-// strikeRollback lets the store lose its latest acknowledged writes. This happens if all its
-// machines lose power before their disks have synced.
+// strikeRollback makes the store lose its latest acknowledged writes. This happens if all its machines
+// lose power before their disks have synced.
 func (w *World) strikeRollback() {
 	w.Stats.Rollbacks++
 	w.store.setBack(w.now - w.faulty.upTo(staleMax))
@@ -301,8 +301,8 @@ func (w *World) strikeRollback() {
 	w.round.outage = max(w.round.outage, w.now+w.faulty.upTo(time.Second))
 }
 
-// strikeRecord writes an app's record: garbage, an impossible epoch, or a value that the record had
-// before.
+// strikeRecord overwrites an app's record with garbage, an impossible epoch, or a value that the record
+// had before.
 func (w *World) strikeRecord() {
 	r := w.store.register(policy.AppKey(w.Knobs.Specs[w.faulty.IntN(len(w.Knobs.Specs))].App))
 	record := r.asOf(w.now)
@@ -350,11 +350,11 @@ func (w *World) isolateServer(n node.Name) {
 	w.healLater(w.healNet)
 }
 
-// strikeSleep pauses a host from outside, like a virtual machine. All its clocks stand still. Only
-// the time of day is corrected afterwards. Nothing on the host can notice in time, so its apps may
-// run beside others until the nodes notice and kill them.
+// strikeSleep pauses a host from outside, like a virtual machine. All its clocks stand still. Only the
+// time of day is corrected afterwards. Nothing on the host can notice in time, so its apps may run as
+// second copies until its nodes notice and kill them.
 func (w *World) strikeSleep(h *host, d time.Duration) {
-	left := func(a *simNode) bool { return a.host == h && a.paused } // the kernel's timer would stand still, too
+	left := func(a *simNode) bool { return a.host == h && a.paused } // pausing the host would stop the kernel's timer too
 	if h.frozen || slices.ContainsFunc(w.nodes, left) {
 		return
 	}
@@ -364,7 +364,7 @@ func (w *World) strikeSleep(h *host, d time.Duration) {
 	w.after(d, func() { w.thaw(h) })
 }
 
-// strikeShortSleeps pauses a host many times for a moment. Together the pauses may cost it a lease.
+// strikeShortSleeps pauses a host briefly many times. The pauses may add up so that a lease expires.
 func (w *World) strikeShortSleeps(h *host, times int) {
 	if times == 0 || h.frozen || !w.round.faults {
 		return
@@ -374,8 +374,8 @@ func (w *World) strikeShortSleeps(h *host, times int) {
 	w.after(d+w.faulty.between(time.Millisecond, 200*time.Millisecond), func() { w.strikeShortSleeps(h, times-1) })
 }
 
-// strikeDate changes a host's time of day, mostly by as little as NTP does. With Sleeps it never
-// sets the date back, since that could hide a sleep from the nodes.
+// strikeDate changes a host's time of day, mostly by as little as NTP does. If Knobs.Sleeps is set, it
+// never sets the date back, since that could hide a pause of the host from the nodes.
 func (w *World) strikeDate(h *host) {
 	most := pick(w.faulty, time.Second, time.Second, time.Hour)
 	h.date += w.faulty.upTo(most)

@@ -11,15 +11,15 @@ import (
 	"github.com/regent/regent/tests/sim/checkers"
 )
 
-// history is the history of a simulation: all events that the nodes report, without gaps. In production
-// they go to the event stream.
+// history contains all events that the nodes report, without gaps. In production they go to the event
+// stream.
 type history struct {
 	events []audit.Event
 	n      map[checkers.PID]uint64
-	still  map[policy.Nonce][]stretch // when a node executed nothing
+	still  map[policy.Nonce][]stretch // the intervals in which each node process was frozen
 }
 
-// stretch is an interval of real time. Its end is 0 while it lasts.
+// stretch is an interval of real time. The field `to` is 0 until the interval ends.
 type stretch struct{ from, to Time }
 
 // realBegin is the time of day at which every simulation begins.
@@ -40,7 +40,7 @@ func clockName(w *World, a *simNode) string {
 	return fmt.Sprintf("host%d.%d", slices.Index(w.hosts, a.host), a.host.boots)
 }
 
-// stands notes that a node stops or continues to execute.
+// stands records that a node freezes (still is true) or resumes.
 func (w *World) stands(a *simNode, still bool) {
 	name := processName(a.pid)
 	s := w.history.still[name]
@@ -52,7 +52,7 @@ func (w *World) stands(a *simNode, still bool) {
 	w.history.still[name] = s
 }
 
-// auditSkew is more than a clock can drift during one request.
+// auditSkew is an upper bound for the drift of a clock during one request.
 const auditSkew = 10 * time.Millisecond
 
 // verify checks the whole history as "regent verify" does. Only two findings are allowed: apps that

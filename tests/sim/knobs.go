@@ -25,42 +25,42 @@ type Knobs struct {
 	AutoStart  [][]bool // by node and app: started at boot
 	Sync       machine.Sync
 	Audit      time.Duration // time between two comparisons of a node's view with the store
-	Round      time.Duration // about how long the faults last before the next calm
+	Round      time.Duration // approximate length of a period with faults
 	Turn       time.Duration // how long events wait for a node's loop; 0: no wait
 	DiskSync   time.Duration // how long the store's disk needs for one write; 0: almost nothing
 	Only       []faultKind   // only these faults happen; nil: all kinds
 	BucketLoss bool          // the bucket is sometimes deleted and made again
-	Rollback   bool          // the store is sometimes set back
+	Rollback   bool          // the store sometimes loses its latest writes
 	Corruption bool          // app records are overwritten from outside, and heartbeats are damaged
-	Sleeps     bool          // hosts are sometimes paused from outside, with their clocks
-	Pauses     bool          // node processes may be stopped alone; the kernel's timer kills them at their deadline
+	Sleeps     bool          // hosts and their clocks are sometimes paused
+	Pauses     bool          // a node may be suspended without its apps; a kernel timer kills it at its deadline
 	Warden     wardenMode
-	Busy       float64 // makes faults and commands this many times as frequent
-	Lively     bool    // many commands
+	Busy       float64 // multiplies the frequency of faults and commands
+	Lively     bool    // operators give many commands
 	Big        bool    // many nodes and apps, and a shorter simulation
-	Mixed      bool    // nodes are of two versions
+	Mixed      bool    // the nodes run two different versions of regent
 	Local      bool    // there is one more app, which changes between local and distributed; see local.go
-	ByFiles    bool    // with Local: the specification changes by new files, never by an apply
-	Together   int     // so many of the first apps form a group; see together.go
+	ByFiles    bool    // if Local is set: only new config files change the specification, never config apply
+	Together   int     // the first n apps form a group; see together.go
 
 	Poor    node.Name // this node has no command for the apps whose numbers are in Lacks
 	Lacks   []int
-	BadDisk node.Name // the disk of this node breaks for good at BadFrom; empty: none does
+	BadDisk node.Name // the node whose disk fails permanently at BadFrom, if any
 	BadFrom Time
 }
 
-// AppKnobs are how an app behaves.
+// AppKnobs describe how a simulated app behaves.
 type AppKnobs struct {
-	CrashLoopGiven bool // on_crash_loop wins over Type
+	CrashLoopGiven bool // on_crash_loop is set and overrides Type
 
 	Type      policy.RestartType
 	Restart   machine.Restart
 	StartMax  time.Duration
-	StopMax   time.Duration // the stop timeout: then the app is killed
+	StopMax   time.Duration // the stop timeout, after which the app is killed
 	FailStart float64
-	CrashMean time.Duration // 0: it never ends by itself
+	CrashMean time.Duration // mean time until the app ends by itself; 0 means never
 	Children  float64       // probability of child processes that survive the death of the node process
-	Stubborn  float64       // probability that it ignores a stop until the timeout
+	Stubborn  float64       // probability that the app ignores a stop request and must be killed
 }
 
 // startLimit is the app's start_timeout. Only apps whose starts may fail have one.
@@ -82,8 +82,8 @@ const (
 // thousand.
 const DriftPPM = 500
 
-// chance is one stream of random numbers. Each concern has its own, so that one more draw in one
-// stream does not change the others.
+// chance is one stream of random numbers. Each part of the simulator has its own stream, so that one
+// more draw in one stream does not change the others.
 type chance struct{ *rand.Rand }
 
 // The streams of random numbers.
@@ -105,7 +105,7 @@ func newChance(seed uint64, stream uint64) chance {
 
 func (c chance) happens(p float64) bool { return p > 0 && c.Float64() < p }
 
-// upTo is uniformly distributed in [0, d].
+// upTo returns a random duration, uniformly distributed in [0, d].
 func (c chance) upTo(d time.Duration) time.Duration {
 	if d <= 0 {
 		return 0
@@ -115,20 +115,21 @@ func (c chance) upTo(d time.Duration) time.Duration {
 
 func (c chance) between(lo, hi time.Duration) time.Duration { return lo + c.upTo(hi-lo) }
 
-// scale is log-uniform: values between 1 and 10 are as frequent as between 10 and 100.
+// scale returns a random duration with a log-uniform distribution: values between 1 and 10 are as
+// frequent as between 10 and 100.
 func (c chance) scale(lo, hi time.Duration) time.Duration {
 	l, h := math.Log(float64(lo)), math.Log(float64(hi))
 	return time.Duration(math.Exp(l + (h-l)*c.Float64()))
 }
 
-// mean is exponentially distributed with mean d.
+// mean returns a random duration, exponentially distributed with mean d.
 func (c chance) mean(d time.Duration) time.Duration {
 	return time.Duration(c.ExpFloat64() * float64(d))
 }
 
 func pick[T any](c chance, of ...T) T { return of[c.IntN(len(of))] }
 
-// NewKnobs draws the settings of a seed.
+// NewKnobs derives random settings from a seed.
 func NewKnobs(seed uint64) *Knobs {
 	c := newChance(seed, streamKnobs)
 	k := &Knobs{DriftPPM: DriftPPM, Busy: 1}
@@ -170,7 +171,7 @@ func NewKnobs(seed uint64) *Knobs {
 	k.drawDefects(c)
 	k.Mixed = c.happens(0.2)
 	if k.Corruption = !k.Rollback && c.happens(0.3); k.Corruption {
-		k.BadDisk = "" // a node that remembers nothing would believe a corrupted record
+		k.BadDisk = "" // without the epochs on its disk, a node would trust a corrupted record
 	}
 	if c.happens(0.3) {
 		k.Turn = c.scale(time.Millisecond, 50*time.Millisecond)
@@ -189,8 +190,8 @@ func (k *Knobs) lacks(n node.Name, i int) bool {
 	return n == k.Poor && slices.Contains(k.Lacks, k.head(i))
 }
 
-// drawDefects makes some nodes unable to run some apps. One node of each list can always run the
-// app, since a start waits for one.
+// drawDefects makes some nodes unable to run some apps. One node of each list can always run the app,
+// because a start command would otherwise wait for ever.
 func (k *Knobs) drawDefects(c chance) {
 	if len(k.Nodes) < 3 {
 		return
@@ -224,8 +225,8 @@ func (k *Knobs) drawHosts(c chance) {
 	k.Proofs = c.happens(0.7)
 }
 
-// drawLeases makes heartbeats rarer than in production. They cost most of the computing time and
-// rarely matter.
+// drawLeases picks random lease settings. Heartbeats are rarer than in production, because they cost
+// most of the computing time and rarely matter.
 func (k *Knobs) drawLeases(c chance) {
 	ttl, skew := c.scale(2*time.Second, 20*time.Second), c.happens(0.15)
 	heartbeat := ttl / time.Duration(3+c.IntN(5))
@@ -272,7 +273,7 @@ func drawTakeover(c chance) policy.TakeoverMode {
 	return pick(c, policy.Exclusive, policy.Exclusive, policy.Exclusive, policy.Exclusive, policy.Never)
 }
 
-// appName gives names that sort like their numbers.
+// appName returns the name of the i-th app. The names sort in the order of i.
 func appName(i int) policy.App {
 	if names := []string{"red", "sea", "tin"}; i < len(names) {
 		return policy.App(names[i])
@@ -280,7 +281,7 @@ func appName(i int) policy.App {
 	return policy.App(fmt.Sprintf("u%02d", i))
 }
 
-// drawGroups draws a priority list of some or all nodes, with or without groups of equals.
+// drawGroups returns a random priority list of some or all nodes. Nodes may have equal priority.
 func (k *Knobs) drawGroups(c chance) (groups [][]node.Name) {
 	order := slices.Clone(k.Nodes)
 	c.Shuffle(len(order), func(i, j int) { order[i], order[j] = order[j], order[i] })
@@ -298,7 +299,7 @@ func (k *Knobs) drawGroups(c chance) (groups [][]node.Name) {
 	return groups
 }
 
-// starts draws which apps a node starts at boot: most of them.
+// starts randomly picks the apps that a node starts at boot. It picks most apps.
 func starts(c chance, apps int) []bool {
 	s := make([]bool, apps)
 	for i := range s {

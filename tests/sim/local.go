@@ -10,8 +10,8 @@ import (
 	"github.com/regent/regent/policy/status"
 )
 
-// switcher is an app that is local at first. Operators make it distributed and local again: by
-// config apply, by load/2, and by other files.
+// switcher is an app that is local at first. Operators make it distributed and local again: by config
+// apply, by the load command, or by changing the config files.
 const switcher policy.App = "zed"
 
 var switcherKnobs = AppKnobs{
@@ -25,13 +25,14 @@ func (w *World) switcherSpec() *policy.Spec {
 
 func (r *run) local() bool { return r.session == "" }
 
-// switched reports whether the store has switcher as a distributed app.
+// switched reports whether the stored specification lists the switcher app as distributed.
 func (w *World) switched() bool {
 	rec := w.store.register(policy.ConfigKey()).asOf(w.now).Config
 	return rec != nil && rec.Spec(switcher) != nil
 }
 
-// switcherCommand starts or stops switcher on one node, or changes its kind.
+// switcherCommand starts or stops the switcher app on one node, or switches it between local and
+// distributed.
 func (w *World) switcherCommand() {
 	c := w.work
 	a := pick(c, w.nodes...)
@@ -53,11 +54,12 @@ func isLocal(m *machine.Machine) bool {
 	return slices.ContainsFunc(m.Status().Apps, func(s status.App) bool { return s.Local() })
 }
 
-// switchBy stops switcher everywhere, and gives a node the command that changes its kind. At about
-// the same time, others start the app again or restart nodes, and a node may be cut off.
+// switchBy stops the switcher app everywhere, and then switches it between local and distributed with
+// the given command. Meanwhile other operators start the app again or restart nodes, and a node may be
+// cut off.
 func (w *World) switchBy(at *simNode, change machine.Command) {
 	wait, lease := switcherKnobs.StopMax, w.Knobs.leaseMax()
-	var missed *simNode // is cut off for long, and gets no stop
+	var missed *simNode // a node that is cut off for a long time and misses the stop command
 	if a := pick(w.work, w.nodes...); a != at && w.work.happens(0.4) {
 		missed, wait = a, 2*lease
 		w.isolate(missed, 4*lease)
@@ -90,7 +92,7 @@ func (w *World) switchBy(at *simNode, change machine.Command) {
 	}
 }
 
-// refile restarts the nodes with other files, except one that is cut off.
+// refile restarts the nodes with changed config files. It skips the given node, which is cut off.
 func (w *World) refile(missed *simNode) {
 	w.Stats.Refiled++
 	w.newFiles = !w.newFiles
@@ -114,7 +116,7 @@ func (w *World) isolate(a *simNode, d time.Duration) {
 	})
 }
 
-// inStorm calls f after d, unless a calm has begun.
+// inStorm calls f after d, unless the faults have ended by then.
 func (w *World) inStorm(d time.Duration, f func()) {
 	w.after(d, func() {
 		if w.round.faults {
@@ -131,7 +133,7 @@ func (w *World) storeForgot() {
 	}
 }
 
-// switcherStarts checks that no local copy runs beside a distributed instance.
+// switcherStarts checks that no local copy runs at the same time as a distributed instance.
 func (w *World) switcherStarts(r *run) {
 	if r.local() {
 		w.Stats.Local++
@@ -154,8 +156,8 @@ func (w *World) switcherStarts(r *run) {
 	}
 }
 
-// checkSwitcher checks a settled cluster. A local switcher runs on every node where it is started,
-// and a distributed one runs once.
+// checkSwitcher checks the switcher app in a settled cluster. If the app is local, it must run on every
+// node where it is started. If it is distributed, it must run on one node.
 func (w *World) checkSwitcher() {
 	want, got := 0, 0
 	for _, a := range w.nodes {
@@ -185,7 +187,7 @@ func (w *World) checkSwitcher() {
 
 // checkAdopted checks that a running node never goes back to an earlier specification.
 func (w *World) checkAdopted(a *simNode) {
-	if !w.Knobs.BucketLoss || w.Knobs.Rollback { // after a rollback, a revision may name two values
+	if !w.Knobs.BucketLoss || w.Knobs.Rollback { // after a rollback, two values may have the same revision
 		return
 	}
 	record := w.store.register(policy.ConfigKey()).asOf(w.now)

@@ -11,10 +11,10 @@ import (
 	"github.com/regent/regent/policy/node"
 )
 
-// These tests need no expected result. They change something that must not matter, and demand the same
-// simulation, event by event.
+// These tests need no expected result. They change something that must not matter, and check that the
+// simulation produces exactly the same events.
 
-// metamorphicSeeds is how many simulations each test tries, of half an hour each.
+// Each test runs metamorphicSeeds simulations of metamorphicHours each.
 const metamorphicSeeds, metamorphicHours = 12, 0.5
 
 // sameSimulations runs each seed twice, as it is and with a change, and compares the two simulations.
@@ -73,7 +73,7 @@ func TestRenamingNodesAndAppsChangesNothing(t *testing.T) {
 	}, undisturbed)
 }
 
-// The nodes of a tuple are equals, so their order must not matter.
+// The nodes of a tuple have equal priority, so their order must not matter.
 func TestOrderOfEqualNodesChangesNothing(t *testing.T) {
 	sameSimulations(t, func(k *Knobs) (changed bool) {
 		for _, s := range k.Specs {
@@ -86,15 +86,15 @@ func TestOrderOfEqualNodesChangesNothing(t *testing.T) {
 	}, undisturbed)
 }
 
-// An answer, a change of a record, a report about an app, a proof of death or a hint may arrive twice.
-// The duplicate must change nothing.
+// An answer, a change of a record, a report about an app, a proof of death or a report of a closed
+// connection may arrive twice. The duplicate must change nothing.
 func TestDuplicateEventsChangeNothing(t *testing.T) {
 	sameSimulations(t, func(*Knobs) bool { return true }, func(w *World) { w.twice = true })
 }
 
-// Heartbeats may carry the same facts in different ways: always in full, or as a brief one before each
-// full one. This must not change where apps run. The simulations differ in details, so the test
-// compares the places whenever the cluster has settled.
+// A node may send only full heartbeats, or a brief heartbeat before each full one. This must not change
+// where apps run. The simulations differ in details, so the test compares the placement whenever the
+// cluster has settled.
 func TestHeartbeatFormDoesNotChangePlacement(t *testing.T) {
 	for seed := range uint64(40) {
 		plain := places(seed, heartbeatsUnchanged)
@@ -106,12 +106,12 @@ func TestHeartbeatFormDoesNotChangePlacement(t *testing.T) {
 	}
 }
 
-// places runs a calm cluster and changes one thing at a time. It returns what ran where after each
-// change.
+// places runs a cluster without faults and changes one thing at a time. It returns what ran where after
+// each change.
 func places(seed uint64, cut heartbeatForm) (text string) {
 	c := newChance(seed, streamWork)
 	k := small(2, time.Duration(c.IntN(2))*time.Second)
-	k.Specs[1].Groups = [][]node.Name{{k.Nodes[2]}, {k.Nodes[0]}, {k.Nodes[1]}} // no equals: one best node
+	k.Specs[1].Groups = [][]node.Name{{k.Nodes[2]}, {k.Nodes[0]}, {k.Nodes[1]}} // distinct priorities, so exactly one node is best
 	w := New(seed, k)
 	w.heartbeatForm = cut
 	for _, a := range w.nodes {

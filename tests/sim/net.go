@@ -8,7 +8,7 @@ import (
 	"github.com/regent/regent/policy/machine"
 )
 
-// sendHeartbeat sends a heartbeat to all other nodes. It may be lost, late or doubled.
+// sendHeartbeat sends a heartbeat to all other nodes. The heartbeat may be lost, delayed or duplicated.
 func (w *World) sendHeartbeat(a *simNode, b machine.Heartbeat) {
 	b.Heard = asSent(b.Heard)
 	if b.Full {
@@ -60,7 +60,7 @@ func asSent(heard []machine.Echo) []machine.Echo {
 	return heard
 }
 
-// merged makes a brief heartbeat a full one. The rest is copied from the latest full one.
+// merged expands a brief heartbeat. It copies the missing fields from the latest full heartbeat.
 func (a *simNode) merged(b machine.Heartbeat) machine.Heartbeat {
 	if a.heartbeat.N == 0 {
 		return b

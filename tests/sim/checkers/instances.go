@@ -233,7 +233,7 @@ func (c *Checker) checkEpoch(a *app, in *instance) {
 		c.Fail("I3", "%s started, and its node has read of epoch %d", in.name(), e.high)
 	}
 	if in.shaken || in.bygone {
-		return // its epoch comes from an earlier state of the store and can't be compared
+		return // the instance's epoch comes from an earlier state of the store and can't be compared
 	}
 	if in.epoch <= a.started {
 		c.Fail("I3", "%s started after epoch %d", in.name(), a.started)
@@ -256,7 +256,7 @@ func (c *Checker) checkTogether(in *instance) {
 	}
 }
 
-// Gone says that all processes of an instance are gone. If the instance was frozen and never executed
+// Gone records that all processes of an instance are gone. If the instance was frozen and never executed
 // again, the time given is when it froze.
 func (c *Checker) Gone(l PID, run machine.RunID, at machine.Instant) {
 	i := c.find(l, run)
@@ -285,7 +285,7 @@ func (c *Checker) Sweep() {
 	}
 }
 
-// Froze says that the instances of a node process stopped executing.
+// Froze records that the instances of a node process stopped executing.
 func (c *Checker) Froze(l PID) {
 	for i := range c.instances {
 		if c.instances[i].pid == l {
@@ -294,7 +294,7 @@ func (c *Checker) Froze(l PID) {
 	}
 }
 
-// Wiped says that a node has lost its disk.
+// Wiped records that a node has lost its disk.
 func (c *Checker) Wiped(n node.Name) {
 	for _, a := range c.apps {
 		delete(a.ranOn, n)
@@ -310,7 +310,7 @@ func (c *Checker) tolerated(in *instance) bool {
 	return in.shaken
 }
 
-// SetBack says that the store was set back, and which records it holds now.
+// SetBack records a rollback of the store. It takes the records that the store contains afterwards.
 func (c *Checker) SetBack(records []policy.Record) {
 	c.wasSetBack = true
 	was := c.nodes
@@ -360,7 +360,7 @@ func (c *Checker) SetBack(records []policy.Record) {
 	}
 }
 
-// restore replaces the checker's records after the store was set back. Any node may know these old
+// restore replaces the checker's records after the store was rolled back. Any node may know these old
 // values.
 func (c *Checker) restore(records []policy.Record) {
 	var seq policy.Revision
@@ -388,8 +388,8 @@ func (c *Checker) unsettle(in *instance) {
 	c.apps[in.app].breaks("the store was set back behind an instance")
 }
 
-// noticed is the latest time at which a node process knows that the store has lost its session or a
-// claim. In the worst case the lease was renewed once more, and then runs out.
+// noticed returns the time by which a node process must notice that the store has lost its session or a
+// claim. In the worst case the node renews its lease once more, and that lease then expires.
 func (c *Checker) noticed(l PID) machine.Instant {
 	lease := c.processes[l].lease
 	return c.clock(l).Add(2*lease.Fence() + lease.Late + lease.Kill + lease.Cleanup)
@@ -411,8 +411,8 @@ func (c *Checker) shake(id policy.Session) {
 	}
 }
 
-// renewed says that the store has a lost session again. Instances whose claims are in the store too
-// are then as good as before.
+// renewed records that a session that the store had lost was written again. The session's instances are
+// checked normally again if their claims are in the store too.
 func (c *Checker) renewed(id policy.Session) {
 	s := c.sessions[id]
 	if s == nil || !s.shaken {
@@ -432,7 +432,7 @@ func holds(rec *policy.AppRecord, s policy.Session, e policy.Epoch) bool {
 	return rec.Owner.Session == s && rec.Owner.Epoch == e
 }
 
-// restored marks a claim as not lost when the store has applied it.
+// restored clears a claim's lost flag when the store applies the claim.
 func (c *Checker) restored(now *policy.AppRecord) {
 	s := c.sessions[now.Owner.Session]
 	if s == nil {
@@ -446,8 +446,8 @@ func (c *Checker) restored(now *policy.AppRecord) {
 	}
 }
 
-// Slept says that a host continues after it was paused with its clocks. Instances there whose lease
-// has run out are excused: their nodes need a moment to notice.
+// Slept records that a host resumes after a pause that also stopped its clocks. Instances there whose
+// lease has run out are excused: their nodes need a moment to notice.
 func (c *Checker) Slept(on func(PID) bool) {
 	for i := range c.instances {
 		in := &c.instances[i]
@@ -458,14 +458,14 @@ func (c *Checker) Slept(on func(PID) bool) {
 	}
 }
 
-// Overdue reports whether a session's right to act has ended.
+// Overdue reports whether the deadline of a session's lease has passed.
 func (c *Checker) Overdue(l PID, id policy.Session) bool {
 	at, ok := c.Deadline(id)
 	return !ok || c.clock(l) >= at
 }
 
-// Excuse says that nobody is left who would kill an instance in time. Others may then run the app
-// beside it. No proof of death is allowed until the instance has ended.
+// Excuse records that no process is left that could kill an instance in time. Another node may then run
+// a second instance. A proof of death is still forbidden until the first instance has ended.
 func (c *Checker) Excuse(l PID, run machine.RunID) {
 	if i := c.find(l, run); i >= 0 {
 		c.instances[i].excused = true
@@ -473,7 +473,7 @@ func (c *Checker) Excuse(l PID, run machine.RunID) {
 	}
 }
 
-// ThawedRest says that orphaned app processes on a host execute again.
+// ThawedRest records that orphaned app processes on a host execute again.
 func (c *Checker) ThawedRest(on func(PID) bool) {
 	for i := range c.instances {
 		if in := &c.instances[i]; in.frozen && on(in.pid) {
@@ -482,7 +482,7 @@ func (c *Checker) ThawedRest(on func(PID) bool) {
 	}
 }
 
-// Thawed says that the instances of a node process execute again.
+// Thawed records that the instances of a node process execute again.
 func (c *Checker) Thawed(l PID) {
 	for i := range c.instances {
 		in := &c.instances[i]
@@ -500,8 +500,8 @@ func (c *Checker) Thawed(l PID) {
 }
 
 // appApplied checks that no epoch is given to two claims. It also checks that no claim is released or
-// replaced while its instance executes. A stray write may replace a claim; the old owner then kills
-// its instance.
+// replaced while its instance executes. A stray write (see Checker.stray) may replace a claim; the old
+// owner then kills its instance.
 func (c *Checker) appApplied(now *policy.AppRecord, stray bool) {
 	a := c.apps[now.App]
 	was := a.record
@@ -527,7 +527,8 @@ func (c *Checker) appApplied(now *policy.AppRecord, stray bool) {
 	}
 }
 
-// strayed handles a stray write that has replaced an app's record, with the rights in it.
+// strayed handles the claims that were lost when a stray write (see Checker.stray) replaced an app's
+// record.
 func (c *Checker) strayed(a *app, was *policy.AppRecord) {
 	over := func(s policy.Session, e policy.Epoch) bool { return holds(was, s, e) && !a.holds(s, e) }
 	a.breaks("a write from before the store was set back found its revision given again")
@@ -549,7 +550,7 @@ func (c *Checker) strayed(a *app, was *policy.AppRecord) {
 	}
 }
 
-// follow notes when epochs repeat or go back. A lost bucket may cause this without breaking a rule,
+// follow detects epochs that repeat or decrease. A lost bucket may cause this without breaking a rule,
 // but then a node is right to raise an alarm.
 func (a *app) follow(now *policy.AppRecord) {
 	if now.High < a.highest {
@@ -566,7 +567,7 @@ func (a *app) follow(now *policy.AppRecord) {
 	a.ever[s.Epoch] = s.Nonce
 }
 
-// breaks notes the first reason why two instances may run.
+// breaks records why two instances of the app may run at once. Only the first reason is kept.
 func (a *app) breaks(why string) {
 	if a.broken == "" {
 		a.broken = why
@@ -579,7 +580,7 @@ func (c *Checker) Broken(name policy.App) bool {
 	return c.apps[name] != nil && c.apps[name].broken != ""
 }
 
-// Alarmed checks an alarm of a node that an app has two owners.
+// Alarmed checks that a node had a valid reason to report two owners of an app.
 func (c *Checker) Alarmed(n node.Name, name policy.App, why string) {
 	if c.apps[name].broken == "" {
 		c.Fail("alarm", "%s raises an alarm for nothing: %s: %s", n, name, why)

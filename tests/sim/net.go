@@ -70,7 +70,7 @@ func (a *simNode) merged(b machine.Heartbeat) machine.Heartbeat {
 	return full
 }
 
-// split makes a brief heartbeat of a full one.
+// split derives a brief heartbeat from a full heartbeat.
 func split(b machine.Heartbeat) machine.Heartbeat {
 	return machine.Heartbeat{Node: b.Node, Process: b.Process, Session: b.Session, N: b.N - 1, Phase: b.Phase, Hidden: b.Hidden}
 }

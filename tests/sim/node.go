@@ -19,7 +19,7 @@ type simNode struct {
 	host  *host
 	lease policy.Lease
 
-	pid  checkers.PID // 0: down
+	pid  checkers.PID // 0 while the node is down
 	m    *machine.Machine
 	runs []*run // app processes of this node process
 	held bool   // the node must stay down
@@ -27,33 +27,33 @@ type simNode struct {
 	left int    // app processes that still exist, including those of earlier node processes
 
 	adopted   *policy.SpecRecord // the latest specification that this node process is known to use
-	forgotten bool               // the store may have lost the announcement of its local app
+	forgotten bool               // the store may have lost the record that says that this node runs a local app
 
-	unclean map[policy.App]string // the errors of failed cleanups; they are on the disk
+	unclean map[policy.App]string // the errors of failed cleanups, as stored on the node's disk
 
-	tickAt  Time // 0: none is scheduled
+	tickAt  Time // time of the next tick; 0 if none is scheduled
 	tickGen uint64
 
 	warden   *warden         // the warden of this node process
 	wardenUp bool            // the warden knows all process groups
 	doom     machine.Instant // when the kernel kills this process, unless the process moves the deadline; 0: never
-	armed    machine.Instant // the deadline that the warden was told
+	armed    machine.Instant // the last deadline that the node sent to its warden
 
 	disk      machine.Memory
 	writing   *diskWrite
 	view      view
 	heartbeat machine.Heartbeat  // the latest full heartbeat
 	renewal   machine.RequestID  // the latest write, if it was a renewal; for traces
-	told      []bool             // by app: start was called here in this calm
-	stops     map[policy.App]int // stop commands in this node process that the node has not given up
+	told      []bool             // by app: this node got a start command since the faults ended
+	stops     map[policy.App]int // number of stop commands that this process got and has not abandoned
 
 	frozen   bool // the node process executes nothing
 	paused   bool // only the node process is stopped; its apps still run
 	frozenAt machine.Instant
 	backlog  []event
-	inbox    []machine.Input // for the next turn of its loop
+	inbox    []machine.Input // inputs for the next iteration of the node's loop
 
-	cut              []bool // by node: nothing that this node sends arrives there
+	cut              []bool // cut[i] means that messages from this node do not reach node i
 	storeTo, storeBy bool   // requests do not reach the store; answers do not come back
 	storeAlt         bool   // the second server is unreachable too
 }
@@ -65,7 +65,7 @@ type diskWrite struct {
 
 func (a *simNode) renews(r machine.RequestID) bool { return r == a.renewal }
 
-// boot starts the node process, once no leftovers of the previous one are in the way.
+// boot starts the node process, as soon as clearLeftovers allows it.
 func (w *World) boot(a *simNode) {
 	if a.pid != 0 || a.held {
 		return
@@ -96,9 +96,9 @@ func (w *World) boot(a *simNode) {
 	w.startWarden(a, w.faulty.between(5*time.Millisecond, 300*time.Millisecond))
 }
 
-// clearLeftovers reports whether the node may start. With Proofs, nodes can check each other's
-// processes, so a node may start beside leftovers of its previous process. Without Proofs the
-// supervisor kills them first. Local apps are always killed first.
+// clearLeftovers kills the apps that the node's previous process left behind, and reports whether the
+// node may start. If Knobs.Proofs is set, nodes can check each other's processes, so only local apps
+// must be killed first.
 func (w *World) clearLeftovers(a *simNode) bool {
 	local := func(r *run) bool { return r.node == a && r.local() }
 	if a.left == 0 || w.Knobs.Proofs && !slices.ContainsFunc(w.allRuns(), local) {
@@ -123,7 +123,8 @@ func (w *World) config(a *simNode, nonce policy.Nonce) machine.Config {
 	}
 }
 
-// oldFilesChance is how often a node boots in a storm with the files that the cluster began with.
+// oldFilesChance is the probability that a node boots with the initial config files during a fault
+// period.
 const oldFilesChance = 0.3
 
 // files returns the specification in a node's files: the current one, or the initial one if old is
@@ -233,11 +234,11 @@ func (w *World) end(a *simNode) {
 	a.pid, a.m, a.runs, a.frozen, a.paused, a.backlog, a.inbox = 0, nil, nil, false, false, nil, nil
 }
 
-// exited performs an Exit. The supervisor starts the node again.
+// exited performs the action machine.Exit. The supervisor then restarts the node.
 func (w *World) exited(a *simNode, x machine.Exit) {
 	w.Stats.Exits++
 	if wd := a.warden; wd != nil && len(a.runs) == 0 && !wd.stopped {
-		a.warden = nil // the node says goodbye to its warden
+		a.warden = nil // on a clean exit, the node dismisses its warden
 		w.dismiss(wd)
 	}
 	w.end(a)
@@ -267,7 +268,7 @@ func (w *World) reboot(h *host) {
 		}
 	}
 	w.rebootClock(h, slices.Index(w.hosts, h))
-	h.frozenAt = h.counted(w.now) // a pause that goes on is measured by the new clock
+	h.frozenAt = h.counted(w.now) // if the host is still paused, measure the pause with the new clock
 }
 
 // freeze stops everything on a host: nodes, wardens and apps.
@@ -294,13 +295,13 @@ func (w *World) freeze(h *host) {
 		if w.trace.on {
 			w.trace.line(w, a.name, "FREEZE", "")
 		}
-		a.frozen, a.paused, a.frozenAt = true, false, h.frozenAt // this one continues together with its host
+		a.frozen, a.paused, a.frozenAt = true, false, h.frozenAt // a node that was already suspended resumes together with its host
 		w.stands(a, true)
 		w.check.Froze(a.pid)
 	}
 }
 
-// thaw lets a host continue. First the kernel's timers kill every process whose deadline has passed.
+// thaw resumes a frozen host. First the kernel's timers kill every process whose deadline has passed.
 // Then the node processes get the events that arrived in the meantime.
 func (w *World) thaw(h *host) {
 	if !h.frozen {
@@ -353,7 +354,7 @@ func (w *World) thaw(h *host) {
 // slept checks a host after a pause of the whole machine. An app whose lease has run out may run
 // only as long as its node needs to read the time of day and to kill it.
 func (w *World) slept(h *host) {
-	const grace = 20 * time.Millisecond // until the node process hears that its app is gone
+	const grace = 20 * time.Millisecond // time for the node process to learn that its app is gone
 	w.check.Slept(func(l checkers.PID) bool { return w.processes[l].host == h })
 	for _, r := range w.allRuns() {
 		if r.node.host != h || r.local() || !w.check.Overdue(r.pid, r.session) {
@@ -445,9 +446,9 @@ func (w *World) prove(a *simNode, rec policy.SessionRecord) {
 	})
 }
 
-// processesGone does what manager/run/samehost does. It reports true only if the node process and all its
-// app processes are gone. If the node process is dead, it kills the rest, unless the warden is still
-// in time to do that.
+// processesGone simulates package manager/run/samehost. It reports true only if the node process and all
+// its app processes are gone. If the node process is dead, processesGone kills the app processes, unless
+// the warden still has time to kill them.
 func (w *World) processesGone(a *simNode, rec policy.SessionRecord) (gone bool) {
 	id := w.pidOf[rec.Process]
 	l := &w.processes[id]

@@ -112,7 +112,7 @@ func settled(k *Knobs) time.Duration {
 	return 3*k.leaseMax() + time.Duration(k.Specs[0].Timeout) + time.Second
 }
 
-// order lets incidents happen one after another. Then it heals the cluster and checks that it
+// order applies the incidents one after another. Then it ends all faults and checks that the cluster
 // settles. The invariants are checked at every step.
 func order(k *Knobs, gap time.Duration, incidents []incident) error {
 	w := startSmall(k)
@@ -174,8 +174,7 @@ func sequences(alphabet []incident, n int, f func([]incident)) {
 	fill(0)
 }
 
-// TestClusterSettlesAfterIncidentsInAnyOrder lets things happen to a small cluster in every order, also while something else is
-// still going on.
+// An incident may also happen while the cluster is still reacting to the previous one.
 func TestClusterSettlesAfterIncidentsInAnyOrder(t *testing.T) {
 	if testing.Short() {
 		t.Skip("ten seconds")

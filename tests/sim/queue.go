@@ -9,13 +9,13 @@ import (
 // Time is real time since the simulation began. Nodes never see it.
 type Time = time.Duration
 
-// event is one thing that will happen. The type of event.what depends on event.kind.
+// event is a scheduled step of the simulation. The type of event.what depends on event.kind.
 type event struct {
 	at   Time
 	seq  uint64 // events at the same time happen in the order in which they were scheduled
 	kind kind
 	node int          // the affected node, or the constant nobody
-	pid  checkers.PID // the event is void if this node process is gone
+	pid  checkers.PID // the event is dropped if this node process is gone
 	a, b uint64
 	what any
 }
@@ -26,24 +26,24 @@ type kind uint8
 
 // Kinds of events.
 const (
-	kindCall      kind = iota // what: a func()
-	kindEvent                 // what: a machine.Input
-	kindTick                  // a: generation
-	kindTurn                  // the next turn of the node's loop
-	kindWrite                 // what: a *request that reaches the store
-	kindSynced                // what: a *request that a slow disk has synced
-	kindRead                  // what: a *request that reaches the store
-	kindAnswer                // what: a *request whose answer arrives
-	kindGiveUp                // what: a *request that was not answered in time
-	kindView                  // a: revision and era, b: generation of the watch
-	kindSnap                  // b: generation of the watch
+	kindCall      kind = iota // event.what is a func()
+	kindEvent                 // event.what is a machine.Input
+	kindTick                  // event.a is the generation of the timer
+	kindTurn                  // the next iteration of the node's loop
+	kindWrite                 // a write (*request) reaches the store
+	kindSynced                // a slow disk has synced a *request
+	kindRead                  // a read (*request) reaches the store
+	kindAnswer                // the answer to a *request arrives
+	kindGiveUp                // a *request times out
+	kindView                  // a change arrives; event.a is its revision and era, event.b is view.gen
+	kindSnap                  // a snapshot arrives; event.b is view.gen
 	kindAudit                 // the view is compared with the store
-	kindRun                   // a: run, b: generation of its plan
-	kindDisk                  // what: a *diskWrite
-	kindHeartbeat             // what: a machine.Heard; a: the sender
+	kindRun                   // an instance changes its state; event.a is run.id, event.b is run.gen
+	kindDisk                  // event.what is a *diskWrite
+	kindHeartbeat             // event.what is a machine.Heard, event.a is the sender
 )
 
-// queue is a heap of events by time. Each item has four children: this is faster than a binary
+// queue is a heap of events by time. Each item has four children, because that is faster than a binary
 // heap.
 type queue struct{ items []event }
 

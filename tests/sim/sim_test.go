@@ -43,7 +43,8 @@ const (
 // tailLines is how many lines of a failing simulation are shown, up to the violation.
 const tailLines = 60
 
-// seedsAlways are seeds that failed once, one a line, with the hours after it if not 3.
+// seedsAlways lists seeds that failed in the past, one per line. A seed may be followed by the number of
+// hours to simulate (default 3).
 //
 //go:embed seeds.txt
 var seedsAlways string
@@ -67,7 +68,7 @@ func TestSeed(t *testing.T) {
 	t.Logf("seed %d: %.1f h, hash %016x, %+v", *flagSeed, w.Now().Hours(), w.Hash(), w.Stats)
 }
 
-// TestSim runs as many simulations as fit into its time.
+// TestSim runs as many simulations as fit into its time limit.
 func TestSim(t *testing.T) {
 	hours, limit := *flagHours, *flagDuration
 	if testing.Short() {
@@ -105,7 +106,7 @@ func demandEvents(t *testing.T, s *Stats) {
 	}
 }
 
-// TestSeeds repeats simulations that failed once.
+// TestSeeds repeats simulations that failed in the past.
 func TestSeeds(t *testing.T) {
 	for line := range strings.Lines(seedsAlways) {
 		f := strings.Fields(line)
@@ -130,7 +131,6 @@ func TestSeeds(t *testing.T) {
 	}
 }
 
-// TestSameSeedGivesTheSameSimulation checks that a seed always gives the same simulation.
 func TestSameSeedGivesTheSameSimulation(t *testing.T) {
 	for seed := range uint64(5) {
 		a, b := New(seed+1, NewKnobs(seed+1)), New(seed+1, NewKnobs(seed+1))

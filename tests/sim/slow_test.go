@@ -29,8 +29,8 @@ func slowDisks(nodes, apps int, sync, lease time.Duration) *Knobs {
 	return k
 }
 
-// simulate runs the cluster for d. It returns how many leases ran out, after what time all apps ran,
-// and the longest time of a renewal.
+// simulate runs the cluster for d. It returns how many leases ran out, how long it took until all apps
+// ran, and the duration of the slowest renewal.
 func (k *Knobs) simulate(t *testing.T, d time.Duration) (fenced int, began, renewal time.Duration) {
 	t.Helper()
 	w := New(1, k)

@@ -9,11 +9,11 @@ import (
 	"github.com/regent/regent/tests/sim/checkers"
 )
 
-// store is the bucket. Each key has one value, which changes only by compare-and-set. A revision
-// counts all writes. The store remembers recent message IDs.
+// store simulates the bucket. Each key has one value, which changes only by compare-and-set. All keys
+// share one revision counter. The store remembers recent message IDs.
 type store struct {
 	identity policy.Identity
-	era      uint64 // how often it was set back
+	era      uint64 // number of rollbacks so far
 	seq      policy.Revision
 	keys     []*register // in order of their creation
 	log      []entry     // the latest writes, by revision modulo logLen
@@ -124,7 +124,7 @@ func (s *store) remember(id string, now Time) {
 	}
 }
 
-// setBack loses all writes after t, which must be recent. Their revisions will be used again.
+// setBack rolls back all writes after t, which must be recent. Their revisions will be used again.
 func (s *store) setBack(t Time) {
 	s.era++
 	s.seq = 0
@@ -155,19 +155,19 @@ func (s *store) snapshot(t Time) policy.View {
 	return v
 }
 
-// request is a write or a read under way.
+// request is a write or a read that is in flight.
 type request struct {
 	node    *simNode
 	pid     checkers.PID
 	req     machine.RequestID
 	op      machine.Op
 	write   policy.Write
-	key     policy.Key // of a read only
+	key     policy.Key // set for reads only
 	sent    Time
 	giveUp  Time // when the client stops waiting
 	told    bool // the node has got an answer, or has given up
 	willEnd bool // a kindGiveUp event is scheduled
-	syncs   bool // the disk needs time for it
+	syncs   bool // the write has to wait for the disk
 	rev     policy.Revision
 	outcome policy.Outcome
 	record  policy.Record
@@ -219,7 +219,7 @@ func (w *World) dispatchRequest(a *simNode, r *request, k kind, cut bool) {
 	w.schedule(event{at: w.now + d, kind: k, node: nobody, what: r})
 }
 
-// hop is the delay of one way, to or from the store.
+// hop returns the one-way delay of a message to or from the store.
 func (w *World) hop() time.Duration {
 	if w.round.slow > 0 && w.stores.happens(0.2) {
 		return w.stores.upTo(w.round.slow)
@@ -327,7 +327,7 @@ func (w *World) readArrives(r *request) {
 	w.answer(r)
 }
 
-// answer sends the answer to the node. It may be lost or late.
+// answer sends the answer to the node. The answer may be lost or late.
 func (w *World) answer(r *request) {
 	a := r.node
 	if r.pid != a.pid {

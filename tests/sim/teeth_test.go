@@ -25,12 +25,13 @@ var (
 // stay as they are.
 type tooth struct {
 	name  string
-	by    string // a regular expression that the violation must match; with pkg: the name of the test
+	by    string // a regular expression that the violation must match, or the test's name if pkg is set
 	edits []edit
-	pkg   string // below the module's root; empty: this one
+	pkg   string // path relative to the module's root; empty means tests/sim
 }
 
-// edit replaces the only occurrence of old in a file below the module's root.
+// edit replaces the only occurrence of edit.old with edit.new. The file's path is relative to the
+// module's root.
 type edit struct{ file, old, new string }
 
 // A violation must be found in toothSeeds simulations of toothHours hours. TestSim runs at least as
@@ -66,7 +67,7 @@ func TestTeeth(t *testing.T) {
 	}
 }
 
-// TestTeethFit checks that each edit still fits exactly one place in the source.
+// TestTeethFit checks that each edit still matches exactly one place in the source.
 func TestTeethFit(t *testing.T) {
 	for _, tt := range slices.Concat(teeth, packageTeeth) {
 		files, err := tt.apply("../..")
@@ -135,7 +136,7 @@ func biteTest(t *testing.T, tt *tooth) {
 	}
 }
 
-// overlay writes the changed files and the list of them for the compiler.
+// overlay writes the changed files and the file that lists them for go build -overlay.
 func (tt *tooth) overlay(t *testing.T) string {
 	t.Helper()
 	root, err := filepath.Abs("../..")

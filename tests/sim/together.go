@@ -9,7 +9,8 @@ import (
 	"github.com/regent/regent/policy/status"
 )
 
-// joinApps makes a group of the first Knobs.Together apps. They share the entry of the first one.
+// joinApps makes a group of the first Knobs.Together apps. They share the specification of the first
+// app.
 func (k *Knobs) joinApps() {
 	var names []policy.App
 	for _, s := range k.Specs[:k.Together] {
@@ -29,7 +30,7 @@ func shareEntry(s, head *policy.Spec) {
 	s.Groups, s.Timeout, s.Takeover = groups, head.Timeout, head.Takeover
 }
 
-// head returns the number of the app that stands for the i-th app.
+// head returns the index of the first app in the i-th app's group, or i if the app is in no group.
 func (k *Knobs) head(i int) int {
 	if i < k.Together {
 		return 0
@@ -37,7 +38,7 @@ func (k *Knobs) head(i int) int {
 	return i
 }
 
-// headOf is head for names.
+// headOf returns the first app of the app's group, or the app itself if it is in no group.
 func (k *Knobs) headOf(app policy.App) policy.App {
 	if slices.Contains(k.Specs[0].Together, app) {
 		return k.Specs[0].App
@@ -45,8 +46,8 @@ func (k *Knobs) headOf(app policy.App) policy.App {
 	return app
 }
 
-// checkTurn checks that a member starts after the earlier ones are up, and stops after the later ones
-// are gone.
+// checkTurn checks the order within a group. An app must start after the earlier apps are up, and stop
+// after the later apps are gone.
 func (w *World) checkTurn(r *run, starts bool) {
 	group := w.Knobs.Specs[0].Together
 	for _, other := range r.node.runs {
@@ -60,7 +61,8 @@ func (w *World) checkTurn(r *run, starts bool) {
 	}
 }
 
-// apart says why a follower is not where its head is, or returns "".
+// apart checks that an app runs on the same node as the first app of its group. It returns the problem,
+// or "".
 func (w *World) apart(app policy.App) string {
 	on := map[policy.App][]node.Name{}
 	for _, r := range w.allRuns() {
@@ -72,7 +74,8 @@ func (w *World) apart(app policy.App) string {
 	return ""
 }
 
-// wrongAboutFollower returns what is wrong in the status of a follower, or "".
+// wrongAboutFollower compares an app's status with that of the first app of its group. It returns the
+// mismatch, or "".
 func wrongAboutFollower(said, head *status.App) string {
 	if said.State != head.State || said.Node != head.Node {
 		return fmt.Sprintf("%s is %s on %q, but %s is %s on %q", said.Name, said.State, said.Node, head.Name, head.State, head.Node)

@@ -89,7 +89,7 @@ func (t *tracer) action(w *World, a *simNode, act machine.Action) {
 	}
 }
 
-// heartbeat writes a heartbeat if it says something new.
+// heartbeat traces a heartbeat if it differs from the node's previous one.
 func (t *tracer) heartbeat(w *World, a *simNode, b machine.Heartbeat) {
 	if !b.Full && !t.all {
 		return

@@ -8,8 +8,8 @@ import (
 )
 
 // In some simulations the cluster is in an upgrade or a downgrade. Each time a node starts, it may run
-// the older version. The older version must not touch app records that the newer one has written. In a
-// calm all nodes are upgraded.
+// the older version. The older version must not touch app records that the newer one has written. When
+// the faults end, all nodes are upgraded.
 
 // newer marks a record that an older node must leave alone.
 const newer policy.Extra = `{"v":2}`

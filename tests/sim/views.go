@@ -11,16 +11,16 @@ import (
 // the view is lost until the next snapshot.
 type view struct {
 	current bool
-	seq     policy.Revision // all changes up to here have arrived
-	era     uint64          // how often the store had been set back when the view was loaded
+	seq     policy.Revision // all changes up to this revision have arrived
+	era     uint64          // the number of store rollbacks when the view was loaded
 	gen     uint64          // number of the watch; a new watch begins when the view is lost
-	last    Time            // when the latest change under way arrives, since changes keep their order
+	last    Time            // arrival time of the last change in flight; later changes must not overtake it
 	loading bool
 	most    policy.Revision // the highest revision that was ever delivered
 	old     bool            // the latest snapshot was older than view.most; audit will notice
 }
 
-// publish sends a change to all watchers. Each gets it at its own time.
+// publish sends a change to all watchers. The delay differs for each watcher.
 func (w *World) publish(rev policy.Revision) {
 	for _, a := range w.nodes {
 		if a.pid != 0 && a.view.current && !a.storeBy && !w.stores.happens(w.round.hole) {
@@ -38,7 +38,7 @@ func (w *World) forward(a *simNode, rev policy.Revision) {
 	w.schedule(event{at: a.view.last, kind: kindView, node: a.index, pid: a.pid, a: uint64(rev) | w.store.era<<eraShift, b: a.view.gen})
 }
 
-// eraShift is the number of bits for the revision, below the era.
+// eraShift packs an era and a revision into one number. The revision takes the low eraShift bits.
 const eraShift = 40
 
 func (w *World) viewArrives(a *simNode, which uint64, gen uint64) {
@@ -49,7 +49,7 @@ func (w *World) viewArrives(a *simNode, which uint64, gen uint64) {
 	}
 	e := &w.store.log[rev%logLen]
 	switch {
-	case era != w.store.era: // the store was set back and has lost this change
+	case era != w.store.era: // a rollback of the store has lost this change
 		return
 	case rev <= v.seq && era != v.era:
 		w.viewLost(a, "the history of the bucket changed")
@@ -81,7 +81,7 @@ func (w *World) snapshotSoon(a *simNode) {
 	w.schedule(event{at: w.now + 2*w.hop() + w.stores.upTo(w.round.lagMax), kind: kindSnap, node: a.index, pid: a.pid, b: a.view.gen})
 }
 
-// snapshotArrives gives the node a whole view again. It may be an old one.
+// snapshotArrives delivers a snapshot of the bucket to the node. The snapshot may be stale.
 func (w *World) snapshotArrives(a *simNode, gen uint64) {
 	v := &a.view
 	v.loading = false

@@ -14,17 +14,17 @@ import (
 // production. The socket, the clock, the kernel timer and the connection to the store are simulated.
 type warden struct {
 	node  *simNode
-	pid   checkers.PID // the node process that it watches
+	pid   checkers.PID // the node process that the warden watches
 	proof proof.Warden[uint64]
 
 	over    bool
-	stopped bool            // it executes nothing, alone or together with its host
-	inbox   []func()        // messages that arrive meanwhile
+	stopped bool            // the warden is suspended, alone or together with its host
+	inbox   []func()        // messages that arrive while the warden is suspended
 	last    machine.Instant // when the kernel kills the warden, unless the node extends this deadline; 0: never
-	alarmAt Time            // when it looks at the clock next; 0: never
-	acting  bool            // it has begun to kill
-	cut     bool            // it is cut off from the store
-	until   Time            // how long it tries to write the proof of death
+	alarmAt Time            // when the warden next checks its deadline; 0 means never
+	acting  bool            // the warden has begun to kill the node and its apps
+	cut     bool            // the warden is cut off from the store
+	until   Time            // when the warden stops trying to write the proof of death
 }
 
 // wardenMode says what the start of an app does if there is no warden.
@@ -91,7 +91,8 @@ func (w *World) greet(a *simNode, wd *warden) {
 	})
 }
 
-// admit lets an instance execute its command as soon as a warden knows it, or when no warden comes.
+// admit lets an instance execute its command as soon as a warden watches it, or when the wait for a
+// warden times out.
 func (w *World) admit(r *run) {
 	a := r.node
 	if w.Knobs.Warden == wardenOff {
@@ -137,8 +138,8 @@ func (w *World) armWarden(a *simNode) {
 	})
 }
 
-// setAlarm sets when the warden looks at the clock. It keeps an earlier alarm, since that one sets
-// the next.
+// setAlarm schedules the warden's next check of its deadline. An earlier alarm is kept, because each
+// alarm schedules the next.
 func (w *World) setAlarm(wd *warden, at machine.Instant) {
 	due := wd.node.host.clock.when(at)
 	if at == 0 || wd.alarmAt != 0 && wd.alarmAt <= due {
@@ -189,7 +190,7 @@ func (w *World) killFor(wd *warden, targets []proof.Target[uint64]) {
 	}
 }
 
-// killNode sends SIGKILL to a node process. Its supervisor starts another.
+// killNode sends SIGKILL to a node process. Its supervisor starts a new process.
 func (w *World) killNode(a *simNode, l checkers.PID) {
 	if a.pid != l {
 		return

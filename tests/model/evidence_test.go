@@ -7,8 +7,7 @@ import (
 	"github.com/regent/regent/tests/model/evidence"
 )
 
-// TestLostOwnerStartsNoSecondCopy: a record that loses its owner starts no second copy, if the owner
-// was heard before.
+// If a record loses its owner, a node that has had a heartbeat from that owner starts no second copy.
 func TestLostOwnerStartsNoSecondCopy(t *testing.T) {
 	holds(t, &evidence.Model{})
 	for _, m := range []evidence.Model{{Flaw: evidence.TrustsRecord}, {Flaw: evidence.TrustsSession}, {Flaw: evidence.SilenceCounts}, {Unheard: true}} {

@@ -14,11 +14,11 @@ type System[S comparable] interface {
 	Next(s *S, steps *Steps[S])
 	// Broken names the rule that is broken in s. It is empty if none is.
 	Broken(s *S) string
-	// Settled reports whether s is what the protocol aims at, such as one running app.
+	// Settled reports whether s is a goal state of the protocol, such as one running app.
 	Settled(s *S) bool
 }
 
-// Steps collects what can follow one state.
+// Steps collects the steps that can follow one state.
 type Steps[S comparable] struct {
 	list [128]step[S]
 	n    int
@@ -31,8 +31,8 @@ type step[S comparable] struct {
 	words string
 }
 
-// Add adds a step from the given state. The caller changes the returned state into the one that the
-// step leads to. A fair step is one that will happen if nothing goes wrong and nobody gives a command.
+// Add adds a step from the given state. It returns a copy of that state, to which the caller applies the
+// step's effect. A fair step is one that will happen if nothing goes wrong and nobody gives a command.
 // The format and its arguments describe the step in a trace.
 func (x *Steps[S]) Add(from *S, fair bool, format string, args ...any) *S {
 	s := &x.list[x.n]
@@ -58,7 +58,7 @@ type Verdict struct {
 	States, Steps int
 	Broken        string   // the first rule that was seen broken
 	Stuck         int      // number of states from which no fair steps lead to a settled state
-	Trace         []string // the shortest way to the first broken or stuck state, one line a step
+	Trace         []string // the shortest path to the first broken or stuck state, one line per step
 }
 
 // Holds reports whether no rule was broken and no state is stuck.
@@ -118,8 +118,8 @@ type explorer[S comparable] struct {
 	sys    System[S]
 	number map[S]uint32
 	states []S
-	before []uint32 // the state from which this one was reached first
-	into   []uint32 // the last fair step that leads here: its index in explorer.fair, plus 1
+	before []uint32 // for each state: the state from which it was first reached
+	into   []uint32 // for each state: 1 + the index in explorer.fair of the last fair step into it
 	fair   []edge
 	taken  int
 	steps  Steps[S]
@@ -132,7 +132,7 @@ type edge struct{ from, next uint32 }
 // it takes all memory.
 const mostStates = 20_000_000
 
-// visit returns the number of a state.
+// visit returns the index of a state, and adds the state if it is new.
 func (x *explorer[S]) visit(s S, from uint32) uint32 {
 	at, seen := x.number[s]
 	if !seen {
@@ -177,7 +177,7 @@ func (x *explorer[S]) stuck() (list []uint32) {
 	return list
 }
 
-// trace describes the shortest way to a state. The exploration keeps no descriptions, so trace takes
+// trace describes the shortest path to a state. The exploration keeps no descriptions, so trace takes
 // the steps again.
 func (x *explorer[S]) trace(at uint32) (lines []string) {
 	for at != 0 {

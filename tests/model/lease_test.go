@@ -7,8 +7,8 @@ import (
 	"github.com/regent/regent/tests/model/lease"
 )
 
-// TestLease: the lease keeps the app on one node as long as a node kills its app
-// earlier than others may expire its session.
+// The app never runs twice, provided that a node kills its app before other nodes may expire its
+// session.
 func TestLease(t *testing.T) {
 	for _, c := range []struct {
 		name  string
@@ -31,7 +31,7 @@ func TestLease(t *testing.T) {
 	}
 }
 
-// TestLeaseFlaws: each flaw of the lease leads to two instances.
+// Each deliberate flaw in the lease protocol must lead to two running instances.
 func TestLeaseFlaws(t *testing.T) {
 	for _, c := range []struct {
 		name  string

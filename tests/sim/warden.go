@@ -213,7 +213,7 @@ func (w *World) lookAgain(wd *warden, d time.Duration) {
 	w.after(d, func() { w.tellWarden(wd, func() { w.look(wd) }) })
 }
 
-// look checks whether everything that was killed is gone.
+// look makes the warden check whether all processes that it killed are gone.
 func (w *World) look(wd *warden) {
 	now := time.Duration(wd.node.host.clock.read(w.now))
 	targets, verdict := wd.proof.Check(now, w.processes[wd.pid].over, func(id uint64) bool { return w.runs[id] == nil })
@@ -278,7 +278,7 @@ func (w *World) certify(wd *warden) {
 		w.check.Certifies(read, &write)
 		d := 2 * w.hop()
 		if w.stores.happens(w.round.straggle) {
-			d = w.stores.upTo(4 * time.Second) // the write arrives after the warden has given it up
+			d = w.stores.upTo(4 * time.Second) // the write arrives after the warden has stopped waiting for it
 		}
 		w.after(d, func() { w.proofArrives(wd, write, d) })
 		if d > 400*time.Millisecond {
@@ -337,8 +337,8 @@ func (w *World) spread(c machine.Certified) {
 	}
 }
 
-// forge sends a false proof of death, with facts that anybody with the cookie may know. Or it repeats
-// an old one.
+// forge sends a forged proof of death, or replays an old one. The forgery uses only facts that anybody
+// with the cookie may know.
 func (w *World) forge() {
 	c := w.faulty
 	if len(w.certs) > 0 && c.happens(0.4) {
@@ -382,8 +382,8 @@ func (w *World) strikeWarden(a *simNode, k faultKind) {
 	}
 }
 
-// stopWarden sends SIGSTOP. The node process gets no answer, kills the warden and starts another. If
-// the node process can't do that, the kernel kills the warden at its deadline.
+// stopWarden sends SIGSTOP to a warden. The node process gets no answer, kills the warden and starts
+// another. If the node process can't do that, the kernel kills the warden at its deadline.
 func (w *World) stopWarden(wd *warden, d time.Duration) {
 	a := wd.node
 	wd.stopped = true
@@ -414,7 +414,7 @@ func (w *World) resume(wd *warden) {
 		return
 	}
 	if now := wd.node.host.clock.read(w.now); wd.last != 0 && now >= wd.last {
-		w.dismiss(wd) // the kernel was faster
+		w.dismiss(wd) // the kernel's timer has already killed the warden
 		return
 	}
 	wd.stopped = false
@@ -450,8 +450,8 @@ func (w *World) inherit(a *simNode) {
 	w.after(w.apps.upTo(2*time.Millisecond), func() { w.tellWarden(wd, func() { w.killAndCertify(wd) }) })
 }
 
-// abandon marks an instance that neither the kernel nor a warden will kill. It may run beside another
-// instance, as documented. No proof of death is allowed until the instance has ended.
+// abandon marks an instance that neither the kernel nor a warden will kill. Two instances may then run
+// at once, which is a documented exception. No proof of death is allowed until the instance has ended.
 func (w *World) abandon(r *run) {
 	if r.abandoned || !r.hasChildren {
 		return
@@ -467,8 +467,8 @@ func (w *World) abandon(r *run) {
 	}
 }
 
-// endAbandoned kills abandoned instances before a calm. In production an operator or the supervisor's
-// cgroup kills them.
+// endAbandoned kills abandoned instances when the faults end. In production an operator or the
+// supervisor's cgroup kills them.
 func (w *World) endAbandoned() {
 	for _, r := range w.allRuns() {
 		if r.abandoned || r.orphan && w.wardenOf(r.pid) == nil {

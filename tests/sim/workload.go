@@ -11,13 +11,13 @@ import (
 	"github.com/regent/regent/tests/sim/checkers"
 )
 
-// call is a command without an answer so far.
+// call is a command that has not been answered yet.
 type call struct {
 	node  *simNode
 	pid   checkers.PID
 	verb  machine.Verb
 	app   policy.App
-	alone bool // its caller has gone, so it needs no answer
+	alone bool // the caller has disconnected, so no answer is needed
 	at    Time
 }
 
@@ -25,7 +25,6 @@ type call struct {
 // the loss of a bucket it waits longer.
 func (w *World) answerMax() time.Duration { return 31*time.Second + 2*w.Knobs.leaseMax() }
 
-// command gives a node a command.
 func (w *World) command(a *simNode, c machine.Command) {
 	if a.pid == 0 || a.frozen {
 		return
@@ -95,8 +94,8 @@ func (w *World) randomCommand() {
 	w.command(a, cmd)
 }
 
-// specification makes another specification to apply, with other lists. Its failover timeouts are not
-// longer than the first ones, so that the cluster settles as fast.
+// specification returns a random specification with new node lists. Its failover timeouts never exceed
+// the initial ones, so the cluster needs no more time to settle.
 func (w *World) specification(withSwitcher bool) *policy.SpecRecord {
 	rec := &policy.SpecRecord{}
 	for i, s := range w.Knobs.Specs {
@@ -117,8 +116,9 @@ func (w *World) specification(withSwitcher bool) *policy.SpecRecord {
 	return rec
 }
 
-// list draws another list for the i-th app. At least one node of the list can always run the app.
-// Without failover that may be only the last owner, so the list then has all nodes.
+// list returns a random node list for the i-th app. At least one node of the list can always run the
+// app. If the app has no failover, only its last owner may be able to, so the list then contains all
+// nodes.
 func (w *World) list(i int) [][]node.Name {
 	k := w.Knobs
 	able := func(n node.Name) bool { return n != k.BadDisk && !k.lacks(n, i) }

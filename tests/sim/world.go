@@ -28,7 +28,7 @@ type World struct {
 
 	hosts     []*host
 	nodes     []*simNode
-	processes []process // by checkers.PID
+	processes []process // indexed by checkers.PID
 	pidOf     map[policy.Nonce]checkers.PID
 	store     store
 	round     round
@@ -36,15 +36,15 @@ type World struct {
 	trace     tracer
 	history   history
 
-	wardens []*warden // those that exist
+	wardens []*warden // the wardens that are alive
 	certs   []machine.Certified
 
 	calls map[machine.CallID]call
 	runs  map[uint64]*run
 	runID uint64
-	moved []bool // by app: a command has moved it
+	moved []bool // by app: whether a takeover command has moved the app
 
-	newFiles bool // with ByFiles: the latest files have switcher as a distributed app
+	newFiles bool // the latest config files list the switcher app as distributed; see Knobs.ByFiles
 	forgotAt Time // when the store last lost writes
 
 	// The fields below must not change what happens; see metamorphic_test.go.
@@ -53,7 +53,7 @@ type World struct {
 	heartbeatForm heartbeatForm
 }
 
-// heartbeatForm says how heartbeats carry their facts.
+// heartbeatForm selects how the simulated network delivers heartbeats.
 type heartbeatForm int
 
 const (
@@ -72,28 +72,28 @@ type host struct {
 	boots int
 
 	frozen   bool
-	asleep   bool          // its clock stands still, too
-	slept    time.Duration // how long its clock stood still since the last boot
-	woke     Time          // when it last continued
-	date     time.Duration // how far its time of day is ahead
+	asleep   bool          // the host's clock is paused too
+	slept    time.Duration // how long the clock was paused in total since the last boot
+	woke     Time          // when the host last resumed
+	date     time.Duration // how far the host's time of day is ahead
 	frozenAt machine.Instant
 	after    []func() // what happens to orphaned processes when the host continues
 }
 
-// counted is the clock of the host as if it had never stood still.
+// counted returns the time that the host's clock would show if it had never been paused.
 func (h *host) counted(t Time) machine.Instant { return h.clock.read(t).Add(h.slept) }
 
 // drowsy reports whether the host's clock stood still not long ago. The kernel's timers on this
 // host are late then, so an app may run although its lease has run out.
 func (w *World) drowsy(h *host) bool { return h.slept > 0 && w.now-h.woke < w.Knobs.leaseMax() }
 
-// process is one node process. It is kept after the end of the process.
+// process is one node process. The entry remains after the process has ended.
 type process struct {
 	host   *host
 	nonce  policy.Nonce
 	over   bool
 	overAt Time
-	runs   int // app processes that are still there
+	runs   int // number of app processes that still exist
 }
 
 // Stats counts what happened. Tests use it to notice a run in which nothing happened.
@@ -168,7 +168,7 @@ func (w *World) makeHosts() {
 	}
 }
 
-// rebootClock starts a host's clock anew, with a new boot ID.
+// rebootClock restarts a host's clock and gives the host a new boot ID.
 func (w *World) rebootClock(h *host, index int) {
 	h.boots++
 	h.slept = 0
@@ -197,10 +197,10 @@ func (w *World) id() string {
 // mix adds a number to the hash of this simulation.
 func (w *World) mix(v uint64) { w.hash = (w.hash ^ v) * 1099511628211 }
 
-// Hash is the same for two equal simulations.
+// Hash returns a hash of the events so far. Identical simulations have the same hash.
 func (w *World) Hash() uint64 { return w.hash }
 
-// Now is the real time.
+// Now returns the true time of the simulation, which no node can see.
 func (w *World) Now() Time { return w.now }
 
 func (w *World) schedule(e event) {
@@ -210,7 +210,7 @@ func (w *World) schedule(e event) {
 	w.queue.push(e)
 }
 
-// after calls f after d. It does not depend on any node.
+// after calls f after d. The call happens even if nodes die or freeze.
 func (w *World) after(d time.Duration, f func()) {
 	w.schedule(event{at: w.now + d, kind: kindCall, node: nobody, what: f})
 }
@@ -288,8 +288,8 @@ func (w *World) happen(a *simNode, e *event) {
 	}
 }
 
-// step gives a node's state machine an event. If the node's loop is slow, the event waits for the next
-// turn. A tick starts a turn at once.
+// step gives a node's state machine an event. If the node's loop is slow, the event waits for the loop's
+// next iteration. A tick starts an iteration at once.
 func (w *World) step(a *simNode, ev machine.Input) {
 	if a.old {
 		ev = a.understood(ev)
@@ -343,7 +343,7 @@ func repeatable(ev machine.Input) bool {
 	case machine.Command, machine.Cancel, machine.Tick:
 		return false
 	case machine.Heard:
-		return false // a rejected heartbeat may count later, when the old node process has been silent for long
+		return false // the node may reject a heartbeat but accept its duplicate, once the old process is silent
 	}
 	return true
 }

@@ -1,10 +1,10 @@
-// Package evidence models the rule runsElsewhere of package machine: nobody claims an app while
-// another node holds its lease and last said that it runs the app.
+// Package evidence models the rule runsElsewhere of package machine: nobody claims an app while another
+// node holds its lease and last said that it runs the app.
 //
-// Node n1 owns and runs the app. Node n2 wants it. The record may lose its owner once, and n1 may
-// see that late or never. Heartbeats are late or lost, but n2 ignores those that are out of order.
-// Instead, the session record of n1 may be set back, so that its session seems to have ended.
-// There is one epoch. The lease model shows that a session expires only after its app is gone.
+// Node n1 owns and runs the app. Node n2 wants it. The record may lose its owner once, and n1 may see
+// that late or never. Heartbeats are late or lost, but n2 ignores those that are out of order. As an
+// alternative fault, the session record of n1 may be rolled back, so that its session seems to have
+// ended. There is one epoch. The lease model shows that a session expires only after its app is gone.
 package evidence
 
 import "github.com/regent/regent/tests/model"
@@ -12,7 +12,7 @@ import "github.com/regent/regent/tests/model"
 // Flaw is a wrong version of the protocol.
 type Flaw string
 
-// The flaws.
+// The flaws that the model must detect.
 const (
 	TrustsRecord   Flaw = "a record without an owner is always free"
 	TrustsSession  Flaw = "another session in the record ends the lease at once"
@@ -32,7 +32,7 @@ type record uint8
 const (
 	owned record = iota
 	damaged
-	setBack // the session record of n1
+	setBack // the session record of n1 was rolled back
 	released
 	claimed // n2 runs the app
 )
@@ -40,7 +40,7 @@ const (
 // State is the state of the store and both nodes.
 type State struct {
 	record              record
-	runs, dead, expired bool // n1
+	runs, dead, expired bool // the state of n1
 	sent, heard         bool // whether n1 runs the app, according to its last heartbeat sent and the last that n2 heard
 	suspected           bool
 }

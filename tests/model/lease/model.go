@@ -35,7 +35,7 @@ const (
 	StoreLosesClaim  Flaw = "the store accepts a claim and loses it"
 )
 
-// First has two nodes without sessions.
+// First returns the initial state, in which neither node has a session.
 func (m *Model) First() State {
 	s := State{Left: m.Budget}
 	for i := range s.Nodes {
@@ -69,7 +69,7 @@ func (m *Model) Next(s *State, steps *model.Steps[State]) {
 	}
 }
 
-// Broken reports whether two instances run.
+// Broken returns the broken rule if two instances run, or else "".
 func (m *Model) Broken(s *State) string {
 	if m.runs(&s.Nodes[0]) && m.runs(&s.Nodes[1]) {
 		return "two instances of the app run"
@@ -98,14 +98,14 @@ type turn struct {
 	steps *model.Steps[State]
 }
 
-// step adds something that happens by itself. The caller changes the state that it gets
-// into the one after the step.
+// step adds a fair step, which will happen if nothing goes wrong. It returns a copy of the state, to
+// which the caller applies the step's effect.
 func (t *turn) step(format string, args ...any) (*State, *Node) {
 	s := t.steps.Add(t.now, true, format, args...)
 	return s, &s.Nodes[t.id]
 }
 
-// chance adds something that may happen, but that nobody can rely on.
+// chance adds a step that may never happen, such as a fault.
 func (t *turn) chance(format string, args ...any) (*State, *Node) {
 	s := t.steps.Add(t.now, false, format, args...)
 	return s, &s.Nodes[t.id]

@@ -1,9 +1,9 @@
 package lease
 
-// idle reports whether the node waits for no answer. It sends one request at a time.
+// idle reports whether the node has no request in flight. A node sends one request at a time.
 func (n *Node) idle() bool { return n.Request == NoRequest && n.Answer.Kind == NoRequest }
 
-// giveUp: the node waits no longer for an answer. The store may still accept the request.
+// giveUp makes the node stop waiting for an answer. The store may still accept the request.
 func (n *Node) giveUp() {
 	if n.Request != NoRequest {
 		n.Late = n.Request
@@ -17,7 +17,7 @@ func (m *Model) loseSession(n *Node) {
 	n.App, n.Session, n.Age = None, None, m.Fence+1
 }
 
-// answer: an answer arrives, or the node has waited for too long.
+// answer adds the steps in which an answer arrives or the request times out.
 func (t *turn) answer() {
 	if !t.idle() && t.now.Left.Slow > 0 {
 		s, n := t.chance("%v waits no longer for an answer: the outcome is unknown", t.id)
@@ -50,7 +50,7 @@ func (t *turn) answer() {
 	}
 }
 
-// look: the node reads the records. Between two looks it knows nothing of changes.
+// look adds the step in which the node reads the records. The node sees no changes between two reads.
 func (t *turn) look() {
 	s, n := t.step("%v reads the records", t.id)
 	other := s.Nodes[t.id.other()].Live
@@ -62,7 +62,7 @@ func (t *turn) look() {
 		n.App = None
 	}
 	if t.idle() && n.Session != None {
-		n.Session = Latest // only the revision: what a node reads never prolongs its lease
+		n.Session = Latest // update only the revision, because a read never extends the lease
 		if !n.Live {
 			t.loseSession(n)
 		}
@@ -111,7 +111,8 @@ func (t *turn) expireOther() {
 	}
 }
 
-// send adds a request: the store accepts it at once, or it is slow.
+// send adds the steps for sending a request. The store accepts the request at once, or the request is
+// delayed.
 func (t *turn) send(k Kind) {
 	s, n := t.step("%v %v", t.id, k)
 	n.SentAgo = 0

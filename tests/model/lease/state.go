@@ -12,38 +12,38 @@ func (id ID) other() ID { return 1 - id }
 // Ticks counts steps of the clock.
 type Ticks uint8
 
-// State is one moment of the two nodes and of the store.
+// State is a snapshot of the two nodes and of the store.
 type State struct {
 	Nodes [2]Node
-	Owner Owner // what the record app.APP says
+	Owner Owner // the owner according to the record app.APP
 	Left  Budget
 }
 
-// Budget says how much may still go wrong.
+// Budget limits the number of faults that may still happen.
 type Budget struct {
 	Faults uint8 // a node process is killed or stands still
 	Slow   uint8 // a request is slow, or its sender does not wait for the answer
 }
 
-// Owner is who may run the app.
+// Owner identifies the node that may run the app.
 type Owner uint8
 
-// Nobody may run the app. For a node, see ID.owner.
+// Nobody means that the app has no owner. ID.owner returns the Owner value of a node.
 const Nobody Owner = 0
 
 func (id ID) owner() Owner { return Owner(id) + 1 }
 
-// Revision relates a revision that a node remembers to the record in the store.
+// Revision says whether the revision that a node remembers is still the record's latest.
 type Revision uint8
 
 // Revisions.
 const (
 	None     Revision = iota // the node remembers no revision
-	Latest                   // the record was not written since
-	Outdated                 // the record was written since
+	Latest                   // the remembered revision is still current
+	Outdated                 // the record has a newer revision
 )
 
-// outdate says that the record was written.
+// outdate marks the revision as outdated after a write to the record.
 func (r *Revision) outdate() {
 	if *r == Latest {
 		*r = Outdated
@@ -55,16 +55,16 @@ type Node struct {
 	Live bool // the record node.NODE says that the session is live
 
 	Mode    Mode
-	App     Revision // of the claim by which the app runs. None: it does not run
-	Session Revision // of its own record
-	Age     Ticks    // since it sent the last renewal that was accepted; above Fence: no valid session
+	App     Revision // revision of the claim under which the app runs; None if the app does not run
+	Session Revision // revision of the node's own session record
+	Age     Ticks    // time since the node sent its last accepted renewal; above Fence the session is invalid
 	Seen    View
-	Cleanup Ticks // until the cleanup of its last instance has ended
-	ResetIn Ticks // until the watchdog ends an app that has survived its kill; 0: there is no such app
+	Cleanup Ticks // time until the cleanup of the last instance ends
+	ResetIn Ticks // time until the watchdog ends an app that survived SIGKILL; 0 if there is none
 
-	Request Kind // under way to the store
+	Request Kind // the request in flight to the store
 	Answer  Answer
-	SentAgo Ticks // since the sending of a registration or renewal
+	SentAgo Ticks // time since the node sent its registration or renewal
 	Late    Kind  // the last request that was given up, if the store may still accept it
 }
 
@@ -78,17 +78,16 @@ const (
 	Down
 )
 
-// View is what a node knows about the records since it read them last.
+// View is what a node saw when it last read the records.
 type View struct {
 	Owner    Owner
 	OwnerRev Revision
 	Live     bool     // the session of the other node is live
-	Session  Revision // of the other node's record
-	Age      Ticks    // since the node saw that revision first
+	Session  Revision // revision of the other node's session record
+	Age      Ticks    // time since the node first saw that revision
 }
 
-// tidy forgets what can't matter any more, so that states that have the same future
-// are the same state.
+// tidy clears fields that no longer matter, so that equivalent states compare equal.
 func (s *State) tidy() {
 	for i := range s.Nodes {
 		n := &s.Nodes[i]

@@ -21,13 +21,13 @@ func (k Kind) String() string {
 	}[k]
 }
 
-// Answer is the answer of the store to a request, under way to its sender.
+// Answer is a reply of the store that has not reached the node yet.
 type Answer struct {
 	Kind Kind
 	Rev  Revision // the revision written. None: the store has refused the request
 }
 
-// store adds what can happen to requests under way.
+// store adds the steps in which the store handles requests in flight.
 func (t *turn) store() {
 	if t.Request != NoRequest {
 		s, n := t.step("the store accepts the slow request: %v %v", t.id, t.Request)
@@ -47,7 +47,7 @@ func (t *turn) store() {
 	}
 }
 
-// write changes a record as an accepted request of a node asks, and answers it.
+// write applies a node's accepted request to the record and returns the answer.
 func (m *Model) write(s *State, id ID, k Kind) Answer {
 	switch k {
 	case Register, Renew:
@@ -55,7 +55,7 @@ func (m *Model) write(s *State, id ID, k Kind) Answer {
 		s.Nodes[id].Live = true
 	case Expire:
 		s.expire(id.other())
-		return Answer{} // the sender sees the result when it looks
+		return Answer{} // the sender sees the result at its next read
 	case Claim:
 		if m.Flaw == StoreLosesClaim {
 			return Answer{Claim, Outdated}
@@ -72,8 +72,8 @@ func (s *State) expire(id ID) {
 	s.Nodes[id].Live = false
 }
 
-// sessionWritten: the record of a node has a new revision. The store refuses the
-// requests that expect the old one.
+// sessionWritten gives a node's session record a new revision. The store refuses the requests that
+// expect the old one.
 func (s *State) sessionWritten(id ID) {
 	n, o := &s.Nodes[id], &s.Nodes[id.other()]
 	n.Session.outdate()
@@ -88,7 +88,7 @@ func (s *State) sessionWritten(id ID) {
 	o.drop(Expire)
 }
 
-// appWritten: the app's record has a new revision.
+// appWritten gives the app's record a new revision.
 func (m *Model) appWritten(s *State) {
 	for i := range s.Nodes {
 		n := &s.Nodes[i]

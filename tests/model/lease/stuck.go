@@ -1,7 +1,7 @@
 package lease
 
-// stuck: the node is killed, at its deadline or earlier, and its app survives SIGKILL. The warden feeds
-// the watchdog until the deadline.
+// stuck adds the step in which the node is killed, at its deadline or earlier, and its app survives
+// SIGKILL. The warden feeds the watchdog until the deadline.
 func (t *turn) stuck() {
 	if t.Reset > 0 && t.App != None {
 		_, n := t.chance("the process of %v is killed, and its app is stuck", t.id)

@@ -10,7 +10,7 @@ func (m *Model) fences(n *Node) bool {
 	return n.Mode == Up || m.Flaw != NoWarden && m.Flaw != HostStandsStill
 }
 
-// deadline: the app is killed when the last renewal was sent too long ago.
+// deadline adds the step that kills the app because the last renewal is too old.
 func (t *turn) deadline() {
 	if t.fences(t.Node) && t.Age >= t.Fence {
 		_, n := t.step("the deadline of %v has come, and its app is killed", t.id)
@@ -21,7 +21,7 @@ func (t *turn) deadline() {
 	}
 }
 
-// faults adds what can go wrong with a node.
+// faults adds the steps in which a node fails.
 func (t *turn) faults() {
 	switch {
 	case t.ResetIn > 0: // the node does not start before the reset
@@ -45,7 +45,7 @@ func (t *turn) faults() {
 	}
 }
 
-// tick lets time pass. It can't pass a deadline before the app is killed.
+// tick advances the clock. The clock can't pass a node's deadline until the node's app is killed.
 func (m *Model) tick(s *State, steps *model.Steps[State]) {
 	for i := range s.Nodes {
 		if n := &s.Nodes[i]; m.fences(n) && n.Age >= m.Fence {
@@ -62,7 +62,7 @@ func (m *Model) tick(s *State, steps *model.Steps[State]) {
 		n.Seen.Age = min(n.Seen.Age+1, m.Expire)
 		claims := n.Request == Claim || n.Answer.Kind == Claim
 		if claims && n.Age > m.Fence && n.Mode == Up && m.Flaw != NoFence {
-			n.giveUp() // its session is over
+			n.giveUp() // the node's session has ended
 		}
 	}
 }

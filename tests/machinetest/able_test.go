@@ -48,8 +48,8 @@ func TestNodeWithoutTheCommandIsSkipped(t *testing.T) {
 	})
 }
 
-// A node that can't write its state file can't start an app. It gives up an app that can't start
-// there, and takes none from others.
+// A node that can't write its state file can't start an app. The node releases an app that it fails to
+// start, and takes over no app from other nodes.
 func TestNodeWithAFullDiskStartsNoApp(t *testing.T) {
 	t.Run("standby", func(t *testing.T) {
 		c := threeNodes(t, often, "n1", "n2", "n3")
@@ -139,8 +139,8 @@ func TestPausesBetweenFailedStartsGrow(t *testing.T) {
 	c.runsOn(t, "n2")
 }
 
-// The app could start nowhere for a long time, so all nodes have failed many times. When it runs
-// again on one node, the others can soon take it over.
+// The app could start nowhere for a long time, so all nodes have failed many times. When it runs again
+// on one node, the others soon become standbys again.
 func TestFailedNodesAreForgivenWhenTheAppRuns(t *testing.T) {
 	c := threeNodes(t, machine.Restart{}, "n1", "n2", "n3")
 	for _, n := range c.nodes {
@@ -176,7 +176,7 @@ func TestNoTakeoverWithAFullDisk(t *testing.T) {
 	}
 }
 
-// Starts fail on all nodes for a while. An operator tries one too.
+// The app fails to start on all nodes for a while. An operator's start command must not end the retries.
 func TestRetriesSurviveAStartByHand(t *testing.T) {
 	for _, manual := range []bool{false, true} {
 		t.Run(fmt.Sprint(manual), func(t *testing.T) {
@@ -198,7 +198,8 @@ func TestRetriesSurviveAStartByHand(t *testing.T) {
 	}
 }
 
-// The best node, where the app fails, does not hear the owner for a second.
+// The app has failed to start on the best node. That node then misses the owner's heartbeats for a
+// second.
 func TestNoTakeoverAfterAFailedStart(t *testing.T) {
 	c := clusterWith(t, startedAtBoot(distributedApp(myappSpec)))
 	n1 := c.node("n1")

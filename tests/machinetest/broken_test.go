@@ -19,7 +19,8 @@ func TestWaitForANodeWhoseStartFailedEnds(t *testing.T) {
 	c.runsOn(t, "n2")
 }
 
-// --start and -eval still count after a stop and a start by command (B-7).
+// If the app was started with --start or -eval, the next node tries after a failed start. This stays
+// true after a stop command and a start command (B-7).
 func TestNextNodeTriesAfterAStopAndAStart(t *testing.T) {
 	for _, flag := range []string{"--start", "-eval"} {
 		t.Run(flag, func(t *testing.T) {
@@ -55,7 +56,7 @@ func TestNodeWithoutTheProgramTakesNothingOver(t *testing.T) {
 	c.run(time.Minute)
 	c.runsOn(t, "n2")
 	c.wantInTrace("no such file")
-	c.node("n2").kill() // the program may be there by now
+	c.node("n2").kill() // the program may have been installed by now
 	c.run(10 * time.Second)
 	c.runsOn(t, "n1")
 }
@@ -82,7 +83,7 @@ func TestStartByHandKeepsTheStartAtBoot(t *testing.T) {
 	c.runsOn(t, "n1")
 }
 
-// After the store was set back, a true record can name a session with a later revision.
+// After a rollback of the store, a valid app record can name a session that has a later revision.
 func TestEpochOfARecordWithAnImpossibleOwnerCounts(t *testing.T) {
 	c := threeNodes(t, often, "n1", "n2")
 	c.node("n1").kill()

@@ -7,8 +7,7 @@ import (
 	"github.com/regent/regent/tests/model/local"
 )
 
-// TestNoLocalCopyRunsBesideADistributedOne: no local copy runs beside a distributed one, and each flaw
-// breaks that.
+// The correct protocol never runs a local and a distributed copy at once. Each flawed variant does.
 func TestNoLocalCopyRunsBesideADistributedOne(t *testing.T) {
 	holds(t, &local.Model{})
 	for _, flaw := range []local.Flaw{local.StartsUnread, local.ClaimsUnread, local.ExpiryCounts} {

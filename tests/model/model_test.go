@@ -21,7 +21,7 @@ func holds[S comparable](t *testing.T, sys model.System[S]) {
 	t.Log(v)
 }
 
-// A trace tells the shortest way to the moment at which a rule is broken.
+// A trace shows the shortest sequence of steps that breaks a rule.
 func Example() {
 	fmt.Println(model.Explore(&ownership.Model{
 		Nodes:  2,

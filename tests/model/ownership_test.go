@@ -12,8 +12,7 @@ type (
 	budget  = ownership.Budget
 )
 
-// TestOwnership: the protocol keeps its rules, and the cluster always recovers from any faults within
-// the budget.
+// The protocol breaks no invariant, and the cluster always recovers from any faults within the budget.
 func TestOwnership(t *testing.T) {
 	for _, c := range []struct {
 		name  string
@@ -48,8 +47,8 @@ func TestOwnership(t *testing.T) {
 	}
 }
 
-// TestOwnershipFlaws: each flaw breaks a rule, or leaves the cluster stuck. Without the
-// flaw the same cluster does neither.
+// Each deliberate flaw breaks a rule, or leaves the cluster stuck. Without the flaw the same cluster
+// does neither.
 func TestOwnershipFlaws(t *testing.T) {
 	const stuck = ownership.NoRule
 	for _, c := range []struct {

@@ -1,7 +1,7 @@
 // Package local models an app that becomes distributed while a node wants to run it as a local one.
 //
-// Node n1 has the local app. Node n2 writes the new specification, and then claims the app. Each
-// sees the writes of the store in their order, but late. The store loses nothing.
+// Node n1 has the local app. Node n2 writes the new specification, and then claims the app. Each node
+// sees the store's writes in order, but with a delay. The store loses nothing.
 package local
 
 import (
@@ -13,7 +13,7 @@ import (
 // Flaw is a wrong version of the protocol.
 type Flaw string
 
-// The flaws.
+// The flaws that the model must detect.
 const (
 	StartsUnread Flaw = "the local app starts before the picture has its announcement"
 	ClaimsUnread Flaw = "the app is claimed before the picture has the specification"

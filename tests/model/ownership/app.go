@@ -3,10 +3,10 @@ package ownership
 // mayRun reports whether the app may run on this node.
 func (a *Process) mayRun() bool { return a.Phase == Up && a.Started && !a.Failed && !a.Banned }
 
-// idle reports whether the node waits for no answer. It sends one request at a time.
+// idle reports whether the node has no request in flight. A node sends one request at a time.
 func (a *Process) idle() bool { return a.Request.Kind == NoRequest && a.Answer == None }
 
-// answer: the answer to a claim arrives. Only now may the node start the app.
+// answer adds the step in which the answer to a claim arrives. Only then may the node start the app.
 func (t *turn) answer() {
 	a := &t.Process
 	switch {
@@ -30,7 +30,7 @@ func (t *turn) answer() {
 	}
 }
 
-// start starts the app by a right that the node was given.
+// start starts the app on a node under the given claim.
 func (m *Model) start(s *State, id ID, by Right) {
 	if s.App.Ran {
 		m.breach(s, EpochsGrow)
@@ -54,7 +54,7 @@ func (t *turn) mustStop() bool {
 	return unwanted || forbidden || handsOver
 }
 
-// obey adds what a node does when it reads the app's record.
+// obey adds the steps in which a node reacts to the app's record.
 func (t *turn) obey() {
 	a, owns := &t.Process, t.now.owns(t.id)
 	if a.Claim != NoClaim && !owns {
@@ -74,7 +74,7 @@ func (t *turn) obey() {
 	}
 }
 
-// forgetFailure: a new start gives the app another chance on every node.
+// forgetFailure adds the step in which a node forgets its failed start after a new start command.
 func (t *turn) forgetFailure() {
 	a := &t.Process
 	if a.Failed && a.Claim == NoClaim && a.idle() && t.now.App.First != Claimed && t.Flaw != WaitsForFailed {
@@ -115,9 +115,8 @@ func (t *turn) ask() {
 	}
 }
 
-// release: the owner gives up the record, after it has seen the app gone. If somebody
-// stops the app on the owner, that is written first. Otherwise another node would
-// start the app.
+// release adds the step in which the owner releases the app after the instance is gone. The owner first
+// writes a pending stop command to the record. Otherwise another node would start the app.
 func (t *turn) release() {
 	a, app := &t.Process, &t.now.App
 	if t.Flaw == ReleasesBeforeGone && a.Claim == Owns && t.mustStop() {
@@ -137,8 +136,8 @@ func (t *turn) release() {
 	}
 }
 
-// clearNext: the owner removes a dead node from Record.Next. A node that can't run the app removes
-// itself.
+// clearNext adds the steps that clear Record.Next. The owner removes a dead node, and a node that can't
+// run the app removes itself.
 func (t *turn) clearNext() {
 	a, app, next := &t.Process, &t.now.App, t.now.isNext(t.id)
 	if t.now.owns(t.id) && a.Claim != NoClaim && !next && t.ended(t.now, app.Next) && t.Flaw != DeadNextStays {

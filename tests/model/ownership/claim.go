@@ -1,6 +1,6 @@
 package ownership
 
-// claim: a node that can run the app claims it, if nobody else has a right to it.
+// claim adds the step in which a node that can run the app claims it, unless another node should get it.
 func (t *turn) claim() {
 	app := &t.now.App
 	owner, mine := app.Owner, t.now.owns(t.id)
@@ -37,7 +37,7 @@ func (t *turn) exception() string {
 	return ""
 }
 
-// candidateBefore reports whether another node before the given one can run the app.
+// candidateBefore reports whether a node with higher priority than the given node can run the app.
 func (t *turn) candidateBefore(id ID) bool {
 	for i := range id {
 		if a := &t.now.Nodes[i].Process; i != t.id && a.mayRun() && a.Session != 0 {
@@ -47,8 +47,8 @@ func (t *turn) candidateBefore(id ID) bool {
 	return false
 }
 
-// awaits reports whether the first claim of a node has to wait for a better one, on
-// which the app may still be started.
+// awaits reports whether a node must delay the app's first claim, because a better node may still get a
+// start command.
 func (m *Model) awaits(s *State, id ID, flaw Flaw) bool {
 	if s.App.First != WaitForBetter {
 		return false
@@ -64,8 +64,8 @@ func (m *Model) awaits(s *State, id ID, flaw Flaw) bool {
 	return false
 }
 
-// askOwner: a better node asks the owner to hand over the app. So does a node that
-// somebody has told to take over.
+// askOwner adds the step in which a node asks the owner to hand over the app. The node must have a
+// higher priority, or have got a takeover command.
 func (t *turn) askOwner() {
 	app := &t.now.App
 	if app.Owner.empty() || app.Owner.Node == t.id || t.ended(t.now, app.Owner) || t.startedAnew() {

@@ -1,6 +1,6 @@
 package ownership
 
-// commands adds what people ask for.
+// commands adds the steps for operator commands.
 func (t *turn) commands() {
 	a := &t.Process
 	if t.now.Left.Starts > 0 && a.Phase == Up && (!a.Started || a.Failed || t.now.App.Want == Stopped) {
@@ -25,7 +25,7 @@ func (t *turn) commands() {
 	}
 }
 
-// restart: somebody starts the node again. The app is not started there.
+// restart adds the step in which an operator restarts the node without starting the app.
 func (t *turn) restart() {
 	_, n := t.chance("%v is started again, without the app", t.id)
 	n.Process.Phase, n.Process.Warden = Up, true

@@ -1,6 +1,6 @@
 package ownership
 
-// faults adds what can go wrong with a running node.
+// faults adds the steps in which a running node fails.
 func (t *turn) faults() {
 	if t.now.Left.Faults == 0 {
 		return
@@ -43,8 +43,8 @@ func (m *Model) kill(s *State, id ID) {
 	}
 }
 
-// fence: the deadline of the session passes. The node kills its app. If the node is frozen, the warden
-// kills both.
+// fence adds the step in which the session's deadline passes. The node kills its app. If the node is
+// frozen, the warden kills the node and the app.
 func (t *turn) fence() {
 	s, n := t.fault("%v could not renew its session in time, and kills its app", t.id)
 	a := &n.Process
@@ -93,6 +93,6 @@ func (t *turn) appEnds() {
 	a = &n.Process
 	a.App, a.Start, a.Claim = None, NoCall, Finished
 	if !t.Temporary {
-		a.Claim, a.Phase = GaveUp, Closing // its node ends with it
+		a.Claim, a.Phase = GaveUp, Closing // the node shuts down when the app ends
 	}
 }

@@ -1,15 +1,14 @@
 package ownership
 
-// Flaw is one way to get the protocol wrong. Each must lead to a broken rule or to a
-// cluster that is stuck: this shows that the protocol needs the rule, and that the
-// model would notice.
+// Flaw is a deliberate mistake in the protocol. Each flaw must break a rule or leave the cluster stuck.
+// This shows that the affected part of the protocol is needed, and that the model detects mistakes.
 type Flaw string
 
 // Flaws.
 const (
 	NoFlaw Flaw = ""
 
-	// Proof of death.
+	// Flaws in the proof of death.
 	CertifiesBeforeKill  Flaw = "the warden certifies a death before the apps are gone"
 	CertifiesByPid       Flaw = "a node of the same host looks at the node process only"
 	CertifiesAnySession  Flaw = "the proof of death ends whatever session the record names"
@@ -24,7 +23,7 @@ const (
 	ReturnStopsFailover  Flaw = "a node that comes back without the app stops the failover"
 	StartWaitsForTimeout Flaw = "the failover timeout delays a start, too"
 
-	// Claims and starts.
+	// Flaws in claims and starts.
 	UnknownClaimCounts Flaw = "a claim without an answer counts as accepted"
 	StartsAfterFence   Flaw = "an answer counts although the session was given up"
 	StartsAfterClose   Flaw = "an answer counts although the node has closed its session"
@@ -33,7 +32,7 @@ const (
 	OwnClaimIsForeign  Flaw = "a node can't claim again what the record says that it owns"
 	TrustsReadClaim    Flaw = "a node starts the app when it reads its own claim, with another one open"
 
-	// Releases and takeovers.
+	// Flaws in releases and takeovers.
 	ReleaseOverwrites    Flaw = "a release is written without comparing revisions"
 	ReleasesBeforeGone   Flaw = "the owner releases the app, and then stops it"
 	RestartsAfterRelease Flaw = "the owner starts the app again after a release without an answer"
@@ -45,7 +44,7 @@ const (
 	ClaimKeepsNext       Flaw = "a claim leaves next as it is"
 	IgnoresNext          Flaw = "a free app is claimed by the best node only, even if another is next"
 
-	// Starts and stops by command, and apps that end by themselves.
+	// Flaws in start and stop commands, and in handling apps that end by themselves.
 	WaitsForDead     Flaw = "the first claim waits for a node that is down"
 	WaitsForBanned   Flaw = "the first claim waits for a node without permission"
 	WaitsForFailed   Flaw = "the first claim waits for a node on which the app has failed"

@@ -1,5 +1,5 @@
-// Package ownership is a model of who may run an app: how nodes claim it, hand it over
-// and prove that another one is gone. See package model.
+// Package ownership is a model of who may run an app: how nodes claim it, hand it over and prove that
+// another node is gone. See package model.
 package ownership
 
 import "github.com/regent/regent/tests/model"
@@ -10,18 +10,18 @@ type Model struct {
 	Budget Budget
 
 	Fresh          bool // the app has no record yet, and was not started anywhere
-	Temporary      bool // the app may end by itself; else its node ends with it
+	Temporary      bool // the node keeps running when the app ends; if false, the node shuts down too
 	AnyTakeover    bool // a command may tell any node to take over; else only better nodes do
 	StopEverywhere bool // a stop on any node stops the app; else only a stop on its owner
 	NoFailover     bool // the failover timeout is infinity
-	MustRun        bool // after a start, it is not enough to wait for a better node
+	MustRun        bool // a started app must run; a cluster that waits for a better node is not settled
 
 	Flaw Flaw
-	Only Rule // the only rule to watch; 0: all
+	Only Rule // the only rule to check; 0 means all rules
 }
 
-// First is a cluster in which all nodes are up. The app is free and started
-// everywhere, unless the model is fresh.
+// First returns the initial state, in which all nodes are up. The app has no owner. It is started on all
+// nodes unless Model.Fresh is set.
 func (m *Model) First() State {
 	s := State{Left: m.Budget}
 	for i := range m.Nodes {
@@ -74,20 +74,20 @@ type turn struct {
 	steps *model.Steps[State]
 }
 
-// step adds something that happens by itself. The caller changes the state that it gets
-// into the one after the step.
+// step adds a fair step, which will happen if nothing goes wrong. It returns a copy of the state, to
+// which the caller applies the step's effect.
 func (t *turn) step(format string, args ...any) (*State, *Node) {
 	s := t.steps.Add(t.now, true, format, args...)
 	return s, &s.Nodes[t.id]
 }
 
-// chance adds something that may happen, but that nobody can rely on.
+// chance adds a step that may never happen, such as a fault or a command.
 func (t *turn) chance(format string, args ...any) (*State, *Node) {
 	s := t.steps.Add(t.now, false, format, args...)
 	return s, &s.Nodes[t.id]
 }
 
-// fault adds something that goes wrong.
+// fault adds a step in which something fails, and subtracts it from the budget.
 func (t *turn) fault(format string, args ...any) (*State, *Node) {
 	s, n := t.chance(format, args...)
 	s.Left.Faults--

@@ -1,13 +1,13 @@
 package ownership
 
-// Rule is what must be true in every state.
+// Rule is an invariant that must be true in every state.
 type Rule uint8
 
 // Rules.
 const (
 	NoRule        Rule = iota
 	AtMostOne          // at most one instance of the app runs
-	StartsByClaim      // a node starts the app only by the claim in the record
+	StartsByClaim      // a node starts the app only under the claim that is in the record
 	EpochsGrow         // each start has a higher epoch than all before, except restarts by the same claim
 	EndedIsGone        // no app of a session runs after the proof that the session has ended
 	ExitIsFinal        // an app that has ended by itself runs only after somebody has started it again
@@ -26,7 +26,7 @@ var ruleWords = [...]string{
 
 func (r Rule) String() string { return ruleWords[r] }
 
-// watches reports whether the model looks at a rule.
+// watches reports whether the model checks a rule.
 func (m *Model) watches(r Rule) bool { return m.Only == NoRule || m.Only == r }
 
 // breach remembers that a step has broken a rule.
@@ -67,8 +67,7 @@ func (s *State) running() (count int) {
 	return count
 }
 
-// Settled reports whether the cluster is where it should be: the app runs on the best
-// node, or there is a reason why it runs nowhere.
+// Settled reports whether the app runs on the best node, or runs nowhere for a valid reason.
 func (m *Model) Settled(s *State) bool {
 	best, up := ID(maxNodes), false
 	for i := range s.Nodes {

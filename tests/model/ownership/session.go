@@ -2,8 +2,8 @@ package ownership
 
 import "github.com/regent/regent/tests/model"
 
-// ended reports whether it is proved that a session has ended: policy.Slot.Ended. The
-// record of the node says so, or it names a later session.
+// ended reports whether the store proves that a session has ended, like policy.Slot.Ended. The node's
+// record must mark the session as ended or contain a later session.
 func (m *Model) ended(s *State, slot Slot) bool {
 	record := s.Nodes[slot.Node].SessionRecord
 	switch {
@@ -28,8 +28,8 @@ func (m *Model) endSession(s *State, id ID) {
 	m.sessionWritten(s, id)
 }
 
-// sessionEnded: the other nodes see that a node is gone. Those that wait for a better
-// node before the first claim wait no longer for this one, even if it comes back.
+// sessionEnded tells the other nodes that a node is gone. They no longer delay the app's first claim for
+// that node, even if it comes back.
 func (m *Model) sessionEnded(s *State, gone ID) {
 	if s.App.First != WaitForBetter {
 		return
@@ -41,14 +41,14 @@ func (m *Model) sessionEnded(s *State, gone ID) {
 	}
 }
 
-// holdsSession reports whether the node holds the session that its record names.
+// holdsSession reports whether the node's current session is the one in its record.
 func (n *Node) holdsSession() bool {
 	return n.Process.Session != 0 && n.Process.Session == n.SessionRecord.Session
 }
 
-// abandonedSession: the lease of a session that nobody renews runs out. At the deadline, the warden of
-// the former node process kills its app. Only later may others expire the session: package lease shows
-// why this order is certain.
+// abandonedSession adds the steps in which a lease that nobody renews runs out. At the deadline, the
+// warden of the former node process kills its app. Only later may others expire the session. Package
+// lease shows why this order is certain.
 func (t *turn) abandonedSession() {
 	if t.SessionRecord.State == Live && !t.holdsSession() {
 		s, n := t.step("the deadline of the former session of %v passes", t.id)
@@ -68,8 +68,8 @@ func (t *turn) abandonedSession() {
 	}
 }
 
-// observed reports whether some node can expire the session in this node's record. A new process of
-// the same node counts, too.
+// observed reports whether some node can expire the session in this node's record. A new process of the
+// same node can do that too.
 func (t *turn) observed() bool {
 	for i := range t.now.Nodes {
 		n := &t.now.Nodes[i]
@@ -81,7 +81,7 @@ func (t *turn) observed() bool {
 	return false
 }
 
-// session adds what a node does about its own session.
+// session adds the steps in which a node manages its own session.
 func (t *turn) session() {
 	a := &t.Process
 	if a.Session == 0 {
@@ -100,7 +100,7 @@ func (t *turn) session() {
 	}
 }
 
-// timeout: the failover timeout begins when the owner has ended.
+// timeout adds the step in which the failover timeout expires, after the owner's session has ended.
 func (m *Model) timeout(s *State, steps *model.Steps[State]) {
 	if m.ended(s, s.App.Owner) && !s.TimeoutOver && !m.NoFailover {
 		steps.Add(s, true, "the failover timeout passes").TimeoutOver = true

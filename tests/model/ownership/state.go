@@ -5,8 +5,7 @@ import "fmt"
 // maxNodes is how many nodes a state has room for.
 const maxNodes = 3
 
-// ID is a node. The app's list of nodes has them in the order of their IDs: 0 is the
-// best place to run the app.
+// ID identifies a node. A lower ID means a higher priority, so node 0 is the best place to run the app.
 type ID uint8
 
 func (id ID) String() string { return fmt.Sprintf("n%d", id+1) }
@@ -16,7 +15,7 @@ func (id ID) String() string { return fmt.Sprintf("n%d", id+1) }
 // session.
 type Session uint8
 
-// State is one moment of the whole cluster.
+// State is a snapshot of the whole cluster.
 type State struct {
 	Nodes       [maxNodes]Node
 	App         Record
@@ -25,21 +24,21 @@ type State struct {
 	Broken      Rule // a rule that a step has broken
 }
 
-// Budget says how much may still go wrong, and which commands may still be given.
+// Budget limits the number of faults and commands that may still happen.
 type Budget struct {
-	Faults uint8 // something dies, stands still, fails or loses a permission
-	Slow   uint8 // a request or an answer is slow or lost
-	Starts uint8 // somebody starts the app on a node
-	Stops  uint8 // somebody stops it on a node
-	Closes uint8 // a node is told to end
+	Faults uint8 // crashes, freezes, failures and lost permissions
+	Slow   uint8 // requests or answers that are slow or lost
+	Starts uint8 // start commands
+	Stops  uint8 // stop commands
+	Closes uint8 // commands to shut a node down
 }
 
 // Node is one node and everything that belongs to it.
 type Node struct {
-	SessionRecord SessionRecord // its record in the store
-	Process       Process       // the process of the node
-	Former        Former        // what a former node process has left behind
-	Late          Request       // an unanswered request that its sender has given up; the store may still apply it
+	SessionRecord SessionRecord // the node's record in the store
+	Process       Process
+	Former        Former  // what a former node process has left behind
+	Late          Request // an unanswered request that its sender has given up; the store may still apply it
 }
 
 // SessionRecord is the record node.NODE, with the node's latest session.
@@ -65,24 +64,24 @@ func (c *SessionRecord) live() bool { return c.State == Live || c.State == Lapse
 // Process is a node process and its memory. All of this is lost when the process is killed.
 type Process struct {
 	Phase   Phase
-	Session Session // the session that it holds
+	Session Session // the current session
 	Fenced  bool    // the node has killed its app, and then given up the session in its record
-	Warden  bool    // its warden is alive
+	Warden  bool    // the node's warden is alive
 
-	App     Right // by which right its app runs
+	App     Right // the claim under which the app runs here
 	Claim   Claim
-	First   bool    // its claim was the first since somebody started the app
-	Request Request // under way to the store
-	Answer  Right   // the store has accepted its claim; the answer is under way
+	First   bool    // this node's claim was the first since the start command
+	Request Request // in flight to the store
+	Answer  Right   // the store has accepted the node's claim, and the answer is in flight
 
 	Started bool // somebody started the app here
 	Failed  bool // the app could not be started here
 	Banned  bool // the app has no permission to run here
 	Start   Call // a start that has to be written into the app's record
 	Stop    bool // a stop that has to be written into the app's record
-	Skips   Set  // nodes that it does not wait for, because it saw their sessions end
+	Skips   Set  // nodes that this node no longer waits for, because it saw their sessions end
 
-	Asked bool // its request to take over was accepted; only StartsOnAsk looks at it
+	Asked bool // the store accepted the takeover request; used only by the flaw StartsOnAsk
 }
 
 // Phase is what a node is doing.
@@ -92,18 +91,18 @@ type Phase uint8
 const (
 	Down Phase = iota
 	Up
-	Closing // it ends gracefully
+	Closing // the node is shutting down gracefully
 )
 
-// Right relates an instance of the app, or the permission to start one, to the claim
-// in the app's record. The claim stands for its epoch: each claim gets a higher one.
+// Right says whether an instance, or a permission to start one, belongs to the latest claim or to an
+// earlier claim. The model uses it in place of epochs.
 type Right uint8
 
 // Rights.
 const (
 	None     Right = iota
-	Current        // by the latest claim
-	Outdated       // by an earlier claim
+	Current        // belongs to the latest claim
+	Outdated       // belongs to an earlier claim
 )
 
 // Claim is what a node believes about its ownership of the app.
@@ -112,12 +111,12 @@ type Claim uint8
 // States of a claim.
 const (
 	NoClaim  Claim = iota
-	Owns           // it may run the app, and start it again
-	GaveUp         // the app is gone for good under this claim: release it
-	Finished       // the same, and the app has ended by itself: nobody may start it again
+	Owns           // the node may run and restart the app
+	GaveUp         // the node will not run the app again under this claim, and must release it
+	Finished       // like GaveUp, but the app ended by itself, so no other node may start it
 )
 
-// Call is a start that was asked for.
+// Call is a pending start command.
 type Call uint8
 
 // Kinds of calls.
@@ -129,7 +128,7 @@ const (
 
 // Former is what a node process has left behind when it was killed.
 type Former struct {
-	Session Session // the session that it held
+	Session Session // the session of the killed process
 	App     Right
 	Warden  bool
 	Proof   Proof
@@ -141,7 +140,7 @@ type Proof uint8
 // Stages of a proof.
 const (
 	Open      Proof = iota
-	Gone            // all its processes were killed and seen gone
+	Gone            // all its processes were killed and are confirmed dead
 	Certified       // the proof of death is under way to the store
 )
 
@@ -152,7 +151,7 @@ type Record struct {
 	Want  Want
 	First Wait
 
-	// The protocol has no such fields. The model needs them to check its rules.
+	// The real record does not have the fields below. The model needs them to check its rules.
 	Ran    bool // an instance was started by the latest claim
 	Exited bool // a temporary app has ended by itself and nobody has started it since
 }
@@ -168,7 +167,7 @@ func (s Slot) empty() bool { return s.Session == 0 }
 // Want says whether the app is meant to run.
 type Want uint8
 
-// What is wanted of an app.
+// Values of Want.
 const (
 	NoRecord Want = iota
 	Run
@@ -182,7 +181,7 @@ type Wait uint8
 const (
 	Claimed       Wait = iota // the app was claimed since it was started
 	WaitForBetter             // better nodes come first, even if the app was not started there yet
-	Go                        // only nodes on which the app is started count
+	Go                        // wait only for nodes on which the app is started
 )
 
 // Set is a set of nodes.
@@ -191,7 +190,7 @@ type Set uint8
 func (s Set) has(id ID) bool { return s>>id&1 == 1 }
 func (s *Set) add(id ID)     { *s |= 1 << id }
 
-// slot is the present session of a node.
+// slot returns the current session of a node.
 func (s *State) slot(id ID) Slot { return Slot{id, s.Nodes[id].Process.Session} }
 
 // owns reports whether the app's record names the present session of a node as the owner.

@@ -5,7 +5,7 @@ package ownership
 // somebody else writes the record.
 type Request struct {
 	Kind    Kind
-	Session Session // the session in which it was sent
+	Session Session // the session in which the request was sent
 }
 
 // Kind is what a request does. The codes in parentheses are rows of docs/dev/protocol.md.
@@ -39,7 +39,8 @@ func (k Kind) String() string {
 	}[k]
 }
 
-// send adds a request: the store accepts it at once, or it is slow.
+// send adds the steps for sending a request. The store accepts the request at once, or the request is
+// delayed.
 func (t *turn) send(k Kind) {
 	r := Request{k, t.Process.Session}
 	s, _ := t.step("%v %v", t.id, k)
@@ -55,7 +56,7 @@ func (t *turn) sendSlowly(r Request) {
 	}
 }
 
-// network adds what can happen to requests under way.
+// network adds the steps for requests that are in flight.
 func (t *turn) network() {
 	if r := t.Process.Request; r.Kind != NoRequest {
 		s, n := t.step("the store accepts the slow request: %v %v", t.id, r.Kind)
@@ -74,8 +75,8 @@ func (t *turn) network() {
 	}
 }
 
-// giveUp: the node waits no longer for an answer. It does not know whether the store
-// has accepted the request, or still will.
+// giveUp adds the step in which the node stops waiting for an answer. The node does not know whether the
+// store has accepted the request, or still will.
 func (t *turn) giveUp(r Request) {
 	s, n := t.chance("%v waits no longer for an answer: the outcome is unknown", t.id)
 	n.Late, n.Process.Request = r, Request{}
@@ -90,8 +91,8 @@ func (t *turn) giveUp(r Request) {
 	}
 }
 
-// answered: the store accepts a request, and its sender learns of it. Only the answer
-// to a claim takes time, because only that one allows a start.
+// answered applies a request and informs its sender. Only the answer to a claim is delayed, because no
+// other answer allows a start.
 func (m *Model) answered(s *State, id ID, r Request) {
 	m.write(s, id, r)
 	a := &s.Nodes[id].Process
@@ -117,7 +118,7 @@ func (m *Model) answered(s *State, id ID, r Request) {
 	}
 }
 
-// write changes a record as the request of a node asks.
+// write applies a node's request to the record.
 func (m *Model) write(s *State, id ID, r Request) {
 	app := &s.App
 	switch r.Kind {
@@ -176,15 +177,14 @@ func (m *Model) writeClaim(s *State, id ID, session Session) {
 	}
 }
 
-// outdate says that there is a newer claim.
+// outdate marks the right as outdated after a newer claim.
 func (r *Right) outdate() {
 	if *r == Current {
 		*r = Outdated
 	}
 }
 
-// writeEnd releases an app that has ended by itself. It runs again when somebody
-// starts it.
+// writeEnd releases an app that has ended by itself. The app runs again when somebody starts it.
 func (m *Model) writeEnd(s *State, id ID) {
 	app := &s.App
 	if app.First != Claimed {

@@ -1,7 +1,6 @@
 package ownership
 
-// tidy forgets what can't matter any more, so that states that have the same future
-// are the same state.
+// tidy clears fields that no longer matter, so that equivalent states compare equal.
 func (m *Model) tidy(s *State) {
 	for i := range m.Nodes {
 		n := &s.Nodes[i]

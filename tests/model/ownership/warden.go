@@ -34,7 +34,7 @@ func (t *turn) warden() {
 	}
 }
 
-// confirm kills what is left and waits until it is gone.
+// confirm adds the step that kills the remaining app processes and confirms that they are gone.
 func (t *turn) confirm() {
 	if t.Former.Proof != Open {
 		return
@@ -58,7 +58,7 @@ func (t *turn) certify() {
 	}
 }
 
-// newWarden: a node process replaces a dead warden.
+// newWarden adds the step in which a node process replaces its dead warden.
 func (t *turn) newWarden() {
 	if !t.Process.Warden {
 		_, n := t.step("%v starts a new warden", t.id)

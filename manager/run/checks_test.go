@@ -15,7 +15,8 @@ import (
 	"github.com/regent/regent/policy"
 )
 
-// scriptedProbe passes at +, fails at -, hangs at h and can't run at ?. It repeats its last result.
+// scriptedProbe returns a probe that takes one result per call from the script: '+' passes, '-' fails,
+// 'h' hangs and '?' can't run. The last result repeats.
 func scriptedProbe(script string) Probe {
 	return func(ctx context.Context) error {
 		step := script[0]
@@ -104,7 +105,7 @@ func TestNetworkProbesAreBounded(t *testing.T) {
 	}
 }
 
-func TestChecksOfAGoApp(t *testing.T) {
+func TestFailedHealthCheckEndsAGoApp(t *testing.T) {
 	t.Parallel()
 	var code atomic.Int32
 	code.Store(http.StatusOK)

@@ -24,7 +24,7 @@ func TestStuckProcess(t *testing.T) {
 			t.Fatalf("status: %+v", r.m.Status())
 		}
 		r.step(Exited{Run: run})
-		r.step(Stuck{Run: run, PID: 4711}) // comes late
+		r.step(Stuck{Run: run, PID: 4711}) // this report arrives late
 		r.write(OpClose)
 		if blocked(r) {
 			t.Error("the app is still blocked")

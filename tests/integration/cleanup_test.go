@@ -20,7 +20,7 @@ import (
 // while the file "hold" is not empty. It fails if the file "fail" is not empty.
 type cleaned struct {
 	*guarded
-	client string // of node1
+	client string // the client address of node1
 	seen   string // the part of "did" that the test has checked
 }
 
@@ -65,7 +65,8 @@ func (c *cleaned) crash() {
 	_ = syscall.Kill(pid, syscall.SIGKILL)
 }
 
-// killWith kills node1 after its helpers with these names. The node can't replace them meanwhile.
+// killWith kills the named helper processes of node1, and then node1. The node can't replace the helpers
+// in between.
 func (c *cleaned) killWith(helpers ...string) {
 	p := c.nodes["node1@lxw"]
 	_ = p.cmd.Process.Signal(syscall.SIGSTOP)
@@ -86,7 +87,7 @@ func (c *cleaned) blocked(why string) {
 	})
 }
 
-func TestCleanupFollowsEveryEnd(t *testing.T) {
+func TestCleanupRunsHoweverTheAppEnds(t *testing.T) {
 	t.Parallel()
 	const start, clean = "start myapp node1", "clean myapp node1"
 	c := newCleaned(t, onNode1+"apps: {myapp: "+cleanedApp+"}}", "node1@lxw")
@@ -94,7 +95,7 @@ func TestCleanupFollowsEveryEnd(t *testing.T) {
 	c.crash()
 	c.did(clean, start)
 
-	c.killWith("regent-warden") // regent-exec is left
+	c.killWith("regent-warden") // only regent-exec survives
 	c.did(clean)
 	c.boot("node1@lxw")
 	c.did(start)
@@ -113,7 +114,7 @@ func TestFailoverWaitsForCleanup(t *testing.T) {
 	c := newCleaned(t, "lease: 70s\nservers: [node2@lxw]\nsync: {mandatory: [node1@lxw, node2@lxw], timeout: 60s}\n"+
 		"distributed: [{app: myapp, nodes: [node1@lxw, node2@lxw]}]\napps: {myapp: "+cleanedApp+"}}", "node2@lxw", "node1@lxw")
 	c.did("start myapp node1")
-	c.killWith("regent-exec") // the warden is left
+	c.killWith("regent-exec") // only the warden survives
 	c.did("clean myapp node1", "start myapp node2")
 	c.boot("node1@lxw")
 	c.did("clean myapp node2", "start myapp node1")
@@ -121,7 +122,7 @@ func TestFailoverWaitsForCleanup(t *testing.T) {
 	c.write("hold", "yes")
 	c.crash()
 	c.did("held")
-	c.killWith("regent-warden") // the cleanup goes on, and does not run twice
+	c.killWith("regent-warden") // the cleanup continues, and does not run twice
 	c.awaitEvent(c.clients["node2@lxw"], "node_suspect", "node1@lxw")
 	c.until("node2 waits", c.clients["node2@lxw"], func(d manager.ClusterStatus) bool { return d.Apps[0].Cause == status.CauseProof })
 	c.write("hold", "")
@@ -149,7 +150,7 @@ func TestFailedCleanupNeedsReset(t *testing.T) {
 	c.nodes["node1@lxw"].terminate()
 }
 
-func TestCleanupThatFloodsAndNeverEnds(t *testing.T) {
+func TestCleanupWithEndlessOutputTimesOut(t *testing.T) {
 	t.Parallel()
 	c := newCleaned(t, longLease+`apps: {myapp: {command: [sh, app.sh], cleanup: {command: ["yes"], timeout: 100ms}}}`, "node1@lxw")
 	c.did("start myapp node1")

@@ -12,9 +12,9 @@ import (
 	"github.com/regent/regent/tests/port"
 )
 
-// One app crashes in a loop, one goes to the background, and one has no user. Each gets a clear state,
-// and the fourth app runs on.
-func TestCrashesAreToldAndCostOnlyTheirApp(t *testing.T) {
+// One app crashes in a loop, one goes to the background, and one names an unknown user. Status explains
+// each failure, and the fourth app keeps running.
+func TestCrashesAreReportedAndAffectNoOtherApp(t *testing.T) {
 	t.Parallel()
 	m := newHost(t)
 	client := m.configure("one.yaml", longLease+`distributed:

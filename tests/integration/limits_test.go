@@ -40,7 +40,7 @@ func needControllers(t *testing.T) {
 	t.Skip("SKIPPED: this test may not create cgroups with limits; run make vm")
 }
 
-// printed waits for a text of a process, and returns the part in parentheses.
+// printed waits until the process's output matches the pattern, and returns the first submatch.
 func (p *process) printed(pattern string) string {
 	p.t.Helper()
 	var found []string
@@ -51,7 +51,7 @@ func (p *process) printed(pattern string) string {
 	return found[1]
 }
 
-// cgroupOf returns the directory in which a controller limits a process.
+// cgroupOf returns the cgroup directory of a process for the given controller.
 func cgroupOf(m *host, pid, controller string) string {
 	all := m.read("/proc/" + pid + "/cgroup")
 	if v1 := regexp.MustCompile(`[:,]` + controller + `\b[\w,]*:(.*)`).FindStringSubmatch(all); v1 != nil {
@@ -95,7 +95,8 @@ func TestLimitsAreInForce(t *testing.T) {
 	}
 }
 
-// The kernel kills only dd. The script would run on, or end with status 0.
+// The kernel's OOM killer kills only dd. Unless regent notices, the script keeps running or exits with
+// 0.
 func TestLimitsOutOfMemory(t *testing.T) {
 	t.Parallel()
 	needControllers(t)

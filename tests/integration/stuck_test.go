@@ -93,7 +93,7 @@ func TestStuckProcessBlocksItsApp(t *testing.T) {
 func TestWatchdogStaysOnWhileAProcessIsStuck(t *testing.T) {
 	t.Parallel()
 	w := newWatchedNode(t)
-	w.freeze("side") // a local app is no reason for a reset
+	w.freeze("side") // a stuck local app must not reset the machine
 	_, thaw := w.freeze("myapp")
 	_ = w.node.cmd.Process.Kill()
 	within(t, "the node is dead", func() bool { return !alive(w.node.cmd.Process.Pid) })

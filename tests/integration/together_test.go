@@ -11,7 +11,8 @@ import (
 	"github.com/regent/regent/policy/status"
 )
 
-// A group follows commands for any member, and a killed node. Another app starts after the group.
+// A command for any member acts on the whole group, and the group fails over together when its node is
+// killed. Another app starts after the group.
 func TestAppsStayTogether(t *testing.T) {
 	t.Parallel()
 	m := newHost(t)

@@ -141,7 +141,7 @@ func TestPausesBetweenFailedStartsGrow(t *testing.T) {
 
 // The app could start nowhere for a long time, so all nodes have failed many times. When it runs again
 // on one node, the others soon become standbys again.
-func TestFailedNodesAreForgivenWhenTheAppRuns(t *testing.T) {
+func TestBackoffOfFailedNodesShrinksWhenTheAppRuns(t *testing.T) {
 	c := threeNodes(t, machine.Restart{}, "n1", "n2", "n3")
 	for _, n := range c.nodes {
 		n.failStart = 1000

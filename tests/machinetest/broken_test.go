@@ -84,7 +84,7 @@ func TestStartByHandKeepsTheStartAtBoot(t *testing.T) {
 }
 
 // After a rollback of the store, a valid app record can name a session that has a later revision.
-func TestEpochOfARecordWithAnImpossibleOwnerCounts(t *testing.T) {
+func TestEpochGrowsPastARecordWithAnImpossibleOwner(t *testing.T) {
 	c := threeNodes(t, often, "n1", "n2")
 	c.node("n1").kill()
 	c.rewrite(func(rec *policy.AppRecord) { rec.Owner.SRev, rec.Owner.Epoch, rec.High = 1<<30, 500_000, 500_000 })
@@ -95,7 +95,7 @@ func TestEpochOfARecordWithAnImpossibleOwnerCounts(t *testing.T) {
 	}
 }
 
-func TestNodeWithoutTheProgramBootsWhileTheOwnerIsDown(t *testing.T) {
+func TestNodeWithoutTheProgramDoesNotBlockTheOwner(t *testing.T) {
 	my := specOf("myapp", "n1", "n2")
 	my.Timeout = policy.Timeout(30 * time.Second)
 	c := clusterWith(t, startedAtBoot(distributedApp(my)))
@@ -113,7 +113,7 @@ func TestNodeWithoutTheProgramBootsWhileTheOwnerIsDown(t *testing.T) {
 	c.runsOn(t, "n2")
 }
 
-func TestStandbyByEvalOutlastsTheFailureOfAnother(t *testing.T) {
+func TestEvalStandbyStaysStartedIfAnotherNodeFails(t *testing.T) {
 	c := threeNodes(t, often)
 	c.node("n2").call(machine.Command{Verb: machine.VerbStart, App: "myapp", AtBoot: true})
 	c.starts("n1")

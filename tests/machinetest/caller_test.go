@@ -8,8 +8,8 @@ import (
 	"github.com/regent/regent/policy/machine"
 )
 
-// A caller gives a command to a node that is cut off, and goes away. The node must not carry out
-// the command an hour later, when the cut heals.
+// A caller gives a command to a node that is cut off, and then disconnects. The node must not carry out
+// the command an hour later, when the network is back.
 func TestCutOffNodeDropsACommandWhoseCallerLeft(t *testing.T) {
 	t.Run("takeover", func(t *testing.T) {
 		c := threeNodes(t, often, "n1", "n2", "n3")
@@ -84,8 +84,9 @@ func TestOutdatedNodeReadsTheRecordBeforeItAnswers(t *testing.T) {
 	}
 }
 
-// A node has booted without a quorum. The caller of a local start goes away.
-func TestLocalStartEndsWithItsCaller(t *testing.T) {
+// A node has booted without a quorum. The caller of a local start disconnects, which must cancel the
+// start.
+func TestLocalStartIsCancelledWhenItsCallerLeaves(t *testing.T) {
 	c := clusterWith(t, distributedApp(baseSpec), localApp)
 	c.voters = 3
 	c.bootAll()
@@ -102,8 +103,9 @@ func TestLocalStartEndsWithItsCaller(t *testing.T) {
 	c.wantCopies(0)
 }
 
-// A node that is cut off gets a start and a takeover. Both callers go away.
-func TestStartBeforeATakeoverEndsWithItsCaller(t *testing.T) {
+// A node that is cut off gets a start and a takeover. Both callers disconnect, which must cancel both
+// commands.
+func TestStartAndTakeoverAreCancelledWhenCallersLeave(t *testing.T) {
 	withAndWithout(t, "a takeover", func(t *testing.T, takeover bool) {
 		c := threeNodes(t, often, "n1", "n2", "n3")
 		n1 := c.node("n1")
@@ -143,7 +145,8 @@ func TestCancelledTakeoverIsDroppedEvenIfAStartWaits(t *testing.T) {
 	})
 }
 
-// n3 has missed a change, so its outdated copy of the records already matches the rollback.
+// n3 is cut off and has missed a change of the specification. Its outdated copy of the records therefore
+// looks as if the requested rollback were already done.
 func TestRollbackAtACutOffNodeIsGivenUp(t *testing.T) {
 	c := clusterWith(t, distributedApp(myappSpec))
 	c.bootAll()
@@ -181,8 +184,8 @@ func TestPermitFalseAtAStandbyIsAnsweredAtOnce(t *testing.T) {
 	c.wantInTrace("n3 reply 91: ok")
 }
 
-// The app has failed on n1. A takeover there is refused, since the disk is full. Then the disk has
-// room again.
+// The app has failed on n1. A takeover there is refused, since the disk is full. When the disk has room
+// again, the app must still not move to n1.
 func TestRefusedTakeoverKeepsTheFailure(t *testing.T) {
 	c := clusterWith(t, startedAtBoot(distributedApp(myappSpec)))
 	n1 := c.node("n1")
@@ -198,7 +201,7 @@ func TestRefusedTakeoverKeepsTheFailure(t *testing.T) {
 	c.runsOn(t, "n2")
 }
 
-// n3 has written the command, and is cut off before it sees the result.
+// n3 has written a command to the store, and is cut off before it sees the result.
 func TestWrittenCommandIsAnsweredAfterACut(t *testing.T) {
 	for verb, cutAfter := range map[machine.Verb]time.Duration{machine.VerbStop: time.Second, machine.VerbTakeover: 3 * time.Second} {
 		c := clusterWith(t, startedAtBoot(distributedApp(myappSpec)))
@@ -213,7 +216,7 @@ func TestWrittenCommandIsAnsweredAfterACut(t *testing.T) {
 	}
 }
 
-// A better node was told to start the app, but has not got it yet. A later takeover on n3 wins.
+// A better node got a start command, but does not own the app yet. A later takeover command on n3 wins.
 func TestTakeoverOverrulesAnEarlierStart(t *testing.T) {
 	for name, before := range map[string]func(*cluster){
 		"the owner is awaited": func(c *cluster) {
@@ -240,7 +243,8 @@ func TestTakeoverOverrulesAnEarlierStart(t *testing.T) {
 	}
 }
 
-// n2 has asked for the app, and then loses its lease. It asks again only for a caller who still waits.
+// n2 requests a takeover and then loses its lease. n2 repeats the request only if the caller still
+// waits.
 func TestTakeoverIsNotRepeatedWithoutItsCaller(t *testing.T) {
 	withAndWithout(t, "a caller who leaves", func(t *testing.T, leaves bool) {
 		c := threeNodes(t, often, "n1", "n2", "n3")
@@ -259,8 +263,9 @@ func TestTakeoverIsNotRepeatedWithoutItsCaller(t *testing.T) {
 	})
 }
 
-// A write that is under way can't be taken back. The history must not say that nothing happened.
-func TestGivenUpApplyMayStillBeDone(t *testing.T) {
+// A write that is in flight can't be cancelled. So the history must not report that an abandoned config
+// apply had no effect.
+func TestAbandonedApplyMayStillTakeEffect(t *testing.T) {
 	c := clusterWith(t, distributedApp(myappSpec))
 	c.bootAll()
 	n1 := c.node("n1")

@@ -13,8 +13,8 @@ import (
 	"github.com/regent/regent/policy/node"
 )
 
-// cluster runs a few machines in virtual time, one event after the other. The store and the network
-// have no faults, except those that a test sets.
+// cluster runs a few state machines in virtual time, one event after the other. The store and the
+// network have no faults, except those that a test sets.
 type cluster struct {
 	t     testing.TB
 	now   machine.Instant
@@ -24,21 +24,21 @@ type cluster struct {
 	kind  policy.RestartType
 	sync  machine.Sync
 	conf  func(*machine.Config)
-	apps  []machine.AppConfig // replaces the app of spec
+	apps  []machine.AppConfig // if set, replaces the single app that cluster.spec describes
 
 	records  map[policy.Key]policy.Record
 	rev      policy.Revision
-	seen     map[string]policy.Revision // by message ID
+	seen     map[string]policy.Revision // the revision of each applied write, by message ID
 	identity policy.Identity
-	kept     map[policy.Key]policy.Record // the store can be set back to this
+	kept     map[policy.Key]policy.Record // a snapshot to which a test can roll the store back
 	keptRev  policy.Revision
 
 	queue []func()
 	trace strings.Builder
-	see   func(Seen) // may be nil
+	see   func(Seen) // receives every observable event; may be nil
 
-	voters int  // this many nodes are the store; 0: the store is separate
-	met    bool // all voters were up at the same time once
+	voters int  // number of nodes that are voters; 0 means an external store
+	met    bool // all voters have been up together at least once
 	lost   bool // the voters have no majority
 	muted  bool // the trace has only what the test itself prints
 	ids    int
@@ -47,7 +47,7 @@ type cluster struct {
 type testNode struct {
 	c       *cluster
 	name    node.Name
-	m       *machine.Machine // nil: down
+	m       *machine.Machine // nil while the node is down
 	memory  machine.Memory
 	host    policy.Host
 	process policy.Nonce
@@ -55,35 +55,35 @@ type testNode struct {
 	exit    *machine.Exit
 	calls   int
 	hidden  bool
-	denied  bool          // not permitted at first
-	sync    *machine.Sync // its own barrier; nil: the cluster's
-	files   []policy.Spec // the specifications in its files, from its next boot; nil: as on the other nodes
-	old     bool          // an older version: it must not touch app records of newer nodes
+	denied  bool          // the node boots without permission to run the app
+	sync    *machine.Sync // this node's barrier settings; nil means the cluster's settings
+	files   []policy.Spec // the config files for the node's next boot; nil means the cluster's files
+	old     bool          // runs an older version, which must not touch the app records of newer nodes
 
 	cut            bool          // cut off from everything, the store included
 	deaf           bool          // gets no heartbeats and no changes of the bucket
-	unknown        int           // this many writes are applied, but not answered
-	lose           int           // this many writes are lost; writes of sessions are not
-	late           time.Duration // delay of the answer to its next write
-	failStart      int           // this many starts fail
+	unknown        int           // the next n writes are applied, but not answered
+	lose           int           // the next n writes are lost, not counting writes of session records
+	late           time.Duration // delay of the answer to the node's next write
+	failStart      int           // the next n starts fail
 	failing        []policy.App  // apps whose starts fail
-	diskFull       bool          // its state file can't be written
-	frozen         bool          // it executes nothing
-	slept          time.Duration // how long its host stood still; only the time of day shows that
+	diskFull       bool          // the state file can't be written
+	frozen         bool          // the node process is suspended
+	slept          time.Duration // how long the host was paused; only the wall clock shows the pause
 	up             bool          // the node has passed its barrier since its last boot
-	serverIsolated bool          // its server does not reach the store, but another server does
-	readsNothing   bool          // if serverIsolated: it can't read through the other server either
-	deafTo         *testNode     // these two nodes don't hear each other
-	diskSlow       time.Duration // how long it needs to write the state file
+	serverIsolated bool          // the node's own server can't reach the store, but another server can
+	readsNothing   bool          // with serverIsolated: reads through the other server fail too
+	deafTo         *testNode     // this node and the given node get no heartbeats from each other
+	diskSlow       time.Duration // how long a write of the state file takes
 	slowStop       time.Duration
 	slowStart      time.Duration
 
-	slowStarts, slowStops map[policy.App]time.Duration // for single apps, in addition to the two above
+	slowStarts, slowStops map[policy.App]time.Duration // per-app delays, added to slowStart and slowStop
 }
 
 type testRun struct {
 	start machine.StartApp
-	up    bool // its start has succeeded
+	up    bool // the instance has started successfully
 	gone  bool
 }
 
@@ -113,7 +113,7 @@ func (c *cluster) node(name string) *testNode {
 	return nil
 }
 
-// tell writes what happens to the trace, unless it is muted. printf always writes.
+// tell writes a line to the trace, unless the trace is muted. printf always writes.
 func (c *cluster) tell(format string, args ...any) {
 	if !c.muted {
 		c.printf(format, args...)
@@ -462,7 +462,7 @@ func (n *testNode) stopRun(id machine.RunID, d time.Duration, normal bool) {
 	n.c.queue = append(n.c.queue, wait)
 }
 
-// crash ends the process of an app as if by itself. Without a name it ends all apps.
+// crash simulates the exit of an app's process. An empty name means all apps.
 func (n *testNode) crash(app policy.App, normal bool) {
 	for _, id := range n.runIDs() {
 		if app != "" && n.runs[id].start.App != app {
@@ -533,7 +533,7 @@ func (c *cluster) checkStore() {
 	}
 }
 
-// settle delivers all queued events, and those that follow from them at once.
+// settle delivers all queued events, including the events that they immediately cause.
 func (c *cluster) settle() {
 	for range 200 {
 		q := c.queue

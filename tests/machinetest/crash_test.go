@@ -12,13 +12,13 @@ import (
 
 var often = machine.Restart{Max: 3, Within: 5 * time.Second, Backoff: 200 * time.Millisecond}
 
-// threeNodes makes a cluster with one app on n1, n2 and n3, in this order of priority. It starts
-// the app on the nodes in start.
+// threeNodes makes a cluster with one app on n1, n2 and n3, in this order of priority. It starts the app
+// on the given nodes.
 func threeNodes(t *testing.T, restart machine.Restart, start ...string) *cluster {
 	return threeNodesWith(t, func(*policy.Spec) {}, restart, start...)
 }
 
-// threeNodesWith changes the app's specification before the nodes boot.
+// threeNodesWith is like threeNodes, but changes the app's specification before the nodes boot.
 func threeNodesWith(t *testing.T, change func(*policy.Spec), restart machine.Restart, start ...string) *cluster {
 	h1, h2, h3 := node.Name("n1@h"), node.Name("n2@h"), node.Name("n3@h")
 	c := newCluster(t, h1, h2, h3)
@@ -122,13 +122,14 @@ func TestRefusedTakeoverIsForgotten(t *testing.T) {
 	c.runsOn(t, "n1")
 }
 
-// The store's answer to "the app runs" is lost. This must not change what happens after a crash.
+// The node writes that the app runs, and the store's answer is lost. This must not change what happens
+// after a crash.
 func TestLostAnswerDoesNotChangeCrashHandling(t *testing.T) {
 	c := threeNodes(t, often)
 	n := c.node("n1")
 	n.slowStart = 100 * time.Millisecond
 	n.call(machine.Command{Verb: machine.VerbStart, App: "myapp"})
-	n.unknown = 4 // the first write and its repeats
+	n.unknown = 4 // the first write and its retries
 	c.run(time.Second)
 	c.starts("n2")
 	c.run(24 * time.Second)
@@ -155,8 +156,8 @@ func TestLaterOfTwoTakeoversWins(t *testing.T) {
 	}
 }
 
-// A stop and a start give an app all its restarts again, also if the app was waiting for a restart.
-func TestStartForgetsCrashes(t *testing.T) {
+// A stop and a start reset the app's restart count, even if the app was waiting for a restart.
+func TestStopAndStartResetTheCrashCount(t *testing.T) {
 	c := threeNodes(t, machine.Restart{Max: 1, Within: 5 * time.Second, Backoff: time.Minute}, "n1", "n2", "n3")
 	c.node("n1").crash("", false)
 	c.run(time.Second)
@@ -183,7 +184,7 @@ func TestCrashedAppIsNotShownAsRunning(t *testing.T) {
 	}
 }
 
-// A permanent app can't start on n1, so n1 exits. Its supervisor starts it again, with --start.
+// A permanent app can't start on n1, so n1 exits. Its supervisor restarts n1, with --start.
 func TestNodeDoesNotTakeOverAfterExitingOnAFailedStart(t *testing.T) {
 	app := startedAtBoot(distributedApp(myappSpec))
 	app.Type = policy.Permanent
@@ -209,8 +210,9 @@ func TestNodeDoesNotTakeOverAfterExitingOnAFailedStart(t *testing.T) {
 	}
 }
 
-// A permanent app can't start on n1, so n1 exits. Its supervisor starts it again within the failover
-// timeout, as the unit in docs/operations.md does. The next node must still get its turn (A-22, B-7).
+// A permanent app can't start on n1, so n1 exits. Its supervisor restarts n1 within the failover
+// timeout, as the systemd unit in docs/operations.md does. The next node must still get its turn (A-22,
+// B-7).
 func TestRestartedNodeDoesNotStarveTheStandbys(t *testing.T) {
 	withAndWithout(t, "a supervisor", func(t *testing.T, supervised bool) {
 		app := startedAtBoot(distributedApp(myappSpec))
@@ -271,9 +273,9 @@ func TestTwoFailingNodesDoNotKeepExiting(t *testing.T) {
 	}
 }
 
-// One of ten restarts has failed on n1, and on_crash_loop is stop. In the pause before the next
-// one, the operator moves the app away.
-func TestHandOverAfterAFailedRestart(t *testing.T) {
+// A restart has failed on n1, and on_crash_loop is stop. Before the next attempt, the operator moves the
+// app away. The app must then run on another node.
+func TestAppCanBeMovedAfterAFailedRestart(t *testing.T) {
 	for at, move := range map[string]machine.Command{
 		"n2": {Verb: machine.VerbTakeover, App: "myapp"},
 		"n1": {Verb: machine.VerbPermit, App: "myapp", Permitted: false},
@@ -296,8 +298,8 @@ func TestHandOverAfterAFailedRestart(t *testing.T) {
 	}
 }
 
-// A start has failed on n1 once. The app has run there since. Then n1 is restarted.
-func TestSuccessfulStartEndsTheRecalledFailure(t *testing.T) {
+// A start failed once on n1, but a later start succeeded. After n1 restarts, the app must return to n1.
+func TestSuccessfulStartClearsTheSavedStartFailure(t *testing.T) {
 	c := clusterWith(t, permanentApp(0))
 	n1 := c.node("n1")
 	n1.failStart = 1
@@ -328,8 +330,8 @@ func TestLongTimeoutDoesNotStarveTheThirdNode(t *testing.T) {
 	})
 }
 
-// A start has failed once on n1. The app runs elsewhere, so the pause of n1 is 10 s (B-7).
-func TestRecalledFailureHasAShortPauseIfTheAppRuns(t *testing.T) {
+// A start has failed once on n1. The app runs elsewhere, so n1 is excluded for only 10 s (B-7).
+func TestSavedFailureHasAShortBackoffIfTheAppRuns(t *testing.T) {
 	app := permanentApp(policy.Timeout(time.Hour))
 	app.Spec.Groups = groupsOf([]string{"n1", "n2"})
 	c := clusterWith(t, app)
@@ -344,8 +346,9 @@ func TestRecalledFailureHasAShortPauseIfTheAppRuns(t *testing.T) {
 	c.wantCopies(1)
 }
 
-// The applied Timeout is 5 s. A permanent app can't start on n1, which has a supervisor.
-func TestRecalledFailureUsesTheAppliedTimeout(t *testing.T) {
+// A permanent app can't start on n1, and a supervisor keeps restarting n1. The app must fail over after
+// the applied timeout of 5 s, even if the old config files say infinity.
+func TestFailoverAfterAFailedStartUsesTheAppliedTimeout(t *testing.T) {
 	withAndWithout(t, "infinity in the old files", func(t *testing.T, old bool) {
 		applied := permanentApp(policy.Timeout(5 * time.Second))
 		files := applied

@@ -69,7 +69,7 @@ func TestPausesOfACrashLoopGrowAndGoBack(t *testing.T) {
 	})
 }
 
-func TestResetEndsEveryPause(t *testing.T) {
+func TestResetCommandEndsEveryBackoff(t *testing.T) {
 	t.Parallel()
 	for _, restart := range []machine.Restart{{}, {Max: 1, Within: time.Hour, Backoff: time.Hour}} {
 		c := threeNodes(t, restart, "n1", "n2", "n3")
@@ -85,7 +85,7 @@ func TestResetEndsEveryPause(t *testing.T) {
 	}
 }
 
-func TestOnCrashLoopWinsOverTheType(t *testing.T) {
+func TestOnCrashLoopOverridesTheRestartType(t *testing.T) {
 	t.Parallel()
 	for _, kind := range []policy.RestartType{policy.Temporary, policy.Transient, policy.Permanent} {
 		for _, setting := range []policy.CrashLoop{policy.CrashNextNode, policy.CrashStop, policy.CrashEndNode} {

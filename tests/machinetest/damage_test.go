@@ -21,7 +21,7 @@ func (c *cluster) damage(key policy.Key) {
 
 var appKey = policy.AppKey("myapp")
 
-// most returns the highest number of instances that ran at the same time.
+// most runs the cluster for d and returns the highest number of instances that ran at the same time.
 func (c *cluster) most(d time.Duration) (most int) {
 	for range d / (100 * time.Millisecond) {
 		c.run(100 * time.Millisecond)
@@ -151,7 +151,7 @@ func TestNodeRepairsItsOwnSessionRecord(t *testing.T) {
 
 // A local app becomes distributed while it runs, or could start, on a node that does not know this
 // yet.
-func TestLocalBecomesDistributed(t *testing.T) {
+func TestMakingALocalAppDistributedStartsNoSecondCopy(t *testing.T) {
 	locals := func(t *testing.T) *cluster {
 		c := newCluster(t, "n1@h", "n2@h", "n3@h")
 		c.spec.Groups = [][]node.Name{{"n2@h"}, {"n1@h"}, {"n3@h"}}
@@ -200,7 +200,7 @@ func TestLocalBecomesDistributed(t *testing.T) {
 	})
 }
 
-// The app shows its epoch to others, so status must show the same one.
+// An instance passes its epoch to other systems, so status must show the epoch that the instance got.
 func TestStatusShowsTheEpochOfTheInstance(t *testing.T) {
 	c := threeNodes(t, often, "n1", "n2", "n3")
 	given := c.records[appKey].App.High
@@ -223,7 +223,8 @@ func TestStatusShowsTheEpochOfTheInstance(t *testing.T) {
 	check("garbage")
 }
 
-// The app runs on n2, since it can't start on n1. A record that is written anew is no first start.
+// The app runs on n2, since it can't start on n1. After the bucket is lost, the next start must not be
+// treated as the app's first start.
 func TestFailedStartAfterALostBucketTriesTheNextNode(t *testing.T) {
 	c := threeNodes(t, machine.Restart{}, "n1", "n2", "n3")
 	c.node("n1").failStart = 1000
@@ -235,7 +236,8 @@ func TestFailedStartAfterALostBucketTriesTheNextNode(t *testing.T) {
 	c.wantCopies(1)
 }
 
-// The bucket is lost after --start was written, but before any node was permitted to claim.
+// The bucket is lost after the start from --start was recorded, but before any node was permitted to
+// claim.
 func TestBootStartSurvivesALostBucketBeforeTheFirstClaim(t *testing.T) {
 	withAndWithout(t, "a lost bucket", func(t *testing.T, lost bool) {
 		c := clusterWith(t, startedAtBoot(distributedApp(myappSpec)))
@@ -254,7 +256,7 @@ func TestBootStartSurvivesALostBucketBeforeTheFirstClaim(t *testing.T) {
 	})
 }
 
-// n1 has missed the apply that added the app. It returns when the bucket is lost.
+// n1 has missed the config apply that added the app. n1 comes back just when the bucket is lost.
 func TestLatestApplySurvivesALostBucket(t *testing.T) {
 	withAndWithout(t, "an earlier apply", func(t *testing.T, earlier bool) {
 		c := clusterWith(t, distributedApp(baseSpec), localApp)
@@ -273,7 +275,7 @@ func TestLatestApplySurvivesALostBucket(t *testing.T) {
 	})
 }
 
-// n2 and n3 still know what load/2 said.
+// After the bucket is lost, n2 and n3 still remember the specification that the load command set.
 func TestLoadedAppSurvivesALostBucket(t *testing.T) {
 	withAndWithout(t, "a restart", func(t *testing.T, restart bool) {
 		c := clusterWith(t, distributedApp(baseSpec), localApp)
@@ -292,7 +294,8 @@ func TestLoadedAppSurvivesALostBucket(t *testing.T) {
 	})
 }
 
-// n1 has old files and --start. It hears that n2 and n3 use another specification.
+// n1 boots with old config files and --start. Heartbeats tell it that n2 and n3 use another
+// specification.
 func TestOldFilesStartNoLocalCopyAfterALostBucket(t *testing.T) {
 	c := clusterWith(t, distributedApp(baseSpec), localApp)
 	c.bootAll()
@@ -308,7 +311,8 @@ func TestOldFilesStartNoLocalCopyAfterALostBucket(t *testing.T) {
 	}
 }
 
-// No node has used the specification since it booted, and the first repairs are lost.
+// No node has used the specification since booting, and the first writes that repair the record are
+// lost.
 func TestDamagedSpecIsRepairedAtAColdStart(t *testing.T) {
 	c := clusterWith(t, startedAtBoot(distributedApp(myappSpec)))
 	c.bootAll()

@@ -11,13 +11,13 @@ import (
 	"github.com/regent/regent/policy/status"
 )
 
-// The store has lost the newest value of the app's record. A node boots that was down when this
-// value was written. It hears that another node runs the app with a later epoch.
-func TestOutdatedRecordGivesNoRight(t *testing.T) {
+// The store has lost the newest value of the app's record. A node boots that was down when this value
+// was written. That node learns from a heartbeat that another node runs the app with a later epoch.
+func TestOutdatedRecordStartsNoSecondCopy(t *testing.T) {
 	c := threeNodesWith(t, func(s *policy.Spec) { s.Groups = [][]node.Name{{"n1@h"}, {"n3@h"}, {"n2@h"}} }, often)
 	c.starts("n1", "n2", "n3")
 	key := policy.AppKey("myapp")
-	old := c.records[key] // n1 owns it
+	old := c.records[key] // n1 is the owner in this record
 	c.node("n3").kill()
 	c.run(time.Second)
 	c.node("n1").kill()
@@ -67,7 +67,7 @@ func TestAppIsNeverBothLocalAndDistributed(t *testing.T) {
 		c := newCluster(t, "n1@h", "n2@h", "n3@h")
 		c.spec.Groups = [][]node.Name{{"n1@h"}, {"n2@h"}}
 		c.conf = func(cfg *machine.Config) {
-			if cfg.Self == "n3@h" { // its files are older than the entry of the app
+			if cfg.Self == "n3@h" { // n3's config files do not list the app as distributed yet
 				cfg.Apps = []machine.AppConfig{{App: "myapp", Defined: true, Type: policy.Temporary, Start: true}}
 				cfg.Specification = c.applied(nil)
 			}
@@ -114,7 +114,7 @@ func TestAppliedSpecBeatsOldFilesAfterAPowerFailure(t *testing.T) {
 	}
 }
 
-// An app becomes distributed while a node that has it as a local one is cut off.
+// An app becomes distributed while a node is cut off. That node still treats the app as local.
 func TestNoLocalCopyBesideADistributedOne(t *testing.T) {
 	my := specOf("myapp", "n2", "n3")
 	for _, how := range []string{"load", "apply where the app is unknown", "apply where it was dropped", "started after the cut"} {
@@ -178,7 +178,8 @@ func TestBootWaitsForHeartbeats(t *testing.T) {
 	}
 }
 
-// An app is made local, and n3 is restarted to run it so. Then the operator rolls the change back.
+// An app is made local, and n3 is restarted to run a local copy. Then the operator rolls the change
+// back.
 func TestRollbackWaitsForTheLocalCopy(t *testing.T) {
 	c := clusterWith(t, distributedApp(baseSpec), distributedApp(myappSpec))
 	c.bootAll()
@@ -193,8 +194,9 @@ func TestRollbackWaitsForTheLocalCopy(t *testing.T) {
 	c.wantAtMostOneCopyFor(10 * time.Second)
 }
 
-// n3 runs a local app and is cut off. n1 has no such app, is restarted, and gets the apply.
-func TestApplyAtANodeWithoutTheLocalApp(t *testing.T) {
+// n3 runs a local app and is cut off. n1 does not know that app. n1 restarts and gets a config apply
+// that makes the app distributed.
+func TestApplyAtANodeWithoutTheAppStartsNoSecondCopy(t *testing.T) {
 	withAndWithout(t, "a restart", func(t *testing.T, restarted bool) {
 		c := clusterWith(t, distributedApp(baseSpec), localApp)
 		c.conf = func(cfg *machine.Config) {
@@ -210,7 +212,7 @@ func TestApplyAtANodeWithoutTheLocalApp(t *testing.T) {
 		}
 		c.applyAt("n1", baseSpec, specOf("myapp", "n2", "n3"))
 		if c.records[policy.ConfigKey()].Config.Spec("myapp") == nil {
-			return // refused
+			return // n1 has refused the change, which is safe too
 		}
 		c.starts("n2")
 		c.run(time.Minute)
@@ -218,7 +220,8 @@ func TestApplyAtANodeWithoutTheLocalApp(t *testing.T) {
 	})
 }
 
-// After the apply, n1 is restarted with --start. It hears that n3 still runs its local copy.
+// A config apply makes the app distributed, and n1 restarts with --start. n1 learns that n3 still runs
+// its local copy.
 func TestRestartedNodeWaitsForTheLocalCopy(t *testing.T) {
 	for name, files := range map[string][]policy.Spec{"old files": nil, "new files": {myappSpec}} {
 		t.Run(name, func(t *testing.T) {
@@ -230,7 +233,8 @@ func TestRestartedNodeWaitsForTheLocalCopy(t *testing.T) {
 	}
 }
 
-// The apply is taken back before the local copy on n3 is gone.
+// The operator makes the app distributed, and rolls that back while the local copy on n3 is still
+// stopping.
 func TestRollbackReachesAnAppThatStillStops(t *testing.T) {
 	c := stoppingLocalCopy(t)
 	c.applyAt("n1", baseSpec)
@@ -241,7 +245,8 @@ func TestRollbackReachesAnAppThatStillStops(t *testing.T) {
 	}
 }
 
-// n3 loses power while its local copy stops. The others wait for it, and must say so.
+// n3 loses power while its local copy stops. The other nodes wait for n3, and their explanation must
+// name n3.
 func TestWhyNamesTheNodeWithTheLocalCopy(t *testing.T) {
 	c := stoppingLocalCopy(t)
 	c.node("n3").kill()
@@ -255,7 +260,7 @@ func TestWhyNamesTheNodeWithTheLocalCopy(t *testing.T) {
 	}
 }
 
-// n1 was restarted after the apply. Then it misses a second of the heartbeats of n3.
+// n1 restarts after the app became distributed. Then n1 misses n3's heartbeats for one second.
 func TestRestartedNodeWaitsForASilentLocalCopy(t *testing.T) {
 	c := stoppingLocalCopy(t)
 	n1 := c.node("n1")
@@ -314,8 +319,8 @@ func TestRecordThatLostItsOwnerStartsNoSecondCopy(t *testing.T) {
 	}
 }
 
-// The owner's session record is set back to a value of its earlier process. That looks like a proof
-// of death, and the owner does not see it.
+// The owner's session record is overwritten with a value from the node's earlier process. That looks
+// like a proof of death, and the owner does not see the change.
 func TestOldSessionRecordIsNoProofOfDeath(t *testing.T) {
 	for _, state := range []policy.SessionState{policy.SessionLive, policy.SessionDead} {
 		t.Run(string(state), func(t *testing.T) {

@@ -10,9 +10,9 @@ import (
 	"github.com/regent/regent/policy/node"
 )
 
-// A node that is cut off gets a command. The caller goes away, or waits in vain. When the node
+// A node that is cut off gets a command. The caller disconnects, or the command times out. When the node
 // reconnects, the command must have no effect.
-func TestCommandsEndWithTheirCallers(t *testing.T) {
+func TestAbandonedCommandsHaveNoLaterEffect(t *testing.T) {
 	for name, cmd := range map[string]machine.Command{
 		"stop":     {Verb: machine.VerbStop, App: "myapp", All: true},
 		"takeover": {Verb: machine.VerbTakeover, App: "myapp"},
@@ -53,8 +53,9 @@ func TestCommandsEndWithTheirCallers(t *testing.T) {
 	}
 }
 
-// A new cluster has no quorum yet, and an operator tries a start.
-func TestGivenUpStartKeepsTheBootStart(t *testing.T) {
+// A new cluster has no quorum yet, and an operator gives a start command. When that command times out,
+// --start must still apply.
+func TestTimedOutStartDoesNotCancelTheStartAtBoot(t *testing.T) {
 	for _, manual := range []bool{false, true} {
 		t.Run(fmt.Sprint(manual), func(t *testing.T) {
 			c := clusterWith(t, startedAtBoot(distributedApp(myappSpec)))
@@ -79,7 +80,7 @@ func TestGivenUpStartKeepsTheBootStart(t *testing.T) {
 }
 
 // An operator repeats a stop while there is no quorum.
-func TestStopsThatAreGivenUpChangeNothing(t *testing.T) {
+func TestTimedOutStopsChangeNothing(t *testing.T) {
 	for _, stops := range []int{1, 2} {
 		t.Run(fmt.Sprint(stops), func(t *testing.T) {
 			c := threeNodes(t, often, "n1", "n2", "n3")
@@ -97,7 +98,7 @@ func TestStopsThatAreGivenUpChangeNothing(t *testing.T) {
 }
 
 // After a power failure n1 is back first. An operator tries a start while n1 is in its barrier.
-func TestStartInTheBarrierKeepsTheBootStart(t *testing.T) {
+func TestStartInTheBarrierDoesNotCancelTheStartAtBoot(t *testing.T) {
 	withAndWithout(t, "a start by hand", func(t *testing.T, manual bool) {
 		c := clusterWith(t, startedAtBoot(distributedApp(specOf("myapp", "n1", "n2"))))
 		c.sync = machine.Sync{Optional: []node.Name{"n2@h", "n3@h"}, Timeout: policy.Timeout(5 * time.Second), Defined: true}
@@ -115,8 +116,9 @@ func TestStartInTheBarrierKeepsTheBootStart(t *testing.T) {
 	})
 }
 
-// The app can't start on n1. A command there is given up, and must not move the app later.
-func TestGivenUpCommandKeepsTheFailure(t *testing.T) {
+// The app can't start on n1. A start or takeover command on n1 times out, and must not move the app
+// later.
+func TestTimedOutCommandDoesNotClearAFailedStart(t *testing.T) {
 	for _, verb := range []machine.Verb{machine.VerbStart, machine.VerbTakeover} {
 		withAndWithout(t, string(verb), func(t *testing.T, called bool) {
 			c := clusterWith(t, startedAtBoot(distributedApp(myappSpec)))
@@ -137,9 +139,9 @@ func TestGivenUpCommandKeepsTheFailure(t *testing.T) {
 	}
 }
 
-// A takeover with the restart type permanent is given up. The app stays temporary, so no node exits
-// when the app ends.
-func TestGivenUpCommandKeepsTheType(t *testing.T) {
+// A takeover with the restart type permanent times out. The app stays temporary, so no node exits when
+// the app ends.
+func TestTimedOutTakeoverKeepsTheRestartType(t *testing.T) {
 	c := threeNodes(t, machine.Restart{}, "n1", "n2", "n3")
 	n2 := c.node("n2")
 	n2.disconnect()
@@ -174,8 +176,9 @@ func TestTakeoverSucceedsAfterASlowStop(t *testing.T) {
 	}
 }
 
-// A start at a standby without a quorum is given up. It must not end the failover timeout later.
-func TestGivenUpStartKeepsTheTimeout(t *testing.T) {
+// A start command times out on a standby that has no quorum. The command must not cut the failover
+// timeout short later.
+func TestTimedOutStartKeepsTheFailoverTimeout(t *testing.T) {
 	withAndWithout(t, "a start", func(t *testing.T, start bool) {
 		c := awaitingN1(t)
 		c.node("n2").disconnect()

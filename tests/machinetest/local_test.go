@@ -9,7 +9,8 @@ import (
 	"github.com/regent/regent/policy/machine"
 )
 
-// refiledWithoutN3 makes myapp distributed by new files, while n3 runs it and is cut off.
+// refiledWithoutN3 makes myapp distributed by changing the config files, while n3 runs it and is cut
+// off.
 func refiledWithoutN3(t *testing.T) *cluster {
 	c := clusterWith(t, distributedApp(baseSpec), startedAtBoot(localApp))
 	c.bootAll()
@@ -76,7 +77,7 @@ func TestNoLocalStartJustAfterACut(t *testing.T) {
 	c.wantInTrace("could not be written in time")
 }
 
-// The machine of n3 dies without a local copy. n1 has restarted since, and has never heard n3.
+// The machine of n3 dies without a local copy. n1 has restarted since, and has had no heartbeat from n3.
 func TestDeadMachineWithoutALocalCopyBlocksNothing(t *testing.T) {
 	c := clusterWith(t, distributedApp(baseSpec), startedAtBoot(localApp))
 	c.bootAll()
@@ -132,7 +133,7 @@ func TestEpochsStillGrowAfterTheAppWasLocal(t *testing.T) {
 }
 
 // An earlier call of -eval has taken long, and the node was cut off meanwhile.
-func TestLocalStartByEvalOutlastsACut(t *testing.T) {
+func TestLocalStartByEvalSurvivesANetworkCut(t *testing.T) {
 	c := clusterWith(t, distributedApp(baseSpec), localApp)
 	c.bootAll()
 	n1 := c.node("n1")

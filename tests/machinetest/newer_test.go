@@ -45,7 +45,7 @@ func TestNewerNodesDoNotWaitForOlderOnes(t *testing.T) {
 	c.runsOn(t, "n1")
 }
 
-// Each node is upgraded to a version that computes another digest of the same specification. The
+// Each node is upgraded to a version that computes a different digest of the same specification. The
 // specification came from the files or from a command.
 func TestUpgradeThatChangesTheDigestEndsNoNode(t *testing.T) {
 	for name, applied := range map[string]bool{"of the files": false, "applied": true} {
@@ -77,7 +77,7 @@ func TestUpgradeThatChangesTheDigestEndsNoNode(t *testing.T) {
 	}
 }
 
-// An older node applies a specification.
+// When an older node applies a specification, it must keep the fields that only newer versions know.
 func TestApplyKeepsNewerFields(t *testing.T) {
 	c := clusterWith(t, distributedApp(baseSpec), distributedApp(myappSpec))
 	c.bootAll()
@@ -94,7 +94,7 @@ func TestApplyKeepsNewerFields(t *testing.T) {
 	}
 }
 
-// A node that can't read the specification any more must not act on the one that it had.
+// A node that can't read the specification any more must not act on the version that it read earlier.
 func TestOldNodeDoesNotActOnAnOutdatedSpec(t *testing.T) {
 	t.Run("starts no local copy", func(t *testing.T) {
 		c := clusterWith(t, distributedApp(baseSpec), localApp)

@@ -39,7 +39,7 @@ func TestStartTimeoutMovesTheApp(t *testing.T) {
 	c.wantShownEverywhere(status.AppRunning, policy.Condition{})
 }
 
-func TestStartTimeoutOfALocalApp(t *testing.T) {
+func TestStartTimeoutAppliesToALocalApp(t *testing.T) {
 	c := withStartLimit(t, localApp, 20*time.Second)
 	for _, n := range c.nodes {
 		n.slowStart = time.Hour
@@ -50,7 +50,7 @@ func TestStartTimeoutOfALocalApp(t *testing.T) {
 	c.wantInTrace("not complete after 20s")
 }
 
-func TestSlowRestartIsStarting(t *testing.T) {
+func TestSlowRestartIsShownAsStarting(t *testing.T) {
 	c := withStartLimit(t, distributedApp(myappSpec), time.Hour)
 	c.bootAll()
 	c.node("n1").slowStart = 6 * time.Minute
@@ -61,7 +61,8 @@ func TestSlowRestartIsStarting(t *testing.T) {
 	c.runsOn(t, "n1")
 }
 
-// Each start, and finding each hang, takes longer than restart.within.
+// Repeated hangs are a crash loop, even if each start and each detection of a hang take longer than
+// restart.within.
 func TestHangsAreACrashLoop(t *testing.T) {
 	c := withStartLimit(t, distributedApp(myappSpec), time.Minute)
 	c.bootAll()

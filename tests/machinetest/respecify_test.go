@@ -40,7 +40,7 @@ func (c *cluster) restart(name string) {
 	c.starts(name)
 }
 
-// returns are the ways in which a node can come back to an app.
+// returns lists the ways in which a node can become available for an app again.
 var returns = map[string]func(c *cluster, n *testNode){
 	"restarted": func(c *cluster, n *testNode) { c.restart(n.name.Base()) },
 	"cut off": func(c *cluster, n *testNode) {
@@ -65,8 +65,8 @@ func TestApplyMovesNothing(t *testing.T) {
 	for _, tc := range []struct {
 		name     string
 		play     func(c *cluster)
-		list     []string // the first list
-		on, best string   // where the app runs after play, and the best node of the last list
+		list     []string // the initial node list
+		on, best string   // where the app runs after play(), and the best node of the final list
 	}{
 		{"the list is reordered", func(c *cluster) {
 			c.starts(all...)
@@ -122,8 +122,9 @@ func TestApplyMovesNothing(t *testing.T) {
 	}
 }
 
-// The app is local in the files, and distributed in the applied specification. The power fails.
-func TestOldFilesKeepTheStart(t *testing.T) {
+// The app is local in the files, and distributed in the applied specification. The app must start again
+// after a power failure.
+func TestStartAtBootWorksWithOutdatedFiles(t *testing.T) {
 	c := clusterWith(t, distributedApp(baseSpec), startedAtBoot(localApp))
 	c.bootAll()
 	c.stopAll()
@@ -154,8 +155,9 @@ func TestRemovedAppStaysRemoved(t *testing.T) {
 	c.wantCopies(0)
 }
 
-// The app is local in the files, and load/2 has made it distributed. The nodes restart one by one.
-func TestLoadedAppKeepsTheStart(t *testing.T) {
+// The app is local in the files, and the load command has made it distributed. The nodes restart one by
+// one.
+func TestLoadedAppStaysStartedAfterNodeRestarts(t *testing.T) {
 	c := clusterWith(t, distributedApp(baseSpec), localApp)
 	c.bootAll()
 	my := myappSpec
@@ -205,7 +207,7 @@ func TestBootStartOfAnAppThatIsAppliedLater(t *testing.T) {
 	c.wantCopies(1)
 }
 
-// An apply replaces what load/2 said about an app, also if the same files were applied before.
+// A config apply overrides an earlier load command, even if the same files were applied before.
 func TestRepeatedApplyReplacesALoad(t *testing.T) {
 	withAndWithout(t, "an earlier apply", func(t *testing.T, earlier bool) {
 		c := clusterWith(t, distributedApp(myappSpec))
@@ -264,7 +266,7 @@ func TestStaleNodeLosesAfterALostBucket(t *testing.T) {
 
 // n2 and n3 remember more changes of the specification than the new bucket has, but their changes are
 // older.
-func TestApplyInANewBucketStays(t *testing.T) {
+func TestSpecAppliedInANewBucketBeatsOlderSpecs(t *testing.T) {
 	c := clusterWith(t, distributedApp(myappSpec))
 	c.bootAll()
 	c.node("n1").disconnect()
@@ -351,7 +353,8 @@ func TestReturnOfANodeMovesNoAppLater(t *testing.T) {
 	}
 }
 
-// n3 leaves the app to its equal n2, which has not returned and so takes nothing over.
+// n3 lets n2, which has equal priority, have the app. But only a node that has just returned takes an
+// app over, so n2 does nothing.
 func TestPermitAtAnEqualNodeIsAnswered(t *testing.T) {
 	c := clusterWith(t, permanentApp(0))
 	c.bootAll()

@@ -79,7 +79,8 @@ var (
 
 func startedAtBoot(a machine.AppConfig) machine.AppConfig { a.Start = true; return a }
 
-// withAndWithout runs a test twice. The run without the cause is the control.
+// withAndWithout runs a test twice, with and without the named condition. The run without it is the
+// control.
 func withAndWithout(t *testing.T, cause string, test func(t *testing.T, with bool)) {
 	t.Run("without "+cause, func(t *testing.T) { test(t, false) })
 	t.Run("with "+cause, func(t *testing.T) { test(t, true) })

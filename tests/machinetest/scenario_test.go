@@ -77,8 +77,8 @@ func scenarioCluster(t *testing.T, d *datadriven.TestData) *cluster {
 	return c
 }
 
-// scenarioApp adds an app. Its groups are in order of priority, with + between equals. An app
-// without groups is local.
+// scenarioApp adds an app. Its groups are in order of priority, with + between nodes of equal priority.
+// An app without groups is local.
 func scenarioApp(t *testing.T, c *cluster, d *datadriven.TestData) {
 	spec := c.spec
 	a := machine.AppConfig{Spec: &spec, Defined: true, Type: c.kind}
@@ -155,7 +155,7 @@ func typeIn(words []string) policy.RestartType {
 	return ""
 }
 
-// groupsOf reads a list in order of priority, with + between equals.
+// groupsOf parses a node list in order of priority, with + between nodes of equal priority.
 func groupsOf(vals []string) (groups [][]node.Name) {
 	for _, g := range vals {
 		var group []node.Name
@@ -261,9 +261,9 @@ func scenarioVerb(t *testing.T, n *testNode, verb string, apps []policy.App, res
 	case "slow-start":
 		n.slowStart = duration(t, rest[0])
 	case "unknown":
-		n.unknown = 4 // the first write and its repeats
+		n.unknown = 4 // the first write and its retries
 	case "lose":
-		n.lose = 4 // the first write and its repeats
+		n.lose = 4 // the first write and its retries
 	case "late":
 		n.late = duration(t, rest[0])
 	case "slept":

@@ -26,7 +26,8 @@ func wrong[T any](name string, field *T, values ...T) (list []wrongValue) {
 }
 
 // wrongValues returns a copy of a record, and the ways to damage that copy. It leaves out values that
-// package kv refuses or takes for a newer version, well-formed orders, and forged proofs of death.
+// package kv refuses or takes for a newer version, values that look like valid commands, and forged
+// proofs of death.
 func (c *cluster) wrongValues(key policy.Key) (policy.Record, []wrongValue) {
 	record, other := c.records[key], c.records[policy.NodeKey("n3@h")].Node
 	switch key.Kind {
@@ -110,7 +111,8 @@ func wrongInConfig(r *policy.SpecRecord) []wrongValue {
 	)
 }
 
-// ownedByN2 makes a cluster whose app was moved to n2. So one standby is better, and one is worse.
+// ownedByN2 makes a cluster whose app was moved to n2. One standby then has a higher priority than the
+// owner, and one has a lower priority.
 func ownedByN2(t *testing.T, applied bool) *cluster {
 	c := clusterWith(t, startedAtBoot(distributedApp(myappSpec)))
 	for _, n := range c.nodes {
@@ -147,7 +149,7 @@ func TestOneWrongValueStartsNoSecondCopy(t *testing.T) {
 		_, values := ownedByN2(t, name == "applied").wrongValues(key)
 		for i, v := range values {
 			if t.Failed() {
-				return // each app that stays down costs half an hour of virtual time
+				return // stop early, because each further failure simulates half an hour
 			}
 			for _, fate := range []string{"healthy", "paused", "killed", "all killed"} {
 				t.Run(name+"/"+v.name+"/"+fate, func(t *testing.T) {
@@ -161,8 +163,8 @@ func TestOneWrongValueStartsNoSecondCopy(t *testing.T) {
 	}
 }
 
-// survives writes a damaged record. Some damage does harm only later, so a failover and a power
-// failure follow.
+// survives writes a damaged record and checks that the cluster recovers. Some damage does harm only
+// later, so a failover and a power failure follow.
 func (c *cluster) survives(record policy.Record, fate string) {
 	owner := c.node("n2")
 	c.rev++

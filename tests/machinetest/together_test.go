@@ -11,7 +11,7 @@ import (
 	"github.com/regent/regent/policy/status"
 )
 
-// groupCluster runs the group vip, myapp. Only myapp is started at boot.
+// groupCluster runs the apps vip and myapp as a group. Only myapp is started at boot.
 type groupCluster struct {
 	*cluster
 	steps []string // +APP@NODE when a start is complete, -APP@NODE when the instance is gone
@@ -78,7 +78,7 @@ func TestCommandsActOnTheGroup(t *testing.T) {
 	}
 }
 
-func TestCrashOfAFollower(t *testing.T) {
+func TestCrashLoopOfOneMemberAffectsTheWholeGroup(t *testing.T) {
 	for setting, want := range map[policy.CrashLoop]string{policy.CrashNextNode: groupToN2, policy.CrashEndNode: groupToN2, policy.CrashStop: "-myapp@n1 -vip@n1"} {
 		g := bootGroup(t, func(_ *cluster, a *machine.AppConfig) {
 			a.Spec.OnCrashLoop, a.Restart = setting, machine.Restart{Max: 1, Within: time.Minute}
@@ -105,7 +105,7 @@ func TestGroupNeedsANodeThatRunsAllMembers(t *testing.T) {
 	}).wantSteps("+vip@n1 -vip@n1 +vip@n2 +myapp@n2")
 }
 
-func TestAfterOnlyOrdersStarts(t *testing.T) {
+func TestAfterSettingAffectsOnlyTheStartOrder(t *testing.T) {
 	for _, app := range []machine.AppConfig{distributedApp(myappSpec), localApp} {
 		app.After = []policy.App{"base"}
 		c := clusterWith(t, distributedApp(specOf("base", "n2", "n1")), app)

@@ -49,8 +49,8 @@ func TestOwnerWithAnIsolatedServerKeepsItsApp(t *testing.T) {
 	})
 }
 
-// The record is damaged, and its owner can read it through no server. Nobody takes the app, since
-// the owner renews its lease.
+// The record is damaged, and its owner can't read it through any server. Nobody takes the app, since the
+// owner renews its lease.
 func TestNobodyTakesTheAppOfANodeThatCannotRead(t *testing.T) {
 	c := threeNodes(t, often, "n1", "n2", "n3")
 	n1 := c.node("n1")
@@ -213,7 +213,7 @@ func TestNodeThatCannotReadDelaysNoNewApp(t *testing.T) {
 	c.wantCopies(1)
 }
 
-// A start failed once on the best node. Later that node can't read, and the owner dies.
+// A start failed once on the best node. Later that node can't read the records, and the owner dies.
 func TestOldFailureDoesNotHideAnUnreadableStore(t *testing.T) {
 	withAndWithout(t, "a failed start", func(t *testing.T, failed bool) {
 		c := clusterWith(t, startedAtBoot(distributedApp(myappSpec)))

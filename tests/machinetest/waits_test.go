@@ -38,9 +38,9 @@ func TestHangingStartCountsAsFailed(t *testing.T) {
 	}
 }
 
-// A node that writes its state file too slowly gives the app back. It must not take the app again
-// and again.
-func TestSlowDiskTakesNoAppTwice(t *testing.T) {
+// A node that writes its state file too slowly releases the app. It must not take the app again and
+// again.
+func TestNodeWithASlowDiskDoesNotKeepTakingTheApp(t *testing.T) {
 	c := threeNodes(t, often, "n1", "n2", "n3")
 	n1 := c.node("n1")
 	n1.kill()
@@ -57,8 +57,8 @@ func TestSlowDiskTakesNoAppTwice(t *testing.T) {
 	c.runsOn(t, "n1")
 }
 
-// The owner rewrote a damaged record, but could not write the new epoch to its disk. After a crash
-// it can't start the app again.
+// The owner rewrote a damaged record, but could not write the new epoch to its disk. So the owner can't
+// restart the app when the app crashes.
 func TestCrashedAppMovesIfItsEpochIsNotOnDisk(t *testing.T) {
 	c := threeNodes(t, often, "n1", "n2", "n3")
 	c.node("n1").diskFull = true
@@ -73,7 +73,7 @@ func TestCrashedAppMovesIfItsEpochIsNotOnDisk(t *testing.T) {
 
 // A node shuts down, and one of its apps needs minutes to stop. The other apps must not wait for
 // that one.
-func TestSlowStopHoldsNoOtherApp(t *testing.T) {
+func TestSlowStopDelaysNoOtherApp(t *testing.T) {
 	c := manyApps(t, "quick", "slow")
 	c.node("n1").slowStops = map[policy.App]time.Duration{"slow": 5 * time.Minute}
 	c.node("n1").call(machine.Command{Verb: machine.VerbShutdown})
@@ -102,8 +102,8 @@ func TestStartAtBootIsTriedAgain(t *testing.T) {
 	}
 }
 
-// The Timeout is infinite, so the app waits for its dead owner. Then the bucket is lost. Commands
-// must still move the app.
+// The failover timeout is infinite, so the app waits for its dead owner. Then the bucket is lost.
+// Commands must still move the app.
 func TestCommandsEndAnInfiniteWaitAfterALostBucket(t *testing.T) {
 	lose := func(t *testing.T) *cluster {
 		c := threeNodesWith(t, func(s *policy.Spec) { s.Timeout = policy.Infinite }, often, "n1", "n2", "n3")
@@ -290,7 +290,8 @@ func TestFailoverDespiteAPurgedSessionRecord(t *testing.T) {
 	c.wantCopies(1)
 }
 
-// The start hangs on all nodes but the last. That node gets its turn before others get a second.
+// The start hangs on all nodes but the last. The last node must get to try before any other node tries
+// again.
 func TestHangingStartsDoNotStarveAStandby(t *testing.T) {
 	for _, bad := range []int{2, 3} {
 		t.Run(fmt.Sprint(bad), func(t *testing.T) {
@@ -326,7 +327,7 @@ func TestPermitOfAFailedLocalAppIsAnswered(t *testing.T) {
 	}
 }
 
-// Nothing runs on the standby, and nothing is to be moved.
+// The app does not run on the standby, so withdrawing the standby's permission has nothing to wait for.
 func TestPermitFalseReturnsWhileNodesWaitForTheOwner(t *testing.T) {
 	c := awaitingN1(t)
 	answered := false
@@ -338,7 +339,7 @@ func TestPermitFalseReturnsWhileNodesWaitForTheOwner(t *testing.T) {
 	}
 }
 
-// The app waits without limit for n1. That node returns with a full disk, and is told to start it.
+// The app waits without limit for n1. That node returns with a full disk, and gets a start command.
 func TestOwnerReturningWithAFullDiskAnswersStart(t *testing.T) {
 	c := awaitingN1(t)
 	n1 := c.node("n1")

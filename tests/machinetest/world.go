@@ -14,7 +14,7 @@ import (
 // can prove a death at once, as a warden does.
 type World struct{ c *cluster }
 
-// Seen is one thing that can be seen from outside.
+// Seen is an event that can be observed from outside a node.
 type Seen struct {
 	What SeenKind
 	Node node.Name
@@ -22,16 +22,16 @@ type Seen struct {
 	Kind policy.StartKind
 	From node.Name
 	Call machine.CallID
-	Err  *machine.Refusal // of a reply
-	Code int              // of an exit
+	Err  *machine.Refusal // the error, if the event is a reply
+	Code int              // the exit code, if the event is an exit
 
 	Phase policy.Phase
 }
 
-// SeenKind says what was seen.
+// SeenKind is the kind of an observed event.
 type SeenKind string
 
-// The kinds of things that can be seen.
+// The kinds of observed events.
 const (
 	SeenUp      SeenKind = "up" // the node has passed its barrier
 	SeenExit    SeenKind = "exit"
@@ -46,8 +46,8 @@ const (
 	SeenReply   SeenKind = "reply"
 )
 
-// NewWorld makes a cluster whose nodes are down. configure may change the configuration of a node.
-// see gets everything that happens.
+// NewWorld makes a cluster whose nodes are down. The configure callback may change the configuration of
+// a node. The see callback receives every observable event.
 func NewWorld(t testing.TB, names []node.Name, apps []machine.AppConfig, configure func(*machine.Config), see func(Seen)) *World {
 	c := newCluster(t, names...)
 	c.apps, c.conf, c.muted, c.see = apps, configure, true, see
@@ -57,14 +57,14 @@ func NewWorld(t testing.TB, names []node.Name, apps []machine.AppConfig, configu
 	return &World{c}
 }
 
-// Embed makes all nodes voters of the store. Without a majority the store is lost. At first all
-// nodes are needed.
+// Embed makes all nodes voters of the store. Without a majority the store is unavailable. Its first
+// start needs all nodes.
 func (w *World) Embed() { w.c.voters, w.c.lost = len(w.c.nodes), true }
 
 // Boot starts a node.
 func (w *World) Boot(n string) { w.c.node(n).boot(); w.c.settle() }
 
-// Kill does what kill -9 does.
+// Kill ends a node process, as kill -9 does.
 func (w *World) Kill(n string) {
 	node := w.c.node(n)
 	node.kill()
@@ -78,7 +78,7 @@ func (w *World) Cut(n string) {
 	w.c.node(n).step(machine.Viewed{View: policy.View{Lost: "cut"}})
 }
 
-// Heal ends Cut.
+// Heal reconnects a node after Cut.
 func (w *World) Heal(n string) {
 	w.c.node(n).cut = false
 	w.c.node(n).snapshot()
@@ -115,7 +115,7 @@ func (w *World) Command(n string, cmd machine.Command) {
 	w.c.settle()
 }
 
-// End lets an app end by itself.
+// End simulates the exit of an app's process on a node.
 func (w *World) End(n string, app policy.App, normal bool) {
 	w.c.node(n).crash(app, normal)
 	w.c.settle()

@@ -55,11 +55,11 @@ echo "the script has ended with status $?"
 poweroff -f
 `
 
-// succeeded is on the console if the script has ended without an error.
+// succeeded is the text that appears on the console if the script has ended without an error.
 const succeeded = "the script has ended with status 0"
 
-// boot runs a shell script as root in a new machine. It returns the text of the console when the script
-// has ended or the machine was reset. The machine has regent, busybox, /modules/watchdog.ko and
+// boot runs a shell script as root in a new virtual machine. It returns the text of the console when the
+// script has ended or the machine was reset. The machine has regent, busybox, /modules/watchdog.ko and
 // /modules/softdog.ko. For each given package below tests/, it also has the program PACKAGE.test.
 func boot(t *testing.T, script string, packages ...string) string {
 	t.Helper()
@@ -95,8 +95,8 @@ func boot(t *testing.T, script string, packages ...string) string {
 		shell(`go test -c -vet=off -ldflags '-s -w' -o "$ROOT/bin/" ../` + p)
 	}
 	shell(packRoot)
-	// Emulation is slow, but needs no rights and also works inside another virtual machine.
-	// With -icount the machine's clock counts instructions, so a busy host causes no timeouts.
+	// Emulation is slow, but needs no privileges and also works inside another virtual machine. With
+	// -icount the machine's clock counts instructions, so a busy host causes no timeouts.
 	console := shell(`exec qemu-system-x86_64 -accel tcg -icount shift=0,sleep=off -m 1G -nodefaults -display none -serial stdio -no-reboot \
 		-kernel "$KERNEL/vmlinuz" -initrd "$ROOT/../initramfs" -append 'console=ttyS0 quiet panic=-1 no_timer_check'`)
 	t.Log(console)

@@ -43,7 +43,7 @@ func (r *rig) must(err error) {
 	}
 }
 
-// print returns when the lines are written or dropped.
+// print logs the lines and waits until they are written or dropped.
 func (r *rig) print(lines ...string) {
 	for _, line := range lines {
 		r.Add(line, false)
@@ -51,7 +51,8 @@ func (r *rig) print(lines ...string) {
 	r.toFiles.close(time.Now().Add(time.Minute))
 }
 
-// read returns the lines of all pages, and the last page with the warnings of all.
+// read returns the lines of all pages. It also returns the last page, with the warnings of all pages
+// added.
 func (r *rig) read(q policy.LogQuery) (lines []string, _ policy.LogPage) {
 	for warnings := ""; ; {
 		page, err := r.all.Read(r.t.Context(), "web", q)
@@ -124,7 +125,7 @@ func TestReaderContinuesAfterDamage(t *testing.T) {
 	}
 }
 
-func TestFloodOnAHangingDiskIsCounted(t *testing.T) {
+func TestLinesDroppedOnAHangingDiskAreCounted(t *testing.T) {
 	t.Parallel()
 	r, answers := newRig(t, t.TempDir(), 10<<20), make(chan struct{})
 	r.toFiles.write = func(text []byte) (int, error) { <-answers; return r.files.write(text) }

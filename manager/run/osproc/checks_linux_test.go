@@ -31,7 +31,7 @@ func awaitCondition(t *testing.T, i *run.Instance, text string) (c policy.Condit
 	return c
 }
 
-func TestExecCheckRunsLikeTheApp(t *testing.T) {
+func TestExecCheckUsesTheAppsEnvDirAndUser(t *testing.T) {
 	t.Parallel()
 	r, want := newRig("sleep", "1000"), "not ready: exit status 3: a blue /usr"
 	r.Command.Env, r.Command.Dir = map[string]string{"COLOR": "blue"}, "/usr"
@@ -42,7 +42,7 @@ func TestExecCheckRunsLikeTheApp(t *testing.T) {
 	awaitCondition(t, r.run(t), want)
 }
 
-// TestMain finds processes that are left.
+// This test relies on TestMain to detect leaked processes.
 func TestExecCheckIsBounded(t *testing.T) {
 	t.Parallel()
 	for _, script := range []string{"trap '' TERM; sleep 1000 & wait", "cat /dev/zero"} {
@@ -98,7 +98,7 @@ func TestNotifySocket(t *testing.T) {
 	if c := awaitCondition(t, i, "a bc"); len(c.StatusText) > 210 {
 		t.Errorf("a status of %d bytes", len(c.StatusText))
 	}
-	_, _ = conn.Write([]byte("WATCHDOG=1")) // failures count from now on
+	_, _ = conn.Write([]byte("WATCHDOG=1")) // from now on, a missed message is a failed health check
 	if e := i.Exit(); e.Normal || !strings.Contains(e.Reason, "has not sent WATCHDOG=1") {
 		t.Errorf("%+v", e)
 	}

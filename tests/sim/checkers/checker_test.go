@@ -443,7 +443,7 @@ func TestLostBucketExcusesOnlyUnknownLongerLeases(t *testing.T) {
 	})
 }
 
-func TestExcusesAfterAHostPauseAreLimited(t *testing.T) {
+func TestCheckerToleratesAHostPauseOnlyWithinLimits(t *testing.T) {
 	// start starts a second instance just when the owner's paused host continues.
 	start := func(w *world, b, paused PID) {
 		w.c.Slept(func(l PID) bool { return l == paused })

@@ -211,9 +211,9 @@ func get(ctx context.Context, address string) error {
 		return err
 	}
 	defer func() { _ = reply.Body.Close() }()
-	_, err = io.Copy(io.Discard, io.LimitReader(reply.Body, bytesMax)) // a server may hang after the header
 	if reply.StatusCode < 200 || reply.StatusCode > 399 {
-		return fmt.Errorf("HTTP status %d", reply.StatusCode)
+		return fmt.Errorf("HTTP status %d", reply.StatusCode) // don't read the body: after status 101, it ignores ctx
 	}
+	_, err = io.Copy(io.Discard, io.LimitReader(reply.Body, bytesMax)) // a server may hang after the header
 	return err
 }

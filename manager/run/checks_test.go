@@ -77,6 +77,11 @@ func TestNetworkProbesAreBounded(t *testing.T) {
 			w.WriteHeader(http.StatusServiceUnavailable)
 		case "/hang":
 			<-r.Context().Done()
+		case "/upgrade":
+			conn, _, _ := http.NewResponseController(w).Hijack()
+			_, _ = fmt.Fprint(conn, "HTTP/1.1 101 OK\r\nConnection: Upgrade\r\nUpgrade: x\r\n\r\n")
+			_, _ = conn.Read(make([]byte, 1)) // until the check closes the connection
+			_ = conn.Close()
 		case "/header":
 			w.Header().Set("Flood", strings.Repeat("x", 1<<20))
 		case "/flood":
@@ -88,6 +93,7 @@ func TestNetworkProbesAreBounded(t *testing.T) {
 	defer server.Close()
 	for path, want := range map[string]string{
 		"/": "<nil>", "/redirect": "<nil>", "/flood": "<nil>", "/broken": "HTTP status 503", "/header": "exceeded 65536", "/hang": "",
+		"/upgrade": "HTTP status 101",
 	} {
 		limit := time.Minute
 		if path == "/hang" {

@@ -105,6 +105,7 @@ func openApps(opts *Options, dataDir string, log *slog.Logger) (*apps, error) {
 	if err := a.prepareLimits(); err != nil {
 		return nil, err
 	}
+	osproc.RemoveOldSockets(a.files)
 	err := recreateDir(a.files, 0o700)
 	if err == nil && a.otherFiles != a.files {
 		err = recreateDir(a.otherFiles, 0o711)

@@ -17,7 +17,7 @@ import (
 // startChecks prepares the checks of an instance, and adds their variables to the execCall. end() returns
 // when no process of a check is left.
 func (r *Runner) startChecks(i *run.Instance, s run.Start, login NATS, id identity, call *execCall) (end func(), err error) {
-	checks, socket := r.Command.Checks, newNotifySocket()
+	checks, socket := r.Command.Checks, newNotifySocket(&r.closingSockets)
 	if checks.Ready.Notify || checks.Health.Notify {
 		if err := socket.open(r.Files, id, i.ShowStatus); err != nil {
 			return nil, fmt.Errorf("create NOTIFY_SOCKET, a Unix datagram socket: %w", err)

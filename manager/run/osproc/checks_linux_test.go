@@ -1,6 +1,7 @@
 package osproc
 
 import (
+	"errors"
 	"net"
 	"os"
 	"path/filepath"
@@ -104,5 +105,41 @@ func TestNotifySocket(t *testing.T) {
 	}
 	if _, err := os.Stat(filepath.Dir(path)); err == nil {
 		t.Error("the directory of the socket is left")
+	}
+}
+
+// Control stands for a read that hangs in the kernel: see notifySocket.close.
+func TestAppCanNotHangTheNotifySocket(t *testing.T) {
+	t.Parallel()
+	var open atomic.Int32
+	hangs, resume := make(chan struct{}), make(chan struct{})
+	defer close(resume)
+	for range hangingMax {
+		n := newNotifySocket(&open)
+		if err := n.open(t.TempDir(), identity{}, func(string) {}); err != nil {
+			t.Fatal(err)
+		}
+		raw, _ := n.conn.SyscallConn()
+		go func() { _ = raw.Control(func(uintptr) { hangs <- struct{}{}; <-resume }) }()
+		<-hangs
+		n.close()
+	}
+	if err := newNotifySocket(&open).open(t.TempDir(), identity{}, nil); !errors.Is(err, errSocketsHang) {
+		t.Errorf("one more socket: %v", err)
+	}
+}
+
+func TestSocketOfAKilledNodeIsRemoved(t *testing.T) {
+	t.Parallel()
+	n, files := newNotifySocket(new(atomic.Int32)), filepath.Join(t.TempDir(), strings.Repeat("long", 30))
+	if err := n.open(files, identity{}, nil); err != nil {
+		t.Fatal(err)
+	}
+	defer n.close()
+	for _, booting := range []string{files + "2", files} {
+		RemoveOldSockets(booting)
+		if _, err := os.Stat(n.dir); (err != nil) != (booting == files) {
+			t.Errorf("after the boot of %s: %v", booting, err)
+		}
 	}
 }

@@ -3,14 +3,18 @@ package osproc
 import (
 	"cmp"
 	"context"
+	"crypto/sha256"
 	"errors"
+	"fmt"
 	"net"
 	"os"
 	"path/filepath"
 	"strings"
+	"sync/atomic"
 	"time"
 
 	"github.com/regent/regent/manager/run"
+	"github.com/regent/regent/manager/run/private"
 )
 
 const (
@@ -24,18 +28,29 @@ type notifySocket struct {
 	dir      string
 	conn     *net.UnixConn
 	received map[string]chan struct{} // one channel per message; holds a value until a check has seen the message
+	closing  *atomic.Int32            // counts the app's sockets that are not closed yet, although their instance has ended
 }
 
-func newNotifySocket() *notifySocket {
-	return &notifySocket{received: map[string]chan struct{}{messageReady: make(chan struct{}, 1), messageAlive: make(chan struct{}, 1)}}
+// hangingMax limits the sockets of one app that can't be closed. Each costs the node a thread.
+const hangingMax = 16
+
+var errSocketsHang = errors.New("earlier instances have sent files that block their sockets. Restart the node")
+
+func newNotifySocket(closing *atomic.Int32) *notifySocket {
+	received := map[string]chan struct{}{messageReady: make(chan struct{}, 1), messageAlive: make(chan struct{}, 1)}
+	return &notifySocket{received: received, closing: closing}
 }
 
 func (n *notifySocket) open(parent string, id identity, showStatus func(string)) (err error) {
-	const pathMax = 103 // longest socket path that works on every OS
-	if len(parent+"/notify-4294967295/s") > pathMax {
-		parent = "/tmp"
+	if n.closing.Load() >= hangingMax {
+		return errSocketsHang
 	}
-	if n.dir, err = os.MkdirTemp(parent, "notify-"); err != nil { // mode 0700
+	const pathMax = 103 // longest socket path that works on every OS
+	prefix := "notify-"
+	if len(parent+"/notify-4294967295/s") > pathMax {
+		parent, prefix = filepath.Split(shortPrefix(parent))
+	}
+	if n.dir, err = os.MkdirTemp(parent, prefix); err != nil { // mode 0700
 		return err
 	}
 	path := filepath.Join(n.dir, "s")
@@ -48,9 +63,27 @@ func (n *notifySocket) open(parent string, id identity, showStatus func(string))
 	return nil
 }
 
+// shortPrefix begins the paths of the sockets for which Runner.Files is too long.
+func shortPrefix(files string) string {
+	return fmt.Sprintf("/tmp/regent-notify-%.8x-", sha256.Sum256([]byte(files)))
+}
+
+// RemoveOldSockets removes the sockets that a killed node has left outside of Runner.Files.
+func RemoveOldSockets(files string) {
+	dirs, _ := filepath.Glob(shortPrefix(files) + "*")
+	for _, dir := range dirs {
+		if _, err := private.Tree(dir); err == nil { // every user can make such a directory
+			_ = os.RemoveAll(dir)
+		}
+	}
+}
+
+// close does not wait. An app can send a file whose closing never ends, such as a connection with
+// SO_LINGER. The kernel closes that file inside the node's Read or Close.
 func (n *notifySocket) close() {
 	if n.conn != nil {
-		_ = n.conn.Close()
+		n.closing.Add(1)
+		go func() { _ = n.conn.Close(); n.closing.Add(-1) }()
 	}
 	_ = os.RemoveAll(n.dir) // does nothing without a directory
 }
@@ -59,7 +92,7 @@ func (n *notifySocket) close() {
 // with a message.
 func (n *notifySocket) read(showStatus func(string)) {
 	buffer := make([]byte, 4096)
-	for count := 1; ; count++ {
+	for lines := 0; ; {
 		size, err := n.conn.Read(buffer)
 		if errors.Is(err, net.ErrClosed) {
 			return
@@ -72,9 +105,9 @@ func (n *notifySocket) read(showStatus func(string)) {
 			case n.received[line] <- struct{}{}:
 			default:
 			}
-		}
-		if count%50 == 0 {
-			time.Sleep(floodPause)
+			if lines++; lines%100 == 0 {
+				time.Sleep(floodPause)
+			}
 		}
 	}
 }

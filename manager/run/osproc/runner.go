@@ -20,6 +20,7 @@ import (
 	"os"
 	"runtime"
 	"strings"
+	"sync/atomic"
 	"syscall"
 	"time"
 
@@ -44,6 +45,8 @@ type Runner struct {
 	Output func(line string, stderr bool)
 	// OnStart is called for each instance before Output gets its first line. It may be nil.
 	OnStart func(run.Start)
+
+	closingSockets atomic.Int32
 }
 
 // Groups records every process group, so that another process can kill the group if the node dies.

@@ -23,10 +23,11 @@ const wireVersion = 1
 // facts.
 const (
 	heartbeatSizeMax = 1 << 20
-	idMax            = 64  // IDs of session and process; a UUID has 36 bytes
-	labelMax         = 256 // digest, version, bucket
-	textMax          = 512 // one error, or one reason for waiting
-	waitMax          = 256 // number of reasons for waiting
+	idMax            = 64        // IDs of session and process; a UUID has 36 bytes
+	labelMax         = 256       // digest, version, bucket
+	textMax          = 512       // one error, or one reason for waiting
+	appTextsMax      = 128 << 10 // the texts of all apps together
+	waitMax          = 256       // number of reasons for waiting
 )
 
 // Errors of encodeHeartbeat and decodeHeartbeat.
@@ -53,6 +54,12 @@ func encodeHeartbeat(b machine.Heartbeat) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
+	var texts []*string
+	for i := range b.Apps {
+		a := &b.Apps[i]
+		texts = append(texts, &a.Error, &a.Crashes.Last.Reason, &a.StatusText, &a.Check)
+	}
+	policy.ShortenTexts(texts, appTextsMax)
 	data, err := marshalHeartbeat(b)
 	if !errors.Is(err, errTooLarge) {
 		return data, err

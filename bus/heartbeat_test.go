@@ -208,11 +208,24 @@ func TestErrorTextsNeverBlockAHeartbeat(t *testing.T) {
 	}
 
 	b.Apps = nil
-	for i := range 3000 {
+	for i := range 6000 {
 		b.Apps = append(b.Apps, machine.AppHeartbeat{App: appNo(i), Unable: status.StandingFailed, Error: strings.Repeat("e", 500)})
 	}
-	if got = roundTrip(t, b); len(got.Apps) != 3000 || got.Apps[0].Error != "" || got.Waiting != nil {
+	if got = roundTrip(t, b); len(got.Apps) != 6000 || got.Apps[0].Error != "" || got.Waiting != nil {
 		t.Errorf("%d apps, error %q, waiting %d: want all apps without texts", len(got.Apps), got.Apps[0].Error, len(got.Waiting))
+	}
+}
+
+func TestHeartbeatOfAThousandCrashingApps(t *testing.T) {
+	b, reason := fullBeat(), "crash loop: "+strings.Repeat("e", 500)
+	b.Apps = nil
+	for i := range 1000 {
+		crashes := machine.CrashReport{Last: status.Exit{Reason: reason}, Restarts: 3}
+		b.Apps = append(b.Apps, machine.AppHeartbeat{App: appNo(i), Error: reason, Crashes: crashes})
+	}
+	data, _ := encodeHeartbeat(b)
+	if a := roundTrip(t, b).Apps[999]; len(data) > heartbeatSizeMax/2 || a.Crashes.Restarts != 3 || !strings.HasPrefix(a.Error, "crash loop: ") {
+		t.Errorf("%d bytes, and the last app is %+v", len(data), a)
 	}
 }
 

@@ -53,7 +53,26 @@ func (d Document) Complete(downVoters []node.Name) Document {
 	slices.SortFunc(d.Nodes, func(a, b Node) int { return cmp.Compare(a.Name, b.Name) })
 	slices.SortFunc(d.Apps, func(a, b App) int { return cmp.Compare(a.Name, b.Name) })
 	d.dropStrangers(downVoters)
+	d.shortenTexts()
 	return d
+}
+
+// textsMax limits the texts of all apps together, in bytes. The document must fit into one NATS message.
+const textsMax = 384 << 10
+
+func (d *Document) shortenTexts() {
+	var texts []*string
+	for i := range d.Apps {
+		a := &d.Apps[i]
+		texts = append(texts, &a.Error, &a.StatusText, &a.Check)
+		if a.LastExit != nil {
+			texts = append(texts, &a.LastExit.Reason)
+		}
+		for j := range a.Candidates {
+			texts = append(texts, &a.Candidates[j].Error)
+		}
+	}
+	policy.ShortenTexts(texts, textsMax)
 }
 
 // sorted returns a sorted copy. An empty one is [] in JSON, not null.

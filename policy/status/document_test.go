@@ -7,6 +7,7 @@ import (
 	"os"
 	"path/filepath"
 	"reflect"
+	"strings"
 	"testing"
 
 	"github.com/regent/regent/policy"
@@ -124,5 +125,20 @@ func TestDocumentIsADeepCopyOfTheStatus(t *testing.T) {
 	doc.Nodes[1].Running[0] = "changed"
 	if want := classic(); !reflect.DeepEqual(s, want) {
 		t.Errorf("the machine's status changed to\n%+v", s)
+	}
+}
+
+// Random last lines can't be compressed, and the document must fit into one message.
+func TestStatusOfAThousandCrashingApps(t *testing.T) {
+	long := strings.Repeat("#", 400)
+	d := status.Document{Apps: []status.App{{Name: "a", Error: "a short error"}}}
+	for range 1000 {
+		candidates := []status.Candidate{{Error: long}, {Error: long}, {Error: long}}
+		d.Apps = append(d.Apps, status.App{Name: "b", Error: long, LastExit: &status.Exit{Reason: long}, Candidates: candidates})
+	}
+	got := d.Complete(nil)
+	text, _ := json.Marshal(got)
+	if n := bytes.Count(text, []byte("#")); n > 512<<10 || got.Apps[0].Error != "a short error" || d.Apps[1].LastExit.Reason != long {
+		t.Errorf("the texts have %d bytes, and the short one is %q", n, got.Apps[0].Error)
 	}
 }

@@ -31,6 +31,10 @@ type Logs struct {
 
 	apps                map[policy.App]*Log
 	filePace, printPace pace
+
+	// All apps share one lock. Otherwise each flood would keep a goroutine busy, and the renewal of the
+	// lease would wait behind all of them.
+	adding sync.Mutex
 }
 
 // Log receives the output of one app.
@@ -39,7 +43,7 @@ type Log struct {
 	toFiles, toPrint *queue
 	reading          chan struct{} // one reader at a time, because a hanging disk costs a thread for each
 
-	mu     sync.Mutex
+	mu     *sync.Mutex // Logs.adding
 	epoch  policy.Epoch
 	milli  int64  // the Unix millisecond for which prefix was formatted
 	prefix string // "TIME EPOCH "; formatting it for each line would slow down the app
@@ -53,7 +57,7 @@ func (all *Logs) Open(app policy.App, keep config.Logs) *Log {
 			onDrop: func(lines int) { all.OnDrop(app, name, lines) },
 		}
 	}
-	l := &Log{files: files{filepath.Join(all.Dir, string(app)), keep}, reading: make(chan struct{}, 1)}
+	l := &Log{files: files{filepath.Join(all.Dir, string(app)), keep}, reading: make(chan struct{}, 1), mu: &all.adding}
 	l.toFiles = newQueue("files", &all.filePace, l.files.write)
 	l.toPrint = newQueue("node_log", &all.printPace, func(text []byte) (int, error) {
 		for _, line := range all.parse(app, text, time.Time{}) {
@@ -92,7 +96,7 @@ func (l *Log) SetEpoch(epoch policy.Epoch) {
 // TimeFormat is the form of a line's time, in UTC.
 const TimeFormat = "2006-01-02T15:04:05.000Z"
 
-// Add queues a line, which must not contain a newline. It never blocks.
+// Add queues a line, which must not contain a newline. It never waits for a disk.
 func (l *Log) Add(text string, stderr bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()

@@ -6,9 +6,11 @@ import (
 	"log/slog"
 	"os"
 	"path/filepath"
+	"runtime"
 	"slices"
 	"strconv"
 	"strings"
+	"sync"
 	"sync/atomic"
 	"syscall"
 	"testing"
@@ -176,4 +178,34 @@ func TestLogsLeaveRoomOnTheDisk(t *testing.T) {
 	r.must(os.Remove(other))
 	r.print("kept")
 	r.expect(policy.LogQuery{From: page.Next}, page.Warning, "kept")
+}
+
+func TestManyFloodsShareMemoryAndOneProcessor(t *testing.T) {
+	t.Parallel()
+	r, answers := newRig(t, t.TempDir(), 1<<10), make(chan struct{})
+	defer close(answers)
+	var adding, overlaps atomic.Int32
+	r.all.OnDrop = func(_ policy.App, _ string, lines int) {
+		r.dropped.Add(int64(lines))
+		overlaps.Add(adding.Add(1) - 1)
+		runtime.Gosched()
+		adding.Add(-1)
+	}
+	const apps, lines = 8, 400
+	long := strings.Repeat("x", 16<<10)
+	var floods sync.WaitGroup
+	for _, n := range numbers(apps) {
+		l := r.all.Open(policy.App("app"+n), config.Logs{})
+		l.toFiles.write = func(text []byte) (int, error) { <-answers; return len(text), nil }
+		l.toPrint.write = l.toFiles.write
+		floods.Go(func() {
+			for range lines {
+				l.Add(long, false)
+			}
+		})
+	}
+	floods.Wait()
+	if kept := (2*apps*lines - int(r.dropped.Load())) * len(long) >> 20; kept > 64 || overlaps.Load() > 0 {
+		t.Errorf("the queues hold %d MiB, and floods ran at the same time %d times", kept, overlaps.Load())
+	}
 }

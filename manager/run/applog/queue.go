@@ -7,12 +7,15 @@ import (
 	"log/slog"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 )
 
 const (
-	chunkSize = 64 << 10 // a queue writes or drops about this many bytes at once
-	chunksMax = 96       // most chunks in one queue
+	chunkSize = 64 << 10      // a queue writes or drops about this many bytes at once
+	chunksMax = 96            // most chunks in one queue
+	sharedMax = 4 * chunksMax // in all queues of one pace
+	chunksMin = 2             // a queue may always have this many
 
 	bytesPerSecond = 4 << 20               // write limit for all apps together, because the store needs the same disk
 	burst          = 2 * time.Second       // how much unused write allowance can accumulate
@@ -53,7 +56,7 @@ func (q *queue) add(prefix, stream, text string) {
 	defer q.mu.Unlock()
 	if n := len(q.chunks); n == 0 || len(q.chunks[n-1].text) >= chunkSize {
 		next := chunk{prefix: prefix}
-		if n == chunksMax { // keep the newest lines: they say why an app has crashed
+		if all := q.pace.chunks.Add(1); n == chunksMax || n >= chunksMin && all > sharedMax { // keep the newest lines: they say why an app has crashed
 			next.text = q.takeLocked().text
 			q.dropLocked(next.text, errTooFast)
 			next.text = next.text[:0]
@@ -71,6 +74,7 @@ func (q *queue) add(prefix, stream, text string) {
 func (q *queue) takeLocked() chunk {
 	oldest := q.chunks[0]
 	q.chunks = slices.Delete(q.chunks, 0, 1)
+	q.pace.chunks.Add(-1)
 	return oldest
 }
 
@@ -151,6 +155,8 @@ func (q *queue) close(deadline time.Time) {
 // pace limits several queues together to bytesPerSecond. They take turns, so a flood from one app
 // does not hold back the lines of the others.
 type pace struct {
+	chunks atomic.Int32 // in all its queues
+
 	mu     sync.Mutex
 	next   time.Time
 	lifted bool

@@ -122,10 +122,10 @@ func sanitize(in machine.Heartbeat) (b machine.Heartbeat, err error) {
 	switch _, err := node.Parse(string(in.Node)); {
 	case err != nil:
 		return b, fmt.Errorf("%w: %w", errMalformed, err)
-	case label(in.Process, idMax) == "":
-		return b, fmt.Errorf("%w: invalid ID of the node's process: %q", errMalformed, clip(in.Process))
-	case label(in.Session, idMax) != in.Session:
-		return b, fmt.Errorf("%w: session %q", errMalformed, clip(in.Session))
+	case labelOrEmpty(in.Process, idMax) == "":
+		return b, fmt.Errorf("%w: invalid ID of the node's process: %q", errMalformed, truncateText(in.Process))
+	case labelOrEmpty(in.Session, idMax) != in.Session:
+		return b, fmt.Errorf("%w: session %q", errMalformed, truncateText(in.Session))
 	}
 	if in.Phase != machine.PhaseSyncing && in.Phase != machine.PhaseUp && in.Phase != machine.PhaseLeft {
 		in.Phase = machine.PhaseClosing // a node in an unknown phase is alive, but gets no app
@@ -134,17 +134,17 @@ func sanitize(in machine.Heartbeat) (b machine.Heartbeat, err error) {
 		return machine.Heartbeat{Node: in.Node, Process: in.Process, Session: in.Session, N: in.N, Phase: in.Phase, Hidden: in.Hidden}, nil
 	}
 	b = in
-	b.Digest, b.Files = label(b.Digest, labelMax), label(b.Files, labelMax)
-	b.Version, b.Identity = label(b.Version, labelMax), label(b.Identity, labelMax)
+	b.Digest, b.Files = labelOrEmpty(b.Digest, labelMax), labelOrEmpty(b.Files, labelMax)
+	b.Version, b.Identity = labelOrEmpty(b.Version, labelMax), labelOrEmpty(b.Identity, labelMax)
 	if b.Since < 0 || b.Since >= timeEnd {
 		b.Since = 0
 	}
 	b.Apps, b.Waiting, b.Heard = sanitizeApps(in.Apps), nil, nil
 	for _, text := range in.Waiting[:min(len(in.Waiting), waitMax)] {
-		b.Waiting = append(b.Waiting, clip(text))
+		b.Waiting = append(b.Waiting, truncateText(text))
 	}
 	for _, e := range in.Heard[:min(len(in.Heard), machine.EchoesMax)] {
-		if label(e.Process, idMax) != "" {
+		if labelOrEmpty(e.Process, idMax) != "" {
 			b.Heard = append(b.Heard, e)
 		}
 	}
@@ -156,27 +156,27 @@ func sanitizeApps(in []machine.AppHeartbeat) (apps []machine.AppHeartbeat) {
 		_, err := policy.ParseApp(string(a.App))
 		inOrder := len(apps) == 0 || apps[len(apps)-1].App < a.App // senders sort, so this removes duplicates
 		if err == nil && inOrder && max(a.Epoch, a.Run, a.Given) <= policy.EpochMax {
-			a.StatusText, a.Check = clip(a.StatusText), clip(a.Check)
+			a.StatusText, a.Check = truncateText(a.StatusText), truncateText(a.Check)
 			a.Type, _ = policy.ParseRestartType(string(a.Type))
-			a.Unable, a.Error = clip(a.Unable), clip(a.Error)
-			a.Crashes.Last.Node, a.Crashes.Last.Reason = "", clip(a.Crashes.Last.Reason)
+			a.Unable, a.Error = truncateText(a.Unable), truncateText(a.Error)
+			a.Crashes.Last.Node, a.Crashes.Last.Reason = "", truncateText(a.Crashes.Last.Reason)
 			apps = append(apps, a)
 		}
 	}
 	return apps
 }
 
-// label returns s if it is short and printable ASCII, else "". Labels appear in logs, terminals and
+// labelOrEmpty returns s if it is short and printable ASCII, else "". Labels appear in logs, terminals and
 // metrics.
-func label[S ~string](s S, maxBytes int) S {
+func labelOrEmpty[S ~string](s S, maxBytes int) S {
 	if len(s) > maxBytes || strings.ContainsFunc(string(s), func(r rune) bool { return r < ' ' || r > '~' }) {
 		return ""
 	}
 	return s
 }
 
-// clip shortens a text to textMax bytes without splitting a character, and makes it valid UTF-8.
-func clip[S ~string](s S) S {
+// truncateText shortens a text to textMax bytes without splitting a character, and makes it valid UTF-8.
+func truncateText[S ~string](s S) S {
 	s = S(strings.ToValidUTF8(string(s), "\uFFFD"))
 	if len(s) <= textMax {
 		return s

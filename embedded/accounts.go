@@ -53,7 +53,7 @@ func (r *accounts) Fetch(name string) (string, error) {
 	if token, err := r.MemAccResolver.Fetch(name); err == nil {
 		return token, nil
 	}
-	if !r.first.Identity().IsAppAccount(name) || !r.admit(name) {
+	if !r.first.Identity().IsAppAccount(name) || !r.canAddAccount(name) {
 		return "", server.ErrMissingAccount
 	}
 	token, err := r.current.Get().AppAccountJWT(name, r.first)
@@ -63,9 +63,9 @@ func (r *accounts) Fetch(name string) (string, error) {
 	return token, r.Store(name, token)
 }
 
-// admit reports whether the server may create one more account. The limit does not apply to known apps,
-// so an attacker can't keep these apps out.
-func (r *accounts) admit(name string) bool {
+// canAddAccount reports whether the server may create one more account. The limit does not apply to
+// known apps, so an attacker can't keep these apps out.
+func (r *accounts) canAddAccount(name string) bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if len(r.asked) >= accountsMax && !r.asked[name] {

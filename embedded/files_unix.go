@@ -23,8 +23,8 @@ func openLocked(path string) (*os.File, error) {
 
 const errLocked = syscall.EWOULDBLOCK
 
-// filesMax returns how many files and connections this process may have open.
-func filesMax() uint64 {
+// maxOpenFiles returns how many files and connections this process may have open.
+func maxOpenFiles() uint64 {
 	var l syscall.Rlimit
 	if syscall.Getrlimit(syscall.RLIMIT_NOFILE, &l) != nil {
 		return math.MaxUint64

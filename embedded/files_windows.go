@@ -21,4 +21,4 @@ func openLocked(path string) (*os.File, error) {
 
 const errLocked = syscall.Errno(32) // ERROR_SHARING_VIOLATION
 
-func filesMax() uint64 { return math.MaxUint64 }
+func maxOpenFiles() uint64 { return math.MaxUint64 }

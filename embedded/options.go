@@ -150,7 +150,7 @@ func (o *Options) serverOptions(accounts *accounts) (*server.Options, error) {
 		Host:          host,
 		Port:          port,
 		Advertise:     o.ClusterAdvertise,
-		TLSConfig:     accounts.current.TLSConfig(leaf, serversOnly),
+		TLSConfig:     accounts.current.TLSConfig(leaf, rejectClientCerts),
 		TLSTimeout:    so.TLSTimeout,
 		PingInterval:  500 * time.Millisecond, // a silent route closes within 1.5 s, before a lease can expire
 		MaxPingsOut:   2,
@@ -166,9 +166,9 @@ func (o *Options) serverOptions(accounts *accounts) (*server.Options, error) {
 	return so, nil
 }
 
-// serversOnly refuses client certificates at the cluster port, because a server trusts everything that
-// other servers send there.
-func serversOnly(cs tls.ConnectionState) error {
+// rejectClientCerts refuses client certificates at the cluster port, because a server trusts everything
+// that other servers send there.
+func rejectClientCerts(cs tls.ConnectionState) error {
 	if !cred.IsServer(cs.PeerCertificates[0]) {
 		return errors.New("the certificate belongs to a client, not to a server")
 	}

@@ -121,20 +121,20 @@ func (s *Server) Leader() string {
 // Ready reports whether JetStream has a leader and this server is up to date.
 func (s *Server) Ready() bool { return s.Leader() != "" && s.nats.JetStreamIsCurrent() }
 
-// handOver gives the streams that this server leads to other voters and waits for the new leaders, so
-// that Shutdown does not interrupt writes. If the remaining voters are not a majority, it does nothing,
-// because nobody can take over.
-func (s *Server) handOver(ctx context.Context) {
+// transferLeadership gives the streams that this server leads to other voters and waits for the new
+// leaders, so that Shutdown does not interrupt writes. If the remaining voters are not a majority, it
+// does nothing, because nobody can take over.
+func (s *Server) transferLeadership(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, handOverMax)
 	defer cancel()
-	for s.nats.Running() && len(s.connectedVoters()) > len(s.options.Voters)/2 && !s.resign() && ctx.Err() == nil {
+	for s.nats.Running() && len(s.connectedVoters()) > len(s.options.Voters)/2 && !s.stepDownAll() && ctx.Err() == nil {
 		time.Sleep(10 * time.Millisecond)
 	}
 }
 
-// resign steps down from the streams of the cluster and of all apps. It reports whether other
+// stepDownAll steps down from the streams of the cluster and of all apps. It reports whether other
 // voters lead all these streams now.
-func (s *Server) resign() (done bool) {
+func (s *Server) stepDownAll() (done bool) {
 	info, err := s.nats.Jsz(&server.JSzOptions{Streams: true, Limit: math.MaxInt32})
 	if err != nil {
 		return true // JetStream is off

@@ -65,8 +65,8 @@ func listenerOf(ns *server.Server, field string) (*net.Listener, error) {
 	return (*net.Listener)(f.Addr().UnsafePointer()), nil
 }
 
-// connsMax limits clients to half of the files that the process may open.
-func connsMax() int { return int(min(filesMax()/2, server.DEFAULT_MAX_CONNECTIONS)) }
+// maxClientConns limits clients to half of the files that the process may open.
+func maxClientConns() int { return int(min(maxOpenFiles()/2, server.DEFAULT_MAX_CONNECTIONS)) }
 
 // limitedPort closes new connections while all its slots are taken.
 type limitedPort struct {
@@ -109,7 +109,7 @@ func (s *Server) startOnClientPort(config *tls.Config) error {
 	if err != nil {
 		return err
 	}
-	port := &clientPort{limitedPort: limitedPort{l, make(chan struct{}, connsMax()), fromClient, s.log}, tls: config}
+	port := &clientPort{limitedPort: limitedPort{l, make(chan struct{}, maxClientConns()), fromClient, s.log}, tls: config}
 	*listener = port
 	s.nats.Start()
 	if !port.taken.Load() { // the start has failed, and Shutdown would wait forever for the accept loop
@@ -228,7 +228,7 @@ func (s *Server) takeClusterPort(ctx context.Context) error {
 }
 
 func (s *Server) acceptRoutes(ctx context.Context, l net.Listener) {
-	port := limitedPort{l, make(chan struct{}, connsMax()/4), fromServer, s.log} // limits the handshakes
+	port := limitedPort{l, make(chan struct{}, maxClientConns()/4), fromServer, s.log} // limits the handshakes
 	for ctx.Err() == nil {
 		conn, release, err := port.accept()
 		if err != nil {

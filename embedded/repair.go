@@ -39,7 +39,7 @@ func (s *Server) Refetch(ctx context.Context, stream string, safe func() bool) e
 	if node == nil {
 		return fmt.Errorf("this server has no copy of %s", stream)
 	}
-	return s.restartWithout(ctx, node.WaitForStop, safe, func() error {
+	return s.restartAfterRemoving(ctx, node.WaitForStop, safe, func() error {
 		// Remove the raft log too. Its snapshot would say that the stream begins after the lost messages.
 		return errors.Join(s.removeLogs(group), os.RemoveAll(s.messagesDir(stream)))
 	})
@@ -52,12 +52,12 @@ func (s *Server) HasDamagedLogs() bool { return len(*s.damagedLogs.Load()) > 0 }
 func (s *Server) RefetchLogs(ctx context.Context, safe func() bool) error {
 	s.reconfiguring.Lock()
 	defer s.reconfiguring.Unlock()
-	return s.restartWithout(ctx, func() { time.Sleep(raftStop) }, safe, func() error { return s.removeLogs(*s.damagedLogs.Load()...) })
+	return s.restartAfterRemoving(ctx, func() { time.Sleep(raftStop) }, safe, func() error { return s.removeLogs(*s.damagedLogs.Load()...) })
 }
 
-// restartWithout stops JetStream, calls remove if that is safe, and starts JetStream again.
-func (s *Server) restartWithout(ctx context.Context, waitForRaft func(), safe func() bool, remove func() error) error {
-	s.handOver(ctx)
+// restartAfterRemoving stops JetStream, calls remove if that is safe, and starts JetStream again.
+func (s *Server) restartAfterRemoving(ctx context.Context, waitForRaft func(), safe func() bool, remove func() error) error {
+	s.transferLeadership(ctx)
 	if err := s.nats.ShutdownJetStream(); err != nil {
 		return fmt.Errorf("stop JetStream: %w", err)
 	}

@@ -140,7 +140,7 @@ func (s *Server) Access(u cred.User) cred.Access {
 // the data directory. If ctx ends first, Shutdown returns the cause and the server stops in the
 // background.
 func (s *Server) Shutdown(ctx context.Context) error {
-	s.handOver(ctx)
+	s.transferLeadership(ctx)
 	closed := make(chan struct{})
 	go func() {
 		s.Close()

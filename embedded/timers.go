@@ -44,7 +44,7 @@ type raftTiming struct {
 	campaignMin, campaignMax    time.Duration // delay of an election that no timeout has caused
 	heartbeat                   time.Duration // how often an idle leader contacts its followers
 	lostQuorum, lostQuorumCheck time.Duration // a leader resigns after this much silence of its followers; interval of the check
-	takesTurns                  bool          // the disk is slow: see inTurn
+	takesTurns                  bool          // the disk is slow: see staggerByRank
 }
 
 var stockTiming = raftTiming{
@@ -70,12 +70,12 @@ func timingFor(lease time.Duration) raftTiming {
 	}
 }
 
-// inTurn gives each voter, by rank, its own time slot to start an election. Slow disks need this.
+// staggerByRank gives each voter, by rank, its own time slot to start an election. Slow disks need this.
 //
 // A candidate syncs four times before it asks for votes, and a voter four times before it answers. At 50 ms
 // per sync, random timeouts would let two candidates block each other again and again. So the first slot
 // comes after more than eight syncs, and slots are more than four syncs apart.
-func (t raftTiming) inTurn(rank int, fsync time.Duration) raftTiming {
+func (t raftTiming) staggerByRank(rank int, fsync time.Duration) raftTiming {
 	wait := max(fsync, t.electionMin/6)
 	t.electionMin = time.Duration(10+7*rank) * wait
 	t.electionMax, t.takesTurns = t.electionMin+2*wait, true
@@ -97,7 +97,7 @@ func (o *Options) raftTiming() raftTiming {
 			rank++
 		}
 	}
-	t = t.inTurn(rank, fsync)
+	t = t.staggerByRank(rank, fsync)
 	o.Logger.Info("the disk is slow: this voter waits longer before an election", "fsync", fsync.Round(time.Millisecond), "wait", t.electionMin.Round(time.Millisecond))
 	return t
 }

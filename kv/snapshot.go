@@ -43,11 +43,12 @@ func (s *Store) snapshot(ctx context.Context) (*snapshot, error) {
 	if snap.seq < probe {
 		return nil, fmt.Errorf("snapshot: %w: the server that answers is behind: it has changes up to number %d, the leader up to %d", ErrNoQuorum, snap.seq, probe)
 	}
-	return snap, wrap(s.fill(ctx, snap, info.State.Subjects), "snapshot")
+	return snap, wrap(s.fillSnapshot(ctx, snap, info.State.Subjects), "snapshot")
 }
 
-// fill reads the newest message of each subject, and then all changes that have happened meanwhile.
-func (s *Store) fill(ctx context.Context, snap *snapshot, subjects map[string]uint64) error {
+// fillSnapshot reads the newest message of each subject, and then all changes that have happened
+// meanwhile.
+func (s *Store) fillSnapshot(ctx context.Context, snap *snapshot, subjects map[string]uint64) error {
 	var mu sync.Mutex
 	var highest policy.Revision
 	add := func(m message) {

@@ -297,8 +297,8 @@ func (n *Node) apply(ctx context.Context, voters []node.Name, specs []policy.Spe
 	return done, nil
 }
 
-// difference says how the cluster's specification differs from this node's.
-func difference(theirs, ours *policy.SpecRecord) string {
+// describeSpecDiff says how the cluster's specification differs from this node's.
+func describeSpecDiff(theirs, ours *policy.SpecRecord) string {
 	var texts []string
 	for _, d := range config.CompareSpecs(theirs.Specs, ours.Specs) {
 		texts = append(texts, fmt.Sprintf("%s (first the cluster's value, then this node's)", d))

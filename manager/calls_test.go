@@ -30,7 +30,7 @@ func nodeWith(t *testing.T, yaml string) *Node {
 
 func TestDifferencesOfSpecificationsAreExplained(t *testing.T) {
 	theirs := nodeWith(t, manyApps).plan.spec
-	if text := difference(theirs, nodeWith(t, manyApps).plan.spec); text != "" {
+	if text := describeSpecDiff(theirs, nodeWith(t, manyApps).plan.spec); text != "" {
 		t.Errorf("it differs from itself%s", text)
 	}
 	for _, c := range []struct{ what, old, new, want string }{
@@ -50,7 +50,7 @@ func TestDifferencesOfSpecificationsAreExplained(t *testing.T) {
 			yaml = strings.Replace(yaml, "  c: {takeover: never}\n", "", 1)
 		}
 		n := nodeWith(t, yaml)
-		if text := difference(theirs, n.plan.spec); !strings.HasPrefix(text, ": ") || !strings.Contains(text, c.want) || !strings.Contains(text, "first the cluster's value") {
+		if text := describeSpecDiff(theirs, n.plan.spec); !strings.HasPrefix(text, ": ") || !strings.Contains(text, c.want) || !strings.Contains(text, "first the cluster's value") {
 			t.Errorf("%s: %q", c.what, text)
 		}
 		if n.plan.spec.Digest == theirs.Digest {

@@ -208,8 +208,8 @@ func (c *cookies) stepEmbedded(ctx context.Context, want CookieState, u cookieUs
 		}
 	}
 	c.authority.Set(a)
-	if u.server != nil && want.Also == "" { // sweep only after the server refuses the old cookie
-		if err := u.store.sweep(ctx); err != nil {
+	if u.server != nil && want.Also == "" { // remove streams only after the server refuses the old cookie
+		if err := u.store.removeForeignStreams(ctx); err != nil {
 			return err
 		}
 	}

@@ -144,10 +144,10 @@ func (s *store) specification(ctx context.Context) *policy.SpecRecord {
 	return record.Config
 }
 
-// sweep removes all foreign streams and all consumers from the cluster's own NATS account. Only
-// somebody with a cookie can have made them. Never call it for an external NATS: other programs may
-// share the account there.
-func (s *store) sweep(ctx context.Context) error {
+// removeForeignStreams removes all foreign streams and all consumers from the cluster's own NATS
+// account. Only somebody with a cookie can have made them. Never call it for an external NATS: other
+// programs may share the account there.
+func (s *store) removeForeignStreams(ctx context.Context) error {
 	b := s.opened.Load()
 	if b == nil {
 		return nil

@@ -131,7 +131,7 @@ func (n *Node) run(ctx context.Context) Exit {
 		Runners: n.apps.runners, Cleanups: n.apps.cleanups, Prove: n.guard.Prove, KillAt: n.guard.Arm,
 	})
 	if exit.Theirs != nil {
-		exit.Reason += difference(exit.Theirs, n.plan.spec)
+		exit.Reason += describeSpecDiff(exit.Theirs, n.plan.spec)
 	}
 	return exit
 }

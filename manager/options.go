@@ -238,10 +238,10 @@ func (p *plan) planServer(o *Options, a config.Address) {
 	s.Name, s.Lease, s.Hosts = o.Name, p.lease.TTL-p.lease.Cleanup, []string{a.Node.Host(), hostOf(a.Client), hostOf(a.Cluster)}
 	s.ClientAdvertise, s.ClusterAdvertise = a.Client, a.Cluster
 	if s.ClientListen = cmp.Or(o.Listen, configured.Client); s.ClientListen == "" {
-		s.ClientListen = anyHost(a.Client)
+		s.ClientListen = onAllInterfaces(a.Client)
 	}
 	if s.ClusterListen = cmp.Or(o.ClusterListen, configured.Cluster); s.ClusterListen == "" {
-		s.ClusterListen = anyHost(a.Cluster)
+		s.ClusterListen = onAllInterfaces(a.Cluster)
 	}
 }
 
@@ -250,9 +250,9 @@ func hostOf(checkedAddr string) string {
 	return host
 }
 
-// anyHost returns addr on all interfaces. It uses IPv6 only if other nodes reach this host by IPv6,
-// because systems without IPv6 can't listen on "::".
-func anyHost(addr string) string {
+// onAllInterfaces returns addr on all interfaces. It uses IPv6 only if other nodes reach this host by
+// IPv6, because systems without IPv6 can't listen on "::".
+func onAllInterfaces(addr string) string {
 	host, port, err := net.SplitHostPort(addr)
 	if err != nil {
 		return addr

@@ -141,7 +141,7 @@ func TestWildcardAddressMatchesTheIPVersion(t *testing.T) {
 		"no-such.invalid:1":     "0.0.0.0:1",
 		"without a port at all": "without a port at all",
 	} {
-		if got := anyHost(addr); got != want {
+		if got := onAllInterfaces(addr); got != want {
 			t.Errorf("%s: %s, want %s", addr, got, want)
 		}
 	}

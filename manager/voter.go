@@ -172,10 +172,10 @@ func (r *replica) repair(ctx context.Context) {
 		records, _ := r.store.bucket() // nil until the store is open
 		if time.Since(revived) >= reviveEvery {
 			revived = time.Now()
-			r.revive(records)
+			r.restartJetStreamIfNeeded(records)
 		}
 		if records != nil && !swept {
-			swept = r.store.sweep(ctx) == nil
+			swept = r.store.removeForeignStreams(ctx) == nil
 		}
 		if r.server.HasDamagedLogs() {
 			r.repairLogs(ctx)
@@ -185,9 +185,9 @@ func (r *replica) repair(ctx context.Context) {
 	}
 }
 
-// revive looks for removed files, and restarts JetStream: nats-server turns it off when the disk is
-// full.
-func (r *replica) revive(records *kv.Store) {
+// restartJetStreamIfNeeded looks for removed files, and restarts JetStream: nats-server turns it off
+// when the disk is full.
+func (r *replica) restartJetStreamIfNeeded(records *kv.Store) {
 	lackedBefore := r.lacked
 	r.lacked = records != nil && r.removedAt.IsZero() && r.server.LacksFiles(records.Stream())
 	if removed, err := r.server.RestoreMarker(); removed || lackedBefore && r.lacked {
@@ -221,7 +221,7 @@ func (r *replica) repairCopy(ctx context.Context, records *kv.Store) {
 	if removed && time.Since(r.removedAt) > removedMax && len(r.server.Missing()) == 0 {
 		// Two voters without files would wait for each other for ever. A restart loses no copy.
 		r.log.Warn("this node restarts JetStream without its removed files", "err", r.server.Reopen())
-		r.startOver()
+		r.resetCopyState()
 		return
 	}
 	if removed {
@@ -307,7 +307,7 @@ func (r *replica) refetch(ctx context.Context, last *refetchResult, fetch func(s
 		return
 	}
 	*last = refetchResult{time.Now().Add(refetchEvery), ", soon after it was copied again: check the disk"}
-	r.startOver()
+	r.resetCopyState()
 }
 
 // othersComplete reports whether all other voters are up and have complete copies. The status names those
@@ -339,7 +339,7 @@ func (r *replica) setDamage(how string) {
 	r.fault.Store(r.damage)
 }
 
-func (r *replica) startOver() {
+func (r *replica) resetCopyState() {
 	r.damage, r.removedAt = "", time.Time{}
 	r.fault.Store(notCompared)
 }

@@ -226,7 +226,7 @@ func (s *System) refuse(hello *frame, why error) {
 }
 
 func (s *System) onRefuse(f *frame) {
-	why := errors.New(clip(f.text))
+	why := errors.New(truncateText(f.text))
 	for _, known := range []error{ErrNotAllowed, ErrNewer} {
 		if f.text == known.Error() {
 			why = known

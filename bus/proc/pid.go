@@ -18,7 +18,7 @@ const runIDMax = 64 // bytes; the same limit as in heartbeats
 
 func checkRunID(id RunID) error {
 	if s := string(id); s == "" || len(s) > runIDMax || node.Token(s) != s {
-		return fmt.Errorf("invalid run ID %q: expected 1 to %d letters, digits, _ and -", clip(s), runIDMax)
+		return fmt.Errorf("invalid run ID %q: expected 1 to %d letters, digits, _ and -", truncateText(s), runIDMax)
 	}
 	return nil
 }
@@ -59,7 +59,7 @@ func ParsePID(s string) (PID, error) {
 			return p, nil
 		}
 	}
-	return PID{}, fmt.Errorf("%w %q: expected <NODE/RUNID/SERIAL>", ErrPID, clip(s))
+	return PID{}, fmt.Errorf("%w %q: expected <NODE/RUNID/SERIAL>", ErrPID, truncateText(s))
 }
 
 // MarshalText encodes a PID, for example in JSON.
@@ -71,8 +71,8 @@ func (p *PID) UnmarshalText(b []byte) (err error) {
 	return err
 }
 
-// clip shortens text from other machines for an error message.
-func clip(s string) string {
+// truncateText shortens text from other machines for an error message.
+func truncateText(s string) string {
 	if len(s) > 80 {
 		return s[:80] + "…"
 	}
@@ -118,9 +118,9 @@ func CheckName(s string) error {
 	case s == "":
 		return fmt.Errorf("%w: empty", ErrName)
 	case len(s) > nameMax:
-		return fmt.Errorf("%w %q: longer than %d bytes", ErrName, clip(s), nameMax)
+		return fmt.Errorf("%w %q: longer than %d bytes", ErrName, truncateText(s), nameMax)
 	case node.Token(withoutDots) != withoutDots || s[0] == '-' || s[0] == '.':
-		return fmt.Errorf("%w %q: only letters, digits, _, - and . are allowed, and it must not begin with - or a dot", ErrName, clip(s))
+		return fmt.Errorf("%w %q: only letters, digits, _, - and . are allowed, and it must not begin with - or a dot", ErrName, truncateText(s))
 	}
 	return nil
 }

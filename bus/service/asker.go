@@ -28,9 +28,9 @@ const (
 	headerTrace = "Nats-Trace-Dest"
 )
 
-// askerOf identifies the sender of a request from a login. The parameter token is the last part of the
-// subject, which has the login's key.
-func askerOf(m *nats.Msg, token string) Asker {
+// identifySender identifies the sender of a request from a login. The parameter token is the last part
+// of the subject, which has the login's key.
+func identifySender(m *nats.Msg, token string) Asker {
 	key, err := node.Untoken(token)
 	if err != nil {
 		return Asker{Key: m.Subject} // no login has this key

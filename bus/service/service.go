@@ -183,12 +183,12 @@ func (s *Service) receive(verb string, r micro.Request) {
 }
 
 // receiveFromLogin handles a request from a login with a role. It can't use the micro library, which
-// hides the length of a message from askerOf.
+// hides the length of a message from identifySender.
 func (s *Service) receiveFromLogin(verb string, m *nats.Msg) {
 	key := m.Subject[strings.LastIndexByte(m.Subject, '.')+1:]
 	err := s.limitRate(quota{verb, key})
 	if err == nil {
-		err = s.accept(verb, m, askerOf(m, key))
+		err = s.accept(verb, m, identifySender(m, key))
 	}
 	if err != nil && m.Reply != "" {
 		s.answer(verb, address{subject: m.Reply}, nil, err)

@@ -19,7 +19,7 @@ const retryPause = 200 * time.Millisecond
 
 // ask sends a request to a node, and decodes the answer into reply, which may be nil.
 func (c *client) ask(ctx context.Context, n node.Name, r service.Request, reply any) error {
-	return requestError(n, r.Verb, c.reword(ctx, n, r.App, c.svc.Do(ctx, n, r, reply)))
+	return requestError(n, r.Verb, c.explainRefusal(ctx, n, r.App, c.svc.Do(ctx, n, r, reply)))
 }
 
 // addToHistory asks node n, or any node if n is empty, to write a command into the history. It is for

@@ -42,7 +42,7 @@ Exit code 0: no errors. Exit code 2: errors, or files that differ.`,
   regent config check cluster.yaml --json`,
 		Args: arguments("FILE", "..."),
 		RunE: func(cmd *cobra.Command, files []string) error {
-			c, err := interruptibly(cmd.Context(), func() (*configCheck, error) { return checkConfigs(files), nil })
+			c, err := runInterruptibly(cmd.Context(), func() (*configCheck, error) { return checkConfigs(files), nil })
 			if err == nil {
 				err = printResult(cmd, c, c.String())
 			}
@@ -59,9 +59,9 @@ Exit code 0: no errors. Exit code 2: errors, or files that differ.`,
 // errInterrupted means that the user stopped the command while it read files.
 var errInterrupted = errors.New("interrupted")
 
-// interruptibly returns the result of f, or errInterrupted when ctx ends. f may read from a FIFO, which
+// runInterruptibly returns the result of f, or errInterrupted when ctx ends. f may read from a FIFO, which
 // nothing can interrupt.
-func interruptibly[T any](ctx context.Context, f func() (T, error)) (T, error) {
+func runInterruptibly[T any](ctx context.Context, f func() (T, error)) (T, error) {
 	var value T
 	done := make(chan error, 1)
 	go func() {
@@ -78,7 +78,7 @@ func interruptibly[T any](ctx context.Context, f func() (T, error)) (T, error) {
 }
 
 func loadFiles(ctx context.Context, files []string, params ...config.Param) (*config.Config, error) {
-	return interruptibly(ctx, func() (*config.Config, error) { return config.LoadWithParams(manager.ReadConfigFile, files, params) })
+	return runInterruptibly(ctx, func() (*config.Config, error) { return config.LoadWithParams(manager.ReadConfigFile, files, params) })
 }
 
 // finding is an error or a warning about a file.
@@ -114,7 +114,7 @@ func checkConfigs(files []string) *configCheck {
 		for _, w := range cfg.Warnings {
 			c.add(file, true, w)
 		}
-		c.checkAlone(file, cfg)
+		c.checkSingleFile(file, cfg)
 		c.Rules = cfg.Rules
 		if cfg.RulesGiven {
 			if withRules != nil && withRules.Rules != cfg.Rules && min(len(withRules.Specs), len(cfg.Specs)) == 0 { // Compare reports this if both files have distributed apps
@@ -141,8 +141,8 @@ func checkConfigs(files []string) *configCheck {
 	return c
 }
 
-// checkAlone finds errors in one file that would keep a node from starting.
-func (c *configCheck) checkAlone(file string, cfg *config.Config) {
+// checkSingleFile finds errors in one file that would keep a node from starting.
+func (c *configCheck) checkSingleFile(file string, cfg *config.Config) {
 	if _, err := cfg.Voters(""); err != nil && len(cfg.Specs) > 0 {
 		c.add(file, false, err)
 	}

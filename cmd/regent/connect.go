@@ -105,8 +105,8 @@ type client struct {
 	onRefused atomic.Pointer[context.CancelCauseFunc]
 }
 
-// untilRefused returns a context that ends when the servers no longer accept the login.
-func (c *client) untilRefused(ctx context.Context) (context.Context, context.CancelFunc) {
+// cancelOnLoginRefusal returns a context that ends when the servers no longer accept the login.
+func (c *client) cancelOnLoginRefusal(ctx context.Context) (context.Context, context.CancelFunc) {
 	ctx, cancel := context.WithCancelCause(ctx)
 	c.onRefused.Store(&cancel)
 	return ctx, func() { cancel(nil) }

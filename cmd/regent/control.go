@@ -57,7 +57,7 @@ If an earlier node in the list is up, the command waits until you start the app 
 	}
 	cmd.Flags().StringVar((*string)(&r.Type), "type", "", typeHelp)
 	cmd.Flags().BoolVar(&all, "all", false, "start the app on all nodes of its list that are up")
-	atMostOne(cmd, "on", "all")
+	markFlagsExclusive(cmd, "on", "all")
 	f.bind(cmd)
 	return cmd
 }
@@ -133,7 +133,7 @@ The app runs again after "regent start", or when a node boots with --start.`,
 		},
 	}
 	cmd.Flags().BoolVar(&all, "all", false, "stop the app on every node")
-	atMostOne(cmd, "on", "all")
+	markFlagsExclusive(cmd, "on", "all")
 	f.bind(cmd)
 	return cmd
 }

@@ -84,10 +84,10 @@ If the cluster uses an external NATS:
 	fs.StringVar(&f.cluster, "cluster", defaultCluster, "`NAME` of the cluster")
 	cookieFileFlag(fs, &f.cookie.File)
 	cmd.MarkFlagsOneRequired("dir", "context", "stanza", "role")
-	atMostOne(cmd, "dir", "context", "stanza")
-	atMostOne(cmd, "system", "app", "role")
-	atMostOne(cmd, "stanza", "app", "role")
-	atMostOne(cmd, "stanza", "name")
+	markFlagsExclusive(cmd, "dir", "context", "stanza")
+	markFlagsExclusive(cmd, "system", "app", "role")
+	markFlagsExclusive(cmd, "stanza", "app", "role")
+	markFlagsExclusive(cmd, "stanza", "name")
 	return cmd
 }
 

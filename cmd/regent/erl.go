@@ -114,7 +114,7 @@ func (l *erlLine) flag(name string, values []string) *ExitError {
 		return singleValue(name, values, &l.flags.name)
 	case "-setcookie":
 		if len(values) == 2 {
-			return notUnderstood("-setcookie NODE COOKIE", "a cluster has one cookie: -setcookie COOKIE")
+			return notUnderstoodError("-setcookie NODE COOKIE", "a cluster has one cookie: -setcookie COOKIE")
 		}
 		l.warnings = append(l.warnings, "-setcookie is for trying things: other users of this machine can see the cookie, "+
 			"and strangers can guess a short one. For real use, run: regent cookie init")
@@ -152,15 +152,15 @@ func (l *erlLine) otherFlag(name string, values []string) *ExitError {
 	case "-pa", "-pz", "-path", "-boot_var", "-boot", "-proto_dist", "-dist_listen":
 		return nil
 	case "-s", "-run", "-m":
-		return notUnderstood(name, `a node runs no Erlang code: start an app with -eval "application:start(APP)" or --start APP`)
+		return notUnderstoodError(name, `a node runs no Erlang code: start an app with -eval "application:start(APP)" or --start APP`)
 	case "-remsh":
-		return notUnderstood(name, "run: regent remsh NODE, or regent status")
+		return notUnderstoodError(name, "run: regent remsh NODE, or regent status")
 	case "-env":
-		return notUnderstood(name, "set the variable before regent: NAME=VALUE regent erl …")
+		return notUnderstoodError(name, "set the variable before regent: NAME=VALUE regent erl …")
 	case "-args_file":
-		return notUnderstood(name, "put the flags on the command line, and the parameters into a configuration file")
+		return notUnderstoodError(name, "put the flags on the command line, and the parameters into a configuration file")
 	case "-extra":
-		return notUnderstood(name, "put the arguments of an app under its key args in a configuration file")
+		return notUnderstoodError(name, "put the arguments of an app under its key args in a configuration file")
 	}
 	if strings.HasPrefix(name, "+") {
 		return nil // ignore flags of the Erlang VM
@@ -169,7 +169,7 @@ func (l *erlLine) otherFlag(name string, values []string) *ExitError {
 	if len(values) > 1 && len(values)%2 == 0 {
 		hint = "put the parameters of an application into its section of a configuration file; " + hint
 	}
-	return notUnderstood(name, hint)
+	return notUnderstoodError(name, hint)
 }
 
 // ignoredWithWarning lists the erl flags that regent ignores but warns about, because a user may rely on
@@ -210,7 +210,7 @@ func (l *erlLine) addEval(values []string) *ExitError {
 	return nil
 }
 
-func notUnderstood(flag, hint string) *ExitError {
+func notUnderstoodError(flag, hint string) *ExitError {
 	return usage("erl", "%s is not understood", flag).withHint(hint)
 }
 

@@ -65,7 +65,7 @@ func (c *client) followEvents(ctx context.Context, filter kv.EventFilter, show f
 		return err
 	})
 	if err == nil {
-		ctx, cancel := c.untilRefused(ctx)
+		ctx, cancel := c.cancelOnLoginRefusal(ctx)
 		defer cancel()
 		err = history.Follow(ctx, filter, show)
 	}

@@ -71,8 +71,9 @@ func arguments(names ...string) cobra.PositionalArgs {
 	}
 }
 
-// atMostOne makes it a usage error to combine these flags. Cobra's message for that is hard to read.
-func atMostOne(cmd *cobra.Command, flags ...string) {
+// markFlagsExclusive makes it a usage error to combine these flags. Cobra's message for that is hard to
+// read.
+func markFlagsExclusive(cmd *cobra.Command, flags ...string) {
 	cmd.Args = cobra.MatchAll(cmd.Args, func(cmd *cobra.Command, _ []string) error {
 		given := slices.DeleteFunc(slices.Clone(flags), func(name string) bool { return !cmd.Flags().Changed(name) })
 		if len(given) > 1 {

@@ -94,7 +94,7 @@ func (r *logReader) read(ctx context.Context, app policy.App) error {
 	if err != nil {
 		return err
 	}
-	ctx, cancel := r.untilRefused(ctx)
+	ctx, cancel := r.cancelOnLoginRefusal(ctx)
 	defer cancel()
 	err = r.round(ctx, names)
 	answered := slices.ContainsFunc(names, func(n node.Name) bool { return r.nodes[n].query != nil })

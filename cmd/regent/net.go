@@ -20,20 +20,20 @@ These commands don't change where apps run, and failover still works.`,
   regent net allow node2@lxw --on node1@lxw`,
 	})
 	cmd.AddCommand(
-		netVerb(service.VerbAllow, "allowed on", "Add NODE to a node's list of allowed nodes",
+		newNetSubcommand(service.VerbAllow, "allowed on", "Add NODE to a node's list of allowed nodes",
 			`Adds NODE to the list of nodes with which a node exchanges messages. As soon as the list has
 one entry, the node connects only with nodes in the list. Open connections stay. To empty
 the list, restart the node.`),
-		netVerb(service.VerbConnect, "connected with", "Connect a node with NODE",
+		newNetSubcommand(service.VerbConnect, "connected with", "Connect a node with NODE",
 			`Connects a node with NODE. Two nodes also connect when one sends a message to the other.`),
-		netVerb(service.VerbDisconnect, "disconnected from", "Disconnect a node from NODE",
+		newNetSubcommand(service.VerbDisconnect, "disconnected from", "Disconnect a node from NODE",
 			`Ends the connection with NODE. Links, monitors and calls between the two nodes end with the
 reason "noconnection". The next message connects the nodes again.`),
 	)
 	return cmd
 }
 
-func netVerb(verb, done, short, long string) *cobra.Command {
+func newNetSubcommand(verb, done, short, long string) *cobra.Command {
 	var f requestFlags
 	cmd := &cobra.Command{
 		Use:     verb + " NODE",

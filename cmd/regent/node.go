@@ -104,7 +104,7 @@ func (f *nodeFlags) parse(stdout, stderr io.Writer) error {
 	if err != nil {
 		return err
 	}
-	f.Name, f.Version, f.Output = string(name), thisVersion().Version, outputTo(stdout, f.logFormat)
+	f.Name, f.Version, f.Output = string(name), thisVersion().Version, appOutputPrinter(stdout, f.logFormat)
 	for _, s := range f.start {
 		var r manager.StartRequest
 		app, restartType, hasType := strings.Cut(s, ":")

@@ -14,10 +14,10 @@ import (
 	"github.com/regent/regent/policy"
 )
 
-// outputTo returns a function that prints the lines of apps in the node's own log.
-func outputTo(w io.Writer, format string) func(policy.Line) {
+// appOutputPrinter returns a function that prints the lines of apps in the node's own log.
+func appOutputPrinter(w io.Writer, format string) func(policy.Line) {
 	var mu sync.Mutex
-	clean := cleanerFor(w, format == "json")
+	clean := sanitizerFor(w, format == "json")
 	return func(l policy.Line) {
 		l.Text = clean(l.Text)
 		mu.Lock()
@@ -37,7 +37,7 @@ func outputTo(w io.Writer, format string) func(policy.Line) {
 // logPrinter returns a function that prints the lines of "regent logs" into the buffer of the command's output.
 func logPrinter(buffer io.Writer, cmd *cobra.Command) func(policy.Line) {
 	asJSON := wantsJSON(cmd)
-	clean := cleanerFor(cmd.OutOrStdout(), asJSON)
+	clean := sanitizerFor(cmd.OutOrStdout(), asJSON)
 	return func(l policy.Line) {
 		if asJSON {
 			l.Text = clean(l.Text)
@@ -51,8 +51,8 @@ func logPrinter(buffer io.Writer, cmd *cobra.Command) func(policy.Line) {
 	}
 }
 
-// cleanerFor returns the function that makes an app's text safe to print on w.
-func cleanerFor(w io.Writer, asJSON bool) func(string) string {
+// sanitizerFor returns the function that makes an app's text safe to print on w.
+func sanitizerFor(w io.Writer, asJSON bool) func(string) string {
 	switch {
 	case asJSON && !isTerminal(w):
 		return func(text string) string { return text }

@@ -14,9 +14,9 @@ import (
 	"github.com/regent/regent/policy/status"
 )
 
-// reword turns a refusal of node n into a sentence, and returns other errors unchanged. Nodes must
+// explainRefusal turns a refusal of node n into a sentence, and returns other errors unchanged. Nodes must
 // send "KIND: DETAIL", because older clients recognize a refusal by the start of its text.
-func (c *client) reword(ctx context.Context, n node.Name, app policy.App, err error) error {
+func (c *client) explainRefusal(ctx context.Context, n node.Name, app policy.App, err error) error {
 	e, ok := errors.AsType[*service.Error](err)
 	if !ok {
 		return err

@@ -120,14 +120,14 @@ func (r *remote) complete(ctx context.Context) func(line string, pos int, key ru
 		case first != "spawn":
 			return "", 0, false
 		}
-		found := extend(before[start:], names)
+		found := completePrefix(before[start:], names)
 		return before[:start] + found + line[pos:], start + len(found), true
 	}
 }
 
-// extend returns the longest common beginning of all names that begin with s. If there is only one
+// completePrefix returns the longest common beginning of all names that begin with s. If there is only one
 // such name, a space follows.
-func extend(s string, names []string) string {
+func completePrefix(s string, names []string) string {
 	names = slices.DeleteFunc(slices.Clone(names), func(n string) bool { return !strings.HasPrefix(n, s) })
 	if len(names) == 0 {
 		return s

@@ -42,7 +42,7 @@ func FuzzSplitLine(f *testing.F) {
 func TestCompletionExtendsToTheCommonPrefix(t *testing.T) {
 	names := []string{"echo", "echoes", "node"}
 	for s, want := range map[string]string{"e": "echo", "echoe": "echoes ", "n": "node ", "x": "x", "": ""} {
-		if got := extend(s, slices.Clone(names)); got != want {
+		if got := completePrefix(s, slices.Clone(names)); got != want {
 			t.Errorf("%q: %q, expected %q", s, got, want)
 		}
 	}

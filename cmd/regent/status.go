@@ -96,7 +96,7 @@ func newNodes() *cobra.Command {
 	cmd.Flags().BoolVar(&hidden, "hidden", false, "list only hidden nodes")
 	cmd.Flags().BoolVar(&all, "all", false, "list hidden nodes too")
 	cmd.Flags().BoolVar(&known, "known", false, "list hidden nodes too, and configured nodes that never ran")
-	atMostOne(cmd, "hidden", "all", "known")
+	markFlagsExclusive(cmd, "hidden", "all", "known")
 	addJSONFlag(cmd)
 	t.bind(cmd)
 	return cmd
@@ -129,7 +129,7 @@ type statusFormat func(*status.Document) (document any, text string)
 func (t *target) printStatus(interval time.Duration, format statusFormat) error {
 	watch := interval > 0
 	return t.run(forRequests, func(ctx context.Context, c *client) error {
-		ctx, cancel := c.untilRefused(ctx)
+		ctx, cancel := c.cancelOnLoginRefusal(ctx)
 		defer cancel()
 		for {
 			var doc any

@@ -33,14 +33,14 @@ type fence struct {
 type mark struct {
 	Epoch uint64 `json:"epoch"`
 	Node  string `json:"node"`
-	ID    string `json:"id"` // random, new for each call of raise
+	ID    string `json:"id"` // random, new for each call of raiseFence
 }
 
-// raise stores m as the new mark, or returns errFenced if the last mark has a
-// higher epoch. Call raise only once per instance, even after a refusal. A mark
+// raiseFence stores m as the new mark, or returns errFenced if the last mark has a
+// higher epoch. Call raiseFence only once per instance, even after a refusal. A mark
 // with the same epoch is replaced. Such a mark comes from before a restart on
 // the same node, and the old process must not write any more.
-func raise(ctx context.Context, js jetstream.JetStream, s jetstream.Stream, subject string, m mark) (*fence, error) {
+func raiseFence(ctx context.Context, js jetstream.JetStream, s jetstream.Stream, subject string, m mark) (*fence, error) {
 	f := &fence{js: js, stream: s, subject: subject}
 	m.ID = rand.Text()
 	text, err := json.Marshal(m)
@@ -71,7 +71,7 @@ func raise(ctx context.Context, js jetstream.JetStream, s jetstream.Stream, subj
 // refuses the compare-and-set on its sequence.
 func (f *fence) last(ctx context.Context) (m mark, seq uint64, err error) {
 	var msg *jetstream.RawStreamMsg
-	err = insist(ctx, func(once context.Context) error {
+	err = retryUntilSuccess(ctx, func(once context.Context) error {
 		msg, err = f.stream.GetLastMsgForSubject(once, f.subject)
 		if errors.Is(err, jetstream.ErrMsgNotFound) {
 			msg, err = &jetstream.RawStreamMsg{Data: []byte("{}")}, nil
@@ -84,9 +84,9 @@ func (f *fence) last(ctx context.Context) (m mark, seq uint64, err error) {
 	return m, msg.Sequence, json.Unmarshal(msg.Data, &m)
 }
 
-// insist calls try() until it succeeds or ctx ends. try() must change nothing. A failover of the app
-// often comes with a new leader of the stream, so some attempts fail.
-func insist(ctx context.Context, try func(once context.Context) error) error {
+// retryUntilSuccess calls try() until it succeeds or ctx ends. try() must change nothing. A failover of
+// the app often comes with a new leader of the stream, so some attempts fail.
+func retryUntilSuccess(ctx context.Context, try func(once context.Context) error) error {
 	for {
 		once, cancel := context.WithTimeout(ctx, answerMax)
 		err := try(once)

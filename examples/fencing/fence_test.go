@@ -274,7 +274,7 @@ func readHistory(t *testing.T, js jetstream.JetStream, stream string) (h []store
 // answered.
 func openHistory(ctx context.Context, t *testing.T, js jetstream.JetStream, stream string) (last uint64, c jetstream.Consumer) {
 	t.Helper()
-	err := insist(ctx, func(once context.Context) error {
+	err := retryUntilSuccess(ctx, func(once context.Context) error {
 		s, err := js.Stream(once, stream)
 		if err != nil {
 			return err

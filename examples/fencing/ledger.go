@@ -30,13 +30,13 @@ func openLedger(ctx context.Context, js jetstream.JetStream, e environment) (*le
 	if err != nil {
 		return nil, err
 	}
-	f, err := raise(ctx, js, s, e.subject("fence"), mark{Epoch: e.epoch, Node: e.node})
+	f, err := raiseFence(ctx, js, s, e.subject("fence"), mark{Epoch: e.epoch, Node: e.node})
 	if err != nil {
 		return nil, err
 	}
 	l := &ledger{fence: f, subject: e.subject("entry")}
 	var last entry
-	if err := insist(ctx, func(once context.Context) error { last, err = l.last(once); return err }); err != nil {
+	if err := retryUntilSuccess(ctx, func(once context.Context) error { last, err = l.last(once); return err }); err != nil {
 		return nil, fmt.Errorf("read the ledger: %w", err)
 	}
 	l.next = entry{N: last.N + 1, Epoch: e.epoch, Node: e.node}
@@ -46,7 +46,7 @@ func openLedger(ctx context.Context, js jetstream.JetStream, e environment) (*le
 // openStream creates the stream if it doesn't exist. The stream must never drop old messages,
 // because the fence is one of them.
 func openStream(ctx context.Context, js jetstream.JetStream, e environment) (s jetstream.Stream, err error) {
-	err = insist(ctx, func(once context.Context) error {
+	err = retryUntilSuccess(ctx, func(once context.Context) error {
 		s, err = js.CreateStream(once, jetstream.StreamConfig{
 			Name: e.stream(), Subjects: []string{e.subject("fence"), e.subject("entry")},
 			Replicas: e.args.Replicas, DenyDelete: true, DenyPurge: true,

@@ -71,7 +71,7 @@ func (l *loop) run(ctx context.Context) machine.Exit {
 	ctx, cancel := context.WithCancel(context.WithoutCancel(ctx))
 
 	l.workers.Go(func() { l.watchStore(ctx) })
-	l.workers.Go(func() { l.saveMemories(ctx) })
+	l.workers.Go(func() { l.runStateWriter(ctx) })
 	l.workers.Go(l.makeStatuses)
 	flushHistory := l.history.start(l.Append, l.Journal)
 	outboxEmpty, emptied := context.WithCancel(context.Background())
@@ -325,7 +325,7 @@ func (l *loop) watchStore(ctx context.Context) {
 	}
 }
 
-func (l *loop) saveMemories(ctx context.Context) {
+func (l *loop) runStateWriter(ctx context.Context) {
 	for broken := false; ; {
 		select {
 		case <-ctx.Done():

@@ -146,9 +146,9 @@ func (read valuesCollector) Collect(ch chan<- prometheus.Metric) {
 		left = max(st.Fence.Sub(v.Now).Seconds(), 0)
 	}
 	send("regent_build_info", labels{"version": v.Version, "cluster": v.Cluster, "node": string(st.Node)}, 1, "Always 1. The labels describe this node.")
-	send("regent_session", nil, oneIf(left > 0), "1 while this node has a valid session.")
+	send("regent_session", nil, boolToFloat(left > 0), "1 while this node has a valid session.")
 	send("regent_deadline_seconds", nil, left, "Seconds until this node must kill its apps, unless it renews its lease; 0 without a session.")
-	send("regent_quorum", nil, oneIf(v.Quorum.OK), "1 while the store has a quorum, as far as this node knows.")
+	send("regent_quorum", nil, boolToFloat(v.Quorum.OK), "1 while the store has a quorum, as far as this node knows.")
 	send("regent_servers", nil, float64(v.Quorum.Servers), "NATS servers that keep the store.")
 	send("regent_events_lost_total", nil, float64(v.EventsLost), "Events of this node that are missing in the history.")
 	send("regent_events_waiting", nil, float64(v.EventsWaiting), "Events of this node that are not in the history yet.")
@@ -167,8 +167,8 @@ func (read valuesCollector) Collect(ch chan<- prometheus.Metric) {
 	for _, a := range st.Apps {
 		app, running := labels{"app": string(a.Name)}, a.State == status.AppRunning
 		here := running && a.Node == st.Node || slices.Contains(a.RunningOn, st.Node)
-		send("regent_app_running", app, oneIf(running), "1 if the app runs somewhere, as this node sees it.")
-		send("regent_app_owned", app, oneIf(here), "1 if the app runs on this node.")
+		send("regent_app_running", app, boolToFloat(running), "1 if the app runs somewhere, as this node sees it.")
+		send("regent_app_owned", app, boolToFloat(here), "1 if the app runs on this node.")
 		send("regent_app_state", labels{"app": string(a.Name), "state": string(a.State)}, 1, "1 for the state that the app is in, as this node sees it.")
 		send("regent_app_restarts", app, float64(a.Restarts), "Restarts of the app since it last ran well.")
 		if e := a.LastExit; e != nil {
@@ -187,7 +187,7 @@ func (read valuesCollector) Collect(ch chan<- prometheus.Metric) {
 	}
 }
 
-func oneIf(yes bool) float64 {
+func boolToFloat(yes bool) float64 {
 	if yes {
 		return 1
 	}

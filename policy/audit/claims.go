@@ -20,7 +20,7 @@ func (h *history) checkClaims(a *app) {
 			}
 		}
 	}
-	h.checkGrowth(a.name, "claimed", a.claims)
+	h.checkEpochsIncrease(a.name, "claimed", a.claims)
 	for _, c := range a.claims {
 		h.checkAlive(c, "claimed")
 	}
@@ -46,7 +46,7 @@ func (h *history) checkStarts(a *app) {
 		started[under] = true
 		h.checkAlive(s, "started")
 	}
-	h.checkGrowth(a.name, "started", first)
+	h.checkEpochsIncrease(a.name, "started", first)
 }
 
 // claimOf finds the claim of the start s among the claims of its epoch. If there is none, that is a
@@ -73,9 +73,9 @@ func (h *history) claimOf(s *Event, claims []*Event) (own *Event) {
 	return own
 }
 
-// checkGrowth looks for a lower epoch after a higher one. It is enough to compare each event with the
-// earliest one of all higher epochs, both by monotonic clock and by wall clock.
-func (h *history) checkGrowth(name policy.App, what string, list []*Event) {
+// checkEpochsIncrease looks for a lower epoch after a higher one. It is enough to compare each event
+// with the earliest one of all higher epochs, both by monotonic clock and by wall clock.
+func (h *history) checkEpochsIncrease(name policy.App, what string, list []*Event) {
 	onClock := map[string]*Event{}
 	var ever *Event
 	for _, same := range slices.Backward(groupBy(list, epochOf)) {

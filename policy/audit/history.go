@@ -203,5 +203,5 @@ func (h *history) before(a, b moment) order {
 	return unknown
 }
 
-// oneClock reports whether two events have the same clock.
-func oneClock(a, b *Event) bool { return a.Process == b.Process || a.Clock == b.Clock }
+// sameClock reports whether two events have the same clock.
+func sameClock(a, b *Event) bool { return a.Process == b.Process || a.Clock == b.Clock }

@@ -53,7 +53,7 @@ func (h *history) checkOutlived(y *instance, lower []*instance) {
 			continue
 		}
 		both := x.alive.Time.Sub(y.start.Time)
-		if oneClock(x.alive, y.start) {
+		if sameClock(x.alive, y.start) {
 			both = x.alive.Mono - y.start.Mono
 		}
 		h.find(Overlap, name, o, []*Event{x.start, y.start, x.alive}, "%s ran on %s (epoch %d) for at least %v after it had begun on %s (epoch %d)",
@@ -69,13 +69,13 @@ func (h *history) checkSuccession(x, y *instance) {
 	end, late := x.end, (*Event)(nil)
 	if end == nil && !sameWriter {
 		if end = h.sessionEndBy(a.Session, b); end == nil {
-			late = h.wentOnAfter(a, b)
+			late = h.proofOfLifeAfter(a, b)
 		}
 	}
 	switch {
 	case sameWriter && end != nil && b.N < end.N && a.Epoch == b.Epoch:
 		h.find(Overlap, name, byClock, []*Event{a, b, end}, "%s started %s twice (epoch %d): the first had not ended", a.Node, name, a.Epoch)
-	case end != nil && oneClock(end, b): // checkOutlived has reported an end that came too late
+	case end != nil && sameClock(end, b): // checkOutlived has reported an end that came too late
 		h.report.Exact++
 	case end != nil:
 		h.report.TimeOfDay++
@@ -105,9 +105,9 @@ func (h *history) sessionEndBy(session policy.Session, e *Event) (maybe *Event) 
 	return maybe
 }
 
-// wentOnAfter takes two start events. It returns an event proving that a's session was still alive after
-// b. The search stops at a missing event, which may have been the end of a's instance.
-func (h *history) wentOnAfter(a, b *Event) *Event {
+// proofOfLifeAfter takes two start events. It returns an event proving that a's session was still alive
+// after b. The search stops at a missing event, which may have been the end of a's instance.
+func (h *history) proofOfLifeAfter(a, b *Event) *Event {
 	for i, e := range h.writers[a.Process].from(a.N) {
 		if e.N != a.N+uint64(i) {
 			break

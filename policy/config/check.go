@@ -104,7 +104,7 @@ func (d *decoder) checkNames(c *Config) {
 func (d *decoder) checkCluster(c *Config) {
 	switch {
 	case c.Arbiter == "" && len(c.Servers) == 2:
-		e := twoVoters(c.at.servers.list, c.Servers)
+		e := twoVotersDiagnostic(c.at.servers.list, c.Servers)
 		*d.errors.add(e.Position, e.Message) = e
 	case slices.Contains(c.Servers, c.Arbiter):
 		d.errorf(c.at.arbiter, "arbiter %s is also in servers", c.Arbiter)

@@ -27,7 +27,7 @@ func (c *Config) Voters(self node.Name) ([]node.Name, error) {
 	}
 	voters = nodeSet(voters, []node.Name{c.Arbiter})
 	if len(voters) == 2 {
-		return nil, twoVoters(cmp.Or(c.at.arbiter, at), voters)
+		return nil, twoVotersDiagnostic(cmp.Or(c.at.arbiter, at), voters)
 	}
 	return voters, nil
 }
@@ -51,7 +51,7 @@ func (c *Config) defaultVoters(self node.Name) []node.Name {
 	return names
 }
 
-func twoVoters(at Position, voters []node.Name) Diagnostic {
+func twoVotersDiagnostic(at Position, voters []node.Name) Diagnostic {
 	return Diagnostic{
 		Position: at,
 		Message:  fmt.Sprintf("two voters, %s and %s: if either goes down, all apps stop", voters[0], voters[1]),

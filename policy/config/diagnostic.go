@@ -93,11 +93,11 @@ func oneLine(s string) string {
 
 func unknownKeyHint(name string, keys []key) string {
 	known := join(keys, func(k key) string { return k.name })
-	return cmp.Or(placeHint(name), spellingHint(name, keys), "known keys: "+known)
+	return cmp.Or(misplacedKeyHint(name), spellingHint(name, keys), "known keys: "+known)
 }
 
-// placeHint helps with keys that people often put into the wrong place.
-func placeHint(name string) string {
+// misplacedKeyHint helps with keys that people often put into the wrong place.
+func misplacedKeyHint(name string) string {
 	switch name {
 	case "sync_nodes_mandatory", "sync_nodes_optional", "sync_nodes_timeout":
 		return "in Erlang it belongs to the kernel section, in YAML it is sync: {" + name[len(syncPrefix):] + ": ...}"

@@ -90,8 +90,8 @@ func boolean(dst *bool) field {
 	return bind(dst, "`true`, `false`", strconv.FormatBool, (*decoder).bool)
 }
 
-// negated returns the field for a boolean that is true by default. The variable holds its opposite.
-func negated(off *bool) field {
+// negatedBoolean returns the field for a boolean that is true by default. The variable holds its opposite.
+func negatedBoolean(off *bool) field {
 	return bind(off, "`true`, `false`", words("false", ""), func(d *decoder, v tree.Value, what string) bool {
 		return !d.bool(v, what)
 	})

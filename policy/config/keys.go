@@ -205,7 +205,7 @@ func (a *App) keys() []key {
 		{"user", text(&a.User, "a user"), "Runs the command as [another user](#another-user)."},
 		{"group", text(&a.Group, "a group"), "The main group, if not the user's."},
 		{"limits", block(limitKeys(&a.Limits)), ""},
-		{"nats", negated(&a.NoLogin), "Whether the app gets a [NATS login](state.md#what-an-app-may-do-in-nats). By default it does."},
+		{"nats", negatedBoolean(&a.NoLogin), "Whether the app gets a [NATS login](state.md#what-an-app-may-do-in-nats). By default it does."},
 		{"args", anything(&a.Args), "The app gets this value as JSON."},
 		{"type", oneOf(&a.Type, policy.Permanent, policy.Transient, policy.Temporary),
 			"The node exits when a `permanent` app ends or a `transient` app crashes, unless you set `on_crash_loop`. `--type` of `regent start` overrides the type."},

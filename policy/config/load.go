@@ -230,7 +230,7 @@ func (d *decoder) environment(app string, v tree.Value) {
 			k.read(d, p.Value, name)
 			continue
 		case k != nil:
-			d.errorf(p.Key.At, "%s is in the wrong place for YAML", name).Hint = placeHint(name)
+			d.errorf(p.Key.At, "%s is in the wrong place for YAML", name).Hint = misplacedKeyHint(name)
 		case app == "kernel" && v.Erlang:
 			d.warnf(p.Key.At, "kernel parameter %s has no effect here", tree.Clip(name)).Hint = spellingHint(name, keys)
 		}

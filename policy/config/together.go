@@ -59,7 +59,7 @@ func (d *decoder) findGroups(c *Config) map[policy.App][]policy.App {
 	for _, a := range c.Apps {
 		if len(a.With) > 0 && ordered[a.Name] == nil {
 			group := c.startOrder(groups[a.Name])
-			d.shareEntry(c, group, d.entryAt[reference(a.Name, "with", a.With[0])])
+			d.shareGroupSpec(c, group, d.entryAt[reference(a.Name, "with", a.With[0])])
 			for _, member := range group {
 				ordered[member] = group
 			}
@@ -132,8 +132,8 @@ func (c *Config) startOrder(group []policy.App) (order []policy.App) {
 	return order
 }
 
-// shareEntry gives all members the same nodes, failover timeout and takeover mode.
-func (d *decoder) shareEntry(c *Config, group []policy.App, at Position) {
+// shareGroupSpec gives all members the same nodes, failover timeout and takeover mode.
+func (d *decoder) shareGroupSpec(c *Config, group []policy.App, at Position) {
 	var entries []policy.Spec
 	takeover := policy.Exclusive
 	for _, member := range group {

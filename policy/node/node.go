@@ -24,10 +24,10 @@ func Parse(s string) (Name, error) {
 	case host == "":
 		return "", fmt.Errorf("%w %q: nothing after the @", ErrName, s)
 	}
-	if bad := first(base, notBase); bad != "" {
+	if bad := first(base, invalidInBase); bad != "" {
 		return "", fmt.Errorf("%w %q: %q is not allowed before the @ (letters, digits, _ and - are)", ErrName, s, bad)
 	}
-	if bad := first(host, notHost); bad != "" {
+	if bad := first(host, invalidInHost); bad != "" {
 		return "", fmt.Errorf("%w %q: %q is not allowed in a host", ErrName, s, bad)
 	}
 	if len(s) > MaxLen {
@@ -49,11 +49,11 @@ func first(s string, in func(rune) bool) string {
 // MaxLen is the longest accepted name in bytes: the atom limit of Erlang.
 const MaxLen = 255
 
-func notBase(r rune) bool {
+func invalidInBase(r rune) bool {
 	return !(r >= 'a' && r <= 'z' || r >= 'A' && r <= 'Z' || r >= '0' && r <= '9' || r == '_' || r == '-')
 }
 
-func notHost(r rune) bool { return notBase(r) && !strings.ContainsRune(".:[]", r) }
+func invalidInHost(r rune) bool { return invalidInBase(r) && !strings.ContainsRune(".:[]", r) }
 
 // Base is the part before the @.
 func (n Name) Base() string { base, _, _ := strings.Cut(string(n), "@"); return base }
@@ -70,12 +70,12 @@ const hexUpper = "0123456789ABCDEF"
 // Token encodes s as one NATS subject token: A-Za-z0-9_- stay, every other
 // byte becomes =XX. It is the inverse of Untoken.
 func Token(s string) string {
-	if strings.IndexFunc(s, notBase) < 0 {
+	if strings.IndexFunc(s, invalidInBase) < 0 {
 		return s
 	}
 	var b strings.Builder
 	for i := range len(s) {
-		if c := s[i]; notBase(rune(c)) {
+		if c := s[i]; invalidInBase(rune(c)) {
 			b.WriteByte('=')
 			b.WriteByte(hexUpper[c>>4])
 			b.WriteByte(hexUpper[c&15])
@@ -100,7 +100,7 @@ func Untoken(t string) (string, error) {
 				c, i = byte(hi<<4|lo), i+2
 			}
 		}
-		if escaped != notBase(rune(c)) {
+		if escaped != invalidInBase(rune(c)) {
 			return "", fmt.Errorf("%w %q: %q is not encoded correctly", ErrToken, t, c)
 		}
 		b = append(b, c)

@@ -52,7 +52,7 @@ func (d Document) Complete(downVoters []node.Name) Document {
 	}
 	slices.SortFunc(d.Nodes, func(a, b Node) int { return cmp.Compare(a.Name, b.Name) })
 	slices.SortFunc(d.Apps, func(a, b App) int { return cmp.Compare(a.Name, b.Name) })
-	d.dropStrangers(downVoters)
+	d.dropUnconfiguredNodes(downVoters)
 	d.shortenTexts()
 	return d
 }
@@ -84,8 +84,8 @@ func sorted[T ~string](list []T) []T {
 // could add thousands.
 const strangersMax = 100
 
-// dropStrangers removes the oldest nodes that are down and not configured, if there are too many.
-func (d *Document) dropStrangers(servers []node.Name) {
+// dropUnconfiguredNodes removes the oldest nodes that are down and not configured, if there are too many.
+func (d *Document) dropUnconfiguredNodes(servers []node.Name) {
 	configured := map[node.Name]bool{}
 	for _, n := range slices.Concat(servers, d.WaitingFor) {
 		configured[n] = true

@@ -26,8 +26,8 @@ func TestLastMove(t *testing.T) {
 		{Time: ms(20), Type: audit.AppStarted, App: "a", Node: "n2@h", Epoch: 2},
 	}
 	var got []string
-	for _, e := range moveOf(events, "a") {
-		got = append(got, momentText(e))
+	for _, e := range lastMoveEvents(events, "a") {
+		got = append(got, eventText(e))
 	}
 	want := []string{
 		"node suspect n1@h (connection closed)", "certified n1@h", "claimed n2@h, from n1@h, epoch 2",
@@ -36,7 +36,7 @@ func TestLastMove(t *testing.T) {
 	if !slices.Equal(got, want) {
 		t.Errorf("the last move is\n%s\nwant\n%s", strings.Join(got, "\n"), strings.Join(want, "\n"))
 	}
-	if got := moveOf(events, "c"); got != nil {
+	if got := lastMoveEvents(events, "c"); got != nil {
 		t.Errorf("an app without a claim has the move %v", got)
 	}
 }

@@ -318,21 +318,21 @@ func (c Candidate) words() string {
 
 // AddLastMove adds the steps of the app's last move. events must be sorted by time.
 func (w *Why) AddLastMove(events []audit.Event) {
-	move := moveOf(events, w.App)
+	move := lastMoveEvents(events, w.App)
 	for i, e := range move {
-		w.History = append(w.History, WhyMoment{policy.TimeOf(e.Time), e.Time.Sub(move[max(i-1, 0)].Time), momentText(e)})
+		w.History = append(w.History, WhyMoment{policy.TimeOf(e.Time), e.Time.Sub(move[max(i-1, 0)].Time), eventText(e)})
 	}
 }
 
 // Reasserted is the detail of a claim that moves nothing: the owner has written a lost record again.
 const Reasserted = "asserted again"
 
-// moveMax limits how far before a claim moveOf looks for the events that led to the claim.
+// moveMax limits how far before a claim lastMoveEvents looks for the events that led to the claim.
 const moveMax = 2 * time.Minute
 
-// moveOf returns the events of the last claim of an app: what happened to the owner before, the
+// lastMoveEvents returns the events of the last claim of an app: what happened to the owner before, the
 // claim, and what the app did after it. events must be sorted.
-func moveOf(events []audit.Event, app policy.App) []audit.Event {
+func lastMoveEvents(events []audit.Event, app policy.App) []audit.Event {
 	i := lastClaim(events, app)
 	if i < 0 {
 		return nil
@@ -378,8 +378,8 @@ func isAboutPredecessor(e, claim audit.Event) bool {
 	return slices.Contains([]audit.EventType{audit.NodeSuspect, audit.NodeDown, audit.NodeLeft, audit.Fenced, audit.Certified}, e.Type)
 }
 
-// momentText returns an event as a sentence.
-func momentText(e audit.Event) string {
+// eventText returns an event as a sentence.
+func eventText(e audit.Event) string {
 	text := strings.ReplaceAll(string(e.Type), "_", " ")
 	if e.Node != "" {
 		text += " " + string(e.Node)

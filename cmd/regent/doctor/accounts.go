@@ -33,7 +33,7 @@ func Accounts(ctx context.Context, nodes, app *nats.Conn, cluster bus.Cluster) C
 		return ok(name, "the nodes are in %s. To check that an app can't reach this account, add --app-context NAME", ours)
 	}
 	theirs := AccountOf(ctx, app)
-	heard, err := hears(ctx, nodes, app, probes(cluster))
+	heard, err := receivesFrom(ctx, nodes, app, probeSubjects(cluster))
 	asPerson := strings.HasPrefix(theirs.Name, cred.ExternalAccount(string(cluster), "")+"/")
 	switch {
 	case err != nil:
@@ -68,9 +68,9 @@ func AccountOf(ctx context.Context, nc *nats.Conn) Account {
 	return info.Data
 }
 
-// probes returns subjects of the cluster that an account could import. They name a node that does
+// probeSubjects returns subjects of the cluster that an account could import. They name a node that does
 // not exist, so nobody acts on them.
-func probes(cluster bus.Cluster) []string {
+func probeSubjects(cluster bus.Cluster) []string {
 	nobody := node.Name(rand.Text() + "@doctor")
 	subjects := []string{cluster.Messages(nobody)}
 	for _, verb := range service.Verbs() {
@@ -79,9 +79,9 @@ func probes(cluster bus.Cluster) []string {
 	return subjects
 }
 
-// hears reports whether the connection "to" receives a message that "from" publishes. It waits up to a
-// second, because the connections may use different servers.
-func hears(ctx context.Context, to, from *nats.Conn, subjects []string) (bool, error) {
+// receivesFrom reports whether the connection "to" receives a message that "from" publishes. It waits up
+// to a second, because the connections may use different servers.
+func receivesFrom(ctx context.Context, to, from *nats.Conn, subjects []string) (bool, error) {
 	ctx, cancel := context.WithTimeout(ctx, time.Second)
 	defer cancel()
 	heard := make(chan *nats.Msg, len(subjects))

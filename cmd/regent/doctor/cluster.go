@@ -49,7 +49,7 @@ func Store(ctx context.Context, nc *nats.Conn, opts kv.Options) (checks []Check,
 	for _, p := range q.Peers {
 		voters = append(voters, node.Name(p.Name))
 	}
-	return []Check{wallClock(time.Since(q.Now)), replicas(s.Bucket(), q), write(ctx, s)}, voters
+	return []Check{checkWallClock(time.Since(q.Now)), replicas(s.Bucket(), q), write(ctx, s)}, voters
 }
 
 // write tries a write, because a store can look healthy but accept nothing.
@@ -115,15 +115,15 @@ func Cluster(d *status.Document) []Check {
 		checks = append(checks, warning("versions", "upgrade all nodes to the same version", "the nodes run %d different versions", len(versions)))
 	}
 	for _, a := range d.Apps {
-		for _, text := range troubles(d, &a) {
+		for _, text := range appProblems(d, &a) {
 			checks = append(checks, warning("app "+string(a.Name), "see: regent why "+string(a.Name), "%s", text))
 		}
 	}
 	return checks
 }
 
-// troubles says why a started app runs nowhere, or which of its standbys are not ready.
-func troubles(d *status.Document, a *status.App) (texts []string) {
+// appProblems says why a started app runs nowhere, or which of its standbys are not ready.
+func appProblems(d *status.Document, a *status.App) (texts []string) {
 	switch {
 	case a.Local() && a.State == status.AppFailed, a.State == status.AppBackoff, a.State == status.AppBlocked:
 		return []string{string(a.State) + ": " + a.Error}

@@ -61,9 +61,9 @@ func Ports(ctx context.Context, addresses []config.Address, voters []node.Name, 
 		}
 		wg.Go(func() {
 			if a.Node == self && !runsHere {
-				checks[i] = ownPorts(a)
+				checks[i] = checkOwnPorts(a)
 			} else {
-				checks[i] = peerPorts(ctx, a)
+				checks[i] = checkPeerPorts(ctx, a)
 			}
 		})
 	}
@@ -71,7 +71,7 @@ func Ports(ctx context.Context, addresses []config.Address, voters []node.Name, 
 	return slices.DeleteFunc(checks, func(c Check) bool { return c.Name == "" })
 }
 
-func ownPorts(a config.Address) Check {
+func checkOwnPorts(a config.Address) Check {
 	name := "ports of " + string(a.Node)
 	for _, addr := range []string{a.Client, a.Cluster} {
 		_, port, err := net.SplitHostPort(addr)
@@ -90,7 +90,7 @@ func ownPorts(a config.Address) Check {
 	return ok(name, "%s and %s are free", a.Client, a.Cluster)
 }
 
-func peerPorts(ctx context.Context, a config.Address) Check {
+func checkPeerPorts(ctx context.Context, a config.Address) Check {
 	name := "ports of " + string(a.Node)
 	d := net.Dialer{Timeout: dialMax}
 	for _, addr := range []string{a.Client, a.Cluster} {

@@ -16,7 +16,7 @@ import (
 
 func TestWrongWallClockGivesAWarning(t *testing.T) {
 	for ahead, want := range map[time.Duration]Result{time.Second: OK, -time.Second: OK, time.Hour: Warning, -2 * time.Minute: Warning} {
-		if last := wallClock(ahead); last.Result != want || want == Warning && last.Hint == "" {
+		if last := checkWallClock(ahead); last.Result != want || want == Warning && last.Hint == "" {
 			t.Errorf("%v: %+v", ahead, last)
 		}
 	}

@@ -16,7 +16,7 @@ import (
 // clock may be off by half of this value.
 const driftMax = 1e-3
 
-func wallClock(difference time.Duration) Check {
+func checkWallClock(difference time.Duration) Check {
 	if difference.Abs() > time.Minute {
 		return warning("wall clock", "start a time service, so that the times in logs are right. Failover works without one",
 			"differs by %v from the clock of the NATS server", difference.Round(time.Second))

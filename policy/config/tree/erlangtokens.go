@@ -51,11 +51,11 @@ var (
 		| - + : / # . ; = * < > ! ?`)
 )
 
-func isSpace(r rune) bool { return r <= ' ' || r >= 0x80 && r <= 0xA0 }
-func isDigit(r rune) bool { return r >= '0' && r <= '9' }
-func isLower(r rune) bool { return r >= 'a' && r <= 'z' || r >= 'ß' && r <= 'ÿ' && r != '÷' }
-func isUpper(r rune) bool { return r >= 'A' && r <= 'Z' || r >= 'À' && r <= 'Þ' && r != '×' }
-func inName(r rune) bool  { return isLower(r) || isUpper(r) || isDigit(r) || r == '_' || r == '@' }
+func isSpace(r rune) bool    { return r <= ' ' || r >= 0x80 && r <= 0xA0 }
+func isDigit(r rune) bool    { return r >= '0' && r <= '9' }
+func isLower(r rune) bool    { return r >= 'a' && r <= 'z' || r >= 'ß' && r <= 'ÿ' && r != '÷' }
+func isUpper(r rune) bool    { return r >= 'A' && r <= 'Z' || r >= 'À' && r <= 'Þ' && r != '×' }
+func isNameChar(r rune) bool { return isLower(r) || isUpper(r) || isDigit(r) || r == '_' || r == '@' }
 
 // isIllegal reports whether Erlang and YAML forbid r in strings.
 func isIllegal(r rune) bool { return !utf8.ValidRune(r) || r == 0xFFFE || r == 0xFFFF }
@@ -103,12 +103,12 @@ func (s *scanner) scan() (kind, text string) {
 	case s.rest == "":
 		return tokEOF, ""
 	case isLower(r):
-		if text = s.takeWhile(inName); slices.Contains(reservedWords, text) {
+		if text = s.takeWhile(isNameChar); slices.Contains(reservedWords, text) {
 			return tokReserved, text
 		}
 		return tokAtom, text
 	case isUpper(r), r == '_':
-		return tokVariable, s.takeWhile(inName)
+		return tokVariable, s.takeWhile(isNameChar)
 	case isDigit(r):
 		return s.number()
 	case s.skip("'"):
@@ -146,7 +146,7 @@ func (s *scanner) number() (kind, text string) {
 	} else if s.digitAt(1, 10) && s.skip(".") {
 		text += "." + s.digits(10) + s.exponent()
 	}
-	if s.takeWhile(inName) != "" {
+	if s.takeWhile(isNameChar) != "" {
 		fail(s.tok.at, "illegal number %s", Clip(strings.TrimSuffix(source, s.rest)))
 	}
 	if strings.Contains(text, ".") {

@@ -28,7 +28,7 @@ func (e elsewhere) Dial(network, addr string) (net.Conn, error) {
 }
 
 // Only a connection to another machine needs a warning about missing TLS.
-func TestClearTextReportsOnlyOtherMachines(t *testing.T) {
+func TestMissingTLSIsReportedOnlyForRemoteServers(t *testing.T) {
 	ours := newAuthority(t)
 	plain, secure := startServer(t), startServer(t, withTLS(ours.config(t)))
 	for _, c := range []struct {

@@ -26,7 +26,7 @@ func (s *Store) Entries(ctx context.Context) (all []Entry, err error) {
 		return nil, err
 	}
 	for _, key := range slices.Sorted(maps.Keys(snap.newest)) {
-		if m := snap.newest[key]; key != identityKey && key != probeKey && m.deleted() == "" {
+		if m := snap.newest[key]; key != identityKey && key != probeKey && m.howDeleted() == "" {
 			all = append(all, Entry{key, m.Seq, m.Data})
 		}
 	}

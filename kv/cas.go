@@ -144,21 +144,21 @@ func (s *Store) Past(ctx context.Context, each func(policy.Record) error) error 
 }
 
 func (m message) record(key policy.Key) policy.Record {
-	if why := m.deleted(); why != "" || m.Seq == 0 {
+	if why := m.howDeleted(); why != "" || m.Seq == 0 {
 		return policy.Record{Key: key, Rev: m.Seq, Damaged: why}
 	}
 	return decode(key, m.Seq, m.Data)
 }
 
 func (m message) value() []byte {
-	if m.deleted() != "" {
+	if m.howDeleted() != "" {
 		return nil
 	}
 	return m.Data
 }
 
-// deleted says how a key was deleted, or returns "" if the message is not a delete marker.
-func (m message) deleted() string {
+// howDeleted says how a key was deleted, or returns "" if the message is not a delete marker.
+func (m message) howDeleted() string {
 	switch h := m.header; {
 	case h.Get("KV-Operation") == "DEL":
 		return "deleted"

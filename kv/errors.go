@@ -14,7 +14,7 @@ import (
 var (
 	// ErrNoAnswer means that the request may have been applied, or may be applied later.
 	ErrNoAnswer = withHint("no answer from JetStream",
-		"check that most of the JetStream servers run, and that this login may use $JS.API.>")
+		"check that a majority of the JetStream servers run, and that this login may use $JS.API.>")
 	ErrNoRights = withHint("permission denied by the NATS server",
 		"give this NATS user all rights in an account that only this cluster uses (regent cookie creds --stanza prints one), or at least the rights that docs/deploy.md lists")
 	ErrOldServer = withHint("NATS server is too old",

@@ -56,7 +56,7 @@ func (s *Store) WriteName(ctx context.Context, n GlobalName, expect policy.Revis
 			return policy.OutcomeUnknown, err
 		}
 		if keys := info.State.NumSubjects; keys >= keysMax {
-			return policy.OutcomeUnknown, fmt.Errorf("too many global names: the cluster has %d records; reuse names that were given back", keys)
+			return policy.OutcomeUnknown, fmt.Errorf("too many global names: the cluster has %d records; reuse names that were unregistered", keys)
 		}
 	}
 	return s.writeJSON(ctx, nameKey(n.Name), n, "", expect)

@@ -101,7 +101,7 @@ func (s stream) info(ctx context.Context, filter string) (*jetstream.StreamInfo,
 	case resp.Cluster != nil && resp.Cluster.Leader == "": // a follower has answered, and its state may be old
 		return nil, fmt.Errorf("%s: %w", verb, ErrNoQuorum)
 	case resp.Total > len(resp.State.Subjects):
-		return nil, fmt.Errorf("%s: %w: %d keys, more than the %d of one answer", verb, ErrRejected, resp.Total, len(resp.State.Subjects))
+		return nil, fmt.Errorf("%s: %w: there are %d keys, but one answer holds only %d", verb, ErrRejected, resp.Total, len(resp.State.Subjects))
 	}
 	return &resp.StreamInfo, nil
 }

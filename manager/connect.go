@@ -199,7 +199,7 @@ func leaveCutOffServer(ctx context.Context, conn *bus.Conn, a *agent.Agent, log 
 		if !a.Status().Detour {
 			continue
 		}
-		log.Warn("the NATS server of this node does not reach the records: the node connects to another server", "server", conn.NATS().ConnectedServerName())
+		log.Warn("the NATS server of this node can't reach the records: the node connects to another server", "server", conn.NATS().ConnectedServerName())
 		if err := conn.Redial(ctx); err != nil && ctx.Err() == nil {
 			log.Warn("could not connect to another server", "err", err)
 		}

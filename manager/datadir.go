@@ -116,11 +116,11 @@ func (d stateDoc) check(node string) error {
 	case d.Node != node:
 		return fmt.Errorf("the file belongs to node %q", d.Node)
 	case d.Longest < 0 || d.Longest > leaseMax.Milliseconds():
-		return fmt.Errorf("longest_lease_ms is %d", d.Longest)
+		return fmt.Errorf("longest_lease_ms is %d, which is out of range", d.Longest)
 	}
 	for i := 1; i < len(d.Apps); i++ {
 		if d.Apps[i-1].App >= d.Apps[i].App {
-			return errors.New("apps are not in order")
+			return errors.New("apps are not sorted by name, or an app is repeated")
 		}
 	}
 	return nil

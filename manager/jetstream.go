@@ -196,7 +196,7 @@ func (s *store) checkLeader(ctx context.Context, a *agent.Agent, lease policy.Le
 	to, better := betterLeader(q, a.Status())
 	switch {
 	case q.Leader == s.opts.Node && q.Servers < s.opts.Replicas:
-		s.log.Info("more voters get a copy of the records", "from", q.Servers, "to", s.opts.Replicas, "err", b.Grow(ctx))
+		s.log.Info("this node has asked JetStream to copy the records to more voters", "from", q.Servers, "to", s.opts.Replicas, "err", b.Grow(ctx))
 		return true
 	case better && s.hasCompleteCopy(ctx, to): // step down, below
 	case !better && leaderStuck(q, lease, a.Fence()):

@@ -199,7 +199,7 @@ func (l *loginList) follow(ctx context.Context, nc *nats.Conn, cluster string) {
 		wait := loginsEvery
 		if _, err := l.refresh(ctx); err != nil && ctx.Err() == nil {
 			wait = time.Second
-			l.log.Debug("list of logins", "err", err)
+			l.log.Debug("can't refresh the list of logins", "err", err)
 		}
 		select {
 		case <-ctx.Done():

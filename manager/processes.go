@@ -250,7 +250,7 @@ var (
 	// ErrForeign is wrapped by errors about the values in Foreign.
 	ErrForeign = errors.New("invalid foreign node")
 	// ErrForeignName means that a node of the other cluster has the same name as this node.
-	ErrForeignName = errors.New("the other cluster has a node of this name")
+	ErrForeignName = errors.New("the other cluster has a node with the same name as this node")
 )
 
 // access checks f and returns the login for the other cluster.

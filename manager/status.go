@@ -178,7 +178,7 @@ func (r *reporter) watchStatus(ctx context.Context, s *service.Service) {
 	for st := range r.agent.Statuses(ctx) {
 		if st.Session != last.Session {
 			if err := s.SetSession(st.Session); err != nil {
-				r.log.Debug("could not announce the session", "err", err)
+				r.log.Debug("could not put the session into the metadata of the NATS service", "err", err)
 			}
 		}
 		if len(st.Waiting) > 0 && !slices.Equal(st.Waiting, last.Waiting) {

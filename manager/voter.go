@@ -220,7 +220,7 @@ func (r *replica) repairCopy(ctx context.Context, records *kv.Store) {
 	removed := !r.removedAt.IsZero()
 	if removed && time.Since(r.removedAt) > removedMax && len(r.server.Missing()) == 0 {
 		// Two voters without files would wait for each other for ever. A restart loses no copy.
-		r.log.Warn("this node restarts JetStream without its removed files", "err", r.server.Reopen())
+		r.log.Warn("files were removed from the data directory: this node restarts JetStream without them", "err", r.server.Reopen())
 		r.resetCopyState()
 		return
 	}

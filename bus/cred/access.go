@@ -123,9 +123,9 @@ func (a Access) checkLogin() error {
 	logins := slices.DeleteFunc([]string{a.Creds, a.NKey, a.User, a.Token}, func(s string) bool { return s == "" })
 	switch {
 	case len(logins) > 1:
-		return errors.New("give one of a credentials file, an nkey, user and password, or a token")
+		return errors.New("give only one of these: a credentials file, an nkey, user and password, or a token")
 	case (a.Cert == "") != (a.Key == ""):
-		return errors.New("a certificate needs its key, and a key its certificate")
+		return errors.New("give both the certificate and its key, or neither")
 	case a.Cert != "":
 		if _, err := tls.LoadX509KeyPair(a.Cert, a.Key); err != nil {
 			return fmt.Errorf("certificate %s with key %s: %w", a.Cert, a.Key, err)

@@ -118,7 +118,7 @@ func (a Access) WithDir() (Access, error) {
 	servers, noURL := os.ReadFile(filepath.Join(dir, FileURL))
 	switch {
 	case isDir && noURL != nil:
-		return a, fmt.Errorf("%s has no credentials of \"regent cookie creds --dir\": %w", dir, noURL)
+		return a, fmt.Errorf("%s has no credentials written by \"regent cookie creds --dir\": %w", dir, noURL)
 	case noURL != nil:
 		return a, nil
 	}

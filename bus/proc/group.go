@@ -45,7 +45,7 @@ func (p *Self) Join(group string) error {
 	return nil
 }
 
-// Leave removes the process from a group once. It returns false if the process was not a member.
+// Leave undoes one Join of the group. It returns false if the process was not a member.
 func (p *Self) Leave(group string) bool {
 	p.s.mu.Lock()
 	defer p.s.mu.Unlock()

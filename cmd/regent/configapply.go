@@ -24,8 +24,8 @@ func newConfigApply() *cobra.Command {
   - for each distributed app: "takeover", "on_crash_loop", "start_phases" and "start_type"
 Several files are merged. The command returns when every node that is up has the change.
 
-No running app moves. The new lists apply to the next start, failover or command, and when
-a node of higher priority returns. After the command, copy FILE to every machine.
+Running apps stay where they are. The new lists apply to the next start, failover or command,
+and when a node of higher priority returns. After the command, copy FILE to every machine.
 
 The command does not apply the rest of FILE. Each node reads its commands, environment and
 users from its own file when it starts.

@@ -28,7 +28,7 @@ func newCookieRevoke() *cobra.Command {
 	var t target
 	cmd := &cobra.Command{
 		Use:   "revoke NAME",
-		Short: "End all logins that were made for somebody",
+		Short: "Revoke all logins of one person or program",
 		Long: `Ends all logins that "regent cookie creds --role" has made for NAME. The nodes' NATS servers
 disconnect these logins at once, and refuse them from then on.
 

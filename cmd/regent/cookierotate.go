@@ -181,7 +181,7 @@ func (r *rotation) stepNode(ctx context.Context, n node.Name, step int) error {
 	case now != states[step]:
 		return &ExitError{
 			Code: exitFailed, What: fmt.Sprintf("cookie on %s", n),
-			Err:  fmt.Errorf("the node uses %s, which is not a step of this rotation", strings.Join(now.Accepted(), " and accepts ")),
+			Err:  fmt.Errorf("the node uses %s, but this rotation expects other cookies", strings.Join(now.Accepted(), " and accepts ")),
 			Hint: fmt.Sprintf("this command replaces %s by %s, but the cookie file on this machine is not the cluster's. Copy the cookie file from a node", from, to),
 		}
 	}

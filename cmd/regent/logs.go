@@ -102,7 +102,7 @@ func (r *logReader) read(ctx context.Context, app policy.App) error {
 	case err != nil, r.follow, ctx.Err() != nil:
 	case !answered:
 		const hint = "check the nodes with: regent status. If your login or the accounts of your external NATS are older than this command, renew them with: regent cookie creds"
-		return &ExitError{Code: exitFailed, What: "logs", Err: errors.New("no node has sent its lines"), Hint: hint}
+		return &ExitError{Code: exitFailed, What: "logs", Err: errors.New("no node has sent its log lines"), Hint: hint}
 	case r.lines == 0:
 		fmt.Fprintln(r.command.ErrOrStderr(), "regent: no line matches")
 	}

@@ -75,7 +75,7 @@ func (a *Agent) Listener(forward func(machine.Heartbeat)) func(machine.Heartbeat
 	return func(b machine.Heartbeat) {
 		if !admitted[b.Node] && len(admitted) >= limit {
 			warn.Do(func() {
-				a.opts.Logger.Warn("too many nodes that are not in the configuration: this node ignores further ones", "node", b.Node)
+				a.opts.Logger.Warn("too many nodes that are not in the configuration send heartbeats: this node ignores the new ones", "node", b.Node)
 			})
 			return
 		}

@@ -85,7 +85,7 @@ func (c *Config) PortMap(self node.Name, resolve func(host string) (string, erro
 		i := count[machine]
 		count[machine]++
 		if max(c.Ports.Client, c.Ports.Cluster)+i > maxPort {
-			return nil, fmt.Errorf("no port left for %s: %d nodes on host %s from %d and %d", n, i+1, host, c.Ports.Client, c.Ports.Cluster)
+			return nil, fmt.Errorf("no port left for %s: %d nodes share host %s, and their ports begin at %d and %d", n, i+1, host, c.Ports.Client, c.Ports.Cluster)
 		}
 		a := Address{
 			Node:    n,

@@ -123,8 +123,8 @@ func (m *Machine) reply(id CallID, err *Refusal) {
 	m.answers = append(m.answers, Reply{ID: id, Err: err})
 }
 
-// answer sends the replies. Step sends the heartbeat with the change first. So another node that
-// the caller asks next should know of the change.
+// answer sends the replies. Before that, Step sends the heartbeat that announces the change. If the
+// caller asks another node next, that node should already know of the change.
 func (m *Machine) answer() {
 	m.actions = append(m.actions, m.answers...)
 	m.answers = nil

@@ -211,7 +211,7 @@ func (m *Machine) hasLocal(mb *member, name policy.App) bool {
 }
 
 // refuseLocal refuses to make an app distributed while a silent node may still run it as a local
-// one. Nobody could claim the app.
+// one. Otherwise the app would be stuck: no node may claim it while a local copy may run.
 func (m *Machine) refuseLocal(name policy.App) *Refusal {
 	if m.spec.current.Spec(name) != nil {
 		return nil

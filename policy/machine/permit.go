@@ -54,9 +54,10 @@ func (m *Machine) commandPermit(a *app, c *call) {
 	m.heartbeat.changed = true
 }
 
-// permitResult reports whether a permit command is done. After "permit false" the app must be gone from
-// here. If it was here, it must run on another node if one can run it. After "permit true" any start or
-// takeover that it triggers here must be complete.
+// permitResult reports whether a permit command is done.
+//   - "permit false" is done when the app has left this node. If the app ran here and another node can
+//     run it, the command also waits until it runs there.
+//   - "permit true" is done when any resulting start or takeover on this node is complete.
 func (m *Machine) permitResult(a *app, c *call) (bool, *Refusal) {
 	switch {
 	case a.persist != nil && m.phase == PhaseUp && m.passed(c.at.Add(commandTimeout)):

@@ -114,8 +114,8 @@ func newLab(t *testing.T) *lab {
 	return l
 }
 
-// plays limits the attempts at a scenario on a busy machine.
-const plays = 4
+// attemptsMax is how often a scenario is tried if it fails on a busy machine.
+const attemptsMax = 4
 
 // play runs one scenario on all engines and compares the traces. The real engines run at the same
 // time. A failure is inconclusive if a process got no CPU time, or if Erlang's nodes raced or did
@@ -134,7 +134,7 @@ func (l *lab) play(t *testing.T, s *scenario.Scenario) {
 		if time.Unix(0, l.starved.Load()).After(begin) {
 			excuse = cmp.Or(excuse, "the test did not get the processor in time")
 		}
-		if len(failures) > 0 && excuse != "" && try < plays {
+		if len(failures) > 0 && excuse != "" && try < attemptsMax {
 			t.Logf("played again: %s", excuse)
 			l.mu.Lock()
 			l.again++

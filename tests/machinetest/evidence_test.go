@@ -235,7 +235,7 @@ func TestRestartedNodeWaitsForTheLocalCopy(t *testing.T) {
 
 // The operator makes the app distributed, and rolls that back while the local copy on n3 is still
 // stopping.
-func TestRollbackReachesAnAppThatStillStops(t *testing.T) {
+func TestRollbackMakesAStoppingAppLocalAgain(t *testing.T) {
 	c := stoppingLocalCopy(t)
 	c.applyAt("n1", baseSpec)
 	c.run(time.Minute)
@@ -270,7 +270,8 @@ func TestRestartedNodeWaitsForASilentLocalCopy(t *testing.T) {
 	c.wantAtMostOneCopyFor(time.Second)
 }
 
-// n3 has --start for a local app, and is cut off in its barrier. The app becomes distributed.
+// n3 boots with --start for a local app, and is cut off while it waits for other nodes. Meanwhile the
+// app becomes distributed, so n3 must not start a local copy.
 func TestCutOffNodeStartsNoLocalCopyAfterItsBarrier(t *testing.T) {
 	withAndWithout(t, "a cut", func(t *testing.T, cut bool) {
 		c := clusterWith(t, distributedApp(baseSpec), startedAtBoot(localApp))

@@ -75,7 +75,7 @@ func (d *demo) awaitStart(timeout time.Duration, startType string, nodes ...node
 	d.await(timeout, expected, func() error {
 		started := d.instances()[d.starts:]
 		if len(started) == 0 {
-			return errors.New("the app's log has no new start")
+			return errors.New("the app's log does not show that a new instance has started")
 		}
 		in := started[0]
 		d.require(len(started) == 1 && in.StartType == startType && slices.Contains(nodes, in.Node),

@@ -180,7 +180,7 @@ func TestLogsLeaveRoomOnTheDisk(t *testing.T) {
 	r.expect(policy.LogQuery{From: page.Next}, page.Warning, "kept")
 }
 
-func TestManyFloodsShareMemoryAndOneProcessor(t *testing.T) {
+func TestNoisyAppsShareMemoryAndOneProcessor(t *testing.T) {
 	t.Parallel()
 	r, answers := newRig(t, t.TempDir(), 1<<10), make(chan struct{})
 	defer close(answers)

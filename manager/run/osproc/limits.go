@@ -65,7 +65,7 @@ func (c *child) watchLimits() {
 	}
 }
 
-// explain marks the exit if the app ran out of memory. That is a crash even with status 0, because a
+// explain turns the exit into a crash if the app ran out of memory. Status 0 is no exception, because a
 // script may ignore that its child was killed.
 func (l Limits) explain(c *child, exit run.Exit) run.Exit {
 	if c.limiter.OutOfMemory() {

@@ -34,7 +34,7 @@ type notifySocket struct {
 // hangingMax limits the sockets of one app that can't be closed. Each costs the node a thread.
 const hangingMax = 16
 
-var errSocketsHang = errors.New("earlier instances have sent files that block their sockets. Restart the node")
+var errSocketsHang = errors.New("can't close the notify sockets of earlier instances: they have sent file descriptors that block. Restart the node")
 
 func newNotifySocket(closing *atomic.Int32) *notifySocket {
 	received := map[string]chan struct{}{messageReady: make(chan struct{}, 1), messageAlive: make(chan struct{}, 1)}

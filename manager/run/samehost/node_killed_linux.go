@@ -51,7 +51,7 @@ func DieWithParent(parent int) bool {
 // kills the node and all known groups, and waits until they are gone. It needs no network. pidfd
 // refers to the node, and the cgroup holds all apps of the node.
 func KillNodeAndApps(pidfd int, apps Cgroup, known *proof.Warden[Group], log *slog.Logger) proof.Verdict {
-	// One write kills all cgroups. No other kill may come before it: a thousand dying processes take
+	// One write kills all cgroups. Do it before any other kill: a thousand dying processes would take
 	// the CPU from the warden for longer than the lease allows.
 	if apps != "" {
 		_ = unix.PidfdSendSignal(pidfd, unix.SIGSTOP, nil, 0) // otherwise the node mistakes the kills for crashes
@@ -204,7 +204,7 @@ func readFileOfRecord(rec policy.SessionRecord) (groupsFile, error) {
 	case rec.UID != os.Getuid():
 		err = fmt.Errorf("%w: the node ran as user %d", ErrNoProof, rec.UID)
 	case rec.PID <= 0 || rec.StartTime == 0 || filepath.Base(rec.Groups) != string(rec.Process):
-		err = fmt.Errorf("%w: the record does not name the node's process and groups file", ErrNoProof)
+		err = fmt.Errorf("%w: the session record does not identify the node's process, or the file that lists its process groups", ErrNoProof)
 	default:
 		return readFileOfDeadNode(rec.Groups, rec.PID, rec.StartTime)
 	}

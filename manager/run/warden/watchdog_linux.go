@@ -81,7 +81,7 @@ func openDevice(path string, number uint64) (*os.File, error) {
 	if cmp.Or(setErr, err) != nil || int(got) > want || info.Options&unix.WDIOF_MAGICCLOSE == 0 {
 		write(device, magicClose)
 		_ = device.Close()
-		return nil, fmt.Errorf("it can't reset the machine %v after the node is killed. To get another watchdog, run: modprobe softdog", policy.WatchdogTimeout)
+		return nil, fmt.Errorf("it can't reset the machine within %v after the node is killed. To get another watchdog, run: modprobe softdog", policy.WatchdogTimeout)
 	}
 	return device, nil
 }

@@ -172,7 +172,7 @@ func (c *cookies) change(ctx context.Context, want CookieState, u cookieUsers) (
 	defer c.mu.Unlock()
 	defer c.forgetUnused()
 	if !c.state.IsStepTo(want) {
-		return c.state, fmt.Errorf("%w: the node uses %s and accepts %v; accept, use and drop are three steps", ErrCookieStep, c.state.Use, c.state.Accepted())
+		return c.state, fmt.Errorf("%w: the node uses %s and accepts %v; first accept the new cookie, then use it, then drop the old one", ErrCookieStep, c.state.Use, c.state.Accepted())
 	}
 	for _, fingerprint := range want.Accepted() {
 		if err := c.find(fingerprint); err != nil {

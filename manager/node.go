@@ -125,7 +125,7 @@ func (n *Node) run(ctx context.Context) Exit {
 	c := n.machineConfig()
 	n.onClose(n.procs.start())
 	n.startTasks(ctx)
-	exit := n.agent.Run(ctx, c, agent.Ports{
+	exit := n.agent.Run(ctx, c, agent.Dependencies{
 		Store: n.store, Append: n.store.appendEvent, Publish: n.bus.PublishHeartbeat,
 		Journal: n.dir.journal, Save: n.dir.state.Save,
 		Runners: n.apps.runners, Cleanups: n.apps.cleanups, Prove: n.guard.Prove, KillAt: n.guard.Arm,

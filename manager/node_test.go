@@ -28,7 +28,7 @@ func runAgent(t *testing.T, n *Node) {
 	t.Cleanup(running.Wait)
 	running.Go(func() {
 		defer journal.Close()
-		n.agent.Run(t.Context(), machine.Config{Lease: n.plan.lease, Specification: n.plan.spec, Apps: n.opts.appConfigs()}, agent.Ports{
+		n.agent.Run(t.Context(), machine.Config{Lease: n.plan.lease, Specification: n.plan.spec, Apps: n.opts.appConfigs()}, agent.Dependencies{
 			Store: kvtest.New(), Journal: journal,
 			Publish: func(machine.Heartbeat) error { return nil },
 			Append:  func(context.Context, audit.Event) error { return nil },

@@ -388,7 +388,7 @@ func (r ExecRequest) run(ctx context.Context, log *slog.Logger) (ExecResult, err
 	log.Info("this node runs a command for another node", "program", r.Command[0]) // its arguments may be secret
 	result, err := osproc.Once(ctx, r.Command, execOutputMax)
 	if errors.Is(err, fs.ErrNotExist) && len(r.Command) == 1 && strings.ContainsAny(r.Command[0], " \t") {
-		err = fmt.Errorf("%w; no shell reads it: give each argument as a separate word, or use sh -c", err)
+		err = fmt.Errorf("%w; the command runs without a shell: give each argument as a separate word, or use sh -c", err)
 	}
 	return result, err
 }

@@ -53,8 +53,8 @@ type Metrics interface {
 	CountWrite(op machine.Op, outcome policy.Outcome, took time.Duration)
 }
 
-// Ports connect an Agent to NATS, processes and the disk. All fields are required.
-type Ports struct {
+// Dependencies connect an Agent to NATS, processes and the disk. All fields are required.
+type Dependencies struct {
 	Store    Store
 	Journal  *Journal
 	Runners  map[policy.App]run.Runner  // an app without a runner can't run on this node

@@ -34,7 +34,7 @@ const (
 // loop is the state of the goroutine that owns the state machine.
 type loop struct {
 	*Agent
-	Ports
+	Dependencies
 	config  machine.Config
 	machine *machine.Machine
 	exit    *machine.Exit
@@ -51,15 +51,15 @@ type loop struct {
 // Run runs the node until everything that it started has ended; only a last heartbeat may still
 // wait for the bus. When ctx ends, the node stops gracefully with exit code 0. Run sets Self, Process,
 // NewID and Wall in c.
-func (a *Agent) Run(ctx context.Context, c machine.Config, p Ports) machine.Exit {
-	return a.newLoop(c, p).run(ctx)
+func (a *Agent) Run(ctx context.Context, c machine.Config, deps Dependencies) machine.Exit {
+	return a.newLoop(c, deps).run(ctx)
 }
 
-func (a *Agent) newLoop(c machine.Config, p Ports) *loop {
+func (a *Agent) newLoop(c machine.Config, deps Dependencies) *loop {
 	c.Self, c.Process, c.NewID = a.opts.Self, a.opts.ID, uuid.NewString
 	c.Wall = func() policy.Time { return policy.Time(a.opts.Clock.Wall()) }
 	return &loop{
-		Agent: a, Ports: p, config: c, machine: machine.New(c, a.opts.Clock.Now()),
+		Agent: a, Dependencies: deps, config: c, machine: machine.New(c, a.opts.Clock.Now()),
 		instances: map[machine.RunID]*run.Instance{}, answers: map[chan error]error{},
 		toDisk: make(chan machine.Remember, 1), toStatus: make(chan snapshot, 1), outbox: make(chan func(), outboxMax),
 	}

@@ -76,7 +76,7 @@ func inBubble(t *testing.T, f func(r *rig)) {
 // setup holds the arguments for starting a node.
 type setup struct {
 	Options
-	Ports
+	Dependencies
 	Machine machine.Config
 	disk    *disk
 }
@@ -91,7 +91,7 @@ func (r *rig) boot(name node.Name, change ...func(*setup)) *rigNode {
 			Self: name, ID: policy.Nonce(uuid.NewString()), Config: &config.Config{}, Clock: r.clock, ClockID: "of the bubble", Metrics: noMetrics{},
 			Logger: slog.New(slog.NewTextHandler(r.t.Output(), nil)),
 		},
-		Ports: Ports{
+		Dependencies: Dependencies{
 			Store: r.store, Journal: journalIn(r.t, r.t.TempDir()), Publish: r.bus.PublishHeartbeat, Append: n.events.Append, Save: n.disk.Save,
 			Runners: runners,
 			Prove:   func(policy.SessionRecord) bool { return false },
@@ -113,7 +113,7 @@ func (r *rig) boot(name node.Name, change ...func(*setup)) *rigNode {
 		}
 	}
 	n.Agent = New(s.Options)
-	n.loop = n.newLoop(s.Machine, s.Ports)
+	n.loop = n.newLoop(s.Machine, s.Dependencies)
 	var ctx context.Context
 	ctx, n.stop = context.WithCancel(context.Background())
 	r.bus.join(n.Agent)

@@ -78,7 +78,7 @@ type Login struct {
 var (
 	ErrRevoked  = errors.New("this login was revoked")
 	ErrExpired  = errors.New("this login has expired")
-	ErrEnded    = errors.New("the cookie that this login was made with was replaced")
+	ErrEnded    = errors.New("this login belongs to a cookie that was replaced")
 	ErrUnlisted = errors.New("this login is not in the cluster's list of logins")
 	ErrNoLogin  = errors.New("no such login")
 	ErrTooMany  = errors.New("the cluster has too many logins")
@@ -159,7 +159,7 @@ func (all Logins) Add(l Login, s Servers, now time.Time) (Logins, error) {
 		case s.External:
 			return nil, fmt.Errorf("%w: it can keep %d. Revoke one that nobody needs. Run: regent cookie revoke NAME", ErrTooMany, loginsMax)
 		default:
-			return nil, fmt.Errorf("%w: it can keep %d, also revoked ones until they expire. Wait until one expires, or replace the cookie, which ends all logins. Run: regent cookie rotate", ErrTooMany, loginsMax)
+			return nil, fmt.Errorf("%w: the limit is %d, and revoked logins count until they expire. Wait until one expires, or replace the cookie, which ends all logins. Run: regent cookie rotate", ErrTooMany, loginsMax)
 		}
 	}
 	return append(next, l), nil

@@ -125,7 +125,7 @@ func (d *decoder) checkIncluded(c *Config) map[policy.App]policy.App {
 		}
 		// In OTP, the start of the outermost app would fail.
 		if outermost, _ := c.App(apps[len(apps)-1]); a.StartPhases == nil && len(outermost.StartPhases) > 0 {
-			e := d.errorf(includedAt[a.Name], "%s has no start_phases, but %s, which includes it, has", a.Name, outermost.Name)
+			e := d.errorf(includedAt[a.Name], "%s has no start_phases, but is included by %s, which has some", a.Name, outermost.Name)
 			e.Hint = "add start_phases; the list may be empty"
 		}
 	}

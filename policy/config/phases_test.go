@@ -51,8 +51,8 @@ func TestInvalidIncludedAppsAreRefused(t *testing.T) {
 		"apps: {a: {included_applications: [b]}, b: {included_applications: [a]}}":                                             "1:69: a would include itself",
 		"apps: {a: {included_applications: [c]}, b: {included_applications: [c]}, c: {}}":                                      "1:69: c is included by a already",
 		"apps: {a: {included_applications: [b, b]}, b: {}}":                                                                    "1:39: b is included by a already",
-		"apps: {a: {start_phases: [x], included_applications: [b]}, b: {}}":                                                    "1:55: b has no start_phases, but a, which includes it, has",
-		"apps: {a: {start_phases: [x], included_applications: [b]}, b: {start_phases: [], included_applications: [c]}, c: {}}": "1:106: c has no start_phases, but a, which includes it, has",
+		"apps: {a: {start_phases: [x], included_applications: [b]}, b: {}}":                                                    "1:55: b has no start_phases, but is included by a, which has some",
+		"apps: {a: {start_phases: [x], included_applications: [b]}, b: {start_phases: [], included_applications: [c]}, c: {}}": "1:106: c has no start_phases, but is included by a, which has some",
 	} {
 		_, err := Load(files{"a.yaml": text}.read, "a.yaml")
 		if got, _, _ := strings.Cut(fmt.Sprint(err), "\n"); got != "a.yaml:"+want {

@@ -126,7 +126,7 @@ func (m *host) exec() {
 	}
 	m.fails(1, []string{"not allowed on this node", "allow_exec: true"}, "rpc", "node1@lxw", "exec", "echo", "x")
 	m.fails(1, []string{"had not ended in time, and was killed"}, "rpc", "node2@lxw", "exec", `{"command":["sleep","1000"],"timeout_ms":100}`)
-	m.fails(1, []string{"not in PATH", "no shell reads it"}, "rpc", "node2@lxw", "exec", "echo a b")
+	m.fails(1, []string{"not in PATH", "the command runs without a shell"}, "rpc", "node2@lxw", "exec", "echo a b")
 	m.fails(1, []string{"no command"}, "rpc", "node2@lxw", "exec", "[]")
 	m.fails(1, []string{"timeout_ms is -1"}, "rpc", "node2@lxw", "exec", `{"command":["echo"],"timeout_ms":-1}`)
 }

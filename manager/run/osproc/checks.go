@@ -124,13 +124,13 @@ func (e *execChecks) runOnce(ctx context.Context, args []string) error {
 	if err != nil || state.Success() {
 		return err
 	}
-	text := state.String()
+	parts := []string{state.String()}
 	for range len(heads) {
 		if head := <-heads; head != "" {
-			text += ": " + head
+			parts = append(parts, head)
 		}
 	}
-	return errors.New(text)
+	return errors.New(strings.Join(parts, ": "))
 }
 
 // readHead returns the beginning of a stream. It drops the rest, with pauses: a check that prints

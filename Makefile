@@ -1,7 +1,7 @@
 # The commands for work on regent. .ci/run uses them, too.
 
 .DEFAULT_GOAL := build
-.PHONY: build demo demo-fast test external upgrade long race lint model sim teeth conformance fuzz bench chaos chaos-short soak vm night clean
+.PHONY: build demo demo-fast test external upgrade long race lint model sim teeth conformance fuzz bench chaos chaos-short examples soak vm night clean
 
 # The version comes from the git tag, if there is one. Go adds the commit. If git refuses to read this
 # directory, that step would fail the build. BUILDVCS then turns it off.
@@ -100,6 +100,10 @@ chaos: ## breaks real clusters in many ways and checks what happens
 chaos-short: ## the part of chaos that CI runs
 	go test ./tests/chaos -run 'TestChaos$$' -v -count=1 -timeout 15m -chaos=short $(CHAOSFLAGS)
 
+# Needs root, and Debian's iproute2, nftables, redis-server, iputils-arping and busybox.
+examples: ## redis and a floating address on three hosts, with faults
+	go test ./tests/chaos -run '^TestExample' -count=1 -parallel 2 -timeout 10m -examples $(TESTFLAGS)
+
 # Needs Debian on amd64, with qemu-system-x86 and busybox-static. The first run downloads a kernel.
 vm: ## tests that need a kernel of their own, in a virtual machine
 	go test ./tests/vm -v -count=1 -timeout 20m -vm $(TESTFLAGS)
@@ -110,7 +114,7 @@ soak: ## random faults; a failure prints the seed
 	go test ./tests/chaos -run 'TestSoak$$' -v -count=1 -timeout 0 -soak=$(DURATION) -seed=$(SEED)
 
 # Takes hours. If a suite fails, the next ones still run.
-NIGHT = test external upgrade long race lint model sim teeth conformance chaos soak vm fuzz bench demo
+NIGHT = test external upgrade long race lint model sim teeth conformance chaos examples soak vm fuzz bench demo
 night: ## runs everything above
 	@failed=; for suite in $(NIGHT); do echo "== make $$suite"; $(MAKE) $$suite || failed="$$failed $$suite"; done; \
 	if [ -n "$$failed" ]; then echo "failed:$$failed"; exit 1; fi; echo "all green"

@@ -35,6 +35,8 @@ type cluster struct {
 	nodes []*member // from index 1, like the hosts
 	apps  []string
 
+	example string // the configuration file of an example, if any; the recorder does not see its apps
+
 	closing sync.Once
 }
 
@@ -66,6 +68,8 @@ type plan struct {
 	lease  map[int]string          // by node, for nodes with a lease of their own
 	adjust func(*member)           // called before the node's directories are used
 	before func(*cluster, *member) // called once before the node's first boot
+
+	example string // a directory in examples; its regent.yaml replaces yaml, but gets the test's hosts and lease
 }
 
 const equals = "distributed: [{app: one, timeout: 0s, nodes: [[node1@h1, node2@h2, node3@h3]]}]\n"
@@ -80,6 +84,10 @@ func (p *plan) fill() {
 	}
 	if p.apps == nil {
 		p.apps = []string{"one"}
+	}
+	if p.example != "" {
+		// With this lease, a stall of the test machine moves no app.
+		p.yaml = func(func(string) string) string { return "lease: 13s\n" }
 	}
 	if p.yaml == nil {
 		p.yaml = func(app func(string) string) string { return equals + "apps: {one: " + app("") + "}\n" }
@@ -102,6 +110,10 @@ func newCluster(t testing.TB, p plan) *cluster {
 		t.Fatal(err)
 	}
 	c := &cluster{t: t, dir: dir, apps: p.apps, nodes: []*member{nil}}
+	if p.example != "" {
+		c.example, err = filepath.Abs(filepath.Join("../../examples", p.example, "regent.yaml"))
+		c.must(err)
+	}
 	open.mu.Lock()
 	open.clusters[c] = true
 	open.mu.Unlock()
@@ -184,6 +196,9 @@ func (c *cluster) boot(i int) {
 
 func (c *cluster) arguments(m *member) []string {
 	args := []string{"node", "--sname", m.name, "--config", m.config, "--cookie-file", filepath.Join(c.dir, "cookie"), "--data", m.data}
+	if c.example != "" {
+		args = slices.Insert(args, 1, "--config", c.example)
+	}
 	for _, app := range c.apps {
 		args = append(args, "--start", app)
 	}
@@ -351,7 +366,7 @@ func (c *cluster) calm() {
 			}
 		}
 		for _, app := range c.apps {
-			if len(c.rec.alive(app)) != 1 {
+			if c.example == "" && len(c.rec.alive(app)) != 1 {
 				return false
 			}
 		}

@@ -20,6 +20,7 @@ import (
 
 var (
 	suite    = flag.String("chaos", "", "which rows to run: short or all")
+	examples = flag.Bool("examples", false, "test examples/redis and examples/address")
 	only     = flag.String("row", "", "run only this row")
 	times    = flag.Int("times", 0, "how often each loss of a host is measured; 0: as the suite says")
 	write    = flag.Bool("write", false, "write the tables into docs/reliability.md")

@@ -99,9 +99,9 @@ func storeRows() []row {
 			}
 		}, before: smallDisk}, do: func(r *run) {
 			r.led(2, true)
-			r.strikeAt(2, func(m *member) { r.fillDisk(m) })
+			r.strikeAt(2, func(m *member) { r.fillDisk(m.host, m.data) })
 			time.Sleep(4 * lease.TTL)
-			r.freeDisk(r.nodes[2])
+			r.freeDisk(r.nodes[2].host, r.nodes[2].data)
 			if !r.nodes[2].running() {
 				r.boot(2)
 			}
@@ -236,16 +236,16 @@ func smallDisk(c *cluster, m *member) {
 }
 
 // fillDisk writes until a write fails because the disk is full.
-func (r *run) fillDisk(m *member) {
-	err := m.host.run("", "dd", "if=/dev/zero", "of="+filepath.Join(m.data, "fill"), "bs=4k")
+func (r *run) fillDisk(h *host, dir string) {
+	err := h.run("", "dd", "if=/dev/zero", "of="+filepath.Join(dir, "fill"), "bs=4k")
 	if err == nil || !strings.Contains(err.Error(), "No space left") {
 		r.t.Fatalf("the disk did not fill: %v", err)
 	}
 }
 
-func (r *run) freeDisk(m *member) {
+func (r *run) freeDisk(h *host, dir string) {
 	r.t.Helper()
-	r.must(m.host.run("", "rm", filepath.Join(m.data, "fill")))
+	r.must(h.run("", "rm", filepath.Join(dir, "fill")))
 }
 
 func (r *run) deleteBucket() error {

@@ -165,10 +165,10 @@ func (r *run) note(format string, args ...any) {
 	r.notes = append(r.notes, fmt.Sprintf(format, args...))
 }
 
-func (r *run) must(err error) {
-	r.t.Helper()
+func (c *cluster) must(err error) {
+	c.t.Helper()
 	if err != nil {
-		r.t.Fatal(err)
+		c.t.Fatal(err)
 	}
 }
 

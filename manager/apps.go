@@ -50,7 +50,7 @@ func (o *Options) appConfigs() (all []machine.AppConfig) {
 		}
 		c.OnCrashLoop, c.CrashLoopGiven = a.OnCrashLoop, a.CrashLoopGiven
 		if o.Config.Rules != policy.ErlangRules || a.CrashLoopGiven {
-			c.Restart.Jitter = 0.2
+			c.Restart.Jitter, c.Restart.KeepGrowing = 0.2, true
 		}
 		for _, s := range o.Start {
 			if s.App == a.Name {

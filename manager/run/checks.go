@@ -4,6 +4,7 @@ package run
 // the time until it is ready: see policy/machine/ready.go.
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -133,7 +134,10 @@ func (i *Instance) withChecks(e Exit) Exit {
 	case <-i.started:
 	default:
 		if e.Started {
-			e.Reason = "never ready: " + e.Reason
+			if !e.Normal {
+				e.Status = cmp.Or(e.Status, -1)
+			}
+			e.NeverReady, e.Reason = true, "never ready: "+e.Reason
 			e.Started, e.Normal, e.Err = false, false, errors.New(e.Reason)
 		}
 	}

@@ -67,6 +67,19 @@ func TestWhenHealthChecksEndAnApp(t *testing.T) {
 	}
 }
 
+// An app in Go has no exit status. Its crash must not look like status 0.
+func TestEndBeforeReadyTellsWhetherItWasACrash(t *testing.T) {
+	for _, normal := range []bool{false, true} {
+		e := Launch(time.Minute, func(i *Instance) (Exit, error) {
+			i.Watch(policy.Checks{Ready: policy.Check{TCP: "-", Interval: time.Second, Timeout: time.Second}}, scriptedProbe("-"), scriptedProbe(""))
+			return Exit{Started: true, Normal: normal}, i.MarkStarted()
+		}).Exit()
+		if e.Started || !e.NeverReady || (e.Status == 0) != normal {
+			t.Errorf("normal %v: %+v", normal, e)
+		}
+	}
+}
+
 func TestNetworkProbesAreBounded(t *testing.T) {
 	t.Parallel()
 	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {

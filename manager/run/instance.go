@@ -36,6 +36,9 @@ type Exit struct {
 	// Started is false when the start failed; Err says why.
 	Started bool
 	Err     error
+	// NeverReady means that the start failed because the app ended before its ready check passed.
+	// Status is then 0 only if the app ended without an error.
+	NeverReady bool
 	// Unhealthy is the time since the last good health check, if failed checks have ended the app.
 	Unhealthy time.Duration
 	// Normal means that the app ended by itself without an error, or by Stop within the timeout. If

@@ -17,12 +17,15 @@ type Restart struct {
 	Within  time.Duration // length of the period
 	Backoff time.Duration // first pause before a restart; it doubles each time
 	Jitter  float64       // each pause grows by a random fraction, at most Jitter
+
+	KeepGrowing bool // the pause doubles until the app has run well, not only within one period
 }
 
 // crashes is what a node remembers about the instances that ended by themselves there.
 type crashes struct {
-	ends   []Instant     // the time of each end, minus the pauses before it
-	paused time.Duration // all pauses before restarts, and the time of failed starts
+	ends      []Instant     // the time of each end, minus the pauses before it
+	paused    time.Duration // all pauses before restarts, and the time of failed starts
+	doublings int           // how often the next pause is doubled
 
 	last     status.Exit
 	down     bool // no instance has started here since the last exit, and no start or stop command has come
@@ -46,8 +49,8 @@ func isCrashLoop(reason string) bool { return strings.HasPrefix(reason, crashLoo
 func (m *Machine) decideRestart(a *app, c *claim, e *runEnd) {
 	c.state, c.end = claimFinished, e
 	switch {
-	case e.stopped, !e.failed && !a.isCrash(*e):
-	case e.failed && (e.followUp == tryNextNode || c.progress != startCompleted):
+	case e.stopped, !a.isCrash(*e):
+	case e.couldNotStart() && (e.followUp == tryNextNode || c.progress != startCompleted):
 		m.failedHere(a, e.reason)
 	default: // a crash, or a restart that failed
 		if at := m.countCrash(a, e); e.followUp == restartHere {
@@ -62,13 +65,17 @@ func (m *Machine) countCrash(a *app, e *runEnd) Instant {
 	now := m.now.Add(-c.paused) // otherwise long pauses would hide a crash loop
 	c.ends = slices.DeleteFunc(c.ends, func(t Instant) bool { return now.Sub(t) > a.Restart.Within })
 	if len(c.ends) < a.Restart.Max {
-		pause := m.withJitter(a, a.Restart.Backoff<<min(len(c.ends), backoffDoublings))
+		if !a.Restart.KeepGrowing {
+			c.doublings = len(c.ends)
+		}
+		pause := m.withJitter(a, a.Restart.Backoff<<min(c.doublings, backoffDoublings))
+		c.doublings++
 		c.ends, c.paused, e.followUp = append(c.ends, now), c.paused+pause, restartHere
 		return m.now.Add(pause)
 	}
-	c.ends = nil
+	c.ends, c.doublings = nil, 0
 	switch {
-	case e.failed:
+	case e.couldNotStart():
 		m.failedHere(a, e.reason)
 	case a.onCrashLoop() == policy.CrashNextNode:
 		e.followUp, e.reason = tryNextNode, crashLoop+e.reason
@@ -151,7 +158,7 @@ func (m *Machine) forgetCrashes(a *app) {
 		c.upSince = m.now
 		m.markDirty()
 	case m.passed(c.upSince.Add(max(healthyMin, a.Restart.Within))):
-		c.restarts, a.pause, a.tryAgain = 0, 0, min(a.tryAgain, m.now)
+		c.restarts, c.doublings, a.pause, a.tryAgain = 0, 0, 0, min(a.tryAgain, m.now)
 		m.markChanged()
 	}
 }

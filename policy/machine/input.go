@@ -78,6 +78,8 @@ type (
 		Run    RunID
 		Status int // as in Exited
 		Reason string
+
+		NeverReady bool // the program ran, but ended before its ready check passed
 	}
 
 	// Exited says that an instance has ended, and that all its processes are confirmed gone. It

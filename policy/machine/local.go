@@ -57,7 +57,7 @@ func (a *app) retriesLocally() bool {
 func (m *Machine) localEnded(a *app, e *runEnd) {
 	switch {
 	case e.stopped:
-	case e.failed:
+	case e.couldNotStart():
 		m.failedHere(a, e.reason)
 	case a.isCrash(*e):
 		if a.restartAt = m.countCrash(a, e); e.followUp != noRestart {
@@ -66,6 +66,9 @@ func (m *Machine) localEnded(a *app, e *runEnd) {
 		fallthrough
 	default:
 		a.started = false
+		if e.failed {
+			m.refuseCalls(a, VerbStart, &Refusal{RefuseFailed, e.reason})
+		}
 	}
 	if a.endsNode(*e) {
 		m.exitNode(a, e.reason)

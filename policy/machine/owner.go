@@ -124,7 +124,7 @@ func (m *Machine) endStops(a *app, end runEnd) bool {
 	switch {
 	case end.stopped, end.followUp != noRestart:
 		return false
-	case end.failed:
+	case end.couldNotStart():
 		inLoop := a.claim.progress == startCompleted && cmp.Or(end.of, a).Spec.OnCrashLoop == policy.CrashStop
 		return !a.endsNode(end) && (a.firstAttempt && a.boot == bootNone || inLoop)
 	}

@@ -41,12 +41,16 @@ func (r *run) stopping() bool { return r.state != runActive }
 type runEnd struct {
 	stopped  bool // the node had ordered a stop
 	failed   bool // the start failed
+	early    bool // the start failed, but the rules for the end of a running app apply
 	normal   bool
 	status   int // see status.Exit
 	reason   string
 	followUp followUp
 	of       *app // the follower that has ended, if this is its head's claim; see endGroup
 }
+
+// couldNotStart reports whether the rules for a failed start apply.
+func (e runEnd) couldNotStart() bool { return e.failed && !e.early }
 
 // followUp says what follows the end of an instance.
 type followUp int
@@ -174,7 +178,13 @@ func (in Started) apply(m *Machine) {
 }
 
 func (in StartFailed) apply(m *Machine) {
-	m.runEnded(in.Run, runEnd{failed: true, status: in.Status, reason: in.Reason})
+	e := runEnd{failed: true, status: in.Status, reason: in.Reason}
+	// A ready check must not change what follows an exit. But with Erlang's defaults, a failed start has
+	// its own rules.
+	if a := m.runs[in.Run]; a != nil && in.NeverReady && (a.Restart.Max > 0 || a.CrashLoopGiven || a.onCrashLoop() == policy.CrashNextNode) {
+		e.early, e.normal = true, in.Status == 0
+	}
+	m.runEnded(in.Run, e)
 }
 
 func (in Exited) apply(m *Machine) {

@@ -67,6 +67,7 @@ type testNode struct {
 	late           time.Duration // delay of the answer to the node's next write
 	failStart      int           // the next n starts fail
 	failing        []policy.App  // apps whose starts fail
+	earlyExit      *int          // if set, a start fails because the program ends with this status
 	diskFull       bool          // the state file can't be written
 	frozen         bool          // the node process is suspended
 	slept          time.Duration // how long the host was paused; only the wall clock shows the pause
@@ -425,7 +426,11 @@ func (n *testNode) start(a machine.StartApp) {
 		r.gone = true
 		n.after(slow, func() {
 			n.sawApp(SeenFailed, a)
-			n.step(machine.StartFailed{Run: a.Run, Reason: "boom"})
+			failed := machine.StartFailed{Run: a.Run, Reason: "boom"}
+			if n.earlyExit != nil {
+				failed.NeverReady, failed.Status = true, *n.earlyExit
+			}
+			n.step(failed)
 		})
 		return
 	}

@@ -116,3 +116,20 @@ func TestAppIsBlockedWithoutTheStore(t *testing.T) {
 	c.run(10 * time.Second)
 	c.allSay(t, "blocked", func(a status.App) bool { return a.State == status.AppBlocked && strings.Contains(a.Error, "no quorum") })
 }
+
+// The app runs longer than restart.within each time, so it never is in a crash loop.
+func TestPausesGrowBetweenSlowCrashes(t *testing.T) {
+	t.Parallel()
+	c := threeNodes(t, machine.Restart{Max: 3, Within: 5 * time.Second, Backoff: time.Second, KeepGrowing: true}, "n1", "n2", "n3")
+	for range 2 {
+		for i := range 4 {
+			c.node("n1").crash("", false)
+			c.run(time.Second<<i - 100*time.Millisecond)
+			c.wantCopies(0)
+			c.run(200 * time.Millisecond)
+			c.runsOn(t, "n1")
+			c.run(10 * time.Second)
+		}
+		c.run(time.Minute)
+	}
+}

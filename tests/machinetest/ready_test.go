@@ -1,7 +1,9 @@
 package machinetest
 
 import (
+	"fmt"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -76,4 +78,57 @@ func TestHangsAreACrashLoop(t *testing.T) {
 		c.run(31 * time.Second)
 	}
 	c.runsOn(t, "n2")
+}
+
+// endingEarly starts an app whose program ends with this status before it is ready, on all nodes.
+func endingEarly(t *testing.T, app machine.AppConfig, exitStatus int) *cluster {
+	app.StartLimit, app.Restart = time.Minute, machine.Restart{Max: 2, Within: 5 * time.Second, Backoff: 100 * time.Millisecond}
+	c := clusterWith(t, app)
+	for _, n := range c.nodes {
+		n.failing, n.earlyExit, n.slowStart = []policy.App{"myapp"}, &exitStatus, 50*time.Millisecond
+	}
+	c.bootAll()
+	if !app.Start {
+		c.starts("n1", "n2", "n3")
+		c.run(3 * time.Second)
+	}
+	return c
+}
+
+func (c *cluster) wantStarts(want int) {
+	c.t.Helper()
+	if got := strings.Count(c.trace.String(), " START myapp "); got != want {
+		c.failWithTrace(fmt.Sprintf("%d starts, want %d", got, want))
+	}
+}
+
+func TestCrashBeforeReadyIsACrash(t *testing.T) {
+	withAndWithout(t, "--start", func(t *testing.T, atBoot bool) {
+		for _, app := range []machine.AppConfig{distributedApp(myappSpec), localApp} {
+			app.Start, app.OnCrashLoop = atBoot, policy.CrashNextNode
+			c := endingEarly(t, app, 1)
+			c.wantStarts(9)
+			c.allSay(t, "backoff", func(a status.App) bool { return a.State == status.AppBackoff })
+			c.node("n3").failing = nil
+			c.run(20 * time.Second)
+			c.runsOn(t, "n3")
+		}
+	})
+}
+
+// With status 0, the program may have gone to the background. Another start could make a second copy.
+func TestEndBeforeReadyCanStopTheApp(t *testing.T) {
+	withAndWithout(t, "--start", func(t *testing.T, atBoot bool) {
+		for _, test := range []struct {
+			setting        policy.CrashLoop
+			status, starts int
+		}{{policy.CrashStop, 1, 3}, {policy.CrashNextNode, 0, 1}} {
+			app := distributedApp(myappSpec)
+			app.Start, app.Spec.OnCrashLoop = atBoot, test.setting
+			c := endingEarly(t, app, test.status)
+			c.run(time.Minute)
+			c.wantStarts(test.starts)
+			c.allSay(t, "stopped", func(a status.App) bool { return a.State == status.AppStopped && strings.Contains(a.Error, "boom") })
+		}
+	})
 }

@@ -183,7 +183,7 @@ func (w *World) exitInput(r *run) machine.Input {
 		return machine.Exited{Run: r.run, Reason: "exit 1"}
 	}
 	w.Stats.StartFails++
-	return machine.StartFailed{Run: r.run, Reason: "no"}
+	return machine.StartFailed{Run: r.run, Reason: "no", NeverReady: r.id%3 == 0, Status: int(r.id % 5)}
 }
 
 func (w *World) runOf(a *simNode, id machine.RunID) *run {

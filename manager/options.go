@@ -235,7 +235,7 @@ func (p *plan) planServer(o *Options, a config.Address) {
 		configured = a
 	}
 	s := &p.server
-	s.Name, s.Lease, s.Hosts = o.Name, p.lease.TTL-p.lease.Cleanup, []string{a.Node.Host(), hostOf(a.Client), hostOf(a.Cluster)}
+	s.Name, s.Lease, s.Hosts = o.Name, p.lease.TTL-p.lease.Cleanup-p.lease.Reset, []string{a.Node.Host(), hostOf(a.Client), hostOf(a.Cluster)}
 	s.ClientAdvertise, s.ClusterAdvertise = a.Client, a.Cluster
 	if s.ClientListen = cmp.Or(o.Listen, configured.Client); s.ClientListen == "" {
 		s.ClientListen = onAllInterfaces(a.Client)

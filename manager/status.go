@@ -214,8 +214,8 @@ func (r *reporter) watchRenewals(ctx context.Context) {
 // leaseHint suggests a lease for renewals this slow. It returns "" if that lease is at most twice the
 // current one: the nodes then just renew less often.
 func (r *reporter) leaseHint(renewal time.Duration) string {
-	if need := policy.LeaseFor(renewal); need > 2*r.plan.lease.TTL {
-		return fmt.Sprintf("use faster disks for the voters, or set lease: %v on all nodes", need)
+	if need, l := policy.LeaseFor(renewal), r.plan.lease; need > 2*(l.TTL-l.Cleanup-l.Reset) {
+		return fmt.Sprintf("use faster disks for the voters, or set lease: %v on all nodes", need+l.Cleanup)
 	}
 	return ""
 }

@@ -264,6 +264,9 @@ func (l *loop) startApp(a machine.StartApp) {
 	i := runner.Start(s)
 	l.instances[a.Run] = i
 	l.workers.Go(func() { l.reportStuck(a, i) })
+	if l.Cleanups[a.App] != nil {
+		l.workers.Go(func() { <-i.Gone(); l.Post(machine.CleanupBegun{Run: a.Run}) })
+	}
 	l.workers.Go(func() {
 		l.follow(a.Run, i)
 		if err := i.Exit().CleanupErr; err != nil {

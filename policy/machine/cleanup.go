@@ -15,6 +15,9 @@ import (
 // may still run the app. This node may not, until a reset has repeated the cleanup successfully.
 
 type (
+	// CleanupBegun says that the processes of a run are gone, and that its cleanup follows.
+	CleanupBegun struct{ Run RunID }
+
 	// CleanupFailed comes just before the Exited or StartFailed of a run.
 	CleanupFailed struct {
 		Run   RunID
@@ -41,6 +44,26 @@ const (
 	cleanupFailed
 	cleanupRetrying
 )
+
+func (in CleanupBegun) apply(m *Machine) {
+	if a := m.runs[in.Run]; a != nil {
+		a.run.gone = true
+	}
+}
+
+// onlyCleanupsLeft reports whether this node has lost its session, and waits only for cleanups.
+func (m *Machine) onlyCleanupsLeft() bool {
+	alive := func(a *app) bool { return a.Spec != nil && a.run != nil && !a.run.gone }
+	return m.session.id == "" && m.anyDistributedRuns() && !slices.ContainsFunc(m.apps, alive)
+}
+
+// nextDoomStep returns when a node that cleans up must move its Doom again.
+func (m *Machine) nextDoomStep() Instant {
+	if !m.onlyCleanupsLeft() {
+		return never
+	}
+	return m.now.Add(m.cfg.Lease.Kill / 10)
+}
 
 func (in CleanupFailed) apply(m *Machine) {
 	if a := m.runs[in.Run]; a != nil && a.cleanup == cleanupDone {

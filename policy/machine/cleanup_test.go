@@ -60,8 +60,26 @@ func TestLeaseLeavesTimeForCleanups(t *testing.T) {
 		t.Errorf("the warden has only %v", left)
 	}
 	r.fenceNow()
+	r.step(CleanupBegun{Run: r.killed()})
+	for end := r.now.Add(time.Second); r.now < end; r.jump(r.m.Wake().Sub(r.now)) {
+		if doom := r.m.Doom(); doom < r.m.Wake().Add(r.lease().Kill) || doom > r.now.Add(r.lease().Late+r.lease().Kill) {
+			t.Fatalf("the node has %v, and wakes in %v", doom.Sub(r.now), r.m.Wake().Sub(r.now))
+		}
+	}
+	if r.jump(time.Second); r.m.Doom() > expires {
+		t.Errorf("the node outlives its lease by %v", r.m.Doom().Sub(expires))
+	}
+}
+
+// The node may hang before it has killed its apps, or before it has begun their cleanups.
+func TestNodeGetsNoTimeForACleanupThatHasNotBegun(t *testing.T) {
+	r := newRig(t, manualRenew, config(func(c *Config) { c.Lease = c.Lease.WithCleanup(time.Second) }))
+	r.owns()
+	expires := r.m.session.acked.Add(r.lease().TTL)
+	r.fenceNow()
 	r.killed()
-	if doom := r.m.Doom(); doom < r.now.Add(time.Second) || doom > expires {
-		t.Errorf("the node has %v, the lease %v", doom.Sub(r.now), expires.Sub(r.now))
+	r.jump(r.lease().Kill)
+	if left := expires.Sub(r.m.Doom()); left < time.Second {
+		t.Errorf("the warden has only %v", left)
 	}
 }

@@ -202,7 +202,7 @@ func (m *Machine) Wake() Instant {
 	if m.dirty {
 		return m.now
 	}
-	return min(m.wakeAt, m.heartbeat.wake(), m.leaseEnds())
+	return min(m.wakeAt, m.heartbeat.wake(), m.leaseEnds(), m.nextDoomStep())
 }
 
 // Decided changes whenever the Status may have changed.

@@ -21,7 +21,8 @@ type run struct {
 	state   runState
 	up      bool // the start is complete; may become true in any runState
 
-	stuckPID  int // a process that survives SIGKILL; 0: none
+	gone      bool // its processes have ended, and only its cleanup is left
+	stuckPID  int  // a process that survives SIGKILL; 0: none
 	condition policy.Condition
 }
 

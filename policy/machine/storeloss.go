@@ -70,14 +70,20 @@ func (m *Machine) dropClaims(why string) {
 }
 
 // Doom returns when this process must be killed from outside if its distributed apps still run.
-// That is the deadline plus Lease.Late, and plus Lease.Kill and Lease.Cleanup if the node is already
-// killing them. It returns 0 if no distributed app runs.
+// That is the deadline plus Lease.Late, and plus Lease.Kill if the node is already killing them. It
+// returns 0 if no distributed app runs.
+//
+// The node gets Lease.Cleanup only step by step, and only when its apps are gone. If the node hangs, its
+// warden needs that time for the cleanups.
 func (m *Machine) Doom() Instant {
 	switch {
 	case m.past.deadline == 0 || !m.anyDistributedRuns():
 		return 0
+	case m.onlyCleanupsLeft():
+		used := min(max(m.now.Sub(m.past.deadline), 0), m.cfg.Lease.Cleanup)
+		return m.past.deadline.Add(m.cfg.Lease.Late + m.cfg.Lease.Kill + used)
 	case m.session.id == "":
-		return m.past.deadline.Add(m.cfg.Lease.Late + m.cfg.Lease.Kill + m.cfg.Lease.Cleanup)
+		return m.past.deadline.Add(m.cfg.Lease.Late + m.cfg.Lease.Kill)
 	}
 	return m.past.deadline.Add(m.cfg.Lease.Late)
 }

@@ -220,6 +220,9 @@ func (w *World) killApp(a *simNode, id machine.RunID) {
 	}
 	r.killed = true
 	w.plan(r, min(w.killTime(r), r.left(w.now)), endKilled)
+	if a.lease.Cleanup > 0 {
+		w.tell(a, a.lease.Kill/4, machine.CleanupBegun{Run: id})
+	}
 }
 
 // left returns the time until a stopping instance is gone.

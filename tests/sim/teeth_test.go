@@ -365,6 +365,9 @@ var packageTeeth = []tooth{
 	{name: "package manager: the state file is not synced", pkg: "manager", by: "TestStateIsSynced", edits: []edit{
 		{fileState, "err = file.Sync()", "err = nil"},
 	}},
+	{name: "a node uses the time for cleanups while its apps live", pkg: "policy/machine", by: "TestNodeGetsNoTimeForACleanupThatHasNotBegun", edits: []edit{
+		{inMachine + "cleanup.go", " && !a.run.gone", " && false"},
+	}},
 	{name: "the lease has no time for the cleanup", pkg: "policy/machine", by: "TestLeaseLeavesTimeForCleanups", edits: []edit{
 		{"policy/lease.go", " - l.Late - l.Cleanup", " - l.Late"},
 	}},

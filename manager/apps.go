@@ -178,14 +178,18 @@ func (a *apps) prepare(g *guard, logins *appLogins) (stop func()) {
 	a.runners = map[policy.App]run.Runner{}
 	a.cleanups, a.cleanupErrors = map[policy.App]run.Cleanup{}, map[policy.App]string{}
 	for _, app := range a.opts.allApps() {
-		a.cleanups[app.Name], a.cleanupErrors[app.Name] = newCleanup(a.opts.Config, app, g.groups.Path())
+		addCleanup := func(output func(line string)) run.Cleanup {
+			inGo := a.opts.Apps[string(app.Name)] != nil
+			a.cleanups[app.Name], a.cleanupErrors[app.Name] = newCleanup(a.opts.Config, app, g.groups.Path(), inGo, output)
+			return a.cleanups[app.Name]
+		}
 		withLogin := logins != nil && !app.NoLogin
 		if c, ok := commands[app.Name]; ok {
 			r := &osproc.Runner{Command: c, Groups: g.recorder(), Pool: pool, Files: a.files}
 			r.Limits = osproc.Limits{Limits: app.Limits, NodeRun: g.id}
 			output := a.logs.Open(app.Name, app.Logs)
 			r.Output, r.OnStart = output.Add, func(s run.Start) { output.SetEpoch(s.Epoch) }
-			r.Cleanup = a.cleanups[app.Name]
+			r.Cleanup = addCleanup(func(line string) { output.Add(line, false) })
 			if c.User != (osproc.User{}) {
 				r.Files = a.otherFiles
 			}
@@ -197,7 +201,7 @@ func (a *apps) prepare(g *guard, logins *appLogins) (stop func()) {
 			a.runners[app.Name] = r
 		} else if newApp := a.opts.Apps[string(app.Name)]; newApp != nil {
 			r := run.Go{New: newApp, StopTimeout: app.Stop.Timeout, Abort: a.opts.Abort, Checks: app.Checks}
-			r.Cleanup = a.cleanups[app.Name]
+			r.Cleanup = addCleanup(func(line string) { a.log.Info("output of the cleanup", "app", string(app.Name), "line", line) })
 			if withLogin {
 				r.Prepare = logins.forGo
 			}

@@ -15,8 +15,9 @@ func canCleanUp(app config.App) error {
 }
 
 // newCleanup returns the app's cleanup, or nil. If the previous cleanup failed, it also returns why.
-func newCleanup(cfg *config.Config, app config.App, groupsFile string) (_ run.Cleanup, failure string) {
+func newCleanup(cfg *config.Config, app config.App, groupsFile string, inGo bool, output func(line string)) (_ run.Cleanup, failure string) {
 	c := &osproc.Cleanup{App: app.Name, Command: cleanupCommand(app), Timeout: app.Cleanup.Timeout, GroupsFile: groupsFile, Save: replaceFile}
+	c.Output, c.Order.InNode = output, inGo
 	group := cfg.Together(app.Name)
 	c.Order.After = group[slices.Index(group, app.Name)+1:]
 	c.Order.Wait = policy.NewLease(0, 0).Kill + cfg.CleanupTime(c.Order.After...)

@@ -13,4 +13,6 @@ func canCleanUp(config.App) error {
 	return errors.New("cleanup works only on Linux. Remove the key from the configuration of this node")
 }
 
-func newCleanup(*config.Config, config.App, string) (run.Cleanup, string) { return nil, "" }
+func newCleanup(*config.Config, config.App, string, bool, func(string)) (run.Cleanup, string) {
+	return nil, ""
+}

@@ -36,6 +36,7 @@ func newCleaned(t *testing.T, yaml string, nodes ...string) *cleaned {
 	c.write("cleanup.sh", `[ -s hold ] && echo held >>did
 while [ -s hold ]; do sleep 0.02; done
 [ -s fail ] && { printf 'device\033 is busy\n' >&2; exit 3; }
+echo "all is tidy"
 echo "clean $REGENT_APP ${REGENT_NODE%@*}" >>did`)
 	c.write("did", "")
 	c.clients = c.configure("three.yaml", yaml, nodes...)
@@ -94,6 +95,7 @@ func TestCleanupRunsHoweverTheAppEnds(t *testing.T) {
 	c.did(start)
 	c.crash()
 	c.did(clean, start)
+	within(t, "the app's log has the output", func() bool { return strings.Contains(c.prints("logs", "myapp"), "all is tidy") })
 
 	c.killWith("regent-warden") // only regent-exec survives
 	c.did(clean)

@@ -31,6 +31,7 @@ type Cleanup struct {
 	Timeout    time.Duration
 	Order      samehost.CleanupOrder
 	GroupsFile string
+	Output     func(line string)                    // gets what the command has printed
 	Save       func(path string, data []byte) error // replaces a file, and syncs it
 
 	saving sync.Mutex // an abandoned write must end before the next one begins
@@ -121,7 +122,7 @@ func (c *Cleanup) runAfter(i *run.Instance, s run.Start) error {
 			return err
 		}
 	}
-	return c.file().Run()
+	return c.file().Run(c.Output)
 }
 
 // Retry implements run.Cleanup. It uses the current configuration, because the operator may have fixed
@@ -138,7 +139,7 @@ func (c *Cleanup) Retry() error {
 	if err := c.save(job.Start); err != nil {
 		return err
 	}
-	return c.file().Run()
+	return c.file().Run(c.Output)
 }
 
 // cleanupMain is the main function of the process regent-cleanup.
@@ -175,6 +176,7 @@ func (j *cleanupJob) run() error {
 		if err == nil && f.Status != 0 {
 			err = fmt.Errorf("ended with status %d", f.Status)
 		}
+		_ = unix.Send(samehost.SocketFD, []byte(f.Output[:min(len(f.Output), lineMax)]), unix.MSG_DONTWAIT) // the parent may be dead
 		words := strings.FieldsFunc(f.Output, func(r rune) bool { return r == ' ' || !unicode.IsPrint(r) })
 		if text := []rune(strings.Join(words, " ")); err != nil && len(text) > 0 {
 			err = fmt.Errorf("%w: %s", err, string(text[max(len(text)-cleanupQuoteMax, 0):]))

@@ -1,6 +1,7 @@
 package samehost
 
 import (
+	"bufio"
 	"bytes"
 	"cmp"
 	"encoding/json"
@@ -44,8 +45,9 @@ type CleanupFile string
 
 // CleanupOrder is the part of a CleanupFile's JSON that orders the cleanups of a group of apps.
 type CleanupOrder struct {
-	After []policy.App  // these apps end and clean up first
-	Wait  time.Duration // how long the apps in After may need after a kill
+	After  []policy.App  // these apps end and clean up first
+	Wait   time.Duration // how long the apps in After may need after a kill
+	InNode bool          // the app is written in Go, so the node's process ends first
 }
 
 func cleanupsDir(groupsDir string) string { return filepath.Join(groupsDir, "..", "cleanups") }
@@ -99,7 +101,8 @@ func (f CleanupFile) Finish(failure error) error {
 }
 
 // Run runs a pending cleanup, or waits for the process that runs it already. It returns the failure.
-func (f CleanupFile) Run() error {
+// If this call runs the cleanup, output() then gets each line that the command has printed.
+func (f CleanupFile) Run(output func(line string)) error {
 	file, err := private.Open(string(f))
 	if err == nil {
 		defer func() { _ = file.Close() }()
@@ -108,7 +111,7 @@ func (f CleanupFile) Run() error {
 		}
 	}
 	if err == nil && f.Exists() {
-		err = f.runProcess(file)
+		err = f.runProcess(file, output)
 	}
 	if f.Exists() {
 		err = cmp.Or(err, errors.New(CleanupProcess+" ended without a result"))
@@ -118,13 +121,18 @@ func (f CleanupFile) Run() error {
 }
 
 // runProcess runs regent-cleanup, which inherits the locked file as its standard input.
-func (f CleanupFile) runProcess(locked *os.File) error {
+func (f CleanupFile) runProcess(locked *os.File, output func(line string)) error {
 	process, _, socket, err := Reexec(CleanupProcess, os.ProcAttr{
 		Dir: "/", Env: []string{CleanupVariable + "=" + string(f)}, Files: []*os.File{locked, nil, nil}, Sys: &syscall.SysProcAttr{},
 	})
-	if err == nil {
-		_ = socket.Close()
-		_, err = process.Wait()
+	if err != nil {
+		return err
+	}
+	defer func() { _ = socket.Close() }()
+	_, err = process.Wait()
+	_ = unix.Shutdown(int(socket.Fd()), unix.SHUT_RD) // another process may have inherited the other end
+	for lines := bufio.NewScanner(socket); lines.Scan(); {
+		output(lines.Text())
 	}
 	return err
 }
@@ -180,18 +188,31 @@ func cleanedUp(groupsFile string) bool {
 // each wait for processes. The result is true if no cleanup is left pending.
 func CleanUpAfterNode(groupsFile string, limit time.Duration, log *slog.Logger) bool {
 	f, err := readGroupsFile(groupsFile)
-	if err == nil {
-		holdsWithin(limit, func() bool { return !mayBeAlive(f.pid, f.start) })
-		f, err = readFileOfDeadNode(groupsFile, f.pid, f.start)
+	nodeGone := func() bool { return !mayBeAlive(f.pid, f.start) }
+	// A thread that waits for a hung disk keeps the node alive. But after SIGKILL the node starts nothing.
+	if err != nil || !holdsWithin(nodeGrace, nodeGone) && !holdsWithin(limit, func() bool { return nodeGone() || killPending(f.pid) }) {
+		return false
 	}
+	f, err = readGroupsFile(groupsFile) // it is complete only now
 	if err != nil {
 		return false
 	}
 	pending, _ := pendingCleanups(filepath.Dir(groupsFile))
-	runCleanups(groupsFile, pending[groupsFile], log, func(app policy.App) bool {
-		return holdsWithin(limit, func() bool { return f.gone(app) })
+	runCleanups(groupsFile, pending[groupsFile], log, func(app policy.App, inNode bool) bool {
+		return holdsWithin(limit, func() bool { return f.gone(app) && (!inNode || nodeGone()) })
 	})
 	return cleanedUp(groupsFile)
+}
+
+// nodeGrace is the time in which a killed node normally ends.
+const nodeGrace = 100 * time.Millisecond
+
+// killPending reports whether the process has got SIGKILL.
+func killPending(pid int) bool {
+	var signals uint64
+	_, mask, _ := strings.Cut(readText(fmt.Sprintf("/proc/%d/status", pid)), "\nShdPnd:")
+	_, _ = fmt.Sscanf(mask, "%x", &signals)
+	return signals&(1<<(unix.SIGKILL-1)) != 0
 }
 
 // CleanUpWithoutWarden runs in regent-exec. It leaves the work to a warden that runs, because that
@@ -207,30 +228,44 @@ func CleanUpWithoutWarden(groupsFile string, limit time.Duration) {
 }
 
 // CleanUpEarlierRuns runs all pending cleanups of a node that boots. Call it after KillEarlierRuns.
-func CleanUpEarlierRuns(groupsDir string, log *slog.Logger) {
+// It fails if an app with a pending cleanup is still alive.
+func CleanUpEarlierRuns(groupsDir string, log *slog.Logger) (stuck error) {
 	pending, _ := pendingCleanups(groupsDir) // the directory is missing if no app ever had a cleanup
 	for path, files := range pending {
-		// The data directory may be a copy of a running node's.
-		if f, err := readGroupsFile(path); err != nil || writtenBeforeBoot(path) || !mayBeAlive(f.pid, f.start) {
-			runCleanups(path, files, log, func(policy.App) bool { return true })
+		f, err := readGroupsFile(path)
+		if err != nil || writtenBeforeBoot(path) {
+			f = groupsFile{}
+		} else if mayBeAlive(f.pid, f.start) { // the data directory may be a copy of a running node's
+			continue
 		}
+		var alive []policy.App
+		for _, g := range living(f.apps()) {
+			if slices.Contains(files, CleanupOf(path, g.App)) {
+				alive = append(alive, g.App)
+				stuck = fmt.Errorf("the cleanup of %s waits for process %d, which survives SIGKILL. Repair the disk or mount that hangs, or reboot this machine", g.App, g.Survivor())
+			}
+		}
+		runCleanups(path, files, log, func(app policy.App, _ bool) bool { return !slices.Contains(alive, app) })
 	}
+	return stuck
 }
 
-func runCleanups(groupsFile string, files []CleanupFile, log *slog.Logger, awaitApp func(policy.App) bool) {
+func runCleanups(groupsFile string, files []CleanupFile, log *slog.Logger, awaitApp func(app policy.App, inNode bool) bool) {
 	var all sync.WaitGroup
 	for _, f := range files {
 		all.Go(func() {
 			var order CleanupOrder
 			_ = f.Read(&order) // Run reports a damaged file
 			AwaitEnd(groupsFile, order.After, order.Wait)
-			if !awaitApp(f.app()) {
+			if !awaitApp(f.app(), order.InNode) {
 				return
 			}
-			if err := f.Run(); err != nil {
+			var lines []string // one entry in the log is enough
+			err := f.Run(func(line string) { lines = append(lines, line) })
+			if err != nil {
 				log.Error("the cleanup has failed", "app", string(f.app()), "err", err)
 			} else {
-				log.Info("the cleanup is done", "app", string(f.app()))
+				log.Info("the cleanup is done", "app", string(f.app()), "output", strings.Join(lines, "\n"))
 			}
 		})
 	}

@@ -66,7 +66,7 @@ func (*KillTimer) Close() {}
 func isOwnCgroup(string) bool { return true }
 
 // CleanUpEarlierRuns does nothing: this system has no cleanups.
-func CleanUpEarlierRuns(string, *slog.Logger) {}
+func CleanUpEarlierRuns(string, *slog.Logger) error { return nil }
 
 // EnableCleanups always fails.
 func (*Groups) EnableCleanups() error { return errors.ErrUnsupported }

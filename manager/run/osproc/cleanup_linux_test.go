@@ -1,0 +1,102 @@
+package osproc
+
+import (
+	"cmp"
+	"fmt"
+	"log/slog"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"syscall"
+	"testing"
+	"time"
+
+	"github.com/regent/regent/manager/run"
+	"github.com/regent/regent/manager/run/samehost"
+)
+
+// idleProcess starts a process group. id is its pid and start time, as a groups file has them.
+func idleProcess(t *testing.T) (p *os.Process, id string, end func()) {
+	t.Helper()
+	cmd := exec.Command("sleep", "1000")
+	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
+	if err := cmd.Start(); err != nil {
+		t.Fatal(err)
+	}
+	end = func() { _, _ = cmd.Process.Kill(), cmd.Wait() }
+	t.Cleanup(end)
+	found, err := samehost.Find(cmd.Process.Pid)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return cmd.Process, fmt.Sprint(found.PID, found.StartTime), end
+}
+
+// pendingCleanup writes a groups file with these lines, and a cleanup file for the app "web".
+func pendingCleanup(t *testing.T, node, lines string, order samehost.CleanupOrder) *Cleanup {
+	t.Helper()
+	dir := filepath.Join(t.TempDir(), "groups")
+	c := &Cleanup{
+		App: "web", Command: Command{Args: []string{"true"}}, Timeout: time.Minute, Order: order, GroupsFile: filepath.Join(dir, "run"),
+		Save: func(path string, data []byte) error { return os.WriteFile(path, data, 0o600) },
+	}
+	if err := cmp.Or(os.Mkdir(dir, 0o700), c.Save(c.GroupsFile, []byte("regent groups 2 "+node+"\ncleanups\n"+lines)), c.save(run.Start{App: c.App})); err != nil {
+		t.Fatal(err)
+	}
+	return c
+}
+
+func TestBootDoesNotCleanUpBesideASurvivor(t *testing.T) {
+	t.Parallel()
+	_, node, endNode := idleProcess(t)
+	endNode()
+	_, app, endApp := idleProcess(t)
+	c := pendingCleanup(t, node, "+ "+app+" web\n", samehost.CleanupOrder{})
+	boot := func() error {
+		return samehost.CleanUpEarlierRuns(filepath.Dir(c.GroupsFile), slog.New(slog.DiscardHandler))
+	}
+	if err := boot(); err == nil || !c.file().Exists() {
+		t.Fatalf("the app lives: pending = %v, error = %v", c.file().Exists(), err)
+	}
+	endApp()
+	if err := cmp.Or(boot(), c.Failure()); err != nil || c.file().Exists() {
+		t.Errorf("the app is gone: pending = %v, error = %v", c.file().Exists(), err)
+	}
+}
+
+// One thread that waits for a hung disk keeps a killed node in the process table.
+func TestCleanupDoesNotWaitForAStuckNode(t *testing.T) {
+	t.Parallel()
+	freezer, err := os.MkdirTemp("/sys/fs/cgroup/freezer", "regent-test-")
+	if err != nil {
+		t.Skipf("SKIPPED: no freezer: %v", err)
+	}
+	t.Cleanup(func() { _ = os.Remove(freezer) })
+	set := func(file string, value any) {
+		if err := os.WriteFile(filepath.Join(freezer, file), fmt.Append(nil, value), 0o600); err != nil {
+			t.Fatal(err)
+		}
+	}
+	process, node, _ := idleProcess(t)
+	defer set("freezer.state", "THAWED")
+	set("cgroup.procs", process.Pid)
+	waitWhile(func() bool {
+		set("freezer.state", "FROZEN")
+		state, _ := os.ReadFile(freezer + "/freezer.state")
+		return string(state) != "FROZEN\n"
+	})
+	cleansUp := func(order samehost.CleanupOrder) bool {
+		c := pendingCleanup(t, node, "", order)
+		return samehost.CleanUpAfterNode(c.GroupsFile, 0, slog.New(slog.DiscardHandler)) && c.Failure() == nil
+	}
+	if cleansUp(samehost.CleanupOrder{}) {
+		t.Error("the cleanup ran while the node could still start the app")
+	}
+	_ = process.Kill()
+	if !cleansUp(samehost.CleanupOrder{}) {
+		t.Error("the cleanup of a command did not run")
+	}
+	if cleansUp(samehost.CleanupOrder{InNode: true}) {
+		t.Error("the cleanup of an app in Go ran while its process existed")
+	}
+}

@@ -193,6 +193,7 @@ func (l *loop) perform(ctx context.Context, a machine.Action) {
 	case machine.StopApp:
 		if i := l.instances[a.Run]; i != nil {
 			i.Stop()
+			i.AllowCleanup()
 		}
 	case machine.KillApp:
 		if i := l.instances[a.Run]; i != nil {
@@ -263,6 +264,9 @@ func (l *loop) startApp(a machine.StartApp) {
 	}
 	i := runner.Start(s)
 	l.instances[a.Run] = i
+	if a.HoldCleanup {
+		i.HoldCleanup()
+	}
 	l.workers.Go(func() { l.reportStuck(a, i) })
 	if l.Cleanups[a.App] != nil {
 		l.workers.Go(func() { <-i.Gone(); l.Post(machine.CleanupBegun{Run: a.Run}) })

@@ -10,6 +10,7 @@ import (
 	"errors"
 	"fmt"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/regent/regent/policy"
@@ -83,6 +84,9 @@ type Instance struct {
 
 	gone    chan struct{}
 	cleanUp func() error // nil: there is no cleanup
+	held    atomic.Bool
+	allowed chan struct{}
+	allow   sync.Once
 
 	ending context.Context // ends with the first Stop or Kill
 	end    context.CancelCauseFunc
@@ -119,7 +123,10 @@ func (i *Instance) Exit() Exit { <-i.done; return i.exit }
 func (i *Instance) Stop() { i.end(ErrStopped) }
 
 // Kill ends the instance at once. The cause may be nil.
-func (i *Instance) Kill(cause error) { i.kill(fenced(cause)) }
+func (i *Instance) Kill(cause error) {
+	i.kill(fenced(cause))
+	i.AllowCleanup()
+}
 
 func (i *Instance) kill(cause error) {
 	i.mu.Lock()
@@ -150,7 +157,7 @@ func fenced(cause error) error {
 // the app is gone: with an error if the start has failed, otherwise with the app's Exit.
 func Launch(stopTimeout time.Duration, runApp func(*Instance) (Exit, error)) *Instance {
 	i := &Instance{started: make(chan struct{}), gone: make(chan struct{}), done: make(chan struct{})}
-	i.stuck = make(chan int, 1)
+	i.stuck, i.allowed = make(chan int, 1), make(chan struct{})
 	i.executed, i.conditions = make(chan struct{}), make(chan policy.Condition, 1)
 	i.ending, i.end = context.WithCancelCause(context.Background())
 	context.AfterFunc(i.ending, func() {

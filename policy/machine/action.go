@@ -42,6 +42,8 @@ type (
 		Kind    policy.StartKind
 		From    node.Name
 		Phases  []policy.Phase // for a distributed app, taken from the cluster's specification
+
+		HoldCleanup bool // other apps rely on this one, so its cleanup waits for StopApp or KillApp
 	}
 
 	// StopApp stops an instance gracefully. Exited follows, or StartFailed if the start was not

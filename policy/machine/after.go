@@ -29,7 +29,12 @@ func (m *Machine) needs(a *app) (needed []*app) {
 // awaitedApp returns a dependency of the app that runs nowhere or is about to move, or nil.
 func (m *Machine) awaitedApp(a *app) *app {
 	for _, b := range m.needs(a) {
-		if m.appStatus(b).State != status.AppRunning || m.appStatus(m.head(b)).Next != "" {
+		s := m.appStatus(b)
+		m.showReadiness(b, &s)
+		if len(s.RunningOn) == 0 { // one good copy of a local app is enough
+			m.showStuck(b, &s)
+		}
+		if s.State != status.AppRunning || m.appStatus(m.head(b)).Next != "" {
 			return b
 		}
 	}
@@ -40,11 +45,16 @@ func (m *Machine) awaitedApp(a *app) *app {
 func (m *Machine) refuseEarlyStart(a *app) *Refusal {
 	for _, b := range m.needs(a) {
 		started := func(b *app) bool { return b.Start && m.phase == PhaseSyncing || b.started }
-		if !started(b) && !slices.ContainsFunc(m.group(b), started) && (b.Spec == nil || b.listed(m.cfg.Self)) {
+		if !started(b) && !slices.ContainsFunc(m.group(b), started) && m.undefined(b) == nil && (b.Spec == nil || b.listed(m.cfg.Self)) {
 			return refuse(RefuseNotStarted, "%s, which must run before %s. Run first: regent start %[1]s --all", b.App, a.App)
 		}
 	}
 	return nil
+}
+
+// refuseEarlyTakeover must be called only while the app waits for another one.
+func (m *Machine) refuseEarlyTakeover(a *app) *Refusal {
+	return refuse(RefuseNotRunning, "%s starts only after %s, which does not run. See: regent why %[2]s", a.App, m.awaitedApp(a).App)
 }
 
 // warnOfEarlyStarts warns of each app in --start whose dependency is not started. Unlike a start command,

@@ -15,7 +15,8 @@ import (
 // may still run the app. This node may not, until a reset has repeated the cleanup successfully.
 
 type (
-	// CleanupBegun says that the processes of a run are gone, and that its cleanup follows.
+	// CleanupBegun says that the processes of a run are gone, and that its cleanup follows. See also
+	// StartApp.HoldCleanup.
 	CleanupBegun struct{ Run RunID }
 
 	// CleanupFailed comes just before the Exited or StartFailed of a run.
@@ -47,13 +48,16 @@ const (
 
 func (in CleanupBegun) apply(m *Machine) {
 	if a := m.runs[in.Run]; a != nil {
-		a.run.gone = true
+		a.run.goneAt = m.now
+		if !a.run.stopping() {
+			m.markChanged()
+		}
 	}
 }
 
 // onlyCleanupsLeft reports whether this node has lost its session, and waits only for cleanups.
 func (m *Machine) onlyCleanupsLeft() bool {
-	alive := func(a *app) bool { return a.Spec != nil && a.run != nil && !a.run.gone }
+	alive := func(a *app) bool { return a.Spec != nil && a.run != nil && a.run.goneAt == 0 }
 	return m.session.id == "" && m.anyDistributedRuns() && !slices.ContainsFunc(m.apps, alive)
 }
 

@@ -1,6 +1,7 @@
 package machine
 
 import (
+	"cmp"
 	"crypto/sha256"
 	"slices"
 	"strings"
@@ -136,7 +137,7 @@ func (m *Machine) exitNode(a *app, reason string) {
 func (m *Machine) noteExit(a *app, r *run, e runEnd) {
 	if c := &a.crashes; !e.stopped {
 		c.down, c.upSince = true, 0
-		c.last = status.Exit{Time: m.cfg.Wall(), Epoch: r.claimed, RanMS: m.now.Sub(r.began).Milliseconds(), Status: e.status, Reason: e.reason}
+		c.last = status.Exit{Time: m.cfg.Wall(), Epoch: r.claimed, RanMS: cmp.Or(r.goneAt, m.now).Sub(r.began).Milliseconds(), Status: e.status, Reason: e.reason}
 		if e.status == 0 && !e.normal {
 			c.last.Status = -1
 		}
@@ -166,7 +167,7 @@ func (m *Machine) forgetCrashes(a *app) {
 // isUp reports whether an instance of the app has completed its start and still runs.
 func (m *Machine) isUp(a *app) bool {
 	if a.run != nil {
-		return a.run.up
+		return a.run.up && a.run.goneAt == 0
 	}
 	return m.isRunning(a) && m.reportOf(a, a.rec.Owner.Node).Run != 0
 }

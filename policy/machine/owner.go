@@ -18,7 +18,7 @@ func (m *Machine) decideOwned(a *app) {
 	a.take = takeNone
 	rec, c := a.rec, a.claim
 	switch {
-	case a.run != nil && a.run.up && !a.run.stopping() && rec.Phase == policy.PhaseStarting && !m.awaitsFollowers(a):
+	case a.run.works() && rec.Phase == policy.PhaseStarting && !m.awaitsFollowers(a):
 		m.write(a, OpRunning, func(rec *policy.AppRecord) {
 			rec.Phase, rec.Since = policy.PhaseRunning, m.cfg.Wall()
 			for i, e := range rec.Ended {

@@ -71,7 +71,7 @@ func (m *Machine) permitResult(a *app, c *call) (bool, *Refusal) {
 	case !a.started, a.run == nil && !m.owns(a) && m.awaitedApp(a) != nil:
 		return true, nil
 	case a.Spec == nil:
-		return (a.run != nil) == a.permitted || a.failed != "" || m.notAdmittedInTime(c), nil
+		return (a.run != nil) == a.permitted || a.failed != "" || m.awaitsReset(a) || m.notAdmittedInTime(c), nil
 	case a.rec == nil || a.rec.Want == policy.WantStopped:
 		return a.run == nil, nil
 	case a.permitted && m.owns(a):

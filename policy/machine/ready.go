@@ -18,7 +18,7 @@ const startMax = 5 * time.Minute
 
 // startOverdue reports whether the app's instance should be up by now, and is not.
 func (m *Machine) startOverdue(a *app) bool {
-	if a.run == nil || a.run.up || a.run.stopping() || a.Spec == nil && a.StartLimit == 0 {
+	if a.run == nil || a.run.up || a.run.goneAt != 0 || a.run.stopping() || a.Spec == nil && a.StartLimit == 0 {
 		return false
 	}
 	return m.passed(a.run.began.Add(cmp.Or(a.StartLimit, startMax)))
@@ -66,7 +66,7 @@ func (a *app) readiness() (unready bool, c policy.Condition) {
 	if a.run == nil {
 		return false, c
 	}
-	return a.StartLimit > 0 && !a.run.up, a.run.condition
+	return a.StartLimit > 0 && !a.run.up || a.run.goneAt != 0 && !a.run.stopping(), a.run.condition
 }
 
 func (m *Machine) readinessOn(a *app, n node.Name) (unready bool, c policy.Condition) {

@@ -21,8 +21,8 @@ type run struct {
 	state   runState
 	up      bool // the start is complete; may become true in any runState
 
-	gone      bool // its processes have ended, and only its cleanup is left
-	stuckPID  int  // a process that survives SIGKILL; 0: none
+	goneAt    Instant // since when only its cleanup is left; 0: its processes may be alive
+	stuckPID  int     // a process that survives SIGKILL; 0: none
 	condition policy.Condition
 }
 
@@ -31,12 +31,17 @@ type runState int
 
 const (
 	runActive   runState = iota // starting or running
+	runCleaning                 // it has ended by itself, and was told to clean up
+	runPausing                  // it was told to stop until an earlier member of its group is up again
 	runStopping                 // the node has ordered a stop
 	runKilled
 	runTimedOut // killed because the start took too long
 )
 
-func (r *run) stopping() bool { return r.state != runActive }
+func (r *run) stopping() bool { return r.state >= runPausing }
+
+// works reports whether there is an instance on which other apps can rely.
+func (r *run) works() bool { return r != nil && r.up && r.goneAt == 0 && r.state == runActive }
 
 // runEnd says how an instance has ended.
 type runEnd struct {
@@ -95,7 +100,7 @@ func (m *Machine) start(a *app, c *claim, phases []policy.Phase) {
 	m.runs[a.run.id] = a
 	m.heartbeat.changed = true
 	m.emitRun(a, a.run, audit.AppStarting, string(c.startKind))
-	m.do(StartApp{Run: a.run.id, App: a.App, Session: c.session, Epoch: c.epoch, Kind: c.startKind, From: c.from, Phases: phases})
+	m.do(StartApp{Run: a.run.id, App: a.App, Session: c.session, Epoch: c.epoch, Kind: c.startKind, From: c.from, Phases: phases, HoldCleanup: len(m.later(a)) > 0})
 }
 
 // supervise stops an instance that has lost its right or its reason to run.
@@ -110,6 +115,7 @@ func (m *Machine) supervise(a *app) {
 		if why := cmp.Or(m.groupStopReason(a), m.stopReason(a)); why != "" && m.turnToStop(a) {
 			m.stop(a, why)
 		}
+		m.prepareRestart(a)
 	default:
 		m.checkNewOwner(a)
 		m.kill(a, "the record names another owner")
@@ -203,11 +209,15 @@ func (m *Machine) runEnded(id RunID, e runEnd) {
 	}
 	delete(m.runs, id)
 	r := a.run
-	e.stopped = r.stopping() || m.groupStopReason(a) != "" // a member may end before its turn to stop
+	groupStops := m.groupStopReason(a) != ""
+	pauses := !groupStops && (r.state == runPausing || r.state < runPausing && m.missingMember(a) != nil)
+	e.stopped = r.stopping() || groupStops || pauses // a member may end before its turn to stop
 	a.run = nil
 	m.markChanged()
 	if e.failed {
 		a.crashes.paused += m.now.Sub(r.began) // otherwise starts that fail slowly would never reach the restart limit
+	} else if r.goneAt != 0 {
+		a.crashes.paused += m.now.Sub(r.goneAt) // the same holds for slow cleanups
 	}
 	if r.state == runTimedOut {
 		e = a.timedOut(r)
@@ -216,7 +226,10 @@ func (m *Machine) runEnded(id RunID, e runEnd) {
 		m.localEnded(a, &e)
 	} else if c := a.claim; c != nil && c.nonce == r.nonce {
 		c.ended, c.mustReread = m.now, m.bucket.lost != ""
-		if c.end == nil || c.end.of == nil { // otherwise a follower has ended the claim
+		if pauses {
+			e.followUp = restartHere
+			c.state, c.end = claimRestarting, &e
+		} else if c.end == nil || c.end.of == nil { // otherwise a follower has ended the claim
 			m.decideRestart(a, c, &e)
 			m.endGroup(a)
 		}

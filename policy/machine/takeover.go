@@ -59,7 +59,7 @@ func (m *Machine) beginTakeover(a *app, c *call) *Refusal {
 	case !a.permitted:
 		return refuse(RefuseNotRunning, "%s may not run on %s. Run first: regent permit %[1]s true --on %[2]s", a.App, m.cfg.Self)
 	case m.awaitedApp(a) != nil:
-		return refuse(RefuseNotRunning, "%s starts only after %s, which does not run. See: regent why %[2]s", a.App, m.awaitedApp(a).App)
+		return m.refuseEarlyTakeover(a)
 	case m.lacksDisk(a):
 		return &Refusal{RefuseFailed, noStateFile}
 	}
@@ -96,6 +96,9 @@ func (m *Machine) takeoverResult(a *app, c *call) (bool, *Refusal) {
 	case !m.owns(a) && (!a.permitted || !a.listed(m.cfg.Self)): // the permission or the list has changed since the command
 		a.take = takeNone
 		return true, refuse(RefuseOvertaken, "%s may no longer run on %s", a.App, m.cfg.Self)
+	case !m.owns(a) && m.awaitedApp(a) != nil && m.passed(c.at.Add(commandTimeout)):
+		a.take = takeNone
+		return true, m.refuseEarlyTakeover(a)
 	case a.take == takeNone && !m.owns(a) && m.isRunning(a):
 		return true, refuse(RefuseOvertaken, "%s runs on %s", a.App, a.rec.Owner.Node)
 	}
@@ -221,7 +224,8 @@ func (m *Machine) ask(a *app) {
 func (m *Machine) decideAsked(a *app) {
 	a.asked = a.asked || a.take == takeCommand && a.rec.Next.Command
 	switch {
-	case a.rec.Want != policy.WantRun || a.startedAgain() || !m.candidate(a, m.cfg.Self) || m.follows(a):
+	case a.rec.Want != policy.WantRun || a.startedAgain() || !m.candidate(a, m.cfg.Self) || m.follows(a),
+		a.take != takeCommand && m.awaitedApp(a) != nil:
 		m.write(a, OpClearNext, func(rec *policy.AppRecord) { rec.Next = policy.Slot{} })
 	case a.take == takeCommand && !a.rec.Next.Command: // a takeover command came after this node had asked by priority
 		m.ask(a)

@@ -142,7 +142,7 @@ func (m *Machine) groupStopReason(a *app) string {
 			return m.stopReason(b)
 		case c != nil && c.end != nil && c.end.of != nil:
 			return fmt.Sprintf("%s has ended", c.end.of.App)
-		case c != nil && !c.allowsStart(), b.run != nil && b.run.stopping():
+		case c != nil && !c.allowsStart(), b.run != nil && b.run.state >= runStopping:
 			return fmt.Sprintf("%s has ended", b.App)
 		}
 	}
@@ -153,15 +153,37 @@ func (m *Machine) groupStopReason(a *app) string {
 }
 
 // turnToStart reports whether the group lets a member start. This node must own all members, so that
-// none still runs elsewhere. The earlier ones must be up.
+// none still runs elsewhere. The earlier ones must be up, and the later ones gone.
 func (m *Machine) turnToStart(a *app) bool {
-	group := m.group(a)
-	for i, b := range group {
-		if !m.ownsByClaim(b) || i < slices.Index(group, a) && (b.run == nil || !b.run.up) {
-			return false
+	ownsAll := !slices.ContainsFunc(m.group(a), func(b *app) bool { return !m.ownsByClaim(b) })
+	return ownsAll && m.missingMember(a) == nil && m.turnToStop(a) && m.groupStopReason(a) == ""
+}
+
+// missingMember returns an earlier member of the app's group that does not work, or nil.
+func (m *Machine) missingMember(a *app) *app {
+	for _, b := range m.group(a) {
+		if b == a {
+			break
+		}
+		if !b.run.works() {
+			return b
 		}
 	}
-	return m.groupStopReason(a) == ""
+	return nil
+}
+
+// prepareRestart acts when a member has ended by itself. The later members stop in reverse order, and
+// keep their claims. Then the member cleans up.
+func (m *Machine) prepareRestart(a *app) {
+	switch missing := m.missingMember(a); {
+	case a.run.state != runActive || !m.turnToStop(a):
+	case missing != nil:
+		m.stop(a, fmt.Sprintf("%s has ended", missing.App))
+		a.run.state = runPausing
+	case a.run.goneAt != 0:
+		a.run.state = runCleaning
+		m.do(StopApp{Run: a.run.id})
+	}
 }
 
 // turnToStop reports whether all later members are gone.
@@ -225,6 +247,9 @@ func (m *Machine) addGroups(all []status.App) {
 		}
 		head := &all[at]
 		s.Candidates, s.Next = head.Candidates, head.Next
+		if s.Cause == status.CauseStuck && head.State != status.AppRunning { // the head waits for that process
+			head.State, head.Cause, head.Error = s.State, s.Cause, a.blame(s.Error)
+		}
 		switch owned := m.liveOwner(a) != ""; {
 		case s.State == status.AppRunning, s.State == status.AppStarting:
 			s.Cause = status.CauseTogether

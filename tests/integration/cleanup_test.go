@@ -165,6 +165,8 @@ func TestGroupCleansUpInReverseOrder(t *testing.T) {
 	ready := `, ready: {exec: [sh, -c, "tail -1 did | grep start"]}`
 	c := newCleaned(t, onNode1+"apps: {myapp: "+cleanedApp+ready+"}, web: "+cleanedApp+", with: [myapp]}}", "node1@lxw")
 	c.did("start myapp node1", "start web node1")
+	c.crash()
+	c.did("clean web node1", "clean myapp node1", "start myapp node1", "start web node1")
 	c.write("fail", "yes")
 	c.fails(0, nil, "stop", "myapp", "--all")
 	c.write("fail", "")

@@ -126,3 +126,86 @@ func TestAfterSettingAffectsOnlyTheStartOrder(t *testing.T) {
 		}
 	}
 }
+
+// The follower may not restart at all, so its stops must not count as crashes.
+func TestLaterMembersRestartWithAnEarlierOne(t *testing.T) {
+	g := bootGroup(t, func(c *cluster, _ *machine.AppConfig) {
+		c.apps[1].Restart = machine.Restart{Max: 9, Within: time.Minute}
+	})
+	n1 := g.node("n1")
+	g.wantSteps(groupOnN1)
+	n1.crash("vip", false)
+	g.wantSteps("-vip@n1 -myapp@n1 " + groupOnN1)
+
+	runs := n1.runIDs()
+	n1.step(machine.CleanupBegun{Run: runs[0]})
+	n1.step(machine.Stuck{Run: runs[1], PID: 7})
+	if vip := n1.m.Status().Apps[1]; vip.State != status.AppBlocked {
+		t.Errorf("vip waits for a stuck process, and is %s", vip.State)
+	}
+	n1.slowStops["vip"] = time.Hour // its cleanup
+	g.wantSteps("-myapp@n1")
+	n1.crash("vip", false)
+	g.wantSteps("-vip@n1 " + groupOnN1)
+}
+
+func TestSlowCleanupHidesNoCrashLoop(t *testing.T) {
+	c := threeNodes(t, machine.Restart{Max: 2, Within: time.Second}, "n1", "n2", "n3")
+	n1 := c.node("n1")
+	n1.slowStop = time.Hour
+	for range 3 {
+		n1.step(machine.CleanupBegun{Run: n1.runIDs()[0]})
+		c.run(2 * time.Second)
+		c.allSay(t, "that it is down", func(a status.App) bool { return a.State != status.AppRunning })
+		n1.crash("", false)
+		c.run(200 * time.Millisecond)
+	}
+	c.runsOn(t, "n2")
+}
+
+func TestPermitReturnsAfterAFailedCleanup(t *testing.T) {
+	app := startedAtBoot(localApp)
+	app.Restart = often
+	c := clusterWith(t, app)
+	c.bootAll()
+	n1 := c.node("n1")
+	n1.step(machine.CleanupFailed{Run: n1.runIDs()[0], Error: "busy"})
+	n1.crash("", false)
+	n1.call(machine.Command{Verb: machine.VerbPermit, App: "myapp", Permitted: true})
+	c.run(time.Second)
+	c.wantTraced("n1 reply 1")
+}
+
+// bootWithBase runs base on n2. myapp starts after base. n1 has no command for base.
+func bootWithBase(t *testing.T) *cluster {
+	base, app := startedAtBoot(distributedApp(specOf("base", "n2", "n1"))), distributedApp(myappSpec)
+	base.Restart, base.StartLimit, app.After = often, time.Minute, []policy.App{"base"}
+	c := clusterWith(t, base, app)
+	c.conf = func(cfg *machine.Config) { cfg.Apps[0].Defined = cfg.Self != "n1@h" }
+	c.bootAll()
+	return c
+}
+
+func TestAfterWaitsUntilARestartIsReady(t *testing.T) {
+	c := bootWithBase(t)
+	c.node("n2").slowStart = 20 * time.Second
+	c.node("n2").crash("base", false)
+	c.starts("n1")
+	c.run(5 * time.Second)
+	c.wantCopies(0)
+	c.run(20 * time.Second)
+	c.wantCopies(1)
+}
+
+func TestTakeoverReturnsIfANeededAppStops(t *testing.T) {
+	c := bootWithBase(t)
+	c.starts("n1")
+	c.starts("n3")
+	c.run(time.Second)
+	c.node("n1").slowStop = 5 * time.Second
+	c.node("n3").call(machine.Command{Verb: machine.VerbTakeover, App: "myapp"})
+	c.run(time.Second)
+	c.node("n2").call(machine.Command{Verb: machine.VerbStop, App: "base"})
+	c.run(time.Minute)
+	c.wantTraced("myapp starts only after base")
+}

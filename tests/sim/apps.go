@@ -22,6 +22,7 @@ type run struct {
 	knobs       *AppKnobs
 	up          bool
 	killed      bool
+	cleanup     cleanupStep
 	gone        bool
 	waiting     bool // the instance has not executed its command yet, because no warden watches it
 	hasChildren bool // the instance has child processes that survive the node process
@@ -57,6 +58,9 @@ func (w *World) startApp(a *simNode, act machine.StartApp) {
 		r.knobs = &w.Knobs.Apps[i]
 	} else {
 		w.switcherStarts(r)
+	}
+	if act.HoldCleanup && a.lease.Cleanup > 0 {
+		r.cleanup = cleanupHeld
 	}
 	w.checkTurn(r, true)
 	w.runs[r.id] = r
@@ -127,7 +131,9 @@ func (w *World) runHappens(id, gen uint64) {
 		w.runUp(r)
 		return
 	}
-	w.runGone(r)
+	if !w.holdsCleanup(r) {
+		w.runGone(r)
+	}
 }
 
 func (w *World) runUp(r *run) {
@@ -203,6 +209,10 @@ func (w *World) stopApp(a *simNode, id machine.RunID) {
 		return
 	}
 	w.checkTurn(r, false)
+	if r.cleanup == cleanupDue {
+		w.plan(r, w.killTime(r), r.end)
+		return
+	}
 	d := w.apps.upTo(min(r.knobs.StopMax, w.round.stopMax))
 	if w.round.faults && w.apps.happens(r.knobs.Stubborn) {
 		d = r.knobs.StopMax + w.killTime(r)

@@ -130,6 +130,9 @@ func (w *World) bound(app int) time.Duration {
 			d += member.StopMax + member.StartMax
 		}
 	}
+	if w.Knobs.after(app) != nil {
+		d += w.bound(app - 1)
+	}
 	return d + w.Knobs.Apps[app].StopMax + w.Knobs.Apps[app].StartMax
 }
 
@@ -235,7 +238,7 @@ func (w *World) checkCalls() {
 // nobodyRuns reports whether no node can run the app.
 func (w *World) nobodyRuns(app policy.App) bool {
 	i := slices.IndexFunc(w.Knobs.Specs, func(s *policy.Spec) bool { return s.App == w.Knobs.headOf(app) })
-	return i >= 0 && len(w.standing(restStart, i).Candidates) == 0
+	return i >= 0 && (len(w.standing(restStart, i).Candidates) == 0 || w.awaits(i))
 }
 
 // instruct gives the commands of this calm to every node process that has not had them yet. It reports
@@ -283,6 +286,9 @@ func (w *World) unsettledApp(how rest, i int, app policy.App) string {
 	}
 	if how == restStop && w.anyUp() {
 		return w.check.Stopped(app)
+	}
+	if w.awaits(i) {
+		return ""
 	}
 	st := w.standing(how, i)
 	if how == restStart {
@@ -386,6 +392,9 @@ func (w *World) triesAgain() bool {
 //
 func (w *World) relist() {
 	runs, began := w.allRuns(), w.now
+	if last := len(w.Knobs.Specs) - 1; w.awaits(last) { // a delayed takeover may go on
+		runs = slices.DeleteFunc(runs, func(r *run) bool { return r.app == w.Knobs.Specs[last].App })
+	}
 	before := w.specOf(w.Knobs.Specs[0]).Groups
 	sameSet := func(a, b []node.Name) bool {
 		return slices.Equal(slices.Sorted(slices.Values(a)), slices.Sorted(slices.Values(b)))

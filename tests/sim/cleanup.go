@@ -23,6 +23,25 @@ func (k *Knobs) drawCleanups(c chance) {
 	}
 }
 
+// cleanupStep follows the cleanup of an app on which later members of its group rely.
+type cleanupStep int
+
+const (
+	cleanupFree cleanupStep = iota
+	cleanupHeld
+	cleanupDue // the app has ended by itself
+)
+
+// holdsCleanup reports whether an instance has ended by itself, and its cleanup must wait for an order.
+func (w *World) holdsCleanup(r *run) bool {
+	if r.cleanup != cleanupHeld || r.end != endCrashed && r.end != endExited {
+		return false
+	}
+	r.cleanup = cleanupDue
+	w.tell(r.node, 0, machine.CleanupBegun{Run: r.run})
+	return true
+}
+
 // cleanupFails decides the result of a cleanup. After a failure, an operator resets the app.
 func (w *World) cleanupFails(a *simNode, app policy.App) bool {
 	if a.lease.Cleanup == 0 || !w.round.faults || !w.apps.happens(0.1) {

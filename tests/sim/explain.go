@@ -55,6 +55,7 @@ func (w *World) contradicts(said *status.App, st checkers.Standing, i int) strin
 		return fmt.Sprintf("it runs at %s, not at %s", runs[at].node.name, said.Node)
 	case at >= 0 && runs[at].epoch != said.Epoch:
 		return fmt.Sprintf("it runs with epoch %d, not %d", runs[at].epoch, said.Epoch)
+	case said.Cause == status.CauseAfter && w.awaits(i):
 	case !slices.Contains(causesOfRest[at >= 0], said.Cause):
 		return "that would pass"
 	case (said.Cause == status.CauseStopped || said.Cause == status.CauseEnded) && w.check.Wanted(said.Name):

@@ -42,6 +42,7 @@ type Knobs struct {
 	Local      bool    // there is one more app, which changes between local and distributed; see local.go
 	ByFiles    bool    // if Local is set: only new config files change the specification, never config apply
 	Together   int     // the first n apps form a group; see together.go
+	After      bool    // the last app starts after the one before it
 
 	Poor    node.Name // this node has no command for the apps whose numbers are in Lacks
 	Lacks   []int
@@ -182,6 +183,7 @@ func NewKnobs(seed uint64) *Knobs {
 		k.Together = min(apps, pick(c, 2, 3))
 		k.joinApps()
 	}
+	k.After = apps > max(1, k.Together) && c.happens(0.3)
 	return k
 }
 

@@ -161,6 +161,7 @@ func (w *World) appConfigs(a *simNode, files *policy.SpecRecord) []machine.AppCo
 			App: s.App, Spec: s, Defined: !w.Knobs.lacks(a.name, i), Type: k.Type, Restart: k.Restart, Start: w.Knobs.AutoStart[a.index][i],
 			CrashLoopGiven: k.CrashLoopGiven,
 			StartLimit:     k.startLimit(),
+			After:          w.Knobs.after(i),
 		})
 	}
 	if w.Knobs.Local {

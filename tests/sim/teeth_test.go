@@ -201,6 +201,9 @@ var teeth = []tooth{
 	{name: "a group stops in any order", by: `G1`, edits: []edit{
 		{inMachine + "run.go", " && m.turnToStop(a)", ""},
 	}},
+	{name: "a member restarts while later ones still run", by: `G1`, edits: []edit{
+		{inMachine + "together.go", " == nil && m.turnToStop(a)", " == nil"},
+	}},
 	{name: "no self-fence", by: `machine|I4`, edits: []edit{
 		{inMachine + "storeloss.go", "func (m *Machine) fenceIfDue() {\n", "func (m *Machine) fenceIfDue() {\n\tif m.cfg.Self != \"\" {\n\t\treturn\n\t}\n"},
 	}},
@@ -366,7 +369,7 @@ var packageTeeth = []tooth{
 		{fileState, "err = file.Sync()", "err = nil"},
 	}},
 	{name: "a node uses the time for cleanups while its apps live", pkg: "policy/machine", by: "TestNodeGetsNoTimeForACleanupThatHasNotBegun", edits: []edit{
-		{inMachine + "cleanup.go", " && !a.run.gone", " && false"},
+		{inMachine + "cleanup.go", " && a.run.goneAt == 0", " && false"},
 	}},
 	{name: "the lease has no time for the cleanup", pkg: "policy/machine", by: "TestLeaseLeavesTimeForCleanups", edits: []edit{
 		{"policy/lease.go", " - l.Late - l.Cleanup", " - l.Late"},

@@ -55,7 +55,9 @@ func (w *World) checkTurn(r *run, starts bool) {
 		case i < 0 || j < 0 || other.pid != r.pid:
 		case starts && j < i && !other.up:
 			w.check.Fail("G1", "%s starts before %s is up", r.app, other.app)
-		case !starts && j > i:
+		case starts && j > i:
+			w.check.Fail("G1", "%s starts again before %s is gone", r.app, other.app)
+		case j > i:
 			w.check.Fail("G1", "%s stops before %s is gone", r.app, other.app)
 		}
 	}
@@ -81,4 +83,18 @@ func wrongAboutFollower(said, head *status.App) string {
 		return fmt.Sprintf("%s is %s on %q, but %s is %s on %q", said.Name, said.State, said.Node, head.Name, head.State, head.Node)
 	}
 	return ""
+}
+
+// after returns the apps that must run before the i-th app starts.
+func (k *Knobs) after(i int) []policy.App {
+	if k.After && i == len(k.Specs)-1 {
+		return []policy.App{k.Specs[i-1].App}
+	}
+	return nil
+}
+
+// awaits reports whether the i-th app can neither start nor move, because the app before it does not run.
+func (w *World) awaits(i int) bool {
+	needed := w.Knobs.after(i)
+	return needed != nil && !slices.ContainsFunc(w.allRuns(), func(r *run) bool { return r.app == needed[0] })
 }

@@ -47,7 +47,7 @@ const (
 )
 
 func (in CleanupBegun) apply(m *Machine) {
-	if a := m.runs[in.Run]; a != nil {
+	if a := m.runs[in.Run]; a != nil && a.run.goneAt == 0 {
 		a.run.goneAt = m.now
 		if !a.run.stopping() {
 			m.markChanged()

@@ -54,7 +54,7 @@ type Checked struct {
 }
 
 func (in Checked) apply(m *Machine) {
-	if a := m.runs[in.Run]; a != nil {
+	if a := m.runs[in.Run]; a != nil && a.run.condition != in.Condition {
 		a.run.condition = in.Condition
 		m.markChanged()
 	}

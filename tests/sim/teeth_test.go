@@ -369,7 +369,7 @@ var packageTeeth = []tooth{
 		{fileState, "err = file.Sync()", "err = nil"},
 	}},
 	{name: "a node uses the time for cleanups while its apps live", pkg: "policy/machine", by: "TestNodeGetsNoTimeForACleanupThatHasNotBegun", edits: []edit{
-		{inMachine + "cleanup.go", " && a.run.goneAt == 0", " && false"},
+		{inMachine + "cleanup.go", " && a.run.goneAt == 0 }", " && false }"},
 	}},
 	{name: "the lease has no time for the cleanup", pkg: "policy/machine", by: "TestLeaseLeavesTimeForCleanups", edits: []edit{
 		{"policy/lease.go", " - l.Late - l.Cleanup", " - l.Late"},

@@ -154,6 +154,7 @@ func cleanupMain() {
 	} else {
 		timer, _ := samehost.NewKillTimer()
 		_ = timer.Arm(samehost.Boottime() + job.Timeout + filesMax) // frees the lock if this process hangs
+		adoptOrphans()
 		err = job.run()
 	}
 	_ = file.Finish(err) // the parent notices if the file is still there
@@ -174,7 +175,7 @@ func (j *cleanupJob) run() error {
 		call := execCall{path: j.Path, dir: j.Dir, args: j.Args, env: strings.Split(string(j.Env), separator), ids: j.IDs}
 		f, err := call.once(ctx, cleanupOutputMax)
 		if err == nil && f.Status != 0 {
-			err = fmt.Errorf("ended with status %d", f.Status)
+			err = cmp.Or(context.Cause(ctx), fmt.Errorf("ended with status %d", f.Status))
 		}
 		_ = unix.Send(samehost.SocketFD, []byte(f.Output[:min(len(f.Output), lineMax)]), unix.MSG_DONTWAIT) // the parent may be dead
 		words := strings.FieldsFunc(f.Output, func(r rune) bool { return r == ' ' || !unicode.IsPrint(r) })
@@ -182,11 +183,16 @@ func (j *cleanupJob) run() error {
 			err = fmt.Errorf("%w: %s", err, string(text[max(len(text)-cleanupQuoteMax, 0):]))
 		}
 		result <- err
+		cancel()
 	}()
-	select {
-	case err := <-result:
-		return err
-	case <-time.After(j.Timeout + 2*drainGrace): // the command survives SIGKILL
-		return timedOut
+	<-ctx.Done()
+	for deadline, _ := ctx.Deadline(); ; time.Sleep(100 * time.Microsecond) {
+		killChildren()
+		if len(result) > 0 && reapChildren() { // once() must reap the command itself
+			return <-result
+		}
+		if time.Since(deadline) > 2*drainGrace { // a process survives SIGKILL
+			return timedOut
+		}
 	}
 }

@@ -149,3 +149,18 @@ func TestLimitsOfAppInGo(t *testing.T) {
 		t.Errorf("the node ends with %+v", exit)
 	}
 }
+
+func TestLimitsApplyToExecChecks(t *testing.T) {
+	t.Parallel()
+	needControllers(t)
+	m := newHost(t)
+	_, client := limitedNode(m, `
+  web:
+    command: [sleep, "1000"]
+    limits: {memory: 32M, files: 77}
+    start_timeout: 10m
+    ready: {exec: [sh, -c, 'ulimit -Hn; exec dd if=/dev/zero of=/dev/null bs=200M count=1'], interval: 1s, timeout: 1m}`)
+	m.until("the check reaches its limit", client, func(d manager.ClusterStatus) bool {
+		return strings.Contains(d.Apps[0].Check, "out of memory (limits.memory is 32M): 77")
+	})
+}

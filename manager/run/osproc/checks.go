@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/regent/regent/manager/run"
+	"github.com/regent/regent/manager/run/samehost"
 	"github.com/regent/regent/policy"
 )
 
@@ -51,7 +52,8 @@ func (c *execCall) setenv(name, value string) {
 }
 
 // execChecks runs the exec checks of one instance, one at a time. Each is a recorded process group like
-// the app itself, so it never survives the node.
+// the app itself, so it never survives the node. It has its own copy of the app's limits, so a busy app
+// can't starve it.
 type execChecks struct {
 	runner *Runner
 	start  run.Start
@@ -109,7 +111,12 @@ func (e *execChecks) runOnce(ctx context.Context, args []string) error {
 	defer context.AfterFunc(ctx, c.kill)()
 	heads := make(chan string, 2)
 	drain := c.readOutput(func(stream io.Reader, _ bool) { heads <- readHead(stream) })
-	if err = r.Groups.Add(c.group); err != nil {
+	c.limiter = samehost.NewLimiter(r.Limits.Limits, r.Limits.NodeRun, c.group.Cgroup)
+	defer c.limiter.Remove()
+	if err = r.Groups.Add(c.group); err == nil {
+		err = r.Limits.apply(c, &call)
+	}
+	if err != nil {
 		err = fmt.Errorf("%w: %w", run.ErrNotChecked, err)
 	} else {
 		e.running.Store(true)
@@ -119,12 +126,13 @@ func (e *execChecks) runOnce(ctx context.Context, args []string) error {
 	}
 	state := c.killAndReap()
 	e.running.Store(false)
+	exit := r.Limits.explain(c, run.Exit{Reason: state.String()})
 	r.Groups.Remove(c.group)
 	drain()
 	if err != nil || state.Success() {
 		return err
 	}
-	parts := []string{state.String()}
+	parts := []string{exit.Reason}
 	for range len(heads) {
 		if head := <-heads; head != "" {
 			parts = append(parts, head)

@@ -16,7 +16,7 @@ until [ -s pid ]; do sleep 0.01; done`
 	c := Cleanup{
 		App: "a", Command: Command{Args: []string{"sh", "-c", script}, Dir: dir}, Timeout: time.Minute,
 		GroupsFile: filepath.Join(dir, "groups", "run"),
-		Save: func(path string, data []byte) error { return os.WriteFile(path, data, 0o600) },
+		Save:       func(path string, data []byte) error { return os.WriteFile(path, data, 0o600) },
 	}
 	if err := c.Retry(); err != nil {
 		t.Fatal(err)

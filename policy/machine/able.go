@@ -123,6 +123,7 @@ func (m *Machine) lacksDisk(a *app) bool {
 // failure is the last failed start of an app on this node. The node is not chosen for a while.
 type failure struct {
 	failed   string        // why the app failed here; empty: it may start
+	looped   bool          // the failure was a crash loop, not a failed start
 	tryAgain Instant       // when this node may be chosen again
 	pause    time.Duration // current backoff after a failure
 	retries  bool          // the pause is over, and heartbeats say so
@@ -144,7 +145,8 @@ func (m *Machine) failedHere(a *app, why string) {
 		a.pause = 0 // the app has run well since, or was not needed here
 	}
 	a.pause = min(max(2*a.pause, failurePause), failurePauseMax)
-	a.failed, a.take, a.tryAgain, a.retries = why, takeNone, m.now.Add(m.withJitter(a, a.pause)), false
+	a.failed, a.looped, a.take = why, false, takeNone
+	a.tryAgain, a.retries = m.now.Add(m.withJitter(a, a.pause)), false
 	m.heartbeat.changed = true
 }
 

@@ -220,7 +220,7 @@ func (m *Machine) learnApp(c policy.Record) {
 		a.rec, a.missing = nil, m.now
 		return
 	}
-	if a.failed != "" && !isCrashLoop(a.failed) && c.App.Phase == policy.PhaseRunning && !c.App.Owner.Empty() && (a.rec == nil || a.rec.Phase != policy.PhaseRunning) {
+	if a.failed != "" && !a.isCrashLoop() && c.App.Phase == policy.PhaseRunning && !c.App.Owner.Empty() && (a.rec == nil || a.rec.Phase != policy.PhaseRunning) {
 		// The app starts elsewhere, so the reason for the failure may be gone. A failover may need this node.
 		// After a crash loop a start proves nothing: see forgetCrashes.
 		a.pause, a.tryAgain = 0, min(a.tryAgain, m.now.Add(failurePause))

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"crypto/sha256"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/regent/regent/policy"
@@ -38,12 +37,11 @@ const (
 	backoffDoublings = 6           // how often the pause before a restart is doubled at most
 	healthyMin       = time.Minute // an app must run this long until its crashes are forgotten
 
-	// crashLoop is the prefix of the exit reason once the restart limit is exceeded. Other nodes parse
-	// it.
+	// crashLoop begins the exit reason once the restart limit is exceeded.
 	crashLoop = "crash loop: "
 )
 
-func isCrashLoop(reason string) bool { return strings.HasPrefix(reason, crashLoop) }
+func (f *failure) isCrashLoop() bool { return f.failed != "" && f.looped }
 
 // decideRestart decides what follows the end of a run: a restart here, or no further start under this
 // claim.
@@ -81,6 +79,7 @@ func (m *Machine) countCrash(a *app, e *runEnd) Instant {
 	case a.onCrashLoop() == policy.CrashNextNode:
 		e.followUp, e.reason = tryNextNode, crashLoop+e.reason
 		m.failedHere(a, e.reason)
+		m.head(a).looped = true
 	case a.Restart.Max > 0:
 		e.reason = crashLoop + e.reason
 	}

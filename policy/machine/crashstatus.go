@@ -14,12 +14,13 @@ import (
 type CrashReport struct {
 	Last     status.Exit `json:"last,omitzero"`
 	Down     bool        `json:"down,omitempty"` // the app has not run there since, and got no start or stop command
+	Loop     bool        `json:"loop,omitempty"` // the node has given up after a crash loop
 	Restarts int         `json:"restarts,omitempty"`
 	Next     policy.Time `json:"next,omitempty"` // when the node's pause is over
 }
 
 func (m *Machine) crashReport(a *app) CrashReport {
-	r := CrashReport{Last: a.crashes.last, Down: a.crashes.down, Restarts: a.crashes.restarts}
+	r := CrashReport{Last: a.crashes.last, Down: a.crashes.down, Loop: a.isCrashLoop(), Restarts: a.crashes.restarts}
 	var next Instant
 	switch {
 	case !a.started || !a.permitted || a.run != nil:
@@ -50,7 +51,7 @@ func (m *Machine) addCrashes(a *app, s *status.App) {
 		}
 		if r.Next != 0 && (s.Node == "" || s.Node == n && failure == "") {
 			next = min(cmp.Or(next, r.Next), r.Next)
-			crashed = crashed || failure == "" || isCrashLoop(failure)
+			crashed = crashed || failure == "" || r.Loop
 		}
 	}
 	add(m.cfg.Self, m.crashReport(a), a.failed)

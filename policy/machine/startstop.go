@@ -176,7 +176,7 @@ func (m *Machine) startResult(a *app, c *call) (bool, *Refusal) {
 	case m.awaitsReset(a) && !c.AtBoot:
 		return fail(true, m.refuseUnclean(a))
 	case a.failed != "":
-		return fail(standby || isCrashLoop(a.failed), &Refusal{RefuseFailed, a.failed})
+		return fail(standby || a.isCrashLoop(), &Refusal{RefuseFailed, a.failed})
 	case a.permitted && m.notAdmittedInTime(c):
 		return fail(false, notWritten(noQuorum, false))
 	case a.Spec == nil:
@@ -225,7 +225,7 @@ func (m *Machine) commandStop(a *app, c *call) *Refusal {
 	m.intend(a, c)
 	a.started, a.order, a.take = false, orderNone, takeNone
 	a.crashes.down = false
-	if a.Spec == nil && isCrashLoop(a.failed) {
+	if a.Spec == nil && a.isCrashLoop() {
 		a.failed = "" // otherwise the stopped app would show as failed
 	}
 	if a.Spec != nil && (owner || c.All) {

@@ -11,6 +11,7 @@ import (
 	"github.com/nats-io/nats-server/v2/server"
 
 	"github.com/regent/regent/bus/cred"
+	"github.com/regent/regent/policy/access"
 )
 
 // accountsMax limits the accounts that a server creates for unknown apps. The server looks up an
@@ -26,6 +27,7 @@ type accounts struct {
 	current               *cred.CurrentAuthority // ChangeCookie replaces the authority in it
 	first                 *cred.Authority        // the server trusts the operator of this authority
 	known                 func() []string        // Options.Apps
+	loaded                chan struct{}          // closed after loadAll, or after a failed start
 
 	mu      sync.Mutex
 	asked   map[string]bool // accounts of apps that the server has asked for
@@ -36,7 +38,7 @@ func newAccounts(a *cred.Authority, known func() []string, revoked []string) *ac
 	if known == nil {
 		known = func() []string { return nil }
 	}
-	return &accounts{current: cred.NewCurrentAuthority(a), first: a, known: known, asked: map[string]bool{}, revoked: revoked}
+	return &accounts{current: cred.NewCurrentAuthority(a), first: a, known: known, loaded: make(chan struct{}), asked: map[string]bool{}, revoked: revoked}
 }
 
 // storeAll stores the tokens of the cluster's own accounts. Call it before the server starts.
@@ -44,6 +46,20 @@ func (r *accounts) storeAll() error {
 	tokens, err := r.tokens()
 	for name, token := range tokens {
 		err = cmp.Or(err, r.Store(name, token))
+	}
+	return err
+}
+
+// loadAll makes the running server load the cluster's own accounts. Routes and clients wait for this.
+// Otherwise several connections would load an account at the same time. nats-server can then lose
+// imports, and requests to JetStream or to the nodes get no answer until the server restarts.
+func (r *accounts) loadAll(ns *server.Server) error {
+	defer close(r.loaded)
+	id := r.first.Identity()
+	_, err := ns.LookupAccount(id.Cluster)
+	for _, role := range append(slices.Clone(access.Roles), access.Holder) {
+		_, roleErr := ns.LookupAccount(id.RoleAccount(role))
+		err = cmp.Or(err, roleErr)
 	}
 	return err
 }

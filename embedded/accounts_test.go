@@ -3,6 +3,7 @@ package embedded
 import (
 	"errors"
 	"fmt"
+	"slices"
 	"testing"
 
 	"github.com/nats-io/jwt/v2"
@@ -23,6 +24,24 @@ func testAuthority(t *testing.T) *cred.Authority {
 		t.Fatal(err)
 	}
 	return a
+}
+
+func TestOwnAccountsAreLoadedAtStart(t *testing.T) {
+	a := testAuthority(t)
+	s, err := Start(t.Context(), Options{Name: "a", Authority: a, DataDir: t.TempDir(), ClientListen: "127.0.0.1:0"})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer s.Close()
+	loaded, err := s.nats.Accountz(nil)
+	if err != nil {
+		t.Fatal(err)
+	}
+	for name := range a.AccountJWTs(a, nil) {
+		if !slices.Contains(loaded.Accounts, name) {
+			t.Errorf("account %s is not loaded", name)
+		}
+	}
 }
 
 // Anybody with a client certificate can make the server look up accounts. Such lookups must neither

@@ -145,12 +145,16 @@ func (o *Options) serverOptions(accounts *accounts) (*server.Options, error) {
 		return so, nil
 	}
 	host, port = splitAddr(o.ClusterListen)
+	admitRoute := func(cs tls.ConnectionState) error {
+		<-accounts.loaded
+		return rejectClientCerts(cs)
+	}
 	so.Cluster = server.ClusterOpts{
 		Name:          o.Authority.Cluster(),
 		Host:          host,
 		Port:          port,
 		Advertise:     o.ClusterAdvertise,
-		TLSConfig:     accounts.current.TLSConfig(leaf, rejectClientCerts),
+		TLSConfig:     accounts.current.TLSConfig(leaf, admitRoute),
 		TLSTimeout:    so.TLSTimeout,
 		PingInterval:  500 * time.Millisecond, // a silent route closes within 1.5 s, before a lease can expire
 		MaxPingsOut:   2,

@@ -96,7 +96,8 @@ func (p *limitedPort) accept() (conn net.Conn, release func(), err error) {
 type clientPort struct {
 	limitedPort
 	tls   *tls.Config
-	taken atomic.Bool // the server uses this listener
+	open  <-chan struct{} // clients wait until this is closed
+	taken atomic.Bool     // the server uses this listener
 }
 
 // startOnClientPort starts nats-server with regent's listener. The server closes it at its shutdown.
@@ -109,14 +110,15 @@ func (s *Server) startOnClientPort(config *tls.Config) error {
 	if err != nil {
 		return err
 	}
-	port := &clientPort{limitedPort: limitedPort{l, make(chan struct{}, maxClientConns()), fromClient, s.log}, tls: config}
+	port := &clientPort{limitedPort: limitedPort{l, make(chan struct{}, maxClientConns()), fromClient, s.log}, tls: config, open: s.accounts.loaded}
 	*listener = port
 	s.nats.Start()
 	if !port.taken.Load() { // the start has failed, and Shutdown would wait forever for the accept loop
 		*listener = nil
+		close(s.accounts.loaded)
 		return port.Close()
 	}
-	return nil
+	return s.accounts.loadAll(s.nats)
 }
 
 // Addr is called by the server just before it begins to accept.
@@ -126,6 +128,7 @@ func (p *clientPort) Addr() net.Addr {
 }
 
 func (p *clientPort) Accept() (net.Conn, error) {
+	<-p.open
 	conn, release, err := p.accept()
 	if err != nil {
 		return nil, err

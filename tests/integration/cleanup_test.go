@@ -158,6 +158,7 @@ func TestCleanupWithEndlessOutputTimesOut(t *testing.T) {
 	c.did("start myapp node1")
 	c.crash()
 	c.blocked("timed out after 100ms")
+	c.nodes["node1@lxw"].terminate()
 }
 
 func TestGroupCleansUpInReverseOrder(t *testing.T) {
@@ -176,6 +177,9 @@ func TestGroupCleansUpInReverseOrder(t *testing.T) {
 	c.did("start myapp node1", "start web node1")
 	c.killWith()
 	c.did("clean web node1", "clean myapp node1")
+	c.boot("node1@lxw") // without a store, the old warden would outlive the test by minutes
+	c.did("start myapp node1", "start web node1")
+	c.nodes["node1@lxw"].terminate()
 }
 
 func TestCleanupOfAppInGo(t *testing.T) {
@@ -206,7 +210,7 @@ func TestCleanupRemovesAddressAndMount(t *testing.T) {
 "$0" node --sname node1@lxw --config one.yaml --start myapp --warden off &
 until [ -e disk/used ]; do sleep 0.02; done
 kill -9 $!
-while [ -e disk/used ]; do sleep 0.02; done
+while grep -qF "$(pwd -P)/disk" /proc/mounts; do sleep 0.02; done # a look into the disk would make umount fail
 ip addr`, m.path)...)
 	if p.end() != 0 || strings.Contains(p.out.String(), "10.0.0.9") {
 		t.Errorf("%+v", p.result())

@@ -24,7 +24,7 @@ demo-fast: build ## the same with shortened timeouts
 # Several packages run whole clusters in real time. Their tests mostly wait, so a few more of them
 # run in parallel than there are cores. The longest packages start first.
 # More flags for go test: make test TESTFLAGS=-v
-LONGEST = ./tests/integration ./examples/fencing ./kv
+LONGEST = ./tests/integration ./kv ./tests/security ./examples/fencing
 test: ## run this after each change; needs only Go, takes less than four minutes
 	go test -p 3 -parallel 4 -timeout 10m $(TESTFLAGS) $$(go list $(LONGEST) ./... | grep -v /tests/external$$)
 

@@ -71,8 +71,8 @@ func (a *Authority) Stanza(apiPrefix string, system bool) string {
 	return b.String()
 }
 
-// ExternalUser returns the configuration line that adds a key to a role's account on an external
-// NATS. The line is the same for all roles, because the account limits what the role may do.
+// ExternalUser returns a line for the configuration of an external NATS. The line adds a user with this
+// public key. It names no role: each role has its own NATS account, which limits what its users may do.
 func ExternalUser(cluster, key string) string {
 	subjects := "regent." + cluster
 	return fmt.Sprintf("{ nkey: %s, permissions: { publish: [%q, %q, %q, %q, %q], subscribe: [%q, %q] } }", key,

@@ -62,7 +62,7 @@ func (t *target) bindTimeout(cmd *cobra.Command) {
 
 var errTimeout = errors.New("not done in time")
 
-// If the cookie is the login, a command connects as one of these NATS users.
+// A command that logs in with the cookie connects as one of these NATS users.
 const (
 	forRequests   = cred.Holder  // the NATS servers tell the nodes where each request comes from
 	forFullAccess = cred.Cluster // may also write the store and send messages to processes

@@ -48,7 +48,7 @@ The exit code is 1 if a check has failed, else 0. A warning is not a failure.`,
 		RunE: func(cmd *cobra.Command, _ []string) error { return f.checkAll(cmd) },
 	}
 	f.node.bindConfig(cmd.Flags())
-	cmd.Flags().StringVar(&f.appContext, "app-context", "", "nats CLI context `NAME` with the login of an app on an external NATS")
+	cmd.Flags().StringVar(&f.appContext, "app-context", "", "external NATS: check an app's login, from nats CLI context `NAME`")
 	addJSONFlag(cmd)
 	f.bind(cmd)
 	return cmd

@@ -116,8 +116,8 @@ func (r *accounts) tokens() (_ map[string]string, err error) {
 // disconnects clients whose login was signed by a cookie that is no longer accepted. Routes between
 // voters stay connected.
 //
-// The server still trusts the operator that it was started with. This is safe: only this process supplies
-// account tokens, and they name only the accepted signers.
+// The server still trusts the NATS operator key that it was started with. This is safe: only this
+// process gives account tokens to the server, and the tokens name only the accepted signers.
 func (s *Server) ChangeCookie(a *cred.Authority) error {
 	s.reconfiguring.Lock()
 	defer s.reconfiguring.Unlock()

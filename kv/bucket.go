@@ -186,7 +186,7 @@ func (s *Store) removeUnused(ctx context.Context, foreign error) error {
 		return err
 	}
 	if s.opts.Warn != nil {
-		s.opts.Warn("an unused bucket was replaced: "+foreign.Error(), "do not create the bucket by hand: the nodes create it")
+		s.opts.Warn("this node replaces an unused bucket that has the wrong settings: "+foreign.Error(), "do not create the bucket by hand: the nodes create it")
 	}
 	return ErrNoBucket
 }

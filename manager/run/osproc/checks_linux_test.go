@@ -65,7 +65,7 @@ func TestEndBeforeReadyIsAFailedStart(t *testing.T) {
 	}
 }
 
-func TestFullDiskFailsNoHealthCheck(t *testing.T) {
+func TestFullDiskDoesNotFailHealthChecks(t *testing.T) {
 	t.Parallel()
 	r := newRig("sleep", "1000")
 	var groups atomic.Int32

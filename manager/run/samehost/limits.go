@@ -123,7 +123,7 @@ func (c Cgroup) name() string {
 func (l Limiter) file(c controller, name string) string { return filepath.Join(c.home(), l.name, name) }
 
 // Create makes the cgroups and sets their limits, except the one in TasksFile. Call Remove even after an error.
-func (l Limiter) Create() error { return l.forEach(l.create) }
+func (l Limiter) Create() error { return l.forEach(l.createCgroup) }
 
 // Add moves a process into the cgroups.
 func (l Limiter) Add(pid int) error {
@@ -145,7 +145,7 @@ func (l Limiter) forEach(do func(controller) error) error {
 // cpuPeriod is the kernel's default period for a limit of the processor time, in microseconds.
 const cpuPeriod = 100_000
 
-func (l Limiter) create(c controller) error {
+func (l Limiter) createCgroup(c controller) error {
 	if c.home() == "" {
 		return errors.New("cgroups are not mounted")
 	}

@@ -123,7 +123,7 @@ func (l Lease) Validate() error {
 		return fmt.Errorf("lease %v is too long, at most %v", l.TTL-l.Reset, TTLMax-l.Reset)
 	}
 	if !l.outlastsOutage() {
-		return fmt.Errorf("lease %v is too short: a node that can't renew it kills its apps after %v, but renewal (%v), two requests (%v each) and kv_outage (%v) need %v; raise lease or lower kv_outage",
+		return fmt.Errorf("lease %v is too short: a node kills its apps after %v without a renewal. That time must cover the renewal interval (%v), two requests (%v each) and kv_outage (%v), in total %v; raise lease or lower kv_outage",
 			l.TTL-l.Reset, max(l.Fence(), 0), l.Renew, l.Request, l.KVOutage, l.Renew+2*l.Request+l.KVOutage)
 	}
 	return nil

@@ -49,8 +49,9 @@ func (h *history) checkStarts(a *app) {
 	h.checkEpochsIncrease(a.name, "started", first)
 }
 
-// claimOf finds the claim of the start s among the claims of its epoch. If there is none, that is a
-// violation only if no earlier event of the process is missing.
+// claimOf returns the claim that allowed the start event s. claims are all claims of the same epoch.
+// If only another claim has it, claimOf reports a violation. If no claim has it, that is a violation
+// too, unless the history lacks earlier events of the process.
 func (h *history) claimOf(s *Event, claims []*Event) (own *Event) {
 	var other *Event
 	for _, c := range claims {

@@ -9,8 +9,8 @@ import (
 	"github.com/regent/regent/policy/config/tree"
 )
 
-// YAML returns c as one YAML file with all defaults. Two configurations give the same text exactly
-// if they mean the same. Defaults that depend on how a node is started are comments.
+// YAML returns c as one YAML file with all defaults. Two configurations give the same text if and
+// only if they mean the same. If a default depends on how a node is started, it is printed as a comment.
 func (c *Config) YAML() string { return document(printKeys(c.keys())) }
 
 // ToJSON converts the result of Config.YAML or SpecsYAML.

@@ -88,8 +88,9 @@ func (m *Machine) runsElsewhere(a *app) bool {
 	})
 }
 
-// mayHoldLease reports whether a node may still have the lease of its last heartbeat. If its record holds
-// another session, the record may have been rolled back. Then only time ends the lease.
+// mayHoldLease reports whether a node may still have the lease that it had at its last heartbeat.
+// If the node's record names another session, the record may have been rolled back. Then the lease
+// counts as held until the node has been silent for m.quarantine().
 func (m *Machine) mayHoldLease(mb *member, owner policy.Slot) bool {
 	if lease := mb.liveSession(); lease != nil && lease.Session == mb.heartbeat.Session {
 		return true

@@ -261,8 +261,8 @@ func (m *Machine) learnDetails(mb *member, b Heartbeat) {
 func (m *Machine) switchProcess(mb *member, b Heartbeat) {
 	const formerMax = 8
 	if i := slices.Index(mb.former, b.Process); i >= 0 {
-		// An ignored process is back. Don't ignore the process that it replaces, which may still get the
-		// node's next session.
+		// b.Process was taken for a former process, but it still runs. Don't add mb.process to the
+		// former ones: it may still get the node's next session.
 		mb.former = slices.Delete(mb.former, i, i+1)
 	} else if mb.process != "" && mb.process != b.Process {
 		mb.former = appendLimited(mb.former, mb.process, formerMax)

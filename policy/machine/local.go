@@ -9,8 +9,9 @@ import (
 	"github.com/regent/regent/policy/node"
 )
 
-// A local app has no lease, so a silent node may still run it. Two rules keep it apart from a
-// distributed app of the same name. In both, a node waits until its mirror has a certain write:
+// A local app has no lease, so a silent node may still run it. It must never run at the same time
+// as a distributed app of the same name. Two rules ensure that. Both use the mirror, the node's copy
+// of the records:
 //   - A node announces a local app in its session record. It starts the app when its mirror has
 //     that record, and the app is still local.
 //   - A node claims an app when its mirror has the specification, and no node announces the app.

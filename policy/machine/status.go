@@ -140,7 +140,7 @@ func (m *Machine) waitingFor() []string {
 	case !m.spec.settled() && m.session.id != "":
 		out = append(out, "the specification to be stored")
 	case !b.trusted:
-		out = append(out, m.describeDistrust())
+		out = append(out, m.describeNewBucketWait())
 	case m.disk.broken || m.diskStuck():
 		out = append(out, noStateFile)
 	case m.session.id == "" && m.self.liveSession() != nil && m.self.liveSession().Process != m.cfg.Process:
@@ -149,7 +149,7 @@ func (m *Machine) waitingFor() []string {
 	return out
 }
 
-func (m *Machine) describeDistrust() string {
+func (m *Machine) describeNewBucketWait() string {
 	text := "a few seconds, in case an old copy of an app still runs: these records are new to this node"
 	if doubts := m.firstBootDoubts(); len(doubts) > 0 {
 		text += " (" + strings.Join(doubts, ", ") + ")"

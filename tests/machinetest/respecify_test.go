@@ -137,7 +137,8 @@ func TestStartAtBootWorksWithOutdatedFiles(t *testing.T) {
 	c.wantCopies(1)
 }
 
-// The old files still have the app. The nodes read the applied specification in their barrier.
+// "config apply" removes an app, and then the nodes reboot with old files that still list it. The app
+// must not start, because the nodes read the applied specification while they wait in the barrier.
 func TestRemovedAppStaysRemoved(t *testing.T) {
 	c := clusterWith(t, distributedApp(baseSpec), startedAtBoot(distributedApp(myappSpec)))
 	c.sync = machine.Sync{Optional: []node.Name{"n1@h", "n2@h", "n3@h"}, Timeout: policy.Timeout(5 * time.Second), Defined: true}

@@ -93,9 +93,9 @@ func TestAppCanNotPoseAsNode(t *testing.T) {
 	}
 }
 
-// TestStreamsSpeakForNobody: a stream may still exist after the cookie of its creator was replaced.
+// A stream may still exist after the cookie of its creator was replaced.
 // So nodes must not accept messages or commands from a stream.
-func TestStreamsSpeakForNobody(t *testing.T) {
+func TestNodesRefuseMessagesFromStreams(t *testing.T) {
 	n := newTarget(t, "{command: [sleep, 1000]}")
 	config, err := os.OpenFile(filepath.Join(n.dir, "node.yaml"), os.O_APPEND|os.O_WRONLY, 0)
 	must(t, err)

@@ -140,7 +140,7 @@ func (p person) permit(t *testing.T, header nats.Header) string {
 	return m.Header.Get("Nats-Service-Error-Code")
 }
 
-func TestSenderCanNotHide(t *testing.T) {
+func TestHeadersCanNotHideWhoSentACommand(t *testing.T) {
 	p := startCluster(t).asPerson(t, access.Operator)
 	embeddedtest.Eventually(t, "the command works", func() bool { return p.permit(t, nats.Header{"Nats-Request-Info": {"{}"}}) == "" })
 	embeddedtest.Eventually(t, "the command is refused", func() bool { return p.permit(t, nats.Header{"Status": {"x"}}) == "403" })

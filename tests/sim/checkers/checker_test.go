@@ -164,11 +164,11 @@ func (w *world) loseBucket() {
 	w.c.Recreated()
 }
 
-// excused fails the test if the checker found a violation.
-func (w *world) excused() {
+// wantNoViolation fails the test if the checker found a violation.
+func (w *world) wantNoViolation() {
 	w.t.Helper()
 	if err := w.c.Err(); err != nil {
-		w.t.Fatalf("not excused: %v", err)
+		w.t.Fatalf("unexpected violation: %v", err)
 	}
 }
 
@@ -187,7 +187,7 @@ func both(t *testing.T, name, rule string, live func(w *world, violate bool)) {
 	t.Run(name, func(t *testing.T) {
 		w := newWorld(t)
 		live(w, false)
-		w.excused()
+		w.wantNoViolation()
 		w = newWorld(t)
 		live(w, true)
 		w.caught(rule)

@@ -288,7 +288,7 @@ func drawBeat(t *rapid.T) machine.Heartbeat {
 		Process: policy.Nonce(id.Draw(t, "agent")),
 		Session: policy.Session(rapid.OneOf(id, rapid.Just("")).Draw(t, "session")),
 		N:       rapid.Uint64().Draw(t, "n"),
-		Phase:   rapid.SampledFrom([]machine.Phase{machine.PhaseSyncing, machine.PhaseUp, machine.PhaseClosing, machine.PhaseLeft}).Draw(t, "phase"),
+		Phase:   rapid.SampledFrom([]machine.NodePhase{machine.PhaseSyncing, machine.PhaseUp, machine.PhaseClosing, machine.PhaseLeft}).Draw(t, "phase"),
 		Hidden:  rapid.Bool().Draw(t, "hidden"),
 		Full:    rapid.Bool().Draw(t, "full"),
 	}

@@ -18,32 +18,32 @@ import (
 	"github.com/nats-io/nats-server/v2/server"
 )
 
-// Refusal says why the server refused a connection or a request.
-type Refusal string
+// RefusalCause says why the server refused a connection or a request.
+type RefusalCause string
 
 // Reasons for a refusal.
 const (
-	RefusedCertificate Refusal = "certificate" // no certificate, or one of another cookie or cluster
-	RefusedLogin       Refusal = "login"       // revoked, expired or unknown login
-	RefusedSubject     Refusal = "subject"     // the login may not publish or subscribe to this subject
-	RefusedMessage     Refusal = "message"     // a command or a request to JetStream that regent does not pass on
-	RefusedFull        Refusal = "full"        // too many connections
+	RefusedCertificate RefusalCause = "certificate" // no certificate, or one of another cookie or cluster
+	RefusedLogin       RefusalCause = "login"       // revoked, expired or unknown login
+	RefusedSubject     RefusalCause = "subject"     // the login may not publish or subscribe to this subject
+	RefusedMessage     RefusalCause = "message"     // a command or a request to JetStream that regent does not pass on
+	RefusedFull        RefusalCause = "full"        // too many connections
 )
 
 // Refusals lists all refusals.
-var Refusals = []Refusal{RefusedCertificate, RefusedLogin, RefusedSubject, RefusedMessage, RefusedFull}
+var Refusals = []RefusalCause{RefusedCertificate, RefusedLogin, RefusedSubject, RefusedMessage, RefusedFull}
 
 // serverLog writes nats-server's log to slog, and finds the refusals in it.
 type serverLog struct {
 	*slog.Logger
 	voters    []Peer
-	onRefusal func(Refusal) // may be nil
-	perHost   limit         // limits log lines about connections, which anybody on the network can cause
-	perFormat limit         // limits all other log lines
+	onRefusal func(RefusalCause) // may be nil
+	perHost   limit              // limits log lines about connections, which anybody on the network can cause
+	perFormat limit              // limits all other log lines
 	fatal     atomic.Pointer[error]
 }
 
-func newServerLog(log *slog.Logger, voters []Peer, onRefusal func(Refusal)) *serverLog {
+func newServerLog(log *slog.Logger, voters []Peer, onRefusal func(RefusalCause)) *serverLog {
 	return &serverLog{
 		Logger: log, voters: voters, onRefusal: onRefusal,
 		perHost:   limit{most: 1, keys: 30, counts: map[string]*lineCount{}},
@@ -117,7 +117,7 @@ func (l *serverLog) line(level slog.Level, format string, v []any) {
 
 // conn logs a problem with one connection. An operator must be able to see here that a node has
 // another cookie.
-func (l *serverLog) conn(level slog.Level, addr, from, text string, r Refusal) {
+func (l *serverLog) conn(level slog.Level, addr, from, text string, r RefusalCause) {
 	if r != "" && l.onRefusal != nil {
 		l.onRefusal(r) // report the refusal even if its log line is suppressed
 	}
@@ -144,7 +144,7 @@ func (l *serverLog) conn(level slog.Level, addr, from, text string, r Refusal) {
 }
 
 // refusalOf returns the refusal that a log line reports, or "". nats-server passes only text to its logger.
-func refusalOf(text string) Refusal {
+func refusalOf(text string) RefusalCause {
 	handshake := handshakeError.FindStringSubmatch(text)
 	switch {
 	case handshake != nil && (strings.Contains(handshake[1], "certificate") || strings.Contains(handshake[1], "does not look like a TLS")):

@@ -80,8 +80,8 @@ func TestViolationsAreLoggedOncePerHost(t *testing.T) {
 
 // OnRefusal gets every refusal, although few of them are logged.
 func TestOnRefusalGetsEveryRefusal(t *testing.T) {
-	told := map[Refusal]int{}
-	b := newServerLog(slog.New(slog.DiscardHandler), nil, func(r Refusal) { told[r]++ })
+	told := map[RefusalCause]int{}
+	b := newServerLog(slog.New(slog.DiscardHandler), nil, func(r RefusalCause) { told[r]++ })
 	for _, line := range []string{
 		"cid:1 - TLS handshake error: tls: client didn't provide a certificate",
 		"rid:1 - TLS route handshake error: remote error: tls: unknown certificate authority",
@@ -97,7 +97,7 @@ func TestOnRefusalGetsEveryRefusal(t *testing.T) {
 			b.Errorf("%s", "10.0.0.4:1 - "+line)
 		}
 	}
-	if want := map[Refusal]int{RefusedCertificate: 300, RefusedLogin: 100, RefusedSubject: 200, RefusedFull: 100}; !maps.Equal(told, want) {
+	if want := map[RefusalCause]int{RefusedCertificate: 300, RefusedLogin: 100, RefusedSubject: 200, RefusedFull: 100}; !maps.Equal(told, want) {
 		t.Errorf("told %v, want %v", told, want)
 	}
 }

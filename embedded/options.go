@@ -42,7 +42,7 @@ type Options struct {
 	Voters []Peer
 
 	OnPeer    func(name string, up bool) // called when a route to another voter opens or closes; must not block
-	OnRefusal func(Refusal)              // called for each refusal, by several goroutines; must return soon
+	OnRefusal func(RefusalCause)         // called for each refusal, by several goroutines; must return soon
 	Apps      func() []string            // the cluster's apps; other names get only a limited number of accounts
 	Revoked   []string                   // see Revoke
 	Logger    *slog.Logger               // nil: no log

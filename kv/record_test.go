@@ -46,7 +46,7 @@ var (
 			From:      maybeNode.Draw(t, "from"),
 			Pinned:    rapid.Bool().Draw(t, "pinned"),
 			Spec:      rapid.String().Draw(t, "spec"),
-			StartKind: rapid.SampledFrom([]policy.StartKind{"", policy.StartNormal, policy.StartFailover, policy.StartTakeover}).Draw(t, "kind"),
+			StartType: rapid.SampledFrom([]policy.StartType{"", policy.StartNormal, policy.StartFailover, policy.StartTakeover}).Draw(t, "kind"),
 			StartFrom: maybeNode.Draw(t, "startfrom"),
 			Since:     anyTime.Draw(t, "since"),
 			Error:     rapid.String().Draw(t, "error"),
@@ -107,7 +107,7 @@ func TestRecordsPutImportantFieldsFirst(t *testing.T) {
 		App:   "myapp",
 		Owner: policy.Slot{Node: "node1@lxw", Session: "s-1", SRev: 4, Nonce: "n-1", Epoch: 12},
 		Phase: policy.PhaseRunning, High: 12, Want: policy.WantRun, Since: 1767366245000,
-		StartKind: policy.StartNormal, Error: "a <b>",
+		StartType: policy.StartNormal, Error: "a <b>",
 	}
 	session := &policy.SessionRecord{
 		Node: "node1@lxw", Session: "s-1", Process: "a-1", State: policy.SessionLive,

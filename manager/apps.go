@@ -44,7 +44,7 @@ func (o *Options) appConfigs() (all []machine.AppConfig) {
 		permitted, listed := o.Config.Permissions[a.Name]
 		c := machine.AppConfig{
 			App: a.Name, Spec: spec, Type: a.Type, Defined: len(a.Command) > 0 || o.Apps[string(a.Name)] != nil,
-			Restart: machine.Restart{Max: a.Restart.Max, Within: a.Restart.Within, Backoff: a.Restart.Backoff},
+			Restart: a.Restart,
 			Denied:  listed && !permitted, StartLimit: a.Checks.StartLimit(),
 			After: a.After,
 		}

@@ -74,7 +74,7 @@ type (
 	// and restarts. A database or service that the app writes to can refuse an instance if it has
 	// seen a higher epoch.
 	Epoch     = policy.Epoch
-	StartKind = policy.StartKind
+	StartType = policy.StartType
 	// Phase is a start phase (OTP: the key start_phases).
 	Phase = policy.Phase
 
@@ -103,7 +103,7 @@ const (
 	Permanent = policy.Permanent
 )
 
-// The start kinds of OTP.
+// The start types of OTP.
 const (
 	StartNormal   = policy.StartNormal
 	StartFailover = policy.StartFailover // {failover, Node}

@@ -14,7 +14,7 @@ import (
 type greeter struct{}
 
 func (greeter) Start(_ context.Context, s manager.Start) error {
-	fmt.Printf("%s starts on %s: %s, epoch %d\n", s.App, s.Node, s.Kind, s.Epoch)
+	fmt.Printf("%s starts on %s: %s, epoch %d\n", s.App, s.Node, s.StartType, s.Epoch)
 	return nil
 }
 

@@ -238,7 +238,7 @@ func (n *Node) knownApps() []string {
 	return names
 }
 
-func (n *Node) countRefusal(r embedded.Refusal) { n.metrics.CountRefusal(string(r)) }
+func (n *Node) countRefusal(r embedded.RefusalCause) { n.metrics.CountRefusal(string(r)) }
 
 func (n *Node) openConnection(ctx context.Context) (err error) {
 	login := n.plan.login.WithCookie(n.cookies.authority, cred.Cluster)
@@ -351,7 +351,7 @@ func (n *Node) machineConfig() machine.Config {
 	c := machine.Config{
 		Cluster: n.opts.Cluster, Hidden: n.opts.Hidden, NewCluster: n.opts.NewCluster, Version: n.opts.Version,
 		Lease: n.plan.lease, Specification: n.plan.spec, FirstBoot: n.plan.firstBoot,
-		Sync: machine.Sync(n.opts.Config.Sync), Apps: n.opts.appConfigs(), Memory: n.dir.memory,
+		Sync: n.opts.Config.Sync, Apps: n.opts.appConfigs(), Memory: n.dir.memory,
 		PID: os.Getpid(), UID: os.Getuid(), Groups: n.guard.groups.Path(), Since: time.Now().UnixMilli(),
 	}
 	n.apps.markBroken(c.Apps)
@@ -424,7 +424,7 @@ func (n *Node) startLoadedApp(ctx context.Context, s StartRequest) {
 }
 
 // Exit says how a node ended: its exit code and the reason.
-type Exit = machine.Exit
+type Exit = machine.ExitNode
 
 // Exit codes of a node. cmd/regent exits with them.
 const (

@@ -31,7 +31,7 @@ const (
 
 // refusedCommand counts commands with an invalid login. The node refuses them itself; its NATS
 // server counts the other refusals.
-const refusedCommand embedded.Refusal = "command"
+const refusedCommand embedded.RefusalCause = "command"
 
 // errHTTP is wrapped if the node can't listen on its HTTP address.
 var errHTTP = errors.New("http")

@@ -8,6 +8,7 @@ import (
 	"errors"
 	"fmt"
 	"strings"
+	"time"
 )
 
 // App is the name of an application, as an Erlang atom or a YAML key: [A-Za-z][A-Za-z0-9_@-]*, at
@@ -53,14 +54,25 @@ func ParseRestartType(s string) (RestartType, error) {
 	return "", fmt.Errorf("invalid restart type %q: expected permanent, transient or temporary", s)
 }
 
-// StartKind tells an app why it is started (OTP: the first argument of Module:start/2).
-type StartKind string
+// Restart limits how often a node restarts an app that ended by itself. Beyond the limit, the app
+// is in a crash loop.
+type Restart struct {
+	Max     int           // restarts allowed per period
+	Within  time.Duration // length of the period
+	Backoff time.Duration // first pause before a restart; it doubles each time
+	Jitter  float64       // each pause grows by a random fraction, at most Jitter
 
-// The start kinds of OTP.
+	KeepGrowing bool // the pause doubles until the app has run well, not only within one period
+}
+
+// StartType tells an app why it is started (OTP: the first argument of Module:start/2).
+type StartType string
+
+// The start types of OTP.
 const (
-	StartNormal   StartKind = "normal"
-	StartFailover StartKind = "failover"
-	StartTakeover StartKind = "takeover"
+	StartNormal   StartType = "normal"
+	StartFailover StartType = "failover"
+	StartTakeover StartType = "takeover"
 )
 
 // Phase is one start phase of an app (OTP: the key start_phases).

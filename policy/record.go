@@ -182,7 +182,7 @@ type AppRecord struct {
 	Spec string `json:"spec,omitempty"`
 
 	Ended     []EndedNode `json:"ended,omitempty"`
-	StartKind StartKind   `json:"start_type"` // the start kind that was passed to the owner's instance
+	StartType StartType   `json:"start_type"` // the start type that was passed to the owner's instance
 	StartFrom node.Name   `json:"start_from"`
 	Error     string      `json:"error"` // why the last start failed; for display only
 	Extra     Extra       `json:"-"`

@@ -47,10 +47,10 @@ const (
 type Error struct {
 	Code        int                 `json:"code"`
 	Description string              `json:"error"`
-	Reason      machine.RefusalKind `json:"reason,omitempty"`
+	Kind        machine.RefusalKind `json:"reason,omitempty"`
 }
 
-// Errorf returns an Error without a reason.
+// Errorf returns an Error without a Kind.
 func Errorf(code int, format string, args ...any) *Error {
 	return &Error{Code: code, Description: fmt.Sprintf(format, args...)}
 }
@@ -58,7 +58,7 @@ func Errorf(code int, format string, args ...any) *Error {
 func (e *Error) Error() string { return e.Description }
 
 // Is makes errors.Is(err, machine.RefuseNotStarted) work in a client as it does in the node.
-func (e *Error) Is(target error) bool { return e.Reason != "" && target == e.Reason }
+func (e *Error) Is(target error) bool { return e.Kind != "" && target == e.Kind }
 
 // Code returns the code of the Error in err, or 0.
 func Code(err error) int {
@@ -156,10 +156,10 @@ func decodeReply(msg *nats.Msg, reply any) error {
 		e := &Error{Code: CodeInternal, Description: msg.Header.Get(micro.ErrorHeader)}
 		_ = json.Unmarshal(msg.Data, e) // if there is no body, keep the description from the header
 		e.Description = headerText(e.Description)
-		if e.Reason == "" && (e.Code == CodeRefused || e.Code == CodeUnknown) {
-			// Older nodes don't send Reason. Their Description has the form "reason: details".
+		if e.Kind == "" && (e.Code == CodeRefused || e.Code == CodeUnknown) {
+			// Older nodes don't send Kind. Their Description has the form "kind: details".
 			reason, _, _ := strings.Cut(e.Description, ":")
-			e.Reason = machine.RefusalKind(reason)
+			e.Kind = machine.RefusalKind(reason)
 		}
 		return e
 	}

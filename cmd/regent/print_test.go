@@ -179,7 +179,7 @@ func TestExitCodesOfCommands(t *testing.T) {
 // has already executed the first. The command must report success.
 func TestRetryCountsAsSuccessIfAlreadyDone(t *testing.T) {
 	refusal := func(kind machine.RefusalKind) error {
-		return &service.Error{Code: service.CodeRefused, Reason: kind}
+		return &service.Error{Code: service.CodeRefused, Kind: kind}
 	}
 	for _, tt := range []struct {
 		verb string

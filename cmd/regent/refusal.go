@@ -21,16 +21,13 @@ func (c *client) explainRefusal(ctx context.Context, n node.Name, app policy.App
 	if !ok {
 		return err
 	}
-	text := strings.TrimPrefix(e.Description, string(e.Reason)+": ")
-	switch e.Reason {
+	text := strings.TrimPrefix(e.Description, string(e.Kind)+": ")
+	switch e.Kind {
 	case machine.RefuseAlreadyStarted, machine.RefuseNotStarted, machine.RefuseRunsHere:
-		if strings.Contains(text, " ") { // the detail is already a full sentence, about another app
-			return err
-		}
-		text = fmt.Sprintf("%s is %s", app, e.Reason)
+		text = fmt.Sprintf("%s is %s", app, e.Kind)
 	case machine.RefuseRemoved, machine.RefuseNotRunning, machine.RefuseUndefined, machine.RefuseMismatch:
 		first, _, _ := strings.Cut(text, ". ")
-		text = fmt.Sprintf("%s (%s)%s", first, e.Reason, text[len(first):])
+		text = fmt.Sprintf("%s (%s)%s", first, e.Kind, text[len(first):])
 	case machine.RefuseNotLoaded:
 		var known []status.App
 		if doc, _ := c.firstStatus(ctx, []node.Name{n}, service.AskMax); doc != nil {
@@ -40,7 +37,7 @@ func (c *client) explainRefusal(ctx context.Context, n node.Name, app policy.App
 	default:
 		return err
 	}
-	return &service.Error{Code: e.Code, Description: text, Reason: e.Reason}
+	return &service.Error{Code: e.Code, Description: text, Kind: e.Kind}
 }
 
 // unknownApp says that an app does not exist, and suggests a known app with a similar name.

@@ -36,7 +36,7 @@ func (c *counter) Start(ctx context.Context, s manager.Start) error {
 		c.state.conn.Close()
 		return fmt.Errorf("take the state over: %w", err)
 	}
-	c.say("started as %s from %q with epoch %d at %d", s.Kind, s.From, s.Epoch, c.count)
+	c.say("started as %s from %q with epoch %d at %d", s.StartType, s.From, s.Epoch, c.count)
 	return nil
 }
 

@@ -46,7 +46,7 @@ func TestNodeLifecycleFromStartToShutdown(t *testing.T) {
 			r.t.Errorf("status %+v", s)
 		}
 		told := n.apps.last().told
-		if told.Node != "n1@h" || told.Epoch != 1 || told.Session != s.Session || told.Kind != policy.StartNormal {
+		if told.Node != "n1@h" || told.Epoch != 1 || told.Session != s.Session || told.StartType != policy.StartNormal {
 			r.t.Errorf("the app was told %+v", told)
 		}
 		n.Shutdown(5)
@@ -530,7 +530,7 @@ func TestCrashLoopLeaksNoInstances(t *testing.T) {
 			}
 		}
 		n := r.boot("n1@h", func(o *setup) {
-			o.Machine.Apps[0].Restart = machine.Restart{Max: 1000, Within: time.Hour, Backoff: time.Millisecond}
+			o.Machine.Apps[0].Restart = policy.Restart{Max: 1000, Within: time.Hour, Backoff: time.Millisecond}
 		})
 		n.startApp(r.t)
 		for n.apps.count() < 51 {
@@ -603,7 +603,7 @@ func TestTakeoverWaitsForTheOldInstance(t *testing.T) {
 			r.t.Fatal(err)
 		}
 		old, told := n1.apps.last(), n2.apps.last().told
-		if told.Kind != policy.StartTakeover || told.From != "n1@h" {
+		if told.StartType != policy.StartTakeover || told.From != "n1@h" {
 			r.t.Errorf("the new instance was told %+v", told)
 		}
 		if old.end.After(n2.apps.last().begin) {

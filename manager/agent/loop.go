@@ -37,10 +37,10 @@ type loop struct {
 	Dependencies
 	config  machine.Config
 	machine *machine.Machine
-	exit    *machine.Exit
+	exit    *machine.ExitNode
 
-	instances map[machine.RunID]*run.Instance // kept until the state machine learns that they ended
-	answers   map[chan error]error            // to send with the next status
+	instances map[machine.InstanceID]*run.Instance // kept until the state machine learns that they ended
+	answers   map[chan error]error                 // to send with the next status
 
 	workers  sync.WaitGroup
 	toDisk   chan machine.Remember // the newest state that waits to be saved
@@ -51,7 +51,7 @@ type loop struct {
 // Run runs the node until everything that it started has ended; only a last heartbeat may still
 // wait for the bus. When ctx ends, the node stops gracefully with exit code 0. Run sets Self, Process,
 // NewID and Wall in c.
-func (a *Agent) Run(ctx context.Context, c machine.Config, deps Dependencies) machine.Exit {
+func (a *Agent) Run(ctx context.Context, c machine.Config, deps Dependencies) machine.ExitNode {
 	return a.newLoop(c, deps).run(ctx)
 }
 
@@ -60,12 +60,12 @@ func (a *Agent) newLoop(c machine.Config, deps Dependencies) *loop {
 	c.Wall = func() policy.Time { return policy.Time(a.opts.Clock.Wall()) }
 	return &loop{
 		Agent: a, Dependencies: deps, config: c, machine: machine.New(c, a.opts.Clock.Now()),
-		instances: map[machine.RunID]*run.Instance{}, answers: map[chan error]error{},
+		instances: map[machine.InstanceID]*run.Instance{}, answers: map[chan error]error{},
 		toDisk: make(chan machine.Remember, 1), toStatus: make(chan snapshot, 1), outbox: make(chan func(), outboxMax),
 	}
 }
 
-func (l *loop) run(ctx context.Context) machine.Exit {
+func (l *loop) run(ctx context.Context) machine.ExitNode {
 	defer close(l.done)
 	defer context.AfterFunc(ctx, func() { l.Shutdown(0) })()
 	ctx, cancel := context.WithCancel(context.WithoutCancel(ctx))
@@ -142,7 +142,7 @@ func (l *loop) step(ctx context.Context) {
 	l.lastStep.Store(int64(now))
 	actions := l.machine.Step(now, inputs...)
 	panicOnBug(l.machine.Check(), inputs, l.machine.Status)
-	l.KillAt(l.machine.Doom()) // arm the deadline before the actions, because this process may hang once an app runs
+	l.KillAt(l.machine.KillDeadline()) // arm the deadline before the actions, because this process may hang once an app runs
 	l.fence.Store(int64(l.machine.Fence()))
 	for _, a := range actions {
 		l.perform(ctx, a)
@@ -213,7 +213,7 @@ func (l *loop) perform(ctx context.Context, a machine.Action) {
 		}
 	case machine.Emit:
 		l.Note(a.Event)
-	case machine.Exit:
+	case machine.ExitNode:
 		l.exit = &a
 	}
 }
@@ -254,7 +254,7 @@ func (l *loop) startApp(a machine.StartApp) {
 	}
 	s := run.Start{
 		App: a.App, Node: l.config.Self, Cluster: l.config.Cluster, Session: a.Session, Epoch: a.Epoch,
-		Kind: a.Kind, From: a.From, Phases: a.Phases,
+		StartType: a.StartType, From: a.From, Phases: a.Phases,
 	}
 	if app, ok := l.opts.Config.App(a.App); ok && app.Args != "" {
 		s.Args = []byte(app.Args)
@@ -273,10 +273,10 @@ func (l *loop) startApp(a machine.StartApp) {
 	}
 	l.workers.Go(func() {
 		l.follow(a.Run, i)
-		if err := i.Exit().CleanupErr; err != nil {
+		if err := i.Result().CleanupErr; err != nil {
 			l.Post(machine.CleanupFailed{Run: a.Run, Error: truncate(err.Error())})
 		}
-		if e := i.Exit(); e.Started {
+		if e := i.Result(); e.Started {
 			l.Post(machine.Exited{Run: a.Run, Normal: e.Normal, Unhealthy: e.Unhealthy, Status: e.Status, Reason: truncate(e.Text())})
 		} else {
 			l.Post(machine.StartFailed{Run: a.Run, NeverReady: e.NeverReady, Status: e.Status, Reason: truncate(e.Text())})
@@ -300,7 +300,7 @@ func (l *loop) reportStuck(a machine.StartApp, i *run.Instance) {
 }
 
 // follow reports an instance's progress and health to the state machine until the instance ends.
-func (l *loop) follow(id machine.RunID, i *run.Instance) {
+func (l *loop) follow(id machine.InstanceID, i *run.Instance) {
 	started, conditions := i.Started(), i.Conditions()
 	var pause <-chan time.Time
 	for {

@@ -50,7 +50,7 @@ type rigNode struct {
 	disk   *disk
 	apps   *apps
 	stop   context.CancelFunc
-	exit   chan machine.Exit
+	exit   chan machine.ExitNode
 }
 
 // inBubble runs f with a new rig, and ends the rig's nodes afterwards.
@@ -84,7 +84,7 @@ type setup struct {
 // boot starts a node. The optional functions edit its setup first.
 func (r *rig) boot(name node.Name, change ...func(*setup)) *rigNode {
 	r.t.Helper()
-	n := &rigNode{events: &fakeHistory{}, disk: &disk{}, apps: &apps{rig: r}, exit: make(chan machine.Exit, 1)}
+	n := &rigNode{events: &fakeHistory{}, disk: &disk{}, apps: &apps{rig: r}, exit: make(chan machine.ExitNode, 1)}
 	runners := map[policy.App]run.Runner{}
 	s := setup{
 		Options: Options{
@@ -123,7 +123,7 @@ func (r *rig) boot(name node.Name, change ...func(*setup)) *rigNode {
 }
 
 // ends waits until the node has ended.
-func (r *rig) ends(n *rigNode, within time.Duration) machine.Exit {
+func (r *rig) ends(n *rigNode, within time.Duration) machine.ExitNode {
 	r.t.Helper()
 	select {
 	case e := <-n.exit:
@@ -131,7 +131,7 @@ func (r *rig) ends(n *rigNode, within time.Duration) machine.Exit {
 		return e
 	case <-time.After(within):
 		r.t.Fatalf("%s has not ended within %v", n.opts.Self, within)
-		return machine.Exit{}
+		return machine.ExitNode{}
 	}
 }
 

@@ -75,15 +75,15 @@ func (f *function) Run(ctx context.Context) error          { return f.run(ctx, f
 
 // Start has the data that an instance gets when it starts (OTP: the arguments of Module:start/2).
 type Start struct {
-	App     policy.App
-	Node    node.Name // the node that runs the instance
-	Cluster string
-	Session policy.Session // the node's session
-	Epoch   policy.Epoch   // fencing token of this start
-	Kind    policy.StartKind
-	From    node.Name // the previous node in a failover or takeover; empty for a normal start
-	Args    json.RawMessage
-	Phases  []policy.Phase
+	App       policy.App
+	Node      node.Name // the node that runs the instance
+	Cluster   string
+	Session   policy.Session // the node's session
+	Epoch     policy.Epoch   // fencing token of this start
+	StartType policy.StartType
+	From      node.Name // the previous node in a failover or takeover; empty for a normal start
+	Args      json.RawMessage
+	Phases    []policy.Phase
 	// NATS has the connection data for the cluster's NATS, with the rights of the app. It is nil if
 	// the cluster uses an external NATS, or if the configuration does not mention the app or turns its
 	// login off.

@@ -124,8 +124,8 @@ func attempts(ctx context.Context, c policy.Check, probe Probe) iter.Seq[error] 
 	}
 }
 
-// withChecks corrects the Exit of an instance that never was ready, or was stopped because it hung.
-func (i *Instance) withChecks(e Exit) Exit {
+// withChecks corrects the Result of an instance that never was ready, or was stopped because it hung.
+func (i *Instance) withChecks(e Result) Result {
 	i.EndChecks()
 	if why, ok := errors.AsType[unhealthy](context.Cause(i.ending)); ok {
 		e.Normal, e.Unhealthy, e.Reason = false, time.Since(why.since), why.Error()+"; "+e.Reason

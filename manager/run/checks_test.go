@@ -51,14 +51,14 @@ func TestWhenHealthChecksEndAnApp(t *testing.T) {
 				return policy.Check{TCP: script, Interval: time.Second, Timeout: 2 * time.Second, Retries: 3}
 			}
 			checks, began := policy.Checks{Ready: check(tt.ready), Health: check(tt.health), StartTimeout: 10 * time.Second}, time.Now()
-			i := Launch(time.Minute, func(i *Instance) (Exit, error) {
+			i := Launch(time.Minute, func(i *Instance) (Result, error) {
 				i.Watch(checks, scriptedProbe(tt.ready), scriptedProbe(tt.health))
 				err := i.MarkStarted()
 				<-i.Ending().Done()
-				return Exit{Started: true, Normal: true, Reason: "stopped"}, err
+				return Result{Started: true, Normal: true, Reason: "stopped"}, err
 			})
 			defer time.AfterFunc(never*time.Second, i.Stop).Stop()
-			e := i.Exit()
+			e := i.Result()
 			if time.Since(began) != tt.seconds*time.Second || e.Reason != tt.reason || e.Normal != (tt.reason == "stopped") ||
 				e.Started != (tt.ready != "h") || (e.Unhealthy == 0) != (tt.seconds == never) {
 				t.Errorf("%s: after %v: %+v", tt.name, time.Since(began), e)
@@ -70,10 +70,10 @@ func TestWhenHealthChecksEndAnApp(t *testing.T) {
 // An app in Go has no exit status. Its crash must not look like status 0.
 func TestEndBeforeReadyTellsWhetherItWasACrash(t *testing.T) {
 	for _, normal := range []bool{false, true} {
-		e := Launch(time.Minute, func(i *Instance) (Exit, error) {
+		e := Launch(time.Minute, func(i *Instance) (Result, error) {
 			i.Watch(policy.Checks{Ready: policy.Check{TCP: "-", Interval: time.Second, Timeout: time.Second}}, scriptedProbe("-"), scriptedProbe(""))
-			return Exit{Started: true, Normal: normal}, i.MarkStarted()
-		}).Exit()
+			return Result{Started: true, Normal: normal}, i.MarkStarted()
+		}).Result()
 		if e.Started || !e.NeverReady || (e.Status == 0) != normal {
 			t.Errorf("normal %v: %+v", normal, e)
 		}
@@ -140,7 +140,7 @@ func TestFailedHealthCheckEndsAGoApp(t *testing.T) {
 	}.Start(Start{})
 	<-i.Started()
 	code.Store(http.StatusInternalServerError)
-	if e := i.Exit(); !e.Started || e.Normal || !strings.Contains(e.Reason, "HTTP status 500") {
+	if e := i.Result(); !e.Started || e.Normal || !strings.Contains(e.Reason, "HTTP status 500") {
 		t.Errorf("%+v", e)
 	}
 }

@@ -37,9 +37,9 @@ type Go struct {
 
 // Start implements Runner.
 func (g Go) Start(s Start) *Instance {
-	return Launch(g.StopTimeout, func(i *Instance) (Exit, error) {
+	return Launch(g.StopTimeout, func(i *Instance) (Result, error) {
 		if err := i.ArrangeCleanup(g.Cleanup, s); err != nil {
-			return Exit{}, err
+			return Result{}, err
 		}
 		untilKill, kill := context.WithCancelCause(context.Background())
 		defer kill(nil)
@@ -51,7 +51,7 @@ func (g Go) Start(s Start) *Instance {
 		a := &goApp{instance: i, start: s, untilKill: untilKill}
 		a.ctx, a.cancel = context.WithCancelCause(untilKill)
 		if err := a.startWith(g); err != nil {
-			return Exit{}, err
+			return Result{}, err
 		}
 		return a.awaitEnd(), nil
 	})
@@ -150,9 +150,9 @@ func (a *goApp) runPhase(phase policy.Phase) error {
 
 // awaitEnd waits until a started app ends by itself, is stopped or is killed. Then it calls PrepStop,
 // waits for Run, and calls Stop.
-func (a *goApp) awaitEnd() Exit {
+func (a *goApp) awaitEnd() Result {
 	began := time.Now()
-	exit := Exit{Started: true, Normal: true, Reason: "stopped"}
+	exit := Result{Started: true, Normal: true, Reason: "stopped"}
 	select {
 	case <-a.instance.Ending().Done():
 	case err := <-a.result:
@@ -179,7 +179,7 @@ func (a *goApp) awaitEnd() Exit {
 		unlessKilled("Stop", func() error { return app.Stop(a.untilKill) })
 	}
 	if a.instance.Killed() != nil {
-		return Exit{Started: true, Reason: "killed: " + context.Cause(a.untilKill).Error()}
+		return Result{Started: true, Reason: "killed: " + context.Cause(a.untilKill).Error()}
 	}
 	return exit
 }

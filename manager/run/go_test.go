@@ -94,7 +94,7 @@ func (b *abort) call(reason string) {
 
 func (b *abort) count() int { b.mu.Lock(); defer b.mu.Unlock(); return len(b.reasons) }
 
-var twoPhases = Start{App: "a", Epoch: 7, Kind: policy.StartTakeover, From: "n2@h", Phases: []policy.Phase{{Name: "init"}, {Name: "go", Args: "[1]"}}}
+var twoPhases = Start{App: "a", Epoch: 7, StartType: policy.StartTakeover, From: "n2@h", Phases: []policy.Phase{{Name: "init"}, {Name: "go", Args: "[1]"}}}
 
 func begun(a Application, s Start) (*Instance, *abort) {
 	b := new(abort)
@@ -113,12 +113,12 @@ func TestCallbacksRunInErlangOrder(t *testing.T) {
 		if err := await(t.Context(), i); err != nil {
 			t.Fatal(err)
 		}
-		if told.Epoch != 7 || told.Kind != policy.StartTakeover || told.From != "n2@h" {
+		if told.Epoch != 7 || told.StartType != policy.StartTakeover || told.From != "n2@h" {
 			t.Errorf("Start was told %+v", told)
 		}
 		i.Stop()
 		i.Stop()
-		e := i.Exit()
+		e := i.Result()
 		if !e.Started || !e.Normal || e.Reason != "stopped" || e.Err != nil {
 			t.Errorf("exit %+v", e)
 		}
@@ -143,7 +143,7 @@ func TestStopCallbacksRunWhenTheAppEndsByItself(t *testing.T) {
 			in(t, func(t *testing.T) {
 				a := &script{run: func(context.Context) error { return c.err }}
 				i, _ := begun(a, Start{App: "a"})
-				e := i.Exit()
+				e := i.Result()
 				if !e.Started || e.Normal != c.normal || e.Reason != c.reason {
 					t.Errorf("exit %+v", e)
 				}
@@ -161,7 +161,7 @@ func TestFailedStartLeavesNothing(t *testing.T) {
 		if err := await(t.Context(), i); !errors.Is(err, boom) {
 			t.Errorf("got %v", err)
 		}
-		if e := i.Exit(); e.Started || e.Normal {
+		if e := i.Result(); e.Started || e.Normal {
 			t.Errorf("exit %+v", e)
 		}
 		a.expect(t, "start")
@@ -198,19 +198,19 @@ func TestPanicIsAnAbnormalExitWithItsStack(t *testing.T) {
 	}
 	t.Run("start", func(t *testing.T) {
 		i, _ := begun(&script{start: func(context.Context, Start) error { panic("ouch") }}, Start{})
-		expect(t, i.Exit().Reason)
+		expect(t, i.Result().Reason)
 	})
 	t.Run("phase", func(t *testing.T) {
 		i, _ := begun(&script{phase: func(context.Context, policy.Phase) error { panic("ouch") }}, twoPhases)
-		expect(t, i.Exit().Reason)
+		expect(t, i.Result().Reason)
 	})
 	t.Run("run", func(t *testing.T) {
 		in(t, func(t *testing.T) {
 			i, _ := begun(&script{run: func(context.Context) error { panic("ouch") }}, Start{})
-			if e := i.Exit(); e.Normal || !e.Started {
+			if e := i.Result(); e.Normal || !e.Started {
 				t.Errorf("exit %+v", e)
 			}
-			expect(t, i.Exit().Reason)
+			expect(t, i.Result().Reason)
 		})
 	})
 	t.Run("stop", func(t *testing.T) {
@@ -219,7 +219,7 @@ func TestPanicIsAnAbnormalExitWithItsStack(t *testing.T) {
 			i, _ := begun(a, Start{})
 			<-i.Started()
 			i.Stop()
-			e := i.Exit()
+			e := i.Result()
 			if !e.Normal || !strings.HasPrefix(e.Reason, "stopped; PrepStop: ") || !strings.Contains(e.Reason, "; Stop: ") {
 				t.Errorf("exit %+v", e)
 			}
@@ -231,7 +231,7 @@ func TestPanicIsAnAbnormalExitWithItsStack(t *testing.T) {
 func TestGoexitInACallbackIsAnError(t *testing.T) {
 	in(t, func(t *testing.T) {
 		i, _ := begun(&script{run: func(context.Context) error { runtime.Goexit(); return nil }}, Start{})
-		if e := i.Exit(); e.Normal || !strings.Contains(e.Reason, "Goexit") {
+		if e := i.Result(); e.Normal || !strings.Contains(e.Reason, "Goexit") {
 			t.Errorf("exit %+v", e)
 		}
 	})
@@ -245,7 +245,7 @@ func TestKilledAppThatReturnsDoesNotAbortTheProcess(t *testing.T) {
 		<-i.Started()
 		deadline := errors.New("lease over")
 		i.Kill(deadline)
-		e := i.Exit()
+		e := i.Result()
 		if !errors.Is(cause, ErrFenced) || !errors.Is(cause, deadline) {
 			t.Errorf("cause %v", cause)
 		}
@@ -305,7 +305,7 @@ func TestKillDuringStart(t *testing.T) {
 				i, b := begun(c.app, twoPhases)
 				synctest.Wait()
 				i.Kill(ErrFenced)
-				e := i.Exit()
+				e := i.Result()
 				if e.Started || !errors.Is(e.Err, ErrFenced) || b.count() != 0 {
 					t.Errorf("exit %+v", e)
 				}
@@ -341,7 +341,7 @@ func TestStopDuringStart(t *testing.T) {
 		i, b := begun(a, twoPhases)
 		synctest.Wait()
 		i.Stop()
-		e := i.Exit()
+		e := i.Result()
 		if e.Started || !errors.Is(e.Err, ErrStopped) || b.count() != 0 {
 			t.Errorf("exit %+v, %d aborts", e, b.count())
 		}
@@ -370,7 +370,7 @@ func TestAppIsKilledAfterTheStopTimeout(t *testing.T) {
 				asked := time.Now()
 				i.Stop()
 				time.AfterFunc(2*time.Second, func() { close(release) })
-				e := i.Exit()
+				e := i.Result()
 				if e.Normal || !strings.Contains(e.Reason, ErrStopTimeout.Error()) {
 					t.Errorf("exit %+v", e)
 				}
@@ -403,13 +403,13 @@ func TestPrepareCanAmendOrFailTheStart(t *testing.T) {
 			t.Fatal(err)
 		}
 		i.Kill(nil)
-		if i.Exit(); told.NATS == nil || told.NATS.Inbox != "in" {
+		if i.Result(); told.NATS == nil || told.NATS.Inbox != "in" {
 			t.Errorf("told %+v", told)
 		}
 
 		no := errors.New("no login")
 		g = Go{Prepare: func(context.Context, *Start) error { return no }, New: func() Application { t.Error("it was made"); return &script{} }}
-		if e := g.Start(Start{App: "a"}).Exit(); e.Started || !errors.Is(e.Err, no) {
+		if e := g.Start(Start{App: "a"}).Result(); e.Started || !errors.Is(e.Err, no) {
 			t.Errorf("exit %+v", e)
 		}
 	})
@@ -424,7 +424,7 @@ func TestFuncRunsAFunctionAsAnApp(t *testing.T) {
 	if err := await(t.Context(), i); err != nil {
 		t.Fatal(err)
 	}
-	if e := i.Exit(); !e.Normal || got.Epoch != 3 {
+	if e := i.Result(); !e.Normal || got.Epoch != 3 {
 		t.Errorf("exit %+v, told %+v", e, got)
 	}
 }
@@ -439,7 +439,7 @@ func await(ctx context.Context, i *Instance) error {
 	case <-ctx.Done():
 		i.Kill(context.Cause(ctx))
 	}
-	e := i.Exit()
+	e := i.Result()
 	if !e.Started {
 		return e.Err
 	}
@@ -474,7 +474,7 @@ func TestNoPhaseBeginsAfterAStop(t *testing.T) {
 				return nil
 			}}, twoPhases)
 			stop <- i.Stop
-			if e := i.Exit(); e.Started || !errors.Is(e.Err, ErrStopped) {
+			if e := i.Result(); e.Started || !errors.Is(e.Err, ErrStopped) {
 				t.Errorf("exit %+v", e)
 			}
 		})

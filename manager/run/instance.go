@@ -28,12 +28,12 @@ var (
 
 // Runner starts instances of one app. The caller must wait until the previous instance has ended.
 type Runner interface {
-	// Start starts an instance and returns at once. Errors are in the instance's Exit.
+	// Start starts an instance and returns at once. Errors are in the instance's Result.
 	Start(s Start) *Instance
 }
 
-// Exit says how an instance ended.
-type Exit struct {
+// Result says how an instance ended.
+type Result struct {
 	// Started is false when the start failed; Err says why.
 	Started bool
 	Err     error
@@ -56,7 +56,7 @@ type Exit struct {
 }
 
 // Text returns the reason and the last lines.
-func (e Exit) Text() string {
+func (e Result) Text() string {
 	if e.LastLines == "" {
 		return e.Reason
 	}
@@ -80,7 +80,7 @@ type Instance struct {
 	started chan struct{}
 	done    chan struct{}
 	stuck   chan int
-	exit    Exit // valid when done is closed
+	exit    Result // valid when done is closed
 
 	gone    chan struct{}
 	cleanUp func() error // nil: there is no cleanup
@@ -116,8 +116,8 @@ func (i *Instance) Done() <-chan struct{} { return i.done }
 // Stuck delivers the ID of a process of the instance that survives SIGKILL.
 func (i *Instance) Stuck() <-chan int { return i.stuck }
 
-// Exit waits for Done and returns how the instance ended.
-func (i *Instance) Exit() Exit { <-i.done; return i.exit }
+// Result waits for Done and returns how the instance ended.
+func (i *Instance) Result() Result { <-i.done; return i.exit }
 
 // Stop asks the instance to end, and kills it after the stop timeout.
 func (i *Instance) Stop() { i.end(ErrStopped) }
@@ -154,8 +154,8 @@ func fenced(cause error) error {
 // The rest of this file is for runners.
 
 // Launch makes an instance and calls runApp in a new goroutine. runApp returns when everything of
-// the app is gone: with an error if the start has failed, otherwise with the app's Exit.
-func Launch(stopTimeout time.Duration, runApp func(*Instance) (Exit, error)) *Instance {
+// the app is gone: with an error if the start has failed, otherwise with the app's Result.
+func Launch(stopTimeout time.Duration, runApp func(*Instance) (Result, error)) *Instance {
 	i := &Instance{started: make(chan struct{}), gone: make(chan struct{}), done: make(chan struct{})}
 	i.stuck, i.allowed = make(chan int, 1), make(chan struct{})
 	i.executed, i.conditions = make(chan struct{}), make(chan policy.Condition, 1)
@@ -172,7 +172,7 @@ func Launch(stopTimeout time.Duration, runApp func(*Instance) (Exit, error)) *In
 		var err error
 		if i.exit, err = runApp(i); err != nil {
 			err = cmp.Or(i.Killed(), context.Cause(i.ending), err) // after a kill or a stop, err is only a consequence
-			i.exit = Exit{Err: err, Reason: err.Error(), Status: i.exit.Status, LastLines: i.exit.LastLines}
+			i.exit = Result{Err: err, Reason: err.Error(), Status: i.exit.Status, LastLines: i.exit.LastLines}
 		}
 		i.exit = i.withChecks(i.exit)
 	}()

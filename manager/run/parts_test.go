@@ -29,7 +29,7 @@ type part struct {
 }
 
 func (p *part) StartPhase(_ context.Context, phase policy.Phase, s Start) error {
-	p.of.note(strings.Join(strings.Fields("phase "+phase.String()+" "+phase.Args+" "+string(s.Kind)+" "+string(s.From)), " "))
+	p.of.note(strings.Join(strings.Fields("phase "+phase.String()+" "+phase.Args+" "+string(s.StartType)+" "+string(s.From)), " "))
 	return p.err
 }
 
@@ -40,7 +40,7 @@ type mute struct{ Application }
 // its own phase calls, with the main app's start type (A-27).
 func TestPhasesOfIncludedAppsRunInOrder(t *testing.T) {
 	phased := func(phases ...policy.Phase) Start {
-		return Start{App: "a", Kind: policy.StartFailover, From: "n2@h", Phases: phases}
+		return Start{App: "a", StartType: policy.StartFailover, From: "n2@h", Phases: phases}
 	}
 	all := phased(policy.Phase{Name: "init"}, policy.Phase{Name: "init", Of: "in", Args: "1"}, policy.Phase{Name: "go"}, policy.Phase{Name: "go", Of: "other"})
 	started := func(t *testing.T, a Application, s Start) (*Instance, error) {
@@ -61,7 +61,7 @@ func TestPhasesOfIncludedAppsRunInOrder(t *testing.T) {
 	t.Run("one fails: so does the start, and nothing follows", func(t *testing.T) {
 		s := &script{}
 		i, err := started(t, whole{s, map[policy.App]*part{"in": {of: s, err: boom}}}, all)
-		if !errors.Is(err, boom) || !strings.Contains(err.Error(), `start phase "in:init"`) || i.Exit().Started {
+		if !errors.Is(err, boom) || !strings.Contains(err.Error(), `start phase "in:init"`) || i.Result().Started {
 			t.Errorf("%v", err)
 		}
 		s.mu.Lock()

@@ -44,7 +44,7 @@ func NewMetrics[Reason ~string](apps []config.App, refusals []Reason) *Metrics {
 			audit.Failover:       counter("regent_failovers_total", "Apps that this node took from an owner that had ended.", "app"),
 			audit.Takeover:       counter("regent_takeovers_total", "Apps that this node took from a running owner.", "app"),
 		},
-		claims:     counter("regent_claims_total", "Claims of this node that the store acknowledged.", "app", "kind"),
+		claims:     counter("regent_claims_total", "Claims of this node that the store acknowledged.", "app", "how"),
 		starts:     counter("regent_starts_total", "Instances that this node began to start.", "app", "kind"),
 		deaths:     counter("regent_certificates_total", "Proofs that a node is dead, by source: a warden, the end of a lease, or a check of this machine's processes.", "by"),
 		renewals:   counter("regent_renewals_total", "Attempts to renew the lease.", "outcome"),

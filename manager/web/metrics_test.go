@@ -91,7 +91,7 @@ func TestEventsAndWritesIncrementCounters(t *testing.T) {
 	m.CountWrite(machine.OpClaim, policy.OutcomeOK, time.Second)
 	text := m.text(t, &machine.Status{})
 	for _, line := range []string{
-		`regent_double_owner_total{app="a"} 1`, `regent_claims_total{app="a",kind="claim"} 1`, `regent_claims_total{app="a",kind="reassert"} 1`,
+		`regent_double_owner_total{app="a"} 1`, `regent_claims_total{app="a",how="claim"} 1`, `regent_claims_total{app="a",how="reassert"} 1`,
 		`regent_starts_total{app="a",kind="failover"} 1`, `regent_failovers_total{app="a"} 1`, `regent_fences_total 1`,
 		`regent_certificates_total{by="lease"} 1`, `regent_certificates_total{by="same_host"} 1`, `regent_certificates_total{by="warden"} 1`,
 		`regent_renewals_total{outcome="ok"} 1`, `regent_renewals_total{outcome="unknown"} 1`,

@@ -30,16 +30,16 @@ const (
 
 // Finding is one violation, with its evidence.
 type Finding struct {
-	Kind     FindingKind `json:"kind"`
-	App      policy.App  `json:"app"`
-	Text     string      `json:"text"`
-	Exact    bool        `json:"exact"` // false: the finding relies on wall clocks
-	Evidence []Event     `json:"events"`
-	Records  []Revision  `json:"records"`
+	Kind     FindingKind      `json:"kind"`
+	App      policy.App       `json:"app"`
+	Text     string           `json:"text"`
+	Exact    bool             `json:"exact"` // false: the finding relies on wall clocks
+	Evidence []Event          `json:"events"`
+	Records  []RecordEvidence `json:"records"`
 }
 
-// Revision is the part of an app's record that a Finding shows as evidence.
-type Revision struct {
+// RecordEvidence is the part of an app's record that a Finding shows as evidence.
+type RecordEvidence struct {
 	Key     string          `json:"key"`
 	Rev     policy.Revision `json:"revision"`
 	Owner   node.Name       `json:"owner"`
@@ -49,9 +49,9 @@ type Revision struct {
 	High    policy.Epoch    `json:"high"`
 }
 
-func revisionOf(r policy.Record) Revision {
+func revisionOf(r policy.Record) RecordEvidence {
 	owner := r.App.Owner
-	return Revision{r.Key.String(), r.Rev, owner.Node, owner.Session, owner.Epoch, owner.Nonce, r.App.High}
+	return RecordEvidence{r.Key.String(), r.Rev, owner.Node, owner.Session, owner.Epoch, owner.Nonce, r.App.High}
 }
 
 // Gap describes cases that Check could not verify.
@@ -111,7 +111,7 @@ func Check(events []Event, records []policy.Record, opts Options) Report {
 
 // find reports a violation.
 func (h *history) find(kind FindingKind, app policy.App, o order, evidence []*Event, format string, args ...any) {
-	f := Finding{Kind: kind, App: app, Exact: o != byTimeOfDay, Text: fmt.Sprintf(format, args...), Records: []Revision{}}
+	f := Finding{Kind: kind, App: app, Exact: o != byTimeOfDay, Text: fmt.Sprintf(format, args...), Records: []RecordEvidence{}}
 	for _, e := range evidence {
 		f.Evidence = append(f.Evidence, *e)
 	}

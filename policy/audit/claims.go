@@ -166,6 +166,6 @@ func claimant(s policy.Slot) node.Name { return cmp.Or(s.Node, "a claim that was
 func (h *history) findRecord(kind FindingKind, a, b policy.Record, text string) {
 	h.report.Findings = append(h.report.Findings, Finding{
 		Kind: kind, App: policy.App(b.Key.Name), Text: text, Exact: true,
-		Evidence: []Event{}, Records: []Revision{revisionOf(a), revisionOf(b)},
+		Evidence: []Event{}, Records: []RecordEvidence{revisionOf(a), revisionOf(b)},
 	})
 }

@@ -21,7 +21,7 @@ import (
 type Config struct {
 	Rules       policy.Rules
 	RulesGiven  bool // a file sets "rules"
-	Sync        Sync
+	Sync        policy.Sync
 	Specs       []policy.Spec       // the distributed apps, sorted
 	Permissions map[policy.App]bool // an app without an entry is permitted
 	NetTicktime time.Duration       // 0: not set
@@ -84,13 +84,6 @@ func (c *Config) keys() []key {
 
 // inKernel are the keys that Erlang has in OTP's section kernel.
 var inKernel = []string{"sync", "distributed", "permissions", "net_ticktime"}
-
-// Sync says for which nodes a node waits when it starts.
-type Sync struct {
-	Mandatory, Optional []node.Name
-	Timeout             policy.Timeout
-	Defined             bool // Timeout is set; without it the node waits for nobody
-}
 
 func (c *Config) syncKeys() []key {
 	return []key{
@@ -162,7 +155,7 @@ type App struct {
 	Type        policy.RestartType
 	Checks      policy.Checks
 	Stop        Stop
-	Restart     Restart
+	Restart     policy.Restart
 	Cleanup     Cleanup
 	Logs        Logs
 	Included    []policy.App
@@ -184,7 +177,7 @@ func newApp(name policy.App, rules policy.Rules) App {
 		Type:        policy.Temporary,
 		Checks:      defaultChecks(),
 		Stop:        Stop{Signal: "TERM", Timeout: DefaultStopTimeout},
-		Restart:     Restart{Max: 3, Within: 5 * time.Second, Backoff: 200 * time.Millisecond},
+		Restart:     policy.Restart{Max: 3, Within: 5 * time.Second, Backoff: 200 * time.Millisecond},
 		Cleanup:     Cleanup{Timeout: time.Second},
 		Logs:        Logs{Size: 10 << 20, Files: 5},
 		Takeover:    policy.Exclusive,
@@ -214,7 +207,7 @@ func (a *App) keys() []key {
 		{"health", healthCheck(&a.Checks.Health), "This check finds an app that hangs."},
 		{"stop", inline(a.Stop.keys()), ""},
 		{"cleanup", cleanup(&a.Cleanup), ""},
-		{"restart", inline(a.Restart.keys()), ""},
+		{"restart", inline(restartKeys(&a.Restart)), ""},
 		{"after", otherApps(a, &a.After), "The app [starts only when these apps run](apps.md#how-do-i-keep-apps-together), on any node."},
 		{"logs", inline(a.Logs.keys()), ""},
 		{"included_applications", includedApps(a),
@@ -282,13 +275,7 @@ func limitKeys(l *policy.Limits) []key {
 	}
 }
 
-// Restart limits the restarts of an app on the same node.
-type Restart struct {
-	Max             int
-	Within, Backoff time.Duration
-}
-
-func (r *Restart) keys() []key {
+func restartKeys(r *policy.Restart) []key {
 	return []key{
 		{"max", integer(&r.Max, 0, 1_000_000), "How often a node restarts a crashed app. Failed restarts count too."},
 		{"within", duration(&r.Within, time.Millisecond), "The period for `restart.max`. Pauses, waiting for `ready`, and hangs don't count."},

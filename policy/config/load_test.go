@@ -199,7 +199,7 @@ func TestRichConfigLoadsWithExpectedValues(t *testing.T) {
 		Type:        policy.Permanent,
 		Logs:        Logs{2 << 20, 3},
 		Stop:        Stop{"INT", 0},
-		Restart:     Restart{7, time.Second, 0},
+		Restart:     policy.Restart{Max: 7, Within: time.Second, Backoff: 0},
 		StartPhases: []policy.Phase{{Name: "init"}, {Name: "go", Args: "[1000]"}},
 		Cleanup:     Cleanup{Timeout: time.Second}, Included: []policy.App{"part"},
 		Takeover: policy.Never, FullStart: true, OnCrashLoop: policy.CrashStop, CrashLoopGiven: true,

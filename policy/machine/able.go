@@ -46,7 +46,7 @@ func (m *Machine) whyUnable(a *app, n node.Name, ignore ...status.Standing) (sta
 // node's own report, only whyUnable fills in the obstacle.
 type report struct {
 	AppHeartbeat
-	phase      Phase
+	phase      NodePhase
 	hidden     bool
 	hasSession bool
 }
@@ -148,6 +148,14 @@ func (m *Machine) failedHere(a *app, why string) {
 	a.failed, a.looped, a.take = why, false, takeNone
 	a.tryAgain, a.retries = m.now.Add(m.withJitter(a, a.pause)), false
 	m.heartbeat.changed = true
+}
+
+// shortenPause is called when the app has started elsewhere. The reason for the failure may then be gone,
+// and a failover may need this node. After a crash loop a start proves nothing: see forgetCrashes.
+func (f *failure) shortenPause(now Instant) {
+	if f.failed != "" && !f.isCrashLoop() {
+		f.pause, f.tryAgain = 0, min(f.tryAgain, now.Add(failurePause))
+	}
 }
 
 // failedOn reports whether the app's last start on node n has failed.

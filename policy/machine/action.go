@@ -35,24 +35,24 @@ type (
 	// StartApp starts an instance. The result arrives as Started or StartFailed. Session and Epoch are
 	// empty for a local app.
 	StartApp struct {
-		Run     RunID
-		App     policy.App
-		Session policy.Session
-		Epoch   policy.Epoch
-		Kind    policy.StartKind
-		From    node.Name
-		Phases  []policy.Phase // for a distributed app, taken from the cluster's specification
+		Run       InstanceID
+		App       policy.App
+		Session   policy.Session
+		Epoch     policy.Epoch
+		StartType policy.StartType
+		From      node.Name
+		Phases    []policy.Phase // for a distributed app, taken from the cluster's specification
 
 		HoldCleanup bool // other apps rely on this one, so its cleanup waits for StopApp or KillApp
 	}
 
 	// StopApp stops an instance gracefully. Exited follows, or StartFailed if the start was not
 	// complete.
-	StopApp struct{ Run RunID }
+	StopApp struct{ Run InstanceID }
 
 	// KillApp kills an instance at once. Exited or StartFailed follows.
 	KillApp struct {
-		Run   RunID
+		Run   InstanceID
 		Cause string
 	}
 
@@ -71,8 +71,8 @@ type (
 	// Emit adds an event to the history. It needs no answer, and nothing waits for it.
 	Emit struct{ Event audit.Event }
 
-	// Exit ends the node with an exit code. It is the last action.
-	Exit struct {
+	// ExitNode ends the node with an exit code. It is the last action.
+	ExitNode struct {
 		Code   int
 		Reason string
 		Hint   string
@@ -90,7 +90,7 @@ func (SendHeartbeat) action() {}
 func (Prove) action()         {}
 func (Reply) action()         {}
 func (Emit) action()          {}
-func (Exit) action()          {}
+func (ExitNode) action()      {}
 
 // Op says what a write is for. Most are rows of the table in docs/dev/protocol.md.
 type Op string
@@ -134,6 +134,7 @@ const (
 	RefuseUndefined      RefusalKind = "undefined app"       // the app has no command and is not registered
 	RefuseAlreadyStarted RefusalKind = "already started"
 	RefuseNotStarted     RefusalKind = "not started"
+	RefuseNeedsApp       RefusalKind = "needed app not started" // the key "after" names the needed app
 	RefuseNotRunning     RefusalKind = "not running distributed"
 	RefuseRunsHere       RefusalKind = "already running locally"
 	RefuseBadType        RefusalKind = "bad type"
@@ -155,8 +156,10 @@ const (
 // must not change.
 func (k RefusalKind) Error() string { return string(k) }
 
-// Is makes RefuseRemoved match RefuseNotLoaded in errors.Is.
-func (k RefusalKind) Is(target error) bool { return k == RefuseRemoved && target == RefuseNotLoaded }
+// Is makes RefuseRemoved match RefuseNotLoaded in errors.Is, and RefuseNeedsApp match RefuseNotStarted.
+func (k RefusalKind) Is(target error) bool {
+	return k == RefuseRemoved && target == RefuseNotLoaded || k == RefuseNeedsApp && target == RefuseNotStarted
+}
 
 func (r *Refusal) Unwrap() error { return r.Kind }
 

@@ -46,7 +46,7 @@ func (m *Machine) refuseEarlyStart(a *app) *Refusal {
 	for _, b := range m.needs(a) {
 		started := func(b *app) bool { return b.Start && m.phase == PhaseSyncing || b.started }
 		if !started(b) && !slices.ContainsFunc(m.group(b), started) && m.undefined(b) == nil && (b.Spec == nil || b.listed(m.cfg.Self)) {
-			return refuse(RefuseNotStarted, "%s, which must run before %s. Run first: regent start %[1]s --all", b.App, a.App)
+			return refuse(RefuseNeedsApp, "%s, which must run before %s. Run first: regent start %[1]s --all", b.App, a.App)
 		}
 	}
 	return nil

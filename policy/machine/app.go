@@ -220,10 +220,8 @@ func (m *Machine) learnApp(c policy.Record) {
 		a.rec, a.missing = nil, m.now
 		return
 	}
-	if a.failed != "" && !a.isCrashLoop() && c.App.Phase == policy.PhaseRunning && !c.App.Owner.Empty() && (a.rec == nil || a.rec.Phase != policy.PhaseRunning) {
-		// The app starts elsewhere, so the reason for the failure may be gone. A failover may need this node.
-		// After a crash loop a start proves nothing: see forgetCrashes.
-		a.pause, a.tryAgain = 0, min(a.tryAgain, m.now.Add(failurePause))
+	if c.App.Phase == policy.PhaseRunning && !c.App.Owner.Empty() && (a.rec == nil || a.rec.Phase != policy.PhaseRunning) {
+		a.failure.shortenPause(m.now)
 	}
 	a.yieldToCommand(c.App)
 	a.rec, a.last, a.missing = c.App, c.App, 0

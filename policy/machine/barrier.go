@@ -9,15 +9,6 @@ import (
 	"github.com/regent/regent/policy/node"
 )
 
-// Sync is the barrier: the nodes that this node waits for when it boots (OTP: sync_nodes_mandatory,
-// _optional, _timeout).
-type Sync struct {
-	Mandatory []node.Name
-	Optional  []node.Name
-	Timeout   policy.Timeout
-	Defined   bool // false: no timeout is configured, and the node waits for nobody
-}
-
 // decideBarrier ends the barrier as soon as all mandatory and optional nodes are up at the same time.
 // After the timeout the mandatory nodes are enough. If one of them is still missing, this node exits.
 func (m *Machine) decideBarrier() {

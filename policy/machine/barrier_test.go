@@ -12,14 +12,14 @@ import (
 
 func barrier(mandatory, optional []node.Name, d policy.Timeout) rigOption {
 	return config(func(c *Config) {
-		c.Sync = Sync{Mandatory: mandatory, Optional: optional, Timeout: d, Defined: true}
+		c.Sync = policy.Sync{Mandatory: mandatory, Optional: optional, Timeout: d, Defined: true}
 		c.Apps[0].Start = true
 	})
 }
 
 const fiveSeconds = policy.Timeout(5 * time.Second)
 
-func (r *rig) phase() Phase { return r.m.Status().Phase }
+func (r *rig) phase() NodePhase { return r.m.Status().Phase }
 
 func TestBootBarrier(t *testing.T) {
 	t.Run("without a timeout the node waits for nobody (A-8)", func(t *testing.T) {

@@ -231,7 +231,7 @@ func TestNodeWritesOnlyToATrustedBucket(t *testing.T) {
 	})
 	// setBack makes this node the owner. Then the store loses the claim and all later writes, and another
 	// node claims the app.
-	setBack := func(t *testing.T, opts ...rigOption) (r *rig, run RunID, theirs policy.Record) {
+	setBack := func(t *testing.T, opts ...rigOption) (r *rig, run InstanceID, theirs policy.Record) {
 		r = newRig(t, opts...)
 		p := r.stranger(n1)
 		run, c := r.owns()
@@ -296,7 +296,7 @@ func TestNodeWritesOnlyToATrustedBucket(t *testing.T) {
 		}
 	})
 	// forgets makes the store lose an acknowledged claim before that claim reaches the node's mirror.
-	forgets := func(t *testing.T) (r *rig, run RunID, lost policy.Record) {
+	forgets := func(t *testing.T) (r *rig, run InstanceID, lost policy.Record) {
 		r = newRig(t)
 		s, c := r.starting()
 		r.step(Started{Run: s.Run})

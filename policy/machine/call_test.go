@@ -338,13 +338,13 @@ func TestPermitCommand(t *testing.T) {
 
 // Local apps run wherever they are started, without a claim.
 func TestLocalApp(t *testing.T) {
-	local := func(k policy.RestartType, restart Restart) rigOption {
+	local := func(k policy.RestartType, restart policy.Restart) rigOption {
 		return config(func(c *Config) {
 			c.Apps = []AppConfig{{App: theApp, Defined: true, Type: k, Restart: restart}}
 		})
 	}
 	t.Run("start, stop", func(t *testing.T) {
-		r := newRig(t, local(policy.Temporary, Restart{}))
+		r := newRig(t, local(policy.Temporary, policy.Restart{}))
 		r.call(VerbStart)
 		s := r.start()
 		r.pending()
@@ -367,7 +367,7 @@ func TestLocalApp(t *testing.T) {
 		r.quiet()
 	})
 	t.Run("not permitted: start is ok and nothing runs (A-50)", func(t *testing.T) {
-		r := newRig(t, local(policy.Temporary, Restart{}))
+		r := newRig(t, local(policy.Temporary, policy.Restart{}))
 		r.accepted(VerbPermit, permitted(false))
 		r.accepted(VerbStart)
 		r.quiet()
@@ -380,7 +380,7 @@ func TestLocalApp(t *testing.T) {
 		}
 	})
 	t.Run("its start fails", func(t *testing.T) {
-		r := newRig(t, local(policy.Temporary, Restart{}))
+		r := newRig(t, local(policy.Temporary, policy.Restart{}))
 		r.call(VerbStart)
 		r.step(StartFailed{Run: r.start().Run, Reason: "boom"})
 		if err := r.answer(); err == nil || err.Kind != RefuseFailed {
@@ -391,7 +391,7 @@ func TestLocalApp(t *testing.T) {
 		}
 	})
 	t.Run("is restarted until the restart limit", func(t *testing.T) {
-		r := newRig(t, local(policy.Permanent, Restart{Max: 1, Within: time.Minute, Backoff: time.Second}))
+		r := newRig(t, local(policy.Permanent, policy.Restart{Max: 1, Within: time.Minute, Backoff: time.Second}))
 		r.call(VerbStart)
 		r.step(Exited{Run: r.start().Run, Reason: "crash"})
 		r.noStart()
@@ -403,7 +403,7 @@ func TestLocalApp(t *testing.T) {
 		}
 	})
 	t.Run("ends: a temporary one is reported only (A-51)", func(t *testing.T) {
-		r := newRig(t, local(policy.Temporary, Restart{}))
+		r := newRig(t, local(policy.Temporary, policy.Restart{}))
 		r.call(VerbStart)
 		r.step(Exited{Run: r.start().Run, Reason: "crash"})
 		r.pass(10 * time.Second)
@@ -413,7 +413,7 @@ func TestLocalApp(t *testing.T) {
 		}
 	})
 	t.Run("goes on when the lease ends", func(t *testing.T) {
-		r := newRig(t, local(policy.Temporary, Restart{}), manualRenew)
+		r := newRig(t, local(policy.Temporary, policy.Restart{}), manualRenew)
 		r.call(VerbStart)
 		r.ok(r.write(OpRenew)) // this renewal announces the local app
 		r.step(Started{Run: r.start().Run})

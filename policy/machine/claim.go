@@ -13,7 +13,7 @@ type claim struct {
 	epoch         policy.Epoch
 	nonce         policy.Nonce
 	session       policy.Session
-	startKind     policy.StartKind
+	startType     policy.StartType
 	from          node.Name
 	pinned        bool   // a command placed the app here
 	spec          string // version of the specification that placed the app here
@@ -96,7 +96,7 @@ func (m *Machine) sendClaim(a *app) {
 		session: m.session.id, countsAsStart: a.countsAsStart(), spec: a.Spec.Version(),
 		pinned: a.take == takeCommand || m.mine(old.Next) && old.Next.Command || m.mine(old.Owner) && old.Pinned,
 	}
-	c.startKind, c.from = m.startKind(a)
+	c.startType, c.from = m.startType(a)
 	if m.mine(old.Next) && a.askedInSpec != "" {
 		c.spec = a.askedInSpec // a later change of the specification must not move the app again
 	}
@@ -113,25 +113,25 @@ func (m *Machine) writeClaim(a *app, op Op, c *claim, change func(*policy.AppRec
 		rec.Owner.Epoch, rec.Owner.Nonce, rec.High = c.epoch, c.nonce, c.epoch
 		rec.Phase, rec.Since = policy.PhaseStarting, m.cfg.Wall()
 		rec.Pinned, rec.Spec = c.pinned, c.spec
-		rec.StartKind, rec.StartFrom = c.startKind, c.from
+		rec.StartType, rec.StartFrom = c.startType, c.from
 		change(rec)
 	})
 	r.claim = c
 }
 
-// startKind returns the start kind to pass to the app: {failover, N} if the owner N has died, {takeover,
+// startType returns the start type to pass to the app: {failover, N} if the owner N has died, {takeover,
 // N} if N has passed the app on, else normal. If the app was released, its record already says which. Not
 // every app is told of a failover: see tellsFailover.
-func (m *Machine) startKind(a *app) (policy.StartKind, node.Name) {
+func (m *Machine) startType(a *app) (policy.StartType, node.Name) {
 	rec := a.rec
 	switch head := m.head(a); {
 	case head != a && head.tellsFailover() == a.tellsFailover():
-		return head.claim.startKind, head.claim.from
+		return head.claim.startType, head.claim.from
 	case a.startedAgain():
 	case rec.Owner.Empty() || m.mine(rec.Owner):
-		passedOn := rec.StartKind == policy.StartTakeover || rec.StartKind == policy.StartFailover
+		passedOn := rec.StartType == policy.StartTakeover || rec.StartType == policy.StartFailover
 		if passedOn && rec.StartFrom != m.cfg.Self {
-			return rec.StartKind, rec.StartFrom
+			return rec.StartType, rec.StartFrom
 		}
 	case rec.Owner.Node == m.cfg.Self || a.countsAsStart():
 	case a.tellsFailover():
@@ -160,8 +160,8 @@ func (m *Machine) emitClaim(a *app, r *request) {
 	case !old.Owner.Empty() && old.Owner.Node != m.cfg.Self && old.First == policy.FirstNone && !a.claim.countsAsStart:
 		event.Type = audit.Failover
 		m.emit(event)
-	case a.claim.startKind == policy.StartTakeover, a.claim.startKind == policy.StartFailover && old.From == a.claim.from:
-		event.Type, event.From = audit.EventType(a.claim.startKind), a.claim.from // a live owner has passed the app on
+	case a.claim.startType == policy.StartTakeover, a.claim.startType == policy.StartFailover && old.From == a.claim.from:
+		event.Type, event.From = audit.EventType(a.claim.startType), a.claim.from // a live owner has passed the app on
 		m.emit(event)
 	}
 }

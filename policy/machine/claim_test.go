@@ -76,13 +76,13 @@ func TestCreateRecord(t *testing.T) {
 }
 
 // claimWrite returns the change that a claim makes to a record.
-func (r *rig) claimWrite(k policy.StartKind, from *peer) func(*policy.AppRecord) {
+func (r *rig) claimWrite(k policy.StartType, from *peer) func(*policy.AppRecord) {
 	return func(rec *policy.AppRecord) {
 		rec.High++
 		rec.Owner = r.mySlot(rec.High, "new")
 		rec.Phase, rec.First = policy.PhaseStarting, policy.FirstNone
 		rec.Next = policy.Slot{}
-		rec.StartKind, rec.Since, rec.Error = k, rigWall, ""
+		rec.StartType, rec.Since, rec.Error = k, rigWall, ""
 		rec.StartFrom = ""
 		if from != nil {
 			rec.StartFrom = from.name
@@ -98,7 +98,7 @@ func TestNodeClaimsAppWhenAllConditionsAreMet(t *testing.T) {
 		rec.From, rec.Error = n3, "boom"
 		c := r.put(rec)
 		r.ok(r.wants(OpClaim, c, r.claimWrite(policy.StartNormal, nil)))
-		if s := r.start(); s.Epoch != 5 || s.Session != r.m.session.id || s.Kind != policy.StartNormal {
+		if s := r.start(); s.Epoch != 5 || s.Session != r.m.session.id || s.StartType != policy.StartNormal {
 			t.Errorf("start = %+v", s)
 		}
 	})
@@ -106,7 +106,7 @@ func TestNodeClaimsAppWhenAllConditionsAreMet(t *testing.T) {
 		r := newRig(t)
 		p := r.follow()
 		rec := free(4)
-		rec.StartKind, rec.StartFrom = policy.StartTakeover, n1
+		rec.StartType, rec.StartFrom = policy.StartTakeover, n1
 		r.wants(OpClaim, r.put(rec), r.claimWrite(policy.StartTakeover, p))
 	})
 	t.Run("an unacknowledged claim has made this session the owner", func(t *testing.T) {
@@ -126,7 +126,7 @@ func TestNodeClaimsAppWhenAllConditionsAreMet(t *testing.T) {
 		r.noWrite()
 		r.pass(50 * time.Millisecond)
 		r.ok(r.wants(OpClaim, c, r.claimWrite(policy.StartFailover, p)))
-		if s := r.start(); s.Kind != policy.StartFailover || s.From != n1 {
+		if s := r.start(); s.StartType != policy.StartFailover || s.From != n1 {
 			t.Errorf("start = %+v", s)
 		}
 	})
@@ -381,7 +381,7 @@ func TestAppSurvivesReassertSeenBeforeItsAck(t *testing.T) {
 // The instance changes state while the owner is rewriting its claim. The new claim must keep the new
 // state.
 func TestRewrittenClaimKeepsTheStateOfItsInstance(t *testing.T) {
-	restarts := config(func(c *Config) { c.Apps[0].Restart = Restart{Max: 3, Within: time.Minute} })
+	restarts := config(func(c *Config) { c.Apps[0].Restart = policy.Restart{Max: 3, Within: time.Minute} })
 	reassert := func(r *rig) Write {
 		r.store(policy.Record{Key: policy.AppKey(theApp), Damaged: "garbage"})
 		return r.write(OpReassert)

@@ -17,11 +17,11 @@ import (
 type (
 	// CleanupBegun says that the processes of a run are gone, and that its cleanup follows. See also
 	// StartApp.HoldCleanup.
-	CleanupBegun struct{ Run RunID }
+	CleanupBegun struct{ Run InstanceID }
 
 	// CleanupFailed comes just before the Exited or StartFailed of a run.
 	CleanupFailed struct {
-		Run   RunID
+		Run   InstanceID
 		Error string
 	}
 
@@ -61,8 +61,8 @@ func (m *Machine) onlyCleanupsLeft() bool {
 	return m.session.id == "" && m.anyDistributedRuns() && !slices.ContainsFunc(m.apps, alive)
 }
 
-// nextDoomStep returns when a node that cleans up must move its Doom again.
-func (m *Machine) nextDoomStep() Instant {
+// nextKillDeadlineStep returns when a node that cleans up must move its KillDeadline again.
+func (m *Machine) nextKillDeadlineStep() Instant {
 	if !m.onlyCleanupsLeft() {
 		return never
 	}

@@ -6,11 +6,12 @@ import (
 	"testing"
 	"time"
 
+	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/status"
 )
 
 func TestFailedCleanupBlocksUntilReset(t *testing.T) {
-	r := newRig(t, config(func(c *Config) { c.Apps[0].Restart = Restart{Max: 3, Within: time.Minute} }))
+	r := newRig(t, config(func(c *Config) { c.Apps[0].Restart = policy.Restart{Max: 3, Within: time.Minute} }))
 	id, _ := r.owns()
 	r.step(CleanupFailed{Run: id, Error: "busy"})
 	r.quiet()
@@ -56,18 +57,18 @@ func TestLeaseLeavesTimeForCleanups(t *testing.T) {
 	r := newRig(t, manualRenew, config(func(c *Config) { c.Lease = c.Lease.WithCleanup(time.Second) }))
 	r.owns()
 	expires := r.m.session.acked.Add(r.lease().TTL)
-	if left := expires.Sub(r.m.Doom()); left < time.Second+r.lease().Kill {
+	if left := expires.Sub(r.m.KillDeadline()); left < time.Second+r.lease().Kill {
 		t.Errorf("the warden has only %v", left)
 	}
 	r.fenceNow()
 	r.step(CleanupBegun{Run: r.killed()})
 	for end := r.now.Add(time.Second); r.now < end; r.jump(r.m.Wake().Sub(r.now)) {
-		if doom := r.m.Doom(); doom < r.m.Wake().Add(r.lease().Kill) || doom > r.now.Add(r.lease().Late+r.lease().Kill) {
-			t.Fatalf("the node has %v, and wakes in %v", doom.Sub(r.now), r.m.Wake().Sub(r.now))
+		if killDeadline := r.m.KillDeadline(); killDeadline < r.m.Wake().Add(r.lease().Kill) || killDeadline > r.now.Add(r.lease().Late+r.lease().Kill) {
+			t.Fatalf("the node has %v, and wakes in %v", killDeadline.Sub(r.now), r.m.Wake().Sub(r.now))
 		}
 	}
-	if r.jump(time.Second); r.m.Doom() > expires {
-		t.Errorf("the node outlives its lease by %v", r.m.Doom().Sub(expires))
+	if r.jump(time.Second); r.m.KillDeadline() > expires {
+		t.Errorf("the node outlives its lease by %v", r.m.KillDeadline().Sub(expires))
 	}
 }
 
@@ -79,7 +80,7 @@ func TestNodeGetsNoTimeForACleanupThatHasNotBegun(t *testing.T) {
 	r.fenceNow()
 	r.killed()
 	r.jump(r.lease().Kill)
-	if left := expires.Sub(r.m.Doom()); left < time.Second {
+	if left := expires.Sub(r.m.KillDeadline()); left < time.Second {
 		t.Errorf("the warden has only %v", left)
 	}
 }

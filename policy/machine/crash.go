@@ -10,17 +10,6 @@ import (
 	"github.com/regent/regent/policy/status"
 )
 
-// Restart limits how often a node restarts an app that ended by itself. Beyond the limit, the app
-// is in a crash loop.
-type Restart struct {
-	Max     int           // restarts allowed per period
-	Within  time.Duration // length of the period
-	Backoff time.Duration // first pause before a restart; it doubles each time
-	Jitter  float64       // each pause grows by a random fraction, at most Jitter
-
-	KeepGrowing bool // the pause doubles until the app has run well, not only within one period
-}
-
 // crashes is what a node remembers about the instances that ended by themselves there.
 type crashes struct {
 	ends      []Instant     // the time of each end, minus the pauses before it

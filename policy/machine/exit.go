@@ -94,7 +94,7 @@ func (m *Machine) exit(code int, reason, hint string) {
 	}
 	m.sendHeartbeat(true)
 	m.answer()
-	x := Exit{Code: code, Reason: reason, Hint: hint}
+	x := ExitNode{Code: code, Reason: reason, Hint: hint}
 	if code == exitDigest {
 		x.Theirs = m.spec.stored()
 	}

@@ -149,7 +149,7 @@ func TestRepeatedStartWaitsForNoBetterNode(t *testing.T) {
 		r.noWrite()
 		c := r.edit(func(rec *policy.AppRecord) { rec.First = policy.FirstGo })
 		r.ok(r.wants(OpClaim, c, r.claimWrite(policy.StartNormal, nil)))
-		if s := r.start(); s.Kind != policy.StartNormal {
+		if s := r.start(); s.StartType != policy.StartNormal {
 			t.Errorf("start = %+v", s)
 		}
 		if countHistory(r, audit.Failover) != 0 {

@@ -25,7 +25,7 @@ type Heartbeat struct {
 	Process policy.Nonce   `json:"agent"` // ID of the node's process; new after each restart
 	Session policy.Session `json:"session,omitempty"`
 	N       uint64         `json:"n"` // counts the heartbeats of this process
-	Phase   Phase          `json:"phase"`
+	Phase   NodePhase      `json:"phase"`
 	Hidden  bool           `json:"hidden,omitempty"`
 	Full    bool           `json:"full,omitempty"` // false: the fields below are left out, and have not changed
 
@@ -73,15 +73,15 @@ type Echo struct {
 // EchoesMax bounds the echoes of one heartbeat.
 const EchoesMax = 256
 
-// Phase says how far a node process is between its start and its exit.
-type Phase string
+// NodePhase says how far a node process is between its start and its exit.
+type NodePhase string
 
 // Phases of a node.
 const (
-	PhaseSyncing Phase = "syncing" // waiting for other nodes at boot
-	PhaseUp      Phase = "up"
-	PhaseClosing Phase = "closing" // stopping its apps
-	PhaseLeft    Phase = "left"    // sent in the node's last heartbeat
+	PhaseSyncing NodePhase = "syncing" // waiting for other nodes at boot
+	PhaseUp      NodePhase = "up"
+	PhaseClosing NodePhase = "closing" // stopping its apps
+	PhaseLeft    NodePhase = "left"    // sent in the node's last heartbeat
 )
 
 // heartbeatTimer says when the next heartbeat is due, and whether it is a full one.

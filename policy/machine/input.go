@@ -13,8 +13,8 @@ type Input interface{ apply(m *Machine) }
 // RequestID numbers the requests of one machine, from 1.
 type RequestID uint64
 
-// RunID numbers the instances that one machine started, from 1.
-type RunID uint64
+// InstanceID numbers the instances that one machine started, from 1.
+type InstanceID uint64
 
 // CallID connects a command with its reply. The caller chooses it.
 type CallID uint64
@@ -71,11 +71,11 @@ type (
 	}
 
 	// Started answers a StartApp: the start is complete.
-	Started struct{ Run RunID }
+	Started struct{ Run InstanceID }
 
 	// StartFailed answers a StartApp: the app did not start, and all its processes are gone.
 	StartFailed struct {
-		Run    RunID
+		Run    InstanceID
 		Status int // as in Exited
 		Reason string
 
@@ -85,7 +85,7 @@ type (
 	// Exited says that an instance has ended, and that all its processes are confirmed gone. It
 	// comes whether or not the instance was told to stop.
 	Exited struct {
-		Run    RunID
+		Run    InstanceID
 		Normal bool
 		Status int // the exit status of a command
 		Reason string

@@ -62,7 +62,7 @@ type Config struct {
 
 	Lease         policy.Lease
 	Apps          []AppConfig // sorted by name
-	Sync          Sync
+	Sync          policy.Sync
 	Specification *policy.SpecRecord // what this node's files say; required
 
 	FirstBoot  []node.Name // if all of these are up and none remembers a bucket, the cluster boots for the first time
@@ -82,7 +82,7 @@ type AppConfig struct {
 	Defined bool         // the app has a command or is registered, so it can run here
 	Type    policy.RestartType
 	Denied  bool // not permitted here when the node boots (OTP: permissions)
-	Restart Restart
+	Restart policy.Restart
 	After   []policy.App // these apps must run before this app starts
 	Start   bool         // started as soon as the node is up
 	Broken  string       // why the command could not have started when the node booted; empty: no reason is known
@@ -112,7 +112,7 @@ type Machine struct {
 	now  Instant
 	born Instant
 
-	phase     Phase
+	phase     NodePhase
 	closing   closing
 	session   session
 	past      pastSessions
@@ -133,8 +133,8 @@ type Machine struct {
 	requests   map[RequestID]*request
 	requestSeq RequestID
 	throttle   throttle
-	runs       map[RunID]*app
-	runSeq     RunID
+	runs       map[InstanceID]*app
+	runSeq     InstanceID
 	callSeq    uint64
 
 	proofsIgnored uint64   // see Status.ProofsIgnored
@@ -146,7 +146,7 @@ type Machine struct {
 	actions       []Action
 }
 
-// New returns the machine of a new node process. The timeout of its barrier (see Sync) starts now.
+// New returns the machine of a new node process. The timeout of its barrier (see policy.Sync) starts now.
 func New(cfg Config, now Instant) *Machine {
 	m := &Machine{
 		cfg: cfg, now: now, born: now, dirty: true, phase: PhaseSyncing,
@@ -160,7 +160,7 @@ func New(cfg Config, now Instant) *Machine {
 		spec:                 spec{record: record{key: policy.ConfigKey()}, current: *cfg.Specification, files: cfg.Specification.Digest},
 		requests:             map[RequestID]*request{},
 		throttle:             throttle{open: map[RequestID]Instant{}, room: roomMin},
-		runs:                 map[RunID]*app{},
+		runs:                 map[InstanceID]*app{},
 	}
 	for _, ac := range cfg.Apps {
 		m.addApp(ac)
@@ -202,7 +202,7 @@ func (m *Machine) Wake() Instant {
 	if m.dirty {
 		return m.now
 	}
-	return min(m.wakeAt, m.heartbeat.wake(), m.leaseEnds(), m.nextDoomStep())
+	return min(m.wakeAt, m.heartbeat.wake(), m.leaseEnds(), m.nextKillDeadlineStep())
 }
 
 // Decided changes whenever the Status may have changed.

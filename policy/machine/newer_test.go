@@ -56,7 +56,7 @@ func TestAppRecordOfNewerVersionIsLeftAlone(t *testing.T) {
 		r.quiet()
 	})
 	t.Run("the owner restarts nothing by it: the newer version may have given the app to another node", func(t *testing.T) {
-		r := newRig(t, config(func(c *Config) { c.Apps[0].Restart = Restart{Max: 3, Within: time.Minute} }))
+		r := newRig(t, config(func(c *Config) { c.Apps[0].Restart = policy.Restart{Max: 3, Within: time.Minute} }))
 		run, _ := r.owns()
 		r.store(newerRecord)
 		r.step(Exited{Run: run, Reason: "crash"})
@@ -64,7 +64,7 @@ func TestAppRecordOfNewerVersionIsLeftAlone(t *testing.T) {
 		r.noStart()
 	})
 	t.Run("the owner goes on by its claim", func(t *testing.T) {
-		r := newRig(t, config(func(c *Config) { c.Apps[0].Restart = Restart{Max: 3, Within: time.Minute} }))
+		r := newRig(t, config(func(c *Config) { c.Apps[0].Restart = policy.Restart{Max: 3, Within: time.Minute} }))
 		run, _ := r.owns()
 		r.store(newerRecord)
 		r.pass(time.Minute)

@@ -69,7 +69,7 @@ func (m *Machine) release(a *app) {
 	m.write(a, OpRelease, func(rec *policy.AppRecord) { m.releaseInto(a, rec) })
 }
 
-// releaseInto frees the app in rec, and notes the start kind for the next instance.
+// releaseInto frees the app in rec, and notes the start type for the next instance.
 func (m *Machine) releaseInto(a *app, rec *policy.AppRecord) {
 	c := cmp.Or(a.claim, &claim{})
 	c.state = claimReleased
@@ -81,20 +81,20 @@ func (m *Machine) releaseInto(a *app, rec *policy.AppRecord) {
 	case !end.stopped && (end.failed || end.followUp == tryNextNode):
 		rec.Error = fmt.Sprintf("%s: %s", m.cfg.Self, end.reason)
 		if c.progress != startCompleted {
-			break // the next node inherits this claim's StartKind
+			break // the next node inherits this claim's StartType
 		}
-		rec.StartKind, rec.StartFrom = policy.StartNormal, ""
+		rec.StartType, rec.StartFrom = policy.StartNormal, ""
 		if a.tellsFailover() {
-			rec.StartKind, rec.StartFrom = policy.StartFailover, m.cfg.Self
+			rec.StartType, rec.StartFrom = policy.StartFailover, m.cfg.Self
 		}
 	case c.progress == startNotBegun || end.failed:
-		// The app never ran here, so the next node inherits this claim's StartKind.
+		// The app never ran here, so the next node inherits this claim's StartType.
 	case m.phase == PhaseClosing && a.tellsFailover():
-		rec.StartKind, rec.StartFrom = policy.StartFailover, m.cfg.Self
+		rec.StartType, rec.StartFrom = policy.StartFailover, m.cfg.Self
 	case end.stopped && rec.Want == policy.WantRun && rec.First == policy.FirstNone && m.passedOn(a) && m.phase == PhaseUp:
-		rec.StartKind, rec.StartFrom = policy.StartTakeover, m.cfg.Self
+		rec.StartType, rec.StartFrom = policy.StartTakeover, m.cfg.Self
 	default:
-		rec.StartKind, rec.StartFrom = policy.StartNormal, ""
+		rec.StartType, rec.StartFrom = policy.StartNormal, ""
 	}
 	if m.endStops(a, end) && rec.Want == policy.WantRun && rec.First == policy.FirstNone {
 		rec.Want, rec.Next = policy.WantStopped, policy.Slot{}

@@ -10,7 +10,7 @@ import (
 )
 
 func restarts(n int, backoff time.Duration) rigOption {
-	return config(func(c *Config) { c.Apps[0].Restart = Restart{Max: n, Within: time.Minute, Backoff: backoff} })
+	return config(func(c *Config) { c.Apps[0].Restart = policy.Restart{Max: n, Within: time.Minute, Backoff: backoff} })
 }
 
 func TestOwnerRecordsACompletedStart(t *testing.T) {
@@ -77,13 +77,13 @@ func TestOwnerRecordsACompletedStart(t *testing.T) {
 func released(rec *policy.AppRecord) {
 	rec.Owner = policy.Slot{Epoch: rec.Owner.Epoch, Nonce: rec.Owner.Nonce}
 	rec.From, rec.Since = n2, rigWall
-	rec.StartKind, rec.StartFrom = policy.StartTakeover, n2
+	rec.StartType, rec.StartFrom = policy.StartTakeover, n2
 }
 
 // exited is like released, but for an app that ended by itself or was stopped permanently.
 func exited(rec *policy.AppRecord) {
 	released(rec)
-	rec.StartKind, rec.StartFrom = policy.StartNormal, ""
+	rec.StartType, rec.StartFrom = policy.StartNormal, ""
 }
 
 func TestReleaseApp(t *testing.T) {
@@ -230,7 +230,7 @@ func TestReleaseApp(t *testing.T) {
 		r.step(StartFailed{Run: r.start().Run, Reason: "boom"})
 		r.wants(OpRelease, c, func(rec *policy.AppRecord) {
 			released(rec)
-			rec.StartKind, rec.StartFrom = policy.StartNormal, ""
+			rec.StartType, rec.StartFrom = policy.StartNormal, ""
 			rec.Want, rec.Error = policy.WantStopped, "n2@h: boom"
 		})
 		if err := r.answer(); err == nil || err.Kind != RefuseFailed {
@@ -266,7 +266,7 @@ func TestReleaseApp(t *testing.T) {
 		r.step(StartFailed{Run: r.start().Run, Reason: "boom"})
 		r.ok(r.wants(OpRelease, c, func(rec *policy.AppRecord) {
 			released(rec)
-			rec.StartKind, rec.StartFrom = policy.StartFailover, n1
+			rec.StartType, rec.StartFrom = policy.StartFailover, n1
 			rec.Error = "n2@h: boom"
 		}))
 		r.pass(failurePause - time.Second)
@@ -393,7 +393,7 @@ func TestCrashLoopMovesOrStopsTheApp(t *testing.T) {
 	t.Run("next_node: passed on, and not chosen again", func(t *testing.T) {
 		r := newRig(t, nextNode)
 		rec := crash(r)
-		if !rec.Owner.Empty() || rec.Want != policy.WantRun || rec.StartKind != policy.StartFailover || rec.StartFrom != n2 || rec.Error != "n2@h: crash loop: crash" {
+		if !rec.Owner.Empty() || rec.Want != policy.WantRun || rec.StartType != policy.StartFailover || rec.StartFrom != n2 || rec.Error != "n2@h: crash loop: crash" {
 			t.Errorf("A3 = %+v", rec)
 		}
 		if !slices.ContainsFunc(r.heartbeat.Apps, func(a AppHeartbeat) bool { return a.Unable == status.StandingFailed }) {

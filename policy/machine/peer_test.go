@@ -15,7 +15,7 @@ type peer struct {
 	process policy.Nonce
 	session policy.Session
 	n       uint64
-	phase   Phase
+	phase   NodePhase
 	app     AppHeartbeat
 	rec     policy.SessionRecord
 	rev     policy.Revision
@@ -144,7 +144,7 @@ func free(high policy.Epoch) policy.AppRecord {
 func ownedBy(p *peer, epoch policy.Epoch) policy.AppRecord {
 	return policy.AppRecord{
 		App: theApp, High: epoch, Want: policy.WantRun, Owner: p.slot(epoch), Phase: policy.PhaseRunning,
-		StartKind: policy.StartNormal,
+		StartType: policy.StartNormal,
 	}
 }
 
@@ -178,7 +178,7 @@ func (r *rig) starting() (StartApp, policy.Record) {
 }
 
 // owns makes the node the owner of a running app.
-func (r *rig) owns() (RunID, policy.Record) {
+func (r *rig) owns() (InstanceID, policy.Record) {
 	r.t.Helper()
 	s, _ := r.starting()
 	r.step(Started{Run: s.Run})

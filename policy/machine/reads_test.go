@@ -83,7 +83,7 @@ func TestOwnerReactsToRecordChanges(t *testing.T) {
 		r.ok(r.claims())
 		r.disk = nil
 		r.noStart()
-		c := r.edit(func(rec *policy.AppRecord) { rec.StartKind, rec.StartFrom = policy.StartFailover, n1 })
+		c := r.edit(func(rec *policy.AppRecord) { rec.StartType, rec.StartFrom = policy.StartFailover, n1 })
 		r.call(VerbPermit, permitted(false))
 		r.wants(OpRelease, c, func(rec *policy.AppRecord) {
 			rec.Owner = policy.Slot{Epoch: 5, Nonce: rec.Owner.Nonce}
@@ -106,14 +106,14 @@ func TestNextOwnerReactsToRecordChanges(t *testing.T) {
 		r.quiet()
 		c := r.edit(func(rec *policy.AppRecord) { // the owner has released the app
 			rec.Owner, rec.From = policy.Slot{}, n3
-			rec.StartKind, rec.StartFrom = policy.StartTakeover, n3
+			rec.StartType, rec.StartFrom = policy.StartTakeover, n3
 		})
 		r.noStart()
 		w := r.wants(OpClaim, c, func(rec *policy.AppRecord) {
 			r.claimWrite(policy.StartTakeover, r.peers[0])(rec)
 		})
 		r.ok(w)
-		if s := r.start(); s.Kind != policy.StartTakeover || s.From != n3 {
+		if s := r.start(); s.StartType != policy.StartTakeover || s.From != n3 {
 			t.Errorf("start = %+v", s)
 		}
 	})
@@ -335,7 +335,7 @@ func TestStartWhileTheOwnerIsDownIsNoFailover(t *testing.T) {
 	starts := func(t *testing.T, r *rig) {
 		t.Helper()
 		r.ok(r.write(OpClaim))
-		if s := r.start(); s.Kind != policy.StartNormal || s.From != "" {
+		if s := r.start(); s.StartType != policy.StartNormal || s.From != "" {
 			t.Errorf("start = %+v", s)
 		}
 		if countHistory(r, audit.Failover) != 0 {
@@ -394,7 +394,7 @@ func TestStartWhileTheOwnerIsDownIsNoFailover(t *testing.T) {
 		r.noWrite()
 		r.pass(2 * time.Second)
 		r.ok(r.write(OpClaim))
-		if s := r.start(); s.Kind != policy.StartFailover {
+		if s := r.start(); s.StartType != policy.StartFailover {
 			t.Errorf("start = %+v", s)
 		}
 	})

@@ -49,7 +49,7 @@ func (a *app) timedOut(r *run) runEnd {
 
 // Checked says that the condition of an instance has changed. The machine only shows it.
 type Checked struct {
-	Run       RunID
+	Run       InstanceID
 	Condition policy.Condition
 }
 

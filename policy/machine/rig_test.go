@@ -35,13 +35,13 @@ type rig struct {
 	reads     []Read
 	disk      []Remember
 	starts    []StartApp
-	stops     []RunID
-	kills     []RunID
+	stops     []InstanceID
+	kills     []InstanceID
 	proves    []Prove
 	replies   []Reply
 	history   []audit.Event
 	heartbeat Heartbeat // the latest full heartbeat
-	exit      *Exit
+	exit      *ExitNode
 }
 
 const (
@@ -166,7 +166,7 @@ func (r *rig) perform(actions []Action) {
 			r.replies = append(r.replies, a)
 		case Emit:
 			r.history = append(r.history, a.Event)
-		case Exit:
+		case ExitNode:
 			r.exit = &a
 		}
 	}
@@ -353,12 +353,12 @@ func (r *rig) noStart() {
 }
 
 // stopped expects exactly one pending graceful stop. It removes that action and returns the run's ID.
-func (r *rig) stopped() RunID { return r.one("stops", &r.stops) }
+func (r *rig) stopped() InstanceID { return r.one("stops", &r.stops) }
 
 // killed expects exactly one pending kill. It removes that action and returns the run's ID.
-func (r *rig) killed() RunID { return r.one("kills", &r.kills) }
+func (r *rig) killed() InstanceID { return r.one("kills", &r.kills) }
 
-func (r *rig) one(what string, ids *[]RunID) RunID {
+func (r *rig) one(what string, ids *[]InstanceID) InstanceID {
 	r.t.Helper()
 	if len(*ids) != 1 {
 		r.t.Fatalf("%s = %v, want one", what, *ids)

@@ -166,8 +166,8 @@ func TestNodeKillsItsAppsWhenItsSessionEnds(t *testing.T) {
 		if r.killed() != run || r.m.session.id != "" {
 			t.Error("went on")
 		}
-		if end := r.now.Add(r.lease().Late + r.lease().Kill); r.m.Doom() != end {
-			t.Errorf("ended from outside at %v, want %v", r.m.Doom(), end)
+		if end := r.now.Add(r.lease().Late + r.lease().Kill); r.m.KillDeadline() != end {
+			t.Errorf("ended from outside at %v, want %v", r.m.KillDeadline(), end)
 		}
 	})
 	t.Run("the node starts nothing under its old claims", func(t *testing.T) {
@@ -381,7 +381,7 @@ func TestOnlyAnIntactRecordAllowsAClaim(t *testing.T) {
 			c := r.store(bad)
 			w := r.wants(OpReassert, policy.Record{Rev: c.Rev}, func(rec *policy.AppRecord) {
 				rec.Want, rec.High, rec.Owner = policy.WantRun, 6, r.mySlot(6, "new")
-				rec.Phase, rec.StartKind, rec.Since = policy.PhaseRunning, policy.StartNormal, rigWall
+				rec.Phase, rec.StartType, rec.Since = policy.PhaseRunning, policy.StartNormal, rigWall
 				rec.Spec = r.spec.Version()
 			})
 			r.unknown(w)
@@ -412,7 +412,7 @@ func TestOnlyAnIntactRecordAllowsAClaim(t *testing.T) {
 		}
 	})
 	restarting := config(func(c *Config) {
-		c.Apps[0].Type, c.Apps[0].Restart = policy.Permanent, Restart{Max: 3, Within: time.Minute}
+		c.Apps[0].Type, c.Apps[0].Restart = policy.Permanent, policy.Restart{Max: 3, Within: time.Minute}
 	})
 	t.Run("no restart under a claim that may have been replaced", func(t *testing.T) {
 		r := newRig(t, restarting)

@@ -12,7 +12,7 @@ import (
 // run is one instance of the app on this node. It exists until all its processes are confirmed
 // gone.
 type run struct {
-	id      RunID
+	id      InstanceID
 	began   Instant
 	nonce   policy.Nonce // nonce of the claim under which the instance started
 	epoch   policy.Epoch
@@ -99,8 +99,8 @@ func (m *Machine) start(a *app, c *claim, phases []policy.Phase) {
 	a.run = &run{id: m.runSeq, began: m.now, nonce: c.nonce, epoch: c.epoch, claimed: c.epoch, session: c.session}
 	m.runs[a.run.id] = a
 	m.heartbeat.changed = true
-	m.emitRun(a, a.run, audit.AppStarting, string(c.startKind))
-	m.do(StartApp{Run: a.run.id, App: a.App, Session: c.session, Epoch: c.epoch, Kind: c.startKind, From: c.from, Phases: phases, HoldCleanup: len(m.later(a)) > 0})
+	m.emitRun(a, a.run, audit.AppStarting, string(c.startType))
+	m.do(StartApp{Run: a.run.id, App: a.App, Session: c.session, Epoch: c.epoch, StartType: c.startType, From: c.from, Phases: phases, HoldCleanup: len(m.later(a)) > 0})
 }
 
 // supervise stops an instance that has lost its right or its reason to run.
@@ -202,7 +202,7 @@ func (in Exited) apply(m *Machine) {
 }
 
 // runEnded handles the end of a run. All its processes are gone.
-func (m *Machine) runEnded(id RunID, e runEnd) {
+func (m *Machine) runEnded(id InstanceID, e runEnd) {
 	a := m.runs[id]
 	if a == nil {
 		return

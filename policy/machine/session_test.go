@@ -80,7 +80,7 @@ func TestRegisterSession(t *testing.T) {
 	})
 	t.Run("not in the barrier, not when hidden, not in an unknown bucket", func(t *testing.T) {
 		for _, opt := range []rigOption{
-			config(func(c *Config) { c.Sync = Sync{Mandatory: nodes(n1), Timeout: policy.Infinite, Defined: true} }),
+			config(func(c *Config) { c.Sync = policy.Sync{Mandatory: nodes(n1), Timeout: policy.Infinite, Defined: true} }),
 			config(func(c *Config) { c.Hidden = true }),
 			config(func(c *Config) { c.Memory = Memory{} }),
 		} {

@@ -140,7 +140,7 @@ func (m *Machine) requestStart(a *app) {
 			if a.order == orderStartAgain {
 				rec.First = policy.FirstGo
 			}
-			rec.StartKind, rec.StartFrom, rec.Pinned = policy.StartNormal, "", false
+			rec.StartType, rec.StartFrom, rec.Pinned = policy.StartNormal, "", false
 		}
 	})
 }

@@ -15,7 +15,7 @@ import (
 // Status is everything that a node reports. It is a copy that the caller may keep.
 type Status struct {
 	Node    node.Name
-	Phase   Phase
+	Phase   NodePhase
 	Detour  bool     // this node's usual server can't reach the records, but another one can
 	Waiting []string // what this node waits for, as readable text
 	Missing []node.Name
@@ -222,7 +222,7 @@ func (m *Machine) appStatus(a *app) status.App {
 	}
 	if a.rec != nil {
 		s.Epoch, s.Since = a.rec.Owner.Epoch, a.rec.Since
-		s.StartType, s.From = a.rec.StartKind, a.rec.StartFrom
+		s.StartType, s.From = a.rec.StartType, a.rec.StartFrom
 		s.Error = cmp.Or(a.rec.Error, s.Error)
 		if next := a.rec.Next; m.live(next) {
 			s.Next = next.Node

@@ -150,7 +150,7 @@ func startedFrom(first policy.First) func(*policy.AppRecord) {
 	return func(rec *policy.AppRecord) {
 		rec.Want, rec.First, rec.Since = policy.WantRun, first, rigWall
 		rec.Error, rec.Ended, rec.Pinned = "", nil, false
-		rec.StartKind, rec.StartFrom = policy.StartNormal, ""
+		rec.StartType, rec.StartFrom = policy.StartNormal, ""
 	}
 }
 
@@ -159,7 +159,7 @@ func TestStartIsWrittenToTheRecord(t *testing.T) {
 		rec := free(max(4, r.m.appOf[theApp].seen))
 		rec.Want, rec.Owner, rec.Error, rec.Pinned = policy.WantStopped, owner, "boom", true
 		rec.Ended = []policy.EndedNode{{Node: n3, At: 1}}
-		rec.StartKind, rec.StartFrom = policy.StartTakeover, n3
+		rec.StartType, rec.StartFrom = policy.StartTakeover, n3
 		return r.put(rec)
 	}
 	t.Run("not started here before: wait", func(t *testing.T) {

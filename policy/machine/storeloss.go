@@ -69,13 +69,13 @@ func (m *Machine) dropClaims(why string) {
 	}
 }
 
-// Doom returns when this process must be killed from outside if its distributed apps still run.
+// KillDeadline returns when this process must be killed from outside if its distributed apps still run.
 // That is the deadline plus Lease.Late, and plus Lease.Kill if the node is already killing them. It
 // returns 0 if no distributed app runs.
 //
 // The node gets Lease.Cleanup only step by step, and only when its apps are gone. If the node hangs, its
 // warden needs that time for the cleanups.
-func (m *Machine) Doom() Instant {
+func (m *Machine) KillDeadline() Instant {
 	switch {
 	case m.past.deadline == 0 || !m.anyDistributedRuns():
 		return 0

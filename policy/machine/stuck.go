@@ -14,7 +14,7 @@ import (
 // Stuck says that a process of an instance survives SIGKILL. Exited or StartFailed follows if the
 // process ever ends.
 type Stuck struct {
-	Run RunID
+	Run InstanceID
 	PID int
 }
 

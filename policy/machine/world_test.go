@@ -46,7 +46,7 @@ func newWorld(t testing.TB, pick func(int) int) *world {
 	spec := func(a policy.App, mode policy.TakeoverMode) *policy.Spec {
 		return &policy.Spec{App: a, Timeout: policy.Timeout(time.Second), Takeover: mode, Groups: groups}
 	}
-	restart := Restart{Max: 2, Within: time.Minute, Backoff: 100 * time.Millisecond}
+	restart := policy.Restart{Max: 2, Within: time.Minute, Backoff: 100 * time.Millisecond}
 	kinds := []policy.RestartType{policy.Temporary, policy.Transient, policy.Permanent}
 	files := &policy.SpecRecord{Digest: "d", Specs: []policy.Spec{*spec("ex", policy.Exclusive), *spec("never", policy.Never)}}
 	w.m = New(Config{
@@ -88,7 +88,7 @@ func (w *world) step(ev Input) {
 func (w *world) perform(actions []Action) {
 	for _, a := range actions {
 		if w.exit {
-			w.t.Fatalf("%T after Exit", a)
+			w.t.Fatalf("%T after ExitNode", a)
 		}
 		switch a := a.(type) {
 		case Write:
@@ -101,7 +101,7 @@ func (w *world) perform(actions []Action) {
 			w.started(a)
 		case Prove:
 			w.proves = append(w.proves, a)
-		case Exit:
+		case ExitNode:
 			w.exit = true
 		}
 	}
@@ -364,7 +364,7 @@ func (w *world) turnHeartbeat() {
 	w.heartbeats++
 	b := Heartbeat{
 		Node: n, Process: policy.Nonce(n), Session: w.session(n), N: w.heartbeats, Full: w.pick(4) > 0, Digest: "d",
-		Phase: []Phase{PhaseUp, PhaseUp, PhaseUp, PhaseSyncing, PhaseClosing, PhaseLeft}[w.pick(6)],
+		Phase: []NodePhase{PhaseUp, PhaseUp, PhaseUp, PhaseSyncing, PhaseClosing, PhaseLeft}[w.pick(6)],
 	}
 	for _, a := range []policy.App{"ex", "never"} {
 		b.Apps = append(b.Apps, AppHeartbeat{App: a, Started: w.pick(2) == 0, Unable: [...]status.Standing{"", "", "", status.StandingDenied, status.StandingFailed, status.StandingDisk}[w.pick(6)]})
@@ -389,7 +389,7 @@ func (w *world) turnOdd() {
 	case 6:
 		w.step(Wrote{Req: RequestID(w.pick(200)), Outcome: policy.OutcomeUnknown})
 	case 7:
-		w.step(Exited{Run: 1000 + RunID(w.pick(100))})
+		w.step(Exited{Run: 1000 + InstanceID(w.pick(100))})
 	case 8:
 		if p, ok := take(w, &w.proves); ok {
 			w.step(Proved{Node: p.Record.Node, Process: p.Record.Process, Gone: w.pick(2) == 0})

@@ -179,7 +179,7 @@ type App struct {
 	State      AppState           `json:"state"`
 	Node       node.Name          `json:"node"`
 	Epoch      policy.Epoch       `json:"epoch"`
-	StartType  policy.StartKind   `json:"start_type"`
+	StartType  policy.StartType   `json:"start_type"`
 	From       node.Name          `json:"from"`
 	Since      policy.Time        `json:"since"`
 	FailoverAt policy.Time        `json:"failover_at"` // during a failover with a finite failover timeout

@@ -46,7 +46,7 @@ func commandStarts(t *testing.T, n int, ready bool) (times []time.Duration) {
 		case <-i.Started():
 			times = append(times, time.Since(begin))
 		case <-i.Done():
-			t.Fatal(i.Exit().Reason)
+			t.Fatal(i.Result().Reason)
 		}
 		<-i.Done()
 	}

@@ -31,8 +31,8 @@ func TestInProcessNodesFailOverAndTakeOver(t *testing.T) {
 	}
 	wg.Wait()
 	t.Logf("first owner after %v", time.Since(begin))
-	if e := c.j.last(); e.node != "node1" || e.s.Kind != policy.StartNormal {
-		t.Fatalf("runs on %s as %s, want node1, normal", e.node, e.s.Kind)
+	if e := c.j.last(); e.node != "node1" || e.s.StartType != policy.StartNormal {
+		t.Fatalf("runs on %s as %s, want node1, normal", e.node, e.s.StartType)
 	}
 	c.ready("myapp")
 	stopped := time.Now()
@@ -40,16 +40,16 @@ func TestInProcessNodesFailOverAndTakeOver(t *testing.T) {
 		t.Fatalf("node1 ended with %+v", e)
 	}
 	c.eventually("failover", func() bool { return len(c.j.running()) == 1 })
-	if e := c.j.last(); e.node == "node1" || e.s.Kind != policy.StartFailover || e.at.Sub(stopped) < 2*time.Second {
-		t.Fatalf("failover to %s as %s after %v", e.node, e.s.Kind, e.at.Sub(stopped))
+	if e := c.j.last(); e.node == "node1" || e.s.StartType != policy.StartFailover || e.at.Sub(stopped) < 2*time.Second {
+		t.Fatalf("failover to %s as %s after %v", e.node, e.s.StartType, e.at.Sub(stopped))
 	}
 	n := c.boot("node1")
 	<-n.Connected()
 	if err := n.StartApp(ctx, "myapp", ""); err != nil {
 		t.Fatal(err)
 	}
-	if e := c.j.last(); e.node != "node1" || e.s.Kind != policy.StartTakeover {
-		t.Fatalf("after the return it runs on %s as %s", e.node, e.s.Kind)
+	if e := c.j.last(); e.node != "node1" || e.s.StartType != policy.StartTakeover {
+		t.Fatalf("after the return it runs on %s as %s", e.node, e.s.StartType)
 	}
 	if c.j.mostAtOnce() != 1 {
 		t.Fatalf("%d instances at once", c.j.mostAtOnce())

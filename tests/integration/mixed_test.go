@@ -140,7 +140,7 @@ func (m *mixed) takeover(t *testing.T) {
 		t.Fatalf("happened %v, want %v", steps, want)
 	}
 	first, second := m.j.of("moved")[0].s, m.j.of("moved")[2].s
-	if second.Kind != policy.StartTakeover || second.From != "node1@lxw" || second.Epoch <= first.Epoch {
+	if second.StartType != policy.StartTakeover || second.From != "node1@lxw" || second.Epoch <= first.Epoch {
 		t.Errorf("the new instance was told %+v after %+v", second, first)
 	}
 	if err := m.nodes["node2"].n.Takeover(t.Context(), "moved", ""); !errors.Is(err, manager.ErrAlreadyRunningLocally) {
@@ -279,7 +279,7 @@ func (m *mixed) clientLeaves(t *testing.T) {
 	m.eventually("failover", func() bool { return len(m.j.running("byclient")) == 1 })
 	all := m.j.of("byclient")
 	last := all[len(all)-1]
-	if last.s.Kind != policy.StartFailover || last.s.From != "node4@lxw" || last.at.Sub(begin) < 500*time.Millisecond {
+	if last.s.StartType != policy.StartFailover || last.s.From != "node4@lxw" || last.at.Sub(begin) < 500*time.Millisecond {
 		t.Errorf("started after %v with %+v", last.at.Sub(begin), last.s)
 	}
 	m.until("node1 shows that node4 has left", "node1", func(d manager.ClusterStatus) bool {

@@ -81,7 +81,7 @@ func appWrite(app policy.App, owner node.Name, epoch policy.Epoch, expect policy
 			Owner: policy.Slot{Node: owner, Session: "s-" + policy.Session(owner), SRev: 7, Nonce: "n1", Epoch: epoch},
 			Phase: policy.PhaseStarting, High: epoch, Want: policy.WantRun,
 			Next:  policy.Slot{Node: "n3@h", Session: "s3", SRev: 8, Command: true},
-			Error: "exit <1>", StartKind: policy.StartFailover, StartFrom: "n2@h", Since: 1767366245123,
+			Error: "exit <1>", StartType: policy.StartFailover, StartFrom: "n2@h", Since: 1767366245123,
 			Ended: []policy.EndedNode{{Node: "n2@h", At: 1767366245000}},
 		}},
 		Expect: expect,

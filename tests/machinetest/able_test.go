@@ -89,7 +89,7 @@ func TestNodeWithAFullDiskStartsNoApp(t *testing.T) {
 // Nobody waits for a better node that never leaves its barrier.
 func TestNodeStuckInItsBarrierIsNotWaitedFor(t *testing.T) {
 	c := newCluster(t, "n1@h", "n2@h", "n3@h")
-	c.node("n1").sync = &machine.Sync{Mandatory: []node.Name{"gone@h"}, Timeout: policy.Infinite, Defined: true}
+	c.node("n1").sync = &policy.Sync{Mandatory: []node.Name{"gone@h"}, Timeout: policy.Infinite, Defined: true}
 	for _, n := range c.nodes {
 		n.boot()
 	}
@@ -115,7 +115,7 @@ func TestFailedStartExcludesANodeOnlyForAWhile(t *testing.T) {
 
 // If the app can start nowhere, the nodes keep trying, with growing pauses.
 func TestPausesBetweenFailedStartsGrow(t *testing.T) {
-	c := threeNodes(t, machine.Restart{}, "n1", "n2")
+	c := threeNodes(t, policy.Restart{}, "n1", "n2")
 	starts := 0
 	c.see = func(s Seen) {
 		if s.What == SeenStart && s.Node == "n2@h" {
@@ -142,7 +142,7 @@ func TestPausesBetweenFailedStartsGrow(t *testing.T) {
 // The app could start nowhere for a long time, so all nodes have failed many times. When it runs again
 // on one node, the others soon become standbys again.
 func TestBackoffOfFailedNodesShrinksWhenTheAppRuns(t *testing.T) {
-	c := threeNodes(t, machine.Restart{}, "n1", "n2", "n3")
+	c := threeNodes(t, policy.Restart{}, "n1", "n2", "n3")
 	for _, n := range c.nodes {
 		n.failStart = 1000
 	}

@@ -22,7 +22,7 @@ type cluster struct {
 	spec  policy.Spec
 	lease policy.Lease
 	kind  policy.RestartType
-	sync  machine.Sync
+	sync  policy.Sync
 	conf  func(*machine.Config)
 	apps  []machine.AppConfig // if set, replaces the single app that cluster.spec describes
 
@@ -51,12 +51,12 @@ type testNode struct {
 	memory  machine.Memory
 	host    policy.Host
 	process policy.Nonce
-	runs    map[machine.RunID]*testRun
-	exit    *machine.Exit
+	runs    map[machine.InstanceID]*testRun
+	exit    *machine.ExitNode
 	calls   int
 	hidden  bool
 	denied  bool          // the node boots without permission to run the app
-	sync    *machine.Sync // this node's barrier settings; nil means the cluster's settings
+	sync    *policy.Sync  // this node's barrier settings; nil means the cluster's settings
 	files   []policy.Spec // the config files for the node's next boot; nil means the cluster's files
 	old     bool          // runs an older version, which must not touch the app records of newer nodes
 
@@ -135,7 +135,7 @@ func (c *cluster) newID() string {
 func (n *testNode) boot() {
 	c := n.c
 	n.process = policy.Nonce("agent-" + c.newID())
-	n.runs = map[machine.RunID]*testRun{}
+	n.runs = map[machine.InstanceID]*testRun{}
 	n.exit, n.cut, n.up, n.frozen = nil, false, false, false
 	cfg := machine.Config{
 		Self: n.name, Process: n.process, Host: n.host, PID: 1, Lease: c.lease, Sync: c.sync, Cluster: "c", Specification: n.specification(),
@@ -301,7 +301,7 @@ func (n *testNode) perform(a machine.Action) {
 		c.saw(Seen{What: SeenReply, Node: n.name, Call: a.ID, Err: a.Err})
 	case machine.Emit:
 		c.tell("%s %s", n.name.Base(), eventText(a.Event))
-	case machine.Exit:
+	case machine.ExitNode:
 		c.tell("%s exit %d: %s", n.name.Base(), a.Code, a.Reason)
 		n.exit = &a
 		n.kill()
@@ -418,7 +418,7 @@ func (n *testNode) after(d time.Duration, do func()) {
 func (n *testNode) start(a machine.StartApp) {
 	r := &testRun{start: a}
 	n.runs[a.Run] = r
-	n.c.tell("%s START %s %s from=%s epoch=%d", n.name.Base(), a.App, a.Kind, a.From.Base(), a.Epoch)
+	n.c.tell("%s START %s %s from=%s epoch=%d", n.name.Base(), a.App, a.StartType, a.From.Base(), a.Epoch)
 	n.sawApp(SeenStart, a)
 	slow := n.slowStart + n.slowStarts[a.App]
 	if n.failStart > 0 || slices.Contains(n.failing, a.App) {
@@ -437,7 +437,7 @@ func (n *testNode) start(a machine.StartApp) {
 	n.after(slow, func() {
 		if r.up = !r.gone; r.up {
 			for _, p := range a.Phases {
-				n.c.saw(Seen{What: SeenPhase, Node: n.name, App: a.App, Kind: a.Kind, From: a.From, Phase: p})
+				n.c.saw(Seen{What: SeenPhase, Node: n.name, App: a.App, StartType: a.StartType, From: a.From, Phase: p})
 			}
 			n.sawApp(SeenStarted, a)
 		}
@@ -445,7 +445,7 @@ func (n *testNode) start(a machine.StartApp) {
 	})
 }
 
-func (n *testNode) stopRun(id machine.RunID, d time.Duration, normal bool) {
+func (n *testNode) stopRun(id machine.InstanceID, d time.Duration, normal bool) {
 	r := n.runs[id]
 	if r == nil || r.gone {
 		return
@@ -479,8 +479,8 @@ func (n *testNode) crash(app policy.App, normal bool) {
 	}
 }
 
-func (n *testNode) runIDs() []machine.RunID {
-	var ids []machine.RunID
+func (n *testNode) runIDs() []machine.InstanceID {
+	var ids []machine.InstanceID
 	for id, r := range n.runs {
 		if !r.gone {
 			ids = append(ids, id)

@@ -10,16 +10,16 @@ import (
 	"github.com/regent/regent/policy/status"
 )
 
-var often = machine.Restart{Max: 3, Within: 5 * time.Second, Backoff: 200 * time.Millisecond}
+var often = policy.Restart{Max: 3, Within: 5 * time.Second, Backoff: 200 * time.Millisecond}
 
 // threeNodes makes a cluster with one app on n1, n2 and n3, in this order of priority. It starts the app
 // on the given nodes.
-func threeNodes(t *testing.T, restart machine.Restart, start ...string) *cluster {
+func threeNodes(t *testing.T, restart policy.Restart, start ...string) *cluster {
 	return threeNodesWith(t, func(*policy.Spec) {}, restart, start...)
 }
 
 // threeNodesWith is like threeNodes, but changes the app's specification before the nodes boot.
-func threeNodesWith(t *testing.T, change func(*policy.Spec), restart machine.Restart, start ...string) *cluster {
+func threeNodesWith(t *testing.T, change func(*policy.Spec), restart policy.Restart, start ...string) *cluster {
 	h1, h2, h3 := node.Name("n1@h"), node.Name("n2@h"), node.Name("n3@h")
 	c := newCluster(t, h1, h2, h3)
 	c.spec.Groups = [][]node.Name{{h1}, {h2}, {h3}}
@@ -83,8 +83,8 @@ func TestFailedRestartCountsAsACrash(t *testing.T) {
 	c.node("n1").crash("", false)
 	c.run(time.Minute)
 	c.runsOn(t, "n2")
-	if a := c.records[policy.AppKey("myapp")].App; a.StartKind != policy.StartFailover || a.StartFrom != "n1@h" {
-		t.Errorf("n2 is told {%s, %s}, though n1 ran it", a.StartKind, a.StartFrom)
+	if a := c.records[policy.AppKey("myapp")].App; a.StartType != policy.StartFailover || a.StartFrom != "n1@h" {
+		t.Errorf("n2 is told {%s, %s}, though n1 ran it", a.StartType, a.StartFrom)
 	}
 }
 
@@ -143,7 +143,7 @@ func TestLostAnswerDoesNotChangeCrashHandling(t *testing.T) {
 // Two nodes get a takeover command at the same time, while the old instance stops slowly. The later
 // command wins, and then the app stays there.
 func TestLaterOfTwoTakeoversWins(t *testing.T) {
-	c := threeNodes(t, machine.Restart{}, "n1", "n2", "n3")
+	c := threeNodes(t, policy.Restart{}, "n1", "n2", "n3")
 	c.node("n1").slowStop = 5 * time.Second
 	c.node("n2").step(machine.Command{ID: 90, Verb: machine.VerbTakeover, App: "myapp"})
 	c.node("n3").step(machine.Command{ID: 91, Verb: machine.VerbTakeover, App: "myapp"})
@@ -158,7 +158,7 @@ func TestLaterOfTwoTakeoversWins(t *testing.T) {
 
 // A stop and a start reset the app's restart count, even if the app was waiting for a restart.
 func TestStopAndStartResetTheCrashCount(t *testing.T) {
-	c := threeNodes(t, machine.Restart{Max: 1, Within: 5 * time.Second, Backoff: time.Minute}, "n1", "n2", "n3")
+	c := threeNodes(t, policy.Restart{Max: 1, Within: 5 * time.Second, Backoff: time.Minute}, "n1", "n2", "n3")
 	c.node("n1").crash("", false)
 	c.run(time.Second)
 	c.node("n1").call(machine.Command{Verb: machine.VerbStop, App: "myapp"})
@@ -172,7 +172,7 @@ func TestStopAndStartResetTheCrashCount(t *testing.T) {
 
 // Status must not show an app as running while it waits for its restart after a crash.
 func TestCrashedAppIsNotShownAsRunning(t *testing.T) {
-	c := threeNodes(t, machine.Restart{Max: 3, Within: time.Hour, Backoff: 5 * time.Minute}, "n1", "n2", "n3")
+	c := threeNodes(t, policy.Restart{Max: 3, Within: time.Hour, Backoff: 5 * time.Minute}, "n1", "n2", "n3")
 	for _, want := range []status.AppState{status.AppRunning, status.AppBackoff} {
 		for _, n := range c.nodes {
 			if a := n.m.Status().Apps[0]; a.State != want {
@@ -283,7 +283,7 @@ func TestAppCanBeMovedAfterAFailedRestart(t *testing.T) {
 		withAndWithout(t, "a failed restart before "+string(move.Verb), func(t *testing.T, fails bool) {
 			app := startedAtBoot(distributedApp(myappSpec))
 			app.Spec.OnCrashLoop = policy.CrashStop
-			app.Restart = machine.Restart{Max: 10, Within: time.Minute, Backoff: 5 * time.Second}
+			app.Restart = policy.Restart{Max: 10, Within: time.Minute, Backoff: 5 * time.Second}
 			c := clusterWith(t, app)
 			c.bootAll()
 			if fails {

@@ -71,7 +71,7 @@ func TestPausesOfACrashLoopGrowAndGoBack(t *testing.T) {
 
 func TestResetCommandEndsEveryBackoff(t *testing.T) {
 	t.Parallel()
-	for _, restart := range []machine.Restart{{}, {Max: 1, Within: time.Hour, Backoff: time.Hour}} {
+	for _, restart := range []policy.Restart{{}, {Max: 1, Within: time.Hour, Backoff: time.Hour}} {
 		c := threeNodes(t, restart, "n1", "n2", "n3")
 		for range 2 {
 			c.crashFor(time.Second)
@@ -120,7 +120,7 @@ func TestAppIsBlockedWithoutTheStore(t *testing.T) {
 // The app runs longer than restart.within each time, so it never is in a crash loop.
 func TestPausesGrowBetweenSlowCrashes(t *testing.T) {
 	t.Parallel()
-	c := threeNodes(t, machine.Restart{Max: 3, Within: 5 * time.Second, Backoff: time.Second, KeepGrowing: true}, "n1", "n2", "n3")
+	c := threeNodes(t, policy.Restart{Max: 3, Within: 5 * time.Second, Backoff: time.Second, KeepGrowing: true}, "n1", "n2", "n3")
 	for range 2 {
 		for i := range 4 {
 			c.node("n1").crash("", false)

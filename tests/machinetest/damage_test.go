@@ -61,7 +61,7 @@ func TestDamageDuringAStopStartsNoSecondCopy(t *testing.T) {
 // The owner runs an older version, and its app waits for a restart after a crash. A newer node has
 // rewritten the damaged record and runs the app.
 func TestOldOwnerDoesNotRestartBesideNewer(t *testing.T) {
-	c := threeNodes(t, machine.Restart{Max: 3, Within: time.Hour, Backoff: 20 * time.Second})
+	c := threeNodes(t, policy.Restart{Max: 3, Within: time.Hour, Backoff: 20 * time.Second})
 	for _, n := range c.nodes {
 		n.old = true
 	}
@@ -226,7 +226,7 @@ func TestStatusShowsTheEpochOfTheInstance(t *testing.T) {
 // The app runs on n2, since it can't start on n1. After the bucket is lost, the next start must not be
 // treated as the app's first start.
 func TestFailedStartAfterALostBucketTriesTheNextNode(t *testing.T) {
-	c := threeNodes(t, machine.Restart{}, "n1", "n2", "n3")
+	c := threeNodes(t, policy.Restart{}, "n1", "n2", "n3")
 	c.node("n1").failStart = 1000
 	c.node("n1").crash("", false)
 	c.run(time.Minute)

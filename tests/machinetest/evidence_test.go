@@ -278,7 +278,7 @@ func TestCutOffNodeStartsNoLocalCopyAfterItsBarrier(t *testing.T) {
 		c.bootAll()
 		c.stopAll()
 		n3 := c.node("n3")
-		n3.sync = &machine.Sync{Optional: []node.Name{"gone@h"}, Timeout: policy.Timeout(time.Minute), Defined: true}
+		n3.sync = &policy.Sync{Optional: []node.Name{"gone@h"}, Timeout: policy.Timeout(time.Minute), Defined: true}
 		n3.reboot()
 		if cut {
 			n3.disconnect()

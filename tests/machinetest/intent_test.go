@@ -101,7 +101,7 @@ func TestTimedOutStopsChangeNothing(t *testing.T) {
 func TestStartInTheBarrierDoesNotCancelTheStartAtBoot(t *testing.T) {
 	withAndWithout(t, "a start by hand", func(t *testing.T, manual bool) {
 		c := clusterWith(t, startedAtBoot(distributedApp(specOf("myapp", "n1", "n2"))))
-		c.sync = machine.Sync{Optional: []node.Name{"n2@h", "n3@h"}, Timeout: policy.Timeout(5 * time.Second), Defined: true}
+		c.sync = policy.Sync{Optional: []node.Name{"n2@h", "n3@h"}, Timeout: policy.Timeout(5 * time.Second), Defined: true}
 		c.voters = 3
 		c.bootAll()
 		c.powerOff()
@@ -142,7 +142,7 @@ func TestTimedOutCommandDoesNotClearAFailedStart(t *testing.T) {
 // A takeover with the restart type permanent times out. The app stays temporary, so no node exits when
 // the app ends.
 func TestTimedOutTakeoverKeepsTheRestartType(t *testing.T) {
-	c := threeNodes(t, machine.Restart{}, "n1", "n2", "n3")
+	c := threeNodes(t, policy.Restart{}, "n1", "n2", "n3")
 	n2 := c.node("n2")
 	n2.disconnect()
 	n2.call(machine.Command{Verb: machine.VerbTakeover, App: "myapp", Type: policy.Permanent})

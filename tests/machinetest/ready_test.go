@@ -13,7 +13,7 @@ import (
 )
 
 func withStartLimit(t *testing.T, a machine.AppConfig, limit time.Duration) *cluster {
-	a.StartLimit, a.Restart = limit, machine.Restart{Max: 2, Within: 5 * time.Second}
+	a.StartLimit, a.Restart = limit, policy.Restart{Max: 2, Within: 5 * time.Second}
 	return clusterWith(t, startedAtBoot(a))
 }
 
@@ -82,7 +82,7 @@ func TestHangsAreACrashLoop(t *testing.T) {
 
 // endingEarly starts an app whose program ends with this status before it is ready, on all nodes.
 func endingEarly(t *testing.T, app machine.AppConfig, exitStatus int) *cluster {
-	app.StartLimit, app.Restart = time.Minute, machine.Restart{Max: 2, Within: 5 * time.Second, Backoff: 100 * time.Millisecond}
+	app.StartLimit, app.Restart = time.Minute, policy.Restart{Max: 2, Within: 5 * time.Second, Backoff: 100 * time.Millisecond}
 	c := clusterWith(t, app)
 	for _, n := range c.nodes {
 		n.failing, n.earlyExit, n.slowStart = []policy.App{"myapp"}, &exitStatus, 50*time.Millisecond

@@ -141,7 +141,7 @@ func TestStartAtBootWorksWithOutdatedFiles(t *testing.T) {
 // must not start, because the nodes read the applied specification while they wait in the barrier.
 func TestRemovedAppStaysRemoved(t *testing.T) {
 	c := clusterWith(t, distributedApp(baseSpec), startedAtBoot(distributedApp(myappSpec)))
-	c.sync = machine.Sync{Optional: []node.Name{"n1@h", "n2@h", "n3@h"}, Timeout: policy.Timeout(5 * time.Second), Defined: true}
+	c.sync = policy.Sync{Optional: []node.Name{"n1@h", "n2@h", "n3@h"}, Timeout: policy.Timeout(5 * time.Second), Defined: true}
 	c.bootAll()
 	c.stopAll()
 	c.applyAt("n1", baseSpec)

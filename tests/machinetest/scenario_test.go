@@ -67,7 +67,7 @@ func scenarioCluster(t *testing.T, d *datadriven.TestData) *cluster {
 				n.host = policy.Host{MachineID: "m", BootID: "b"}
 			}
 		case "barrier":
-			c.sync = machine.Sync{Mandatory: names, Timeout: policy.Timeout(duration(t, v)), Defined: true}
+			c.sync = policy.Sync{Mandatory: names, Timeout: policy.Timeout(duration(t, v)), Defined: true}
 		case "classic":
 			c.spec.FullStart = false
 		default:
@@ -118,7 +118,7 @@ func scenarioApp(t *testing.T, c *cluster, d *datadriven.TestData) {
 
 // scenarioBarrier gives nodes their own sync lists, from their next boot.
 func scenarioBarrier(t *testing.T, c *cluster, d *datadriven.TestData) {
-	var s machine.Sync
+	var s policy.Sync
 	var on []*testNode
 	names := func(vals []string) (list []node.Name) {
 		for _, v := range vals {

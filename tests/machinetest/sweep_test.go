@@ -63,7 +63,7 @@ func wrongInApp(r *policy.AppRecord, other *policy.SessionRecord) []wrongValue {
 		wrong("pinned", &r.Pinned, !r.Pinned),
 		wrong("ended", &r.Ended, []policy.EndedNode{{Node: "junk"}}, []policy.EndedNode{{Node: "n1@h", At: r.Since, Failed: true}}),
 		wrong("spec", &r.Spec, "", "junk"),
-		wrong("start_type", &r.StartKind, "", "junk"),
+		wrong("start_type", &r.StartType, "", "junk"),
 		wrong("start_from", &r.StartFrom, "", "junk"),
 		wrong("since", &r.Since, 0, 1<<47),
 		wrong("error", &r.Error, "junk"),

@@ -81,7 +81,7 @@ func TestCommandsActOnTheGroup(t *testing.T) {
 func TestCrashLoopOfOneMemberAffectsTheWholeGroup(t *testing.T) {
 	for setting, want := range map[policy.CrashLoop]string{policy.CrashNextNode: groupToN2, policy.CrashEndNode: groupToN2, policy.CrashStop: "-myapp@n1 -vip@n1"} {
 		g := bootGroup(t, func(_ *cluster, a *machine.AppConfig) {
-			a.Spec.OnCrashLoop, a.Restart = setting, machine.Restart{Max: 1, Within: time.Minute}
+			a.Spec.OnCrashLoop, a.Restart = setting, policy.Restart{Max: 1, Within: time.Minute}
 		})
 		g.wantSteps(groupOnN1)
 		g.node("n1").crash("myapp", false)
@@ -130,7 +130,7 @@ func TestAfterSettingAffectsOnlyTheStartOrder(t *testing.T) {
 // The follower may not restart at all, so its stops must not count as crashes.
 func TestLaterMembersRestartWithAnEarlierOne(t *testing.T) {
 	g := bootGroup(t, func(c *cluster, _ *machine.AppConfig) {
-		c.apps[1].Restart = machine.Restart{Max: 9, Within: time.Minute}
+		c.apps[1].Restart = policy.Restart{Max: 9, Within: time.Minute}
 	})
 	n1 := g.node("n1")
 	g.wantSteps(groupOnN1)
@@ -150,7 +150,7 @@ func TestLaterMembersRestartWithAnEarlierOne(t *testing.T) {
 }
 
 func TestSlowCleanupHidesNoCrashLoop(t *testing.T) {
-	c := threeNodes(t, machine.Restart{Max: 2, Within: time.Second}, "n1", "n2", "n3")
+	c := threeNodes(t, policy.Restart{Max: 2, Within: time.Second}, "n1", "n2", "n3")
 	n1 := c.node("n1")
 	n1.slowStop = time.Hour
 	for range 3 {

@@ -86,7 +86,7 @@ func TestSlowStopDelaysNoOtherApp(t *testing.T) {
 // After a power failure all nodes start the app at boot. The first start fails on each, because
 // something that the app needs comes a few seconds later.
 func TestStartAtBootIsTriedAgain(t *testing.T) {
-	c := threeNodes(t, machine.Restart{}, "n1", "n2", "n3")
+	c := threeNodes(t, policy.Restart{}, "n1", "n2", "n3")
 	for _, n := range c.nodes {
 		n.kill()
 	}

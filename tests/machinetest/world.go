@@ -16,14 +16,14 @@ type World struct{ c *cluster }
 
 // Seen is an event that can be observed from outside a node.
 type Seen struct {
-	What SeenKind
-	Node node.Name
-	App  policy.App
-	Kind policy.StartKind
-	From node.Name
-	Call machine.CallID
-	Err  *machine.Refusal // the error, if the event is a reply
-	Code int              // the exit code, if the event is an exit
+	What      SeenKind
+	Node      node.Name
+	App       policy.App
+	StartType policy.StartType
+	From      node.Name
+	Call      machine.CallID
+	Err       *machine.Refusal // the error, if the event is a reply
+	Code      int              // the exit code, if the event is an exit
 
 	Phase policy.Phase
 }
@@ -161,7 +161,7 @@ func (c *cluster) saw(s Seen) {
 
 // sawApp reports what happened to an instance.
 func (n *testNode) sawApp(what SeenKind, s machine.StartApp) {
-	n.c.saw(Seen{What: what, Node: n.name, App: s.App, Kind: s.Kind, From: s.From})
+	n.c.saw(Seen{What: what, Node: n.name, App: s.App, StartType: s.StartType, From: s.From})
 }
 
 // watchUp reports when a node has passed its barrier.

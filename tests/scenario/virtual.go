@@ -74,7 +74,7 @@ func (w *virtual) configure(cfg *machine.Config) {
 	}
 	cfg.Specification = applied(c.Specs)
 	cfg.Apps, cfg.NewCluster = appsOf(c), w.alone
-	cfg.Sync = machine.Sync{Mandatory: c.Sync.Mandatory, Optional: c.Sync.Optional, Timeout: c.Sync.Timeout, Defined: c.Sync.Defined}
+	cfg.Sync = c.Sync
 	cfg.FirstBoot = c.Nodes()
 }
 
@@ -165,7 +165,7 @@ func (w *virtual) see(s machinetest.Seen) {
 		machinetest.SeenUp: NodeUp, machinetest.SeenExit: NodeEnds, machinetest.SeenKilled: NodeEnds, machinetest.SeenFenced: NodeEnds, machinetest.SeenStart: AppStart,
 		machinetest.SeenPhase: AppPhase, machinetest.SeenStarted: AppStarted, machinetest.SeenFailed: AppFailed, machinetest.SeenStop: AppPrep, machinetest.SeenGone: AppEnds, machinetest.SeenReply: Reply,
 	}
-	e := Event{At: w.Now(), Kind: kinds[s.What], Node: s.Node.Base(), App: string(s.App), Word: string(s.Kind)}
+	e := Event{At: w.Now(), Kind: kinds[s.What], Node: s.Node.Base(), App: string(s.App), Word: string(s.StartType)}
 	if s.From != "" {
 		e.From = s.From.Base()
 	}

@@ -15,7 +15,7 @@ type run struct {
 	id          uint64
 	node        *simNode
 	pid         checkers.PID
-	run         machine.RunID
+	run         machine.InstanceID
 	app         policy.App
 	session     policy.Session
 	epoch       policy.Epoch
@@ -95,7 +95,7 @@ func (w *World) exec(r *run) {
 
 func (w *World) countStart(act machine.StartApp) {
 	w.Stats.Starts++
-	switch act.Kind {
+	switch act.StartType {
 	case policy.StartFailover:
 		w.Stats.Failovers++
 	case policy.StartTakeover:
@@ -192,7 +192,7 @@ func (w *World) exitInput(r *run) machine.Input {
 	return machine.StartFailed{Run: r.run, Reason: "no", NeverReady: r.id%3 == 0, Status: int(r.id % 5)}
 }
 
-func (w *World) runOf(a *simNode, id machine.RunID) *run {
+func (w *World) runOf(a *simNode, id machine.InstanceID) *run {
 	for _, r := range a.runs {
 		if r.run == id && r.pid == a.pid {
 			return r
@@ -203,7 +203,7 @@ func (w *World) runOf(a *simNode, id machine.RunID) *run {
 
 // stopApp asks an instance to stop. An instance that ignores the request is killed after the stop
 // timeout.
-func (w *World) stopApp(a *simNode, id machine.RunID) {
+func (w *World) stopApp(a *simNode, id machine.InstanceID) {
 	r := w.runOf(a, id)
 	if r == nil || r.killed {
 		return
@@ -223,7 +223,7 @@ func (w *World) stopApp(a *simNode, id machine.RunID) {
 	w.plan(r, d, endStopped)
 }
 
-func (w *World) killApp(a *simNode, id machine.RunID) {
+func (w *World) killApp(a *simNode, id machine.InstanceID) {
 	r := w.runOf(a, id)
 	if r == nil || r.killed {
 		return

@@ -255,7 +255,7 @@ func (w *World) strikePause(a *simNode) {
 		return
 	}
 	w.Stats.Pauses++
-	pid, doom := a.pid, a.doom
+	pid, killDeadline := a.pid, a.killDeadline
 	a.frozen, a.paused = true, true
 	w.stands(a, true)
 	w.after(w.faulty.scale(150*time.Millisecond, 3*w.Knobs.leaseMax()), func() {
@@ -263,8 +263,8 @@ func (w *World) strikePause(a *simNode) {
 			w.wake(a)
 		}
 	})
-	if doom != 0 {
-		w.after(a.host.clock.when(doom)-w.now, func() {
+	if killDeadline != 0 {
+		w.after(a.host.clock.when(killDeadline)-w.now, func() {
 			if a.pid == pid && a.paused && !a.host.frozen {
 				w.killNode(a, pid)
 			}

@@ -9,7 +9,6 @@ import (
 	"time"
 
 	"github.com/regent/regent/policy"
-	"github.com/regent/regent/policy/machine"
 	"github.com/regent/regent/policy/node"
 )
 
@@ -23,7 +22,7 @@ type Knobs struct {
 	Specs      []*policy.Spec
 	Apps       []AppKnobs
 	AutoStart  [][]bool // by node and app: started at boot
-	Sync       machine.Sync
+	Sync       policy.Sync
 	Audit      time.Duration // time between two comparisons of a node's view with the store
 	Round      time.Duration // approximate length of a period with faults
 	Turn       time.Duration // how long events wait for a node's loop; 0: no wait
@@ -55,7 +54,7 @@ type AppKnobs struct {
 	CrashLoopGiven bool // on_crash_loop is set and overrides Type
 
 	Type      policy.RestartType
-	Restart   machine.Restart
+	Restart   policy.Restart
 	StartMax  time.Duration
 	StopMax   time.Duration // the stop timeout, after which the app is killed
 	FailStart float64
@@ -254,7 +253,7 @@ func (k *Knobs) drawApp(c chance, i int) {
 	})
 	a := AppKnobs{
 		Type:     pick(c, policy.Temporary, policy.Temporary, policy.Transient, policy.Permanent, policy.Permanent),
-		Restart:  machine.Restart{Max: c.IntN(4), Within: c.scale(time.Second, time.Minute), Backoff: c.upTo(time.Second), Jitter: 0.2},
+		Restart:  policy.Restart{Max: c.IntN(4), Within: c.scale(time.Second, time.Minute), Backoff: c.upTo(time.Second), Jitter: 0.2},
 		StartMax: c.scale(time.Millisecond, 3*time.Second),
 		StopMax:  c.scale(10*time.Millisecond, pick(c, 5*time.Second, 5*time.Second, 5*time.Second, 30*time.Second)),
 	}
@@ -314,7 +313,7 @@ func (k *Knobs) drawSync(c chance) {
 	if c.happens(0.6) {
 		return
 	}
-	k.Sync = machine.Sync{Defined: true, Timeout: policy.Timeout(c.between(time.Second, 6*time.Second))}
+	k.Sync = policy.Sync{Defined: true, Timeout: policy.Timeout(c.between(time.Second, 6*time.Second))}
 	for _, n := range k.Nodes {
 		switch c.IntN(4) {
 		case 0:

@@ -15,7 +15,7 @@ import (
 const switcher policy.App = "zed"
 
 var switcherKnobs = AppKnobs{
-	Type: policy.Temporary, Restart: machine.Restart{Max: 3, Within: time.Minute, Backoff: time.Second},
+	Type: policy.Temporary, Restart: policy.Restart{Max: 3, Within: time.Minute, Backoff: time.Second},
 	StartMax: time.Second, StopMax: 2 * time.Second, CrashMean: 2 * time.Minute,
 }
 

@@ -34,10 +34,10 @@ type simNode struct {
 	tickAt  Time // time of the next tick; 0 if none is scheduled
 	tickGen uint64
 
-	warden   *warden         // the warden of this node process
-	wardenUp bool            // the warden knows all process groups
-	doom     machine.Instant // when the kernel kills this process, unless the process moves the deadline; 0: never
-	armed    machine.Instant // the last deadline that the node sent to its warden
+	warden       *warden         // the warden of this node process
+	wardenUp     bool            // the warden knows all process groups
+	killDeadline machine.Instant // when the kernel kills this process, unless the process moves the deadline; 0: never
+	armed        machine.Instant // the last deadline that the node sent to its warden
 
 	disk      machine.Memory
 	writing   *diskWrite
@@ -235,8 +235,8 @@ func (w *World) end(a *simNode) {
 	a.pid, a.m, a.runs, a.frozen, a.paused, a.backlog, a.inbox = 0, nil, nil, false, false, nil, nil
 }
 
-// exited performs the action machine.Exit. The supervisor then restarts the node.
-func (w *World) exited(a *simNode, x machine.Exit) {
+// exited performs the action machine.ExitNode. The supervisor then restarts the node.
+func (w *World) exited(a *simNode, x machine.ExitNode) {
 	w.Stats.Exits++
 	if wd := a.warden; wd != nil && len(a.runs) == 0 && !wd.stopped {
 		a.warden = nil // on a clean exit, the node dismisses its warden
@@ -320,7 +320,7 @@ func (w *World) thaw(h *host) {
 		}
 	}
 	for _, a := range w.nodes {
-		if asleep(a) && a.doom != 0 && now >= a.doom {
+		if asleep(a) && a.killDeadline != 0 && now >= a.killDeadline {
 			w.ended(a)
 		}
 	}

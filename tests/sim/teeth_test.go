@@ -465,7 +465,7 @@ var packageTeeth = []tooth{
 		{inMachine + "owner.go", "case end.stopped, end.followUp != noRestart:", "case end.stopped:"},
 	}},
 	{name: "crash loop: a start elsewhere resets the pause", pkg: "tests/machinetest", by: "TestPausesOfACrashLoopGrowAndGoBack", edits: []edit{
-		{inMachine + "app.go", " && !a.isCrashLoop()", ""},
+		{inMachine + "able.go", " && !f.isCrashLoop()", ""},
 	}},
 	{name: "package machine: of equals the one that is told first runs the app", pkg: "policy/machine", by: "TestFirstStartWaitsForBetterNodes", edits: []edit{
 		{inMachine + "placement.go", " && !m.expected(a, n)", ""},

@@ -123,11 +123,11 @@ func (w *World) admit(r *run) {
 // the kernel does.
 func (w *World) armWarden(a *simNode) {
 	wd := a.warden
-	if wd == nil || !a.wardenUp || a.armed == a.doom {
+	if wd == nil || !a.wardenUp || a.armed == a.killDeadline {
 		return
 	}
-	a.armed = a.doom
-	at, last := a.doom, a.doom
+	a.armed = a.killDeadline
+	at, last := a.killDeadline, a.killDeadline
 	if at != 0 {
 		at, last = at.Add(-a.lease.Late/2), last.Add(a.lease.TTL) // time for a late warden to finish
 	}
@@ -443,7 +443,7 @@ func (w *World) wardenOf(l checkers.PID) *warden {
 // closes.
 func (w *World) inherit(a *simNode) {
 	wd := a.warden
-	a.warden, a.wardenUp, a.doom, a.armed = nil, false, 0, 0
+	a.warden, a.wardenUp, a.killDeadline, a.armed = nil, false, 0, 0
 	if wd == nil {
 		return
 	}

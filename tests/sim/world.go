@@ -315,8 +315,8 @@ func (w *World) turn(a *simNode) {
 	events := a.inbox
 	a.inbox = nil
 	actions := a.m.Step(now, events...)
-	if doom := a.m.Doom(); doom != a.doom {
-		a.doom = doom
+	if killDeadline := a.m.KillDeadline(); killDeadline != a.killDeadline {
+		a.killDeadline = killDeadline
 		w.armWarden(a)
 	}
 	for _, act := range actions {
@@ -376,7 +376,7 @@ func (w *World) perform(a *simNode, act machine.Action) {
 		w.replied(a, act)
 	case machine.Emit:
 		w.emitted(a, act.Event)
-	case machine.Exit:
+	case machine.ExitNode:
 		w.exited(a, act)
 	default:
 		panic(fmt.Sprintf("unknown action %T", act))

@@ -126,7 +126,7 @@ func (e *execChecks) runOnce(ctx context.Context, args []string) error {
 	}
 	state := c.killAndReap()
 	e.running.Store(false)
-	exit := r.Limits.explain(c, run.Exit{Reason: state.String()})
+	exit := r.Limits.explain(c, run.Result{Reason: state.String()})
 	r.Groups.Remove(c.group)
 	drain()
 	if err != nil || state.Success() {

@@ -49,7 +49,7 @@ func TestExecCheckIsBounded(t *testing.T) {
 	for _, script := range []string{"trap '' TERM; sleep 1000 & wait", "cat /dev/zero"} {
 		r := newRig("sleep", "1000")
 		r.Command.Checks = policy.Checks{Health: shellCheck(script, 300*time.Millisecond), StartTimeout: time.Millisecond}
-		if e := r.run(t).Exit(); e.Normal || !strings.Contains(e.Reason, "no answer within") || !r.groups.empty() {
+		if e := r.run(t).Result(); e.Normal || !strings.Contains(e.Reason, "no answer within") || !r.groups.empty() {
 			t.Errorf("%s: %+v", script, e)
 		}
 	}
@@ -60,7 +60,7 @@ func TestEndBeforeReadyIsAFailedStart(t *testing.T) {
 	r := shell("until [ -e checking ]; do sleep 0.01; done")
 	r.Command.Dir = t.TempDir()
 	r.Command.Checks.Ready = shellCheck("touch checking; sleep 1000", time.Hour)
-	if e := r.run(t).Exit(); e.Started || e.Err == nil || !r.groups.empty() {
+	if e := r.run(t).Result(); e.Started || e.Err == nil || !r.groups.empty() {
 		t.Errorf("%+v", e)
 	}
 }
@@ -100,7 +100,7 @@ func TestNotifySocket(t *testing.T) {
 		t.Errorf("a status of %d bytes", len(c.StatusText))
 	}
 	_, _ = conn.Write([]byte("WATCHDOG=1")) // from now on, a missed message is a failed health check
-	if e := i.Exit(); e.Normal || !strings.Contains(e.Reason, "has not sent WATCHDOG=1") {
+	if e := i.Result(); e.Normal || !strings.Contains(e.Reason, "has not sent WATCHDOG=1") {
 		t.Errorf("%+v", e)
 	}
 	if _, err := os.Stat(filepath.Dir(path)); err == nil {

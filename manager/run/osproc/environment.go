@@ -54,7 +54,7 @@ func (c Command) environment(nodeEnv []string, s run.Start, login NATS) variable
 			vars[name] = value
 		}
 	}
-	if s.Kind == policy.StartNormal {
+	if s.StartType == policy.StartNormal {
 		s.From = ""
 	}
 	phases := make([]string, len(s.Phases))
@@ -67,7 +67,7 @@ func (c Command) environment(nodeEnv []string, s run.Start, login NATS) variable
 		"REGENT_CLUSTER":      s.Cluster,
 		"REGENT_SESSION":      string(s.Session),
 		"REGENT_EPOCH":        strconv.FormatUint(uint64(s.Epoch), 10),
-		"REGENT_START_TYPE":   string(s.Kind),
+		"REGENT_START_TYPE":   string(s.StartType),
 		"REGENT_START_FROM":   string(s.From),
 		"REGENT_ARGS":         argsText(s.Args),
 		"REGENT_START_PHASES": strings.Join(phases, ","), // APP:NAME is a phase of an included app

@@ -19,7 +19,7 @@ func TestEnvOmitsSecretsAndLaterSourcesWin(t *testing.T) {
 	c := Command{Dir: "/srv", Env: map[string]string{"KEY": "value", "HOME": "/srv/home", "REGENT_COOKIE_X": "secret", "REGENT_EPOCH": "999", "NATS_CREDS": "/the/apps/own"}}
 	s := run.Start{
 		App: "myapp", Node: "n1@h", Cluster: "default", Session: "uuid", Epoch: 18446744073709551615,
-		Kind: policy.StartTakeover, From: "n2@h", Args: json.RawMessage("{\n \"a\": [1, 2]\n}"),
+		StartType: policy.StartTakeover, From: "n2@h", Args: json.RawMessage("{\n \"a\": [1, 2]\n}"),
 		Phases: []policy.Phase{{Name: "init"}, {Name: "init", Of: "db"}, {Name: "go"}},
 	}
 	want := []string{
@@ -41,7 +41,7 @@ func TestEnvironmentOfANormalStart(t *testing.T) {
 		"REGENT_APP=", "REGENT_ARGS=null", "REGENT_CLUSTER=", "REGENT_EPOCH=0", "REGENT_NODE=", "REGENT_SESSION=",
 		"REGENT_START_FROM=", "REGENT_START_PHASES=", "REGENT_START_TYPE=normal",
 	}
-	got := Command{}.environment([]string{"NATS_URL=nats://host:4222"}, run.Start{Kind: policy.StartNormal, From: "n2@h"}, NATS{}).list()
+	got := Command{}.environment([]string{"NATS_URL=nats://host:4222"}, run.Start{StartType: policy.StartNormal, From: "n2@h"}, NATS{}).list()
 	if !slices.Equal(got, want) {
 		t.Errorf("got  %q\nwant %q", got, want)
 	}

@@ -17,8 +17,8 @@ import (
 
 // exitOf describes a command that has ended by itself. The boolean says whether it has left processes
 // behind.
-func (c *child) exitOf(state *os.ProcessState, ran time.Duration, left bool) run.Exit {
-	e := run.Exit{Started: true, Normal: state.Success(), Status: state.ExitCode()}
+func (c *child) exitOf(state *os.ProcessState, ran time.Duration, left bool) run.Result {
+	e := run.Result{Started: true, Normal: state.Success(), Status: state.ExitCode()}
 	how := fmt.Sprintf("with status %d", e.Status)
 	if status, ok := state.Sys().(syscall.WaitStatus); ok && status.Signaled() {
 		e.Status, how = 128+int(status.Signal()), fmt.Sprintf("by signal %d (%v)", status.Signal(), status.Signal())

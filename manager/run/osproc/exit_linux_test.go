@@ -13,7 +13,7 @@ func TestLastLinesAreShortAndSafe(t *testing.T) {
 		`head -c 1000000 /dev/zero | tr '\0' x`:              strings.Repeat("x", lastLineBytes) + "…",
 		`exec >&- 2>&-`:                                      "",
 	} {
-		if e := shell(script + "; exit 3").run(t).Exit(); e.LastLines != want || e.Status != 3 {
+		if e := shell(script + "; exit 3").run(t).Result(); e.LastLines != want || e.Status != 3 {
 			t.Errorf("%s: exit %+v", script, e)
 		}
 	}

@@ -67,7 +67,7 @@ func (c *child) watchLimits() {
 
 // explain turns the exit into a crash if the app ran out of memory. Status 0 is no exception, because a
 // script may ignore that its child was killed.
-func (l Limits) explain(c *child, exit run.Exit) run.Exit {
+func (l Limits) explain(c *child, exit run.Result) run.Result {
 	if c.limiter.OutOfMemory() {
 		exit.Normal = false
 		exit.Reason += fmt.Sprintf(": out of memory (limits.memory is %v)", l.Memory)

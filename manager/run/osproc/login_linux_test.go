@@ -45,7 +45,7 @@ func TestLoginFilesLastAsLongAsTheProcessGroup(t *testing.T) {
 		t.Errorf("%v, %v", info, err)
 	}
 	i.Kill(nil)
-	i.Exit()
+	i.Result()
 	if !empty(t, r.Files) {
 		t.Error("files are left after the end")
 	}
@@ -54,15 +54,15 @@ func TestLoginFilesLastAsLongAsTheProcessGroup(t *testing.T) {
 func TestFailedStartsLeaveNoFiles(t *testing.T) {
 	r := newRig("/no/such/program")
 	withNATS(t, r)
-	if e := r.run(t).Exit(); e.Started || !empty(t, r.Files) {
+	if e := r.run(t).Result(); e.Started || !empty(t, r.Files) {
 		t.Errorf("exit %+v, or files are left", e)
 	}
 	r.NATS = func(context.Context, run.Start, string) (NATS, error) { return NATS{}, errors.New("no key") }
-	if e := r.run(t).Exit(); e.Started || e.Reason != "no key" || !empty(t, r.Files) {
+	if e := r.run(t).Result(); e.Started || e.Reason != "no key" || !empty(t, r.Files) {
 		t.Errorf("exit %+v, or files are left", e)
 	}
 	r.Files = filepath.Join(t.TempDir(), "missing")
-	if e := r.run(t).Exit(); e.Started || !errors.Is(e.Err, os.ErrNotExist) {
+	if e := r.run(t).Result(); e.Started || !errors.Is(e.Err, os.ErrNotExist) {
 		t.Errorf("exit %+v", e)
 	}
 }
@@ -83,7 +83,7 @@ func TestStartOnHangingDiskIsKilledOrTimesOut(t *testing.T) {
 		}
 		select {
 		case <-i.Done():
-			if e := i.Exit(); e.Started || e.Err == nil {
+			if e := i.Result(); e.Started || e.Err == nil {
 				t.Errorf("it ended with %+v", e)
 			}
 		case <-time.After(filesMax + 5*time.Second):

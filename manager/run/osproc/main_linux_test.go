@@ -88,7 +88,7 @@ func actAsNode(script string) {
 	} else {
 		r.Groups = announcer{&fakeGroups{}}
 	}
-	e := r.Start(run.Start{App: "a", Session: nodeSession}).Exit()
+	e := r.Start(run.Start{App: "a", Session: nodeSession}).Result()
 	fmt.Println("exit", e.Reason)
 	os.Exit(1)
 }
@@ -170,7 +170,7 @@ func started(i *run.Instance) error {
 	case <-i.Started():
 		return nil
 	case <-i.Done():
-		return i.Exit().Err
+		return i.Result().Err
 	}
 }
 

@@ -32,9 +32,9 @@ func TestCommandSeesOnlyItsOwnEnvironment(t *testing.T) {
 	t.Setenv("NATS_CREDS", "/secret")
 	r := newRig("env")
 	r.Command.Env = map[string]string{"KEY": "value"}
-	s := run.Start{App: "a", Epoch: 12, Kind: policy.StartFailover, From: "n2@h"}
+	s := run.Start{App: "a", Epoch: 12, StartType: policy.StartFailover, From: "n2@h"}
 	i := r.Start(s)
-	if e := i.Exit(); !e.Started || !e.Normal || !strings.Contains(e.Reason, "s with status 0") {
+	if e := i.Result(); !e.Started || !e.Normal || !strings.Contains(e.Reason, "s with status 0") {
 		t.Fatalf("exit %+v", e)
 	}
 	got := slices.Sorted(strings.Lines(r.text()))
@@ -48,14 +48,14 @@ func TestCommandSeesOnlyItsOwnEnvironment(t *testing.T) {
 }
 
 func TestExitOfTheCommandIsReported(t *testing.T) {
-	for script, want := range map[string]run.Exit{
+	for script, want := range map[string]run.Result{
 		"exit 0":      {Started: true, Normal: true, Reason: "s with status 0"},
 		"exit 3":      {Started: true, Reason: "s with status 3"},
 		"kill -9 $$":  {Started: true, Reason: "s by signal 9 (killed)"},
 		"kill -15 $$": {Started: true, Reason: "s by signal 15 (terminated)"},
 	} {
 		r := shell(script)
-		e := r.run(t).Exit()
+		e := r.run(t).Result()
 		if e.Started != want.Started || e.Normal != want.Normal || !strings.Contains(e.Reason, want.Reason) || e.Err != nil {
 			t.Errorf("%s: exit %+v", script, e)
 		}
@@ -67,7 +67,7 @@ func TestExitOfTheCommandIsReported(t *testing.T) {
 
 func TestStdoutAndStderrAreCaptured(t *testing.T) {
 	r := shell("echo out; echo err >&2; printf last")
-	r.run(t).Exit()
+	r.run(t).Result()
 	got := map[bool][]string{}
 	for _, l := range r.output.all() {
 		got[l.stderr] = append(got[l.stderr], l.text)
@@ -87,7 +87,7 @@ func TestSlowReaderGetsTheLastLine(t *testing.T) {
 		}
 		time.Sleep(4 * drainGrace) // the reader stalls while the command ends
 	}
-	if r.run(t).Exit(); r.text() != "first\nlast\n" {
+	if r.run(t).Result(); r.text() != "first\nlast\n" {
 		t.Errorf("got %q", r.text())
 	}
 }
@@ -126,11 +126,11 @@ func TestFailedStartHasAReadableError(t *testing.T) {
 		r := newRig()
 		r.Command = c.cmd
 		i := r.run(t)
-		err := i.Exit().Err
+		err := i.Result().Err
 		if !errors.Is(err, c.is) || !strings.Contains(fmt.Sprint(err), c.says) {
 			t.Errorf("%s: got %v", c.name, err)
 		}
-		if e := i.Exit(); e.Started || e.Normal || e.Reason != err.Error() || !r.groups.empty() {
+		if e := i.Result(); e.Started || e.Normal || e.Reason != err.Error() || !r.groups.empty() {
 			t.Errorf("%s: exit %+v", c.name, e)
 		}
 	}
@@ -143,7 +143,7 @@ func TestWorkingDirectory(t *testing.T) {
 	}
 	r := newRig("./here")
 	r.Command.Dir = dir
-	if e := r.run(t).Exit(); !e.Normal {
+	if e := r.run(t).Result(); !e.Normal {
 		t.Fatalf("exit %+v", e)
 	}
 	if want := fmt.Sprintf("%s\n%s %s\n", dir, filepath.Join(dir, "here"), dir); r.text() != want {
@@ -154,7 +154,7 @@ func TestWorkingDirectory(t *testing.T) {
 func TestStartFailsUnlessMainWasCalled(t *testing.T) {
 	mainCalled.Store(false)
 	defer mainCalled.Store(true)
-	if err := shell("exit 0").run(t).Exit().Err; !errors.Is(err, ErrNoMain) {
+	if err := shell("exit 0").run(t).Result().Err; !errors.Is(err, ErrNoMain) {
 		t.Errorf("got %v", err)
 	}
 }
@@ -219,7 +219,7 @@ func TestStopOrKillDuringStartExecutesNothing(t *testing.T) {
 			g := <-recorded
 			c.end(i, g)
 			close(resume)
-			if e := i.Exit(); e.Started || !errors.Is(e.Err, c.is) || e.Reason != e.Err.Error() {
+			if e := i.Result(); e.Started || !errors.Is(e.Err, c.is) || e.Reason != e.Err.Error() {
 				t.Errorf("exit %+v", e)
 			}
 			if entries, err := os.ReadDir(r.Command.Dir); len(entries) != 0 || err != nil || !gone(g.PGID) {
@@ -236,7 +236,7 @@ func TestStopSendsTheSignalToTheGroup(t *testing.T) {
 		i := r.up(t)
 		i.Stop()
 		i.Stop()
-		if e := i.Exit(); !e.Started || !e.Normal || e.Reason != "stopped: exit status 7" {
+		if e := i.Result(); !e.Started || !e.Normal || e.Reason != "stopped: exit status 7" {
 			t.Errorf("%s: exit %+v", name, e)
 		}
 		if !strings.Contains(r.text(), "bye\n") {
@@ -252,7 +252,7 @@ func TestStopReachesASuspendedProcessGroup(t *testing.T) {
 		t.Fatal(err)
 	}
 	i.Stop()
-	if e := i.Exit(); !e.Normal || e.Reason != "stopped: signal: terminated" {
+	if e := i.Result(); !e.Normal || e.Reason != "stopped: signal: terminated" {
 		t.Errorf("exit %+v", e)
 	}
 }
@@ -263,7 +263,7 @@ func TestCommandThatIgnoresTheStopIsKilledAfterTheTimeout(t *testing.T) {
 	i := r.up(t)
 	asked := time.Now()
 	i.Stop()
-	e := i.Exit()
+	e := i.Result()
 	if e.Normal || !strings.Contains(e.Reason, run.ErrStopTimeout.Error()) || time.Since(asked) < r.Command.StopTimeout {
 		t.Errorf("exit %+v after %v", e, time.Since(asked))
 	}
@@ -278,7 +278,7 @@ func TestKillEndsTheCommandAtOnce(t *testing.T) {
 	for range 8 {
 		wg.Go(func() { i.Kill(run.ErrFenced) })
 	}
-	e := i.Exit()
+	e := i.Result()
 	wg.Wait()
 	if e.Normal || !e.Started || e.Reason != "killed: "+run.ErrFenced.Error() {
 		t.Errorf("exit %+v", e)
@@ -289,7 +289,7 @@ func TestKillEndsTheCommandAtOnce(t *testing.T) {
 
 func TestProcessGroupHasEndedWhenDoneCloses(t *testing.T) {
 	r := shell(`trap "" TERM HUP; sleep 1000 & echo $!; (sleep 1000 & echo $!); exit 3`)
-	e := r.run(t).Exit()
+	e := r.run(t).Result()
 	if !strings.Contains(e.Reason, "s with status 3") {
 		t.Errorf("exit %+v", e)
 	}
@@ -308,7 +308,7 @@ func TestStopWaitsForTheWholeGroup(t *testing.T) {
 	r := shell(`(trap "sleep 0.05; echo late; exit" TERM; echo up; while :; do sleep 0.01; done) & wait`)
 	i := r.up(t)
 	i.Stop()
-	if e := i.Exit(); !e.Normal || e.Reason != "stopped: signal: terminated" {
+	if e := i.Result(); !e.Normal || e.Reason != "stopped: signal: terminated" {
 		t.Errorf("exit %+v", e)
 	}
 	if !strings.Contains(r.text(), "late\n") {
@@ -348,7 +348,7 @@ func TestEscapedDaemonDoesNotDelayDone(t *testing.T) {
 func TestRunnerCanBeReused(t *testing.T) {
 	r := shell("echo $$")
 	for range 3 {
-		if e := r.run(t).Exit(); !e.Normal {
+		if e := r.run(t).Result(); !e.Normal {
 			t.Fatalf("exit %+v", e)
 		}
 	}
@@ -464,7 +464,7 @@ func TestGroupsFileFindsLeftoversOfAKilledNode(t *testing.T) {
 func TestArgumentsArriveByteForByte(t *testing.T) {
 	const odd = "\xff \"quoted\" \\ %q\nä"
 	r := newRig("printf", "%s|", "", odd, "")
-	if r.run(t).Exit(); r.text() != "|"+odd+"||\n" {
+	if r.run(t).Result(); r.text() != "|"+odd+"||\n" {
 		t.Errorf("got %q", r.text())
 	}
 }
@@ -520,7 +520,7 @@ func TestStopWithoutATimeoutKills(t *testing.T) {
 	r.Command.StopTimeout = 0
 	i := r.up(t)
 	i.Stop()
-	if e := i.Exit(); e.Normal {
+	if e := i.Result(); e.Normal {
 		t.Errorf("exit %+v", e)
 	}
 }
@@ -544,7 +544,7 @@ func TestStartsUseHelpersFromThePool(t *testing.T) {
 	r.Pool = n
 	seen := map[string]bool{}
 	for range 4 {
-		if e := r.run(t).Exit(); !strings.Contains(e.Reason, "s with status 3") {
+		if e := r.run(t).Result(); !strings.Contains(e.Reason, "s with status 3") {
 			t.Errorf("exit %+v", e)
 		}
 		waiting(2)
@@ -565,7 +565,7 @@ func TestStartsUseHelpersFromThePool(t *testing.T) {
 		t.Fatal(err)
 	}
 	for range 2 {
-		if e := r.run(t).Exit(); !strings.Contains(e.Reason, "s with status 3") {
+		if e := r.run(t).Result(); !strings.Contains(e.Reason, "s with status 3") {
 			t.Errorf("exit %+v", e)
 		}
 	}

@@ -75,35 +75,35 @@ func (r *Runner) Start(s run.Start) *run.Instance {
 	if r.OnStart != nil {
 		r.OnStart(s)
 	}
-	return run.Launch(r.Command.StopTimeout, func(i *run.Instance) (run.Exit, error) { return r.runToEnd(i, s) })
+	return run.Launch(r.Command.StopTimeout, func(i *run.Instance) (run.Result, error) { return r.runToEnd(i, s) })
 }
 
-func (r *Runner) runToEnd(i *run.Instance, s run.Start) (run.Exit, error) {
+func (r *Runner) runToEnd(i *run.Instance, s run.Start) (run.Result, error) {
 	if err := awaitTurn(i); err != nil {
-		return run.Exit{}, err
+		return run.Result{}, err
 	}
 	id, err := r.Command.User.lookup()
 	if err != nil {
-		return run.Exit{}, fmt.Errorf("app %q can't start on this node: %w", s.App, err)
+		return run.Result{}, fmt.Errorf("app %q can't start on this node: %w", s.App, err)
 	}
 	var login loginFiles
 	if r.NATS != nil {
 		if login, err = r.writeLogin(i.Ending(), s, id); err != nil {
-			return run.Exit{}, err
+			return run.Result{}, err
 		}
 		defer login.remove()
 	}
 	call, err := r.Command.resolve(s, login.NATS, id)
 	if err != nil {
-		return run.Exit{}, err
+		return run.Result{}, err
 	}
 	endChecks, err := r.startChecks(i, s, login.NATS, id, &call)
 	if err != nil {
-		return run.Exit{}, err
+		return run.Result{}, err
 	}
 	defer endChecks()
 	if err := i.ArrangeCleanup(r.Cleanup, s); err != nil {
-		return run.Exit{}, err
+		return run.Result{}, err
 	}
 	if c := r.Pool.take(i.Ending()); c != nil {
 		// If the process has died while it waited in the pool, try again with a new one.
@@ -113,13 +113,13 @@ func (r *Runner) runToEnd(i *run.Instance, s run.Start) (run.Exit, error) {
 	}
 	c, err := r.Pool.newChild(call)
 	if err != nil {
-		return run.Exit{}, err
+		return run.Result{}, err
 	}
 	return r.supervise(i, s, c, call)
 }
 
 // supervise runs the command in a child, and returns when all processes of its group have ended.
-func (r *Runner) supervise(i *run.Instance, s run.Start, c *child, call execCall) (exit run.Exit, _ error) {
+func (r *Runner) supervise(i *run.Instance, s run.Start, c *child, call execCall) (exit run.Result, _ error) {
 	c.group.App, c.group.Local = s.App, s.Session == ""
 	go c.reportIfStuck(i)
 	i.OnKill(func(error) { c.kill() })
@@ -136,7 +136,7 @@ func (r *Runner) supervise(i *run.Instance, s run.Start, c *child, call execCall
 	began := time.Now()
 	if err := r.startCommand(i, c, call); err != nil {
 		c.killAndReap()
-		return run.Exit{}, err
+		return run.Result{}, err
 	}
 	select {
 	case <-c.exited:
@@ -154,9 +154,9 @@ func (r *Runner) supervise(i *run.Instance, s run.Start, c *child, call execCall
 	waitWhile(func() bool { return stopped && i.Killed() == nil && c.groupAlive() })
 	switch state := c.killAndReap(); {
 	case killed != nil:
-		return run.Exit{Started: true, Reason: "killed: " + killed.Error()}, nil
+		return run.Result{Started: true, Reason: "killed: " + killed.Error()}, nil
 	case stopped:
-		return r.Limits.explain(c, run.Exit{Started: true, Normal: true, Reason: "stopped: " + state.String()}), nil
+		return r.Limits.explain(c, run.Result{Started: true, Normal: true, Reason: "stopped: " + state.String()}), nil
 	default:
 		return r.Limits.explain(c, c.exitOf(state, ran, left)), nil
 	}

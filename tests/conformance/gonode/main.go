@@ -242,7 +242,7 @@ var errBoom = errors.New(scenario.Boom)
 
 func (a *app) Start(ctx context.Context, s manager.Start) error {
 	a.prep = strings.Contains(string(s.Args), "prep")
-	say("start %s %s %s", a.name, s.Kind, s.From.Base())
+	say("start %s %s %s", a.name, s.StartType, s.From.Base())
 	a.mu.Lock()
 	slow, fails := a.start, a.fails
 	a.mu.Unlock()
@@ -263,7 +263,7 @@ func (a *app) Start(ctx context.Context, s manager.Start) error {
 }
 
 func (a *app) StartPhase(_ context.Context, p manager.Phase, s manager.Start) error {
-	say("phase %s %s %s %s", a.name, p, s.Kind, s.From.Base())
+	say("phase %s %s %s %s", a.name, p, s.StartType, s.From.Base())
 	return nil
 }
 

@@ -55,7 +55,7 @@ type held struct {
 type process struct {
 	node    node.Name
 	lease   policy.Lease
-	barrier machine.Sync
+	barrier policy.Sync
 	heard   []node.Name
 	born    machine.Instant
 	bucket  int           // how many buckets were lost before the process started
@@ -115,7 +115,7 @@ func (c *Checker) Fail(rule, format string, args ...any) {
 
 // Booted records that a node process has started. Processes are numbered consecutively. The parameter
 // longest is the longest lease recorded on the node's disk.
-func (c *Checker) Booted(l PID, n node.Name, nonce policy.Nonce, lease policy.Lease, barrier machine.Sync, longest time.Duration) {
+func (c *Checker) Booted(l PID, n node.Name, nonce policy.Nonce, lease policy.Lease, barrier policy.Sync, longest time.Duration) {
 	c.processes = append(c.processes, process{node: n, lease: lease, barrier: barrier, bucket: c.buckets, longest: max(lease.TTL, longest)})
 	c.byNonce[nonce] = l
 	c.processes[l].born = c.clock(l)

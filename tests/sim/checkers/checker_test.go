@@ -27,12 +27,12 @@ type world struct {
 	now     machine.Instant
 	rev     policy.Revision
 	ids     int
-	runs    map[PID]machine.RunID
+	runs    map[PID]machine.InstanceID
 	records map[policy.Key]policy.Record
 }
 
 func newWorld(t *testing.T) *world {
-	w := &world{t: t, now: machine.Instant(time.Hour), runs: map[PID]machine.RunID{}, records: map[policy.Key]policy.Record{}}
+	w := &world{t: t, now: machine.Instant(time.Hour), runs: map[PID]machine.InstanceID{}, records: map[policy.Key]policy.Record{}}
 	spec := &policy.Spec{App: red, Takeover: policy.Exclusive, OnCrashLoop: policy.CrashStop, Groups: [][]node.Name{{n1}, {n2}}}
 	w.c = New([]*policy.Spec{spec}, func(PID) machine.Instant { return w.now })
 	return w
@@ -45,7 +45,7 @@ var short = lease(3 * time.Second)
 func (w *world) boot(n node.Name, l policy.Lease) PID {
 	w.ids++
 	pid := PID(len(w.c.processes))
-	w.c.Booted(pid, n, policy.Nonce(fmt.Sprint("agent", w.ids)), l, machine.Sync{}, 0)
+	w.c.Booted(pid, n, policy.Nonce(fmt.Sprint("agent", w.ids)), l, policy.Sync{}, 0)
 	return pid
 }
 
@@ -123,7 +123,7 @@ func (w *world) claim(l PID, s policy.Session, e policy.Epoch) {
 	w.ok(l, machine.OpClaim, w.record(l, s, e))
 }
 
-func (w *world) start(l PID, s policy.Session, e policy.Epoch) machine.RunID {
+func (w *world) start(l PID, s policy.Session, e policy.Epoch) machine.InstanceID {
 	w.runs[l]++
 	w.c.Starting(l, w.runs[l], red, s, e)
 	w.c.Up(l, w.runs[l])
@@ -131,7 +131,7 @@ func (w *world) start(l PID, s policy.Session, e policy.Epoch) machine.RunID {
 }
 
 // run registers a node process, claims the app and starts it.
-func (w *world) run(l PID, s policy.Session, e policy.Epoch) machine.RunID {
+func (w *world) run(l PID, s policy.Session, e policy.Epoch) machine.InstanceID {
 	w.register(l, s)
 	w.claim(l, s, e)
 	return w.start(l, s, e)

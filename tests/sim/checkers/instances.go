@@ -48,7 +48,7 @@ const rightsMax = 32
 type instance struct {
 	pid     PID
 	node    node.Name
-	run     machine.RunID
+	run     machine.InstanceID
 	app     policy.App
 	session policy.Session
 	epoch   policy.Epoch
@@ -152,7 +152,7 @@ func (c *Checker) confirmRight(l PID, op machine.Op, req machine.RequestID, rec 
 
 // Starting records that a node has ordered an instance to start. It reports whether this is a restart in
 // place.
-func (c *Checker) Starting(l PID, run machine.RunID, name policy.App, s policy.Session, e policy.Epoch) (restart bool) {
+func (c *Checker) Starting(l PID, run machine.InstanceID, name policy.App, s policy.Session, e policy.Epoch) (restart bool) {
 	a := &c.processes[l]
 	in := instance{pid: l, node: a.node, run: run, app: name, session: s, epoch: e}
 	c.checkBarrier(a, &in)
@@ -164,13 +164,13 @@ func (c *Checker) Starting(l PID, run machine.RunID, name policy.App, s policy.S
 }
 
 // Up records that an instance has finished starting.
-func (c *Checker) Up(l PID, run machine.RunID) {
+func (c *Checker) Up(l PID, run machine.InstanceID) {
 	if i := c.find(l, run); i >= 0 {
 		c.instances[i].up = true
 	}
 }
 
-func (c *Checker) find(l PID, run machine.RunID) int {
+func (c *Checker) find(l PID, run machine.InstanceID) int {
 	return slices.IndexFunc(c.instances, func(in instance) bool { return in.pid == l && in.run == run })
 }
 
@@ -258,7 +258,7 @@ func (c *Checker) checkTogether(in *instance) {
 
 // Gone records that all processes of an instance are gone. If the instance was frozen and never executed
 // again, the time given is when it froze.
-func (c *Checker) Gone(l PID, run machine.RunID, at machine.Instant) {
+func (c *Checker) Gone(l PID, run machine.InstanceID, at machine.Instant) {
 	i := c.find(l, run)
 	if i < 0 {
 		return
@@ -466,7 +466,7 @@ func (c *Checker) Overdue(l PID, id policy.Session) bool {
 
 // Excuse records that no process is left that could kill an instance in time. Another node may then run
 // a second instance. A proof of death is still forbidden until the first instance has ended.
-func (c *Checker) Excuse(l PID, run machine.RunID) {
+func (c *Checker) Excuse(l PID, run machine.InstanceID) {
 	if i := c.find(l, run); i >= 0 {
 		c.instances[i].excused = true
 		c.apps[c.instances[i].app].breaks("nobody is left who would end an instance")

@@ -88,60 +88,60 @@ var plants = map[string]struct {
 }{
 	"two at once on one host": {Overlap, func(w *world, a *testApp, n, other *testNode) {
 		other.host = n.host
-		x := w.claim(a, n, "A1 claim", "")
+		x := w.claim(a, n, "claim", "")
 		w.start(a, x)
-		y := w.claim(a, other, "A1 claim", n.name)
+		y := w.claim(a, other, "claim", n.name)
 		w.start(a, y)
 		w.about(a, x, AppStopped)
 	}},
 	"two at once on two hosts": {Overlap, func(w *world, a *testApp, n, other *testNode) {
-		x := w.claim(a, n, "A1 claim", "")
+		x := w.claim(a, n, "claim", "")
 		w.start(a, x)
-		y := w.claim(a, other, "A1 claim", n.name)
+		y := w.claim(a, other, "claim", n.name)
 		w.start(a, y)
 		w.now += 3 * testSkew
 		w.about(a, x, AppStopped)
 	}},
 	"two at once in one process": {Overlap, func(w *world, a *testApp, n, _ *testNode) {
-		w.start(a, w.claim(a, n, "A1 claim", ""))
-		w.start(a, w.claim(a, n, "A1 claim", ""))
+		w.start(a, w.claim(a, n, "claim", ""))
+		w.start(a, w.claim(a, n, "claim", ""))
 	}},
 	"the other's session went on": {Overlap, func(w *world, a *testApp, n, other *testNode) {
-		w.start(a, w.claim(a, n, "A1 claim", ""))
-		w.start(a, w.claim(a, other, "A1 claim", n.name))
+		w.start(a, w.claim(a, n, "claim", ""))
+		w.start(a, w.claim(a, other, "claim", n.name))
 		w.now += 3 * testSkew
-		w.claim(&testApp{name: "another"}, n, "A1 claim", "")
+		w.claim(&testApp{name: "another"}, n, "claim", "")
 	}},
 	"before the end was proved": {Overlap, func(w *world, a *testApp, n, other *testNode) {
-		w.start(a, w.claim(a, n, "A1 claim", ""))
-		w.start(a, w.claim(a, other, "A1 claim", n.name))
+		w.start(a, w.claim(a, n, "claim", ""))
+		w.start(a, w.claim(a, other, "claim", n.name))
 		w.now += 3 * testSkew
 		w.fence(n)
 	}},
 	"one epoch, two claims": {TwoClaims, func(w *world, a *testApp, n, other *testNode) {
-		w.claim(a, n, "A1 claim", "")
+		w.claim(a, n, "claim", "")
 		a.epoch--
-		w.claim(a, other, "A1 claim", "")
+		w.claim(a, other, "claim", "")
 	}},
 	"started under another's epoch": {TwoClaims, func(w *world, a *testApp, n, other *testNode) {
-		r := *w.claim(a, n, "A1 claim", "")
+		r := *w.claim(a, n, "claim", "")
 		r.node, r.session, r.claim = other, other.session, "made up"
 		w.start(a, &r)
 	}},
 	"a lower epoch later": {WentBack, func(w *world, a *testApp, n, other *testNode) {
 		other.host = n.host
 		a.epoch += 10
-		w.claim(a, n, "A1 claim", "")
+		w.claim(a, n, "claim", "")
 		a.epoch -= 5
-		w.claim(a, other, "A1 claim", "")
+		w.claim(a, other, "claim", "")
 		a.epoch += 5
 	}},
 	"a lower epoch later, on another host": {WentBack, func(w *world, a *testApp, n, other *testNode) {
 		a.epoch += 10
-		w.claim(a, n, "A1 claim", "")
+		w.claim(a, n, "claim", "")
 		a.epoch -= 5
 		w.now += 3 * testSkew
-		w.claim(a, other, "A1 claim", "")
+		w.claim(a, other, "claim", "")
 		a.epoch += 5
 	}},
 	"started without a claim": {WithoutClaim, func(w *world, a *testApp, n, _ *testNode) {
@@ -149,19 +149,19 @@ var plants = map[string]struct {
 		w.start(a, &testRun{node: n, session: n.session, claim: "made up", epoch: a.epoch})
 	}},
 	"started after its fence": {AfterEnd, func(w *world, a *testApp, n, _ *testNode) {
-		r := w.claim(a, n, "A1 claim", "")
+		r := w.claim(a, n, "claim", "")
 		w.fence(n)
 		w.start(a, r)
 	}},
 	"started after a proof of death": {AfterEnd, func(w *world, a *testApp, n, other *testNode) {
-		r := w.claim(a, n, "A1 claim", "")
+		r := w.claim(a, n, "claim", "")
 		w.write(other, Event{Type: Certified, Node: n.name, Session: n.session})
 		w.now += 3 * testSkew
 		w.start(a, r)
 	}},
 	"claimed after its session was closed": {AfterEnd, func(w *world, a *testApp, n, _ *testNode) {
 		w.write(n, Event{Type: NodeLeft, Node: n.name, Session: n.session})
-		w.claim(a, n, "A1 claim", "")
+		w.claim(a, n, "claim", "")
 	}},
 	"somebody saw it": {Alarm, func(w *world, a *testApp, n, _ *testNode) {
 		w.write(n, Event{Type: DoubleOwner, App: a.name, Node: n.name, Detail: "two"})
@@ -271,7 +271,7 @@ func TestGapsAreReported(t *testing.T) {
 	}
 	t.Run("the claim is missing", func(t *testing.T) {
 		w, a := begin()
-		w.start(a, w.claim(a, w.nodes[0], "A1 claim", ""))
+		w.start(a, w.claim(a, w.nodes[0], "claim", ""))
 		events := slices.DeleteFunc(w.events(), func(e Event) bool { return e.Type == Claimed })
 		if r := Check(events, nil, opts); !strings.Contains(gaps(r), "whose claim may be among") || len(r.Findings) > 0 {
 			t.Errorf("%+v", r)
@@ -279,8 +279,8 @@ func TestGapsAreReported(t *testing.T) {
 	})
 	t.Run("nobody knows how it ended", func(t *testing.T) {
 		w, a := begin()
-		w.start(a, w.claim(a, w.nodes[0], "A1 claim", ""))
-		w.start(a, w.claim(a, w.nodes[1], "A1 claim", w.nodes[0].name))
+		w.start(a, w.claim(a, w.nodes[0], "claim", ""))
+		w.start(a, w.claim(a, w.nodes[1], "claim", w.nodes[0].name))
 		if r := Check(w.events(), nil, opts); r.Unjudged != 1 || r.Running != 1 || !strings.Contains(gaps(r), "end is not recorded") || len(r.Findings) > 0 {
 			t.Errorf("%+v", r)
 		}
@@ -294,7 +294,7 @@ func TestGapsAreReported(t *testing.T) {
 	t.Run("the middle of a stream", func(t *testing.T) {
 		w, _ := begin()
 		w.nodes[0].n = 41
-		w.claim(&testApp{name: "a"}, w.nodes[0], "A1 claim", "")
+		w.claim(&testApp{name: "a"}, w.nodes[0], "claim", "")
 		rest := slices.DeleteFunc(w.events(), func(e Event) bool { return e.Type == "node_up" })
 		r := Check(rest, nil, Options{Skew: testSkew, Middle: true})
 		if !strings.Contains(gaps(r), "older events: the history was trimmed") || !strings.Contains(gaps(r), "node processes whose first events") {

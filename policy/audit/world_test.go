@@ -173,7 +173,7 @@ func (w *world) move() {
 	n, a := up[w.rng(len(up))], w.apps[w.rng(len(w.apps))]
 	switch {
 	case a.owner == nil:
-		a.owner = w.claim(a, n, "A1 claim", "")
+		a.owner = w.claim(a, n, "claim", "")
 		if w.rng(4) > 0 {
 			w.begin(a)
 		} else {
@@ -232,14 +232,14 @@ func (w *world) crash(n *testNode) {
 	switch up := w.up(); {
 	case w.rng(3) == 0:
 		e := w.put(n.host, Event{
-			Type: Certified, Node: n.name, Session: n.session, Op: "S4 certify",
+			Type: Certified, Node: n.name, Session: n.session, Op: "certify",
 			By: n.name, Process: n.process + "/warden", N: 1, Clock: n.host.clock,
 		})
 		e.Sent = n.host.boot + sent
 	case len(up) > 0 && w.rng(4) > 0:
 		by := up[w.rng(len(up))]
 		w.pass(100 * time.Millisecond)
-		e := w.write(by, Event{Type: NodeDown, Node: n.name, Session: n.session, Op: "S3 expire"})
+		e := w.write(by, Event{Type: NodeDown, Node: n.name, Session: n.session, Op: "expire"})
 		e.Sent = by.host.boot + sent
 	}
 	w.pass(time.Second)

@@ -191,7 +191,7 @@ func TestNodeWritesOnlyToATrustedBucket(t *testing.T) {
 		r.noWrite()
 		r.pass(time.Millisecond)
 		if w := r.write(OpRegister); w.Write.Expect != 0 {
-			t.Errorf("S1 = %+v", w.Write)
+			t.Errorf("register = %+v", w.Write)
 		}
 	})
 	t.Run("another bucket: open requests are dropped", func(t *testing.T) {
@@ -226,7 +226,7 @@ func TestNodeWritesOnlyToATrustedBucket(t *testing.T) {
 		r.step(Viewed{View: policy.View{Snapshot: true, Identity: bucketID, Seq: 3}})
 		r.pass(r.lease().TTL + r.lease().Fence())
 		if w := r.write(OpRegister); w.Write.Expect != 0 {
-			t.Errorf("S1 = %+v", w.Write)
+			t.Errorf("register = %+v", w.Write)
 		}
 	})
 	// setBack makes this node the owner. Then the store loses the claim and all later writes, and another

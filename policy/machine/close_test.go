@@ -26,7 +26,7 @@ func TestCloseSession(t *testing.T) {
 		want := *old.Node
 		want.State, want.Seq = policy.SessionClosed, want.Seq+1
 		if got := *w.Write.Record.Node; got != want || w.Write.Expect != old.Rev {
-			t.Errorf("S5 writes %+v at %d, want %+v at %d", got, w.Write.Expect, want, old.Rev)
+			t.Errorf("close writes %+v at %d, want %+v at %d", got, w.Write.Expect, want, old.Rev)
 		}
 		r.ok(w)
 		if r.exit == nil || r.exit.Code != 4 {
@@ -71,7 +71,7 @@ func TestCloseSession(t *testing.T) {
 		r.refuse(w)
 		r.reread()
 		if again := r.write(OpClose); again.Write.Expect != c.Rev {
-			t.Errorf("S5 expects %d, want %d", again.Write.Expect, c.Rev)
+			t.Errorf("close expects %d, want %d", again.Write.Expect, c.Rev)
 		}
 	})
 	t.Run("refused, ended by others: nothing left to close", func(t *testing.T) {
@@ -98,7 +98,7 @@ func TestCloseSession(t *testing.T) {
 		r.pass(100 * time.Millisecond)
 		again := r.write(OpClose)
 		if again.Write.Expect != w.Write.Expect {
-			t.Errorf("S5 expects %d, want %d", again.Write.Expect, w.Write.Expect)
+			t.Errorf("close expects %d, want %d", again.Write.Expect, w.Write.Expect)
 		}
 		r.pass(2 * r.lease().Request)
 		if r.exit == nil || r.exit.Code != 0 {

@@ -254,7 +254,7 @@ func TestProofOfDeathEndsSession(t *testing.T) {
 		r.step(Proved{Node: n2, Process: "old-agent", Gone: true})
 		dead := r.ok(r.wantsState(OpCertify, c, policy.SessionDead))
 		if w := r.write(OpRegister); w.Write.Expect != dead.Rev {
-			t.Errorf("S1 expects %d, want %d", w.Write.Expect, dead.Rev)
+			t.Errorf("register expects %d, want %d", w.Write.Expect, dead.Rev)
 		}
 	})
 }

@@ -394,7 +394,7 @@ func TestCrashLoopMovesOrStopsTheApp(t *testing.T) {
 		r := newRig(t, nextNode)
 		rec := crash(r)
 		if !rec.Owner.Empty() || rec.Want != policy.WantRun || rec.StartType != policy.StartFailover || rec.StartFrom != n2 || rec.Error != "n2@h: crash loop: crash" {
-			t.Errorf("A3 = %+v", rec)
+			t.Errorf("release = %+v", rec)
 		}
 		if !slices.ContainsFunc(r.heartbeat.Apps, func(a AppHeartbeat) bool { return a.Unable == status.StandingFailed }) {
 			t.Errorf("others are not told: %+v", r.heartbeat.Apps)
@@ -406,7 +406,7 @@ func TestCrashLoopMovesOrStopsTheApp(t *testing.T) {
 	})
 	t.Run("stop: stopped everywhere", func(t *testing.T) {
 		if rec := crash(newRig(t)); rec.Want != policy.WantStopped {
-			t.Errorf("A3 = %+v", rec)
+			t.Errorf("release = %+v", rec)
 		}
 	})
 	t.Run("an app that ends its node does so", func(t *testing.T) {
@@ -420,7 +420,7 @@ func TestCrashLoopMovesOrStopsTheApp(t *testing.T) {
 		run, _ := r.owns()
 		r.step(Exited{Run: run, Normal: true})
 		if rec := r.write(OpRelease).Write.Record.App; rec.Want != policy.WantStopped {
-			t.Errorf("A3 = %+v", rec)
+			t.Errorf("release = %+v", rec)
 		}
 	})
 }

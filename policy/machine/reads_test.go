@@ -34,7 +34,7 @@ func TestOwnerReactsToRecordChanges(t *testing.T) {
 		r.noWrite() // the instance is still alive
 		r.step(Exited{Run: run})
 		if w := r.write(OpClaim); w.Write.Record.App.Owner.Epoch != 7 {
-			t.Errorf("A1 = %+v", w.Write)
+			t.Errorf("claim = %+v", w.Write)
 		}
 	})
 	t.Run("no owner: kill", func(t *testing.T) {

@@ -316,7 +316,7 @@ func TestExpiryNeedsAFullLeaseWithoutChange(t *testing.T) {
 		r.pass(100 * time.Millisecond)
 		w := r.write(OpExpire) // the write uses the last readable value and the current revision
 		if w.Write.Expect != r.records[policy.NodeKey(n1)].Rev || w.Write.Record.Node.Session != p.session {
-			t.Errorf("S3 = %+v", w.Write)
+			t.Errorf("expire = %+v", w.Write)
 		}
 		r.noStart()
 	})
@@ -462,7 +462,7 @@ func TestOnlyAnIntactRecordAllowsAClaim(t *testing.T) {
 		r.noWrite()
 		r.pass(50 * time.Millisecond)
 		if w := r.write(OpRegister); w.Write.Expect != c.Rev {
-			t.Errorf("S1 expects %d, want %d", w.Write.Expect, c.Rev)
+			t.Errorf("register expects %d, want %d", w.Write.Expect, c.Rev)
 		}
 	})
 	t.Run("not permitted any more when the OK comes: released", func(t *testing.T) {

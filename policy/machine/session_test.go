@@ -27,7 +27,7 @@ func TestRegisterSession(t *testing.T) {
 			StartTime: 222, UID: 1000, Groups: "/run/groups", TTL: policy.Duration(3 * time.Second), Seq: 1, Since: rigWall,
 		}
 		if got.Session == "" || !reflect.DeepEqual(got, want) || w.Write.Expect != 0 {
-			t.Errorf("S1 writes %+v at %d", got, w.Write.Expect)
+			t.Errorf("register writes %+v at %d", got, w.Write.Expect)
 		}
 		r.ok(w)
 		if !r.m.session.valid(r.now) || r.heartbeat.Session != got.Session {
@@ -41,7 +41,7 @@ func TestRegisterSession(t *testing.T) {
 			c := r.putNode(former(state))
 			r.snapshot()
 			if w := r.write(OpRegister); w.Write.Expect != c.Rev || w.Write.Record.Node.Session == "old" {
-				t.Errorf("S1 = %+v, want a new session at %d", w.Write, c.Rev)
+				t.Errorf("register = %+v, want a new session at %d", w.Write, c.Rev)
 			}
 		})
 	}
@@ -58,7 +58,7 @@ func TestRegisterSession(t *testing.T) {
 		r.pass(150 * time.Millisecond)
 		c := r.ok(r.write(OpExpire))
 		if w := r.write(OpRegister); w.Write.Expect != c.Rev {
-			t.Errorf("S1 expects %d, want %d", w.Write.Expect, c.Rev)
+			t.Errorf("register expects %d, want %d", w.Write.Expect, c.Rev)
 		}
 	})
 	t.Run("live record of this node process after its fence", func(t *testing.T) {
@@ -75,7 +75,7 @@ func TestRegisterSession(t *testing.T) {
 		r.step(Exited{Run: s.Run})
 		w := r.write(OpRegister)
 		if got := w.Write.Record.Node; got.Session == before || w.Write.Expect != r.records[policy.NodeKey(n2)].Rev {
-			t.Errorf("S1 = %+v at %d", got, w.Write.Expect)
+			t.Errorf("register = %+v at %d", got, w.Write.Expect)
 		}
 	})
 	t.Run("not in the barrier, not when hidden, not in an unknown bucket", func(t *testing.T) {
@@ -100,7 +100,7 @@ func TestRegisterSession(t *testing.T) {
 		r.noWrite()
 		r.reread()
 		if again := r.write(OpRegister); again.Write.Expect != c.Rev || again.Write.ID == w.Write.ID {
-			t.Errorf("S1 = %+v, want a new request at %d", again.Write, c.Rev)
+			t.Errorf("register = %+v, want a new request at %d", again.Write, c.Rev)
 		}
 	})
 	t.Run("refused by a live foreign session: wait", func(t *testing.T) {
@@ -129,7 +129,7 @@ func TestRegisterSession(t *testing.T) {
 		}
 		renew := r.write(OpRenew) // the node claims nothing until this renewal is acknowledged
 		if renew.Write.Expect != c.Rev {
-			t.Errorf("S2 expects %d, want %d", renew.Write.Expect, c.Rev)
+			t.Errorf("renew expects %d, want %d", renew.Write.Expect, c.Rev)
 		}
 		sent := r.now
 		r.jump(100 * time.Millisecond)
@@ -149,7 +149,7 @@ func TestRegisterSession(t *testing.T) {
 		r.pass(100 * time.Millisecond)
 		again := r.write(OpRegister)
 		if again.Write.Expect != 0 || again.Write.Record.Node.Session == w.Write.Record.Node.Session {
-			t.Errorf("S1 = %+v", again.Write)
+			t.Errorf("register = %+v", again.Write)
 		}
 		r.commit(w) // the first write is applied after all; its answer is ignored
 		r.step(Wrote{Req: w.Req, Outcome: policy.OutcomeOK, Rev: r.rev})
@@ -170,7 +170,7 @@ func TestRenewSession(t *testing.T) {
 		want := *c.Node
 		want.Seq++
 		if got := *w.Write.Record.Node; !reflect.DeepEqual(got, want) || w.Write.Expect != c.Rev {
-			t.Errorf("S2 writes %+v at %d, want %+v at %d", got, w.Write.Expect, want, c.Rev)
+			t.Errorf("renew writes %+v at %d, want %+v at %d", got, w.Write.Expect, want, c.Rev)
 		}
 	})
 	t.Run("refused, the session is gone: kill and forget", func(t *testing.T) {
@@ -203,7 +203,7 @@ func TestRenewSession(t *testing.T) {
 		r.refuse(w)
 		r.reread()
 		if again := r.write(OpRenew); again.Write.Expect != c.Rev {
-			t.Errorf("S2 expects %d, want %d", again.Write.Expect, c.Rev)
+			t.Errorf("renew expects %d, want %d", again.Write.Expect, c.Rev)
 		}
 		if r.m.session.deadline != deadline {
 			t.Error("a read moved the deadline")

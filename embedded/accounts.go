@@ -11,7 +11,6 @@ import (
 	"github.com/nats-io/nats-server/v2/server"
 
 	"github.com/regent/regent/bus/cred"
-	"github.com/regent/regent/policy/access"
 )
 
 // accountsMax limits the accounts that a server creates for unknown apps. The server looks up an
@@ -55,11 +54,10 @@ func (r *accounts) storeAll() error {
 // imports, and requests to JetStream or to the nodes get no answer until the server restarts.
 func (r *accounts) loadAll(ns *server.Server) error {
 	defer close(r.loaded)
-	id := r.first.Identity()
-	_, err := ns.LookupAccount(id.Cluster)
-	for _, role := range append(slices.Clone(access.Roles), access.Holder) {
-		_, roleErr := ns.LookupAccount(id.RoleAccount(role))
-		err = cmp.Or(err, roleErr)
+	_, err := ns.LookupAccount(r.first.Identity().Cluster) // first, because the others import from it
+	for name := range r.first.AccountJWTs(r.first, nil) {
+		_, otherErr := ns.LookupAccount(name)
+		err = cmp.Or(err, otherErr)
 	}
 	return err
 }

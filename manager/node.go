@@ -162,9 +162,7 @@ func (n *Node) openDisk(context.Context) (err error) {
 	if err := samehost.KillEarlierRuns(filepath.Join(n.dir.path, groupsDir), n.opts.Name, n.log); err != nil {
 		return err
 	}
-	if err := samehost.CleanUpEarlierRuns(filepath.Join(n.dir.path, groupsDir), n.log); err != nil {
-		return err
-	}
+	samehost.CleanUpEarlierRuns(filepath.Join(n.dir.path, groupsDir), n.log)
 	if n.apps, err = openApps(&n.opts, n.dir.path, n.log); err != nil {
 		return err
 	}

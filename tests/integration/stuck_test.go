@@ -118,3 +118,22 @@ func TestUnusableWatchdogIsRefused(t *testing.T) {
 		m.fails(2, []string{c.says}, "node", "--sname", "node1@lxw", "--config", "one.yaml", "--warden", c.warden)
 	}
 }
+
+func TestNodeBootsWhileACleanupWaitsForAStuckProcess(t *testing.T) {
+	t.Parallel()
+	c := newCleaned(t, onNode1+"apps: {myapp: "+cleanedApp+"}}", "node1@lxw")
+	c.did("start myapp node1")
+	pid, thaw := (&watchedNode{host: c.host}).freeze("myapp.pid")
+	c.killWith("regent-warden", "regent-exec")
+	c.boot("node1@lxw")
+	c.until("the node names the process", c.client, func(d manager.ClusterStatus) bool {
+		return len(d.Apps) > 0 && strings.Contains(d.Apps[0].Error, "process "+pid+" is left")
+	})
+	if got := c.read("did"); got != c.seen {
+		t.Fatalf("beside the stuck process: %q", got)
+	}
+	thaw()
+	c.did("clean myapp node1")
+	c.prints("reset", "myapp")
+	c.did("clean myapp node1", "start myapp node1")
+}

@@ -34,7 +34,8 @@ type Cleanup struct {
 	Output     func(line string)                    // gets what the command has printed
 	Save       func(path string, data []byte) error // replaces a file, and syncs it
 
-	saving sync.Mutex // an abandoned write must end before the next one begins
+	saving  sync.Mutex // an abandoned write must end before the next one begins
+	earlier cleanupJob // left by an earlier run of the node; a retry needs its Start
 }
 
 // cleanupJob is the content of a cleanup file. It needs no configuration to run, since the node may
@@ -60,8 +61,10 @@ func CanCleanUp() error {
 
 func (c *Cleanup) file() samehost.CleanupFile { return samehost.CleanupOf(c.GroupsFile, c.App) }
 
-// Failure returns why the app's last cleanup on this node has failed, or nil.
-func (c *Cleanup) Failure() error { return c.file().Failure() }
+// Failure returns why the app's last cleanup on this node has failed or can't run yet, or nil.
+func (c *Cleanup) Failure() error {
+	return cmp.Or(samehost.FinishEarlierCleanup(c.GroupsFile, c.App, &c.earlier), c.file().Failure())
+}
 
 func (c *Cleanup) save(s run.Start) error {
 	id, err := c.Command.User.lookup()
@@ -128,11 +131,15 @@ func (c *Cleanup) runAfter(i *run.Instance, s run.Start) error {
 // Retry implements run.Cleanup. It uses the current configuration, because the operator may have fixed
 // the command there.
 func (c *Cleanup) Retry() error {
+	if err := samehost.FinishEarlierCleanup(c.GroupsFile, c.App, &c.earlier); err != nil {
+		return err
+	}
 	failed := c.file().Failed()
 	if len(c.Command.Args) == 0 {
 		return os.RemoveAll(string(failed))
 	}
-	job := cleanupJob{Start: run.Start{App: c.App}}
+	job := cleanupJob{Start: c.earlier.Start}
+	job.Start.App = c.App
 	if err := failed.Read(&job); errors.Is(err, fs.ErrNotExist) { // a read-only disk has prevented the rename
 		_ = c.file().Read(&job)
 	}

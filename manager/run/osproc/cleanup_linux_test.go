@@ -13,6 +13,7 @@ import (
 
 	"github.com/regent/regent/manager/run"
 	"github.com/regent/regent/manager/run/samehost"
+	"github.com/regent/regent/policy"
 )
 
 // idleProcess starts a process group. id is its pid and start time, as a groups file has them.
@@ -52,15 +53,28 @@ func TestBootDoesNotCleanUpBesideASurvivor(t *testing.T) {
 	endNode()
 	_, app, endApp := idleProcess(t)
 	c := pendingCleanup(t, node, "+ "+app+" web\n", samehost.CleanupOrder{})
-	boot := func() error {
-		return samehost.CleanUpEarlierRuns(filepath.Dir(c.GroupsFile), slog.New(slog.DiscardHandler))
+	var next *Cleanup
+	for _, id := range []policy.Nonce{"second", "third"} {
+		dir := filepath.Dir(c.GroupsFile)
+		samehost.CleanUpEarlierRuns(dir, slog.New(slog.DiscardHandler))
+		groups, err := samehost.CreateGroups(dir, id)
+		if err != nil {
+			t.Fatal(err)
+		}
+		groups.RemoveEarlierRuns()
+		_ = groups.Close()
+		next = &Cleanup{App: c.App, Command: c.Command, Timeout: c.Timeout, GroupsFile: groups.Path(), Save: c.Save}
+		if failure, retry := next.Failure(), next.Retry(); failure == nil || retry == nil || !c.file().Exists() {
+			t.Fatalf("the app lives: pending = %v, failure = %v, retry = %v", c.file().Exists(), failure, retry)
+		}
 	}
-	if err := boot(); err == nil || !c.file().Exists() {
-		t.Fatalf("the app lives: pending = %v, error = %v", c.file().Exists(), err)
+	if err := (&Cleanup{App: "other", GroupsFile: next.GroupsFile}).Failure(); err != nil {
+		t.Errorf("another app: %v", err)
 	}
 	endApp()
-	if err := cmp.Or(boot(), c.Failure()); err != nil || c.file().Exists() {
-		t.Errorf("the app is gone: pending = %v, error = %v", c.file().Exists(), err)
+	waitWhile(c.file().Exists) // the cleanup needs no reset
+	if err := cmp.Or(next.Failure(), next.Retry()); err != nil {
+		t.Errorf("the app is gone: %v", err)
 	}
 }
 

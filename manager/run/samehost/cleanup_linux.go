@@ -150,8 +150,10 @@ func AwaitEnd(groupsFile string, apps []policy.App, limit time.Duration) {
 	})
 }
 
-func (f groupsFile) gone(apps ...policy.App) bool {
-	return len(living(slices.DeleteFunc(f.apps(), func(g Group) bool { return !slices.Contains(apps, g.App) }))) == 0
+func (f groupsFile) gone(apps ...policy.App) bool { return len(f.living(apps...)) == 0 }
+
+func (f groupsFile) living(apps ...policy.App) []Group {
+	return living(slices.DeleteFunc(f.apps(), func(g Group) bool { return !slices.Contains(apps, g.App) }))
 }
 
 func holdsWithin(limit time.Duration, condition func() bool) bool {
@@ -228,26 +230,66 @@ func CleanUpWithoutWarden(groupsFile string, limit time.Duration) {
 }
 
 // CleanUpEarlierRuns runs all pending cleanups of a node that boots. Call it after KillEarlierRuns.
-// It fails if an app with a pending cleanup is still alive.
-func CleanUpEarlierRuns(groupsDir string, log *slog.Logger) (stuck error) {
+// If an app has survived that, its cleanup waits in the background, because the cluster may need this node.
+func CleanUpEarlierRuns(groupsDir string, log *slog.Logger) {
 	pending, _ := pendingCleanups(groupsDir) // the directory is missing if no app ever had a cleanup
 	for path, files := range pending {
-		f, err := readGroupsFile(path)
-		if err != nil || writtenBeforeBoot(path) {
-			f = groupsFile{}
-		} else if mayBeAlive(f.pid, f.start) { // the data directory may be a copy of a running node's
+		f, ended := readEarlierRun(path)
+		if !ended {
 			continue
 		}
-		var alive []policy.App
-		for _, g := range living(f.apps()) {
-			if slices.Contains(files, CleanupOf(path, g.App)) {
-				alive = append(alive, g.App)
-				stuck = fmt.Errorf("the cleanup of %s waits for process %d, which survives SIGKILL. Repair the disk or mount that hangs, or reboot this machine", g.App, g.Survivor())
+		var now, later []CleanupFile
+		for _, file := range files {
+			if f.gone(file.app()) {
+				now = append(now, file)
+			} else {
+				later = append(later, file)
 			}
 		}
-		runCleanups(path, files, log, func(app policy.App, _ bool) bool { return !slices.Contains(alive, app) })
+		awaitApp := func(app policy.App, _ bool) bool {
+			for !f.gone(app) {
+				time.Sleep(200 * time.Millisecond)
+			}
+			return true
+		}
+		go runCleanups(path, later, log, awaitApp)
+		runCleanups(path, now, log, awaitApp)
 	}
-	return stuck
+}
+
+// FinishEarlierCleanup completes an app's cleanup that CleanUpEarlierRuns has left in the background. It
+// fails if the old instance is still alive. Then the app must not start on this node.
+// The cleanup file, if there is one, is decoded into job.
+func FinishEarlierCleanup(groupsFile string, app policy.App, job any) error {
+	pending, _ := pendingCleanups(filepath.Dir(groupsFile))
+	delete(pending, groupsFile)
+	for path, files := range pending {
+		file := CleanupOf(path, app)
+		if f, ended := readEarlierRun(path); ended && slices.Contains(files, file) {
+			_ = file.Read(job)
+			if left := f.living(app); len(left) > 0 {
+				return fmt.Errorf("process %d is left from before the restart of this node, and survives SIGKILL", left[0].Survivor())
+			}
+			_ = file.Run(func(string) {}) // CleanupFile.Failure has the result
+		}
+	}
+	return nil
+}
+
+// readEarlierRun reads a groups file, and reports whether its node has ended. That is not certain,
+// because the data directory may be a copy of a running node's.
+func readEarlierRun(path string) (_ groupsFile, ended bool) {
+	f, err := readGroupsFile(path)
+	if err != nil || writtenBeforeBoot(path) {
+		return groupsFile{}, true
+	}
+	return f, !mayBeAlive(f.pid, f.start)
+}
+
+// awaitsCleanup reports whether a pending cleanup still needs this groups file.
+func awaitsCleanup(groupsFile string) bool {
+	pending, _ := pendingCleanups(filepath.Dir(groupsFile))
+	return len(pending[groupsFile]) > 0
 }
 
 func runCleanups(groupsFile string, files []CleanupFile, log *slog.Logger, awaitApp func(app policy.App, inNode bool) bool) {

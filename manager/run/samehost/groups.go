@@ -192,7 +192,7 @@ func (g *Groups) compactLocked() {
 func (g *Groups) RemoveEarlierRuns() {
 	paths, _ := filepath.Glob(filepath.Join(filepath.Dir(g.path), "*"))
 	for _, path := range paths {
-		if path != g.path {
+		if path != g.path && !awaitsCleanup(path) {
 			RemoveCgroups(policy.Nonce(filepath.Base(path)))
 			_ = os.Remove(path)
 		}

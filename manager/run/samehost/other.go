@@ -66,7 +66,9 @@ func (*KillTimer) Close() {}
 func isOwnCgroup(string) bool { return true }
 
 // CleanUpEarlierRuns does nothing: this system has no cleanups.
-func CleanUpEarlierRuns(string, *slog.Logger) error { return nil }
+func CleanUpEarlierRuns(string, *slog.Logger) {}
+
+func awaitsCleanup(string) bool { return false }
 
 // EnableCleanups always fails.
 func (*Groups) EnableCleanups() error { return errors.ErrUnsupported }

@@ -87,6 +87,9 @@ func (m *Machine) startOwned(a *app) {
 			m.reread(&a.record) // others may have claimed the app since it ended here
 		}
 	case c.state == claimActive, c.state == claimRestarting && m.passed(c.restart):
+		if c.state == claimRestarting && m.group(a) != nil {
+			a.crashes.paused += m.now.Sub(max(c.restart, c.ended)) // otherwise members that stop slowly would hide a crash loop
+		}
 		c.state, c.end, c.progress = claimActive, nil, max(c.progress, startBegun)
 		m.start(a, c, a.Spec.StartPhases)
 	}

@@ -209,3 +209,15 @@ func TestTakeoverReturnsIfANeededAppStops(t *testing.T) {
 	c.run(time.Minute)
 	c.wantTraced("myapp starts only after base")
 }
+
+func TestSlowStopOfALaterMemberHidesNoCrashLoop(t *testing.T) {
+	g := bootGroup(t, func(c *cluster, _ *machine.AppConfig) {
+		c.apps[1].Spec.OnCrashLoop, c.apps[1].Restart = policy.CrashNextNode, machine.Restart{Max: 1, Within: 5 * time.Second}
+		c.node("n1").slowStops["myapp"] = 5 * time.Second
+	})
+	g.wantSteps(groupOnN1)
+	g.node("n1").crash("vip", false)
+	g.wantSteps("-vip@n1 -myapp@n1 " + groupOnN1)
+	g.node("n1").crash("vip", false)
+	g.wantSteps("-vip@n1 -myapp@n1 +vip@n2 +myapp@n2")
+}

@@ -109,7 +109,7 @@ func TestNodeClaimsAppWhenAllConditionsAreMet(t *testing.T) {
 		rec.StartType, rec.StartFrom = policy.StartTakeover, n1
 		r.wants(OpClaim, r.put(rec), r.claimWrite(policy.StartTakeover, p))
 	})
-	t.Run("an unacknowledged claim has made this session the owner", func(t *testing.T) {
+	t.Run("an unacknowledged claim has made the node's session the owner", func(t *testing.T) {
 		r := newRig(t)
 		r.follow()
 		rec := free(4)

@@ -23,7 +23,7 @@ func TestOwnerReactsToRecordChanges(t *testing.T) {
 		r.pass(time.Second)
 		r.quiet()
 	})
-	t.Run("another claim of this session: kill, claim again", func(t *testing.T) {
+	t.Run("another claim of the same session: kill, claim again", func(t *testing.T) {
 		r := newRig(t)
 		run, _ := r.owns()
 		r.edit(func(rec *policy.AppRecord) { rec.Owner.Nonce, rec.Owner.Epoch, rec.High = "another", 6, 6 })

@@ -11,7 +11,7 @@ type takeover struct {
 	take         takeIntent
 	asked        bool           // the record has shown this node's takeover command in Next
 	askedInSpec  string         // version of the specification when this node last asked for the app
-	noTakeoverIn policy.Session // Spec changed in this session; during it, this node takes nothing over by priority
+	noTakeoverIn policy.Session // the session in which Spec changed; during it, this node takes nothing over by priority
 	passedOver   Instant        // when this node, after its return, found that another node is the best; 0: never
 }
 

@@ -146,15 +146,15 @@ func (s *Store) Abandon(ctx context.Context) error {
 		return nil
 	}
 	info, err := s.records.info(ctx, "")
-	if err != nil || info.State.NumSubjects > 1 { // the identity is one of the subjects
+	if err != nil || info.State.NumSubjects > 1 { // each key is a subject, so there are keys besides the identity
 		return err
 	}
 	return s.records.remove(ctx)
 }
 
 // removeUnused removes a bucket with wrong settings if no cluster keeps records in it. Such a bucket
-// appears when somebody recreates the real one by hand. removeUnused returns ErrNoBucket after the removal,
-// and the given error if the bucket must stay.
+// appears when somebody recreates the real one by hand. removeUnused returns ErrNoBucket after the
+// removal. If the bucket must stay, it returns its argument, the error about the settings.
 func (s *Store) removeUnused(ctx context.Context, foreign error) error {
 	// A server that has just started may describe a bucket that was replaced while it was down. The
 	// removal would delete the new bucket.

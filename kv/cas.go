@@ -17,7 +17,7 @@ import (
 
 const (
 	writeMax   = 5 * time.Second       // limits a write if its context has no earlier deadline
-	busyPause  = 5 * time.Millisecond  // the server finishes another write of the same key in this time
+	busyPause  = 5 * time.Millisecond  // pause before a retry while another write of the key is in progress
 	stalePause = 20 * time.Millisecond // pause after an out-of-date leader has refused a write
 	probeKey   = "probe"
 )
@@ -60,7 +60,8 @@ func (s *Store) Probe(ctx context.Context) (policy.Revision, error) {
 	return rev, err
 }
 
-// through returns the bucket's stream. If alt is true, it uses another server than usual, if there is one.
+// through returns the client for the bucket's stream. If alt is true, the client uses the connection to
+// another server (Options.Alternate), if there is one.
 func (s *Store) through(alt bool) stream {
 	via := s.records
 	if alt && s.opts.Alternate != nil {

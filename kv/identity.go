@@ -79,8 +79,9 @@ func (s *Store) readIdentity(ctx context.Context) (identityRecord, error) {
 // Other nodes may remember the identity and write it again.
 const repairDelay = time.Second
 
-// ensureIdentity writes the identity if the bucket has no valid one. It also sets the stored cookie
-// fingerprint to this node's. But it never goes back to the previous cookie unless force is true.
+// ensureIdentity writes the identity record if the bucket has no valid one. It also replaces the cookie
+// fingerprint in that record with this node's. But a node that still has the previous cookie must not
+// undo a cookie change, so it replaces the fingerprint only if force is true.
 func (s *Store) ensureIdentity(ctx context.Context, force bool) error {
 	found, err := s.readIdentity(ctx)
 	if err == nil && found.ID == "" && found.rev > 0 {

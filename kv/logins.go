@@ -19,7 +19,7 @@ type loginsRecord struct {
 	V      policy.VersionField `json:"v"`
 }
 
-// storedLogin is a login that keeps the fields of newer versions.
+// storedLogin is a login as stored in JSON. It preserves fields that only newer versions of regent know.
 type storedLogin access.Login
 
 func (l storedLogin) MarshalJSON() ([]byte, error) {

@@ -14,8 +14,9 @@ import (
 	"github.com/regent/regent/policy/node"
 )
 
-// storedApp is an AppRecord with the fields of its owner at the top level. Tools cut long values, so the
-// most useful fields come first. They shadow the embedded fields of the same name.
+// storedApp is the JSON form of an AppRecord, with the owner's fields at the top level. The most useful
+// fields come first, because tools truncate long values. These fields hide the embedded AppRecord's
+// fields of the same name.
 type storedApp struct {
 	Owner   node.Name           `json:"owner"`
 	Epoch   policy.Epoch        `json:"epoch"`

@@ -121,8 +121,8 @@ func Bind(ctx context.Context, nc *nats.Conn, opts Options) (*Store, error) {
 	return s, nil
 }
 
-// serverMinor names the oldest NATS server that regent is tested with, 2.12. Older ones differ in
-// compare-and-set, republishing or stream settings.
+// serverMinor is the minor version of the oldest NATS server that regent is tested with, 2.12. Older
+// servers differ in compare-and-set, republishing or stream settings.
 const serverMinor = 12
 
 // CheckServer returns ErrOldServer if the server is too old. It accepts a version that it can't
@@ -141,8 +141,8 @@ func (s *Store) Bucket() string { return "regent_" + s.opts.Cluster }
 // Stream is the name of the bucket's stream.
 func (s *Store) Stream() string { return s.records.name }
 
-// Has reports whether subject is the subject of a key. If somebody has made a consumer, the server
-// may store messages with other subjects in the stream.
+// Has reports whether a NATS subject belongs to a key of the bucket. The stream may also contain messages
+// with other subjects, if somebody has created a JetStream consumer.
 func (s *Store) Has(subject string) bool { return strings.HasPrefix(subject, s.prefix) }
 
 // Key returns the key that belongs to a subject.

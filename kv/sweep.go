@@ -6,9 +6,10 @@ import (
 	"slices"
 )
 
-// Sweep removes all foreign streams and all consumers from the cluster's own NATS account. Somebody
-// with a replaced cookie could have made them, to keep writing records. Clients that only watch,
-// such as "nats kv watch", create their consumers again. Sweep returns what it has removed.
+// Sweep removes all consumers, and all streams except the bucket and the history, from the cluster's own
+// NATS account. Somebody who knew the previous cookie could have created them, to keep writing records
+// after the cookie change. Clients that only watch, such as "nats kv watch", create their consumers
+// again. Sweep returns what it has removed.
 func (s *Store) Sweep(ctx context.Context) (removed []string, err error) {
 	own := []string{s.records.name, s.events.name}
 	removed, err = s.removeAll(ctx, "stream ", "STREAM.NAMES", "STREAM.DELETE.", own...)
@@ -23,7 +24,8 @@ func (s *Store) Sweep(ctx context.Context) (removed []string, err error) {
 		}
 	}
 
-	// The history could write records too, by republishing. Open checks the bucket's own settings.
+	// An attacker could also make the history stream republish its messages into the bucket, so turn
+	// republishing off. The bucket's own settings are checked by Open.
 	info, err := s.events.info(ctx, "")
 	if errors.Is(err, ErrNoBucket) {
 		return removed, nil

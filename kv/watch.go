@@ -146,7 +146,7 @@ func (w *watch) follow(ctx context.Context) (lost error) {
 			}
 		case m := <-w.changes:
 			mustAsk, lost = w.receive(m)
-		case <-tick: // losing the newest change leaves no gap, so ask the leader
+		case <-tick: // if the newest change is lost, no gap in the sequence shows it, so ask the leader
 			mustAsk = true
 		case leader := <-answer:
 			answer = nil

@@ -21,9 +21,9 @@ func BetterLeader(leader node.Name, followers []node.Name, owned map[node.Name]i
 	return best, owned[best] < owned[leader]
 }
 
-// LeaderStuck reports whether the store needs another leader because renewals get no answer. untilKill is
-// the time until the node must kill its apps. A leader that was just elected is not the cause, and a
-// second election would use up the remaining time of all leases.
+// LeaderStuck reports whether a node whose lease renewals get no answer should ask for a new leader of
+// the store. untilKill is the time until the node must kill its apps. The result is false soon after an
+// election: the new leader is not the cause, and all leases would run out during a second election.
 func (l Lease) LeaderStuck(untilKill, sinceElection time.Duration) bool {
 	return untilKill < l.Fence()/3 && sinceElection > l.Fence()/2
 }

@@ -66,8 +66,8 @@ func (l Lease) WithCleanup(cleanup time.Duration) Lease {
 	return l
 }
 
-// ShortestLease returns the shortest valid lease, in tenths of a second. If there is none, the result
-// is above TTLMax.
+// ShortestLease returns the shortest valid lease that is a multiple of 0.1 s. If there is none, the
+// result is above TTLMax.
 func ShortestLease(kvOutage, cleanup time.Duration) time.Duration {
 	const step = 100 * time.Millisecond
 	ttl := (kvOutage + cleanup).Truncate(step)

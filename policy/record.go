@@ -22,9 +22,9 @@ const EpochMax Epoch = 1 << 52
 // remember higher epochs than this node does, but not by as many as EpochGap.
 const EpochGap Epoch = 100_000
 
-// Impossible reports whether no app can have reached this epoch. The argument is an epoch that the caller
-// remembers, or 0 if it remembers none. With 0, every epoch up to half of EpochMax is possible, so
-// that enough higher ones are left.
+// Impossible reports whether e is so high that it must be damaged or forged. The argument is an epoch of
+// the same app that the caller remembers, or 0 for none. With 0, epochs up to half of EpochMax are
+// accepted, which leaves enough room for later claims.
 func (e Epoch) Impossible(known Epoch) bool {
 	if known == 0 {
 		return e > EpochMax/2
@@ -81,7 +81,7 @@ type SessionRecord struct {
 	Since     Time         `json:"since"` // for display only
 	V         VersionField `json:"v"`
 	Seq       uint64       `json:"seq"`   // counts renewals
-	TTL       Duration     `json:"ttl"`   // this node's lease; other nodes wait for their own if that is longer
+	TTL       Duration     `json:"ttl"`   // length of the lease; a node with a longer lease waits that long instead
 	Process   Nonce        `json:"agent"` // random, new for each node process
 	PID       int          `json:"pid"`
 	StartTime uint64       `json:"start_time"` // start time of PID in clock ticks after boot, to detect a reused PID

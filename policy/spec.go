@@ -149,8 +149,8 @@ func (s *Spec) Canonical() string {
 		s.App, s.Timeout, s.NodesTerm(), s.Takeover, s.FullStart, strings.Join(phases, ","), s.OnCrashLoop, s.Rules, together)
 }
 
-// Version identifies this specification of the app. After a change and a change back, the version
-// differs from the first one, because Changes counts both.
+// Version returns a hash that identifies this specification of the app. The hash includes the counter
+// Changes, so undoing a change does not bring the old version back.
 func (s *Spec) Version() string {
 	text := s.Canonical()
 	if s.Changes > 0 {

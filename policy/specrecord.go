@@ -57,8 +57,9 @@ func (r *SpecRecord) DamagedCopyOf(o *SpecRecord, cluster string) bool {
 	return err == nil && json.Unmarshal(text, &stored) == nil && actual != Digest(cluster, o.Voters, stored)
 }
 
-// Supersedes reports whether r is a later specification of the same cluster than o. If o comes from
-// configuration files that r's cluster never used, somebody has set up a new cluster.
+// Supersedes reports whether r is a later specification of the same cluster than o. The result is false
+// if o comes from configuration files that r's cluster never used, because o then belongs to a new
+// cluster.
 func (r *SpecRecord) Supersedes(o *SpecRecord) bool {
 	switch {
 	case !slices.Equal(r.Voters, o.Voters), !o.Applied && o.Digest != r.Digest && !slices.Contains(r.Before, o.Digest):

@@ -86,7 +86,7 @@ type Agent struct {
 
 	status   atomic.Pointer[machine.Status]
 	changed  atomic.Pointer[chan struct{}] // closed when status is replaced
-	idle     chan struct{}                 // has a value when the next status may be made
+	idle     chan struct{}                 // signals that makeStatuses is ready for the next snapshot
 	lastStep atomic.Int64
 	fence    atomic.Int64
 	unsent   atomic.Uint64 // number of dropped heartbeats
@@ -96,7 +96,7 @@ type Agent struct {
 func New(opts Options) *Agent {
 	a := &Agent{
 		opts: opts, inbox: newInbox(), history: newHistory(opts.Logger), done: make(chan struct{}),
-		idle: make(chan struct{}, 2), // room for two, because the loop makes its last status without receiving
+		idle: make(chan struct{}, 2), // two slots: the loop sends its final snapshot without taking a signal
 	}
 	a.idle <- struct{}{}
 	a.status.Store(&machine.Status{Node: opts.Self})
@@ -164,7 +164,7 @@ func (a *Agent) Fence() machine.Instant { return machine.Instant(a.fence.Load())
 // ago than 0.1 s, the loop hangs.
 func (a *Agent) LastStep() machine.Instant { return machine.Instant(a.lastStep.Load()) }
 
-// Stats count what a node has dropped because it must not wait.
+// Stats count the heartbeats and events that a node has dropped or queued, so that its loop never blocks.
 type Stats struct {
 	Unheard       uint64 // received heartbeats dropped because the loop was too slow
 	Unsent        uint64 // outgoing heartbeats dropped because the bus was too slow

@@ -59,8 +59,9 @@ func (b *inbox) close() {
 	b.closed, b.inputs = true, nil
 }
 
-// strangersMax limits how many nodes outside the configuration this node listens to, such as hidden
-// ones. The protocol remembers every node that it has heard, and anybody can invent node names.
+// strangersMax limits how many nodes that are not in the configuration (hidden nodes, for example) this
+// node accepts heartbeats from. It bounds memory: the state machine remembers every sender, and a sender
+// can invent any number of names.
 const strangersMax = 256
 
 // Listener returns the function that receives heartbeats. Call that function from one goroutine. It
@@ -81,7 +82,7 @@ func (a *Agent) Listener(forward func(machine.Heartbeat)) func(machine.Heartbeat
 		}
 		admitted[b.Node] = true
 		all := b.Apps
-		b.Apps = nil // a new list, so that the long one can be freed
+		b.Apps = nil // build a new slice, so that the unfiltered one can be garbage collected
 		for _, app := range all {
 			if a.knows(app.App) {
 				b.Apps = append(b.Apps, app)

@@ -40,7 +40,7 @@ type loop struct {
 	exit    *machine.ExitNode
 
 	instances map[machine.InstanceID]*run.Instance // kept until the state machine learns that they ended
-	answers   map[chan error]error                 // to send with the next status
+	answers   map[chan error]error                 // replies to commands, by caller; sent after the next status is published
 
 	workers  sync.WaitGroup
 	toDisk   chan machine.Remember // the newest state that waits to be saved
@@ -200,7 +200,7 @@ func (l *loop) perform(ctx context.Context, a machine.Action) {
 			i.Kill(fmt.Errorf("%w: %s", run.ErrFenced, a.Cause))
 		}
 	case machine.SendHeartbeat:
-		if !trySend(l.outbox, func() { l.publish(a.Heartbeat) }) { // the next heartbeat says the same
+		if !trySend(l.outbox, func() { l.publish(a.Heartbeat) }) { // safe to drop: later heartbeats repeat it
 			l.unsent.Add(1)
 		}
 	case machine.Reply:
@@ -307,7 +307,7 @@ func (l *loop) follow(id machine.InstanceID, i *run.Instance) {
 		select {
 		case <-started:
 			select {
-			case c := <-i.Conditions(): // a running app must not show "not ready"
+			case c := <-i.Conditions(): // report this first, or the started app would still show "not ready"
 				l.Post(machine.Checked{Run: id, Condition: c})
 			default:
 			}

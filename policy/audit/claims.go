@@ -49,9 +49,9 @@ func (h *history) checkStarts(a *app) {
 	h.checkEpochsIncrease(a.name, "started", first)
 }
 
-// claimOf returns the claim that allowed the start event s. claims are all claims of the same epoch.
-// If only another claim has it, claimOf reports a violation. If no claim has it, that is a violation
-// too, unless the history lacks earlier events of the process.
+// claimOf returns the claim event that allowed the start event s. The list has all claims with the epoch
+// of s. claimOf reports a violation if that epoch belongs only to a different claim. It also reports one
+// if the epoch was not claimed before s, unless earlier events of the process are missing.
 func (h *history) claimOf(s *Event, claims []*Event) (own *Event) {
 	var other *Event
 	for _, c := range claims {
@@ -123,7 +123,7 @@ func (h *history) checkRecords(all []policy.Record) {
 	}
 }
 
-// given is an epoch that a record has given to a claim.
+// given pairs a claim with the revision of the app's record in which the claim appears.
 type given struct {
 	slot   policy.Slot
 	record policy.Record

@@ -163,7 +163,7 @@ func groupBy[T any, K cmp.Ordered](list []T, key func(T) K) (groups [][]T) {
 	return groups
 }
 
-// order says whether one moment was before another.
+// order says whether one moment is known to be before another, and by which evidence.
 type order int
 
 const (
@@ -178,8 +178,8 @@ type moment struct {
 	mono time.Duration
 }
 
-// learned is when the node learned of the event. sent is when it sent the request that the event
-// reports: the earliest time at which the event can have been true.
+// learned returns the moment when the node learned of the event. For an event that reports a write to the
+// store, the function sent returns when the request was sent. The write took effect between the two.
 func learned(e *Event) moment { return moment{e, e.Mono} }
 func sent(e *Event) moment    { return moment{e, cmp.Or(e.Sent, e.Mono)} }
 

@@ -75,7 +75,7 @@ func (h *history) checkSuccession(x, y *instance) {
 	switch {
 	case sameWriter && end != nil && b.N < end.N && a.Epoch == b.Epoch:
 		h.find(Overlap, name, byClock, []*Event{a, b, end}, "%s started %s twice (epoch %d): the first had not ended", a.Node, name, a.Epoch)
-	case end != nil && sameClock(end, b): // checkOutlived has reported an end that came too late
+	case end != nil && sameClock(end, b): // if x ended too late, checkOutlived has already reported it
 		h.report.Exact++
 	case end != nil:
 		h.report.TimeOfDay++

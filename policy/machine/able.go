@@ -42,8 +42,8 @@ func (m *Machine) whyUnable(a *app, n node.Name, ignore ...status.Standing) (sta
 	return "", ""
 }
 
-// report is what a node says about itself and one app. It is empty if the node is down. In this
-// node's own report, only whyUnable fills in the obstacle.
+// report is what a node says about itself and one app. It is empty if the node is down. For the local
+// node, reportOf leaves Unable and Error empty, and whyUnable fills them in.
 type report struct {
 	AppHeartbeat
 	phase      NodePhase
@@ -76,7 +76,7 @@ func (m *Machine) obstacle(a *app) (status.Standing, string) {
 		return status.StandingDisk, ""
 	case a.Spec != nil && a.claim == nil && m.cannotReadStore():
 		return status.StandingNoRecords, ""
-	case a.failed != "": // last, because the node may retry after a failure
+	case a.failed != "": // checked last: this reason is ignored on a retry, and must not hide others
 		return status.StandingFailed, a.failed
 	}
 	return "", ""
@@ -108,11 +108,12 @@ func (a *app) listed(n node.Name) bool {
 
 const noStateFile = "the data directory: its state file can't be written"
 
-// diskPatience is how long writes of the state file may fail before this node counts as unable.
+// diskPatience is how long writes of the state file may fail before this node reports that it can't start
+// distributed apps.
 const diskPatience = time.Second
 
-// lacksDisk reports whether a start needs an epoch that can't be written to disk. A running app is not
-// affected.
+// lacksDisk reports whether a broken or hanging disk keeps the app from starting here. A distributed app
+// starts only after its epoch is saved in the state file. A running app is not affected.
 func (m *Machine) lacksDisk(a *app) bool {
 	if a.Spec == nil || a.run != nil || a.claim != nil && a.durable >= a.claim.epoch {
 		return false
@@ -120,7 +121,8 @@ func (m *Machine) lacksDisk(a *app) bool {
 	return m.diskStuck() || m.disk.broken && m.passed(m.disk.since.Add(diskPatience))
 }
 
-// failure is the last failed start of an app on this node. The node is not chosen for a while.
+// failure describes the app's last failed start or crash loop on this node. After a failure, the node is
+// not chosen to run the app until a pause is over.
 type failure struct {
 	failed   string        // why the app failed here; empty: it may start
 	looped   bool          // the failure was a crash loop, not a failed start
@@ -136,7 +138,7 @@ const (
 	failurePauseMax = 10 * time.Minute
 )
 
-// failedHere notes that the app failed here, and begins the pause.
+// failedHere notes that the app has failed on this node, and begins the pause before the node may retry.
 func (m *Machine) failedHere(a *app, why string) {
 	if m.follows(a) {
 		a, why = m.head(a), a.blame(why)
@@ -150,8 +152,9 @@ func (m *Machine) failedHere(a *app, why string) {
 	m.heartbeat.changed = true
 }
 
-// shortenPause is called when the app has started elsewhere. The reason for the failure may then be gone,
-// and a failover may need this node. After a crash loop a start proves nothing: see forgetCrashes.
+// shortenPause cuts the pause after a failed start down to failurePause. It is called when the app has
+// started elsewhere: the cause may be gone, and a failover may need this node. The pause after a crash
+// loop stays, because a crashing app starts successfully too (see forgetCrashes).
 func (f *failure) shortenPause(now Instant) {
 	if f.failed != "" && !f.isCrashLoop() {
 		f.pause, f.tryAgain = 0, min(f.tryAgain, now.Add(failurePause))
@@ -205,9 +208,10 @@ func (m *Machine) noteBroken(a *app) {
 	}
 }
 
-// recallFailure looks at the record once, before the first claim. If a failed start or repeated crashes
-// have just made this node exit, the new process keeps that failure. Otherwise a supervisor that restarts
-// the node within the failover timeout would keep the app from all other nodes.
+// recallFailure checks once, before the first claim, whether the app's record says that a failed start or
+// repeated crashes recently made this node exit. If so, the app is marked as failed here. Otherwise a
+// node that is restarted within the failover timeout would get the app back each time, and no other node
+// could try.
 func (m *Machine) recallFailure(a *app) {
 	rec := a.rec
 	if a.recalled || rec == nil || !m.spec.settled() {

@@ -12,7 +12,8 @@ import (
 // Which apps must run before an app starts? The key "after" names them. It delays claims, takeovers and
 // the first start of a local app. It never stops an app, and never delays a restart on the same node.
 
-// needs returns the apps that must run first. The head of a group also waits for what its followers need.
+// needs returns the apps that must run before this app starts. For a member of a group (see together.go),
+// the result includes the dependencies of all later members.
 func (m *Machine) needs(a *app) (needed []*app) {
 	names := a.After
 	for _, b := range m.later(a) {
@@ -52,7 +53,8 @@ func (m *Machine) refuseEarlyStart(a *app) *Refusal {
 	return nil
 }
 
-// refuseEarlyTakeover must be called only while the app waits for another one.
+// refuseEarlyTakeover returns the refusal for the takeover of an app whose dependency does not run. Call
+// it only if awaitedApp is not nil.
 func (m *Machine) refuseEarlyTakeover(a *app) *Refusal {
 	return refuse(RefuseNotRunning, "%s starts only after %s, which does not run. See: regent why %[2]s", a.App, m.awaitedApp(a).App)
 }

@@ -57,8 +57,9 @@ func (m *Machine) alarm(a *app, key string, event audit.Event) {
 	m.emit(event)
 }
 
-// checkEpochOrder checks a record in the mirror. Revisions are compared only here, since an answer
-// may come from another bucket than the mirror.
+// checkEpochOrder raises an alarm if the highest epoch in an app's record has gone down. It also notes
+// when the owner's instance is first seen running. Pass only records from the mirror: the answer to a
+// read or write may come from another bucket, whose revisions are not comparable.
 func (m *Machine) checkEpochOrder(c policy.Record) {
 	a := m.appOf[policy.App(c.Key.Name)]
 	if c.App == nil || a == nil || a.Spec == nil {
@@ -105,8 +106,8 @@ func (m *Machine) checkClaim(a *app, s policy.Slot) {
 	}
 }
 
-// checkNewOwner raises an alarm if the record names another owner, although this node has a valid
-// session, runs the app under an acknowledged claim, and gave it to nobody.
+// checkNewOwner raises an alarm if the record names another owner while this node still runs the app in a
+// valid session and is not stopping it.
 func (m *Machine) checkNewOwner(a *app) {
 	owner := a.rec.Owner
 	if a.run.stopping() || owner.Empty() || m.mine(owner) || !m.session.valid(m.now) {
@@ -146,7 +147,8 @@ func (m *Machine) provesSecondInstance(a *app, b *Heartbeat, ab *AppHeartbeat) b
 	case ab.Ending:
 		return false // the instance may be gone already; a suspended node notices that late
 	}
-	// The sender had seen the bucket up to the owner's start, or had heard a later heartbeat of ours.
+	// The heartbeat was certainly sent after the owner's start if its sender had seen that start in the
+	// bucket, or had received a heartbeat that this node sent after the start.
 	seen := b.Identity != "" && b.Identity == m.bucket.identity && b.Seq >= l.upRev
 	echo := slices.IndexFunc(b.Heard, func(e Echo) bool { return e.Process == m.cfg.Process })
 	return seen || echo >= 0 && b.Heard[echo].N > l.upHeartbeat

@@ -48,7 +48,8 @@ func (m *Machine) addApp(ac AppConfig) *app {
 	return a
 }
 
-// decideApps goes through the apps in name order. Each placement adds to a node's load for the next.
+// decideApps makes the decisions for all apps, in name order. The order matters: an app that is placed on
+// a node adds to that node's load when later apps are placed.
 func (m *Machine) decideApps() {
 	for _, a := range m.apps {
 		m.forgetCrashes(a)
@@ -170,8 +171,8 @@ type appRecord struct {
 
 func (r *appRecord) isStopped() bool { return r.rec != nil && r.rec.Want == policy.WantStopped }
 
-// startedAgain reports whether the app was started again and not claimed since. Earlier failures are then
-// ignored.
+// startedAgain reports whether the app got a start command while it was new or stopped, and no node has
+// claimed it since. Failures from before that command are then ignored.
 func (r *appRecord) startedAgain() bool { return r.rec != nil && r.rec.First != policy.FirstNone }
 
 // owns reports whether the record names this node's current session as the owner.
@@ -215,8 +216,8 @@ func (m *Machine) learnApp(c policy.Record) {
 	m.heartbeat.changed = m.heartbeat.changed || wasNewer != c.Newer
 	a.damaged = a.unusable(c)
 	if a.damaged != "" {
-		// Each unusable value restarts the wait. Between two such values, a usable record may have let a
-		// node start the app.
+		// Each unusable value restarts the wait before the record may be recreated (see decideMissing).
+		// This node may have missed a usable value in between, which let another node start the app.
 		a.rec, a.missing = nil, m.now
 		return
 	}

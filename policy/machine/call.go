@@ -79,7 +79,7 @@ func (m *Machine) begin(c *call) *Refusal {
 	return &Refusal{RefuseNoVerb, string(c.Verb)}
 }
 
-// calls lists the callers of all records, oldest first.
+// calls lists all commands that wait for a result, oldest first.
 func (m *Machine) calls() []*call {
 	all := slices.Clone(m.spec.callers)
 	for _, a := range m.apps {
@@ -161,8 +161,8 @@ func (m *Machine) result(c *call) (done bool, err *Refusal) {
 	return true, nil
 }
 
-// missesResult reports whether a caller has waited long enough for a result that this node can't
-// see. Only a start waits without limit.
+// missesResult reports whether a command should time out because this node has been unable to read the
+// records for commandTimeout. A start command never times out in this way.
 func (m *Machine) missesResult(c *call) bool {
 	if c.app == nil || c.app.Spec == nil || c.Verb == VerbStart || c.AtBoot || m.phase != PhaseUp || m.unwritten(c.app) {
 		return false

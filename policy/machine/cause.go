@@ -27,7 +27,8 @@ func (m *Machine) explain(a *app, load weights) (status.Cause, []status.Candidat
 	return cause, vs
 }
 
-// cause returns the first reason that applies. chosenNode is the node that should run the app now.
+// cause returns the main reason for the app's current state. chosenNode is the node that should run the
+// app now.
 func (m *Machine) cause(a *app, chosenNode node.Name) status.Cause {
 	rec := a.rec
 	switch owner := m.liveOwner(a); {
@@ -61,7 +62,7 @@ func (m *Machine) cause(a *app, chosenNode node.Name) status.Cause {
 	return m.causeFree(a, chosenNode)
 }
 
-// causeOwned is cause for an app whose owner is up.
+// causeOwned returns the reason for the state of an app whose owner is up.
 func (m *Machine) causeOwned(a *app, owner, chosenNode node.Name) status.Cause {
 	rec := a.rec
 	better := chosenNode != "" && a.Spec.Better(chosenNode, owner)
@@ -100,7 +101,7 @@ func (m *Machine) hasEqual(a *app, owner node.Name) bool {
 	})
 }
 
-// causeFree is cause for an app that has no owner, or a dead one.
+// causeFree returns the reason for the state of an app that has no owner, or a dead one.
 func (m *Machine) causeFree(a *app, chosenNode node.Name) status.Cause {
 	rec := a.rec
 	dead := !rec.Owner.Empty() && rec.First == policy.FirstNone

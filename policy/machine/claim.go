@@ -8,7 +8,8 @@ import (
 	"github.com/regent/regent/policy/node"
 )
 
-// claim is an acknowledged right to run the app.
+// claim is this node's right to run an app. It is valid once the store has acknowledged the write that
+// names this node as the owner.
 type claim struct {
 	epoch         policy.Epoch
 	nonce         policy.Nonce
@@ -83,8 +84,8 @@ func (m *Machine) freeByRecord(a *app) bool {
 	return m.failoverDue(a)
 }
 
-// nextGoesFirst reports whether a live node in Next may still claim before this one. It has one lease
-// to do so.
+// nextGoesFirst reports whether this node must leave the app to another live node that has asked to take
+// it over (AppRecord.Next). That node has one lease period to claim the app.
 func (m *Machine) nextGoesFirst(a *app) bool {
 	n := a.rec.Next
 	return m.live(n) && !m.mine(n) && !m.passed(a.since.Add(m.cfg.Lease.TTL))
@@ -140,7 +141,8 @@ func (m *Machine) startType(a *app) (policy.StartType, node.Name) {
 	return policy.StartNormal, ""
 }
 
-// tellsFailover reports whether the app is told that its start is a failover.
+// tellsFailover reports whether the app gets the start type "failover" after a failover. Other apps get
+// "normal", as apps without start phases do in OTP.
 func (a *app) tellsFailover() bool { return a.Spec.FullStart || len(a.Spec.StartPhases) > 0 }
 
 // claimed returns the history event for an acknowledged claim.

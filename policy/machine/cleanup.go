@@ -109,7 +109,8 @@ func (m *Machine) retryCleanup(a *app) {
 	}
 }
 
-// resetResult waits for the cleanup that a reset runs.
+// resetResult reports whether a reset command is done, which is when no cleanup is being retried. It
+// returns a refusal if a cleanup has failed again.
 func (m *Machine) resetResult(a *app) (bool, *Refusal) {
 	b := m.unclean(a)
 	return b == nil || b.cleanup != cleanupRetrying, m.refuseUnclean(a)
@@ -123,7 +124,8 @@ func (m *Machine) refuseUnclean(a *app) *Refusal {
 	return &Refusal{RefuseBlocked, describeUnclean(a.App, m.cfg.Self, a.CleanupError)}
 }
 
-// awaitsReset reports whether only a reset can let the app run.
+// awaitsReset reports whether the app's cleanup has failed here and no other node can run the app
+// instead. The app then needs "regent reset".
 func (m *Machine) awaitsReset(a *app) bool {
 	mayRun := func(n node.Name) bool {
 		why, _ := m.whyUnable(a, n, status.StandingSyncing, status.StandingUnstarted, status.StandingNoSession)

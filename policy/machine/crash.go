@@ -12,8 +12,8 @@ import (
 
 // crashes is what a node remembers about the instances that ended by themselves there.
 type crashes struct {
-	ends      []Instant     // the time of each end, minus the pauses before it
-	paused    time.Duration // all pauses before restarts, and the time of failed starts
+	ends      []Instant     // times of recent crashes, each minus the value of the field paused at that time
+	paused    time.Duration // total time that the restart limit ignores: pauses, starts, hangs and cleanups
 	doublings int           // how often the next pause is doubled
 
 	last     status.Exit
@@ -26,7 +26,7 @@ const (
 	backoffDoublings = 6           // how often the pause before a restart is doubled at most
 	healthyMin       = time.Minute // an app must run this long until its crashes are forgotten
 
-	// crashLoop begins the exit reason once the restart limit is exceeded.
+	// crashLoop is the prefix of an exit reason once the restart limit is exceeded.
 	crashLoop = "crash loop: "
 )
 
@@ -47,7 +47,8 @@ func (m *Machine) decideRestart(a *app, c *claim, e *runEnd) {
 	}
 }
 
-// countCrash sets what follows a crash. If that is a restart here, it returns the time of the restart.
+// countCrash counts a crash against the restart limit, and sets e.followUp. It returns when to restart
+// the app on this node, or 0 if the limit is exceeded.
 func (m *Machine) countCrash(a *app, e *runEnd) Instant {
 	c := &a.crashes
 	now := m.now.Add(-c.paused) // otherwise long pauses would hide a crash loop

@@ -100,8 +100,8 @@ func (m *Machine) decideMissing(a *app) {
 	}
 }
 
-// unheardLeaseHolder reports whether a node renews its lease but has not said what it runs since the
-// app's record was lost.
+// unheardLeaseHolder reports whether another node has a live session, but is silent or has sent no full
+// heartbeat since the app's record was lost. Such a node may still run the app.
 func (m *Machine) unheardLeaseHolder(a *app) bool {
 	return m.anyMember(func(mb *member) bool {
 		return mb.liveSession() != nil && (!mb.isUp() || mb.lastFullAt <= a.missing)
@@ -173,8 +173,8 @@ func (a *app) reasserting() bool {
 	return a.req != nil && a.req.op == OpReassert || slices.Contains(a.open, OpReassert)
 }
 
-// reasserted makes r's claim, which is now in the record, the current one. It keeps what has
-// happened to the instance since r was sent.
+// reasserted adopts the new claim that reassert has written with request r. The instance may have started
+// or ended while r was pending, so its state is copied from the old claim.
 func (m *Machine) reasserted(a *app, r *request) {
 	c := r.claim
 	if a.claim == c {

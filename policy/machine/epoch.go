@@ -43,8 +43,8 @@ func (m *Machine) reserveEpoch(a *app) bool {
 	return a.durable >= a.reserved && !m.disk.broken
 }
 
-// heardEpoch is the highest epoch of an app that any live node remembers. If no node ever reported
-// more than the record has, there is no need to look at each node.
+// heardEpoch returns the app's highest epoch in the heartbeats of live nodes. As a shortcut, it returns
+// the highest epoch that any node ever reported, if that is not above the record's.
 func (m *Machine) heardEpoch(a *app) policy.Epoch {
 	if a.rec != nil && a.reported <= a.rec.High {
 		return a.reported
@@ -63,22 +63,23 @@ func (m *Machine) highest(a *app, of func(AppHeartbeat) policy.Epoch) (high poli
 	return high
 }
 
-// contradicted reports whether a live node knows a later epoch than the record, which may have lost
-// its last change. A node that runs the app under a later epoch is always believed. A node that
-// only remembers one is believed until nothing can run under it any more.
+// contradicted reports whether a live node knows a higher epoch than the app's record, so that the record
+// may have lost a write. If that node runs the app with the higher epoch, the result stays true. If it
+// only remembers the epoch, the result is true until any such instance must have ended (see quarantine).
 func (m *Machine) contradicted(a *app) bool {
 	heard := m.heardEpoch(a)
 	if heard <= a.rec.High {
 		return false
 	}
-	a.allotted = max(a.allotted, heard) // keep the epoch even if the node that reported it goes down
+	a.allotted = max(a.allotted, heard) // remember the epoch even if the node that reported it goes down
 	runs := m.highest(a, func(ab AppHeartbeat) policy.Epoch { return ab.Run })
 	return runs > a.rec.High || !m.passed(a.since.Add(m.quarantine()))
 }
 
-// runsElsewhere reports whether another node last said that it runs the app, and may still hold its
-// lease. Then a record that looks free may be damaged. An instance with an older epoch than the record's
-// is considered only if the record names its session.
+// runsElsewhere reports whether another node's last heartbeat said that it runs the app, and that node
+// may still have its lease. This prevents a claim when a damaged record shows the app as free. An
+// instance with an older epoch than the record's is ignored, unless the record names its session as the
+// owner.
 func (m *Machine) runsElsewhere(a *app) bool {
 	return m.anyMember(func(mb *member) bool {
 		ab := mb.apps[a.App]
@@ -107,8 +108,8 @@ func (m *Machine) awaitsHeartbeats(a *app) bool {
 	return !m.passed(m.bucket.since.Add(m.longest)) && m.anyMember(unheard)
 }
 
-// outdated reports whether this node owns and runs the app, but the record has lost epochs that
-// others remember.
+// outdated reports whether this node owns and runs the app, but another node remembers a higher epoch
+// than the record has. This node must then write its claim again.
 func (m *Machine) outdated(a *app) bool {
 	return m.ownsByClaim(a) && a.run != nil && !a.run.stopping() && m.heardEpoch(a) > a.rec.High
 }

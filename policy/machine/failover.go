@@ -39,7 +39,7 @@ func (m *Machine) timeoutOver(a *app) bool {
 	return m.passed(a.silence.since.Add(a.timeout()))
 }
 
-// timeout must not be called if the failover timeout is infinite.
+// timeout returns the app's failover timeout. Don't call it if that timeout is infinite.
 func (a *app) timeout() time.Duration { return time.Duration(a.Spec.Timeout) }
 
 // silence is the clock of an app's failover timeout: how long the owner has been silent.
@@ -83,7 +83,8 @@ func (a *app) noteOwnerDown() {
 	}
 }
 
-// countsAsStart reports whether a claim would be a start and not a failover: see noteOwnerDown.
+// countsAsStart reports whether the app was started or permitted here while its owner was already down. A
+// claim is then a normal start, not a failover.
 func (a *app) countsAsStart() bool {
 	return a.silence.atStart != "" && a.rec.Owner.Session == a.silence.atStart
 }
@@ -106,7 +107,8 @@ func (in Disconnected) apply(m *Machine) {
 	}
 }
 
-// suspect marks a node as probably down. Of the nodes that notice, the first by name writes the event.
+// suspect marks a node as probably down. To avoid duplicates in the history, only the live node whose
+// name sorts first writes the event.
 func (m *Machine) suspect(mb *member, why string) {
 	mb.suspected = true
 	m.markDirty()
@@ -144,9 +146,10 @@ func (m *Machine) decideSessionEnd(mb *member) {
 	}
 }
 
-// endLostSession ends the session of an owner whose registration the store has lost. The store has no
-// session of that node, or an earlier one that has ended. That proves nothing about the owner's
-// session. But an owner that is alive would have registered again by now.
+// endLostSession handles an app whose owner's session is missing from the store: the owner's node has no
+// session record, or only that of an earlier, ended session. Neither proves that the owner is dead, so
+// the app could never fail over. This node waits until a live owner would have registered again, and then
+// writes an ended session record for it.
 func (m *Machine) endLostSession(a *app) {
 	if a.rec == nil || a.rec.Owner.Empty() || a.rec.Owner.Node == m.cfg.Self || !m.mayWrite() {
 		return
@@ -161,7 +164,7 @@ func (m *Machine) endLostSession(a *app) {
 		return
 	}
 	if m.passed(max(mb.unchangedSince, a.since).Add(m.quarantine())) && m.passed(mb.notBefore) {
-		m.endSession(mb, *last, OpExpire, policy.SessionExpired) // writes the same value again: the higher revision proves the end
+		m.endSession(mb, *last, OpExpire, policy.SessionExpired) // another session at a revision above owner.SRev ends the owner's
 	}
 }
 
@@ -172,8 +175,8 @@ func (m *Machine) endSession(mb *member, rec policy.SessionRecord, op Op, state 
 	m.put(&mb.record, op, policy.Record{Node: &rec}, mb.rev)
 }
 
-// A warden's message is only a hint: this node reads the session record from the leader. A message
-// about a process that is not in that record is forged or late, and is only counted.
+// apply treats a warden's report of a node's death only as a hint to read that node's session record. If
+// the report does not match the known live session, it is forged or late, and is only counted.
 func (in Certified) apply(m *Machine) {
 	mb := m.memberOf[in.Node]
 	if mb == nil || mb.rev >= in.Rev {

@@ -25,11 +25,11 @@ type undo struct {
 	commanded
 	failed       string
 	noTakeoverIn policy.Session
-	ownerDown    policy.Session // silence.atStart
+	ownerDown    policy.Session // the earlier value of silence.atStart
 }
 
-// commandTimeout is how long a command waits to be written. Without a quorum, callers wait a little
-// longer so that they learn that the command was given up.
+// commandTimeout is how long a node tries to write a command to the store before it gives the command up.
+// Clients wait a little longer, so that they still get that answer.
 const commandTimeout = 25 * time.Second
 
 const (
@@ -58,8 +58,8 @@ func (m *Machine) unwritten(a *app) bool {
 	return a.order != orderNone || m.takesOver(a) && !m.owns(a) && (a.rec == nil || !m.mine(a.rec.Next))
 }
 
-// takesOver reports whether a takeover command is not finished. If this node loses its session
-// meanwhile, it must ask again.
+// takesOver reports whether a takeover command is in progress. Its intent is kept until the end, because
+// this node must ask for the app again if it loses its session.
 func (m *Machine) takesOver(a *app) bool {
 	return a.intent.verb == VerbTakeover && a.take == takeCommand
 }
@@ -111,7 +111,8 @@ func notWritten(why string, unanswered bool) *Refusal {
 	return &Refusal{RefuseGivenUp, why}
 }
 
-// The node gives the command up, unless it is written or another caller waits for the same command.
+// apply handles a caller that has stopped waiting. The node undoes the command, unless the command is
+// already in the store or another caller waits for the same command.
 func (in Cancel) apply(m *Machine) {
 	calls := m.calls()
 	i := slices.IndexFunc(calls, func(c *call) bool { return c.ID == in.ID })

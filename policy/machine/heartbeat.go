@@ -159,8 +159,8 @@ func (m *Machine) appHeartbeats() []AppHeartbeat {
 	var out []AppHeartbeat
 	for _, a := range m.apps {
 		ab := AppHeartbeat{App: a.App, Started: a.started, Retry: a.failed != "" && a.retries, Epoch: a.seen}
-		// Obstacles are left out if the app is neither defined here nor lists this node. A node with a
-		// broken disk always reports them, because its list may be outdated.
+		// Say why this node can't run the app only if the app is defined here or lists this node. A node
+		// with a broken disk always says why, because its copy of the app's node list may be outdated.
 		if a.Defined || a.listed(m.cfg.Self) || m.lacksDisk(a) {
 			ab.Unable, ab.Error = m.groupObstacle(a)
 		}
@@ -185,8 +185,9 @@ func (m *Machine) appHeartbeats() []AppHeartbeat {
 	return out
 }
 
-// echoes lists the latest heartbeats that this node has heard. Only a node that runs a distributed
-// app must send them.
+// echoes lists the latest heartbeat received from each live node. Receivers use the list to tell that
+// this node's heartbeat is recent (see provesSecondInstance). It is empty unless this node runs a
+// distributed app.
 func (m *Machine) echoes(apps []AppHeartbeat) []Echo {
 	if !slices.ContainsFunc(apps, func(ab AppHeartbeat) bool { return ab.Run != 0 }) {
 		return nil

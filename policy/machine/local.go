@@ -121,7 +121,8 @@ func (m *Machine) notAdmittedInTime(c *call) bool {
 	return c.app.Spec == nil && !c.app.admitted && !c.AtBoot && m.awaitedApp(c.app) == nil && m.passed(c.at.Add(commandTimeout))
 }
 
-// announces reports whether this node's next session record names the app as a local one.
+// announces reports whether this node's next session record should list the app as a local app that may
+// run here.
 func (m *Machine) announces(a *app) bool {
 	if a.Spec != nil {
 		return false
@@ -148,11 +149,12 @@ func (m *Machine) announce() string {
 	return strings.Join(names, " ")
 }
 
-// mustWithdraw reports whether this node has to end an announcement before it exits. Otherwise the
-// others would wait for a local copy that is gone.
+// mustWithdraw reports whether this node must close its session before it exits, because its session
+// record lists local apps. Otherwise other nodes would assume that those apps still run.
 func (m *Machine) mustWithdraw() bool { return len(m.self.local) > 0 && m.mayWrite() }
 
-// admits reports whether this node may start its first local copy of the app.
+// admits reports whether a local app may make its first start here. The node's session record must list
+// the app, and no node may still treat the app as distributed.
 func (m *Machine) admits(a *app) bool {
 	if m.cfg.Hidden { // a hidden node has no session record
 		return m.spec.settled() && !m.cutOff()
@@ -165,8 +167,9 @@ func (m *Machine) admits(a *app) bool {
 	return m.mayWriteApps() && m.spec.inForce() && m.spec.readable() && !m.mayRunDistributed(a)
 }
 
-// mayRunDistributed reports whether another node may still treat a local app as distributed. A node
-// that stays behind for long can't read the store or has lost its lease, and claims nothing.
+// mayRunDistributed reports whether another node may still treat a local app as distributed: that node
+// owns the app, or has not adopted the current specification. The second reason expires. A node that lags
+// for so long can't read the store or has lost its lease, so it can't claim the app.
 func (m *Machine) mayRunDistributed(a *app) bool {
 	if rec := m.undistributedRecords[a.App].App; rec != nil && m.live(rec.Owner) {
 		m.bucket.watched = true
@@ -181,7 +184,8 @@ func (m *Machine) mayRunDistributed(a *app) bool {
 
 // mayRunLocally reports whether a node may run a local copy of an app that is distributed here.
 func (m *Machine) mayRunLocally(a *app) bool {
-	// The mirror may lack an announcement from before the specification, or from before the node's registration.
+	// Until the mirror has caught up with the specification and with this node's registration, it may
+	// lack a session record that lists the app as local.
 	if m.bucket.seq < m.spec.adopted || m.bucket.seq < m.session.firstRev {
 		m.bucket.watched = true
 		return true
@@ -206,8 +210,9 @@ func (m *Machine) hasLocal(mb *member, name policy.App) bool {
 	if !slices.Contains(mb.local, string(name)) {
 		return said.Running && (mb.isUp() || mb.heartbeat.Hidden)
 	}
-	// A node with a broken disk may be unable to write its record again. If it has seen that it has no
-	// session, it admits no app, and its heartbeat can be trusted.
+	// The node's session record lists the app, but a node with a broken disk may never update that
+	// record. A node that has seen its session end starts no new local app, so its heartbeat can be
+	// trusted instead.
 	if mb.liveSession() == nil && mb.readable() && mb.heartbeat.Identity == m.bucket.identity && mb.heartbeat.Seq >= mb.rev {
 		return said.Running || said.Started && mb.process == mb.localBy
 	}

@@ -8,8 +8,8 @@ import (
 	"github.com/regent/regent/policy/node"
 )
 
-// member is another node, or another process with this node's name. Heartbeats may be wrong or
-// late. The session record is always right.
+// member is what this node knows about another node, or about another process with this node's name.
+// Heartbeats may be wrong or late, so only the session record decides whether a session has ended.
 type member struct {
 	name node.Name
 
@@ -133,8 +133,9 @@ func renewed(old, rec *policy.SessionRecord) bool {
 	return was == *rec
 }
 
-// altered reports whether rec is a damaged copy of old, the value before it. A process raises Seq
-// with each write, and others only end its session.
+// altered reports whether a session record has changed in a way that no node would write, and so is
+// damaged. A node raises Seq with each write of its own record, and other nodes only mark the session as
+// ended.
 func altered(old, rec *policy.SessionRecord) bool {
 	if old == nil || rec == nil || rec.State != policy.SessionLive || rec.Extra != old.Extra {
 		return false

@@ -16,7 +16,7 @@ type bucket struct {
 	identity     policy.Identity
 	since        Instant // when this bucket was first seen, or its mirror last went back
 	notFirst     bool    // this process has seen another bucket, or saw this bucket before a rollback
-	trusted      bool    // no instance can still run by records that this bucket lacks
+	trusted      bool    // safe to act on: no instance can still run under a claim that this bucket lacks
 	maybeSetBack bool    // the mirror's revision went down, and the cause is not known yet
 	wasSetBack   bool    // the store was certainly rolled back, so acknowledged writes are lost
 
@@ -71,7 +71,8 @@ func (b *bucket) copyIn(v policy.View) {
 	b.at = v.Seq
 }
 
-// saw notes a revision from any source. The mirror must reach it.
+// saw notes a revision from the mirror or from the answer to a request. If the mirror is behind that
+// revision, saw notes since when: a mirror that never catches up means that the store has lost writes.
 func (b *bucket) saw(rev policy.Revision, now Instant) {
 	b.highest = max(b.highest, rev)
 	switch {
@@ -82,8 +83,8 @@ func (b *bucket) saw(rev policy.Revision, now Instant) {
 	}
 }
 
-// noteRevision notes the revision of a value. If the mirror lacks that revision, the node expects it to
-// arrive.
+// noteRevision notes that a key was seen at a revision. If the mirror has not reached that revision yet,
+// mirrorContradicts checks later that the write arrives there.
 func (b *bucket) noteRevision(k policy.Key, rev policy.Revision, now Instant) {
 	b.saw(rev, now)
 	if rev > b.seq {
@@ -99,9 +100,9 @@ func (m *Machine) replaceMirror(v policy.View) {
 	b.copyIn(v)
 	switch {
 	case v.Seq < b.seq && !b.maybeSetBack:
-		// This is an old mirror from a leader that was cut off, or the store was rolled back. Until that
-		// is certain, this node writes only renewals. If one is accepted, the store still has this node's
-		// last renewal.
+		// The snapshot is older than what this node has seen. Either it comes from a leader that was cut
+		// off, or the store was rolled back. Until this node knows which, it only renews its lease. That
+		// is safe, because a renewal succeeds only if the store still has the previous one.
 		b.maybeSetBack, b.since = true, m.now
 		m.emit(audit.Event{Type: audit.Config, Node: m.cfg.Self, Detail: fmt.Sprintf("the store went back from %d to %d", b.seq, v.Seq)})
 	case v.Seq >= b.seq:
@@ -172,8 +173,8 @@ func (m *Machine) wasLost(k policy.Key) bool {
 	return replacedBy(known, m.bucket.mirror[k])
 }
 
-// replacedBy reports whether the store, which has c, must have lost the known value: c is older, or
-// is another value at the same revision.
+// replacedBy reports whether c, the store's value of a key, shows that the store has lost the value that
+// this node knows. That is so if c has a lower revision, or other content at the same revision.
 func replacedBy(known, c policy.Record) bool {
 	switch {
 	case c.Rev != known.Rev:

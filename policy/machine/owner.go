@@ -37,7 +37,7 @@ func (m *Machine) decideOwned(a *app) {
 	case c.state == claimRestarting && a.reasserting() && m.passed(c.restart):
 		m.claimAgainOrRelease(a)
 	case c.allowsStart():
-		// startOwned waits for the disk, or for the end of the pause.
+		// Nothing to write. startOwned starts the app once its epoch is on disk and any pause is over.
 	case m.holdsFollowers(a):
 	case a.endsNode(*c.end):
 		m.markEnded(a)
@@ -76,7 +76,7 @@ func (m *Machine) releaseInto(a *app, rec *policy.AppRecord) {
 	end := *cmp.Or(c.end, &runEnd{stopped: true})
 	rec.Owner = policy.Slot{Epoch: rec.Owner.Epoch, Nonce: rec.Owner.Nonce}
 	rec.From, rec.Since = m.cfg.Self, m.cfg.Wall()
-	rec.High = max(rec.High, m.heardEpoch(a)) // others can't use a record that has lost epochs
+	rec.High = max(rec.High, m.heardEpoch(a)) // nodes treat an epoch below one they have seen as damage
 	switch {
 	case !end.stopped && (end.failed || end.followUp == tryNextNode):
 		rec.Error = fmt.Sprintf("%s: %s", m.cfg.Self, end.reason)
@@ -134,7 +134,8 @@ func (m *Machine) endStops(a *app, end runEnd) bool {
 // endedWindow is in milliseconds. If an app makes two nodes exit within that time, it stays stopped.
 const endedWindow = policy.Time(10 * time.Minute / time.Millisecond)
 
-// recent also rejects times far in the future: they come from a wrong clock.
+// recent reports whether a node's exit is within endedWindow of now. A time further in the future comes
+// from a wrong clock, and is not recent.
 func recent(e policy.EndedNode, now policy.Time) bool {
 	return max(now-e.At, e.At-now) < endedWindow
 }

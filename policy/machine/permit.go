@@ -33,7 +33,7 @@ func (m *Machine) nobodyPermitted(a *app) bool {
 	})
 }
 
-// commandPermit is application:permit/2.
+// commandPermit allows or forbids this node to run the app (OTP: application:permit/2).
 func (m *Machine) commandPermit(a *app, c *call) {
 	detail := fmt.Sprint(c.Permitted)
 	if c.Persist {

@@ -77,14 +77,14 @@ func (m *Machine) skipFailed(a *app, all []node.Name) []node.Name {
 // arrive within that time.
 const equalsWait = time.Second
 
-// expected reports whether a node is up and may get the start command a moment after this node. Such a
-// node is a candidate for the duration of equalsWait. So among equal nodes the one with the fewest apps
-// wins, whichever got the command first.
+// expected reports whether node n should be a candidate for a first start, although the start command may
+// not have reached n yet. This lasts for equalsWait. So among equal nodes the one with the fewest apps
+// wins, not the one that got the command first.
 func (m *Machine) expected(a *app, n node.Name) bool {
 	return a.rec.First == policy.FirstWait && n != m.cfg.Self && m.awaitable(a, n, m.cfg.Self) && !m.passed(a.since.Add(equalsWait))
 }
 
-// yielding says since when this node leaves the claim of a free app to an equal node.
+// yielding records since when this node has waited for a node of equal priority to claim a free app.
 type yielding struct {
 	rev   policy.Revision // revision of the app's record
 	since Instant
@@ -110,9 +110,9 @@ type firstStart struct {
 	ended []node.Name // nodes whose session ended while this node waited for them
 }
 
-// awaitsStart reports whether this node waits for a better node that is up and permitted, even if
-// start was not called there: OTP's first start. The wait ends if the session of the better node
-// ends.
+// awaitsStart reports whether the app's first start must wait for a better node. As in OTP, it waits for
+// a better node that is up and permitted, even if that node has no start command yet. The wait ends if
+// the better node's session ends.
 func (m *Machine) awaitsStart(a *app) bool {
 	if a.rec.First != policy.FirstWait {
 		return false

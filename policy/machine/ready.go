@@ -42,7 +42,7 @@ func (a *app) startTooLong(r *run) string {
 func (a *app) timedOut(r *run) runEnd {
 	e := runEnd{failed: true, followUp: tryNextNode, reason: a.startTooLong(r)}
 	if a.StartLimit > 0 && a.claim != nil && a.claim.progress == startCompleted {
-		e.followUp = noRestart // decideRestart decides
+		e.followUp = noRestart // decideRestart may still change this to a restart
 	}
 	return e
 }
@@ -60,8 +60,9 @@ func (in Checked) apply(m *Machine) {
 	}
 }
 
-// readiness returns what heartbeats say about this node's instance. Other nodes can't see from a record
-// that a restart or a local app is not ready yet.
+// readiness returns, for heartbeats, whether this node's instance is not ready, and its health.
+// Heartbeats must carry this: the app's record still says "running" during a restart, and a local app has
+// no record.
 func (a *app) readiness() (unready bool, c policy.Condition) {
 	if a.run == nil {
 		return false, c

@@ -126,7 +126,8 @@ func (m *Machine) put(s *record, op Op, value policy.Record, expect policy.Revis
 	return s.req
 }
 
-// While requests go through another server, every tenth renewal tries the usual one.
+// While a node sends its requests through an alternate server, every tenth lease
+// renewal tests whether the usual server works again.
 const usualServerEvery = 10
 
 func (m *Machine) transmit(r *request) {
@@ -246,8 +247,9 @@ func (m *Machine) continueRequest(s *record) {
 	}
 }
 
-// If the record still has the expected revision, an unanswered write may be applied later, so the node
-// remembers it as pending. The next write expects the same revision, so only one of the two can succeed.
+// apply handles the result of a read, which usually checks the outcome of a write. If the record is
+// unchanged, an unanswered write may still be applied later, so the node remembers it as pending. The
+// next write expects the same revision, so only one of the two can succeed.
 func (in ReadDone) apply(m *Machine) {
 	m.requestDone(in.Req)
 	r := m.requests[in.Req]
@@ -331,8 +333,8 @@ func (m *Machine) nextRequest(r *request) RequestID {
 	return m.requestSeq
 }
 
-// requestDone allows one more pending request after a quick answer. After a slow one, it halves the
-// limit.
+// requestDone adapts the limit on pending requests to the store's speed. A quick answer raises the limit
+// by one, and a slow answer halves it.
 func (m *Machine) requestDone(id RequestID) {
 	q := &m.throttle
 	sent, open := q.open[id]

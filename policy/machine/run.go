@@ -47,12 +47,12 @@ func (r *run) works() bool { return r != nil && r.up && r.goneAt == 0 && r.state
 type runEnd struct {
 	stopped  bool // the node had ordered a stop
 	failed   bool // the start failed
-	early    bool // the start failed, but the rules for the end of a running app apply
+	early    bool // the app exited before it was ready; handled as an exit, not as a failed start
 	normal   bool
 	status   int // see status.Exit
 	reason   string
 	followUp followUp
-	of       *app // the follower that has ended, if this is its head's claim; see endGroup
+	of       *app // in the claim of a group's first app: the member that really ended; see endGroup
 }
 
 // couldNotStart reports whether the rules for a failed start apply.
@@ -189,8 +189,8 @@ func (in Started) apply(m *Machine) {
 
 func (in StartFailed) apply(m *Machine) {
 	e := runEnd{failed: true, status: in.Status, reason: in.Reason}
-	// A ready check must not change what follows an exit. But with Erlang's defaults, a failed start has
-	// its own rules.
+	// An app that exits before its ready check passes is handled like any app that exits, so that adding
+	// a check does not change how it is restarted. Only with Erlang's defaults is this a failed start.
 	if a := m.runs[in.Run]; a != nil && in.NeverReady && (a.Restart.Max > 0 || a.CrashLoopGiven || a.onCrashLoop() == policy.CrashNextNode) {
 		e.early, e.normal = true, in.Status == 0
 	}
@@ -220,7 +220,7 @@ func (m *Machine) runEnded(id InstanceID, e runEnd) {
 	if e.failed {
 		a.crashes.paused += m.now.Sub(r.began) // otherwise starts that fail slowly would never reach the restart limit
 	} else if r.goneAt != 0 {
-		a.crashes.paused += m.now.Sub(r.goneAt) // the same holds for slow cleanups
+		a.crashes.paused += m.now.Sub(r.goneAt) // otherwise slow cleanups would hide a crash loop
 	}
 	if r.state == runTimedOut {
 		e = a.timedOut(r)

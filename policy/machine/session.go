@@ -9,8 +9,8 @@ import (
 	"github.com/regent/regent/policy/node"
 )
 
-// session is this node's own session. The node may run distributed apps only while valid returns
-// true. After its registration, a session is not valid until a write to it is acknowledged.
+// session is this node's own session. The node may run distributed apps only while valid() is true. A
+// session becomes valid when the store acknowledges its registration or a renewal.
 type session struct {
 	id             policy.Session // empty: none
 	rev            policy.Revision
@@ -147,8 +147,9 @@ func (m *Machine) adoptSession(r *request) {
 	}
 }
 
-// rereadOwned is called after each renewal. If the mirror does not even have the previous renewal,
-// the node reads the records of its apps.
+// rereadOwned is called after each lease renewal. If the mirror is lost or still lacks the previous
+// renewal, it could hide a stop or takeover. The node then reads its apps' records directly from the
+// store.
 func (m *Machine) rereadOwned(rev policy.Revision) {
 	s := &m.session
 	before := s.ackedRev
@@ -174,7 +175,7 @@ func (m *Machine) learnOwnSession(old policy.Record) {
 	}
 	switch {
 	case s.id == "" || s.bucketGone || rec.Session == s.id && rec.State == policy.SessionClosed:
-		// This node is closing the session itself, and waits for the answer to that request.
+		// Nothing to do: there is no session in this bucket, or this node has closed the session itself.
 	case rec.Session == s.id && !rec.State.Over():
 		s.rev = m.self.rev
 	case m.self.rev >= s.rev: // equal revisions mean that the store was rolled back and reused one

@@ -111,8 +111,8 @@ func (m *Machine) decideDigest() {
 	}
 }
 
-// ownSpecIsNewer reports whether this node must replace the record, because it uses a later specification.
-// That happens if the record was lost, and a node that had missed a change wrote it again.
+// ownSpecIsNewer reports whether this node uses a later specification than the stored one, and so must
+// replace it. That happens if the record was lost and then rewritten by a node that had missed a change.
 func (m *Machine) ownSpecIsNewer(rec *policy.SpecRecord) bool {
 	return rec != nil && !m.cfg.Hidden && m.spec.current.Supersedes(rec)
 }

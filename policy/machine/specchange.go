@@ -8,7 +8,7 @@ import (
 	"github.com/regent/regent/policy/audit"
 )
 
-// commandSpec handles the commands config and load/2.
+// commandSpec queues a change of the specification, from "regent config apply" or a load command.
 func (m *Machine) commandSpec(c *call) *Refusal {
 	if refusal := m.refuseChange(c); refusal != nil {
 		return refusal
@@ -19,8 +19,8 @@ func (m *Machine) commandSpec(c *call) *Refusal {
 	return nil
 }
 
-// refuseChange returns why a change is refused, or nil. While an app is in use, it can't change between
-// local and distributed, and load/2 can't change its specification.
+// refuseChange returns why a change of the specification is refused, or nil. While an app is in use, it
+// can't change between local and distributed, and a load command can't change its specification.
 func (m *Machine) refuseChange(c *call) *Refusal {
 	if c.Spec != nil {
 		return cmp.Or(m.refuseLocal(c.Spec.App), m.refuseLoad(c.Spec))
@@ -99,8 +99,8 @@ func (m *Machine) decideChange() {
 	old := s.stored()
 	rec := *old
 	rec.Node, rec.Session = m.cfg.Self, m.session.id
-	// A cut-off node may remember higher serials from a lost bucket. The wall-clock time is higher than
-	// those serials too.
+	// Use at least the wall-clock time as the serial. A node that is cut off may remember a higher serial
+	// from a lost bucket, and this change must supersede that one too.
 	rec.Serial = max(old.NextSerial(), int64(m.cfg.Wall()))
 	rec.Loaded = slices.Clone(rec.Loaded)
 	if c.Spec != nil {
@@ -133,7 +133,7 @@ func (m *Machine) noteChange(rec *policy.SpecRecord) {
 	s.written()
 }
 
-// written notes that the record has the oldest change.
+// written removes the oldest pending change from the queue, and notes the revision that contains it.
 func (s *spec) written() {
 	s.changes[0].writtenRev = s.value.Rev
 	s.changes = s.changes[1:]
@@ -143,7 +143,7 @@ func (s *spec) written() {
 func (c *call) isIn(rec *policy.SpecRecord) bool {
 	if c.Spec != nil {
 		have := rec.Spec(c.Spec.App)
-		return have != nil && have.Term() == c.Spec.Term() // load/2 sets nothing else
+		return have != nil && have.Term() == c.Spec.Term() // a load command sets only the timeout and the nodes
 	}
 	overrides := func(s policy.Spec) bool { return policy.FindSpec(c.Apply.Specs, s.App) != nil }
 	return rec.Applied && rec.Same(c.Apply) && !slices.ContainsFunc(rec.Loaded, overrides)

@@ -53,8 +53,9 @@ func (m *Machine) startAsToldAtBoot(a *app) {
 	}
 }
 
-// commandStart is application:start/2. A second call waits together with the first. Later calls are
-// refused, unless the app was stopped or has failed here since.
+// commandStart handles a start command (OTP: application:start/2). If another start is still waiting,
+// both get the same result. A start of an app that is already started here is refused, unless the app has
+// stopped or failed since, or belongs to a group.
 func (m *Machine) commandStart(a *app, c *call) *Refusal {
 	if refusal := cmp.Or(m.undefined(a), m.refuseEarlyStart(a)); refusal != nil {
 		return refusal
@@ -87,8 +88,8 @@ func (m *Machine) commandStart(a *app, c *call) *Refusal {
 	return nil
 }
 
-// undefined refuses a start if the app would have to run here but has no command. A node outside the
-// app's list only waits.
+// undefined refuses a start if the app, or a member of its group, has no command on this node. A node
+// outside the app's list needs no command, because it never runs the app.
 func (m *Machine) undefined(a *app) *Refusal {
 	for _, b := range m.group(a) {
 		if !b.Defined {
@@ -130,8 +131,8 @@ func (m *Machine) requestStart(a *app) {
 	if a.rec.Want == policy.WantRun && m.skipWrite(a) {
 		return
 	}
-	// If the app has made nodes exit, only a person's command clears the list of those nodes. After
-	// --start, the other nodes try first.
+	// Starting a stopped app normally clears its error and the list of nodes that it made exit. But if
+	// the app was stopped because of such exits, --start keeps the list, so that other nodes try first.
 	afresh := a.isStopped() && (a.intent != nil || len(a.rec.Ended) < 2 || a.rec.Error == "")
 	m.write(a, OpStartWant, func(rec *policy.AppRecord) {
 		rec.Want, rec.Since = policy.WantRun, m.cfg.Wall()
@@ -145,9 +146,9 @@ func (m *Machine) requestStart(a *app) {
 	})
 }
 
-// skipWrite reports whether a start or stop needs no write now. The record already says what the
-// command asks for. But an earlier write without an answer could still change the record, and only a
-// new write prevents that. If the mirror may be old, this node reads the record once more first.
+// skipWrite is called when the record already says what a start or stop asks for. It reports whether the
+// write can be skipped. It can't if an earlier, unanswered write may still change the record: only a new
+// write prevents that. If the mirror may be outdated, skipWrite first has the record read again.
 func (m *Machine) skipWrite(a *app) bool {
 	switch {
 	case len(a.open) > 0:
@@ -162,8 +163,8 @@ func (m *Machine) skipWrite(a *app) bool {
 	return true
 }
 
-// startResult reports whether the app runs, or can't be expected to. A start that fails is undone, unless
-// this node has another reason to stay a standby.
+// startResult reports whether a start command is done: the app runs, or waiting longer is pointless. A
+// start that fails is undone, unless this node has another reason to stay a standby.
 func (m *Machine) startResult(a *app, c *call) (bool, *Refusal) {
 	fail := func(staysStandby bool, why *Refusal) (bool, *Refusal) {
 		a.started, m.heartbeat.changed = staysStandby || a.boot == bootHolds, true
@@ -208,8 +209,8 @@ func (m *Machine) awaitsReturn(a *app) bool {
 	return m.cause(a, "") == status.CauseInfinite && (a.rec.Owner.Node != m.cfg.Self || !m.runnable(a))
 }
 
-// commandStop is application:stop/1. On the owner it stops the app everywhere. On another node, it only
-// ends that node's role as a standby.
+// commandStop handles a stop command (OTP: application:stop/1). On the owner, or with --all, it stops the
+// app in the whole cluster. Otherwise this node only stops being a standby.
 func (m *Machine) commandStop(a *app, c *call) *Refusal {
 	if m.cfg.Hidden && a.Spec != nil {
 		c.All = false // a hidden node writes no records, so it can't stop the app on other nodes
@@ -244,7 +245,7 @@ func (m *Machine) requestStop(a *app) {
 	m.write(a, OpStopWant, func(rec *policy.AppRecord) {
 		rec.Want, rec.First, rec.Since = policy.WantStopped, policy.FirstNone, m.cfg.Wall()
 		rec.Next = policy.Slot{}
-		rec.High = max(rec.High, m.heardEpoch(a)) // others can't use a record that has lost epochs
+		rec.High = max(rec.High, m.heardEpoch(a)) // nodes treat an epoch below one they have seen as damage
 	})
 }
 

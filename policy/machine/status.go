@@ -250,8 +250,8 @@ func (m *Machine) appStatus(a *app) status.App {
 	return s
 }
 
-// givenEpoch returns the epoch that the instance on node n got at its start; 0: none is known. After
-// damage, the record has another epoch.
+// givenEpoch returns the epoch that the instance on node n got at its start, or 0 if that is unknown. The
+// app's record has a higher epoch if it was repaired while the instance ran.
 func (m *Machine) givenEpoch(a *app, n node.Name) policy.Epoch {
 	if n == m.cfg.Self && a.run != nil {
 		return a.run.epoch

@@ -73,8 +73,8 @@ func (m *Machine) dropClaims(why string) {
 // That is the deadline plus Lease.Late, and plus Lease.Kill if the node is already killing them. It
 // returns 0 if no distributed app runs.
 //
-// The node gets Lease.Cleanup only step by step, and only when its apps are gone. If the node hangs, its
-// warden needs that time for the cleanups.
+// Once only cleanups are left, the result moves forward with the clock, by at most Lease.Cleanup. That
+// time is not granted at once: if the node hangs, its warden needs the rest to run the cleanups itself.
 func (m *Machine) KillDeadline() Instant {
 	switch {
 	case m.past.deadline == 0 || !m.anyDistributedRuns():
@@ -94,8 +94,8 @@ func (m *Machine) cannotReadStore() bool {
 	return m.bucket.lost != "" && m.passed(m.bucket.lostAt.Add(m.cfg.Lease.TTL))
 }
 
-// newBucket forgets every revision, since revisions mean nothing in another bucket. Apps run on
-// until the deadline.
+// newBucket forgets all records and revisions after the bucket was replaced or rolled back. The session
+// can't be renewed any more, so running distributed apps continue only until its deadline.
 func (m *Machine) newBucket(id policy.Identity) {
 	m.bucket = bucket{identity: id, since: m.now, notFirst: m.bucket.identity != "", lostAt: m.now}
 	if m.session.id != "" && m.session.deadline == 0 {
@@ -118,7 +118,8 @@ func (m *Machine) newBucket(id policy.Identity) {
 	m.self.unchangedSince = m.now
 	clear(m.permits)
 	clear(m.undistributedRecords)
-	// Revisions start again at 1. A specification stays adopted, and a change stays written.
+	// Revisions start again at 1. Lower the remembered ones to 1 and not to 0, because 0 means "not
+	// adopted" or "not written".
 	m.spec.adopted = min(m.spec.adopted, 1)
 	for _, c := range m.spec.callers {
 		c.writtenRev = min(c.writtenRev, 1)
@@ -140,7 +141,7 @@ func (m *Machine) decideTrust() {
 			m.storeWasSetBack() // after so long the missing write will not come
 		}
 	case b.wasSetBack && (b.lost != "" || !m.quarantineOver()):
-		// The others may not have noticed the loss, so it does not help if they vouch for the bucket.
+		// Keep waiting even if other nodes trust the bucket: they may not have noticed the rollback.
 	case m.knowsBucket() || m.vouched() || m.firstBoot() || m.quarantineOver():
 		b.trusted = true
 		m.disk.trust(b.identity)
@@ -185,10 +186,10 @@ func (m *Machine) firstBootDoubts() (doubts []string) {
 	return doubts
 }
 
-// quarantine is the longest lease ever seen plus the fence. If a bucket or record is lost, every
-// instance that it allowed has ended after that time.
+// quarantine returns how long to wait after a bucket or record is lost. After that time, every instance
+// that ran under the lost data has ended.
 func (m *Machine) quarantine() time.Duration {
-	return m.longest + m.cfg.Lease.Fence() + m.cfg.Lease.Cleanup // other nodes may reserve no time for cleanups
+	return m.longest + m.cfg.Lease.Fence() + m.cfg.Lease.Cleanup // Fence subtracts Cleanup, but other nodes may have none
 }
 
 // quarantineOver reports whether all instances that the old bucket allowed have ended.

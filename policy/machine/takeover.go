@@ -24,9 +24,9 @@ const (
 	takeCommand            // takeover was called here: regardless of priority
 )
 
-// commandTakeover is application:takeover/2. The caller may have learned from another node that the
-// app runs, before this node knows it. So if the app seems to run nowhere, this node reads the record
-// from the leader once before it answers.
+// commandTakeover handles a takeover command (OTP: application:takeover/2). If the app seems to run
+// nowhere, this node reads the record from the store before it refuses. Its mirror may be behind, and the
+// caller may already have learned from another node that the app runs.
 func (m *Machine) commandTakeover(a *app, c *call) *Refusal {
 	if a.Spec == nil || !a.started || m.unwritten(a) && !a.intent.before.started {
 		return refuse(RefuseNotRunning, "%s is not started on %s. Run first: regent start %[1]s --on %[2]s", a.App, m.cfg.Self)
@@ -164,8 +164,9 @@ func (a *app) respecified() bool { return a.rec.Spec != "" && a.rec.Spec != a.Sp
 // new session, or the app was started or permitted here.
 func (m *Machine) hasReturned(a *app) bool { return a.noTakeoverIn != m.session.id }
 
-// expireReturn forgets that this node has come back, if that did not move the app here. Otherwise the
-// app would move much later, when the best node goes down. Equal nodes first get time to share the apps.
+// expireReturn limits how long hasReturned stays true if the return has not moved the app here. Otherwise
+// this node would take the app over much later, when the best node goes down. The limit is equalsWait,
+// which gives nodes of equal priority time to divide the apps among themselves.
 func (m *Machine) expireReturn(a *app, wants bool) {
 	if wants || !a.respecified() || !m.hasReturned(a) || !m.candidate(a, m.cfg.Self) {
 		a.passedOver = 0
@@ -177,7 +178,8 @@ func (m *Machine) expireReturn(a *app, wants bool) {
 	}
 }
 
-// noteReturn notes that start or permit was called here.
+// noteReturn lets this node take the app over from a worse node, as if this node had just come back. It
+// is called after a start, a permit, or the successful retry of a cleanup.
 func (a *app) noteReturn() { a.take, a.noTakeoverIn = max(a.take, takeOnStart), "" }
 
 // yieldToCommand is called with each new record. If it shows a new takeover command, an earlier

@@ -98,8 +98,8 @@ func (m *Machine) resetGroup(a *app) *Refusal {
 	return refusal
 }
 
-// followHead applies the commands that a group's head got to a follower. Only the head's owner writes the
-// follower's record.
+// followHead copies the state "started" and the permission from a group's first app, the head, to another
+// member. It orders a write of that member's record only on the node that runs the group.
 func (m *Machine) followHead(a *app) {
 	head := m.head(a)
 	if head != a && a.boot == bootHolds && head.boot != bootHolds {
@@ -110,7 +110,7 @@ func (m *Machine) followHead(a *app) {
 		return
 	}
 	if head.intent != nil {
-		a.Broken = "" // as in noteBroken
+		a.Broken = "" // a real start will show whether the command works
 	}
 	if started := head.started || head.order == orderStop; a.started != started || a.permitted != head.permitted {
 		a.started, a.permitted = started, head.permitted
@@ -172,8 +172,8 @@ func (m *Machine) missingMember(a *app) *app {
 	return nil
 }
 
-// prepareRestart acts when a member has ended by itself. The later members stop in reverse order, and
-// keep their claims. Then the member cleans up.
+// prepareRestart prepares a group for the restart of a member that has ended by itself. First the later
+// members stop in reverse order, and keep their claims. Then the ended member runs its cleanup.
 func (m *Machine) prepareRestart(a *app) {
 	switch missing := m.missingMember(a); {
 	case a.run.state != runActive || !m.turnToStop(a):
@@ -186,7 +186,8 @@ func (m *Machine) prepareRestart(a *app) {
 	}
 }
 
-// turnToStop reports whether all later members are gone.
+// turnToStop reports whether a member of a group may stop now. Members stop in reverse start order, so
+// all later ones must be gone.
 func (m *Machine) turnToStop(a *app) bool {
 	return !slices.ContainsFunc(m.later(a), func(b *app) bool { return b.run != nil })
 }
@@ -201,8 +202,8 @@ func (m *Machine) holdsFollowers(a *app) bool {
 	return !m.follows(a) && slices.ContainsFunc(m.later(a), func(b *app) bool { return b.run != nil || m.owns(b) })
 }
 
-// endGroup is called after the end of an instance. If a follower has ended by itself and does not
-// restart here, its end becomes the end of the head's claim.
+// endGroup ends the whole group if a member has ended by itself and will not restart here. It copies that
+// member's result to the claim of the group's first app, which decides what happens next.
 func (m *Machine) endGroup(a *app) {
 	if head, c := m.head(a), a.claim; head != a && head.claim != nil && c.state == claimFinished && !c.end.stopped {
 		end := *c.end

@@ -1,8 +1,8 @@
 // Package bus connects to NATS, names the subjects, and carries heartbeats and pings.
 //
 // Core NATS may lose any message. So a heartbeat, a missing heartbeat and an answer to a ping are only
-// hints. They never decide who owns an app: package kv does that.
-// A node drops and counts the messages that it can't read.
+// hints. They never decide who owns an app: only the records in the store decide that (package kv). A
+// node drops and counts the messages that it can't read.
 package bus
 
 import (
@@ -47,7 +47,7 @@ type Stats struct {
 	BadProofs uint64 // unreadable proofs of death
 }
 
-// New returns the Bus of one node. The Nonce identifies this process.
+// New returns the Bus of one node. The last parameter is the random ID of this run of the node.
 func New(conn *Conn, cluster Cluster, self node.Name, process policy.Nonce) *Bus {
 	return &Bus{conn: conn, cluster: cluster, self: self, process: process, log: newLimitedLog(conn.log.Logger)}
 }

@@ -40,13 +40,15 @@ type Options struct {
 	RefusedFor time.Duration
 	// Once makes Dial try each listed server once, and ignore discovered servers.
 	Once bool
-	// Keyless logs in without the cookie's key until a server requires it. A server without nkeys refuses a
-	// login that has a key.
+	// Keyless makes the connection log in without the key that is derived from the cookie, until a
+	// server requires that key. A server that is not set up for public keys (nkeys) refuses any login
+	// with a key.
 	Keyless bool
 
 	// OnRefused is called when the servers refuse a reconnect. The connection keeps trying.
 	OnRefused func(err error, since time.Time)
-	// OnForbidden reports a denied permission. The server's text names operation and subject.
+	// OnForbidden is called when the server denies a permission. The text names the operation and the
+	// subject.
 	OnForbidden func(text string)
 }
 
@@ -191,8 +193,9 @@ func (c *Conn) reconnectForever(o *nats.Options) {
 	o.IgnoreAuthErrorAbort = true // a server that refuses us now may soon restart with our cookie
 	o.IgnoreDiscoveredServers = c.opts.Once
 	o.CustomReconnectDelayCB = c.afterAllServersFailed
-	// nats.go has no callback for the nkey, so the dialer updates the key. This is safe: nats.go dials
-	// before it reads the key, and holds the connection's lock during both.
+	// The login key changes with the cookie, but nats.go has no callback to fetch a new key. So the
+	// dialer sets the key. This is safe: nats.go dials before it reads the key, and holds the
+	// connection's lock during both steps.
 	o.CustomDialer = dialFunc(func(network, addr string) (net.Conn, error) {
 		if nc := c.NATS(); nc != nil {
 			c.setKey(&nc.Opts)

@@ -11,8 +11,9 @@ import (
 	"github.com/regent/regent/policy/node"
 )
 
-// death announces that a node's record has a proof of death. Anybody with the cluster's credentials can
-// send this message, so the receiver must read the record to be sure.
+// death is the message that announces a proof of death: a warden has written into its node's record that
+// the node and its apps are dead. Anybody with the cluster's credentials can send this message, so the
+// receiver must read the record to be sure.
 type death struct {
 	V int `json:"v"`
 	machine.Certified

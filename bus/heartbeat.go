@@ -47,8 +47,9 @@ type versionedHeartbeat struct {
 	machine.Heartbeat
 }
 
-// encodeHeartbeat shortens error texts and reasons for waiting. If the heartbeat is still too large,
-// they are left out: a long error message must not stop a node's heartbeats.
+// encodeHeartbeat returns the heartbeat as JSON, with error texts and reasons for waiting shortened. If
+// the result is still too large, it omits these texts: a long error message must not stop a node's
+// heartbeats.
 func encodeHeartbeat(b machine.Heartbeat) ([]byte, error) {
 	b, err := sanitize(b)
 	if err != nil {

@@ -12,7 +12,7 @@ const (
 	topicsMax = 64 // limits the memory: topics can be error texts from other machines
 )
 
-// limitedLog keeps other machines from filling the log.
+// limitedLog is a logger with a rate limit on warnings, so that other machines can't flood the log.
 type limitedLog struct {
 	*slog.Logger
 	mu     sync.Mutex

@@ -43,7 +43,7 @@ func token(n node.Name) string { return node.Token(string(n)) }
 // Heartbeat returns the subject for the heartbeats of node n.
 func (c Cluster) Heartbeat(n node.Name) string { return c.subject("hb", token(n)) }
 
-// Death is the subject on which the warden of n announces a proof of death.
+// Death returns the subject on which the warden of node n announces that the node and its apps are dead.
 func (c Cluster) Death(n node.Name) string { return c.subject("cert", token(n)) }
 
 // Ping is the subject on which n answers pings.
@@ -93,9 +93,10 @@ func (c Cluster) AppRights(app policy.App) AppRights {
 	return r
 }
 
-// sentByStream reports whether a JetStream stream sent m. Nodes ignore such messages: a stream can
-// publish anything at any time, even after the cookie of its creator was replaced. Messages between
-// nodes have no header and no reply subject. Messages of a stream always have one of them.
+// sentByStream reports whether a JetStream stream sent m. Nodes ignore such messages, because somebody
+// with a stolen cookie could set up a stream that keeps publishing after the cookie is replaced.
+// Messages between nodes have no header and no reply subject. Messages of a stream always have one of
+// them.
 func sentByStream(m *nats.Msg) bool { return m.Reply != "" || m.Size() != len(m.Subject)+len(m.Data) }
 
 // Awaited reports whether the reply subject belongs to a waiting client, not to a stream.

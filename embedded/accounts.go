@@ -18,9 +18,9 @@ import (
 // limit, one app could request accounts until the memory is full: each takes 24 KiB.
 const accountsMax = 500
 
-// accounts tells the server the rights of each account and the valid signers of its users. It
-// creates an app's account at the server's first request. So each server knows every app at once,
-// without a list and without asking other servers.
+// accounts is the NATS server's account resolver: it supplies the token with each account's rights and
+// signing keys. It creates an app's account when the server first asks for it. So a server needs no list
+// of apps, and need not ask other servers.
 type accounts struct {
 	server.MemAccResolver                        // holds the tokens made so far
 	current               *cred.CurrentAuthority // ChangeCookie replaces the authority in it
@@ -49,9 +49,10 @@ func (r *accounts) storeAll() error {
 	return err
 }
 
-// loadAll makes the running server load the cluster's own accounts. Routes and clients wait for this.
-// Otherwise several connections would load an account at the same time. nats-server can then lose
-// imports, and requests to JetStream or to the nodes get no answer until the server restarts.
+// loadAll makes the running server load the cluster's own accounts. Connections from clients and other
+// servers wait until loadAll has finished. Otherwise several connections would load an account at the
+// same time. nats-server can then lose imports, and requests to JetStream or to the nodes get no answer
+// until the server restarts.
 func (r *accounts) loadAll(ns *server.Server) error {
 	defer close(r.loaded)
 	_, err := ns.LookupAccount(r.first.Identity().Cluster) // first, because the others import from it

@@ -21,8 +21,9 @@ var allowedRequest = regexp.MustCompile(`^(\$SYS\.REQ\.USER\.INFO|\$JS\.FC|\$JS(
 	`|STREAM\.(CREATE|UPDATE|NAMES|LIST|INFO|DELETE|PURGE|MSG\.GET|MSG\.DELETE)` +
 	`|CONSUMER\.(CREATE|DURABLE\.CREATE|NAMES|LIST|INFO|DELETE|MSG\.NEXT)))(\.|$)`)
 
-// allowedAck matches both forms of an acknowledgement. Its first number counts the deliveries. The
-// server stores that number and uses it as an index.
+// allowedAck matches the subject of a JetStream acknowledgement, in its short and its long form. The
+// first number is the delivery count. It must be in a safe range, because the server uses it as an
+// index.
 var allowedAck = regexp.MustCompile(`^\$JS\.ACK(\.[^.]+\.[^.]+){1,2}\.[1-9]\d{0,8}(\.\d{1,15}){2}\.\d{1,19}\.\d{1,15}$`)
 
 // allowedFields are the allowed JSON fields of requests about streams, consumers and messages. All
@@ -38,8 +39,8 @@ var allowedFields = strings.Fields(`
 
 	offset subject subjects_filter seq last_by_subj next_by_subj start_time batch expires no_wait delay filter keep no_erase`)
 
-// allowedHeaders are the allowed names that begin with "Nats-". The second line has the
-// headers of received messages, so that an app can forward such a message.
+// allowedHeaders lists the "Nats-" headers that a client may send, without that prefix. The second line
+// has headers that appear on received messages, so that an app can forward such a message unchanged.
 var allowedHeaders = strings.Fields(`
 	Expected-Stream Expected-Last-Sequence Expected-Last-Subject-Sequence Expected-Last-Subject-Sequence-Subject Rollup TTL
 	Stream Subject Sequence Last-Sequence Time-Stamp Msg-Size Num-Pending Required-Api-Level Service-Error-Code`)
@@ -81,7 +82,8 @@ var serverSubject = regexp.MustCompile(`^(\$JS|\$SYS|\$NRG|_R_\.|_GR_\.|[*>+|](\
 
 var eventSubject = regexp.MustCompile(`^regent\.[^.]+\.event\.`)
 
-// errTarget stops a client from making the server send to itself. Such a message would skip all checks.
+// errTarget refuses a reply or delivery subject on which the servers listen. With such a subject, a
+// client could make the server send a request to itself, and that request would bypass the filter.
 var errTarget = errors.New("a subject for replies or deliveries may not be empty, or begin with $JS, $SYS, $NRG, _R_, _GR_ or a wildcard")
 
 func checkHeaders(headers []byte) error {

@@ -16,9 +16,9 @@ import (
 // can't become the leader. If the other voters are lost now, there is no leader until one of them
 // returns. So ask each voter before you stop another one.
 //
-// The leader can't answer this question. It calls a replica current as soon as the replica has the
-// log, even if the data that the log refers to is missing. If the leader is lost while a voter
-// fetches, the voter tries again only after 5 s.
+// The leader doesn't know whether a copy is complete. It reports a replica as current as soon as the
+// replica has the Raft log, even if the data that the log refers to is missing. If the leader is lost
+// while a voter fetches, the voter tries again only after 5 s.
 func (s *Server) WhyIncomplete() string {
 	if !s.options.clustered() {
 		return ""
@@ -112,10 +112,11 @@ func (s *Server) details() []server.StreamDetail {
 // account is the account with the cluster's own streams.
 func (s *Server) account() string { return s.options.Authority.Identity().Cluster }
 
-// nats-server exports no access to the copy of a follower. Its list of damaged messages,
-// StreamState.Lost, is not enough: followers do not report it, a restart clears it, and it lacks
-// the messages of a deleted file. If a later version renames these functions, the program does not
-// link.
+// stream stands for the unexported type of that name in nats-server. The go:linkname functions below
+// read a follower's copy of a stream, for which nats-server has no public API. The public list of
+// damaged messages, StreamState.Lost, is not enough: followers do not report it, a restart clears it,
+// and it lacks the messages of a deleted file. If a later nats-server renames these functions, the build
+// fails.
 
 type stream struct{}
 

@@ -111,7 +111,8 @@ func (s *Server) tryWrite(name string, size int) error {
 	return cmp.Or(os.WriteFile(path, make([]byte, size), 0o600), os.Remove(path))
 }
 
-// SlowSync returns the duration of the quickest of five synced writes, or 0 if that is within the limit.
+// SlowSync detects a slow disk by timing up to five writes with fsync. If all five exceed the limit, it
+// returns the shortest time. Otherwise it returns 0.
 func SlowSync(dir string, limit time.Duration) time.Duration {
 	f, err := os.Create(filepath.Join(dir, "probe"))
 	if err != nil {

@@ -18,10 +18,10 @@ import (
 	"github.com/nats-io/nats-server/v2/server"
 )
 
-// nats-server 2.15 accepts malformed subjects and headers from a client, and the next server reads
-// them differently. This bug lets a client act in other accounts. So the server reads from apps and
-// people only through a filter, which passes only commands that are well-formed and allowed
-// (allowed.go).
+// nats-server 2.15 accepts malformed subjects and headers from a client, and forwards them to other
+// servers, which parse them differently. This bug lets a client act in other accounts. So the server
+// reads from apps and people only through a filter, which passes only commands that are well-formed and
+// allowed (allowed.go).
 
 // Limits in bytes.
 const (
@@ -153,8 +153,8 @@ func (f *filter) readMessage(subjects []string, headerSize, totalSize string) (*
 	}
 	return &message{
 		subject: subjects[0], reply: cmp.Or(subjects[1:]...), body: data[headers:total],
-		// Rename this header everywhere, so that a client can't forge the sender. A server would find the
-		// header even inside another header's value.
+		// Only servers may set Nats-Request-Info, which names the sender. Rename every occurrence,
+		// because a server would find the name even inside another header's value.
 		headers: bytes.ReplaceAll(data[:headers], []byte("Nats-Request-Info"), []byte("Said-Request-Info")),
 	}, nil
 }

@@ -115,8 +115,8 @@ func (l *serverLog) line(level slog.Level, format string, v []any) {
 	}
 }
 
-// conn logs a problem with one connection. An operator must be able to see here that a node has
-// another cookie.
+// conn logs a problem with one connection. It rewords certificate errors, so that an operator can see
+// that the other end has a different cookie.
 func (l *serverLog) conn(level slog.Level, addr, from, text string, r RefusalCause) {
 	if r != "" && l.onRefusal != nil {
 		l.onRefusal(r) // report the refusal even if its log line is suppressed

@@ -130,8 +130,9 @@ func (o *Options) serverOptions(accounts *accounts) (*server.Options, error) {
 		MaxPingsOut:   2,
 		WriteDeadline: writeDeadline,
 		MaxPending:    32 << 20, // several clients that don't read must not fill the memory
-		// A protocol line between servers lists all queue groups of a message, and a line of 16 times
-		// this size closes the route. So this limit is high. The filter has a lower limit for clients.
+		// When a server forwards a message, one protocol line lists all its queue groups. nats-server
+		// closes the connection between the servers if that line exceeds 16 times this limit. So the
+		// limit is high. filter.go has a lower limit for clients.
 		MaxControlLine: 1 << 20,
 
 		JetStream:              true,
@@ -163,7 +164,8 @@ func (o *Options) serverOptions(accounts *accounts) (*server.Options, error) {
 		// The cluster's account gets its own connection too: an app can make the server close the shared one.
 		PinnedAccounts: []string{o.Authority.Identity().Cluster},
 	}
-	// The first election waits for as many votes as there are routes. So this voter is listed too.
+	// List this voter too: before the first election, nats-server takes the number of configured routes
+	// as the size of the cluster.
 	for _, p := range o.Voters {
 		so.Routes = append(so.Routes, &url.URL{Scheme: "nats-route", Host: p.ClusterAddr})
 	}

@@ -10,9 +10,11 @@ import (
 )
 
 const (
-	// peersEvery is how often routes are counted: nats-server reports no event when one closes.
+	// peersEvery is how often the server counts its routes (connections to other voters). It must poll,
+	// because nats-server reports no event when a route closes.
 	peersEvery = 20 * time.Millisecond
-	// namesEvery is how often the names of routes are read if their count is unchanged: one route may have replaced another.
+	// namesEvery is how often the server reads the names of the connected voters even if the number of
+	// routes is unchanged. One voter may have connected just as another disconnected.
 	namesEvery = time.Second
 	// handOverMax limits the wait for new leaders. With the default lease, an election takes 0.6 s.
 	handOverMax = time.Second
@@ -54,9 +56,9 @@ func (s *Server) watchPeers(ctx context.Context, t raftTiming) {
 	}
 }
 
-// replaceLostLeaders starts an election for each stream whose leader has no route any more. With slow
-// disks, the normal election timeout would take much of each lease. Only the remaining voter with the
-// lowest name does this; the others return false.
+// replaceLostLeaders starts an election for each stream whose leader has disconnected. With slow disks,
+// waiting for the normal election timeout would use up much of the nodes' leases. Only the remaining
+// voter with the lowest name does this; the others return false.
 func (s *Server) replaceLostLeaders() bool {
 	peers, missing := s.Peers(), s.Missing()
 	if len(missing) == 0 || len(peers) < len(missing) || peers[0] < s.options.Name {
@@ -70,7 +72,7 @@ func (s *Server) replaceLostLeaders() bool {
 	return true
 }
 
-// updatePeers reports the closed routes first, then the new ones.
+// updatePeers calls OnPeer for each voter that has disconnected, and then for each that has connected.
 func (s *Server) updatePeers() {
 	now := s.connectedVoters()
 	before := *s.peers.Swap(&now)
@@ -101,9 +103,9 @@ func (s *Server) connectedVoters() []string {
 	return slices.Compact(names)
 }
 
-// Leader returns the voter that leads JetStream's meta group, as far as this server knows. A
-// standalone server returns its own name. "" means that there is no leader. A server that was cut
-// off notices after 1.2 to 2.4 s.
+// Leader returns the leader of JetStream's meta group (the raft group that keeps the list of streams),
+// as far as this server knows. A standalone server returns its own name. "" means that there is no
+// leader. A server that was cut off notices after 1.2 to 2.4 s.
 func (s *Server) Leader() string {
 	if !s.nats.JetStreamEnabled() {
 		return ""

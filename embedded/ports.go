@@ -22,8 +22,9 @@ import (
 	"github.com/regent/regent/bus/cred"
 )
 
-// regent accepts the connections to both ports in place of nats-server. Otherwise strangers could use
-// up the open files of the process, and JetStream could not write.
+// regent, not nats-server, accepts the connections to the client port and the cluster port, so that it
+// can limit their number. Otherwise strangers could use up the file descriptors of the process, and
+// JetStream could not write.
 
 // ErrPortTaken means that another process listens on an address of the server.
 var ErrPortTaken = errors.New("port is taken")
@@ -92,7 +93,8 @@ func (p *limitedPort) accept() (conn net.Conn, release func(), err error) {
 	}
 }
 
-// clientPort does the TLS in place of nats-server, because the filter needs the plain text.
+// clientPort is the listener for clients. It handles TLS in place of nats-server, because the command
+// filter (filter.go) must read the decrypted traffic.
 type clientPort struct {
 	limitedPort
 	tls   *tls.Config
@@ -136,8 +138,8 @@ func (p *clientPort) Accept() (net.Conn, error) {
 	return &clientConn{Conn: tls.Server(conn, p.tls), log: p.log, release: release}, nil
 }
 
-// clientConn is a connection to the client port, as nats-server sees it. The server writes its
-// greeting, and then reads with the deadline for handshakes.
+// clientConn is a connection to the client port, as nats-server sees it. The server first writes its
+// greeting, which is sent unencrypted. The server's first Read then does the TLS handshake.
 type clientConn struct {
 	*tls.Conn
 	log     *serverLog
@@ -199,7 +201,7 @@ func (c *clientConn) Close() error {
 	return nil
 }
 
-// createRoute returns when the TLS handshake is over.
+// createRoute hands a connection from another server to nats-server. It returns after the TLS handshake.
 //
 //go:linkname createRoute github.com/nats-io/nats-server/v2/server.(*Server).createRoute
 func createRoute(s *server.Server, conn net.Conn, dialed *url.URL, _ server.RouteType, gossip byte, account string) unsafe.Pointer
@@ -211,8 +213,9 @@ func (s *Server) takeClusterPort(ctx context.Context) error {
 		return err
 	}
 	theirs := (*listener).(*net.TCPListener)
-	// Stop the server's loop first: the socket blocks for a moment while it is copied. If the
-	// listener were closed instead, the server would retry without a pause.
+	// Stop nats-server's accept loop with a deadline in the past. Closing the listener instead would
+	// make the loop retry without a pause. Do this first, because duplicating the socket below briefly
+	// puts it into blocking mode.
 	if err := theirs.SetDeadline(time.Unix(1, 0)); err != nil {
 		return err
 	}

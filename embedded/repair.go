@@ -25,9 +25,9 @@ import (
 // from the other voters. Clients and routes stay connected. After an error JetStream may be down;
 // WhyIncomplete says so.
 //
-// Call Refetch only while all other voters are up and have complete copies. Once this server takes no more
-// writes, Refetch calls safe(), and removes nothing if it returns false. This protects writes that are
-// stored only here and on a voter that was just cut off.
+// Call Refetch only while all other voters are up and have complete copies. After stopping JetStream,
+// Refetch calls safe() to check this again, and removes nothing if safe() returns false. This protects
+// writes that are stored only here and on a voter that was just cut off.
 //
 // Until the new copy is complete, the loss of another voter may leave the stream without a leader:
 // nats-server counts the vote of an empty raft log only if all voters have voted.
@@ -45,7 +45,8 @@ func (s *Server) Refetch(ctx context.Context, stream string, safe func() bool) e
 	})
 }
 
-// HasDamagedLogs reports whether a raft group of this voter is down until RefetchLogs repairs it.
+// HasDamagedLogs reports whether a raft log of this voter is damaged. The log's stream gets no writes on
+// this voter until RefetchLogs repairs the log.
 func (s *Server) HasDamagedLogs() bool { return len(*s.damagedLogs.Load()) > 0 }
 
 // RefetchLogs is like Refetch, but removes only the damaged raft logs. It keeps all messages.
@@ -182,13 +183,14 @@ func snapshotDamaged(path, group string) bool {
 	return end < 0 || highwayhash.Sum64(data[:end], key[:]) != binary.LittleEndian.Uint64(data[end:])
 }
 
-// resetLogs empties the damaged logs, if the meta log is among them. It keeps all messages. This can't
-// wait for the other voters: the server does not start with a damaged meta log. The other damaged logs
-// must go too, or the server would report their streams as not created. If such a stream is only seconds
-// old, the leader would then delete it on all voters.
+// resetLogs empties the damaged raft logs, and keeps all messages. It is called when the log of
+// metaGroup is among them. This repair can't wait for the other voters: the server does not start with a
+// damaged meta log. The other damaged logs must go too, or the server would report their streams as not
+// created. If such a stream is only seconds old, the leader would then delete it on all voters.
 //
-// A leader with an empty meta log would make all voters delete all streams. So resetLogs first stores
-// a group size with which this voter wins no election. The leader's log brings the true size back.
+// A leader with an empty meta log would make all voters delete all streams. So resetLogs first stores a
+// huge number of voters, so that this voter can never get a majority. The leader's log brings the true
+// size back.
 func (s *Server) resetLogs(groups []string) error {
 	peers := binary.LittleEndian.AppendUint32(nil, math.MaxUint16) // the size of the group
 	peers = binary.LittleEndian.AppendUint32(peers, 0)             // the number of names that follow
@@ -198,8 +200,9 @@ func (s *Server) resetLogs(groups []string) error {
 	return s.removeLogs(groups...)
 }
 
-// removeLogs keeps the file with this voter's last vote, so that it never votes twice. It removes the
-// snapshots last, so that checkLogs finds the damage again after a crash.
+// removeLogs deletes the logs of these raft groups. It keeps the file with this voter's last vote, so
+// that the voter never votes twice in one election. It removes the snapshots last, so that checkLogs
+// finds the damage again after a crash.
 func (s *Server) removeLogs(groups ...string) error {
 	for _, group := range groups {
 		for _, dir := range []string{"msgs", "snapshots"} {

@@ -45,7 +45,7 @@ type Server struct {
 	peers       atomic.Pointer[[]string] // see Peers
 }
 
-// startMax limits the time from the end of recovery until both ports are open.
+// startMax is how long the server may take to open both ports after it has loaded its data.
 const startMax = 10 * time.Second
 
 // Start starts a voter and returns when its ports are open. Ready says when JetStream works too.

@@ -72,9 +72,9 @@ func timingFor(lease time.Duration) raftTiming {
 
 // staggerByRank gives each voter, by rank, its own time slot to start an election. Slow disks need this.
 //
-// A candidate syncs four times before it asks for votes, and a voter four times before it answers. At 50 ms
-// per sync, random timeouts would let two candidates block each other again and again. So the first slot
-// comes after more than eight syncs, and slots are more than four syncs apart.
+// A candidate calls fsync four times before it asks for votes, and a voter four times before it answers.
+// At 50 ms per fsync, random timeouts would let two candidates split the vote again and again. So the
+// first slot begins after more time than eight fsyncs take, and slots are more than four fsyncs apart.
 func (t raftTiming) staggerByRank(rank int, fsync time.Duration) raftTiming {
 	wait := max(fsync, t.electionMin/6)
 	t.electionMin = time.Duration(10+7*rank) * wait

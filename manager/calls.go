@@ -103,7 +103,8 @@ func (n *Node) EnsureStarted(ctx context.Context, a policy.App, t RestartType) e
 }
 
 // EnsureAllStarted is like EnsureStarted, and returns the apps that it has started (OTP:
-// application:ensure_all_started/2). It first starts the apps that the key "after" names.
+// application:ensure_all_started/2). It first starts the app's dependencies, which the configuration
+// lists under "after".
 func (n *Node) EnsureAllStarted(ctx context.Context, a policy.App, t RestartType) (started []policy.App, _ error) {
 	for _, app := range n.View().StartOrder(a) {
 		if err := n.StartApp(ctx, app, t); err == nil {
@@ -233,7 +234,8 @@ func (n *Node) Processes() *proc.System {
 	}
 }
 
-// specMax leaves room for the other fields of the record that holds the specification.
+// specMax is the size limit of the specification in bytes, as JSON. It leaves 16 KiB for the other
+// fields of the same record in the store.
 const specMax = kv.MaxValue - 16<<10
 
 // CheckSpecs refuses a specification that does not fit into its record. The error wraps ErrConfig.

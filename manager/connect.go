@@ -22,8 +22,8 @@ import (
 	"github.com/regent/regent/policy/node"
 )
 
-// refusedFor is how long every server that answers must refuse this node before the node gives up.
-// Another node may be about to restart with our cookie.
+// refusedFor is how long a node keeps trying while all reachable servers refuse its login. It doesn't
+// give up at once, because one of those servers may be about to restart with this node's cookie.
 const refusedFor = 3 * time.Second
 
 const hintRights = "give this NATS user all rights in an account that only this cluster uses (regent cookie creds --stanza prints one), or at least the rights that docs/deploy.md lists"
@@ -73,8 +73,8 @@ func connect(ctx context.Context, a cred.Access, name string, log *slog.Logger, 
 	return c, nil
 }
 
-// vitalPermission matches a server's text about a denied permission, unless the node only tried to
-// answer a client.
+// vitalPermission matches the permission errors that keep a node from working: any denied subscription,
+// or a denied publish to regent's or JetStream's subjects. A denied reply to a client doesn't match.
 var vitalPermission = regexp.MustCompile(`Subscription|"(regent|\$KV|\$JS)\.`)
 
 // dialExtra makes a separate connection for heavy traffic, so that this traffic can't delay

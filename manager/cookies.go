@@ -220,8 +220,9 @@ func (c *cookies) stepEmbedded(ctx context.Context, want CookieState, u cookieUs
 	return u.conn.redialAll(ctx, redialMax)
 }
 
-// stepExternal changes the cookies on an external NATS. It updates the store first. The store accepts
-// both cookies while any node uses the old one, so a later failure does no harm.
+// stepExternal changes the cookies on an external NATS. It first updates the accepted fingerprints in
+// the store. A failure after that does no harm, because the store lists both cookies while any node uses
+// the old one.
 func (c *cookies) stepExternal(ctx context.Context, want CookieState, u cookieUsers) error {
 	a := c.authorityFor(want)
 	bucket, err := u.store.bucket()
@@ -259,8 +260,9 @@ func (c *cookies) stepExternal(ctx context.Context, want CookieState, u cookieUs
 	return nil
 }
 
-// tryKey writes to the store with the given authority's key, through every server. A server may refuse
-// the key, put it into another account, or give it no rights. The node would then lose its session.
+// tryKey tests a new cookie's key before the node switches to it, by writing to the store through every
+// server. A server may refuse the key, put it into another account, or give it no rights. A node that
+// switched to such a key would lose its lease.
 func (u cookieUsers) tryKey(ctx context.Context, a *cred.Authority, ours policy.Identity) error {
 	ctx, cancel := context.WithTimeout(ctx, cookieStepMax)
 	defer cancel()
@@ -271,7 +273,8 @@ func (u cookieUsers) tryKey(ctx context.Context, a *cred.Authority, ours policy.
 		trying.Go(func() { errs[i] = u.tryKeyAt(ctx, a, ours, addr) })
 	}
 	trying.Wait()
-	// A server may be down, or its address may be only for other clients.
+	// Ignore unreachable servers, unless all are unreachable. A server may be down, or may announce an
+	// address that works only from another network.
 	answers := slices.DeleteFunc(slices.Clone(errs), func(err error) bool { return errors.Is(err, bus.ErrUnreachable) })
 	if len(answers) == 0 {
 		return cmp.Or(errs...)

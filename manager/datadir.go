@@ -76,7 +76,7 @@ var ErrState = errors.New("state file can't be used")
 // stateVersion must be raised if older programs could misread a new file.
 const stateVersion = 1
 
-// leaseMax is longer than any lease.
+// leaseMax is the largest lease that the state file may contain. It is longer than any real lease.
 const leaseMax = 24 * time.Hour
 
 type stateDoc struct {

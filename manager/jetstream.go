@@ -29,8 +29,8 @@ const (
 	askStoreMax    = 400 * time.Millisecond // timeout of an optional query
 )
 
-// store is a kv.Store that Watch opens in the background. So a node can hear heartbeats and pass
-// its barrier before JetStream has a quorum.
+// store is a kv.Store that Watch opens in the background. So a node can receive heartbeats and finish
+// its wait for other nodes at boot before JetStream has a quorum.
 type store struct {
 	nc     *nats.Conn
 	opts   kv.Options
@@ -70,7 +70,8 @@ func (s *store) open(ctx context.Context, deliver func(policy.View)) error {
 	opts := s.opts
 	opts.Waiting = func(err error) {
 		s.log.Debug("waiting for the store", "err", err)
-		// Once the store is open, only Watch may report lost records, because only Watch reloads them.
+		// Report the store as unavailable only until it is open. After that, kv.Store.Watch must report
+		// outages, because only Watch reloads the records afterwards.
 		if s.opened.Load() == nil {
 			deliver(policy.View{Lost: err.Error()})
 		}
@@ -144,9 +145,9 @@ func (s *store) specification(ctx context.Context) *policy.SpecRecord {
 	return record.Config
 }
 
-// removeForeignStreams removes all foreign streams and all consumers from the cluster's own NATS
-// account. Only somebody with a cookie can have made them. Never call it for an external NATS: other
-// programs may share the account there.
+// removeForeignStreams removes all consumers, and all streams except regent's own, from the cluster's
+// own NATS account. Only somebody with a cookie can have made them. Never call it for an external NATS:
+// other programs may share the account there.
 func (s *store) removeForeignStreams(ctx context.Context) error {
 	b := s.opened.Load()
 	if b == nil {
@@ -159,7 +160,8 @@ func (s *store) removeForeignStreams(ctx context.Context) error {
 	return err
 }
 
-// hasCompleteCopy asks a voter about its copy of the records. Only the voter itself knows.
+// hasCompleteCopy asks a voter whether its copy of the records is complete. The store's leader can't
+// tell.
 func (s *store) hasCompleteCopy(ctx context.Context, voter node.Name) bool {
 	ctx, cancel := context.WithTimeout(ctx, time.Second)
 	defer cancel()
@@ -174,7 +176,7 @@ const (
 	leaderPause = 8 * time.Second // extra pause after a change, so that two nodes don't pass the leadership back and forth
 )
 
-// watchLeader runs until ctx ends. It is not needed on an external NATS.
+// watchLeader calls checkLeader regularly until ctx ends. It is not needed on an external NATS.
 func (s *store) watchLeader(ctx context.Context, a *agent.Agent, lease policy.Lease) {
 	for agent.Sleep(ctx, leaderEvery) {
 		if s.checkLeader(ctx, a, lease) {

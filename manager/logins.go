@@ -60,9 +60,9 @@ var (
 
 var userKey = regexp.MustCompile(`^U[A-Z2-7]{55}$`)
 
-// authorize finds out who sends a request, and refuses an invalid login. The voters' NATS servers
-// refuse such a login too, but an external NATS does not know the list. On an external NATS, a key
-// without a name comes from "regent cookie creds", so that key must be in the list.
+// authorize finds out who sends a request, and refuses an invalid login. The voters' NATS servers refuse
+// such a login too, but an external NATS does not know the list. If an external NATS reports only a key
+// and no user name, the login counts as made by "regent cookie creds", and must be in the list.
 func (l *loginList) authorize(a service.Asker, now time.Time) (access.Caller, error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -100,7 +100,8 @@ func (l *loginList) identify(ctx context.Context, asker service.Asker, isCommand
 	if isCommand && asker.Hidden {
 		return who, errSenderHidden
 	}
-	// Without a lease, the node may read from a leader that was replaced.
+	// A node without a lease may be cut off, and could read an outdated list from a former leader of the
+	// store.
 	if isCommand && !hasLease {
 		return who, errLoginsUnread
 	}

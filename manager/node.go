@@ -95,9 +95,9 @@ func New(opts Options) (n *Node, err error) {
 // Name returns the node's name.
 func (n *Node) Name() node.Name { return node.Name(n.opts.Name) }
 
-// Connected is closed when the node is connected to NATS and answers calls. The node then begins to
-// wait for the nodes of its sync lists. The channel stays open if Run returns earlier, so wait for Run
-// too.
+// Connected is closed when the node is connected to NATS and answers calls. The node then begins to wait
+// for the nodes in sync.mandatory and sync.optional. The channel stays open if Run returns earlier, so
+// wait for Run too.
 func (n *Node) Connected() <-chan struct{} { return n.connected }
 
 // URL is the NATS address for clients on this host. It is valid once Connected is closed.
@@ -174,7 +174,8 @@ func (n *Node) openDisk(context.Context) (err error) {
 	return n.dir.load()
 }
 
-// openHTTP runs early, so that the operator learns at once if the address is in use.
+// openHTTP starts the HTTP server. It runs early, so that the operator learns at once if the address is
+// in use.
 func (n *Node) openHTTP(ctx context.Context) error {
 	if n.opts.HTTP == "" {
 		return nil
@@ -321,8 +322,8 @@ func (n *Node) openBus(context.Context) error {
 	return cmp.Or(keep(n.bus.SubscribeHeartbeats(onHeartbeat)), keep(n.bus.SubscribeDeaths(onProof)), keep(n.bus.AnswerPings()))
 }
 
-// openService starts to answer requests. This works during the barrier and without a quorum too,
-// because it needs only core NATS.
+// openService starts to answer requests. The service doesn't need JetStream, so it also answers without
+// a quorum, and while the booting node waits for other nodes.
 func (n *Node) openService(ctx context.Context) error {
 	conn, err := n.conn.dialExtra(ctx, "requests")
 	if err != nil {
@@ -410,8 +411,9 @@ func (n *Node) startTasks(ctx context.Context) {
 	})
 }
 
-// startLoadedApp starts an app of Options.Start that was loaded at run time. The state machine itself
-// starts the apps that are configured or written in Go.
+// startLoadedApp starts an app of Options.Start that is neither configured nor written in Go. The
+// cluster may know such an app from LoadDistributed. The state machine itself starts all other apps of
+// Options.Start.
 func (n *Node) startLoadedApp(ctx context.Context, s StartRequest) {
 	if _, configured := n.opts.Config.App(s.App); configured || n.opts.Apps[string(s.App)] != nil {
 		return

@@ -168,7 +168,7 @@ func (r *router) close() {
 	r.closing.Wait()
 }
 
-// globalNames keeps the names of the whole cluster in the bucket.
+// globalNames implements proc.Names. It keeps the cluster-wide names of processes in the store.
 type globalNames struct {
 	open func() (*kv.Store, error) // fails until the bucket is open
 }
@@ -220,8 +220,8 @@ func sessionOf(ctx context.Context, s *kv.Store, pid proc.PID) (policy.Revision,
 }
 
 // Ended reports whether the node process that held the name has ended: either the node's record says so,
-// or a later revision belongs to another run. An expired session is no proof. When the lease ends, the
-// node kills its apps, but not its other processes.
+// or a later revision belongs to another run. An expired lease is no proof: the node then kills its
+// apps, but the processes of package proc keep running.
 func (g globalNames) Ended(ctx context.Context, h proc.Holder) (bool, error) {
 	s, err := g.open()
 	if err != nil {
@@ -274,7 +274,8 @@ func (f Foreign) access(self node.Name) (cred.Access, error) {
 func (f Foreign) addRoute(ctx context.Context, r *router, conn *bus.Conn, self node.Name) error {
 	cluster, run := bus.Cluster(f.Cluster), r.system.RunID()
 	m := bus.NewMessenger(conn.NATS(), cluster, self)
-	// This node itself may answer, if both connections lead to the same cluster.
+	// Check that no other node there has this node's name. An answer from this node itself is fine: it
+	// means that both connections lead to the same cluster.
 	if who, _ := m.Ping(ctx, self); who != "" && who != run {
 		return fmt.Errorf("%w: %s", ErrForeignName, self)
 	}

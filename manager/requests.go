@@ -60,7 +60,8 @@ func (h requestHandler) authorize(ctx context.Context, asker service.Asker, verb
 	case verb == service.VerbStatus && errors.Is(err, errLoginsUnread):
 		return who, nil // without a quorum the node can't read the logins, but operators still need the status
 	case err == nil && who.Role != "" && !slices.Contains(who.Role.Verbs(), verb):
-		// This happens if an external NATS has the key in the wrong account.
+		// NATS normally blocks such a request. It gets here if an external NATS lists the user's key in
+		// the account of another role.
 		return who, service.Errorf(service.CodeForbidden, "the role %s may not %s", who.Role, verb)
 	}
 	return who, err

@@ -29,8 +29,8 @@ const (
 	slowChecks    = 4               // the node warns after this many slow renewals in a row; one may be just an election
 )
 
-// refusedCommand counts commands with an invalid login. The node refuses them itself; its NATS
-// server counts the other refusals.
+// refusedCommand is the label under which the metrics count requests that the node itself has forbidden,
+// for example because the login was revoked.
 const refusedCommand embedded.RefusalCause = "command"
 
 // errHTTP is wrapped if the node can't listen on its HTTP address.
@@ -188,9 +188,9 @@ func (r *reporter) watchStatus(ctx context.Context, s *service.Service) {
 	}
 }
 
-// measureDisk warns if a voter's disk is too slow for the lease. The voter syncs its disk twice for
-// each renewal of each node. The estimate assumes at least ten nodes, because an election costs as
-// much as their renewals.
+// measureDisk warns if a voter's disk is too slow for the lease. The voter syncs its disk twice for each
+// renewal of each node. The estimate assumes at least ten nodes, because an election needs as many syncs
+// as the renewals of ten nodes.
 func (r *reporter) measureDisk(dir string) {
 	nodes := time.Duration(max(len(r.opts.Config.Nodes()), 10))
 	took := embedded.SlowSync(dir, r.plan.lease.Request/nodes)
@@ -211,8 +211,9 @@ func (r *reporter) watchRenewals(ctx context.Context) {
 	}
 }
 
-// leaseHint suggests a lease for renewals this slow. It returns "" if that lease is at most twice the
-// current one: the nodes then just renew less often.
+// leaseHint returns advice to configure a longer lease, given how long one renewal takes. It returns ""
+// if the needed lease is at most twice the current one, because the nodes then cope by renewing less
+// often.
 func (r *reporter) leaseHint(renewal time.Duration) string {
 	if need, l := policy.LeaseFor(renewal), r.plan.lease; need > 2*(l.TTL-l.Cleanup-l.Reset) {
 		return fmt.Sprintf("use faster disks for the voters, or set lease: %v on all nodes", need+l.Cleanup)

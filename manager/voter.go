@@ -73,8 +73,8 @@ const (
 	lostMax      = 3                // how many lost records a status names
 )
 
-// notCompared is the fault of a copy before its first comparison. The copy may have lost records while
-// its server was down.
+// notCompared is what the status shows until this voter has compared its copy of the records with the
+// leader's. The copy may have lost records while the voter was down.
 const notCompared = "not compared with the leader's copy yet"
 
 // replica checks and repairs a voter's copy of the records. A record that the leader lacks is lost for
@@ -135,7 +135,8 @@ func (r *replica) behind(now machine.Instant) string {
 	return strings.Trim(last.behind+"; "+fault, "; ")
 }
 
-// run returns at most a second after ctx ends, even if the disk hangs.
+// run checks and repairs the copy until ctx ends. It then returns within a second, even if the disk
+// hangs.
 func (r *replica) run(ctx context.Context, onDiskError func()) {
 	ended, end := context.WithCancel(context.Background())
 	go func() {
@@ -219,7 +220,8 @@ func (r *replica) repairCopy(ctx context.Context, records *kv.Store) {
 	}
 	removed := !r.removedAt.IsZero()
 	if removed && time.Since(r.removedAt) > removedMax && len(r.server.Missing()) == 0 {
-		// Two voters without files would wait for each other for ever. A restart loses no copy.
+		// Stop waiting for the other voters to have complete copies: if two voters have lost files, each
+		// would wait for the other for ever. Restarting JetStream is safe, because it deletes nothing.
 		r.log.Warn("files were removed from the data directory: this node restarts JetStream without them", "err", r.server.Reopen())
 		r.resetCopyState()
 		return
@@ -227,7 +229,8 @@ func (r *replica) repairCopy(ctx context.Context, records *kv.Store) {
 	if removed {
 		r.setDamage("somebody has removed its files")
 	}
-	// A leader with a damaged copy is better than no leader.
+	// A voter with a damaged copy avoids leading only while there is a leader. A damaged leader is
+	// better than none.
 	r.server.AvoidLeading(records.Stream(), r.damage != "" && r.leader != "")
 	if r.leader == string(r.self) { // the other voters compare their copies with this one
 		r.fault.Store(r.damage)

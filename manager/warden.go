@@ -222,9 +222,9 @@ func (c *certifier) retry(ctx context.Context, pause time.Duration, warning stri
 	return context.Cause(ctx)
 }
 
-// markDead reads the node's record, and replaces exactly that revision. It returns nil once the
-// record no longer shows this run as alive. It is safe to repeat: the next read shows whether a write
-// without an answer has arrived, and the next write makes a late one fail.
+// markDead writes the proof of death into the node's record, by compare-and-set. It returns nil once the
+// record no longer shows this run as alive. It is safe to repeat after an unanswered write: the next
+// read shows whether that write has arrived, and only one write can replace a given revision.
 func (c *certifier) markDead(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, certifyMax)
 	defer cancel()
@@ -249,7 +249,8 @@ func (c *certifier) markDead(ctx context.Context) error {
 		return cmp.Or(err, errors.New("the record has changed"))
 	}
 	c.written = w.Record.Node
-	// This message only saves time. The record is the proof.
+	// Tell the other nodes, so that they read the record sooner. If this message is lost, the record
+	// still proves the death.
 	news := machine.Certified{Node: c.written.Node, Session: c.written.Session, Process: c.written.Process, Rev: rev}
 	if err := bus.PublishDeath(c.conn.NATS(), bus.Cluster(c.watched.Cluster), news); err != nil {
 		c.log.Warn("can't tell the other nodes that this node and its apps have ended", "err", err)

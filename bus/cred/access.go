@@ -78,12 +78,13 @@ func (a Access) WithCookie(c *CurrentAuthority, u User) Access {
 // Cookie returns the cookie used to log in, or nil.
 func (a Access) Cookie() *CurrentAuthority { return a.cookie }
 
-// Access returns the login of u for the voters' servers.
+// Access returns an Access that logs in to the voters' embedded servers as the given user.
 func (a *Authority) Access(u User) Access {
 	return Access{Embedded: true}.WithCookie(NewCurrentAuthority(a), u)
 }
 
-// UsesCookieKey reports whether the cookie's key is the login for an external NATS.
+// UsesCookieKey reports whether the Access logs in to an external NATS with a key derived from the
+// cookie.
 func (a Access) UsesCookieKey() bool { return a.cookie != nil && !a.Embedded }
 
 // Checked returns a validated copy of the Access. It moves a login from the URLs into the login fields,

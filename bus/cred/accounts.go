@@ -14,8 +14,9 @@ import (
 // Identity names the NATS accounts of a cluster. JetStream stores its data under these names, and a
 // clustered store deletes the data of other accounts. So no name depends on the cookie.
 //
-// A name has the form of a public key, but is a hash, so nobody has the private key. Such a key could
-// never be revoked, because a server accepts everything that an account's own key has signed.
+// NATS expects an account's name to be a public key. These names only look like keys: they are hashes,
+// so nobody has a private key for them. A real private key could never be revoked, because a server
+// accepts everything that an account's own key has signed.
 type Identity struct{ Cluster, System string }
 
 // Identity returns the accounts of the cluster.
@@ -72,7 +73,8 @@ func hash(words ...string) []byte {
 
 func accountName(raw []byte) string { return string(must(nkeys.Encode(nkeys.PrefixByteAccount, raw))) }
 
-// OperatorJWT returns the self-signed token of the operator. It names the system account.
+// OperatorJWT returns the self-signed token of the NATS operator, whose key signs all accounts. The
+// token also tells the server which account is the system account.
 func (a *Authority) OperatorJWT() (string, error) {
 	claims := jwt.NewOperatorClaims(public(a.keys().operator))
 	claims.Name = "regent " + a.cluster
@@ -99,7 +101,8 @@ func (a *Authority) AccountJWTs(operator *Authority, revoked []string) map[strin
 	return tokens
 }
 
-// anyStreamsOnDisk has no limit on disk space: a standalone server would reserve that space for each app.
+// anyStreamsOnDisk lets an account store any number of streams on disk. It sets no size limit, because a
+// standalone server would reserve that much disk space for each app.
 var anyStreamsOnDisk = jwt.JetStreamLimits{DiskStorage: jwt.NoLimit, Streams: jwt.NoLimit, Consumer: jwt.NoLimit, MaxAckPending: jwt.NoLimit}
 
 // Limits for one app, so that it can't take all connections and memory of the servers. Each server
@@ -120,8 +123,8 @@ func (a *Authority) AppAccountJWT(name string, operator *Authority) (string, err
 	return a.signAccount(claims, Cluster, operator)
 }
 
-// signAccount makes the token of an account. The account keys from all accepted cookies may sign
-// for its users.
+// signAccount makes the token of an account. The token lists a signing key from each accepted cookie, so
+// users of the old and the new cookie can log in during a cookie change.
 func (a *Authority) signAccount(claims *jwt.AccountClaims, u User, operator *Authority) (string, error) {
 	for _, who := range a.all() {
 		claims.SigningKeys.Add(public(who.keys().accounts[u]))

@@ -27,8 +27,8 @@ const (
 	cookieBytesMax    = 4096 // a larger file is not a cookie
 )
 
-// randomPrefix begins the cookies that regent makes. Otherwise any text of 43 characters could look
-// random.
+// randomPrefix begins every cookie that regent generates. Without the prefix, a passphrase of 43
+// characters could be mistaken for 256 random bits in base64.
 const randomPrefix = "regent-"
 
 // randomForm matches 256 bits: in base64 as regent writes them, or in hexadecimal.
@@ -54,7 +54,8 @@ func NewCookie(value string, insecure bool) (Cookie, error) {
 	return Cookie{value: func() string { return value }}, nil
 }
 
-// looksRandom also counts the different characters, to find values that a person has typed.
+// looksRandom reports whether a cookie has the form of a generated one. It also requires several
+// different characters, to reject typed values such as "aaaa…".
 func looksRandom(value string) bool {
 	letters := []byte(strings.TrimPrefix(value, randomPrefix))
 	slices.Sort(letters)
@@ -64,7 +65,8 @@ func looksRandom(value string) bool {
 // IsZero reports whether the cookie is unset.
 func (c Cookie) IsZero() bool { return c.value == nil }
 
-// Fingerprint returns the public name of the cookie in a cluster.
+// Fingerprint returns a short ID of the cookie that is safe to show. The ID differs for each cluster
+// name.
 func (c Cookie) Fingerprint(cluster string) string { return fingerprint(c.root(cluster)) }
 
 // ReadCookie reads a cookie file. If other users can access it, the error is ErrCookieReadable.
@@ -94,8 +96,8 @@ func LoadCookie(path string, insecure bool) (Cookie, error) {
 	return ReadCookie(path, insecure)
 }
 
-// readSecret checks the open file, not the path. So nobody can replace the file between check and
-// read.
+// readSecret reads a file, unless other users can access it. It checks the permissions after opening the
+// file, so nobody can replace the file between the check and the read.
 func readSecret(path string) ([]byte, error) {
 	f, err := os.Open(path)
 	if err != nil {

@@ -46,7 +46,7 @@ const (
 	keyBytes     = 32
 )
 
-// User is a NATS user that every process with the cookie has.
+// User selects one of the built-in NATS users. Any process with the cookie can log in as each of them.
 type User int
 
 // The users of a cluster.
@@ -155,8 +155,8 @@ func (c *CurrentAuthority) login(u User, name string) []nats.Option {
 	return []nats.Option{nats.Secure(c.TLSConfig(leaf, nil)), nats.UserJWT(token, sign)}
 }
 
-// CookieKey returns the current public key for an external NATS, and the function that signs with
-// it. Call it only if UsesCookieKey.
+// CookieKey returns the current public key for an external NATS, and the function that signs with it.
+// Call it only if UsesCookieKey returns true.
 func (a Access) CookieKey() (string, nats.SignatureHandler) {
 	key := a.cookie.Get().keys().users[a.as]
 	return public(key), key.Sign
@@ -195,7 +195,8 @@ func (a *Authority) Fingerprints() []string {
 	return list
 }
 
-// IsHolder reports whether key belongs to the user Holder of any accepted cookie.
+// IsHolder reports whether the public key belongs to the built-in user Holder, which commands use when
+// they log in with the cookie. It checks all accepted cookies.
 func (a *Authority) IsHolder(key string) bool {
 	return slices.ContainsFunc(a.all(), func(a *Authority) bool { return a.PublicKey(Holder) == key })
 }

@@ -30,7 +30,8 @@ const (
 
 var loginFiles = []string{FileURL, FileCreds, FileCA, FileCert, FileKey, FileNKey, FileLogin}
 
-// files returns the files for the voters' servers, by name.
+// files returns the contents of the files that a client needs to log in to the voters' servers, by file
+// name.
 func (l *login) files() map[string][]byte {
 	return map[string][]byte{
 		FileCreds: must(jwt.FormatUserConfig(l.token, must(l.key.Seed()))),

@@ -51,15 +51,16 @@ func newLogin(l *login) *Login {
 	return &Login{get: now.Load, set: now.Store}
 }
 
-// LoginOf returns the login of one of the cookie's own users. It can't be renewed.
+// LoginOf returns a Login for one of the built-in users, whose keys are derived from the cookie. Don't
+// call Renew on this Login.
 func (a *Authority) LoginOf(u User) (*Login, error) {
 	leaf, err := a.newClientLeaf(AllRights)
 	return newLogin(&login{key: a.keys().users[u], token: must(a.UserJWT(u)), leaf: leaf, issuer: a}), err
 }
 
-// NewLogin makes a user with a random key. Its account separates an app from the cluster and from
-// other apps. Grant.Deny only prevents mistakes: an app can get around it, because a server sends an
-// answer to any subject that a request names.
+// NewLogin makes a user with a random key. Each app has its own NATS account, which separates it from
+// the cluster and from other apps. Grant.Deny only prevents mistakes: an app can get around it, because
+// a server sends an answer to any subject that a request names.
 func (a *Authority) NewLogin(g Grant) (*Login, error) {
 	l := newLogin(&login{grant: g, key: must(nkeys.CreateUser())})
 	return l, l.Renew(a)

@@ -17,10 +17,10 @@ import (
 	"time"
 )
 
-// clusterName is in every leaf certificate, and our own connections check only this name. A
-// certificate of this CA already proves that the other end has the cookie. Real host names may
-// differ between configuration, DNS and port forwarding. Other NATS clients check the host that
-// they dialed.
+// clusterName is a made-up host name in every server certificate. regent's own connections verify this
+// name, because real host names may differ between configuration, DNS and port forwarding. That is
+// enough: a valid server certificate proves that the other end has the cookie. Other NATS clients verify
+// the host that they dialed.
 const clusterName = "cluster.regent.invalid"
 
 const caName = "regent CA"

@@ -7,7 +7,8 @@ import (
 	"github.com/regent/regent/policy/node"
 )
 
-// Caller is a *System or a *Self.
+// Caller is the sender of a Call or Apply. Pass the *Self inside a process, and the *System anywhere
+// else.
 type Caller interface{ process() *Self }
 
 func (s *System) process() *Self { return s.anonymous }
@@ -133,7 +134,8 @@ func (c *conn) abandon(f *frame, err error) {
 	}
 }
 
-// onSpawned adds the link and the monitor at once: the next frame may report the end of the process.
+// onSpawned handles the answer to a Spawn. It adds the requested link and monitor before it wakes the
+// caller, because the very next frame may report that the new process has ended.
 func (c *conn) onSpawned(f *frame) {
 	call, pid := c.calls[f.ref], c.pid(f.to)
 	if call == nil || call.by.ended {
@@ -148,7 +150,7 @@ func (c *conn) onSpawned(f *frame) {
 	c.finish(f.ref, answer{spawned: pid})
 }
 
-// returnAddress says where the answer to a call goes, or the Down of a monitor.
+// returnAddress says where to send the answer to a call, or the Down message for a monitor.
 type returnAddress struct {
 	conn *conn
 	ref  Ref // chosen by the other side

@@ -83,7 +83,8 @@ func (c *conn) signal(f frame) {
 		c.stream.sendNow(&f)
 		return
 	}
-	// One signal can cause the next. Recursion would overflow the stack in a long chain of links.
+	// Queue local signals and handle them in a loop. One signal can cause the next, so recursion would
+	// overflow the stack in a long chain of linked processes.
 	c.signals = append(c.signals, f)
 	if len(c.signals) > 1 {
 		return // the loop below is running already

@@ -7,8 +7,9 @@ import (
 	"github.com/regent/regent/policy/node"
 )
 
-// version is the first byte of every frame. The first fields of a hello (version, op, conn, node)
-// must stay the same in all versions, so that an older node can refuse it with a reason.
+// version is the protocol version, and the first byte of every frame. The first fields of an opHello
+// frame (version, op, conn, node) must never change, so that an older node can tell a newer one why it
+// refuses to connect.
 const version = 1
 
 // op is the second byte of every frame. It says what the frame is for.

@@ -10,9 +10,9 @@ import (
 	"github.com/regent/regent/bus"
 )
 
-// Holder is the process that has a global name. The zero PID means nobody. Epoch grows with
-// every registration and stays when the name is released. So it can serve as the fencing token of
-// the name.
+// Holder is the process that has a global name. The zero PID means nobody. Epoch grows with every
+// registration and stays when the name is released. So a database can use Epoch to refuse writes from an
+// earlier holder.
 type Holder struct {
 	PID      PID
 	Epoch    uint64
@@ -99,7 +99,8 @@ func (s *System) isFree(ctx context.Context, h Holder) (free bool, err error) {
 	if ended, err := s.opts.Names.Ended(ctx, h); err != nil || ended {
 		return ended, err
 	}
-	// Monitor the holder. Its node answers only if the process doesn't exist.
+	// Ask the holder's node by monitoring the process. A Down with the reason NoProc proves that the
+	// process has ended. Any other result leaves the name taken.
 	answer := make(chan Message, 1)
 	_, err = s.Go(func(_ context.Context, self *Self) error {
 		self.Monitor(ctx, h.PID)

@@ -17,8 +17,9 @@ import (
 //  2. B answers with a welcome. It has the id of the connection, which B chooses.
 //  3. A confirms with an acknowledgement.
 //
-// An old hello may arrive again, with the frames that followed it. That is harmless: B chooses a new id,
-// and nobody confirms it. If both send a hello at once, the hello of the node with the smaller name wins.
+// The network may repeat an old hello, and the frames that followed it. That is harmless: B chooses a
+// new id, and nobody confirms that id. If both nodes send a hello at once, the hello of the node with
+// the smaller name wins.
 
 const (
 	handshakeTimeout = 3 * time.Second
@@ -201,7 +202,8 @@ func (s *System) dialing(f *frame) *conn {
 	return nil
 }
 
-// confirm completes the handshake: the other node has shown that it knows the id.
+// confirm completes the handshake. Call it when a frame with this connection's id arrives from the other
+// node.
 func (c *conn) confirm() {
 	if c.state != connUnconfirmed {
 		return

@@ -119,8 +119,9 @@ func (b *mailbox) remove(i int) Message {
 	return m
 }
 
-// take removes the oldest message that matches, or returns nil. If match() is nil, every message matches.
-// It begins at the id *next and advances it, so that the next search skips the letters already seen.
+// take removes the oldest message that matches, or returns nil. If match() is nil, every message
+// matches. The search begins at the message with the id *next, and advances *next. So a repeated search
+// skips the messages that it has seen already.
 func (b *mailbox) take(match func(Message) bool, next *uint64) Message {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -161,8 +162,8 @@ func (b *mailbox) clear() {
 	b.queue, b.head, b.count, b.bytes = nil, 0, 0, 0
 }
 
-// idleMax is how long senders wait for a process that reads nothing. They can't wait longer,
-// because their connection also carries the messages for all other processes.
+// idleMax is how long senders are slowed down for a process that has stopped reading its mailbox. The
+// time is short, because the same connection carries the messages for all other processes.
 const idleMax = 50 * time.Millisecond
 
 // crowded reports whether senders should wait: the mailbox is half full, and its process is still

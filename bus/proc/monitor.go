@@ -18,9 +18,9 @@ type Down struct {
 	Reason Reason
 }
 
-// Monitor asks for a Down when the target ends (OTP: monitor/2). If there is no such process, the
-// Down comes at once, with NoProc. Its reason is NoConnection if the node can't be reached before
-// ctx ends.
+// Monitor makes this process receive a Down message when the target ends (OTP: monitor/2). If the target
+// doesn't exist, the Down comes at once, with the reason NoProc. The reason is NoConnection if the
+// target's node can't be reached before ctx ends.
 func (p *Self) Monitor(ctx context.Context, target Dest) Ref {
 	f := frame{op: opMonitor, ref: p.s.newRef()}
 	c, err := p.address(ctx, target, &f)
@@ -82,7 +82,8 @@ func (c *conn) deliverDown(ref Ref, reason Reason) {
 	}
 }
 
-// addMonitored notes that the other side monitors p. If p is nil, the other side gets a Down at once.
+// addMonitored records that a process at the other end of the connection monitors the local process p. A
+// nil p means that no such process exists, so addMonitored answers with opDown at once.
 func (c *conn) addMonitored(ref Ref, p *Self) {
 	if p == nil {
 		c.signal(frame{op: opDown, ref: ref, text: string(NoProc)})
@@ -105,7 +106,7 @@ type topic struct {
 	group string
 }
 
-// subscribe sets how many copies of each message about t the process gets.
+// subscribe sets how many copies of each message about the topic the process gets. Zero unsubscribes.
 func (p *Self) subscribe(t topic, copies int) {
 	all := p.s.subscribers
 	switch {

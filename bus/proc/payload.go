@@ -76,7 +76,8 @@ func As[T any](p Payload) (T, error) {
 	return v, err
 }
 
-// encode fails if the process has ended, because such a process may send nothing. It runs without mu.
+// encode turns a value into a Payload. It fails if the process has ended, because such a process may
+// send nothing. The caller need not hold System.mu.
 func (p *Self) encode(v any) (Payload, error) {
 	if p.ctx.Err() != nil {
 		return Payload{}, context.Cause(p.ctx)

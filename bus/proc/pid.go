@@ -10,8 +10,8 @@ import (
 	"github.com/regent/regent/policy/node"
 )
 
-// RunID identifies one run of a node, from its start to its end. Heartbeats call it Process.
-// It has 1 to 64 characters of A-Za-z0-9_-.
+// RunID identifies one run of a node, from its start to its end. It is the same value as the field
+// Process of a heartbeat. It has 1 to 64 characters of A-Za-z0-9_-.
 type RunID = policy.Nonce
 
 const runIDMax = 64 // bytes; the same limit as in heartbeats

@@ -23,7 +23,7 @@ func Function[A, R any](f func(ctx context.Context, self *Self, args A) (R, erro
 	}
 }
 
-// Server returns a Func without argument and result.
+// Server turns a function that takes no argument and returns no result into a Func.
 func Server(run func(ctx context.Context, self *Self) error) Func {
 	return func(ctx context.Context, self *Self, _ Payload) (any, error) { return nil, run(ctx, self) }
 }

@@ -95,7 +95,8 @@ func (c *conn) receiveBatch(batch []byte) position {
 	return f.ack
 }
 
-// yield briefly unlocks mu, so that a long batch doesn't delay the heartbeats.
+// yield briefly unlocks mu, so that a long batch of frames doesn't delay Heard, which needs mu to record
+// heartbeats.
 func (s *System) yield() {
 	s.mu.Unlock()
 	s.mu.Lock()
@@ -140,8 +141,8 @@ func (c *conn) dispatch(f *frame) {
 	}
 }
 
-// acknowledge delays the acknowledgement while a mailbox is crowded. So the sender slows down to
-// the speed of the reader, and no message is dropped.
+// acknowledge tells the sender how much has arrived. It delays that answer while a receiver's mailbox is
+// more than half full. So the sender slows down to the speed of the reader before the mailbox overflows.
 func (c *conn) acknowledge() {
 	box := c.crowded
 	if box == nil || c.stream.pace == unbatched || !box.isCrowded() {

@@ -14,7 +14,7 @@ import (
 // position is a place in a stream: the number and the total size of the frames up to there.
 type position struct{ frames, bytes uint64 }
 
-// reaches reports whether p-base >= limit, in frames or in bytes.
+// reaches reports whether p is ahead of base by at least the limit, either in frames or in bytes.
 func (p position) reaches(base, limit position) bool {
 	return p.frames-base.frames >= limit.frames || p.bytes-base.bytes >= limit.bytes
 }
@@ -38,7 +38,8 @@ var defaultPace = pace{
 	inFlight: position{4096, 512 << 10}, ackAfter: position{16, 64 << 10},
 }
 
-// unbatched is the pace with older nodes, which can't read batches and seldom acknowledge.
+// unbatched is the pace for connections to nodes of older versions. Those nodes can't read batches, and
+// seldom send acknowledgements.
 var unbatched = pace{inFlight: position{math.MaxUint64, math.MaxUint64}, ackAfter: position{2048, 1 << 20}}
 
 // stream is the flow control of a connection. It numbers the frames and passes them to the

@@ -10,8 +10,8 @@ import (
 	"github.com/regent/regent/policy/node"
 )
 
-// Asker is the sender of a request. The zero Asker is in the cluster's own account, so it has the
-// cookie.
+// Asker is the sender of a request. The zero Asker means a sender in the nodes' own NATS account. Such a
+// sender has all rights.
 type Asker struct {
 	Key    string // public key of the login, taken from the subject; the NATS servers verify it
 	Name   string // name of the login, if its token has one
@@ -50,9 +50,9 @@ func identifySender(m *nats.Msg, token string) Asker {
 	return Asker{Key: key, Name: info.Name, From: info.Host}
 }
 
-// mayBeForged reports whether the client may have hidden the server's header and added a false one.
-// This is possible because the server and the client library read malformed headers differently.
-// Such a message is longer than the part that the library could read.
+// mayBeForged reports whether the client may have replaced headerSender, which only the server should
+// set. A client can do that with malformed headers, because the server and nats.go parse them
+// differently. One sign is that the message is longer than the part that nats.go could parse.
 func mayBeForged(m *nats.Msg) bool {
 	const shortestServerHeader = len(headerTrace + ": trace disabled\r\n")
 	parsed := nats.Msg{Subject: m.Subject, Reply: m.Reply, Header: m.Header, Data: m.Data}

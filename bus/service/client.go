@@ -181,8 +181,8 @@ func (r Request) AlreadyDone(err error) bool {
 		r.Verb == VerbTakeover && errors.Is(err, machine.RefuseRunsHere)
 }
 
-// awaitNode waits while a node is connected but does not answer. A command for such a node would
-// wait in a buffer, and the node might carry it out after its caller has gone.
+// awaitNode waits while a node is connected but does not answer. A command sent to such a frozen node
+// would wait in a buffer, and the node might carry it out after its caller has gone.
 func (c Client) awaitNode(ctx context.Context, n node.Name) error {
 	ctx, cancel := context.WithTimeoutCause(ctx, QuorumMax, fmt.Errorf("%w: the node does not answer", ErrNoQuorum))
 	defer cancel()

@@ -121,9 +121,9 @@ func (s *Service) receiveKeepalive(m *nats.Msg) {
 	}
 }
 
-// watchCaller cancels a request when its caller has gone. A silent caller is treated as gone only while
-// the node can't write to the store. Otherwise the command is stored already, and a slow network must not
-// cancel the wait for the result.
+// watchCaller cancels a request when its client has gone. Missing keepalives cancel the request only
+// while the node can't write to the store. If the node can write, the command is stored already, and a
+// slow network must not cancel the wait for the result.
 func (s *Service) watchCaller(ctx context.Context, id string, cancel context.CancelCauseFunc) {
 	c := &caller{time.NewTimer(silenceMax), cancel}
 	s.callers.Store(id, c)

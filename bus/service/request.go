@@ -130,8 +130,8 @@ func parseRequest(verb string, body []byte) (Request, error) {
 	if body = bytes.TrimSpace(body); len(body) == 0 {
 		body = []byte("{}")
 	}
-	// Check the field names first. Decoding "apps" can take seconds, so only an admin's request may have
-	// that field.
+	// Check the field names before decoding the values. Decoding "apps" can take seconds, so that field
+	// must be rejected early for every verb except "config", which only admins may send.
 	var fields map[string]json.RawMessage
 	switch err := json.NewDecoder(bytes.NewReader(body)).Decode(&fields); {
 	case body[0] != '{':

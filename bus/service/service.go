@@ -26,8 +26,9 @@ import (
 
 const serviceName = "regent"
 
-// Limits for each verb. They stop one login from blocking others, and from filling the history.
-// A request above a limit gets an error, because the NATS server remembers unanswered requests.
+// Limits for each verb. They stop one login from blocking others, and from filling the history. A
+// request above a limit gets an error reply instead of being dropped, because unanswered requests use
+// memory in the NATS server.
 const (
 	parallelMax       = 256    // running requests
 	loginParallelMax  = 64     // running requests of one login
@@ -182,8 +183,9 @@ func (s *Service) receive(verb string, r micro.Request) {
 	}
 }
 
-// receiveFromLogin handles a request from a login with a role. It can't use the micro library, which
-// hides the length of a message from identifySender.
+// receiveFromLogin handles a request from a login with a role. It bypasses the NATS micro library,
+// because that library hides a message's original length. identifySender needs the length to detect
+// forged headers.
 func (s *Service) receiveFromLogin(verb string, m *nats.Msg) {
 	key := m.Subject[strings.LastIndexByte(m.Subject, '.')+1:]
 	err := s.limitRate(quota{verb, key})

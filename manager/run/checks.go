@@ -144,7 +144,8 @@ func (i *Instance) withChecks(e Result) Result {
 	return e
 }
 
-// Conditions delivers the instance's newest condition after each change.
+// Conditions delivers the instance's status text and check result whenever they change. A slow reader
+// gets only the newest value.
 func (i *Instance) Conditions() <-chan policy.Condition { return i.conditions }
 
 // ShowStatus sets the text with which the app describes itself.
@@ -198,7 +199,8 @@ func connect(ctx context.Context, address string) error {
 	return err
 }
 
-// get uses no proxy. It follows no redirect, because the app could then send the node anywhere.
+// get makes the request of an HTTP check, without a proxy. It follows no redirect, because the app could
+// otherwise make the node request any URL.
 func get(ctx context.Context, address string) error {
 	const bytesMax = 64 << 10
 	request, err := http.NewRequestWithContext(ctx, http.MethodGet, address, nil)

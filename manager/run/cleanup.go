@@ -21,10 +21,10 @@ func (i *Instance) ArrangeCleanup(c Cleanup, s Start) (err error) {
 // Gone is closed when the app has ended, before its cleanup.
 func (i *Instance) Gone() <-chan struct{} { return i.gone }
 
-// HoldCleanup makes the cleanup wait for AllowCleanup or Kill.
+// HoldCleanup delays the instance's cleanup until AllowCleanup or Kill is called.
 func (i *Instance) HoldCleanup() { i.held.Store(true) }
 
-// AllowCleanup ends that wait. It may be called at any time.
+// AllowCleanup lets a cleanup run that HoldCleanup has delayed. It may be called at any time.
 func (i *Instance) AllowCleanup() { i.allow.Do(func() { close(i.allowed) }) }
 
 // finish runs the cleanup, and closes Done.

@@ -13,7 +13,8 @@ import (
 )
 
 // KillGrace is how long a killed app in Go may take to return. After that, the node ends its own
-// process. Both must fit into the time that the lease reserves for a kill (200 ms by default).
+// process. This wait and the exit together must fit into the time that the lease reserves for a kill
+// (200 ms by default).
 const KillGrace = 50 * time.Millisecond
 
 // Go is the Runner of an app inside this process.
@@ -87,7 +88,8 @@ var errEnded = errors.New("app has ended")
 // startWith makes the app, and calls Start, Run and the start phases. After an error nothing of the
 // app is running.
 func (a *goApp) startWith(g Go) error {
-	// During the start, a stop cancels the context at once. Later, PrepStop comes first.
+	// While the app starts, a stop cancels its context at once. After the start, awaitEnd handles a stop
+	// instead, because it must call PrepStop before cancelling.
 	detach := context.AfterFunc(a.instance.Ending(), func() { a.cancel(ErrStopped) })
 	err := <-call("Start", func() error {
 		if g.Prepare != nil {

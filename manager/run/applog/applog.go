@@ -32,8 +32,8 @@ type Logs struct {
 	apps                map[policy.App]*Log
 	filePace, printPace pace
 
-	// All apps share one lock. Otherwise each flood would keep a goroutine busy, and the renewal of the
-	// lease would wait behind all of them.
+	// adding is one lock for Log.Add of all apps. With a lock per app, each app that prints nonstop
+	// would keep a goroutine busy, and together they could delay the renewal of the lease.
 	adding sync.Mutex
 }
 
@@ -111,7 +111,8 @@ func (l *Log) Add(text string, stderr bool) {
 	l.toPrint.add(l.prefix, stream, text)
 }
 
-// parse skips damaged lines, which a power failure can leave in a file.
+// parse decodes log lines, and omits those older than the given time. It skips damaged lines, which a
+// power failure can leave in a file.
 func (all *Logs) parse(app policy.App, text []byte, since time.Time) []policy.Line {
 	lines := []policy.Line{}
 	for line := range strings.Lines(string(text)) {

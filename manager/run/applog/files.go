@@ -52,7 +52,8 @@ func ignoreMissing(err error) error {
 	return err
 }
 
-// reserve is the number of free bytes that logs leave for the store. On a small disk they leave a quarter.
+// reserve is how many bytes the logs must leave free on the disk, because the store needs space too. On
+// a disk below 1 GiB, they leave a quarter of the disk instead.
 const reserve = 256 << 20
 
 // write appends whole lines, and rotates the files.
@@ -101,7 +102,8 @@ func (d files) append(f *file, text []byte) (int, error) {
 	return n, cmp.Or(err, out.Close())
 }
 
-// pageSize is larger than any line. As JSON, a page still fits into one NATS message.
+// pageSize is the most bytes of log text that one read returns. It is larger than any line, but a page
+// still fits into one NATS message as JSON.
 const pageSize = 128 << 10
 
 // read returns the text of a page, and sets all fields of the page except Lines.
@@ -158,7 +160,8 @@ func (d files) tail(all []file, n int) (int64, error) {
 	return 0, nil
 }
 
-// readAt returns nothing if a rotation has just deleted the file.
+// readAt reads a file between two log positions. It returns nothing if a rotation has just deleted the
+// file.
 func (d files) readAt(f file, from, to int64) ([]byte, error) {
 	in, err := os.Open(d.path(f))
 	if err != nil {

@@ -111,7 +111,7 @@ func (q *queue) dropLocked(text []byte, cause error) {
 	}
 }
 
-// warn has its own goroutine, because the logger may block too.
+// warn logs how many lines were dropped. It runs on its own goroutine, because the logger may block.
 func (q *queue) warn() {
 	q.mu.Lock()
 	defer q.mu.Unlock()
@@ -125,7 +125,8 @@ func (q *queue) warn() {
 	}
 }
 
-// warning describes the dropped lines that the output does not mention yet.
+// warning describes the dropped lines for which the app's log has no "dropped N lines" entry yet, or
+// returns "".
 func (q *queue) warning() string {
 	q.mu.Lock()
 	defer q.mu.Unlock()

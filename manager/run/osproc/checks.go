@@ -51,9 +51,9 @@ func (c *execCall) setenv(name, value string) {
 	c.env = append(c.env, name+"="+value)
 }
 
-// execChecks runs the exec checks of one instance, one at a time. Each is a recorded process group like
-// the app itself, so it never survives the node. It has its own copy of the app's limits, so a busy app
-// can't starve it.
+// execChecks runs the checks of one instance that are commands, one at a time. The node records each
+// check's process group like an app's, so the check is killed if the node dies. A check has the same
+// resource limits as the app, but in a separate cgroup, so a busy app can't starve it.
 type execChecks struct {
 	runner *Runner
 	start  run.Start
@@ -65,7 +65,8 @@ type execChecks struct {
 	running atomic.Bool // true while the check's program is looked up or runs; a timeout is then the app's fault
 }
 
-// probe returns in time even if SIGKILL can't end the check, as on a hung disk.
+// probe runs the check command once. It returns when ctx ends, even if SIGKILL can't end the command,
+// for example on a hung disk.
 func (e *execChecks) probe(ctx context.Context, args []string) error {
 	untilKill, kill := context.WithCancel(context.Background())
 	defer kill()
@@ -86,7 +87,8 @@ func (e *execChecks) probe(ctx context.Context, args []string) error {
 	}
 }
 
-// awaitLast waits until the last check is gone. A check that survives SIGKILL blocks the app.
+// awaitLast waits until the processes of the last check are gone. If one survives SIGKILL, the instance
+// doesn't count as ended, so the app can't start again.
 func (e *execChecks) awaitLast(i *run.Instance) {
 	if c := e.last.Load(); c != nil && len(e.busy) > 0 {
 		go c.reportIfStuck(i)

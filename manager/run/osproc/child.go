@@ -51,8 +51,8 @@ func startChild(start func(c *child, stdio []*os.File) error) (*child, error) {
 	defer closeAll(stdio...) // the child has its own copies
 	result := make(chan error)
 	go func() {
-		// The kernel kills a command when the thread that started it ends. While this goroutine holds
-		// the thread, no other goroutine can end it.
+		// The kernel kills a command when the OS thread that started it ends (Pdeathsig). Reserve this
+		// thread until the command has ended, so that no other goroutine can make the thread exit.
 		runtime.LockOSThread()
 		defer runtime.UnlockOSThread()
 		err := cmp.Or(errs...)
@@ -116,8 +116,8 @@ func (c *child) release() *os.ProcessState {
 	return c.reap()
 }
 
-// waitWhile polls. The pauses begin short, since most groups end at once, and stay short enough not
-// to delay a takeover.
+// waitWhile polls until condition() is false. The pauses begin at 1 ms, because most process groups end
+// at once. They grow only to 20 ms, so that they don't delay a takeover.
 func waitWhile(condition func() bool) {
 	for pause := time.Millisecond; condition(); pause = min(2*pause, 20*time.Millisecond) {
 		time.Sleep(pause)

@@ -38,8 +38,9 @@ type Cleanup struct {
 	earlier cleanupJob // left by an earlier run of the node; a retry needs its Start
 }
 
-// cleanupJob is the content of a cleanup file. It needs no configuration to run, since the node may
-// boot with another one. Later versions of regent read it too.
+// cleanupJob is the content of a cleanup file. It has everything needed to run the cleanup, because the
+// node may restart with another configuration. Keep the format stable: later versions of regent read it
+// too.
 type cleanupJob struct {
 	samehost.CleanupOrder
 

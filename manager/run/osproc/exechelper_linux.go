@@ -45,8 +45,8 @@ var ErrNoMain = errors.New("osproc.Main was not called at the start of this prog
 
 var mainCalled atomic.Bool
 
-// Main must be the first call in main, or in TestMain, of every program that uses a Runner. In an
-// exec helper it never returns.
+// Main must be the first call in main, or in TestMain, of every program that uses a Runner. In the
+// helper processes that the node starts (regent-exec and regent-cleanup), it never returns.
 func Main() {
 	if _, ok := samehost.StartedAs(samehost.CleanupProcess); ok {
 		cleanupMain()
@@ -85,7 +85,8 @@ func readCall(socket io.Reader) (call execCall, err error) {
 	return call, err
 }
 
-// becomeCommand returns only after a failure.
+// becomeCommand sets the limits, user and directory, and replaces this process with the command. It
+// returns only after a failure.
 func becomeCommand(call execCall, parent int, socket io.Writer) {
 	if err := call.limits.set(); err != nil {
 		_, _ = fmt.Fprintf(socket, "%c%d", stepLimits, err)
@@ -169,8 +170,9 @@ func (c *child) execute(call execCall) error {
 	return parseAnswer(string(answer), call)
 }
 
-// parseAnswer returns nil if the command is executed. The socket closes after a successful exec, but
-// also when the helper dies. So the helper announces the exec first.
+// parseAnswer turns the exec helper's answer into an error, or nil if the command is running. The socket
+// closes after a successful exec, but also when the helper dies. To tell these apart, the helper sends
+// stepExec just before the exec.
 func parseAnswer(answer string, call execCall) error {
 	var step rune
 	var errno syscall.Errno
@@ -191,7 +193,8 @@ func parseAnswer(answer string, call execCall) error {
 	return fmt.Errorf("execute %q: %w", call.path, errno)
 }
 
-// awaitLeader waits until the leader has ended, and leaves it a zombie.
+// awaitLeader waits until the group's first process has ended. It leaves that process a zombie, so that
+// the kernel can't reuse the group's number.
 func (c *child) awaitLeader() {
 	for unix.Waitid(unix.P_PID, c.group.PGID, nil, unix.WEXITED|unix.WNOWAIT, nil) == unix.EINTR {
 	}

@@ -34,7 +34,7 @@ func (c *child) exitOf(state *os.ProcessState, ran time.Duration, left bool) run
 	return e
 }
 
-// leftProcesses reports whether other processes have outlived the leader.
+// leftProcesses reports whether the command's first process has left other processes running.
 func (c *child) leftProcesses() bool {
 	if c.group.Cgroup != "" {
 		return !c.group.Cgroup.Empty()

@@ -32,7 +32,8 @@ func (l Limits) Check() error {
 	return cmp.Or(checkFilesLimit(l.Files), trial.Create())
 }
 
-// apply limits a child that has not executed its command yet. It adds the helper's part to the call.
+// apply moves a child into the cgroups that enforce the limits, before the child executes its command.
+// The child must set the limits on files and tasks itself, so apply adds those to the execCall.
 func (l Limits) apply(c *child, call *execCall) error {
 	if l.Limits == (policy.Limits{}) {
 		return nil
@@ -65,8 +66,8 @@ func (c *child) watchLimits() {
 	}
 }
 
-// explain turns the exit into a crash if the app ran out of memory. Status 0 is no exception, because a
-// script may ignore that its child was killed.
+// explain marks the result as a crash if the app ran out of memory. It does so even after exit status 0,
+// because a script may ignore that its child was killed.
 func (l Limits) explain(c *child, exit run.Result) run.Result {
 	if c.limiter.OutOfMemory() {
 		exit.Normal = false

@@ -31,7 +31,8 @@ func checkFilesLimit(files int) error {
 	return nil
 }
 
-// set runs in the exec helper, before the change of user. An error is a syscall.Errno.
+// set applies the limits on tasks and open files. The exec helper calls it before changing to the app's
+// user. An error is a syscall.Errno.
 func (l *helperLimits) set() error {
 	if l == nil {
 		return nil
@@ -48,8 +49,8 @@ func (l *helperLimits) set() error {
 	return nil
 }
 
-// reserveThreads leaves the Go runtime with idle threads. The runtime crashes if it needs a new thread
-// and the limit of tasks forbids that.
+// reserveThreads makes the Go runtime create spare threads before limits.tasks takes effect. The runtime
+// would crash if it needed a new thread and the limit forbade that.
 func reserveThreads() {
 	const spare = 4
 	runtime.GOMAXPROCS(1)

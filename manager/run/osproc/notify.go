@@ -63,7 +63,8 @@ func (n *notifySocket) open(parent string, id identity, showStatus func(string))
 	return nil
 }
 
-// shortPrefix begins the paths of the sockets for which Runner.Files is too long.
+// shortPrefix returns a path prefix in /tmp for notify sockets. It is used when a path inside
+// Runner.Files would be too long for a Unix socket.
 func shortPrefix(files string) string {
 	return fmt.Sprintf("/tmp/regent-notify-%.8x-", sha256.Sum256([]byte(files)))
 }
@@ -78,8 +79,9 @@ func RemoveOldSockets(files string) {
 	}
 }
 
-// close does not wait. An app can send a file whose closing never ends, such as a connection with
-// SO_LINGER. The kernel closes that file inside the node's Read or Close.
+// close closes the socket in the background, because Close can hang. An app can pass a file descriptor
+// through the socket, and the kernel closes that descriptor during the node's Read or Close. For a
+// connection with SO_LINGER, this may never finish.
 func (n *notifySocket) close() {
 	if n.conn != nil {
 		n.closing.Add(1)

@@ -1,7 +1,8 @@
 package osproc
 
-// What happens to processes that leave the process group of a cleanup? When their parent ends, they
-// become children of regent-cleanup, which kills them. Never call these functions in a node.
+// adoptOrphans makes this process, regent-cleanup, the new parent of its orphaned descendants. So
+// killChildren also finds processes that have left the cleanup's process group. Never call the functions
+// of this file in a node.
 
 import (
 	"errors"

@@ -31,10 +31,12 @@ func (*Pool) newChild(call execCall) (*child, error) {
 // execute does nothing: the command is running already.
 func (*child) execute(execCall) error { return nil }
 
-// awaitLeader reaps the leader. After that, only other members keep the group's number in use.
+// awaitLeader waits for the group's first process and reaps it. After that, the kernel may reuse the
+// group's number as soon as the group is empty.
 func (c *child) awaitLeader() { c.reap() }
 
-// groupAlive also counts orphaned zombies, until init has reaped them.
+// groupAlive reports whether the process group has any process. Zombies count too, until init has reaped
+// them.
 func (c *child) groupAlive() bool { return c.signalGroup(0) }
 
 func setDeathSignal(*syscall.SysProcAttr) {}

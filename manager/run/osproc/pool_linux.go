@@ -9,9 +9,10 @@ import (
 	"github.com/regent/regent/manager/run/samehost"
 )
 
-// Pool keeps exec helpers ready, so that a failover need not wait for a new process. A waiting helper
-// also kills the apps if the node dies. So a start that takes the last helper waits until there is
-// another one. The methods are safe for concurrent use.
+// Pool keeps exec helpers ready: idle processes that can replace themselves with a command. So a
+// failover need not wait for a new process. A waiting helper also kills the apps if the node dies. So a
+// start that takes the last helper waits until there is another one. The methods are safe for concurrent
+// use.
 type Pool struct {
 	groupsFile string
 	newCgroup  func() samehost.Cgroup

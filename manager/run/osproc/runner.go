@@ -206,11 +206,11 @@ type loginFiles struct {
 	remove func()
 }
 
-// filesMax limits the time to write a login. If the disk hangs, the start fails, and another node
-// can start the app.
+// filesMax limits the time to write an instance's login files or its cleanup file. If the disk hangs,
+// the start fails, and another node can start the app.
 const filesMax = 5 * time.Second
 
-// writeLogin gives up after filesMax, or when ctx ends.
+// writeLogin writes the NATS login files of an instance. It gives up after filesMax, or when ctx ends.
 func (r *Runner) writeLogin(ctx context.Context, s run.Start, id identity) (loginFiles, error) {
 	ctx, cancel := context.WithTimeout(ctx, filesMax)
 	defer cancel()

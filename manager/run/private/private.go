@@ -27,8 +27,8 @@ const (
 // Open opens a regular file for reading. The file and its directory must belong to this user, and
 // no other user may have any access to the directory. The file must not be a symbolic link.
 func Open(path string) (*os.File, error) {
-	// With the dot, opening fails if the directory is really a FIFO. Without it, opening a FIFO
-	// would block.
+	// The "/." makes the open fail if the path is a FIFO instead of a directory. Opening a FIFO would
+	// block.
 	dir, err := os.OpenRoot(filepath.Dir(path) + "/.")
 	if err != nil {
 		return nil, err

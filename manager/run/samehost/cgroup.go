@@ -85,7 +85,8 @@ func (c Cgroup) Kill() {
 	}
 }
 
-// writeKillFile never creates the file: in another mount namespace the path may be something else.
+// writeKillFile writes to the kernel's file cgroup.kill. It never creates the file, because in another
+// mount namespace the path may be an ordinary directory.
 func (c Cgroup) writeKillFile(text string) error {
 	f, err := os.OpenFile(filepath.Join(string(c), "cgroup.kill"), os.O_WRONLY, 0)
 	if err != nil {

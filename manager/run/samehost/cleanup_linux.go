@@ -24,15 +24,16 @@ import (
 )
 
 // Who runs the cleanup of an app? Before each start, the node writes the file cleanups/RUN.APP into its
-// data directory. The cleanup is pending while this file exists, and nobody proves the node's death
-// meanwhile. Whoever ends the app runs the cleanup: the node, the warden, regent-exec, or the node's next
-// run. Other nodes of the host never do: they may see another network, or other mounts.
+// data directory. The cleanup is pending while this file exists, and nobody may report the node as dead
+// during that time. Whoever ends the app runs the cleanup: the node, the warden, regent-exec, or the
+// node's next run. Other nodes of the host never do: they may see another network, or other mounts.
 //
 // The work is done by one more process, regent-cleanup, which holds a lock on the file. If the node is
-// killed meanwhile, regent-cleanup continues, because the lease has no time for a second attempt. At the
-// end regent-cleanup removes the file, or renames it to failed.APP and appends the error.
+// killed meanwhile, regent-cleanup continues, because a second attempt might not finish before the lease
+// ends. At the end regent-cleanup removes the file, or renames it to failed.APP and appends the error.
 
-// CleanupProcess gets the path of its file in the variable CleanupVariable.
+// CleanupProcess is the name of the process that runs a cleanup. The environment variable
+// CleanupVariable gives it the path of the cleanup file.
 const (
 	CleanupProcess  = "regent-cleanup"
 	CleanupVariable = "REGENT_CLEANUP_FILE"
@@ -72,7 +73,7 @@ func (f CleanupFile) Exists() bool {
 	return !errors.Is(err, fs.ErrNotExist)
 }
 
-// Read decodes the first line.
+// Read decodes the JSON object on the file's first line into v.
 func (f CleanupFile) Read(v any) error {
 	content, err := os.ReadFile(string(f))
 	return cmp.Or(err, json.NewDecoder(bytes.NewReader(content)).Decode(v))
@@ -191,7 +192,8 @@ func cleanedUp(groupsFile string) bool {
 func CleanUpAfterNode(groupsFile string, limit time.Duration, log *slog.Logger) bool {
 	f, err := readGroupsFile(groupsFile)
 	nodeGone := func() bool { return !mayBeAlive(f.pid, f.start) }
-	// A thread that waits for a hung disk keeps the node alive. But after SIGKILL the node starts nothing.
+	// Wait for the node to end. A thread that is stuck on a hung disk can keep the process alive. In
+	// that case a pending SIGKILL is enough, because the node can't start any more apps.
 	if err != nil || !holdsWithin(nodeGrace, nodeGone) && !holdsWithin(limit, func() bool { return nodeGone() || killPending(f.pid) }) {
 		return false
 	}
@@ -217,8 +219,9 @@ func killPending(pid int) bool {
 	return signals&(1<<(unix.SIGKILL-1)) != 0
 }
 
-// CleanUpWithoutWarden runs in regent-exec. It leaves the work to a warden that runs, because that
-// warden is about to kill the cgroup of regent-exec.
+// CleanUpWithoutWarden runs a dead node's cleanups if the warden is dead or stopped too. An idle exec
+// helper (regent-exec) calls it. The helper leaves the work to a running warden, because that warden is
+// about to kill the helper.
 func CleanUpWithoutWarden(groupsFile string, limit time.Duration) {
 	f, _ := readGroupsFile(groupsFile)
 	if f.hasCleanups && holdsWithin(limit, func() bool {
@@ -314,9 +317,9 @@ func runCleanups(groupsFile string, files []CleanupFile, log *slog.Logger, await
 	all.Wait()
 }
 
-// EnableCleanups must be called before the first group is added. It adds a line to the groups file.
-// Versions of regent that know no cleanups can't read that line, so they never prove the node's death
-// before its cleanups have run.
+// EnableCleanups notes in the groups file that apps have cleanups. Call it before the first Add. Older
+// versions of regent, which have no cleanups, reject a file with this line. So they can't report the
+// node as dead while a cleanup is pending.
 func (g *Groups) EnableCleanups() error {
 	g.mu.Lock()
 	defer g.mu.Unlock()

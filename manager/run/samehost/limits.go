@@ -83,8 +83,8 @@ func MakeRoomForLimits(l policy.Limits) {
 	}
 }
 
-// occupied reports whether processes keep a cgroup from limiting its children. The root cgroup has no
-// file cgroup.type, and may have processes.
+// occupied reports whether a cgroup contains processes, which in version 2 keeps it from limiting its
+// children. The root cgroup is exempt from that rule, and is recognized by having no file cgroup.type.
 func occupied(dir string) bool {
 	return readText(filepath.Join(dir, "cgroup.type")) != "" && readText(filepath.Join(dir, "cgroup.procs")) != ""
 }
@@ -108,7 +108,8 @@ type Limiter struct {
 	name   string // regent-ID/NUMBER
 }
 
-// NewLimiter only chooses a name. id is the run of the node. The instance's Cgroup may be empty.
+// NewLimiter chooses the name of an instance's cgroups; Create makes them. The Nonce identifies this run
+// of the node. The instance's Cgroup may be empty.
 func NewLimiter(l policy.Limits, id policy.Nonce, instance Cgroup) Limiter {
 	if instance == "" {
 		return Limiter{l, filepath.Join(cgroupPrefix+string(id), fmt.Sprint(cgroupCount.Add(1)))}
@@ -179,8 +180,8 @@ func (l Limiter) createCgroup(c controller) error {
 	return nil
 }
 
-// TasksFile returns the file for the number of tasks. The exec helper writes it, because the helper
-// must create its own threads first.
+// TasksFile returns the path of pids.max, which limits processes and threads. The exec helper writes
+// this file itself, because the helper must create its own threads before the limit applies.
 func (l Limiter) TasksFile() string { return l.file(pids, "pids.max") }
 
 var oomKills = regexp.MustCompile(`(?m)^oom_kill [1-9]`)
@@ -196,7 +197,8 @@ func (l Limiter) OutOfMemory() bool {
 	return oomKills.MatchString(readText(l.file(memory, "memory.events")))
 }
 
-// LiftCPULimit must follow a kill. Processes need processor time to end, and a failover waits for them.
+// LiftCPULimit removes the CPU limit. Call it after a kill: processes need CPU time to exit, and a
+// failover waits for them.
 func (l Limiter) LiftCPULimit() {
 	if l.limits.CPU > 0 {
 		liftCPULimit(l.name)

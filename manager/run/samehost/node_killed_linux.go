@@ -211,7 +211,8 @@ func readFileOfRecord(rec policy.SessionRecord) (groupsFile, error) {
 	return groupsFile{}, err
 }
 
-// readFileOfDeadNode first checks that the node is dead, because a living node could still add groups.
+// readFileOfDeadNode reads a node's groups file. It fails if the node may be alive, because a living
+// node could still add process groups.
 func readFileOfDeadNode(path string, pid int, start uint64) (groupsFile, error) {
 	if mayBeAlive(pid, start) {
 		return groupsFile{}, fmt.Errorf("%w: process %d is alive", ErrNoProof, pid)

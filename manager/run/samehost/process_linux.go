@@ -88,9 +88,9 @@ func mayBeAlive(pid int, startTime uint64) bool {
 // milliseconds, so one search for each of a thousand groups would be far too slow. The first call of
 // members() starts the search. The zero value is ready to use.
 //
-// A search can overlook a child with a lower pid that is forked meanwhile. So an empty result
-// proves that a group is gone only if the whole group was killed before the search began: a
-// process with a pending SIGKILL does not fork.
+// A search reads /proc in the order of pids, so it can miss a process that is forked meanwhile and gets
+// a lower pid. So an empty result proves that a group is gone only if the whole group was killed before
+// the search began: a process with a pending SIGKILL does not fork.
 type table struct{ found *search }
 
 // members returns the living processes of a group. The caller must not change the slice.
@@ -120,7 +120,8 @@ var searches struct {
 	last  *search // guarded by mu
 }
 
-// nextSearch returns a search that began after the call. Callers that wait together share one.
+// nextSearch returns the result of a search of the process table that began after this call. Concurrent
+// callers can share one search.
 func nextSearch() *search {
 	before := searches.begun.Load()
 	searches.mu.Lock()

@@ -181,7 +181,8 @@ func (w *warden) apply(u update) {
 			w.log.Error("the new credentials are unusable: the warden keeps the old ones", "err", err)
 		}
 	}
-	// The node counts the answers, so an answer that times out is sent with the next one.
+	// Answer with an empty line. The node expects one line per update, so if the write times out, keep
+	// the line and send it with the next answer.
 	w.unsent += "\n"
 	_ = w.socket.SetWriteDeadline(time.Now().Add(100 * time.Millisecond)) // a node that hangs does not read
 	n, _ := w.socket.WriteString(w.unsent)

@@ -21,7 +21,8 @@ const (
 	feedEvery  = 500 * time.Millisecond
 )
 
-// feeder feeds a watchdog from its own goroutine. A nil feeder does nothing.
+// feeder writes to a watchdog device regularly, from its own goroutine, so that the watchdog doesn't
+// reset the machine. A nil feeder does nothing.
 type feeder struct {
 	device    *os.File
 	deadlines chan time.Duration
@@ -51,7 +52,8 @@ func (f *feeder) run() {
 	close(f.off)
 }
 
-// feedUntil replaces the deadline; 0 means never. Only one goroutine may call it. It never blocks.
+// feedUntil sets the deadline from which the feeder computes when to stop feeding; 0 means no deadline.
+// Only one goroutine may call it. It never blocks.
 func (f *feeder) feedUntil(deadline time.Duration) {
 	if f == nil {
 		return

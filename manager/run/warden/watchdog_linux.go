@@ -37,7 +37,8 @@ func openWatchdog(o Options) (*os.File, error) {
 	return nil, errors.New("this is not a watchdog device")
 }
 
-// hasOnlyFeeds keeps a dry run from writing into a file that has another use.
+// hasOnlyFeeds reports whether a file begins only with the characters that a feeder writes. A dry run
+// uses a regular file as the watchdog, and this check keeps it from writing into an unrelated file.
 func hasOnlyFeeds(path string) bool {
 	f, err := os.Open(path)
 	if err != nil {

@@ -296,7 +296,7 @@ func TestStartAllAsksEveryListedNodeThatIsUp(t *testing.T) {
 	}
 	c.answer = func(node.Name, string, policy.App) error { return refuse(machine.RefuseAlreadyStarted) }
 	code, _, errOut = c.regent(t, "start", "myapp", "--all")
-	if code != 1 || !strings.HasPrefix(errOut, "regent: start on node1@lxw: myapp is already started; start on node2@lxw: myapp is already started\n") {
+	if code != 1 || !strings.HasPrefix(errOut, "regent: start on node1@lxw, node2@lxw: myapp is already started\n") {
 		t.Errorf("exit %d, %q", code, errOut)
 	}
 	code, _, errOut = c.regent(t, "start", "nope", "--all")

@@ -100,6 +100,8 @@ func (r *logReader) read(ctx context.Context, app policy.App) error {
 	answered := slices.ContainsFunc(names, func(n node.Name) bool { return r.nodes[n].query != nil })
 	switch {
 	case err != nil, r.follow, ctx.Err() != nil:
+	case len(names) == 0:
+		return failure("logs", "no node has sent its log lines").withHint("start the node again, or read logs/" + string(app) + " in its data directory")
 	case !answered:
 		const hint = "check the nodes with: regent status. If your login or the accounts of your external NATS are older than this command, renew them with: regent cookie creds"
 		return &ExitError{Code: exitFailed, What: "logs", Err: errors.New("no node has sent its log lines"), Hint: hint}

@@ -206,3 +206,15 @@ func TestReportIsOneLinePerError(t *testing.T) {
 		t.Errorf("exit %d, %q; want %q", code, out.String(), want)
 	}
 }
+
+func TestEqualErrorsArePrintedOnce(t *testing.T) {
+	nodes := []node.Name{"a@h", "b@h", "c@h"}
+	var errs []error
+	for i, text := range []string{"start failed: boom", "busy", "start failed: a@h: boom"} {
+		errs = append(errs, requestError(nodes[i], "start", errors.New(text)))
+	}
+	mergeEqualErrors(nodes, errs)
+	if got := joinErrors(errs).Error(); got != "start on a@h, c@h: start failed: a@h: boom\nstart on b@h: busy" {
+		t.Error(got)
+	}
+}

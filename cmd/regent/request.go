@@ -2,7 +2,9 @@ package main
 
 import (
 	"context"
+	"errors"
 	"slices"
+	"strings"
 	"sync"
 
 	"github.com/spf13/cobra"
@@ -67,8 +69,34 @@ func (c *client) askAll(ctx context.Context, nodes []node.Name, r service.Reques
 			succeeded = append(succeeded, nodes[i])
 		}
 	}
+	mergeEqualErrors(nodes, errs)
 	if len(succeeded) > 0 {
 		errs = slices.DeleteFunc(errs, r.AlreadyDone)
 	}
 	return succeeded, joinErrors(errs)
+}
+
+// mergeEqualErrors lets one error name all nodes that gave the same answer, and sets the others to nil.
+// Other nodes quote a failure with the name of its node. That counts as the same answer, and is kept.
+func mergeEqualErrors(nodes []node.Name, errs []error) {
+	seen := map[string]*ExitError{}
+	for i, err := range errs {
+		e, ok := errors.AsType[*ExitError](err)
+		if !ok {
+			continue
+		}
+		text := e.Err.Error()
+		for _, n := range nodes {
+			text = strings.Replace(text, ": "+string(n)+": ", ": ", 1)
+		}
+		first := seen[text]
+		if first == nil {
+			seen[text] = e
+			continue
+		}
+		first.What, errs[i] = first.What+", "+string(nodes[i]), nil
+		if text != e.Err.Error() {
+			first.Err = e.Err
+		}
+	}
 }

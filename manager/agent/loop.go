@@ -279,7 +279,7 @@ func (l *loop) startApp(a machine.StartApp) {
 		if e := i.Result(); e.Started {
 			l.Post(machine.Exited{Run: a.Run, Normal: e.Normal, Unhealthy: e.Unhealthy, Status: e.Status, Reason: truncate(e.Text())})
 		} else {
-			l.Post(machine.StartFailed{Run: a.Run, NeverReady: e.NeverReady, Status: e.Status, Reason: truncate(e.Text())})
+			l.Post(machine.StartFailed{Run: a.Run, NeverReady: e.NeverReady, LastLines: e.LastLines, Status: e.Status, Reason: truncate(e.Text())})
 		}
 	})
 }

@@ -125,12 +125,21 @@ func (m *Machine) lacksDisk(a *app) bool {
 // not chosen to run the app until a pause is over.
 type failure struct {
 	failed   string        // why the app failed here; empty: it may start
-	looped   bool          // the failure was a crash loop, not a failed start
+	kind     failureKind   // valid while failed is set
 	tryAgain Instant       // when this node may be chosen again
 	pause    time.Duration // current backoff after a failure
 	retries  bool          // the pause is over, and heartbeats say so
 	recalled bool          // the record was checked for failures from before this process started
 }
+
+// failureKind says how an app has failed. Only failedStart undoes the start command that waits for the app.
+type failureKind int
+
+const (
+	failedStart   failureKind = iota
+	failedTimeout             // start_timeout, with next_node
+	failedLoop                // a crash loop, with next_node
+)
 
 // The pause after a failed start doubles each time.
 const (
@@ -147,7 +156,7 @@ func (m *Machine) failedHere(a *app, why string) {
 		a.pause = 0 // the app has run well since, or was not needed here
 	}
 	a.pause = min(max(2*a.pause, failurePause), failurePauseMax)
-	a.failed, a.looped, a.take = why, false, takeNone
+	a.failed, a.kind, a.take = why, failedStart, takeNone
 	a.tryAgain, a.retries = m.now.Add(m.withJitter(a, a.pause)), false
 	m.heartbeat.changed = true
 }

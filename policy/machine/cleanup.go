@@ -148,8 +148,10 @@ func (m *Machine) showUnclean(a *app, s *status.App) {
 			failures, needed = append(failures, describeUnclean(a.App, n, why)), needed || slices.Contains(s.StartedOn, n)
 		}
 	}
-	if b := m.unclean(a); b != nil {
+	if b := m.unclean(a); b == a {
 		add(m.cfg.Self, status.StandingCleanup, b.CleanupError)
+	} else if b != nil {
+		add(m.cfg.Self, status.StandingCleanup, b.blame(b.CleanupError))
 	}
 	for _, mb := range m.members {
 		if ab := mb.apps[a.App]; mb.isUp() {

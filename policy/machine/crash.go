@@ -30,7 +30,7 @@ const (
 	crashLoop = "crash loop: "
 )
 
-func (f *failure) isCrashLoop() bool { return f.failed != "" && f.looped }
+func (f *failure) isCrashLoop() bool { return f.failed != "" && f.kind == failedLoop }
 
 // decideRestart decides what follows the end of a run: a restart here, or no further start under this
 // claim.
@@ -69,7 +69,7 @@ func (m *Machine) countCrash(a *app, e *runEnd) Instant {
 	case a.onCrashLoop() == policy.CrashNextNode:
 		e.followUp, e.reason = tryNextNode, crashLoop+e.reason
 		m.failedHere(a, e.reason)
-		m.head(a).looped = true
+		m.head(a).kind = failedLoop
 	case a.Restart.Max > 0:
 		e.reason = crashLoop + e.reason
 	}

@@ -79,7 +79,8 @@ type (
 		Status int // as in Exited
 		Reason string
 
-		NeverReady bool // the program ran, but ended before its ready check passed
+		NeverReady bool   // the program ran, but ended before its ready check passed
+		LastLines  string // the end of its output; Reason includes it
 	}
 
 	// Exited says that an instance has ended, and that all its processes are confirmed gone. It

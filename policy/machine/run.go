@@ -45,14 +45,15 @@ func (r *run) works() bool { return r != nil && r.up && r.goneAt == 0 && r.state
 
 // runEnd says how an instance has ended.
 type runEnd struct {
-	stopped  bool // the node had ordered a stop
-	failed   bool // the start failed
-	early    bool // the app exited before it was ready; handled as an exit, not as a failed start
-	normal   bool
-	status   int // see status.Exit
-	reason   string
-	followUp followUp
-	of       *app // in the claim of a group's first app: the member that really ended; see endGroup
+	stopped   bool // the node had ordered a stop
+	failed    bool // the start failed
+	early     bool // the app exited before it was ready; handled as an exit, not as a failed start
+	normal    bool
+	status    int // see status.Exit
+	reason    string
+	lastLines string // see StartFailed
+	followUp  followUp
+	of        *app // in the claim of a group's first app: the member that really ended; see endGroup
 }
 
 // couldNotStart reports whether the rules for a failed start apply.
@@ -188,7 +189,7 @@ func (in Started) apply(m *Machine) {
 }
 
 func (in StartFailed) apply(m *Machine) {
-	e := runEnd{failed: true, status: in.Status, reason: in.Reason}
+	e := runEnd{failed: true, status: in.Status, reason: in.Reason, lastLines: in.LastLines}
 	// An app that exits before its ready check passes is handled like any app that exits, so that adding
 	// a check does not change how it is restarted. Only with Erlang's defaults is this a failed start.
 	if a := m.runs[in.Run]; a != nil && in.NeverReady && (a.Restart.Max > 0 || a.CrashLoopGiven || a.onCrashLoop() == policy.CrashNextNode) {
@@ -223,7 +224,7 @@ func (m *Machine) runEnded(id InstanceID, e runEnd) {
 		a.crashes.paused += m.now.Sub(r.goneAt) // otherwise slow cleanups would hide a crash loop
 	}
 	if r.state == runTimedOut {
-		e = a.timedOut(r)
+		e = a.timedOut(r, e.lastLines)
 	}
 	if a.Spec == nil {
 		m.localEnded(a, &e)
@@ -236,6 +237,9 @@ func (m *Machine) runEnded(id InstanceID, e runEnd) {
 			m.decideRestart(a, c, &e)
 			m.endGroup(a)
 		}
+	}
+	if r.state == runTimedOut && a.StartLimit > 0 && a.onCrashLoop() == policy.CrashNextNode {
+		m.head(a).kind = failedTimeout
 	}
 	m.noteExit(a, r, e)
 	switch {

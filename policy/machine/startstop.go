@@ -177,7 +177,7 @@ func (m *Machine) startResult(a *app, c *call) (bool, *Refusal) {
 	case m.awaitsReset(a) && !c.AtBoot:
 		return fail(true, m.refuseUnclean(a))
 	case a.failed != "":
-		return fail(standby || a.isCrashLoop(), &Refusal{RefuseFailed, a.failed})
+		return fail(standby || a.kind != failedStart, &Refusal{RefuseFailed, a.failed})
 	case a.permitted && m.notAdmittedInTime(c):
 		return fail(false, notWritten(noQuorum, false))
 	case a.Spec == nil:

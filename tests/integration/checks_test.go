@@ -64,3 +64,16 @@ apps:
 	node.kill()
 	within(t, "the check ends with the node", func() bool { return !alive(pid) })
 }
+
+func TestStartTimeoutQuotesTheLastLines(t *testing.T) {
+	t.Parallel()
+	m := newHost(t)
+	m.configure("one.yaml", longLease+oneNode+`
+apps:
+  myapp: {command: [sh, -c, "echo no database; exec sleep 1000"], ready: notify, start_timeout: 500ms}`, "node1@lxw")
+	m.beginNode1()
+	within(t, "the status has the last lines", func() bool {
+		m.run("start", "myapp") // on a busy machine, the timeout may come before the first line
+		return strings.Contains(m.run("status").out, "(start_timeout): not ready: the app has not sent READY=1; last lines: no database")
+	})
+}

@@ -132,3 +132,21 @@ func TestEndBeforeReadyCanStopTheApp(t *testing.T) {
 		}
 	})
 }
+
+func TestStartTimeoutsDoNotEndTheRound(t *testing.T) {
+	for _, app := range []machine.AppConfig{distributedApp(myappSpec), localApp} {
+		app.StartLimit, app.OnCrashLoop = time.Second, policy.CrashNextNode
+		c := clusterWith(t, app)
+		for _, n := range c.nodes {
+			n.slowStart = time.Hour
+		}
+		c.bootAll()
+		c.starts("n1", "n2", "n3")
+		c.run(5 * time.Second)
+		c.wantStarts(3)
+		c.allSay(t, "the next attempt", func(a status.App) bool { return a.State == status.AppFailed && a.NextAttempt != 0 })
+		c.node("n3").slowStart = 0
+		c.run(20 * time.Second)
+		c.runsOn(t, "n3")
+	}
+}

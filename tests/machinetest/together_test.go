@@ -221,3 +221,17 @@ func TestSlowStopOfALaterMemberHidesNoCrashLoop(t *testing.T) {
 	g.node("n1").crash("vip", false)
 	g.wantSteps("-vip@n1 -myapp@n1 +vip@n2 +myapp@n2")
 }
+
+func TestFailedCleanupNamesItsMember(t *testing.T) {
+	g := bootGroup(t, nil)
+	g.wantSteps("+vip@n1 +myapp@n1")
+	n1 := g.node("n1")
+	n1.step(machine.CleanupFailed{Run: n1.runIDs()[1], Error: "busy"})
+	n1.crash("myapp", false)
+	g.run(5 * time.Second)
+	for _, n := range g.nodes {
+		if vip := n.m.Status().Apps[1]; !strings.Contains(vip.Error, "myapp: busy") {
+			t.Errorf("%s says about %s: %s", n.name, vip.Name, vip.Error)
+		}
+	}
+}

@@ -126,7 +126,14 @@ func (r *Runner) supervise(i *run.Instance, s run.Start, c *child, call execCall
 	drain := c.readOutput(r.copyLines)
 	defer func() {
 		drain()
-		if cause := context.Cause(i.Ending()); !errors.Is(cause, run.ErrStopped) && !errors.Is(cause, run.ErrFenced) {
+		cause := context.Cause(i.Ending())
+		ordered := errors.Is(cause, run.ErrStopped)
+		select {
+		case <-i.Started():
+			ordered = ordered || errors.Is(cause, run.ErrFenced)
+		default: // a kill may mean that the start took too long
+		}
+		if !ordered {
 			exit.LastLines = c.lastLines()
 		}
 	}()

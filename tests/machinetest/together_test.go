@@ -212,7 +212,7 @@ func TestTakeoverReturnsIfANeededAppStops(t *testing.T) {
 
 func TestSlowStopOfALaterMemberHidesNoCrashLoop(t *testing.T) {
 	g := bootGroup(t, func(c *cluster, _ *machine.AppConfig) {
-		c.apps[1].Spec.OnCrashLoop, c.apps[1].Restart = policy.CrashNextNode, machine.Restart{Max: 1, Within: 5 * time.Second}
+		c.apps[1].Spec.OnCrashLoop, c.apps[1].Restart = policy.CrashNextNode, policy.Restart{Max: 1, Within: 5 * time.Second}
 		c.node("n1").slowStops["myapp"] = 5 * time.Second
 	})
 	g.wantSteps(groupOnN1)

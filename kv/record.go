@@ -73,15 +73,40 @@ func encode(rec policy.Record) ([]byte, error) {
 		r := *rec.Config
 		r.Voters = append([]node.Name{}, r.Voters...) // [] and not null
 		r.Specs = append([]policy.Spec{}, r.Specs...)
+		if hasGroup(&r) {
+			return policy.EncodeObject(groupSpec{groupVersion, r}, r.Extra)
+		}
 		return policy.EncodeObject(r, r.Extra)
 	}
 	return nil, fmt.Errorf("%w: %s", ErrNoRecord, rec.Key)
+}
+
+// groupVersion is the v of a specification that keeps apps together. It stops older nodes, which would
+// split the group.
+const groupVersion = 2
+
+// groupSpec is a SpecRecord whose field v can be set.
+type groupSpec struct {
+	V int `json:"v"`
+	policy.SpecRecord
+}
+
+func hasGroup(r *policy.SpecRecord) bool {
+	return slices.ContainsFunc(r.Specs, func(s policy.Spec) bool { return len(s.Together) > 0 })
+}
+
+func isGroupSpec(value []byte) bool {
+	var r groupSpec
+	return json.Unmarshal(value, &r) == nil && r.V == groupVersion && hasGroup(&r.SpecRecord)
 }
 
 // decode reads the stored value of key. It never fails: an unreadable value is a damaged record.
 func decode(key policy.Key, rev policy.Revision, value []byte) policy.Record {
 	rec := policy.Record{Key: key, Rev: rev}
 	err := checkVersion(value)
+	if errors.Is(err, ErrNewer) && key == policy.ConfigKey() && isGroupSpec(value) {
+		err = nil
+	}
 	switch {
 	case err != nil:
 	case key.Kind == policy.KeyNode:

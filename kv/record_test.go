@@ -309,3 +309,21 @@ func TestPermitWithoutNodesHasAnEmptyObject(t *testing.T) {
 		t.Errorf("got %s, %v", value, err)
 	}
 }
+
+func TestOnlyASpecWithAGroupStopsOlderNodes(t *testing.T) {
+	t.Parallel()
+	for _, group := range [][]policy.App{nil, {"address", "web"}} {
+		spec := policy.Spec{App: "web", Groups: [][]node.Name{{"a@h"}}, Together: group}
+		value, err := encode(policy.Record{Key: policy.ConfigKey(), Config: &policy.SpecRecord{Node: "a@h", Specs: []policy.Spec{spec}}})
+		if stops := checkVersion(value) != nil; err != nil || stops != (group != nil) {
+			t.Errorf("%s: stops older nodes = %v, error = %v", value, stops, err)
+		}
+		if got := decode(policy.ConfigKey(), 1, value); got.Config == nil || got.Config.Extra != "" || len(got.Config.Specs[0].Together) != len(group) {
+			t.Errorf("%s is read as %+v", value, got)
+		}
+		later := `{"v":3` + string(value[len(`{"v":1`):])
+		if !decode(policy.ConfigKey(), 1, []byte(later)).Newer {
+			t.Errorf("%s does not count as newer", later)
+		}
+	}
+}

@@ -103,6 +103,9 @@ func TestWatchdogStaysOnWhileAProcessIsStuck(t *testing.T) {
 	}
 	thaw()
 	within(t, "the watchdog is turned off", w.turnedOff)
+	before := w.read("dog")
+	w.beginNode1()
+	within(t, "the node boots beside the stuck local app", func() bool { return strings.Contains(strings.TrimPrefix(w.read("dog"), before), ".") })
 }
 
 func TestUnusableWatchdogIsRefused(t *testing.T) {

@@ -35,7 +35,7 @@ type Group struct {
 	PGID      int
 	StartTime uint64 // start time of the leader, in clock ticks after boot
 	Cgroup    Cgroup // holds everything that the group has started; empty: no cgroup
-	Local     bool   // the app is not distributed; the groups file does not keep this
+	Local     bool   // the app is not distributed; the groups file keeps this only after MarkLocalApps
 }
 
 // The first line of a groups file names the node's process. Each further line says that a group
@@ -45,7 +45,8 @@ const (
 	cleanupsLine      = "cleanups\n"              // may follow the first line: see EnableCleanups
 	lineAdd      byte = '+'
 	lineGone     byte = '-'
-	noApp             = "-" // stands for the warden
+	noApp             = "-"        // stands for the warden
+	localMark         = " (local)" // may end a line: see MarkLocalApps
 
 	compactAbove = 64 << 10 // bytes; about a thousand restarts of an app write this much
 	sizeMax      = 16 << 20 // bytes that a reader accepts
@@ -56,6 +57,9 @@ func (g Group) line(verb byte) string {
 	if g.Cgroup != "" {
 		line += " " + strconv.Quote(string(g.Cgroup))
 	}
+	if g.Local {
+		line += localMark
+	}
 	return line + "\n"
 }
 
@@ -63,6 +67,7 @@ func (g Group) line(verb byte) string {
 func parseLine(line string) (verb byte, g Group, err error) {
 	var app string
 	_, _ = fmt.Sscanf(line, "%c %d %d %s %q", &verb, &g.PGID, &g.StartTime, &app, &g.Cgroup) // the cgroup may be missing
+	g.Local = strings.HasSuffix(line, localMark+"\n")
 	if app != noApp {
 		g.App, err = policy.ParseApp(app)
 	}
@@ -76,8 +81,9 @@ func parseLine(line string) (verb byte, g Group, err error) {
 // Groups writes the groups file of this run of a node. Other processes of this host read the file
 // when the node is dead. The methods are safe for concurrent use.
 type Groups struct {
-	path   string
-	header string
+	path       string
+	header     string
+	marksLocal bool
 
 	mu        sync.Mutex
 	file      *os.File
@@ -116,9 +122,14 @@ func CreateGroups(dir string, id policy.Nonce) (*Groups, error) {
 // Path returns the path of the groups file.
 func (g *Groups) Path() string { return g.path }
 
+// MarkLocalApps makes the file keep Group.Local. Call it before the first group is added. Only a node
+// with a watchdog does so, because older versions of regent can't read such a file.
+func (g *Groups) MarkLocalApps() { g.marksLocal = true }
+
 // Add records a group. Its command may be executed only after Add has returned nil. Add does not
 // call fsync, because the file matters only until the next boot.
 func (g *Groups) Add(group Group) error {
+	group.Local = group.Local && g.marksLocal
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	if err := g.appendLocked(group.line(lineAdd)); err != nil {
@@ -131,6 +142,7 @@ func (g *Groups) Add(group Group) error {
 // Remove records that a group is confirmed gone. If the write fails, the next Add or Remove repeats
 // it. Otherwise the group's number could later mean somebody else's processes.
 func (g *Groups) Remove(group Group) {
+	group.Local = group.Local && g.marksLocal
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	i := slices.Index(g.live, group)

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"slices"
 	"time"
 )
 
@@ -25,7 +26,8 @@ func AwaitGone(pidfd int, groups []Group) {
 	}
 }
 
-// Survivors returns the groups of the node's earlier runs that KillEarlierRuns could not end.
+// Survivors returns the groups of the node's earlier runs that KillEarlierRuns could not end. It
+// skips groups that are marked as local. The configuration can't tell which those are: it may have changed.
 func (g *Groups) Survivors() (left []Group) {
 	dir := filepath.Dir(g.path)
 	files, _ := os.ReadDir(dir)
@@ -35,5 +37,5 @@ func (g *Groups) Survivors() (left []Group) {
 			left = append(left, living(f.apps())...)
 		}
 	}
-	return left
+	return slices.DeleteFunc(left, func(group Group) bool { return group.Local })
 }

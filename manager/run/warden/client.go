@@ -68,6 +68,7 @@ func Start(o Options) (*Client, error) {
 		if err != nil {
 			return nil, fmt.Errorf("watchdog %s: %w", o.Node.Watchdog, err)
 		}
+		o.Groups.MarkLocalApps()
 		watchdog = startFeeder(device)
 		watchdog.feedUntil(0)
 		o.Log.Info("watchdog", "device", o.Node.Watchdog)

@@ -104,7 +104,7 @@ func (c *Cleanup) Arrange(i *run.Instance, s run.Start) (func() error, error) {
 			_ = os.Remove(string(c.file()))
 		}
 	}()
-	err := errDiskHangs
+	err := samehost.ErrDiskHangs
 	select {
 	case err = <-saved:
 	case <-ctx.Done():
@@ -115,12 +115,16 @@ func (c *Cleanup) Arrange(i *run.Instance, s run.Start) (func() error, error) {
 	return func() error { return c.runAfter(i, s) }, nil
 }
 
-var errDiskHangs = errors.New("the disk of the data directory does not answer")
-
 func (c *Cleanup) runAfter(i *run.Instance, s run.Start) error {
 	if errors.Is(i.Killed(), run.ErrFenced) { // the apps of a group stop in order, but are killed all at once
 		samehost.AwaitEnd(c.GroupsFile, c.Order.After, c.Order.Wait)
 	}
+	return samehost.AwaitDisk(c.Timeout+2*filesMax, func() error { return c.run(s) })
+}
+
+func (c *Cleanup) run(s run.Start) error {
+	c.saving.Lock() // no instance may start while an abandoned cleanup can still run
+	defer c.saving.Unlock()
 	if !c.file().Exists() { // somebody has emptied the data directory
 		if err := c.save(s); err != nil {
 			return err

@@ -87,7 +87,7 @@ func (n *notifySocket) close() {
 		n.closing.Add(1)
 		go func() { _ = n.conn.Close(); n.closing.Add(-1) }()
 	}
-	_ = os.RemoveAll(n.dir) // does nothing without a directory
+	removeFiles(n.dir) // does nothing without a directory
 }
 
 // read ignores unknown messages. The kernel truncates long messages, and closes file descriptors sent

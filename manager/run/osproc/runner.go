@@ -217,6 +217,11 @@ type loginFiles struct {
 // the start fails, and another node can start the app.
 const filesMax = 5 * time.Second
 
+// removeFiles removes a directory of an instance. If that fails, the node removes it at its next start.
+func removeFiles(dir string) {
+	_ = samehost.AwaitDisk(samehost.RemovalMax, func() error { return os.RemoveAll(dir) })
+}
+
 // writeLogin writes the NATS login files of an instance. It gives up after filesMax, or when ctx ends.
 func (r *Runner) writeLogin(ctx context.Context, s run.Start, id identity) (loginFiles, error) {
 	ctx, cancel := context.WithTimeout(ctx, filesMax)
@@ -225,7 +230,7 @@ func (r *Runner) writeLogin(ctx context.Context, s run.Start, id identity) (logi
 	inUse, release := context.WithCancel(context.Background())
 	login := loginFiles{remove: func() {
 		release()
-		_ = os.RemoveAll(dir) // if this fails, the node removes the files at its next start
+		removeFiles(dir)
 	}}
 	write := func() (err error) {
 		if dir, err = os.MkdirTemp(r.Files, "start-"); err != nil { // mode 0700

@@ -16,6 +16,7 @@ import (
 	"strconv"
 	"strings"
 	"sync"
+	"time"
 
 	"github.com/regent/regent/manager/run/private"
 	"github.com/regent/regent/policy"
@@ -129,6 +130,10 @@ func (g *Groups) MarkLocalApps() { g.marksLocal = true }
 // Add records a group. Its command may be executed only after Add has returned nil. Add does not
 // call fsync, because the file matters only until the next boot.
 func (g *Groups) Add(group Group) error {
+	return AwaitDisk(5*time.Second, func() error { return g.add(group) })
+}
+
+func (g *Groups) add(group Group) error {
 	group.Local = group.Local && g.marksLocal
 	g.mu.Lock()
 	defer g.mu.Unlock()
@@ -142,6 +147,10 @@ func (g *Groups) Add(group Group) error {
 // Remove records that a group is confirmed gone. If the write fails, the next Add or Remove repeats
 // it. Otherwise the group's number could later mean somebody else's processes.
 func (g *Groups) Remove(group Group) {
+	_ = AwaitDisk(RemovalMax, func() error { g.remove(group); return nil })
+}
+
+func (g *Groups) remove(group Group) {
 	group.Local = group.Local && g.marksLocal
 	g.mu.Lock()
 	defer g.mu.Unlock()

@@ -23,10 +23,10 @@ demo-fast: build ## the same with shortened timeouts
 
 # Several packages run whole clusters in real time. Their tests mostly wait, so a few more of them
 # run in parallel than there are cores. The longest packages start first.
-# More flags for go test: make test TESTFLAGS=-v
+# "make lint" runs vet. More flags for go test: make test TESTFLAGS=-v
 LONGEST = ./tests/integration ./kv ./tests/security ./examples/fencing
 test: ## run this after each change; needs only Go, takes less than four minutes
-	go test -p 3 -parallel 4 -timeout 10m $(TESTFLAGS) $$(go list $(LONGEST) ./... | grep -v /tests/external$$)
+	go test -vet=off -p 3 -parallel 4 -timeout 10m $(TESTFLAGS) $$(go list $(LONGEST) ./... | grep -v /tests/external$$)
 
 external: ## whole clusters: external NATS, other voters, new cookies
 	go test ./tests/external -count=1 -parallel 4 -timeout 15m $(TESTFLAGS)
@@ -42,7 +42,7 @@ long: ## wrong dates, and attacks with messages
 # only one goroutine.
 RACELESS = /policy|/tests/machinetest$$|/tests/external$$|/tests/arch$$|/tests/sim|/tests/model|/tests/scenario$$|/examples/|/cmd/regent/demo$$
 race: ## the tests with the race detector, in a shorter form
-	go test -race -short -p 2 -timeout 15m $(TESTFLAGS) $$(go list ./... | grep -vE '$(RACELESS)')
+	go test -vet=off -race -short -p 2 -timeout 15m $(TESTFLAGS) $$(go list ./... | grep -vE '$(RACELESS)')
 
 GOFILES = $(shell git ls-files --cached --others --exclude-standard '*.go' 2>/dev/null)
 

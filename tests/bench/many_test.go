@@ -17,6 +17,9 @@ var apps = flag.Int("apps", 300, "TestManyApps: so many")
 // TestManyApps starts a cluster with many apps and kills the node that runs them. The other nodes
 // have much to do at once, but must keep their leases.
 func TestManyApps(t *testing.T) {
+	if *failovers <= 0 {
+		t.Skip("SKIPPED: needs all processors for itself: make bench")
+	}
 	t.Run("go", func(t *testing.T) { manyApps(t, goApp, "tests/bench/gonode") })
 	t.Run("commands", func(t *testing.T) { manyApps(t, processApp, "cmd/regent", "tests/bench/stamp") })
 }

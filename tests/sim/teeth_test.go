@@ -27,6 +27,7 @@ type tooth struct {
 	name  string
 	by    string // a regular expression that the violation must match, or the test's name if pkg is set
 	edits []edit
+	skip  int    // number of seeds at the start in which the bug breaks another rule first
 	pkg   string // path relative to the module's root; empty means tests/sim
 }
 
@@ -109,7 +110,7 @@ func bite(t *testing.T, tt *tooth) {
 		t.Fatalf("build: %v\n%s", err, out)
 	}
 	run := exec.CommandContext(t.Context(), bin, "-test.run", "^TestSim$", "-test.v", "-test.timeout", "10m",
-		fmt.Sprint("-seeds=", toothSeeds), fmt.Sprint("-hours=", toothHours))
+		fmt.Sprint("-from=", 1+tt.skip), fmt.Sprint("-seeds=", toothSeeds), fmt.Sprint("-hours=", toothHours))
 	run.Env = append(os.Environ(), "GOMAXPROCS=1")
 	out, err := run.CombinedOutput()
 	m := caught.FindSubmatch(out)
@@ -318,7 +319,7 @@ var teeth = []tooth{
 	{name: "a refused expiry has happened", by: `A1/A3|I[148]|S1|history: after_end: .*\(node_down\)`, edits: []edit{
 		{inMachine + "record.go", "\tcase policy.OutcomeRefused:\n", "\tcase policy.OutcomeRefused:\n\t\tif r.op == OpExpire {\n\t\t\tm.forget(r)\n\t\t\tm.accepted(r, r.write.Expect+1)\n\t\t\treturn\n\t\t}\n"},
 	}},
-	{name: "the epoch is the revision", by: `I[23]`, edits: []edit{
+	{name: "the epoch is the revision", by: `I[23]`, skip: 4, edits: []edit{
 		{inMachine + "epoch.go", "\ta.allotted = max(a.allotted, m.heardEpoch(a)) + 1\n", "\ta.allotted = policy.Epoch(m.bucket.highest) + 1\n"},
 	}},
 	{name: "an impossible epoch in a record is news", by: `I3`, edits: []edit{

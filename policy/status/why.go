@@ -197,7 +197,7 @@ var causeWords = map[Cause]string{
 	CauseStopping:  "{app} was told to stop",
 	CauseStuck:     "{app} waits until its old process has ended",
 	CauseStopped:   "{app} was stopped, or it ended by itself. " + toStart,
-	CauseEnded:     "{app} ended by itself, and no node starts it again. " + toStart,
+	CauseEnded:     "{app} ended by itself or could not start, and no node starts it again. " + toStart,
 	CauseBackoff:   "{app} has crashed. Its node starts it again after a pause. To try at once, run: regent reset {app}",
 	CauseUnstarted: "{app} was not started on any node that is up. " + toStart,
 	CauseStore:     "this node can't read the records yet. To check the quorum, run: regent status",

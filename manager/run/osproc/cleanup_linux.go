@@ -35,7 +35,7 @@ type Cleanup struct {
 	Save       func(path string, data []byte) error // replaces a file, and syncs it
 
 	saving  sync.Mutex // an abandoned write must end before the next one begins
-	earlier cleanupJob // left by an earlier run of the node; a retry needs its Start
+	earlier cleanupJob // the last job; a retry needs its Start, and its file may be gone
 }
 
 // cleanupJob is the content of a cleanup file. It has everything needed to run the cleanup, because the
@@ -125,6 +125,7 @@ func (c *Cleanup) runAfter(i *run.Instance, s run.Start) error {
 func (c *Cleanup) run(s run.Start) error {
 	c.saving.Lock() // no instance may start while an abandoned cleanup can still run
 	defer c.saving.Unlock()
+	c.earlier.Start = s
 	if !c.file().Exists() { // somebody has emptied the data directory
 		if err := c.save(s); err != nil {
 			return err
@@ -136,6 +137,8 @@ func (c *Cleanup) run(s run.Start) error {
 // Retry implements run.Cleanup. It uses the current configuration, because the operator may have fixed
 // the command there.
 func (c *Cleanup) Retry() error {
+	c.saving.Lock() // an abandoned cleanup may still use the file
+	defer c.saving.Unlock()
 	if err := samehost.FinishEarlierCleanup(c.GroupsFile, c.App, &c.earlier); err != nil {
 		return err
 	}

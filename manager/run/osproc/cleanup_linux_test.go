@@ -114,3 +114,23 @@ func TestCleanupDoesNotWaitForAStuckNode(t *testing.T) {
 		t.Error("the cleanup of an app in Go ran while its process existed")
 	}
 }
+
+// After a hang of the disk, a cleanup that counts as failed may still succeed and remove its file.
+func TestRetryAfterALateSuccessKnowsTheInstance(t *testing.T) {
+	t.Parallel()
+	c := pendingCleanup(t, "0 0", "", samehost.CleanupOrder{})
+	if err := c.run(run.Start{App: c.App, Node: "n1@a", Epoch: 7}); err != nil {
+		t.Fatal(err)
+	}
+	c.Command.Args = []string{"sh", "-c", `test "$REGENT_NODE $REGENT_EPOCH" = "n1@a 7"`}
+	save := c.Save
+	c.Save = func(path string, data []byte) error {
+		if c.saving.TryLock() {
+			t.Error("the retry does not wait for an abandoned cleanup")
+		}
+		return save(path, data)
+	}
+	if err := c.Retry(); err != nil {
+		t.Error(err)
+	}
+}

@@ -20,7 +20,7 @@ import (
 func (r *Runner) startChecks(i *run.Instance, s run.Start, login NATS, id identity, call *execCall) (end func(), err error) {
 	checks, socket := r.Command.Checks, newNotifySocket(&r.closingSockets)
 	if checks.Ready.Notify || checks.Health.Notify {
-		if err := socket.open(r.Files, id, i.ShowStatus); err != nil {
+		if err := socket.awaitOpen(func() error { return socket.open(r.Files, id, i.ShowStatus) }); err != nil {
 			return nil, fmt.Errorf("create NOTIFY_SOCKET, a Unix datagram socket: %w", err)
 		}
 		call.setenv("NOTIFY_SOCKET", socket.conn.LocalAddr().String())

@@ -15,6 +15,7 @@ import (
 
 	"github.com/regent/regent/manager/run"
 	"github.com/regent/regent/manager/run/private"
+	"github.com/regent/regent/manager/run/samehost"
 )
 
 const (
@@ -61,6 +62,16 @@ func (n *notifySocket) open(parent string, id identity, showStatus func(string))
 	}
 	go n.read(showStatus)
 	return nil
+}
+
+// awaitOpen calls open(), but gives up if the disk hangs. It closes a socket that opens too late.
+func (n *notifySocket) awaitOpen(open func() error) error {
+	done := make(chan struct{})
+	err := samehost.AwaitDisk(filesMax, func() error { defer close(done); return open() })
+	if errors.Is(err, samehost.ErrDiskHangs) {
+		go func() { <-done; n.close() }()
+	}
+	return err
 }
 
 // shortPrefix returns a path prefix in /tmp for notify sockets. It is used when a path inside

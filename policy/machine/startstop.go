@@ -226,7 +226,7 @@ func (m *Machine) commandStop(a *app, c *call) *Refusal {
 	m.intend(a, c)
 	a.started, a.order, a.take = false, orderNone, takeNone
 	a.crashes.down = false
-	if a.Spec == nil && a.isCrashLoop() {
+	if a.Spec == nil && a.kind != failedStart {
 		a.failed = "" // otherwise the stopped app would show as failed
 	}
 	if a.Spec != nil && (owner || c.All) {

@@ -150,3 +150,17 @@ func TestStartTimeoutsDoNotEndTheRound(t *testing.T) {
 		c.runsOn(t, "n3")
 	}
 }
+
+func TestStopAfterAStartTimeoutShowsALocalAppAsStopped(t *testing.T) {
+	app := localApp
+	app.StartLimit, app.OnCrashLoop = time.Second, policy.CrashNextNode
+	c := clusterWith(t, app)
+	c.node("n1").slowStart = time.Hour
+	c.bootAll()
+	c.starts("n1")
+	c.run(5 * time.Second)
+	c.node("n1").call(machine.Command{Verb: machine.VerbStop, App: "myapp"})
+	c.run(time.Minute)
+	c.wantStarts(1)
+	c.allSay(t, "stopped", func(a status.App) bool { return a.State == status.AppStopped })
+}

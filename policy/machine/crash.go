@@ -37,7 +37,7 @@ func (f *failure) isCrashLoop() bool { return f.failed != "" && f.kind == failed
 func (m *Machine) decideRestart(a *app, c *claim, e *runEnd) {
 	c.state, c.end = claimFinished, e
 	switch {
-	case e.stopped, !a.isCrash(*e):
+	case e.stopped(), !a.isCrash(*e):
 	case e.couldNotStart() && (e.followUp == tryNextNode || c.progress != startCompleted):
 		m.failedHere(a, e.reason)
 	default: // a crash, or a restart that failed
@@ -87,7 +87,7 @@ func (m *Machine) withJitter(a *app, pause time.Duration) time.Duration {
 
 // isCrash reports whether the end of a run is a crash. For a permanent app, even a normal exit is one.
 func (a *app) isCrash(e runEnd) bool {
-	return !e.stopped && (!e.normal || a.restartType == policy.Permanent)
+	return !e.stopped() && (!e.normal() || a.restartType == policy.Permanent)
 }
 
 // onCrashLoop returns what follows a crash loop. An explicit setting overrides the app's restart type.
@@ -124,10 +124,10 @@ func (m *Machine) exitNode(a *app, reason string) {
 
 // noteExit remembers how an instance has ended, unless the node stopped it.
 func (m *Machine) noteExit(a *app, r *run, e runEnd) {
-	if c := &a.crashes; !e.stopped {
+	if c := &a.crashes; !e.stopped() {
 		c.down, c.upSince = true, 0
 		c.last = status.Exit{Time: m.cfg.Wall(), Epoch: r.claimed, RanMS: cmp.Or(r.goneAt, m.now).Sub(r.began).Milliseconds(), Status: e.status, Reason: e.reason}
-		if e.status == 0 && !e.normal {
+		if e.status == 0 && !e.normal() {
 			c.last.Status = -1
 		}
 	}

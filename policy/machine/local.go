@@ -57,7 +57,7 @@ func (a *app) retriesLocally() bool {
 
 func (m *Machine) localEnded(a *app, e *runEnd) {
 	switch {
-	case e.stopped:
+	case e.stopped():
 	case e.couldNotStart():
 		m.failedHere(a, e.reason)
 	case a.isCrash(*e):
@@ -67,7 +67,7 @@ func (m *Machine) localEnded(a *app, e *runEnd) {
 		fallthrough
 	default:
 		a.started = false
-		if e.failed {
+		if e.duringStart() {
 			m.refuseCalls(a, VerbStart, &Refusal{RefuseFailed, e.reason})
 		}
 	}

@@ -73,12 +73,12 @@ func (m *Machine) release(a *app) {
 func (m *Machine) releaseInto(a *app, rec *policy.AppRecord) {
 	c := cmp.Or(a.claim, &claim{})
 	c.state = claimReleased
-	end := *cmp.Or(c.end, &runEnd{stopped: true})
+	end := *cmp.Or(c.end, &runEnd{kind: endStopped})
 	rec.Owner = policy.Slot{Epoch: rec.Owner.Epoch, Nonce: rec.Owner.Nonce}
 	rec.From, rec.Since = m.cfg.Self, m.cfg.Wall()
 	rec.High = max(rec.High, m.heardEpoch(a)) // nodes treat an epoch below one they have seen as damage
 	switch {
-	case !end.stopped && (end.failed || end.followUp == tryNextNode):
+	case !end.stopped() && (end.duringStart() || end.followUp == tryNextNode):
 		rec.Error = fmt.Sprintf("%s: %s", m.cfg.Self, end.reason)
 		if c.progress != startCompleted {
 			break // the next node inherits this claim's StartType
@@ -87,11 +87,11 @@ func (m *Machine) releaseInto(a *app, rec *policy.AppRecord) {
 		if a.tellsFailover() {
 			rec.StartType, rec.StartFrom = policy.StartFailover, m.cfg.Self
 		}
-	case c.progress == startNotBegun || end.failed:
+	case c.progress == startNotBegun || end.duringStart():
 		// The app never ran here, so the next node inherits this claim's StartType.
 	case m.phase == PhaseClosing && a.tellsFailover():
 		rec.StartType, rec.StartFrom = policy.StartFailover, m.cfg.Self
-	case end.stopped && rec.Want == policy.WantRun && rec.First == policy.FirstNone && m.passedOn(a) && m.phase == PhaseUp:
+	case end.stopped() && rec.Want == policy.WantRun && rec.First == policy.FirstNone && m.passedOn(a) && m.phase == PhaseUp:
 		rec.StartType, rec.StartFrom = policy.StartTakeover, m.cfg.Self
 	default:
 		rec.StartType, rec.StartFrom = policy.StartNormal, ""
@@ -122,7 +122,7 @@ func (m *Machine) passedOn(a *app) bool {
 //   - The app makes its node exit: that is a failover.
 func (m *Machine) endStops(a *app, end runEnd) bool {
 	switch {
-	case end.stopped, end.followUp != noRestart:
+	case end.stopped(), end.followUp != noRestart:
 		return false
 	case end.couldNotStart():
 		inLoop := a.claim.progress == startCompleted && cmp.Or(end.of, a).Spec.OnCrashLoop == policy.CrashStop
@@ -150,7 +150,7 @@ func (m *Machine) markEnded(a *app) {
 	end := a.claim.end
 	m.write(a, OpMarkEnded, func(rec *policy.AppRecord) {
 		rec.Ended = slices.DeleteFunc(rec.Ended, func(e policy.EndedNode) bool { return !recent(e, now) })
-		rec.Ended = append(rec.Ended, policy.EndedNode{Node: m.cfg.Self, At: now, Failed: end.failed})
+		rec.Ended = append(rec.Ended, policy.EndedNode{Node: m.cfg.Self, At: now, Failed: end.duringStart()})
 		rec.Error = fmt.Sprintf("%s: %s", m.cfg.Self, end.reason)
 		if again {
 			m.releaseInto(a, rec)

@@ -45,10 +45,7 @@ func (r *run) works() bool { return r != nil && r.up && r.goneAt == 0 && r.state
 
 // runEnd says how an instance has ended.
 type runEnd struct {
-	stopped   bool // the node had ordered a stop
-	failed    bool // the start failed
-	early     bool // the app exited before it was ready; handled as an exit, not as a failed start
-	normal    bool
+	kind      endKind
 	status    int // see status.Exit
 	reason    string
 	lastLines string // see StartFailed
@@ -56,8 +53,37 @@ type runEnd struct {
 	of        *app // in the claim of a group's first app: the member that really ended; see endGroup
 }
 
+// endKind says why an instance has ended. "Early" means before its start was complete.
+type endKind int
+
+const (
+	endAbnormal      endKind = iota // the app exited with an error
+	endAbnormalEarly                // handled as an exit, not as a failed start
+	endNormal                       // the app exited without an error
+	endNormalEarly                  // handled as an exit, not as a failed start
+	endStopped                      // the node had ordered a stop, or was about to
+	endStoppedEarly
+	endStartFailed
+)
+
+func (e runEnd) stopped() bool { return e.kind == endStopped || e.kind == endStoppedEarly }
+func (e runEnd) normal() bool  { return e.kind == endNormal || e.kind == endNormalEarly }
+
+// duringStart reports whether the instance ended before its start was complete, for any reason.
+func (e runEnd) duringStart() bool {
+	return e.kind != endAbnormal && e.kind != endNormal && e.kind != endStopped
+}
+
 // couldNotStart reports whether the rules for a failed start apply.
-func (e runEnd) couldNotStart() bool { return e.failed && !e.early }
+func (e runEnd) couldNotStart() bool { return e.kind == endStartFailed }
+
+func (e *runEnd) markStopped() {
+	if e.duringStart() {
+		e.kind = endStoppedEarly
+	} else {
+		e.kind = endStopped
+	}
+}
 
 // followUp says what follows the end of an instance.
 type followUp int
@@ -189,11 +215,14 @@ func (in Started) apply(m *Machine) {
 }
 
 func (in StartFailed) apply(m *Machine) {
-	e := runEnd{failed: true, status: in.Status, reason: in.Reason, lastLines: in.LastLines}
+	e := runEnd{kind: endStartFailed, status: in.Status, reason: in.Reason, lastLines: in.LastLines}
 	// An app that exits before its ready check passes is handled like any app that exits, so that adding
 	// a check does not change how it is restarted. Only with Erlang's defaults is this a failed start.
 	if a := m.runs[in.Run]; a != nil && in.NeverReady && (a.Restart.Max > 0 || a.CrashLoopGiven || a.onCrashLoop() == policy.CrashNextNode) {
-		e.early, e.normal = true, in.Status == 0
+		e.kind = endAbnormalEarly
+		if in.Status == 0 {
+			e.kind = endNormalEarly
+		}
 	}
 	m.runEnded(in.Run, e)
 }
@@ -202,7 +231,11 @@ func (in Exited) apply(m *Machine) {
 	if a := m.runs[in.Run]; a != nil {
 		a.crashes.paused += in.Unhealthy // otherwise hangs would never reach the restart limit
 	}
-	m.runEnded(in.Run, runEnd{normal: in.Normal, status: in.Status, reason: in.Reason})
+	e := runEnd{kind: endAbnormal, status: in.Status, reason: in.Reason}
+	if in.Normal {
+		e.kind = endNormal
+	}
+	m.runEnded(in.Run, e)
 }
 
 // runEnded handles the end of a run. All its processes are gone.
@@ -215,10 +248,12 @@ func (m *Machine) runEnded(id InstanceID, e runEnd) {
 	r := a.run
 	groupStops := m.groupStopReason(a) != ""
 	pauses := !groupStops && (r.state == runPausing || r.state < runPausing && m.missingMember(a) != nil)
-	e.stopped = r.stopping() || groupStops || pauses // a member may end before its turn to stop
+	if r.stopping() || groupStops || pauses { // a member may end before its turn to stop
+		e.markStopped()
+	}
 	a.run = nil
 	m.markChanged()
-	if e.failed {
+	if e.duringStart() {
 		a.crashes.paused += m.now.Sub(r.began) // otherwise starts that fail slowly would never reach the restart limit
 	} else if r.goneAt != 0 {
 		a.crashes.paused += m.now.Sub(r.goneAt) // otherwise slow cleanups would hide a crash loop
@@ -243,9 +278,9 @@ func (m *Machine) runEnded(id InstanceID, e runEnd) {
 	}
 	m.noteExit(a, r, e)
 	switch {
-	case e.stopped:
+	case e.stopped():
 		m.emitRun(a, r, audit.AppStopped, e.reason)
-	case e.failed:
+	case e.duringStart():
 		m.emitRun(a, r, audit.AppStartFailed, e.reason)
 	default:
 		m.emitRun(a, r, audit.AppExited, e.reason)

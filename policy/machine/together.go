@@ -205,7 +205,7 @@ func (m *Machine) holdsFollowers(a *app) bool {
 // endGroup ends the whole group if a member has ended by itself and will not restart here. It copies that
 // member's result to the claim of the group's first app, which decides what happens next.
 func (m *Machine) endGroup(a *app) {
-	if head, c := m.head(a), a.claim; head != a && head.claim != nil && c.state == claimFinished && !c.end.stopped {
+	if head, c := m.head(a), a.claim; head != a && head.claim != nil && c.state == claimFinished && !c.end.stopped() {
 		end := *c.end
 		end.of, end.reason = a, a.blame(end.reason)
 		head.claim.state, head.claim.end, head.claim.progress = claimFinished, &end, c.progress

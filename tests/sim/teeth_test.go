@@ -463,7 +463,7 @@ var packageTeeth = []tooth{
 		{inMachine + "failover.go", "a.silence.session, a.silence.atStart = \"\", \"\"", "a.silence.session = \"\""},
 	}},
 	{name: "package machine: a crash loop stops the app although the next node should try", pkg: "policy/machine", by: "TestCrashLoopMovesOrStopsTheApp", edits: []edit{
-		{inMachine + "owner.go", "case end.stopped, end.followUp != noRestart:", "case end.stopped:"},
+		{inMachine + "owner.go", "case end.stopped(), end.followUp != noRestart:", "case end.stopped():"},
 	}},
 	{name: "crash loop: a start elsewhere resets the pause", pkg: "tests/machinetest", by: "TestPausesOfACrashLoopGrowAndGoBack", edits: []edit{
 		{inMachine + "able.go", " && !f.isCrashLoop()", ""},

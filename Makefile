@@ -25,7 +25,7 @@ demo-fast: build ## the same with shortened timeouts
 # run in parallel than there are cores. The longest packages start first.
 # "make lint" runs vet. More flags for go test: make test TESTFLAGS=-v
 LONGEST = ./tests/integration ./kv ./tests/security ./examples/fencing
-test: ## run this after each change; needs only Go, takes about five minutes
+test: ## run this after each change; needs only Go, takes about four minutes
 	go test -vet=off -p 3 -parallel 4 -timeout 10m $(TESTFLAGS) $$(go list $(LONGEST) ./... | grep -v /tests/external$$)
 
 external: ## whole clusters: external NATS, other voters, new cookies
@@ -42,7 +42,7 @@ long: ## wrong dates, and attacks with messages
 # only one goroutine.
 RACELESS = /policy|/tests/machinetest$$|/tests/external$$|/tests/arch$$|/tests/sim|/tests/model|/tests/scenario$$|/examples/|/cmd/regent/demo$$
 race: ## the tests with the race detector, in a shorter form
-	go test -vet=off -race -short -p 2 -timeout 15m $(TESTFLAGS) $$(go list ./... | grep -vE '$(RACELESS)')
+	go test -vet=off -race -short -p 2 -timeout 15m $(TESTFLAGS) $$(go list $(LONGEST) ./... | grep -vE '$(RACELESS)')
 
 GOFILES = $(shell git ls-files --cached --others --exclude-standard '*.go' 2>/dev/null)
 

@@ -118,7 +118,7 @@ func checkConfigs(files []string) *configCheck {
 		c.Rules = cfg.Rules
 		if cfg.RulesGiven {
 			if withRules != nil && withRules.Rules != cfg.Rules && min(len(withRules.Specs), len(cfg.Specs)) == 0 { // Compare reports this if both files have distributed apps
-				c.differ(rulesFile, file, config.Difference{What: "rules", A: string(withRules.Rules), B: string(cfg.Rules)})
+				c.addDifferences(rulesFile, file, config.Difference{What: "rules", A: string(withRules.Rules), B: string(cfg.Rules)})
 			}
 			withRules, rulesFile = cfg, file
 		}
@@ -127,7 +127,7 @@ func checkConfigs(files []string) *configCheck {
 		case first == nil:
 			first, firstFile = cfg, file
 		default:
-			c.differ(firstFile, file, config.Compare(first, cfg)...)
+			c.addDifferences(firstFile, file, config.Compare(first, cfg)...)
 		}
 	}
 	if len(files) > 1 {
@@ -157,7 +157,7 @@ func (c *configCheck) checkSingleFile(file string, cfg *config.Config) {
 	}
 }
 
-func (c *configCheck) differ(fileA, fileB string, differences ...config.Difference) {
+func (c *configCheck) addDifferences(fileA, fileB string, differences ...config.Difference) {
 	for _, d := range differences {
 		c.add(fileB, false, fmt.Errorf("%s differs: %s has %s, %s has %s", d.Subject(), fileA, d.A, fileB, d.B))
 	}

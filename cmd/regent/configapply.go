@@ -18,7 +18,7 @@ func newConfigApply() *cobra.Command {
 	var f requestFlags
 	cmd := &cobra.Command{
 		Use:   "apply FILE…",
-		Short: "Give the whole cluster new lists of nodes, failover timeouts and rules",
+		Short: "Change node lists, failover timeouts and rules in the whole cluster",
 		Long: `Changes the settings that all nodes share. The command takes these keys from FILE:
   - "distributed" and "rules"
   - for each distributed app: "takeover", "on_crash_loop", "start_phases" and "start_type"

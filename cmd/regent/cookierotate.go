@@ -43,8 +43,9 @@ If a node fails a step, the command stops and both cookies still work. Repair th
 the command again. If a node is down, start it, or skip it with --without. A skipped node needs
 the new cookie in its cookie file before it starts.
 
-Does an external NATS know the cookie's key? Then first add the new key to its servers and
-reload them; "regent cookie creds --stanza" prints the key. Remove the old key at the end.`,
+If the nodes log in to an external NATS with the cookie's key, first add the new key to those
+servers and reload them. "regent cookie creds --stanza" prints the key.
+Remove the old key at the end.`,
 		Example: `  regent cookie init --cookie-file ~/.regent.cookie.next    # and copy it to all machines
   regent cookie rotate
   mv -f ~/.regent.cookie.next ~/.regent.cookie              # on all machines`,

@@ -70,7 +70,7 @@ func DataDir(dir string) Check {
 	var exposed error
 	if at == dir {
 		if _, err := private.Tree(dir); err != nil {
-			return failed(name, "a node does not start with this directory. Fix it, or choose another --data", "%v", err)
+			return failed(name, "a node would refuse to use this directory. Fix the directory, or choose another with --data", "%v", err)
 		}
 		exposed = private.Parents(dir)
 	}

@@ -73,7 +73,7 @@ func (m *message) allow() error {
 	case len(m.body) > requestMax:
 		return fmt.Errorf("a request to JetStream may have %d bytes at most", requestMax)
 	}
-	return m.allowBody()
+	return m.sanitizeBody()
 }
 
 // serverSubject matches the subjects on which servers listen, and patterns that could expand to such a
@@ -103,7 +103,7 @@ func checkHeaders(headers []byte) error {
 // ackWord is the first word of an acknowledgement. JSON may follow, except after +TERM.
 var ackWord = regexp.MustCompile(`^(?s:\+TERM.*|[-+][A-Z]{2,3} ?)`)
 
-func (m *message) allowBody() error {
+func (m *message) sanitizeBody() error {
 	word := ackWord.Find(m.body)
 	text := bytes.TrimSpace(m.body[len(word):])
 	if len(text) == 0 {

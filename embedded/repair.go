@@ -189,7 +189,7 @@ func snapshotDamaged(path, group string) bool {
 // created. If such a stream is only seconds old, the leader would then delete it on all voters.
 //
 // A leader with an empty meta log would make all voters delete all streams. So resetLogs first stores a
-// huge number of voters, so that this voter can never get a majority. The leader's log brings the true
+// false, huge group size, so that this voter can never get a majority. The leader's log brings the true
 // size back.
 func (s *Server) resetLogs(groups []string) error {
 	peers := binary.LittleEndian.AppendUint32(nil, math.MaxUint16) // the size of the group

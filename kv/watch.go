@@ -185,7 +185,7 @@ func (w *watch) receive(republished *nats.Msg) (mustAsk bool, lost error) {
 	case seq > w.seq+1:
 		return false, fmt.Errorf("missed changes: change %d came after change %d", seq, w.seq)
 	case seq <= w.seq && seq > w.keys[key]:
-		return false, fmt.Errorf("the history of the bucket has changed: a write of %s has number %d, which another write had before", key, seq)
+		return false, fmt.Errorf("the bucket has reused a revision: a write of %s got revision %d, which belonged to an earlier write", key, seq)
 	case seq <= w.seq:
 		// Usually this message is a duplicate: it was buffered while the snapshot loaded, or two leaders
 		// sent it. But the bucket may also have been rolled back.

@@ -434,7 +434,7 @@ const (
 	ExitMandatory = 3 // a mandatory node was not up in time
 	ExitRefused   = 4 // the cookie or the login of this node is refused
 	ExitDigest    = 6 // the running nodes have another specification of the apps
-	ExitDuplicate = 7 // a node with this name runs already
+	ExitDuplicate = 7 // a node with this name is already running
 	ExitApp       = 8 // a permanent app ended
 )
 

@@ -359,7 +359,7 @@ const (
 // Errors of FunctionExec. The caller gets them as text.
 var (
 	ErrExecNotAllowed = errors.New("commands are not allowed on this node: its configuration does not say allow_exec: true")
-	ErrExecBusy       = fmt.Errorf("%d commands run already", execAtOnce)
+	ErrExecBusy       = fmt.Errorf("%d commands are already running", execAtOnce)
 	ErrExecTimeout    = errors.New("the command had not ended in time, and was killed")
 )
 

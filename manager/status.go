@@ -182,7 +182,7 @@ func (r *reporter) watchStatus(ctx context.Context, s *service.Service) {
 			}
 		}
 		if len(st.Waiting) > 0 && !slices.Equal(st.Waiting, last.Waiting) {
-			r.log.Info("waits for " + strings.Join(st.Waiting, ", "))
+			r.log.Info("this node waits for " + strings.Join(st.Waiting, ", "))
 		}
 		last = st
 	}

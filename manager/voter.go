@@ -299,14 +299,14 @@ func (r *replica) refetch(ctx context.Context, last *refetchResult, fetch func(s
 		r.fault.Store(r.damage + last.text)
 		return
 	}
-	r.log.Warn("this node copies the records again from the other voters", "because", r.damage)
+	r.log.Warn("this node fetches a fresh copy of the records from the other voters", "because", r.damage)
 	err := fetch(func() bool {
 		time.Sleep(3 * checkEvery) // wait until the other voters have checked their copies again
 		return r.othersComplete(ctx)
 	})
 	if err != nil {
 		*last = refetchResult{time.Now().Add(refetchRetry), "; the repair failed, and this node tries again: " + err.Error()}
-		r.log.Error("the node could not copy the records again", "err", err)
+		r.log.Error("this node could not fetch a fresh copy of the records", "err", err)
 		return
 	}
 	*last = refetchResult{time.Now().Add(refetchEvery), ", soon after it was copied again: check the disk"}

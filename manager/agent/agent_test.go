@@ -304,7 +304,7 @@ func TestFailedDiskWriteIsRetried(t *testing.T) {
 	})
 }
 
-func TestOnlyTheNewestWaitingStateIsSaved(t *testing.T) {
+func TestOnlyTheNewestQueuedStateIsSaved(t *testing.T) {
 	n := &loop{toDisk: make(chan machine.Remember, 1)}
 	for i := range machine.RequestID(100) {
 		n.perform(t.Context(), machine.Remember{Req: i})

@@ -135,8 +135,8 @@ func (m *Machine) announcementDue() bool {
 	return slices.ContainsFunc(m.apps, func(a *app) bool { return m.announces(a) != (a.announced > 0) })
 }
 
-// announce returns the local apps for the session record that this node is about to write.
-func (m *Machine) announce() string {
+// announceLocalApps returns the local apps for the session record that this node is about to write.
+func (m *Machine) announceLocalApps() string {
 	var names []string
 	for _, a := range m.apps {
 		if !m.announces(a) {

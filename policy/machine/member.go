@@ -98,7 +98,7 @@ func (m *Machine) learnNode(c policy.Record) {
 	}
 	old, wasNewer := mb.value, mb.newer
 	mb.set(c, m.now)
-	if mb == m.self || mb.req != nil || wasNewer || !renewed(old.Node, c.Node) {
+	if mb == m.self || mb.req != nil || wasNewer || !isOnlyRenewal(old.Node, c.Node) {
 		m.markDirty()
 	}
 	if c.Node == nil {
@@ -122,9 +122,9 @@ func (m *Machine) learnNode(c policy.Record) {
 	}
 }
 
-// renewed reports whether the node only renewed its session. No decision depends on a renewal, and
+// isOnlyRenewal reports whether the node only renewed its session. No decision depends on a renewal, and
 // 100 nodes send 200 of them per second, so the machine does not decide again.
-func renewed(old, rec *policy.SessionRecord) bool {
+func isOnlyRenewal(old, rec *policy.SessionRecord) bool {
 	if old == nil || rec == nil {
 		return false
 	}
@@ -141,7 +141,7 @@ func altered(old, rec *policy.SessionRecord) bool {
 		return false
 	}
 	sameProcess := rec.Process == old.Process || rec.Session == old.Session
-	return sameProcess && rec.Seq <= old.Seq && !renewed(old, rec)
+	return sameProcess && rec.Seq <= old.Seq && !isOnlyRenewal(old, rec)
 }
 
 // rewritten reports whether the known revision now has another value: the store lost writes and

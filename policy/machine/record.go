@@ -239,7 +239,7 @@ func (m *Machine) continueRequest(s *record) {
 	switch {
 	case r == nil || !r.resolving:
 	case s.rev > r.write.Expect:
-		m.resolved(r)
+		m.finishRequest(r)
 	case r.readID != 0 || !r.ofSession() && m.throttle.full():
 	case m.passed(r.again):
 		r.readID = m.nextRequest(r)
@@ -264,7 +264,7 @@ func (in ReadDone) apply(m *Machine) {
 		return
 	}
 	m.learn(in.Record)
-	m.resolved(r)
+	m.finishRequest(r)
 	if r.op == opReread {
 		if a := m.appOf[policy.App(r.target.key.Name)]; r.target.key.Kind == policy.KeyApp && a.claim != nil {
 			a.claim.mustReread = false
@@ -280,8 +280,8 @@ func (in ReadDone) apply(m *Machine) {
 	r.target.notBefore = m.now.Add(readPause)
 }
 
-// resolved ends a request whose record has been read. Later decisions use the record, not the request.
-func (m *Machine) resolved(r *request) {
+// finishRequest ends a request whose record has been read. Later decisions use the record, not the request.
+func (m *Machine) finishRequest(r *request) {
 	m.forget(r)
 	m.adoptSession(r)
 }
@@ -311,8 +311,8 @@ const (
 // full reports whether the next request has to wait.
 func (q *throttle) full() bool { return len(q.open) >= q.room || q.skip > 0 }
 
-// renewed notes how long a renewal took. It was slow if it took longer than limit.
-func (q *throttle) renewed(took, limit time.Duration) {
+// noteRenewal notes how long a renewal took. It was slow if it took longer than limit.
+func (q *throttle) noteRenewal(took, limit time.Duration) {
 	q.took = (3*cmp.Or(q.took, took) + took) / 4
 	if q.slow = took > limit; q.slow {
 		q.skip = max(q.skip-1, 0)

@@ -70,7 +70,7 @@ func (m *Machine) writeOwn(op Op, id policy.Session, expect policy.Revision) {
 	rec := &policy.SessionRecord{
 		Node: c.Self, Session: id, Process: c.Process, State: policy.SessionLive,
 		Host: c.Host, PID: c.PID, StartTime: c.Started, UID: c.UID, Groups: c.Groups,
-		TTL: policy.Duration(c.Lease.TTL), Seq: m.past.writes, Local: m.announce(),
+		TTL: policy.Duration(c.Lease.TTL), Seq: m.past.writes, Local: m.announceLocalApps(),
 	}
 	switch {
 	case op == OpRegister:
@@ -131,7 +131,7 @@ func (m *Machine) extendLease(r *request) {
 	s.acked, s.viaOtherServer = r.sent, r.write.Alt
 	s.renewAt = r.sent.Add(m.cfg.Lease.Renew)
 	took := m.now.Sub(r.sent)
-	if m.throttle.renewed(took, m.cfg.Lease.Request); m.throttle.slow {
+	if m.throttle.noteRenewal(took, m.cfg.Lease.Request); m.throttle.slow {
 		s.renewAt = r.sent.Add(min(3*took, fence/2)) // renew less often, so that a slow store can answer all nodes in time
 	}
 	m.past.deadline = s.deadline

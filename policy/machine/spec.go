@@ -86,7 +86,7 @@ func (m *Machine) decideSpec() {
 
 const digestHint = "to compare files, run: regent config check FILE...; to change the cluster while its nodes run: regent config apply FILE..."
 
-// decideDigest ends a node that has no session yet, if other nodes use another specification.
+// decideDigest makes this node exit if it has no session yet and other nodes use another specification.
 func (m *Machine) decideDigest() {
 	s, rec := &m.spec, m.spec.stored()
 	switch {

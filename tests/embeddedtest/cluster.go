@@ -173,7 +173,7 @@ func (c *Cluster) Stop(i int) {
 func (c *Cluster) Restart(i int) {
 	c.t.Helper()
 	if c.members[i].cmd != nil {
-		c.t.Fatalf("%s runs already", c.Name(i))
+		c.t.Fatalf("%s is already running", c.Name(i))
 	}
 	c.start(c.members[i])
 	if c.t.Failed() {

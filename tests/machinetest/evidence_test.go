@@ -11,8 +11,8 @@ import (
 	"github.com/regent/regent/policy/status"
 )
 
-// The store has lost the newest value of the app's record. A node boots that was down when this value
-// was written. That node learns from a heartbeat that another node runs the app with a later epoch.
+// The store has lost the newest value of the app's record. One node was down when this value was
+// written. It boots, and learns from a heartbeat that another node runs the app with a later epoch.
 func TestOutdatedRecordStartsNoSecondCopy(t *testing.T) {
 	c := threeNodesWith(t, func(s *policy.Spec) { s.Groups = [][]node.Name{{"n1@h"}, {"n3@h"}, {"n2@h"}} }, often)
 	c.starts("n1", "n2", "n3")

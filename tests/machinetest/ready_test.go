@@ -65,7 +65,7 @@ func TestSlowRestartIsShownAsStarting(t *testing.T) {
 
 // Repeated hangs are a crash loop, even if each start and each detection of a hang take longer than
 // restart.within.
-func TestHangsAreACrashLoop(t *testing.T) {
+func TestRepeatedHangsCountAsACrashLoop(t *testing.T) {
 	c := withStartLimit(t, distributedApp(myappSpec), time.Minute)
 	c.bootAll()
 	n1 := c.node("n1")
@@ -116,7 +116,8 @@ func TestCrashBeforeReadyIsACrash(t *testing.T) {
 	})
 }
 
-// With status 0, the program may have gone to the background. Another start could make a second copy.
+// A program that exits with status 0 before it is ready may still run in the background. Starting it
+// again could make a second copy.
 func TestEndBeforeReadyCanStopTheApp(t *testing.T) {
 	withAndWithout(t, "--start", func(t *testing.T, atBoot bool) {
 		for _, test := range []struct {

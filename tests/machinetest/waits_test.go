@@ -340,7 +340,7 @@ func TestPermitFalseReturnsWhileNodesWaitForTheOwner(t *testing.T) {
 }
 
 // The app waits without limit for n1. That node returns with a full disk, and gets a start command.
-func TestOwnerReturningWithAFullDiskAnswersStart(t *testing.T) {
+func TestStartCommandIsAnsweredWhenOwnerReturnsWithAFullDisk(t *testing.T) {
 	c := awaitingN1(t)
 	n1 := c.node("n1")
 	c.apps[0].Start, n1.diskFull = false, true

@@ -110,7 +110,8 @@ func (e *execChecks) runOnce(ctx context.Context, args []string) error {
 	}
 	c.group.App, c.group.Local = e.start.App, e.start.Session == ""
 	e.last.Store(c)
-	defer context.AfterFunc(ctx, c.kill)()
+	// Kill the cgroup too: a process outside the group could use ptrace to keep the check and the app from ending.
+	defer context.AfterFunc(ctx, func() { c.kill(); c.group.Cgroup.Kill() })()
 	heads := make(chan string, 2)
 	drain := c.readOutput(func(stream io.Reader, _ bool) { heads <- readHead(stream) })
 	c.limiter = samehost.NewLimiter(r.Limits.Limits, r.Limits.NodeRun, c.group.Cgroup)
@@ -127,6 +128,7 @@ func (e *execChecks) runOnce(ctx context.Context, args []string) error {
 		}
 	}
 	state := c.killAndReap()
+	waitWhile(func() bool { c.group.Cgroup.Kill(); return !c.group.Cgroup.Empty() }) // a stuck process must fail the next checks
 	e.running.Store(false)
 	exit := r.Limits.explain(c, run.Result{Reason: state.String()})
 	r.Groups.Remove(c.group)

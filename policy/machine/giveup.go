@@ -133,8 +133,8 @@ func (in Cancel) apply(m *Machine) {
 		a.started = false
 		m.markChanged()
 		m.emit(audit.Event{Type: audit.Command, App: a.App, Node: m.cfg.Self, Detail: "start given up: " + callerLeft})
-	case c.Verb == VerbPermit && a.persist != nil:
-		a.persist = nil
+	case c.Verb == VerbPermit && m.unstoredPermit(a) != nil:
+		m.giveUpPersist(a)
 		m.emit(audit.Event{Type: audit.Command, App: a.App, Node: m.cfg.Self, Detail: "the permission lasts only until this node restarts: " + callerLeft})
 	}
 }

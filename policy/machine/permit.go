@@ -38,7 +38,6 @@ func (m *Machine) commandPermit(a *app, c *call) {
 	detail := fmt.Sprint(c.Permitted)
 	if c.Persist {
 		detail += ", kept over restarts"
-		a.persist = new(c.Permitted)
 	}
 	if a.permitted != c.Permitted || c.Persist {
 		m.emit(audit.Event{Type: audit.Permit, App: a.App, Node: m.cfg.Self, Detail: detail})
@@ -46,7 +45,12 @@ func (m *Machine) commandPermit(a *app, c *call) {
 	if c.Permitted && !a.permitted {
 		a.noteOwnerDown()
 	}
-	a.permitted, a.permitCalled = c.Permitted, true
+	for _, b := range m.groupOrSelf(a) { // each member keeps the permission if the group changes
+		b.permitted, b.permitCalled = c.Permitted, true
+		if c.Persist {
+			b.persist = new(c.Permitted)
+		}
+	}
 	c.wasOwner = a.run != nil || m.owns(a)
 	if c.Permitted {
 		a.noteReturn()
@@ -59,14 +63,14 @@ func (m *Machine) commandPermit(a *app, c *call) {
 //     run it, the command also waits until it runs there.
 //   - "permit true" is done when any resulting start or takeover on this node is complete.
 func (m *Machine) permitResult(a *app, c *call) (bool, *Refusal) {
-	switch {
-	case a.persist != nil && m.phase == PhaseUp && m.passed(c.at.Add(commandTimeout)):
-		a.persist = nil
+	switch b := m.unstoredPermit(a); {
+	case b != nil && m.phase == PhaseUp && m.passed(c.at.Add(commandTimeout)):
+		m.giveUpPersist(a)
 		return true, &Refusal{RefuseGivenUp, noQuorum + ". The permission lasts until this node restarts"}
-	case a.persist != nil && m.permits[a.App] != nil && m.permits[a.App].newer:
-		a.persist = nil
+	case b != nil && m.permits[b.App] != nil && m.permits[b.App].newer:
+		m.giveUpPersist(a)
 		return true, &Refusal{RefuseGivenUp, "its permissions were " + policy.ByNewer + ". The permission lasts until this node restarts"}
-	case a.persist != nil:
+	case b != nil:
 		return false, nil
 	case !a.started, a.run == nil && !m.owns(a) && m.awaitedApp(a) != nil:
 		return true, nil
@@ -82,6 +86,22 @@ func (m *Machine) permitResult(a *app, c *call) (bool, *Refusal) {
 		return false, nil
 	}
 	return !c.wasOwner || m.isRunning(a) || m.placeAndCount(a) == "" || m.awaitsReturn(a), nil
+}
+
+// unstoredPermit returns the app, or a member of its group, whose permission is not stored yet; or nil.
+func (m *Machine) unstoredPermit(a *app) *app {
+	for _, b := range m.groupOrSelf(a) {
+		if b.persist != nil {
+			return b
+		}
+	}
+	return nil
+}
+
+func (m *Machine) giveUpPersist(a *app) {
+	for _, b := range m.groupOrSelf(a) {
+		b.persist = nil
+	}
 }
 
 // permitRecord returns the record with an app's stored permissions.
@@ -116,6 +136,7 @@ func (m *Machine) learnPermit(c policy.Record) {
 // decidePermits stores permissions that must survive a restart of this node.
 func (m *Machine) decidePermits() {
 	for _, a := range m.apps {
+		m.forbidGroup(a)
 		s := m.permits[a.App]
 		if a.persist == nil && (s == nil || s.req == nil) {
 			continue

@@ -53,6 +53,14 @@ func (m *Machine) head(a *app) *app {
 
 func (m *Machine) follows(a *app) bool { return m.head(a) != a }
 
+// groupOrSelf returns the members of the app's group, or only the app if it has no group.
+func (m *Machine) groupOrSelf(a *app) []*app {
+	if group := m.group(a); group != nil {
+		return group
+	}
+	return []*app{a}
+}
+
 // later returns the members that start after the app.
 func (m *Machine) later(a *app) []*app {
 	group := m.group(a)
@@ -88,21 +96,27 @@ func (m *Machine) commandFollower(a *app, c *call) *Refusal {
 }
 
 // resetGroup resets the app and all other members of its group.
-func (m *Machine) resetGroup(a *app) *Refusal {
-	refusal := m.commandReset(a)
-	for _, b := range m.group(a) {
-		if b != a {
-			refusal = cmp.Or(refusal, m.commandReset(b))
-		}
+func (m *Machine) resetGroup(a *app) (refusal *Refusal) {
+	for _, b := range m.groupOrSelf(a) {
+		refusal = cmp.Or(refusal, m.commandReset(b))
 	}
 	return refusal
+}
+
+// forbidGroup forbids a group on this node if a follower is forbidden here. That follower may have got
+// its permission before it joined the group.
+func (m *Machine) forbidGroup(a *app) {
+	if !a.permitted && m.head(a).permitted && m.spec.settled() {
+		m.head(a).permitted = false
+		m.markChanged()
+	}
 }
 
 // followHead copies the state "started" and the permission from a group's first app, the head, to another
 // member. It orders a write of that member's record only on the node that runs the group.
 func (m *Machine) followHead(a *app) {
 	head := m.head(a)
-	if head != a && a.boot == bootHolds && head.boot != bootHolds {
+	if head != a && a.started && a.boot == bootHolds && head.boot != bootHolds {
 		a.boot = bootNone
 		m.startAsToldAtBoot(head)
 	}

@@ -2,6 +2,7 @@ package machinetest
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -234,4 +235,48 @@ func TestFailedCleanupNamesItsMember(t *testing.T) {
 			t.Errorf("%s says about %s: %s", n.name, vip.Name, vip.Error)
 		}
 	}
+}
+
+// bootApart boots myapp and vip without a group. Only myapp is started at boot.
+func bootApart(t *testing.T) *cluster {
+	c := clusterWith(t, startedAtBoot(distributedApp(myappSpec)), distributedApp(specOf("vip", "n1", "n2", "n3")))
+	c.bootAll()
+	return c
+}
+
+// join stops myapp, and makes it a follower of vip.
+func (c *cluster) join() {
+	c.stopAll()
+	follower, head := *c.apps[0].Spec, *c.apps[1].Spec
+	follower.Together = []policy.App{"vip", "myapp"}
+	head.Together = follower.Together
+	c.applyAt("n1", follower, head)
+	c.run(5 * time.Second)
+}
+
+func TestNewGroupStaysStopped(t *testing.T) {
+	c := bootApart(t)
+	c.join()
+	c.wantCopies(0)
+}
+
+func TestNewGroupAvoidsANodeWhereAMemberIsForbidden(t *testing.T) {
+	c := bootApart(t)
+	n1 := c.node("n1")
+	staysOn := func(want string) {
+		t.Helper()
+		for range 2 {
+			c.run(5 * time.Second)
+			if on := c.alive(); !slices.Equal(on, []string{want, want}) {
+				c.failWithTrace(fmt.Sprintf("the group runs on %v, want %s", on, want))
+			}
+			n1.reboot()
+		}
+	}
+	n1.call(machine.Command{Verb: machine.VerbPermit, App: "myapp", Persist: true})
+	c.join()
+	c.starts("n1", "n2", "n3")
+	staysOn("n2")
+	n1.call(machine.Command{Verb: machine.VerbPermit, App: "vip", Permitted: true, Persist: true})
+	staysOn("n1")
 }

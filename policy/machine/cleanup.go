@@ -48,10 +48,18 @@ const (
 
 func (in CleanupBegun) apply(m *Machine) {
 	if a := m.runs[in.Run]; a != nil && a.run.goneAt == 0 {
+		m.noteGone(a)
 		a.run.goneAt = m.now
 		if !a.run.stopping() {
 			m.markChanged()
 		}
+	}
+}
+
+// noteGone notes for KillDeadline that the processes of the app's run have ended.
+func (m *Machine) noteGone(a *app) {
+	if a.Spec != nil && a.run.goneAt == 0 {
+		m.past.goneAt = m.now
 	}
 }
 

@@ -84,3 +84,18 @@ func TestNodeGetsNoTimeForACleanupThatHasNotBegun(t *testing.T) {
 		t.Errorf("the warden has only %v", left)
 	}
 }
+
+// The time for killing is not time for cleanups. If the node hangs after a slow kill, the warden still
+// needs all the time for the cleanups.
+func TestSlowKillLeavesTheTimeForCleanups(t *testing.T) {
+	r := newRig(t, manualRenew, config(func(c *Config) { c.Lease = c.Lease.WithCleanup(time.Second) }))
+	r.owns()
+	expires := r.m.session.acked.Add(r.lease().TTL)
+	r.fenceNow()
+	run := r.killed()
+	r.jump(r.lease().Kill)
+	r.step(CleanupBegun{Run: run})
+	if left := expires.Sub(r.m.KillDeadline()); left < time.Second {
+		t.Errorf("the warden has only %v", left)
+	}
+}

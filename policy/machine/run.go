@@ -245,6 +245,7 @@ func (m *Machine) runEnded(id InstanceID, e runEnd) {
 		return
 	}
 	delete(m.runs, id)
+	m.noteGone(a)
 	r := a.run
 	groupStops := m.groupStopReason(a) != ""
 	pauses := !groupStops && (r.state == runPausing || r.state < runPausing && m.missingMember(a) != nil)

@@ -80,7 +80,7 @@ func (m *Machine) KillDeadline() Instant {
 	case m.past.deadline == 0 || !m.anyDistributedRuns():
 		return 0
 	case m.onlyCleanupsLeft():
-		used := min(max(m.now.Sub(m.past.deadline), 0), m.cfg.Lease.Cleanup)
+		used := min(max(m.now.Sub(max(m.past.deadline, m.past.goneAt)), 0), m.cfg.Lease.Cleanup)
 		return m.past.deadline.Add(m.cfg.Lease.Late + m.cfg.Lease.Kill + used)
 	case m.session.id == "":
 		return m.past.deadline.Add(m.cfg.Lease.Late + m.cfg.Lease.Kill)

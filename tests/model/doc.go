@@ -6,7 +6,7 @@
 //
 // # What is modelled
 //
-// There are four models. They share the explorer in this package.
+// There are five models. They share the explorer in this package.
 //
 //   - Package lease has two nodes, a clock and one app. Requests are late or lost,
 //     node processes stand still or die, and each node knows only what it read last. The model
@@ -16,6 +16,7 @@
 //     the warden, nodes that end and come back.
 //   - Package local has two nodes, and a local app that becomes distributed.
 //   - Package evidence has two nodes, and a record that loses its owner.
+//   - Package cleanup has a node, its warden, and a group whose cleanups must end within the lease.
 //
 // The explorer visits each state and checks two things:
 //
@@ -54,7 +55,7 @@
 //   - The number of nodes, faults, slow requests and commands is bounded.
 //   - Each node has at most one request that it has given up, and one former node process whose
 //     end is not proved yet.
-//   - There is one app. The store loses nothing, and no two nodes have the same name.
+//   - There is one app, or one group. The store loses nothing, and no two nodes have the same name.
 //
 // The simulation in tests/sim has larger clusters, several apps and a store that loses
 // data.

@@ -70,7 +70,7 @@ func (m *Machine) obstacle(a *app) (status.Standing, string) {
 		return status.StandingUndefined, ""
 	case a.CleanupError != "" && a.run == nil:
 		return status.StandingCleanup, a.CleanupError
-	case a.newer && a.claim == nil || m.spec.newer && !m.spec.settled():
+	case a.newer && a.claim == nil || m.needsNewerSpec(a):
 		return status.StandingNewer, ""
 	case m.lacksDisk(a):
 		return status.StandingDisk, ""

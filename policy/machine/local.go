@@ -127,7 +127,7 @@ func (m *Machine) announces(a *app) bool {
 	if a.Spec != nil {
 		return false
 	}
-	return a.run != nil || a.started && (a.announced > 0 || a.permitted && m.spec.inForce() && !m.spec.newer && m.bucket.lost == "")
+	return a.run != nil || a.started && (a.announced > 0 || a.permitted && m.spec.inForce() && m.bucket.lost == "")
 }
 
 // announcementDue reports whether the latest session record names other local apps than it should.

@@ -139,16 +139,41 @@ func keepsSpec(c *Config) {
 
 func TestSpecOfNewerVersionIsLeftAlone(t *testing.T) {
 	newer := policy.Record{Key: policy.ConfigKey(), Newer: true}
-	t.Run("is not replaced, and the one before it holds", func(t *testing.T) {
+	t.Run("is not replaced, and this node claims nothing until it can read one again", func(t *testing.T) {
 		r := newRig(t, config(keepsSpec))
 		r.ok(r.write(OpSpec))
+		readable := r.records[newer.Key]
 		r.join(n1)
 		r.store(newer)
 		r.pass(time.Minute)
 		r.quiet()
 		r.call(VerbConfig, func(c *Command) { c.App, c.Apply = "", &policy.SpecRecord{Digest: "e"} })
 		saysNewer(t, "config", r.answer())
-		r.claims()
+		r.put(free(4))
+		r.call(VerbStart)
+		r.pass(time.Minute)
+		r.quiet()
+		if w := r.m.Status().Waiting; len(w) != 1 || !strings.Contains(w[0], policy.ByNewer) || r.heartbeat.Apps[0].Unable != status.StandingNewer {
+			t.Errorf("waits for %q, heartbeat %+v", w, r.heartbeat.Apps)
+		}
+		r.store(readable)
+		r.write(OpClaim)
+	})
+	t.Run("the owner keeps its app until it loses the claim", func(t *testing.T) {
+		r := newRig(t, config(keepsSpec), config(func(c *Config) { c.Apps[0].Restart = policy.Restart{Max: 3, Within: time.Minute} }))
+		r.ok(r.write(OpSpec))
+		run, _ := r.owns()
+		r.store(newer)
+		r.pass(time.Minute)
+		r.quiet()
+		r.step(Exited{Run: run, Reason: "crash"})
+		r.pass(time.Second)
+		r.start()
+		r.fenceNow()
+		r.step(Exited{Run: r.killed()})
+		r.ok(r.write(OpRegister))
+		r.pass(time.Minute)
+		r.quiet()
 	})
 	t.Run("was there before this node: it runs nothing and says so", func(t *testing.T) {
 		r := bareRig(t, config(keepsSpec))

@@ -93,7 +93,7 @@ type yielding struct {
 // equalDoesNotClaim reports whether this node has waited long enough for the claim of an equal
 // node. Two nodes that count the apps differently would otherwise wait for each other for ever.
 func (m *Machine) equalDoesNotClaim(a *app, best node.Name) bool {
-	if a.Spec.Better(best, m.cfg.Self) && !m.spec.newer { // a newer specification may have another order
+	if a.Spec.Better(best, m.cfg.Self) {
 		return false
 	}
 	if a.yielding.rev != a.rev {

@@ -23,10 +23,16 @@ type spec struct {
 // claims no app.
 func (s *spec) settled() bool { return s.adopted > 0 }
 
-// inForce reports whether this node has adopted the stored specification. It also returns true if
-// a newer regent wrote the specification, so that this node can't read it.
+// inForce reports whether this node has adopted the stored specification.
 func (s *spec) inForce() bool {
-	return s.newer || s.stored() != nil && s.adopted == s.value.Rev
+	return !s.newer && s.stored() != nil && s.adopted == s.value.Rev
+}
+
+// needsNewerSpec reports whether this node can't run the app, because only a newer regent can read the
+// specification. The app may be in a group by now, or local. The node keeps only what it has: its claims
+// and its local apps.
+func (m *Machine) needsNewerSpec(a *app) bool {
+	return m.spec.newer && (!m.spec.settled() || a.Spec != nil && !m.ownsByClaim(a))
 }
 
 // stored returns the newest readable specification in the bucket; nil: there is none.
@@ -37,9 +43,11 @@ func (m *Machine) learnSpec(c policy.Record) {
 	if c.Config != nil && c.Config.DamagedCopyOf(&s.current, m.cfg.Cluster) {
 		c.Config, c.Damaged = nil, "its content does not match its digest"
 	}
+	wasNewer := s.newer
 	if !s.update(c, m.now) {
 		return
 	}
+	m.heartbeat.changed = m.heartbeat.changed || wasNewer != s.newer
 	m.markDirty()
 	rec := s.stored()
 	if rec == nil {

@@ -131,7 +131,7 @@ func (m *Machine) waitingFor() []string {
 		out = append(out, "the store to answer")
 	case b.maybeSetBack:
 		out = append(out, "a few seconds: the records were set back to an older state, and an old copy of an app may still run")
-	case m.spec.newer && !m.spec.settled():
+	case m.spec.newer:
 		out = append(out, "the specification: "+policy.ByNewer)
 	case m.self.newer && m.session.id == "":
 		out = append(out, "its own lease: "+policy.ByNewer)

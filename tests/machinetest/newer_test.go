@@ -104,6 +104,21 @@ func TestOldNodeDoesNotActOnAnOutdatedSpec(t *testing.T) {
 		c.run(time.Minute)
 		c.wantCopies(1)
 	})
+	t.Run("claims no app that has become local", func(t *testing.T) {
+		c := clusterWith(t, distributedApp(baseSpec), distributedApp(specOf("myapp", "n3", "n1")))
+		c.bootAll()
+		old := c.node("n3")
+		c.applyAsNewer(old, baseSpec)
+		c.apps = []machine.AppConfig{distributedApp(baseSpec), localApp}
+		c.node("n1").reboot()
+		c.node("n2").reboot()
+		c.run(time.Minute)
+		old.deaf = true // it learns late that n1 announces the app
+		c.starts("n1")
+		c.wantCopies(1)
+		c.starts("n3")
+		c.wantAtMostOneCopyFor(time.Minute)
+	})
 	t.Run("is not waited for", func(t *testing.T) {
 		c := clusterWith(t, startedAtBoot(distributedApp(myappSpec)))
 		c.bootAll()

@@ -11,6 +11,7 @@ import (
 	"regexp"
 	"runtime"
 	"slices"
+	"strconv"
 	"strings"
 	"testing"
 )
@@ -27,7 +28,7 @@ type tooth struct {
 	name  string
 	by    string // a regular expression that the violation must match, or the test's name if pkg is set
 	edits []edit
-	skip  int    // number of seeds at the start in which the bug breaks another rule first
+	also  string // like by, for side effects of the bug. They don't count: the search continues with the next seed
 	pkg   string // path relative to the module's root; empty means tests/sim
 }
 
@@ -109,17 +110,32 @@ func bite(t *testing.T, tt *tooth) {
 	if out, err := build.CombinedOutput(); err != nil {
 		t.Fatalf("build: %v\n%s", err, out)
 	}
+	tt.search(t, bin, 1)
+}
+
+// search runs the broken simulation from the given seed, until it reports a violation that counts.
+func (tt *tooth) search(t *testing.T, bin string, from int) {
+	t.Helper()
 	run := exec.CommandContext(t.Context(), bin, "-test.run", "^TestSim$", "-test.v", "-test.timeout", "10m",
-		fmt.Sprint("-from=", 1+tt.skip), fmt.Sprint("-seeds=", toothSeeds), fmt.Sprint("-hours=", toothHours))
+		fmt.Sprint("-from=", from), fmt.Sprint("-seeds=", toothSeeds+1-from), fmt.Sprint("-hours=", toothHours))
 	run.Env = append(os.Environ(), "GOMAXPROCS=1")
 	out, err := run.CombinedOutput()
 	m := caught.FindSubmatch(out)
+	breaks := func(rule string) bool {
+		return rule != "" && regexp.MustCompile("^(?:"+rule+")").Match(bytes.Join(m[3:5], []byte(": ")))
+	}
 	switch {
 	case err == nil:
 		t.Errorf("not noticed in %d simulations of %d hours\n%s", toothSeeds, toothHours, out)
 	case m == nil:
 		t.Errorf("no violation was reported: %v\n%.3000s", err, out)
-	case !regexp.MustCompile("^(?:" + tt.by + ")").Match(bytes.Join(m[3:5], []byte(": "))):
+	case breaks(tt.also):
+		seed, _ := strconv.Atoi(string(m[1]))
+		if seed >= toothSeeds {
+			t.Fatalf("only side effects were noticed: %s", m[0])
+		}
+		tt.search(t, bin, seed+1)
+	case !breaks(tt.by):
 		t.Errorf("noticed, but by something else: %s", m[0])
 	default:
 		t.Logf("noticed by %s in seed %s after %s: %s", m[3], m[1], m[2], m[4])
@@ -319,7 +335,8 @@ var teeth = []tooth{
 	{name: "a refused expiry has happened", by: `A1/A3|I[148]|S1|history: after_end: .*\(node_down\)`, edits: []edit{
 		{inMachine + "record.go", "\tcase policy.OutcomeRefused:\n", "\tcase policy.OutcomeRefused:\n\t\tif r.op == OpExpire {\n\t\t\tm.forget(r)\n\t\t\tm.accepted(r, r.write.Expect+1)\n\t\t\treturn\n\t\t}\n"},
 	}},
-	{name: "the epoch is the revision", by: `I[23]`, skip: 4, edits: []edit{
+	// In a new bucket this bug writes epochs that are too low. Nodes take them for damage, and start nothing.
+	{name: "the epoch is the revision", by: `I[23]`, also: `I5/I6: .*no instance|why: .*damaged`, edits: []edit{
 		{inMachine + "epoch.go", "\ta.allotted = max(a.allotted, m.heardEpoch(a)) + 1\n", "\ta.allotted = policy.Epoch(m.bucket.highest) + 1\n"},
 	}},
 	{name: "an impossible epoch in a record is news", by: `I3`, edits: []edit{
@@ -391,7 +408,14 @@ var packageTeeth = []tooth{
 		{inMachine + "member.go", "!n.State.Over() && !mb.newer", "!n.State.Over()"},
 	}},
 	{name: "package machine: a newer node waits for an older one that can't run the app", pkg: "tests/machinetest", by: "TestNewerNodesDoNotWaitForOlderOnes", edits: []edit{
-		{inMachine + "able.go", "case a.newer && a.claim == nil || m.spec.newer", "case m.spec.newer"},
+		{inMachine + "able.go", "case a.newer && a.claim == nil || ", "case "},
+	}},
+	{name: "package machine: an older node claims by an outdated specification", pkg: "policy/machine", by: "TestSpecOfNewerVersionIsLeftAlone", edits: []edit{
+		{inMachine + "spec.go", " || a.Spec != nil && !m.ownsByClaim(a)", ""},
+		{inMachine + "spec.go", "!s.newer && ", ""},
+	}},
+	{name: "package machine: the time for killing counts as time for cleanups", pkg: "policy/machine", by: "TestSlowKillLeavesTheTimeForCleanups", edits: []edit{
+		{inMachine + "storeloss.go", "max(m.past.deadline, m.past.goneAt)", "m.past.deadline"},
 	}},
 	{name: "package machine: an alarm for a later claim", pkg: "policy/machine", by: "TestNoAlarmForALaterClaim", edits: []edit{
 		{inMachine + "alarm.go", "case ab.Run >= rec.Owner.Epoch:", "case ab.Run > rec.High:"},

@@ -105,6 +105,11 @@ func (a *app) onCrashLoop() policy.CrashLoop {
 	return setting
 }
 
+// hasErlangDefaults reports whether only the app's restart type decides what follows a crash, as in Erlang.
+func (a *app) hasErlangDefaults() bool {
+	return a.Restart.Max == 0 && !a.CrashLoopGiven && a.onCrashLoop() != policy.CrashNextNode
+}
+
 // endsNode reports whether this end of the app makes its node exit, unless a restart follows.
 func (a *app) endsNode(e runEnd) bool {
 	if e.of != nil {

@@ -70,9 +70,17 @@ func (m *Machine) addCrashes(a *app, s *status.App) {
 	case s.State == status.AppStopped && down && (s.Local() || s.Cause == status.CauseStopped):
 		s.Cause = status.CauseEnded
 	}
+	if s.State == status.AppStopped && down && m.startUndoneOn(a, s.LastExit.Node) && !a.hasErlangDefaults() {
+		s.State = status.AppFailed
+	}
 	if e := s.LastExit; e != nil && (s.State == status.AppBackoff || s.Cause == status.CauseEnded && s.Error == "") {
 		s.Error, s.Since = fmt.Sprintf("%s: %s", e.Node, e.Reason), e.Time
 	}
+}
+
+// startUndoneOn reports whether a failed start has undone the start command on node n.
+func (m *Machine) startUndoneOn(a *app, n node.Name) bool {
+	return m.failedOn(m.head(a), n) && !m.reportOf(m.head(a), n).Started
 }
 
 // addBlocked marks an app as blocked if it looks about to start, but can't run until an operator acts.

@@ -137,9 +137,14 @@ func (m *Machine) stopAwaiting(n node.Name) {
 }
 
 // mayStillBeStarted reports whether node n only lacks a start command, so that the waiter should wait
-// for it. If the last start on n has failed, the command must come within failurePause.
+// for it. If the last start on n has failed, the command must come within failurePause. The same holds
+// after a failed first start on another node, because that failure has undone the start on n too.
 func (m *Machine) mayStillBeStarted(a *app, n, waiter node.Name) bool {
-	return m.awaitable(a, n, waiter) && !m.reportOf(a, n).Started && (!m.failedOn(a, n) || !m.passed(a.since.Add(failurePause)))
+	if !m.awaitable(a, n, waiter) || m.reportOf(a, n).Started {
+		return false
+	}
+	undone := m.failedOn(a, a.rec.From) && !a.hasErlangDefaults()
+	return !undone && !m.failedOn(a, n) || !m.passed(a.since.Add(failurePause))
 }
 
 // comingUp reports whether node n has no session yet, as when all nodes boot at once. This node

@@ -218,7 +218,7 @@ func (in StartFailed) apply(m *Machine) {
 	e := runEnd{kind: endStartFailed, status: in.Status, reason: in.Reason, lastLines: in.LastLines}
 	// An app that exits before its ready check passes is handled like any app that exits, so that adding
 	// a check does not change how it is restarted. Only with Erlang's defaults is this a failed start.
-	if a := m.runs[in.Run]; a != nil && in.NeverReady && (a.Restart.Max > 0 || a.CrashLoopGiven || a.onCrashLoop() == policy.CrashNextNode) {
+	if a := m.runs[in.Run]; a != nil && in.NeverReady && !a.hasErlangDefaults() {
 		e.kind = endAbnormalEarly
 		if in.Status == 0 {
 			e.kind = endNormalEarly

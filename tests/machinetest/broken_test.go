@@ -6,6 +6,7 @@ import (
 
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/machine"
+	"github.com/regent/regent/policy/status"
 )
 
 // The first start fails on n1 and stops the app. Then somebody starts it on n2.
@@ -125,4 +126,38 @@ func TestEvalStandbyStaysStartedIfAnotherNodeFails(t *testing.T) {
 	c.node("n1").kill()
 	c.run(time.Minute)
 	c.runsOn(t, "n2")
+}
+
+// "start --all" reaches n3 only after the failure on n1 has undone the starts of n1 and n2.
+func TestLateStartDoesNotWaitForAnUndoneStart(t *testing.T) {
+	c := threeNodes(t, often)
+	c.node("n1").failStart = 1000
+	c.starts("n2", "n1")
+	c.starts("n3")
+	c.run(15 * time.Second)
+	c.runsOn(t, "n3")
+}
+
+func TestFailedFirstStartShowsAsFailedUntilAReset(t *testing.T) {
+	c := threeNodes(t, often)
+	c.node("n1").failStart = 1
+	c.starts("n3", "n2", "n1")
+	c.run(time.Minute)
+	c.allSay(t, "failed", func(a status.App) bool {
+		return a.State == status.AppFailed && a.Error == "n1@h: boom" && a.NextAttempt == 0
+	})
+	c.node("n1").call(machine.Command{Verb: machine.VerbReset, App: "myapp"})
+	c.run(time.Second)
+	c.allSay(t, "stopped", func(a status.App) bool { return a.State == status.AppStopped })
+}
+
+func TestFailedStartAfterAPowerFailureShowsAsFailed(t *testing.T) {
+	c := threeNodes(t, often, "n1")
+	c.powerOff()
+	c.bootAll()
+	c.run(time.Minute)
+	c.node("n1").failStart = 1
+	c.starts("n1")
+	c.run(time.Minute)
+	c.allSay(t, "failed", func(a status.App) bool { return a.State == status.AppFailed && a.Error == "n1@h: boom" })
 }

@@ -575,7 +575,7 @@ var packageTeeth = []tooth{
 		{inMachine + "giveup.go", "m.takesOver(a) && a.caller(VerbTakeover) == nil", "false"},
 	}},
 	{name: "failed start: the node is waited for, for ever", pkg: "tests/machinetest", by: "TestWaitForANodeWhoseStartFailedEnds", edits: []edit{
-		{inMachine + "placement.go", "!m.failedOn(a, n) ||", "true ||"},
+		{inMachine + "placement.go", "!undone && !m.failedOn(a, n) ||", "true ||"},
 	}},
 	{name: "failed start: a node without the program takes over", pkg: "tests/machinetest", by: "TestNodeWithoutTheProgramTakesNothingOver", edits: []edit{
 		{inMachine + "able.go", "a.Broken != \"\"", "false"},

@@ -4,8 +4,10 @@ package run
 // the time until it is ready: see policy/machine/ready.go.
 
 import (
+	"bufio"
 	"cmp"
 	"context"
+	"crypto/tls"
 	"errors"
 	"fmt"
 	"io"
@@ -200,26 +202,68 @@ func connect(ctx context.Context, address string) error {
 }
 
 // get makes the request of an HTTP check, without a proxy. It follows no redirect, because the app could
-// otherwise make the node request any URL.
+// otherwise make the node request any URL. It avoids http.Client: if a server answers before it has read
+// the request, that client fails, and prints the answer into the node's log.
 func get(ctx context.Context, address string) error {
-	const bytesMax = 64 << 10
 	request, err := http.NewRequestWithContext(ctx, http.MethodGet, address, nil)
 	if err != nil {
 		return err
 	}
-	client := http.Client{
-		Transport:     &http.Transport{DisableKeepAlives: true, DisableCompression: true, MaxResponseHeaderBytes: bytesMax},
-		CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
+	request.Close = true
+	u := request.URL
+	if u.User != nil {
+		password, _ := u.User.Password()
+		request.SetBasicAuth(u.User.Username(), password)
 	}
-	defer client.CloseIdleConnections() // also ends a handshake that hangs
-	reply, err := client.Do(request)
+	dial, port := new(net.Dialer).DialContext, "80"
+	if u.Scheme == "https" {
+		dial, port = new(tls.Dialer).DialContext, "443"
+	}
+	conn, err := dial(ctx, "tcp", net.JoinHostPort(u.Hostname(), cmp.Or(u.Port(), port)))
 	if err != nil {
 		return err
 	}
-	defer func() { _ = reply.Body.Close() }()
-	if reply.StatusCode < 200 || reply.StatusCode > 399 {
-		return fmt.Errorf("HTTP status %d", reply.StatusCode) // don't read the body: after status 101, it ignores ctx
+	defer func() { _ = conn.Close() }()
+	defer context.AfterFunc(ctx, func() { _ = conn.SetDeadline(time.Now()) })()
+	if err = request.Write(conn); err == nil {
+		err = readAnswer(conn)
 	}
-	_, err = io.Copy(io.Discard, io.LimitReader(reply.Body, bytesMax)) // a server may hang after the header
-	return err
+	if err != nil {
+		return cmp.Or(ctx.Err(), err)
+	}
+	return nil
+}
+
+// readAnswer returns nil if an HTTP answer passes the check.
+func readAnswer(conn io.Reader) error {
+	const bytesMax = 64 << 10
+	limited := &io.LimitedReader{R: conn, N: bytesMax}
+	for answer := bufio.NewReader(limited); ; {
+		reply, err := http.ReadResponse(answer, nil) // the caller closes the connection; Body.Close would read on
+		switch {
+		case err != nil && limited.N == 0:
+			return fmt.Errorf("the HTTP header has exceeded %d bytes", bytesMax)
+		case err != nil:
+			return withoutQuotes(err)
+		case reply.StatusCode/100 == 1 && reply.StatusCode != http.StatusSwitchingProtocols:
+			continue // the final status follows
+		case reply.StatusCode < 200 || reply.StatusCode > 399:
+			return fmt.Errorf("HTTP status %d", reply.StatusCode)
+		}
+		if _, err := io.Copy(io.Discard, reply.Body); err != nil && limited.N > 0 { // a server may hang after the header
+			return withoutQuotes(err)
+		}
+		return nil
+	}
+}
+
+// withoutQuotes replaces the errors of the HTTP parser. They quote the answer, which may repeat the URL.
+func withoutQuotes(err error) error {
+	if network, ok := errors.AsType[*net.OpError](err); ok {
+		return network
+	}
+	if errors.Is(err, io.ErrUnexpectedEOF) {
+		return errors.New("the server has closed the connection without a complete answer")
+	}
+	return errors.New("the answer is not valid HTTP")
 }

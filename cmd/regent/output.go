@@ -64,26 +64,27 @@ func sanitizerFor(w io.Writer, asJSON bool) func(string) string {
 
 var colour = regexp.MustCompile(`\x1b\[[0-9;]*m`)
 
-// plainText removes colours, and replaces invalid bytes and all control characters except tabs.
+// plainText removes colours, and replaces invalid bytes and all control characters except tabs. That
+// includes the characters that change the direction of text.
 func plainText(text string) string {
 	return strings.Map(func(r rune) rune {
-		if unicode.IsControl(r) && r != '\t' {
+		if unicode.IsControl(r) && r != '\t' || unicode.Is(unicode.Bidi_Control, r) {
 			return unicode.ReplacementChar
 		}
 		return r
 	}, colour.ReplaceAllString(text, ""))
 }
 
-var colourOrControl = regexp.MustCompile(`\x1b\[[0-9;]*m|\p{Cc}`)
+var colourOrControl = regexp.MustCompile(`\x1b\[[0-9;]*m|[\p{Cc}\p{Cf}]`)
 
 // keepOnlyColours replaces control characters, except tabs and colours. After a coloured line it resets the
 // colour.
 func keepOnlyColours(text string) string {
 	text = colourOrControl.ReplaceAllStringFunc(strings.ToValidUTF8(text, "\uFFFD"), func(code string) string {
-		if code == "\t" || strings.HasSuffix(code, "m") {
+		if strings.HasSuffix(code, "m") {
 			return code
 		}
-		return "\uFFFD"
+		return plainText(code)
 	})
 	if strings.Contains(text, "\x1b") {
 		text += "\x1b[0m"

@@ -17,3 +17,12 @@ func TestAppOutputKeepsOnlyColourEscapes(t *testing.T) {
 		}
 	}
 }
+
+func TestAppOutputCanNotReverseALine(t *testing.T) {
+	const text, want = "a\u202eb\u2067c\u200dא", "a\uFFFDb\uFFFDc\u200dא" // emoji need U+200D
+	for _, got := range []string{plainText(text), keepOnlyColours(text)} {
+		if got != want {
+			t.Errorf("got %+q, want %+q", got, want)
+		}
+	}
+}

@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"maps"
 	"os"
 	"path/filepath"
 	"slices"
@@ -19,6 +20,7 @@ import (
 	"github.com/regent/regent/manager/run"
 	"github.com/regent/regent/manager/run/applog"
 	"github.com/regent/regent/manager/run/osproc"
+	"github.com/regent/regent/manager/run/samehost"
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/config"
 	"github.com/regent/regent/policy/machine"
@@ -252,12 +254,16 @@ type appLogins struct {
 	urls      []string // this node's own server is first
 	authority *cred.CurrentAuthority
 
-	mu      sync.Mutex                   // also held while a login is made, so that renew() misses no login
-	running map[*cred.Login]func() error // the function gives the renewed login to its instance
+	// mu is held while a login is made, so that renew() misses no login. Never hold it during a write:
+	// the disk may hang.
+	mu      sync.Mutex
+	running map[*cred.Login]func(*cred.Login) error // the function gives the renewed login to its instance
 }
 
-// createLocked makes a NATS user in the app's account. The user is renewed until ctx ends.
-func (l *appLogins) createLocked(ctx context.Context, s run.Start) (*cred.Login, bus.AppRights, error) {
+// create makes a NATS user in the app's account. The user is renewed until ctx ends.
+func (l *appLogins) create(ctx context.Context, s run.Start, deliver func(*cred.Login) error) (*cred.Login, bus.AppRights, error) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
 	rights := bus.Cluster(s.Cluster).AppRights(s.App)
 	login, err := l.authority.Get().NewLogin(cred.Grant{
 		Name: fmt.Sprintf("app %s at %s", s.App, s.Node), App: string(s.App), Deny: rights.Deny,
@@ -266,9 +272,9 @@ func (l *appLogins) createLocked(ctx context.Context, s run.Start) (*cred.Login,
 		return nil, rights, fmt.Errorf("NATS login of the app: %w", err)
 	}
 	if l.running == nil {
-		l.running = map[*cred.Login]func() error{}
+		l.running = map[*cred.Login]func(*cred.Login) error{}
 	}
-	l.running[login] = func() error { return nil } // an app in Go shares the login's memory
+	l.running[login] = deliver
 	context.AfterFunc(ctx, func() {
 		l.mu.Lock()
 		defer l.mu.Unlock()
@@ -278,9 +284,7 @@ func (l *appLogins) createLocked(ctx context.Context, s run.Start) (*cred.Login,
 }
 
 func (l *appLogins) forGo(ctx context.Context, s *run.Start) error {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	login, rights, err := l.createLocked(ctx, *s)
+	login, rights, err := l.create(ctx, *s, func(*cred.Login) error { return nil }) // the app shares the login's memory
 	if err != nil {
 		return err
 	}
@@ -291,22 +295,30 @@ func (l *appLogins) forGo(ctx context.Context, s *run.Start) error {
 	return nil
 }
 
+// rewriteMax limits the wait for the files of a renewed login. All apps sync their files at the same time.
+const rewriteMax = 20 * time.Second
+
 // forCommand writes a login into dir. A command reads the files again when it reconnects.
 func (l *appLogins) forCommand(ctx context.Context, s run.Start, dir string, owner osproc.User) (osproc.NATS, error) {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	login, rights, err := l.createLocked(ctx, s)
+	var writing sync.Mutex // one write at a time, so that the last write has the newest login
+	writing.Lock()
+	defer writing.Unlock()
+	login, rights, err := l.create(ctx, s, func(login *cred.Login) error {
+		err := samehost.AwaitDisk(rewriteMax, func() error {
+			writing.Lock()
+			defer writing.Unlock()
+			if _, err := os.Stat(dir); errors.Is(err, os.ErrNotExist) || ctx.Err() != nil {
+				return nil // the files are removed, or soon will be
+			}
+			return errors.Join(login.Rewrite(dir), owner.Own(dir))
+		})
+		if err == nil || ctx.Err() != nil { // after the end of the instance, an error does not matter
+			return nil
+		}
+		return fmt.Errorf("renew the NATS login of app %s: %w", s.App, err)
+	})
 	if err != nil {
 		return osproc.NATS{}, err
-	}
-	l.running[login] = func() error {
-		if _, err := os.Stat(dir); err != nil {
-			return nil // somebody has removed the files
-		}
-		if err := errors.Join(login.Rewrite(dir), owner.Own(dir)); ctx.Err() == nil {
-			return err
-		}
-		return nil // the instance has just ended, so an error does not matter
 	}
 	in := func(name string) string { return filepath.Join(dir, name) }
 	return osproc.NATS{
@@ -315,13 +327,20 @@ func (l *appLogins) forCommand(ctx context.Context, s run.Start, dir string, own
 	}, login.Write(dir)
 }
 
-// renew renews the logins of all running instances.
+// renew renews the logins of all running instances. Set l.authority first: later logins come from there.
+// A write that hangs is an error, but continues in the background. Only one goroutine may call renew.
 func (l *appLogins) renew(a *cred.Authority) error {
 	l.mu.Lock()
-	defer l.mu.Unlock()
+	running := maps.Clone(l.running)
+	l.mu.Unlock()
 	var errs []error
-	for login, deliver := range l.running {
-		errs = append(errs, login.Renew(a), deliver())
+	delivered := make(chan error, len(running))
+	for login, deliver := range running {
+		errs = append(errs, login.Renew(a))
+		go func() { delivered <- deliver(login) }()
+	}
+	for range running {
+		errs = append(errs, <-delivered)
 	}
 	return errors.Join(errs...)
 }

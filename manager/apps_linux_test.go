@@ -1,10 +1,12 @@
 package manager
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"os"
 	"path/filepath"
+	"sync"
 	"syscall"
 	"testing"
 	"testing/synctest"
@@ -21,14 +23,7 @@ func TestRenewedLoginIsStillReadable(t *testing.T) {
 	if os.Getuid() != 0 {
 		t.Skip("SKIPPED: only root can give a file to another user")
 	}
-	first, err := cred.Derive(testCookie(t, testcookie.Of("first")), "default")
-	if err != nil {
-		t.Fatal(err)
-	}
-	second, err := cred.Derive(testCookie(t, testcookie.Of("other")), "default")
-	if err != nil {
-		t.Fatal(err)
-	}
+	first, second := twoAuthorities(t)
 	dir := t.TempDir()
 	logins := appLogins{authority: cred.NewCurrentAuthority(first)}
 	if _, err := logins.forCommand(t.Context(), run.Start{App: "web", Cluster: "default"}, dir, osproc.User{Name: "nobody"}); err != nil {
@@ -68,4 +63,67 @@ func TestLoginsOfEndedInstancesAreForgotten(t *testing.T) {
 			t.Errorf("%d logins for one running instance: %v", len(logins.running), err)
 		}
 	})
+}
+
+func twoAuthorities(t *testing.T) (first, second *cred.Authority) {
+	t.Helper()
+	first, err1 := cred.Derive(testCookie(t, testcookie.Of("first")), "default")
+	second, err2 := cred.Derive(testCookie(t, testcookie.Of("other")), "default")
+	if err := errors.Join(err1, err2); err != nil {
+		t.Fatal(err)
+	}
+	return first, second
+}
+
+func TestHangingLoginFileBlocksNoOtherApp(t *testing.T) {
+	t.Parallel()
+	first, second := twoAuthorities(t)
+	logins, s := appLogins{authority: cred.NewCurrentAuthority(first)}, run.Start{App: "web", Cluster: "default"}
+	hangs, repaired, renewed := make(chan struct{}), make(chan struct{}), make(chan error)
+	for range 2 {
+		if _, _, err := logins.create(t.Context(), s, func(*cred.Login) error { hangs <- struct{}{}; <-repaired; return syscall.EIO }); err != nil {
+			t.Fatal(err)
+		}
+	}
+	go func() { renewed <- logins.renew(second) }()
+	<-hangs
+	<-hangs // the second write has not waited for the first
+	_, err := logins.forCommand(t.Context(), s, t.TempDir(), osproc.User{})
+	if err := errors.Join(err, logins.forGo(t.Context(), &s)); err != nil {
+		t.Error(err)
+	}
+	close(repaired)
+	if err := <-renewed; !errors.Is(err, syscall.EIO) {
+		t.Errorf("renew: %v", err)
+	}
+}
+
+func TestStartsDuringARenewalGetTheNewLogin(t *testing.T) {
+	t.Parallel()
+	first, second := twoAuthorities(t)
+	logins := appLogins{authority: cred.NewCurrentAuthority(first)}
+	start := func() (caFile string) {
+		login, err := logins.forCommand(t.Context(), run.Start{App: "web", Cluster: "default"}, t.TempDir(), osproc.User{})
+		if err != nil {
+			t.Error(err)
+		}
+		return login.CA
+	}
+	files, started := make([]string, 16), make(chan struct{}, 16)
+	var starts sync.WaitGroup
+	for n := range files {
+		starts.Go(func() { files[n] = start(); started <- struct{}{} })
+	}
+	<-started
+	logins.authority.Set(second)
+	if err := logins.renew(second); err != nil {
+		t.Error(err)
+	}
+	starts.Wait()
+	want, _ := os.ReadFile(start())
+	for _, file := range files {
+		if got, err := os.ReadFile(file); err != nil || !bytes.Equal(got, want) {
+			t.Errorf("%s is not from the new cookie: %v", file, err)
+		}
+	}
 }

@@ -84,7 +84,9 @@ func (id identity) own(dir string) error {
 	}
 	files, err := filepath.Glob(filepath.Join(dir, "*"))
 	for _, f := range files {
-		err = errors.Join(err, os.Lchown(f, id.ids[0], id.ids[1]))
+		if e := os.Lchown(f, id.ids[0], id.ids[1]); !errors.Is(e, os.ErrNotExist) { // a renewal of the login may have renamed it
+			err = errors.Join(err, e)
+		}
 	}
 	return errors.Join(err, os.Chmod(dir, 0o711))
 }

@@ -2,6 +2,8 @@ package policy
 
 import (
 	"cmp"
+	"errors"
+	"fmt"
 	"time"
 )
 
@@ -46,6 +48,35 @@ func (c Checks) HealthGrace() time.Duration {
 		return 0
 	}
 	return cmp.Or(c.StartTimeout, defaultStartTimeout)
+}
+
+// ErrNotChecked means that the node has a problem, such as a full disk. The app may be healthy.
+var ErrNotChecked = errors.New("the node could not run the check")
+
+// Health is what the health checks of one instance have found. Before the first check it is zero.
+type Health struct {
+	Passed   bool          // at least one check has passed
+	WorkedAt time.Duration // when the last check passed
+	Failures int           // counted failures since then
+	Problem  string        // why the last check failed; empty if it passed
+}
+
+// CountHealth adds the result of one health check, and reports whether the app hangs. Times are measured
+// from the beginning of the first health check.
+func (c Checks) CountHealth(h Health, result error, now time.Duration) (_ Health, hangs bool) {
+	switch {
+	case result == nil:
+		h = Health{Passed: true, WorkedAt: now}
+	case errors.Is(result, ErrNotChecked):
+		h.Problem = "health unknown: " + result.Error()
+	case !h.Passed && now < c.HealthGrace():
+		h.Problem = "no health check has passed yet: " + result.Error()
+	default:
+		h.Failures++
+		h.Problem = fmt.Sprintf("health check failed (%d of %d): %v", h.Failures, c.Health.Retries, result)
+		hangs = h.Failures >= c.Health.Retries
+	}
+	return h, hangs
 }
 
 // Condition describes the health of an instance in short, readable texts.

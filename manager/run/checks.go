@@ -26,9 +26,6 @@ import (
 // so the error must not quote a URL or arguments: they may contain passwords.
 type Probe func(ctx context.Context) error
 
-// ErrNotChecked means that the node has a problem, such as a full disk. The app may be healthy.
-var ErrNotChecked = errors.New("the node could not run the check")
-
 // unhealthy is the reason for a stop after failed health checks.
 type unhealthy struct {
 	error
@@ -54,7 +51,7 @@ func (i *Instance) Watch(c policy.Checks, ready, health Probe) {
 			return
 		}
 		if c.Health.IsSet() {
-			i.watchHealth(ctx, c.Health, health, c.HealthGrace())
+			i.watchHealth(ctx, c, health)
 		}
 	}()
 }
@@ -83,24 +80,14 @@ func (i *Instance) awaitReady(ctx context.Context, c policy.Check, probe Probe) 
 	return false
 }
 
-func (i *Instance) watchHealth(ctx context.Context, c policy.Check, probe Probe, grace time.Duration) {
-	failures, worked := 0, time.Now()
-	for err := range attempts(ctx, c, probe) {
-		switch {
-		case err == nil:
-			failures, worked, grace = 0, time.Now(), 0
-			i.showCheck("")
-		case errors.Is(err, ErrNotChecked):
-			i.showCheck("health unknown: " + err.Error())
-		case time.Since(worked) < grace:
-			i.showCheck("no health check has passed yet: " + err.Error())
-		default:
-			failures++
-			text := shortLine(fmt.Sprintf("health check failed (%d of %d): %v", failures, c.Retries, err))
-			i.showCheck(text)
-			if failures >= c.Retries {
-				i.end(unhealthy{errors.New(text), worked})
-			}
+func (i *Instance) watchHealth(ctx context.Context, c policy.Checks, probe Probe) {
+	health, began := policy.Health{}, time.Now()
+	for err := range attempts(ctx, c.Health, probe) {
+		var hangs bool
+		health, hangs = c.CountHealth(health, err, time.Since(began))
+		i.showCheck(health.Problem)
+		if hangs {
+			i.end(unhealthy{errors.New(shortLine(health.Problem)), began.Add(health.WorkedAt)})
 		}
 	}
 }

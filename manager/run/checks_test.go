@@ -26,7 +26,7 @@ func scriptedProbe(script string) Probe {
 		if step == 'h' {
 			<-ctx.Done()
 		}
-		return map[byte]error{'-': errors.New("no"), 'h': ctx.Err(), '?': ErrNotChecked}[step]
+		return map[byte]error{'-': errors.New("no"), 'h': ctx.Err(), '?': policy.ErrNotChecked}[step]
 	}
 }
 

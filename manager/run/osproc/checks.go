@@ -20,7 +20,7 @@ import (
 func (r *Runner) startChecks(i *run.Instance, s run.Start, login NATS, id identity, call *execCall) (end func(), err error) {
 	checks, socket := r.Command.Checks, newNotifySocket(&r.closingSockets)
 	if checks.Ready.Notify || checks.Health.Notify {
-		if err := socket.awaitOpen(func() error { return socket.open(r.Files, id, i.ShowStatus) }); err != nil {
+		if err := socket.awaitOpen(i.Ending(), func() error { return socket.open(r.Files, id, i.ShowStatus) }); err != nil {
 			return nil, fmt.Errorf("create NOTIFY_SOCKET, a Unix datagram socket: %w", err)
 		}
 		call.setenv("NOTIFY_SOCKET", socket.conn.LocalAddr().String())
@@ -81,7 +81,7 @@ func (e *execChecks) probe(ctx context.Context, args []string) error {
 		return err
 	case <-ctx.Done():
 		if !e.running.Load() {
-			return fmt.Errorf("%w within its timeout", run.ErrNotChecked)
+			return fmt.Errorf("%w within its timeout", policy.ErrNotChecked)
 		}
 		return ctx.Err()
 	}
@@ -106,7 +106,7 @@ func (e *execChecks) runOnce(ctx context.Context, args []string) error {
 	}
 	c, err := r.Pool.newChild(call)
 	if err != nil {
-		return fmt.Errorf("%w: %w", run.ErrNotChecked, err)
+		return fmt.Errorf("%w: %w", policy.ErrNotChecked, err)
 	}
 	c.group.App, c.group.Local = e.start.App, e.start.Session == ""
 	e.last.Store(c)
@@ -120,7 +120,7 @@ func (e *execChecks) runOnce(ctx context.Context, args []string) error {
 		err = r.Limits.apply(c, &call)
 	}
 	if err != nil {
-		err = fmt.Errorf("%w: %w", run.ErrNotChecked, err)
+		err = fmt.Errorf("%w: %w", policy.ErrNotChecked, err)
 	} else {
 		e.running.Store(true)
 		if err = c.execute(call); err == nil {

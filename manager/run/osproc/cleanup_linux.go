@@ -89,29 +89,26 @@ func (c *Cleanup) Arrange(i *run.Instance, s run.Start) (func() error, error) {
 	if len(c.Command.Args) == 0 {
 		return nil, nil
 	}
-	ctx, cancel := context.WithTimeout(i.Ending(), filesMax)
+	ctx, cancel := context.WithCancel(i.Ending())
 	defer cancel()
-	saved := make(chan error)
-	go func() {
-		c.saving.Lock()
-		defer c.saving.Unlock()
-		if ctx.Err() != nil {
-			return // the file may belong to a later instance by now
+	var saveErr error
+	write := func() error {
+		c.saving.Lock()                                   // held until the file is kept or removed
+		if saveErr = context.Cause(ctx); saveErr == nil { // otherwise the file may belong to a later instance
+			saveErr = c.save(s)
 		}
-		select {
-		case saved <- c.save(s):
-		case <-ctx.Done():
+		return saveErr
+	}
+	undo := func() {
+		defer c.saving.Unlock()
+		if saveErr == nil {
 			_ = os.Remove(string(c.file()))
 		}
-	}()
-	err := samehost.ErrDiskHangs
-	select {
-	case err = <-saved:
-	case <-ctx.Done():
 	}
-	if err != nil {
+	if err := samehost.AwaitDiskOrUndo(ctx, filesMax, write, undo); err != nil {
 		return nil, fmt.Errorf("cleanup: %w", err)
 	}
+	c.saving.Unlock()
 	return func() error { return c.runAfter(i, s) }, nil
 }
 

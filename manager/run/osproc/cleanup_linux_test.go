@@ -134,3 +134,24 @@ func TestRetryAfterALateSuccessKnowsTheInstance(t *testing.T) {
 		t.Error(err)
 	}
 }
+
+func TestCleanupFileThatIsWrittenTooLateIsRemoved(t *testing.T) {
+	t.Parallel()
+	c := pendingCleanup(t, "0 0", "", samehost.CleanupOrder{})
+	save, hangs, repaired := c.Save, make(chan struct{}), make(chan struct{})
+	c.Save = func(path string, data []byte) error { close(hangs); <-repaired; return save(path, data) }
+	r := shell("true")
+	r.Cleanup = c
+	i := r.Start(run.Start{App: c.App})
+	<-hangs
+	i.Kill(nil)
+	if e := i.Result(); e.Started {
+		t.Errorf("it ended with %+v", e)
+	}
+	close(repaired)
+	c.saving.Lock() // as the next start does
+	defer c.saving.Unlock()
+	if c.file().Exists() {
+		t.Error("a cleanup is pending for an instance that never ran")
+	}
+}

@@ -57,21 +57,15 @@ func (n *notifySocket) open(parent string, id identity, showStatus func(string))
 	path := filepath.Join(n.dir, "s")
 	n.conn, err = net.ListenUnixgram("unixgram", &net.UnixAddr{Name: path})
 	if err = cmp.Or(err, os.Chmod(path, 0o600), id.own(n.dir)); err != nil {
-		n.close()
 		return err
 	}
 	go n.read(showStatus)
 	return nil
 }
 
-// awaitOpen calls open(), but gives up if the disk hangs. It closes a socket that opens too late.
-func (n *notifySocket) awaitOpen(open func() error) error {
-	done := make(chan struct{})
-	err := samehost.AwaitDisk(filesMax, func() error { defer close(done); return open() })
-	if errors.Is(err, samehost.ErrDiskHangs) {
-		go func() { <-done; n.close() }()
-	}
-	return err
+// awaitOpen calls open(), but gives up if the disk hangs or ctx ends. After an error it closes the socket.
+func (n *notifySocket) awaitOpen(ctx context.Context, open func() error) error {
+	return samehost.AwaitDiskOrUndo(ctx, filesMax, open, n.close)
 }
 
 // shortPrefix returns a path prefix in /tmp for notify sockets. It is used when a path inside

@@ -14,7 +14,7 @@ func TestNotifySocketOnAHangingDiskFailsTheStart(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		n, dir, repaired := newNotifySocket(new(atomic.Int32)), t.TempDir(), make(chan struct{})
-		if err := n.awaitOpen(func() error { <-repaired; n.dir = dir; return nil }); !errors.Is(err, samehost.ErrDiskHangs) {
+		if err := n.awaitOpen(t.Context(), func() error { <-repaired; n.dir = dir; return nil }); !errors.Is(err, samehost.ErrDiskHangs) {
 			t.Errorf("awaitOpen: %v", err)
 		}
 		close(repaired)
@@ -23,4 +23,12 @@ func TestNotifySocketOnAHangingDiskFailsTheStart(t *testing.T) {
 			t.Error("the directory of the late socket is left")
 		}
 	})
+}
+
+// The socket would slow down every start.
+func TestNoNotifySocketWithoutANotifyCheck(t *testing.T) {
+	t.Parallel()
+	if e := shell(`test -z "$NOTIFY_SOCKET"`).run(t).Result(); !e.Normal {
+		t.Errorf("it ended with %+v", e)
+	}
 }

@@ -224,8 +224,6 @@ func removeFiles(dir string) {
 
 // writeLogin writes the NATS login files of an instance. It gives up after filesMax, or when ctx ends.
 func (r *Runner) writeLogin(ctx context.Context, s run.Start, id identity) (loginFiles, error) {
-	ctx, cancel := context.WithTimeout(ctx, filesMax)
-	defer cancel()
 	var dir string
 	inUse, release := context.WithCancel(context.Background())
 	login := loginFiles{remove: func() {
@@ -241,21 +239,11 @@ func (r *Runner) writeLogin(ctx context.Context, s run.Start, id identity) (logi
 		}
 		return id.own(dir)
 	}
-	written := make(chan error, 1)
-	go func() {
-		err := write()
-		if err != nil {
-			login.remove()
-		}
-		written <- err
-	}()
-	select {
-	case err := <-written:
-		return login, err
-	case <-ctx.Done():
-		go func() { <-written; login.remove() }()
-		return loginFiles{}, fmt.Errorf("the app's files were not written within %v: the disk of the data directory does not answer", filesMax)
+	if err := samehost.AwaitDiskOrUndo(ctx, filesMax, write, login.remove); err != nil {
+		release() // a renewal of the login must not wait for this write
+		return loginFiles{}, err
 	}
+	return login, nil
 }
 
 // lineMax is the length in bytes at which a line is cut into several. Otherwise output without

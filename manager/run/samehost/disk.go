@@ -1,6 +1,7 @@
 package samehost
 
 import (
+	"context"
 	"errors"
 	"time"
 )
@@ -14,12 +15,32 @@ const RemovalMax = 2 * time.Second
 // AwaitDisk returns the result of write(), or ErrDiskHangs after the limit. The write then continues in
 // the background. So a node whose disk hangs can still pass a crashed app on to another node.
 func AwaitDisk(limit time.Duration, write func() error) error {
-	result := make(chan error, 1)
-	go func() { result <- write() }()
+	return AwaitDiskOrUndo(context.Background(), limit, write, func() {})
+}
+
+// AwaitDiskOrUndo is like AwaitDisk, but also gives up when ctx ends. If it returns an error, undo() runs
+// exactly once, after write() has returned. That may be much later.
+func AwaitDiskOrUndo(ctx context.Context, limit time.Duration, write func() error, undo func()) error {
+	ctx, cancel := context.WithTimeoutCause(ctx, limit, ErrDiskHangs)
+	defer cancel()
+	result := make(chan error) // no buffer, so both sides agree on whether the result came in time
+	go func() {
+		err := write()
+		if err != nil {
+			undo()
+		}
+		select {
+		case result <- err:
+		case <-ctx.Done():
+			if err == nil {
+				undo()
+			}
+		}
+	}()
 	select {
 	case err := <-result:
 		return err
-	case <-time.After(limit):
-		return ErrDiskHangs
+	case <-ctx.Done():
+		return context.Cause(ctx)
 	}
 }

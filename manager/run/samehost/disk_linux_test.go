@@ -1,8 +1,13 @@
 package samehost
 
 import (
+	"context"
 	"errors"
+	"io"
+	"sync/atomic"
 	"testing"
+	"testing/synctest"
+	"time"
 )
 
 func TestHangingWriteBlocksNeitherStartNorEnd(t *testing.T) {
@@ -19,4 +24,33 @@ func TestHangingWriteBlocksNeitherStartNorEnd(t *testing.T) {
 		t.Errorf("Add: %v", err)
 	}
 	g.Remove(group)
+}
+
+func TestWriteIsUndoneUnlessItSucceedsInTime(t *testing.T) {
+	t.Parallel()
+	for _, c := range []struct {
+		takes, endsAfter time.Duration
+		result, want     error
+		undone           int32
+	}{
+		{0, time.Hour, nil, nil, 0},
+		{0, time.Hour, io.EOF, io.EOF, 1},
+		{time.Minute, time.Hour, nil, ErrDiskHangs, 1},
+		{time.Minute, time.Hour, io.EOF, ErrDiskHangs, 1},
+		{time.Minute, time.Millisecond, nil, context.DeadlineExceeded, 1},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			ctx, cancel := context.WithTimeout(t.Context(), c.endsAfter)
+			defer cancel()
+			var undone atomic.Int32
+			err := AwaitDiskOrUndo(ctx, time.Second, func() error { time.Sleep(c.takes); return c.result }, func() { undone.Add(1) })
+			if c.takes > 0 && undone.Load() > 0 {
+				t.Errorf("%+v: undone during the write", c)
+			}
+			time.Sleep(time.Hour)
+			if !errors.Is(err, c.want) || undone.Load() != c.undone {
+				t.Errorf("%+v: %v, undone %d times", c, err, undone.Load())
+			}
+		})
+	}
 }

@@ -173,6 +173,7 @@ func (read valuesCollector) Collect(ch chan<- prometheus.Metric) {
 		send("regent_app_restarts", app, float64(a.Restarts), "Restarts of the app since it last ran well.")
 		if e := a.LastExit; e != nil {
 			send("regent_app_last_exit_status", app, float64(e.Status), "The status with which the app last ended by itself; 128 plus a signal; -1: another failure.")
+			send("regent_app_last_exit_info", labels{"app": string(a.Name), "reason": e.PublicReason()}, 1, "Always 1. The reason says how the app last ended. For its last lines, run: regent why APP")
 			send("regent_app_last_run_seconds", app, float64(e.RanMS)/1000, "How long the app had run when it last ended by itself.")
 		}
 		if !a.Local() {

@@ -140,3 +140,22 @@ func TestEveryDeclaredMetricIsExported(t *testing.T) {
 		t.Errorf("%v, %v", problems, err)
 	}
 }
+
+// The metrics need no login.
+func TestLastExitIsExplainedWithoutSecrets(t *testing.T) {
+	for reason, want := range map[string]string{
+		"ended after 44 ms with status 1; last lines: hunter2 | out of memory":           "ended after 44 ms with status 1",
+		"crash loop: health check failed (3 of 3): exit status 1: hunter2; stopped":      "crash loop: health check failed",
+		"ended after 1h2m3s by signal 9 (killed): out of memory (limits.memory is 1M)":   "ended after 1h2m3s by signal 9: out of memory",
+		"ended after 1.5 s with an error: hunter2\xff":                                   "ended after 1.5 s with an error",
+		"ended after 2 ms with status 0. If it went to the background, it may still run": "ended after 2 ms with status 0",
+		"/opt/hunter2: no such file":                                                     "failed",
+		strings.Repeat("crash loop", 100):                                                "crash loop: crash loop: crash loop: crash loop",
+	} {
+		text := newMetrics().text(t, &machine.Status{Apps: []status.App{{Name: "web", LastExit: &status.Exit{Reason: reason}}}})
+		got := regexp.MustCompile(`regent_app_last_exit_info{.*`).FindAllString(text, -1)
+		if len(got) != 1 || got[0] != `regent_app_last_exit_info{app="web",reason="`+want+`"} 1` || strings.Contains(text, "hunter2") {
+			t.Errorf("%q: %q", reason, got)
+		}
+	}
+}

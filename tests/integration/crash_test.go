@@ -53,8 +53,16 @@ apps:
 		t.Fatal(err)
 	}
 	defer func() { _ = reply.Body.Close() }()
-	if text, _ := io.ReadAll(reply.Body); !regexp.MustCompile(`regent_app_last_exit_status{app="crasher"} 3`).Match(text) {
-		t.Errorf("the metrics lack the exit status:\n%s", text)
+	text, _ := io.ReadAll(reply.Body)
+	for pattern, want := range map[string]bool{
+		`regent_app_last_exit_status{app="crasher"} 3`:                                        true,
+		`regent_app_last_exit_info{app="crasher",reason=".*ended after .*s with status 3"} 1`: true,
+		`regent_app_last_exit_info{app="daemon",reason=".*0: it went to the background"} 1`:   true,
+		`no database`: false,
+	} {
+		if regexp.MustCompile(pattern).Match(text) != want {
+			t.Errorf("%s in the metrics: want %v\n%s", pattern, want, text)
+		}
 	}
 
 	m.write("fixed", "")

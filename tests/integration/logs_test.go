@@ -4,6 +4,7 @@ package integration
 
 import (
 	"encoding/json"
+	"fmt"
 	"regexp"
 	"strings"
 	"syscall"
@@ -72,7 +73,7 @@ func TestBadOutputHarmsNothing(t *testing.T) {
 	m := newHost(t)
 	url := m.configure("cluster.yaml", longLease+`distributed: [{app: closes, nodes: [n1@lxw]}]
 apps:
-  floods: {command: [sh, -c, 'head -c 100000000 /dev/zero; echo; echo done; exec sleep infinity'], logs: {size: 100K, files: 2}}
+  floods: {command: [sh, -c, 'yes | head -n 4000000; head -c 100000000 /dev/zero; echo; echo done; exec sleep infinity'], logs: {size: 100K, files: 2}}
   binary: {command: [sh, -c, 'printf "\033[31mred\033[2J\377\000\n"; exec sleep infinity']}
   closes: {command: [sh, -c, 'printf bye; exec sleep infinity >&- 2>&-']}`, "n1@lxw")["n1@lxw"]
 	if err := syscall.Mkfifo(m.file("unread"), 0o600); err != nil {
@@ -86,6 +87,11 @@ apps:
 	n1.says("dropped lines", "app=floods", "from=node_log")
 	if lines := strings.Count(m.prints("logs", "floods"), "stdout"); lines > 20 {
 		t.Errorf("two files of 100K hold %d lines of 16K", lines)
+	}
+	var peak int // the two queues would need 480 MB for the whole flood
+	_, rest, _ := strings.Cut(m.read(fmt.Sprintf("/proc/%d/status", n1.cmd.Process.Pid)), "VmHWM:")
+	if _, err := fmt.Sscan(rest, &peak); err != nil || peak > 200<<10 {
+		t.Errorf("the node has used %d kB of memory: %v", peak, err)
 	}
 	if code := n1.terminate(); code != 0 || strings.Contains(n1.errOut.String(), "app_exited") {
 		t.Errorf("the node ends with %d:\n%s", code, &n1.errOut)

@@ -16,6 +16,7 @@ import (
 	"time"
 
 	"github.com/regent/regent/manager"
+	"github.com/regent/regent/tests/leftover"
 	"github.com/regent/regent/tests/port"
 )
 
@@ -98,9 +99,11 @@ type process struct {
 }
 
 func newRig(t *testing.T) *rig {
+	leftover.RemoveAfter(t)
 	r := &rig{t: t, dir: t.TempDir(), nodes: map[int]*process{}}
 	t.Cleanup(func() {
 		for i := range r.nodes {
+			leftover.Kill(t, r.nodes[i].cmd.Process, r.dir)
 			r.kill(i)
 		}
 		if t.Failed() {

@@ -23,6 +23,7 @@ import (
 
 	"github.com/regent/regent/manager/run/samehost"
 	"github.com/regent/regent/policy/status"
+	"github.com/regent/regent/tests/leftover"
 	"github.com/regent/regent/tests/port"
 	"github.com/regent/regent/tests/testcookie"
 )
@@ -86,6 +87,7 @@ func (b *buffer) String() string              { b.mu.Lock(); defer b.mu.Unlock()
 // newRig prepares regent and the example, and adds the given text to cluster.yaml.
 func newRig(t *testing.T, more string) *rig {
 	t.Helper()
+	leftover.RemoveAfter(t)
 	r := &rig{t: t, dir: t.TempDir(), nodes: map[int]*exec.Cmd{}, ended: map[int]chan struct{}{}}
 	if built.once.Do(build); built.err != nil {
 		t.Fatal(built.err)
@@ -164,7 +166,7 @@ func (r *rig) start(i int) {
 // end kills the nodes, and any writer processes that outlived their node.
 func (r *rig) end() {
 	for i, cmd := range r.nodes {
-		_ = cmd.Process.Kill()
+		leftover.Kill(r.t, cmd.Process, r.dir)
 		<-r.ended[i]
 	}
 	for _, p := range r.processes(func(dir string) bool {

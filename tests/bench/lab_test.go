@@ -11,6 +11,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/regent/regent/tests/leftover"
 )
 
 // lab is a directory with the compiled programs that the benchmarks run.
@@ -21,6 +23,7 @@ type lab struct {
 
 func newLab(t *testing.T, programs ...string) *lab {
 	t.Helper()
+	leftover.RemoveAfter(t)
 	b := &lab{t, t.TempDir()}
 	for _, program := range programs {
 		out, err := exec.Command("go", "build", "-trimpath", "-ldflags", "-s -w", "-o", b.dir, "github.com/regent/regent/"+program).CombinedOutput()

@@ -16,6 +16,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/regent/regent/tests/leftover"
 	"github.com/regent/regent/tests/port"
 	"github.com/regent/regent/tests/scenario"
 )
@@ -97,6 +98,7 @@ func newLab(t *testing.T) *lab {
 	t.Helper()
 	l := &lab{played: map[string]int{}, begin: time.Now()}
 	go l.watch(t.Context())
+	leftover.RemoveAfter(t)
 	r, err := newRegent(t.TempDir())
 	if err != nil {
 		t.Fatal(err)

@@ -11,6 +11,8 @@ import (
 	"runtime"
 	"syscall"
 	"testing"
+
+	"github.com/regent/regent/tests/leftover"
 )
 
 // regentPath and serverPath are the programs under test. They are built once.
@@ -64,6 +66,7 @@ type process struct {
 
 func start(t *testing.T, cmd *exec.Cmd) *process {
 	t.Helper()
+	leftover.RemoveAfter(t)
 	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true, Pdeathsig: syscall.SIGKILL}
 	started := make(chan error)
 	spawn <- func() { started <- cmd.Start() }

@@ -23,6 +23,7 @@ import (
 	"github.com/regent/regent/manager"
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/tests/embeddedtest"
+	"github.com/regent/regent/tests/leftover"
 	"github.com/regent/regent/tests/port"
 	"github.com/regent/regent/tests/testcookie"
 )
@@ -95,6 +96,7 @@ func newHost(t *testing.T) *host {
 		t.Skip("SKIPPED: the nodes are processes, which have no race detector")
 	}
 	m := &host{t: t, dir: t.TempDir(), path: program(t)}
+	leftover.RemoveAfter(t)
 	m.env = append(withoutOurs(os.Environ()), "HOME="+m.dir, "XDG_STATE_HOME="+m.file("state"),
 		"XDG_RUNTIME_DIR="+m.file("run"), "XDG_CONFIG_HOME="+m.file("config"), "REGENT_COOKIE_FILE="+m.file("cookie"))
 	m.write("cookie", testcookie.Of("host"))
@@ -234,6 +236,7 @@ func start(t *testing.T, dir string, env []string, path string, args ...string) 
 // startAs starts a program with the given UID. 0 means the test's own user.
 func startAs(t *testing.T, user int, dir string, env []string, path string, args ...string) *process {
 	t.Helper()
+	leftover.RemoveAfter(t)
 	p := &process{t: t, cmd: exec.Command(path, args...), done: make(chan struct{})}
 	p.cmd.Dir, p.cmd.Env = dir, env
 	p.cmd.Stdout, p.cmd.Stderr = &p.out, &p.errOut
@@ -253,7 +256,8 @@ func startAs(t *testing.T, user int, dir string, env []string, path string, args
 		close(p.done)
 	}()
 	t.Cleanup(func() {
-		p.kill()
+		leftover.Kill(t, p.cmd.Process, dir)
+		<-p.done
 		if t.Failed() && args[0] == "node" {
 			t.Logf("%s %s:\n%s%s", filepath.Base(path), strings.Join(args, " "), &p.out, &p.errOut)
 		}

@@ -24,6 +24,7 @@ import (
 	"github.com/regent/regent/manager"
 	"github.com/regent/regent/manager/run/samehost"
 	"github.com/regent/regent/policy"
+	"github.com/regent/regent/tests/leftover"
 	"github.com/regent/regent/tests/port"
 	"github.com/regent/regent/tests/testcookie"
 )
@@ -90,6 +91,7 @@ type target struct {
 func newTarget(t *testing.T, web string) *target {
 	t.Helper()
 	p := port.Free(t, 1)[0]
+	leftover.RemoveAfter(t)
 	n := &target{t: t, dir: t.TempDir(), url: fmt.Sprintf("nats://127.0.0.1:%d", p), end: make(chan struct{})}
 	must(t, os.WriteFile(filepath.Join(n.dir, "node.yaml"), fmt.Appendf(nil, `hosts: {lxw: 127.0.0.1}
 addresses: {%s: {client: "127.0.0.1:%d"}}

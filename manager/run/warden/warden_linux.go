@@ -57,6 +57,7 @@ func Main(connect Connect) {
 	err := w.open(parent)
 	if err == nil && w.awaitFailure(connect) {
 		wait := w.turnOffWhenGone()
+		w.limitOwnLife(wait)
 		err = w.killAndCertify()
 		wait()
 	}
@@ -189,6 +190,18 @@ func (w *warden) apply(u update) {
 	w.unsent = w.unsent[n:]
 }
 
+// limitOwnLife makes the kernel kill this warden if its last work hangs, for example on a disk or on a log
+// that nobody reads. The limit begins when the watchdog is off: an earlier end could reset the machine.
+func (w *warden) limitOwnLife(awaitWatchdogOff func()) {
+	// The warden may wait for four things in a row: the node, the apps, their cleanups and the store.
+	limit := max(4*w.known.Patience(), startMax)
+	_ = w.killTimer.Arm(0)
+	go func() {
+		awaitWatchdogOff()
+		_ = w.killTimer.Arm(samehost.Boottime() + limit)
+	}()
+}
+
 // killAndCertify kills the node and its apps. It writes the proof of death only when all of them are
 // confirmed gone.
 func (w *warden) killAndCertify() error {
@@ -196,11 +209,11 @@ func (w *warden) killAndCertify() error {
 	if w.known.DeadlinePassed(samehost.Boottime()) { // on a busy host the kernel may have killed the node first
 		cause = "the lease of the node has ended"
 	}
-	_ = w.killTimer.Arm(0)
 	cleanedUp := sync.OnceValue(func() bool {
 		return w.watched.CleanupsOf == "" || samehost.CleanUpAfterNode(w.watched.CleanupsOf, w.known.Patience(), w.log)
 	})
 	go cleanedUp()
+	defer samehost.RemoveCgroups(w.watched.Process)
 	defer cleanedUp() // wait for the cleanups even if there will be no proof
 	switch verdict := samehost.KillNodeAndApps(w.pidfd, w.watched.Cgroup, &w.known, w.log); {
 	case verdict == proof.Unknown, w.watched.Process == "": // the node died before its first update
@@ -208,7 +221,6 @@ func (w *warden) killAndCertify() error {
 	case verdict == proof.GiveUp:
 		return errors.New("some processes survive SIGKILL: other nodes wait for the end of the lease")
 	}
-	defer samehost.RemoveCgroups(w.watched.Process)
 	if !cleanedUp() {
 		return errors.New("a cleanup is still pending: other nodes wait for the end of the lease")
 	}

@@ -2,6 +2,7 @@ package warden
 
 import (
 	"bufio"
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -21,10 +22,14 @@ import (
 	"github.com/regent/regent/manager/run/samehost"
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/proof"
+	"github.com/regent/regent/tests/leftover"
 )
 
 // The test binary also acts as the node and as the warden.
 const nodeRole = "WARDEN_TEST_AGENT"
+
+// nodeLease is the environment variable that gives the node another lease.
+const nodeLease = "WARDEN_TEST_LEASE"
 
 // testID returns an ID that is unique to the process, because the ID becomes the name of a cgroup.
 func testID(pid int) policy.Nonce { return policy.Nonce(fmt.Sprint("test-", pid)) }
@@ -58,8 +63,10 @@ func actAsNode(dir string) {
 	}
 	groups, err := samehost.CreateGroups(filepath.Join(dir, "groups"), "a")
 	must(err)
+	lease, err := time.ParseDuration(cmp.Or(os.Getenv(nodeLease), "10s"))
+	must(err)
 	c, err := Start(Options{
-		Node:   Node{Cluster: "c", NodeRun: proof.NodeRun{Node: "n@h", Process: testID(os.Getpid()), TTL: 10 * time.Second}, Credentials: []byte(`"` + filepath.Join(dir, "proof") + `"`)},
+		Node:   Node{Cluster: "c", NodeRun: proof.NodeRun{Node: "n@h", Process: testID(os.Getpid()), TTL: lease}, Credentials: []byte(`"` + filepath.Join(dir, "proof") + `"`)},
 		Groups: groups, Renew: 10 * time.Second, Late: 100 * time.Millisecond, Log: slog.New(slog.NewTextHandler(os.Stderr, nil)), Required: true,
 	})
 	must(err)
@@ -105,11 +112,12 @@ type testNode struct {
 	cgroup samehost.Cgroup
 }
 
-func startNode(t *testing.T) *testNode {
+func startNode(t *testing.T, env ...string) *testNode {
 	t.Helper()
 	a := &testNode{t: t, dir: t.TempDir()}
+	leftover.RemoveAfter(t)
 	a.cmd = exec.Command(os.Args[0])
-	a.cmd.Env = append(os.Environ(), nodeRole+"="+a.dir)
+	a.cmd.Env = append(append(os.Environ(), env...), nodeRole+"="+a.dir)
 	a.cmd.Stderr = os.Stderr
 	r, w, err := os.Pipe()
 	if err != nil {
@@ -184,6 +192,23 @@ func TestWardenKillsTheAppsOfAKilledNode(t *testing.T) {
 		t.Fatal(err)
 	}
 	a.ends()
+}
+
+func TestWardenEndsEvenIfItHangs(t *testing.T) {
+	t.Parallel()
+	a := startNode(t, nodeLease+"=300ms")
+	if len(leftover.Wardens(a.dir)) != 1 {
+		t.Fatal("the node has no warden")
+	}
+	// Nobody reads the pipe, so the write of the proof never returns.
+	if err := errors.Join(syscall.Mkfifo(filepath.Join(a.dir, "proof"), 0o600), a.cmd.Process.Kill()); err != nil {
+		t.Fatal(err)
+	}
+	for deadline := time.Now().Add(30 * time.Second); len(leftover.Wardens(a.dir)) > 0; time.Sleep(20 * time.Millisecond) {
+		if time.Now().After(deadline) {
+			t.Fatal("the warden is still alive")
+		}
+	}
 }
 
 func TestWardenKillsANodeThatHangs(t *testing.T) {

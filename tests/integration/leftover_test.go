@@ -1,0 +1,42 @@
+//go:build linux
+
+package integration
+
+import (
+	"os"
+	"path/filepath"
+	"regexp"
+	"testing"
+
+	"github.com/regent/regent/manager/run/samehost"
+	"github.com/regent/regent/tests/leftover"
+)
+
+// The end of a test kills the only node, so its warden can't reach the store.
+func TestWardenAndCgroupsEndWithTheirTest(t *testing.T) {
+	t.Parallel()
+	var wardens []int
+	var cgroup string
+	t.Cleanup(func() { // runs after the cleanups of the host
+		for _, pid := range wardens {
+			within(t, "the warden is gone", func() bool {
+				p, err := samehost.Find(pid)
+				return err != nil || p.Gone()
+			})
+		}
+		if _, err := os.Stat(cgroup); err == nil {
+			t.Errorf("%s is left", cgroup)
+		}
+	})
+	m := newHost(t)
+	url := m.configure("one.yaml", `lease: 60s
+distributed: [{app: web, nodes: [node1@lxw]}]
+apps: {web: {command: [sleep, "1000"]}}`, "node1@lxw")["node1@lxw"]
+	m.beginNode1("--start", "web", "--new-cluster")
+	m.until("web runs", url, runsOn("web", "node1@lxw"))
+	files, _ := filepath.Glob(m.file("data/groups/*"))
+	if wardens = leftover.Wardens(m.dir); len(wardens) != 1 || len(files) != 1 {
+		t.Fatalf("wardens: %v, groups files: %v", wardens, files)
+	}
+	cgroup = regexp.MustCompile(`/.*/regent-[^/]+`).FindString(m.read(files[0]))
+}

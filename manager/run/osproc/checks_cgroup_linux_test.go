@@ -10,7 +10,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/regent/regent/manager/run"
 	"github.com/regent/regent/manager/run/samehost"
 	"github.com/regent/regent/policy"
 )
@@ -90,7 +89,7 @@ func TestStuckStrayProcessFailsLaterChecks(t *testing.T) {
 	eventually(t, "the leader is killed", func() bool { return gone(atoi(t, c.leader)) })
 	ctx, cancel := context.WithTimeout(t.Context(), 200*time.Millisecond)
 	defer cancel()
-	if err := c.probe(ctx, []string{"true"}); err == nil || errors.Is(err, run.ErrNotChecked) {
+	if err := c.probe(ctx, []string{"true"}); err == nil || errors.Is(err, policy.ErrNotChecked) {
 		t.Errorf("the next check: %v", err)
 	}
 }

@@ -27,6 +27,8 @@ func (m *Machine) decideOwned(a *app) {
 		})
 	case m.ended(rec.Next):
 		m.write(a, OpClearDead, func(rec *policy.AppRecord) { rec.Next = policy.Slot{} })
+	case m.groupStopIsDue(a):
+		m.requestStop(a)
 	case a.run != nil:
 	case m.follows(a) && m.groupStopReason(a) != "":
 		m.release(a)

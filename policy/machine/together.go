@@ -226,6 +226,13 @@ func (m *Machine) endGroup(a *app) {
 	}
 }
 
+// groupStopIsDue reports whether a member's end stops the group, and the head's record does not say so
+// yet. That write can't wait until all members have stopped: a start command in that time would be lost.
+func (m *Machine) groupStopIsDue(a *app) bool {
+	ending := a.claim.state == claimFinished && (a.run != nil || m.holdsFollowers(a))
+	return ending && m.isRunning(a) && !a.isStopped() && !a.startedAgain() && m.endStops(a, *a.claim.end)
+}
+
 // blame adds a follower's name to a failure reason that is reported for the group's head.
 func (a *app) blame(reason string) string {
 	if rest, loops := strings.CutPrefix(reason, crashLoop); loops {

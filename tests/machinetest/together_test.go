@@ -280,3 +280,25 @@ func TestNewGroupAvoidsANodeWhereAMemberIsForbidden(t *testing.T) {
 	n1.call(machine.Command{Verb: machine.VerbPermit, App: "vip", Permitted: true, Persist: true})
 	staysOn("n1")
 }
+
+// One member has ended for good, and the other one still stops.
+func TestEndOfAGroupCountsBeforeAllMembersHaveStopped(t *testing.T) {
+	for ended, other := range map[policy.App]policy.App{"myapp": "vip", "vip": "myapp"} {
+		ending := func() *groupCluster {
+			g := bootGroup(t, nil)
+			g.node("n1").slowStops[other] = 3 * time.Second
+			g.node("n1").crash(ended, true)
+			g.run(time.Second)
+			g.steps = nil
+			return g
+		}
+		for _, at := range []string{"n1", "n2"} {
+			g := ending()
+			g.starts(at)
+			g.wantSteps(fmt.Sprintf("-%s@n1 %s", other, groupOnN1))
+		}
+		g := ending()
+		g.node("n1").kill()
+		g.wantSteps("")
+	}
+}

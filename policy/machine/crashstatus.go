@@ -10,7 +10,7 @@ import (
 	"github.com/regent/regent/policy/status"
 )
 
-// CrashReport is what a node tells about an app's crashes there. Only the status depends on it.
+// CrashReport is what a node tells about an app's crashes there. Safety does not depend on it.
 type CrashReport struct {
 	Last     status.Exit `json:"last,omitzero"`
 	Down     bool        `json:"down,omitempty"` // the app has not run there since, and got no start or stop command

@@ -143,7 +143,9 @@ func (m *Machine) mayStillBeStarted(a *app, n, waiter node.Name) bool {
 	if !m.awaitable(a, n, waiter) || m.reportOf(a, n).Started {
 		return false
 	}
-	undone := m.failedOn(a, a.rec.From) && !a.hasErlangDefaults()
+	last := m.reportOf(a, a.rec.From)
+	endedEarly := last.Crashes.Down && !last.Started // the app ended there before it was ready
+	undone := (endedEarly || m.failedOn(a, a.rec.From)) && !a.hasErlangDefaults()
 	return !undone && !m.failedOn(a, n) || !m.passed(a.since.Add(failurePause))
 }
 

@@ -161,3 +161,13 @@ func TestFailedStartAfterAPowerFailureShowsAsFailed(t *testing.T) {
 	c.run(time.Minute)
 	c.allSay(t, "failed", func(a status.App) bool { return a.State == status.AppFailed && a.Error == "n1@h: boom" })
 }
+
+// The program goes to the background before it is ready. That undoes the start on n1, before n2 gets its own.
+func TestLateStartDoesNotWaitAfterAnEarlyExit(t *testing.T) {
+	c := threeNodes(t, often)
+	c.node("n1").failStart, c.node("n1").earlyExit = 1000, new(0)
+	c.starts("n1")
+	c.starts("n2")
+	c.run(15 * time.Second)
+	c.runsOn(t, "n2")
+}

@@ -6,6 +6,7 @@ import (
 
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/audit"
+	"github.com/regent/regent/policy/node"
 	"github.com/regent/regent/policy/status"
 )
 
@@ -27,7 +28,8 @@ func (m *Machine) needs(a *app) (needed []*app) {
 	return needed
 }
 
-// awaitedApp returns a dependency of the app that runs nowhere or is about to move, or nil.
+// awaitedApp returns a dependency of the app that runs nowhere, stops, or is about to move. If there is
+// none, it returns nil.
 func (m *Machine) awaitedApp(a *app) *app {
 	for _, b := range m.needs(a) {
 		s := m.appStatus(b)
@@ -35,11 +37,24 @@ func (m *Machine) awaitedApp(a *app) *app {
 		if len(s.RunningOn) == 0 { // one good copy of a local app is enough
 			m.showStuck(b, &s)
 		}
-		if s.State != status.AppRunning || m.appStatus(m.head(b)).Next != "" {
+		stays := func(n node.Name) bool { return n != "" && !m.groupStopsOn(b, n) }
+		if s.State != status.AppRunning || m.appStatus(m.head(b)).Next != "" || !slices.ContainsFunc(append(s.RunningOn, s.Node), stays) {
 			return b
 		}
 	}
 	return nil
+}
+
+// groupStopsOn reports whether node n is stopping the app, or another member of the app's group.
+func (m *Machine) groupStopsOn(a *app, n node.Name) bool {
+	return slices.ContainsFunc(m.groupOrSelf(a), func(b *app) bool { return m.stopsOn(b, n) })
+}
+
+func (m *Machine) stopsOn(a *app, n node.Name) bool {
+	if n == m.cfg.Self {
+		return a.run != nil && a.run.stopping()
+	}
+	return m.reportOf(a, n).Ending
 }
 
 // refuseEarlyStart refuses a start if a dependency could be started on this node but has not been.

@@ -302,3 +302,27 @@ func TestEndOfAGroupCountsBeforeAllMembersHaveStopped(t *testing.T) {
 		g.wantSteps("")
 	}
 }
+
+func TestAfterWaitsWhileTheNeededAppStops(t *testing.T) {
+	for name, stop := range map[string]machine.Command{
+		"permit false": {Verb: machine.VerbPermit, App: "base"},
+		"stop":         {Verb: machine.VerbStop, App: "base"},
+		"shutdown":     {Verb: machine.VerbShutdown},
+	} {
+		for kind, base := range map[string]machine.AppConfig{"distributed": distributedApp(specOf("base", "n2")), "local": {App: "base", Defined: true}} {
+			t.Run(name+" of a "+kind+" app", func(t *testing.T) {
+				app := distributedApp(myappSpec)
+				app.After, base.Start = []policy.App{"base"}, true
+				c := clusterWith(t, base, app)
+				c.conf = func(cfg *machine.Config) { cfg.Apps[0].Defined = cfg.Self == "n2@h" }
+				c.bootAll()
+				c.node("n2").slowStop = 20 * time.Second
+				c.node("n2").call(stop)
+				c.run(time.Second)
+				c.starts("n1")
+				c.run(10 * time.Second)
+				c.wantCopies(0)
+			})
+		}
+	}
+}

@@ -48,7 +48,7 @@ func (c *Conn) dialAlternate() {
 			})
 			switch {
 			case err != nil:
-				c.log.Debug("no alternate connection", "cause", err)
+				c.log.Debug("can't open a spare connection to another NATS server", "cause", err)
 			case c.atOtherServer(nc) && !found.Swap(true):
 				c.alternate.nc.Swap(nc).Close()
 			default:

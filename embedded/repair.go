@@ -135,7 +135,7 @@ func (s *Server) checkLogs() error {
 		if !snapshotDamaged(path, group) {
 			continue
 		}
-		s.log.Warn("a raft snapshot is damaged: this node needs the log of another voter", "file", path,
+		s.log.Warn("a file of the store (a raft snapshot) is damaged: this node needs a good copy from another voter", "file", path,
 			"hint", "start all voters; if this file is damaged on all of them, restore a backup")
 		damaged = append(damaged, group)
 	}

@@ -42,7 +42,7 @@ func TestRaftTimersAreConsistentForEveryLease(t *testing.T) {
 	}
 }
 
-func TestElectionSlotsLeaveTimeForSlowDisks(t *testing.T) {
+func TestElectionTimeoutsAreFarEnoughApartForSlowDisks(t *testing.T) {
 	for rank, fsync := range []time.Duration{200 * time.Millisecond, 50 * time.Millisecond, 20 * time.Millisecond} {
 		own, next := fastTiming.staggerByRank(rank, fsync), fastTiming.staggerByRank(rank+1, fsync)
 		if own.electionMin <= 8*fsync || own.electionMax <= own.electionMin || next.electionMin-own.electionMax <= 4*fsync {

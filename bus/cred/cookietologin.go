@@ -53,7 +53,7 @@ type User int
 const (
 	Cluster User = iota // in the cluster's account; nodes log in as this user
 	System              // in the system account of NATS
-	Holder              // for commands; the servers tell the nodes where this user connects from
+	Holder              // the regent CLI, when it has the cookie; the servers tell the nodes where this user connects from
 )
 
 // Authority holds everything that is derived from one cookie for one cluster. It never changes.

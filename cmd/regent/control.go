@@ -40,7 +40,8 @@ runs the app, and the other nodes become standbys.
 Without --all, the command starts the app on one node only, like application:start in Erlang.
 If an earlier node in the list is up, the command waits until you start the app there too.
 
---type says what the node does when the app ends and is not restarted, unless on_crash_loop is set:
+--type says what the node does when the app ends and is not restarted.
+If the app has the setting on_crash_loop, that setting decides instead.
   permanent  the node exits, and a standby takes over
   transient  like permanent, but only if the app has failed
   temporary  the node keeps running`,

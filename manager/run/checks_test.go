@@ -68,7 +68,7 @@ func TestWhenHealthChecksEndAnApp(t *testing.T) {
 }
 
 // An app in Go has no exit status. Its crash must not look like status 0.
-func TestEndBeforeReadyTellsWhetherItWasACrash(t *testing.T) {
+func TestGoAppThatEndsBeforeReadyReportsWhetherItCrashed(t *testing.T) {
 	for _, normal := range []bool{false, true} {
 		e := Launch(time.Minute, func(i *Instance) (Result, error) {
 			i.Watch(policy.Checks{Ready: policy.Check{TCP: "-", Interval: time.Second, Timeout: time.Second}}, scriptedProbe("-"), scriptedProbe(""))

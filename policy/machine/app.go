@@ -53,7 +53,7 @@ func (m *Machine) addApp(ac AppConfig) *app {
 func (m *Machine) decideApps() {
 	for _, a := range m.apps {
 		m.forgetCrashes(a)
-		m.recallCleanup(a)
+		m.reportEarlierCleanupFailure(a)
 		if a.Spec == nil {
 			m.decideLocal(a) // may make the app distributed
 		}

@@ -102,8 +102,8 @@ func (m *Machine) failCleanup(a *app, why string) {
 	m.markChanged()
 }
 
-// recallCleanup reports a cleanup that failed before this process started.
-func (m *Machine) recallCleanup(a *app) {
+// reportEarlierCleanupFailure reports a cleanup that failed before this process started.
+func (m *Machine) reportEarlierCleanupFailure(a *app) {
 	if a.CleanupError != "" && a.cleanup == cleanupDone {
 		m.failCleanup(a, a.CleanupError)
 	}

@@ -13,9 +13,9 @@ import (
 //
 //  1. The app's failover timeout. It starts when this node suspects the owner: at once if the
 //     owner's connection ends, or else after three missed heartbeats (750 ms by default).
-//     The timeout is skipped in the cases that failoverDue names: this node was the owner, the app
-//     was started again, it was started or permitted here while the owner was down, or this node
-//     got a takeover command. In a group, only the first app waits.
+//     Of the apps that "with" keeps together, only the first waits. A node skips the timeout if it was
+//     the owner itself, or after one of these commands: a takeover, a start of the stopped app, or a
+//     start or permit on this node while the owner was down.
 //  2. The end of the owner's session. With a proof of death, from the owner's warden or a node on
 //     the same host, that takes milliseconds. Without one, the owner's lease must run out (by
 //     default 3 s, or 20 s on an external NATS).

@@ -52,7 +52,7 @@ func (m *Machine) placeAndCount(a *app) node.Name {
 		m.loads = m.countWeights()
 	}
 	candidates := slices.DeleteFunc(a.Spec.Nodes(), func(n node.Name) bool { return !m.candidate(a, n) && !m.expected(a, n) })
-	n := choose(a.Spec, m.skipFailed(a, candidates), m.loads, "")
+	n := choose(a.Spec, m.skipFailed(a, candidates), m.loads, "") // no owner: the app is free, or leaves its owner
 	m.loads[n]++
 	return n
 }

@@ -13,7 +13,7 @@ import (
 //     of its session the node kills its distributed apps (fenceIfDue), before any other node may
 //     take them. Local apps go on. When the store is back, the node registers and claims again.
 //   - The node can renew but not read: it keeps its apps, but takes no others (cannotReadStore).
-//   - The store has lost its data, or was set back: the node forgets all revisions (newBucket), and
+//   - The store has lost its data, or was rolled back: the node forgets all revisions (newBucket), and
 //     its session ends at the deadline. It writes nothing until no old instance can run
 //     (decideTrust). Then the nodes write the records again, with higher epochs.
 
@@ -88,8 +88,8 @@ func (m *Machine) KillDeadline() Instant {
 	return m.past.deadline.Add(m.cfg.Lease.Late)
 }
 
-// cannotReadStore reports whether the mirror has been lost for so long that the others must not count
-// on this node. The node may still renew its lease, through another server.
+// cannotReadStore reports whether this node's copy of the records has been out of date for so long that the
+// others must not count on this node. The node may still renew its lease, through another server.
 func (m *Machine) cannotReadStore() bool {
 	return m.bucket.lost != "" && m.passed(m.bucket.lostAt.Add(m.cfg.Lease.TTL))
 }
@@ -189,7 +189,7 @@ func (m *Machine) firstBootDoubts() (doubts []string) {
 // quarantine returns how long to wait after a bucket or record is lost. After that time, every instance
 // that ran under the lost data has ended.
 func (m *Machine) quarantine() time.Duration {
-	return m.longest + m.cfg.Lease.Fence() + m.cfg.Lease.Cleanup // Fence subtracts Cleanup, but other nodes may have none
+	return m.longest + m.cfg.Lease.Fence() + m.cfg.Lease.Cleanup // a node without cleanups runs its apps longer, by Cleanup
 }
 
 // quarantineOver reports whether all instances that the old bucket allowed have ended.

@@ -16,7 +16,14 @@ import (
 // This file builds the output of "regent why". A node's status has a Cause for each app, and a Standing
 // for each node of the app's list. Both come from the functions that make the node's decisions
 // (policy/machine/cause.go). Explain turns them into sentences, AddLastMove adds events from the history,
-// and Text formats the result.
+// and Text formats the result for cmd/regent/why.go:
+//
+//	web runs on n2@b, epoch 7 (failover from n1@a)
+//	  n2@b is the first node of the list that can run web
+//
+//	the app's nodes, best first:
+//	  n1@a  down
+//	* n2@b  runs it
 
 // Why explains in words where an app runs, why, and what each node of its list could do.
 type Why struct {

@@ -42,7 +42,7 @@ func (r *result) columns() []string {
 		}
 		start, nobody = seconds(median(starts)), seconds(slices.Min(gaps))
 		if len(r.hits) > 1 {
-			start = fmt.Sprintf("%s (%d: %s to %s)", start, len(starts), seconds(slices.Min(starts)), seconds(slices.Max(starts)))
+			start = fmt.Sprintf("%s (%d runs: %s to %s)", start, len(starts), seconds(slices.Min(starts)), seconds(slices.Max(starts)))
 		}
 	}
 	if len(r.rests) > 0 {

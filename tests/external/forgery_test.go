@@ -15,7 +15,7 @@ import (
 // The server adds a header that says who has sent a request. A malicious client
 // can hide this header or add a false one. The history must still have the
 // right name and no false address. A revoked login must stay refused.
-func TestRevokedLoginCanNotPose(t *testing.T) {
+func TestLoginCanNotForgeItsName(t *testing.T) {
 	t.Parallel()
 	w, s := withRoles(t, withJetStream)
 	key := s.letIn(w.makeLogin(s, "operator", "alice"))

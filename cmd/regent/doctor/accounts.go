@@ -37,7 +37,7 @@ func Accounts(ctx context.Context, nodes, app *nats.Conn, cluster bus.Cluster) C
 	asPerson := strings.HasPrefix(theirs.Name, cred.ExternalAccount(string(cluster), "")+"/")
 	switch {
 	case err != nil:
-		return failed(name, hintUnreachable, "not tried: %v", err)
+		return failed(name, hintUnreachable, "can't test the accounts: %v", err)
 	case heard || asPerson || ours.ID != "" && ours.ID == theirs.ID:
 		return failed(name, hint+"; and give each app an account, as docs/state.md shows", "the app reaches the account of the nodes: it can control the cluster")
 	case ours.ID == "" || theirs.ID == "":

@@ -31,7 +31,7 @@ func Permissions(ctx context.Context, nc *nats.Conn, self node.Name, cluster bus
 				if err := try(ctx, nc, action, subject); errors.Is(err, nats.ErrPermissionViolation) {
 					refused = append(refused, subject)
 				} else if err != nil {
-					return failed(name, hintUnreachable, "not tried: %v", err)
+					return failed(name, hintUnreachable, "can't test the rights: %v", err)
 				}
 			}
 			if len(refused) == len(subjects) {
@@ -44,7 +44,7 @@ func Permissions(ctx context.Context, nc *nats.Conn, self node.Name, cluster bus
 	if len(missing) == 0 {
 		return ok(name, "this login has all rights that a node needs: %d to publish, %d to subscribe", len(need.Publish), len(need.Subscribe))
 	}
-	const hint = "grant these rights to this user in the server's configuration, or with: nsc edit user --allow-pub, --allow-sub. docs/deploy.md lists all rights"
+	const hint = "grant these rights to this user in the server's configuration. With nsc, use \"nsc edit user\". For all rights, see docs/deploy.md"
 	return failed(name, hint, "a node lacks: %s", strings.Join(missing, ", "))
 }
 

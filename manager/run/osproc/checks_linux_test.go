@@ -114,7 +114,7 @@ func TestAppCanNotHangTheNotifySocket(t *testing.T) {
 	var open atomic.Int32
 	hangs, resume := make(chan struct{}), make(chan struct{})
 	defer close(resume)
-	for range hangingMax {
+	for range unclosedSocketsMax {
 		n := newNotifySocket(&open)
 		if err := n.open(t.TempDir(), identity{}, func(string) {}); err != nil {
 			t.Fatal(err)

@@ -32,8 +32,8 @@ type notifySocket struct {
 	closing  *atomic.Int32            // counts the app's sockets that are not closed yet, although their instance has ended
 }
 
-// hangingMax limits the sockets of one app that can't be closed. Each costs the node a thread.
-const hangingMax = 16
+// unclosedSocketsMax limits the sockets of one app that can't be closed. Each costs the node a thread.
+const unclosedSocketsMax = 16
 
 var errSocketsHang = errors.New("can't close the notify sockets of earlier instances: they have sent file descriptors that block. Restart the node")
 
@@ -43,7 +43,7 @@ func newNotifySocket(closing *atomic.Int32) *notifySocket {
 }
 
 func (n *notifySocket) open(parent string, id identity, showStatus func(string)) (err error) {
-	if n.closing.Load() >= hangingMax {
+	if n.closing.Load() >= unclosedSocketsMax {
 		return errSocketsHang
 	}
 	const pathMax = 103 // longest socket path that works on every OS

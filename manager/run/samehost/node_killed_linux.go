@@ -22,8 +22,8 @@ import (
 //
 //  1. The kernel kills the command's first process: DieWithParent.
 //  2. The warden, a second process of the node, kills all other processes: KillNodeAndApps.
-//  3. If the warden was killed too, the process that waits to become the node's next command
-//     (regent-exec) kills them: KillAppsOfDeadParent.
+//  3. If the warden was killed too, a spare helper process (regent-exec) kills them. The node starts
+//     that helper in advance, to launch the next app: KillAppsOfDeadParent.
 //  4. Another node on the same host kills them: Prover.Prove.
 //  5. The node kills them when it starts again: KillEarlierRuns.
 //

@@ -277,9 +277,9 @@ func (l *loop) startApp(a machine.StartApp) {
 			l.Post(machine.CleanupFailed{Run: a.Run, Error: truncate(err.Error())})
 		}
 		if e := i.Result(); e.Started {
-			l.Post(machine.Exited{Run: a.Run, Normal: e.Normal, Unhealthy: e.Unhealthy, Status: e.Status, Reason: truncate(e.Text())})
+			l.Post(machine.Exited{Run: a.Run, Normal: e.Normal, Unhealthy: e.Unhealthy, Status: e.Status, Cause: e.Cause, Reason: truncate(e.Text())})
 		} else {
-			l.Post(machine.StartFailed{Run: a.Run, NeverReady: e.NeverReady, LastLines: e.LastLines, Status: e.Status, Reason: truncate(e.Text())})
+			l.Post(machine.StartFailed{Run: a.Run, NeverReady: e.NeverReady, LastLines: e.LastLines, Status: e.Status, Cause: e.Cause, Reason: truncate(e.Text())})
 		}
 	})
 }

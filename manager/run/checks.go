@@ -20,6 +20,7 @@ import (
 	"unicode"
 
 	"github.com/regent/regent/policy"
+	"github.com/regent/regent/policy/status"
 )
 
 // Probe makes one attempt of a check. It returns when ctx ends, or earlier. Other nodes show its error,
@@ -118,6 +119,7 @@ func (i *Instance) withChecks(e Result) Result {
 	i.EndChecks()
 	if why, ok := errors.AsType[unhealthy](context.Cause(i.ending)); ok {
 		e.Normal, e.Unhealthy, e.Reason = false, time.Since(why.since), why.Error()+"; "+e.Reason
+		e.Cause.Kind = status.ExitUnhealthy
 	}
 	select {
 	case <-i.started:

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/regent/regent/policy"
+	"github.com/regent/regent/policy/status"
 )
 
 // scriptedProbe returns a probe that takes one result per call from the script: '+' passes, '-' fails,
@@ -60,7 +61,7 @@ func TestWhenHealthChecksEndAnApp(t *testing.T) {
 			defer time.AfterFunc(never*time.Second, i.Stop).Stop()
 			e := i.Result()
 			if time.Since(began) != tt.seconds*time.Second || e.Reason != tt.reason || e.Normal != (tt.reason == "stopped") ||
-				e.Started != (tt.ready != "h") || (e.Unhealthy == 0) != (tt.seconds == never) {
+				e.Started != (tt.ready != "h") || (e.Unhealthy == 0) != (tt.seconds == never) || (e.Cause.Kind == status.ExitUnhealthy) != (e.Unhealthy > 0) {
 				t.Errorf("%s: after %v: %+v", tt.name, time.Since(began), e)
 			}
 		})

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/regent/regent/policy"
+	"github.com/regent/regent/policy/status"
 )
 
 // KillGrace is how long a killed app in Go may take to return. After that, the node ends its own
@@ -158,9 +159,10 @@ func (a *goApp) awaitEnd() Result {
 	select {
 	case <-a.instance.Ending().Done():
 	case err := <-a.result:
-		exit.Reason = EndedAfter(time.Since(began)) + " without an error"
+		ended := status.EndedAfter(time.Since(began))
+		exit.Cause.Kind, exit.Reason = status.ExitReturned, ended+" without an error"
 		if err != nil {
-			exit.Normal, exit.Reason = false, EndedAfter(time.Since(began))+" with an error: "+err.Error()
+			exit.Normal, exit.Cause.Kind, exit.Reason = false, status.ExitError, ended+" with an error: "+err.Error()
 		}
 		a.instance.Stop() // the stop timeout also limits the last two callbacks
 	}

@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/regent/regent/policy"
+	"github.com/regent/regent/policy/status"
 )
 
 // Reasons why an instance ends. An app in Go gets them as the cause of its context.
@@ -47,6 +48,8 @@ type Result struct {
 	Normal bool
 	// Reason is readable text: one line, and after a panic also the stack.
 	Reason string
+	// Cause is the typed form of Reason. The state machine sets NeverReady and CrashLoop in it.
+	Cause status.ExitCause
 	// Status is the exit status of a command that ended by itself, or 128 plus the number of a signal.
 	Status int
 	// LastLines is the end of a command's output, on one line and safe to print. A stop leaves it empty.
@@ -61,17 +64,6 @@ func (e Result) Text() string {
 		return e.Reason
 	}
 	return e.Reason + "; last lines: " + e.LastLines
-}
-
-// EndedAfter returns the first words of the Reason of an app that has ended by itself.
-func EndedAfter(ran time.Duration) string {
-	switch {
-	case ran < time.Second:
-		return fmt.Sprintf("ended after %d ms", ran.Milliseconds())
-	case ran < time.Minute:
-		return fmt.Sprintf("ended after %.1f s", ran.Seconds())
-	}
-	return fmt.Sprintf("ended after %v", ran.Round(time.Second))
 }
 
 // Instance is one run of an app, from the beginning of its start until nothing of it is left. Any

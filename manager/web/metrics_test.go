@@ -143,19 +143,25 @@ func TestEveryDeclaredMetricIsExported(t *testing.T) {
 
 // The metrics need no login.
 func TestLastExitIsExplainedWithoutSecrets(t *testing.T) {
-	for reason, want := range map[string]string{
-		"ended after 44 ms with status 1; last lines: hunter2 | out of memory":           "ended after 44 ms with status 1",
-		"crash loop: health check failed (3 of 3): exit status 1: hunter2; stopped":      "crash loop: health check failed",
-		"ended after 1h2m3s by signal 9 (killed): out of memory (limits.memory is 1M)":   "ended after 1h2m3s by signal 9: out of memory",
-		"ended after 1.5 s with an error: hunter2\xff":                                   "ended after 1.5 s with an error",
-		"ended after 2 ms with status 0. If it went to the background, it may still run": "ended after 2 ms with status 0",
-		"/opt/hunter2: no such file":                                                     "failed",
-		strings.Repeat("crash loop", 100):                                                "crash loop: crash loop: crash loop: crash loop",
+	type cause = status.ExitCause
+	for want, exit := range map[string]status.Exit{
+		"ended after 44 ms with status 1":                           {RanMS: 44, Status: 1, Cause: cause{Kind: status.ExitStatus}},
+		"crash loop: health check failed":                           {Status: -1, Cause: cause{Kind: status.ExitUnhealthy, CrashLoop: true}},
+		"ended after 1h2m3s by signal 9: out of memory":             {RanMS: 3723000, Status: 137, Cause: cause{Kind: status.ExitSignal, OutOfMemory: true}},
+		"ended after 0 ms with status 0: out of memory":             {Status: -1, Cause: cause{Kind: status.ExitStatus, OutOfMemory: true}},
+		"never ready: ended after 1.5 s with an error":              {RanMS: 1500, Status: -1, Cause: cause{Kind: status.ExitError, NeverReady: true}},
+		"ended after 0 ms without an error":                         {Cause: cause{Kind: status.ExitReturned}},
+		"ended after 0 ms with status 0: it went to the background": {Cause: cause{Kind: status.ExitBackground}},
+		"start_timeout":                    {Status: -1, Cause: cause{Kind: status.ExitStartTimeout}},
+		"failed":                           {Status: -1},
+		"ended after 2 ms with status 137": {RanMS: 2, Status: 137},                          // from an older node
+		"crash loop":                       {Cause: cause{Kind: "hunter2", CrashLoop: true}}, // from a newer node
 	} {
-		text := newMetrics().text(t, &machine.Status{Apps: []status.App{{Name: "web", LastExit: &status.Exit{Reason: reason}}}})
+		exit.Reason = "never ready: hunter2; last lines: hunter2 | out of memory"
+		text := newMetrics().text(t, &machine.Status{Apps: []status.App{{Name: "web", LastExit: &exit}}})
 		got := regexp.MustCompile(`regent_app_last_exit_info{.*`).FindAllString(text, -1)
 		if len(got) != 1 || got[0] != `regent_app_last_exit_info{app="web",reason="`+want+`"} 1` || strings.Contains(text, "hunter2") {
-			t.Errorf("%q: %q", reason, got)
+			t.Errorf("got %q, want %q", got, want)
 		}
 	}
 }

@@ -67,11 +67,12 @@ func (m *Machine) countCrash(a *app, e *runEnd) Instant {
 	case e.couldNotStart():
 		m.failedHere(a, e.reason)
 	case a.onCrashLoop() == policy.CrashNextNode:
-		e.followUp, e.reason = tryNextNode, crashLoop+e.reason
+		e.followUp, e.cause.CrashLoop = tryNextNode, true
 		m.failedHere(a, e.reason)
-		m.head(a).kind = failedLoop
+		head := m.head(a)
+		head.kind, head.failed = failedLoop, crashLoop+head.failed
 	case a.Restart.Max > 0:
-		e.reason = crashLoop + e.reason
+		e.cause.CrashLoop = true
 	}
 	return 0
 }
@@ -131,7 +132,7 @@ func (m *Machine) exitNode(a *app, reason string) {
 func (m *Machine) noteExit(a *app, r *run, e runEnd) {
 	if c := &a.crashes; !e.stopped() {
 		c.down, c.upSince = true, 0
-		c.last = status.Exit{Time: m.cfg.Wall(), Epoch: r.claimed, RanMS: cmp.Or(r.goneAt, m.now).Sub(r.began).Milliseconds(), Status: e.status, Reason: e.reason}
+		c.last = status.Exit{Time: m.cfg.Wall(), Epoch: r.claimed, RanMS: cmp.Or(r.goneAt, m.now).Sub(r.began).Milliseconds(), Status: e.status, Reason: e.text(), Cause: e.cause}
 		if e.status == 0 && !e.normal() {
 			c.last.Status = -1
 		}

@@ -5,6 +5,7 @@ import (
 
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/node"
+	"github.com/regent/regent/policy/status"
 )
 
 // Input is an event for the state machine. Applying it updates what the machine knows.
@@ -77,6 +78,7 @@ type (
 	StartFailed struct {
 		Run    InstanceID
 		Status int // as in Exited
+		Cause  status.ExitCause
 		Reason string
 
 		NeverReady bool   // the program ran, but ended before its ready check passed
@@ -89,6 +91,7 @@ type (
 		Run    InstanceID
 		Normal bool
 		Status int // the exit status of a command
+		Cause  status.ExitCause
 		Reason string
 
 		Unhealthy time.Duration // time since the last good health check, if failed checks ended the instance

@@ -68,11 +68,11 @@ func (m *Machine) localEnded(a *app, e *runEnd) {
 	default:
 		a.started = false
 		if e.duringStart() {
-			m.refuseCalls(a, VerbStart, &Refusal{RefuseFailed, e.reason})
+			m.refuseCalls(a, VerbStart, &Refusal{RefuseFailed, e.text()})
 		}
 	}
 	if a.endsNode(*e) {
-		m.exitNode(a, e.reason)
+		m.exitNode(a, e.text())
 	}
 }
 

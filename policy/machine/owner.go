@@ -81,7 +81,7 @@ func (m *Machine) releaseInto(a *app, rec *policy.AppRecord) {
 	rec.High = max(rec.High, m.heardEpoch(a)) // nodes treat an epoch below one they have seen as damage
 	switch {
 	case !end.stopped() && (end.duringStart() || end.followUp == tryNextNode):
-		rec.Error = fmt.Sprintf("%s: %s", m.cfg.Self, end.reason)
+		rec.Error = fmt.Sprintf("%s: %s", m.cfg.Self, end.text())
 		if c.progress != startCompleted {
 			break // the next node inherits this claim's StartType
 		}
@@ -153,11 +153,11 @@ func (m *Machine) markEnded(a *app) {
 	m.write(a, OpMarkEnded, func(rec *policy.AppRecord) {
 		rec.Ended = slices.DeleteFunc(rec.Ended, func(e policy.EndedNode) bool { return !recent(e, now) })
 		rec.Ended = append(rec.Ended, policy.EndedNode{Node: m.cfg.Self, At: now, Failed: end.duringStart()})
-		rec.Error = fmt.Sprintf("%s: %s", m.cfg.Self, end.reason)
+		rec.Error = fmt.Sprintf("%s: %s", m.cfg.Self, end.text())
 		if again {
 			m.releaseInto(a, rec)
 			rec.Want, rec.First, rec.Next = policy.WantStopped, policy.FirstNone, policy.Slot{}
-			rec.Error = fmt.Sprintf("the app ended two nodes within ten minutes; the second was %s: %s", m.cfg.Self, end.reason)
+			rec.Error = fmt.Sprintf("the app ended two nodes within ten minutes; the second was %s: %s", m.cfg.Self, end.text())
 		}
 	})
 }
@@ -166,7 +166,7 @@ func (m *Machine) markEnded(a *app) {
 func (m *Machine) appEndsNode(a *app) {
 	reason := ""
 	if a.claim != nil && a.claim.end != nil {
-		a, reason = cmp.Or(a.claim.end.of, a), a.claim.end.reason
+		a, reason = cmp.Or(a.claim.end.of, a), a.claim.end.text()
 	}
 	m.exitNode(a, reason)
 }

@@ -399,6 +399,9 @@ func TestCrashLoopMovesOrStopsTheApp(t *testing.T) {
 		if !slices.ContainsFunc(r.heartbeat.Apps, func(a AppHeartbeat) bool { return a.Unable == status.StandingFailed }) {
 			t.Errorf("others are not told: %+v", r.heartbeat.Apps)
 		}
+		if !slices.ContainsFunc(r.heartbeat.Apps, func(a AppHeartbeat) bool { return a.Crashes.Last.Cause.CrashLoop }) {
+			t.Errorf("the last exit has no cause: %+v", r.heartbeat.Apps)
+		}
 		r.pass(time.Hour)
 		r.noStart()
 		r.call(VerbStart) // an operator starts the app again

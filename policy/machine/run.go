@@ -7,6 +7,7 @@ import (
 
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/audit"
+	"github.com/regent/regent/policy/status"
 )
 
 // run is one instance of the app on this node. It exists until all its processes are confirmed
@@ -47,7 +48,8 @@ func (r *run) works() bool { return r != nil && r.up && r.goneAt == 0 && r.state
 type runEnd struct {
 	kind      endKind
 	status    int // see status.Exit
-	reason    string
+	cause     status.ExitCause
+	reason    string // without the prefix crashLoop; see text
 	lastLines string // see StartFailed
 	followUp  followUp
 	of        *app // in the claim of a group's first app: the member that really ended; see endGroup
@@ -76,6 +78,14 @@ func (e runEnd) duringStart() bool {
 
 // couldNotStart reports whether the rules for a failed start apply.
 func (e runEnd) couldNotStart() bool { return e.kind == endStartFailed }
+
+// text returns the reason as users see it.
+func (e runEnd) text() string {
+	if e.cause.CrashLoop {
+		return crashLoop + e.reason
+	}
+	return e.reason
+}
 
 func (e *runEnd) markStopped() {
 	if e.duringStart() {
@@ -215,7 +225,8 @@ func (in Started) apply(m *Machine) {
 }
 
 func (in StartFailed) apply(m *Machine) {
-	e := runEnd{kind: endStartFailed, status: in.Status, reason: in.Reason, lastLines: in.LastLines}
+	e := runEnd{kind: endStartFailed, status: in.Status, cause: in.Cause, reason: in.Reason, lastLines: in.LastLines}
+	e.cause.NeverReady = in.NeverReady
 	// An app that exits before its ready check passes is handled like any app that exits, so that adding
 	// a check does not change how it is restarted. Only with Erlang's defaults is this a failed start.
 	if a := m.runs[in.Run]; a != nil && in.NeverReady && !a.hasErlangDefaults() {
@@ -231,7 +242,7 @@ func (in Exited) apply(m *Machine) {
 	if a := m.runs[in.Run]; a != nil {
 		a.crashes.paused += in.Unhealthy // otherwise hangs would never reach the restart limit
 	}
-	e := runEnd{kind: endAbnormal, status: in.Status, reason: in.Reason}
+	e := runEnd{kind: endAbnormal, status: in.Status, cause: in.Cause, reason: in.Reason}
 	if in.Normal {
 		e.kind = endNormal
 	}
@@ -280,11 +291,11 @@ func (m *Machine) runEnded(id InstanceID, e runEnd) {
 	m.noteExit(a, r, e)
 	switch {
 	case e.stopped():
-		m.emitRun(a, r, audit.AppStopped, e.reason)
+		m.emitRun(a, r, audit.AppStopped, e.text())
 	case e.duringStart():
-		m.emitRun(a, r, audit.AppStartFailed, e.reason)
+		m.emitRun(a, r, audit.AppStartFailed, e.text())
 	default:
-		m.emitRun(a, r, audit.AppExited, e.reason)
+		m.emitRun(a, r, audit.AppExited, e.text())
 	}
 }
 

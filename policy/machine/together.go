@@ -235,9 +235,6 @@ func (m *Machine) groupStopIsDue(a *app) bool {
 
 // blame adds a follower's name to a failure reason that is reported for the group's head.
 func (a *app) blame(reason string) string {
-	if rest, loops := strings.CutPrefix(reason, crashLoop); loops {
-		return crashLoop + a.blame(rest)
-	}
 	return strings.TrimSuffix(string(a.App)+": "+reason, ": ")
 }
 

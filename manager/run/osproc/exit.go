@@ -13,20 +13,23 @@ import (
 	"unicode"
 
 	"github.com/regent/regent/manager/run"
+	"github.com/regent/regent/policy/status"
 )
 
 // exitOf describes a command that has ended by itself. The boolean says whether it has left processes
 // behind.
 func (c *child) exitOf(state *os.ProcessState, ran time.Duration, left bool) run.Result {
-	e := run.Result{Started: true, Normal: state.Success(), Status: state.ExitCode()}
+	e := run.Result{Started: true, Normal: state.Success(), Status: state.ExitCode(), Cause: status.ExitCause{Kind: status.ExitStatus}}
 	how := fmt.Sprintf("with status %d", e.Status)
-	if status, ok := state.Sys().(syscall.WaitStatus); ok && status.Signaled() {
-		e.Status, how = 128+int(status.Signal()), fmt.Sprintf("by signal %d (%v)", status.Signal(), status.Signal())
+	if wait, ok := state.Sys().(syscall.WaitStatus); ok && wait.Signaled() {
+		e.Cause.Kind = status.ExitSignal
+		e.Status, how = 128+int(wait.Signal()), fmt.Sprintf("by signal %d (%v)", wait.Signal(), wait.Signal())
 	}
-	e.Reason = run.EndedAfter(ran) + " " + how
+	e.Reason = status.EndedAfter(ran) + " " + how
 	switch {
 	case c.limiter.OutOfMemory(): // Limits.explain adds the cause
 	case e.Normal && left:
+		e.Cause.Kind = status.ExitBackground
 		e.Reason += ": it went to the background, so the node killed the rest of it. Make the program stay in the foreground"
 	case e.Normal && c.group.Cgroup == "" && ran < time.Second: // only a cgroup shows a daemon that has left its group
 		e.Reason += ". If it went to the background, it may still run: end it, and make the program stay in the foreground"

@@ -70,7 +70,7 @@ func (c *child) watchLimits() {
 // because a script may ignore that its child was killed.
 func (l Limits) explain(c *child, exit run.Result) run.Result {
 	if c.limiter.OutOfMemory() {
-		exit.Normal = false
+		exit.Normal, exit.Cause.OutOfMemory = false, true
 		exit.Reason += fmt.Sprintf(": out of memory (limits.memory is %v)", l.Memory)
 	}
 	return exit

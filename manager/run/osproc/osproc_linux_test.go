@@ -24,6 +24,7 @@ import (
 	"github.com/regent/regent/manager/run"
 	"github.com/regent/regent/manager/run/samehost"
 	"github.com/regent/regent/policy"
+	"github.com/regent/regent/policy/status"
 )
 
 func TestCommandSeesOnlyItsOwnEnvironment(t *testing.T) {
@@ -49,14 +50,14 @@ func TestCommandSeesOnlyItsOwnEnvironment(t *testing.T) {
 
 func TestExitOfTheCommandIsReported(t *testing.T) {
 	for script, want := range map[string]run.Result{
-		"exit 0":      {Started: true, Normal: true, Reason: "s with status 0"},
-		"exit 3":      {Started: true, Reason: "s with status 3"},
-		"kill -9 $$":  {Started: true, Reason: "s by signal 9 (killed)"},
-		"kill -15 $$": {Started: true, Reason: "s by signal 15 (terminated)"},
+		"exit 0":      {Started: true, Normal: true, Cause: status.ExitCause{Kind: status.ExitStatus}, Reason: "s with status 0"},
+		"exit 3":      {Started: true, Cause: status.ExitCause{Kind: status.ExitStatus}, Reason: "s with status 3"},
+		"kill -9 $$":  {Started: true, Cause: status.ExitCause{Kind: status.ExitSignal}, Reason: "s by signal 9 (killed)"},
+		"kill -15 $$": {Started: true, Cause: status.ExitCause{Kind: status.ExitSignal}, Reason: "s by signal 15 (terminated)"},
 	} {
 		r := shell(script)
 		e := r.run(t).Result()
-		if e.Started != want.Started || e.Normal != want.Normal || !strings.Contains(e.Reason, want.Reason) || e.Err != nil {
+		if e.Started != want.Started || e.Normal != want.Normal || e.Cause != want.Cause || !strings.Contains(e.Reason, want.Reason) || e.Err != nil {
 			t.Errorf("%s: exit %+v", script, e)
 		}
 		if len(r.groups.all) != 1 || !r.groups.empty() {

@@ -42,7 +42,7 @@ var (
 
 	ErrNewer    = errors.New(policy.ByNewer)
 	ErrRejected = errors.New("refused by JetStream")
-	ErrNoRecord = errors.New("the write has no record for its key")
+	ErrNoRecord = errors.New("the record to write is missing or does not match its key")
 
 	errNotFound = errors.New("not found")
 	errInUse    = errors.New("stream name already in use")

@@ -157,7 +157,7 @@ func (all Logins) Add(l Login, s Servers, now time.Time) (Logins, error) {
 		case i >= 0:
 			next = slices.Delete(next, i, i+1)
 		case s.External:
-			return nil, fmt.Errorf("%w: it can keep %d. Revoke one that nobody needs. Run: regent cookie revoke NAME", ErrTooMany, loginsMax)
+			return nil, fmt.Errorf("%w: the limit is %d. Revoke one that nobody needs. Run: regent cookie revoke NAME", ErrTooMany, loginsMax)
 		default:
 			return nil, fmt.Errorf("%w: the limit is %d, and revoked logins count until they expire. Wait until one expires, or replace the cookie, which ends all logins. Run: regent cookie rotate", ErrTooMany, loginsMax)
 		}

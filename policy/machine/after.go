@@ -37,7 +37,7 @@ func (m *Machine) awaitedApp(a *app) *app {
 		if len(s.RunningOn) == 0 { // one good copy of a local app is enough
 			m.showStuck(b, &s)
 		}
-		stays := func(n node.Name) bool { return n != "" && !m.groupStopsOn(b, n) }
+		stays := func(n node.Name) bool { return n != "" && !m.groupIsStoppingOn(b, n) }
 		if s.State != status.AppRunning || m.appStatus(m.head(b)).Next != "" || !slices.ContainsFunc(append(s.RunningOn, s.Node), stays) {
 			return b
 		}
@@ -45,12 +45,12 @@ func (m *Machine) awaitedApp(a *app) *app {
 	return nil
 }
 
-// groupStopsOn reports whether node n is stopping the app, or another member of the app's group.
-func (m *Machine) groupStopsOn(a *app, n node.Name) bool {
-	return slices.ContainsFunc(m.groupOrSelf(a), func(b *app) bool { return m.stopsOn(b, n) })
+// groupIsStoppingOn reports whether node n is stopping the app, or another member of the app's group.
+func (m *Machine) groupIsStoppingOn(a *app, n node.Name) bool {
+	return slices.ContainsFunc(m.groupOrSelf(a), func(b *app) bool { return m.isStoppingOn(b, n) })
 }
 
-func (m *Machine) stopsOn(a *app, n node.Name) bool {
+func (m *Machine) isStoppingOn(a *app, n node.Name) bool {
 	if n == m.cfg.Self {
 		return a.run != nil && a.run.stopping()
 	}

@@ -166,7 +166,7 @@ func (m *Machine) appHeartbeats() []AppHeartbeat {
 		}
 		ab.Running = a.Spec == nil && a.run != nil && (a.run.up || !a.started || a.pending != nil)
 		ab.Unready, ab.Condition = a.readiness()
-		ab.Ending = m.stopsOn(a, m.cfg.Self)
+		ab.Ending = m.isStoppingOn(a, m.cfg.Self)
 		if a.Spec != nil && a.run != nil {
 			ab.Run = a.run.claimed
 			if a.run.epoch != ab.Run {

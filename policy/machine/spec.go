@@ -178,8 +178,8 @@ func (m *Machine) writeOwnSpec() {
 	m.put(&m.spec.record, OpSpec, policy.Record{Config: &own}, m.spec.rev)
 }
 
-// repairSpec rewrites a damaged or deleted specification record. A node that has never used the record
-// does so only if no node that has used it is up.
+// repairSpec rewrites a damaged or deleted specification record. If this node has never adopted the
+// record, it leaves the repair to any live node that has.
 func (m *Machine) repairSpec() {
 	others := m.anyMember(func(mb *member) bool { return mb.canOwn() && (!mb.known || mb.heartbeat.Spec > 0) })
 	if m.active() && (m.spec.adopted > 0 || !others) {

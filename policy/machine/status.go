@@ -345,7 +345,7 @@ func (m *Machine) ownedState(a *app) status.AppState {
 	mine, owner := m.owns(a), m.member(a.rec.Owner.Node)
 	crashed := mine && a.run == nil || !mine && owner.known && owner.apps[a.App].Run == 0 // the app will start again
 	switch {
-	case m.stopsOn(a, a.rec.Owner.Node), a.startedAgain():
+	case m.isStoppingOn(a, a.rec.Owner.Node), a.startedAgain():
 		return status.AppStopping
 	case a.rec.Phase == policy.PhaseStarting, crashed:
 		return status.AppStarting

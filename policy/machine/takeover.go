@@ -164,9 +164,10 @@ func (a *app) respecified() bool { return a.rec.Spec != "" && a.rec.Spec != a.Sp
 // new session, or the app was started or permitted here.
 func (m *Machine) hasReturned(a *app) bool { return a.noTakeoverIn != m.session.id }
 
-// expireReturn makes hasReturned false after equalsWait, if this node came back but did not get the app.
-// Otherwise this node would take the app over much later, when the best node goes down. The wait
-// gives nodes of equal priority time to divide the apps among themselves.
+// expireReturn limits how long a node that has come back may take the app over. If the node is not
+// chosen within equalsWait, hasReturned becomes false. Without this limit, the node would take the app
+// over much later, when the best node goes down. The wait gives nodes of equal priority time to divide
+// the apps among themselves.
 func (m *Machine) expireReturn(a *app, wants bool) {
 	if wants || !a.respecified() || !m.hasReturned(a) || !m.candidate(a, m.cfg.Self) {
 		a.passedOver = 0

@@ -71,7 +71,7 @@ func Start(o Options) (*Client, error) {
 		o.Groups.MarkLocalApps()
 		watchdog = startFeeder(device)
 		watchdog.feedUntil(0)
-		o.Log.Info("watchdog", "device", o.Node.Watchdog)
+		o.Log.Info("the watchdog is on", "device", o.Node.Watchdog)
 	}
 	if o.Node.Cgroup, err = samehost.CreateCgroup(o.Node.Process); err != nil {
 		o.Log.Info(withoutCgroup, "cause", err)

@@ -577,6 +577,27 @@ var packageTeeth = []tooth{
 	{name: "failed start: the node is waited for, for ever", pkg: "tests/machinetest", by: "TestWaitForANodeWhoseStartFailedEnds", edits: []edit{
 		{inMachine + "placement.go", "!undone && !m.failedOn(a, n) ||", "true ||"},
 	}},
+	{name: "starts: an exit before ready makes a later start hang", pkg: "tests/machinetest", by: "TestLateStartDoesNotWaitAfterAnEarlyExit", edits: []edit{
+		{inMachine + "placement.go", "last.Crashes.Down && !last.Started", "false && last.Started"},
+	}},
+	{name: "starts: a failed first start makes a later start hang", pkg: "tests/machinetest", by: "TestLateStartDoesNotWaitForAnUndoneStart", edits: []edit{
+		{inMachine + "placement.go", "return !undone && ", "return (!undone || true) && "},
+	}},
+	{name: "starts: a failed first start shows as stopped", pkg: "tests/machinetest", by: "TestFailedFirstStartShowsAsFailedUntilAReset", edits: []edit{
+		{inMachine + "crashstatus.go", "m.startUndoneOn(a, s.LastExit.Node)", "false"},
+	}},
+	{name: "groups: a start is lost while an ended group still stops", pkg: "tests/machinetest", by: "TestEndOfAGroupCountsBeforeAllMembersHaveStopped", edits: []edit{
+		{inMachine + "owner.go", "case m.groupStopIsDue(a):", "case false:"},
+	}},
+	{name: "groups: a stopped member starts its new group", pkg: "tests/machinetest", by: "TestNewGroupStaysStopped", edits: []edit{
+		{inMachine + "together.go", "head != a && a.started && a.boot", "head != a && a.boot"},
+	}},
+	{name: "groups: a new group runs where a member is forbidden", pkg: "tests/machinetest", by: "TestNewGroupAvoidsANodeWhereAMemberIsForbidden", edits: []edit{
+		{inMachine + "permit.go", "\t\tm.forbidGroup(a)\n", ""},
+	}},
+	{name: "groups: a member that stops slowly hides a crash loop", pkg: "tests/machinetest", by: "TestSlowStopOfALaterMemberHidesNoCrashLoop", edits: []edit{
+		{inMachine + "run.go", "c.state == claimRestarting && m.group(a) != nil", "false"},
+	}},
 	{name: "failed start: a node without the program takes over", pkg: "tests/machinetest", by: "TestNodeWithoutTheProgramTakesNothingOver", edits: []edit{
 		{inMachine + "able.go", "a.Broken != \"\"", "false"},
 	}},

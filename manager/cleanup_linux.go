@@ -20,7 +20,8 @@ func newCleanup(cfg *config.Config, app config.App, groupsFile string, inGo bool
 	c.Output, c.Order.InNode = output, inGo
 	group := cfg.Together(app.Name)
 	c.Order.After = group[slices.Index(group, app.Name)+1:]
-	c.Order.Wait = policy.NewLease(0, 0).Kill + cfg.CleanupTime(c.Order.After...)
+	lease := policy.NewLease(0, 0)
+	c.Order.Wait = lease.Late + lease.Kill + cfg.CleanupTime(c.Order.After...)
 	if err := c.Failure(); err != nil {
 		return c, err.Error()
 	}

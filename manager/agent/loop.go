@@ -269,7 +269,12 @@ func (l *loop) startApp(a machine.StartApp) {
 	}
 	l.workers.Go(func() { l.reportStuck(a, i) })
 	if l.Cleanups[a.App] != nil {
-		l.workers.Go(func() { <-i.Gone(); l.Post(machine.CleanupBegun{Run: a.Run}) })
+		l.workers.Go(func() {
+			<-i.Gone()
+			l.Post(machine.CleanupBegun{Run: a.Run})
+			<-i.Detached()
+			l.Post(machine.CleanupDetached{Run: a.Run})
+		})
 	}
 	l.workers.Go(func() {
 		l.follow(a.Run, i)

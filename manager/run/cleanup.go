@@ -21,6 +21,12 @@ func (i *Instance) ArrangeCleanup(c Cleanup, s Start) (err error) {
 // Gone is closed when the app has ended, before its cleanup.
 func (i *Instance) Gone() <-chan struct{} { return i.gone }
 
+// Detached is closed when the cleanup no longer needs this process, at the latest with Done.
+func (i *Instance) Detached() <-chan struct{} { return i.detached }
+
+// MarkDetached closes Detached. A Cleanup calls it when another process has taken over the work.
+func (i *Instance) MarkDetached() { i.detach.Do(func() { close(i.detached) }) }
+
 // HoldCleanup delays the instance's cleanup until AllowCleanup or Kill is called.
 func (i *Instance) HoldCleanup() { i.held.Store(true) }
 
@@ -36,5 +42,6 @@ func (i *Instance) finish() {
 		}
 		i.exit.CleanupErr = i.cleanUp()
 	}
+	i.MarkDetached()
 	close(i.done)
 }

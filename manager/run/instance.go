@@ -88,6 +88,9 @@ type Instance struct {
 	allowed chan struct{}
 	allow   sync.Once
 
+	detached chan struct{}
+	detach   sync.Once
+
 	ending context.Context // ends with the first Stop or Kill
 	end    context.CancelCauseFunc
 
@@ -156,7 +159,7 @@ func fenced(cause error) error {
 // Launch makes an instance and calls runApp in a new goroutine. runApp returns when everything of
 // the app is gone: with an error if the start has failed, otherwise with the app's Result.
 func Launch(stopTimeout time.Duration, runApp func(*Instance) (Result, error)) *Instance {
-	i := &Instance{started: make(chan struct{}), gone: make(chan struct{}), done: make(chan struct{})}
+	i := &Instance{started: make(chan struct{}), gone: make(chan struct{}), detached: make(chan struct{}), done: make(chan struct{})}
 	i.stuck, i.allowed = make(chan int, 1), make(chan struct{})
 	i.executed, i.conditions = make(chan struct{}), make(chan policy.Condition, 1)
 	i.ending, i.end = context.WithCancelCause(context.Background())

@@ -19,6 +19,10 @@ type (
 	// StartApp.HoldCleanup.
 	CleanupBegun struct{ Run InstanceID }
 
+	// CleanupDetached follows CleanupBegun. It says that the cleanup now runs to its end, even if this
+	// process hangs or dies.
+	CleanupDetached struct{ Run InstanceID }
+
 	// CleanupFailed comes just before the Exited or StartFailed of a run.
 	CleanupFailed struct {
 		Run   InstanceID
@@ -48,7 +52,6 @@ const (
 
 func (in CleanupBegun) apply(m *Machine) {
 	if a := m.runs[in.Run]; a != nil && a.run.goneAt == 0 {
-		m.noteGone(a)
 		a.run.goneAt = m.now
 		if !a.run.stopping() {
 			m.markChanged()
@@ -56,25 +59,16 @@ func (in CleanupBegun) apply(m *Machine) {
 	}
 }
 
-// noteGone notes for KillDeadline that the processes of the app's run have ended.
-func (m *Machine) noteGone(a *app) {
-	if a.Spec != nil && a.run.goneAt == 0 {
-		m.past.goneAt = m.now
+func (in CleanupDetached) apply(m *Machine) {
+	if a := m.runs[in.Run]; a != nil {
+		a.run.detached = true
 	}
 }
 
-// onlyCleanupsLeft reports whether this node has lost its session, and waits only for cleanups.
+// onlyCleanupsLeft reports whether this node has lost its session, and waits only for detached cleanups.
 func (m *Machine) onlyCleanupsLeft() bool {
-	alive := func(a *app) bool { return a.Spec != nil && a.run != nil && a.run.goneAt == 0 }
-	return m.session.id == "" && m.anyDistributedRuns() && !slices.ContainsFunc(m.apps, alive)
-}
-
-// nextKillDeadlineStep returns when a node that cleans up must move its KillDeadline again.
-func (m *Machine) nextKillDeadlineStep() Instant {
-	if !m.onlyCleanupsLeft() {
-		return never
-	}
-	return m.now.Add(m.cfg.Lease.Kill / 10)
+	needsNode := func(a *app) bool { return a.Spec != nil && a.run != nil && !a.run.detached }
+	return m.session.id == "" && !slices.ContainsFunc(m.apps, needsNode)
 }
 
 func (in CleanupFailed) apply(m *Machine) {

@@ -61,11 +61,11 @@ func TestLeaseLeavesTimeForCleanups(t *testing.T) {
 		t.Errorf("the warden has only %v", left)
 	}
 	r.fenceNow()
-	r.step(CleanupBegun{Run: r.killed()})
-	for end := r.now.Add(time.Second); r.now < end; r.jump(r.m.Wake().Sub(r.now)) {
-		if killDeadline := r.m.KillDeadline(); killDeadline < r.m.Wake().Add(r.lease().Kill) || killDeadline > r.now.Add(r.lease().Late+r.lease().Kill) {
-			t.Fatalf("the node has %v, and wakes in %v", killDeadline.Sub(r.now), r.m.Wake().Sub(r.now))
-		}
+	run := r.killed()
+	r.step(CleanupBegun{Run: run})
+	r.step(CleanupDetached{Run: run})
+	if left := r.m.KillDeadline().Sub(r.now); left < time.Second+r.lease().Kill {
+		t.Errorf("the node has only %v", left)
 	}
 	if r.jump(time.Second); r.m.KillDeadline() > expires {
 		t.Errorf("the node outlives its lease by %v", r.m.KillDeadline().Sub(expires))
@@ -85,17 +85,17 @@ func TestNodeGetsNoTimeForACleanupThatHasNotBegun(t *testing.T) {
 	}
 }
 
-// The time for killing is not time for cleanups. If the node hangs after a slow kill, the warden still
-// needs all the time for the cleanups.
-func TestSlowKillLeavesTheTimeForCleanups(t *testing.T) {
+// A node starts no cleanup while it hangs. So the warden still needs all the time for the cleanups.
+func TestShortHangsLeaveTheTimeForCleanups(t *testing.T) {
 	r := newRig(t, manualRenew, config(func(c *Config) { c.Lease = c.Lease.WithCleanup(time.Second) }))
 	r.owns()
 	expires := r.m.session.acked.Add(r.lease().TTL)
 	r.fenceNow()
-	run := r.killed()
-	r.jump(r.lease().Kill)
-	r.step(CleanupBegun{Run: run})
-	if left := expires.Sub(r.m.KillDeadline()); left < time.Second {
-		t.Errorf("the warden has only %v", left)
+	r.step(CleanupBegun{Run: r.killed()})
+	for hang := range 2 {
+		r.jump(r.lease().Late)
+		if left := expires.Sub(r.m.KillDeadline()); left < time.Second {
+			t.Errorf("after hang %d the warden has only %v", hang+1, left)
+		}
 	}
 }

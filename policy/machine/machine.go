@@ -202,7 +202,7 @@ func (m *Machine) Wake() Instant {
 	if m.dirty {
 		return m.now
 	}
-	return min(m.wakeAt, m.heartbeat.wake(), m.leaseEnds(), m.nextKillDeadlineStep())
+	return min(m.wakeAt, m.heartbeat.wake(), m.leaseEnds())
 }
 
 // Decided changes whenever the Status may have changed.

@@ -22,6 +22,7 @@ type run struct {
 	up      bool // the start is complete; may become true in any runState
 
 	goneAt    Instant // since when only its cleanup is left; 0: its processes may be alive
+	detached  bool    // its cleanup no longer needs this process
 	stuckPID  int     // a process that survives SIGKILL; 0: none
 	condition policy.Condition
 }
@@ -245,7 +246,6 @@ func (m *Machine) runEnded(id InstanceID, e runEnd) {
 		return
 	}
 	delete(m.runs, id)
-	m.noteGone(a)
 	r := a.run
 	groupStops := m.groupStopReason(a) != ""
 	pauses := !groupStops && (r.state == runPausing || r.state < runPausing && m.missingMember(a) != nil)

@@ -30,7 +30,6 @@ type pastSessions struct {
 	writes   uint64  // counts the writes of the session record
 	fenced   bool    // this process has lost a session
 	deadline Instant // when the apps of the latest session must be gone
-	goneAt   Instant // the last time that the processes of a distributed app ended
 }
 
 func (s *session) valid(now Instant) bool { return s.id != "" && now < s.deadline }

@@ -73,15 +73,14 @@ func (m *Machine) dropClaims(why string) {
 // That is the deadline plus Lease.Late, and plus Lease.Kill if the node is already killing them. It
 // returns 0 if no distributed app runs.
 //
-// Once only cleanups are left, the result moves forward with the clock, by at most Lease.Cleanup. That
-// time is not granted at once: if the node hangs, its warden needs the rest to run the cleanups itself.
+// Lease.Cleanup is added only when all cleanups are detached. If the node hangs before that, its warden
+// needs this time to run the cleanups itself.
 func (m *Machine) KillDeadline() Instant {
 	switch {
 	case m.past.deadline == 0 || !m.anyDistributedRuns():
 		return 0
 	case m.onlyCleanupsLeft():
-		used := min(max(m.now.Sub(max(m.past.deadline, m.past.goneAt)), 0), m.cfg.Lease.Cleanup)
-		return m.past.deadline.Add(m.cfg.Lease.Late + m.cfg.Lease.Kill + used)
+		return m.past.deadline.Add(m.cfg.Lease.Late + m.cfg.Lease.Kill + m.cfg.Lease.Cleanup)
 	case m.session.id == "":
 		return m.past.deadline.Add(m.cfg.Lease.Late + m.cfg.Lease.Kill)
 	}

@@ -232,6 +232,7 @@ func (w *World) killApp(a *simNode, id machine.InstanceID) {
 	w.plan(r, min(w.killTime(r), r.left(w.now)), endKilled)
 	if a.lease.Cleanup > 0 {
 		w.tell(a, a.lease.Kill/4, machine.CleanupBegun{Run: id})
+		w.tell(a, a.lease.Kill/2, machine.CleanupDetached{Run: id})
 	}
 }
 

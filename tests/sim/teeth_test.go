@@ -387,7 +387,7 @@ var packageTeeth = []tooth{
 		{fileState, "err = file.Sync()", "err = nil"},
 	}},
 	{name: "a node uses the time for cleanups while its apps live", pkg: "policy/machine", by: "TestNodeGetsNoTimeForACleanupThatHasNotBegun", edits: []edit{
-		{inMachine + "cleanup.go", " && a.run.goneAt == 0 }", " && false }"},
+		{inMachine + "cleanup.go", " && !a.run.detached }", " && false }"},
 	}},
 	{name: "the lease has no time for the cleanup", pkg: "policy/machine", by: "TestLeaseLeavesTimeForCleanups", edits: []edit{
 		{"policy/lease.go", " - l.Late - l.Cleanup", " - l.Late"},
@@ -414,8 +414,11 @@ var packageTeeth = []tooth{
 		{inMachine + "spec.go", " || a.Spec != nil && !m.ownsByClaim(a)", ""},
 		{inMachine + "spec.go", "!s.newer && ", ""},
 	}},
-	{name: "package machine: the time for killing counts as time for cleanups", pkg: "policy/machine", by: "TestSlowKillLeavesTheTimeForCleanups", edits: []edit{
-		{inMachine + "storeloss.go", "max(m.past.deadline, m.past.goneAt)", "m.past.deadline"},
+	{name: "cleanups: a hang counts as time for cleanups", pkg: "policy/machine", by: "TestShortHangsLeaveTheTimeForCleanups", edits: []edit{
+		{inMachine + "cleanup.go", "!a.run.detached", "a.run.goneAt == 0"},
+	}},
+	{name: "cleanups: a member's cleanup waits for its turn inside the node", pkg: "manager/run/osproc", by: "TestCleanupIsDetachedBeforeItsTurn", edits: []edit{
+		{"manager/run/osproc/cleanup_linux.go", "options.GroupsFile = c.GroupsFile", "samehost.AwaitEnd(c.GroupsFile, c.Order.After, c.Order.Wait)"},
 	}},
 	{name: "package machine: an alarm for a later claim", pkg: "policy/machine", by: "TestNoAlarmForALaterClaim", edits: []edit{
 		{inMachine + "alarm.go", "case ab.Run >= rec.Owner.Epoch:", "case ab.Run > rec.High:"},

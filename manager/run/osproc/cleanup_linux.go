@@ -113,13 +113,17 @@ func (c *Cleanup) Arrange(i *run.Instance, s run.Start) (func() error, error) {
 }
 
 func (c *Cleanup) runAfter(i *run.Instance, s run.Start) error {
-	if errors.Is(i.Killed(), run.ErrFenced) { // the apps of a group stop in order, but are killed all at once
-		samehost.AwaitEnd(c.GroupsFile, c.Order.After, c.Order.Wait)
+	options, limit := samehost.CleanupOptions{Started: i.MarkDetached, Output: c.Output}, c.Timeout+2*filesMax
+	// The apps of a group stop in order, but are killed all at once. Then regent-cleanup waits for its
+	// turn itself, so that a hang of this process can't delay the next cleanup.
+	if errors.Is(i.Killed(), run.ErrFenced) && len(c.Order.After) > 0 {
+		options.GroupsFile = c.GroupsFile
+		limit += c.Order.Wait
 	}
-	return samehost.AwaitDisk(c.Timeout+2*filesMax, func() error { return c.run(s) })
+	return samehost.AwaitDisk(limit, func() error { return c.run(s, options) })
 }
 
-func (c *Cleanup) run(s run.Start) error {
+func (c *Cleanup) run(s run.Start, options samehost.CleanupOptions) error {
 	c.saving.Lock() // no instance may start while an abandoned cleanup can still run
 	defer c.saving.Unlock()
 	c.earlier.Start = s
@@ -128,7 +132,7 @@ func (c *Cleanup) run(s run.Start) error {
 			return err
 		}
 	}
-	return c.file().Run(c.Output)
+	return c.file().Run(options)
 }
 
 // Retry implements run.Cleanup. It uses the current configuration, because the operator may have fixed
@@ -151,7 +155,7 @@ func (c *Cleanup) Retry() error {
 	if err := c.save(job.Start); err != nil {
 		return err
 	}
-	return c.file().Run(c.Output)
+	return c.file().Run(samehost.CleanupOptions{Output: c.Output})
 }
 
 // cleanupMain is the main function of the process regent-cleanup.
@@ -165,7 +169,12 @@ func cleanupMain() {
 		err = fmt.Errorf("its file is damaged: %w", err)
 	} else {
 		timer, _ := samehost.NewKillTimer()
-		_ = timer.Arm(samehost.Boottime() + job.Timeout + filesMax) // frees the lock if this process hangs
+		// The timer frees the lock if this process hangs.
+		if groupsFile := os.Getenv(samehost.CleanupGroupsVariable); groupsFile != "" {
+			_ = timer.Arm(samehost.Boottime() + job.Wait + filesMax)
+			samehost.AwaitEnd(groupsFile, job.After, job.Wait)
+		}
+		_ = timer.Arm(samehost.Boottime() + job.Timeout + filesMax)
 		adoptOrphans()
 		err = job.run()
 	}

@@ -119,7 +119,7 @@ func TestCleanupDoesNotWaitForAStuckNode(t *testing.T) {
 func TestRetryAfterALateSuccessKnowsTheInstance(t *testing.T) {
 	t.Parallel()
 	c := pendingCleanup(t, "0 0", "", samehost.CleanupOrder{})
-	if err := c.run(run.Start{App: c.App, Node: "n1@a", Epoch: 7}); err != nil {
+	if err := c.run(run.Start{App: c.App, Node: "n1@a", Epoch: 7}, samehost.CleanupOptions{}); err != nil {
 		t.Fatal(err)
 	}
 	c.Command.Args = []string{"sh", "-c", `test "$REGENT_NODE $REGENT_EPOCH" = "n1@a 7"`}
@@ -153,5 +153,31 @@ func TestCleanupFileThatIsWrittenTooLateIsRemoved(t *testing.T) {
 	defer c.saving.Unlock()
 	if c.file().Exists() {
 		t.Error("a cleanup is pending for an instance that never ran")
+	}
+}
+
+// After a kill, a hang of the node between two cleanups of a group must not delay the second cleanup.
+func TestCleanupIsDetachedBeforeItsTurn(t *testing.T) {
+	t.Parallel()
+	_, later, endLater := idleProcess(t)
+	c := pendingCleanup(t, "0 0", "+ "+later+" later\n", samehost.CleanupOrder{After: []policy.App{"later"}, Wait: time.Minute})
+	r := shell("exec sleep 1000")
+	r.Cleanup = c
+	i := r.Start(run.Start{App: c.App})
+	<-i.Started()
+	i.Kill(nil)
+	select {
+	case <-i.Detached():
+	case <-time.After(10 * time.Second):
+		t.Error("the cleanup still needs the node")
+	}
+	select {
+	case <-i.Done():
+		t.Error("the cleanup did not wait for the later member")
+	case <-time.After(300 * time.Millisecond):
+	}
+	endLater()
+	if err := i.Result().CleanupErr; err != nil || c.file().Exists() {
+		t.Errorf("pending = %v, failure = %v", c.file().Exists(), err)
 	}
 }

@@ -33,10 +33,12 @@ import (
 // ends. At the end regent-cleanup removes the file, or renames it to failed.APP and appends the error.
 
 // CleanupProcess is the name of the process that runs a cleanup. The environment variable
-// CleanupVariable gives it the path of the cleanup file.
+// CleanupVariable gives it the path of the cleanup file, and CleanupGroupsVariable gives it
+// CleanupOptions.GroupsFile.
 const (
-	CleanupProcess  = "regent-cleanup"
-	CleanupVariable = "REGENT_CLEANUP_FILE"
+	CleanupProcess        = "regent-cleanup"
+	CleanupVariable       = "REGENT_CLEANUP_FILE"
+	CleanupGroupsVariable = "REGENT_CLEANUP_GROUPS"
 
 	failedRun = "failed"
 )
@@ -101,9 +103,16 @@ func (f CleanupFile) Finish(failure error) error {
 	return os.Rename(string(f), string(f.Failed()))
 }
 
+// CleanupOptions are the options of CleanupFile.Run. Each field may be empty.
+type CleanupOptions struct {
+	GroupsFile string            // if set, regent-cleanup first waits for the apps in CleanupOrder.After
+	Started    func()            // called when regent-cleanup has started
+	Output     func(line string) // gets each line that the command has printed
+}
+
 // Run runs a pending cleanup, or waits for the process that runs it already. It returns the failure.
-// If this call runs the cleanup, output() then gets each line that the command has printed.
-func (f CleanupFile) Run(output func(line string)) error {
+// The options apply only if this call runs the cleanup.
+func (f CleanupFile) Run(options CleanupOptions) error {
 	file, err := private.Open(string(f))
 	if err == nil {
 		defer func() { _ = file.Close() }()
@@ -112,7 +121,7 @@ func (f CleanupFile) Run(output func(line string)) error {
 		}
 	}
 	if err == nil && f.Exists() {
-		err = f.runProcess(file, output)
+		err = f.runProcess(file, options)
 	}
 	if f.Exists() {
 		err = cmp.Or(err, errors.New(CleanupProcess+" ended without a result"))
@@ -122,18 +131,22 @@ func (f CleanupFile) Run(output func(line string)) error {
 }
 
 // runProcess runs regent-cleanup, which inherits the locked file as its standard input.
-func (f CleanupFile) runProcess(locked *os.File, output func(line string)) error {
+func (f CleanupFile) runProcess(locked *os.File, options CleanupOptions) error {
+	env := []string{CleanupVariable + "=" + string(f), CleanupGroupsVariable + "=" + options.GroupsFile}
 	process, _, socket, err := Reexec(CleanupProcess, os.ProcAttr{
-		Dir: "/", Env: []string{CleanupVariable + "=" + string(f)}, Files: []*os.File{locked, nil, nil}, Sys: &syscall.SysProcAttr{},
+		Dir: "/", Env: env, Files: []*os.File{locked, nil, nil}, Sys: &syscall.SysProcAttr{},
 	})
 	if err != nil {
 		return err
 	}
 	defer func() { _ = socket.Close() }()
+	if options.Started != nil {
+		options.Started()
+	}
 	_, err = process.Wait()
 	_ = unix.Shutdown(int(socket.Fd()), unix.SHUT_RD) // another process may have inherited the other end
-	for lines := bufio.NewScanner(socket); lines.Scan(); {
-		output(lines.Text())
+	for lines := bufio.NewScanner(socket); options.Output != nil && lines.Scan(); {
+		options.Output(lines.Text())
 	}
 	return err
 }
@@ -273,7 +286,7 @@ func FinishEarlierCleanup(groupsFile string, app policy.App, job any) error {
 			if left := f.living(app); len(left) > 0 {
 				return fmt.Errorf("process %d is left from before the restart of this node, and survives SIGKILL", left[0].Survivor())
 			}
-			_ = file.Run(func(string) {}) // CleanupFile.Failure has the result
+			_ = file.Run(CleanupOptions{}) // CleanupFile.Failure has the result
 		}
 	}
 	return nil
@@ -306,7 +319,7 @@ func runCleanups(groupsFile string, files []CleanupFile, log *slog.Logger, await
 				return
 			}
 			var lines []string // one entry in the log is enough
-			err := f.Run(func(line string) { lines = append(lines, line) })
+			err := f.Run(CleanupOptions{Output: func(line string) { lines = append(lines, line) }})
 			if err != nil {
 				log.Error("the cleanup has failed", "app", string(f.app()), "err", err)
 			} else {

@@ -1,8 +1,9 @@
 // Package cleanup models a node that loses its lease while it runs a group of three apps.
 //
-// Time 0 is the node's deadline. The node kills all members at once, and runs their cleanups one after
-// the other, in reverse order. Meanwhile it moves its kill deadline step by step (Machine.KillDeadline).
-// If the node hangs until that deadline, the warden kills the node and runs the remaining cleanups.
+// Time 0 is the node's deadline. The node kills all members at once, and starts a process for each
+// cleanup. These detached cleanups run one after the other, in reverse order, and don't need the node.
+// When all cleanups are detached, the node moves its kill deadline (Machine.KillDeadline).
+// If the node hangs until that deadline, the warden kills the node and starts the remaining cleanups.
 // All cleanups must end before the lease does.
 //
 // Killing the node and starting a cleanup take no time here.
@@ -20,8 +21,8 @@ type Flaw string
 // The flaws that the model must detect.
 const (
 	LongestOnly  Flaw = "the lease has time only for the longest cleanup"
-	AllAtOnce    Flaw = "the node gets all the time for cleanups at once"
-	FromDeadline Flaw = "the time for killing counts as time for cleanups"
+	MovesEarly   Flaw = "the kill deadline moves before the cleanups are detached"
+	NodeOrders   Flaw = "the node starts each cleanup in its turn, and moves the kill deadline with the clock"
 	NeverMoves   Flaw = "the kill deadline does not move"
 	DiesWithNode Flaw = "a cleanup dies with the node, and the warden repeats it"
 )
@@ -56,6 +57,7 @@ const (
 	running memberState = iota
 	killed
 	gone
+	detached // the cleanup waits for its turn
 	cleaning
 	clean
 )
@@ -69,7 +71,7 @@ type State struct {
 	hung         int // how often the node has hung
 	member       [members]memberState
 	limit        [members]int // when the member's state killed or cleaning ends at the latest
-	goneAt       int          // when the node saw that only cleanups are left
+	goneAt       int          // when the node saw that all processes are gone; only for NodeOrders
 	killDeadline int          // as the warden knows it
 }
 
@@ -139,10 +141,14 @@ func (m *Model) memberSteps(s *State, i int, steps *model.Steps[State]) (due boo
 		to := steps.Add(s, true, words, i+1)
 		to.member[i], to.limit[i] = state, limit
 	}
+	hasTurn := i == members-1 || s.member[i+1] == clean
 	switch state := s.member[i]; {
 	case state == killed:
 		step("the processes of member %d are gone", gone, 0)
-	case state == gone && s.node != hangs && (i == members-1 || s.member[i+1] == clean):
+	case state == gone && s.node != hangs && (hasTurn || m.Flaw != NodeOrders):
+		step("the cleanup of member %d is detached", detached, 0)
+		return true
+	case state == detached && hasTurn:
 		step("the cleanup of member %d begins", cleaning, s.now+m.Timeouts[i])
 		return true
 	case state == cleaning:
@@ -162,17 +168,15 @@ func (m *Model) moveKillDeadline(s *State) {
 	if slices.Contains(s.member[:], killed) {
 		return
 	}
-	if s.goneAt == notYet {
-		s.goneAt = s.now
-	}
-	switch m.Flaw {
-	case NeverMoves:
-	case AllAtOnce:
-		s.killDeadline += m.reserved()
-	case FromDeadline:
-		s.killDeadline += min(s.now, m.reserved())
-	default:
+	switch {
+	case m.Flaw == NeverMoves:
+	case m.Flaw == NodeOrders:
+		if s.goneAt == notYet {
+			s.goneAt = s.now
+		}
 		s.killDeadline += min(s.now-s.goneAt, m.reserved())
+	case m.Flaw == MovesEarly || !slices.Contains(s.member[:], gone):
+		s.killDeadline += m.reserved()
 	}
 }
 

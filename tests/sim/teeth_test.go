@@ -387,7 +387,7 @@ var packageTeeth = []tooth{
 		{fileState, "err = file.Sync()", "err = nil"},
 	}},
 	{name: "a node uses the time for cleanups while its apps live", pkg: "policy/machine", by: "TestNodeGetsNoTimeForACleanupThatHasNotBegun", edits: []edit{
-		{inMachine + "cleanup.go", " && a.run.goneAt == 0 }", " && false }"},
+		{inMachine + "cleanup.go", " && !a.run.detached }", " && false }"},
 	}},
 	{name: "the lease has no time for the cleanup", pkg: "policy/machine", by: "TestLeaseLeavesTimeForCleanups", edits: []edit{
 		{"policy/lease.go", " - l.Late - l.Cleanup", " - l.Late"},
@@ -414,8 +414,11 @@ var packageTeeth = []tooth{
 		{inMachine + "spec.go", " || a.Spec != nil && !m.ownsByClaim(a)", ""},
 		{inMachine + "spec.go", "!s.newer && ", ""},
 	}},
-	{name: "package machine: the time for killing counts as time for cleanups", pkg: "policy/machine", by: "TestSlowKillLeavesTheTimeForCleanups", edits: []edit{
-		{inMachine + "storeloss.go", "max(m.past.deadline, m.past.goneAt)", "m.past.deadline"},
+	{name: "cleanups: a hang counts as time for cleanups", pkg: "policy/machine", by: "TestShortHangsLeaveTheTimeForCleanups", edits: []edit{
+		{inMachine + "cleanup.go", "!a.run.detached", "a.run.goneAt == 0"},
+	}},
+	{name: "cleanups: a member's cleanup waits for its turn inside the node", pkg: "manager/run/osproc", by: "TestCleanupIsDetachedBeforeItsTurn", edits: []edit{
+		{"manager/run/osproc/cleanup_linux.go", "options.GroupsFile = c.GroupsFile", "samehost.AwaitEnd(c.GroupsFile, c.Order.After, c.Order.Wait)"},
 	}},
 	{name: "package machine: an alarm for a later claim", pkg: "policy/machine", by: "TestNoAlarmForALaterClaim", edits: []edit{
 		{inMachine + "alarm.go", "case ab.Run >= rec.Owner.Epoch:", "case ab.Run > rec.High:"},
@@ -576,6 +579,27 @@ var packageTeeth = []tooth{
 	}},
 	{name: "failed start: the node is waited for, for ever", pkg: "tests/machinetest", by: "TestWaitForANodeWhoseStartFailedEnds", edits: []edit{
 		{inMachine + "placement.go", "!undone && !m.failedOn(a, n) ||", "true ||"},
+	}},
+	{name: "starts: an exit before ready makes a later start hang", pkg: "tests/machinetest", by: "TestLateStartDoesNotWaitAfterAnEarlyExit", edits: []edit{
+		{inMachine + "placement.go", "last.Crashes.Down && !last.Started", "false && last.Started"},
+	}},
+	{name: "starts: a failed first start makes a later start hang", pkg: "tests/machinetest", by: "TestLateStartDoesNotWaitForAnUndoneStart", edits: []edit{
+		{inMachine + "placement.go", "return !undone && ", "return (!undone || true) && "},
+	}},
+	{name: "starts: a failed first start shows as stopped", pkg: "tests/machinetest", by: "TestFailedFirstStartShowsAsFailedUntilAReset", edits: []edit{
+		{inMachine + "crashstatus.go", "m.startUndoneOn(a, s.LastExit.Node)", "false"},
+	}},
+	{name: "groups: a start is lost while an ended group still stops", pkg: "tests/machinetest", by: "TestEndOfAGroupCountsBeforeAllMembersHaveStopped", edits: []edit{
+		{inMachine + "owner.go", "case m.groupStopIsDue(a):", "case false:"},
+	}},
+	{name: "groups: a stopped member starts its new group", pkg: "tests/machinetest", by: "TestNewGroupStaysStopped", edits: []edit{
+		{inMachine + "together.go", "head != a && a.started && a.boot", "head != a && a.boot"},
+	}},
+	{name: "groups: a new group runs where a member is forbidden", pkg: "tests/machinetest", by: "TestNewGroupAvoidsANodeWhereAMemberIsForbidden", edits: []edit{
+		{inMachine + "permit.go", "\t\tm.forbidGroup(a)\n", ""},
+	}},
+	{name: "groups: a member that stops slowly hides a crash loop", pkg: "tests/machinetest", by: "TestSlowStopOfALaterMemberHidesNoCrashLoop", edits: []edit{
+		{inMachine + "run.go", "c.state == claimRestarting && m.group(a) != nil", "false"},
 	}},
 	{name: "failed start: a node without the program takes over", pkg: "tests/machinetest", by: "TestNodeWithoutTheProgramTakesNothingOver", edits: []edit{
 		{inMachine + "able.go", "a.Broken != \"\"", "false"},

@@ -57,15 +57,34 @@ func (m *Machine) isStoppingOn(a *app, n node.Name) bool {
 	return m.reportOf(a, n).Ending
 }
 
-// refuseEarlyStart refuses a start if a dependency could be started on this node but has not been.
+// refuseEarlyStart refuses a start if a dependency could be started on this node but has not been, or if
+// a dependency is stopped in the whole cluster.
 func (m *Machine) refuseEarlyStart(a *app) *Refusal {
 	for _, b := range m.needs(a) {
 		started := func(b *app) bool { return b.Start && m.phase == PhaseSyncing || b.started }
 		if !started(b) && !slices.ContainsFunc(m.group(b), started) && m.undefined(b) == nil && (b.Spec == nil || b.listed(m.cfg.Self)) {
-			return refuse(RefuseNeedsApp, "%s, which must run before %s. Run first: regent start %[1]s --all", b.App, a.App)
+			return needsStart(a, b)
+		}
+	}
+	return m.refuseStoppedDependency(a)
+}
+
+// refuseStoppedDependency returns nil unless a dependency is stopped in the whole cluster. A standby of
+// that dependency still counts as started, so only the record shows the stop.
+func (m *Machine) refuseStoppedDependency(a *app) *Refusal {
+	if m.phase != PhaseUp || m.bucket.lost != "" { // --start is still to come, or the mirror may be outdated
+		return nil
+	}
+	for _, b := range m.needs(a) {
+		if m.head(b).isStopped() && !slices.ContainsFunc(m.groupOrSelf(b), func(b *app) bool { return b.order.starts() }) {
+			return needsStart(a, b)
 		}
 	}
 	return nil
+}
+
+func needsStart(a, dependency *app) *Refusal {
+	return refuse(RefuseNeedsApp, "%s, which must run before %s. Run first: regent start %[1]s --all", dependency.App, a.App)
 }
 
 // refuseEarlyTakeover returns the refusal for the takeover of an app whose dependency does not run. Call

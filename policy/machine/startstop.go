@@ -180,6 +180,8 @@ func (m *Machine) startResult(a *app, c *call) (bool, *Refusal) {
 		return fail(standby || a.kind != failedStart, &Refusal{RefuseFailed, a.failed})
 	case a.permitted && m.notAdmittedInTime(c):
 		return fail(false, notWritten(noQuorum, false))
+	case !c.AtBoot && a.run == nil && a.order == orderNone && m.liveOwner(a) == "" && m.refuseStoppedDependency(a) != nil:
+		return fail(true, m.refuseStoppedDependency(a)) // the dependency was stopped while this start waited
 	case a.Spec == nil:
 		return a.run != nil && a.run.up || !a.permitted, nil
 	case a.order.starts() || a.rec == nil || a.req != nil:

@@ -326,3 +326,42 @@ func TestAfterWaitsWhileTheNeededAppStops(t *testing.T) {
 		}
 	}
 }
+
+// base is stopped in the whole cluster. The start must fail with "not started".
+func TestStartIsRefusedIfANeededAppIsStopped(t *testing.T) {
+	for _, how := range []string{"stop on the owner", "crash loop"} {
+		t.Run(how, func(t *testing.T) {
+			base, app := startedAtBoot(distributedApp(baseSpec)), distributedApp(myappSpec)
+			base.Spec.OnCrashLoop, app.After = policy.CrashStop, []policy.App{"base"}
+			c := clusterWith(t, base, app)
+			c.bootAll()
+			if how == "crash loop" {
+				c.node("n1").crash("base", false)
+			} else {
+				c.node("n1").call(machine.Command{Verb: machine.VerbStop, App: "base"})
+			}
+			c.run(5 * time.Second)
+			c.starts("n2")
+			c.run(time.Second)
+			c.wantTraced("not started: base")
+			if on := c.node("n2").m.Status().Apps[1].StartedOn; len(on) > 0 {
+				t.Errorf("the refused start has left myapp started on %v", on)
+			}
+		})
+	}
+}
+
+func TestWaitingStartFailsIfANeededAppStops(t *testing.T) {
+	c := bootWithBase(t)
+	n2 := c.node("n2")
+	n2.slowStart = 20 * time.Second
+	n2.crash("base", false)
+	c.starts("n1")
+	c.run(time.Second)
+	n2.call(machine.Command{Verb: machine.VerbStop, App: "base"})
+	c.run(time.Second)
+	c.wantTraced("not started: base")
+	n2.call(machine.Command{Verb: machine.VerbStart, App: "base"})
+	c.run(time.Minute)
+	c.wantCopies(1)
+}

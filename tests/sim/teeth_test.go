@@ -583,6 +583,9 @@ var packageTeeth = []tooth{
 	{name: "a claim by a mirror from before the session", pkg: "tests/machinetest", by: "TestNoClaimByAMirrorFromBeforeTheSession", edits: []edit{
 		{inMachine + "local.go", "m.bucket.seq < m.session.firstRev", "false"},
 	}},
+	{name: "after: a start waits for a stopped app", pkg: "tests/machinetest", by: "TestStartIsRefusedIfANeededAppIsStopped", edits: []edit{
+		{inMachine + "after.go", "return m.refuseStoppedDependency(a)", "return nil"},
+	}},
 	{name: "stuck: the process counts as gone", pkg: "policy/machine", by: "TestStuckProcess", edits: []edit{
 		{inMachine + "stuck.go", "m.markChanged()", "m.runEnded(in.Run, runEnd{})"},
 	}},

@@ -32,6 +32,9 @@ func (m *Machine) needs(a *app) (needed []*app) {
 // none, it returns nil.
 func (m *Machine) awaitedApp(a *app) *app {
 	for _, b := range m.needs(a) {
+		if m.runsOnUnheardNode(m.head(b)) {
+			continue
+		}
 		s := m.appStatus(b)
 		m.showReadiness(b, &s)
 		if len(s.RunningOn) == 0 { // one good copy of a local app is enough
@@ -43,6 +46,16 @@ func (m *Machine) awaitedApp(a *app) *app {
 		}
 	}
 	return nil
+}
+
+// runsOnUnheardNode reports whether the record says that the app runs and stays on a node whose heartbeats
+// don't arrive here. That node must have renewed its lease since, so only the link to it is broken. Other
+// nodes may hear that node, and would wait for ever if this node did not trust the record.
+func (m *Machine) runsOnUnheardNode(a *app) bool {
+	if !m.isRunning(a) || a.isStopped() || a.startedAgain() || m.live(a.rec.Next) || a.silence.session != a.rec.Owner.Session {
+		return false
+	}
+	return m.member(a.rec.Owner.Node).unchangedSince > a.silence.since.Add(m.cfg.Lease.Renew) // a dead node's last renewal may arrive late
 }
 
 // groupIsStoppingOn reports whether node n is stopping the app, or another member of the app's group.

@@ -365,3 +365,29 @@ func TestWaitingStartFailsIfANeededAppStops(t *testing.T) {
 	c.run(time.Minute)
 	c.wantCopies(1)
 }
+
+// n1 and n3 don't hear each other. Both reach the store. base runs on n3.
+func TestAfterSurvivesOneBrokenLink(t *testing.T) {
+	withAndWithout(t, "after", func(t *testing.T, with bool) {
+		app := distributedApp(specOf("myapp", "n1", "n2"))
+		if with {
+			app.After = []policy.App{"base"}
+		}
+		c := clusterWith(t, startedAtBoot(distributedApp(specOf("base", "n3"))), app)
+		c.bootAll()
+		c.node("n1").deafTo = c.node("n3")
+		c.run(10 * time.Second)
+		c.starts("n1", "n2")
+		c.run(10 * time.Second)
+		c.wantCopies(1)
+	})
+}
+
+func TestAfterWaitsWhileTheNeededAppsNodeIsSilent(t *testing.T) {
+	c := bootWithBase(t)
+	c.node("n2").disconnect()
+	c.run(time.Second)
+	c.starts("n1")
+	c.run(time.Minute)
+	c.wantCopies(0)
+}

@@ -586,6 +586,9 @@ var packageTeeth = []tooth{
 	{name: "after: a start waits for a stopped app", pkg: "tests/machinetest", by: "TestStartIsRefusedIfANeededAppIsStopped", edits: []edit{
 		{inMachine + "after.go", "return m.refuseStoppedDependency(a)", "return nil"},
 	}},
+	{name: "after: only heartbeats show that an app runs", pkg: "tests/machinetest", by: "TestAfterSurvivesOneBrokenLink", edits: []edit{
+		{inMachine + "after.go", "if m.runsOnUnheardNode(m.head(b)) {", "if false {"},
+	}},
 	{name: "stuck: the process counts as gone", pkg: "policy/machine", by: "TestStuckProcess", edits: []edit{
 		{inMachine + "stuck.go", "m.markChanged()", "m.runEnded(in.Run, runEnd{})"},
 	}},

@@ -57,17 +57,27 @@ func (m *Machine) decideClose() {
 	}
 }
 
-// passOnEnded releases stopped apps during shutdown, each once its failover timeout has passed. So the
-// next node need not wait until all apps of this node have stopped.
+// passOnEnded releases stopped apps during shutdown. So the next node need not wait until all apps of this
+// node have stopped, which may take for ever if a process is stuck.
 func (m *Machine) passOnEnded() {
 	for _, a := range m.apps {
-		if a.Spec == nil || a.run != nil || a.req != nil || !m.ownsByClaim(a) || a.Spec.Timeout == policy.Infinite {
+		if a.Spec == nil || a.run != nil || a.req != nil || !m.ownsByClaim(a) {
 			continue
 		}
-		if m.session.valid(m.now) && m.passed(max(a.claim.ended, m.closing.began).Add(a.timeout())) && m.passed(a.notBefore) {
+		if m.session.valid(m.now) && m.passOnDue(a) && m.passed(a.notBefore) {
 			m.release(a)
 		}
 	}
+}
+
+// passOnDue reports whether the failover timeout of an app that has stopped here is over. As in
+// failoverDue, a takeover command skips the timeout. A stop skips it too.
+func (m *Machine) passOnDue(a *app) bool {
+	head := m.head(a)
+	if head.isStopped() || head.startedAgain() || head.rec != nil && head.rec.Next.Command && m.live(head.rec.Next) {
+		return true
+	}
+	return a.Spec.Timeout != policy.Infinite && m.passed(max(a.claim.ended, m.closing.began).Add(a.timeout()))
 }
 
 func (m *Machine) leave() {

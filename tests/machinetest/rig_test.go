@@ -179,3 +179,13 @@ func awaitingN1(t *testing.T) *cluster {
 	c.run(10 * time.Second)
 	return c
 }
+
+func (n *testNode) runOf(app policy.App) machine.InstanceID {
+	for _, id := range n.runIDs() {
+		if n.runs[id].start.App == app {
+			return id
+		}
+	}
+	n.c.t.Fatalf("%s does not run on %s\n%s", app, n.name, n.c.trace.String())
+	return 0
+}

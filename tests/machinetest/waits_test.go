@@ -351,3 +351,32 @@ func TestStartCommandIsAnsweredWhenOwnerReturnsWithAFullDisk(t *testing.T) {
 	c.run(time.Minute)
 	c.wantInTrace("n1 reply 91")
 }
+
+// The failover timeout of myapp is infinite. Its node can't finish its shutdown, because base is stuck.
+func TestCommandsFreeAnAppFromANodeThatCannotStop(t *testing.T) {
+	for name, command := range map[string]func(*cluster){
+		"takeover":       func(c *cluster) { c.node("n2").call(machine.Command{Verb: machine.VerbTakeover, App: "myapp"}) },
+		"stop and start": func(c *cluster) { c.stopAll(); c.starts("n2", "n3") },
+	} {
+		t.Run(name, func(t *testing.T) {
+			withAndWithout(t, "group", func(t *testing.T, with bool) {
+				c := clusterWith(t, startedAtBoot(distributedApp(baseSpec)), startedAtBoot(distributedApp(myappSpec)), distributedApp(specOf("vip", "n1", "n2", "n3")))
+				for _, a := range c.apps[1:] {
+					if a.Spec.Timeout = policy.Infinite; with {
+						a.Spec.Together = []policy.App{"vip", "myapp"}
+					}
+				}
+				c.bootAll()
+				n1 := c.node("n1")
+				n1.slowStops = map[policy.App]time.Duration{"base": time.Hour}
+				n1.step(machine.Stuck{Run: n1.runOf("base"), PID: 7})
+				n1.call(machine.Command{Verb: machine.VerbShutdown})
+				c.run(10 * time.Second)
+				c.wantCopies(0)
+				command(c)
+				c.run(10 * time.Second)
+				c.wantCopies(1)
+			})
+		})
+	}
+}

@@ -589,6 +589,9 @@ var packageTeeth = []tooth{
 	{name: "after: only heartbeats show that an app runs", pkg: "tests/machinetest", by: "TestAfterSurvivesOneBrokenLink", edits: []edit{
 		{inMachine + "after.go", "if m.runsOnUnheardNode(m.head(b)) {", "if false {"},
 	}},
+	{name: "stuck: a node that stops ignores commands for its other apps", pkg: "tests/machinetest", by: "TestCommandsFreeAnAppFromANodeThatCannotStop", edits: []edit{
+		{inMachine + "exit.go", "m.passOnDue(a) &&", "a.Spec.Timeout != policy.Infinite && m.passOnDue(a) &&"},
+	}},
 	{name: "stuck: the process counts as gone", pkg: "policy/machine", by: "TestStuckProcess", edits: []edit{
 		{inMachine + "stuck.go", "m.markChanged()", "m.runEnded(in.Run, runEnd{})"},
 	}},

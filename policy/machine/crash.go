@@ -148,7 +148,7 @@ func (c *crashes) noteStart() {
 // forgetCrashes clears the counters when the app has run well for a while, here or on another node.
 func (m *Machine) forgetCrashes(a *app) {
 	switch c := &a.crashes; {
-	case c.restarts == 0 && a.pause == 0, !m.isUp(a):
+	case c.restarts == 0 && a.pause == 0, !m.isUp(a), m.hasFollowerDown(a):
 		c.upSince = 0
 	case c.upSince == 0:
 		c.upSince = m.now
@@ -157,6 +157,12 @@ func (m *Machine) forgetCrashes(a *app) {
 		c.restarts, c.doublings, a.pause, a.tryAgain = 0, 0, 0, min(a.tryAgain, m.now)
 		m.markChanged()
 	}
+}
+
+// hasFollowerDown reports whether the app is a group's head, and a follower is not up. The head holds the
+// pause of the whole group, so it must not forget that pause while only the head is healthy.
+func (m *Machine) hasFollowerDown(a *app) bool {
+	return !m.follows(a) && slices.ContainsFunc(m.later(a), func(b *app) bool { return !m.isUp(b) })
 }
 
 // isUp reports whether an instance of the app has completed its start and still runs.

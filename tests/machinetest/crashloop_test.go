@@ -133,3 +133,34 @@ func TestPausesGrowBetweenSlowCrashes(t *testing.T) {
 		c.run(time.Minute)
 	}
 }
+
+// myapp crashes 20 s into each start, on every node.
+func TestPausesGrowIfAMemberFailsSlowly(t *testing.T) {
+	t.Parallel()
+	withAndWithout(t, "group", func(t *testing.T, with bool) {
+		c := clusterWith(t, startedAtBoot(distributedApp(myappSpec)), distributedApp(specOf("vip", "n1", "n2", "n3")))
+		c.apps[0].StartLimit = 30 * time.Second
+		c.apps[0].Restart = policy.Restart{Max: 3, Within: 5 * time.Second, Backoff: 200 * time.Millisecond}
+		for _, a := range c.apps {
+			if with {
+				a.Spec.Together = []policy.App{"vip", "myapp"}
+			}
+		}
+		for _, n := range c.nodes {
+			n.failing, n.earlyExit = []policy.App{"myapp"}, new(1)
+			n.slowStarts = map[policy.App]time.Duration{"myapp": 20 * time.Second}
+		}
+		c.bootAll()
+		c.run(40 * time.Minute)
+		starts := 0
+		c.see = func(s Seen) {
+			if s.What == SeenStart && s.App == "myapp" {
+				starts++
+			}
+		}
+		c.run(20 * time.Minute)
+		if starts > 28 {
+			t.Errorf("the pause does not grow: %d starts in the last 20 minutes", starts)
+		}
+	})
+}

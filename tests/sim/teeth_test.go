@@ -592,6 +592,9 @@ var packageTeeth = []tooth{
 	{name: "stuck: a node that stops ignores commands for its other apps", pkg: "tests/machinetest", by: "TestCommandsFreeAnAppFromANodeThatCannotStop", edits: []edit{
 		{inMachine + "exit.go", "m.passOnDue(a) &&", "a.Spec.Timeout != policy.Infinite && m.passOnDue(a) &&"},
 	}},
+	{name: "crash loop: a healthy head resets the pause of its group", pkg: "tests/machinetest", by: "TestPausesGrowIfAMemberFailsSlowly", edits: []edit{
+		{inMachine + "crash.go", ", m.hasFollowerDown(a):", ":"},
+	}},
 	{name: "stuck: the process counts as gone", pkg: "policy/machine", by: "TestStuckProcess", edits: []edit{
 		{inMachine + "stuck.go", "m.markChanged()", "m.runEnded(in.Run, runEnd{})"},
 	}},

@@ -42,7 +42,9 @@ const (
 func (r *run) stopping() bool { return r.state >= runPausing }
 
 // works reports whether there is an instance on which other apps can rely.
-func (r *run) works() bool { return r != nil && r.up && r.goneAt == 0 && r.state == runActive }
+func (r *run) works() bool {
+	return r != nil && r.up && r.goneAt == 0 && r.stuckPID == 0 && r.state == runActive
+}
 
 // runEnd says how an instance has ended.
 type runEnd struct {

@@ -8,8 +8,8 @@ import (
 	"github.com/regent/regent/policy/status"
 )
 
-// This file handles processes that survive SIGKILL. The node only reports them. The run has not ended, so
-// the node keeps the app and renews its lease, even while it shuts down.
+// This file handles processes that survive SIGKILL. The node reports them, and stops the later members of
+// their group. The run has not ended, so the node keeps the app and renews its lease, even during shutdown.
 
 // Stuck says that a process of an instance survives SIGKILL. Exited or StartFailed follows if the
 // process ever ends.

@@ -391,3 +391,14 @@ func TestAfterWaitsWhileTheNeededAppsNodeIsSilent(t *testing.T) {
 	c.run(time.Minute)
 	c.wantCopies(0)
 }
+
+// The health check has killed vip, and one of its processes survives.
+func TestStuckMemberStopsLaterOnes(t *testing.T) {
+	g := bootGroup(t, func(c *cluster, _ *machine.AppConfig) { c.apps[1].Restart = often })
+	g.wantSteps(groupOnN1)
+	n1 := g.node("n1")
+	n1.step(machine.Stuck{Run: n1.runOf("vip"), PID: 7})
+	g.wantSteps("-myapp@n1")
+	n1.crash("vip", false)
+	g.wantSteps("-vip@n1 " + groupOnN1)
+}

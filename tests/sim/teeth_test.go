@@ -595,6 +595,9 @@ var packageTeeth = []tooth{
 	{name: "crash loop: a healthy head resets the pause of its group", pkg: "tests/machinetest", by: "TestPausesGrowIfAMemberFailsSlowly", edits: []edit{
 		{inMachine + "crash.go", ", m.hasFollowerDown(a):", ":"},
 	}},
+	{name: "stuck: later members rely on a stuck one", pkg: "tests/machinetest", by: "TestStuckMemberStopsLaterOnes", edits: []edit{
+		{inMachine + "run.go", " && r.stuckPID == 0", ""},
+	}},
 	{name: "stuck: the process counts as gone", pkg: "policy/machine", by: "TestStuckProcess", edits: []edit{
 		{inMachine + "stuck.go", "m.markChanged()", "m.runEnded(in.Run, runEnd{})"},
 	}},

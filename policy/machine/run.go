@@ -41,6 +41,9 @@ const (
 
 func (r *run) stopping() bool { return r.state >= runPausing }
 
+// endsForGood reports whether no restart can follow this instance. After a timeout, decideRestart decides.
+func (r *run) endsForGood() bool { return r.state == runStopping || r.state == runKilled }
+
 // works reports whether there is an instance on which other apps can rely.
 func (r *run) works() bool {
 	return r != nil && r.up && r.goneAt == 0 && r.stuckPID == 0 && r.state == runActive

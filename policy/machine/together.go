@@ -156,7 +156,7 @@ func (m *Machine) groupStopReason(a *app) string {
 			return m.stopReason(b)
 		case c != nil && c.end != nil && c.end.of != nil:
 			return fmt.Sprintf("%s has ended", c.end.of.App)
-		case c != nil && !c.allowsStart(), b.run != nil && b.run.state >= runStopping:
+		case c != nil && !c.allowsStart(), b.run != nil && b.run.endsForGood():
 			return fmt.Sprintf("%s has ended", b.App)
 		}
 	}

@@ -402,3 +402,50 @@ func TestStuckMemberStopsLaterOnes(t *testing.T) {
 	n1.crash("vip", false)
 	g.wantSteps("-vip@n1 " + groupOnN1)
 }
+
+// A restart of the middle member exceeds start_timeout. The head must keep running.
+func TestTimedOutRestartKeepsEarlierMembers(t *testing.T) {
+	for _, late := range []time.Duration{0, 20 * time.Millisecond} {
+		c := clusterWith(t, startedAtBoot(distributedApp(baseSpec)), distributedApp(myappSpec), distributedApp(specOf("vip", "n1", "n2", "n3")))
+		for i := range c.apps {
+			a := &c.apps[i]
+			a.Spec.Together = []policy.App{"base", "myapp", "vip"}
+			a.StartLimit, a.Restart = 5*time.Second, policy.Restart{Max: 3, Within: time.Minute, Backoff: 200 * time.Millisecond}
+		}
+		c.bootAll()
+		n1 := c.node("n1")
+		n1.slowStarts = map[policy.App]time.Duration{"myapp": time.Hour}
+		n1.crash("myapp", false)
+		c.run(time.Second)
+		n1.slowStarts = nil
+		c.run(4190 * time.Millisecond)
+		n1.late = late
+		c.run(20 * time.Second)
+		if strings.Contains(c.trace.String(), "GONE base") {
+			c.failWithTrace(fmt.Sprintf("late %v: base was stopped", late))
+		}
+		c.wantCopies(1)
+	}
+}
+
+// All restarts of vip exceed start_timeout. With on_crash_loop: stop, it must stay stopped.
+func TestTimedOutRestartsObeyOnCrashLoop(t *testing.T) {
+	withAndWithout(t, "group", func(t *testing.T, with bool) {
+		c := clusterWith(t, startedAtBoot(distributedApp(myappSpec)), startedAtBoot(distributedApp(specOf("vip", "n1", "n2", "n3"))))
+		for i := range c.apps {
+			a := &c.apps[i]
+			if a.Spec.OnCrashLoop = policy.CrashStop; with {
+				a.Spec.Together = []policy.App{"vip", "myapp"}
+			}
+			a.StartLimit, a.Restart = 5*time.Second, policy.Restart{Max: 3, Within: time.Minute, Backoff: 200 * time.Millisecond}
+		}
+		c.bootAll()
+		n1 := c.node("n1")
+		n1.slowStarts = map[policy.App]time.Duration{"vip": time.Hour}
+		n1.crash("vip", false)
+		c.run(time.Minute)
+		if on := c.hosts("vip"); len(on) > 0 {
+			t.Errorf("vip runs on %v", on)
+		}
+	})
+}

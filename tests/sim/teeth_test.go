@@ -598,6 +598,9 @@ var packageTeeth = []tooth{
 	{name: "stuck: later members rely on a stuck one", pkg: "tests/machinetest", by: "TestStuckMemberStopsLaterOnes", edits: []edit{
 		{inMachine + "run.go", " && r.stuckPID == 0", ""},
 	}},
+	{name: "together: a restart that times out ends the group", pkg: "tests/machinetest", by: "TestTimedOutRestartKeepsEarlierMembers", edits: []edit{
+		{inMachine + "run.go", "r.state == runStopping || r.state == runKilled", "r.state >= runStopping"},
+	}},
 	{name: "stuck: the process counts as gone", pkg: "policy/machine", by: "TestStuckProcess", edits: []edit{
 		{inMachine + "stuck.go", "m.markChanged()", "m.runEnded(in.Run, runEnd{})"},
 	}},

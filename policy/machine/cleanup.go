@@ -91,7 +91,7 @@ func (in CleanupRetried) apply(m *Machine) {
 	default:
 		a.cleanup, a.CleanupError = cleanupDone, ""
 		m.retryCleanup(a)
-		m.head(a).noteReturn()
+		m.head(a).allowReturn()
 		m.markChanged()
 	}
 }

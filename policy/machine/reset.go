@@ -2,6 +2,9 @@ package machine
 
 // commandReset forgets the app's crashes and failures on this node, and ends their pauses.
 func (m *Machine) commandReset(a *app) *Refusal {
+	if a.failed != "" {
+		a.allowReturn()
+	}
 	a.crashes, a.failure, a.Broken = crashes{}, failure{recalled: true}, ""
 	a.restartAt = 0
 	if a.claim != nil {

@@ -180,8 +180,12 @@ func (m *Machine) expireReturn(a *app, wants bool) {
 }
 
 // noteReturn lets this node take the app over from a worse node, as if this node had just come back. It
-// is called after a start, a permit, or the successful retry of a cleanup.
+// is called after a start or a permit, and overrules an earlier takeover command.
 func (a *app) noteReturn() { a.take, a.noTakeoverIn = max(a.take, takeOnStart), "" }
+
+// allowReturn is like noteReturn, but an app that a command has placed stays there. It is called when a
+// reset has made this node able to run the app again.
+func (a *app) allowReturn() { a.noTakeoverIn = "" }
 
 // yieldToCommand is called with each new record. If it shows a new takeover command, an earlier
 // start or permit here no longer moves the app.

@@ -164,3 +164,40 @@ func TestPausesGrowIfAMemberFailsSlowly(t *testing.T) {
 		}
 	})
 }
+
+// The operator moves the app off n1, and the cleanup fails there. A reset repairs it.
+func TestResetKeepsATakeover(t *testing.T) {
+	c := clusterWith(t, startedAtBoot(distributedApp(myappSpec)))
+	c.bootAll()
+	n1 := c.node("n1")
+	n1.slowStop = time.Second
+	c.node("n3").call(machine.Command{Verb: machine.VerbTakeover, App: "myapp"})
+	c.run(500 * time.Millisecond)
+	n1.step(machine.CleanupFailed{Run: n1.runOf("myapp"), Error: "busy"})
+	c.run(time.Minute)
+	c.runsOn(t, "n3")
+	n1.call(machine.Command{Verb: machine.VerbReset, App: "myapp"})
+	n1.step(machine.CleanupRetried{App: "myapp"})
+	c.run(time.Minute)
+	c.runsOn(t, "n3")
+}
+
+func TestResetMovesTheAppBackAfterAnApply(t *testing.T) {
+	withAndWithout(t, "apply", func(t *testing.T, with bool) {
+		c := clusterWith(t, startedAtBoot(distributedApp(myappSpec)))
+		c.bootAll()
+		c.node("n1").crash("", false)
+		c.run(5 * time.Second)
+		c.runsOn(t, "n2")
+		if with {
+			s := myappSpec
+			s.Timeout = policy.Timeout(2 * time.Second)
+			c.applyAt("n1", s)
+		}
+		for _, n := range c.nodes {
+			n.call(machine.Command{Verb: machine.VerbReset, App: "myapp"})
+		}
+		c.run(time.Minute)
+		c.runsOn(t, "n1")
+	})
+}

@@ -147,13 +147,14 @@ func describeUnclean(app policy.App, n node.Name, why string) string {
 }
 
 // showUnclean shows a failed cleanup, even if the app runs elsewhere or is stopped. The app is blocked
-// if no other node can run it.
+// if no other node can run it, or if an infinite failover timeout keeps it on the node of the failure.
 func (m *Machine) showUnclean(a *app, s *status.App) {
 	var failures []string
-	needed := false
+	needed, awaited := false, false
 	add := func(n node.Name, unable status.Standing, why string) {
 		if unable == status.StandingCleanup {
 			failures, needed = append(failures, describeUnclean(a.App, n, why)), needed || slices.Contains(s.StartedOn, n)
+			awaited = awaited || s.Cause == status.CauseInfinite && n == a.rec.Owner.Node
 		}
 	}
 	if b := m.unclean(a); b == a {
@@ -168,7 +169,7 @@ func (m *Machine) showUnclean(a *app, s *status.App) {
 	}
 	othersTry := slices.ContainsFunc(s.Candidates, func(c status.Candidate) bool { return c.Standing == status.StandingFailed })
 	nowhere := s.Cause == status.CauseNobody || s.Cause == status.CauseFailed || s.Local() && len(s.RunningOn) == 0
-	if needed && nowhere && !othersTry {
+	if awaited || needed && nowhere && !othersTry {
 		s.State, s.Cause, s.FailoverAt, s.NextAttempt, s.Error = status.AppBlocked, status.CauseCleanup, 0, 0, ""
 	}
 	s.Error = strings.TrimPrefix(strings.Join(append([]string{s.Error}, failures...), "; "), "; ")

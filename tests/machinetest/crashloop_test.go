@@ -201,3 +201,14 @@ func TestResetMovesTheAppBackAfterAnApply(t *testing.T) {
 		c.runsOn(t, "n1")
 	})
 }
+
+func TestFailedCleanupBlocksAnAppWithAnInfiniteTimeout(t *testing.T) {
+	c := clusterWith(t, startedAtBoot(distributedApp(myappSpec)))
+	c.apps[0].Spec.Timeout = policy.Infinite
+	c.bootAll()
+	c.node("n1").kill()
+	c.conf = func(cfg *machine.Config) { cfg.Apps[0].CleanupError = "busy" }
+	c.node("n1").boot()
+	c.run(time.Minute)
+	c.allSay(t, "blocked", func(a status.App) bool { return a.State == status.AppBlocked && a.Cause == status.CauseCleanup })
+}

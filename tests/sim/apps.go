@@ -22,6 +22,7 @@ type run struct {
 	knobs       *AppKnobs
 	up          bool
 	killed      bool
+	stuck       bool // a process has survived the SIGKILL of a health check
 	cleanup     cleanupStep
 	gone        bool
 	waiting     bool // the instance has not executed its command yet, because no warden watches it
@@ -131,9 +132,20 @@ func (w *World) runHappens(id, gen uint64) {
 		w.runUp(r)
 		return
 	}
-	if !w.holdsCleanup(r) {
+	if !w.getsStuck(r) && !w.holdsCleanup(r) {
 		w.runGone(r)
 	}
+}
+
+// getsStuck turns some crashes into the kill of a health check, which one process survives for a while.
+func (w *World) getsStuck(r *run) bool {
+	if r.end != endCrashed || r.stuck || r.cleanup == cleanupDue || r.id%4 != 0 || !w.round.faults {
+		return false
+	}
+	r.stuck = true
+	w.tell(r.node, 0, machine.Stuck{Run: r.run, PID: int(r.id)})
+	w.plan(r, w.apps.upTo(2*time.Second), endCrashed)
+	return true
 }
 
 func (w *World) runUp(r *run) {

@@ -433,7 +433,7 @@ func (w *World) heal(number int) {
 	w.endAbandoned()
 	for _, r := range w.allRuns() {
 		switch {
-		case r.cleanup == cleanupDue:
+		case r.cleanup == cleanupDue, r.stuck:
 		case r.up && (r.end == endCrashed || r.end == endExited):
 			r.gen++ // cancels the planned crash
 			r.end = endUp

@@ -32,6 +32,9 @@ func (m *Machine) needs(a *app) (needed []*app) {
 // none, it returns nil.
 func (m *Machine) awaitedApp(a *app) *app {
 	for _, b := range m.needs(a) {
+		if m.runsOnUnheardNode(m.head(b)) {
+			continue
+		}
 		s := m.appStatus(b)
 		m.showReadiness(b, &s)
 		if len(s.RunningOn) == 0 { // one good copy of a local app is enough
@@ -43,6 +46,16 @@ func (m *Machine) awaitedApp(a *app) *app {
 		}
 	}
 	return nil
+}
+
+// runsOnUnheardNode reports whether the record says that the app runs and stays on a node whose heartbeats
+// don't arrive here. That node must have renewed its lease since, so only the link to it is broken. Other
+// nodes may hear that node, and would wait for ever if this node did not trust the record.
+func (m *Machine) runsOnUnheardNode(a *app) bool {
+	if !m.isRunning(a) || a.isStopped() || a.startedAgain() || m.live(a.rec.Next) || a.silence.session != a.rec.Owner.Session {
+		return false
+	}
+	return m.member(a.rec.Owner.Node).unchangedSince > a.silence.since.Add(m.cfg.Lease.Renew) // a dead node's last renewal may arrive late
 }
 
 // groupIsStoppingOn reports whether node n is stopping the app, or another member of the app's group.
@@ -57,15 +70,34 @@ func (m *Machine) isStoppingOn(a *app, n node.Name) bool {
 	return m.reportOf(a, n).Ending
 }
 
-// refuseEarlyStart refuses a start if a dependency could be started on this node but has not been.
+// refuseEarlyStart refuses a start if a dependency could be started on this node but has not been, or if
+// a dependency is stopped in the whole cluster.
 func (m *Machine) refuseEarlyStart(a *app) *Refusal {
 	for _, b := range m.needs(a) {
 		started := func(b *app) bool { return b.Start && m.phase == PhaseSyncing || b.started }
 		if !started(b) && !slices.ContainsFunc(m.group(b), started) && m.undefined(b) == nil && (b.Spec == nil || b.listed(m.cfg.Self)) {
-			return refuse(RefuseNeedsApp, "%s, which must run before %s. Run first: regent start %[1]s --all", b.App, a.App)
+			return needsStart(a, b)
+		}
+	}
+	return m.refuseStoppedDependency(a)
+}
+
+// refuseStoppedDependency returns nil unless a dependency is stopped in the whole cluster. A standby of
+// that dependency still counts as started, so only the record shows the stop.
+func (m *Machine) refuseStoppedDependency(a *app) *Refusal {
+	if m.phase != PhaseUp || m.bucket.lost != "" { // --start is still to come, or the mirror may be outdated
+		return nil
+	}
+	for _, b := range m.needs(a) {
+		if m.head(b).isStopped() && !slices.ContainsFunc(m.groupOrSelf(b), func(b *app) bool { return b.order.starts() }) {
+			return needsStart(a, b)
 		}
 	}
 	return nil
+}
+
+func needsStart(a, dependency *app) *Refusal {
+	return refuse(RefuseNeedsApp, "%s, which must run before %s. Run first: regent start %[1]s --all", dependency.App, a.App)
 }
 
 // refuseEarlyTakeover returns the refusal for the takeover of an app whose dependency does not run. Call

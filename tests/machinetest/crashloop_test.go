@@ -133,3 +133,82 @@ func TestPausesGrowBetweenSlowCrashes(t *testing.T) {
 		c.run(time.Minute)
 	}
 }
+
+// myapp crashes 20 s into each start, on every node.
+func TestPausesGrowIfAMemberFailsSlowly(t *testing.T) {
+	t.Parallel()
+	withAndWithout(t, "group", func(t *testing.T, with bool) {
+		c := clusterWith(t, startedAtBoot(distributedApp(myappSpec)), distributedApp(specOf("vip", "n1", "n2", "n3")))
+		c.apps[0].StartLimit = 30 * time.Second
+		c.apps[0].Restart = policy.Restart{Max: 3, Within: 5 * time.Second, Backoff: 200 * time.Millisecond}
+		for _, a := range c.apps {
+			if with {
+				a.Spec.Together = []policy.App{"vip", "myapp"}
+			}
+		}
+		for _, n := range c.nodes {
+			n.failing, n.earlyExit = []policy.App{"myapp"}, new(1)
+			n.slowStarts = map[policy.App]time.Duration{"myapp": 20 * time.Second}
+		}
+		c.bootAll()
+		c.run(40 * time.Minute)
+		starts := 0
+		c.see = func(s Seen) {
+			if s.What == SeenStart && s.App == "myapp" {
+				starts++
+			}
+		}
+		c.run(20 * time.Minute)
+		if starts > 28 {
+			t.Errorf("the pause does not grow: %d starts in the last 20 minutes", starts)
+		}
+	})
+}
+
+// The operator moves the app off n1, and the cleanup fails there. A reset repairs it.
+func TestResetKeepsATakeover(t *testing.T) {
+	c := clusterWith(t, startedAtBoot(distributedApp(myappSpec)))
+	c.bootAll()
+	n1 := c.node("n1")
+	n1.slowStop = time.Second
+	c.node("n3").call(machine.Command{Verb: machine.VerbTakeover, App: "myapp"})
+	c.run(500 * time.Millisecond)
+	n1.step(machine.CleanupFailed{Run: n1.runOf("myapp"), Error: "busy"})
+	c.run(time.Minute)
+	c.runsOn(t, "n3")
+	n1.call(machine.Command{Verb: machine.VerbReset, App: "myapp"})
+	n1.step(machine.CleanupRetried{App: "myapp"})
+	c.run(time.Minute)
+	c.runsOn(t, "n3")
+}
+
+func TestResetMovesTheAppBackAfterAnApply(t *testing.T) {
+	withAndWithout(t, "apply", func(t *testing.T, with bool) {
+		c := clusterWith(t, startedAtBoot(distributedApp(myappSpec)))
+		c.bootAll()
+		c.node("n1").crash("", false)
+		c.run(5 * time.Second)
+		c.runsOn(t, "n2")
+		if with {
+			s := myappSpec
+			s.Timeout = policy.Timeout(2 * time.Second)
+			c.applyAt("n1", s)
+		}
+		for _, n := range c.nodes {
+			n.call(machine.Command{Verb: machine.VerbReset, App: "myapp"})
+		}
+		c.run(time.Minute)
+		c.runsOn(t, "n1")
+	})
+}
+
+func TestFailedCleanupBlocksAnAppWithAnInfiniteTimeout(t *testing.T) {
+	c := clusterWith(t, startedAtBoot(distributedApp(myappSpec)))
+	c.apps[0].Spec.Timeout = policy.Infinite
+	c.bootAll()
+	c.node("n1").kill()
+	c.conf = func(cfg *machine.Config) { cfg.Apps[0].CleanupError = "busy" }
+	c.node("n1").boot()
+	c.run(time.Minute)
+	c.allSay(t, "blocked", func(a status.App) bool { return a.State == status.AppBlocked && a.Cause == status.CauseCleanup })
+}

@@ -326,3 +326,126 @@ func TestAfterWaitsWhileTheNeededAppStops(t *testing.T) {
 		}
 	}
 }
+
+// base is stopped in the whole cluster. The start must fail with "not started".
+func TestStartIsRefusedIfANeededAppIsStopped(t *testing.T) {
+	for _, how := range []string{"stop on the owner", "crash loop"} {
+		t.Run(how, func(t *testing.T) {
+			base, app := startedAtBoot(distributedApp(baseSpec)), distributedApp(myappSpec)
+			base.Spec.OnCrashLoop, app.After = policy.CrashStop, []policy.App{"base"}
+			c := clusterWith(t, base, app)
+			c.bootAll()
+			if how == "crash loop" {
+				c.node("n1").crash("base", false)
+			} else {
+				c.node("n1").call(machine.Command{Verb: machine.VerbStop, App: "base"})
+			}
+			c.run(5 * time.Second)
+			c.starts("n2")
+			c.run(time.Second)
+			c.wantTraced("not started: base")
+			if on := c.node("n2").m.Status().Apps[1].StartedOn; len(on) > 0 {
+				t.Errorf("the refused start has left myapp started on %v", on)
+			}
+		})
+	}
+}
+
+func TestWaitingStartFailsIfANeededAppStops(t *testing.T) {
+	c := bootWithBase(t)
+	n2 := c.node("n2")
+	n2.slowStart = 20 * time.Second
+	n2.crash("base", false)
+	c.starts("n1")
+	c.run(time.Second)
+	n2.call(machine.Command{Verb: machine.VerbStop, App: "base"})
+	c.run(time.Second)
+	c.wantTraced("not started: base")
+	n2.call(machine.Command{Verb: machine.VerbStart, App: "base"})
+	c.run(time.Minute)
+	c.wantCopies(1)
+}
+
+// n1 and n3 don't hear each other. Both reach the store. base runs on n3.
+func TestAfterSurvivesOneBrokenLink(t *testing.T) {
+	withAndWithout(t, "after", func(t *testing.T, with bool) {
+		app := distributedApp(specOf("myapp", "n1", "n2"))
+		if with {
+			app.After = []policy.App{"base"}
+		}
+		c := clusterWith(t, startedAtBoot(distributedApp(specOf("base", "n3"))), app)
+		c.bootAll()
+		c.node("n1").deafTo = c.node("n3")
+		c.run(10 * time.Second)
+		c.starts("n1", "n2")
+		c.run(10 * time.Second)
+		c.wantCopies(1)
+	})
+}
+
+func TestAfterWaitsWhileTheNeededAppsNodeIsSilent(t *testing.T) {
+	c := bootWithBase(t)
+	c.node("n2").disconnect()
+	c.run(time.Second)
+	c.starts("n1")
+	c.run(time.Minute)
+	c.wantCopies(0)
+}
+
+// The health check has killed vip, and one of its processes survives.
+func TestStuckMemberStopsLaterOnes(t *testing.T) {
+	g := bootGroup(t, func(c *cluster, _ *machine.AppConfig) { c.apps[1].Restart = often })
+	g.wantSteps(groupOnN1)
+	n1 := g.node("n1")
+	n1.step(machine.Stuck{Run: n1.runOf("vip"), PID: 7})
+	g.wantSteps("-myapp@n1")
+	n1.crash("vip", false)
+	g.wantSteps("-vip@n1 " + groupOnN1)
+}
+
+// A restart of the middle member exceeds start_timeout. The head must keep running.
+func TestTimedOutRestartKeepsEarlierMembers(t *testing.T) {
+	for _, late := range []time.Duration{0, 20 * time.Millisecond} {
+		c := clusterWith(t, startedAtBoot(distributedApp(baseSpec)), distributedApp(myappSpec), distributedApp(specOf("vip", "n1", "n2", "n3")))
+		for i := range c.apps {
+			a := &c.apps[i]
+			a.Spec.Together = []policy.App{"base", "myapp", "vip"}
+			a.StartLimit, a.Restart = 5*time.Second, policy.Restart{Max: 3, Within: time.Minute, Backoff: 200 * time.Millisecond}
+		}
+		c.bootAll()
+		n1 := c.node("n1")
+		n1.slowStarts = map[policy.App]time.Duration{"myapp": time.Hour}
+		n1.crash("myapp", false)
+		c.run(time.Second)
+		n1.slowStarts = nil
+		c.run(4190 * time.Millisecond)
+		n1.late = late
+		c.run(20 * time.Second)
+		if strings.Contains(c.trace.String(), "GONE base") {
+			c.failWithTrace(fmt.Sprintf("late %v: base was stopped", late))
+		}
+		c.wantCopies(1)
+	}
+}
+
+// All restarts of vip exceed start_timeout. With on_crash_loop: stop, it must stay stopped.
+func TestTimedOutRestartsObeyOnCrashLoop(t *testing.T) {
+	withAndWithout(t, "group", func(t *testing.T, with bool) {
+		c := clusterWith(t, startedAtBoot(distributedApp(myappSpec)), startedAtBoot(distributedApp(specOf("vip", "n1", "n2", "n3"))))
+		for i := range c.apps {
+			a := &c.apps[i]
+			if a.Spec.OnCrashLoop = policy.CrashStop; with {
+				a.Spec.Together = []policy.App{"vip", "myapp"}
+			}
+			a.StartLimit, a.Restart = 5*time.Second, policy.Restart{Max: 3, Within: time.Minute, Backoff: 200 * time.Millisecond}
+		}
+		c.bootAll()
+		n1 := c.node("n1")
+		n1.slowStarts = map[policy.App]time.Duration{"vip": time.Hour}
+		n1.crash("vip", false)
+		c.run(time.Minute)
+		if on := c.hosts("vip"); len(on) > 0 {
+			t.Errorf("vip runs on %v", on)
+		}
+	})
+}

@@ -607,6 +607,24 @@ var packageTeeth = []tooth{
 	{name: "a claim by a mirror from before the session", pkg: "tests/machinetest", by: "TestNoClaimByAMirrorFromBeforeTheSession", edits: []edit{
 		{inMachine + "local.go", "m.bucket.seq < m.session.firstRev", "false"},
 	}},
+	{name: "after: a start waits for a stopped app", pkg: "tests/machinetest", by: "TestStartIsRefusedIfANeededAppIsStopped", edits: []edit{
+		{inMachine + "after.go", "return m.refuseStoppedDependency(a)", "return nil"},
+	}},
+	{name: "after: only heartbeats show that an app runs", pkg: "tests/machinetest", by: "TestAfterSurvivesOneBrokenLink", edits: []edit{
+		{inMachine + "after.go", "if m.runsOnUnheardNode(m.head(b)) {", "if false {"},
+	}},
+	{name: "stuck: a node that stops ignores commands for its other apps", pkg: "tests/machinetest", by: "TestCommandsFreeAnAppFromANodeThatCannotStop", edits: []edit{
+		{inMachine + "exit.go", "m.passOnDue(a) &&", "a.Spec.Timeout != policy.Infinite && m.passOnDue(a) &&"},
+	}},
+	{name: "crash loop: a healthy head resets the pause of its group", pkg: "tests/machinetest", by: "TestPausesGrowIfAMemberFailsSlowly", edits: []edit{
+		{inMachine + "crash.go", ", m.hasFollowerDown(a):", ":"},
+	}},
+	{name: "stuck: later members rely on a stuck one", pkg: "tests/machinetest", by: "TestStuckMemberStopsLaterOnes", edits: []edit{
+		{inMachine + "run.go", " && r.stuckPID == 0", ""},
+	}},
+	{name: "together: a restart that times out ends the group", pkg: "tests/machinetest", by: "TestTimedOutRestartKeepsEarlierMembers", edits: []edit{
+		{inMachine + "run.go", "r.state == runStopping || r.state == runKilled", "r.state >= runStopping"},
+	}},
 	{name: "stuck: the process counts as gone", pkg: "policy/machine", by: "TestStuckProcess", edits: []edit{
 		{inMachine + "stuck.go", "m.markChanged()", "m.runEnded(in.Run, runEnd{})"},
 	}},

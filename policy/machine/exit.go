@@ -71,13 +71,14 @@ func (m *Machine) passOnEnded() {
 }
 
 // passOnDue reports whether the failover timeout of an app that has stopped here is over. As in
-// failoverDue, a takeover command skips the timeout. A stop skips it too.
+// failoverDue, a takeover command skips the timeout. A stop skips it too. In a group, only the head's
+// timeout counts.
 func (m *Machine) passOnDue(a *app) bool {
 	head := m.head(a)
 	if head.isStopped() || head.startedAgain() || head.rec != nil && head.rec.Next.Command && m.live(head.rec.Next) {
 		return true
 	}
-	return a.Spec.Timeout != policy.Infinite && m.passed(max(a.claim.ended, m.closing.began).Add(a.timeout()))
+	return head.Spec.Timeout != policy.Infinite && m.passed(max(a.claim.ended, m.closing.began).Add(head.timeout()))
 }
 
 func (m *Machine) leave() {

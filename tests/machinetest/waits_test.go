@@ -380,3 +380,19 @@ func TestCommandsFreeAnAppFromANodeThatCannotStop(t *testing.T) {
 		})
 	}
 }
+
+// n1 can't finish its shutdown, because base is stuck. Only the failover timeout of the head counts.
+func TestNodeThatCannotStopPassesOnAGroupAfterTheHeadsTimeout(t *testing.T) {
+	c := clusterWith(t, startedAtBoot(distributedApp(baseSpec)), startedAtBoot(distributedApp(myappSpec)), distributedApp(specOf("vip", "n1", "n2", "n3")))
+	for _, a := range c.apps[1:] {
+		a.Spec.Together = []policy.App{"vip", "myapp"}
+	}
+	c.apps[1].Spec.Timeout = policy.Infinite
+	c.bootAll()
+	n1 := c.node("n1")
+	n1.slowStops = map[policy.App]time.Duration{"base": time.Hour}
+	n1.step(machine.Stuck{Run: n1.runOf("base"), PID: 7})
+	n1.call(machine.Command{Verb: machine.VerbShutdown})
+	c.run(time.Minute)
+	c.wantCopies(1)
+}

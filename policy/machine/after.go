@@ -89,11 +89,16 @@ func (m *Machine) refuseStoppedDependency(a *app) *Refusal {
 		return nil
 	}
 	for _, b := range m.needs(a) {
-		if m.head(b).isStopped() && !slices.ContainsFunc(m.groupOrSelf(b), func(b *app) bool { return b.order.starts() }) {
+		if m.head(b).isStopped() && !slices.ContainsFunc(m.groupOrSelf(b), func(b *app) bool { return b.order.starts() }) || m.localAppIsStopped(b) {
 			return needsStart(a, b)
 		}
 	}
 	return nil
+}
+
+// localAppIsStopped reports whether the app is local, has a command on this node, and is started on no node.
+func (m *Machine) localAppIsStopped(a *app) bool {
+	return a.Spec == nil && a.Defined && !a.started && !m.anyMember(func(mb *member) bool { return m.reportOf(a, mb.name).Started })
 }
 
 func needsStart(a, dependency *app) *Refusal {

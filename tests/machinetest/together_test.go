@@ -449,3 +449,25 @@ func TestTimedOutRestartsObeyOnCrashLoop(t *testing.T) {
 		}
 	})
 }
+
+// base is a local app, so no record shows its stop.
+func TestWaitingStartFailsIfANeededLocalAppStops(t *testing.T) {
+	for kind, app := range map[string]machine.AppConfig{"distributed": distributedApp(myappSpec), "local": localApp} {
+		t.Run(kind, func(t *testing.T) {
+			app.After = []policy.App{"base"}
+			c := clusterWith(t, machine.AppConfig{App: "base", Defined: true, StartLimit: time.Minute}, app)
+			c.bootAll()
+			n1 := c.node("n1")
+			n1.slowStarts = map[policy.App]time.Duration{"base": 20 * time.Second}
+			n1.call(machine.Command{Verb: machine.VerbStart, App: "base"})
+			c.starts("n1")
+			c.run(time.Second)
+			n1.call(machine.Command{Verb: machine.VerbStop, App: "base"})
+			c.run(time.Minute)
+			c.wantTraced("not started: base")
+			n1.call(machine.Command{Verb: machine.VerbStart, App: "base"})
+			c.run(time.Minute)
+			c.wantCopies(1)
+		})
+	}
+}

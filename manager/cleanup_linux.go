@@ -21,7 +21,7 @@ func newCleanup(cfg *config.Config, app config.App, groupsFile string, inGo bool
 	group := cfg.Together(app.Name)
 	c.Order.After = group[slices.Index(group, app.Name)+1:]
 	lease := policy.NewLease(0, 0)
-	c.Order.Wait = lease.Late + lease.Kill + cfg.CleanupTime(c.Order.After...)
+	c.Order.Wait = lease.Late + lease.Kill + cfg.CleanupLaunch() + cfg.CleanupTime(c.Order.After...)
 	if err := c.Failure(); err != nil {
 		return c, err.Error()
 	}

@@ -39,6 +39,7 @@ type Lease struct {
 	Request   time.Duration // how long one request to the store may take
 	Kill      time.Duration // longest time from the decision to kill the apps until their processes are gone
 	Cleanup   time.Duration // longest time that cleanup commands take after the processes are gone
+	Launch    time.Duration // extra time to start the processes of many cleanups; Cleanup includes it twice
 	Late      time.Duration // how late a timer may fire
 	Heartbeat time.Duration // interval between heartbeats
 	KVOutage  time.Duration // longest outage of the store during which apps must keep running where they are

@@ -52,7 +52,20 @@ func (c *Config) longestCleanup() (longest time.Duration) {
 			longest = max(longest, a.Cleanup.Timeout, c.CleanupTime(c.Together(a.Name)...))
 		}
 	}
-	return longest
+	return longest + 2*c.CleanupLaunch() // once for the node, and once for the warden if the node hangs
+}
+
+// CleanupLaunch returns the extra time that a busy node needs to start the processes of all its cleanups
+// at once. The first few fit into Lease.Kill.
+func (c *Config) CleanupLaunch() time.Duration {
+	const free, each = 4, 25 * time.Millisecond
+	count := 0
+	for _, a := range c.Apps {
+		if len(a.Cleanup.Command) > 0 {
+			count++
+		}
+	}
+	return time.Duration(max(count-free, 0)) * each
 }
 
 // defaultLease returns the lease if no file sets one. It grows by the time for cleanups.

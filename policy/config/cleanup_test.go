@@ -18,6 +18,8 @@ func TestCleanupIsPartOfTheLease(t *testing.T) {
 		slow + "\nlease: 7.8s": "the shortest lease that fits is 7.9s",
 		"apps: {a: {cleanup: {command: [x], timeout: 1h}}}":                                              "does not fit into the longest lease",
 		"distributed: [{app: a, nodes: [n@h]}]\napps: {a: {cleanup: [x]}, b: {cleanup: [x], with: [a]}}": "5s",
+
+		"apps: {a: {cleanup: [x]}, b: {cleanup: [x]}, c: {cleanup: [x]}, d: {cleanup: [x]}, e: {cleanup: [x]}, f: {cleanup: [x]}}": "4.1s",
 	} {
 		c := yamlConfig(t, text)
 		l, err := c.Timing(false)

@@ -118,6 +118,7 @@ func (c *Config) Timing(external bool) (policy.Lease, error) {
 		outage = policy.ExternalKVOutage
 	}
 	l := policy.NewLease(cmp.Or(c.Lease, c.defaultLease(external)), cmp.Or(c.KVOutage, outage)).WithCleanup(c.longestCleanup())
+	l.Launch = c.CleanupLaunch()
 	if c.Watchdog != "" {
 		l = l.WithWatchdog()
 	}

@@ -99,3 +99,21 @@ func TestShortHangsLeaveTheTimeForCleanups(t *testing.T) {
 		}
 	}
 }
+
+func TestNodeGetsTimeToLaunchManyCleanups(t *testing.T) {
+	const launch = 250 * time.Millisecond
+	r := newRig(t, manualRenew, config(func(c *Config) {
+		c.Lease = c.Lease.WithCleanup(time.Second)
+		c.Lease.Launch = launch
+	}))
+	r.owns()
+	expires := r.m.session.acked.Add(r.lease().TTL)
+	r.fenceNow()
+	r.killed()
+	if left := r.m.KillDeadline().Sub(r.now); left < r.lease().Kill+launch {
+		t.Errorf("the node has only %v", left)
+	}
+	if left := expires.Sub(r.m.KillDeadline()); left < time.Second-launch {
+		t.Errorf("the warden has only %v", left)
+	}
+}

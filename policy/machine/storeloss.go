@@ -70,8 +70,8 @@ func (m *Machine) dropClaims(why string) {
 }
 
 // KillDeadline returns when this process must be killed from outside if its distributed apps still run.
-// That is the deadline plus Lease.Late, and plus Lease.Kill if the node is already killing them. It
-// returns 0 if no distributed app runs.
+// That is the deadline plus Lease.Late, and plus Lease.Kill and Lease.Launch if the node is already killing
+// them. It returns 0 if no distributed app runs.
 //
 // Lease.Cleanup is added only when all cleanups are detached. If the node hangs before that, its warden
 // needs this time to run the cleanups itself.
@@ -82,7 +82,7 @@ func (m *Machine) KillDeadline() Instant {
 	case m.onlyCleanupsLeft():
 		return m.past.deadline.Add(m.cfg.Lease.Late + m.cfg.Lease.Kill + m.cfg.Lease.Cleanup)
 	case m.session.id == "":
-		return m.past.deadline.Add(m.cfg.Lease.Late + m.cfg.Lease.Kill)
+		return m.past.deadline.Add(m.cfg.Lease.Late + m.cfg.Lease.Kill + m.cfg.Lease.Launch)
 	}
 	return m.past.deadline.Add(m.cfg.Lease.Late)
 }

@@ -148,7 +148,7 @@ func (c *crashes) noteStart() {
 // forgetCrashes clears the counters when the app has run well for a while, here or on another node.
 func (m *Machine) forgetCrashes(a *app) {
 	switch c := &a.crashes; {
-	case c.restarts == 0 && a.pause == 0, !m.isUp(a), m.hasFollowerDown(a):
+	case c.restarts == 0 && a.pause == 0, !m.isHealthy(a), m.hasFollowerDown(a):
 		c.upSince = 0
 	case c.upSince == 0:
 		c.upSince = m.now
@@ -159,10 +159,22 @@ func (m *Machine) forgetCrashes(a *app) {
 	}
 }
 
-// hasFollowerDown reports whether the app is a group's head, and a follower is not up. The head holds the
+// hasFollowerDown reports whether the app is a group's head, and a follower is not healthy. The head holds the
 // pause of the whole group, so it must not forget that pause while only the head is healthy.
 func (m *Machine) hasFollowerDown(a *app) bool {
-	return !m.follows(a) && slices.ContainsFunc(m.later(a), func(b *app) bool { return !m.isUp(b) })
+	return !m.follows(a) && slices.ContainsFunc(m.later(a), func(b *app) bool { return !m.isHealthy(b) })
+}
+
+// isHealthy reports whether the app is up, and its health check does not fail.
+func (m *Machine) isHealthy(a *app) bool {
+	if !m.isUp(a) {
+		return false
+	}
+	_, condition := a.readiness()
+	if a.run == nil {
+		_, condition = m.readinessOn(a, a.rec.Owner.Node)
+	}
+	return condition.Check == ""
 }
 
 // isUp reports whether an instance of the app has completed its start and still runs.

@@ -212,3 +212,27 @@ func TestFailedCleanupBlocksAnAppWithAnInfiniteTimeout(t *testing.T) {
 	c.run(time.Minute)
 	c.allSay(t, "blocked", func(a status.App) bool { return a.State == status.AppBlocked && a.Cause == status.CauseCleanup })
 }
+
+// The health check needs 90 s to give up, which is longer than the healthy time. The pauses must still grow.
+func TestFailingHealthCheckIsNoHealthyTime(t *testing.T) {
+	for kind, app := range map[string]machine.AppConfig{"distributed": distributedApp(specOf("myapp", "n1")), "local": localApp} {
+		app.OnCrashLoop = policy.CrashNextNode
+		c := clusterWith(t, startedAtBoot(app))
+		c.bootAll()
+		n1 := c.node("n1")
+		for i := range 3 {
+			id := n1.runOf("myapp")
+			n1.step(machine.Checked{Run: id, Condition: policy.Condition{Check: "timed out"}})
+			c.run(90 * time.Second)
+			n1.runs[id].gone = true
+			n1.step(machine.Exited{Run: id, Reason: "unhealthy", Unhealthy: 90 * time.Second})
+			ended := c.now
+			for len(n1.runIDs()) == 0 && c.now.Sub(ended) < time.Minute {
+				c.run(time.Second)
+			}
+			if pause, least := c.now.Sub(ended), 10*time.Second<<i; pause < least {
+				t.Errorf("%s: pause %d is %v, want %v", kind, i, pause, least)
+			}
+		}
+	}
+}

@@ -58,6 +58,11 @@ func (a *app) retriesLocally() bool {
 func (m *Machine) localEnded(a *app, e *runEnd) {
 	switch {
 	case e.stopped():
+	case e.couldNotStart() && a.restartAt != 0: // a restart that failed counts as a crash
+		if a.restartAt = m.countCrash(a, e); e.followUp == restartHere {
+			return
+		}
+		a.started = a.started && a.onCrashLoop() != policy.CrashStop
 	case e.couldNotStart():
 		m.failedHere(a, e.reason)
 	case a.isCrash(*e):

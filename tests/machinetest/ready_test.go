@@ -165,3 +165,31 @@ func TestStopAfterAStartTimeoutShowsALocalAppAsStopped(t *testing.T) {
 	c.wantStarts(1)
 	c.allSay(t, "stopped", func(a status.App) bool { return a.State == status.AppStopped })
 }
+
+// One restart exceeds start_timeout. That is one more crash, and not yet a crash loop.
+func TestTimedOutRestartOfALocalAppCountsAsACrash(t *testing.T) {
+	for _, setting := range []policy.CrashLoop{policy.CrashStop, policy.CrashEndNode} {
+		app := localApp
+		app.OnCrashLoop, app.CrashLoopGiven, app.StartLimit = setting, true, 5*time.Second
+		app.Restart = policy.Restart{Max: 3, Within: time.Minute, Backoff: 200 * time.Millisecond}
+		c := clusterWith(t, app)
+		c.bootAll()
+		c.starts("n1")
+		c.run(2 * time.Second)
+		n1 := c.node("n1")
+		for _, slow := range []struct {
+			lasts  time.Duration
+			copies int
+		}{{time.Second, 1}, {time.Minute, 0}} {
+			n1.slowStart = time.Hour
+			n1.crash("", false)
+			c.run(slow.lasts)
+			n1.slowStart = 0
+			c.run(2 * time.Minute)
+			c.wantCopies(slow.copies)
+		}
+		if exited := n1.exit != nil; exited != (setting == policy.CrashEndNode) {
+			t.Errorf("%s: n1 has exited: %t", setting, exited)
+		}
+	}
+}

@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/regent/regent/policy"
+	"github.com/regent/regent/policy/node"
 )
 
 // call is a command whose caller waits for the result. No goroutine is blocked, so other commands can run
@@ -18,6 +19,7 @@ type call struct {
 	at     Instant // when the command was given, or the barrier ended
 
 	wasStandby bool            // start: this node was a standby already, and stays one if the start fails
+	failedOn   []node.Name     // start: the nodes where the app was seen to fail
 	wasOwner   bool            // permit: this node owned the app
 	deferred   bool            // takeover: this node reads the record before it begins
 	writtenRev policy.Revision // config, load: the revision that has the change; 0: not written yet

@@ -2,6 +2,7 @@ package machine
 
 import (
 	"cmp"
+	"slices"
 
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/audit"
@@ -194,10 +195,31 @@ func (m *Machine) startResult(a *app, c *call) (bool, *Refusal) {
 		return m.owns(a) || !m.wantsTakeover(a), nil
 	case m.nobodyPermitted(a) || m.awaitsReturn(a):
 		return true, nil
+	case !c.AtBoot && m.failedOnAllOthers(a, c):
+		return fail(true, &Refusal{RefuseFailed, a.rec.Error})
 	case m.awaitsDisk(a) && m.passed(c.at.Add(commandTimeout)):
 		return fail(c.wasStandby, &Refusal{RefuseFailed, noStateFile})
 	}
 	return false, nil
+}
+
+// failedOnAllOthers reports whether this node can't run the app, and the app has failed on every node that
+// can. The call collects those nodes, because a node may try again before the last one has failed.
+func (m *Machine) failedOnAllOthers(a *app, c *call) bool {
+	if a.startedAgain() || a.rec.Error == "" || a.listed(m.cfg.Self) && m.runnable(a) {
+		return false
+	}
+	untried := false
+	for _, n := range a.Spec.Nodes() {
+		switch {
+		case slices.Contains(c.failedOn, n):
+		case m.failedOn(a, n) && m.liveOwner(a) != n:
+			c.failedOn = append(c.failedOn, n)
+		case m.candidate(a, n) || m.liveOwner(a) == n:
+			untried = true
+		}
+	}
+	return len(c.failedOn) > 0 && !untried
 }
 
 // awaitsDisk reports whether this node can't start the app because of its disk, and no other node can.

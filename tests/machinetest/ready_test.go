@@ -193,3 +193,30 @@ func TestTimedOutRestartOfALocalAppCountsAsACrash(t *testing.T) {
 		}
 	}
 }
+
+// n3 can't run the app, so only the other nodes see it fail.
+func TestStartOnAnotherNodeFailsInACrashLoop(t *testing.T) {
+	for name, slow := range map[string]time.Duration{"crash": 100 * time.Millisecond, "start_timeout": time.Hour} {
+		t.Run(name, func(t *testing.T) {
+			withAndWithout(t, "a working node", func(t *testing.T, works bool) {
+				app := distributedApp(specOf("myapp", "n1", "n2"))
+				app.StartLimit, app.Restart = 30*time.Second, policy.Restart{Max: 3, Within: 5 * time.Second}
+				c := clusterWith(t, app)
+				for _, n := range c.nodes {
+					if !works || n != c.node("n2") {
+						if n.slowStart = slow; name == "crash" {
+							n.failing, n.earlyExit = []policy.App{"myapp"}, new(1)
+						}
+					}
+				}
+				c.bootAll()
+				c.starts("n1", "n2", "n3")
+				c.run(3 * time.Minute)
+				c.wantTraced("n3 reply 1")
+				if ok := strings.Contains(c.trace.String(), "n3 reply 1: ok"); ok != works {
+					c.failWithTrace("the start on n3 has the wrong result")
+				}
+			})
+		})
+	}
+}

@@ -75,23 +75,25 @@ func (r *reporter) status(ctx context.Context) status.Document {
 	if s == nil {
 		return status.Document{Quorum: quorum}
 	}
-	q, err := s.store.quorum(ctx)
+	q, _ := s.store.quorum(ctx) // after an error, q.OK is false
 	quorum.OK, quorum.Servers, quorum.Leader = q.OK, cmp.Or(q.Servers, quorum.Servers), q.Leader
 	quorum.Behind = s.replica.behind(clock{}.Now())
-	var down []node.Name
-	for _, p := range q.Peers {
-		if p.Offline {
-			down = append(down, node.Name(p.Name))
-		}
-	}
-	if err != nil && s.replica != nil {
-		for _, name := range s.replica.server.Missing() {
-			down = append(down, node.Name(name))
-		}
-	}
-	slices.Sort(down)
 	r.awaitFirstStatus(ctx)
-	return r.agent.Status().Document(r.opts.Cluster, quorum, down)
+	st := r.agent.Status()
+	if !r.plan.external {
+		quorum.Voters = slices.Sorted(slices.Values(r.plan.voters))
+		quorum.Up = slices.DeleteFunc(slices.Clone(quorum.Voters), func(v node.Name) bool { return !s.reaches(v, st) })
+	}
+	return st.Document(r.opts.Cluster, quorum, quorum.Down())
+}
+
+// reaches reports whether a voter is up. This needs no leader: a voter looks at its connections to the
+// other voters, and any other node at their heartbeats.
+func (s *statusSources) reaches(voter node.Name, st *machine.Status) bool {
+	if s.replica != nil {
+		return voter == st.Node || slices.Contains(s.replica.server.Peers(), string(voter))
+	}
+	return slices.ContainsFunc(st.Nodes, func(n status.Node) bool { return n.Name == voter && n.State.Alive() })
 }
 
 // awaitFirstStatus waits for the state machine of a node that has just booted. Until its first step,

@@ -16,7 +16,7 @@ func (m *Machine) explain(a *app, load weights) (status.Cause, []status.Candidat
 		return status.CauseLocal, nil
 	}
 	candidates := slices.DeleteFunc(a.Spec.Nodes(), func(n node.Name) bool { return !m.candidate(a, n) })
-	chosenNode := choose(a.Spec, m.skipFailed(a, candidates), load, m.liveOwner(a))
+	chosenNode := a.Spec.Choose(m.skipFailed(a, candidates), load, m.liveOwner(a))
 	cause := m.cause(a, chosenNode)
 	var vs []status.Candidate
 	for _, n := range a.Spec.Nodes() {

@@ -10,25 +10,6 @@ import (
 	"github.com/regent/regent/policy/status"
 )
 
-// choose says which of the candidates gets an app; empty: there is none. It takes the first group of
-// the app's list that has a candidate. The nodes of one group are equal, and among them
-//
-//  1. the owner keeps the app,
-//  2. otherwise the node with the fewest apps gets it,
-//  3. and of those the first by name (OTP: dist_ac:find_any_node).
-func choose(s *policy.Spec, candidates []node.Name, load weights, owner node.Name) node.Name {
-	for _, group := range s.Groups {
-		equals := slices.DeleteFunc(slices.Clone(candidates), func(n node.Name) bool { return !slices.Contains(group, n) })
-		switch {
-		case slices.Contains(equals, owner):
-			return owner
-		case len(equals) > 0:
-			return slices.MinFunc(equals, func(a, b node.Name) int { return cmp.Or(load[a]-load[b], cmp.Compare(a, b)) })
-		}
-	}
-	return ""
-}
-
 // weights counts the distributed apps of each node: those that it owns in the records, and those that
 // were placed on it in this round.
 type weights map[node.Name]int
@@ -52,7 +33,7 @@ func (m *Machine) placeAndCount(a *app) node.Name {
 		m.loads = m.countWeights()
 	}
 	candidates := slices.DeleteFunc(a.Spec.Nodes(), func(n node.Name) bool { return !m.candidate(a, n) && !m.expected(a, n) })
-	n := choose(a.Spec, m.skipFailed(a, candidates), m.loads, "") // no owner: the app is free, or leaves its owner
+	n := a.Spec.Choose(m.skipFailed(a, candidates), m.loads, "") // no owner: the app is free, or leaves its owner
 	m.loads[n]++
 	return n
 }

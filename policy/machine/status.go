@@ -164,6 +164,7 @@ func (m *Machine) selfStatus() status.Node {
 	s := status.Node{
 		Name: m.cfg.Self, State: status.NodeUp, Hidden: m.cfg.Hidden,
 		Session: m.session.id, Since: policy.Time(m.cfg.Since), Version: m.cfg.Version,
+		PID: m.cfg.PID, LeaseMS: m.cfg.Lease.TTL.Milliseconds(),
 	}
 	if m.phase == PhaseSyncing {
 		s.State = status.NodeSyncing
@@ -182,6 +183,9 @@ func (m *Machine) nodeStatus(mb *member) (status.Node, bool) {
 	rec := mb.value.Node
 	if rec != nil && (mb.process == "" || mb.heartbeat.Session == "" && rec.Process == mb.process) {
 		s.Session, s.Since = rec.Session, rec.Since
+	}
+	if rec != nil && mb.isUp() && rec.Process == mb.process {
+		s.PID, s.LeaseMS = rec.PID, time.Duration(rec.TTL).Milliseconds()
 	}
 	switch {
 	case mb.process == "" && rec == nil:

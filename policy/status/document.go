@@ -96,7 +96,7 @@ func (d *Document) dropUnconfiguredNodes(servers []node.Name) {
 		}
 	}
 	strangers := slices.DeleteFunc(slices.Clone(d.Nodes), func(n Node) bool {
-		return n.State == NodeUp || n.State == NodeSyncing || configured[n.Name]
+		return n.State.Alive() || configured[n.Name]
 	})
 	if len(strangers) <= strangersMax {
 		return
@@ -126,6 +126,11 @@ type Quorum struct {
 	Leader  string `json:"leader"`  // server name; for an embedded server, the node's name
 	Mode    Mode   `json:"mode"`
 
+	// Voters names all voters, and Up those that this node reaches now. Both are sorted. They are empty
+	// on an external NATS, and in the status of an older node.
+	Voters []node.Name `json:"voters,omitempty"`
+	Up     []node.Name `json:"up,omitempty"`
+
 	// Behind says why this node's own copy of the records is incomplete. Until it is complete,
 	// don't stop another voter. Empty: it is complete, or this node runs no server.
 	Behind string `json:"behind,omitempty"`
@@ -143,6 +148,9 @@ const (
 	NodeLeft    NodeState = "left"
 )
 
+// Alive reports whether a node in this state sends heartbeats.
+func (s NodeState) Alive() bool { return s == NodeUp || s == NodeSyncing }
+
 // Node describes one node.
 type Node struct {
 	Name    node.Name      `json:"name"`
@@ -154,6 +162,8 @@ type Node struct {
 	Version string         `json:"version"`
 	Drained bool           `json:"drained"`
 	Running []policy.App   `json:"running"`
+	PID     int            `json:"pid,omitempty"`      // of the node's process, on its own machine
+	LeaseMS int64          `json:"lease_ms,omitempty"` // 0: unknown
 }
 
 // AppState is the state of an app in the cluster.

@@ -1,0 +1,251 @@
+package status
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/regent/regent/policy"
+	"github.com/regent/regent/policy/node"
+)
+
+// What would happen if nodes went down? The forecast uses the standings that the nodes have reported,
+// and the same choice as the nodes (policy.Spec.Choose).
+
+// Fate is what would happen to an app.
+type Fate string
+
+// The possible fates.
+const (
+	FateStays    Fate = "stays"
+	FateMoves    Fate = "moves"
+	FateHomeless Fate = "no_home"     // the app would run nowhere
+	FateIdle     Fate = "not_running" // the app does not run now either
+)
+
+// Forecast says what would happen to one app.
+type Forecast struct {
+	App     policy.App  `json:"app"`
+	Fate    Fate        `json:"fate"`
+	Now     node.Name   `json:"now"`                // where it runs now; empty: nowhere, or a local app
+	Then    node.Name   `json:"then"`               // where it would run; empty: nowhere, or a local app
+	LocalOn []node.Name `json:"local_on,omitempty"` // where a local app would still run
+	Reason  string      `json:"reason,omitempty"`   // why the app would have no home
+
+	// An app that moves is down for at least MinMS, if its node's death is proved at once. It is down
+	// for at most MaxMS, if the whole machine is lost. The time that the app needs to start is extra.
+	MinMS int64 `json:"down_min_ms"`
+	MaxMS int64 `json:"down_max_ms"`
+}
+
+// Forecast says for each app of d.Apps what would happen if the given nodes went down now.
+func (d *Document) Forecast(without ...node.Name) []Forecast {
+	all := make([]Forecast, len(d.Apps))
+	noQuorum := d.quorumLoss(without)
+	var moving []int
+	for i := range d.Apps {
+		a, f := &d.Apps[i], &all[i]
+		*f = Forecast{App: a.Name, Now: a.Node}
+		switch {
+		case a.Local():
+			f.forecastLocal(a, without)
+		case a.Node == "" && a.State != AppFailingOver:
+			f.Fate = FateIdle
+		case noQuorum != "":
+			f.Fate, f.Reason = FateHomeless, noQuorum
+		case a.Node != "" && !slices.Contains(without, a.Node):
+			f.Fate, f.Then = FateStays, a.Node
+		default:
+			moving = append(moving, i)
+		}
+	}
+	d.failOver(all, moving, without)
+	return all
+}
+
+func (f *Forecast) forecastLocal(a *App, without []node.Name) {
+	switch f.LocalOn = except(a.RunningOn, without); {
+	case len(a.RunningOn) == 0:
+		f.Fate = FateIdle
+	case len(f.LocalOn) == 0:
+		f.Fate, f.Reason = FateHomeless, "it is a local app, and runs on no other node"
+	default:
+		f.Fate = FateStays
+	}
+}
+
+// quorumLoss says why there would be no quorum without the given nodes; empty: there would be one.
+func (d *Document) quorumLoss(without []node.Name) string {
+	q := d.Quorum
+	q.Up = except(q.Up, without)
+	if len(q.Voters) > 0 && len(q.Up) < q.Needed() {
+		return fmt.Sprintf("the quorum would be lost: %d of %d voters would be up, %d %s needed", len(q.Up), len(q.Voters), q.Needed(), isOrAre(q.Needed()))
+	}
+	return q.Problem()
+}
+
+// failOver fills in the forecasts of the apps that lose their node. moving has their indexes. The nodes
+// place all apps whose wait ends at the same time in one round, by name. The other members of a group
+// follow its first app, and count for the load from the next round on.
+func (d *Document) failOver(all []Forecast, moving []int, without []node.Name) {
+	load := d.load()
+	for len(moving) > 0 {
+		round := d.nextRound(all, moving)
+		moving = slices.DeleteFunc(moving, func(i int) bool { return slices.Contains(round, i) })
+		for _, i := range round {
+			if a := &d.Apps[i]; d.head(a) == a {
+				all[i] = d.failOverApp(a, all, load, without)
+				load[all[i].Then]++
+			}
+		}
+		for _, i := range round {
+			if a := &d.Apps[i]; d.head(a) != a {
+				all[i] = all[d.index(d.head(a).Name)]
+				all[i].App, all[i].Now = a.Name, a.Node
+				load[all[i].Then]++
+			}
+		}
+	}
+}
+
+// nextRound returns the moving apps that are placed next: those with the shortest failover timeout, among
+// the apps whose dependencies have a forecast.
+func (d *Document) nextRound(all []Forecast, moving []int) []int {
+	ready := slices.DeleteFunc(slices.Clone(moving), func(i int) bool {
+		return slices.ContainsFunc(d.needs(&d.Apps[i]), func(j int) bool { return all[j].Fate == "" })
+	})
+	if len(ready) == 0 { // the configuration allows no cycle, but a document may come from anywhere
+		return slices.Clone(moving)
+	}
+	timeout := func(i int) int64 { return d.head(&d.Apps[i]).timeoutMS() }
+	shortest := timeout(slices.MinFunc(ready, func(i, j int) int { return cmp.Compare(timeout(i), timeout(j)) }))
+	return slices.DeleteFunc(ready, func(i int) bool { return timeout(i) != shortest })
+}
+
+func (d *Document) failOverApp(a *App, all []Forecast, load map[node.Name]int, without []node.Name) Forecast {
+	homeless := func(format string, args ...any) Forecast {
+		return Forecast{App: a.Name, Fate: FateHomeless, Now: a.Node, Reason: fmt.Sprintf(format, args...)}
+	}
+	next := a.choose(load, without)
+	switch {
+	case next == "":
+		return homeless("no other node can run it%s", a.obstacles(without))
+	case a.TimeoutMS == nil && (a.Node == "" || slices.Contains(slices.Concat(a.Nodes...), a.Node)):
+		return homeless("its failover timeout is infinity. You would have to run: regent takeover %s --to %s", a.Name, next)
+	}
+	lease := policy.Lease{TTL: max(d.lease(a.Node), d.lease(next), time.Duration(a.timeoutMS())*time.Millisecond)}
+	f := Forecast{App: a.Name, Fate: FateMoves, Now: a.Node, Then: next, MinMS: a.timeoutMS(), MaxMS: lease.FailoverMax().Milliseconds()}
+	for _, i := range d.needs(a) {
+		if all[i].Fate == FateHomeless || all[i].Fate == FateIdle {
+			return homeless("it starts only after %s, which would not run", all[i].App)
+		}
+		f.MinMS, f.MaxMS = max(f.MinMS, all[i].MinMS), max(f.MaxMS, all[i].MaxMS)
+	}
+	return f
+}
+
+// Successors says where the apps of a node would go if they all left it while it stays up. An app that no
+// other node can run has the successor "".
+func (d *Document) Successors(of node.Name) map[policy.App]node.Name {
+	next, load := map[policy.App]node.Name{}, d.load()
+	for i := range d.Apps {
+		if a := &d.Apps[i]; a.Node == of && d.head(a) == a {
+			next[a.Name] = a.choose(load, []node.Name{of})
+			load[next[a.Name]]++
+		}
+	}
+	for i := range d.Apps {
+		if a := &d.Apps[i]; a.Node == of {
+			next[a.Name] = next[d.head(a).Name]
+		}
+	}
+	return next
+}
+
+// Successor returns the best node for one app, other than the node that runs it; empty: there is none.
+func (d *Document) Successor(a *App) node.Name {
+	return d.head(a).choose(d.load(), []node.Name{a.Node})
+}
+
+// choose returns the node that gets the app if the given nodes don't count.
+func (a *App) choose(load map[node.Name]int, without []node.Name) node.Name {
+	var able []node.Name
+	for _, c := range a.Candidates {
+		if !c.Standing.Unable() {
+			able = append(able, c.Node)
+		}
+	}
+	return (&policy.Spec{Groups: a.Nodes}).Choose(except(able, without), load, "")
+}
+
+// obstacles says in parentheses why each remaining node of the app's list can't run the app.
+func (a *App) obstacles(without []node.Name) string {
+	var all []string
+	for _, c := range a.Candidates {
+		if !slices.Contains(without, c.Node) {
+			all = append(all, oneLine(c.Sentence()))
+		}
+	}
+	if len(all) == 0 {
+		return ""
+	}
+	return " (" + strings.Join(all, "; ") + ")"
+}
+
+// timeoutMS returns the failover timeout, or 0 if it is infinite.
+func (a *App) timeoutMS() int64 { return *cmp.Or(a.TimeoutMS, new(int64)) }
+
+// load counts the distributed apps that each node owns.
+func (d *Document) load() map[node.Name]int {
+	load := map[node.Name]int{}
+	for i := range d.Apps {
+		for _, c := range d.Apps[i].Candidates {
+			load[c.Node] = c.Weight
+		}
+	}
+	return load
+}
+
+// lease returns the lease of a node. An older node does not report leases, so the default counts.
+func (d *Document) lease(of node.Name) time.Duration {
+	for _, n := range d.Nodes {
+		if n.Name == of && n.LeaseMS > 0 {
+			return time.Duration(n.LeaseMS) * time.Millisecond
+		}
+	}
+	if d.Quorum.Mode == External {
+		return policy.ExternalTTL
+	}
+	return policy.EmbeddedTTL
+}
+
+// index returns the position of an app in d.Apps, or -1.
+func (d *Document) index(name policy.App) int {
+	return slices.IndexFunc(d.Apps, func(a App) bool { return a.Name == name })
+}
+
+// head returns the first app of the app's group. An app without a group is its own head.
+func (d *Document) head(a *App) *App {
+	if len(a.Together) > 0 && d.index(a.Together[0]) >= 0 {
+		return &d.Apps[d.index(a.Together[0])]
+	}
+	return a
+}
+
+// needs returns the indexes of the apps that must run before the app or its group starts.
+func (d *Document) needs(a *App) (needed []int) {
+	names := a.After
+	for _, member := range a.Together {
+		if i := d.index(member); i >= 0 {
+			names = slices.Concat(names, d.Apps[i].After)
+		}
+	}
+	for _, name := range names {
+		if i := d.index(name); i >= 0 && !slices.Contains(a.Together, name) {
+			needed = append(needed, i)
+		}
+	}
+	return needed
+}

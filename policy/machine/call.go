@@ -21,6 +21,7 @@ type call struct {
 	wasStandby bool            // start: this node was a standby already, and stays one if the start fails
 	failedOn   []node.Name     // start: the nodes where the app was seen to fail
 	wasOwner   bool            // permit: this node owned the app
+	lastRun    InstanceID      // restart: the newest instance on this node before the command
 	deferred   bool            // takeover: this node reads the record before it begins
 	writtenRev policy.Revision // config, load: the revision that has the change; 0: not written yet
 }
@@ -73,6 +74,9 @@ func (m *Machine) begin(c *call) *Refusal {
 	case VerbPermit:
 		m.commandPermit(a, c)
 		return nil
+	case VerbRestart:
+		c.lastRun = m.runSeq
+		return m.commandRestart(a)
 	case VerbReset:
 		return m.resetGroup(a)
 	case VerbLoad:
@@ -155,6 +159,8 @@ func (m *Machine) result(c *call) (done bool, err *Refusal) {
 		return m.stopResult(c.app, c)
 	case c.Verb == VerbTakeover:
 		return m.takeoverResult(c.app, c)
+	case c.Verb == VerbRestart:
+		return m.restartResult(c.app, c)
 	case c.Verb == VerbReset:
 		return m.resetResult(c.app)
 	case c.Verb == VerbPermit:
@@ -164,9 +170,9 @@ func (m *Machine) result(c *call) (done bool, err *Refusal) {
 }
 
 // missesResult reports whether a command should time out because this node has been unable to read the
-// records for commandTimeout. A start command never times out in this way.
+// records for commandTimeout. A start or restart never times out in this way.
 func (m *Machine) missesResult(c *call) bool {
-	if c.app == nil || c.app.Spec == nil || c.Verb == VerbStart || c.AtBoot || m.phase != PhaseUp || m.unwritten(c.app) {
+	if c.app == nil || c.app.Spec == nil || c.Verb == VerbStart || c.Verb == VerbRestart || c.AtBoot || m.phase != PhaseUp || m.unwritten(c.app) {
 		return false
 	}
 	return m.bucket.lost != "" && m.passed(max(c.at, m.bucket.lostAt).Add(commandTimeout))

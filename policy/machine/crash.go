@@ -17,7 +17,8 @@ type crashes struct {
 	doublings int           // how often the next pause is doubled
 
 	last     status.Exit
-	down     bool // no instance has started here since the last exit, and no start or stop command has come
+	lastRun  InstanceID // the instance that the field last describes
+	down     bool       // no instance has started here since the last exit, and no start or stop command has come
 	restarts int
 	upSince  Instant // when the app came up on any node; 0: it is down, or has no crashes to forget
 }
@@ -131,7 +132,7 @@ func (m *Machine) exitNode(a *app, reason string) {
 // noteExit remembers how an instance has ended, unless the node stopped it.
 func (m *Machine) noteExit(a *app, r *run, e runEnd) {
 	if c := &a.crashes; !e.stopped() {
-		c.down, c.upSince = true, 0
+		c.down, c.upSince, c.lastRun = true, 0, r.id
 		c.last = status.Exit{Time: m.cfg.Wall(), Epoch: r.claimed, RanMS: cmp.Or(r.goneAt, m.now).Sub(r.began).Milliseconds(), Status: e.status, Reason: e.text(), Cause: e.cause}
 		if e.status == 0 && !e.normal() {
 			c.last.Status = -1

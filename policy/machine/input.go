@@ -138,6 +138,7 @@ const (
 	VerbTakeover Verb = "takeover"
 	VerbPermit   Verb = "permit"
 	VerbLoad     Verb = "load"
+	VerbRestart  Verb = "restart"  // stop the instance on this node, and start it again
 	VerbReset    Verb = "reset"    // forget crashes and failures
 	VerbConfig   Verb = "config"   // apply a specification to the whole cluster
 	VerbShutdown Verb = "shutdown" // stop all apps, close the session, exit

@@ -42,6 +42,8 @@ func (m *Machine) decideLocal(a *app) {
 		m.start(a, &claim{startType: policy.StartNormal}, nil)
 	case a.run != nil && !want:
 		m.stop(a, "stopped")
+	case a.run != nil && a.run.restart != "":
+		m.stop(a, a.run.restart)
 	case m.startOverdue(a):
 		m.abortStart(a)
 	case a.run == nil && a.pending != nil:

@@ -24,6 +24,7 @@ type run struct {
 
 	goneAt    Instant // since when only its cleanup is left; 0: its processes may be alive
 	detached  bool    // its cleanup no longer needs this process
+	restart   string  // why the instance must stop and start again; empty: no restart is due
 	stuckPID  int     // a process that survives SIGKILL; 0: none
 	condition policy.Condition
 }
@@ -34,7 +35,7 @@ type runState int
 const (
 	runActive   runState = iota // starting or running
 	runCleaning                 // it has ended by itself, and was told to clean up
-	runPausing                  // it was told to stop until an earlier member of its group is up again
+	runPausing                  // it was told to stop, and starts again when the earlier members of its group are up
 	runStopping                 // the node has ordered a stop
 	runKilled
 	runTimedOut // killed because the start took too long
@@ -47,7 +48,7 @@ func (r *run) endsForGood() bool { return r.state == runStopping || r.state == r
 
 // works reports whether there is an instance on which other apps can rely.
 func (r *run) works() bool {
-	return r != nil && r.up && r.goneAt == 0 && r.stuckPID == 0 && r.state == runActive
+	return r != nil && r.up && r.goneAt == 0 && r.stuckPID == 0 && r.restart == "" && r.state == runActive
 }
 
 // runEnd says how an instance has ended.

@@ -186,8 +186,8 @@ func (m *Machine) missingMember(a *app) *app {
 	return nil
 }
 
-// prepareRestart prepares a group for the restart of a member that has ended by itself. First the later
-// members stop in reverse order, and keep their claims. Then the ended member runs its cleanup.
+// prepareRestart prepares a group for the restart of a member. First the later members stop in reverse
+// order, and keep their claims. Then the member stops, or runs its cleanup if it has ended by itself.
 func (m *Machine) prepareRestart(a *app) {
 	switch missing := m.missingMember(a); {
 	case a.run.state != runActive || !m.turnToStop(a):
@@ -197,6 +197,9 @@ func (m *Machine) prepareRestart(a *app) {
 	case a.run.goneAt != 0:
 		a.run.state = runCleaning
 		m.do(StopApp{Run: a.run.id})
+	case a.run.restart != "":
+		m.stop(a, a.run.restart)
+		a.run.state = runPausing
 	}
 }
 

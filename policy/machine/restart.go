@@ -1,0 +1,41 @@
+package machine
+
+import "slices"
+
+// A restart stops an instance and starts it again on the same node. The node keeps its claim, so the
+// epoch stays, and no other node can take the app meanwhile.
+
+// restartInPlace restarts the app if it runs here. The later members of its group restart with it.
+func (m *Machine) restartInPlace(a *app, why string) {
+	if a.run != nil {
+		a.run.restart = why
+		m.markDirty()
+	}
+}
+
+func (m *Machine) commandRestart(a *app) *Refusal {
+	if a.run == nil || a.run.endsForGood() || a.run.goneAt != 0 {
+		return refuse(RefuseNotRunning, "%s does not run on %s. See: regent why %[1]s", a.App, m.cfg.Self)
+	}
+	m.restartInPlace(a, "restart by command")
+	return nil
+}
+
+// restartResult reports whether all new instances of the app's group are up.
+func (m *Machine) restartResult(a *app, c *call) (bool, *Refusal) {
+	members := m.groupOrSelf(a)
+	for _, b := range members {
+		if b.crashes.lastRun > c.lastRun {
+			return true, refuse(RefuseFailed, "%s: %s", b.App, b.crashes.last.Reason)
+		}
+	}
+	switch {
+	case !slices.ContainsFunc(members, func(b *app) bool { return !b.run.works() }):
+		return true, nil
+	case !a.started || a.isStopped():
+		return true, &Refusal{RefuseStopped, string(a.App)}
+	case a.Spec != nil && a.claim == nil, a.run == nil && !m.runnable(a):
+		return true, refuse(RefuseOvertaken, "%s has left %s during the restart. See: regent why %[1]s", a.App, m.cfg.Self)
+	}
+	return false, nil
+}

@@ -19,6 +19,7 @@ const retryPause = 200 * time.Millisecond
 
 // ask sends a request to a node, and decodes the answer into reply, which may be nil.
 func (c *client) ask(ctx context.Context, n node.Name, r service.Request, reply any) error {
+	defer waitsFor(ctx, step{node: n, app: r.App})()
 	return requestError(n, r.Verb, c.explainRefusal(ctx, n, r.App, c.svc.Do(ctx, n, r, reply)))
 }
 

@@ -15,6 +15,7 @@ import (
 //  2. Add the function to a section below.
 //  3. If people without the cookie may use the command, add it to leastRole below.
 //  4. Show the command on a page in docs/. A test checks this.
+//  5. If the command changes nothing, add it to harmless (guess.go).
 //
 // If the nodes must do something new, also add a verb. One service.Request then travels from the
 // flags to the node:
@@ -40,9 +41,7 @@ Do you know Erlang? regent brings Erlang's distributed applications to any progr
 		SilenceErrors: true,
 		SilenceUsage:  true,
 	})
-	root.SetFlagErrorFunc(func(cmd *cobra.Command, err error) error {
-		return withHelp(cmd, usage(title(cmd), "%w", err))
-	})
+	root.SetFlagErrorFunc(flagError)
 	section := func(heading string, cmds ...*cobra.Command) {
 		root.AddGroup(&cobra.Group{ID: heading, Title: heading})
 		for _, c := range cmds {

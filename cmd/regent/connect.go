@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"net"
 	"os"
+	"regexp"
 	"strings"
 	"sync/atomic"
 	"time"
@@ -47,17 +48,21 @@ type target struct {
 
 func (t *target) bind(cmd *cobra.Command) {
 	t.command = cmd
+	cmd.PersistentPreRun = t.startWaiter
+	t.bindTimeout(cmd)
 	fs := cmd.Flags()
 	fs.SortFlags = false
 	fs.StringVar(&t.server, "server", "", "`URL` of a NATS server of the cluster (default $NATS_URL, else a node on this machine)")
 	fs.StringVar(&t.context, "context", "", "take the server and the login from the nats CLI context `NAME`")
-	fs.StringVar(&t.cluster, "cluster", defaultCluster, "`NAME` of the cluster")
+	fs.StringVar(&t.cluster, "cluster", cmp.Or(os.Getenv("REGENT_CLUSTER"), defaultCluster), "`NAME` of the cluster; $REGENT_CLUSTER sets the default")
 	cookieFileFlag(fs, &t.cookie.File)
 	t.loginFlags.bind(fs, "(default: made from the cookie)")
 }
 
 func (t *target) bindTimeout(cmd *cobra.Command) {
-	cmd.Flags().DurationVar(&t.timeout, "timeout", 0, "give up after `DUR` (default: wait as long as it takes)")
+	if cmd.Flags().Lookup("timeout") == nil {
+		cmd.Flags().DurationVar(&t.timeout, "timeout", 0, "give up after `DUR` (default: wait as long as it takes)")
+	}
 }
 
 var errTimeout = errors.New("not done in time")
@@ -140,6 +145,7 @@ func (t *target) connect(ctx context.Context, user cred.User) (*client, error) {
 	defer cancel()
 	local, localURLs, err := localNodes(t.cluster)
 	c := &client{target: t, apiPrefix: t.login.JetStream, local: local}
+	defer waitsFor(ctx, step{text: t.connectingText(local)})()
 	switch {
 	case t.server == "" && t.context != "":
 		err = c.dialContext()
@@ -165,8 +171,22 @@ func (t *target) connect(ctx context.Context, user cred.User) (*client, error) {
 	if c.authority != nil && user == cred.Holder {
 		c.svc.Key, c.apiPrefix = c.authority.Get().PublicKey(user), domainPrefix(cred.RoleDomain)
 	}
+	waiterOf(ctx).connected(c)
 	return c, nil
 }
+
+// connectingText completes "waiting for" while the command connects. It leaves out the logins that URLs may contain.
+func (t *target) connectingText(local []node.Name) string {
+	to := joined(local, " or ") + " on this machine. The node may be frozen or still starting"
+	if t.server == "" && t.context != "" {
+		to = "the server of nats context " + t.context + ". Check that it runs"
+	} else if t.namedServer() != "" {
+		to = loginInURL.ReplaceAllString(t.namedServer(), "") + ". Check the address, and that a node runs there"
+	}
+	return "a connection to " + to + ". To use another node, add --server URL"
+}
+
+var loginInURL = regexp.MustCompile(`[^/,]*@`)
 
 // namedServer returns the URLs that the user has named, separated by commas. The user may
 // also separate URLs with spaces.

@@ -14,32 +14,18 @@ import (
 // group returns a command that only has subcommands. Without a subcommand it prints its help.
 func group(cmd *cobra.Command) *cobra.Command {
 	cmd.Args = cobra.ArbitraryArgs
-	cmd.SuggestionsMinimumDistance = 2
+	cmd.Annotations = map[string]string{isGroup: "yes"}
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		if len(args) == 0 {
 			return cmd.Help()
 		}
-		err := usage(title(cmd), "unknown command %q", args[0])
-		if similar := similarCommands(cmd, args[0]); len(similar) > 0 {
-			err.Hint = "did you mean " + strings.Join(similar, " or ") + "?"
-		}
-		return withHelp(cmd, err)
+		return unknownCommand(cmd, args[0])
 	}
 	return cmd
 }
 
-// similarCommands returns the subcommands that the user may have meant. Swapped letters are the most
-// likely mistake, so a command with the same letters wins.
-func similarCommands(cmd *cobra.Command, typed string) []string {
-	letters := func(s string) string { return string(slices.Sorted(slices.Values([]rune(s)))) }
-	similar := cmd.SuggestionsFor(typed)
-	for _, name := range similar {
-		if letters(name) == letters(typed) {
-			return []string{name}
-		}
-	}
-	return similar
-}
+// isGroup is the annotation of the commands that group() has made.
+const isGroup = "group"
 
 // title returns the name of a command for errors, without "regent".
 func title(cmd *cobra.Command) string {
@@ -65,7 +51,7 @@ func arguments(names ...string) cobra.PositionalArgs {
 		case len(args) < len(names):
 			return withHelp(cmd, usage(title(cmd), "%s is missing", names[len(args)]))
 		case len(args) > len(names) && !allowMore:
-			return withHelp(cmd, usage(title(cmd), "unexpected argument %q", args[len(names)]))
+			return unexpectedArgument(cmd, args, len(names))
 		}
 		return nil
 	}

@@ -30,5 +30,11 @@ func Main(ctx context.Context, args []string, in io.Reader, out, errOut io.Write
 	root.SetIn(in)
 	root.SetOut(out)
 	root.SetErr(errOut)
-	return report(errOut, root.ExecuteContext(ctx))
+	w := &waiter{}
+	err := root.ExecuteContext(context.WithValue(ctx, waiterKey{}, w))
+	if w.target != nil {
+		w.stop()
+		w.target.suggestNode(ctx, w.args, err)
+	}
+	return report(errOut, err)
 }

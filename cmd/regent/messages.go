@@ -94,6 +94,9 @@ func messageCommand(do func(*remote, context.Context, []string) error, cmd *cobr
 			return withHelp(cmd, usage(cmd.Name(), "%w", err))
 		}
 		return t.run(forFullAccess, func(ctx context.Context, c *client) error {
+			if cmd.Name() != "remsh" {
+				defer waitsFor(ctx, step{node: n})()
+			}
 			r := &remote{node: n, in: cmd.InOrStdin(), out: cmd.OutOrStdout(), errOut: cmd.ErrOrStderr()}
 			leave, err := r.join(c.nc, c.svc.Cluster)
 			if err != nil {

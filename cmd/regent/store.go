@@ -55,6 +55,7 @@ func (c *client) historyByTime(ctx context.Context, f kv.EventFilter) ([]audit.E
 // retry calls try() again while the store is unavailable, for at most service.QuorumMax. The error
 // has an exit code.
 func (c *client) retry(ctx context.Context, try func(context.Context) error) error {
+	defer waitsFor(ctx, step{text: "the store"})()
 	ctx, cancel := context.WithTimeoutCause(ctx, service.QuorumMax, service.ErrNoQuorum)
 	defer cancel()
 	for {

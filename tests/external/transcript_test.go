@@ -105,8 +105,11 @@ func (tr *transcript) run(line string) string {
 
 // entry formats a command line and its output for the documentation.
 func (tr *transcript) entry(line string, out []byte) string {
-	return tr.prompt() + strings.TrimSuffix(line, " || true") + "\n" + tr.as.Replace(string(out))
+	return tr.prompt() + strings.TrimSuffix(line, " || true") + "\n" + tr.as.Replace(waitNotice.ReplaceAllString(string(out), ""))
 }
+
+// waitNotice matches the lines that a command prints only if it takes more than 2 s.
+var waitNotice = regexp.MustCompile(`(?m)^(regent: waiting for |hint: press Ctrl-C ).*\n`)
 
 // look runs a read-only command. It waits until the cluster is in the state
 // that the page shows, because nodes and the history learn of a change a moment

@@ -1,0 +1,267 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"regexp"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/nats-io/nats.go"
+	"github.com/spf13/cobra"
+
+	"github.com/regent/regent/bus"
+	"github.com/regent/regent/bus/service"
+	"github.com/regent/regent/policy"
+	"github.com/regent/regent/policy/node"
+	"github.com/regent/regent/policy/status"
+)
+
+// This file says on standard error what a slow command waits for. It works for every command that calls
+// target.bind. A command that knows more than the status calls waitsFor. A command that asks the user calls
+// waitsForUser.
+
+const (
+	noticeAfter = 2 * time.Second
+	noticeEvery = 500 * time.Millisecond // how often the reason is checked
+	pingMax     = 700 * time.Millisecond // a node that needs longer is reported as not answering
+)
+
+// step is one thing that a command waits for. All fields are optional.
+type step struct {
+	text string // completes "waiting for"
+	node node.Name
+	app  policy.App
+	user bool // the command waits for input, or for the reader of its output
+}
+
+// waiter watches one run of a command.
+type waiter struct {
+	target *target // nil if the command does not talk to a cluster
+	args   []string
+	stop   func()
+
+	mu     sync.Mutex
+	steps  []*step
+	client *client // the oldest open connection
+}
+
+type waiterKey struct{}
+
+// waiterOf returns the waiter that Main has put into ctx.
+func waiterOf(ctx context.Context) *waiter {
+	if w, ok := ctx.Value(waiterKey{}).(*waiter); ok {
+		return w
+	}
+	return &waiter{}
+}
+
+// waitsFor records a step until the caller calls done().
+func waitsFor(ctx context.Context, s step) (done func()) {
+	w := waiterOf(ctx)
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	w.steps = append(w.steps, &s)
+	return func() {
+		w.mu.Lock()
+		defer w.mu.Unlock()
+		w.steps = slices.DeleteFunc(w.steps, func(other *step) bool { return other == &s })
+	}
+}
+
+// waitsForUser suppresses the notices until the caller calls done().
+func waitsForUser(ctx context.Context) (done func()) { return waitsFor(ctx, step{user: true}) }
+
+func (w *waiter) connected(c *client) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	if w.client == nil || w.client.nc.IsClosed() {
+		w.client = c
+	}
+}
+
+func (w *waiter) current() (*client, []*step) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	if w.client == nil || w.client.nc.IsClosed() {
+		return nil, slices.Clone(w.steps)
+	}
+	return w.client, slices.Clone(w.steps)
+}
+
+type writerFunc func([]byte) (int, error)
+
+func (f writerFunc) Write(p []byte) (int, error) { return f(p) }
+
+// startWaiter begins to watch a command. Main stops the waiter.
+func (t *target) startWaiter(cmd *cobra.Command, args []string) {
+	ctx, cancel := context.WithCancel(cmd.Context())
+	w := waiterOf(ctx)
+	out, errOut := cmd.OutOrStdout(), cmd.ErrOrStderr()
+	if !isTerminal(out) { // a pager may block the output
+		cmd.SetOut(writerFunc(func(p []byte) (int, error) {
+			defer waitsForUser(ctx)()
+			return out.Write(p)
+		}))
+	}
+	var writing sync.Mutex
+	cmd.SetErr(writerFunc(func(p []byte) (int, error) {
+		writing.Lock()
+		defer writing.Unlock()
+		return errOut.Write(p)
+	}))
+	var watching sync.WaitGroup
+	w.target, w.args, w.stop = t, args, func() { cancel(); watching.Wait() }
+	name, notices, endless := title(cmd), cmd.ErrOrStderr(), runsUntilInterrupted(cmd)
+	watching.Go(func() { w.watch(ctx, notices, name, endless) })
+}
+
+func runsUntilInterrupted(cmd *cobra.Command) bool {
+	follow, _ := cmd.Flags().GetBool("follow")
+	watch, _ := cmd.Flags().GetBool("watch")
+	return follow || watch || cmd.Name() == "remsh"
+}
+
+// timesInText matches times and durations. A reason is not new if only these have changed.
+var timesInText = regexp.MustCompile(`\b\d+:\d\d[\d:.]*|\b([\d.]+ ?(ms|s|min|m|h))+\b`)
+
+func (w *waiter) watch(ctx context.Context, out io.Writer, command string, endless bool) {
+	var lastReason, lastHint string
+	for pause := noticeAfter; bus.Sleep(ctx, pause); pause = noticeEvery {
+		c, steps := w.current()
+		if len(steps) == 0 && (c == nil || endless) || slices.ContainsFunc(steps, func(s *step) bool { return s.user }) {
+			continue
+		}
+		reason := w.reason(ctx, c, steps)
+		same := timesInText.ReplaceAllString(reason, "")
+		if now, _ := w.current(); ctx.Err() != nil || now != c || same == lastReason {
+			continue
+		}
+		lastReason = same
+		if hint := howToEnd(command, c != nil, w.target.timeout); hint == lastHint {
+			printError(out, "waiting for "+reason, "")
+		} else {
+			printError(out, "waiting for "+reason, hint)
+			lastHint = hint
+		}
+	}
+}
+
+// howToEnd says how to end the wait, and what that leaves behind.
+func howToEnd(command string, connected bool, timeout time.Duration) string {
+	after := "The cluster may keep working on the command. To check, run: regent status"
+	switch {
+	case !connected, slices.Contains(harmless, command), command == "backup":
+		after = "That changes nothing in the cluster"
+	case command == "rpc", command == "spawn":
+		after = "The function may still run on the node"
+	case command == "cookie rotate", command == "restore":
+		after = "The work may then be half done. To finish it, run the command again"
+	}
+	if timeout > 0 {
+		return fmt.Sprintf("press Ctrl-C to stop waiting, or --timeout ends the wait after %v. %s", timeout, after)
+	}
+	return "press Ctrl-C to stop waiting, or set a limit with --timeout DUR. " + after
+}
+
+// reason asks the cluster why the command has not finished. The result completes "waiting for". It names
+// the most basic problem: the connection, a silent node, the quorum, and then the apps.
+func (w *waiter) reason(ctx context.Context, c *client, steps []*step) string {
+	what, nodes, app := w.subject(steps)
+	switch {
+	case c == nil:
+		return what
+	case !c.nc.IsConnected():
+		return "NATS: the connection was lost, and the command connects again. Check that the nodes run"
+	}
+	if len(nodes) > 0 {
+		if silent := c.silentNodes(ctx, nodes); len(silent) > 0 {
+			return joined(silent, ", ") + ": no answer. The node may be frozen, down or cut off. Check its process and its network"
+		}
+	}
+	asked := slices.Concat(nodes, c.nearNodes())
+	if len(asked) == 0 {
+		asked = c.allNodes(ctx)
+	}
+	doc, _ := c.firstStatus(ctx, asked, service.AskMax)
+	if doc == nil {
+		return what + ": no node answers. Check that the nodes run, and that --cluster is right"
+	}
+	return waitReason(doc, what, app)
+}
+
+// subject returns what the command waits for, from its steps or else from its first argument.
+func (w *waiter) subject(steps []*step) (what string, nodes []node.Name, app policy.App) {
+	for _, s := range steps {
+		if s.text != "" {
+			what = s.text
+		}
+		if s.app != "" {
+			app = s.app
+		}
+		if s.node != "" && !slices.Contains(nodes, s.node) {
+			nodes = append(nodes, s.node)
+		}
+	}
+	slices.Sort(nodes)
+	if use := strings.Fields(w.target.command.Use); app == "" && len(use) > 1 && use[1] == "APP" && len(w.args) > 0 {
+		app = policy.App(w.args[0])
+	}
+	switch {
+	case what != "":
+	case app != "" && len(nodes) > 0:
+		what = fmt.Sprintf("%s to finish the command for %s", joined(nodes, ", "), app)
+	case len(nodes) > 0:
+		what = "an answer from " + joined(nodes, ", ")
+	default:
+		what = "the cluster"
+	}
+	return what, nodes, app
+}
+
+// waitReason explains a wait from the status. About apps it uses the sentences of "regent why".
+func waitReason(doc *status.Document, what string, app policy.App) string {
+	if !doc.Quorum.OK {
+		return "the voters: " + noQuorumText(doc)
+	}
+	const appsMax = 3
+	var moving []string
+	for i := range doc.Apps {
+		a := &doc.Apps[i]
+		inTransit := slices.Contains([]status.AppState{status.AppStarting, status.AppStopping, status.AppFailingOver}, a.State)
+		if a.Name == app || app == "" && inTransit && len(moving) < appsMax {
+			why := doc.Explain(a)
+			moving = append(moving, strings.Join(append([]string{why.Now, why.Rule}, why.Condition...), "; "))
+		}
+	}
+	return strings.Join(append([]string{what}, moving...), ". ")
+}
+
+func noQuorumText(doc *status.Document) string {
+	if len(doc.WaitingFor) == 0 {
+		return doc.Quorum.Problem() + ". To see the voters, run: regent status"
+	}
+	return doc.Quorum.Problem() + ". Start " + joined(doc.WaitingFor, " or ")
+}
+
+// silentNodes returns the nodes that don't answer a ping.
+func (c *client) silentNodes(ctx context.Context, nodes []node.Name) (silent []node.Name) {
+	ctx, cancel := context.WithTimeout(ctx, pingMax)
+	defer cancel()
+	errs := make([]error, len(nodes))
+	var all sync.WaitGroup
+	for i, n := range nodes {
+		all.Go(func() { _, errs[i] = c.nc.RequestWithContext(ctx, c.svc.Cluster.Ping(n), nil) })
+	}
+	all.Wait()
+	for i, err := range errs {
+		if errors.Is(err, context.DeadlineExceeded) || errors.Is(err, nats.ErrNoResponders) {
+			silent = append(silent, nodes[i])
+		}
+	}
+	return silent
+}

@@ -1,0 +1,104 @@
+package main
+
+import (
+	"context"
+	"io"
+	"net"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/regent/regent/bus"
+	"github.com/regent/regent/bus/cred"
+	"github.com/regent/regent/policy"
+	"github.com/regent/regent/policy/node"
+	"github.com/regent/regent/policy/status"
+)
+
+// waiting runs a command in the background. The result waits for a line of standard error with this text.
+func waiting(t *testing.T, args ...string) (expect func(text string)) {
+	ctx, cancel := context.WithCancel(t.Context())
+	lines, done := make(chan string, 100), make(chan struct{})
+	go func() {
+		defer close(done)
+		Main(ctx, args, strings.NewReader(""), io.Discard, writerFunc(func(p []byte) (int, error) {
+			lines <- string(p)
+			return len(p), nil
+		}))
+	}()
+	t.Cleanup(func() { cancel(); <-done })
+	return func(text string) {
+		t.Helper()
+		for limit := time.After(30 * time.Second); ; {
+			select {
+			case line := <-lines:
+				if t.Log(line); strings.Contains(line, text) {
+					return
+				}
+			case <-limit:
+				t.Fatalf("the command did not say %q", text)
+			}
+		}
+	}
+}
+
+func TestWaitingCommandSaysEachNewReason(t *testing.T) {
+	c := startCluster(t, "node1@lxw")
+	c.answer = func(node.Name, string, policy.App) error { return errBlocks }
+	var why status.Why
+	c.status = func(d *status.Document) error {
+		for i := range d.Apps {
+			if a := &d.Apps[i]; a.Name == "myapp" {
+				a.State, a.Cause = status.AppStarting, status.CauseStarting
+				why = d.Explain(a)
+			}
+		}
+		return nil
+	}
+	expect := waiting(t, "start", "myapp", "--on", "node1@lxw", "--server", c.url)
+	expect("regent: waiting for node1@lxw to finish the command for myapp. ")
+	expect("hint: press Ctrl-C to stop waiting, or set a limit with --timeout DUR. The cluster may keep working")
+	c.mu.Lock()
+	doc := document()
+	doc.Quorum.OK = true
+	_ = c.status(doc)
+	if reason := waitReason(doc, "", "myapp"); !strings.Contains(reason, why.Now) || !strings.Contains(reason, why.Rule) {
+		t.Errorf("%q does not have the sentences of why: %+v", reason, why)
+	}
+	c.quorum = false
+	c.mu.Unlock()
+	expect("no quorum")
+}
+
+func TestWaitingCommandNamesAFrozenNode(t *testing.T) {
+	c := startCluster(t, "node1@lxw")
+	conn, err := bus.Dial(t.Context(), cred.Access{Server: c.url}, bus.Options{})
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(conn.Close)
+	if _, err := conn.NATS().SubscribeSync(bus.Cluster(defaultCluster).Ping("node2@lxw")); err != nil || conn.NATS().Flush() != nil {
+		t.Fatal("can't subscribe", err)
+	}
+	waiting(t, "reset", "myapp", "--on", "node2@lxw", "--server", c.url)("waiting for node2@lxw: no answer. The node may be frozen")
+}
+
+func TestWaitingCommandNamesTheServerWithoutItsPassword(t *testing.T) {
+	t.Setenv("HOME", t.TempDir())
+	l, err := net.Listen("tcp", "127.0.0.1:0") // accepts nobody
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { _ = l.Close() })
+	expect := waiting(t, "status", "--timeout", "1m", "--server", "nats://me:secret@"+l.Addr().String())
+	expect("waiting for a connection to nats://" + l.Addr().String())
+	expect("--timeout ends the wait after 1m0s. That changes nothing")
+}
+
+func TestWatchDoesNotNag(t *testing.T) {
+	c := startCluster(t, "node1@lxw")
+	c.quorum = false
+	if _, _, errOut := c.regent(t, "status", "--watch", "--timeout", "3s"); errOut != "" {
+		t.Error(errOut)
+	}
+}

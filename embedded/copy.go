@@ -2,6 +2,7 @@ package embedded
 
 import (
 	"errors"
+	"reflect"
 	"strings"
 	_ "unsafe" // for go:linkname
 
@@ -46,12 +47,8 @@ func (s *Server) WhyIncomplete() string {
 // of the last message. newest has the sequence of each subject's newest message, if that message is
 // readable. Both are empty if this server has no copy.
 func (s *Server) ReadCopy(stream string) (last uint64, newest map[string]uint64, err error) {
-	account, err := s.nats.LookupAccount(s.account())
-	if err != nil {
-		return 0, nil, nil
-	}
-	found, err := lookupStream(account, stream)
-	if err != nil {
+	store := s.storeOf(stream)
+	if store == nil {
 		return 0, nil, nil
 	}
 	health := s.nats.Healthz(&server.HealthzOptions{Account: s.account(), Stream: stream, Details: true})
@@ -60,7 +57,6 @@ func (s *Server) ReadCopy(stream string) (last uint64, newest map[string]uint64,
 			return 0, nil, errors.New("it can't be read") // the copy also stores nothing until JetStream restarts
 		}
 	}
-	store := storeOf(found)
 	var state server.StreamState
 	store.FastState(&state)
 	newest = map[string]uint64{}
@@ -70,6 +66,44 @@ func (s *Server) ReadCopy(stream string) (last uint64, newest map[string]uint64,
 		}
 	}
 	return state.LastSeq, newest, nil
+}
+
+// Messages gives access to this voter's own copy of a stream in the cluster's account. It needs no leader.
+// load returns the body of the message with a sequence from first to last, or nil. The range is empty if
+// there is no copy. s may be nil.
+func (s *Server) Messages(stream string) (first, last uint64, load func(seq uint64) []byte) {
+	if s == nil {
+		return 0, 0, nil
+	}
+	store := s.storeOf(stream)
+	if store == nil {
+		return 0, 0, nil
+	}
+	var state server.StreamState
+	store.FastState(&state)
+	return state.FirstSeq, state.LastSeq, func(seq uint64) []byte {
+		m, err := store.LoadMsg(seq, nil)
+		if err != nil {
+			return nil
+		}
+		return bodyOf(m)
+	}
+}
+
+// bodyOf returns the body of a stored message. nats-server does not export that field.
+func bodyOf(m *server.StoreMsg) []byte { return reflect.ValueOf(m).Elem().FieldByName("msg").Bytes() }
+
+// storeOf returns this server's copy of a stream in the cluster's account, or nil.
+func (s *Server) storeOf(stream string) server.StreamStore {
+	account, err := s.nats.LookupAccount(s.account())
+	if err != nil {
+		return nil
+	}
+	found, err := lookupStream(account, stream)
+	if err != nil {
+		return nil
+	}
+	return storeOf(found)
 }
 
 // StreamLeader returns the voter that leads a stream of the cluster's account, as far as this

@@ -22,7 +22,7 @@ func FuzzEvent(f *testing.F) {
 	f.Fuzz(func(t *testing.T, seq uint64, text string) {
 		msg := message{Seq: policy.Revision(seq), Data: []byte(text)}
 		for _, filter := range []EventFilter{{}, {App: "a"}, {Node: "n@h"}} {
-			if e, ok := filter.event(msg); ok && (e.Schema < 1 || e.Type == "" || e.Seq != seq || !filter.match(e)) {
+			if e, ok := filter.event(msg); ok && (e.Schema < 1 || e.Type == "" || e.Seq != seq || !filter.Match(e)) {
 				t.Errorf("%q: %+v", text, e)
 			}
 		}

@@ -29,6 +29,9 @@ type History struct {
 	prefix string // subject prefix of all events
 }
 
+// HistoryStream returns the name of the stream with a cluster's history.
+func HistoryStream(cluster string) string { return "regent_" + cluster + "_events" }
+
 // BindHistory returns the history without asking the server. If the history does not exist, Read fails
 // with ErrNoBucket.
 func BindHistory(s *Store) *History {
@@ -90,7 +93,8 @@ func (h *History) ensure(ctx context.Context, want jetstream.StreamConfig) error
 }
 
 // Append adds an event and returns its sequence. If the event has a Process, repeated calls within two
-// minutes add it only once. After an error the event may have been added.
+// minutes add it only once. The report of a death is added only once, even days later. After an error
+// the event may have been added.
 func (h *History) Append(ctx context.Context, e audit.Event) (uint64, error) {
 	e.Seq, e.Time = 0, e.Time.UTC()
 	body, err := policy.EncodeJSON(e)
@@ -104,8 +108,26 @@ func (h *History) Append(ctx context.Context, e audit.Event) (uint64, error) {
 	}
 	ctx, cancel := context.WithTimeout(ctx, writeMax)
 	defer cancel()
+	if e.ReportsDeath() {
+		if seq, err := h.findDeath(ctx, msg.Subject, e); seq != 0 || err != nil {
+			return seq, wrap(err, "append event")
+		}
+	}
 	seq, err := h.publish(ctx, msg)
 	return seq, wrap(err, "append event")
+}
+
+// findDeath returns the sequence of another report of the same death, or 0. A node's record shows only its
+// latest death, so that is the last one on the subject. Readers drop the rare repeats that remain.
+func (h *History) findDeath(ctx context.Context, subject string, e audit.Event) (uint64, error) {
+	m, err := h.last(ctx, subject)
+	if errors.Is(err, ErrNoBucket) {
+		return 0, nil // the caller learns that from the write
+	}
+	if last, ok := (EventFilter{}).event(m); ok && last.Session == e.Session {
+		return last.Seq, nil
+	}
+	return 0, err
 }
 
 // EventFilter selects events. A zero field selects all.
@@ -115,7 +137,8 @@ type EventFilter struct {
 	Node  node.Name // the event's Node or From
 }
 
-func (f EventFilter) match(e audit.Event) bool {
+// Match reports whether the filter selects the app and the node of an event.
+func (f EventFilter) Match(e audit.Event) bool {
 	return (f.App == "" || e.App == f.App) && (f.Node == "" || e.Node == f.Node || e.From == f.Node)
 }
 
@@ -123,7 +146,7 @@ func (f EventFilter) match(e audit.Event) bool {
 func (f EventFilter) event(m message) (e audit.Event, ok bool) {
 	err := json.Unmarshal(m.Data, &e)
 	e.Seq = uint64(m.Seq)
-	return e, err == nil && e.Schema >= 1 && e.Type != "" && f.match(e)
+	return e, err == nil && e.Schema >= 1 && e.Type != "" && f.Match(e)
 }
 
 // Read passes the selected events to a function, oldest first, until the function returns an error.
@@ -155,16 +178,16 @@ func (h *History) readAfter(ctx context.Context, last *policy.Revision, f EventF
 
 // Follow is like Read, but then waits for new events. It continues through outages until the context ends
 // or the callback fails, and returns the cause.
-func (h *History) Follow(ctx context.Context, f EventFilter, each func(audit.Event) error) error {
+// It begins after the sequence *last, and advances *last, so that a later call can continue there.
+func (h *History) Follow(ctx context.Context, last *policy.Revision, f EventFilter, each func(audit.Event) error) error {
 	news := make(chan *nats.Msg, 1) // only the arrival matters, not the message
 	sub, err := h.nc.ChanSubscribe(h.prefix+">", news)
 	if err != nil {
 		return fmt.Errorf("follow events: %w (%w)", ErrDisconnected, err)
 	}
 	defer func() { _ = sub.Unsubscribe() }()
-	var last policy.Revision
 	for ctx.Err() == nil {
-		err := h.readAfter(ctx, &last, f, each)
+		err := h.readAfter(ctx, last, f, each)
 		if err != nil && ctx.Err() == nil && !isAny(err, ErrNoAnswer, ErrDisconnected, ErrNoQuorum) {
 			return wrap(err, "follow events")
 		}

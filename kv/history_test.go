@@ -195,7 +195,7 @@ func TestFollowDeliversOldAndNewEvents(t *testing.T) {
 	got := make(chan audit.Event, 100)
 	done := make(chan error, 1)
 	go func() {
-		done <- follower.Follow(ctx, kv.EventFilter{App: "a"}, func(e audit.Event) error { got <- e; return nil })
+		done <- follower.Follow(ctx, new(policy.Revision), kv.EventFilter{App: "a"}, func(e audit.Event) error { got <- e; return nil })
 	}()
 	expect := func(seq uint64) {
 		t.Helper()

@@ -73,7 +73,7 @@ func newStore(nc *nats.Conn, opts Options) *Store {
 	s := &Store{opts: opts}
 	client := stream{nc: nc, api: cmp.Or(opts.APIPrefix, "$JS.API"), attempt: cmp.Or(opts.Attempt, 400*time.Millisecond)}
 	s.records, s.events = client, client
-	s.records.name, s.events.name = "KV_"+s.Bucket(), s.Bucket()+"_events"
+	s.records.name, s.events.name = "KV_"+s.Bucket(), HistoryStream(opts.Cluster)
 	s.prefix = "$KV." + s.Bucket() + "."
 	s.cookies.Store(&cookies{opts.Fingerprint, opts.Accepted})
 	s.identity.Store(&opts.Remembered)

@@ -70,6 +70,9 @@ func (h requestHandler) authorize(ctx context.Context, asker service.Asker, verb
 func (h requestHandler) do(ctx context.Context, r service.Request) (reply any, _ error) {
 	switch r.Verb {
 	case service.VerbStatus:
+		if r.History != nil {
+			return h.node.readOwnHistory(*r.History)
+		}
 		return h.node.sharedStatus()
 	case service.VerbLogs:
 		return h.logs.Read(ctx, r.App, r.LogQuery)

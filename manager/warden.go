@@ -130,8 +130,7 @@ type certifier struct {
 	conn      *bus.Conn
 	store     *kv.Store
 
-	sent    time.Duration         // send time of the first write that the store did not refuse; 0: none yet
-	written *policy.SessionRecord // the proof, if this warden has written it
+	written *policy.SessionRecord // the record with the proof, once it is in the store
 }
 
 const (
@@ -194,16 +193,13 @@ func (c *certifier) Certify(ctx context.Context) error {
 	if err != nil || c.written == nil {
 		return err
 	}
-	writer := c.watched.Process + "/warden"
-	event := audit.Event{
-		Time: time.Now().UTC().Truncate(time.Millisecond), Type: audit.Certified, Node: c.written.Node, Detail: "its warden killed its processes",
-		Session: c.written.Session, Op: string(machine.OpCertify), By: c.watched.Node, Process: writer, N: 1,
-		Clock: clockID(writer), Mono: samehost.Boottime(), Sent: c.sent,
+	// The nodes report the death too, but perhaps no other node runs.
+	for _, event := range audit.ReportDeath(c.written.Node, c.written.Death) {
+		_ = c.retry(ctx, wardenRetry, "the proof of death is not in the history yet", func() error {
+			_, err := kv.BindHistory(c.store).Append(ctx, event)
+			return err
+		})
 	}
-	_ = c.retry(ctx, wardenRetry, "the proof of death is not in the history yet", func() error {
-		_, err := kv.BindHistory(c.store).Append(ctx, event)
-		return err
-	})
 	return nil
 }
 
@@ -232,19 +228,15 @@ func (c *certifier) markDead(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	w, over := c.watched.MarkDead(record)
+	w, over := c.watched.MarkDead(record, policy.TimeOf(time.Now()), clockID(c.watched.Process+"/warden"), samehost.Boottime())
 	if over {
-		if r := record.Node; c.sent != 0 && r != nil && r.Process == c.watched.Process && r.State == policy.SessionDead {
+		if r := record.Node; r != nil && r.Process == c.watched.Process && r.Death.Proof == policy.ProofWarden {
 			c.written = r // our write arrived, but its answer was lost
 		}
 		return nil
 	}
 	w.ID = uuid.NewString()
-	sent := cmp.Or(c.sent, samehost.Boottime())
 	rev, outcome, err := c.store.CAS(ctx, w)
-	if outcome != policy.OutcomeRefused {
-		c.sent = sent
-	}
 	if outcome != policy.OutcomeOK {
 		return cmp.Or(err, errors.New("the record has changed"))
 	}

@@ -89,6 +89,7 @@ type SessionRecord struct {
 	Groups    string       `json:"groups"`     // file on that host with the process groups of the node's apps
 	Host      Host         `json:"host"`
 	Local     string       `json:"local,omitempty"` // the node's local apps, separated by spaces; they outlive its lease
+	Death     Death        `json:"death,omitzero"`  // set if the state is expired or dead, except by older versions
 	Extra     Extra        `json:"-"`
 }
 

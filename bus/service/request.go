@@ -13,12 +13,13 @@ import (
 
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/access"
+	"github.com/regent/regent/policy/audit"
 	"github.com/regent/regent/policy/node"
 )
 
 // The verbs of requests. docs/api.md says what each one does.
 const (
-	VerbStatus     = "status" // the reply is a status.Document
+	VerbStatus     = "status" // the reply is a status.Document, or an audit.Page if History is set
 	VerbLogs       = "logs"   // the reply is a policy.LogPage
 	VerbStart      = "start"
 	VerbStop       = "stop"
@@ -40,7 +41,7 @@ var verbs = map[string]struct {
 	fields []string
 	check  func(Request) error
 }{
-	VerbStatus:     {nil, func(Request) error { return nil }},
+	VerbStatus:     {[]string{"history"}, checkStatus},
 	VerbLogs:       {[]string{"app", "from", "tail", "since"}, checkLogs},
 	VerbStart:      {[]string{"app", "type"}, checkApp},
 	VerbStop:       {[]string{"app", "all"}, checkApp},
@@ -83,6 +84,10 @@ type Request struct {
 
 	Command string    `json:"command,omitempty"` // a command to record in the history; used by commands that send no other request
 	Node    node.Name `json:"node,omitempty"`    // the node to allow, connect or disconnect
+
+	// History asks for events from the node's own files. It is part of the verb status because every login
+	// may send that verb, also the logins that an older version has made.
+	History *audit.PageQuery `json:"history,omitempty"`
 
 	policy.LogQuery
 }
@@ -161,6 +166,13 @@ func parseRequest(verb string, body []byte) (Request, error) {
 }
 
 func missing(field string) error { return fmt.Errorf("field %q is missing", field) }
+
+func checkStatus(r Request) error {
+	if q := r.History; q != nil && q.Source != audit.FromCopy && q.Source != audit.FromJournal {
+		return errors.New(`field "history.source" must be "copy" or "journal"`)
+	}
+	return nil
+}
 
 func checkApp(r Request) error {
 	if r.App == "" {

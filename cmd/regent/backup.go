@@ -52,7 +52,8 @@ data of apps.`,
 			return t.run(forFullAccess, func(ctx context.Context, c *client) error {
 				t.addToHistory(ctx, "", "backup")
 				b := backup{Schema: 1, Cluster: t.cluster}
-				if err := c.withStore(ctx, b.readStore); err != nil {
+				read := func(ctx context.Context) error { return c.withStore(ctx, b.readStore) }
+				if err := c.unlessNoQuorum(ctx, read); err != nil {
 					return err
 				}
 				text, err := json.MarshalIndent(b, "", "  ")

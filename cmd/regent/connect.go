@@ -21,6 +21,7 @@ import (
 	"github.com/regent/regent/bus/service"
 	"github.com/regent/regent/cmd/regent/doctor"
 	"github.com/regent/regent/cmd/regent/nodefile"
+	"github.com/regent/regent/policy/audit"
 	"github.com/regent/regent/policy/node"
 )
 
@@ -107,7 +108,8 @@ type client struct {
 	apiPrefix     string                 // JetStream prefix; "" means the usual one
 	local         []node.Name            // nodes of the cluster on this machine
 
-	onRefused atomic.Pointer[context.CancelCauseFunc]
+	missingHistory atomic.Pointer[audit.Missing] // what the last result of historyByTime may lack; nil: nothing
+	onRefused      atomic.Pointer[context.CancelCauseFunc]
 }
 
 // cancelOnLoginRefusal returns a context that ends when the servers no longer accept the login.

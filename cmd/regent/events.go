@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"time"
 
 	"github.com/spf13/cobra"
 
@@ -13,6 +14,7 @@ import (
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/audit"
 	"github.com/regent/regent/policy/node"
+	"github.com/regent/regent/policy/status"
 )
 
 func newEvents() *cobra.Command {
@@ -23,6 +25,11 @@ func newEvents() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "events",
 		Short: "Print the history: starts, stops, failovers and commands, oldest first",
+		Long: `Prints the history of the cluster, oldest first. Each death of a node is one node_down event, which
+says how the death was proved.
+
+Without a quorum, the events come from the files of the nodes that are up. A warning says what may
+be missing.`,
 		Example: `  regent events --since 1h --app myapp
   regent events --follow --json`,
 		Args: arguments(),
@@ -43,6 +50,7 @@ func newEvents() *cobra.Command {
 				for _, e := range events {
 					err = cmp.Or(err, show(e))
 				}
+				c.warnMissing(c.missingHistory.Load()) // last, so that it does not scroll away
 				return err
 			})
 		},
@@ -57,25 +65,97 @@ func newEvents() *cobra.Command {
 	return cmd
 }
 
-// followEvents shows the stored events and then the new ones, until the user stops the command.
+// followEvents shows the past events and then the new ones, until the user stops the command. While there
+// is no quorum, it asks the nodes for their own files.
 func (c *client) followEvents(ctx context.Context, filter kv.EventFilter, show func(audit.Event) error) error {
-	var history *kv.History
-	err := c.retry(ctx, func(ctx context.Context) (err error) {
-		history, err = kv.FindHistory(ctx, c.nc, c.storeOptions())
-		return err
-	})
-	if err == nil {
-		ctx, cancel := c.cancelOnLoginRefusal(ctx)
-		defer cancel()
-		err = history.Follow(ctx, filter, show)
+	ctx, cancel := c.cancelOnLoginRefusal(ctx)
+	defer cancel()
+	f := &follower{client: c, filter: filter, show: show, seen: audit.Seen{}}
+	for {
+		err := c.unlessNoQuorum(ctx, f.followStore)
+		if lost, ok := errors.AsType[noQuorumError](err); ok {
+			if err = f.followNodes(ctx, lost.doc); err == nil && ctx.Err() == nil {
+				continue
+			}
+		}
+		switch cause := context.Cause(ctx); {
+		case errors.Is(cause, bus.ErrRefused):
+			return c.refusedError(cause)
+		case cause != nil:
+			return nil
+		}
+		return storeError("events", err)
 	}
-	switch {
-	case errors.Is(err, bus.ErrRefused):
-		return c.refusedError(err)
-	case ctx.Err() != nil:
+}
+
+// follower shows each event once, whether it comes from the store or from a node.
+type follower struct {
+	*client
+	filter kv.EventFilter
+	show   func(audit.Event) error
+	seen   audit.Seen
+	last   policy.Revision // the store has sent the events up to here
+}
+
+func (f *follower) showNew(e audit.Event) error {
+	if !f.seen.First(e) {
 		return nil
 	}
-	return storeError("events", err)
+	return f.show(e)
+}
+
+// showPast shows events as "regent events" does. Events that the timeline leaves out stay hidden.
+func (f *follower) showPast(events []audit.Event) error {
+	for _, e := range audit.Timeline(events) {
+		if err := f.showNew(e); err != nil {
+			return err
+		}
+	}
+	for _, e := range events {
+		f.seen.First(e)
+	}
+	return nil
+}
+
+// followStore shows the events of the store until ctx ends.
+func (f *follower) followStore(ctx context.Context) error {
+	var history *kv.History
+	var past []audit.Event
+	err := f.retry(ctx, func(ctx context.Context) (err error) {
+		if history, err = kv.FindHistory(ctx, f.nc, f.storeOptions()); err == nil && f.last == 0 {
+			past, err = f.storedHistory(ctx, f.filter)
+		}
+		return err
+	})
+	if err != nil {
+		return err
+	}
+	if err := f.showPast(past); err != nil {
+		return err
+	}
+	if len(past) > 0 {
+		f.last = policy.Revision(past[len(past)-1].Seq)
+	}
+	return history.Follow(ctx, &f.last, f.filter, f.showNew)
+}
+
+// followNodes shows the events in the nodes' own files until the quorum is back or ctx ends.
+func (f *follower) followNodes(ctx context.Context, doc *status.Document) error {
+	events, missing := f.historyFromNodes(ctx, doc, f.filter, audit.FromCopy, audit.FromJournal)
+	err := f.showPast(events)
+	f.warnMissing(missing)
+	for err == nil && bus.Sleep(ctx, time.Second) {
+		if doc, _ = f.status(ctx); doc == nil {
+			continue
+		}
+		if doc.Quorum.OK {
+			fmt.Fprintln(f.command.ErrOrStderr(), "regent: the quorum is back. The events that were missing follow")
+			break
+		}
+		events, _ = f.historyFromNodes(ctx, doc, f.filter, audit.FromJournal)
+		err = f.showPast(events)
+	}
+	return err
 }
 
 // eventLine returns an event as one line with fixed columns.

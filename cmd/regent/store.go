@@ -3,7 +3,6 @@ package main
 import (
 	"context"
 	"errors"
-	"slices"
 
 	"github.com/regent/regent/bus"
 	"github.com/regent/regent/bus/service"
@@ -26,8 +25,21 @@ func (c *client) withStore(ctx context.Context, use func(context.Context, *kv.St
 	})
 }
 
-// history reads the stored events, in the order in which they were written.
-func (c *client) history(ctx context.Context, f kv.EventFilter) (events []audit.Event, err error) {
+// history reads the events in the order in which they were written. Without a quorum it reads the nodes' own
+// files, and says what may be missing. The events may contain repeats.
+func (c *client) history(ctx context.Context, f kv.EventFilter) (events []audit.Event, _ *audit.Missing, _ error) {
+	err := c.unlessNoQuorum(ctx, func(ctx context.Context) (err error) {
+		events, err = c.storedHistory(ctx, f)
+		return err
+	})
+	if lost, ok := errors.AsType[noQuorumError](err); ok {
+		events, missing := c.historyFromNodes(ctx, lost.doc, f, audit.FromCopy, audit.FromJournal)
+		return events, missing, nil
+	}
+	return events, nil, err
+}
+
+func (c *client) storedHistory(ctx context.Context, f kv.EventFilter) (events []audit.Event, err error) {
 	err = c.retry(ctx, func(ctx context.Context) error {
 		history, err := kv.FindHistory(ctx, c.nc, c.storeOptions())
 		if err != nil {
@@ -42,14 +54,14 @@ func (c *client) history(ctx context.Context, f kv.EventFilter) (events []audit.
 	return events, err
 }
 
-// historyByTime is like history, but sorted by time. Nodes write the events of an outage late.
+// historyByTime returns the history as people read it: see audit.Timeline. It sets c.missingHistory.
 func (c *client) historyByTime(ctx context.Context, f kv.EventFilter) ([]audit.Event, error) {
-	events, err := c.history(ctx, f)
+	events, missing, err := c.history(ctx, f)
+	c.missingHistory.Store(missing)
 	if err != nil {
 		return nil, err
 	}
-	slices.SortStableFunc(events, func(a, b audit.Event) int { return a.Time.Compare(b.Time) })
-	return events, nil
+	return audit.Timeline(events), nil
 }
 
 // retry calls try() again while the store is unavailable, for at most service.QuorumMax. The error

@@ -3,6 +3,7 @@ package main
 import (
 	"context"
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
@@ -25,7 +26,8 @@ func newVerify() *cobra.Command {
 		Short: "Check in the history that no app ever ran twice at once",
 		Long: `Checks in the cluster's history that no app ever ran twice at once. If the command finds a
 violation, it prints the events as evidence, and exits with code 1. The summary also says
-which parts of the history are incomplete.
+which parts of the history are incomplete. Without a quorum, the command checks the files of the
+nodes that are up, and says that the check is incomplete.
 
 To compare events of two machines, the command uses their clocks. If the clocks may differ by
 more than half a second, raise --skew.`,
@@ -37,11 +39,12 @@ more than half a second, raise --skew.`,
 				return withHelp(cmd, usage("verify", "--skew can't be negative"))
 			}
 			return t.run(forFullAccess, func(ctx context.Context, c *client) error {
-				r, err := c.checkHistory(ctx, since, skew)
+				r, missing, err := c.checkHistory(ctx, since, skew)
 				if err != nil {
 					return err
 				}
-				doc, text := verifyResult(t.cluster, skew, r)
+				defer c.warnMissing(missing)
+				doc, text := verifyResult(t.cluster, skew, r, missing)
 				if err := printResult(cmd, doc, text); err != nil || len(r.Findings) == 0 {
 					return err
 				}
@@ -59,36 +62,47 @@ more than half a second, raise --skew.`,
 }
 
 // checkHistory reads the history and the old revisions of the records, and checks them.
-func (c *client) checkHistory(ctx context.Context, since days, skew time.Duration) (audit.Report, error) {
-	events, err := c.history(ctx, kv.EventFilter{Since: since.ago()})
+func (c *client) checkHistory(ctx context.Context, since days, skew time.Duration) (audit.Report, *audit.Missing, error) {
+	events, missing, err := c.history(ctx, kv.EventFilter{Since: since.ago()})
 	if err != nil {
-		return audit.Report{}, err
+		return audit.Report{}, nil, err
+	}
+	hasFirst := slices.ContainsFunc(events, func(e audit.Event) bool { return e.Seq == 1 })
+	opts := audit.Options{Skew: skew, Middle: since > 0 || len(events) > 0 && !hasFirst, Partial: missing != nil}
+	if opts.Partial {
+		return audit.Check(events, nil, opts), missing, nil
 	}
 	var records []policy.Record
 	add := func(r policy.Record) error {
 		records = append(records, r)
 		return nil
 	}
-	err = c.withStore(ctx, func(ctx context.Context, s *kv.Store) error {
-		records = nil
-		return s.Past(ctx, add)
+	err = c.unlessNoQuorum(ctx, func(ctx context.Context) error {
+		return c.withStore(ctx, func(ctx context.Context, s *kv.Store) error {
+			records = nil
+			return s.Past(ctx, add)
+		})
 	})
-	startIsMissing := since > 0 || len(events) > 0 && events[0].Seq > 1
-	return audit.Check(events, records, audit.Options{Skew: skew, Middle: startIsMissing}), err
+	return audit.Check(events, records, opts), nil, err
 }
 
-func verifyResult(cluster string, skew time.Duration, r audit.Report) (document any, text string) {
+func verifyResult(cluster string, skew time.Duration, r audit.Report, missing *audit.Missing) (document any, text string) {
 	r.Findings, r.Gaps = append([]audit.Finding{}, r.Findings...), append([]audit.Gap{}, r.Gaps...) // [] instead of null
 	doc := struct {
-		Schema  int    `json:"schema"`
-		Cluster string `json:"cluster"`
-		OK      bool   `json:"ok"`
+		Schema  int            `json:"schema"`
+		Cluster string         `json:"cluster"`
+		OK      bool           `json:"ok"`
+		Missing *audit.Missing `json:"missing,omitempty"`
 		audit.Report
 		From   policy.Time `json:"from"`
 		To     policy.Time `json:"to"`
 		SkewMS int64       `json:"skew_ms"`
-	}{1, cluster, len(r.Findings) == 0, r, policy.TimeOf(r.From), policy.TimeOf(r.To), skew.Milliseconds()}
-	return doc, fmt.Sprintf("cluster %s: %s\n%s", cluster, findingsText(r.Findings, skew), summaryText(r, skew))
+	}{1, cluster, len(r.Findings) == 0, missing, r, policy.TimeOf(r.From), policy.TimeOf(r.To), skew.Milliseconds()}
+	verdict := findingsText(r.Findings, skew)
+	if missing != nil && len(r.Findings) == 0 {
+		verdict = "INCOMPLETE: no violation in the events that can be read without a quorum. Run the check again when the quorum is back\n"
+	}
+	return doc, fmt.Sprintf("cluster %s: %s\n%s", cluster, verdict, summaryText(r, skew))
 }
 
 func findingsText(findings []audit.Finding, skew time.Duration) string {

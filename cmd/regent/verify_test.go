@@ -66,7 +66,7 @@ func TestVerifyOutputMatchesGoldenFiles(t *testing.T) {
 	} {
 		for form, asJSON := range map[string]bool{"txt": false, "json": true} {
 			var out bytes.Buffer
-			if doc, text := verifyResult("default", skewDefault, v); !asJSON {
+			if doc, text := verifyResult("default", skewDefault, v, nil); !asJSON {
 				out.WriteString(text)
 			} else if err := printJSON(&out, doc); err != nil {
 				t.Fatal(err)

@@ -37,6 +37,8 @@ last move took.`,
 				defer cancel()
 				events, _ := c.historyByTime(ctx, kv.EventFilter{})
 				why.AddLastMove(events)
+				why.Missing = c.missingHistory.Load()
+				defer c.warnMissing(why.Missing)
 				return printResult(cmd, why, why.Text())
 			})
 		},
@@ -46,6 +48,5 @@ last move took.`,
 	return cmd
 }
 
-// historyMax is how long "regent why" waits for the history. Without a quorum there is no history,
-// but the rest of the answer is still useful.
+// historyMax is how long "regent why" waits for the history. The rest of the answer is useful without it.
 const historyMax = 3 * time.Second

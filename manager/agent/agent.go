@@ -79,6 +79,7 @@ type Agent struct {
 	opts    Options
 	inbox   *inbox
 	history *history
+	born    int64         // wall clock in Unix milliseconds
 	done    chan struct{} // closed when Run returns
 
 	calls    sync.Map // machine.CallID → chan error
@@ -95,7 +96,7 @@ type Agent struct {
 // New makes an Agent, which does nothing until Run is called.
 func New(opts Options) *Agent {
 	a := &Agent{
-		opts: opts, inbox: newInbox(), history: newHistory(opts.Logger), done: make(chan struct{}),
+		opts: opts, inbox: newInbox(), history: newHistory(opts.Logger), born: opts.Clock.Wall(), done: make(chan struct{}),
 		idle: make(chan struct{}, 2), // two slots: the loop sends its final snapshot without taking a signal
 	}
 	a.idle <- struct{}{}

@@ -5,11 +5,13 @@ import (
 	"cmp"
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"io"
 	"log/slog"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"sync"
 	"time"
@@ -34,11 +36,25 @@ func (a *Agent) Note(e audit.Event) {
 	if e.Who != nil {
 		e.Who = &access.Caller{Name: truncate(e.Who.Name), Role: e.Who.Role, From: truncate(e.Who.From)}
 	}
+	if e.ReportsDeath() {
+		a.noteDeath(e)
+		return
+	}
 	e.By, e.Process, e.Clock = a.opts.Self, a.opts.ID, a.opts.ClockID
 	e.Mono = cmp.Or(e.Mono, time.Duration(a.opts.Clock.Now()))
 	e.Time = time.UnixMilli(a.opts.Clock.Wall()).UTC()
-	a.history.add(e)
+	a.history.add(e, true)
 	a.opts.Metrics.CountEvent(e)
+}
+
+// noteDeath passes on the report of a death. The log and the metrics leave out deaths before this run of the
+// node, and the metrics count only the deaths that this node has proved.
+func (a *Agent) noteDeath(e audit.Event) {
+	news := e.Time.UnixMilli() >= a.born
+	a.history.add(e, news)
+	if news && e.By == a.opts.Self && e.Clock != "" {
+		a.opts.Metrics.CountEvent(e)
+	}
 }
 
 func truncate(text string) string {
@@ -71,24 +87,32 @@ func newHistory(log *slog.Logger) *history {
 	}
 }
 
-func (h *history) add(e audit.Event) {
+func (h *history) add(e audit.Event, log bool) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	if h.closed {
 		return
 	}
-	h.count++
-	e.N = h.count
-	if h.waiting < historyMax {
-		e.Lost, h.gap = h.gap, 0
+	room := h.waiting < historyMax
+	if !e.ReportsDeath() {
+		h.count++
+		e.N = h.count
+		if room {
+			e.Lost, h.gap = h.gap, 0
+		} else {
+			h.gap++
+		}
+	}
+	if room {
 		h.waiting++
 		h.toStore <- &e
 		trySend(h.toJournal, &e)
 	} else {
-		h.gap++
 		h.lost++
 	}
-	trySend(h.toLog, &e)
+	if log {
+		trySend(h.toLog, &e)
+	}
 }
 
 // start starts the writers. flush() waits up to flushMax for pending events, and then stops the
@@ -169,7 +193,7 @@ const (
 )
 
 // Journal keeps events on disk until the store has them. So the next run of a node can add them to
-// the history if this run is killed, or stops without a quorum. The files are not synced.
+// the history if this run is killed, or stops without a quorum. Only the end of a node is synced.
 type Journal struct {
 	file    *os.File
 	size    int
@@ -209,6 +233,18 @@ func (j *Journal) load(path string) (lines []byte) {
 	return lines
 }
 
+// ReadJournal returns the lines of the journal in a data directory, oldest first. The node may be running.
+func ReadJournal(dir string) (lines [][]byte, _ error) {
+	for _, name := range []string{journalOld, journalNow} {
+		text, err := os.ReadFile(filepath.Join(dir, name))
+		if err != nil && !errors.Is(err, os.ErrNotExist) {
+			return nil, err
+		}
+		lines = slices.AppendSeq(lines, bytes.Lines(text))
+	}
+	return lines, nil
+}
+
 // replay stores the events of earlier runs, and then deletes their file.
 func (j *Journal) replay(store func(audit.Event) bool) {
 	for _, e := range j.old {
@@ -231,6 +267,9 @@ func (j *Journal) write(e *audit.Event) error {
 	}
 	n, err := j.file.Write(append(line, '\n'))
 	j.size += n
+	if err == nil && (e.Type == audit.NodeDown || e.Type == audit.NodeLeft) {
+		err = j.file.Sync()
+	}
 	return err
 }
 

@@ -56,7 +56,7 @@ func (a *Agent) Run(ctx context.Context, c machine.Config, deps Dependencies) ma
 }
 
 func (a *Agent) newLoop(c machine.Config, deps Dependencies) *loop {
-	c.Self, c.Process, c.NewID = a.opts.Self, a.opts.ID, uuid.NewString
+	c.Self, c.Process, c.Clock, c.NewID = a.opts.Self, a.opts.ID, a.opts.ClockID, uuid.NewString
 	c.Wall = func() policy.Time { return policy.Time(a.opts.Clock.Wall()) }
 	return &loop{
 		Agent: a, Dependencies: deps, config: c, machine: machine.New(c, a.opts.Clock.Now()),

@@ -85,9 +85,9 @@ func (m *Metrics) CountEvent(e audit.Event) {
 		m.fences.Inc()
 	case e.Type == audit.NodeSuspect:
 		m.suspicions.Inc()
-	case e.Type == audit.Certified:
+	case e.Type == audit.NodeDown && (e.Proof == policy.ProofSameHost || e.Proof == policy.ProofNextRun):
 		m.deaths.WithLabelValues("same_host").Inc()
-	case e.Type == audit.NodeDown && op == machine.OpExpire:
+	case e.Type == audit.NodeDown && e.Proof == policy.ProofLease:
 		m.deaths.WithLabelValues("lease").Inc()
 	}
 }

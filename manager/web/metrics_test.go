@@ -78,9 +78,9 @@ func TestEventsAndWritesIncrementCounters(t *testing.T) {
 		{Type: audit.AppStarting, App: "a", Detail: "failover"},
 		{Type: audit.Failover, App: "a"},
 		{Type: audit.Fenced},
-		{Type: audit.Certified, Op: string(machine.OpCertify)},
-		{Type: audit.NodeDown, Op: string(machine.OpCertify)},
-		{Type: audit.NodeDown, Op: string(machine.OpExpire)},
+		{Type: audit.Certified, Proof: policy.ProofSameHost},
+		{Type: audit.NodeDown, Proof: policy.ProofSameHost},
+		{Type: audit.NodeDown, Proof: policy.ProofLease},
 		{Type: audit.Config},
 	} {
 		m.CountEvent(h)

@@ -67,6 +67,8 @@ type Options struct {
 	Skew time.Duration
 	// Middle is true if the first events are missing: the history was trimmed, or only a part was read.
 	Middle bool
+	// Partial is true if the events come from the files of some nodes. Any event may be missing.
+	Partial bool
 }
 
 // Report is the result of Check.

@@ -52,6 +52,7 @@ func newHistory(events []Event, opts Options) *history {
 	}
 	for _, id := range slices.Sorted(maps.Keys(h.writers)) {
 		w := h.writers[id]
+		h.report.Processes++
 		slices.SortFunc(w, func(a, b *Event) int { return cmp.Compare(a.N, b.N) })
 		h.addInstances(w)
 		var begin uint64
@@ -64,15 +65,18 @@ func newHistory(events []Event, opts Options) *history {
 	if opts.Middle {
 		h.gap(1, "older events: the history was trimmed, or --since left them out")
 	}
-	h.report.Processes, h.report.Apps = len(h.writers), len(h.apps)
+	if opts.Partial {
+		h.gap(1, "the records, and the events that can't be read without a quorum")
+	}
+	h.report.Apps = len(h.apps)
 	return h
 }
 
 func (r *Report) countEvent(e *Event) {
 	if r.Events++; r.Events == 1 {
-		r.First, r.From, r.To = e.Seq, e.Time, e.Time
+		r.From, r.To = e.Time, e.Time
 	}
-	r.Last = e.Seq
+	r.First, r.Last = cmp.Or(r.First, e.Seq), e.Seq // an event from a journal has no sequence
 	if e.Time.Before(r.From) {
 		r.From = e.Time
 	}
@@ -95,7 +99,9 @@ func (h *history) add(e *Event) {
 		}
 		return
 	}
-	h.writers[e.Process] = append(h.writers[e.Process], e)
+	if !e.ReportsDeath() {
+		h.writers[e.Process] = append(h.writers[e.Process], e)
+	}
 	switch e.Type {
 	case Fenced, Certified, NodeDown, NodeLeft:
 		if e.Session != "" {

@@ -68,7 +68,7 @@ func (h *history) checkSuccession(x, y *instance) {
 	sameWriter := a.Process == b.Process
 	end, late := x.end, (*Event)(nil)
 	if end == nil && !sameWriter {
-		if end = h.sessionEndBy(a.Session, b); end == nil {
+		if end = h.sessionEndBy(a.Session, b); end == nil && !h.opts.Partial { // in a partial history, the end of the session may be missing
 			late = h.proofOfLifeAfter(a, b)
 		}
 	}

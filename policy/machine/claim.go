@@ -156,8 +156,11 @@ func (m *Machine) claimed(a *app, r *request, how string) audit.Event {
 
 func (m *Machine) emitClaim(a *app, r *request) {
 	old, event := r.old, m.claimed(a, r, "")
+	if m.ended(old.Owner) {
+		event.Replaces = old.Owner.Session
+	}
 	m.emit(event)
-	event.Op, event.Sent = "", 0
+	event.Op, event.Sent, event.Replaces = "", 0, ""
 	switch {
 	case !old.Owner.Empty() && old.Owner.Node != m.cfg.Self && old.First == policy.FirstNone && !a.claim.countsAsStart:
 		event.Type = audit.Failover

@@ -82,7 +82,7 @@ func (m *Machine) passOnDue(a *app) bool {
 }
 
 func (m *Machine) leave() {
-	event := audit.Event{Type: audit.NodeLeft, Node: m.cfg.Self, Detail: m.closing.reason}
+	event := audit.Event{Type: audit.NodeLeft, Node: m.cfg.Self, Session: m.past.id, Detail: m.closing.reason}
 	if m.closing.closed != "" {
 		event.Session, event.Op = m.closing.closed, string(OpClose)
 	}

@@ -135,12 +135,12 @@ func (m *Machine) decideSessionEnd(mb *member) {
 	switch {
 	case lost && !mb.isUp() && m.passed(mb.since.Add(m.quarantine())):
 		// The node has not repaired its record within the longest lease, so its session is over.
-		m.endSession(mb, policy.SessionRecord{Node: mb.name, TTL: policy.Duration(m.cfg.Lease.TTL)}, OpExpire, policy.SessionExpired)
+		m.endSession(mb, mb.heardSession(), policy.SessionRecord{Node: mb.name, TTL: policy.Duration(m.cfg.Lease.TTL)}, OpExpire, policy.SessionExpired)
 	case lost:
 	case mb.proved != "" && mb.proved == rec.Process:
-		m.endSession(mb, *rec, OpCertify, policy.SessionDead)
+		m.endSession(mb, rec.Session, *rec, OpCertify, policy.SessionDead)
 	case m.passed(max(mb.unchangedSince, mb.since).Add(max(m.cfg.Lease.TTL, time.Duration(rec.TTL)))): // if the record is damaged, the lease is timed from the damage
-		m.endSession(mb, *rec, OpExpire, policy.SessionExpired)
+		m.endSession(mb, rec.Session, *rec, OpExpire, policy.SessionExpired)
 	default:
 		m.askProof(mb, rec)
 	}
@@ -164,14 +164,15 @@ func (m *Machine) endLostSession(a *app) {
 		return
 	}
 	if m.passed(max(mb.unchangedSince, a.since).Add(m.quarantine())) && m.passed(mb.notBefore) {
-		m.endSession(mb, *last, OpExpire, policy.SessionExpired) // another session at a revision above owner.SRev ends the owner's
+		m.endSession(mb, owner.Session, *last, OpExpire, policy.SessionExpired) // another session at a revision above owner.SRev ends the owner's
 	}
 }
 
 // endSession marks a node's session as ended. It replaces exactly the revision that this node has
 // checked. If the node has renewed its session since, the store refuses the write.
-func (m *Machine) endSession(mb *member, rec policy.SessionRecord, op Op, state policy.SessionState) {
+func (m *Machine) endSession(mb *member, ended policy.Session, rec policy.SessionRecord, op Op, state policy.SessionState) {
 	rec.State = state
+	rec.Death = m.deathOf(mb, ended, state)
 	m.put(&mb.record, op, policy.Record{Node: &rec}, mb.rev)
 }
 

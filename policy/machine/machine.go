@@ -55,6 +55,7 @@ type Config struct {
 	Hidden  bool
 	Process policy.Nonce // names this process
 	Host    policy.Host  // zero: this node does not check whether other nodes on its host are dead
+	Clock   string       // identifies the clock of the instants, for the history
 	PID     int
 	Started uint64 // start time of PID, in clock ticks after boot
 	UID     int

@@ -23,6 +23,8 @@ type member struct {
 	localBy         policy.Nonce // the process that has announced the local apps
 	foreignRenewals int          // for this node's own name: renewals seen from another process
 
+	reportedDead policy.Session // the latest session whose death this node has reported
+
 	proveAt Instant
 	proving policy.Nonce // the process that a Prove is checking now
 	proved  policy.Nonce // this process is confirmed gone
@@ -109,6 +111,7 @@ func (m *Machine) learnNode(c policy.Record) {
 	}
 	mb.unchangedSince = m.now
 	m.noteLease(time.Duration(c.Node.TTL))
+	m.reportDeath(mb, old.Node, c.Node)
 	mb.local, mb.localBy = localApps(c.Node), c.Node.Process
 	if was := old.Node; was != nil && !was.State.Over() && (c.Node.Session != was.Session || c.Node.State.Over()) {
 		m.stopAwaiting(mb.name)

@@ -20,7 +20,10 @@ func (r *rig) wantsState(op Op, old policy.Record, state policy.SessionState) Wr
 	r.t.Helper()
 	w := r.write(op)
 	want := *old.Node
-	want.State = state
+	want.State, want.Death = state, w.Write.Record.Node.Death
+	if d := want.Death; d.Session != want.Session || (d.Proof == policy.ProofLease) != (state == policy.SessionExpired) {
+		r.t.Errorf("%s notes the death as %+v", op, d)
+	}
 	if got := *w.Write.Record.Node; !reflect.DeepEqual(got, want) || w.Write.Expect != old.Rev {
 		r.t.Errorf("%s writes %+v at %d, want %+v at %d", op, got, w.Write.Expect, want, old.Rev)
 	}

@@ -2,11 +2,8 @@ package machine
 
 import (
 	"fmt"
-	"time"
 
 	"github.com/regent/regent/policy"
-	"github.com/regent/regent/policy/audit"
-	"github.com/regent/regent/policy/node"
 )
 
 // session is this node's own session. The node may run distributed apps only while valid() is true. A
@@ -27,9 +24,10 @@ type session struct {
 
 // pastSessions is what this process keeps from one session to the next.
 type pastSessions struct {
-	writes   uint64  // counts the writes of the session record
-	fenced   bool    // this process has lost a session
-	deadline Instant // when the apps of the latest session must be gone
+	id       policy.Session // the latest session
+	writes   uint64         // counts the writes of the session record
+	fenced   bool           // this process has lost a session
+	deadline Instant        // when the apps of the latest session must be gone
 }
 
 func (s *session) valid(now Instant) bool { return s.id != "" && now < s.deadline }
@@ -95,11 +93,6 @@ func (m *Machine) sessionAccepted(r *request, value policy.Record) {
 			s.rev = value.Rev
 			m.extendLease(r)
 		}
-	case OpExpire:
-		m.emitSessionEnd(r, audit.NodeDown, "its lease ran out")
-	case OpCertify:
-		m.emitSessionEnd(r, audit.Certified, "its processes are gone")
-		m.emitSessionEnd(r, audit.NodeDown, "")
 	case OpClose:
 		m.closing.closed = value.Node.Session
 		m.session = session{}
@@ -111,16 +104,10 @@ func (m *Machine) sessionAccepted(r *request, value policy.Record) {
 }
 
 func (m *Machine) beginSession(id policy.Session, rev policy.Revision) {
+	m.reportReturn()
+	m.past.id = id
 	m.session = session{id: id, rev: rev, firstRev: rev, began: m.now}
 	m.heartbeat.changed = true
-}
-
-// emitSessionEnd emits an event: this node has ended the session of another process.
-func (m *Machine) emitSessionEnd(r *request, what audit.EventType, why string) {
-	m.emit(audit.Event{
-		Type: what, Node: node.Name(r.target.key.Name), Session: r.write.Record.Node.Session,
-		Op: string(r.op), Sent: time.Duration(r.sent), Detail: why,
-	})
 }
 
 // extendLease extends the session after an acknowledged renewal; nothing else does. The lease starts when

@@ -105,13 +105,14 @@ func (v *Warden[G]) Check(now time.Duration, nodeGone bool, gone func(G) bool) (
 // MarkDead returns the write that is the proof of death. Read the node's record only after all its
 // processes are gone. The write replaces exactly that revision, so it can never end a later run of the
 // node. The second result is true if there is nothing to write: the record shows that this run has
-// ended, or belongs to another run.
-func (l NodeRun) MarkDead(c policy.Record) (w policy.Write, over bool) {
+// ended, or belongs to another run. The other arguments are the time now; see policy.Death.
+func (l NodeRun) MarkDead(c policy.Record, at policy.Time, clock string, mono time.Duration) (w policy.Write, over bool) {
 	rec := c.Node
 	if rec == nil || rec.Process != l.Process || rec.State.Over() {
 		return policy.Write{}, true
 	}
 	dead := *rec
 	dead.State = policy.SessionDead
+	dead.Death = policy.Death{Session: rec.Session, Proof: policy.ProofWarden, By: l.Node, At: at, Clock: clock, Mono: mono}
 	return policy.Write{Record: policy.Record{Key: policy.NodeKey(l.Node), Node: &dead}, Expect: c.Rev}, false
 }

@@ -83,7 +83,7 @@ func TestMarkDead(t *testing.T) {
 		return policy.Record{Key: policy.NodeKey("n@h"), Rev: 9, Node: &policy.SessionRecord{Node: "n@h", Session: "s", Process: process, State: s, Seq: 4}}
 	}
 	live := record("a", policy.SessionLive)
-	w, over := runA.MarkDead(live)
+	w, over := runA.MarkDead(live, 1, "clock", 2)
 	if over || w.Expect != 9 || w.Record.Key != live.Key || w.Record.Node.State != policy.SessionDead || w.Record.Node.Session != "s" || w.Record.Node.Seq != 4 {
 		t.Errorf("write = %+v, over %t", w, over)
 	}
@@ -94,7 +94,7 @@ func TestMarkDead(t *testing.T) {
 		"absent": {}, "damaged": {Rev: 3, Damaged: "garbage"}, "the next run": record("b", policy.SessionLive),
 		"dead": record("a", policy.SessionDead), "expired": record("a", policy.SessionExpired), "closed": record("a", policy.SessionClosed),
 	} {
-		if w, over := runA.MarkDead(c); !over {
+		if w, over := runA.MarkDead(c, 1, "clock", 2); !over {
 			t.Errorf("%s: %+v", name, w)
 		}
 	}

@@ -35,7 +35,8 @@ type Why struct {
 	Candidates []WhyNode   `json:"candidates"`
 	History    []WhyMoment `json:"history"` // events of the last move, oldest first
 
-	LastExit *Exit `json:"last_exit,omitempty"`
+	Missing  *audit.Missing `json:"missing,omitempty"` // what History may lack, because there is no quorum
+	LastExit *Exit          `json:"last_exit,omitempty"`
 }
 
 // WhyNode is a candidate, explained in words.

@@ -1,93 +1,94 @@
+//go:build linux
+
 package integration
 
 import (
-	"context"
+	"encoding/json"
 	"slices"
 	"strings"
 	"testing"
-	"time"
 
-	"github.com/nats-io/nats.go/jetstream"
-
-	"github.com/regent/regent/policy/status"
+	"github.com/regent/regent/manager"
+	"github.com/regent/regent/policy/audit"
 )
 
-// Somebody deletes the history while the nodes run. They create it again.
-func TestDeletedHistoryIsRecreated(t *testing.T) {
-	t.Parallel()
-	c := newCluster(t)
-	for _, n := range []string{"node1", "node2", "node3"} {
-		c.boot(n)
+// eventsOf returns the events of one type about a node, from the output of "regent events --json".
+func eventsOf(t *testing.T, out string, what audit.EventType, node string) (events []audit.Event) {
+	t.Helper()
+	for line := range strings.Lines(out) {
+		var e audit.Event
+		if err := json.Unmarshal([]byte(line), &e); err != nil {
+			t.Fatalf("%v: %s", err, line)
+		}
+		if e.Type == what && string(e.Node) == node {
+			events = append(events, e)
+		}
 	}
-	c.startOn("myapp", "node1", "node2", "node3")
-	c.ready("myapp")
-	js, err := jetstream.New(c.dial("test").NATS())
-	if err != nil {
-		t.Fatal(err)
-	}
-	const history = "regent_default_events"
-	hasEvents := func() bool {
-		s, err := js.Stream(t.Context(), history)
-		return err == nil && s.CachedInfo().State.Msgs > 0
-	}
-	c.eventually("the history has events", hasEvents)
-	if err := js.DeleteStream(t.Context(), history); err != nil {
-		t.Fatal(err)
-	}
-	if err := c.nodes["node2"].n.Takeover(t.Context(), "myapp", ""); err != nil {
-		t.Fatal(err)
-	}
-	c.eventually("the history has events again", hasEvents)
+	return events
 }
 
-// The history has no leader: its only copy is on a node that is down. A node
-// that starts now runs apps anyway.
-func TestAppsRunWithoutTheHistory(t *testing.T) {
+// Two of three voters die, one after the other. The last one tells the history from its own files. Then it
+// stops without a quorum, and all come back. Each death is one event, and the stop is none.
+func TestHistoryThroughALostQuorum(t *testing.T) {
 	t.Parallel()
-	c := configuredCluster(t, "distributed: [{app: myapp, timeout: 0s, nodes: [node1@lxw, node2@lxw, node3@lxw]}]\n")
-	nodes := []string{"node1", "node2", "node3"}
-	for _, n := range nodes {
-		c.boot(n)
+	const first, last, second = "node1@lxw", "node2@lxw", "node3@lxw"
+	g := newAudited(t)
+	server := "--server=tls://" + g.clients[last]
+	g.runsOn(first, last, 0)
+	g.ready(g.clients, "myapp")
+	if r := g.run("cookie", "creds", "--role", "viewer", "--name", "vera", "--dir", "vera", server); r.code != 0 {
+		t.Fatal(r.errOut)
 	}
-	c.startOn("myapp", nodes...)
-	c.ready("myapp")
-	js, err := jetstream.New(c.dial("test").NATS())
-	if err != nil {
-		t.Fatal(err)
+	follower := g.begin("events", "--follow", "--json", server)
+
+	g.nodes[first].kill()
+	g.eventually("the failover is in the history", func() bool { return strings.Contains(g.does("events").out, "failover") })
+	g.nodes[second].kill()
+	g.until("the quorum is lost", g.clients[last], func(d manager.ClusterStatus) bool { return !d.Quorum.OK })
+	g.run("net", "allow", "nobody@lxw", "--on", last, server) // only the journal has this command
+
+	for _, login := range [][]string{nil, {"--creds", "vera"}} {
+		r := g.does(append([]string{"events", "--json"}, login...)...)
+		if len(eventsOf(t, r.out, audit.NodeDown, first)) != 1 || len(eventsOf(t, r.out, audit.AppStarted, first)) != 1 || !strings.Contains(r.out, "allow nobody@lxw") {
+			t.Errorf("events %v without a quorum:\n%s", login, r.out)
+		}
+		if !strings.Contains(r.errOut, "Events of node1@lxw, node3@lxw may be missing") {
+			t.Errorf("events %v warns: %s", login, r.errOut)
+		}
 	}
-	var holder string
-	c.eventually("the history has one copy", func() bool {
-		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
-		defer cancel()
-		s, err := js.Stream(ctx, "regent_default_events")
-		if err != nil {
-			return false
-		}
-		info := s.CachedInfo()
-		if info.Config.Replicas > 1 {
-			info.Config.Replicas = 1
-			_, _ = js.UpdateStream(ctx, info.Config) // repeated until it works
-			return false
-		}
-		holder, _, _ = strings.Cut(info.Cluster.Leader, "@")
-		return holder != "" && len(info.Cluster.Replicas) == 0
+	if r := g.does("verify"); !strings.Contains(r.out, "INCOMPLETE") || !strings.Contains(r.errOut, "may be missing") {
+		t.Errorf("verify without a quorum:\n%s%s", r.out, r.errOut)
+	}
+	if r := g.does("why", "myapp", "--json"); !strings.Contains(r.out, "node down node1@lxw") || !strings.Contains(r.out, `"missing"`) {
+		t.Errorf("why without a quorum:\n%s%s", r.out, r.errOut)
+	}
+	g.fails(5, []string{"no quorum", "1 of 3"}, "backup", "backup.json", server)
+	follower.says("may be missing")
+	g.eventually("the follower shows the journal", func() bool { return strings.Contains(follower.out.String(), "allow nobody@lxw") })
+
+	g.nodes[last].terminate()
+	for _, n := range three {
+		g.boot(n)
+	}
+	g.ready(g.clients, "myapp")
+	var out string
+	g.eventually("the history has the ends of all nodes", func() bool {
+		out = g.does("events", "--json").out
+		return len(eventsOf(t, out, audit.NodeLeft, last)) > 0 && len(eventsOf(t, out, audit.NodeDown, second)) > 0
 	})
-	for _, n := range nodes {
-		c.halt(n)
-	}
-	nodes = slices.DeleteFunc(nodes, func(n string) bool { return n == holder })
-	for _, n := range nodes {
-		c.boot(n)
-	}
-	c.startOn("myapp", nodes...)
-	// The nodes keep failing to write their events. They must still be able to read the records.
-	c.eventually("the node can read the records for a second", func() bool {
-		for range 20 {
-			if c.nodes[nodes[0]].n.View().Apps[0].Cause == status.CauseStore {
-				return false
-			}
-			time.Sleep(50 * time.Millisecond)
+	unproved := func(e audit.Event) bool { return e.Proof == "" || e.Detail == "" }
+	for n, want := range map[string]int{first: 1, second: 1, last: 0} {
+		if downs := eventsOf(t, out, audit.NodeDown, n); len(downs) != want || slices.ContainsFunc(downs, unproved) {
+			t.Errorf("%s has these node_down events, want %d with a proof: %+v", n, want, downs)
 		}
-		return true
+	}
+	g.eventually("the follower shows the second death", func() bool {
+		return strings.Contains(follower.out.String(), `"type":"node_down","app":"","node":"node3@lxw"`)
 	})
+	if shown := follower.out.String(); strings.Count(shown, "allow nobody@lxw") != 1 {
+		t.Errorf("the follower repeats events:\n%s", shown)
+	}
+	if v, r := g.verify(); !v.OK {
+		t.Errorf("verify: %s", r.out)
+	}
 }

@@ -177,7 +177,7 @@ func (g *audited) moveApp() {
 func (g *audited) findsNoViolation() {
 	g.t.Helper()
 	wardens := g.wardens()
-	processes := len(three) + 1 + wardens // node1@lxw ran twice; a warden that writes an event counts as one more process
+	processes := len(three) + 1 // node1@lxw ran twice
 	var v verdict
 	var r result
 	g.eventually("the history has all of it", func() bool {

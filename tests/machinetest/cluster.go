@@ -16,15 +16,16 @@ import (
 // cluster runs a few state machines in virtual time, one event after the other. The store and the
 // network have no faults, except those that a test sets.
 type cluster struct {
-	t     testing.TB
-	now   machine.Instant
-	nodes []*testNode
-	spec  policy.Spec
-	lease policy.Lease
-	kind  policy.RestartType
-	sync  policy.Sync
-	conf  func(*machine.Config)
-	apps  []machine.AppConfig // if set, replaces the single app that cluster.spec describes
+	deaths audit.Seen
+	t      testing.TB
+	now    machine.Instant
+	nodes  []*testNode
+	spec   policy.Spec
+	lease  policy.Lease
+	kind   policy.RestartType
+	sync   policy.Sync
+	conf   func(*machine.Config)
+	apps   []machine.AppConfig // if set, replaces the single app that cluster.spec describes
 
 	records  map[policy.Key]policy.Record
 	rev      policy.Revision
@@ -90,7 +91,8 @@ type testRun struct {
 
 func newCluster(t testing.TB, names ...node.Name) *cluster {
 	c := &cluster{
-		t: t, now: machine.Instant(time.Hour), lease: policy.NewLease(3*time.Second, time.Second), kind: policy.Temporary,
+		deaths: audit.Seen{},
+		t:      t, now: machine.Instant(time.Hour), lease: policy.NewLease(3*time.Second, time.Second), kind: policy.Temporary,
 		records: map[policy.Key]policy.Record{}, seen: map[string]policy.Revision{}, identity: "bucket-1",
 	}
 	c.spec = policy.Spec{App: "myapp", Timeout: policy.Timeout(5 * time.Second), Takeover: policy.Exclusive, FullStart: true, OnCrashLoop: policy.CrashStop}
@@ -300,7 +302,9 @@ func (n *testNode) perform(a machine.Action) {
 		c.tell("%s reply %d: %v", n.name.Base(), a.ID, errText(a.Err))
 		c.saw(Seen{What: SeenReply, Node: n.name, Call: a.ID, Err: a.Err})
 	case machine.Emit:
-		c.tell("%s %s", n.name.Base(), eventText(a.Event))
+		if !a.Event.ReportsDeath() || c.deaths.First(a.Event) { // the store keeps only the first report
+			c.tell("%s %s", n.name.Base(), eventText(a.Event))
+		}
 	case machine.ExitNode:
 		c.tell("%s exit %d: %s", n.name.Base(), a.Code, a.Reason)
 		n.exit = &a

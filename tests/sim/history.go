@@ -16,7 +16,14 @@ import (
 type history struct {
 	events []audit.Event
 	n      map[checkers.PID]uint64
-	still  map[policy.Nonce][]stretch // the intervals in which each node process was frozen
+
+	deaths   []policy.SessionRecord // the records of all deaths that the store has accepted
+	ended    map[policy.Death]Time  // when the store accepted each death
+	lastEnd  map[policy.Key]storedDeath
+	survived map[policy.Death]bool // a node has replaced the record of this death
+	reported map[string]bool       // IDs of the reports of deaths
+
+	still map[policy.Nonce][]stretch // the intervals in which each node process was frozen
 }
 
 // stretch is an interval of real time. The field `to` is 0 until the interval ends.
@@ -27,6 +34,10 @@ var realBegin = time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC)
 
 // write adds an event with the true time of day. Only the nodes see wrong clocks.
 func (w *World) write(a *simNode, e audit.Event) {
+	if e.ReportsDeath() {
+		w.writeDeath(e)
+		return
+	}
 	l := &w.history
 	l.n[a.pid]++
 	e.Seq, e.Time = uint64(len(l.events)+1), realBegin.Add(w.now)
@@ -59,6 +70,7 @@ const auditSkew = 10 * time.Millisecond
 // the checker reports as Broken, and overlaps caused by a frozen node. A frozen node learns late that
 // its apps have ended.
 func (w *World) verify() {
+	w.checkDeaths()
 	r := audit.Check(w.history.events, nil, audit.Options{Skew: auditSkew})
 	for _, f := range r.Findings {
 		if w.check.Broken(f.App) || f.Kind == audit.Overlap && w.stoodStill(f.Evidence) {

@@ -115,7 +115,7 @@ func (w *World) clearLeftovers(a *simNode) bool {
 func (w *World) config(a *simNode, nonce policy.Nonce) machine.Config {
 	files := w.files(w.round.faults && w.versions.happens(oldFilesChance))
 	return machine.Config{
-		Self: a.name, Process: nonce, Host: a.host.id, PID: int(a.pid), Started: uint64(a.pid), UID: 1,
+		Self: a.name, Process: nonce, Clock: clockName(w, a), Host: a.host.id, PID: int(a.pid), Started: uint64(a.pid), UID: 1,
 		Lease: a.lease, Apps: w.appConfigs(a, files), Sync: w.Knobs.Sync, Cluster: "sim", Specification: files,
 		FirstBoot: w.Knobs.Nodes, Memory: a.disk, Version: "sim",
 		NewID: w.id,

@@ -311,6 +311,7 @@ func (w *World) change(by checkers.PID, write *policy.Write, rev policy.Revision
 		w.round.written = w.now
 		w.mix(uint64(record.App.Owner.Epoch))
 	}
+	w.noteDeath(write, rev)
 	w.check.Applied(by, write, rev)
 	w.publish(rev)
 }

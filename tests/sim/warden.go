@@ -269,7 +269,7 @@ func (w *World) certify(wd *warden) {
 			at -= w.stores.upTo(staleMax)
 		}
 		read := w.store.register(policy.NodeKey(wd.node.name)).asOf(at)
-		write, over := wd.proof.MarkDead(read)
+		write, over := wd.proof.MarkDead(read, policy.TimeOf(realBegin.Add(w.now)), "warden of "+string(processName(wd.pid)), w.now)
 		if over {
 			w.after(w.hop(), func() { w.dismiss(wd) })
 			return

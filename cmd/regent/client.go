@@ -60,6 +60,7 @@ func (c *client) status(ctx context.Context) (*status.Document, error) {
 		lastErr = cmp.Or(err, lastErr)
 		switch {
 		case doc != nil:
+			doc.Zone = time.Local
 			return doc, nil
 		case !c.nc.IsConnected() && c.expired():
 			return nil, c.refusedError(bus.ErrRefused)

@@ -51,7 +51,7 @@ Do you know Erlang? regent brings Erlang's distributed applications to any progr
 	}
 	section("Run a node:", newNode(), newErl(), newDemo())
 	section("Control apps:", newStart(), newStop(), newTakeover(), newPermit(), newReset())
-	section("See what happens:", newStatus(), newNodes(), newApps(), newWhy(), newEvents(), newLogs(), newVerify())
+	section("See what happens:", newStatus(), newNodes(), newApps(), newWhy(), newPlan(), newEvents(), newLogs(), newVerify())
 	section("Send messages:", newPing(), newRPC(), newSpawn(), newSend(), newRemsh(), newNet())
 	section("Set up and maintain:", newDoctor(), newConfig(), newCookie(), newBackup(), newRestore(), newVersion())
 	root.AddCommand(newDemoApp())
@@ -67,6 +67,7 @@ var leastRole = map[string]access.Role{
 	"nodes":  access.Viewer,
 	"apps":   access.Viewer,
 	"why":    access.Viewer,
+	"plan":   access.Viewer,
 	"events": access.Viewer,
 	"doctor": access.Viewer, // skips the checks that need the cookie
 

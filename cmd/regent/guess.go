@@ -20,7 +20,7 @@ import (
 
 // harmless lists the commands that change nothing. Only these are suggested for a vague typo.
 var harmless = []string{
-	"status", "nodes", "apps", "why", "events", "logs", "verify", "ping", "doctor", "report", "version", "help",
+	"status", "nodes", "apps", "why", "plan", "events", "logs", "verify", "ping", "doctor", "report", "version", "help",
 	"config", "config check", "config show", "cookie", "cookie show", "cookie list", "net",
 }
 

@@ -43,18 +43,18 @@ func document() *status.Document {
 
 func TestStatusFitsOnOneScreen(t *testing.T) {
 	var out bytes.Buffer
-	out.WriteString(statusText(document()))
+	out.WriteString(statusText(document(), noColours))
 	want := `cluster default, as seen by node1@lxw, quorum ok (3 servers, embedded, leader node3@lxw)
 
-NODE       STATE      SINCE  VERSION  RUNNING
-admin@lxw  up,hidden  1m30s  v1       -
-node1@lxw  up         1m30s  v1       local myapp
-node2@lxw  suspect    1m30s  -        -
+NODE       STATE      SINCE  VERSION  PID  RUNNING
+admin@lxw  up,hidden  1m30s  v1       -    -
+node1@lxw  up         1m30s  v1       -    local myapp
+node2@lxw  suspect    1m30s  -        -    -
 
-APP    STATE                  NODE       EPOCH  START                    SINCE  TIMEOUT   NODES
-local  running                node1@lxw  0      -                        -      -         local
-myapp  running                node1@lxw  12     takeover from node3@lxw  1m30s  5s        node1@lxw > {node2@lxw!,(node3@lxw)}
-other  waiting for node2@lxw  -          0      -                        -      infinity  (node2@lxw)
+APP    STATE                  NODE       EPOCH  START                    SINCE  RESTARTS  TIMEOUT   NODES
+local  running                node1@lxw  0      -                        -      0         -         local
+myapp  running                node1@lxw  12     takeover from node3@lxw  1m30s  0         5s        node1@lxw > {node2@lxw!,(node3@lxw)}
+other  waiting for node2@lxw  -          0      -                        -      0         infinity  (node2@lxw)
 myapp: node2@lxw: exit status 1; second line  [31m
 `
 	if out.String() != want {
@@ -68,11 +68,12 @@ func TestStatusShowsNoQuorumAndMissingNodes(t *testing.T) {
 		Cluster: "default", Node: "node1@lxw", Paused: true, Quorum: status.Quorum{Servers: 3, Mode: status.Embedded},
 		WaitingFor: []node.Name{"node2@lxw", "node3@lxw"}, Waiting: []string{"node3@lxw (refused: other cookie)"},
 	}
-	out.WriteString(statusText(d))
+	out.WriteString(statusText(d, noColours))
 	want := `cluster default, as seen by node1@lxw, NO QUORUM (3 servers, embedded)
 PAUSED: no automatic failover or takeover
-waits for node3@lxw (refused: other cookie)
-waits for node2@lxw
+no quorum. Run: regent doctor
+node1@lxw waits for node3@lxw (refused: other cookie)
+node1@lxw waits for node2@lxw
 `
 	if !strings.HasPrefix(out.String(), want) {
 		t.Errorf("got\n%s\nwant it to begin with\n%s", out.String(), want)
@@ -83,7 +84,7 @@ func TestStatusReportsALaggingReplica(t *testing.T) {
 	d := document()
 	d.Quorum = status.Quorum{OK: true, Servers: 3, Mode: status.Embedded, Behind: "KV_regent_default: stream catching up"}
 	var out bytes.Buffer
-	out.WriteString(statusText(d))
+	out.WriteString(statusText(d, noColours))
 	if !strings.Contains(out.String(), "\nthis node's copy of the records is incomplete: KV_regent_default: stream catching up\n") {
 		t.Errorf("it says\n%s", &out)
 	}
@@ -94,6 +95,33 @@ func TestFailingOverShowsTheTimeLeft(t *testing.T) {
 	a := &status.App{State: status.AppFailingOver, FailoverAt: policy.TimeOf(now.Add(3400 * time.Millisecond))}
 	if got := stateText(a, now); got != "failing_over in 3.4s" {
 		t.Errorf("state %q", got)
+	}
+	a.Cause = status.CauseProof
+	if got := stateText(a, now.Add(3390*time.Millisecond)); got != "failing_over (waits until the old copy is dead)" {
+		t.Errorf("after the timeout: %q", got)
+	}
+}
+
+func TestOnlyTroubleHasAColour(t *testing.T) {
+	text := statusText(document(), true)
+	if plainText(strings.ReplaceAll(text, "\n", "")) != strings.ReplaceAll(statusText(document(), noColours), "\n", "") {
+		t.Errorf("colours have changed the text:\n%s", text)
+	}
+	for _, want := range []string{"\nnode1@lxw ", "\n\x1b[31mnode2@lxw ", "\nmyapp ", "\n\x1b[33mother "} {
+		if !strings.Contains(text, want) {
+			t.Errorf("%q lacks %q", text, want)
+		}
+	}
+}
+
+func TestShortVersion(t *testing.T) {
+	for version, want := range map[string]string{
+		"v0.0.0-20261127051136-64591512c298": "6459151", "v1.2.4-0.20261127051136-64591512c298+dirty": "v1.2.4-6459151+dirty",
+		"v1.2.3": "v1.2.3", "devel": "devel",
+	} {
+		if got := shortVersion(version); got != want {
+			t.Errorf("%s: %s, want %s", version, got, want)
+		}
 	}
 }
 

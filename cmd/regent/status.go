@@ -5,7 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io"
+	"regexp"
 	"slices"
 	"strings"
 	"time"
@@ -26,27 +26,42 @@ const nodesColumnHelp = `The column NODES shows where an app may run:
 
 func newStatus() *cobra.Command {
 	var t target
-	var watch bool
+	var watch, check bool
 	var interval time.Duration
 	cmd := &cobra.Command{
 		Use:   "status",
 		Short: "Show nodes and apps on one screen",
-		Long:  "Shows which nodes are up, and which node runs each app.\n\n" + nodesColumnHelp,
+		Long: `Shows which nodes are up, and which node runs each app. SINCE is how long a node or an app has
+been in its state.
+
+` + nodesColumnHelp + `
+
+With --check, the command prints only what is wrong. Its exit code is then:
+  0  all is well
+  1  degraded: for example, a voter or a standby is down
+  2  an app that should run does not
+  5  no node answers`,
 		Example: `  regent status
   regent status --watch
+  regent status --check
   regent status --json | jq '.apps[] | select(.state != "running")'`,
 		Args: arguments(),
 		RunE: func(*cobra.Command, []string) error {
-			if !watch {
-				interval = 0
-			} else if interval <= 0 {
+			switch {
+			case check:
+				return t.run(forRequests, func(ctx context.Context, c *client) error { return c.checkStatus(ctx) })
+			case watch && interval <= 0:
 				return usage("--interval", "must be longer than 0")
+			case watch:
+				return t.run(forRequests, func(ctx context.Context, c *client) error { return c.watchStatus(ctx, interval) })
 			}
-			return t.printStatus(interval, func(d *status.Document) (any, string) { return d, statusText(d) })
+			return t.printStatus(func(d *status.Document, colours palette) (any, string) { return d, statusText(d, colours) })
 		},
 	}
 	cmd.Flags().BoolVarP(&watch, "watch", "w", false, "keep refreshing until Ctrl-C")
 	cmd.Flags().DurationVar(&interval, "interval", time.Second, "with --watch: refresh every `DUR`")
+	cmd.Flags().BoolVar(&check, "check", false, "for monitoring: print what is wrong, and exit with 0, 1 or 2")
+	markFlagsExclusive(cmd, "watch", "check")
 	addJSONFlag(cmd)
 	t.bind(cmd)
 	return cmd
@@ -62,8 +77,8 @@ func newApps() *cobra.Command {
   regent apps --json`,
 		Args: arguments(),
 		RunE: func(*cobra.Command, []string) error {
-			return t.printStatus(0, func(d *status.Document) (any, string) {
-				return status.AppList{Schema: status.Schema, Apps: d.Apps}, appTable(d.Apps)
+			return t.printStatus(func(d *status.Document, colours palette) (any, string) {
+				return status.AppList{Schema: status.Schema, Apps: d.Apps}, appTable(d, colours)
 			})
 		},
 	}
@@ -84,12 +99,12 @@ func newNodes() *cobra.Command {
   regent nodes --known`,
 		Args: arguments(),
 		RunE: func(*cobra.Command, []string) error {
-			return t.printStatus(0, func(d *status.Document) (any, string) {
+			return t.printStatus(func(d *status.Document, colours palette) (any, string) {
 				nodes := visible(d.Nodes, hidden, all)
 				if known {
 					nodes = knownNodes(d)
 				}
-				return status.NodeList{Schema: status.Schema, Nodes: nodes}, nodeTable(nodes, d.MoreNodes)
+				return status.NodeList{Schema: status.Schema, Nodes: nodes}, nodeTable(nodes, d.MoreNodes, colours)
 			})
 		},
 	}
@@ -109,7 +124,7 @@ func visible(nodes []status.Node, hidden, all bool) []status.Node {
 
 // knownNodes returns all nodes, and adds those that the status only mentions by name.
 func knownNodes(d *status.Document) []status.Node {
-	nodes, mentioned := slices.Clone(d.Nodes), slices.Clone(d.WaitingFor)
+	nodes, mentioned := slices.Clone(d.Nodes), slices.Concat(d.WaitingFor, d.Quorum.Voters)
 	for _, a := range d.Apps {
 		mentioned = append(mentioned, slices.Concat(a.Nodes...)...)
 	}
@@ -123,71 +138,72 @@ func knownNodes(d *status.Document) []status.Node {
 }
 
 // statusFormat chooses what a command prints of the status.
-type statusFormat func(*status.Document) (document any, text string)
+type statusFormat func(*status.Document, palette) (document any, text string)
 
-// printStatus prints the status once if the interval is 0, and else again and again until Ctrl-C.
-func (t *target) printStatus(interval time.Duration, format statusFormat) error {
-	watch := interval > 0
+// printStatus prints a part of the status.
+func (t *target) printStatus(format statusFormat) error {
 	return t.run(forRequests, func(ctx context.Context, c *client) error {
-		ctx, cancel := c.cancelOnLoginRefusal(ctx)
-		defer cancel()
-		for {
-			var doc any
-			var text string
-			switch d, err := c.status(ctx); {
-			case errors.Is(context.Cause(ctx), bus.ErrRefused):
-				return t.refusedError(context.Cause(ctx))
-			case watch && ctx.Err() != nil:
-				return nil
-			case err == nil:
-				doc, text = format(d)
-			case watch && !wantsJSON(t.command): // show the outage, and keep watching
-				text = oneLine(err.Error()) + "\n"
-			default:
-				return err
-			}
-			if !watch {
-				return printResult(t.command, doc, text)
-			}
-			if err := printResult(t.command, doc, frame(t.command.OutOrStdout(), text)); err != nil {
-				return err
-			}
-			bus.Sleep(ctx, interval)
+		d, err := c.statusOrRefusal(ctx)
+		if err != nil {
+			return err
 		}
+		doc, text := format(d, paletteFor(t.command.OutOrStdout()))
+		return printResult(t.command, doc, text)
 	})
 }
 
-// frame returns one screen of --watch. On a terminal it overwrites the old screen from the top left and
-// clears the rest. This flickers less than clearing the screen first.
-func frame(w io.Writer, text string) string {
-	if !acceptsEscapes(w) {
-		return text + "\n"
+// statusOrRefusal is like status, but ends at once if the servers no longer accept the login.
+func (c *client) statusOrRefusal(ctx context.Context) (*status.Document, error) {
+	ctx, cancel := c.cancelOnLoginRefusal(ctx)
+	defer cancel()
+	d, err := c.status(ctx)
+	if errors.Is(context.Cause(ctx), bus.ErrRefused) {
+		return nil, c.refusedError(context.Cause(ctx))
 	}
-	return "\x1b[H" + strings.ReplaceAll(text, "\n", "\x1b[K\n") + "\x1b[J"
+	return d, err
 }
 
-func statusText(d *status.Document) string {
+// checkStatus prints what is wrong with the cluster. The exit code says how bad it is.
+func (c *client) checkStatus(ctx context.Context) error {
+	d, err := c.statusOrRefusal(ctx)
+	if err != nil {
+		return err
+	}
+	verdict := d.Check()
+	text := cmp.Or(strings.Join(verdict.Reasons, "\n"), "all is well") + "\n"
+	err = printResult(c.command, struct {
+		*status.Document
+		Check status.Verdict `json:"check"`
+	}{d, verdict}, text)
+	switch {
+	case err != nil || verdict.Level == status.AllWell:
+		return err
+	case verdict.Level == status.Degraded:
+		err = errors.New("the cluster is degraded")
+	default:
+		err = errors.New("an app that should run does not")
+	}
+	return &ExitError{Code: int(verdict.Level), What: "status", Err: err}
+}
+
+func statusText(d *status.Document, colours palette) string {
 	var b strings.Builder
 	fmt.Fprintf(&b, "cluster %s, as seen by %s, %s\n", d.Cluster, d.Node, quorumText(&d.Quorum))
 	if d.Paused {
 		b.WriteString("PAUSED: no automatic failover or takeover\n")
 	}
-	for _, what := range d.Waiting {
-		b.WriteString("waits for " + oneLine(what) + "\n")
+	noticeTone := toneWarning
+	if !d.Quorum.OK {
+		noticeTone = toneAlarm
 	}
-	for _, n := range d.WaitingFor {
-		if !strings.Contains(strings.Join(d.Waiting, " "), string(n)) {
-			b.WriteString("waits for " + oneLine(string(n)) + "\n")
-		}
+	for _, line := range d.Notices() {
+		b.WriteString(colours.paint(noticeTone, oneLine(line)) + "\n")
 	}
-	if d.Quorum.OK && d.Quorum.Behind != "" {
-		b.WriteString("this node's copy of the records is incomplete: " + oneLine(d.Quorum.Behind) + "\n")
-	}
-	b.WriteString("\n" + nodeTable(d.Nodes, d.MoreNodes) + "\n")
+	b.WriteString("\n" + nodeTable(d.Nodes, d.MoreNodes, colours) + "\n")
 	if len(d.Apps) == 0 {
 		return b.String() + "no apps\n"
 	}
-	return b.String() + appTable(d.Apps)
+	return b.String() + appTable(d, colours)
 }
 
 func quorumText(q *status.Quorum) string {
@@ -201,8 +217,9 @@ func quorumText(q *status.Quorum) string {
 	return fmt.Sprintf("quorum ok (%s, %s, leader %s)", servers, q.Mode, q.Leader)
 }
 
-func nodeTable(nodes []status.Node, leftOut int) string {
+func nodeTable(nodes []status.Node, leftOut int, colours palette) string {
 	var rows [][]string
+	var tones []tone
 	for _, n := range nodes {
 		state := string(n.State)
 		if n.Hidden {
@@ -211,24 +228,56 @@ func nodeTable(nodes []status.Node, leftOut int) string {
 		if n.Drained {
 			state += ",drained"
 		}
-		rows = append(rows, []string{string(n.Name), state, ago(time.Now(), n.Since.UTC()), n.Version, joined(n.Running, " ")})
+		pid := ""
+		if n.PID != 0 {
+			pid = fmt.Sprint(n.PID)
+		}
+		rows = append(rows, []string{string(n.Name), state, ago(time.Now(), n.Since.UTC()), shortVersion(n.Version), pid, joined(n.Running, " ")})
+		tones = append(tones, nodeTone(&n))
 	}
-	text := table("NODE STATE SINCE VERSION RUNNING", rows)
+	text := colours.table("NODE STATE SINCE VERSION PID RUNNING", rows, tones)
 	if leftOut > 0 {
 		text += fmt.Sprintf("and %d more (down, and in no app's list)\n", leftOut)
 	}
 	return text
 }
 
-func appTable(apps []status.App) string {
+func nodeTone(n *status.Node) tone {
+	switch {
+	case n.State == status.NodeDown, n.State == status.NodeSuspect:
+		return toneAlarm
+	case n.State != status.NodeUp, n.Drained:
+		return toneWarning
+	}
+	return toneNormal
+}
+
+// pseudoVersion matches the version that Go gives to a build between two releases.
+var pseudoVersion = regexp.MustCompile(`^(?:v0\.0\.0-|(.*-)(?:0\.))\d{14}-([0-9a-f]{7})[0-9a-f]{5}`)
+
+// shortVersion leaves out the date of a build, and shortens its commit.
+func shortVersion(version string) string { return pseudoVersion.ReplaceAllString(version, "$1$2") }
+
+func appTone(a *status.App) tone {
+	switch {
+	case a.State == status.AppFailed, a.State == status.AppBlocked, a.State == status.AppBackoff, a.Cause == status.CauseEnded:
+		return toneAlarm
+	case a.State == status.AppStopped, a.State == status.AppRunning && a.Check == "":
+		return toneNormal
+	}
+	return toneWarning
+}
+
+func appTable(d *status.Document, colours palette) string {
 	var rows [][]string
+	var tones []tone
 	var problems strings.Builder
-	for _, a := range apps {
-		rows = append(rows, appRow(&a))
-		if a.Error != "" {
+	for _, a := range d.Apps {
+		rows, tones = append(rows, appRow(&a)), append(tones, appTone(&a))
+		if a.Error != "" && a.Error != d.Quorum.Problem() { // the state shows a lost quorum
 			fmt.Fprintf(&problems, "%s: %s\n", a.Name, oneLine(a.Error))
 		} else if a.Restarts > 0 && a.LastExit != nil {
-			fmt.Fprintf(&problems, "%s: %s, %s\n", a.Name, counted(a.Restarts, "restart"), a.LastExit.Text())
+			fmt.Fprintf(&problems, "%s: %s, %s\n", a.Name, counted(a.Restarts, "restart"), a.LastExit.Text(d.Zone))
 		}
 		for _, line := range a.ConditionLines() {
 			fmt.Fprintf(&problems, "%s: %s\n", a.Name, line)
@@ -242,7 +291,7 @@ func appTable(apps []status.App) string {
 			}
 		}
 	}
-	return table("APP STATE NODE EPOCH START SINCE TIMEOUT NODES", rows) + problems.String()
+	return colours.table("APP STATE NODE EPOCH START SINCE RESTARTS TIMEOUT NODES", rows, tones) + problems.String()
 }
 
 func appRow(a *status.App) []string {
@@ -258,17 +307,35 @@ func appRow(a *status.App) []string {
 	} else if a.From != "" {
 		start += " from " + string(a.From)
 	}
-	return []string{string(a.Name), stateText(a, time.Now()), owner, fmt.Sprint(a.Epoch), start, ago(time.Now(), a.Since.UTC()), timeout, nodes}
+	return []string{string(a.Name), stateText(a, time.Now()), owner, fmt.Sprint(a.Epoch), start, ago(time.Now(), a.Since.UTC()), fmt.Sprint(a.Restarts), timeout, nodes}
+}
+
+// waitWords says in a few words what an app that does not run waits for.
+var waitWords = map[status.Cause]string{
+	status.CauseProof:    "waits until the old copy is dead",
+	status.CauseInfinite: "waits for its old node",
+	status.CauseStore:    "waits for the store",
+	status.CauseDamaged:  "waits until its record is repaired",
+	status.CauseNobody:   "no node can run it",
+	status.CauseTimeout:  "about to start",
+	status.CauseClaiming: "about to start",
+	status.CauseReserved: "about to start",
 }
 
 func stateText(a *status.App, now time.Time) string {
+	const shortest = 0.1 // seconds; a countdown never shows 0.0s
+	failoverIn, attemptIn := a.FailoverAt.UTC().Sub(now).Seconds(), a.NextAttempt.UTC().Sub(now).Seconds()
 	switch {
-	case a.State == status.AppFailingOver && a.FailoverAt != 0:
-		return fmt.Sprintf("%s in %.1fs", a.State, max(a.FailoverAt.UTC().Sub(now).Seconds(), 0))
+	case a.State == status.AppBlocked && a.Cause == status.CauseStore:
+		return "blocked (no quorum)"
+	case a.State == status.AppFailingOver && failoverIn >= shortest:
+		return fmt.Sprintf("%s in %.1fs", a.State, failoverIn)
 	case a.NextAttempt != 0:
-		return fmt.Sprintf("%s (next attempt in %.1fs)", a.State, max(a.NextAttempt.UTC().Sub(now).Seconds(), 0))
+		return fmt.Sprintf("%s (next attempt in %.1fs)", a.State, max(attemptIn, shortest))
 	case a.WaitingFor != "":
 		return fmt.Sprintf("%s for %s", a.State, a.WaitingFor)
+	case (a.State == status.AppFailingOver || a.State == status.AppWaiting) && waitWords[a.Cause] != "":
+		return fmt.Sprintf("%s (%s)", a.State, waitWords[a.Cause])
 	}
 	return string(a.State)
 }

@@ -8,18 +8,23 @@ import (
 
 	"github.com/regent/regent/kv"
 	"github.com/regent/regent/policy"
+	"github.com/regent/regent/policy/node"
 )
 
 // newWhy fetches the status and the history. policy/status/why.go makes the answer from them.
 func newWhy() *cobra.Command {
 	var t target
+	var names []string
 	cmd := &cobra.Command{
 		Use:   "why APP",
 		Short: "Explain why an app runs where it runs, or does not run",
 		Long: `Explains why an app runs on its node, or why it runs nowhere. For each other node in the app's
 list, the command says why that node was not chosen. It also shows how long each step of the
-last move took.`,
+last move took.
+
+With --without, the command says what would happen to the app if those nodes went down now.`,
 		Example: `  regent why myapp
+  regent why myapp --without node1@lxw
   regent why myapp --json`,
 		Args: arguments("APP"),
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -27,10 +32,23 @@ last move took.`,
 			if err != nil {
 				return usage("why", "%w", err)
 			}
+			var without []node.Name
+			if cmd.Flags().Changed("without") {
+				if without, err = parseNodeList("--without", names); err != nil {
+					return err
+				}
+			}
 			return t.run(forRequests, func(ctx context.Context, c *client) error {
 				doc, a, err := c.appStatus(ctx, app)
 				if err != nil {
 					return err
+				}
+				if without != nil {
+					if err := checkNodesExist(doc, without); err != nil {
+						return err
+					}
+					why := doc.ExplainWithout(a, without)
+					return printResult(cmd, why, why.Text())
 				}
 				why := doc.Explain(a)
 				ctx, cancel := context.WithTimeout(ctx, historyMax)
@@ -43,6 +61,7 @@ last move took.`,
 			})
 		},
 	}
+	cmd.Flags().StringSliceVar(&names, "without", nil, "forecast what happens if these `NODES` go down; separate them by commas")
 	addJSONFlag(cmd)
 	t.bind(cmd)
 	return cmd

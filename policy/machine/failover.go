@@ -110,7 +110,7 @@ func (in Disconnected) apply(m *Machine) {
 // suspect marks a node as probably down. To avoid duplicates in the history, only the live node whose
 // name sorts first writes the event.
 func (m *Machine) suspect(mb *member, why string) {
-	mb.suspected = true
+	mb.suspected, mb.silentSince = true, m.wallAt(mb.lastHeardAt)
 	m.markDirty()
 	earlier := func(other *member) bool { return other.canOwn() && other.name < m.cfg.Self }
 	if m.phase == PhaseUp && !m.anyMember(earlier) {

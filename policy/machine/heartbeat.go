@@ -58,6 +58,7 @@ type AppHeartbeat struct {
 	Given   policy.Epoch       `json:"given,omitempty"`   // the epoch that the instance got at its start, if it differs from Run
 	Ending  bool               `json:"ending,omitempty"`  // the node is stopping the instance
 	Stuck   int                `json:"stuck,omitempty"`   // a process of the app that survives SIGKILL
+	Began   policy.Time        `json:"began,omitempty"`   // when the live instance began to start; only for display
 
 	Crashes CrashReport `json:"crashes,omitzero"`
 	Unready bool        `json:"unready,omitempty"` // an instance is alive, but its start is not complete
@@ -174,6 +175,9 @@ func (m *Machine) appHeartbeats() []AppHeartbeat {
 			}
 		}
 		ab.Stuck = a.stuckPID()
+		if a.run != nil {
+			ab.Began = a.run.beganWall
+		}
 		ab.Crashes = m.crashReport(a)
 		if ab == (AppHeartbeat{App: a.App}) {
 			continue
@@ -213,6 +217,7 @@ type heard struct {
 	count        int  // heartbeats received from the current process
 	firstHeardAt Instant
 	lastHeardAt  Instant
+	silentSince  policy.Time // lastHeardAt by the wall clock; valid while the node is not up
 	lastFullAt   Instant
 }
 
@@ -234,6 +239,9 @@ func (in Heard) apply(m *Machine) {
 	}
 	mb.suspected, mb.otherCookie = false, false
 	mb.lastHeardAt = m.now
+	if b.Phase == PhaseLeft {
+		mb.silentSince = m.cfg.Wall()
+	}
 	mb.count++
 	mb.heartbeat.Session, mb.heartbeat.N, mb.heartbeat.Phase, mb.heartbeat.Hidden = b.Session, b.N, b.Phase, b.Hidden
 	if b.Full {

@@ -27,6 +27,7 @@ type run struct {
 	restart   string  // why the instance must stop and start again; empty: no restart is due
 	stuckPID  int     // a process that survives SIGKILL; 0: none
 	condition policy.Condition
+	beganWall policy.Time // began by the wall clock, for display
 }
 
 // runState says what this node has last ordered for an instance. It only goes forward.
@@ -143,7 +144,7 @@ func (m *Machine) startOwned(a *app) {
 func (m *Machine) start(a *app, c *claim, phases []policy.Phase) {
 	a.crashes.noteStart()
 	m.runSeq++
-	a.run = &run{id: m.runSeq, began: m.now, nonce: c.nonce, epoch: c.epoch, claimed: c.epoch, session: c.session}
+	a.run = &run{id: m.runSeq, began: m.now, beganWall: m.cfg.Wall(), nonce: c.nonce, epoch: c.epoch, claimed: c.epoch, session: c.session}
 	m.runs[a.run.id] = a
 	m.heartbeat.changed = true
 	m.emitRun(a, a.run, audit.AppStarting, string(c.startType))

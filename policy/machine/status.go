@@ -101,6 +101,7 @@ func (m *Machine) status() Status {
 		m.showStuck(a, &st)
 		m.addAfter(a, &st)
 		m.showUnclean(a, &st)
+		m.addSince(a, &st)
 		s.Apps = append(s.Apps, st)
 	}
 	m.addGroups(s.Apps)
@@ -126,9 +127,9 @@ func (m *Machine) waitingFor() []string {
 	switch b := &m.bucket; {
 	case m.phase != PhaseUp:
 	case b.lost != "" && (!b.ready || m.session.id == "" || m.cannotReadStore()): // a node with a session can work without the mirror for a while
-		out = append(out, "the store: "+b.lost)
+		out = append(out, status.WaitsForStore+": "+b.lost)
 	case !b.ready:
-		out = append(out, "the store to answer")
+		out = append(out, status.WaitsForStore+" to answer")
 	case b.maybeSetBack:
 		out = append(out, "a few seconds: the records were set back to an older state, and an old copy of an app may still run")
 	case m.spec.newer:
@@ -199,6 +200,9 @@ func (m *Machine) nodeStatus(mb *member) (status.Node, bool) {
 	case mb.newer || rec != nil && !rec.State.Over():
 		s.State = status.NodeSuspect
 	}
+	if !s.State.Alive() {
+		s.Since = m.downSince(mb)
+	}
 	return s, true
 }
 
@@ -233,6 +237,9 @@ func (m *Machine) appStatus(a *app) status.App {
 		}
 	}
 	s.State = m.appState(a, len(s.StartedOn) > 0)
+	if s.State == status.AppStopped && m.phase == PhaseSyncing && a.Start && !a.isStopped() {
+		s.State = status.AppWaiting // --start takes effect when the barrier opens
+	}
 	s.WaitingFor = a.firstStart.node
 	if s.State != status.AppRunning && m.localCopy(a) != "" {
 		s.Error = "waits until its local copy on " + string(m.localCopy(a)) + " is certainly dead"

@@ -8,6 +8,7 @@ import (
 	"cmp"
 	"maps"
 	"slices"
+	"time"
 
 	"github.com/regent/regent/policy"
 	"github.com/regent/regent/policy/node"
@@ -32,6 +33,19 @@ type Document struct {
 	Nodes     []Node `json:"nodes"`
 	MoreNodes int    `json:"more_nodes,omitempty"` // number of down, unconfigured nodes that Nodes leaves out
 	Apps      []App  `json:"apps"`
+
+	// Zone is the reader's time zone, for the times in sentences; nil: UTC.
+	Zone *time.Location `json:"-"`
+}
+
+// TimeFormat is the format of times in sentences.
+const TimeFormat = "2006-01-02 15:04:05 MST"
+
+// TimeText returns a time for a sentence: with its date, in the reader's zone.
+func (d *Document) TimeText(t policy.Time) string { return timeText(t, d.Zone, TimeFormat) }
+
+func timeText(t policy.Time, zone *time.Location, format string) string {
+	return t.UTC().In(cmp.Or(zone, time.UTC)).Format(format)
 }
 
 // Complete returns the document as readers get it. The result shares no memory with d. Its lists are
@@ -53,6 +67,7 @@ func (d Document) Complete(downVoters []node.Name) Document {
 	slices.SortFunc(d.Nodes, func(a, b Node) int { return cmp.Compare(a.Name, b.Name) })
 	slices.SortFunc(d.Apps, func(a, b App) int { return cmp.Compare(a.Name, b.Name) })
 	d.dropUnconfiguredNodes(downVoters)
+	d.blockWithoutQuorum()
 	d.shortenTexts()
 	return d
 }

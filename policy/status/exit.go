@@ -44,8 +44,13 @@ const (
 )
 
 // Text says when, where and how the instance has ended.
-func (e *Exit) Text() string {
-	return oneLine(fmt.Sprintf("last exit at %s on %s: %s", e.Time.UTC().Format("2006-01-02 15:04:05Z"), e.Node, e.Reason))
+func (e *Exit) Text(zone *time.Location) string {
+	return oneLine(fmt.Sprintf("last exit at %s on %s: %s", timeText(e.Time, zone, TimeFormat), e.Node, e.Reason))
+}
+
+// clean reports whether the app has simply finished its work.
+func (e *Exit) clean() bool {
+	return e.Status == 0 && !e.Cause.CrashLoop && !e.Cause.NeverReady && (e.Cause.Kind == "" || e.Cause.Kind == ExitStatus) || e.Cause == ExitCause{Kind: ExitReturned}
 }
 
 // PublicReason returns a short Reason for readers without a login. It uses only the typed fields, because

@@ -10,7 +10,8 @@ import (
 )
 
 // The app's last move consists of these events: what happened to the previous owner, the new
-// claim, and later events. It omits earlier moves, and events about other apps and nodes.
+// claim, and the first start. It omits earlier moves, duplicates, restarts, and
+// events about other apps and nodes.
 func TestLastMove(t *testing.T) {
 	at := time.Date(2026, 1, 2, 15, 4, 5, 0, time.UTC)
 	ms := func(n int) time.Time { return at.Add(time.Duration(n) * time.Millisecond) }
@@ -18,20 +19,23 @@ func TestLastMove(t *testing.T) {
 		{Time: ms(-9000), Type: audit.Claimed, App: "a", Node: "n1@h", Epoch: 1},
 		{Time: ms(-8990), Type: audit.AppStarted, App: "a", Node: "n1@h", Epoch: 1},
 		{Time: ms(0), Type: audit.NodeSuspect, Node: "n1@h", Detail: "connection closed"},
+		{Time: ms(0), Type: audit.NodeSuspect, Node: "n1@h", Detail: "connection closed"},
 		{Time: ms(1), Type: audit.NodeSuspect, Node: "n9@h"},
 		{Time: ms(7), Type: audit.Certified, Node: "n1@h"},
 		{Time: ms(12), Type: audit.Claimed, App: "b", Node: "n3@h", From: "n1@h", Epoch: 4},
 		{Time: ms(13), Type: audit.Claimed, App: "a", Node: "n2@h", From: "n1@h", Epoch: 2},
+		{Time: ms(13), Type: audit.Failover, App: "a", Node: "n2@h", From: "n1@h", Epoch: 2},
 		{Time: ms(14), Type: audit.AppStarting, App: "a", Node: "n2@h", Epoch: 2},
 		{Time: ms(20), Type: audit.AppStarted, App: "a", Node: "n2@h", Epoch: 2},
+		{Time: ms(900), Type: audit.AppExited, App: "a", Node: "n2@h", Epoch: 2},
+		{Time: ms(950), Type: audit.AppStarting, App: "a", Node: "n2@h", Epoch: 2},
 	}
 	var got []string
 	for _, e := range lastMoveEvents(events, "a") {
 		got = append(got, eventText(e))
 	}
 	want := []string{
-		"node suspect n1@h (connection closed)", "certified n1@h", "claimed n2@h, from n1@h, epoch 2",
-		"app starting n2@h, epoch 2", "app started n2@h, epoch 2",
+		"n1@h is suspect (connection closed)", "n1@h is certified dead", "n2@h claimed a, epoch 2", "a starting on n2@h", "a started on n2@h",
 	}
 	if !slices.Equal(got, want) {
 		t.Errorf("the last move is\n%s\nwant\n%s", strings.Join(got, "\n"), strings.Join(want, "\n"))
@@ -47,22 +51,23 @@ func TestPrintWhy(t *testing.T) {
 		Nodes: nil, Cause: CauseBest,
 		Candidates: []Candidate{{Node: "n1@h", Standing: StandingAbsent}, {Node: "node2@h", Standing: StandingRuns}, {Node: "n3@h", Standing: StandingPriority}},
 	}}}
+	d.Zone, d.Apps[0].Since = time.FixedZone("CET", 3600), 1_767_366_245_020
 	w := d.Explain(&d.Apps[0])
 	w.History = []WhyMoment{
 		{Time: 1_767_366_245_000, Text: "node suspect n1@h"},
 		{Time: 1_767_366_245_013, After: 13 * time.Millisecond, Text: "claimed node2@h, from n1@h, epoch 2"},
 	}
-	const want = `a runs on node2@h, epoch 2 (failover from n1@h)
-  node2@h is the first node of the list that can run a
+	const want = `a runs on node2@h, epoch 2 (failover from n1@h), since 2026-01-02 16:04:05 CET
+  node2@h is the first node of the list that can run a. To see what happens if node2@h goes down, run: regent why a --without node2@h
 
 the app's nodes, best first:
   n1@h     down
 * node2@h  runs it
   n3@h     could run it, but comes later in the list
 
-the last move:
-  15:04:05.000            node suspect n1@h
-  15:04:05.013     +13ms  claimed node2@h, from n1@h, epoch 2
+the last move, at 2026-01-02 16:04:05 CET:
+  16:04:05.000            node suspect n1@h
+  16:04:05.013     +13ms  claimed node2@h, from n1@h, epoch 2
 `
 	if w.Text() != want {
 		t.Errorf("got\n%s\nwant\n%s", w.Text(), want)
@@ -71,7 +76,8 @@ the last move:
 
 func TestWhyNamesTheAppAndTheTimeOfAFailover(t *testing.T) {
 	d := Document{Apps: []App{{Name: "web", Cause: CauseTimeout, FailoverAt: 1_767_366_245_000}}}
-	const want = "the owner is dead. Another node starts web when the failover timeout is over, at 15:04:05.000Z"
+	const want = "the owner is dead. Another node starts web when the failover timeout is over, at 2026-01-02 15:04:05 UTC. " +
+		"To skip the wait, run: regent takeover web --to NODE"
 	if got := d.Explain(&d.Apps[0]).Rule; got != want {
 		t.Errorf("got %q, want %q", got, want)
 	}

@@ -1,8 +1,10 @@
 package status
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
+	"strings"
 
 	"github.com/regent/regent/policy/node"
 )
@@ -32,6 +34,8 @@ func (q Quorum) Problem() string {
 		return "no quorum: JetStream on the external NATS does not answer. Run: regent doctor"
 	case len(q.Voters) == 0:
 		return "no quorum. Run: regent doctor"
+	case lacking <= 0 && len(down) > 0:
+		return fmt.Sprintf("no quorum: %s, but no leader answers yet. At the very first boot, all voters are needed. Start %s", q.Count(), join(down, " and "))
 	case lacking <= 0:
 		return fmt.Sprintf("no quorum: %s, but no leader answers yet. If this lasts, run: regent doctor", q.Count())
 	case lacking == 1:
@@ -55,4 +59,56 @@ func isOrAre(n int) string {
 // except returns the nodes of all that are not in some.
 func except(all, some []node.Name) []node.Name {
 	return slices.DeleteFunc(slices.Clone(all), func(n node.Name) bool { return slices.Contains(some, n) })
+}
+
+// lost reports whether too few voters are up. A mere election is no loss.
+func (q Quorum) lost() bool { return !q.OK && len(q.Voters) > 0 && len(q.Up) < q.Needed() }
+
+// warning says which voters are down while there is still a quorum; empty: none.
+func (q Quorum) warning() string {
+	down := q.Down()
+	if !q.OK || len(down) == 0 {
+		return ""
+	}
+	text := fmt.Sprintf("%s. Start %s", q.Count(), join(down, " and "))
+	if len(q.Up) <= q.Needed() {
+		text += ". If one more voter goes down, all distributed apps stop"
+	}
+	return text
+}
+
+// WaitsForStore begins each text of Document.Waiting that is about a store that does not answer.
+const WaitsForStore = "the store"
+
+// Notices returns what is wrong with the quorum, and what the reporting node waits for.
+func (d *Document) Notices() (lines []string) {
+	q := d.Quorum
+	if text := cmp.Or(q.Problem(), q.warning()); text != "" {
+		lines = append(lines, text)
+	}
+	explained := !q.OK && len(q.Down()) > 0 // the store's own error would add nothing
+	for _, what := range d.Waiting {
+		if !explained || !strings.HasPrefix(what, WaitsForStore) {
+			lines = append(lines, oneLine(fmt.Sprintf("%s waits for %s", d.Node, what)))
+		}
+	}
+	for _, n := range except(d.WaitingFor, q.Down()) {
+		if !strings.Contains(strings.Join(d.Waiting, " "), string(n)) {
+			lines = append(lines, oneLine(fmt.Sprintf("%s waits for %s", d.Node, n)))
+		}
+	}
+	if q.OK && q.Behind != "" {
+		lines = append(lines, "this node's copy of the records is incomplete: "+oneLine(q.Behind))
+	}
+	return lines
+}
+
+// blockWithoutQuorum shows failovers as blocked as soon as too few voters are up. The state machine
+// notices that only when its lease has run out.
+func (d *Document) blockWithoutQuorum() {
+	for i := range d.Apps {
+		if a := &d.Apps[i]; d.Quorum.lost() && (a.State == AppFailingOver || a.State == AppBlocked && a.Cause == CauseStore) {
+			a.State, a.Cause, a.FailoverAt, a.Error = AppBlocked, CauseStore, 0, d.Quorum.Problem()
+		}
+	}
 }

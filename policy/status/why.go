@@ -3,7 +3,6 @@ package status
 import (
 	"cmp"
 	"fmt"
-	"slices"
 	"strings"
 	"time"
 	"unicode"
@@ -19,7 +18,7 @@ import (
 // and Text formats the result for cmd/regent/why.go:
 //
 //	web runs on n2@b, epoch 7 (failover from n1@a)
-//	  n2@b is the first node of the list that can run web
+//	  n2@b is the first node of the list that can run web. To see what happens if n2@b goes down, run: …
 //
 //	the app's nodes, best first:
 //	  n1@a  down
@@ -37,6 +36,12 @@ type Why struct {
 
 	Missing  *audit.Missing `json:"missing,omitempty"` // what History may lack, because there is no quorum
 	LastExit *Exit          `json:"last_exit,omitempty"`
+
+	// Forecast says what would happen if the nodes in Without went down now.
+	Without  []node.Name `json:"without,omitempty"`
+	Forecast *Forecast   `json:"forecast,omitempty"`
+
+	zone *time.Location
 }
 
 // WhyNode is a candidate, explained in words.
@@ -56,15 +61,21 @@ type WhyMoment struct {
 // Explain says why the app runs where it does, or why it does not run.
 func (d *Document) Explain(a *App) Why {
 	w := Why{Schema: Schema, App: a.Name, Now: a.sentence(), Rule: a.rule(d), Candidates: []WhyNode{}, History: []WhyMoment{}}
-	w.LastExit = a.LastExit
+	w.LastExit, w.zone = a.LastExit, d.Zone
+	if a.Since != 0 {
+		w.Now += ", since " + d.TimeText(a.Since)
+	}
 	if a.NextAttempt != 0 {
-		w.Now += ", next attempt at " + a.NextAttempt.UTC().Format("15:04:05.000Z")
+		w.Now += ", next attempt at " + d.TimeText(a.NextAttempt)
 	}
 	w.Condition = a.ConditionLines()
 	for _, c := range a.Candidates {
 		text := c.words()
 		if a.State == AppBackoff && c.Standing == StandingRuns {
 			text = "starts it again after the pause"
+		}
+		if command := standingCommands[c.Standing]; command != "" && a.State != AppStopped {
+			text += ". " + strings.NewReplacer("{app}", string(a.Name), "{node}", string(c.Node)).Replace(command)
 		}
 		w.Candidates = append(w.Candidates, WhyNode{c, text})
 	}
@@ -73,10 +84,13 @@ func (d *Document) Explain(a *App) Why {
 
 // Text returns the answer for a terminal.
 func (w *Why) Text() string {
+	if w.Forecast != nil {
+		return w.forecastText()
+	}
 	var b strings.Builder
 	fmt.Fprintf(&b, "%s\n  %s\n", w.Now, w.Rule)
 	if w.LastExit != nil {
-		fmt.Fprintf(&b, "  %s\n", w.LastExit.Text())
+		fmt.Fprintf(&b, "  %s\n", w.LastExit.Text(w.zone))
 	}
 	for _, line := range w.Condition {
 		fmt.Fprintf(&b, "  %s\n", line)
@@ -96,14 +110,14 @@ func (w *Why) Text() string {
 		fmt.Fprintf(&b, "%s %-*s  %s\n", mark, width, c.Node, oneLine(c.Text))
 	}
 	if len(w.History) > 0 {
-		b.WriteString("\nthe last move:\n")
+		fmt.Fprintf(&b, "\nthe last move, at %s:\n", timeText(w.History[0].Time, w.zone, TimeFormat))
 	}
 	for i, m := range w.History {
 		after := ""
 		if i > 0 {
 			after = "+" + m.After.Round(time.Millisecond).String()
 		}
-		fmt.Fprintf(&b, "  %s %9s  %s\n", m.Time.UTC().Format("15:04:05.000"), after, m.Text)
+		fmt.Fprintf(&b, "  %s %9s  %s\n", timeText(m.Time, w.zone, "15:04:05.000"), after, m.Text)
 	}
 	return b.String()
 }
@@ -223,22 +237,54 @@ var causeWords = map[Cause]string{
 	CauseClaiming: "the best node that can run {app} is about to start it",
 }
 
+const (
+	toForecast = "To see what happens if {owner} goes down, run: regent why {app} --without {owner}"
+	toWatch    = "To follow it, run: regent status --watch"
+)
+
+// causeCommands has the next command for each cause whose words name none.
+var causeCommands = map[Cause]string{
+	CauseBest:      toForecast,
+	CauseEqual:     toMove,
+	CauseChanged:   toMove,
+	CauseHandOver:  toWatch,
+	CauseLeaving:   toWatch,
+	CauseRestarted: toWatch,
+	CauseTogether:  "To see the group, run: regent apps --json",
+	CauseStarting:  "To see its output, run: regent logs {app} --follow",
+	CauseLocal:     "To start it on another node, run: regent start {app} --on NODE",
+	CauseStopping:  toWatch,
+	CauseStuck:     toWatch,
+	CauseDamaged:   toWatch,
+	CauseNewer:     "To compare the versions, run: regent nodes",
+	CauseProof:     toWatch,
+	CauseTimeout:   "To skip the wait, run: regent takeover {app} --to NODE",
+	CauseReserved:  toWatch,
+	CauseNobody:    "To check the nodes, run: regent doctor",
+	CauseClaiming:  toWatch,
+}
+
 // rule says why the app runs on its node or does not run, and which command changes that.
 func (a *App) rule(d *Document) string {
 	words := cmp.Or(causeWords[a.Cause], "unknown")
 	switch {
-	case a.Cause == CauseStore && !d.Quorum.OK && len(d.WaitingFor) > 0:
-		return "no quorum: too few voters are up. Start " + join(d.WaitingFor, " or ")
+	case a.Cause == CauseStore && !d.Quorum.OK && len(d.Quorum.Voters) > 0:
+		return d.Quorum.Problem()
 	case a.Cause == CauseStore && len(d.Waiting) > 0:
-		return fmt.Sprintf("%s can't use the records: %s", d.Node, strings.Join(d.Waiting, "; "))
+		return fmt.Sprintf("%s can't use the records: it waits for %s. Run: regent doctor", d.Node, oneLine(strings.Join(d.Waiting, "; ")))
 	case a.Cause == CauseStuck:
 		words += ": " + oneLine(a.Error)
 	case a.Cause == CauseAfter:
 		return oneLine(string(a.Name) + " " + a.Error)
 	case len(a.Together) > 0 && (a.Cause == CauseTogether || a.Cause == CauseStarting):
-		return oneLine(fmt.Sprintf("these apps run on one node, and start in this order: %s. The node is chosen for %s", join(a.Together, ", "), a.Together[0]))
+		return oneLine(fmt.Sprintf("these apps run on one node, and start in this order: %s. The node is chosen for %s. See: regent why %[2]s", join(a.Together, ", "), a.Together[0]))
 	case a.Cause == CauseTimeout && a.FailoverAt != 0:
-		words += ", at " + a.FailoverAt.UTC().Format("15:04:05.000Z")
+		words += ", at " + d.TimeText(a.FailoverAt)
+	case a.Cause == CauseProof:
+		words += fmt.Sprintf(" (about %v after its last sign of life)", d.lease(d.Node))
+	}
+	if command := causeCommands[a.Cause]; command != "" {
+		words += ". " + command
 	}
 	return strings.NewReplacer(
 		"{app}", string(a.Name),
@@ -284,10 +330,10 @@ var standingWords = map[Standing]string{
 	StandingHidden:    "a hidden node: it runs no distributed app",
 	StandingNoSession: "up, but it has no lease",
 	StandingUnstarted: "up, but the app was stopped or not started there",
-	StandingDenied:    "not permitted to run the app (see: regent permit --help)",
+	StandingDenied:    "not permitted to run the app",
 	StandingUndefined: "its configuration has no command for the app",
 	StandingNoRecords: "it can't read the records",
-	StandingCleanup:   "the cleanup failed there: {error} (see: regent reset --help)",
+	StandingCleanup:   "the cleanup failed there: {error}",
 	StandingDisk:      "it can't write its state file, which a start needs",
 	StandingNewer:     "a newer regent has written the record. Upgrade this node",
 	StandingFailed:    "the app failed there: {error}",
@@ -296,6 +342,18 @@ var standingWords = map[Standing]string{
 	StandingWeight:    "could run it, but runs more apps ({weight}) than another node of the same priority",
 	StandingName:      "could run it, but another node of the same priority comes first by name",
 	StandingBetter:    "could run it, and comes earlier in the list",
+}
+
+// standingCommands has the command that lets a node run the app again.
+var standingCommands = map[Standing]string{
+	StandingUnstarted: "Run: regent start {app} --on {node}",
+	StandingDenied:    "Run: regent permit {app} true --on {node}",
+	StandingFailed:    "Fix the cause, then run: regent reset {app}",
+	StandingCleanup:   "Fix the cause, then run: regent reset {app}",
+	StandingUndefined: "Add the command to that node's file",
+	StandingNoSession: "If this lasts, run there: regent doctor",
+	StandingNoRecords: "Run there: regent doctor",
+	StandingDisk:      "Run there: regent doctor",
 }
 
 // Unable reports whether a node with this standing can't run the app now.
@@ -322,86 +380,6 @@ func (c Candidate) words() string {
 	words := cmp.Or(standingWords[c.Standing], string(c.Standing))
 	words = strings.Replace(words, "{weight}", fmt.Sprint(c.Weight), 1)
 	return strings.Replace(words, "{error}", c.Error, 1)
-}
-
-// AddLastMove adds the steps of the app's last move. events must be sorted by time.
-func (w *Why) AddLastMove(events []audit.Event) {
-	move := lastMoveEvents(events, w.App)
-	for i, e := range move {
-		w.History = append(w.History, WhyMoment{policy.TimeOf(e.Time), e.Time.Sub(move[max(i-1, 0)].Time), eventText(e)})
-	}
-}
-
-// Reasserted is the detail of a claim that moves nothing: the owner has written a lost record again.
-const Reasserted = "asserted again"
-
-// moveMax limits how far before a claim lastMoveEvents looks for the events that led to the claim.
-const moveMax = 2 * time.Minute
-
-// lastMoveEvents returns the events of the last claim of an app: what happened to the owner before, the
-// claim, and what the app did after it. events must be sorted.
-func lastMoveEvents(events []audit.Event, app policy.App) []audit.Event {
-	i := lastClaim(events, app)
-	if i < 0 {
-		return nil
-	}
-	claim := events[i]
-	var out []audit.Event
-	for _, e := range events[:i] {
-		if claim.Time.Sub(e.Time) <= moveMax && isAboutPredecessor(e, claim) {
-			out = append(out, e)
-		}
-	}
-	if begun := slices.IndexFunc(out, func(e audit.Event) bool { return e.Epoch == claim.Epoch-1 && e.Type == audit.AppStarted }); begun >= 0 {
-		out = out[begun+1:] // drop everything up to the start of the previous instance
-	}
-	out = append(out, claim)
-	for _, e := range events[i+1:] {
-		if e.App == app && e.Epoch == claim.Epoch {
-			out = append(out, e)
-		}
-	}
-	return out
-}
-
-// lastClaim returns the index of the last claim that moved the app, or -1.
-func lastClaim(events []audit.Event, app policy.App) int {
-	for i, e := range slices.Backward(events) {
-		if e.App == app && e.Type == audit.Claimed && e.Detail != Reasserted {
-			return i
-		}
-	}
-	return -1
-}
-
-// isAboutPredecessor reports whether e is about the owner that the claim replaced, or about the previous
-// instance.
-func isAboutPredecessor(e, claim audit.Event) bool {
-	if e.App == claim.App {
-		return e.Epoch == claim.Epoch-1
-	}
-	if e.App != "" || claim.From == "" || e.Node != claim.From {
-		return false
-	}
-	return slices.Contains([]audit.EventType{audit.NodeSuspect, audit.NodeDown, audit.NodeLeft, audit.Fenced, audit.Certified}, e.Type)
-}
-
-// eventText returns an event as a sentence.
-func eventText(e audit.Event) string {
-	text := strings.ReplaceAll(string(e.Type), "_", " ")
-	if e.Node != "" {
-		text += " " + string(e.Node)
-	}
-	if e.Type == audit.Claimed && e.From != "" {
-		text += ", from " + string(e.From)
-	}
-	if e.Epoch > 0 {
-		text += fmt.Sprintf(", epoch %d", e.Epoch)
-	}
-	if e.Detail != "" {
-		text += " (" + e.Detail + ")"
-	}
-	return oneLine(text)
 }
 
 // oneLine removes line breaks and control characters: the text may come from any program.

@@ -5,6 +5,7 @@ import (
 	"go/parser"
 	"go/token"
 	"strconv"
+	"strings"
 	"testing"
 
 	"github.com/regent/regent/policy/node"
@@ -54,7 +55,10 @@ func TestEachCauseAndStandingHasItsOwnText(t *testing.T) {
 	}
 	for _, c := range constants(t, "Cause") {
 		d := status.Document{Apps: []status.App{{Name: "a", Node: "n1@h", Next: "n2@h", State: status.AppRunning, Cause: status.Cause(c)}}}
-		tell(c, d.Explain(&d.Apps[0]).Rule)
+		rule := d.Explain(&d.Apps[0]).Rule
+		if tell(c, rule); !strings.Contains(rule, ": regent ") && c != string(status.CauseAfter) { // that command is in the app's Error
+			t.Errorf("%s names no command: %s", c, rule)
+		}
 	}
 	for _, s := range constants(t, "Standing") {
 		d := status.Document{Apps: []status.App{{Name: "a", Candidates: []status.Candidate{{Node: "n1@h", Standing: status.Standing(s), Error: "boom"}}}}}

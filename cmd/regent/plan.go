@@ -1,0 +1,112 @@
+package main
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+
+	"github.com/spf13/cobra"
+
+	"github.com/regent/regent/policy/config"
+	"github.com/regent/regent/policy/node"
+	"github.com/regent/regent/policy/status"
+)
+
+func newPlan() *cobra.Command {
+	var t target
+	var names []string
+	cmd := &cobra.Command{
+		Use:   "plan --down NODE[,NODE...]",
+		Short: "Show what would happen if nodes went down now",
+		Long: `Shows where each app would run if the given nodes went down now, and how long the app would be
+down. It also shows which apps would have no home, and whether the quorum would hold. The command
+changes nothing.`,
+		Example: `  regent plan --down node1@lxw
+  regent plan --down node1@lxw,node2@lxw --json`,
+		Args: arguments(),
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			down, err := parseNodeList("--down", names)
+			if err != nil {
+				return err
+			}
+			return t.run(forRequests, func(ctx context.Context, c *client) error {
+				doc, err := c.status(ctx)
+				if err != nil {
+					return err
+				}
+				if err := checkNodesExist(doc, down); err != nil {
+					return err
+				}
+				plan := doc.Plan(down...)
+				return printResult(cmd, plan, planText(&plan, paletteFor(cmd.OutOrStdout())))
+			})
+		},
+	}
+	cmd.Flags().StringSliceVar(&names, "down", nil, "assume that these `NODES` go down; separate them by commas")
+	addJSONFlag(cmd)
+	t.bind(cmd)
+	return cmd
+}
+
+// parseNodeList returns the nodes of a flag, sorted. There must be at least one.
+func parseNodeList(flag string, names []string) (nodes []node.Name, _ error) {
+	if len(names) == 0 {
+		return nil, usage(flag, "name at least one node").withHint("to list the nodes, run: regent nodes")
+	}
+	for _, name := range names {
+		n, err := node.Parse(name)
+		if err != nil {
+			return nil, usage(flag, "%w", err)
+		}
+		nodes = append(nodes, n)
+	}
+	slices.Sort(nodes)
+	return slices.Compact(nodes), nil
+}
+
+// checkNodesExist refuses a misspelled node. A forecast would say that nothing happens without that node.
+func checkNodesExist(d *status.Document, nodes []node.Name) error {
+	var known []string
+	for _, n := range knownNodes(d) {
+		known = append(known, string(n.Name))
+	}
+	for _, n := range nodes {
+		if slices.Contains(known, string(n)) {
+			continue
+		}
+		text := fmt.Sprintf("there is no node %q", n)
+		if similar := config.MostSimilar(string(n), known); similar != "" {
+			text += fmt.Sprintf(". Did you mean %q?", similar)
+		}
+		return failure("", "%s", text).withHint("to list the nodes, run: regent nodes --known")
+	}
+	return nil
+}
+
+func planText(p *status.Plan, colours palette) string {
+	var rows [][]string
+	var tones []tone
+	var notes string
+	for _, f := range p.Apps {
+		now, then, down, t := string(f.Now), cmp.Or(string(f.Then), joined(f.LocalOn, " ")), "", toneNormal
+		switch f.Fate {
+		case status.FateMoves:
+			down, t = f.Downtime(), toneWarning
+		case status.FateHomeless:
+			then, down, t = "no home", "until repaired", toneAlarm
+			if p.QuorumOK { // otherwise the first line gives the reason
+				notes += oneLine(f.Sentence()) + "\n"
+			}
+		}
+		rows, tones = append(rows, []string{string(f.App), string(f.Fate), now, then, down}), append(tones, t)
+	}
+	if slices.Contains(tones, toneWarning) {
+		notes += "DOWN_FOR: " + status.DowntimeHelp + "\n"
+	}
+	head := fmt.Sprintf("without %s, %s", joined(p.Down, " and "), p.Quorum)
+	if !p.QuorumOK {
+		head = colours.paint(toneAlarm, head)
+	}
+	return head + "\n\n" + colours.table("APP FATE NOW THEN DOWN_FOR", rows, tones) + notes
+}

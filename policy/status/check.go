@@ -1,0 +1,122 @@
+package status
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/regent/regent/policy/node"
+)
+
+// Level says how well a cluster is. Its value is the exit code of "regent status --check".
+type Level int
+
+// The levels.
+const (
+	AllWell  Level = iota
+	Degraded       // every app that should run does, but the cluster needs attention
+	AppDown        // an app that should run does not
+)
+
+// Verdict is the answer of "regent status --check".
+type Verdict struct {
+	Level   Level    `json:"level"`
+	Reasons []string `json:"reasons"` // the worst first
+}
+
+// Check says whether the cluster needs an operator, and why.
+func (d *Document) Check() Verdict {
+	var down []string
+	for i := range d.Apps {
+		if a := &d.Apps[i]; a.State != AppRunning && d.shouldRun(a) {
+			down = append(down, fmt.Sprintf("%s should run, but %s. See: regent why %[1]s", a.Name, a.trouble()))
+		}
+	}
+	v := Verdict{Reasons: append(append([]string{}, down...), d.weaknesses()...)}
+	if len(down) > 0 {
+		v.Level = AppDown
+	} else if len(v.Reasons) > 0 {
+		v.Level = Degraded
+	}
+	return v
+}
+
+// shouldRun reports whether an operator expects the app to run.
+func (d *Document) shouldRun(a *App) bool {
+	switch {
+	case a.State == AppStopping:
+		return a.Cause != CauseStopping && a.Cause != CauseStore
+	case a.State != AppStopped:
+		return true
+	case a.Cause == CauseEnded:
+		return a.LastExit == nil || !a.LastExit.clean()
+	}
+	return false
+}
+
+// trouble continues the words "should run, but".
+func (a *App) trouble() string {
+	switch a.State {
+	case AppFailed:
+		return "it has failed"
+	case AppBackoff:
+		return "it has crashed, and waits for its next attempt"
+	case AppStopped:
+		if a.Cause == CauseEnded {
+			return "it has ended by itself"
+		}
+	case AppBlocked:
+		if a.Cause == CauseStore {
+			return "there is no quorum"
+		}
+	}
+	return "it is " + strings.ReplaceAll(string(a.State), "_", " ")
+}
+
+// weaknesses lists everything that needs attention, except the apps that don't run.
+func (d *Document) weaknesses() []string {
+	all := d.Notices()
+	for _, n := range d.neededNodes() {
+		switch state := d.nodeState(n); {
+		case state == NodeSyncing:
+			all = append(all, fmt.Sprintf("%s is starting: it waits for other nodes", n))
+		case state != NodeUp:
+			all = append(all, fmt.Sprintf("%s is down. Start regent there", n))
+		}
+	}
+	for i := range d.Apps {
+		a := &d.Apps[i]
+		if a.State == AppRunning && a.Check != "" {
+			all = append(all, fmt.Sprintf("%s: %s. See: regent logs %[1]s", a.Name, oneLine(a.Check)))
+		}
+		for _, standby := range a.UnableStandbys() {
+			switch standby.Standing {
+			case StandingAbsent, StandingSyncing: // listed above
+			case StandingDenied, StandingHidden: // the operator wants this
+			default:
+				all = append(all, fmt.Sprintf("%s: %s. See: regent why %[1]s", a.Name, oneLine(standby.Text)))
+			}
+		}
+	}
+	return all
+}
+
+// neededNodes returns the voters and the nodes in the lists of apps, sorted.
+func (d *Document) neededNodes() []node.Name {
+	all := slices.Clone(d.Quorum.Voters)
+	for i := range d.Apps {
+		all = append(all, slices.Concat(d.Apps[i].Nodes...)...)
+	}
+	slices.Sort(all)
+	return slices.Compact(all)
+}
+
+// nodeState returns the state of a node. A node that the document does not list is down.
+func (d *Document) nodeState(name node.Name) NodeState {
+	for _, n := range d.Nodes {
+		if n.Name == name {
+			return n.State
+		}
+	}
+	return NodeDown
+}

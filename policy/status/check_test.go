@@ -1,0 +1,87 @@
+package status
+
+import (
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/regent/regent/policy/node"
+)
+
+// healthy returns a cluster of three voters, with one app that runs on n1.
+func healthy() *Document {
+	all := []node.Name{"n1@h", "n2@h", "n3@h"}
+	return &Document{
+		Node:   "n1@h",
+		Quorum: Quorum{OK: true, Mode: Embedded, Voters: all, Up: all},
+		Nodes:  []Node{{Name: "n1@h", State: NodeUp}, {Name: "n2@h", State: NodeUp}, {Name: "n3@h", State: NodeUp}},
+		Apps: []App{{
+			Name: "web", State: AppRunning, Node: "n1@h", Cause: CauseBest, TimeoutMS: new(int64(2000)), Nodes: [][]node.Name{{"n1@h"}, {"n2@h"}},
+			Candidates: []Candidate{{Node: "n1@h", Standing: StandingRuns}, {Node: "n2@h", Standing: StandingPriority}},
+		}},
+	}
+}
+
+func TestCheck(t *testing.T) {
+	ended := func(e Exit) func(*Document, *App) {
+		return func(_ *Document, a *App) { a.State, a.Cause, a.Node, a.LastExit = AppStopped, CauseEnded, "", &e }
+	}
+	for _, c := range []struct {
+		name   string
+		change func(*Document, *App)
+		want   Level
+		says   string
+	}{
+		{"healthy", func(*Document, *App) {}, AllWell, ""},
+		{"a stranger has left", func(d *Document, _ *App) { d.Nodes = append(d.Nodes, Node{Name: "n9@h", State: NodeLeft}) }, AllWell, ""},
+		{"stopped by an operator", func(_ *Document, a *App) { a.State, a.Cause, a.Node = AppStopped, CauseStopped, "" }, AllWell, ""},
+		{"a job has finished", ended(Exit{Cause: ExitCause{Kind: ExitStatus}}), AllWell, ""},
+		{"a standby is not permitted", func(_ *Document, a *App) { a.Candidates[1].Standing = StandingDenied }, AllWell, ""},
+		{"a voter is down", func(d *Document, _ *App) { d.Quorum.Up, d.Nodes = d.Quorum.Up[:2], d.Nodes[:2] }, Degraded, "2 of 3 voters are up. Start n3@h. If one more"},
+		{"a standby has a full disk", func(_ *Document, a *App) { a.Candidates[1].Standing = StandingDisk }, Degraded, "n2@h is not ready to take over"},
+		{"a health check fails", func(_ *Document, a *App) { a.Check = "health check failed" }, Degraded, "web: health check failed"},
+		{"stopped by a crash loop", ended(Exit{Status: 3, Cause: ExitCause{Kind: ExitStatus, CrashLoop: true}}), AppDown, "web should run, but it has ended"},
+		{"went to the background", ended(Exit{Cause: ExitCause{Kind: ExitBackground}}), AppDown, "regent why web"},
+		{"the quorum is lost", func(d *Document, a *App) {
+			d.Quorum.OK, d.Quorum.Up, a.State, a.Node = false, d.Quorum.Up[:1], AppFailingOver, ""
+			d.Waiting = []string{WaitsForStore + ": STREAM.INFO"}
+		}, AppDown, "no quorum: 1 of 3 voters is up, 2 are needed. Start n2@h or n3@h"},
+	} {
+		d := healthy()
+		c.change(d, &d.Apps[0])
+		v := new(d.Complete(d.Quorum.Down())).Check()
+		text := strings.Join(v.Reasons, "\n")
+		if v.Level != c.want || !strings.Contains(text, c.says) || (text == "") != (c.want == AllWell) || strings.Contains(text, "STREAM") {
+			t.Errorf("%s: level %d, want %d and %q:\n%s", c.name, v.Level, c.want, c.says, text)
+		}
+	}
+}
+
+func TestForecastInWords(t *testing.T) {
+	for _, c := range []struct {
+		without []node.Name
+		want    string
+	}{
+		{[]node.Name{"n3@h"}, "web would keep running on n1@h"},
+		{[]node.Name{"n1@h"}, "web would move to n2@h, and be down for 2s to 4s"},
+		{[]node.Name{"n2@h", "n3@h"}, "web would run nowhere: the quorum would be lost: 1 of 3 voters would be up, 2 are needed"},
+	} {
+		d := healthy()
+		if got := d.Forecast(c.without...)[0].Sentence(); got != c.want {
+			t.Errorf("without %v: %s", c.without, got)
+		}
+	}
+}
+
+func TestSuccessorsSpreadOverEqualNodes(t *testing.T) {
+	d := healthy()
+	a := &d.Apps[0]
+	a.TimeoutMS, a.Nodes[1] = nil, []node.Name{"n2@h", "n3@h"}
+	a.Candidates = append(a.Candidates, Candidate{Node: "n3@h", Standing: StandingPriority})
+	d.Apps = append(d.Apps, *a)
+	d.Apps[1].Name = "web2"
+	next := d.Successors("n1@h")
+	if got := []node.Name{next["web"], next["web2"], d.Successor(&d.Apps[1])}; !slices.Equal(got, []node.Name{"n2@h", "n3@h", "n2@h"}) {
+		t.Errorf("successors: %v", got)
+	}
+}

@@ -1,0 +1,118 @@
+package status
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/regent/regent/policy"
+	"github.com/regent/regent/policy/audit"
+)
+
+// What were the steps of an app's last move? "regent why" shows them, each step once.
+
+// AddLastMove adds the steps of the app's last move. events must be sorted by time.
+func (w *Why) AddLastMove(events []audit.Event) {
+	var before time.Time
+	for i, e := range lastMoveEvents(events, w.App) {
+		if i == 0 || e.Time.Before(before) { // the clocks of two machines may differ
+			before = e.Time
+		}
+		w.History = append(w.History, WhyMoment{policy.TimeOf(e.Time), e.Time.Sub(before), eventText(e)})
+		before = e.Time
+	}
+}
+
+// Reasserted is the detail of a claim that moves nothing: the owner has written a lost record again.
+const Reasserted = "asserted again"
+
+// moveMax limits how far from a claim lastMoveEvents looks for the events that led to the claim.
+const moveMax = 2 * time.Minute
+
+// lastMoveEvents returns the events of the last claim of an app: how the previous instance ended, the
+// claim, and the first start after it. events must be sorted.
+func lastMoveEvents(events []audit.Event, app policy.App) []audit.Event {
+	i := lastClaim(events, app)
+	if i < 0 {
+		return nil
+	}
+	move := append(eventsBefore(events[:i], events[i]), events[i])
+	for _, e := range events[i+1:] {
+		if e.App != app || e.Epoch != events[i].Epoch {
+			continue
+		}
+		switch e.Type {
+		case audit.AppStarting:
+			move = append(move, e)
+		case audit.AppStarted, audit.AppStartFailed, audit.AppExited, audit.AppStopped:
+			return append(move, e)
+		}
+	}
+	return move
+}
+
+// eventsBefore returns the events that led to a claim: the last one of each type, since the previous
+// instance ran.
+func eventsBefore(events []audit.Event, claim audit.Event) (steps []audit.Event) {
+	for _, e := range slices.Backward(events) {
+		if claim.Time.Sub(e.Time) > moveMax || isAboutPredecessor(e, claim) && (e.Type == audit.AppStarted || e.Type == audit.Claimed) {
+			break
+		}
+		if isAboutPredecessor(e, claim) && !slices.ContainsFunc(steps, func(s audit.Event) bool { return s.Type == e.Type }) {
+			steps = append(steps, e)
+		}
+	}
+	slices.Reverse(steps)
+	isDown := slices.ContainsFunc(steps, func(e audit.Event) bool { return e.Type == audit.NodeDown })
+	return slices.DeleteFunc(steps, func(e audit.Event) bool {
+		return e.Type == audit.Certified && isDown || e.Type == audit.Failover || e.Type == audit.Takeover // other steps say the same
+	})
+}
+
+// lastClaim returns the index of the last claim that moved the app, or -1.
+func lastClaim(events []audit.Event, app policy.App) int {
+	for i, e := range slices.Backward(events) {
+		if e.App == app && e.Type == audit.Claimed && e.Detail != Reasserted {
+			return i
+		}
+	}
+	return -1
+}
+
+// isAboutPredecessor reports whether e is about the owner that the claim replaced, or about the previous
+// instance.
+func isAboutPredecessor(e, claim audit.Event) bool {
+	if e.App == claim.App {
+		return e.Epoch == claim.Epoch-1
+	}
+	if e.App != "" || claim.From == "" || e.Node != claim.From {
+		return false
+	}
+	return slices.Contains([]audit.EventType{audit.NodeSuspect, audit.NodeDown, audit.NodeLeft, audit.Fenced, audit.Certified}, e.Type)
+}
+
+// eventText returns an event as a sentence.
+func eventText(e audit.Event) string {
+	var text string
+	switch e.Type {
+	case audit.NodeSuspect:
+		text = fmt.Sprintf("%s is suspect", e.Node)
+	case audit.NodeDown:
+		text = fmt.Sprintf("%s is down", e.Node)
+	case audit.NodeLeft:
+		text = fmt.Sprintf("%s has left", e.Node)
+	case audit.Certified:
+		text = fmt.Sprintf("%s is certified dead", e.Node)
+	case audit.Fenced:
+		text = fmt.Sprintf("%s has fenced itself: it kills its apps", e.Node)
+	case audit.Claimed:
+		text = fmt.Sprintf("%s claimed %s, epoch %d", e.Node, e.App, e.Epoch)
+	default:
+		text = fmt.Sprintf("%s %s on %s", e.App, strings.ReplaceAll(strings.TrimPrefix(string(e.Type), "app_"), "_", " "), e.Node)
+	}
+	if e.Detail != "" {
+		text += " (" + e.Detail + ")"
+	}
+	return oneLine(text)
+}

@@ -1,0 +1,48 @@
+//go:build linux
+
+package integration
+
+import (
+	"regexp"
+	"strings"
+	"testing"
+
+	"github.com/regent/regent/manager"
+)
+
+// An operator looks at a cluster that loses one voter, and then its quorum.
+func TestStatusTellsTheTruthWhileVotersDie(t *testing.T) {
+	t.Parallel()
+	m := newHost(t)
+	names := []string{"node1@lxw", "node2@lxw", "node3@lxw"}
+	clients := m.configure("three.yaml", `distributed:
+  - {app: web, timeout: 1s, nodes: [node1@lxw, node2@lxw, node3@lxw]}
+apps:
+  web: {command: [sleep, "1000"]}
+`, names...)
+	var nodes []*process
+	for _, name := range names {
+		nodes = append(nodes, m.begin("node", "--sname", name, "--config", "three.yaml", "--start", "web"))
+	}
+	says := func(code int, pattern, command string) {
+		t.Helper()
+		within(t, command+" says "+pattern, func() bool {
+			r := m.run(append(strings.Fields(command), "--server", "tls://"+clients["node3@lxw"])...)
+			return r.code == code && regexp.MustCompile(pattern).MatchString(r.out+r.errOut)
+		})
+	}
+	m.ready(clients, "web")
+	says(0, `^all is well\n$`, "status --check")
+	says(0, `web would move to node2@lxw, and be down for 1s to 4s`, "why web --without node1@lxw")
+	says(0, `(?s)the quorum would be lost.*web +no_home`, "plan --down node2@lxw,node3@lxw")
+	says(1, `Did you mean "node1@lxw"`, "plan --down node1@lwx")
+	says(0, `(?s)^\d{4}-\d\d-\d\d \d\d:.*last events:.*app_started +web`, "status --watch --timeout 2s")
+
+	nodes[0].kill()
+	says(1, `2 of 3 voters are up. Start node1@lxw`, "status --check")
+	m.until("web runs on node2", clients["node3@lxw"], func(d manager.ClusterStatus) bool { return d.Apps[0].Node == "node2@lxw" })
+
+	nodes[1].kill()
+	says(2, `web should run, but there is no quorum`, "status --check")
+	says(0, `(?s)\nno quorum: 1 of 3 voters is up, 2 are needed. Start node1@lxw or node2@lxw\n\n.*web +blocked \(no quorum\)`, "status")
+}

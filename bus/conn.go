@@ -179,6 +179,8 @@ func (c *Conn) connectTo(addr string, adjust func(*nats.Options)) (*nats.Conn, e
 		return nil
 	})...)
 	switch {
+	case c.access.Embedded && cred.OtherCookie(err): // the TLS error is long, and does not name the cause
+		return nil, fmt.Errorf("%w: %s has another cookie, or belongs to another cluster", ErrRefused, addr)
 	case Refuses(err):
 		return nil, fmt.Errorf("%w: %s: %w", ErrRefused, addr, err)
 	case err != nil:

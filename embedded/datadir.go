@@ -9,6 +9,8 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"strconv"
+	"strings"
 	"time"
 
 	"github.com/regent/regent/bus/cred"
@@ -17,16 +19,43 @@ import (
 // ErrDataDirInUse means that another server or node uses the data directory.
 var ErrDataDirInUse = errors.New("data directory is in use")
 
-// LockDir locks dir, which must exist, until the returned file is closed or the process ends.
+// ErrStillStopping comes with ErrDataDirInUse if the node that uses the directory was told to stop.
+var ErrStillStopping = errors.New("is still stopping")
+
+const stoppingMark = " stopping"
+
+// LockDir locks dir, which must exist, until the returned file is closed or the process ends. The file
+// holds the pid, only for the error that the next process prints.
 func LockDir(dir string) (*os.File, error) {
-	f, err := openLocked(filepath.Join(dir, "lock"))
+	path := filepath.Join(dir, "lock")
+	f, err := openLocked(path)
 	switch {
 	case errors.Is(err, errLocked):
-		return nil, fmt.Errorf("%w: %s", ErrDataDirInUse, dir)
+		return nil, inUseError(path)
 	case err != nil:
 		return nil, fmt.Errorf("lock %s: %w", dir, err)
 	}
+	if f.Truncate(0) == nil {
+		_, _ = f.WriteString(strconv.Itoa(os.Getpid())) // a full disk must not prevent the lock
+	}
 	return f, nil
+}
+
+// MarkStopping notes in a file from LockDir that this process will end soon.
+func MarkStopping(lock *os.File) { _, _ = lock.WriteString(stoppingMark) }
+
+func inUseError(lockPath string) error {
+	inUse := fmt.Errorf("%w: %s", ErrDataDirInUse, filepath.Dir(lockPath))
+	data, _ := os.ReadFile(lockPath)
+	number, stopping := strings.CutSuffix(string(data), stoppingMark)
+	switch pid, err := strconv.Atoi(number); {
+	case err != nil:
+		return inUse
+	case stopping:
+		return fmt.Errorf("%w: its predecessor (pid %d) %w", inUse, pid, ErrStillStopping)
+	default:
+		return fmt.Errorf("%w (by pid %d)", inUse, pid)
+	}
 }
 
 // ErrModeChanged means that a data directory belongs to a server of another mode, name or cluster.

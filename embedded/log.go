@@ -41,6 +41,7 @@ type serverLog struct {
 	perHost   limit              // limits log lines about connections, which anybody on the network can cause
 	perFormat limit              // limits all other log lines
 	fatal     atomic.Pointer[error]
+	stopping  atomic.Bool
 }
 
 func newServerLog(log *slog.Logger, voters []Peer, onRefusal func(RefusalCause)) *serverLog {
@@ -88,7 +89,12 @@ var ordinary = []string{
 	"TLS certificate chain and hostname of solicited routes", // package cred verifies these certificates instead
 }
 
+// ExpectStop says that the server will stop soon. From then on, it is no warning that other voters go away.
+func (s *Server) ExpectStop() { s.log.stopping.Store(true) }
+
 var (
+	catchingUp     = regexp.MustCompile(`^RAFT \[.*\] Falling behind in health check`) // normal at a boot; the node reports a copy that stays behind
+	stalled        = regexp.MustCompile(`^JetStream cluster stream '\S+ > (\S+)' has NO quorum`)
 	aboutConn      = regexp.MustCompile(`(?s)^(\S+) - ([rc])id:\d+ - (.*)$`) // rid: a route; cid: a client
 	handshakeError = regexp.MustCompile(`(?s)^TLS .*?handshake error: (.*)$`)
 	violation      = regexp.MustCompile(`^.* - (Publish|Subscription) Violation - (.*)$`)
@@ -104,8 +110,13 @@ func (l *serverLog) line(level slog.Level, format string, v []any) {
 	isOrdinary := slices.ContainsFunc(ordinary, func(prefix string) bool { return strings.HasPrefix(text, prefix) })
 	switch conn := aboutConn.FindStringSubmatch(text); {
 	case strings.HasPrefix(text, "Temporary Route Accept Error"): // takeClusterPort causes this line every second
-	case level == slog.LevelDebug || isOrdinary:
+	case level == slog.LevelDebug || isOrdinary || catchingUp.MatchString(text):
 		l.Debug(text)
+	case l.stopping.Load() && (stalled.MatchString(text) || conn != nil && conn[2] == "r" && refusalOf(conn[3]) == ""):
+		l.Debug(text)
+	case stalled.MatchString(text):
+		l.limited(&l.perFormat, format, level, "no quorum: this server hears no leader of a stream",
+			"stream", stalled.FindStringSubmatch(text)[1], "hint", "to see which voters are down, run: regent status")
 	case conn == nil:
 		l.limited(&l.perFormat, format, level, text)
 	case conn[2] == "r":

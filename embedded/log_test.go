@@ -40,6 +40,24 @@ func TestServerLogLevels(t *testing.T) {
 	}
 }
 
+func TestLostQuorumIsNoWarningWhileStopping(t *testing.T) {
+	b, out := newTestLog()
+	const stalled = "JetStream cluster stream 'ABZOI > KV_regent_default' has NO quorum, stalled"
+	b.Warnf(stalled)
+	if got := out.String(); !strings.Contains(got, `level=WARN msg="no quorum: `) || strings.Contains(got, "ABZOI") {
+		t.Error(got)
+	}
+	out.Reset()
+	b.Warnf("RAFT [bORh4s4S - _meta_] Falling behind in health check, commit 2 != applied 0")
+	(&Server{log: b}).ExpectStop()
+	b.Warnf(stalled)
+	b.Errorf("10.0.0.2:6222 - rid:7 - Error flushing: broken pipe")
+	b.Errorf("disk is full")
+	if got := out.String(); strings.Count(got, "\n") != 1 || !strings.Contains(got, "disk is full") {
+		t.Error(got)
+	}
+}
+
 func TestRefusedHandshakesAreLoggedOncePerPeer(t *testing.T) {
 	b, out := newTestLog()
 	for i := range 5 {

@@ -5,7 +5,6 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"io"
 	"io/fs"
 	"log/slog"
 	"os"
@@ -22,7 +21,7 @@ import (
 // dataDir is the data directory. Its lock keeps a second node out.
 type dataDir struct {
 	path  string // without symbolic links
-	lock  io.Closer
+	lock  *os.File
 	state stateFile
 
 	memory  machine.Memory // the content of the state file when the node started

@@ -73,6 +73,11 @@ func (s *store) open(ctx context.Context, deliver func(policy.View)) error {
 		// Report the store as unavailable only until it is open. After that, kv.Store.Watch must report
 		// outages, because only Watch reloads the records afterwards.
 		if s.opened.Load() == nil {
+			for _, usual := range []error{kv.ErrNoQuorum, kv.ErrNoAnswer} { // every boot begins so: leave out the details
+				if errors.Is(err, usual) {
+					err = usual
+				}
+			}
 			deliver(policy.View{Lost: err.Error()})
 		}
 	}

@@ -125,6 +125,7 @@ func (n *Node) run(ctx context.Context) Exit {
 	c := n.machineConfig()
 	n.onClose(n.procs.start())
 	n.startTasks(ctx)
+	defer context.AfterFunc(ctx, n.expectStop)()
 	exit := n.agent.Run(ctx, c, agent.Dependencies{
 		Store: n.store, Append: n.store.appendEvent, Publish: n.bus.PublishHeartbeat,
 		Journal: n.dir.journal, Save: n.dir.state.Save,
@@ -134,6 +135,14 @@ func (n *Node) run(ctx context.Context) Exit {
 		exit.Reason += describeSpecDiff(exit.Theirs, n.plan.spec)
 	}
 	return exit
+}
+
+// expectStop runs when the node is told to stop.
+func (n *Node) expectStop() {
+	if n.server != nil {
+		n.server.ExpectStop()
+	}
+	embedded.MarkStopping(n.dir.lock)
 }
 
 // end stops the node for a reason outside the state machine. After several calls, Run returns the
@@ -453,6 +462,7 @@ var exits = []struct {
 	{kv.ErrOtherCookie, ExitRefused, ""},
 	{kv.ErrNoRights, ExitRefused, ""},
 	{bus.ErrRefused, ExitRefused, hintCookie},
+	{embedded.ErrStillStopping, ExitDuplicate, "that process is stopping its apps. Wait until it has ended, then start the node again"},
 	{embedded.ErrDataDirInUse, ExitDuplicate, "a node with this name runs on this machine already"},
 	{ErrNameTaken, ExitDuplicate, "a node with this name runs on this machine already"},
 	{samehost.ErrUnrecognized, ExitDuplicate, "do these processes belong to the app? Then run: kill -9 -- -GROUP. Otherwise remove the file that lists them"},

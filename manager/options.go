@@ -121,7 +121,7 @@ func DefaultDataDir(n node.Name) (string, error) {
 	if !filepath.IsAbs(base) { // the XDG specification says: ignore relative paths
 		home, err := os.UserHomeDir()
 		if err != nil {
-			return "", fmt.Errorf("no data directory: %w", err)
+			return "", fmt.Errorf("no data directory: %w. Name a directory with --data DIR", err)
 		}
 		base = filepath.Join(home, ".local", "state")
 	}

@@ -32,6 +32,13 @@ func ForeignCertificate(err error) bool {
 	return ok && len(e.UnverifiedCertificates) > 0 && e.UnverifiedCertificates[0].Issuer.CommonName != caName
 }
 
+// OtherCookie reports whether err is a TLS error about a certificate from another cookie or cluster.
+func OtherCookie(err error) bool {
+	_, unknown := errors.AsType[x509.UnknownAuthorityError](err)
+	e, ok := errors.AsType[*tls.CertificateVerificationError](err)
+	return ok && unknown && len(e.UnverifiedCertificates) > 0 && !ForeignCertificate(err)
+}
+
 // Certificates are checked as of a fixed day, so wrong clocks don't matter.
 var (
 	validFrom  = time.Date(2000, 1, 1, 0, 0, 0, 0, time.UTC)

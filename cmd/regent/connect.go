@@ -76,18 +76,22 @@ const (
 
 // run connects to the cluster, calls do(), and disconnects.
 func (t *target) run(user cred.User, do func(context.Context, *client) error) error {
-	ctx := t.command.Context()
-	if t.timeout > 0 {
-		var cancel context.CancelFunc
-		ctx, cancel = context.WithTimeoutCause(ctx, t.timeout, fmt.Errorf("%w (%v)", errTimeout, t.timeout))
-		defer cancel()
-	}
+	ctx, cancel := t.withTimeout()
+	defer cancel()
 	c, err := t.dial(ctx, user)
 	if err != nil {
 		return err
 	}
 	defer c.close()
 	return do(ctx, c)
+}
+
+// withTimeout returns the context of the command, limited by --timeout.
+func (t *target) withTimeout() (context.Context, context.CancelFunc) {
+	if t.timeout <= 0 {
+		return context.WithCancel(t.command.Context())
+	}
+	return context.WithTimeoutCause(t.command.Context(), t.timeout, fmt.Errorf("%w (%v)", errTimeout, t.timeout))
 }
 
 func (t *target) warn(text, hint string) {

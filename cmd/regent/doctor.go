@@ -64,7 +64,8 @@ func (f *doctorFlags) checkAll(cmd *cobra.Command) error {
 		return usage("doctor", "%w", err)
 	}
 	f.node.Name = string(self)
-	ctx := cmd.Context()
+	ctx, cancel := f.withTimeout()
+	defer cancel()
 	checks := []doctor.Check{f.checkCookie(), doctor.ClockRate(), doctor.Warden()}
 	if self != "" || f.node.DataDir != "" {
 		checks = append(checks, f.checkDataDir(self))

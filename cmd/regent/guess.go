@@ -21,7 +21,7 @@ import (
 // harmless lists the commands that change nothing. Only these are suggested for a vague typo.
 var harmless = []string{
 	"status", "nodes", "apps", "why", "plan", "events", "logs", "verify", "ping", "doctor", "report", "version", "help",
-	"config", "config check", "config show", "cookie", "cookie show", "cookie list", "net",
+	"config", "config check", "config show", "cookie", "cookie show", "cookie logins", "net",
 }
 
 // otherWords maps the commands of other tools to ours.

@@ -142,6 +142,15 @@ func (s cookieSource) path() (string, error) {
 	return filepath.Join(home, ".regent.cookie"), nil
 }
 
+// missingFile returns the path of the cookie file if Load would make it, and else "".
+func (s cookieSource) missingFile() string {
+	path, _ := s.path() // Load reports the error
+	if _, err := os.Stat(path); errors.Is(err, os.ErrNotExist) {
+		return path
+	}
+	return ""
+}
+
 // Load reads the cookie. If the file is missing, Load makes it.
 func (s cookieSource) Load() (cred.Cookie, error) {
 	c, err := s.read(cred.LoadCookie)

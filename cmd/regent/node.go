@@ -147,8 +147,12 @@ func (f *nodeFlags) run(cmd *cobra.Command) error {
 	} else if err != nil {
 		return &ExitError{Code: exitUsage, What: "configuration", Err: err}
 	}
+	newCookie := f.cookie.missingFile()
 	if err := f.cookie.forNode(&f.Options, f.alsoFile); err != nil {
 		return err
+	}
+	if newCookie != "" {
+		f.Logger.Info("made a new cookie, because there was none. All nodes of a cluster need the same cookie", "file", newCookie)
 	}
 	for _, w := range f.Config.Warnings {
 		f.Logger.Warn("configuration", "at", w.Position.String(), "warning", w.Message)
@@ -163,6 +167,13 @@ func (f *nodeFlags) run(cmd *cobra.Command) error {
 	defer stop()
 	announcing.Go(func() { f.announce(ctx, n) })
 	if exit := n.Run(ctx); exit.Code != exitOK {
+		if newCookie != "" && (exit.Code == exitRefused || exit.Code == exitBarrier) && !f.NATS.HasLogin() {
+			made := "this node made a new cookie just now, because there was none. If other nodes have a cookie, replace " + newCookie + " with their file"
+			if exit.Code == exitBarrier && exit.Hint != "" {
+				made = exit.Hint + ". Also, " + made
+			}
+			exit.Hint = made
+		}
 		return &ExitError{Code: exit.Code, What: "node " + f.Name, Err: errors.New(exit.Reason), Hint: exit.Hint}
 	}
 	return nil

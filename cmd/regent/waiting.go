@@ -226,7 +226,7 @@ func (w *waiter) subject(steps []*step) (what string, nodes []node.Name, app pol
 // waitReason explains a wait from the status. About apps it uses the sentences of "regent why".
 func waitReason(doc *status.Document, what string, app policy.App) string {
 	if !doc.Quorum.OK {
-		return "the voters: " + noQuorumText(doc)
+		return "the voters: " + doc.Quorum.Problem()
 	}
 	const appsMax = 3
 	var moving []string
@@ -239,13 +239,6 @@ func waitReason(doc *status.Document, what string, app policy.App) string {
 		}
 	}
 	return strings.Join(append([]string{what}, moving...), ". ")
-}
-
-func noQuorumText(doc *status.Document) string {
-	if len(doc.WaitingFor) == 0 {
-		return doc.Quorum.Problem() + ". To see the voters, run: regent status"
-	}
-	return doc.Quorum.Problem() + ". Start " + joined(doc.WaitingFor, " or ")
 }
 
 // silentNodes returns the nodes that don't answer a ping.

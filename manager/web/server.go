@@ -27,6 +27,13 @@ const (
 	closeMax   = time.Second
 )
 
+const index = `This is a regent node.
+
+/metrics  metrics for Prometheus
+/healthz  200 unless the process should be restarted
+/readyz   200 if the node can run apps
+`
+
 // Node answers the requests.
 type Node interface {
 	Unhealthy() []string // why the process should be restarted
@@ -37,6 +44,7 @@ type Node interface {
 // Serve answers HTTP requests until stop() is called. stop() waits up to closeMax for open requests.
 func Serve(l net.Listener, m *Metrics, n Node, log *slog.Logger) (stop func()) {
 	mux := http.NewServeMux()
+	mux.HandleFunc("GET /{$}", func(w http.ResponseWriter, _ *http.Request) { _, _ = w.Write([]byte(index)) })
 	mux.Handle("GET /metrics", m.handler(n.Values))
 	mux.HandleFunc("GET /healthz", func(w http.ResponseWriter, _ *http.Request) { answer(w, n.Unhealthy()) })
 	mux.HandleFunc("GET /readyz", func(w http.ResponseWriter, _ *http.Request) { answer(w, n.Unready()) })

@@ -106,6 +106,8 @@ func TestNodeWithAnotherCookieIsRefused(t *testing.T) {
 		t.Errorf("ended with %d:\n%s", code, &other.errOut)
 	}
 	t.Logf("refused after %v", time.Since(begun))
+	m.fails(4, []string{"hint: this node made a new cookie just now"},
+		"node", "--sname", "node3@lxw", "--config", "three.yaml", "--data", "fresh", "--cookie-file", "missing")
 	m.beginThree("node3@lxw")
 	m.until("quorum", clients["node1@lxw"], func(d manager.ClusterStatus) bool { return d.Quorum.OK })
 	for _, p := range nodes {
@@ -114,6 +116,6 @@ func TestNodeWithAnotherCookieIsRefused(t *testing.T) {
 		}
 	}
 	client := []string{"--server", "tls://" + clients["node1@lxw"], "--cookie-file", "other-cookie"}
-	m.fails(4, []string{"regent: connect: refused"}, append([]string{"status"}, client...)...)
+	m.fails(4, []string{"regent: connect: refused", "has another cookie, or belongs to another cluster\n"}, append([]string{"status"}, client...)...)
 	m.fails(4, []string{"regent: connect: refused"}, append([]string{"cookie", "creds", "--dir", "creds"}, client...)...)
 }

@@ -3,6 +3,7 @@
 package integration
 
 import (
+	"fmt"
 	"net"
 	"os"
 	"strings"
@@ -80,6 +81,7 @@ func TestSecondNodeWithSameNameIsRefused(t *testing.T) {
 	for _, data := range []string{"data", "other"} {
 		m.fails(7, []string{"regent: node node1@lxw: "}, "node", "--sname", "node1@lxw", "--config", "one.yaml", "--data", data)
 	}
+	m.fails(7, []string{fmt.Sprintf("(by pid %d)", first.cmd.Process.Pid)}, "node", "--sname", "node1@lxw", "--config", "one.yaml", "--data", "data")
 	if first.ended() {
 		t.Error("the first node has ended")
 	}

@@ -5,6 +5,7 @@ import (
 	"os"
 	"slices"
 	"strconv"
+	"strings"
 
 	"golang.org/x/sys/unix"
 )
@@ -46,7 +47,12 @@ func Reexec(name string, attr os.ProcAttr) (*os.Process, Group, *os.File, error)
 }
 
 // StartedAs reports whether Reexec started this process with this name, and returns the parent's pid.
+// If so, it also sets the name that ps and top show, which would be "exe".
 func StartedAs(name string) (parent int, ok bool) {
 	parent, err := strconv.Atoi(os.Getenv(parentVariable))
-	return parent, err == nil && slices.Equal(os.Args, []string{name})
+	if ok = err == nil && slices.Equal(os.Args, []string{name}); ok {
+		// The capital letter keeps "pkill -9 regent" from killing the processes that must outlive the node.
+		_ = os.WriteFile("/proc/self/comm", []byte(strings.ToUpper(name[:1])+name[1:]), 0)
+	}
+	return parent, ok
 }

@@ -62,6 +62,7 @@ var errInterrupted = errors.New("interrupted")
 // runInterruptibly returns the result of f, or errInterrupted when ctx ends. f may read from a FIFO, which
 // nothing can interrupt.
 func runInterruptibly[T any](ctx context.Context, f func() (T, error)) (T, error) {
+	defer waitsForUser(ctx)()
 	var value T
 	done := make(chan error, 1)
 	go func() {

@@ -131,8 +131,10 @@ var timesInText = regexp.MustCompile(`\b\d+:\d\d[\d:.]*|\b([\d.]+ ?(ms|s|min|m|h
 
 func (w *waiter) watch(ctx context.Context, out io.Writer, command string, endless bool) {
 	var lastReason, lastHint string
+	var wasConnected bool
 	for pause := noticeAfter; bus.Sleep(ctx, pause); pause = noticeEvery {
 		c, steps := w.current()
+		wasConnected = wasConnected || c != nil
 		if len(steps) == 0 && (c == nil || endless) || slices.ContainsFunc(steps, func(s *step) bool { return s.user }) {
 			continue
 		}
@@ -142,7 +144,7 @@ func (w *waiter) watch(ctx context.Context, out io.Writer, command string, endle
 			continue
 		}
 		lastReason = same
-		if hint := howToEnd(command, c != nil, w.target.timeout); hint == lastHint {
+		if hint := howToEnd(command, wasConnected, w.target.timeout); hint == lastHint {
 			printError(out, "waiting for "+reason, "")
 		} else {
 			printError(out, "waiting for "+reason, hint)

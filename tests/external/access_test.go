@@ -82,7 +82,7 @@ func (r *threeNodes) talks(login ...string) {
 		{"node\nsend inbox again\nexit\n", `"node2@lxw"`, []string{"remsh", "node2@lxw"}},
 	} {
 		out, errOut, code := r.w.runWith(c.in, append(c.args, login...)...)
-		if code != 0 || errOut != "" || !strings.Contains(out, c.want) {
+		if code != 0 || waitNotice.ReplaceAllString(errOut, "") != "" || !strings.Contains(out, c.want) {
 			r.t.Errorf("%s ended with %d, without %q:\n%s%s", strings.Join(c.args, " "), code, c.want, out, errOut)
 		}
 	}

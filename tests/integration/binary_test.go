@@ -12,6 +12,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"regexp"
 	"runtime"
 	"slices"
 	"strings"
@@ -179,6 +180,9 @@ func (m *host) run(args ...string) result {
 	<-p.done
 	return p.result()
 }
+
+// waitNotice matches the lines that a command prints only if it takes more than 2 s.
+var waitNotice = regexp.MustCompile(`(?m)^(regent: waiting for |hint: press Ctrl-C ).*\n`)
 
 // fails runs regent and checks that it exits with the given code and prints all
 // the given words on standard error.

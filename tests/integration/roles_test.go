@@ -98,7 +98,7 @@ func TestRevokedLogin(t *testing.T) {
 	}
 	m.run("cookie", "revoke", "alcie")
 	within(t, "the history says that a revocation has failed", func() bool { return strings.Contains(m.run("events").out, "could not revoke the logins of alcie") })
-	if r := m.run("cookie", "revoke", "alice"); r.code != 0 || r.errOut != "" {
+	if r := m.run("cookie", "revoke", "alice"); r.code != 0 || waitNotice.ReplaceAllString(r.errOut, "") != "" {
 		t.Fatalf("%+v", r)
 	}
 	for _, n := range nodes {

@@ -83,6 +83,9 @@ func (r *reporter) status(ctx context.Context) status.Document {
 	if !r.plan.external {
 		quorum.Voters = slices.Sorted(slices.Values(r.plan.voters))
 		quorum.Up = slices.DeleteFunc(slices.Clone(quorum.Voters), func(v node.Name) bool { return !s.reaches(v, st) })
+		if quorum.Leader == string(st.Node) && len(quorum.Up) < quorum.Needed() {
+			quorum.OK, quorum.Leader = false, "" // a leader needs a second to notice that its followers are gone
+		}
 	}
 	return st.Document(r.opts.Cluster, quorum, quorum.Down())
 }

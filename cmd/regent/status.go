@@ -228,11 +228,7 @@ func nodeTable(nodes []status.Node, leftOut int, colours palette) string {
 		if n.Drained {
 			state += ",drained"
 		}
-		pid := ""
-		if n.PID != 0 {
-			pid = fmt.Sprint(n.PID)
-		}
-		rows = append(rows, []string{string(n.Name), state, ago(time.Now(), n.Since.UTC()), shortVersion(n.Version), pid, joined(n.Running, " ")})
+		rows = append(rows, []string{string(n.Name), state, ago(time.Now(), n.Since.UTC()), shortVersion(n.Version), pidText(n.PID), joined(n.Running, " ")})
 		tones = append(tones, nodeTone(&n))
 	}
 	text := colours.table("NODE STATE SINCE VERSION PID RUNNING", rows, tones)
@@ -240,6 +236,13 @@ func nodeTable(nodes []status.Node, leftOut int, colours palette) string {
 		text += fmt.Sprintf("and %d more (down, and in no app's list)\n", leftOut)
 	}
 	return text
+}
+
+func pidText(pid int) string {
+	if pid == 0 {
+		return ""
+	}
+	return fmt.Sprint(pid)
 }
 
 func nodeTone(n *status.Node) tone {
@@ -291,7 +294,7 @@ func appTable(d *status.Document, colours palette) string {
 			}
 		}
 	}
-	return colours.table("APP STATE NODE EPOCH START SINCE RESTARTS TIMEOUT NODES", rows, tones) + problems.String()
+	return colours.table("APP STATE NODE EPOCH START SINCE PID RESTARTS TIMEOUT NODES", rows, tones) + problems.String()
 }
 
 func appRow(a *status.App) []string {
@@ -307,7 +310,7 @@ func appRow(a *status.App) []string {
 	} else if a.From != "" {
 		start += " from " + string(a.From)
 	}
-	return []string{string(a.Name), stateText(a, time.Now()), owner, fmt.Sprint(a.Epoch), start, ago(time.Now(), a.Since.UTC()), fmt.Sprint(a.Restarts), timeout, nodes}
+	return []string{string(a.Name), stateText(a, time.Now()), owner, fmt.Sprint(a.Epoch), start, ago(time.Now(), a.Since.UTC()), pidText(a.PID), fmt.Sprint(a.Restarts), timeout, nodes}
 }
 
 // waitWords says in a few words what an app that does not run waits for.
@@ -334,6 +337,8 @@ func stateText(a *status.App, now time.Time) string {
 		return fmt.Sprintf("%s (next attempt in %.1fs)", a.State, max(attemptIn, shortest))
 	case a.WaitingFor != "":
 		return fmt.Sprintf("%s for %s", a.State, a.WaitingFor)
+	case a.State == status.AppWaiting && a.Cause == status.CauseStore:
+		return "waiting for the store"
 	case (a.State == status.AppFailingOver || a.State == status.AppWaiting) && waitWords[a.Cause] != "":
 		return fmt.Sprintf("%s (%s)", a.State, waitWords[a.Cause])
 	}

@@ -316,7 +316,7 @@ func (l *loop) follow(id machine.InstanceID, i *run.Instance) {
 				l.Post(machine.Checked{Run: id, Condition: c})
 			default:
 			}
-			l.Post(machine.Started{Run: id})
+			l.Post(machine.Started{Run: id, PID: i.PID()})
 			started = nil
 		case c := <-conditions:
 			l.Post(machine.Checked{Run: id, Condition: c})

@@ -73,6 +73,7 @@ type Instance struct {
 	done    chan struct{}
 	stuck   chan int
 	exit    Result // valid when done is closed
+	pid     atomic.Int64
 
 	gone    chan struct{}
 	cleanUp func() error // nil: there is no cleanup
@@ -188,6 +189,12 @@ func (i *Instance) MarkStarted() error {
 	close(i.executed)
 	return nil
 }
+
+// SetPID notes the process of a command. Call it before MarkStarted.
+func (i *Instance) SetPID(pid int) { i.pid.Store(int64(pid)) }
+
+// PID returns the process of a command, or 0 for an app in Go.
+func (i *Instance) PID() int { return int(i.pid.Load()) }
 
 // MarkStuck reports a process that survives SIGKILL. It never blocks.
 func (i *Instance) MarkStuck(pid int) {

@@ -94,7 +94,7 @@ func (a *app) countsAsStart() bool {
 func (m *Machine) decideLiveness() {
 	for _, mb := range m.members {
 		if mb.isUp() && m.passed(mb.lastHeardAt.Add(m.cfg.Lease.Suspicion())) {
-			m.suspect(mb, fmt.Sprintf("silent for %v", m.now.Sub(mb.lastHeardAt)))
+			m.suspect(mb, fmt.Sprintf("silent for %v", m.now.Sub(mb.lastHeardAt).Round(time.Millisecond)))
 		}
 		m.decideSessionEnd(mb)
 	}

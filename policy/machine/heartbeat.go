@@ -59,6 +59,7 @@ type AppHeartbeat struct {
 	Ending  bool               `json:"ending,omitempty"`  // the node is stopping the instance
 	Stuck   int                `json:"stuck,omitempty"`   // a process of the app that survives SIGKILL
 	Began   policy.Time        `json:"began,omitempty"`   // when the live instance began to start; only for display
+	PID     int                `json:"pid,omitempty"`     // the process of the live instance; only for display
 
 	Crashes CrashReport `json:"crashes,omitzero"`
 	Unready bool        `json:"unready,omitempty"` // an instance is alive, but its start is not complete
@@ -176,7 +177,7 @@ func (m *Machine) appHeartbeats() []AppHeartbeat {
 		}
 		ab.Stuck = a.stuckPID()
 		if a.run != nil {
-			ab.Began = a.run.beganWall
+			ab.Began, ab.PID = a.run.beganWall, a.run.pid
 		}
 		ab.Crashes = m.crashReport(a)
 		if ab == (AppHeartbeat{App: a.App}) {

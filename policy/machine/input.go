@@ -72,7 +72,10 @@ type (
 	}
 
 	// Started answers a StartApp: the start is complete.
-	Started struct{ Run InstanceID }
+	Started struct {
+		Run InstanceID
+		PID int // only for display; 0: the app has no process of its own
+	}
 
 	// StartFailed answers a StartApp: the app did not start, and all its processes are gone.
 	StartFailed struct {

@@ -28,6 +28,7 @@ type run struct {
 	stuckPID  int     // a process that survives SIGKILL; 0: none
 	condition policy.Condition
 	beganWall policy.Time // began by the wall clock, for display
+	pid       int         // the command's process once the start is complete, for display
 }
 
 // runState says what this node has last ordered for an instance. It only goes forward.
@@ -220,11 +221,11 @@ func (in Started) apply(m *Machine) {
 	if a == nil || a.run.id != in.Run || a.run.up {
 		return
 	}
-	a.run.up = true
+	a.run.up, a.run.pid = true, in.PID
 	if a.StartLimit > 0 {
 		a.crashes.paused += m.now.Sub(a.run.began) // otherwise slow starts would hide a crash loop
 	}
-	m.heartbeat.changed = m.heartbeat.changed || a.Spec == nil || a.StartLimit > 0 // only heartbeats tell of local apps and restarts
+	m.heartbeat.changed = m.heartbeat.changed || a.Spec == nil || a.StartLimit > 0 || in.PID != 0 // only heartbeats tell of local apps and restarts
 	if a.claim != nil && a.claim.nonce == a.run.nonce {
 		a.claim.progress = startCompleted
 	}

@@ -102,6 +102,7 @@ func (m *Machine) status() Status {
 		m.addAfter(a, &st)
 		m.showUnclean(a, &st)
 		m.addSince(a, &st)
+		st.PID = m.pidOn(a, st.Node)
 		s.Apps = append(s.Apps, st)
 	}
 	m.addGroups(s.Apps)
@@ -259,6 +260,14 @@ func (m *Machine) appStatus(a *app) status.App {
 	}
 	s.Epoch = cmp.Or(m.givenEpoch(a, s.Node), s.Epoch)
 	return s
+}
+
+// pidOn returns the process of the app's instance on node n; 0: unknown.
+func (m *Machine) pidOn(a *app, n node.Name) int {
+	if n == m.cfg.Self && a.run != nil {
+		return a.run.pid
+	}
+	return m.reportOf(a, n).PID
 }
 
 // givenEpoch returns the epoch that the instance on node n got at its start, or 0 if that is unknown. The

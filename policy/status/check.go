@@ -29,7 +29,7 @@ func (d *Document) Check() Verdict {
 	var down []string
 	for i := range d.Apps {
 		if a := &d.Apps[i]; a.State != AppRunning && d.shouldRun(a) {
-			down = append(down, fmt.Sprintf("%s should run, but %s. See: regent why %[1]s", a.Name, a.trouble()))
+			down = append(down, fmt.Sprintf("%s should run, but %s. See: regent why %[1]s", a.Name, d.trouble(a)))
 		}
 	}
 	v := Verdict{Reasons: append(append([]string{}, down...), d.weaknesses()...)}
@@ -55,20 +55,16 @@ func (d *Document) shouldRun(a *App) bool {
 }
 
 // trouble continues the words "should run, but".
-func (a *App) trouble() string {
-	switch a.State {
-	case AppFailed:
+func (d *Document) trouble(a *App) string {
+	switch {
+	case a.Cause == CauseStore && (!d.Quorum.OK || a.State == AppBlocked):
+		return "there is no quorum"
+	case a.State == AppFailed:
 		return "it has failed"
-	case AppBackoff:
+	case a.State == AppBackoff:
 		return "it has crashed, and waits for its next attempt"
-	case AppStopped:
-		if a.Cause == CauseEnded {
-			return "it has ended by itself"
-		}
-	case AppBlocked:
-		if a.Cause == CauseStore {
-			return "there is no quorum"
-		}
+	case a.Cause == CauseEnded:
+		return "it has ended by itself"
 	}
 	return "it is " + strings.ReplaceAll(string(a.State), "_", " ")
 }

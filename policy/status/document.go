@@ -213,6 +213,7 @@ type App struct {
 	StartedOn  []node.Name        `json:"started_on"`
 	Permitted  map[node.Name]bool `json:"permitted"`            // has every node of Nodes
 	RunningOn  []node.Name        `json:"running_on,omitempty"` // only for a local app
+	PID        int                `json:"pid,omitempty"`        // of the app's command, on Node
 	WaitingFor node.Name          `json:"waiting_for,omitempty"`
 	Next       node.Name          `json:"next,omitempty"`     // the node that has asked to take the app over
 	Together   []policy.App       `json:"together,omitempty"` // the app's group, in start order

@@ -67,11 +67,11 @@ func (q Quorum) lost() bool { return !q.OK && len(q.Voters) > 0 && len(q.Up) < q
 // warning says which voters are down while there is still a quorum; empty: none.
 func (q Quorum) warning() string {
 	down := q.Down()
-	if !q.OK || len(down) == 0 {
+	if !q.OK || len(down) == 0 || len(q.Up) < q.Needed() { // a node that has just booted has not heard all voters yet
 		return ""
 	}
 	text := fmt.Sprintf("%s. Start %s", q.Count(), join(down, " and "))
-	if len(q.Up) <= q.Needed() {
+	if len(q.Up) == q.Needed() {
 		text += ". If one more voter goes down, all distributed apps stop"
 	}
 	return text

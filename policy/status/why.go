@@ -74,7 +74,7 @@ func (d *Document) Explain(a *App) Why {
 		if a.State == AppBackoff && c.Standing == StandingRuns {
 			text = "starts it again after the pause"
 		}
-		if command := standingCommands[c.Standing]; command != "" && a.State != AppStopped {
+		if command := standingCommands[c.Standing]; command != "" && a.State != AppStopped && a.Cause != CauseStore {
 			text += ". " + strings.NewReplacer("{app}", string(a.Name), "{node}", string(c.Node)).Replace(command)
 		}
 		w.Candidates = append(w.Candidates, WhyNode{c, text})

@@ -149,6 +149,7 @@ var varies = []struct {
 	{regexp.MustCompile(`(?m)^ +hint: (let the node write to a cgroup|make room|start a time service).*$\n`), ""},
 	{regexp.MustCompile(`(led by|leader|NATS server:) (s[123]|node[123]@\S+)`), "$1 ONE"},
 	{regexp.MustCompile(`(DURATION +devel +)\d+`), "${1}PID"},
+	{regexp.MustCompile(`(DURATION +)\d+( +\d+ +DURATION)`), "${1}PID$2"},
 	{regexp.MustCompile(`[ \t]+`), " "},
 }
 

@@ -182,6 +182,7 @@ func (r *Runner) startCommand(i *run.Instance, c *child, call execCall) error {
 		return err
 	}
 	detach()
+	i.SetPID(c.group.PGID)
 	return i.MarkStarted()
 }
 

@@ -21,6 +21,7 @@ const (
 // session. So every node that reads the record can report the same event. No decision depends on it.
 type Death struct {
 	Session Session       `json:"session"` // empty: not known, because the record was damaged
+	Process Nonce         `json:"agent"`   // the process that had the session; empty: not known
 	Proof   Proof         `json:"proof"`
 	By      node.Name     `json:"by"`
 	At      Time          `json:"at"`    // when the write was sent

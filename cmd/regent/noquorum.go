@@ -55,7 +55,7 @@ func (c *client) unlessNoQuorum(ctx context.Context, use func(context.Context) e
 func (c *client) awaitQuorumLoss(ctx context.Context) *status.Document {
 	lastOK := time.Now()
 	for pause := storePatience; bus.Sleep(ctx, pause); {
-		doc, err := c.status(ctx)
+		doc, err := c.quickStatus(ctx)
 		if err != nil || doc.Quorum.OK {
 			lastOK, pause = time.Now(), time.Second
 			continue
@@ -70,6 +70,17 @@ func (c *client) awaitQuorumLoss(ctx context.Context) *status.Document {
 		pause = storePatience
 	}
 	return nil
+}
+
+// quickStatus is like status, but begins with the node whose server the command uses. That node has just
+// answered, while other nodes on this machine may be frozen.
+func (c *client) quickStatus(ctx context.Context) (*status.Document, error) {
+	if n, err := node.Parse(c.nc.ConnectedServerName()); err == nil {
+		if doc, _ := c.firstStatus(ctx, []node.Name{n}, service.AskMax); doc != nil {
+			return doc, nil
+		}
+	}
+	return c.status(ctx)
 }
 
 // ownFile is what one node has sent from one of its files.

@@ -18,7 +18,7 @@ const deathWriter = "death/"
 // that the processes are gone. The events and their IDs are the same for every reporter.
 func ReportDeath(n node.Name, d policy.Death) []Event {
 	down := Event{
-		Time: d.At.UTC(), Type: NodeDown, Node: n, Session: d.Session, Proof: d.Proof,
+		Time: d.At.UTC(), Type: NodeDown, Node: n, Session: d.Session, Dead: d.Process, Proof: d.Proof,
 		By: d.By, Process: policy.Nonce(deathWriter + d.Session), N: 1, Clock: d.Clock, Mono: d.Mono,
 	}
 	gone := down
@@ -67,6 +67,7 @@ func (s Seen) First(e Event) bool {
 //   - The proof of a death comes before the claims that it allowed, even if two clocks disagree.
 //   - A node that stops without a quorum can't close its session, so other nodes end the session later.
 //     That is no death.
+//   - A death that was proved after the node's next start says so. The node is not down then.
 func Timeline(events []Event) []Event {
 	events = slices.Clone(events)
 	unstoredLast := func(a, b Event) int { return cmp.Compare(a.Seq-1, b.Seq-1) } // Seq 0 wraps around
@@ -77,10 +78,17 @@ func Timeline(events []Event) []Event {
 
 	left, proofs := map[policy.Session]bool{}, map[policy.Session][]Event{}
 	isProof := func(e Event) bool { return e.Session != "" && (e.Type == NodeDown || e.Type == Certified) }
+	latestRun := map[node.Name]policy.Nonce{}
 	for _, e := range events {
-		if e.Type == NodeLeft {
+		switch {
+		case e.Type == NodeSyncing, e.Type == NodeUp:
+			latestRun[e.Node] = e.Process
+		case e.Type == NodeLeft:
 			left[e.Session] = true
-		} else if isProof(e) && !left[e.Session] {
+		case isProof(e) && !left[e.Session]:
+			if run := latestRun[e.Node]; e.Type == NodeDown && run != "" && e.Dead != "" && run != e.Dead {
+				e.Detail += " (an earlier run: the node has started again)"
+			}
 			proofs[e.Session] = append(proofs[e.Session], e)
 		}
 	}

@@ -79,3 +79,13 @@ func TestPagesHaveEachEventOnce(t *testing.T) {
 		t.Errorf("%d pages end before event %d", pages, next)
 	}
 }
+
+func TestTimelineSaysThatANodeHasStartedAgain(t *testing.T) {
+	death := ReportDeath("n1@h", policy.Death{Session: "s", Process: "old", Proof: policy.ProofLease, At: 20})
+	for run, want := range map[policy.Nonce]bool{"old": false, "new": true} {
+		up := Event{Time: time.UnixMilli(10), Type: NodeUp, Node: "n1@h", Process: run, N: 1}
+		if down := Timeline(append(death, up))[1]; strings.Contains(down.Detail, "started again") != want {
+			t.Errorf("after the start of the %s run: %s", run, down.Detail)
+		}
+	}
+}

@@ -31,18 +31,19 @@ type Event struct {
 	Who   *access.Caller `json:"who,omitempty"`   // who gave the command, according to the NATS server
 
 	// Check uses the following fields as evidence. Not every event has all of them.
-	Session  policy.Session `json:"session,omitempty"`  // the session that the event is about
-	Claim    policy.Nonce   `json:"claim,omitempty"`    // nonce of the claim
-	Replaces policy.Session `json:"replaces,omitempty"` // for a claim: the ended session that owned the app before
-	Run      uint64         `json:"run,omitempty"`      // the instance; numbered within Process
-	Op       string         `json:"op,omitempty"`       // the write that was acknowledged
-	By       node.Name      `json:"by,omitempty"`       // the node that wrote the event
-	Process  policy.Nonce   `json:"life,omitempty"`     // the process of that node
-	N        uint64         `json:"n,omitempty"`        // the number of this event within Process, starting at 1
-	Lost     uint64         `json:"lost,omitempty"`     // how many events of Process before this one were dropped for lack of space
-	Clock    string         `json:"clock,omitempty"`    // identifies the monotonic clock that measured Mono and Sent
-	Mono     time.Duration  `json:"mono,omitempty"`     // when the node learned of the event
-	Sent     time.Duration  `json:"sent,omitempty"`     // when the acknowledged request was sent
+	Session  policy.Session `json:"session,omitempty"`   // the session that the event is about
+	Dead     policy.Nonce   `json:"dead_life,omitempty"` // for node_down and certified: the process that had the session
+	Claim    policy.Nonce   `json:"claim,omitempty"`     // nonce of the claim
+	Replaces policy.Session `json:"replaces,omitempty"`  // for a claim: the ended session that owned the app before
+	Run      uint64         `json:"run,omitempty"`       // the instance; numbered within Process
+	Op       string         `json:"op,omitempty"`        // the write that was acknowledged
+	By       node.Name      `json:"by,omitempty"`        // the node that wrote the event
+	Process  policy.Nonce   `json:"life,omitempty"`      // the process of that node
+	N        uint64         `json:"n,omitempty"`         // the number of this event within Process, starting at 1
+	Lost     uint64         `json:"lost,omitempty"`      // how many events of Process before this one were dropped for lack of space
+	Clock    string         `json:"clock,omitempty"`     // identifies the monotonic clock that measured Mono and Sent
+	Mono     time.Duration  `json:"mono,omitempty"`      // when the node learned of the event
+	Sent     time.Duration  `json:"sent,omitempty"`      // when the acknowledged request was sent
 
 	Warning bool `json:"-"` // the node logs the event as a warning
 

@@ -40,7 +40,7 @@ func (m *Machine) reportDeath(mb *member, old, rec *policy.SessionRecord) {
 	d := rec.Death
 	if d == (policy.Death{}) && old != nil && !old.State.Over() && old.Session == rec.Session {
 		// An older version has ended the session. The time is known only because this node saw the change.
-		d = policy.Death{Session: rec.Session, By: m.cfg.Self, At: m.cfg.Wall()}
+		d = policy.Death{Session: rec.Session, Process: rec.Process, By: m.cfg.Self, At: m.cfg.Wall()}
 		if rec.State == policy.SessionExpired {
 			d.Proof = policy.ProofLease
 		}

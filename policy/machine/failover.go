@@ -173,6 +173,9 @@ func (m *Machine) endLostSession(a *app) {
 func (m *Machine) endSession(mb *member, ended policy.Session, rec policy.SessionRecord, op Op, state policy.SessionState) {
 	rec.State = state
 	rec.Death = m.deathOf(mb, ended, state)
+	if ended == rec.Session {
+		rec.Death.Process = rec.Process
+	}
 	m.put(&mb.record, op, policy.Record{Node: &rec}, mb.rev)
 }
 

@@ -113,6 +113,6 @@ func (l NodeRun) MarkDead(c policy.Record, at policy.Time, clock string, mono ti
 	}
 	dead := *rec
 	dead.State = policy.SessionDead
-	dead.Death = policy.Death{Session: rec.Session, Proof: policy.ProofWarden, By: l.Node, At: at, Clock: clock, Mono: mono}
+	dead.Death = policy.Death{Session: rec.Session, Process: rec.Process, Proof: policy.ProofWarden, By: l.Node, At: at, Clock: clock, Mono: mono}
 	return policy.Write{Record: policy.Record{Key: policy.NodeKey(l.Node), Node: &dead}, Expect: c.Rev}, false
 }

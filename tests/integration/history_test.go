@@ -59,7 +59,7 @@ func TestHistoryThroughALostQuorum(t *testing.T) {
 	if r := g.does("verify"); !strings.Contains(r.out, "INCOMPLETE") || !strings.Contains(r.errOut, "may be missing") {
 		t.Errorf("verify without a quorum:\n%s%s", r.out, r.errOut)
 	}
-	if r := g.does("why", "myapp", "--json"); !strings.Contains(r.out, "node down node1@lxw") || !strings.Contains(r.out, `"missing"`) {
+	if r := g.does("why", "myapp", "--json"); !strings.Contains(r.out, "node1@lxw is down (proved by") || !strings.Contains(r.out, `"missing"`) {
 		t.Errorf("why without a quorum:\n%s%s", r.out, r.errOut)
 	}
 	g.fails(5, []string{"no quorum", "1 of 3"}, "backup", "backup.json", server)

@@ -24,7 +24,7 @@ func (w *World) noteDeath(write *policy.Write, rev policy.Revision) {
 // writeDeath adds the report of a death, with the true time of day. Like the store, it drops repeats.
 func (w *World) writeDeath(e audit.Event) {
 	l := &w.history
-	d := policy.Death{Session: e.Session, Proof: e.Proof, By: e.By, At: policy.TimeOf(e.Time), Clock: e.Clock, Mono: e.Mono}
+	d := policy.Death{Session: e.Session, Process: e.Dead, Proof: e.Proof, By: e.By, At: policy.TimeOf(e.Time), Clock: e.Clock, Mono: e.Mono}
 	at, ended := l.ended[d]
 	switch {
 	case !ended && e.Clock != "":
